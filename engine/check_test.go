@@ -23,7 +23,8 @@ func (s *keyStore) reserve(n uint64) Position {
 // rewrite returns a commit that changes keyedA as no Tx would let a statement do.
 func (s *keyStore) rewrite(move Move, change func(*Sequence)) *Commit {
 	put := &PutSequence{Sequence: *s.seq(keyedA), Expect: s.seq(keyedA).Version, Move: move}
-	if change(&put.Sequence); move == MoveTo {
+	change(&put.Sequence)
+	if move == MoveTo {
 		put.Position = &sequence.State{LastValue: put.Sequence.Params.Start}
 	}
 	return &Commit{Database: PostgresDatabase, Writes: []Write{put}}

@@ -183,7 +183,8 @@ func (n *notes) each(yield func(Object) bool) {
 	for _, class := range n.classes() {
 		denseAll(n.dense, func(_ OID, list []Object) bool {
 			for _, o := range list {
-				if more = more && (o.Key().Second != class || yield(o)); !more {
+				more = more && (o.Key().Second != class || yield(o))
+				if !more {
 					return false
 				}
 			}

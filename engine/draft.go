@@ -338,7 +338,8 @@ func (v *draft) mention(o Object, by int) {
 	}
 	for _, role := range rolesOf(o) {
 		n, _ := tableGet(*counts, role)
-		if n += by; n == 0 {
+		n += by
+		if n == 0 {
 			tableDelete(counts, role)
 		} else {
 			tablePut(counts, role, n)

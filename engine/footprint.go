@@ -19,7 +19,8 @@ func (t *Tx) WriteCount() int { return len(t.writes) }
 func (t *Tx) WriteBytes(skip int) (bytes int64) {
 	const slot = 16
 	for _, w := range t.writes[skip:] {
-		if bytes += slot; w != nil {
+		bytes += slot
+		if w != nil {
 			bytes += writeBytes(w)
 		}
 	}

@@ -127,7 +127,8 @@ func (c *Catalog) checkAllResumed(hold string) *sqlstate.Error {
 	var names []string
 	count := 0
 	c.eachHeld(hold, func(db *Database, seq *Sequence) {
-		if count++; count <= shown {
+		count++
+		if count <= shown {
 			names = append(names, fmt.Sprintf("\"%s\" in database \"%s\"", seq.Name, db.Name))
 		}
 	})

@@ -54,7 +54,8 @@ func TestEndOfHoldReleasesNoSequence(t *testing.T) {
 	s.wantHeld(SequenceID{PostgresDatabase, keyedNew})
 
 	s.resumeHeld(keyedNew)
-	if s.commit(end, ""); s.catalog.OnHold() {
+	s.commit(end, "")
+	if s.catalog.OnHold() {
 		t.Error("the hold has not ended")
 	}
 }

@@ -34,7 +34,8 @@ func newKeyStore(t *testing.T) *keyStore {
 }
 
 func (s *keyStore) ok(err error) {
-	if s.t.Helper(); err != nil {
+	s.t.Helper()
+	if err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -85,7 +86,8 @@ func (s *keyStore) expectWith(room int64, want string, calls ...KeyCall) {
 	var got []string
 	catalog := s.catalog
 	for _, r := range s.apply(&Allocate{Calls: calls, Seed: counters.Seed{1}, Room: room}).Keys {
-		if got = append(got, fmt.Sprint(r.Values)); r.Err != nil {
+		got = append(got, fmt.Sprint(r.Values))
+		if r.Err != nil {
 			got[len(got)-1] = string(r.Err.Code)
 		}
 	}
@@ -207,7 +209,8 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 	tx := s.begin()
 	s.ok(tx.LoadKey(s.seq(keyedA), "c", 50))
 	full := tx.Commit()
-	if full.KeyRoom = 1; sqlstate.CodeOf(s.apply(full).Err) != sqlstate.OutOfMemory {
+	full.KeyRoom = 1
+	if sqlstate.CodeOf(s.apply(full).Err) != sqlstate.OutOfMemory {
 		t.Error("a commit exceeded its room")
 	}
 	s.expect("[2 1]", keyCall(keyedA, "b", "c"))
@@ -229,7 +232,8 @@ func TestKeyChangesFollowTheTransaction(t *testing.T) {
 	savepoint, size := tx.Savepoint(), tx.RowUsage().Written
 	s.ok(tx.LoadKey(s.seq(keyedB), "b", 30))
 	s.ok(tx.Drop(tx.Get(keysLabel.Key())))
-	if tx.RollbackTo(savepoint); size == 0 || tx.RowUsage().Written != size {
+	tx.RollbackTo(savepoint)
+	if size == 0 || tx.RowUsage().Written != size {
 		t.Errorf("the transaction has %d bytes after the rollback, and had %d before", tx.RowUsage().Written, size)
 	}
 	s.ok(tx.LoadKey(s.seq(keyedA), "a", 40))
@@ -256,12 +260,14 @@ func TestDropsRemoveKeys(t *testing.T) {
 	for i, key := range []Key{RelationKey(keyedA), keysLabel.Key()} {
 		tx := s.begin()
 		s.ok(tx.Drop(tx.Get(key)))
-		if s.commit(tx, ""); s.DatabaseKeyUsage(PostgresDatabase).Keys != int64(1-i) {
+		s.commit(tx, "")
+		if s.DatabaseKeyUsage(PostgresDatabase).Keys != int64(1-i) {
 			t.Errorf("%+v is left after drop %d", s.DatabaseKeyUsage(PostgresDatabase), i)
 		}
 	}
 	s.expect("55000 [4]", keyCall(keyedB, "a"), inBranch)
-	if s.apply(&DropDatabase{OID: 30000, Expect: version}); s.KeyUsage() != (counters.Usage{}) || denseLen(s.keys) != 0 {
+	s.apply(&DropDatabase{OID: 30000, Expect: version})
+	if s.KeyUsage() != (counters.Usage{}) || denseLen(s.keys) != 0 {
 		t.Errorf("%+v is left", s.KeyUsage())
 	}
 }
@@ -283,7 +289,8 @@ func TestSkipSuspendAndResume(t *testing.T) {
 	s.commit(tx, "")
 	s.expectWith(0, "53200", keyCall(keyedB, "a")) // the empty set must stay, because it records the resumption
 	s.expect("[26 7 6] [1]", keyCall(keyedA, "a", "b", "c"), keyCall(keyedB, "a"))
-	if s.apply(&SkipAll{Steps: 80}); s.CountExhaustedKeys() != 1 {
+	s.apply(&SkipAll{Steps: 80})
+	if s.CountExhaustedKeys() != 1 {
 		t.Errorf("%d keys are exhausted, want 1", s.CountExhaustedKeys())
 	}
 }

@@ -153,7 +153,8 @@ func checkMerge(t *testing.T, base *Store, slow Command, later []Command, n int)
 	if got, want := mergeState(live), mergeState(ordered); got != want {
 		t.Fatalf("with %d overtaking commands, the merged state is\n%swant\n%s", n, got, want)
 	}
-	if apply(later); mergeState(snapshot) != saved {
+	apply(later)
+	if mergeState(snapshot) != saved {
 		t.Fatalf("with %d overtaking commands, a snapshot from before the merge has changed", n)
 	}
 }

@@ -72,10 +72,12 @@ func (n *names) seek(by finder, schema OID, name string) (found bool) {
 		return false
 	}
 	key, p := n.page(relationName(schema, name))
-	if *at = (place{key: key, p: p}); p == nil {
+	*at = (place{key: key, p: p})
+	if p == nil {
 		return false
 	}
-	if at.i = len(p.list); at.i > 0 && compareName(by, p.list[at.i-1], schema, name) >= 0 {
+	at.i = len(p.list)
+	if at.i > 0 && compareName(by, p.list[at.i-1], schema, name) >= 0 {
 		at.i, found = p.search(by, schema, name)
 	}
 	return found

@@ -53,7 +53,8 @@ func TestNamesMatchSortedList(t *testing.T) {
 	var frozen names
 	at := 0
 	for step := range 30_000 {
-		if at++; random.IntN(200) == 0 {
+		at++
+		if random.IntN(200) == 0 {
 			at = random.IntN(3000)
 		}
 		name := fmt.Sprintf("%05d", at)

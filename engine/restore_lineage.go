@@ -21,7 +21,8 @@ func (l *lineage) nearest(d *Database) *Database {
 	for _, root := range d.definitions() {
 		l.known(root, func(p Part) {
 			x := l.last[p]
-			if shared[x] += p.size(); shared[x] > shared[best] {
+			shared[x] += p.size()
+			if shared[x] > shared[best] {
 				best = x
 			}
 		})

@@ -170,7 +170,8 @@ func TestInterrupted(t *testing.T) {
 	plan, _ := tx.Database().DropPlan(roots)
 	asked, stop := 0, errors.New("stop")
 	tx.Interrupted = func() error {
-		if asked++; asked == 10 {
+		asked++
+		if asked == 10 {
 			return stop
 		}
 		return nil

@@ -122,7 +122,8 @@ func (s *CatalogSizer) adjust(c *Catalog, by int) {
 	s.bytes += int64(by) * c.roleBytes
 	adjustReferences(&s.notes, c.notes.root, by, notesOf(nil))
 	adjustReferences(&s.list, c.databases.root, by, func(d *Database, by int) {
-		if s.visited++; !adjustCount(&s.databases, d, by) {
+		s.visited++
+		if !adjustCount(&s.databases, d, by) {
 			return
 		}
 		s.count(d, &d.DatabaseInfo, by)
@@ -145,7 +146,8 @@ func adjustObjects[V Object](s *CatalogSizer, d *Database, r *references[V], obj
 // count adds or removes an object of database d, which is nil for a shared object.
 func (s *CatalogSizer) count(d *Database, o Object, by int) {
 	bytes := int64(by) * Footprint(o)
-	if s.bytes += bytes; s.owners != nil && d != nil {
+	s.bytes += bytes
+	if s.owners != nil && d != nil {
 		s.owners[d.payer(o)] += bytes
 	}
 }

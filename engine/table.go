@@ -48,7 +48,8 @@ func tableDelete[K cmp.Ordered, V any](t *table[K, V], k K) {
 		return
 	}
 	tree := ownTree(t)
-	if tree.Delete(k); tree.Len() == 0 {
+	tree.Delete(k)
+	if tree.Len() == 0 {
 		*t = table[K, V]{}
 	}
 }

@@ -15,7 +15,8 @@ func TestLastTransaction(t *testing.T) {
 	start := s.Snapshot()
 	next, c := start.Snapshot(), &Commit{Database: db.OID, TransactionID: 30}
 	next.Apply(3, c)
-	if s.Merge(start, next); start.LastTransaction() != 20 || s.Contents().LastTransaction != 30 {
+	s.Merge(start, next)
+	if start.LastTransaction() != 20 || s.Contents().LastTransaction != 30 {
 		t.Errorf("the copy has %d and the merged store %d, want 20 and 30", start.LastTransaction(), s.LastTransaction())
 	}
 	if scope := KeyScopeOf(c, nil); scope.OnlyKeys() {

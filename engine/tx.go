@@ -218,7 +218,8 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	if before, own := t.private[seq.OID]; own && !before.shared {
 		p.move, p.from, p.seen, p.Before, p.taken = before.move, before.from, before.seen, before.Before, slices.Clone(before.taken)
 	}
-	if t.rewrite(seq.OID, p); d.Restarted {
+	t.rewrite(seq.OID, p)
+	if d.Restarted {
 		p.Set(d.State)
 	}
 	return nil

@@ -239,7 +239,8 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		if r.seen != nil {
 			c.Expect = r.seen.Version
 		}
-		if c.Clear = r.exclusive && r.seen.Len() > 0 && r.now.Len() == 0; !c.Clear {
+		c.Clear = r.exclusive && r.seen.Len() > 0 && r.now.Len() == 0
+		if !c.Clear {
 			r.seen.Changes(r.now,
 				func(row Row) { c.Delete = append(c.Delete, row.Number) },
 				func(row Row) { c.Put = append(c.Put, row) })

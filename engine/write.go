@@ -74,7 +74,8 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 	before := make([]Object, len(writes))
 	for i, w := range writes {
 		k, o, _ := write(w)
-		if before[i] = v.get(k); before[i] != nil && !keepsIndexKeys(before[i], o) {
+		before[i] = v.get(k)
+		if before[i] != nil && !keepsIndexKeys(before[i], o) {
 			v.remove(before[i])
 		}
 		if o == nil {

@@ -79,7 +79,8 @@ func TestRewrite(t *testing.T) {
 		}
 	}
 	partial := &suite{results: s.results}
-	if partial.omit("etcd is not installed."); partial.rewrite() == nil {
+	partial.omit("etcd is not installed.")
+	if partial.rewrite() == nil {
 		t.Error("the manual was rewritten without a server")
 	}
 	if err := s.rewrite(); err != nil {

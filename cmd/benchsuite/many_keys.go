@@ -117,12 +117,14 @@ func (s *suite) createKeys(v *server) error {
 	for i := range int64(clients) {
 		wg.Go(func() {
 			c, err := dialSQL(v.dsn(), nextKeyedArray)
-			if errs[i] = err; err != nil {
+			errs[i] = err
+			if err != nil {
 				return
 			}
 			defer c.close()
 			for first := i * perArray; first < manyKeys && errs[i] == nil; first += clients * perArray {
-				if errs[i] = c.call(appendKeyArray(nil, first)); s.stopped.Load() {
+				errs[i] = c.call(appendKeyArray(nil, first))
+				if s.stopped.Load() {
 					errs[i] = errStopped
 				}
 			}

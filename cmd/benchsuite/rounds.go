@@ -94,7 +94,8 @@ func (s *suite) inRounds(bench string, servers []*server, warmUp, span time.Dura
 		}
 		for i, v := range servers {
 			u := &used[i]
-			if v.received += u.Values; round >= 0 {
+			v.received += u.Values
+			if round >= 0 {
 				s.record(m, bench, v.name, u.figures(v))
 				total[i].Add(&u.Tally)
 				total[i].cpu += u.cpu

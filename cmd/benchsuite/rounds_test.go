@@ -88,7 +88,8 @@ func TestSchedule(t *testing.T) {
 			lengths[turn.length] = true
 		}
 		firsts[order[0]] = true
-		if slices.Sort(order); !slices.Equal(order, []int{0, 1, 2}) {
+		slices.Sort(order)
+		if !slices.Equal(order, []int{0, 1, 2}) {
 			t.Fatalf("a server has no turn: %v", round)
 		}
 	}

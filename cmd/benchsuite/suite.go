@@ -124,7 +124,8 @@ func (s *suite) progress(format string, args ...any) {
 
 // omit notes that a part or a server cannot be measured on this machine.
 func (s *suite) omit(note string) {
-	if s.incomplete = true; !slices.Contains(s.notes, note) {
+	s.incomplete = true
+	if !slices.Contains(s.notes, note) {
 		s.progress("%s", note)
 		s.notes = append(s.notes, note)
 	}

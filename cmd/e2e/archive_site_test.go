@@ -129,7 +129,8 @@ func (s *archiveSite) start(n *archiveNode, flags ...string) {
 	must.OK(s.t, err)
 	n.Process = p
 	s.t.Cleanup(func() {
-		if <-p.Done(); s.t.Failed() {
+		<-p.Done()
+		if s.t.Failed() {
 			s.t.Logf("server log of %s with %q:\n%s", n.sql, flags, p.Tail())
 		}
 	})
@@ -139,7 +140,8 @@ func (s *archiveSite) start(n *archiveNode, flags ...string) {
 func (s *archiveSite) stop(n *archiveNode) {
 	s.t.Helper()
 	if n.Process != nil {
-		if must.OK(s.t, n.Stop(syscall.SIGTERM, seqdserver.StopTimeout)); n.ExitCode() != 0 {
+		must.OK(s.t, n.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+		if n.ExitCode() != 0 {
 			s.t.Fatalf("exit status %d after SIGTERM", n.ExitCode())
 		}
 		n.Process = nil
@@ -216,7 +218,8 @@ func (s *archiveSite) await(pattern string, output func() string) string {
 	s.t.Helper()
 	got, re := "", regexp.MustCompile("(?s)"+pattern)
 	for range seqdserver.Attempts() {
-		if got = output(); re.MatchString(got) {
+		got = output()
+		if re.MatchString(got) {
 			break
 		}
 	}

@@ -50,7 +50,8 @@ func TestAsyncIOCanBeDisabled(t *testing.T) {
 			t.Fatal("the server uses asynchronous I/O despite --io-uring=false")
 		}
 		if !uses(control, "aio") {
-			if unused = time.Now(); unused.Sub(began) > 5*time.Second {
+			unused = time.Now()
+			if unused.Sub(began) > 5*time.Second {
 				testskip.Missing(t, testskip.IOURing, errors.New("AIO is not available, or the machine is too slow for the server to use it"))
 			}
 		}

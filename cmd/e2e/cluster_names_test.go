@@ -54,7 +54,8 @@ func TestClusterNames(t *testing.T) {
 			err := conns[user].QueryRow(t.Context(), fmt.Sprintf(step.query, n), pgx.QueryExecModeSimpleProtocol).Scan(&v)
 			if err != nil || v != step.want {
 				key := step.what + ", " + where
-				if wrong[key]++; wrong[key] == 1 {
+				wrong[key]++
+				if wrong[key] == 1 {
 					t.Errorf("round %d: %s: got %d, want %d: %v", n, key, v, step.want, err)
 				}
 			}

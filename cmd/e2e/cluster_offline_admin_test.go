@@ -24,7 +24,8 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 		body, err = io.ReadAll(r.Body)
 		_ = r.Body.Close()
 		must.OK(t, err)
-		if code = r.StatusCode; code == status && regexp.MustCompile(pattern).Match(body) {
+		code = r.StatusCode
+		if code == status && regexp.MustCompile(pattern).Match(body) {
 			return
 		}
 	}

@@ -52,7 +52,8 @@ func TestLastNodeReportsLostQuorum(t *testing.T) {
 	var code int
 	var text string
 	for range seqdserver.Attempts() {
-		if code, text = ready(t, c.Nodes[0]); code == 503 {
+		code, text = ready(t, c.Nodes[0])
+		if code == 503 {
 			break
 		}
 	}
@@ -63,14 +64,16 @@ func TestLastNodeReportsLostQuorum(t *testing.T) {
 		t.Errorf("the server log does not explain the lost quorum:\n%s", c.Nodes[0].Tail())
 	}
 	var told *pgconn.PgError
-	if _, err = conn.Exec(t.Context(), "SELECT nextval('s')"); !errors.As(err, &told) || told.Code != "57P03" || !why.MatchString(told.Detail) {
+	_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
+	if !errors.As(err, &told) || told.Code != "57P03" || !why.MatchString(told.Detail) {
 		t.Errorf("nextval without a quorum: got %v (%+v), want 57P03 (cannot_connect_now) and the reason", err, told)
 	}
 	must.OK(t, c.Restart(1))
 	_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
 	must.OK(t, err)
 	for range seqdserver.Attempts() {
-		if code, text = ready(t, c.Nodes[0]); code == 200 {
+		code, text = ready(t, c.Nodes[0])
+		if code == 200 {
 			break
 		}
 	}

@@ -281,7 +281,8 @@ func (c *crowd) block() {
 		shown := ""
 		for range seqdserver.Attempts() {
 			c.ask("SELECT pg_stat_clear_snapshot()::text")
-			if shown = c.ask("SELECT concat(max(query)) FROM pg_stat_activity WHERE pid = $1 AND wait_event_type = 'Lock'", m.PID()); shown != "" {
+			shown = c.ask("SELECT concat(max(query)) FROM pg_stat_activity WHERE pid = $1 AND wait_event_type = 'Lock'", m.PID())
+			if shown != "" {
 				break
 			}
 		}

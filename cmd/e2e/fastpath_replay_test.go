@@ -117,7 +117,8 @@ func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
 	note, f, ends := json.NewEncoder(&said), conn.Frontend(), 0
 	for _, m := range trip {
 		must.OK(t, note.Encode(m))
-		switch f.Send(m); m.(type) {
+		f.Send(m)
+		switch m.(type) {
 		case *pgproto3.Sync, *pgproto3.Query:
 			ends++
 		}

@@ -126,7 +126,8 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	must.OK(t, err)
 	defer unwritable.Close()
 	failing := seqdserver.Cmd(t.Context(), "backup", "-", "--node", node)
-	if failing.Stdout = unwritable; failing.Run() == nil {
+	failing.Stdout = unwritable
+	if failing.Run() == nil {
 		t.Error("a backup that could not be written has succeeded")
 	}
 	awaitAdminPage(t, s, "/metrics", http.StatusOK, metric+"0\n")

@@ -160,7 +160,8 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 	exec(table)
 	for i := range 12 {
 		id, key := fmt.Sprint("document ", i), fmt.Sprint("tenant ", i%2)
-		if exec(create, id, key); i%3 > 0 {
+		exec(create, id, key)
+		if i%3 > 0 {
 			number(id, key, i%3 == 2)
 		}
 	}

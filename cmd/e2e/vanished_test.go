@@ -50,7 +50,8 @@ func TestVanishedClient(t *testing.T) {
 	said := make([]byte, 0, 100)
 	for !strings.Contains(string(said), "locked") {
 		n, err := output.Read(said[len(said):cap(said)])
-		if said = said[:len(said)+n]; err != nil {
+		said = said[:len(said)+n]
+		if err != nil {
 			t.Fatalf("reading psql's output failed: %v, after %q", err, said)
 		}
 	}

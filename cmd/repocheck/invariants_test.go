@@ -39,7 +39,8 @@ func TestNoAssertionUnderApply(t *testing.T) {
 	reached := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
 		from := queue[0]
-		if reached[from.String()] = true; from.dir == "engine/invariant" {
+		reached[from.String()] = true
+		if from.dir == "engine/invariant" {
 			t.Fatalf("an assertion can run under Apply:\n%s", paths[from])
 		}
 		for _, call := range from.calls {

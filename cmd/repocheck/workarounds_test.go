@@ -94,7 +94,8 @@ func (c codeTable) check(t *testing.T) {
 			}
 		}
 		for _, issue := range cells[c.code+1 : c.cells-1] {
-			if issue = strings.TrimSpace(issue); issue != "" && !strings.Contains(page, "\n"+issue+": https://") {
+			issue = strings.TrimSpace(issue)
+			if issue != "" && !strings.Contains(page, "\n"+issue+": https://") {
 				t.Errorf("%s has no link for issue %s", c.page, issue)
 			}
 		}

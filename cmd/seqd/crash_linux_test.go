@@ -39,7 +39,8 @@ func TestCrashIsNotUsageError(t *testing.T) {
 		cmd := exec.CommandContext(ctx, self, "-test.run=^"+t.Name()+"$")
 		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), variable+"="+name, "GOTRACEBACK=")
 		out, err := cmd.CombinedOutput()
-		if cancel(); cmd.ProcessState == nil {
+		cancel()
+		if cmd.ProcessState == nil {
 			t.Fatal(err)
 		}
 		if cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGABRT ||

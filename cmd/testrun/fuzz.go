@@ -38,7 +38,8 @@ func (r *runner) fuzz(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if names = slices.DeleteFunc(names, func(name string) bool { return !only.MatchString(name) }); len(names) == 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return !only.MatchString(name) })
+		if len(names) == 0 {
 			continue
 		}
 		built, variant, flags := []program{p}, "fuzz", []string{"-fuzz=."} // go test accepts -fuzz for only one package.

@@ -101,7 +101,8 @@ func (r *runner) parse(mode string, args []string) error {
 		if err := flags.Parse(args); err != nil {
 			return err
 		}
-		if args = flags.Args(); len(args) > 0 {
+		args = flags.Args()
+		if len(args) > 0 {
 			r.patterns, args = append(r.patterns, args[0]), args[1:]
 		}
 	}

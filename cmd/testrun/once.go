@@ -164,7 +164,8 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 	var running sync.WaitGroup
 	slots := make(chan struct{}, atOnce)
 	for _, j := range jobs {
-		if slots <- struct{}{}; ctx.Err() != nil {
+		slots <- struct{}{}
+		if ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {

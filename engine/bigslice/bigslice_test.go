@@ -33,7 +33,8 @@ func TestGrowthIsRare(t *testing.T) {
 	list := make([]int, 0, step)
 	for i := range 1000 * step {
 		before := cap(list)
-		if list = Append(list, i); cap(list) != before {
+		list = Append(list, i)
+		if cap(list) != before {
 			grown++
 		}
 	}

@@ -178,7 +178,8 @@ func TestAgainstMap(t *testing.T) {
 		s, m := &Set{}, &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
 		copies := map[*Set]*model{}
 		for i := range 16000 {
-			if step(t, rng, s, m, i/4000%2 == 1); i%1000 == 0 {
+			step(t, rng, s, m, i/4000%2 == 1)
+			if i%1000 == 0 {
 				copies[s.Snapshot()] = m.clone()
 			}
 		}
@@ -369,7 +370,8 @@ func TestWorkIsBounded(t *testing.T) {
 		t.Errorf("deleting a key examines %d requests", examined)
 	}
 	root := s.Snapshot().keys.root
-	if s.Resume(ascending, 10); s.keys.root != root {
+	s.Resume(ascending, 10)
+	if s.keys.root != root {
 		t.Error("skipping copies the keys")
 	}
 	keys := []string{"00000007"}

@@ -40,7 +40,8 @@ func (d *Decoder) Add(in Node) error {
 		if err != nil {
 			return err
 		}
-		if n.children[i] = child.node; child.node != nil {
+		n.children[i] = child.node
+		if child.node != nil {
 			n.count, n.bytes = n.count+child.count, n.bytes+child.bytes
 		}
 	}

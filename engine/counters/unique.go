@@ -73,7 +73,8 @@ func (s *Set) index(key string, values []int64) {
 	slices.Sort(values)
 	var bits int64
 	for i, v := range values {
-		if bits |= bitOf(v); i == len(values)-1 || values[i+1]>>6 != v>>6 {
+		bits |= bitOf(v)
+		if i == len(values)-1 || values[i+1]>>6 != v>>6 {
 			s.setBits(wordName(nil, key, v), bits)
 			bits = 0
 		}

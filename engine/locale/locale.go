@@ -25,7 +25,8 @@ func Stored(name string) string {
 // Collate returns the LC_COLLATE that a database gets if it requests the given one. The second result is false if
 // seqd does not have the requested sort order.
 func Collate(name string) (stored string, supported bool) {
-	if name = Stored(name); name == "" || Equal(name, Unicode) {
+	name = Stored(name)
+	if name == "" || Equal(name, Unicode) {
 		return name, true
 	}
 	return "", false

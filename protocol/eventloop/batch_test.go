@@ -28,7 +28,8 @@ func TestSendAndDisownWithFullSocket(t *testing.T) {
 			t.Fatal("SendAndDisown = false, want the poller to accept the response")
 		}
 		clear(answer)
-		if l.send(); !c.notify() { // the connection was not disowned, so serve writes the rest
+		l.send()
+		if !c.notify() { // the connection was not disowned, so serve writes the rest
 			break
 		}
 		c.drained = true

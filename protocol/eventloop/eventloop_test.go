@@ -28,7 +28,8 @@ func pair(t *testing.T) (client net.Conn, c *Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c = Adopt(accepted); c == nil {
+	c = Adopt(accepted)
+	if c == nil {
 		t.Fatal("a socket was not adopted")
 	}
 	t.Cleanup(func() { _ = client.Close() })

@@ -46,7 +46,8 @@ func (l *listener) tryAccept() (*Conn, error) {
 	for err == unix.EINTR || err == unix.ECONNABORTED {
 		fd, remote, err = syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 	}
-	if s.drained = err == unix.EAGAIN; s.drained {
+	s.drained = err == unix.EAGAIN
+	if s.drained {
 		return nil, ErrWouldBlock
 	}
 	if err != nil {

@@ -49,7 +49,8 @@ func TestListener(t *testing.T) {
 			welcome()
 		}
 		dial()
-		if welcome(); want == net.ErrClosed {
+		welcome()
+		if want == net.ErrClosed {
 			_ = l.Close()
 		} else {
 			_ = l.SetDeadline(time.Unix(1, 0))

@@ -77,7 +77,8 @@ func (p *poller) tryNested(uintptr) bool {
 		signalResumed()
 		return false
 	}
-	if w.found = p.poll(); w.found == 0 {
+	w.found = p.poll()
+	if w.found == 0 {
 		w.turn = time.Time{}
 	}
 	return w.found > 0

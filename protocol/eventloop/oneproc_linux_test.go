@@ -36,7 +36,8 @@ func TestOneProc(t *testing.T) {
 			for range 100 { // One batch makes round trips count as frequent, however slowly this loop runs.
 				oneproc.Count(oneproc.Append)
 			}
-			if ask(t, light, 'a'); runtime.GOMAXPROCS(0) == 1 {
+			ask(t, light, 'a')
+			if runtime.GOMAXPROCS(0) == 1 {
 				return true
 			}
 		}
@@ -56,7 +57,8 @@ func TestOneProc(t *testing.T) {
 		t.Error("the process has one P while a handed-off owner runs")
 	}
 	close(release)
-	if asking.Wait(); !load(time.Minute) {
+	asking.Wait()
+	if !load(time.Minute) {
 		t.Error("the process kept all Ps after the owner had finished")
 	}
 }

@@ -30,7 +30,8 @@ func established(conn syscall.Conn) (open bool, err error) {
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		var info *unix.TCPConnectionInfo
-		if info, failed = unix.GetsockoptTCPConnectionInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO); failed == nil {
+		info, failed = unix.GetsockoptTCPConnectionInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO)
+		if failed == nil {
 			open = info.State == stateEstablished
 		}
 	})

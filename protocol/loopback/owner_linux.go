@@ -211,7 +211,8 @@ func established(conn syscall.Conn) (open bool, err error) {
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		var info *unix.TCPInfo
-		if info, failed = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); failed == nil {
+		info, failed = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		if failed == nil {
 			open = info.State == stateEstablished
 		}
 	})

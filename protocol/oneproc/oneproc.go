@@ -108,7 +108,8 @@ func (g *governor) beside(f func()) {
 	lend := func(n int) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if g.lent += n; g.active.Load() {
+		g.lent += n
+		if g.active.Load() {
 			g.setProcs(1 + g.lent)
 		}
 	}
@@ -184,7 +185,8 @@ func (g *governor) watch() {
 		if saturated || usage > maxUsageToEnter || g.holds.Load() > 0 || g.scanSize() > maxScan {
 			g.leave()
 		}
-		if wait--; g.disturbed.Swap(false) {
+		wait--
+		if g.disturbed.Swap(false) {
 			wait = max(wait, calmChecks)
 		}
 		if saturated {

@@ -61,7 +61,8 @@ func TestBesideLendsAProc(t *testing.T) {
 	simulate(t, func(m *machine) {
 		m.beside(func() {
 			m.expect(allProcs, "before the mode")
-			if m.calm(); m.procs.Load() != 2 {
+			m.calm()
+			if m.procs.Load() != 2 {
 				t.Errorf("the mode began with %d Ps during the work", m.procs.Load())
 			}
 		})
@@ -88,7 +89,8 @@ func TestOnlyFrequentTripsUseOneProc(t *testing.T) {
 		time.Sleep(time.Second)
 		m.expect(allProcs, "when idle")
 		polls := m.polls.Load()
-		if time.Sleep(time.Hour); m.polls.Load() != polls {
+		time.Sleep(time.Hour)
+		if m.polls.Load() != polls {
 			m.t.Error("an idle process polls")
 		}
 		m.calm()

@@ -87,8 +87,11 @@ func (in *input) fill(n int) error {
 		}
 		if m > 0 {
 			empty = 0
-		} else if empty++; empty == 100 {
-			return io.ErrNoProgress
+		} else {
+			empty++
+			if empty == 100 {
+				return io.ErrNoProgress
+			}
 		}
 	}
 	return nil
@@ -124,7 +127,8 @@ func (in *input) dropBuffer() {
 
 // pool returns the buffer pool to use for the next read, based on the size of recent reads.
 func (in *input) pool() *sync.Pool {
-	if in.crowded = in.crowded && in.shortReads <= maxShortReads || in.filledUp; in.crowded {
+	in.crowded = in.crowded && in.shortReads <= maxShortReads || in.filledUp
+	if in.crowded {
 		return largeBuffers
 	}
 	return smallBuffers

@@ -165,7 +165,8 @@ func (c *Conn) Wake() {
 // loop. It reports whether it ran f.
 func (c *Conn) Borrow(f func()) (idle bool) {
 	return c.loop != nil && c.loop.Borrow(func() {
-		if idle = !c.Ready(); idle { // A suspended connection still holds its request.
+		idle = !c.Ready()
+		if idle { // A suspended connection still holds its request.
 			c.messages = nil
 			f()
 		}

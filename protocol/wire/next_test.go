@@ -88,11 +88,13 @@ func TestWake(t *testing.T) {
 	pairs(t, func(t *testing.T, client net.Conn, c *Conn) {
 		for range 100 {
 			c.Wake()
-			if next(t, c); c.Ready() {
+			next(t, c)
+			if c.Ready() {
 				t.Fatal("Ready = true after Wake without input, want false")
 			}
 			go c.Wake()
-			if next(t, c); c.Ready() {
+			next(t, c)
+			if c.Ready() {
 				t.Fatal("Ready = true after Wake without input, want false")
 			}
 		}

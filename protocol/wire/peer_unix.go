@@ -19,7 +19,8 @@ func (c *Conn) PeerGone() bool {
 	gone := false
 	var one [1]byte
 	err = raw.Control(func(fd uintptr) {
-		if gone = hungUp(fd); gone || c.tls != nil {
+		gone = hungUp(fd)
+		if gone || c.tls != nil {
 			return
 		}
 		n, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)

@@ -111,7 +111,8 @@ func (c *Conn) readLarge(typ byte, size int) error {
 		if err == nil && c.in.buffered() < n {
 			c.in.makeRoom(n) // The owner may hold a CPU time slice for this allocation, but not for the read.
 		}
-		if c.out.owner.BeforeWait(0); err != nil {
+		c.out.owner.BeforeWait(0)
+		if err != nil {
 			return c.reject(typ, size, sqlstate.From(err))
 		}
 	}
@@ -127,7 +128,8 @@ func (c *Conn) reject(typ byte, size int, cause *sqlstate.Error) error {
 	for {
 		n := min(size, c.in.buffered())
 		c.in.discard(n)
-		if size -= n; size == 0 {
+		size -= n
+		if size == 0 {
 			return &Malformed{Type: typ, Err: cause}
 		}
 		if err := c.in.fill(1); err != nil {

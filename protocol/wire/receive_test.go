@@ -153,7 +153,8 @@ func serveNothing(c *Conn) {
 				continue
 			}
 			c.SendError(bad.Err)
-			if skipping = bad.Extended(); !skipping {
+			skipping = bad.Extended()
+			if !skipping {
 				ready()
 			}
 			continue

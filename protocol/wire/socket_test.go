@@ -80,7 +80,8 @@ func idle(t *testing.T, c *Conn) {
 	if err := c.in.fill(1); !IsTimeout(err) {
 		t.Fatalf("got %v, want a timeout", err)
 	}
-	if c.dropMessage(); c.in.buf != nil || c.in.lent != nil || c.message != nil {
+	c.dropMessage()
+	if c.in.buf != nil || c.in.lent != nil || c.message != nil {
 		t.Errorf("an idle connection holds a buffer of %d bytes", len(c.in.buf))
 	}
 	if err := c.SetReadDeadline(time.Time{}); err != nil {

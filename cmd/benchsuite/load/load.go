@@ -140,7 +140,8 @@ func RunAtRate(pools []*Pool, rate float64, d time.Duration, tallies []*Tally) e
 	// A Poisson process whose events are assigned at random yields an independent Poisson process for each pool.
 	meanGap := float64(time.Second) / rate / float64(len(pools))
 	for due, end := time.Now(), time.Now().Add(d); ; {
-		if due = due.Add(time.Duration(rand.ExpFloat64() * meanGap)); due.After(end) {
+		due = due.Add(time.Duration(rand.ExpFloat64() * meanGap))
+		if due.After(end) {
 			break
 		}
 		if err := l.serveUntil(due); err != nil {

@@ -119,7 +119,8 @@ func (s *sqlSession) receive(in []byte, out *[]byte) (rest []byte, done bool, er
 		}
 		switch body := in[header:size]; in[0] {
 		case 'D':
-			if s.rows++; s.step+1 < len(s.Script) {
+			s.rows++
+			if s.step+1 < len(s.Script) {
 				err = s.remember(body)
 			}
 		case 'E':

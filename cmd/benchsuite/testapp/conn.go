@@ -49,7 +49,8 @@ func (c *conn) query(ctx context.Context, rows int64, sql string, args ...any) (
 		return ""
 	}
 	r := c.send(ctx, sql, args)
-	if c.fail(sql, r.Err); c.err == nil && r.CommandTag.RowsAffected() != rows {
+	c.fail(sql, r.Err)
+	if c.err == nil && r.CommandTag.RowsAffected() != rows {
 		c.fail(sql, fmt.Errorf("the result is %q, but %d rows were expected", r.CommandTag, rows))
 	}
 	if len(r.Rows) == 0 {

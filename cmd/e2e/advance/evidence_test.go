@@ -314,7 +314,8 @@ func TestRestoredPositionsAreEvidence(t *testing.T) {
 	wantWarning(t, out, "the queries return no IDs")
 	tooltest.WantLine(t, out, "warning: keyed: ", "do not return 1 of the 2 keys")
 
-	if out += tooltest.Seqd(t, 0, "advance", file, "--check"); strings.Contains(out, "warning: unused") {
+	out += tooltest.Seqd(t, 0, "advance", file, "--check")
+	if strings.Contains(out, "warning: unused") {
 		t.Errorf("false alarm:\n%s", out)
 	}
 }

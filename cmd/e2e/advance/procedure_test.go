@@ -104,7 +104,8 @@ func (c *company) wantGapless() {
 		var stored *int64
 		must.OK(c.t, db.Conn.QueryRow(c.t.Context(), "SELECT number_key, number FROM documents WHERE id = $1", fmt.Sprint(id)).Scan(&key, &stored))
 		n := c.ids.Number("SELECT nextval('invoices', $1, $2)", key, fmt.Sprint(id))
-		if numbers[key] = append(numbers[key], n); stored != nil && *stored != n {
+		numbers[key] = append(numbers[key], n)
+		if stored != nil && *stored != n {
 			c.t.Errorf("document %d has the number %d, but its retry returns %d", id, *stored, n)
 		}
 	}

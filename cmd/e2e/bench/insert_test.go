@@ -61,7 +61,8 @@ func testMeasuresInserts(t *testing.T, dsns []string) {
 	drawn := map[int]int64{}
 	for _, s := range r.Samples {
 		at := r.Points[s.Point]
-		if drawn[s.Target] += s.Drawn; !at.Insert || s.Values != s.Statements*int64(at.Batch) || len(s.Errors) > 0 {
+		drawn[s.Target] += s.Drawn
+		if !at.Insert || s.Values != s.Statements*int64(at.Batch) || len(s.Errors) > 0 {
 			t.Errorf("%s, %s: the sample has errors or inconsistent counts: %+v", r.Targets[s.Target].Name, at, s)
 		}
 		checkLosses(t, r.Targets[s.Target], at, s)

@@ -158,7 +158,8 @@ func compare(seqd, pg *server, queries [][]string, tables int) {
 		ratios = append(ratios, ours/theirs)
 		fmt.Printf("%-52s %8d %10.2f %10.2f %7.2f%s\n", q[0]+" "+q[1], rows, ours, theirs, ours/theirs, note)
 	}
-	if slices.Sort(ratios); len(ratios) > 0 {
+	slices.Sort(ratios)
+	if len(ratios) > 0 {
 		fmt.Printf("\n%d queries: median ratio %.2f, highest %.2f, %d above %d\n", len(ratios), ratios[len(ratios)/2], slices.Max(ratios), misses, target)
 	}
 }

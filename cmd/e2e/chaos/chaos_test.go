@@ -79,7 +79,8 @@ func draw(random *rand.Rand, deck []fault) (pass []fault) {
 	drawn := map[string]int{}
 	for _, i := range random.Perm(len(deck)) {
 		f := deck[i]
-		if drawn[f.family]++; f.family == "" || drawn[f.family] <= variantsPerPass {
+		drawn[f.family]++
+		if f.family == "" || drawn[f.family] <= variantsPerPass {
 			pass = append(pass, f)
 		}
 	}

@@ -82,7 +82,8 @@ func checkKeys(h history) (found []finding) {
 				counters.add(o, seqhistory.Unanswered, []value{{source: a.key}})
 			}
 			c := &counters[a.key][requests[id]]
-			switch c.Begin = min(c.Begin, o.start); {
+			c.Begin = min(c.Begin, o.start)
+			switch {
 			case o.outcome != committed:
 			case c.Op == seqhistory.Unanswered:
 				c.Op, c.First, c.Last, c.End, c.Source = seqhistory.Next, a.n, a.n, o.end, o

@@ -75,7 +75,8 @@ func (c *client) start(workload string) *txn {
 	if c.impatient {
 		// The limits range from a fraction of a commit's latency to a good part of a fault's duration.
 		limit := time.Millisecond + c.upTo(pick(c.rand, []time.Duration{3 * time.Millisecond, 30 * time.Millisecond, time.Second}))
-		switch c.cancelAfter = 0; c.rand.IntN(8) {
+		c.cancelAfter = 0
+		switch c.rand.IntN(8) {
 		case 0:
 			t.setTimeout(limit)
 		case 1:
@@ -209,7 +210,8 @@ func (t *txn) run(statements ...string) bool {
 func (t *txn) finish() {
 	t.end = t.c.r.now()
 	if c := t.c; c.conn != nil && c.conn.TxStatus() != 'I' {
-		if t.aborted = false; !t.exec("ROLLBACK") {
+		t.aborted = false
+		if !t.exec("ROLLBACK") {
 			c.disconnect()
 		}
 	}

@@ -87,7 +87,8 @@ func (f fault) withSecond(at joinStep, second fault) fault {
 			victim = n.leader
 		}
 		err := b.rejoinUntil(victim, at)
-		if injected = err == nil; injected {
+		injected = err == nil
+		if injected {
 			err = second.inject(b, b.rejoin.roles)
 			time.Sleep(2 * time.Second) // Even the shortest round outlasts an election timeout.
 		}

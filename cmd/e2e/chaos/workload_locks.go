@@ -122,7 +122,8 @@ func (c *client) leaseWorkerID(pool string, keep func() bool) {
 	t.hold = &hold{lock: "worker ID " + number + " of " + pool, from: c.r.now(), to: sent + workerLease}
 	args := fmt.Sprintf("('%s', %s, %d)", pool, number, token)
 	for c.conn != nil && lastCode(t.op) != expired && keep() {
-		if sent, t.aborted = c.r.now(), false; t.exec("SELECT seqd.renew" + args) {
+		sent, t.aborted = c.r.now(), false
+		if t.exec("SELECT seqd.renew" + args) {
 			t.hold.to = sent + workerLease
 		}
 	}

@@ -104,7 +104,8 @@ func (g *generator) option(name, defaultValue string, values ...string) string {
 }
 
 func (g *generator) chooseOptions(client string, from bool) {
-	if g.format = g.pick("text", "text", "csv", "csv", "csv", "binary"); g.newer && g.format == "binary" {
+	g.format = g.pick("text", "text", "csv", "csv", "csv", "binary")
+	if g.newer && g.format == "binary" {
 		g.format = "text"
 	}
 	g.options, g.encoding = []string{"FORMAT " + g.format}, client
@@ -112,11 +113,13 @@ func (g *generator) chooseOptions(client string, from bool) {
 		g.option("ENCODING", "", "LATIN1", "UTF8")
 		return
 	}
-	if g.encoding = g.option("ENCODING", client, encodings...); g.encoding == "GBK" && !from {
+	g.encoding = g.option("ENCODING", client, encodings...)
+	if g.encoding == "GBK" && !from {
 		g.chooseOptions(client, from) // PostgreSQL writes arbitrary bytes after a GBK field that ends with a euro sign.
 		return
 	}
-	if g.head = g.option("HEADER", "off", "on", "off", "match"); g.head == "match" && !from {
+	g.head = g.option("HEADER", "off", "on", "off", "match")
+	if g.head == "match" && !from {
 		g.options = g.options[:len(g.options)-1]
 	}
 	if g.format == "text" {
@@ -198,7 +201,8 @@ func (g *generator) field(value string) string {
 		return value
 	}
 	value = strings.NewReplacer(append(pairs, g.quote, g.escape+g.quote, g.escape, g.escape+g.escape)...).Replace(value)
-	if value = g.quote + value + g.quote; g.oneIn(15) {
+	value = g.quote + value + g.quote
+	if g.oneIn(15) {
 		return g.pick(" ", "") + value + g.pick(" ", "x")
 	}
 	return value

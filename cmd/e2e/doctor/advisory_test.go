@@ -61,7 +61,8 @@ func testIncompleteFix(p patient) {
 	p.contains(out, "After the fix, inserts can still fail, because CHECK constraint t_id_check",
 		"\napplied: public.t_id_seq (behind). Inserts can still fail: public.t_id_seq returns 51 next")
 	execute(p.T, p.conn, "SELECT setval('t_id_seq', 1)")
-	if out += p.doctor(0, "--fix", "--yes", "--skip", "rejected"); strings.Contains(out, "fixed:") {
+	out += p.doctor(0, "--fix", "--yes", "--skip", "rejected")
+	if strings.Contains(out, "fixed:") {
 		p.Error(out)
 	}
 }

@@ -77,7 +77,8 @@ func (d inspected) asides(db *pginspect.Database) (lines []string) {
 		limit, _ := s.Capacity()
 		line := fmt.Sprintf("%s: %.0e %.0e", s.Name, float64(limit), float64(s.Ceiling()))
 		for _, a := range s.SetAside() {
-			if line += " " + a.Column.String(); slices.Contains(s.Copies, a.Column) {
+			line += " " + a.Column.String()
+			if slices.Contains(s.Copies, a.Column) {
 				line += " (copy)"
 			}
 		}

@@ -23,7 +23,8 @@ CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO pg_database_owner`)
 	execute(p.T, p.conn, out)
 	p.expect("SELECT array_agg(roleid::regrole::text ORDER BY roleid::regrole::text) FROM pg_auth_members WHERE member = 'mover'::regrole",
 		"{landlord,owner8,pg_read_all_data}")
-	if p.contains(out, "is a member of postgres, which is a superuser"); strings.Count(out, "-- Not granted: ") != len(powers) {
+	p.contains(out, "is a member of postgres, which is a superuser")
+	if strings.Count(out, "-- Not granted: ") != len(powers) {
 		p.Errorf("want a comment for each omitted owner:\n%s", out)
 	}
 }
@@ -66,7 +67,8 @@ INSERT INTO checked DEFAULT VALUES; INSERT INTO parent DEFAULT VALUES; INSERT IN
 	refused(strings.Join(reports[0].Findings[0].SQL, ";"))
 	out, err := author.psql(pasted(report))
 	must.OK(p, err)
-	if p.expect(widened, "{checked,child,parent,plain}"); p.Failed() {
+	p.expect(widened, "{checked,child,parent,plain}")
+	if p.Failed() {
 		p.Log(out)
 	}
 

@@ -144,7 +144,8 @@ func (p *page) find(selector string) (found []*block, err error) {
 // note applies a note to the selected blocks.
 func (p *page) note(line string, selected []*block, wholePage bool) error {
 	key, value, _ := strings.Cut(line, ":")
-	if value = strings.TrimSpace(value); value == "" {
+	value = strings.TrimSpace(value)
+	if value == "" {
 		return errors.New("has no value")
 	}
 	switch {

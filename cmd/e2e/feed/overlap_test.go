@@ -58,7 +58,8 @@ func TestOverlapsAreRepairedAndReported(t *testing.T) {
 			insertOrders(t, a, 10)
 			insertOrders(t, b, 10)
 			for i, step := range c.steps {
-				if run(t, a.dsn(), step); i < len(c.steps)-1 {
+				run(t, a.dsn(), step)
+				if i < len(c.steps)-1 {
 					once(t, args)
 				}
 			}

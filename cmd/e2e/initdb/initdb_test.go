@@ -270,7 +270,8 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 		t.Helper()
 		out := ""
 		for range seqdserver.Attempts() {
-			if out, _ = seqdserver.Run(append(args, "--node", peers[0])...); strings.Contains(out, want) {
+			out, _ = seqdserver.Run(append(args, "--node", peers[0])...)
+			if strings.Contains(out, want) {
 				return
 			}
 		}

@@ -58,7 +58,8 @@ func TestPodListensOnIPv6(t *testing.T) {
 	ports := 0
 	for _, v := range set.Spec.Template.Spec.Containers[0].Env {
 		if strings.HasSuffix(v.Name, "_LISTEN") {
-			if ports++; !strings.HasPrefix(v.Value, ":") {
+			ports++
+			if !strings.HasPrefix(v.Value, ":") {
 				t.Errorf("%s is %s, want an address without a host", v.Name, v.Value)
 			}
 		}

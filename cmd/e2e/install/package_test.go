@@ -51,13 +51,15 @@ func growth(s *site) {
 	s.follow("docs/backup-and-recovery.md", "Taking a backup")
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	s.endHold()
-	if c.nextvalAt(1); c.last != 524289 { // A restore advances an unused sequence by 524,288.
+	c.nextvalAt(1)
+	if c.last != 524289 { // A restore advances an unused sequence by 524,288.
 		t.Errorf("the first value after the restore is %d, want 524289", c.last)
 	}
 	s.provide(2)
 	s.provide(3)
 	s.follow("docs/clusters.md", "Growing from one node to three")
-	if c.nextvalAt(1, 2, 3); c.last != 524292 {
+	c.nextvalAt(1, 2, 3)
+	if c.last != 524292 {
 		t.Errorf("adding nodes skipped values: the last value is %d, want 524292", c.last)
 	}
 	s.serviceOwnsItsFiles()

@@ -170,7 +170,8 @@ func testVariables(p podman) {
 		p.t.Errorf("a login with a wrong password: %v, want 28P01\n%s", err, out)
 	}
 	info, err := os.Stat(filepath.Join(p.dir, "root/volumes/private/_data"))
-	if must.OK(p.t, err); info.Mode().Perm() != 0o700 {
+	must.OK(p.t, err)
+	if info.Mode().Perm() != 0o700 {
 		p.t.Errorf("the data directory has the mode %v, want 0700", info.Mode())
 	}
 	p.expect("", "exec", "--user", "1234", "seqd", "sh", "-c", "pg_isready -q") // This user cannot enter the working directory.

@@ -24,7 +24,8 @@ type step struct {
 // noteOutcome tells the generator whether the statement has succeeded.
 func (s step) noteOutcome(succeeded bool) {
 	for _, o := range s.objects {
-		if o.failures[s.kind]++; succeeded {
+		o.failures[s.kind]++
+		if succeeded {
 			delete(o.failures, s.kind)
 		}
 	}
@@ -147,7 +148,8 @@ func (c *client) send() {
 			c.names[text] = name
 		}
 		result := c.conn.ExecPrepared(ctx, c.names[text], nil, nil, nil).Read()
-		if q.err = result.Err; q.err == nil {
+		q.err = result.Err
+		if q.err == nil {
 			q.results = append(q.results, textRows(result))
 		}
 	default:

@@ -35,7 +35,8 @@ func (g *gate) pass(call string) {
 	if !g.armed || g.committed || g.budget == unlimited || calledByRegistry() {
 		return
 	}
-	if g.budget--; g.budget < 0 {
+	g.budget--
+	if g.budget < 0 {
 		resume := make(chan struct{})
 		g.at, g.resume = call, resume
 		g.mu.Unlock()
@@ -64,7 +65,8 @@ func (g *gate) arm(on bool) {
 func (g *gate) allow(calls int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.budget = calls; g.at != "" {
+	g.budget = calls
+	if g.at != "" {
 		g.at = ""
 		close(g.resume)
 	}

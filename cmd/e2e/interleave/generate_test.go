@@ -102,7 +102,8 @@ func (r *run) weighted(weight func(int) float64) (chosen int) {
 	var total float64
 	for i := range generators {
 		if w := weight(i); w > 0 {
-			if total += w; r.chance(w / total) {
+			total += w
+			if r.chance(w / total) {
 				chosen = i
 			}
 		}
@@ -185,7 +186,8 @@ func (g *builder) try() bool {
 		g.kind = next.kind
 		next.build(g)
 	}
-	if c.previous = ending; g.alone {
+	c.previous = ending
+	if g.alone {
 		g.steps, g.alone = nil, false
 	}
 	return len(g.steps) > 0
@@ -200,11 +202,13 @@ func (g *builder) request() *request {
 	q := &request{form: pick(r, simple, simple, simple, simple, simple, simple, prepared, prepared, block, caught)}
 	for !g.alone && q.form != prepared && (q.form != simple || r.chance(0.1)) && r.chance(0.6) {
 		more := &builder{run: r, c: c}
-		if more.generate(); !more.alone {
+		more.generate()
+		if !more.alone {
 			g.steps = append(g.steps, more.steps...)
 		}
 	}
-	if q.steps = g.steps; g.alone || q.form == prepared && len(q.steps) > 1 {
+	q.steps = g.steps
+	if g.alone || q.form == prepared && len(q.steps) > 1 {
 		q.form = simple
 	}
 	return q
@@ -222,7 +226,8 @@ func (g *builder) generate() {
 		create(g)
 		return
 	}
-	if visible = visible[max(0, len(visible)-p.sequences):]; !slices.Contains(visible, c.focus) || g.chance(0.1) {
+	visible = visible[max(0, len(visible)-p.sequences):]
+	if !slices.Contains(visible, c.focus) || g.chance(0.1) {
 		c.focus = pick(g.run, visible...)
 	}
 	g.use(c.focus)
@@ -245,7 +250,8 @@ func (g *builder) generate() {
 	} else if !allocate && c.change != nil && g.o.failures[c.change.kind] == 0 && g.chance(p.repeats) {
 		chosen = c.change
 	}
-	if g.kind, c.previous = chosen.kind, chosen.class; chosen.class > keyed && chosen.class != sessional {
+	g.kind, c.previous = chosen.kind, chosen.class
+	if chosen.class > keyed && chosen.class != sessional {
 		c.change = chosen
 	}
 	chosen.build(g)
@@ -257,7 +263,8 @@ var controlKinds = []string{"BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE
 func (g *builder) control() {
 	c, p := g.c, &g.profile
 	add := func(kind, rest string, effect func(*effect)) {
-		if g.kind, c.previous = kind, ending; kind == "BEGIN" || kind == "SAVEPOINT" {
+		g.kind, c.previous = kind, ending
+		if kind == "BEGIN" || kind == "SAVEPOINT" {
 			c.previous = starting
 		}
 		g.global(kind+rest, effect)
@@ -310,7 +317,8 @@ func (r *run) setUp() {
 		create(g)
 		r.must(r.exec(c, g.steps...))
 		g.steps = nil
-		if g.maybeLoadPosition(g.o); len(g.steps) > 0 {
+		g.maybeLoadPosition(g.o)
+		if len(g.steps) > 0 {
 			_ = r.exec(c, g.steps...) // The model checks the error.
 		}
 	}
@@ -321,7 +329,8 @@ func (r *run) sweep() {
 	each := func(c *client, build func(*builder), o *object) {
 		g := &builder{run: r, c: c, kind: "sweep"}
 		g.use(o)
-		if build(g); len(g.steps) > 0 {
+		build(g)
+		if len(g.steps) > 0 {
 			_ = r.exec(c, g.steps...) // The model checks the error.
 		}
 	}

@@ -139,7 +139,8 @@ func (t *transaction) rollBack(to, now int) {
 			private[e.object] = true
 		case f == nil:
 		case f.end == never || private[e.object]:
-			if f.undoneAt = now; t.unlocked && f.kind == allocated {
+			f.undoneAt = now
+			if t.unlocked && f.kind == allocated {
 				f.kind = void
 			}
 		default:
@@ -223,7 +224,8 @@ func (e *effect) rewrite(o *object) { e.c.log = append(e.c.log, entry{object: o,
 
 // record adds a fact that has taken effect.
 func (e *effect) record(o *object, f fact) *fact {
-	if f.by = e.by; f.event == (event{}) {
+	f.by = e.by
+	if f.event == (event{}) {
 		f.event = e.event
 	}
 	o.facts = append(o.facts, &f)

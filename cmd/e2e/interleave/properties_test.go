@@ -33,7 +33,8 @@ func (r *run) commit(t *transaction) {
 				o.changed[property], o.replaced[[2]string{property, o.committed[property]}] = now, now
 			}
 		}
-		if o.committed = actual; actual["secret"] != "" && !slices.Contains(o.secrets, actual["secret"]) {
+		o.committed = actual
+		if actual["secret"] != "" && !slices.Contains(o.secrets, actual["secret"]) {
 			o.secrets = append(o.secrets, actual["secret"])
 		}
 	}

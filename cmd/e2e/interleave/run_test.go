@@ -106,7 +106,8 @@ func (r *run) schedule() bool {
 		if !slices.Contains(ready, last) || r.chance(r.profile.switches) {
 			last = pick(r, ready...)
 		}
-		if r.turn++; r.chance(r.profile.transfers) {
+		r.turn++
+		if r.chance(r.profile.transfers) {
 			r.changeLeader()
 		}
 		if last.running == nil {
@@ -243,13 +244,15 @@ func (r *run) complete(c *client) {
 	for i, rows := range q.results {
 		s := q.steps[i]
 		s.noteOutcome(true)
-		if r.succeeded[s.kind]++; s.effect != nil {
+		r.succeeded[s.kind]++
+		if s.effect != nil {
 			s.effect(&effect{run: r, event: event{c.id, r.tick(), q.start, end}, c: c, by: s.kind, rows: rows})
 		}
 	}
 	if q.err != nil && len(q.results) < len(q.steps) {
 		s := q.steps[len(q.results)]
-		if s.noteOutcome(false); s.lasting && len(q.results) == len(q.steps)-1 && c.conn.TxStatus() == 'I' {
+		s.noteOutcome(false)
+		if s.lasting && len(q.results) == len(q.steps)-1 && c.conn.TxStatus() == 'I' {
 			s.effect(&effect{run: r, event: event{c.id, r.tick(), q.start, end}, c: c, by: s.kind})
 		}
 	}

@@ -76,7 +76,8 @@ func (w *worker) reach(p point) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if process := w.process; p == w.fault.at {
-		switch w.remaining--; {
+		w.remaining--
+		switch {
 		case w.remaining < 0:
 			_ = process.Kill()
 			return false
@@ -91,7 +92,8 @@ func (w *worker) reach(p point) bool {
 		}
 	}
 	if p == (point{true, 2}) {
-		if w.responses++; w.responses%dropEvery == 0 {
+		w.responses++
+		if w.responses%dropEvery == 0 {
 			w.count(dropped)
 			return false
 		}

@@ -52,7 +52,8 @@ func connect(t *testing.T, node int, database string) client {
 // start creates a database, and returns sessions on two nodes.
 func start(t *testing.T) (a, b client) {
 	c := connect(t, 0, "postgres")
-	if databases++; databases == 1 {
+	databases++
+	if databases == 1 {
 		c.expect("CREATE ROLE a; CREATE ROLE b", "")
 	}
 	name := fmt.Sprint("d", databases)
@@ -137,7 +138,8 @@ func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
 	watcher := connect(t, 0, a.database)
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		results, err := watcher.conn.Exec(t.Context(), "SELECT FROM sequence_keys LIMIT 1").ReadAll()
-		if must.OK(t, err); results[0].CommandTag.RowsAffected() > 0 {
+		must.OK(t, err)
+		if results[0].CommandTag.RowsAffected() > 0 {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatal("no batch was committed")

@@ -16,7 +16,8 @@ func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 	results, err := c.Exec(t.Context(), sql).ReadAll()
 	got := codeOf(err)
 	if err == nil {
-		if got = ""; len(results[len(results)-1].Rows) > 0 {
+		got = ""
+		if len(results[len(results)-1].Rows) > 0 {
 			got = string(results[len(results)-1].Rows[0][0])
 		}
 	}

@@ -109,7 +109,8 @@ func repeat(ctx context.Context, b *testing.B, conn *pgconn.PgConn, sql string, 
 	for more := true; more; more = pause(ctx) {
 		began := time.Now()
 		if err := exec(conn, sql); err != nil {
-			if r.errors++; !reported.Swap(true) {
+			r.errors++
+			if !reported.Swap(true) {
 				b.Errorf("%s: %v", sql, err)
 			}
 		}

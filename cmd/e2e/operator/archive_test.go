@@ -200,7 +200,8 @@ func (w *world) restoreIfFenced() (fenced bool) {
 	probe := newClient("postgres", w.nodes, w.seed, 0)
 	defer probe.close()
 	w.await("the cluster serves or is fenced", func() bool {
-		if fenced = isFenced(w.nodes); fenced {
+		fenced = isFenced(w.nodes)
+		if fenced {
 			return true
 		}
 		_, err := probe.call(w.t.Context(), archivedCall)

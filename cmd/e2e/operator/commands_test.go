@@ -106,7 +106,8 @@ func (w *world) retry(n *node, database, sql string) (rows [][][]byte, err error
 	for range seqdserver.Attempts() {
 		var more [][][]byte
 		more, err = w.query(n, database, sql)
-		if rows = append(rows, more...); !isTransient(err) {
+		rows = append(rows, more...)
+		if !isTransient(err) {
 			return rows, err
 		}
 	}

@@ -165,7 +165,8 @@ func (w *world) underLoad(nodes []*node, action func()) {
 			if !k.advance(ctx, c) {
 				return false
 			}
-			if confirmed[i]++; !final {
+			confirmed[i]++
+			if !final {
 				time.Sleep(k.pause)
 			}
 			return final

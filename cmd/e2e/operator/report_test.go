@@ -46,7 +46,8 @@ func (t *tally) of(k *kind) *kindTally {
 
 // note counts a finding, and reports whether it is the first of its name.
 func (t *tally) note(name string, seed uint64) (first bool) {
-	if first = t.findings[name] == nil; first {
+	first = t.findings[name] == nil
+	if first {
 		t.findings[name] = &finding{firstSeed: seed}
 	}
 	t.findings[name].count++

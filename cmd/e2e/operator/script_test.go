@@ -56,7 +56,8 @@ var (
 func shellWords(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		if quoted[i] = word; !needsNoQuotes.MatchString(word) {
+		quoted[i] = word
+		if !needsNoQuotes.MatchString(word) {
 			quoted[i] = `"` + escapeQuoted.Replace(word) + `"`
 		}
 	}

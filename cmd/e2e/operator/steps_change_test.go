@@ -13,7 +13,8 @@ func (w *world) changeAll(change func(about subject) error) {
 	accepted := 0
 	for _, db := range slices.Compact([]*database{w.home(), pick(w, w.databases)}) {
 		for _, k := range db.kinds() {
-			if last = change(subject{db, k}); last == nil {
+			last = change(subject{db, k})
+			if last == nil {
 				accepted++
 			}
 			w.useSequence(subject{db, k})

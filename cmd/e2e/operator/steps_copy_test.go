@@ -141,7 +141,8 @@ func (w *world) copyByDump(c copying, source *database) bool {
 	w.exec(subject{db: db}, "CREATE EXTENSION IF NOT EXISTS seqd_keys")
 	for _, k := range kinds {
 		if l, own := arriving[k], db.lineages[k]; l != nil {
-			if db.lineages[k] = l; c.isException(k, own) {
+			db.lineages[k] = l
+			if c.isException(k, own) {
 				w.tally.exceptions++
 				w.resume(subject{db, k}, false)
 			}
@@ -190,7 +191,8 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 		}
 		w.startAnew(db)
 	default:
-		if db = pick(w, w.databases); db == w.home() || db == source {
+		db = pick(w, w.databases)
+		if db == w.home() || db == source {
 			db = w.createMigrated()
 			w.use(db)
 		}

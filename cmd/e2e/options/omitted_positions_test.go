@@ -54,7 +54,8 @@ func TestDumpThatOmitsPositions(t *testing.T) {
 			}
 		}
 		for flags, want := range map[string]int{"": 0, noUnlogged: 1, noUnlogged + "--inserts": 1} {
-			if d.omitted("pg_dump", "-v "+flags); strings.Count(d.output, "WARNING:  the dump omits the position") != want {
+			d.omitted("pg_dump", "-v "+flags)
+			if strings.Count(d.output, "WARNING:  the dump omits the position") != want {
 				t.Errorf("%s/pg_dump -v %s does not print %d warnings:\n%s", bin, flags, want, d.output)
 			}
 		}

@@ -149,7 +149,8 @@ func TestOffsetHasOneLock(t *testing.T) {
 			t.Fatal("seqd.remove_key_offset does not wait")
 		}
 	}
-	if holder.exec("COMMIT"); <-removed != "40001" {
+	holder.exec("COMMIT")
+	if <-removed != "40001" {
 		t.Error("seqd.remove_key_offset has removed a concurrent skip")
 	}
 }
@@ -164,7 +165,8 @@ func TestUsedSecretIsFixed(t *testing.T) {
 		if now != "500" && now == last {
 			break
 		}
-		if last = now; time.Now().After(deadline) {
+		last = now
+		if time.Now().After(deadline) {
 			t.Fatal("the nodes do not fill their caches")
 		}
 	}

@@ -295,7 +295,8 @@ func (w *workflow) try(input, program, flags, dsn string) (string, error) {
 	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.bin, program), append(strings.Fields(flags), "-d", dsn)...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &errors
 	out, err := cmd.Output()
-	if w.output = errors.String(); err != nil {
+	w.output = errors.String()
+	if err != nil {
 		return w.output, err
 	}
 	return string(out), nil

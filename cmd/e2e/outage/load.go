@@ -93,7 +93,8 @@ func (l *load) startPersistent(nodes []int) {
 			}
 			if !c.connected() {
 				// A successful login is left out of the calls, because it is reported as part of the reconnection.
-				if c.connect(nodes...); c.connected() {
+				c.connect(nodes...)
+				if c.connected() {
 					c.calls, c.reconnects = c.calls[:len(c.calls)-1], append(c.reconnects, l.now()-began)
 				}
 			}
@@ -107,7 +108,8 @@ func (l *load) startLogins(nodes []int) {
 	l.running.Go(func() {
 		l.every(loginInterval, func() {
 			turn++
-			if c.connect(nodes[turn%len(nodes)]); c.connected() {
+			c.connect(nodes[turn%len(nodes)])
+			if c.connected() {
 				c.nextval()
 				c.close()
 			}
@@ -167,7 +169,8 @@ func (c *client) nextval() {
 // query runs a statement on a new connection, and returns its only column.
 func (l *load) query(node int, sql string, args ...any) ([]int64, error) {
 	c := &client{load: l}
-	if c.connect(node); !c.connected() {
+	c.connect(node)
+	if !c.connected() {
 		return nil, c.calls[0].err
 	}
 	defer c.close()

@@ -72,7 +72,8 @@ func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 	}
 	leader, err := s.Leader()
 	must.OK(t, err)
-	if s.faulty = leader; r.role == follower {
+	s.faulty = leader
+	if r.role == follower {
 		s.faulty = (leader + 1) % nodes
 	}
 	s.others = []int{(s.faulty + 1) % nodes, (s.faulty + 2) % nodes}

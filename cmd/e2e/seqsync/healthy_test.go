@@ -143,7 +143,8 @@ func TestOverlapIsFound(t *testing.T) {
 	tooltest.Sync(from, to, 0)
 	for name, c := range cases {
 		from.Exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.source))
-		if to.Exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.target)); c.updates {
+		to.Exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.target))
+		if c.updates {
 			change(from, "UPDATE "+name+" SET amount = amount")
 		}
 	}
@@ -209,7 +210,8 @@ func TestOmittedSequenceIsBehind(t *testing.T) {
 		out := tooltest.Sync(from, to, 0, flags...)
 		tooltest.WantLine(t, out, "note", "public.late", "omits", "the source's last value is 7")
 		tooltest.WantLine(t, out, "note", "public.t_id_seq", "omits", "contains 3")
-		if tooltest.WantLine(t, out, "note", "public.invoices", "omits", "1 counter per key"); strings.Contains(out, "public.same") {
+		tooltest.WantLine(t, out, "note", "public.invoices", "omits", "1 counter per key")
+		if strings.Contains(out, "public.same") {
 			t.Errorf("a sequence that is up to date was reported:\n%s", out)
 		}
 	}

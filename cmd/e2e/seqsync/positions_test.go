@@ -224,7 +224,8 @@ func BenchmarkSync(b *testing.B) {
 		for first := 0; first < tables; first += perTransaction {
 			sql := &strings.Builder{}
 			for i := first; i < first+perTransaction; i++ {
-				if fmt.Fprintf(sql, "CREATE TABLE t%d (id serial PRIMARY KEY);", i); rows {
+				fmt.Fprintf(sql, "CREATE TABLE t%d (id serial PRIMARY KEY);", i)
+				if rows {
 					fmt.Fprintf(sql, "INSERT INTO t%d VALUES (100);", i)
 				}
 			}

@@ -81,7 +81,8 @@ func randomMigration(r *rand.Rand, table string, from, to *tooltest.Database) mi
 	m := migration{table: table, source: randomDefinition(r)}
 	m.target, m.sql = m.source, m.source.create(table)
 	steps, changed := 0, false
-	if m.ordinary = r.IntN(5) == 0 && min(m.source.highest, -m.source.lowest) > 30000; m.ordinary {
+	m.ordinary = r.IntN(5) == 0 && min(m.source.highest, -m.source.lowest) > 30000
+	if m.ordinary {
 		m.sql += fmt.Sprintf("ALTER SEQUENCE %s_id_seq RESTART %d; INSERT INTO %[1]s SELECT FROM generate_series(1, 50);\n", table, pick(r, -20000, 20000, 7)+r.IntN(5))
 	} else {
 		m.sql += m.source.history(r, table, r.IntN(5))

@@ -153,7 +153,8 @@ func TestRemediesForLabeledSequences(t *testing.T) {
 		last := from.Number("SELECT nextval('s')")
 		wantAdvice(from, to, advice)
 		to.Number(c[2], last)
-		if tooltest.Sync(from, to, 0, "--except", "s"); to.Number("SELECT nextval('s')") <= last {
+		tooltest.Sync(from, to, 0, "--except", "s")
+		if to.Number("SELECT nextval('s')") <= last {
 			t.Errorf("after %q, the target repeats the source's values", advice)
 		}
 	}

@@ -166,7 +166,8 @@ func TestIgnoredHangupStaysIgnored(t *testing.T) {
 
 func TestInterruptedCommandInterruptsTheCaller(t *testing.T) {
 	cmd := command(t, "--", "sh", "-c", "kill -INT $PPID; exec sleep 600")
-	if run(t, cmd); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGINT {
+	run(t, cmd)
+	if cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGINT {
 		t.Errorf("got %v, want death by SIGINT", cmd.ProcessState)
 	}
 }

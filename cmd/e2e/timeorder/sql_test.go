@@ -37,7 +37,8 @@ func TestStatements(t *testing.T) {
 	from := o.last
 	o.everyWay(c)
 	c.exec("COMMIT")
-	if o.everyWay(c); (o.last-from)%50 != 0 {
+	o.everyWay(c)
+	if (o.last-from)%50 != 0 {
 		t.Errorf("%d and %d are not a whole number of increments apart", from, o.last)
 	}
 

@@ -45,7 +45,8 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 			spec = long[arg[2:]]
 		case len(arg) > 1 && arg[0] == '-':
 			arg, value, attached = arg[:2], arg[2:], len(arg) > 2
-			if spec = short[arg[1]]; len(spec) == 1 && attached { // More options follow, as in -Atc.
+			spec = short[arg[1]]
+			if len(spec) == 1 && attached { // More options follow, as in -Atc.
 				args = append([]string{"-" + value}, args...)
 			}
 		default:

@@ -44,7 +44,8 @@ func (t *translator) translateOptions(args []string) (rest []string, err error) 
 		if !ok {
 			return nil, fmt.Errorf("-c %s requires a value", name)
 		}
-		if name = parameterName(name); name != "config_file" {
+		name = parameterName(name)
+		if name != "config_file" {
 			given = append(given, settings.Parameter{Name: name, Value: value})
 		} else if fromFile, err = t.readConfigFile(value); err != nil {
 			return nil, err

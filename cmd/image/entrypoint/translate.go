@@ -203,7 +203,8 @@ func (t *translator) translateNames() error {
 	if user != "" && !t.given("superuser") {
 		t.set("SEQD_SUPERUSER", user)
 	}
-	if database = cmp.Or(database, user); database != "" && !t.given("database") {
+	database = cmp.Or(database, user)
+	if database != "" && !t.given("database") {
 		t.set("SEQD_DATABASE", database)
 	}
 	if t.get("POSTGRES_INITDB_WALDIR") != "" {

@@ -129,7 +129,8 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 			t.note("warning: the data directory %s is not on a volume, so its data is lost when the container is replaced", dir)
 		}
 	}
-	if t.Plan.DataDir = dir; !server {
+	t.Plan.DataDir = dir
+	if !server {
 		return nil
 	}
 	if !t.holdsData(dir) {

@@ -54,7 +54,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	case inline && len(args) == 0:
 		return errors.New("-c requires an argument")
 	case inline:
-		if source, args = strings.NewReader(args[0]), args[1:]; len(args) > 0 {
+		source, args = strings.NewReader(args[0]), args[1:]
+		if len(args) > 0 {
 			name, args = args[0], args[1:]
 		}
 	case len(args) > 0:

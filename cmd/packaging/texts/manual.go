@@ -154,7 +154,8 @@ func roff(text string) string {
 
 // line is like roff, for text at the start of a line, where a period would begin a macro.
 func line(text string) string {
-	if text = roff(text); strings.HasPrefix(text, ".") {
+	text = roff(text)
+	if strings.HasPrefix(text, ".") {
 		return `\&` + text
 	}
 	return text

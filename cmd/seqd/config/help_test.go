@@ -54,7 +54,8 @@ func TestServerHelpIsAbridged(t *testing.T) {
 		}
 	}
 	for _, entry := range strings.Split(text, "\n  --")[1:] {
-		if entry, _, _ = strings.Cut(entry, "\n\n"); strings.Count(entry, "\n") > 1 {
+		entry, _, _ = strings.Cut(entry, "\n\n")
+		if strings.Count(entry, "\n") > 1 {
 			t.Errorf("a flag has more than two lines:\n  --%s", entry)
 		}
 	}

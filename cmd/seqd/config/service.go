@@ -155,7 +155,8 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 	s, _ := readService()
 	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
 		var err error
-		if s, err = d.service(); s == nil {
+		s, err = d.service()
+		if s == nil {
 			return err
 		}
 		if err := checkServiceDataDir(s); err != nil {
@@ -188,7 +189,8 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 	s, _ := readService()
 	if !d.given("data-dir") && !exists(c.Recover.DataDir) {
 		var err error
-		if s, err = d.service(); s == nil {
+		s, err = d.service()
+		if s == nil {
 			return err
 		}
 		switch err := checkServiceDataDir(s); {

@@ -121,7 +121,8 @@ func decodePath(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	if text = unquote(text); text != "" && text != "-" {
+	text = unquote(text)
+	if text != "" && text != "-" {
 		text, err = expandUnlessExists(text)
 		text = kong.ExpandPath(text)
 	}
@@ -312,7 +313,8 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 		return errors.New("the value is empty")
 	}
 	for _, text := range texts {
-		if text = unquote(text); text == "" {
+		text = unquote(text)
+		if text == "" {
 			continue
 		}
 		element := reflect.New(target.Type().Elem()).Elem()

@@ -53,7 +53,8 @@ func describeArchive(n archiveSource, rates func(within time.Duration) []usage.R
 		}
 		var lasts float64
 		if left > 0 {
-			if lasts = float64(left) / r.PerSecond; seq.Values() == engine.TimeValues {
+			lasts = float64(left) / r.PerSecond
+			if seq.Values() == engine.TimeValues {
 				lasts += max(0, attachment.Window-s.Age).Seconds()
 			}
 		}

@@ -43,7 +43,8 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 	}{{time.Second, 0}, {time.Hour, 1}, {time.Hour, 0}, {-time.Hour, 0}, {4 * time.Minute, 1}} {
 		log.Reset()
 		use.Position.State, f.at = sequence.State{LastValue: floor(c.ahead), IsCalled: true}, time.Time{}
-		if f.warnAhead(); strings.Count(log.String(), "ahead of the clock") != c.warnings {
+		f.warnAhead()
+		if strings.Count(log.String(), "ahead of the clock") != c.warnings {
 			t.Errorf("step %d: want %d warnings, got:\n%s", i, c.warnings, &log)
 		}
 	}
@@ -52,13 +53,15 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 	for ahead, want := range map[time.Duration]bool{14 * time.Minute: false, 16 * time.Minute: true} {
 		log.Reset()
 		use.Position.State.LastValue, f.at, f.ahead, f.started = floor(ahead), time.Time{}, nil, time.Now()
-		if f.warnAhead(); (log.Len() > 0) != want {
+		f.warnAhead()
+		if (log.Len() > 0) != want {
 			t.Errorf("%v ahead after a restore: the log has %q", ahead, &log)
 		}
 	}
 	// The clock exhausts the sequence, although it has never been used.
 	use.Position.State, f.at = sequence.State{LastValue: 1}, time.Time{}
-	if f.warn(); !strings.Contains(log.String(), "sequence is nearly exhausted") {
+	f.warn()
+	if !strings.Contains(log.String(), "sequence is nearly exhausted") {
 		t.Errorf("no exhaustion warning:\n%s", &log)
 	}
 }

@@ -27,7 +27,8 @@ func shareSessions(m *member, srv *server.Server, local *registry.Registry) {
 	local.Rank = func() (rank, nodes int) {
 		self, _ := m.node.Membership()
 		m.node.EachMember(func(id, _ string) {
-			if nodes++; id < self {
+			nodes++
+			if id < self {
 				rank++
 			}
 		})

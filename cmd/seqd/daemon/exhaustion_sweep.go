@@ -37,7 +37,8 @@ all:
 				f.swept = passed
 				break all
 			}
-			if passed++; passed <= from {
+			passed++
+			if passed <= from {
 				continue
 			}
 			work.Step()

@@ -97,7 +97,8 @@ func (k *keyMonitor) known() []keyLevel {
 func furthestKey(set *counters.Set, ascending bool, work *background.Work) (last int64, found bool) {
 	n := 0
 	for _, v := range set.All {
-		if n++; n%256 == 1 { // Reading a key is faster than reading the clock.
+		n++
+		if n%256 == 1 { // Reading a key is faster than reading the clock.
 			work.Step()
 		}
 		if !found || (v > last) == ascending {

@@ -49,7 +49,8 @@ func TestKeyMonitor(t *testing.T) {
 		for _, s := range furthest {
 			got += fmt.Sprintf("%s %d %t,", s.Name, s.Left, s.Ending)
 		}
-		if got += fmt.Sprint(suspended[0].Count); got != step.want || source.reads != reads {
+		got += fmt.Sprint(suspended[0].Count)
+		if got != step.want || source.reads != reads {
 			t.Errorf("%s: got %q, want %q; the scrape read %d sets", step.sql, got, step.want, source.reads-reads)
 		}
 		if text := log.String(); strings.Count(text, "\n") != step.warnings || strings.Contains(text, "secret") {

@@ -106,7 +106,8 @@ func (r keyedStream) statement(i int, style int) []byte {
 			bind.ParameterFormatCodes = append(bind.ParameterFormatCodes, pgproto3.TextFormat)
 		}
 	}
-	if b = append(b, encode(r.t, bind)...); r.IntN(2) == 0 {
+	b = append(b, encode(r.t, bind)...)
+	if r.IntN(2) == 0 {
 		b = append(b, encode(r.t, &pgproto3.Describe{ObjectType: 'P'})...)
 	}
 	return append(b, encode(r.t, &pgproto3.Execute{})...)
@@ -127,7 +128,8 @@ func (r keyedStream) pipeline() (b []byte) {
 		case n < 12:
 			i, style = r.IntN(len(keyedStatements)), r.IntN(5)
 		}
-		if b = append(b, r.statement(i, style)...); r.IntN(3) == 0 {
+		b = append(b, r.statement(i, style)...)
+		if r.IntN(3) == 0 {
 			b = append(b, encode(r.t, &pgproto3.Sync{})...)
 		}
 	}

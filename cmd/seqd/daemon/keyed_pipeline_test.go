@@ -29,7 +29,8 @@ func TestKeyedPipelineSharesCommand(t *testing.T) {
 	outcome = sqlstate.UnknownOutcome(nil)
 	c.in <- pipeline
 	got := bytes.Clone(<-c.out)
-	if c.taken <- struct{}{}; !bytes.Contains(got, []byte("FATAL\x00C40003")) {
+	c.taken <- struct{}{}
+	if !bytes.Contains(got, []byte("FATAL\x00C40003")) {
 		t.Errorf("%q", got)
 	}
 }

@@ -279,7 +279,8 @@ func TestGrantOnOwnSchema(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
-	if column(t, conn, "REVOKE USAGE ON SCHEMA seqd FROM PUBLIC"); !strings.Contains(warning, "no effect on the built-in functions") {
+	column(t, conn, "REVOKE USAGE ON SCHEMA seqd FROM PUBLIC")
+	if !strings.Contains(warning, "no effect on the built-in functions") {
 		t.Errorf("REVOKE on a user's schema seqd sent the warning %q", warning)
 	}
 }

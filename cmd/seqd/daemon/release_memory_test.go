@@ -18,7 +18,8 @@ func TestReleaseAfterBurst(t *testing.T) {
 			}
 		},
 		release: func() {
-			if releases++; busy > 0 {
+			releases++
+			if busy > 0 {
 				t.Error("memory was released during a burst")
 			}
 		},
@@ -37,7 +38,8 @@ func TestReleaseAfterBurst(t *testing.T) {
 	} {
 		heap = heapSample{heap.allocated + step.allocated, heap.collections + step.automatic, step.retained}
 		busy, releases = step.busy, 0
-		if r.collected(); releases != step.want {
+		r.collected()
+		if releases != step.want {
 			t.Errorf("%s: %d releases, want %d", step.name, releases, step.want)
 		}
 	}

@@ -90,7 +90,8 @@ func (t *Target) resolve(path string) (links map[string]int, err error) {
 			t.Path = next // If Lstat failed, the write will either create the file or report the same error.
 			continue
 		}
-		if followed++; followed > maxLinks {
+		followed++
+		if followed > maxLinks {
 			return nil, fmt.Errorf("%s: %w", path, syscall.ELOOP)
 		}
 		to, err := os.Readlink(next)

@@ -58,7 +58,8 @@ func (s *Session) command(ctx context.Context, st statement, script *scanner) er
 
 // Set assigns a psql variable. It supports ON_ERROR_STOP, and accepts the variables that affect only psql's output.
 func (s *Session) Set(name, value string) error {
-	switch value = strings.ToLower(value); {
+	value = strings.ToLower(value)
+	switch {
 	case slices.Contains([]string{"ECHO", "QUIET", "VERBOSITY", "SHOW_CONTEXT"}, name):
 	case name != "ON_ERROR_STOP":
 		name, _, _ = strings.Cut(name, "=") // The value of a mistyped assignment may be a password.

@@ -41,7 +41,8 @@ func (s *scanner) readLine() (string, error) {
 	if line == "" || err != nil && err != io.EOF {
 		return "", err
 	}
-	if s.line++; s.line == 1 {
+	s.line++
+	if s.line == 1 {
 		line = strings.TrimPrefix(line, "\ufeff")
 	}
 	return line, nil
@@ -82,7 +83,8 @@ func (s *scanner) next() (statement, error) {
 	for {
 		if s.rest == "" {
 			var err error
-			switch s.rest, err = s.readLine(); {
+			s.rest, err = s.readLine()
+			switch {
 			case err == io.EOF && l.comments > 0:
 				return statement{}, errors.New("unterminated /* comment")
 			case err == io.EOF && l.text.Len() > 0:
@@ -111,7 +113,8 @@ func (s *scanner) next() (statement, error) {
 		if l.text.Len() > 0 || !blank {
 			l.text.WriteString(s.rest[:n])
 		}
-		if s.rest = s.rest[n:]; end {
+		s.rest = s.rest[n:]
+		if end {
 			if l.copyIn && strings.TrimSpace(s.rest[lineLength(s.rest):]) != "" {
 				return statement{}, errLineEnds
 			}
@@ -223,7 +226,8 @@ var errTruncated = errors.New(`the script ends in the rows of a COPY, so it may 
 func (d *copyData) Read(p []byte) (n int, err error) {
 	for n < len(p) && d.err == nil {
 		if d.rest == "" {
-			if d.rest, d.err = d.script.readLine(); strings.TrimRight(d.rest, "\r\n") == `\.` {
+			d.rest, d.err = d.script.readLine()
+			if strings.TrimRight(d.rest, "\r\n") == `\.` {
 				d.rest, d.err = "", io.EOF
 			} else if d.err == io.EOF && d.strict {
 				d.err = cmp.Or(d.warning, errTruncated)

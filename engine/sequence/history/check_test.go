@@ -128,7 +128,8 @@ func TestSkipped(t *testing.T) {
 		{"before the range", up, 5, 7, -1, []Call{next(1, 4).to(6)}, "moved from 5 to 7"},
 	} {
 		skipped, found := Skipped(tt.seq, tt.from, tt.next, tt.calls)
-		if expect(t, tt.name, found, tt.want); skipped != tt.skipped {
+		expect(t, tt.name, found, tt.want)
+		if skipped != tt.skipped {
 			t.Errorf("%s: %d values skipped, want %d", tt.name, skipped, tt.skipped)
 		}
 	}

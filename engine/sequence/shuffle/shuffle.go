@@ -77,7 +77,8 @@ func (p *Permutation) Position(value int64) int64 {
 			p.cipher.Encrypt(block, block)
 			half[r&1] ^= binary.BigEndian.Uint64(block) & p.mask[r&1]
 		}
-		if x = p.join(half); x <= p.last {
+		x = p.join(half)
+		if x <= p.last {
 			return int64(x + uint64(p.min))
 		}
 	}

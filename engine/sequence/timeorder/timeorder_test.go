@@ -83,7 +83,8 @@ func TestValuesSpreadOverShards(t *testing.T) {
 		for i := range int64(16000) {
 			now := today + 20*i
 			f, _ := sequence.Next(plain, l.CatchUp(plain, s, now), 0, false)
-			if s = f.State; l.Time(s.LastValue) != now {
+			s = f.State
+			if l.Time(s.LastValue) != now {
 				t.Fatalf("shift %d: %d encodes %d, want %d", shift, s.LastValue, l.Time(s.LastValue), now)
 			}
 			shards[s.LastValue%16]++

@@ -115,7 +115,8 @@ func (a *Account) Close() {
 	if a.node == nil {
 		return
 	}
-	if a.taken = 0; a.allowance != free {
+	a.taken = 0
+	if a.allowance != free {
 		a.allow(free)
 	}
 }

@@ -92,7 +92,8 @@ func (n *Node) checkHeap(b *backstop) {
 	// Each round takes a garbage collection, so the number of suspects doubles in case many sessions are at fault.
 	for suspects := 1; !n.collect(healthy); suspects = min(2*suspects, mostSuspects) {
 		if n.excess() > 0 {
-			if _ = n.relieve(nil, 0); n.collect(healthy) { // Without a requester there is no error.
+			_ = n.relieve(nil, 0) // Without a requester there is no error.
+			if n.collect(healthy) {
 				break
 			}
 		}

@@ -139,7 +139,8 @@ func (n *Node) forget() {
 		return
 	}
 	cycles := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}}
-	if metrics.Read(cycles); cycles[0].Value.Uint64() == n.examined {
+	metrics.Read(cycles)
+	if cycles[0].Value.Uint64() == n.examined {
 		return
 	}
 	n.examined = cycles[0].Value.Uint64()
@@ -160,7 +161,8 @@ func (n *Node) collect(fits func() bool) bool {
 	asked := n.begun.Load()
 	n.collecting.Lock()
 	defer n.collecting.Unlock()
-	if n.forget(); fits() || n.begun.Load() > asked { // Another caller has collected in the meantime.
+	n.forget()
+	if fits() || n.begun.Load() > asked { // Another caller has collected in the meantime.
 		return fits()
 	}
 	n.forcing.Store(true)

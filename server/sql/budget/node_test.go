@@ -22,11 +22,13 @@ func TestLargeValuesAreExaminedOncePerCollection(t *testing.T) {
 	}
 	n.forget()
 	n.track(nil, mib, a.long, a.session) // This value looks freed as soon as it is examined.
-	if n.forget(); len(n.long) != 2 {
+	n.forget()
+	if len(n.long) != 2 {
 		t.Error("the values were examined again without a collection")
 	}
 	runtime.GC()
-	if n.forget(); len(n.long) != 1 {
+	n.forget()
+	if len(n.long) != 1 {
 		t.Errorf("%d values are tracked after a collection, want 1", len(n.long))
 	}
 	runtime.KeepAlive(live)
@@ -41,7 +43,8 @@ func TestForcedCollectionCountsAsRest(t *testing.T) {
 	if !resting {
 		t.Error("a collection could be forced while another one was running")
 	}
-	if n.restUntil.Store(nil); n.resting() {
+	n.restUntil.Store(nil)
+	if n.resting() {
 		t.Error("the pause does not end")
 	}
 }
@@ -59,7 +62,8 @@ func TestChargeDoesNotKeepSessionAlive(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Close()
-	if runtime.GC(); session.Value() != nil || n.Used() != 0 {
+	runtime.GC()
+	if session.Value() != nil || n.Used() != 0 {
 		t.Errorf("session %p is in memory, and %d bytes are charged", session.Value(), n.Used())
 	}
 }
@@ -73,14 +77,16 @@ func TestStoredValueIsChargedOnceAndUntilClose(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if runtime.GC(); n.Used() != mib || s.Used() != mib {
+	runtime.GC()
+	if n.Used() != mib || s.Used() != mib {
 		t.Errorf("the node is charged %d bytes and the session %d, want %d", n.Used(), s.Used(), mib)
 	}
 	if n.CheckReleased() == nil {
 		t.Error("CheckReleased ignores an open session")
 	}
 	s.Close()
-	if runtime.GC(); n.Used() != 0 || n.CheckReleased() != nil {
+	runtime.GC()
+	if n.Used() != 0 || n.CheckReleased() != nil {
 		t.Errorf("%d bytes are charged after Close: %v", n.Used(), n.CheckReleased())
 	}
 	runtime.KeepAlive(stored)

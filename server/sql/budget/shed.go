@@ -107,7 +107,8 @@ func (n *Node) relieveLater() {
 
 // relieve makes room until the excess is at most the given number of bytes. The requester is nil in the background.
 func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
-	if n.forget(); n.fits() {
+	n.forget()
+	if n.fits() {
 		return nil
 	}
 	if err := requester.pause(); err != nil {
@@ -189,7 +190,8 @@ func (n *Node) dropCaches(requester *SessionAccount) {
 	}
 	n.shedding.Unlock()
 	for _, s := range holders {
-		if s.owner.DropCaches(s == requester); s.cached.Load() >= Granularity {
+		s.owner.DropCaches(s == requester)
+		if s.cached.Load() >= Granularity {
 			s.mustDrop.Store(true)
 		}
 	}
@@ -224,7 +226,8 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		}
 		r := roles[s.role]
 		// Caches alone never make a session a victim, because it drops them after its current message.
-		if r.used += used; used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || used == r.most && s == requester) {
+		r.used += used
+		if used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || used == r.most && s == requester) {
 			r.most, r.largest = used, s
 		}
 		roles[s.role] = r

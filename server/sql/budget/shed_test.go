@@ -177,7 +177,8 @@ func TestUnclosedAccountDoesNotLeak(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, release := range []func(){s.ReleaseStatements, a.Close, s.Close} {
-		if release(); n.Used() != 0 {
+		release()
+		if n.Used() != 0 {
 			t.Errorf("%d bytes are in use", n.Used())
 		}
 	}
@@ -210,13 +211,16 @@ func TestBackstop(t *testing.T) {
 	if err := s.Open().Take(20 * mib); sqlstate.CodeOf(err) != sqlstate.OutOfMemory || s.shed.Load() != 0 {
 		t.Errorf("with 70 MiB of room: error %v, shed %d times", err, s.shed.Load())
 	}
-	if collected(730 * mib); s.shed.Load() != 1 || suspects.Load() != 0 {
+	collected(730 * mib)
+	if s.shed.Load() != 1 || suspects.Load() != 0 {
 		t.Errorf("with 20 MiB of room: shed %d times, %d suspects", s.shed.Load(), suspects.Load())
 	}
-	if collected(900 * mib); suspects.Load() != 1 {
+	collected(900 * mib)
+	if suspects.Load() != 1 {
 		t.Errorf("with no room: %d suspects", suspects.Load())
 	}
-	if collected(0); n.Stats().Limit != 128*mib {
+	collected(0)
+	if n.Stats().Limit != 128*mib {
 		t.Errorf("after the shortage: %+v", n.Stats())
 	}
 }

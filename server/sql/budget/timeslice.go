@@ -137,7 +137,8 @@ func (t *TimeSlice) Step() {
 func (t *TimeSlice) notify() {
 	if !t.notified {
 		t.notified, t.wasSlow = true, true
-		if t.stop(); t.Contended() {
+		t.stop()
+		if t.Contended() {
 			runtime.Gosched()
 		}
 	}

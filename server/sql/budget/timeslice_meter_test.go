@@ -17,7 +17,8 @@ func TestMeterLeavesNoCharge(t *testing.T) {
 	mark := m.Mark()
 	m.Grow(1 << 20)
 	m.Release(mark)
-	if ts.Begin(); node.Used() != 0 {
+	ts.Begin()
+	if node.Used() != 0 {
 		t.Errorf("%d bytes are still charged", node.Used())
 	}
 }

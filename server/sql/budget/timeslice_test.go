@@ -22,7 +22,8 @@ func TestEnterNotifiesSession(t *testing.T) {
 		ts.Begin()
 		ts.Enter()
 		ts.Leave()
-		if ts.Enter(); notified != statements {
+		ts.Enter()
+		if notified != statements {
 			t.Errorf("notified %d times for %d statements", notified, statements)
 		}
 	}
@@ -57,14 +58,16 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 		go func() { polled <- struct{}{} }()
 		return nil
 	})
-	if ts.BeforeCopy(noticeableCopy); ts.WasSlow() {
+	ts.BeforeCopy(noticeableCopy)
+	if ts.WasSlow() {
 		t.Fatal("a statement on an idle node handed off the event loop")
 	}
 	node.NewTimeSlice(func() <-chan struct{} { return nil }).Enter()
 	for range statements {
 		ts.Begin()
 		ts.BeforeCopy(noticeableCopy)
-		if first += len(polled); !ts.WasSlow() {
+		first += len(polled)
+		if !ts.WasSlow() {
 			t.Fatal("the copy did not notify the session")
 		}
 		<-polled

@@ -166,7 +166,8 @@ func newFunction(f []string) *Function {
 		fn.Source = "sql:" + fn.Name + "/" + f[16]
 	}
 	if f[4] == sqlLanguage {
-		if fn.Body = f[27]; fn.Body == null {
+		fn.Body = f[27]
+		if fn.Body == null {
 			fn.Body = f[25]
 		}
 	}

@@ -75,7 +75,8 @@ func laterFunction(line string) *Function {
 			continue
 		}
 		typ := typeOID(words[len(words)-1])
-		if types = append(types, typ); len(words) > 1 {
+		types = append(types, typ)
+		if len(words) > 1 {
 			names = append(names, words[len(words)-2])
 		}
 		if words[0] == "out" {

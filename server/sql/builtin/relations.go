@@ -73,7 +73,8 @@ var relations = sync.OnceValue(func() *relationTable {
 		}
 		c := Column{Name: f[1], Typmod: int32(mod)}
 		base, baseMod := pgtypes.BaseOf(num(f[2]))
-		if c.Type = base; base != num(f[2]) {
+		c.Type = base
+		if base != num(f[2]) {
 			c.Typmod = baseMod
 		}
 		r := t.byOID[num(f[0])]

@@ -32,7 +32,8 @@ func (r *Reader) split() error {
 		if err != nil {
 			return err
 		}
-		if more = len(raw) < len(rest) && rest[len(raw)] == o.delimiter[0]; more {
+		more = len(raw) < len(rest) && rest[len(raw)] == o.delimiter[0]
+		if more {
 			rest = rest[len(raw)+1:]
 		}
 		f, err := r.classify(raw, r.unquoted[start:])

@@ -116,7 +116,8 @@ func (in *input) receive() (err error) {
 	if len(in.part) > 0 || in.eof {
 		return nil
 	}
-	if in.part, err = in.source.Receive(); err == io.EOF {
+	in.part, err = in.source.Receive()
+	if err == io.EOF {
 		in.eof, err = true, nil
 	}
 	return err

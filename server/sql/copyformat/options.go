@@ -109,7 +109,8 @@ func (o *Options) set(option parser.CopyOption, from bool) (err error) {
 		return o.forceNull.set(option)
 	case "encoding":
 		word, err = stringValue(option)
-		if o.Encoding = charset.Find(word); err == nil && o.Encoding == nil {
+		o.Encoding = charset.Find(word)
+		if err == nil && o.Encoding == nil {
 			return invalidOption(option, "argument to option \"%s\" must be a valid encoding name", option.Name)
 		}
 	case "on_error":
@@ -199,7 +200,8 @@ func (o *Options) setHeader(option parser.CopyOption, from bool) (err error) {
 }
 
 func (c *columnSet) set(option parser.CopyOption) error {
-	if c.all, c.names = option.Star, option.List; !c.all && c.names == nil {
+	c.all, c.names = option.Star, option.List
+	if !c.all && c.names == nil {
 		return invalidOption(option, "argument to option \"%s\" must be a list of column names", option.Name)
 	}
 	return nil

@@ -79,7 +79,8 @@ func (w *Writer) EndRow() {
 		w.startField() // A row without columns still has a field count.
 	}
 	w.send(w.row)
-	if w.row, w.column = w.row[:0], 0; cap(w.row) > maxRetained {
+	w.row, w.column = w.row[:0], 0
+	if cap(w.row) > maxRetained {
 		w.row, w.encoded = nil, nil
 	}
 }

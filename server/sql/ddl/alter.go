@@ -64,7 +64,8 @@ func (s *executor) replace(object parser.ObjectType, name parser.RangeVar, ifExi
 	}
 	if seq, ok := found.(*engine.Sequence); ok {
 		var again bool
-		if found, _, again, err = s.lockFoundSequence(name, seq, engine.AccessExclusive); again {
+		found, _, again, err = s.lockFoundSequence(name, seq, engine.AccessExclusive)
+		if again {
 			return s.replace(object, name, ifExists, change)
 		} else if err != nil {
 			return "", err

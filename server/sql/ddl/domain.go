@@ -100,7 +100,8 @@ func notForDomains(c *parser.Constraint) error {
 func (s *executor) setDomainDefault(t *engine.Type, x parser.Expr, text string) error {
 	typ := pgtypes.OID(t.Domain.Type)
 	x, null, err := s.checkDefault(x, &text, t.Name, typ, t.Domain.Typmod)
-	if t.Domain.Default = ""; err != nil || null && t.Domain.Over == 0 {
+	t.Domain.Default = ""
+	if err != nil || null && t.Domain.Over == 0 {
 		return err
 	}
 	if canonical, ok := query.CanonicalText(x, s.Evaluator(), nil, typ, t.Domain.Typmod); ok {

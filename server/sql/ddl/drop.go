@@ -216,7 +216,8 @@ func (s *executor) reportDependents(roots []engine.Ref, plan []engine.Dropped, b
 		if x.Silent {
 			continue
 		}
-		if n++; n > maxReported {
+		n++
+		if n > maxReported {
 			continue
 		}
 		if behavior == parser.Cascade {

@@ -41,7 +41,8 @@ func (s *executor) createExtension(c *parser.CreateExtensionStmt) (string, error
 	}
 	version := x.Version
 	if o := options["new_version"]; o != nil {
-		if version = o.Value; !slices.Contains(x.Versions, version) {
+		version = o.Value
+		if !slices.Contains(x.Versions, version) {
 			return "", sqlstate.Errorf(sqlstate.InvalidParameterValue,
 				"extension \"%s\" has no installation script nor update path for version \"%s\"", x.Name, version)
 		}

@@ -175,7 +175,8 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 				return err
 			}
 		}
-		if count++; count <= maxReported {
+		count++
+		if count <= maxReported {
 			names = append(names, s.DisplayName(seq))
 		}
 		return nil

@@ -121,7 +121,8 @@ func (s *executor) setBody(f *engine.Function, c *parser.CreateFunctionStmt, as 
 	case c.Standard:
 		return s.setStandardBody(f, c)
 	case f.Language == "c":
-		if f.Binary, f.Body = as.List[0], f.Name; len(as.List) > 1 {
+		f.Binary, f.Body = as.List[0], f.Name
+		if len(as.List) > 1 {
 			f.Body = as.List[1]
 		}
 	case len(as.List) > 1:
@@ -255,7 +256,8 @@ func (s *executor) checkRunnable(text string) error {
 		if f.Language == engine.LanguageSQL || f.Language == engine.LanguagePLpgSQL {
 			// Other errors can mean that the dump has not created the objects that the body uses yet.
 			err := s.ValidateFunction(f)
-			if code = sqlstate.CodeOf(err); err == nil || code != sqlstate.FeatureNotSupported && code != sqlstate.SyntaxError {
+			code = sqlstate.CodeOf(err)
+			if err == nil || code != sqlstate.FeatureNotSupported && code != sqlstate.SyntaxError {
 				continue
 			}
 		}

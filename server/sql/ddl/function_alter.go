@@ -26,7 +26,8 @@ func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionN
 		if err != nil {
 			return nil, nil, err
 		}
-		if all = append(all, typ); name.Params[i].Mode != 'o' {
+		all = append(all, typ)
+		if name.Params[i].Mode != 'o' {
 			inputs = append(inputs, typ)
 		}
 	}

@@ -47,7 +47,8 @@ func (s *executor) applyFunctionOption(f *engine.Function, o *parser.FunctionOpt
 	case "security":
 		f.SecurityDefiner = o.Bool
 	case "leakproof":
-		if f.Leakproof = o.Bool; o.Bool && !s.CurrentRole().Superuser {
+		f.Leakproof = o.Bool
+		if o.Bool && !s.CurrentRole().Superuser {
 			return namespace.Denied("only superuser can define a leakproof function")
 		}
 	case "parallel":

@@ -26,7 +26,8 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 		if err != nil {
 			return err
 		}
-		if f.Params = append(f.Params, p); p.IsOutput() {
+		f.Params = append(f.Params, p)
+		if p.IsOutput() {
 			outputs = append(outputs, p.Type)
 		}
 	}
@@ -42,7 +43,8 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 		if f.Result, err = s.signatureType(c.Returns); err != nil {
 			return err
 		}
-		if f.ReturnsSet = c.Returns.SetOf; required != engine.InvalidOID && f.Result != required {
+		f.ReturnsSet = c.Returns.SetOf
+		if required != engine.InvalidOID && f.Result != required {
 			return errDefinition("function result type must be %s because of OUT parameters", s.typeName(required))
 		}
 	case required != engine.InvalidOID:
@@ -86,10 +88,12 @@ func (s *executor) signatureType(t *parser.TypeName) (engine.OID, error) {
 
 // functionParam checks the next parameter of f against the earlier ones (interpret_function_parameter_list).
 func (s *executor) functionParam(f *engine.Function, written *parser.FunctionParam) (p engine.FunctionParam, err error) {
-	if p.Name, p.Mode = written.Name, written.Mode; p.Mode == 0 {
+	p.Name, p.Mode = written.Name, written.Mode
+	if p.Mode == 0 {
 		p.Mode = 'i'
 	}
-	if p.Type, err = s.signatureType(&written.Type); sqlstate.CodeOf(err) == sqlstate.UndefinedObject {
+	p.Type, err = s.signatureType(&written.Type)
+	if sqlstate.CodeOf(err) == sqlstate.UndefinedObject {
 		return p, sqlstate.Errorf(sqlstate.UndefinedObject, "type %s does not exist", written.Type)
 	} else if err != nil {
 		return p, err

@@ -53,7 +53,8 @@ func (s *executor) grant(g *parser.GrantStmt) (string, error) {
 	}
 	for _, o := range targets {
 		// A statement can name an object twice, and must then see its own change.
-		if o = s.Changes().Get(o.Key()); o == nil {
+		o = s.Changes().Get(o.Key())
+		if o == nil {
 			return "", errConcurrentChange()
 		}
 		t := targetOf(o)

@@ -84,7 +84,8 @@ func (s *executor) namedColumns(t grantTarget, columns []grantColumn, p parser.P
 		if !ok {
 			return sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized privilege type \"%s\"", p.Name)
 		}
-		if privileges = one; one&acl.All(acl.Column) == 0 {
+		privileges = one
+		if one&acl.All(acl.Column) == 0 {
 			return sqlstate.Errorf(sqlstate.InvalidGrantOperation, "invalid privilege type %s for column", one.Name())
 		}
 	}

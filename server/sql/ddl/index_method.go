@@ -85,9 +85,11 @@ func (s *executor) hasOpClass(t *engine.Table, method string, c *engine.IndexCol
 	typ, shown := pgtypes.OID(0), pgtypes.OID(0)
 	if column := t.ColumnAt(c.Number); column != nil {
 		typ, shown = pgtypes.OID(column.Type), declaredType(column)
-	} else if typ = query.TypeOf(s.Evaluator(), t, c.Expression); typ == 0 {
-		return nil // The type of the expression is unknown.
 	} else {
+		typ = query.TypeOf(s.Evaluator(), t, c.Expression)
+		if typ == 0 {
+			return nil // The type of the expression is unknown.
+		}
 		shown = typ
 	}
 	if extension, ok := query.HasOpClass(method, typ); ok {

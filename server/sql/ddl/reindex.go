@@ -123,7 +123,8 @@ func (s *executor) reindexOptions(r *parser.ReindexStmt) error {
 				r.Concurrently = on || o.Value == ""
 			}
 		case "tablespace":
-			if tablespace = o.Value; tablespace == "" {
+			tablespace = o.Value
+			if tablespace == "" {
 				return sqlstate.New(sqlstate.SyntaxError, "tablespace requires a parameter")
 			}
 		default:

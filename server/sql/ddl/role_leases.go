@@ -27,7 +27,8 @@ func (s *executor) reassignLeases(role engine.OID, to *engine.Role) error {
 		if w.Owner != role || w.Ended {
 			continue
 		}
-		if w.Owner = to.OID; !related { // The new owner's groups do not identify the holder's next login.
+		w.Owner = to.OID
+		if !related { // The new owner's groups do not identify the holder's next login.
 			w.Holder.Role = engine.Reassigned
 		}
 		label := w.Object()

@@ -33,7 +33,8 @@ func (o memberOptions) apply(m engine.Membership) *engine.Membership {
 		m.NoSet = !set
 	}
 	if inherit, ok := o["inherit"]; ok {
-		if m.Inherit = engine.InheritFalse; inherit {
+		m.Inherit = engine.InheritFalse
+		if inherit {
 			m.Inherit = engine.InheritTrue
 		}
 	}

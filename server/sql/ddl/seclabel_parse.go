@@ -180,7 +180,8 @@ func parseRetain(l *sequenceLabel, value string) bool {
 	}
 	n, unit := parseDuration(value)
 	minutes := n * (unit / 60) // The unit "s" is invalid here.
-	if l.options.Retain = uint32(minutes); l.options.Retain == engine.DefaultRetain {
+	l.options.Retain = uint32(minutes)
+	if l.options.Retain == engine.DefaultRetain {
 		l.options.Retain = 0
 	}
 	return minutes > 0 && minutes < uint64(engine.RetainForever)

@@ -215,7 +215,8 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 	name := parser.RangeVar{}
 	rest := slices.DeleteFunc(slices.Clone(options), func(o parser.SeqOption) bool {
 		if o.Kind == parser.SeqName && identity {
-			if name.Name = o.Name[len(o.Name)-1]; len(o.Name) > 1 {
+			name.Name = o.Name[len(o.Name)-1]
+			if len(o.Name) > 1 {
 				name.Schema = o.Name[len(o.Name)-2]
 			}
 			return true

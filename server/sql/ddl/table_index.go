@@ -101,9 +101,11 @@ func includedColumns(t *engine.Table, names []string) (numbers []int16, err erro
 func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method string) (c engine.IndexColumn, name string, err error) {
 	e = s.simplified(t, *e)
 	c = engine.IndexColumn{Desc: e.Desc, NullsFirst: e.NullsFirst}
-	if name = e.Column; name != "" {
+	name = e.Column
+	if name != "" {
 		var column *engine.Column
-		if column, c.Number = t.Column(name); column == nil {
+		column, c.Number = t.Column(name)
+		if column == nil {
 			if isSystemColumn(name) {
 				return c, "", errSystemColumnInIndex(name, method)
 			}
@@ -143,7 +145,8 @@ func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method stri
 func (s *executor) simplified(t *engine.Table, e parser.IndexElem) *parser.IndexElem {
 	if c, ok := e.Expr.(*parser.CollateClause); ok {
 		if _, ok := query.CanonicalText(c.Arg, s.Evaluator(), t, 0, -1); ok { // Otherwise it is stored as written.
-			if e.Expr = c.Arg; e.Collation == nil {
+			e.Expr = c.Arg
+			if e.Collation == nil {
 				e.Collation = c.Collation
 			}
 		}

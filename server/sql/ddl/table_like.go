@@ -120,7 +120,8 @@ func (m *tableMaker) likeConstraints(t *engine.Table, parts map[string]bool) (li
 				return nil, err
 			}
 		case (c.Kind == engine.ConstraintPrimary || c.Kind == engine.ConstraintUnique) && parts["indexes"]:
-			if made.Kind = parser.ConstraintUnique; c.Kind == engine.ConstraintPrimary {
+			made.Kind = parser.ConstraintUnique
+			if c.Kind == engine.ConstraintPrimary {
 				made.Kind = parser.ConstraintPrimaryKey
 			}
 			made.Columns = names(c.Columns)

@@ -36,7 +36,8 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 	if c.NotValid && !column.NotNull && m.alter != nil {
 		return m.addUnvalidatedNotNull(c, column)
 	}
-	if column.NotNull = true; c.Name != "" {
+	column.NotNull = true
+	if c.Name != "" {
 		column.NotNullName = c.Name
 	}
 	return nil

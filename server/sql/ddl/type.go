@@ -173,7 +173,8 @@ func (s *executor) alterEnum(a *parser.AlterEnumStmt) (string, error) {
 	}
 	place := len(t.Labels)
 	if a.Neighbor != "" {
-		if place = labelAt(t, a.Neighbor); place < 0 {
+		place = labelAt(t, a.Neighbor)
+		if place < 0 {
 			return "", noLabel(a.Neighbor)
 		}
 		if !a.Before {

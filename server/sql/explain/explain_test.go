@@ -27,7 +27,8 @@ type statement struct {
 
 func (s *statement) Next() ([]pgtypes.Value, error) {
 	time.Sleep(time.Millisecond)
-	if s.rows--; s.rows < 0 {
+	s.rows--
+	if s.rows < 0 {
 		return nil, s.err
 	}
 	return []pgtypes.Value{}, nil

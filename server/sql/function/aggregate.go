@@ -166,7 +166,8 @@ func (a *arrayAcc) Result() (Value, error) {
 		mark := a.s.Meter().Mark()
 		a.s.Meter().Grow(StackedSize(a.elems))
 		v, err := AccumulateArrays(e, a.elems)
-		if a.s.Meter().Release(mark); err != nil {
+		a.s.Meter().Release(mark)
+		if err != nil {
 			return Value{}, err
 		}
 		return v, a.s.Made(v)

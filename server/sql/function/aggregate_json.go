@@ -91,7 +91,8 @@ func madeBy(s Session, written []byte, end string, jsonb bool) (Value, error) {
 	mark := m.Mark()
 	w := jsonWriter{m: m, dst: meter.Concat(m, written, []byte(end))}
 	v, err := w.result(jsonb)
-	if m.Release(mark); err == nil {
+	m.Release(mark)
+	if err == nil {
 		err = s.Made(v)
 	}
 	if err != nil {

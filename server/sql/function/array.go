@@ -281,7 +281,8 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 		if len(a) > 2 {
 			d.Lower = int32(a[2].Array().Elems[i].Int())
 		}
-		if total *= n.Int(); n.Int() < 0 || total > pgtypes.MaxArraySize {
+		total *= n.Int()
+		if n.Int() < 0 || total > pgtypes.MaxArraySize {
 			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", pgtypes.MaxArraySize)
 		}
 		if int64(d.Lower)+n.Int() > math.MaxInt32 {

@@ -266,7 +266,8 @@ func optionsToTable(_ Session, c *Call, a []Value) (Set, error) {
 		}
 		name, v, ok := strings.Cut(options[0].Text(), "=")
 		row := []Value{pgtypes.NewText(name), {}}
-		if options = options[1:]; ok {
+		options = options[1:]
+		if ok {
 			row[1] = pgtypes.NewText(v)
 		}
 		return RecordOf(c.Out, row), true, nil

@@ -113,7 +113,8 @@ func columnList(t *engine.Table, numbers []int16) string {
 // findConstraint finds a constraint of a user-defined table.
 func findConstraint(s Session, oid engine.OID) (t *engine.Table, c *engine.Constraint) {
 	s.Database().TablesNaming(oid)(func(table *engine.Table) bool {
-		if c = table.ConstraintByOID(oid); c != nil {
+		c = table.ConstraintByOID(oid)
+		if c != nil {
 			t = table
 		}
 		return c == nil

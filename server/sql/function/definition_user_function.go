@@ -53,7 +53,8 @@ func userParameters(s Session, f *engine.Function, columns, defaults bool) strin
 		if p.Name != "" {
 			text += parser.QuoteIdent(p.Name) + " "
 		}
-		if text += namespace.DeclaredTypeName(s, p.Type); defaults && p.Default != "" {
+		text += namespace.DeclaredTypeName(s, p.Type)
+		if defaults && p.Default != "" {
 			text += " DEFAULT " + namespace.NameObjects(s, p.Default)
 		}
 		list = append(list, text)

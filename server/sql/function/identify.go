@@ -99,7 +99,8 @@ func identifyFunction(s Session, oid engine.OID) identity {
 		kind, name, inputs = f.Noun(), f.Name, f.InputTypes()
 		schema, _ = namespace.SchemaName(s, f.Schema)
 	} else if f, ok := namespace.FunctionByOID(s, uint32(oid)); ok {
-		if schema, name = f.Schema, f.Name; f.Kind == 'a' {
+		schema, name = f.Schema, f.Name
+		if f.Kind == 'a' {
 			kind = "aggregate"
 		}
 		for _, typ := range f.Args {

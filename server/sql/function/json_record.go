@@ -128,7 +128,8 @@ func (c *RecordColumn) read(s Session, text string) (Value, error) {
 	if err != nil || v.IsNull() {
 		return v, err
 	}
-	if v, err = c.fitted(s, v); v.Size() > len(text) {
+	v, err = c.fitted(s, v)
+	if v.Size() > len(text) {
 		s.Meter().Grow(v.Size())
 	}
 	return v, err

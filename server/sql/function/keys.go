@@ -38,7 +38,8 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	elems := a[1].Array().Elems
 	var ids []Value
 	if len(a) == 3 {
-		if ids = a[2].Array().Elems; len(ids) != len(elems) {
+		ids = a[2].Array().Elems
+		if len(ids) != len(elems) {
 			return Value{}, sqlstate.Errorf(sqlstate.ArraySubscriptError,
 				"the number of request IDs (%d) does not match the number of keys (%d)", len(ids), len(elems)).
 				WithHint("Pass one key for each request ID. To repeat a key, use array_fill(key, ARRAY[n]).")
@@ -54,7 +55,8 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 		if isNull(i) {
 			continue
 		}
-		if keys = append(keys, key.Text()); len(ids) > 0 {
+		keys = append(keys, key.Text())
+		if len(ids) > 0 {
 			requests = append(requests, ids[i].Text())
 		}
 	}

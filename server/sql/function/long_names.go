@@ -50,7 +50,8 @@ func ShortenNames(m *meter.Meter, v Value) Value {
 		if length > longestRun && (class == space || class == word) {
 			continue
 		}
-		if out = meter.Append(m, out, c); len(out) > meter.MaxUnmetered {
+		out = meter.Append(m, out, c)
+		if len(out) > meter.MaxUnmetered {
 			return v
 		}
 	}

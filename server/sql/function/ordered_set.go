@@ -21,7 +21,8 @@ func Mode(m *meter.Meter, typ pgtypes.OID, _, values []Value) (Value, error) {
 		if i == 0 || pgtypes.CompareMetered(m, typ, values[i-1], v) != 0 {
 			run = 0
 		}
-		if run++; run > most {
+		run++
+		if run > most {
 			best, most = values[i-run+1], run
 		}
 	}

@@ -113,7 +113,8 @@ func needsToast(t *engine.Table) bool {
 		}
 		longest := longestValue(pgtypes.OID(c.Type), c.Typmod)
 		if typ.Storage != 'p' {
-			if toastable = true; longest < 0 {
+			toastable = true
+			if longest < 0 {
 				return true
 			}
 		}

@@ -42,7 +42,8 @@ func init() {
 func series(a []Value, bits int) (Set, error) {
 	at, end, step := a[0].Int(), a[1].Int(), int64(1)
 	if len(a) > 2 {
-		if step = a[2].Int(); step == 0 {
+		step = a[2].Int()
+		if step == 0 {
 			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "step size cannot equal zero")
 		}
 	}

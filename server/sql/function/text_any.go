@@ -59,7 +59,8 @@ func argText(s Session, c *Call, a []Value, i int) string { return textOf(s, c.A
 // textOf returns the output of a value, and counts it if it is a new string.
 func textOf(s Session, typ pgtypes.OID, v Value) string {
 	text, m := s.Style().TextOf(typ, v), s.Meter()
-	if m.Tick(meter.Step + len(text)); len(text) != len(v.Text()) {
+	m.Tick(meter.Step + len(text))
+	if len(text) != len(v.Text()) {
 		m.Grow(len(text))
 	}
 	return text
@@ -216,7 +217,8 @@ func (f *formatter) directive() error {
 		if err != nil {
 			return err
 		}
-		if width = w; w < 0 {
+		width = w
+		if w < 0 {
 			left, width = true, -w
 		}
 	} else if n, ok, err := f.number(); err != nil {
@@ -251,7 +253,8 @@ func (f *formatter) peek() byte {
 func (f *formatter) number() (int, bool, error) {
 	n, start := 0, f.at
 	for c := f.peek(); c >= '0' && c <= '9'; c = f.peek() {
-		if n = n*10 + int(c-'0'); n > 1<<31-1 {
+		n = n*10 + int(c-'0')
+		if n > 1<<31-1 {
 			return 0, false, sqlstate.New(sqlstate.NumericValueOutOfRange, "number is out of range")
 		}
 		f.at++

@@ -32,7 +32,8 @@ func statSequences(s Session, c *Call, _ []Value) (Set, error) {
 	keyed := db.HasKeysExtension()
 	for seq := range db.Sequences {
 		_, used := uses[seq.OID]
-		if used = used || s.Replicated(seq.OID).State.IsCalled; !used && keyed && engine.CheckKeyed(seq) == nil {
+		used = used || s.Replicated(seq.OID).State.IsCalled
+		if !used && keyed && engine.CheckKeyed(seq) == nil {
 			set, err := reader.Counters(s, seq.OID)
 			if err != nil {
 				return nil, err

@@ -45,7 +45,8 @@ func (n *Node) Field(m *meter.Meter, key string) *Node {
 		return nil
 	}
 	for i := len(n.Keys) - 1; i >= 0; i-- {
-		if m.Tick(1 + min(len(key), len(n.Keys[i]))); n.Keys[i] == key {
+		m.Tick(1 + min(len(key), len(n.Keys[i])))
+		if n.Keys[i] == key {
 			return n.Items[i]
 		}
 	}

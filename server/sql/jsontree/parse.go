@@ -69,7 +69,8 @@ func (p *parser) document() (*Node, error) {
 func (p *parser) is(c byte) bool { return p.kind == punctuation && p.src[p.start] == c }
 
 func (p *parser) value() (*Node, error) {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("JSON values can be nested at most %d levels deep, whatever max_stack_depth says.", maxDepth)
 	}
@@ -290,7 +291,8 @@ func (p *parser) number() error {
 		i, ok = p.digits(i + 1)
 	}
 	if ok && i < len(p.src) && (p.src[i] == 'e' || p.src[i] == 'E') {
-		if i++; i < len(p.src) && (p.src[i] == '+' || p.src[i] == '-') {
+		i++
+		if i < len(p.src) && (p.src[i] == '+' || p.src[i] == '-') {
 			i++
 		}
 		i, ok = p.digits(i)
@@ -309,7 +311,8 @@ func (p *parser) number() error {
 func (p *parser) string() error {
 	i := p.start + 1
 	for ; i < len(p.src) && p.src[i] >= ' ' && p.src[i] != '\\'; i++ {
-		if p.m.Tick(1); p.src[i] == '"' {
+		p.m.Tick(1)
+		if p.src[i] == '"' {
 			p.end, p.text = i+1, p.src[p.start+1:i]
 			return nil
 		}
@@ -347,7 +350,8 @@ func (p *parser) escapedString(b []byte, i int) error {
 			i++
 			continue
 		}
-		if i++; i >= len(p.src) {
+		i++
+		if i >= len(p.src) {
 			p.end = i
 			return p.invalidToken()
 		}

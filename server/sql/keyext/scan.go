@@ -251,7 +251,8 @@ func (sc *Scan) startSequence() (err error) {
 		return err
 	}
 	sc.sequence = sc.s.Regclass(oid)
-	switch sc.keys = sc.filter[KeyColumn]; {
+	sc.keys = sc.filter[KeyColumn]
+	switch {
 	case sc.keys != nil, sc.set.Len() == 0:
 	case sc.table == Keys:
 		sc.next = sc.set.KeyCursor().Next

@@ -63,7 +63,8 @@ func (m *Meter) Reset(host Host) {
 // Tick counts units of work. It may wait for the CPU, and panics if the statement has been canceled.
 func (m *Meter) Tick(units int) {
 	if m != nil {
-		if m.left -= units; m.left < 0 {
+		m.left -= units
+		if m.left < 0 {
 			m.mustPause()
 		}
 	}
@@ -72,7 +73,8 @@ func (m *Meter) Tick(units int) {
 // Check is like Tick, but returns the error.
 func (m *Meter) Check(units int) error {
 	if m != nil {
-		if m.left -= units; m.left < 0 {
+		m.left -= units
+		if m.left < 0 {
 			return m.pause()
 		}
 	}
@@ -96,7 +98,8 @@ func (m *Meter) mustPause() {
 // charged until Release or Finish is called.
 func (m *Meter) Grow(bytes int) {
 	if m != nil {
-		if m.now.used += bytes; m.now.used > m.now.taken+slack {
+		m.now.used += bytes
+		if m.now.used > m.now.taken+slack {
 			m.take()
 		}
 	}
@@ -128,7 +131,8 @@ func (m *Meter) Release(mark int) {
 		return
 	}
 	s := &m.now
-	if s.used = mark; s.taken > mark {
+	s.used = mark
+	if s.taken > mark {
 		s.account.Release(s.taken - mark)
 		s.taken = mark
 	}

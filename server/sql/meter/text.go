@@ -163,7 +163,8 @@ func (m *Meter) Index(s, sub string) int {
 			m.Tick(i + len(sub) + 1)
 			return at + i
 		}
-		if m.Tick(end - at); end == len(s) {
+		m.Tick(end - at)
+		if end == len(s) {
 			return -1
 		}
 	}
@@ -174,7 +175,8 @@ func (m *Meter) Split(s, separator string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		rest := s
 		for i := m.Index(rest, separator); i >= 0; i = m.Index(rest, separator) {
-			if m.Tick(Step); !yield(rest[:i]) {
+			m.Tick(Step)
+			if !yield(rest[:i]) {
 				return
 			}
 			rest = rest[i+len(separator):]

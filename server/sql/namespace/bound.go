@@ -144,7 +144,8 @@ func (b *Bindings) input(s Session, typ pgtypes.OID, text string) (value, error)
 	if err != nil {
 		return v, err
 	}
-	if x.Value = pgtypes.TextOf(typ, v); named {
+	x.Value = pgtypes.TextOf(typ, v)
+	if named {
 		x.Value = strconv.FormatUint(uint64(v.OID()), 10)
 	}
 	b.Add(x)

@@ -65,7 +65,8 @@ func ResolveOpClass(s Session, names []string, method string, typ pgtypes.OID) (
 	if !c.IsFor(typ) && !builtin.BinaryCoercible(typ, c.Takes) {
 		return "", false, sqlstate.Errorf(sqlstate.DatatypeMismatch, `operator class "%s" does not accept data type %s`, c.Name, pgtypes.Format(typ))
 	}
-	if stored = parser.QuoteIdent(c.Name); c.Extension != "" {
+	stored = parser.QuoteIdent(c.Name)
+	if c.Extension != "" {
 		stored = pgtypes.Mark(c.OID)
 	}
 	return stored, builtin.DefaultOpClass(am, typ).OID == c.OID, nil

@@ -24,7 +24,8 @@ func definedIn(s Session, schema engine.OID, name string) (*pgtypes.Type, bool) 
 	}
 	if oid == engine.InvalidOID {
 		base, array := strings.CutPrefix(name, "_")
-		if oid = ExtensionTypeIn(s.Database(), schema, base); oid != engine.InvalidOID && array {
+		oid = ExtensionTypeIn(s.Database(), schema, base)
+		if oid != engine.InvalidOID && array {
 			oid |= engine.ArrayTypes
 		}
 	}

@@ -82,7 +82,8 @@ func memberName(s Session, m builtin.ExtensionMember, oid uint32) string {
 		return name
 	}
 	schema, _ := SchemaName(s, x.Schema)
-	if name = parser.QuoteIdent(schema) + "." + name; m.Operator {
+	name = parser.QuoteIdent(schema) + "." + name
+	if m.Operator {
 		return "OPERATOR(" + name + ")"
 	}
 	return name

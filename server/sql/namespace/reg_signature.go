@@ -29,7 +29,8 @@ func parseSignature(s Session, text string, none bool) (names []string, args []p
 		return nil, nil, sqlstate.New(sqlstate.InvalidTextRepresentation, "expected a right parenthesis")
 	}
 	for comma := false; ; {
-		if list = strings.TrimLeft(list, signatureSpace); list == "" {
+		list = strings.TrimLeft(list, signatureSpace)
+		if list == "" {
 			if comma {
 				err = sqlstate.New(sqlstate.InvalidTextRepresentation, "expected a type name")
 			}

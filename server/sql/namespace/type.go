@@ -111,7 +111,8 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 	}
 	schema := "pg_catalog"
 	if len(names) == 2 {
-		if schema = names[0]; schema != "pg_catalog" {
+		schema = names[0]
+		if schema != "pg_catalog" {
 			if _, ok := Schema(s, schema); !ok {
 				return nil, NoSchema(schema).At(int(t.Pos))
 			}
@@ -270,7 +271,8 @@ func numericTypmod(m []int) (int32, error) {
 	}
 	scale := 0
 	if len(m) == 2 {
-		if scale = m[1]; scale < -1000 || scale > 1000 {
+		scale = m[1]
+		if scale < -1000 || scale > 1000 {
 			return -1, invalidModifier("NUMERIC scale %d must be between %d and %d", scale, -1000, 1000)
 		}
 	}

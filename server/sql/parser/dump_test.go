@@ -75,7 +75,8 @@ func dumpStruct(b *strings.Builder, v reflect.Value) {
 func dumpNames(names []string) string {
 	quoted := make([]string, len(names))
 	for i, n := range names {
-		if quoted[i] = n; keywordKinds[n] == 0 {
+		quoted[i] = n
+		if keywordKinds[n] == 0 {
 			quoted[i] = QuoteIdent(n)
 		}
 	}

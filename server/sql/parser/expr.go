@@ -205,7 +205,8 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 			p.advance()
 			left = &CollateClause{Arg: left, Collation: p.anyName(), Pos: pos}
 		case precAt:
-			if p.advance(); p.got(kwLocal) {
+			p.advance()
+			if p.got(kwLocal) {
 				left = systemCall("timezone", pos, left)
 				break
 			}

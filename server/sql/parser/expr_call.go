@@ -46,7 +46,8 @@ func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, p
 		}
 		at.arg = p.args(f, plain)
 		plain = plain && !f.Variadic
-		if at.sort = p.tok.pos; p.tok.kind == kwOrder {
+		at.sort = p.tok.pos
+		if p.tok.kind == kwOrder {
 			f.OrderBy = p.sortClause()
 		}
 	}

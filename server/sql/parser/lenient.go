@@ -202,7 +202,8 @@ func (p *parser) loadTarget(found func(RangeVar)) {
 		found(p.qualifiedName())
 	case p.got(kwCopy):
 		name := p.qualifiedName()
-		if p.skipUntil(func(k kind) bool { return k == kwFrom || k == kwTo }); p.tok.kind == kwFrom {
+		p.skipUntil(func(k kind) bool { return k == kwFrom || k == kwTo })
+		if p.tok.kind == kwFrom {
 			found(name)
 		}
 	}

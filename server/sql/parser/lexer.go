@@ -29,7 +29,8 @@ type lexer struct {
 func newLexer(m *meter.Meter, src string) (lexer, *sqlstate.Error) {
 	ascii := true
 	for chunk := range m.Chunks(src) {
-		if ascii = isASCII(chunk); !ascii {
+		ascii = isASCII(chunk)
+		if !ascii {
 			break
 		}
 	}

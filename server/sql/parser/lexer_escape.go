@@ -103,7 +103,8 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 		e.byte(byte(v))
 	case c == 'x' && isHex(e.at(i+2)):
 		v := hexValue(e.at(i + 2))
-		if n = 3; isHex(e.at(i + 3)) {
+		n = 3
+		if isHex(e.at(i + 3)) {
 			v, n = v<<4|hexValue(e.at(i+3)), 4
 		}
 		e.byte(v)

@@ -69,7 +69,8 @@ func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 		b.WriteString(text)
 		for more >= 0 {
 			l.meter.Tick(2)
-			if text, end = l.quoted(more, '\''); end < 0 {
+			text, end = l.quoted(more, '\'')
+			if end < 0 {
 				break
 			}
 			b.WriteString(text)

@@ -211,7 +211,8 @@ func (p *parser) intoTarget() (RangeVar, Persistence) {
 	case kwTemp, kwTemporary, kwUnlogged:
 		// These words can also be a table's name. They are keywords only if TABLE or a name follows.
 		if next := p.peek(); next == kwTable || next.isColID() {
-			if persistence = Temporary; k == kwUnlogged {
+			persistence = Temporary
+			if k == kwUnlogged {
 				persistence = Unlogged
 			}
 			p.advance()
@@ -291,7 +292,8 @@ func (p *parser) sortClause() (list []SortBy) {
 			s.Desc = true
 		}
 		if p.got(tokNullsLA) {
-			if s.Nulls = NullsFirst; !p.got(kwFirst) {
+			s.Nulls = NullsFirst
+			if !p.got(kwFirst) {
 				p.want(kwLast)
 				s.Nulls = NullsLast
 			}

@@ -95,8 +95,10 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 	require(p.tok.kind != kwSelect && p.tok.kind != kwWith && p.tok.kind != kwTable)
 	edits, args, pairs := map[int]edit{}, 0, false
 	for more := p.tok.kind != kwReturning && p.tok.kind != ')'; more; {
-		if args++; object {
-			if p.expr(); args == 1 {
+		args++
+		if object {
+			p.expr()
+			if args == 1 {
 				pairs = p.tok.kind == kwValue
 			}
 			if pairs {
@@ -108,7 +110,8 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 		if !object || pairs {
 			p.sqlJSONValue(edits)
 		}
-		if more = p.tok.kind == ','; more {
+		more = p.tok.kind == ','
+		if more {
 			if args%maxCallArgs == 0 {
 				edits[p.tok.start] = edit{p.tok.end, ") OPERATOR(pg_catalog.||) " + function + "("}
 			}

@@ -80,7 +80,8 @@ func (p *parser) alterAdd() AlterTableCmd {
 		}
 	}
 	c := AlterTableCmd{Kind: AlterAddColumn}
-	if c.IfExists = p.tok.kind == kwIf && p.peek() == kwNot; c.IfExists {
+	c.IfExists = p.tok.kind == kwIf && p.peek() == kwNot
+	if c.IfExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
 	c.Column = p.columnDef()
@@ -225,7 +226,8 @@ func (p *parser) alterIdentity(c *AlterTableCmd) {
 				if c.Generated != "" {
 					c.GeneratedAgain = pos
 				}
-				if c.Generated = "by default"; p.generatedWhen() {
+				c.Generated = "by default"
+				if p.generatedWhen() {
 					c.Generated = "always"
 				}
 			} else {
@@ -293,7 +295,8 @@ func (p *parser) alterSet() AlterTableCmd {
 		return AlterTableCmd{Kind: AlterUnlogged}
 	case kwWithout:
 		p.advance()
-		if c.Action = "SET WITHOUT OIDS"; !p.got(kwOids) {
+		c.Action = "SET WITHOUT OIDS"
+		if !p.got(kwOids) {
 			p.want(kwCluster)
 			c.Action = "SET WITHOUT CLUSTER"
 		}
@@ -331,7 +334,8 @@ func (p *parser) alterOther() AlterTableCmd {
 		p.want(kwOf)
 		c.Action = "NOT OF"
 	case kwNo:
-		if c.Action = "NO INHERIT"; p.got(kwInherit) {
+		c.Action = "NO INHERIT"
+		if p.got(kwInherit) {
 			p.qualifiedName()
 		} else {
 			p.wants(kwForce, kwRow, kwLevel, kwSecurity)

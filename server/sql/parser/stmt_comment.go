@@ -17,7 +17,8 @@ func (p *parser) commentStmt() Statement {
 		s.Name = p.anyName()
 	case kwType, kwDomain:
 		p.advance()
-		if s.Object = ObjectOfType; k == kwDomain {
+		s.Object = ObjectOfType
+		if k == kwDomain {
 			s.Object = ObjectDomain
 		}
 		s.Name = p.anyName()

@@ -61,7 +61,8 @@ func (p *parser) constraintAttribute(c *Constraint) bool {
 		c.Kind = ConstraintEnforcement
 	case p.tok.kind == kwInitially:
 		p.advance()
-		if c.Kind = ConstraintInitiallyDeferred; !p.got(kwDeferred) {
+		c.Kind = ConstraintInitiallyDeferred
+		if !p.got(kwDeferred) {
 			c.Kind = ConstraintInitiallyImmediate
 			p.want(kwImmediate)
 		}
@@ -162,7 +163,8 @@ func (p *parser) generatedConstraint(c *Constraint) {
 	p.want('(')
 	c.Expr, c.Text = p.textOf(p.expr)
 	p.want(')')
-	if c.Virtual = !p.got(kwStored); c.Virtual {
+	c.Virtual = !p.got(kwStored)
+	if c.Virtual {
 		p.gotLaterKeyword("virtual")
 	}
 	if !c.Always {

@@ -142,13 +142,15 @@ func (p *parser) oldCopyOption(s *CopyStmt) bool {
 func (p *parser) forceOption(s *CopyStmt, pos Pos) {
 	name := "force_quote"
 	if !p.got(kwQuote) {
-		if name = "force_null"; p.got(kwNot) {
+		name = "force_null"
+		if p.got(kwNot) {
 			name = "force_not_null"
 		}
 		p.want(kwNull)
 	}
 	o := s.option(name, pos)
-	if o.Star = p.got('*'); !o.Star {
+	o.Star = p.got('*')
+	if !o.Star {
 		o.List = p.nameList()
 	}
 }

@@ -186,7 +186,8 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 func (p *parser) dropAggregate() DropTarget {
 	t := DropTarget{Pos: p.tok.pos, Names: p.anyName(), Args: true}
 	p.want('(')
-	if t.Star = p.got('*'); !t.Star {
+	t.Star = p.got('*')
+	if !t.Star {
 		p.list(func() {
 			if arg := p.functionParam(); arg.Mode != 'o' {
 				t.Types = append(t.Types, arg.Type)

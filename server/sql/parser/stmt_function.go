@@ -64,7 +64,8 @@ func (p *parser) functionName() (f FunctionName) {
 		return FunctionName{Names: []string{p.colID()}}
 	}
 	f.Names = p.funcName()
-	if f.HasParams = p.got('('); f.HasParams {
+	f.HasParams = p.got('(')
+	if f.HasParams {
 		if p.tok.kind != ')' {
 			p.list(func() { f.Params = append(f.Params, p.functionParam()) })
 		}
@@ -98,7 +99,8 @@ func (p *parser) functionParam() (param FunctionParam) {
 		next := p.peek()
 		startsType := next.isColID() || next.isTypeFunctionName() || next == kwIn || next == kwVariadic
 		if startsType && (k != kwDouble || next != kwPrecision) {
-			if param.Name = p.take(true); param.Mode == 0 {
+			param.Name = p.take(true)
+			if param.Mode == 0 {
 				param.Mode = p.paramMode()
 			}
 		}
@@ -156,7 +158,8 @@ func (p *parser) createFunction() Statement {
 		s.Options = append(s.Options, o)
 	}
 	start := p.tok.start
-	if p.standardBody(s); s.Standard {
+	p.standardBody(s)
+	if s.Standard {
 		s.BodyText, s.Escapes = p.textFrom(start), p.strings.Escapes
 	}
 	return s
@@ -164,7 +167,8 @@ func (p *parser) createFunction() Statement {
 
 // returns parses the rest of a RETURNS clause.
 func (p *parser) returns(s *CreateFunctionStmt) {
-	if s.Table = p.got(kwTable); !s.Table {
+	s.Table = p.got(kwTable)
+	if !s.Table {
 		t := p.functionType()
 		s.Returns = &t
 		return
@@ -174,7 +178,8 @@ func (p *parser) returns(s *CreateFunctionStmt) {
 	p.list(func() {
 		s.Params = append(s.Params, FunctionParam{Mode: 't', Name: p.take(p.tok.kind.isTypeFunctionName()), Type: p.functionType()})
 	})
-	if p.want(')'); hasOutput {
+	p.want(')')
+	if hasOutput {
 		p.fail(sqlstate.SyntaxError, 0, "OUT and INOUT arguments aren't allowed in TABLE functions")
 	}
 }
@@ -185,7 +190,8 @@ func (p *parser) standardBody(s *CreateFunctionStmt) {
 		s.Standard, s.Body = true, []RawStmt{p.routineStmt()}
 		return
 	}
-	if s.Standard = p.gotWords(kwBegin, kwAtomic); !s.Standard {
+	s.Standard = p.gotWords(kwBegin, kwAtomic)
+	if !s.Standard {
 		return
 	}
 	outer := p.down()
@@ -214,7 +220,8 @@ func (p *parser) createFunctionOption() (FunctionOption, bool) {
 	o := FunctionOption{Pos: p.tok.pos}
 	switch {
 	case p.got(kwAs):
-		if o.Name, o.List = "as", []string{p.sconst()}; p.got(',') {
+		o.Name, o.List = "as", []string{p.sconst()}
+		if p.got(',') {
 			o.List = append(o.List, p.sconst())
 		}
 	case p.got(kwLanguage):
@@ -244,7 +251,8 @@ func (p *parser) functionOption() (FunctionOption, bool) {
 	case k == kwImmutable, k == kwStable, k == kwVolatile:
 		o.Name, o.Value = "volatility", p.take(true)
 	case p.gotWords(kwExternal, kwSecurity), p.got(kwSecurity):
-		if o.Name, o.Bool = "security", p.got(kwDefiner); !o.Bool {
+		o.Name, o.Bool = "security", p.got(kwDefiner)
+		if !o.Bool {
 			p.want(kwInvoker)
 		}
 	case p.got(kwLeakproof):

@@ -26,7 +26,8 @@ func (p *parser) grantStmt() Statement {
 func (p *parser) memberOption() MemberOption {
 	o := MemberOption{Pos: p.tok.pos}
 	o.Name = p.colID()
-	if o.Value = p.got(kwOption) || p.got(kwTrue); !o.Value {
+	o.Value = p.got(kwOption) || p.got(kwTrue)
+	if !o.Value {
 		p.want(kwFalse)
 	}
 	return o
@@ -129,7 +130,8 @@ func (p *parser) grantTarget(s *GrantStmt) {
 		s.Objects = plainNames(p.nameList())
 	case k == kwAll:
 		p.advance()
-		if s.Object = allInSchema[p.tok.kind]; s.Object == "" {
+		s.Object = allInSchema[p.tok.kind]
+		if s.Object == "" {
 			p.unexpected()
 		}
 		p.advance()
@@ -154,7 +156,8 @@ func (p *parser) otherTarget(s *GrantStmt) {
 	p.advance()
 	switch k {
 	case kwForeign:
-		if s.Object = ObjectServer; !p.got(kwServer) {
+		s.Object = ObjectServer
+		if !p.got(kwServer) {
 			s.Object = ObjectWrapper
 			p.wants(kwData, kwWrapper)
 		}
@@ -254,7 +257,8 @@ func (p *parser) defaultsAction() *GrantStmt {
 	}
 	s.Privileges, _ = p.privileges()
 	p.want(kwOn)
-	if s.Object = defaultObjects[p.tok.kind]; s.Object == "" {
+	s.Object = defaultObjects[p.tok.kind]
+	if s.Object == "" {
 		p.unexpected()
 	}
 	p.advance()

@@ -67,7 +67,8 @@ func (p *parser) indexElem() (e IndexElem) {
 	e.NullsFirst = e.Desc
 	if p.tok.kind == tokNullsLA {
 		p.advance()
-		if e.NullsFirst = p.got(kwFirst); !e.NullsFirst {
+		e.NullsFirst = p.got(kwFirst)
+		if !e.NullsFirst {
 			p.want(kwLast)
 		}
 	}

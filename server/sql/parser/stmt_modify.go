@@ -41,7 +41,8 @@ func (p *parser) insertStmt(with *WithClause) Statement {
 // overriding reads OVERRIDING … VALUE, if it is there.
 func (p *parser) overriding() (whose string) {
 	if p.got(kwOverriding) {
-		if whose = "user"; !p.got(kwUser) {
+		whose = "user"
+		if !p.got(kwUser) {
 			p.want(kwSystem)
 			whose = "system"
 		}
@@ -138,7 +139,8 @@ func (p *parser) modifiedRelation() RangeVar {
 func (p *parser) setClauses() (list []SetClause) {
 	p.list(func() {
 		var c SetClause
-		if c.Row = p.got('('); c.Row {
+		c.Row = p.got('(')
+		if c.Row {
 			p.list(func() { c.Targets = append(c.Targets, p.assignTarget()) })
 			p.want(')')
 		} else {
@@ -181,7 +183,8 @@ func (p *parser) returning() *ReturningClause {
 		p.want('(')
 		p.list(func() {
 			a := ReturningAlias{Pos: p.tok.pos}
-			if a.New = p.got(kwNew); !a.New {
+			a.New = p.got(kwNew)
+			if !a.New {
 				p.want(kwOld)
 			}
 			p.want(kwAs)

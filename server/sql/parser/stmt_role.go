@@ -123,7 +123,8 @@ func (p *parser) passwordOption() RoleOption {
 			WithHint("Remove UNENCRYPTED to store the password in encrypted form instead.").At(int(pos)))
 	default:
 		p.advance()
-		if o.Null = p.got(kwNull); o.Null {
+		o.Null = p.got(kwNull)
+		if o.Null {
 			return o
 		}
 	}

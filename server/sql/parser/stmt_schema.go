@@ -6,7 +6,8 @@ import "seqd/protocol/sqlstate"
 func (p *parser) createSchema() Statement {
 	p.want(kwSchema)
 	s := &CreateSchemaStmt{}
-	if s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot; s.IfNotExists {
+	s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot
+	if s.IfNotExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
 	if p.tok.kind != kwAuthorization {

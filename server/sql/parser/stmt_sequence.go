@@ -5,7 +5,8 @@ import "seqd/protocol/sqlstate"
 // createSequence parses CREATE SEQUENCE, starting at SEQUENCE.
 func (p *parser) createSequence(s *CreateSequenceStmt) Statement {
 	p.want(kwSequence)
-	if s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot; s.IfNotExists {
+	s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot
+	if s.IfNotExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
 	s.Name = p.qualifiedName()
@@ -107,7 +108,8 @@ func (p *parser) createStmt() Statement {
 		s.Persistence = Temporary
 	case kwLocal, kwGlobal:
 		s.Persistence = Temporary
-		if s.Global = p.tok.kind == kwGlobal; s.Global {
+		s.Global = p.tok.kind == kwGlobal
+		if s.Global {
 			s.GlobalPos = p.tok.pos
 		}
 		u.step(p)

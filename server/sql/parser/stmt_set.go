@@ -20,7 +20,8 @@ func (p *parser) setStmt() Statement {
 			return s
 		}
 	}
-	if s.Pos = p.tok.pos; p.tok.kind == kwConstraints && !scoped && !p.namesVariable() {
+	s.Pos = p.tok.pos
+	if p.tok.kind == kwConstraints && !scoped && !p.namesVariable() {
 		return p.setConstraints()
 	}
 	p.setRest(s)
@@ -85,7 +86,8 @@ func (p *parser) setConstraints() Statement {
 	if !p.got(kwAll) {
 		p.list(func() { s.Constraints = append(s.Constraints, p.qualifiedName()) })
 	}
-	if s.Deferred = p.got(kwDeferred); !s.Deferred {
+	s.Deferred = p.got(kwDeferred)
+	if !s.Deferred {
 		p.want(kwImmediate)
 	}
 	return s
@@ -216,7 +218,8 @@ func (p *parser) zoneInterval(pos Pos) Expr {
 	c := p.stringConst()
 	if t.Typmods == nil {
 		fieldPos := p.tok.pos
-		if t.Typmods = p.intervalFields(); t.Typmods != nil {
+		t.Typmods = p.intervalFields()
+		if t.Typmods != nil {
 			mask, _ := strconv.Atoi(t.Typmods[0].(*Const).Text)
 			if mask&^(intervalHour|intervalMinute) != 0 {
 				p.fail(sqlstate.SyntaxError, fieldPos, "time zone interval must be HOUR or HOUR TO MINUTE")

@@ -6,7 +6,8 @@ import "seqd/protocol/sqlstate"
 func (p *parser) createTable(persistence Persistence) Statement {
 	p.want(kwTable)
 	s := &CreateTableStmt{Persistence: persistence}
-	if s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot; s.IfNotExists {
+	s.IfNotExists = p.tok.kind == kwIf && p.peek() == kwNot
+	if s.IfNotExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
 	s.Name = p.qualifiedName()
@@ -125,10 +126,12 @@ func (p *parser) relOptions() (list []RelOption) {
 			o.Namespace = o.Name
 			o.Name = p.colLabel()
 		}
-		if o.Given = p.got('='); o.Given {
+		o.Given = p.got('=')
+		if o.Given {
 			first := p.tok
 			p.definitionArg()
-			if o.Value = p.textFrom(first.start); first.kind == tokString || first.kind.isColLabel() {
+			o.Value = p.textFrom(first.start)
+			if first.kind == tokString || first.kind.isColLabel() {
 				o.Value = first.text
 			}
 		}
@@ -256,7 +259,8 @@ func (p *parser) truncateStmt() Statement {
 	p.got(kwTable)
 	s := &TruncateStmt{}
 	p.list(func() { s.Tables = append(s.Tables, p.relationExpr()) })
-	if s.RestartIdentity = p.tok.kind == kwRestart; s.RestartIdentity || p.tok.kind == kwContinue {
+	s.RestartIdentity = p.tok.kind == kwRestart
+	if s.RestartIdentity || p.tok.kind == kwContinue {
 		p.advance()
 		p.want(kwIdentity)
 	}

@@ -92,7 +92,8 @@ func (p *parser) transactionMode() TransactionMode {
 	case p.gotWords(kwIsolation, kwLevel):
 		m.Isolation = p.isoLevel()
 	case p.got(kwRead):
-		if m.ReadOnly = &yes; !p.got(kwOnly) {
+		m.ReadOnly = &yes
+		if !p.got(kwOnly) {
 			p.want(kwWrite)
 			m.ReadOnly = &no
 		}

@@ -47,7 +47,8 @@ func (p *parser) createTrigger() Statement {
 	s := &CreateTriggerStmt{Replace: p.gotWords(kwOr, kwReplace)}
 	p.want(kwTrigger)
 	s.Name = p.colID()
-	if s.Timing = p.oneOf(kwBefore, kwAfter, kwInstead); s.Timing == "instead" {
+	s.Timing = p.oneOf(kwBefore, kwAfter, kwInstead)
+	if s.Timing == "instead" {
 		p.want(kwOf)
 	}
 	for more := true; more; more = p.got(kwOr) {
@@ -74,7 +75,8 @@ func (p *parser) createTrigger() Statement {
 	p.want(kwExecute)
 	p.oneOf(kwFunction, kwProcedure)
 	s.Function = p.funcName()
-	if p.want('('); p.tok.kind != ')' {
+	p.want('(')
+	if p.tok.kind != ')' {
 		p.list(func() {
 			k := p.tok.kind
 			s.Args = append(s.Args, p.take(k == tokInt || k == tokFloat || k == tokString || k.isColLabel()))
@@ -92,7 +94,8 @@ func (p *parser) triggerEvent(s *CreateTriggerStmt) {
 	last := p.tok
 	event := p.oneOf(kwInsert, kwUpdate, kwDelete, kwTruncate)
 	if event == "update" {
-		if last = p.tok; p.got(kwOf) {
+		last = p.tok
+		if p.got(kwOf) {
 			s.Columns = p.nameList()
 			last = p.tok
 		}
@@ -122,7 +125,8 @@ func (p *parser) alterTrigger() Statement {
 // enabled parses the rest of a subcommand of ALTER TABLE that begins with k, which is ENABLE or DISABLE.
 func (p *parser) enabled(c *AlterTableCmd, k kind) {
 	if p.gotWords(kwRow, kwLevel, kwSecurity) {
-		if c.Action += " ROW SECURITY"; k == kwDisable { // Row security is always off.
+		c.Action += " ROW SECURITY"
+		if k == kwDisable { // Row security is always off.
 			c.Kind, c.Name = AlterIgnored, ""
 		}
 		return

@@ -53,11 +53,13 @@ func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 	case p.tok.kind == kwAdd && p.peek() == kwValue:
 		p.wants(kwAdd, kwValue)
 		s := &AlterEnumStmt{Name: name}
-		if s.IfNotExists = p.gotWords(kwIf, kwNot); s.IfNotExists {
+		s.IfNotExists = p.gotWords(kwIf, kwNot)
+		if s.IfNotExists {
 			p.want(kwExists)
 		}
 		s.Label = p.sconst()
-		if s.Before = p.got(kwBefore); s.Before || p.got(kwAfter) {
+		s.Before = p.got(kwBefore)
+		if s.Before || p.got(kwAfter) {
 			s.Neighbor = p.sconst()
 		}
 		return s
@@ -126,7 +128,8 @@ func (p *parser) alterDomain() Statement {
 		s.New = p.colID()
 	case kwSet:
 		p.advance()
-		if s.Kind = DomainSetDefault; p.got(kwDefault) {
+		s.Kind = DomainSetDefault
+		if p.got(kwDefault) {
 			s.Expr, s.Text = p.textOf(p.expr)
 			break
 		}

@@ -81,7 +81,8 @@ func (p *parser) createView() Statement {
 		if !p.got(kwCascaded) && p.got(kwLocal) {
 			check.Value = "local"
 		}
-		if p.wants(kwCheck, kwOption); recursive {
+		p.wants(kwCheck, kwOption)
+		if recursive {
 			p.fail(sqlstate.FeatureNotSupported, pos, "WITH CHECK OPTION not supported on recursive views")
 		}
 		s.Options = append(s.Options, check)

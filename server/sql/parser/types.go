@@ -159,7 +159,8 @@ func (p *parser) bitType(t *TypeName) {
 		name = "varbit"
 	}
 	t.Names = systemName(name)
-	if t.Typmods = p.typeModifiers(); t.Typmods == nil && name == "bit" {
+	t.Typmods = p.typeModifiers()
+	if t.Typmods == nil && name == "bit" {
 		t.Typmods = []Expr{intConst(1)}
 	}
 }

@@ -124,7 +124,8 @@ func quote(m *meter.Meter, dst []byte, start int, force bool, special [3]byte, d
 		dst[to] = c
 		if c == '"' || c == '\\' {
 			to--
-			if dst[to] = '\\'; double {
+			dst[to] = '\\'
+			if double {
 				dst[to] = c
 			}
 		}

@@ -244,7 +244,8 @@ func splitDate(s string) []string {
 			n++
 		}
 		parts = append(parts, s[:n])
-		if s = s[n:]; s != "" { // Skip one separator of any kind.
+		s = s[n:] // Skip one separator of any kind.
+		if s != "" {
 			s = s[1:]
 		}
 	}
@@ -291,7 +292,8 @@ func (d *dateDecoder) dateNumber(s string, textMonth bool, have fieldSet) (got f
 	case rest != "" && digits > 2:
 		return d.runTogether(s)
 	case rest != "":
-		if d.micros, p = fraction(rest); p != noProblem {
+		d.micros, p = fraction(rest)
+		if p != noProblem {
 			return 0, p
 		}
 	}

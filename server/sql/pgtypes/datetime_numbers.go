@@ -45,7 +45,8 @@ func clockFields(s string, unit byte) (h, m, sec, us int64, p dateProblem) {
 	case n == 1, s != "" && s[0] != '.':
 		return 0, 0, 0, 0, badFormat
 	case s != "":
-		if us, p = fraction(s); p != noProblem {
+		us, p = fraction(s)
+		if p != noProblem {
 			return 0, 0, 0, 0, p
 		}
 	}
@@ -74,7 +75,8 @@ func (d *dateDecoder) offset(s string) dateProblem {
 	case over:
 		return zoneOverflow
 	case strings.HasPrefix(rest, ":"):
-		if m, rest, over1 = leadingInt(rest[1:]); strings.HasPrefix(rest, ":") {
+		m, rest, over1 = leadingInt(rest[1:])
+		if strings.HasPrefix(rest, ":") {
 			sec, rest, over2 = leadingInt(rest[1:])
 		}
 	case rest == "" && len(s) > 3:

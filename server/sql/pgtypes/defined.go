@@ -65,7 +65,8 @@ func ReplaceMarks(text string, name func(OID) string) string {
 	var b strings.Builder
 	for {
 		before, after, found := strings.Cut(text, typeMark)
-		if b.WriteString(before); !found {
+		b.WriteString(before)
+		if !found {
 			return b.String()
 		}
 		number, rest, closed := strings.Cut(after, typeMark)

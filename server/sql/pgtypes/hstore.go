@@ -39,7 +39,8 @@ func newHstore(m *meter.Meter, pairs []hstorePair) Value {
 			out = m.Write(out, ", ")
 		}
 		quoted(p.key)
-		if out = m.Write(out, "=>"); p.value.IsNull() {
+		out = m.Write(out, "=>")
+		if p.value.IsNull() {
 			out = m.Write(out, "NULL")
 		} else {
 			quoted(p.value.Text())
@@ -93,7 +94,8 @@ func cutHstoreString(m *meter.Meter, s string, delimiter byte) (text, rest strin
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {
 		case c == '\\':
-			if i++; i == len(s) {
+			i++
+			if i == len(s) {
 				return "", "", false
 			}
 		case quoted && c == '"':

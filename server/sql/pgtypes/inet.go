@@ -121,7 +121,8 @@ func shortNumber(s string, limit int) (int, bool) {
 		if s[i] < '0' || s[i] > '9' {
 			return 0, false
 		}
-		if n = n*10 + int(s[i]-'0'); n > limit {
+		n = n*10 + int(s[i]-'0')
+		if n > limit {
 			return 0, false
 		}
 	}
@@ -195,7 +196,8 @@ func (i InetValue) Host() string {
 	for at := 0; at < 8; at++ {
 		if at == start {
 			b.WriteString(":")
-			if at += length; at == 8 {
+			at += length
+			if at == 8 {
 				b.WriteString(":")
 				break
 			}

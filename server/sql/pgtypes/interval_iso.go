@@ -31,7 +31,8 @@ func (a *intervalSum) iso(s string) dateProblem {
 			return p
 		}
 		unit := byte(0)
-		if s = rest; s != "" {
+		s = rest
+		if s != "" {
 			unit, s = s[0], s[1:]
 		}
 		if name, ok := isoUnits[clock][unit]; ok {
@@ -86,14 +87,16 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 				unit, *s = (*s)[0], (*s)[1:]
 			}
 		}
-		if *end = unit; unit == 0 || unit == 'T' && !clock {
+		*end = unit
+		if unit == 0 || unit == 'T' && !clock {
 			return noProblem
 		}
 		if unit != sep || i == 2 {
 			return badFormat
 		}
 		var p dateProblem
-		if n, f, *s, p = isoNumber(*s); p != noProblem {
+		n, f, *s, p = isoNumber(*s)
+		if p != noProblem {
 			return p
 		}
 	}

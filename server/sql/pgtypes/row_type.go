@@ -66,7 +66,8 @@ func ParseRow(text string, n int) ([]Value, error) {
 				return malformed("Too few columns.")
 			}
 		}
-		if fields[i], rest = cutRowField(rest); rest == "" {
+		fields[i], rest = cutRowField(rest)
+		if rest == "" {
 			return malformed("Unexpected end of input.")
 		}
 	}

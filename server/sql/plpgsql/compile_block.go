@@ -140,7 +140,8 @@ func (c *compiler) checkShadowing(name token) {
 		return
 	}
 	e := c.errorAt(name, sqlstate.DuplicateAlias, `variable "%s" shadows a previously defined variable`, name.Text)
-	if e.Severity = severity; severity == sqlstate.SeverityError {
+	e.Severity = severity
+	if severity == sqlstate.SeverityError {
 		throw(e)
 	}
 	e = spi.InQuery(e, c.text, 0)

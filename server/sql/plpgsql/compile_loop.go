@@ -37,19 +37,22 @@ func (c *compiler) forLoop(at source, label string) statement {
 	in := c.at
 	c.skipTo("expression", "loop", "..")
 	counts := c.sees("..")
-	if c.at = first; counts {
+	c.at = first
+	if counts {
 		return c.integerLoop(at, label)
 	}
 	if source := c.list[in+1]; source.is("reverse") && !c.list[in+2].is("(") {
 		throw(c.errorAt(source, sqlstate.SyntaxError, "cannot specify REVERSE in query FOR loop"))
 	}
-	if c.at = in + 1; c.namesCursor() {
+	c.at = in + 1
+	if c.namesCursor() {
 		c.rejectCursor()
 	}
 	c.at = first
 	s := &queryLoop{target: c.loopTarget("loop variable of loop over rows must be a record variable or list of scalar variables")}
 	c.expect("in")
-	if s.rows = c.command("loop"); s.rows.dynamic {
+	s.rows = c.command("loop")
+	if s.rows.dynamic {
 		at.kind = "FOR over EXECUTE statement"
 	} else {
 		at.kind = "FOR over SELECT rows"
@@ -74,13 +77,15 @@ func (c *compiler) loopTarget(unknown string) into {
 
 func (c *compiler) integerLoop(at source, label string) statement {
 	counter := c.peek()
-	if c.name(); c.sees(",") {
+	c.name()
+	if c.sees(",") {
 		throw(c.errorAt(counter, sqlstate.SyntaxError, "integer FOR loop must have only one target variable"))
 	}
 	c.expect("in")
 	s := &integerLoop{reverse: c.accept("reverse"), from: c.expression("..")}
 	c.expect("..")
-	if s.to = c.expression("loop", "by"); c.accept("by") {
+	s.to = c.expression("loop", "by")
+	if c.accept("by") {
 		s.by = c.expression("loop")
 	}
 	at.kind = "FOR with integer loop variable"
@@ -114,7 +119,8 @@ func (c *compiler) jump(at source) statement {
 	switch label := c.peek(); {
 	case label.isName():
 		c.next()
-		if s.target = c.visible.scope.labeled(label.Text); s.target == nil {
+		s.target = c.visible.scope.labeled(label.Text)
+		if s.target == nil {
 			throw(c.errorAt(label, sqlstate.SyntaxError, `there is no label "%s" attached to any block or loop enclosing this statement`, label.Text))
 		}
 		if s.flow == flowContinue && !s.target.isLoop {

@@ -93,7 +93,8 @@ func (c *compiler) assert(at source) statement {
 func (c *compiler) diagnostics(at source) statement {
 	get := c.list[c.at-1]
 	s, area := &diagnostics{source: source{at.line, "GET DIAGNOSTICS"}}, "CURRENT"
-	if s.stacked = c.accept("stacked"); s.stacked {
+	s.stacked = c.accept("stacked")
+	if s.stacked {
 		s.kind, area = "GET STACKED DIAGNOSTICS", "STACKED"
 	} else {
 		c.accept("current")

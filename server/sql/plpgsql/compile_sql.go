@@ -28,7 +28,8 @@ func nestingOf(t token) int {
 func (c *compiler) skipTo(what string, terminators ...string) {
 	for depth := 0; depth > 0 || !c.sees(terminators...); c.next() {
 		ended := c.atEnd() || c.sees(";")
-		if depth += nestingOf(c.peek()); depth < 0 || ended && depth > 0 {
+		depth += nestingOf(c.peek())
+		if depth < 0 || ended && depth > 0 {
 			c.syntaxError("mismatched parentheses")
 		}
 		if ended {

@@ -9,7 +9,8 @@ import (
 
 // statements compiles statements up to the keyword that ends their list.
 func (c *compiler) statements() (list []statement) {
-	if c.nesting++; c.nesting > maxNesting {
+	c.nesting++
+	if c.nesting > maxNesting {
 		throw(c.errorAt(c.peek(), sqlstate.StatementTooComplex, "PL/pgSQL statements are nested more than %d levels deep", maxNesting))
 	}
 	c.program.depth = max(c.program.depth, c.nesting)
@@ -87,8 +88,10 @@ func (c *compiler) assignment(at source) statement {
 		if !c.sees(":") {
 			sub.upper = c.expression("]", ":")
 		}
-		if sub.slice = c.accept(":"); sub.slice {
-			if sub.lower, sub.upper = sub.upper, nil; !c.sees("]") {
+		sub.slice = c.accept(":")
+		if sub.slice {
+			sub.lower, sub.upper = sub.upper, nil
+			if !c.sees("]") {
 				sub.upper = c.expression("]")
 			}
 		}
@@ -138,7 +141,8 @@ func (c *compiler) caseStatement(at source) statement {
 		}
 		s.branches = append(s.branches, c.branch(condition))
 	}
-	if s.mustMatch = !c.accept("else"); !s.mustMatch {
+	s.mustMatch = !c.accept("else")
+	if !s.mustMatch {
 		s.otherwise = c.statements()
 	}
 	c.expect("end", "case")

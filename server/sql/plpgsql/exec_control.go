@@ -106,7 +106,8 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 	}
 	subscripts := make([]spi.Subscript, len(s.subscripts))
 	for i, sub := range s.subscripts {
-		if subscripts[i].Slice = sub.slice; sub.slice {
+		subscripts[i].Slice = sub.slice
+		if sub.slice {
 			partType = *base
 		}
 		if subscripts[i].Lower, err = f.bound(sub.lower); err != nil {

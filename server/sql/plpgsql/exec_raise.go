@@ -45,7 +45,8 @@ func (s *raise) exec(f *frame) (flow, error) {
 		e.Cause = ErrRaised
 	}
 	var hasMessage bool
-	if e.Message, hasMessage = values["message"]; !hasMessage {
+	e.Message, hasMessage = values["message"]
+	if !hasMessage {
 		e.Message = cmp.Or(condition, string(e.Code))
 	}
 	return flowNext, f.send(e)

@@ -134,7 +134,8 @@ func (s *returnQuery) exec(f *frame) (flow, error) {
 	case fields == nil:
 		want, fields = rowOf(r.Columns()), r.Columns()
 	}
-	if f.running = r.query; r.Columns() == nil {
+	f.running = r.query
+	if r.Columns() == nil {
 		return flowNext, sqlstate.Errorf(sqlstate.SyntaxError, "%s query does not return tuples", r.Tag())
 	}
 	if err := f.checkFields(r.Columns(), fields, "structure of query does not match function result type"); err != nil {

@@ -36,7 +36,8 @@ func (s *sqlStatement) exec(f *frame) (flow, error) {
 	if err != nil {
 		return flowNext, err
 	}
-	if f.rowCount = r.Count(); !s.dynamic && (modifiesRows(r.Tag()) || returnsRows && r.Tag() == "SELECT") {
+	f.rowCount = r.Count()
+	if !s.dynamic && (modifiesRows(r.Tag()) || returnsRows && r.Tag() == "SELECT") {
 		f.setFound(f.rowCount > 0)
 	}
 	return flowNext, nil

@@ -126,7 +126,8 @@ func (f *frame) setTrigger(t *spi.TriggerData) {
 		text(t.Table.Name), text(t.Table.Name), text(t.Schema), pgtypes.NewInt(int64(len(t.Trigger.Args))), arguments,
 	} {
 		c := &f.cells[f.program.trigger[i].index]
-		if c.value = value; isRow(c.typ) {
+		c.value = value
+		if isRow(c.typ) {
 			c.typ = &t.Row
 		}
 	}

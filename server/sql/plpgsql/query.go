@@ -70,7 +70,8 @@ type slot struct {
 }
 
 func (p *plan) release() {
-	if p.users--; p.users == 0 {
+	p.users--
+	if p.users == 0 {
 		p.statement.Close()
 	}
 }
@@ -279,7 +280,8 @@ func (f *frame) eval(q *query) (typed, error) {
 	}
 	result.value = row[0]
 	result.typ = shapeOf(result.value, result.typ)
-	if row, err = r.next(); row != nil {
+	row, err = r.next()
+	if row != nil {
 		err = spi.WithContext(sqlstate.New(sqlstate.CardinalityViolation, "query returned more than one row"), "query: "+q.shown)
 	}
 	return result, err

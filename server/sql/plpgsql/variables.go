@@ -206,7 +206,8 @@ func extraCheck(s spi.Session, check string) (severity sqlstate.Severity, settin
 	}{{sqlstate.SeverityError, "extra_errors"}, {sqlstate.SeverityWarning, "extra_warnings"}} {
 		list, _ := s.Setting("plpgsql." + level.setting) // The setting always exists.
 		for item := range strings.SplitSeq(strings.ToLower(list), ",") {
-			if item = strings.TrimSpace(item); item == check || item == "all" {
+			item = strings.TrimSpace(item)
+			if item == check || item == "all" {
 				return level.severity, level.setting
 			}
 		}
@@ -221,7 +222,8 @@ func (f *frame) checkExtra(check string, e *sqlstate.Error, explain bool) error 
 	if severity == "" {
 		return nil
 	}
-	if e.Severity = severity; explain {
+	e.Severity = severity
+	if explain {
 		e.Detail = check + " check of " + setting + " is active."
 	}
 	return f.send(e)

@@ -129,7 +129,8 @@ func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, h
 		}
 	}
 	q.noteNullExtended(q.targets)
-	if q.srfs = s.srfs; q.srfs != nil {
+	q.srfs = s.srfs
+	if q.srfs != nil {
 		q.stageSets()
 	}
 	q.setSortTypes()
@@ -331,7 +332,8 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 	if q.limit, err = one(stmt.Limit, kindLimit, "LIMIT"); err != nil {
 		return err
 	}
-	if q.withTies = stmt.WithTies; q.withTies && isNullConst(stmt.Limit) {
+	q.withTies = stmt.WithTies
+	if q.withTies && isNullConst(stmt.Limit) {
 		return sqlstate.New(sqlstate.InvalidRowCountInLimit, "row count cannot be null in FETCH FIRST ... WITH TIES clause")
 	}
 	return nil

@@ -23,7 +23,8 @@ func (a *analyzer) bind(c *callExpr) error {
 		return nil
 	}
 	a.readsDefinitions = a.readsDefinitions || !a.lax && readsDefinition(c.Fn.Name)
-	if c.impl = function.Find(c.Fn); c.impl != nil {
+	c.impl = function.Find(c.Fn)
+	if c.impl != nil {
 		if a.s != nil && a.s.Database().UnicodeCase() {
 			a.bindUnicode(c)
 		}

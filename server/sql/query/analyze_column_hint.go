@@ -76,7 +76,8 @@ func (m *fuzzyMatch) consider(r *namespaceItem, column, name string, penalty int
 	if d > len(name)/2 {
 		return
 	}
-	switch d += penalty; {
+	d += penalty
+	switch {
 	case d < m.distance:
 		*m = fuzzyMatch{distance: d, first: r, firstColumn: column}
 	case d == m.distance && m.second != nil: // Too many columns are equally close, so suggest none of them.

@@ -19,7 +19,8 @@ type reuse struct {
 // leaveLevel is called when the analysis of a level ends, with the reuse of everything in it and in its subqueries.
 func leaveLevel(l *level, inside []*reuse) {
 	for _, r := range inside {
-		if r.passed++; l.near && (r.depends == 0 || r.depends > r.passed) {
+		r.passed++
+		if l.near && (r.depends == 0 || r.depends > r.passed) {
 			r.holder = r.passed
 		}
 	}
@@ -92,7 +93,8 @@ func (fn *fromFunction) open(f *frame) (function.Set, error) {
 	at := 0
 	return func() (value, bool, error) {
 		row, err := st.row(f, at, 1)
-		if at++; row == nil {
+		at++
+		if row == nil {
 			return value{}, false, err
 		}
 		return row[0], true, nil

@@ -175,7 +175,8 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 		return "", err
 	}
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, stored: true}
-	if d.expr(e, false); d.unknown || a.needsCollate() || usesSQLSyntax(reflect.ValueOf(x)) {
+	d.expr(e, false)
+	if d.unknown || a.needsCollate() || usesSQLSyntax(reflect.ValueOf(x)) {
 		return a.markFunctions(written, nil), nil
 	}
 	return d.b.String(), nil

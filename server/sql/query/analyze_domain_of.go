@@ -133,7 +133,8 @@ func (a *analyzer) polymorphicDomain(want pgtypes.OID, params []pgtypes.OID, arg
 			continue
 		}
 		own := a.domainOf(args[i])
-		if typ = args[i].typ(); isArray {
+		typ = args[i].typ()
+		if isArray {
 			own, typ = pgtypes.ElemOf(a.arrayDomain(own)), pgtypes.ElemOf(typ)
 		}
 		if own == 0 || domain != 0 && own != domain {

@@ -282,7 +282,8 @@ func (s *scope) operand(x parser.Expr) (*operand, error) {
 		return o, nil
 	}
 	o.repeat = true
-	if s.a.repeats++; s.a.repeats > maxRepeats {
+	s.a.repeats++
+	if s.a.repeats > maxRepeats {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("BETWEEN expressions with volatile operands are nested too deeply.")
 	}

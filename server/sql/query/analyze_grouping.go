@@ -113,7 +113,8 @@ func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windo
 	for _, w := range named {
 		w.exprs(rewrite)
 	}
-	if rewrite(&g.having); err != nil {
+	rewrite(&g.having)
+	if err != nil {
 		return err
 	}
 	for _, e := range s.groupings {
@@ -159,7 +160,8 @@ func (g *grouper) rewrite(e *expr) error {
 			*e = copyExpr(merged, func(expr) expr { return nil })
 			return g.rewrite(e)
 		}
-		if c = g.s.origin(c); g.determines(c) {
+		c = g.s.origin(c)
+		if g.determines(c) {
 			// The column has a single value within each group, so it can be added as a key.
 			g.keys = append(g.keys, c)
 			g.determined++
@@ -225,7 +227,8 @@ func (g *grouper) rewriteSubquery(n *sublinkExpr) (err error) {
 		here := *g.s.origin(c)
 		here.level = 0
 		read := expr(&here)
-		if err = g.rewrite(&read); sqlstate.CodeOf(err) == sqlstate.GroupingError {
+		err = g.rewrite(&read)
+		if sqlstate.CodeOf(err) == sqlstate.GroupingError {
 			err = sqlstate.Errorf(sqlstate.GroupingError, `subquery uses ungrouped column "%s" from outer query`, here.fullName()).At(int(c.at))
 		}
 	})

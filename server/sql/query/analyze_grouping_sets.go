@@ -111,7 +111,8 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 			if err != nil {
 				return nil, err
 			}
-			if out = append(out, sets...); len(out) > maxGroupingSets {
+			out = append(out, sets...)
+			if len(out) > maxGroupingSets {
 				return nil, errTooManySets()
 			}
 		}

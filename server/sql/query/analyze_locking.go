@@ -112,7 +112,8 @@ func (q *query) unlockable() string {
 func (m *marker) item(q *query, src source, names []parser.RangeVar, nullable bool) (marks []rowMark, err error) {
 	at := -1
 	named := func(alias string) bool {
-		if at = slices.IndexFunc(names, func(n parser.RangeVar) bool { return n.Name == alias }); at >= 0 {
+		at = slices.IndexFunc(names, func(n parser.RangeVar) bool { return n.Name == alias })
+		if at >= 0 {
 			m.found[alias] = true
 		}
 		return at >= 0
@@ -247,7 +248,8 @@ func (it *lockRows) next() ([]value, error) {
 		}
 		ok, err := it.lock()
 		if ok && it.own != nil {
-			if ok, err = it.q.recheck(it.f); ok {
+			ok, err = it.q.recheck(it.f)
+			if ok {
 				err = it.q.project(it.f, row, false)
 			}
 		}

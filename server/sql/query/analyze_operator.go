@@ -178,7 +178,8 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	rt := right.typ()
 	elem := pgtypes.OID(pgtypes.Unknown)
 	if rt != pgtypes.Unknown {
-		if elem = pgtypes.ElemOf(rt); elem == 0 {
+		elem = pgtypes.ElemOf(rt)
+		if elem == 0 {
 			return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(int(at))
 		}
 	}

@@ -75,7 +75,8 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 		if err != nil {
 			return err
 		}
-		if column.Domain = declared.Domain; column.Domain != 0 {
+		column.Domain = declared.Domain
+		if column.Domain != 0 {
 			column.Check = checkAs(describeType(s.a.s, declared))
 		}
 		c.Record = append(c.Record, column)

@@ -146,7 +146,8 @@ func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
 	x := engine.Binding{Kind: engine.BindType, Written: namespace.Written("", "row", itoa(int(table))), OID: engine.RowType(table)}
 	if !v.bound.Find(&x) {
 		for i := range t.Columns {
-			if x.Columns = append(x.Columns, t.Columns[i].Name); !t.Columns[i].Dropped {
+			x.Columns = append(x.Columns, t.Columns[i].Name)
+			if !t.Columns[i].Dropped {
 				v.bound.Use(engine.TableRef(table, int16(i+1)), t.Columns[i].Type)
 			}
 		}

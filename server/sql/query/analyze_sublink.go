@@ -45,7 +45,8 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 		if n.Kind == parser.SubLinkArray {
 			e.mod = -1
 			if pgtypes.ElemOf(e.t) == 0 {
-				if e.t = pgtypes.ArrayOf(e.t); e.t == 0 {
+				e.t = pgtypes.ArrayOf(e.t)
+				if e.t == 0 {
 					return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s",
 						pgtypes.Format(q.cols[0].Type)).At(int(n.Pos))
 				}

@@ -410,7 +410,8 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 		if err != nil {
 			return err
 		}
-		if q.on = append(q.on, i); !sorted[i] {
+		q.on = append(q.on, i)
+		if !sorted[i] {
 			q.sort, sorted[i] = append(q.sort, sortKey{target: i}), true
 		}
 	}

@@ -131,7 +131,8 @@ func (a *analyzer) addDefaults(m *match, args []expr) ([]expr, error) {
 		if !p.IsInput() && len(m.declared) < len(m.user.Params) {
 			continue
 		}
-		if place++; slices.Contains(m.places, place) {
+		place++
+		if slices.Contains(m.places, place) {
 			continue
 		}
 		x, err := parseExpression(a.s, p.Default)
@@ -205,7 +206,8 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 		if err != nil {
 			return nil, err
 		}
-		if out[m.places[i]] = e; m.variadic && m.places[i] == last {
+		out[m.places[i]] = e
+		if m.variadic && m.places[i] == last {
 			elements = append(elements, e)
 		}
 	}

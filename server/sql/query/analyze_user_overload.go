@@ -160,7 +160,8 @@ func (o overload) fit(c *parser.FuncCall, n int) (m match, ok bool) {
 	for i := range n {
 		place := min(i, params-1)
 		if i < len(c.ArgNames) && c.ArgNames[i] != "" {
-			if place = slices.Index(o.fn.ArgNames, c.ArgNames[i]); place < 0 || place >= params || slices.Contains(m.places, place) {
+			place = slices.Index(o.fn.ArgNames, c.ArgNames[i])
+			if place < 0 || place >= params || slices.Contains(m.places, place) {
 				return m, false
 			}
 		}

@@ -42,7 +42,8 @@ func (v *viewSession) Bindings() *namespace.Bindings { return v.bound }
 func (v *viewSession) Style() *pgtypes.Style {
 	style := *v.Session.Style()
 	x := engine.Binding{Kind: engine.BindSetting, Written: "IntervalStyle", Value: style.Intervals}
-	if v.bound.Add(x); v.bound.Find(&x) {
+	v.bound.Add(x)
+	if v.bound.Find(&x) {
 		style.Intervals = x.Value
 	}
 	return &style

@@ -323,7 +323,8 @@ func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec)
 			if err != nil {
 				return err
 			}
-			if rank[i] = 2 * at; k.desc {
+			rank[i] = 2 * at
+			if k.desc {
 				rank[i]++
 			}
 		}

@@ -193,7 +193,8 @@ func (a *alteration) columns(empty bool) error {
 		}
 		a.sources = append(a.sources, e)
 	}
-	if a.rewrite = a.rewrite || a.moved; !a.moved {
+	a.rewrite = a.rewrite || a.moved
+	if !a.moved {
 		for i, e := range once { // All rows share the value of a default that is not volatile.
 			a.sources[i] = e
 		}

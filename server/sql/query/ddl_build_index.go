@@ -68,7 +68,8 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 			err = rewriteRow(s, tx, k.rel.t, row, columns+string(keys.With(uint32(k.index.OID), key.bytes)))
 		}
 		if err == nil && key.bytes != nil {
-			if err = seen.add(f, key); sqlstate.CodeOf(err) == sqlstate.UniqueViolation && k.hasIdenticalRow(f, rows) {
+			err = seen.add(f, key)
+			if sqlstate.CodeOf(err) == sqlstate.UniqueViolation && k.hasIdenticalRow(f, rows) {
 				marked := *sqlstate.From(err)
 				marked.Cause = ErrIdenticalRows
 				return &marked

@@ -64,7 +64,8 @@ func (in *inliner) expr(e expr, params []inlinedExpr) (x inlinedExpr, err error)
 	case *ioCastExpr:
 		x.cost = 2
 	case *callExpr:
-		if x.cost = 1; n.user == nil {
+		x.cost = 1
+		if n.user == nil {
 			break
 		}
 		if body, ok, err := in.call(n, args); ok || err != nil {
@@ -186,7 +187,8 @@ func (p callParameters) Numbered(n int) (spi.Variable, bool) {
 	slot := -1
 	for i := range p.call.fn.Params {
 		if p.call.fn.Params[i].IsInput() {
-			if slot++; slot == n-1 {
+			slot++
+			if slot == n-1 {
 				return spi.Variable{Slot: slot, Type: p.call.params[i]}, true
 			}
 		}

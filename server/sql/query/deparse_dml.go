@@ -76,14 +76,16 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 		return false
 	}
 	found, _, err := s.lookupRelation(table)
-	if c.rel, _ = found.(*heapRelation); err == nil && c.rel == nil {
+	c.rel, _ = found.(*heapRelation)
+	if err == nil && c.rel == nil {
 		err = sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support changing a system catalog in an unquoted SQL function body")
 	}
 	if !c.ok(err) {
 		return false
 	}
 	s.a.target, l.stmt.From, l.q.ctes = table, append([]parser.TableRef{table}, others...), s.ctes
-	if l.q.from, err = s.from(l.stmt.From); !c.ok(err) {
+	l.q.from, err = s.from(l.stmt.From)
+	if !c.ok(err) {
 		return false
 	}
 	c.nameFrom(l)
@@ -168,7 +170,8 @@ func (c *changeWriter) value(column insertColumn, from updateSource) (e expr) {
 		return nil
 	}
 	var err error
-	if e = from.e; e == nil {
+	e = from.e
+	if e == nil {
 		e, err = c.scope.inClause(kindTarget).expr(from.syntax)
 	}
 	if err == nil {
@@ -218,7 +221,8 @@ func (c *changeWriter) insert(n *parser.InsertStmt) {
 	s.names = nil
 	c.put(" ")
 	c.newRows(n)
-	if s.names = table; n.OnConflict != nil && c.err == nil {
+	s.names = table
+	if n.OnConflict != nil && c.err == nil {
 		c.onConflict(n)
 		s.names = table
 	}

@@ -40,7 +40,8 @@ func (w *viewWriter) nameFrom(l *writtenLevel) {
 	sources := make([]source, len(l.stmt.From))
 	src := l.q.from
 	for i := len(sources) - 1; i >= 0; i-- {
-		if sources[i] = src; i > 0 {
+		sources[i] = src
+		if i > 0 {
 			j := src.(*joinSource)
 			sources[i], src = j.right, j.left
 		}
@@ -79,7 +80,8 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	case *parser.RangeFunction:
 		item.nameFunctions(n)
 	case *parser.JoinExpr:
-		if w.nameJoin(item, n); n.Alias == nil {
+		w.nameJoin(item, n)
+		if n.Alias == nil {
 			return item
 		}
 	}
@@ -93,7 +95,8 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	taken := map[string]bool{}
 	for _, added := range []bool{false, true} { // Columns that were added later get their names last.
 		for _, c := range item.columns {
-			if l.columns[c.slot] = c; c.name != "" && added == (c.then == "") {
+			l.columns[c.slot] = c
+			if c.name != "" && added == (c.then == "") {
 				c.name = unusedName(c.name, func(name string) bool { return taken[name] })
 				taken[c.name] = true
 			}
@@ -114,7 +117,8 @@ func (item *writtenItem) aliasColumns(names []string) {
 		if c.then == "" || len(names) == 0 {
 			continue
 		}
-		if c.then, names = names[0], names[1:]; c.name != "" {
+		c.then, names = names[0], names[1:]
+		if c.name != "" {
 			c.name = c.then
 		}
 	}
@@ -219,7 +223,8 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	item.alias = n.Alias
 	using := n.Using
 	for _, c := range item.left.columns {
-		if w.step(); n.Natural && item.right.known(c.then) != nil {
+		w.step()
+		if n.Natural && item.right.known(c.then) != nil {
 			using = append(using, c.then)
 		}
 	}
@@ -285,7 +290,8 @@ func (w *viewWriter) fromItem(item *writtenItem) {
 	var names []string
 	renamed := item.relation == 0 && item.alias != nil && item.alias.Columns != nil
 	for _, c := range item.columns {
-		if w.step(); c.name != "" && (item.name != "" || item.left == nil) { // A join without an alias lists no names.
+		w.step()
+		if c.name != "" && (item.name != "" || item.left == nil) { // A join without an alias lists no names.
 			names, renamed = append(names, c.name), renamed || c.name != c.own
 		}
 	}
@@ -302,7 +308,8 @@ func (w *viewWriter) fromItem(item *writtenItem) {
 		w.functions(item, n, names)
 		return
 	case *parser.JoinExpr:
-		if w.join(item, n); n.Alias == nil {
+		w.join(item, n)
+		if n.Alias == nil {
 			return
 		}
 	}
@@ -352,7 +359,8 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 	default:
 		w.put("ROWS FROM(")
 		w.commas(len(src.funcs), func(i int) {
-			if w.tableFunction(src.funcs[i].e); defined(&src.funcs[i]) {
+			w.tableFunction(src.funcs[i].e)
+			if defined(&src.funcs[i]) {
 				w.put(" AS ")
 				definitions(&src.funcs[i])
 			}

@@ -32,7 +32,8 @@ func bodyText(s Session, f *engine.Function, collations bool) (string, error) {
 	var b strings.Builder
 	for _, raw := range parsed.Stmts {
 		w := newViewWriter(bodySession(s, f, raw.Stmt, bound), false, 0)
-		if w.indent = 1; single {
+		w.indent = 1
+		if single {
 			w.flat, w.width = true, -1
 		}
 		if collations {
@@ -44,7 +45,8 @@ func bodyText(s Session, f *engine.Function, collations bool) (string, error) {
 		if single {
 			return namespace.NameTypes(s, w.b.String()), nil
 		}
-		if b.WriteString(w.b.String() + ";\n"); b.Len() > longestText {
+		b.WriteString(w.b.String() + ";\n")
+		if b.Len() > longestText {
 			return "", errBodyTooLong()
 		}
 	}
@@ -72,7 +74,8 @@ func (w *viewWriter) bodyStatement(raw parser.RawStmt) (reads []readRelation, er
 			write = func() { w.returnStatement(sel, q) }
 		}
 	}
-	if write(); w.early && w.err == nil {
+	write()
+	if w.early && w.err == nil {
 		w.b.Reset()
 		w.early = false
 		write()

@@ -95,7 +95,8 @@ func indexOfSyntax(list []parser.Expr, x parser.Expr) int {
 func (w *viewWriter) groupItems(items []parser.Expr, sets bool, key func(parser.Expr)) {
 	w.commas(len(items), func(i int) {
 		words, parts, list := groupParts(items[i])
-		if w.putIf(list || sets, words, "("); list {
+		w.putIf(list || sets, words, "(")
+		if list {
 			w.groupItems(parts, words == groupingSetsWords, key)
 		} else {
 			key(items[i])

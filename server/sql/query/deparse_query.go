@@ -106,7 +106,8 @@ func viewText(s Session, t *engine.Table, pretty bool, width int, collations boo
 // now refer to different objects.
 func (w *viewWriter) write(q *query, h heading) (err error) {
 	defer catchAbandoned(&err)
-	if w.query(w.v.stmt, q, h); w.early {
+	w.query(w.v.stmt, q, h)
+	if w.early {
 		w.b.Reset()
 		w.early = false
 		w.query(w.v.stmt, q, h)
@@ -289,7 +290,8 @@ func (w *viewWriter) setOperation(stmt *parser.SelectStmt, q *query, h heading) 
 	}
 	w.put(setOpName(stmt.Op), " ")
 	w.putIf(stmt.All, "ALL ")
-	if h.unseen = true; isBareSetOp(stmt.Right) {
+	h.unseen = true
+	if isBareSetOp(stmt.Right) {
 		w.nestedSide(stmt.Right, q.right, h)
 	} else {
 		w.line("")
@@ -331,7 +333,8 @@ func (w *viewWriter) values(q *query, h heading) {
 		w.here().columns[src.slot+i] = &writtenColumn{of: item, name: c.Name}
 	}
 	w.indent += queryIndent
-	if w.put(" "); renamed {
+	w.put(" ")
+	if renamed {
 		item.name = "*VALUES*"
 		w.put("SELECT")
 		w.targets(q, h)
@@ -353,7 +356,8 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 	l := w.here()
 	w.indent += queryIndent
 	w.keyword("SELECT")
-	if w.putIf(stmt.Distinct, " DISTINCT"); stmt.DistinctOn != nil {
+	w.putIf(stmt.Distinct, " DISTINCT")
+	if stmt.DistinctOn != nil {
 		w.put(" ON (")
 		w.commas(len(q.on), func(i int) { w.key(q.targets[q.on[i]]) })
 		w.put(")")
@@ -372,7 +376,8 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 		w.clause("  GROUP BY ")
 		w.groupBy(stmt, q.group)
 	}
-	if done(); stmt.Having != nil {
+	done()
+	if stmt.Having != nil {
 		w.clause(" HAVING ")
 		w.expr(q.group.having, false)
 	}

@@ -105,7 +105,8 @@ func (w *viewWriter) show(a *analyzer, text string, t *engine.Table) (string, ex
 		}
 	})
 	w.markSequences = true
-	if w.expr(e, false); w.unknown || w.early {
+	w.expr(e, false)
+	if w.unknown || w.early {
 		return text, nil
 	}
 	return w.b.String(), e

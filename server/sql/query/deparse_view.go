@@ -16,8 +16,11 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 		if needsQuery(e) {
 			return false
 		}
-	} else if w.step(); w.here().groupsBy(e) {
-		defer w.here().overRows()()
+	} else {
+		w.step()
+		if w.here().groupsBy(e) {
+			defer w.here().overRows()()
+		}
 	}
 	if meant := w.meant(e); meant != e {
 		w.expr(meant, implicit)
@@ -125,7 +128,8 @@ func (d *deparser) arrayCast(n *arrayCastExpr, show bool) {
 	}
 	_, unasked := castOf(n)
 	list, changes := n.arg.(*arrayExpr)
-	if changes = changes && (show || !unasked); !changes || !d.compared || list.nested {
+	changes = changes && (show || !unasked)
+	if !changes || !d.compared || list.nested {
 		d.unknown = d.unknown || changes && d.view == nil
 		d.cast(n.arg, n, unasked, show)
 		return
@@ -205,10 +209,12 @@ func (w *viewWriter) subscript(n *subscriptExpr) {
 
 func (w *viewWriter) subscripts(n *subscriptExpr) {
 	for i, index := range n.index {
-		if w.put("["); index != nil {
+		w.put("[")
+		if index != nil {
 			w.expr(index, false)
 		}
-		if w.putIf(n.slice, ":"); n.upper[i] != nil {
+		w.putIf(n.slice, ":")
+		if n.upper[i] != nil {
 			w.expr(n.upper[i], false)
 		}
 		w.put("]")
@@ -239,7 +245,8 @@ func (w *viewWriter) comparison(n *sublinkExpr) {
 		}
 		w.operand(left, true, c)
 	case *rowCompareExpr:
-		if op = c.less[0].op; c.orEqual {
+		op = c.less[0].op
+		if c.orEqual {
 			op += "="
 		}
 		w.list("(", operands(c.less, 0), ")")

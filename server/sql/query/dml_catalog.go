@@ -40,7 +40,8 @@ func (s *scope) catalogTarget(m *modification, r Relation, name string) (*heapRe
 	if err := requireSuperuser(s.a.s, name); err != nil {
 		return nil, err
 	}
-	if m.catalog = updatableCatalogs[engine.Class(r.OID())]; m.catalog == nil || m.verb != verbUpdate {
+	m.catalog = updatableCatalogs[engine.Class(r.OID())]
+	if m.catalog == nil || m.verb != verbUpdate {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s on system catalog \"%s\"", m.verb.tag(), name).
 			WithHint("Use CREATE, ALTER or DROP to change the object.")
 	}

@@ -159,7 +159,8 @@ func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine
 	case !there:
 		return row, false, errTriggered("updated")
 	}
-	if made = t.tx.Made(t.rel.t.OID, row); !made || l.modes&engine.ForUpdate != 0 {
+	made = t.tx.Made(t.rel.t.OID, row)
+	if !made || l.modes&engine.ForUpdate != 0 {
 		_, err = t.rel.lock(c, row, l)
 	}
 	t.tx.Delete(t.rel.t.OID, number)

@@ -64,7 +64,8 @@ func (d *DeferredChecks) add(target checkTarget, number uint32, old []value) {
 		bytes += targetSize + targetColumnSize*len(target.table.rel.columns)
 	}
 	if len(old) > 0 {
-		if c.old = d.lastOld(); c.old == nil || &(*c.old)[0] != &old[0] { // Several keys can refer to one row.
+		c.old = d.lastOld()
+		if c.old == nil || &(*c.old)[0] != &old[0] { // Several keys can refer to one row.
 			c.old = new(old)
 			bytes += budget.RowBytes(old)
 		}

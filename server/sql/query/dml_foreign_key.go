@@ -258,7 +258,8 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 				return nil, err
 			}
 			row, _ := now.Rows.Get(number)
-			if list = append(list, row); locked[row.ID()] {
+			list = append(list, row)
+			if locked[row.ID()] {
 				continue
 			}
 			locked[row.ID()], waited = true, true

@@ -100,7 +100,8 @@ func aboutGenerated(err *sqlstate.Error, c *engine.Column, insert bool) error {
 	if c.Generated {
 		return err.WithDetail("Column \"%s\" is a generated column.", c.Name)
 	}
-	if err = err.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name); insert {
+	err = err.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name)
+	if insert {
 		err = err.WithHint("Use OVERRIDING SYSTEM VALUE to override.")
 	}
 	return err
@@ -199,7 +200,8 @@ func replaceStoredNames(s Session, text string, names map[parser.Pos]string) str
 		mark := pgtypes.Mark(oid)
 		before, after, _ := strings.Cut(rest, mark)
 		name := storedSQL(s, mark)
-		if at += utf8.RuneCountInString(before); reference.FindString(name) == name {
+		at += utf8.RuneCountInString(before)
+		if reference.FindString(name) == name {
 			names[parser.Pos(at)] = mark
 		}
 		rest, at = after, at+utf8.RuneCountInString(name)

@@ -162,7 +162,8 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 		if err != nil {
 			return nil, err
 		}
-		if values = rows[0]; len(rows) > 1 { // A single row needs no valuesSource.
+		values = rows[0]
+		if len(rows) > 1 { // A single row needs no valuesSource.
 			slot := s.newSlots(len(values))
 			m.q.from = &valuesSource{rows: rows, slot: slot}
 			values = make([]expr, len(values))

@@ -51,7 +51,8 @@ func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 			return err
 		}
 	}
-	if s.keepUnmatched(m, join); m.sourceMarker != nil {
+	s.keepUnmatched(m, join)
+	if m.sourceMarker != nil {
 		mayMiss(source)
 	}
 	m.q.from, s.names = join, both
@@ -72,7 +73,8 @@ func (s *scope) keepUnmatched(m *modification, join *joinSource) {
 	if !has(parser.NotMatchedBySource) {
 		return
 	}
-	if join.kind = parser.JoinRight; has(parser.NotMatchedByTarget) {
+	join.kind = parser.JoinRight
+	if has(parser.NotMatchedByTarget) {
 		join.kind = parser.JoinFull
 	}
 	// All columns of a source row can be NULL, so an extra column shows whether there is a source row.
@@ -190,7 +192,8 @@ func (c *changer) rematch() error {
 	}
 	updated := slices.Clone(c.f.row)
 	still, err := c.q.recheck(c.f)
-	if c.unmatched = !still || c.f.row[c.number].IsNull() || c.targetMatch() != parser.Matched; c.unmatched {
+	c.unmatched = !still || c.f.row[c.number].IsNull() || c.targetMatch() != parser.Matched
+	if c.unmatched {
 		c.f.row = updated
 		c.f.row[c.sourceMarker.slot] = value{}
 	}

@@ -15,7 +15,8 @@ import (
 func (m *modification) inColumnOrder(set []assignment) []assignment {
 	ranks := make(map[int]int, len(set)) // By target.
 	for _, a := range set {
-		if ranks[a.target] = 2*a.column + 1; a.column != inCell {
+		ranks[a.target] = 2*a.column + 1
+		if a.column != inCell {
 			continue
 		}
 		if sub, ok := m.q.targets[a.target].(*sublinkExpr); !ok || sub.correlated {

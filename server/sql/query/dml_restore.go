@@ -87,7 +87,8 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 			return false
 		}
 		if !slices.ContainsFunc(read, differs) {
-			if matches++; matches == 2 {
+			matches++
+			if matches == 2 {
 				return true
 			}
 		}

@@ -164,7 +164,8 @@ func (c *changer) addReturned(v verb, number uint32) error {
 	}
 	if c.met { // Applications use RETURNING xmax = 0 to distinguish inserted rows from updated rows.
 		system := c.f.row[c.modification.table.system:]
-		if system[2] = system[4]; c.newRow != nil {
+		system[2] = system[4]
+		if c.newRow != nil {
 			c.f.row[c.newRow.system+2] = system[2]
 		}
 	}

@@ -207,7 +207,8 @@ func newSlice(elem pgtypes.OID, lower, upper []*int64, from []value) (value, err
 				WithDetail("When assigning to a slice of an empty array value, slice boundaries must be fully specified.")
 		}
 		n := *upper[i] - *lower[i] + 1
-		if total *= n; n < 0 || n > pgtypes.MaxArraySize || total > pgtypes.MaxArraySize {
+		total *= n
+		if n < 0 || n > pgtypes.MaxArraySize || total > pgtypes.MaxArraySize {
 			return value{}, errArraySize
 		}
 		if *upper[i] == math.MaxInt32 {

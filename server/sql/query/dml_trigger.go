@@ -264,7 +264,8 @@ func (c *changes) afterStatement(t *changedTable, event engine.TriggerType, set 
 // BEFORE triggers. It also returns the assignments of all its updates.
 func (m *modification) statementEvents() (events []engine.TriggerType, set []assignment) {
 	var verbs [verbMerge + 1]bool
-	if verbs[m.verb] = true; m.verb == verbUpdate {
+	verbs[m.verb] = true
+	if m.verb == verbUpdate {
 		set = m.set
 	}
 	if m.onConflict != nil && m.onConflict.update {
@@ -274,7 +275,8 @@ func (m *modification) statementEvents() (events []engine.TriggerType, set []ass
 		if w.action == nil {
 			continue
 		}
-		if verbs[w.action.verb] = true; w.action.verb == verbUpdate {
+		verbs[w.action.verb] = true
+		if w.action.verb == verbUpdate {
 			set = append(set, w.action.set...)
 		}
 	}

@@ -153,7 +153,8 @@ func (d *deparser) rowReference(e expr) bool {
 		return true
 	}
 	c, ok := e.(*columnExpr)
-	if ok = ok && c.rel != nil; ok {
+	ok = ok && c.rel != nil
+	if ok {
 		d.put(c.rel.name, ".", parser.QuoteIdent(c.name))
 	}
 	return ok

@@ -103,11 +103,13 @@ func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row 
 		}
 		if len(found) == 0 {
 			c.RowLocks().UnlockTo(before)
-			if hasKey, hasRow, err = true, 0, c.lockKey(k); err == nil && c.unchanged(t, now.Committed) {
+			hasKey, hasRow, err = true, 0, c.lockKey(k)
+			if err == nil && c.unchanged(t, now.Committed) {
 				return row, false, nil
 			}
 		} else {
-			if row, _ = now.Rows.Get(found[0]); row.ID() == hasRow || !now.Committed.Has(row) {
+			row, _ = now.Rows.Get(found[0])
+			if row.ID() == hasRow || !now.Committed.Has(row) {
 				return row, true, nil
 			}
 			c.RowLocks().UnlockTo(before)

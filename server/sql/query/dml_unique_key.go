@@ -170,7 +170,8 @@ func (c *changes) admitAll(t *changedTable, replaced engine.Row, old []value) (k
 		key := rowKey{indexKey: k}
 		if kept && k.functions != nil {
 			var stored bool
-			if key.bytes, stored = k.storedIn(replaced); stored {
+			key.bytes, stored = k.storedIn(replaced)
+			if stored {
 				keys.stored = keys.stored.With(uint32(k.index.OID), key.bytes)
 			}
 			if !stored && k.index.Unique {

@@ -42,7 +42,8 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 		return nil, sqlstate.CopyAt(err, 0)
 	}
 	l := &viewLayer{viewSession: v, obstacle: v.obstacleIn(q)}
-	if v.items = nil; l.obstacle != "" {
+	v.items = nil
+	if l.obstacle != "" {
 		return l, nil
 	}
 	l.from, l.below, l.read = v.stmt.From[0].(*parser.RangeVar), a.reads[0].relation, a.reads[0].use

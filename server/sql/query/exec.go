@@ -71,7 +71,8 @@ func (q *query) bounds(f *frame) (skip, count int64, err error) {
 		if err != nil {
 			return 0, 0, err
 		}
-		if skip = v.Int(); v.IsNull() {
+		skip = v.Int()
+		if v.IsNull() {
 			skip = 0
 		}
 		if skip < 0 {
@@ -279,7 +280,8 @@ func (it *limitRows) next() ([]value, error) {
 		}
 		return row, nil
 	}
-	if it.left--; it.left == 0 && it.q.withTies {
+	it.left--
+	if it.left == 0 && it.q.withTies {
 		it.last = append([]value(nil), row...)
 	}
 	return row, nil

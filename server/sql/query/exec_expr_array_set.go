@@ -72,7 +72,8 @@ func isRunConstant(e expr) bool {
 // search computes the result of e for a value x that is not NULL. It returns false if the caller must search the
 // array linearly.
 func (set *arraySet) search(f *frame, e *arrayOpExpr, x value) (result value, ok bool, err error) {
-	if set.searches++; set.searches == searchesBeforeHash+1 && (e.call.op == "=" && !e.all || e.call.op == "<>" && e.all) {
+	set.searches++
+	if set.searches == searchesBeforeHash+1 && (e.call.op == "=" && !e.all || e.call.op == "<>" && e.all) {
 		if err := set.build(f, comparisonFamily(e.call)); err != nil && sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
 			return value{}, false, err
 		}

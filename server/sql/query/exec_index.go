@@ -129,7 +129,8 @@ func (it *indexIterator) readAllAhead() error {
 		if !ok {
 			break
 		}
-		if all = append(all, it.heap.number); len(all)%batch == 0 {
+		all = append(all, it.heap.number)
+		if len(all)%batch == 0 {
 			if err := it.share.Take(batch * bytesPerRow); err != nil {
 				return err
 			}
@@ -146,7 +147,8 @@ func (it *indexIterator) readAllAhead() error {
 // withinLimit reports whether the current row can be among the first rows of the query. After enough rows, that is
 // true only for rows that tie with the last one in the columns that the index has sorted.
 func (it *indexIterator) withinLimit() (bool, error) {
-	if it.wanted--; it.wanted > 0 {
+	it.wanted--
+	if it.wanted > 0 {
 		return true, nil
 	}
 	q := it.access.limited
@@ -184,7 +186,8 @@ func (it *indexIterator) advance() (bool, error) {
 			return true, nil
 		}
 		number, err := it.cursor.next(it.f.execution)
-		if it.heap.number = number; number != 0 || err != nil {
+		it.heap.number = number
+		if number != 0 || err != nil {
 			return err == nil, err
 		}
 		it.current = nil
@@ -233,7 +236,8 @@ func (it *indexIterator) readFew() bool {
 	prefix := c.prefixes[0]
 	it.index.tree.Ascend(prefix+c.from, func(entry string) bool {
 		rest, ok := strings.CutPrefix(entry, prefix)
-		if ok = ok && rest < c.to; ok {
+		ok = ok && rest < c.to
+		if ok {
 			found = append(found, numberOf(rest))
 		}
 		return ok && len(found) <= heapOrderRows

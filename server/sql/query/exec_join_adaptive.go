@@ -82,7 +82,8 @@ type lookupCost struct {
 
 // exceedsRead counts one more lookup, and reports whether a hash table should replace the lookups.
 func (c *lookupCost) exceedsRead(s Session, src source) bool {
-	if c.count++; c.count <= scansBeforeHash || c.noMemory {
+	c.count++
+	if c.count <= scansBeforeHash || c.noMemory {
 		return false
 	}
 	if c.size == 0 {
@@ -135,7 +136,8 @@ func (it *joinIterator) resume() {
 		it.state = &joinState{}
 		return
 	}
-	if it.state = w.states[src]; it.state == nil {
+	it.state = w.states[src]
+	if it.state == nil {
 		if w.states == nil {
 			w.states = map[*joinSource]*joinState{}
 		}
@@ -143,7 +145,8 @@ func (it *joinIterator) resume() {
 		w.states[src] = it.state
 	}
 	st := it.state
-	if st.runs++; st.runs == 2 {
+	st.runs++
+	if st.runs == 2 {
 		st.reusable = src.rightIsConstant()
 	}
 	if st.table != nil {
@@ -237,7 +240,8 @@ func (c *constancy) source(src source, depth int) {
 }
 
 func (c *constancy) query(q *query, depth int) {
-	if c.constant = c.constant && !q.volatile && q.marks == nil && q.ctes == nil; !c.constant {
+	c.constant = c.constant && !q.volatile && q.marks == nil && q.ctes == nil
+	if !c.constant {
 		return
 	}
 	q.exprs(func(e *expr) { c.expr(*e, depth) })

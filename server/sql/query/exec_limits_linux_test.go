@@ -59,7 +59,8 @@ func callsOf(fn *builtin.Function) (calls []function.Call) {
 		if fn.Result == pgtypes.Record && fn.Out == nil {
 			c.Out, c.Record = []builtin.OutArg{{Name: "x", Type: pgtypes.TextArray}}, []function.RecordColumn{{Type: pgtypes.TextArray}}
 		}
-		if calls = append(calls, c); slices.Equal(c.Args, fn.Args) {
+		calls = append(calls, c)
+		if slices.Equal(c.Args, fn.Args) {
 			break
 		}
 		if typeName(fn.Variadic) == "any" {

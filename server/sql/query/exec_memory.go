@@ -81,7 +81,8 @@ func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
 	}
 	bounded := 0 // Size of the numeric arguments, which their type limits.
 	for i := range args {
-		if size += args[i].Size(); args[i].Numeric() != nil {
+		size += args[i].Size()
+		if args[i].Numeric() != nil {
 			bounded += args[i].Size()
 		}
 	}
@@ -171,7 +172,8 @@ func (f *frame) convert(to, from pgtypes.OID, v value) (_ value, err error) {
 	m := f.Meter()
 	defer m.Finish(m.Enter(f.memory), &err)
 	text := f.Style().TextOf(from, v)
-	if m.Tick(meter.Step + len(text)); len(text) != len(v.Text()) {
+	m.Tick(meter.Step + len(text))
+	if len(text) != len(v.Text()) {
 		m.Grow(len(text))
 	}
 	return namespace.InputText(f.Session, to, text)

@@ -128,7 +128,8 @@ func (p *packedRows) unpack(from []byte) (value, []byte) {
 		return p.odd[i], from[n:]
 	case packedNumber, packedNamed:
 		v, n := binary.Varint(from)
-		if number, from = v, from[n:]; kind == packedNumber {
+		number, from = v, from[n:]
+		if kind == packedNumber {
 			return pgtypes.NewInt(number), from
 		}
 	}

@@ -91,7 +91,8 @@ func (p *probe) NextValRange(engine.OID, int64) (first, last int64, err error) {
 
 func (p *probe) Interrupted() error {
 	p.measure()
-	if p.checks++; p.checks <= p.pauses {
+	p.checks++
+	if p.checks <= p.pauses {
 		return nil
 	}
 	p.raised.Store(true)
@@ -240,7 +241,8 @@ func (s *shapes) of(typ pgtypes.OID) []shape {
 		first, last := items[0].v, items[len(items)-1].v
 		many := make([]value, s.size/(budget.ValueSize+last.Size())&^1)
 		for i := range many {
-			if many[i] = last; elem == pgtypes.Int4 || elem == pgtypes.Text {
+			many[i] = last
+			if elem == pgtypes.Int4 || elem == pgtypes.Text {
 				many[i] = pgtypes.NewInt(int64(len(many) - i))
 			}
 			if elem == pgtypes.Text {

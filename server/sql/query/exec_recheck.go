@@ -36,7 +36,8 @@ func pinned(src source, row []value) source {
 	case *hashedSource:
 		return pinned(n.relationSource, row)
 	case *relationSource:
-		if conds = n.filter; n.key != nil {
+		conds = n.filter
+		if n.key != nil {
 			conds = append(slices.Clip(conds), n.key.cond)
 		}
 	case *subquerySource:

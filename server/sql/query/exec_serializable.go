@@ -42,7 +42,8 @@ func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
 		t = &tableReads{keys: map[engine.OID]*keyReads{}}
 		r.tables[table] = t
 	}
-	if t.all = t.all || k == nil || r.bytes > readsMax; t.all {
+	t.all = t.all || k == nil || r.bytes > readsMax
+	if t.all {
 		return
 	}
 	x := t.keys[k.index.OID]
@@ -50,7 +51,8 @@ func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
 		x = &keyReads{k, map[string]bool{}}
 		t.keys[k.index.OID] = x
 	}
-	if t.all = !x.index.same(k); !x.keys[string(key)] {
+	t.all = !x.index.same(k)
+	if !x.keys[string(key)] {
 		x.keys[string(key)] = true
 		r.bytes += keySize + len(key)
 	}
@@ -70,17 +72,20 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 	var hit bool
 	var failed error
 	look := func(row engine.Row) {
-		if hit = hit || t.all; hit || failed != nil {
+		hit = hit || t.all
+		if hit || failed != nil {
 			return
 		}
 		for _, x := range t.keys {
-			if hit, failed = x.has(exec, row); hit || failed != nil {
+			hit, failed = x.has(exec, row)
+			if hit || failed != nil {
 				return
 			}
 		}
 		failed = exec.tick()
 	}
-	if then.Changes(now, look, look); !hit {
+	then.Changes(now, look, look)
+	if !hit {
 		return failed
 	}
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").

@@ -42,7 +42,8 @@ func (it *setOpRows) keyOf(row []value) string {
 // count sets the count for a key, and charges the memory of a new key.
 func (it *setOpRows) count(key string, n int) error {
 	before := len(it.counts)
-	if it.counts[key] = n; len(it.counts) == before {
+	it.counts[key] = n
+	if len(it.counts) == before {
 		return nil
 	}
 	return it.share.Take(keySize + len(key))

@@ -65,7 +65,8 @@ func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, err
 		}
 	}
 	f := constFolder{a: in}
-	if f.query(fn.q); f.err == nil {
+	f.query(fn.q)
+	if f.err == nil {
 		(&planner{s: s}).query(fn.q)
 	}
 	fn.cells = in.cells

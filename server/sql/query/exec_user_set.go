@@ -22,7 +22,8 @@ func (s *lazySet) restart(lazy bool) {
 	if s.cursor != nil && s.cursor.Close != nil {
 		s.cursor.Close()
 	}
-	if *s = (lazySet{}); lazy {
+	*s = (lazySet{})
+	if lazy {
 		s.cursor = new(spi.Cursor)
 	}
 }

@@ -71,7 +71,8 @@ func (it *windowRows) close() {
 
 func (it *windowRows) fill() error {
 	width := it.width()
-	if it.filled = (spans{{0, len(it.f.row)}}); it.q.from != nil && it.q.srfs == nil {
+	it.filled = (spans{{0, len(it.f.row)}})
+	if it.q.from != nil && it.q.srfs == nil {
 		it.filled = spansOf(it.q.from)
 	}
 	for {
@@ -281,12 +282,16 @@ func (p *windowPartition) prepare() error {
 		}
 		if i > 0 && w.compareOrder(p.it.f.Meter(), p.rows[i-1], r) == 0 {
 			p.peerFrom[i], p.group[i] = p.peerFrom[i-1], p.group[i-1]
-		} else if p.peerFrom[i] = i; i > 0 {
-			p.group[i] = p.group[i-1] + 1
+		} else {
+			p.peerFrom[i] = i
+			if i > 0 {
+				p.group[i] = p.group[i-1] + 1
+			}
 		}
 	}
 	for i := n - 1; i >= 0; i-- {
-		if p.peerTo[i] = i + 1; i+1 < n && p.peerFrom[i+1] == p.peerFrom[i] {
+		p.peerTo[i] = i + 1
+		if i+1 < n && p.peerFrom[i+1] == p.peerFrom[i] {
 			p.peerTo[i] = p.peerTo[i+1]
 		}
 	}
@@ -362,7 +367,8 @@ func (p *windowPartition) rangeEdge(i int, b *windowBound, offset value, past bo
 	key := &p.call.spec.order[0]
 	args := []value{{}, p.rows[i].order[0], offset, pgtypes.NewBool(key.desc == b.following), pgtypes.NewBool(key.desc != past)}
 	at = sort.Search(len(p.rows), func(k int) bool {
-		if args[0] = p.rows[k].order[0]; args[0].IsNull() || err != nil {
+		args[0] = p.rows[k].order[0]
+		if args[0].IsNull() || err != nil {
 			return !key.nullsFirst
 		}
 		var inside value

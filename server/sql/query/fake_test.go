@@ -134,7 +134,8 @@ func (*fakeSession) Replicated(engine.OID) engine.Position { return engine.Posit
 func (*fakeSession) Workers(engine.WorkerRequest) ([]engine.LeasedID, error) { return nil, nil }
 func (f *fakeSession) NextValRange(oid engine.OID, n int64) (first, last int64, err error) {
 	for i := range n {
-		if last, err = f.NextVal(oid); i == 0 {
+		last, err = f.NextVal(oid)
+		if i == 0 {
 			first = last
 		}
 	}

@@ -174,7 +174,8 @@ func (a *analyzer) finish(plan *Plan, q *query) error {
 	if f.err != nil && (dependsOnLoad(f.err) || a.s.Interrupted() != nil) {
 		return f.err // A prepared statement must not keep a cancellation or a lack of memory as its result.
 	}
-	if plan.err = f.err; plan.err == nil {
+	plan.err = f.err
+	if plan.err == nil {
 		if plan.change == nil {
 			plan.series = nextvalSeriesOf(q)
 		}

@@ -25,7 +25,8 @@ func (pool *joinPool) restrictCatalogs() {
 			pool.p.step()
 			rel.restrict(c, src.slot)
 		}
-		if src.rel = rel; rel.prefix != "" || rel.ofExtensions {
+		src.rel = rel
+		if rel.prefix != "" || rel.ofExtensions {
 			it.size = min(it.size, fewValues)
 		}
 	}

@@ -185,7 +185,8 @@ func planScout(q *query, call *callExpr) {
 			r.scouts[call] = s
 		}
 		// A query that makes a single call needs no scout.
-		if s.calls++; s.calls > max(s.rows, 1) && !s.done {
+		s.calls++
+		if s.calls > max(s.rows, 1) && !s.done {
 			s.advance(r, q, arg, limit)
 		}
 	})
@@ -197,7 +198,8 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 	to := r.expecter()
 	seen := map[engine.OID]bool{}
 	err := catchOpaque(func() (err error) {
-		if s.done = to == nil; s.done {
+		s.done = to == nil
+		if s.done {
 			return nil
 		}
 		if s.in == nil {
@@ -216,7 +218,8 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 			if ok {
 				ok, err = s.in.next()
 			}
-			if s.done = !ok; s.done || err != nil {
+			s.done = !ok
+			if s.done || err != nil {
 				return err
 			}
 			s.rows++
@@ -232,7 +235,8 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 		return nil
 	})
 	// If the rows mostly repeat their sequences, further announcements would not pay for the second scan.
-	if s.done = s.done || err != nil || len(seen) < scoutRows/2; s.done && s.in != nil {
+	s.done = s.done || err != nil || len(seen) < scoutRows/2
+	if s.done && s.in != nil {
 		s.in.close()
 	}
 }

@@ -163,7 +163,8 @@ func explainQuery(q *query) *PlanNode {
 		}
 		n = over(n, "Aggregate", text, [2]string{"Strategy", strategy}, [2]string{"Partial Mode", "Simple"})
 		n.Start = n.Total + n.Rows*callCost
-		if n.Total = n.Start + 0.01; len(q.group.keys) == 0 {
+		n.Total = n.Start + 0.01
+		if len(q.group.keys) == 0 {
 			n.Rows = 1
 		}
 	}

@@ -154,7 +154,8 @@ func (c *indexChooser) scan(k *indexKey, order []sortKey) *indexScan {
 	default:
 		c.addBounds(sc)
 	}
-	if c.addOrder(sc, order); sc.sorted > 0 {
+	c.addOrder(sc, order)
+	if sc.sorted > 0 {
 		sc.score += scoreSorted + sc.sorted/len(order)
 	}
 	return sc
@@ -203,7 +204,8 @@ func (c *indexChooser) addBounds(sc *indexScan) {
 			lower = max(lower, t.score())
 		}
 	}
-	if sc.score += lower + upper; lower > 0 && upper > 0 {
+	sc.score += lower + upper
+	if lower > 0 && upper > 0 {
 		sc.score++ // A closed range is better than the order alone.
 	}
 }
@@ -259,7 +261,8 @@ func (p *planner) useIndexes(src source, q *query) {
 	case *relationSource:
 		if c := newIndexChooser(p.s, n, n.filter); c != nil {
 			n.key = nil
-			if n.index = c.access(q); n.index != nil {
+			n.index = c.access(q)
+			if n.index != nil {
 				n.index.tableOrder = p.tableOrder && !n.index.ordered()
 			}
 		}

@@ -50,7 +50,8 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 	}
 	sc, conds := p.probe(j, j.right, j.left)
 	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && len(j.keys) == 0 && p.sizeOf(j.left) > heapOrderRows {
-		if sc, conds = p.probe(j, j.left, j.right); sc != nil {
+		sc, conds = p.probe(j, j.left, j.right)
+		if sc != nil {
 			j.left, j.right = j.right, j.left
 		}
 	}

@@ -102,7 +102,8 @@ func (p *planner) sizeOfQuery(q *query) float64 {
 		return 1
 	}
 	for _, c := range conjuncts(q.where) {
-		if p.step(); comparesWithValue(c) && p.usesIndex(q.from, c) {
+		p.step()
+		if comparesWithValue(c) && p.usesIndex(q.from, c) {
 			return rowsByKey
 		}
 	}

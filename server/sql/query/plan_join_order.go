@@ -79,7 +79,8 @@ func (g *joinGraph) estimateHashCosts() {
 		if it.searched && isTable(it.src) {
 			it.scanCost = min(it.scanCost, it.rows+it.size/assumedRuns)
 		}
-		if it.hashCost = 2 * it.scanCost; repeats && !it.correlated {
+		it.hashCost = 2 * it.scanCost
+		if repeats && !it.correlated {
 			it.hashCost /= assumedRuns
 		}
 	}

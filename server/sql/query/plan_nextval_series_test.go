@@ -53,7 +53,8 @@ func TestNextvalSeries(t *testing.T) {
 		n := uint64(0)
 		for ; ; n++ {
 			var row []pgtypes.Value
-			if row, err = rows.Next(); row == nil {
+			row, err = rows.Next()
+			if row == nil {
 				break
 			}
 		}

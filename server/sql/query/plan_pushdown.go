@@ -11,7 +11,8 @@ func (p *planner) pushDown(src *subquerySource, conds []expr) []expr {
 	var moved []expr
 	arms := src.q.arms()
 	conds = slices.DeleteFunc(conds, func(c expr) bool {
-		if p.checkpoint(); p.copied > copiesMax {
+		p.checkpoint()
+		if p.copied > copiesMax {
 			return false
 		}
 		inner := src.inner(c)

@@ -296,7 +296,8 @@ func (p *planner) opaqueJoin(j *joinSource, conds []expr, avail slotSet) source 
 	above = append(above, rest...)
 	j.right, rest = p.place(j.right, right, avail)
 	above = append(above, rest...)
-	if j.lateral = outsideSlots(j.right).meets(ownSlots(j.left)); j.lateral {
+	j.lateral = outsideSlots(j.right).meets(ownSlots(j.left))
+	if j.lateral {
 		j.keysToOn()
 	}
 	if len(above) == 0 {
@@ -362,7 +363,8 @@ func (p *planner) prune(q *query) {
 func (q *query) skipTargets(unread func(column int) bool) {
 	q.unread = make([]bool, len(q.targets))
 	for i := range q.cols {
-		if q.unread[i] = unread(i) && !q.compares(i); q.unread[i] {
+		q.unread[i] = unread(i) && !q.compares(i)
+		if q.unread[i] {
 			markUnread(q.targets[i])
 		}
 	}

@@ -33,18 +33,21 @@ func ShapeOf(stmt parser.Statement, sql string) *Shape {
 	h := &Shape{literals: make([]*parser.Const, 0, 4)}
 	switch stmt := stmt.(type) {
 	case *parser.InsertStmt:
-		if h.table = &stmt.Relation; stmt.With == nil && stmt.Source != nil && len(stmt.Source.Values) == 1 {
+		h.table = &stmt.Relation
+		if stmt.With == nil && stmt.Source != nil && len(stmt.Source.Values) == 1 {
 			h.add(stmt.Source.Values[0]...)
 		}
 	case *parser.UpdateStmt:
-		if h.table = &stmt.Relation; stmt.With == nil && stmt.From == nil {
+		h.table = &stmt.Relation
+		if stmt.With == nil && stmt.From == nil {
 			for _, set := range stmt.Set {
 				h.add(set.Expr)
 			}
 			h.addCondition(stmt.Where)
 		}
 	case *parser.DeleteStmt:
-		if h.table = &stmt.Relation; stmt.With == nil && stmt.Using == nil {
+		h.table = &stmt.Relation
+		if stmt.With == nil && stmt.Using == nil {
 			h.addCondition(stmt.Where)
 		}
 	case *parser.SelectStmt:
@@ -57,7 +60,8 @@ func ShapeOf(stmt parser.Statement, sql string) *Shape {
 		return nil
 	}
 	// A statement with a parameter of its own must fail.
-	if h.cut(sql); len(h.literals) == 0 || strings.Contains(h.Key, "$") {
+	h.cut(sql)
+	if len(h.literals) == 0 || strings.Contains(h.Key, "$") {
 		return nil
 	}
 	return h
@@ -210,7 +214,8 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 	for _, e := range p.derived {
 		var v value
 		err := catchOpaque(func() (err error) { v, err = e.eval(f); return err })
-		if bytes += v.Size(); err != nil || bytes > maxBoundBytes {
+		bytes += v.Size()
+		if err != nil || bytes > maxBoundBytes {
 			return nil
 		}
 		r.args = append(r.args, v)

@@ -25,7 +25,8 @@ func (s slotSet) empty() bool {
 func (s slotSet) without(t slotSet) slotSet {
 	out := make(slotSet, len(s))
 	for i, w := range s {
-		if out[i] = w; i < len(t) {
+		out[i] = w
+		if i < len(t) {
 			out[i] = w &^ t[i]
 		}
 	}

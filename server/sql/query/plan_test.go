@@ -227,10 +227,12 @@ func TestEvalConst(t *testing.T) {
 	if v, err = EvalConst(arg("1.5 + 1"), f, pgtypes.Int4); err != nil || v.Int() != 3 {
 		t.Errorf("int4: %v %v", v, err)
 	}
-	if _, err = EvalConst(arg("true"), f, pgtypes.Int4); sqlstate.CodeOf(err) != sqlstate.DatatypeMismatch {
+	_, err = EvalConst(arg("true"), f, pgtypes.Int4)
+	if sqlstate.CodeOf(err) != sqlstate.DatatypeMismatch {
 		t.Errorf("mismatch: %v", err)
 	}
-	if _, err = EvalConst(arg("$1"), f, pgtypes.Int4); sqlstate.CodeOf(err) != sqlstate.UndefinedParameter {
+	_, err = EvalConst(arg("$1"), f, pgtypes.Int4)
+	if sqlstate.CodeOf(err) != sqlstate.UndefinedParameter {
 		t.Errorf("parameter: %v", err)
 	}
 }
@@ -268,7 +270,8 @@ func FuzzRun(f *testing.F) {
 		rows, err := plan.Open(s, make([]pgtypes.Value, len(plan.Params)))
 		for n := 0; err == nil && n < 20; n++ {
 			var row []pgtypes.Value
-			if row, err = rows.Next(); row == nil {
+			row, err = rows.Next()
+			if row == nil {
 				break
 			}
 			if len(row) < len(plan.Columns) {

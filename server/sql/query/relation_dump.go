@@ -112,7 +112,8 @@ func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) err
 			WithDetail("%s", engine.Held.Reason()).WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
 	case s.Database().Suspension(seq) == engine.DefinitionDiffers: // An error would let any owner block the database's dumps.
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "suspended sequence \"%s\" is dumped as exhausted", seq.Name).WithDetail("%s", engine.DefinitionDiffers.Reason()))
-		if *position, *called = seq.Params.Max, true; seq.Params.Increment < 0 {
+		*position, *called = seq.Params.Max, true
+		if seq.Params.Increment < 0 {
 			*position = seq.Params.Min
 		}
 	case dump.labels:

@@ -37,7 +37,8 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 			r.unanalyzed = append(r.unanalyzed, i)
 			return true
 		}
-		if r.addIndex(r.plainKey(i)); i.Unique {
+		r.addIndex(r.plainKey(i))
+		if i.Unique {
 			for _, c := range i.Columns {
 				r.keyColumns = append(r.keyColumns, c.Number)
 			}
@@ -153,7 +154,8 @@ func (sc *heapScan) Next(row []value) (bool, error) {
 		return true, sc.r.decodeFor(sc.s, x, row)
 	}
 	if len(sc.batch) == 0 {
-		if sc.batch = sc.rows.Batch(sc.next); len(sc.batch) == 0 {
+		sc.batch = sc.rows.Batch(sc.next)
+		if len(sc.batch) == 0 {
 			return false, nil
 		}
 		sc.next = sc.batch[len(sc.batch)-1].Number + 1

@@ -111,7 +111,8 @@ func (k *indexKey) encode(r *execution, values []value) (key []byte, null, out b
 			out = true // No lookup can search for this value.
 			continue
 		}
-		if null = null || v.IsNull(); k.isStored() {
+		null = null || v.IsNull()
+		if k.isStored() {
 			continue
 		}
 		if key, err = r.appendIndexColumn(slices.Grow(key, shortColumn), k, i, v); err != nil {
@@ -173,7 +174,8 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 		t = &tableIndex{level: x.level} // Building the index again is faster than deleting most entries.
 	}
 	next := new(*t)
-	if next.key, next.rows, next.private = k, rows, x.level == ofTransaction; !t.private {
+	next.key, next.rows, next.private = k, rows, x.level == ofTransaction
+	if !t.private {
 		next.tree = *next.tree.Copy() // Copy writes to its receiver, so it must not be called on t.tree.
 	}
 	if t.level != x.level {

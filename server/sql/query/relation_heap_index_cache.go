@@ -89,7 +89,8 @@ func (x *Indexes) above(s Session, k *indexKey, rows *engine.Rows) (*tableIndex,
 		return nil, nil
 	}
 	if x.level == ofTransaction {
-		if rows = rows.Committed(); rows == nil {
+		rows = rows.Committed()
+		if rows == nil {
 			return nil, nil
 		}
 	}

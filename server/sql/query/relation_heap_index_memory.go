@@ -127,7 +127,8 @@ func (r *reservation) cover(s Session, k *indexKey, bytes int64) error {
 		return err
 	}
 	r.taken += more
-	if x.bytes.Add(more); x.level != ofServer {
+	x.bytes.Add(more)
+	if x.level != ofServer {
 		return s.Interrupted() // Charges the session for its footprint.
 	}
 	x.mu.Lock()
@@ -168,7 +169,8 @@ func (t *tableIndex) joinFamily() {
 	if t.family != nil && t.deleted <= t.own/2 {
 		return
 	}
-	if t.family, t.deleted = nil, 0; t.own >= leastTracked {
+	t.family, t.deleted = nil, 0
+	if t.own >= leastTracked {
 		t.family = &indexFamily{pin: &IndexPin{}}
 		t.family.pin.family = weak.Make(t.family)
 	}
@@ -247,7 +249,8 @@ func (x *Indexes) sweep(current func(database, table engine.OID) *engine.Rows) {
 		case now == nil || stale > 0 && stale > was.rows.Bytes/2:
 			x.remove(id)
 		default:
-			if c.stale = stale; shared { // Another index pays for the same rows.
+			c.stale = stale
+			if shared { // Another index pays for the same rows.
 				c.stale = 0
 			}
 			x.recharge(c)

@@ -134,7 +134,8 @@ func appendStringKey(m *meter.Meter, key []byte, s string) []byte {
 func appendEscaped(key []byte, s string) []byte {
 	for {
 		before, after, found := strings.Cut(s, "\x00")
-		if key = append(key, before...); !found {
+		key = append(key, before...)
+		if !found {
 			return key
 		}
 		key, s = append(key, 0, 1), after

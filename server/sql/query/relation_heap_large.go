@@ -62,7 +62,8 @@ func (r *execution) growKey(key []byte, typ pgtypes.OID, v value) ([]byte, error
 		size += len(a.Elems) * budget.ValueSize / 2
 	}
 	const framing = 128 // Room for tags, lengths, terminators and the row's number.
-	if size += framing; size <= cap(key)-len(key) {
+	size += framing
+	if size <= cap(key)-len(key) {
 		return key, nil
 	}
 	r.timeSlice.BeforeCopy(len(key) + size)

@@ -113,7 +113,8 @@ func (x *storedKeys) add(row engine.Row) error {
 	if key == nil {
 		return nil
 	}
-	if x.insert(entryOf(key, row.Number)); !stored {
+	x.insert(entryOf(key, row.Number))
+	if !stored {
 		x.insert(computedPrefix(row.Number) + string(key))
 	}
 	return nil

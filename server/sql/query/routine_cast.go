@@ -71,7 +71,8 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.e, c.cells = e, a.cells; t.casts == nil || len(t.casts) >= maxCompiledCasts {
+	c.e, c.cells = e, a.cells
+	if t.casts == nil || len(t.casts) >= maxCompiledCasts {
 		t.casts = map[castKey]*compiledCast{}
 	}
 	t.casts[key] = c

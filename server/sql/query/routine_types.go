@@ -105,7 +105,8 @@ func describeType(s Session, d namespace.Declared) spi.Type {
 		return typ
 	}
 	typ.OID = pgtypes.Record
-	if typ.Table, _ = engine.TypedTable(engine.OID(d.Type)); typ.Table != engine.InvalidOID {
+	typ.Table, _ = engine.TypedTable(engine.OID(d.Type))
+	if typ.Table != engine.InvalidOID {
 		if table, ok := s.Database().TableByOID(typ.Table); ok {
 			typ.Fields = TableType(table).Fields
 		}

@@ -20,7 +20,8 @@ func TestWalkKnowsAllNodes(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	for _, file := range files {
 		for _, m := range method.FindAllStringSubmatch(read(file), -1) {
-			if nodes++; !regexp.MustCompile(`case .*\*` + m[1] + `[,:]`).MatchString(walk) {
+			nodes++
+			if !regexp.MustCompile(`case .*\*` + m[1] + `[,:]`).MatchString(walk) {
 				t.Errorf("%s: visitChildren has no case for %s", file, m[1])
 			}
 		}

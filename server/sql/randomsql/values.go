@@ -59,7 +59,8 @@ func (m *Maker) literal(t pgtypes.OID) string {
 		return m.large(info)
 	}
 	text := m.text(info)
-	if text = quoted(text); m.oneIn(8) {
+	text = quoted(text)
+	if m.oneIn(8) {
 		text = "NULL"
 	}
 	if info.Kind == 'p' || m.oneIn(8) {

@@ -157,7 +157,8 @@ func supplies(stmt parser.Statement, t *engine.Table, needed func(*engine.Column
 		if c.Dropped {
 			continue
 		}
-		if position++; names != nil {
+		position++
+		if names != nil {
 			position = slices.Index(names, c.Name)
 		}
 		if needed(c) && (position < 0 || usesDefault(rows, position)) {

@@ -86,7 +86,8 @@ func (r *Runner) compiled(call *spi.Call) (*entry, error) {
 }
 
 func (r *Runner) release(e *entry) {
-	if e.users--; e.users == 0 {
+	e.users--
+	if e.users == 0 {
 		e.body.Close()
 		r.bytes -= int64(e.body.Size())
 	}

@@ -65,7 +65,8 @@ func (p *parameters) find(matches func(argument int, name string) bool, fields [
 		if !param.IsInput() {
 			continue
 		}
-		if argument++; !matches(argument, param.Name) {
+		argument++
+		if !matches(argument, param.Name) {
 			continue
 		}
 		s, typ := slot{argument, -1}, p.call.Params[i]

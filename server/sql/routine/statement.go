@@ -119,7 +119,8 @@ func (s *statement) analyze() error {
 }
 
 func (s *statement) setPlan(plan *query.Plan) {
-	if s.plan = plan; plan != nil {
+	s.plan = plan
+	if plan != nil {
 		s.columns, s.expression = s.r.Fields(plan), plan.IsExpression()
 	}
 }
@@ -158,7 +159,8 @@ func (s *statement) run(args func() ([]pgtypes.Value, error), readOnly bool) (_ 
 // evaluate starts an expression. Loops consist mostly of expressions, so they bypass the session's portals.
 func (s *statement) evaluate(args []pgtypes.Value) (*result, error) {
 	res := s.spare
-	if s.spare = nil; res == nil {
+	s.spare = nil
+	if res == nil {
 		res = &result{r: s.r, tag: "SELECT", evaluation: new(query.Evaluation)}
 	}
 	if err := res.evaluation.Open(s.plan, s.command.Evaluator(), args); err != nil {
@@ -330,7 +332,8 @@ func (res *result) Close() {
 		r.open = slices.DeleteFunc(r.open, func(other *result) bool { return other == res })
 	}
 	res.rows.Close()
-	if res.rows = nil; res.home != nil {
+	res.rows = nil
+	if res.home != nil {
 		res.home.spare = res
 	}
 }

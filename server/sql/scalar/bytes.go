@@ -110,7 +110,8 @@ func decodeBase64(m *meter.Meter, s string) (Value, error) {
 		m.Tick(len(chunk))
 		var err error
 		out, err = base64.StdEncoding.AppendDecode(out, meter.Bytes(chunk))
-		if s = s[len(chunk):]; err != nil || s != "" && strings.HasSuffix(chunk, "=") {
+		s = s[len(chunk):]
+		if err != nil || s != "" && strings.HasSuffix(chunk, "=") {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "invalid base64 end sequence").
 				WithHint("Input data is missing padding, is truncated, or is otherwise corrupted.")
 		}

@@ -157,7 +157,8 @@ func shift(t Value, i pgtypes.IntervalValue, sign int64) (Value, error) {
 		y, m, d := pgtypes.CivilFromDays(days)
 		m += sign * int64(i.Months)
 		y += (m - 1) / 12
-		if m = (m-1)%12 + 1; m < 1 {
+		m = (m-1)%12 + 1
+		if m < 1 {
 			m += 12
 			y--
 		}

@@ -26,7 +26,8 @@ func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.
 			m.Tick(meter.Step)
 			n := formatNode{}
 			if !quoted {
-				if n, s = cutKey(s, keys, dates); n.key == "" && s == "" {
+				n, s = cutKey(s, keys, dates)
+				if n.key == "" && s == "" {
 					return
 				}
 			}
@@ -66,7 +67,8 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 			n.key = k
 		}
 	}
-	if s = s[len(n.key):]; dates && n.key != "" {
+	s = s[len(n.key):]
+	if dates && n.key != "" {
 		switch suffix := s[:min(2, len(s))]; suffix {
 		case "TH", "th":
 			n.suffix, s = suffix, s[2:]

@@ -234,7 +234,8 @@ func (p *dateParts) romanMonth(n formatNode) string {
 		if p.y == 0 {
 			return ""
 		}
-		if m = 12; p.y < 0 {
+		m = 12
+		if p.y < 0 {
 			m = 1
 		}
 	} else if m < 0 { // A negative month counts from the end of the year.
@@ -263,7 +264,8 @@ func (p *dateParts) number(upper string) (n int64, width int) {
 	year := p.shownYear()
 	if strings.HasPrefix(upper, "IY") || upper == "I" {
 		iy, _ := isoWeek(p.fields)
-		if year = iy; iy <= 0 {
+		year = iy
+		if iy <= 0 {
 			year = 1 - iy
 		}
 		upper = strings.Repeat("Y", len(upper))

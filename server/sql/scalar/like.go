@@ -50,7 +50,8 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 			switch p[j] {
 			case '%':
 				star, starText = j, i
-				if j++; j == len(p) {
+				j++
+				if j == len(p) {
 					return true, nil
 				}
 				continue

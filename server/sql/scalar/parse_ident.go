@@ -49,7 +49,8 @@ func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 		m.Tick(meter.Step)
 		m.Grow(min(len(name), meter.ChunkSize)) // Map does not count a short result.
 		names = meter.Append(m, names, pgtypes.NewText(name))
-		if rest = skipIdentSpace(m, rest); !strings.HasPrefix(rest, ".") {
+		rest = skipIdentSpace(m, rest)
+		if !strings.HasPrefix(rest, ".") {
 			if rest != "" && a[1].Bool() {
 				return bad("")
 			}

@@ -184,7 +184,8 @@ func RegexMatches(m *meter.Meter, s, pattern, flags string) ([]Value, error) {
 	var out []Value
 	for match := range re.all(m, s, 0, true) {
 		m.Grow(matchSize + matchSize*len(match)/4)
-		if out = meter.Append(m, out, groups(s, match)); !global {
+		out = meter.Append(m, out, groups(s, match))
+		if !global {
 			break
 		}
 	}

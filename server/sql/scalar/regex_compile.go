@@ -60,7 +60,8 @@ func errTooComplex() error { return invalidRegex("regular expression is too comp
 
 // compile returns the compiled form of one of PostgreSQL's advanced regular expressions.
 func compile(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
-	if pattern, o.unicode = strings.CutPrefix(pattern, unicodePrefix); len(pattern) > maxPattern {
+	pattern, o.unicode = strings.CutPrefix(pattern, unicodePrefix)
+	if len(pattern) > maxPattern {
 		return nil, errTooComplex()
 	}
 	cache.Lock()
@@ -75,7 +76,8 @@ func compile(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
 	}
 	cache.Lock()
 	defer cache.Unlock()
-	if cache.size += re.size; cache.patterns == nil || cache.size > cacheSize {
+	cache.size += re.size
+	if cache.patterns == nil || cache.size > cacheSize {
 		cache.patterns, cache.size = map[regexKey]*regex{}, re.size
 	}
 	cache.patterns[regexKey{strings.Clone(pattern), o}] = re // The pattern may be part of a large value.
@@ -87,12 +89,14 @@ func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err err
 	re := &regex{program: make([]instruction, 1), unicode: o.unicode, size: 1<<10 + patternByteSize*len(pattern)}
 	m.Grow(re.size)
 	p := &regexParser{regexOptions: o, m: m, rest: pattern}
-	if re.tree, err = p.parse(); isRejected(err) && !o.expanded {
+	re.tree, err = p.parse()
+	if isRejected(err) && !o.expanded {
 		rejection := err
 		// SUBSTRING … SIMILAR relies on PostgreSQL's rules for groups.
 		re.ordered, re.firstWins, o.goSyntax = !strings.Contains(pattern, beforePart), goLazy.MatchString(pattern), true
 		p = &regexParser{regexOptions: o, m: m, rest: pattern, ordered: re.ordered}
-		if re.tree, err = p.parse(); isRejected(err) {
+		re.tree, err = p.parse()
+		if isRejected(err) {
 			err = rejection
 		}
 	}
@@ -131,7 +135,8 @@ func (c *regexCompiler) add(i instruction) int32 {
 // serves to find the groups.
 func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32) {
 	c.m.Tick(meter.Step)
-	if c.nodes++; len(c.program) > maxInstructions || c.nodes > 8*maxInstructions {
+	c.nodes++
+	if len(c.program) > maxInstructions || c.nodes > 8*maxInstructions {
 		meter.Throw(errTooComplex())
 	}
 	inner := record && n.traits&captures != 0
@@ -182,7 +187,8 @@ func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int
 	if n.max < 0 {
 		loop := c.add(instruction{})
 		body := c.node(atom, loop, record)
-		if c.program[loop], entry = optional(body), loop; required > 0 {
+		c.program[loop], entry = optional(body), loop
+		if required > 0 {
 			entry, required = body, required-1
 		} else if c.ordered && !atom.solid { // A separate entry lets the first repetition be empty.
 			entry = c.add(optional(body))

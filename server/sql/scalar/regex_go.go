@@ -39,7 +39,8 @@ var (
 // and always in PostgreSQL's syntax.
 func (p *regexParser) gotGo(token *regexp.Regexp) (groups []string) {
 	if p.goSyntax {
-		if groups = token.FindStringSubmatch(p.rest); groups != nil {
+		groups = token.FindStringSubmatch(p.rest)
+		if groups != nil {
 			p.rest = p.rest[len(groups[0]):]
 		}
 	}
@@ -99,7 +100,8 @@ func (p *regexParser) gotProperty(set *charSet) bool {
 	if class.Op == syntax.OpAnyChar {
 		class.Rune = []rune{0, utf8.MaxRune}
 	}
-	if p.classRanges += len(class.Rune) / 2; p.classRanges > maxClassRanges {
+	p.classRanges += len(class.Rune) / 2
+	if p.classRanges > maxClassRanges {
 		meter.Throw(errTooComplex())
 	}
 	p.m.Grow(classRangeSize * len(class.Rune) / 2)
@@ -152,7 +154,8 @@ func (x *matcher) searchInOrder(from int) bool {
 	for position := from; ; {
 		if best == nil {
 			if len(next) == 0 {
-				if position, x.step = x.skip(position), x.step+1; position < 0 {
+				position, x.step = x.skip(position), x.step+1
+				if position < 0 {
 					break
 				}
 			}
@@ -168,14 +171,16 @@ func (x *matcher) searchInOrder(from int) bool {
 				break
 			}
 			if i := &x.program[p.at]; p.at == 0 {
-				if best, end = p.offsets, position; x.firstWins {
+				best, end = p.offsets, position
+				if x.firstWins {
 					break
 				}
 			} else if size > 0 && i.node.accepts(x.m, c) {
 				next = x.extend(next, path{i.next, p.offsets}, position+size)
 			}
 		}
-		if position += size; size == 0 || best != nil && len(next) == 0 {
+		position += size
+		if size == 0 || best != nil && len(next) == 0 {
 			break
 		}
 	}
@@ -188,7 +193,8 @@ func (x *matcher) searchInOrder(from int) bool {
 func (x *matcher) extend(paths []path, p path, position int) []path {
 	for x.paths = append(x.paths[:0], p); len(x.paths) > 0; {
 		p = x.paths[len(x.paths)-1]
-		if x.paths = x.paths[:len(x.paths)-1]; x.visited[p.at] == x.step {
+		x.paths = x.paths[:len(x.paths)-1]
+		if x.visited[p.at] == x.step {
 			continue
 		}
 		x.visited[p.at] = x.step

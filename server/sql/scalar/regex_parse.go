@@ -274,7 +274,8 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 			p.rest = start // An ordinary character.
 			return nil, false
 		}
-		if prefers = p.got(","); !prefers {
+		prefers = p.got(",")
+		if !prefers {
 			high = low
 		} else if limit, ok := p.count(); ok {
 			high = limit
@@ -300,7 +301,8 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 // count parses a bound of a quantifier.
 func (p *regexParser) count() (n int, ok bool) {
 	for p.skipSpace(); p.rest != "" && '0' <= p.rest[0] && p.rest[0] <= '9'; p.skipSpace() {
-		if n, ok = 10*n+int(p.next()-'0'), true; n > maxGoCount || n > maxCount && !p.goSyntax {
+		n, ok = 10*n+int(p.next()-'0'), true
+		if n > maxGoCount || n > maxCount && !p.goSyntax {
 			failRegex(badCount)
 		}
 	}
@@ -363,11 +365,13 @@ func (p *regexParser) parenthesized() *regexNode {
 		p.groups++
 		group = p.groups
 	}
-	if p.depth++; p.depth > maxNesting {
+	p.depth++
+	if p.depth > maxNesting {
 		meter.Throw(errTooComplex())
 	}
 	n := p.alternatives()
-	if p.depth, p.regexOptions = p.depth-1, outer; !p.got(")") {
+	p.depth, p.regexOptions = p.depth-1, outer
+	if !p.got(")") {
 		failRegex("parentheses () not balanced")
 	}
 	if group == 0 {

@@ -58,7 +58,8 @@ func nthMatch(m *meter.Meter, re *regex, s string, start, n int64, withGroups bo
 		return nil
 	}
 	for match := range re.all(m, s, from, withGroups) {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			return match
 		}
 	}

@@ -58,7 +58,8 @@ func (x *matcher) follow(t thread, exit int32, position int) (done bool) {
 	work := 0
 	for x.stack = append(x.stack[:0], t.at); len(x.stack) > 0; work++ {
 		at := x.stack[len(x.stack)-1]
-		if x.stack = x.stack[:len(x.stack)-1]; x.visited[at] == x.step {
+		x.stack = x.stack[:len(x.stack)-1]
+		if x.visited[at] == x.step {
 			continue
 		}
 		x.visited[at] = x.step
@@ -149,7 +150,8 @@ func (x *matcher) search(from int, any bool) (start, end int) {
 		return x.searchByThreads(from, any)
 	}
 	// The table tries only the first possible start, because trying every start would take quadratic time.
-	if start, end = x.skip(from), -1; start < 0 {
+	start, end = x.skip(from), -1
+	if start < 0 {
 		return -1, 0
 	}
 	longest := !any && x.tree.traits&shorter == 0
@@ -169,7 +171,8 @@ func (x *matcher) searchByThreads(from int, any bool) (start, end int) {
 	x.restart()
 	for position, found := from, -1; ; position, found = x.advance(0, position) {
 		if found < 0 && start < 0 && len(x.next) == 0 {
-			if position = x.skip(position); position < 0 {
+			position = x.skip(position)
+			if position < 0 {
 				return -1, 0
 			}
 		}
@@ -317,7 +320,8 @@ func (x *matcher) find(from int) bool {
 	for i := range x.match {
 		x.match[i] = -1
 	}
-	if x.match[0], x.match[1] = start, end; len(x.match) > 2 {
+	x.match[0], x.match[1] = start, end
+	if len(x.match) > 2 {
 		x.dissect(x.tree, start, end)
 	}
 	return true
@@ -339,7 +343,8 @@ func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.S
 			if (end != previous || !re.ordered) && !yield(x.match) {
 				return
 			}
-			if from, previous = end, end; start == end {
+			from, previous = end, end
+			if start == end {
 				_, size := utf8.DecodeRuneInString(s[end:])
 				from += max(size, 1)
 			}
@@ -351,7 +356,8 @@ func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.S
 func (re *regex) replace(m *meter.Meter, s string, from int, with string, n int64) string {
 	b, at := meter.Reserve[byte](m, nil, len(s)), 0
 	for match := range re.all(m, s, from, m.Index(with, `\`) >= 0) {
-		if n--; n > 0 {
+		n--
+		if n > 0 {
 			continue
 		}
 		b, at = expand(m, m.Write(b, s[at:match[0]]), with, s, match), match[1]

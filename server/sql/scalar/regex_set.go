@@ -92,7 +92,8 @@ type charSet struct {
 
 // finish prepares the set for has.
 func (s *charSet) finish(o regexOptions) {
-	if s.options = o; o.fold && s.classes&(classUpper|classLower) != 0 {
+	s.options = o
+	if o.fold && s.classes&(classUpper|classLower) != 0 {
 		s.classes |= classAlpha
 	}
 	if cased := classUpper | classLower; o.fold && s.outside&cased != 0 {
@@ -122,7 +123,8 @@ func (s *charSet) test(c rune) bool {
 	for rest := s.outside; rest != 0 && !found; rest &= rest - 1 {
 		found = !(rest & -rest).has(c, all)
 	}
-	if all = all || s.options.goSyntax; s.options.fold && (all || c < utf8.RuneSelf) {
+	all = all || s.options.goSyntax
+	if s.options.fold && (all || c < utf8.RuneSelf) {
 		for other := unicode.SimpleFold(c); other != c && !found; other = unicode.SimpleFold(other) {
 			found = (all || other < utf8.RuneSelf) && (unicode.ToLower(other) == c || unicode.ToUpper(other) == c) && s.lists(other)
 		}
@@ -173,7 +175,8 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 	if p.got(`\`) {
 		return p.escape(set)
 	}
-	if c = p.next(); c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || p.goSyntax && !goElement.MatchString(p.rest) {
+	c = p.next()
+	if c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || p.goSyntax && !goElement.MatchString(p.rest) {
 		return c, true
 	}
 	kind := p.next()
@@ -213,7 +216,8 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 		return 0, false
 	}
 	start := p.rest
-	switch c = p.next(); {
+	c = p.next()
+	switch {
 	case !classAlnum.has(c, false):
 		return c, true
 	case charEscapes[c] != 0:
@@ -237,7 +241,8 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 		if n, err := strconv.Atoi(start[:digits]); c != '0' && (digits == 1 || err == nil && n <= p.groups) {
 			meter.Throw(unsupportedRegex("a back reference"))
 		}
-		if p.rest = start; c > '3' { // Three digits would not fit in a byte.
+		p.rest = start
+		if c > '3' { // Three digits would not fit in a byte.
 			return p.code(8, 1, 2), true
 		}
 		return p.code(8, 1, 3), true

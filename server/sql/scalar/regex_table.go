@@ -77,7 +77,8 @@ func (x *matcher) endsByTable(entry, exit int32, position, limit int, yield func
 		work := 4
 		for untested := t.assertions &^ done; states&untested != 0; work += 4 {
 			at := (states & untested).lowest()
-			if untested &^= 1 << at; x.holds(program[at].node.char, position) {
+			untested &^= 1 << at
+			if x.holds(program[at].node.char, position) {
 				states |= reach[program[at].next]
 			}
 		}

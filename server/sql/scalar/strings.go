@@ -214,7 +214,8 @@ func offset(m *meter.Meter, s string, n int64) int {
 		if n <= 0 {
 			return i
 		}
-		if n--; n%1024 == 1023 {
+		n--
+		if n%1024 == 1023 {
 			m.Tick(1024)
 		}
 	}
@@ -301,7 +302,8 @@ func pad(m *meter.Meter, s string, n int64, fill string, before bool) (Value, er
 	if !before {
 		b = m.Write(b, s)
 	}
-	if b = m.Write(m.Repeat(b, fill, int(whole)), padding); before {
+	b = m.Write(m.Repeat(b, fill, int(whole)), padding)
+	if before {
 		b = m.Write(b, s)
 	}
 	return text(meter.String(b))
@@ -336,7 +338,8 @@ func splitPart(m *meter.Meter, a []Value) (Value, error) {
 		n++
 	}
 	for part := range m.Split(s, sep) {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			return text(part)
 		}
 	}
@@ -364,7 +367,8 @@ func translate(m *meter.Meter, s, from, to string) string {
 	for _, r := range from {
 		m.Tick(meter.Step)
 		with, size := utf8.DecodeRuneInString(to)
-		if to = to[size:]; size == 0 {
+		to = to[size:]
+		if size == 0 {
 			with = deleted
 		}
 		if _, ok := replacements[r]; !ok {

@@ -261,7 +261,8 @@ func (r *timeReader) digits(nodes []formatNode, i int, upper string, f numberFie
 		}
 		*to *= pow10(6 - length)
 	case "ID": // Monday is 1 in the text, and 2 here
-		if *to++; *to > 7 {
+		*to++
+		if *to > 7 {
 			*to = 1
 		}
 	case "YYYY", "IYYY":

@@ -25,7 +25,8 @@ func (s *Stack) Push(f Frame) { s.frames = append(s.frames, f) }
 func (s *Stack) Pop() {
 	last := len(s.frames) - 1
 	s.frames[last] = nil
-	if s.frames = s.frames[:last]; last == 0 {
+	s.frames = s.frames[:last]
+	if last == 0 {
 		s.frames = nil
 	}
 }
@@ -77,7 +78,8 @@ func InDefinition(e *sqlstate.Error, body, query string) bool {
 	}
 	before, count := body, 0
 	for offset := range body {
-		if count++; count == e.InternalPosition {
+		count++
+		if count == e.InternalPosition {
 			before = body[:offset]
 			break
 		}

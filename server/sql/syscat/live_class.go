@@ -254,7 +254,8 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 		a := attribute{name: c.Name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, num: int16(i + 1), target: -1, dims: c.Dims,
 			notNull: c.NotNull, hasDef: c.Default != nil, identity: c.Identity, dropped: c.Dropped, computed: c.Generated, coll: ColumnCollation(env, c),
 			acl: ACL(env.Catalog(), c.ACL)}
-		if a.domain = pgtypes.OID(c.Domain); a.domain != 0 {
+		a.domain = pgtypes.OID(c.Domain)
+		if a.domain != 0 {
 			a.typmod = -1 // The type modifier belongs to the domain.
 		}
 		if c.Dropped {

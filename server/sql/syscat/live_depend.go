@@ -192,7 +192,8 @@ func dependants(env Env, key value) Rows {
 		db.Referencing(ref, addTable)
 	}
 	for t := range db.TablesNaming(ref) {
-		if add(t); t.ConstraintByOID(ref) != nil {
+		add(t)
+		if t.ConstraintByOID(ref) != nil {
 			db.IndexesOf(t.OID, addIndex)
 		}
 	}

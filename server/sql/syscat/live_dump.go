@@ -23,7 +23,8 @@ func (t *Table) ScanCommentsForDump(env Env, keys map[engine.OID]engine.DumpedKe
 	own := map[engine.OID]string{}
 	list := slices.DeleteFunc(collect(env.Database().Comments), func(c *engine.Comment) bool {
 		_, keyed := keys[c.OID]
-		if keyed = keyed && c.Class == engine.ClassRelation && c.Column == 0; keyed {
+		keyed = keyed && c.Class == engine.ClassRelation && c.Column == 0
+		if keyed {
 			own[c.OID] = c.Text
 		}
 		return keyed

@@ -82,7 +82,8 @@ func newTable(r *builtin.Relation) *Table {
 	}
 	for i, c := range r.Columns {
 		x := &t.columns[i]
-		if x.keyType = c.Type; pgtypes.IsReg(c.Type) {
+		x.keyType = c.Type
+		if pgtypes.IsReg(c.Type) {
 			x.keyType = pgtypes.Oid
 		}
 		if t.live != nil {
@@ -325,8 +326,11 @@ func eachPart[T any](list []T, count func(T) int, fill func(row []value, item T,
 		for len(list) > 0 {
 			if part == count(list[0]) {
 				list, part = list[1:], 0
-			} else if part++; fill(row, list[0], part-1) {
-				return true
+			} else {
+				part++
+				if fill(row, list[0], part-1) {
+					return true
+				}
 			}
 		}
 		return false

@@ -80,8 +80,11 @@ var Abbreviations = sync.OnceValue(func() []Abbreviated {
 		a := Abbreviated{Name: f[0], DST: len(f) > 2}
 		if east, err := strconv.ParseInt(f[1], 10, 64); err == nil {
 			a.East = east
-		} else if a.Zone, _ = Find(f[1]); a.Zone == nil {
-			continue
+		} else {
+			a.Zone, _ = Find(f[1])
+			if a.Zone == nil {
+				continue
+			}
 		}
 		list = append(list, a)
 	}

@@ -42,7 +42,8 @@ func KeysOf(text string) Keys {
 // find returns the position of an index's entry in k. If there is none, start and end are both len(k).
 func (k Keys) find(index uint32) (start, end int) {
 	for start = len(keysMark); start+keyHead <= len(k); start = end {
-		if end = start + keyHead + int(k[start+keyHead-1]); end > len(k) {
+		end = start + keyHead + int(k[start+keyHead-1])
+		if end > len(k) {
 			break
 		}
 		if binary.BigEndian.Uint32([]byte(k[start:start+4])) == index {

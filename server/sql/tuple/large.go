@@ -30,7 +30,8 @@ func decodeLarge(s Session, text string, types []pgtypes.OID, row []pgtypes.Valu
 		if err != nil {
 			return err
 		}
-		if text = rest; null || typ == 0 {
+		text = rest
+		if null || typ == 0 {
 			row[i] = pgtypes.Null()
 		} else if row[i], err = decodeValue(m, account, typ, value); err != nil {
 			return err

@@ -15,7 +15,8 @@ func Path(t testing.TB, file string) string {
 	t.Helper()
 	root := "."
 	for _, err := os.Stat(filepath.Join(root, "go.mod")); err != nil; _, err = os.Stat(filepath.Join(root, "go.mod")) {
-		if root = filepath.Join(root, ".."); len(root) > 100 {
+		root = filepath.Join(root, "..")
+		if len(root) > 100 {
 			t.Fatal("no go.mod above this directory")
 		}
 	}

@@ -34,7 +34,8 @@ func Start(limit int64, opts seqdserver.Options) (*Server, error) {
 		return nil, errors.Join(errors.ErrUnsupported, err)
 	}
 	s := new(Server)
-	if s.cgroup, s.NoCgroup = newCgroup(limit); s.NoCgroup == nil {
+	s.cgroup, s.NoCgroup = newCgroup(limit)
+	if s.NoCgroup == nil {
 		opts.Prefix = []string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(s.cgroup, "cgroup.procs")}
 	} else {
 		// seqd derives the same limits from this setting as from a cgroup.

@@ -68,7 +68,8 @@ func callNextval(addr string, over *atomic.Bool) (latencies []time.Duration, err
 			latencies = append(latencies, time.Since(start))
 			time.Sleep(callInterval)
 		}
-		if c.close(); err != nil {
+		c.close()
+		if err != nil {
 			return latencies, fmt.Errorf("nextval: %w", err)
 		}
 	}

@@ -87,7 +87,8 @@ func Run(parent context.Context, opts Options) (Result, error) {
 	sessions.Wait()
 	r.result.RecoveryErr = awaitRecovery(parent, r.Addr)
 	r.result.BystanderErr, r.result.Calls = err, len(latencies)
-	if slices.Sort(latencies); len(latencies) > 0 {
+	slices.Sort(latencies)
+	if len(latencies) > 0 {
 		r.result.P99, r.result.Max = latencies[len(latencies)*99/100], latencies[len(latencies)-1]
 	}
 	return r.result, nil

@@ -53,7 +53,8 @@ func ReserveRange(n int) (int, error) {
 		if port != first+found {
 			first, found = port, 0
 		}
-		if found++; found == n {
+		found++
+		if found == n {
 			return first, nil
 		}
 	}

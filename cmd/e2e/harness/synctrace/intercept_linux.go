@@ -39,7 +39,8 @@ func intercept(t *testing.T, operation func() error, onSync func(path string) sy
 		runtime.LockOSThread()
 		var err error
 		listener, err = filterThread()
-		if ready <- err; err == nil {
+		ready <- err
+		if err == nil {
 			done <- operation()
 		}
 	}()

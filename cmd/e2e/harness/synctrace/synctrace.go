@@ -46,7 +46,8 @@ func Expect(t *testing.T, dir, want string, operation func() error) {
 	t.Helper()
 	got, err := Run(t, dir, 0, operation)
 	must.OK(t, err)
-	if want = strings.TrimSpace(strings.ReplaceAll(want, "\t", "")); got != want {
+	want = strings.TrimSpace(strings.ReplaceAll(want, "\t", ""))
+	if got != want {
 		t.Fatalf("the syncs differ; got:\n%s\nwant:\n%s", got, want)
 	}
 }
@@ -72,7 +73,8 @@ func Run(t *testing.T, dir string, fail int, operation func() error) (trace stri
 		if strings.HasPrefix(name, "../") {
 			return 0
 		}
-		if record("sync", name); len(lines) == fail {
+		record("sync", name)
+		if len(lines) == fail {
 			return syscall.EIO
 		}
 		return 0

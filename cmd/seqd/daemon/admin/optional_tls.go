@@ -28,7 +28,8 @@ const handshake = 0x16
 func (e *optionalTLSConn) Read(b []byte) (n int, err error) {
 	e.once.Do(func() {
 		first := make([]byte, 1)
-		if n, err = e.Conn.Read(first); n == 0 {
+		n, err = e.Conn.Read(first)
+		if n == 0 {
 			return
 		}
 		e.first = first

@@ -100,7 +100,8 @@ type group struct {
 }
 
 func (g *group) add(s *Sequence) {
-	if g.size++; g.first == nil || cmp.Or(cmp.Compare(g.first.Ahead, s.Ahead), cmp.Compare(g.first.Keys, s.Keys), byName(s, g.first)) < 0 {
+	g.size++
+	if g.first == nil || cmp.Or(cmp.Compare(g.first.Ahead, s.Ahead), cmp.Compare(g.first.Keys, s.Keys), byName(s, g.first)) < 0 {
 		g.first = s
 	}
 }

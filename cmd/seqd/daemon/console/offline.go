@@ -51,7 +51,8 @@ func summarizeOffline(d *Data) (o offlineSummary) {
 		if s.Offline.Period == 0 {
 			continue
 		}
-		if o.total++; s.Offline.Remaining > 0 {
+		o.total++
+		if s.Offline.Remaining > 0 {
 			o.served++
 		}
 		if o.least == nil || cmp.Or(cmp.Compare(s.Offline.Remaining, o.least.Offline.Remaining), byName(s, o.least)) < 0 {

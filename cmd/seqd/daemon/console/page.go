@@ -114,7 +114,8 @@ func newPage(d *Data, r rates) *page {
 	if d.KeyBytes > 0 && d.KeyLimit > 0 {
 		v.Figures = append(v.Figures, figure{"Key memory", size(float64(d.KeyBytes)), "of " + size(float64(d.KeyLimit))})
 	}
-	if v.offline = summarizeOffline(d); v.offline.total > 0 {
+	v.offline = summarizeOffline(d)
+	if v.offline.total > 0 {
 		v.Figures = append(v.Figures, figure{"Offline time", timeLeft(v.offline.least.Offline.Remaining), "on this node"})
 	}
 	v.Figures = append(v.Figures, d.Archive.figures()...)

@@ -88,7 +88,8 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 					d.Number, d.Numbered = number, true
 				}
 			}
-			if documents[i] = d; i < backupAfter {
+			documents[i] = d
+			if i < backupAfter {
 				restored = live.clone()
 			}
 		}

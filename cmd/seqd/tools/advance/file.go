@@ -251,7 +251,8 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 	}
 	err = eachPair(node, func(key, value *yaml.Node) error {
 		for database := range strings.SplitSeq(key.Value, ",") {
-			if database = strings.TrimSpace(database); f.databases[database] == "" {
+			database = strings.TrimSpace(database)
+			if f.databases[database] == "" {
 				return yamlfile.ErrorAt(key, `%q is not listed under "databases"`, connstring.Hide(database))
 			}
 			if len(yamlfile.Elements(value)) == 0 {

@@ -122,7 +122,8 @@ type cursor struct {
 
 func (c *cursor) next() error {
 	values, err := c.stream.Next()
-	switch c.done = values == nil; {
+	c.done = values == nil
+	switch {
 	case err != nil:
 		return c.query.wrap(err)
 	case c.done:
@@ -130,7 +131,8 @@ func (c *cursor) next() error {
 	case values[0] == nil:
 		return refuse("%v", c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE")))
 	}
-	if c.head = (record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil}); c.head.Numbered {
+	c.head = (record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil})
+	if c.head.Numbered {
 		c.head.Number = bigint(values[2])
 	}
 	return nil

@@ -79,7 +79,8 @@ type Assignment struct {
 
 func (r *run) newResult(name objectName, column, kind string) *Result {
 	result := &Result{Database: name.database, Name: pgsql.Name(name.schema, name.name).String(), Kind: kind, label: r.file.label(name)}
-	if result.Status = Unchecked; column != "" {
+	result.Status = Unchecked
+	if column != "" {
 		suffix := "." + pgsql.Identifier(column).String()
 		result.Name, result.label = result.Name+suffix, result.label+suffix
 	}

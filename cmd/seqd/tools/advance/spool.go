@@ -22,7 +22,8 @@ type changes struct {
 }
 
 func (c *changes) add(r record) error {
-	if c.pending = append(c.pending, r); len(c.pending) < batchSize {
+	c.pending = append(c.pending, r)
+	if len(c.pending) < batchSize {
 		return nil
 	}
 	return c.flush()

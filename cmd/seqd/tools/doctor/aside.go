@@ -14,7 +14,8 @@ func checkIgnored(fed *pginspect.Sequence) (found []Finding) {
 	add := func(c *pginspect.Column, limit int64, text string) {
 		f := newFinding(Ignored, Note, fed, c)
 		if s.Read && limit != s.Limit(nil) && !c.Untrusted {
-			if _, f.used = usage(s, limit); f.used >= warningUsed {
+			_, f.used = usage(s, limit)
+			if f.used >= warningUsed {
 				f.Level = Warning
 			}
 		}

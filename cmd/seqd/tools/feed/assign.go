@@ -204,7 +204,8 @@ func preview(jobs []job) (all []assignment) {
 				block.first = own.first
 			}
 			a, err := m.moveTo(block, j.after())
-			if m.problem = err; err == nil {
+			m.problem = err
+			if err == nil {
 				all = append(all, a)
 			}
 		}

@@ -139,7 +139,8 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 			m.leftAlone = m.damageFromJump(s)
 		}
 		for _, u := range s.Unverified() {
-			if m.asides = append(m.asides, u.String()); u.Risky && !f.selects(m) {
+			m.asides = append(m.asides, u.String())
+			if u.Risky && !f.selects(m) {
 				unread = fmt.Errorf("%s. Check that it holds no value that the sequence has yet to return, and then name the sequence in --only; or use --except", u)
 			}
 		}

@@ -40,7 +40,8 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	if err != nil {
 		return nil, err
 	}
-	if c.schema, c.sql = pgsql.Identifier(schema), pgsql.Name(schema, sequence); !c.exists {
+	c.schema, c.sql = pgsql.Identifier(schema), pgsql.Name(schema, sequence)
+	if !c.exists {
 		return c, nil
 	}
 	if err := tx.UseSequence(ctx, schema, sequence); err != nil {
@@ -115,7 +116,8 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 	}
 	// An earlier attempt may have recorded a block in seqd and then failed to apply it. That block is reused, so
 	// that repeated failures do not use up the sequence's values.
-	if block = m.unapplied(block); !m.suffices(block, after) {
+	block = m.unapplied(block)
+	if !m.suffices(block, after) {
 		if c.at >= m.limit {
 			return span{}, errors.New("no values are left below the limit of the sequence or of a column that uses it")
 		}

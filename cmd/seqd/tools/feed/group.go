@@ -42,13 +42,15 @@ func linkNames(members []*member, src *sourceState) (links []link) {
 			}
 			for i, name := range m.names {
 				l := link{member: m, from: src.resolve(name), into: src.resolve(m.key), direction: m.direction()}
-				if l.column = i > 0 && l.from == name; !managed && !l.column && src.counters[l.into] == nil {
+				l.column = i > 0 && l.from == name
+				if !managed && !l.column && src.counters[l.into] == nil {
 					l.from, l.into = l.into, l.from
 				}
 				if l.from == l.into || !l.column && !l.possible(members, src) {
 					continue
 				}
-				if src.merge(l); managed || src.counters[l.from] != nil {
+				src.merge(l)
+				if managed || src.counters[l.from] != nil {
 					links = append(links, l)
 				}
 			}
@@ -64,7 +66,8 @@ func linkNames(members []*member, src *sourceState) (links []link) {
 
 // merge applies l to the state, as source.link does in seqd.
 func (k *sourceState) merge(l link) {
-	if k.aliases[l.from] = l.into; l.column {
+	k.aliases[l.from] = l.into
+	if l.column {
 		return
 	}
 	for name, counter := range k.aliases {

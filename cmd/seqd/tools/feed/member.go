@@ -266,7 +266,8 @@ func (m *member) inheritNote(originals []*member, src *sourceState) {
 	}
 	slices.Sort(keys)
 	note.Since, note.Floor = &m.s.Start, nil
-	switch keys = slices.Compact(keys); len(keys) {
+	keys = slices.Compact(keys)
+	switch len(keys) {
 	case 0:
 	case 1:
 		m.adopt(note, keys[0])

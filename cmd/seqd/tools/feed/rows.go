@@ -30,10 +30,12 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 	var leaping []*member
 	for i, rows := range in.search(ctx, searches) {
 		m, q := searched[i], searches[i]
-		if found[m] = rows; rows.Near == nil {
+		found[m] = rows
+		if rows.Near == nil {
 			continue
 		}
-		if m.rows = max(m.rows, m.direction().convert(rows.Near.Value)); q.Leap && distance(m.direction().convert(q.From), m.rows) > q.MaxGap {
+		m.rows = max(m.rows, m.direction().convert(rows.Near.Value))
+		if q.Leap && distance(m.direction().convert(q.From), m.rows) > q.MaxGap {
 			q.To, q.Leap = rows.Near.Value, false
 			steps, leaping = append(steps, q), append(leaping, m)
 		}
@@ -89,7 +91,8 @@ func checkRows(ctx context.Context, inspections map[*database]*inspection, membe
 		read(slices.Collect(maps.Keys(resume)), func(m *member) (int64, bool) { return resume[m], false })
 	}
 	for m, rows := range found {
-		if m.untrusted = rows.Untrusted; rows.Far != nil {
+		m.untrusted = rows.Untrusted
+		if rows.Far != nil {
 			far := m.direction().convert(rows.Far.Value)
 			if distance(far, m.limit) > widthOf(m.s, m.size) {
 				m.outerLimit = new(m.limit)
@@ -110,7 +113,8 @@ func (j job) planSearches(found map[*member]pginspect.Rows, resume map[*member]i
 	}
 	for _, m := range j {
 		rows, d := found[m], m.direction()
-		if m.reach = reach; rows.Untrusted != nil && d.convert(rows.Untrusted.Value) <= at {
+		m.reach = reach
+		if rows.Untrusted != nil && d.convert(rows.Untrusted.Value) <= at {
 			resume[m] = at
 		} else if rows.Far != nil {
 			if far := d.convert(rows.Far.Value); far <= reach && distance(at, far) < distance(far, m.limit) {

@@ -132,7 +132,8 @@ func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool) {
 			again = again || progress
 		}
 		for _, m := range j {
-			if m.attempted = true; m.assigned == nil {
+			m.attempted = true
+			if m.assigned == nil {
 				m.problem = err
 			}
 		}

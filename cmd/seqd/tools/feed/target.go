@@ -64,7 +64,8 @@ func (t *target) connect(ctx context.Context) (*pgclient.Conn, error) {
 	if err == nil && !direct {
 		return conn, nil
 	}
-	if conn.Close(); err != nil {
+	conn.Close()
+	if err != nil {
 		return nil, err
 	}
 	return pgclient.ConnectAs(ctx, t.dsn, runningName)

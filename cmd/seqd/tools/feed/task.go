@@ -116,7 +116,8 @@ func (f *Feeder) collectReadings() (databases []*database) {
 // accept stores the result of a reading that has finished.
 func (t *target) accept(r *reading) {
 	t.reading, t.latest, t.err = nil, nil, r.err
-	if t.name = cmp.Or(r.db.name, t.name); r.err != nil {
+	t.name = cmp.Or(r.db.name, t.name)
+	if r.err != nil {
 		return
 	}
 	if t.alive.Err() != nil { // The database was overdue, but has answered after all.

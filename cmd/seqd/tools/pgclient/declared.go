@@ -39,7 +39,8 @@ func scan(sql pgsql.Text) (m mentions) {
 		case ")":
 			clauses = clauses[:max(len(clauses)-1, 1)]
 		case "FROM": // This keyword also occurs in IS DISTINCT FROM and in the arguments of extract.
-			if precedesRelation = *clause != "" && tokens[i-1] != "DISTINCT"; precedesRelation {
+			precedesRelation = *clause != "" && tokens[i-1] != "DISTINCT"
+			if precedesRelation {
 				*clause = token
 			}
 		case "LOCK", "USING":

@@ -45,7 +45,8 @@ func Explain(err error) string {
 	text := Reason(err)
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		for _, more := range []string{pg.Detail, pg.Hint} {
-			if more = strings.TrimSuffix(pgsql.Printable(connstring.Hide(more)), "."); !strings.Contains(text, more) {
+			more = strings.TrimSuffix(pgsql.Printable(connstring.Hide(more)), ".")
+			if !strings.Contains(text, more) {
 				text += ". " + more
 			}
 		}

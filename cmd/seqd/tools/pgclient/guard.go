@@ -71,7 +71,8 @@ func (c *Conn) Batch(ctx context.Context, lockTimeout time.Duration, queries []Q
 		for i := range queries {
 			failure := refusals[i]
 			if guards[i] != "" {
-				if _, failure = results.Exec(); HasCode(failure, "22012") { // division_by_zero
+				_, failure = results.Exec()
+				if HasCode(failure, "22012") { // division_by_zero
 					failure = ErrChanged
 				}
 			}

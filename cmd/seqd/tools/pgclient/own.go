@@ -52,7 +52,8 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 	var rejected bool
 	if err := tx.Each(ctx, "SELECT c.oid, c.relname, c.relkind <> 'r' OR "+untrusted+" FROM pg_class c WHERE c.oid = ANY ($1::text[]::regclass[]::oid[])",
 		[]any{&oid, &name, &rejected}, func() {
-			if oids = append(oids, oid); rejected {
+			oids = append(oids, oid)
+			if rejected {
 				culprit = name
 			}
 		}, quoted); err != nil {

@@ -251,13 +251,15 @@ func readGraph(ctx context.Context, q querier, next []reference) (graph, error) 
 				g[r], kinds, oids = &object{}, append(kinds, r.kind), append(oids, r.oid)
 			}
 		}
-		if next = nil; len(oids) == 0 {
+		next = nil
+		if len(oids) == 0 {
 			return g, nil
 		}
 		var r reference
 		var untrusted, text string
 		if err := q.Each(ctx, kindsSQL+objectsQuery, []any{&r.kind, &r.oid, &untrusted, &text}, func() {
-			if g[r].untrusted = pgsql.Printable(untrusted); untrusted == "" {
+			g[r].untrusted = pgsql.Printable(untrusted)
+			if untrusted == "" {
 				g[r].uses = references(text)
 				next = append(next, g[r].uses...)
 			}

@@ -152,7 +152,8 @@ func runBatch(ctx context.Context, c *pgclient.Conn, tasks []*task) (done int) {
 		if t.err = row.Scan(into...); t.err != nil && !isRefusal(t.err) {
 			return t.err
 		}
-		if done++; t.err == nil && t.named != nil && oid != t.named.oid {
+		done++
+		if t.err == nil && t.named != nil && oid != t.named.oid {
 			t.err = errRenamed
 		}
 		return nil

@@ -122,7 +122,8 @@ func (u *use) addTo(c *Column) {
 }
 
 func (u *use) addWrapper(c *Column) {
-	if c.Function, c.definer = u.wrapper.function, u.wrapper.definer; len(u.wrapper.sequences) <= 1 {
+	c.Function, c.definer = u.wrapper.function, u.wrapper.definer
+	if len(u.wrapper.sequences) <= 1 {
 		u.derive(c, u.wrapper.inlined)
 	}
 }
@@ -133,7 +134,8 @@ func (u *use) derive(c *Column, expression string) {
 		return
 	}
 	c.cast = castRange(expression)
-	if c.Formula = formulaOf(expression); c.Formula != nil && u.text {
+	c.Formula = formulaOf(expression)
+	if c.Formula != nil && u.text {
 		c.Formula.Text = true
 	}
 }
@@ -187,7 +189,8 @@ WHERE expression LIKE '%nextval((%' OR expression LIKE '%.%(%'`, []any{&c.table,
 				add(s, "n")
 			}
 		}
-		if wrappers[c] = all.analyze(expressions[i], schema, names); wrappers[c] != nil {
+		wrappers[c] = all.analyze(expressions[i], schema, names)
+		if wrappers[c] != nil {
 			for _, s := range wrappers[c].sequences {
 				add(s, "f")
 			}
@@ -216,7 +219,8 @@ ORDER BY n.nspname, c.relname, a.attnum, u.how`,
 		[]any{&sequence, &u.how, &table, &u.column.Number, &u.column.Name, &kind, &modifier, &u.text, &u.column.Always, &own, &u.filled, &u.column.Default},
 		func() {
 			found := u
-			if found.sequence = r.sequences[sequence]; found.sequence == nil || r.relations[table] == nil {
+			found.sequence = r.sequences[sequence]
+			if found.sequence == nil || r.relations[table] == nil {
 				if found.sequence != nil && own && u.how != "a" {
 					r.viewColumns = append(r.viewColumns, viewColumn{sequence: found.sequence, view: table, column: pgsql.Identifier(u.column.Name).String()})
 				}
@@ -276,7 +280,8 @@ func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capa
 // typmodCapacity decodes the type modifier of numeric(p, s), varchar(n) or char(n). It returns the maximum number
 // of digits before the decimal point, or of characters, or 0 if there is no modifier.
 func typmodCapacity(modifier int32, text bool) int {
-	switch modifier -= 4; {
+	modifier -= 4
+	switch {
 	case modifier < 0:
 		return 0
 	case text:

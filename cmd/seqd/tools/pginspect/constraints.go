@@ -264,12 +264,14 @@ WHERE p.partstrat = 'r' AND c.relpartbound IS NOT NULL`, []any{&key.table, &key.
 		i := anyValue
 		if m := rangeBounds.FindStringSubmatch(bounds); m != nil {
 			if n, err := strconv.ParseInt(m[1], 10, 64); err == nil {
-				if i.lowest = n; strings.HasPrefix(m[2], ", MAXVALUE") && n < math.MaxInt64 {
+				i.lowest = n
+				if strings.HasPrefix(m[2], ", MAXVALUE") && n < math.MaxInt64 {
 					i.lowest++
 				}
 			}
 			if n, err := strconv.ParseInt(m[3], 10, 64); err == nil {
-				if i.highest = n; !strings.HasPrefix(m[4], ", MAXVALUE") && n > math.MinInt64 {
+				i.highest = n
+				if !strings.HasPrefix(m[4], ", MAXVALUE") && n > math.MinInt64 {
 					i.highest--
 				}
 			}

@@ -282,7 +282,8 @@ func called(f *parser.FuncCall) *part {
 	case name == "concat" && len(args) > 0:
 		all := args[0]
 		for _, a := range args[1:] {
-			if all = joined(all, a); all == nil {
+			all = joined(all, a)
+			if all == nil {
 				return nil
 			}
 		}

@@ -118,7 +118,8 @@ func (all functions) inline(expression string) string {
 				return call
 			}
 			body := found[0].expression()
-			if size += len(body); body == "" {
+			size += len(body)
+			if body == "" {
 				return call
 			}
 			if t := builtinTypes[found[0].result]; t != Other {
@@ -166,7 +167,8 @@ func (r *reader) readBodies(ctx context.Context, called []*function) (bodies []s
 			continue
 		}
 		source, opens := pgsql.Text("prosrc"), []uint32(nil)
-		if f.requested = true; f.parsed {
+		f.requested = true
+		if f.parsed {
 			source, opens = "pg_get_function_sqlbody(oid)", append([]uint32{}, f.uses...)
 		}
 		read, tasks = append(read, f), append(tasks, &task{into: []any{&f.body}, opens: opens, relations: opens, sql: func() pgsql.Text {
@@ -225,7 +227,8 @@ func (all sequenceNames) resolve(literal string, schemas ...string) *Sequence {
 	if err != nil || len(name) == 0 {
 		return nil
 	}
-	if schemas = append(schemas, "public"); len(name) > 1 {
+	schemas = append(schemas, "public")
+	if len(name) > 1 {
 		schemas = name[len(name)-2 : len(name)-1]
 	}
 	for _, schema := range schemas {

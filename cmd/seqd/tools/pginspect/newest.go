@@ -59,7 +59,8 @@ SELECT attrelid, attname, atttypid, atttypmod FROM pg_attribute
 WHERE attrelid IN (SELECT unnest(%s)) AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
 AND atttypid::int8 IN (16, 21, 23, 20, 1700, 25, 1042, 1043, 2950, 3802, 1114, 1184) ORDER BY attrelid, attnum`, tables),
 		[]any{&table, &f.Name, &f.kind, &modifier}, func() {
-			switch f.scale = 0; {
+			f.scale = 0
+			switch {
 			case f.kind == numericOID && modifier < 0:
 				f.scale = 20
 			case f.kind == numericOID:
@@ -125,7 +126,8 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 	for _, q := range searches {
 		c := &check{Conflict: Conflict{Sequence: q.Sequence, Column: q.Column}}
 		c.parts, c.unread = q.Column.parts(unindexed)
-		if q.Found, checks = nil, append(checks, c); q.Column.Formula.Text {
+		q.Found, checks = nil, append(checks, c)
+		if q.Column.Formula.Text {
 			q.Fields = nil
 		}
 		for _, p := range c.parts {

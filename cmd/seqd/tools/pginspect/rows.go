@@ -103,7 +103,8 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 	results := make([]Rows, len(searches))
 	spans := make([]*span, len(searches))
 	for i, q := range searches {
-		if spans[i] = q.span(false); q.belowZero() {
+		spans[i] = q.span(false)
+		if q.belowZero() {
 			spans[i].to = -1
 		}
 	}
@@ -119,12 +120,16 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 			return nil, err
 		}
 		if q.belowZero() && r.Far == nil {
-			if q.From = 0; r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
+			q.From = 0
+			if r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
 				firsts, into = append(firsts, q.span(false)), append(into, &r.Far)
 			} else if rest, err := db.ReadRows(ctx, conn, []RowSearch{q}, unindexed); err != nil { // No negative value is left.
 				return nil, err
-			} else if r.Far, r.Gap, r.Placeholder = rest[0].Far, rest[0].Gap, rest[0].Placeholder; rest[0].Near != nil {
-				r.Near = rest[0].Near
+			} else {
+				r.Far, r.Gap, r.Placeholder = rest[0].Far, rest[0].Gap, rest[0].Placeholder
+				if rest[0].Near != nil {
+					r.Near = rest[0].Near
+				}
 			}
 		}
 		untrusted := searches[i].span(true)
@@ -173,7 +178,8 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	if r.Placeholder {
 		r.Gap = max(r.Gap, q.MaxGap+1)
 	}
-	if r.Near = all.found; err != nil || r.Near == nil || sequence.Distance(q.From, r.Near.Value) <= reach {
+	r.Near = all.found
+	if err != nil || r.Near == nil || sequence.Distance(q.From, r.Near.Value) <= reach {
 		return r, err
 	}
 	near, start := *all, q.From
@@ -195,7 +201,8 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	}
 	near.to = gap.Before
 	err = db.searchSpans(ctx, conn, []*span{&near}, unindexed, true)
-	if r.Near = near.found; gap.Column != nil {
+	r.Near = near.found
+	if gap.Column != nil {
 		r.Far, r.Gap, r.Placeholder = &Row{gap.After, gap.Column}, max(sequence.Distance(gap.Before, gap.After), q.MaxGap+1), false
 	}
 	return r, err
@@ -226,7 +233,8 @@ func (p *span) dense() *Sequence {
 func (db *Database) searchSpans(ctx context.Context, conn *pgclient.Conn, spans []*span, unindexed int64, last bool) error {
 	view, spanOf := Database{SearchNonUnique: db.SearchNonUnique}, map[*Sequence]*span{}
 	for _, p := range spans {
-		if p.found, p.complete = nil, !p.sequence.Cycle; !p.sequence.Later(p.from, p.to) {
+		p.found, p.complete = nil, !p.sequence.Cycle
+		if !p.sequence.Later(p.from, p.to) {
 			s := p.dense()
 			view.Sequences, spanOf[s] = append(view.Sequences, s), p
 		}

@@ -60,7 +60,8 @@ func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constrain
 		if !k.Allows(at.value(t)) {
 			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range", k.Column, plural.Count(n, "more value"), at.value(t), k.Name)
 			onSourceToo := sourceRejects(at) && (n > 0 || sourceRejects(next(p.source)))
-			if p.reject(why, onSourceToo); !onSourceToo && p.margin > 0 && p.behind() { // No later run could undo the move.
+			p.reject(why, onSourceToo)
+			if !onSourceToo && p.margin > 0 && p.behind() { // No later run could undo the move.
 				p.failure = why + ", or lower --margin"
 			}
 			return
@@ -101,7 +102,8 @@ func checkPrivileges(ctx context.Context, source, target *database, pairs []*pai
 			old := slices.ContainsFunc(before, func(b pginspect.Denied) bool {
 				return b.Role == d.Role && b.Schema == d.Schema && (d.Schema != "" || b.Into == d.Into)
 			})
-			if old = old || d.Column.Scratch; !old {
+			old = old || d.Column.Scratch
+			if !old {
 				if old, err = source.lacksInsert(ctx, p.source, d); err != nil {
 					return source.wrap(err)
 				}

@@ -97,7 +97,8 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 				p.failure = "cannot move the sequence: " + pgclient.Reason(err)
 			}
 		}
-		if pairs = locked; len(pairs) > 0 {
+		pairs = locked
+		if len(pairs) > 0 {
 			time.Sleep(retryPause)
 		}
 	}
@@ -160,7 +161,8 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 		return err
 	}
 	for _, p := range batch {
-		if p.flushed = true; p.behind() {
+		p.flushed = true
+		if p.behind() {
 			if !p.moved {
 				p.was, p.moved = next(p.target), true
 			}

@@ -49,7 +49,8 @@ func (db *database) searchRows(ctx context.Context, searches []search, scan int6
 	}
 	var found []*pginspect.Sequence
 	for i, s := range searches {
-		if *s.result = results[i]; results[i] != (pginspect.Rows{}) {
+		*s.result = results[i]
+		if results[i] != (pginspect.Rows{}) {
 			found = append(found, s.sequence)
 		}
 	}

@@ -95,7 +95,8 @@ func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) 
 			}
 			speed += s.drift
 			rate := s.truth[i] * math.Exp(speed+s.noise*random.NormFloat64())
-			if busy = busy != (random.Float64() < s.bursts); busy {
+			busy = busy != (random.Float64() < s.bursts)
+			if busy {
 				rate /= 2
 			}
 			if random.Float64() < s.outliers {
@@ -104,7 +105,8 @@ func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) 
 			rates[i] = append(rates[i], rate)
 		}
 		if IsCheckpoint(rounds) || rounds == limit {
-			if r = Cache(rates); r.Choice != Inconclusive || rounds == limit {
+			r = Cache(rates)
+			if r.Choice != Inconclusive || rounds == limit {
 				return r, rounds
 			}
 		}

@@ -70,7 +70,8 @@ func signedRank(n int, alpha float64) int {
 	}
 	k, below := 0, 0.0
 	for t := range ways {
-		if below += ways[t]; below > math.Ldexp(alpha/2, n) {
+		below += ways[t]
+		if below > math.Ldexp(alpha/2, n) {
 			break
 		}
 		k = t + 1

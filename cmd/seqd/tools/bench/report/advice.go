@@ -378,7 +378,8 @@ func plottable(g decide.Interval) bool { return g.Low > 1e-9 && g.High < 1e9 }
 
 // gainLabel formats a relative change as an axis label, such as +2.5%.
 func gainLabel(f float64) string {
-	if f = math.Round(1e5*f) / 1e3; f > 0 {
+	f = math.Round(1e5*f) / 1e3
+	if f > 0 {
 		return "+" + brief(f) + "%"
 	}
 	return brief(f) + "%"

@@ -214,7 +214,8 @@ func (m *cpuReader) commonAncestor(pids []int) (int, error) {
 // descends reports whether the process pid is a descendant of any process in the given list.
 func descends(all map[int]process, pid int, others []int) bool {
 	for range len(all) {
-		if pid = all[pid].parent; slices.Contains(others, pid) {
+		pid = all[pid].parent
+		if slices.Contains(others, pid) {
 			return true
 		}
 	}
