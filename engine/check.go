@@ -92,7 +92,10 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 // earlier releases do. A retry would fail again.
 func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error {
 	set, _ := s.set(SequenceID{c.Database, old.OID})
-	dropsExtension := func(w Write) bool { k, o, _ := write(w); return k == keysExtensionKey && o == nil }
+	dropsExtension := func(w Write) bool {
+		k, o, _ := write(w)
+		return k == keysExtensionKey && o == nil
+	}
 	if set.Offset() == 0 || c.ClearKeys || keepsOffset(c.Keys, old, next, set.Offset()) || slices.ContainsFunc(c.Writes, dropsExtension) {
 		return nil
 	}

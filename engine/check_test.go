@@ -43,7 +43,10 @@ func bounds(low, high int64) func(*Sequence) {
 func TestCheckCommit(t *testing.T) {
 	unused := func(*keyStore) {}
 	used := func(s *keyStore) { s.reserve(5) }
-	shuffled := func(s *keyStore) { s.apply(s.rewrite(MoveNone, secret(1))); s.reserve(5) }
+	shuffled := func(s *keyStore) {
+		s.apply(s.rewrite(MoveNone, secret(1)))
+		s.reserve(5)
+	}
 	suspended := func(s *keyStore) {
 		shuffled(s)
 		tx := s.begin()
@@ -240,7 +243,10 @@ func TestCheckKeyCall(t *testing.T) {
 		"skipped":                {func(tx *Tx, seq *Sequence) error { return tx.ResumeKeys(seq, 1) }, keyCall(keyedA, "a"), false},
 		"offset, existing key":   {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "a"), true},
 		"offset, new key":        {func(tx *Tx, seq *Sequence) error { return tx.RaiseKeyOffset(seq, 3) }, keyCall(keyedA, "b"), false},
-		"discarded":              {func(tx *Tx, _ *Sequence) error { tx.DiscardKeys(); return nil }, keyCall(keyedA, "a"), false},
+		"discarded": {func(tx *Tx, _ *Sequence) error {
+			tx.DiscardKeys()
+			return nil
+		}, keyCall(keyedA, "a"), false},
 	} {
 		s := newKeyStore(t)
 		s.expect("[1] [2 3 4 5]", requestCall(keyedA, "a", "stored"), keyCall(keyedA, "a", "a", "a", "a"))

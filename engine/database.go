@@ -87,7 +87,10 @@ func (p *pairs) of(a OID, yield func(OID) bool) {
 
 // The method "any" reports whether the set contains a pair that starts with the given OID.
 func (p *pairs) any(a OID) (found bool) {
-	p.of(a, func(OID) bool { found = true; return false })
+	p.of(a, func(OID) bool {
+		found = true
+		return false
+	})
 	return found
 }
 

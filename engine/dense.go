@@ -225,9 +225,15 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 	switch {
 	case a == b:
 	case a == nil:
-		nodeAll(b, func(_ OID, v V) bool { now(v); return true })
+		nodeAll(b, func(_ OID, v V) bool {
+			now(v)
+			return true
+		})
 	case b == nil:
-		nodeAll(a, func(_ OID, v V) bool { before(v); return true })
+		nodeAll(a, func(_ OID, v V) bool {
+			before(v)
+			return true
+		})
 	case a.first == b.first && a.level == b.level:
 		diffSameRange(a, b, same, before, now)
 	case a.level > b.level && covers(a, b.first):

@@ -67,7 +67,10 @@ func TestDenseIsAMap(t *testing.T) {
 	}
 }
 
-func hasKey(m map[OID]int, k OID) bool { _, ok := m[k]; return ok }
+func hasKey(m map[OID]int, k OID) bool {
+	_, ok := m[k]
+	return ok
+}
 
 // TestNamesAreInOrder verifies that the name index finds relations and keeps them sorted by schema and name after
 // any series of inserts and deletes, and that a fork is unaffected by later changes.
@@ -148,7 +151,10 @@ func TestPagesOfNamesAreFull(t *testing.T) {
 		d.relationNames.put(d.RelationByOID, r)
 	}
 	pages := 0
-	tableAll(d.relationNames.pages, func(string, *page) bool { pages++; return true })
+	tableAll(d.relationNames.pages, func(string, *page) bool {
+		pages++
+		return true
+	})
 	if pages != n/pageLength {
 		t.Errorf("%d pages", pages)
 	}
@@ -213,7 +219,10 @@ func TestDenseHasOneForm(t *testing.T) {
 			densePut(&a, oid(), i)
 		}
 		b, twin := denseFork(a), map[OID]int{}
-		denseAll(a, func(oid OID, v int) bool { twin[oid] = v; return true })
+		denseAll(a, func(oid OID, v int) bool {
+			twin[oid] = v
+			return true
+		})
 		was := maps.Clone(twin)
 		for i := range rng.IntN(300) {
 			if keys := slices.Sorted(maps.Keys(twin)); len(keys) > 0 && rng.IntN(2) == 0 {

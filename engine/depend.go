@@ -195,8 +195,14 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 	add := func(x Ref, silent bool) { list = append(list, dependent{Ref: x, silent: silent}) }
 	switch r.Class {
 	case ClassSchema:
-		d.RelationsIn(r.OID, func(x Relation) bool { add(TableRef(x.Key().OID, 0), false); return true })
-		d.TypesIn(r.OID, func(t *Type) bool { add(Ref{Class: ClassType, OID: t.OID}, false); return true })
+		d.RelationsIn(r.OID, func(x Relation) bool {
+			add(TableRef(x.Key().OID, 0), false)
+			return true
+		})
+		d.TypesIn(r.OID, func(t *Type) bool {
+			add(Ref{Class: ClassType, OID: t.OID}, false)
+			return true
+		})
 		d.Extensions(func(x *Extension) bool {
 			if x.Schema == r.OID {
 				add(Ref{Class: ClassExtension, OID: x.OID}, false)

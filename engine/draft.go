@@ -286,7 +286,10 @@ func (v *draft) detachRole(role OID) {
 // modified during iteration.
 func (v *draft) removeAll(each func(yield func(Object) bool)) {
 	var list []Object
-	each(func(o Object) bool { list = append(list, o); return true })
+	each(func(o Object) bool {
+		list = append(list, o)
+		return true
+	})
 	for _, o := range list {
 		v.remove(o)
 	}

@@ -31,7 +31,10 @@ func (x *testNames) add(name string) (taken bool) {
 }
 
 func (x *testNames) list(n *names) (list []string) {
-	n.in(x.find, PublicNamespace, func(r Relation) bool { list = append(list, r.(*Sequence).Name); return true })
+	n.in(x.find, PublicNamespace, func(r Relation) bool {
+		list = append(list, r.(*Sequence).Name)
+		return true
+	})
 	return list
 }
 

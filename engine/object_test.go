@@ -229,8 +229,14 @@ func TestAttachedObjectsAreDropped(t *testing.T) {
 	))
 	count := func() (n int) {
 		c := s.store.Catalog()
-		c.Shared(func(Object) bool { n++; return true })
-		s.db().Objects(func(Object) bool { n++; return true })
+		c.Shared(func(Object) bool {
+			n++
+			return true
+		})
+		s.db().Objects(func(Object) bool {
+			n++
+			return true
+		})
 		return n
 	}
 	if r := s.commit(drop); r.Err != nil {

@@ -12,7 +12,10 @@ type Numbers func() uint64
 // NewNumbers returns a Numbers that is not safe for concurrent use.
 func NewNumbers() Numbers {
 	var last uint64
-	return func() uint64 { last++; return last }
+	return func() uint64 {
+		last++
+		return last
+	}
 }
 
 // privateBit distinguishes a private number from a log index.

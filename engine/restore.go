@@ -47,7 +47,10 @@ func (d *Database) Objects(yield func(Object) bool) {
 func objects(yield func(Object) bool, each ...func(func(Object) bool)) {
 	more := true
 	for _, kind := range each {
-		kind(func(o Object) bool { more = yield(o); return more })
+		kind(func(o Object) bool {
+			more = yield(o)
+			return more
+		})
 		if !more {
 			return
 		}

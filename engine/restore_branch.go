@@ -198,7 +198,10 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 		return true
 	}
 	if k.Class == ClassSchema && v.get(k) == nil {
-		v.d.DefaultACLs(func(d *DefaultACL) bool { dangles = d.Schema == k.OID; return !dangles })
+		v.d.DefaultACLs(func(d *DefaultACL) bool {
+			dangles = d.Schema == k.OID
+			return !dangles
+		})
 	}
 	if k.Class == ClassSchema || k.Class == ClassRelation {
 		notes, _ := denseGet(v.d.notes.dense, k.OID)

@@ -42,8 +42,14 @@ func wantTable(t *testing.T, have table[int, int], want map[int]int, k int) {
 	t.Helper()
 	sorted := slices.Sorted(maps.Keys(want))
 	var all, from []int
-	tableAll(have, func(k, _ int) bool { all = append(all, k); return true })
-	tableFrom(have, k, func(k, _ int) bool { from = append(from, k); return true })
+	tableAll(have, func(k, _ int) bool {
+		all = append(all, k)
+		return true
+	})
+	tableFrom(have, k, func(k, _ int) bool {
+		from = append(from, k)
+		return true
+	})
 	at, found := slices.BinarySearch(sorted, k)
 	if !slices.Equal(all, sorted) || !slices.Equal(from, sorted[at:]) {
 		t.Fatalf("the keys are %v, and %v from %d; want %v", all, from, k, sorted)

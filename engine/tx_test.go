@@ -183,16 +183,28 @@ func TestLostRaces(t *testing.T) {
 		want  sqlstate.Code
 	}{
 		{"nothing happened", alter, func(*script, OID) {}, "00000"},
-		{"altered", alter, func(s *script, oid OID) { tx := s.begin(); alter(s, tx, oid); s.commit(tx) }, "40001"},
+		{"altered", alter, func(s *script, oid OID) {
+			tx := s.begin()
+			alter(s, tx, oid)
+			s.commit(tx)
+		}, "40001"},
 		{"dropped", alter, func(s *script, oid OID) {
 			tx := s.begin()
 			_ = tx.Drop(find(tx, "a"))
 			s.commit(tx)
 		}, "40001"},
 		{"drop of what was altered", func(s *script, tx *Tx, oid OID) { _ = tx.Drop(find(tx, "a")) },
-			func(s *script, oid OID) { tx := s.begin(); alter(s, tx, oid); s.commit(tx) }, "40001"},
+			func(s *script, oid OID) {
+				tx := s.begin()
+				alter(s, tx, oid)
+				s.commit(tx)
+			}, "40001"},
 		{"name taken", func(s *script, tx *Tx, oid OID) { s.create(tx, "b") },
-			func(s *script, oid OID) { tx := s.begin(); s.create(tx, "b"); s.commit(tx) }, "42P07"},
+			func(s *script, oid OID) {
+				tx := s.begin()
+				s.create(tx, "b")
+				s.commit(tx)
+			}, "42P07"},
 		{"rename does not mind values", func(s *script, tx *Tx, oid OID) {
 			seq := find(tx, "a")
 			next := *seq

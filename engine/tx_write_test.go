@@ -24,10 +24,20 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 	}
 	// An event calls read at the moment when the copy is made.
 	events := map[string]func(s *script, tx *Tx, read func()){
-		"nothing":             func(_ *script, _ *Tx, read func()) { read() },
-		"changed by another":  func(s *script, tx *Tx, read func()) { read(); concurrently(s, tx, grant) },
-		"changed by this one": func(s *script, tx *Tx, read func()) { read(); s.must(grant(tx)) },
-		"changed twice":       func(s *script, tx *Tx, read func()) { s.must(grant(tx)); read(); s.must(grant(tx)) },
+		"nothing": func(_ *script, _ *Tx, read func()) { read() },
+		"changed by another": func(s *script, tx *Tx, read func()) {
+			read()
+			concurrently(s, tx, grant)
+		},
+		"changed by this one": func(s *script, tx *Tx, read func()) {
+			read()
+			s.must(grant(tx))
+		},
+		"changed twice": func(s *script, tx *Tx, read func()) {
+			s.must(grant(tx))
+			read()
+			s.must(grant(tx))
+		},
 		"dropped by another": func(s *script, tx *Tx, read func()) {
 			read()
 			concurrently(s, tx, func(other *Tx) error { return other.Drop(find(other, "a")) })

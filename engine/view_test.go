@@ -10,9 +10,15 @@ import (
 // second is rejected.
 func TestViewRaces(t *testing.T) {
 	for name, change := range map[string]func(*Tx, *Table) error{
-		"table dropped":  func(tx *Tx, t *Table) error { return tx.Drop(t) },
-		"column dropped": func(tx *Tx, t *Table) error { t.Columns[0] = DroppedColumn(1); return tx.Put(t) },
-		"type changed":   func(tx *Tx, t *Table) error { t.Columns[0].Type = 25; return tx.Put(t) },
+		"table dropped": func(tx *Tx, t *Table) error { return tx.Drop(t) },
+		"column dropped": func(tx *Tx, t *Table) error {
+			t.Columns[0] = DroppedColumn(1)
+			return tx.Put(t)
+		},
+		"type changed": func(tx *Tx, t *Table) error {
+			t.Columns[0].Type = 25
+			return tx.Put(t)
+		},
 	} {
 		for first := range 2 {
 			s := newScript(t)

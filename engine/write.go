@@ -218,10 +218,19 @@ func (v *draft) used(k Key, was Object) (used bool) {
 	case ClassFunction:
 		used = v.d.depends.users.any(k.OID)
 	case ClassRole:
-		v.c.Mentions(k.OID, func(OID, int) bool { used = true; return false })
+		v.c.Mentions(k.OID, func(OID, int) bool {
+			used = true
+			return false
+		})
 	case ClassSchema:
-		v.d.RelationsIn(k.OID, func(Relation) bool { used = true; return false })
-		v.d.TypesIn(k.OID, func(*Type) bool { used = true; return false })
+		v.d.RelationsIn(k.OID, func(Relation) bool {
+			used = true
+			return false
+		})
+		v.d.TypesIn(k.OID, func(*Type) bool {
+			used = true
+			return false
+		})
 	case ClassType:
 		used = v.d.typeUsed(k.OID)
 	case ClassRelation:
@@ -231,7 +240,10 @@ func (v *draft) used(k Key, was Object) (used bool) {
 			if t, ok := denseGet(v.d.tables, i.Table); ok {
 				used = used || t.usesIndex(i.OID)
 			}
-			v.d.Referencing(i.Table, func(t *Table) bool { used = used || t.usesIndex(i.OID); return !used })
+			v.d.Referencing(i.Table, func(t *Table) bool {
+				used = used || t.usesIndex(i.OID)
+				return !used
+			})
 		}
 	}
 	return used
@@ -272,7 +284,10 @@ func (c *Catalog) ErrCircularMembership(role, member OID) *sqlstate.Error {
 }
 
 func (v *draft) refsExist(o Object) bool {
-	role := func(oid OID) bool { _, ok := tableGet(v.c.roles, oid); return ok }
+	role := func(oid OID) bool {
+		_, ok := tableGet(v.c.roles, oid)
+		return ok
+	}
 	switch o := o.(type) {
 	case *Membership:
 		return role(o.Role) && role(o.Member)

@@ -31,9 +31,12 @@ type sink struct {
 	cancelled bool
 }
 
-func (s *sink) ID() string    { return "test" }
-func (s *sink) Close() error  { return nil }
-func (s *sink) Cancel() error { s.cancelled = true; return nil }
+func (s *sink) ID() string   { return "test" }
+func (s *sink) Close() error { return nil }
+func (s *sink) Cancel() error {
+	s.cancelled = true
+	return nil
+}
 
 func capture(t testing.TB, f *FSM) raft.FSMSnapshot {
 	t.Helper()

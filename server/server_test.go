@@ -344,7 +344,10 @@ func TestTerminate(t *testing.T) {
 	s := start(t, Config{Handler: handlerFunc(func(ctx context.Context, c *Client) error {
 		ctx, end := context.WithCancelCause(ctx)
 		defer end(nil)
-		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause; end(cause) })
+		c.OnTerminate(func(cause *sqlstate.Error) {
+			causes <- cause
+			end(cause)
+		})
 		err := nullSession(ctx, c)
 		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause }) // a callback registered after termination is still called
 		return err

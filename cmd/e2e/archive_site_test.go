@@ -104,7 +104,10 @@ func (s *archiveSite) sql(addr, sql string) string {
 	return got
 }
 
-func (s *archiveSite) postgres(sql string) string { s.t.Helper(); return s.sql(s.pg.Addr(), sql) }
+func (s *archiveSite) postgres(sql string) string {
+	s.t.Helper()
+	return s.sql(s.pg.Addr(), sql)
+}
 
 // public checks that an output does not contain the password, and returns it.
 func (s *archiveSite) public(output string) string {

@@ -87,8 +87,14 @@ var hotEvents = []struct {
 		c.hearTheEnd()
 	}},
 	{"terminated while idle", "C57P01", (*crowd).terminate},
-	{"terminated while waiting", "C57P01", func(c *crowd) { c.block(); c.terminate() }},
-	{"shutdown", "C57P01", func(c *crowd) { must.OK(c.t, c.server.Stop()); c.hearTheEnd() }},
+	{"terminated while waiting", "C57P01", func(c *crowd) {
+		c.block()
+		c.terminate()
+	}},
+	{"shutdown", "C57P01", func(c *crowd) {
+		must.OK(c.t, c.server.Stop())
+		c.hearTheEnd()
+	}},
 }
 
 // TestFastPathEvents is like TestFastPath, for events that a stream of messages alone cannot cause. It runs on each

@@ -170,7 +170,10 @@ func TestResponseBeforePartialRequest(t *testing.T) {
 		next, _ = (&pgproto3.Sync{}).Encode(next)
 		for cut := range next {
 			c.exchange(func(m *member) roundTrip { return append(slices.Clone(m.habit), piece{bytes: next[:cut]}) })
-			c.exchange(func(m *member) roundTrip { m.owed++; return roundTrip{piece{bytes: next[cut:]}} })
+			c.exchange(func(m *member) roundTrip {
+				m.owed++
+				return roundTrip{piece{bytes: next[cut:]}}
+			})
 		}
 	}
 }

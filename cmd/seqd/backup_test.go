@@ -104,7 +104,10 @@ func TestSyncsOfBackup(t *testing.T) {
 			must.OK(t, codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}))
 			file, err := owner.Of(filepath.Join(dir, "backup"), io.Discard)
 			must.OK(t, err)
-			return func() error { _, err := writeBackup(&content, file, io.Discard); return err }
+			return func() error {
+				_, err := writeBackup(&content, file, io.Discard)
+				return err
+			}
 		})
 }
 
@@ -165,7 +168,10 @@ func TestBackupLocksItsDirectory(t *testing.T) {
 	must.OK(t, err)
 	var during error // The warning is printed between the two renames.
 	for _, cluster := range []string{"a", "b"} {
-		_, err = writeBackup(backupOf(t, cluster, 1), file, onWrite(func() error { during = lock(); return nil }))
+		_, err = writeBackup(backupOf(t, cluster, 1), file, onWrite(func() error {
+			during = lock()
+			return nil
+		}))
 		must.OK(t, err)
 	}
 	if !errors.Is(during, syscall.EWOULDBLOCK) {

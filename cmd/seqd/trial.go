@@ -55,7 +55,10 @@ func trial(c *config.Trial, stdout io.Writer) error {
 			return err
 		}
 		nodes = append(nodes, n)
-		go func() { <-n.exited; exited <- i }()
+		go func() {
+			<-n.exited
+			exited <- i
+		}()
 	}
 	for _, n := range nodes { // No node is ready until all are running, so the exit of any node ends the wait.
 		select {

@@ -365,7 +365,10 @@ func TestWorkIsBounded(t *testing.T) {
 		_, _ = s.AllocateOnce(rules, fmt.Sprint(i%2*(i%500)), fmt.Sprint(i))
 	}
 	requests, examined := s.trie(true), 0
-	requests.remove(s.newer.root, 0, keyDepth, requests.hash(requestName(nil, "7", "")), func([]byte) bool { examined++; return false }, &tally{})
+	requests.remove(s.newer.root, 0, keyDepth, requests.hash(requestName(nil, "7", "")), func([]byte) bool {
+		examined++
+		return false
+	}, &tally{})
 	if examined == 0 || examined > leafMax {
 		t.Errorf("deleting a key examines %d requests", examined)
 	}

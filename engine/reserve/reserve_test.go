@@ -48,9 +48,17 @@ func TestCarelessRolesLeaveRoom(t *testing.T) {
 	for name, careless := range map[string]func(*store){
 		"one":          func(s *store) { s.fill(2) },
 		"two together": func(s *store) { s.fill(2, 3) },
-		"two in turn":  func(s *store) { s.fill(2); s.fill(3); s.fill(2) },
-		"five":         func(s *store) { s.fill(2, 3, 4, 5, 6) },
-		"with restart": func(s *store) { s.fill(2, 3); s.ledger = Ledger{}; s.fill(2, 3) },
+		"two in turn": func(s *store) {
+			s.fill(2)
+			s.fill(3)
+			s.fill(2)
+		},
+		"five": func(s *store) { s.fill(2, 3, 4, 5, 6) },
+		"with restart": func(s *store) {
+			s.fill(2, 3)
+			s.ledger = Ledger{}
+			s.fill(2, 3)
+		},
 	} {
 		for _, percent := range []int64{0, 2, 20, 40} {
 			owned := int64(testLimit) * percent / 100

@@ -92,7 +92,10 @@ func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 // computing, whether or not it calls HandOff.
 func TestBlockedOwnerDoesNotStallOthers(t *testing.T) {
 	for name, wait := range map[string]func(c *Conn, until chan struct{}){
-		"HandOff":   func(c *Conn, until chan struct{}) { c.HandOff(); <-until },
+		"HandOff": func(c *Conn, until chan struct{}) {
+			c.HandOff()
+			<-until
+		},
 		"forgetful": func(_ *Conn, until chan struct{}) { <-until },
 		"busy": func(_ *Conn, until chan struct{}) {
 			for len(until) == 0 {
@@ -163,7 +166,10 @@ func TestReadWaits(t *testing.T) {
 	client, c := pair(t)
 	defer c.Release()
 	b := make([]byte, 64)
-	go func() { time.Sleep(time.Millisecond); _, _ = client.Write([]byte("x")) }()
+	go func() {
+		time.Sleep(time.Millisecond)
+		_, _ = client.Write([]byte("x"))
+	}()
 	if n, err := c.Read(b); n != 1 || err != nil {
 		t.Errorf("got %d bytes, %v", n, err)
 	}
@@ -172,12 +178,18 @@ func TestReadWaits(t *testing.T) {
 		t.Errorf("got %v, want the deadline", err)
 	}
 	_ = c.SetReadDeadline(time.Time{})
-	go func() { time.Sleep(time.Millisecond); _ = c.SetReadDeadline(time.Unix(1, 0)) }()
+	go func() {
+		time.Sleep(time.Millisecond)
+		_ = c.SetReadDeadline(time.Unix(1, 0))
+	}()
 	if _, err := c.Read(b); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want the deadline", err)
 	}
 	_ = c.SetReadDeadline(time.Time{})
-	go func() { time.Sleep(time.Millisecond); _ = c.Close() }()
+	go func() {
+		time.Sleep(time.Millisecond)
+		_ = c.Close()
+	}()
 	if _, err := c.Read(b); !errors.Is(err, net.ErrClosed) && err != io.EOF {
 		t.Errorf("after Close: %v", err)
 	}
@@ -198,7 +210,10 @@ func TestWriteWaits(t *testing.T) {
 	for i := range 2 {
 		_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
 		var reader sync.WaitGroup
-		reader.Go(func() { time.Sleep(time.Millisecond); read(len(b)) })
+		reader.Go(func() {
+			time.Sleep(time.Millisecond)
+			read(len(b))
+		})
 		if n, err := c.Write(b); n != len(b) || err != nil {
 			t.Errorf("round %d: %d bytes written, %v", i, n, err)
 		}
@@ -219,7 +234,10 @@ func TestWriteWaits(t *testing.T) {
 		t.Errorf("writing to a client that does not read returned %v, want a timeout", err)
 	}
 	_ = c.SetWriteDeadline(time.Time{})
-	go func() { time.Sleep(time.Millisecond); c.InterruptWrites() }()
+	go func() {
+		time.Sleep(time.Millisecond)
+		c.InterruptWrites()
+	}()
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a blocked Write returned %v after InterruptWrites, want a timeout", err)
 	}
@@ -239,7 +257,10 @@ func TestDeadlineDuringRead(t *testing.T) {
 		_ = c.SetReadDeadline(time.Now().Add(time.Hour))
 		var set atomic.Bool
 		var setter sync.WaitGroup
-		setter.Go(func() { _ = c.SetReadDeadline(time.Unix(1, 0)); set.Store(true) })
+		setter.Go(func() {
+			_ = c.SetReadDeadline(time.Unix(1, 0))
+			set.Store(true)
+		})
 		for _, err := c.Read(b); err == ErrWouldBlock; _, err = c.Read(b) {
 			if set.Load() && c.Disown(func() {}) {
 				t.Fatal("the connection was disowned past its deadline")

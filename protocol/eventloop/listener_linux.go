@@ -150,7 +150,10 @@ func (l *listener) Close() error {
 	if l.busy.TryLock() {
 		release()
 	} else {
-		go func() { l.busy.Lock(); release() }()
+		go func() {
+			l.busy.Lock()
+			release()
+		}()
 	}
 	return err
 }

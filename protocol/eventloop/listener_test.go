@@ -44,7 +44,12 @@ func TestListener(t *testing.T) {
 			dial()
 		}
 		_ = l.SetDeadline(time.Time{})
-		go func() { ended <- l.AcceptAll(func(c net.Conn) error { accepted <- c; return nil }) }()
+		go func() {
+			ended <- l.AcceptAll(func(c net.Conn) error {
+				accepted <- c
+				return nil
+			})
+		}()
 		for range early {
 			welcome()
 		}

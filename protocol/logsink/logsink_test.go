@@ -44,11 +44,19 @@ func (o *output) set(before func(n int) error) {
 
 func (o *output) block() (release func()) {
 	released := make(chan struct{})
-	o.set(func(int) error { <-released; return nil })
+	o.set(func(int) error {
+		<-released
+		return nil
+	})
 	return func() { close(released) }
 }
 
-func (o *output) delay(d time.Duration) { o.set(func(int) error { time.Sleep(d); return nil }) }
+func (o *output) delay(d time.Duration) {
+	o.set(func(int) error {
+		time.Sleep(d)
+		return nil
+	})
+}
 
 func (o *output) String() string {
 	o.mu.Lock()

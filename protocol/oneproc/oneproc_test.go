@@ -22,7 +22,10 @@ func simulate(t *testing.T, f func(*machine)) {
 		m.procs.Store(allProcs)
 		m.governor = &governor{
 			setProcs: func(n int) int { return int(m.procs.Swap(int64(n))) },
-			usedCPU:  func() time.Duration { m.polls.Add(1); return time.Duration(m.used.Load()) },
+			usedCPU: func() time.Duration {
+				m.polls.Add(1)
+				return time.Duration(m.used.Load())
+			},
 			scanSize: func() uint64 { return uint64(m.scan.Load()) },
 			epoch:    time.Now().Add(-time.Hour),
 			wake:     make(chan struct{}, 1),

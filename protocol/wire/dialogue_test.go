@@ -39,7 +39,10 @@ func dial(t *testing.T, cfg Config, serve func(*Conn)) *net.TCPConn {
 		}
 		addr = ln.Addr().String()
 		done := make(chan struct{})
-		t.Cleanup(func() { ln.Close(); <-done })
+		t.Cleanup(func() {
+			ln.Close()
+			<-done
+		})
 		go func() {
 			defer close(done)
 			conn, err := ln.Accept()

@@ -43,7 +43,10 @@ func (f *fakeConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (f *fakeConn) Close() error                     { f.closed = true; return nil }
+func (f *fakeConn) Close() error {
+	f.closed = true
+	return nil
+}
 func (f *fakeConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
 func (f *fakeConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 func (f *fakeConn) SetDeadline(time.Time) error      { return nil }

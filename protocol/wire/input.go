@@ -17,7 +17,10 @@ var (
 )
 
 func bufferPool(size int) *sync.Pool {
-	return &sync.Pool{New: func() any { b := make([]byte, size); return &b }}
+	return &sync.Pool{New: func() any {
+		b := make([]byte, size)
+		return &b
+	}}
 }
 
 // input buffers bytes that have been received but not yet consumed. It starts with a small buffer, and borrows a

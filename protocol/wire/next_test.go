@@ -22,7 +22,10 @@ func pairs(t *testing.T, do func(t *testing.T, client net.Conn, c *Conn)) {
 			}
 			client, server := net.Pipe()
 			c := New(server, Config{})
-			t.Cleanup(func() { _ = client.Close(); _ = c.Close() })
+			t.Cleanup(func() {
+				_ = client.Close()
+				_ = c.Close()
+			})
 			do(t, client, c)
 		})
 	}

@@ -21,7 +21,10 @@ var (
 )
 
 func outputPool(size int) *sync.Pool {
-	return &sync.Pool{New: func() any { b := make([]byte, 0, size); return &b }}
+	return &sync.Pool{New: func() any {
+		b := make([]byte, 0, size)
+		return &b
+	}}
 }
 
 // output buffers outgoing messages. It holds a pooled buffer only while messages are pending, starting with a small

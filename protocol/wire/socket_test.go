@@ -109,7 +109,10 @@ func socketPair(t *testing.T, network string) (net.Conn, *Conn) {
 		t.Fatal(err)
 	}
 	c := New(server, Config{})
-	t.Cleanup(func() { _ = client.Close(); _ = c.Close() })
+	t.Cleanup(func() {
+		_ = client.Close()
+		_ = c.Close()
+	})
 	return client, c
 }
 

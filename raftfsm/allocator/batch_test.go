@@ -133,7 +133,10 @@ func TestBatchWaitsBeforeLock(t *testing.T) {
 		go func() { got = batch(t.Context(), s, 1, 2) }()
 		synctest.Wait()
 		locked := false
-		go func() { lock(t, l, 3, s); locked = true }()
+		go func() {
+			lock(t, l, 3, s)
+			locked = true
+		}()
 		synctest.Wait()
 		if f := batch(t.Context(), s, 4); f[0].Err != ErrBlocked {
 			t.Errorf("a batch queued after a pending lock request returned %+v, want ErrBlocked", f)

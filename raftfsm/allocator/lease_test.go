@@ -98,7 +98,10 @@ func TestLateWaiters(t *testing.T) {
 	l.holds.Store(false)
 	gate := make(chan struct{})
 	var proposed atomic.Bool
-	l.onCommit = func(engine.Command) { proposed.Store(true); <-gate }
+	l.onCommit = func(engine.Command) {
+		proposed.Store(true)
+		<-gate
+	}
 	done := make(chan int64, 2)
 	next := func() {
 		b, _, err := s.Next(bounded(t), 1)

@@ -38,9 +38,12 @@ func TestUncoveredValues(t *testing.T) {
 		meanwhile func(*fakeLog, *Sequence)
 		next      int64
 	}{
-		"nothing":           {func(*fakeLog, *Sequence) {}, 2},
-		"setval":            {func(l *fakeLog, s *Sequence) { l.alter(s, &sequence.State{LastValue: 500}, nil) }, 500},
-		"new leadership":    {func(l *fakeLog, _ *Sequence) { l.a.Stop(); l.a.Start(l.term) }, 34},
+		"nothing": {func(*fakeLog, *Sequence) {}, 2},
+		"setval":  {func(l *fakeLog, s *Sequence) { l.alter(s, &sequence.State{LastValue: 500}, nil) }, 500},
+		"new leadership": {func(l *fakeLog, _ *Sequence) {
+			l.a.Stop()
+			l.a.Start(l.term)
+		}, 34},
 		"release":           {func(l *fakeLog, s *Sequence) { release(l, s, true) }, 2},
 		"release is undone": {func(l *fakeLog, s *Sequence) { release(l, s, false) }, 2},
 	} {

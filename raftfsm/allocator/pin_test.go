@@ -59,14 +59,21 @@ func TestPinChecksSequenceLock(t *testing.T) {
 			s := l.create("s", nil)
 			h := holdSequence(t, s, 1)
 			steps := map[string]func(){
-				"lock":                func() { holdSequence(t, s, 1) },
-				"reclaim":             func() { holdSequence(t, s, 1); h.Reclaimed = true },
+				"lock": func() { holdSequence(t, s, 1) },
+				"reclaim": func() {
+					holdSequence(t, s, 1)
+					h.Reclaimed = true
+				},
 				"unlock":              func() { l.a.Unlock(1) },
 				"drop":                func() { l.drop(s) },
 				"other locks":         func() { holdSequence(t, s, 2) },
 				"other unlocks":       func() { l.a.Unlock(2) },
 				"other calls nextval": func() { value(t, s, 2) },
-				"new leader":          func() { l.crash(); l.lead(0); s = l.a.Sequence(h.ID) },
+				"new leader": func() {
+					l.crash()
+					l.lead(0)
+					s = l.a.Sequence(h.ID)
+				},
 			}
 			for _, step := range c.steps {
 				steps[step]()

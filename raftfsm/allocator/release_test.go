@@ -31,7 +31,10 @@ func TestIdleSequencesRelease(t *testing.T) {
 				releases++
 			}
 		}
-		a, b := l.create("a", nil), l.create("b", func(p *sequence.Params) { p.Increment = -3; p.Min, p.Max, p.Start = -1<<40, -1, -1 })
+		a, b := l.create("a", nil), l.create("b", func(p *sequence.Params) {
+			p.Increment = -3
+			p.Min, p.Max, p.Start = -1<<40, -1, -1
+		})
 		burst(t, a, 50_000)
 		lastB := burst(t, b, 50_000)
 		lastA := burst(t, a, 10)

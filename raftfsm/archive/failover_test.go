@@ -271,7 +271,10 @@ func TestClocksDoNotFenceAWritingLeader(t *testing.T) {
 		drill.start()
 
 		x.only(x.a, x.b)
-		x.onAppend(func(func() error) error { x.a.OnAppend.Store(nil); return memstore.ErrDown })
+		x.onAppend(func(func() error) error {
+			x.a.OnAppend.Store(nil)
+			return memstore.ErrDown
+		})
 		time.Sleep(time.Minute)
 		x.wantKeys(4, 4)
 		x.wantProblem(drill.ClusterID())
@@ -369,7 +372,10 @@ func TestSlowPrimaryKeepsTheClusterFromADrill(t *testing.T) {
 	withPair(t, true, func(t *testing.T, x pair) {
 		x.a.Delay = 2 * time.Second
 		x.only(x.a, x.b)
-		x.start().onAppend(func(func() error) error { x.a.OnAppend.Store(nil); return memstore.ErrDown })
+		x.start().onAppend(func(func() error) error {
+			x.a.OnAppend.Store(nil)
+			return memstore.ErrDown
+		})
 		time.Sleep(5 * time.Minute)
 		x.wantWrites(x.a, x.b)
 	})
@@ -480,7 +486,10 @@ func TestInterruptedRestoreKeepsItsHold(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		first := s.start().populate().lose()
 		s.store.Promote()
-		first.onAppend(func(store func() error) error { first.link.Down.Store(true); return store() })
+		first.onAppend(func(store func() error) error {
+			first.link.Down.Store(true)
+			return store()
+		})
 		first.refuses("connection refused")
 		s.replacement().start().wantHold(true)
 	})

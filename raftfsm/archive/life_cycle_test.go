@@ -98,7 +98,10 @@ func TestInterruptedRestore(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.start().populate().wantKeys(1, 1)
 		first, second := s.lose(), s.replacement()
-		first.onAppend(func(store func() error) error { first.link.Down.Store(true); return store() })
+		first.onAppend(func(store func() error) error {
+			first.link.Down.Store(true)
+			return store()
+		})
 		first.refuses("connection refused")
 		calls := 0
 		second.onAppend(func(store func() error) error { // Each reply for the first copy of the snapshot is lost.

@@ -68,7 +68,10 @@ func TestShortOutageOnlyDelays(t *testing.T) {
 // A row can be read although its synchronous standby never received it.
 func TestReadableRecordIsNotArchived(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
-		s.start().populate().onAppend(func(store func() error) error { _ = store(); return memstore.ErrDown })
+		s.start().populate().onAppend(func(store func() error) error {
+			_ = store()
+			return memstore.ErrDown
+		})
 		_, err := s.tryKey()
 		s.wantCode(err, sqlstate.StatementCompletionUnknown)
 	})
@@ -137,10 +140,17 @@ func TestUnarchivedLeaseIsNotListed(t *testing.T) {
 
 func TestRevertedStoreIsRepaired(t *testing.T) {
 	for name, meanwhile := range map[string]func(*server) *server{
-		"nothing":    func(s *server) *server { return s },
-		"restarts":   func(s *server) *server { s.stop(); s.start().stop(); return s.start() },
-		"restore":    func(s *server) *server { return s.lose().start() },
-		"compaction": func(s *server) *server { s.must(s.Checkpoint(s.t.Context())); return s },
+		"nothing": func(s *server) *server { return s },
+		"restarts": func(s *server) *server {
+			s.stop()
+			s.start().stop()
+			return s.start()
+		},
+		"restore": func(s *server) *server { return s.lose().start() },
+		"compaction": func(s *server) *server {
+			s.must(s.Checkpoint(s.t.Context()))
+			return s
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withServer(t, func(t *testing.T, s *server) {
@@ -229,7 +239,10 @@ func TestPruneAfterFailedAppend(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.config.Archive.Store, s.config.Archive.SnapshotAfter = slowPrune{s.link}, 5000
 		// The pause lets each snapshot advance, however the goroutines are scheduled.
-		s.start().populate().onAppend(func(store func() error) error { time.Sleep(time.Microsecond); return store() })
+		s.start().populate().onAppend(func(store func() error) error {
+			time.Sleep(time.Microsecond)
+			return store()
+		})
 		s.wantKeys(1, 300) // Several snapshots complete during one prune.
 		s.onAppend(func(func() error) error { return memstore.ErrDown })
 		if _, err := s.tryKey(); err == nil {
@@ -260,7 +273,10 @@ func TestChangeDuringLongCatchUp(t *testing.T) {
 		s.start().populate().link.Down.Store(true)
 		time.Sleep(20 * time.Second)
 		s.must(s.Checkpoint(t.Context()))
-		s.onAppend(func(store func() error) error { time.Sleep(time.Second); return store() })
+		s.onAppend(func(store func() error) error {
+			time.Sleep(time.Second)
+			return store()
+		})
 		s.link.Down.Store(false)
 		time.Sleep(3 * time.Second)
 		_, err := s.tryKey()

@@ -65,7 +65,10 @@ func TestLeaderFollowsTheEndpoint(t *testing.T) {
 		"the timeline is hidden":     {hidden, func(*server) {}},
 		"the old primary is demoted": {plainOrigin, func(s *server) { s.store.Demote() }},
 		"the old primary hangs": {plainOrigin, func(s *server) {
-			s.onAppend(func(func() error) error { time.Sleep(30 * time.Second); return memstore.ErrDown })
+			s.onAppend(func(func() error) error {
+				time.Sleep(30 * time.Second)
+				return memstore.ErrDown
+			})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,7 +140,10 @@ func TestSlowAppendIsNotAbandoned(t *testing.T) {
 		s.wantKeys(2, 50)
 
 		link := &memstore.Faulty{Store: promoted}
-		slow := func(store func() error) error { time.Sleep(archive.Timeout - time.Second); return store() }
+		slow := func(store func() error) error {
+			time.Sleep(archive.Timeout - time.Second)
+			return store()
+		}
 		link.OnAppend.Store(&slow)
 		e.server.Store(link)
 

@@ -259,7 +259,10 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 		t.Fatal("the restored store lacks the database or has the wrong next OID")
 	}
 	got := map[engine.Key]engine.Object{db.Key(): &db.DatabaseInfo}
-	collect := func(o engine.Object) bool { got[o.Key()] = o; return true }
+	collect := func(o engine.Object) bool {
+		got[o.Key()] = o
+		return true
+	}
 	back.Catalog().Shared(collect)
 	db.Objects(collect)
 	for _, o := range want {

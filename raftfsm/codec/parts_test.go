@@ -29,7 +29,10 @@ func newWorld(t testing.TB) *world {
 	return &world{t: t, store: engine.NewStore(), index: 10, oid: engine.FirstNormalObjectID}
 }
 
-func (w *world) next() engine.OID { w.oid++; return w.oid }
+func (w *world) next() engine.OID {
+	w.oid++
+	return w.oid
+}
 
 func (w *world) apply(c engine.Command) {
 	w.t.Helper()

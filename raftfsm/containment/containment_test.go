@@ -49,11 +49,17 @@ func (f *fake) locked(do func()) {
 	do()
 }
 
-func (f *fake) Term() (term uint64)                  { f.locked(func() { term = f.term }); return term }
-func (f *fake) Leads(term uint64) bool               { return f.Term() == term }
-func (f *fake) Servers() []raft.Server               { return f.used }
-func (f *fake) Handled() (EntryID, uint64)           { return f.handled, f.snapshot.Index }
-func (f *fake) CommitTerm() (term uint64)            { f.locked(func() { term = f.commitTerm }); return term }
+func (f *fake) Term() (term uint64) {
+	f.locked(func() { term = f.term })
+	return term
+}
+func (f *fake) Leads(term uint64) bool     { return f.Term() == term }
+func (f *fake) Servers() []raft.Server     { return f.used }
+func (f *fake) Handled() (EntryID, uint64) { return f.handled, f.snapshot.Index }
+func (f *fake) CommitTerm() (term uint64) {
+	f.locked(func() { term = f.commitTerm })
+	return term
+}
 func (f *fake) LastIndex() (uint64, error)           { return f.last, nil }
 func (f *fake) Snapshot() (raft.SnapshotMeta, error) { return f.snapshot, nil }
 
@@ -119,7 +125,10 @@ func (f *fake) restart(id string) {
 	f.Guard = New(Config{Node: id, Election: election, Replica: f, FSM: f.fsm, Ask: f.ask, Changed: func() {}, Recorded: f.recorded,
 		Disconnect: func(addr string) { f.locked(func() { delete(f.stale, addr) }) },
 		Report:     func(difference string) { f.locked(func() { f.reports = append(f.reports, difference) }) },
-		Record:     func(verdict string) error { f.recorded = verdict; return nil }})
+		Record: func(verdict string) error {
+			f.recorded = verdict
+			return nil
+		}})
 }
 
 // store appends entries, and lets Raft handle them.
@@ -191,18 +200,35 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 		{"replaying, before the format", missing, 6, nil, nil},
 		{"lagging", missing, 5, []uint64{1, 2, 3}, nil},
 		{"with uncommitted entries of the last leader", missing, 4, []uint64{1, 2, 3}, func(f *fake) { f.store(stale...) }},
-		{"ahead", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.store(command(t, 7, 2, 1)); f.apply(7) }},
+		{"ahead", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) {
+			f.store(command(t, 7, 2, 1))
+			f.apply(7)
+		}},
 		{"in a later term", missing, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.term++ }},
 		{"from a snapshot that ends with the barrier", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.compact(barrier) }},
-		{"from a snapshot that ends before the barrier", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.compact(EntryID{5, 2}); f.store(log[5]) }},
-		{"from a later snapshot", missing, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.store(command(t, 7, 2, 1)); f.apply(7); f.compact(EntryID{7, 2}) }},
+		{"from a snapshot that ends before the barrier", same, 6, []uint64{1, 2, 3, 4}, func(f *fake) {
+			f.compact(EntryID{5, 2})
+			f.store(log[5])
+		}},
+		{"from a later snapshot", missing, 6, []uint64{1, 2, 3, 4}, func(f *fake) {
+			f.store(command(t, 7, 2, 1))
+			f.apply(7)
+			f.compact(EntryID{7, 2})
+		}},
 		{"with a damaged entry", missing, 6, []uint64{1, 2}, func(f *fake) { delete(f.log, 4) }},
 		{"during a later promotion", missing, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.store(members(7, 2, "ABCD")) }},
 		{"before Raft uses the stored members", missing, 6, []uint64{1, 2}, func(f *fake) { f.used, f.handled = voters("AB"), EntryID{4, 1} }},
 		{"that has skipped an entry", other, 6, []uint64{1, 2, 4}, nil},
-		{"that has applied an uncommitted entry", other, 4, []uint64{1, 2, 3, 4}, func(f *fake) { f.store(stale[0]); f.apply(5); f.store(log[4:]...) }},
+		{"that has applied an uncommitted entry", other, 4, []uint64{1, 2, 3, 4}, func(f *fake) {
+			f.store(stale[0])
+			f.apply(5)
+			f.store(log[4:]...)
+		}},
 		{"that uses old members", other, 6, []uint64{1, 2, 3, 4}, func(f *fake) { f.used = voters("AB") }},
-		{"that has stored old members in a snapshot", other, 6, []uint64{2, 3, 4}, func(f *fake) { f.used = voters("AB"); f.compact(barrier) }},
+		{"that has stored old members in a snapshot", other, 6, []uint64{2, 3, 4}, func(f *fake) {
+			f.used = voters("AB")
+			f.compact(barrier)
+		}},
 	} {
 		request := newCluster(t, "ABC", "")[0].request(barrier, true)
 		f := newFake(t, "B", log[:x.stored], x.applied...)

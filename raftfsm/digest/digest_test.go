@@ -52,9 +52,13 @@ func withCluster(t *testing.T, builds string, test func(*testing.T, *fakeCluster
 func (x *fakeCluster) add(t *testing.T, id, build string) {
 	n := &fakeNode{applied: 1}
 	n.Checker = New(Config{Node: id, Build: build, Logger: slog.New(slog.DiscardHandler), Mark: x.mark,
-		Applied:    func() uint64 { return locked(x, func() uint64 { return n.applied }) },
-		Serving:    func() bool { return locked(x, func() bool { return x.leader == id }) },
-		EachMember: func(f func(id, addr string)) { f("A", "A"); f("B", "B"); f("C", "C") },
+		Applied: func() uint64 { return locked(x, func() uint64 { return n.applied }) },
+		Serving: func() bool { return locked(x, func() bool { return x.leader == id }) },
+		EachMember: func(f func(id, addr string)) {
+			f("A", "A")
+			f("B", "B")
+			f("C", "C")
+		},
 		Ask: func(_ context.Context, addr string, r peer.DigestRequest) (peer.DigestReply, error) {
 			if locked(x, func() bool { return x.nodes[addr].down }) {
 				return peer.DigestReply{}, errors.New("down")
@@ -94,7 +98,10 @@ func (x *fakeCluster) mark() {
 // difference.
 func (x *fakeCluster) step(t *testing.T, change func(), d time.Duration, markers uint64, alarmed string) {
 	t.Helper()
-	locked(x, func() bool { change(); return true })
+	locked(x, func() bool {
+		change()
+		return true
+	})
 	time.Sleep(d)
 	x.mu.Lock()
 	defer x.mu.Unlock()

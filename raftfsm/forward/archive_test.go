@@ -50,7 +50,10 @@ var errArchive = sqlstate.New(sqlstate.IOError, "the archive is unavailable")
 func TestFollowerRemembersWhatIsArchived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, asked := newCluster(t, 2, nil), 0
-		c.intercept(kindArchived, func(_ int, send func() ([]byte, error)) ([]byte, error) { asked++; return send() })
+		c.intercept(kindArchived, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			asked++
+			return send()
+		})
 		c.lead(0)
 		leader, follower := c.nodes[0], c.nodes[1]
 		await := func(index uint64, want error, requests int) {

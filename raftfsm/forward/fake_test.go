@@ -144,7 +144,10 @@ func (c *fakeCluster) lead(i int) {
 		c.nodes[old].allocator.Stop()
 	}
 	for _, n := range c.nodes {
-		c.tasks.Go(func() { c.faults.sleep(); n.learn(i, term) })
+		c.tasks.Go(func() {
+			c.faults.sleep()
+			n.learn(i, term)
+		})
 	}
 	if i < 0 {
 		return

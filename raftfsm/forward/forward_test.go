@@ -178,7 +178,10 @@ func TestLocks(t *testing.T) {
 						continue
 					}
 					waiting.Add(2)
-					wg.Go(func() { value(t, s, owner); waiting.Add(-1) })
+					wg.Go(func() {
+						value(t, s, owner)
+						waiting.Add(-1)
+					})
 					wg.Go(func() {
 						if _, err := s.SetVal(t.Context(), 100+owner, sequence.State{LastValue: 1}, 0); err != nil {
 							t.Error(err)

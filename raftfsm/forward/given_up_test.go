@@ -37,7 +37,10 @@ func TestCanceledLockRequest(t *testing.T) {
 			if when == "earlier" {
 				lock()
 			}
-			giveUp(t, leader, func(ctx context.Context) error { _, err := b.Lock(ctx, 7, slow.id); return err })
+			giveUp(t, leader, func(ctx context.Context) error {
+				_, err := b.Lock(ctx, 7, slow.id)
+				return err
+			})
 			if when == "later" {
 				b.Unlock(7)
 				lock()
@@ -63,7 +66,10 @@ func TestCanceledAdvisoryLockRequest(t *testing.T) {
 		try := func(ctx context.Context, node int) (bool, error) {
 			return c.nodes[node].backend.LockTag(ctx, 7, tag, true, true, func() {})
 		}
-		giveUp(t, c.nodes[0], func(ctx context.Context) error { _, err := try(ctx, 1); return err })
+		giveUp(t, c.nodes[0], func(ctx context.Context) error {
+			_, err := try(ctx, 1)
+			return err
+		})
 		if got, err := try(t.Context(), 1); !got {
 			t.Fatal("the second attempt failed: ", err)
 		}

@@ -52,7 +52,10 @@ func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	var list []allocator.Replaced
 	err := s.b.run(ctx, &operation{
 		kind: kindReplaced, request: func() *request { return &request{id: s.id} },
-		local:  func(context.Context) error { list = s.local.Replaced(); return nil },
+		local: func(context.Context) error {
+			list = s.local.Replaced()
+			return nil
+		},
 		answer: func(r *reply) { list = r.body.replaced() },
 	})
 	if err != nil {

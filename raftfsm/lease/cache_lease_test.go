@@ -27,18 +27,36 @@ func TestChangeWaitsForCacheLeases(t *testing.T) {
 		{"no leases", func(*CacheLeases) {}, 0, 0},
 		{"node has applied the change", func(g *CacheLeases) { g.Register(1, 5, testD) }, testD, 0},
 		{"node is silent", func(g *CacheLeases) { g.Register(1, 4, testD) }, testD, testD},
-		{"shorter renewal", func(g *CacheLeases) { g.Register(1, 4, testD); g.Register(1, 4, ms) }, testD, testD},
-		{"late report of an older index", func(g *CacheLeases) { g.Register(1, 5, testD); g.Register(1, 4, testD) }, testD, 0},
+		{"shorter renewal", func(g *CacheLeases) {
+			g.Register(1, 4, testD)
+			g.Register(1, 4, ms)
+		}, testD, testD},
+		{"late report of an older index", func(g *CacheLeases) {
+			g.Register(1, 5, testD)
+			g.Register(1, 4, testD)
+		}, testD, 0},
 		{"nodes report", func(g *CacheLeases) {
 			g.Register(1, 4, testD)
 			g.Register(2, 4, testD)
 			registerAt(100*ms, g, 2, 5)
 			registerAt(300*ms, g, 1, 6)
 		}, testD, 300 * ms},
-		{"lagging node renews", func(g *CacheLeases) { g.Register(1, 3, testD); registerAt(100*ms, g, 1, 4) }, testD, testD},
-		{"earlier leader", func(g *CacheLeases) { g.Open(2 * testD); g.Register(1, 5, testD) }, 2 * testD, 2 * testD},
-		{"two earlier leaders", func(g *CacheLeases) { g.Open(2 * testD); g.Open(testD) }, 2 * testD, 2 * testD},
-		{"own earlier term", func(g *CacheLeases) { g.Register(1, 4, testD); g.Open(0) }, testD, testD},
+		{"lagging node renews", func(g *CacheLeases) {
+			g.Register(1, 3, testD)
+			registerAt(100*ms, g, 1, 4)
+		}, testD, testD},
+		{"earlier leader", func(g *CacheLeases) {
+			g.Open(2 * testD)
+			g.Register(1, 5, testD)
+		}, 2 * testD, 2 * testD},
+		{"two earlier leaders", func(g *CacheLeases) {
+			g.Open(2 * testD)
+			g.Open(testD)
+		}, 2 * testD, 2 * testD},
+		{"own earlier term", func(g *CacheLeases) {
+			g.Register(1, 4, testD)
+			g.Open(0)
+		}, testD, testD},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			withCacheLeases(t, func(t *testing.T, g *CacheLeases) {

@@ -7,7 +7,10 @@ import (
 
 func TestClockFollowsTheBootClock(t *testing.T) {
 	boot, now, calls := time.Hour, instant{wall: 1000 * time.Hour}, 0
-	c := &Clock{boot: func() time.Duration { calls++; return boot }, read: func() instant { return now }}
+	c := &Clock{boot: func() time.Duration {
+		calls++
+		return boot
+	}, read: func() instant { return now }}
 	for _, step := range []struct {
 		name                  string
 		monotonic, wall, boot time.Duration

@@ -163,9 +163,15 @@ func (g *Generator) table(db *engine.Database, name string, known []engine.Relat
 func relations(db *engine.Database) func(func(engine.Relation) bool) {
 	return func(yield func(engine.Relation) bool) {
 		more := true
-		db.Sequences(func(s *engine.Sequence) bool { more = yield(s); return more })
+		db.Sequences(func(s *engine.Sequence) bool {
+			more = yield(s)
+			return more
+		})
 		if more {
-			db.Indexes(func(i *engine.Index) bool { more = yield(i); return more })
+			db.Indexes(func(i *engine.Index) bool {
+				more = yield(i)
+				return more
+			})
 		}
 		if more {
 			db.Tables(func(t *engine.Table) bool { return yield(t) })

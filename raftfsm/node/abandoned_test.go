@@ -29,7 +29,10 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	next(t, n.Sequence(id))
 	def, _, _ := n.fsm.Sequence(id)
 	hold.Store(true)
-	go func() { <-held; n.stall.setHung(true) }()
+	go func() {
+		<-held
+		n.stall.setHung(true)
+	}()
 	_, err := n.Commit(t.Context(), me, &engine.Commit{Database: id.Database,
 		Writes: []engine.Write{&engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}}})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
@@ -37,7 +40,10 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 
 	time.AfterFunc(100*time.Millisecond, func() { close(proceed) }) // A reservation that does not wait is faster.
 	first := next(t, n.Sequence(id))
-	eventually(t, "the commit", func() bool { now, _, _ := n.fsm.Sequence(id); return now.Version != def.Version })
+	eventually(t, "the commit", func() bool {
+		now, _, _ := n.fsm.Sequence(id)
+		return now.Version != def.Version
+	})
 	if pos, _ := n.Replicated(id); pos.State.LastValue < first {
 		t.Errorf("the sequence has returned %d, and is now at %d", first, pos.State.LastValue)
 	}

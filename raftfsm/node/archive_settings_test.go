@@ -297,7 +297,10 @@ func TestGrantDuringOutageStopsNothing(t *testing.T) {
 		n := x.leader().node.Load()
 		granted, renamed := create(t, n, "a", nil), create(t, n, "b", nil)
 		time.Sleep(3 * time.Second)
-		hang := func(func() error) error { time.Sleep(archive.Timeout); return memstore.ErrDown }
+		hang := func(func() error) error {
+			time.Sleep(archive.Timeout)
+			return memstore.ErrDown
+		}
 		for _, m := range x.nodes {
 			m.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&hang)
 		}

@@ -90,7 +90,10 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		leader := x.leader()
 		n := leader.node.Load()
-		slow := func(store func() error) error { time.Sleep(archive.Timeout / 4); return store() }
+		slow := func(store func() error) error {
+			time.Sleep(archive.Timeout / 4)
+			return store()
+		}
 		leader.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&slow)
 		attempt := func() {
 			id, c := codec.Request{Gateway: 77, Counter: 1}, &engine.Commit{Database: engine.PostgresDatabase}
@@ -98,7 +101,10 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		lastChange := func() uint64 { _, index := n.LastChanges(); return index }
+		lastChange := func() uint64 {
+			_, index := n.LastChanges()
+			return index
+		}
 		before := lastChange()
 		var first sync.WaitGroup
 		defer first.Wait()

@@ -126,7 +126,10 @@ func (x *testCluster) add() *testNode {
 	m.config.NodeID = m.name
 	m.config.DataDir = filepath.Join(x.t.TempDir(), m.name)
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
-	m.config.wrapLog = func(b seams.Log) seams.Log { m.log = b; return slowLog{b, &m.disk} }
+	m.config.wrapLog = func(b seams.Log) seams.Log {
+		m.log = b
+		return slowLog{b, &m.disk}
+	}
 	m.config.beforeSync = func() { time.Sleep(time.Duration(m.disk.sync.Load())) }
 	m.config.Seams.WrapNetwork = func(t transport.Network) transport.Network {
 		t = &rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: m.name, Cuts: &x.cuts}
@@ -368,7 +371,10 @@ func allocateFrom(nodes func() []*Node, count int, id engine.SequenceID, d *allo
 			}
 		})
 	}
-	return func() { cancel(); wg.Wait() }
+	return func() {
+		cancel()
+		wg.Wait()
+	}
 }
 
 // from allocates one value on node n, and reports whether it succeeded.

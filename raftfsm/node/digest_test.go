@@ -30,7 +30,10 @@ func TestReplicasAreCompared(t *testing.T) {
 				time.Sleep(500 * time.Millisecond)
 			}
 		}
-		compareAll(func() { next(t, x.leader().node.Load().Sequence(id)); x.handOver() })
+		compareAll(func() {
+			next(t, x.leader().node.Load().Sequence(id))
+			x.handOver()
+		})
 		d := x.add()
 		d.config.Join, d.config.NonVoter = []string{x.nodes[0].addr}, true
 		d.start()

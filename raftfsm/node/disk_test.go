@@ -65,7 +65,10 @@ func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 	t.Helper()
 	f := &faulty{}
 	c.DataDir, c.PrelogMax = t.TempDir(), DefaultPrelogMax
-	c.wrapLog = func(b seams.Log) seams.Log { f.Log = b; return f }
+	c.wrapLog = func(b seams.Log) seams.Log {
+		f.Log = b
+		return f
+	}
 	n := open(t, c)
 	id := create(t, n, "s", nil)
 	next(t, n.Sequence(id))
@@ -144,7 +147,10 @@ func TestCloseOnFullDisk(t *testing.T) {
 	_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
 	done := make(chan struct{})
-	go func() { closeNode(t, n); close(done) }()
+	go func() {
+		closeNode(t, n)
+		close(done)
+	}()
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):

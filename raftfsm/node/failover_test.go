@@ -230,7 +230,10 @@ func TestJoinFromSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "a short log", func() bool { from, err := n.raftLog.FirstIndex(); return err == nil && from > 50 })
+		eventually(t, "a short log", func() bool {
+			from, err := n.raftLog.FirstIndex()
+			return err == nil && from > 50
+		})
 		follower := x.nodes[0]
 		if follower == leader {
 			follower = x.nodes[1]
@@ -408,7 +411,10 @@ func TestStuckDisk(t *testing.T) {
 		id := create(t, n, "s", nil)
 		held := make(chan struct{})
 		old.disk.hold.Store(&held)
-		release := sync.OnceFunc(func() { old.disk.hold.Store(nil); close(held) })
+		release := sync.OnceFunc(func() {
+			old.disk.hold.Store(nil)
+			close(held)
+		})
 		t.Cleanup(release) // Unblock the disk even if the test fails.
 		hung := make(chan error, 1)
 		go func() {

@@ -93,13 +93,19 @@ func (x *healthTrial) isolate(m *testNode) {
 func (m *testNode) hangDisk() (release func()) {
 	held := make(chan struct{})
 	m.disk.hold.Store(&held)
-	return func() { m.disk.hold.Store(nil); close(held) }
+	return func() {
+		m.disk.hold.Store(nil)
+		close(held)
+	}
 }
 
 // TestFaultyNodeSaysSo checks that a faulty node reports the reason and releases its clients in time, that the other
 // nodes serve without an error, and that the report ends with the fault.
 func TestFaultyNodeSaysSo(t *testing.T) {
-	partition := func(x *healthTrial, m *testNode) func() { x.isolate(m); return x.network.Heal }
+	partition := func(x *healthTrial, m *testNode) func() {
+		x.isolate(m)
+		return x.network.Heal
+	}
 	hungDisk := func(_ *healthTrial, m *testNode) func() { return m.hangDisk() }
 	for _, c := range []struct {
 		name   string

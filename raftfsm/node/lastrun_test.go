@@ -126,7 +126,10 @@ func TestBootstrapWaitLogsNoError(t *testing.T) {
 				defer close(done)
 				_, _ = Open(t.Context(), m.config) // It fails when the test ends.
 			}()
-			t.Cleanup(func() { <-done; _ = m.port.Close() })
+			t.Cleanup(func() {
+				<-done
+				_ = m.port.Close()
+			})
 		}
 		eventually(t, "a report", func() bool { return strings.Contains(log.String(), "not ready yet") })
 		if text := log.String(); strings.Contains(text, "ERROR") || strings.Contains(text, "WARN") {

@@ -232,7 +232,10 @@ func (s *stuck) StoreLogs(l []*raft.Log) error {
 // TestCommitIsNotCancelled checks that a commit in progress ignores cancellation, as in PostgreSQL.
 func TestCommitIsNotCancelled(t *testing.T) {
 	s := &stuck{entered: make(chan struct{}, 1)}
-	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log { s.Log = b; return s }})
+	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log {
+		s.Log = b
+		return s
+	}})
 	id := create(t, n, "s", nil)
 	s.mu.Lock()
 	select {
@@ -264,7 +267,10 @@ func TestCommitIsNotCancelled(t *testing.T) {
 // TestNothingHangsAtShutdown checks that all pending requests fail when Raft shuts down.
 func TestNothingHangsAtShutdown(t *testing.T) {
 	s := &stuck{}
-	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log { s.Log = b; return s }})
+	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log {
+		s.Log = b
+		return s
+	}})
 	id := create(t, n, "s", nil)
 	s.mu.Lock()
 	done := make(chan error)
@@ -355,7 +361,10 @@ func TestOpenStopsAtDeadline(t *testing.T) {
 	c := Config{DataDir: t.TempDir()}
 	closeNode(t, open(t, c))
 	f := &faulty{}
-	c.wrapLog = func(b seams.Log) seams.Log { f.Log = b; return f }
+	c.wrapLog = func(b seams.Log) seams.Log {
+		f.Log = b
+		return f
+	}
 	f.broken(os.ErrDeadlineExceeded)
 	c.Fatal = func(error) {} // Ignore the error instead of exiting.
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)

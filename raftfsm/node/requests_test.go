@@ -43,7 +43,10 @@ func withAdminTrial(t *testing.T, test func(*adminTrial)) {
 func (x *adminTrial) leader() *Node {
 	x.t.Helper()
 	var i int
-	eventually(x.t, "a leader", func() bool { i = slices.IndexFunc(x.nodes, (*Node).Serving); return i >= 0 })
+	eventually(x.t, "a leader", func() bool {
+		i = slices.IndexFunc(x.nodes, (*Node).Serving)
+		return i >= 0
+	})
 	return x.nodes[i]
 }
 
@@ -67,7 +70,10 @@ func (x *adminTrial) handOver() {
 		to = "B"
 	}
 	must(x.t, from.Admin().Transfer(x.ctx, to))
-	eventually(x.t, "the new leader hears from the old one", func() bool { n := x.leader(); return n.transfers.Stays(n.Term(), raft.ServerID(from.identity.Node)) })
+	eventually(x.t, "the new leader hears from the old one", func() bool {
+		n := x.leader()
+		return n.transfers.Stays(n.Term(), raft.ServerID(from.identity.Node))
+	})
 }
 
 // adminCase sends one kind of request and checks the reply.

@@ -28,7 +28,10 @@ func TestRestartAfterSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "a short log", func() bool { from, err := n.raftLog.FirstIndex(); return err == nil && from > 50 })
+		eventually(t, "a short log", func() bool {
+			from, err := n.raftLog.FirstIndex()
+			return err == nil && from > 50
+		})
 		late.config.Join = nil
 		late.start()
 		eventually(t, "the same state", func() bool { return late.node.Load().Applied() == n.Applied() })

@@ -110,7 +110,10 @@ func TestLeaderThatRejectsShutdowns(t *testing.T) {
 			if m != leader {
 				m.stop(false) // Restart the node, because its existing connections still use the old handler.
 				m.start()
-				eventually(t, "it follows", func() bool { id, _, _ := m.node.Load().Leader(); return id == leader.name })
+				eventually(t, "it follows", func() bool {
+					id, _, _ := m.node.Load().Leader()
+					return id == leader.name
+				})
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				m.node.Load().requestShutdown(ctx)
 				if ctx.Err() != nil {

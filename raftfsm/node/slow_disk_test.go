@@ -139,8 +139,14 @@ func TestLeaderStaysUnlessAnotherWouldServeBetter(t *testing.T) {
 		"one slow follower":        func(x *healthTrial) { setSyncTime(3*time.Second, x.nodes[2]) },
 		"two slow followers":       func(x *healthTrial) { setSyncTime(2*time.Second, x.nodes[1:]...) },
 		"slow leader and follower": func(x *healthTrial) { setSyncTime(time.Second, x.nodes[:2]...) },
-		"slowest of three":         func(x *healthTrial) { setSyncTime(400*ms, x.nodes...); setSyncTime(800*ms, x.nodes[0]) },
-		"slow leader of two":       func(x *healthTrial) { x.nodes[2].stop(false); setSyncTime(1500*ms, x.nodes[0]) },
+		"slowest of three": func(x *healthTrial) {
+			setSyncTime(400*ms, x.nodes...)
+			setSyncTime(800*ms, x.nodes[0])
+		},
+		"slow leader of two": func(x *healthTrial) {
+			x.nodes[2].stop(false)
+			setSyncTime(1500*ms, x.nodes[0])
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {

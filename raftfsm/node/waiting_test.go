@@ -19,7 +19,10 @@ func TestJoinFindsNoCluster(t *testing.T) {
 		defer cancel()
 		reported := make(chan string, 1)
 		m.config.Join = []string{m.addr, nobody}
-		m.config.Waiting = func(what string) { reported <- what; cancel() }
+		m.config.Waiting = func(what string) {
+			reported <- what
+			cancel()
+		}
 		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
 			t.Errorf("Open returned %v, want an error that names the unreachable address", err)
 		}

@@ -121,7 +121,10 @@ func TestCancelEndsTheHandler(t *testing.T) {
 func pipe(t *testing.T) (*clientConn, net.Conn) {
 	near, far := net.Pipe()
 	c := newClientConn(near)
-	t.Cleanup(func() { _ = near.Close(); _ = far.Close() })
+	t.Cleanup(func() {
+		_ = near.Close()
+		_ = far.Close()
+	})
 	return c, far
 }
 

@@ -27,8 +27,11 @@ func newSlowNet(rate float64) *slowNet {
 }
 
 func (n *slowNet) Listen(string) (net.Listener, error) { return n, nil }
-func (n *slowNet) Close() error                        { close(n.closed); return nil }
-func (n *slowNet) Addr() net.Addr                      { return address("slow") }
+func (n *slowNet) Close() error {
+	close(n.closed)
+	return nil
+}
+func (n *slowNet) Addr() net.Addr { return address("slow") }
 
 func (n *slowNet) Accept() (net.Conn, error) {
 	select {

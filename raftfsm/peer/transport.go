@@ -194,7 +194,10 @@ func (t *Transport) Close() error {
 			err = t.listener.Close()
 		}
 		answered := make(chan struct{})
-		go func() { t.serving.Wait(); close(answered) }()
+		go func() {
+			t.serving.Wait()
+			close(answered)
+		}()
 		select {
 		case <-answered:
 		case <-time.After(drainTotalLimit + drainIdleLimit):

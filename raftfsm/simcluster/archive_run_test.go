@@ -212,7 +212,10 @@ func (g *generation) watchRepairs() {
 		var attached bool
 		s.locked(func() { reverts, repairs, attached = s.reverts, s.repairs, s.attached })
 		if attached && reverts > repairs && g.changeOnce() {
-			s.locked(func() { s.repairs = max(s.repairs, reverts); s.keepCopy() })
+			s.locked(func() {
+				s.repairs = max(s.repairs, reverts)
+				s.keepCopy()
+			})
 		}
 	}
 }

@@ -187,12 +187,18 @@ func (c storeClient) Target() string { return c.rows.Target() }
 func (c storeClient) Disconnect()    {}
 
 func (c storeClient) Survey(ctx context.Context, patience time.Duration) (s archive.Survey, err error) {
-	err = c.call(ctx, func(symptom) (err error) { s, err = c.rows.Survey(ctx, patience); return err }, nil)
+	err = c.call(ctx, func(symptom) (err error) {
+		s, err = c.rows.Survey(ctx, patience)
+		return err
+	}, nil)
 	return s, err
 }
 
 func (c storeClient) Count(ctx context.Context, at archive.Place, first, last uint64) (n uint64, err error) {
-	err = c.call(ctx, func(symptom) (err error) { n, err = c.rows.Count(ctx, at, first, last); return err }, nil)
+	err = c.call(ctx, func(symptom) (err error) {
+		n, err = c.rows.Count(ctx, at, first, last)
+		return err
+	}, nil)
 	return n, err
 }
 

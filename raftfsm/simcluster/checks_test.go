@@ -69,15 +69,43 @@ func TestAuditor(t *testing.T) {
 		tell func(*script)
 		log  func(*executed)
 	}{
-		{"", func(t *script) { t.next(1, 5); t.next(2, 5); t.set(1, 9); t.next(2, 9); t.read(2, 9) }, nil},
-		{"twice", func(t *script) { t.next(1, 5); t.next(1, 5) }, nil},
-		{"out of order", func(t *script) { t.next(2, 5); t.next(1, 5) }, nil},
-		{"out of order", func(t *script) { t.next(2, 5); t.read(1, 5) }, nil},
-		{"out of order", func(t *script) { t.set(7, 9); t.read(1, 5) }, nil},
-		{"void", func(t *script) { t.next(1, 5).cached = true; t.set(9, 9); t.next(2, 5).cached = true }, nil},
-		{"dropped", func(t *script) { t.add(&operation{kind: drop}); t.next(1, 5) },
+		{"", func(t *script) {
+			t.next(1, 5)
+			t.next(2, 5)
+			t.set(1, 9)
+			t.next(2, 9)
+			t.read(2, 9)
+		}, nil},
+		{"twice", func(t *script) {
+			t.next(1, 5)
+			t.next(1, 5)
+		}, nil},
+		{"out of order", func(t *script) {
+			t.next(2, 5)
+			t.next(1, 5)
+		}, nil},
+		{"out of order", func(t *script) {
+			t.next(2, 5)
+			t.read(1, 5)
+		}, nil},
+		{"out of order", func(t *script) {
+			t.set(7, 9)
+			t.read(1, 5)
+		}, nil},
+		{"void", func(t *script) {
+			t.next(1, 5).cached = true
+			t.set(9, 9)
+			t.next(2, 5).cached = true
+		}, nil},
+		{"dropped", func(t *script) {
+			t.add(&operation{kind: drop})
+			t.next(1, 5)
+		},
 			func(x *executed) { x.sets["drop s"] = 1 }},
-		{"out of bounds", func(t *script) { t.q.params.Max = 3; t.next(4, 5) }, nil},
+		{"out of bounds", func(t *script) {
+			t.q.params.Max = 3
+			t.next(4, 5)
+		}, nil},
 		{"not reserved", func(t *script) { t.next(4, 5) }, func(x *executed) { clear(x.reserved) }},
 		{"executed 2 times", func(t *script) { t.set(4, 5) }, func(x *executed) {
 			for k := range x.sets {
@@ -86,8 +114,14 @@ func TestAuditor(t *testing.T) {
 		}},
 		{"executed 0 times", func(t *script) { t.set(4, 5) }, func(x *executed) { clear(x.sets) }},
 		{"executed 1 times", func(t *script) { t.set(4, 5).outcome = refused }, nil},
-		{"", func(t *script) { o := t.set(4, 5); o.outcome, o.ret = unknown, forever }, nil},
-		{"lost", func(t *script) { t.next(1, 5); t.next(1000, 5) }, nil},
+		{"", func(t *script) {
+			o := t.set(4, 5)
+			o.outcome, o.ret = unknown, forever
+		}, nil},
+		{"lost", func(t *script) {
+			t.next(1, 5)
+			t.next(1000, 5)
+		}, nil},
 	} {
 		story := newScript(1)
 		x.tell(story)
@@ -102,17 +136,59 @@ func TestLinearizability(t *testing.T) {
 		want bool
 		tell func(*script)
 	}{
-		{true, func(t *script) { t.next(1, 0); t.next(5, 0); t.set(2, 0); t.next(3, 0); t.read(3, 0) }},
-		{true, func(t *script) { t.next(1, 0); t.read(33, 0); t.next(34, 0) }}, // Values skipped by a crash.
-		{false, func(t *script) { t.next(2, 0); t.next(1, 0) }},
-		{false, func(t *script) { t.set(100, 0); t.next(7, 0) }},
-		{false, func(t *script) { t.next(7, 0); t.read(6, 0) }},
+		{true, func(t *script) {
+			t.next(1, 0)
+			t.next(5, 0)
+			t.set(2, 0)
+			t.next(3, 0)
+			t.read(3, 0)
+		}},
+		{true, func(t *script) {
+			t.next(1, 0)
+			t.read(33, 0)
+			t.next(34, 0)
+		}}, // Values skipped by a crash.
+		{false, func(t *script) {
+			t.next(2, 0)
+			t.next(1, 0)
+		}},
+		{false, func(t *script) {
+			t.set(100, 0)
+			t.next(7, 0)
+		}},
+		{false, func(t *script) {
+			t.next(7, 0)
+			t.read(6, 0)
+		}},
 		// A setval with an unknown outcome may take effect at any later time, or never.
-		{true, func(t *script) { t.next(9, 0); t.lost(1); t.next(2, 0) }},
-		{true, func(t *script) { t.next(9, 0); t.lost(1); t.next(10, 0); t.next(2, 0) }},
-		{true, func(t *script) { t.next(9, 0); t.lost(1); t.next(10, 0) }},
-		{false, func(t *script) { t.next(9, 0); t.next(2, 0); t.lost(1) }},
-		{false, func(t *script) { t.next(9, 0); t.lost(1); t.next(2, 0); t.next(10, 0); t.next(3, 0) }},
+		{true, func(t *script) {
+			t.next(9, 0)
+			t.lost(1)
+			t.next(2, 0)
+		}},
+		{true, func(t *script) {
+			t.next(9, 0)
+			t.lost(1)
+			t.next(10, 0)
+			t.next(2, 0)
+		}},
+		{true, func(t *script) {
+			t.next(9, 0)
+			t.lost(1)
+			t.next(10, 0)
+		}},
+		{false, func(t *script) {
+			t.next(9, 0)
+			t.next(2, 0)
+			t.lost(1)
+		}},
+		{false, func(t *script) {
+			t.next(9, 0)
+			t.lost(1)
+			t.next(2, 0)
+			t.next(10, 0)
+			t.next(3, 0)
+		}},
 	} {
 		story := newScript(1)
 		x.tell(story)

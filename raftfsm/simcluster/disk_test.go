@@ -163,7 +163,10 @@ func (d *disk) set(change func(*disk)) {
 }
 
 func (d *disk) heal() {
-	d.set(func(d *disk) { d.full, d.broken, d.slowOneIn, d.next = false, false, 0, failure{}; d.release() })
+	d.set(func(d *disk) {
+		d.full, d.broken, d.slowOneIn, d.next = false, false, 0, failure{}
+		d.release()
+	})
 }
 
 func (d *disk) write(op func(*image)) error {

@@ -16,13 +16,19 @@ var syncEndings = map[string]func(*nemesis, *process){
 		l.disk.heal()
 	},
 	"I/O error": func(n *nemesis, l *process) {
-		l.disk.set(func(d *disk) { d.broken = true; d.release() })
+		l.disk.set(func(d *disk) {
+			d.broken = true
+			d.release()
+		})
 		n.wait(n.c.timing.Election)
 		l.disk.heal()
 		l.m.start()
 	},
 	"full disk": func(n *nemesis, l *process) {
-		l.disk.set(func(d *disk) { d.full = true; d.release() })
+		l.disk.set(func(d *disk) {
+			d.full = true
+			d.release()
+		})
 		n.wait(n.failoverTime())
 		l.disk.heal()
 	},

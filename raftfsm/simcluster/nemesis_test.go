@@ -395,7 +395,10 @@ func (n *nemesis) stop() {
 	if l := m.running(); l != nil {
 		n.note("stop %s", m.name)
 		stopped := make(chan struct{})
-		go func() { l.stop(); close(stopped) }()
+		go func() {
+			l.stop()
+			close(stopped)
+		}()
 		late := time.NewTimer(5 * time.Second)
 		defer late.Stop()
 		select {

@@ -39,7 +39,10 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 			}
 			changed, x.now[table], versions[table] = p, is, is.Version
 			was.Changes(is, func(r engine.Row) { gone[table] = append(gone[table], r.Number) },
-				func(r engine.Row) { added[table] = append(added[table], r); by = recordOf(r).by })
+				func(r engine.Row) {
+					added[table] = append(added[table], r)
+					by = recordOf(r).by
+				})
 		}
 	}
 	if len(versions) == 0 {

@@ -123,11 +123,17 @@ var electionCases = []ruleCase{
 	{"", func(a, b, c *puppet) { b.win(3, c, entryID{3, 2}) }},
 	{"sets CurrentTerm to 1", func(a, b, c *puppet) { b.put(keyTerm, 1) }},
 	{"sets LastVoteTerm to 3", func(a, b, c *puppet) { b.put(keyVoteTerm, 3) }},
-	{"sets LastVoteTerm to 3", func(a, b, c *puppet) { c.enter(3); c.put(keyVoteTerm, 3) }},
+	{"sets LastVoteTerm to 3", func(a, b, c *puppet) {
+		c.enter(3)
+		c.put(keyVoteTerm, 3)
+	}},
 	{"votes for both", func(a, b, c *puppet) { b.grant(c, 2, entryID{3, 2}) }},
 	{"votes for both", func(a, b, c *puppet) { a.grant(b, 2, entryID{4, 2}) }},
 	{"whose log ends with", func(a, b, c *puppet) { c.win(3, b, entryID{1, 1}) }},
-	{"has not stored", func(a, b, c *puppet) { c.put(keyTerm, 3); c.grant(b, 3, entryID{3, 2}) }},
+	{"has not stored", func(a, b, c *puppet) {
+		c.put(keyTerm, 3)
+		c.grant(b, 3, entryID{3, 2})
+	}},
 	{"answers a request of term 1", func(a, b, c *puppet) { b.grant(c, 1, entryID{3, 2}) }},
 	{"campaigns in term 3", func(a, b, c *puppet) { c.send(&raft.RequestVoteRequest{Term: 3, LastLogIndex: 1, LastLogTerm: 1}) }},
 	{"campaigns in term 3", func(a, b, c *puppet) {
@@ -135,9 +141,18 @@ var electionCases = []ruleCase{
 		c.send(&raft.RequestVoteRequest{Term: 3, LastLogIndex: 4, LastLogTerm: 2})
 	}},
 	{"both A and B lead", func(a, b, c *puppet) { b.send(entries(2, entryID{}, 0)) }},
-	{"without the votes", func(a, b, c *puppet) { c.enter(3); c.store(command(2, 3)) }},
-	{"without entry 2", func(a, b, c *puppet) { a.apply(command(2, 2)); c.win(3, b, entryID{9, 2}) }},
-	{"without entry 2", func(a, b, c *puppet) { c.win(3, b, entryID{9, 2}); a.apply(command(2, 2)) }},
+	{"without the votes", func(a, b, c *puppet) {
+		c.enter(3)
+		c.store(command(2, 3))
+	}},
+	{"without entry 2", func(a, b, c *puppet) {
+		a.apply(command(2, 2))
+		c.win(3, b, entryID{9, 2})
+	}},
+	{"without entry 2", func(a, b, c *puppet) {
+		c.win(3, b, entryID{9, 2})
+		a.apply(command(2, 2))
+	}},
 }
 
 var logCases = []ruleCase{
@@ -151,7 +166,10 @@ var logCases = []ruleCase{
 	{"stores entry 5", func(a, b, c *puppet) { b.store(command(5, 2)) }},
 	{"stores entry 3", func(a, b, c *puppet) { b.store(command(3, 2)) }},
 	{"in term 1", func(a, b, c *puppet) { c.store(command(2, 2)) }},
-	{"no leader of its term", func(a, b, c *puppet) { b.enter(3); b.store(command(4, 2)) }},
+	{"no leader of its term", func(a, b, c *puppet) {
+		b.enter(3)
+		b.store(command(4, 2))
+	}},
 	{"another content", func(a, b, c *puppet) { b.store(&raft.Log{Index: 4, Term: 2, Data: []byte("other")}) }},
 	{"both A and B lead", func(a, b, c *puppet) { b.store(command(4, 2), command(5, 2)) }},
 	{"A deletes", func(a, b, c *puppet) { a.erase(4, 4) }},
@@ -191,8 +209,14 @@ var commitCases = []ruleCase{
 		b.accept(entries(3, entryID{4, 2}, 0))
 		a.send(entries(3, entryID{4, 2}, 4))
 	}},
-	{"have verified its log only up to 2", func(a, b, c *puppet) { b.commit = 3; b.accept(entries(2, entryID{2, 2}, 3)) }},
-	{"takes its entry 4", func(a, b, c *puppet) { a.commit = 4; a.accept(entries(2, entryID{4, 2}, 4)) }},
+	{"have verified its log only up to 2", func(a, b, c *puppet) {
+		b.commit = 3
+		b.accept(entries(2, entryID{2, 2}, 3))
+	}},
+	{"takes its entry 4", func(a, b, c *puppet) {
+		a.commit = 4
+		a.accept(entries(2, entryID{4, 2}, 4))
+	}},
 	{"lowers its commit index", func(a, b, c *puppet) {
 		for _, b.commit = range []uint64{3, 2} {
 			b.accept(entries(2, entryID{3, 2}, 3))
@@ -201,7 +225,10 @@ var commitCases = []ruleCase{
 	{"before a quorum has it", func(a, b, c *puppet) { a.apply(command(4, 2)) }},
 	{"before it has it on disk", func(a, b, c *puppet) { c.apply(command(2, 2)) }},
 	{"directly after 0", func(a, b, c *puppet) { a.apply(command(3, 2)) }},
-	{"directly after 2", func(a, b, c *puppet) { a.apply(command(2, 2)); a.apply(command(2, 2)) }},
+	{"directly after 2", func(a, b, c *puppet) {
+		a.apply(command(2, 2))
+		a.apply(command(2, 2))
+	}},
 }
 
 var snapshotCases = []ruleCase{
@@ -221,7 +248,11 @@ var snapshotCases = []ruleCase{
 		a.saveSnapshot(entryID{3, 2}, a.members)
 		a.saveSnapshot(entryID{2, 2}, a.members)
 	}},
-	{"stores entry 2", func(a, b, c *puppet) { c.enter(2); c.saveSnapshot(entryID{3, 2}, c.members); c.store(command(2, 2)) }},
+	{"stores entry 2", func(a, b, c *puppet) {
+		c.enter(2)
+		c.saveSnapshot(entryID{3, 2}, c.members)
+		c.store(command(2, 2))
+	}},
 	{"did not have it", func(a, b, c *puppet) {
 		a.send(&raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 9, LastLogTerm: 3, Configuration: raft.EncodeConfiguration(a.members)})
 	}},
@@ -238,7 +269,10 @@ var membershipCases = []ruleCase{
 		b.win(3, c, entryID{3, 2})
 		b.store(command(4, 3), configuration(5, 3, "A", "B"))
 	}},
-	{"uses the members", func(a, b, c *puppet) { b.members = voters("A", "B"); b.accept(entries(2, entryID{3, 2}, 0)) }},
+	{"uses the members", func(a, b, c *puppet) {
+		b.members = voters("A", "B")
+		b.accept(entries(2, entryID{3, 2}, 0))
+	}},
 	{"before a quorum has it", func(a, b, c *puppet) { // Two of four voters are not a quorum.
 		added := configuration(5, 2, "A", "B", "C", "D")
 		a.store(added, command(6, 2))

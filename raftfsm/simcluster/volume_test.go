@@ -189,7 +189,10 @@ var secondFaults = []secondFault{
 	{"pause-leader", theLeader, (*nemesis).pauseMember},
 	{"kill-leader", theLeader, (*nemesis).killMember},
 	{"isolate-leader", theLeader, (*nemesis).isolateMember},
-	{"restart-joiner", theJoiner, func(n *nemesis, m *member) { n.kill(m); m.start() }},
+	{"restart-joiner", theJoiner, func(n *nemesis, m *member) {
+		n.kill(m)
+		m.start()
+	}},
 	{"isolate-joiner", theJoiner, (*nemesis).isolateMember},
 	{"wipe-joiner", theJoiner, (*nemesis).wipe},
 	{"kill-follower", aFollower, (*nemesis).killMember},

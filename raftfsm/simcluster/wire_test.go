@@ -105,7 +105,10 @@ func (w *wire) copyLater(rpc *raft.RPC, wait func(context.Context), handle func(
 		rpc.Reader, again.Reader = bytes.NewReader(data), bytes.NewReader(data)
 	}
 	if wait != nil {
-		go func() { wait(w.open); w.deliver(again, handle) }()
+		go func() {
+			wait(w.open)
+			w.deliver(again, handle)
+		}()
 	}
 	return true
 }

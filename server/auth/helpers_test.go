@@ -52,7 +52,10 @@ func theRoles() roles {
 	}
 	return roles{
 		"joe": login(nil), "ann": login(nil),
-		"postgres":                         login(func(r *Role) { r.Superuser = true; r.ConnectionLimit = 0 }),
+		"postgres": login(func(r *Role) {
+			r.Superuser = true
+			r.ConnectionLimit = 0
+		}),
 		"nologin":                          login(func(r *Role) { r.CanLogin = false }),
 		"expired":                          login(func(r *Role) { r.Expired = true }),
 		"empty":                            login(func(r *Role) { r.Verifier = "" }),

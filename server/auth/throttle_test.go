@@ -80,7 +80,10 @@ func TestConcurrentGuessesAreThrottled(t *testing.T) {
 		for range 1000 {
 			crowd.Go(func() {
 				for ctx.Err() == nil {
-					err := th.attempt(ctx, here, "joe", func() bool { checked.Add(1); return false })
+					err := th.attempt(ctx, here, "joe", func() bool {
+						checked.Add(1)
+						return false
+					})
 					if sqlstate.CodeOf(err) == sqlstate.TooManyConnections {
 						refused.Add(1)
 						time.Sleep(10 * time.Second)
@@ -121,7 +124,10 @@ func TestManyNames(t *testing.T) {
 		for i := range 100 {
 			crowd.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
-					_ = th.attempt(ctx, here, fmt.Sprint(i, "-", n), func() bool { checked.Add(1); return false })
+					_ = th.attempt(ctx, here, fmt.Sprint(i, "-", n), func() bool {
+						checked.Add(1)
+						return false
+					})
 					if n%10 == 9 {
 						time.Sleep(time.Second)
 					}

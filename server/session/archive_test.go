@@ -53,7 +53,10 @@ func (b *lagging) Commit(ctx context.Context, owner uint64, c *engine.Commit) (e
 func startLagging(t *testing.T) (*lagging, *client) {
 	b := &lagging{}
 	var err error
-	b.server, err = sessiontest.StartWrapped(slog.New(slog.DiscardHandler), func(inner session.Backend) session.Backend { b.Backend = inner; return b })
+	b.server, err = sessiontest.StartWrapped(slog.New(slog.DiscardHandler), func(inner session.Backend) session.Backend {
+		b.Backend = inner
+		return b
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,10 @@ func TestStalledCopyReleasesTimeSlice(t *testing.T) {
 		// Enter calls the function once to notify the session, and again if it has to wait.
 		calls, stopped := 0, make(chan struct{})
 		close(stopped)
-		other := node.NewTimeSlice(func() <-chan struct{} { calls++; return stopped })
+		other := node.NewTimeSlice(func() <-chan struct{} {
+			calls++
+			return stopped
+		})
 		other.Enter()
 		if calls > 1 {
 			t.Error("another statement has to wait for the COPY")

@@ -25,7 +25,10 @@ func startServer(t *testing.T) testServer {
 	t.Helper()
 	p := newProbe(t)
 	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
-	s, err := sessiontest.StartWrapped(logger, func(b session.Backend) session.Backend { p.Backend = b; return p })
+	s, err := sessiontest.StartWrapped(logger, func(b session.Backend) session.Backend {
+		p.Backend = b
+		return p
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -142,7 +142,10 @@ func (c *cell) onAnotherNode(sql string) {
 }
 
 // label adds an option to the label of the sequence.
-func (c *cell) label(option string) { c.t.Helper(); c.owner(c.kind.labelSQL(option)) }
+func (c *cell) label(option string) {
+	c.t.Helper()
+	c.owner(c.kind.labelSQL(option))
+}
 
 // begin starts a transaction block, unless one is open.
 func (c *cell) begin() {

@@ -61,8 +61,11 @@ func (c *script) SendError(e *sqlstate.Error) error {
 	return nil
 }
 
-func (c *script) FlushSoon() error                                { return c.Flush() }
-func (c *script) Flush() error                                    { c.flushes++; return nil }
+func (c *script) FlushSoon() error { return c.Flush() }
+func (c *script) Flush() error {
+	c.flushes++
+	return nil
+}
 func (c *script) Err() error                                      { return nil }
 func (c *script) InputWaiting() bool                              { return len(c.in) > 0 }
 func (c *script) Ready() bool                                     { return !c.waits || len(c.in) > 0 }
@@ -360,7 +363,10 @@ func TestTerminate(t *testing.T) {
 	t.Run("idle", func(t *testing.T) {
 		c := &script{}
 		s := open(t, newMemory(), c)
-		c.onEnd = func() error { s.Terminate(cause); return io.ErrNoProgress }
+		c.onEnd = func() error {
+			s.Terminate(cause)
+			return io.ErrNoProgress
+		}
 		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}

@@ -133,7 +133,10 @@ func TestIndexesReleaseDeletedRows(t *testing.T) {
 			s, _ := openIndexed(t, 1<<30, create)
 			s.send(simple("UPDATE t SET v = repeat(v, 100); CREATE INDEX ON t (id)"), simple("SELECT FROM t WHERE id = 1"))
 			var table engine.OID
-			s.db().Tables(func(t *engine.Table) bool { table = t.OID; return false })
+			s.db().Tables(func(t *engine.Table) bool {
+				table = t.OID
+				return false
+			})
 			rows := weak.Make(evaluator{s: s.Session}.Rows(table))
 			s.send(simple(remove))
 			s.cache.indexes.Sweep(s.backend.Contents())

@@ -337,7 +337,10 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 		check.Stdin = strings.NewReader(strings.Replace(string(text), "user=postgres", "user=watcher", 1))
 		done := make(chan string, 1)
 		write()
-		go func() { out, err := check.CombinedOutput(); done <- fmt.Sprintf("%sresult: %v", out, err) }()
+		go func() {
+			out, err := check.CombinedOutput()
+			done <- fmt.Sprintf("%sresult: %v", out, err)
+		}()
 		for len(done) == 0 {
 			write()
 		}

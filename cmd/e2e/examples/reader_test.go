@@ -266,7 +266,10 @@ func (r *reader) command(e entry, notes map[string]string) {
 			}
 			r.jobs = append(r.jobs, j)
 			r.start(j)
-			r.retry(true, func() error { r.output = r.read(j.log); return compare(e, r.output, notes) })
+			r.retry(true, func() error {
+				r.output = r.read(j.log)
+				return compare(e, r.output, notes)
+			})
 			return
 		}
 	}

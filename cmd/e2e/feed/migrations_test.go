@@ -106,7 +106,10 @@ func newPair(t *testing.T, all []*server, route string) *pair {
 	for i := range p.bases {
 		writers.Go(func() { p.write(ctx, i) })
 	}
-	p.stop = func() { cancel(); writers.Wait() }
+	p.stop = func() {
+		cancel()
+		writers.Wait()
+	}
 	t.Cleanup(p.stop)
 	return p
 }

@@ -15,7 +15,10 @@ func got(session, at int, position int64) fact {
 	return fact{event: during(session, at, at), kind: allocated, lo: position, hi: position}
 }
 
-func (f fact) undone(at int) fact { f.undoneAt = at; return f }
+func (f fact) undone(at int) fact {
+	f.undoneAt = at
+	return f
+}
 
 func (f fact) with(key, request, secret string) fact {
 	f.key, f.request, f.secret = key, request, secret

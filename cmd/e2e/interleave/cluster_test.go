@@ -195,7 +195,10 @@ type host struct {
 }
 
 func (h *host) Addr() net.Addr { return &net.UnixAddr{Name: h.name} }
-func (h *host) Close() error   { close(h.closed); return nil }
+func (h *host) Close() error {
+	close(h.closed)
+	return nil
+}
 
 func (h *host) Accept() (net.Conn, error) {
 	select {

@@ -34,7 +34,10 @@ type line struct {
 	objects []*object // Nil if the line concerns all sequences.
 }
 
-func (r *run) tick() int { r.now++; return r.now }
+func (r *run) tick() int {
+	r.now++
+	return r.now
+}
 
 func (r *run) violate(o *object, rule, format string, args ...any) {
 	v := broken(rule, format, args...)

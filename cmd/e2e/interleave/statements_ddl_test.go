@@ -183,7 +183,10 @@ var alterStatements = []generator{
 	{"CACHE", altering, 3, func(g *builder) { g.parameter("CACHE", "cache", pick[int64](g.run, 1, 4, 10, 30)) }},
 	{"START", altering, 1, func(g *builder) { g.parameter("START", "start", g.o.signed(1+g.random.Int64N(100))) }},
 	{"far limit", altering, 0.5, func(g *builder) { limit(g, 2_000_000_000+g.random.Int64N(100)) }},
-	{"near limit", altering, 0.1, func(g *builder) { g.o.limited = true; limit(g, g.highest()+300) }},
+	{"near limit", altering, 0.1, func(g *builder) {
+		g.o.limited = true
+		limit(g, g.highest()+300)
+	}},
 	{"CYCLE", altering, 0.5, func(g *builder) {
 		if g.chance(0.5) && !g.o.excludesCycle {
 			g.o.cycled = true

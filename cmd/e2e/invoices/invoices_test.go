@@ -116,7 +116,10 @@ func (s *site) checkInvoices(t *testing.T) {
 	must.OK(t, err)
 	rows, _ = s.seqd(t).Query(t.Context(), "SELECT key, last_value FROM sequence_keys")
 	counters, key, last := map[string]int64{}, "", int64(0)
-	_, err = pgx.ForEachRow(rows, []any{&key, &last}, func() error { counters[key] = last; return nil })
+	_, err = pgx.ForEachRow(rows, []any{&key, &last}, func() error {
+		counters[key] = last
+		return nil
+	})
 	must.OK(t, err)
 	if problems := check(invoices, s.printed, counters); len(problems) > 0 || len(invoices) != int(s.created.Load()) {
 		t.Errorf("%d of %d invoices exist, with %d problems:\n%s", len(invoices), s.created.Load(), len(problems),

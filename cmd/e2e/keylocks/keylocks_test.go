@@ -206,7 +206,10 @@ func TestConcurrentJobs(t *testing.T) {
 			if i == 0 {
 				job.expect(before, "")
 			}
-			jobs.Go(func() { <-begin; job.expect(sql, "") })
+			jobs.Go(func() {
+				<-begin
+				job.expect(sql, "")
+			})
 		}
 		close(begin)
 		jobs.Wait()

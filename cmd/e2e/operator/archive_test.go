@@ -219,7 +219,10 @@ func (w *world) restoreArchive() {
 	w.loseDisks(w.nodes...)
 	w.comeBack()
 	var id string
-	w.await("a node logs --archive-restore ID", func() bool { id = w.loggedID(w.nodes...); return id != "" })
+	w.await("a node logs --archive-restore ID", func() bool {
+		id = w.loggedID(w.nodes...)
+		return id != ""
+	})
 	if !w.short() && w.deploy() == nil {
 		w.giveUp(subject{}, "an empty node has accepted the migration")
 	}

@@ -124,7 +124,10 @@ func TestPrivileges(t *testing.T) {
 	const setup = "GRANT CREATE ON SCHEMA public TO owner;" + schema
 	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
 	to := tooltest.InPostgres(t, setup+"GRANT UPDATE ON a_id_seq TO mover")
-	t.Cleanup(func() { from.Exec("DROP OWNED BY owner, mover"); to.Exec("DROP OWNED BY owner, mover") })
+	t.Cleanup(func() {
+		from.Exec("DROP OWNED BY owner, mover")
+		to.Exec("DROP OWNED BY owner, mover")
+	})
 	args := []string{"sync", "--from", from.DSN() + " user=mover", "--to", to.DSN() + " user=mover"}
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, append(args, "--check", "--only", "a_id_seq")...), "unchecked", "public.a_id_seq", "permission denied")
 

@@ -13,7 +13,10 @@ import (
 func TestKeyedPipelineSharesCommand(t *testing.T) {
 	commands := 0
 	var outcome error
-	c := connectHooked(t, func(*session.Directory, uint64) error { commands++; return outcome })
+	c := connectHooked(t, func(*session.Directory, uint64) error {
+		commands++
+		return outcome
+	})
 	var pipeline []byte
 	for name, first := range keyedLoads(t, 0) {
 		c.ask(first, 1)
@@ -39,7 +42,10 @@ func TestKeyedPipelineSharesCommand(t *testing.T) {
 func TestRequestBatchIsOneCommit(t *testing.T) {
 	commands := 0
 	var outcome error
-	c := connectHooked(t, func(*session.Directory, uint64) error { commands++; return outcome })
+	c := connectHooked(t, func(*session.Directory, uint64) error {
+		commands++
+		return outcome
+	})
 	batch := simple(t, `SELECT 'last=' || (nextvals('s', array_agg('k'::text), array_agg(g::text)))[200] FROM generate_series(1, 200) g`)
 	outcome = sqlstate.UnknownOutcome(nil)
 	if got := c.ask(batch, 1); commands != 1 || !bytes.Contains(got, []byte("ERROR\x00C40003")) {

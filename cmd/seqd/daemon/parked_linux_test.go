@@ -43,7 +43,10 @@ func connectSocket(t *testing.T, srv *server.Server) (c *wireClient, socket net.
 	}
 	go srv.ServeConn(accepted)
 	c = &wireClient{t: t, in: make(chan []byte), out: make(chan []byte, 1), taken: make(chan struct{}, 1)}
-	t.Cleanup(func() { close(c.in); _ = socket.Close() })
+	t.Cleanup(func() {
+		close(c.in)
+		_ = socket.Close()
+	})
 	go func() {
 		for b := range c.in {
 			_, _ = socket.Write(b) // A failure shows as a missing response.

@@ -142,8 +142,14 @@ func (s Sequence) sweep(earlier, later []*Call, when interval, limit func(*Call)
 	if len(earlier) == 0 {
 		return
 	}
-	begin := func(c *Call) time.Duration { t, _ := when(c); return t }
-	end := func(c *Call) time.Duration { _, t := when(c); return t }
+	begin := func(c *Call) time.Duration {
+		t, _ := when(c)
+		return t
+	}
+	end := func(c *Call) time.Duration {
+		_, t := when(c)
+		return t
+	}
 	earlier = sorted(earlier, end)
 	var furthest *Call
 	for _, c := range sorted(later, begin) {

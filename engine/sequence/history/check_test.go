@@ -24,12 +24,30 @@ func at(t time.Duration, op Op, v int64) Call {
 
 func next(t time.Duration, v int64) Call { return at(t, Next, v) }
 
-func (c Call) to(last int64) Call  { c.Last = last; return c }
-func (c Call) epoch(n uint64) Call { c.Epoch = n; return c }
-func (c Call) session(n int) Call  { c.Session = n; return c }
-func (c Call) node(n int) Call     { c.Node = n; return c }
-func (c Call) run(n int) Call      { c.Run = n; return c }
-func (c Call) uncalled() Call      { c.Uncalled = true; return c }
+func (c Call) to(last int64) Call {
+	c.Last = last
+	return c
+}
+func (c Call) epoch(n uint64) Call {
+	c.Epoch = n
+	return c
+}
+func (c Call) session(n int) Call {
+	c.Session = n
+	return c
+}
+func (c Call) node(n int) Call {
+	c.Node = n
+	return c
+}
+func (c Call) run(n int) Call {
+	c.Run = n
+	return c
+}
+func (c Call) uncalled() Call {
+	c.Uncalled = true
+	return c
+}
 
 // expect fails unless there is exactly one violation that contains want, or none if want is empty.
 func expect(t *testing.T, name string, got Violations, want string) {

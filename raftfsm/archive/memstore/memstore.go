@@ -133,7 +133,10 @@ func (s *Store) Read(_ context.Context, _ archive.Place, first, last uint64, eac
 
 // Count implements archive.Store.
 func (s *Store) Count(ctx context.Context, at archive.Place, first, last uint64) (n uint64, err error) {
-	err = s.Read(ctx, at, first, last, func(archive.Row) error { n++; return nil })
+	err = s.Read(ctx, at, first, last, func(archive.Row) error {
+		n++
+		return nil
+	})
 	return n, err
 }
 

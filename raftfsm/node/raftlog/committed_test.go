@@ -19,7 +19,10 @@ func TestLostCommits(t *testing.T) {
 		return func(f *follower) bool { return f.install(term, end) }
 	}
 	fromOther := func(request func(*follower) bool) func(*follower) bool {
-		return func(f *follower) bool { f.leader = "other"; return request(f) }
+		return func(f *follower) bool {
+			f.leader = "other"
+			return request(f)
+		}
 	}
 	const never, inLog, always = 0, 1, 2 // The second needs an entry that a snapshot would replace.
 	for name, x := range map[string]struct {

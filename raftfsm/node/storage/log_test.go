@@ -67,8 +67,14 @@ func (f *failsOnce) Set([]byte, []byte) error {
 	return nil
 }
 
-func (f *failsOnce) StoreLogs([]*raft.Log) error      { f.writes++; return nil }
-func (f *failsOnce) DeleteRange(uint64, uint64) error { f.writes++; return nil }
+func (f *failsOnce) StoreLogs([]*raft.Log) error {
+	f.writes++
+	return nil
+}
+func (f *failsOnce) DeleteRange(uint64, uint64) error {
+	f.writes++
+	return nil
+}
 
 // TestFailedWriteIsTheLast checks that nothing is stored after a failed write, although the disk works again. Raft runs
 // on until the process exits, and would store a vote or entries of a term that the disk does not have.
@@ -87,7 +93,10 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 // hanging is a log file whose StoreLogs takes a minute.
 type hanging struct{ seams.Log }
 
-func (hanging) StoreLogs([]*raft.Log) error { time.Sleep(time.Minute); return nil }
+func (hanging) StoreLogs([]*raft.Log) error {
+	time.Sleep(time.Minute)
+	return nil
+}
 
 func TestHungWriteIsMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

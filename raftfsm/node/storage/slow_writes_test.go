@@ -74,7 +74,10 @@ type slowBody struct {
 	took time.Duration
 }
 
-func (b slowBody) StoreLogs([]*raft.Log) error { time.Sleep(b.took); return nil }
+func (b slowBody) StoreLogs([]*raft.Log) error {
+	time.Sleep(b.took)
+	return nil
+}
 
 func TestLargeAppendsAreTimedByTheirSize(t *testing.T) {
 	const ms = time.Millisecond

@@ -230,6 +230,12 @@ func TestSyncsOfIdleNode(t *testing.T) {
 	dir := t.TempDir()
 	s := opened(t, dir, 0)
 	put(t, s.Dir.file(lockFile), "") // A trace shows only the writes that change a file.
-	synctrace.Expect(t, dir, "sync raft.db", func() error { s.Disk.SyncIfIdle(0); return nil })
-	synctrace.Expect(t, dir, "~lock sync lock", func() error { s.Disk.Measure(0); return nil })
+	synctrace.Expect(t, dir, "sync raft.db", func() error {
+		s.Disk.SyncIfIdle(0)
+		return nil
+	})
+	synctrace.Expect(t, dir, "~lock sync lock", func() error {
+		s.Disk.Measure(0)
+		return nil
+	})
 }

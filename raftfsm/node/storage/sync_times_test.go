@@ -27,7 +27,10 @@ func TestSlowDisk(t *testing.T) {
 			d := InMemory("").Disk
 			for _, took := range c.syncs {
 				time.Sleep(c.pause)
-				_ = d.meter.time(c.each, func() error { time.Sleep(took); return nil })
+				_ = d.meter.time(c.each, func() error {
+					time.Sleep(took)
+					return nil
+				})
 			}
 			if got := d.SyncTimes(); got != c.want {
 				t.Errorf("%s: got %+v, want %+v", name, got, c.want)

@@ -147,7 +147,12 @@ func TestFailedTransferEndsAndAllowsAppends(t *testing.T) {
 	} {
 		withLeader(t, func(t *testing.T, l *leader) {
 			inject(l)
-			go func() { _ = l.Append(func() error { <-t.Context().Done(); return nil }) }() // This append hangs.
+			go func() {
+				_ = l.Append(func() error {
+					<-t.Context().Done()
+					return nil
+				})
+			}() // This append hangs.
 			synctest.Wait()
 
 			began := time.Now()

@@ -104,9 +104,15 @@ func TestVoteRequestsOutlastClosedConnections(t *testing.T) {
 // unreachable is a stream layer without connections.
 type unreachable struct{ closed chan struct{} }
 
-func (u unreachable) Accept() (net.Conn, error) { <-u.closed; return nil, net.ErrClosed }
-func (u unreachable) Close() error              { close(u.closed); return nil }
-func (u unreachable) Addr() net.Addr            { return &net.TCPAddr{} }
+func (u unreachable) Accept() (net.Conn, error) {
+	<-u.closed
+	return nil, net.ErrClosed
+}
+func (u unreachable) Close() error {
+	close(u.closed)
+	return nil
+}
+func (u unreachable) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (u unreachable) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	return nil, net.ErrClosed

@@ -82,7 +82,10 @@ func TestAcknowledgmentWaitsForTheLeadersDisk(t *testing.T) {
 		_, far := raft.NewInmemTransport("far")
 		near.Connect("far", far)
 		var awaited uint64
-		w := New(near, Config{AwaitDurable: func(index uint64) error { awaited = index; return io.ErrShortWrite }})
+		w := New(near, Config{AwaitDurable: func(index uint64) error {
+			awaited = index
+			return io.ErrShortWrite
+		}})
 		defer w.Close()
 		go func() {
 			rpc := <-far.Consumer()

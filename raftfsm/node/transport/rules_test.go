@@ -54,7 +54,10 @@ func (p *pair) receive(a raft.AppendEntriesRequest) error {
 // sent returns what the other node receives while send runs, or nil if it receives nothing.
 func (p *pair) sent(send func()) any {
 	done := make(chan struct{})
-	go func() { send(); close(done) }()
+	go func() {
+		send()
+		close(done)
+	}()
 	select {
 	case rpc := <-p.far.Consumer():
 		rpc.Respond(nil, errors.New("received"))

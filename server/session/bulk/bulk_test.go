@@ -125,14 +125,26 @@ type table struct {
 	isNew, closed bool
 }
 
-func (t *table) HasDefault() []bool               { return make([]bool, len(t.row)) }
-func (t *table) Set(i int, v pgtypes.Value) error { t.row[i] = v.Text(); return nil }
-func (t *table) SetDefault(i int) error           { t.row[i] = "default"; return nil }
-func (t *table) SetOmitted() error                { return nil }
-func (t *table) InsertRow() error                 { t.rows = append(t.rows, strings.Join(t.row, "|")); return nil }
-func (t *table) Insert(v []pgtypes.Value) error   { t.rows = append(t.rows, v[0].Text()); return nil }
-func (t *table) Finish() (int, error)             { return len(t.rows), nil }
-func (t *table) Close()                           { t.closed = true }
+func (t *table) HasDefault() []bool { return make([]bool, len(t.row)) }
+func (t *table) Set(i int, v pgtypes.Value) error {
+	t.row[i] = v.Text()
+	return nil
+}
+func (t *table) SetDefault(i int) error {
+	t.row[i] = "default"
+	return nil
+}
+func (t *table) SetOmitted() error { return nil }
+func (t *table) InsertRow() error {
+	t.rows = append(t.rows, strings.Join(t.row, "|"))
+	return nil
+}
+func (t *table) Insert(v []pgtypes.Value) error {
+	t.rows = append(t.rows, v[0].Text())
+	return nil
+}
+func (t *table) Finish() (int, error) { return len(t.rows), nil }
+func (t *table) Close()               { t.closed = true }
 
 func parse[T any](t *testing.T, sql string) T {
 	t.Helper()

@@ -48,18 +48,21 @@ func (s *script) Next() (row []pgtypes.Value, err error) {
 	return row, nil
 }
 
-func (s *script) SendError(e *sqlstate.Error) error { s.out = append(s.out, e.Where); return nil }
-func (s *script) Message() []byte                   { return []byte{'Q'} }
-func (s *script) InputWaiting() bool                { return len(s.in) > 0 }
-func (s *script) Err() error                        { return s.broken }
-func (s *script) Flush() error                      { return nil }
-func (s *script) Interrupted() error                { return s.interrupted }
-func (s *script) OwnSignal() error                  { return nil }
-func (s *script) TimeSlice() *budget.TimeSlice      { return nil }
-func (s *script) Budget() *budget.SessionAccount    { return nil }
-func (s *script) Style() *pgtypes.Style             { return &pgtypes.Style{} }
-func (s *script) Encoding() *charset.Encoding       { return nil }
-func (s *script) Close()                            {}
+func (s *script) SendError(e *sqlstate.Error) error {
+	s.out = append(s.out, e.Where)
+	return nil
+}
+func (s *script) Message() []byte                { return []byte{'Q'} }
+func (s *script) InputWaiting() bool             { return len(s.in) > 0 }
+func (s *script) Err() error                     { return s.broken }
+func (s *script) Flush() error                   { return nil }
+func (s *script) Interrupted() error             { return s.interrupted }
+func (s *script) OwnSignal() error               { return nil }
+func (s *script) TimeSlice() *budget.TimeSlice   { return nil }
+func (s *script) Budget() *budget.SessionAccount { return nil }
+func (s *script) Style() *pgtypes.Style          { return &pgtypes.Style{} }
+func (s *script) Encoding() *charset.Encoding    { return nil }
+func (s *script) Close()                         {}
 
 // oneColumn returns the options for one column in the text format.
 func oneColumn(t *testing.T, from bool) *copyformat.Options {

@@ -41,9 +41,12 @@ func (m *fakeMember) Locks() *locks.Set               { return &m.locks }
 func (m *fakeMember) Cancel()                         { m.ctx.Cancel(sqlstate.New(sqlstate.QueryCanceled, "canceled")) }
 func (m *fakeMember) Terminate(cause *sqlstate.Error) { m.ctx.Terminate(cause) }
 func (m *fakeMember) CheckClient()                    { m.checks.Add(1) }
-func (m *fakeMember) Trim() bool                      { m.trims.Add(1); return true }
-func (m *fakeMember) ReleaseCatalogs()                {}
-func (m *fakeMember) Usage() (Usage, bool)            { return m.usage, true }
+func (m *fakeMember) Trim() bool {
+	m.trims.Add(1)
+	return true
+}
+func (m *fakeMember) ReleaseCatalogs()     {}
+func (m *fakeMember) Usage() (Usage, bool) { return m.usage, true }
 
 func (m *fakeMember) Shed(why budget.Shortage, terminate bool) budget.Outcome {
 	return m.ctx.Shed(why.Error(), terminate)

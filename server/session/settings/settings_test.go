@@ -115,11 +115,28 @@ func TestSetFollowsTransactions(t *testing.T) {
 		do   func(s *Set)
 		want string
 	}{
-		{"SET, commit", func(s *Set) { assign(s, "a", false); s.Commit() }, "a"},
-		{"SET, abort", func(s *Set) { assign(s, "a", false); s.Abort() }, "start"},
-		{"SET LOCAL, commit", func(s *Set) { assign(s, "a", true); s.Commit() }, "start"},
-		{"SET then SET LOCAL, commit", func(s *Set) { assign(s, "a", false); assign(s, "b", true); s.Commit() }, "a"},
-		{"SET LOCAL then SET, commit", func(s *Set) { assign(s, "a", true); assign(s, "b", false); s.Commit() }, "b"},
+		{"SET, commit", func(s *Set) {
+			assign(s, "a", false)
+			s.Commit()
+		}, "a"},
+		{"SET, abort", func(s *Set) {
+			assign(s, "a", false)
+			s.Abort()
+		}, "start"},
+		{"SET LOCAL, commit", func(s *Set) {
+			assign(s, "a", true)
+			s.Commit()
+		}, "start"},
+		{"SET then SET LOCAL, commit", func(s *Set) {
+			assign(s, "a", false)
+			assign(s, "b", true)
+			s.Commit()
+		}, "a"},
+		{"SET LOCAL then SET, commit", func(s *Set) {
+			assign(s, "a", true)
+			assign(s, "b", false)
+			s.Commit()
+		}, "b"},
 		{"SET, savepoint, SET, rollback to, commit", func(s *Set) {
 			assign(s, "a", false)
 			p := s.Savepoint()
@@ -139,8 +156,16 @@ func TestSetFollowsTransactions(t *testing.T) {
 			s.RollbackTo(p)
 			s.Abort()
 		}, "start"},
-		{"RESET goes back to the start-up value", func(s *Set) { assign(s, "a", false); _ = s.Reset("application_name", false); s.Commit() }, "start"},
-		{"RESET ALL", func(s *Set) { assign(s, "a", false); s.ResetAll(); s.Commit() }, "start"},
+		{"RESET goes back to the start-up value", func(s *Set) {
+			assign(s, "a", false)
+			_ = s.Reset("application_name", false)
+			s.Commit()
+		}, "start"},
+		{"RESET ALL", func(s *Set) {
+			assign(s, "a", false)
+			s.ResetAll()
+			s.Commit()
+		}, "start"},
 	} {
 		s := New()
 		if err := s.SetBase("application_name", "start"); err != nil {

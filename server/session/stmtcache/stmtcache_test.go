@@ -25,7 +25,10 @@ func TestParse(t *testing.T) {
 	} {
 		c, misses, notices := New(), 0, 0
 		for range 2 {
-			statements, err := c.Parse(x.sql, parser.Strings{}, nil, func(string) error { misses++; return nil }, func(*sqlstate.Error) { notices++ })
+			statements, err := c.Parse(x.sql, parser.Strings{}, nil, func(string) error {
+				misses++
+				return nil
+			}, func(*sqlstate.Error) { notices++ })
 			if (err == nil) != (len(statements) == 1) {
 				t.Errorf("%.40s: %d statements, error %v", x.sql, len(statements), err)
 			}
@@ -43,7 +46,10 @@ func TestParse(t *testing.T) {
 func TestOtherLiteralsBypassTheCache(t *testing.T) {
 	c, misses, escapes := New(), 0, parser.Strings{Escapes: true}
 	for i, literals := range []parser.Strings{escapes, {}, escapes} {
-		_, err := c.Parse(`SELECT '\n'`, literals, nil, func(string) error { misses++; return nil }, nil)
+		_, err := c.Parse(`SELECT '\n'`, literals, nil, func(string) error {
+			misses++
+			return nil
+		}, nil)
 		if err != nil || misses != i+1 {
 			t.Fatalf("call %d: %d misses, error %v", i+1, misses, err)
 		}

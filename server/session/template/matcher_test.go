@@ -24,9 +24,15 @@ type client struct {
 	lookups           int
 }
 
-func (c *client) Prepared(name []byte) *entry { c.lookups++; return c.prepared[string(name)] }
-func (c *client) Planned(sql []byte) *entry   { c.lookups++; return c.planned[string(sql)] }
-func (c *client) UnnamedParse() []byte        { return parse }
+func (c *client) Prepared(name []byte) *entry {
+	c.lookups++
+	return c.prepared[string(name)]
+}
+func (c *client) Planned(sql []byte) *entry {
+	c.lookups++
+	return c.planned[string(sql)]
+}
+func (c *client) UnnamedParse() []byte { return parse }
 
 var (
 	parse    = encode(&pgproto3.Parse{Query: "SELECT nextval('s')"})

@@ -86,7 +86,10 @@ var requestRules = []struct {
 	}},
 	{"created again", want{"1", "1", "1", "1"}, func(s *session) { s.node.before = s.recreate }},
 	{"created again without privileges", want{denied, denied, denied, denied}, func(s *session) {
-		s.node.before = func() { s.recreate(); s.grant(acl.Select) }
+		s.node.before = func() {
+			s.recreate()
+			s.grant(acl.Select)
+		}
 	}},
 }
 

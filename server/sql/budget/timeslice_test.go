@@ -17,7 +17,10 @@ func TestOneCPUStaysFree(t *testing.T) {
 // Work that is known to be slow never calls Tick, so Enter must notify the session even if a slot is free.
 func TestEnterNotifiesSession(t *testing.T) {
 	notified := 0
-	ts := NewNode(1, 1, 2).NewTimeSlice(func() <-chan struct{} { notified++; return nil })
+	ts := NewNode(1, 1, 2).NewTimeSlice(func() <-chan struct{} {
+		notified++
+		return nil
+	})
 	for statements := 1; statements <= 2; statements++ {
 		ts.Begin()
 		ts.Enter()

@@ -245,7 +245,10 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 
 // compareVersions compares two versions such as 1.9 and 1.10.
 func compareVersions(a, b string) int {
-	number := func(s string) int { n, _ := strconv.Atoi(s); return n }
+	number := func(s string) int {
+		n, _ := strconv.Atoi(s)
+		return n
+	}
 	return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), func(x, y string) int { return cmp.Compare(number(x), number(y)) })
 }
 

@@ -172,7 +172,10 @@ func (s *executor) fitRanges(t *engine.Table) error {
 	db := s.Database()
 	var sequences []engine.OID
 	for tables, i := []*engine.Table{t}, 0; i < len(tables); i++ {
-		db.OwnedSequences(tables[i].OID, func(seq *engine.Sequence) bool { sequences = append(sequences, seq.OID); return true })
+		db.OwnedSequences(tables[i].OID, func(seq *engine.Sequence) bool {
+			sequences = append(sequences, seq.OID)
+			return true
+		})
 		for j := range tables[i].Columns {
 			if c := &tables[i].Columns[j]; c.Default != nil {
 				sequences = append(append(sequences, c.Default.Sequences...), s.sequenceNamedByDefault(c))

@@ -121,8 +121,14 @@ func (s *executor) moveRelation(found engine.Relation, schema *engine.Schema) er
 // eachPart calls f for the indexes and owned sequences of a table. It locks the sequences first.
 func (s *executor) eachPart(table engine.OID, f func(engine.Relation) error) error {
 	var parts []engine.Relation
-	s.Database().IndexesOf(table, func(i *engine.Index) bool { parts = append(parts, i); return true })
-	s.Database().OwnedSequences(table, func(seq *engine.Sequence) bool { parts = append(parts, seq); return true })
+	s.Database().IndexesOf(table, func(i *engine.Index) bool {
+		parts = append(parts, i)
+		return true
+	})
+	s.Database().OwnedSequences(table, func(seq *engine.Sequence) bool {
+		parts = append(parts, seq)
+		return true
+	})
 	for _, part := range parts {
 		if seq, ok := part.(*engine.Sequence); ok {
 			locked, _, err := s.LockSequence(parser.RangeVar{Name: seq.Name}, seq, engine.AccessExclusive)

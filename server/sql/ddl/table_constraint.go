@@ -351,7 +351,10 @@ func keysFit(t, target *engine.Table, c *engine.Constraint) error {
 // other tables, because a concurrent transaction may be changing their column types too.
 func (s *executor) keysStillFit(t *engine.Table) (err error) {
 	var others []engine.OID
-	s.Database().Referencing(t.OID, func(other *engine.Table) bool { others = append(others, other.OID); return true })
+	s.Database().Referencing(t.OID, func(other *engine.Table) bool {
+		others = append(others, other.OID)
+		return true
+	})
 	for _, c := range t.Constraints {
 		others = append(others, c.References)
 	}
@@ -421,7 +424,10 @@ func foreignColumns(t *engine.Table, names []string) (numbers []int16, err error
 // referred finds the index that a foreign key refers to.
 func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *engine.Constraint) error {
 	indexes := m.indexes
-	m.s.Database().IndexesOf(target.OID, func(i *engine.Index) bool { indexes = append(indexes, i); return true })
+	m.s.Database().IndexesOf(target.OID, func(i *engine.Index) bool {
+		indexes = append(indexes, i)
+		return true
+	})
 	for _, i := range indexes {
 		if i.Table != target.OID || !i.Unique || i.Predicate != "" {
 			continue

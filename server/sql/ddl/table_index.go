@@ -228,7 +228,10 @@ func (s *executor) setTablePersistence(found engine.Relation, before *engine.Tab
 			s.warnUnloggedReference(next, target)
 		}
 	}
-	s.Database().Referencing(t.OID, func(other *engine.Table) bool { s.warnUnloggedReference(other, next); return true })
+	s.Database().Referencing(t.OID, func(other *engine.Table) bool {
+		s.warnUnloggedReference(other, next)
+		return true
+	})
 	return s.eachPart(t.OID, func(part engine.Relation) error {
 		seq, ok := part.(*engine.Sequence)
 		if !ok || ownedByNewColumn(seq, before) {

@@ -45,8 +45,14 @@ func (s *statement) explain(t *testing.T, sql string) (out string, err error) {
 	synctest.Test(t, func(*testing.T) {
 		var lines []string
 		lines, err = Run(parsed.Stmts[0].Stmt.(*parser.ExplainStmt),
-			func(bool) (*query.PlanNode, error) { time.Sleep(2 * time.Millisecond); return s.node, nil },
-			func() (query.Rows, error) { s.started = true; return s, nil })
+			func(bool) (*query.PlanNode, error) {
+				time.Sleep(2 * time.Millisecond)
+				return s.node, nil
+			},
+			func() (query.Rows, error) {
+				s.started = true
+				return s, nil
+			})
 		out = strings.Join(lines, "\n")
 	})
 	return out, err

@@ -151,4 +151,7 @@ func castJSONB(typ pgtypes.OID) scalar.MeteredFunc {
 	}
 }
 
-func pgName(typ pgtypes.OID) string { t, _ := pgtypes.TypeByOID(typ); return t.Name }
+func pgName(typ pgtypes.OID) string {
+	t, _ := pgtypes.TypeByOID(typ)
+	return t.Name
+}

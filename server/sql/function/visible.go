@@ -9,10 +9,13 @@ import (
 
 func init() {
 	register(map[string]Func{
-		"pg_table_is_visible":          tableIsVisible,
-		"pg_type_is_visible":           visible(typeIsVisible),
-		"pg_function_is_visible":       visible(functionIsVisible),
-		"pg_operator_is_visible":       visible(func(_ Session, oid uint32) (bool, bool) { _, ok := builtin.OperatorByOID(oid); return ok, ok }),
+		"pg_table_is_visible":    tableIsVisible,
+		"pg_type_is_visible":     visible(typeIsVisible),
+		"pg_function_is_visible": visible(functionIsVisible),
+		"pg_operator_is_visible": visible(func(_ Session, oid uint32) (bool, bool) {
+			_, ok := builtin.OperatorByOID(oid)
+			return ok, ok
+		}),
 		"pg_opclass_is_visible":        visible(opClassIn("pg_opclass")),
 		"pg_opfamily_is_visible":       visible(opClassIn("pg_opfamily")),
 		"pg_collation_is_visible":      visible(recordedIn("pg_collation")),

@@ -179,7 +179,10 @@ func (q *query) deferTargets() {
 	}
 	// PostgreSQL does not see the volatile calls in a subquery. It defers a subquery only for its cost, and only if
 	// there is a LIMIT or another reason to defer targets.
-	volatileCall := func(e expr) bool { c, ok := e.(*callExpr); return ok && c.Fn.Volatility == 'v' }
+	volatileCall := func(e expr) bool {
+		c, ok := e.(*callExpr)
+		return ok && c.Fn.Volatility == 'v'
+	}
 	late, worthwhile := make([]bool, len(q.targets)), false
 	for i, e := range q.targets {
 		late[i] = !early(i) && (isVolatile(e) || setsWait && returnsSet(e))

@@ -36,7 +36,10 @@ func (a *analyzer) nestedDefinition(x parser.Expr) (e expr, err error) {
 	}
 	a.definitionDepth++
 	defer func() { a.definitionDepth-- }()
-	err = a.asCatalog(func() (err error) { e, err = (&scope{level: &level{}, a: a}).expr(x); return err })
+	err = a.asCatalog(func() (err error) {
+		e, err = (&scope{level: &level{}, a: a}).expr(x)
+		return err
+	})
 	return e, err
 }
 

@@ -102,7 +102,10 @@ func noVariables(e expr, clause string) error {
 	return nil
 }
 
-func isColumn(e expr) bool { _, ok := e.(*columnExpr); return ok }
+func isColumn(e expr) bool {
+	_, ok := e.(*columnExpr)
+	return ok
+}
 
 // innermost returns the level of the nearest query that the expressions refer to, or 0 if they refer to none.
 func innermost(list []expr) int {

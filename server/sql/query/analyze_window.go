@@ -70,7 +70,10 @@ func (w *windowSpec) sameOrder(o *windowSpec) bool {
 }
 
 func hasWindow(e expr) bool {
-	return anyExpr(e, func(e expr) bool { _, ok := e.(*windowExpr); return ok })
+	return anyExpr(e, func(e expr) bool {
+		_, ok := e.(*windowExpr)
+		return ok
+	})
 }
 
 // windowFunction analyzes a call with OVER (transformWindowFuncCall).

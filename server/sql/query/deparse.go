@@ -218,7 +218,10 @@ func (d *deparser) expr(e expr, implicit bool) {
 	case *boolExpr:
 		d.boolean(n)
 	case *notExpr:
-		d.wrapped(func() { d.put("NOT "); d.operand(n.arg, false, n) })
+		d.wrapped(func() {
+			d.put("NOT ")
+			d.operand(n.arg, false, n)
+		})
 	case *nullTestExpr:
 		d.unknown = d.unknown || n.row && d.view == nil && !d.inTrigger
 		d.wrapped(func() {

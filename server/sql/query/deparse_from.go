@@ -241,7 +241,10 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 	}
 	columns := append(item.left.columns, item.right.columns...) // A chain of joins shares one array.
 	if using != nil {
-		others := slices.DeleteFunc(slices.Clone(columns), func(c *writtenColumn) bool { w.step(); return slices.Contains(using, c.then) })
+		others := slices.DeleteFunc(slices.Clone(columns), func(c *writtenColumn) bool {
+			w.step()
+			return slices.Contains(using, c.then)
+		})
 		columns = slices.Concat(item.using, others)
 	}
 	if n.Alias == nil {

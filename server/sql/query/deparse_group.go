@@ -12,7 +12,10 @@ import (
 // order written, followed by a key for each column that a primary key determines.
 func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 	written := groupLeaves(nil, stmt.GroupBy)
-	plain := !slices.ContainsFunc(stmt.GroupBy, func(x parser.Expr) bool { _, ok := x.(*parser.GroupingSet); return ok })
+	plain := !slices.ContainsFunc(stmt.GroupBy, func(x parser.Expr) bool {
+		_, ok := x.(*parser.GroupingSet)
+		return ok
+	})
 	w.putIf(stmt.GroupByAll, "DISTINCT ")
 	switch {
 	case plain:

@@ -46,7 +46,10 @@ func (d *deparser) simple(e, parent expr) bool {
 	return false
 }
 
-func negates(parent expr) bool { _, ok := parent.(*notExpr); return ok }
+func negates(parent expr) bool {
+	_, ok := parent.(*notExpr)
+	return ok
+}
 
 // separates reports whether a node already delimits its operands with keywords or parentheses.
 func separates(parent expr) bool {

@@ -127,7 +127,10 @@ func (a *analyzer) unfolded(text string, t *engine.Table, levelOf func(*heapRela
 		l = levelOf(newHeapRelation(a.s.Database(), t))
 	}
 	a.stored = true
-	err = a.asCatalog(func() (err error) { e, err = (&scope{level: l, a: a, kind: kindCheck}).expr(x); return err })
+	err = a.asCatalog(func() (err error) {
+		e, err = (&scope{level: l, a: a, kind: kindCheck}).expr(x)
+		return err
+	})
 	return x, e, err
 }
 

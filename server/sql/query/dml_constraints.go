@@ -73,7 +73,10 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 // analyzeIndexes analyzes the indexes whose keys are computed when a row is written.
 func (g *guard) analyzeIndexes(a *analyzer) error {
 	var all []*engine.Index
-	a.s.Database().IndexesOf(g.rel.t.OID, func(i *engine.Index) bool { all = append(all, i); return true })
+	a.s.Database().IndexesOf(g.rel.t.OID, func(i *engine.Index) bool {
+		all = append(all, i)
+		return true
+	})
 	withFunctions := slices.ContainsFunc(all, CallsFunction)
 	for _, i := range all {
 		k, err := a.keyOf(g.rel, i)

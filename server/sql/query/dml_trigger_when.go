@@ -52,7 +52,10 @@ func (a *analyzer) storedCondition(rel *heapRelation, text string) (e expr, err 
 	}
 	defer func(before bool) { a.stored = before }(a.stored)
 	a.stored = true
-	err = a.asCatalog(func() error { e, err = a.triggerCondition(rel, x); return err })
+	err = a.asCatalog(func() error {
+		e, err = a.triggerCondition(rel, x)
+		return err
+	})
 	return e, err
 }
 

@@ -244,7 +244,10 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 		}
 	}
 	for name, work := range map[string]func() error{
-		"encoding":       func() error { _, err := tuple.Encode(p, types, []value{array}); return err },
+		"encoding": func() error {
+			_, err := tuple.Encode(p, types, []value{array})
+			return err
+		},
 		"decoding":       func() error { return tuple.Decode(p, stored, types, make([]value, 1)) },
 		"bytea key":      key(pgtypes.Bytea, text, appendAscending),
 		"citext key":     key(pgtypes.Citext, text, appendAscending),
@@ -314,11 +317,26 @@ func TestEveryTypeIsBounded(t *testing.T) {
 	for typ, list := range large.byType {
 		for _, x := range list {
 			name, binary := typeName(typ)+" "+x.name, []byte(nil)
-			p.check(t, "output of "+name, func() error { p.style.TextOf(typ, x.v); return nil })
-			p.check(t, "key of "+name, func() error { pgtypes.AppendKeyMetered(p.Meter(), nil, typ, x.v); return nil })
-			p.check(t, "order of "+name, func() error { pgtypes.CompareMetered(p.Meter(), typ, x.v, list[0].v); return nil })
-			p.check(t, "binary output of "+name, func() (err error) { binary, err = p.style.AppendBinary(nil, nil, typ, x.v); return err })
-			p.check(t, "binary input of "+name, func() error { _, err := p.style.ParseBinary(nil, typ, binary); return err })
+			p.check(t, "output of "+name, func() error {
+				p.style.TextOf(typ, x.v)
+				return nil
+			})
+			p.check(t, "key of "+name, func() error {
+				pgtypes.AppendKeyMetered(p.Meter(), nil, typ, x.v)
+				return nil
+			})
+			p.check(t, "order of "+name, func() error {
+				pgtypes.CompareMetered(p.Meter(), typ, x.v, list[0].v)
+				return nil
+			})
+			p.check(t, "binary output of "+name, func() (err error) {
+				binary, err = p.style.AppendBinary(nil, nil, typ, x.v)
+				return err
+			})
+			p.check(t, "binary input of "+name, func() error {
+				_, err := p.style.ParseBinary(nil, typ, binary)
+				return err
+			})
 		}
 	}
 }

@@ -388,7 +388,10 @@ func (r *rows) Next() ([]pgtypes.Value, error) {
 		return nil, err
 	}
 	var row []value
-	err := catchOpaque(func() (err error) { row, err = r.it.next(); return err })
+	err := catchOpaque(func() (err error) {
+		row, err = r.it.next()
+		return err
+	})
 	if row == nil || err != nil {
 		r.Close()
 		return nil, err

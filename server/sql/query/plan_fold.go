@@ -81,7 +81,10 @@ func (f *constFolder) expr(e *expr) {
 	}
 }
 
-func isConst(e expr) bool { _, ok := e.(*constExpr); return ok }
+func isConst(e expr) bool {
+	_, ok := e.(*constExpr)
+	return ok
+}
 
 // foldable reports whether a node is immutable and all its inputs are constants.
 func (f *constFolder) foldable(e expr) bool {
@@ -158,7 +161,10 @@ func (f *constFolder) replace(e *expr) {
 	*r = execution{Session: f.a.s, cells: r.cells, stack: r.stack[:0], memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
 	defer r.memory.Close()
 	var v value
-	err := catchOpaque(func() (err error) { v, err = (*e).eval(f.frame); return err })
+	err := catchOpaque(func() (err error) {
+		v, err = (*e).eval(f.frame)
+		return err
+	})
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		return // The value is too large to store in a plan, so compute it at run time.
 	}

@@ -102,5 +102,8 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 
 // runsSubquery reports whether a condition runs a subquery each time that it is evaluated.
 func runsSubquery(c expr) bool {
-	return anyExpr(c, func(e expr) bool { n, ok := e.(*sublinkExpr); return ok && n.correlated })
+	return anyExpr(c, func(e expr) bool {
+		n, ok := e.(*sublinkExpr)
+		return ok && n.correlated
+	})
 }

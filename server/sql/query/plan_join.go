@@ -250,7 +250,10 @@ func joinWithOuterRow(planned source) source {
 	return j
 }
 
-func isBareColumn(e expr) bool { _, ok := bareColumn(e); return ok }
+func isBareColumn(e expr) bool {
+	_, ok := bareColumn(e)
+	return ok
+}
 
 // repeatable reports whether a source may be read more than once, because it calls no volatile function.
 func repeatable(src source) bool {

@@ -52,7 +52,10 @@ func TestPlanningGrowth(t *testing.T) {
 		},
 	} {
 		f := newFakeSession()
-		work := func(n int) int { sql := statement(n); return allocations(func() { analyze(t, f, sql) }) }
+		work := func(n int) int {
+			sql := statement(n)
+			return allocations(func() { analyze(t, f, sql) })
+		}
 		work(1)
 		if few, many := work(50), work(200); many > 6*few {
 			t.Errorf("%s: %d allocations for 50 parts, %d for 200", name, few, many)

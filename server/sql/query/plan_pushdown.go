@@ -37,7 +37,10 @@ func (q *query) arms() int {
 
 // nodeCount returns the number of nodes in an expression, without those of its subqueries.
 func nodeCount(e expr) (n int) {
-	anyExpr(e, func(expr) bool { n++; return false })
+	anyExpr(e, func(expr) bool {
+		n++
+		return false
+	})
 	return n
 }
 

@@ -213,7 +213,10 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 	f, bytes := &frame{execution: r}, budget.RowBytes(r.args)
 	for _, e := range p.derived {
 		var v value
-		err := catchOpaque(func() (err error) { v, err = e.eval(f); return err })
+		err := catchOpaque(func() (err error) {
+			v, err = e.eval(f)
+			return err
+		})
 		bytes += v.Size()
 		if err != nil || bytes > maxBoundBytes {
 			return nil

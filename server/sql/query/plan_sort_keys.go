@@ -9,7 +9,10 @@ func (s *scope) reserveSortKeys(q *query) {
 	if q.late == nil {
 		return
 	}
-	subquery := func(e expr) bool { _, ok := e.(*sublinkExpr); return ok }
+	subquery := func(e expr) bool {
+		_, ok := e.(*sublinkExpr)
+		return ok
+	}
 	for i, compared := range q.compared() {
 		if e := q.targets[i]; compared && isVolatile(e) && !returnsSet(e) && !anyExpr(e, subquery) {
 			q.shared = append(q.shared, sharedKey{i, s.newSlots(1)})

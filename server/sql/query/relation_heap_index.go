@@ -274,7 +274,10 @@ func (k *indexKey) computed(f *frame, row engine.Row) (key []byte, err error) {
 	}
 	var out bool
 	// A panic must not reach borrow, which has to discard a partly updated tree.
-	err = catchOpaque(func() error { key, _, out, err = k.of(f); return err })
+	err = catchOpaque(func() error {
+		key, _, out, err = k.of(f)
+		return err
+	})
 	if k.mayFail && (err != nil && !dependsOnLoad(err) || len(key) > longestComputedKey) {
 		return []byte(tagFailed), nil
 	}

@@ -98,7 +98,10 @@ const computedTag = "computed"
 // hasComputedKeys reports whether the index has the key of a row without a stored key.
 func (t *tableIndex) hasComputedKeys() (has bool) {
 	tree := t.tree
-	tree.Ascend(computedTag, func(entry string) bool { has = strings.HasPrefix(entry, computedTag); return false })
+	tree.Ascend(computedTag, func(entry string) bool {
+		has = strings.HasPrefix(entry, computedTag)
+		return false
+	})
 	return has
 }
 
@@ -131,7 +134,10 @@ func (x *storedKeys) compute(row engine.Row) (_ []byte, err error) {
 		return nil, err
 	}
 	var key rowKey
-	err = catchOpaque(func() (err error) { key, err = x.key.ofRow(x.f); return err })
+	err = catchOpaque(func() (err error) {
+		key, err = x.key.ofRow(x.f)
+		return err
+	})
 	return key.bytes, err
 }
 
@@ -139,7 +145,10 @@ func (x *storedKeys) remove(row engine.Row, inherited bool) error {
 	key, stored := x.key.storedIn(row)
 	if !stored {
 		prefix, extra := computedPrefix(row.Number), ""
-		x.tree.Ascend(prefix, func(entry string) bool { extra = entry; return false })
+		x.tree.Ascend(prefix, func(entry string) bool {
+			extra = entry
+			return false
+		})
 		if text, ok := strings.CutPrefix(extra, prefix); ok {
 			key = []byte(text)
 			x.delete(extra, inherited)

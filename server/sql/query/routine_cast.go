@@ -96,7 +96,10 @@ func (t *Types) evaluate(e expr, cells int, arg value) (v value, err error) {
 	room.execution = execution{Session: t.s, args: room.values[:1:1], stack: room.values[1:1], cells: make([]value, cells),
 		memory: &room.memory, timeSlice: t.s.TimeSlice(), castDepth: t.depth + 1}
 	room.frame.execution = &room.execution
-	err = catchOpaque(func() (err error) { v, err = e.eval(&room.frame); return err })
+	err = catchOpaque(func() (err error) {
+		v, err = e.eval(&room.frame)
+		return err
+	})
 	return v, err
 }
 

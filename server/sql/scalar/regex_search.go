@@ -155,7 +155,10 @@ func (x *matcher) search(from int, any bool) (start, end int) {
 		return -1, 0
 	}
 	longest := !any && x.tree.traits&shorter == 0
-	x.endsByTable(x.tree.entry, 0, start, len(x.text), func(e int) bool { end = e; return longest })
+	x.endsByTable(x.tree.entry, 0, start, len(x.text), func(e int) bool {
+		end = e
+		return longest
+	})
 	switch {
 	case end >= 0:
 		return start, end
@@ -209,7 +212,10 @@ func (x *matcher) ends(entry, exit int32, from, limit int, yield func(end int) b
 
 // spans reports whether the instructions from entry to exit match exactly the text between two positions.
 func (x *matcher) spans(entry, exit int32, from, to int) (ok bool) {
-	x.ends(entry, exit, from, to, func(end int) bool { ok = end == to; return true })
+	x.ends(entry, exit, from, to, func(end int) bool {
+		ok = end == to
+		return true
+	})
 	return ok
 }
 
@@ -246,7 +252,10 @@ func (x *matcher) dissect(n *regexNode, from, to int) {
 func (x *matcher) split(part *regexNode, exit int32, from, to int) int {
 	defer x.m.Release(x.m.Mark())
 	ends := make([]int, 0, 32)
-	x.ends(part.entry, part.exit, from, to, func(end int) bool { ends = meter.Append(x.m, ends, end); return true })
+	x.ends(part.entry, part.exit, from, to, func(end int) bool {
+		ends = meter.Append(x.m, ends, end)
+		return true
+	})
 	if part.traits&shorter == 0 {
 		slices.Reverse(ends)
 	}

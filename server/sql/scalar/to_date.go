@@ -99,7 +99,10 @@ var numberFields = map[string]numberField{
 	"W":     {func(f *readFields) *int64 { return &f.weekOfMonth }, 1, gregorian},
 	"J":     {func(f *readFields) *int64 { return &f.julian }, 1, anyConvention},
 	// A quarter is ignored, because it does not identify a day.
-	"Q": {func(f *readFields) *int64 { f.ignored = 0; return &f.ignored }, 1, anyConvention},
+	"Q": {func(f *readFields) *int64 {
+		f.ignored = 0
+		return &f.ignored
+	}, 1, anyConvention},
 }
 
 func invalidTime(format string, args ...any) *sqlstate.Error {

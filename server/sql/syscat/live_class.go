@@ -126,7 +126,10 @@ const heapAM = 2 // the access method of tables
 func tableClass(env Env, row []value, t *engine.Table) {
 	c := class{oid: t.OID, schema: t.Schema, owner: t.Owner, rowType: RowType(t.OID), name: t.Name, am: heapAM, tuples: -1, persistence: t.Persistence,
 		kind: 'r', columns: len(t.Columns), identity: 'd', frozen: 717, multi: 1, acl: ACL(env.Catalog(), t.ACL)}
-	env.Database().IndexesOf(t.OID, func(*engine.Index) bool { c.hasIndex = true; return false })
+	env.Database().IndexesOf(t.OID, func(*engine.Index) bool {
+		c.hasIndex = true
+		return false
+	})
 	c.hasTriggers = hasTriggers(env.Database(), t)
 	for i := range t.Constraints {
 		if t.Constraints[i].Kind == engine.ConstraintCheck {

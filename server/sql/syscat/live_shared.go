@@ -201,16 +201,37 @@ func sharedDependRows(env Env) Rows {
 		})
 	}
 	db := env.Database()
-	db.Schemas(func(s *engine.Schema) bool { add(db.OID, namespaceCatalog, s.OID, s.Owner, s.ACL); return true })
-	db.Sequences(func(s *engine.Sequence) bool { add(db.OID, classCatalog, s.OID, s.Owner, s.ACL); return true })
-	db.Tables(func(t *engine.Table) bool { add(db.OID, classCatalog, t.OID, t.Owner, t.ACL); return true })
-	db.Types(func(t *engine.Type) bool { add(db.OID, typeCatalog, t.OID, t.Owner, t.ACL); return true })
-	db.Functions(func(f *engine.Function) bool { add(db.OID, procCatalog, f.OID, f.Owner, f.ACL); return true })
+	db.Schemas(func(s *engine.Schema) bool {
+		add(db.OID, namespaceCatalog, s.OID, s.Owner, s.ACL)
+		return true
+	})
+	db.Sequences(func(s *engine.Sequence) bool {
+		add(db.OID, classCatalog, s.OID, s.Owner, s.ACL)
+		return true
+	})
+	db.Tables(func(t *engine.Table) bool {
+		add(db.OID, classCatalog, t.OID, t.Owner, t.ACL)
+		return true
+	})
+	db.Types(func(t *engine.Type) bool {
+		add(db.OID, typeCatalog, t.OID, t.Owner, t.ACL)
+		return true
+	})
+	db.Functions(func(f *engine.Function) bool {
+		add(db.OID, procCatalog, f.OID, f.Owner, f.ACL)
+		return true
+	})
 	db.DefaultACLs(func(d *engine.DefaultACL) bool {
 		add(db.OID, engine.OID(engine.ClassDefaultACL), d.OID, d.Role, d.ACL)
 		return true
 	})
-	db.Extensions(func(x *engine.Extension) bool { add(db.OID, extensionCatalog, x.OID, x.Owner, nil); return true })
-	env.Catalog().Databases(func(d *engine.Database) bool { add(0, databaseCatalog, d.OID, d.Owner, d.ACL); return true })
+	db.Extensions(func(x *engine.Extension) bool {
+		add(db.OID, extensionCatalog, x.OID, x.Owner, nil)
+		return true
+	})
+	env.Catalog().Databases(func(d *engine.Database) bool {
+		add(0, databaseCatalog, d.OID, d.Owner, d.ACL)
+		return true
+	})
 	return each(rows, fillRow)
 }

@@ -137,7 +137,10 @@ func (db *Database) Write(sql string) (stop func()) {
 			}
 		}
 	})
-	stop = func() { stopped.Store(true); done.Wait() }
+	stop = func() {
+		stopped.Store(true)
+		done.Wait()
+	}
 	db.T.Cleanup(stop)
 	return stop
 }

@@ -181,7 +181,10 @@ func TestMetricsAreWellNamed(t *testing.T) {
 // if there are many.
 func TestReadinessLeavesSequencesAlone(t *testing.T) {
 	asked := 0
-	state := State{Leads: true, Sequences: func() ([]Sequence, int) { asked++; return nil, 0 }}
+	state := State{Leads: true, Sequences: func() ([]Sequence, int) {
+		asked++
+		return nil, 0
+	}}
 	s := New(Config{State: func() State { return state }, Logger: slog.New(slog.DiscardHandler)})
 	for want, path := range []string{"/readyz", "/metrics"} {
 		w := httptest.NewRecorder()

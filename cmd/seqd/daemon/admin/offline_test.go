@@ -63,7 +63,10 @@ func TestOfflineReadiness(t *testing.T) {
 
 // TestReadyNodeSkipsOfflineSequences checks that probing a ready node does not list the offline sequences.
 func TestReadyNodeSkipsOfflineSequences(t *testing.T) {
-	request(State{Leads: true, Offline: func() Offline { t.Error("listed the sequences"); return Offline{} }}, "/readyz?offline")
+	request(State{Leads: true, Offline: func() Offline {
+		t.Error("listed the sequences")
+		return Offline{}
+	}}, "/readyz?offline")
 }
 
 var offlineSample = regexp.MustCompile(`(?m)^seqd_(sequence_)?offline_.*$`)

@@ -55,7 +55,10 @@ func (m *keyModel) load(r record) {
 func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int64, err error) {
 	c := &comparison{Findings: &Findings{}, params: m.params, gaps: FillGaps}
 	if !check {
-		c.load = func(r record) error { loads = append(loads, r); return nil }
+		c.load = func(r record) error {
+			loads = append(loads, r)
+			return nil
+		}
 	}
 	for _, r := range slices.SortedFunc(slices.Values(records), keyedQueries{params: m.params}.compare) {
 		err = errors.Join(err, c.startKey(r, m.last))

@@ -87,7 +87,10 @@ func checkRows(ctx context.Context, inspections map[*database]*inspection, membe
 		if len(resume) == 0 || n == rowSearches {
 			break
 		}
-		maps.DeleteFunc(found, func(m *member, _ pginspect.Rows) bool { _, again := resume[m]; return again })
+		maps.DeleteFunc(found, func(m *member, _ pginspect.Rows) bool {
+			_, again := resume[m]
+			return again
+		})
 		read(slices.Collect(maps.Keys(resume)), func(m *member) (int64, bool) { return resume[m], false })
 	}
 	for m, rows := range found {

@@ -210,7 +210,10 @@ func (db *database) readBlockers(ctx context.Context) (all map[uint32][]pgclient
 	ctx, cancel := db.whileAlive(ctx, readTimeout)
 	defer cancel()
 	t := db.target
-	_ = t.use(ctx, func(conn *pgclient.Conn) (err error) { all, err = conn.Blockers(ctx); return err })
+	_ = t.use(ctx, func(conn *pgclient.Conn) (err error) {
+		all, err = conn.Blockers(ctx)
+		return err
+	})
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	seen := map[string]time.Time{}

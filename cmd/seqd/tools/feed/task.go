@@ -134,7 +134,10 @@ func (t *target) accept(r *reading) {
 func (db *database) whileAlive(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	stop := context.AfterFunc(db.alive, cancel)
-	return ctx, func() { stop(); cancel() }
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // task checks some members and gives them their blocks. Its results are valid when done is closed.

@@ -109,7 +109,10 @@ func (c *Conn) Each(ctx context.Context, sql pgsql.Text, into []any, row func(),
 
 func each(rows pgx.Rows, err error, into []any, row func()) error {
 	if err == nil {
-		_, err = pgx.ForEachRow(rows, into, func() error { row(); return nil })
+		_, err = pgx.ForEachRow(rows, into, func() error {
+			row()
+			return nil
+		})
 	}
 	return err
 }

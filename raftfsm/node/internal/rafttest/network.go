@@ -91,7 +91,10 @@ func (h *Host) Listen(string) (net.Listener, error) { return h, nil }
 func (h *Host) Addr() net.Addr { return &net.UnixAddr{Name: h.name} }
 
 // Close implements net.Listener.
-func (h *Host) Close() error { close(h.closed); return nil }
+func (h *Host) Close() error {
+	close(h.closed)
+	return nil
+}
 
 // Accept implements net.Listener.
 func (h *Host) Accept() (net.Conn, error) {

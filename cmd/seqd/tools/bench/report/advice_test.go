@@ -100,7 +100,10 @@ func TestAdvice(t *testing.T) {
 		{"noise", noise(1.3), "Inconclusive", []string{"too noisy", "About 44 rounds", "--time-limit 4m"}},
 		{"heavy noise", noise(3), "Inconclusive", []string{"too noisy", "Stop other work"}},
 		{"few rounds", keep(func(s result.Sample) bool { return s.Round <= 5 }), "Inconclusive", []string{"5 completed", "About 15 rounds"}},
-		{"fixed rounds", func(r *result.Run) { noise(1.3)(r); r.Command = []string{"--rounds=22"} }, "Inconclusive", []string{"Omit --rounds"}},
+		{"fixed rounds", func(r *result.Run) {
+			noise(1.3)(r)
+			r.Command = []string{"--rounds=22"}
+		}, "Inconclusive", []string{"Omit --rounds"}},
 		{"interrupted", func(r *result.Run) { r.Samples, r.Interrupted = nil, true }, "Inconclusive", []string{"let it finish"}},
 		{"one size", func(r *result.Run) {
 			keep(func(s result.Sample) bool { return s.Point == 0 })(r)

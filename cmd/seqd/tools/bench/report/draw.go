@@ -34,7 +34,10 @@ var (
 	thresholdLine = draw.LineStyle{Color: muted.light, Width: 1, Dashes: []vg.Length{1.5, 3}}
 )
 
-func bold(f font.Font) font.Font { f.Weight = 3; return f }
+func bold(f font.Font) font.Font {
+	f.Weight = 3
+	return f
+}
 
 func style(f font.Font, size vg.Length, c color.Color) text.Style {
 	return text.Style{Color: c, Font: font.From(f, size), Handler: plot.DefaultTextHandler}
