@@ -71,7 +71,7 @@ func (a Access) IsAdmin(member, role OID) bool {
 	}
 	admin := false
 	a.closure(member, func(m *Membership, _ *Role) bool {
-		admin = admin || m.Role == role && m.Admin
+		admin = admin || (m.Role == role && m.Admin)
 		return true
 	})
 	return admin
@@ -128,7 +128,7 @@ func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.P
 // because the owner's default privileges are those of PostgreSQL 15 and do not list it.
 func (a Access) maintains(role, owner OID) bool {
 	all, ok := a.Catalog.Role(PgMaintain)
-	return a.Owns(role, owner) || ok && a.Inherits(role, all.OID)
+	return a.Owns(role, owner) || (ok && a.Inherits(role, all.OID))
 }
 
 // Everywhere returns the privileges that role holds on every object of the given kind. Such privileges come from

@@ -38,7 +38,7 @@ func History(runs []AllocationRecord) (list []AllocationRecord) {
 	slices.SortStableFunc(runs, func(a, b AllocationRecord) int { return cmp.Compare(a.From, b.From) })
 	recorded := slices.ContainsFunc(runs, func(r AllocationRecord) bool { return r.Taker != Taker{} })
 	for i, r := range runs {
-		if recorded && r.Fate.uncertain() || slices.ContainsFunc(runs[:i], r.repeats) {
+		if (recorded && r.Fate.uncertain()) || slices.ContainsFunc(runs[:i], r.repeats) {
 			continue
 		}
 		if at := r.discards(list); at >= 0 {
@@ -67,14 +67,14 @@ func (r AllocationRecord) repeats(earlier AllocationRecord) bool {
 	if r.Taker != earlier.Taker || r.Fate != earlier.Fate {
 		return false
 	}
-	return r.From == earlier.From || r.Until == earlier.Until || r.Taker.PID != 0 && r.From <= earlier.Until
+	return r.From == earlier.From || r.Until == earlier.Until || (r.Taker.PID != 0 && r.From <= earlier.Until)
 }
 
 // discards returns the index of the record in list that r supersedes, or -1 if there is none. Values in a session's
 // cache can be recorded twice: first as allocated, and again as skipped if the session discards them. If r is a
 // record of the second kind, it supersedes the same session's record of the first kind.
 func (r AllocationRecord) discards(list []AllocationRecord) int {
-	if r.Taker.Node == "" || r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval) {
+	if r.Taker.Node == "" || (r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval)) {
 		return -1
 	}
 	for i, x := range slices.Backward(list) {

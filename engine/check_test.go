@@ -179,7 +179,7 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 			happen(s)
 			err := s.apply(WithChecks(tx.Commit())).Err
 			refused, kept := name != "nothing" && also == "", name != "nothing" && (also == "" || also == "create it again")
-			if (err != nil) != refused || refused && err.Code != sqlstate.DependentObjectsStillExist || s.Counters(idA).IsZero() == kept {
+			if (err != nil) != refused || (refused && err.Code != sqlstate.DependentObjectsStillExist) || s.Counters(idA).IsZero() == kept {
 				t.Errorf("%s, %q: the commit returned %v, and the keys are %+v", name, also, err, s.Counters(idA))
 			}
 		}
@@ -211,7 +211,7 @@ func TestConvertOffset(t *testing.T) {
 		first := func(p sequence.Params, offset uint64) int64 { return sign * (p.Start + int64(offset)*p.Increment) }
 		from, to, offset := params(), params(), 1+random.Uint64N(50)
 		got := ConvertOffset(offset, from, to)
-		if got == 0 || first(to, got) < first(from, offset) || got > 1 && first(to, got-1) >= first(from, offset) {
+		if got == 0 || first(to, got) < first(from, offset) || (got > 1 && first(to, got-1) >= first(from, offset)) {
 			t.Fatalf("the offset %d of %+v becomes %d with %+v", offset, from, got, to)
 		}
 	}

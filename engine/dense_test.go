@@ -105,7 +105,7 @@ func TestNamesAreInOrder(t *testing.T) {
 				d.relationNames.put(d.RelationByOID, r)
 				twin[key] = r
 			}
-			if found, ok := d.Relation(r.Schema, r.Name); ok != (twin[key] != nil) || ok && found != twin[key] {
+			if found, ok := d.Relation(r.Schema, r.Name); ok != (twin[key] != nil) || (ok && found != twin[key]) {
 				t.Fatalf("%s: %v is %v, not %v", way, r, found, twin[key])
 			}
 			if i%500 == 499 {

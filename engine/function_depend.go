@@ -11,7 +11,7 @@ func FunctionMark(oid OID) string { return "\x03" + strconv.FormatUint(uint64(oi
 
 // IsFunctionOID reports whether the OID in a mark can only be that of a user-defined function.
 func IsFunctionOID(oid OID) bool {
-	return oid >= FirstNormalObjectID && oid <= MaxFunctionOID || IsTemporary(oid)
+	return (oid >= FirstNormalObjectID && oid <= MaxFunctionOID) || IsTemporary(oid)
 }
 
 // MaxFunctionOID is the highest OID of a permanent function.

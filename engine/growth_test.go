@@ -62,7 +62,7 @@ func TestSavepointsRestoreEachTable(t *testing.T) {
 			now[table] = max(now[table], 1) + 1
 		}
 		for table, want := range now {
-			if r := tx.rows[OID(table*50+1)]; (r == nil) != (want == 0) || r != nil && r.now.Len() != want-1 {
+			if r := tx.rows[OID(table*50+1)]; (r == nil) != (want == 0) || (r != nil && r.now.Len() != want-1) {
 				t.Fatalf("step %d: table %d is %+v, want state %d", step, table, r, want)
 			}
 		}

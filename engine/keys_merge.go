@@ -69,7 +69,7 @@ func changesKeysExtension(c *Commit) bool {
 // Covers reports whether the keyed calls on a sequence must be applied after the command that k describes.
 func (k *KeyScope) Covers(id SequenceID) bool {
 	return k.all || k.sequences[id] || id.Database == k.databases[0] || id.Database == k.databases[1] ||
-		id.Database == k.database && k.writes[id.Sequence] != nil
+		(id.Database == k.database && k.writes[id.Sequence] != nil)
 }
 
 // Overlaps reports whether c must be applied after the command that k describes.

@@ -12,7 +12,7 @@ import (
 // is committed at once, so the transaction's own changes do not affect it. The function committed returns the keys
 // of the sequence, and is called only if the transaction has changed one that the call uses.
 func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*counters.Set, error)) error {
-	if t == nil || !t.keys.cascade && len(t.KeyChanges()) == 0 {
+	if t == nil || (!t.keys.cascade && len(t.KeyChanges()) == 0) {
 		return nil
 	}
 	pending := t.pendingKeys(seq)
@@ -43,7 +43,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		last, loaded := pending.loaded[key]
 		current, exists := set.Get(key)
 		moved := loaded && (!exists || pending.after(last, current))
-		if pending.requests[[2]string{key, request}] || !exists && pending.offset > set.Offset() || moved && !pending.after(value, last) {
+		if pending.requests[[2]string{key, request}] || (!exists && pending.offset > set.Offset()) || (moved && !pending.after(value, last)) {
 			return errKeysPending(seq)
 		}
 	}

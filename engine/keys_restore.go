@@ -50,7 +50,7 @@ func (r *Restore) Keys(sets []StoredSet, suspensions []Suspension) error {
 	}
 	for _, x := range sets {
 		db, _ := s.catalog.DatabaseByOID(x.ID.Database)
-		if seq, err := keyedSequence(db, x.ID.Sequence); seq == nil || err != nil && x.Set.Len() > 0 {
+		if seq, err := keyedSequence(db, x.ID.Sequence); seq == nil || (err != nil && x.Set.Len() > 0) {
 			return fmt.Errorf("the snapshot has invalid keys for the sequence with OID %d: %w", x.ID.Sequence, err)
 		}
 		if _, repeated := s.set(x.ID); repeated {

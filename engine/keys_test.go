@@ -62,7 +62,7 @@ func (s *keyStore) seq(oid OID) *Sequence {
 // commit applies a transaction and expects the given SQLSTATE, or success if it is empty.
 func (s *keyStore) commit(tx *Tx, want sqlstate.Code) {
 	s.t.Helper()
-	if err := s.apply(tx.Commit()).Err; (err == nil) != (want == "") || err != nil && err.Code != want {
+	if err := s.apply(tx.Commit()).Err; (err == nil) != (want == "") || (err != nil && err.Code != want) {
 		s.t.Fatalf("the commit returned %v, want %q", err, want)
 	}
 }

@@ -224,7 +224,7 @@ func renamesColumn(was, is *Table) bool {
 func redirectingSettings(o Object) (list []Parameter) {
 	if s, ok := o.(*Setting); ok {
 		for _, p := range s.Config {
-			if p.Name == "search_path" || p.Name == "role" || strings.Contains(p.Name, ".") && !strings.HasPrefix(p.Name, "seqd.") {
+			if p.Name == "search_path" || p.Name == "role" || (strings.Contains(p.Name, ".") && !strings.HasPrefix(p.Name, "seqd.")) {
 				list = append(list, p)
 			}
 		}

@@ -218,7 +218,7 @@ var errPositions = errors.New("the current values of sequences in the snapshot d
 // the node p. Every sequence must have a position within its bounds, and every position must have a sequence. The
 // result is cached for each pair of nodes, because databases created from the same template share most nodes.
 func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
-	if s == nil && p == nil || r.matched[[2]Part{partOf(s), partOf(p)}] {
+	if (s == nil && p == nil) || r.matched[[2]Part{partOf(s), partOf(p)}] {
 		return nil
 	}
 	if s == nil || p == nil || s.first != p.first || s.level != p.level || s.occupied != p.occupied {

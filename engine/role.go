@@ -51,7 +51,7 @@ type Membership struct {
 
 // Inherits reports whether the membership gives the role's privileges to member without SET ROLE.
 func (m *Membership) Inherits(member *Role) bool {
-	return m.Inherit == InheritTrue || m.Inherit == InheritDefault && member.Inherit
+	return m.Inherit == InheritTrue || (m.Inherit == InheritDefault && member.Inherit)
 }
 
 // PgMaintain is the name of the predefined role that has the MAINTAIN privilege on all tables. PostgreSQL 15 lacks

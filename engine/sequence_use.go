@@ -111,7 +111,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		}
 		// Name the column as the source of the limit even if the sequence has the same limit. Widening only the
 		// sequence would not help in that case, so the user needs to know about the column.
-		if p.Increment > 0 && most <= r.Limit || p.Increment < 0 && least >= r.Limit {
+		if (p.Increment > 0 && most <= r.Limit) || (p.Increment < 0 && least >= r.Limit) {
 			limit := max(least, min(most, r.Limit))
 			r.Table, r.Column, r.Ends, r.Limit = t.OID, int16(number), r.Ends || limit != r.Limit, limit
 		}
@@ -121,7 +121,7 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 	} else {
 		p.Min = r.Limit
 	}
-	if last := at.LastValue; p.Increment > 0 && last <= p.Max || p.Increment < 0 && last >= p.Min {
+	if last := at.LastValue; (p.Increment > 0 && last <= p.Max) || (p.Increment < 0 && last >= p.Min) {
 		r.Left = p.ValuesLeft(at)
 	}
 	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // the fraction would be negative if setval moved the sequence to before START

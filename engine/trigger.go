@@ -69,7 +69,7 @@ func (d *Database) triggerRefsExist(t *Table) bool {
 	missing := func(number int16) bool { return t.ColumnAt(number) == nil }
 	return !slices.ContainsFunc(t.Triggers, func(x Trigger) bool {
 		_, found := denseGet(d.functions, x.Function)
-		return !found && x.Function >= FirstNormalObjectID ||
+		return (!found && x.Function >= FirstNormalObjectID) ||
 			slices.ContainsFunc(x.Columns, missing) || slices.ContainsFunc(x.WhenColumns, missing)
 	})
 }

@@ -232,7 +232,7 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		// Skip temporary tables and tables that this transaction dropped. If another transaction dropped the table,
 		// skip it only if this transaction did not change its rows. Otherwise the changes must stay in the list, so
 		// that the commit fails.
-		if _, there := t.Database().TableByOID(table); r.dropped || !there && r.now == r.seen || IsTemporary(table) {
+		if _, there := t.Database().TableByOID(table); r.dropped || (!there && r.now == r.seen) || IsTemporary(table) {
 			continue
 		}
 		c := ChangeRows{Table: table, Touch: all || redefined[table], Locked: !r.exclusive}
@@ -275,7 +275,7 @@ func (t *Tx) redefined() (tables map[OID]bool, all bool) {
 		case *Index:
 			tables[o.Table] = tables[o.Table] || o.Unique
 		case *Type:
-			all = all || o.Domain != nil && put.Expect != 0
+			all = all || (o.Domain != nil && put.Expect != 0)
 		}
 	}
 	return tables, all

@@ -78,7 +78,7 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 			if strings.HasSuffix(event, "by another") {
 				want = sqlstate.SerializationFailure
 			}
-			if event == "nothing" && err != nil || event != "nothing" && sqlstate.CodeOf(err) != want {
+			if (event == "nothing" && err != nil) || (event != "nothing" && sqlstate.CodeOf(err) != want) {
 				t.Errorf("%s, %s: got %v", event, method, err)
 			}
 		}

@@ -85,7 +85,7 @@ func TestEarlierHistories(t *testing.T) {
 	}
 	for i, want := range all {
 		for _, index := range []uint64{want.Index, want.Index + 1} {
-			if got, ok := f.History(index); ok != (i >= len(all)-1-kept) || ok && got != want {
+			if got, ok := f.History(index); ok != (i >= len(all)-1-kept) || (ok && got != want) {
 				t.Fatalf("at %d: %+v, %t; want %+v", index, got, ok, want)
 			}
 		}

@@ -78,7 +78,7 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 		// No goroutine drains the queue, so drain it whenever Apply would wait for that.
 		e, _ := codec.DecodeEntry(l.Data)
 		removal := e.Member != nil && e.Member.Gone
-		if i%8 == 0 || f.conflictsWithTasks(e.Command) || e.Chunk != nil && f.tasks.hasChunked() || removal || f.confirmationConflicts(e.OfflineConfirmed) {
+		if i%8 == 0 || f.conflictsWithTasks(e.Command) || (e.Chunk != nil && f.tasks.hasChunked()) || removal || f.confirmationConflicts(e.OfflineConfirmed) {
 			drain()
 		}
 		if removal {

@@ -141,7 +141,7 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 	for i := range effects {
 		id := effects[i].ID
 		was, existed := oldDB.SequenceByOID(id.Sequence)
-		if !existed || was.Offline() == 0 && !recorded[id] {
+		if !existed || (was.Offline() == 0 && !recorded[id]) {
 			continue
 		}
 		is, exists := newDB.SequenceByOID(id.Sequence)

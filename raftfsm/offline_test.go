@@ -56,7 +56,7 @@ func (s *script) waits(r Response, seconds uint32) {
 
 func (s *script) unconfirmed(latest uint64, want ...codec.OfflineChange) {
 	s.t.Helper()
-	if got := s.f.Offline(); got.Latest != latest || len(got.Unconfirmed)+len(want) > 0 && !reflect.DeepEqual(got.Unconfirmed, want) {
+	if got := s.f.Offline(); got.Latest != latest || (len(got.Unconfirmed)+len(want) > 0 && !reflect.DeepEqual(got.Unconfirmed, want)) {
 		s.t.Errorf("%+v, want latest %d and %+v", got, latest, want)
 	}
 }

@@ -49,7 +49,7 @@ func (c *connection) serve() {
 		if n == readBurst {
 			c.conn.HandOff()
 		}
-		if !c.run() || c.conn.Ready() && c.suspend() {
+		if !c.run() || (c.conn.Ready() && c.suspend()) {
 			return
 		}
 	}

@@ -168,7 +168,7 @@ func TestAuthTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	// If the timeout expires before the server has read the bytes, the kernel resets the connection.
-	if n, err := dripping.conn.Read(make([]byte, 1)); n != 0 || err != io.EOF && !errors.Is(err, syscall.ECONNRESET) {
+	if n, err := dripping.conn.Read(make([]byte, 1)); n != 0 || (err != io.EOF && !errors.Is(err, syscall.ECONNRESET)) {
 		t.Errorf("got %d bytes, %v; want a closed connection", n, err)
 	}
 }

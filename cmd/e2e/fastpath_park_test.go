@@ -76,7 +76,7 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 	}
 	for keyed, list := range values {
 		slices.Sort(list)
-		if n := len(list); len(slices.Compact(list)) != n || keyed && list[n-1] != int64(n) {
+		if n := len(list); len(slices.Compact(list)) != n || (keyed && list[n-1] != int64(n)) {
 			t.Errorf("duplicates or gaps (with a key: %v): %v", keyed, list)
 		}
 	}

@@ -21,7 +21,7 @@ func awaitHealth(t *testing.T, addr string, status int, text string) {
 	for range seqdserver.Attempts() {
 		out, err = seqdserver.Run("health", "--node", addr)
 		exit := new(exec.ExitError)
-		if (err == nil && status == 0 || errors.As(err, &exit) && exit.ExitCode() == status) &&
+		if ((err == nil && status == 0) || (errors.As(err, &exit) && exit.ExitCode() == status)) &&
 			strings.Contains(out, text) && strings.Count(out, "\n") == 1 {
 			return
 		}

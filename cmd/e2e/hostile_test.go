@@ -96,7 +96,7 @@ func TestHostileInput(t *testing.T) {
 			}
 			began := time.Now()
 			got := outcome(t, seqdEnv.Addr(), sql)
-			allowed := tt.kind == deep && got == "54001" || tt.kind == big && got == "54000"
+			allowed := (tt.kind == deep && got == "54001") || (tt.kind == big && got == "54000")
 			if got != want && !allowed {
 				t.Errorf("the outcomes differ: PostgreSQL: %s, seqd: %s", want, got)
 			}

@@ -87,7 +87,7 @@ func TestLoad(t *testing.T) {
 		for _, match := range sent {
 			told[match[1]] = true
 		}
-		if strings.Contains(out, "rror") || c.program == psql && (len(told) < 4 || len(told) != len(sent)) {
+		if strings.Contains(out, "rror") || (c.program == psql && (len(told) < 4 || len(told) != len(sent))) {
 			t.Errorf("%s printed an error or an unexpected number of warnings:\n%s", c.how, out)
 		}
 		if got := sequences(seqd); got != want {

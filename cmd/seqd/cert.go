@@ -100,7 +100,7 @@ func remoteClientFlags(dir string) string {
 // certificate to the given name. The two can differ if an earlier "seqd cert" created the certificate.
 func exampleHost(set *certs.Set, given string) string {
 	pair, err := certs.LoadPair(set.Path(certs.ServerCert), set.Path(certs.ServerKey))
-	if err != nil || pair.Leaf.VerifyHostname(given) == nil && given != machineName() {
+	if err != nil || (pair.Leaf.VerifyHostname(given) == nil && given != machineName()) {
 		return given
 	}
 	for _, name := range pair.Leaf.DNSNames {

@@ -202,7 +202,7 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 func (r *runner) print(j job, got result, hide *regexp.Regexp) {
 	var b strings.Builder
 	for line := range strings.Lines(got.output) {
-		if hide == nil && got.err != nil || hide != nil && !hide.MatchString(line) {
+		if (hide == nil && got.err != nil) || (hide != nil && !hide.MatchString(line)) {
 			// A fuzzer's command to repeat a failure assumes the package's directory.
 			b.WriteString(strings.Replace(line, "go test -run=Fuzz", "go test ./"+j.pkg+" -run=Fuzz", 1))
 		}

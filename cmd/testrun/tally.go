@@ -52,7 +52,7 @@ var ownPanic = regexp.MustCompile(`(?m)^panic: (?s:.*?) \[recovered`)
 func judge(got result) map[string]bool {
 	failed, unfinished := verdicts(got.output)
 	explained := slices.Contains(slices.Collect(maps.Values(failed)), true)
-	if got.err == nil || explained && ownPanic.MatchString(got.output) {
+	if got.err == nil || (explained && ownPanic.MatchString(got.output)) {
 		return failed
 	}
 	if !explained && len(unfinished) == 0 {

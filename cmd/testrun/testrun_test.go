@@ -74,7 +74,7 @@ func TestModes(t *testing.T) {
 		if err := run(t.Context(), &out, strings.Fields(step.args)); err != nil {
 			out.WriteString("error: " + err.Error())
 		}
-		if got := out.String(); !regexp.MustCompile(step.want).MatchString(got) || step.not != "" && regexp.MustCompile(step.not).MatchString(got) {
+		if got := out.String(); !regexp.MustCompile(step.want).MatchString(got) || (step.not != "" && regexp.MustCompile(step.not).MatchString(got)) {
 			t.Fatalf("testrun %s printed\n%s\nwant %s, and not %s", step.args, got, step.want, step.not)
 		}
 	}

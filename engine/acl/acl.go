@@ -168,7 +168,7 @@ func (a ACL) Or(k Kind, owner OID) ACL {
 // Roles yields the grantees and grantors in the list, except PUBLIC. A role can be yielded more than once.
 func (a ACL) Roles(yield func(OID) bool) {
 	for _, i := range a {
-		if i.Grantee != Public && !yield(i.Grantee) || i.Grantor != i.Grantee && !yield(i.Grantor) {
+		if (i.Grantee != Public && !yield(i.Grantee)) || (i.Grantor != i.Grantee && !yield(i.Grantor)) {
 			return
 		}
 	}
@@ -212,7 +212,7 @@ func (i Item) Format(name func(OID) string) string {
 // quote double-quotes a role name if the aclitem syntax requires it.
 func quote(name string) string {
 	for _, c := range []byte(name) {
-		if c == '_' || '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' {
+		if c == '_' || ('0' <= c && c <= '9') || ('a' <= c|0x20 && c|0x20 <= 'z') {
 			continue
 		}
 		return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`

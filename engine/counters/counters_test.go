@@ -133,7 +133,7 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 		for key := range m.keys {
 			m.keys[key] += 3
 		}
-	case x < 50 || deleting && x < 900:
+	case x < 50 || (deleting && x < 900):
 		if x == 4 {
 			key = ""
 		}
@@ -243,7 +243,7 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 			t.Errorf("%s: got %v, %v; want %v", test.name, got, err, test.want)
 		}
 		_, err := s.Allocate(r, []string{"k"}, nil)
-		if e, exhausted := errors.AsType[*ExhaustedError](err); exhausted == r.Params.Cycle || exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1) {
+		if e, exhausted := errors.AsType[*ExhaustedError](err); exhausted == r.Params.Cycle || (exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1)) {
 			t.Errorf("%s: the next call returned %v", test.name, err)
 		}
 		if got, _ := s.Allocate(r, []string{"other"}, nil); !slices.Equal(got, []int64{12}) {
@@ -349,7 +349,7 @@ func TestRetention(t *testing.T) {
 			age := now - p.storedAt
 			p.retain = min(p.retain, retain)
 			live[id] = p
-			if _, ok := s.Request("k", id); !ok && age < p.retain || ok && age >= 2*longest {
+			if _, ok := s.Request("k", id); (!ok && age < p.retain) || (ok && age >= 2*longest) {
 				t.Fatalf("request %s at age %d with retain %d: stored is %v", id, age, p.retain, ok)
 			} else if !ok {
 				delete(live, id)

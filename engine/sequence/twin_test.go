@@ -181,7 +181,7 @@ func TestRepeatMatchesNext(t *testing.T) {
 			t.Fatalf("case %d: %+v %+v, %d fetches: %+v %+v, one by one %+v", i, p, s, fetches, block, state, at)
 		}
 		left := stepsLeft(p, at.LastValue)
-		if fetches < n && at.IsCalled && (left >= uint64(p.Cache)+logVals || fetches == 0 && min(left, uint64(at.LogCount)) >= uint64(p.Cache)) {
+		if fetches < n && at.IsCalled && (left >= uint64(p.Cache)+logVals || (fetches == 0 && min(left, uint64(at.LogCount)) >= uint64(p.Cache))) {
 			t.Fatalf("case %d: %+v %+v, repeated only %d of %d fetches although another was possible", i, p, s, fetches, n)
 		}
 	}

@@ -143,7 +143,7 @@ func checkRetain(ctx context.Context) error {
 }
 
 func run(ctx context.Context, args []string) error {
-	if !(len(args) == 1 && args[0] == "retry" || len(args) >= 3 && args[0] == "add") {
+	if !((len(args) == 1 && args[0] == "retry") || (len(args) >= 3 && args[0] == "add")) {
 		return errors.New("usage: invoices add TENANT DOCUMENT... | retry")
 	}
 	// Exit even if PostgreSQL is frozen, so that jobs do not accumulate. It is safe to exit at any step.

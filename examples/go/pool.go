@@ -62,7 +62,7 @@ func query(ctx context.Context, sql string, args []any, row ...any) error {
 		err := pool.QueryRow(attempt, sql, args...).Scan(row...)
 		cancel()
 		var server *pgconn.PgError
-		if err == nil || ctx.Err() != nil || errors.As(err, &server) && permanent.MatchString(server.Code) {
+		if err == nil || ctx.Err() != nil || (errors.As(err, &server) && permanent.MatchString(server.Code)) {
 			return err
 		}
 		replacePool(pool)

@@ -184,7 +184,7 @@ func (e *Encoding) invalid(text []byte) error {
 	announced := 1
 	if e.MaxLength > 1 && text[0] >= utf8.RuneSelf {
 		announced = 2
-		if (e.Name == "EUC_JP" || e.Name == "EUC_KR") && text[0] == 0x8f || e.Name == "EUC_CN" && (text[0] == 0x8e || text[0] == 0x8f) {
+		if ((e.Name == "EUC_JP" || e.Name == "EUC_KR") && text[0] == 0x8f) || (e.Name == "EUC_CN" && (text[0] == 0x8e || text[0] == 0x8f)) {
 			announced = 3
 		}
 		if e.Name == "GB18030" && len(text) > 1 && text[1] >= '0' && text[1] <= '9' {
@@ -239,7 +239,7 @@ func ValidUTF8Prefix(text []byte) (int, error) {
 
 // isUTF16 reports whether text starts with a UTF-16 byte order mark followed by an ASCII character.
 func isUTF16(text []byte) bool {
-	return len(text) > 3 && (string(text[:2]) == "\xff\xfe" && text[3] == 0 || string(text[:3]) == "\xfe\xff\x00")
+	return len(text) > 3 && ((string(text[:2]) == "\xff\xfe" && text[3] == 0) || string(text[:3]) == "\xfe\xff\x00")
 }
 
 // formatBytes formats b in hexadecimal for an error message, as in "0xc3 0x28".

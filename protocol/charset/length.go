@@ -62,7 +62,7 @@ func doubleLength(text []byte) int {
 	switch {
 	case !high(text[0]):
 		return singleLength(text)
-	case len(text) < 2 || text[1] == 0 || text[0] == 0x8d && text[1] == ' ':
+	case len(text) < 2 || text[1] == 0 || (text[0] == 0x8d && text[1] == ' '):
 		return 0
 	}
 	return 2

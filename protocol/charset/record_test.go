@@ -108,7 +108,7 @@ func writeDifferences(b *bytes.Buffer, e *Encoding, asked *tables) {
 		end := i + 1
 		for ; end < len(candidates); end++ {
 			next, nextOK := asked.toRune[candidates[end]]
-			if nextOK != ok || ok && next != want+rune(end-i) {
+			if nextOK != ok || (ok && next != want+rune(end-i)) {
 				break
 			}
 		}

@@ -83,7 +83,7 @@ func parse(text string, d dialect) (*Params, error) {
 	p.User = cmp.Or(p.values["user"], osUser().Username)
 	p.Database = cmp.Or(p.values["dbname"], p.User)
 	for key, value := range p.values {
-		if k, known := keywords[key]; !known || k.forServer && value != "" {
+		if k, known := keywords[key]; !known || (k.forServer && value != "") {
 			p.Settings[key] = value
 		}
 	}

@@ -144,7 +144,7 @@ func FuzzSplit(f *testing.F) {
 		}
 
 		if c, theirs := pgconn.ParseConfig(text); theirs == nil && v["service"] == "" && len(c.RuntimeParams) == 0 {
-			if err != nil || c.Database != v["dbname"] || v["user"] != "" && c.User != v["user"] {
+			if err != nil || c.Database != v["dbname"] || (v["user"] != "" && c.User != v["user"]) {
 				t.Fatalf("got %q, %v, but pgconn reads %+v", v, err, c)
 			}
 		}

@@ -161,7 +161,7 @@ func (d dialect) readService(name, path string) (service values, err error) {
 		case !inside || line == "" || line[0] == '#':
 		case strings.HasPrefix(line, "ldap"):
 			return nil, fmt.Errorf("%s, line %d: LDAP lookups are not supported", path, i+1)
-		case !isPair || key == "service" && d != asReleased:
+		case !isPair || (key == "service" && d != asReleased):
 			return nil, fmt.Errorf("%s, line %d: syntax error", path, i+1)
 		case d == asReleased:
 			service.set(key, value)

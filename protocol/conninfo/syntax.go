@@ -88,7 +88,7 @@ func splitURL(credentials, place, query string) (values, error) {
 		}
 
 		key, value, found := strings.Cut(parameter, "=")
-		if !found || strings.Contains(value, "=") && key != "options" {
+		if !found || (strings.Contains(value, "=") && key != "options") {
 			return nil, errSyntax
 		}
 		if err := v.setEncoded(key, value); err != nil {

@@ -25,8 +25,8 @@ var tlsVersions = map[string]uint16{
 // verifies reports whether the server needs a certificate from a trusted CA.
 func (p *Params) verifies() bool {
 	mode, roots := p.values["sslmode"], p.values["sslrootcert"]
-	required := mode == "require" || p.values["sslnegotiation"] == "direct" && (mode == "" || mode == "prefer")
-	return strings.HasPrefix(mode, "verify-") || roots == "system" || roots != "" && required
+	required := mode == "require" || (p.values["sslnegotiation"] == "direct" && (mode == "" || mode == "prefer"))
+	return strings.HasPrefix(mode, "verify-") || roots == "system" || (roots != "" && required)
 }
 
 // configureTLS completes the TLS configurations that pgconn has made for a host.
@@ -173,7 +173,7 @@ func hasCommonName(c *x509.Certificate, host string) bool {
 
 	name := c.Subject.CommonName
 	_, domain, _ := strings.Cut(host, ".")
-	return alternatives == 0 && (strings.EqualFold(name, host) || domain != "" && strings.EqualFold(name, "*."+domain))
+	return alternatives == 0 && (strings.EqualFold(name, host) || (domain != "" && strings.EqualFold(name, "*."+domain)))
 }
 
 // checkNotRevoked returns an error unless the issuer has a current list, and none of its lists has the certificate.

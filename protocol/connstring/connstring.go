@@ -79,7 +79,7 @@ func IsServerSetting(key string) bool {
 
 // MayBePassword reports whether an unknown parameter of text could be the rest of an unquoted password.
 func MayBePassword(text, key string) bool {
-	if !plainKey.MatchString(key) || Misplaced(text) || SplitURL(text) == nil && strings.Contains(text, "@") {
+	if !plainKey.MatchString(key) || Misplaced(text) || (SplitURL(text) == nil && strings.Contains(text, "@")) {
 		return true
 	}
 	password, at := passwordKey.FindStringIndex(text), strings.LastIndex(text, key)

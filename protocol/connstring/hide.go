@@ -89,7 +89,7 @@ func (s secrets) hide(message string) string {
 	message = word.ReplaceAllStringFunc(message, func(w string) string {
 		lower := strings.ToLower(w)
 		for _, secret := range s.words {
-			if lower == secret || len(lower) >= leastPart && strings.HasPrefix(secret, lower) || len(secret) >= leastPart && strings.Contains(lower, secret) {
+			if lower == secret || (len(lower) >= leastPart && strings.HasPrefix(secret, lower)) || (len(secret) >= leastPart && strings.Contains(lower, secret)) {
 				return Hidden
 			}
 		}

@@ -130,7 +130,7 @@ func (in *input) dropBuffer() {
 
 // pool returns the buffer pool to use for the next read, based on the size of recent reads.
 func (in *input) pool() *sync.Pool {
-	in.crowded = in.crowded && in.shortReads <= maxShortReads || in.filledUp
+	in.crowded = (in.crowded && in.shortReads <= maxShortReads) || in.filledUp
 	if in.crowded {
 		return largeBuffers
 	}

@@ -206,7 +206,7 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 func (k *taggedLock) compatible(w *tagWaiter) bool {
 	own := k.holders[w.owner].modes()
 	for i, mode := range w.modes.Conflicts().Each {
-		if k.granted[i] > 1 || k.granted[i] == 1 && own&mode == 0 {
+		if k.granted[i] > 1 || (k.granted[i] == 1 && own&mode == 0) {
 			return false
 		}
 	}

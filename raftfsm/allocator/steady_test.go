@@ -42,7 +42,7 @@ func TestSteadyUseNeverWaits(t *testing.T) {
 			}
 			callFor(t, l, s, rate, 4*time.Second-34*calls)
 			waited, skipped := callFor(t, l, s, rate, 2000*calls)
-			if waited > 0 || rate <= 50 && skipped > sequence.LogVals {
+			if waited > 0 || (rate <= 50 && skipped > sequence.LogVals) {
 				t.Errorf("at %v calls per second, %d waited, and a crash could skip %d values", rate, waited, skipped)
 			}
 			var want sequence.State
@@ -81,7 +81,7 @@ func TestSteadyUseAfterHeavyLoad(t *testing.T) {
 			s := l.create("s", nil)
 			callFor(t, l, s, 2000, 4*time.Second)
 			time.Sleep(pause)
-			if waited, skipped := callFor(t, l, s, 50, 20*time.Second); waited > 0 || pause > 0 && skipped > sequence.LogVals {
+			if waited, skipped := callFor(t, l, s, 50, 20*time.Second); waited > 0 || (pause > 0 && skipped > sequence.LogVals) {
 				t.Errorf("after a pause of %v, %d calls waited, and a crash could skip %d values", pause, waited, skipped)
 			}
 		})

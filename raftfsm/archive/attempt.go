@@ -28,7 +28,7 @@ func (h history) judge(c candidate) finding {
 		return closable
 	case h.owns(c) && h.ahead(c):
 		return fences
-	case h.owns(c) || c.Number == 0 && !h.Attached():
+	case h.owns(c) || (c.Number == 0 && !h.Attached()):
 		return usable
 	case !h.ahead(c) && !h.Attached():
 		return leftOver
@@ -61,7 +61,7 @@ func (w *writer) read() (view, history, candidate, error) {
 	a := w.a
 	hurried := a.Followed() && !w.patient
 	v, h, c, err := w.choose(w.ctx, hurried)
-	mayBeSlow := v.missed(w.used) || w.used.Server == "" && len(v.silent) > 0 // This is about the cluster's own server.
+	mayBeSlow := v.missed(w.used) || (w.used.Server == "" && len(v.silent) > 0) // This is about the cluster's own server.
 	if hurried && err == nil && mayBeSlow && c.Origin.Differs(h.Origin) {
 		v, h, c, err = w.choose(w.ctx, false)
 	}
@@ -127,7 +127,7 @@ func (w *writer) begin(h history, c candidate) error {
 		if err := a.CheckVoters(w.ctx, a.target()); err != nil {
 			return pending{err, votersAdvice}
 		}
-		if h.Phase != attachment.Attaching || !h.owns(c) && !h.named {
+		if h.Phase != attachment.Attaching || (!h.owns(c) && !h.named) {
 			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
 		}
 	}

@@ -41,7 +41,7 @@ func (h history) choose(v view) (candidate, error) {
 	}
 
 	// A cluster that is not attached needs only an answer in order to serve, so a read-only primary will do.
-	writable := v.where(func(c candidate) bool { return h.continues(c) && (c.writable() || c.primary() && !h.Attached()) })
+	writable := v.where(func(c candidate) bool { return h.continues(c) && (c.writable() || (c.primary() && !h.Attached())) })
 	if len(writable) == 0 {
 		return h.withoutWritable(v)
 	}
@@ -114,7 +114,7 @@ func (h history) rival(c candidate, v view) bool {
 	// Two standbys can be promoted to the same timeline. An equal origin is therefore another branch too, if the cluster's
 	// own records are in sight (TestDrillWithTheSameTimelineFencesNothing).
 	own := v.where(h.current)
-	elsewhere := cmp.Or(c.origin, c.Origin).Differs(h.Origin) || len(own) > 0 && c.cluster != h.cluster
+	elsewhere := cmp.Or(c.origin, c.Origin).Differs(h.Origin) || (len(own) > 0 && c.cluster != h.cluster)
 	if !h.ahead(c) || !elsewhere {
 		return false
 	}
@@ -163,5 +163,5 @@ func (h history) abandoned(c candidate) bool {
 // leader rules out the first, and a recent append the second. If the operator has removed the server from --archive, no
 // restore uses it.
 func (h history) mayReturn(v view) bool {
-	return h.writing || len(v.silent) == 0 && (h.followed || !h.named)
+	return h.writing || (len(v.silent) == 0 && (h.followed || !h.named))
 }

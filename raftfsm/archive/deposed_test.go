@@ -31,7 +31,7 @@ func (l *scriptedLog) commit(e codec.Entry) error {
 	defer l.mu.Unlock()
 	n := len(l.entries)
 	data, err := codec.EncodeEntry(e)
-	if err != nil || n > 0 && e.Term < l.entries[n-1].Term {
+	if err != nil || (n > 0 && e.Term < l.entries[n-1].Term) {
 		return raft.ErrNotLeader
 	}
 	l.entries = append(l.entries, raft.Log{Index: uint64(n + 1), Term: e.Term, Data: data})

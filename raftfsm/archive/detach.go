@@ -76,7 +76,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 		return false, errors.New("the leader's --archive does not lead to it")
 	}
 	for _, c := range v.copies {
-		if !h.open(c) || !c.writable() && c.Server != chosen.Server {
+		if !h.open(c) || (!c.writable() && c.Server != chosen.Server) {
 			continue
 		}
 		x, r := chain{Options: a.Options, at: c.Place, tip: c.header, stamp: c.stamp}, record{header: c.header}

@@ -122,7 +122,7 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 	}
 	p, err := w.progress.Load(), a.MayServe()
 	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unusable
-	if !blocked && !cutOff || p.superseded || s.Phase == attachment.Superseded {
+	if (!blocked && !cutOff) || p.superseded || s.Phase == attachment.Superseded {
 		return nil
 	}
 	return func(other *peer.ArchiveStatus) bool {
@@ -132,7 +132,7 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 		case s.Attached() && a.Store == nil:
 			return other.Option != ""
 		}
-		return blocked && other.CanLead && p.reverted == "" || cutOff && other.Reaches
+		return (blocked && other.CanLead && p.reverted == "") || (cutOff && other.Reaches)
 	}
 }
 

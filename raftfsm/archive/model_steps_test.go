@@ -159,7 +159,7 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 	case closable:
 		p.verified = true
 	case usable:
-		w.excused = w.excused || p.outdated && w.hidesEvidence(p, all, c)
+		w.excused = w.excused || (p.outdated && w.hidesEvidence(p, all, c))
 		if !p.marked {
 			w.marks++
 			p.mark, p.marked = w.marks, true
@@ -178,7 +178,7 @@ func (w *world) hidesEvidence(p *modelProcess, v view, chosen candidate) bool {
 	shown := slices.ContainsFunc(v.copies, func(c candidate) bool {
 		return h.ahead(c) && (c.began() >= h.wrote || c.origin == h.Origin) && c.cluster != h.Replaced
 	})
-	return !shown && (!chosen.native() || chosen.Origin.Timeline >= uint64(p.timeline) || p.followed && len(v.silent) == 0)
+	return !shown && (!chosen.native() || chosen.Origin.Timeline >= uint64(p.timeline) || (p.followed && len(v.silent) == 0))
 }
 
 // write appends a record, and logs the heartbeat that reports it.
@@ -187,7 +187,7 @@ func (m model) write(w *world, p *modelProcess, whole bool) bool {
 		return false
 	}
 	host := &w.hosts[p.at-1]
-	if host.tip.written != p.tip || !whole && (p.owed == 0 || host.tip.cluster != p.cluster) {
+	if host.tip.written != p.tip || (!whole && (p.owed == 0 || host.tip.cluster != p.cluster)) {
 		return false
 	}
 	w.now += 2

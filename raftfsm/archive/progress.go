@@ -120,7 +120,7 @@ func (w *writer) ended(err error) {
 		if before == nil || before.Error() != err.Error() {
 			a.Logger.Info("waiting to attach to the archive", "archive", a.target(), "reason", e.Message)
 		}
-	case time.Since(w.reported) >= reportEvery || e.Code != sqlstate.CodeOf(before) && time.Since(w.reported) >= Timeout:
+	case time.Since(w.reported) >= reportEvery || (e.Code != sqlstate.CodeOf(before) && time.Since(w.reported) >= Timeout):
 		w.reported = time.Now()
 		a.Logger.Warn("cannot write to the archive", logArgs(a.target(), err)...)
 	}

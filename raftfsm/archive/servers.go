@@ -48,7 +48,7 @@ func (s *silence) note(v view, changed bool) bool {
 		return 0
 	}
 	s.surveys = count(s.surveys, len(v.silent) > 0)
-	s.suspect = count(s.suspect, len(v.rejected) > 0 || len(s.never) > 0 && changed)
+	s.suspect = count(s.suspect, len(v.rejected) > 0 || (len(s.never) > 0 && changed))
 
 	s.problem = nil
 	if s.suspect >= lasting {

@@ -33,7 +33,7 @@ func (h history) objection(target string, c candidate, err error) error {
 	switch {
 	case err != nil:
 		return err
-	case !h.owns(c) && (h.Attached() || c.Number != 0 && !h.related(c)):
+	case !h.owns(c) && (h.Attached() || (c.Number != 0 && !h.related(c))):
 		return errNotOurs(target, c.header, h.State, h.cluster)
 	case !h.Attached() && !c.writable():
 		return view{}.unwritable([]candidate{c})
@@ -45,7 +45,7 @@ func (h history) objection(target string, c candidate, err error) error {
 func (a *Archiver) checked(h history, c candidate, objection error) {
 	x := &a.settings
 	if c.Server != "" {
-		if h.related(c) || c.Number == 0 && !h.Attached() {
+		if h.related(c) || (c.Number == 0 && !h.Attached()) {
 			x.related.Store(true)
 		}
 		var unrelated *error
@@ -97,7 +97,7 @@ func (a *Archiver) Unready() error {
 	case a.Store == nil && s.Phase == attachment.Attached:
 		err = a.checkState(s)
 	case a.Store == nil || s.Phase == attachment.Fenced:
-	case last == nil && (needed || !outage && a.Now()-x.since < Timeout):
+	case last == nil && (needed || (!outage && a.Now()-x.since < Timeout)):
 		err = errChecking
 	case last != nil && needed:
 		err = cmp.Or(a.Unrelated(), last.err)

@@ -43,7 +43,7 @@ func (a *Archiver) probe(ctx context.Context) {
 		h, before := a.history(), a.probed.Load()
 		a.warnOfUnusedOptions(h.State)
 		needed, checked := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed), a.settings.last.Load() != nil
-		if a.NonVoter() || a.writer.Load() != nil && h.Phase != attachment.Fenced || h.Detached() && h.named && checked {
+		if a.NonVoter() || (a.writer.Load() != nil && h.Phase != attachment.Fenced) || (h.Detached() && h.named && checked) {
 			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
 			continue
 		}

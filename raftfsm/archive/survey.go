@@ -150,7 +150,7 @@ func (v view) newerThan(c candidate) (candidate, bool) {
 	for _, other := range v.copies {
 		// A standby that is read after its running primary can be slightly ahead.
 		follows := other.Standby && other.origin == c.origin && c.native() && c.Age < quietPeriod
-		if other.Number != 0 && !follows && (other.cluster == c.cluster && other.index > c.index || other.cluster != c.cluster && other.began() > c.written) {
+		if other.Number != 0 && !follows && ((other.cluster == c.cluster && other.index > c.index) || (other.cluster != c.cluster && other.began() > c.written)) {
 			return other, true
 		}
 	}

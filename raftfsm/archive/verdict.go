@@ -57,7 +57,7 @@ func (g grounds) verdict() verdict {
 		return missingOption
 	case !g.hasStore:
 		return permitted
-	case !g.decided || !g.verified && !g.polled:
+	case !g.decided || (!g.verified && !g.polled):
 		return undecided
 	case g.superseded:
 		return superseded

@@ -90,7 +90,7 @@ func (w *writer) copy(ctx context.Context) error {
 		if err := w.append(ctx, r); err != nil {
 			return err
 		}
-		behind := w.tip.base == 0 || gap && w.upload != nil
+		behind := w.tip.base == 0 || (gap && w.upload != nil)
 		w.succeeded(began, behind)
 		if w.tip.stage != stage {
 			a.Logger.Info("attached to the archive", "archive", s.Target, "margin", s.Margin)

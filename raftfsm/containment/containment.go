@@ -146,7 +146,7 @@ func (g *Guard) Health() peer.Health {
 func (g *Guard) Differs(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return id == g.config.Node && g.differs != "" || g.others[id]
+	return (id == g.config.Node && g.differs != "") || g.others[id]
 }
 
 // MayCampaign returns an error if this node must not ask for votes.
@@ -192,7 +192,7 @@ func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
 		case same && r.Index >= g.differsAt:
 			g.differs, g.differsAt, g.dispute, g.matched = "", 0, "", r.Term
 		}
-		abstains = g.differsAt != 0 || g.differs != "" && !same
+		abstains = g.differsAt != 0 || (g.differs != "" && !same)
 	})
 	return abstains
 }

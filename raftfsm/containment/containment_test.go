@@ -239,7 +239,7 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 		if reply := f.Answer(t.Context(), request); reply.Fingerprint != nil {
 			got = map[bool]string{true: same, false: other}[*reply.Fingerprint == request.Fingerprint]
 		}
-		if alarm := x.want == other; got != x.want || f.Differs("B") != alarm || (f.reports != nil) != alarm || (f.MayCampaign() != nil) != alarm && x.want != missing {
+		if alarm := x.want == other; got != x.want || f.Differs("B") != alarm || (f.reports != nil) != alarm || ((f.MayCampaign() != nil) != alarm && x.want != missing) {
 			t.Errorf("a follower %s: the fingerprint is %s, want %s; health %+v, reports %q", x.name, got, x.want, f.Health(), f.reports)
 		}
 	}
@@ -299,7 +299,7 @@ func TestConfirm(t *testing.T) {
 			} else if errors.As(err, new(Outvoted)) {
 				got = outvoted
 			}
-			if got != x.want || got != undecided && nodes[0].Differs("A") != (got == outvoted) {
+			if got != x.want || (got != undecided && nodes[0].Differs("A") != (got == outvoted)) {
 				t.Errorf("%s: %s (%v), want %s; %+v", x.name, got, err, x.want, nodes[0].Health())
 			}
 		})

@@ -136,7 +136,7 @@ func (s *storedMembers) read(r Replica, fsm *raftfsm.FSM) (raftfsm.Configuration
 	// A snapshot from the leader can have replaced the log in the meantime, and a new leader can have replaced its end.
 	var end raft.Log
 	now, err := r.Snapshot()
-	if err != nil || now.ID != snapshot.ID || found.last.Index != 0 && (r.Entry(last, &end) != nil || end.Term != found.last.Term) {
+	if err != nil || now.ID != snapshot.ID || (found.last.Index != 0 && (r.Entry(last, &end) != nil || end.Term != found.last.Term)) {
 		return raftfsm.Configuration{}, false
 	}
 	s.cached.Store(&found)

@@ -95,7 +95,7 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 			}
 		}
 		// A wrong list of members can make a node take itself for the only voter.
-		if votes[deviation{}] >= quorum && (len(voters) > 0 || !g.Differs(g.config.Node) && !g.usesOtherMembers()) {
+		if votes[deviation{}] >= quorum && (len(voters) > 0 || (!g.Differs(g.config.Node) && !g.usesOtherMembers())) {
 			return nil
 		}
 		select {
@@ -243,7 +243,7 @@ func (g *Guard) AwaitSnapshotPermit(term uint64) error {
 		switch {
 		case !r.Leads(term):
 			return errDeposed
-		case objected || !asked && r.CommitTerm() == term:
+		case objected || (!asked && r.CommitTerm() == term):
 			needed = time.Now()
 		case time.Since(needed) >= g.config.Election:
 			return nil

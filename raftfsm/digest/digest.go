@@ -183,7 +183,7 @@ func (c *Checker) poll(ctx context.Context) {
 		request.After = c.config.Applied()
 	}
 	own := c.Answer(request)
-	others := c.ask(ctx, request, func(id string) bool { return leads || own.Sum != "" && !slices.Contains(c.compared, id) })
+	others := c.ask(ctx, request, func(id string) bool { return leads || (own.Sum != "" && !slices.Contains(c.compared, id)) })
 	c.compare(own, others)
 	c.record()
 	if leads && due(append(others, own)) {

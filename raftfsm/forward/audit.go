@@ -238,7 +238,7 @@ func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Alloc
 	}
 	oldest := time.Now().Add(-b.retention.For).UnixMilli()
 	for _, p := range old {
-		if p == last || size <= b.retention.Size && (b.retention.For == 0 || engine.ReadPageHead(p).Until > oldest) {
+		if p == last || (size <= b.retention.Size && (b.retention.For == 0 || engine.ReadPageHead(p).Until > oldest)) {
 			break
 		}
 		size -= len(p.Label)

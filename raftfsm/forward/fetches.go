@@ -108,7 +108,7 @@ func (r *reader) values(run []allocator.Fetch) bool {
 	// The multiplication may overflow. The block then has the wrong number of values, and the check below rejects
 	// it.
 	all := sequence.Block{First: first, Increment: increment, Last: int64(uint64(first) + (n*size-1)*uint64(increment))}
-	if (all.Last > all.First) != (increment > 0) && n*size > 1 || all.Count() != n*size {
+	if ((all.Last > all.First) != (increment > 0) && n*size > 1) || all.Count() != n*size {
 		return false
 	}
 	for i := range run {

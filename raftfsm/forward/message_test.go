@@ -183,7 +183,7 @@ func FuzzFetches(f *testing.F) {
 			return
 		}
 		for _, x := range list {
-			if x.Err == nil && (x.Block.Increment == 0 || x.Block.First > x.Block.Last != (x.Block.Increment < 0) && x.Block.First != x.Block.Last) {
+			if x.Err == nil && (x.Block.Increment == 0 || (x.Block.First > x.Block.Last != (x.Block.Increment < 0) && x.Block.First != x.Block.Last)) {
 				t.Fatalf("impossible block %+v", x.Block)
 			}
 		}

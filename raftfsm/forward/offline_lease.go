@@ -88,7 +88,7 @@ func (b *Backend) updateClustered() bool {
 func (b *Backend) scanOfflineSequences() {
 	m := &b.offline.renewer
 	_, next := b.node.LastInvalidation()
-	if m.tracked != nil && next == m.nextChange || time.Since(m.scannedAt) < scanAfter {
+	if (m.tracked != nil && next == m.nextChange) || time.Since(m.scannedAt) < scanAfter {
 		return
 	}
 	ids := b.node.OfflineSequences()

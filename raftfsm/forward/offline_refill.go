@@ -166,7 +166,7 @@ const limitWarningInterval = 10 * time.Minute
 // warnAboutLimit logs a warning if the leader's limit keeps a cache from lasting for the sequence's period.
 func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 	q := &b.offline.queues
-	if t.fetch.Err != nil || t.limit >= t.Target || !q.warned.IsZero() && time.Since(q.warned) < limitWarningInterval {
+	if t.fetch.Err != nil || t.limit >= t.Target || (!q.warned.IsZero() && time.Since(q.warned) < limitWarningInterval) {
 		return
 	}
 	period := offline.Period(s.local.Offline())

@@ -56,7 +56,7 @@ func TestRetry(t *testing.T) {
 				return x.script[min(attempts, len(x.script))-1]
 			})
 			cancel()
-			if attempts != x.attempts || (err == nil) != (x.want == "") || err != nil && sqlstate.CodeOf(err) != x.want {
+			if attempts != x.attempts || (err == nil) != (x.want == "") || (err != nil && sqlstate.CodeOf(err) != x.want) {
 				t.Errorf("%s: got %v after %d attempts, want SQLSTATE %q after %d", x.name, err, attempts, x.want, x.attempts)
 			}
 		}

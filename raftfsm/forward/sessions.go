@@ -121,7 +121,7 @@ func (s *Sessions) find(ctx context.Context, pid uint32, q signalRequest) (found
 func (s *Sessions) findLocal(pid uint32, q *signalRequest) (SessionInfo, bool) {
 	// The key is checked last. If the process ID is reused in between, the start time matches no session.
 	info, ok := s.local.Find(pid)
-	if !ok || q.needsKey && !s.local.HasKey(pid, []byte(q.key)) {
+	if !ok || (q.needsKey && !s.local.HasKey(pid, []byte(q.key))) {
 		return SessionInfo{}, false
 	}
 	return info, true

@@ -52,7 +52,7 @@ type tagGrant struct {
 // However, a leader never expires the locks that it granted to its own sessions, as long as it remains the leader.
 // Otherwise pausing a single-node server would terminate its sessions.
 func (g *tagGrant) live(now time.Duration, r *route) bool {
-	return !g.lost && (now < g.until || r.self && r == g.from)
+	return !g.lost && (now < g.until || (r.self && r == g.from))
 }
 
 // tagLocks tracks the advisory locks that the sessions on this node hold.

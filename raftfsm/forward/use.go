@@ -244,7 +244,7 @@ func (b *Backend) reportLast() {
 		repeated := m.sent
 		err := b.share(ctx, b.route.Load(), true)
 		queued, _, _ := b.usage.Queued()
-		if len(queued) == 0 && (err != nil || !repeated) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		if (len(queued) == 0 && (err != nil || !repeated)) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 			break
 		}
 		if err != nil {

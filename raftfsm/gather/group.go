@@ -95,7 +95,7 @@ func (g *Group) Pause(took time.Duration) {
 func (g *Group) wasUseful(before, enough int) bool {
 	arrived := g.waiting - before
 	burst := time.Duration(arrived)*g.latency >= burstFactor*time.Duration(before+1)*time.Since(g.began)
-	return burst && 2*arrived >= enough-before || arrived >= worthwhile && g.latency < slowBatch
+	return (burst && 2*arrived >= enough-before) || (arrived >= worthwhile && g.latency < slowBatch)
 }
 
 // await blocks until the given number of requests are waiting, or until the pause has lasted too long. The caller must

@@ -218,7 +218,7 @@ func (m *grantModel) grants(s grantState, i int) {
 			}
 		}
 	case askSent:
-		if a.to == leaderB && !s.serves || a.to == leaderA && s.noticed {
+		if (a.to == leaderB && !s.serves) || (a.to == leaderA && s.noticed) {
 			t.asks[i] = grantAsk{}
 			m.add(t, "it is refused")
 			return

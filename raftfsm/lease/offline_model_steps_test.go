@@ -56,7 +56,7 @@ func (m *offlineModel) tick(s offlineState) {
 
 // commit appends the next entry to the Raft log, and computes its record as the state machine does.
 func (m *offlineModel) commit(s offlineState) {
-	if int(s.committed) == len(m.log) || m.sequential && s.finished < s.committed {
+	if int(s.committed) == len(m.log) || (m.sequential && s.finished < s.committed) {
 		return
 	}
 	before := m.at[s.committed]
@@ -179,7 +179,7 @@ func (m *offlineModel) advance(s offlineState, n int) {
 		p.request = reply
 		m.add(s, "%c handles the request of %c; granted: %t", "AB"[r.to], name, reply.phase == registered)
 	case registered:
-		if m.grantUnchecked || r.to == s.current() && (r.term == s.term || m.anyTerm) {
+		if m.grantUnchecked || (r.to == s.current() && (r.term == s.term || m.anyTerm)) {
 			p.request.phase, p.request.term = replyGranted, 0
 			m.add(s, "%c confirms its leadership and replies", "AB"[r.to])
 		}
@@ -202,7 +202,7 @@ func (m *offlineModel) advance(s offlineState, n int) {
 func (m *offlineModel) handle(s *offlineState, r modelRequest) modelRequest {
 	l := s.leaders[r.to]
 	at, latest := m.at[l.applied], m.latest(s, l.applied)
-	if l.term == 0 || s.record(at.removal) != unset && !m.sharedID {
+	if l.term == 0 || (s.record(at.removal) != unset && !m.sharedID) {
 		return modelRequest{}
 	}
 	admit := func() bool { return at.member && (r.applied >= latest || m.belowLatest) }

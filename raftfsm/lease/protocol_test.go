@@ -261,7 +261,7 @@ func (m *model) logSteps(s state, n int8) {
 		t.sessions[n] = modelSession{next: 1}
 		m.add(t, "%d notices that it was deposed", n)
 	}
-	if s.crashes < m.crashes && (m.renewals == 0 || s.leader != n && s.renewals > 0) { // Limits the number of states.
+	if s.crashes < m.crashes && (m.renewals == 0 || (s.leader != n && s.renewals > 0)) { // Limits the number of states.
 		t := s
 		t.crashes++
 		t.sessions[n] = modelSession{next: 1}

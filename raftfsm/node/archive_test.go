@@ -29,7 +29,7 @@ func withArchive(t *testing.T, test func(*testing.T, archivedCluster)) {
 	inVirtualTime(t, Config{PrelogMax: DefaultPrelogMax, Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
 		x := archivedCluster{c.start(3), memstore.New("here")}
 		for _, m := range x.nodes {
-			if a := x.leader().node.Load().ArchiveStatus(); len(x.store.Rows()) > 0 || a != nil && (a.Problem != "" || a.Pending == "") {
+			if a := x.leader().node.Load().ArchiveStatus(); len(x.store.Rows()) > 0 || (a != nil && (a.Problem != "" || a.Pending == "")) {
 				t.Fatalf("before %s has the option: %+v", m.name, a)
 			}
 			m.config.Archive.Store = &memstore.Faulty{Store: x.store}
@@ -276,7 +276,7 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 			restarted[1].start()
 			time.Sleep(15 * time.Second)
 			n := third.node.Load()
-			if n.Serving() == revert || revert != strings.Contains(n.Health().Detail, "was reverted") || !revert && next(t, n.Sequence(id)) <= last {
+			if n.Serving() == revert || revert != strings.Contains(n.Health().Detail, "was reverted") || (!revert && next(t, n.Sequence(id)) <= last) {
 				t.Errorf("reverted: %t, serving: %t, %+v", revert, n.Serving(), n.Health())
 			}
 		})
@@ -336,7 +336,7 @@ func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
 			time.Sleep(defaultTiming.Election * 8 / 10) // Raft waits for up to 70% of it after a failed heartbeat.
 			goOn()
 			time.Sleep(2 * defaultTiming.Election)
-			if resigned := n.leader.resigned.Load() == term; resigned == stays || resigned && n.leads(term) {
+			if resigned := n.leader.resigned.Load() == term; resigned == stays || (resigned && n.leads(term)) {
 				t.Errorf("after a pause of %v, resigned: %t, leads: %t", pause, resigned, n.leads(term))
 			}
 			x.cuts.Clear()

@@ -170,7 +170,7 @@ func TestLeftoverNodeStopsNoCluster(t *testing.T) {
 					_ = c.node.Load().trans.Network.AppendEntries("A", raft.ServerAddress(a.addr), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
 					time.Sleep(fastTiming.Election / 5)
 				}
-				if a.yields() || b.node.Load() != nil && untilClosed(b.node.Load().Yielded()).Err() != nil {
+				if a.yields() || (b.node.Load() != nil && untilClosed(b.node.Load().Yielded()).Err() != nil) {
 					t.Error("a node without a quorum stopped the new cluster")
 				}
 			})

@@ -26,7 +26,7 @@ func (n *Node) newCompactor() *compaction.Compactor {
 // snapshot takes a snapshot, and waits for it.
 func (n *Node) snapshot() error {
 	err := n.await(func() error { return n.raft.Snapshot().Error() }, nil)
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) || err != nil && strings.Contains(err.Error(), storage.ErrSuperseded.Error()) {
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) || (err != nil && strings.Contains(err.Error(), storage.ErrSuperseded.Error())) {
 		return nil
 	}
 	return err

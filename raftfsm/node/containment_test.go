@@ -172,7 +172,7 @@ func TestWrongLeaderIsOutvoted(t *testing.T) {
 		x.mislead(sabotage.Skip, x.b)
 		go func(a *Node) { _ = a.Admin().Transfer(t.Context(), "B") }(x.a.node.Load())
 		x.wait(fastTiming.Election, x.b)
-		if h := x.b.node.Load().Health(); !strings.Contains(h.Detail, "that of a quorum") || !x.a.node.Load().Serving() && !x.c.node.Load().Serving() {
+		if h := x.b.node.Load().Health(); !strings.Contains(h.Detail, "that of a quorum") || (!x.a.node.Load().Serving() && !x.c.node.Load().Serving()) {
 			t.Errorf("no node has taken over within an election timeout; B: %+v\n%s", h, x.log)
 		}
 		x.allocate()

@@ -46,7 +46,7 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 	}
 	asking.Wait()
 	for i, s := range answers {
-		if s.Node == "" || s.ClusterID != "" && s.ClusterID != n.identity.Cluster {
+		if s.Node == "" || (s.ClusterID != "" && s.ClusterID != n.identity.Cluster) {
 			continue
 		}
 		names[peer.NameOf(s.Node)], e.objection = true, cmp.Or(e.objection, n.checkObjection(s, n.config.Join[i]))

@@ -66,7 +66,7 @@ func (f *founding) publish(problem string) {
 // not name.
 func (n *Node) checkObjection(s peer.Status, addr string) error {
 	a, store := s.Archive, n.config.Archive.Store
-	if s.ClusterID != "" || a == nil || a.Problem == "" || store != nil && store.Target() == a.Option {
+	if s.ClusterID != "" || a == nil || a.Problem == "" || (store != nil && store.Target() == a.Option) {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s objects to a new cluster: %s", addr, a.Problem).

@@ -161,7 +161,7 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 				}
 				must(t, <-served)
 				time.Sleep(3 * time.Second)
-				if n := good.node.Load(); !n.Health().OK() || c.node != 0 && n.Term() != term {
+				if n := good.node.Load(); !n.Health().OK() || (c.node != 0 && n.Term() != term) {
 					t.Errorf("another node has the health %+v in term %d; the term was %d", n.Health(), n.Term(), term)
 				}
 				undo()

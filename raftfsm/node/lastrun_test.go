@@ -21,7 +21,7 @@ func TestNewClusterIsLogged(t *testing.T) {
 		closeNode(t, open(t, Config{DataDir: root + c.dir, Ephemeral: c.ephemeral, Logger: log.logger()}))
 		text := log.String()
 		if strings.Contains(text, newCluster) == c.ephemeral || strings.Contains(text, "WARN") != (c.parent != "") ||
-			c.parent != "" && !strings.Contains(text, "parent="+root+c.parent+" ") {
+			(c.parent != "" && !strings.Contains(text, "parent="+root+c.parent+" ")) {
 			t.Errorf("%+v: the log has:\n%s", c, text)
 		}
 	}

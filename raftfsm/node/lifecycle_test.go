@@ -79,7 +79,7 @@ func TestKills(t *testing.T) {
 			at := state(t, n.Sequence(id)).LastValue
 			lost := at - max(greatest[i], began[i])
 			began[i] = at
-			if greatest[i] > 0 && (lost < 0 || lost > 1000+8*10 || clean && lost != 0) {
+			if greatest[i] > 0 && (lost < 0 || lost > 1000+8*10 || (clean && lost != 0)) {
 				t.Errorf("sequence %d: %d values were skipped, which is outside the allowed range (clean shutdown: %v)", i, lost, clean)
 			}
 		}

@@ -54,7 +54,7 @@ type members struct{ n *Node }
 // Expected implements peer.Members.
 func (m members) Expected(addr, answered string) string {
 	leader, leaderAddr, _ := m.n.Leader() // The leader's heartbeats have its address before the log does.
-	if known := m.n.addressOf(answered); known == "" || known == addr || answered == leader && addr == leaderAddr {
+	if known := m.n.addressOf(answered); known == "" || known == addr || (answered == leader && addr == leaderAddr) {
 		return ""
 	}
 	for _, s := range m.n.servers() {

@@ -84,7 +84,7 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 func (n *Node) retireRecords(term uint64, id string) error {
 	leases := len(n.fsm.OfflineSequences()) > 0 || len(n.fsm.Offline().Unconfirmed) > 0
 	for _, m := range n.fsm.Members() {
-		if m.ID == id && leases || m.ID != id && n.addressOf(m.ID) == "" {
+		if (m.ID == id && leases) || (m.ID != id && n.addressOf(m.ID) == "") {
 			if err := n.logRemoval(term, m.ID); err != nil {
 				return err
 			}

@@ -175,7 +175,7 @@ func TestEveryAdminRequestIsSafe(t *testing.T) {
 		kind := byte(number)
 		rule, listed := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}]
 		_, tested := adminCases[kind]
-		if handled := isAdminKind(kind); listed != handled || listed != tested || listed && rule.Why == "" {
+		if handled := isAdminKind(kind); listed != handled || listed != tested || (listed && rule.Why == "") {
 			t.Errorf("kind %d: handler: %v, row in forward.Requests: %v, test case: %v; want all or none", kind, handled, listed, tested)
 		} else if listed && kind != peer.AdminRemove {
 			kinds = append(kinds, kind)
@@ -248,7 +248,7 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 	})
 	check := func(when string) {
 		t.Helper()
-		if skipped := x.take(); skipped < c.skips || c.skips == 0 && skipped > 0 {
+		if skipped := x.take(); skipped < c.skips || (c.skips == 0 && skipped > 0) {
 			t.Errorf("%s, %s: %d values were skipped, want %d", name, when, skipped, c.skips)
 		}
 		want := []peer.NodeStatus{{ID: "A"}, {ID: "B"}, {ID: "C"}}

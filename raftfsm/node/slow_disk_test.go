@@ -82,7 +82,7 @@ func TestClusterServesWhenAllDisksAreSlow(t *testing.T) {
 		time.AfterFunc(10*time.Second, func() {
 			s, _ := n.Admin().Status(t.Context())
 			for _, m := range s.Nodes {
-				if m.Health == nil || !m.Health.OK() || d > 300*ms && m.Disk.Slow != d {
+				if m.Health == nil || !m.Health.OK() || (d > 300*ms && m.Disk.Slow != d) {
 					t.Errorf("%s: health %+v, disk %+v", m.ID, m.Health, m.Disk)
 				}
 			}

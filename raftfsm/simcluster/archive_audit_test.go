@@ -186,7 +186,7 @@ func (s restoredState) sequenceProblem() string {
 		// The archive may already contain a later setval, which has not been acknowledged.
 		superseded := slices.ContainsFunc(moves[q], func(x reply) bool {
 			index := x.by.executed.setAt[setKey(x.kind, q.id, x.state)]
-			return continues(x) && (x.by.number > last.by.number || x.by == last.by && (index > last.epoch || x.by.copied))
+			return continues(x) && (x.by.number > last.by.number || (x.by == last.by && (index > last.epoch || x.by.copied)))
 		})
 		switch {
 		case !exists && !dropped[q]:
@@ -245,7 +245,7 @@ func (s restoredState) workerProblem(g *generation) string {
 			continue
 		}
 		held, _ := db.WorkerID(workerPool, w.Number)
-		if last == nil || last.Token < w.Token || s.time < w.to && (held == nil || held.Token != w.Token) {
+		if last == nil || last.Token < w.Token || (s.time < w.to && (held == nil || held.Token != w.Token)) {
 			return fmt.Sprint("loses ", w)
 		}
 	}

@@ -99,7 +99,7 @@ var historyOps = map[kind]seqhistory.Op{
 func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
 	for _, o := range list {
 		op, ok := historyOps[o.kind]
-		if !ok || o.outcome != done || fetches && o.cached {
+		if !ok || o.outcome != done || (fetches && o.cached) {
 			continue
 		}
 		c := seqhistory.Call{Op: op, Epoch: o.epoch, Begin: time.Duration(o.call), End: time.Duration(o.ret), Source: o}

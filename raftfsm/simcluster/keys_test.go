@@ -275,7 +275,7 @@ func TestKeys(t *testing.T) {
 	count := testskip.Rounds(t, 1, 4)
 	outcomes, expired := map[outcome]int{}, 0
 	enough := func(runs int) bool {
-		return outcomes[done] >= runs*50 && (count == 1 || outcomes[refused] > 0 && expired > 0)
+		return outcomes[done] >= runs*50 && (count == 1 || (outcomes[refused] > 0 && expired > 0))
 	}
 	for seed := range seedsUntil(t, count, enough) {
 		r, n := simulateKeys(t, seed, noKeyBug, slices.Concat(allFaults(), lostAnswers, transfers))

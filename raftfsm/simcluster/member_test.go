@@ -297,7 +297,7 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 		j.reach(requested)
 	}
 	// This is a false alarm or a real fault, unless the run has asked for it.
-	if m := h.l.m; r.Message == "replicas differ" && m.c.wrong == nil || r.Message == "serving as leader" && m.saboteur.Struck() {
+	if m := h.l.m; (r.Message == "replicas differ" && m.c.wrong == nil) || (r.Message == "serving as leader" && m.saboteur.Struck()) {
 		m.c.fail("%s logs: %s", m.name, attributes(r))
 	}
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {

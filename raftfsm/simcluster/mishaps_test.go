@@ -39,7 +39,7 @@ func (n *nemesis) disturbRequests() {
 	n.note("one in %d requests to %s has a mishap", oneIn, m.name)
 	defer m.withMishaps(func(l *process, request any) mishap {
 		a, isEntries := request.(*raft.AppendEntriesRequest)
-		if rng.IntN(oneIn) > 0 || isEntries && isHeartbeat(a) && rng.IntN(4) > 0 {
+		if rng.IntN(oneIn) > 0 || (isEntries && isHeartbeat(a) && rng.IntN(4) > 0) {
 			return mishap{unlimited: true}
 		}
 		d := time.Duration(rng.Int64N(int64(2*n.failoverTime()))) >> rng.IntN(8)

@@ -184,7 +184,7 @@ func (c *cluster) remove(ctx context.Context, m *member) bool {
 		return false
 	}
 	err := s.node.Admin().Remove(ctx, m.name)
-	gone := err == nil || sqlstate.CodeOf(err) == sqlstate.UndefinedObject && s.node.Confirm(ctx) == nil
+	gone := err == nil || (sqlstate.CodeOf(err) == sqlstate.UndefinedObject && s.node.Confirm(ctx) == nil)
 	// The goroutines of a crashed process run on. As the last voter, it can commit the removal to a disk that is lost.
 	return gone && !l.over.Load()
 }

@@ -34,7 +34,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 	for _, p := range pairs {
 		for _, table := range []engine.OID{p.parents, p.children} {
 			was, is := x.now[table], contents.Rows(engine.PostgresDatabase, table)
-			if is == nil || was != nil && was.Version == is.Version {
+			if is == nil || (was != nil && was.Version == is.Version) {
 				continue
 			}
 			changed, x.now[table], versions[table] = p, is, is.Version
@@ -58,7 +58,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 	}
 	x.done[by] = versions
 	for _, c := range t.rows {
-		whole := slices.Equal(c.Delete, gone[c.Table]) || c.Clear && x.now[c.Table].Len() == len(c.Put)
+		whole := slices.Equal(c.Delete, gone[c.Table]) || (c.Clear && x.now[c.Table].Len() == len(c.Put))
 		if c.Touch && !(whole && slices.Equal(c.Put, added[c.Table])) {
 			fail("half a transaction: table %d has lost rows %v and got %d, by %v", c.Table, gone[c.Table], len(added[c.Table]), t)
 		}

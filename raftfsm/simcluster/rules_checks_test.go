@@ -289,7 +289,7 @@ func TestRules(t *testing.T) {
 		"snapshot": snapshotCases, "membership": membershipCases} {
 		for i, x := range cases {
 			found := violations(t, x.story)
-			if (x.want == "") != (len(found) == 0) || len(found) > 0 && !strings.Contains(found[0], x.want) {
+			if (x.want == "") != (len(found) == 0) || (len(found) > 0 && !strings.Contains(found[0], x.want)) {
 				t.Errorf("%s case %d: want %q, found %q", topic, i, x.want, found)
 			}
 		}

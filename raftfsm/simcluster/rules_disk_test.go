@@ -83,7 +83,7 @@ func (w *watcher) sets(i *image, key string, value []byte) {
 	if key != keyTerm && key != keyVoteTerm {
 		return
 	}
-	if term, current := binary.BigEndian.Uint64(value), i.number(keyTerm); term < current || key == keyVoteTerm && (term != current || term == i.number(key)) {
+	if term, current := binary.BigEndian.Uint64(value), i.number(keyTerm); term < current || (key == keyVoteTerm && (term != current || term == i.number(key))) {
 		w.fail("%s sets %s to %d in term %d", i.identity.Node, key, term, current)
 	}
 }
@@ -120,7 +120,7 @@ func (w *watcher) deletes(i *image, first, last uint64) {
 	w.deletions++
 	base, l := i.base(), w.leaders[i.number(keyTerm)]
 	switch {
-	case i.first == 0 || first <= i.first && last <= base.index:
+	case i.first == 0 || (first <= i.first && last <= base.index):
 	case first <= i.first && last >= i.last && i.logs[base.index] != nil && i.logs[base.index].Term != base.term:
 	case last >= i.last && first > base.index && i.logs[first] != nil &&
 		l != nil && l.id != i.identity.Node && first <= l.log.last() && !l.log.has(idOf(i.logs[first])):

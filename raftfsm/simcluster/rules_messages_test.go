@@ -44,7 +44,7 @@ func (w *watcher) sends(i *image, to string, request any) {
 // checkNotDeposed checks the sender of entries or a snapshot. Rules: it has not gone on to a later term, and the receiver
 // has not told it of one. A request may overlap with the moment in which the term changes.
 func (w *watcher) checkNotDeposed(l *leadership, to string) bool {
-	if w.acted > l.term && time.Now().After(w.actedAt) || l.outdated[to] {
+	if (w.acted > l.term && time.Now().After(w.actedAt)) || l.outdated[to] {
 		w.fail("%s sends a request of term %d to %s, although it has been deposed", l.id, l.term, to)
 		return false
 	}
@@ -159,7 +159,7 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 
 // checkTerm checks the term of a response. Rules: a request of an earlier term fails, and a later term is adopted.
 func (w *watcher) checkTerm(i *image, before arrival, asked, answered uint64, accepted bool) {
-	if answered < max(before.term, asked) || accepted && answered != asked {
+	if answered < max(before.term, asked) || (accepted && answered != asked) {
 		w.fail("%s in term %d answers a request of term %d with term %d (accepted: %t)", i.identity.Node, before.term, asked, answered, accepted)
 	}
 }
@@ -198,7 +198,7 @@ func (w *watcher) checkCommitIndex(i *image) {
 	}
 	allowed := index <= w.verified
 	for _, l := range w.leaders {
-		allowed = allowed || l.id == name && l.replicated(index)
+		allowed = allowed || (l.id == name && l.replicated(index))
 	}
 	switch entry := i.logs[index]; {
 	case index < w.commit:

@@ -159,7 +159,7 @@ func (g *rules) link(prev *logged, entry *raft.Log) *logged {
 // content and the same predecessor (Log Matching), and a new entry extends the log of its term's leader.
 func (g *rules) sees(i *image, prev entryID, entry *raft.Log) {
 	if r := g.records[idOf(entry)]; r != nil {
-		if r.entry != nil && (r.entry.Type != entry.Type || !bytes.Equal(r.entry.Data, entry.Data)) || r.prev != nil && r.prev.entryID != prev {
+		if (r.entry != nil && (r.entry.Type != entry.Type || !bytes.Equal(r.entry.Data, entry.Data))) || (r.prev != nil && r.prev.entryID != prev) {
 			g.fail("%s has entry %v after %v, but that entry has had another content or predecessor", i.identity.Node, r.entryID, prev)
 		}
 		return

@@ -118,7 +118,7 @@ func (j *rejoin) observe(l *process, i *image) {
 		}
 		return
 	}
-	j.snapshot = j.snapshot || i.last == 0 && len(i.snapshots) > 0
+	j.snapshot = j.snapshot || (i.last == 0 && len(i.snapshots) > 0)
 	for s, passed := range map[step]bool{
 		accepted: i.identity.Joining,
 		copying:  i.last > 0 || j.snapshot,

@@ -81,7 +81,7 @@ func (w *wire) receive(rpc raft.RPC, handle func(raft.RPC)) {
 	if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && x.unlimited && !isHeartbeat(a) {
 		w.check(func(g *watcher, _ *image) { a.LeaderCommitIndex = max(a.LeaderCommitIndex, g.leaders[a.Term].commit) })
 	}
-	if (x.lost || x.late != nil) && !w.copyLater(&rpc, x.late, handle) || x.lost {
+	if ((x.lost || x.late != nil) && !w.copyLater(&rpc, x.late, handle)) || x.lost {
 		rpc.Respond(nil, errMishap)
 		return
 	}

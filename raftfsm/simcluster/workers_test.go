@@ -54,7 +54,7 @@ func (c *cluster) workerClient(renewals int) {
 func checkLeases(list []*workerLease, fail func(string, ...any)) {
 	for i, a := range list {
 		for _, b := range list[:i] {
-			if a.Token == b.Token || a.Number == b.Number && max(a.from, b.from) < min(a.to, b.to) {
+			if a.Token == b.Token || (a.Number == b.Number && max(a.from, b.from) < min(a.to, b.to)) {
 				fail("leased twice: %v, and %v", a, b)
 			}
 		}

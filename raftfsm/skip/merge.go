@@ -152,7 +152,7 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other Replica, from engine.SequenceID) bool {
 	ours, theirs, change := s.Counters(id), other.Store.Counters(from), engine.ChangeKeys{Sequence: id.Sequence, Unique: true}
 	for key, last := range theirs.All {
-		if own, exists := ours.Get(key); !exists || own != last && (last > own) == (seq.Params.Increment > 0) {
+		if own, exists := ours.Get(key); !exists || (own != last && (last > own) == (seq.Params.Increment > 0)) {
 			change.Load = append(change.Load, engine.KeyValue{Key: key, Value: last})
 		}
 	}

@@ -129,7 +129,7 @@ const (
 func (t *Table) Save(now bool) error {
 	f := &t.file
 	begun := time.Now()
-	if f.path == "" || !now && begun.Sub(f.at) < f.delay {
+	if f.path == "" || (!now && begun.Sub(f.at) < f.delay) {
 		return nil
 	}
 	if f.hangs() {

@@ -61,7 +61,7 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 		if s.Lost {
 			lost++
 		}
-		return s == before || s.Count == 0 || s.Lost && lost > maxLostCaches
+		return s == before || s.Count == 0 || (s.Lost && lost > maxLostCaches)
 	})
 	t.changed(e)
 }

@@ -63,7 +63,7 @@ func (c *cluster) want(t *testing.T, skew time.Duration) {
 		<-c.checked
 		millis, known = c.Now()
 	}
-	if got := time.Until(time.UnixMilli(millis)); known != (skew != down) || known && got != skew {
+	if got := time.Until(time.UnixMilli(millis)); known != (skew != down) || (known && got != skew) {
 		t.Errorf("the clock is wrong by %v (known: %v), want %v", got, known, skew)
 	}
 }
@@ -92,7 +92,7 @@ func TestQuorumDecides(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { start(t, c.skews...).want(t, c.want) })
 			synctest.Test(t, func(t *testing.T) { // A follower does not call Run.
 				millis, known := newCluster(c.skews...).Await(t.Context())
-				if got := time.Until(time.UnixMilli(millis)); known != (c.want != down) || known && got != c.want {
+				if got := time.Until(time.UnixMilli(millis)); known != (c.want != down) || (known && got != c.want) {
 					t.Errorf("Await is wrong by %v (known: %v), want %v", got, known, c.want)
 				}
 			})

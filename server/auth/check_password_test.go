@@ -20,7 +20,7 @@ func TestCheckPassword(t *testing.T) {
 		{"192.0.2.9", "joe", "wrong", `password authentication failed for user "joe"`},
 	} {
 		err := r.CheckPassword(t.Context(), netip.MustParseAddr(tt.from), tt.user, tt.password, "d")
-		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%+v: %v", tt, err)
 		}
 	}

@@ -41,7 +41,7 @@ func TestDelays(t *testing.T) {
 			delays = append(delays, th.took(t, here, "joe", wrong, errWrong))
 		}
 		for i, d := range delays {
-			if i < pairLimits.free && d != 0 || i >= pairLimits.free && (d <= 0 || d > pairLimits.max) || i > 0 && d < delays[i-1]-2*pairLimits.step {
+			if (i < pairLimits.free && d != 0) || (i >= pairLimits.free && (d <= 0 || d > pairLimits.max)) || (i > 0 && d < delays[i-1]-2*pairLimits.step) {
 				t.Errorf("delays %v", delays)
 				break
 			}

@@ -41,7 +41,7 @@ func firstInChain(c *x509.Certificate, issuers, cas []*x509.Certificate) (first 
 		if issuer.CheckSignatureFrom(issuer) != nil {
 			next, ok = firstInChain(issuer, issuers, cas)
 		}
-		if first == nil || ok && !trusted || ok == trusted && next.NotAfter.After(first.NotAfter) {
+		if first == nil || (ok && !trusted) || (ok == trusted && next.NotAfter.After(first.NotAfter)) {
 			first, trusted = next, ok
 		}
 	}

@@ -94,7 +94,7 @@ func (s *Session) settle() {
 	if !open {
 		a.ReleaseStatements()
 	}
-	pinning := s.tx.snapshot != nil || s.tx.overlay != nil || s.tx.cursors > 0 || open && a.pins != nil
+	pinning := s.tx.snapshot != nil || s.tx.overlay != nil || s.tx.cursors > 0 || (open && a.pins != nil)
 	if s.tx.snapshot != nil {
 		s.directory.pins.AddSnapshot(s.pins(), s.tx.snapshot.Contents)
 	} else if !pinning {

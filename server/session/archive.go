@@ -203,7 +203,7 @@ type results struct{ s *Session }
 
 // Send sends or buffers a message. After a failed wait, which archiveError reports, it discards the message.
 func (r results) Send(msg pgproto3.BackendMessage) {
-	if h := r.s.pending; h == nil || !h.add(msg) && r.s.releaseOutput() == nil {
+	if h := r.s.pending; h == nil || (!h.add(msg) && r.s.releaseOutput() == nil) {
 		r.s.conn.Send(msg)
 	}
 }

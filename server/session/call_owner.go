@@ -78,7 +78,7 @@ func (s *Session) imposesIndexPath() bool {
 // the search path. Any role that can create a function in the path could otherwise capture a call with a better overload.
 func (s *Session) checkTrusted(c *spi.Call) error {
 	fn, caller := c.Function, s.tx.frame
-	if !s.imposesIndexPath() || c.IndexKey || fn.SecurityDefiner || caller != nil && caller.owner == fn.Owner ||
+	if !s.imposesIndexPath() || c.IndexKey || fn.SecurityDefiner || (caller != nil && caller.owner == fn.Owner) ||
 		s.identity.Authority().Owns(fn.Owner, s.identity.CurrentRole().OID) {
 		return nil
 	}

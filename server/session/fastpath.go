@@ -256,7 +256,7 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 			return s.scanKeyed(in, &m, units)
 		}
 		// The fast path does not create the unnamed portal, so no later message may refer to it.
-		if h.keyed != nil || h.catalog != catalog || h.resolution != resolution || !m.Final || m.Query && open {
+		if h.keyed != nil || h.catalog != catalog || h.resolution != resolution || !m.Final || (m.Query && open) {
 			break
 		}
 		if queries && !m.Query && (m.Parsed || len(m.Message.Statement()) == 0) {

@@ -36,7 +36,7 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 	}
 	t = template.Exact(message)
 	t, ok = t.WithHoles()
-	if !ok || t.IsQuery() && t.Holes() != call.Arity {
+	if !ok || (t.IsQuery() && t.Holes() != call.Arity) {
 		return t, nil
 	}
 	if t.IsQuery() {
@@ -66,7 +66,7 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 	n, done, final := 0, 0, true
 	for {
 		h := m.Entry
-		if h.keyed == nil || h.catalog != catalog || h.resolution != resolution || m.Query && open || m.Query != queries {
+		if h.keyed == nil || h.catalog != catalog || h.resolution != resolution || (m.Query && open) || m.Query != queries {
 			break
 		}
 		call, ok := s.keyedCall(m)
@@ -80,7 +80,7 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 		}
 		n, done, final, k.calls = n+1, u.end, m.Final, append(k.calls, call)
 		// Stop at a Sync that commits earlier statements. The commit can fail, and it undoes SET LOCAL.
-		if open && m.Synced || n == len(units) || !s.fast.matcher.Match(in[done:], fastStatements{s}, m) {
+		if (open && m.Synced) || n == len(units) || !s.fast.matcher.Match(in[done:], fastStatements{s}, m) {
 			break
 		}
 	}
@@ -118,7 +118,7 @@ func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 			continue
 		}
 		raw := m.Value(arg.Param)
-		if len(raw) > maxFastMessage || charset.InvalidUTF8(raw) != nil || s.cachedSettings().encoding != nil && !charset.IsASCII(raw) {
+		if len(raw) > maxFastMessage || charset.InvalidUTF8(raw) != nil || (s.cachedSettings().encoding != nil && !charset.IsASCII(raw)) {
 			return call, false
 		}
 		text[i] = string(raw)

@@ -189,7 +189,7 @@ func TestIDRangesBreakNoSchema(t *testing.T) {
 		run := func(sql string) response {
 			history += sql + ";\n"
 			want, got := plain.ask(query(sql)), ranged.ask(query(sql))
-			if got.code != want.code || sql == catalog && !slices.Equal(got.fields, want.fields) {
+			if got.code != want.code || (sql == catalog && !slices.Equal(got.fields, want.fields)) {
 				t.Fatalf("seed %d: got %v, want %v, after\n%s", seed, got, want, history)
 			}
 			return got

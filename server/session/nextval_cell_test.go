@@ -195,7 +195,7 @@ func (c *cell) checkPath(want outcome, trace []string) {
 			c.t.Fatalf("the request took the path %+v, which cannot handle this kind of sequence", c.form.path)
 		}
 	case !want.isError():
-		if !c.form.path.isIn(trace) || c.mustPark() && !slices.Contains(trace, parked) {
+		if !c.form.path.isIn(trace) || (c.mustPark() && !slices.Contains(trace, parked)) {
 			c.t.Fatalf("the request did not take the path %+v, or did not park; it called %q", c.form.path, trace)
 		}
 	// Replay and the cached response to a Query are learned only from a success. The other paths must reject the call
@@ -233,7 +233,7 @@ func (c *cell) callAndTrace(requests int, want outcome, differences []difference
 		if c.server != nil {
 			c.server.trace() // Only the last request's trace is kept.
 			// A request that the session cache answers in part is not learned if the rest has to wait.
-			c.server.slow.Store(c.mustPark() || c.form.has(parks) && i == requests)
+			c.server.slow.Store(c.mustPark() || (c.form.has(parks) && i == requests))
 		}
 		c.check(fmt.Sprint("request ", i), c.request(want.isError()), want, explained)
 	}

@@ -241,7 +241,7 @@ type rule struct {
 // pairs run the rules that are marked "everywhere". The short form of the test has one step less: it runs every rule
 // for the main forms on a plain sequence, and the marked rules where either the form is a main one or the kind is plain.
 func rulesFor(f form, k kind, short bool) []rule {
-	complete := k.has(plain) || !f.has(variant) && !k.has(variant)
+	complete := k.has(plain) || (!f.has(variant) && !k.has(variant))
 	if short {
 		complete = k.has(plain) && !f.has(variant)
 		if !k.has(plain) && f.has(variant) {
@@ -254,6 +254,6 @@ func rulesFor(f form, k kind, short bool) []rule {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(rules), func(r rule) bool {
-		return r.only != all && !k.has(r.only) || k.has(r.except) || f.has(r.notFor) || !complete && !r.everywhere
+		return (r.only != all && !k.has(r.only)) || k.has(r.except) || f.has(r.notFor) || (!complete && !r.everywhere)
 	})
 }

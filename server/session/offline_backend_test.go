@@ -65,7 +65,7 @@ func (b *offlineMemory) lagBehind(t *testing.T, ddl string) { b.missed = func() 
 func (b *offlineMemory) ServesOffline() bool { return len(b.leased) > 0 }
 
 func (b *offlineMemory) TryCurrent(ctx context.Context) bool {
-	return b.Current() || !b.ServesOffline() && b.AwaitCurrent(ctx) == nil
+	return b.Current() || (!b.ServesOffline() && b.AwaitCurrent(ctx) == nil)
 }
 
 func (b *offlineMemory) AwaitCurrent(ctx context.Context) error {

@@ -62,7 +62,7 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 				}
 				expect(t, got.answers, want.answers...)
 			}
-			if cutOff.waits > 0 || c.fast && got.decoded > 0 {
+			if cutOff.waits > 0 || (c.fast && got.decoded > 0) {
 				t.Errorf("%s: %d waits, %d messages on the slow path", describeRequest(c.in), cutOff.waits, got.decoded)
 			}
 		}

@@ -63,7 +63,7 @@ func (s *state) readSettings() {
 	}
 	literals, style := s.stringLiterals(encoding), s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
-	if old := s.settingsCache; literals != old.strings || old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style)) {
+	if old := s.settingsCache; literals != old.strings || (old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
 		s.session.clearTextCaches()
 	}
 	keepAlive := s.readKeepAlive()

@@ -157,7 +157,7 @@ func (s *Session) releaseCatalogs() {
 	s.identity.DropCaches()
 	s.sequences.ReleaseCatalogs()
 	for name, p := range s.prepared {
-		if p.plan == nil || name == "" && p.droppable() && len(s.portals) == 0 {
+		if p.plan == nil || (name == "" && p.droppable() && len(s.portals) == 0) {
 			p.plan, p.catalog = nil, nil
 		}
 	}

@@ -76,7 +76,7 @@ func TestShuffledKeyWarnings(t *testing.T) {
 		if warns {
 			want++
 		}
-		if len(last.other) != want || warns && !strings.Contains(last.other[0], "gets unordered values from shuffled sequence") {
+		if len(last.other) != want || (warns && !strings.Contains(last.other[0], "gets unordered values from shuffled sequence")) {
 			t.Errorf("%s\ngot %q, want a warning: %t", script, last.other, warns)
 		}
 		c.exec("RESET ALL; DROP TABLE IF EXISTS u, t")

@@ -122,7 +122,7 @@ const staleWarningAfter = 4 * time.Second
 // without the leader or an offline lease.
 func (s *Session) checkStaleness(p *prepared) error {
 	limit := s.cachedSettings().maxStaleness
-	if p.plan == nil || !p.readsCatalog || onlyNextval(p.plan) && (p.plan.NextvalSeries() == nil || s.freshness == outdated) {
+	if p.plan == nil || !p.readsCatalog || (onlyNextval(p.plan) && (p.plan.NextvalSeries() == nil || s.freshness == outdated)) {
 		return nil
 	}
 	silence := s.backend.Silence()

@@ -210,7 +210,7 @@ func TestLongChangesCheckForCancellation(t *testing.T) {
 		before := restart()
 		s.send(simple(sql))
 		whole, seen := allocations()-before, false
-		for try := uint64(0); try < 3 || !seen && try < 300; try++ {
+		for try := uint64(0); try < 3 || (!seen && try < 300); try++ {
 			restart()
 			start := whole * (try % 3) / 4
 			work, canceled := s.workAfterCancel(sql, start)

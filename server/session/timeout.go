@@ -17,7 +17,7 @@ func (s *Session) timeStatement() {
 	s.endTimeout()
 	c := s.cachedSettings()
 	// As in PostgreSQL, statement_timeout is ignored unless it is shorter than transaction_timeout.
-	if c.statementTimeout == 0 || c.transactionTimeout > 0 && c.statementTimeout >= c.transactionTimeout {
+	if c.statementTimeout == 0 || (c.transactionTimeout > 0 && c.statementTimeout >= c.transactionTimeout) {
 		s.deadline = time.Time{}
 		return
 	}

@@ -51,7 +51,7 @@ func (s *state) withTransactionID(c *engine.Commit) *engine.Commit {
 // hasLeader reports whether the statement can catch up. Otherwise the functions for transaction IDs use what this node
 // knows, because clients call them during an outage to monitor the node or to learn a transaction's outcome.
 func (s *state) hasLeader() bool {
-	return s.caughtUp || s.freshness == confirmed || s.freshness == unchecked && s.backend.TryCurrent(s.interrupt)
+	return s.caughtUp || s.freshness == confirmed || (s.freshness == unchecked && s.backend.TryCurrent(s.interrupt))
 }
 
 // finishedTransactions implements sessionHooks.

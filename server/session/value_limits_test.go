@@ -29,7 +29,7 @@ func TestValuesAreMetered(t *testing.T) {
 	defer c.Close(ctx)
 	expect := func(what string, err error) {
 		t.Helper()
-		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "57014" && e.Code != "53200" {
+		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || (e.Code != "57014" && e.Code != "53200") {
 			t.Errorf("%s: got %.200v, want a timeout or an exceeded memory limit", what, err)
 		}
 	}

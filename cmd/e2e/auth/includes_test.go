@@ -70,7 +70,7 @@ func checkLogins(t *testing.T, port int) {
 			_ = conn.Close(t.Context())
 		}
 		rejected := err != nil && strings.Contains(err.Error(), "pg_hba.conf rejects connection")
-		if c.accepted && err != nil || !c.accepted && !rejected {
+		if (c.accepted && err != nil) || (!c.accepted && !rejected) {
 			t.Errorf("%+v: unexpected login result: %v", c, err)
 		}
 	}

@@ -46,7 +46,7 @@ const maxPositions = 1_000_000_000
 
 func inShuffledRange(v value) bool {
 	n := v.n / shuffledRange
-	return n == 1 || v.source == alteredSequence && n > 1 && n <= shuffledRanges
+	return n == 1 || (v.source == alteredSequence && n > 1 && n <= shuffledRanges)
 }
 
 // checkShuffled verifies that each shuffled value is in range, and belongs to a position that has been used.

@@ -67,7 +67,7 @@ func (p *report) add(r *round) error {
 		fmt.Fprint(p.out, "\n", header, fresh.String(), "\n")
 	}
 	var err error
-	if fresh.Len() > 0 || all.Len() > 0 && p.saved < maxSavedRounds {
+	if fresh.Len() > 0 || (all.Len() > 0 && p.saved < maxSavedRounds) {
 		err = p.save(r, header+all.String())
 	}
 	for node := range r.bed.Nodes {

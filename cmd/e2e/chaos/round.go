@@ -248,7 +248,7 @@ func waitAtMost(wg *sync.WaitGroup, d time.Duration) {
 func retry(f func() error) (err error) {
 	for range seqdserver.Attempts() {
 		var server *pgconn.PgError
-		if err = f(); err == nil || errors.As(err, &server) && server.Code == "XX000" {
+		if err = f(); err == nil || (errors.As(err, &server) && server.Code == "XX000") {
 			break
 		}
 	}

@@ -198,7 +198,7 @@ func objectLifecycle(k objectKind, table string, clients []*client) {
 			sql = append(sql, t.insert("ledger"))
 		}
 		t.run(sql...)
-		return t.outcome == committed || verb == "use" && t.outcome == failed
+		return t.outcome == committed || (verb == "use" && t.outcome == failed)
 	}
 	// The lifecycle stops after an unknown outcome, because the transaction could commit during a later step.
 	if run("create", k.create, op{creates: marker}) && run("use", k.use, op{mustFail: k.whilePresent}) &&

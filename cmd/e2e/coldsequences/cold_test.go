@@ -122,7 +122,7 @@ func TestFewCommits(t *testing.T) {
 					}
 					took, entries := time.Since(began), committed(t, c, leader)-before
 					t.Logf("%d log entries in %v", entries, took)
-					if got != x.want || entries > fewEntries && took < stalled {
+					if got != x.want || (entries > fewEntries && took < stalled) {
 						t.Fatalf("%d log entries, want at most %d; result: %s", entries, fewEntries, got)
 					}
 					return entries <= fewEntries

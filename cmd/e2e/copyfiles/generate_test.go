@@ -152,7 +152,7 @@ func (g *generator) chooseOptions(client string, from bool) {
 
 // value returns a value for a column, in the encoding of the data. Most values are valid.
 func (g *generator) value(column string) string {
-	invalid := g.oneIn(15) || g.newer && g.oneIn(5)
+	invalid := g.oneIn(15) || (g.newer && g.oneIn(5))
 	switch {
 	case column == "m" && !invalid:
 		return "a"

@@ -223,7 +223,7 @@ func inspectMoving(d inspected) {
 		last = len(moved) > 0
 		db, err := pginspect.ReadSequences(d.Context(), d.conn)
 		must.OK(d, err)
-		if s := db.Sequences[0]; s.Read && s.Last != s.Start || !s.Read && (last || len(db.Unread) != 1) {
+		if s := db.Sequences[0]; (s.Read && s.Last != s.Start) || (!s.Read && (last || len(db.Unread) != 1)) {
 			d.Errorf("the block %d to %d has the position %d; read: %t; unread: %v", s.Min, s.Max, s.Last, s.Read, db.Unread)
 		}
 	}

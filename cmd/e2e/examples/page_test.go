@@ -126,7 +126,7 @@ func (p *page) find(selector string) (found []*block, err error) {
 		nth, _ = strconv.Atoi(m[2]) // The pattern matches only digits.
 	}
 	for _, b := range p.blocks {
-		if section && b.heading == heading || !section && strings.Contains(b.written, selector) {
+		if (section && b.heading == heading) || (!section && strings.Contains(b.written, selector)) {
 			found = append(found, b)
 		}
 	}

@@ -341,7 +341,7 @@ func (r *reader) steps(steps []string) {
 
 // control stops, kills or restarts the nth background command. If n is 0, it stops or kills all.
 func (r *reader) control(verb string, n int) {
-	if n < 0 || n > len(r.jobs) || verb == "start" && (n == 0 || r.jobs[n-1].pid != 0) {
+	if n < 0 || n > len(r.jobs) || (verb == "start" && (n == 0 || r.jobs[n-1].pid != 0)) {
 		r.fatalf("cannot %s background command %d", verb, n)
 	}
 	if verb == "start" {

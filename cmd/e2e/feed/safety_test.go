@@ -222,7 +222,7 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 		{from, b.dsn(), "2/2", ""},
 	} {
 		_, err := seqdserver.Run("return", "--from", c.from, "--to", c.to, "--shard", c.shard)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("--shard %s: want %q, got %v", c.shard, c.want, err)
 		}
 	}

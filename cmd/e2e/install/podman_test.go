@@ -38,7 +38,7 @@ func (p podman) try(args ...string) (string, error) {
 // expect runs podman, and checks that it succeeds with the given output.
 func (p podman) expect(want string, args ...string) {
 	p.t.Helper()
-	if got, err := p.try(args...); err != nil || got != want && want != anything {
+	if got, err := p.try(args...); err != nil || (got != want && want != anything) {
 		log, _ := p.try("logs", "seqd")
 		p.t.Fatalf("podman %q: %v\n%s\nwant: %s\ncontainer log:\n%s", args, err, got, want, log)
 	}

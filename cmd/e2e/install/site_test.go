@@ -148,7 +148,7 @@ func (s *site) play(blocks []manual.Block) {
 		var hosts []*host
 		for _, h := range append([]*host{s.client}, s.nodes...) {
 			everyNode := strings.HasPrefix(block.Where, "every machine") && h != s.client
-			if everyNode || strings.Contains(block.Where, h.name) || block.Where == "" && h.name == "db1" {
+			if everyNode || strings.Contains(block.Where, h.name) || (block.Where == "" && h.name == "db1") {
 				hosts = append(hosts, h)
 			}
 		}

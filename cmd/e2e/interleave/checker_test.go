@@ -34,7 +34,7 @@ func rulesOf(violations []violation) (rules []string) {
 
 func expectRule(t *testing.T, name string, violations []violation, rule string) {
 	t.Helper()
-	if rules := rulesOf(violations); rule == "" && len(rules) > 0 || rule != "" && !slices.Equal(rules, []string{rule}) {
+	if rules := rulesOf(violations); (rule == "" && len(rules) > 0) || (rule != "" && !slices.Equal(rules, []string{rule})) {
 		t.Errorf("%s: got the violations %q, want %q", name, rules, rule)
 	}
 }

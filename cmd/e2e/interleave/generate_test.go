@@ -150,7 +150,7 @@ func (r *run) visible(c *client) (list []*object) {
 // next returns a random request.
 func (r *run) next(c *client) *request {
 	// Only a session's first temporary object creates its schema, so a session that has one is soon replaced.
-	if c.temporary && c.conn.TxStatus() == 'I' && c.previous != ending && r.chance(0.8) || r.turn < turns && r.chance(r.profile.reconnects) {
+	if (c.temporary && c.conn.TxStatus() == 'I' && c.previous != ending && r.chance(0.8)) || (r.turn < turns && r.chance(r.profile.reconnects)) {
 		r.reconnect(c)
 	}
 	g := &builder{run: r, c: c}
@@ -208,7 +208,7 @@ func (g *builder) request() *request {
 		}
 	}
 	q.steps = g.steps
-	if g.alone || q.form == prepared && len(q.steps) > 1 {
+	if g.alone || (q.form == prepared && len(q.steps) > 1) {
 		q.form = simple
 	}
 	return q
@@ -221,7 +221,7 @@ var remedies = map[string][]string{"secret": {"secret", "secret", "secret", "RES
 // by another change of the same kind. A kind becomes rare for a sequence on which it fails.
 func (g *builder) generate() {
 	c, p, visible := g.c, &g.profile, g.visible(g.c)
-	if len(visible) == 0 || len(visible) < p.sequences && g.chance(0.2) {
+	if len(visible) == 0 || (len(visible) < p.sequences && g.chance(0.2)) {
 		g.kind = "CREATE SEQUENCE"
 		create(g)
 		return
@@ -231,7 +231,7 @@ func (g *builder) generate() {
 		c.focus = pick(g.run, visible...)
 	}
 	g.use(c.focus)
-	allocate := c.previous > keyed && c.previous != starting && g.chance(0.4) || c.previous == ending && g.chance(0.7)
+	allocate := (c.previous > keyed && c.previous != starting && g.chance(0.4)) || (c.previous == ending && g.chance(0.7))
 	chosen := &generators[g.weighted(func(i int) float64 {
 		if allocate && generators[i].class > keyed {
 			return 0
@@ -276,14 +276,14 @@ func (g *builder) control() {
 		if g.chance(p.begins) && !over {
 			add("BEGIN", pick(g.run, "", "", "", "", "", "", " ISOLATION LEVEL REPEATABLE READ", " ISOLATION LEVEL SERIALIZABLE"), nil)
 		}
-	case depth > 0 && (status == 'E' || c.previous < starting && g.chance(0.3)):
+	case depth > 0 && (status == 'E' || (c.previous < starting && g.chance(0.3))):
 		add("ROLLBACK TO", name, func(e *effect) {
 			c.rollBack(c.savepoints[level], e.n)
 			c.savepoints = c.savepoints[:level+1]
 		})
 	case status == 'E' || g.chance(p.ends/4):
 		add("ROLLBACK", "", func(e *effect) { c.rollBack(0, e.n) })
-	case over || g.chance(p.ends) && len(c.log) > 0:
+	case over || (g.chance(p.ends) && len(c.log) > 0):
 		add("COMMIT", "", nil)
 	case depth > 0 && g.chance(0.03):
 		add("RELEASE", name, func(*effect) { c.savepoints = c.savepoints[:level] })
@@ -294,7 +294,7 @@ func (g *builder) control() {
 
 // maybeLoadPosition sometimes makes a new sequence the target of a data-only dump.
 func (g *builder) maybeLoadPosition(o *object) {
-	if o.committed["exists"] != "" && (g.chance(0.2) || o.family == shuffled && g.chance(0.6)) {
+	if o.committed["exists"] != "" && (g.chance(0.2) || (o.family == shuffled && g.chance(0.6))) {
 		g.kind = "setval of a dump"
 		g.use(o)
 		loadPosition(g)

@@ -60,11 +60,11 @@ type fact struct {
 
 func (f *fact) String() string { return fmt.Sprintf("%s at %d", f.by, f.start) }
 
-func (f *fact) covers(key string) bool { return f.key == key || f.key == allKeys && key != "" }
+func (f *fact) covers(key string) bool { return f.key == key || (f.key == allKeys && key != "") }
 
 // seenBy reports whether f was not rolled back, or b happened in its transaction before the rollback.
 func (f *fact) seenBy(b *fact) bool {
-	return f.undoneAt == 0 || f.session == b.session && b.n < f.undoneAt
+	return f.undoneAt == 0 || (f.session == b.session && b.n < f.undoneAt)
 }
 
 // violation is a broken rule.

@@ -65,7 +65,7 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 		r.sweep()
 	}
 	for _, o := range r.objects {
-		if o.unchecked || o.cycled && o.limited {
+		if o.unchecked || (o.cycled && o.limited) {
 			continue
 		}
 		for _, v := range o.check() {
@@ -191,7 +191,7 @@ func (r *run) proceed(c *client, budget int) {
 			r.succeeded["pause"]++
 			c.wakeAt = r.turn + r.random.IntN(12)
 			break
-		} else if delay > 200*time.Millisecond && !committed || delay > time.Minute {
+		} else if (delay > 200*time.Millisecond && !committed) || delay > time.Minute {
 			r.note(c, q, "  waits")
 			r.succeeded["wait"]++
 			break

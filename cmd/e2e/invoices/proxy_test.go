@@ -109,11 +109,11 @@ func forward(to io.Writer, from io.Reader, fromClient bool, pass func(kind byte,
 			return
 		}
 		message := make([]byte, at+int(binary.BigEndian.Uint32(header[at:])))
-		if _, err := io.ReadFull(in, message); err != nil || !startup && !pass(message[0], message[5:]) {
+		if _, err := io.ReadFull(in, message); err != nil || (!startup && !pass(message[0], message[5:])) {
 			return
 		}
 		held = append(held, message...)
-		if fromClient && in.Buffered() == 0 || !fromClient && (message[0] == 'Z' || message[0] == 'E') {
+		if (fromClient && in.Buffered() == 0) || (!fromClient && (message[0] == 'Z' || message[0] == 'E')) {
 			if _, err := to.Write(held); err != nil {
 				return
 			}

@@ -113,7 +113,7 @@ func (w *worker) run(f fault, passes int, args ...string) (lines int, wasKilled 
 		return 0, false
 	}
 	status, output, err := p.wait()
-	if err != nil || status > 0 || status == killed && f == (fault{}) {
+	if err != nil || status > 0 || (status == killed && f == (fault{})) {
 		w.t.Errorf("%s failed with the status %d (%v):\n%s", w.program.name, status, err, output)
 	} else if status == killed {
 		w.count(w.program.name + " killed " + f.at.String())

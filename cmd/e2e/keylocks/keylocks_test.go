@@ -69,7 +69,7 @@ func (c client) expect(sql, want string) {
 	if err == nil {
 		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
 	}
-	if !strings.Contains(got, want) || want == "" && err != nil {
+	if !strings.Contains(got, want) || (want == "" && err != nil) {
 		c.t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
 	}
 }

@@ -107,7 +107,7 @@ func (w *world) runAdvance(exit int, accepts func(about subject, status string) 
 		}
 	}
 	e, exited := errors.AsType[*exec.ExitError](err)
-	if !(err == nil && exit == 0 || exited && e.ExitCode() == exit) {
+	if !((err == nil && exit == 0) || (exited && e.ExitCode() == exit)) {
 		w.giveUp(subject{}, "seqd advance %s did not exit with status %d:\n%s", flags[0], exit, out)
 	}
 	return report
@@ -221,7 +221,7 @@ func (w *world) expectHold(want string) {
 func (w *world) checkRestoredCluster() {
 	w.writeIDsFile(w.subjects())
 	w.runAdvance(1, func(about subject, status string) bool {
-		return status == "ahead" || status == "ok" && !(about.db == w.home() && about.kind.keyed)
+		return status == "ahead" || (status == "ok" && !(about.db == w.home() && about.kind.keyed))
 	}, "--check")
 }
 

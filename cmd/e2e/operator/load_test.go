@@ -111,7 +111,7 @@ func (k *counter) advance(ctx context.Context, c *client) bool {
 		return false
 	}
 	got, err := strconv.Atoi(string(rows[0][0]))
-	if err != nil || got < next || got > next && !k.gaps {
+	if err != nil || got < next || (got > next && !k.gaps) {
 		c.fault = fmt.Errorf("%s: got %s after %d", k.name, rows[0][0], k.last)
 	}
 	k.last = got

@@ -92,8 +92,8 @@ func newRun(t *testing.T, archived bool) *run {
 		all, options = r.archiveDeck(), archiveServer
 	}
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {
-		return !r.selected.MatchString(s.name) || s.needsAdvance && !r.has.advance ||
-			s.optional && r.short() && r.selected.String() == ""
+		return !r.selected.MatchString(s.name) || (s.needsAdvance && !r.has.advance) ||
+			(s.optional && r.short() && r.selected.String() == "")
 	})
 	if len(r.deck) == 0 {
 		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)

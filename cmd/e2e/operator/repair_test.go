@@ -29,7 +29,7 @@ func (w *world) resume(about subject, bySkip bool) {
 	l := about.db.lineages[about.kind]
 	sequence, highest := about.kind.sequence(), l.highest()
 	function, skip := "seqd.resume", ""
-	if !w.has.suspension || about.kind.keyed && w.oneIn(4) {
+	if !w.has.suspension || (about.kind.keyed && w.oneIn(4)) {
 		function = "seqd.resume_keys"
 	}
 	switch {

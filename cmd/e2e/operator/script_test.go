@@ -35,7 +35,7 @@ func (s *script) excerpt(about subject) string {
 	heading := ""
 	for _, l := range s.lines {
 		otherDatabase := l.about.db != nil && about.db != nil && !about.db.descendsFrom(l.about.db)
-		if otherDatabase || l.about.kind != nil && l.about.kind != about.kind {
+		if otherDatabase || (l.about.kind != nil && l.about.kind != about.kind) {
 			continue
 		}
 		if l.heading != heading {

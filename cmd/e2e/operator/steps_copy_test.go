@@ -76,7 +76,7 @@ func (c copying) makesSense() bool {
 	case afterSchema:
 		return c.dataOnly
 	}
-	return c.dataOnly || !c.schemaOnly && !c.stopOnError // The CREATE statements of the dump fail.
+	return c.dataOnly || (!c.schemaOnly && !c.stopOnError) // The CREATE statements of the dump fail.
 }
 
 func (c copying) whole() bool { return !c.oneSchema && c.relations == nil }
@@ -89,7 +89,7 @@ func (c copying) completeFor(k *kind) bool {
 	case k.shuffled():
 		return !c.restricted && !c.noLabels && c.target != afterMigration && c.target != overExisting
 	case k.keyed:
-		return c.schemaOnly || c.whole() && c.target != overExisting
+		return c.schemaOnly || (c.whole() && c.target != overExisting)
 	}
 	return true
 }
@@ -199,7 +199,7 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 		w.stopApplication(db)
 	}
 	db.sources = append(db.sources, source)
-	if c.target == intoNew && (c.relations != nil || c.oneSchema && c.selectAtLoad) { // Such a dump has no schema.
+	if c.target == intoNew && (c.relations != nil || (c.oneSchema && c.selectAtLoad)) { // Such a dump has no schema.
 		w.exec(subject{db: db}, "CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO backup")
 	}
 	if c.target == intoNew && !c.whole() && w.oneIn(2) { // Otherwise the extension is created after the load.

@@ -69,7 +69,7 @@ func (w *world) live() {
 		if w.isOver(w.seed) {
 			return
 		}
-		if w.short() && w.tally.steps[s.name] > 0 || s.needsCluster && w.standalone() {
+		if (w.short() && w.tally.steps[s.name] > 0) || (s.needsCluster && w.standalone()) {
 			continue
 		}
 		w.begin(s.name)

@@ -169,7 +169,7 @@ func (w *world) dropDatabase(db *database) {
 
 // dropSurplus drops random copies until at most maxDatabases are left. A short run keeps no copy.
 func (w *world) dropSurplus() {
-	for len(w.databases) > maxDatabases || w.short() && len(w.databases) > 1 {
+	for len(w.databases) > maxDatabases || (w.short() && len(w.databases) > 1) {
 		w.dropDatabase(pick(w, w.databases[1:]))
 	}
 }

@@ -151,7 +151,7 @@ func (s *session) script(text string) {
 			sql = fmt.Sprintf("SELECT coalesce((SELECT label FROM pg_seclabels WHERE objoid = '%s'::regclass), 'none')", words[1])
 		}
 		out, err := s.try(sql)
-		if got := outcome(out, err); checked && got != want || !checked && err != nil {
+		if got := outcome(out, err); (checked && got != want) || (!checked && err != nil) {
 			s.t.Errorf("%s\ngot %s (%v), want %q", sql, got, err, want)
 		}
 		if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) && strings.Contains(sql, "LABEL") && pg.Hint == "" && pg.Code != "42501" {

@@ -96,7 +96,7 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 			}
 		}
 		highest := db.values("SELECT max(seqd.position_of('s', v)) FROM unnest($1::int8[]) v", all)[0]
-		if duplicates(all) > 0 || highest > positionLimit || c.cache+c.order == "1strict" && highest != int64(len(all)) {
+		if duplicates(all) > 0 || highest > positionLimit || (c.cache+c.order == "1strict" && highest != int64(len(all))) {
 			t.Errorf("%+v: %d values contain %d duplicates, and the highest position is %d", c, len(all), duplicates(all), highest)
 		}
 	}

@@ -207,7 +207,7 @@ func TestWorkflows(t *testing.T) {
 					name, key, _ := strings.Cut(strings.TrimPrefix(call, "'acme."), "'")
 					suspended := strings.Contains(c.suspended, name+":") && (key != "" || name == "mixed")
 					value, err := db.try("SELECT nextval(" + call + ")")
-					if suspended != (err != nil) || suspended && outcome("", err) != "55000" {
+					if suspended != (err != nil) || (suspended && outcome("", err) != "55000") {
 						t.Errorf("nextval(%s) returns %q, %v", call, value, err)
 					} else if slices.Contains(w.returned, call+value) {
 						repeats = append(repeats, call)

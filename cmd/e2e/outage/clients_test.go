@@ -71,7 +71,7 @@ func TestClientFaults(t *testing.T) {
 	longest := pauseTable{}
 	for _, f := range failures {
 		for _, r := range []row{{f, leader}, {f, follower}} {
-			if !selected.MatchString(r.String()) || !measure && !slices.Contains(rowsOfCheck, r.String()) {
+			if !selected.MatchString(r.String()) || (!measure && !slices.Contains(rowsOfCheck, r.String())) {
 				continue
 			}
 			for range rounds {

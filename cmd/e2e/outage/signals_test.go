@@ -67,7 +67,7 @@ func (s *site) checkClient(want state) error {
 	defer cancel()
 	conn, err := pgx.Connect(ctx, fmt.Sprintf("host=%s port=%d dbname=ids user=app target_session_attrs=read-write", s.lab.Addr(want.node), sqlPort))
 	if err != nil {
-		if want.serves || !want.silent && !strings.Contains(err.Error(), "read only") {
+		if want.serves || (!want.silent && !strings.Contains(err.Error(), "read only")) {
 			return err
 		}
 		return nil
@@ -115,7 +115,7 @@ var (
 func (s *site) checkGauges(want state) error {
 	_, body, err := s.admin(want.node, "/metrics")
 	reason, leads := unavailableGauge.FindString(body), leaderGauge.MatchString(body)
-	if err != nil || (reason == "") != want.serves || leads && !want.serves {
+	if err != nil || (reason == "") != want.serves || (leads && !want.serves) {
 		return fmt.Errorf("/metrics: reason %q, leader %v, error %v", reason, leads, err)
 	}
 	return nil
@@ -174,7 +174,7 @@ func (s *site) checkConsole(want state) error {
 	status, page, err := s.admin(want.node, "/console")
 	title := pageTitle.FindString(page) // It repeats the headline.
 	healthy, unavailable := strings.Contains(title, "Healthy"), strings.Contains(title, "This node cannot serve clients")
-	if status != http.StatusOK || unavailable == want.serves || healthy && want.degraded {
+	if status != http.StatusOK || unavailable == want.serves || (healthy && want.degraded) {
 		return fmt.Errorf("/console: status %d, title %q, error %v", status, title, err)
 	}
 	return nil

@@ -103,7 +103,7 @@ func (s *site) startClients(t *testing.T, programs []program) {
 	pgbouncer := bouncer.ForTest(t, haproxy, "transaction", 4, recipes[1].Commands...).Port
 	loopback := []string{"127.0.0.1"}
 	for _, r := range []route{{direct, s.hosts(), sqlPort}, {viaHAProxy, loopback, haproxy}, {viaPgBouncer, loopback, pgbouncer}} {
-		all := r.name == direct || r.name == viaHAProxy && measure
+		all := r.name == direct || (r.name == viaHAProxy && measure)
 		for _, p := range programs {
 			if all || p.pooled {
 				p.start(t, r, s.ids)

@@ -123,7 +123,7 @@ func (m migration) check(t *testing.T, from, to *tooltest.Database, report strin
 		t.Errorf("%v\n%s", err, m.sql)
 	}
 	for _, id := range ids {
-		if used[id] || m.source.from == m.target.from && (id-last)%m.source.increment != 0 {
+		if used[id] || (m.source.from == m.target.from && (id-last)%m.source.increment != 0) {
 			t.Errorf("the target returned %d, which the source stores or skips (its last value is %d)\n%s", id, last, m.sql)
 			return
 		}

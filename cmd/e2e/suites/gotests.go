@@ -171,4 +171,4 @@ func (l *goLog) results() results {
 	return found
 }
 
-func (t *goTest) failed() bool { return t.status == failed || t.status == "" && !t.paused }
+func (t *goTest) failed() bool { return t.status == failed || (t.status == "" && !t.paused) }

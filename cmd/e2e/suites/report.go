@@ -131,7 +131,7 @@ func checkPage(reports []*report, rewrite bool) error {
 		row := fmt.Sprintf("| %s | %s | %d | %d | [%d](../%s/%s.txt) |", r.suite.client, r.version,
 			r.onPostgres, r.onSeqd, r.onPostgres-r.onSeqd, testdata, r.suite.name)
 		old := regexp.MustCompile(`(?m)^.*/` + r.suite.name + `\.txt\) \|$`).FindString(page)
-		if old == "" || old != row && !rewrite {
+		if old == "" || (old != row && !rewrite) {
 			return fmt.Errorf("%s must contain this row; to update existing rows, run make suites SUITESFLAGS=-rewrite\n%s", pagePath, row)
 		}
 		page = strings.Replace(page, old, row, 1)

@@ -77,7 +77,7 @@ func TestStatusAndOutput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got := run(t, command(t, c.args...))
-			if got.stdout != c.want.stdout || got.status != c.want.status || !strings.Contains(got.stderr, c.want.stderr) || c.want.stderr == "" && got.stderr != "" {
+			if got.stdout != c.want.stdout || got.status != c.want.status || !strings.Contains(got.stderr, c.want.stderr) || (c.want.stderr == "" && got.stderr != "") {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})
@@ -166,7 +166,7 @@ func TestResetFromEmptyTable(t *testing.T) {
 	} {
 		_, err := pgserver.Connect(t, c.dsn).Exec(t.Context(), `CREATE TABLE t (id serial); SELECT setval('t_id_seq', 500);
 			SELECT setval('t_id_seq', coalesce(max(id), 1), max(id) IS NOT NULL) FROM t`)
-		if c.allowed != (err == nil) || err != nil && !strings.Contains(err.Error(), "55000") {
+		if c.allowed != (err == nil) || (err != nil && !strings.Contains(err.Error(), "55000")) {
 			t.Errorf("%s: got %v, want allowed=%t", name, err, c.allowed)
 		}
 	}

@@ -124,7 +124,7 @@ func (t *translator) apply(name, value string) error {
 	}
 	rows := s.All()
 	i := slices.IndexFunc(rows, func(r settings.Row) bool { return strings.EqualFold(r.Name, name) })
-	if i < 0 || rows[i].Context != "postmaster" && rows[i].Context != "sighup" {
+	if i < 0 || (rows[i].Context != "postmaster" && rows[i].Context != "sighup") {
 		return err
 	}
 	// The parameter configures a part of the PostgreSQL server.

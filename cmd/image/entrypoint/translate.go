@@ -76,7 +76,7 @@ type translator struct {
 // Translate returns the command to run in a container. It has no side effects.
 func Translate(c Container) (Plan, error) {
 	args := c.Args
-	if len(args) > 0 && (slices.Contains(programs, args[0]) || strings.Contains(args[0], "/") && args[0][0] != '-') {
+	if len(args) > 0 && (slices.Contains(programs, args[0]) || (strings.Contains(args[0], "/") && args[0][0] != '-')) {
 		return Plan{Args: args}, nil
 	}
 	t := &translator{Container: c, Plan: Plan{Env: map[string]string{}}, tls: map[string]string{}}
@@ -104,7 +104,7 @@ func serves(args []string) bool {
 		}
 		args = args[1:]
 	}
-	if slices.Contains(args, "--help") || slices.Contains(args, "--version") || len(args) > 0 && args[len(args)-1] == "-h" {
+	if slices.Contains(args, "--help") || slices.Contains(args, "--version") || (len(args) > 0 && args[len(args)-1] == "-h") {
 		return false
 	}
 	return len(args) == 0 || args[0] == "serve" || strings.HasPrefix(args[0], "-")
@@ -169,7 +169,7 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 		t.translateLocale()
 	}
 	// Also pass on a directory that cannot be read, so that seqd reports the error.
-	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		if t.given("init") {
 			t.note("ignoring %s, because --init is set", InitDir)
 		} else {
@@ -270,7 +270,7 @@ func (t *translator) chooseAddresses() {
 	if parameters && t.given("listen") {
 		t.note("ignoring listen_addresses and port, because --listen or SEQD_LISTEN is set")
 	}
-	if t.given("listen") || !parameters && !t.DropIn && t.given("config") {
+	if t.given("listen") || (!parameters && !t.DropIn && t.given("config")) {
 		return
 	}
 	host, port := "127.0.0.1", "5433"

@@ -107,7 +107,7 @@ func TestTranslate(t *testing.T) {
 	} {
 		plan, err := c.translate()
 		notes := strings.Join(plan.Notes, "\n")
-		if got := summary(plan); err != nil || got != c.want || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+		if got := summary(plan); err != nil || got != c.want || !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
 			t.Errorf("%s | %s:\n got %s (%v) %s\nwant %s %s", c.env, c.args, got, err, notes, c.want, c.note)
 		}
 	}

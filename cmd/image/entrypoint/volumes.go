@@ -43,7 +43,7 @@ var dataName = regexp.MustCompile(`^(data|pgdata|main|docker|\d+)$`)
 // usual reports whether a mount point contains a data directory of the postgres image.
 func (t *translator) usual(m string) bool {
 	pgdata := t.pgdata()
-	return within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m)) || pgdata != "" && within(pgdata, m)
+	return (within(m, postgresHome) && (within(PostgresDataDir, m) || within(Postgres18DataDir, m))) || (pgdata != "" && within(pgdata, m))
 }
 
 // likely reports whether the path of a volume suggests that it is meant for the data.
@@ -76,7 +76,7 @@ func (t *translator) volumes() (list []string) {
 		if info, err := fs.Stat(t.Files, relative(m)); err == nil && !info.IsDir() {
 			continue
 		}
-		nearby := within(m, postgresHome) || within(m, DataDir) || pgdata != "" && within(m, pgdata)
+		nearby := within(m, postgresHome) || within(m, DataDir) || (pgdata != "" && within(m, pgdata))
 		switch {
 		case !t.usual(m) && (!nearby || slices.Contains(t.ReadOnly, m) || within(m, DataDir+"/seqd-tls")):
 		case t.unrelated(m) && t.dataBelow([]string{m}) == "":
@@ -141,7 +141,7 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 			}
 		}
 	}
-	if onAny(dir, volumes) || onAny(dir, t.Mounts) && !within(dir, DataDir) {
+	if onAny(dir, volumes) || (onAny(dir, t.Mounts) && !within(dir, DataDir)) {
 		return nil
 	}
 	return t.markUnused(volumes, dir)

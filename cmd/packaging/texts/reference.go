@@ -67,7 +67,7 @@ func referenceSection(b *strings.Builder, c config.Command) {
 	for paragraph := range strings.SplitSeq(c.Help+" "+c.Details, "\n\n") {
 		b.WriteString("\n" + wrap(markdown(paragraph), ""))
 	}
-	if len(c.Positional) > 0 || len(c.Flags) > 0 && c.Flags[0].Group == "" {
+	if len(c.Positional) > 0 || (len(c.Flags) > 0 && c.Flags[0].Group == "") {
 		b.WriteString("\n")
 	}
 	for _, a := range c.Positional {

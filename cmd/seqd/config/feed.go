@@ -30,7 +30,7 @@ func (f *Feed) validate() error {
 		return requireDatabase(f.From, f.To)
 	case f.From == "" || len(f.To) == 0:
 		return errors.New("both --from (the seqd server) and --to (a PostgreSQL database) are required")
-	case f.Block != 0 && f.Block < 10 || f.Block > 1<<40:
+	case (f.Block != 0 && f.Block < 10) || f.Block > 1<<40:
 		return fmt.Errorf("--block %d: must be between 10 and %d", f.Block, uint64(1)<<40)
 	case f.Every < 10*time.Millisecond || f.Every > time.Hour:
 		return fmt.Errorf("--every %v: must be between 10ms and 1h", f.Every)

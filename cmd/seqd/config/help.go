@@ -20,7 +20,7 @@ const (
 // cutAll removes --all from a request for help, and reports whether it was there. It is not a flag of CLI, because it
 // must have neither an environment variable nor a configuration key.
 func cutAll(args []string) (rest []string, all bool) {
-	if !slices.Contains(args, "--help") && !slices.Contains(args, "-h") || isRunWithCommand(args) {
+	if (!slices.Contains(args, "--help") && !slices.Contains(args, "-h")) || isRunWithCommand(args) {
 		return args, false
 	}
 	rest = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--all" })

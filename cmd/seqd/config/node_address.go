@@ -18,7 +18,7 @@ import (
 func deriveNode(ctx *kong.Context, f *file) {
 	d, health := serviceDefaults{ctx}, ctx.Command() == "health"
 	n := d.anyNode()
-	described := len(f.values) > 0 || health && variableSet(variableOf("cluster-listen"))
+	described := len(f.values) > 0 || (health && variableSet(variableOf("cluster-listen")))
 	if n == nil || !described || d.given("node") || ctx.Command() == "cluster recover" {
 		return
 	}

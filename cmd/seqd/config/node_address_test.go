@@ -42,7 +42,7 @@ func TestNodeFromConfigFlag(t *testing.T) {
 		if c.line == "health" {
 			got = cli.Health.Node
 		}
-		if got != c.want || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+		if got != c.want || !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
 			t.Errorf("%+v: got %s and %q", c, got, notes)
 		}
 	}

@@ -96,7 +96,7 @@ func (d serviceDefaults) service() (*Serve, error) {
 func (d serviceDefaults) forNode(n *AnyNode) error {
 	nodeGiven, certificatesGiven := d.given("node"), d.certificatesGiven()
 	host, port, err := net.SplitHostPort(n.Node)
-	if err != nil || nodeGiven && certificatesGiven {
+	if err != nil || (nodeGiven && certificatesGiven) {
 		return nil // AnyNode.validate reports an invalid address.
 	}
 	if s, err := readService(); !errors.Is(err, fs.ErrNotExist) && loopback(host) && privateServer(port, s) {
@@ -180,7 +180,7 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 func vacant(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return errors.Is(err, fs.ErrNotExist) ||
-		err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+		(err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }))
 }
 
 // forRecover selects the service's data directory for a preview. The recovery itself replaces a cluster, so the user

@@ -107,7 +107,7 @@ func serverOf(set map[string]string) (*Serve, error) {
 // cannot see. Restoring to the unexpanded path would replace the service's data, because the server prefers that
 // path if it exists.
 func checkServiceDataDir(s *Serve) error {
-	if exists(s.DataDir) || !pathVariable.MatchString(s.DataDir) && !strings.HasPrefix(s.DataDir, serviceWorkingDir+"/~") {
+	if exists(s.DataDir) || (!pathVariable.MatchString(s.DataDir) && !strings.HasPrefix(s.DataDir, serviceWorkingDir+"/~")) {
 		return nil
 	}
 	return fmt.Errorf("data-dir in %s contains ~ or a variable, so the service's data directory is unknown; pass --data-dir", ServiceFile)

@@ -308,7 +308,7 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	if !list {
 		texts = kong.SplitEscaped(unquote(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
 	}
-	empty := !list && len(texts) == 0 || slices.ContainsFunc(texts, func(text string) bool { return unquote(text) == "" })
+	empty := (!list && len(texts) == 0) || slices.ContainsFunc(texts, func(text string) bool { return unquote(text) == "" })
 	if empty && slices.Contains(nonEmptyLists, ctx.Value.Name) {
 		return errors.New("the value is empty")
 	}

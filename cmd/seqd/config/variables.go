@@ -52,7 +52,7 @@ func sharedReaders() map[string][]string {
 
 // mayShare reports whether a command's flag may read the shared setting that has the given readers.
 func mayShare(command string, readers []string) bool {
-	return command == "" || slices.Contains(readers, command) || command == "serve" && readers == nil
+	return command == "" || slices.Contains(readers, command) || (command == "serve" && readers == nil)
 }
 
 // foreignValues recognizes the values of a shared setting that are meant for another command. The map's key is the
@@ -83,7 +83,7 @@ func readsShared(flag *kong.Flag) bool { return flag.Tag.Vars[onlyVariable] == "
 // isForeign reports whether the flag must ignore a value of the shared setting with its name.
 func isForeign(flag *kong.Flag, value string) bool {
 	foreign := foreignValues[ownVariable(flag)]
-	return !readsShared(flag) || foreign != nil && foreign(unquote(value))
+	return !readsShared(flag) || (foreign != nil && foreign(unquote(value)))
 }
 
 func isBoolean(text string) bool {
@@ -148,7 +148,7 @@ func onCommandLine(ctx *kong.Context, name string) bool {
 
 // overridden reports whether the command line, or a variable that is not shared, sets the flag.
 func overridden(ctx *kong.Context, flag *kong.Flag) bool {
-	return onCommandLine(ctx, flag.Name) || ownVariable(flag) != variableOf(flag.Name) && variableSet(ownVariable(flag))
+	return onCommandLine(ctx, flag.Name) || (ownVariable(flag) != variableOf(flag.Name) && variableSet(ownVariable(flag)))
 }
 
 // sharedSettingWarnings returns a warning for each shared variable or configuration key that the selected command

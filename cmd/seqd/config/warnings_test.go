@@ -58,7 +58,7 @@ func TestWarnings(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := cli.Warnings
-			if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), c.want)) {
+			if (c.want == "" && len(got) > 0) || (c.want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), c.want))) {
 				t.Errorf("warnings are %q, want %q", got, c.want)
 			}
 		})

@@ -45,7 +45,7 @@ all:
 			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 			at, ok := m.node.Replicated(id)
 			o := db.OutlookOf(seq, &engine.SequenceUse{Position: at}, now)
-			if ok && (f.full(o.Room) || o.ByClock && o.Seconds < f.within.Seconds() || o.Ahead > maxAhead) && m.usage.Track(id, at) {
+			if ok && (f.full(o.Room) || (o.ByClock && o.Seconds < f.within.Seconds()) || o.Ahead > maxAhead) && m.usage.Track(id, at) {
 				found++
 			}
 		}

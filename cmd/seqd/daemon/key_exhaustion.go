@@ -117,7 +117,7 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 			continue
 		}
 		before, known := k.warned[l.id]
-		if (!known || l.Left <= before/2 && before > 0) && logged < maxWarnings {
+		if (!known || (l.Left <= before/2 && before > 0)) && logged < maxWarnings {
 			k.log.Warn("key is exhausted or nearly exhausted", "database", l.Database, "sequence", parser.QuoteIdent(l.Schema)+"."+parser.QuoteIdent(l.Name),
 				"used", fmt.Sprintf("%.1f%%", 100*l.Used), "values_left", l.Left, "remedy", "query sequence_keys to find the key whose counter is near the limit, and extend the sequence's range with ALTER SEQUENCE")
 			warned[l.id] = l.Left
@@ -141,7 +141,7 @@ func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Sus
 	}
 	if k.source.Serving() {
 		for i, l := range k.known() {
-			if i < shownSequences || l.Ending && i < shownEnding {
+			if i < shownSequences || (l.Ending && i < shownEnding) {
 				furthest = append(furthest, l.Sequence)
 			}
 		}

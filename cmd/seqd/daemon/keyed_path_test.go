@@ -100,7 +100,7 @@ func (r keyedStream) statement(i int, style int) []byte {
 	}
 	for _, kind := range x.params {
 		bind.Parameters = append(bind.Parameters, r.value(kind))
-		if style == 2 && kind == 'K' || style == 4 && r.round%8 == 0 {
+		if (style == 2 && kind == 'K') || (style == 4 && r.round%8 == 0) {
 			bind.ParameterFormatCodes = append(bind.ParameterFormatCodes, pgproto3.BinaryFormat)
 		} else {
 			bind.ParameterFormatCodes = append(bind.ParameterFormatCodes, pgproto3.TextFormat)

@@ -45,7 +45,7 @@ func TestNewFilesBelongToTheOwner(t *testing.T) {
 		must.OK(t, write(path))
 		info, err := os.Stat(path)
 		must.OK(t, err)
-		if uid, gid := ids(info); uid != want || want != 0 && gid == 0 {
+		if uid, gid := ids(info); uid != want || (want != 0 && gid == 0) {
 			t.Errorf("%s belongs to %d:%d, want user %d", path, uid, gid, want)
 		}
 		if os.Geteuid() != 0 || os.Getegid() != os.Getgid() {

@@ -38,7 +38,7 @@ func newScanner(r io.Reader) *scanner { return &scanner{in: bufio.NewReaderSize(
 // readLine returns the next line with its line ending, or io.EOF.
 func (s *scanner) readLine() (string, error) {
 	line, err := s.in.ReadString('\n')
-	if line == "" || err != nil && err != io.EOF {
+	if line == "" || (err != nil && err != io.EOF) {
 		return "", err
 	}
 	s.line++
@@ -159,7 +159,7 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 	case c == ')':
 		l.parentheses = max(0, l.parentheses-1)
 	case isLetter(c):
-		for n < len(rest) && (isLetter(rest[n]) || rest[n] == '$' || '0' <= rest[n] && rest[n] <= '9') {
+		for n < len(rest) && (isLetter(rest[n]) || rest[n] == '$' || ('0' <= rest[n] && rest[n] <= '9')) {
 			n++
 		}
 		if found := invisible.Describe(rest[:n]); found != "" && l.warning == nil {
@@ -174,7 +174,7 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 	return 1, false
 }
 
-func isLetter(c byte) bool { return c == '_' || c >= 0x80 || 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isLetter(c byte) bool { return c == '_' || c >= 0x80 || ('a' <= c|0x20 && c|0x20 <= 'z') }
 
 // quoted consumes quoted text up to its closing delimiter or the end of the line, and returns its length.
 func (l *lexer) quoted(rest string) int {

@@ -22,7 +22,7 @@ func CheckBounds(s Sequence, calls []Call) (found Violations) {
 		switch {
 		case min(c.First, c.Last) < s.Min || max(c.First, c.Last) > s.Max:
 			found = append(found, s.violation(OutOfBounds, fmt.Sprintf("%s, but the range is %d to %d", c.result(), s.Min, s.Max), c))
-		case !s.reaches(c.First, c.Last) || !s.Resets && !s.reaches(s.Start, c.First):
+		case !s.reaches(c.First, c.Last) || (!s.Resets && !s.reaches(s.Start, c.First)):
 			detail := fmt.Sprintf("%s, but START is %d and INCREMENT is %d", c.result(), s.Start, s.Increment)
 			found = append(found, s.violation(OutOfBounds, detail, c))
 		}
@@ -161,7 +161,7 @@ func (s Sequence) sweep(earlier, later []*Call, when interval, limit func(*Call)
 		if furthest == nil {
 			continue
 		}
-		if n := s.first(c).compare(limit(furthest)); n < 0 || n == 0 && c.Op != Read { // Only a read does not move the position.
+		if n := s.first(c).compare(limit(furthest)); n < 0 || (n == 0 && c.Op != Read) { // Only a read does not move the position.
 			report(furthest, c)
 		}
 	}

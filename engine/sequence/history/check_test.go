@@ -52,7 +52,7 @@ func (c Call) uncalled() Call {
 // expect fails unless there is exactly one violation that contains want, or none if want is empty.
 func expect(t *testing.T, name string, got Violations, want string) {
 	t.Helper()
-	if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), want)) {
+	if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), want))) {
 		t.Errorf("%s: got %v, want %q", name, got, want)
 	}
 }
@@ -217,23 +217,23 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 		}
 		return int64(c.Epoch)*1000 + 2*v/s.Increment
 	}
-	ordered := func(c Call) bool { return c.Op == Next || !s.PerNode && (c.Op == Read || c.Op == Set) }
+	ordered := func(c Call) bool { return c.Op == Next || (!s.PerNode && (c.Op == Read || c.Op == Set)) }
 	counts := map[Kind]int{OutOfBounds: 0, Duplicate: 0, OutOfOrder: 0, Stale: 0}
 	for i, c := range calls {
-		is := map[Kind]bool{OutOfBounds: c.Op == Next && (max(c.Last, -c.Last) > 100 || !s.Resets && c.First/s.Increment < 0)}
+		is := map[Kind]bool{OutOfBounds: c.Op == Next && (max(c.Last, -c.Last) > 100 || (!s.Resets && c.First/s.Increment < 0))}
 		for j, p := range calls {
 			reached := state(p, p.First)
 			if p.Op == Next {
 				reached = state(p, p.Last)
 			}
-			precedes := p.Session == c.Session && c.Session != 0 && p.Begin < c.Begin ||
-				s.Cache == 1 && p.End < c.Begin && (!s.PerNode || p.Node == c.Node) ||
-				s.Cache > 1 && !s.PerNode && p.Run < c.Run
-			if now := state(c, c.First); ordered(p) && ordered(c) && precedes && (now < reached || now == reached && c.Op != Read) {
+			precedes := (p.Session == c.Session && c.Session != 0 && p.Begin < c.Begin) ||
+				(s.Cache == 1 && p.End < c.Begin && (!s.PerNode || p.Node == c.Node)) ||
+				(s.Cache > 1 && !s.PerNode && p.Run < c.Run)
+			if now := state(c, c.First); ordered(p) && ordered(c) && precedes && (now < reached || (now == reached && c.Op != Read)) {
 				is[OutOfOrder] = true
 			}
 			if c.Op == Next && p.End < c.Begin &&
-				(p.Op == Drop || p.Op == Set && c.Epoch < p.Epoch || p.Op == Advance && state(c, c.First) <= reached) {
+				(p.Op == Drop || (p.Op == Set && c.Epoch < p.Epoch) || (p.Op == Advance && state(c, c.First) <= reached)) {
 				is[Stale] = true
 			}
 			// Of two blocks that overlap, the one that starts later is the duplicate.

@@ -49,8 +49,8 @@ func TestJumpsMatchArbitraryPrecision(t *testing.T) {
 		last := l.Time(math.MaxInt64)
 		for _, millis := range around(math.MaxInt64, 0, l.Epoch, today, last, l.Time(math.MinInt64), l.Time(1<<53)) {
 			floor, exact := l.Floor(millis)
-			if want := exactFloor(l, millis); exact != want.IsInt64() || exact && floor != want.Int64() ||
-				!exact && (floor > 0) != (want.Sign() > 0) || exact && l.Time(floor) != millis {
+			if want := exactFloor(l, millis); exact != want.IsInt64() || (exact && floor != want.Int64()) ||
+				(!exact && (floor > 0) != (want.Sign() > 0)) || (exact && l.Time(floor) != millis) {
 				t.Fatalf("%+v: Floor(%d) = %d, %v; want %v", l, millis, floor, exact, want)
 			}
 			for _, increment := range []int64{1, 2, 3, 50, 1023, 1024, 1 << 20, 1<<32 + 1, math.MaxInt64} {
@@ -71,7 +71,7 @@ func TestJumpsMatchArbitraryPrecision(t *testing.T) {
 func checkJump(t *testing.T, l Layout, p sequence.Params, s sequence.State, millis int64) {
 	want := exactNext(l, p, s, millis)
 	f, err := sequence.Next(p, l.CatchUp(p, s, millis), 0, false)
-	if exhausted := want.Cmp(big.NewInt(p.Max)) > 0; exhausted != (err != nil) || err == nil && f.Block.First != want.Int64() {
+	if exhausted := want.Cmp(big.NewInt(p.Max)) > 0; exhausted != (err != nil) || (err == nil && f.Block.First != want.Int64()) {
 		t.Fatalf("%+v, %+v, %+v at %d: got %d, %v; want %v", l, p, s, millis, f.Block.First, err, want)
 	}
 }
@@ -128,7 +128,7 @@ func TestCheck(t *testing.T) {
 		c.change(&l, &p)
 		err := l.Check(p, today)
 		if (err == nil) != (c.want == "") ||
-			err != nil && (sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue || !strings.Contains(err.Error(), c.want)) {
+			(err != nil && (sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue || !strings.Contains(err.Error(), c.want))) {
 			t.Errorf("%+v, %+v: got %v, want %q", l, p, err, c.want)
 		}
 	}

@@ -65,12 +65,12 @@ func (w wrapped) Apply(l *raft.Log) any {
 func (s *Saboteur) treat(l *raft.Log) *raft.Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.kind == "" || s.index != 0 && s.index != l.Index {
+	if s.kind == "" || (s.index != 0 && s.index != l.Index) {
 		return l
 	}
 	e, _ := codec.DecodeEntry(l.Data) // The state machine reports an error.
 	reserve, ok := e.Command.(*engine.Reserve)
-	if !ok || e.Term != l.Term || s.index == 0 && s.when != nil && !s.when(l) {
+	if !ok || e.Term != l.Term || (s.index == 0 && s.when != nil && !s.when(l)) {
 		return l
 	}
 	s.index = l.Index

@@ -45,7 +45,7 @@ func TestLogCache(t *testing.T) {
 		for i := range uint64(3000) {
 			var l raft.Log
 			cached := b.GetLog(i, &l) == nil
-			if cached != (step.first <= i && i <= step.last) || cached && l.Index != i {
+			if cached != (step.first <= i && i <= step.last) || (cached && l.Index != i) {
 				t.Fatalf("after %s: entry %d: cached %v, read as entry %d", step.name, i, cached, l.Index)
 			}
 		}

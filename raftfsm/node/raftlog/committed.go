@@ -76,5 +76,5 @@ func (l *Log) nearestCommitted(index, commit uint64) entryID {
 // contradicts reports whether no log can contain both entries, because terms never decrease along a log. Term 0 proves
 // nothing, because releases up to 0.6.0 use it for entries that they have deleted.
 func contradicts(theirs, own entryID) bool {
-	return theirs.term != 0 && (theirs.index <= own.index && theirs.term > own.term || theirs.index >= own.index && theirs.term < own.term)
+	return theirs.term != 0 && ((theirs.index <= own.index && theirs.term > own.term) || (theirs.index >= own.index && theirs.term < own.term))
 }

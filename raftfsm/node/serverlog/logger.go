@@ -41,7 +41,7 @@ func level(l hclog.Level) slog.Level {
 // Log implements hclog.Logger.
 func (l *raftLogger) Log(at hclog.Level, msg string, args ...any) {
 	// A missing log entry is normal when a node joins after compaction. The leader sends a snapshot instead.
-	if onlyForDebugging[msg] || msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
+	if onlyForDebugging[msg] || (msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound))) {
 		at = hclog.Debug
 	}
 	if l.enabled(at) {

@@ -153,7 +153,7 @@ func (f *boltFile) read(b []byte, id uint64) error {
 func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byte) error {
 	order := binary.NativeEndian
 	flags, count := order.Uint16(b[8:]), uint64(order.Uint16(b[10:]))
-	if flags != boltBranch && flags != boltLeaf || boltPageHeader+count*boltElement > uint64(len(b)) {
+	if (flags != boltBranch && flags != boltLeaf) || boltPageHeader+count*boltElement > uint64(len(b)) {
 		return fmt.Errorf("%w: invalid page with flags %#x and %d elements", errDamagedFile, flags, count)
 	}
 	if flags == boltBranch && count == 0 {
@@ -181,8 +181,8 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 		if err != nil {
 			return err
 		}
-		if len(keys) > 0 && bytes.Compare(k, keys[len(keys)-1]) <= 0 ||
-			low != nil && bytes.Compare(k, low) < 0 || below != nil && bytes.Compare(k, below) >= 0 {
+		if (len(keys) > 0 && bytes.Compare(k, keys[len(keys)-1]) <= 0) ||
+			(low != nil && bytes.Compare(k, low) < 0) || (below != nil && bytes.Compare(k, below) >= 0) {
 			return fmt.Errorf("%w: keys are out of order", errDamagedFile)
 		}
 		keys = append(keys, k)

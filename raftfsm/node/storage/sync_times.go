@@ -108,7 +108,7 @@ func (d *Disk) SyncTimes() SyncTimes {
 	if running >= SlowSync {
 		count, streak = count+1, streak+1
 	}
-	if (streak >= 2 || streak == 1 && count >= 3) && total+running >= slowTotal {
+	if (streak >= 2 || (streak == 1 && count >= 3)) && total+running >= slowTotal {
 		t.Slow = sum / slow
 	}
 	return t

@@ -164,7 +164,7 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 	if c.last >= base {
 		var l raft.Log
 		err := s.GetLog(base, &l)
-		if errors.Is(err, codec.ErrDamaged) || err == nil && l.Term == term {
+		if errors.Is(err, codec.ErrDamaged) || (err == nil && l.Term == term) {
 			return nil // If the entry is corrupt, verifyOld reports it.
 		}
 		if err != nil {
@@ -184,7 +184,7 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 		return nil
 	}
 	err := verifyEntries(s, c.first, base, current)
-	if err == nil || !errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile) {
+	if err == nil || (!errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile)) {
 		return err
 	}
 	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err))

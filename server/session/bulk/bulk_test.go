@@ -171,7 +171,7 @@ func TestCopyFrom(t *testing.T) {
 		s := newSession(t)
 		s.data = c.data
 		n, err := Copy(s, parse[*parser.CopyStmt](t, "COPY t FROM STDIN (FORMAT csv"+c.options+")"))
-		if err == nil && (c.where != "" || int(n) != len(s.rows)) || err != nil && (c.where == "" || sqlstate.From(err).Where != c.where) {
+		if (err == nil && (c.where != "" || int(n) != len(s.rows))) || (err != nil && (c.where == "" || sqlstate.From(err).Where != c.where)) {
 			t.Errorf("%+v: %d rows, error %#v", c, n, err)
 		}
 		if got := strings.Join(s.rows, " "); got != c.rows || len(s.notices) != c.notices || !s.closed {

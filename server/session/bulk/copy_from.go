@@ -58,7 +58,7 @@ func copyFrom(s Session, c *parser.CopyStmt, src *relation, copied []string) (ui
 //   - In all other cases the error is returned immediately, as in PostgreSQL.
 func copyIntoMissingTable(s Session, c *parser.CopyStmt, missing error) error {
 	r := s.Restore()
-	if !c.From || !restore.IsMissingRelation(missing) || r == nil && !s.CreateFailed(*c.Relation) {
+	if !c.From || !restore.IsMissingRelation(missing) || (r == nil && !s.CreateFailed(*c.Relation)) {
 		return missing
 	}
 	if err := s.Client().StartIn(len(c.Columns), false); err != nil {

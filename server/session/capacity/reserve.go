@@ -22,7 +22,7 @@ func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int
 	l := &c.limits.rows
 	limit, growth := reserve.Limit(l.max), max(0, growth)
 	// Temporary rows do not count for their owner, so they must not take more than a small table could.
-	if t.OID == 0 || t.Temporary && growth > limit.Share() {
+	if t.OID == 0 || (t.Temporary && growth > limit.Share()) {
 		return 0
 	}
 	if l.ledger.Outdated(limit, c.committed) {

@@ -108,7 +108,7 @@ func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w
 	}
 	// A restore of keys rewrites its extension without changing it (see engine.Tx.TouchKeys).
 	label, _ := is.(*engine.SecurityLabel)
-	if len(rest[0]) > 0 || len(privileges[0]) == 0 && (label == nil || label.Extension() == nil) {
+	if len(rest[0]) > 0 || (len(privileges[0]) == 0 && (label == nil || label.Extension() == nil)) {
 		line(kindOf(is), rest)
 	}
 	if rewritten {

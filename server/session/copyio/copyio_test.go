@@ -98,7 +98,7 @@ func TestReader(t *testing.T) {
 			more, err = r.Next()
 		}
 		r.Close()
-		if rows != c.rows || (err == nil) != (c.code == "") || err != nil && sqlstate.CodeOf(err) != c.code {
+		if rows != c.rows || (err == nil) != (c.code == "") || (err != nil && sqlstate.CodeOf(err) != c.code) {
 			t.Errorf("%s: %d rows, %v", name, rows, err)
 		}
 	}

@@ -138,7 +138,7 @@ func (l *Load) NoteRead(seen map[engine.OID]query.Seen) {
 	c := l.r.causes()
 	for table, read := range seen {
 		t, _ := c.DB.TableByOID(table)
-		l.misled = l.misled || c.LacksRows(t) || c.PgDump && (table == l.table || read.Rows.Len() == 0)
+		l.misled = l.misled || c.LacksRows(t) || (c.PgDump && (table == l.table || read.Rows.Len() == 0))
 	}
 }
 

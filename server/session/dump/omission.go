@@ -52,7 +52,7 @@ func (r *Restore) Omit(what ddl.Omission, err error) error {
 	if err == nil || r == nil || r.s.Database() == nil {
 		return err
 	}
-	if c := r.causes(); !c.Definition(err) || (what == ddl.OmitType || what == ddl.OmitPart) && c.IsMisspelled(err) {
+	if c := r.causes(); !c.Definition(err) || ((what == ddl.OmitType || what == ddl.OmitPart) && c.IsMisspelled(err)) {
 		return err
 	}
 	r.warnOmitted(what, err)

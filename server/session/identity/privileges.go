@@ -105,7 +105,7 @@ var publicRole = &engine.Role{Name: "public"}
 // the other.
 func (id *Identity) LeastPrivileged(functionOwner engine.OID) *engine.Role {
 	covers := func(a, b *engine.Role) bool {
-		return a.Superuser || !b.Superuser && id.Authority().Inherits(a.OID, b.OID)
+		return a.Superuser || (!b.Superuser && id.Authority().Inherits(a.OID, b.OID))
 	}
 	current := id.CurrentRole()
 	switch owner, ok := id.catalogs.Catalog().RoleByOID(functionOwner); {

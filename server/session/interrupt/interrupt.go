@@ -161,7 +161,7 @@ func (c *Context) Running() bool { return c.generation.Load()%2 == 1 }
 
 // PendingNow reports whether the session has been terminated, or its running statement has been canceled.
 func (c *Context) PendingNow() bool {
-	return c.Terminated() != nil || c.Running() && c.Pending() != nil
+	return c.Terminated() != nil || (c.Running() && c.Pending() != nil)
 }
 
 // Shed cancels the running statement because memory is short. It terminates the session instead if no statement is

@@ -149,7 +149,7 @@ func (b *Batches) commit() error {
 func (b *Batches) suspend(seq *engine.Sequence, hasRows bool) error {
 	s := b.s
 	set, err := s.StoredKeys(seq.OID)
-	if err != nil || set.Suspended() || !hasRows && (set.Len() > 0 || b.suspended[seq.OID]) {
+	if err != nil || set.Suspended() || (!hasRows && (set.Len() > 0 || b.suspended[seq.OID])) {
 		return err
 	}
 	b.suspended[seq.OID] = true

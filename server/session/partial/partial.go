@@ -211,7 +211,7 @@ func (t Tracker) Unparsed(m *meter.Meter, sql string, literals parser.Strings, e
 	head := strings.ToValidUTF8(sql[:min(len(sql), unmeteredScan)], "")
 	_ = parser.LoadTargets(nil, head, literals, note) // Only a Meter can stop it.
 	db := t.Session.Database()
-	if first, later := parser.MayLoad(sql); (later || first && !found) && db != nil {
+	if first, later := parser.MayLoad(sql); (later || (first && !found)) && db != nil {
 		for table := range db.Tables {
 			if schema, ok := db.SchemaByOID(table.Schema); ok && table.View == nil {
 				note(parser.RangeVar{Schema: schema.Name, Name: table.Name})

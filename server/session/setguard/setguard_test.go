@@ -89,7 +89,7 @@ func TestGuard(t *testing.T) {
 			}
 			before := s.at
 			_, err := run(&Guard{Sources: []query.Source{{Table: test.source}}}, s)
-			if rejected := sqlstate.CodeOf(err) == sqlstate.ObjectNotInPrerequisiteState && s.at == before; allowed && err != nil || !allowed && !rejected {
+			if rejected := sqlstate.CodeOf(err) == sqlstate.ObjectNotInPrerequisiteState && s.at == before; (allowed && err != nil) || (!allowed && !rejected) {
 				t.Errorf("%s, %s: got %v, want allowed=%t", test.name, call, err, allowed)
 			}
 		}

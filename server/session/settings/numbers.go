@@ -171,7 +171,7 @@ func (p *parameter) format(f float64) string {
 	for i, sc := range list {
 		v := f / sc.factor
 		whole := math.Abs(math.RoundToEven(v)/v-1) <= 1e-8
-		if whole || i == len(list)-1 || p.kind == integer && sc.factor <= 1 {
+		if whole || i == len(list)-1 || (p.kind == integer && sc.factor <= 1) {
 			return p.bare(v) + sc.name
 		}
 	}

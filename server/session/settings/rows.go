@@ -15,7 +15,7 @@ func (s *Set) All() []Row {
 	rows := make([]Row, 0, len(sortedKeys))
 	for _, key := range sortedKeys {
 		p := parameters[key]
-		if p.unlisted || p.restricted && !s.readsAll() {
+		if p.unlisted || (p.restricted && !s.readsAll()) {
 			continue
 		}
 		rows = append(rows, s.row(p))

@@ -70,7 +70,7 @@ func (s *Set) lookup(key string) (entry, bool) {
 
 // superuser reports whether the current role is a superuser.
 func (s *Set) superuser() bool {
-	return s.Acting == ActingAsSuperuser || s.Acting == NotActing && s.Bool("is_superuser")
+	return s.Acting == ActingAsSuperuser || (s.Acting == NotActing && s.Bool("is_superuser"))
 }
 
 // readsAll reports whether the session may read restricted settings.

@@ -223,7 +223,7 @@ func TestDefaultsAreCanonical(t *testing.T) {
 		if p.Default == "" {
 			continue
 		}
-		if strings.HasPrefix(p.Default, "0") && p.kind == integer && len(p.Default) > 1 || p.key == "seed" || strings.HasPrefix(p.key, "tcp_keep") {
+		if (strings.HasPrefix(p.Default, "0") && p.kind == integer && len(p.Default) > 1) || p.key == "seed" || strings.HasPrefix(p.key, "tcp_keep") {
 			continue // Skip file modes (shown in octal), seed (never shown) and the TCP keepalive parameters.
 		}
 		if got, err := p.check(p.Default, p.Default); err != nil || got != p.Default {

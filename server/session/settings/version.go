@@ -22,7 +22,7 @@ var catalogReaders = []string{"psql", "pg_dump", "pg_dumpall", "pg_restore"}
 func (s *Set) FixVersion() {
 	major := s.Number(VersionParameter)
 	program, _ := s.base.get("application_name")
-	if major == CatalogVersion || program.source == clientSource && slices.Contains(catalogReaders, program.value) {
+	if major == CatalogVersion || (program.source == clientSource && slices.Contains(catalogReaders, program.value)) {
 		return
 	}
 	s.SetInternal("server_version", strconv.FormatInt(major, 10)+".0")

@@ -20,9 +20,9 @@ func NodeBytes(sql string) int {
 	}
 	for i := range len(sql) {
 		c := sql[i]
-		word := c >= 0x80 || c == '_' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9'
+		word := c >= 0x80 || c == '_' || (c|0x20 >= 'a' && c|0x20 <= 'z') || (c >= '0' && c <= '9')
 		if c > ' ' && c != ',' && c != '.' && c != ')' && !(word && inWord) {
-			if c == '\'' || c >= '0' && c <= '9' {
+			if c == '\'' || (c >= '0' && c <= '9') {
 				bytes += TokenSize / 2 // A constant is smaller than other nodes.
 			} else {
 				bytes += TokenSize

@@ -92,7 +92,7 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 	if m.Parsed {
 		rest, _ = bytes.CutPrefix(in, statements.UnnamedParse())
 	}
-	if len(rest) == 0 || rest[0] != 'B' && (rest[0] != 'Q' || m.Parsed) {
+	if len(rest) == 0 || (rest[0] != 'B' && (rest[0] != 'Q' || m.Parsed)) {
 		return false
 	}
 	if !x.predict(rest, m) && !x.lookUp(rest, statements, m) {

@@ -89,7 +89,7 @@ func (s *Caller) awaitFree(e *entry) error {
 // Cached returns the number of values of a sequence that the session has cached and can still return.
 func (s *Caller) Cached(oid engine.OID) uint64 {
 	e, p := s.State.known(oid), s.private(oid)
-	if e == nil || !e.cached || p == nil && e.handle == nil || e.source != s.source(e, p) {
+	if e == nil || !e.cached || (p == nil && e.handle == nil) || e.source != s.source(e, p) {
 		return 0
 	}
 	return e.cache.Count()

@@ -140,7 +140,7 @@ func (a *Account) Made(v pgtypes.Value) error {
 // Room returns an error if a large value of the given size would exceed a memory limit. It does not charge the
 // account.
 func (a *Account) Room(bytes int64) error {
-	if a.node == nil || bytes < Long && bytes != 0 {
+	if a.node == nil || (bytes < Long && bytes != 0) {
 		return nil
 	}
 	if err := a.fit(bytes); err != nil {
@@ -155,7 +155,7 @@ func (a *Account) Room(bytes int64) error {
 // collector if freeing large values could make enough room.
 func (a *Account) fit(more int64) error {
 	fits := func() bool { return more <= a.node.statement-a.Charged() }
-	if fits() || more <= a.node.statement-a.taken && a.node.collect(fits) {
+	if fits() || (more <= a.node.statement-a.taken && a.node.collect(fits)) {
 		return nil
 	}
 	return errStatement(a.node.statement)

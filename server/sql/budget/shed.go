@@ -95,7 +95,7 @@ func (s *SessionAccount) admit(unallocated int64) error {
 
 // relieveLater makes room in the background, if that is necessary and possible.
 func (n *Node) relieveLater() {
-	if n.fits() || n.cached.Load() < n.slack() && n.excess() <= n.slack() || n.relieving.Swap(true) {
+	if n.fits() || (n.cached.Load() < n.slack() && n.excess() <= n.slack()) || n.relieving.Swap(true) {
 		return
 	}
 	go func() {
@@ -227,7 +227,7 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		r := roles[s.role]
 		// Caches alone never make a session a victim, because it drops them after its current message.
 		r.used += used
-		if used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || used == r.most && s == requester) {
+		if used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || (used == r.most && s == requester)) {
 			r.most, r.largest = used, s
 		}
 		roles[s.role] = r

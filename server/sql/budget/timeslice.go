@@ -93,7 +93,7 @@ func (t *TimeSlice) Tick() bool {
 		return false
 	}
 	t.left--
-	return t.left < 0 || t.inside && t.raised.Load()
+	return t.left < 0 || (t.inside && t.raised.Load())
 }
 
 // Step yields the CPU if the statement is long-running. It may block, and the statement may have been canceled by

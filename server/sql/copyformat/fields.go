@@ -74,7 +74,7 @@ func (r *Reader) textField(line []byte) (raw []byte) {
 	for i := 0; i < len(line); i++ {
 		r.Meter.Tick(1)
 		c := line[i]
-		if c == delimiter || c == '\\' && i+1 == len(line) { // A backslash at the end of the data is dropped.
+		if c == delimiter || (c == '\\' && i+1 == len(line)) { // A backslash at the end of the data is dropped.
 			return line[:i]
 		}
 		if c == '\\' {

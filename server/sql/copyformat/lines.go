@@ -30,7 +30,7 @@ func (r *Reader) findLineEnd() (length int, last bool, err error) {
 			return i, true, err
 		}
 		var next byte
-		if c == '\\' || c == '\r' && (csv || r.ending == "" || r.ending == "\r\n") {
+		if c == '\\' || (c == '\r' && (csv || r.ending == "" || r.ending == "\r\n")) {
 			if next, err = r.in.peek(i + 1); err != nil {
 				return 0, false, err
 			}

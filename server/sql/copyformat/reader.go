@@ -74,7 +74,7 @@ func (r *Reader) Next() (more bool, err error) {
 			return false, err
 		}
 	}
-	if last, err := r.readLine(); err != nil || last && len(r.line) == 0 {
+	if last, err := r.readLine(); err != nil || (last && len(r.line) == 0) {
 		return false, err
 	}
 	if err := r.split(); err != nil {

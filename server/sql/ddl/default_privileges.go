@@ -22,7 +22,7 @@ func (s *executor) alterDefaultPrivileges(a *parser.AlterDefaultPrivilegesStmt) 
 	var roles []parser.RoleSpec
 	var schemas []string
 	for _, o := range a.Options {
-		if o.Schemas != nil && schemas != nil || o.Roles != nil && roles != nil {
+		if (o.Schemas != nil && schemas != nil) || (o.Roles != nil && roles != nil) {
 			return "", sqlstate.New(sqlstate.SyntaxError, "conflicting or redundant options").At(int(o.Pos))
 		}
 		if o.Schemas != nil {

@@ -66,7 +66,7 @@ func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) e
 			}
 		case parser.ConstraintNotNull, parser.ConstraintNull:
 			is := c.Kind == parser.ConstraintNotNull
-			if is && null || !is && notNull {
+			if (is && null) || (!is && notNull) {
 				return sqlstate.New(sqlstate.SyntaxError, "conflicting NULL/NOT NULL constraints")
 			}
 			null, notNull, t.Domain.NotNull = !is, is, is
@@ -101,7 +101,7 @@ func (s *executor) setDomainDefault(t *engine.Type, x parser.Expr, text string) 
 	typ := pgtypes.OID(t.Domain.Type)
 	x, null, err := s.checkDefault(x, &text, t.Name, typ, t.Domain.Typmod)
 	t.Domain.Default = ""
-	if err != nil || null && t.Domain.Over == 0 {
+	if err != nil || (null && t.Domain.Over == 0) {
 		return err
 	}
 	if canonical, ok := query.CanonicalText(x, s.Evaluator(), nil, typ, t.Domain.Typmod); ok {
@@ -123,7 +123,7 @@ func (s *executor) addDomainCheck(t *engine.Type, c *parser.Constraint) error {
 	if name != "" && has(name) {
 		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", name, t.Name)
 	}
-	for pass := 0; name == "" || c.Name == "" && has(name); pass++ {
+	for pass := 0; name == "" || (c.Name == "" && has(name)); pass++ {
 		name = objectName(t.Name, "", numbered("check", pass))
 	}
 	text, err := query.DomainCheck(s.Evaluator(), c.Expr, c.Text, pgtypes.OID(d.Type), d.Typmod)

@@ -274,7 +274,7 @@ func (s *executor) missingOn(kind string, t *parser.DropTarget) (*sqlstate.Error
 // skipping returns the notice that IF EXISTS sends for a missing object. For some kinds of objects, PostgreSQL words
 // the notice differently from the error.
 func (s *executor) skipping(d *parser.DropOtherStmt, t *parser.DropTarget, missing *sqlstate.Error) string {
-	if missing.Code == sqlstate.InvalidSchemaName || t.On != nil && missing.Code == sqlstate.UndefinedTable {
+	if missing.Code == sqlstate.InvalidSchemaName || (t.On != nil && missing.Code == sqlstate.UndefinedTable) {
 		return missing.Message
 	}
 	name := strings.Join(t.Names, ".")

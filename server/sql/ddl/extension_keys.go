@@ -308,7 +308,7 @@ func (s *executor) lockKeysFor(seq *engine.Sequence, options []engine.Option) er
 // has announced or DROP EXTENSION has kept, so that they still cover the values that lost keys may have returned.
 func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error {
 	from, tx := old.Params, s.Changes()
-	if engine.IsTemporary(old.OID) || from.Start == to.Start && from.Increment == to.Increment {
+	if engine.IsTemporary(old.OID) || (from.Start == to.Start && from.Increment == to.Increment) {
 		return nil
 	}
 	if tx.Database().HasKeysExtension() {

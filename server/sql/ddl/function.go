@@ -257,7 +257,7 @@ func (s *executor) checkRunnable(text string) error {
 			// Other errors can mean that the dump has not created the objects that the body uses yet.
 			err := s.ValidateFunction(f)
 			code = sqlstate.CodeOf(err)
-			if err == nil || code != sqlstate.FeatureNotSupported && code != sqlstate.SyntaxError {
+			if err == nil || (code != sqlstate.FeatureNotSupported && code != sqlstate.SyntaxError) {
 				continue
 			}
 		}

@@ -38,7 +38,7 @@ func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionN
 	// Without any modes, the list of a procedure can also include its OUT parameters.
 	withOutputs := object != parser.ObjectFunction && !slices.ContainsFunc(name.Params, func(p parser.FunctionParam) bool { return p.Mode != 0 })
 	builtins := slices.DeleteFunc(namespace.BuiltinsByName(s.Evaluator(), name.Names, defined), func(f *builtin.Function) bool {
-		return name.HasParams && !namespace.HasArguments(f, inputs) || !name.HasParams && !isRoutineOf(object, false)
+		return (name.HasParams && !namespace.HasArguments(f, inputs)) || (!name.HasParams && !isRoutineOf(object, false))
 	})
 	defined = slices.DeleteFunc(defined, func(f *engine.Function) bool {
 		if !name.HasParams {

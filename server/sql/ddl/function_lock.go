@@ -105,7 +105,7 @@ func (s *executor) lockUsedFunctions(old, o engine.Object) error {
 	before := functionsCalledBy(old)
 	for _, oid := range used {
 		_, existed := s.atStart.FunctionByOID(oid)
-		if _, exists := s.Database().FunctionByOID(oid); !exists && !existed || slices.Contains(before, oid) {
+		if _, exists := s.Database().FunctionByOID(oid); (!exists && !existed) || slices.Contains(before, oid) {
 			continue // A literal can contain text that looks like a mark.
 		}
 		if permanent && engine.IsTemporary(oid) {

@@ -32,7 +32,7 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 		}
 	}
 	required := engine.InvalidOID
-	if len(outputs) > 1 || len(outputs) == 1 && f.Procedure {
+	if len(outputs) > 1 || (len(outputs) == 1 && f.Procedure) {
 		required = engine.OID(pgtypes.Record)
 	} else if len(outputs) == 1 {
 		required = outputs[0]
@@ -111,7 +111,7 @@ func (s *executor) functionParam(f *engine.Function, written *parser.FunctionPar
 	case p.Mode == 'v' && namespace.VariadicElement(p.Type) == engine.InvalidOID:
 		return p, errDefinition("VARIADIC parameter must be an array")
 	case p.Name != "" && earlier(func(q engine.FunctionParam) bool {
-		return q.Name == p.Name && (q.IsInput() && p.IsInput() || q.IsOutput() && p.IsOutput())
+		return q.Name == p.Name && ((q.IsInput() && p.IsInput()) || (q.IsOutput() && p.IsOutput()))
 	}):
 		return p, errDefinition("parameter name \"%s\" used more than once", p.Name)
 	case written.Default != nil && !p.IsInput():

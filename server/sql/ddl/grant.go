@@ -217,7 +217,7 @@ func (s *executor) grantTargetsIn(g *parser.GrantStmt) (list []engine.Object, er
 		}
 		seen[schema.OID] = true
 		s.Database().RelationsIn(schema.OID, func(r engine.Relation) bool {
-			if isOf(r, g.Object) || r.Kind() == engine.KindView && g.Object == parser.ObjectTable {
+			if isOf(r, g.Object) || (r.Kind() == engine.KindView && g.Object == parser.ObjectTable) {
 				list = bigslice.Append(list, engine.Object(r))
 			}
 			return true

@@ -85,7 +85,7 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	next, offset := *seq, old
 	next.Params = d.Params
 	if next.Params != seq.Params {
-		if pool := s.IDs().PoolFor(next.Params, s.narrowestColumn(&next).limit); pool != old.Pool() || int64(old)%next.Params.Increment != 0 && !used {
+		if pool := s.IDs().PoolFor(next.Params, s.narrowestColumn(&next).limit); pool != old.Pool() || (int64(old)%next.Params.Increment != 0 && !used) {
 			offset = s.chooseOffset(&next, pool)
 		}
 	}
@@ -108,7 +108,7 @@ func hasMoved(at sequence.State, offset idrange.Offset) bool {
 func (s *executor) move(seq *engine.Sequence, d *engine.Definition, old, offset idrange.Offset) {
 	by := offset - old
 	backward := by < 0 && hasMoved(d.State, old)
-	if by == 0 || backward && d.State.LastValue < min(seq.Params.Max, s.narrowestColumn(seq).limit) {
+	if by == 0 || (backward && d.State.LastValue < min(seq.Params.Max, s.narrowestColumn(seq).limit)) {
 		return
 	}
 	d.State.LastValue, d.Restarted = d.State.LastValue+int64(by), true

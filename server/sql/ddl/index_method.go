@@ -123,7 +123,7 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 	for _, o := range e.OpClassOptions {
 		known := slices.Contains([]string{"siglen", "n_distinct_per_range", "false_positive_rate", "values_per_range"}, o.Name)
 		// Only GiST and BRIN have classes with options.
-		if _, err := strconv.ParseFloat(o.Value, 64); err != nil || !known || method != "gist" && method != "brin" {
+		if _, err := strconv.ParseFloat(o.Value, 64); err != nil || !known || (method != "gist" && method != "brin") {
 			s.Notice(sqlstate.Warningf(sqlstate.InvalidParameterValue, "ignoring invalid operator class parameter \"%s\"", o.Name))
 			continue
 		}
@@ -172,7 +172,7 @@ func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexCol
 		c.Collation = ""
 	}
 	class := syscat.OpClassOf(i, c, typ)
-	fits := class.IsFor(typ) || builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ)) // See checkEquality.
+	fits := class.IsFor(typ) || (builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ))) // See checkEquality.
 	if c.OpClass != "" && class.OID != 0 && !fits {
 		s.Notice(sqlstate.Warningf(sqlstate.DatatypeMismatch, "operator class \"%s\" does not accept data type %s", class.Name, pgtypes.Format(typ)).
 			WithDetail("Index \"%s\" now uses the default operator class.", i.Name))

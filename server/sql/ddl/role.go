@@ -71,7 +71,7 @@ var md5Shape = regexp.MustCompile(`^md5[0-9a-f]{32}$`)
 // sends such a verifier.
 func isEmptyPassword(password string) bool {
 	v, ok := scram.ParseVerifier(password)
-	return password == "" || ok && v.Matches("")
+	return password == "" || (ok && v.Matches(""))
 }
 
 // verifier returns what is stored for a password. It is never the password itself.

@@ -49,7 +49,7 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	default:
 		return nil
 	}
-	if err != nil || s.RestoringDump() || old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params) {
+	if err != nil || s.RestoringDump() || (old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params)) {
 		return err
 	}
 	for _, t := range s.tablesUsing(next) {
@@ -92,7 +92,7 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 			WithHint("Omit or RESET the option \"order\".")
 	}
 	layout, _ := next.TimeOrder()
-	if s.RestoringDump() || sameValues(old, next) && next.Params.Max >= old.Params.Max {
+	if s.RestoringDump() || (sameValues(old, next) && next.Params.Max >= old.Params.Max) {
 		return layout.CheckParams(next.Params)
 	}
 	return layout.Check(next.Params, time.Now().UnixMilli())

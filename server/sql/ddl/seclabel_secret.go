@@ -44,7 +44,7 @@ func (s *executor) labelExisting(seq *engine.Sequence, pos engine.Position, l se
 	case inUse && known && !same:
 		return s.rejectLabel(seq, "range")
 	case inUse:
-	case known && !same || s.checkShuffled(seq, seq, engine.Definition{Params: seq.Params, State: pos.State}) != nil:
+	case (known && !same) || s.checkShuffled(seq, seq, engine.Definition{Params: seq.Params, State: pos.State}) != nil:
 		s.Notice(sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "skipping the label of sequence \"%s\", which has another range or cannot be shuffled", seq.Name).
 			WithHint("Drop the sequence and load the dump again."))
 		return s.Changes().SetComment(engine.LabelSkippedMarker(seq.OID))
@@ -100,7 +100,7 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l sequenceLabel) error {
 	cause := s.Database().Suspension(old)
 	suspended, same := cause.OfSecret(), sameValues(old, next)
-	if !l.specified["secret"] || cause == engine.DefinitionDiffers && !l.reset["secret"] || engine.IsTemporary(old.OID) || same && !suspended && !s.RestoringDump() {
+	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) || engine.IsTemporary(old.OID) || (same && !suspended && !s.RestoringDump()) {
 		return nil
 	}
 	if same && suspended && !s.RestoringDump() {

@@ -78,7 +78,7 @@ func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
 	}
 	var overlaps bool
 	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
-		overlaps = seq.Params.Min <= p.Before.LastValue || committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max
+		overlaps = seq.Params.Min <= p.Before.LastValue || (committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max)
 	} else if seq.Persistence != engine.Temporary {
 		overlaps, err = hasReturnedValues(s.Session, seq)
 	}
@@ -146,8 +146,8 @@ func (s *executor) warnShuffledKeys() {
 		old, _, before := s.shuffledColumns(s.atStart, pair)
 		for _, n := range now {
 			connected := !slices.Contains(before, n)
-			if connected && query.MayBeKey(t, n) ||
-				!connected && slices.Contains(query.PrimaryKey(t), n) && !slices.Contains(query.PrimaryKey(old), n) {
+			if (connected && query.MayBeKey(t, n)) ||
+				(!connected && slices.Contains(query.PrimaryKey(t), n) && !slices.Contains(query.PrimaryKey(old), n)) {
 				s.Notice(query.ShuffledKeyWarning(t, n, seq))
 			}
 		}
@@ -196,5 +196,5 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 // as its default.
 func (s *executor) fillsColumn(seq *engine.Sequence, t *engine.Table, i int) bool {
 	c := &t.Columns[i]
-	return !c.Dropped && (seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1 || s.defaultSequence(c) == seq.OID)
+	return !c.Dropped && ((seq.OwnedBy.Table == t.OID && int(seq.OwnedBy.Column) == i+1) || s.defaultSequence(c) == seq.OID)
 }

@@ -311,7 +311,7 @@ func sequenceTypeOf(typ pgtypes.OID) (sequence.Type, error) {
 // domain, which may have a default of its own.
 func (k *columnMaker) setDefault(x parser.Expr, text string) error {
 	x, null, err := k.s.checkDefault(x, &text, k.c.Name, pgtypes.OID(k.c.Type), k.c.Typmod)
-	if err != nil || null && k.c.Domain == 0 {
+	if err != nil || (null && k.c.Domain == 0) {
 		k.c.Default = nil
 		return err
 	}

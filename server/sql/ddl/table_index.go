@@ -73,7 +73,7 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 	if index.OID, err = s.NewOID(t.Persistence); err != nil {
 		return "", err
 	}
-	if err := s.Changes().Put(index); err != nil || !index.Unique && s.RestoringDump() {
+	if err := s.Changes().Put(index); err != nil || (!index.Unique && s.RestoringDump()) {
 		return tag, err
 	}
 	if !index.Unique && !query.CallsFunction(index) {

@@ -66,7 +66,7 @@ func (m *tableMaker) inheritConstraints(elements []parser.TableElement, parent *
 	for i := range list {
 		named := func(c parser.Constraint) bool { return c.Name != "" && c.Name == list[i].Name }
 		if !list[i].NoInherit && !slices.ContainsFunc(elements, func(e parser.TableElement) bool {
-			return e.Constraint != nil && named(*e.Constraint) || e.Column != nil && slices.ContainsFunc(e.Column.Constraints, named)
+			return (e.Constraint != nil && named(*e.Constraint)) || (e.Column != nil && slices.ContainsFunc(e.Column.Constraints, named))
 		}) {
 			elements = append(elements, parser.TableElement{Constraint: &list[i]})
 		}

@@ -23,7 +23,7 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 		return errNoColumn(name, m.table)
 	}
 	other := slices.IndexFunc(m.table.Columns, func(x engine.Column) bool { return x.NotNullName == c.Name })
-	if c.Name != "" && (m.table.Constraint(c.Name) != nil || other >= 0 && other != int(n-1)) {
+	if c.Name != "" && (m.table.Constraint(c.Name) != nil || (other >= 0 && other != int(n-1))) {
 		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", c.Name, m.table.Name)
 	}
 	if check := unvalidatedNotNull(m.table, n); check != nil {
@@ -86,7 +86,7 @@ func notNullColumn(t *engine.Table, name string, defaultNames bool) int16 {
 	}
 	return int16(1 + slices.IndexFunc(t.Columns, func(c engine.Column) bool {
 		return c.NotNull && (c.NotNullName == name ||
-			defaultNames && c.NotNullName == "" && name == objectName(t.Name, c.Name, "not_null"))
+			(defaultNames && c.NotNullName == "" && name == objectName(t.Name, c.Name, "not_null")))
 	}))
 }
 

@@ -108,7 +108,7 @@ func (a *alteration) prepare(c *parser.AlterTableCmd) error {
 
 func (a *alteration) changesPersistence(c *parser.AlterTableCmd) bool {
 	unlogged := a.change.Old.Persistence == engine.Unlogged
-	return c.Kind == parser.AlterLogged && unlogged || c.Kind == parser.AlterUnlogged && !unlogged
+	return (c.Kind == parser.AlterLogged && unlogged) || (c.Kind == parser.AlterUnlogged && !unlogged)
 }
 
 // prepareType checks that the values of a column can be converted to the type in ALTER COLUMN … TYPE.
@@ -221,8 +221,8 @@ func (a *alteration) validateForeignKeys(t *engine.Table) error {
 		if c.Kind != engine.ConstraintForeign || c.NotValid {
 			continue
 		}
-		if t.OID == a.oid && (!query.Validated(a.change.Old, c.OID) || slices.ContainsFunc(c.Columns, a.change.Converts)) ||
-			c.References == a.oid && slices.ContainsFunc(c.ReferencedColumns, a.change.Converts) {
+		if (t.OID == a.oid && (!query.Validated(a.change.Old, c.OID) || slices.ContainsFunc(c.Columns, a.change.Converts))) ||
+			(c.References == a.oid && slices.ContainsFunc(c.ReferencedColumns, a.change.Converts)) {
 			keys = append(keys, c.OID)
 		}
 	}

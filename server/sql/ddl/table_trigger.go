@@ -126,7 +126,7 @@ func (s *executor) defineTrigger(t *engine.Table, c *parser.CreateTriggerStmt) (
 func (s *executor) triggerFunction(names []string) (engine.OID, error) {
 	f, builtin, err := s.findFunction(parser.ObjectRoutine, &parser.FunctionName{Names: names, HasParams: true})
 	name := strings.Join(names, ".")
-	if sqlstate.CodeOf(err) == sqlstate.UndefinedFunction || err == nil && f != nil && f.Procedure {
+	if sqlstate.CodeOf(err) == sqlstate.UndefinedFunction || (err == nil && f != nil && f.Procedure) {
 		err = sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s() does not exist", name)
 	}
 	switch {

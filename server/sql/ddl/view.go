@@ -159,7 +159,7 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change name of view column \"%s\" to \"%s\"", was.Name, is.Name).
 				WithHint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead.")
 		case (is.Domain == 0 || was.Domain == 0) && was.Type == is.Type &&
-			(was.Typmod == is.Typmod || was.Typmod < 0 && is.Domain != 0):
+			(was.Typmod == is.Typmod || (was.Typmod < 0 && is.Domain != 0)):
 			// Earlier releases determined the domain of a view's column differently, and so lost its modifier.
 		case shownType(was) != shownType(is):
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s",

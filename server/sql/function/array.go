@@ -165,7 +165,7 @@ func indexOf(m *meter.Meter, a *pgtypes.Array, v Value, from int) int {
 	for i := from; i < len(a.Elems); i++ {
 		m.Tick(8)
 		x := a.Elems[i]
-		if x.IsNull() && v.IsNull() || !x.IsNull() && !v.IsNull() && pgtypes.CompareMetered(m, a.Elem, x, v) == 0 {
+		if (x.IsNull() && v.IsNull()) || (!x.IsNull() && !v.IsNull() && pgtypes.CompareMetered(m, a.Elem, x, v) == 0) {
 			return i
 		}
 	}

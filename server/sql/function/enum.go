@@ -62,7 +62,7 @@ func enumRange(s Session, c *Call, a []Value) (Value, error) {
 	}
 	var within []Value
 	for _, v := range list {
-		if len(a) == 2 && (!a[0].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[0]) < 0 || !a[1].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[1]) > 0) {
+		if len(a) == 2 && ((!a[0].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[0]) < 0) || (!a[1].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[1]) > 0)) {
 			continue
 		}
 		within = append(within, v)

@@ -79,8 +79,8 @@ func deleteKeys(keysOf func([]Value) []Value) scalar.MeteredFunc {
 			m.Tick(meter.Step)
 			gone := slices.ContainsFunc(keysOf(a), func(k Value) bool {
 				m.Tick(8 + len(k.Text()))
-				return !k.IsNull() && (n.Kind == jsontree.Object && n.Keys[i] == k.Text() ||
-					n.Kind == jsontree.Array && item.Kind == jsontree.String && item.Text == k.Text())
+				return !k.IsNull() && ((n.Kind == jsontree.Object && n.Keys[i] == k.Text()) ||
+					(n.Kind == jsontree.Array && item.Kind == jsontree.String && item.Text == k.Text()))
 			})
 			if gone {
 				continue
@@ -162,7 +162,7 @@ func setPath(m *meter.Meter, a []Value, create, insert, after bool) (Value, erro
 		return Value{}, invalidJSON("cannot delete path in scalar")
 	case isScalar(n):
 		return Value{}, invalidJSON("cannot set path in scalar")
-	case len(path.Elems) == 0 || len(n.Items) == 0 && !create:
+	case len(path.Elems) == 0 || (len(n.Items) == 0 && !create):
 		return a[0], nil
 	}
 	s := pathSetter{path: path.Elems, create: create, insert: insert, after: after}

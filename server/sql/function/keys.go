@@ -49,7 +49,7 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d", len(elems), engine.MaxAllocate).
 			WithHint("Split the array into several calls.")
 	}
-	isNull := func(i int) bool { return elems[i].IsNull() || len(ids) > 0 && ids[i].IsNull() }
+	isNull := func(i int) bool { return elems[i].IsNull() || (len(ids) > 0 && ids[i].IsNull()) }
 	keys, requests := make([]string, 0, len(elems)), make([]string, 0, len(ids))
 	for i, key := range elems {
 		if isNull(i) {

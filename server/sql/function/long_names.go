@@ -17,7 +17,7 @@ func TakesNames(fn *builtin.Function) bool {
 		return true
 	}
 	return strings.HasPrefix(fn.Name, "to_reg") || strings.HasSuffix(fn.Name, "_has_property") ||
-		strings.HasPrefix(fn.Name, "has_") && strings.HasSuffix(fn.Name, "_privilege")
+		(strings.HasPrefix(fn.Name, "has_") && strings.HasSuffix(fn.Name, "_privilege"))
 }
 
 // longestRun is the number of characters that ShortenNames keeps of a word or of white space. It is more than a
@@ -38,7 +38,7 @@ func ShortenNames(m *meter.Meter, v Value) Value {
 			next = space
 		case c >= '0' && c <= '9' && class != word:
 			next = number // Every digit of an OID or a type modifier matters.
-		case c >= '0' && c <= '9' || c == '_' || c >= utf8.RuneSelf || c|0x20 >= 'a' && c|0x20 <= 'z':
+		case (c >= '0' && c <= '9') || c == '_' || c >= utf8.RuneSelf || (c|0x20 >= 'a' && c|0x20 <= 'z'):
 			next = word
 		}
 		if next != class {

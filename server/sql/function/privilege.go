@@ -194,7 +194,7 @@ func hasOne(s Session, user engine.OID, kind acl.Kind, o object, want []wanted) 
 			}
 			continue
 		}
-		if access.Superuser(user) && w.privilege != 0 || o.list.Or(kind, o.owner).Options(access, o.owner, user, w.privilege) != 0 {
+		if (access.Superuser(user) && w.privilege != 0) || o.list.Or(kind, o.owner).Options(access, o.owner, user, w.privilege) != 0 {
 			return true
 		}
 	}
@@ -371,7 +371,7 @@ func columnPrivilege(form string) Func {
 		if err != nil {
 			return Value{}, err
 		}
-		ok := hasOne(s, user, acl.Relation, o, want) || column.list != nil && hasOne(s, user, acl.Column, column, want)
+		ok := hasOne(s, user, acl.Relation, o, want) || (column.list != nil && hasOne(s, user, acl.Column, column, want))
 		return pgtypes.NewBool(ok), nil
 	}
 }
@@ -385,7 +385,7 @@ func droppedColumn(s Session, relation engine.OID, name string) bool {
 // columnObject finds a column by name or number.
 func columnObject(s Session, relation, owner engine.OID, v Value, byName bool) (object, bool) {
 	if slices.ContainsFunc(syscat.SystemColumns, func(c syscat.SystemColumn) bool {
-		return byName && c.Name == v.Text() || !byName && int64(c.Number) == v.Int()
+		return (byName && c.Name == v.Text()) || (!byName && int64(c.Number) == v.Int())
 	}) {
 		return object{owner: owner, ok: true}, true
 	}

@@ -49,12 +49,12 @@ func series(a []Value, bits int) (Set, error) {
 	}
 	done := false
 	return func() (Value, bool, error) {
-		if done || step > 0 && at > end || step < 0 && at < end {
+		if done || (step > 0 && at > end) || (step < 0 && at < end) {
 			return Value{}, false, nil
 		}
 		v := at
 		at += step
-		if (at > v) != (step > 0) || bits == 32 && at != int64(int32(at)) {
+		if (at > v) != (step > 0) || (bits == 32 && at != int64(int32(at))) {
 			done = true
 		}
 		return pgtypes.NewInt(v), true, nil
@@ -93,7 +93,7 @@ func numericSeries(s Session, _ *Call, a []Value) (Set, error) {
 			return Value{}, false, err
 		}
 		c := at.Cmp(end)
-		if !step.Negative && c > 0 || step.Negative && c < 0 {
+		if (!step.Negative && c > 0) || (step.Negative && c < 0) {
 			return Value{}, false, nil
 		}
 		v := at

@@ -85,7 +85,7 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	held := r.cause == engine.Held
 	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
-	if r.skip > 0 && r.ordinary || held && r.seq.Order == engine.OrderNode {
+	if (r.skip > 0 && r.ordinary) || (held && r.seq.Order == engine.OrderNode) {
 		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
 			return Value{}, err
 		}
@@ -193,7 +193,7 @@ func (r *resumption) resumeKeys() (bool, error) {
 		}
 	}
 
-	if r.cause == "" && r.skip == 0 || r.checkKeyed() != nil {
+	if (r.cause == "" && r.skip == 0) || r.checkKeyed() != nil {
 		return false, nil
 	}
 	resumed, skipped, err := r.s.ResumeKeys(r.seq, r.skip)

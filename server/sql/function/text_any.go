@@ -126,7 +126,7 @@ func concatWith(m *meter.Meter, sep string, parts []anyText) (Value, error) {
 }
 
 func concatWS(s Session, c *Call, a []Value) (Value, error) {
-	if a[0].IsNull() || c.Variadic && a[1].IsNull() {
+	if a[0].IsNull() || (c.Variadic && a[1].IsNull()) {
 		return Value{}, nil
 	}
 	return concatWith(s.Meter(), a[0].Text(), anyTexts(s, c, a, 1))

@@ -73,7 +73,7 @@ func makeZoned(s Session, _ *Call, a []Value) (Value, error) {
 }
 
 func isOffset(name string) bool {
-	return name != "" && (name[0] == '+' || name[0] == '-' || name[0] >= '0' && name[0] <= '9')
+	return name != "" && (name[0] == '+' || name[0] == '-' || (name[0] >= '0' && name[0] <= '9'))
 }
 
 func secondsInterval(n int64) Value {

@@ -106,7 +106,7 @@ func unknownFate(seq *engine.Sequence, at sequence.State, stored engine.PageHead
 	switch {
 	case !seq.Params.InBounds(value), !step(seq.Params.Start) && !step(at.LastValue) && !(seq.Params.Cycle && step(first)):
 		return "not a value of the sequence"
-	case !passed && (ahead || value == at.LastValue && !at.IsCalled):
+	case !passed && (ahead || (value == at.LastValue && !at.IsCalled)):
 		return "not reached yet"
 	case seq.Values() == engine.TimeValues && stored != engine.PageHead{} && value > stored.Least:
 		return "skipped to follow the clock, unless its record was lost"

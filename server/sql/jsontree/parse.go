@@ -234,7 +234,7 @@ func (p *parser) next() error {
 	case c == '"':
 		p.kind = stringToken
 		return p.string()
-	case c == '-' || c >= '0' && c <= '9':
+	case c == '-' || (c >= '0' && c <= '9'):
 		p.kind = numberToken
 		return p.number()
 	default:
@@ -244,7 +244,7 @@ func (p *parser) next() error {
 
 // inWord reports whether c can be part of a word (JSON_ALPHANUMERIC_CHAR).
 func inWord(c byte) bool {
-	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_' || c >= utf8.RuneSelf
+	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c >= utf8.RuneSelf
 }
 
 func (p *parser) word() error {

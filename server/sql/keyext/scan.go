@@ -247,7 +247,7 @@ func (sc *Scan) startSequence() (err error) {
 			sc.announcement = &counters.Request{Key: Announce("", keys), Value: seq.Params.Start}
 		}
 	}
-	if sc.set, err = sc.r.Counters(sc.s, oid); err != nil || sc.set.Len() == 0 && sc.announcement == nil {
+	if sc.set, err = sc.r.Counters(sc.s, oid); err != nil || (sc.set.Len() == 0 && sc.announcement == nil) {
 		return err
 	}
 	sc.sequence = sc.s.Regclass(oid)

@@ -59,7 +59,7 @@ func (c client) expect(sql, want string) {
 	} else {
 		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
 	}
-	if !strings.Contains(got, want) || want == "" && err != nil {
+	if !strings.Contains(got, want) || (want == "" && err != nil) {
 		c.t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
 	}
 }
@@ -69,7 +69,7 @@ func (c client) expectNotice(sql, want string) {
 	c.t.Helper()
 	c.notices.Reset()
 	c.expect(sql, "")
-	if got := c.notices.String(); !strings.Contains(got, want) || want == "" && got != "" {
+	if got := c.notices.String(); !strings.Contains(got, want) || (want == "" && got != "") {
 		c.t.Errorf("%s\n got notices: %q\nwant: %q", sql, got, want)
 	}
 }

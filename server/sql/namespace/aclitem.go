@@ -62,7 +62,7 @@ func ParseACLItem(s Session, text string) (item acl.Item, err error) {
 // aclModes parses the privilege letters of an aclitem.
 func aclModes(s string, item *acl.Item) (rest string, err error) {
 	var last acl.Privileges
-	for ; s != "" && s[0] != '/' && (s[0] == '*' || s[0]|0x20 >= 'a' && s[0]|0x20 <= 'z'); s = s[1:] {
+	for ; s != "" && s[0] != '/' && (s[0] == '*' || (s[0]|0x20 >= 'a' && s[0]|0x20 <= 'z')); s = s[1:] {
 		if s[0] == '*' {
 			item.Option |= last
 			continue
@@ -114,7 +114,7 @@ func aclName(s string) (name, rest string, err error) {
 		case c == '"':
 			quoted = !quoted
 			continue
-		case !quoted && !(c == '_' || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80):
+		case !quoted && !(c == '_' || (c >= '0' && c <= '9') || (c|0x20 >= 'a' && c|0x20 <= 'z') || c >= 0x80):
 			return b.String(), strings.TrimLeft(s[i:], aclSpace), nil
 		}
 		if b.Len() >= 63 {

@@ -123,7 +123,7 @@ func (b *Bindings) memberVisible(s Session, names []string, oid uint32) bool {
 // contains a name, or if its value depends on the settings or the current time.
 func changeable(typ pgtypes.OID) bool {
 	t, ok := pgtypes.TypeByOID(typ)
-	return pgtypes.IsReg(typ) || pgtypes.IsEnum(typ) || ok && t.Category == 'D'
+	return pgtypes.IsReg(typ) || pgtypes.IsEnum(typ) || (ok && t.Category == 'D')
 }
 
 // input reads a literal of a changeable type.

@@ -24,7 +24,7 @@ var postgresCollation = regexp.MustCompile(`^(pg_c_utf8|pg_unicode_fast|unicode|
 // NoCollation returns the error for a collation that seqd does not have.
 func NoCollation(names []string) *sqlstate.Error {
 	name := names[len(names)-1]
-	if len(names) > 2 || len(names) == 2 && names[0] != "pg_catalog" || !postgresCollation.MatchString(name) {
+	if len(names) > 2 || (len(names) == 2 && names[0] != "pg_catalog") || !postgresCollation.MatchString(name) {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(names, "."))
 	}
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).
@@ -43,7 +43,7 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 	name := names[len(names)-1]
 	oid, ok := builtin.ObjectByName("pg_collation", name)
 	switch {
-	case !ok || len(names) == 2 && names[0] != "pg_catalog" || len(names) > 2:
+	case !ok || (len(names) == 2 && names[0] != "pg_catalog") || len(names) > 2:
 		return 0, NoCollation(names)
 	case own == 0:
 		return 0, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(typ))
@@ -58,7 +58,7 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 func ResolveOpClass(s Session, names []string, method string, typ pgtypes.OID) (stored string, isDefault bool, err *sqlstate.Error) {
 	am, _ := builtin.ObjectByName("pg_am", method)
 	c, ok := builtin.FindOpClass(am, names[len(names)-1])
-	if !ok || c.Extension != "" && !memberVisible(s, names, c.OID) {
+	if !ok || (c.Extension != "" && !memberVisible(s, names, c.OID)) {
 		return "", false, sqlstate.Errorf(sqlstate.UndefinedObject, `operator class "%s" does not exist for access method "%s"`,
 			strings.Join(names, "."), method)
 	}

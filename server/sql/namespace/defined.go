@@ -59,7 +59,7 @@ func TypeVisible(s Session, oid pgtypes.OID) bool {
 		if found, ok := s.Database().Type(in, t.Name); ok {
 			return found.OID == t.OID
 		}
-		if _, ok := pgtypes.TypeByName(t.Name); ok && in == engine.PgCatalogNamespace || ExtensionTypeIn(s.Database(), in, t.Name) != engine.InvalidOID {
+		if _, ok := pgtypes.TypeByName(t.Name); (ok && in == engine.PgCatalogNamespace) || ExtensionTypeIn(s.Database(), in, t.Name) != engine.InvalidOID {
 			return false
 		}
 	}

@@ -78,7 +78,7 @@ func memberName(s Session, m builtin.ExtensionMember, oid uint32) string {
 		name = parser.QuoteIdent(name)
 	}
 	x, ok := s.Database().Extension(m.Extension)
-	if !ok || slices.Contains(s.SearchPath(), x.Schema) && (!engine.IsExtensionType(engine.OID(oid)) || ExtensionTypeVisible(s, m.Name)) {
+	if !ok || (slices.Contains(s.SearchPath(), x.Schema) && (!engine.IsExtensionType(engine.OID(oid)) || ExtensionTypeVisible(s, m.Name))) {
 		return name
 	}
 	schema, _ := SchemaName(s, x.Schema)

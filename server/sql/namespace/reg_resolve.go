@@ -111,7 +111,7 @@ func resolveOperatorWithArgs(s Session, text string) (uint32, error) {
 
 // operatorsNamed returns the operators that a possibly qualified name can refer to.
 func operatorsNamed(names []string) []*builtin.Operator {
-	if len(names) == 1 || len(names) == 2 && names[0] == "pg_catalog" {
+	if len(names) == 1 || (len(names) == 2 && names[0] == "pg_catalog") {
 		return builtin.Operators(names[len(names)-1])
 	}
 	return nil
@@ -126,7 +126,7 @@ func resolveSimple(s Session, typ pgtypes.OID, text string) (uint32, error) {
 	if err := checkSchema(s, names); err != nil {
 		return 0, err
 	}
-	if len(names) == 1 || len(names) == 2 && names[0] == "pg_catalog" {
+	if len(names) == 1 || (len(names) == 2 && names[0] == "pg_catalog") {
 		if oid, ok := builtin.ObjectByName(regCatalogs[typ], names[len(names)-1]); ok {
 			return oid, nil
 		}

@@ -95,7 +95,7 @@ func visible(s string) string {
 	var b strings.Builder
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
-		if r == utf8.RuneError && n == 1 || r < ' ' {
+		if (r == utf8.RuneError && n == 1) || r < ' ' {
 			fmt.Fprintf(&b, `\x%02x`, s[0])
 		} else {
 			b.WriteString(s[:n])

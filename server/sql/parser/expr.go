@@ -179,7 +179,7 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 	closed := precNone
 	for {
 		prec := p.precedence()
-		if prec <= min || mode == modeRestrict && !p.inRestricted(prec) {
+		if prec <= min || (mode == modeRestrict && !p.inRestricted(prec)) {
 			return left
 		}
 		if prec == closed {

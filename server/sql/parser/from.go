@@ -124,7 +124,7 @@ func (p *parser) isCommonSubexpr(k kind) bool {
 // relationOrFunction parses a relation name, or a function call if "(" follows the name.
 func (p *parser) relationOrFunction(pos Pos) TableRef {
 	k := p.tok.kind
-	if !k.isColID() || k.isTypeFunctionName() && p.peek() == '(' {
+	if !k.isColID() || (k.isTypeFunctionName() && p.peek() == '(') {
 		if !k.isTypeFunctionName() {
 			p.unexpected()
 		}

@@ -181,7 +181,7 @@ func MayLoad(sql string) (first, later bool) {
 	const mostStatements, mostSpaces = 10_000, 100
 	starts := func(s string) bool {
 		word := strings.ToLower(strings.TrimLeft(s[:min(len(s), mostSpaces)], " \t\n\r\f\v"))
-		return len(s) > mostSpaces && len(word) < len("insert") ||
+		return (len(s) > mostSpaces && len(word) < len("insert")) ||
 			slices.ContainsFunc([]string{"insert", "copy", "with", "--", "/*"}, func(w string) bool { return strings.HasPrefix(word, w) })
 	}
 	rest, more := sql, true

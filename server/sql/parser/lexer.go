@@ -57,7 +57,7 @@ func checkUTF8(m *meter.Meter, s string) *sqlstate.Error {
 	for i := 0; i < len(s); {
 		m.Tick(1)
 		r, n := utf8.DecodeRuneInString(s[i:])
-		if r == 0 || r == utf8.RuneError && n == 1 {
+		if r == 0 || (r == utf8.RuneError && n == 1) {
 			return invalidByteSequence(s[i:])
 		}
 		i += n

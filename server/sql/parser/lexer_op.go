@@ -78,7 +78,7 @@ func (l *lexer) scanRun(start int) {
 	for ; i < len(l.src) && isOpChar(l.src[i]); i++ {
 		l.meter.Tick(2)
 		c := l.src[i]
-		if next := l.at(i + 1); i > start && (c == '/' && next == '*' || c == '-' && next == '-') {
+		if next := l.at(i + 1); i > start && ((c == '/' && next == '*') || (c == '-' && next == '-')) {
 			break
 		}
 		switch c {

@@ -154,7 +154,7 @@ func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 	}
 	for i := 0; i < len(s); {
 		l.meter.Tick(2)
-		if s[i] != escape || i+1 < len(s) && s[i+1] == escape {
+		if s[i] != escape || (i+1 < len(s) && s[i+1] == escape) {
 			if first != 0 {
 				return fail("invalid Unicode surrogate pair", i)
 			}

@@ -10,22 +10,22 @@ import (
 // gram.y.
 
 func (k kind) isColID() bool {
-	return k == tokIdent || k.isKeyword() && k.word().class <= colName
+	return k == tokIdent || (k.isKeyword() && k.word().class <= colName)
 }
 
 func (k kind) isTypeFunctionName() bool {
-	return k == tokIdent || k.isKeyword() && (k.word().class == unreserved || k.word().class == typeFunc)
+	return k == tokIdent || (k.isKeyword() && (k.word().class == unreserved || k.word().class == typeFunc))
 }
 
 func (k kind) isNonReserved() bool {
-	return k == tokIdent || k.isKeyword() && k.word().class != reserved
+	return k == tokIdent || (k.isKeyword() && k.word().class != reserved)
 }
 
 func (k kind) isReserved() bool { return k.isKeyword() && k.word().class == reserved }
 
 func (k kind) isColLabel() bool { return k == tokIdent || k.isKeyword() }
 
-func (k kind) isBareLabel() bool { return k == tokIdent || k.isKeyword() && k.word().bare }
+func (k kind) isBareLabel() bool { return k == tokIdent || (k.isKeyword() && k.word().bare) }
 
 // take consumes the current token and returns its text. It reports a syntax error unless acceptable is true.
 func (p *parser) take(acceptable bool) string {

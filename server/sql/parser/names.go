@@ -58,10 +58,10 @@ func (l *lexer) truncate(s string) string {
 // lower-case letters, digits and underscores, does not start with a digit, and is either not a keyword or an
 // unreserved one.
 func QuoteIdent(s string) string {
-	safe := s != "" && (s[0] >= 'a' && s[0] <= 'z' || s[0] == '_')
+	safe := s != "" && ((s[0] >= 'a' && s[0] <= 'z') || s[0] == '_')
 	for i := 1; safe && i < len(s); i++ {
 		c := s[i]
-		safe = c >= 'a' && c <= 'z' || c == '_' || isDigit(c)
+		safe = (c >= 'a' && c <= 'z') || c == '_' || isDigit(c)
 	}
 	if safe {
 		if k, ok := keywordKinds[s]; ok {

@@ -172,7 +172,7 @@ func (p *parser) advance() {
 	if p.json != nil {
 		p.tok.pos = p.json.original(p.tok.pos)
 	}
-	if k := p.tok.kind; k == tokIdent || p.copiesAll && !k.isKeyword() {
+	if k := p.tok.kind; k == tokIdent || (p.copiesAll && !k.isKeyword()) {
 		p.tok.text = strings.Clone(p.tok.text)
 	}
 }

@@ -378,7 +378,7 @@ func (p *parser) searchAndCycle(c *CommonTableExpr) {
 
 // constant parses AexprConst.
 func (p *parser) constant() Expr {
-	if k := p.tok.kind; constructs[k] != nil && k.isReserved() || k == kwCase || k == kwArray {
+	if k := p.tok.kind; (constructs[k] != nil && k.isReserved()) || k == kwCase || k == kwArray {
 		p.unexpected()
 	}
 	e := p.primary(modeRestrict)

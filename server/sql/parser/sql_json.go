@@ -121,7 +121,7 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 	if tail := p.tok.start; p.tok.kind == ')' && !pairs {
 		p.advance()
 	} else {
-		require(args == 0 || pairs || !object && p.got(kwNull) && p.got(kwOn) && p.got(kwNull))
+		require(args == 0 || pairs || (!object && p.got(kwNull) && p.got(kwOn) && p.got(kwNull)))
 		require(p.got(kwReturning) && p.tok.text == "jsonb" && p.got(tokIdent) && p.got(')'))
 		begin, end := function, ")"
 		if args > maxCallArgs {

@@ -51,7 +51,7 @@ func (p *parser) alterStmt() Statement {
 		p.skipStatement(false)
 		return &UnsupportedStmt{Tag: tag, Inherits: link, Pos: u.pos}
 	case (k == kwAttach || k == kwDetach) && (object == ObjectTable || object == ObjectIndex),
-		(k == kwDepends || k == kwNo && p.peek() == kwDepends) && object == ObjectIndex:
+		(k == kwDepends || (k == kwNo && p.peek() == kwDepends)) && object == ObjectIndex:
 		return p.alterRest(tag, u.pos)
 	}
 	return p.alterTable(object, ifExists, name)

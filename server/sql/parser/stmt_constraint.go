@@ -88,7 +88,7 @@ func (p *parser) setEnforcement(list []Constraint, clause *Constraint) {
 		i--
 	}
 	switch {
-	case i < 0 || list[i].Kind != ConstraintCheck && list[i].Kind != ConstraintForeignKey:
+	case i < 0 || (list[i].Kind != ConstraintCheck && list[i].Kind != ConstraintForeignKey):
 		p.fail(syntaxError, clause.Pos, "misplaced %s clause", enforcementWords(clause))
 	case list[i].HasEnforcement:
 		p.fail(syntaxError, clause.Pos, "multiple ENFORCED/NOT ENFORCED clauses not allowed")
@@ -223,7 +223,7 @@ func (p *parser) references(c *Constraint) {
 		pos := p.tok.pos
 		p.advance()
 		k := p.tok.kind
-		if seen[k] || k != kwUpdate && k != kwDelete {
+		if seen[k] || (k != kwUpdate && k != kwDelete) {
 			p.unexpected()
 		}
 		seen[k] = true
@@ -320,7 +320,7 @@ func (p *parser) tableConstraintBody(c *Constraint) *Constraint {
 
 // skipElement skips the rest of a table element.
 func (p *parser) skipElement() {
-	for parens := 0; parens > 0 || p.tok.kind != ',' && p.tok.kind != ')' && p.tok.kind != ';' && p.tok.kind != tokEOF; p.advance() {
+	for parens := 0; parens > 0 || (p.tok.kind != ',' && p.tok.kind != ')' && p.tok.kind != ';' && p.tok.kind != tokEOF); p.advance() {
 		switch p.tok.kind {
 		case '(':
 			parens++

@@ -214,7 +214,7 @@ func (p *parser) dropOperator() DropTarget {
 		}
 		t.Types = append(t.Types, p.typeName())
 	})
-	if len(t.Types) != 2 || t.Types[0].Names == nil && t.Types[1].Names == nil {
+	if len(t.Types) != 2 || (t.Types[0].Names == nil && t.Types[1].Names == nil) {
 		p.fail(sqlstate.SyntaxError, p.tok.pos, "missing argument")
 	}
 	p.want(')')

@@ -129,7 +129,7 @@ func (p *parser) deleteStmt(with *WithClause) Statement {
 // modifiedRelation parses relation_expr_opt_alias. It does not treat SET as an alias.
 func (p *parser) modifiedRelation() RangeVar {
 	r := p.relationExpr()
-	if p.got(kwAs) || p.tok.kind.isColID() && p.tok.kind != kwSet {
+	if p.got(kwAs) || (p.tok.kind.isColID() && p.tok.kind != kwSet) {
 		r.Alias = &Alias{Name: p.colID()}
 	}
 	return r

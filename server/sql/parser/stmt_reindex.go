@@ -63,7 +63,7 @@ func (p *parser) reindexStmt() Statement {
 	s.Concurrently = p.got(kwConcurrently)
 	if object == kwIndex || object == kwTable {
 		s.Name = p.qualifiedName()
-	} else if object == kwSchema || p.tok.kind != tokEOF && p.tok.kind != ';' {
+	} else if object == kwSchema || (p.tok.kind != tokEOF && p.tok.kind != ';') {
 		s.Name.Name = p.colID()
 	}
 	return s

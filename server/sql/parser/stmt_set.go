@@ -173,7 +173,7 @@ func (p *parser) setTransaction(s *VariableSetStmt) {
 // startsSession reports whether the word after SET SESSION makes SESSION part of the setting's name rather than its
 // scope.
 func (p *parser) startsSession() bool {
-	return p.tok.kind == kwAuthorization || p.tok.kind == kwCharacteristics && !p.namesVariable()
+	return p.tok.kind == kwAuthorization || (p.tok.kind == kwCharacteristics && !p.namesVariable())
 }
 
 // setSession parses SET SESSION CHARACTERISTICS and SET SESSION AUTHORIZATION after SESSION.

@@ -133,7 +133,7 @@ func (u *unsupportedWords) finish(p *parser) *UnsupportedStmt {
 		u.at = next
 		p.advance()
 	}
-	if u.at.tag == "" || u.at.more && (p.tok.kind == tokEOF || p.tok.kind == ';' || p.tok.kind == ')') {
+	if u.at.tag == "" || (u.at.more && (p.tok.kind == tokEOF || p.tok.kind == ';' || p.tok.kind == ')')) {
 		p.unexpected()
 	}
 	s := &UnsupportedStmt{Tag: u.at.tag, Pos: u.pos}

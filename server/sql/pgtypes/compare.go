@@ -273,7 +273,7 @@ func compareCitext(m *meter.Meter, typ OID, a, b string) int {
 		x, i := utf8.DecodeRuneInString(a)
 		y, k := utf8.DecodeRuneInString(b)
 		if x != y {
-			if typ == CitextUnicode || x < utf8.RuneSelf && y < utf8.RuneSelf {
+			if typ == CitextUnicode || (x < utf8.RuneSelf && y < utf8.RuneSelf) {
 				x, y = unicode.ToLower(x), unicode.ToLower(y)
 			}
 			if x != y {

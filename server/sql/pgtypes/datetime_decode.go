@@ -127,7 +127,7 @@ func (d *dateDecoder) dateText(s string) (fieldSet, dateProblem) {
 		return d.date(s)
 	}
 	if isDigit(s[0]) || d.unit != 0 {
-		if d.unit != 0 && d.unit != 't' || d.seen&timeFields == timeFields {
+		if (d.unit != 0 && d.unit != 't') || d.seen&timeFields == timeFields {
 			return 0, badFormat
 		}
 		d.unit = 0

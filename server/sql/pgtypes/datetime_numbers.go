@@ -65,7 +65,7 @@ func clockFields(s string, unit byte) (h, m, sec, us int64, p dateProblem) {
 
 // offset reads a numeric zone (DecodeTimezone).
 func (d *dateDecoder) offset(s string) dateProblem {
-	if s == "" || s[0] != '+' && s[0] != '-' {
+	if s == "" || (s[0] != '+' && s[0] != '-') {
 		return badFormat
 	}
 	var m, sec int64

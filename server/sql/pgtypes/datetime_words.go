@@ -46,7 +46,7 @@ func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 		d.unit = byte(w.value)
 	case isoTimeWord:
 		next := i + 1
-		if !d.timeOnly && d.seen&dateFields != dateFields || next >= len(d.tokens) {
+		if (!d.timeOnly && d.seen&dateFields != dateFields) || next >= len(d.tokens) {
 			return 0, badFormat
 		}
 		if k := d.tokens[next].kind; k != numberToken && k != timeToken && k != dateToken {

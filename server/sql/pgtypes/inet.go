@@ -148,7 +148,7 @@ func parseIPv6(s string) []byte {
 	front, ok1 := parseGroups(head)
 	back, ok2 := parseGroups(tail)
 	gap := 16 - len(front) - len(back)
-	if !ok1 || !ok2 || short && gap < 2 || !short && gap != 0 {
+	if !ok1 || !ok2 || (short && gap < 2) || (!short && gap != 0) {
 		return nil
 	}
 	return append(append(front, make([]byte, gap)...), back...)
@@ -205,7 +205,7 @@ func (i InetValue) Host() string {
 		if at > 0 {
 			b.WriteString(":")
 		}
-		if at == 6 && start == 0 && (length == 6 || length == 5 && i.group(5) == 0xffff) {
+		if at == 6 && start == 0 && (length == 6 || (length == 5 && i.group(5) == 0xffff)) {
 			b.WriteString(octetText(i.Addr[12:]))
 			break
 		}

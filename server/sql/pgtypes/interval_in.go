@@ -125,7 +125,7 @@ func add32(to *int64, n int64) bool {
 
 func addMul(to *int64, n, by int64) bool {
 	m := n * by
-	if n != 0 && (m/n != by || n == -1 && by == math.MinInt64) {
+	if n != 0 && (m/n != by || (n == -1 && by == math.MinInt64)) {
 		return false
 	}
 	sum := *to + m
@@ -352,7 +352,7 @@ func (a *intervalSum) clock(s string, rng int32, negate bool) dateProblem {
 	if !addMul(&a.micros, h, MicrosPerHour) || !addMul(&a.micros, m, MicrosPerMinute) || !addMul(&a.micros, sec, MicrosPerSecond) {
 		return fieldOverflow
 	}
-	if minus || negate && a.micros > 0 {
+	if minus || (negate && a.micros > 0) {
 		a.micros = -a.micros
 	}
 	return noProblem

@@ -42,7 +42,7 @@ func (a *intervalSum) iso(s string) dateProblem {
 			fields = true
 			continue
 		}
-		if !fields && (unit == 0 || unit == 'T' && !clock) && isoWidth(start) == map[bool]int{false: 8, true: 6}[clock] {
+		if !fields && (unit == 0 || (unit == 'T' && !clock)) && isoWidth(start) == map[bool]int{false: 8, true: 6}[clock] {
 			if !a.isoPacked(n, f, clock) {
 				return fieldOverflow
 			}
@@ -74,7 +74,7 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 	if clock {
 		sep, names = ':', []string{"hour", "minute", "second"}
 	}
-	if fields || unit != 0 && unit != sep && (unit != 'T' || clock) {
+	if fields || (unit != 0 && unit != sep && (unit != 'T' || clock)) {
 		return badFormat
 	}
 	for i, name := range names {
@@ -88,7 +88,7 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 			}
 		}
 		*end = unit
-		if unit == 0 || unit == 'T' && !clock {
+		if unit == 0 || (unit == 'T' && !clock) {
 			return noProblem
 		}
 		if unit != sep || i == 2 {
@@ -105,7 +105,7 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 
 // isoNumber parses a number as C's strtod does, and returns its integer and fractional parts.
 func isoNumber(s string) (n int64, f float64, rest string, p dateProblem) {
-	if s == "" || !isDigit(s[0]) && s[0] != '-' && s[0] != '.' {
+	if s == "" || (!isDigit(s[0]) && s[0] != '-' && s[0] != '.') {
 		return 0, 0, s, badFormat
 	}
 	i := 0

@@ -77,7 +77,7 @@ func appendSQL(dst []byte, f span) []byte {
 	switch {
 	case !negative && !positive:
 		return append(dst, '0')
-	case negative && positive || yearMonth && dayTime:
+	case (negative && positive) || (yearMonth && dayTime):
 		sign(f.years < 0 || f.months < 0)
 		dst = append(strconv.AppendInt(dst, abs(f.years), 10), '-')
 		dst = append(strconv.AppendInt(dst, abs(f.months), 10), ' ')
@@ -129,7 +129,7 @@ func appendVerbose(dst []byte, f span) []byte {
 	field(f.minutes, "min")
 	if f.seconds != 0 || f.micros != 0 {
 		dst = append(dst, ' ')
-		switch minus := f.seconds < 0 || f.seconds == 0 && f.micros < 0; {
+		switch minus := f.seconds < 0 || (f.seconds == 0 && f.micros < 0); {
 		case minus && zero:
 			ago = true
 		case minus && !ago, !minus && ago:

@@ -53,7 +53,7 @@ func parseMacaddrBinary(typ OID, b []byte) (Value, error) {
 	b, ok := fitMacaddr(typ, b)
 	switch {
 	case ok:
-	case len(b) > 8 || typ == macaddr && len(b) > 6:
+	case len(b) > 8 || (typ == macaddr && len(b) > 6):
 		return Null(), ErrBinaryLength
 	default:
 		return Null(), sqlstate.New(sqlstate.ProtocolViolation, "no data left in message")

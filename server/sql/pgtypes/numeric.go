@@ -175,7 +175,7 @@ func assembleNumeric(digits []byte, scale int, negative bool) (*apd.Decimal, boo
 		digits = digits[1:]
 	}
 	zero := len(digits) == 1 && digits[0] == '0'
-	if !zero && len(digits)-scale > maxNumericWeight || max(scale, 0) > maxNumericScale {
+	if (!zero && len(digits)-scale > maxNumericWeight) || max(scale, 0) > maxNumericScale {
 		return nil, true, true
 	}
 	if zero && scale < 0 {

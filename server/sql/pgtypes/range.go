@@ -59,7 +59,7 @@ const lower, upper = 0, 1
 // canonical checks a range and returns its canonical form. In a range of integers or dates, the lower bound becomes
 // inclusive and the upper bound exclusive.
 func (t rangeType) canonical(r bounds) ([]bounds, error) {
-	isEmpty := func(order int) bool { return order > 0 || order == 0 && !(r[lower].inclusive && r[upper].inclusive) }
+	isEmpty := func(order int) bool { return order > 0 || (order == 0 && !(r[lower].inclusive && r[upper].inclusive)) }
 	switch order := t.gap(r[upper], r[lower]); {
 	case order > 0:
 		return nil, sqlstate.New("22000", "range lower bound must be less than or equal to range upper bound")
@@ -84,7 +84,7 @@ func (t rangeType) canonical(r bounds) ([]bounds, error) {
 }
 
 func (t rangeType) hasSuccessor(v Value) bool {
-	return t.subtype == Int4 || t.subtype == Int8 || t.subtype == Date && v.num != DateNegInfinity && v.num != DateInfinity
+	return t.subtype == Int4 || t.subtype == Int8 || (t.subtype == Date && v.num != DateNegInfinity && v.num != DateInfinity)
 }
 
 func (t rangeType) checkSuccessor(v Value) error {
@@ -123,7 +123,7 @@ func (t rangeType) value(ranges []bounds) Value {
 	for _, r := range ranges {
 		if len(merged) > 0 {
 			last := &merged[len(merged)-1][upper]
-			if gap := t.gap(*last, r[lower]); gap < 0 || gap == 0 && (last.inclusive || r[lower].inclusive) {
+			if gap := t.gap(*last, r[lower]); gap < 0 || (gap == 0 && (last.inclusive || r[lower].inclusive)) {
 				if t.compareBounds(upper, r[upper], *last) > 0 {
 					*last = r[upper]
 				}

@@ -113,7 +113,7 @@ func cutQuoted(s, delimiters string) (text, rest string, found bool) {
 	quoted := false
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {
-		case i+1 < len(s) && (c == '\\' || quoted && c == '"' && s[i+1] == '"'):
+		case i+1 < len(s) && (c == '\\' || (quoted && c == '"' && s[i+1] == '"')):
 			i++
 			out = append(out, s[i])
 		case c == '"':

@@ -91,7 +91,7 @@ func cutRowField(text string) (field Value, rest string) {
 				field = NewBytes(b)
 			}
 			return field, text[i:]
-		case i+1 < len(text) && (c == '\\' || quoted && c == '"' && text[i+1] == '"'):
+		case i+1 < len(text) && (c == '\\' || (quoted && c == '"' && text[i+1] == '"')):
 			i++
 			b = append(b, text[i])
 		case c == '"':

@@ -18,7 +18,7 @@ func HasExtendedValues(typ OID) bool {
 	if elem := ElemOf(typ); elem != 0 && !storedAsText(typ) && typ != Name {
 		typ = elem
 	}
-	return typ == Char || storedAsText(typ) && typ != XML
+	return typ == Char || (storedAsText(typ) && typ != XML)
 }
 
 // IsExtended reports whether release 0.3.0 and earlier releases cannot read v from a table row. They fail on the
@@ -27,7 +27,7 @@ func IsExtended(typ OID, v Value) bool {
 	if a := v.Array(); a != nil {
 		return HasExtendedValues(a.Elem) && slices.ContainsFunc(a.Elems, func(e Value) bool { return IsExtended(a.Elem, e) })
 	}
-	return !v.IsNull() && (typ == Char && v.Char() >= utf8.RuneSelf || storedAsText(typ) && typ != XML)
+	return !v.IsNull() && ((typ == Char && v.Char() >= utf8.RuneSelf) || (storedAsText(typ) && typ != XML))
 }
 
 // AppendStored appends v in the format in which table rows store it. For most types, this is the binary wire

@@ -77,7 +77,7 @@ func hasLargeValues(typ OID) bool {
 	case Int2Vector, OidVector:
 		return false
 	}
-	return ElemOf(typ) != 0 || IsOpaque(typ) && rangeTypeOf(typ).subtype == 0
+	return ElemOf(typ) != 0 || (IsOpaque(typ) && rangeTypeOf(typ).subtype == 0)
 }
 
 // parseOther is ParseText for the types that are seldom read, or that need a Meter.
@@ -363,7 +363,7 @@ func ParseHex(m *meter.Meter, s string) (Value, error) {
 	return NewText(meter.String(out)), nil
 }
 
-func isSpaceByte(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
+func isSpaceByte(c byte) bool { return c == ' ' || (c >= '\t' && c <= '\r') }
 
 // skipSpaces removes leading white space.
 func skipSpaces(m *meter.Meter, s string) string {
@@ -382,7 +382,7 @@ func trimSpaces(m *meter.Meter, s string) string {
 }
 
 func isHex(c byte) bool {
-	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
+	return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F')
 }
 
 // parseUUID implements uuid_in. It accepts 32 digits, with an optional hyphen after any group of four, and optional

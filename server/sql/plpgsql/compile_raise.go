@@ -103,7 +103,7 @@ func (c *compiler) diagnostics(at source) statement {
 	for more := true; more; more = c.accept(",") {
 		t := c.peek()
 		target := c.assignable()
-		if target.field == "" && target.variable.isRow() || c.sees("[") {
+		if (target.field == "" && target.variable.isRow()) || c.sees("[") {
 			throw(c.errorAt(t, sqlstate.SyntaxError, `"%s" is not a scalar variable`, target.variable.name))
 		}
 		if !c.accept("=", ":=") {

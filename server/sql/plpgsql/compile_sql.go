@@ -29,7 +29,7 @@ func (c *compiler) skipTo(what string, terminators ...string) {
 	for depth := 0; depth > 0 || !c.sees(terminators...); c.next() {
 		ended := c.atEnd() || c.sees(";")
 		depth += nestingOf(c.peek())
-		if depth < 0 || ended && depth > 0 {
+		if depth < 0 || (ended && depth > 0) {
 			c.syntaxError("mismatched parentheses")
 		}
 		if ended {

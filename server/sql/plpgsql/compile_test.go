@@ -73,7 +73,7 @@ func FuzzCompile(f *testing.F) {
 	f.Add("DECLARE n int; BEGIN RAISE '%', 1 USING HINT = ''; EXCEPTION WHEN SQLSTATE '22000' OR others THEN GET DIAGNOSTICS n = row_count; END")
 	f.Fuzz(func(t *testing.T, body string) {
 		if e := sqlstate.From(validate(body)); e != nil {
-			if e.Code == sqlstate.InternalError && !strings.Contains(e.Message, "print_strict_params") || e.InternalPosition > len(body)+1 {
+			if (e.Code == sqlstate.InternalError && !strings.Contains(e.Message, "print_strict_params")) || e.InternalPosition > len(body)+1 {
 				t.Fatalf("%v at position %d", e, e.InternalPosition)
 			}
 		}

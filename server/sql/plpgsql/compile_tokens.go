@@ -29,7 +29,7 @@ var reservedWords = []string{
 // isName reports whether the token can be the name of a variable or label.
 func (t token) isName() bool {
 	return t.Class == parser.TokenQuotedWord || t.Class == parser.TokenParam ||
-		t.Class == parser.TokenWord && !slices.Contains(reservedWords, t.Text)
+		(t.Class == parser.TokenWord && !slices.Contains(reservedWords, t.Text))
 }
 
 // tokens is a position in the tokens of a body.

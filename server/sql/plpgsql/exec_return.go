@@ -77,7 +77,7 @@ func (f *frame) conform(row typed, want *spi.Type, mismatch string) (pgtypes.Val
 func (f *frame) checkFields(got, want []spi.Field, mismatch string) error {
 	for i := range min(len(got), len(want)) {
 		g, w := got[i].Type, want[i].Type
-		if g.OID != w.OID || w.Typmod >= 0 && g.Typmod != w.Typmod || w.Domain != 0 && g.Domain != w.Domain {
+		if g.OID != w.OID || (w.Typmod >= 0 && g.Typmod != w.Typmod) || (w.Domain != 0 && g.Domain != w.Domain) {
 			return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
 				WithDetail("Returned type %s does not match expected type %s in column %d.", f.typeName(g), f.typeName(w), i+1)
 		}

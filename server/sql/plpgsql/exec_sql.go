@@ -37,7 +37,7 @@ func (s *sqlStatement) exec(f *frame) (flow, error) {
 		return flowNext, err
 	}
 	f.rowCount = r.Count()
-	if !s.dynamic && (modifiesRows(r.Tag()) || returnsRows && r.Tag() == "SELECT") {
+	if !s.dynamic && (modifiesRows(r.Tag()) || (returnsRows && r.Tag() == "SELECT")) {
 		f.setFound(f.rowCount > 0)
 	}
 	return flowNext, nil
@@ -62,8 +62,8 @@ func (s *sqlStatement) assignInto(f *frame, r *rows) error {
 		return r.withParameters(sqlstate.New(noDataFound, "query returned no rows"))
 	}
 	row = slices.Clone(row)
-	onlyOne := s.into.strict || !s.dynamic && modifiesRows(r.Tag())
-	if extra, _ := extraCheck(f.s, "too_many_rows"); row != nil && (onlyOne || extra != "" && !s.dynamic) {
+	onlyOne := s.into.strict || (!s.dynamic && modifiesRows(r.Tag()))
+	if extra, _ := extraCheck(f.s, "too_many_rows"); row != nil && (onlyOne || (extra != "" && !s.dynamic)) {
 		if err := s.checkNoSecondRow(f, r, onlyOne); err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (s *callStatement) outputs(procedure *engine.Function) (targets []reference
 		}
 		var target reference
 		for j, a := range s.arguments {
-			if a.name == "" && j == i || a.name != "" && a.name == param.Name {
+			if (a.name == "" && j == i) || (a.name != "" && a.name == param.Name) {
 				target = a.target
 			}
 		}

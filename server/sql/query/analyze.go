@@ -185,8 +185,8 @@ func (q *query) deferTargets() {
 	}
 	late, worthwhile := make([]bool, len(q.targets)), false
 	for i, e := range q.targets {
-		late[i] = !early(i) && (isVolatile(e) || setsWait && returnsSet(e))
-		worthwhile = worthwhile || late[i] && (q.limit != nil || returnsSet(e) || anyExpr(e, volatileCall))
+		late[i] = !early(i) && (isVolatile(e) || (setsWait && returnsSet(e)))
+		worthwhile = worthwhile || (late[i] && (q.limit != nil || returnsSet(e) || anyExpr(e, volatileCall)))
 	}
 	if worthwhile {
 		q.late = late
@@ -200,7 +200,7 @@ func (q *query) deferTargets() {
 
 // compares reports whether ORDER BY or DISTINCT compares the values of a target.
 func (q *query) compares(target int) bool {
-	return q.distinct && len(q.on) == 0 || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
+	return (q.distinct && len(q.on) == 0) || slices.ContainsFunc(q.sort, func(k sortKey) bool { return k.target == target })
 }
 
 // compared returns the result of compares for all targets.

@@ -22,7 +22,7 @@ func (a *analyzer) bind(c *callExpr) error {
 			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))
 		return nil
 	}
-	a.readsDefinitions = a.readsDefinitions || !a.lax && readsDefinition(c.Fn.Name)
+	a.readsDefinitions = a.readsDefinitions || (!a.lax && readsDefinition(c.Fn.Name))
 	c.impl = function.Find(c.Fn)
 	if c.impl != nil {
 		if a.s != nil && a.s.Database().UnicodeCase() {
@@ -68,7 +68,7 @@ func (a *analyzer) inheritsCollationC(e expr) (found bool) {
 		if x := *operand; x != nil && !found {
 			t := x.typ()
 			found = a.collatedC[x] || t == pgtypes.Name ||
-				(isCollatedString(t) || category(t) == 'A') && a.inheritsCollationC(x)
+				((isCollatedString(t) || category(t) == 'A') && a.inheritsCollationC(x))
 		}
 	})
 	return found
@@ -96,5 +96,5 @@ func alwaysFailing(err error) *function.Implementation {
 
 // readsDefinition reports whether a built-in function shows a comment, a definition, or whether an object exists.
 func readsDefinition(name string) bool {
-	return strings.HasSuffix(name, "_description") || strings.HasPrefix(name, "to_reg") || strings.HasPrefix(name, "pg_get_") && strings.HasSuffix(name, "def")
+	return strings.HasSuffix(name, "_description") || strings.HasPrefix(name, "to_reg") || (strings.HasPrefix(name, "pg_get_") && strings.HasSuffix(name, "def"))
 }

@@ -58,7 +58,7 @@ next:
 			if !exactly(o.args, c.args[:nargs]) || len(o.args) < nargs {
 				continue
 			}
-			if o.variadic && !c.variadic || o.defaults > c.defaults {
+			if (o.variadic && !c.variadic) || o.defaults > c.defaults {
 				out[i] = c
 			}
 			continue next

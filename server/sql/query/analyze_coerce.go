@@ -73,7 +73,7 @@ func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Func
 		}
 	}
 	// Conversion through text needs at least an assignment to reach a string type, and an explicit cast to leave one.
-	if ctx >= coerceAssignment && category(target) == 'S' || ctx == coerceExplicit && category(source) == 'S' {
+	if (ctx >= coerceAssignment && category(target) == 'S') || (ctx == coerceExplicit && category(source) == 'S') {
 		return pathIO, nil
 	}
 	return pathNone, nil
@@ -297,7 +297,7 @@ func typeName(t pgtypes.OID) string {
 
 // leftmost returns the smaller of two positions. A position of 0 means unknown and is ignored.
 func leftmost(a, b parser.Pos) parser.Pos {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a

@@ -86,7 +86,7 @@ func (a *analyzer) domainsOf(list []expr) (domains []pgtypes.OID) {
 func (a *analyzer) commonDomain(list ...expr) (domain pgtypes.OID) {
 	for i, e := range list {
 		own := a.domainOf(e)
-		if own == 0 || i > 0 && own != domain {
+		if own == 0 || (i > 0 && own != domain) {
 			return 0
 		}
 		domain = own
@@ -137,7 +137,7 @@ func (a *analyzer) polymorphicDomain(want pgtypes.OID, params []pgtypes.OID, arg
 		if isArray {
 			own, typ = pgtypes.ElemOf(a.arrayDomain(own)), pgtypes.ElemOf(typ)
 		}
-		if own == 0 || domain != 0 && own != domain {
+		if own == 0 || (domain != 0 && own != domain) {
 			return 0
 		}
 		domain = own
@@ -166,7 +166,7 @@ func (a *analyzer) changeDomain(source, e expr, domain pgtypes.OID, asked bool) 
 	switch had := a.domainOf(source); {
 	case had != 0 && domain == 0 && e == source:
 		*e.noted() = baseOnly
-	case had != 0 && (domain == had || domain != 0 && domain == a.arrayDomain(had)):
+	case had != 0 && (domain == had || (domain != 0 && domain == a.arrayDomain(had))):
 		*e.noted() = domain
 	default:
 		return a.toDomain(e, domain, asked)

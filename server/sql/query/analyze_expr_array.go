@@ -136,7 +136,7 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 	if ok && pgtypes.IsOpaque(t.OID) && (t.Elem != 0 || t.OID == pgtypes.Hstore) {
 		return nil, pgtypes.OpaqueError("subscripting", t.OID).At(int(e.pos()))
 	}
-	if !ok || t.Elem == 0 || (t.Len != -1 || t.Category != 'A') && e.typ() != pgtypes.Name {
+	if !ok || t.Elem == 0 || ((t.Len != -1 || t.Category != 'A') && e.typ() != pgtypes.Name) {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting",
 			pgtypes.Format(e.typ())).At(int(e.pos()))
 	}

@@ -180,7 +180,7 @@ func unnested(n *parser.RangeFunction) (list []parser.Expr, itemOf []int) {
 		c, ok := x.(*parser.FuncCall)
 		if !ok || len(c.Args) < 2 || len(c.Name) != 1 || c.Name[0] != "unnest" || len(c.OrderBy) > 0 ||
 			c.Star || c.Distinct || c.Variadic || c.Filter != nil || c.Over != nil || c.ArgNames != nil ||
-			i < len(n.ItemColumnDefs) && len(n.ItemColumnDefs[i]) > 0 {
+			(i < len(n.ItemColumnDefs) && len(n.ItemColumnDefs[i]) > 0) {
 			list, itemOf = append(list, x), append(itemOf, i)
 			continue
 		}
@@ -404,7 +404,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" appears more than once in USING clause`, name)
 		}
 		l, r := visibleColumn(left, name), visibleColumn(right, name)
-		if countVisible(left, name) > 1 || l != nil && countVisible(right, name) > 1 {
+		if countVisible(left, name) > 1 || (l != nil && countVisible(right, name) > 1) {
 			side := "left"
 			if countVisible(left, name) == 1 {
 				side = "right"
@@ -439,7 +439,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		c, isColumn := e.(*columnExpr)
 		if isColumn {
 			col.tableOID, col.attnum = c.tableOID, c.attnum
-			col.nullExtended = e == pair[0] && nullExtendedIn(left, l) || e == pair[1] && nullExtendedIn(right, r)
+			col.nullExtended = (e == pair[0] && nullExtendedIn(left, l)) || (e == pair[1] && nullExtendedIn(right, r))
 		}
 		if isColumn && (e == pair[0] || j.kind == parser.JoinRight) {
 			col.slot = c.slot

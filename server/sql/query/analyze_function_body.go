@@ -170,7 +170,7 @@ func (s *scope) bodyParameter(v *viewSession, c *parser.ColumnRef) expr {
 		x = &parser.Indirection{Arg: x, Path: []parser.IndirectionStep{{Field: names[1]}}, Pos: c.Pos}
 	}
 	e, err := s.expr(x)
-	if err != nil || c.Star && !isRow(e.typ()) {
+	if err != nil || (c.Star && !isRow(e.typ())) {
 		return nil
 	}
 	return e

@@ -86,7 +86,7 @@ func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 // writtenAs reports whether arg equals e, ignoring an implicit cast around arg.
 func writtenAs(arg, e expr) bool {
 	inner, implicit := castOf(arg)
-	return sameExpr(arg, e) || implicit && sameExpr(inner, e)
+	return sameExpr(arg, e) || (implicit && sameExpr(inner, e))
 }
 
 // grouper is a grouping together with the state that is needed while its query is analyzed.

@@ -37,7 +37,7 @@ func (q *query) noteNullExtended(targets []expr) {
 			e, omitted = key.orig, slices.ContainsFunc(q.group.sets, func(set []int) bool { return !slices.Contains(set, key.slot) })
 		}
 		c, ok := e.(*columnExpr)
-		if !ok || !omitted && !c.nullExtended && (c.rel == nil || !c.rel.nullable) {
+		if !ok || (!omitted && !c.nullExtended && (c.rel == nil || !c.rel.nullable)) {
 			continue
 		}
 		if !known {
@@ -45,7 +45,7 @@ func (q *query) noteNullExtended(targets []expr) {
 		}
 		// An outer join makes all columns of an item NULL at once, so one column that is not NULL rules it out.
 		present := slices.ContainsFunc(required, func(r *columnExpr) bool {
-			return r.level == c.level && (r.slot == c.slot || r.rel == c.rel && !c.nullExtended)
+			return r.level == c.level && (r.slot == c.slot || (r.rel == c.rel && !c.nullExtended))
 		})
 		if omitted || !present {
 			q.nullExtended = append(q.nullExtended, i)

@@ -62,7 +62,7 @@ func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builti
 func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos) (*builtin.Operator, error) {
 	name := op[len(op)-1]
 	var named []*builtin.Operator
-	if len(op) == 1 || op[0] == "pg_catalog" && len(op) == 2 {
+	if len(op) == 1 || (op[0] == "pg_catalog" && len(op) == 2) {
 		named = builtin.Operators(name)
 	} else if _, ok := s.a.s.Database().Schema(op[0]); !ok && len(op) == 2 {
 		return nil, sqlstate.Errorf(sqlstate.InvalidSchemaName, `schema "%s" does not exist`, op[0]).At(int(at))
@@ -100,7 +100,7 @@ var trigramOperators = []string{"%", "<%", "%>", "<<%", "%>>", "<->", "<<->", "<
 
 // isTrigramOperator reports whether PostgreSQL would resolve an operator to one of pg_trgm.
 func (s *scope) isTrigramOperator(op []string, left, right pgtypes.OID) bool {
-	isString := func(t pgtypes.OID) bool { return t == pgtypes.Unknown || t != 0 && category(t) == 'S' }
+	isString := func(t pgtypes.OID) bool { return t == pgtypes.Unknown || (t != 0 && category(t) == 'S') }
 	schema, name := op[:len(op)-1], op[len(op)-1]
 	// The operators are visible wherever the extension's functions are.
 	return slices.Contains(trigramOperators, name) && isString(left) && isString(right) &&

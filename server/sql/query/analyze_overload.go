@@ -133,7 +133,7 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 			if t != pgtypes.Unknown {
 				continue
 			}
-			if category(c.args[i]) != cats[i] || wantPreferred[i] && !preferred(c.args[i]) {
+			if category(c.args[i]) != cats[i] || (wantPreferred[i] && !preferred(c.args[i])) {
 				keep = false
 				break
 			}

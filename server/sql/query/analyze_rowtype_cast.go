@@ -64,7 +64,7 @@ func (a *analyzer) throughText(e expr, to info, implicit bool) expr {
 // expression unchanged.
 func (a *analyzer) checkRowInput(e expr) expr {
 	row := cmp.Or(pgtypes.ElemOf(e.typ()), e.typ())
-	if c, ok := e.(*constExpr); !pgtypes.IsTableRow(row) || ok && c.v.IsNull() {
+	if c, ok := e.(*constExpr); !pgtypes.IsTableRow(row) || (ok && c.v.IsNull()) {
 		return e
 	}
 	return &rowInputExpr{info: typed(e.typ(), e.pos()), arg: e, to: describeType(a.s, namespace.Declared{Type: row, Typmod: -1})}

@@ -378,7 +378,7 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 	for l := s.level; l != nil; l = l.parent {
 		var found *namespaceItem
 		for _, r := range l.names {
-			if !r.relVisible || r.name != name || schema != "" && r.schema != schemaOID {
+			if !r.relVisible || r.name != name || (schema != "" && r.schema != schemaOID) {
 				continue
 			}
 			if found != nil {

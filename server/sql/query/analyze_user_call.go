@@ -159,7 +159,7 @@ func (u *userCall) resolveTypes(actual func(engine.OID) (spi.Type, error)) (err 
 	if u.result, err = actual(u.fn.Result); err != nil {
 		return err
 	}
-	if out := u.outputs(); len(out) > 1 || len(out) == 1 && u.fn.Procedure {
+	if out := u.outputs(); len(out) > 1 || (len(out) == 1 && u.fn.Procedure) {
 		u.result = spi.Type{OID: pgtypes.Record, Typmod: -1, Fields: out}
 	}
 	return nil
@@ -224,7 +224,7 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 
 // rowFunction analyzes row.name as the call name(row). It returns nil if no user-defined function fits.
 func (s *scope) rowFunction(name string, row func() (expr, error), at parser.Pos) (expr, error) {
-	if s.a.viewing() == nil && s.a.s.Database().FunctionsNamed(engine.InvalidOID, name) == nil || s.a.s.Database().FunctionCount() == 0 {
+	if (s.a.viewing() == nil && s.a.s.Database().FunctionsNamed(engine.InvalidOID, name) == nil) || s.a.s.Database().FunctionCount() == 0 {
 		return nil, nil
 	}
 	if withoutSubquery[s.kind] != "" || s.kind == kindGenerated {

@@ -41,7 +41,7 @@ type match struct {
 func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overload, err error) {
 	db := s.a.s.Database()
 	name := c.Name[len(c.Name)-1]
-	if db.FunctionsNamed(engine.InvalidOID, name) == nil || len(c.Name) > 3 || len(c.Name) == 3 && c.Name[0] != db.Name {
+	if db.FunctionsNamed(engine.InvalidOID, name) == nil || len(c.Name) > 3 || (len(c.Name) == 3 && c.Name[0] != db.Name) {
 		return nil, nil
 	}
 	path := s.a.s.SearchPath()
@@ -75,8 +75,8 @@ func (s *scope) takesOnlyUserOverloads(c *parser.FuncCall) bool {
 	if s.a.s.Database().FunctionCount() == 0 || c.WithinGroup {
 		return false
 	}
-	return strings.HasPrefix(c.Name[0], boundPrefix) || s.a.s.Database().FunctionsNamed(engine.InvalidOID, c.Name[len(c.Name)-1]) != nil &&
-		functionCandidates(s.functionsNamed(c.Name), len(c.Args), !c.Variadic) == nil
+	return strings.HasPrefix(c.Name[0], boundPrefix) || (s.a.s.Database().FunctionsNamed(engine.InvalidOID, c.Name[len(c.Name)-1]) != nil &&
+		functionCandidates(s.functionsNamed(c.Name), len(c.Args), !c.Variadic) == nil)
 }
 
 // checkArgumentNames rejects a repeated name, and a positional argument after a named one.
@@ -154,7 +154,7 @@ func (s *scope) builtinOverloads(names []string) (list []overload) {
 func (o overload) fit(c *parser.FuncCall, n int) (m match, ok bool) {
 	params := len(o.declared)
 	m = match{overload: o, variadic: o.fn.Variadic != 0 && !c.Variadic && c.ArgNames == nil && n >= params}
-	if n > params && !m.variadic || c.ArgNames != nil && o.fn.Variadic != 0 && !c.Variadic {
+	if (n > params && !m.variadic) || (c.ArgNames != nil && o.fn.Variadic != 0 && !c.Variadic) {
 		return m, false
 	}
 	for i := range n {

@@ -144,7 +144,7 @@ func (s *scope) namedVariable(c *parser.ColumnRef) (expr, error) {
 		return s.bodyParameter(body, c), nil
 	}
 	v, found, err := s.a.variables.Named(c.Fields)
-	if !found || err != nil || c.Star && !isRow(v.Type.OID) {
+	if !found || err != nil || (c.Star && !isRow(v.Type.OID)) {
 		return nil, err
 	}
 	return s.a.variable(v, c.Pos), nil

@@ -159,7 +159,7 @@ func (v *viewSession) relation(n *parser.RangeVar) (Relation, *builtin.Relation,
 // is not the schema's OID.
 func (v *viewSession) schemaThen(name string) (engine.OID, bool) {
 	i := slices.IndexFunc(v.t.View.Bindings, func(x engine.Binding) bool {
-		return x.Kind == engine.BindRelation && (x.Value == name || name == "pg_temp" && engine.IsTemporary(x.OID))
+		return x.Kind == engine.BindRelation && (x.Value == name || (name == "pg_temp" && engine.IsTemporary(x.OID)))
 	})
 	return engine.OID(i + 1), i >= 0
 }

@@ -33,7 +33,7 @@ type TableChange struct {
 func (c *TableChange) Converts(column int16) bool {
 	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
 	return old != nil && now != nil && (c.Using[column] != nil || slices.Contains(c.Regenerated, column) ||
-		old.Type != now.Type || old.Typmod != now.Typmod && now.Typmod >= 0 || old.Domain != now.Domain)
+		old.Type != now.Type || (old.Typmod != now.Typmod && now.Typmod >= 0) || old.Domain != now.Domain)
 }
 
 // redefines reports whether PostgreSQL creates the constraints and indexes on a column again.
@@ -58,7 +58,7 @@ func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 	if hasDomainConstraint(e) {
 		return false
 	}
-	if from == pgtypes.Timestamp && to == pgtypes.Timestamptz || from == pgtypes.Timestamptz && to == pgtypes.Timestamp {
+	if (from == pgtypes.Timestamp && to == pgtypes.Timestamptz) || (from == pgtypes.Timestamptz && to == pgtypes.Timestamp) {
 		east, fixed := timezone.Fixed(zone)
 		return fixed && east == 0 && (now.Typmod < 0 || now.Typmod >= maxTimePrecision)
 	}
@@ -68,7 +68,7 @@ func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 	}
 	const scale = 1<<16 - 1 // The part of a numeric type's modifier that holds the scale.
 	return now.Typmod < 0 || now.Typmod == old.Typmod ||
-		old.Typmod >= 0 && now.Typmod > old.Typmod && to != pgtypes.BPChar && (to != pgtypes.Numeric || now.Typmod&scale == old.Typmod&scale)
+		(old.Typmod >= 0 && now.Typmod > old.Typmod && to != pgtypes.BPChar && (to != pgtypes.Numeric || now.Typmod&scale == old.Typmod&scale))
 }
 
 // maxTimePrecision is the number of fractional digits that a timestamp can hold.
@@ -139,7 +139,7 @@ func (a *alteration) empty() (err error) {
 	if err == nil && slices.ContainsFunc(a.old.columns, func(c RelationColumn) bool { return a.Converts(c.Attnum) }) {
 		_, err = newGuard(a.s, a.guard.rel) // The constraints must be valid for the new types.
 	}
-	if err == nil || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && a.s.Running().writes == writes {
+	if err == nil || (sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && a.s.Running().writes == writes) {
 		return nil
 	}
 	return sqlstate.CopyAt(err, 0)
@@ -208,7 +208,7 @@ func (a *alteration) chooseChecks() {
 	g := a.guard
 	g.checks = slices.DeleteFunc(g.checks, func(c rowCheck) bool {
 		made := a.New.Constraint(c.name)
-		return made.NotValid || Validated(a.Old, made.OID) && !readsColumn(g.rel, c.e, a.redefines)
+		return made.NotValid || (Validated(a.Old, made.OID) && !readsColumn(g.rel, c.e, a.redefines))
 	})
 	slices.SortFunc(g.checks, func(x, y rowCheck) int {
 		return cmp.Compare(a.New.Constraint(x.name).OID, a.New.Constraint(y.name).OID)

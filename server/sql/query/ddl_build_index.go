@@ -41,7 +41,7 @@ func (k *indexKey) build(s Session, tx *engine.Tx) error {
 		return k.buildRows(s, tx, false)
 	}
 	mode, err := keyMode(s, k.rel.t, Restricted)
-	if err != nil || mode == Isolated && !k.index.Unique {
+	if err != nil || (mode == Isolated && !k.index.Unique) {
 		return err
 	}
 	leave, err := s.RunAsOwner(k.rel.t.Owner, mode)

@@ -145,7 +145,7 @@ func (in *inliner) body(c *callExpr) (expr, error) {
 
 // keepsMeaning reports whether the body of a function can replace a call with the given arguments.
 func keepsMeaning(fn *engine.Function, body expr, args []inlinedExpr) bool {
-	if fn.Volatility == 'i' && anyExpr(body, isMutable) || fn.Volatility == 's' && isVolatile(body) || fn.Strict && anyExpr(body, isNonStrict) {
+	if (fn.Volatility == 'i' && anyExpr(body, isMutable)) || (fn.Volatility == 's' && isVolatile(body)) || (fn.Strict && anyExpr(body, isNonStrict)) {
 		return false
 	}
 	uses := make([]int, len(args))
@@ -156,7 +156,7 @@ func keepsMeaning(fn *engine.Function, body expr, args []inlinedExpr) bool {
 		return false
 	})
 	for i, n := range uses {
-		if n == 0 && fn.Strict || n > 1 && args[i].cost > maxRepeatedCost {
+		if (n == 0 && fn.Strict) || (n > 1 && args[i].cost > maxRepeatedCost) {
 			return false
 		}
 	}

@@ -223,7 +223,7 @@ func (d *deparser) expr(e expr, implicit bool) {
 			d.operand(n.arg, false, n)
 		})
 	case *nullTestExpr:
-		d.unknown = d.unknown || n.row && d.view == nil && !d.inTrigger
+		d.unknown = d.unknown || (n.row && d.view == nil && !d.inTrigger)
 		d.wrapped(func() {
 			d.operand(n.arg, true, n)
 			d.put(map[bool]string{false: " IS NULL", true: " IS NOT NULL"}[n.not])
@@ -260,7 +260,7 @@ func (d *deparser) function(e expr) {
 				d.operand(n.eq.args[1], true, n)
 			})
 		}
-		d.unknown = d.unknown || n.not && d.pretty
+		d.unknown = d.unknown || (n.not && d.pretty)
 		if n.not {
 			d.put("(NOT ")
 			write()
@@ -385,7 +385,7 @@ func (d *deparser) call(n *callExpr, implicit bool) {
 	case n.cast:
 		d.cast(n.args[0], n, n.implicit, implicit)
 	default:
-		d.unknown = d.unknown || isVariadic(n) && !d.compared
+		d.unknown = d.unknown || (isVariadic(n) && !d.compared)
 		d.list(functionName(n.Fn)+"(", n.args, ")")
 	}
 }
@@ -460,7 +460,7 @@ func (d *deparser) constant(c *constExpr, label bool) {
 		text = "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
 	d.put(text)
-	if label && (!plain && c.t != pgtypes.Unknown || c.t == pgtypes.Numeric && c.mod >= 0) {
+	if label && ((!plain && c.t != pgtypes.Unknown) || (c.t == pgtypes.Numeric && c.mod >= 0)) {
 		d.put("::", pgtypes.FormatTypmod(c.t, c.mod))
 	}
 }

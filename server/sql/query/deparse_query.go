@@ -473,7 +473,7 @@ func (w *viewWriter) locking(l *writtenLevel) {
 		for _, r := range l.relations {
 			_, subquery := r.syntax.(*parser.RangeSubselect)
 			named := slices.ContainsFunc(lock.Of, func(of parser.RangeVar) bool { return of.Name == r.then })
-			if named || lock.Of == nil && (subquery || r.relation != 0) {
+			if named || (lock.Of == nil && (subquery || r.relation != 0)) {
 				w.clause(" FOR " + lock.Strength + " OF " + parser.QuoteIdent(r.name))
 				w.putIf(lock.NoWait, " NOWAIT")
 				w.putIf(lock.Skip, " SKIP LOCKED")

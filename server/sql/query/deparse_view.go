@@ -130,7 +130,7 @@ func (d *deparser) arrayCast(n *arrayCastExpr, show bool) {
 	list, changes := n.arg.(*arrayExpr)
 	changes = changes && (show || !unasked)
 	if !changes || !d.compared || list.nested {
-		d.unknown = d.unknown || changes && d.view == nil
+		d.unknown = d.unknown || (changes && d.view == nil)
 		d.cast(n.arg, n, unasked, show)
 		return
 	}
@@ -299,7 +299,7 @@ func (w *viewWriter) callAsWritten(n *callExpr, implicit bool) bool {
 
 // isVariadic reports whether the last argument of a call is an array that needs the key word VARIADIC.
 func isVariadic(n *callExpr) bool {
-	return n.Variadic || n.Fn.Variadic != 0 && n.Fn.Variadic != pgtypes.Any
+	return n.Variadic || (n.Fn.Variadic != 0 && n.Fn.Variadic != pgtypes.Any)
 }
 
 // keyWordCalls maps a function's name and argument count to its SQL-standard syntax. A digit stands for an argument.

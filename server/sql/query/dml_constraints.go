@@ -194,9 +194,9 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 		}
 	}
 	k.bindToIndex(a.s.Database(), a.userCalls[calls:])
-	k.styled = k.functions == nil && (slices.ContainsFunc(k.exprs, usesStyle) || k.where != nil && usesStyle(k.where))
+	k.styled = k.functions == nil && (slices.ContainsFunc(k.exprs, usesStyle) || (k.where != nil && usesStyle(k.where)))
 	// Writes compute the keys of unique indexes, and reject a row for which that fails.
-	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || k.where != nil && mayFail(k.where))
+	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || (k.where != nil && mayFail(k.where)))
 	return k, nil
 }
 

@@ -43,11 +43,11 @@ const recentChecks = 64
 
 // same reports whether two targets, possibly of different statements, use the same definitions.
 func (t *checkTarget) same(u *checkTarget) bool {
-	if t.constraint != u.constraint || t.foreign != nil && t.foreign.parent != u.foreign.parent {
+	if t.constraint != u.constraint || (t.foreign != nil && t.foreign.parent != u.foreign.parent) {
 		return false
 	}
 	a, b := t.table, u.table
-	return a == b || a.tx == b.tx && a.rel.t == b.rel.t && maps.Equal(a.rel.enums, b.rel.enums)
+	return a == b || (a.tx == b.tx && a.rel.t == b.rel.t && maps.Equal(a.rel.enums, b.rel.enums))
 }
 
 // add queues a check. The arguments number and old are as in an event.

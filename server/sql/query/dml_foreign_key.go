@@ -101,7 +101,7 @@ func (c *changes) unrefer(t *changedTable, old []value, number uint32) {
 func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 	for _, n := range numbers {
 		at := rel.place(n)
-		if a[at].IsNull() != b[at].IsNull() || !a[at].IsNull() && pgtypes.Compare(rel.columns[at].Type, a[at], b[at]) != 0 {
+		if a[at].IsNull() != b[at].IsNull() || (!a[at].IsNull() && pgtypes.Compare(rel.columns[at].Type, a[at], b[at]) != 0) {
 			return false
 		}
 		if pgtypes.IsCitext(rel.columns[at].Type) && !a[at].Same(b[at]) { // A change of case cascades too.
@@ -394,7 +394,7 @@ func (c *changes) actOnRows(e event, child *engine.Table, values []value) error 
 		}
 	}
 	children, err := c.referring(e.key, values, engine.RowExclusive, modes)
-	if err != nil || t == nil && len(children) == 0 {
+	if err != nil || (t == nil && len(children) == 0) {
 		return err
 	}
 	if err := c.mustSee(child.OID, children...); err != nil {

@@ -480,7 +480,7 @@ func (s *scope) covers(list, some []expr) bool {
 		text, written := deparse(e, s.a.s, false)
 		if !slices.ContainsFunc(list, func(o expr) bool {
 			other, ok := deparse(o, s.a.s, false)
-			return sameExpr(e, o) || written && ok && text == other
+			return sameExpr(e, o) || (written && ok && text == other)
 		}) {
 			return false
 		}

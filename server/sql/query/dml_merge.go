@@ -165,7 +165,7 @@ func (c *changer) mergeOne() error {
 			return sqlstate.New(sqlstate.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")
 		}
-		if err != nil || fate != rowGone && !c.unmatched || c.targetMatch() == parser.NotMatchedBySource {
+		if err != nil || (fate != rowGone && !c.unmatched) || c.targetMatch() == parser.NotMatchedBySource {
 			return err
 		}
 	}

@@ -59,8 +59,8 @@ func (c *changer) warnShuffledKey(before uint64) {
 	})
 	for _, a := range c.set {
 		column, at := rel.columns[a.column], c.returnedAt(a.column)
-		if at < 0 || returnsKey && !MayBeKey(rel.t, column.Attnum) || c.isSupplied(a, src) ||
-			column.Type != pgtypes.Int8 && column.Type != pgtypes.Int4 {
+		if at < 0 || (returnsKey && !MayBeKey(rel.t, column.Attnum)) || c.isSupplied(a, src) ||
+			(column.Type != pgtypes.Int8 && column.Type != pgtypes.Int4) {
 			continue
 		}
 		if !slices.IsSortedFunc(c.out.rows, func(x, y []value) int { return cmp.Compare(x[at].Int(), y[at].Int()) }) {

@@ -99,7 +99,7 @@ func (x *trigger) is(kind engine.TriggerType) bool {
 
 // applies reports whether a trigger fires for a change. set lists the assignments of an update.
 func (c *changes) applies(t *changedTable, x *trigger, kind engine.TriggerType, set []assignment, old, next []value) (bool, error) {
-	if !x.is(kind) || x.Enabled != 'A' && c.isReplica() != (x.Enabled == 'R') {
+	if !x.is(kind) || (x.Enabled != 'A' && c.isReplica() != (x.Enabled == 'R')) {
 		return false, nil
 	}
 	if kind&engine.TriggerUpdate != 0 && len(x.Columns) > 0 && !slices.ContainsFunc(x.Columns, func(n int16) bool { return t.updates(set, n) }) {
@@ -117,7 +117,7 @@ func (c *changes) applies(t *changedTable, x *trigger, kind engine.TriggerType, 
 
 // updates reports whether assignments count as an update of a column, for UPDATE OF.
 func (g *guard) updates(set []assignment, number int16) bool {
-	return g.assigns(set, number) || g.rel.t.ColumnAt(number).Generated && g.regenerates(set, number)
+	return g.assigns(set, number) || (g.rel.t.ColumnAt(number).Generated && g.regenerates(set, number))
 }
 
 // beforeRow fires the BEFORE ROW triggers for the row in the table's frame, and stores their changes there. old is

@@ -98,7 +98,7 @@ func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row 
 	hasKey, hasRow := false, uint64(0) // The locks held so far.
 	for {
 		now, found, err := c.havingUnique(t, k.indexKey, k.bytes)
-		if err != nil || len(found) == 0 && hasKey {
+		if err != nil || (len(found) == 0 && hasKey) {
 			return row, false, err
 		}
 		if len(found) == 0 {

@@ -151,7 +151,7 @@ func (q *query) openFrom(f *frame) (tableIterator, error) {
 // project computes the targets of the current row.
 func (q *query) project(f *frame, buf []value, late bool) error {
 	for i, e := range q.targets {
-		if q.late != nil && q.late[i] != late || q.unread != nil && q.unread[i] {
+		if (q.late != nil && q.late[i] != late) || (q.unread != nil && q.unread[i]) {
 			continue
 		}
 		v, err := e.eval(f)

@@ -73,7 +73,7 @@ func isRunConstant(e expr) bool {
 // array linearly.
 func (set *arraySet) search(f *frame, e *arrayOpExpr, x value) (result value, ok bool, err error) {
 	set.searches++
-	if set.searches == searchesBeforeHash+1 && (e.call.op == "=" && !e.all || e.call.op == "<>" && e.all) {
+	if set.searches == searchesBeforeHash+1 && ((e.call.op == "=" && !e.all) || (e.call.op == "<>" && e.all)) {
 		if err := set.build(f, comparisonFamily(e.call)); err != nil && sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
 			return value{}, false, err
 		}

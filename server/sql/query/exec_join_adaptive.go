@@ -90,7 +90,7 @@ func (c *lookupCost) exceedsRead(s Session, src source) bool {
 		c.size = max(1, readCost(s, src))
 	}
 	// A probe of a hash table is faster than an index lookup, but that does not justify a large hash table.
-	return c.wasted >= c.size || c.size <= maxHashed && c.count > c.size
+	return c.wasted >= c.size || (c.size <= maxHashed && c.count > c.size)
 }
 
 // next moves a lookup to its next row, and counts the rows that were visited in vain.
@@ -261,7 +261,7 @@ func (c *constancy) expr(e expr, depth int) {
 			return
 		}
 	case *columnExpr:
-		c.constant = c.constant && (n.level < depth || n.level == depth && c.own.has(n.slot))
+		c.constant = c.constant && (n.level < depth || (n.level == depth && c.own.has(n.slot)))
 	case *callExpr:
 		c.constant = c.constant && n.Fn.Volatility != 'v'
 	case *sublinkExpr:

@@ -141,7 +141,7 @@ func bindProbe(p *probe, c function.Call) *callExpr {
 	for _, typ := range c.Args {
 		e.args = append(e.args, &constExpr{info: typed(typ, 0)})
 	}
-	if c.Fn.Kind == 'a' && function.FindAggregate(c.Fn) != nil || c.Fn.Kind == 'f' && (&analyzer{s: p}).bind(e) == nil {
+	if (c.Fn.Kind == 'a' && function.FindAggregate(c.Fn) != nil) || (c.Fn.Kind == 'f' && (&analyzer{s: p}).bind(e) == nil) {
 		return e
 	}
 	return nil

@@ -147,7 +147,7 @@ func (r *execution) result(acc function.Accumulator) (v value, err error) {
 // isAny reports whether a function's result v is one of its arguments, unchanged.
 func isAny(v value, args []value) bool {
 	for _, a := range args {
-		if v.Array() != nil && v.Array() == a.Array() || v.Text() != "" && budget.Same(v, a) {
+		if (v.Array() != nil && v.Array() == a.Array()) || (v.Text() != "" && budget.Same(v, a)) {
 			return true
 		}
 	}

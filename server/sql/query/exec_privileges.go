@@ -91,7 +91,7 @@ func mayUseViews(s function.Session, reads []readRelation) error {
 // passwords in pg_authid.
 func mayRead(s function.Session, reads []readRelation) error {
 	for _, r := range reads {
-		if r.changed && len(r.source.used) == 0 && r.source.unusedSystem || r.when != nil && r.when.columns == nil {
+		if (r.changed && len(r.source.used) == 0 && r.source.unusedSystem) || (r.when != nil && r.when.columns == nil) {
 			continue
 		}
 		if err := allowAs(s, r.as, r.relation, acl.Select); err != nil && !mayReadColumns(s, r) {
@@ -112,7 +112,7 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 		return !slices.ContainsFunc(r.source.used, func(c int) bool { return r.source.rel.Columns()[c].Name == "subconninfo" })
 	}
 	t, ok := s.Database().TableByOID(r.relation)
-	if !ok || r.use == nil && (r.source.used == nil || !r.source.unusedSystem) {
+	if !ok || (r.use == nil && (r.source.used == nil || !r.source.unusedSystem)) {
 		return false
 	}
 	access, user := engine.Access{Catalog: s.Catalog(), Database: s.Database()}, cmp.Or(r.as, function.CurrentRole(s))
@@ -127,7 +127,7 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 		}
 	}
 	if slices.ContainsFunc(use.columns, func(n int16) bool { return !may(t.ColumnAt(n)) }) ||
-		use.whole && slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && !may(&c) }) {
+		(use.whole && slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && !may(&c) })) {
 		return false
 	}
 	return len(use.columns) > 0 || slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && may(&c) })
@@ -165,7 +165,7 @@ func mayChange(s function.Session, changes []rowAccess) error {
 			return !column.Dropped && column.ACL != nil && access.Has(cmp.Or(c.as, user), acl.Column, t.Owner, column.ACL, c.privilege) != 0
 		}
 		lacks := func(n int16) bool { return t.ColumnAt(n) == nil || !may(*t.ColumnAt(n)) }
-		if len(c.columns) == 0 && !(c.anyColumn && slices.ContainsFunc(t.Columns, may)) || slices.ContainsFunc(c.columns, lacks) {
+		if (len(c.columns) == 0 && !(c.anyColumn && slices.ContainsFunc(t.Columns, may))) || slices.ContainsFunc(c.columns, lacks) {
 			return refused
 		}
 	}

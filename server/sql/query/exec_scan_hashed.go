@@ -28,7 +28,7 @@ const scansBeforeHash = 4
 func hashed(src *relationSource) source {
 	_, table := src.rel.(*heapRelation)
 	_, catalog := src.rel.(catalogRelation)
-	if !table && !catalog || src.number > 0 || len(src.filter) == 0 || src.index.ordered() {
+	if (!table && !catalog) || src.number > 0 || len(src.filter) == 0 || src.index.ordered() {
 		return src
 	}
 	by := correlations(src, src.filter)

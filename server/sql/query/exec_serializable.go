@@ -98,7 +98,7 @@ func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	rel := x.index.rel
 	// Two private versions differ only by the transaction's own changes, which other transactions' rows do not have.
 	t, ok := r.Database().TableByOID(rel.t.OID)
-	if !ok || t.Version != rel.t.Version && !(engine.IsPrivate(t.Version) && engine.IsPrivate(rel.t.Version)) {
+	if !ok || (t.Version != rel.t.Version && !(engine.IsPrivate(t.Version) && engine.IsPrivate(rel.t.Version))) {
 		return true, nil // The table was altered, so the row may have different columns.
 	}
 	if x.index.isStored() {

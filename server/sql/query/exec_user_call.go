@@ -149,7 +149,7 @@ func (u *userCall) open(f *frame, args []value) (function.Set, error) {
 // isConstantCall reports whether e is a constant, or a call of an immutable user-defined function on constants.
 func isConstantCall(e expr) bool {
 	c, ok := e.(*callExpr)
-	return isConst(e) || ok && c.user != nil && c.user.constant
+	return isConst(e) || (ok && c.user != nil && c.user.constant)
 }
 
 // bindToIndex marks the calls in the expressions of an index.

@@ -132,7 +132,7 @@ func (it *windowRows) passes() error {
 
 // volatile reports whether the call's arguments or its filter can differ in each evaluation.
 func (c *windowCall) volatile() bool {
-	return slices.ContainsFunc(c.args, isVolatile) || c.filter != nil && isVolatile(c.filter)
+	return slices.ContainsFunc(c.args, isVolatile) || (c.filter != nil && isVolatile(c.filter))
 }
 
 // windowRowSize is the approximate size in bytes of a row without its values.

@@ -253,7 +253,7 @@ func (f *fakeSession) TimeSlice() *budget.TimeSlice                  { return f.
 
 func (f *fakeSession) Interrupted() error {
 	f.rows++
-	if f.stop || f.limit > 0 && f.rows > f.limit {
+	if f.stop || (f.limit > 0 && f.rows > f.limit) {
 		return sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to user request")
 	}
 	return nil

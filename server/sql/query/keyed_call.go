@@ -27,7 +27,7 @@ func (p *Plan) KeyedCall() (call KeyedCall, ok bool) {
 		return call, false
 	}
 	c, ok := q.targets[0].(*callExpr)
-	if !ok || c.Fn.Source != engine.KeysExtension+".nextval" && c.Fn.Source != engine.KeysExtension+".nextval_request" {
+	if !ok || (c.Fn.Source != engine.KeysExtension+".nextval" && c.Fn.Source != engine.KeysExtension+".nextval_request") {
 		return call, false
 	}
 	for i, arg := range c.args {

@@ -81,7 +81,7 @@ func (e *callExpr) hasFixedOrder(f *frame) bool {
 	}
 	a, knowsA := knownString(e.args[0], f)
 	b, knowsB := knownString(e.args[1], f)
-	return knowsA && a == "" || knowsB && b == "" || knowsA && knowsB && a == b
+	return (knowsA && a == "") || (knowsB && b == "") || (knowsA && knowsB && a == b)
 }
 
 // knownString returns the value of a string constant or, if f is not nil, of a column or of VALUE in a domain's check.
@@ -123,7 +123,7 @@ const (
 func (f *frame) localeEffect(e expr) LocaleEffect {
 	use := localeUse(e, f)
 	nonASCII := func(e expr) bool {
-		if !holdsStrings(e) || use != LocaleAny && !isCollatedString(e.typ()) || anyExpr(e, isUserCall) || isVolatile(e) {
+		if !holdsStrings(e) || (use != LocaleAny && !isCollatedString(e.typ())) || anyExpr(e, isUserCall) || isVolatile(e) {
 			return false
 		}
 		v, err := e.eval(f)

@@ -13,7 +13,7 @@ func (q *query) scansBackward() bool {
 	case len(q.on) > 0, q.distinct:
 		return false
 	case q.op == parser.SetOpUnion && q.all:
-		return len(q.sort) > 0 || q.left.scansBackward() && q.right.scansBackward()
+		return len(q.sort) > 0 || (q.left.scansBackward() && q.right.scansBackward())
 	case q.op != parser.SetOpNone:
 		return len(q.sort) > 0
 	case len(q.sort) > 0:

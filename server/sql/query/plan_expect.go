@@ -168,7 +168,7 @@ func planScout(q *query, call *callExpr) {
 	limit := -1
 	if q.limit != nil && q.group == nil {
 		n, ok := q.limit.(*constExpr)
-		if !ok || q.sort != nil && !q.presorted {
+		if !ok || (q.sort != nil && !q.presorted) {
 			return
 		}
 		if !n.v.IsNull() {
@@ -270,6 +270,6 @@ func repeatableExpr(e expr) bool {
 	return !isVolatile(e) && !anyExpr(e, func(e expr) bool {
 		_, subquery := e.(*sublinkExpr)
 		call, _ := e.(*callExpr)
-		return subquery || call != nil && call.user != nil // Even a stable function can raise a notice.
+		return subquery || (call != nil && call.user != nil) // Even a stable function can raise a notice.
 	})
 }

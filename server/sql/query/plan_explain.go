@@ -180,7 +180,7 @@ func explainQuery(q *query) *PlanNode {
 		n = over(n, "Sort", "Sort")
 		n.Start = n.Total
 	}
-	if len(q.on) > 0 || q.distinct && len(q.sort) > 0 {
+	if len(q.on) > 0 || (q.distinct && len(q.sort) > 0) {
 		n = over(n, "Unique", "Unique")
 	}
 	if q.limit != nil || q.offset != nil {

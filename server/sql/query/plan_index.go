@@ -194,7 +194,7 @@ func (c *indexChooser) equality(sc *indexScan) (best *indexTerm) {
 func (c *indexChooser) addBounds(sc *indexScan) {
 	var lower, upper int
 	for _, t := range c.terms {
-		if !t.isBound() && t.op != opNotNull || !c.src.isColumn(sc.key, len(sc.equal), t.key) {
+		if (!t.isBound() && t.op != opNotNull) || !c.src.isColumn(sc.key, len(sc.equal), t.key) {
 			continue
 		}
 		sc.bounds = append(sc.bounds, c.leadingFields(sc.key, len(sc.equal), t))

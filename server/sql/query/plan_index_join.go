@@ -45,7 +45,7 @@ const fewProbes = 8
 // looks at one equality at a time, whereas this method also considers ranges and keys of several columns.
 func (p *planner) joinThroughIndex(j *joinSource) {
 	p.checkpoint()
-	if j.lateral || j.kind != parser.JoinInner && j.kind != parser.JoinLeft || j.on != nil && isVolatile(j.on) {
+	if j.lateral || (j.kind != parser.JoinInner && j.kind != parser.JoinLeft) || (j.on != nil && isVolatile(j.on)) {
 		return
 	}
 	sc, conds := p.probe(j, j.right, j.left)
@@ -88,7 +88,7 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 	joins := func(t *indexTerm) bool { return t.value != nil && slotsOf(t.value).meets(other) }
 	sc := c.best(nil, nil)
 	// Ranges can overlap. A correlated subquery in the filter would then run many times for the same row.
-	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || slices.ContainsFunc(sc.bounds, joins) && !slices.ContainsFunc(src.filter, runsSubquery)) {
+	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || (slices.ContainsFunc(sc.bounds, joins) && !slices.ContainsFunc(src.filter, runsSubquery))) {
 		return sc, conds
 	}
 	if sc != nil && sc.unique() {

@@ -24,7 +24,7 @@ func (q *query) limitedOrder() []sortKey {
 // has the form of a queue, which is sorted by one NOT NULL integer or timestamp column.
 func (c *indexChooser) usefulOrder(q *query) []sortKey {
 	order := q.limitedOrder()
-	if len(order) == 0 || q.where == nil && !slices.ContainsFunc(order, func(k sortKey) bool { return isVolatile(k.e) }) {
+	if len(order) == 0 || (q.where == nil && !slices.ContainsFunc(order, func(k sortKey) bool { return isVolatile(k.e) })) {
 		return order
 	}
 	e, ok := bareColumn(order[0].e)
@@ -55,8 +55,8 @@ func (c *indexChooser) addOrder(sc *indexScan, order []sortKey) {
 		}
 		family, options := keyFamily(sc.key.types[column]), sc.key.index.Columns[column]
 		backward := key.desc != options.Desc
-		if !keepsOrder(family) || keyFamily(key.typ) != family || directed && backward != sc.backward ||
-			key.nullsFirst != (options.NullsFirst != backward) && c.mayBeNull(sc, column) {
+		if !keepsOrder(family) || keyFamily(key.typ) != family || (directed && backward != sc.backward) ||
+			(key.nullsFirst != (options.NullsFirst != backward) && c.mayBeNull(sc, column)) {
 			break
 		}
 		sc.sorted, sc.backward, directed = n+1, backward, true
@@ -94,7 +94,7 @@ func (c *indexChooser) extremes(q *query, rival *indexScan, accept func(*indexSc
 		return nil
 	}
 	for _, agg := range q.group.aggs {
-		if agg.fn.Name != "min" && agg.fn.Name != "max" || agg.filter != nil || len(agg.orderBy) > 0 || isVolatile(agg.args[0]) {
+		if (agg.fn.Name != "min" && agg.fn.Name != "max") || agg.filter != nil || len(agg.orderBy) > 0 || isVolatile(agg.args[0]) {
 			return nil
 		}
 		arg := agg.args[0]
@@ -103,7 +103,7 @@ func (c *indexChooser) extremes(q *query, rival *indexScan, accept func(*indexSc
 		sc := newIndexChooser(c.s, c.src, append(slices.Clip(c.conds), notNull)).best(order, func(sc *indexScan) bool {
 			return sc.sorted > 0 && (accept == nil || accept(sc))
 		})
-		if sc == nil || rival != nil && rival.score > sc.score {
+		if sc == nil || (rival != nil && rival.score > sc.score) {
 			return nil
 		}
 		scans = append(scans, sc)

@@ -154,11 +154,11 @@ func (f *termFinder) keep(t *indexTerm) bool {
 
 // term returns nil unless the operands have the form that indexTerm describes, and the key belongs to family.
 func (f *termFinder) term(key expr, op string, value expr, family pgtypes.OID) *indexTerm {
-	if family == 0 || keyFamily(key.typ()) != family || !slotsOf(key).meets(f.own) || value != nil && slotsOf(value).meets(f.own) {
+	if family == 0 || keyFamily(key.typ()) != family || !slotsOf(key).meets(f.own) || (value != nil && slotsOf(value).meets(f.own)) {
 		return nil
 	}
 	t := &indexTerm{key: bareKey(key), op: op, value: value}
-	if op == "<>" || t.isBound() && !keepsOrder(family) {
+	if op == "<>" || (t.isBound() && !keepsOrder(family)) {
 		return nil
 	}
 	return t
@@ -232,7 +232,7 @@ func (f *termFinder) rowComparison(n *rowCompareExpr) {
 
 // constantLikePrefix returns the text with which all values start that match a call of LIKE or starts_with.
 func constantLikePrefix(c *callExpr) string {
-	if c.Fn.Source != "textlike" && c.Fn.Source != "text_starts_with" || c.Fn.Args[0] != pgtypes.Text {
+	if (c.Fn.Source != "textlike" && c.Fn.Source != "text_starts_with") || c.Fn.Args[0] != pgtypes.Text {
 		return ""
 	}
 	pattern, ok := c.args[1].(*constExpr)

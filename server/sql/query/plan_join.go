@@ -43,7 +43,7 @@ func (pool *joinPool) flatten(src source) {
 	if ok && j.kind == parser.JoinRight && j.merged == nil {
 		j.left, j.right, j.kind = j.right, j.left, parser.JoinLeft
 	}
-	if !ok || j.merged != nil || j.kind == parser.JoinFull || j.on != nil && isVolatile(j.on) {
+	if !ok || j.merged != nil || j.kind == parser.JoinFull || (j.on != nil && isVolatile(j.on)) {
 		pool.add(&joinItem{src: src})
 		return
 	}
@@ -98,7 +98,7 @@ func (p *planner) sizeOfQuery(q *query) float64 {
 	switch {
 	case q.op != parser.SetOpNone:
 		return p.sizeOfQuery(q.left) + p.sizeOfQuery(q.right)
-	case q.from == nil || q.group != nil && len(q.group.keys) == 0:
+	case q.from == nil || (q.group != nil && len(q.group.keys) == 0):
 		return 1
 	}
 	for _, c := range conjuncts(q.where) {
@@ -310,7 +310,7 @@ func (p *planner) usesIndex(src source, c expr) bool {
 		if n.kind == parser.JoinFull || n.merged != nil {
 			return false
 		}
-		return n.kind != parser.JoinRight && p.usesIndex(n.left, c) || n.kind != parser.JoinLeft && p.usesIndex(n.right, c)
+		return (n.kind != parser.JoinRight && p.usesIndex(n.left, c)) || (n.kind != parser.JoinLeft && p.usesIndex(n.right, c))
 	case *subquerySource:
 		if !slotsOf(c).meets(ownSlots(n)) {
 			return false

@@ -163,7 +163,7 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 // comesFromOutside reports whether an expression reads the row of an outer query or join, and no item of the pool.
 func (g *joinGraph) comesFromOutside(e expr) bool {
 	slots := slotsOf(e)
-	return innermost([]expr{e}) > 0 || !slots.empty() && slots.within(g.avail)
+	return innermost([]expr{e}) > 0 || (!slots.empty() && slots.within(g.avail))
 }
 
 // comparesWithNoOID reports whether a condition compares with OID 0, which many rows of a catalog have.
@@ -217,7 +217,7 @@ func (g *joinGraph) sequel(first int) (order []int, cost float64) {
 				continue
 			}
 			s := it.step(placed, rows)
-			if next < 0 || s.keyed && !best.keyed || s.keyed == best.keyed && s.cost < best.cost*0.99 {
+			if next < 0 || (s.keyed && !best.keyed) || (s.keyed == best.keyed && s.cost < best.cost*0.99) {
 				next, best = i, s
 			}
 		}

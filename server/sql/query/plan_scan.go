@@ -167,7 +167,7 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 	best := -1
 	for i, c := range conds {
 		k := n.keyOf(c, own)
-		if k == nil || n.key != nil && !(n.key.any && !k.any) {
+		if k == nil || (n.key != nil && !(n.key.any && !k.any)) {
 			continue
 		}
 		n.key, k.cond, best = k, c, i
@@ -380,7 +380,7 @@ func (p *planner) mark(n *relationSource, q *query) {
 func (src *relationSource) mark(used *slotSet) {
 	src.used = []int{}
 	for c := range src.width {
-		if used.has(src.slot+c) || src.key != nil && src.key.column == c {
+		if used.has(src.slot+c) || (src.key != nil && src.key.column == c) {
 			src.used = append(src.used, c)
 		}
 	}

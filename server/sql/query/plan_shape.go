@@ -148,7 +148,7 @@ func AnalyzeShape(stmt parser.Statement, h *Shape, s Session) (*Plan, error) {
 func analyzeShape(stmt parser.Statement, h *Shape, s Session) (*Plan, error) {
 	// The values can decide whether a query can use a partial index, and which rows of a catalog it computes.
 	found, _, err := relationOnPath(s, h.table)
-	if rel, ok := found.(*heapRelation); !ok || rel.t.View != nil || h.searches && rel.unanalyzed != nil {
+	if rel, ok := found.(*heapRelation); !ok || rel.t.View != nil || (h.searches && rel.unanalyzed != nil) {
 		return nil, err
 	}
 	types := make([]pgtypes.OID, len(h.literals))
@@ -170,7 +170,7 @@ func analyzeShape(stmt parser.Statement, h *Shape, s Session) (*Plan, error) {
 
 // hasSpecialLiterals reports whether analysis may do more with a literal of a type than to call the input function.
 func hasSpecialLiterals(t pgtypes.OID) bool {
-	return keyFamily(t) == 0 && t != pgtypes.JSON || t == pgtypes.Interval || pgtypes.IsReg(t)
+	return (keyFamily(t) == 0 && t != pgtypes.JSON) || t == pgtypes.Interval || pgtypes.IsReg(t)
 }
 
 // literalOrParam analyzes a literal, which is a parameter if it belongs to the shape that is being analyzed.

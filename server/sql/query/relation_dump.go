@@ -151,7 +151,7 @@ func warnOfMaintain(s Session) {
 func warnOfMembership(s Session, m *engine.Membership) {
 	role, ok := s.Catalog().RoleByOID(m.Role)
 	member, exists := s.Catalog().RoleByOID(m.Member)
-	if !ok || !exists || !m.NoSet && m.Inherits(member) == member.Inherit {
+	if !ok || !exists || (!m.NoSet && m.Inherits(member) == member.Inherit) {
 		return
 	}
 	s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"", member.Name, role.Name).

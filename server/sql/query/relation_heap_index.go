@@ -51,7 +51,7 @@ func usesStyle(e expr) bool {
 	return anyExpr(e, func(e expr) bool {
 		call, isCall := e.(*callExpr)
 		_, isCast := e.(*ioCastExpr)
-		return isCast || isCall && call.impl != nil && call.impl.Pure == nil
+		return isCast || (isCall && call.impl != nil && call.impl.Pure == nil)
 	})
 }
 
@@ -278,7 +278,7 @@ func (k *indexKey) computed(f *frame, row engine.Row) (key []byte, err error) {
 		key, _, out, err = k.of(f)
 		return err
 	})
-	if k.mayFail && (err != nil && !dependsOnLoad(err) || len(key) > longestComputedKey) {
+	if k.mayFail && ((err != nil && !dependsOnLoad(err)) || len(key) > longestComputedKey) {
 		return []byte(tagFailed), nil
 	}
 	if out || err != nil {

@@ -85,7 +85,7 @@ func (x *Indexes) OfTransaction() *Indexes { return x.below(ofTransaction) }
 
 // above returns the version of an index from which x starts if it has none itself, or nil if there is none.
 func (x *Indexes) above(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
-	if x.parent == nil || x.level == ofSession && engine.IsTemporary(k.rel.t.OID) {
+	if x.parent == nil || (x.level == ofSession && engine.IsTemporary(k.rel.t.OID)) {
 		return nil, nil
 	}
 	if x.level == ofTransaction {
@@ -166,13 +166,13 @@ func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex
 		defer func() { <-x.server.making }()
 		have = x.known(id, k)
 	}
-	if have == nil || x.level == ofStatement && have.rows != rows { // A statement builds no index of its own.
+	if have == nil || (x.level == ofStatement && have.rows != rows) { // A statement builds no index of its own.
 		var err error
 		if have, err = x.above(s, k, rows); err != nil {
 			return nil, err
 		}
 		// Keep the index of a snapshot. Otherwise the parent would switch between the snapshot and the newest rows.
-		if repeatable, _ := s.Repeatable(); have != nil && (x.level == ofStatement || repeatable && x.level == ofTransaction) {
+		if repeatable, _ := s.Repeatable(); have != nil && (x.level == ofStatement || (repeatable && x.level == ofTransaction)) {
 			x.keep(s, id, have)
 		}
 	}
@@ -185,7 +185,7 @@ func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex
 	next, err := x.follow(s, have, k, rows)
 	if err != nil {
 		// A private tree is now only partly updated. A session that is out of memory needs room for a retry.
-		if have.private || x.level != ofServer && sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
+		if have.private || (x.level != ofServer && sqlstate.CodeOf(err) == sqlstate.OutOfMemory) {
 			x.Clear()
 		}
 		return nil, err

@@ -214,7 +214,7 @@ func (x *Indexes) Sweep(c *engine.Contents) {
 // SweepPrivate sweeps the cache of a session or transaction, if enough rows have been deleted since the last sweep.
 // The first two arguments are the total size of the owner's deleted rows and of its live rows. x may be nil.
 func (x *Indexes) SweepPrivate(retired, live int64, current func(table engine.OID) *engine.Rows) {
-	if x == nil || retired >= x.swept && retired-x.swept < max(leastTracked, live/8) {
+	if x == nil || (retired >= x.swept && retired-x.swept < max(leastTracked, live/8)) {
 		return
 	}
 	x.swept = retired
@@ -246,7 +246,7 @@ func (x *Indexes) sweep(current func(database, table engine.OID) *engine.Rows) {
 		x.mu.Lock()
 		switch c := x.list[id]; {
 		case c == nil || c.tableIndex != was.tableIndex: // The index has been updated in the meantime.
-		case now == nil || stale > 0 && stale > was.rows.Bytes/2:
+		case now == nil || (stale > 0 && stale > was.rows.Bytes/2):
 			x.remove(id)
 		default:
 			c.stale = stale

@@ -113,7 +113,7 @@ func (t *Types) castRow(v value, from, to spi.Type) (_ value, err error) {
 		return t.evaluate(&rowInputExpr{arg: &ioCastExpr{info: typed(valueType(to), 0), arg: &paramExpr{info: typed(from.OID, 0)}}, to: to}, 0, v)
 	}
 	sameLimits := func(a, b spi.Field) bool { return a.Type.Typmod == b.Type.Typmod && a.Type.Domain == b.Type.Domain }
-	if to.Fields == nil || hasFields(r, to.Fields) && slices.EqualFunc(from.Fields, to.Fields, sameLimits) {
+	if to.Fields == nil || (hasFields(r, to.Fields) && slices.EqualFunc(from.Fields, to.Fields, sameLimits)) {
 		return v, nil
 	}
 	n := len(to.Fields)

@@ -92,7 +92,7 @@ func (t *Types) describe(typ pgtypes.OID, typmod int32, domain pgtypes.OID) spi.
 // declaredType describes a type as the catalog declares it. It fails if the type has been dropped.
 func declaredType(s Session, declared pgtypes.OID) (spi.Type, error) {
 	typ := describeType(s, namespace.ResolveOID(s, declared))
-	if pgtypes.IsDomain(typ.OID) || typ.Table != 0 && typ.Fields == nil {
+	if pgtypes.IsDomain(typ.OID) || (typ.Table != 0 && typ.Fields == nil) {
 		return typ, sqlstate.Errorf(sqlstate.UndefinedObject, "type with OID %d does not exist", declared)
 	}
 	return typ, nil
@@ -164,4 +164,4 @@ func hasFields(r *pgtypes.RecordValue, fields []spi.Field) bool {
 }
 
 // sameValues reports whether two types are equal, or are both row types. Row values describe their own fields.
-func sameValues(a, b pgtypes.OID) bool { return a == b || isRow(a) && isRow(b) }
+func sameValues(a, b pgtypes.OID) bool { return a == b || (isRow(a) && isRow(b)) }

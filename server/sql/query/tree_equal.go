@@ -66,8 +66,8 @@ func (s *sameness) same(a, b expr) bool {
 	}
 	if x, ok := a.(*constExpr); ok {
 		v, w := x.v, b.(*constExpr).v
-		return v.IsNull() == w.IsNull() && (v.IsNull() || v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
-			(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w))))
+		return v.IsNull() == w.IsNull() && (v.IsNull() || (v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
+			(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w)))))
 	}
 	if properties(a) != properties(b) {
 		return false
@@ -90,7 +90,7 @@ var posType = reflect.TypeFor[parser.Pos]()
 
 // sameSyntax compares syntax trees without their positions.
 func sameSyntax(a, b reflect.Value) bool {
-	if a.IsValid() != b.IsValid() || a.IsValid() && a.Type() != b.Type() {
+	if a.IsValid() != b.IsValid() || (a.IsValid() && a.Type() != b.Type()) {
 		return false
 	}
 	switch {

@@ -65,7 +65,7 @@ func TestSetFunctionsReturnSets(t *testing.T) {
 		if fn.Body != "" || (&analyzer{}).bind(c) != nil {
 			continue
 		}
-		if fn.Set && c.impl.Set == nil || !fn.Set && c.impl.Pure == nil && c.impl.Metered == nil && c.impl.Func == nil {
+		if (fn.Set && c.impl.Set == nil) || (!fn.Set && c.impl.Pure == nil && c.impl.Metered == nil && c.impl.Func == nil) {
 			t.Errorf("%s: returns a set: %t, and its implementation is for the other kind", signature([]string{fn.Name}, nil, fn.Args), fn.Set)
 		}
 	}

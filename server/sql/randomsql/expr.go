@@ -170,14 +170,14 @@ func (m *Maker) call(f *builtin.Function, depth int) string {
 }
 
 func (m *Maker) distinct(f *builtin.Function) string {
-	if f.Kind == 'a' && m.oneIn(5) || m.mistake() {
+	if (f.Kind == 'a' && m.oneIn(5)) || m.mistake() {
 		return "DISTINCT "
 	}
 	return ""
 }
 
 func (m *Maker) ordered(f *builtin.Function) string {
-	if f.Kind == 'a' && m.oneIn(6) || m.mistake() {
+	if (f.Kind == 'a' && m.oneIn(6)) || m.mistake() {
 		return " ORDER BY " + m.expr(pgtypes.Int4, 1)
 	}
 	return ""
@@ -186,10 +186,10 @@ func (m *Maker) ordered(f *builtin.Function) string {
 // behind generates the clauses that can follow the arguments of an aggregate or a window function.
 func (m *Maker) behind(f *builtin.Function) string {
 	out := ""
-	if f.Kind == 'a' && m.oneIn(6) || m.mistake() {
+	if (f.Kind == 'a' && m.oneIn(6)) || m.mistake() {
 		out = pick(m, []string{" FILTER (WHERE true)", " FILTER (WHERE " + m.expr(pgtypes.Bool, 1) + ")", " WITHIN GROUP (ORDER BY " + m.expr(pgtypes.Int4, 1) + ")"})
 	}
-	if f.Kind == 'w' || f.Kind == 'a' && m.oneIn(4) || m.mistake() {
+	if f.Kind == 'w' || (f.Kind == 'a' && m.oneIn(4)) || m.mistake() {
 		out += " OVER (" + m.window() + ")"
 	}
 	return out

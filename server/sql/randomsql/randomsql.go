@@ -50,7 +50,7 @@ func (m *Maker) Statement() string {
 func (m *Maker) oneIn(n int) bool { return m.IntN(n) == 0 }
 
 // mistake reports whether to generate something invalid. This is rare, but more frequent if m.wild is set.
-func (m *Maker) mistake() bool { return m.oneIn(200) || m.wild && m.oneIn(10) }
+func (m *Maker) mistake() bool { return m.oneIn(200) || (m.wild && m.oneIn(10)) }
 
 // anyType chooses a type of the catalogs, mostly one that has literals.
 func (m *Maker) anyType() pgtypes.OID {

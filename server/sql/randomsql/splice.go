@@ -49,9 +49,9 @@ func (m *Maker) spliced() string {
 // sort returns the class of a token: 1 for a literal, 2 for a word and 3 for punctuation.
 func sort(token string) int {
 	switch c := token[0]; {
-	case c == '\'' || c >= '0' && c <= '9':
+	case c == '\'' || (c >= '0' && c <= '9'):
 		return 1
-	case c == '"' || c == '_' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c >= 0x80:
+	case c == '"' || c == '_' || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c >= 0x80:
 		return 2
 	}
 	return 3

@@ -40,8 +40,8 @@ var errInDefinition = errors.New("error in the query of a view or function")
 // lacks can cause many kinds of errors there.
 func InDefinition(err error) error {
 	e := *sqlstate.From(err)
-	if e.Code == sqlstate.InsufficientPrivilege || e.Code[:2] != "22" && e.Code[:2] != "42" && e.Code[:2] != "54" &&
-		e.Code != sqlstate.ObjectNotInPrerequisiteState { // A view is not updatable if its INSTEAD OF triggers were skipped.
+	if e.Code == sqlstate.InsufficientPrivilege || (e.Code[:2] != "22" && e.Code[:2] != "42" && e.Code[:2] != "54" &&
+		e.Code != sqlstate.ObjectNotInPrerequisiteState) { // A view is not updatable if its INSTEAD OF triggers were skipped.
 		return err
 	}
 	e.Cause = errInDefinition
@@ -107,7 +107,7 @@ var removedTypes = []string{"abstime", "reltime", "tinterval", "smgr"}
 func (c Causes) IsMisspelled(err error) bool {
 	e := sqlstate.From(err)
 	names := missingNames(e)
-	if !c.Qualified || len(names) != 1 || !strings.HasPrefix(e.Message, `type "`) && !strings.HasPrefix(e.Message, `relation "`) {
+	if !c.Qualified || len(names) != 1 || (!strings.HasPrefix(e.Message, `type "`) && !strings.HasPrefix(e.Message, `relation "`)) {
 		return false
 	}
 	name := strings.TrimSuffix(names[0], "[]")
@@ -133,7 +133,7 @@ func (c Causes) IsHidden(err error) bool {
 		return len(c.DB.FunctionsNamed(engine.InvalidOID, name)) > 0 || len(builtin.ExtensionFunctions(name)) > 0
 	}
 	names := missingNames(e)
-	if len(names) != 1 || e.Code != sqlstate.UndefinedTable && e.Code != sqlstate.UndefinedObject {
+	if len(names) != 1 || (e.Code != sqlstate.UndefinedTable && e.Code != sqlstate.UndefinedObject) {
 		return false
 	}
 	name := strings.TrimSuffix(names[0], "[]")
@@ -157,7 +157,7 @@ func (c Causes) Definition(err error) bool {
 	case code == sqlstate.UndefinedColumn && !errors.Is(err, errInDefinition):
 		return c.PgDump && c.isImplicitColumn(sqlstate.From(err)) // A dump has all other columns of its tables.
 	case slices.Contains(consequences, code), slices.Contains(rejections, code), errors.Is(err, errInDefinition):
-		return c.PgDump || c.has(ADefinition) || c.has(APart) && (code == sqlstate.UndefinedObject || code == sqlstate.InvalidForeignKey)
+		return c.PgDump || c.has(ADefinition) || (c.has(APart) && (code == sqlstate.UndefinedObject || code == sqlstate.InvalidForeignKey))
 	}
 	return false
 }
@@ -210,7 +210,7 @@ func (c Causes) Statement(stmt parser.Statement, err error) bool {
 	if e.Code == sqlstate.UndefinedTable && slices.ContainsFunc(subjects(stmt), func(name parser.RangeVar) bool {
 		return name.Schema != "pg_catalog" && slices.Contains(missingNames(e), name.Name)
 	}) {
-		return c.wasSkipped(e) || !extends && c.inExtension(e)
+		return c.wasSkipped(e) || (!extends && c.inExtension(e))
 	}
 	return c.Definition(err)
 }
@@ -247,7 +247,7 @@ func (c Causes) Rows(stmt parser.Statement, target *engine.Table, err error) boo
 	case sqlstate.ForeignKeyViolation, sqlstate.CheckViolation:
 		return c.violation(e)
 	case sqlstate.NotNullViolation: // A dump omits generated columns.
-		return target != nil && c.hasNullColumn(target) && !namesColumn(stmt, e.Column) || c.violation(e)
+		return (target != nil && c.hasNullColumn(target) && !namesColumn(stmt, e.Column)) || c.violation(e)
 	case sqlstate.UndefinedColumn:
 		return target != nil && c.has(Columns(target.Name))
 	case sqlstate.SyntaxError:
@@ -270,11 +270,11 @@ func namesColumn(stmt parser.Statement, name string) bool {
 // LacksRows reports whether a table lacks rows because a restore has skipped them, or has put them into another table.
 // Rows that were rejected with an error do not count. t may be nil.
 func (c Causes) LacksRows(t *engine.Table) bool {
-	if t == nil || !c.PgDump && !c.has(SomeRows) {
+	if t == nil || (!c.PgDump && !c.has(SomeRows)) {
 		return false
 	}
 	why := c.WhyIncomplete(t.OID, false)
-	return why != "" && !strings.HasPrefix(why, RejectedRows) && why != RolledBackRows || c.DB.HasMarker(engine.HasChildrenMarker(t.OID))
+	return (why != "" && !strings.HasPrefix(why, RejectedRows) && why != RolledBackRows) || c.DB.HasMarker(engine.HasChildrenMarker(t.OID))
 }
 
 func (c Causes) hasNullColumn(t *engine.Table) bool {
@@ -283,7 +283,7 @@ func (c Causes) hasNullColumn(t *engine.Table) bool {
 
 // has reports whether the restore has skipped something. Only the output of pg_dump can continue the work of another
 // session.
-func (c Causes) has(s Skip) bool { return c.Skipped[s] || c.PgDump && s.IsStored(c.DB) }
+func (c Causes) has(s Skip) bool { return c.Skipped[s] || (c.PgDump && s.IsStored(c.DB)) }
 
 // isTableMemory reports whether rows did not fit. A shortage of session memory does not count, because the result of a
 // restore would then depend on the load of the server.

@@ -20,7 +20,7 @@ import (
 // strings can make a condition false or lead to RAISE, but does not explain a data exception such as a division by zero.
 func (c Causes) Locale(effect query.LocaleEffect, err error) bool {
 	return c.PgDump && (effect == query.CharactersEffect ||
-		effect == query.OrderEffect && (sqlstate.CodeOf(err)[:2] != "22" || errors.Is(err, plpgsql.ErrRaised)))
+		(effect == query.OrderEffect && (sqlstate.CodeOf(err)[:2] != "22" || errors.Is(err, plpgsql.ErrRaised))))
 }
 
 // newConstraint reports whether the restore explains why the rows of a table violate a constraint that is being added.
@@ -29,7 +29,7 @@ func (c Causes) newConstraint(stmt *parser.AlterTableStmt, e *sqlstate.Error) bo
 	if t == nil {
 		return false
 	}
-	return c.hasNullColumn(t) || e.Code == sqlstate.ForeignKeyViolation && c.foreignKey(t, e) ||
+	return c.hasNullColumn(t) || (e.Code == sqlstate.ForeignKeyViolation && c.foreignKey(t, e)) ||
 		slices.ContainsFunc(stmt.Commands, func(cmd parser.AlterTableCmd) bool {
 			k := cmd.Constraint
 			switch {
@@ -95,16 +95,16 @@ func (c Causes) keyDiffers(t *engine.Table, columns []int16, e *sqlstate.Error) 
 // localeChangesKey reports whether the locale can change the values of some columns, or decide which are equal.
 func (c Causes) localeChangesKey(t *engine.Table, columns []int16, e *sqlstate.Error) bool {
 	caseMatters := c.PgDump && !isASCII(e.Detail) && !errors.Is(e, query.ErrIdenticalRows)
-	return c.generatedDiffers(t, columns, e) || caseMatters && anyColumn(t, columns, func(column *engine.Column) bool {
+	return c.generatedDiffers(t, columns, e) || (caseMatters && anyColumn(t, columns, func(column *engine.Column) bool {
 		return pgtypes.OID(column.Type) == pgtypes.Citext || pgtypes.OID(column.Type) == pgtypes.CitextUnicode
-	})
+	}))
 }
 
 // readsChanged reports whether one of the columns may have lost its type or collation, or may hold other values than it
 // did in PostgreSQL.
 func (c Causes) readsChanged(t *engine.Table, columns []int16) bool {
 	return c.generatedDiffers(t, columns, nil) || anyColumn(t, columns, func(column *engine.Column) bool {
-		return c.redefined(t, column) || !column.NotNull && c.hasNullColumn(t)
+		return c.redefined(t, column) || (!column.NotNull && c.hasNullColumn(t))
 	})
 }
 
@@ -142,7 +142,7 @@ func (c Causes) localeMatters(t *engine.Table, x parser.Expr, e *sqlstate.Error)
 		return false
 	}
 	use := query.LocaleUseOf(x, c.Session, t)
-	return use > query.LocaleCase || use == query.LocaleCase && (e == nil || !isASCII(e.Detail))
+	return use > query.LocaleCase || (use == query.LocaleCase && (e == nil || !isASCII(e.Detail)))
 }
 
 func isASCII(s string) bool { return utf8.RuneCountInString(s) == len(s) }

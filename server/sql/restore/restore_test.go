@@ -52,7 +52,7 @@ func runSession(t *testing.T, addr, script string) {
 		if e, ok := err.(*pgconn.PgError); ok {
 			got = e.Code
 		}
-		if expected && got != want || !expected && err != nil {
+		if (expected && got != want) || (!expected && err != nil) {
 			t.Errorf("%s: got %q (error: %v), want %q", sql, got, err, want)
 		}
 	}

@@ -225,7 +225,7 @@ func SkippedCall(stmt *parser.SelectStmt) string {
 
 // featureOf returns the feature that a call restores, or "". Old dumps nest such calls: lo_open(lo_create(…), …).
 func featureOf(call *parser.FuncCall) string {
-	if len(call.Name) > 1 && call.Name[0] != "pg_catalog" ||
+	if (len(call.Name) > 1 && call.Name[0] != "pg_catalog") ||
 		slices.ContainsFunc(parser.NodesIn[*parser.FuncCall](*call), func(inner *parser.FuncCall) bool { return featureOf(inner) == "" }) {
 		return ""
 	}

@@ -23,7 +23,7 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 		columns = b.script.statements[n-1].columns
 	}
 	fits := func(from, to spi.Type) bool {
-		return from.OID == to.OID && to.OID != pgtypes.Record || query.CanAssign(from, to)
+		return (from.OID == to.OID && to.OID != pgtypes.Record) || query.CanAssign(from, to)
 	}
 	switch isRow := want.OID == pgtypes.Record; {
 	case columns == nil:

@@ -111,7 +111,7 @@ func decodeBase64(m *meter.Meter, s string) (Value, error) {
 		var err error
 		out, err = base64.StdEncoding.AppendDecode(out, meter.Bytes(chunk))
 		s = s[len(chunk):]
-		if err != nil || s != "" && strings.HasSuffix(chunk, "=") {
+		if err != nil || (s != "" && strings.HasSuffix(chunk, "=")) {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "invalid base64 end sequence").
 				WithHint("Input data is missing padding, is truncated, or is otherwise corrupted.")
 		}

@@ -148,10 +148,10 @@ func justify(days, hours bool) Func {
 		if days {
 			m += d / 30
 			d %= 30
-			if m > 0 && (d < 0 || d == 0 && us < 0 && hours) {
+			if m > 0 && (d < 0 || (d == 0 && us < 0 && hours)) {
 				d += 30
 				m--
-			} else if m < 0 && (d > 0 || d == 0 && us > 0 && hours) {
+			} else if m < 0 && (d > 0 || (d == 0 && us > 0 && hours)) {
 				d -= 30
 				m++
 			}

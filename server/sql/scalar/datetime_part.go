@@ -63,7 +63,7 @@ func notSupported(unit string, typ pgtypes.OID) error {
 func part(typ pgtypes.OID, exact bool) Func {
 	return func(a []Value) (Value, error) {
 		unit := strings.ToLower(a[0].Text())
-		if typ != pgtypes.Interval && typ != pgtypes.Time && (typ == pgtypes.Date && (a[1].Int() == pgtypes.DateInfinity || a[1].Int() == pgtypes.DateNegInfinity) || typ != pgtypes.Date && Infinite(a[1])) {
+		if typ != pgtypes.Interval && typ != pgtypes.Time && ((typ == pgtypes.Date && (a[1].Int() == pgtypes.DateInfinity || a[1].Int() == pgtypes.DateNegInfinity)) || (typ != pgtypes.Date && Infinite(a[1]))) {
 			return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "extract from an infinite value is not supported")
 		}
 		n, scale, err := unitOf(strings.TrimSuffix(unit, "s"), unit, typ, a[1])

@@ -114,7 +114,7 @@ func checked(v float64, err error, args []Value, single bool) (Value, error) {
 func mulFloat(single bool) func(x, y float64) (float64, error) {
 	return func(x, y float64) (float64, error) {
 		v := x * y
-		if (v == 0 || single && float32(v) == 0) && x != 0 && y != 0 {
+		if (v == 0 || (single && float32(v) == 0)) && x != 0 && y != 0 {
 			return 0, underflow
 		}
 		return v, nil
@@ -127,7 +127,7 @@ func divFloat(single bool) func(x, y float64) (float64, error) {
 			return 0, divisionByZero
 		}
 		v := x / y
-		if (v == 0 || single && float32(v) == 0) && x != 0 && !math.IsInf(y, 0) {
+		if (v == 0 || (single && float32(v) == 0)) && x != 0 && !math.IsInf(y, 0) {
 			return 0, underflow
 		}
 		return v, nil
@@ -191,7 +191,7 @@ func decimalFunc(x float64, f func(*apd.Context, *apd.Decimal, *apd.Decimal) (ap
 // decimalOf converts a float to a decimal with 60 significant digits. It returns nil if the float is not finite, or if
 // its magnitude is extreme.
 func decimalOf(x float64) *apd.Decimal {
-	if m := math.Abs(x); !(m <= 1e30) || m < 1e-30 && m != 0 {
+	if m := math.Abs(x); !(m <= 1e30) || (m < 1e-30 && m != 0) {
 		return nil
 	}
 	d, _, err := apd.NewFromString(new(big.Float).SetFloat64(x).Text('g', 60))

@@ -83,7 +83,7 @@ func (f *numberFormat) take(key string) error {
 	case "9", "0":
 		return f.digit(key)
 	case "B":
-		f.blank = f.blank || f.pre == 0 && f.post == 0 && !f.zero
+		f.blank = f.blank || (f.pre == 0 && f.post == 0 && !f.zero)
 	case "D", ".":
 		switch {
 		case f.decimal:
@@ -170,7 +170,7 @@ func formatInteger(m *meter.Meter, n int64, format string, bits int) (Value, err
 	if f.multi > 0 && !f.roman {
 		factor := pgtypes.Pow10(min(f.multi, 20))
 		product := new(big.Int).Mul(big.NewInt(n), factor)
-		if factor.BitLen() >= bits || !product.IsInt64() || bits == 32 && product.Int64() != int64(int32(product.Int64())) {
+		if factor.BitLen() >= bits || !product.IsInt64() || (bits == 32 && product.Int64() != int64(int32(product.Int64()))) {
 			return Value{}, outOfRange(map[int]string{32: "integer", 64: "bigint"}[bits])
 		}
 	}

@@ -42,7 +42,7 @@ func hstoreFromArrays(m *meter.Meter, a []Value) (Value, error) {
 	}
 	keys, values := a[0].Array(), a[1].Array()
 	switch {
-	case len(keys.Dims) > 1 || values != nil && len(values.Dims) > 1:
+	case len(keys.Dims) > 1 || (values != nil && len(values.Dims) > 1):
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts")
 	case values != nil && !slices.Equal(keys.Dims, values.Dims):
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "arrays must have same bounds")

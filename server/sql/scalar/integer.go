@@ -89,7 +89,7 @@ func typeOfBits(n int) string {
 // fit returns a function that returns v, or an error if ok is false or v overflows an integer of the given width.
 func fit(v int64, ok bool) func(bits int) (Value, error) {
 	return func(n int) (Value, error) {
-		if !ok || n == 32 && v != int64(int32(v)) || n == 16 && v != int64(int16(v)) {
+		if !ok || (n == 32 && v != int64(int32(v))) || (n == 16 && v != int64(int16(v))) {
 			return Value{}, outOfRange(typeOfBits(n))
 		}
 		return pgtypes.NewInt(v), nil

@@ -87,7 +87,7 @@ func isNaN(d *apd.Decimal) bool { return d.Form == apd.NaN }
 func isInf(d *apd.Decimal) bool { return d.Form == apd.Infinite }
 
 func negNumeric(a *apd.Decimal) *apd.Decimal {
-	if isNaN(a) || a.IsZero() && a.Form == apd.Finite {
+	if isNaN(a) || (a.IsZero() && a.Form == apd.Finite) {
 		return a
 	}
 	var r apd.Decimal
@@ -132,7 +132,7 @@ func mulNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 	case isNaN(a) || isNaN(b):
 		return pgtypes.NumericNaN(), nil
 	case isInf(a) || isInf(b):
-		if a.Form == apd.Finite && a.IsZero() || b.Form == apd.Finite && b.IsZero() {
+		if (a.Form == apd.Finite && a.IsZero()) || (b.Form == apd.Finite && b.IsZero()) {
 			return pgtypes.NumericNaN(), nil
 		}
 		return pgtypes.NumericInf(a.Negative != b.Negative), nil

@@ -88,8 +88,8 @@ func identLen(m *meter.Meter, s string) int {
 	for i := 0; i < len(s); i++ {
 		m.Tick(1)
 		c := s[i]
-		start := c == '_' || c >= 0x80 || c|0x20 >= 'a' && c|0x20 <= 'z'
-		if !start && (i == 0 || c != '$' && (c < '0' || c > '9')) {
+		start := c == '_' || c >= 0x80 || (c|0x20 >= 'a' && c|0x20 <= 'z')
+		if !start && (i == 0 || (c != '$' && (c < '0' || c > '9'))) {
 			return i
 		}
 	}

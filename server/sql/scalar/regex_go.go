@@ -180,7 +180,7 @@ func (x *matcher) searchInOrder(from int) bool {
 			}
 		}
 		position += size
-		if size == 0 || best != nil && len(next) == 0 {
+		if size == 0 || (best != nil && len(next) == 0) {
 			break
 		}
 	}
@@ -200,7 +200,7 @@ func (x *matcher) extend(paths []path, p path, position int) []path {
 		x.visited[p.at] = x.step
 		x.m.Tick(8 + len(p.offsets))
 		switch i := &x.program[p.at]; {
-		case p.at == 0 || i.node != nil && i.node.op != opAssert:
+		case p.at == 0 || (i.node != nil && i.node.op != opAssert):
 			paths = append(paths, p)
 		case i.node == nil:
 			if i.save > 0 && int(i.save) < len(p.offsets) {

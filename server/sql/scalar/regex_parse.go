@@ -221,7 +221,7 @@ func (p *regexParser) branch() *regexNode {
 			continue
 		}
 		n.traits = n.traits.then(piece.traits)
-		if piece.traits&(conflicting|captures) != 0 || run != nil && run.traits.then(piece.traits)&conflicting != 0 {
+		if piece.traits&(conflicting|captures) != 0 || (run != nil && run.traits.then(piece.traits)&conflicting != 0) {
 			n.parts, run = append(n.parts, piece), nil
 			continue
 		}
@@ -283,7 +283,7 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 		if p.rest == "" {
 			failRegex("braces {} not balanced")
 		}
-		if !p.got("}") || high >= 0 && low > high {
+		if !p.got("}") || (high >= 0 && low > high) {
 			failRegex(badCount)
 		}
 	default:
@@ -302,7 +302,7 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 func (p *regexParser) count() (n int, ok bool) {
 	for p.skipSpace(); p.rest != "" && '0' <= p.rest[0] && p.rest[0] <= '9'; p.skipSpace() {
 		n, ok = 10*n+int(p.next()-'0'), true
-		if n > maxGoCount || n > maxCount && !p.goSyntax {
+		if n > maxGoCount || (n > maxCount && !p.goSyntax) {
 			failRegex(badCount)
 		}
 	}

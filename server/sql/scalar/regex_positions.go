@@ -27,7 +27,7 @@ func intArg(a []Value, i int, name string, otherwise, least int64) (int64, error
 		return otherwise, nil
 	}
 	n := a[i].Int()
-	if n < least || name == "endoption" && n > 1 {
+	if n < least || (name == "endoption" && n > 1) {
 		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid value for parameter "%s": %d`, name, n)
 	}
 	return n, nil

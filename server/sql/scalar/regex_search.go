@@ -49,7 +49,7 @@ func (re *regex) matcher(m *meter.Meter, text string) matcher {
 
 // accepts reports whether a node matches the character c.
 func (n *regexNode) accepts(m *meter.Meter, c rune) bool {
-	return n.op == opChar && n.char == c || n.op == opSet && n.set.has(m, c)
+	return (n.op == opChar && n.char == c) || (n.op == opSet && n.set.has(m, c))
 }
 
 // follow adds to x.next the threads that t becomes at a position without reading a character. It reports whether it has
@@ -82,9 +82,9 @@ func (x *matcher) follow(t thread, exit int32, position int) (done bool) {
 func (x *matcher) holds(assertion rune, position int) bool {
 	switch assertion {
 	case 'A', atLineStart:
-		return position == 0 || assertion == atLineStart && x.text[position-1] == '\n'
+		return position == 0 || (assertion == atLineStart && x.text[position-1] == '\n')
 	case 'Z', atLineEnd:
-		return position == len(x.text) || assertion == atLineEnd && x.text[position] == '\n'
+		return position == len(x.text) || (assertion == atLineEnd && x.text[position] == '\n')
 	}
 	previous, _ := utf8.DecodeLastRuneInString(x.text[:position])
 	following, _ := utf8.DecodeRuneInString(x.text[position:])
@@ -186,10 +186,10 @@ func (x *matcher) searchByThreads(from int, any bool) (start, end int) {
 			// Only an earlier start, or a longer match that the pattern prefers, can replace this match.
 			start, end = found, position
 			x.next = slices.DeleteFunc(x.next, func(t thread) bool {
-				return any || t.start > start || t.start == start && x.tree.traits&shorter != 0
+				return any || t.start > start || (t.start == start && x.tree.traits&shorter != 0)
 			})
 		}
-		if position == len(x.text) || start >= 0 && len(x.next) == 0 {
+		if position == len(x.text) || (start >= 0 && len(x.next) == 0) {
 			return start, end
 		}
 	}
@@ -282,8 +282,8 @@ func (x *matcher) lastRepetition(n *regexNode, from, to int) int {
 		count, start, end := len(starts), starts[len(starts)-1], -1
 		x.ends(atom.entry, atom.exit, start, to, func(e int) bool {
 			least, known := failed[e]
-			usable := e == to || e > start && count != n.max && !(known && (n.max < 0 || least <= count))
-			if usable && (tried < 0 || lazy && e > tried || !lazy && e < tried) {
+			usable := e == to || (e > start && count != n.max && !(known && (n.max < 0 || least <= count)))
+			if usable && (tried < 0 || (lazy && e > tried) || (!lazy && e < tried)) {
 				end = e
 			}
 			return !lazy || end < 0

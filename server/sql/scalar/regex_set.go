@@ -51,7 +51,7 @@ func (set charClass) has(c rune, all bool) bool {
 func (set charClass) test(c rune) bool {
 	switch set {
 	case classAlpha:
-		return unicode.IsLetter(c) || c >= utf8.RuneSelf && unicode.In(c, unicode.Nl, unicode.Nd, unicode.Other_Alphabetic)
+		return unicode.IsLetter(c) || (c >= utf8.RuneSelf && unicode.In(c, unicode.Nl, unicode.Nd, unicode.Other_Alphabetic))
 	case classUpper:
 		return unicode.IsUpper(c) || unicode.ToLower(c) != c
 	case classLower:
@@ -176,7 +176,7 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 		return p.escape(set)
 	}
 	c = p.next()
-	if c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || p.goSyntax && !goElement.MatchString(p.rest) {
+	if c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || (p.goSyntax && !goElement.MatchString(p.rest)) {
 		return c, true
 	}
 	kind := p.next()
@@ -238,7 +238,7 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 		return p.code(16, 1, 255), true
 	case classDigit.test(c):
 		digits := len(start) - len(strings.TrimLeft(start, "0123456789"))
-		if n, err := strconv.Atoi(start[:digits]); c != '0' && (digits == 1 || err == nil && n <= p.groups) {
+		if n, err := strconv.Atoi(start[:digits]); c != '0' && (digits == 1 || (err == nil && n <= p.groups)) {
 			meter.Throw(unsupportedRegex("a back reference"))
 		}
 		p.rest = start

@@ -82,7 +82,7 @@ func (x *matcher) endsByTable(entry, exit int32, position, limit int, yield func
 				states |= reach[program[at].next]
 			}
 		}
-		if states&done != 0 && !yield(position) || position >= limit {
+		if (states&done != 0 && !yield(position)) || position >= limit {
 			return
 		}
 		accepting := states &^ done

@@ -152,7 +152,7 @@ func checkRegex(t *testing.T, pattern, text string) {
 	}
 	if other, err := regexp.Compile("(?s)" + pattern); err == nil && sharedSyntax.MatchString(pattern) {
 		other.Longest()
-		if want := other.FindStringIndex(text); (want == nil) != (got == nil) || want != nil && !slices.Equal(got[0][:2], want) {
+		if want := other.FindStringIndex(text); (want == nil) != (got == nil) || (want != nil && !slices.Equal(got[0][:2], want)) {
 			t.Fatalf("%q in %q: got %v, but package regexp finds %v", pattern, text, got, want)
 		}
 	}

@@ -89,7 +89,7 @@ func sizeBytes(a []Value) (Value, error) {
 	}
 	unit := strings.TrimSpace(s[i:])
 	for _, u := range sizeUnits {
-		if unit == "" && u.bits == 0 || strings.EqualFold(unit, u.name) || u.bits == 0 && strings.EqualFold(unit, "b") {
+		if (unit == "" && u.bits == 0) || strings.EqualFold(unit, u.name) || (u.bits == 0 && strings.EqualFold(unit, "b")) {
 			n.Mul(n, new(big.Rat).SetInt(new(big.Int).Lsh(big.NewInt(1), u.bits)))
 			whole := new(big.Int).Quo(n.Num(), n.Denom())
 			if !whole.IsInt64() {

@@ -45,7 +45,7 @@ func (v *Variance) Add(typ pgtypes.OID, x Value) {
 // Result returns the sample or population variance, or the standard deviation if root is set. It returns NULL if
 // there are too few values.
 func (v *Variance) Result(sample, root bool) (Value, error) {
-	if v.n == 0 || sample && v.n == 1 {
+	if v.n == 0 || (sample && v.n == 1) {
 		return Value{}, nil
 	}
 	if v.odd {
@@ -121,7 +121,7 @@ func (m *Moments) checkOverflow(was *Moments, x, y float64) error {
 	inf := func(v float64) bool { return math.IsInf(v, 0) }
 	badX, badY := inf(m.X) || inf(m.XX), inf(m.Y) || inf(m.YY)
 	givenX, givenY := inf(was.X) || inf(x), inf(was.Y) || inf(y)
-	if badX && !givenX || badY && !givenY || inf(m.XY) && !givenX && !givenY {
+	if (badX && !givenX) || (badY && !givenY) || (inf(m.XY) && !givenX && !givenY) {
 		return overflow
 	}
 	for _, sum := range []*float64{&m.XX, &m.YY, &m.XY} {

@@ -422,7 +422,7 @@ func QuoteIdent(m *meter.Meter, s string) string {
 		return parser.QuoteIdent(s)
 	}
 	for chunk := range m.Chunks(s) {
-		if s[0] >= '0' && s[0] <= '9' || strings.Trim(chunk, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
+		if (s[0] >= '0' && s[0] <= '9') || strings.Trim(chunk, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
 			return m.Join(`"`, m.Map(s, func(chunk string) string { return strings.ReplaceAll(chunk, `"`, `""`) }), `"`)
 		}
 	}

@@ -158,13 +158,13 @@ func (r *timeReader) skipSpaces() (n int) {
 	return n
 }
 
-func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
+func isSpace(c byte) bool { return c == ' ' || (c >= '\t' && c <= '\r') }
 
 // isSeparator reports whether c can separate fields.
 func isSeparator(c byte) bool { return c > ' ' && c < 0x7f && !isAlphanumeric(c) }
 
 func isAlphanumeric(c byte) bool {
-	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+	return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
 }
 
 // node parses the input for one part of the format.

@@ -149,7 +149,7 @@ func (r *timeReader) setDay(c *calendar) error {
 	if r.month != 0 {
 		c.month, c.hasMonth = r.month, true
 	}
-	if yearday == 0 || c.month > 1 && c.day > 1 {
+	if yearday == 0 || (c.month > 1 && c.day > 1) {
 		return nil
 	}
 	if c.year == 0 && r.bc == 0 {

@@ -86,8 +86,8 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 // hasTriggers reports whether a table has a user-defined or an internal trigger.
 func hasTriggers(db *engine.Database, t *engine.Table) bool {
 	has := len(t.Triggers) > 0 || slices.ContainsFunc(t.Constraints, func(c engine.Constraint) bool {
-		return c.Kind == engine.ConstraintForeign && !c.NotEnforced ||
-			c.Deferrable && (c.Kind == engine.ConstraintPrimary || c.Kind == engine.ConstraintUnique)
+		return (c.Kind == engine.ConstraintForeign && !c.NotEnforced) ||
+			(c.Deferrable && (c.Kind == engine.ConstraintPrimary || c.Kind == engine.ConstraintUnique))
 	})
 	if !has {
 		db.Referencing(t.OID, func(child *engine.Table) bool {

@@ -84,7 +84,7 @@ func decodeColumns(text string, types []pgtypes.OID, used []bool, row []pgtypes.
 			return err
 		}
 		text = rest
-		if null || types[i] == 0 || used != nil && !used[i] {
+		if null || types[i] == 0 || (used != nil && !used[i]) {
 			row[i] = pgtypes.Null()
 			continue
 		}

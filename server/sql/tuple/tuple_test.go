@@ -55,7 +55,7 @@ func TestRoundTrip(t *testing.T) {
 			t.Fatalf("%.60q: %v", texts, err)
 		}
 		for i, typ := range types {
-			if typ != 0 && (row[i].IsNull() != back[i].IsNull() || !row[i].IsNull() && pgtypes.TextOf(typ, row[i]) != pgtypes.TextOf(typ, back[i])) {
+			if typ != 0 && (row[i].IsNull() != back[i].IsNull() || (!row[i].IsNull() && pgtypes.TextOf(typ, row[i]) != pgtypes.TextOf(typ, back[i]))) {
 				t.Errorf("%.60q: column %d is %.60q", texts, i, pgtypes.TextOf(typ, back[i]))
 			}
 		}

@@ -184,7 +184,7 @@ func (r *run) count(kind string, err error) (open bool) {
 	case answered && e.code == "53200":
 		r.result.Rejected++
 	}
-	return err == nil || answered && e.severity != "FATAL"
+	return err == nil || (answered && e.severity != "FATAL")
 }
 
 func (r *run) unexpected(kind string, err error) {

@@ -46,7 +46,7 @@ func TestRangeSkipsPortsInUse(t *testing.T) {
 	for range blockSize / n { // One range would reach into the next block.
 		first, err := ReserveRange(n)
 		must.OK(t, err)
-		if first <= port+1 && port+1 < first+n || first%blockSize == 0 || first%blockSize+n > blockSize {
+		if (first <= port+1 && port+1 < first+n) || first%blockSize == 0 || first%blockSize+n > blockSize {
 			t.Errorf("got %d ports from %d, while %d is in use", n, first, port+1)
 		}
 	}

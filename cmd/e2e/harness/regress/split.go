@@ -134,7 +134,7 @@ func (s *splitter) quoted(quote byte) int {
 }
 
 func isWord(c byte) bool {
-	return c == '_' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
+	return c == '_' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')
 }
 
 // until returns the offset just past the first occurrence of mark at or after the offset from.

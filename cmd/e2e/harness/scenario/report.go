@@ -45,7 +45,7 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 // refused reports whether a statement failed with 0A000 (feature_not_supported).
 func refused(out []string) bool {
 	return slices.ContainsFunc(out, func(l string) bool {
-		return strings.HasPrefix(l, "ERROR: 0A000: ") || strings.HasPrefix(l, "ErrorResponse ") && strings.Contains(l, `"Code":"0A000"`)
+		return strings.HasPrefix(l, "ERROR: 0A000: ") || (strings.HasPrefix(l, "ErrorResponse ") && strings.Contains(l, `"Code":"0A000"`))
 	})
 }
 
@@ -73,7 +73,7 @@ func Diff(want, got []string) []string {
 		case i < n && j < m && want[i] == got[j]:
 			out = append(out, "  "+want[i])
 			i, j = i+1, j+1
-		case j >= m || i < n && lcs[i+1][j] >= lcs[i][j+1]:
+		case j >= m || (i < n && lcs[i+1][j] >= lcs[i][j+1]):
 			out = append(out, "- "+want[i])
 			i++
 		default:

@@ -179,7 +179,7 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 	slices.SortFunc(order, urgent)
 	var list []Sequence
 	for i, s := range order {
-		if i < SequencesMax || s.PerSecond > 0 && slices.Contains(busy, s) || slices.Contains(large, s) {
+		if i < SequencesMax || (s.PerSecond > 0 && slices.Contains(busy, s)) || slices.Contains(large, s) {
 			list = append(list, *s)
 		}
 	}

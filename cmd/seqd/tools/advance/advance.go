@@ -194,7 +194,7 @@ func (r *run) phase(ctx context.Context, verb string, step func(job, context.Con
 func (r *run) check(j job, ctx context.Context) error {
 	err := j.read(ctx)
 	result := j.result()
-	if result.sequence == nil || err == nil && result.Status != Ahead {
+	if result.sequence == nil || (err == nil && result.Status != Ahead) {
 		return err
 	}
 

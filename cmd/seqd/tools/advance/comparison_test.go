@@ -98,7 +98,7 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 		}
 		for run := range 4 {
 			loads, _, err := restored.plan(documents, false)
-			if err != nil || run == 3 && loads != nil {
+			if err != nil || (run == 3 && loads != nil) {
 				t.Fatalf("seed %d, run %d: %v, %v", seed, run, loads, err)
 			}
 			if run < 2 {
@@ -112,7 +112,7 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 		for _, d := range documents {
 			number := restored.nextval(d.Request)
 			step := (number - live.params.Start) / live.params.Increment
-			if d.Numbered && number != d.Number || steps[step] || step >= int64(len(documents)) {
+			if (d.Numbered && number != d.Number) || steps[step] || step >= int64(len(documents)) {
 				t.Fatalf("seed %d: %+v receives %d, in %+v", seed, d, number, documents)
 			}
 			steps[step] = true

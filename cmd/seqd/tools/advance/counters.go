@@ -116,7 +116,7 @@ func (c *comparison) endKey(isLast bool) error {
 	}
 
 	// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
-	if c.gapless && (c.Count > 1 || !isLast) || c.exists && !c.counted {
+	if (c.gapless && (c.Count > 1 || !isLast)) || (c.exists && !c.counted) {
 		c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key there yourself", *c.generated).Error())
 		return nil
 	}

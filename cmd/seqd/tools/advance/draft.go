@@ -56,7 +56,7 @@ func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings 
 	err = r.eachDatabase(ctx, home, func(t *target) error {
 		for _, d := range t.sequences {
 			at, err := d.position(ctx)
-			b.WriteString(draftEntry(f, d, at.IsCalled || err != nil && d.keys > 0))
+			b.WriteString(draftEntry(f, d, at.IsCalled || (err != nil && d.keys > 0)))
 		}
 		return nil
 	})
@@ -84,7 +84,7 @@ func draftEntry(f *File, d *definition, called bool) string {
 	}
 	if d.keys > 0 && called {
 		queries += "\n    queries-without-key: # Write none if the application always passes a key."
-	} else if d.keys > 0 || d.retain != "" && !called {
+	} else if d.keys > 0 || (d.retain != "" && !called) {
 		queries += "\n    queries-without-key: none"
 	}
 	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", scalar(f.spell(d.objectName)), cmp.Or(d.values, "plain"), keys, queries)

@@ -57,7 +57,7 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 func (j *keysJob) isRestored() bool {
 	d := j.sequence
 	byRestore := d.suspension.cause == "held" || d.suspension.cause == "lost_allocations"
-	return d.isSuspended() && (d.keys > 0 || byRestore && j.before.IsCalled)
+	return d.isSuspended() && (d.keys > 0 || (byRestore && j.before.IsCalled))
 }
 
 func (j *keysJob) read(ctx context.Context) (err error) {
@@ -71,7 +71,7 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	}
 
 	c.load, c.listAll, c.gapless = j.changes.add, j.run.DryRun, j.entry.keys == gaplessKeys
-	hasForgotten := j.isRestored() || c.gapless && j.run.Gaps == FillGaps
+	hasForgotten := j.isRestored() || (c.gapless && j.run.Gaps == FillGaps)
 	if c.gapless {
 		c.gaps = j.run.Gaps
 	}

@@ -167,7 +167,7 @@ func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record
 	var batch []record
 	for {
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.done })
-		if len(batch) == batchSize || len(cursors) == 0 && len(batch) > 0 {
+		if len(batch) == batchSize || (len(cursors) == 0 && len(batch) > 0) {
 			if err := visit(batch); err != nil {
 				return err
 			}

@@ -191,7 +191,7 @@ func (j *ordinaryJob) looksUsed() bool {
 	d := j.sequence
 	used := sequence.Skipped(d.Params, sequence.State{LastValue: d.Start}, j.before)
 
-	if d.isSuspended() && used <= unusedSkips[0] || slices.Contains(unusedSkips, used) || slices.Contains(unusedSkips, used-j.run.Margin) {
+	if (d.isSuspended() && used <= unusedSkips[0]) || slices.Contains(unusedSkips, used) || slices.Contains(unusedSkips, used-j.run.Margin) {
 		return false
 	}
 	return j.before.IsCalled && d.values != "time"

@@ -138,7 +138,7 @@ func (t *tracer) traceScan(n *planNode, expression string) {
 			continue
 		}
 		if n.Relation == "" {
-			t.lost = t.lost || n.Schema != "" && n.Schema != "pg_catalog" // It is the result of a user's function.
+			t.lost = t.lost || (n.Schema != "" && n.Schema != "pg_catalog") // It is the result of a user's function.
 			for _, subquery := range subqueries {
 				t.traceSubquery(subquery, ref.column)
 			}
@@ -165,7 +165,7 @@ func (t *tracer) traceSubquery(n *planNode, column string) {
 	if named == nil && len(used) == 1 {
 		named = used
 	}
-	t.lost = t.lost || named == nil && used != nil
+	t.lost = t.lost || (named == nil && used != nil)
 	for _, i := range named {
 		t.trace(n, i)
 	}

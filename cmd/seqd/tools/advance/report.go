@@ -120,7 +120,7 @@ func (r *Report) warnAbout(label, format string, args ...any) {
 
 // Found reports whether a check has found seqd behind, or resuming has left a sequence suspended.
 func (r *Report) Found() bool {
-	return len(r.Suspended) > 0 || r.check && slices.ContainsFunc(r.Results, (*Result).isBehind)
+	return len(r.Suspended) > 0 || (r.check && slices.ContainsFunc(r.Results, (*Result).isBehind))
 }
 
 // Complete reports whether the run has done everything that was asked.
@@ -182,7 +182,7 @@ func (r *Report) assignments(result *Result) (lines []string) {
 	switch {
 	case r.DryRun && r.read:
 		verb = "would be"
-	case !r.changing || result.Status == Ahead && !result.failed():
+	case !r.changing || (result.Status == Ahead && !result.failed()):
 		return nil
 	}
 

@@ -120,7 +120,7 @@ func (f *Finding) addRemainingFault(a acceptance, extended bool) {
 	}
 
 	limit, _ := s.Capacity()
-	isRaised := extended && f.Kind != Ends || len(f.exclusive) > 0
+	isRaised := (extended && f.Kind != Ends) || len(f.exclusive) > 0
 	if !isRaised && imminent(s, s.Left(limit)) {
 		f.Text += fmt.Sprintf(". %s, because the last usable value is %d", stillFails, limit)
 	}

@@ -32,7 +32,7 @@ func mayBePooled(c pginspect.Conflict) bool {
 // if there is one, does not announce.
 func threatensPool(c pginspect.Conflict) bool {
 	s := c.Sequence
-	return mayBePooled(c) && (!c.Collides || callsUntil(s, c.First) > nearCalls && sequence.Distance(c.Nearest, c.First) >= step(s))
+	return mayBePooled(c) && (!c.Collides || (callsUntil(s, c.First) > nearCalls && sequence.Distance(c.Nearest, c.First) >= step(s)))
 }
 
 // coverPools moves the end of b past the given value, which is the last one before a large gap. An import leaves a few

@@ -105,7 +105,7 @@ func (m *member) suffices(reserved span, after int64) bool {
 		return false
 	}
 	room := distance(max(reserved.first-1, after), reserved.last)
-	return room >= widthOf(m.s, m.size)/2 || reserved.last == m.limit && room/2 >= stride(m.s)
+	return room >= widthOf(m.s, m.size)/2 || (reserved.last == m.limit && room/2 >= stride(m.s))
 }
 
 // databaseError is an error from one of the databases of a job.

@@ -46,7 +46,7 @@ func linkNames(members []*member, src *sourceState) (links []link) {
 				if !managed && !l.column && src.counters[l.into] == nil {
 					l.from, l.into = l.into, l.from
 				}
-				if l.from == l.into || !l.column && !l.possible(members, src) {
+				if l.from == l.into || (!l.column && !l.possible(members, src)) {
 					continue
 				}
 				src.merge(l)
@@ -158,7 +158,7 @@ func (g *group) duplicates(m *member) (found []string) {
 		}
 	}
 	for _, other := range g.members {
-		if other.db == m.db || !m.sharesName(other) && other.key != m.key || other.direction() != m.direction() {
+		if other.db == m.db || (!m.sharesName(other) && other.key != m.key) || other.direction() != m.direction() {
 			continue
 		}
 		theirs := used(other)
@@ -184,7 +184,7 @@ func (g *group) duplicates(m *member) (found []string) {
 func (g *group) blocksElsewhere(m *member) (found []span) {
 	for _, r := range g.records {
 		known := slices.ContainsFunc(g.members, func(other *member) bool {
-			return r.belongsTo(other.db) || other.s.Note != nil && other.s.Note.Block == r.block
+			return r.belongsTo(other.db) || (other.s.Note != nil && other.s.Note.Block == r.block)
 		})
 		if both := used(m).intersect(g.direction.span(r.block)); m.s.Note == nil && !known && !both.empty() {
 			found = append(found, both)

@@ -72,7 +72,7 @@ func (m *member) findOverlap() *overlap {
 			if !both.empty() {
 				o = describe("the bounds of the first were altered", other, both)
 			}
-		case n.Server == other.db.server || !both.empty() && !m.ownsBlock() && (n.Server != "" || m.sharesName(other)):
+		case n.Server == other.db.server || (!both.empty() && !m.ownsBlock() && (n.Server != "" || m.sharesName(other))):
 			o = describe("one is a copy of the other", other, own)
 			o.unused = position(m.s) < g.direction.convert(m.s.Start)
 		case !both.empty() && m.ownsBlock() && other.ownsBlock():
@@ -103,7 +103,7 @@ func (m *member) findOverlap() *overlap {
 func (m *member) isUsedCopy() bool {
 	_, then, noted := strings.Cut(m.s.Note.Server, "/")
 	_, now, _ := strings.Cut(m.db.server, "/")
-	return position(m.s) >= m.direction().convert(m.s.Start) && (m.overlap != nil || noted && then != now)
+	return position(m.s) >= m.direction().convert(m.s.Start) && (m.overlap != nil || (noted && then != now))
 }
 
 // conflict returns the values that m can return in future, and that the managed sequence "other" can return or has

@@ -116,13 +116,13 @@ func (o *Options) selects(m *member) bool {
 // extended instead of replaced.
 func (m *member) extendable() bool {
 	last := bounds(m.s).last
-	return m.group.reached == last || !m.reserved.empty() && m.reserved.first-1 == last
+	return m.group.reached == last || (!m.reserved.empty() && m.reserved.first-1 == last)
 }
 
 // runningOut reports whether the sequence should get more values now. A block that can be extended gets them when
 // half of m.size is left. Any other block is replaced when a fifth is left, because its remaining values are lost.
 func (m *member) runningOut() bool {
-	return m.left() < m.size/5 || m.extendable() && m.left() < m.size/2
+	return m.left() < m.size/5 || (m.extendable() && m.left() < m.size/2)
 }
 
 // urgent reports whether inserts will soon fail unless the sequence gets more values.
@@ -237,7 +237,7 @@ var errHeldBack = errors.New("this sequence was not changed, because a check fai
 // caller sets "failed".
 func holdBackFirstRun(members []*member, failed bool) {
 	for _, m := range members {
-		failed = failed || !m.db.fed && m.problem != nil
+		failed = failed || (!m.db.fed && m.problem != nil)
 	}
 	for _, m := range members {
 		if failed && !m.db.fed && m.need == needFirst && m.passed() {

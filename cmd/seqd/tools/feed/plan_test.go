@@ -236,7 +236,7 @@ func TestReservedBlock(t *testing.T) {
 		src := newSourceState()
 		src.add(record{counter: "public.s", holder: "a/1", block: c.recorded})
 		m := planned(src, nil, one(fed(serial(1, "s", 1), "a", 1, 20_000)))[0]
-		if got := m.suffices(m.reserved, 1); got != c.want || got && m.reserved.first <= 20_000 {
+		if got := m.suffices(m.reserved, 1); got != c.want || (got && m.reserved.first <= 20_000) {
 			t.Errorf("%v: the reserved block is %v, and suffices returns %t", c.recorded, m.reserved, got)
 		}
 	}

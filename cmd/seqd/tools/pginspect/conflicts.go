@@ -96,7 +96,7 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 			continue
 		}
 		for _, column := range s.Columns {
-			if !column.HoldsValues() || !column.Formula.Plain() && !column.Table.Unique(column.Number) && !db.SearchNonUnique {
+			if !column.HoldsValues() || (!column.Formula.Plain() && !column.Table.Unique(column.Number) && !db.SearchNonUnique) {
 				continue // A non-unique column can contain values that look like results of its default but are not.
 			}
 			c := &check{Conflict: Conflict{Sequence: s, Column: column}}
@@ -197,7 +197,7 @@ const (
 // A pooled allocator uses all offsets. Interleaved sites use only one offset each. A small sample in which all
 // offsets differ could be either. It counts as pooled only if the column has a collision anyway.
 func LooksPooled(step uint64, values, offsets int64, collides bool) bool {
-	return step >= minPool && (uint64(offsets) > min(step/2, maxSites) || collides && values > 1 && offsets == values)
+	return step >= minPool && (uint64(offsets) > min(step/2, maxSites) || (collides && values > 1 && offsets == values))
 }
 
 // confirm removes false conflicts, and sets Collides and Last in the remaining checks. A row that was inserted

@@ -81,7 +81,7 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 			}
 			all = append(all, c)
 			for _, r := range c.Table.relation.family() {
-				if key := (columnKey{r.oid, c.Name}); r == c.Table.relation || r.partition && !r.foreign {
+				if key := (columnKey{r.oid, c.Name}); r == c.Table.relation || (r.partition && !r.foreign) {
 					columns[key] = append(columns[key], c)
 				}
 			}

@@ -98,7 +98,7 @@ type part struct {
 // setType records that p is a number of type t, which limits the sequence values if t is narrower than bigint.
 func (p *part) setType(t Type) {
 	p.numberType = t
-	if !p.hasNextval || p.Factor <= 0 || p.Prefix+p.Suffix != "" || t != SmallInt && t != Integer {
+	if !p.hasNextval || p.Factor <= 0 || p.Prefix+p.Suffix != "" || (t != SmallInt && t != Integer) {
 		return
 	}
 	lowest, highest := p.valueRange(t.Bounds())
@@ -164,7 +164,7 @@ func constant(c *parser.Const) *part {
 // a number.
 func cast(p *part, to parser.TypeName) *part {
 	if p == nil || len(to.Typmods) > 0 || to.ArrayDims > 0 || len(to.Names) > 2 ||
-		len(to.Names) == 2 && to.Names[0] != "pg_catalog" {
+		(len(to.Names) == 2 && to.Names[0] != "pg_catalog") {
 		return nil
 	}
 	switch name := to.Names[len(to.Names)-1]; name {
@@ -262,7 +262,7 @@ func calculated(op string, left, right *part) *part {
 // This function analyzes a function call in a column default. It treats an unqualified name as belonging to
 // pg_catalog, because with an empty search_path pg_get_expr qualifies all other functions.
 func called(f *parser.FuncCall) *part {
-	if len(f.Name) == 2 && f.Name[0] != "pg_catalog" || len(f.Name) > 2 ||
+	if (len(f.Name) == 2 && f.Name[0] != "pg_catalog") || len(f.Name) > 2 ||
 		f.Over != nil || f.Distinct || f.Variadic || f.OrderBy != nil || f.Filter != nil {
 		return nil
 	}

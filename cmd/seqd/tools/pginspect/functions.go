@@ -75,7 +75,7 @@ func (all functions) calledBy(code string) (called []*function) {
 
 func (all functions) named(text string) []*function {
 	name, err := parser.ParseNameList(text)
-	if err != nil || len(name) == 0 || len(name) == 1 && name[0] == "nextval" {
+	if err != nil || len(name) == 0 || (len(name) == 1 && name[0] == "nextval") {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all[name[len(name)-1]]), func(f *function) bool { return len(name) > 1 && f.schema != name[0] })

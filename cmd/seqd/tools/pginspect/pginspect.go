@@ -284,7 +284,7 @@ func (s *Sequence) Next() (int64, bool) {
 	switch {
 	case !s.Called:
 		return s.Last, true
-	case s.Ascending() && s.Last <= s.Max-s.Increment || !s.Ascending() && s.Last >= s.Min-s.Increment:
+	case (s.Ascending() && s.Last <= s.Max-s.Increment) || (!s.Ascending() && s.Last >= s.Min-s.Increment):
 		return s.Last + s.Increment, true
 	case !s.Cycle:
 		return 0, false

@@ -245,7 +245,7 @@ func (db *Database) searchSpans(ctx context.Context, conn *pgclient.Conn, spans 
 		searches = append(searches, c.searches(c.Sequence.Last, false, last)...)
 	}
 	err := runSearches(ctx, conn, searches, func(s *search, value int64) {
-		if p := spanOf[s.check.Sequence]; p.found == nil || value != p.found.Value && p.sequence.Later(value, p.found.Value) == last {
+		if p := spanOf[s.check.Sequence]; p.found == nil || (value != p.found.Value && p.sequence.Later(value, p.found.Value) == last) {
 			p.found = &Row{value, s.check.Column}
 		}
 	})

@@ -77,7 +77,7 @@ func (s *Sequence) Ceiling() int64 {
 	var widest *Column
 	limit := s.Limit(nil)
 	for _, c := range s.Columns {
-		if c.Untrusted || !c.HoldsValues() && !c.UsesSequence() {
+		if c.Untrusted || (!c.HoldsValues() && !c.UsesSequence()) {
 			continue
 		}
 		if widest == nil || s.Later(s.Limit(c), s.Limit(widest)) {
@@ -199,7 +199,7 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 		for _, p := range columns {
 			c := p.columns[0]
 			idle := p.complete && c.WhyNotSearchable() == "" && (p.found == nil || sequence.Distance(p.found.Value, s.Last) > s.MaxGap(DefaultMaxGap))
-			c.Retired = c.Retired || idle && s.outgrows(c, ceiling) && slices.ContainsFunc(columns, p.replacedBy)
+			c.Retired = c.Retired || (idle && s.outgrows(c, ceiling) && slices.ContainsFunc(columns, p.replacedBy))
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 	locks, readable, foreign := 0, true, false
 	for _, r := range family {
 		locks, foreign = locks+1+r.indexes, foreign || r.foreign
-		if !r.stored || r.measured && r.bytes == 0 {
+		if !r.stored || (r.measured && r.bytes == 0) {
 			continue
 		}
 		if c.needsScan(r) {

@@ -51,7 +51,7 @@ func Rename(sql string, renamed map[string]string) Text {
 		case previous == "::" && t == "double": // double precision
 		case previous == "::" || previous == "COLLATE":
 			t = "pg_catalog." + identifier(name)
-		case followsName || typeWords[previous] || previous == ")" || previous == "(" && at(i-2) == "EXTRACT" || next == "=" || at(i+2) == "=>":
+		case followsName || typeWords[previous] || previous == ")" || (previous == "(" && at(i-2) == "EXTRACT") || next == "=" || at(i+2) == "=>":
 			t = identifier(name) // part of a type, an operator class, a field of a date, an option or a parameter
 		case next == "(":
 			t = "pg_catalog." + identifier(name)

@@ -110,7 +110,7 @@ func isPrintable(text string) bool {
 // unprintable reports whether r is a control character, a line or paragraph separator, or a character that changes
 // the direction of text. All of these have four hexadecimal digits.
 func unprintable(r rune) bool {
-	return unicode.IsControl(r) || r >= utf8.RuneSelf && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+	return unicode.IsControl(r) || (r >= utf8.RuneSelf && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control))
 }
 
 var (

@@ -24,7 +24,7 @@ func (p *pair) takesOver() bool { return p.source != nil && !p.supplies }
 // ignoresFar reports whether the IDs after a gap are only worth a note. Unless a sequence of the database fills their
 // column directly, even an ID that looks like a placeholder may come from the target.
 func (p *pair) ignoresFar(r pginspect.Rows) bool {
-	return p.target.Cycle || r.Placeholder && !p.supplies && (r.Far.Column.Identity || r.Far.Column.Default != "")
+	return p.target.Cycle || (r.Placeholder && !p.supplies && (r.Far.Column.Identity || r.Far.Column.Default != ""))
 }
 
 // replaces reports whether the target takes the place of the source, so that it must continue the source's series.
@@ -41,7 +41,7 @@ func isKey(c *pginspect.Column) bool { return c.Table.Key(c.Number) }
 // cycles reports whether the positions and the IDs in tables have no order, because either sequence may have wrapped
 // around without harm.
 func (p *pair) cycles() bool {
-	return (p.target.Cycle || p.source != nil && p.source.Cycle) && !slices.ContainsFunc(p.target.Columns, isKey)
+	return (p.target.Cycle || (p.source != nil && p.source.Cycle)) && !slices.ContainsFunc(p.target.Columns, isKey)
 }
 
 // offsetFrom returns the distance from "from" to the next point that is a multiple of step away from anchor.
@@ -70,7 +70,7 @@ func (p *pair) base() point {
 	if !isUnused(t) && !repaired {
 		return next(t)
 	}
-	if !repaired && next(s) < next(t) && (t.Start == s.Start || s.Negative() && !p.hasOwnStart()) && next(s) >= p.firstPoint() {
+	if !repaired && next(s) < next(t) && (t.Start == s.Start || (s.Negative() && !p.hasOwnStart())) && next(s) >= p.firstPoint() {
 		return next(s)
 	}
 	if t.Start == s.Start {
@@ -97,7 +97,7 @@ func (p *pair) leavesSeries() bool {
 		return false
 	}
 	s := p.source
-	return step(p.target)%step(s) != 0 || p.base() != end && offsetFrom(p.base(), pointOf(s, s.Last), step(s)) != 0
+	return step(p.target)%step(s) != 0 || (p.base() != end && offsetFrom(p.base(), pointOf(s, s.Last), step(s)) != 0)
 }
 
 // checkDefinitions sets failure if the target cannot continue the source's series.
@@ -238,7 +238,7 @@ func (p *pair) position(goal point) (last int64, called bool) {
 		return goal.value(t), true
 	}
 	previous := goal.minus(step(t))
-	if goal > pointOf(t, t.Limit(nil)) || s != nil && s.Called && previous == pointOf(s, s.Last) && previous >= p.firstPoint() {
+	if goal > pointOf(t, t.Limit(nil)) || (s != nil && s.Called && previous == pointOf(s, s.Last) && previous >= p.firstPoint()) {
 		return previous.value(t), true
 	}
 	return goal.value(t), false

@@ -42,8 +42,8 @@ func (db *database) checkNotEmpty() error {
 // supplies reports whether the target has generated the IDs in the columns of s, a sequence of the source. Without a
 // hold, only the restored node knows of a restore. On other nodes, the sign is that s does nothing but name a column.
 func supplies(source, target *database, s *pginspect.Sequence) bool {
-	return target.restored || target.isSeqd && !source.isSeqd && isUnused(s) && hasIDColumn(s) &&
-		!slices.ContainsFunc(s.Columns, (*pginspect.Column).UsesSequence)
+	return target.restored || (target.isSeqd && !source.isSeqd && isUnused(s) && hasIDColumn(s) &&
+		!slices.ContainsFunc(s.Columns, (*pginspect.Column).UsesSequence))
 }
 
 // checkExcept returns an error if a wildcard leaves no sequence of a restored target selected. Other steps may cover
@@ -64,7 +64,7 @@ func checkExcept(target *database, selected int, except pginspect.Patterns) erro
 // On a node that knows of no restore (see supplies), the result is true for any sequence that seems
 // to supply IDs to PostgreSQL, unless other sequences show that this is a migration.
 func needsEvidence(source, target *database, t *pginspect.Sequence) bool {
-	return target.restored || target.isSeqd && !source.isSeqd && !target.continues && !hasIDColumn(t)
+	return target.restored || (target.isSeqd && !source.isSeqd && !target.continues && !hasIDColumn(t))
 }
 
 func hasIDColumn(s *pginspect.Sequence) bool {

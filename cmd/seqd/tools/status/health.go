@@ -220,7 +220,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		case problem == "":
 		case n.ID == v.Contacted && reason != "" && strings.HasSuffix(problem, reason): // Reported above.
 		case blocked != "" && n.Lag != nil && !n.DiskFull && lacksLeader(v.healthOf(n)):
-		case !serves && (n.ID == v.Contacted || n.ID == v.Leader && n.DiskFull):
+		case !serves && (n.ID == v.Contacted || (n.ID == v.Leader && n.DiskFull)):
 			h.add(symptom, "node %s %s", v.name(n.ID), problem)
 		default:
 			h.add(Degraded, "node %s %s", v.name(n.ID), problem)

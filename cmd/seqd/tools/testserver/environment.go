@@ -153,7 +153,7 @@ func (s sources) mayKeepServer() bool {
 		prefix, _ := v.part()
 		ownDatabase := func(other variable) bool { return hasPrefix(prefix)(other) && other.namesDatabase() }
 		leavesDatabase := !slices.ContainsFunc(s.dotenv, ownDatabase) || slices.ContainsFunc(s.inherited, onlyInherited)
-		if is("PORT")(v) && leavesDatabase || v.name == "PGSERVICE" || slices.ContainsFunc(v.databases(), isBorrowed) {
+		if (is("PORT")(v) && leavesDatabase) || v.name == "PGSERVICE" || slices.ContainsFunc(v.databases(), isBorrowed) {
 			return true
 		}
 	}

@@ -64,7 +64,7 @@ func (l *Log) checkpointIf(needed bool) error {
 		return err
 	}
 	// The header may be only one generation ahead of the body, so a checkpoint that may have written it must finish first.
-	if c := l.checkpoint; c != nil && (c.step == storeGeneration || c.step == writeHeader && l.sealed) {
+	if c := l.checkpoint; c != nil && (c.step == storeGeneration || (c.step == writeHeader && l.sealed)) {
 		if err := l.finish(); err != nil || !c.header.continues() {
 			return err
 		}
@@ -145,7 +145,7 @@ func (l *Log) runStep(c *checkpoint) error {
 // collect records and returns the result of a step in the background. Unless wait is true, it ignores a running step.
 func (l *Log) collect(wait bool) error {
 	c := l.checkpoint
-	if c == nil || c.result == nil || !wait && !c.ended.Load() {
+	if c == nil || c.result == nil || (!wait && !c.ended.Load()) {
 		return nil
 	}
 	err := c.result()

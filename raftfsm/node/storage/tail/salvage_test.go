@@ -34,7 +34,7 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 				s, complete, err := salvage(d, file, small)
 				must.OK(t, err)
 				got, least := readAll(t, s), len(d.entries)
-				if complete || !l.divided && at >= l.end*BlockSize {
+				if complete || (!l.divided && at >= l.end*BlockSize) {
 					least = len(want)
 				}
 				if len(got) < least || len(got) > len(want) || !sameEntries(got, want[:len(got)]) {

@@ -203,7 +203,7 @@ func TestKnownGains(t *testing.T) {
 				t.Logf("throughputs %.2f, %s: choices %v, %d too slow", s.truth, machine.name, choices, tooSlow)
 				// Between the thresholds and close to them, the answer may vary or take more rounds.
 				clear := gain <= 0.1 || gain >= 0.3
-				if 20*tooSlow >= runs || clear && float64(same) < machine.answers*float64(runs) {
+				if 20*tooSlow >= runs || (clear && float64(same) < machine.answers*float64(runs)) {
 					t.Errorf("throughputs %.2f, %s: choices %v, of which %d are too slow", s.truth, machine.name, choices, tooSlow)
 				}
 			}

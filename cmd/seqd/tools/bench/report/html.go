@@ -181,7 +181,7 @@ func command(args []string) string {
 	for _, a := range args {
 		quoted := a
 		if a == "" || strings.ContainsFunc(a, func(c rune) bool {
-			return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || slices.Contains([]rune("-_=.,:/@%+"), c))
+			return !((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || slices.Contains([]rune("-_=.,:/@%+"), c))
 		}) {
 			quoted = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
 		}

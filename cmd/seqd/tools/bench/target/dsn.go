@@ -52,7 +52,7 @@ func ParseDSN(text string) (DSN, error) {
 // isName reports whether a word names a server, given the rest of the argument after "=". A keyword does so only if a
 // whole connection string follows it: "replication=host=a" is a server named "replication", but "host=a" has no name.
 func isName(word, rest string) bool {
-	if word == "" || len(word) > 40 || isKeyword(word) && !isConnectionString(rest) {
+	if word == "" || len(word) > 40 || (isKeyword(word) && !isConnectionString(rest)) {
 		return false
 	}
 	return strings.IndexFunc(word, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:@?&'\"", r) }) < 0
@@ -64,7 +64,7 @@ func isKeyword(word string) bool { return conninfo.IsKeyword(word) || word == "s
 func isConnectionString(text string) bool {
 	key, _, hasValue := strings.Cut(text, "=")
 	isOnlyURL := connstring.SplitURL(text) != nil && !strings.Contains(text, " ")
-	return isOnlyURL || hasValue && isKeyword(key)
+	return isOnlyURL || (hasValue && isKeyword(key))
 }
 
 // Redacted returns a connection URL that has only the target's user, host, port and database.

@@ -62,7 +62,7 @@ func (t *Target) sharesSessions(ctx context.Context) (bool, error) {
 
 		previous, known := backends[conn]
 		backends[conn] = backend
-		if known && previous != backend || backends[t.admin] == backends[second] {
+		if (known && previous != backend) || backends[t.admin] == backends[second] {
 			return true, nil
 		}
 	}
