@@ -69,11 +69,13 @@ func (a Access) IsAdmin(member, role OID) bool {
 	if member == role {
 		return false // a role never has ADMIN OPTION on itself
 	}
+
 	admin := false
 	a.closure(member, func(m *Membership, _ *Role) bool {
 		admin = admin || (m.Role == role && m.Admin)
 		return true
 	})
+
 	return admin
 }
 
@@ -95,16 +97,19 @@ func (a Access) closure(member OID, follow func(*Membership, *Role) bool) []OID 
 		if !ok {
 			continue
 		}
+
 		a.Catalog.RolesOf(at, func(m *Membership) bool {
 			if follow(m, r) {
 				add(m.Role)
 			}
 			return true
 		})
+
 		if a.Database != nil && a.Database.Owner == at && follow(&ofDatabaseOwner, r) {
 			add(PgDatabaseOwner)
 		}
 	}
+
 	return list
 }
 
@@ -114,6 +119,7 @@ func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.P
 	if a.Superuser(role) {
 		return want
 	}
+
 	have := list.Or(kind, owner).Has(a, role, want)
 	if have == want {
 		return have
@@ -121,6 +127,7 @@ func (a Access) Has(role OID, kind acl.Kind, owner OID, list acl.ACL, want acl.P
 	if want&acl.Maintain != 0 && a.maintains(role, owner) {
 		have |= acl.Maintain
 	}
+
 	return have | want&a.Everywhere(role, kind)
 }
 
@@ -144,6 +151,7 @@ func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
 	default:
 		return acl.None
 	}
+
 	for _, r := range a.Inherited(role) {
 		switch r {
 		case PgReadAllData:
@@ -152,6 +160,7 @@ func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
 			have |= writes
 		}
 	}
+
 	return have
 }
 

@@ -22,6 +22,7 @@ func parentsOf(k Key) [2]parent {
 	case ClassDefaultACL:
 		return [2]parent{{ClassSchema, k.Second}}
 	}
+
 	return [2]parent{}
 }
 

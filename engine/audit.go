@@ -75,6 +75,7 @@ func (d *Database) AuditPages(seq OID) (pages []*SecurityLabel) {
 			pages = append(pages, l)
 		}
 	}
+
 	return pages
 }
 
@@ -106,6 +107,7 @@ func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 	if json.Unmarshal([]byte(body), &p) != nil {
 		return nil
 	}
+
 	for _, r := range p.Runs {
 		if r[0] < 0 || r[0] >= int64(len(p.Takers)) {
 			continue
@@ -113,6 +115,7 @@ func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 		runs = append(runs, AllocationRecord{Taker: p.Takers[r[0]], Fate: Fate(r[1]), Block: sequence.Block{First: r[2], Last: r[3], Increment: r[4]},
 			From: r[5], Until: r[5] + r[6]})
 	}
+
 	return runs
 }
 
@@ -129,6 +132,7 @@ func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages
 			number++
 		}
 	}
+
 	for len(runs) > 0 {
 		l := &SecurityLabel{Class: ClassRelation, OID: seq, Provider: fmt.Sprintf(pageProvider, number)}
 		var n int
@@ -136,6 +140,7 @@ func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages
 		pages, runs = append(pages, l), runs[n:]
 		number++
 	}
+
 	return pages
 }
 
@@ -149,6 +154,7 @@ func writePage(runs []AllocationRecord) (text string, n int) {
 		if size > pageSize {
 			break
 		}
+
 		taker, ok := known[r.Taker]
 		if !ok {
 			taker = int64(len(p.Takers))
@@ -156,11 +162,13 @@ func writePage(runs []AllocationRecord) (text string, n int) {
 			p.Takers = append(p.Takers, r.Taker)
 			size += 80 + len(r.Taker.Role) + len(r.Taker.Application) + len(r.Taker.Address) + len(r.Taker.Node)
 		}
+
 		p.Runs = append(p.Runs, [7]int64{taker, int64(r.Fate), r.Block.First, r.Block.Last, r.Block.Increment, r.From, r.Until - r.From})
 		h.Least, h.Most = min(h.Least, r.Block.First, r.Block.Last), max(h.Most, r.Block.First, r.Block.Last)
 		h.From, h.Until = min(h.From, r.From), max(h.Until, r.Until)
 		size += 50
 	}
+
 	body, _ := json.Marshal(&p) // marshaling strings and integers cannot fail
 	return fmt.Sprintf(headFormat, h.Least, h.Most, h.From, h.Until) + string(body), len(p.Runs)
 }
@@ -178,6 +186,7 @@ func MergeRecords(runs []AllocationRecord) []AllocationRecord {
 		}
 		joined = append(joined, r)
 	}
+
 	return joined
 }
 

@@ -14,16 +14,19 @@ func (d *Database) RecordsContaining(seq OID, value int64) (runs []AllocationRec
 		if i == 0 {
 			all = h
 		}
+
 		all = PageHead{min(all.Least, h.Least), max(all.Most, h.Most), min(all.From, h.From), max(all.Until, h.Until)}
 		if value < h.Least || value > h.Most {
 			continue
 		}
+
 		for _, r := range ReadRecords(page) {
 			if r.Contains(value) {
 				runs = append(runs, r)
 			}
 		}
 	}
+
 	return runs, all
 }
 
@@ -41,6 +44,7 @@ func History(runs []AllocationRecord) (list []AllocationRecord) {
 		if (recorded && r.Fate.uncertain()) || slices.ContainsFunc(runs[:i], r.repeats) {
 			continue
 		}
+
 		if at := r.discards(list); at >= 0 {
 			r.Taker = list[at].Taker
 			list[at] = r
@@ -48,6 +52,7 @@ func History(runs []AllocationRecord) (list []AllocationRecord) {
 			list = append(list, r)
 		}
 	}
+
 	return list
 }
 
@@ -77,11 +82,13 @@ func (r AllocationRecord) discards(list []AllocationRecord) int {
 	if r.Taker.Node == "" || (r.Fate != Skipped(SkippedBySession) && r.Fate != Skipped(SkippedBySetval)) {
 		return -1
 	}
+
 	for i, x := range slices.Backward(list) {
 		if x.Fate == Allocated && r.Taker.mayBe(x.Taker) {
 			return i
 		}
 	}
+
 	return -1
 }
 
@@ -94,5 +101,6 @@ func (t Taker) mayBe(other Taker) bool {
 	case t.PID != 0 && other.PID != 0:
 		return t.PID == other.PID
 	}
+
 	return t.Holder == other.Holder || t.Holder == Holder{}
 }

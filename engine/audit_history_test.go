@@ -8,9 +8,11 @@ import (
 func TestHistory(t *testing.T) {
 	a, b := Taker{Node: "n", PID: 1}, Taker{Node: "n", PID: 2}
 	node, leader := Taker{Node: "n"}, Taker{}
+
 	run := func(at int64, fate Fate, by Taker) AllocationRecord {
 		return AllocationRecord{Fate: fate, From: at, Until: at, Taker: by}
 	}
+
 	setval, failover, nodeCache := Skipped(SkippedBySetval), Skipped(SkippedByLeader), Skipped(SkippedByNode)
 	for name, test := range map[string]struct{ runs, want []AllocationRecord }{
 		"given from a node cache after a failover": {

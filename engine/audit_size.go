@@ -31,6 +31,7 @@ func (s *AuditSizer) adjust(c *Catalog, by int) {
 	if c == nil {
 		return
 	}
+
 	count := func(list []Object, by int) {
 		s.visited++
 		for _, o := range list {
@@ -39,6 +40,7 @@ func (s *AuditSizer) adjust(c *Catalog, by int) {
 			}
 		}
 	}
+
 	adjustReferences(&s.list, c.databases.root, by, func(d *Database, by int) {
 		if adjustCount(&s.databases, d, by) {
 			adjustReferences(&s.notes, d.notes.root, by, count)
@@ -62,16 +64,20 @@ func (c *Catalog) AuditPages() (pages []StoredPage) {
 				if p == nil {
 					continue
 				}
+
 				i, known := index[p]
 				if !known {
 					i, index[p] = len(pages), len(pages)
 					pages = append(pages, StoredPage{Label: p})
 				}
+
 				pages[i].Databases = append(pages[i].Databases, d.OID)
 			}
+
 			return true
 		})
 	}
+
 	return pages
 }
 

@@ -17,6 +17,7 @@ func TestImportersCompileNoGenericMethods(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	fset := token.NewFileSet()
 	var visible []ast.Node // the declarations that an importer may load
 	hasMethods := map[string]bool{}
@@ -25,6 +26,7 @@ func TestImportersCompileNoGenericMethods(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, decl := range file.Decls {
 			switch f, ok := decl.(*ast.FuncDecl); {
 			case !ok:
@@ -37,6 +39,7 @@ func TestImportersCompileNoGenericMethods(t *testing.T) {
 			}
 		}
 	}
+
 	instances := 0
 	for _, decl := range visible {
 		ast.Inspect(decl, func(n ast.Node) bool {
@@ -44,15 +47,19 @@ func TestImportersCompileNoGenericMethods(t *testing.T) {
 			if name == "" {
 				return true
 			}
+
 			instances++
+
 			// A generic type of another package is assumed to have methods. The types of package iter have none.
 			if hasMethods[name] || (strings.Contains(name, ".") && !strings.HasPrefix(name, "iter.")) {
 				t.Errorf("%s: every importer of engine would compile the methods of %s again", fset.Position(n.Pos()), name)
 				return false
 			}
+
 			return true
 		})
 	}
+
 	if instances == 0 {
 		t.Error("found no instance of a generic type, so nothing was checked")
 	}
@@ -68,5 +75,6 @@ func genericName(n ast.Node) string {
 	case *ast.IndexListExpr:
 		return types.ExprString(n.X)
 	}
+
 	return ""
 }

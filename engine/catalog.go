@@ -122,6 +122,7 @@ func (c *Catalog) Mentions(role OID, yield func(database OID, n int) bool) {
 	if n, ok := tableGet(c.mentions, role); ok && !yield(InvalidOID, n) {
 		return
 	}
+
 	denseAll(c.databases, func(oid OID, d *Database) bool {
 		n := d.Mentions(role)
 		return n == 0 || yield(oid, n)
@@ -136,6 +137,7 @@ func (c *Catalog) DatabasesOf(role OID) func(yield func(*Database) bool) {
 			c.Databases(yield)
 			return
 		}
+
 		missing, _ := tableGet(c.mentions, role)
 		c.Databases(func(d *Database) bool {
 			before := missing

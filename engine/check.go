@@ -37,16 +37,19 @@ func (s *Store) Check(c Command) *sqlstate.Error {
 		if seq, ok := s.sequence(c.ID); ok && outdated(seq, pos, c.State, c.Seen) {
 			return errUnsafe("The sequence was used after its position had been read.")
 		}
+
 	case *Commit:
 		db, ok := s.catalog.DatabaseByOID(c.Database)
 		if !ok {
 			return nil
 		}
+
 		for _, w := range c.Writes {
 			put, ok := w.(*PutSequence)
 			if !ok {
 				continue
 			}
+
 			if old, ok := db.SequenceByOID(put.Sequence.OID); ok && old.Version == put.Expect {
 				if why := s.unsafeChange(c, db, old, put); why != "" {
 					return errUnsafe("Sequence \"%s\" %s.", old.Name, why)
@@ -56,10 +59,12 @@ func (s *Store) Check(c Command) *sqlstate.Error {
 				}
 			}
 		}
+
 		if c.KeepKeys {
 			return s.checkKeysKept(c, db)
 		}
 	}
+
 	return nil
 }
 
@@ -69,6 +74,7 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 	if !changed && put.Seen == 0 {
 		return ""
 	}
+
 	pos, _ := s.Position(SequenceID{c.Database, old.OID})
 	was, is := old.Permutation(), next.Permutation()
 	newRange := old.Values() == ShuffledValues && (was.Min != is.Min || was.Max != is.Max)
@@ -85,6 +91,7 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 			return "would get another secret or become shuffled after it was used"
 		}
 	}
+
 	return ""
 }
 
@@ -99,6 +106,7 @@ func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error 
 	if set.Offset() == 0 || c.ClearKeys || keepsOffset(c.Keys, old, next, set.Offset()) || slices.ContainsFunc(c.Writes, dropsExtension) {
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "new keys of sequence \"%s\" would start within the key offset", old.Name).
 		WithHint("Change START and INCREMENT with one statement, on an upgraded node. If no key is lost, you can instead call seqd.remove_key_offset.")
 }
@@ -116,6 +124,7 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 			after[k.OID], _ = o.(*Sequence)
 		}
 	}
+
 	check := func(oid OID, seq *Sequence) bool {
 		if next, written := after[oid]; written {
 			seq = next
@@ -125,6 +134,7 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 		}
 		return err == nil
 	}
+
 	if keys, _ := denseGet(s.keys, db.OID); keys.suspendedBelow != 0 {
 		denseAll(db.sequences, check)
 	} else {
@@ -133,6 +143,7 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 			return check(oid, seq)
 		})
 	}
+
 	return err
 }
 
@@ -161,26 +172,33 @@ func WithoutChecks(c Command, current func(ReleaseItem) bool) Command {
 		}
 		return kept
 	}
+
 	switch c := c.(type) {
 	case *Release:
 		return &Release{Items: items(c.Items)}
+
 	case *SetVal:
 		return &SetVal{ID: c.ID, State: c.State}
+
 	case *CreateDatabase:
 		next := *c
 		next.Exact = items(c.Exact)
 		return &next
+
 	case *Commit:
 		next := *c
 		next.Exact, next.KeepKeys, next.Checked, next.Writes = items(c.Exact), false, false, bigslice.Clone(c.Writes)
 		next.TransactionID = 0
+
 		for i, w := range c.Writes {
 			if put, ok := w.(*PutSequence); ok && put.Seen != 0 {
 				plain := *put
 				plain.Seen, next.Writes[i] = 0, &plain
 			}
 		}
+
 		return &next
 	}
+
 	return c
 }

@@ -43,22 +43,26 @@ func bounds(low, high int64) func(*Sequence) {
 func TestCheckCommit(t *testing.T) {
 	unused := func(*keyStore) {}
 	used := func(s *keyStore) { s.reserve(5) }
+
 	shuffled := func(s *keyStore) {
 		s.apply(s.rewrite(MoveNone, secret(1)))
 		s.reserve(5)
 	}
+
 	suspended := func(s *keyStore) {
 		shuffled(s)
 		tx := s.begin()
 		s.ok(tx.SetSuspension(keyedA, SecretNotLoaded))
 		s.commit(tx, "")
 	}
+
 	offset := func(s *keyStore) {
 		s.apply(s.rewrite(MoveNone, func(seq *Sequence) { seq.Params.Increment = 2 }))
 		tx := s.begin()
 		s.ok(tx.ResumeKeys(s.seq(keyedA), 10))
 		s.commit(tx, "")
 	}
+
 	increment := func(n int64) func(*Sequence) { return func(seq *Sequence) { seq.Params.Increment = n } }
 	options := func(o LabelOptions) func(*Sequence) { return func(seq *Sequence) { seq.Options = &o } }
 	for name, test := range map[string]struct {
@@ -93,6 +97,7 @@ func TestCheckCommit(t *testing.T) {
 			if err := s.Snapshot().Apply(s.index+1, c).Err; err != nil {
 				t.Errorf("an entry of an older format failed: %v", err)
 			}
+
 			proposed, applied := s.Check(c), s.apply(WithChecks(c)).Err
 			if (proposed == nil) != test.safe || (applied == nil) != test.safe {
 				t.Errorf("Check returned %v, and Apply %v", proposed, applied)
@@ -133,14 +138,17 @@ func TestOutdatedPosition(t *testing.T) {
 			if test.reservedSince > 0 {
 				s.reserve(uint64(test.reservedSince))
 			}
+
 			c, id := command(s, read, sequence.State{LastValue: test.to, IsCalled: true}), idA
 			if branch, ok := c.(*CreateDatabase); ok {
 				id.Database = branch.Database.OID
 			}
+
 			old := s.Snapshot() // The leader of an older format checks the command itself.
 			if old.Check(c) == nil {
 				old.Apply(s.index+1, WithoutChecks(c, old.Current))
 			}
+
 			s.apply(WithChecks(c))
 			for _, store := range []*Store{old, s.Store} {
 				if pos, _ := store.Position(id); pos.State.LastValue != test.want {
@@ -167,6 +175,7 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 			s := newKeyStore(t)
 			tx := s.begin()
 			s.ok(tx.Drop(tx.Get(keysLabel.Key())))
+
 			switch also {
 			case "cascade":
 				tx.DiscardKeys()
@@ -176,8 +185,10 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 			case "create it again":
 				s.ok(tx.Put(keysLabel))
 			}
+
 			happen(s)
 			err := s.apply(WithChecks(tx.Commit())).Err
+
 			refused, kept := name != "nothing" && also == "", name != "nothing" && (also == "" || also == "create it again")
 			if (err != nil) != refused || (refused && err.Code != sqlstate.DependentObjectsStillExist) || s.Counters(idA).IsZero() == kept {
 				t.Errorf("%s, %q: the commit returned %v, and the keys are %+v", name, also, err, s.Counters(idA))
@@ -195,6 +206,7 @@ func TestReversalIsNotOutdated(t *testing.T) {
 	p, _ := tx.Private(keyedA)
 	p.Forward(sequence.State{LastValue: 3, IsCalled: true})
 	s.apply(&Release{Items: []ReleaseItem{{ID: idA, Epoch: read.Epoch, State: sequence.State{LastValue: 5, IsCalled: true}}}})
+
 	if err := s.Check(tx.Commit()); err != nil {
 		t.Error(err)
 	}
@@ -208,6 +220,7 @@ func TestConvertOffset(t *testing.T) {
 		params := func() sequence.Params {
 			return sequence.Params{Start: random.Int64N(200) - 100, Increment: sign * (1 + random.Int64N(7))}
 		}
+
 		first := func(p sequence.Params, offset uint64) int64 { return sign * (p.Start + int64(offset)*p.Increment) }
 		from, to, offset := params(), params(), 1+random.Uint64N(50)
 		got := ConvertOffset(offset, from, to)
@@ -215,6 +228,7 @@ func TestConvertOffset(t *testing.T) {
 			t.Fatalf("the offset %d of %+v becomes %d with %+v", offset, from, got, to)
 		}
 	}
+
 	if got := ConvertOffset(1<<60, sequence.Params{Increment: math.MinInt64}, sequence.Params{Increment: -1}); got != math.MaxUint64 {
 		t.Errorf("an offset that overflows becomes %d", got)
 	}
@@ -252,10 +266,12 @@ func TestCheckKeyCall(t *testing.T) {
 		s.expect("[1] [2 3 4 5]", requestCall(keyedA, "a", "stored"), keyCall(keyedA, "a", "a", "a", "a"))
 		tx := s.begin()
 		s.ok(test.change(tx, s.seq(keyedA)))
+
 		err := tx.CheckKeyCall(s.seq(test.call.ID.Sequence), &test.call, func() (*counters.Set, error) { return s.Counters(test.call.ID), nil })
 		if (err == nil) != test.safe {
 			t.Errorf("%s: got %v", name, err)
 		}
+
 		s.expect("[6]", keyCall(keyedA, "a"))
 	}
 }
@@ -271,6 +287,7 @@ func TestKeyCallsFollowChanges(t *testing.T) {
 			t.Errorf("key %s: got %v", key, err)
 		}
 	}
+
 	s.ok(tx.LoadKey(seq, "a", 9))
 	expect("b", true)
 	s.ok(tx.LoadKey(seq, "b", 9))

@@ -121,6 +121,7 @@ func (n *notes) add(o Object) {
 	k := o.Key()
 	list, _ := denseGet(n.dense, k.OID)
 	i, found := slices.BinarySearchFunc(list, k, compareNotes)
+
 	list = slices.Clone(list)
 	n.leaseBytes += leaseFootprint(o)
 	if found {
@@ -129,6 +130,7 @@ func (n *notes) add(o Object) {
 	} else {
 		list = slices.Insert(list, i, o)
 	}
+
 	densePut(&n.dense, k.OID, list)
 }
 
@@ -148,6 +150,7 @@ func (n *notes) filter(oid OID, keep func(Object) bool) {
 			n.leaseBytes -= leaseFootprint(o)
 		}
 	}
+
 	switch {
 	case len(kept) == len(list):
 	case len(kept) == 0:
@@ -204,6 +207,7 @@ func (n *notes) classes() (list []OID) {
 		}
 		return true
 	})
+
 	return list
 }
 

@@ -154,6 +154,7 @@ func (d *Database) RelationByOID(oid OID) (Relation, bool) {
 	if i, ok := denseGet(d.indexes, oid); ok {
 		return i, true
 	}
+
 	return nil, false
 }
 

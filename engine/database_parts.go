@@ -60,28 +60,35 @@ func eachNamed(o Object, visit func(named, by OID)) {
 				visit(c.Default.OID, o.OID)
 			}
 		}
+
 		for i := range o.Constraints {
 			visit(o.Constraints[i].OID, o.OID)
 			visit(ConstraintNameKey(o.Constraints[i].Name), o.OID)
 		}
+
 		for i := range o.Triggers {
 			visit(o.Triggers[i].OID, o.OID)
 		}
+
 		if o.View != nil {
 			visit(o.View.Rule, o.OID)
 		}
+
 	case *Function:
 		visit(functionNameKey(o.Schema, o.Name), o.OID)
 		visit(functionNameKey(InvalidOID, o.Name), o.OID)
+
 	case *Type:
 		if o.Domain == nil {
 			return
 		}
+
 		visitType(o.Domain.Type, o.OID)
 		visitType(o.Domain.Over, o.OID)
 		for _, seq := range SequencesIn(o.Domain.Default) {
 			visit(seq, o.OID)
 		}
+
 		for i := range o.Domain.Checks {
 			visit(o.Domain.Checks[i].OID, o.OID)
 			visit(ConstraintNameKey(o.Domain.Checks[i].Name), o.OID)

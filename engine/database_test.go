@@ -18,6 +18,7 @@ func TestBranch(t *testing.T) {
 	over := ReleaseItem{ID: SequenceID{PostgresDatabase, other}, Epoch: 99, State: exact.State}
 	create := &CreateDatabase{Database: DatabaseInfo{OID: s.next(), Name: "d", Owner: BootstrapSuperuser}, Template: PostgresDatabase, Exact: []ReleaseItem{exact, over}}
 	s.must(errorOf(s.apply(create)))
+
 	db := create.Database.OID
 	if p, _ := s.store.Position(SequenceID{db, oid}); p.State != exact.State {
 		t.Errorf("the branch is at %+v", p.State)
@@ -28,17 +29,20 @@ func TestBranch(t *testing.T) {
 	if p := s.position(oid); p.State.LastValue != 33 {
 		t.Errorf("the template is at %+v", p.State)
 	}
+
 	// The branch and its template change independently.
 	s.must(errorOf(s.apply(&SetVal{ID: SequenceID{db, oid}, State: sequence.State{LastValue: 1000}})))
 	branch := Begin(s.store.Catalog(), db, nil)
 	s.must(branch.Drop(find(branch, "other")))
 	s.must(errorOf(s.apply(branch.Commit())))
+
 	if p := s.position(oid); p.State.LastValue != 33 {
 		t.Errorf("setval in the branch moved the template to %+v", p.State)
 	}
 	if find(s.begin(), "other") == nil {
 		t.Error("dropping a sequence in the branch also dropped it in the template")
 	}
+
 	// Duplicate names are rejected, including when two commands race.
 	again := *create
 	again.Database.OID, again.Exact = s.next(), nil
@@ -47,12 +51,14 @@ func TestBranch(t *testing.T) {
 	s.wants(errorOf(s.apply(&DropDatabase{OID: db, Expect: d.Version + 1})), sqlstate.SerializationFailure, "")
 	r := s.apply(&DropDatabase{OID: db, Expect: d.Version})
 	s.must(errorOf(r))
+
 	if len(r.Effects) != 1 || r.Effects[0].Kind != EffectDatabaseDropped || !r.Effects[0].EndsEpoch(s.index) {
 		t.Errorf("effects %+v", r.Effects)
 	}
 	if _, ok := s.store.Position(SequenceID{db, oid}); ok {
 		t.Error("the store still has a position of the dropped database")
 	}
+
 	s.must(errorOf(s.apply(&again)))
 }
 
@@ -63,9 +69,11 @@ func TestRenameDatabase(t *testing.T) {
 	next := d.DatabaseInfo
 	next.Name = "e"
 	s.must(s.put(&next, &Comment{Class: ClassDatabase, OID: d.OID, Text: "x"}, &Setting{Database: d.OID, Config: []Parameter{{"a", "b"}}}))
+
 	if _, there := s.store.Catalog().Database("d"); there {
 		t.Error("the database is still found under its old name")
 	}
+
 	e, ok := s.store.Catalog().Database("e")
 	if !ok || e.OID != d.OID {
 		t.Fatal("the database is not found under its new name")
@@ -73,6 +81,7 @@ func TestRenameDatabase(t *testing.T) {
 	if _, ok := e.Schema("public"); !ok {
 		t.Error("the renamed database has lost its public schema")
 	}
+
 	s.must(errorOf(s.apply(&DropDatabase{OID: e.OID, Expect: e.Version})))
 	if _, there := s.store.Catalog().Comment(ClassDatabase, d.OID); there {
 		t.Error("the dropped database's comment still exists")

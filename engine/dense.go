@@ -74,6 +74,7 @@ func denseGet[V any](t dense[V], oid OID) (v V, ok bool) {
 		}
 		n = n.children[i]
 	}
+
 	return v, false
 }
 
@@ -104,6 +105,7 @@ func setEntry[V any](t *dense[V], n *node[V], oid OID, v V) *node[V] {
 		}
 		return joinNodes(t, n, run)
 	}
+
 	n = ownNode(t, n)
 	i, bit, found := slotOf(n, oid)
 	switch {
@@ -122,6 +124,7 @@ func setEntry[V any](t *dense[V], n *node[V], oid OID, v V) *node[V] {
 		n.occupied |= bit
 		n.count++
 	}
+
 	return n
 }
 
@@ -130,15 +133,18 @@ func joinNodes[V any](t *dense[V], a, b *node[V]) *node[V] {
 	if a.first > b.first {
 		a, b = b, a
 	}
+
 	p := &node[V]{owner: t.owner, first: a.first, level: max(a.level, b.level), count: a.count + b.count, children: []*node[V]{a, b}}
 	for !covers(p, b.first) {
 		p.level++
 	}
+
 	p.first = firstOf(a.first, p.level)
 	for _, c := range p.children {
 		_, bit, _ := slotOf(p, c.first)
 		p.occupied |= bit
 	}
+
 	return p
 }
 
@@ -155,6 +161,7 @@ func denseDelete[V any](t *dense[V], oid OID) {
 	if t.owner == nil {
 		t.owner = &owner{}
 	}
+
 	t.root = unsetEntry(t, t.root, oid)
 }
 
@@ -163,12 +170,15 @@ func unsetEntry[V any](t *dense[V], n *node[V], oid OID) *node[V] {
 	if n.count == 1 {
 		return nil
 	}
+
 	i, bit, _ := slotOf(n, oid)
 	if n.level > 0 && len(n.children) == 2 && n.children[i].count == 1 {
 		return n.children[1-i]
 	}
+
 	n = ownNode(t, n)
 	n.count--
+
 	switch {
 	case n.level == 0:
 		n.items = slices.Delete(n.items, i, i+1)
@@ -179,6 +189,7 @@ func unsetEntry[V any](t *dense[V], n *node[V], oid OID) *node[V] {
 	default:
 		n.children[i] = unsetEntry(t, n.children[i], oid)
 	}
+
 	return n
 }
 
@@ -202,14 +213,17 @@ func nodeAll[V any](n *node[V], yield func(OID, V) bool) bool {
 			return false
 		}
 	}
+
 	if n.level > 0 {
 		return true
 	}
+
 	for rest, i := n.occupied, 0; rest != 0; rest, i = rest&(rest-1), i+1 {
 		if !yield(n.first+OID(bits.TrailingZeros64(rest)), n.items[i]) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -260,9 +274,11 @@ func diffSameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(
 			if b.occupied&bit != 0 {
 				y = b.children[j]
 			}
+
 			differences(x, y, same, before, now)
 			continue
 		}
+
 		if a.occupied&b.occupied&bit != 0 && same != nil && same(a.items[i], b.items[j]) {
 			continue
 		}
@@ -286,6 +302,7 @@ func diffNested[V any](outer, inner *node[V], compare func(ofOuter, ofInner *nod
 			compare(c, nil)
 		}
 	}
+
 	if !found {
 		compare(nil, inner)
 	}

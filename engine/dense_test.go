@@ -19,9 +19,12 @@ func TestDenseIsAMap(t *testing.T) {
 		table dense[int]
 		twin  map[OID]int
 	}
+
 	states := []state{{twin: map[OID]int{}}}
+
 	check := func(s *state) {
 		t.Helper()
+
 		var have []OID
 		denseAll(s.table, func(oid OID, v int) bool {
 			if s.twin[oid] != v {
@@ -30,10 +33,12 @@ func TestDenseIsAMap(t *testing.T) {
 			have = append(have, oid)
 			return true
 		})
+
 		if want := slices.Sorted(maps.Keys(s.twin)); !slices.Equal(have, want) || denseLen(s.table) != len(want) {
 			t.Fatalf("%v, not %v; %d", have, want, denseLen(s.table))
 		}
 	}
+
 	for step := range 20_000 {
 		i := rng.IntN(len(states))
 		s := &states[i]
@@ -41,6 +46,7 @@ func TestDenseIsAMap(t *testing.T) {
 		if rng.IntN(50) == 0 {
 			oid = math.MaxUint32 - oid
 		}
+
 		switch n := rng.IntN(100); {
 		case n < 55:
 			densePut(&s.table, oid, step)
@@ -58,10 +64,12 @@ func TestDenseIsAMap(t *testing.T) {
 				states[0] = next
 			}
 		}
+
 		if v, ok := denseGet(states[i].table, oid); v != states[i].twin[oid] || ok != (v != 0 || hasKey(states[i].twin, oid)) {
 			t.Fatalf("%d: %d %v", oid, v, ok)
 		}
 	}
+
 	for i := range states {
 		check(&states[i])
 	}
@@ -81,6 +89,7 @@ func TestNamesAreInOrder(t *testing.T) {
 		d := &Database{}
 		twin := map[string]Relation{}
 		before, was := d.fork(), map[string]Relation{} // a published fork, which must never change
+
 		name := func(i int) string {
 			switch way {
 			case "in order":
@@ -90,6 +99,7 @@ func TestNamesAreInOrder(t *testing.T) {
 			}
 			return strings.Repeat("ab", rng.IntN(3)) + fmt.Sprint(rng.IntN(400))
 		}
+
 		for i := range 4000 {
 			schema := OID(1 + rng.IntN(3))
 			r := &Sequence{Schema: schema, Name: name(i)}
@@ -105,15 +115,18 @@ func TestNamesAreInOrder(t *testing.T) {
 				d.relationNames.put(d.RelationByOID, r)
 				twin[key] = r
 			}
+
 			if found, ok := d.Relation(r.Schema, r.Name); ok != (twin[key] != nil) || (ok && found != twin[key]) {
 				t.Fatalf("%s: %v is %v, not %v", way, r, found, twin[key])
 			}
+
 			if i%500 == 499 {
 				wantNames(t, before, was)
 				before, was = d, maps.Clone(twin)
 				d = d.fork()
 			}
 		}
+
 		for _, key := range slices.Sorted(maps.Keys(twin)) {
 			if rng.IntN(10) > 0 {
 				d.relationNames.delete(d.RelationByOID, twin[key])
@@ -121,6 +134,7 @@ func TestNamesAreInOrder(t *testing.T) {
 				delete(twin, key)
 			}
 		}
+
 		wantNames(t, d, twin)
 		wantNames(t, before, was)
 	}
@@ -128,6 +142,7 @@ func TestNamesAreInOrder(t *testing.T) {
 
 func wantNames(t *testing.T, d *Database, twin map[string]Relation) {
 	t.Helper()
+
 	var have []string
 	for schema := range OID(5) {
 		d.RelationsIn(schema, func(r Relation) bool {
@@ -135,6 +150,7 @@ func wantNames(t *testing.T, d *Database, twin map[string]Relation) {
 			return true
 		})
 	}
+
 	if want := slices.Sorted(maps.Keys(twin)); !slices.Equal(have, want) {
 		t.Fatalf("%d relations, not %d, or not in order", len(have), len(want))
 	}
@@ -150,11 +166,13 @@ func TestPagesOfNamesAreFull(t *testing.T) {
 		densePut(&d.sequences, r.OID, r)
 		d.relationNames.put(d.RelationByOID, r)
 	}
+
 	pages := 0
 	tableAll(d.relationNames.pages, func(string, *page) bool {
 		pages++
 		return true
 	})
+
 	if pages != n/pageLength {
 		t.Errorf("%d pages", pages)
 	}
@@ -172,6 +190,7 @@ func TestPackedPosition(t *testing.T) {
 			}
 		}
 	}
+
 	if err := manyRestore(maxIndex + 1); err == nil {
 		t.Error("restoring an epoch above the largest log index succeeded, want an error")
 	}
@@ -188,6 +207,7 @@ func manyRestore(epoch uint64) error {
 			panic(err)
 		}
 	}
+
 	return r.Position(SequenceID{1000, 1002}, Position{State: sequence.State{LastValue: 1}, Epoch: epoch})
 }
 
@@ -213,16 +233,19 @@ func TestDenseHasOneForm(t *testing.T) {
 		}
 		return OID(rng.IntN(10_000))
 	}
+
 	for range 200 {
 		var a dense[int]
 		for i := range rng.IntN(300) {
 			densePut(&a, oid(), i)
 		}
+
 		b, twin := denseFork(a), map[OID]int{}
 		denseAll(a, func(oid OID, v int) bool {
 			twin[oid] = v
 			return true
 		})
+
 		was := maps.Clone(twin)
 		for i := range rng.IntN(300) {
 			if keys := slices.Sorted(maps.Keys(twin)); len(keys) > 0 && rng.IntN(2) == 0 {
@@ -231,32 +254,40 @@ func TestDenseHasOneForm(t *testing.T) {
 				delete(twin, gone)
 				continue
 			}
+
 			x := oid()
 			densePut(&b, x, 1000+i)
 			twin[x] = 1000 + i
 		}
+
 		var fresh dense[int]
 		for x, v := range twin { // insert in random order
 			densePut(&fresh, x, v)
 		}
+
 		if !sameNodes(b.root, fresh.root) || denseLen(b) != len(twin) {
 			t.Fatal("equal tables have different nodes")
 		}
+
 		var gone, come, wantGone, wantCome []int
 		differences(a.root, b.root, func(x, y int) bool { return x == y }, func(v int) { gone = append(gone, v) }, func(v int) { come = append(come, v) })
+
 		for x, v := range was {
 			if now, there := twin[x]; !there || now != v {
 				wantGone = append(wantGone, v)
 			}
 		}
+
 		for x, v := range twin {
 			if before, there := was[x]; !there || before != v {
 				wantCome = append(wantCome, v)
 			}
 		}
+
 		for _, list := range [][]int{gone, come, wantGone, wantCome} {
 			slices.Sort(list)
 		}
+
 		if !slices.Equal(gone, wantGone) || !slices.Equal(come, wantCome) {
 			t.Fatalf("removed %v, want %v; added %v, want %v", gone, wantGone, come, wantCome)
 		}

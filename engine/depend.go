@@ -50,6 +50,7 @@ func (r Ref) key() Key {
 	case r.Table != 0:
 		return RelationKey(r.Table)
 	}
+
 	return Key{Class: r.Class, OID: r.OID}
 }
 
@@ -91,6 +92,7 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 	for _, r := range roots {
 		p.named[r] = true
 	}
+
 	for _, r := range roots {
 		owner, ok := d.ownerOf(r)
 		if ok && !p.isRoot(owner) {
@@ -98,12 +100,14 @@ func (d *Database) DropPlan(roots []Ref) ([]Dropped, *Required) {
 		}
 		p.visit(dependent{Ref: r, silent: true}, Ref{})
 	}
+
 	for i, x := range p.list {
 		p.list[i].seen = (&draft{d: d}).get(x.key())
 		if _, whole := p.seen[TableRef(x.OID, 0)]; whole && x.Sub != 0 {
 			p.list[i].Silent = true // no separate notice for a column whose whole table is being dropped
 		}
 	}
+
 	slices.Reverse(p.list)
 	return p.list, nil
 }
@@ -127,18 +131,22 @@ func (p *dropPlan) visit(x dependent, because Ref) {
 		}
 		return
 	}
+
 	p.seen[x.Ref] = 0
 	children := slices.Concat(p.d.dependents(x.Ref), p.d.dependentViews(x.Ref), p.d.dependentFunctions(x.Ref))
+
 	// Visit the newest dependent objects first, as PostgreSQL does when it deletes them. PostgreSQL's messages list
 	// them in the opposite order.
 	slices.SortStableFunc(children, func(a, b dependent) int {
 		return cmp.Or(cmp.Compare(a.via, b.via), cmp.Compare(b.counterOID(), a.counterOID())) // PostgreSQL assigns the array type's OID first
 	})
+
 	for _, c := range children {
 		because := x.Ref
 		because.OID |= c.via
 		p.visit(c, because)
 	}
+
 	p.list = append(p.list, Dropped{Ref: x.Ref, Because: because, Silent: x.silent || p.named[x.Ref]})
 	p.seen[x.Ref] = len(p.list)
 }
@@ -157,6 +165,7 @@ func (d *Database) AllExist(refs []Ref) bool {
 		case ClassRelation:
 			_, ok = d.RelationByOID(r.OID)
 		}
+
 		return !ok
 	})
 }
@@ -171,12 +180,14 @@ func (d *Database) ownerOf(r Ref) (Ref, bool) {
 	if s, ok := d.SequenceByOID(r.OID); ok && s.OwnedBy.Identity {
 		return TableRef(s.OwnedBy.Table, s.OwnedBy.Column), true
 	}
+
 	if i, ok := d.IndexByOID(r.OID); ok {
 		t, _ := d.TableByOID(i.Table)
 		if c := t.ConstraintOf(i.OID); c != nil {
 			return ConstraintRef(t.OID, c.OID), true
 		}
 	}
+
 	return Ref{}, false
 }
 
@@ -199,34 +210,42 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 			add(TableRef(x.Key().OID, 0), false)
 			return true
 		})
+
 		d.TypesIn(r.OID, func(t *Type) bool {
 			add(Ref{Class: ClassType, OID: t.OID}, false)
 			return true
 		})
+
 		d.Extensions(func(x *Extension) bool {
 			if x.Schema == r.OID {
 				add(Ref{Class: ClassExtension, OID: x.OID}, false)
 			}
 			return true
 		})
+
 	case ClassExtension:
 		if x, ok := d.ExtensionByOID(r.OID); ok && d.ExtensionType(x.Name) != InvalidOID {
 			add(Ref{Class: ClassType, OID: d.ExtensionType(x.Name)}, true)
 		}
+
 	case ClassType:
 		return d.dependentsOfType(r)
+
 	case ClassFunction:
 		return d.dependentsOfFunction(r.OID)
+
 	case ClassConstraint:
 		if t, ok := d.TableByOID(r.Table); ok {
 			if c := t.ConstraintByOID(r.OID); c != nil && c.Kind != ConstraintForeign && c.Index != 0 {
 				add(TableRef(c.Index, 0), true)
 			}
 		}
+
 	case ClassRelation:
 		if t, ok := d.TableByOID(r.OID); ok {
 			return d.dependentsOfTable(t, int16(r.Sub))
 		}
+
 		if i, ok := d.IndexByOID(r.OID); ok {
 			d.Referencing(i.Table, func(t *Table) bool {
 				for k := range t.Constraints {
@@ -237,30 +256,36 @@ func (d *Database) dependents(r Ref) (list []dependent) {
 				return true
 			})
 		}
+
 		d.DefaultUsers(r.OID, func(t *Table) bool {
 			for k := range t.Columns {
 				if x := t.Columns[k].Default; x != nil && slices.Contains(x.Sequences, r.OID) {
 					add(DefaultRef(t.OID, x.OID), false)
 				}
 			}
+
 			for k := range t.Constraints {
 				if c := &t.Constraints[k]; c.Kind == ConstraintCheck && slices.Contains(SequencesIn(c.Check), r.OID) {
 					add(ConstraintRef(t.OID, c.OID), false)
 				}
 			}
+
 			for k := range t.Triggers {
 				if slices.Contains(SequencesIn(t.Triggers[k].When), r.OID) {
 					add(TriggerRef(t.OID, t.Triggers[k].OID), false)
 				}
 			}
+
 			return true
 		})
+
 		if _, ok := d.SequenceByOID(r.OID); ok {
 			for _, t := range d.DomainsUsing(r.OID) {
 				add(Ref{Class: ClassType, OID: t.OID}, false)
 			}
 		}
 	}
+
 	return list
 }
 
@@ -274,9 +299,11 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 			}
 		}
 	}
+
 	for _, t := range d.DomainsUsing(r.OID) {
 		list = appendIfUses(list, r, Ref{Class: ClassType, OID: t.OID}, cmp.Or(t.Domain.Over, t.Domain.Type))
 	}
+
 	for _, t := range d.TablesUsing(r.OID) {
 		first := len(list)
 		for i := range t.Columns {
@@ -286,12 +313,14 @@ func (d *Database) dependentsOfType(r Ref) (list []dependent) {
 				list = appendIfUses(list, r, TableRef(t.OID, int16(i+1)), cmp.Or(c.Domain, c.Type))
 			}
 		}
+
 		for _, x := range d.refsNamingType(t, r.OID) {
 			if !slices.ContainsFunc(list[first:], func(known dependent) bool { return known.Ref == x }) {
 				list = append(list, dependent{Ref: x})
 			}
 		}
 	}
+
 	return list
 }
 
@@ -305,17 +334,20 @@ func (d *Database) dependentsOfTable(t *Table, column int16) (list []dependent) 
 		}
 		return true
 	})
+
 	d.IndexesOf(t.OID, func(i *Index) bool {
 		if of(i.numbers()...) && t.ConstraintOf(i.OID) == nil {
 			add(TableRef(i.OID, 0), true)
 		}
 		return true
 	})
+
 	for k := range t.Constraints {
 		if c := &t.Constraints[k]; of(c.Columns...) {
 			add(ConstraintRef(t.OID, c.OID), true)
 		}
 	}
+
 	for k := range t.Columns {
 		c := &t.Columns[k]
 		if c.Default != nil && !c.Generated && of(int16(k+1)) {
@@ -325,14 +357,17 @@ func (d *Database) dependentsOfTable(t *Table, column int16) (list []dependent) 
 			add(TableRef(t.OID, int16(k+1)), false)
 		}
 	}
+
 	for k := range t.Triggers {
 		if x := &t.Triggers[k]; column == 0 || x.UsesColumn(column) {
 			add(TriggerRef(t.OID, x.OID), column == 0)
 		}
 	}
+
 	if column == 0 && d.rowTypeUsed(t.OID) {
 		add(Ref{Class: ClassType, OID: RowType(t.OID)}, true)
 	}
+
 	d.Referencing(t.OID, func(other *Table) bool {
 		for k := range other.Constraints {
 			c := &other.Constraints[k]
@@ -342,6 +377,7 @@ func (d *Database) dependentsOfTable(t *Table, column int16) (list []dependent) 
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -364,6 +400,7 @@ func (t *Tx) DropAll(plan []Dropped) error {
 		if x.seen != nil && !t.isCurrent(x.seen) {
 			return t.errOutdatedCopy(x.seen.Key())
 		}
+
 		gone[x.Ref] = true
 		table := x.Table
 		if x.Sub != 0 {
@@ -374,6 +411,7 @@ func (t *Tx) DropAll(plan []Dropped) error {
 			touched = append(touched, table)
 		}
 	}
+
 	var changed []*Table
 	for _, oid := range touched {
 		table, ok := t.Database().TableByOID(oid)
@@ -384,11 +422,13 @@ func (t *Tx) DropAll(plan []Dropped) error {
 			changed = append(changed, next)
 		}
 	}
+
 	for _, table := range changed {
 		if err := t.Put(table); err != nil {
 			return err
 		}
 	}
+
 	for _, x := range plan {
 		var err error
 		switch {
@@ -397,6 +437,7 @@ func (t *Tx) DropAll(plan []Dropped) error {
 		case x.Class == ClassExtension:
 			err = t.SetComment(&Comment{Class: ClassExtension, OID: x.OID})
 		}
+
 		if err == nil && x.seen != nil && x.Table == 0 && x.Sub == 0 {
 			err = t.Drop(x.seen)
 		}
@@ -404,6 +445,7 @@ func (t *Tx) DropAll(plan []Dropped) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -426,6 +468,7 @@ func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 			*c, different = DroppedColumn(i+1), true
 		}
 	}
+
 	n := len(next.Constraints)
 	next.Constraints = slices.DeleteFunc(next.Constraints, func(c Constraint) bool { return gone[ConstraintRef(t.OID, c.OID)] })
 	next.Triggers = slices.DeleteFunc(next.Triggers, func(x Trigger) bool { return gone[TriggerRef(t.OID, x.OID)] })

@@ -30,6 +30,7 @@ func (x *dependIndex) update(o Object, by int) {
 			x.users.remove(used, o.Key().OID)
 		}
 	}
+
 	switch o := o.(type) {
 	case *Table:
 		o.eachType(note)
@@ -55,6 +56,7 @@ func (x *dependIndex) update(o Object, by int) {
 	default:
 		return
 	}
+
 	for _, role := range rolesOf(o) {
 		note(role)
 	}
@@ -71,9 +73,11 @@ func (t *Table) eachType(visit func(OID)) {
 			}
 		}
 	}
+
 	for i := range t.Constraints {
 		eachTypeIn(t.Constraints[i].Check, visit)
 	}
+
 	for i := range t.Triggers {
 		visit(t.Triggers[i].Function)
 		eachTypeIn(t.Triggers[i].When, visit)
@@ -87,6 +91,7 @@ func (d *Domain) eachUse(visit func(OID)) {
 	for i := range d.Checks {
 		eachTypeIn(d.Checks[i].Check, visit)
 	}
+
 	for _, sequence := range SequencesIn(d.Default) {
 		visit(sequence)
 	}
@@ -105,6 +110,7 @@ func eachTypeIn(text string, visit func(OID)) {
 	if !strings.Contains(text, "\x03") {
 		return
 	}
+
 	for part := range strings.SplitSeq(text, "\x03") {
 		if oid, err := strconv.ParseUint(part, 10, 32); err == nil {
 			visit(OID(oid))
@@ -132,6 +138,7 @@ func (d *Database) TablesUsing(types ...OID) (list []*Table) {
 			return true
 		})
 	}
+
 	slices.SortFunc(list, func(a, b *Table) int { return cmp.Compare(a.OID, b.OID) })
 	return slices.Compact(list)
 }
@@ -144,6 +151,7 @@ func (d *Database) DomainsUsing(oid OID) (list []*Type) {
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -157,11 +165,14 @@ func (d *Database) ObjectsOf(role OID) (list []Object) {
 				missing--
 			}
 		}
+
 		if missing < before {
 			list = append(list, o)
 		}
+
 		return missing > 0
 	}
+
 	d.depends.users.of(role, func(user OID) bool {
 		if t, ok := denseGet(d.tables, user); ok {
 			add(t)
@@ -172,6 +183,7 @@ func (d *Database) ObjectsOf(role OID) (list []Object) {
 		}
 		return true
 	})
+
 	// The other kinds have no index, which keeps sequences small. The scans stop at the last reference.
 	d.Schemas(func(o *Schema) bool { return add(o) })
 	d.DefaultACLs(func(o *DefaultACL) bool { return add(o) })

@@ -20,6 +20,7 @@ func open(c *Catalog, database OID) *draft {
 	if !ok {
 		return nil
 	}
+
 	v := &draft{c.fork(), d.fork()}
 	densePut(&v.c.databases, database, v.d)
 	return v
@@ -55,6 +56,7 @@ func (v *draft) get(k Key) (o Object) {
 	case ClassComment, ClassSecurityLabel:
 		o = v.d.notes.find(k)
 	}
+
 	return o
 }
 
@@ -103,6 +105,7 @@ func (v *draft) put(o Object) {
 	case *Function:
 		densePut(&v.d.functions, o.OID, o)
 	}
+
 	v.c.countRoleBytes(o, +1)
 	v.link(o)
 }
@@ -112,10 +115,12 @@ func (v *draft) database(oid OID) *Database {
 	if oid == v.d.OID {
 		return v.d
 	}
+
 	d, ok := denseGet(v.c.databases, oid)
 	if !ok {
 		d = &Database{}
 	}
+
 	d = d.fork()
 	densePut(&v.c.databases, oid, d)
 	return d
@@ -132,6 +137,7 @@ func (v *draft) notes(k Key) *notes {
 // from the stored relations.
 func (v *draft) link(o Object) {
 	v.d.depends.update(o, +1)
+
 	switch o := o.(type) {
 	case *Schema:
 		tablePut(&v.d.schemaNames, o.Name, o.OID)
@@ -153,9 +159,11 @@ func (v *draft) link(o Object) {
 	case *Type:
 		tablePut(&v.d.typeNames, relationName(o.Schema, o.Name), o.OID)
 	}
+
 	if r, ok := o.(Relation); ok {
 		v.d.relationNames.put(v.d.RelationByOID, r)
 	}
+
 	eachNamed(o, v.d.named.add)
 	v.mention(o, +1)
 	v.c.sawOID(ownOID(o))
@@ -169,6 +177,7 @@ func (v *draft) unlink(o Object) {
 	if r, ok := o.(Relation); ok {
 		v.d.relationNames.delete(v.d.RelationByOID, r)
 	}
+
 	switch o := o.(type) {
 	case *Schema:
 		tableDelete(&v.d.schemaNames, o.Name)
@@ -190,6 +199,7 @@ func (v *draft) unlink(o Object) {
 	case *Type:
 		tableDelete(&v.d.typeNames, relationName(o.Schema, o.Name))
 	}
+
 	v.d.depends.update(o, -1)
 }
 
@@ -203,6 +213,7 @@ func (t *Table) uses(inDefault, reference func(OID)) {
 			}
 		}
 	}
+
 	for i := range t.Constraints {
 		if oid := t.Constraints[i].References; oid != 0 {
 			reference(oid)
@@ -215,6 +226,7 @@ func (t *Table) uses(inDefault, reference func(OID)) {
 func (v *draft) remove(o Object) {
 	v.unlink(o)
 	v.c.countRoleBytes(o, -1)
+
 	switch o := o.(type) {
 	case *Role:
 		tableDelete(&v.c.roles, o.OID)
@@ -271,6 +283,7 @@ func (v *draft) detach(k Key) {
 			v.c.Settings(func(s *Setting) bool { return s.Database != k.OID || yield(s) })
 		})
 	}
+
 	v.notes(k).removeAbout(k.Class, k.OID, 0)
 }
 
@@ -290,6 +303,7 @@ func (v *draft) removeAll(each func(yield func(Object) bool)) {
 		list = append(list, o)
 		return true
 	})
+
 	for _, o := range list {
 		v.remove(o)
 	}
@@ -301,16 +315,19 @@ func (v *draft) detachParts(old, now *Table) {
 	if now == nil {
 		now = &Table{}
 	}
+
 	for i := range old.Columns {
 		if number := int16(i + 1); old.ColumnAt(number) != nil && now.ColumnAt(number) == nil {
 			v.d.notes.removeAbout(ClassRelation, old.OID, int32(number))
 		}
 	}
+
 	for i := range old.Triggers {
 		if oid := old.Triggers[i].OID; now.TriggerByOID(oid) == nil {
 			v.d.notes.removeAbout(ClassTrigger, oid, 0)
 		}
 	}
+
 	for i := range old.Constraints {
 		c := &old.Constraints[i]
 		if now.ConstraintByOID(c.OID) == nil {
@@ -325,6 +342,7 @@ func (v *draft) detachChecks(old, now *Type) {
 	if old.Domain == nil {
 		return
 	}
+
 	for _, c := range old.Domain.Checks {
 		if now == nil || !slices.ContainsFunc(now.Domain.Checks, func(k Constraint) bool { return k.OID == c.OID }) {
 			v.d.notes.removeAbout(ClassConstraint, c.OID, 0)
@@ -339,6 +357,7 @@ func (v *draft) mention(o Object, by int) {
 	if _, ok := o.(*DatabaseInfo); ok {
 		counts = &v.c.mentions
 	}
+
 	for _, role := range rolesOf(o) {
 		n, _ := tableGet(*counts, role)
 		n += by
@@ -359,6 +378,7 @@ func rolesOf(o Object) (list []OID) {
 		}
 		return true
 	}
+
 	all := func(owner OID, a acl.ACL) {
 		add(owner)
 		a.Roles(add)
@@ -382,6 +402,7 @@ func rolesOf(o Object) (list []OID) {
 			o.Columns[i].ACL.Roles(add)
 		}
 	}
+
 	return list
 }
 
@@ -406,5 +427,6 @@ func ownOID(o Object) OID {
 	case Relation:
 		return o.Key().OID
 	}
+
 	return InvalidOID
 }

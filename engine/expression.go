@@ -38,6 +38,7 @@ func SequencesIn(text string) (list []OID) {
 		}
 		return ""
 	})
+
 	return list
 }
 
@@ -60,22 +61,26 @@ func (d *Database) refsNamingType(t *Table, typ OID) (list []Ref) {
 			list = append(list, DefaultRef(t.OID, c.Default.OID))
 		}
 	}
+
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Kind == ConstraintCheck && namesType(c.Check, typ) {
 			list = append(list, ConstraintRef(t.OID, c.OID))
 		}
 	}
+
 	for i := range t.Triggers {
 		if x := &t.Triggers[i]; x.Function == typ || namesType(x.When, typ) {
 			list = append(list, TriggerRef(t.OID, x.OID))
 		}
 	}
+
 	d.IndexesOf(t.OID, func(i *Index) bool {
 		if namesType(i.Predicate, typ) || slices.ContainsFunc(i.Columns, func(c IndexColumn) bool { return namesType(c.Expression, typ) }) {
 			list = append(list, TableRef(i.OID, 0))
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -86,6 +91,7 @@ func (t *Table) eachCheckSequence(yield func(OID)) {
 			yield(oid)
 		}
 	}
+
 	for i := range t.Constraints {
 		if t.Constraints[i].Kind == ConstraintCheck {
 			for _, oid := range SequencesIn(t.Constraints[i].Check) {

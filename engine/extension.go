@@ -49,10 +49,12 @@ func (l *SecurityLabel) Extension() *Extension {
 	if l.Class != ClassExtension || l.Provider != extensionLabel {
 		return nil
 	}
+
 	x := &Extension{OID: l.OID, stored: l.Version}
 	if _, err := fmt.Sscanf(l.Label, "%s %s %d %d", &x.Name, &x.Version, &x.Schema, &x.Owner); err != nil {
 		return nil
 	}
+
 	return x
 }
 
@@ -75,11 +77,13 @@ func (d *Database) internalLabels(yield func(*SecurityLabel) bool) {
 	if d.notes.root == nil {
 		return
 	}
+
 	for next := firstExtensionOID; ; {
 		batch := nodeBatch(d.notes.root, next)
 		if len(batch) == 0 {
 			return
 		}
+
 		for _, list := range batch {
 			next = list[0].Key().OID + 1
 			for _, o := range list {
@@ -124,5 +128,6 @@ func (d *DatabaseInfo) ExtensionType(name string) OID {
 	case d.UnicodeCase():
 		return citextUnicodeType
 	}
+
 	return citextType
 }

@@ -24,6 +24,7 @@ func (t *Tx) WriteBytes(skip int) (bytes int64) {
 			bytes += writeBytes(w)
 		}
 	}
+
 	if skip == 0 {
 		for _, step := range t.undo.steps {
 			if step.write != nil {
@@ -31,6 +32,7 @@ func (t *Tx) WriteBytes(skip int) (bytes int64) {
 			}
 		}
 	}
+
 	return bytes
 }
 

@@ -81,9 +81,11 @@ func (f *Function) size() int {
 	for _, p := range f.Settings {
 		n += 32 + len(p.Name) + len(p.Value)
 	}
+
 	for i := range f.Params {
 		n += len(f.Params[i].Name) + len(f.Params[i].Default)
 	}
+
 	return n
 }
 
@@ -148,12 +150,14 @@ func (d *Database) FunctionsNamed(schema OID, name string) (list []*Function) {
 	if d.functions.root == nil {
 		return nil
 	}
+
 	d.named.of(functionNameKey(schema, name), func(oid OID) bool {
 		if f, ok := denseGet(d.functions, oid); ok && f.Name == name && (schema == InvalidOID || f.Schema == schema) {
 			list = append(list, f)
 		}
 		return true
 	})
+
 	return list
 }
 

@@ -26,6 +26,7 @@ func FunctionsIn(texts ...string) (list []OID) {
 			}
 		})
 	}
+
 	return list
 }
 
@@ -48,11 +49,13 @@ func (f *Function) eachUse(visit func(OID)) {
 	for _, u := range f.BodyUses() {
 		visit(u.OID)
 	}
+
 	for _, typ := range f.Types() {
 		if element := droppableElement(typ); element != InvalidOID {
 			visit(element)
 		}
 	}
+
 	for i := range f.Params {
 		eachTypeIn(f.Params[i].Default, visit)
 		for _, sequence := range SequencesIn(f.Params[i].Default) {
@@ -77,12 +80,14 @@ func (d *Database) FunctionsUsing(oid OID) (list []*Function) {
 	if d.functions.root == nil {
 		return nil
 	}
+
 	d.depends.users.of(oid, func(user OID) bool {
 		if f, ok := denseGet(d.functions, user); ok {
 			list = append(list, f)
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -92,14 +97,17 @@ func (d *Database) dependentFunctions(r Ref) (list []dependent) {
 		if r.Sub != 0 && (f.Standard == nil || !f.Standard.Needs(r)) {
 			continue
 		}
+
 		x := dependent{Ref: FunctionRef(f.OID)}
 		if types := f.Types(); r.Class == ClassType && !slices.Contains(types, r.OID) {
 			if i := slices.IndexFunc(types, func(typ OID) bool { return droppableElement(typ) == r.OID }); i >= 0 {
 				x.via = types[i] ^ r.OID
 			}
 		}
+
 		list = append(list, x)
 	}
+
 	return list
 }
 
@@ -110,17 +118,20 @@ func (d *Database) dependentsOfFunction(function OID) (list []dependent) {
 			list = append(list, dependent{Ref: x})
 		}
 	}
+
 	for _, t := range d.DomainsUsing(function) {
 		if namesType(t.Domain.Default, function) {
 			list = append(list, dependent{Ref: Ref{Class: ClassType, OID: t.OID}})
 			continue
 		}
+
 		for _, c := range t.Domain.Checks {
 			if namesType(c.Check, function) {
 				list = append(list, dependent{Ref: ConstraintRef(t.OID, c.OID)})
 			}
 		}
 	}
+
 	return list
 }
 
@@ -140,12 +151,14 @@ func (d *Database) functionRefsExist(f *Function) bool {
 			ok = ok && found
 		}
 	}
+
 	for i := range f.Params {
 		for _, oid := range FunctionsIn(f.Params[i].Default) {
 			_, found := denseGet(d.functions, oid)
 			ok = ok && found
 		}
 	}
+
 	return ok
 }
 
@@ -155,6 +168,7 @@ func (t *Tx) dropDomainCheck(r Ref) error {
 	if !ok {
 		return nil
 	}
+
 	next := domain.Clone()
 	next.Domain.Checks = slices.DeleteFunc(next.Domain.Checks, func(c Constraint) bool { return c.OID == r.OID })
 	return t.Put(next)

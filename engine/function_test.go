@@ -33,6 +33,7 @@ func functionStore(t *testing.T) *Store {
 	}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	return s
 }
 
@@ -42,6 +43,7 @@ func TestFunctionConflicts(t *testing.T) {
 	create := func(o Object) Write { return &Put{Object: o} }
 	caller := plainFunction(20010, PublicNamespace, 23)
 	caller.Params[0].Default = FunctionMark(testFunction) + "()"
+
 	for name, pair := range map[string][2]Write{
 		"schema":   {drop(ClassSchema, testSchema), create(plainFunction(20010, testSchema))},
 		"domain":   {drop(ClassType, testDomain), create(plainFunction(20010, PublicNamespace, testDomain|ArrayTypes))},
@@ -81,13 +83,16 @@ func TestDropFunctionRemovesOnlyItsCallers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	plan, _ := tx.Database().DropPlan([]Ref{FunctionRef(testFunction)})
 	if err := tx.DropAll(plan); err != nil {
 		t.Fatal(err)
 	}
+
 	db := tx.Database()
 	table, _ := db.TableByOID(testTable)
 	domain, _ := db.TypeByOID(testDomain)
+
 	_, commented := db.Comment(ClassTrigger, 20012, 0)
 	if table.Columns[0].Default != nil || len(table.Triggers)+len(domain.Domain.Checks)+db.IndexCount()+db.FunctionCount() > 0 || commented ||
 		!slices.EqualFunc(table.Constraints, checks[1:], func(a, b Constraint) bool { return a.OID == b.OID }) {

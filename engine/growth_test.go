@@ -31,6 +31,7 @@ func TestSavepointWorkIgnoresUnchangedTables(t *testing.T) {
 		for table := range OID(size) {
 			_ = tx.RelyOn(table+1, nil)
 		}
+
 		tx.Savepoint()
 		return allocatedBy(func() {
 			for table := range OID(50) {
@@ -61,6 +62,7 @@ func TestSavepointsRestoreEachTable(t *testing.T) {
 			tx.Insert(OID(table*50+1), "row")
 			now[table] = max(now[table], 1) + 1
 		}
+
 		for table, want := range now {
 			if r := tx.rows[OID(table*50+1)]; (r == nil) != (want == 0) || (r != nil && r.now.Len() != want-1) {
 				t.Fatalf("step %d: table %d is %+v, want state %d", step, table, r, want)
@@ -76,6 +78,7 @@ func (s *script) manyTemporary(size int) (temp *Temp, oids []OID) {
 	for i := range size {
 		oids = append(oids, s.tempSequence(tx, temp, fmt.Sprint("t", i)))
 	}
+
 	tx.KeepTemp()
 	return temp, oids
 }
@@ -109,8 +112,10 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 				return true
 			})
 		}
+
 		return append(list, fmt.Sprint(denseLen(d.sequences), denseLen(d.tables), denseLen(d.notes.dense)))
 	}
+
 	var previous *Table
 	for i := range 10 {
 		table := s.table(fmt.Sprint("p", i%2), "a")
@@ -119,6 +124,7 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 			s.must(other.Drop(previous))
 			s.must(errorOf(s.commit(other)))
 		}
+
 		previous = table
 		tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
 		s.must(tx.Drop(tx.Get(RelationKey(oids[i]))))
@@ -130,6 +136,7 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 		got := describe(temp.Over(s.store.Catalog()))
 		rebuilt := *temp
 		rebuilt.base, rebuilt.view = nil, nil
+
 		if want := describe(rebuilt.Over(s.store.Catalog())); !slices.Equal(got, want) || !slices.Equal(got, describe(tx.Catalog())) {
 			t.Fatalf("step %d:\ngot  %q\nwant %q", i, got, want)
 		}
@@ -141,6 +148,7 @@ func TestMetersIgnoreUnchangedDatabases(t *testing.T) {
 		s := newScript(t)
 		table := s.table("t", "a")
 		s.must(s.put(table))
+
 		write := func(name string) {
 			tx := s.begin()
 			s.must(tx.RelyOn(table.OID, s.store.Contents().Rows(PostgresDatabase, table.OID)))
@@ -148,23 +156,28 @@ func TestMetersIgnoreUnchangedDatabases(t *testing.T) {
 			s.create(tx, name)
 			s.must(errorOf(s.commit(tx)))
 		}
+
 		write("first")
 		for i := range size {
 			info := DatabaseInfo{OID: s.next(), Name: fmt.Sprint("d", i), Owner: BootstrapSuperuser}
 			s.must(errorOf(s.apply(&CreateDatabase{Database: info, Template: PostgresDatabase})))
 		}
+
 		var rows RowSizer
 		var catalog CatalogSizer
 		measure := func() [2]int64 {
 			return [2]int64{rows.Measure(s.store.Contents()), catalog.Measure(s.store.Catalog())}
 		}
+
 		measure()
 		rows.visited, catalog.visited = 0, 0
 		write("second")
+
 		want := [2]int64{new(RowSizer).Measure(s.store.Contents()), new(CatalogSizer).Measure(s.store.Catalog())}
 		if got := measure(); got != want {
 			t.Errorf("the sizers show %d, want %d", got, want)
 		}
+
 		return uint64(rows.visited + catalog.visited)
 	})
 }

@@ -85,6 +85,7 @@ func (c *Catalog) eachHeld(hold string, visit func(*Database, *Sequence)) {
 	if hold == "" {
 		return
 	}
+
 	for db := range c.Databases {
 		for seq := range db.Sequences {
 			if db.heldBy(hold, seq.OID) {
@@ -126,18 +127,21 @@ func (c *Catalog) checkAllResumed(hold string) *sqlstate.Error {
 	const shown = 5
 	var names []string
 	count := 0
+
 	c.eachHeld(hold, func(db *Database, seq *Sequence) {
 		count++
 		if count <= shown {
 			names = append(names, fmt.Sprintf("\"%s\" in database \"%s\"", seq.Name, db.Name))
 		}
 	})
+
 	if count == 0 {
 		return nil
 	}
 	if count > shown {
 		names = append(names, fmt.Sprintf("and %d more", count-shown))
 	}
+
 	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "cannot end the hold before every sequence is resumed").
 		WithDetail("Still held: %s.", strings.Join(names, ", ")).
 		WithHint("In each of these databases, follow the hints in seqd.suspended_sequences.")

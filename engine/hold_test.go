@@ -23,6 +23,7 @@ func (s *keyStore) wantHeld(want ...SequenceID) {
 			got = append(got, SequenceID{db.OID, seq.OID})
 		}
 	})
+
 	if !slices.Equal(got, want) {
 		s.t.Errorf("held sequences: %v, want %v", got, want)
 	}

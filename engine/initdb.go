@@ -14,6 +14,7 @@ func NewCatalog() *Catalog { return newCatalog("", "") }
 func newCatalog(collate, ctype string) *Catalog {
 	c := &Catalog{nextOID: FirstNormalObjectID}
 	addShared(c)
+
 	for _, d := range []DatabaseInfo{
 		{OID: Template1Database, Name: "template1", AllowConnections: true, IsTemplate: true, ACL: templateACL()},
 		{OID: Template0Database, Name: "template0", IsTemplate: true, ACL: templateACL()},
@@ -22,6 +23,7 @@ func newCatalog(collate, ctype string) *Catalog {
 		d.Collate, d.Ctype = collate, ctype
 		addDatabase(c, d)
 	}
+
 	addDatabaseComments(c)
 	return c
 }
@@ -42,9 +44,11 @@ func addShared(c *Catalog) {
 	v := &draft{c: c, d: &Database{}}
 	v.put(&Role{OID: BootstrapSuperuser, Name: "postgres", Superuser: true, Inherit: true, CreateRole: true, CreateDB: true,
 		CanLogin: true, Replication: true, BypassRLS: true, ConnectionLimit: -1, Version: firstVersion})
+
 	for _, r := range predefined {
 		v.put(&Role{OID: r.oid, Name: r.name, Inherit: true, ConnectionLimit: -1, Version: firstVersion})
 	}
+
 	for _, role := range []OID{PgReadAllSettings, PgReadAllStats, pgStatScanTables} {
 		v.put(&Membership{Role: role, Member: PgMonitor, Grantor: BootstrapSuperuser, Version: firstVersion})
 	}
@@ -99,6 +103,7 @@ func addSchemas(d *Database) {
 			{Grantee: acl.Public, Grantor: owner, Granted: acl.Usage},
 		}
 	}
+
 	for _, s := range []Schema{
 		{OID: PgCatalogNamespace, Name: "pg_catalog", Owner: BootstrapSuperuser, ACL: used(BootstrapSuperuser)},
 		{OID: PgToastNamespace, Name: "pg_toast", Owner: BootstrapSuperuser},
@@ -107,6 +112,7 @@ func addSchemas(d *Database) {
 	} {
 		v.put(s.at(firstVersion))
 	}
+
 	for oid, text := range schemaComments {
 		v.put(&Comment{Class: ClassSchema, OID: oid, Text: text, Version: firstVersion})
 	}

@@ -20,35 +20,42 @@ func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) 
 	if _, has := denseGet(s.keys, c.Database); !has && len(c.Keys) == 0 {
 		return nil, nil
 	}
+
 	d := &keyDraft{store: s, c: c, db: db, clear: c.ClearKeys || !db.HasKeysExtension(), sets: map[OID]*counters.Set{}}
 	for i := range c.Keys {
 		if err := d.delete(&c.Keys[i]); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := d.checkUnique(); err != nil {
 		return nil, err
 	}
+
 	for i := range c.Keys {
 		if err := d.load(&c.Keys[i]); err != nil {
 			return nil, err
 		}
 	}
+
 	for _, w := range c.Writes {
 		if put, ok := w.(*PutSequence); ok && put.Sequence.Values() != PlainValues && d.current(put.Sequence.OID).Len() > 0 {
 			return nil, ErrHasKeys(&put.Sequence)
 		}
 	}
+
 	var growth int64
 	for _, oid := range d.order {
 		growth += d.sets[oid].Bytes() - d.committed(oid).Bytes()
 	}
+
 	if d.clear {
 		growth -= s.DatabaseKeyUsage(c.Database).Bytes
 	}
 	if growth > max(c.KeyRoom, 0) {
 		return nil, errKeyMemory()
 	}
+
 	return d, nil
 }
 
@@ -82,6 +89,7 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 	if !ok || !d.db.HasKeysExtension() {
 		return errConcurrentUpdate()
 	}
+
 	set := d.writable(seq.OID)
 	for _, k := range change.Delete {
 		if v, exists := set.Get(k.Key); exists && v != k.Value {
@@ -90,6 +98,7 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 			set.Delete(k.Key)
 		}
 	}
+
 	for _, q := range change.DeleteRequests {
 		if v, exists := set.Request(q.Key, q.ID); exists && v != q.Value {
 			return errConcurrentUpdate().WithDetail("Request \"%s\" for key \"%s\" of sequence \"%s\" has got another value since the transaction read it.", q.ID, q.Key, seq.Name)
@@ -97,6 +106,7 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 			set.DeleteRequest(q.Key, q.ID)
 		}
 	}
+
 	return nil
 }
 
@@ -109,12 +119,14 @@ func (d *keyDraft) checkUnique() *sqlstate.Error {
 			changes[c.Sequence] = append(changes[c.Sequence], c)
 		}
 	}
+
 	for _, oid := range d.order {
 		seq, _ := d.db.SequenceByOID(oid)
 		if err := CheckUniqueRequests(seq, d.sets[oid], changes[oid]); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -124,6 +136,7 @@ func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys)
 	if seq.Params.Cycle {
 		return nil
 	}
+
 	q, other, found := set.SharedValue(seq.Params.Increment > 0, func(yield func(counters.Request) bool) {
 		for _, c := range changes {
 			for i := 0; c.Sequence == seq.OID && i < len(c.Requests); i++ {
@@ -136,6 +149,7 @@ func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys)
 	if !found {
 		return nil
 	}
+
 	return ErrSharedValue(seq, q.Key, q.Value).WithDetail("The requests are \"%s\" and \"%s\".", other, q.ID)
 }
 
@@ -150,10 +164,12 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 	if err := CheckKeyed(seq); err != nil && len(change.Load)+len(change.Requests) > 0 {
 		return err
 	}
+
 	set, rules := d.writable(seq.OID), counters.Rules{Params: seq.Params, Seed: d.c.KeySeed}
 	for _, k := range change.Load {
 		set.Load(rules, k.Key, k.Value)
 	}
+
 	for _, q := range change.Requests {
 		if !set.LoadRequest(rules, q) {
 			stored, _ := set.Request(q.Key, q.ID)
@@ -161,18 +177,22 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 				q.ID, q.Key, seq.Name, stored).WithHint("To replace a request, delete it from sequence_requests in the same transaction.")
 		}
 	}
+
 	if change.ClearOffset {
 		set.SetOffset(0)
 	}
+
 	set.SetOffset(max(set.Offset(), change.MinOffset))
 	if change.Resume {
 		set.Resume(seq.Params, change.Skip)
 	}
+
 	if change.Suspend && d.store.catalog.OnHold() {
 		set.SuspendRestored()
 	} else if change.Suspend {
 		set.Suspend()
 	}
+
 	return nil
 }
 
@@ -184,6 +204,7 @@ func (d *keyDraft) commit() {
 	if d.clear {
 		d.store.putDatabaseKeys(d.c.Database, databaseKeys{})
 	}
+
 	replace := func(oid OID, set *counters.Set) {
 		if old := d.committed(oid); old != nil || set != nil {
 			d.store.putSet(SequenceID{d.c.Database, oid}, set, old.Usage())
@@ -192,6 +213,7 @@ func (d *keyDraft) commit() {
 	for _, oid := range d.order {
 		replace(oid, d.sets[oid])
 	}
+
 	for _, w := range d.c.Writes {
 		if drop, ok := w.(*DropSequence); ok {
 			replace(drop.OID, nil)

@@ -54,6 +54,7 @@ func KeyScopeOf(c Command, writes map[OID]Write) KeyScope {
 	default:
 		k.all = true
 	}
+
 	return k
 }
 
@@ -108,6 +109,7 @@ func (s *Store) Slow(c Command) bool {
 		})
 		return sets > manySets
 	}
+
 	return false
 }
 
@@ -117,24 +119,29 @@ func (s *Store) requestsToRead(c *Commit) (count int) {
 		sequence OID
 		name     string
 	}
+
 	read, deletes := map[key]bool{}, slices.ContainsFunc(c.Keys, func(c ChangeKeys) bool { return len(c.Delete)+len(c.DeleteRequests) > 0 })
 	for i := range c.Keys {
 		change := &c.Keys[i]
 		id := SequenceID{c.Database, change.Sequence}
 		seq, exists := s.sequence(id)
+
 		set, _ := s.set(id)
 		if !exists || set.Usage().Requests == 0 {
 			continue
 		}
+
 		for _, k := range change.Delete {
 			count += set.RequestsNear(k.Key)
 		}
+
 		for _, q := range change.Requests { // A deletion drops the index that MayHaveValue uses.
 			if k := (key{seq.OID, q.Key}); change.Unique && !read[k] && (deletes || set.MayHaveValue(seq.Params.Increment > 0, q)) {
 				read[k], count = true, count+set.RequestsNear(q.Key)
 			}
 		}
 	}
+
 	return count
 }
 
@@ -146,6 +153,7 @@ func (s *Store) MergeKeys(start, next *Store, k *KeyScope) {
 		if was == now {
 			continue
 		}
+
 		old, _ := s.set(id)
 		if now == nil {
 			s.putSet(id, nil, old.Usage())
@@ -166,6 +174,7 @@ func (s *Store) storedSet(id SequenceID) *ownedSet {
 func (s *Store) mergeKeys(start, next *Store) {
 	own := denseFork(s.keys)
 	s.keys, s.keyUsage = denseFork(next.keys), next.keyUsage
+
 	denseAll(own, func(database OID, now databaseKeys) bool {
 		if was, _ := denseGet(start.keys, database); now.sets.root != nil {
 			changed(was.sets.root, now.sets.root, func(oid OID, o *ownedSet) {

@@ -19,8 +19,10 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	if offset == 0 {
 		return offset
 	}
+
 	distance := new(big.Int).SetUint64(offset)
 	distance.Abs(distance.Mul(distance, big.NewInt(from.Increment)))
+
 	if (from.Increment > 0) == (to.Increment > 0) {
 		back := new(big.Int).Sub(big.NewInt(from.Start), big.NewInt(to.Start))
 		if to.Increment < 0 {
@@ -28,6 +30,7 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 		}
 		distance.Add(distance, back)
 	}
+
 	step := new(big.Int).Abs(big.NewInt(to.Increment))
 	steps := distance.Div(distance.Add(distance, step).Sub(distance, big.NewInt(1)), step) // This rounds up.
 	switch {
@@ -36,6 +39,7 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	case !steps.IsUint64():
 		return math.MaxUint64
 	}
+
 	return steps.Uint64()
 }
 
@@ -63,6 +67,7 @@ func changeOffset(offset uint64, changes []ChangeKeys, seq OID) offsetChange {
 			r.add(&changes[i])
 		}
 	}
+
 	return r
 }
 
@@ -83,21 +88,25 @@ func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint6
 	if t.keys.cascade {
 		committed = 0
 	}
+
 	now := changeOffset(committed, t.KeyChanges(), seq)
 	sameStart := to
 	sameStart.Start = from.Start
+
 	// The transaction's own skip never shrinks, and new keys skip at least as many values.
 	skip := max(now.skip, ConvertOffset(now.skip, from, sameStart))
 	offset, more := max(skip, ConvertOffset(now.offset, from, to)), skip-now.skip
 	if offset == now.offset && more == 0 {
 		return 0
 	}
+
 	delete(t.openKeys, seq)
 	if more > 0 {
 		c := t.openChange(seq)
 		c.Resume, c.Skip = true, more
 		delete(t.openKeys, seq)
 	}
+
 	c := t.openChange(seq)
 	c.ClearOffset, c.MinOffset = offset < now.offset || more > 0, offset
 	delete(t.openKeys, seq) // later changes must be executed after this one
@@ -105,5 +114,6 @@ func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint6
 	r.skip += more
 	r.known, r.committed = true, offset-min(offset, r.skip)
 	densePut(&t.keys.resumed, seq, r)
+
 	return offset
 }

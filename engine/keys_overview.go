@@ -29,8 +29,10 @@ func (s *Store) KeyOverview() *KeyOverview {
 			o.states[SequenceID{database, oid}] = state
 			return true
 		})
+
 		return true
 	})
+
 	return o
 }
 
@@ -42,17 +44,20 @@ func (o *KeyOverview) Each(visit func(*Database, *Sequence, KeyState)) {
 		marked[id] = true
 		visit(db, seq, KeyState{o.states[id].Usage, cause})
 	})
+
 	for id, state := range o.states {
 		db, _ := o.catalog.DatabaseByOID(id.Database)
 		if seq, err := keyedSequence(db, id.Sequence); err == nil && state != (KeyState{}) && !marked[id] {
 			visit(db, seq, state)
 		}
 	}
+
 	for database, below := range o.suspendedBelow {
 		db, ok := o.catalog.DatabaseByOID(database)
 		if !ok || below == 0 {
 			continue
 		}
+
 		for seq := range db.Sequences {
 			id := SequenceID{database, seq.OID}
 			if _, listed := o.states[id]; !listed && !marked[id] && seq.OID < below && CheckKeyed(seq) == nil {

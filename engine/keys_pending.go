@@ -15,14 +15,17 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	if t == nil || (!t.keys.cascade && len(t.KeyChanges()) == 0) {
 		return nil
 	}
+
 	pending := t.pendingKeys(seq)
 	if t.keys.cascade || pending.skip > 0 {
 		return errKeysPending(seq)
 	}
+
 	resumed := t.ResumesKeys(seq.OID)
 	if pending.offset == 0 && !resumed && !slices.ContainsFunc(call.Keys, func(key string) bool { _, ok := pending.loaded[key]; return ok }) {
 		return nil
 	}
+
 	set, err := committed()
 	if err != nil {
 		return err
@@ -30,6 +33,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	if resumed && set.Suspended() {
 		return errKeysPending(seq)
 	}
+
 	// Try the call on a copy. Other sessions can only make it return later values.
 	tried := allocate(set.Fork(), seq, counters.Rules{Params: seq.Params, Room: UnlimitedRoom}, call)
 	for i, value := range tried.Values {
@@ -40,6 +44,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		if _, repeated := set.Request(key, request); repeated && request != "" {
 			continue
 		}
+
 		last, loaded := pending.loaded[key]
 		current, exists := set.Get(key)
 		moved := loaded && (!exists || pending.after(last, current))
@@ -47,6 +52,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 			return errKeysPending(seq)
 		}
 	}
+
 	return nil
 }
 
@@ -100,22 +106,27 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		p = &pendingKeys{loaded: map[string]int64{}, requests: map[[2]string]bool{}, ascending: ascending}
 		t.keySummaries[seq.OID] = p
 	}
+
 	delete(t.openKeys, seq.OID) // An element must not grow after it has been read.
+
 	for changes := t.KeyChanges(); p.read < len(changes); p.read++ {
 		c := &changes[p.read]
 		if c.Sequence != seq.OID {
 			continue
 		}
+
 		p.add(c)
 		p.suspends = p.suspends || c.Suspend
 		for _, k := range c.Load {
 			p.load(k.Key, k.Value)
 		}
+
 		for _, q := range c.Requests {
 			p.load(q.Key, q.Value)
 			p.requests[[2]string{q.Key, q.ID}] = true
 		}
 	}
+
 	return p
 }
 

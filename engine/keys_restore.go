@@ -31,9 +31,11 @@ func (s *Store) StoredKeys() (sets []StoredSet, suspensions []Suspension) {
 		})
 		return true
 	})
+
 	slices.SortFunc(sets, func(a, b StoredSet) int {
 		return cmp.Or(cmp.Compare(a.ID.Sequence, b.ID.Sequence), cmp.Compare(a.ID.Database, b.ID.Database))
 	})
+
 	return sets, suspensions
 }
 
@@ -48,6 +50,7 @@ func (r *Restore) Keys(sets []StoredSet, suspensions []Suspension) error {
 		}
 		s.putDatabaseKeys(x.Database, databaseKeys{suspendedBelow: x.Below})
 	}
+
 	for _, x := range sets {
 		db, _ := s.catalog.DatabaseByOID(x.ID.Database)
 		if seq, err := keyedSequence(db, x.ID.Sequence); seq == nil || (err != nil && x.Set.Len() > 0) {
@@ -58,6 +61,7 @@ func (r *Restore) Keys(sets []StoredSet, suspensions []Suspension) error {
 		}
 		s.putSet(x.ID, x.Set, counters.Usage{})
 	}
+
 	return nil
 }
 

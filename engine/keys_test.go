@@ -30,6 +30,7 @@ func newKeyStore(t *testing.T) *keyStore {
 	s.create(tx, keyedA)
 	s.create(tx, keyedB)
 	s.commit(tx, "")
+
 	return s
 }
 
@@ -85,20 +86,24 @@ func (s *keyStore) expectWith(room int64, want string, calls ...KeyCall) {
 	s.t.Helper()
 	var got []string
 	catalog := s.catalog
+
 	for _, r := range s.apply(&Allocate{Calls: calls, Seed: counters.Seed{1}, Room: room}).Keys {
 		got = append(got, fmt.Sprint(r.Values))
 		if r.Err != nil {
 			got[len(got)-1] = string(r.Err.Code)
 		}
 	}
+
 	if strings.Join(got, " ") != want || s.catalog != catalog {
 		s.t.Errorf("got %v, want %s", got, want)
 	}
+
 	var sum counters.Usage
 	sets, _ := s.StoredKeys()
 	for _, x := range sets {
 		sum = sum.Plus(x.Set.Usage())
 	}
+
 	if sum != s.KeyUsage() {
 		s.t.Errorf("the usage is %+v, but the sets add up to %+v", s.KeyUsage(), sum)
 	}
@@ -109,9 +114,11 @@ func TestAllocateCallsAreIndependent(t *testing.T) {
 	s.expect("[1 1 2] 2200H [3] [1] 42P01 54000 [4] [4] [2] []", keyCall(keyedA, "a", "b", "a"), keyCall(keyedA, slices.Repeat([]string{"a"}, 99)...),
 		keyCall(keyedA, "a"), keyCall(keyedB, "a"), keyCall(keyedNew, "a"), keyCall(keyedA, strings.Repeat("x", 256)),
 		requestCall(keyedA, "a", ""), requestCall(keyedA, "a", ""), requestCall(keyedA, "b", ""), keyCall(keyedA))
+
 	view := s.Counters(SequenceID{PostgresDatabase, keyedA})
 	s.expectWith(20, "[1] 53200 53200 [5] [4]", keyCall(keyedA, "c"), keyCall(keyedA, "d"), requestCall(keyedA, "a", "r"),
 		keyCall(keyedA, "a"), requestCall(keyedA, "a", ""))
+
 	if got := maps.Collect(view.All); !maps.Equal(got, map[string]int64{"a": 4, "b": 2}) {
 		t.Errorf("an earlier view has changed to %v", got)
 	}
@@ -157,6 +164,7 @@ func TestDeleteConflictsWithAnAllocation(t *testing.T) {
 // TestKeyScopes checks which keyed calls must not overtake a command that is being applied in the background.
 func TestKeyScopes(t *testing.T) {
 	const template, branch, other OID = 30000, 30001, 30002
+
 	// The calls are on sequences A and B of the template (a, b), and on sequence A of the branch (c) and of another database (d).
 	ids := []SequenceID{{template, keyedA}, {template, keyedB}, {branch, keyedA}, {other, keyedA}}
 	drop := &DropSequence{OID: keyedB}
@@ -183,6 +191,7 @@ func TestKeyScopes(t *testing.T) {
 				got += "abcd"[i : i+1]
 			}
 		}
+
 		if got != x.want {
 			t.Errorf("%s: the calls %q must wait, want %q", x.name, got, x.want)
 		}
@@ -192,6 +201,7 @@ func TestKeyScopes(t *testing.T) {
 func TestKeyChangesAreAtomic(t *testing.T) {
 	s := newKeyStore(t)
 	s.expect("[1] [1]", requestCall(keyedA, "a", "r"), keyCall(keyedA, "b"))
+
 	for want, change := range map[sqlstate.Code]func(*Tx) error{
 		sqlstate.SerializationFailure: func(tx *Tx) error { return tx.DeleteKey(s.seq(keyedA), "a", 0) },
 		sqlstate.UniqueViolation:      func(tx *Tx) error { return tx.LoadRequest(s.seq(keyedA), "a", "r", 2, false) },
@@ -206,13 +216,16 @@ func TestKeyChangesAreAtomic(t *testing.T) {
 		s.ok(change(tx))
 		s.commit(tx, want)
 	}
+
 	tx := s.begin()
 	s.ok(tx.LoadKey(s.seq(keyedA), "c", 50))
 	full := tx.Commit()
 	full.KeyRoom = 1
+
 	if sqlstate.CodeOf(s.apply(full).Err) != sqlstate.OutOfMemory {
 		t.Error("a commit exceeded its room")
 	}
+
 	s.expect("[2 1]", keyCall(keyedA, "b", "c"))
 
 	tx = s.begin()
@@ -233,9 +246,11 @@ func TestKeyChangesFollowTheTransaction(t *testing.T) {
 	s.ok(tx.LoadKey(s.seq(keyedB), "b", 30))
 	s.ok(tx.Drop(tx.Get(keysLabel.Key())))
 	tx.RollbackTo(savepoint)
+
 	if size == 0 || tx.RowUsage().Written != size {
 		t.Errorf("the transaction has %d bytes after the rollback, and had %d before", tx.RowUsage().Written, size)
 	}
+
 	s.ok(tx.LoadKey(s.seq(keyedA), "a", 40))
 	s.ok(tx.Drop(s.seq(keyedA)))
 	s.commit(tx, "")
@@ -257,6 +272,7 @@ func TestDropsRemoveKeys(t *testing.T) {
 	s.apply(&CreateDatabase{Database: DatabaseInfo{OID: 30000, Name: "branch", Owner: BootstrapSuperuser}, Template: PostgresDatabase})
 	version, inBranch := s.index, KeyCall{ID: SequenceID{30000, keyedA}, Keys: []string{"a"}}
 	s.expect("[2] [2] [3]", keyCall(keyedA, "a"), inBranch, inBranch)
+
 	for i, key := range []Key{RelationKey(keyedA), keysLabel.Key()} {
 		tx := s.begin()
 		s.ok(tx.Drop(tx.Get(key)))
@@ -265,6 +281,7 @@ func TestDropsRemoveKeys(t *testing.T) {
 			t.Errorf("%+v is left after drop %d", s.DatabaseKeyUsage(PostgresDatabase), i)
 		}
 	}
+
 	s.expect("55000 [4]", keyCall(keyedB, "a"), inBranch)
 	s.apply(&DropDatabase{OID: 30000, Expect: version})
 	if s.KeyUsage() != (counters.Usage{}) || denseLen(s.keys) != 0 {
@@ -290,6 +307,7 @@ func TestSkipSuspendAndResume(t *testing.T) {
 	s.expectWith(0, "53200", keyCall(keyedB, "a")) // the empty set must stay, because it records the resumption
 	s.expect("[26 7 6] [1]", keyCall(keyedA, "a", "b", "c"), keyCall(keyedB, "a"))
 	s.apply(&SkipAll{Steps: 80})
+
 	if s.CountExhaustedKeys() != 1 {
 		t.Errorf("%d keys are exhausted, want 1", s.CountExhaustedKeys())
 	}
@@ -303,6 +321,7 @@ func TestTicksUseTheRetainOption(t *testing.T) {
 		labeled.Options = &LabelOptions{Retain: retain}
 		s.ok(tx.Put(&labeled))
 	}
+
 	s.commit(tx, "")
 	for _, want := range []string{"[1] [1]", "[1] [1]", "[1] [1]", "[1] [1]", "[2] [1]"} {
 		s.expect(want, requestCall(keyedA, "a", "r"), requestCall(keyedB, "a", "r"))
@@ -315,6 +334,7 @@ func TestKeyOutsideTheBoundsIsExplained(t *testing.T) {
 	tx := s.begin()
 	s.ok(tx.LoadKey(s.seq(keyedA), "100%d", -1))
 	s.commit(tx, "")
+
 	err := s.apply(&Allocate{Calls: []KeyCall{keyCall(keyedA, "100%d")}}).Keys[0].Err
 	if err == nil || !strings.Contains(err.Message, `key "100%d" is below the minimum value`) || !strings.Contains(err.Detail, "(-1) is outside the bounds") {
 		t.Errorf("got %+v", err)

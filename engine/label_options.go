@@ -117,5 +117,6 @@ func FormatRetain(minutes uint32) string {
 	case n%60 == 0:
 		n, unit = n/60, "h"
 	}
+
 	return strconv.FormatUint(n, 10) + unit
 }

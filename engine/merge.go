@@ -18,23 +18,30 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 		if !ok || earlier.Database != id.Database {
 			return false
 		}
+
 		put, ok := w.(*PutSequence)
 		if !ok {
 			return true
 		}
+
 		d, ok := c.DatabaseByOID(id.Database)
 		if !ok {
 			return true
 		}
+
 		old, ok := d.SequenceByOID(id.Sequence)
 		return !ok || !allocatesLike(old, &put.Sequence) || !put.definesOnly()
+
 	case *CreateDatabase:
 		return id.Database == earlier.Template || id.Database == earlier.Database.OID
+
 	case *DropDatabase:
 		return id.Database == earlier.OID
+
 	case *Allocate, *Tick:
 		return false
 	}
+
 	return true
 }
 
@@ -52,6 +59,7 @@ func ReplacesPosition(w Write) bool {
 	case *PutSequence:
 		return w.Expect != 0 && !w.definesOnly()
 	}
+
 	return false
 }
 
@@ -72,6 +80,7 @@ func (s *Store) Merge(start, next *Store) {
 	s.lastTransaction = next.lastTransaction
 	positions := tableFork(next.positions)
 	s.owner = &owner{}
+
 	tableAll(s.positions, func(db OID, now dense[packed]) bool {
 		was, _ := tableGet(start.positions, db)
 		then, there := tableGet(next.positions, db)
@@ -82,11 +91,13 @@ func (s *Store) Merge(start, next *Store) {
 			tablePut(&positions, db, now)
 			return true
 		}
+
 		then.owner = s.owner
 		changed(was.root, now.root, func(oid OID, p packed) { densePut(&then, oid, p) })
 		tablePut(&positions, db, then)
 		return true
 	})
+
 	s.positions = positions
 	s.mergeKeys(start, next)
 }
@@ -97,13 +108,16 @@ func changed[V comparable](was, now *node[V], yield func(OID, V)) {
 	if was == now {
 		return
 	}
+
 	before := dense[V]{root: was}
 	for _, c := range now.children {
 		changed(within(was, c), c, yield)
 	}
+
 	if now.level > 0 {
 		return
 	}
+
 	nodeAll(now, func(oid OID, p V) bool {
 		if old, ok := denseGet(before, oid); !ok || old != p {
 			yield(oid, p)
@@ -122,5 +136,6 @@ func within[V any](n *node[V], other *node[V]) *node[V] {
 		}
 		n = n.children[i]
 	}
+
 	return n
 }

@@ -42,6 +42,7 @@ func overtakenCommands(s *keyStore) map[string]overtakenCommand {
 		change(w)
 		return commit(w)
 	}
+
 	create := s.begin()
 	s.create(create, keyedNew)
 	other, _ := s.catalog.DatabaseByOID(mergeDatabase)
@@ -73,6 +74,7 @@ func mergeState(s *Store) string {
 			state += fmt.Sprintln(id, seq.Name, seq.Version, maps.Collect(s.Counters(id).All), s.DatabaseKeyUsage(id.Database))
 		}
 	}
+
 	return state
 }
 
@@ -82,6 +84,7 @@ func TestMergeEqualsLogOrder(t *testing.T) {
 	base := newKeyStore(t)
 	base.expect("[1] [1]", keyCall(keyedA, "old"), keyCall(keyedB, "old"))
 	base.ok(errorOf(base.apply(copyOfPostgres(base, mergeDatabase))))
+
 	for name, slow := range overtakenCommands(base) {
 		t.Run(name, func(t *testing.T) {
 			writes := map[OID]Write{}
@@ -90,6 +93,7 @@ func TestMergeEqualsLogOrder(t *testing.T) {
 					writes[w.key().OID] = w
 				}
 			}
+
 			var later []Command
 			var positions, keys string
 			scope := KeyScopeOf(slow.command, writes)
@@ -100,15 +104,18 @@ func TestMergeEqualsLogOrder(t *testing.T) {
 					later = append(later, &Reserve{Items: []ReserveItem{{ID: id, Epoch: at.Epoch, Count: 10}}},
 						&SetVal{ID: id, State: sequence.State{LastValue: 50}})
 				}
+
 				if c := allocateKeys(id, "old", "new"); scope.Overlaps(c) {
 					keys += string(rune('a' + i))
 				} else {
 					later = append(later, c)
 				}
 			}
+
 			if positions != slow.positions || keys != slow.keys {
 				t.Errorf("the positions of %q and the keys of %q must wait, want %q and %q", positions, keys, slow.positions, slow.keys)
 			}
+
 			for n := range len(later) + 1 {
 				checkMerge(t, base.Store, slow.command, later, n)
 			}
@@ -138,6 +145,7 @@ func checkMerge(t *testing.T, base *Store, slow Command, later []Command, n int)
 	if ordered.Apply(index, slow).Err != nil || next.Apply(index, slow).Err != nil {
 		t.Fatalf("the slow command failed: %v", start.Apply(index, slow).Err)
 	}
+
 	apply := func(commands []Command) {
 		for _, c := range commands {
 			index++
@@ -146,13 +154,16 @@ func checkMerge(t *testing.T, base *Store, slow Command, later []Command, n int)
 			}
 		}
 	}
+
 	apply(later[:n])
 	snapshot := live.Snapshot()
 	saved := mergeState(snapshot)
 	live.Merge(start, next)
+
 	if got, want := mergeState(live), mergeState(ordered); got != want {
 		t.Fatalf("with %d overtaking commands, the merged state is\n%swant\n%s", n, got, want)
 	}
+
 	apply(later)
 	if mergeState(snapshot) != saved {
 		t.Fatalf("with %d overtaking commands, a snapshot from before the merge has changed", n)

@@ -71,15 +71,18 @@ func (n *names) seek(by finder, schema OID, name string) (found bool) {
 		compareName(by, at.p.list[at.i-1], schema, name) < 0 && compareName(by, at.p.list[at.i], schema, name) > 0 {
 		return false
 	}
+
 	key, p := n.page(relationName(schema, name))
 	*at = (place{key: key, p: p})
 	if p == nil {
 		return false
 	}
+
 	at.i = len(p.list)
 	if at.i > 0 && compareName(by, p.list[at.i-1], schema, name) >= 0 {
 		at.i, found = p.search(by, schema, name)
 	}
+
 	return found
 }
 
@@ -88,10 +91,12 @@ func (n *names) get(by finder, schema OID, name string) (Relation, bool) {
 	if p == nil {
 		return nil, false
 	}
+
 	i, found := p.search(by, schema, name)
 	if !found {
 		return nil, false
 	}
+
 	return by(p.list[i])
 }
 
@@ -105,8 +110,10 @@ func (n *names) put(by finder, r Relation) {
 	case len(p.list) < pageLength:
 		p.list = slices.Insert(p.list, i, oid)
 		n.recent.i++
+
 	case i == pageLength: // Start a new page instead of splitting, so that names inserted in order fill every page.
 		tablePut(&n.pages, relationName(schema, name), &page{owner: n.owner, list: []OID{oid}})
+
 	default:
 		const half = pageLength / 2
 		middle, _ := by(p.list[half])
@@ -116,6 +123,7 @@ func (n *names) put(by finder, r Relation) {
 		} else {
 			right = slices.Insert(right, i-half, oid)
 		}
+
 		schema, name := middle.Where()
 		tablePut(&n.pages, key, &page{owner: n.owner, list: left})
 		tablePut(&n.pages, relationName(schema, name), &page{owner: n.owner, list: right})
@@ -129,6 +137,7 @@ func (n *names) ownRecent() *page {
 	if n.owner == nil {
 		n.owner = &owner{}
 	}
+
 	at := &n.recent
 	switch {
 	case at.p == nil:
@@ -138,6 +147,7 @@ func (n *names) ownRecent() *page {
 	default:
 		return at.p
 	}
+
 	tablePut(&n.pages, at.key, at.p)
 	return at.p
 }
@@ -147,6 +157,7 @@ func (n *names) delete(by finder, r Relation) {
 	if schema, name := r.Where(); !n.seek(by, schema, name) {
 		return
 	}
+
 	p, at := n.ownRecent(), n.recent
 	p.list = slices.Delete(p.list, at.i, at.i+1)
 	if len(p.list) == 0 && at.key != "" {
@@ -161,16 +172,19 @@ func (n *names) in(by finder, schema OID, yield func(Relation) bool) {
 	if p == nil {
 		return
 	}
+
 	skip, _ := p.search(by, schema, "")
 	tableFrom(n.pages, key, func(_ string, p *page) bool {
 		rest := p.list[skip:]
 		skip = 0 // later pages are read from the start
+
 		for _, oid := range rest {
 			r, _ := by(oid)
 			if s, _ := r.Where(); s != schema || !yield(r) {
 				return false
 			}
 		}
+
 		return true
 	})
 }
@@ -189,16 +203,19 @@ func (d *Database) RelationsWithPrefix(schema OID, prefix string) iter.Seq[Relat
 		if first == nil {
 			return
 		}
+
 		skip, _ := first.search(d.RelationByOID, schema, prefix)
 		tableFrom(d.relationNames.pages, key, func(_ string, p *page) bool {
 			rest := p.list[skip:]
 			skip = 0 // Later pages are read from the start.
+
 			for _, oid := range rest {
 				r, _ := d.RelationByOID(oid)
 				if s, name := r.Where(); s != schema || !strings.HasPrefix(name, prefix) || !yield(r) {
 					return false
 				}
 			}
+
 			return true
 		})
 	}

@@ -24,6 +24,7 @@ func (x *testNames) add(name string) (taken bool) {
 	if x.seek(x.find, PublicNamespace, name) {
 		return true
 	}
+
 	s := &Sequence{OID: OID(len(x.relations)), Schema: PublicNamespace, Name: name}
 	x.relations = append(x.relations, s)
 	x.put(x.find, s)
@@ -45,6 +46,7 @@ func TestNumberedNamesNeedFewLookups(t *testing.T) {
 	for i := range count {
 		x.add(fmt.Sprint("q", i))
 	}
+
 	if x.lookups > 8*count { // Two binary searches would take 14 lookups.
 		t.Errorf("%d lookups for %d names", x.lookups, count)
 	}
@@ -60,6 +62,7 @@ func TestNamesMatchSortedList(t *testing.T) {
 		if random.IntN(200) == 0 {
 			at = random.IntN(3000)
 		}
+
 		name := fmt.Sprintf("%05d", at)
 		i, there := slices.BinarySearch(want, name)
 		if deleting := step/5000%2 == 1; deleting && there {
@@ -74,6 +77,7 @@ func TestNamesMatchSortedList(t *testing.T) {
 				want = slices.Insert(want, i, name)
 			}
 		}
+
 		if step%500 == 0 {
 			if !slices.Equal(x.list(&x.names), want) || !slices.Equal(x.list(&frozen), frozenWant) {
 				t.Fatalf("step %d: the index or its previous version has the wrong names", step)

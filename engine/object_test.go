@@ -19,12 +19,15 @@ func (s *script) put(objects ...Object) error {
 			return err
 		}
 	}
+
 	if r := s.commit(tx); r.Err != nil {
 		return r.Err
 	}
+
 	for _, o := range objects {
 		reflect.ValueOf(o).Elem().FieldByName("Version").SetUint(s.index)
 	}
+
 	return nil
 }
 
@@ -82,6 +85,7 @@ func TestNamesOfEachClass(t *testing.T) {
 		}
 		s.wants(errorOf(s.commit(b)), tt.code, tt.text)
 	}
+
 	s.wants(s.begin().CreateSequence(NewSequence{OID: s.next(), Schema: PublicNamespace, Name: "n"}), sqlstate.DuplicateTable, `relation "n" already exists`)
 	d, _ := s.store.Catalog().Database("postgres")
 	info := d.DatabaseInfo
@@ -99,9 +103,11 @@ func TestConcurrentUpdate(t *testing.T) {
 		next.ACL = acl.ACL{}
 		s.must(tx.Put(&next))
 	}
+
 	if r := s.commit(a); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	s.wants(errorOf(s.commit(b)), sqlstate.SerializationFailure, "could not serialize")
 }
 
@@ -115,48 +121,57 @@ func TestNoDanglingReferences(t *testing.T) {
 		s.must(tx.CreateSequence(NewSequence{OID: s.next(), Schema: PublicNamespace, Name: "own", Owner: 10, Persistence: Permanent, Definition: d,
 			OwnedBy: OwnedBy{Table: table.Key().OID, Column: 1}}))
 	}
+
 	drop := func(name string) step {
 		return func(s *script, tx *Tx) {
 			r, _ := tx.Database().Relation(PublicNamespace, name)
 			s.must(tx.Drop(r))
 		}
 	}
+
 	byDefault := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
 		next := r.(*Table).Clone()
 		next.Columns[0].Default = &Default{OID: s.next(), Pieces: []string{"nextval(", ")"}, Sequences: []OID{find(tx, "s").OID}}
 		s.must(tx.Put(next))
 	}
+
 	index := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
 		s.must(tx.Put(&Index{OID: s.next(), Schema: PublicNamespace, Name: "i", Table: r.Key().OID, Columns: []IndexColumn{{Number: 1}}}))
 	}
+
 	foreign := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
 		other := s.table("u", "a")
 		other.Constraints = []Constraint{{OID: s.next(), Name: "f", Kind: ConstraintForeign, Columns: []int16{1}, References: r.Key().OID}}
 		s.must(tx.Put(other))
 	}
+
 	inSchema := func(s *script, tx *Tx) {
 		n, _ := tx.Database().Schema("n")
 		table := s.table("x")
 		table.Schema = n.OID
 		s.must(tx.Put(table))
 	}
+
 	dropSchema := func(s *script, tx *Tx) {
 		n, _ := tx.Database().Schema("n")
 		s.must(tx.Drop(n))
 	}
+
 	byRole := func(s *script, tx *Tx) {
 		r, _ := tx.Catalog().Role("r")
 		table := s.table("x")
 		table.ACL = acl.ACL{{Grantee: r.OID, Grantor: 10, Granted: acl.Select}}
 		s.must(tx.Put(table))
 	}
+
 	dropRole := func(s *script, tx *Tx) {
 		r, _ := tx.Catalog().Role("r")
 		s.must(tx.Drop(r))
 	}
+
 	comment := func(s *script, tx *Tx) {
 		r, _ := tx.Database().Relation(PublicNamespace, "t")
 		s.must(tx.Put(&Comment{Class: ClassRelation, OID: r.Key().OID, Column: 1, Text: "x"}))
@@ -178,6 +193,7 @@ func TestNoDanglingReferences(t *testing.T) {
 			if name == "comment, table dropped" && swap {
 				continue // the comment is dropped with the table
 			}
+
 			s := newScript(t)
 			s.must(s.put(s.table("t", "a"), &Schema{OID: s.next(), Name: "n", Owner: 10}, &Role{OID: s.next(), Name: "r"}))
 			tx := s.begin()
@@ -186,9 +202,11 @@ func TestNoDanglingReferences(t *testing.T) {
 			a, b := s.begin(), s.begin()
 			first(s, a)
 			second(s, b)
+
 			if r := s.commit(a); r.Err != nil {
 				t.Fatalf("%s: %v", name, r.Err)
 			}
+
 			before := s.store.Catalog()
 			r := s.commit(b)
 			if code := sqlstate.CodeOf(errorOf(r)); code != sqlstate.SerializationFailure && code != sqlstate.UndefinedObject {
@@ -216,9 +234,11 @@ func TestAttachedObjectsAreDropped(t *testing.T) {
 	s.must(s.put(table, role, schema))
 	drop := s.begin()
 	s.must(drop.Put(&Comment{Class: ClassRelation, OID: table.OID, Text: "in the transaction that drops it"}))
+
 	for _, o := range []Object{table, role, schema} {
 		s.must(drop.Drop(o))
 	}
+
 	s.must(s.put(
 		&Comment{Class: ClassRelation, OID: table.OID, Column: 2, Text: "b"},
 		&Comment{Class: ClassRole, OID: role.OID, Text: "r"},
@@ -227,21 +247,26 @@ func TestAttachedObjectsAreDropped(t *testing.T) {
 		&Setting{Role: role.OID, Config: []Parameter{{"a", "b"}}},
 		&DefaultACL{OID: s.next(), Role: 10, Schema: schema.OID, Kind: 'S', ACL: acl.ACL{}},
 	))
+
 	count := func() (n int) {
 		c := s.store.Catalog()
 		c.Shared(func(Object) bool {
 			n++
 			return true
 		})
+
 		s.db().Objects(func(Object) bool {
 			n++
 			return true
 		})
+
 		return n
 	}
+
 	if r := s.commit(drop); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	fresh := newScript(t)
 	if n, want := count(), func() int { s = fresh; return count() }(); n != want {
 		t.Errorf("%d objects are left, %d in a fresh cluster", n, want)
@@ -255,6 +280,7 @@ func TestDropColumnDropsComment(t *testing.T) {
 	next := table.Clone()
 	next.Columns[0].Dropped = true
 	s.must(s.put(next))
+
 	if _, there := s.db().Comment(ClassRelation, table.OID, 1); there {
 		t.Error("the comment on the dropped column still exists")
 	}
@@ -279,6 +305,7 @@ func TestDropAndRecreateInOneTransaction(t *testing.T) {
 	tx := s.begin()
 	s.must(tx.Drop(tx.Get(c.Key())))
 	s.must(tx.Put(c))
+
 	if r := s.commit(tx); r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -305,6 +332,7 @@ func TestCommitOfASchemaAndItsRelations(t *testing.T) {
 	next := *public
 	next.Owner = BootstrapSuperuser
 	s.must(tx.Put(&next))
+
 	if r := s.commit(tx); r.Err != nil {
 		t.Fatal(r.Err)
 	}

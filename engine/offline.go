@@ -73,6 +73,7 @@ func (c *Catalog) SameOfflineSequences(other *Catalog, database OID) bool {
 		}
 		return nil
 	}
+
 	return root(c) == root(other)
 }
 
@@ -100,10 +101,12 @@ func (s *Sequence) OfflineSkip(at sequence.State, cacheSize uint64) uint64 {
 	if s.Offline() == 0 {
 		return 0
 	}
+
 	p := &s.Params
 	left := p.StepsLeft(at.LastValue)
 	if p.Cycle {
 		left = max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))
 	}
+
 	return OfflineCaches * min(cacheSize, left/ReserveDivisor)
 }

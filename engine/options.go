@@ -57,11 +57,14 @@ func collect(list []Option) (options, error) {
 		case OptionUnlogged:
 			return o, sqlstate.New(sqlstate.InternalError, "option \"unlogged\" not recognized")
 		}
+
 		if o[opt.Kind] != nil {
 			return o, sqlstate.New(sqlstate.SyntaxError, "conflicting or redundant options").At(opt.Position)
 		}
+
 		o[opt.Kind] = opt
 	}
+
 	return o, nil
 }
 
@@ -93,18 +96,21 @@ func resolve(d Definition, list []Option, create bool) (Definition, error) {
 	if create {
 		d.Params.Type = sequence.BigInt
 	}
+
 	var resetMax, resetMin bool
 	if o[OptionAs] != nil {
 		typ, err := o[OptionAs].Type()
 		if err != nil {
 			return d, err
 		}
+
 		// If MINVALUE or MAXVALUE equals the limit of the old data type, reset it to the limit of the new data
 		// type.
 		resetMax = !create && d.Params.Max == d.Params.Type.Max()
 		resetMin = !create && d.Params.Min == d.Params.Type.Min()
 		d.Params.Type = typ
 	}
+
 	for _, step := range []func() error{
 		func() error { return d.increment(o[OptionIncrement], create) },
 		func() error { return d.cycle(o[OptionCycle]) },
@@ -119,6 +125,7 @@ func resolve(d Definition, list []Option, create bool) (Definition, error) {
 			return d, err
 		}
 	}
+
 	return d, nil
 }
 
@@ -135,6 +142,7 @@ func (d *Definition) increment(o *Option, create bool) error {
 	} else if create {
 		d.Params.Increment = 1
 	}
+
 	return nil
 }
 
@@ -160,9 +168,11 @@ func (d *Definition) maxValue(o *Option, create, reset bool) error {
 		}
 		d.State.LogCount = 0
 	}
+
 	if p.Max < p.Type.Min() || p.Max > p.Type.Max() {
 		return invalid("MAXVALUE (%d) is out of range for sequence data type %s", p.Max, p.Type)
 	}
+
 	return nil
 }
 
@@ -181,12 +191,14 @@ func (d *Definition) minValue(o *Option, create, reset bool) error {
 		}
 		d.State.LogCount = 0
 	}
+
 	if p.Min < p.Type.Min() || p.Min > p.Type.Max() {
 		return invalid("MINVALUE (%d) is out of range for sequence data type %s", p.Min, p.Type)
 	}
 	if p.Min >= p.Max {
 		return invalid("MINVALUE (%d) must be less than MAXVALUE (%d)", p.Min, p.Max)
 	}
+
 	return nil
 }
 
@@ -204,6 +216,7 @@ func (d *Definition) start(o *Option, create bool) error {
 			p.Start = p.Max
 		}
 	}
+
 	return inBounds("START", p.Start, *p)
 }
 
@@ -221,6 +234,7 @@ func (d *Definition) restart(o *Option, create bool) error {
 	case o != nil || create:
 		d.State = sequence.State{LastValue: d.Params.Start}
 	}
+
 	return inBounds("RESTART", d.State.LastValue, d.Params)
 }
 
@@ -237,6 +251,7 @@ func (d *Definition) cache(o *Option, create bool) error {
 	} else if create {
 		d.Params.Cache = 1
 	}
+
 	return nil
 }
 
@@ -257,6 +272,7 @@ func inBounds(what string, v int64, p sequence.Params) error {
 	case v > p.Max:
 		return invalid("%s value (%d) cannot be greater than MAXVALUE (%d)", what, v, p.Max)
 	}
+
 	return nil
 }
 
@@ -273,5 +289,6 @@ func (o *Option) int64() (int64, error) {
 	if strings.Trim(o.Value, "+-0123456789") == "" {
 		return 0, sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "value \"%s\" is out of range for type bigint", o.Value)
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "invalid input syntax for type bigint: \"%s\"", o.Value)
 }

@@ -65,6 +65,7 @@ func (s *Store) Parts(d *Database) (roots [PartKinds]Part) {
 	roots[HeapParts] = partOf(rows.root)
 	roots[TypeParts] = partOf(d.types.root)
 	roots[FunctionParts] = partOf(d.functions.root)
+
 	return roots
 }
 

@@ -43,6 +43,7 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 	if layout, timed := s.TimeOrder(); timed {
 		return s.checkLead(layout, from, count, nowMillis, pace)
 	}
+
 	block, _, err := sequence.Reserve(s.Params, from, count)
 	if err != nil || block.Count() <= MaxUsageRange { // The allocation itself reports an exhausted sequence.
 		return nil
@@ -50,6 +51,7 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 	if all := s.Params.StepsLeft(s.Params.Start); block.Count() > all/largeRangeShare || s.Params.StepsLeft(block.Last) < all/2 {
 		return ErrLargeRange(count).WithDetail("A range of this size must not take more than a thousandth of sequence %s, or reach its second half.", s.Name)
 	}
+
 	return nil
 }
 
@@ -66,10 +68,12 @@ func (s *Sequence) checkLead(layout timeorder.Layout, from sequence.State, count
 		pace.values += count
 		return nil
 	}
+
 	block, _, err := sequence.Reserve(s.Params, layout.CatchUp(s.Params, from, nowMillis), count)
 	if err != nil || layout.Time(block.Last) <= limit { // The allocation itself reports an exhausted sequence.
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to move sequence %s more than one minute ahead of the clock", s.Name).
 		WithDetail("The range has %d values, and the sequence has %d values for each millisecond.", count, perMillisecond).
 		WithHint("Request fewer values, retry later, or use a role that has the UPDATE privilege on the sequence.")

@@ -62,9 +62,11 @@ func (r Redefinitions) After(index uint64) Redefinitions {
 	for len(r.List) > 0 && r.List[0].Index <= index {
 		r.List = r.List[1:]
 	}
+
 	if len(r.List) == 0 {
 		r.List = nil
 	}
+
 	return r
 }
 
@@ -87,6 +89,7 @@ func (r Redefinitions) Defined(db *Database, class Class, oid OID, version uint6
 		}
 		return version
 	}
+
 	return max(unlisted(db.Version), unlisted(version),
 		r.Last(Subject{Class: ClassDatabase, OID: db.OID}), r.Last(Subject{Database: db.OID, Class: class, OID: oid}))
 }
@@ -96,6 +99,7 @@ func SubjectsOf(c Command, before, after *Catalog) (subjects []Subject) {
 	if before == after {
 		return nil
 	}
+
 	switch c := c.(type) {
 	case *CreateDatabase:
 		return []Subject{{Class: ClassDatabase, OID: c.Database.OID}}
@@ -108,6 +112,7 @@ func SubjectsOf(c Command, before, after *Catalog) (subjects []Subject) {
 			}
 		}
 	}
+
 	slices.SortFunc(subjects, compareSubjects)
 	return slices.Clip(slices.Compact(subjects))
 }
@@ -129,18 +134,21 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 	default:
 		return list
 	}
+
 	if _, sequence := is.(*Sequence); is != nil && (was != nil || !sequence) && !reflect.DeepEqual(definitionOf(was), definitionOf(is)) {
 		list = append(list, self)
 	}
 	if was == nil {
 		return list
 	}
+
 	oldSchema, oldName := placeOf(was)
 	newSchema, newName := placeOf(is)
 	moved := oldSchema != newSchema || oldName != newName
 	if schema, ok := db.SchemaByOID(oldSchema); ok && moved {
 		list = append(list, Subject{Aspect: Vacated, Database: db.OID, Class: k.Class, Schema: schema.Name, Name: oldName})
 	}
+
 	switch is := is.(type) {
 	case *Table:
 		if moved || renamesColumn(was.(*Table), is) {
@@ -159,6 +167,7 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 			list = append(list, Subject{Aspect: Regranted, Class: ClassRole, OID: k.OID})
 		}
 	}
+
 	return list
 }
 
@@ -194,6 +203,7 @@ func definitionOf(o Object) any {
 		}
 		return x
 	}
+
 	return nil
 }
 
@@ -207,6 +217,7 @@ func placeOf(o Object) (schema OID, name string) {
 	case *Function:
 		return o.Schema, o.Name
 	}
+
 	return InvalidOID, ""
 }
 
@@ -229,5 +240,6 @@ func redirectingSettings(o Object) (list []Parameter) {
 			}
 		}
 	}
+
 	return list
 }

@@ -13,6 +13,7 @@ func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
 	s, index := NewStore(), uint64(1)
 	wants := func(c Command, want ...Subject) {
 		t.Helper()
+
 		index++
 		before := s.Catalog()
 		if r := s.Apply(index, c); r.Err != nil {
@@ -22,12 +23,15 @@ func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
 			t.Errorf("entry %d: got %+v, want %+v", index, got, want)
 		}
 	}
+
 	seq := Sequence{OID: 20000, Schema: PublicNamespace, Name: "a", Owner: BootstrapSuperuser, Persistence: Permanent,
 		Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1}}
 	commit := func(w Write) *Commit { return &Commit{Database: PostgresDatabase, Writes: []Write{w}} }
+
 	vacated := func(name string) Subject {
 		return Subject{Aspect: Vacated, Database: PostgresDatabase, Class: ClassRelation, Schema: "public", Name: name}
 	}
+
 	wants(commit(&PutSequence{Sequence: seq, Position: &sequence.State{LastValue: 1}}))
 	seq.ACL = acl.ACL{{Grantee: acl.Public, Grantor: BootstrapSuperuser, Granted: acl.Usage}}
 	wants(commit(&PutSequence{Sequence: seq, Expect: index}))

@@ -248,13 +248,16 @@ func (t *Table) size() int {
 			}
 		}
 	}
+
 	for i := range t.Constraints {
 		c := &t.Constraints[i]
 		n += 64 + len(c.Name) + len(c.Check) + 4*len(c.Columns) + 4*len(c.ReferencedColumns)
 	}
+
 	for i := range t.Triggers {
 		n += t.Triggers[i].size()
 	}
+
 	return n
 }
 
@@ -281,17 +284,21 @@ func (t *Table) lastOID() OID {
 	if t.View != nil {
 		last = max(last, t.View.Rule)
 	}
+
 	for i := range t.Constraints {
 		last = max(last, t.Constraints[i].OID)
 	}
+
 	for i := range t.Triggers {
 		last = max(last, t.Triggers[i].OID)
 	}
+
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
 			last = max(last, d.OID)
 		}
 	}
+
 	return last
 }
 

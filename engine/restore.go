@@ -93,9 +93,11 @@ func NewRestoreBare(nextOID OID) *Restore {
 	c := NewCatalog()
 	c.nextOID = nextOID
 	r.store.catalog = c
+
 	for d := range c.Databases {
 		r.open[d.OID] = &draft{c, d}
 	}
+
 	return r
 }
 
@@ -105,6 +107,7 @@ func (r *Restore) Shared(o Object) error {
 	if r.bare && ownOID(o) < FirstNormalObjectID {
 		return nil
 	}
+
 	c := r.store.catalog
 	if info, ok := o.(*DatabaseInfo); ok {
 		if _, there := denseGet(c.databases, info.OID); !there {
@@ -114,9 +117,11 @@ func (r *Restore) Shared(o Object) error {
 			return r.add(&draft{c, d}, o, true)
 		}
 	}
+
 	if !o.Key().Class.Shared() {
 		return fmt.Errorf("a per-database catalog object (object type %d) is stored outside any database", o.Key().Class)
 	}
+
 	return r.add(&draft{c, &Database{}}, o, false)
 }
 
@@ -132,6 +137,7 @@ func (r *Restore) In(database OID, o Object) error {
 	if _, schema := o.(*Schema); r.bare && schema && ownOID(o) < FirstNormalObjectID {
 		return nil
 	}
+
 	return r.add(v, o, false)
 }
 
@@ -146,6 +152,7 @@ func (r *Restore) add(v *draft, o Object, fresh bool) error {
 	if err := v.checkInsert(o); err != nil {
 		return fmt.Errorf("object %+v: %w", k, restoreError(err))
 	}
+
 	v.put(o)
 	return nil
 }
@@ -172,6 +179,7 @@ func (r *Restore) Position(id SequenceID, p Position) error {
 	if p.Epoch > maxIndex {
 		return fmt.Errorf("epoch %d of sequence %q is out of range", p.Epoch, seq.Name)
 	}
+
 	r.store.setPosition(id, p)
 	return nil
 }
@@ -187,22 +195,26 @@ func (r *Restore) Store() (*Store, error) {
 		if r.filled[d.OID] {
 			continue
 		}
+
 		t, _ := tableGet(r.store.positions, d.OID)
 		if denseLen(t) != d.SequenceCount() {
 			return nil, fmt.Errorf("database %q has %d sequences but %d stored sequence values",
 				d.Name, d.SequenceCount(), denseLen(t))
 		}
+
 		for o := range d.Objects {
 			if err := v.checkObject(o); err != nil {
 				return nil, fmt.Errorf("object %+v of database %q has an invalid reference: %w", o.Key(), d.Name, err)
 			}
 		}
 	}
+
 	v := &draft{c, &Database{}}
 	for o := range c.Shared {
 		if err := v.checkObject(o); err != nil {
 			return nil, fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}
+
 	return r.store, nil
 }

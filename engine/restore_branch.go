@@ -17,25 +17,31 @@ func (r *Restore) Fill(database OID, roots [PartKinds]int) error {
 	if v == nil || r.filled[database] {
 		return fmt.Errorf("database with OID %d does not exist or has already been restored", database)
 	}
+
 	r.filled[database] = true
 	info := v.d.DatabaseInfo
+
 	next, positions, err := r.tables(roots)
 	if err != nil {
 		return err
 	}
+
 	base := r.nearest(next)
 	*v.d = *base.fork()
 	v.d.DatabaseInfo = info
+
 	if err := v.switchTo(base, next); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
 	if err := r.matches(next.sequences.root, positions.root); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
+
 	tablePut(&r.store.positions, database, positions)
 	if err := r.attachRows(v.d, roots[HeapParts]); err != nil {
 		return fmt.Errorf("database %q: %w", info.Name, err)
 	}
+
 	r.remember(v.d)
 	return nil
 }
@@ -53,6 +59,7 @@ func (r *Restore) tables(roots [PartKinds]int) (d *Database, positions dense[pac
 			err = errPartBase
 		}
 	}
+
 	return d, positions, err
 }
 
@@ -66,15 +73,18 @@ func (r *Restore) attachRows(d *Database, number int) error {
 	if tables.root == nil {
 		return nil
 	}
+
 	lost := false
 	denseAll(tables, func(table OID, _ *Rows) bool {
 		_, ok := denseGet(d.tables, table)
 		lost = !ok
 		return ok
 	})
+
 	if lost {
 		return errors.New("the snapshot contains rows of a table that does not exist")
 	}
+
 	densePut(&r.store.rows, d.OID, tables)
 	return nil
 }
@@ -102,20 +112,24 @@ func (v *draft) switchTo(base, next *Database) error {
 			failed = fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}
+
 	base.diff(next, unlink, func(Object) {})
 	v.d.schemas, v.d.defaultACLs, v.d.tables = next.schemas, next.defaultACLs, next.tables
 	v.d.indexes, v.d.notes, v.d.sequences = next.indexes, next.notes, next.sequences
 	v.d.types, v.d.functions = next.types, next.functions
 	v.d.notes.leaseBytes = base.notes.leaseBytes + leaseGrowth(base, next)
 	base.diff(next, func(Object) {}, link)
+
 	if failed != nil {
 		return failed
 	}
+
 	base.diff(next, func(was Object) {
 		if failed == nil && v.hasDanglingRefs(was) {
 			failed = fmt.Errorf("dangling reference to object %+v", was.Key())
 		}
 	}, check)
+
 	return failed
 }
 
@@ -128,6 +142,7 @@ func leaseGrowth(base, next *Database) (bytes int64) {
 			}
 		}
 	}
+
 	differences(base.notes.root, next.notes.root, nil, count(-1), count(+1))
 	return bytes
 }
@@ -142,6 +157,7 @@ func (d *Database) diff(next *Database, before, now func(Object)) {
 	diffTable(&d.tables, &next.tables, before, now)
 	diffTable(&d.indexes, &next.indexes, before, now)
 	diffTable(&d.sequences, &next.sequences, before, now)
+
 	all := func(yield func(Object)) func([]Object) {
 		return func(list []Object) {
 			for _, o := range list {
@@ -149,6 +165,7 @@ func (d *Database) diff(next *Database, before, now func(Object)) {
 			}
 		}
 	}
+
 	differences(d.notes.root, next.notes.root, nil, all(before), all(now))
 }
 
@@ -175,12 +192,14 @@ func (v *draft) linkNew(o Object) error {
 	case *DefaultACL:
 		_, twice = tableGet(v.d.defaultKeys, defaultKey(o.Key()))
 	}
+
 	if twice {
 		return fmt.Errorf("duplicate object %+v", o.Key())
 	}
 	if err := v.checkInsert(o); err != nil {
 		return fmt.Errorf("object %+v: %w", o.Key(), restoreError(err))
 	}
+
 	v.link(o)
 	return nil
 }
@@ -197,18 +216,21 @@ func (v *draft) hasDanglingRefs(was Object) (dangles bool) {
 	if v.get(k) == nil && v.used(k, was) {
 		return true
 	}
+
 	if k.Class == ClassSchema && v.get(k) == nil {
 		v.d.DefaultACLs(func(d *DefaultACL) bool {
 			dangles = d.Schema == k.OID
 			return !dangles
 		})
 	}
+
 	if k.Class == ClassSchema || k.Class == ClassRelation {
 		notes, _ := denseGet(v.d.notes.dense, k.OID)
 		for _, o := range notes {
 			dangles = dangles || v.checkObject(o) != nil
 		}
 	}
+
 	return dangles
 }
 
@@ -224,16 +246,19 @@ func (r *Restore) matches(s *node[*Sequence], p *node[packed]) error {
 	if s == nil || p == nil || s.first != p.first || s.level != p.level || s.occupied != p.occupied {
 		return errPositions
 	}
+
 	for i, c := range s.children {
 		if err := r.matches(c, p.children[i]); err != nil {
 			return err
 		}
 	}
+
 	for i, seq := range s.items {
 		if last := p.items[i].lastValue; !seq.Params.InBounds(last) {
 			return fmt.Errorf("position %d of sequence %q is out of bounds", last, seq.Name)
 		}
 	}
+
 	r.matched[[2]Part{partOf(s), partOf(p)}] = true
 	return nil
 }

@@ -27,6 +27,7 @@ func (l *lineage) nearest(d *Database) *Database {
 			}
 		})
 	}
+
 	return best
 }
 
@@ -40,6 +41,7 @@ func (l *lineage) known(p Part, yield func(Part)) {
 		yield(p)
 		return
 	}
+
 	for i := range p.childCount() {
 		l.known(p.Child(i), yield)
 	}
@@ -57,11 +59,13 @@ func (l *lineage) mark(p Part, d *Database) {
 	if p == nil {
 		return
 	}
+
 	met := l.last[p] != nil
 	l.last[p] = d
 	if met {
 		return
 	}
+
 	for i := range p.childCount() {
 		l.mark(p.Child(i), d)
 	}

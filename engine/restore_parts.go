@@ -74,6 +74,7 @@ func (r *Restore) Part(p *NewPart) error {
 	default:
 		err = fmt.Errorf("a tree node in the snapshot has unknown kind %d", p.Kind)
 	}
+
 	r.parts = append(r.parts, n)
 	return err
 }
@@ -90,6 +91,7 @@ func partOfObjects[V Object](r *Restore, p *NewPart) (Part, error) {
 		}
 		list[i] = v
 	}
+
 	return newNode(r, p, list, storageOID)
 }
 
@@ -109,6 +111,7 @@ func notesByOID(notes []Object) (lists [][]Object) {
 			start = i + 1
 		}
 	}
+
 	return lists
 }
 
@@ -120,6 +123,7 @@ func partOfPositions(r *Restore, p *NewPart) (Part, error) {
 		}
 		list[i] = pack(pos)
 	}
+
 	return newNode(r, p, list, nil)
 }
 
@@ -139,6 +143,7 @@ func partOfRows(r *Restore, p *NewPart) (Part, error) {
 			list[i] = Row{Number: uint32(oid), Values: p.Rows[i].Values, Origin: p.Rows[i].Origin}
 		})
 	}
+
 	return newNode(r, p, list, func(row Row) OID { return OID(row.Number) })
 }
 
@@ -153,16 +158,20 @@ func partOfTables(r *Restore, p *NewPart) (Part, error) {
 				failed = errPartBase
 				return
 			}
+
 			denseAll(rows.rows, func(_ OID, row Row) bool {
 				rows.Bytes += int64(RowSize(row.Values))
 				return true
 			})
+
 			list[i] = rows
 		})
 	}
+
 	if failed != nil {
 		return nil, failed
 	}
+
 	return newNode(r, p, list, func(rows *Rows) OID {
 		if rows == nil {
 			return InvalidOID
@@ -179,6 +188,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	if p.Level < 0 || p.Level > maxLevel || firstOf(p.First, n.level) != p.First || p.Occupied == 0 || p.Fresh&^p.Occupied != 0 {
 		return nil, errPartRange
 	}
+
 	base := &node[V]{}
 	if p.Base != 0 {
 		var ok bool
@@ -186,6 +196,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 			return nil, errPartBase
 		}
 	}
+
 	if p.Fresh|base.occupied&p.Occupied != p.Occupied {
 		return nil, errPartBase
 	}
@@ -195,6 +206,7 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 	if len(items) != bits.OnesCount64(p.Fresh) || len(p.Children) > 0 {
 		return nil, errPartRange
 	}
+
 	n.count = bits.OnesCount64(p.Occupied)
 	n.items = make([]V, 0, n.count)
 	for rest := p.Occupied; rest != 0; rest &= rest - 1 {
@@ -206,8 +218,10 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 		if place != nil && place(items[0]) != n.first+OID(slot) {
 			return nil, errPartRange
 		}
+
 		n.items, items = append(n.items, items[0]), items[1:]
 	}
+
 	return partOf(n), nil
 }
 
@@ -218,6 +232,7 @@ func fillNode[V any](n *node[V], r *Restore, p *NewPart, base *node[V]) error {
 	if len(fresh) != bits.OnesCount64(p.Fresh) || bits.OnesCount64(p.Occupied) < 2 || len(p.Objects)+len(p.Positions)+len(p.Rows)+len(p.RowsOf) > 0 {
 		return errPartRange
 	}
+
 	for rest := p.Occupied; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
 		var c *node[V]
@@ -230,12 +245,15 @@ func fillNode[V any](n *node[V], r *Restore, p *NewPart, base *node[V]) error {
 			}
 			fresh = fresh[1:]
 		}
+
 		if _, place, _ := slotOf(n, c.first); c.level >= n.level || !covers(n, c.first) || place != bit {
 			return errPartRange
 		}
+
 		n.children = append(n.children, c)
 		n.count += c.count
 	}
+
 	return nil
 }
 

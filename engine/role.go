@@ -112,6 +112,7 @@ func (d *DefaultACL) version() uint64 { return d.Version }
 func (r *Role) size() int       { return len(r.Name) + len(r.Password) }
 func (m *Membership) size() int { return 0 }
 func (d *DefaultACL) size() int { return aclSize(d.ACL) }
+
 func (s *Setting) size() (n int) {
 	for _, p := range s.Config {
 		n += len(p.Name) + len(p.Value)

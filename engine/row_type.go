@@ -16,6 +16,7 @@ func RowType(table OID) OID {
 	case table >= rowArrays:
 		return InvalidOID
 	}
+
 	return rowTypes + table
 }
 
@@ -40,6 +41,7 @@ func TypedTable(typ OID) (table OID, array bool) {
 	case typ >= temporaryTypes && typ < firstExtensionOID:
 		return FirstTemporaryOID + typ&typeNumbers, typ&ArrayTypes != 0
 	}
+
 	return InvalidOID, false
 }
 
@@ -51,5 +53,6 @@ func droppableElement(typ OID) OID {
 	if IsDefinedType(typ) || IsExtensionType(typ) {
 		return typ &^ ArrayTypes
 	}
+
 	return InvalidOID
 }

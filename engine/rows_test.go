@@ -10,6 +10,7 @@ import (
 // rowsStore returns a store with a table in database postgres.
 func rowsStore(t *testing.T) (*Store, OID) {
 	t.Helper()
+
 	s := NewStore()
 	tx := Begin(s.Catalog(), PostgresDatabase, nil)
 	const table = 16400
@@ -19,6 +20,7 @@ func rowsStore(t *testing.T) (*Store, OID) {
 	if r := s.Apply(2, tx.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	return s, table
 }
 
@@ -47,6 +49,7 @@ func TestRows(t *testing.T) {
 		seen := s.Contents().Rows(PostgresDatabase, table)
 		tx.RelyOn(table, seen)
 		now := slices.Clone(model)
+
 		var saved *Savepoint
 		var then []string
 		for range rng.IntN(40) {
@@ -56,6 +59,7 @@ func TestRows(t *testing.T) {
 				v := fmt.Sprint("row ", rng.IntN(1000))
 				tx.Insert(table, v)
 				now = append(now, v)
+
 			case n < 17:
 				i := rng.IntN(len(now))
 				k := i
@@ -68,30 +72,38 @@ func TestRows(t *testing.T) {
 					k -= len(batch)
 					from = batch[len(batch)-1].Number + 1
 				}
+
 				now = slices.Delete(now, i, i+1)
+
 			case n == 17 && rng.IntN(10) == 0:
 				tx.Truncate(table)
 				now = nil
+
 			case n == 18:
 				saved, then = tx.Savepoint(), slices.Clone(now)
+
 			case n == 19 && saved != nil:
 				tx.RollbackTo(saved)
 				now = slices.Clone(then)
 			}
 		}
+
 		if rows, _ := tx.Rows(table); !slices.Equal(valuesOf(rows), now) {
 			t.Fatalf("the transaction sees %q, not %q", valuesOf(rows), now)
 		}
+
 		checkRowUsage(t, tx, table, seen)
 		if rng.IntN(5) == 0 {
 			continue // rolled back
 		}
+
 		index++
 		if c := tx.Commit(); c != nil {
 			if r := s.Apply(index, c); r.Err != nil {
 				t.Fatal(r.Err)
 			}
 		}
+
 		model = now
 		rows := s.Contents().Rows(PostgresDatabase, table)
 		if !slices.Equal(valuesOf(rows), model) {
@@ -106,9 +118,11 @@ func TestRows(t *testing.T) {
 // checkRowUsage compares the transaction's counters with its rows. The argument seen holds the committed rows.
 func checkRowUsage(t *testing.T, tx *Tx, table OID, seen *Rows) {
 	t.Helper()
+
 	now, _ := tx.Rows(table)
 	var written int64
 	seen.Changes(now, func(Row) {}, func(row Row) { written += int64(RowSize(row.Values)) })
+
 	if got := tx.RowUsage(); got.Growth != now.size()-seen.size() || got.Written != written {
 		t.Fatalf("usage is %+v, want growth %d and %d written", got, now.size()-seen.size(), written)
 	}
@@ -124,46 +138,57 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 		tx.RelyOn(table, s.Contents().Rows(database, table))
 		return tx
 	}
+
 	reads, late := begin(PostgresDatabase), begin(PostgresDatabase)
 	first := begin(PostgresDatabase)
 	for i := range 1000 {
 		first.Insert(table, fmt.Sprint(i))
 	}
+
 	if r := s.Apply(3, first.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	late.Insert(table, "late")
 	if err := reads.Put(&Schema{OID: 16450, Name: "new", Owner: BootstrapSuperuser}); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tx := range []*Tx{reads, late} {
 		if r := s.Apply(4, tx.Commit()); r.Err == nil {
 			t.Error("a commit that conflicts with another transaction's rows succeeded, want an error")
 		}
 	}
+
 	if s.Catalog() != s.Contents().Catalog {
 		t.Error("Contents().Catalog differs from Catalog()")
 	}
+
 	before := new(RowSizer).Measure(s.Contents())
 	r := s.Apply(5, &CreateDatabase{Database: DatabaseInfo{OID: 16500, Name: "branch", Owner: BootstrapSuperuser, ConnectionLimit: -1}, Template: PostgresDatabase})
 	if r.Err != nil || new(RowSizer).Measure(s.Contents()) != before {
 		t.Fatalf("%v; a branch takes %d bytes", r.Err, new(RowSizer).Measure(s.Contents())-before)
 	}
+
 	branch := begin(16500)
 	branch.Delete(table, 1)
 	branch.Insert(table, "own")
+
 	if r := s.Apply(6, branch.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	if more := new(RowSizer).Measure(s.Contents()) - before; more > before/5 {
 		t.Errorf("one row of a branch takes %d bytes of %d", more, before)
 	}
+
 	own, template := s.Contents().Rows(16500, table), s.Contents().Rows(PostgresDatabase, table)
 	var gone, added []string
 	template.Changes(own, func(r Row) { gone = append(gone, r.Values) }, func(r Row) { added = append(added, r.Values) })
+
 	if !slices.Equal(gone, []string{"0"}) || !slices.Equal(added, []string{"own"}) {
 		t.Errorf("the branch lacks %q, and has %q", gone, added)
 	}
+
 	drop := Begin(s.Catalog(), PostgresDatabase, nil)
 	if err := drop.Drop(drop.Get(RelationKey(table))); err != nil {
 		t.Fatal(err)
@@ -179,16 +204,19 @@ func TestBytesOfBranches(t *testing.T) {
 	index := uint64(10)
 	insert := func(database OID, n int) {
 		t.Helper()
+
 		tx := Begin(s.Catalog(), database, nil)
 		tx.RelyOn(table, s.Contents().Rows(database, table))
 		for range n {
 			tx.Insert(table, "12345678")
 		}
+
 		index++
 		if r := s.Apply(index, tx.Commit()); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
+
 	var sizer RowSizer
 	check := func(rows int64) {
 		t.Helper()
@@ -196,14 +224,17 @@ func TestBytesOfBranches(t *testing.T) {
 			t.Errorf("%d rows use %d bytes", rows, bytes)
 		}
 	}
+
 	insert(PostgresDatabase, 1000)
 	check(1000)
+
 	for oid := OID(20000); oid < 20003; oid++ {
 		index++
 		if r := s.Apply(index, &CreateDatabase{Database: DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: BootstrapSuperuser}, Template: PostgresDatabase}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
+
 	check(1000)
 	insert(20001, 640)
 	if bytes := new(RowSizer).Measure(s.Contents()); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {

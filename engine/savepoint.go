@@ -44,11 +44,13 @@ func (t *Tx) Savepoint() *Savepoint {
 func (t *Tx) RollbackTo(s *Savepoint) {
 	t.base, t.view = s.base, s.view
 	t.RollbackRows(s)
+
 	for i := len(t.writes) - 1; i >= s.writes; i-- {
 		if t.writes[i] != nil {
 			t.remove(i)
 		}
 	}
+
 	for i := len(t.undo.steps) - 1; i >= s.undone; i-- {
 		switch step := t.undo.steps[i]; {
 		case step.write == nil && step.private == nil:
@@ -60,6 +62,7 @@ func (t *Tx) RollbackTo(s *Savepoint) {
 			t.live++
 		}
 	}
+
 	clear(t.undo.steps[s.undone:])
 	t.undo.steps = t.undo.steps[:s.undone]
 	clear(t.writes[s.writes:])
@@ -74,6 +77,7 @@ func (t *Tx) add(w Write) {
 			t.attached[o] = append(t.attached[o], len(t.writes))
 		}
 	}
+
 	t.shared = t.shared || k.Class.Shared()
 	t.at[k] = len(t.writes)
 	t.writes = bigslice.Append(t.writes, w)
@@ -96,6 +100,7 @@ func (t *Tx) setPrivate(oid OID, p *PrivatePosition) {
 	if t.undo.on {
 		t.undo.steps = append(t.undo.steps, undoStep{oid: oid, private: t.private[oid]})
 	}
+
 	if p == nil {
 		delete(t.private, oid)
 	} else {

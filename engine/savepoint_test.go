@@ -24,6 +24,7 @@ func randomChange(random *rand.Rand) change {
 			s.create(tx, name)
 			return
 		}
+
 		err := error(nil)
 		switch kind {
 		case 0:
@@ -37,6 +38,7 @@ func randomChange(random *rand.Rand) change {
 		default:
 			err = tx.SetComment(&Comment{Class: ClassRelation, OID: seq.OID, Text: text})
 		}
+
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -49,6 +51,7 @@ func commitOf(tx *Tx) string {
 	if c == nil {
 		return ""
 	}
+
 	var text strings.Builder
 	for _, w := range c.Writes {
 		k, o, expect := write(w)
@@ -58,6 +61,7 @@ func commitOf(tx *Tx) string {
 		}
 		text.WriteByte('\n')
 	}
+
 	return text.String()
 }
 
@@ -71,12 +75,14 @@ func TestRollbackTo(t *testing.T) {
 		for i := range 3 {
 			s.create(first, fmt.Sprint("s", i))
 		}
+
 		s.commit(first)
 		type moment struct {
 			*Savepoint
 			changes int
 			oid     OID
 		}
+
 		var savepoints []moment
 		var done []change
 		before := s.oid
@@ -95,12 +101,14 @@ func TestRollbackTo(t *testing.T) {
 				c(s, tx)
 				done = append(done, c)
 			}
+
 			now := s.oid
 			s.oid = before
 			other := s.begin()
 			for _, c := range done {
 				c(s, other)
 			}
+
 			s.oid = now
 			if got, want := commitOf(tx), commitOf(other); got != want {
 				t.Fatalf("seed %d:\n%s\nwant:\n%s", seed, got, want)
@@ -118,16 +126,20 @@ func TestSavepointsOfLargeTransactions(t *testing.T) {
 		for i := range size {
 			s.create(tx, fmt.Sprint("before", i))
 		}
+
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
+
 		for range 100 {
 			sp := tx.Savepoint()
 			s.create(tx, "since")
 			tx.RollbackTo(sp)
 		}
+
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}
+
 	if small, large := cost(500), cost(10_000); large > 3*small {
 		t.Errorf("a hundred savepoints take %d bytes after 500 changes, %d after 10,000", small, large)
 	}
@@ -146,6 +158,7 @@ func TestDropDoesNotScanWrites(t *testing.T) {
 		}
 		oids = append(oids, oid)
 	}
+
 	for _, oid := range oids {
 		if n := len(tx.attached[parent{ClassRelation, oid}]); n != 1 {
 			t.Fatalf("the drop would examine %d writes, want 1", n)
@@ -154,6 +167,7 @@ func TestDropDoesNotScanWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if tx.Dirty() {
 		t.Error("the transaction still has comments on objects that it created and dropped")
 	}
@@ -167,6 +181,7 @@ func TestInterrupted(t *testing.T) {
 	for i := range 100 {
 		roots = append(roots, TableRef(s.create(tx, fmt.Sprint("s", i)), 0))
 	}
+
 	plan, _ := tx.Database().DropPlan(roots)
 	asked, stop := 0, errors.New("stop")
 	tx.Interrupted = func() error {
@@ -176,6 +191,7 @@ func TestInterrupted(t *testing.T) {
 		}
 		return nil
 	}
+
 	if err := tx.DropAll(plan); err != stop || asked != 10 {
 		t.Errorf("%v after %d objects", err, asked)
 	}
@@ -189,14 +205,17 @@ func TestManyTemporaryObjects(t *testing.T) {
 	add := func(n int) uint64 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
+
 		for range n {
 			tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
 			s.tempSequence(tx, temp, fmt.Sprint("t", temp.next))
 			tx.KeepTemp()
 		}
+
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}
+
 	few := add(100)
 	add(2000)
 	if many := add(100); many > 4*few {
@@ -213,9 +232,11 @@ func TestRefreshWithOtherDatabases(t *testing.T) {
 		for i := range size {
 			s.create(tx, fmt.Sprint("s", i))
 		}
+
 		want := commitOf(tx)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
+
 		for i := range 50 {
 			role := &Role{OID: s.next(), Name: fmt.Sprint("r", i)}
 			other := Begin(s.store.Catalog(), Template1Database, nil)
@@ -226,14 +247,17 @@ func TestRefreshWithOtherDatabases(t *testing.T) {
 				t.Fatal("the transaction does not see the role, or its own sequence")
 			}
 		}
+
 		runtime.ReadMemStats(&after)
 		s.create(tx, "last")
 		if tx.Drop(find(tx, "last")) != nil || commitOf(tx) != want {
 			t.Error("the transaction's changes differ after the refresh")
 		}
+
 		s.must(errorOf(s.commit(tx)))
 		return after.TotalAlloc - before.TotalAlloc
 	}
+
 	if small, large := cost(200), cost(3000); large > 3*small {
 		t.Errorf("fifty changes elsewhere take %d bytes in a transaction of 200 changes, %d in one of 3,000", small, large)
 	}

@@ -92,6 +92,7 @@ func (c *Column) IntegerRange() (least, most int64, narrow bool) {
 		most = int64(math.Pow10(int(max(0, precision-scale)))) - 1
 		return -most, most, true
 	}
+
 	return 0, 0, false
 }
 
@@ -104,11 +105,13 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 	if p.Increment < 0 {
 		r.Limit = p.Min
 	}
+
 	d.fedBy(s, func(t *Table, number int) {
 		least, most, narrow := t.Columns[number-1].IntegerRange()
 		if !narrow {
 			return
 		}
+
 		// Name the column as the source of the limit even if the sequence has the same limit. Widening only the
 		// sequence would not help in that case, so the user needs to know about the column.
 		if (p.Increment > 0 && most <= r.Limit) || (p.Increment < 0 && least >= r.Limit) {
@@ -116,14 +119,17 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 			r.Table, r.Column, r.Ends, r.Limit = t.OID, int16(number), r.Ends || limit != r.Limit, limit
 		}
 	})
+
 	if p.Increment > 0 {
 		p.Max = r.Limit
 	} else {
 		p.Min = r.Limit
 	}
+
 	if last := at.LastValue; (p.Increment > 0 && last <= p.Max) || (p.Increment < 0 && last >= p.Min) {
 		r.Left = p.ValuesLeft(at)
 	}
+
 	r.Used = max(0, 1-float64(r.Left)/totalValues(p)) // the fraction would be negative if setval moved the sequence to before START
 	return r
 }
@@ -142,6 +148,7 @@ func (r Room) By(d *Database, s *Sequence) string {
 	case s.Params.Increment < 0:
 		return "MINVALUE"
 	}
+
 	return "MAXVALUE"
 }
 
@@ -165,6 +172,7 @@ func totalValues(p sequence.Params) float64 {
 	if p.InBounds(p.Start) {
 		from = p.Start
 	}
+
 	return float64(p.StepsLeft(from)) + 1
 }
 
@@ -173,6 +181,7 @@ func (d *Database) fedBy(s *Sequence, each func(t *Table, number int)) {
 	if t, ok := d.TableByOID(s.OwnedBy.Table); ok && int(s.OwnedBy.Column) <= len(t.Columns) && s.OwnedBy.Column > 0 {
 		each(t, int(s.OwnedBy.Column))
 	}
+
 	d.DefaultUsers(s.OID, func(t *Table) bool {
 		for i := range t.Columns {
 			if c := &t.Columns[i]; !c.Dropped && c.Default != nil && slices.Contains(c.Default.Sequences, s.OID) {

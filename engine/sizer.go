@@ -16,9 +16,11 @@ func adjustReferences[V any](r *references[V], n *node[V], by int, entry func(v 
 	if n == nil || !adjustCount((*map[*node[V]]int)(r), n, by) {
 		return
 	}
+
 	for _, child := range n.children {
 		adjustReferences(r, child, by, entry)
 	}
+
 	for _, v := range n.items {
 		entry(v, by)
 	}
@@ -29,12 +31,14 @@ func adjustCount[K comparable](counts *map[K]int, key K, by int) bool {
 	if *counts == nil {
 		*counts = map[K]int{}
 	}
+
 	n := (*counts)[key] + by
 	if n == 0 {
 		delete(*counts, key)
 	} else {
 		(*counts)[key] = n
 	}
+
 	return n == 0 || n == by
 }
 
@@ -70,6 +74,7 @@ func (s *RowSizer) adjust(c *Contents, by int) {
 	if c == nil {
 		return
 	}
+
 	row := func(r Row, by int) { s.bytes += int64(by * RowSize(r.Values)) }
 	table := func(r *Rows, by int) { adjustReferences(&s.rows, r.root(), by, row) }
 	adjustReferences(&s.databases, c.rows.root, by, func(tables dense[*Rows], by int) {
@@ -110,6 +115,7 @@ func (s *CatalogSizer) adjust(c *Catalog, by int) {
 	if c == nil {
 		return
 	}
+
 	notesOf := func(d *Database) func([]Object, int) {
 		return func(list []Object, by int) {
 			for _, o := range list {
@@ -119,13 +125,16 @@ func (s *CatalogSizer) adjust(c *Catalog, by int) {
 			}
 		}
 	}
+
 	s.bytes += int64(by) * c.roleBytes
 	adjustReferences(&s.notes, c.notes.root, by, notesOf(nil))
+
 	adjustReferences(&s.list, c.databases.root, by, func(d *Database, by int) {
 		s.visited++
 		if !adjustCount(&s.databases, d, by) {
 			return
 		}
+
 		s.count(d, &d.DatabaseInfo, by)
 		s.countLeases(d, by)
 		adjustReferences(&s.notes, d.notes.root, by, notesOf(d))
@@ -178,6 +187,7 @@ func BytesByOwner(old, next *Catalog) (before, after map[OID]int64) {
 	s.Measure(next)
 	old.addSharedBytes(before)
 	next.addSharedBytes(s.owners)
+
 	return before, s.owners
 }
 
@@ -189,11 +199,13 @@ func (c *Catalog) addSharedBytes(owners map[OID]int64) {
 		}
 		return 0
 	}
+
 	owners[0] += c.roleBytes
 	for s := range c.Settings {
 		owners[0] -= Footprint(s)
 		owners[cmp.Or(s.Role, databaseOwner(s.Database))] += Footprint(s)
 	}
+
 	c.notes.each(func(o Object) bool {
 		owners[databaseOwner(o.Key().OID)] += Footprint(o)
 		return true
@@ -220,9 +232,11 @@ func (d *Database) payer(o Object) OID {
 	case *Index:
 		return d.payerOf(o.Table)
 	}
+
 	if Class(o.Key().Second) == ClassWorkerID {
 		return LeasePayer
 	}
+
 	return d.payerOf(o.Key().OID) // A comment or a label has the OID of its object.
 }
 
@@ -239,6 +253,7 @@ func (d *Database) payerOf(oid OID) OID {
 	if s, ok := denseGet(d.schemas, oid); ok {
 		return s.Owner
 	}
+
 	return unknownPayer
 }
 
@@ -254,6 +269,7 @@ func (c *Contents) RowBytesByOwner() map[OID]int64 {
 			}
 		}
 	})
+
 	return owned
 }
 
@@ -276,6 +292,7 @@ func Footprint(o Object) int64 {
 	case *DatabaseInfo:
 		fixed += sizeOf[Database]()
 	}
+
 	return int64(fixed) + int64(o.size())
 }
 

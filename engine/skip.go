@@ -34,6 +34,7 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 		for i, c := range p.children {
 			next.children[i] = skip(db, c)
 		}
+
 		if p.level == 0 {
 			nodeAll(p, func(oid OID, pos packed) bool {
 				if seq, ok := db.SequenceByOID(oid); ok {
@@ -44,11 +45,14 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 				return true
 			})
 		}
+
 		if same := latest[p]; same == nil || !slices.Equal(same.items, next.items) || !slices.Equal(same.children, next.children) {
 			latest[p] = &next
 		}
+
 		return latest[p]
 	}
+
 	for db := range s.catalog.Databases {
 		if old, _ := tableGet(s.positions, db.OID); old.root != nil {
 			tablePut(&s.positions, db.OID, dense[packed]{root: skip(db, old.root)})
@@ -93,15 +97,18 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 		}
 		s = s.children[i]
 	}
+
 	if next := k.nodes[skipKey{p, s}]; next != nil {
 		return next
 	}
+
 	next := *p
 	next.owner = nil
 	next.children, next.items = make([]*node[packed], len(p.children)), make([]packed, 0, len(p.items))
 	for i, c := range p.children {
 		next.children[i] = k.skip(c, s)
 	}
+
 	if p.level == 0 {
 		table := dense[*Sequence]{root: s}
 		nodeAll(p, func(oid OID, pos packed) bool {
@@ -115,6 +122,7 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 			return true
 		})
 	}
+
 	k.nodes[skipKey{p, s}] = &next
 	return &next
 }

@@ -10,6 +10,7 @@ import (
 // manySequences returns a store with the given number of databases, each with n sequences.
 func manySequences(t testing.TB, databases, n int) *Store {
 	t.Helper()
+
 	r := NewRestore(OID(1000 + databases*(n+2)))
 	oid := OID(1000)
 	for db := range databases {
@@ -19,6 +20,7 @@ func manySequences(t testing.TB, databases, n int) *Store {
 				t.Fatal(err)
 			}
 		}
+
 		oid += 2
 		for i := range n {
 			p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
@@ -29,13 +31,16 @@ func manySequences(t testing.TB, databases, n int) *Store {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			oid++
 		}
 	}
+
 	s, err := r.Store()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
@@ -45,10 +50,12 @@ func TestSkipAll(t *testing.T) {
 	for id, pos := range s.Positions {
 		before[id] = pos
 	}
+
 	old := s.Snapshot()
 	if r := s.Apply(77, &SkipAll{Steps: 1000}); r.Err != nil || len(r.Effects) != 0 {
 		t.Fatalf("%+v", r)
 	}
+
 	n := 0
 	for id, pos := range s.Positions {
 		n++
@@ -60,14 +67,17 @@ func TestSkipAll(t *testing.T) {
 			t.Errorf("%v: %+v, was %+v", id, pos, before[id])
 		}
 	}
+
 	if n != 300 {
 		t.Errorf("%d positions", n)
 	}
+
 	for id, pos := range old.Positions {
 		if pos != before[id] {
 			t.Errorf("a snapshot has changed: %v is at %+v", id, pos)
 		}
 	}
+
 	id := SequenceID{1000, 1002}
 	r := s.Apply(78, &Reserve{Items: []ReserveItem{{ID: id, Epoch: 1, Count: 5}, {ID: id, Epoch: 77, Count: 5}}})
 	if r.Effects[0].Kind != EffectRejected || r.Effects[1].Block.First != before[id].State.LastValue+1001 {
@@ -93,15 +103,18 @@ func TestSkipEachKeepsBranchesShared(t *testing.T) {
 		densePut(&s.catalog.databases, oid, branch)
 		tablePut(&s.positions, oid, template)
 	}
+
 	uniform := s.Snapshot()
 	uniform.Apply(77, &SkipAll{Steps: 10})
 	busy := SequenceID{2002, 1100}
+
 	s.SkipEach(77, func(db *Database, seq *Sequence, _ sequence.State) uint64 {
 		if (SequenceID{db.OID, seq.OID}) == busy {
 			return 1010
 		}
 		return 10
 	})
+
 	for id, want := range uniform.Positions {
 		if id == busy {
 			want.State.LastValue += 1000
@@ -110,6 +123,7 @@ func TestSkipEachKeepsBranchesShared(t *testing.T) {
 			t.Errorf("%v is at %+v, want %+v", id, got, want)
 		}
 	}
+
 	first, _ := tableGet(s.positions, 2000)
 	if second, _ := tableGet(s.positions, 2001); first.root != second.root {
 		t.Error("equal branches no longer share their positions")

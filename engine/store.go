@@ -103,6 +103,7 @@ func (s *Store) Apply(index uint64, c Command) Result {
 	case *Recheck:
 		return Result{}
 	}
+
 	panic(fmt.Sprintf("engine: unknown command %T", c))
 }
 
@@ -149,15 +150,18 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 		if !ok || item.Count == 0 {
 			continue
 		}
+
 		block, state, err := sequence.Reserve(seq.Params, pos.State, item.Count)
 		if err != nil {
 			// the sequence is exhausted; no error is needed, because the leader's allocator detects exhaustion
 			// itself
 			continue
 		}
+
 		s.setPosition(item.ID, Position{State: state, Epoch: pos.Epoch, Serial: index})
 		r.Effects[i].Kind, r.Effects[i].Block = EffectReserved, block
 	}
+
 	return r
 }
 
@@ -171,6 +175,7 @@ func (s *Store) applyRelease(index uint64, c *Release) Result {
 		s.setPosition(item.ID, Position{State: item.State, Epoch: item.Epoch, Serial: index})
 		r.Effects[i].Kind, r.Effects[i].State = EffectReset, item.State
 	}
+
 	return r
 }
 
@@ -185,6 +190,7 @@ func (s *Store) applySetVal(index uint64, c *SetVal) Result {
 	if err := cmp.Or(CheckSetVal(seq, c.State.LastValue), s.Check(c)); err != nil {
 		return Result{Err: err}
 	}
+
 	s.setPosition(c.ID, Position{State: c.State, Epoch: index, Serial: index})
 	return Result{Effects: []Effect{{Kind: EffectReset, ID: c.ID, Epoch: index, State: c.State}}}
 }
@@ -207,19 +213,23 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if v == nil {
 		return Result{Err: sqlstate.Errorf(sqlstate.UndefinedTable, "database with OID %d does not exist", c.Database)}
 	}
+
 	for _, w := range c.Writes {
 		if err := s.check(v, c, w); err != nil {
 			return Result{Err: err}
 		}
 	}
+
 	if err := s.checkRows(c); err != nil {
 		return Result{Err: err}
 	}
+
 	if c.Checked {
 		if err := s.Check(c); err != nil {
 			return Result{Err: err}
 		}
 	}
+
 	before, err := v.apply(index, c.Writes...)
 	if err == nil {
 		err = v.checkReferences(c.Writes, before)
@@ -230,6 +240,7 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err == nil && !v.c.OnHold() {
 		err = v.c.checkAllResumed(s.catalog.holdID())
 	}
+
 	var keys *keyDraft
 	if err == nil {
 		keys, err = s.draftKeys(c, v.d)
@@ -237,10 +248,12 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	if err != nil {
 		return Result{Err: err}
 	}
+
 	effects := s.commitPositions(index, c) // This needs the old definitions.
 	if len(c.Writes) > 0 {                 // Without catalog changes, keep the old pointer so that cached plans stay valid.
 		s.catalog = v.c
 	}
+
 	s.commitRows(index, c, v, before)
 	keys.commit()
 	s.lastTransaction = max(s.lastTransaction, c.TransactionID)
@@ -256,6 +269,7 @@ func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 		_, err := s.moved(c, put)
 		return err
 	}
+
 	return nil
 }
 
@@ -265,12 +279,14 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 	if put.Move == MoveTo || put.Expect == 0 || (put.Move == MoveSeen && put.Position == nil) {
 		return put.Position, nil
 	}
+
 	if put.Move == MoveSeen {
 		if pos, _ := s.Position(SequenceID{c.Database, put.Sequence.OID}); pos.Serial != put.ExpectSerial {
 			return nil, errConcurrentUpdate()
 		}
 		return put.Position, nil
 	}
+
 	at := s.exact(c, put.Sequence.OID)
 	if put.Move == MoveOn {
 		if at.LastValue != put.From.LastValue || at.IsCalled != put.From.IsCalled {
@@ -278,12 +294,14 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 		}
 		return put.Position, nil
 	}
+
 	if put.ResetLogCount {
 		at.LogCount = 0
 	}
 	if !put.Sequence.Params.InBounds(at.LastValue) {
 		return nil, errConcurrentUpdate() // other sessions have advanced the sequence beyond the new bounds
 	}
+
 	return &at, nil
 }
 
@@ -292,6 +310,7 @@ func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.E
 func (s *Store) exact(c *Commit, oid OID) sequence.State {
 	id := SequenceID{c.Database, oid}
 	pos, _ := s.Position(id)
+
 	i, ok := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int { return cmp.Compare(x.ID.Sequence, oid) })
 	if !ok || c.Exact[i].Epoch != pos.Epoch || c.Exact[i].ID != id {
 		return pos.State
@@ -299,6 +318,7 @@ func (s *Store) exact(c *Commit, oid OID) sequence.State {
 	if seq, _ := s.sequence(id); outdated(seq, pos, c.Exact[i].State, c.Exact[i].Seen) {
 		return pos.State
 	}
+
 	return c.Exact[i].State
 }
 
@@ -310,13 +330,16 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 		case *PutSequence:
 			id := SequenceID{c.Database, w.Sequence.OID}
 			e := Effect{Kind: EffectChanged, ID: id}
+
 			// The error is ignored because it cannot occur: Store.check has already made the same call,
 			// successfully.
 			if state, _ := s.moved(c, w); state != nil {
 				s.setPosition(id, Position{State: *state, Epoch: index, Serial: index})
 				e = Effect{Kind: EffectReset, ID: id, Epoch: index, State: *state}
 			}
+
 			effects = append(effects, e)
+
 		case *DropSequence:
 			t := s.writable(c.Database)
 			denseDelete(&t, w.OID)
@@ -324,6 +347,7 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 			effects = append(effects, Effect{Kind: EffectDropped, ID: SequenceID{c.Database, w.OID}})
 		}
 	}
+
 	return effects
 }
 
@@ -340,6 +364,7 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	if _, taken := s.catalog.Database(c.Database.Name); taken {
 		return Result{Err: ErrExists(ClassDatabase, c.Database.Name)}
 	}
+
 	info := c.Database
 	info.Version = index
 	db := template.fork()
@@ -347,23 +372,29 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	db.DatabaseInfo = info
 	densePut(&v.c.databases, info.OID, db)
 	v.put(&info)
+
 	if err := v.checkObject(&info); err != nil {
 		return Result{Err: err}
 	}
+
 	s.catalog = v.c
 	shared, _ := tableGet(s.positions, c.Template)
 	tablePut(&s.positions, info.OID, shared)
 	s.owner = nil // the nodes are now shared and must not be modified in place
+
 	if rows, ok := denseGet(s.rows, c.Template); ok {
 		densePut(&s.rows, info.OID, rows)
 	}
+
 	keys, _ := denseGet(s.keys, c.Template)
 	s.putDatabaseKeys(info.OID, keys)
+
 	for _, item := range c.Exact {
 		if item.ID.Database == c.Template && s.Current(item) {
 			s.setPosition(SequenceID{info.OID, item.ID.Sequence}, Position{State: item.State, Epoch: item.Epoch, Serial: index})
 		}
 	}
+
 	return Result{}
 }
 
@@ -372,6 +403,7 @@ func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	if v == nil || v.d.Version != c.Expect {
 		return Result{Err: errConcurrentUpdate()}
 	}
+
 	info := v.d.DatabaseInfo
 	v.remove(&info)
 	v.detach(info.Key())
@@ -380,5 +412,6 @@ func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	tableDelete(&s.positions, c.OID)
 	denseDelete(&s.rows, c.OID)
 	s.putDatabaseKeys(c.OID, databaseKeys{})
+
 	return Result{Effects: []Effect{{Kind: EffectDatabaseDropped, ID: SequenceID{Database: c.OID}}}}
 }

@@ -21,6 +21,7 @@ func TestExactPositionOfAnotherEpochIsIgnored(t *testing.T) {
 	commit.Exact = []ReleaseItem{{ID: id, Epoch: exact.Epoch, State: exact.State}}
 	s.apply(&SkipAll{Steps: 1000})
 	s.apply(commit)
+
 	if at := s.position(id.Sequence).State; at.LastValue != 1033 {
 		t.Errorf("the position is %+v, want 1033", at)
 	}
@@ -36,6 +37,7 @@ func TestSetValOfShuffledSequenceFails(t *testing.T) {
 	s.must(tx.SetOptions(&shuffled, Position{}))
 	s.commit(tx)
 	before := s.position(oid)
+
 	r := s.apply(&SetVal{ID: SequenceID{PostgresDatabase, oid}, State: sequence.State{LastValue: 7}})
 	if r.Err == nil || s.position(oid) != before {
 		t.Errorf("setval returned %v, and moved the position from %+v to %+v", r.Err, before, s.position(oid))
@@ -52,9 +54,11 @@ func TestOptionsLeaveThePositionShared(t *testing.T) {
 	next, before := *find(tx, "a"), s.position(oid)
 	next.Order = OrderNode
 	s.must(tx.SetOptions(&next, before))
+
 	if _, private := tx.Private(oid); private {
 		t.Error("the transaction allocates from a private position")
 	}
+
 	s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: before.Epoch, Count: 33}}})
 	if r, at := s.commit(tx), s.position(oid); r.Err != nil || at.State.LastValue != 33 || at.Epoch == before.Epoch {
 		t.Errorf("the commit returned %v, and the position is %+v; want 33 in a new epoch", r.Err, at)

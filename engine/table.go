@@ -31,6 +31,7 @@ func ownTree[K cmp.Ordered, V any](t *table[K, V]) *btree.Map[K, V] {
 		}
 		t.tree, t.owned = local.Copy(), true
 	}
+
 	return t.tree.(*btree.Map[K, V])
 }
 
@@ -47,6 +48,7 @@ func tableDelete[K cmp.Ordered, V any](t *table[K, V], k K) {
 	if t.tree == nil {
 		return
 	}
+
 	tree := ownTree(t)
 	tree.Delete(k)
 	if tree.Len() == 0 {
@@ -77,5 +79,6 @@ func tableFloor[K cmp.Ordered, V any](t table[K, V], k K) (key K, value V) {
 			return false
 		})
 	}
+
 	return key, value
 }

@@ -56,9 +56,11 @@ func parentsMarker(table OID, parents []OID, partition bool) *Comment {
 	if partition {
 		words[0] = "partition"
 	}
+
 	for _, p := range parents {
 		words = append(words, strconv.FormatUint(uint64(p), 10))
 	}
+
 	return &Comment{Class: ClassRelation, OID: table, Column: columnParents, Text: strings.Join(words, " ")}
 }
 
@@ -77,5 +79,6 @@ func (d *Database) Parents(table OID) (parents []OID, partition bool) {
 			parents = append(parents, OID(oid))
 		}
 	}
+
 	return parents, kind == "partition"
 }

@@ -15,6 +15,7 @@ func TestTableIsAMap(t *testing.T) {
 		table table[int, int]
 		twin  map[int]int
 	}
+
 	for _, keys := range []int{2, 400} {
 		versions := []version{{twin: map[int]int{}}}
 		for range 60 {
@@ -29,8 +30,10 @@ func TestTableIsAMap(t *testing.T) {
 					delete(v.twin, k)
 				}
 			}
+
 			versions = append(versions, v)
 		}
+
 		for _, v := range versions {
 			wantTable(t, v.table, v.twin, rng.IntN(keys))
 		}
@@ -40,16 +43,19 @@ func TestTableIsAMap(t *testing.T) {
 // wantTable compares a table with a map, both as a whole and around the key k.
 func wantTable(t *testing.T, have table[int, int], want map[int]int, k int) {
 	t.Helper()
+
 	sorted := slices.Sorted(maps.Keys(want))
 	var all, from []int
 	tableAll(have, func(k, _ int) bool {
 		all = append(all, k)
 		return true
 	})
+
 	tableFrom(have, k, func(k, _ int) bool {
 		from = append(from, k)
 		return true
 	})
+
 	at, found := slices.BinarySearch(sorted, k)
 	if !slices.Equal(all, sorted) || !slices.Equal(from, sorted[at:]) {
 		t.Fatalf("the keys are %v, and %v from %d; want %v", all, from, k, sorted)
@@ -57,6 +63,7 @@ func wantTable(t *testing.T, have table[int, int], want map[int]int, k int) {
 	if v, ok := tableGet(have, k); v != want[k] || ok != found {
 		t.Fatalf("key %d has %d, %v; want %d, %v", k, v, ok, want[k], found)
 	}
+
 	wantKey, wantValue := 0, 0
 	for _, key := range sorted {
 		if v, _ := tableGet(have, key); v != want[key] {
@@ -66,6 +73,7 @@ func wantTable(t *testing.T, have table[int, int], want map[int]int, k int) {
 			wantKey, wantValue = key, want[key]
 		}
 	}
+
 	if key, value := tableFloor(have, k); key != wantKey || value != wantValue {
 		t.Fatalf("the floor of %d is %d, %d; want %d, %d", k, key, value, wantKey, wantValue)
 	}

@@ -66,11 +66,13 @@ func (t *Temp) Make(tx *Tx) OID {
 		t.schema = t.AllocateOID()
 		t.keep(&Schema{OID: t.schema, Name: t.name, Owner: BootstrapSuperuser, Version: firstVersion})
 	}
+
 	if _, seen := tx.Database().SchemaByOID(t.schema); !seen {
 		base := tx.base
 		tx.base = nil
 		tx.Refresh(base)
 	}
+
 	return t.schema
 }
 
@@ -93,15 +95,18 @@ func (t *Temp) Over(c *Catalog) *Catalog {
 	if t.base == c {
 		return t.view
 	}
+
 	v := open(c, t.database)
 	if v == nil {
 		return c // the database was dropped
 	}
+
 	if !t.rebase(v) {
 		for _, o := range t.objects {
 			v.put(o)
 		}
 	}
+
 	t.base, t.view = c, v.c
 	return t.view
 }
@@ -117,22 +122,28 @@ func (t *Temp) rebase(v *draft) bool {
 	if t.view == nil || len(t.objects) <= fewTemporary {
 		return false
 	}
+
 	old, _ := t.base.DatabaseByOID(t.database)
 	var gone, added []Object
 	old.diff(v.d, func(o Object) { gone = append(gone, o) }, func(o Object) { added = append(added, o) })
+
 	if len(gone)+len(added) > len(t.objects) {
 		return false
 	}
+
 	cached, _ := t.view.DatabaseByOID(t.database)
 	info := v.d.DatabaseInfo
 	*v.d = *cached.fork()
 	v.d.DatabaseInfo = info
+
 	for _, o := range gone {
 		v.remove(o)
 	}
+
 	for _, o := range added {
 		v.put(o)
 	}
+
 	return true
 }
 
@@ -148,7 +159,9 @@ func (t *Tx) KeepTemp() {
 	if t.temp == nil {
 		return
 	}
+
 	writes := t.pending()
+
 	// Release all old names before any new name is claimed, because the transaction may have swapped two names.
 	for _, w := range writes {
 		switch k, o, _ := write(w); {
@@ -159,6 +172,7 @@ func (t *Tx) KeepTemp() {
 			t.temp.replace(k, nil)
 		}
 	}
+
 	for _, w := range writes {
 		if k, o, _ := write(w); k.temporary() && o != nil {
 			t.temp.keep(o)
@@ -167,8 +181,10 @@ func (t *Tx) KeepTemp() {
 			}
 		}
 	}
+
 	t.temp.keepRows(t.rows)
 	t.temp.retired += t.usage.Written - t.usage.Growth
+
 	t.temp.deleteRows = slices.DeleteFunc(append(t.temp.deleteRows, t.deleteRows...), func(table OID) bool {
 		_, exists := t.temp.objects[RelationKey(table)]
 		return !exists
@@ -184,12 +200,14 @@ func (t *Tx) EmptyTemporaryTables() error {
 	if t.temp == nil {
 		return nil
 	}
+
 	tables := slices.Concat(t.temp.deleteRows, t.deleteRows)
 	for _, oid := range tables {
 		table, ok := t.Database().TableByOID(oid)
 		if !ok {
 			continue
 		}
+
 		var err error
 		t.Database().Referencing(oid, func(other *Table) bool {
 			if !slices.Contains(tables, other.OID) {
@@ -198,6 +216,7 @@ func (t *Tx) EmptyTemporaryTables() error {
 			}
 			return err == nil
 		})
+
 		if err != nil {
 			return err
 		}
@@ -205,6 +224,7 @@ func (t *Tx) EmptyTemporaryTables() error {
 			t.Truncate(oid)
 		}
 	}
+
 	return nil
 }
 
@@ -232,6 +252,7 @@ func (t *Temp) replace(k Key, o Object) {
 	if t.view == nil {
 		return
 	}
+
 	v := open(t.view, t.database)
 	if old != nil {
 		v.remove(old)
@@ -239,6 +260,7 @@ func (t *Temp) replace(k Key, o Object) {
 	if o != nil {
 		v.put(o)
 	}
+
 	t.view = v.c
 }
 
@@ -250,13 +272,16 @@ func (t *Temp) drop(gone Key) {
 		t.retired += t.rows[gone.OID].size()
 		delete(t.rows, gone.OID)
 	}
+
 	if p := parentsOf(gone)[0]; t.attached[p] != nil {
 		t.attached[p] = slices.DeleteFunc(t.attached[p], func(k Key) bool { return k == gone })
 	}
+
 	self := parent{gone.Class, gone.OID}
 	for _, k := range t.attached[self] {
 		t.replace(k, nil)
 	}
+
 	delete(t.attached, self)
 	t.replace(gone, nil)
 }
@@ -267,6 +292,7 @@ func (t *Temp) Clear() {
 	if t.Empty() {
 		return
 	}
+
 	t.base, t.view = nil, nil
 	for k := range t.objects {
 		if k.Class != ClassSchema {

@@ -22,17 +22,21 @@ func TestTemporaryObjectsArePrivate(t *testing.T) {
 	if temp.Over(s.store.Catalog()) != s.store.Catalog() {
 		t.Error("a session without temporary objects does not use the shared catalog directly")
 	}
+
 	tx := Begin(s.store.Catalog(), PostgresDatabase, temp)
 	oid := s.tempSequence(tx, temp, "t")
 	permanent := s.create(tx, "p")
+
 	c := tx.Commit()
 	if len(c.Writes) != 1 || c.Writes[0].key().OID != permanent {
 		t.Fatalf("the commit holds %+v", c.Writes)
 	}
+
 	s.must(errorOf(s.apply(c)))
 	p, _ := tx.Private(oid)
 	p.State.LastValue = 9
 	tx.KeepTemp()
+
 	if temp.Empty() {
 		t.Error("the temporary objects were not kept after the commit")
 	}
@@ -41,6 +45,7 @@ func TestTemporaryObjectsArePrivate(t *testing.T) {
 	if view != temp.Over(s.store.Catalog()) {
 		t.Error("Over returned two different views of the same catalog")
 	}
+
 	db, _ := view.DatabaseByOID(PostgresDatabase)
 	schema, ok := db.Schema("pg_temp_3")
 	if !ok || schema.OID != temp.Schema() {
@@ -61,6 +66,7 @@ func TestTemporaryObjectsArePrivate(t *testing.T) {
 	if p, ok := tx.Private(oid); !ok || p.State.LastValue != 9 {
 		t.Fatalf("position %+v", p)
 	}
+
 	tx.temp.positions[oid].State.LastValue = 10
 	if p, _ := temp.Position(oid); p.State.LastValue != 10 {
 		t.Error("a nextval on the temporary sequence is not visible outside its transaction")
@@ -80,9 +86,11 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 	s.tempSequence(tx, temp, "a")
 	tx.RollbackTo(before)
 	oid := s.tempSequence(tx, temp, "a") // the name is available again, and the schema still exists
+
 	if tx.Commit() != nil {
 		t.Error("Commit returned a command for the Raft log, want nil")
 	}
+
 	tx.KeepTemp()
 
 	// ALTER changes the position only if the transaction commits.
@@ -91,6 +99,7 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 		seq, _ := tx.Database().SequenceByOID(oid)
 		was, _ := tx.Private(oid)
 		s.must(tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: 500}, Restarted: true}, Position{}))
+
 		now, _ := tx.Private(oid)
 		if now.Epoch == was.Epoch || now.State.LastValue != 500 {
 			t.Errorf("in the transaction: %+v", now)
@@ -98,6 +107,7 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 		if keep {
 			tx.KeepTemp()
 		}
+
 		p, _ := temp.Position(oid)
 		if kept := p.State.LastValue == 500; kept != keep {
 			t.Errorf("kept %v, at %+v", keep, p)
@@ -111,6 +121,7 @@ func TestTemporaryObjectsAndRollback(t *testing.T) {
 	tx = Begin(s.store.Catalog(), PostgresDatabase, temp)
 	s.must(tx.Drop(tx.Get(RelationKey(oid))))
 	tx.KeepTemp()
+
 	if !temp.Empty() {
 		t.Errorf("left: %+v", temp.objects)
 	}
@@ -123,6 +134,7 @@ func TestTemporaryNamesHideNothing(t *testing.T) {
 	s.create(tx, "s")
 	s.tempSequence(tx, temp, "s") // same name in a different schema
 	s.wants(tx.Put(&Table{OID: temp.AllocateOID(), Schema: temp.Schema(), Name: "s"}), sqlstate.DuplicateTable, `relation "s" already exists`)
+
 	// Another session changes the catalog in the meantime.
 	s.must(s.put(s.table("t", "a")))
 	tx.Refresh(s.store.Catalog())

@@ -45,6 +45,7 @@ func (d *Database) OutlookOf(s *Sequence, u *SequenceUse, nowMillis int64) (o Ou
 		o.Ahead = float64(max(0, layout.Time(at.LastValue)-nowMillis)) / 1000
 		at = layout.CatchUp(s.Params, at, nowMillis)
 	}
+
 	o.Room = d.RoomOf(s, at)
 	o.Seconds, o.Predicted = o.TimeLeft(u)
 	if timed && o.Left > 0 {
@@ -53,6 +54,7 @@ func (d *Database) OutlookOf(s *Sequence, u *SequenceUse, nowMillis int64) (o Ou
 			o.Seconds, o.Predicted, o.ByClock = byClock, true, true
 		}
 	}
+
 	return o
 }
 

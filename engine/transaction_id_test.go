@@ -9,13 +9,16 @@ func TestLastTransaction(t *testing.T) {
 	s.Contents()
 	s.Apply(1, &Commit{Database: db.OID, TransactionID: 20})
 	s.Apply(2, &Commit{Database: db.OID, TransactionID: 10})
+
 	if got := s.Contents().LastTransaction; got != 20 {
 		t.Errorf("the last transaction is %d, want 20", got)
 	}
+
 	start := s.Snapshot()
 	next, c := start.Snapshot(), &Commit{Database: db.OID, TransactionID: 30}
 	next.Apply(3, c)
 	s.Merge(start, next)
+
 	if start.LastTransaction() != 20 || s.Contents().LastTransaction != 30 {
 		t.Errorf("the copy has %d and the merged store %d, want 20 and 30", start.LastTransaction(), s.LastTransaction())
 	}

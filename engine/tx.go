@@ -71,6 +71,7 @@ func (t *Tx) Refresh(c *Catalog) {
 	if t.base == c {
 		return
 	}
+
 	below := t.temp.Over(c)
 	if !t.Dirty() {
 		t.base, t.view = c, below
@@ -79,6 +80,7 @@ func (t *Tx) Refresh(c *Catalog) {
 	if t.graft(c) {
 		return
 	}
+
 	v := open(below, t.database)
 	if v == nil {
 		return
@@ -86,6 +88,7 @@ func (t *Tx) Refresh(c *Catalog) {
 	if _, err := v.apply(keepVersion, t.pending()...); err != nil {
 		return
 	}
+
 	t.base, t.view = c, v.c
 }
 
@@ -98,14 +101,17 @@ func (t *Tx) graft(c *Catalog) bool {
 	if t.shared || t.temp.Schema() != 0 {
 		return false // t.base, which is read below, can be nil if there is a temporary schema (see Temp.Make)
 	}
+
 	before, _ := t.base.DatabaseByOID(t.database)
 	if now, _ := c.DatabaseByOID(t.database); now == nil || now != before {
 		return false
 	}
+
 	view := c.fork()
 	densePut(&view.databases, t.database, t.Database())
 	view.nextOID = max(view.nextOID, t.view.nextOID)
 	t.base, t.view = c, view
+
 	return true
 }
 
@@ -116,6 +122,7 @@ func (t *Tx) pending() []Write {
 			list = append(list, w)
 		}
 	}
+
 	return list
 }
 
@@ -140,10 +147,12 @@ func (t *Tx) Commit() *Commit {
 	if t.live > 0 {
 		c.Writes = make([]Write, 0, t.live)
 	}
+
 	for _, w := range t.writes {
 		if w == nil || w.key().temporary() { // A nil write was discarded.
 			continue
 		}
+
 		switch put := w.(type) {
 		case *Put:
 			w = &Put{Object: put.Object.at(0), Expect: put.Expect}
@@ -155,13 +164,16 @@ func (t *Tx) Commit() *Commit {
 			}
 			w = &final
 		}
+
 		c.Writes = append(c.Writes, w)
 	}
+
 	c.Rows = t.rowChanges()
 	t.addKeys(c)
 	if len(c.Writes)+len(c.Rows)+len(c.Keys) == 0 {
 		return nil
 	}
+
 	return c
 }
 
@@ -171,6 +183,7 @@ func (t *Tx) Commit() *Commit {
 func (w *PutSequence) setPosition(p *PrivatePosition) {
 	state := p.State
 	w.Position = &state
+
 	if w.Expect != 0 {
 		w.Move, w.From = p.move, p.from
 		w.ResetLogCount = p.move == MoveNone && state.LogCount == 0
@@ -201,6 +214,7 @@ func (t *Tx) CreateSequence(n NewSequence) error {
 	if err != nil {
 		return err
 	}
+
 	t.rewrite(n.OID, &PrivatePosition{State: n.Definition.State, move: MoveTo})
 	return nil
 }
@@ -214,14 +228,17 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 	if err := t.putLocked(&next, at); err != nil {
 		return err
 	}
+
 	p := &PrivatePosition{State: d.State, move: MoveNone, from: at.State, seen: at.Serial, Before: at.State}
 	if before, own := t.private[seq.OID]; own && !before.shared {
 		p.move, p.from, p.seen, p.Before, p.taken = before.move, before.from, before.seen, before.Before, slices.Clone(before.taken)
 	}
+
 	t.rewrite(seq.OID, p)
 	if d.Restarted {
 		p.Set(d.State)
 	}
+
 	return nil
 }
 

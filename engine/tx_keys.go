@@ -95,6 +95,7 @@ func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 		densePut(&t.keys.resumed, seq.OID, r)
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
+
 	return err
 }
 
@@ -129,6 +130,7 @@ func (t *Tx) ClearKeyOffset(seq *Sequence) error {
 		densePut(&t.keys.resumed, seq.OID, keyResume{known: true, own: t.ResumesKeys(seq.OID)})
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
+
 	return err
 }
 
@@ -208,6 +210,7 @@ func (t *Tx) changeKeys(seq *Sequence, key, request string) (*ChangeKeys, error)
 	if err := CheckKey(key, request); err != nil {
 		return nil, err
 	}
+
 	t.usage.Written += int64(keyChangeBytes + len(key) + len(request))
 	return t.openChange(seq.OID), nil
 }
@@ -223,6 +226,7 @@ func (t *Tx) openChange(seq OID) *ChangeKeys {
 		t.openKeys[seq], t.keys.changes = i, bigslice.Append(t.keys.changes, ChangeKeys{Sequence: seq})
 		t.usage.Written += changeKeysBytes
 	}
+
 	return &t.keys.changes[i]
 }
 
@@ -244,6 +248,7 @@ func (t *Tx) rollbackKeys(saved txKeys) {
 	if n < len(t.keys.changes) || saved.first != t.keys.first {
 		t.keySummaries = nil
 	}
+
 	clear(t.keys.changes[n:])
 	changes := t.keys.changes[:n]
 	t.keys, t.openKeys = saved, nil
@@ -257,11 +262,13 @@ func (t *Tx) addKeys(c *Commit) {
 		put, again := t.writes[i].(*Put)
 		c.ClearKeys, c.KeepKeys = again && put.Expect != 0 && t.keys.cascade, !again && !t.keys.cascade
 	}
+
 	for _, change := range t.KeyChanges() {
 		if _, exists := t.Get(RelationKey(change.Sequence)).(*Sequence); exists {
 			c.Keys, c.KeyRoom = append(c.Keys, change), UnlimitedRoom
 		}
 	}
+
 	if t.keys.restoring && len(c.Keys) > 0 {
 		c.KeyRoom = RestoreRoom
 	}

@@ -17,11 +17,13 @@ func (t *Tx) SetOptions(next *Sequence, at Position) error {
 	if err := t.putLocked(next, at); err != nil {
 		return err
 	}
+
 	if p, own := t.Private(next.OID); own {
 		p.NewEpoch()
 	} else {
 		t.rewrite(next.OID, &PrivatePosition{State: at.State, move: MoveNone, shared: true})
 	}
+
 	return nil
 }
 
@@ -34,6 +36,7 @@ func (t *Tx) PendingEpoch(oid OID) uint64 {
 	if p, ok := t.private[oid]; ok && p.shared {
 		return p.Epoch
 	}
+
 	return 0
 }
 
@@ -58,6 +61,7 @@ func (t *Tx) PendingSkip(oid OID) (from, to sequence.State, ok bool) {
 	if p, ok := t.private[oid]; ok && p.shared && p.move == MoveOn {
 		return p.from, p.State, true
 	}
+
 	return from, to, false
 }
 

@@ -36,12 +36,15 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 	if r.now == r.seen {
 		return committed, true
 	}
+
 	r.unshared = false
 	if committed.root() == r.seen.root() {
 		return r.now, true
 	}
+
 	rows, ok = r.now.fork(table), true
 	rows.origin = committed
+
 	r.seen.Changes(committed, func(row Row) {
 		ok = ok && rows.Has(row)
 		rows.remove(row.Number)
@@ -50,6 +53,7 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 		ok = ok && !taken
 		rows.add(row)
 	})
+
 	return rows, ok
 }
 
@@ -83,6 +87,7 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 		t.modify(table)
 		r.seen, r.now = newest, now
 	}
+
 	return nil
 }
 
@@ -114,10 +119,12 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 	if r == nil {
 		return committed, nil
 	}
+
 	rows, ok := r.over(table, committed)
 	if !ok {
 		return nil, errConcurrentUpdate()
 	}
+
 	return rows, nil
 }
 
@@ -155,9 +162,11 @@ func (t *Tx) Add(table OID, row Row) (Row, bool) {
 			return row, false
 		}
 	}
+
 	if row.Origin == 0 && x.seen != nil && x.seen.Version != 0 {
 		row.Origin = x.seen.Version<<32 | uint64(row.Number)
 	}
+
 	r.add(row)
 	t.wrote(x, row)
 	return row, true
@@ -209,15 +218,18 @@ func (t *Tx) CreatedOrTruncated(table OID, since *Savepoint) bool {
 	if since == nil {
 		since = &Savepoint{view: t.Base()}
 	}
+
 	if r := t.rows[table]; r != nil && r.truncations > 0 {
 		if then, ok := denseGet(since.rows, table); !ok || r.truncations > then.truncations {
 			return true
 		}
 	}
+
 	db, ok := since.view.DatabaseByOID(t.database)
 	if ok {
 		_, ok = db.TableByOID(table)
 	}
+
 	return !ok
 }
 
@@ -226,6 +238,7 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 	if len(t.rows) == 0 {
 		return nil
 	}
+
 	redefined, all := t.redefined()
 	for _, table := range slices.Sorted(maps.Keys(t.rows)) {
 		r := t.rows[table]
@@ -235,25 +248,31 @@ func (t *Tx) rowChanges() (list []ChangeRows) {
 		if _, there := t.Database().TableByOID(table); r.dropped || (!there && r.now == r.seen) || IsTemporary(table) {
 			continue
 		}
+
 		c := ChangeRows{Table: table, Touch: all || redefined[table], Locked: !r.exclusive}
 		if r.seen != nil {
 			c.Expect = r.seen.Version
 		}
+
 		c.Clear = r.exclusive && r.seen.Len() > 0 && r.now.Len() == 0
 		if !c.Clear {
 			r.seen.Changes(r.now,
 				func(row Row) { c.Delete = append(c.Delete, row.Number) },
 				func(row Row) { c.Put = append(c.Put, row) })
 		}
+
 		c.Touch = c.Touch || c.Clear || len(c.Delete)+len(c.Put) > 0
 		if c.Touch && r.seen != nil {
 			c.Relied = r.seen.Relied
 		}
+
 		list = append(list, c)
 	}
+
 	if t.live == 0 && !slices.ContainsFunc(list, func(c ChangeRows) bool { return c.Touch }) {
 		return nil // read-only transaction
 	}
+
 	return list
 }
 
@@ -263,12 +282,14 @@ func (t *Tx) redefined() (tables map[OID]bool, all bool) {
 	if t.live == 0 {
 		return nil, false
 	}
+
 	tables = map[OID]bool{}
 	for _, w := range t.writes {
 		put, ok := w.(*Put)
 		if !ok {
 			continue
 		}
+
 		switch o := put.Object.(type) {
 		case *Table:
 			tables[o.OID] = tables[o.OID] || put.Expect != 0
@@ -278,6 +299,7 @@ func (t *Tx) redefined() (tables map[OID]bool, all bool) {
 			all = all || (o.Domain != nil && put.Expect != 0)
 		}
 	}
+
 	return tables, all
 }
 
@@ -299,6 +321,7 @@ func (t *Tx) savedRows() dense[*txRows] {
 		r.unshared, r.unsaved = false, false
 		densePut(&t.saved, table, new(*r))
 	}
+
 	t.lastSaved, t.unsaved, t.saved = len(t.unsaved), t.unsaved[:0], denseFork(t.saved)
 	return t.saved
 }
@@ -312,9 +335,11 @@ func (t *Tx) restoreRows(saved dense[*txRows]) {
 			delete(t.rows, table)
 		}
 	}
+
 	for _, table := range t.unsaved {
 		restore(table)
 	}
+
 	changed := func(r *txRows) { restore(r.table) }
 	differences(t.saved.root, saved.root, func(a, b *txRows) bool { return a == b }, changed, changed)
 	t.saved, t.unsaved = saved, t.unsaved[:0]
@@ -328,6 +353,7 @@ func (t *Temp) Rows(table OID) (*Rows, bool) {
 	if t == nil {
 		return nil, true
 	}
+
 	return t.rows[table], true
 }
 
@@ -340,10 +366,12 @@ func (t *Temp) keepRows(changed map[OID]*txRows) {
 		if t.rows == nil {
 			t.rows = map[OID]*Rows{}
 		}
+
 		r.unshared = false
 		if r.now != r.seen {
 			r.now.markCommitted()
 		}
+
 		t.rowBytes += r.now.size() - t.rows[table].size()
 		t.rows[table] = r.now
 	}
@@ -380,9 +408,11 @@ func (v RowsView) Over(table OID, committed *Rows) (*Rows, error) {
 	case r.rewritten || IsTemporary(table):
 		return r.now, nil
 	}
+
 	rows, ok := r.over(table, committed)
 	if !ok {
 		return nil, errConcurrentUpdate()
 	}
+
 	return rows, nil
 }

@@ -15,28 +15,34 @@ func TestConcurrentRowChanges(t *testing.T) {
 	s.Apply(3, &Commit{Database: PostgresDatabase, Rows: []ChangeRows{{Table: table, Touch: true,
 		Put: []Row{{Number: 1, Values: "a"}, {Number: math.MaxUint32 - 2, Values: "b"}}}}})
 	snapshot := newest()
+
 	replace := func(old, number uint32, values string) *Tx {
 		tx := Begin(s.Catalog(), PostgresDatabase, nil)
 		if err := tx.Follow(table, newest()); err != nil {
 			t.Fatal(err)
 		}
+
 		tx.Delete(table, old)
 		if _, ok := tx.Add(table, Row{Number: 1}); ok {
 			t.Fatal("Add accepted the number of a committed row")
 		}
+
 		tx.Add(table, Row{Number: number, Values: values})
 		return tx
 	}
+
 	early, late := replace(1, math.MaxUint32-1, "A"), replace(math.MaxUint32-2, 2, "B")
 	losers := []*Tx{replace(math.MaxUint32-2, 3, "the same row"), replace(1, 2, "the same number")}
 	if r := s.Apply(4, late.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	for i, tx := range losers {
 		if tx.Follow(table, newest()) == nil || s.Apply(5, tx.Commit()).Err == nil {
 			t.Errorf("conflicting transaction %d succeeded, want an error", i)
 		}
 	}
+
 	if err := early.Follow(table, newest()); err != nil {
 		t.Fatal(err)
 	}
@@ -60,6 +66,7 @@ func TestChangesToADroppedTable(t *testing.T) {
 		_ = tx.RelyOn(table, nil)
 		tx.Insert(table, "row")
 		_ = tx.Put(&Schema{OID: table + 1, Name: "made", Owner: BootstrapSuperuser})
+
 		dropper := tx
 		if byOther {
 			dropper = Begin(s.Catalog(), PostgresDatabase, nil)

@@ -30,10 +30,12 @@ func (s *script) create(tx *Tx, name string) OID {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	s.oid++
 	if err := tx.CreateSequence(NewSequence{OID: s.oid, Schema: PublicNamespace, Name: name, Owner: BootstrapSuperuser, Persistence: Permanent, Definition: d}); err != nil {
 		s.t.Fatal(err)
 	}
+
 	return s.oid
 }
 
@@ -58,6 +60,7 @@ func TestTransactionIsPrivateUntilCommitted(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
 	oid := s.create(tx, "a")
+
 	if find(tx, "a") == nil {
 		t.Error("the transaction does not see its own sequence")
 	}
@@ -80,6 +83,7 @@ func TestNamesMayBeSwappedInOneTransaction(t *testing.T) {
 	tx := s.begin()
 	a, b := s.create(tx, "a"), s.create(tx, "b")
 	s.commit(tx)
+
 	tx = s.begin()
 	for _, step := range [][2]string{{"a", "tmp"}, {"b", "a"}, {"tmp", "b"}} {
 		seq := find(tx, step[0])
@@ -89,12 +93,14 @@ func TestNamesMayBeSwappedInOneTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if n := len(tx.Commit().Writes); n != 2 {
 		t.Errorf("%d writes for two sequences", n)
 	}
 	if r := s.commit(tx); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	tx = s.begin()
 	if find(tx, "a").OID != b || find(tx, "b").OID != a || find(tx, "tmp") != nil {
 		t.Error("names were not swapped")
@@ -105,6 +111,7 @@ func TestCreatedAndDroppedLeavesNothing(t *testing.T) {
 	s := newScript(t)
 	tx := s.begin()
 	s.create(tx, "a")
+
 	if err := tx.Drop(find(tx, "a")); err != nil {
 		t.Fatal(err)
 	}
@@ -119,20 +126,24 @@ func TestSavepoint(t *testing.T) {
 	a := s.create(tx, "a")
 	p, _ := tx.Private(a)
 	p.State.LastValue = 7
+
 	sp := tx.Savepoint()
 	for range 2 { // A savepoint can be rolled back to more than once.
 		s.create(tx, "b")
 		p, _ = tx.Private(a)
 		p.State.LastValue = 9 // simulates nextval, which is not rolled back
+
 		if err := tx.AlterSequence(find(tx, "a"), Definition{Params: find(tx, "a").Params, State: sequence.State{LastValue: 1}, Restarted: true}, Position{}); err != nil {
 			t.Fatal(err) // unlike nextval, the ALTER is rolled back below
 		}
+
 		tx.RollbackTo(sp)
 		p, _ = tx.Private(a)
 		if find(tx, "b") != nil || find(tx, "a") == nil || p.State.LastValue != 9 {
 			t.Fatalf("after ROLLBACK TO: b %v, a %v at %+v", find(tx, "b"), find(tx, "a"), p)
 		}
 	}
+
 	s.commit(tx)
 	if p := s.position(a); p.State.LastValue != 9 {
 		t.Errorf("committed at %+v", p)
@@ -147,6 +158,7 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 	other := s.begin()
 	s.create(other, "theirs")
 	s.commit(other)
+
 	for range 2 {
 		mine.Refresh(s.store.Catalog())
 		if find(mine, "mine") == nil || find(mine, "theirs") == nil {
@@ -154,11 +166,13 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 		}
 		mine.RollbackTo(sp) // returns to a catalog from before the other transaction's commit
 	}
+
 	// After a conflicting change, Refresh keeps the old catalog, and the commit fails.
 	clash := s.begin()
 	s.create(clash, "mine")
 	s.commit(clash)
 	mine.Refresh(s.store.Catalog())
+
 	if seq := find(mine, "mine"); seq == nil || !IsPrivate(seq.Version) {
 		t.Errorf("the transaction no longer sees its own uncommitted sequence: %+v", seq)
 	}
@@ -176,6 +190,7 @@ func TestLostRaces(t *testing.T) {
 			s.t.Fatal(err)
 		}
 	}
+
 	for _, c := range []struct {
 		name  string
 		mine  func(s *script, tx *Tx, oid OID)
@@ -223,6 +238,7 @@ func TestLostRaces(t *testing.T) {
 			c.mine(s, tx, oid)
 			c.other(s, oid)
 			before := s.position(oid)
+
 			r := s.commit(tx)
 			got := sqlstate.SuccessfulCompletion
 			if r.Err != nil {
@@ -246,6 +262,7 @@ func TestMoves(t *testing.T) {
 		if p, own := tx.Private(oid); own {
 			at = Position{State: p.State}
 		}
+
 		d, err := AlterOptions(Definition{Params: find(tx, "a").Params, State: at.State}, options)
 		if err == nil {
 			err = tx.AlterSequence(find(tx, "a"), d, at)
@@ -253,19 +270,23 @@ func TestMoves(t *testing.T) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
+
 		p, _ := tx.Private(oid)
 		return p
 	}
+
 	increment, restart := Option{Kind: OptionIncrement, Value: "1"}, Option{Kind: OptionRestart, Value: "3"}
 	called := func(v int64) sequence.State { return sequence.State{LastValue: v, IsCalled: true} }
 	definition := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment) }
 	draws := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Advance(called(11)) }
 	sets := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Set(called(4)) }
 	restarts := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, restart) }
+
 	restartsAndDraws := func(s *script, tx *Tx, oid OID) {
 		alter(s, tx, oid, restart).Advance(called(3))
 		alter(s, tx, oid, increment)
 	}
+
 	nobody := func(*script, OID) {}
 	others := func(s *script, oid OID) {
 		s.apply(&Reserve{Items: []ReserveItem{{ID: SequenceID{PostgresDatabase, oid}, Epoch: s.position(oid).Epoch, Count: 5}}})
@@ -299,6 +320,7 @@ func TestMoves(t *testing.T) {
 			c.mine(s, tx, oid)
 			c.other(s, oid)
 			before := s.position(oid)
+
 			r := s.commit(tx)
 			after := s.position(oid)
 			if refused := c.want == (sequence.State{}); refused {
@@ -319,10 +341,12 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 	s.commit(tx)
 	id := SequenceID{PostgresDatabase, oid}
 	epoch := s.position(oid).Epoch
+
 	r := s.apply(&Reserve{Items: []ReserveItem{{ID: id, Epoch: epoch, Count: 33}, {ID: id, Epoch: epoch + 1, Count: 1}, {ID: SequenceID{PostgresDatabase, 1}, Epoch: 1, Count: 1}}})
 	if r.Effects[0].Kind != EffectReserved || r.Effects[0].Block.Last != 33 || r.Effects[1].Kind != EffectRejected || r.Effects[2].Kind != EffectRejected {
 		t.Errorf("%+v", r.Effects)
 	}
+
 	s.apply(&SetVal{ID: id, State: sequence.State{LastValue: 100}})
 	r = s.apply(&Release{Items: []ReleaseItem{{ID: id, Epoch: epoch, State: sequence.State{LastValue: 3, IsCalled: true}}}})
 	if r.Effects[0].Kind != EffectRejected || s.position(oid).State.LastValue != 100 {
@@ -334,6 +358,7 @@ func TestReserveAndReleaseRespectTheEpoch(t *testing.T) {
 func TestSnapshotIsImmutable(t *testing.T) {
 	r := rand.New(rand.NewSource(5))
 	s := newScript(t)
+
 	dump := func(store *Store) string {
 		var out strings.Builder
 		db, _ := store.Catalog().DatabaseByOID(PostgresDatabase)
@@ -344,10 +369,12 @@ func TestSnapshotIsImmutable(t *testing.T) {
 		})
 		return out.String()
 	}
+
 	type kept struct {
 		store *Store
 		text  string
 	}
+
 	var snapshots []kept
 	var oids []OID
 	for i := range 2000 {
@@ -368,9 +395,11 @@ func TestSnapshotIsImmutable(t *testing.T) {
 			}
 		}
 	}
+
 	if len(snapshots) < 10 {
 		t.Fatal("fewer than 10 snapshots were taken, too few for a meaningful test")
 	}
+
 	for i, k := range snapshots {
 		if dump(k.store) != k.text {
 			t.Fatalf("snapshot %d changed after it was taken", i)

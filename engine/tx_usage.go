@@ -42,6 +42,7 @@ func (t *Tx) DroppedBytes(c *Contents) (sum int64) {
 			sum += rows.size()
 		}
 	}
+
 	return sum
 }
 
@@ -51,6 +52,7 @@ func (t *Tx) RollbackRows(s *Savepoint) {
 	if s == nil {
 		s = &Savepoint{}
 	}
+
 	t.restoreRows(s.rows)
 	t.rollbackKeys(s.keys)
 	t.retired += max(0, t.usage.Written+t.usage.discarded-s.usage.Written-s.usage.discarded)

@@ -26,6 +26,7 @@ func (t *Tx) PutAll(objects []Object) error {
 		}
 		writes[i] = t.writeOf(o)
 	}
+
 	return t.put(writes...)
 }
 
@@ -40,6 +41,7 @@ func (t *Tx) Drop(o Object) error {
 	if err := t.put(w); err != nil {
 		return err
 	}
+
 	t.discardAttached(k)
 	if k == keysExtensionKey {
 		t.dropKeys()
@@ -50,6 +52,7 @@ func (t *Tx) Drop(o Object) error {
 	if isSequence(o) {
 		t.setPrivate(k.OID, nil)
 	}
+
 	return nil
 }
 
@@ -106,21 +109,26 @@ func (t *Tx) put(writes ...Write) error {
 			return err
 		}
 	}
+
 	v := open(t.view, t.database)
 	if v == nil {
 		return errConcurrentUpdate()
 	}
+
 	for _, w := range writes {
 		if !v.expects(w) {
 			return t.errOutdatedCopy(w.key())
 		}
 	}
+
 	if _, err := v.apply(keepVersion, writes...); err != nil {
 		return err
 	}
+
 	for _, w := range writes {
 		t.record(w)
 	}
+
 	t.view = v.c
 	return nil
 }
@@ -143,6 +151,7 @@ func (t *Tx) record(w Write) {
 		t.remove(i)
 		w = folded
 	}
+
 	if w != nil {
 		t.add(w)
 	}
@@ -165,12 +174,14 @@ func fold(earlier, next Write) Write {
 	case *Put:
 		return &Put{Object: next.Object, Expect: expect}
 	}
+
 	if before != nil && expect == 0 {
 		return nil // created and dropped before any other transaction could see it
 	}
 	if k := next.key(); isSequence(before) {
 		return &DropSequence{OID: k.OID, Expect: expect}
 	}
+
 	return &Drop{Key: next.key(), Expect: expect}
 }
 

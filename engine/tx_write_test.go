@@ -16,12 +16,14 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 		next.ACL = append(acl.ACL{{Grantee: acl.Public, Grantor: BootstrapSuperuser, Granted: acl.Usage}}, next.ACL...)
 		return tx.Put(&next)
 	}
+
 	concurrently := func(s *script, tx *Tx, change func(*Tx) error) {
 		other := s.begin()
 		s.must(change(other))
 		s.must(errorOf(s.commit(other)))
 		tx.Refresh(s.store.Catalog())
 	}
+
 	// An event calls read at the moment when the copy is made.
 	events := map[string]func(s *script, tx *Tx, read func()){
 		"nothing": func(_ *script, _ *Tx, read func()) { read() },
@@ -50,6 +52,7 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 			s.must(grant(tx))
 		},
 	}
+
 	writes := map[string]func(*Tx, *Sequence, []Dropped) error{
 		"Put":        func(tx *Tx, seq *Sequence, _ []Dropped) error { return tx.Put(seq) },
 		"PutAll":     func(tx *Tx, seq *Sequence, _ []Dropped) error { return tx.PutAll([]Object{seq}) },
@@ -60,6 +63,7 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 			return tx.AlterSequence(seq, Definition{Params: seq.Params}, Position{})
 		},
 	}
+
 	for event, happen := range events {
 		for method, write := range writes {
 			s := newScript(t)
@@ -69,10 +73,12 @@ func TestOutdatedCopyIsRejected(t *testing.T) {
 			tx = s.begin()
 			var seq *Sequence
 			var plan []Dropped
+
 			happen(s, tx, func() {
 				seq = find(tx, "a")
 				plan, _ = tx.Database().DropPlan([]Ref{TableRef(oid, 0)})
 			})
+
 			err := write(tx, seq, plan)
 			want := sqlstate.ObjectInUse // A retry helps only if another transaction has made the change.
 			if strings.HasSuffix(event, "by another") {
@@ -102,6 +108,7 @@ func TestPutKeepsValues(t *testing.T) {
 	tx = s.begin()
 	larger, shuffled := *find(tx, "a"), *find(tx, "a")
 	larger.Params.Increment, shuffled.Options = 2, &LabelOptions{Values: ShuffledValues}
+
 	for _, next := range []*Sequence{&larger, &shuffled} {
 		s.wants(tx.Put(next), sqlstate.SerializationFailure, "concurrent update")
 	}
@@ -116,6 +123,7 @@ func TestCommitHasNoPrivateVersions(t *testing.T) {
 		s.must(tx.SetComment(&Comment{Class: ClassRelation, OID: oid, Text: text}))
 		s.must(tx.Put(find(tx, "a")))
 	}
+
 	for _, w := range tx.Commit().Writes {
 		if k, o, expect := write(w); o.version() != 0 || expect != 0 {
 			t.Errorf("%v has the version %d and expects %d", k, o.version(), expect)

@@ -72,6 +72,7 @@ func (v *View) size() int {
 	if v == nil {
 		return 0
 	}
+
 	n := len(v.Query) + 32*(len(v.Uses)+len(v.Options))
 	for _, b := range v.Bindings {
 		n += 16 + len(b.Written) + len(b.Value)
@@ -79,6 +80,7 @@ func (v *View) size() int {
 			n += 2 + len(name)
 		}
 	}
+
 	return n
 }
 
@@ -106,6 +108,7 @@ func (d *Database) dependentViews(r Ref) (list []dependent) {
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -132,6 +135,7 @@ func (d *Database) has(u Use) (ok bool) {
 	default:
 		_, ok = d.RelationByOID(u.OID)
 	}
+
 	return ok
 }
 

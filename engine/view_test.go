@@ -28,6 +28,7 @@ func TestViewRaces(t *testing.T) {
 			both := [2]*Tx{s.begin(), s.begin()}
 			s.must(both[0].Put(view))
 			s.must(change(both[1], table.Clone()))
+
 			won, lost := s.commit(both[first]).Err, s.commit(both[1-first]).Err
 			if won != nil || lost == nil || lost.Code != sqlstate.SerializationFailure {
 				t.Errorf("%s, transaction %d first: %v, then %v", name, first, won, lost)

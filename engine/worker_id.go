@@ -107,6 +107,7 @@ func (w *WorkerID) Object() *SecurityLabel {
 	if w.Ended {
 		text += " " + endedWord
 	}
+
 	return &SecurityLabel{Class: ClassWorkerID, OID: workerOID(w.Pool, w.Number),
 		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool, Label: text}
 }
@@ -116,6 +117,7 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 	if l.Class != ClassWorkerID {
 		return nil
 	}
+
 	number, pool, _ := strings.Cut(l.Provider, " ")
 	token, rest, _ := strings.Cut(l.Label, " ")
 	millis, rest, _ := strings.Cut(rest, " ")
@@ -124,9 +126,11 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 	w.Number, errs[0] = strconv.ParseInt(number, 10, 64)
 	w.Token, errs[1] = strconv.ParseInt(token, 10, 64)
 	w.Millis, errs[2] = strconv.ParseInt(millis, 10, 64)
+
 	if errs != [3]error{} {
 		return nil
 	}
+
 	for _, to := range []*string{&w.Holder.Role, &w.Holder.Application, &w.Holder.Address} {
 		quoted, err := strconv.QuotedPrefix(rest)
 		if err != nil {
@@ -135,6 +139,7 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 		*to, _ = strconv.Unquote(quoted) // QuotedPrefix has validated the string
 		rest = strings.TrimPrefix(rest[len(quoted):], " ")
 	}
+
 	if rest != "" {
 		owner, state, _ := strings.Cut(rest, " ")
 		oid, err := strconv.ParseUint(owner, 10, 32)
@@ -143,6 +148,7 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 		}
 		w.Owner, w.Ended = OID(oid), state == endedWord
 	}
+
 	return w
 }
 
@@ -209,6 +215,7 @@ func (f *WorkerIDFollower) Follow(d *Database, removed, added func(w *WorkerID, 
 			}
 		}
 	}
+
 	differences(f.seen, d.notes.root, slices.Equal[[]Object], each(removed), each(added))
 	f.seen = d.notes.root
 }

@@ -25,6 +25,7 @@ func ErrExists(class Class, name string) *sqlstate.Error {
 	case ClassDatabase:
 		return sqlstate.Errorf(sqlstate.DuplicateDatabase, "database \"%s\" already exists", name)
 	}
+
 	return ErrRelationExists(name)
 }
 
@@ -51,6 +52,7 @@ func write(w Write) (k Key, o Object, expect uint64) {
 	case *Drop:
 		return w.Key, nil, w.Expect
 	}
+
 	panic("engine: unknown type of catalog write")
 }
 
@@ -90,6 +92,7 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 			v.detachChecks(typ, now)
 		}
 	}
+
 	// Insert schemas before their contents, because checkInsert requires an object's schema to exist. A schema that
 	// is being changed does not exist at this point: the loop above removed it.
 	for _, within := range []bool{false, true} {
@@ -108,9 +111,11 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 			if err := v.checkInsert(o); err != nil {
 				return nil, err
 			}
+
 			v.put(o)
 		}
 	}
+
 	return before, nil
 }
 
@@ -146,21 +151,25 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 	case *Role:
 		name = o.Name
 		_, taken = tableGet(v.c.roleNames, name)
+
 	case *DatabaseInfo:
 		name = o.Name
 		_, taken = tableGet(v.c.databaseNames, name)
 		if _, ok := denseGet(v.c.databases, o.OID); !ok {
 			return errConcurrentUpdate() // another session dropped the database, and a Put cannot create one
 		}
+
 	case *Schema:
 		name = o.Name
 		_, taken = tableGet(v.d.schemaNames, name)
+
 	case *Type:
 		name = o.Name
 		if _, ok := v.d.SchemaByOID(o.Schema); !ok {
 			return errConcurrentUpdate()
 		}
 		_, taken = v.d.Type(o.Schema, name)
+
 	case *Function:
 		if _, ok := v.d.SchemaByOID(o.Schema); !ok {
 			return errConcurrentUpdate()
@@ -168,6 +177,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 		if _, ok := v.d.Function(o.Schema, o.Name, o.InputTypes()); ok {
 			return ErrFunctionExists(o.Name)
 		}
+
 	case Relation:
 		var schema OID
 		schema, name = o.Where()
@@ -176,6 +186,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 		}
 		taken = v.d.relationNames.seek(v.d.RelationByOID, schema, name)
 	}
+
 	switch {
 	case taken:
 		return ErrExists(o.Key().Class, name)
@@ -183,6 +194,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the definition of an object is too large: %d bytes, the limit is %d", o.size(), maxObjectSize).
 			WithHint("Shorten the definition, or keep long text in a table.")
 	}
+
 	return nil
 }
 
@@ -202,6 +214,7 @@ func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error
 			return errConcurrentUpdate()
 		}
 	}
+
 	return nil
 }
 
@@ -214,14 +227,17 @@ func (v *draft) used(k Key, was Object) (used bool) {
 	if (k.Class == ClassSchema || inSchema(was) || k == extensionKey(k.OID)) && len(v.d.FunctionsUsing(k.OID)) > 0 {
 		return true
 	}
+
 	switch k.Class {
 	case ClassFunction:
 		used = v.d.depends.users.any(k.OID)
+
 	case ClassRole:
 		v.c.Mentions(k.OID, func(OID, int) bool {
 			used = true
 			return false
 		})
+
 	case ClassSchema:
 		v.d.RelationsIn(k.OID, func(Relation) bool {
 			used = true
@@ -231,8 +247,10 @@ func (v *draft) used(k Key, was Object) (used bool) {
 			used = true
 			return false
 		})
+
 	case ClassType:
 		used = v.d.typeUsed(k.OID)
+
 	case ClassRelation:
 		used = v.d.owned.any(k.OID) || v.d.defaults.any(k.OID) || v.d.indexed.any(k.OID) || v.d.references.any(k.OID)
 		used = used || v.d.rowTypeUsed(k.OID)
@@ -246,6 +264,7 @@ func (v *draft) used(k Key, was Object) (used bool) {
 			})
 		}
 	}
+
 	return used
 }
 
@@ -254,19 +273,23 @@ func (v *draft) checkObject(o Object) *sqlstate.Error {
 	if ownOID(o) >= FirstTemporaryOID {
 		return sqlstate.New(sqlstate.InternalError, "a temporary object cannot be committed")
 	}
+
 	for _, role := range rolesOf(o) {
 		if _, ok := tableGet(v.c.roles, role); !ok {
 			return sqlstate.Errorf(sqlstate.UndefinedObject, "role %d was concurrently dropped", role)
 		}
 	}
+
 	if !v.refsExist(o) {
 		return errConcurrentUpdate()
 	}
+
 	// Check for a membership cycle again at commit. One transaction may have granted role A to B while a concurrent
 	// one granted B to A.
 	if m, ok := o.(*Membership); ok && (Access{Catalog: v.c}).IsMemberNotSuper(m.Role, m.Member) {
 		return v.c.ErrCircularMembership(m.Role, m.Member)
 	}
+
 	return nil
 }
 
@@ -280,6 +303,7 @@ func (c *Catalog) ErrCircularMembership(role, member OID) *sqlstate.Error {
 		}
 		return r.Name
 	}
+
 	return sqlstate.Errorf(sqlstate.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"", name(role), name(member))
 }
 
@@ -313,6 +337,7 @@ func (v *draft) refsExist(o Object) bool {
 	case *Table:
 		return v.tableRefsExist(o)
 	}
+
 	return true
 }
 
@@ -327,19 +352,23 @@ func (v *draft) tableRefsExist(t *Table) bool {
 		_, found := denseGet(v.d.tables, table)
 		ok = ok && found
 	})
+
 	for i := range t.Columns {
 		ok = ok && v.d.typesExist(t.Columns[i].Type, t.Columns[i].Domain)
 	}
+
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Index != 0 {
 			_, found := denseGet(v.d.indexes, c.Index)
 			ok = ok && found
 		}
 	}
+
 	v.d.OwnedSequences(t.OID, func(s *Sequence) bool {
 		ok = ok && t.ColumnAt(s.OwnedBy.Column) != nil
 		return ok
 	})
+
 	return ok
 }
 
@@ -349,6 +378,7 @@ func (v *draft) exists(class Class, oid OID, column int32) bool {
 	if oid < FirstNormalObjectID {
 		return true
 	}
+
 	switch class {
 	case ClassRole, ClassDatabase, ClassSchema, ClassType, ClassFunction:
 		return v.get(Key{Class: class, OID: oid}) != nil
@@ -359,6 +389,7 @@ func (v *draft) exists(class Class, oid OID, column int32) bool {
 		}
 		return ok
 	}
+
 	return true
 }
 
@@ -373,6 +404,7 @@ func fits(w Write, o Object) bool {
 	case *Put:
 		return relationKind(w.Object) == relationKind(o)
 	}
+
 	return !isSequence
 }
 

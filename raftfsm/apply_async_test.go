@@ -21,9 +21,11 @@ import (
 // chunkedLogs returns a random log, and the same log with most transactions split into chunks.
 func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 	t.Helper()
+
 	g := logtest.New(seed)
 	g.Objects = true
 	rng := rand.New(rand.NewPCG(seed, 9))
+
 	add := func(to *[]*raft.Log, index uint64, e codec.Entry) {
 		e.Term = 1 + (index+9)/200 // all chunks of a transaction get the same term
 		data, err := codec.EncodeEntry(e)
@@ -32,6 +34,7 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 		}
 		*to = append(*to, &raft.Log{Index: index, Term: e.Term, Data: data})
 	}
+
 	for _, to := range []*[]*raft.Log{&whole, &pieces} {
 		if seed%2 == 0 {
 			add(to, 2, codec.Entry{Format: 3})
@@ -40,6 +43,7 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 		add(to, 1, codec.Entry{Format: engine.ChecksFormat, Archive: &attachment.Note{Kind: attachment.NoteBegin, Mark: "m"}})
 		add(to, 2, codec.Entry{Archive: &attachment.Note{Kind: attachment.NoteAttach}})
 	}
+
 	for i := range n {
 		index := uint64(20 + 10*i)
 		e := codec.Entry{Command: g.NextAt(index)}
@@ -49,6 +53,7 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 		if i%3 == 0 {
 			e.Request = codec.Request{Gateway: uint64(i % 2), Counter: uint64(1 + i/3), AckBelow: uint64(i / 6)}
 		}
+
 		add(&whole, index, e)
 		if c, ok := e.Command.(*engine.Commit); ok && len(c.Writes) > 1 && rng.IntN(4) > 0 {
 			e.Join = codec.ChunkID(1+(index+9)/200, uint64(i))
@@ -60,8 +65,10 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 			last.Writes = c.Writes[n:]
 			e.Command = &last
 		}
+
 		add(&pieces, index, e)
 	}
+
 	return whole, pieces
 }
 
@@ -69,12 +76,14 @@ func chunkedLogs(t *testing.T, seed uint64, n int) (whole, pieces []*raft.Log) {
 // chunked transactions. The hash and the last changes also depend on the chunks.
 func state(t *testing.T, f *FSM) []byte {
 	t.Helper()
+
 	h, store, cluster := f.State()
 	cluster.Gateways, cluster.Hash, cluster.Archive.Changed, cluster.Archive.CatalogChanged = nil, 0, 0, 0
 	var b bytes.Buffer
 	if err := codec.WriteSnapshot(&b, h, store, cluster); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -91,16 +100,19 @@ func TestChunksAreOneTransaction(t *testing.T) {
 			b.Apply(l)
 			snapshots = append(snapshots, capture(t, b))
 		}
+
 		b.WaitAsync()
 		if !bytes.Equal(state(t, a), state(t, b)) {
 			t.Fatalf("seed %d: applying the transaction in chunks produces a different state", seed)
 		}
+
 		want := persist(t, capture(t, b))
 		for i := 0; i < len(snapshots); i += 7 {
 			f := New("c")
 			if err := f.Restore(io.NopCloser(bytes.NewReader(persist(t, snapshots[i])))); err != nil {
 				t.Fatal(err)
 			}
+
 			replay(f, pieces[i:])
 			f.WaitAsync()
 			if f.Applied() != pieces[len(pieces)-1].Index {
@@ -132,6 +144,7 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	f := New("c")
 	const term, first, n = 1, 20000, 200
 	index := uint64(2)
+
 	apply := func(e codec.Entry) Response {
 		t.Helper()
 		index++
@@ -142,6 +155,7 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 		}
 		return f.Apply(&raft.Log{Index: index, Term: term, Data: data}).(Response)
 	}
+
 	apply(codec.Entry{Format: 3})
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
 	create := &engine.Commit{Database: engine.PostgresDatabase}
@@ -149,22 +163,27 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 		create.Writes = append(create.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: first + engine.OID(i),
 			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", i), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}})
 	}
+
 	apply(codec.Entry{Command: create})
 	made := index
 	s := &slow{large: make(chan struct{}), goOn: make(chan struct{})}
 	f.Observe(s)
+
 	change := &engine.Commit{Database: engine.PostgresDatabase}
 	for i := range n - 1 {
 		w := *create.Writes[i].(*engine.PutSequence)
 		w.Position, w.Expect, w.Sequence.Order = nil, made, engine.OrderNode
 		change.Writes = append(change.Writes, &w)
 	}
+
 	change.Writes = append(change.Writes, &engine.DropSequence{OID: first + n - 1, Expect: made})
 	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(term, 1), Writes: change.Writes[:150]}})
+
 	r := apply(codec.Entry{Join: codec.ChunkID(term, 1), Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: change.Writes[150:]}})
 	if r.Async == nil {
 		t.Fatal("the large transaction was not applied in the background")
 	}
+
 	<-s.large
 	reserve := func(oid engine.OID) Response {
 		return apply(codec.Entry{Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid},
@@ -176,12 +195,14 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	if f.Applied() >= r.Index {
 		t.Error("an entry counts as applied while it is still in progress")
 	}
+
 	done := begin(func() Response { return reserve(first + n - 1) })
 	select {
 	case <-done:
 		t.Error("a reservation of a dropped sequence did not wait")
 	default:
 	}
+
 	close(s.goOn)
 	if r := <-done; r.Result.Effects[0].Kind != engine.EffectRejected {
 		t.Errorf("%+v", r)
@@ -192,6 +213,7 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	if f.Applied() != index {
 		t.Errorf("applied %d, not %d", f.Applied(), index)
 	}
+
 	seq, pos, _ := f.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: first + 5})
 	if seq.Order != engine.OrderNode || pos.State.LastValue != 33 {
 		t.Errorf("%+v at %+v", seq, pos)
@@ -209,6 +231,7 @@ func TestMissingChunk(t *testing.T) {
 	schema := func(n engine.OID) []engine.Write {
 		return []engine.Write{&engine.Put{Object: &engine.Schema{OID: engine.FirstNormalObjectID + n, Name: fmt.Sprint("s", n), Owner: engine.BootstrapSuperuser}}}
 	}
+
 	late, own := codec.ChunkID(1, 1), codec.ChunkID(1, 2)
 	for _, chunks := range [][]uint64{{late, own, own}, {own, late, own}} {
 		f, index := New("c"), uint64(1)
@@ -220,10 +243,12 @@ func TestMissingChunk(t *testing.T) {
 			}
 			return f.Apply(&raft.Log{Index: index, Term: 1, Data: data}).(Response)
 		}
+
 		before := f.Catalog()
 		for i, id := range chunks {
 			apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Writes: schema(engine.OID(i))}})
 		}
+
 		r := apply(codec.Entry{Join: own, Chunks: 2, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: schema(9)}})
 		f.WaitAsync()
 		if complete := chunks[0] == late; r.Discarded == complete || (f.Catalog() != before) != complete {
@@ -244,6 +269,7 @@ func queueLarge(t *testing.T, f *FSM, request codec.Request) (apply func(codec.E
 		}
 		return f.Apply(&raft.Log{Index: index, Term: 1, Data: data}).(Response)
 	}
+
 	apply(codec.Entry{Format: engine.NewestFormat})
 
 	observer := &slow{large: make(chan struct{}), goOn: make(chan struct{})}
@@ -253,6 +279,7 @@ func queueLarge(t *testing.T, f *FSM, request codec.Request) (apply func(codec.E
 	for i := range engine.OID(200) {
 		writes = append(writes, &engine.DropSequence{OID: 20000 + i, Expect: 1})
 	}
+
 	apply(codec.Entry{Chunk: &codec.Chunk{ID: codec.ChunkID(1, 1), Writes: writes[1:]}})
 	apply(codec.Entry{Join: codec.ChunkID(1, 1), Request: request, Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: writes[:1]}})
 	<-observer.large
@@ -293,6 +320,7 @@ func TestLargeCopyIsAppliedInTheBackground(t *testing.T) {
 		f := New("c")
 		r := f.Apply(&raft.Log{Index: 2, Term: 1, Data: data}).(Response)
 		f.WaitAsync()
+
 		if _, exists := f.Catalog().Database("copy"); !exists || (r.Async != nil) != want {
 			t.Errorf("with %d positions: the copy exists: %t, response: %+v", positions, exists, r)
 		}

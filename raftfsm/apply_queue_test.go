@@ -27,10 +27,12 @@ func TestQueueIsBounded(t *testing.T) {
 		id := codec.ChunkID(1, n)
 		return []codec.Entry{{Chunk: &codec.Chunk{ID: id, Writes: writes}}, {Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase}}}
 	}
+
 	var commits []codec.Entry
 	for range maxQueuedBytes/size + 2 {
 		commits = append(commits, codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: writes}})
 	}
+
 	for name, x := range map[string]struct {
 		later    []codec.Entry
 		accepted uint64
@@ -38,6 +40,7 @@ func TestQueueIsBounded(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, b, log := New("c"), &blocked{resume: make(chan struct{})}, append(chunked(1), x.later...)
 			f.Observe(b)
+
 			go func() {
 				for i, e := range log {
 					e.Term = 1
@@ -49,10 +52,12 @@ func TestQueueIsBounded(t *testing.T) {
 					f.Apply(&raft.Log{Index: uint64(i + 1), Term: 1, Data: data})
 				}
 			}()
+
 			synctest.Wait()
 			if got := f.LastIndex() - 2; got != x.accepted {
 				t.Errorf("%s: %d entries were accepted, want %d", name, got, x.accepted)
 			}
+
 			close(b.resume)
 			synctest.Wait()
 			if f.Applied() != uint64(len(log)) || f.tasks.bytes != 0 {

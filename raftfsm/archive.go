@@ -32,6 +32,7 @@ func (f *FSM) publishArchived() {
 	if archived != f.archived.Load() {
 		f.archived.Store(archived)
 	}
+
 	r, old := f.state.Archive.Unarchived(), f.redefinitions.Load()
 	if f.state.KnownFormat() < engine.ChecksFormat {
 		r.Unlisted = math.MaxUint64
@@ -64,10 +65,12 @@ func (f *FSM) raiseFormat(format uint64) {
 func (f *FSM) Cover(id engine.SequenceID, archived uint64) (attachment.Cover, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	s := &f.state.Archive
 	if !s.Attached() {
 		return attachment.Cover{}, false
 	}
+
 	if db, ok := f.store.Catalog().DatabaseByOID(id.Database); ok && s.Phase != attachment.Fenced {
 		if seq, ok := db.SequenceByOID(id.Sequence); ok {
 			pos, _ := f.store.Position(id)
@@ -75,5 +78,6 @@ func (f *FSM) Cover(id engine.SequenceID, archived uint64) (attachment.Cover, bo
 			return s.Cover(id, seq, pos, defined, max(archived, s.Archived)), true
 		}
 	}
+
 	return attachment.Cover{Excess: attachment.Unbounded}, true
 }

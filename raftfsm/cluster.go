@@ -33,6 +33,7 @@ func putMember(c *codec.Cluster, m *codec.PutMember) {
 	default:
 		list = slices.Insert(list, i, m.Member)
 	}
+
 	c.Members = list
 }
 
@@ -47,11 +48,13 @@ func remembered(c *codec.Cluster, id codec.Request) (codec.Outcome, bool) {
 	if i, found := outcome(g, id.Counter); found {
 		return g.Results[i], true
 	}
+
 	if id.Counter < g.Below {
 		err := sqlstate.New(sqlstate.StatementCompletionUnknown, "the outcome of the statement is unknown").
 			WithDetail("The request was sent to the leader again, but the result of the first attempt is no longer stored.")
 		return codec.Outcome{Counter: id.Counter, Result: engine.Result{Err: err}}, true
 	}
+
 	return codec.Outcome{}, false
 }
 
@@ -61,6 +64,7 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result,
 	if g == nil {
 		g = addGateway(c, id.Gateway)
 	}
+
 	g.Used = index
 	i, _ := outcome(g, id.Counter)
 	o := codec.Outcome{Counter: id.Counter, Result: r, Offline: wait}
@@ -69,9 +73,11 @@ func remember(c *codec.Cluster, index uint64, id codec.Request, r engine.Result,
 	} else { // Insert into a copy, because a snapshot may share the slice.
 		g.Results = slices.Insert(slices.Clone(g.Results), i, o)
 	}
+
 	if n := len(g.Results) - maxOutcomes; n > 0 {
 		g.Below = max(g.Below, g.Results[n].Counter)
 	}
+
 	acknowledge(g, id.AckBelow)
 }
 
@@ -121,6 +127,7 @@ func addGateway(c *codec.Cluster, id uint64) *codec.Gateway {
 		}
 		c.Gateways = slices.Delete(c.Gateways, oldest, oldest+1)
 	}
+
 	i, _ := findGateway(c, id)
 	c.Gateways = slices.Insert(c.Gateways, i, codec.Gateway{ID: id})
 	return &c.Gateways[i]
@@ -148,6 +155,7 @@ func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result
 	if c.Format < engine.CatalogFormat {
 		return
 	}
+
 	for i := range r.Effects {
 		if e := &r.Effects[i]; e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) && catalog.Offline(e.ID) == 0 {
 			c.Largest = e.Block.Count()

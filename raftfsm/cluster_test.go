@@ -35,10 +35,12 @@ func (s *script) apply(e codec.Entry) Response {
 	if e.Term == 0 {
 		e.Term = 1
 	}
+
 	data, err := codec.EncodeEntry(e)
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	return s.f.Apply(&raft.Log{Index: s.index, Term: 1, Data: data}).(Response)
 }
 
@@ -73,31 +75,39 @@ func TestRepeatedRequests(t *testing.T) {
 	s.at(20)
 	again := s.setval(codec.Request{Gateway: 9, Counter: 1}, 10)
 	s.at(20)
+
 	if !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] || len(r.indexes) != 2 {
 		t.Errorf("the retry returned %+v, want the first result %+v; the observer saw entries %v", again, first, r.indexes)
 	}
+
 	s.setval(codec.Request{Gateway: 8, Counter: 1}, 30) // same counter, different gateway
 	s.at(30)
 	s.restart()
+
 	if again := s.setval(codec.Request{Gateway: 9, Counter: 1}, 10); !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] {
 		t.Errorf("repeated after a snapshot: %+v", again)
 	}
+
 	s.at(30)
 	s.setval(codec.Request{Gateway: 9, Counter: 3, AckBelow: 3}, 40)
 	if got := s.setval(codec.Request{Gateway: 9, Counter: 2}, 20); sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
 		t.Errorf("the retry of an acknowledged request returned %+v, want statement_completion_unknown", got)
 	}
+
 	s.at(40)
 	refused := s.setval(codec.Request{Gateway: 9, Counter: 4}, -5)
 	s.restart()
+
 	if again := s.setval(codec.Request{Gateway: 9, Counter: 4}, -5); again.Result.Err == nil || again.Result.Err.Message != refused.Result.Err.Message {
 		t.Errorf("the retry of a rejected request returned %+v, want the first result %+v", again.Result, refused.Result)
 	}
+
 	for range 2 {
 		if s.setval(codec.Request{Gateway: 9}, 50).Repeated {
 			t.Error("a request without a counter was treated as a retry")
 		}
 	}
+
 	discarded := s.apply(codec.Entry{Term: 2, Request: codec.Request{Gateway: 9, Counter: 6}, Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 60}}})
 	if !discarded.Discarded || s.setval(codec.Request{Gateway: 9, Counter: 6}, 70).Repeated {
 		t.Error("a discarded request counts as executed")
@@ -109,15 +119,18 @@ func TestStoredResultsAreBounded(t *testing.T) {
 	for i := range uint64(maxOutcomes + 10) {
 		s.setval(codec.Request{Gateway: 1, Counter: i + 1}, int64(i+1))
 	}
+
 	if n := len(s.f.state.Gateways[0].Results); n != maxOutcomes {
 		t.Errorf("%d results", n)
 	}
 	if got := s.setval(codec.Request{Gateway: 1, Counter: 10}, 10); sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
 		t.Errorf("forgotten: %+v", got)
 	}
+
 	for i := range uint64(maxGateways) {
 		s.setval(codec.Request{Gateway: i + 2, Counter: 1}, 1)
 	}
+
 	if g := s.f.state.Gateways; len(g) != maxGateways || g[0].ID != 2 {
 		t.Errorf("%d gateways from %d on", len(g), g[0].ID)
 	}
@@ -137,9 +150,11 @@ func TestLeaseAndMembersAreReplicated(t *testing.T) {
 	held := lease.Record{Holder: "a", Boot: "z", Term: 1, Millis: 1500}
 	s.apply(codec.Entry{Lease: &codec.Lease{Record: held, Asked: 3}})
 	s.apply(codec.Entry{Term: 2, Lease: &codec.Lease{Record: lease.Record{Holder: "b", Millis: 1}}}) // rejected because of its term
+
 	if !bytes.Equal(persist(t, before), want) {
 		t.Error("a snapshot changed after it was captured")
 	}
+
 	s.restart()
 	if got := s.f.Members(); len(got) != 2 || got[0] != a || got[1] != b {
 		t.Errorf("members %+v", got)

@@ -33,6 +33,7 @@ type sink struct {
 
 func (s *sink) ID() string   { return "test" }
 func (s *sink) Close() error { return nil }
+
 func (s *sink) Cancel() error {
 	s.cancelled = true
 	return nil
@@ -49,10 +50,12 @@ func capture(t testing.TB, f *FSM) raft.FSMSnapshot {
 
 func persist(t testing.TB, s raft.FSMSnapshot) []byte {
 	t.Helper()
+
 	var out sink
 	if err := s.Persist(&out); err != nil {
 		t.Fatal(err)
 	}
+
 	s.Release()
 	return out.Bytes()
 }
@@ -61,6 +64,7 @@ func persist(t testing.TB, s raft.FSMSnapshot) []byte {
 // was proposed in, and so must be rejected.
 func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 	t.Helper()
+
 	g := logtest.New(seed)
 	var logs []*raft.Log
 	for i := range n {
@@ -74,22 +78,27 @@ func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 		case 5:
 			e.Command, e.Member = nil, &codec.PutMember{Member: codec.Member{ID: strconv.Itoa(i % 5), Version: uint64(i)}, Gone: i%4 == 0}
 		}
+
 		switch {
 		case i == 40, i > 100 && i%50 == 6:
 			e = codec.Entry{Term: l.Term, Format: 2}
 		case i == 41:
 			g.Objects = true
 		}
+
 		if i%10 == 9 {
 			e.Term++
 		}
+
 		data, err := codec.EncodeEntry(e)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		l.Data = data
 		logs = append(logs, l)
 	}
+
 	return logs
 }
 
@@ -108,6 +117,7 @@ func TestSameLogTwiceGivesEqualBytes(t *testing.T) {
 				t.Fatalf("seed %d, entry %d: %+v and %+v", seed, i, ra, rb)
 			}
 		}
+
 		if !bytes.Equal(persist(t, capture(t, a)), persist(t, capture(t, b))) {
 			t.Fatalf("seed %d: equal logs produced different snapshots", seed)
 		}
@@ -122,6 +132,7 @@ func TestSnapshotAndTailGiveEqualBytes(t *testing.T) {
 		whole.Apply(l)
 		snapshots = append(snapshots, capture(t, whole)) // persisted later, and must not include later entries
 	}
+
 	want := persist(t, capture(t, whole))
 	for i, s := range snapshots {
 		f := New("c")
@@ -143,6 +154,7 @@ func TestPersistDuringApply(t *testing.T) {
 	s := capture(t, f)
 	var wg sync.WaitGroup
 	wg.Go(func() { persist(t, s) })
+
 	wg.Go(func() {
 		for seq := range f.Catalog().Databases {
 			for x := range seq.Sequences {
@@ -150,6 +162,7 @@ func TestPersistDuringApply(t *testing.T) {
 			}
 		}
 	})
+
 	replay(f, logs[200:])
 	wg.Wait()
 }
@@ -170,12 +183,14 @@ func (r *recorder) Applied(index, term uint64, c engine.Command, _ engine.Result
 	if !ok {
 		return
 	}
+
 	if put, ok := commit.Writes[0].(*engine.PutSequence); ok && put.Sequence.Name == "new" {
 		db, _ := r.f.Catalog().DatabaseByOID(commit.Database)
 		if _, ok := db.SequenceByOID(put.Sequence.OID); !ok {
 			r.t.Error("the observer was notified of a commit that readers cannot see yet")
 		}
 	}
+
 	if r.f.Applied() >= index {
 		r.t.Error("the entry counted as applied before the observer was notified")
 	}
@@ -187,16 +202,19 @@ func (r *recorder) Restored() { r.restored++ }
 
 func putNew(t *testing.T, term uint64) []byte {
 	t.Helper()
+
 	d, err := engine.CreateOptions(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b, err := codec.EncodeEntry(codec.Entry{Term: term, Command: &engine.Commit{Database: engine.PostgresDatabase,
 		Writes: []engine.Write{&engine.PutSequence{Sequence: engine.Sequence{OID: 16384, Schema: engine.PublicNamespace, Name: "new",
 			Persistence: engine.Permanent, Params: d.Params}, Position: &sequence.State{LastValue: 1}}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b
 }
 
@@ -204,6 +222,7 @@ func TestEntryFromAnotherTerm(t *testing.T) {
 	f := New("c")
 	r := &recorder{t: t, f: f}
 	f.Observe(r)
+
 	got := f.Apply(&raft.Log{Index: 5, Term: 3, Data: putNew(t, 2)}).(Response)
 	if !got.Discarded || len(got.Result.Effects) != 0 || f.Catalog().NextOID() != engine.FirstNormalObjectID || len(r.indexes) != 0 {
 		t.Errorf("an entry from another term returned %+v, want it discarded with no effect", got)
@@ -211,6 +230,7 @@ func TestEntryFromAnotherTerm(t *testing.T) {
 	if f.Applied() != 5 {
 		t.Error("the applied index did not advance past the discarded entry")
 	}
+
 	got = f.Apply(&raft.Log{Index: 6, Term: 3, Data: putNew(t, 3)}).(Response)
 	if got.Discarded || got.Index != 6 || len(got.Result.Effects) != 1 || len(r.indexes) != 1 {
 		t.Errorf("an entry from the current term returned %+v, want it executed", got)
@@ -224,10 +244,12 @@ func TestObserverGetsIndexAndTerm(t *testing.T) {
 	f := New("c")
 	r := &recorder{t: t, f: f}
 	f.Observe(r)
+
 	data, err := codec.EncodeEntry(codec.Entry{Term: 3, Command: &engine.Recheck{}, Lease: &codec.Lease{Record: lease.Record{Holder: "a", Term: 3}}})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f.Apply(&raft.Log{Index: 6, Term: 3, Data: data})
 	if !reflect.DeepEqual(r.indexes, []uint64{6}) || r.term != 3 || r.leased != [2]uint64{6, 3} {
 		t.Errorf("entry 6 of term 3 was reported as command %v of term %d, and as lease %v", r.indexes, r.term, r.leased)
@@ -250,9 +272,11 @@ func TestRestoreRejects(t *testing.T) {
 	good := New("mine")
 	r := &recorder{t: t, f: good}
 	good.Observe(r)
+
 	if err := good.Restore(io.NopCloser(bytes.NewReader(before))); err != nil || r.restored != 1 || good.Applied() != 6 {
 		t.Errorf("restore: %v", err)
 	}
+
 	foreign := New("other")
 	err := foreign.Restore(io.NopCloser(bytes.NewReader(before)))
 	if err == nil || !strings.Contains(err.Error(), "belongs to cluster mine, not other") || foreign.RestoreError() == nil {
@@ -270,6 +294,7 @@ func TestWaitApplied(t *testing.T) {
 	f := New("c")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for i := range uint64(50) {
 		wg.Go(func() {
@@ -278,12 +303,15 @@ func TestWaitApplied(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range uint64(500) {
 		f.StoreConfiguration(i, raft.Configuration{})
 	}
+
 	wg.Wait()
 	gone, stop := context.WithCancel(t.Context())
 	stop()
+
 	if err := f.WaitApplied(gone, 1000); err != context.Canceled {
 		t.Errorf("a canceled WaitApplied returned %v, want context.Canceled", err)
 	}
@@ -297,23 +325,28 @@ func TestDeterministicImports(t *testing.T) {
 		log log/slog syscall runtime unsafe golang.org/x/sys/unix`) {
 		banned[path] = true
 	}
+
 	for _, dir := range []string{"../engine", "../engine/counters", "../engine/sequence", ".", "codec"} {
 		files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no files in %s: %v", dir, err)
 		}
+
 		for _, name := range files {
 			if strings.HasSuffix(name, "_test.go") {
 				continue
 			}
+
 			source, err := os.ReadFile(name)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.ImportsOnly)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, spec := range file.Imports {
 				if path, _ := strconv.Unquote(spec.Path.Value); banned[path] {
 					t.Errorf("%s imports %s", name, path)

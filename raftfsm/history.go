@@ -59,6 +59,7 @@ func (f *FSM) history() History {
 func (f *FSM) History(index uint64) (History, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	h, r := f.history(), &f.recent
 	for back := 1; h.Index > index; back++ {
 		if back > min(r.count, len(r.ring)) {
@@ -66,6 +67,7 @@ func (f *FSM) History(index uint64) (History, bool) {
 		}
 		h = r.ring[(r.count-back)%len(r.ring)]
 	}
+
 	return h, true
 }
 

@@ -23,6 +23,7 @@ func historyLog(t *testing.T, count int, format uint64) (logs []*raft.Log) {
 		must.OK(t, err)
 		logs = append(logs, &raft.Log{Index: uint64(2*i + 2), Term: 1, Data: data})
 	}
+
 	return logs
 }
 
@@ -41,6 +42,7 @@ func TestHistorySurvivesASnapshot(t *testing.T) {
 	if want != (History{Index: 12, Hash: 0xadd96e4aa8e173b1, Started: true}) { // Every release must compute this hash.
 		t.Errorf("the history is %#v", want)
 	}
+
 	for cut := range logs {
 		source, f := New("c"), New("c")
 		historyAfter(source, logs[:cut]...)
@@ -83,6 +85,7 @@ func TestEarlierHistories(t *testing.T) {
 	for _, l := range historyLog(t, kept+100, engine.ChecksFormat) {
 		all = append(all, historyAfter(f, l))
 	}
+
 	for i, want := range all {
 		for _, index := range []uint64{want.Index, want.Index + 1} {
 			if got, ok := f.History(index); ok != (i >= len(all)-1-kept) || (ok && got != want) {
@@ -90,6 +93,7 @@ func TestEarlierHistories(t *testing.T) {
 			}
 		}
 	}
+
 	must.OK(t, f.Restore(io.NopCloser(bytes.NewReader(persist(t, capture(t, f))))))
 	if h, ok := f.History(f.LastIndex() - 1); ok {
 		t.Errorf("the history %+v has outlasted the state that a snapshot replaced", h)

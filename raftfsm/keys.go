@@ -18,9 +18,11 @@ func (f *FSM) AwaitKeys(ctx context.Context, id engine.SequenceID) error {
 		}
 	}
 	f.mu.RUnlock()
+
 	if merged == nil {
 		return nil
 	}
+
 	select {
 	case <-merged:
 		return nil

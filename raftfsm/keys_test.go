@@ -22,11 +22,13 @@ import (
 
 func logOf(t *testing.T, index uint64, e codec.Entry) *raft.Log {
 	t.Helper()
+
 	e.Term = 1
 	data, err := codec.EncodeEntry(e)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return &raft.Log{Index: index, Term: 1, Data: data}
 }
 
@@ -42,6 +44,7 @@ func keyLogs(t *testing.T, seed, format uint64, n int) (whole, chunked []*raft.L
 		if _, ok := e.Command.(*engine.Allocate); ok {
 			e.Request = codec.Request{Gateway: i % 2, Counter: 1 + i, AckBelow: i / 2}
 		}
+
 		whole = append(whole, logOf(t, index, e))
 		if c, ok := e.Command.(*engine.Commit); ok && i%2 == 0 && len(c.Writes)+len(c.Keys) > 0 {
 			last, chunk := *c, &codec.Chunk{ID: codec.ChunkID(1, i), Writes: c.Writes, Keys: c.Keys[:(len(c.Keys)+1)/2]}
@@ -49,8 +52,10 @@ func keyLogs(t *testing.T, seed, format uint64, n int) (whole, chunked []*raft.L
 			e.Join, e.Command = chunk.ID, &last
 			chunked = append(chunked, logOf(t, index-1, codec.Entry{Chunk: chunk}))
 		}
+
 		chunked = append(chunked, logOf(t, index, e))
 	}
+
 	return whole, chunked
 }
 
@@ -59,11 +64,13 @@ func keyLogs(t *testing.T, seed, format uint64, n int) (whole, chunked []*raft.L
 // It returns the responses by index, and a snapshot after each entry.
 func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Response, snapshots []raft.FSMSnapshot) {
 	responses = map[uint64]Response{}
+
 	// A queue that is not empty starts no goroutine.
 	placeholder := &task{command: &engine.Tick{}, done: true, format: engine.ChecksFormat, keys: engine.KeyScopeOf(&engine.Allocate{}, nil)}
 	f.tasks.list = []*task{placeholder}
 	var start *engine.Store
 	var records []codec.OfflineChange
+
 	drain := func() {
 		for _, x := range f.tasks.list[1:] {
 			applied := x.apply(start, records)
@@ -74,6 +81,7 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 		}
 		f.tasks.list, f.tasks.bytes, start = []*task{placeholder}, 0, nil
 	}
+
 	for i, l := range logs {
 		// No goroutine drains the queue, so drain it whenever Apply would wait for that.
 		e, _ := codec.DecodeEntry(l.Data)
@@ -84,16 +92,20 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 		if removal {
 			f.tasks.list = nil // A removal would wait even for the placeholder.
 		}
+
 		if r := f.Apply(l).(Response); r.Async == nil {
 			responses[r.Index] = r
 		} else if start == nil {
 			start, records = f.store.Snapshot(), f.state.Offline.Unconfirmed
 		}
+
 		if removal {
 			f.tasks.list = []*task{placeholder}
 		}
+
 		snapshots = append(snapshots, capture(t, f))
 	}
+
 	drain()
 	f.tasks.list = nil
 	return responses, snapshots
@@ -116,15 +128,18 @@ func TestKeysFollowLogOrder(t *testing.T) {
 				values += len(r.Values)
 			}
 		}
+
 		want := persist(t, capture(t, inOrder))
 		if !bytes.Equal(persist(t, capture(t, reordered)), want) || reordered.KeyUsage() != inOrder.KeyUsage() {
 			t.Fatalf("seed %d: background apply leads to a different state", seed)
 		}
+
 		for i := 0; i < len(snapshots); i += 37 {
 			f := New("c")
 			if err := f.Restore(io.NopCloser(bytes.NewReader(persist(t, snapshots[i])))); err != nil {
 				t.Fatal(err)
 			}
+
 			replay(f, chunked[i+1:])
 			f.WaitAsync()
 			if !bytes.Equal(persist(t, capture(t, f)), want) || f.KeyUsage() != inOrder.KeyUsage() {
@@ -132,6 +147,7 @@ func TestKeysFollowLogOrder(t *testing.T) {
 			}
 		}
 	}
+
 	if values < 100*seeds {
 		t.Errorf("the logs allocated only %d values", values)
 	}
@@ -153,20 +169,24 @@ func TestCommitsOvertakeKeys(t *testing.T) {
 			if got := results[l.Index].Result; !reflect.DeepEqual(got.Err, want.Result.Err) || !reflect.DeepEqual(got.Keys, want.Result.Keys) {
 				t.Fatalf("seed %d, entry %d: got %+v, want %+v", seed, l.Index, got, want.Result)
 			}
+
 			pending := snapshots[i].(*snapshot).pending
 			if e, _ := codec.DecodeEntry(l.Data); len(pending) > 0 && pending[len(pending)-1].index < l.Index && reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
 				overtaken++
 			} else if i%8 != 0 {
 				continue
 			}
+
 			if !bytes.Equal(persist(t, snapshots[i]), persist(t, capture(t, inOrder))) {
 				t.Fatalf("seed %d: the states differ after entry %d", seed, l.Index)
 			}
 		}
+
 		if reordered.KeyUsage() != inOrder.KeyUsage() {
 			t.Fatalf("seed %d: the keys use %+v, want %+v", seed, reordered.KeyUsage(), inOrder.KeyUsage())
 		}
 	}
+
 	if overtaken == 0 {
 		t.Error("no commit has overtaken another")
 	}
@@ -180,6 +200,7 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	id := codec.ChunkID(1, 1)
 	k.apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}}}})
 	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1 << 20}})
+
 	drop := func(oid engine.OID) Response {
 		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.DropSequence{OID: oid, Expect: 1}}}})
 	}
@@ -189,8 +210,10 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	if r := k.apply(codec.Entry{Command: &engine.DropDatabase{OID: 30000}}); r.Async != nil {
 		t.Error("dropping another database waits")
 	}
+
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	loaded, other := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20001}
 	if k.AwaitKeys(expired, loaded) == nil || k.AwaitKeys(expired, other) != nil || !k.QueuesCalls(loaded) || k.QueuesCalls(other) {
 		t.Error("exactly the readers and callers of the loaded sequence must wait")
@@ -198,11 +221,13 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	if r := drop(20000); r.Async == nil || k.Applied() != r.Index-1 || k.Visible() != r.Index-1 {
 		t.Errorf("dropping the loaded sequence: %+v, applied %d, visible %d", r, k.Applied(), k.Visible())
 	}
+
 	k.finish()
 	go k.runTasks()
 	if err := k.AwaitKeys(t.Context(), loaded); err != nil {
 		t.Error(err)
 	}
+
 	k.WaitAsync()
 	if k.Applied() != k.LastIndex() || k.KeyUsage() != (counters.Usage{}) {
 		t.Errorf("applied %d of %d entries, with %+v", k.Applied(), k.LastIndex(), k.KeyUsage())
@@ -214,15 +239,18 @@ func TestRejectedSetvalFollowsRename(t *testing.T) {
 	for name, options := range map[string]*engine.LabelOptions{"out of bounds": nil, "shuffled": {Values: engine.ShuffledValues}} {
 		seq := engine.Sequence{OID: 20000, Schema: engine.PublicNamespace, Name: "before", Owner: engine.BootstrapSuperuser, Options: options,
 			Persistence: engine.Permanent, Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}}
+
 		commit := func(w engine.Write) codec.Entry {
 			return codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{w}}}
 		}
+
 		create := commit(&engine.PutSequence{Sequence: seq, Position: &sequence.State{LastValue: 1}})
 		seq.Name = "after"
 		setval := &engine.SetVal{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: seq.OID}}
 		if options != nil {
 			setval.State.LastValue = 5
 		}
+
 		f := New("c")
 		f.Apply(logOf(t, 2, create))
 		results, _ := overtake(t, f, []*raft.Log{
@@ -247,6 +275,7 @@ func newKeyed(t *testing.T) keyed {
 			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
 			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
 	}
+
 	k.apply(codec.Entry{Command: create})
 	k.apply(codec.Entry{Format: engine.KindsFormat})
 	return k
@@ -288,17 +317,21 @@ func TestLoadingKeysBlocksNoEntry(t *testing.T) {
 	k.expect(k.allocate(20000, 1), 1) // a chunk has no effect before its commit
 	k.apply(codec.Entry{Join: id, Command: &engine.Commit{Database: engine.PostgresDatabase, KeyRoom: 1}})
 	k.expect(k.allocate(20001, 2), 1)
+
 	if k.Applied() >= k.LastIndex() || k.Latest() != k.LastIndex() {
 		t.Errorf("entry %d is acknowledged, but the applied index is %d and the latest %d", k.LastIndex(), k.Applied(), k.Latest())
 	}
+
 	queued := k.allocate(20000, 3)
 	if queued.Async == nil {
 		t.Fatal("an allocation overtook the commit that loads its key")
 	}
+
 	reserve := &engine.Reserve{Items: []engine.ReserveItem{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, Epoch: 1, Count: 5}}}
 	if r := k.apply(codec.Entry{Command: reserve}); r.Result.Effects[0].Kind != engine.EffectReserved {
 		t.Errorf("the reservation returned %+v", r)
 	}
+
 	snapshot := capture(t, k.FSM)
 	close(observer.resume)
 	k.expect(<-queued.Async, 71)
@@ -308,6 +341,7 @@ func TestLoadingKeysBlocksNoEntry(t *testing.T) {
 	if err := restored.Restore(io.NopCloser(bytes.NewReader(persist(t, snapshot)))); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, k := range []keyed{k, restored} {
 		k.expect(k.allocate(20000, 3), 71)
 		k.expect(k.allocate(20000, 4), 72)
@@ -320,18 +354,22 @@ func TestKeyWithManyRequestsIsDeletedInTheBackground(t *testing.T) {
 	for i := range 70000 {
 		load.Requests = append(load.Requests, counters.Request{Key: "k", ID: fmt.Sprint(i), Value: 1})
 	}
+
 	commit := func(c engine.ChangeKeys) Response {
 		return k.apply(codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Keys: []engine.ChangeKeys{c}, KeyRoom: 1 << 30}})
 	}
+
 	load.Load = []engine.KeyValue{{Key: "k", Value: 1}, {Key: "small", Value: 1}}
 	commit(load)
 	if commit(engine.ChangeKeys{Sequence: 20000, Delete: load.Load[1:]}).Async != nil {
 		t.Error("a key without requests was deleted in the background")
 	}
+
 	r := commit(engine.ChangeKeys{Sequence: 20000, Delete: []engine.KeyValue{{Key: "k", Value: 1}}})
 	if r.Async == nil {
 		t.Fatal("the deletion blocked the log")
 	}
+
 	r = <-r.Async
 	if r.Result.Err != nil || k.KeyUsage() != (counters.Usage{}) {
 		t.Errorf("the deletion returned %v and left %+v", r.Result.Err, k.KeyUsage())

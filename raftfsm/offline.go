@@ -71,6 +71,7 @@ func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChang
 	if r.Err != nil {
 		return e
 	}
+
 	switch c := c.(type) {
 	case *engine.SetVal:
 		e.addEffects(before, after, records, c.ID.Database, r.Effects)
@@ -93,6 +94,7 @@ func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChang
 	case *engine.SkipAll:
 		e.addAll(before, records, "", func(engine.OID) bool { return true })
 	}
+
 	return e
 }
 
@@ -100,10 +102,12 @@ func (e *offlineEffect) add(id engine.SequenceID, v invalidation) {
 	if e.invalidated == nil {
 		e.invalidated = map[engine.SequenceID]invalidation{}
 	}
+
 	old, known := e.invalidated[id]
 	if !known {
 		e.order = append(e.order, id)
 	}
+
 	e.invalidated[id] = invalidation{max(old.seconds, v.seconds), cmp.Or(old.lostName, v.lostName)}
 }
 
@@ -114,6 +118,7 @@ func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineCh
 			e.add(c.ID, invalidation{0, lostName})
 		}
 	}
+
 	for db := range before.Databases {
 		if selected(db.OID) {
 			for seq := range db.OfflineSequences {
@@ -129,21 +134,25 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 	if len(effects) == 0 {
 		return
 	}
+
 	oldDB, _ := before.DatabaseByOID(database)
 	if len(records) == 0 && !oldDB.HasOfflineSequences() {
 		return
 	}
+
 	newDB, _ := after.DatabaseByOID(database)
 	recorded := make(map[engine.SequenceID]bool, len(records))
 	for _, c := range records {
 		recorded[c.ID] = true
 	}
+
 	for i := range effects {
 		id := effects[i].ID
 		was, existed := oldDB.SequenceByOID(id.Sequence)
 		if !existed || (was.Offline() == 0 && !recorded[id]) {
 			continue
 		}
+
 		is, exists := newDB.SequenceByOID(id.Sequence)
 		switch {
 		case !exists || !sameName(was, is):
@@ -167,15 +176,18 @@ func (e *offlineEffect) addReusedNames(before *engine.Catalog, records []codec.O
 			}
 		}
 	}
+
 	if len(losers) == 0 {
 		return
 	}
+
 	db, _ := before.DatabaseByOID(c.Database)
 	for _, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
 		if !ok {
 			continue
 		}
+
 		if was, existed := db.SequenceByOID(put.Sequence.OID); !existed || !sameName(was, &put.Sequence) {
 			for _, id := range losers[put.Sequence.Name] {
 				e.add(id, invalidation{})
@@ -189,6 +201,7 @@ func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 	if len(e.invalidated) == 0 {
 		return wait
 	}
+
 	old := map[engine.SequenceID]codec.OfflineChange{}
 	list := make([]codec.OfflineChange, 0, len(s.Unconfirmed)+len(e.invalidated))
 	for _, c := range s.Unconfirmed {
@@ -198,6 +211,7 @@ func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 			old[c.ID] = c
 		}
 	}
+
 	for _, id := range e.order {
 		v := e.invalidated[id]
 		c := codec.OfflineChange{Index: max(e.index, old[id].Index), ID: id, Seconds: max(v.seconds, old[id].Seconds), Names: old[id].Names}
@@ -207,6 +221,7 @@ func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 		list = append(list, c)
 		wait = codec.OfflineWait{Index: e.index, Seconds: max(wait.Seconds, c.Seconds)}
 	}
+
 	slices.SortFunc(list, codec.OfflineChange.Compare)
 	*s = codec.OfflineState{Latest: max(s.Latest, e.index), Unconfirmed: list}
 	return wait
@@ -222,6 +237,7 @@ func (f *FSM) applyOffline(e *offlineEffect) codec.OfflineWait {
 	case wait.Index != 0:
 		f.publishOffline(f.OfflineSequences())
 	}
+
 	return wait
 }
 
@@ -231,11 +247,13 @@ func (f *FSM) recordRemoval(index uint64, node string) {
 	if f.state.Format < engine.OfflineFormat || !slices.ContainsFunc(f.state.Members, func(m codec.Member) bool { return m.ID == node }) {
 		return
 	}
+
 	f.await() // A queued command may change the longest period.
 	removal := codec.OfflineChange{Index: index, Node: node}
 	for _, seq := range f.store.Catalog().OfflineSequences {
 		removal.Seconds = max(removal.Seconds, seq.Offline())
 	}
+
 	var list []codec.OfflineChange
 	for _, c := range f.state.Offline.Unconfirmed {
 		removal.Seconds = max(removal.Seconds, c.Seconds)
@@ -243,6 +261,7 @@ func (f *FSM) recordRemoval(index uint64, node string) {
 			list = append(list, c)
 		}
 	}
+
 	f.state.Offline = codec.OfflineState{Latest: index, Unconfirmed: append(list, removal)}
 	f.publishOffline(f.OfflineSequences())
 }
@@ -267,6 +286,7 @@ func splitRecords(records []codec.OfflineChange, indexes []uint64) (matching, ot
 			others = append(others, c)
 		}
 	}
+
 	return matching, others
 }
 
@@ -297,5 +317,6 @@ func (t *task) mayReplace(record codec.OfflineChange) bool {
 	case *engine.SkipAll:
 		return true
 	}
+
 	return false
 }

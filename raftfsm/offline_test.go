@@ -103,6 +103,7 @@ func TestCommandsThatInvalidateOfflineSequences(t *testing.T) {
 			if (r.Result.Err != nil) != (name == "failed setval") {
 				t.Fatal(r.Result.Err)
 			}
+
 			s.waits(r, c.seconds)
 			for range 2 {
 				if c.seconds == 0 {
@@ -110,9 +111,11 @@ func TestCommandsThatInvalidateOfflineSequences(t *testing.T) {
 				} else {
 					s.unconfirmed(r.Index, codec.OfflineChange{Index: r.Index, ID: seqID, Seconds: c.seconds})
 				}
+
 				if got := s.f.OfflineSequences(); len(got) != c.listed {
 					t.Errorf("offline sequences: %v", got)
 				}
+
 				s.restart()
 			}
 		})
@@ -128,10 +131,12 @@ func TestSetvalFollowsReuseOfName(t *testing.T) {
 	s.waits(s.apply(codec.Entry{Command: s.label(60)}), 30)
 	namesake := &engine.PutSequence{Sequence: *old, Position: &sequence.State{LastValue: 1}}
 	namesake.Sequence.OID = 20000
+
 	responses, _ := overtake(t, s.f, []*raft.Log{
 		logOf(t, s.index+1, codec.Entry{Command: &engine.Commit{Database: seqID.Database, Writes: []engine.Write{namesake}}}),
 		logOf(t, s.index+2, codec.Entry{Command: &engine.SetVal{ID: seqID, State: sequence.State{LastValue: 5}}}),
 	})
+
 	s.waits(responses[s.index+1], 30)
 	s.waits(responses[s.index+2], 60)
 }
@@ -159,6 +164,7 @@ func TestReusedNameWaits(t *testing.T) {
 		put := &engine.PutSequence{Sequence: old, Position: &sequence.State{LastValue: old.Params.Start}}
 		return &engine.Commit{Database: seqID.Database, Writes: []engine.Write{put}}
 	}
+
 	rename := func(s *script, name string) {
 		s.waits(s.apply(codec.Entry{Command: s.alter(engine.MoveSeen, func(seq *engine.Sequence) { seq.Name = name })}), 30)
 	}
@@ -200,6 +206,7 @@ func TestReusedNameWaits(t *testing.T) {
 					s.apply(codec.Entry{OfflineConfirmed: []uint64{s.index}})
 					seconds = 0
 				}
+
 				s.restart()
 				for name, seconds := range map[string]uint32{"an unrelated name": 0, freed: seconds} {
 					r := s.apply(codec.Entry{Command: c.reuse(*old, name)})
@@ -224,10 +231,12 @@ func TestRetryRepeatsOfflineWait(t *testing.T) {
 			s.apply(codec.Entry{Chunk: &codec.Chunk{ID: e.Join, Writes: e.Command.(*engine.Commit).Writes}})
 			e.Command = empty
 		}
+
 		first := s.apply(e)
 		if chunked {
 			first = <-first.Async
 		}
+
 		s.waits(first, 30)
 		s.restart()
 		if r := s.apply(codec.Entry{Request: e.Request, Command: empty}); !r.Repeated || r.Offline != first.Offline {
@@ -241,6 +250,7 @@ func TestRemovedMemberIsRecorded(t *testing.T) {
 		s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "b"}}})
 		return s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "b"}, Gone: true}}).Index
 	}
+
 	old := newScript(t)
 	old.apply(codec.Entry{Format: engine.OfflineFormat - 1})
 	joinAndLeave(old)
@@ -259,10 +269,12 @@ func TestRemovedMemberIsRecorded(t *testing.T) {
 func TestOfflineCachesRaiseOnlyTheirOwnSkip(t *testing.T) {
 	s := newOfflineScript(t)
 	s.apply(codec.Entry{Command: s.alter(engine.MoveNone, func(seq *engine.Sequence) { seq.Params.Max = 1 << 30 })})
+
 	r := s.apply(codec.Entry{Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: seqID, Epoch: s.index, Count: 1000}}}})
 	if r.Result.Effects[0].Kind != engine.EffectReserved || s.f.LargestReservation() != 0 {
 		t.Errorf("%+v, largest reservation %d", r, s.f.LargestReservation())
 	}
+
 	s.apply(codec.Entry{Command: &engine.SkipAll{Steps: 5, OfflineCache: 100}})
 	s.at(1000 + 5 + 16*100)
 	s.apply(codec.Entry{Command: s.label(0)})
@@ -309,6 +321,7 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 		default:
 			e.Command = g.NextAt(index)
 		}
+
 		waits[index] = inOrder.Apply(logOf(t, index, e)).(Response).Offline
 		var scanned []engine.SequenceID
 		for db := range inOrder.Catalog().Databases {
@@ -318,16 +331,20 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 				}
 			}
 		}
+
 		if got := inOrder.OfflineSequences(); !slices.Equal(got, scanned) {
 			t.Fatalf("seed %d, entry %d: offline sequences %v, want %v", seed, index, got, scanned)
 		}
+
 		if c, ok := e.Command.(*engine.Commit); ok && rng.IntN(2) == 0 && len(c.Writes) > 0 {
 			last, chunk := *c, &codec.Chunk{ID: codec.ChunkID(1, i), Writes: c.Writes}
 			last.Writes, e.Join, e.Command = nil, chunk.ID, &last
 			chunked = append(chunked, logOf(t, index-1, codec.Entry{Chunk: chunk}))
 		}
+
 		chunked = append(chunked, logOf(t, index, e))
 	}
+
 	return chunked, inOrder, waits
 }
 
@@ -345,6 +362,7 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 			}
 			waited += int(min(1, want.Index))
 		}
+
 		want := persist(t, capture(t, inOrder))
 		same := func(f *FSM) bool {
 			return bytes.Equal(persist(t, capture(t, f)), want) && reflect.DeepEqual(f.offline.Load(), inOrder.offline.Load())
@@ -352,16 +370,19 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 		if !same(reordered) {
 			t.Fatalf("seed %d: background apply leads to a different state", seed)
 		}
+
 		stepwise := New("c")
 		for i, l := range logs {
 			stepwise.Apply(l)
 			stepwise.WaitAsync()
+
 			if _, _, c := stepwise.State(); i%3 == 0 {
 				b := persist(t, snapshots[i])
 				f := New("c")
 				if err := f.Restore(io.NopCloser(bytes.NewReader(b))); err != nil || !reflect.DeepEqual(f.Offline(), c.Offline) {
 					t.Fatalf("seed %d: the snapshot of entry %d has %+v, want %+v (%v)", seed, l.Index, f.Offline(), c.Offline, err)
 				}
+
 				if i%60 == 0 {
 					replay(f, logs[i+1:])
 					f.WaitAsync()
@@ -372,6 +393,7 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 			}
 		}
 	}
+
 	if waited < 17*seeds {
 		t.Errorf("only %d commands invalidated an offline sequence", waited)
 	}

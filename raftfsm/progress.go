@@ -23,6 +23,7 @@ func (p *progress) advance(index uint64) {
 	if p.waiting.Load() == 0 {
 		return
 	}
+
 	p.mu.Lock()
 	close(p.moved)
 	p.moved = make(chan struct{})
@@ -38,11 +39,13 @@ func (f *FSM) Applied() uint64 { return f.applied.index.Load() }
 func (f *FSM) Visible() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
+
 	for _, t := range f.tasks.list {
 		if !t.done && !t.lazy() {
 			return t.index - 1
 		}
 	}
+
 	return max(f.index, f.Applied())
 }
 
@@ -56,17 +59,21 @@ func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
 	if p.index.Load() >= index {
 		return nil
 	}
+
 	// Register as a waiter before reading the index again. Then either progress.advance sees this waiter, or this
 	// goroutine sees the new index, so no wakeup is lost.
 	p.waiting.Add(1)
 	defer p.waiting.Add(-1)
+
 	for {
 		p.mu.Lock()
 		moved := p.moved
 		p.mu.Unlock()
+
 		if p.index.Load() >= index {
 			return nil
 		}
+
 		select {
 		case <-moved:
 		case <-ctx.Done():

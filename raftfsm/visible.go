@@ -20,6 +20,7 @@ func ChangesCatalog(c engine.Command) bool {
 	case *engine.Commit:
 		return slices.ContainsFunc(c.Writes, func(w engine.Write) bool { return !engine.KeyOf(w).Bookkeeping() })
 	}
+
 	return false
 }
 
@@ -29,14 +30,17 @@ func invalidates(before *engine.Catalog, index uint64, c engine.Command, r engin
 	if r.Err == nil && ChangesCatalog(c) {
 		return true
 	}
+
 	return slices.ContainsFunc(r.Effects, func(e engine.Effect) bool {
 		if !e.EndsEpoch(index) {
 			return false
 		}
+
 		db, ok := before.DatabaseByOID(e.ID.Database)
 		if !ok {
 			return false
 		}
+
 		s, ok := db.SequenceByOID(e.ID.Sequence)
 		return ok && (s.Params.Cache > 1 || s.Order != engine.OrderStrict) // Sessions or nodes may have cached values.
 	})

@@ -22,10 +22,12 @@ const (
 // transient errors and returns any other error immediately. Serve always closes ln.
 func (s *Server) Serve(ln net.Listener) error {
 	defer ln.Close()
+
 	if !s.addListener(ln) {
 		return ErrServerClosed
 	}
 	defer s.removeListener(ln)
+
 	var delay time.Duration
 	failures := logthrottle.Throttle[struct{}]{Every: logInterval}
 	for {
@@ -37,20 +39,24 @@ func (s *Server) Serve(ln net.Listener) error {
 				return s.checkSocketLimit()
 			})
 		}
+
 		if s.isClosing() {
 			return ErrServerClosed
 		}
 		if !accept.Transient(err) {
 			return err
 		}
+
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
 		if failures.Due(struct{}{}, time.Now()) > 0 {
 			s.log.Warn("accept failed, retrying", "error", err, "delay", delay)
 		}
+
 		select {
 		case <-time.After(delay):
 		case <-s.ctx.Done():
 		}
+
 		if accept.Exhausted(err) {
 			// Close idle unauthenticated connections to free resources. This comes after the backoff delay, so that
 			// a client that has just connected has time to send its startup packet and is not mistaken for idle.
@@ -84,17 +90,20 @@ func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 		_ = c.conn.Hangup()
 		return false
 	}
+
 	l := s.pending.add(c.conn)
 	if l == nil {
 		c.finish(net.ErrClosed)
 		return true
 	}
+
 	l.deadline = time.Now().Add(s.cfg.AuthTimeout)
 	silent := time.AfterFunc(s.cfg.AuthTimeout, c.conn.Interrupt)
 	c.conn.First(func() {
 		silent.Stop()
 		c.open(l)
 	})
+
 	return true
 }
 
@@ -102,9 +111,11 @@ func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 func (s *Server) trackConn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closing {
 		return false
 	}
+
 	s.accepted.Add(1)
 	s.sockets.Add(1)
 	s.conns.Add(1)
@@ -114,9 +125,11 @@ func (s *Server) trackConn() bool {
 func (s *Server) addListener(ln net.Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closing {
 		return false
 	}
+
 	s.listeners[ln] = struct{}{}
 	return true
 }

@@ -34,6 +34,7 @@ func TestAcceptErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := startOn(t, Config{}, &script{ln, []error{syscall.EMFILE, syscall.EPROTO, syscall.EHOSTUNREACH, syscall.EPERM, nil, syscall.EBADF}})
 	s.login(v30)
 	if err := wait(t, s.served); !errors.Is(err, syscall.EBADF) {
@@ -47,10 +48,12 @@ func TestShutdownInterruptsAcceptBackoff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	errs := make([]error, 1000)
 	for i := range errs {
 		errs[i] = syscall.EMFILE
 	}
+
 	s := startOn(t, Config{}, &script{ln, errs})
 	if err := s.Shutdown(context.Background()); err != nil {
 		t.Fatal(err)
@@ -64,15 +67,18 @@ func TestServeConn(t *testing.T) {
 	s := start(t, Config{})
 	client, server := net.Pipe()
 	done := make(chan struct{})
+
 	go func() {
 		defer close(done)
 		s.ServeConn(server)
 	}()
+
 	client.Close()
 	wait(t, done)
 	if err := s.Shutdown(context.Background()); err != nil {
 		t.Fatal(err)
 	}
+
 	client, server = net.Pipe()
 	s.ServeConn(server)
 	if _, err := client.Write([]byte{0}); err == nil {
@@ -93,9 +99,11 @@ func TestProcessIDs(t *testing.T) {
 		}
 		pids = append(pids, c.PID)
 	}
+
 	if pids[0] != math.MaxInt32-1 || pids[1] != math.MaxInt32 || pids[2] != 1 {
 		t.Errorf("got %d", pids)
 	}
+
 	r.serial = math.MaxInt32 - 2 // the next few IDs are all in use
 	c := nobody()
 	if _, err := r.add(c); err != nil || c.PID != 2 {

@@ -13,6 +13,7 @@ func TestNetwork(t *testing.T) {
 			t.Errorf("%s: %s", addr, got)
 		}
 	}
+
 	if Network(netip.Addr{}).IsValid() {
 		t.Error("Network of a Unix socket client is valid, want the zero value")
 	}

@@ -81,15 +81,18 @@ func (q *authQueue) acquire(ctx context.Context, from netip.Prefix, lateAfter ti
 	q.enqueue(s, from)
 	q.dispatch()
 	q.mu.Unlock()
+
 	select {
 	case <-s.decided:
 	case <-ctx.Done():
 		s.release()
 		return nil, ctx.Err()
 	}
+
 	if s.refused {
 		return nil, errQueueFull
 	}
+
 	return s, nil
 }
 
@@ -103,17 +106,20 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 		own.element = q.next.PushBack(own)
 		q.lanes[from] = own
 	}
+
 	own.slots = append(own.slots, s)
 	q.waiting++
 	if q.waiting <= q.waitMax {
 		return
 	}
+
 	longest := own
 	for _, other := range q.lanes {
 		if len(other.slots) > len(longest.slots) {
 			longest = other
 		}
 	}
+
 	last := longest.slots[len(longest.slots)-1]
 	q.shorten(longest, longest.slots[:len(longest.slots)-1])
 	last.refused, last.finished = true, true
@@ -139,9 +145,11 @@ func (q *authQueue) dispatch() {
 		s := n.slots[0]
 		n.slots[0] = nil
 		q.shorten(n, n.slots[1:])
+
 		if s.finished {
 			continue
 		}
+
 		q.busy++
 		s.timer = time.AfterFunc(s.lateAfter*time.Duration(q.capacity+q.late)/time.Duration(q.capacity), s.markLate)
 		close(s.decided)
@@ -154,9 +162,11 @@ func (s *slot) markLate() {
 	q := s.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if s.finished {
 		return
 	}
+
 	s.late = true
 	q.late++
 	q.busy--
@@ -168,9 +178,11 @@ func (s *slot) release() {
 	q := s.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if s.finished {
 		return
 	}
+
 	s.finished = true
 	switch {
 	case s.timer == nil:
@@ -180,6 +192,7 @@ func (s *slot) release() {
 	default:
 		q.busy--
 	}
+
 	s.timer.Stop()
 	q.dispatch()
 }

@@ -21,6 +21,7 @@ func comes(l *authQueue, from netip.Prefix) chan *slot {
 			close(began)
 		}
 	}()
+
 	synctest.Wait()
 	return began
 }
@@ -41,16 +42,19 @@ func TestAuthQueueOrder(t *testing.T) {
 		for range 10 {
 			crowd = append(crowd, comes(l, here))
 		}
+
 		other := comes(l, there)
 		first.release()
 		synctest.Wait()
 		(<-crowd[0]).release()
 		synctest.Wait()
 		(<-other).release()
+
 		for _, c := range crowd[1:] {
 			synctest.Wait()
 			(<-c).release()
 		}
+
 		if l.busy != 0 || l.waiting != 0 || len(l.lanes) != 0 || l.next.Len() != 0 {
 			t.Errorf("the queue is not empty at the end: %+v", l)
 		}
@@ -71,9 +75,11 @@ func TestAuthQueueLateClients(t *testing.T) {
 			}
 			turns = append(turns, turn)
 		}
+
 		for _, turn := range turns {
 			turn.release()
 		}
+
 		if l.late != 0 || l.busy != 0 {
 			t.Errorf("%d late, %d busy", l.late, l.busy)
 		}
@@ -88,23 +94,29 @@ func TestAuthQueueFull(t *testing.T) {
 		first := <-comes(l, here)
 		ctx, cancel := context.WithCancel(t.Context())
 		left := make(chan error, 1)
+
 		go func() {
 			_, err := l.acquire(ctx, here, time.Second)
 			left <- err
 		}()
+
 		synctest.Wait()
 		second, last := comes(l, here), comes(l, here)
 		other := comes(l, there)
+
 		if _, ok := <-last; ok {
 			t.Error("the last client was admitted to a full queue, want it refused")
 		}
+
 		cancel()
 		if err := <-left; !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
+
 		first.release()
 		(<-other).release()
 		(<-second).release()
+
 		if l.busy != 0 || l.waiting != 0 {
 			t.Errorf("the queue is not empty at the end: %+v", l)
 		}

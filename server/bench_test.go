@@ -17,14 +17,17 @@ func BenchmarkNullSession(b *testing.B) {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {
 			s := start(b, Config{})
 			p, _ := s.login(v30)
+
 			query, err := (&pgproto3.Query{String: "select nextval('s')"}).Encode(nil)
 			if err != nil {
 				b.Fatal(err)
 			}
+
 			const answer = len("C0000SELECT 0\x00") + len("Z0000I")
 			out, in := bytes.Repeat(query, batch), make([]byte, batch*answer)
 			b.ReportAllocs()
 			b.ResetTimer()
+
 			for done := 0; done < b.N; done += batch {
 				if _, err := p.conn.Write(out); err != nil {
 					b.Fatal(err)

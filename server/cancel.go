@@ -31,9 +31,11 @@ func (s *Server) cancelRequest(l *login, request *wire.CancelRequest) error {
 		client.cancel()
 		return nil
 	}
+
 	if s.cluster != nil {
 		l.conn.HandOff()
 		s.pending.markBusy(l)
+
 		valid, err := s.cluster.Cancel(s.ctx, request.ProcessID, request.SecretKey)
 		if err != nil {
 			return s.cancelFailed(l, request.ProcessID, err)
@@ -42,6 +44,7 @@ func (s *Server) cancelRequest(l *login, request *wire.CancelRequest) error {
 			return nil
 		}
 	}
+
 	s.log.Info("ignored a cancel request with an invalid process ID or key", "client", origin(l.conn), "pid", request.ProcessID)
 	return nil
 }
@@ -52,6 +55,7 @@ func (s *Server) cancelFailed(l *login, pid uint32, cause error) error {
 		s.log.Warn("could not pass a cancel request to another node", "client", origin(l.conn), "pid", pid,
 			"error", e.Message, "detail", e.Detail, "times", times)
 	}
+
 	return &refusal{sqlstate.Fatalf(e.Code, "could not pass the cancel request to the node that has the session").
 		WithHint("The statement may still be running. Try again, or close the connection.")}
 }

@@ -33,20 +33,26 @@ func TestCancelRequestForAnotherNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := &running{Server: New(Config{Handler: handlerFunc(nullSession), Logger: slog.New(slog.DiscardHandler)}), t: t, addr: ln.Addr()}
 	defer r.Close()
+
 	cluster := &slowCluster{}
 	r.SetCluster(cluster)
 	go func() { _ = r.Serve(eventloop.Listen(ln)) }()
+
 	if _, key := r.login(v30); key.ProcessID < 1<<30 {
 		t.Errorf("the process ID %d is not from the cluster", key.ProcessID)
 	}
+
 	p := r.dial()
 	p.send(&pgproto3.CancelRequest{ProcessID: 1, SecretKey: []byte("abcd")})
 	p.expectEnd()
+
 	if !cluster.delivered.Load() {
 		t.Error("the connection closed before the request was delivered")
 	}
+
 	p = r.dial()
 	p.send(&pgproto3.CancelRequest{ProcessID: 2, SecretKey: []byte("abcd")})
 	p.expectFatal("57P03", "could not pass the cancel request to the node that has the session")

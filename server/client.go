@@ -64,6 +64,7 @@ func (c *Client) OnTerminate(f func(cause *sqlstate.Error)) {
 	c.onTerminate = f
 	cause := c.cause
 	c.mu.Unlock()
+
 	if cause != nil {
 		f(cause)
 	}
@@ -80,10 +81,12 @@ func (c *Client) drain() {
 	c.mu.Lock()
 	d := c.drainer
 	c.mu.Unlock()
+
 	if d == nil {
 		c.terminate(adminShutdown())
 		return
 	}
+
 	d.Drain()
 }
 
@@ -103,11 +106,14 @@ func (c *Client) terminate(cause *sqlstate.Error) {
 		c.mu.Unlock()
 		return
 	}
+
 	c.cause = cause
 	f := c.onTerminate
 	c.mu.Unlock()
+
 	if f != nil {
 		f(cause)
 	}
+
 	c.Conn.Interrupt()
 }

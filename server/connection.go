@@ -33,6 +33,7 @@ func (c *connection) open(l *login) {
 		c.finish(err)
 		return
 	}
+
 	c.again = c.serve
 	if c.run() {
 		c.serve()
@@ -63,16 +64,20 @@ func (c *connection) suspend() bool {
 
 func (c *connection) begin(l *login) (err error) {
 	defer c.recoverPanic(c.conn, &err)
+
 	c.client, err = c.handshake(l)
 	if c.client == nil || err != nil {
 		return err
 	}
+
 	c.log.Debug("session started", "client", origin(c.conn), "pid", c.client.PID,
 		"user", c.client.Startup.User, "database", c.client.Startup.Database)
 	c.idleGC.count(1)
+
 	if err := c.conn.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
+
 	session, err := c.cfg.Handler.Begin(c.client)
 	if err == nil {
 		c.session = session
@@ -81,6 +86,7 @@ func (c *connection) begin(l *login) (err error) {
 		}
 		c.client.Startup = nil // free the packet; the session has copied the values that it needs
 	}
+
 	return err
 }
 
@@ -104,10 +110,12 @@ func (c *connection) finish(err error) {
 		c.log.Debug("session ended", "pid", c.client.PID, "error", err)
 		c.registry.remove(c.client)
 	}
+
 	c.closeConn(c.conn, err)
 	if c.ended != nil {
 		close(c.ended)
 	}
+
 	c.sockets.Add(-1)
 	c.conns.Done()
 }
@@ -133,11 +141,13 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 	var e *sqlstate.Error
 	switch {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed):
+
 	case errors.As(err, &e):
 		level := slog.LevelInfo
 		if r := (*refusal)(nil); errors.As(err, &r) {
 			level = slog.LevelDebug
 		}
+
 		hangup := errors.Is(err, wire.ErrHangup)
 		attrs := []any{"client", origin(conn), "error", parser.HideInMessage(err.Error())}
 		times := 1
@@ -148,17 +158,21 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 				attrs = append(attrs, "times", times)
 			}
 		}
+
 		if times > 0 {
 			s.log.Log(context.Background(), level, "connection ended", attrs...)
 		}
+
 		if !hangup && !conn.SentFatal() {
 			fatal := *e
 			fatal.Severity = sqlstate.SeverityFatal
 			_ = conn.SendError(&fatal) // SendError can fail only for a notice
 		}
+
 	default:
 		s.log.Debug("connection failed", "client", origin(conn), "error", err)
 	}
+
 	if err := conn.Hangup(); err != nil && !errors.Is(err, net.ErrClosed) {
 		s.log.Debug("client disconnected before the final message was sent", "client", origin(conn), "error", err)
 	}

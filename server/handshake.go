@@ -21,15 +21,18 @@ func (s *Server) handshake(l *login) (*Client, error) {
 	if s.cfg.Classify != nil {
 		client.class = s.cfg.Classify(client)
 	}
+
 	sessions, err := s.registry.add(client)
 	if err != nil {
 		return nil, err
 	}
+
 	l.conn.Send(&pgproto3.AuthenticationOk{})
 	if err := s.cfg.Authenticator.Admit(client, sessions); err != nil {
 		s.registry.remove(client)
 		return nil, &refusal{err}
 	}
+
 	return client, nil
 }
 
@@ -38,38 +41,46 @@ func (s *Server) identify(l *login) (*Client, error) {
 	if err := l.conn.SetReadDeadline(l.deadline); err != nil {
 		return nil, err
 	}
+
 	l.conn.BeforeTLS(func() { s.pending.markWaiting(l) }, func() (func(), error) { return s.acquireSlot(l, s.handshakes, answerTime) })
 	startup, cancel, err := l.conn.Startup()
 	l.conn.BeforeTLS(nil, nil)
+
 	if err != nil {
 		return nil, err
 	}
 	if cancel != nil {
 		return nil, s.cancelRequest(l, cancel)
 	}
+
 	s.pending.markWaiting(l)
 	client := newClient(l.conn, startup)
 	if err := s.authenticate(l, client); err != nil {
 		return nil, err
 	}
+
 	return client, nil
 }
 
 func (s *Server) authenticate(l *login, client *Client) error {
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	defer cancel(nil)
+
 	timeout := time.AfterFunc(s.cfg.AuthTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
 	defer func() { client.acquireSlot, client.displaced = nil, nil }()
+
 	client.displaced = func() bool { return s.pending.evicted(l) }
 	client.acquireSlot = func(cost time.Duration) (func(), error) {
 		timeout.Stop()
 		defer timeout.Reset(s.cfg.AuthTimeout)
 		return s.acquireSlot(l, s.proofs, answerTime+min(slotsPerCPU*cost, maxProofTime))
 	}
+
 	if err := s.cfg.Authenticator.Authenticate(&handoffContext{Context: ctx, client: client}, client); err != nil {
 		return &refusal{err}
 	}
+
 	return nil
 }
 
@@ -105,6 +116,7 @@ func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration
 	l.conn.HandOff()
 	s.pending.markBusy(l)
 	from := Network(Address(l.conn.RemoteAddr()))
+
 	slot, err := queue.acquire(s.ctx, from, lateAfter)
 	if err == errQueueFull {
 		s.pending.markWaiting(l)
@@ -114,9 +126,11 @@ func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration
 		}
 		s.pending.refuse(l)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return func() {
 		slot.release()
 		s.pending.markWaiting(l)

@@ -43,6 +43,7 @@ func nullSession(ctx context.Context, c *Client) error {
 				return err
 			}
 		}
+
 		msg, err := c.Conn.Receive()
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
@@ -50,6 +51,7 @@ func nullSession(ctx context.Context, c *Client) error {
 		if err != nil {
 			return err
 		}
+
 		switch msg.(type) {
 		case *pgproto3.Query:
 			c.Conn.Send(complete)
@@ -93,12 +95,14 @@ func startOn(t testing.TB, cfg Config, ln net.Listener) *running {
 // startInMemory starts a server without a listener. Its clients connect through pipes, so it can run in virtual time.
 func startInMemory(t testing.TB, cfg Config) *running {
 	t.Helper()
+
 	if cfg.Handler == nil {
 		cfg.Handler = handlerFunc(nullSession)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	r := &running{Server: New(cfg), t: t}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
@@ -107,6 +111,7 @@ func startInMemory(t testing.TB, cfg Config) *running {
 			t.Errorf("shutdown: %v", err)
 		}
 	})
+
 	return r
 }
 
@@ -116,9 +121,11 @@ func (r *running) terminate(pid uint32) {
 	r.registry.mu.Lock()
 	c := r.registry.clients[pid]
 	r.registry.mu.Unlock()
+
 	if c == nil {
 		r.t.Fatalf("no session has process ID %d", pid)
 	}
+
 	c.terminate(adminShutdown())
 }
 
@@ -145,10 +152,12 @@ func (r *running) dial() *peer {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	r.t.Cleanup(func() { conn.Close() })
 	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		r.t.Fatal(err)
 	}
+
 	return &peer{t: r.t, conn: conn, Frontend: pgproto3.NewFrontend(conn, conn)}
 }
 
@@ -185,10 +194,12 @@ func expect[M pgproto3.BackendMessage](p *peer) M {
 	if err != nil {
 		p.t.Fatal(err)
 	}
+
 	m, ok := msg.(M)
 	if !ok {
 		p.t.Fatalf("got %T %+v", msg, msg)
 	}
+
 	return m
 }
 
@@ -223,6 +234,7 @@ func eventually(t testing.TB, what string, f func() bool) {
 // wait receives from a channel, and fails the test on timeout.
 func wait[T any](t testing.TB, ch <-chan T) T {
 	t.Helper()
+
 	select {
 	case v := <-ch:
 		return v

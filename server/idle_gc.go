@@ -49,14 +49,17 @@ func newIdleGC() *idleGC {
 func (s *idleGC) count(sessions int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if time.Since(s.latest) > s.quiet {
 		s.counted = 0
 	}
+
 	s.latest = time.Now()
 	s.counted += sessions
 	if s.counted < idleGCMinSessions {
 		return
 	}
+
 	if s.timer == nil {
 		s.timer = time.AfterFunc(s.quiet, s.collect)
 	} else {

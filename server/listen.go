@@ -26,6 +26,7 @@ func Listen(addresses []string) (Listeners, error) {
 			all = append(all, eventloop.Listen(l))
 		}
 	}
+
 	return all, nil
 }
 
@@ -40,14 +41,17 @@ func (ls Listeners) open(address string) (Listeners, error) {
 	if ls.coversAddress(host, port) {
 		return nil, nil
 	}
+
 	network := TCPNetwork(host)
 	if network == "tcp" && ls.haveIPv4(port) {
 		network = "tcp6" // IPv4 has its own listener, so make this one IPv6-only, as PostgreSQL does
 	}
+
 	l, err := net.Listen(network, address)
 	if err != nil {
 		return nil, err
 	}
+
 	return Listeners{l}, nil
 }
 
@@ -92,6 +96,7 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 			served = true
 			continue
 		}
+
 		l, err := net.Listen("tcp", net.JoinHostPort(host, port))
 		switch {
 		case err == nil:
@@ -103,9 +108,11 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 			return nil, errors.Join(err, all.Close())
 		}
 	}
+
 	if served || len(all) > 0 {
 		return all, nil
 	}
+
 	return nil, missing
 }
 
@@ -116,6 +123,7 @@ func (ls Listeners) coversAddress(host, port string) bool {
 	if host == "" {
 		ip = net.IPv6unspecified
 	}
+
 	for _, l := range ls {
 		at, ok := l.Addr().(*net.TCPAddr)
 		if !ok || ip == nil || strconv.Itoa(at.Port) != port {
@@ -125,6 +133,7 @@ func (ls Listeners) coversAddress(host, port string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 

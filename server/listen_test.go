@@ -13,11 +13,13 @@ import (
 
 func listen(t *testing.T, addresses ...string) Listeners {
 	t.Helper()
+
 	all, err := Listen(addresses)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = all.Close() })
+
 	return all
 }
 
@@ -33,9 +35,11 @@ func TestListenLocalhost(t *testing.T) {
 		want += ", [::1]:" + port
 		addresses = append(addresses, "[::1]:")
 	}
+
 	if all.String() != want {
 		t.Errorf("listening on %s, want %s", all, want)
 	}
+
 	for _, address := range addresses {
 		if more, err := all.open(address + port); err != nil || len(more) > 0 {
 			t.Errorf("%s%s again: %v, %v", address, port, more, err)
@@ -51,6 +55,7 @@ func TestListenAllOrNone(t *testing.T) {
 	if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), taken) || all != nil {
 		t.Errorf("got %v, %v", all, err)
 	}
+
 	listen(t, address)
 }
 
@@ -61,7 +66,9 @@ func TestListenFamilies(t *testing.T) {
 	if err != nil {
 		testskip.Missing(t, testskip.IPv6, err)
 	}
+
 	_ = six.Close()
+
 	for _, tt := range []struct {
 		addresses string
 		ipv4      bool
@@ -75,6 +82,7 @@ func TestListenFamilies(t *testing.T) {
 		for _, a := range strings.Fields(tt.addresses) {
 			addresses = append(addresses, a+port)
 		}
+
 		all := listen(t, addresses...)
 		for host, want := range map[string]bool{"127.0.0.1": tt.ipv4, "::1": tt.ipv6} {
 			conn, err := net.Dial("tcp", net.JoinHostPort(host, port))
@@ -85,6 +93,7 @@ func TestListenFamilies(t *testing.T) {
 				_ = conn.Close()
 			}
 		}
+
 		_ = all.Close()
 	}
 }

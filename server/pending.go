@@ -53,9 +53,11 @@ func (p *pending) len() int {
 func (p *pending) add(c *wire.Conn) *login {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.closed {
 		return nil
 	}
+
 	l := &login{conn: c}
 	p.all[l] = struct{}{}
 	p.enlist(l)
@@ -97,11 +99,13 @@ func (p *pending) enlist(l *login) {
 	if l.cause != nil {
 		return
 	}
+
 	s := p.silent[l.spoke]
 	l.silent = s.PushBack(l)
 	if s.Len() <= p.max {
 		return
 	}
+
 	for range maxEvictionCandidates {
 		if p.evictOldest(s, "the client had been idle the longest of all clients that were logging in") {
 			return
@@ -118,6 +122,7 @@ func (p *pending) evictOldest(silent *list.List, why string) bool {
 		silent.MoveToBack(oldest.silent)
 		return false
 	}
+
 	p.evict(oldest, why)
 	return true
 }
@@ -126,11 +131,13 @@ func (p *pending) evictOldest(silent *list.List, why string) bool {
 func (p *pending) remove(l *login) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.unlist(l)
 	delete(p.all, l)
 	if l.cause != nil {
 		return &refusal{l.cause}
 	}
+
 	return nil
 }
 
@@ -139,6 +146,7 @@ func (p *pending) remove(l *login) error {
 func (p *pending) makeRoom() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for range (p.silent[0].Len() + p.silent[1].Len() + 7) / 8 {
 		s := p.silent[0]
 		if s.Len() == 0 {
@@ -195,11 +203,13 @@ func (p *pending) countEviction(why string) {
 func (p *pending) logEvictions() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for why, n := range p.closes {
 		if n > 1 {
 			p.log.Warn("closed unauthenticated connections", "count", n, "reason", why)
 		}
 	}
+
 	clear(p.closes)
 }
 

@@ -46,6 +46,7 @@ func (r *registry) len() int {
 func (r *registry) add(c *Client) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.closed {
 		return 0, sqlstate.Fatalf(sqlstate.CannotConnectNow, "the database system is shutting down")
 	}
@@ -55,6 +56,7 @@ func (r *registry) add(c *Client) (int, error) {
 	if c.class == Internal {
 		r.internal++
 	}
+
 	c.PID = r.nextPID()
 	r.clients[c.PID] = c
 	r.users[c.user]++
@@ -67,6 +69,7 @@ func (r *registry) checkRoom(class Class) error {
 	if class == Internal {
 		used = r.internal
 	}
+
 	switch {
 	case used >= r.max+r.reserved:
 		return sqlstate.Fatalf(sqlstate.TooManyConnections, "sorry, too many clients already")
@@ -74,6 +77,7 @@ func (r *registry) checkRoom(class Class) error {
 		return sqlstate.Fatalf(sqlstate.TooManyConnections, "remaining connection slots are reserved for non-replication superuser connections").
 			WithHint("Close unused connections, or increase --max-connections. A superuser can list the sessions in pg_stat_activity.")
 	}
+
 	return nil
 }
 
@@ -91,10 +95,12 @@ func (r *registry) nextPID() uint32 {
 func (r *registry) remove(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	delete(r.clients, c.PID)
 	if c.class == Internal {
 		r.internal--
 	}
+
 	if user := c.user; r.users[user] > 1 {
 		r.users[user]--
 	} else {
@@ -107,9 +113,11 @@ func (r *registry) authorize(pid uint32, key []byte) *Client {
 	r.mu.Lock()
 	c := r.clients[pid]
 	r.mu.Unlock()
+
 	if c == nil || subtle.ConstantTimeCompare(c.Secret, key) != 1 {
 		return nil
 	}
+
 	return c
 }
 
@@ -117,10 +125,12 @@ func (r *registry) authorize(pid uint32, key []byte) *Client {
 func (r *registry) close() []*Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.closed = true
 	all := make([]*Client, 0, len(r.clients))
 	for _, c := range r.clients {
 		all = append(all, c)
 	}
+
 	return all
 }

@@ -142,6 +142,7 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+
 	return c
 }
 
@@ -234,18 +235,22 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.conns.Wait()
 		close(ended)
 	}()
+
 	limit := drainTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
 	}
+
 	select {
 	case <-ended:
 	case <-time.After(limit):
 	case <-ctx.Done():
 	}
+
 	for _, c := range s.registry.close() {
 		c.terminate(adminShutdown())
 	}
+
 	select {
 	case <-ended:
 		return nil
@@ -261,22 +266,27 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) Close() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
+
 	err := s.Shutdown(ctx)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}
+
 	return err
 }
 
 func (s *Server) stopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closing {
 		return
 	}
+
 	s.closing = true
 	s.end()
 	s.idleGC.stop()
+
 	for ln := range s.listeners {
 		_ = ln.Close() // makes Serve return
 	}

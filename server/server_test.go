@@ -33,16 +33,20 @@ func TestSession(t *testing.T) {
 		if key.ProcessID == 0 || int32(key.ProcessID) < 0 || len(key.SecretKey) != secretLen {
 			t.Errorf("version %#x: process ID %d, key of %d bytes", version, key.ProcessID, len(key.SecretKey))
 		}
+
 		p.send(&pgproto3.Query{String: "select 1"})
 		expect[*pgproto3.CommandComplete](p)
 		expect[*pgproto3.ReadyForQuery](p)
+
 		if n := s.Stats().Sessions; n != 1 {
 			t.Errorf("%d sessions, want 1", n)
 		}
+
 		p.send(&pgproto3.Terminate{})
 		p.expectEnd()
 		eventually(t, "no session", func() bool { return s.Stats() == Stats{Accepted: s.Stats().Accepted} })
 	}
+
 	if n := s.Stats().Accepted; n != 2 {
 		t.Errorf("%d accepted, want 2", n)
 	}
@@ -53,9 +57,11 @@ func TestUnixSocket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var log bytes.Buffer
 	s := startOn(t, Config{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}, ln)
 	s.login(v30)
+
 	if err := s.Shutdown(t.Context()); err != nil { // after Shutdown, nothing else writes to the log
 		t.Fatal(err)
 	}
@@ -70,6 +76,7 @@ func TestCancelRequest(t *testing.T) {
 		c.OnCancel(func() { canceled <- c.PID })
 		return nullSession(ctx, c)
 	})})
+
 	_, other := s.login(v30)
 	_, key := s.login(v32)
 	zeros := make([]byte, 32)
@@ -89,9 +96,11 @@ func TestCancelRequest(t *testing.T) {
 			t.Fatalf("%s canceled %d", name, <-canceled)
 		}
 	}
+
 	p := s.dial()
 	p.send(&pgproto3.CancelRequest{ProcessID: key.ProcessID, SecretKey: key.SecretKey})
 	p.expectEnd()
+
 	// libpq relies on the cancel request having been processed by the time the connection closes.
 	if len(canceled) != 1 || <-canceled != key.ProcessID {
 		t.Error("a cancel request with the correct key did not cancel the session")
@@ -104,6 +113,7 @@ func TestMaxConnections(t *testing.T) {
 		c.OnCancel(func() { canceled <- struct{}{} })
 		return nullSession(ctx, c)
 	})})
+
 	first, key := s.login(v30)
 	s.login(v30)
 	s.connect(v30).expectFatal("53300", "sorry, too many clients already")
@@ -124,6 +134,7 @@ func TestReservedConnections(t *testing.T) {
 		p.send(&pgproto3.StartupMessage{ProtocolVersion: v30, Parameters: map[string]string{"user": user}})
 		return p
 	}
+
 	var open []*peer
 	admit := func(users ...string) {
 		for _, user := range users {
@@ -131,12 +142,15 @@ func TestReservedConnections(t *testing.T) {
 			expect[*pgproto3.AuthenticationOk](open[len(open)-1])
 		}
 	}
+
 	admit("console", "app", "app")
 	as("app").expectFatal("53300", "remaining connection slots are reserved for non-replication superuser connections")
 	admit("root", "console")
+
 	for _, user := range []string{"root", "app"} {
 		as(user).expectFatal("53300", "sorry, too many clients already")
 	}
+
 	open[0].conn.Close()
 	eventually(t, "the console has left", func() bool { return s.Stats().Sessions == 4 })
 	as("root").expectFatal("53300", "sorry, too many clients already")
@@ -153,6 +167,7 @@ func TestPending(t *testing.T) {
 		idle = append(idle, s.dial())
 		eventually(t, "it is counted", func() bool { return s.Stats().Pending == i+1 })
 	}
+
 	s.login(v30)
 	idle[0].expectFatal("53300", "too many clients are logging in")
 	idle[1].send(&pgproto3.StartupMessage{ProtocolVersion: v30, Parameters: map[string]string{"user": "u"}})
@@ -167,6 +182,7 @@ func TestAuthTimeout(t *testing.T) {
 	if _, err := dripping.conn.Write([]byte{0, 0, 0}); err != nil {
 		t.Fatal(err)
 	}
+
 	// If the timeout expires before the server has read the bytes, the kernel resets the connection.
 	if n, err := dripping.conn.Read(make([]byte, 1)); n != 0 || (err != io.EOF && !errors.Is(err, syscall.ECONNRESET)) {
 		t.Errorf("got %d bytes, %v; want a closed connection", n, err)
@@ -183,6 +199,7 @@ func TestAuthTimeoutSparesSessions(t *testing.T) {
 		if _, err := dripping.conn.Write([]byte{0, 0, 0}); err != nil {
 			t.Fatal(err)
 		}
+
 		dripping.expectEnd()
 		p.send(&pgproto3.Query{})
 		expect[*pgproto3.CommandComplete](p)
@@ -197,6 +214,7 @@ func (passwordAuth) Authenticate(ctx context.Context, c *Client) error {
 	if err := c.Conn.Flush(); err != nil {
 		return err
 	}
+
 	msg, err := c.Conn.ReceivePassword(pgproto3.AuthTypeCleartextPassword)
 	if err != nil {
 		return err
@@ -204,6 +222,7 @@ func (passwordAuth) Authenticate(ctx context.Context, c *Client) error {
 	if msg.(*pgproto3.PasswordMessage).Password != "secret" {
 		return sqlstate.New(sqlstate.InvalidPassword, `password authentication failed for user "u"`)
 	}
+
 	return ctx.Err()
 }
 
@@ -215,6 +234,7 @@ func TestAuthenticator(t *testing.T) {
 		p.send(m)
 		return p
 	}
+
 	expect[*pgproto3.AuthenticationOk](login(&pgproto3.PasswordMessage{Password: "secret"}))
 	login(&pgproto3.PasswordMessage{Password: "x"}).expectFatal("28P01", `password authentication failed for user "u"`)
 	login(&pgproto3.Query{String: "select 1"}).expectFatal("08P01", "expected password response, got message type 81")
@@ -235,14 +255,17 @@ func TestShutdown(t *testing.T) {
 		if len(c.Secret) == 4 { // protocol 3.0
 			return nullSession(ctx, c)
 		}
+
 		greet(c)
 		if err := c.Conn.Flush(); err != nil {
 			return err
 		}
+
 		close(inStatement)
 		<-ctx.Done()
 		return context.Cause(ctx)
 	})})
+
 	idle, _ := s.login(v30)
 	busy, _ := s.login(v32)
 	wait(t, inStatement)
@@ -254,6 +277,7 @@ func TestShutdown(t *testing.T) {
 	idle.expectFatal("57P01", message)
 	busy.expectFatal("57P01", message)
 	silent.expectEnd()
+
 	if err := wait(t, down); err != nil {
 		t.Errorf("Shutdown: %v", err)
 	}
@@ -264,6 +288,7 @@ func TestShutdown(t *testing.T) {
 		conn.Close()
 		t.Error("a connection was accepted after Shutdown")
 	}
+
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -300,15 +325,18 @@ func (s *stuckSession) Run() (bool, error) {
 // TestShutdownDrainsFirst checks that Shutdown interrupts a statement, but only after drainTimeout.
 func TestShutdownDrainsFirst(t *testing.T) {
 	t.Parallel()
+
 	session := &stuckSession{terminated: make(chan *sqlstate.Error, 1)}
 	s := start(t, Config{Handler: session})
 	p, _ := s.login(v30)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	began := time.Now()
 	if err := s.Shutdown(ctx); err != nil || !session.drained.Load() || time.Since(began) < drainTimeout {
 		t.Errorf("Shutdown returned %v after %v; the session was drained: %v", err, time.Since(began), session.drained.Load())
 	}
+
 	p.expectFatal("57P01", "terminating connection due to administrator command")
 }
 
@@ -319,6 +347,7 @@ func TestShutdownForces(t *testing.T) {
 		if err := c.Conn.Flush(); err != nil {
 			return err
 		}
+
 		c.OnTerminate(func(*sqlstate.Error) {}) // ignore the request
 		for {
 			if _, err := c.Conn.Receive(); errors.Is(err, net.ErrClosed) {
@@ -327,12 +356,15 @@ func TestShutdownForces(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	})})
+
 	p, _ := s.login(v30)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 	defer cancel()
+
 	if err := s.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Shutdown: %v", err)
 	}
+
 	p.expectEnd()
 	if err := s.Shutdown(context.Background()); err != nil {
 		t.Errorf("Shutdown once more: %v", err)
@@ -344,23 +376,28 @@ func TestTerminate(t *testing.T) {
 	s := start(t, Config{Handler: handlerFunc(func(ctx context.Context, c *Client) error {
 		ctx, end := context.WithCancelCause(ctx)
 		defer end(nil)
+
 		c.OnTerminate(func(cause *sqlstate.Error) {
 			causes <- cause
 			end(cause)
 		})
+
 		err := nullSession(ctx, c)
 		c.OnTerminate(func(cause *sqlstate.Error) { causes <- cause }) // a callback registered after termination is still called
 		return err
 	})})
+
 	p, key := s.login(v30)
 	bystander, _ := s.login(v30)
 	s.terminate(key.ProcessID)
 	p.expectFatal("57P01", "terminating connection due to administrator command")
+
 	for range 2 {
 		if cause := wait(t, causes); cause.Code != sqlstate.AdminShutdown {
 			t.Errorf("cause %v", cause)
 		}
 	}
+
 	bystander.send(&pgproto3.Query{})
 	expect[*pgproto3.CommandComplete](bystander)
 }
@@ -384,6 +421,7 @@ func TestSessionErrors(t *testing.T) {
 		{"an error of the network", func(*Client) error { return errors.New("reset") }, "", ""},
 		{"a panic", func(*Client) error { panic("boom") }, "XX000", "terminating connection due to an internal error"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var log bytes.Buffer
@@ -391,13 +429,16 @@ func TestSessionErrors(t *testing.T) {
 				Logger:  slog.New(slog.NewTextHandler(&log, nil)),
 				Handler: handlerFunc(func(_ context.Context, c *Client) error { return tt.serve(c) }),
 			})
+
 			p := s.connect(v30)
 			expect[*pgproto3.AuthenticationOk](p)
+
 			if tt.code == "" {
 				p.expectEnd()
 			} else {
 				p.expectFatal(tt.code, tt.text)
 			}
+
 			if err := s.Shutdown(context.Background()); err != nil { // wait until the log is complete
 				t.Fatal(err)
 			}

@@ -21,6 +21,7 @@ func (c *Client) SSL() (SSL, bool) {
 	if t == nil {
 		return SSL{}, false
 	}
+
 	s := SSL{Version: "TLSv1.2", Cipher: openSSLName(t.CipherSuite), Bits: 256}
 	if t.Version == tls.VersionTLS13 {
 		s.Version = "TLSv1.3"
@@ -32,6 +33,7 @@ func (c *Client) SSL() (SSL, bool) {
 		cert := t.PeerCertificates[0]
 		s.ClientDN, s.IssuerDN, s.ClientSerial = formatDN(cert.RawSubject), formatDN(cert.RawIssuer), cert.SerialNumber.String()
 	}
+
 	return s, true
 }
 
@@ -43,10 +45,12 @@ func openSSLName(suite uint16) string {
 	if !ok {
 		return name
 	}
+
 	cipher = strings.TrimSuffix(strings.Replace(cipher, "AES_", "AES", 1), "_POLY1305_SHA256")
 	if strings.HasPrefix(cipher, "CHACHA20") {
 		cipher += "_POLY1305"
 	}
+
 	cipher = strings.Replace(cipher, "_CBC", "", 1)
 	return strings.ReplaceAll(key+"-"+cipher, "_", "-")
 }
@@ -65,6 +69,7 @@ func formatDN(raw []byte) string {
 	if _, err := asn1.Unmarshal(raw, &rdns); err != nil {
 		return ""
 	}
+
 	var b strings.Builder
 	for _, rdn := range rdns {
 		for _, attribute := range rdn {
@@ -75,5 +80,6 @@ func formatDN(raw []byte) string {
 			fmt.Fprintf(&b, "/%s=%v", name, attribute.Value)
 		}
 	}
+
 	return strings.ToValidUTF8(b.String()[:min(b.Len(), 63)], "")
 }

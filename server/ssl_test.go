@@ -43,6 +43,7 @@ func TestFormatDN(t *testing.T) {
 			t.Errorf("%q, want %q", got, tt.want)
 		}
 	}
+
 	if formatDN([]byte("nonsense")) != "" {
 		t.Error("formatDN of invalid data is not empty")
 	}

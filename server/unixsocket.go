@@ -42,10 +42,12 @@ func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 	if err := takeLock(lock, path); err != nil {
 		return nil, err
 	}
+
 	l, err := listenForAll(path)
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(lock))
 	}
+
 	return &unixSocket{l, lock}, nil
 }
 
@@ -60,10 +62,12 @@ func listenForAll(path string) (*net.UnixListener, error) {
 		return nil, err
 	}
 	defer syscall.Umask(syscall.Umask(0))
+
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if errors.Is(err, syscall.EINVAL) {
 		err = fmt.Errorf("%w: the path may be too long for a socket", err)
 	}
+
 	return l, err
 }
 
@@ -80,6 +84,7 @@ func takeLock(lock, socket string) error {
 			}
 			return err
 		}
+
 		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -93,6 +98,7 @@ func takeLock(lock, socket string) error {
 			return err
 		}
 	}
+
 	return fmt.Errorf("cannot create lock file %q: another server is creating it at the same time", lock)
 }
 
@@ -134,6 +140,7 @@ func checkUnused(socket string) error {
 	case errors.Is(err, syscall.EINVAL):
 		return nil // the path is too long; Listen will report that
 	}
+
 	return fmt.Errorf("another server is already listening on socket %q", socket)
 }
 
@@ -147,6 +154,7 @@ func checkStale(lock string) error {
 	if err != nil {
 		return err
 	}
+
 	first, _, _ := strings.Cut(string(text), "\n")
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	switch {
@@ -155,5 +163,6 @@ func checkStale(lock string) error {
 	case pid == os.Getpid() || pid == os.Getppid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH):
 		return nil
 	}
+
 	return fmt.Errorf("lock file %q is held by process %d, which is still running", lock, pid)
 }

@@ -12,11 +12,13 @@ import (
 // socketDir returns a temporary directory with a short path, because socket paths are limited to about 100 bytes.
 func socketDir(t *testing.T) string {
 	t.Helper()
+
 	dir, err := os.MkdirTemp("", "s")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	return dir
 }
 
@@ -25,6 +27,7 @@ func socketDir(t *testing.T) string {
 func TestListenUnix(t *testing.T) {
 	dir := socketDir(t)
 	path := filepath.Join(dir, ".s.PGSQL.5433")
+
 	l, err := ListenUnix(dir, 5433, false)
 	if err != nil {
 		t.Fatal(err)
@@ -38,6 +41,7 @@ func TestListenUnix(t *testing.T) {
 	if _, err := ListenUnix(dir, 5433, false); err == nil {
 		t.Error("a live server's socket was replaced")
 	}
+
 	startOn(t, Config{}, l).login(v30)
 	_ = l.Close()
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -57,6 +61,7 @@ func TestListenUnixStaleFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = live.Process.Kill(), live.Wait() }()
+
 	for _, c := range []struct {
 		name     string
 		pid      int // PID in the lock file; 0 means no lock file
@@ -79,19 +84,23 @@ func TestListenUnixStaleFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer other.Close()
+
 		if c.socket != "listening" {
 			other.SetUnlinkOnClose(c.socket == "none")
 			_ = other.Close()
 		}
+
 		if c.pid != 0 {
 			if err := os.WriteFile(path+".lock", fmt.Appendln(nil, c.pid), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		l, err := ListenUnix(dir, 1, c.alone)
 		if (err == nil) != c.replaced {
 			t.Errorf("%s: %v", c.name, err)
 		}
+
 		if err == nil {
 			_ = l.Close()
 		} else if _, err := os.Lstat(path); err != nil && c.socket != "none" {

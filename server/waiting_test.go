@@ -27,10 +27,12 @@ type lazySession struct {
 func (s *lazySession) Run() (idle bool, err error) {
 	s.n++
 	defer func() { s.runs <- s.n }()
+
 	if s.n == 1 {
 		greet(s.Client)
 		return true, s.Conn.Flush()
 	}
+
 	switch msg, err := s.Conn.Receive(); msg := msg.(type) {
 	case nil:
 		if cause := s.cause; errors.Is(err, os.ErrDeadlineExceeded) && cause != nil {
@@ -42,6 +44,7 @@ func (s *lazySession) Run() (idle bool, err error) {
 			panic(msg.String)
 		}
 	}
+
 	s.Conn.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT 0")})
 	s.Conn.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	return true, s.Conn.Flush()
@@ -60,6 +63,7 @@ func TestWaitingSessions(t *testing.T) {
 	s := start(t, Config{Handler: h})
 	first, _ := s.login(v30)
 	wait(t, h.runs)
+
 	for n := 2; n < 10; n++ {
 		eventually(t, "no goroutine of the session", func() bool { return !strings.Contains(goroutines(), "(*connection).serve") })
 		first.send(&pgproto3.Query{String: "SELECT"})
@@ -69,6 +73,7 @@ func TestWaitingSessions(t *testing.T) {
 			t.Fatalf("run %d, want %d", got, n)
 		}
 	}
+
 	first.send(&pgproto3.Query{String: "panic"})
 	first.expectFatal("XX000", "terminating connection due to an internal error")
 	gone, _ := s.login(v30)
@@ -78,9 +83,11 @@ func TestWaitingSessions(t *testing.T) {
 	s.terminate(key.ProcessID)
 	ended.expectFatal("57P01", "terminating connection due to administrator command")
 	last, _ := s.login(v30)
+
 	if err := s.Shutdown(context.Background()); err != nil {
 		t.Fatal(err)
 	}
+
 	last.expectFatal("57P01", "terminating connection due to administrator command")
 }
 
@@ -91,6 +98,7 @@ func TestSilentClients(t *testing.T) {
 	for range silent {
 		s.dial()
 	}
+
 	eventually(t, "all are accepted", func() bool { return s.Stats().Pending == silent })
 	eventually(t, "no goroutine of theirs", func() bool { return !strings.Contains(goroutines(), "(*connection).open") })
 }
@@ -103,6 +111,7 @@ func TestOnlySilentClientsAreEvicted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
+
 	p := newPending(10, slog.New(slog.DiscardHandler))
 	connect := func() (*peer, *login) {
 		client := (&running{t: t, addr: ln.Addr()}).dial()
@@ -114,12 +123,14 @@ func TestOnlySilentClientsAreEvicted(t *testing.T) {
 		t.Cleanup(func() { _ = conn.Hangup() })
 		return client, p.add(conn)
 	}
+
 	client, eager := connect()
 	_, silent := connect()
 	client.send(&pgproto3.SSLRequest{})
 	eventually(t, "the packet has arrived", eager.conn.PeerHasInput)
 	p.makeRoom()
 	p.makeRoom()
+
 	if p.evicted(eager) || !p.evicted(silent) {
 		t.Errorf("evicted: active client %v, silent client %v; want false, true", p.evicted(eager), p.evicted(silent))
 	}

@@ -39,12 +39,15 @@ func (s *suite) appTests() error {
 		s.omit("There is no " + ramDisk + " for PostgreSQL's data, so the application's tests are omitted.")
 		return nil
 	}
+
 	pg, err := pgserver.Start(pgserver.Options{TempDir: ramDisk, Settings: map[string]string{"synchronous_commit": "off", "jit": "off"}})
 	if err != nil {
 		return err
 	}
+
 	servers := []*server{postgresServer(pg)}
 	defer func() { stopEach(servers) }()
+
 	for _, name := range withEarlier(seqdDisk) {
 		v, err := startSeqd(seqdserver.Options{Binary: binaryOf(name)})
 		if err != nil {
@@ -52,6 +55,7 @@ func (s *suite) appTests() error {
 		}
 		v.name, servers = name, append(servers, v)
 	}
+
 	for _, t := range appTests {
 		m, err := s.alternate(t.bench, servers, t.open)
 		if err != nil {
@@ -60,6 +64,7 @@ func (s *suite) appTests() error {
 		s.compare(m, "µs: "+t.row, p50Unit)
 		s.compare(m, "… CPU µs", cpuUnit)
 	}
+
 	return nil
 }
 
@@ -86,8 +91,10 @@ func (c *appClient) Run(d time.Duration, t *load.Tally) error {
 		took := time.Since(began)
 		t.Add(&load.Tally{Values: 1, Elapsed: took, Latencies: []time.Duration{took}})
 	}
+
 	if c.vacuum {
 		return c.app.Vacuum(context.Background())
 	}
+
 	return nil
 }

@@ -18,11 +18,13 @@ func (s *suite) asking() error {
 	if err != nil {
 		return err
 	}
+
 	for _, v := range servers {
 		if err := createSequences(v, "n", askedSequences); err != nil {
 			return err
 		}
 	}
+
 	for _, way := range []struct {
 		bench, row string
 		calls      workload
@@ -38,5 +40,6 @@ func (s *suite) asking() error {
 		}
 		s.compare(m, way.row, rateUnit)
 	}
+
 	return nil
 }

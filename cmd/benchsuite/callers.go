@@ -27,6 +27,7 @@ type sqlCaller struct{ conn *pgconn.PgConn }
 func dialSQL(dsn, statement string) (*sqlCaller, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+
 	conn, err := pgconn.Connect(ctx, dsn)
 	if err != nil {
 		return nil, err
@@ -34,6 +35,7 @@ func dialSQL(dsn, statement string) (*sqlCaller, error) {
 	if _, err := conn.Prepare(ctx, "call", statement, nil); err != nil {
 		return nil, errors.Join(err, conn.Close(ctx))
 	}
+
 	return &sqlCaller{conn}, nil
 }
 
@@ -74,10 +76,12 @@ func (c *redisCaller) pipeline(arguments [][]byte) error {
 	for _, a := range arguments {
 		c.message = load.AppendRedisCommand(c.message, c.words, a)
 	}
+
 	_ = c.conn.SetDeadline(time.Now().Add(callTimeout))
 	if _, err := c.conn.Write(c.message); err != nil {
 		return err
 	}
+
 	for range arguments {
 		line, err := c.in.ReadSlice('\n')
 		if err != nil {
@@ -88,6 +92,7 @@ func (c *redisCaller) pipeline(arguments [][]byte) error {
 		}
 		c.reply = line
 	}
+
 	return nil
 }
 
@@ -101,6 +106,7 @@ func sumRedisKeys(v *server) (string, error) {
 		return "", err
 	}
 	defer c.close()
+
 	err = c.call([]byte("[1-9]???????"))
 	return strings.Trim(string(c.reply), ":\r\n"), err
 }
@@ -138,6 +144,7 @@ func loadRedisKeys(v *server, n int64) error {
 		return err
 	}
 	defer c.close()
+
 	keys := make([][]byte, perArray)
 	for first := int64(0); first < n; first += perArray {
 		for i := range keys {
@@ -147,5 +154,6 @@ func loadRedisKeys(v *server, n int64) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -24,6 +24,7 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 		s.omit("etcd is not installed, so its column is empty. Install the Debian package etcd-server, or etcd from conda-forge.")
 		return nil, nil
 	}
+
 	r := &replicas{name: etcd}
 	var listen, advertise, members []string
 	for i := range 3 {
@@ -36,6 +37,7 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 		r.addrs, listen, advertise = append(r.addrs, client), append(listen, "http://"+peer), append(advertise, "http://"+relay)
 		members = append(members, seqdserver.NodeID(i)+"="+advertise[i])
 	}
+
 	var nodes []*proc.Process
 	r.stop = func() {
 		for _, p := range nodes {
@@ -51,8 +53,10 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 			r.stop()
 			return nil, err
 		}
+
 		nodes, r.pids = append(nodes, p), append(r.pids, p.PID())
 	}
+
 	r.leader = func() (int, error) {
 		for range seqdserver.Attempts() {
 			if at := slices.IndexFunc(r.addrs, leadsEtcd); at >= 0 {
@@ -62,8 +66,10 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 				return 0, errStopped
 			}
 		}
+
 		return 0, fmt.Errorf("etcd has elected no leader\n%s", nodes[0].Tail())
 	}
+
 	return r, nil
 }
 

@@ -26,6 +26,7 @@ func openIdle(addr string, n int) ([]net.Conn, error) {
 			conns[i], errs[i] = openOne(addr)
 		})
 	}
+
 	wg.Wait()
 	open := conns[:0]
 	for _, c := range conns {
@@ -33,6 +34,7 @@ func openIdle(addr string, n int) ([]net.Conn, error) {
 			open = append(open, c)
 		}
 	}
+
 	return open, errors.Join(errs...)
 }
 
@@ -48,14 +50,17 @@ func openOne(addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	query, err := (&pgproto3.Query{String: "SELECT nextval('s')"}).Encode(nil)
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
+
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	for _, message := range [][]byte{hello, query} {
 		if _, err = c.Write(message); err == nil {
@@ -65,6 +70,7 @@ func openOne(addr string) (net.Conn, error) {
 			return c, err
 		}
 	}
+
 	return c, nil
 }
 
@@ -75,6 +81,7 @@ func untilReady(r *bufio.Reader) error {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return err
 		}
+
 		size := int64(head[1])<<24 | int64(head[2])<<16 | int64(head[3])<<8 | int64(head[4])
 		if head[0] == 'E' {
 			body, _ := io.ReadAll(io.LimitReader(r, size-4))

@@ -16,11 +16,13 @@ func (s *suite) ioUring() error {
 		return err
 	}
 	defer with.stop()
+
 	without, err := s.startNode(withoutRing, "--io-uring=false")
 	if err != nil {
 		return err
 	}
 	defer without.stop()
+
 	null, err := s.start([]string{nullRaw})
 	if err != nil {
 		return err
@@ -31,17 +33,20 @@ func (s *suite) ioUring() error {
 	if !usesIOUring(with) {
 		s.notes = append(s.notes, "io_uring is not available on this machine, so no measured server used it.")
 	}
+
 	for _, clients := range []int{32, 8} {
 		m, err := s.alternate(fmt.Sprint("IOUring", clients), []*server{without, null[0], with}, preparedNextval.from(clients))
 		if err != nil {
 			return err
 		}
+
 		load := fmt.Sprintf(", %d clients: ", clients)
 		s.rows = append(s.rows, compared(m, withoutRing+load+"values/s", rateUnit, withoutRing, nullRaw),
 			compared(m, withoutRing+load+"CPU µs per value", cpuUnit, withoutRing, nullRaw),
 			compared(m, withRing+load+"values/s", rateUnit, withRing, withoutRing),
 			compared(m, withRing+load+"CPU µs per value", cpuUnit, withRing, withoutRing))
 	}
+
 	return errors.Join(checkCounters(with, "s", with.received), checkCounters(without, "s", without.received))
 }
 

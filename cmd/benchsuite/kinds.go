@@ -24,6 +24,7 @@ func (s *suite) keys() error {
 	// Both builds of seqd must start in the same state, and later parts must not inherit the keys.
 	s.restart([]string{seqdDisk, before})
 	defer s.restart([]string{seqdDisk, before, postgres, redisDurable})
+
 	for _, l := range keyLoads {
 		if s.skips(l.bench) {
 			continue
@@ -33,6 +34,7 @@ func (s *suite) keys() error {
 			return fmt.Errorf("%s: %w", l.row, err)
 		}
 	}
+
 	return nil
 }
 
@@ -40,6 +42,7 @@ func (s *suite) keys() error {
 func (s *suite) kinds() error {
 	s.restart([]string{seqdDisk, before})
 	defer s.restart([]string{seqdDisk})
+
 	servers, err := s.start([]string{seqdDisk, before})
 	if err != nil {
 		return err
@@ -49,10 +52,12 @@ func (s *suite) kinds() error {
 		SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled'`); err != nil {
 		return err
 	}
+
 	sequences := map[string]string{seqdDisk: "s", before: "s", timeOrdered: "events", shuffled: "orders"}
 	for _, name := range []string{timeOrdered, shuffled} {
 		servers = append(servers, &server{name: name, addr: servers[0].addr, pids: servers[0].pids, unordered: name == shuffled})
 	}
+
 	for _, l := range []struct {
 		bench, row string
 		load       drive.Load
@@ -68,11 +73,13 @@ func (s *suite) kinds() error {
 		if err != nil {
 			return err
 		}
+
 		for _, k := range [][2]string{{"plain", seqdDisk}, {timeOrdered, timeOrdered}, {shuffled, shuffled}} {
 			s.rows = append(s.rows, compared(m, k[0]+", "+l.row+": values/s", rateUnit, k[1], seqdDisk),
 				compared(m, k[0]+", "+l.row+": CPU µs per value", cpuUnit, k[1], seqdDisk))
 		}
 	}
+
 	return nil
 }
 
@@ -127,6 +134,7 @@ func (s *suite) keyed(l keyLoad) error {
 	if err := l.prepare(servers); err != nil {
 		return err
 	}
+
 	m, err := s.alternate(l.bench, servers, workload(l.calls).from(kindClients))
 	if err != nil {
 		return err
@@ -134,6 +142,7 @@ func (s *suite) keyed(l keyLoad) error {
 	if err := l.check(without(servers, redisDurable)); err != nil { // Redis stores request IDs among its counters.
 		return err
 	}
+
 	s.rows = append(s.rows, compared(m, l.row+": values/s", rateUnit, seqdDisk, redisDurable),
 		compared(m, l.row+": CPU µs per value", cpuUnit, seqdDisk, redisDurable))
 	return nil
@@ -152,6 +161,7 @@ func (l *keyLoad) calls(v *server) load.Workload {
 	case postgres:
 		return script(load.Prepared, load.Statement{SQL: l.postgres, Argument: l.argument})(v)
 	}
+
 	return script(load.Prepared, load.Statement{SQL: l.seqd, Argument: l.argument})(v)
 }
 
@@ -171,6 +181,7 @@ func (l *keyLoad) prepare(servers []*server) error {
 		}
 		v.received = 0
 	}
+
 	return nil
 }
 
@@ -189,11 +200,13 @@ func (l *keyLoad) createKeys(v *server) (err error) {
 			CREATE TABLE requests (request text COLLATE "C" PRIMARY KEY, value bigint);
 			INSERT INTO counters SELECT `+keys)
 	}
+
 	c, err := dialRedis(v.addr, "EVAL", requestScript, "2", "counter") // Redis caches the script for EVALSHA.
 	if err != nil {
 		return err
 	}
 	defer c.close()
+
 	return errors.Join(c.call([]byte("first")), loadRedisKeys(v, l.existing))
 }
 
@@ -206,9 +219,11 @@ func checkCounters(v *server, table string, want int64) (err error) {
 	} else {
 		sum, err = ask(v.dsn(), "SELECT sum(last_value) FROM "+table)
 	}
+
 	if err == nil && sum != strconv.FormatInt(want, 10) {
 		err = fmt.Errorf("the counters of %s add up to %s, but %d values were allocated", v.name, sum, want)
 	}
+
 	return err
 }
 
@@ -225,6 +240,7 @@ func (s *suite) startKeyCluster(name string) (keyCluster, error) {
 	if err := execute(c.DSN(0), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE keyed"); err != nil {
 		return keyCluster{}, errors.Join(err, c.Close())
 	}
+
 	return keyCluster{c}, nil
 }
 
@@ -243,14 +259,17 @@ func (s *suite) keyArrays() error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+
 	at, err := c.Leader()
 	if err != nil {
 		return err
 	}
+
 	leader := c.node(at)
 	calls := load.SQL{DSN: leader.dsn(), Batch: perArray, Script: []load.Statement{{
 		SQL: nextKeyedArray, Argument: func(b []byte, c load.Call) []byte { return appendKeyArray(b, c.Number%arrays*perArray) },
 	}}}
+
 	m, err := s.alternateEvery(s.span, "KeyArrays32", []*server{leader}, func(*server) (client, error) { return load.Open(calls, kindClients) })
 	if err != nil {
 		return err
@@ -258,9 +277,11 @@ func (s *suite) keyArrays() error {
 	if err := checkCounters(leader, "sequence_keys", leader.received); err != nil {
 		return err
 	}
+
 	const name = "arrays of 1,000 keys, three nodes: "
 	s.rows = append(s.rows,
 		row{name: name + "values/s", figure: m.of(seqdDisk, rateUnit)},
 		row{name: name + "leader CPU µs per value", figure: m.of(seqdDisk, cpuUnit)})
+
 	return nil
 }

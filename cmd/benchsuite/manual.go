@@ -104,12 +104,15 @@ func (s *suite) publishedTable() (string, error) {
 			text += "| " + r.label + " |||||\n"
 			continue
 		}
+
 		m := s.results[r.bench]
 		if !m.has(r.server, r.units[0]) {
 			return "", fmt.Errorf("cannot update the manual, because %q was not measured; use BENCH=%s", r.label, manualParts)
 		}
+
 		text += "| " + r.label + " | " + strings.Join(cellsOf(m, []string{r.server, postgres, redisIn(m), etcd}, r.units), " | ") + " |\n"
 	}
+
 	return text, nil
 }
 
@@ -127,13 +130,16 @@ func cellsOf(m samples, servers, units []string) (cells []string) {
 				figures = append(figures, figure)
 			}
 		}
+
 		cells = append(cells, cmp.Or(strings.Join(figures, " / "), "–"))
 	}
+
 	if slices.ContainsFunc(servers[1:], func(rival string) bool {
 		return m.has(rival, units[0]) && !m.ratio(servers[0], rival, units[0]).Bounded()
 	}) {
 		cells[0] += "†"
 	}
+
 	return cells
 }
 
@@ -144,6 +150,7 @@ func leads(m samples, server string, row []string, unit string) (hasRival bool) 
 		if rival == server || !m.has(rival, unit) {
 			continue
 		}
+
 		larger, smaller := rival, server
 		if unit == rateUnit {
 			larger, smaller = server, rival
@@ -151,8 +158,10 @@ func leads(m samples, server string, row []string, unit string) (hasRival bool) 
 		if m.ratio(larger, smaller, unit).Low <= clearLead || m.of(larger, unit) <= m.of(smaller, unit) {
 			return false
 		}
+
 		hasRival = true
 	}
+
 	return hasRival
 }
 
@@ -165,6 +174,7 @@ func excerpt(table string) string {
 			text += line
 		}
 	}
+
 	return text
 }
 
@@ -173,10 +183,12 @@ func (s *suite) rewrite() error {
 	if s.incomplete {
 		return errors.New("cannot update the manual, because a part or a server was omitted; see the notes below the table")
 	}
+
 	table, err := s.publishedTable()
 	if err != nil {
 		return err
 	}
+
 	for file, table := range map[string]string{"README.md": excerpt(table), benchmarksPage: table} {
 		head, _, tail, err := readTable(file)
 		if err != nil {
@@ -186,6 +198,7 @@ func (s *suite) rewrite() error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -195,10 +208,12 @@ func readTable(file string) (head, table, tail string, err error) {
 	if err != nil {
 		return "", "", "", err
 	}
+
 	head, rest, _ := strings.Cut(string(text), tableBegin)
 	table, tail, ok := strings.Cut(rest, tableEnd)
 	if !ok {
 		err = fmt.Errorf("%s: cannot find the markers %q and %q", file, strings.TrimSpace(tableBegin), strings.TrimSpace(tableEnd))
 	}
+
 	return head, table, tail, err
 }

@@ -18,6 +18,7 @@ func TestOneSetOfFigures(t *testing.T) {
 		}
 		tables = append(tables, table)
 	}
+
 	for _, r := range published {
 		if !strings.Contains(tables[0], "\n| "+r.label+" |") {
 			t.Errorf("%s lacks the row %q", benchmarksPage, r.label)
@@ -26,6 +27,7 @@ func TestOneSetOfFigures(t *testing.T) {
 			t.Errorf("the row %q names the unknown part %q", r.label, r.part)
 		}
 	}
+
 	if want := excerpt(tables[0]); tables[1] != want {
 		t.Errorf("README.md has\n%s\nand %s\n%s", tables[1], benchmarksPage, want)
 	}
@@ -52,6 +54,7 @@ func TestOnlyClearWinnersAreBold(t *testing.T) {
 				m.add(servers[i], c.unit, v)
 			}
 		}
+
 		if got := strings.Join(cellsOf(m, servers, []string{c.unit}), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
@@ -68,16 +71,19 @@ func TestRewrite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	s := &suite{folder: ".", results: map[string]samples{}}
 	if err := s.rewrite(); err == nil {
 		t.Error("the manual was rewritten without measurements")
 	}
+
 	m := samples{}
 	for _, r := range published {
 		for _, unit := range r.units {
 			s.record(m, r.bench, r.server, map[string]float64{unit: 7})
 		}
 	}
+
 	partial := &suite{results: s.results}
 	partial.omit("etcd is not installed.")
 	if partial.rewrite() == nil {
@@ -86,6 +92,7 @@ func TestRewrite(t *testing.T) {
 	if err := s.rewrite(); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, file := range files {
 		head, table, tail, err := readTable(file)
 		if err != nil || head != "a\n" || tail != "b\n" || !strings.Contains(table, "| values/s, pipelined | 7 | – | – | – |\n") {

@@ -37,9 +37,11 @@ func (s *suite) manyKeys() error {
 		defer func() { _ = c.Close() }()
 		clusters[name] = c
 	}
+
 	if err := s.keyMemory(clusters[withKeys]); err != nil {
 		return fmt.Errorf("%w\n%s", err, clusters[withKeys].Tail())
 	}
+
 	s.progress("failovers")
 	m, err := s.oncePerRound("KeysFailover", []*server{{name: withKeys}, {name: withoutKeys}}, func(v *server) (map[string]float64, error) {
 		return clusters[v.name].failover()
@@ -47,6 +49,7 @@ func (s *suite) manyKeys() error {
 	if err != nil {
 		return err
 	}
+
 	// The new leader waits for the rest of the old leader's lease. That time varies with the moment of the kill, so
 	// equal clusters have different medians.
 	s.rows = append(s.rows, compared(m, "10M keys: pause after the leader is killed, s", pauseUnit, withKeys, withoutKeys),
@@ -60,45 +63,56 @@ func (s *suite) keyMemory(c keyCluster) error {
 	if err != nil {
 		return err
 	}
+
 	leader := c.node(at)
 	empty, began := memory(leader.pids), time.Now()
 	if err := s.createKeys(leader); err != nil {
 		return err
 	}
+
 	rate := manyKeys / time.Since(began).Seconds()
 	s.progress("created %d keys in %s", manyKeys, time.Since(began).Round(time.Second))
+
 	perKey := func(v *server) float64 {
 		time.Sleep(settleTime)
 		return (memory(v.pids) - empty) / manyKeys
 	}
+
 	loaded := perKey(leader)
 	s.progress("%.1f bytes per key", loaded)
+
 	calm, pause, took, err := s.pauseOfSnapshot(leader)
 	if err != nil {
 		return err
 	}
+
 	s.progress("the snapshot took %.1f s, and the slowest nextval %.0f ms", took, pause)
 	follower := (at + 1) % len(c.Nodes)
 	if err := c.Kill9(follower); err != nil {
 		return err
 	}
+
 	began = time.Now()
 	if err := c.rejoin(follower); err != nil {
 		return err
 	}
+
 	restart := time.Since(began).Seconds()
 	restarted := perKey(c.node(follower))
 	s.progress("a follower restarted in %.1f s, and uses %.1f bytes per key", restart, restarted)
+
 	inRedis, err := s.redisKeyMemory()
 	if err != nil {
 		return err
 	}
+
 	s.record(samples{}, "ManyKeys", seqdDisk, map[string]float64{rateUnit: rate, perKeyUnit: loaded, restartUnit: restart,
 		perKeyUnit + "-restarted": restarted, "pause-ms": pause, "calm-ms": calm, "snapshot-s": took})
 	others := map[string]float64{}
 	if inRedis > 0 {
 		others[redis] = inRedis
 	}
+
 	s.rows = append(s.rows,
 		row{name: "10M keys: bytes per key, leader that created the keys", figure: loaded, others: others},
 		row{name: "10M keys: bytes per key, restarted follower", figure: restarted},
@@ -106,6 +120,7 @@ func (s *suite) keyMemory(c keyCluster) error {
 		row{name: "10M keys: duration of a snapshot, s", figure: took},
 		row{name: "10M keys: slowest plain nextval during a snapshot, ms", figure: pause, toReference: quotient(pause, calm), referenceName: "no snapshot"},
 		row{name: "10M keys: first restart of a follower, s", figure: restart})
+
 	return nil
 }
 
@@ -122,6 +137,7 @@ func (s *suite) createKeys(v *server) error {
 				return
 			}
 			defer c.close()
+
 			for first := i * perArray; first < manyKeys && errs[i] == nil; first += clients * perArray {
 				errs[i] = c.call(appendKeyArray(nil, first))
 				if s.stopped.Load() {
@@ -130,6 +146,7 @@ func (s *suite) createKeys(v *server) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }
@@ -138,14 +155,17 @@ func (s *suite) createKeys(v *server) error {
 func (s *suite) redisKeyMemory() (float64, error) {
 	s.restart([]string{redis})
 	defer s.restart([]string{redis})
+
 	servers, err := s.start([]string{redis})
 	if err != nil || len(servers) == 0 {
 		return 0, err
 	}
+
 	empty := memory(servers[0].pids)
 	if err := loadRedisKeys(servers[0], manyKeys); err != nil {
 		return 0, err
 	}
+
 	time.Sleep(settleTime) // Redis frees its previous hash table gradually.
 	return (memory(servers[0].pids) - empty) / manyKeys, nil
 }
@@ -160,18 +180,22 @@ func (c keyCluster) failover() (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	client, err := dialSQL(c.DSN((at+1)%len(c.Nodes)), nextKeyed)
 	if err != nil {
 		return nil, err
 	}
 	defer client.close()
+
 	if err := client.call([]byte(probeKey)); err != nil {
 		return nil, err
 	}
+
 	began := time.Now()
 	if err := c.Kill9(at); err != nil {
 		return nil, err
 	}
+
 	// A call that was sent to the killed leader fails, because its outcome is unknown.
 	for err = client.call([]byte(probeKey)); err != nil; err = client.call([]byte(probeKey)) {
 		if time.Since(began) > callTimeout {
@@ -179,10 +203,12 @@ func (c keyCluster) failover() (map[string]float64, error) {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
+
 	pause := time.Since(began)
 	if err := c.rejoin(at); err != nil {
 		return nil, err
 	}
+
 	return map[string]float64{pauseUnit: pause.Seconds(), restartUnit: (time.Since(began) - pause).Seconds()}, nil
 }
 
@@ -191,6 +217,7 @@ func (c keyCluster) rejoin(i int) error {
 	if err := c.Restart(i); err != nil {
 		return err
 	}
+
 	// The node rejects connections with 57P03 (cannot_connect_now) until it has caught up.
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		err := c.AwaitApplied()

@@ -30,6 +30,7 @@ func (s *suite) memoryPressure() error {
 		}
 		s.record(m, "BesideMemory", seqdDisk, map[string]float64{p99Unit: float64(p99) / float64(time.Microsecond)})
 	}
+
 	s.compare(m, "p99 µs of a light client, while 50 sessions exhaust a 1 GiB limit", p99Unit)
 	return nil
 }
@@ -41,9 +42,11 @@ func (s *suite) underMemoryLoad(round int) (p99 time.Duration, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, v.Close()) }()
+
 	if v.NoCgroup != nil && round == 0 {
 		s.notes = append(s.notes, "A watchdog enforced the memory limit of 1 GiB, because no cgroup could be created.")
 	}
+
 	r, err := memoryload.Run(context.Background(), memoryload.Options{
 		Addr: v.Addr(), Connections: 50, Duration: max(s.span, 10*time.Second), MinShortages: 20, Seed: uint64(round + 1),
 	})
@@ -53,6 +56,7 @@ func (s *suite) underMemoryLoad(round int) (p99 time.Duration, err error) {
 	if len(r.Unexpected) > 0 {
 		return 0, fmt.Errorf("unexpected errors: %s", strings.Join(r.Unexpected, "; "))
 	}
+
 	s.progress("peak %d MiB, %d requests rejected, %d sessions terminated, p99 %v, max %v", v.Peak()>>20, r.Rejected, r.Terminated, r.P99, r.Max)
 	return r.P99, nil
 }

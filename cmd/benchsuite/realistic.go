@@ -26,11 +26,13 @@ func (s *suite) onMockDisk(name string, run func(dir string) error) (err error) 
 		s.omit(fmt.Sprintf("Part %s is omitted, because it needs a mock disk (%v). Run it as root, on a machine that has /dev/fuse.", name, err))
 		return nil
 	}
+
 	disk, err := mock.StartDisk(syncDelay)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
+
 	s.mockSyncTime = syncTime(disk.Dir)
 	s.progress("a sync takes %s", s.mockSyncTime)
 	return run(disk.Dir)
@@ -46,25 +48,31 @@ func (s *suite) realistic() error {
 	return s.onMockDisk("realistic", func(dir string) error {
 		servers, err := s.startSingles(dir)
 		defer stopEach(servers)
+
 		if err != nil {
 			return err
 		}
+
 		s.progress("nextval, 100/s")
+
 		// Redis has no equivalent of a reserved value.
 		m, err := s.sideBySide("SlowNextval100", without(servers, redisDurable), 100, preparedNextval)
 		if err != nil {
 			return err
 		}
+
 		const plain, keyed = "1 ms disk, nextval, 100/s", "1 ms disk, keys, 2,000/s"
 		s.compareLatency(m, plain, postgres)
 		s.compare(m, plain+": % of calls over 1 ms", slowUnit)
 		s.progress("keys, 2,000/s")
+
 		if err := randomKeysLoad.prepare(servers); err != nil {
 			return err
 		}
 		if m, err = s.alternateAtRate("SlowKeys2000", servers, 2000, randomKeysLoad.calls); err != nil {
 			return err
 		}
+
 		s.compareLatency(m, keyed, redisDurable)
 		s.compareLatency(m, keyed, postgres)
 		return randomKeysLoad.check(servers)
@@ -81,20 +89,24 @@ func (s *suite) startSingles(dir string) (servers []*server, err error) {
 		}
 		servers = append(servers, v)
 	}
+
 	if v, err := s.startRedis(dir, redisDurable); err != nil {
 		return servers, err
 	} else if v != nil {
 		servers = append(servers, v)
 	}
+
 	pg, err := pgserver.Start(pgserver.Options{Fsync: true, Settings: productionSettings})
 	if err != nil {
 		return servers, err
 	}
+
 	err = moveWAL(pg, filepath.Join(dir, "pg_wal"))
 	v := postgresServer(pg)
 	if err == nil {
 		err = execute(v.dsn(), "CREATE SEQUENCE s")
 	}
+
 	return append(servers, v), err
 }
 
@@ -103,6 +115,7 @@ func moveWAL(pg *pgserver.Server, to string) error {
 	if err := pg.Shutdown(); err != nil {
 		return err
 	}
+
 	from := pg.Path("data/pg_wal")
 	if out, err := exec.Command("mv", from, to).CombinedOutput(); err != nil { // mv keeps the owner across file systems.
 		return fmt.Errorf("cannot move PostgreSQL's WAL: %w: %s", err, out)
@@ -110,6 +123,7 @@ func moveWAL(pg *pgserver.Server, to string) error {
 	if err := os.Symlink(to, from); err != nil {
 		return err
 	}
+
 	return pg.Restart()
 }
 
@@ -132,10 +146,12 @@ func (s *suite) replicated() error {
 	return s.onMockDisk("replicated", func(dir string) error {
 		network := &mock.Network{Delay: oneWayDelay}
 		defer network.Close()
+
 		trip, err := network.RoundTrip()
 		if err != nil {
 			return err
 		}
+
 		s.mockRoundTrip = trip.Round(10 * time.Microsecond).String()
 		s.progress("a round trip takes %s", s.mockRoundTrip)
 		var clusters []*replicas
@@ -148,6 +164,7 @@ func (s *suite) replicated() error {
 				clusters = append(clusters, r)
 			}
 		}
+
 		return s.compareReplicas(clusters)
 	})
 }
@@ -157,14 +174,17 @@ func (s *suite) startReplicas(name, dir string, network *mock.Network) (*replica
 	if name == etcd {
 		return s.startEtcd(dir, network)
 	}
+
 	c, _, err := startVoters(seqdserver.ClusterOptions{DataDir: dir, Binary: binaryOf(name), Advertise: network.To})
 	if err != nil {
 		return nil, err
 	}
+
 	r := &replicas{name: name, leader: c.Leader, stop: func() { _ = c.Close() }}
 	for _, n := range c.Nodes {
 		r.addrs, r.pids = append(r.addrs, n.Addr()), append(r.pids, n.PID())
 	}
+
 	return r, nil
 }
 
@@ -178,14 +198,17 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 		}
 		leaders, followers = append(leaders, r.node(at, at)), append(followers, r.node((at+1)%len(r.addrs), at))
 	}
+
 	if err := randomKeysLoad.prepare(without(leaders, etcd)); err != nil {
 		return err
 	}
+
 	s.progress("keys, 500/s")
 	m, err := s.alternateAtRate("ReplicatedKeys500", leaders, 500, randomKeysLoad.calls)
 	if err != nil {
 		return err
 	}
+
 	s.compareLatency(m, name+"keys, 500/s", etcd)
 	for _, clients := range []int{1, 32} {
 		keys := "keys, " + clientCount(clients)
@@ -196,19 +219,23 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 		s.rows = append(s.rows, compared(m, name+keys+": values/s", rateUnit, seqdDisk, etcd))
 		s.compareLatency(m, name+keys, etcd)
 	}
+
 	s.progress("nextval at a follower, 2,000/s")
 	if m, err = s.alternateAtRate("ReplicatedFollower2000", followers, 2000, preparedNextval); err != nil {
 		return err
 	}
+
 	s.compareLatency(m, name+"nextval at a follower, 2,000/s", etcd)
 	if err := s.changesAtFollower(name, without(followers, etcd)); err != nil {
 		return err
 	}
+
 	for i, r := range clusters {
 		if at, err := r.leader(); err != nil || r.addrs[at] != leaders[i].addr {
 			return errors.Join(err, fmt.Errorf("the leader of %s has changed, so the results are invalid; repeat the run on a quiet machine", r.name))
 		}
 	}
+
 	return randomKeysLoad.check(without(leaders, etcd))
 }
 
@@ -231,5 +258,6 @@ func (s *suite) changesAtFollower(name string, followers []*server) error {
 		}
 		s.compareLatency(m, name+call.row, "")
 	}
+
 	return nil
 }

@@ -66,6 +66,7 @@ func (u *usage) figures(v *server) map[string]float64 {
 	if u.Values > 0 {
 		perMillion = 1e6 / float64(u.Values)
 	}
+
 	f := map[string]float64{rateUnit: float64(u.Values) / u.Elapsed.Seconds(), cpuUnit: u.cpu * perMillion}
 	if len(v.pids) > 1 {
 		f[leaderCPUUnit] = u.leaderCPU * perMillion
@@ -74,6 +75,7 @@ func (u *usage) figures(v *server) map[string]float64 {
 		f[p50Unit], f[p99Unit] = u.Quantile(0.5).Seconds()*1e6, u.Quantile(0.99).Seconds()*1e6
 		f[slowUnit] = 100 * u.ShareOver(time.Millisecond)
 	}
+
 	return f
 }
 
@@ -85,6 +87,7 @@ func (s *suite) inRounds(bench string, servers []*server, warmUp, span time.Dura
 		if s.stopped.Load() {
 			return nil, errStopped
 		}
+
 		d := span
 		if round < 0 {
 			d = warmUp
@@ -92,24 +95,29 @@ func (s *suite) inRounds(bench string, servers []*server, warmUp, span time.Dura
 		if err := run(d, used); err != nil {
 			return nil, fmt.Errorf("%s: %w", bench, err)
 		}
+
 		for i, v := range servers {
 			u := &used[i]
 			v.received += u.Values
+
 			if round >= 0 {
 				s.record(m, bench, v.name, u.figures(v))
 				total[i].Add(&u.Tally)
 				total[i].cpu += u.cpu
 				total[i].leaderCPU += u.leaderCPU
 			}
+
 			u.Reset()
 			u.cpu, u.leaderCPU = 0, 0
 		}
 	}
+
 	for i, v := range servers {
 		for unit, figure := range total[i].figures(v) {
 			m.setOverall(v.name, unit, figure)
 		}
 	}
+
 	return m, nil
 }
 
@@ -130,6 +138,7 @@ func schedule(random *rand.Rand, servers int, span, mean time.Duration) (slices 
 			slices = append(slices, slice{i, length})
 		}
 	}
+
 	return slices
 }
 
@@ -149,6 +158,7 @@ func (s *suite) alternateEvery(mean time.Duration, bench string, servers []*serv
 		defer c.Close()
 		clients = append(clients, c)
 	}
+
 	random := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	return s.inRounds(bench, servers, s.span, s.span, func(d time.Duration, used []usage) error {
 		for _, turn := range schedule(random, len(servers), d, mean) {
@@ -195,6 +205,7 @@ func (s *suite) alternateAtRate(bench string, servers []*server, perSecond float
 			s.notes = append(s.notes, fmt.Sprintf("In %s, %s needed %.1f of %d CPUs, so its latency includes waits for a CPU.", bench, v.name, cores, machine.CPUs))
 		}
 	}
+
 	return m, err
 }
 
@@ -211,6 +222,7 @@ func (s *suite) sideBySide(bench string, servers []*server, perSecond float64, w
 		defer p.Close()
 		pools = append(pools, p)
 	}
+
 	return s.inRounds(bench, servers, warmUp, 4*s.span, func(d time.Duration, used []usage) error {
 		tallies := make([]*load.Tally, len(servers))
 		run := func() error { return load.RunAtRate(pools, perSecond, d, tallies) }
@@ -238,6 +250,7 @@ func (s *suite) oncePerRound(bench string, servers []*server, measure func(*serv
 			s.record(m, bench, servers[i].name, figures)
 		}
 	}
+
 	return m, nil
 }
 
@@ -248,6 +261,7 @@ func runFor(d time.Duration, v *server, open opener) (*load.Tally, error) {
 		return nil, err
 	}
 	defer c.Close()
+
 	t := &load.Tally{}
 	err = c.Run(d, t)
 	v.received += t.Values

@@ -34,6 +34,7 @@ func TestKnownInterval(t *testing.T) {
 		m.add(seqdDisk, rateUnit, ratio*speed)
 		m.add(before, rateUnit, speed)
 	}
+
 	// With six rounds, the 95% interval extends from the smallest ratio to the largest.
 	if got, want := formatRatio(m.ratio(seqdDisk, before, rateUnit)), "2.000 (1.000–4.000)"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -55,10 +56,12 @@ func TestResolution(t *testing.T) {
 				work[turn.server] += turn.length.Seconds() * speeds[turn.server] * math.Exp(drift+0.05*random.NormFloat64())
 				elapsed[turn.server] += turn.length.Seconds()
 			}
+
 			for i, name := range names {
 				m.add(name, rateUnit, work[i]/elapsed[i])
 			}
 		}
+
 		if v := m.ratio(seqdDisk, before, rateUnit); v.Low <= 1 && 1 <= v.High {
 			covered++
 		}
@@ -66,6 +69,7 @@ func TestResolution(t *testing.T) {
 			resolved++
 		}
 	}
+
 	if covered < runs*92/100 || covered > runs*99/100 || resolved < runs*95/100 {
 		t.Errorf("in %d runs, the interval covered equal servers %d times, and resolved 5%% %d times", runs, covered, resolved)
 	}
@@ -80,6 +84,7 @@ func TestSchedule(t *testing.T) {
 		if len(round) != servers*turns {
 			t.Fatalf("a round has %d slices", len(round))
 		}
+
 		order := []int{round[0].server, round[1].server, round[2].server}
 		for i, turn := range round {
 			if turn.server != order[i%servers] || turn.length != round[i-i%servers].length || (turn.length-shortSlice).Abs() > shortSlice/4 {
@@ -87,12 +92,14 @@ func TestSchedule(t *testing.T) {
 			}
 			lengths[turn.length] = true
 		}
+
 		firsts[order[0]] = true
 		slices.Sort(order)
 		if !slices.Equal(order, []int{0, 1, 2}) {
 			t.Fatalf("a server has no turn: %v", round)
 		}
 	}
+
 	if len(firsts) != servers || len(lengths) < turns {
 		t.Errorf("%d servers have run first, and the slices have %d lengths", len(firsts), len(lengths))
 	}

@@ -60,6 +60,7 @@ func (s *suite) rowLocks() error {
 	if err != nil {
 		return err
 	}
+
 	for _, l := range rowLoads {
 		if s.skips(l.bench) {
 			continue
@@ -70,6 +71,7 @@ func (s *suite) rowLocks() error {
 		}
 		s.compare(m, fmt.Sprintf("%s, %d clients", l.row, rowClients), rateUnit)
 	}
+
 	return nil
 }
 
@@ -112,18 +114,22 @@ func (c *rowClient) Run(d time.Duration, total *load.Tally) error {
 	if err := c.workers.Run(d, &t); err != nil {
 		return err
 	}
+
 	answer, err := ask(c.server.dsn(), c.done)
 	if err != nil {
 		return err
 	}
+
 	done, err := strconv.ParseInt(answer, 10, 64)
 	if err != nil || done <= c.counted || done > c.counted+t.Values {
 		return fmt.Errorf("the tables are inconsistent after %d more transactions: %s returned %d, and then %q", t.Values, c.done, c.counted, answer)
 	}
+
 	t.Values, c.counted = done-c.counted, done
 	total.Add(&t)
 	if c.server.name == postgres { // Dead rows would otherwise make each slice slower than the one before.
 		return execute(c.server.dsn(), "VACUUM "+c.tables)
 	}
+
 	return nil
 }

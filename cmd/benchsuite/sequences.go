@@ -49,23 +49,28 @@ func (s *suite) randomSequences() error {
 			return err
 		}
 		defer v.stop()
+
 		if err := createSequences(v, "q", counts[name]); err != nil {
 			return err
 		}
 		if _, err := runFor(2*s.span, v, open); err != nil { // The warm-up makes the first reservations.
 			return err
 		}
+
 		servers = append(servers, v)
 	}
+
 	m, err := s.alternateCounting("RandomSequences32", servers, servers[0], open)
 	if err != nil {
 		return err
 	}
+
 	for _, v := range servers {
 		if err := checkCounters(v, "pg_sequences", v.received); err != nil {
 			return err
 		}
 	}
+
 	const name = many + ", 32 clients: "
 	s.rows = append(s.rows, compared(m, name+"values/s", rateUnit, many, one), compared(m, name+"CPU µs per value", cpuUnit, many, one),
 		row{name: name + "values per log entry", figure: m.of(many, perEntryUnit)})
@@ -80,6 +85,7 @@ func (s *suite) coldSequences() error {
 		return err
 	}
 	defer v.stop()
+
 	statements := 0
 	for _, form := range []struct {
 		bench, row string
@@ -102,6 +108,7 @@ func (s *suite) coldSequences() error {
 			if err := createSequences(v, prefix, sequences); err != nil {
 				return nil, err
 			}
+
 			entries, err := countEntries(v, func() error {
 				sum, err := ask(v.dsn(), form.sql(prefix))
 				if err == nil && sum != strconv.Itoa(sequences) {
@@ -109,13 +116,16 @@ func (s *suite) coldSequences() error {
 				}
 				return err
 			})
+
 			return map[string]float64{entriesUnit: entries}, err
 		})
 		if err != nil {
 			return err
 		}
+
 		s.rows = append(s.rows, row{name: "200 cold sequences, one statement with " + form.row + ": log entries",
 			figure: m.of(seqdDisk, entriesUnit)})
 	}
+
 	return nil
 }

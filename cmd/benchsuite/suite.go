@@ -78,8 +78,10 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 		return err
 	}
 	defer os.RemoveAll(s.folder)
+
 	s.syncTime = syncTime(s.folder)
 	defer s.stopAll()
+
 	failure := s.measure(parts)
 	fmt.Print("\n", s.table())
 	if rewrite && failure == nil {
@@ -91,6 +93,7 @@ func (s *suite) run(parts []part, out string, rewrite bool) (err error) {
 	if err := os.WriteFile(out, []byte(s.benchstat()), 0o644); err != nil {
 		return err
 	}
+
 	fmt.Printf("\nAll measurements are in %s. To compare them with an earlier run: go run golang.org/x/perf/cmd/benchstat@latest old.txt %s\n", out, out)
 	return failure
 }
@@ -103,13 +106,16 @@ func (s *suite) measure(parts []part) (failure error) {
 		if err == nil {
 			continue
 		}
+
 		failure = errors.Join(failure, fmt.Errorf("%s: %w", p.name, err))
 		s.notes = append(s.notes, "Part "+p.name+" did not finish, so some of its rows are missing.")
 		if s.stopped.Load() {
 			break
 		}
+
 		s.restart(sortedKeys(s.running)) // The failed part may have left the servers in any state.
 	}
+
 	return failure
 }
 
@@ -137,11 +143,13 @@ func (s *suite) record(m samples, bench, server string, figures map[string]float
 	if s.results == nil {
 		s.results = map[string]samples{}
 	}
+
 	s.results[bench] = m
 	for _, unit := range sortedKeys(figures) {
 		m.add(server, unit, figures[unit])
 		line += fmt.Sprintf(" %.6g %s", figures[unit], unit)
 	}
+
 	s.lines = append(s.lines, line)
 }
 

@@ -35,6 +35,7 @@ func startNodeIn(parent, name string, args ...string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: 1, DataDir: dir, Args: args, Binary: binaryOf(name)})
 	if err != nil {
 		return nil, err
@@ -42,6 +43,7 @@ func startNodeIn(parent, name string, args ...string) (*server, error) {
 	if err := execute(c.DSN(0), "CREATE SEQUENCE s"); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+
 	return &server{
 		name: name, addr: c.Nodes[0].Addr(), pids: []int{c.Nodes[0].PID()}, stop: func() { _ = c.Close() },
 		entries: func() (int64, error) { return c.Committed(0) },
@@ -57,6 +59,7 @@ func countEntries(v *server, f func() error) (float64, error) {
 	if err := f(); err != nil {
 		return 0, err
 	}
+
 	last, err := v.entries()
 	return float64(last - first), err
 }
@@ -71,6 +74,7 @@ func (s *suite) alternateCounting(bench string, servers []*server, counted *serv
 	if err == nil {
 		s.record(m, bench, counted.name, map[string]float64{perEntryUnit: float64(counted.received-first) / max(entries, 1)})
 	}
+
 	return m, err
 }
 
@@ -81,6 +85,7 @@ func (s *suite) everyValueCommitted() error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range withEarlier(seqdDisk) {
 		v, err := s.startNode(name, "--prelog-max", "0")
 		if err != nil {
@@ -89,12 +94,15 @@ func (s *suite) everyValueCommitted() error {
 		defer v.stop()
 		servers = append(servers, v)
 	}
+
 	if err := s.againstRedis("Committed", "every value committed", servers, preparedNextval); err != nil {
 		return err
 	}
+
 	for _, v := range servers {
 		err = errors.Join(err, checkCounters(v, "s", v.received))
 	}
+
 	return err
 }
 
@@ -111,6 +119,7 @@ func (s *suite) countersPerKey() error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range withEarlier(seqdDisk) {
 		v, err := s.startNode(name)
 		if err != nil {
@@ -119,12 +128,14 @@ func (s *suite) countersPerKey() error {
 		defer v.stop()
 		servers = append(servers, v)
 	}
+
 	if err := existingKeysLoad.prepare(servers); err != nil {
 		return err
 	}
 	if err := s.againstRedis("ExistingKeys", "counters per key", servers, existingKeysLoad.calls); err != nil {
 		return err
 	}
+
 	return existingKeysLoad.check(servers)
 }
 
@@ -138,12 +149,15 @@ func (s *suite) againstRedis(bench, name string, servers []*server, w workload) 
 		if s.skips(fmt.Sprint(bench, clients)) {
 			continue
 		}
+
 		m, err := s.alternateDurable(fmt.Sprint(bench, clients), servers, clients, w.from(clients))
 		if err != nil {
 			return err
 		}
+
 		s.rows = append(s.rows, durableRows(m, name, clients)...)
 	}
+
 	return nil
 }
 
@@ -151,10 +165,12 @@ func (s *suite) againstRedis(bench, name string, servers []*server, w workload) 
 func (s *suite) alternateDurable(bench string, servers []*server, clients int, open opener) (samples, error) {
 	ours := servers[slices.IndexFunc(servers, func(v *server) bool { return v.name == seqdDisk })]
 	m, err := s.alternateCounting(bench, servers, ours, open)
+
 	// A client has one call in progress at a time, so an entry can hold at most one value for each client.
 	if perEntry := m.of(seqdDisk, perEntryUnit); err == nil && perEntry > float64(clients) {
 		err = fmt.Errorf("too few log entries were committed: %d clients received %g values per entry", clients, perEntry)
 	}
+
 	return m, err
 }
 
@@ -166,6 +182,7 @@ func durableRows(m samples, name string, clients int) []row {
 	if clients == 1 {
 		return []row{against("one client: values/s", rateUnit), against("one client: p99 µs", p99Unit)}
 	}
+
 	load := fmt.Sprintf("%d clients: ", clients)
 	return []row{against(load+"values/s", rateUnit), against(load+"CPU µs per value", cpuUnit),
 		{name: name + ", " + load + "values per log entry", figure: m.of(seqdDisk, perEntryUnit)}}
@@ -183,10 +200,12 @@ func (s *suite) statementTimeout() error {
 		defer v.stop()
 		servers = append(servers, v)
 	}
+
 	m, err := s.alternate("StatementTimeout32", servers, preparedNextval.from(32))
 	if err != nil {
 		return err
 	}
+
 	s.rows = append(s.rows, compared(m, "every value committed, with statement_timeout: CPU µs per value", cpuUnit, with, without))
 	return nil
 }

@@ -57,9 +57,11 @@ func TestArchiveWrongPasswordStopsRollingRestart(t *testing.T) {
 // TestArchiveWithoutSuperuser follows the manual as the administrator of a managed service.
 func TestArchiveWithoutSuperuser(t *testing.T) {
 	t.Parallel()
+
 	for version, bin := range map[string]func(testing.TB) string{"15": pgserver.Require, "18": pgserver.Require18} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
+
 			pg := pgserver.ForTest(t, pgserver.Options{Bin: bin(t), Fsync: true})
 			s := &archiveSite{t: t, pg: pg, nodes: []*archiveNode{newArchiveNode(t)}, seen: map[string]bool{}}
 			s.postgres("CREATE ROLE admin LOGIN CREATEDB CREATEROLE")

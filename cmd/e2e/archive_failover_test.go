@@ -17,6 +17,7 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	for statement := range strings.Lines(manual.Code(t, "docs/archive.md", "Attaching")[0]) {
 		s.postgres(strings.Replace(statement, "secret", archivePassword, 1))
 	}
+
 	n, standby := s.nodes[0], pgserver.ForTest(t, pgserver.Options{Fsync: true})
 	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "," + standby.Addr() + "/seqd"
 	s.restartAll("--archive", s.url, s.initFlag())
@@ -24,9 +25,11 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	must.OK(t, standby.Follow(s.pg))
 	must.OK(t, standby.Shutdown())
 	s.allocate()
+
 	if strings.Contains(n.Tail(), "publication") {
 		t.Error("the publication of another database is reported")
 	}
+
 	s.loseDisks()
 	must.OK(t, s.pg.Crash())
 	must.OK(t, standby.Restart())
@@ -38,9 +41,11 @@ func TestArchiveAfterLossOfSite(t *testing.T) {
 	s.restartAll("--archive", s.url, "--archive-restore", s.awaitWaiting(n, archiveRestoreHint))
 	s.await(`on hold.*timeline 1 to 2`, n.Tail)
 	s.awaitCommand(`^1 degraded.*hold`, "health")
+
 	for _, call := range []string{"nextval('plain')", "nextval('invoices', 'acme', 'doc-3')"} {
 		s.await(`^failed: .*55000`, func() string { return s.ask(n.sql, "SELECT "+call) })
 	}
+
 	s.sql(n.sql, "INSERT INTO sequence_keys VALUES ('invoices', 'acme', 2)")
 	s.sql(n.sql, "SELECT seqd.resume(s) FROM unnest('{plain,events,invoices}'::regclass[]) s")
 	s.sql(n.sql, "SELECT seqd.end_hold()")

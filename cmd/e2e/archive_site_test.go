@@ -45,11 +45,13 @@ type archiveNode struct {
 func newArchiveSite(t *testing.T, nodes int) *archiveSite {
 	pgserver.Require(t)
 	t.Parallel()
+
 	s := &archiveSite{t: t, seen: map[string]bool{}}
 	s.newPostgres()
 	for range nodes {
 		s.nodes = append(s.nodes, newArchiveNode(t))
 	}
+
 	return s
 }
 
@@ -70,21 +72,25 @@ func (s *archiveSite) newPostgres() {
 func (s *archiveSite) ask(addr, sql string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
 	defer cancel()
+
 	conn, err := pgconn.Connect(ctx, "postgres://postgres:initial@"+addr+"/postgres?sslmode=disable")
 	if err != nil {
 		return s.failure(err)
 	}
 	defer conn.Close(ctx)
+
 	results, err := conn.Exec(ctx, sql).ReadAll()
 	if err != nil {
 		return s.failure(err)
 	}
+
 	var values []string
 	for _, row := range results[len(results)-1].Rows {
 		for _, value := range row {
 			values = append(values, string(value))
 		}
 	}
+
 	return s.public(strings.Join(values, " "))
 }
 
@@ -126,11 +132,13 @@ func (s *archiveSite) start(n *archiveNode, flags ...string) {
 			args = append(args, "--join", other.peer)
 		}
 	}
+
 	cmd := seqdserver.Cmd(s.t.Context(), args...)
 	cmd.Path = cmp.Or(n.binary, cmd.Path)
 	p, err := proc.Start(cmd, syscall.SIGKILL, func(line string) { s.public(line) })
 	must.OK(s.t, err)
 	n.Process = p
+
 	s.t.Cleanup(func() {
 		<-p.Done()
 		if s.t.Failed() {
@@ -202,6 +210,7 @@ func (s *archiveSite) get(n *archiveNode, path string) string {
 		return err.Error()
 	}
 	defer r.Body.Close()
+
 	body, _ := io.ReadAll(r.Body) // A truncated body fails the caller's check.
 	return s.public(fmt.Sprintf("%d %s", r.StatusCode, body))
 }
@@ -226,6 +235,7 @@ func (s *archiveSite) await(pattern string, output func() string) string {
 			break
 		}
 	}
+
 	return s.expect(pattern, got)
 }
 
@@ -269,10 +279,12 @@ func (s *archiveSite) restore(flags ...string) []string {
 	for _, n := range s.nodes {
 		id = s.awaitWaiting(n, archiveRestoreHint)
 	}
+
 	flags = append(flags, "--archive-restore", id)
 	s.restartAll(flags...)
 	s.allocate()
 	s.awaitAttached()
+
 	return flags
 }
 

@@ -50,25 +50,31 @@ func TestArchiveRevertedDisks(t *testing.T) {
 		s.allocate()
 		s.awaitAttached()
 		s.kill(s.nodes...)
+
 		for _, n := range s.nodes {
 			must.OK(s.t, os.CopyFS(n.dir+".copy", os.DirFS(n.dir)))
 		}
+
 		s.restartAll(flags...)
 		s.allocate()
 		s.loseDisks()
+
 		for _, n := range s.nodes {
 			must.OK(s.t, os.Rename(n.dir+".copy", n.dir))
 		}
+
 		s.restartAll(flags...)
 		for _, n := range s.nodes {
 			s.awaitWaiting(n, "fenced")
 		}
+
 		s.expect(`^1 .*fenced`, s.seqd("cluster", "detach", "--node", s.nodes[0].peer))
 		s.stop(s.nodes[0])
 		s.expect(`^1 .*(stop these nodes|The archive is the better source)`, s.seqd("cluster", "recover", "--dry-run", "--data-dir", s.nodes[0].dir))
 		s.start(s.nodes[0], flags...)
 		s.restore(flags...)
 		s.awaitCommand("margin 1000,", "cluster", "status")
+
 		for _, n := range s.nodes {
 			if strings.Contains(n.Tail(), "new cluster") {
 				s.t.Error("a restored node reports a new cluster")
@@ -88,15 +94,18 @@ func TestArchiveOutage(t *testing.T) {
 		s.awaitCommand(`^1 degraded.*archive`, "health")
 		s.await(`58030`, func() string { return s.ask(n.sql, "SELECT nextval('invoices', 'other')") })
 		s.record(s.sql(n.sql, "SELECT nextval('plain') FROM generate_series(1, 5000)"))
+
 		for _, page := range []string{"/readyz", "/console", "/metrics", "/debug/pprof/cmdline"} {
 			s.expect(`^200`, s.get(n, page))
 		}
+
 		s.sql(n.sql, "SELECT * FROM pg_settings")
 		s.expect(`^0 `, s.seqd("cluster", "status", "--json", "--node", n.peer))
 
 		for _, n := range s.nodes {
 			s.stop(n)
 		}
+
 		s.restartAll("--archive", s.url)
 		s.awaitWaiting(n, "archive")
 		s.expect(`^200`, s.get(n, "/debug/pprof/cmdline"))
@@ -126,6 +135,7 @@ func TestArchivePasswordChange(t *testing.T) {
 	s.expect("t", s.postgres("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = 'seqd'"))
 	s.allocate()
 	s.awaitAttached()
+
 	for _, args := range [][]string{{s.url}, {"--archive", s.url + "&sslmode=x"}, {"backup", "-", "--archive", s.url + "&sslmode=x"}} {
 		s.expect(`^2 .*seqd: `, s.seqd(args...))
 	}
@@ -153,17 +163,21 @@ func TestArchiveCopies(t *testing.T) {
 	held := newArchiveNode(t)
 	s.expect(`^0 `, s.seqd("restore", plain, "--detach", "--hold", "--data-dir", held.dir))
 	s.start(held)
+
 	s.await("^3$", func() string {
 		return s.ask(held.sql, "SELECT count(*) FROM seqd.suspended_sequences WHERE cause = 'held'")
 	})
+
 	for _, command := range [][]string{{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir}} {
 		s.expect(`^1 .*restore the archive as seqd health.*--detach --hold`, s.seqd(command...))
 		s.expect(`^0 .*does not cover the new cluster`, s.seqd(append(command, "--detach")...))
 	}
+
 	for node, above := range map[*archiveNode]string{rehearsed: "10000000", restored: "2", n: "2"} {
 		s.start(node)
 		s.await("^t$", func() string { return s.ask(node.sql, "SELECT nextval('plain') > "+above) })
 	}
+
 	if s.postgres(contents) != before {
 		t.Error("a copy has changed the archive")
 	}

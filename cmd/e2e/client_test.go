@@ -22,7 +22,9 @@ import (
 // onBoth runs a client against PostgreSQL and against seqd, and compares the two outputs line by line.
 func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 	t.Helper()
+
 	pg, seqd := thePostgres(t), theSeqd(t)
+
 	run := func(on target.Target) string {
 		env, err := on.Fresh(false)
 		if err != nil {
@@ -33,12 +35,15 @@ func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 				t.Error(err)
 			}
 		}()
+
 		return client(t, env.Addr())
 	}
+
 	want := run(pg)
 	if strings.TrimSpace(want) == "" {
 		t.Fatal("the client produced no output on PostgreSQL, so there is nothing to compare")
 	}
+
 	pgserver.ReportLines(t, want, run(seqd))
 }
 
@@ -112,25 +117,32 @@ SELECT 'ünï😀' AS "Größe";
 
 func TestPsql(t *testing.T) {
 	t.Parallel()
+
 	psql := pgserver.Program(t, "psql")
 	run := func(t *testing.T, addr, stdin string, args ...string) string {
 		t.Helper()
+
 		host, port, _ := strings.Cut(addr, ":")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		cmd := exec.CommandContext(ctx, psql, append([]string{"-X", "-h", host, "-p", port, "-U", "postgres"}, args...)...)
 		cmd.Env = append(cmd.Environ(), "PGCLIENTENCODING=UTF8", "LC_ALL=C.UTF-8", "PGPASSFILE="+filepath.Join(t.TempDir(), "none"))
 		cmd.Stdin = strings.NewReader(stdin)
+
 		out, err := cmd.CombinedOutput()
 		text := strings.ReplaceAll(string(out), port, "PORT")
 		if err != nil {
 			text += fmt.Sprintf("(%v)\n", err)
 		}
+
 		return text
 	}
+
 	t.Run("script", func(t *testing.T) {
 		onBoth(t, func(t *testing.T, addr string) string { return run(t, addr, psqlScript, "postgres") })
 	})
+
 	t.Run("options", func(t *testing.T) {
 		onBoth(t, func(t *testing.T, addr string) string {
 			return run(t, addr, "", "-c", "CREATE SEQUENCE s", "-c", "SELECT nextval('s'); SELECT nextval('s')") +
@@ -169,6 +181,7 @@ func (tr *transcript) failure(what string, err error) {
 
 func TestPgx(t *testing.T) {
 	t.Parallel()
+
 	for _, mode := range []pgx.QueryExecMode{
 		pgx.QueryExecModeCacheStatement, pgx.QueryExecModeCacheDescribe, pgx.QueryExecModeDescribeExec,
 		pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol,
@@ -182,18 +195,22 @@ func TestPgx(t *testing.T) {
 func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	cfg, err := pgx.ParseConfig("postgres://postgres@" + addr + "/postgres?sslmode=prefer&application_name=e2e")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cfg.DefaultQueryExecMode = mode
 	var tr transcript
 	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { tr.line("notice: %s %s: %s", n.Severity, n.Code, n.Message) }
+
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(ctx)
+
 	tag := func(sql string, args ...any) {
 		tag, err := conn.Exec(ctx, sql, args...)
 		tr.line("%s -> %s", sql, tag)
@@ -201,6 +218,7 @@ func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 			tr.failure("  ", err)
 		}
 	}
+
 	number := func(sql string, args ...any) {
 		var n *int64
 		if err := conn.QueryRow(ctx, sql, args...).Scan(&n); err != nil {
@@ -211,16 +229,20 @@ func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 			tr.line("%s %v = NULL", sql, args)
 			return
 		}
+
 		tr.line("%s %v = %d", sql, args, *n)
 	}
+
 	tr.line("ping: %v", conn.Ping(ctx))
 	tag("CREATE SEQUENCE s CACHE 5")
 	tag("CREATE SEQUENCE IF NOT EXISTS s")
+
 	for range 3 {
 		number("SELECT nextval('s')")
 		number("SELECT nextval($1)", "s")
 		number("SELECT currval($1)", "s")
 	}
+
 	number("SELECT lastval()")
 	number("SELECT setval($1, $2)", "s", int64(100))
 	number("SELECT setval($1, $2, $3)", "s", int64(200), false)
@@ -239,25 +261,31 @@ func pgxSession(t *testing.T, addr string, mode pgx.QueryExecMode) string {
 	var called bool
 	err = conn.QueryRow(ctx, "SELECT * FROM s").Scan(&last, &logCnt, &called)
 	tr.line("state %d %d %v %v", last, logCnt, called, err)
+
 	rows, err := conn.Query(ctx, "SELECT nextval('s') AS v, g::text AS t, NULL::bool AS n FROM generate_series(1, 3) g")
 	if err != nil {
 		tr.failure("rows", err)
 	}
+
 	for _, f := range rows.FieldDescriptions() {
 		tr.line("column %s %d %d", f.Name, f.DataTypeOID, f.DataTypeSize)
 	}
+
 	for rows.Next() {
 		values, err := rows.Values()
 		tr.line("row %v %v", values, err)
 	}
+
 	tr.line("%s %v", rows.CommandTag(), rows.Err())
 	pgxTransactions(ctx, &tr, conn)
 	tag("DROP SEQUENCE s")
 	number("SELECT nextval('s')")
 	tr.line("status %c, is closed %v", conn.PgConn().TxStatus(), conn.IsClosed())
+
 	for _, name := range []string{"server_encoding", "client_encoding", "DateStyle", "application_name", "standard_conforming_strings", "is_superuser"} {
 		tr.line("%s = %s", name, conn.PgConn().ParameterStatus(name))
 	}
+
 	return tr.String()
 }
 
@@ -271,12 +299,14 @@ func pgxTransactions(ctx context.Context, tr *transcript, conn *pgx.Conn) {
 		tr.line("in transaction %d, status %c", n, conn.PgConn().TxStatus())
 		return errors.New("rolled back on purpose")
 	})
+
 	tr.line("%v, status %c", err, conn.PgConn().TxStatus())
 	tx, err := conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.Serializable, AccessMode: pgx.ReadOnly})
 	if err != nil {
 		tr.failure("begin", err)
 		return
 	}
+
 	_, err = tx.Exec(ctx, "SELECT nextval('s')")
 	tr.failure("read only", err)
 	_, err = tx.Exec(ctx, "SELECT 1")
@@ -287,6 +317,7 @@ func pgxTransactions(ctx context.Context, tr *transcript, conn *pgx.Conn) {
 	for range 3 {
 		batch.Queue("SELECT nextval('s')")
 	}
+
 	batch.Queue("SELECT nextval($1)", "nos")
 	batch.Queue("SELECT nextval('s')")
 	results := conn.SendBatch(ctx, &batch)
@@ -298,7 +329,9 @@ func pgxTransactions(ctx context.Context, tr *transcript, conn *pgx.Conn) {
 		}
 		tr.line("batch %d: %d", i, n)
 	}
+
 	tr.failure("batch", results.Close())
+
 	// A batch is one implicit transaction, but nextval is not undone.
 	var n int64
 	err = conn.QueryRow(ctx, "SELECT nextval('s')").Scan(&n)
@@ -317,17 +350,20 @@ func TestLibpq(t *testing.T) {
 func pqSession(t *testing.T, addr, binary string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	db, err := sql.Open("postgres", "postgres://postgres@"+addr+"/postgres?sslmode=disable&binary_parameters="+binary)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer db.Close()
+
 	db.SetMaxOpenConns(1)
 	var tr transcript
 	run := func(sql string, args ...any) {
 		_, err := db.ExecContext(ctx, sql, args...)
 		tr.failure(sql, err)
 	}
+
 	number := func(query string, args ...any) {
 		var n sql.NullInt64
 		if err := db.QueryRowContext(ctx, query, args...).Scan(&n); err != nil {
@@ -336,6 +372,7 @@ func pqSession(t *testing.T, addr, binary string) string {
 		}
 		tr.line("%s %v = %v", query, args, n)
 	}
+
 	tr.line("ping: %v", db.PingContext(ctx))
 	run("CREATE SEQUENCE s; CREATE SEQUENCE t CACHE 10")
 	number("SELECT nextval('s')")
@@ -356,6 +393,7 @@ func pqSession(t *testing.T, addr, binary string) string {
 
 	stmt, err := db.PrepareContext(ctx, "SELECT nextval($1)")
 	tr.failure("prepare", err)
+
 	if err == nil {
 		for range 3 {
 			var n int64
@@ -364,33 +402,41 @@ func pqSession(t *testing.T, addr, binary string) string {
 		}
 		tr.line("close: %v", stmt.Close())
 	}
+
 	tx, err := db.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
 	tr.failure("begin", err)
+
 	if err == nil {
 		_, err = tx.ExecContext(ctx, "SELECT nextval('s')")
 		tr.failure("read only", err)
 		tr.line("rollback: %v", tx.Rollback())
 	}
+
 	if tx, err = db.BeginTx(ctx, nil); err == nil {
 		_, err = tx.ExecContext(ctx, "SELECT 1/0")
 		tr.failure("error", err)
 		tr.failure("commit", tx.Commit())
 	}
+
 	rows, err := db.QueryContext(ctx, "SELECT nextval('s') AS v, 'x' AS t, true AS b")
 	tr.failure("rows", err)
+
 	if err == nil {
 		types, err := rows.ColumnTypes()
 		for _, c := range types {
 			tr.line("column %s %s %v", c.Name(), c.DatabaseTypeName(), err)
 		}
+
 		for rows.Next() {
 			var v int64
 			var s string
 			var b bool
 			tr.line("scan %v: %d %s %v", rows.Scan(&v, &s, &b), v, s, b)
 		}
+
 		tr.line("end: %v", rows.Err())
 	}
+
 	run("DROP SEQUENCE s, t")
 	return tr.String()
 }

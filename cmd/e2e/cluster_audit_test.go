@@ -38,6 +38,7 @@ type auditRun struct {
 func TestAuditMatchesClients(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	seed := testskip.Seed(t)
 	t.Logf("seed %d", seed)
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
@@ -46,6 +47,7 @@ func TestAuditMatchesClients(t *testing.T) {
 		r.received[s.name] = map[int64][]string{}
 		r.exec(r.leader(), fmt.Sprintf("CREATE SEQUENCE %s %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS 'order=%[3]s audit=blocks'", s.name, s.options, s.order))
 	}
+
 	must.OK(t, c.AwaitApplied())
 	first := r.leader()
 	for _, event := range []func(){
@@ -57,6 +59,7 @@ func TestAuditMatchesClients(t *testing.T) {
 		r.work()
 		event()
 	}
+
 	r.work()
 	r.check(true)
 
@@ -66,6 +69,7 @@ func TestAuditMatchesClients(t *testing.T) {
 		r.disconnect(node)
 		must.OK(t, c.Stop(node))
 	}
+
 	must.OK(t, c.RestartAll())
 	r.check(true)
 
@@ -104,6 +108,7 @@ func (r *auditRun) conn(node int) *pgx.Conn {
 		r.conns[node], err = pgx.ConnectConfig(r.t.Context(), config)
 		must.OK(r.t, err)
 	}
+
 	return r.conns[node]
 }
 
@@ -149,11 +154,13 @@ func (r *auditRun) check(complete bool) {
 	for node := range clusterNodes {
 		r.disconnect(node)
 	}
+
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
 		var wrong []string
 		for _, s := range auditedSequences {
 			wrong = slices.Concat(wrong, r.compareRecords(s.name, complete), r.compareCounts(s.name))
 		}
+
 		if len(wrong) == 0 {
 			return
 		}
@@ -169,6 +176,7 @@ func (r *auditRun) compareRecords(name string, complete bool) (wrong []string) {
 	must.OK(r.t, err)
 	var value int64
 	var outcomes, given []string
+
 	_, err = pgx.ForEachRow(rows, []any{&value, &outcomes, &given}, func() error {
 		received := slices.Sorted(slices.Values(r.received[name][value]))
 		slices.Sort(given)
@@ -179,8 +187,10 @@ func (r *auditRun) compareRecords(name string, complete bool) (wrong []string) {
 			name != "cached" && slices.ContainsFunc(given, func(app string) bool { return !slices.Contains(received, app) }):
 			wrong = append(wrong, fmt.Sprintf("%s %d: received by %q, but given to %q with outcomes %q", name, value, received, given, outcomes))
 		}
+
 		return nil
 	})
+
 	must.OK(r.t, err)
 	return wrong
 }
@@ -198,12 +208,15 @@ func (r *auditRun) compareCounts(name string) (wrong []string) {
 	var given, received int
 	var exact bool
 	must.OK(r.t, r.conn(0).QueryRow(r.t.Context(), "SELECT values_given, exact FROM seqd.stat_sequences() WHERE sequencename = $1", name).Scan(&given, &exact))
+
 	for _, sessions := range r.received[name] {
 		received += len(sessions)
 	}
+
 	r.t.Logf("%s: %d values received, values_given %d, exact %v", name, received, given, exact)
 	if exact && given != received {
 		wrong = append(wrong, fmt.Sprintf("%s: values_given is exactly %d, but clients received %d", name, given, received))
 	}
+
 	return wrong
 }

@@ -19,36 +19,42 @@ import (
 // nodeCertificate returns a certificate for a host from a new CA, and that CA's certificate.
 func nodeCertificate(t *testing.T, host string, days int) (certs.Issued, []byte) {
 	t.Helper()
+
 	set, err := certs.OpenSet(t.TempDir(), days)
 	must.OK(t, err)
 	issued, err := set.Issue([]string{host}, true)
 	must.OK(t, err)
 	ca, err := os.ReadFile(set.Path(certs.CACert))
 	must.OK(t, err)
+
 	return issued, ca
 }
 
 // reloadUntil sends SIGHUP, and waits until the server has logged a text the given number of times in total.
 func reloadUntil(t *testing.T, s *seqdserver.Server, text string, times int) {
 	t.Helper()
+
 	must.OK(t, syscall.Kill(s.PID(), syscall.SIGHUP))
 	for range seqdserver.Attempts() {
 		if strings.Count(s.Tail(), text) >= times {
 			return
 		}
 	}
+
 	t.Fatalf("the server did not log %q after SIGHUP:\n%s", text, s.Tail())
 }
 
 // TestClusterCertificateRotation replaces the CA and the certificates of a running cluster, as the manual describes.
 func TestClusterCertificateRotation(t *testing.T) {
 	t.Parallel()
+
 	dir := t.TempDir()
 	certFile, keyFile, caFile := filepath.Join(dir, "cert"), filepath.Join(dir, "key"), filepath.Join(dir, "ca")
 	install := func(cert, key certs.Issued, cas ...[]byte) {
 		must.OK(t, errors.Join(os.WriteFile(certFile, cert.CertPEM, 0o600), os.WriteFile(keyFile, key.KeyPEM, 0o600),
 			os.WriteFile(caFile, slices.Concat(cas...), 0o600)))
 	}
+
 	old, oldCA := nodeCertificate(t, "127.0.0.1", 1)
 	next, nextCA := nodeCertificate(t, "127.0.0.1", 30)
 	misnamed, misnamedCA := nodeCertificate(t, "127.0.0.2", 60)
@@ -57,11 +63,13 @@ func TestClusterCertificateRotation(t *testing.T) {
 	c := startVotersWith(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), CommandArgs: flags,
 		Args: append([]string{"--admin-listen", "127.0.0.1:0"}, flags...)})
 	first := c.Nodes[0]
+
 	reloadAll := func(step int) {
 		for _, node := range c.Nodes {
 			reloadUntil(t, node, `"certificates were reloaded" for=cluster`, step)
 		}
 	}
+
 	install(old, old, oldCA, nextCA)
 	reloadAll(1)
 	install(next, next, oldCA, nextCA)
@@ -82,6 +90,7 @@ func TestClusterCertificateRotation(t *testing.T) {
 	reloadUntil(t, first, "which is not a CA in", 1)
 	expiry := strconv.FormatFloat(float64(next.Cert.NotAfter.Unix()), 'g', -1, 64)
 	awaitAdminPage(t, first, "/metrics", 200, regexp.QuoteMeta(`expiry_timestamp_seconds{for="cluster"} `+expiry))
+
 	if _, err := c.Status(0); err == nil {
 		t.Error("the node accepts a certificate from the removed CA")
 	}

@@ -29,6 +29,7 @@ import (
 // awaitMatchingReplicas waits until the last node has found, since its start, that its state matches all others.
 func awaitMatchingReplicas(t *testing.T, c *seqdserver.Cluster) {
 	t.Helper()
+
 	last := len(c.Nodes) - 1
 	for i := range last {
 		seqdserver.Eventually(t, "the replicas are compared", func() bool {
@@ -45,6 +46,7 @@ func awaitMatchingReplicas(t *testing.T, c *seqdserver.Cluster) {
 // confirmEveryNode makes each node the leader in turn, so that the others compare their fingerprints with it.
 func confirmEveryNode(t *testing.T, c *seqdserver.Cluster) {
 	t.Helper()
+
 	for i, s := range c.Nodes {
 		seqdserver.Eventually(t, "the next node leads", func() bool {
 			_, err := c.Command(i, "transfer", seqdserver.NodeID(i))
@@ -65,6 +67,7 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 	must.OK(t, errors.Join(err, c.Stop(i)))
 	snapshots, err := filepath.Glob(filepath.Join(c.DataDir(i), "snapshots", "*"))
 	must.OK(t, err)
+
 	for _, dir := range snapshots {
 		stateFile, metaFile := filepath.Join(dir, "state.bin"), filepath.Join(dir, "meta.json")
 		b, err := os.ReadFile(stateFile)
@@ -72,9 +75,11 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 		header, store, cluster, err := codec.ReadSnapshot(bytes.NewReader(b))
 		must.OK(t, err)
 		store.Apply(header.Index, &engine.SkipAll{Steps: 1e12})
+
 		if byEntry {
 			cluster.Hash++
 		}
+
 		state, sum := &bytes.Buffer{}, crc64.New(crc64.MakeTable(crc64.ECMA))
 		must.OK(t, codec.WriteSnapshot(io.MultiWriter(state, sum), header, store, cluster))
 		var meta map[string]any
@@ -84,6 +89,7 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 		b, err = json.Marshal(meta)
 		must.OK(t, errors.Join(err, os.WriteFile(metaFile, b, 0o600), os.WriteFile(stateFile, state.Bytes(), 0o600)))
 	}
+
 	must.OK(t, c.Restart(i))
 }
 
@@ -94,6 +100,7 @@ func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node i
 	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE s;
 		CREATE SEQUENCE mixed MAXVALUE 1000000000000000; SECURITY LABEL ON SEQUENCE mixed IS 'values=shuffled';
 		CREATE SCHEMA "A b"; CREATE SEQUENCE "A b"."it's" INCREMENT -2`)
+
 	must.OK(t, err)
 	return c, func(node int) []int64 {
 		return queryColumn[int64](t, pgserver.Connect(t, c.DSN(node)), `SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'),
@@ -106,26 +113,31 @@ func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node i
 func TestReplicasDiffer(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c, allocate := differingCluster(t)
 	allocate(0)
 	advanceReplica(t, c, 2, false)
 	must.OK(t, c.AwaitVoters())
+
 	for i, s := range c.Nodes {
 		awaitAdminPage(t, s, "/metrics", http.StatusOK, "\nseqd_replicas_differ 1")
 		awaitHealth(t, c.Peer(i), 1, `"node1" and "node3" had different data`)
 		awaitAdminPage(t, s, "/readyz", http.StatusOK, "ok")
 	}
+
 	_, err := c.Command(0, "transfer", seqdserver.NodeID(2))
 	must.OK(t, err)
 	used := allocate(2)
 
 	stopForMerge(t, c, 0, 1, 2)
 	mergeReplicas(t, c)
+
 	for i, v := range allocate(1) {
 		if v <= used[i] {
 			t.Errorf("counter %d returned %d after %d", i, v, used[i])
 		}
 	}
+
 	awaitMatchingReplicas(t, c)
 	awaitHealth(t, c.Peer(1), 0, "healthy")
 	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, "\nseqd_replicas_differ 0")
@@ -136,6 +148,7 @@ func TestReplicasDiffer(t *testing.T) {
 func TestWrongAndFailedNode(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c, allocate := differingCluster(t)
 	allocate(0)
 	advanceReplica(t, c, 2, true)
@@ -143,6 +156,7 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitAdminPage(t, c.Nodes[2], "/metrics", http.StatusOK, `seqd_unavailable{reason="differs"} 1`)
 	awaitHealth(t, c.Peer(0), 1, `"node3" at `+c.Peer(2)+" cannot serve: this node's data differs")
 	awaitRejection(t, c.DSN(2))
+
 	if out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).CombinedOutput(); err != nil ||
 		!strings.Contains(string(out), "warning: back up another node too") {
 		t.Errorf("a backup of the wrong node returned %v: %s", err, out)
@@ -161,12 +175,14 @@ func TestWrongAndFailedNode(t *testing.T) {
 	if strings.Count(preview, "pass its data directory with --merge") != 1 || !strings.Contains(preview, `WARNING: node "node3"`) {
 		t.Errorf("a recovery that omits a directory prints:\n%s", preview)
 	}
+
 	mergeReplicas(t, c)
 	for i, v := range allocate(2) {
 		if v <= 1e12 {
 			t.Errorf("counter %d returned %d, which the wrong node had passed", i, v)
 		}
 	}
+
 	awaitHealth(t, c.Peer(2), 0, "healthy")
 }
 
@@ -174,6 +190,7 @@ func TestWrongAndFailedNode(t *testing.T) {
 // caught up with the leader, it already rejects the login.
 func awaitRejection(t *testing.T, dsn string) {
 	t.Helper()
+
 	seqdserver.Eventually(t, "the wrong node rejects nextval", func() bool {
 		conn, err := pgx.Connect(t.Context(), dsn)
 		if err == nil {
@@ -187,11 +204,13 @@ func awaitRejection(t *testing.T, dsn string) {
 // runbookStep runs a block of commands from a section of the manual on the given node.
 func runbookStep(t *testing.T, c *seqdserver.Cluster, page, heading string, block, node int) {
 	t.Helper()
+
 	step := manual.Blocks(manual.Section(t, page, heading))[block]
 	here := strings.NewReplacer("/var/lib/seqd", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`,
 		"sudo seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node), "sudo seqd ", `"$BIN" `)
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
+
 	for i, command := range step.Commands {
 		cmd := exec.CommandContext(ctx, "bash", "-ec", here.Replace(command))
 		cmd.Env = append(proc.Environment(), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
@@ -219,11 +238,13 @@ func mergeReplicas(t *testing.T, c *seqdserver.Cluster) {
 	for block := range 2 {
 		runbookStep(t, c, "docs/backup-and-recovery.md", "Merging the nodes' data", block, 0)
 	}
+
 	for i, pattern := range []string{"before-*/raft.db", "raft.db", "raft.db"} {
 		if kept, _ := filepath.Glob(filepath.Join(c.DataDir(i), pattern)); len(kept) != 1 {
 			t.Errorf("the recovery has kept the files %q of node %d", kept, i)
 		}
 	}
+
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
 	awaitHealth(t, c.Peer(0), 1, "end the hold with seqd advance --resume")
 

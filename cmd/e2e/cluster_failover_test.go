@@ -11,6 +11,7 @@ import (
 func TestFailoverTime(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	kills := measuredRounds(t, 3)
 	x := newFaultTest(t)
 	kill := &fault{name: "kill -9 leader", loses: true, happen: func(r *round) error { return r.killOne(r.leader) }}
@@ -20,10 +21,12 @@ func TestFailoverTime(t *testing.T) {
 			t.Fatalf("stopped after round %d\n%s", x.rounds, x.cluster.Tail())
 		}
 	}
+
 	x.judge(t)
 	median, longest := middle(x.sums[kill.name].silences)
 	fmt.Printf("failover after kill -9 of the leader: %d kills, median %v, max %v without service on the survivors (target: %s)\n",
 		kills, median, longest, pauseVerdict(median, failoverTarget))
+
 	// The limit is far longer than an election takes, so that a slow machine passes.
 	if longest > answerTimeout/2 {
 		t.Errorf("the longest failover left clients without service for %v, which exceeds the limit", longest)

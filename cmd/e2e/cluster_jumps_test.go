@@ -33,6 +33,7 @@ func newJumps() *jumps { return &jumps{unknown: map[int64]bool{}, seen: map[int6
 func (m *crewMember) jump(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
+
 	j, began := m.crew.jumps, m.crew.now()
 	if m == m.crew.members[0] {
 		n := j.begin()
@@ -43,12 +44,14 @@ func (m *crewMember) jump(conn *pgx.Conn) {
 		}
 		return
 	}
+
 	before := j.returned()
 	var v int64
 	if err := conn.QueryRow(ctx, "SELECT nextval($1)", jumpSequence).Scan(&v); err != nil {
 		m.fail(began, err)
 		return
 	}
+
 	j.drawn(v, before, m, began)
 }
 
@@ -62,10 +65,12 @@ func (j *jumps) begin() int64 {
 func (j *jumps) ended(n int64, err error, at [2]time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	if err != nil {
 		j.unknown[n] = true
 		return
 	}
+
 	j.done, j.at = n, at
 }
 
@@ -79,6 +84,7 @@ func (j *jumps) returned() int64 {
 func (j *jumps) drawn(v, before int64, m *crewMember, began time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	n := v / jumpBy
 	if n < before && !j.unknown[n] {
 		j.wrong = append(j.wrong, fmt.Sprintf("%s: session %d on node %d asked at %v and got %d at %v; setval %d, asked for at %v, had returned at %v", jumpSequence,
@@ -87,6 +93,7 @@ func (j *jumps) drawn(v, before int64, m *crewMember, began time.Duration) {
 	if j.seen[v] {
 		j.wrong = append(j.wrong, fmt.Sprintf("%s: %d came twice", jumpSequence, v))
 	}
+
 	j.seen[v] = true
 }
 

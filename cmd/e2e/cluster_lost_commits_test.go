@@ -20,20 +20,25 @@ import (
 func TestCommitsLost(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	query := func(dsn, sql string) []int64 { return queryColumn[int64](t, pgserver.Connect(t, dsn), sql) }
 	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE before; CREATE SEQUENCE after")
 	must.OK(t, errors.Join(err, c.AwaitApplied()))
+
 	for i := 1; i <= 2; i++ {
 		must.OK(t, errors.Join(c.Stop(i), os.CopyFS(c.DataDir(i)+".copy", os.DirFS(c.DataDir(i))), c.Restart(i), c.AwaitVoters()))
 	}
+
 	const jump = 1_000_000_000_000 // No estimate skips that far.
 	query(c.DSN(0), "SELECT setval('before', 1000000000000) + nextval('before', 'k')")
 	must.OK(t, errors.Join(c.AwaitApplied(), c.Pause(0), c.Kill9(1), c.Kill9(2)))
+
 	for i := 1; i <= 2; i++ {
 		c.SetDataDir(i, c.DataDir(i)+".copy")
 		must.OK(t, c.Restart(i))
 	}
+
 	leader, err := c.Leader()
 	must.OK(t, err)
 	query(c.DSN(leader), "SELECT setval('after', 1000000000000) + nextval('after', 'k')")
@@ -42,16 +47,19 @@ func TestCommitsLost(t *testing.T) {
 	awaitStopped := func() {
 		awaitHealth(t, c.Peer(leader), 1, `"node1" at `+c.Peer(0)+" cannot serve: the cluster has lost commits")
 		awaitHealth(t, c.Peer(0), 2, "docs/backup-and-recovery.md#restore-procedure")
+
 		seqdserver.Eventually(t, "the node logs why it has stopped", func() bool {
 			log := c.Nodes[0].Tail()
 			return strings.Contains(log[max(0, strings.LastIndex(log, "--- restart ---")):], "not serving: the cluster has lost commits")
 		})
+
 		awaitAdminPage(t, c.Nodes[0], "/readyz", http.StatusServiceUnavailable, "has lost commits")
 		awaitAdminPage(t, c.Nodes[0], "/metrics", http.StatusOK, `seqd_unavailable{reason="commits_lost"} 1`)
 		if _, err := pgx.Connect(t.Context(), c.DSN(0)); err == nil || !strings.Contains(err.Error(), "has lost commits") {
 			t.Errorf("a login on the stopped node returned %v", err)
 		}
 	}
+
 	awaitStopped()
 	must.OK(t, errors.Join(c.Stop(0), c.Nodes[0].Launch()))
 	awaitStopped()
@@ -61,8 +69,10 @@ func TestCommitsLost(t *testing.T) {
 		!strings.Contains(out+err.Error(), "Nothing was changed. Keep every data directory") {
 		t.Errorf("a recovery beside the running nodes returned %v: %s", err, out)
 	}
+
 	must.OK(t, errors.Join(c.Stop(1), c.Stop(2)))
 	mergeReplicas(t, c)
+
 	for _, name := range []string{"'before'", "'after'"} {
 		if got := query(c.DSN(1), "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])"); got[0] <= jump || got[1] <= 1 {
 			t.Errorf("%s and its key continue with %v", name, got)

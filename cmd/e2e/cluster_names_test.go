@@ -15,11 +15,13 @@ import (
 func TestClusterNames(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
+
 	var conns []*pgx.Conn
 	for i := range c.Nodes {
 		conn, err := pgx.Connect(t.Context(), c.DSN(i))
@@ -29,6 +31,7 @@ func TestClusterNames(t *testing.T) {
 		defer conn.Close(context.Background())
 		conns = append(conns, conn)
 	}
+
 	const rounds = 24 // Every pair of nodes four times.
 	wrong := map[string]int{}
 	for n := range rounds {
@@ -50,6 +53,7 @@ func TestClusterNames(t *testing.T) {
 			if _, err := conns[maker].Exec(t.Context(), fmt.Sprintf(step.change, n), pgx.QueryExecModeSimpleProtocol); err != nil {
 				t.Fatal(err)
 			}
+
 			var v int64
 			err := conns[user].QueryRow(t.Context(), fmt.Sprintf(step.query, n), pgx.QueryExecModeSimpleProtocol).Scan(&v)
 			if err != nil || v != step.want {
@@ -61,6 +65,7 @@ func TestClusterNames(t *testing.T) {
 			}
 		}
 	}
+
 	for key, n := range wrong {
 		t.Errorf("%d × %s", n, key)
 	}

@@ -16,6 +16,7 @@ import (
 // awaitAdminPage polls a path of the node's admin port until it has the given status and matches the pattern.
 func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int, pattern string) {
 	t.Helper()
+
 	var code int
 	var body []byte
 	for range seqdserver.Attempts() {
@@ -24,11 +25,13 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 		body, err = io.ReadAll(r.Body)
 		_ = r.Body.Close()
 		must.OK(t, err)
+
 		code = r.StatusCode
 		if code == status && regexp.MustCompile(pattern).Match(body) {
 			return
 		}
 	}
+
 	t.Fatalf("%s: want status %d and %q, got status %d and:\n%s", path, status, pattern, code, body)
 }
 
@@ -37,26 +40,31 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 func TestOfflineAdminPort(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	conn, err := pgx.Connect(t.Context(), c.DSN(0))
 	must.OK(t, err)
 	defer conn.Close(t.Context())
+
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node offline=1h'")
 	must.OK(t, err)
 	const anHour = `(?m)^seqd_sequence_offline_remaining_seconds\{database="postgres",schema="public",sequence="s"\} 3\d\d\d\b`
 	for _, node := range c.Nodes {
 		awaitAdminPage(t, node, "/metrics", 200, anHour)
 	}
+
 	idle := c.Nodes[2]
 
 	must.OK(t, c.Kill9(1))
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE dropped; SECURITY LABEL FOR seqd ON SEQUENCE dropped IS 'order=node offline=1h'")
 	must.OK(t, err)
 	dropped := make(chan error, 1)
+
 	go func() {
 		_, err := conn.Exec(t.Context(), "DROP SEQUENCE dropped") // Waits for the killed node.
 		dropped <- err
 	}()
+
 	awaitAdminPage(t, idle, "/metrics", 200, `(?m)^seqd_offline_unconfirmed_changes 1$`)
 
 	must.OK(t, c.Kill9(0))

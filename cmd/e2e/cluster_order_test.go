@@ -16,6 +16,7 @@ import (
 func TestOrderNode(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := startVoters(t)
 	var conns []*pgx.Conn
 	for i := range c.Nodes {
@@ -26,12 +27,14 @@ func TestOrderNode(t *testing.T) {
 		defer conn.Close(context.Background())
 		conns = append(conns, conn)
 	}
+
 	run := func(node int, sql string) {
 		t.Helper()
 		if _, err := conns[node].Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
 	}
+
 	next := func(node int) (v int64) {
 		t.Helper()
 		if err := conns[node].QueryRow(t.Context(), "SELECT nextval('s')").Scan(&v); err != nil {
@@ -39,6 +42,7 @@ func TestOrderNode(t *testing.T) {
 		}
 		return v
 	}
+
 	run(1, "CREATE SEQUENCE s")
 	run(1, "SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
 	far := false
@@ -49,9 +53,11 @@ func TestOrderNode(t *testing.T) {
 				next(node)
 			}
 		}
+
 		changes := []string{fmt.Sprintf("SELECT setval('s', %d)", base), fmt.Sprintf("ALTER SEQUENCE s RESTART %d", base+1),
 			fmt.Sprintf("DROP SEQUENCE s; CREATE SEQUENCE s START %d; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'", base+1)}
 		run(int(round)%3, changes[int(round/3)%3])
+
 		seen := map[int64]bool{}
 		last := make([]int64, len(conns))
 		for range 100 {
@@ -65,9 +71,11 @@ func TestOrderNode(t *testing.T) {
 			}
 		}
 	}
+
 	if !far {
 		t.Error("all values were in order, so no node returned values from its node cache")
 	}
+
 	run(2, "SECURITY LABEL FOR seqd ON SEQUENCE s IS NULL")
 	last := int64(0)
 	for i := range 100 {
@@ -84,11 +92,13 @@ func BenchmarkOrders(b *testing.B) {
 	c := startVoters(b)
 	dsns := []string{c.DSN(0), c.DSN(1)}
 	exec1(b, dsns[0], "CREATE SEQUENCE strict; CREATE SEQUENCE pernode; SECURITY LABEL FOR seqd ON SEQUENCE pernode IS 'order=node'")
+
 	for i, dsn := range dsns {
 		config, err := pgx.ParseConfig(dsn)
 		if err != nil {
 			b.Fatal(err)
 		}
+
 		for _, clients := range []string{"1", "16"} {
 			line := fmt.Sprintf("nextval/s through %s, %s clients:", []string{"the leader", "a follower"}[i], clients)
 			for _, s := range []string{"strict", "pernode"} {
@@ -100,6 +110,7 @@ func BenchmarkOrders(b *testing.B) {
 					b.Errorf("pgbench aborted or reported no throughput:\n%s", out)
 				}
 			}
+
 			b.Log(line)
 		}
 	}

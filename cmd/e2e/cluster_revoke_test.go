@@ -15,12 +15,14 @@ import (
 // of the scenario file sequence_privileges.txt, on a cluster.
 func TestClusterRevoke(t *testing.T) {
 	t.Parallel()
+
 	c := startVoters(t)
 	connect := func(node int, user string) *pgconn.PgConn {
 		config, err := pgconn.ParseConfig(c.DSN(node))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		config.User = user
 		conn, err := pgconn.ConnectConfig(t.Context(), config)
 		for deadline := time.Now().Add(30 * time.Second); err != nil; conn, err = pgconn.ConnectConfig(t.Context(), config) {
@@ -29,11 +31,14 @@ func TestClusterRevoke(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond)
 		}
+
 		t.Cleanup(func() { _ = conn.Close(context.Background()) })
 		return conn
 	}
+
 	do := func(conn *pgconn.PgConn, sql string) string {
 		t.Helper()
+
 		results, err := conn.Exec(t.Context(), sql).ReadAll()
 		var e *pgconn.PgError
 		switch {
@@ -44,15 +49,19 @@ func TestClusterRevoke(t *testing.T) {
 		case len(results[0].Rows) == 0:
 			return ""
 		}
+
 		return string(results[0].Rows[0][0])
 	}
+
 	admin := connect(0, "postgres")
 	do(admin, "CREATE ROLE joe LOGIN; CREATE ROLE grp; CREATE ROLE member LOGIN IN ROLE grp; CREATE SEQUENCE s CACHE 100; CREATE SEQUENCE one; GRANT USAGE ON SEQUENCE s, one TO joe, grp")
+
 	for _, user := range []string{"joe", "member"} {
 		revoke, grant := "REVOKE ALL ON SEQUENCE s FROM joe", "GRANT UPDATE ON SEQUENCE s TO joe"
 		if user == "member" {
 			revoke, grant = "REVOKE grp FROM member", "GRANT grp TO member"
 		}
+
 		sessions := []*pgconn.PgConn{connect(0, user), connect(1, user), connect(2, user)}
 		next := make([]int, len(sessions))
 		for i, session := range sessions {
@@ -60,6 +69,7 @@ func TestClusterRevoke(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for round := range 5 {
 			for i, session := range sessions {
 				next[i]++
@@ -67,12 +77,14 @@ func TestClusterRevoke(t *testing.T) {
 					t.Fatalf("%s on node %d, round %d: nextval = %s, want %d (the session's next cached value)", user, i, round, got, next[i])
 				}
 			}
+
 			do(admin, revoke)
 			for i, session := range sessions { // REVOKE has returned, so no session may receive another value.
 				if got := do(session, "SELECT nextval('s')"); got != "42501 permission denied for sequence s" {
 					t.Errorf("%s on node %d, round %d: nextval = %s after %s, want 42501 (insufficient_privilege)", user, i, round, got, revoke)
 				}
 			}
+
 			do(admin, grant)
 			for i, session := range sessions { // A GRANT may take a moment to reach the other nodes.
 				for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {

@@ -19,12 +19,14 @@ import (
 // connectAll returns a connection to each node.
 func connectAll(t *testing.T, c *seqdserver.Cluster) (conns []*pgx.Conn) {
 	t.Helper()
+
 	for i := range c.Nodes {
 		conn, err := pgx.Connect(t.Context(), c.DSN(i))
 		must.OK(t, err)
 		t.Cleanup(func() { _ = conn.Close(context.Background()) })
 		conns = append(conns, conn)
 	}
+
 	return conns
 }
 
@@ -38,6 +40,7 @@ func codeOf(conn *pgx.Conn, sql string) string {
 	case errors.As(err, &answer):
 		return answer.Code
 	}
+
 	return err.Error()
 }
 
@@ -61,19 +64,24 @@ func answers(t *testing.T, conn *pgx.Conn, sql string, want int) {
 func TestClusterRows(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := startVoters(t)
 	on := connectAll(t, c)
 	expect(t, on[0], "CREATE TABLE t (id int PRIMARY KEY, node int)", "")
+
 	// A read that starts after a commit sees that commit, on any node.
 	for n := range 30 {
 		expect(t, on[n%3], fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", n, n%3), "")
 		answers(t, on[(n+1+n/15)%3], "SELECT count(*) FROM t", n+1)
 	}
+
 	for i := range on {
 		expect(t, on[i], "INSERT INTO t VALUES (7, 0)", "23505")
 	}
+
 	expect(t, on[1], "CREATE DATABASE branch TEMPLATE postgres", "")
 	expect(t, on[2], "DELETE FROM t WHERE id >= 20", "")
+
 	for i := range on {
 		config := on[i].Config().Copy()
 		config.Database = "branch"
@@ -82,6 +90,7 @@ func TestClusterRows(t *testing.T) {
 		answers(t, branch, "SELECT count(*) FROM t", 30)
 		must.OK(t, branch.Close(t.Context()))
 	}
+
 	// Writers of one row wait for each other.
 	expect(t, on[1], "BEGIN; UPDATE t SET node = 9 WHERE id = 1", "")
 	expect(t, on[2], "BEGIN; SET LOCAL lock_timeout = '100ms'; DELETE FROM t", "55P03")
@@ -90,14 +99,17 @@ func TestClusterRows(t *testing.T) {
 	var wait sync.WaitGroup
 	wait.Go(func() { other = codeOf(on[1], "DELETE FROM t WHERE id = 2") })
 	time.Sleep(200 * time.Millisecond)
+
 	mine := codeOf(on[2], "DELETE FROM t WHERE id = 1")
 	if mine == "40P01" {
 		expect(t, on[2], "ROLLBACK", "")
 	}
+
 	wait.Wait()
 	if mine+other != "40P01" {
 		t.Errorf("deadlock: got SQLSTATEs %q and %q, want one success and one 40P01 (deadlock_detected)", mine, other)
 	}
+
 	expect(t, on[1], "COMMIT", "")
 	expect(t, on[2], "COMMIT", "")
 
@@ -122,9 +134,11 @@ func TestClusterRows(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		expect(t, on[1], "COMMIT", "")
 		wait.Wait()
+
 		if code != x.code {
 			t.Errorf("%s, concurrently with %s: got SQLSTATE %q, want %q", x.first, x.second, code, x.code)
 		}
+
 		if x.left != "" {
 			var n string
 			must.OK(t, on[0].QueryRow(t.Context(), "SELECT count(*)::text FROM x").Scan(&n))
@@ -132,6 +146,7 @@ func TestClusterRows(t *testing.T) {
 				t.Errorf("%s, concurrently with %s: %s rows are left, want %s", x.first, x.second, n, x.left)
 			}
 		}
+
 		expect(t, on[0], "DROP TABLE IF EXISTS x", "")
 	}
 }
@@ -141,6 +156,7 @@ func TestClusterRows(t *testing.T) {
 func TestClusterRowLocks(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := startVoters(t)
 	leader, err := c.Leader()
 	must.OK(t, err)
@@ -154,6 +170,7 @@ func TestClusterRowLocks(t *testing.T) {
 	second, err := pgx.Connect(t.Context(), c.DSN(far))
 	must.OK(t, err)
 	defer second.Close(context.Background())
+
 	expect(t, on[far], "BEGIN; DELETE FROM p WHERE id = 1", "")
 	expect(t, second, "BEGIN; INSERT INTO t VALUES (1)", "")
 	must.OK(t, c.Pause(far))
@@ -170,8 +187,10 @@ func TestClusterRowLocks(t *testing.T) {
 		time.Sleep(time.Second)
 		answers(t, on[far], "SELECT count(*) FROM p", 2)
 	}
+
 	expect(t, on[next], "SET lock_timeout = '100ms'", "")
 	expect(t, on[next], "INSERT INTO c VALUES (2)", "55P03")
+
 	// Transfer the leadership. The new leader soon has the same locks.
 	_, err = c.Command(leader, "transfer", seqdserver.NodeID(next))
 	must.OK(t, err)
@@ -185,6 +204,7 @@ func TestClusterRowLocks(t *testing.T) {
 func TestClusterRowFaults(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := startVotersWith(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
 	g := newRowGame(t, c.DSN(0), c.DSN(1), c.DSN(2))
 	for life, fault := range []func(leader int) error{
@@ -213,5 +233,6 @@ func TestClusterRowFaults(t *testing.T) {
 		must.OK(t, err)
 		must.OK(t, c.AwaitVoters())
 	}
+
 	g.judge(t)
 }

@@ -39,6 +39,7 @@ func TestDataAtRisk(t *testing.T) {
 			t.Fatalf("seqd %s: %v: %s", args[0], err, out)
 		}
 	}
+
 	if _, err := conn.Exec(t.Context(), "CHECKPOINT"); err == nil {
 		t.Error("the server wrote a snapshot into the restored directory")
 	}
@@ -51,6 +52,7 @@ func TestDataAtRisk(t *testing.T) {
 	must.OK(t, c.Restart(0))
 	awaitHealth(t, c.Peer(0), 1, "on hold")
 	must.OK(t, connectTo(t, c.Nodes[0], "postgres").QueryRow(t.Context(), "SELECT last_value FROM orders").Scan(&resumed))
+
 	if resumed < last {
 		t.Errorf("the sequence is at %d, after it returned %d", resumed, last)
 	}

@@ -21,8 +21,10 @@ var windowsLines = []string{
 // load a dump in LATIN1 and reproduce it.
 func TestEncodings(t *testing.T) {
 	t.Parallel()
+
 	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
+
 	latin1 := func(text string) string {
 		var b strings.Builder
 		for _, r := range text {
@@ -32,15 +34,19 @@ func TestEncodings(t *testing.T) {
 				b.WriteByte(byte(r))
 			}
 		}
+
 		return b.String()
 	}
+
 	windows := func(addr string) string {
 		return clientRunAs(t, addr, "postgres", latin1(marked(windowsLines)), psql, "-X", "-d", "dbname=postgres client_encoding=WIN1252")
 	}
+
 	of := windows(pg)
 	if !strings.Contains(of, latin1("größe €")) || !strings.Contains(of, "\x83\x5c") {
 		t.Errorf("PostgreSQL's output is not in the client encodings:\n%q", of)
 	}
+
 	compareBlocks(t, of, windows(seqd))
 
 	file := filepath.Join(t.TempDir(), "latin1.sql")
@@ -51,17 +57,21 @@ func TestEncodings(t *testing.T) {
 			t.Fatal(out)
 		}
 	}
+
 	if out := clientRun(t, pg, dump, "-E", "LATIN1", "-f", file, "postgres"); out != "" {
 		t.Fatal(out)
 	}
+
 	_ = clientRun(t, seqd, psql, "-X", "-q", "-d", "postgres", "-c", `DROP SEQUENCE "Zähler"`)
 	if out := clientRun(t, seqd, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", file); out != "" {
 		t.Errorf("loading the dump printed the following, want no output:\n%s", out)
 	}
+
 	text, err := os.ReadFile(file)
 	if err != nil || !strings.Contains(string(text), latin1("Zählt Bücher")) {
 		t.Fatalf("the dump is unreadable (error: %v) or not in LATIN1:\n%s", err, text)
 	}
+
 	again := clientRun(t, seqd, dump, "-E", "LATIN1", "postgres")
 	if want, got := whoDumped.ReplaceAllString(string(text), ""), whoDumped.ReplaceAllString(again, ""); got != want {
 		t.Errorf("a second dump differs from the dump that was loaded: %s", firstDifference(want, got))

@@ -103,24 +103,29 @@ func TestFastPathEvents(t *testing.T) {
 	testskip.FullRun(t)
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	args := tlsFlags(t)
 	general := seqdserver.ForTest(t, seqdserver.Options{Args: args})
+
 	nodes := map[string]*seqdserver.Server{
 		"durable":     seqdserver.ForTest(t, seqdserver.Options{Args: args, DataDir: t.TempDir()}),
 		"no io_uring": seqdserver.ForTest(t, seqdserver.Options{Args: append(args, "--io-uring=false")}),
 		"parked":      seqdserver.ForTest(t, seqdserver.Options{Args: append(slices.Clip(args), "--prelog-max", "0")}),
 		"follower":    freshFollower(t, args...),
 	}
+
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", nodes["no io_uring"].PID()))
 	for _, path := range descriptors {
 		if to, _ := os.Readlink(path); to == "anon_inode:[io_uring]" {
 			t.Error("the server uses io_uring despite --io-uring=false")
 		}
 	}
+
 	for _, event := range hotEvents {
 		t.Run(event.name, func(t *testing.T) {
 			want := gather(t, general, "1h")
 			event.play(want)
+
 			for kind, node := range nodes {
 				got := gather(t, node, "0")
 				event.play(got)
@@ -175,6 +180,7 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout)
 			must.OK(t, err)
 			t.Cleanup(func() { _ = conn.Close(context.Background()) })
+
 			must.OK(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
 			m := &member{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
 			m.draw = "SELECT nextval('" + m.sequence + "')"
@@ -182,9 +188,11 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 			if units := map[string]int{"prepared": 1, "pipeline": 5}[way]; units > 0 {
 				m.habit = append(slices.Repeat(unit, units), &pgproto3.Sync{})
 			}
+
 			c.members = append(c.members, m)
 		}
 	}
+
 	c.renew()
 	c.exchange(func(m *member) roundTrip {
 		trip := roundTrip{&pgproto3.Parse{Name: "draw", Query: m.draw}, &pgproto3.Sync{}}
@@ -195,9 +203,11 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 		}
 		return trip
 	})
+
 	for range 5 {
 		c.exchange(habit)
 	}
+
 	return c
 }
 
@@ -223,6 +233,7 @@ func (c *crowd) send(trip func(*member) roundTrip) {
 				m.owed++
 			}
 		}
+
 		must.OK(c.t, m.Conn().SetDeadline(time.Now().Add(2*time.Minute)))
 		_, err := m.Conn().Write(out)
 		must.OK(c.t, err)
@@ -242,6 +253,7 @@ func (c *crowd) hear() {
 				m.heard = append(m.heard, make([]byte, 1+binary.BigEndian.Uint32(head[1:]))...)
 				_, err = io.ReadFull(m.answers, m.heard[at:])
 			}
+
 			if err != nil {
 				c.t.Fatalf("%s: %v", m.sequence, err)
 			}
@@ -283,6 +295,7 @@ func (c *crowd) lock() { c.each("BEGIN", "ALTER SEQUENCE %s INCREMENT 2", "") }
 func (c *crowd) block() {
 	c.lock()
 	c.send(habit)
+
 	for _, m := range c.members {
 		shown := ""
 		for range seqdserver.Attempts() {
@@ -292,6 +305,7 @@ func (c *crowd) block() {
 				break
 			}
 		}
+
 		if shown != m.draw {
 			c.t.Fatalf("want %s to wait for a lock, but the session's waiting query in pg_stat_activity is %q", m.draw, shown)
 		}

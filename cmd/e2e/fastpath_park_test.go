@@ -21,12 +21,14 @@ import (
 // parks every fast-path statement.
 func TestParkedMatchesSlowPath(t *testing.T) {
 	t.Parallel()
+
 	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}
 	parked, slow := seqdserver.ForTest(t, options), seqdserver.ForTest(t, options)
 	own := ownSettings(t, slow)
 	for seed := range uint64(3) {
 		compareHot(t, seed, own, parked.Addr(), slow.Addr())
 	}
+
 	compareQuick(t, 1, parked, slow)
 }
 
@@ -35,6 +37,7 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 func TestParkedAcrossLeaderChanges(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
 	_, err := connectTo(t, c.Nodes[0], "postgres").Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
 	must.OK(t, err)
@@ -43,6 +46,7 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop.Store(true)
+
 	var clients []*loopingClient
 	for i := range 4 * clusterNodes {
 		conn := connectTo(t, c.Nodes[i%clusterNodes], "postgres")
@@ -50,6 +54,7 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 		clients = append(clients, client)
 		running.Go(func() { client.run(t, &stop) })
 	}
+
 	progress := func() {
 		for _, client := range clients {
 			for until := client.calls.Load() + 3; client.calls.Load() < until && !t.Failed(); {
@@ -58,11 +63,13 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 			must.OK(t, client.conn.CancelRequest(t.Context()))
 		}
 	}
+
 	for range 2 {
 		progress()
 		_, err := c.Command(0, "transfer")
 		must.OK(t, err)
 	}
+
 	progress()
 	stop.Store(true)
 	running.Wait()
@@ -74,6 +81,7 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 		}
 		values[client.keyed] = append(values[client.keyed], client.values...)
 	}
+
 	for keyed, list := range values {
 		slices.Sort(list)
 		if n := len(list); len(slices.Compact(list)) != n || (keyed && list[n-1] != int64(n)) {
@@ -95,11 +103,13 @@ func (c *loopingClient) run(t *testing.T, stop *atomic.Bool) {
 	if c.keyed {
 		sql = "SELECT nextval('s', 'k')"
 	}
+
 	for ; !stop.Load(); c.calls.Add(1) {
 		results, err := c.conn.Exec(context.Background(), sql).ReadAll()
 		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "57014" {
 			continue
 		}
+
 		var value int64
 		if err == nil {
 			_, err = fmt.Sscan(string(results[0].Rows[0][0]), &value)
@@ -108,6 +118,7 @@ func (c *loopingClient) run(t *testing.T, stop *atomic.Bool) {
 			t.Errorf("%s: %v", sql, err)
 			return
 		}
+
 		c.values = append(c.values, value)
 	}
 }

@@ -31,6 +31,7 @@ func TestFastPathReplay(t *testing.T) {
 
 func compareQuick(t *testing.T, seeds int, short, general *seqdserver.Server) {
 	t.Helper()
+
 	for seed := range testskip.Seeds(t, seeds) {
 		a, b := quickAnswers(t, seed, short, "0"), quickAnswers(t, seed, general, "'1h'")
 		for i := range a {
@@ -46,10 +47,12 @@ func compareQuick(t *testing.T, seeds int, short, general *seqdserver.Server) {
 func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 	sync := roundTrip{&pgproto3.Sync{}}
 	query := func(sql string) roundTrip { return roundTrip{&pgproto3.Query{String: sql}} }
+
 	unit := func(name string, format int16) roundTrip {
 		return roundTrip{&pgproto3.Bind{PreparedStatement: name, ResultFormatCodes: []int16{format}},
 			&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}}
 	}
+
 	synced := func(parts ...roundTrip) roundTrip { return append(slices.Concat(parts...), sync...) }
 	for _, name := range []string{"a", "ring", "small"} {
 		text := "SELECT nextval('" + name + "')"
@@ -63,13 +66,16 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 				[]roundTrip{synced(unit("begin", 0)), draw, draw, synced(unit("rollback", 0)), draw})
 		}
 	}
+
 	draw := query("SELECT nextval('a')")
+
 	// The effects of these statements must end with their transaction.
 	for _, sql := range []string{"NOTIFY heard", "SET LOCAL search_path = x, public"} {
 		with := []roundTrip{query("BEGIN"), query(sql), draw, draw, synced(unit("commit", 0))}
 		habit := append(slices.Repeat(with, 2), query("BEGIN"), draw, query("COMMIT"))
 		habits = append(habits, habit, habit)
 	}
+
 	odd = []roundTrip{synced(roundTrip{&pgproto3.Execute{}}), synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}})}
 	for _, sql := range []string{"BEGIN", "COMMIT", "ROLLBACK", "SELECT 1/0", "SELECT lastval()", "SELECT name, statement FROM pg_cursors",
 		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET TRANSACTION READ ONLY", "SET LOCAL application_name = 'local'",
@@ -78,22 +84,26 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 		"INSERT INTO t VALUES (1)", "SELECT count(*) FROM t", "DISCARD SEQUENCES", "SELECT setval('small', 1)"} {
 		odd = append(odd, query(sql))
 	}
+
 	return habits, odd
 }
 
 // quickAnswers runs the random round trips for a seed, and returns a transcript of each one with its responses.
 func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
 	t.Helper()
+
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
 	must.OK(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
 		SET transaction_timeout = `+timeout).Close())
+
 	for name, sql := range map[string]string{"begin": "BEGIN", "commit": "COMMIT", "rollback": "ROLLBACK",
 		"a": "SELECT nextval('a')", "ring": "SELECT nextval('ring')", "small": "SELECT nextval('small')"} {
 		_, err := conn.Prepare(t.Context(), name, sql, nil)
 		must.OK(t, err)
 	}
+
 	habits, odd := quickTrips()
 	others := []string{"SELECT setval('small', 1)", "SELECT setval('a', 9995)", "INSERT INTO t VALUES (2)", "ALTER SEQUENCE small RESTART"}
 	r := rand.New(rand.NewPCG(seed, 2))
@@ -108,11 +118,13 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 			}
 		}
 	}
+
 	return append(answers, roundTrip{&pgproto3.Query{String: "ROLLBACK; SELECT count(*) FROM t"}}.play(t, conn))
 }
 
 func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
 	t.Helper()
+
 	var said strings.Builder
 	note, f, ends := json.NewEncoder(&said), conn.Frontend(), 0
 	for _, m := range trip {
@@ -123,19 +135,23 @@ func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
 			ends++
 		}
 	}
+
 	must.OK(t, conn.Conn().SetDeadline(time.Now().Add(time.Minute)))
 	must.OK(t, f.Flush())
+
 	for ends > 0 {
 		m, err := f.Receive()
 		must.OK(t, err)
 		if n, ok := m.(*pgproto3.NotificationResponse); ok {
 			n.PID = 0
 		}
+
 		must.OK(t, note.Encode(m))
 		if _, ready := m.(*pgproto3.ReadyForQuery); ready {
 			ends--
 		}
 	}
+
 	return said.String()
 }
 
@@ -143,6 +159,7 @@ func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
 // waits for a lock, even if the client has sent the same pipeline many times before.
 func TestResponsesBeforeLockWait(t *testing.T) {
 	t.Parallel()
+
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
 	must.OK(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
@@ -150,8 +167,10 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 	for range 5 {
 		both.play(t, conn)
 	}
+
 	must.OK(t, other.Exec(t.Context(), "BEGIN; ALTER SEQUENCE locked INCREMENT 2").Close())
 	conn.Frontend().Send(both[0])
+
 	// play reads only one response, which is the first query's.
 	if first := both[1:].play(t, conn); !strings.Contains(first, `{"text":"6"}`) {
 		t.Error(first)
@@ -162,6 +181,7 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 // of the next request, as happens with libpq's pipelines.
 func TestResponseBeforePartialRequest(t *testing.T) {
 	t.Parallel()
+
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: tlsFlags(t)})
 	for _, timeout := range []string{"0", "1h"} {
 		c := gather(t, server, timeout)
@@ -189,6 +209,7 @@ func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...)
 // TestResponseBeforeCorruptTLSRecord checks that a request is answered even if a corrupt TLS record follows it.
 func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
 	t.Parallel()
+
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: tlsFlags(t)})
 	config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=require")
 	must.OK(t, err)
@@ -196,10 +217,12 @@ func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
 	socket.Conn, err = net.Dial("tcp", server.Addr())
 	must.OK(t, err)
 	defer socket.Close()
+
 	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return &socket, nil }
 	conn, err := pgconn.ConnectConfig(t.Context(), config)
 	must.OK(t, err)
 	socket.trailer = append([]byte{23, 3, 3, 0, 32}, make([]byte, 32)...)
+
 	if said := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).play(t, conn); !strings.Contains(said, `{"text":"42"}`) {
 		t.Error(said)
 	}

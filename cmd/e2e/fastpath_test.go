@@ -41,18 +41,22 @@ type ownSetting struct {
 // tested automatically.
 func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 	t.Helper()
+
 	rows, err := connectTo(t, server, "postgres").Query(t.Context(), `SELECT name, CASE vartype
 			WHEN 'bool' THEN '{on,off}' WHEN 'enum' THEN enumvals
 			WHEN 'integer' THEN ARRAY[min_val, max_val, '0', '1'] WHEN 'real' THEN ARRAY[min_val, max_val, '0', '1'] END
 		FROM pg_settings WHERE name LIKE 'seqd.%' AND context IN ('user', 'superuser') ORDER BY name`)
+
 	must.OK(t, err)
 	list, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (s ownSetting, err error) {
 		return s, row.Scan(&s.name, &s.values)
 	})
+
 	must.OK(t, err)
 	if len(list) == 0 {
 		t.Fatal("pg_settings shows no seqd-specific settings")
 	}
+
 	for i, s := range list {
 		if len(s.values) == 0 {
 			t.Fatalf("%s is a string setting; add the values to test to ownSettings", s.name)
@@ -61,6 +65,7 @@ func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 			list[i].values = []string{"0", "1000000000"}
 		}
 	}
+
 	return list
 }
 
@@ -78,21 +83,25 @@ func setAll(r *rand.Rand, own []ownSetting) string {
 func TestFastPathFollower(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	follower := freshFollower(t)
 	general := seqdserver.ForTest(t, seqdserver.Options{})
 	own := ownSettings(t, general)
 	for seed := range uint64(12) {
 		compareHot(t, seed, own, follower.Addr(), general.Addr())
 	}
+
 	compareQuick(t, 4, follower, general)
 }
 
 // freshFollower starts a cluster and returns one of its followers.
 func freshFollower(t *testing.T, args ...string) *seqdserver.Server {
 	t.Helper()
+
 	c, err := seqdserver.StartCluster(seqdserver.ClusterOptions{Nodes: clusterNodes, Args: args})
 	must.OK(t, err)
 	t.Cleanup(func() { _ = c.Close() })
+
 	leader, err := c.Leader()
 	must.OK(t, err)
 	return c.Nodes[(leader+1)%clusterNodes]
@@ -110,6 +119,7 @@ func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general stri
 // sameAnswers fails the test unless the fast path's responses a equal the slow path's responses b.
 func sameAnswers(t *testing.T, where string, a, b []byte) {
 	t.Helper()
+
 	if !bytes.Equal(a, b) {
 		at := 0
 		for at < min(len(a), len(b)) && a[at] == b[at] {
@@ -125,6 +135,7 @@ func sameAnswers(t *testing.T, where string, a, b []byte) {
 // exhausted.
 func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	t.Helper()
+
 	encode := func(m pgproto3.FrontendMessage) []byte {
 		b, err := m.Encode(nil)
 		if err != nil {
@@ -132,22 +143,27 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		}
 		return b
 	}
+
 	query := func(sql string) []byte { return encode(&pgproto3.Query{String: sql}) }
 	bind := func(name string, result ...int16) []byte {
 		return encode(&pgproto3.Bind{PreparedStatement: name, ResultFormatCodes: result})
 	}
+
 	rows := func(n int, result ...int16) []byte {
 		return encode(&pgproto3.Bind{PreparedStatement: "rows", Parameters: [][]byte{fmt.Append(nil, n)},
 			ResultFormatCodes: result})
 	}
+
 	named := func(statement, name string, result ...int16) []byte {
 		return encode(&pgproto3.Bind{PreparedStatement: statement, Parameters: [][]byte{[]byte(name)},
 			ResultFormatCodes: result})
 	}
+
 	execute, sync := encode(&pgproto3.Execute{}), encode(&pgproto3.Sync{})
 	describe := encode(&pgproto3.Describe{ObjectType: 'P'})
 	parse := func(name, sql string) []byte { return encode(&pgproto3.Parse{Name: name, Query: sql}) }
 	group := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
+
 	frequent := [][]byte{
 		query("SELECT nextval('a')"), query("SELECT nextval('c')"),
 		group(bind("a"), execute, sync), group(bind("a"), describe, execute, sync),
@@ -166,6 +182,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		group(rows(1500, 0), describe, execute, sync),
 		group(rows(3, 1), execute, bind("a"), execute, rows(3, 1), describe, execute, rows(0), execute, sync),
 	}
+
 	// Add transactions as ORMs send them, with a Sync after each statement or only at the end.
 	draws := group(query("SELECT nextval('a')"), bind("c", 1), describe, execute, sync)
 	for _, end := range []string{"commit", "rollback", "COMMIT", "end transaction"} {
@@ -175,6 +192,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			group(bind("begin"), execute, bind("a"), execute, bind("commit"), execute, bind("a"), execute, sync),
 			query("START TRANSACTION"), query(end), group(bind("commit"), execute), group(bind("begin"), describe, execute, sync))
 	}
+
 	// Vary the sequence name in Query and Bind messages. Some variants send Parse again for each call.
 	names := []string{"a", "c", "small", "other", "nosuch", "A", "public.a", "pg_class", "t",
 		"x.a", "", "16384", `"a"`, "a'b", strings.Repeat("n", 64), "renamed"}
@@ -184,11 +202,13 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		}
 		return names[r.IntN(len(names))]
 	}
+
 	long := strings.Repeat("long", 20) // The server truncates this name and sends a notice.
 	for range 6 {
 		n := name()
 		texts := []string{"SELECT nextval($1)", "SELECT nextval('a')", "SELECT nextval('c') AS " + long}
 		unnamed := parse("", texts[r.IntN(len(texts))])
+
 		frequent = append(frequent,
 			query("SELECT nextval('"+n+"')"), query("select  pg_catalog.nextval('"+n+"'::regclass) as id;"),
 			query("SELECT nextval('"+n+"') AS "+long),
@@ -201,6 +221,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			bytes.Repeat(group(parse("", "SELECT nextval('c')"), bind("", 1), describe, execute, sync), 1+r.IntN(20)),
 			group(parse("", "SELECT nextval('c') FROM generate_series(1, 3)"), bind(""), execute, sync))
 	}
+
 	both := group(query("SELECT nextval('a')"), query("SELECT nextval('c')"),
 		named("named", "a"), execute, named("named", "c"), execute, sync)
 	rare := [][]byte{
@@ -239,6 +260,7 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		query(setAll(r, own)), query(setAll(r, own)), query("SET lock_timeout = '1h'"),
 		query("RESET lock_timeout"),
 	}
+
 	list := [][]byte{query(setAll(r, own)),
 		query("DROP SEQUENCE IF EXISTS a, c, small, other, renamed"), query("DROP TABLE IF EXISTS t"),
 		query("CREATE TABLE t (i int)"),
@@ -247,9 +269,11 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 		query("CREATE SEQUENCE a"), query("CREATE SEQUENCE c CACHE 5"),
 		query("CREATE SEQUENCE small MAXVALUE 3"),
 	}
+
 	for _, name := range []string{"a", "c", "small"} {
 		list = append(list, group(parse(name, fmt.Sprintf("SELECT nextval('%s')", name)), sync))
 	}
+
 	list = append(list, parse("rows", "SELECT nextval('c') FROM generate_series(1, $1::int)"),
 		parse("smalls", "SELECT nextval('small') FROM generate_series(1, 2)"))
 	list = append(list, parse("named", "SELECT nextval($1)"), parse("begin", "BEGIN"), parse("commit", "COMMIT"))
@@ -264,24 +288,29 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			list = append(list, m)
 		}
 	}
+
 	return append(list, sync, query("ROLLBACK"), query("SELECT 'the end'"))
 }
 
 // hotAnswers sends the messages, possibly split at random points, and returns all responses after the startup.
 func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.Rand) []byte {
 	t.Helper()
+
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
+
 	params := map[string]string{"user": "postgres", "database": "postgres"}
 	if options != "" {
 		params["options"] = options
 	}
+
 	start := &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: params}
 	hello, err := start.Encode(nil)
 	if err != nil {
@@ -290,6 +319,7 @@ func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.R
 	if _, err := conn.Write(hello); err != nil {
 		t.Fatal(err)
 	}
+
 	readUntil(t, conn, []byte("Z\x00\x00\x00\x05I"))
 	stream := bytes.Join(messages, nil)
 	go func() {
@@ -302,6 +332,7 @@ func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.R
 			}
 			return
 		}
+
 		for len(stream) > 0 {
 			n := min(len(stream), 1+r.IntN(400))
 			if _, err := conn.Write(stream[:n]); err != nil {
@@ -310,12 +341,14 @@ func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.R
 			stream = stream[n:]
 		}
 	}()
+
 	return readUntil(t, conn, []byte("the end\x00\x00"), []byte("C\x00\x00\x00\x0dSELECT 1\x00Z\x00\x00\x00\x05I"))
 }
 
 // readUntil reads until the input ends with the last mark. With several marks, the input must also contain "the end".
 func readUntil(t *testing.T, conn net.Conn, marks ...[]byte) []byte {
 	t.Helper()
+
 	var got []byte
 	chunk := make([]byte, 32<<10)
 	for {

@@ -16,6 +16,7 @@ import (
 // awaitHealth runs "seqd health" until it exits with the given status and prints one line that contains the text.
 func awaitHealth(t *testing.T, addr string, status int, text string) {
 	t.Helper()
+
 	var out string
 	var err error
 	for range seqdserver.Attempts() {
@@ -26,12 +27,14 @@ func awaitHealth(t *testing.T, addr string, status int, text string) {
 			return
 		}
 	}
+
 	t.Fatalf("got %q (%v), want exit status %d and %q", out, err, status, text)
 }
 
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 3})
 	awaitHealth(t, c.Peer(1), 0, "healthy: all 3 nodes are up")
 
@@ -44,18 +47,22 @@ func TestHealth(t *testing.T) {
 	awaitHealth(t, c.Peer(2), 2, "--cluster-listen off")
 
 	out, err := c.Command(1, "status")
+
 	// The nodes are listed in the order in which they joined. Only the first node's position is certain.
 	for _, row := range []string{"node1 .* down", "node2 .* up", "node3 .* down"} {
 		if err != nil || !regexp.MustCompile("(?m)^"+row+"$").MatchString(out) {
 			t.Errorf("cluster status has no row %q: %v\n%s", row, err, out)
 		}
 	}
+
 	out, err = c.Command(1, "status", "--json")
 	must.OK(t, err)
+
 	var status struct {
 		Health string
 		Nodes  []struct{ Address, State, Release string }
 	}
+
 	must.OK(t, json.Unmarshal([]byte(out), &status))
 	if n := status.Nodes; status.Health != "unavailable" || len(n) != 3 || n[0].Address != c.Peer(0) || n[0].State != "down" || n[1].Release+n[2].Release == "" {
 		t.Errorf("cluster status --json does not describe the unavailable cluster as expected:\n%s", out)

@@ -24,8 +24,10 @@ import (
 // wantOutcome runs sql in a new session. The rows of its last statement, or its error, must contain want.
 func wantOutcome(t *testing.T, dsn, sql, want string) {
 	t.Helper()
+
 	conn := pgserver.Connect(t, dsn).PgConn()
 	defer seqdserver.Disconnect(conn)
+
 	results, err := conn.Exec(t.Context(), sql).ReadAll()
 	got := fmt.Sprint(err)
 	if err == nil {
@@ -44,11 +46,13 @@ func awaitLogged(t *testing.T, s *seqdserver.Server, text string) {
 func TestHoldInCluster(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s; CREATE SEQUENCE cached WITH (order = node, offline = '2s')", "[]")
 	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
 	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--skip=0", "--yes")
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
+
 	for i, s := range c.Nodes {
 		wantOutcome(t, c.DSN(i), "SELECT nextval('s')", "is held")
 		wantOutcome(t, c.DSN(i), "SELECT nextval('cached')", "is held")
@@ -65,6 +69,7 @@ func TestHoldInCluster(t *testing.T) {
 	if out, err := dump.CombinedOutput(); err == nil || !strings.Contains(string(out), "cannot dump suspended") {
 		t.Errorf("pg_dump: %v\n%s", err, out)
 	}
+
 	backup, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir()
 	seqdserver.RunForTest(t, "backup", backup, "--node", c.Peer(1))
 	seqdserver.RunForTest(t, "restore", backup, "--data-dir", copied)
@@ -76,6 +81,7 @@ func TestHoldInCluster(t *testing.T) {
 	for i := range c.Nodes {
 		wantOutcome(t, c.DSN(i), fmt.Sprint("SELECT nextval('s') > 500, nextval('cached') >= ", seen), "[[t t]]")
 	}
+
 	wantOutcome(t, c.DSN(2), "SELECT seqd.end_hold()", "[[t]]")
 	awaitLogged(t, c.Nodes[1], `object="resumption of sequence public.s"`)
 	awaitLogged(t, c.Nodes[2], "action=DROP object=hold")
@@ -86,6 +92,7 @@ func TestHoldInCluster(t *testing.T) {
 // TestRestoreWithoutHoldLeadsToTheProcedure runs the command with which a restore offers to add the hold afterward.
 func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 	t.Parallel()
+
 	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}})
 	wantOutcome(t, s.DSN(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "[]")
@@ -97,6 +104,7 @@ func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 	if command == nil || !strings.Contains(out, "WARNING: without --hold") {
 		t.Fatalf("the restore printed:\n%s", out)
 	}
+
 	seqdserver.RunForTest(t, strings.Fields(command[1])...)
 
 	// The warning about the keys depends on the stored state, so it must survive a snapshot.
@@ -118,6 +126,7 @@ func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 
 func TestRecordsOfBackupAndRestore(t *testing.T) {
 	t.Parallel()
+
 	const metric = "\nseqd_last_backup_timestamp_seconds "
 	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node, "--admin-listen", ports.AddrForTest(t)}})
@@ -125,11 +134,13 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	unwritable, err := os.Open(os.DevNull)
 	must.OK(t, err)
 	defer unwritable.Close()
+
 	failing := seqdserver.Cmd(t.Context(), "backup", "-", "--node", node)
 	failing.Stdout = unwritable
 	if failing.Run() == nil {
 		t.Error("a backup that could not be written has succeeded")
 	}
+
 	awaitAdminPage(t, s, "/metrics", http.StatusOK, metric+"0\n")
 	seqdserver.RunForTest(t, "backup", backup, "--node", node)
 	awaitLogged(t, s, "backup completed")
@@ -140,11 +151,13 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	if _, err := os.Stat(data); err == nil || !strings.Contains(out, "database postgres: 1 sequence, 0 keys, 0 request IDs, 1 table, 3 rows") {
 		t.Errorf("the dry run has created the directory (%v), or prints:\n%s", err, out)
 	}
+
 	seqdserver.RunForTest(t, "restore", backup, "--data-dir", data, "--skip=10")
 	must.OK(t, errors.Join(os.Remove(filepath.Join(data, "checklist.tsv")), os.Truncate(backup, 200)))
 	if out, err := seqdserver.Run("restore", backup, "--dry-run"); err == nil {
 		t.Errorf("the dry run accepts a truncated backup:\n%s", out)
 	}
+
 	s = seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
 	awaitLogged(t, s, "positions are estimates")
 	wantOutcome(t, s.DSN(), "SELECT nextval('s'), current_setting('seqd.restored')", "[[11 on]]")

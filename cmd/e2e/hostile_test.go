@@ -77,13 +77,16 @@ var hostile = []struct {
 // TestHostileInput sends the hostile statements to both servers and compares the SQLSTATEs.
 func TestHostileInput(t *testing.T) {
 	t.Parallel()
+
 	pg, seqd := thePostgres(t), theSeqd(t)
 	pgEnv, err := pg.Fresh(false)
 	must.OK(t, err)
 	defer pgEnv.Close()
+
 	seqdEnv, err := seqd.Fresh(false)
 	must.OK(t, err)
 	defer func() { must.OK(t, seqdEnv.Close()) }()
+
 	for _, tt := range hostile {
 		t.Run(strings.ReplaceAll(tt.name, " ", "-"), func(t *testing.T) {
 			sql := tt.sql()
@@ -94,6 +97,7 @@ func TestHostileInput(t *testing.T) {
 			case strings.Contains(tt.name, "open"):
 				want = "42601"
 			}
+
 			began := time.Now()
 			got := outcome(t, seqdEnv.Addr(), sql)
 			allowed := (tt.kind == deep && got == "54001") || (tt.kind == big && got == "54000")
@@ -116,19 +120,23 @@ func outcome(t *testing.T, addr, sql string) string {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
+
 	_, err = conn.Exec(t.Context(), "BEGIN;"+sql).ReadAll()
 	out := "answered"
+
 	var pgErr *pgconn.PgError
 	if errors.As(err, &pgErr) {
 		out = pgErr.Code
 	} else if err != nil {
 		out = err.Error()
 	}
+
 	if _, err := conn.Exec(t.Context(), "ROLLBACK; SELECT 1").ReadAll(); err != nil {
 		out += fmt.Sprintf(", and then %v", err)
 	}
 	if got := exec1(t, dsn, "SELECT 1"); got != "1" {
 		out += ", and the server is gone"
 	}
+
 	return out
 }

@@ -21,6 +21,7 @@ import (
 func TestIsolation(t *testing.T) {
 	dir, on := os.Getenv("SEQD_PG_ISOLATION"), os.Getenv("SEQD_ISOLATION_ON")
 	testskip.OnRequest(t, dir != "", "make isolation")
+
 	tester, err := isolation.FindTester()
 	must.OK(t, err)
 	player := isolation.Player{Tester: tester, Fresh: isolationServers(t, on)}
@@ -31,12 +32,15 @@ func TestIsolation(t *testing.T) {
 			must.OK(t, err)
 			r, err := player.Play(spec)
 			must.OK(t, err)
+
 			for _, sql := range r.Refused {
 				t.Log("skipped in the setup: " + sql)
 			}
+
 			for _, d := range r.Different {
 				t.Log(d)
 			}
+
 			fmt.Printf("isolation %-30s %v\n", name, r)
 			equal, all = equal+r.Equal, all+r.All
 			floor := isolationFloor[name]
@@ -48,6 +52,7 @@ func TestIsolation(t *testing.T) {
 			}
 		})
 	}
+
 	fmt.Printf("isolation %-30s %3d equal of %3d\n", "in all", equal, all)
 }
 
@@ -67,6 +72,7 @@ func isolationServers(t *testing.T, kind string) func() (target.Env, error) {
 	default:
 		err = fmt.Errorf("specs are played on seqd, follower or postgres, not on %q", kind)
 	}
+
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, servers.Close()) })
 	return func() (target.Env, error) { return servers.Fresh(onDisk) }
@@ -82,13 +88,16 @@ func isolationSpecs(t *testing.T, dir string) []string {
 	if !slices.Equal(names, []string{"all"}) {
 		return names
 	}
+
 	names, err := filepath.Glob(filepath.Join(dir, "specs", "*.spec"))
 	if err != nil || len(names) == 0 {
 		t.Fatalf("no specs in %s: %v", dir, err)
 	}
+
 	for i, path := range names {
 		names[i] = strings.TrimSuffix(filepath.Base(path), ".spec")
 	}
+
 	return names
 }
 

@@ -96,6 +96,7 @@ const (
 // TestDumpFillsKeyMemory restores more keys than a transaction can hold, and as many as a node with its reserve can.
 func TestDumpFillsKeyMemory(t *testing.T) {
 	t.Parallel()
+
 	_, c := startKeys(t, "--table-memory", "256KiB", "--key-memory", "1MiB")
 	load := func(rows, want, state string) {
 		t.Helper()
@@ -105,6 +106,7 @@ func TestDumpFillsKeyMemory(t *testing.T) {
 		c.outcome("ROLLBACK")
 		c.expect(suspendedKeys, "[["+state+"]]")
 	}
+
 	load(keyRows(4000), "53200", "") // Outside dump mode, COPY is atomic.
 	c.expect(dumpMode+"; BEGIN", "[]")
 	load(keyRows(4000), "omit --single-transaction", "later,live,s")
@@ -122,6 +124,7 @@ func TestDumpFillsKeyMemory(t *testing.T) {
 
 func TestCrashDuringLoadSuspendsKeys(t *testing.T) {
 	t.Parallel()
+
 	s, c := startKeys(t)
 	loader, owner := connectKeys(t, s), connectKeys(t, s)
 	c.expect("SELECT nextval('live', 'a')", "[[1]]")
@@ -156,10 +159,12 @@ func (c keyClient) suspend() {
 
 func TestResumeKeys(t *testing.T) {
 	t.Parallel()
+
 	s, a := startKeys(t)
 	b, watcher := connectKeys(t, s), connectKeys(t, s)
 	a.expect("CREATE SEQUENCE down INCREMENT -2; SELECT nextval('s', 'old')", "[[1]]")
 	a.suspend()
+
 	// race commits the first statement while the second one waits for it.
 	race := func(first, second, want string) {
 		t.Helper()
@@ -171,6 +176,7 @@ func TestResumeKeys(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", second, got, want)
 		}
 	}
+
 	race("SELECT seqd.resume_keys('s', 100)", "SELECT seqd.resume_keys('s', 100)", "[[f]]")
 	a.expect("SELECT nextvals('s', '{old,new}')", "{102,101}")
 
@@ -195,6 +201,7 @@ func TestResumeKeys(t *testing.T) {
 // TestLoadKeepsSuspensionOfFailedLoad fails an INSERT of a dump while a COPY has suspended the same sequences.
 func TestLoadKeepsSuspensionOfFailedLoad(t *testing.T) {
 	t.Parallel()
+
 	s, c := startKeys(t)
 	loader := connectKeys(t, s)
 	loader.expect(dumpMode, "[]")
@@ -206,9 +213,11 @@ func TestLoadKeepsSuspensionOfFailedLoad(t *testing.T) {
 	c.await(suspendedKeys, "[[later,live,s]]")
 	c.suspend()
 	must.OK(t, w.Close())
+
 	if got := <-loaded; got != "<nil>" {
 		t.Fatal(got)
 	}
+
 	c.expect(suspendedKeys, "[[later,live,s]]")
 	c.expect("SELECT count(*) FROM sequence_keys", "[[1000]]")
 }

@@ -40,11 +40,13 @@ func queryColumn[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) [
 // rebuildGaplessNumbers runs the commands of the manual of 0.5.0, which end by resuming the sequences.
 func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 	t.Helper()
+
 	commands, err := os.ReadFile("testdata/gapless-0.5.0.sh")
 	must.OK(t, err)
 	script := `psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Repeat(string(commands), 2)
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
 	cmd.Dir, cmd.Env = t.TempDir(), append(proc.Environment(), "IDS="+ids, "SHOP="+shop, "PSQL="+pgserver.Program(t, "psql"))
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -55,17 +57,20 @@ func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 // TestGaplessNumbersAfterRestore follows the procedure of 0.5.0, and then retries every request.
 func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
+
 	normal := keysStatements(t, "Gapless numbers")
 	table, create, allocate, store := normal[0], normal[1], normal[2], normal[3]
 	shop := postgresWithKeys(t).DSN("postgres")
 	app := pgserver.Connect(t, shop)
 	node := ports.AddrForTest(t)
 	seqd := pgserver.Connect(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
+
 	exec := func(conn *pgx.Conn, sql string, args ...any) {
 		t.Helper()
 		_, err := conn.Exec(t.Context(), sql, args...)
 		must.OK(t, err)
 	}
+
 	keyOf := func(id string) string { return map[bool]string{true: "kept", false: "lost"}[id < "x"] }
 	number := func(id string) int64 { return queryColumn[int64](t, seqd, allocate, keyOf(id), id)[0] }
 
@@ -75,6 +80,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	for _, id := range ids {
 		exec(app, create, id, keyOf(id))
 	}
+
 	// Document a never calls seqd. The workers of c, f, h and x fail before they store their numbers.
 	exec(app, store, number("b"), "b")
 	number("c")
@@ -97,6 +103,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(hints), "Calls without a key are not affected") {
 		t.Errorf("hints for a sequence without keys: %q", hints)
 	}
+
 	rebuildGaplessNumbers(t, dsn, shop)
 
 	const numberOf = "SELECT number FROM documents WHERE id = $1"
@@ -109,6 +116,7 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 		}
 		got = append(got, n)
 	}
+
 	if want := "[1004 1000 1001 1002 1003 1006 1005 1007 1000 1001]"; fmt.Sprint(got) != want {
 		t.Errorf("the documents have the numbers %v, want %s", got, want)
 	}

@@ -20,10 +20,12 @@ import (
 // postgresWithKeys reserves the shared PostgreSQL, on which the extension seqd_keys can be created.
 func postgresWithKeys(t *testing.T) *pgserver.Server {
 	t.Helper()
+
 	pg := thePostgres(t)
 	if !pg.Server.HasKeysExtension() {
 		testskip.Missing(t, testskip.Postgres, pgserver.ErrNoExtensionDir)
 	}
+
 	env, err := pg.Fresh(false)
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, env.Close()) })
@@ -49,26 +51,31 @@ SELECT pg_get_expr(adbin, adrelid), pg_get_viewdef('next_note') FROM pg_attrdef`
 // A scale above 1 multiplies the number of keys, and adds the restores into the server that was dumped.
 func TestDumpKeys(t *testing.T) {
 	t.Parallel()
+
 	pg := postgresWithKeys(t)
 	psql, dump, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore")
 	env, err := theSeqd(t).Fresh(false)
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, env.Close()) })
+
 	servers := map[string]string{"postgres": pg.Addr(), "seqd": env.Addr()}
 	sql := func(addr, database string, args ...string) string {
 		return clientRun(t, addr, psql, append([]string{"-XqAt", "-v", "ON_ERROR_STOP=1", "-d", database}, args...)...)
 	}
+
 	silent := func(out string) {
 		t.Helper()
 		if strings.TrimSpace(out) != "" {
 			t.Fatal(out)
 		}
 	}
+
 	const fewKeys = 300
 	count := max(fewKeys, testskip.Scaled(t, fewKeys))
 	for _, addr := range servers {
 		silent(sql(addr, "postgres", "-c", fmt.Sprintf(keysFixture, count)))
 	}
+
 	want := sql(servers["postgres"], "postgres", "-c", keysDigest)
 	schema := func(server string) string {
 		// seqd announces keys in a comment, or else in a label.
@@ -77,34 +84,41 @@ func TestDumpKeys(t *testing.T) {
 	if want, got := schema("postgres"), schema("seqd"); want != got {
 		t.Errorf("pg_dump --schema-only differs between PostgreSQL and seqd: %s", firstDifference(want, got))
 	}
+
 	for from, source := range servers {
 		archive := filepath.Join(t.TempDir(), "archive")
 		silent(clientRun(t, source, dump, "-Fc", "-f", archive, "postgres"))
 		silent(clientRun(t, source, dump, "-f", archive+".sql", "postgres"))
+
 		for to, addr := range servers {
 			for _, way := range []string{"psql", "--single-transaction", "--jobs=2"} {
 				if to == from && count == fewKeys {
 					continue
 				}
+
 				silent(sql(addr, "postgres", "-c", "CREATE DATABASE copy TEMPLATE template0"))
 				if way == "psql" {
 					silent(sql(addr, "copy", "-o", os.DevNull, "-f", archive+".sql"))
 				} else {
 					silent(clientRun(t, addr, restore, way, "-d", "copy", archive))
 				}
+
 				if got := sql(addr, "copy", "-c", keysDigest); got != want {
 					t.Errorf("the keys differ after a restore with %s from %s to %s: %s", way, from, to, firstDifference(want, got))
 				}
+
 				t.Logf("restored from %s to %s with %s", from, to, way)
 				silent(sql(addr, "postgres", "-c", "DROP DATABASE copy"))
 			}
 		}
 	}
+
 	for _, command := range []string{`\dx seqd_keys`, `\df "Ids".nextval*`, `\dt "Ids".*`, `\di "Ids".*`} {
 		if want, got := sql(servers["postgres"], "postgres", "-c", command), sql(servers["seqd"], "postgres", "-c", command); want != got {
 			t.Errorf("%s: %s", command, firstDifference(want, got))
 		}
 	}
+
 	for command, shows := range map[string]string{
 		`\dx+ seqd_keys`: `function "Ids".nextvals(regclass,text[])`, `\d+ "Ids".sequence_keys`: "last_value|bigint||not null", `\df seqd.*keys`: "skip bigint DEFAULT 0",
 	} {
@@ -118,6 +132,7 @@ func TestDumpKeys(t *testing.T) {
 // in the extension's README.
 func TestGaplessNumbers(t *testing.T) {
 	t.Parallel()
+
 	pgserver.Require(t)
 	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off"}})
 	seqd := pgserver.Connect(t, s.DSN())
@@ -135,6 +150,7 @@ func TestGaplessNumbers(t *testing.T) {
 		_, err := pgserver.Run(t, "", words[0], words[1:]...)
 		must.OK(t, err)
 	}
+
 	var next, repeated int64
 	must.OK(t, application.QueryRow(t.Context(), "SELECT nextval('invoices', 'tenant 1'), nextval('invoices', 'tenant 0', 'document 4')").Scan(&next, &repeated))
 	if next != 1006 || repeated != 1001 {
@@ -146,10 +162,12 @@ func TestGaplessNumbers(t *testing.T) {
 func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 	steps := keysStatements(t, "Gapless numbers")
 	table, create, allocate, record, unnumbered := steps[0], steps[1], steps[2], steps[3], steps[4]
+
 	exec := func(sql string, args ...any) {
 		_, err := application.Exec(t.Context(), sql, args...)
 		must.OK(t, err)
 	}
+
 	number := func(id, key string, store bool) {
 		var n int64
 		must.OK(t, seqd.QueryRow(t.Context(), allocate, key, id).Scan(&n))
@@ -157,6 +175,7 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 			exec(record, n, id)
 		}
 	}
+
 	exec(table)
 	for i := range 12 {
 		id, key := fmt.Sprint("document ", i), fmt.Sprint("tenant ", i%2)
@@ -165,12 +184,15 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 			number(id, key, i%3 == 2)
 		}
 	}
+
 	rows, _ := application.Query(t.Context(), unnumbered)
 	pending, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ ID, Key string }])
 	must.OK(t, err)
+
 	for _, d := range pending {
 		number(d.ID, d.Key, true)
 	}
+
 	var numbers string
 	must.OK(t, application.QueryRow(t.Context(), "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents").Scan(&numbers))
 	if numbers != "012345012345" {
@@ -181,6 +203,7 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 // TestKeyChangesAreBounded checks that uncommitted keys cannot fill the server's memory, and that a scan streams.
 func TestKeyChangesAreBounded(t *testing.T) {
 	t.Parallel()
+
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})
 	conn := pgserver.Connect(t, server.DSN())
 	run := func(sql, want string) {
@@ -189,6 +212,7 @@ func TestKeyChangesAreBounded(t *testing.T) {
 			t.Fatalf("%s: %v, %v; want %s", sql, tag, err, want)
 		}
 	}
+
 	const load = "INSERT INTO sequence_keys SELECT 's', n, 1 FROM (SELECT generate_series(%d, %d) n) numbers"
 	run("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "CREATE SEQUENCE")
 	run(fmt.Sprintf(load, 1, 1_000_000_000), "uncommitted changes to keys and requests (SQLSTATE 53200)")

@@ -19,14 +19,17 @@ SELECT format(CASE relkind WHEN 'S' THEN 'SELECT %L, last_value, is_called FROM 
 // positions of the sequences.
 func TestLoadFromPostgres18(t *testing.T) {
 	t.Parallel()
+
 	bin := pgserver.Require18(t)
 	psql, dump := filepath.Join(bin, "psql"), filepath.Join(bin, "pg_dump")
 	pg := pgserver.ForTest(t, pgserver.Options{Bin: bin}).Addr()
+
 	env, err := theSeqd(t).Fresh(false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer env.Close()
+
 	run := func(addr, database string, args ...string) {
 		t.Helper()
 		args = append([]string{"-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d", database}, args...)
@@ -34,16 +37,19 @@ func TestLoadFromPostgres18(t *testing.T) {
 			t.Fatal(out)
 		}
 	}
+
 	run(pg, "postgres", "-f", "testdata/psql/dump18.sql")
 	want := clientRunAs(t, pg, "postgres", rowsAndPositions, psql, "-X", "-At", "-d", "postgres")
 	if strings.Count(want, "\n") < 10 || strings.Contains(want, "ERROR") {
 		t.Fatal(want)
 	}
+
 	for database, option := range map[string]string{"statistics": "--statistics", "inserts": "--inserts"} {
 		file := filepath.Join(t.TempDir(), database)
 		if out := clientRun(t, pg, dump, option, "-f", file, "postgres"); out != "" {
 			t.Fatal(out)
 		}
+
 		run(env.Addr(), "postgres", "-c", "CREATE DATABASE "+database)
 		run(env.Addr(), database, "-f", file)
 		if got := clientRunAs(t, env.Addr(), "postgres", rowsAndPositions, psql, "-X", "-At", "-d", database); got != want {

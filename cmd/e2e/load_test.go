@@ -27,14 +27,17 @@ SELECT attrelid::regclass::text, attname, attidentity, pg_get_expr(adbin, adreli
 // arrive without an error, and the warnings about skipped objects must not repeat.
 func TestLoad(t *testing.T) {
 	t.Parallel()
+
 	psql, dump, restore, all := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore"), pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
+
 	silent := func(out string) {
 		t.Helper()
 		if out != "" {
 			t.Fatal(out)
 		}
 	}
+
 	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-c", "CREATE DATABASE shop"))
 	silent(clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d", "shop", "-f", "testdata/psql/application.sql"))
 	dir := t.TempDir()
@@ -44,13 +47,16 @@ func TestLoad(t *testing.T) {
 	} {
 		silent(clientRun(t, pg, dump, append(args, "-f", file(name), "shop")...))
 	}
+
 	sequences := func(addr string) string {
 		return clientRunAs(t, addr, "postgres", sequencesOf, psql, "-X", "-At", "-d", "shop")
 	}
+
 	want := sequences(pg)
 	if strings.Count(want, "\n") < 30 || strings.Contains(want, "ERROR") {
 		t.Fatal(want)
 	}
+
 	psqlArgs := []string{"-X", "-q", "-o", os.DevNull, "-v", "ON_ERROR_STOP=1", "-d"}
 	fresh := func() {
 		_ = clientRun(t, seqd, psql, "-X", "-q", "-d", "postgres", "-c", "DROP DATABASE IF EXISTS shop", "-c", "CREATE DATABASE shop")
@@ -62,6 +68,7 @@ func TestLoad(t *testing.T) {
 		strings.Contains(out, "ERROR") || strings.Count(sequences(seqd), "\n") != strings.Count(want, "\n") {
 		t.Errorf("loading without the roles: want all sequences, a warning about the missing role and no error; output: %s", out)
 	}
+
 	roles := clientRun(t, pg, all, "--roles-only")
 	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
 		t.Errorf("loading the roles: want exactly one error, got: %s", out)
@@ -87,6 +94,7 @@ func TestLoad(t *testing.T) {
 		for _, match := range sent {
 			told[match[1]] = true
 		}
+
 		if strings.Contains(out, "rror") || (c.program == psql && (len(told) < 4 || len(told) != len(sent))) {
 			t.Errorf("%s printed an error or an unexpected number of warnings:\n%s", c.how, out)
 		}
@@ -99,9 +107,11 @@ func TestLoad(t *testing.T) {
 // TestSkipOnlyInDumpMode checks that an unsupported statement is skipped only in dump mode.
 func TestSkipOnlyInDumpMode(t *testing.T) {
 	t.Parallel()
+
 	psql := pgserver.Program(t, "psql")
 	_, seqd := ownServers(t)
 	const create = "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int);\n"
+
 	out := clientRunAs(t, seqd, "postgres", create+"SET check_function_bodies = off;\n"+create+create, psql, "-X", "-d", "postgres")
 	if !strings.Contains(out, "ERROR:  seqd does not support CREATE AGGREGATE") || strings.Count(out, "\nSKIPPED") != 2 || strings.Count(out, "WARNING") != 1 {
 		t.Error(out)

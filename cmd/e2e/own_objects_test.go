@@ -13,11 +13,13 @@ import (
 // the catalogs that other tools read.
 func TestOwnObjectsInPsql(t *testing.T) {
 	t.Parallel()
+
 	psql := pgserver.Program(t, "psql")
 	s := seqdserver.ForTest(t, seqdserver.Options{})
 	run := func(command string) string { return clientRun(t, s.Addr(), psql, "-XAt", "-c", command) }
 	version, err := seqdserver.Run("version")
 	must.OK(t, err)
+
 	for command, want := range map[string]string{
 		`SHOW seqd.version`: strings.TrimPrefix(version, "seqd "),
 		`\df seqd.ren*`:     "seqd|renew|boolean|pool text, number bigint, token bigint, OUT renewed boolean|func\n",
@@ -29,6 +31,7 @@ func TestOwnObjectsInPsql(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
 	}
+
 	for _, command := range []string{`\df seqd.*`, `\df+ seqd.*`} {
 		if got := run(command); strings.Count(got, "seqd|nextval_range|") != 1 || strings.Count(got, "seqd|who|") != 1 {
 			t.Errorf("%s:\n%s", command, got)

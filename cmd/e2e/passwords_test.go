@@ -15,6 +15,7 @@ import (
 // TestNoCommandPrintsAPassword gives mistyped and misplaced connection strings to the commands.
 func TestNoCommandPrintsAPassword(t *testing.T) {
 	t.Parallel()
+
 	const secret = "Hunter2"
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	must.OK(t, connectTo(t, server, "postgres").PgConn().Exec(t.Context(), `CREATE DATABASE "real&password=`+secret+`"`).Close())
@@ -22,18 +23,24 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 	must.OK(t, err)
 	host, port, _ := strings.Cut(server.Addr(), ":")
 	dir := t.TempDir()
+
 	seqd := func(variable string, args ...string) (ok bool) {
 		t.Helper()
+
 		ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 		defer cancel()
+
 		c := exec.CommandContext(ctx, binary, args...)
 		c.Dir, c.Env = dir, []string{"PGHOST=" + host, "PGPORT=" + port, "PGUSER=postgres", variable}
+
 		out, err := c.CombinedOutput()
 		if strings.Contains(strings.ToLower(string(out)), strings.ToLower(secret)) || ctx.Err() != nil {
 			t.Errorf("%s seqd %q: %v\n%s", variable, args, err, out)
 		}
+
 		return err == nil
 	}
+
 	const none = "UNUSED=1"
 	base, place := "postgres://postgres@"+server.Addr(), "host="+host+" port="+port
 	for _, dsn := range []string{
@@ -47,11 +54,13 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 		seqd(none, "return", "--to", dsn)
 		seqd(none, "bench", dsn, "--json", "-")
 	}
+
 	for _, flag := range []string{"--json", "--prometheus", "--notes"} {
 		if !seqd(none, "doctor", flag, base+"/real&password="+secret) {
 			t.Errorf("doctor %s cannot check a database with an odd name", flag)
 		}
 	}
+
 	file := filepath.Join(dir, "seqd.yaml")
 	for _, dsn := range []string{"postgres://me:x," + secret + "@" + server.Addr() + "/shop", place + " password=x," + secret} {
 		for line := range strings.SplitSeq("DSN;doctor --widen DSN;doctor --print-grants DSN;doctor --skip DSN;doctor --prometheus-file DSN;"+
@@ -62,12 +71,14 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 				t.Errorf("%q succeeded", args)
 			}
 		}
+
 		seqd("SEQD_WIDEN="+dsn, "doctor")
 		for _, key := range []string{"data-dir", "join", "max-connections", "log-level"} {
 			must.OK(t, os.WriteFile(file, []byte("listen: "+server.Addr()+"\n"+key+": "+dsn+"\n"), 0o600))
 			seqd(none, "--config", file)
 		}
 	}
+
 	for _, password := range []string{"password=x " + secret, "password = " + secret, "password= " + secret} {
 		for _, command := range []string{"doctor", "bench", "sync --from", "sync --from " + place + " --to"} {
 			seqd(none, strings.Fields(command+" "+password)...)

@@ -38,14 +38,17 @@ CREATE INDEX ON named USING gin (name gin_trgm_ops)`
 // TestPgDump checks that dumps of seqd and PostgreSQL are identical, byte for byte.
 func TestPgDump(t *testing.T) {
 	t.Parallel()
+
 	psql, dump, dumpall := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg, seqd)
+
 	for _, addr := range []string{pg, seqd} {
 		if out := clientRun(t, addr, psql, "-X", "-q", "-d", "postgres", "-c", extensions); out != "" {
 			t.Fatal(out)
 		}
 	}
+
 	all := func(addr string) (out string) {
 		for _, args := range dumped {
 			out += fmt.Sprintf("==== pg_dump %s\n%s", args, clientRun(t, addr, dump, args...))
@@ -55,6 +58,7 @@ func TestPgDump(t *testing.T) {
 		}
 		return whoDumped.ReplaceAllString(out, "")
 	}
+
 	compareBlocks(t, asSeqd(t, all(pg), pg, seqd), all(seqd))
 }
 
@@ -62,18 +66,23 @@ func TestPgDump(t *testing.T) {
 // reproduce the original dump.
 func TestPgRestore(t *testing.T) {
 	t.Parallel()
+
 	psql, dump, dumpall, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_dumpall"), pgserver.Program(t, "pg_restore")
 	_, from := ownServers(t)
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, from)
+
 	if out := clientRun(t, from, psql, "-X", "-q", "-d", "postgres", "-c", extensions); out != "" {
 		t.Fatal(out)
 	}
+
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
+
 	plain := func(addr, database string) string {
 		return whoDumped.ReplaceAllString(clientRun(t, addr, dump, database), "")
 	}
+
 	everything := func(addr string) string { return whoDumped.ReplaceAllString(clientRun(t, addr, dumpall), "") }
 	must := func(out string) {
 		t.Helper()
@@ -81,9 +90,11 @@ func TestPgRestore(t *testing.T) {
 			t.Fatal(out)
 		}
 	}
+
 	must(clientRun(t, from, dumpall, "-f", file("all.sql")))
 	must(clientRun(t, from, dump, "-Fc", "-f", file("custom"), "postgres"))
 	must(clientRun(t, from, dump, "-Fd", "-j", "3", "-f", file("folder"), "postgres"))
+
 	var cleaned []string
 	want, database := everything(from), plain(from, "postgres")
 	for who, addr := range map[string]string{"PostgreSQL": pg, "seqd": seqd} {
@@ -94,6 +105,7 @@ func TestPgRestore(t *testing.T) {
 		if got := everything(addr); got != want {
 			t.Errorf("%s: pg_dumpall differs from the dump that was loaded: %s", who, firstDifference(want, got))
 		}
+
 		for _, kind := range []string{"custom", "folder"} {
 			args := []string{"-X", "-q", "-d", "template1", "-c", "DROP DATABASE IF EXISTS again", "-c", "CREATE DATABASE again TEMPLATE template0"}
 			_ = clientRun(t, addr, psql, args...)
@@ -101,15 +113,19 @@ func TestPgRestore(t *testing.T) {
 			if kind == "folder" {
 				jobs = "2"
 			}
+
 			must(clientRun(t, addr, restore, "-j", jobs, "-d", "again", file(kind)))
 			if got := plain(addr, "again"); got != database {
 				t.Errorf("%s: pg_dump differs after pg_restore of %s: %s", who, kind, firstDifference(database, got))
 			}
 		}
+
 		must(clientRun(t, addr, restore, "--clean", "--if-exists", "-d", "again", file("custom")))
+
 		// The recreated objects also get the default privileges, so compare the servers with each other.
 		cleaned = append(cleaned, plain(addr, "again"))
 	}
+
 	if cleaned[0] != cleaned[1] {
 		t.Errorf("the servers' dumps differ after pg_restore --clean: %s", firstDifference(cleaned[0], cleaned[1]))
 	}
@@ -122,6 +138,7 @@ func firstDifference(want, got string) string {
 			return fmt.Sprintf("line %d of %d, %d\n  %s\n  %s", i+1, len(w), len(g), w[i], strings.Join(g[i:min(i+1, len(g))], ""))
 		}
 	}
+
 	return "more lines"
 }
 
@@ -141,6 +158,7 @@ func entries(dump string) map[string]string {
 		body, _, _ := strings.Cut(dump[m[1]:end], "-- PostgreSQL database dump complete")
 		out[title] += strings.Trim(body, "-\n ")
 	}
+
 	return out
 }
 
@@ -148,20 +166,25 @@ func entries(dump string) map[string]string {
 // objects and load all others unchanged.
 func TestForeignDump(t *testing.T) {
 	t.Parallel()
+
 	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg)
+
 	if out := clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", "testdata/psql/foreign.sql"); out != "" {
 		t.Fatal(out)
 	}
+
 	roles := clientRun(t, pg, pgserver.Program(t, "pg_dumpall"), "-g")
 	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
 		t.Errorf("loading the roles and settings: want exactly one error, got: %s", out)
 	}
+
 	text := clientRun(t, pg, dump, "postgres")
 	if out := clientRunAs(t, seqd, "postgres", text, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres"); strings.Contains(out, "ERROR") {
 		t.Error(out)
 	}
+
 	want, got := entries(text), entries(clientRun(t, seqd, dump, "postgres"))
 	same := 0
 	for title, body := range want {
@@ -177,6 +200,7 @@ func TestForeignDump(t *testing.T) {
 			t.Errorf("entry %s is missing from seqd's dump", title)
 		}
 	}
+
 	if same < 80 {
 		t.Errorf("only %d dump entries match, want at least 80", same)
 	}

@@ -19,7 +19,9 @@ var rewrite = flag.Bool("rewrite", false, "make TestRecordings write PostgreSQL'
 // repeats a file only if that file, the build of PostgreSQL or the code that runs it has changed.
 func TestRecordings(t *testing.T) {
 	t.Parallel()
+
 	thePostgres(t) // Skip once rather than for each file.
+
 	// These files can change what PostgreSQL returns for any scenario.
 	shared := seqdserver.Sources(t, "harness/pgserver/*.go", "harness/scenario/*.go", "harness/target/target.go",
 		"harness/target/sessions.go", "harness/wireclient/*.go")
@@ -31,21 +33,25 @@ func TestRecordings(t *testing.T) {
 			if scenario.FromPostgres18(file.Path) {
 				reference = thePostgres18
 			}
+
 			pg := reference(t)
 			if *rewrite {
 				record(t, file, pg)
 				return
 			}
+
 			inputs := pg.Server.Build + shared + file.String()
 			if strings.Contains(file.String(), "seqd_keys") {
 				inputs += extension
 			}
+
 			seqdserver.UnlessPassed(t, "recording-"+title(file), inputs, func() bool {
 				checked++
 				return recheck(t, file, pg)
 			})
 		})
 	}
+
 	if !*rewrite {
 		fmt.Printf("recordings: ran %d files on PostgreSQL; the others are unchanged since they last passed\n", checked)
 	}
@@ -60,6 +66,7 @@ func recheck(t *testing.T, f *scenario.File, pg *target.Postgres) bool {
 			same = false
 		}
 	}
+
 	return same
 }
 
@@ -71,17 +78,21 @@ func record(t *testing.T, f *scenario.File, pg *target.Postgres) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		outs, err := scenario.Run(c, env, scenario.Mode{Record: true})
 		_ = env.Close()
 		if err != nil {
 			t.Fatalf("%s, case %s: %v\n%s", f.Path, c.Title, err, env.Log())
 		}
+
 		scenario.Record(c, outs)
 	}
+
 	old, err := os.ReadFile(f.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if text := f.String(); text != string(old) {
 		if _, err := scenario.Parse(f.Path, text); err != nil {
 			t.Fatalf("cannot parse the recorded file: %v", err)

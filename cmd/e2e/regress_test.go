@@ -23,6 +23,7 @@ const regressDir = "SEQD_PG_REGRESS"
 func TestRegress(t *testing.T) {
 	dir := os.Getenv(regressDir)
 	testskip.OnRequest(t, dir != "", "make regress")
+
 	pg, seqd := thePostgres(t), theSeqd(t)
 	files := strings.Fields(os.Getenv("SEQD_REGRESS_FILES"))
 	if len(files) == 0 {
@@ -31,25 +32,30 @@ func TestRegress(t *testing.T) {
 	if slices.Equal(files, []string{"all"}) {
 		files = allScripts(t, dir)
 	}
+
 	for _, name := range files {
 		t.Run(name, func(t *testing.T) {
 			script, err := regress.Load(dir, name)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			r, err := regress.Compare(script, pg, seqd)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			fmt.Printf("regress %-18s %v\n", name, r)
 			for _, v := range []regress.Verdict{regress.Different, regress.NotServed, regress.Moot} {
 				for _, statement := range r.By[v] {
 					t.Logf("%s: %s", v, statement)
 				}
 			}
+
 			for _, b := range r.Broken {
 				t.Error(b)
 			}
+
 			if n := len(r.By[regress.Equal]) + len(r.By[regress.Unordered]); n < regressFloor[name] {
 				t.Errorf("%d statements match PostgreSQL, want at least %d", n, regressFloor[name])
 			}
@@ -63,9 +69,11 @@ func allScripts(t *testing.T, dir string) (names []string) {
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no scripts in %s: %v", dir, err)
 	}
+
 	for _, p := range paths {
 		names = append(names, strings.TrimSuffix(filepath.Base(p), ".sql"))
 	}
+
 	return names
 }
 

@@ -30,22 +30,27 @@ const archivesDir = "testdata/archives"
 // continue where the earlier release's restore did.
 func TestOldArchives(t *testing.T) {
 	t.Parallel()
+
 	if *storeFolder != "" {
 		storeArchive(t, *storeFolder)
 	}
+
 	dumps, err := filepath.Glob(filepath.Join(archivesDir, "*.sql.gz"))
 	must.OK(t, err)
+
 	for _, r := range releases {
 		if r.stored != "" && r.format >= engine.ArchiveFormat && !slices.Contains(dumps, filepath.Join(archivesDir, r.stored+".sql.gz")) {
 			t.Errorf("release %s has no stored archive; run make store-folder NAME=%s with that release", r.commit, r.stored)
 		}
 	}
+
 	for _, file := range dumps {
 		path, dump := strings.TrimSuffix(file, ".sql.gz"), readCompressed(t, file)
 		t.Run(filepath.Base(path)+"/memory", func(t *testing.T) {
 			t.Parallel()
 			checkStored(t, replayDump(t, dump), path+".json")
 		})
+
 		t.Run(filepath.Base(path)+"/postgres", func(t *testing.T) {
 			s := newArchiveSite(t, 0)
 			s.postgres(dump)
@@ -67,6 +72,7 @@ func dumpedRows(t *testing.T, dump string) []archive.Row {
 		must.OK(t, err)
 		rows = append(rows, archive.Row{Link: archive.Link{Number: number, Checksum: [16]byte(b)}, Data: b[16:]})
 	}
+
 	slices.SortFunc(rows, func(a, b archive.Row) int { return int(a.Number) - int(b.Number) })
 	return rows
 }
@@ -83,10 +89,12 @@ func replayDump(t *testing.T, dump string) *seqdserver.Server {
 	state, err := archive.Replay(t.Context(), loadDump(t, dump))
 	must.OK(t, err)
 	dir := t.TempDir()
+
 	must.OK(t, storage.Create(dir, "", func(id storage.Identity) storage.Seed {
 		state.Header.Cluster = id.Cluster
 		return storage.Seed{Header: state.Header, Store: state.Store, Cluster: state.Cluster}
 	}))
+
 	return seqdserver.ForTest(t, seqdserver.Options{DataDir: dir})
 }
 
@@ -100,6 +108,7 @@ func (s *archiveSite) restoreStandalone(dump string) *seqdserver.Server {
 		// These records name the PostgreSQL that they were written to. In any other, the restore would start on hold.
 		args = append(args, "--archive-complete", summary.Cluster)
 	}
+
 	return seqdserver.ForTest(s.t, seqdserver.Options{DataDir: s.t.TempDir(), Args: args})
 }
 
@@ -148,6 +157,7 @@ func readCompressed(t *testing.T, file string) string {
 	must.OK(t, err)
 	b, err = io.ReadAll(in)
 	must.OK(t, err)
+
 	return string(b)
 }
 

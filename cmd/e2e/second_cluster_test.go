@@ -23,6 +23,7 @@ import (
 func TestSecondClusterStops(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
+
 	admin := ports.AddrForTest(t)
 	first, peer := t.TempDir(), ports.AddrForTest(t)
 	a := seqdserver.ForTest(t, seqdserver.Options{DataDir: first, Listen: ports.AddrForTest(t), Args: []string{"--admin-listen", admin, "--cluster-listen", peer}})
@@ -32,6 +33,7 @@ func TestSecondClusterStops(t *testing.T) {
 	conn, err := pgx.Connect(t.Context(), a.DSN())
 	must.OK(t, err)
 	defer conn.Close(context.Background())
+
 	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s CACHE 1000000; SELECT nextval('s')")
 	must.OK(t, err)
 	must.OK(t, b.Restart())
@@ -44,22 +46,27 @@ func TestSecondClusterStops(t *testing.T) {
 		}
 		return err != nil && strings.Contains(err.Error(), why) && strings.Contains(err.Error(), "57P03")
 	})
+
 	_, err = conn.PgConn().ReceiveMessage(t.Context())
 	if e := new(pgconn.PgError); !errors.As(err, &e) || !strings.Contains(e.Message, why) || !strings.Contains(e.Hint, "--join") {
 		t.Errorf("the session with cached values got %v, want an error that says why it was terminated", err)
 	}
+
 	health, err := seqdserver.Run("health", "--node", peer)
 	if err == nil || !strings.Contains(health, why) {
 		t.Errorf("seqd health: %v\n%s", err, health)
 	}
+
 	r, err := http.Get("http://" + admin + "/readyz")
 	must.OK(t, err)
 	defer r.Body.Close()
+
 	if body, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(body), why) {
 		t.Errorf("/readyz: %s: %s", r.Status, body)
 	}
 	if !strings.Contains(a.Tail(), "not serving: another cluster") {
 		t.Errorf("the server log does not say why the node has stopped:\n%s", a.Tail())
 	}
+
 	must.OK(t, a.Stop())
 }

@@ -15,11 +15,13 @@ import (
 // survive until SIGTERM, which it logs to the closed pipe, and then exit with code 0.
 func TestHarmlessSignals(t *testing.T) {
 	t.Parallel()
+
 	binary := seqdserver.BinaryForTest(t)
 	peers, err := ports.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for state, c := range map[string]struct{ args, line string }{
 		"serving":           {"", " ready: "},
 		"waiting for peers": {"--cluster-listen " + peers + " --bootstrap-expect 3 --join " + peers, "event loops"},
@@ -34,15 +36,18 @@ func TestHarmlessSignals(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for lines := bufio.NewScanner(stderr); lines.Scan() && !strings.Contains(lines.Text(), c.line); {
 				t.Log(lines.Text())
 			}
+
 			_ = stderr.Close()
 			for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGTERM} {
 				if err := cmd.Process.Signal(sig); err != nil {
 					t.Errorf("%v: %v", sig, err)
 				}
 			}
+
 			if err := cmd.Wait(); err != nil {
 				t.Errorf("the server did not stop cleanly: %v", err)
 			}

@@ -13,20 +13,25 @@ import (
 // can load the other's dump.
 func TestViewsInDumps(t *testing.T) {
 	t.Parallel()
+
 	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
+
 	run := func(addr, database, script string) string {
 		return clientRunAs(t, addr, "postgres", script, psql, "-X", "-q", "-d", database)
 	}
+
 	all := func(addr, database string) string {
 		described := run(addr, database, marked([]string{`\d`, `\dv+`, `\d z_open`, `\d+ public.*`, `\dp`, `\sv z_open`, `TABLE best;`, `TABLE days;`}))
 		return described + whoDumped.ReplaceAllString(clientRun(t, addr, dump, database), "")
 	}
+
 	for _, addr := range []string{pg, seqd} {
 		if out := run(addr, "postgres", "CREATE DATABASE loaded;\n\\i testdata/psql/views.sql"); out != "" {
 			t.Fatal(out)
 		}
 	}
+
 	want := all(pg, "postgres")
 	compareBlocks(t, want, all(seqd, "postgres"))
 	for from, to := range map[string]string{pg: seqd, seqd: pg} {
@@ -39,6 +44,7 @@ func TestViewsInDumps(t *testing.T) {
 // all others.
 func TestUnsupportedViewsAreSkipped(t *testing.T) {
 	t.Parallel()
+
 	psql := pgserver.Program(t, "psql")
 	pg, seqd := ownServers(t)
 	if out := clientRun(t, pg, psql, "-Xq", "-c", `CREATE TABLE t (id int PRIMARY KEY, a int);
@@ -48,6 +54,7 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 		CREATE VIEW whole AS SELECT t FROM t; CREATE VIEW good AS TABLE t`); out != "" {
 		t.Fatal(out)
 	}
+
 	text := clientRun(t, pg, pgserver.Program(t, "pg_dump"), "postgres") + "CREATE VIEW public.newer AS SELECT JSON_OBJECT('a' : 1 RETURNING json);\n"
 	out := clientRunAs(t, seqd, "postgres", text, psql, "-Xq")
 	if strings.Contains(out, "ERROR") || !strings.Contains(out, "views that depend on missing objects or features are skipped") {
@@ -62,6 +69,7 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 // short script is enough to create such views.
 func TestViewsAreBounded(t *testing.T) {
 	t.Parallel()
+
 	psql := pgserver.Program(t, "psql")
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--statement-memory", "4MiB"}})
 	seqd := server.Addr()

@@ -33,6 +33,7 @@ func run(name string, args []string) int {
 
 	logsink.SurviveClosedPipe()
 	defer logsink.Stderr.Finish()
+
 	code, err := entrypoint.Exec(args, logsink.Stderr)
 	fmt.Fprintln(logsink.Stderr, "seqd:", err)
 	return code

@@ -52,14 +52,17 @@ func run(pattern string) error {
 	if err != nil {
 		return err
 	}
+
 	mutants, err := findMutants(repository)
 	if err != nil {
 		return err
 	}
+
 	mutants = slices.DeleteFunc(mutants, func(m *mutant) bool { return !selected.MatchString(m.path) })
 	if len(mutants) == 0 {
 		return fmt.Errorf("no mutant below the current directory matches %q", pattern)
 	}
+
 	survivors, timeout := 0, *limit
 	for i, m := range mutants {
 		// A package whose tests fail anyway would seem to catch every fault.
@@ -70,14 +73,17 @@ func run(pattern string) error {
 			}
 			timeout = max(*limit, 2*r.took) // A slow machine must not look like a hang.
 		}
+
 		if !try(m, timeout) {
 			survivors++
 		}
 	}
+
 	fmt.Printf("%d of %d faults caught\n", len(mutants)-survivors, len(mutants))
 	if survivors > 0 {
 		return fmt.Errorf("%d faults were not caught", survivors)
 	}
+
 	return nil
 }
 
@@ -88,12 +94,14 @@ func try(m *mutant, timeout time.Duration) bool {
 		report(m.path, result{verdict: broken, detail: err.Error()})
 		return false
 	}
+
 	ok := report(m.path, m.own().run(files, *only, timeout))
 	if *also {
 		for _, s := range m.also {
 			ok = report("  also by "+s.pkg+" "+s.test, s.run(files, "", timeout)) && ok
 		}
 	}
+
 	return ok
 }
 
@@ -105,5 +113,6 @@ func report(title string, r result) bool {
 	} else if r.detail != "" {
 		fmt.Printf("%17s%s\n", "", r.detail)
 	}
+
 	return r.verdict == caught
 }

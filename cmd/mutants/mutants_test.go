@@ -15,6 +15,7 @@ func TestEveryMutantApplies(t *testing.T) {
 	if err != nil || len(mutants) == 0 {
 		t.Fatalf("found %d mutants: %v", len(mutants), err)
 	}
+
 	for _, m := range mutants {
 		if _, err := m.apply(root); err != nil {
 			t.Errorf("%s: %v", m.path, err)
@@ -42,10 +43,12 @@ func TestPatches(t *testing.T) {
 	} {
 		root := fstest.MapFS{"p/f.go": {Data: []byte(source)}, "p/testdata/mutants/x.patch": {Data: []byte(c.patch)}}
 		var files map[string]string
+
 		mutants, err := findMutants(root)
 		if err == nil {
 			files, err = mutants[0].apply(root)
 		}
+
 		got := files["p/f.go"]
 		if err != nil {
 			got = err.Error()

@@ -37,17 +37,21 @@ func findMutants(root fs.FS) (mutants []*mutant, err error) {
 		case d.IsDir() || !strings.HasSuffix(path.Dir(name), "/"+mutantsDir):
 			return nil
 		}
+
 		text, err := fs.ReadFile(root, name)
 		if err != nil {
 			return err
 		}
+
 		m, err := parseMutant(name, string(text))
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+
 		mutants = append(mutants, m)
 		return nil
 	})
+
 	return mutants, err
 }
 
@@ -69,9 +73,11 @@ func parseMutant(name, text string) (*mutant, error) {
 			return nil, fmt.Errorf("%q must have the form \"Also: PACKAGE TEST\"", strings.TrimSpace(line))
 		}
 	}
+
 	if !described {
 		return nil, errors.New("the file must begin with a description of the fault")
 	}
+
 	return m, m.parseDiff("--- " + diff)
 }
 
@@ -91,9 +97,11 @@ func (m *mutant) parseDiff(diff string) error {
 			return fmt.Errorf("%q is not a line of a unified diff", strings.TrimSpace(line))
 		}
 	}
+
 	if len(m.hunks) == 0 {
 		return errors.New("the diff changes nothing")
 	}
+
 	return nil
 }
 
@@ -108,6 +116,7 @@ func (h *hunk) add(line string) bool {
 	if line[0] == ' ' || line[0] == '+' {
 		h.new += line[1:]
 	}
+
 	return strings.Contains(" -+", line[:1])
 }
 
@@ -124,11 +133,14 @@ func (m *mutant) apply(root fs.FS) (map[string]string, error) {
 			}
 			text = string(source)
 		}
+
 		lines := "\n" + h.old
 		if at := strings.Index(text, lines); at < 0 || at != strings.LastIndex(text, lines) {
 			return nil, fmt.Errorf("%s must contain these lines exactly once; update the patch:\n%s", h.file, h.old)
 		}
+
 		files[h.file] = strings.Replace(text, lines, "\n"+h.new, 1)
 	}
+
 	return files, nil
 }

@@ -49,14 +49,17 @@ func (s suite) run(files map[string]string, only string, timeout time.Duration) 
 		return result{verdict: broken, detail: err.Error()}
 	}
 	defer os.RemoveAll(dir)
+
 	// If the tests run as root, PostgreSQL runs as another user, which must reach its directory below this one.
 	if err := os.Chmod(dir, 0o711); err != nil {
 		return result{verdict: broken, detail: err.Error()}
 	}
+
 	binary, err := s.build(dir, files)
 	if err != nil {
 		return result{verdict: broken, detail: err.Error()}
 	}
+
 	env, args := []string{}, []string{"-test.short", "-test.run", only}
 	if s.test != "" {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.test), "/", "$/^") + "$"
@@ -65,15 +68,18 @@ func (s suite) run(files map[string]string, only string, timeout time.Duration) 
 			env = []string{"SEQD_SCALE=" + simulationScale}
 		}
 	}
+
 	// The test binary enforces the timeout, because it then prints the tests that hang. The context is a backstop.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, binary, append(args, "-test.failfast", "-test.parallel=8", "-test.timeout", timeout.String())...)
 	cmd.Dir, cmd.Env = s.pkg, append(os.Environ(), append(env, "TMPDIR="+dir)...)
 	began := time.Now()
 	out, err := cmd.CombinedOutput()
 	r := judge(string(out), errors.Join(err, ctx.Err()))
 	r.took = time.Since(began)
+
 	return r
 }
 
@@ -86,18 +92,22 @@ func (s suite) build(dir string, files map[string]string) (binary string, err er
 			return "", err
 		}
 	}
+
 	text, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return "", err
 	}
+
 	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "test")
 	if err := os.WriteFile(overlay, text, 0o644); err != nil {
 		return "", err
 	}
+
 	out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./"+s.pkg).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("the build failed: %w\n%s", err, out)
 	}
+
 	return binary, nil
 }
 
@@ -117,11 +127,13 @@ func judge(out string, exit error) result {
 	case strings.Contains(out, "panic: test timed out") || errors.Is(exit, context.DeadlineExceeded):
 		return result{verdict: hung, detail: strings.Join(strings.Fields(runningTests.FindString(out)), " ")}
 	}
+
 	if m := failedTest.FindStringSubmatch(out); m != nil {
 		return result{verdict: caught, detail: m[1] + ": " + m[2]}
 	}
 	if line := crash.FindString(out); line != "" {
 		return result{verdict: caught, detail: line}
 	}
+
 	return result{verdict: broken, detail: fmt.Sprintf("the tests ended without a message: %v\n%s", exit, out)}
 }

@@ -36,23 +36,28 @@ func documents(source fs.FS, share string) ([]artifact.File, error) {
 		if len(found) == 0 {
 			return fmt.Errorf("no files match %s", pattern)
 		}
+
 		for _, file := range found {
 			if info, err := fs.Stat(source, file); err != nil || !info.IsDir() { // Running an example can leave a cache.
 				from[place(file)] = file
 			}
 		}
+
 		return nil
 	}
+
 	for _, pattern := range installed {
 		if err := add(pattern, func(file string) string { return "doc/seqd/" + file }); err != nil {
 			return nil, err
 		}
 	}
+
 	for _, c := range copies {
 		if err := add(c.pattern, func(file string) string { return path.Join(c.to, path.Base(file)) }); err != nil {
 			return nil, err
 		}
 	}
+
 	var files []artifact.File
 	for _, to := range slices.Sorted(maps.Keys(from)) {
 		text, err := fs.ReadFile(source, from[to])
@@ -64,6 +69,7 @@ func documents(source fs.FS, share string) ([]artifact.File, error) {
 		}
 		files = append(files, artifact.File{Path: share + to, Mode: 0o644, Body: text})
 	}
+
 	return files, nil
 }
 

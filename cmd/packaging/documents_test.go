@@ -12,14 +12,17 @@ import (
 // packaged returns the documents of a package.
 func packaged(t *testing.T) fstest.MapFS {
 	t.Helper()
+
 	files, err := documents(os.DirFS("../.."), "share/")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tree := fstest.MapFS{}
 	for _, f := range files {
 		tree[f.Path] = &fstest.MapFile{Data: f.Body}
 	}
+
 	return tree
 }
 
@@ -29,6 +32,7 @@ func TestInstalledLinksResolve(t *testing.T) {
 		if path.Ext(page) != ".md" {
 			continue
 		}
+
 		for _, m := range link.FindAllStringSubmatch(string(f.Data), -1) {
 			links++
 			file, _, _ := strings.Cut(m[2], "#")
@@ -37,6 +41,7 @@ func TestInstalledLinksResolve(t *testing.T) {
 			}
 		}
 	}
+
 	if links < 200 {
 		t.Errorf("found only %d links", links)
 	}

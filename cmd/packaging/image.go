@@ -30,10 +30,12 @@ func (r *release) image(architecture string, program []byte) (*artifact.Image, e
 	if err != nil {
 		return nil, err
 	}
+
 	files, err := imageFiles(program, tools)
 	if err != nil {
 		return nil, err
 	}
+
 	return &artifact.Image{
 		Name: "localhost/seqd", Tag: "latest", Architecture: architecture, When: r.when, Files: files,
 		Run: artifact.Run{
@@ -59,16 +61,19 @@ func imageFiles(program, tools []byte) ([]artifact.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	others, err := thirdPartyLicenses(program, tools)
 	if err != nil {
 		return nil, err
 	}
+
 	// The name postgres is an alias of the user seqd, for "docker exec --user postgres".
 	users := fmt.Sprintf("root:x:0:0:root:/:/sbin/nologin\nseqd:x:%[1]d:%[1]d:seqd:/var/lib/seqd:/sbin/nologin\n"+
 		"postgres:x:%[1]d:%[1]d:seqd:/var/lib/seqd:/sbin/nologin\n", imageUser)
 	groups := fmt.Sprintf("root:x:0:\nseqd:x:%[1]d:\npostgres:x:%[1]d:\n", imageUser)
 	const shared = fs.ModeDir | fs.ModeSticky | 0o777
 	const toolsPath = "usr/lib/seqd/image"
+
 	files := []artifact.File{
 		{Path: "usr/bin/seqd", Mode: 0o755, Body: program},
 		{Path: toolsPath, Mode: 0o755, Body: tools},
@@ -89,8 +94,10 @@ func imageFiles(program, tools []byte) ([]artifact.File, error) {
 		{Path: "var/run", Link: "../run"},
 		{Path: "tmp", Mode: shared},
 	}
+
 	for _, name := range []string{"local/bin/docker-entrypoint.sh", "bin/postgres", "bin/pg_isready", "bin/psql", "bin/sh"} {
 		files = append(files, artifact.File{Path: "usr/" + name, Link: "/" + toolsPath})
 	}
+
 	return files, nil
 }

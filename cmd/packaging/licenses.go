@@ -30,18 +30,22 @@ func thirdPartyLicenses(programs ...[]byte) ([]byte, error) {
 			versions[m.Path] = m.Version
 		}
 	}
+
 	root, err := goCommand("env", "GOROOT")
 	if err != nil {
 		return nil, err
 	}
+
 	text := bytes.NewBufferString("seqd contains the following third-party software.\n")
 	if err := appendLicense(text, "The Go standard library", os.DirFS(strings.TrimSpace(root)), "LICENSE"); err != nil {
 		return nil, err
 	}
+
 	list, err := goCommand(append([]string{"list", "-m", "-f", "{{.Path}}\t{{.Version}}\t{{.Dir}}"}, slices.Sorted(maps.Keys(versions))...)...)
 	if err != nil {
 		return nil, err
 	}
+
 	for line := range strings.Lines(list) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if len(f) != 3 || f[1] != versions[f[0]] || f[2] == "" {
@@ -51,16 +55,19 @@ func thirdPartyLicenses(programs ...[]byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	return text.Bytes(), nil
 }
 
 func goCommand(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Stderr = os.Stderr
+
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("go %s: %w", args[0], err)
 	}
+
 	return string(out), nil
 }
 
@@ -70,6 +77,7 @@ var licenseFile = regexp.MustCompile(`(?i)(^|/)(licen[sc]e|copying|notice|patent
 // appendModule appends all license files of a module, including those of code and fonts that it bundles.
 func appendModule(text *bytes.Buffer, name string, source fs.FS) error {
 	before := text.Len()
+
 	err := fs.WalkDir(source, ".", func(file string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -79,11 +87,13 @@ func appendModule(text *bytes.Buffer, name string, source fs.FS) error {
 		case d.IsDir() || !licenseFile.MatchString(file) || path.Ext(file) == ".go":
 			return nil
 		}
+
 		return appendLicense(text, name, source, file)
 	})
 	if err == nil && text.Len() == before {
 		err = fmt.Errorf("module %s has no license file", name)
 	}
+
 	return err
 }
 

@@ -36,6 +36,7 @@ func TestNoAssertionUnderApply(t *testing.T) {
 			}
 		}
 	}
+
 	reached := map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
 		from := queue[0]
@@ -43,6 +44,7 @@ func TestNoAssertionUnderApply(t *testing.T) {
 		if from.dir == "engine/invariant" {
 			t.Fatalf("an assertion can run under Apply:\n%s", paths[from])
 		}
+
 		for _, call := range from.calls {
 			name, method := callee(call)
 			for _, to := range byName[name] {
@@ -54,6 +56,7 @@ func TestNoAssertionUnderApply(t *testing.T) {
 			}
 		}
 	}
+
 	for _, want := range []string{"engine:Store.applyReserve", "raftfsm/allocator:Sequence.serveQueue"} {
 		if !reached[want] {
 			t.Errorf("%s runs under Apply, but the call graph does not reach it", want)
@@ -69,16 +72,19 @@ func callGraph(t *testing.T) map[string][]*function {
 		if strings.HasSuffix(path, "_test.go") || !matchesAny("raftfsm* engine*", dir) {
 			return
 		}
+
 		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, decl := range file.Decls {
 			if d, ok := decl.(*ast.FuncDecl); ok {
 				byName[d.Name.Name] = append(byName[d.Name.Name], newFunction(dir, d))
 			}
 		}
 	})
+
 	return byName
 }
 
@@ -93,8 +99,10 @@ func newFunction(dir string, d *ast.FuncDecl) *function {
 				f.parameters = -1
 			}
 		}
+
 		return true
 	})
+
 	if d.Recv != nil {
 		typ := d.Recv.List[0].Type
 		if pointer, ok := typ.(*ast.StarExpr); ok {
@@ -104,6 +112,7 @@ func newFunction(dir string, d *ast.FuncDecl) *function {
 			f.receiver = name.Name
 		}
 	}
+
 	return f
 }
 
@@ -115,6 +124,7 @@ func callee(call *ast.CallExpr) (name string, qualified bool) {
 	case *ast.SelectorExpr:
 		return fun.Sel.Name, true
 	}
+
 	return "", false
 }
 

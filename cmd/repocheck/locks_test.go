@@ -19,11 +19,13 @@ func TestReplicationLogsWithoutLocks(t *testing.T) {
 		if !strings.HasPrefix(path, "raftfsm/") || strings.HasSuffix(path, "_test.go") {
 			return
 		}
+
 		fset := token.NewFileSet()
 		file, err := parser.ParseFile(fset, path, source, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, d := range file.Decls {
 			for _, call := range logsUnderLock(d) {
 				t.Errorf("%s: log this after the Unlock", fset.Position(call))
@@ -51,7 +53,9 @@ func logsUnderLock(function ast.Node) (calls []token.Pos) {
 				calls = append(calls, n.Pos())
 			}
 		}
+
 		return true
 	})
+
 	return calls
 }

@@ -20,11 +20,13 @@ func TestToolsUseOneSQLLayer(t *testing.T) {
 		if !strings.HasPrefix(name, "cmd/seqd/") || strings.HasSuffix(name, "_test.go") || path.Base(path.Dir(name)) == "pgsql" {
 			return
 		}
+
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ast.Inspect(file, func(n ast.Node) bool {
 			if fault := bypassesSQLLayer(n, examiners.MatchString(name)); fault != "" {
 				t.Errorf("%s: %s", files.Position(n.Pos()), fault)
@@ -55,6 +57,7 @@ func bypassesSQLLayer(n ast.Node, isExaminer bool) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -67,5 +70,6 @@ func isSQLType(e ast.Expr) bool {
 		pkg, _ := e.X.(*ast.Ident)
 		return pkg != nil && pkg.Name == "pgsql" && (e.Sel.Name == "Text" || e.Sel.Name == "Template")
 	}
+
 	return false
 }

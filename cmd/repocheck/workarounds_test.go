@@ -35,6 +35,7 @@ func pinnedVersion(goMod, module string) (version string) {
 		}
 		version = m[1]
 	}
+
 	return version
 }
 
@@ -76,35 +77,41 @@ func (c codeTable) check(t *testing.T) {
 			sources[file] = string(source)
 		}
 	})
+
 	page, rows := read(t, c.page), 0
 	lines := strings.Split(page, "\n")
 	for i, line := range lines[:len(lines)-1] {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(lines[i+1], "|---") {
 			continue
 		}
+
 		rows++
 		cells := strings.Split(strings.Trim(line, "| "), "|")
 		if len(cells) != c.cells {
 			t.Errorf("this row of %s does not have %d cells: %s", c.page, c.cells, line)
 			continue
 		}
+
 		for place := range strings.SplitSeq(strings.TrimSpace(cells[c.code]), ", ") {
 			if file, name, _ := strings.Cut(strings.Trim(place, "`"), ":"); sources[c.root+file] == "" || !declared(sources, c.root+file, name) {
 				t.Errorf("%s names the code %q, which does not exist", c.page, place)
 			}
 		}
+
 		for _, issue := range cells[c.code+1 : c.cells-1] {
 			issue = strings.TrimSpace(issue)
 			if issue != "" && !strings.Contains(page, "\n"+issue+": https://") {
 				t.Errorf("%s has no link for issue %s", c.page, issue)
 			}
 		}
+
 		for test := range strings.SplitSeq(strings.TrimSpace(cells[c.cells-1]), ", ") {
 			if test != "None" && !testExists(sources, strings.Trim(test, "`")) {
 				t.Errorf("%s names the test %q, which does not exist", c.page, test)
 			}
 		}
 	}
+
 	if rows < c.rows {
 		t.Errorf("found only %d rows in %s", rows, c.page)
 	}

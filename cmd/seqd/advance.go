@@ -25,6 +25,7 @@ func runAdvance(c *config.Advance, in io.Reader, out, errOut io.Writer) int {
 		report = advanceSequences(c, in, errOut)
 		err = writeAdvanceReport(c, report, out, errOut)
 	}
+
 	switch {
 	case err != nil:
 		fmt.Fprintf(errOut, "seqd: %v\n", err)
@@ -35,6 +36,7 @@ func runAdvance(c *config.Advance, in io.Reader, out, errOut io.Writer) int {
 	case !report.Complete():
 		return exitNotChecked
 	}
+
 	return exitOK
 }
 
@@ -43,9 +45,11 @@ func printDraft(dsn string, out, errOut io.Writer) error {
 	for _, warning := range warnings {
 		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
 	}
+
 	if err == nil {
 		_, err = io.WriteString(out, text)
 	}
+
 	return err
 }
 
@@ -58,17 +62,22 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 	} else {
 		text, err = os.ReadFile(c.File)
 	}
+
 	if err != nil {
 		return &advance.Report{Error: err.Error()}
 	}
+
 	file, err := advance.Parse(textfile.Decode(text))
 	if err != nil {
 		return &advance.Report{Error: c.File + ": " + err.Error()}
 	}
+
 	ctx, stop := untilSignal()
 	defer stop()
+
 	progress := newCounter(errOut, true)
 	defer progress.end()
+
 	progress.next = time.Now().Add(time.Second) // A short run prints no progress to a log.
 
 	options := advance.Options{
@@ -81,6 +90,7 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 	if c.PrometheusFile == "" { // cron would mail the progress.
 		options.Progress = progress.at
 	}
+
 	return advance.Run(ctx, file, options)
 }
 
@@ -97,8 +107,10 @@ func writeAdvanceReport(c *config.Advance, r *advance.Report, out, errOut io.Wri
 		if r.Complete() && !r.Found() {
 			return nil
 		}
+
 		out = errOut
 	}
+
 	switch {
 	case c.JSON:
 		return r.WriteJSON(out)
@@ -106,5 +118,6 @@ func writeAdvanceReport(c *config.Advance, r *advance.Report, out, errOut io.Wri
 		_, err := fmt.Fprintf(errOut, "seqd: %s\n", r.Error)
 		return err
 	}
+
 	return r.Print(out)
 }

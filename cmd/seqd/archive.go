@@ -34,6 +34,7 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 		return &config.UsageError{Err: fmt.Errorf("--archive: %w", err)}
 	}
 	defer store.Disconnect()
+
 	if warning := store.Warning(); warning != "" {
 		fmt.Fprintf(errOut, "seqd: warning: reading %s, but %s\n", store.Target(), warning)
 	}
@@ -46,18 +47,22 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 	if !state.Decision.Proven {
 		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\nRestore this backup only with --hold.\n", state.Decision.Reason)
 	}
+
 	contents := state.Store.Contents()
 	info := codec.BackupInfo{Created: uint64(began.Add(-state.Age).Unix()), Node: archiveNode,
 		ExtendedValues: query.HasExtendedValues(contents), StoredKeys: query.HasStoredKeys(contents)}
 	in, encoded := io.Pipe()
 	defer in.Close()
+
 	go func() {
 		_ = encoded.CloseWithError(codec.WriteBackup(encoded, info, state.Header, state.Store, state.Cluster))
 	}()
+
 	got, err := saveBackup(in, file, out, errOut)
 	if err != nil {
 		return err
 	}
+
 	return reportBackup(c, fmt.Sprintf("%s %s, last written %v ago", got, store.Target(), state.Age.Round(time.Second)), out, errOut)
 }
 
@@ -77,6 +82,7 @@ func warnDetached(target string, errOut io.Writer) {
 	if target == "" {
 		return
 	}
+
 	fmt.Fprintf(errOut, `seqd: warning: the archive %s does not cover the new cluster, and the old cluster is not fenced.
 Before you start the new nodes, remove their archive settings. If they replace the old cluster, drop the table
 seqd_archive, because a restore from it would repeat values. You can then attach the new cluster with --archive.
@@ -91,17 +97,20 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 `, r.Target)
 		return err
 	}
+
 	next := "Take a backup"
 	if r.NotClosed != "" {
 		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
 			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n", r.NotClosed)
 		next = "If the data directories may have been reverted or copied, " + hold.Procedure(hold.FromDetached) + ".\nOtherwise take a backup"
 	}
+
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster
 %s with seqd backup, and then do one of the following:
   To run without an archive, remove the archive settings, restart one node at a time, and drop the table seqd_archive.
   To move to another archive, change --archive, restart one node at a time, and drop the old table.
   To attach at the same URL again, drop the table, unless seqd cluster status shows "attached" by then.
 `, r.Target, next)
+
 	return err
 }

@@ -22,8 +22,10 @@ func TestRestoreOfAttachedData(t *testing.T) {
 			if err := codec.WriteBackup(&file, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), cluster); err != nil {
 				t.Fatal(err)
 			}
+
 			dir := filepath.Join(t.TempDir(), "data")
 			err := restore(&config.Restore{File: stdio, DataDir: dir, Detach: detach}, &file, io.Discard, &warnings)
+
 			_, missing := os.Stat(dir)
 			if rejected := attached && !detach; (err != nil) != rejected || (missing != nil) != rejected {
 				t.Errorf("phase %v, --detach=%t: got %v; data directory: %v", phase, detach, err, missing)

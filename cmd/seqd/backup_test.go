@@ -33,10 +33,12 @@ func TestCommandToCopy(t *testing.T) {
 		if err := printFounded(&out, recovery.Founded{DataDir: dir, Skipped: skipped}); err != nil {
 			t.Fatal(err)
 		}
+
 		// Only the first directory exists. Without the file, the output must hold the checklist.
 		if printed := strings.Contains(out.String(), "\nreason\t"); printed == filepath.IsAbs(dir) {
 			t.Errorf("%s: the checklist is printed: %t", dir, printed)
 		}
+
 		_, command, _ := strings.Cut(out.String(), "--data-dir ")
 		command, _, _ = strings.Cut(command, " --hold")
 		got, err := exec.Command("sh", "-c", "printf %s "+command).Output()
@@ -65,6 +67,7 @@ func TestBackupReplacesOnlyBackups(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
+
 	for path, want := range map[string]bool{filepath.Join(dir, "new"): true, stdio: true, dir: false, os.DevNull: false} {
 		if err := replaceable(path); (err == nil) != want {
 			t.Errorf("%s: %v", path, err)
@@ -77,15 +80,18 @@ func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
 	}
+
 	const other = 54321
 	dir := t.TempDir()
 	path := filepath.Join(dir, "backup")
 	var content bytes.Buffer
+
 	err := errors.Join(codec.WriteBackup(&content, codec.BackupInfo{}, codec.Header{Cluster: "c"}, engine.NewStore(), &codec.Cluster{}),
 		os.Chmod(filepath.Dir(dir), 0o755), os.Chown(dir, other, other), os.WriteFile(path, content.Bytes(), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file, err := owner.Of(path, io.Discard)
 	if err == nil {
 		_, err = writeBackup(&content, file, io.Discard)
@@ -114,9 +120,11 @@ func TestSyncsOfBackup(t *testing.T) {
 func TestBackupKeepsOtherClusters(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")
+
 	// save writes a backup. Each file is then described by its name, its cluster and its log index.
 	save := func(cluster string, index uint64, warns bool, want string) {
 		t.Helper()
+
 		var warning bytes.Buffer
 		file, err := owner.Of(path, io.Discard)
 		must.OK(t, err)
@@ -124,15 +132,18 @@ func TestBackupKeepsOtherClusters(t *testing.T) {
 		must.OK(t, err)
 		entries, err := os.ReadDir(dir)
 		must.OK(t, err)
+
 		var got []string
 		for _, e := range entries {
 			h, _ := backupHeader(filepath.Join(dir, e.Name()))
 			got = append(got, fmt.Sprint(e.Name(), "=", h.Cluster, h.Index))
 		}
+
 		if strings.Join(got, " ") != want || strings.Contains(warning.String(), "is kept as") != warns {
 			t.Errorf("got %v and the warning %q, want %s", got, &warning, want)
 		}
 	}
+
 	save("a", 1, false, "f=a1")
 	save("a", 2, false, "f=a2")
 	save("b", 1, true, "f=b1 f.a=a2")
@@ -163,6 +174,7 @@ func TestBackupLocksItsDirectory(t *testing.T) {
 	dir, err := os.Open(t.TempDir())
 	must.OK(t, err)
 	defer dir.Close()
+
 	lock := func() error { return syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 	file, err := owner.Of(filepath.Join(dir.Name(), "f"), io.Discard)
 	must.OK(t, err)
@@ -174,6 +186,7 @@ func TestBackupLocksItsDirectory(t *testing.T) {
 		}))
 		must.OK(t, err)
 	}
+
 	if !errors.Is(during, syscall.EWOULDBLOCK) {
 		t.Errorf("another backup could replace the file at the same time: %v", during)
 	}

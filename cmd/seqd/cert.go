@@ -21,6 +21,7 @@ func makeCertificates(cfg *config.Cert, out io.Writer) error {
 	if cfg.Install != "" {
 		return bundle.Install(cfg.Install, out, os.Stderr)
 	}
+
 	return writeAsOwner(cfg.Dir, 0o755, func() error {
 		switch {
 		case len(cfg.Bundle) > 0:
@@ -38,18 +39,21 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	report := []string{fmt.Sprintf("Files in %s:", cfg.Dir)}
 	say := func(file, what string) { report = append(report, fmt.Sprintf("  %-12s %s", file, what)) }
 	authority := "existing CA certificate; clients need it as sslrootcert"
 	if set.Created {
 		authority = "new CA certificate, valid for ten years; clients need it as sslrootcert"
 	}
+
 	say(certs.CACert, authority)
 	say(certs.CAKey, "CA private key, used only by seqd cert; keep it safe, preferably not on the server")
 	hosts := serverNames(cfg.Hosts)
 	if old, err := certs.Leaf(set.Path(certs.ServerCert)); err == nil && len(cfg.Hosts) == 0 {
 		hosts = serverNames(certs.Hosts(old)) // A renewal keeps the names that clients use.
 	}
+
 	if _, err := os.Stat(set.Path(certs.ServerCert)); len(cfg.Client) == 0 || len(cfg.Hosts) > 0 || errors.Is(err, fs.ErrNotExist) {
 		cert, err := set.Server(hosts)
 		if err != nil {
@@ -58,6 +62,7 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 		say(certs.ServerCert, "server certificate for "+names(cert)+", "+until(cert))
 		say(certs.ServerKey, "server private key")
 	}
+
 	for _, user := range cfg.Client {
 		cert, err := set.Client(user)
 		if err != nil {
@@ -66,19 +71,23 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 		say(user+".pem", "client certificate for user "+user+", "+until(cert)+" (sslcert)")
 		say(user+".key", "client private key (sslkey); for Java, use "+user+".pk8")
 	}
+
 	made, err := set.Rules()
 	if err != nil {
 		return err
 	}
+
 	if made {
 		say(certs.RulesFile, "authentication rules: remote clients need a password and TLS, local clients need neither")
 	} else {
 		say(certs.RulesFile, "existing authentication rules, unchanged")
 	}
+
 	clientCA := ""
 	if len(cfg.Client) > 0 {
 		clientCA = " --tls-client-ca " + shellWord(set.Path(certs.CACert))
 	}
+
 	report = append(report, "", "To start the server, run:",
 		"  seqd "+remoteClientFlags(cfg.Dir)+clientCA,
 		"To create a role for clients, run this on the server's machine:",
@@ -86,6 +95,7 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 		"To connect from a client that has a copy of "+certs.CACert+", run:",
 		"  psql "+shellText(fmt.Sprintf("host=%s port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=%s",
 			exampleHost(set, hosts[0]), connectionValue(set.Path(certs.CACert)))))
+
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
 	return err
 }
@@ -103,16 +113,19 @@ func exampleHost(set *certs.Set, given string) string {
 	if err != nil || (pair.Leaf.VerifyHostname(given) == nil && given != machineName()) {
 		return given
 	}
+
 	for _, name := range pair.Leaf.DNSNames {
 		if name != "localhost" && name != machineName() {
 			return name
 		}
 	}
+
 	for _, ip := range pair.Leaf.IPAddresses {
 		if !ip.IsLoopback() {
 			return ip.String()
 		}
 	}
+
 	return given
 }
 

@@ -20,12 +20,14 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	var report strings.Builder // Buffered, so that a failure prints no partial report.
 	w := tabwriter.NewWriter(&report, 0, 0, 2, ' ', 0)
 	authority := "existing CA certificate; every node needs it"
 	if set.Created {
 		authority = "new CA certificate, valid for ten years; every node needs it"
 	}
+
 	fmt.Fprintf(w, "Files in %s:\n  %s\t%s\n", set.Dir, certs.CACert, authority)
 	fmt.Fprintf(w, "  %s\tCA private key, used only by seqd cert; do not copy it to the nodes\n", certs.CAKey)
 	var commands strings.Builder
@@ -34,31 +36,38 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 		host, _, _ := strings.Cut(node, ",")
 		peers, firstNames = append(peers, net.JoinHostPort(host, "5533")), append(firstNames, shellWord(host))
 	}
+
 	join := fmt.Sprintf("--join %s --bootstrap-expect %d", shellWord(strings.Join(peers, ",")), len(peers))
 	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
 		join = "--join ADDRESSES_OF_ALL_NODES --bootstrap-expect NUMBER_OF_NODES"
 	}
+
 	for i, node := range cfg.ClusterNode {
 		hosts := strings.Split(node, ",")
 		cert, certFile, keyFile, err := set.Node(certs.WithLoopback(hosts))
 		if err != nil {
 			return err
 		}
+
 		fmt.Fprintf(w, "  %s\tnode certificate for %s, %s\n", certFile, names(cert), until(cert))
 		fmt.Fprintf(w, "  %s\tnode private key\n", keyFile)
+
 		fmt.Fprintf(&commands, "  seqd %s --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
 			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n", remoteClientFlags(cfg.Dir), peers[i],
 			shellWord(set.Path(certFile)), shellWord(set.Path(keyFile)), shellWord(set.Path(certs.CACert)), join)
 	}
+
 	if _, err := os.Stat(filepath.Join(cfg.Dir, certs.ServerCert)); err != nil {
 		fmt.Fprintf(w, "\nTo create the certificate and authentication rules for connections from clients, run:\n  seqd cert --dir %s %s\n",
 			shellWord(cfg.Dir), strings.Join(firstNames, " "))
 	}
+
 	fmt.Fprintf(w, "\nCopy %s to each node, without the files named %s and the other nodes' keys. Then start the nodes:\n%s",
 		cfg.Dir, certs.CAKey, commands.String())
 	if err := w.Flush(); err != nil {
 		return err
 	}
+
 	_, err = io.WriteString(out, report.String())
 	return err
 }

@@ -22,6 +22,7 @@ func TestRenewalKeepsNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	leaf, err := certs.Leaf(filepath.Join(dir, certs.ServerCert))
 	if err == nil {
 		err = leaf.VerifyHostname("192.0.2.1")
@@ -40,11 +41,13 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, flag := range []string{" --listen 0.0.0.0:5433 ", " --hba-file ", " --tls-cert ", " --tls-key "} {
 			if strings.Count(out.String(), flag) != 2 {
 				t.Errorf("a start command lacks%s:\n%s", flag, &out)
 			}
 		}
+
 		if got := strings.Contains(out.String(), "seqd cert --dir "+shellWord(dir)+" 192.0.2.1 192.0.2.2\n"); got != needsServerFiles {
 			t.Errorf("the command for the server's files is shown: %v, want %v\n%s", got, needsServerFiles, &out)
 		}
@@ -56,6 +59,7 @@ func TestRenewalKeepsOwnership(t *testing.T) {
 	if os.Geteuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
 	}
+
 	const other = 54321
 	for _, owned := range []string{".", certs.ServerKey} {
 		cfg := &config.Cert{Dir: t.TempDir(), Days: 1}
@@ -63,6 +67,7 @@ func TestRenewalKeepsOwnership(t *testing.T) {
 		if owned != "." {
 			err = errors.Join(err, makeCertificates(cfg, io.Discard))
 		}
+
 		err = errors.Join(err, os.Chown(filepath.Join(cfg.Dir, owned), other, other), makeCertificates(cfg, io.Discard))
 		var info fs.FileInfo
 		if err == nil {

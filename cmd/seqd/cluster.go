@@ -22,8 +22,10 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 		return err
 	}
 	defer t.Close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 	defer cancel()
+
 	node := t.Admin(c.Node)
 	switch command {
 	case "cluster status":
@@ -58,9 +60,11 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 	default:
 		return fmt.Errorf("unknown command %q", command)
 	}
+
 	if errors.Is(err, peer.ErrLost) {
 		return fmt.Errorf("%w; check the outcome with `seqd cluster status`", err)
 	}
+
 	return err
 }
 
@@ -74,6 +78,7 @@ func remove(ctx context.Context, node *peer.AdminClient, name string, out io.Wri
 	if err == nil {
 		_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", name, or(before.AddressOf(id), "unknown"))
 	}
+
 	return err
 }
 
@@ -87,6 +92,7 @@ func transfer(ctx context.Context, node *peer.AdminClient, to string, out io.Wri
 	if err == nil {
 		_, err = fmt.Fprintln(out, "leadership transferred")
 	}
+
 	return err
 }
 
@@ -104,8 +110,10 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 		return exitUsage // The status exitFailed would mean "degraded".
 	}
 	defer t.Close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
 	defer cancel()
+
 	health := status.Check(ctx, t, c.Node)
 	fmt.Fprintln(out, health)
 	return int(health.Level)
@@ -124,6 +132,7 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 		_, err = fmt.Fprintf(out, "%s advanced by %s, with %d now exhausted; new keys are not affected\n",
 			plural.Count(r.Keys, "key"), plural.Count(r.Steps, "value"), r.KeysAtLimit)
 	}
+
 	if r.AtLimits > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
 			plural.Count(r.AtLimits, "sequence"))
@@ -134,6 +143,7 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 			_, err = fmt.Fprintf(out, "  … and %d more\n", more)
 		}
 	}
+
 	return err
 }
 
@@ -147,12 +157,14 @@ func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopb
 	if err != nil {
 		return nil, nil, err
 	}
+
 	self := loopback.Self()
 	runs = &self
 	t, err = peer.Dialer(peer.Config{
 		TLS: certificates, Identity: func() peer.Identity { return peer.Identity{} },
 		OnOtherUser: func(u loopback.User) { *runs = u },
 	})
+
 	return t, runs, err
 }
 

@@ -30,16 +30,19 @@ func TestCrashIsNotUsageError(t *testing.T) {
 		crash()
 		time.Sleep(timeout)
 	}
+
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name := range crashes {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		cmd := exec.CommandContext(ctx, self, "-test.run=^"+t.Name()+"$")
 		cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), variable+"="+name, "GOTRACEBACK=")
 		out, err := cmd.CombinedOutput()
 		cancel()
+
 		if cmd.ProcessState == nil {
 			t.Fatal(err)
 		}

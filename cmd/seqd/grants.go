@@ -23,6 +23,7 @@ type grantTarget struct {
 func printGrants(role string, databases []grantTarget, out io.Writer) error {
 	ctx, stop := untilSignal()
 	defer stop()
+
 	// Roles are per server, not per database, so the SQL that sets up the role is printed only once for each
 	// server. This map holds the servers for which it has been printed.
 	made := map[string]bool{}
@@ -32,6 +33,7 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 			return err
 		}
 		defer conn.Close()
+
 		r, err := pginspect.ReadRole(ctx, conn, role)
 		var sql []pgsql.Text
 		var notes []string
@@ -41,29 +43,36 @@ func printGrants(role string, databases []grantTarget, out io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("%s: %s", pgclient.Where(conn), pgclient.Reason(err))
 		}
+
 		b := strings.Builder{}
 		if i > 0 {
 			b.WriteString("\n")
 		}
+
 		fmt.Fprintf(&b, "-- Run as a superuser in %s\n", pgclient.Where(conn))
 		if r.Super {
 			fmt.Fprintf(&b, "-- No grants are needed: %s is a superuser.\n", r.Name)
 		}
+
 		server := conn.Address()
 		if !r.Super && !made[server] {
 			sql = append(r.SetupSQL(), sql...)
 		}
+
 		made[server] = true
 		for _, statement := range sql {
 			fmt.Fprintf(&b, "%s;\n", statement)
 		}
+
 		for _, note := range notes {
 			fmt.Fprintf(&b, "-- %s\n", pgsql.Printable(note))
 		}
+
 		if _, err := io.WriteString(out, b.String()); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -85,8 +94,10 @@ func feedGrants(from string, to []string) (all []grantTarget) {
 	if from != "" {
 		all = append(all, grantTarget{from, feed.SourcePrivileges})
 	}
+
 	for _, dsn := range to {
 		all = append(all, grantTarget{dsn, feed.TargetPrivileges})
 	}
+
 	return all
 }

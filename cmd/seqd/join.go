@@ -17,6 +17,7 @@ func join(ctx context.Context, n *peer.AdminClient, c *config.Join, out io.Write
 	if err != nil && !errors.Is(err, peer.ErrLost) {
 		return err
 	}
+
 	for {
 		status, err := n.StatusHere(ctx)
 		if err == nil && status.ClusterID != "" && len(status.Nodes) > 1 && status.AddressOf(status.Node) != "" &&
@@ -24,6 +25,7 @@ func join(ctx context.Context, n *peer.AdminClient, c *config.Join, out io.Write
 			_, err = fmt.Fprintf(out, "node %s is a member of cluster %s, with the address %s\n", peer.NameOf(status.Node), status.ClusterID, status.AddressOf(status.Node))
 			return err
 		}
+
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():

@@ -29,10 +29,12 @@ func becomeServiceUser(cfg *config.Serve) error {
 	if os.Geteuid() != 0 || cfg.Ephemeral || config.ServiceUserFor(cfg.DataDir) == "" {
 		return nil
 	}
+
 	target, err := owner.Prepare(cfg.DataDir, config.ServiceUser, 0o700, logsink.Stderr)
 	if err == nil {
 		target.KeepRootIfOwns(identityFile)
 		target.Become()
 	}
+
 	return err
 }

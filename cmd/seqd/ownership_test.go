@@ -25,6 +25,7 @@ func TestRecoverDataOfRoot(t *testing.T) {
 	if err := errors.Join(os.Mkdir(dir, 0o755), os.Chown(dir, 12345, 12345)); err != nil {
 		testskip.Missing(t, testskip.Root, err)
 	}
+
 	n, err := node.Open(t.Context(), node.Config{DataDir: dir, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ func progress(what string, total int64, errOut io.Writer) (w io.Writer, done fun
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return io.Discard, func() {}
 	}
+
 	bar := progressbar.NewOptions64(total, progressbar.OptionSetDescription(what), progressbar.OptionSetWriter(f),
 		progressbar.OptionShowBytes(true), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
 	return bar, func() { _ = bar.Finish() } // A failure to draw the bar is harmless.
@@ -52,15 +53,18 @@ func newCounter(out io.Writer, uneven bool) *counter {
 func (c *counter) at(done, total int, what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.began.IsZero() {
 		c.began = time.Now()
 	}
+
 	if c.bar != nil {
 		c.bar.ChangeMax(total)
 		c.bar.Describe(fit(what, columns(c.out)-barColumns))
 		_ = c.bar.Set(done) // A failure to draw the bar is harmless.
 		return
 	}
+
 	if now := time.Now(); !now.Before(c.next) {
 		c.next = now.Add(lineEvery)
 		rest := ""

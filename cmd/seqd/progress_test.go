@@ -12,9 +12,11 @@ func TestCounterInALog(t *testing.T) {
 	var out bytes.Buffer
 	c := newCounter(&out, false)
 	c.say("begins")
+
 	for done := range 1000 {
 		c.at(done, 1000, "step")
 	}
+
 	c.end()
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if lines[0] != "begins" || lines[1] != "step 0 of 1000: step" || len(lines) > 50 {
@@ -31,6 +33,7 @@ func TestFit(t *testing.T) {
 			t.Errorf("%d columns: %q, want %q", tt.columns, got, tt.want)
 		}
 	}
+
 	if d := left(time.Now().Add(-10*time.Second), 1, 4); d != 30*time.Second {
 		t.Errorf("%v left", d)
 	}

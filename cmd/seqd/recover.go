@@ -32,10 +32,12 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 		return err
 	}
 	defer t.Close()
+
 	dir, err := owner.Of(c.Recover.DataDir, os.Stderr)
 	if err != nil {
 		return err
 	}
+
 	dir.KeepRootIfOwns(identityFile)
 	return dir.Do(func() error { return recoverNode(c, t, out) })
 }
@@ -45,11 +47,13 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if c.Recover.DryRun && interrupted {
 		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --hold --yes instead of --dry-run", c.Recover.DataDir)
 	}
+
 	s, err := recovery.OpenSurvivor(c.Recover.DataDir)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+
 	if interrupted { // The directory now belongs to the new cluster, which has everything that was merged.
 		fmt.Fprintln(out, "completed the interrupted recovery; to print the remaining steps, the command now recovers its result")
 		c.Recover.Merge = nil
@@ -60,6 +64,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
 	if err := requireDown(t, s, others, c.Recover.AssumeDown, out); err != nil {
 		return err
@@ -73,6 +78,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	if err := s.CheckSkip(c.Recover.Skip); err != nil {
 		return err
 	}
+
 	options := recovery.Options{Skip: c.Recover.Skip, Hold: c.Recover.Hold}
 	if !c.Recover.Confirmed() {
 		fmt.Fprintf(out, `
@@ -82,18 +88,22 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 
 %s
 `, self, choice, s.Preview(options).Summary())
+
 		warnDetached(s.Archive, os.Stderr)
 		if c.Recover.DryRun {
 			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n", shellWord(s.DataDir))
 			return err
 		}
+
 		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview", shellWord(s.DataDir))
 	}
+
 	founded, err := s.Recover(options)
 	if err != nil {
 		return err
 	}
 	defer warnDetached(s.Archive, os.Stderr)
+
 	return printFounded(out, founded)
 }
 
@@ -102,9 +112,11 @@ func describeSurvivor(s *recovery.Survivor, out io.Writer) (self string) {
 	self = (&peer.Status{Nodes: s.Members}).Describe(s.Node)
 	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %s\n",
 		s.DataDir, self, s.Cluster, s.Index, s.Term, plural.Count(s.Sequences, "sequence"))
+
 	if s.Warning != "" {
 		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)
 	}
+
 	return self
 }
 
@@ -116,6 +128,7 @@ func divergence(s *recovery.Survivor) string {
 	case s.Difference != "":
 		return "replicas differ: " + s.Difference
 	}
+
 	return ""
 }
 
@@ -143,11 +156,13 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 	if evidence != "" {
 		fmt.Fprintf(out, "WARNING: %s. Each node can have data that the others lack. Neither its Raft term nor this report shows which one is intact.\n", evidence)
 	}
+
 	for _, x := range s.Members {
 		if !read[x.ID] {
 			fmt.Fprintf(out, "WARNING: node %s is not merged. Unless it is lost, pass its data directory with --merge.\n", peer.Name(x.ID, x.Addr))
 		}
 	}
+
 	if len(dirs) > 0 {
 		fmt.Fprint(out, s.Differences())
 	}
@@ -171,9 +186,11 @@ func probeMember(t *peer.Transport, addr string) probe {
 	if err != nil {
 		return probe{err: err}
 	}
+
 	_ = conn.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), probeStatusTimeout)
 	defer cancel()
+
 	status, err := t.Admin(addr).StatusHere(ctx)
 	return probe{accepts: true, status: status, err: err}
 }
@@ -187,11 +204,13 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 			return fmt.Errorf("--assume-down %q: the cluster has no other member with this node ID", id)
 		}
 	}
+
 	probes := make([]probe, len(others))
 	var probing sync.WaitGroup
 	for i, x := range others {
 		probing.Go(func() { probes[i] = probeMember(t, x.Addr) })
 	}
+
 	probing.Wait()
 	var up []string
 	var leader, hint string
@@ -219,8 +238,10 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 		default:
 			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of this one, do not recover again; join that cluster instead\n", where, p.status.ClusterID)
 		}
+
 		up = append(up, where)
 	}
+
 	switch {
 	case len(up) > 0 && divergence(s) != "":
 		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. Keep every data directory, and %s",
@@ -232,5 +253,6 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 		return fmt.Errorf("cannot recover while other members accept connections (%s): two clusters would return the same values. "+
 			"Nothing was changed. If the cluster has permanently lost its quorum, stop these nodes and try again.%s", strings.Join(up, ", "), hint)
 	}
+
 	return nil
 }

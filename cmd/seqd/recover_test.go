@@ -27,12 +27,14 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 		t.Cleanup(func() { _ = l.Close() })
 		return l
 	}
+
 	paused, rejecting := listen(), listen() // The kernel accepts connections even for a paused process.
 	go func() {
 		for conn, err := rejecting.Accept(); err == nil; conn, err = rejecting.Accept() {
 			_ = conn.Close()
 		}
 	}()
+
 	// Use the local address of an open connection as the member that is down: nothing listens there, and no other
 	// test can take the port.
 	down, err := net.Dial("tcp", paused.Addr().String())
@@ -41,12 +43,14 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 	}
 	defer down.Close()
 	defer func(dial, status time.Duration) { probeDialTimeout, probeStatusTimeout = dial, status }(probeDialTimeout, probeStatusTimeout)
+
 	probeDialTimeout, probeStatusTimeout = time.Minute, 100*time.Millisecond // No member answers a status request.
 	transport, _, err := dialer(nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer transport.Close()
+
 	for _, c := range []struct {
 		addr       net.Addr
 		assumeDown []string

@@ -24,17 +24,22 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 			return err
 		}
 		defer f.Close()
+
 		if s, err := f.Stat(); err == nil {
 			size = s.Size()
 		}
+
 		in = f
 	}
+
 	shown, done := progress("reading the backup", size, errOut)
 	info, h, store, cluster, err := codec.ReadBackup(io.TeeReader(in, shown))
 	done()
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
+
 	target, options := recovery.ArchiveOf(cluster), recovery.Options{Skip: c.Skip, Hold: c.Hold}
 	backup := fmt.Sprintf("backup of cluster %s, made by %s at %s", h.Cluster, sourceOf(info), time.Unix(int64(info.Created), 0).Format(time.RFC3339))
 	if c.DryRun {
@@ -46,9 +51,11 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 			c.File, backup, h.Index, contents, recovery.PreviewRestore(info, h, store, cluster, options).Summary())
 		return err
 	}
+
 	if err := requireDetach(h.Cluster, target, c.Detach); err != nil {
 		return err
 	}
+
 	return writeAsOwner(c.DataDir, 0o700, func() error {
 		other := storage.NestedWith(c.DataDir)
 		founded, err := recovery.Restore(c.DataDir, c.NodeID, info, h, store, cluster, options)
@@ -63,9 +70,11 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 			return err
 		}
 		defer warnDetached(target, errOut)
+
 		if err := printFounded(out, founded); err != nil || info.Node != archiveNode {
 			return err
 		}
+
 		_, err = io.WriteString(out, rehearsal)
 		return err
 	})
@@ -79,5 +88,6 @@ func shellWord(path string) string {
 	if path != "" && strings.IndexFunc(path, func(r rune) bool { return !plain(r) }) < 0 {
 		return path
 	}
+
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

@@ -41,6 +41,7 @@ func procedureFor(f recovery.Founded) string {
 	if !f.Decision.Hold {
 		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ", program, shellWord(f.DataDir))
 	}
+
 	return fmt.Sprintf(procedure, addHold, how)
 }
 
@@ -48,6 +49,7 @@ func procedureFor(f recovery.Founded) string {
 func printFounded(out io.Writer, f recovery.Founded) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s now holds node %s, the only member of the new cluster %s\n%s", f.DataDir, f.Node, f.Cluster, f.Summary())
+
 	path, err := f.WriteChecklist()
 	if err == nil {
 		fmt.Fprintf(&text, "The full checklist is in %s.\n", path)
@@ -55,6 +57,7 @@ func printFounded(out io.Writer, f recovery.Founded) error {
 		fmt.Fprintf(&text, "WARNING: could not write the checklist (%v), so it follows here:\n", err)
 		_ = f.PrintChecklist(&text) // Writing to a strings.Builder cannot fail.
 	}
+
 	text.WriteString(procedureFor(f))
 	_, err = io.WriteString(out, text.String())
 	return err

@@ -22,16 +22,19 @@ func runSync(c *config.Sync, out, errOut io.Writer) int {
 	} else {
 		exit, err = syncSequences(c, out)
 	}
+
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: %v\n", err)
 		return exitSyncIncomplete
 	}
+
 	return exit
 }
 
 func syncSequences(c *config.Sync, out io.Writer) (exit int, err error) {
 	ctx, stop := untilSignal()
 	defer stop()
+
 	r, err := seqsync.Run(ctx, seqsync.Options{
 		From: c.From, To: c.To, Only: c.Only, Except: c.Except, Map: c.Map,
 		Margin: c.Margin, MaxGap: c.MaxGap, Scan: int64(c.Scan), Wait: c.Wait, DryRun: c.DryRun, Check: c.Check,
@@ -42,12 +45,14 @@ func syncSequences(c *config.Sync, out io.Writer) (exit int, err error) {
 	if printErr := r.Print(out); err == nil {
 		err = printErr
 	}
+
 	switch {
 	case r.Count(seqsync.Failed) > 0, r.Count(seqsync.Behind) > 0 && !c.DryRun:
 		return exitNotSynchronized, err
 	case r.Count(seqsync.Unchecked) > 0:
 		return exitSyncIncomplete, err
 	}
+
 	return exitOK, err
 }
 
@@ -60,5 +65,6 @@ func syncGrants(c *config.Sync) (all []grantTarget) {
 	if c.To != "" {
 		all = append(all, grantTarget{c.To, doctorGrants(!c.Check)})
 	}
+
 	return all
 }

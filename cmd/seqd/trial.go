@@ -30,15 +30,18 @@ func trial(c *config.Trial, stdout io.Writer) error {
 
 	ctx, stop := untilSignal()
 	defer stop()
+
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp("", "seqd-trial-") // storage.NestedWith relies on this prefix.
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	var nodes []*trialNode
 	defer func() {
 		for _, n := range nodes {
@@ -48,18 +51,21 @@ func trial(c *config.Trial, stdout io.Writer) error {
 			<-n.exited
 		}
 	}()
+
 	exited := make(chan int, trialNodes)
 	for i := range trialNodes {
 		n, err := startTrialNode(self, dir, c, i, out.At(logsink.Ordinary))
 		if err != nil {
 			return err
 		}
+
 		nodes = append(nodes, n)
 		go func() {
 			<-n.exited
 			exited <- i
 		}()
 	}
+
 	for _, n := range nodes { // No node is ready until all are running, so the exit of any node ends the wait.
 		select {
 		case <-n.ready:
@@ -70,14 +76,17 @@ func trial(c *config.Trial, stdout io.Writer) error {
 			return nil
 		}
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%d nodes are ready; press Ctrl-C to stop them and delete their data.\n", trialNodes)
 	for i := range trialNodes {
 		fmt.Fprintf(&b, "  psql -h 127.0.0.1 -p %d -U postgres\n", c.Port+i)
 	}
+
 	if console := nodes[0].console; console != "" {
 		fmt.Fprintf(&b, "  %s in a browser\n", console)
 	}
+
 	fmt.Fprintf(&b, "  %s cluster status --node 127.0.0.1:%d\n\n", self, trialPeerPort(c.Port, 0))
 	fmt.Fprint(out, b.String())
 	<-ctx.Done()
@@ -103,6 +112,7 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 	for j := range trialNodes {
 		peers = append(peers, fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, j)))
 	}
+
 	args := []string{
 		"serve", "--node-id", name, "--data-dir", filepath.Join(dir, name),
 		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i), "--socket-dir=" + strings.Join(c.SocketDir, ","),
@@ -110,12 +120,15 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
 		"--archive=", "--archive-margin=", "--archive-restore=", // A temporary cluster must not take over an archive.
 	}
+
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
 	n.Env = append(os.Environ(), "SEQD_ARCHIVE=") // The URL may contain a password.
+
 	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
 	// signals each node exactly once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed, for example when its terminal is closed.
+
 	pipe, err := n.StderrPipe()
 	if err != nil {
 		return nil, err
@@ -123,11 +136,14 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 	if err := n.Start(); err != nil {
 		return nil, err
 	}
+
 	go func() {
 		defer close(n.exited)
+
 		var once sync.Once
 		lines := bufio.NewScanner(pipe)
 		lines.Buffer(nil, math.MaxInt) // A logged statement can exceed the default limit, at which the scanner would stop.
+
 		for lines.Scan() {
 			fmt.Fprintf(out, "%s | %s\n", name, lines.Text())
 			if found := consoleIn.FindStringSubmatch(lines.Text()); found != nil && n.console == "" {
@@ -137,6 +153,7 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 				once.Do(func() { close(n.ready) })
 			}
 		}
+
 		if err := n.Wait(); err != nil {
 			var exit *exec.ExitError
 			if errors.As(err, &exit) {
@@ -144,5 +161,6 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 			}
 		}
 	}()
+
 	return n, nil
 }

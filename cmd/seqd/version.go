@@ -32,8 +32,10 @@ func buildID() string {
 	if !strings.HasSuffix(name, "unknown)") && !strings.HasSuffix(name, "-dirty)") {
 		return name
 	}
+
 	path, _ := os.Executable() // After an error, Open fails too.
 	start := make([]byte, 32<<10)
+
 	f, err := os.Open(path)
 	if err == nil {
 		defer f.Close()
@@ -42,6 +44,7 @@ func buildID() string {
 	if err != nil {
 		return name + " " + rand.Text()
 	}
+
 	return fmt.Sprintf("%s %.8x", name, sha256.Sum256(start))
 }
 
@@ -58,5 +61,6 @@ func stampedCommit(settings []debug.BuildSetting) string {
 			suffix = "-dirty"
 		}
 	}
+
 	return revision + suffix
 }

@@ -23,14 +23,17 @@ func (r *runner) fuzz(ctx context.Context) error {
 	if _, err := time.ParseDuration(r.fuzzTime); err != nil && !inputCount.MatchString(r.fuzzTime) {
 		return fmt.Errorf("-time is %q, but must be a number of inputs such as 500x, or a time such as 10m", r.fuzzTime)
 	}
+
 	programs, err := list(ctx, r.patterns...)
 	if err != nil {
 		return err
 	}
+
 	cache, err := goCommand(ctx, "env", "GOCACHE").Output()
 	if err != nil {
 		return err
 	}
+
 	only := regexp.MustCompile(r.only)
 	var jobs []job
 	for _, p := range programs {
@@ -38,10 +41,12 @@ func (r *runner) fuzz(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		names = slices.DeleteFunc(names, func(name string) bool { return !only.MatchString(name) })
 		if len(names) == 0 {
 			continue
 		}
+
 		built, variant, flags := []program{p}, "fuzz", []string{"-fuzz=."} // go test accepts -fuzz for only one package.
 		if !r.guided {
 			variant, flags = "unguided", nil
@@ -49,6 +54,7 @@ func (r *runner) fuzz(ctx context.Context) error {
 		if err := r.build(ctx, built, filepath.Join(variant, p.pkg), flags...); err != nil {
 			return err
 		}
+
 		inputs := filepath.Join(strings.TrimSpace(string(cache)), "fuzz", "seqd", p.pkg)
 		for _, name := range names {
 			args := []string{"-test.run=^$", "-test.fuzz=^" + name + "$", "-test.fuzztime=" + r.fuzzTime,
@@ -56,9 +62,11 @@ func (r *runner) fuzz(ctx context.Context) error {
 			jobs = append(jobs, job{program: built[0], args: args, fuzzer: name})
 		}
 	}
+
 	if len(jobs) == 0 {
 		return errors.New("no fuzzer is selected; check the packages and -run")
 	}
+
 	return r.runAll(ctx, jobs, 1, progress)
 }
 
@@ -68,18 +76,22 @@ func fuzzersIn(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var names []string
 	for _, f := range files {
 		if !strings.HasSuffix(f.Name(), "_test.go") {
 			continue
 		}
+
 		source, err := os.ReadFile(filepath.Join(dir, f.Name()))
 		if err != nil {
 			return nil, err
 		}
+
 		for _, m := range fuzzer.FindAllSubmatch(source, -1) {
 			names = append(names, string(m[1]))
 		}
 	}
+
 	return names, nil
 }

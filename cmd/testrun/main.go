@@ -66,6 +66,7 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 	if len(args) == 0 || modes[args[0]] == nil {
 		return errors.New("the first argument must be quick, deferred, race, fuzz or stress")
 	}
+
 	r := &runner{out: out, programs: cmp.Or(os.Getenv("TEST_PROGRAMS"), "bin/tests")}
 	if err := r.parse(args[0], args[1:]); err != nil {
 		return err
@@ -73,6 +74,7 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 	if err := testskip.Check(); err != nil {
 		return err
 	}
+
 	if r.busy {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
@@ -80,6 +82,7 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 			go spin(ctx)
 		}
 	}
+
 	return modes[args[0]](r, ctx)
 }
 
@@ -88,6 +91,7 @@ func (r *runner) parse(mode string, args []string) error {
 	flags := flag.NewFlagSet("testrun "+mode, flag.ContinueOnError)
 	flags.StringVar(&r.only, "run", "", "run only the tests that match this regular `expression`")
 	flags.BoolVar(&r.busy, "busy", false, "keep every core busy meanwhile")
+
 	switch mode {
 	case "stress":
 		flags.DurationVar(&r.duration, "time", 0, "start no more runs after this time (if 0: 10m, or no limit with -count)")
@@ -97,6 +101,7 @@ func (r *runner) parse(mode string, args []string) error {
 		flags.StringVar(&r.fuzzTime, "time", "30000x", "for each fuzzer, a number of inputs (500x) or a time (10m)")
 		flags.BoolVar(&r.guided, "guided", true, "guide the fuzzers by coverage, which requires compiling every package again")
 	}
+
 	for len(args) > 0 {
 		if err := flags.Parse(args); err != nil {
 			return err
@@ -106,12 +111,14 @@ func (r *runner) parse(mode string, args []string) error {
 			r.patterns, args = append(r.patterns, args[0]), args[1:]
 		}
 	}
+
 	if r.count < 0 || r.duration < 0 {
 		return errors.New("-count and -time must not be negative")
 	}
 	if _, err := regexp.Compile(r.only); err != nil {
 		return fmt.Errorf("-run: %w", err)
 	}
+
 	return nil
 }
 

@@ -39,28 +39,35 @@ func (r *runner) quick(ctx context.Context) error {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, nil, 0o644)); err != nil {
 		return err
 	}
+
 	programs, err := r.prepare(ctx, "plain")
 	if err != nil {
 		return err
 	}
+
 	var jobs []job
 	for _, p := range programs {
 		jobs = append(jobs, job{program: p, timeout: quickTimeout, args: r.quickArgs(), env: []string{testskip.DeferredEnv + "=" + file}})
 	}
+
 	if err := r.runAll(ctx, jobs, programsAtOnce, nil); err != nil {
 		return err
 	}
+
 	left, err := readDeferred()
 	if len(left) > 0 {
 		fmt.Fprintf(r.out, "Skipped or shortened, and left to make check (%s lists them):\n", deferredList)
 	}
+
 	counts := map[testskip.Reason]int{}
 	for _, d := range left {
 		counts[d.why]++
 	}
+
 	for _, why := range slices.Sorted(maps.Keys(counts)) {
 		fmt.Fprintf(r.out, "  %d tests that %s\n", counts[why], why)
 	}
+
 	return err
 }
 
@@ -76,6 +83,7 @@ func readDeferred() ([]deferral, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; run make test first", err)
 	}
+
 	var all []deferral
 	for _, line := range slices.Compact(slices.Sorted(strings.Lines(string(text)))) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
@@ -84,6 +92,7 @@ func readDeferred() ([]deferral, error) {
 		}
 		all = append(all, deferral{fields[0], fields[1], testskip.Reason(fields[2])})
 	}
+
 	return all, nil
 }
 
@@ -95,10 +104,12 @@ func (r *runner) deferred(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	programs, err := r.prepare(ctx, "plain")
 	if err != nil {
 		return err
 	}
+
 	only := regexp.MustCompile(r.only)
 	var jobs []job
 	for _, p := range programs {
@@ -108,15 +119,18 @@ func (r *runner) deferred(ctx context.Context) error {
 				tests = append(tests, d.test)
 			}
 		}
+
 		if len(tests) > 0 {
 			// With -v, the tests' summaries and skips are shown.
 			args := []string{"-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(slices.Compact(tests), "|") + ")$"}
 			jobs = append(jobs, job{program: p, timeout: time.Hour, args: args})
 		}
 	}
+
 	if len(jobs) == 0 {
 		return errors.New("the last make test in this directory deferred none of these tests")
 	}
+
 	return r.runAll(ctx, jobs, programsAtOnce, routine)
 }
 
@@ -139,10 +153,12 @@ func (r *runner) race(ctx context.Context) error {
 	if len(r.patterns) == 0 {
 		programs = slices.DeleteFunc(programs, func(p program) bool { return !concurrent(p.pkg) })
 	}
+
 	err = r.build(ctx, programs, "race", "-race")
 	if err != nil {
 		return err
 	}
+
 	var jobs []job
 	for _, p := range programs {
 		args := r.quickArgs()
@@ -152,6 +168,7 @@ func (r *runner) race(ctx context.Context) error {
 		}
 		jobs = append(jobs, job{program: p, timeout: 2 * quickTimeout, args: args})
 	}
+
 	return r.runAll(ctx, jobs, cores, routine)
 }
 
@@ -161,6 +178,7 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 	var mu sync.Mutex // Protects the output and these variables.
 	var failed []string
 	matched := false
+
 	var running sync.WaitGroup
 	slots := make(chan struct{}, atOnce)
 	for _, j := range jobs {
@@ -168,11 +186,15 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 		if ctx.Err() != nil {
 			break
 		}
+
 		running.Go(func() {
 			defer func() { <-slots }()
+
 			got := j.run(ctx)
+
 			mu.Lock()
 			defer mu.Unlock()
+
 			if ctx.Err() != nil && got.err != nil { // This names a package that hangs.
 				fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\n", j.pkg, got.took.Seconds())
 				return
@@ -180,6 +202,7 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 			if got.err == nil && r.only != "" && strings.Contains(got.output, noTests) {
 				return
 			}
+
 			matched = true
 			r.print(j, got, hide)
 			if got.err != nil {
@@ -187,6 +210,7 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 			}
 		})
 	}
+
 	running.Wait()
 	switch {
 	case len(failed) > 0:
@@ -196,6 +220,7 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, hide *regex
 	case !matched:
 		return r.errNoMatch()
 	}
+
 	return nil
 }
 
@@ -207,6 +232,7 @@ func (r *runner) print(j job, got result, hide *regexp.Regexp) {
 			b.WriteString(strings.Replace(line, "go test -run=Fuzz", "go test ./"+j.pkg+" -run=Fuzz", 1))
 		}
 	}
+
 	name := strings.TrimSpace(j.pkg + " " + j.fuzzer)
 	if got.err != nil {
 		fmt.Fprintf(r.out, "%sFAIL\t%s\t%.1fs\t%v\n", b.String(), name, got.took.Seconds(), got.err)

@@ -33,11 +33,13 @@ func list(ctx context.Context, patterns ...string) ([]program, error) {
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
 	}
+
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.Module.Dir}}\t{{.Dir}}{{end}}"
 	out, err := goCommand(ctx, append([]string{"list", "-f", format}, patterns...)...).Output()
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the packages %s: %w", strings.Join(patterns, " "), err)
 	}
+
 	var found []program
 	for line := range strings.Lines(string(out)) {
 		root, dir, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
@@ -47,9 +49,11 @@ func list(ctx context.Context, patterns ...string) ([]program, error) {
 		}
 		found = append(found, program{pkg: filepath.ToSlash(pkg), dir: dir})
 	}
+
 	if len(found) == 0 {
 		return nil, fmt.Errorf("%s has no tests", strings.Join(patterns, " "))
 	}
+
 	rank := func(p program) uint { return uint(slices.Index(slowest, p.pkg)) } // The others come last.
 	slices.SortStableFunc(found, func(a, b program) int { return cmp.Compare(rank(a), rank(b)) })
 	return found, nil
@@ -61,6 +65,7 @@ func (r *runner) build(ctx context.Context, programs []program, variant string, 
 	if err != nil {
 		return err
 	}
+
 	// go test names a program after the last part of its package's path, so equal names need separate directories.
 	var batches [][]string
 	seen := map[string]int{}
@@ -74,11 +79,13 @@ func (r *runner) build(ctx context.Context, programs []program, variant string, 
 		batches[n] = append(batches[n], "./"+p.pkg)
 		programs[i].path = filepath.Join(top, fmt.Sprint(n), name+".test")
 	}
+
 	for n, batch := range batches {
 		// Debug information takes most of the time of linking.
 		args := []string{"test", "-c", "-vet=off", "-ldflags=-w", "-o", filepath.Join(top, fmt.Sprint(n)) + "/"}
 		cmd := goCommand(ctx, slices.Concat(args, flags, batch)...)
 		cmd.Stdout = r.out
+
 		if slices.Contains(flags, "-race") {
 			cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 		}
@@ -86,6 +93,7 @@ func (r *runner) build(ctx context.Context, programs []program, variant string, 
 			return fmt.Errorf("cannot compile the tests: %w", err)
 		}
 	}
+
 	return nil
 }
 
@@ -131,6 +139,7 @@ func (j job) run(ctx context.Context) result {
 		ctx, cancel = context.WithTimeout(ctx, j.timeout+time.Minute)
 		defer cancel()
 	}
+
 	cmd := exec.CommandContext(ctx, j.path, append([]string{"-test.paniconexit0", "-test.timeout=" + j.timeout.String()}, j.args...)...)
 	var output bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = j.dir, &output, &output
@@ -139,10 +148,12 @@ func (j job) run(ctx context.Context) result {
 	cmd.WaitDelay = time.Minute
 	proc.DiesWithParent(cmd, syscall.SIGKILL)
 	began := time.Now()
+
 	err := cmd.Run()
 	if errors.Is(err, exec.ErrWaitDelay) {
 		err = errors.New("a process that the tests started is still running")
 	}
+
 	return result{output.String(), time.Since(began), err}
 }
 

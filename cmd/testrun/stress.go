@@ -50,6 +50,7 @@ func next(subjects []*subject, count int) *subject {
 			best = s
 		}
 	}
+
 	return best
 }
 
@@ -68,14 +69,17 @@ func (r *runner) stress(ctx context.Context) error {
 	if r.duration == 0 && r.count == 0 {
 		r.duration = defaultStress
 	}
+
 	programs, err := r.prepare(ctx, "plain")
 	if err != nil {
 		return err
 	}
+
 	var subjects []*subject
 	for _, p := range programs {
 		subjects = append(subjects, &subject{program: p})
 	}
+
 	fmt.Fprintf(r.out, "Repeating the quick tests. A run that hangs fails after %v. To stop early and see the report, press Ctrl-C.\n", quickTimeout)
 	all, began, done := tallies{}, time.Now(), make(chan trial)
 	for running := 0; ; running-- {
@@ -87,14 +91,17 @@ func (r *runner) stress(ctx context.Context) error {
 			s.started++
 			go func() { done <- r.try(ctx, s) }()
 		}
+
 		if running == 0 {
 			return errors.Join(r.report(subjects, all, time.Since(began)), context.Cause(ctx))
 		}
+
 		t := <-done
 		if ctx.Err() != nil && t.err != nil {
 			r.interrupted(t)
 			continue
 		}
+
 		t.finished++
 		t.spent += t.took
 		t.unmatched = t.err == nil && strings.Contains(t.output, noTests)
@@ -113,6 +120,7 @@ func (r *runner) try(ctx context.Context, s *subject) trial {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+
 	return trial{s, order, seed, got}
 }
 
@@ -131,6 +139,7 @@ func (r *runner) announce(t trial, failed []*tally) {
 func (r *runner) interrupted(t trial) {
 	ended, unfinished := verdicts(t.output)
 	fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\t%s\n", t.pkg, t.took.Seconds(), strings.Join(unfinished, " "))
+
 	for _, test := range slices.Sorted(maps.Keys(ended)) {
 		if ended[test] {
 			fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\t(perhaps because of the interrupt)\n", t.pkg, test, t.save())

@@ -30,6 +30,7 @@ func verdicts(output string) (failed map[string]bool, unfinished []string) {
 		if !ok || len(fields) < 3 {
 			continue
 		}
+
 		switch test, _, sub := strings.Cut(fields[2], "/"); {
 		case sub:
 		case fields[1] == "RUN", fields[1] == "CONT":
@@ -41,6 +42,7 @@ func verdicts(output string) (failed map[string]bool, unfinished []string) {
 			failed[test] = fields[1] == "FAIL:"
 		}
 	}
+
 	return failed, slices.Sorted(maps.Keys(running))
 }
 
@@ -58,9 +60,11 @@ func judge(got result) map[string]bool {
 	if !explained && len(unfinished) == 0 {
 		unfinished = []string{wholeProgram}
 	}
+
 	for _, test := range unfinished {
 		failed[test] = true
 	}
+
 	return failed
 }
 
@@ -85,8 +89,10 @@ func (all tallies) add(t trial) (failed []*tally) {
 		if all[key] == nil {
 			all[key] = &tally{subject: t.subject, test: test}
 		}
+
 		c := all[key]
 		c.runs++
+
 		if got[test] {
 			if c.failures == 0 {
 				c.order, c.seed = t.order, t.seed
@@ -95,6 +101,7 @@ func (all tallies) add(t trial) (failed []*tally) {
 			failed = append(failed, c)
 		}
 	}
+
 	return failed
 }
 
@@ -114,12 +121,15 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 		}
 		runs, total = append(runs, c.runs), total+c.runs
 	}
+
 	if total == 0 {
 		return errors.New("no test ran to its end: they were interrupted, or make test skips them, or -run matches none")
 	}
+
 	slices.Sort(runs)
 	fmt.Fprintf(r.out, "\nTime: %v. Tests: %d. Runs: %d in all; for each test, at least %d, with a median of %d.\n",
 		took.Round(time.Second), len(runs), total, runs[0], runs[len(runs)/2])
+
 	if n := len(slices.DeleteFunc(slices.Clone(subjects), func(s *subject) bool { return s.finished > 0 })); n > 0 {
 		fmt.Fprintf(r.out, "%d of %d packages did not complete a run in that time.\n", n, len(subjects))
 	}
@@ -127,15 +137,18 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 		fmt.Fprintln(r.out, "No test failed.")
 		return nil
 	}
+
 	slices.SortFunc(failed, func(a, b *tally) int {
 		return cmp.Or(cmp.Compare(b.rate(), a.rate()), cmp.Compare(a.pkg, b.pkg), cmp.Compare(a.test, b.test))
 	})
+
 	for _, c := range failed {
 		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n", c.pkg, c.test, c.failures, c.runs, 100*c.rate())
 		fmt.Fprintf(r.out, "  Output: %s\n", strings.Join(c.logs, " "))
 		fmt.Fprintf(r.out, "  To repeat it alone:\n    %s\n", r.repeatCommand(c))
 		fmt.Fprintf(r.out, "  If it passes alone, repeat it after the same tests:\n    %sgo test -short -count=1 -shuffle=%d ./%s\n", c.variables(), c.order, c.pkg)
 	}
+
 	return fmt.Errorf("%d of %d tests failed at least once", len(failed), len(runs))
 }
 
@@ -148,6 +161,7 @@ func (r *runner) repeatCommand(c *tally) string {
 	if c.test != wholeProgram {
 		flags += " -run ^" + c.test + "$"
 	}
+
 	return fmt.Sprintf("%smake stress TESTFLAGS='%s ./%s'", c.variables(), flags, c.pkg)
 }
 

@@ -52,11 +52,14 @@ func TestModes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	t.Chdir(root)
 	for _, name := range []string{"TEST_PROGRAMS", "SEQD_DEFERRED", "SEQD_SCALE"} {
 		t.Setenv(name, "")
 	}
+
 	t.Setenv("SEQD_SEED", "7")
+
 	// The steps depend on each other, because they count the runs of TestEveryFourth.
 	for _, step := range []struct{ args, want, not string }{
 		{"deferred", "error: .*run make test first", ""},
@@ -78,6 +81,7 @@ func TestModes(t *testing.T) {
 			t.Fatalf("testrun %s printed\n%s\nwant %s, and not %s", step.args, got, step.want, step.not)
 		}
 	}
+
 	logs, err := os.ReadDir(stressLogs)
 	if err != nil || len(logs) != 2 {
 		t.Fatalf("%d logs of failed runs, want 2: %v", len(logs), err)
@@ -110,6 +114,7 @@ func TestInterruptNamesRunningTests(t *testing.T) {
 	var out strings.Builder
 	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
 	(&runner{out: &out}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
+
 	if got, want := out.String(), "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"; !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -149,6 +154,7 @@ func TestSlowPackagesRunLessOften(t *testing.T) {
 		s := next([]*subject{slow, quick}, 0)
 		s.started, s.finished, s.spent = s.started+1, s.finished+1, s.spent+cost[s]
 	}
+
 	if quick.started != 100 || slow.started != 10 {
 		t.Errorf("the quick package ran %d times and the slow one %d, want 100 and 10", quick.started, slow.started)
 	}

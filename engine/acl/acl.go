@@ -75,10 +75,12 @@ func ParsePrivilege(name string) (Privileges, bool) {
 	if name == "TEMP" {
 		name = "TEMPORARY"
 	}
+
 	i := slices.Index(names[:], name)
 	if i < 0 {
 		return None, false
 	}
+
 	return 1 << i, true
 }
 
@@ -154,6 +156,7 @@ func Default(k Kind, owner OID) ACL {
 	if k == Column {
 		return a // the owner's privileges on a column come from its table
 	}
+
 	return append(a, Item{Grantee: owner, Grantor: owner, Granted: kinds[k].all})
 }
 
@@ -195,6 +198,7 @@ func (i Item) Format(name func(OID) string) string {
 	if i.Grantee != Public {
 		b.WriteString(quote(name(i.Grantee)))
 	}
+
 	b.WriteByte('=')
 	for bit := range len(letters) {
 		if p := Privileges(1) << bit; i.Granted&p != 0 {
@@ -204,6 +208,7 @@ func (i Item) Format(name func(OID) string) string {
 			}
 		}
 	}
+
 	b.WriteByte('/')
 	b.WriteString(quote(name(i.Grantor)))
 	return b.String()
@@ -217,6 +222,7 @@ func quote(name string) string {
 		}
 		return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 	}
+
 	return name
 }
 

@@ -26,6 +26,7 @@ func TestDefault(t *testing.T) {
 			t.Errorf("%c: %s, not %s", kind, got, want)
 		}
 	}
+
 	if len(kinds) != 13 {
 		t.Error("the number of kinds has changed; update the table in this test")
 	}
@@ -67,11 +68,13 @@ func TestPrivilegeNames(t *testing.T) {
 	for k := range kinds {
 		all |= All(k)
 	}
+
 	for p := range all.Each {
 		if back, ok := ParsePrivilege(p.Name()); !ok || back != p || p.Count() != 1 {
 			t.Errorf("%s is read as %d", p.Name(), back)
 		}
 	}
+
 	if p, ok := ParsePrivilege("TEMP"); !ok || p != Temporary {
 		t.Error("TEMP")
 	}

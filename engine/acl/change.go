@@ -44,6 +44,7 @@ func (a ACL) Apply(roles Roles, owner OID, c Change) (ACL, error) {
 	if c.Revoke || c.Option {
 		item.Option = c.Privileges
 	}
+
 	return a.update(roles, owner, item, c.Revoke, c.Cascade)
 }
 
@@ -56,12 +57,14 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 			return nil, err
 		}
 	}
+
 	next := append(make(ACL, 0, len(a)+1), a...)
 	i := slices.IndexFunc(next, func(x Item) bool { return x.Grantee == mod.Grantee && x.Grantor == mod.Grantor })
 	if i < 0 {
 		i = len(next)
 		next = append(next, Item{Grantee: mod.Grantee, Grantor: mod.Grantor})
 	}
+
 	before := next[i].Option
 	if revoke {
 		next[i].Granted &^= mod.Granted
@@ -70,6 +73,7 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 		next[i].Granted |= mod.Granted
 		next[i].Option |= mod.Option
 	}
+
 	lost := before &^ next[i].Option
 	if next[i].Granted == None && next[i].Option == None {
 		next = slices.Delete(next, i, i+1)
@@ -77,6 +81,7 @@ func (a ACL) update(roles Roles, owner OID, mod Item, revoke, cascade bool) (ACL
 	if lost == None {
 		return next, nil
 	}
+
 	return next.revokeDependent(roles, owner, mod.Grantee, lost, cascade)
 }
 
@@ -86,6 +91,7 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 	if grantee == owner {
 		return a, nil // the owner always keeps its grant options
 	}
+
 	// The role may still have the option from another grantor.
 	lost &^= a.options(roles, owner, grantee, lost)
 	for lost != None {
@@ -97,11 +103,13 @@ func (a ACL) revokeDependent(roles Roles, owner, grantee OID, lost Privileges, c
 			return nil, sqlstate.New(sqlstate.DependentObjectsStillExist, "dependent privileges exist").
 				WithHint("Use CASCADE to revoke them too.")
 		}
+
 		var err error
 		if a, err = a.update(roles, owner, Item{Grantee: a[i].Grantee, Grantor: grantee, Granted: lost, Option: lost}, true, true); err != nil {
 			return nil, err
 		}
 	}
+
 	return a, nil
 }
 
@@ -112,6 +120,7 @@ func (a ACL) checkCircularity(roles Roles, owner OID, mod Item) error {
 	if mod.Grantor == owner {
 		return nil
 	}
+
 	// Check whether the grantor would still have the option if the grantee's grant options were revoked with
 	// CASCADE.
 	without := slices.Clone(a)
@@ -125,9 +134,11 @@ func (a ACL) checkCircularity(roles Roles, owner OID, mod Item) error {
 			return err
 		}
 	}
+
 	if mod.Option&^without.options(roles, owner, mod.Grantor, mod.Option) != None {
 		return sqlstate.New(sqlstate.InvalidGrantOperation, "grant options cannot be granted back to your own grantor")
 	}
+
 	return nil
 }
 
@@ -137,6 +148,7 @@ func (a ACL) NewOwner(old, owner OID) ACL {
 	if a == nil {
 		return nil
 	}
+
 	next := make(ACL, 0, len(a))
 	for _, i := range a {
 		if i.Grantee == old {
@@ -145,14 +157,17 @@ func (a ACL) NewOwner(old, owner OID) ACL {
 		if i.Grantor == old {
 			i.Grantor = owner
 		}
+
 		same := slices.IndexFunc(next, func(x Item) bool { return x.Grantee == i.Grantee && x.Grantor == i.Grantor })
 		if same < 0 {
 			next = append(next, i)
 			continue
 		}
+
 		next[same].Granted |= i.Granted
 		next[same].Option |= i.Option
 	}
+
 	return next
 }
 
@@ -163,11 +178,14 @@ func (a ACL) Without(roles Roles, owner, role OID) (ACL, error) {
 		if i < 0 {
 			break
 		}
+
 		next, err := a.update(roles, owner, a[i], true, true)
 		if err != nil {
 			return nil, err
 		}
+
 		a = next
 	}
+
 	return a, nil
 }

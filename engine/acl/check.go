@@ -9,11 +9,13 @@ func (a ACL) Has(roles Roles, role OID, want Privileges) (have Privileges) {
 			have |= i.Granted & want
 		}
 	}
+
 	for _, i := range a {
 		if i.Granted&want&^have != 0 && i.Grantee != Public && roles.Inherits(role, i.Grantee) {
 			have |= i.Granted & want
 		}
 	}
+
 	return have
 }
 
@@ -34,11 +36,13 @@ func (a ACL) options(roles inheritance, owner, role OID, want Privileges) (have 
 	if roles.Inherits(role, owner) {
 		return want // the owner implicitly has all grant options
 	}
+
 	for _, i := range a {
 		if i.Option&want&^have != 0 && i.Grantee != Public && roles.Inherits(role, i.Grantee) {
 			have |= i.Option & want
 		}
 	}
+
 	return have
 }
 
@@ -50,6 +54,7 @@ func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor
 	if role == owner || roles.Superuser(role) {
 		return owner, want
 	}
+
 	grantor = role
 	for _, r := range roles.Inherited(role) {
 		have := a.options(direct{}, owner, r, want)
@@ -60,5 +65,6 @@ func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor
 			grantor, can = r, have
 		}
 	}
+
 	return grantor, can
 }

@@ -40,10 +40,12 @@ func (a ACL) Execute(roles Roles, kind Kind, owner, actor OID, g Grant) (ACL, Ou
 func (a ACL) ExecuteOnColumn(roles Roles, kind Kind, relation ACL, owner, actor OID, g Grant) (ACL, Outcome, error) {
 	effective := append(append(ACL{}, relation.Or(kind, owner)...), a...)
 	g.All = g.Privileges == All(Column) // as in PostgreSQL, listing every column privilege counts as ALL PRIVILEGES
+
 	next, outcome, err := a.execute(roles, Column, effective, owner, actor, g)
 	if len(next) == 0 {
 		next = nil
 	}
+
 	return next, outcome, err
 }
 
@@ -56,6 +58,7 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 		effective.Has(roles, grantor, Valid(kind)) == None && effective.Options(roles, owner, grantor, Valid(kind)) == None {
 		return a, Denied, nil
 	}
+
 	list := a
 	outcome := Whole
 	switch {
@@ -64,10 +67,12 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 	case !g.All && can != g.Privileges:
 		outcome = Part
 	}
+
 	for _, grantee := range g.Grantees {
 		if !g.Revoke && g.Option && grantee == Public {
 			return nil, outcome, sqlstate.New(sqlstate.InvalidGrantOperation, "grant options can only be granted to roles")
 		}
+
 		var err error
 		list, err = list.Apply(roles, owner, Change{Grantee: grantee, Grantor: grantor, Privileges: can,
 			Revoke: g.Revoke, Option: g.Option, Cascade: g.Cascade})
@@ -75,6 +80,7 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 			return nil, outcome, err
 		}
 	}
+
 	return list, outcome, nil
 }
 
@@ -85,11 +91,13 @@ func (o Outcome) Warning(g Grant, about string) *sqlstate.Error {
 	if g.Revoke {
 		code, verb = sqlstate.PrivilegeNotRevoked, "could be revoked"
 	}
+
 	switch o {
 	case Part:
 		return sqlstate.Warningf(code, "not all privileges %s for %s", verb, about)
 	case Nothing:
 		return sqlstate.Warningf(code, "no privileges %s for %s", verb, about)
 	}
+
 	return nil
 }

@@ -29,9 +29,11 @@ var (
 type recordedRoles struct{}
 
 func (recordedRoles) Superuser(r OID) bool { return r == 6 }
+
 func (r recordedRoles) Inherits(m, role OID) bool {
 	return r.Superuser(m) || slices.Contains(r.Inherited(m), role)
 }
+
 func (recordedRoles) Inherited(m OID) []OID {
 	list := []OID{m}
 	for i := 0; i < len(list); i++ {
@@ -44,6 +46,7 @@ func (recordedRoles) Inherited(m OID) []OID {
 			}
 		}
 	}
+
 	return list
 }
 
@@ -70,10 +73,12 @@ func (a action) sql() string {
 	for p := range a.Privileges.Each {
 		privileges = append(privileges, p.Name())
 	}
+
 	what := strings.Join(privileges, ", ")
 	if a.All {
 		what = "ALL"
 	}
+
 	for _, g := range a.Grantees {
 		if g == Public {
 			who = append(who, "PUBLIC")
@@ -81,6 +86,7 @@ func (a action) sql() string {
 		}
 		who = append(who, roleName(g))
 	}
+
 	to := strings.Join(who, ", ")
 	switch {
 	case a.Revoke && a.Option:
@@ -93,9 +99,11 @@ func (a action) sql() string {
 			what += " WITH GRANT OPTION"
 		}
 	}
+
 	if a.Cascade {
 		what += " CASCADE"
 	}
+
 	return what
 }
 
@@ -106,6 +114,7 @@ func randomAction(rng *rand.Rand) action {
 			a.Grantees = append(a.Grantees, g)
 		}
 	}
+
 	for a.Privileges == None {
 		for p := range All(Sequence).Each {
 			if rng.IntN(2) == 0 {
@@ -113,6 +122,7 @@ func randomAction(rng *rand.Rand) action {
 			}
 		}
 	}
+
 	a.All = a.Privileges == All(Sequence)
 	a.Revoke, a.Option = rng.IntN(5) < 2, rng.IntN(2) == 0
 	a.Cascade = a.Revoke && rng.IntN(2) == 0
@@ -127,6 +137,7 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
+
 	os.Exit(m.Run())
 }
 
@@ -138,6 +149,7 @@ func record(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		// In PostgreSQL, REVOKE on a relation also changes the ACLs of its columns and warns about them. This
 		// package changes one ACL at a time, so ignore those warnings.
@@ -145,11 +157,13 @@ func record(ctx context.Context) error {
 			warnings = append(warnings, n.Code+" "+n.Message)
 		}
 	}
+
 	c, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close(ctx) }()
+
 	run := func(sql string) (string, error) {
 		results, err := c.Exec(ctx, sql).ReadAll()
 		if err != nil || len(results) == 0 || len(results[0].Rows) == 0 {
@@ -157,10 +171,12 @@ func record(ctx context.Context) error {
 		}
 		return string(results[0].Rows[0][0]), nil
 	}
+
 	if _, err := run(`BEGIN; CREATE ROLE acl_a; CREATE ROLE acl_b IN ROLE acl_a; CREATE ROLE acl_c NOINHERIT IN ROLE acl_b;
 		CREATE ROLE acl_d IN ROLE acl_a, acl_c; CREATE ROLE acl_e; CREATE ROLE acl_su SUPERUSER`); err != nil {
 		return err
 	}
+
 	var out bytes.Buffer
 	rng := rand.New(rand.NewPCG(15, 15))
 	for i := range 3000 {
@@ -170,6 +186,7 @@ func record(ctx context.Context) error {
 			}
 			out.WriteString("new\n")
 		}
+
 		a := randomAction(rng)
 		warnings = nil
 		_, failed := run("SAVEPOINT x; SET LOCAL ROLE " + roleName(a.actor) + "; " + a.sql())
@@ -177,6 +194,7 @@ func record(ctx context.Context) error {
 		if pg, ok := failed.(*pgconn.PgError); ok {
 			said = pg.Code + " " + pg.Message
 		}
+
 		end := "RELEASE x; SET LOCAL ROLE NONE"
 		if failed != nil {
 			end = "ROLLBACK TO x; RELEASE x"
@@ -184,6 +202,7 @@ func record(ctx context.Context) error {
 		if _, err := run(end); err != nil {
 			return err
 		}
+
 		list, err := run("SELECT COALESCE(relacl::text, 'NULL') FROM pg_class WHERE relname = 'acl_s'")
 		if err != nil {
 			return err
@@ -192,6 +211,7 @@ func record(ctx context.Context) error {
 			fmt.Fprintf(&out, "%s\t%s\t%s\n", a.columns(), list, said)
 		}
 	}
+
 	return os.WriteFile(recordedFile, out.Bytes(), 0o644)
 }
 
@@ -202,6 +222,7 @@ func TestRecordedGrants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var list ACL
 	kinds := map[string]int{}
 	for n, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
@@ -209,16 +230,19 @@ func TestRecordedGrants(t *testing.T) {
 			list = nil
 			continue
 		}
+
 		f := strings.Split(line, "\t")
 		if len(f) != 9 {
 			t.Fatalf("line %d: %q", n+1, line)
 		}
+
 		a := parseAction(t, f)
 		next, outcome, err := list.Execute(recordedRoles{}, Sequence, 1, a.actor, a.Grant)
 		said := ""
 		if w := outcome.Warning(a.Grant, `"acl_s"`); w != nil {
 			said = string(w.Code) + " " + w.Message
 		}
+
 		switch {
 		case err != nil:
 			said = codeAndMessage(err)
@@ -227,12 +251,15 @@ func TestRecordedGrants(t *testing.T) {
 		default:
 			list = next
 		}
+
 		if show(list) != f[7] || said != f[8] {
 			t.Fatalf("line %d: %s as %s:\n got %s %s\nwant %s %s", n+1, a.sql(), roleName(a.actor), show(list), said, f[7], f[8])
 		}
+
 		code, _, _ := strings.Cut(said, " ")
 		kinds[code]++
 	}
+
 	for _, code := range []string{"", "01007", "01006", "42501", "0LP01", "2BP01"} {
 		if kinds[code] < 4 {
 			t.Errorf("%q occurs only %d times in the recording, want at least 4", code, kinds[code])
@@ -242,6 +269,7 @@ func TestRecordedGrants(t *testing.T) {
 
 func parseAction(t *testing.T, f []string) (a action) {
 	t.Helper()
+
 	for _, g := range strings.Split(f[1], ",") {
 		var oid OID
 		if _, err := fmt.Sscan(g, &oid); err != nil {
@@ -249,12 +277,14 @@ func parseAction(t *testing.T, f []string) (a action) {
 		}
 		a.Grantees = append(a.Grantees, oid)
 	}
+
 	if _, err := fmt.Sscan(f[0], &a.actor); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := fmt.Sscan(strings.Join(f[2:7], " "), &a.Privileges, &a.All, &a.Revoke, &a.Option, &a.Cascade); err != nil {
 		t.Fatal(err)
 	}
+
 	return a
 }
 
@@ -262,9 +292,11 @@ func show(a ACL) string {
 	if a == nil {
 		return "NULL"
 	}
+
 	var items []string
 	for _, i := range a {
 		items = append(items, i.Format(roleName))
 	}
+
 	return "{" + strings.Join(items, ",") + "}"
 }

@@ -13,9 +13,11 @@ func TestLists(t *testing.T) {
 			t.Fatalf("a clone of %d entries differs", len(list))
 		}
 	}
+
 	if !slices.Equal(list, want) {
 		t.Fatal("the list differs from what was appended")
 	}
+
 	clone := Clone(list)
 	clone[0] = nil
 	if list[0] == nil {
@@ -38,6 +40,7 @@ func TestGrowthIsRare(t *testing.T) {
 			grown++
 		}
 	}
+
 	if grown > 25 {
 		t.Errorf("a list of %d entries was copied %d times", len(list), grown)
 	}

@@ -27,6 +27,7 @@ func BenchmarkKeys(b *testing.B) {
 			for i := range n {
 				s.Load(rules, key(i), 1)
 			}
+
 			load, start := time.Since(start), time.Now()
 			heap, collection := liveHeap()-before, time.Since(start)
 			b.Run("allocate", func(b *testing.B) {
@@ -38,6 +39,7 @@ func BenchmarkKeys(b *testing.B) {
 				b.ReportMetric(float64(load.Nanoseconds())/float64(n), "ns/new-key")
 				b.ReportMetric(float64(collection.Milliseconds()), "ms/gc")
 			})
+
 			b.Run("allocate-array", func(b *testing.B) {
 				keys := make([]string, 1000)
 				for i := 0; b.Loop(); {
@@ -47,12 +49,14 @@ func BenchmarkKeys(b *testing.B) {
 					_, _ = s.Allocate(rules, keys, nil)
 				}
 			})
+
 			b.Run("allocate-after-snapshot", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					s.Snapshot()
 					_, _ = s.Allocate(rules, []string{key(i * 7919 % n)}, nil)
 				}
 			})
+
 			b.Run("encode-and-decode", func(b *testing.B) {
 				for b.Loop() {
 					if _, err := encode(s).decode(); err != nil {

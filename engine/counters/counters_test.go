@@ -38,6 +38,7 @@ func (s stored) decode() (sets []*Set, err error) {
 			return nil, err
 		}
 	}
+
 	for _, h := range s.headers {
 		set, err := d.Set(h)
 		if err != nil {
@@ -45,6 +46,7 @@ func (s stored) decode() (sets []*Set, err error) {
 		}
 		sets = append(sets, set)
 	}
+
 	return sets, nil
 }
 
@@ -83,18 +85,22 @@ func (m *model) requests() map[[2]string]int64 {
 
 func (m *model) compare(t *testing.T, s *Set) {
 	t.Helper()
+
 	requests := map[[2]string]int64{}
 	for q := range each(s.RequestCursor()) {
 		requests[[2]string{q.Key, q.ID}] = q.Value
 	}
+
 	if u := s.Usage(); !maps.Equal(maps.Collect(s.All), m.keys) || !maps.Equal(requests, m.requests()) ||
 		u.Keys != int64(len(m.keys)) || u.Requests != int64(len(requests)) {
 		t.Fatalf("the set has %+v, and the model has %d keys and %d requests", u, len(m.keys), len(m.requests()))
 	}
+
 	for key, want := range m.keys {
 		if got, ok := s.Get(key); !ok || got != want {
 			t.Fatalf("key %q is at %d, want %d", key, got, want)
 		}
+
 		for q := range each(s.RequestCursorOf(key)) {
 			if v, _ := s.Request(key, q.ID); v != q.Value || requests[[2]string{key, q.ID}] != v {
 				t.Fatalf("unexpected request %+v", q)
@@ -102,9 +108,11 @@ func (m *model) compare(t *testing.T, s *Set) {
 			delete(requests, [2]string{key, q.ID})
 		}
 	}
+
 	if len(requests) > 0 {
 		t.Fatalf("RequestCursorOf omits %d requests", len(requests))
 	}
+
 	// The decoder rejects any shape other than the canonical one, and computes the usage from scratch.
 	if back, err := encode(s).decode(); err != nil || back[0].Usage() != s.Usage() || !reflect.DeepEqual(encode(back[0]), encode(s)) {
 		t.Fatalf("the set does not survive encoding: %v", err)
@@ -119,34 +127,41 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 	if rng.IntN(2) == 0 {
 		request[0] = "" // a key with many requests
 	}
+
 	want, stored := m.newer[request]
 	if !stored {
 		want, stored = m.older[request]
 	}
+
 	switch x := rng.IntN(1000); {
 	case x < 1:
 		s.Tick(1)
 		m.older, m.newer = m.newer, map[[2]string]int64{}
+
 	case x < 4:
 		s.Resume(ascending, 3)
 		m.offset += 3
 		for key := range m.keys {
 			m.keys[key] += 3
 		}
+
 	case x < 50 || (deleting && x < 900):
 		if x == 4 {
 			key = ""
 		}
+
 		s.Delete(key)
 		if _, ok := m.keys[key]; ok {
 			delete(m.keys, key)
 			maps.DeleteFunc(m.newer, func(q [2]string, _ int64) bool { return q[0] == key })
 			maps.DeleteFunc(m.older, func(q [2]string, _ int64) bool { return q[0] == key })
 		}
+
 	case x < 80:
 		s.DeleteRequest(request[0], request[1])
 		delete(m.newer, request)
 		delete(m.older, request)
+
 	case x < 150:
 		v := 1 + rng.Int64N(3)
 		if ok := s.LoadRequest(rules, Request{request[0], request[1], v}); ok != (!stored || want == v) {
@@ -155,6 +170,7 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 			delete(m.older, request)
 			m.newer[request], m.keys[request[0]] = v, max(v, m.keys[request[0]])
 		}
+
 	case x < 500:
 		if !stored {
 			want = m.next(request[0])
@@ -163,6 +179,7 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 		if got, err := s.AllocateOnce(rules, request[0], request[1]); err != nil || got != want {
 			t.Fatalf("AllocateOnce returned %d, %v; want %d", got, err, want)
 		}
+
 	default:
 		if got, err := s.Allocate(rules, []string{key, key}, nil); err != nil || !slices.Equal(got, []int64{m.next(key), m.next(key)}) {
 			t.Fatalf("Allocate returned %v, %v", got, err)
@@ -183,6 +200,7 @@ func TestAgainstMap(t *testing.T) {
 				copies[s.Snapshot()] = m.clone()
 			}
 		}
+
 		copies[s] = m
 		for s, m := range copies {
 			m.compare(t, s)
@@ -200,11 +218,14 @@ func TestOrderOfChangesDoesNotMatter(t *testing.T) {
 			}
 			s.LoadRequest(rules, Request{key, fmt.Sprint(i), int64(i)})
 		}
+
 		for _, i := range rng.Perm(700) {
 			s.Delete(fmt.Sprint("extra", i))
 		}
+
 		return s
 	}
+
 	want := build(0, 0)
 	for seed := range uint64(4) {
 		if got := build(seed+1, int(seed)*2000); !reflect.DeepEqual(encode(got), encode(want)) || got.Usage() != want.Usage() {
@@ -217,6 +238,7 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 	small := sequence.Params{Type: sequence.BigInt, Start: 12, Increment: 4, Min: 10, Max: 20, Cache: 7}
 	cycle, down := small, small
 	cycle.Cycle, down.Increment = true, -1
+
 	for _, test := range []struct {
 		name   string
 		params sequence.Params
@@ -239,9 +261,11 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		for _, v := range test.loaded {
 			s.Load(r, "k", v)
 		}
+
 		if got, err := s.Allocate(r, slices.Repeat([]string{"k"}, len(test.want)), nil); err != nil || !slices.Equal(got, test.want) {
 			t.Errorf("%s: got %v, %v; want %v", test.name, got, err, test.want)
 		}
+
 		_, err := s.Allocate(r, []string{"k"}, nil)
 		if e, exhausted := errors.AsType[*ExhaustedError](err); exhausted == r.Params.Cycle || (exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1)) {
 			t.Errorf("%s: the next call returned %v", test.name, err)
@@ -258,6 +282,7 @@ func TestKeyBelowTheBoundsIsSkipped(t *testing.T) {
 	if s.CountExhausted(r.Params) != 0 {
 		t.Error("the key counts as exhausted")
 	}
+
 	s.Resume(r.Params, 10)
 	if got, err := s.Allocate(r, []string{"k"}, nil); !slices.Equal(got, []int64{11}) {
 		t.Errorf("got %v, %v; want 11", got, err)
@@ -271,6 +296,7 @@ func TestFailedCallsChangeNothing(t *testing.T) {
 		for i := range 200 {
 			keys = append(keys, fmt.Sprint("new", i%150))
 		}
+
 		tight, short := rules, rules
 		tight.Room, short.Params.Max = 2000, 3
 		if _, err := s.Allocate(tight, keys, nil); !errors.Is(err, ErrFull) {
@@ -279,6 +305,7 @@ func TestFailedCallsChangeNothing(t *testing.T) {
 		if _, err := s.Allocate(short, append(keys, "new1", "new1"), nil); err == nil {
 			t.Error("a key exceeded its limit")
 		}
+
 		tight.Room = entryBytes(3)
 		if _, err := s.AllocateOnce(tight, "k", "r"); !errors.Is(err, ErrFull) {
 			t.Errorf("with room for the request but not the key: %v", err)
@@ -297,10 +324,12 @@ func TestFailedBatchChangesNothing(t *testing.T) {
 	s.Tick(1)
 	s.LoadRequest(rules, Request{"00000001", "1", 8})
 	s.Load(rules, "full", math.MaxInt64)
+
 	var keys, requests []string
 	for i := range 900 {
 		keys, requests = append(keys, fmt.Sprintf("%08d", i%3*(i%150))), append(requests, fmt.Sprint(i%450/151))
 	}
+
 	want, usage, tight := encode(s), s.Usage(), rules
 	tight.Room = 2000
 	if _, err := s.Allocate(tight, keys, requests); !errors.Is(err, ErrFull) {
@@ -312,16 +341,19 @@ func TestFailedBatchChangesNothing(t *testing.T) {
 	if !reflect.DeepEqual(encode(s), want) || s.Usage() != usage {
 		t.Fatal("the set has changed")
 	}
+
 	single := s.Snapshot().Fork()
 	values, err := s.Allocate(rules, keys, requests)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i, got := range values {
 		if v, err := single.AllocateOnce(rules, keys[i], requests[i]); err != nil || v != got {
 			t.Fatalf("element %d is %d, but AllocateOnce returns %d, %v", i, got, v, err)
 		}
 	}
+
 	tight.Room = 0
 	if again, err := s.Allocate(tight, keys, requests); err != nil || !slices.Equal(again, values) {
 		t.Errorf("a retry without room returned other values: %v", err)
@@ -343,6 +375,7 @@ func TestRetention(t *testing.T) {
 			_, _ = s.AllocateOnce(rules, "k", id)
 			live[id] = promise{now, retain}
 		}
+
 		s.Tick(retain)
 		for id, p := range live {
 			// The request may have been stored just before the first of its ticks, which therefore does not count.
@@ -364,19 +397,23 @@ func TestWorkIsBounded(t *testing.T) {
 	for i := range 20000 {
 		_, _ = s.AllocateOnce(rules, fmt.Sprint(i%2*(i%500)), fmt.Sprint(i))
 	}
+
 	requests, examined := s.trie(true), 0
 	requests.remove(s.newer.root, 0, keyDepth, requests.hash(requestName(nil, "7", "")), func([]byte) bool {
 		examined++
 		return false
 	}, &tally{})
+
 	if examined == 0 || examined > leafMax {
 		t.Errorf("deleting a key examines %d requests", examined)
 	}
+
 	root := s.Snapshot().keys.root
 	s.Resume(ascending, 10)
 	if s.keys.root != root {
 		t.Error("skipping copies the keys")
 	}
+
 	keys := []string{"00000007"}
 	if n := testing.AllocsPerRun(100, func() { _, _ = s.Allocate(rules, keys, nil) }); n > 1 {
 		t.Errorf("allocating from an existing key makes %v heap allocations", n)
@@ -388,6 +425,7 @@ func TestBranchesShareStoredNodes(t *testing.T) {
 	alone := len(encode(template).nodes)
 	changed, same := template.Fork(), template.Fork()
 	_, _ = changed.Allocate(rules, []string{"00000001"}, nil)
+
 	out := encode(template, changed, same)
 	if extra := len(out.nodes) - alone; extra < 1 || extra > 8 {
 		t.Errorf("one change in a branch adds %d nodes", extra)
@@ -395,14 +433,17 @@ func TestBranchesShareStoredNodes(t *testing.T) {
 	if !reflect.DeepEqual(encode(withKeys(20000), changed, withKeys(20000)), out) {
 		t.Error("the encoding depends on the sharing in memory")
 	}
+
 	back, err := out.decode()
 	if err != nil || back[0].keys.root != back[2].keys.root {
 		t.Fatalf("equal sets do not share memory after decoding: %v", err)
 	}
+
 	_, _ = back[0].Allocate(rules, []string{"00000002"}, nil)
 	if v, _ := back[2].Get("00000002"); v != 1 {
 		t.Errorf("an allocation in one decoded set moved the key of another to %d", v)
 	}
+
 	same.Resume(ascending, 5) // the nodes are still shared, but their values differ
 	if back, err = encode(template, same).decode(); err != nil {
 		t.Fatal(err)
@@ -435,6 +476,7 @@ func TestDecoderRejectsInvalidTries(t *testing.T) {
 func TestFirstChangeCopies(t *testing.T) {
 	cycling := rules
 	cycling.Params.Cycle = true
+
 	for name, change := range map[string]func(*Set){
 		"Allocate":               func(s *Set) { _, _ = s.Allocate(rules, []string{"k"}, nil) },
 		"AllocateOnce":           func(s *Set) { _, _ = s.AllocateOnce(rules, "k", "new") },
@@ -446,13 +488,16 @@ func TestFirstChangeCopies(t *testing.T) {
 	} {
 		original := &Set{}
 		original.LoadRequest(rules, Request{"k", "old", 1})
+
 		decoded, err := encode(original).decode()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s := decoded[0]
 		before := s.Snapshot()
 		change(s)
+
 		if want := encode(original); !reflect.DeepEqual(encode(before), want) || reflect.DeepEqual(encode(s), want) {
 			t.Errorf("%s has changed an earlier snapshot, or has not changed the set", name)
 		}

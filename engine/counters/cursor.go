@@ -37,6 +37,7 @@ func (c *Cursor) Next() (Request, bool) {
 		if last < 0 {
 			return Request{}, false
 		}
+
 		n := c.pending[last]
 		c.pending, c.leaf, c.at = c.pending[:last], c.leaf[:0], 0
 		if n != nil && n.data == nil {
@@ -45,6 +46,7 @@ func (c *Cursor) Next() (Request, bool) {
 			c.t.all(n, c.add)
 		}
 	}
+
 	c.at++
 	return c.leaf[c.at-1], true
 }
@@ -57,5 +59,6 @@ func (c *Cursor) add(name []byte, v int64) bool {
 	if c.only == nil || *c.only == string(key) {
 		c.leaf = append(c.leaf, Request{string(key), string(request), v})
 	}
+
 	return true
 }

@@ -27,9 +27,12 @@ func TestCursorsMatchLookups(t *testing.T) {
 			s.Tick(1) // Both generations have requests.
 		}
 	}
+
 	s.Resume(rules.Params, 7) // The cursor must apply the pending skip.
+
 	compare := func(c *Cursor, count int) {
 		t.Helper()
+
 		seen := map[Request]bool{}
 		for q := range each(c) {
 			v, ok := s.Request(q.Key, q.ID)
@@ -41,10 +44,12 @@ func TestCursorsMatchLookups(t *testing.T) {
 			}
 			seen[q] = true
 		}
+
 		if len(seen) != count {
 			t.Errorf("the cursor returned %d entries, want %d", len(seen), count)
 		}
 	}
+
 	compare(s.KeyCursor(), 1001)
 	compare(s.RequestCursor(), 2000)
 	for key, count := range map[string]int{"0": 1000, "1": 1, "2": 0} {

@@ -45,24 +45,30 @@ func (d *Decoder) Add(in Node) error {
 			n.count, n.bytes = n.count+child.count, n.bytes+child.bytes
 		}
 	}
+
 	if (len(in.Entries) == 0 && n.count <= leafMax) || (len(in.Entries) > 0 && n.count > 0) {
 		return errShape
 	}
+
 	var previous []byte
 	for rest := in.Entries; len(rest) > 0; n.count++ {
 		length, size := binary.Uvarint(rest)
 		if length > maxName || size != 1+min(1, int(length>>7)) || size+int(length)+valueSize > len(rest) {
 			return errEntry
 		}
+
 		name, end := entryAt(rest, 0)
 		if n.count > 0 && bytes.Compare(previous, name) >= 0 {
 			return errShape
 		}
+
 		previous, rest, n.bytes = name, rest[end:], n.bytes+entryBytes(len(name))
 	}
+
 	if len(in.Entries) > 0 {
 		n.data = slices.Clone(in.Entries)
 	}
+
 	d.nodes = append(d.nodes, n)
 	return nil
 }
@@ -74,6 +80,7 @@ func (d *Decoder) node(number uint32) (decodedNode, error) {
 	case uint64(number) > uint64(len(d.nodes)):
 		return decodedNode{}, errors.New("the stored tree of sequence keys or requests refers to a missing tree node")
 	}
+
 	return d.nodes[number-1], nil
 }
 
@@ -86,6 +93,7 @@ func (d *Decoder) Set(h Header) (*Set, error) {
 	if d.valid == nil {
 		d.valid = map[placement]bool{}
 	}
+
 	for i, b := range []*table{&s.keys, &s.newer, &s.older} {
 		root, err := d.node([]uint32{h.Keys, h.Newer, h.Older}[i])
 		if err == nil {
@@ -98,6 +106,7 @@ func (d *Decoder) Set(h Header) (*Set, error) {
 			*b = table{root.node, tally{int64(root.count), root.bytes}}
 		}
 	}
+
 	return s, nil
 }
 
@@ -112,11 +121,13 @@ func (d *Decoder) check(p placement) error {
 	case d.valid[p]:
 		return nil
 	}
+
 	for i, child := range p.node.children {
 		if err := d.check(placement{child, p.trie, p.depth + 1, p.path<<slotBits | uint64(i)}); err != nil {
 			return err
 		}
 	}
+
 	d.valid[p] = true
 	return nil
 }
@@ -125,6 +136,7 @@ func checkLeaf(p placement) error {
 	if p.node.count > leafMax && p.depth < maxDepth {
 		return errShape
 	}
+
 	for i := 0; i < len(p.node.data); {
 		name, end := entryAt(p.node.data, i)
 		length := len(name) // of the key or the request ID
@@ -134,13 +146,16 @@ func checkLeaf(p placement) error {
 			}
 			length -= 1 + int(name[0])
 		}
+
 		if length > max(MaxKey, MaxRequest) {
 			return errEntry
 		}
 		if p.trie.hash(name)>>(64-slotBits*p.depth) != p.path {
 			return errShape
 		}
+
 		i = end
 	}
+
 	return nil
 }

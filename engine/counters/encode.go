@@ -33,11 +33,13 @@ func Encode(sets []*Set, write func(Node)) []Header {
 	if len(sets) > 1 { // a single set has nothing to share, and the maps would only take time
 		e.visited, e.written = map[visit]uint32{}, map[content]uint32{}
 	}
+
 	headers := make([]Header, len(sets))
 	for i, s := range sets {
 		headers[i] = Header{Seed: s.seed, Age: s.age, Suspended: s.suspended, Stale: s.stale, Offset: s.offset,
 			Keys: e.node(s.keys.root, s.skipped), Newer: e.node(s.newer.root, nil), Older: e.node(s.older.root, nil)}
 	}
+
 	return headers
 }
 
@@ -66,22 +68,27 @@ func (e *encoder) node(n *node, skipped *skip) uint32 {
 	if number, ok := e.visited[visit{n, skipped}]; ok || n == nil {
 		return number
 	}
+
 	out := Node{Entries: n.data}
 	for i, child := range n.children {
 		out.Children[i] = e.node(child, skipped)
 	}
+
 	if n.data != nil && n.skipped != skipped {
 		e.buffer = append(e.buffer[:0], n.data...)
 		skipped.applyTo(e.buffer, n.skipped)
 		out.Entries = e.buffer
 	}
+
 	if e.written == nil {
 		return e.add(out)
 	}
+
 	c := content{sha256.Sum256(out.Entries), out.Children}
 	if e.written[c] == 0 {
 		e.written[c] = e.add(out)
 	}
+
 	e.visited[visit{n, skipped}] = e.written[c]
 	return e.written[c]
 }

@@ -19,15 +19,18 @@ func (s *Set) Prefetch(keys []string) (sum byte) {
 	if len(keys) < 2 || s.Len() < prefetchLeast {
 		return 0
 	}
+
 	var (
 		hashes [PrefetchGroup]uint64
 		nodes  [PrefetchGroup]*node
 		buffer [MaxKey]byte
 	)
+
 	t, group := s.trie(false), nodes[:min(len(keys), PrefetchGroup)]
 	for i := range group {
 		group[i], hashes[i] = s.keys.root, t.hash(append(buffer[:0], keys[i]...))
 	}
+
 	for depth, moved := 0, true; moved; depth++ {
 		moved = false
 		for i, n := range group {
@@ -36,6 +39,7 @@ func (s *Set) Prefetch(keys []string) (sum byte) {
 			}
 		}
 	}
+
 	for _, n := range group {
 		if n != nil {
 			for data, i := n.data, 0; i < len(data); i += cacheLine {
@@ -43,5 +47,6 @@ func (s *Set) Prefetch(keys []string) (sum byte) {
 			}
 		}
 	}
+
 	return sum
 }

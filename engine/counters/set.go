@@ -188,12 +188,15 @@ func (s *Set) Request(key, request string) (int64, bool) {
 	if s == nil || len(key) > MaxKey {
 		return 0, false
 	}
+
 	var buffer [maxName]byte
 	t, name := s.trie(true), requestName(buffer[:0], key, request)
 	hash := t.hash(name)
+
 	v, at := t.get(s.newer.root, hash, name)
 	if !at.found {
 		v, at = t.get(s.older.root, hash, name)
 	}
+
 	return v, at.found
 }

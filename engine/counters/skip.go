@@ -19,11 +19,13 @@ func (k *skip) since(done *skip, v int64) int64 {
 	if k == done {
 		return v
 	}
+
 	v = k.previous.since(done, v)
 	at := position(k.params, v)
 	if exhausted(k.params, at) {
 		return v
 	}
+
 	return sequence.Skip(k.params, at, k.steps).LastValue
 }
 
@@ -44,6 +46,7 @@ func (k *Skipper) Skip(s *Set, p sequence.Params, steps uint64) {
 	if steps == 0 || s.keys.root == nil {
 		return
 	}
+
 	next := skip{previous: s.skipped, params: p, steps: steps}
 	if k.known == nil {
 		k.known = map[skip]*skip{}
@@ -51,6 +54,7 @@ func (k *Skipper) Skip(s *Set, p sequence.Params, steps uint64) {
 	if k.known[next] == nil {
 		k.known[next] = &next
 	}
+
 	s.skipped = k.known[next]
 }
 
@@ -83,6 +87,7 @@ func position(p sequence.Params, v int64) sequence.State {
 	default:
 		v = p.Min
 	}
+
 	return sequence.State{LastValue: v, IsCalled: true}
 }
 
@@ -96,6 +101,7 @@ func (s *Set) CountExhausted(p sequence.Params) (n int64) {
 	if s == nil || p.Cycle {
 		return 0
 	}
+
 	t := s.trie(false)
 	t.all(s.keys.root, func(_ []byte, v int64) bool {
 		if exhausted(p, position(p, v)) {
@@ -103,5 +109,6 @@ func (s *Set) CountExhausted(p sequence.Params) (n int64) {
 		}
 		return true
 	})
+
 	return n
 }

@@ -22,6 +22,7 @@ func TestSearch(t *testing.T) {
 				for i := range min(len(name), 5) {
 					name[i] = byte(3 + rng.IntN(3)) // These bytes also occur as lengths.
 				}
+
 				var want place
 				for want.start < len(data) {
 					other, end := entryAt(data, want.start)
@@ -31,6 +32,7 @@ func TestSearch(t *testing.T) {
 					}
 					want.start = end
 				}
+
 				if got := search(data, name); got != want {
 					t.Fatalf("search(%v, %v) = %+v, want %+v", data, name, got, want)
 				}
@@ -50,14 +52,17 @@ func TestMemoryPerKey(t *testing.T) {
 		for i := range keys {
 			keys[i] = key(i)
 		}
+
 		empty, s := liveHeap(), &Set{}
 		for _, k := range keys {
 			s.Load(rules, k, 1)
 		}
+
 		live := (liveHeap() - empty) / float64(n)
 		if live > 22 || live*float64(n) > float64(s.Bytes()) {
 			t.Errorf("%d keys use %.1f bytes each, and are charged %d in total", n, live, s.Bytes())
 		}
+
 		runtime.KeepAlive(keys)
 	}
 }
@@ -73,6 +78,7 @@ func TestArrayInLargeSet(t *testing.T) {
 		v, _ := single.Allocate(rules, keys[i:], nil)
 		want = append(want, v...)
 	}
+
 	if got, err := array.Allocate(rules, keys, nil); err != nil || !slices.Equal(got, want) || !reflect.DeepEqual(encode(array), encode(single)) {
 		t.Errorf("got %v, %v; want %v and an equal set", got, err, want)
 	}

@@ -24,16 +24,20 @@ func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, 
 		if _, stored := s.Request(q.Key, q.ID); stored {
 			continue
 		}
+
 		value := Request{Key: q.Key, Value: q.Value}
 		if other, taken := ids[value]; taken && other != q.ID {
 			return q, other, true
 		}
+
 		ids[value] = q.ID
 		if !reached[q.Key] && s.reached(ascending, q) {
 			reached[q.Key], keys = true, append(keys, q.Key)
 		}
+
 		suspect[q.Key] = suspect[q.Key] || !s.indexExcludes(q) // After a change of direction, any value can be stored.
 	}
+
 	for _, key := range slices.DeleteFunc(keys, func(key string) bool { return !suspect[key] }) {
 		var values []int64
 		c := s.RequestCursorOf(key)
@@ -43,10 +47,12 @@ func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, 
 			}
 			values = append(values, stored.Value)
 		}
+
 		if len(values) > leafMax {
 			s.index(key, values)
 		}
 	}
+
 	return Request{}, "", false
 }
 
@@ -134,6 +140,7 @@ func (s *Set) RequestsNear(key string) (count int) {
 			}
 		}
 	}
+
 	return count
 }
 
@@ -148,6 +155,7 @@ func (s *Set) StoredTwice() (key string, value int64, found bool) {
 	if s.Usage().Requests < 2 {
 		return "", 0, false
 	}
+
 	var values []int64
 	for key := range s.All {
 		values = values[:0]
@@ -155,6 +163,7 @@ func (s *Set) StoredTwice() (key string, value int64, found bool) {
 		for q, ok := c.Next(); ok; q, ok = c.Next() {
 			values = append(values, q.Value)
 		}
+
 		slices.Sort(values)
 		for i := 1; i < len(values); i++ {
 			if values[i] == values[i-1] {
@@ -162,5 +171,6 @@ func (s *Set) StoredTwice() (key string, value int64, found bool) {
 			}
 		}
 	}
+
 	return "", 0, false
 }

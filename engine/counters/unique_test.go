@@ -13,23 +13,28 @@ import (
 func TestImportReadsRequestsOnce(t *testing.T) {
 	s, reads := &Set{}, 0
 	s.Load(rules, "k", 1<<20)
+
 	for batch := range slices.Chunk(rand.New(rand.NewPCG(1, 1)).Perm(20000), 100) {
 		var list []Request
 		for _, i := range batch {
 			list = append(list, Request{"k", fmt.Sprint(i), int64(i * 7)})
 		}
+
 		if slices.ContainsFunc(list, func(q Request) bool { return s.MayHaveValue(true, q) }) {
 			reads += s.RequestsNear("k")
 		}
 		if q, _, found := s.SharedValue(true, slices.Values(list)); found {
 			t.Fatalf("%+v is reported as a duplicate", q)
 		}
+
 		for _, q := range list {
 			s.LoadRequest(rules, q)
 		}
+
 		_, _ = s.AllocateOnce(rules, "k", fmt.Sprint("live", batch[0]))
 		s = s.Fork()
 	}
+
 	if reads == 0 || reads > 4*leafMax {
 		t.Errorf("the import has read %d stored requests", reads)
 	}
@@ -45,23 +50,30 @@ func TestIndexChangesNoResult(t *testing.T) {
 			switch x := rng.IntN(1500); {
 			case x < 1:
 				s.Delete(q.Key)
+
 			case x < 2:
 				s.Tick(1)
+
 			case x < 4:
 				s = copies[len(copies)-1].Snapshot()
+
 			case x < 40:
 				copies = append(copies, s.Snapshot())
+
 			case x < 50:
 				s.DeleteRequest(q.Key, fmt.Sprint(rng.IntN(i+1)))
+
 			case x < 300:
 				q.Value, _ = s.AllocateOnce(rules, q.Key, q.ID)
 				q.ID += " again"
 				fallthrough
+
 			default:
 				want := slices.ContainsFunc(slices.Collect(each(s.RequestCursorOf(q.Key))), func(o Request) bool { return o.Value == q.Value })
 				if s.isIndexed(q.Key) {
 					indexed++
 				}
+
 				if _, _, found := s.SharedValue(true, slices.Values([]Request{q})); found != want {
 					t.Fatalf("seed %d, step %d: found a request like %+v: %t", seed, i, q, found)
 				} else if !found {
@@ -69,6 +81,7 @@ func TestIndexChangesNoResult(t *testing.T) {
 				}
 			}
 		}
+
 		if indexed == 0 {
 			t.Errorf("seed %d: the index was never used", seed)
 		}
@@ -84,12 +97,14 @@ func TestIndexChangesNoError(t *testing.T) {
 		}
 		indexed.SharedValue(true, slices.Values([]Request{{key, "new", 1}}))
 	}
+
 	for range 500 {
 		plain, ascending, loaded := indexed.Snapshot(), rng.IntN(2) == 0, []Request{}
 		plain.DropIndex()
 		for i := range 4 {
 			loaded = append(loaded, Request{string(rune('a' + rng.IntN(2))), fmt.Sprint("new", i), rng.Int64N(800)})
 		}
+
 		got, want := fmt.Sprint(indexed.SharedValue(ascending, slices.Values(loaded))), fmt.Sprint(plain.SharedValue(ascending, slices.Values(loaded)))
 		if got != want || !indexed.HasIndex() {
 			t.Fatalf("%v: got %s with the index, and %s without", loaded, got, want)

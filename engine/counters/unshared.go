@@ -15,10 +15,12 @@ func unshared(n, a, b *node) int64 {
 	if n == nil || n == a || n == b {
 		return 0
 	}
+
 	bytes := nodeBytes + int64(cap(n.data))
 	for i, child := range n.children {
 		bytes += unshared(child, a.child(i), b.child(i))
 	}
+
 	return bytes
 }
 

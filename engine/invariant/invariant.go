@@ -58,5 +58,6 @@ func Broken(rule Rule, format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "seqd: broken invariant: %s: %s\n"+
 		"The node stops so that it cannot return a duplicate. Restart it, and report this message as a bug.\n\n%s",
 		rule, fmt.Sprintf(format, args...), debug.Stack())
+
 	os.Exit(ExitStatus)
 }

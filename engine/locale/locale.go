@@ -19,6 +19,7 @@ func Stored(name string) string {
 	case "PG_UNICODE_FAST": // A dump would write this name as LC_CTYPE, where it is invalid.
 		return Unicode
 	}
+
 	return name
 }
 
@@ -64,5 +65,6 @@ func Check(name string) error {
 	case m[1] != "" && !utf8Suffix.MatchString(m[1]):
 		return errors.New("seqd supports only the encoding UTF-8; use a name such as en_US.UTF-8")
 	}
+
 	return nil
 }

@@ -11,6 +11,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	for _, name := range []string{"", "c", "UTF-8", "english", "en-US", "en_us.UTF-8", "en_US.UTF-16", "de_DE.ISO-8859-1", "en_US.UTF-8 UTF-8", "C\n"} {
 		if Check(name) == nil {
 			t.Errorf("%q is accepted", name)

@@ -23,11 +23,13 @@ func (l Limit) Describe(c *engine.Catalog, role engine.OID, u Use, growth int64)
 			rank = ", more than those of any other role"
 		}
 	}
+
 	percent := func(bytes int64) float64 { return 100 * float64(bytes) / float64(l) }
 	text := fmt.Sprintf("%s about %.0f%% of the limit%s.", who, percent(u.Owned), rank)
 	if percent(growth) >= 1 {
 		text += fmt.Sprintf(" This session needs another %.0f%%.", percent(growth))
 	}
+
 	return text
 }
 
@@ -44,6 +46,7 @@ type Ledger struct {
 func (g *Ledger) Record(l Limit, total int64, owned map[engine.OID]int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	taken, excess := map[engine.OID]int64{}, max(0, total-int64(l))
 	var sum, largest int64
 	for role, bytes := range owned {
@@ -52,11 +55,13 @@ func (g *Ledger) Record(l Limit, total int64, owned map[engine.OID]int64) {
 			taken[role], sum = n, sum+n
 		}
 	}
+
 	if sum > excess { // The rest of the growth has fitted below the limit.
 		for role, n := range taken {
 			taken[role] = int64(float64(n) * float64(excess) / float64(sum))
 		}
 	}
+
 	g.owned, g.taken, g.total, g.largest = owned, taken, total, largest
 }
 

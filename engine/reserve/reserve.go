@@ -64,6 +64,7 @@ func (l Limit) ForRole(u Use, growth int64) int64 {
 	case owned > int64(l)/2:
 		return 0
 	}
+
 	weight := float64(l) / float64(int64(l)-owned)
 	return max(0, l.Size()-l.Share()-int64(weight*float64(u.Taken+growth)))
 }

@@ -27,6 +27,7 @@ func (s *store) grow(role engine.OID) bool {
 			return false
 		}
 	}
+
 	s.owned[role] += step
 	s.total += step
 	return true
@@ -41,6 +42,7 @@ func (s *store) fill(roles ...engine.OID) int64 {
 			s.grow(role)
 		}
 	}
+
 	return s.total - start
 }
 
@@ -64,6 +66,7 @@ func TestCarelessRolesLeaveRoom(t *testing.T) {
 			owned := int64(testLimit) * percent / 100
 			s := &store{owned: map[engine.OID]int64{1: owned}, total: owned}
 			careless(s)
+
 			if s.total < int64(testLimit) {
 				t.Errorf("%s: only %d bytes fit", name, s.total)
 			}
@@ -89,6 +92,7 @@ func TestReserveIsForgottenBelowTheLimit(t *testing.T) {
 	first := s.fill(1)
 	s.total, s.owned[2] = s.owned[1], 0
 	s.fill(3)
+
 	if second := s.fill(1); second < first*3/4 {
 		t.Errorf("the role could add %d bytes, and the next time %d", first, second)
 	}
@@ -121,6 +125,7 @@ func TestSmallObjectWorksBesideMediumRoles(t *testing.T) {
 			excess, u.Owned, u.Taken = excess+100, u.Owned+100, u.Taken+100
 		}
 	}
+
 	if room := l.ForSmallObject(Use{Owned: int64(l) * 8 / 10}, 100); excess <= l.ForLargeOwner() || room < excess+100 {
 		t.Errorf("the limit is exceeded by %d bytes, and a small object may exceed it by %d", excess, room)
 	}

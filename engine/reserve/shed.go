@@ -25,6 +25,7 @@ func Shed(entries []Entry, limit int64) (drop []int) {
 			total += e.Size
 		}
 	}
+
 	keep := level(slices.Sorted(maps.Values(owned)), target)
 	for i, e := range entries {
 		if e.Owner == engine.InvalidOID {
@@ -35,6 +36,7 @@ func Shed(entries []Entry, limit int64) (drop []int) {
 			total -= e.Size
 		}
 	}
+
 	return drop
 }
 
@@ -46,5 +48,6 @@ func level(sizes []int64, room int64) int64 {
 		}
 		room -= size
 	}
+
 	return room + slices.Max(append(sizes, 0))
 }

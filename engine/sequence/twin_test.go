@@ -20,11 +20,13 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 		taken, first = 1, new(big.Int).Set(next)
 		fetch--
 	}
+
 	writeLog := force || !s.IsCalled || log < fetch
 	if writeLog {
 		fetch += logVals
 		log = fetch
 	}
+
 	covered := uint64(taken)
 	for sum := new(big.Int); fetch > 0; {
 		sum.Add(next, inc)
@@ -35,14 +37,17 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 			if !p.Cycle {
 				return Fetch{}, false
 			}
+
 			sum.Set(lo)
 			if p.Increment < 0 {
 				sum.Set(hi)
 			}
 		}
+
 		next.Set(sum)
 		fetch--
 		covered++
+
 		if taken < p.Cache {
 			log--
 			taken++
@@ -52,6 +57,7 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 			}
 		}
 	}
+
 	f := Fetch{
 		Block: Block{First: first.Int64(), Last: last.Int64(), Increment: p.Increment},
 		State: State{LastValue: last.Int64(), LogCount: log - fetch, IsCalled: true},
@@ -59,6 +65,7 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 	if writeLog {
 		f.Covered = covered
 	}
+
 	return f, true
 }
 
@@ -78,6 +85,7 @@ func twinReserve(p Params, s State, n uint64) (Block, bool) {
 			}
 		}
 	}
+
 	first := v.Int64()
 	for sum := new(big.Int); n > 1; n-- {
 		sum.Add(v, inc)
@@ -86,6 +94,7 @@ func twinReserve(p Params, s State, n uint64) (Block, bool) {
 		}
 		v.Set(sum)
 	}
+
 	return Block{First: first, Last: v.Int64(), Increment: p.Increment}, true
 }
 
@@ -94,10 +103,12 @@ func twinReserve(p Params, s State, n uint64) (Block, bool) {
 func nearEnds(r *rand.Rand) int64 {
 	base := []int64{math.MinInt64, math.MaxInt64, 0, 1, -1, 100, -100, math.MaxInt32, math.MinInt16, math.MinInt64 / 3, math.MaxInt64 / 7}
 	v := base[r.Intn(len(base))]
+
 	d := r.Int63n(70) - 35
 	if (d > 0 && v > math.MaxInt64-d) || (d < 0 && v < math.MinInt64-d) {
 		return v
 	}
+
 	return v + d
 }
 
@@ -110,6 +121,7 @@ func randomParams(r *rand.Rand) (Params, State) {
 		if r.Intn(2) == 0 { // Use a small increment, which may not divide the range evenly.
 			p.Increment = []int64{1, -1, 2, -3, 7, -10, 33}[r.Intn(7)]
 		}
+
 		s := State{IsCalled: r.Intn(3) > 0, LastValue: p.Min}
 		if span := Distance(p.Min, p.Max); span > 0 {
 			off := r.Uint64()
@@ -119,15 +131,18 @@ func randomParams(r *rand.Rand) (Params, State) {
 			if span < math.MaxUint64 {
 				off %= span + 1
 			}
+
 			s.LastValue = int64(uint64(p.Min) + off)
 			if r.Intn(2) == 0 {
 				s.LastValue = int64(uint64(p.Max) - off)
 			}
 		}
+
 		p.Start = s.LastValue
 		if s.IsCalled {
 			s.LogCount = min(r.Int63n(34), int64(min(stepsLeft(p, s.LastValue), 33)))
 		}
+
 		return p, s
 	}
 }
@@ -162,6 +177,7 @@ func TestRepeatMatchesNext(t *testing.T) {
 		if r.Intn(2) == 0 {
 			p.Cache = 1 + r.Int63n(3)
 		}
+
 		n, logVals := uint64(r.Intn(100)), []uint64{LogVals, 0, 5}[r.Intn(3)]
 		block, state, fetches := Repeat(p, s, logVals, n)
 		repeated += int(fetches)
@@ -175,16 +191,20 @@ func TestRepeatMatchesNext(t *testing.T) {
 			if f.Covered > 0 {
 				records++
 			}
+
 			at = f.State
 		}
+
 		if at != state || (fetches > 0 && (block.Last != at.LastValue || block.Count() != fetches*uint64(p.Cache))) {
 			t.Fatalf("case %d: %+v %+v, %d fetches: %+v %+v, one by one %+v", i, p, s, fetches, block, state, at)
 		}
+
 		left := stepsLeft(p, at.LastValue)
 		if fetches < n && at.IsCalled && (left >= uint64(p.Cache)+logVals || (fetches == 0 && min(left, uint64(at.LogCount)) >= uint64(p.Cache))) {
 			t.Fatalf("case %d: %+v %+v, repeated only %d of %d fetches although another was possible", i, p, s, fetches, n)
 		}
 	}
+
 	if repeated < 1_000_000 || records < 100_000 {
 		t.Errorf("only %d fetches were repeated, %d with a record", repeated, records)
 	}
@@ -196,6 +216,7 @@ func TestReserveAgainstTwin(t *testing.T) {
 		p, s := randomParams(r)
 		n := 1 + uint64(r.Intn(100))
 		want, ok := twinReserve(p, s, n)
+
 		got, state, err := Reserve(p, s, n)
 		if (err == nil) != ok || got != want {
 			t.Fatalf("case %d: %+v %+v n %d\n got %+v, %v\nwant %+v, %v", i, p, s, n, got, err, want, ok)
@@ -216,6 +237,7 @@ func TestReservationHoldsTheFetch(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		b, _, err := Reserve(p, s, f.Covered)
 		if err != nil || b.First != f.Block.First || b.Count() != f.Covered {
 			t.Fatalf("case %d: %+v %+v: fetch %+v, reserved %+v, %v", i, p, s, f, b, err)
@@ -231,6 +253,7 @@ func TestCutAndFollows(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		n := 1 + uint64(r.Int63n(int64(b.Count())))
 		head, rest, ok := b.Cut(n)
 		if head.Count() != n || head.First != b.First {
@@ -260,6 +283,7 @@ func TestSkipAgainstTwin(t *testing.T) {
 			}
 			want = State{LastValue: block.First, IsCalled: true}
 		}
+
 		if got := Skip(p, s, n); got != want {
 			t.Fatalf("case %d: Skip(%+v, %+v, %d) = %+v, want %+v", i, p, s, n, got, want)
 		}
@@ -275,10 +299,12 @@ func TestSkipFar(t *testing.T) {
 		if n == 0 {
 			continue
 		}
+
 		steps := new(big.Int).SetUint64(n)
 		if !s.IsCalled {
 			steps.Sub(steps, big.NewInt(1))
 		}
+
 		inc := big.NewInt(p.Increment)
 		left := new(big.Int).SetUint64(stepsLeft(p, s.LastValue))
 		at := big.NewInt(s.LastValue)
@@ -293,6 +319,7 @@ func TestSkipFar(t *testing.T) {
 				steps.Mod(steps, lap.Add(lap, big.NewInt(1)))
 			}
 		}
+
 		want := at.Add(at, steps.Mul(steps, inc)).Int64()
 		if got := Skip(p, s, n); got != (State{LastValue: want, IsCalled: true}) {
 			t.Fatalf("case %d: Skip(%+v, %+v, %d) = %+v, want %d", i, p, s, n, got, want)

@@ -36,17 +36,21 @@ func (s *Sequence) Next(ctx context.Context) (int64, error) {
 			s.filling = &refill{done: make(chan struct{})}
 			go s.fill(s.filling)
 		}
+
 		if len(s.cache) > 0 {
 			id := s.cache[0]
 			s.cache = s.cache[1:]
 			s.mu.Unlock()
 			return id, nil
 		}
+
 		filling, uncached := s.filling, s.uncached
 		s.mu.Unlock()
+
 		if uncached {
 			return nextval(ctx, s.Name)
 		}
+
 		select {
 		case <-filling.done:
 			if filling.err != nil {
@@ -60,10 +64,13 @@ func (s *Sequence) Next(ctx context.Context) (int64, error) {
 
 func (s *Sequence) fill(r *refill) {
 	defer close(r.done)
+
 	var first, last *int64
 	r.err = query(context.Background(), blockSQL, []any{s.Name}, &first, &last)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.filling = nil
 	if r.err != nil {
 		return
@@ -72,6 +79,7 @@ func (s *Sequence) fill(r *refill) {
 		s.uncached = true
 		return
 	}
+
 	for i := range *last - *first + 1 {
 		s.cache = append(s.cache, *first+i)
 	}

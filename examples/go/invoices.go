@@ -36,6 +36,7 @@ func addInvoice(ctx context.Context, shop *pgxpool.Pool, tenant, document string
 	if err != nil {
 		return "", err
 	}
+
 	var key string
 	if err := shop.QueryRow(ctx, "SELECT number_key FROM documents WHERE id = $1", document).Scan(&key); err != nil {
 		return "", err
@@ -43,6 +44,7 @@ func addInvoice(ctx context.Context, shop *pgxpool.Pool, tenant, document string
 	if key[:strings.LastIndex(key, "/")+1] != tenant+"/" {
 		return "", fmt.Errorf("document %s belongs to another tenant. Use IDs that are unique across tenants", document)
 	}
+
 	return numberDocument(ctx, shop, document)
 }
 
@@ -54,20 +56,24 @@ func numberDocument(ctx context.Context, shop *pgxpool.Pool, document string) (s
 	if err != nil {
 		return "", err
 	}
+
 	if number == nil {
 		if err := checkImported(ctx, shop, key); err != nil {
 			return "", err
 		}
+
 		// Step 2: the request ID makes every call for this document return the same number.
 		if err := query(ctx, "SELECT nextval('invoices', $1, $2)", []any{key, document}, &number); err != nil {
 			return "", err
 		}
+
 		// Step 3: store the number, and use only what is stored.
 		const store = "UPDATE documents SET number = coalesce(number, $1) WHERE id = $2 RETURNING number"
 		if err := shop.QueryRow(ctx, store, *number, document).Scan(&number); err != nil {
 			return "", err
 		}
 	}
+
 	year := key[strings.LastIndex(key, "/")+1:]
 	return fmt.Sprintf("INV-%s-%06d", year, *number), nil // Unlike SQL's lpad and to_char, this keeps a seventh digit.
 }
@@ -84,6 +90,7 @@ func retry(ctx context.Context, shop *pgxpool.Pool) error {
 		if len(batch) == 0 {
 			break
 		}
+
 		for _, document := range batch {
 			switch invoice, err := numberDocument(ctx, shop, document); {
 			case err == nil:
@@ -94,12 +101,15 @@ func retry(ctx context.Context, shop *pgxpool.Pool) error {
 				log.Printf("could not number document %s: %v", document, err)
 				failed++
 			}
+
 			after = document
 		}
 	}
+
 	if failed > 0 {
 		return fmt.Errorf("documents without a number: %d", failed)
 	}
+
 	return nil
 }
 
@@ -110,11 +120,13 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 	if _, found := checkedKeys.Load(key); found {
 		return nil
 	}
+
 	var highest int64
 	err := shop.QueryRow(ctx, "SELECT coalesce(max(number), 0) FROM documents WHERE number_key = $1", key).Scan(&highest)
 	if err != nil {
 		return err
 	}
+
 	var ok bool
 	err = query(ctx, `SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')
 		OR coalesce(max(last_value), 0) >= $1 FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = $2`,
@@ -126,6 +138,7 @@ func checkImported(ctx context.Context, shop *pgxpool.Pool, key string) error {
 		return fmt.Errorf("key %s has numbers that were not imported. After a restore, run seqd advance (docs/advance.md). "+
 			"Otherwise, in seqd, as the sequence's owner, run: INSERT INTO sequence_keys VALUES ('invoices', '%s', %d)", key, strings.ReplaceAll(key, "'", "''"), highest)
 	}
+
 	checkedKeys.Store(key, true)
 	return nil
 }
@@ -139,6 +152,7 @@ func checkRetain(ctx context.Context) error {
 	if err == nil && !forever {
 		return errors.New("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (retain = 'forever')")
 	}
+
 	return err
 }
 
@@ -146,21 +160,26 @@ func run(ctx context.Context, args []string) error {
 	if !((len(args) == 1 && args[0] == "retry") || (len(args) >= 3 && args[0] == "add")) {
 		return errors.New("usage: invoices add TENANT DOCUMENT... | retry")
 	}
+
 	// Exit even if PostgreSQL is frozen, so that jobs do not accumulate. It is safe to exit at any step.
 	watchdog := time.AfterFunc(timeLimit, func() {
 		log.Fatalf("timed out after %v. Check PostgreSQL, and repeat the command", timeLimit)
 	})
+
 	if err := checkRetain(ctx); err != nil {
 		return err
 	}
+
 	shop, err := pgxpool.New(ctx, shopURL)
 	if err != nil {
 		return err
 	}
 	defer shop.Close()
+
 	if args[0] == "retry" {
 		return retry(ctx, shop)
 	}
+
 	for _, document := range args[2:] {
 		watchdog.Reset(timeLimit)
 		invoice, err := addInvoice(ctx, shop, args[1], document)
@@ -169,6 +188,7 @@ func run(ctx context.Context, args []string) error {
 		}
 		fmt.Println(document, invoice)
 	}
+
 	return nil
 }
 

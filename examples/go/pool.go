@@ -42,6 +42,7 @@ func replacePool(old *pgxpool.Pool) {
 	if err != nil {
 		panic(err)
 	}
+
 	if !seqd.CompareAndSwap(old, pool) {
 		pool.Close() // Another goroutine was faster.
 	} else if old != nil {
@@ -61,10 +62,12 @@ func query(ctx context.Context, sql string, args []any, row ...any) error {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
 		err := pool.QueryRow(attempt, sql, args...).Scan(row...)
 		cancel()
+
 		var server *pgconn.PgError
 		if err == nil || ctx.Err() != nil || (errors.As(err, &server) && permanent.MatchString(server.Code)) {
 			return err
 		}
+
 		replacePool(pool)
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: %w", errUnavailable, err)

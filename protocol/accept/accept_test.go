@@ -32,6 +32,7 @@ func TestHTTPServerRetriesTransientErrors(t *testing.T) {
 			for _, errno := range []syscall.Errno{syscall.EPROTO, syscall.EPERM, syscall.ENOBUFS} {
 				l.errs = append(l.errs, os.NewSyscallError("accept4", errno))
 			}
+
 			l.errs = append(l.errs, last)
 			began := time.Now() // virtual time
 			if err := http.Serve(ForHTTP(l), nil); !errors.Is(err, last) {

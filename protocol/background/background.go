@@ -25,6 +25,7 @@ func (w *Work) Step() {
 	if w == nil {
 		return
 	}
+
 	switch now := time.Now(); {
 	case w.resumed.IsZero():
 		w.resumed = now

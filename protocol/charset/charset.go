@@ -79,6 +79,7 @@ func (e *Encoding) Decode(dst, text []byte) ([]byte, error) {
 		}
 		return append(dst, text...), nil
 	}
+
 	dst, _, err := e.DecodePrefix(dst, text)
 	return dst, err
 }
@@ -93,22 +94,27 @@ func (e *Encoding) DecodePrefix(dst, text []byte) ([]byte, int, error) {
 	if e.text == nil {
 		return dst, 0, NoConversion(e, UTF8)
 	}
+
 	t := e.tables()
 	for i := 0; i < len(text); {
 		if c := text[i]; c < utf8.RuneSelf && c != 0 {
 			dst, i = append(dst, c), i+1
 			continue
 		}
+
 		n := e.length(text[i:])
 		if n <= 0 {
 			return dst, i, e.invalid(text[i:])
 		}
+
 		r, ok := t.decode(e, text[i:i+n])
 		if !ok {
 			return dst, i, untranslatable(e, UTF8, text[i:i+n])
 		}
+
 		dst, i = utf8.AppendRune(dst, r), i+n
 	}
+
 	return dst, len(text), nil
 }
 
@@ -124,22 +130,27 @@ func (e *Encoding) Encode(dst, text []byte) ([]byte, error) {
 	if e.text == nil {
 		return dst, NoConversion(UTF8, e)
 	}
+
 	t := e.tables()
 	for len(text) > 0 {
 		if c := text[0]; c < utf8.RuneSelf {
 			dst, text = append(dst, c), text[1:]
 			continue
 		}
+
 		r, n := utf8.DecodeRune(text)
 		if r == utf8.RuneError && n == 1 {
 			return dst, InvalidUTF8(text)
 		}
+
 		var ok bool
 		if dst, ok = t.encode(e, dst, r); !ok {
 			return dst, untranslatable(UTF8, e, text[:n])
 		}
+
 		text = text[n:]
 	}
+
 	return dst, nil
 }
 
@@ -194,6 +205,7 @@ func (e *Encoding) invalid(text []byte) error {
 			announced = 1
 		}
 	}
+
 	return invalid(e, text[:min(announced, len(text))])
 }
 
@@ -217,12 +229,14 @@ func ValidUTF8Prefix(text []byte) (int, error) {
 	if utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 {
 		return len(text), nil
 	}
+
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
 		if r != 0 && (r != utf8.RuneError || size > 1) {
 			i += size
 			continue
 		}
+
 		announced := 1
 		switch c := text[i]; {
 		case c&0xe0 == 0xc0:
@@ -232,8 +246,10 @@ func ValidUTF8Prefix(text []byte) (int, error) {
 		case c&0xf8 == 0xf0:
 			announced = 4
 		}
+
 		return i, invalid(UTF8, text[i:min(i+announced, len(text))])
 	}
+
 	return len(text), nil
 }
 
@@ -254,5 +270,6 @@ func formatBytes(b []byte) string {
 		s.WriteByte(digits[c>>4])
 		s.WriteByte(digits[c&15])
 	}
+
 	return s.String()
 }

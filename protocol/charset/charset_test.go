@@ -19,11 +19,13 @@ func checksum(e *Encoding, t *tables) string {
 			fmt.Fprintf(h, "%x>%x ", code, r)
 		}
 	}
+
 	for r := rune(0x80); r <= 0xffff; r++ {
 		if code, ok := t.fromRune[r]; ok {
 			fmt.Fprintf(h, "%x<%x ", code, r)
 		}
 	}
+
 	return fmt.Sprintf("%x", h.Sum(nil)[:8])
 }
 
@@ -33,6 +35,7 @@ func TestEveryCharacter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.Lines(string(recorded)) {
 		name, want, _ := strings.Cut(strings.TrimSpace(line), " ")
 		e := Find(name)
@@ -42,6 +45,7 @@ func TestEveryCharacter(t *testing.T) {
 				have.toRune[code] = r
 			}
 		}
+
 		for r := rune(0x80); r <= 0xffff; r++ {
 			if r >= 0xd800 && r < 0xe000 {
 				continue
@@ -50,6 +54,7 @@ func TestEveryCharacter(t *testing.T) {
 				have.fromRune[r] = codeOf(b)
 			}
 		}
+
 		if got := checksum(e, have); got != want {
 			t.Errorf("%s: checksum %s, PostgreSQL's is %s", name, got, want)
 		}
@@ -83,10 +88,12 @@ func TestConvert(t *testing.T) {
 			}
 			continue
 		}
+
 		if back, err := e.Encode(nil, text); string(text) != c.text || string(back) != c.bytes || err != nil {
 			t.Errorf("%s %q: %q and back %q, %v, want %q", c.encoding, c.bytes, text, back, err, c.text)
 		}
 	}
+
 	if _, err := Find("latin1").EncodeString("3 €"); sqlstate.CodeOf(err) != untranslatable ||
 		sqlstate.From(err).Message != `character with byte sequence 0xe2 0x82 0xac in encoding "UTF8" has no equivalent in encoding "LATIN1"` {
 		t.Error(err)
@@ -114,6 +121,7 @@ func TestInvalidUTF8(t *testing.T) {
 			t.Errorf("%q: %v, want %s", in, e, want)
 		}
 	}
+
 	if e := InvalidUTF8([]byte("aé€😀\uFFFD")); e != nil {
 		t.Errorf("valid text: %v", e)
 	}

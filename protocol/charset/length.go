@@ -24,6 +24,7 @@ func eucLength(text []byte) int {
 	case len(text) > 1 && euc(text[0]) && euc(text[1]):
 		return 2
 	}
+
 	return 0
 }
 
@@ -40,6 +41,7 @@ func eucJPLength(text []byte) int {
 		}
 		return 0
 	}
+
 	return eucLength(text)
 }
 
@@ -53,6 +55,7 @@ func sjisLength(text []byte) int {
 	case text[1] >= 0x40 && text[1] <= 0xfc && text[1] != 0x7f:
 		return 2
 	}
+
 	return 0
 }
 
@@ -65,6 +68,7 @@ func doubleLength(text []byte) int {
 	case len(text) < 2 || text[1] == 0 || (text[0] == 0x8d && text[1] == ' '):
 		return 0
 	}
+
 	return 2
 }
 
@@ -84,5 +88,6 @@ func gb18030Length(text []byte) int {
 	case text[1] >= 0x40 && text[1] <= 0xfe && text[1] != 0x7f:
 		return 2
 	}
+
 	return 0
 }

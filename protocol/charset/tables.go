@@ -28,18 +28,22 @@ func makeTables(e *Encoding, differences []difference) *tables {
 			}
 		}
 	}
+
 	t.correct(differences, candidates)
+
 	// If several byte sequences decode to the same Unicode character, the last one is used to encode it.
 	for _, code := range candidates {
 		if r, ok := t.toRune[code]; ok {
 			t.fromRune[r] = code
 		}
 	}
+
 	for _, d := range differences {
 		if d.backOnly {
 			t.fromRune[d.char] = d.from
 		}
 	}
+
 	return t
 }
 
@@ -54,14 +58,17 @@ func (e *Encoding) candidates() (codes []uint32) {
 	for i := 0x80; i <= 0xff; i++ {
 		try(byte(i))
 	}
+
 	if e.MaxLength == 1 {
 		return codes
 	}
+
 	for i := 0x80; i <= 0xff; i++ {
 		for j := 0x40; j <= 0xff; j++ {
 			try(byte(i), byte(j))
 		}
 	}
+
 	if e.Name == "EUC_JP" {
 		for i := 0xa1; i <= 0xfe; i++ {
 			for j := 0xa1; j <= 0xfe; j++ {
@@ -69,6 +76,7 @@ func (e *Encoding) candidates() (codes []uint32) {
 			}
 		}
 	}
+
 	return codes
 }
 
@@ -96,6 +104,7 @@ func (t *tables) decode(e *Encoding, char []byte) (rune, bool) {
 		r, ok := t.toRune[codeOf(char)]
 		return r, ok
 	}
+
 	text, err := e.text.NewDecoder().Bytes(char)
 	r, _ := utf8.DecodeRune(text)
 	return r, err == nil && r != utf8.RuneError
@@ -109,6 +118,7 @@ func (t *tables) encode(e *Encoding, dst []byte, r rune) ([]byte, bool) {
 	if e.Name != "GB18030" {
 		return dst, false
 	}
+
 	b, err := e.text.NewEncoder().Bytes(utf8.AppendRune(nil, r))
 	return append(dst, b...), err == nil && len(b) == 4
 }
@@ -137,6 +147,7 @@ func differencesOf(name string) (list []difference) {
 		}
 		return uint32(n)
 	}
+
 	for line := range strings.Lines(differencesText) {
 		f := strings.Fields(line)
 		switch {
@@ -152,6 +163,7 @@ func differencesOf(name string) (list []difference) {
 			list = append(list, d)
 		}
 	}
+
 	return list
 }
 
@@ -162,6 +174,7 @@ func (t *tables) correct(differences []difference, candidates []uint32) {
 		if d.backOnly {
 			continue
 		}
+
 		at, _ := slices.BinarySearch(candidates, d.from)
 		for i, code := range candidates[at:] {
 			if code > d.to {

@@ -24,6 +24,7 @@ func (p *Params) Config(h Host) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	config.RuntimeParams = maps.Clone(p.Settings)
 
 	if h.IsSocket() {
@@ -33,6 +34,7 @@ func (p *Params) Config(h Host) (*pgx.ConnConfig, error) {
 	if err := p.configureTLS(&config.Config, h); err != nil {
 		return nil, withDetail("failed to configure TLS", err)
 	}
+
 	return config, nil
 }
 
@@ -52,6 +54,7 @@ func (p *Params) driverValues(h Host) values {
 	case p.verifies():
 		mode = "require"
 	}
+
 	if cert == "" {
 		key = ""
 	}
@@ -92,6 +95,7 @@ func driverConfig(v values) (*pgx.ConnConfig, error) {
 		if err := errors.Join(err, w.Close()); err != nil {
 			return nil, err
 		}
+
 		v["service"], v["servicefile"] = "none", fmt.Sprint("/dev/fd/", file.Fd())
 	}
 
@@ -99,10 +103,12 @@ func driverConfig(v values) (*pgx.ConnConfig, error) {
 	for key, value := range v {
 		text.WriteString(key + "=" + Quote(value) + " ")
 	}
+
 	config, err := pgx.ParseConfig(text.String())
 	if err != nil {
 		return nil, errors.New(connstring.Reason(err))
 	}
+
 	return config, nil
 }
 
@@ -110,6 +116,7 @@ func driverConfig(v values) (*pgx.ConnConfig, error) {
 func (p *Params) configureSocket(config *pgconn.Config, h Host) {
 	dial := config.DialFunc
 	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
+
 	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := dial(ctx, "unix", fmt.Sprintf("%s/.s.PGSQL.%d", strings.TrimSuffix(h.Address, "/"), h.Port))
 		if err != nil {
@@ -119,6 +126,7 @@ func (p *Params) configureSocket(config *pgconn.Config, h Host) {
 		if err := checkPeer(ctx, conn, p.values["requirepeer"]); err != nil {
 			return nil, errors.Join(err, conn.Close())
 		}
+
 		return conn, nil
 	}
 }
@@ -137,6 +145,7 @@ func checkPeer(ctx context.Context, conn net.Conn, name string) error {
 	if peer.String() != name {
 		return fmt.Errorf("the server runs as the user %q, which is not the value of requirepeer (or PGREQUIREPEER)", peer)
 	}
+
 	return nil
 }
 

@@ -27,6 +27,7 @@ func (p *Params) Connect(ctx context.Context, adjust func(*pgx.ConnConfig)) (*pg
 			return conn, h, nil
 		}
 	}
+
 	return p.connectToFirst(ctx, hosts, adjust)
 }
 
@@ -36,6 +37,7 @@ func (p *Params) connectToFirst(ctx context.Context, hosts []Host, adjust func(*
 		if err != nil {
 			return nil, h, err
 		}
+
 		adjust(config)
 
 		conn, err := pgx.ConnectConfig(ctx, config)
@@ -48,6 +50,7 @@ func (p *Params) connectToFirst(ctx context.Context, hosts []Host, adjust func(*
 			failed, failure = h, err
 		}
 	}
+
 	return nil, failed, failure
 }
 

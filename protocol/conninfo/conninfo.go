@@ -75,6 +75,7 @@ func parse(text string, d dialect) (*Params, error) {
 
 	p := &Params{text: text, dialect: d, Settings: map[string]string{}}
 	p.NamesServer = given["host"] != "" || given["hostaddr"] != "" || given["service"] != ""
+
 	p.values, err = d.resolve(given)
 	if err != nil {
 		return nil, err
@@ -82,11 +83,13 @@ func parse(text string, d dialect) (*Params, error) {
 
 	p.User = cmp.Or(p.values["user"], osUser().Username)
 	p.Database = cmp.Or(p.values["dbname"], p.User)
+
 	for key, value := range p.values {
 		if k, known := keywords[key]; !known || (k.forServer && value != "") {
 			p.Settings[key] = value
 		}
 	}
+
 	if fallback := p.values["fallback_application_name"]; fallback != "" && p.Settings["application_name"] == "" {
 		p.Settings["application_name"] = fallback
 	}
@@ -98,6 +101,7 @@ func parse(text string, d dialect) (*Params, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return p, p.validate()
 }
 
@@ -120,6 +124,7 @@ func hostsOf(v values) ([]Host, error) {
 	case len(names) != len(addresses):
 		return nil, fmt.Errorf("could not match %d host names to %d hostaddr values", len(names), len(addresses))
 	}
+
 	if len(ports) == 1 {
 		ports = slices.Repeat(ports, len(names))
 	}
@@ -143,6 +148,7 @@ func hostsOf(v values) ([]Host, error) {
 		address := cmp.Or(addresses[i], names[i], defaultHost())
 		hosts[i] = Host{Address: address, Port: uint16(port), name: cmp.Or(names[i], address)}
 	}
+
 	return hosts, nil
 }
 
@@ -157,6 +163,7 @@ func (p *Params) validate() error {
 			return fmt.Errorf("%s is invalid; expected one of: %s", key, strings.ReplaceAll(choices, " ", ", "))
 		}
 	}
+
 	if p.values["gssencmode"] == "require" {
 		return errors.New("gssencmode=require (or PGGSSENCMODE) is not supported; to encrypt with TLS, set gssencmode=disable and sslmode=require")
 	}
@@ -198,6 +205,7 @@ func (p *Params) DiffersFromPsql() string {
 	if !slices.EqualFunc(p.Hosts, psql.Hosts, sameAddress) {
 		keys = append(keys, "host, hostaddr or port")
 	}
+
 	ours, theirs := p.effective(), psql.effective()
 	for _, key := range slices.Sorted(maps.Keys(keywords)) {
 		if ours[key] != theirs[key] {
@@ -208,6 +216,7 @@ func (p *Params) DiffersFromPsql() string {
 	if keys == nil {
 		return ""
 	}
+
 	return "psql would use another value of " + strings.Join(keys, ", ")
 }
 
@@ -224,12 +233,15 @@ func (p *Params) effective() values {
 		case p.verifies():
 			keys = append(keys, "sslcrl", "sslcrldir")
 		}
+
 		for _, key := range keys {
 			v[key] = p.values[key]
 		}
+
 		if !h.IsSocket() && strings.EqualFold(p.values["ssl_min_protocol_version"], "TLSv1.3") {
 			v["ssl_min_protocol_version"] = "TLSv1.3"
 		}
 	}
+
 	return v
 }

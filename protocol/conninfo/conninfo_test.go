@@ -31,6 +31,7 @@ func inHome(t testing.TB, assignments string) {
 	if err := os.WriteFile(filepath.Join(home, ".pg_service.conf"), []byte(services), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for assignment := range strings.FieldsSeq("HOME=" + home + " PGSYSCONFDIR=" + home + " " + assignments) {
 		name, value, _ := strings.Cut(assignment, "=")
 		t.Setenv(name, value)
@@ -62,6 +63,7 @@ func TestAsReleased(t *testing.T) {
 		t.Run(c.environment+" "+c.text, func(t *testing.T) {
 			inHome(t, c.environment)
 			want, wantErr := pgconn.ParseConfig(c.text)
+
 			p, err := ParseAsReleased(c.text)
 			if err != nil || wantErr != nil {
 				t.Fatal(err, wantErr)
@@ -117,6 +119,7 @@ func TestRandomOrderOfHosts(t *testing.T) {
 		})
 		orders[order] = true
 	}
+
 	if len(orders) != 2 {
 		t.Errorf("got the orders %v", orders)
 	}
@@ -137,6 +140,7 @@ func FuzzSplit(f *testing.F) {
 	noAddress := regexp.MustCompile(`\[[^\]]*[/?]`)
 
 	inHome(f, "")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		v, err := likeLibpq.split(text)
 		if noAddress.MatchString(text) && connstring.SplitURL(text) != nil {
@@ -148,6 +152,7 @@ func FuzzSplit(f *testing.F) {
 				t.Fatalf("got %q, %v, but pgconn reads %+v", v, err, c)
 			}
 		}
+
 		if err != nil {
 			return
 		}
@@ -157,6 +162,7 @@ func FuzzSplit(f *testing.F) {
 		for key, value := range v {
 			quoted.WriteString(key + "=" + Quote(value))
 		}
+
 		if again, err := likeLibpq.split(quoted.String()); err != nil || !maps.Equal(again, v) {
 			t.Errorf("%q became %q, %v", v, again, err)
 		}

@@ -95,6 +95,7 @@ func canonical(key, value string) (string, string) {
 	case key == "requiressl":
 		return "sslmode", "prefer"
 	}
+
 	return key, value
 }
 

@@ -18,6 +18,7 @@ func TestAbstractSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	go func() {
 		if conn, err := l.Accept(); err == nil {
 			refusal := "SFATAL\x00C3D000\x00Mreached\x00\x00"

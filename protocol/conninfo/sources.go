@@ -46,6 +46,7 @@ func (d dialect) resolve(v values) (values, error) {
 			v.setDefault(key, value)
 		}
 	}
+
 	if strings.HasPrefix(os.Getenv("PGREQUIRESSL"), "1") && d != asReleased {
 		v.setDefault("sslmode", "require")
 	}
@@ -68,6 +69,7 @@ func (d dialect) addFiles(v values) {
 	if v["sslcrldir"] == "" && d != asReleased {
 		add("sslcrl", ".postgresql/root.crl")
 	}
+
 	add("sslkey", ".postgresql/postgresql.key")
 	if v["sslkey"] != "" {
 		add("sslcert", ".postgresql/postgresql.crt")
@@ -83,6 +85,7 @@ func (d dialect) inHome(name string) string {
 	if home == "" {
 		return ""
 	}
+
 	return filepath.Join(home, name)
 }
 
@@ -131,6 +134,7 @@ func (d dialect) findService(name, userFile string) (values, error) {
 	if service == nil && err == nil {
 		err = fmt.Errorf("the service %q is defined neither in %s nor in the system's service file", name, cmp.Or(userFile, "~/.pg_service.conf"))
 	}
+
 	return service, err
 }
 
@@ -169,6 +173,7 @@ func (d dialect) readService(name, path string) (service values, err error) {
 			service.setDefault(key, value)
 		}
 	}
+
 	return service, nil
 }
 
@@ -182,6 +187,7 @@ func (p *Params) password(h Host) string {
 	if err != nil {
 		return "" // The server may need no password.
 	}
+
 	find := func(host string) string {
 		return file.FindPassword(host, strconv.Itoa(int(h.Port)), p.Database, p.User)
 	}
@@ -193,5 +199,6 @@ func (p *Params) password(h Host) string {
 	case h.name == defaultHost() || p.dialect == asReleased:
 		return cmp.Or(find("localhost"), find(h.name))
 	}
+
 	return cmp.Or(find(h.name), find("localhost"))
 }

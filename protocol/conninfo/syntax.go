@@ -42,10 +42,12 @@ func (d dialect) split(text string) (values, error) {
 		case strings.HasPrefix(m[3], "'"):
 			return nil, errors.New("unterminated quoted string")
 		}
+
 		value := escaped.ReplaceAllString(m[2]+m[3], "$1")
 		if d != asReleased || m[1] != "user" || value != "" {
 			v.set(m[1], value)
 		}
+
 		text = text[len(m[0]):]
 	}
 }
@@ -95,6 +97,7 @@ func splitURL(credentials, place, query string) (values, error) {
 			return nil, err
 		}
 	}
+
 	return v, nil
 }
 
@@ -109,6 +112,7 @@ func (v values) setEncoded(key, value string) error {
 	if key == "ssl" && value == "true" { // JDBC's spelling.
 		key, value = "sslmode", "require"
 	}
+
 	v.set(key, value)
 	return nil
 }
@@ -125,6 +129,7 @@ func splitHosts(authority string) (elements []string) {
 		if length < 0 {
 			return append(elements, authority)
 		}
+
 		elements = append(elements, authority[:start+length])
 		authority = authority[start+length+1:]
 	}

@@ -50,6 +50,7 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 	for _, fallback := range config.Fallbacks {
 		all = append(all, fallback.TLSConfig)
 	}
+
 	for _, c := range all {
 		if c == nil { // This attempt is made without TLS.
 			continue
@@ -60,6 +61,7 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 			c.ServerName = h.name // Package tls does not send an IP address.
 		}
 	}
+
 	return nil
 }
 
@@ -96,11 +98,13 @@ func (p *Params) newVerifier(h Host) (*verifier, error) {
 		}
 		files = append(files, hashed...)
 	}
+
 	for _, file := range files {
 		if err := v.readRevocations(file); err != nil {
 			return nil, err
 		}
 	}
+
 	return v, nil
 }
 
@@ -123,8 +127,10 @@ func (v *verifier) readRevocations(file string) error {
 		if err != nil {
 			return fmt.Errorf("cannot read the certificate revocation list %s: %w", file, err)
 		}
+
 		v.revocations = append(v.revocations, list)
 	}
+
 	return nil
 }
 
@@ -154,12 +160,14 @@ func (v *verifier) verify(state tls.ConnectionState) error {
 	if v.revocations == nil {
 		return nil
 	}
+
 	for i, c := range chain {
 		issuer := chain[min(i+1, len(chain)-1)]
 		if err := v.checkNotRevoked(c, issuer); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -188,11 +196,13 @@ func (v *verifier) checkNotRevoked(c, issuer *x509.Certificate) error {
 		if slices.ContainsFunc(list.RevokedCertificateEntries, sameSerial) {
 			return fmt.Errorf("the certificate %q is revoked", c.Subject)
 		}
+
 		current = current || list.NextUpdate.IsZero() || time.Now().Before(list.NextUpdate)
 	}
 
 	if !current {
 		return fmt.Errorf("sslcrl has no current revocation list of %q", issuer.Subject)
 	}
+
 	return nil
 }

@@ -51,6 +51,7 @@ func Reason(err error) string {
 			return reason
 		}
 	}
+
 	return "syntax error"
 }
 
@@ -63,12 +64,14 @@ func Misplaced(text string) bool {
 	if parts == nil {
 		return false
 	}
+
 	for pair := range strings.SplitSeq(parts[3], "&") {
 		key, _, _ := strings.Cut(pair, "=")
 		if strings.Contains(pair, "@") && !slices.Contains([]string{"user", "password", "passfile", "application_name"}, key) {
 			return true
 		}
 	}
+
 	return strings.Contains(parts[2], "@") || HasCredentials(parts[1])
 }
 
@@ -110,6 +113,7 @@ func Show(text string, c *pgconn.Config) Shown {
 	for _, f := range c.Fallbacks {
 		hosts = append(hosts, f.Host)
 	}
+
 	s.User, s.Database, s.Host, s.Port = s.name(c.User), s.name(c.Database), c.Host, strconv.Itoa(int(c.Port))
 	if Misplaced(text) || slices.ContainsFunc(hosts, oddHost) { // The password may have been split into all of these.
 		s.secrets.add(append(hosts, s.Port, c.Database)...)
@@ -118,6 +122,7 @@ func Show(text string, c *pgconn.Config) Shown {
 		}
 		s.Database, s.Host, s.Port = Hidden, Hidden, Hidden
 	}
+
 	for key, value := range c.RuntimeParams {
 		switch {
 		case !IsServerSetting(strings.ToLower(key)) && MayBePassword(text, key):
@@ -126,6 +131,7 @@ func Show(text string, c *pgconn.Config) Shown {
 			s.name(value)
 		}
 	}
+
 	return s
 }
 

@@ -51,6 +51,7 @@ func randomPassword(rng *rand.Rand) string {
 		}
 		b.WriteString([]string{"zq", "zqLonger", "777", "zq" + strings.Repeat("a", 70)}[rng.IntN(4)])
 	}
+
 	return b.String()
 }
 
@@ -60,14 +61,17 @@ func printed(text string) string {
 	if err != nil {
 		return Reason(err)
 	}
+
 	s := Show(text, c)
 	echo := fmt.Sprintf("database \"%.63s\" role %q %s:%d", c.Database, c.User, c.Host, c.Port)
 	for _, f := range c.Fallbacks {
 		echo += fmt.Sprintf(" %s:%d", f.Host, f.Port)
 	}
+
 	for key, value := range c.RuntimeParams {
 		echo += fmt.Sprintf(" parameter \"%.63s\": %q", strings.ToLower(key), value)
 	}
+
 	return fmt.Sprint(s.User, s.Database, s.Host, s.Port, s.Hide(echo))
 }
 
@@ -84,6 +88,7 @@ func TestPasswordIsNeverShown(t *testing.T) {
 			if strings.Contains(format, "pwd") {
 				continue
 			}
+
 			for _, args := range [][]string{{"sync", text}, strings.Fields("sync --from " + text + " --check")} {
 				for _, arg := range args {
 					for piece := range strings.SplitSeq(arg, ",") {
@@ -114,11 +119,13 @@ func TestOrdinaryNamesAreShown(t *testing.T) {
 			t.Errorf("%s: got %+v and %s", text, s, s.Hide(message))
 		}
 	}
+
 	for name, want := range map[string]string{"a&b=c": "a&b=c", "a:b@c": "a:b@c", "shop&password=x": "shop&password=xxxxx"} {
 		if got := Name(name); got != want {
 			t.Errorf("Name(%q) = %q, want %q", name, got, want)
 		}
 	}
+
 	args := []string{"serve", "--password-file=secret", "--listen", "localhost:1", "--archive", "postgres://me@localhost:5/shop", "--bad"}
 	if line := strings.Join(args, " "); HideArguments(line, args) != line {
 		t.Errorf("got %s", HideArguments(line, args))
@@ -133,6 +140,7 @@ func TestMistypedKeywordInAnArgument(t *testing.T) {
 			t.Errorf("%s: %s", arg, got)
 		}
 	}
+
 	const safe = "cannot read /etc/secret"
 	if got := HideArguments(safe, []string{"--auth", "password", "--password-file", "/etc/secret"}); got != safe {
 		t.Error(got)

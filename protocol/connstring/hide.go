@@ -46,6 +46,7 @@ func HideArguments(text string, args []string) string {
 			groups[len(groups)-1] += " " + arg
 		}
 	}
+
 	var s secrets
 	for _, group := range groups {
 		for _, part := range nextParameter.Split(group, -1) {
@@ -56,6 +57,7 @@ func HideArguments(text string, args []string) string {
 			}
 		}
 	}
+
 	return s.hide(Hide(text))
 }
 
@@ -83,9 +85,11 @@ func (s secrets) hide(message string) string {
 	if len(s.whole)+len(s.words) == 0 {
 		return message
 	}
+
 	for _, text := range slices.SortedFunc(slices.Values(s.whole), func(a, b string) int { return len(b) - len(a) }) {
 		message = strings.ReplaceAll(message, text, " \x00 ") // A later secret cannot match a part of this placeholder.
 	}
+
 	message = word.ReplaceAllStringFunc(message, func(w string) string {
 		lower := strings.ToLower(w)
 		for _, secret := range s.words {
@@ -95,5 +99,6 @@ func (s secrets) hide(message string) string {
 		}
 		return w
 	})
+
 	return strings.ReplaceAll(message, " \x00 ", Hidden)
 }

@@ -20,7 +20,9 @@ func (c *Conn) SendAndDisown(b []byte, serve func()) bool {
 	if p == nil || !c.consumed() || !p.generation.CompareAndSwap(generation, generation+1) {
 		return false
 	}
+
 	at := len(p.output)
+
 	// Batch the response only if it fits, and if other connections are being served in the same round of epoll
 	// events. Batching a single response gains nothing.
 	taken := (p.next < len(p.round) || at > 0) && at+len(b) <= batchMax
@@ -30,6 +32,7 @@ func (c *Conn) SendAndDisown(b []byte, serve func()) bool {
 		p.output = append(p.output, b...)
 		p.responses = append(p.responses, message{conn: c, bytes: p.output[at:]})
 	}
+
 	p.generation.Store(generation)
 	return taken
 }
@@ -52,11 +55,13 @@ func (p *poller) send() {
 	if together {
 		p.ring.transfer(opSend, p.responses)
 	}
+
 	for _, r := range p.responses {
 		c, rest := r.conn, r.bytes[r.done:]
 		if !together {
 			rest, _ = c.Send(rest)
 		}
+
 		if len(rest) > 0 { // If the send failed, c.serve will write these bytes again, get an error too, and report it.
 			c.unsent = string(rest)
 			go c.serve()
@@ -66,6 +71,7 @@ func (p *poller) send() {
 			c.Resume()
 		}
 	}
+
 	clear(p.responses)
 	p.responses, p.output = p.responses[:0], p.output[:0]
 }

@@ -93,6 +93,7 @@ func Adopt(conn net.Conn) *Conn {
 			return c
 		}
 	}
+
 	return nil
 }
 
@@ -103,11 +104,13 @@ func adopt(socket syscall.Conn, local, remote net.Addr) *Conn {
 	if err != nil || !start() {
 		return nil
 	}
+
 	second := -1
 	err = raw.Control(func(fd uintptr) { second, _ = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
 	if err != nil || second < 0 {
 		return nil
 	}
+
 	return register(second, local, remote)
 }
 
@@ -120,6 +123,7 @@ func register(fd int, local, remote net.Addr) *Conn {
 		}
 		conns.remove(c)
 	}
+
 	_ = unix.Close(fd)
 	return nil
 }
@@ -141,6 +145,7 @@ func (c *Conn) event(events uint32) (mine bool) {
 	if events&^unix.EPOLLIN != 0 {
 		c.writable.Store(true)
 	}
+
 	return c.notify()
 }
 
@@ -197,6 +202,7 @@ func (c *Conn) Suspend(serve func()) bool {
 	if c.state.CompareAndSwap(owned, unowned) {
 		return true
 	}
+
 	c.poller = p
 	c.ackEvents()
 	return false
@@ -208,11 +214,13 @@ func (c *Conn) Borrow(f func()) bool {
 	if !c.state.CompareAndSwap(unowned, owned) {
 		return false
 	}
+
 	f()
 	if !c.state.CompareAndSwap(owned, unowned) {
 		c.ackEvents()
 		go c.serve()
 	}
+
 	return true
 }
 
@@ -249,9 +257,11 @@ func (c *Conn) Read(b []byte) (int, error) {
 				return 0, err
 			}
 		}
+
 		if c.received != nil {
 			return c.readReceived(b), nil
 		}
+
 		if !c.drained {
 			switch n, errno := transfer(unix.SYS_RECVFROM, c.fd, b); {
 			case errno == unix.EAGAIN:
@@ -265,6 +275,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 				return n, nil
 			}
 		}
+
 		if c.nonblocking {
 			return 0, ErrWouldBlock
 		}
@@ -299,6 +310,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		if err := c.checkOpen(&c.writeDeadline); err != nil {
 			return len(b) - len(rest), err
 		}
+
 		var err error
 		if rest, err = c.Send(rest); len(rest) == 0 || err != nil {
 			return len(b) - len(rest), err
@@ -322,6 +334,7 @@ func transfer(trap uintptr, fd int, b []byte) (n int, errno syscall.Errno) {
 	if len(b) == 0 {
 		return 0, 0
 	}
+
 	for {
 		n, _, errno := syscall.RawSyscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_NOSIGNAL, 0, 0)
 		switch errno {
@@ -344,6 +357,7 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 		w = &made
 		c.waiter.Store(w)
 	}
+
 	// A concurrent call of c.notify cannot be missed. An event is recorded before c.notify loads c.waiter, and this
 	// method stores c.waiter before it calls ready. So either ready sees the event, or c.notify wakes this
 	// goroutine.
@@ -351,6 +365,7 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 		c.mu.Lock()
 		closed, end := c.closed, *until
 		c.mu.Unlock()
+
 		if closed {
 			return net.ErrClosed
 		}
@@ -358,17 +373,21 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 			<-*w
 			continue
 		}
+
 		left := end.left()
 		if left <= 0 {
 			return os.ErrDeadlineExceeded
 		}
+
 		timer := time.NewTimer(left)
 		select {
 		case <-*w:
 		case <-timer.C:
 		}
+
 		timer.Stop()
 	}
+
 	return nil
 }
 
@@ -376,12 +395,14 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 func (c *Conn) checkOpen(until *deadline) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case c.closed:
 		return net.ErrClosed
 	case *until != 0 && until.left() <= 0:
 		return os.ErrDeadlineExceeded
 	}
+
 	return nil
 }
 
@@ -392,9 +413,11 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.readDeadline = deadlineAt(t)
 	c.bounded.Store(!t.IsZero() || c.closed)
 	c.mu.Unlock()
+
 	if !t.IsZero() {
 		c.Wake()
 	}
+
 	return nil
 }
 
@@ -420,10 +443,12 @@ func (c *Conn) Close() error {
 		c.mu.Unlock()
 		return net.ErrClosed
 	}
+
 	c.closed = true
 	c.bounded.Store(true)
 	_ = unix.Shutdown(c.fd, unix.SHUT_RDWR) // fails if the client has already disconnected
 	c.mu.Unlock()
+
 	c.Wake()
 	return nil
 }
@@ -433,6 +458,7 @@ func (c *Conn) Close() error {
 func (c *Conn) Release() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.released {
 		c.closed, c.released = true, true
 		c.bounded.Store(true)
@@ -460,9 +486,11 @@ type rawConn struct{ c *Conn }
 func (r rawConn) Control(f func(fd uintptr)) error {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
+
 	if r.c.released {
 		return net.ErrClosed
 	}
+
 	f(uintptr(r.c.fd))
 	return nil
 }

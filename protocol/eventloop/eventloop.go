@@ -36,6 +36,7 @@ func AcceptAll(l net.Listener, accepted func(net.Conn) error) error {
 	if a, ok := l.(Acceptor); ok {
 		return a.AcceptAll(accepted)
 	}
+
 	for {
 		conn, err := l.Accept()
 		if err != nil {

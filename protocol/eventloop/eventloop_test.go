@@ -16,23 +16,28 @@ import (
 
 func pair(t *testing.T) (client net.Conn, c *Conn) {
 	t.Helper()
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	if client, err = net.Dial("tcp", l.Addr().String()); err != nil {
 		t.Fatal(err)
 	}
+
 	accepted, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c = Adopt(accepted)
 	if c == nil {
 		t.Fatal("a socket was not adopted")
 	}
 	t.Cleanup(func() { _ = client.Close() })
+
 	return client, c
 }
 
@@ -47,19 +52,23 @@ type echo struct {
 func (e *echo) serve() {
 	var b [64]byte
 	e.SetNonblocking(true)
+
 	for !e.Disown(e.serve) {
 		n, err := e.Read(b[:])
 		if errors.Is(err, ErrWouldBlock) {
 			continue
 		}
+
 		if err != nil {
 			e.Release()
 			close(e.ended)
 			return
 		}
+
 		for _, x := range b[:n] {
 			e.work(e.Conn, x)
 		}
+
 		if _, err := e.Write(b[:n]); err != nil {
 			panic(err)
 		}
@@ -75,9 +84,11 @@ func startEcho(t *testing.T, work func(*Conn, byte)) (client net.Conn, e *echo) 
 
 func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 	t.Helper()
+
 	began := time.Now()
 	_ = client.SetDeadline(began.Add(20 * time.Second))
 	answer := []byte{b}
+
 	_, err := client.Write(answer)
 	if err == nil {
 		_, err = io.ReadFull(client, answer)
@@ -85,6 +96,7 @@ func ask(t *testing.T, client net.Conn, b byte) time.Duration {
 	if err != nil || answer[0] != b {
 		t.Errorf("asked %d: %d, %v", b, answer[0], err)
 	}
+
 	return time.Since(began)
 }
 
@@ -109,17 +121,21 @@ func TestBlockedOwnerDoesNotStallOthers(t *testing.T) {
 					wait(c, until)
 				}
 			}
+
 			light, _ := startEcho(t, work)
 			heavy, _ := startEcho(t, work)
 			ask(t, light, 'x')
 			var done sync.WaitGroup
 			done.Go(func() { ask(t, heavy, 'w') })
+
 			for range 200 {
 				ask(t, light, 'x')
 			}
+
 			for range cap(until) {
 				until <- struct{}{}
 			}
+
 			done.Wait()
 		})
 	}
@@ -138,6 +154,7 @@ func TestManyClients(t *testing.T) {
 					if inside.Add(1) != 1 {
 						t.Error("two goroutines serve the same connection")
 					}
+
 					switch b % 16 {
 					case 0:
 						c.HandOff()
@@ -145,19 +162,23 @@ func TestManyClients(t *testing.T) {
 					case 1:
 						time.Sleep(10 * time.Microsecond)
 					}
+
 					inside.Add(-1)
 				})
+
 				for range 100 {
 					if r.IntN(4) == 0 {
 						go e.Wake()
 					}
 					ask(t, client, byte(r.IntN(256)))
 				}
+
 				_ = client.Close()
 				<-e.ended
 			}
 		})
 	}
+
 	crowd.Wait()
 }
 
@@ -165,31 +186,38 @@ func TestManyClients(t *testing.T) {
 func TestReadWaits(t *testing.T) {
 	client, c := pair(t)
 	defer c.Release()
+
 	b := make([]byte, 64)
 	go func() {
 		time.Sleep(time.Millisecond)
 		_, _ = client.Write([]byte("x"))
 	}()
+
 	if n, err := c.Read(b); n != 1 || err != nil {
 		t.Errorf("got %d bytes, %v", n, err)
 	}
+
 	_ = c.SetReadDeadline(time.Now().Add(time.Millisecond))
 	if _, err := c.Read(b); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want the deadline", err)
 	}
+
 	_ = c.SetReadDeadline(time.Time{})
 	go func() {
 		time.Sleep(time.Millisecond)
 		_ = c.SetReadDeadline(time.Unix(1, 0))
 	}()
+
 	if _, err := c.Read(b); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want the deadline", err)
 	}
+
 	_ = c.SetReadDeadline(time.Time{})
 	go func() {
 		time.Sleep(time.Millisecond)
 		_ = c.Close()
 	}()
+
 	if _, err := c.Read(b); !errors.Is(err, net.ErrClosed) && err != io.EOF {
 		t.Errorf("after Close: %v", err)
 	}
@@ -200,12 +228,14 @@ func TestReadWaits(t *testing.T) {
 func TestWriteWaits(t *testing.T) {
 	client, c := pair(t)
 	defer c.Release()
+
 	read := func(n int) {
 		_ = client.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, err := io.CopyN(io.Discard, client, int64(n)); err != nil {
 			t.Errorf("reading the written bytes: %v", err)
 		}
 	}
+
 	b := make([]byte, 16<<20) // larger than the socket buffers
 	for i := range 2 {
 		_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
@@ -214,11 +244,14 @@ func TestWriteWaits(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			read(len(b))
 		})
+
 		if n, err := c.Write(b); n != len(b) || err != nil {
 			t.Errorf("round %d: %d bytes written, %v", i, n, err)
 		}
+
 		reader.Wait()
 	}
+
 	unread := 0
 	flood := func() error {
 		for {
@@ -229,18 +262,22 @@ func TestWriteWaits(t *testing.T) {
 			}
 		}
 	}
+
 	_ = c.SetWriteDeadline(time.Now().Add(time.Millisecond))
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("writing to a client that does not read returned %v, want a timeout", err)
 	}
+
 	_ = c.SetWriteDeadline(time.Time{})
 	go func() {
 		time.Sleep(time.Millisecond)
 		c.InterruptWrites()
 	}()
+
 	if err := flood(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a blocked Write returned %v after InterruptWrites, want a timeout", err)
 	}
+
 	read(unread)
 	if _, err := c.Write(b[:1]); err != nil {
 		t.Errorf("a nonblocking Write failed after InterruptWrites: %v", err)
@@ -251,21 +288,25 @@ func TestWriteWaits(t *testing.T) {
 func TestDeadlineDuringRead(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
+
 	c.SetNonblocking(true)
 	b := make([]byte, 1)
 	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
 		_ = c.SetReadDeadline(time.Now().Add(time.Hour))
 		var set atomic.Bool
 		var setter sync.WaitGroup
+
 		setter.Go(func() {
 			_ = c.SetReadDeadline(time.Unix(1, 0))
 			set.Store(true)
 		})
+
 		for _, err := c.Read(b); err == ErrWouldBlock; _, err = c.Read(b) {
 			if set.Load() && c.Disown(func() {}) {
 				t.Fatal("the connection was disowned past its deadline")
 			}
 		}
+
 		setter.Wait()
 	}
 }

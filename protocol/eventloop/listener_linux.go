@@ -26,10 +26,12 @@ func Listen(l net.Listener) net.Listener {
 	if !ok {
 		return l
 	}
+
 	socket := adopt(tcp, l.Addr(), nil)
 	if socket == nil {
 		return l
 	}
+
 	_ = l.Close()
 	_ = unix.SetsockoptInt(socket.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // inherited by accepted connections
 	return &listener{socket: socket}
@@ -42,10 +44,12 @@ func (l *listener) tryAccept() (*Conn, error) {
 	if err := s.checkOpen(&s.readDeadline); err != nil {
 		return nil, err
 	}
+
 	fd, remote, err := syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 	for err == unix.EINTR || err == unix.ECONNABORTED {
 		fd, remote, err = syscall.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 	}
+
 	s.drained = err == unix.EAGAIN
 	if s.drained {
 		return nil, ErrWouldBlock
@@ -53,15 +57,18 @@ func (l *listener) tryAccept() (*Conn, error) {
 	if err != nil {
 		return nil, cmp.Or(s.checkOpen(&s.readDeadline), os.NewSyscallError("accept4", err))
 	}
+
 	local := s.local
 	if local.(*net.TCPAddr).IP.IsUnspecified() {
 		if a, err := syscall.Getsockname(fd); err == nil {
 			local = tcpAddr(a)
 		}
 	}
+
 	if c := register(fd, local, tcpAddr(remote)); c != nil {
 		return c, nil
 	}
+
 	return nil, os.NewSyscallError("epoll_ctl", unix.ENOMEM)
 }
 
@@ -69,6 +76,7 @@ func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
 	if v4, ok := a.(*syscall.SockaddrInet4); ok {
 		return &net.TCPAddr{IP: v4.Addr[:], Port: v4.Port}
 	}
+
 	v6 := a.(*syscall.SockaddrInet6)
 	addr := &net.TCPAddr{IP: v6.Addr[:], Port: v6.Port}
 	if v6.ZoneId != 0 {
@@ -77,6 +85,7 @@ func tcpAddr(a syscall.Sockaddr) *net.TCPAddr {
 			addr.Zone = link.Name
 		}
 	}
+
 	return addr
 }
 
@@ -88,6 +97,7 @@ const acceptBurst = 16
 func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 	l.busy.Lock()
 	defer l.busy.Unlock()
+
 	failed := make(chan error, 1)
 	var serve func()
 	serve = func() {
@@ -95,10 +105,12 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 			if n == acceptBurst {
 				l.socket.HandOff()
 			}
+
 			c, err := l.tryAccept()
 			if err == nil {
 				err = accepted(c)
 			}
+
 			switch {
 			case err == nil:
 			case err != ErrWouldBlock:
@@ -110,6 +122,7 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 			}
 		}
 	}
+
 	serve()
 	return <-failed
 }
@@ -118,6 +131,7 @@ func (l *listener) AcceptAll(accepted func(net.Conn) error) error {
 func (l *listener) Accept() (net.Conn, error) {
 	l.busy.Lock()
 	defer l.busy.Unlock()
+
 	for {
 		c, err := l.tryAccept()
 		if err == nil {
@@ -155,5 +169,6 @@ func (l *listener) Close() error {
 			release()
 		}()
 	}
+
 	return err
 }

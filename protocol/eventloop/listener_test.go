@@ -19,10 +19,12 @@ func TestListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	l := Listen(plain).(*listener)
 	const early = 3 * acceptBurst
 	accepted, ended := make(chan net.Conn, early+1), make(chan error)
 	clients := map[string]bool{}
+
 	dial := func() {
 		c, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
@@ -31,6 +33,7 @@ func TestListener(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close() })
 		clients[fmt.Sprint(c.LocalAddr(), c.RemoteAddr())] = true
 	}
+
 	welcome := func() {
 		c := (<-accepted).(*Conn)
 		defer c.Release()
@@ -39,10 +42,12 @@ func TestListener(t *testing.T) {
 			t.Errorf("accepted %s with TCP_NODELAY %d", ends, noDelay)
 		}
 	}
+
 	for _, want := range []error{os.ErrDeadlineExceeded, net.ErrClosed} {
 		for range early {
 			dial()
 		}
+
 		_ = l.SetDeadline(time.Time{})
 		go func() {
 			ended <- l.AcceptAll(func(c net.Conn) error {
@@ -50,23 +55,29 @@ func TestListener(t *testing.T) {
 				return nil
 			})
 		}()
+
 		for range early {
 			welcome()
 		}
+
 		dial()
 		welcome()
+
 		if want == net.ErrClosed {
 			_ = l.Close()
 		} else {
 			_ = l.SetDeadline(time.Unix(1, 0))
 		}
+
 		if err := <-ended; !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
+
 	again, err := net.Listen("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_ = again.Close()
 }

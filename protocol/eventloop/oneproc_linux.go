@@ -31,6 +31,7 @@ func (p *poller) waitNested() int {
 		oneproc.Leave() // The load needs several pollers.
 		return 0
 	}
+
 	if !oneproc.Active() {
 		if w.file != nil { // Otherwise every event would also wake the thread that waits in the network poller.
 			_ = w.file.Close()
@@ -38,17 +39,21 @@ func (p *poller) waitNested() int {
 		}
 		return 0
 	}
+
 	if w.file == nil && !p.openNested() {
 		oneproc.Leave()
 		return 0
 	}
+
 	w.found = 0
 	p.idle.Store(true)
 	err := w.raw.Read(w.try)
 	p.idle.Store(false)
+
 	if err != nil {
 		oneproc.Leave()
 	}
+
 	startWatchdog()
 	return w.found
 }
@@ -58,10 +63,12 @@ func (p *poller) openNested() bool {
 	if err != nil {
 		return false
 	}
+
 	_ = unix.SetNonblock(fd, true) // If it fails, waitNested gets an error. The flag has no effect on epoll_wait.
 	file := os.NewFile(uintptr(fd), "epoll")
 	raw, _ := file.SyscallConn() // It fails only for a nil file.
 	p.nested = nestedWait{file: file, raw: raw, try: p.tryNested}
+
 	return true
 }
 
@@ -77,9 +84,11 @@ func (p *poller) tryNested(uintptr) bool {
 		signalResumed()
 		return false
 	}
+
 	w.found = p.poll()
 	if w.found == 0 {
 		w.turn = time.Time{}
 	}
+
 	return w.found > 0
 }

@@ -25,11 +25,13 @@ func TestOneProc(t *testing.T) {
 			<-release
 		}
 	}
+
 	light, _ := startEcho(t, work)
 	heavy, _ := startEcho(t, work)
 	t.Setenv("GOMAXPROCS", "")
 	startOneProc()
 	defer oneproc.Leave()
+
 	// load makes frequent round trips, and reports whether the process has dropped to one P within the given time.
 	load := func(span time.Duration) bool {
 		for end := time.Now().Add(span); time.Now().Before(end); time.Sleep(time.Millisecond) {
@@ -41,21 +43,26 @@ func TestOneProc(t *testing.T) {
 				return true
 			}
 		}
+
 		return false
 	}
 	if !load(time.Minute) {
 		t.Fatal("the process kept all Ps")
 	}
+
 	for range 10 {
 		ask(t, light, 's')
 		ask(t, heavy, 'a')
 	}
+
 	var asking sync.WaitGroup
 	asking.Go(func() { ask(t, heavy, 'b') })
 	<-blocked
+
 	if load(200 * time.Millisecond) {
 		t.Error("the process has one P while a handed-off owner runs")
 	}
+
 	close(release)
 	asking.Wait()
 	if !load(time.Minute) {

@@ -17,11 +17,13 @@ func (c *Conn) SetPeerTimeout(d time.Duration) { c.peerTimeout = d }
 // awaitOutput blocks until the socket is writable.
 func (c *Conn) awaitOutput() error {
 	c.writable.Store(false)
+
 	// epoll reports an event immediately if the socket is already writable
 	if err := c.control(unix.EPOLL_CTL_MOD, input|unix.EPOLLOUT); err != nil {
 		return os.NewSyscallError("epoll_ctl", err)
 	}
 	defer func() { _ = c.control(unix.EPOLL_CTL_MOD, input) }() // cannot fail, because the same operation succeeded above
+
 	ready := func() bool { return c.writable.Load() || c.writesInterrupted.Load() }
 	var err error
 	if c.peerTimeout > 0 && c.writeDeadline == 0 {
@@ -29,9 +31,11 @@ func (c *Conn) awaitOutput() error {
 	} else {
 		err = c.await(&c.writeDeadline, ready)
 	}
+
 	if err == nil && !c.writable.Load() {
 		err = os.ErrDeadlineExceeded
 	}
+
 	return err
 }
 
@@ -45,6 +49,7 @@ func (c *Conn) awaitReader(ready func() bool) error {
 			defer func() { _ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, set) }()
 		}
 	}
+
 	for {
 		until := deadlineAt(time.Now().Add(c.peerTimeout / 4))
 		if err := c.await(&until, ready); !errors.Is(err, os.ErrDeadlineExceeded) || c.peerUnreachable() {
@@ -59,10 +64,12 @@ func (c *Conn) peerUnreachable() bool {
 	if _, tcp := c.remote.(*net.TCPAddr); !tcp {
 		return false
 	}
+
 	info, err := unix.GetsockoptTCPInfo(c.fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil {
 		return true
 	}
+
 	unanswered := max(info.Probes, info.Retransmits)
 	return unanswered > 1 && time.Duration(info.Last_ack_recv)*time.Millisecond >= c.peerTimeout
 }

@@ -33,6 +33,7 @@ func (p *poller) receive() {
 			p.requests = append(p.requests, message{conn: c, bytes: c.received.space[:]})
 		}
 	}
+
 	p.ring.transfer(opReceive, p.requests)
 
 	for _, m := range p.requests {
@@ -64,6 +65,7 @@ func (c *Conn) readReceived(b []byte) int {
 	if len(in.unread) == 0 {
 		c.releaseReceived()
 	}
+
 	return n
 }
 

@@ -24,8 +24,10 @@ func queued(t *testing.T, c *Conn) int {
 // poller does after an event.
 func withInput(t *testing.T, input []byte) (client net.Conn, c *Conn) {
 	t.Helper()
+
 	client, c = pair(t)
 	t.Cleanup(c.Release)
+
 	c.batched, c.drained = true, false
 
 	_, err := client.Write(input)
@@ -33,6 +35,7 @@ func withInput(t *testing.T, input []byte) (client net.Conn, c *Conn) {
 	for queued(t, c) < len(input) || (len(input) > 0 && c.state.Load() != notified) {
 		time.Sleep(time.Millisecond)
 	}
+
 	c.ackEvents()
 	return client, c
 }
@@ -40,6 +43,7 @@ func withInput(t *testing.T, input []byte) (client net.Conn, c *Conn) {
 // readToEnd closes the client, and returns all that the connection reads in small pieces.
 func readToEnd(t *testing.T, client net.Conn, c *Conn) []byte {
 	t.Helper()
+
 	must.OK(t, client.Close())
 	must.OK(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
 
@@ -102,6 +106,7 @@ func TestInputAfterReadAhead(t *testing.T) {
 		_, err := c.Read(make([]byte, 1))
 		must.OK(t, err)
 	}
+
 	if !quiet.consumed() {
 		t.Error("a short read ahead is followed by a useless read")
 	}

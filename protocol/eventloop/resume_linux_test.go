@@ -14,6 +14,7 @@ func TestResume(t *testing.T) {
 		_, c := pair(t)
 		list = append(list, c)
 		served.Add(1)
+
 		if !c.Suspend(func() {
 			if !c.drained {
 				t.Error("Resume causes a useless read")
@@ -24,9 +25,11 @@ func TestResume(t *testing.T) {
 			t.Fatal("a silent connection was not suspended")
 		}
 	}
+
 	resumed.Lock() // Fill the queue before a poller can take from it.
 	resumed.conns = append(resumed.conns, list[1:]...)
 	resumed.Unlock()
+
 	signalResumed()
 	list[0].Resume()
 	served.Wait()
@@ -36,10 +39,12 @@ func TestResume(t *testing.T) {
 func TestResumeBeforeSuspend(t *testing.T) {
 	_, c := pair(t)
 	defer c.Release()
+
 	c.Resume()
 	for c.state.Load() != notified {
 		time.Sleep(time.Millisecond)
 	}
+
 	if c.Suspend(func() { t.Error("the connection was served") }) {
 		t.Error("the connection was suspended")
 	}

@@ -61,11 +61,13 @@ func newRing() *ring {
 	if errno != 0 {
 		return nil
 	}
+
 	r := &ring{fd: int(fd)}
 	if !r.mapQueues(&p) || !r.works() {
 		r.close()
 		return nil
 	}
+
 	ringMade.Store(true)
 	return r
 }
@@ -80,18 +82,22 @@ func (r *ring) mapQueues(p *ringParameters) bool {
 		r.mapped = append(r.mapped, b)
 		return unsafe.Pointer(&b[0])
 	}
+
 	queues := mmap(0, max(uintptr(p.submitted.array)+4*eventsMax, uintptr(p.completed.entries)+unsafe.Sizeof(*r.completions)))
 	r.submissions = (*[eventsMax]submission)(mmap(submissionsOffset, unsafe.Sizeof(*r.submissions)))
 	if queues == nil || r.submissions == nil {
 		return false
 	}
+
 	word := func(at uint32) *atomic.Uint32 { return (*atomic.Uint32)(unsafe.Add(queues, at)) }
 	r.submitted = queue{word(p.submitted.head), word(p.submitted.tail)}
 	r.completed = queue{word(p.completed.head), word(p.completed.tail)}
 	r.completions = (*[2 * eventsMax]completion)(unsafe.Add(queues, p.completed.entries))
+
 	for i := range uint32(eventsMax) {
 		word(p.submitted.array + 4*i).Store(i)
 	}
+
 	return true
 }
 
@@ -106,6 +112,7 @@ func (r *ring) works() bool {
 		return false
 	}
 	defer func() { _, _ = unix.Close(pair[0]), unix.Close(pair[1]) }()
+
 	one := []message{{conn: &Conn{fd: pair[0]}, bytes: probe}}
 	r.transfer(opSend, one)
 	return one[0].done == 1
@@ -142,20 +149,25 @@ func (r *ring) submit(opcode uint8, messages []message) {
 			address: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(m.bytes)))), length: uint32(len(m.bytes)),
 		}
 	}
+
 	r.submitted.tail.Store(first + uint32(len(messages)))
 	_, _, _ = syscall.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(len(messages)), 0, 0, 0, 0)
 	taken := r.submitted.head.Load() - first
+
 	// Withdraw the submissions that the kernel did not accept, so that it cannot run them later.
 	r.submitted.tail.Store(first + taken)
 
 	at := r.completed.head.Load()
+
 	// Wait for all completions. Linux normally completes these operations immediately, but does not guarantee it.
 	for r.completed.tail.Load()-at < taken {
 		_, _, _ = unix.Syscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), 0, uintptr(taken), enterGetEvents, 0, 0)
 	}
+
 	for i := range taken {
 		c := &r.completions[(at+i)%uint32(len(r.completions))]
 		messages[c.userData].done = max(int(c.result), 0)
 	}
+
 	r.completed.head.Store(at + taken)
 }

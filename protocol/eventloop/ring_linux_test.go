@@ -17,17 +17,20 @@ import (
 // ringOrSkip returns a ring, or skips the test if the kernel does not allow io_uring.
 func ringOrSkip(t *testing.T) *ring {
 	t.Helper()
+
 	p := ringParameters{flags: setupSubmitAll}
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, 1, uintptr(unsafe.Pointer(&p)), 0)
 	if errno != 0 {
 		testskip.Missing(t, testskip.IOURing, fmt.Errorf("io_uring is not available: %w", errno))
 	}
+
 	_ = unix.Close(int(fd))
 	r := newRing()
 	if r == nil {
 		t.Fatal("io_uring is available but is not used")
 	}
 	t.Cleanup(r.close)
+
 	return r
 }
 
@@ -38,9 +41,11 @@ func TestRing(t *testing.T) {
 	var clients [eventsMax]net.Conn
 	var conns [eventsMax]*Conn
 	var sent [eventsMax][]byte
+
 	for i := range conns {
 		clients[i], conns[i] = pair(t)
 	}
+
 	const closed, full, refusedRound = 0, 1, 7
 	_ = conns[closed].Close()
 	fd, refusals := r.fd, 0
@@ -49,11 +54,13 @@ func TestRing(t *testing.T) {
 		for i := range answers {
 			answers[i] = message{conn: conns[i], bytes: []byte{byte(round), byte(i)}}
 		}
+
 		answers[full].bytes = bytes.Repeat([]byte{byte(round)}, 1<<20)
 		r.fd = fd
 		if round == refusedRound {
 			r.fd = -1
 		}
+
 		r.transfer(opSend, answers)
 		for i, a := range answers {
 			n := a.done
@@ -65,6 +72,7 @@ func TestRing(t *testing.T) {
 			}
 		}
 	}
+
 	for i, client := range clients {
 		conns[i].Release()
 		_ = client.SetDeadline(time.Now().Add(time.Minute))

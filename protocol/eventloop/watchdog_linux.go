@@ -35,10 +35,12 @@ func startWatchdog() {
 func watchdog() {
 	tick := time.NewTicker(watchdogInterval)
 	defer tick.Stop()
+
 	last := make([]uint64, len(pollers))
 	busy := make([]int, len(pollers)+1) // busy[i] counts the checks in which at least i pollers were busy
 	var cpu cpuUsage
 	cpu.read()
+
 	for n := 1; ; n++ {
 		<-tick.C
 		for i, p := range pollers {
@@ -49,12 +51,15 @@ func watchdog() {
 			last[i] = generation
 			p.yield.Store(true)
 		}
+
 		for i := range busyPollers() + 1 {
 			busy[i]++
 		}
+
 		if n%checksPerPeriod != 0 {
 			continue
 		}
+
 		if !adapt(busy, cpu.read()) {
 			watchdogRunning.Store(false)
 			stopSpares()
@@ -64,6 +69,7 @@ func watchdog() {
 				return
 			}
 		}
+
 		clear(busy)
 	}
 }
@@ -87,18 +93,21 @@ func adapt(busy []int, used float64) bool {
 			active++
 		}
 	}
+
 	// While CPU usage is low, pollersNeeded prefers few pollers, because each then sends more responses per
 	// io_uring system call. Without io_uring there is no such benefit, so pretend that every poller uses a whole
 	// CPU core.
 	if !UsesIOUring() {
 		used = float64(active)
 	}
+
 	switch n := pollersNeeded(active, busy[active], used); {
 	case n > active && active < len(pollers):
 		pollers[active].activate()
 	case n < active && active > 1:
 		pollers[active-1].wanted.Store(false)
 	}
+
 	return busy[1] > 0 || active > 1
 }
 
@@ -118,6 +127,7 @@ func pollersNeeded(active, busy int, used float64) int {
 	case busy <= shrinkAt, used < saturated*float64(active-1):
 		return active - 1
 	}
+
 	return active
 }
 

@@ -23,6 +23,7 @@ func Describe(text string) string {
 	if strings.HasPrefix(text, misreadMark) {
 		return "begins with a byte order mark that was read in another encoding"
 	}
+
 	var previous rune
 	for i, c := range text {
 		if Is(c) && !joins(previous, c) {
@@ -35,8 +36,10 @@ func Describe(text string) string {
 				return "contains " + name(c)
 			}
 		}
+
 		previous = c
 	}
+
 	return ""
 }
 

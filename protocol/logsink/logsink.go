@@ -149,7 +149,9 @@ func (s *Sink) drain() {
 	for len(s.queue) > 0 {
 		b := s.queue[0]
 		s.mu.Unlock()
+
 		lost := s.write(b.text)
+
 		s.mu.Lock()
 
 		s.queue[0] = nil
@@ -233,6 +235,7 @@ func (s *Sink) dropWaiting() {
 		s.countLost(b, b.text)
 		close(b.done)
 	}
+
 	s.queue = s.queue[:1]
 }
 
@@ -255,5 +258,6 @@ func (s *Sink) writing() *batch {
 	if len(s.queue) == 0 {
 		return nil
 	}
+
 	return s.queue[0]
 }

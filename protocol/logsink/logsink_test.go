@@ -116,6 +116,7 @@ func TestBlockedOutput(t *testing.T) {
 		if waited > maxWait {
 			t.Errorf("the caller waited for %v", waited)
 		}
+
 		if s.size > int(Warning)+2*len(text) {
 			t.Errorf("the queue holds %d bytes", s.size)
 		}
@@ -126,10 +127,12 @@ func TestBlockedOutput(t *testing.T) {
 		release()
 		s.Finish()
 		log := out.String()
+
 		missing := 2*lines - strings.Count(log, "flood")
 		if missing == 0 || s.Dropped() != uint64(missing) {
 			t.Errorf("%d lines are missing, and %d were counted", missing, s.Dropped())
 		}
+
 		for _, want := range []string{`"warning","pid":7`, `"essential"`, fmt.Sprintf(`"log lines were dropped","lines":%d,`, missing)} {
 			if n := strings.Count(log, want); n != 1 {
 				t.Errorf("the log has %s %d times", want, n)
@@ -156,6 +159,7 @@ func TestSlowOutputDoesNotSlowCallers(t *testing.T) {
 				waited += timed(func() { fmt.Fprintln(io.MultiWriter(s, &want), "line", i) })
 				time.Sleep(pause)
 			}
+
 			if waited > 2*maxWait+lines*pause/50 {
 				t.Errorf("with a line every %v, the caller waited for %v", pause, waited)
 			}
@@ -190,6 +194,7 @@ func TestBurstLosesNothing(t *testing.T) {
 				}
 			})
 		}
+
 		for range 100 {
 			if waited := timed(func() { logger.Info("short") }); waited > maxWait {
 				t.Errorf("a short line waited for %v", waited)
@@ -217,6 +222,7 @@ func TestFailingOutput(t *testing.T) {
 			fmt.Fprintln(s, i)
 			s.Finish()
 		}
+
 		if log := out.String(); !strings.HasPrefix(log, "2\n3\n") || !strings.Contains(log, " lines=2 ") || s.Dropped() != 2 {
 			t.Errorf("%d lines were dropped, and the log is:\n%s", s.Dropped(), log)
 		}

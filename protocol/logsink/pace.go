@@ -52,5 +52,6 @@ func (p *pace) timeout(n int, idle bool) time.Duration {
 	if idle {
 		return max(credit, perWrite) // The output may have recovered.
 	}
+
 	return credit - time.Since(p.since)
 }

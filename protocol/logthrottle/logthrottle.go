@@ -29,6 +29,7 @@ type repeat struct {
 func (r *Throttle[Kind]) Due(x Kind, now time.Time) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	repeatEvery := cmp.Or(r.Every, time.Minute)
 	t := r.latest[x]
 	switch {
@@ -45,13 +46,16 @@ func (r *Throttle[Kind]) Due(x Kind, now time.Time) int {
 			return 0
 		}
 	}
+
 	if r.latest == nil {
 		r.latest = map[Kind]*repeat{}
 	}
+
 	times := 1
 	if t != nil {
 		times += t.suppressed
 	}
+
 	r.latest[x] = &repeat{reported: now}
 	return times
 }

@@ -15,6 +15,7 @@ func TestThrottle(t *testing.T) {
 			told = append(told, times)
 		}
 	}
+
 	if len(told) != 3 || told[0] != 1 || told[1] != 120 || told[2] != 120 {
 		t.Errorf("the logged counts are %v, want [1 120 120]", told)
 	}

@@ -72,6 +72,7 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	if !ok {
 		return 0, ErrUnknown
 	}
+
 	switch conn.LocalAddr().(type) {
 	case *net.UnixAddr:
 		return peerOfUnix(socket)
@@ -79,10 +80,12 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 	default:
 		return 0, ErrUnknown
 	}
+
 	here, there := addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr())
 	if !there.Addr().IsLoopback() {
 		return 0, ErrRemote
 	}
+
 	for pause := 50 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		u, known, err := socketOwner(there, here)
 		// The lookup is valid only if our end is still open afterward. Once our end has closed, a new connection
@@ -97,6 +100,7 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 		if known {
 			return u, nil
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():

@@ -14,11 +14,13 @@ import (
 // pair returns both ends of a TCP connection. The dial runs inside the function as, which may switch users.
 func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled net.Conn) {
 	t.Helper()
+
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	as(func() { dialled, err = net.Dial("tcp", net.JoinHostPort(dial, port)) })
 	if err != nil {
@@ -28,6 +30,7 @@ func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = accepted.Close(), dialled.Close() })
+
 	return accepted, dialled
 }
 
@@ -66,23 +69,28 @@ func TestOtherUser(t *testing.T) {
 			t.Errorf("Trust of the accepting side returned %v, want nil", err)
 		}
 	}
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	dialled, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer dialled.Close()
+
 	// The connection has not been accepted yet. The kernel shows it as root's, but its owner must be reported as
 	// unknown.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
+
 	if u, err := loopback.Peer(ctx, dialled); !errors.Is(err, loopback.ErrUnknown) {
 		t.Errorf("Peer before Accept = %d, %v; want ErrUnknown", u, err)
 	}
+
 	otheruser.Do(t, func() {
 		accepted, err := l.Accept()
 		if err != nil {
@@ -90,6 +98,7 @@ func TestOtherUser(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = accepted.Close() })
 	})
+
 	if u, err := loopback.Peer(soon(t), dialled); u != otheruser.Nobody || err != nil {
 		t.Errorf("Peer of a connection accepted by user nobody = %d, %v; want that user", u, err)
 	}
@@ -124,16 +133,19 @@ func BenchmarkPeer(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer l.Close()
+
 	dialled, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer dialled.Close()
+
 	accepted, err := l.Accept()
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer accepted.Close()
+
 	for b.Loop() {
 		if _, err := loopback.Peer(b.Context(), accepted); err != nil {
 			b.Fatal(err)

@@ -27,6 +27,7 @@ func established(conn syscall.Conn) (open bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		var info *unix.TCPConnectionInfo
@@ -35,5 +36,6 @@ func established(conn syscall.Conn) (open bool, err error) {
 			open = info.State == stateEstablished
 		}
 	})
+
 	return open, errors.Join(err, failed)
 }

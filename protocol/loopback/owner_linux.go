@@ -29,6 +29,7 @@ func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
 	if err != nil || s.state != stateEstablished || s.inode == 0 {
 		return 0, false, err
 	}
+
 	again, err := lookup(end, other)
 	if err != nil || again != s {
 		return 0, false, err
@@ -36,6 +37,7 @@ func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
 	if err := checkMapped(s.uid); err != nil {
 		return 0, false, err
 	}
+
 	return User(s.uid), true, nil
 }
 
@@ -47,6 +49,7 @@ func lookup(end, other netip.AddrPort) (socket, error) {
 		// /proc always works, but is slower because it lists all connections.
 		return lookupProc(end, other)
 	}
+
 	return s, nil
 }
 
@@ -72,18 +75,22 @@ func lookupDiag(end, other netip.AddrPort) (s socket, err error) {
 		return s, err
 	}
 	defer unix.Close(fd)
+
 	if err := unix.Sendto(fd, diagMessage(end, other), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return s, err
 	}
+
 	b := make([]byte, netlinkReply)
 	n, _, err := unix.Recvfrom(fd, b, unix.MSG_DONTWAIT) // the kernel queues its reply before Sendto returns
 	if err != nil {
 		return s, err
 	}
+
 	messages, err := syscall.ParseNetlinkMessage(b[:n])
 	if err != nil {
 		return s, err
 	}
+
 	for _, m := range messages {
 		if m.Header.Type == unix.SOCK_DIAG_BY_FAMILY && len(m.Data) >= diagAnswer {
 			return socket{
@@ -93,6 +100,7 @@ func lookupDiag(end, other netip.AddrPort) (s socket, err error) {
 			}, nil
 		}
 	}
+
 	return s, unix.ENOENT
 }
 
@@ -101,6 +109,7 @@ func diagMessage(end, other netip.AddrPort) []byte {
 	if end.Addr().Is4() {
 		family = unix.AF_INET
 	}
+
 	size := unix.NLMSG_HDRLEN + diagRequest
 	b := make([]byte, 0, size)
 	b = binary.NativeEndian.AppendUint32(b, uint32(size))
@@ -109,6 +118,7 @@ func diagMessage(end, other netip.AddrPort) []byte {
 	b = append(b, make([]byte, 8)...) // sequence number and port ID; zero, because the socket carries only this request
 	b = append(b, family, unix.IPPROTO_TCP, 0, 0)
 	b = binary.NativeEndian.AppendUint32(b, anyState)
+
 	b = binary.BigEndian.AppendUint16(b, end.Port())
 	b = binary.BigEndian.AppendUint16(b, other.Port())
 	for _, a := range []netip.Addr{end.Addr(), other.Addr()} {
@@ -116,6 +126,7 @@ func diagMessage(end, other netip.AddrPort) []byte {
 		copy(field[:], a.AsSlice())
 		b = append(b, field[:]...)
 	}
+
 	b = binary.NativeEndian.AppendUint32(b, 0) // any interface
 	return binary.NativeEndian.AppendUint64(b, anyCookie)
 }
@@ -126,6 +137,7 @@ func lookupProc(end, other netip.AddrPort) (s socket, err error) {
 	if end.Addr().Is4() {
 		files = []string{"/proc/net/tcp", "/proc/net/tcp6"} // an IPv6 socket can carry an IPv4 connection
 	}
+
 	for _, file := range files {
 		table, err := os.ReadFile(file)
 		if errors.Is(err, os.ErrNotExist) {
@@ -138,6 +150,7 @@ func lookupProc(end, other netip.AddrPort) (s socket, err error) {
 			return s, nil
 		}
 	}
+
 	return s, nil
 }
 
@@ -148,13 +161,16 @@ func findInTable(table string, end, other netip.AddrPort) (s socket, ok bool) {
 		if len(f) < 10 || !matchesAddr(f[1], end) || !matchesAddr(f[2], other) {
 			continue
 		}
+
 		state, err1 := strconv.ParseUint(f[3], 16, 8)
 		uid, err2 := strconv.ParseUint(f[7], 10, 32)
+
 		inode, err3 := strconv.ParseUint(f[9], 10, 32)
 		if errors.Join(err1, err2, err3) == nil {
 			return socket{uint8(state), uint32(uid), uint32(inode)}, true
 		}
 	}
+
 	return s, false
 }
 
@@ -165,6 +181,7 @@ func matchesAddr(field string, end netip.AddrPort) bool {
 	if n, err := strconv.ParseUint(port, 16, 16); err != nil || uint16(n) != end.Port() {
 		return false
 	}
+
 	var b []byte
 	for ; len(address) >= 8; address = address[8:] {
 		word, err := strconv.ParseUint(address[:8], 16, 32)
@@ -173,6 +190,7 @@ func matchesAddr(field string, end netip.AddrPort) bool {
 		}
 		b = binary.NativeEndian.AppendUint32(b, uint32(word))
 	}
+
 	a, ok := netip.AddrFromSlice(b)
 	return ok && a.Unmap() == end.Addr()
 }
@@ -190,15 +208,18 @@ func checkMapped(uid uint32) error {
 	if err != nil || strings.TrimSpace(string(b)) != strconv.FormatUint(uint64(uid), 10) {
 		return err
 	}
+
 	network, err := os.Open("/proc/self/ns/net")
 	if err != nil {
 		return err
 	}
 	defer network.Close()
+
 	owner, err := unix.IoctlRetInt(int(network.Fd()), unix.NS_GET_USERNS)
 	if err != nil {
 		return errOutsider // the ioctl fails if an ancestor user namespace owns the network namespace
 	}
+
 	return unix.Close(owner)
 }
 
@@ -208,6 +229,7 @@ func established(conn syscall.Conn) (open bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	var failed error
 	err = raw.Control(func(fd uintptr) {
 		var info *unix.TCPInfo
@@ -216,5 +238,6 @@ func established(conn syscall.Conn) (open bool, err error) {
 			open = info.State == stateEstablished
 		}
 	})
+
 	return open, errors.Join(err, failed)
 }

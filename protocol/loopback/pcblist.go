@@ -38,8 +38,10 @@ func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err
 		if size < 8 || padded > uint64(len(list)) {
 			return 0, false, errList
 		}
+
 		record := list[:size]
 		list = list[padded:]
+
 		switch {
 		case first: // the header, whose second word is a connection count rather than a record kind
 		case kind == recordAddresses && size >= addressesMin:
@@ -52,6 +54,7 @@ func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err
 			u, known, found = owner, true, false
 		}
 	}
+
 	return u, known, nil
 }
 

@@ -11,9 +11,11 @@ func record(size, kind uint32, set func(b []byte)) []byte {
 	b := make([]byte, (size+7)&^7)
 	binary.NativeEndian.PutUint32(b, size)
 	binary.NativeEndian.PutUint32(b[4:], kind)
+
 	if set != nil {
 		set(b)
 	}
+
 	return b
 }
 
@@ -29,10 +31,12 @@ func listed(own, other netip.AddrPort, u User) []byte {
 		copy(b[64-len(other.Addr().AsSlice()):], other.Addr().AsSlice())
 		copy(b[80-len(own.Addr().AsSlice()):], own.Addr().AsSlice())
 	})
+
 	b = append(b, record(104, recordSocket, func(b []byte) { binary.NativeEndian.PutUint32(b[64:], uint32(u)) })...)
 	for kind := uint32(2); kind <= 8; kind *= 2 { // records for buffers and statistics
 		b = append(b, record(36, kind, nil)...)
 	}
+
 	return append(b, record(204, 0x20, nil)...)
 }
 
@@ -41,6 +45,7 @@ func TestFindInList(t *testing.T) {
 	server6, six := netip.MustParseAddrPort("[::1]:5533"), netip.MustParseAddrPort("[::1]:50000")
 	other := netip.MustParseAddrPort("127.0.0.1:50001")
 	edge := record(24, recordAddresses, nil) // the header; its second word is a connection count
+
 	list := append([]byte(nil), edge...)
 	for _, c := range []struct {
 		own, other netip.AddrPort
@@ -48,6 +53,7 @@ func TestFindInList(t *testing.T) {
 	}{{server, four, 501}, {four, server, 502}, {six, server6, 503}, {other, server, 504}, {other, server, 505}} {
 		list = append(list, listed(c.own, c.other, c.u)...)
 	}
+
 	list = append(list, edge...)
 	for _, c := range []struct {
 		end, other netip.AddrPort
@@ -57,12 +63,14 @@ func TestFindInList(t *testing.T) {
 			t.Errorf("%v to %v: user %d, %t, %v", c.end, c.other, u, known, err)
 		}
 	}
+
 	if _, known, err := findInList(list, six, server); known || err != nil {
 		t.Errorf("findInList of a missing connection = %t, %v; want false, nil", known, err)
 	}
 	if _, _, err := findInList(list, other, server); err == nil {
 		t.Error("findInList of a connection with two different users succeeded, want an error")
 	}
+
 	for _, broken := range [][]byte{list[:len(list)-8], append(append([]byte(nil), edge...), make([]byte, 8)...)} {
 		if _, _, err := findInList(broken, four, server); err == nil {
 			t.Error("findInList of a malformed list succeeded, want an error")

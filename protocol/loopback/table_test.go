@@ -18,23 +18,28 @@ func TestIPv4ByIPv6(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Close(fd)
+
 	to := addrPort(l.Addr())
 	if err := unix.Connect(fd, &unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()}); err != nil {
 		t.Fatal(err)
 	}
+
 	accepted, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer accepted.Close()
+
 	if u, err := Peer(t.Context(), accepted); u != Self() || err != nil {
 		t.Errorf("user %d, %v", u, err)
 	}
+
 	end, other := addrPort(accepted.RemoteAddr()), addrPort(accepted.LocalAddr())
 	if s, err := lookupProc(end, other); err != nil || s.inode == 0 {
 		t.Errorf("lookupProc = %+v, %v; want a socket with an inode", s, err)
@@ -49,21 +54,25 @@ func TestTable(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.Close()
+
 		dialled, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer dialled.Close()
+
 		accepted, err := l.Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer accepted.Close()
+
 		end, other := addrPort(dialled.LocalAddr()), addrPort(dialled.RemoteAddr())
 		asked, err := lookupDiag(end, other)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		listed, err := lookupProc(end, other)
 		if err != nil || listed != asked || asked.inode == 0 || asked.uid != uint32(os.Getuid()) {
 			t.Errorf("the kernel query returned %+v and the /proc list %+v, error %v; want the same socket of this user", asked, listed, err)
@@ -80,6 +89,7 @@ func TestFindInTable(t *testing.T) {
    1: 0100007F:A931 0100007F:159D 06 00000000:00000000 03:00000FCB 00000000     0        0 0 3 000000002665b2bf
    2: 0000000000000000FFFF00000100007F:A932 0000000000000000FFFF00000100007F:159D 01 00000000:00000000 00:00000000 00000000  1000        0 77 1 0 20 4 30 10 -1
 `
+
 	end := func(port uint16) netip.AddrPort {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
 	}

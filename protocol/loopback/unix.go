@@ -31,10 +31,12 @@ func control(conn syscall.Conn, f func(fd int) error) error {
 	if err != nil {
 		return ErrClosed
 	}
+
 	var failed error
 	if err := raw.Control(func(fd uintptr) { failed = f(int(fd)) }); err != nil {
 		return ErrClosed
 	}
+
 	return failed
 }
 

@@ -16,6 +16,7 @@ func unixPeerUser(fd int) (User, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
+
 	// The kernel reports all users from outside this user namespace as a single "overflow UID", usually that of
 	// "nobody". That UID is ambiguous unless this namespace includes all users, so accept it only in that case.
 	if b, err := os.ReadFile("/proc/sys/kernel/overflowuid"); err != nil || strings.TrimSpace(string(b)) == strconv.FormatUint(uint64(c.Uid), 10) {
@@ -23,6 +24,7 @@ func unixPeerUser(fd int) (User, error) {
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, errOutsider)
 		}
 	}
+
 	return User(c.Uid), nil
 }
 
@@ -39,14 +41,17 @@ func sharesNetwork(fd int) error {
 	if err != nil { // SO_NETNS_COOKIE requires Linux 5.14
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
+
 	own, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(own)
+
 	here, err := unix.GetsockoptUint64(own, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
 	if err == nil && here != there {
 		err = errOtherNetwork
 	}
+
 	return err
 }

@@ -113,6 +113,7 @@ func (g *governor) beside(f func()) {
 			g.setProcs(1 + g.lent)
 		}
 	}
+
 	lend(1)
 	defer lend(-1)
 	f()
@@ -122,6 +123,7 @@ func (g *governor) count(t Trip) {
 	if g.cost.Add(int64(t))%frequentCost >= int64(t) {
 		return
 	}
+
 	if now := int64(time.Since(g.epoch)); now-g.counted.Swap(now) <= int64(frequentSpan) {
 		g.frequent.Store(now)
 		select {
@@ -143,8 +145,10 @@ func (g *governor) leave() {
 	if !g.active.Load() {
 		return
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.active.Swap(false) {
 		g.setProcs(g.procs)
 	}
@@ -154,6 +158,7 @@ func (g *governor) leave() {
 func (g *governor) enter() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.active.Swap(true) {
 		return
 	}
@@ -161,6 +166,7 @@ func (g *governor) enter() {
 		g.active.Store(false)
 		return
 	}
+
 	g.procs = g.setProcs(1 + g.lent)
 }
 
@@ -173,6 +179,7 @@ func (g *governor) run() {
 // watch checks the load at regular intervals until round trips have become rare. It returns with all Ps in use.
 func (g *governor) watch() {
 	defer g.leave()
+
 	at, used := time.Since(g.epoch), g.usedCPU()
 	usage := 0.0       // A moving average, in cores.
 	wait := calmChecks // The number of checks until the process may drop to one P.
@@ -181,10 +188,12 @@ func (g *governor) watch() {
 		now, total := time.Since(g.epoch), g.usedCPU()
 		usage += (min(float64(total-used)/float64(now-at), 2) - usage) / 2
 		at, used = now, total
+
 		saturated := g.active.Load() && usage > maxUsage
 		if saturated || usage > maxUsageToEnter || g.holds.Load() > 0 || g.scanSize() > maxScan {
 			g.leave()
 		}
+
 		wait--
 		if g.disturbed.Swap(false) {
 			wait = max(wait, calmChecks)

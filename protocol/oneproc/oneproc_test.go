@@ -20,6 +20,7 @@ func simulate(t *testing.T, f func(*machine)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
 		m.procs.Store(allProcs)
+
 		m.governor = &governor{
 			setProcs: func(n int) int { return int(m.procs.Swap(int64(n))) },
 			usedCPU: func() time.Duration {
@@ -30,11 +31,13 @@ func simulate(t *testing.T, f func(*machine)) {
 			epoch:    time.Now().Add(-time.Hour),
 			wake:     make(chan struct{}, 1),
 		}
+
 		go m.run()
 		defer func() {
 			close(m.wake)
 			time.Sleep(time.Second)
 		}()
+
 		f(m)
 	})
 }
@@ -69,6 +72,7 @@ func TestBesideLendsAProc(t *testing.T) {
 				t.Errorf("the mode began with %d Ps during the work", m.procs.Load())
 			}
 		})
+
 		m.expect(1, "after the work")
 		m.beside(func() {
 			if m.procs.Load() != 2 {
@@ -76,6 +80,7 @@ func TestBesideLendsAProc(t *testing.T) {
 			}
 			m.leave()
 		})
+
 		m.expect(allProcs, "after Leave")
 	})
 }
@@ -86,6 +91,7 @@ func TestOnlyFrequentTripsUseOneProc(t *testing.T) {
 		if m.polls.Load() > 0 {
 			m.t.Error("rare trips cause polling")
 		}
+
 		m.expect(allProcs, "with rare trips")
 		m.calm()
 		m.expect(1, "with frequent trips")
@@ -93,9 +99,11 @@ func TestOnlyFrequentTripsUseOneProc(t *testing.T) {
 		m.expect(allProcs, "when idle")
 		polls := m.polls.Load()
 		time.Sleep(time.Hour)
+
 		if m.polls.Load() != polls {
 			m.t.Error("an idle process polls")
 		}
+
 		m.calm()
 		m.expect(1, "after the idle time")
 	})

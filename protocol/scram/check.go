@@ -38,6 +38,7 @@ func (a *attributes) readAny() (name byte, value []byte, err error) {
 	case (name < 'A' || name > 'Z') && (name < 'a' || name > 'z'):
 		return 0, nil, malformed(`Attribute expected, but found invalid character "%s".`, sanitize(name))
 	}
+
 	value, err = a.value(name)
 	return name, value, err
 }
@@ -56,6 +57,7 @@ func (a *attributes) value(name byte) ([]byte, error) {
 	if a.peek() != '=' {
 		return nil, malformed(`Expected character "=" for attribute "%c".`, name)
 	}
+
 	a.skip()
 	var value []byte
 	value, a.rest, _ = bytes.Cut(a.rest, []byte(","))
@@ -79,6 +81,7 @@ func sanitizeText(s []byte) string {
 			s[i] = '?'
 		}
 	}
+
 	return string(s)
 }
 
@@ -89,6 +92,7 @@ func checkWhole(message []byte) error {
 	case bytes.IndexByte(message, 0) >= 0:
 		return malformed("Message length does not match input length.")
 	}
+
 	return nil
 }
 
@@ -97,10 +101,12 @@ func (e *Exchange) checkFirst(message []byte) error {
 	if err := checkWhole(message); err != nil {
 		return err
 	}
+
 	a := attributes{rest: message}
 	if err := e.checkBinding(&a); err != nil {
 		return err
 	}
+
 	switch c := a.peek(); c {
 	case 'a':
 		return sqlstate.Fatalf(sqlstate.FeatureNotSupported, "client uses authorization identity, but it is not supported")
@@ -109,26 +115,31 @@ func (e *Exchange) checkFirst(message []byte) error {
 	default:
 		return malformed(`Unexpected attribute "%s" in client-first-message.`, sanitize(c))
 	}
+
 	if a.peek() == 'm' {
 		return sqlstate.Fatalf(sqlstate.FeatureNotSupported, "client requires an unsupported SCRAM extension")
 	}
 	if _, err := a.read('n'); err != nil {
 		return err
 	}
+
 	nonce, err := a.read('r')
 	if err != nil {
 		return err
 	}
+
 	for _, c := range nonce {
 		if c < 0x21 || c > 0x7e {
 			return sqlstate.Fatalf(sqlstate.ProtocolViolation, "non-printable characters in SCRAM nonce")
 		}
 	}
+
 	for len(a.rest) > 0 { // optional extensions, which a server may ignore
 		if _, _, err := a.readAny(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -146,15 +157,19 @@ func (e *Exchange) checkBinding(a *attributes) error {
 			return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "SCRAM channel binding negotiation error").WithDetail(
 				"The client supports SCRAM channel binding but thinks the server does not.  However, this server does support channel binding.")
 		}
+
 		a.skip()
 		if c := a.peek(); c != ',' {
 			return malformed(`Comma expected, but found character "%s".`, sanitize(c))
 		}
+
 		a.skip()
+
 	case 'p':
 		if !e.plus {
 			return malformed("The client selected SCRAM-SHA-256 without channel binding, but the SCRAM message includes channel binding data.")
 		}
+
 		kind, err := a.read('p')
 		if err != nil {
 			return err
@@ -162,9 +177,11 @@ func (e *Exchange) checkBinding(a *attributes) error {
 		if string(kind) != "tls-server-end-point" {
 			return sqlstate.Fatalf(sqlstate.ProtocolViolation, `unsupported SCRAM channel-binding type "%s"`, sanitizeText(kind))
 		}
+
 	default:
 		return malformed(`Unexpected channel-binding flag "%s".`, sanitize(e.flag))
 	}
+
 	return nil
 }
 
@@ -174,6 +191,7 @@ func (e *Exchange) checkFinal(message []byte) error {
 	if err := checkWhole(message); err != nil {
 		return err
 	}
+
 	a := attributes{rest: message}
 	bound, err := a.read('c')
 	if err != nil {
@@ -182,10 +200,12 @@ func (e *Exchange) checkFinal(message []byte) error {
 	if err := e.checkBound(bound); err != nil {
 		return err
 	}
+
 	nonce, err := a.read('r')
 	if err != nil {
 		return err
 	}
+
 	var name byte
 	var value []byte
 	for name != 'p' {
@@ -193,6 +213,7 @@ func (e *Exchange) checkFinal(message []byte) error {
 			return err
 		}
 	}
+
 	if proof, err := base64.StdEncoding.DecodeString(string(value)); err != nil || len(proof) != sha256.Size {
 		return malformed("Malformed proof in client-final-message.")
 	}
@@ -202,6 +223,7 @@ func (e *Exchange) checkFinal(message []byte) error {
 	if subtle.ConstantTimeCompare(nonce, []byte(e.nonce)) != 1 {
 		return sqlstate.Fatalf(sqlstate.ProtocolViolation, "invalid SCRAM response").WithDetail("Nonce does not match.")
 	}
+
 	return nil
 }
 
@@ -218,5 +240,6 @@ func (e *Exchange) checkBound(bound []byte) error {
 	if e.plus {
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "SCRAM channel binding check failed")
 	}
+
 	return sqlstate.Fatalf(sqlstate.ProtocolViolation, "unexpected SCRAM channel-binding attribute in client-final-message")
 }

@@ -17,10 +17,12 @@ func EndPoint(certificate *x509.Certificate) []byte {
 	if certificate == nil {
 		return nil
 	}
+
 	function, ok := bindingHashes[signatureOID(certificate.Raw)]
 	if !ok {
 		return nil
 	}
+
 	h := function.New()
 	h.Write(certificate.Raw)
 	return h.Sum(nil)
@@ -49,6 +51,7 @@ func signatureOID(der []byte) string {
 	if oid := certificate.Algorithm.Algorithm.String(); oid != oidRSAPSS {
 		return oid
 	}
+
 	var parameters struct {
 		Hash pkix.AlgorithmIdentifier `asn1:"explicit,optional,tag:0"`
 	}
@@ -58,6 +61,7 @@ func signatureOID(der []byte) string {
 	if parameters.Hash.Algorithm == nil {
 		return oidSHA1
 	}
+
 	return parameters.Hash.Algorithm.String()
 }
 

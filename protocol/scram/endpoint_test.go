@@ -20,22 +20,26 @@ func TestEndPoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		block, _ := pem.Decode(text)
 		certificate, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var want []byte
 		if function != 0 {
 			h := function.New()
 			h.Write(block.Bytes)
 			want = h.Sum(nil)
 		}
+
 		got := EndPoint(certificate)
 		if !bytes.Equal(got, want) || (Mechanisms(got)[0] == SHA256Plus) != (want != nil) {
 			t.Errorf("%s: got %x and %v, want %x", name, got, Mechanisms(got), want)
 		}
 	}
+
 	if EndPoint(nil) != nil || EndPoint(&x509.Certificate{Raw: []byte("x")}) != nil {
 		t.Error("got binding data for a missing or malformed certificate")
 	}

@@ -40,6 +40,7 @@ func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error
 	if mechanism != SHA256 && (!e.plus || binding == nil) {
 		return nil, sqlstate.Fatalf(sqlstate.ProtocolViolation, "client selected an invalid SASL authentication mechanism")
 	}
+
 	// Ignore the user name in the SCRAM message. As in PostgreSQL, the name in the startup packet is used.
 	server, err := scram.SHA256.NewServer(func(string) (scram.StoredCredentials, error) {
 		return scram.StoredCredentials{
@@ -50,12 +51,14 @@ func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error
 	if err != nil {
 		return nil, err
 	}
+
 	if binding == nil {
 		e.conversation = server.NewConversation()
 	} else {
 		e.conversation = server.NewConversationWithChannelBinding(
 			scram.ChannelBinding{Type: scram.ChannelBindingTLSServerEndpoint, Data: binding})
 	}
+
 	return e, nil
 }
 
@@ -64,10 +67,12 @@ func (e *Exchange) First(message []byte) ([]byte, error) {
 	if err := e.checkFirst(message); err != nil {
 		return nil, err
 	}
+
 	challenge, err := e.conversation.Step(string(message))
 	if err != nil {
 		return nil, unexpected(err)
 	}
+
 	e.nonce = challenge[len("r="):bytes.IndexByte([]byte(challenge), ',')]
 	return []byte(challenge), nil
 }
@@ -78,11 +83,13 @@ func (e *Exchange) Final(message []byte) ([]byte, error) {
 	if err := e.checkFinal(message); err != nil {
 		return nil, err
 	}
+
 	// checkFinal has ruled out every other failure, so an error here means that the proof is wrong.
 	answer, err := e.conversation.Step(string(message))
 	if err != nil || !e.conversation.Valid() {
 		return nil, nil
 	}
+
 	return []byte(answer), nil
 }
 

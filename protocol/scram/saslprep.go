@@ -30,6 +30,7 @@ func prepare(password string) string {
 	if isASCII(password) {
 		return password
 	}
+
 	mapped := strings.Map(func(r rune) rune {
 		if stringprep.TableC1_2.Contains(r) {
 			return ' '
@@ -42,10 +43,12 @@ func prepare(password string) string {
 	if _, err := prohibited.Prepare(mapped); err != nil || mapped == "" {
 		return password
 	}
+
 	result, err := normalized.Prepare(mapped)
 	if err != nil {
 		return password
 	}
+
 	return result
 }
 

@@ -42,10 +42,12 @@ func TestSASLprep(t *testing.T) {
 	if *rewrite {
 		recordVerifiers(t, file)
 	}
+
 	recorded, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.Lines(string(recorded)) {
 		quoted, text, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		password, err := strconv.Unquote(quoted)
@@ -71,6 +73,7 @@ func recordVerifiers(t *testing.T, file string) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close(ctx) }()
+
 	made := func(password string) string {
 		t.Helper()
 		quoted := strings.ReplaceAll(password, "'", "''")
@@ -80,13 +83,16 @@ func recordVerifiers(t *testing.T, file string) {
 		}
 		return string(results[2].Rows[0][0])
 	}
+
 	var b strings.Builder
 	for _, password := range oddPasswords() {
 		fmt.Fprintf(&b, "%s\t%s\n", strconv.QuoteToASCII(password), made(password))
 	}
+
 	if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	for r := rune(0x80); r <= 0x10ffff; r++ {
 		if int(r)%*every == 0 && (r < 0xd800 || r >= 0xe000) {
 			if password := "a" + string(r) + "\u00bd"; !fitsNow(password, made(password)) {

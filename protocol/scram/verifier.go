@@ -52,15 +52,18 @@ func ParseVerifier(s string) (Verifier, bool) {
 	rest, ok := strings.CutPrefix(s, scheme+"$")
 	factors, keys, ok2 := strings.Cut(rest, "$")
 	iterations, salt, ok3 := strings.Cut(factors, ":")
+
 	stored, server, ok4 := strings.Cut(keys, ":")
 	if !ok || !ok2 || !ok3 || !ok4 {
 		return Verifier{}, false
 	}
+
 	v := Verifier{}
 	n, err := strconv.ParseInt(iterations, 10, 32)
 	if err != nil || n < 1 {
 		return Verifier{}, false
 	}
+
 	v.Iterations = int(n)
 	for _, part := range []struct {
 		text string
@@ -73,6 +76,7 @@ func ParseVerifier(s string) (Verifier, bool) {
 		}
 		*part.to = b
 	}
+
 	return v, true
 }
 
@@ -87,11 +91,13 @@ func (v Verifier) Matches(password string) bool {
 	if v.Iterations > maxIterations {
 		return false
 	}
+
 	prepared, before := prepare(password), prepareLegacy(password)
 	fits := subtle.ConstantTimeCompare(derive(prepared, v.Salt, v.Iterations).ServerKey, v.ServerKey) == 1
 	if before != prepared {
 		fits = subtle.ConstantTimeCompare(derive(before, v.Salt, v.Iterations).ServerKey, v.ServerKey) == 1 || fits
 	}
+
 	return fits
 }
 
@@ -105,6 +111,7 @@ func Mock(secret []byte, user string) Verifier {
 	salt.Write([]byte(user))
 	keys := make([]byte, 2*sha256.Size)
 	rand.Read(keys) // never fails
+
 	return Verifier{
 		Iterations: Iterations, Salt: salt.Sum(nil)[:saltLen],
 		StoredKey: keys[:sha256.Size], ServerKey: keys[sha256.Size:],
@@ -117,9 +124,11 @@ func derive(password string, salt []byte, iterations int) Verifier {
 	if err != nil {
 		panic(err) // cannot happen, because NewClientUnprepped does not validate the password
 	}
+
 	stored, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: string(salt), Iters: iterations})
 	if err != nil {
 		panic(err)
 	}
+
 	return Verifier{Iterations: iterations, Salt: salt, StoredKey: stored.StoredKey, ServerKey: stored.ServerKey}
 }

@@ -33,10 +33,12 @@ func TestNewVerifier(t *testing.T) {
 	if bytes.Equal(a.Salt, b.Salt) || len(a.Salt) != saltLen || a.Iterations != Iterations {
 		t.Errorf("%v, %v", a, b)
 	}
+
 	again, ok := ParseVerifier(a.String())
 	if !ok || !again.Matches("secret") || strings.Contains(a.String(), "secret") {
 		t.Error(a)
 	}
+
 	a.Iterations = maxIterations + 1
 	if a.Matches("secret") {
 		t.Error("Matches accepted a verifier with more than maxIterations iterations")
@@ -70,6 +72,7 @@ func TestMock(t *testing.T) {
 func FuzzParseVerifier(f *testing.F) {
 	f.Add(NewVerifier("x").String())
 	f.Add("SCRAM-SHA-256$1:AA==$AA==:AA==")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		if v, ok := ParseVerifier(text); ok {
 			if again, ok := ParseVerifier(v.String()); !ok || again.String() != v.String() {

@@ -14,10 +14,12 @@ func Clip(text string) string {
 	if len(text) <= MaxQuoted {
 		return text
 	}
+
 	end := MaxQuoted
 	for end > MaxQuoted-utf8.UTFMax && !utf8.RuneStart(text[end]) {
 		end--
 	}
+
 	return text[:end] + "..."
 }
 
@@ -29,5 +31,6 @@ func clipArguments(args []any) []any {
 			args[i] = Clip(text)
 		}
 	}
+
 	return args
 }

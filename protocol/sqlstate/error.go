@@ -134,10 +134,12 @@ func From(err error) *Error {
 	if e := findUnknown(err); e != nil {
 		return e
 	}
+
 	var e *Error
 	if errors.As(err, &e) {
 		return e
 	}
+
 	return &Error{Severity: SeverityError, Code: InternalError, Message: err.Error(), Cause: err}
 }
 

@@ -20,6 +20,7 @@ func OutcomeOf(err error) Outcome {
 	case findUnknown(err) != nil:
 		return Unknown
 	}
+
 	return NotCommitted
 }
 
@@ -30,11 +31,13 @@ func UnknownOutcome(cause error) *Error {
 	if OutcomeOf(cause) == Unknown {
 		return From(cause)
 	}
+
 	e := New(StatementCompletionUnknown, "the outcome of the statement is unknown").
 		WithHint("The change may have been committed, or may still be committed later. Check whether it took effect before you retry.")
 	if cause != nil {
 		e = e.WithDetail("The server stopped waiting for the commit: %s.", From(cause).Message)
 	}
+
 	return e
 }
 
@@ -44,6 +47,7 @@ func findUnknown(err error) *Error {
 	if e, ok := err.(*Error); ok && e.Code == StatementCompletionUnknown {
 		return e
 	}
+
 	switch err := err.(type) {
 	case interface{ Unwrap() error }:
 		return findUnknown(err.Unwrap())
@@ -54,5 +58,6 @@ func findUnknown(err error) *Error {
 			}
 		}
 	}
+
 	return nil
 }

@@ -26,6 +26,7 @@ func TestUnknownOutcomeSurvivesWrapping(t *testing.T) {
 			t.Errorf("%s: the cause is visible to errors.Is", name)
 		}
 	}
+
 	if OutcomeOf(nil) != Committed || OutcomeOf(New(QueryCanceled, "canceled")) != NotCommitted {
 		t.Error("a definite outcome is reported as another one")
 	}

@@ -21,15 +21,18 @@ func (c *Conn) ReceivePassword(authType uint32) (pgproto3.FrontendMessage, error
 	if err := c.in.fill(5); err != nil {
 		return nil, err
 	}
+
 	header := c.in.bytes()
 	if header[0] != 'p' {
 		return nil, sqlstate.Fatalf(sqlstate.ProtocolViolation,
 			"expected %s response, got message type %d", expected, header[0])
 	}
+
 	length := binary.BigEndian.Uint32(header[1:5])
 	if length < 4 || length > limit {
 		return nil, invalidLength()
 	}
+
 	typ, body, err := c.body('p', int(length))
 	if err != nil {
 		return nil, err
@@ -37,10 +40,12 @@ func (c *Conn) ReceivePassword(authType uint32) (pgproto3.FrontendMessage, error
 	if err := checkPassword(authType, body); err != nil {
 		return nil, err
 	}
+
 	msg, err := decodeFrame(typ, body, authType)
 	if err != nil {
 		return nil, sqlstate.Fatalf(sqlstate.ProtocolViolation, "invalid message format")
 	}
+
 	return msg, nil
 }
 
@@ -52,18 +57,22 @@ func checkPassword(authType uint32, body []byte) error {
 		if len(body) == 0 || bytes.IndexByte(body, 0) != len(body)-1 {
 			return sqlstate.Fatalf(sqlstate.ProtocolViolation, "invalid password packet size")
 		}
+
 	case pgproto3.AuthTypeSASL:
 		cur := cursor{rest: body}
 		var mechanism string
 		cur.str(&mechanism)
+
 		if length := int32(cur.uint32()); length != -1 {
 			cur.bytes(int(length))
 		}
+
 		cur.end()
 		if cur.err != nil {
 			return sqlstate.Fatalf(cur.err.Code, "%s", cur.err.Message)
 		}
 	}
+
 	return nil
 }
 

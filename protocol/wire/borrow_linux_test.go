@@ -13,10 +13,12 @@ func TestBorrow(t *testing.T) {
 	if c.Borrow(func() { t.Error("the Borrow callback ran for a connection that is being served") }) {
 		t.Error("a connection that is being served was borrowed")
 	}
+
 	served := make(chan struct{}, 1)
 	if c.Next(func() { served <- struct{}{} }) {
 		t.Fatal("Next = true on an idle connection, want false")
 	}
+
 	if !c.Borrow(func() {
 		_, _ = client.Write(message('S'))
 		time.Sleep(5 * time.Millisecond)
@@ -26,6 +28,7 @@ func TestBorrow(t *testing.T) {
 	}) {
 		t.Error("Borrow of an idle connection failed")
 	}
+
 	<-served
 	next(t, c)
 	if _, err := c.Receive(); err != nil {

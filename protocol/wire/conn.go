@@ -79,6 +79,7 @@ func New(conn net.Conn, cfg Config) *Conn {
 	if loop != nil {
 		conn, timeout = loop, 0 // the event loop detects dead clients without a write deadline; see SetKeepAlive
 	}
+
 	c := &Conn{net: conn, loop: loop, cfg: cfg, in: newInput(conn, loop), out: output{dst: conn, loop: loop, timeout: timeout}}
 	c.SetKeepAlive(net.KeepAliveConfig{}, 0)
 	return c
@@ -112,10 +113,12 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 func (c *Conn) Interrupt() {
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
+
 	c.deadlines.interrupted = true
 	if c.loop != nil {
 		c.loop.InterruptWrites()
 	}
+
 	_ = c.net.SetReadDeadline(aLongTimeAgo) // fails only if the connection is closed
 }
 
@@ -149,16 +152,19 @@ func (c *Conn) Hangup() error {
 	if err == nil {
 		c.sendCloseNotify()
 	}
+
 	half, ok := c.net.(interface{ CloseWrite() error })
 	if ok && c.desynced && err == nil && half.CloseWrite() == nil {
 		_ = c.net.SetReadDeadline(time.Now().Add(lingerTime))
 		_, _ = io.CopyN(io.Discard, c.net, lingerBytes) // stops at EOF, the deadline or the size limit; none is an error
 	}
+
 	c.in.release()
 	err = errors.Join(err, c.Close())
 	if c.loop != nil {
 		c.loop.Release()
 	}
+
 	return err
 }
 

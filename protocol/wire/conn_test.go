@@ -34,6 +34,7 @@ func TestBuffersAreReleased(t *testing.T) {
 	for range maxShortReads + 2 {
 		in = append(in, message('S')...)
 	}
+
 	conn := &fakeConn{in: in}
 	c := New(conn, Config{})
 	if _, err := c.Receive(); err != nil {
@@ -42,6 +43,7 @@ func TestBuffersAreReleased(t *testing.T) {
 	if len(c.in.buf) < 1<<20 {
 		t.Fatalf("the message is in a buffer of %d bytes", len(c.in.buf))
 	}
+
 	conn.chunk = 5 // from here on, each read returns one message
 	for {
 		if _, err := c.Receive(); err == io.EOF {
@@ -50,12 +52,14 @@ func TestBuffersAreReleased(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if len(c.in.buf) != smallBuffer || c.in.lent != nil {
 		t.Errorf("input keeps %d bytes", len(c.in.buf))
 	}
 	if c.messages != nil && len(c.query.String) != 0 {
 		t.Errorf("the connection still holds the query text: %d bytes", len(c.query.String))
 	}
+
 	c.Send(&pgproto3.CommandComplete{CommandTag: bytes.Repeat([]byte("x"), 30_000)})
 	if err := c.Flush(); err != nil {
 		t.Fatal(err)
@@ -70,12 +74,15 @@ func TestOversizeMessage(t *testing.T) {
 	conn := dial(t, Config{MaxMessageSize: 1000}, serveNothing)
 	withoutJudge(t) // PostgreSQL has no such setting
 	sent := make(chan struct{})
+
 	go func() {
 		defer close(sent)
 		_, _ = conn.Write(join(ordinary, message('Q', strings.Repeat("x", 100_000)))) // the server may close the connection first
 	}()
+
 	got := transcript(conn, func(string) bool { return false })
 	<-sent
+
 	want := "FATAL 54000 message of 100004 bytes is longer than the limit of 1000 bytes"
 	if len(got) != 4 || got[2] != want || got[3] != "closed" {
 		t.Errorf("got %q", got)
@@ -86,9 +93,11 @@ func TestDescribeMoreThan65535Parameters(t *testing.T) {
 	f := &fakeConn{}
 	c := New(f, Config{})
 	c.Send(&pgproto3.ParameterDescription{ParameterOIDs: make([]uint32, 1<<16+1)})
+
 	if err := c.Flush(); err != nil {
 		t.Fatal(err)
 	}
+
 	msg, err := pgproto3.NewFrontend(bytes.NewReader(f.out), io.Discard).Receive()
 	if d, ok := msg.(*pgproto3.ParameterDescription); !ok || len(d.ParameterOIDs) != 1<<16+1 {
 		t.Fatalf("got %T and error %v, want a description of 65537 parameters", msg, err)
@@ -101,6 +110,7 @@ func TestFlushIsOneWrite(t *testing.T) {
 	for range 100 {
 		c.Send(&pgproto3.BindComplete{})
 	}
+
 	if f.writes != 0 || c.Buffered() != 500 {
 		t.Fatalf("%d writes, %d bytes buffered before Flush", f.writes, c.Buffered())
 	}
@@ -124,6 +134,7 @@ func TestLongResultIsWrittenInChunks(t *testing.T) {
 		}
 		want, _ = row.Encode(want)
 	}
+
 	if err := c.Flush(); err != nil || !bytes.Equal(f.out, want) {
 		t.Errorf("%v; %d bytes of %d", err, len(f.out), len(want))
 	}
@@ -136,15 +147,18 @@ func TestLongResultIsWrittenInChunks(t *testing.T) {
 func TestWriteTimeout(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
+
 	c := New(server, Config{WriteTimeout: 10 * time.Millisecond})
 	c.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	if err := c.Flush(); !IsTimeout(err) {
 		t.Fatalf("got %v, want a timeout", err)
 	}
+
 	c.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	if err := c.Flush(); !IsTimeout(err) || !IsTimeout(c.Err()) {
 		t.Errorf("want the timeout to persist, got Flush = %v, Err = %v", err, c.Err())
 	}
+
 	c.Close()
 }
 
@@ -153,14 +167,17 @@ func TestWriteTimeout(t *testing.T) {
 func TestReadDeadlineLosesNothing(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
+
 	c := New(server, Config{})
 	defer c.Close()
+
 	whole := message('Q', "select 1\x00")
 	write := func(b []byte) {
 		if _, err := client.Write(b); err != nil {
 			t.Error(err)
 		}
 	}
+
 	go write(whole[:7])
 	for c.in.buffered() < 7 {
 		if err := c.SetReadDeadline(time.Now().Add(5 * time.Millisecond)); err != nil {
@@ -170,9 +187,11 @@ func TestReadDeadlineLosesNothing(t *testing.T) {
 			t.Fatalf("got %v, want a timeout", err)
 		}
 	}
+
 	if err := c.SetReadDeadline(time.Time{}); err != nil {
 		t.Fatal(err)
 	}
+
 	go write(whole[7:])
 	if msg, err := c.Receive(); err != nil || msg.(*pgproto3.Query).String != "select 1" {
 		t.Errorf("got %v, %v", msg, err)
@@ -183,13 +202,16 @@ func TestReadDeadlineLosesNothing(t *testing.T) {
 func TestInterrupt(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
+
 	c := New(server, Config{})
 	defer c.Close()
+
 	received := make(chan error)
 	go func() {
 		_, err := c.Receive()
 		received <- err
 	}()
+
 	c.Interrupt()
 	if err := <-received; !IsTimeout(err) {
 		t.Fatalf("got %v, want a timeout", err)
@@ -200,11 +222,13 @@ func TestInterrupt(t *testing.T) {
 	if _, err := c.Receive(); !IsTimeout(err) {
 		t.Errorf("after another deadline: got %v, want a timeout", err)
 	}
+
 	got := make(chan string)
 	go func() {
 		line, _ := readMessage(client)
 		got <- line
 	}()
+
 	c.SendError(sqlstate.Fatalf(sqlstate.AdminShutdown, "bye"))
 	if err := c.Flush(); err != nil {
 		t.Error(err)
@@ -233,6 +257,7 @@ func TestRender(t *testing.T) {
 		{sqlstate.New(sqlstate.InternalError, "m\x00Cnope"), "E SERROR VERROR CXX000 Mm "},
 		{&sqlstate.Error{Code: "XX000", Message: "m", Position: -1, Cause: errors.New("secret")}, "E SERROR VERROR CXX000 Mm "},
 	}
+
 	for _, tt := range tests {
 		b, err := Render(tt.in).Encode(nil)
 		if err != nil {
@@ -251,16 +276,20 @@ func TestPeerGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
+
 	client, err := net.Dial("tcp", ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := New(server, Config{})
 	defer c.Close()
+
 	if c.PeerGone() {
 		t.Error("PeerGone = true for a connected client")
 	}
@@ -270,12 +299,14 @@ func TestPeerGone(t *testing.T) {
 	if _, err := c.Receive(); err != nil {
 		t.Fatal(err)
 	}
+
 	client.Close()
 	for deadline := time.Now().Add(10 * time.Second); !c.PeerGone(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("PeerGone = false for a client that has closed the connection")
 		}
 	}
+
 	if _, err := c.Receive(); err != io.EOF {
 		t.Errorf("Receive after PeerGone returned %v, want EOF", err)
 	}
@@ -290,6 +321,7 @@ func TestNoAllocations(t *testing.T) {
 		message('B', "\x00s1\x00", int16(1), int16(1), int16(1), 8, "12345678", int16(1), int16(1)),
 		message('E', "\x00", 0),
 		message('S'))
+
 	const perStream = 6
 	c := New(&fakeConn{in: in, again: 1 << 30}, Config{})
 	receive := func() {
@@ -299,12 +331,15 @@ func TestNoAllocations(t *testing.T) {
 			}
 		}
 	}
+
 	if n := testing.AllocsPerRun(1000, receive); n != 0 {
 		t.Errorf("%v allocations for %d messages", n, perStream)
 	}
+
 	row := &pgproto3.DataRow{Values: [][]byte{[]byte("1000")}}
 	ready := &pgproto3.ReadyForQuery{TxStatus: 'I'}
 	c.out.dst = &discardConn{}
+
 	send := func() {
 		c.Send(row)
 		c.Send(ready)
@@ -312,6 +347,7 @@ func TestNoAllocations(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if n := testing.AllocsPerRun(1000, send); n != 0 {
 		t.Errorf("%v allocations for an answer", n)
 	}

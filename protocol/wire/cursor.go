@@ -29,6 +29,7 @@ func (c *cursor) byte() byte {
 		c.fail("no data left in message")
 		return 0
 	}
+
 	b := c.rest[0]
 	c.rest = c.rest[1:]
 	return b
@@ -40,6 +41,7 @@ func (c *cursor) bytes(n int) []byte {
 		c.fail("insufficient data left in message")
 		return nil
 	}
+
 	b := c.rest[:n:n]
 	c.rest = c.rest[n:]
 	return b
@@ -67,6 +69,7 @@ func (c *cursor) str(dst *string) {
 		c.fail("invalid string in message")
 		return
 	}
+
 	b := c.rest[:i]
 	c.rest = c.rest[i+1:]
 	c.text(b, dst)
@@ -82,11 +85,13 @@ func (c *cursor) text(b []byte, dst *string) {
 	if string(b) == *dst {
 		return
 	}
+
 	if !utf8.Valid(b) {
 		c.err = sqlstate.From(charset.InvalidUTF8(b))
 		c.rest = nil
 		return
 	}
+
 	*dst = string(b)
 }
 
@@ -98,6 +103,7 @@ func (c *cursor) convert(b []byte, dst *string) {
 		c.rest = nil
 		return
 	}
+
 	*dst = string(text)
 }
 

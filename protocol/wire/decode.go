@@ -18,6 +18,7 @@ func (c *Conn) decode(typ byte, body []byte) (pgproto3.FrontendMessage, *sqlstat
 	if c.messages == nil {
 		c.messages = new(messages)
 	}
+
 	switch typ {
 	case 'Q':
 		cur.str(&c.query.String)
@@ -47,6 +48,7 @@ func (c *Conn) decode(typ byte, body []byte) (pgproto3.FrontendMessage, *sqlstat
 		cur.end()
 		return &pgproto3.Flush{}, cur.err
 	}
+
 	return c.decodeRare(typ, body)
 }
 
@@ -66,12 +68,14 @@ func (c *Conn) decodeRare(typ byte, body []byte) (pgproto3.FrontendMessage, *sql
 		cur.text(text, &fail.Message)
 		return fail, cur.err
 	}
+
 	// The only remaining type is FunctionCall. pgproto3 copies its arguments, so they do not alias the input
 	// buffer.
 	msg, err := decodeFrame(typ, body, pgproto3.AuthTypeOk)
 	if err != nil {
 		return nil, sqlstate.New(sqlstate.ProtocolViolation, "insufficient data left in message")
 	}
+
 	return msg, nil
 }
 
@@ -80,13 +84,16 @@ func (c *Conn) decodeParse(cur *cursor) {
 	cur.str(&p.Name)
 	cur.str(&p.Query)
 	oids := cur.bytes(4 * cur.uint16())
+
 	if cap(p.ParameterOIDs) > maxKeptFields {
 		p.ParameterOIDs = nil
 	}
+
 	p.ParameterOIDs = p.ParameterOIDs[:0]
 	for rest := (cursor{rest: oids}); len(rest.rest) > 0; {
 		p.ParameterOIDs = append(p.ParameterOIDs, rest.uint32())
 	}
+
 	cur.end()
 }
 
@@ -96,9 +103,11 @@ func (c *Conn) decodeBind(cur *cursor) {
 	cur.str(&b.PreparedStatement)
 	b.ParameterFormatCodes = decodeFormats(cur, b.ParameterFormatCodes)
 	n := cur.uint16()
+
 	if cap(b.Parameters) > maxKeptFields {
 		b.Parameters = nil
 	}
+
 	b.Parameters = b.Parameters[:0]
 	for ; n > 0 && cur.err == nil; n-- {
 		// A length of -1 means NULL, which is stored as a nil slice. An empty value is a non-nil empty slice.
@@ -109,6 +118,7 @@ func (c *Conn) decodeBind(cur *cursor) {
 		}
 		b.Parameters = append(b.Parameters, value)
 	}
+
 	b.ResultFormatCodes = decodeFormats(cur, b.ResultFormatCodes)
 	cur.end()
 }
@@ -118,10 +128,12 @@ func decodeFormats(cur *cursor, old []int16) []int16 {
 	if cap(old) > maxKeptFields {
 		old = nil
 	}
+
 	codes := old[:0]
 	for rest := (cursor{rest: cur.bytes(2 * cur.uint16())}); len(rest.rest) > 0; {
 		codes = append(codes, int16(rest.uint16()))
 	}
+
 	return codes
 }
 
@@ -131,8 +143,10 @@ func decodeTarget(cur *cursor, name *string, message string) byte {
 	kind := cur.byte()
 	cur.str(name)
 	cur.end()
+
 	if cur.err == nil && kind != 'S' && kind != 'P' {
 		cur.err = sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid %s message subtype %d", message, kind)
 	}
+
 	return kind
 }

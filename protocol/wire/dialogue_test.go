@@ -31,18 +31,21 @@ func withoutJudge(t *testing.T) {
 // to serve.
 func dial(t *testing.T, cfg Config, serve func(*Conn)) *net.TCPConn {
 	t.Helper()
+
 	addr := judge
 	if addr == "" {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		addr = ln.Addr().String()
 		done := make(chan struct{})
 		t.Cleanup(func() {
 			ln.Close()
 			<-done
 		})
+
 		go func() {
 			defer close(done)
 			conn, err := ln.Accept()
@@ -54,14 +57,17 @@ func dial(t *testing.T, cfg Config, serve func(*Conn)) *net.TCPConn {
 			_ = c.Hangup() // the client may have disconnected
 		}()
 	}
+
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
+
 	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
+
 	return conn.(*net.TCPConn)
 }
 
@@ -97,10 +103,12 @@ func readMessage(r io.Reader) (string, error) {
 		rest, err := io.ReadAll(r)
 		return fmt.Sprintf("%q", "EFATA"+string(rest)), err
 	}
+
 	body := make([]byte, binary.BigEndian.Uint32(header[1:])-4)
 	if _, err := io.ReadFull(r, body); err != nil {
 		return "", err
 	}
+
 	return describe(header[0], body), nil
 }
 
@@ -111,13 +119,16 @@ func describe(typ byte, body []byte) string {
 		if err := e.Decode(body); err != nil {
 			return err.Error()
 		}
+
 		line := fmt.Sprintf("%s %s %s", e.SeverityUnlocalized, e.Code, e.Message)
 		for _, field := range []string{e.Detail, e.Hint} {
 			if field != "" {
 				line += " | " + field
 			}
 		}
+
 		return line
+
 	case 'v':
 		var v pgproto3.NegotiateProtocolVersion
 		if err := v.Decode(body); err != nil {
@@ -125,9 +136,11 @@ func describe(typ byte, body []byte) string {
 		}
 		return fmt.Sprintf("NegotiateProtocolVersion %d.%d %s", v.NewestMinorProtocol>>16,
 			v.NewestMinorProtocol&0xffff, strings.Join(v.UnrecognizedOptions, ","))
+
 	case 'R':
 		return fmt.Sprintf("Authentication %d", binary.BigEndian.Uint32(body))
 	}
+
 	return string(typ)
 }
 
@@ -141,9 +154,11 @@ func serveStartup(c *Conn) (*Startup, bool) {
 		}
 		return nil, false
 	}
+
 	if startup != nil {
 		c.Send(&pgproto3.AuthenticationOk{})
 	}
+
 	return startup, startup != nil
 }
 
@@ -179,6 +194,7 @@ func raw(parts ...any) []byte {
 			panic(fmt.Sprintf("unexpected %T", part))
 		}
 	}
+
 	return b
 }
 

@@ -32,6 +32,7 @@ func (f *fakeConn) Read(b []byte) (int, error) {
 	if f.chunk > 0 && len(b) > f.chunk {
 		b = b[:f.chunk]
 	}
+
 	n := copy(b, f.in)
 	f.in = f.in[n:]
 	return n, nil
@@ -47,6 +48,7 @@ func (f *fakeConn) Close() error {
 	f.closed = true
 	return nil
 }
+
 func (f *fakeConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
 func (f *fakeConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 func (f *fakeConn) SetDeadline(time.Time) error      { return nil }

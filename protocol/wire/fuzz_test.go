@@ -21,11 +21,13 @@ func FuzzStartup(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+
 	config := withTLS(f)
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if _, _, err := New(&fakeConn{in: in}, config).Startup(); err != nil {
 			checkFatal(t, err)
 		}
+
 		c := New(&fakeConn{in: in}, Config{})
 		startup, cancel, err := c.Startup()
 		results := 0
@@ -33,12 +35,14 @@ func FuzzStartup(f *testing.F) {
 			results++
 			checkStartup(t, startup)
 		}
+
 		if cancel != nil {
 			results++
 			if n := len(cancel.SecretKey); n < minCancelKeyLen || n > maxCancelKeyLen {
 				t.Errorf("a cancel key of %d bytes", n)
 			}
 		}
+
 		if err != nil {
 			results++
 			checkFatal(t, err)
@@ -51,12 +55,14 @@ func FuzzStartup(f *testing.F) {
 
 func checkStartup(t *testing.T, s *Startup) {
 	t.Helper()
+
 	if s.User == "" || s.Database == "" || len(s.User) >= nameDataLen || len(s.Database) >= nameDataLen {
 		t.Errorf("user %q, database %q", s.User, s.Database)
 	}
 	if s.ProtocolVersion != v30 && s.ProtocolVersion != v32 {
 		t.Errorf("version %#x", s.ProtocolVersion)
 	}
+
 	for _, p := range s.Parameters {
 		if p.Name == "" || bytes.IndexByte([]byte(p.Name+p.Value), 0) >= 0 {
 			t.Errorf("parameter %q", p)
@@ -66,6 +72,7 @@ func checkStartup(t *testing.T, s *Startup) {
 
 func checkFatal(t *testing.T, err error) {
 	t.Helper()
+
 	var e *sqlstate.Error
 	if !errors.As(err, &e) {
 		t.Fatalf("not a *sqlstate.Error: %v", err)
@@ -86,10 +93,12 @@ func FuzzPassword(f *testing.F) {
 			f.Add(seed, kind)
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, in []byte, kind uint32) {
 		if kind != pgproto3.AuthTypeSASL && kind != pgproto3.AuthTypeSASLContinue {
 			kind = pgproto3.AuthTypeCleartextPassword
 		}
+
 		msg, err := New(&fakeConn{in: in, chunk: 7}, Config{}).ReceivePassword(kind)
 		if err != nil {
 			if msg != nil {
@@ -100,6 +109,7 @@ func FuzzPassword(f *testing.F) {
 			}
 			return
 		}
+
 		switch msg.(type) {
 		case *pgproto3.PasswordMessage, *pgproto3.SASLInitialResponse, *pgproto3.SASLResponse:
 		default:
@@ -121,6 +131,7 @@ func FuzzMessages(f *testing.F) {
 	} {
 		f.Add(seed, byte(3))
 	}
+
 	f.Fuzz(func(t *testing.T, in []byte, chunk byte) {
 		cfg := Config{MaxMessageSize: 1 << 16}
 		whole := receiveAll(t, New(&fakeConn{in: in}, cfg), in)
@@ -153,6 +164,7 @@ func receiveAll(t *testing.T, c *Conn, in []byte) reception {
 			r.malformed++
 			r.consumed += frameSize(in[r.consumed:])
 			continue
+
 		case err != nil:
 			if waiting && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
 				t.Fatalf("a message was reported as waiting, but receiving it returned %v", err)
@@ -163,9 +175,11 @@ func receiveAll(t *testing.T, c *Conn, in []byte) reception {
 			if err == io.EOF && r.consumed != len(in) {
 				t.Fatalf("%d bytes of %d were consumed", r.consumed, len(in))
 			}
+
 			r.end = err.Error()
 			return r
 		}
+
 		frame := in[r.consumed : r.consumed+frameSize(in[r.consumed:])]
 		checkMessage(t, msg, frame)
 		r.messages++
@@ -179,6 +193,7 @@ func frameSize(b []byte) int {
 
 func checkMessage(t *testing.T, msg pgproto3.FrontendMessage, frame []byte) {
 	t.Helper()
+
 	var texts []string
 	switch m := msg.(type) {
 	case *pgproto3.CopyDone, *pgproto3.CopyFail, *pgproto3.Terminate, *pgproto3.FunctionCall:
@@ -196,11 +211,13 @@ func checkMessage(t *testing.T, msg pgproto3.FrontendMessage, frame []byte) {
 	case *pgproto3.Execute:
 		texts = []string{m.Portal}
 	}
+
 	for _, text := range texts {
 		if !utf8.ValidString(text) {
 			t.Fatalf("%T has invalid text %q", msg, text)
 		}
 	}
+
 	if again := encode(t, msg, nil); !bytes.Equal(again, frame) {
 		t.Fatalf("%T: encodes as %q, but was received as %q", msg, again, frame)
 	}

@@ -68,6 +68,7 @@ func (in *input) fill(n int) error {
 			in.failed = nil
 			return err
 		}
+
 		if in.r == in.w && in.loop != nil {
 			err := in.tryRead()
 			if err == eventloop.ErrWouldBlock {
@@ -76,18 +77,22 @@ func (in *input) fill(n int) error {
 			if err != nil {
 				return err
 			}
+
 			empty = 0
 			continue
 		}
+
 		in.makeRoom(n)
 		m, err := in.src.Read(in.buf[in.w:])
 		in.arrived(m)
+
 		if in.buffered() >= n {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
+
 		if m > 0 {
 			empty = 0
 		} else {
@@ -97,6 +102,7 @@ func (in *input) fill(n int) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -109,6 +115,7 @@ func (in *input) tryRead() error {
 	in.loop.SetNonblocking(true)
 	n, err := in.src.Read(*lent)
 	in.loop.SetNonblocking(false)
+
 	if n == 0 {
 		pool.Put(lent)
 		if err == nil { // TLS consumed a record that has no application data
@@ -116,6 +123,7 @@ func (in *input) tryRead() error {
 		}
 		return err
 	}
+
 	in.buf, in.lent, in.from = *lent, lent, pool
 	in.arrived(n)
 	in.failed = err
@@ -150,6 +158,7 @@ func (in *input) makeRoom(n int) {
 	} else if in.w < len(in.buf) {
 		return
 	}
+
 	switch {
 	case len(in.buf) < largeBuffer: // the small buffer is full, so more input is likely
 		large := largeBuffers.Get().(*[]byte)
@@ -169,6 +178,7 @@ func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	if &buf[0] == &in.buf[0] {
 		return
 	}
+
 	in.w = copy(buf, in.buf[in.r:in.w])
 	in.r = 0
 	in.buf = buf
@@ -189,6 +199,7 @@ func (in *input) returnToPool() {
 func (in *input) arrived(n int) {
 	in.w += n
 	in.filledUp = in.w == len(in.buf)
+
 	if n < smallBuffer {
 		in.shortReads++
 	} else {

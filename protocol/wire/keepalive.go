@@ -29,9 +29,11 @@ func (c *Conn) SetKeepAlive(k net.KeepAliveConfig, userTimeout time.Duration) {
 		}
 		c.loop.SetPeerTimeout(peerTimeout)
 	}
+
 	if _, tcp := c.net.LocalAddr().(*net.TCPAddr); !tcp {
 		return
 	}
+
 	// Errors are ignored. If the connection is already broken, the next read reports it.
 	setKeepAlive(c.net, net.KeepAliveConfig{
 		Enable:   true,

@@ -15,10 +15,12 @@ func setKeepAlive(conn net.Conn, k net.KeepAliveConfig, userTimeout time.Duratio
 	if !ok {
 		return
 	}
+
 	raw, err := sc.SyscallConn()
 	if err != nil {
 		return
 	}
+
 	seconds := func(d time.Duration) int { return int((d + time.Second - 1) / time.Second) }
 	_ = raw.Control(func(fd uintptr) {
 		for _, o := range []struct{ level, name, value int }{

@@ -19,14 +19,17 @@ func (o *output) sendLarge(msg pgproto3.BackendMessage) bool {
 		o.buf = be.AppendUint32(append(o.ensureBuffer(), 'd'), uint32(4+len(m.Data)))
 		o.stream(m.Data)
 		return true
+
 	case *pgproto3.DataRow:
 		size := 2 + 4*len(m.Values)
 		for _, v := range m.Values {
 			size += len(v)
 		}
+
 		if !streamed(size) || len(m.Values) > math.MaxUint16 {
 			return false
 		}
+
 		o.buf = be.AppendUint32(append(o.ensureBuffer(), 'D'), uint32(4+size))
 		o.buf = be.AppendUint16(o.buf, uint16(len(m.Values)))
 		for _, v := range m.Values {
@@ -37,8 +40,10 @@ func (o *output) sendLarge(msg pgproto3.BackendMessage) bool {
 			o.buf = be.AppendUint32(o.ensureBuffer(), length)
 			o.stream(v)
 		}
+
 		return true
 	}
+
 	return false
 }
 
@@ -51,6 +56,7 @@ func (o *output) stream(data []byte) {
 	if o.from != largeOutputs {
 		o.use(largeOutputs)
 	}
+
 	for len(data) > 0 && o.err == nil {
 		n := min(len(data), max(0, flushThreshold-len(o.buf)))
 		o.buf, data = append(o.ensureBuffer(), data[:n]...), data[n:]

@@ -52,10 +52,12 @@ func (c Config) withDefaults() Config {
 	if c.MaxMessageSize <= 0 {
 		c.MaxMessageSize = DefaultMaxMessageSize
 	}
+
 	c.MaxMessageSize = min(c.MaxMessageSize, largeMessageLimit)
 	if c.WriteTimeout == 0 {
 		c.WriteTimeout = DefaultWriteTimeout
 	}
+
 	return c
 }
 
@@ -70,6 +72,7 @@ func (c Config) checkLength(typ byte, length uint32) *sqlstate.Error {
 	default:
 		return sqlstate.Fatalf(sqlstate.ProtocolViolation, "invalid frontend message type %d", typ)
 	}
+
 	if length < 4 || length > limit {
 		return invalidLength()
 	}
@@ -77,6 +80,7 @@ func (c Config) checkLength(typ byte, length uint32) *sqlstate.Error {
 		return sqlstate.Fatalf(sqlstate.ProgramLimitExceeded,
 			"message of %d bytes is longer than the limit of %d bytes", length, c.MaxMessageSize)
 	}
+
 	return nil
 }
 

@@ -27,6 +27,7 @@ func (c *Conn) Next(serve func()) bool {
 	if c.oversize {
 		c.dropLargeMessage()
 	}
+
 	c.dropMessage()
 	if c.Ready() {
 		return true
@@ -34,6 +35,7 @@ func (c *Conn) Next(serve func()) bool {
 	if c.loop == nil {
 		return c.blockForInput()
 	}
+
 	c.in.dropBuffer()
 	if c.out.due && c.sendAndDisown(serve) {
 		return false
@@ -44,6 +46,7 @@ func (c *Conn) Next(serve func()) bool {
 	if c.Ready() {
 		return true
 	}
+
 	for !c.woken.Load() || !c.woken.Swap(false) {
 		if c.tls == nil && c.loop.Disown(serve) {
 			return false
@@ -51,12 +54,14 @@ func (c *Conn) Next(serve func()) bool {
 		if c.pollInput() {
 			return true
 		}
+
 		// A concurrent Wake sets c.woken and then signals the event loop. The read above may have consumed that
 		// signal, so check c.woken again. Otherwise the connection could go idle and miss the wake-up.
 		if c.tls != nil && !c.woken.Load() && c.loop.Disown(serve) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -79,16 +84,20 @@ func (c *Conn) sendAndDisown(serve func()) bool {
 		}
 		return false
 	}
+
 	if c.tls != nil {
 		c.seal()
 	}
+
 	buf, lent, from := o.buf, o.lent, o.from
+
 	// Clear these fields now. If SendAndDisown succeeds, another goroutine may start using c immediately.
 	o.buf, o.lent, o.due = nil, nil, false
 	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendAndDisown(buf, serve)
 	if !taken {
 		c.sendRaw(buf)
 	}
+
 	from.Put(lent)
 	return taken
 }
@@ -101,6 +110,7 @@ func (c *Conn) sendRaw(b []byte) {
 			_, o.err = c.loop.Write(b)
 		}
 	}
+
 	if o.err != nil {
 		c.in.failed = o.err
 	}
@@ -111,6 +121,7 @@ func (c *Conn) dropMessage() {
 	if c.message == nil {
 		return
 	}
+
 	c.message = nil
 	if c.messages != nil {
 		clear(c.bind.Parameters)
@@ -125,12 +136,16 @@ func (c *Conn) blockForInput() bool {
 	c.deadlines.blocked = !c.woken.Swap(false)
 	blocked := c.deadlines.blocked
 	c.deadlines.Unlock()
+
 	if !blocked {
 		return true
 	}
+
 	err := c.in.fill(1)
+
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
+
 	c.deadlines.blocked = false
 	if c.woken.Swap(false) && !c.deadlines.interrupted {
 		_ = c.net.SetReadDeadline(time.Time{}) // fails only if the connection is closed
@@ -138,6 +153,7 @@ func (c *Conn) blockForInput() bool {
 			err = nil
 		}
 	}
+
 	c.in.failed = err
 	return true
 }
@@ -153,8 +169,10 @@ func (c *Conn) Wake() {
 		c.loop.Wake()
 		return
 	}
+
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
+
 	// An earlier call of Next may have consumed c.woken already. The blocked one would take the deadline for an error.
 	if c.deadlines.blocked && !c.deadlines.interrupted && c.woken.Load() {
 		_ = c.net.SetReadDeadline(aLongTimeAgo)

@@ -20,12 +20,14 @@ func pairs(t *testing.T, do func(t *testing.T, client net.Conn, c *Conn)) {
 				do(t, client, c)
 				return
 			}
+
 			client, server := net.Pipe()
 			c := New(server, Config{})
 			t.Cleanup(func() {
 				_ = client.Close()
 				_ = c.Close()
 			})
+
 			do(t, client, c)
 		})
 	}
@@ -34,6 +36,7 @@ func pairs(t *testing.T, do func(t *testing.T, client net.Conn, c *Conn)) {
 // next calls Next as the server does, and returns when the connection has work to do.
 func next(t *testing.T, c *Conn) {
 	t.Helper()
+
 	called := make(chan struct{})
 	for !c.Next(func() { called <- struct{}{} }) {
 		select {
@@ -68,13 +71,16 @@ func TestNext(t *testing.T) {
 						x.do(c, client)
 						close(do)
 					}()
+
 					if before && c.loop != nil {
 						<-do
 					}
+
 					next(t, c)
 					if !c.Ready() {
 						t.Fatal("Ready = false, want true")
 					}
+
 					_, err := c.Receive()
 					if !errors.Is(err, x.want) && !(x.want == net.ErrClosed && err != nil) {
 						t.Errorf("got %v, want %v", err, x.want)
@@ -95,21 +101,25 @@ func TestWake(t *testing.T) {
 			if c.Ready() {
 				t.Fatal("Ready = true after Wake without input, want false")
 			}
+
 			go c.Wake()
 			next(t, c)
 			if c.Ready() {
 				t.Fatal("Ready = true after Wake without input, want false")
 			}
 		}
+
 		go func() {
 			for _, b := range message('Q', "select 1\x00") {
 				_, _ = client.Write([]byte{b})
 				c.Wake()
 			}
 		}()
+
 		for !c.Ready() {
 			next(t, c)
 		}
+
 		if _, err := c.Receive(); err != nil {
 			t.Errorf("Receive was ended by Wake: %v", err)
 		}
@@ -129,8 +139,10 @@ func TestNextAgain(t *testing.T) {
 				}
 				_, _ = client.Write(b)
 			}
+
 			_ = client.Close()
 		}()
+
 		for i := 0; ; {
 			next(t, c)
 			for c.Ready() {

@@ -74,6 +74,7 @@ func (o *output) flush() error {
 	if o.err != nil || len(o.buf) == 0 {
 		return o.err
 	}
+
 	if o.loop != nil {
 		var rest []byte
 		if rest, o.err = o.loop.Send(o.buf); len(rest) > 0 && o.err == nil {
@@ -84,6 +85,7 @@ func (o *output) flush() error {
 		o.extendDeadline()
 		_, o.err = o.dst.Write(o.buf)
 	}
+
 	o.buf = o.buf[:0]
 	return o.err
 }
@@ -114,10 +116,12 @@ func (o *output) extendDeadline() {
 	if o.timeout <= 0 {
 		return
 	}
+
 	now := time.Now()
 	if o.deadline.Sub(now) > o.timeout/2 {
 		return
 	}
+
 	o.deadline = now.Add(o.timeout)
 	if err := o.dst.SetWriteDeadline(o.deadline); err != nil {
 		o.err = err
@@ -142,16 +146,19 @@ func (c *Conn) Send(msg pgproto3.BackendMessage) {
 	if c.out.sendLarge(msg) {
 		return
 	}
+
 	buf, err := msg.Encode(c.out.ensureBuffer())
 	if err != nil {
 		if d, ok := msg.(*pgproto3.ParameterDescription); ok {
 			buf, err = appendParameterDescription(c.out.ensureBuffer(), d.ParameterOIDs), nil
 		}
 	}
+
 	if err != nil {
 		c.out.err = errors.Join(c.out.err, err)
 		return
 	}
+
 	c.out.buf = buf
 	c.out.afterAppend()
 }
@@ -176,6 +183,7 @@ func (c *Conn) SendError(e *sqlstate.Error) error {
 	if isFatal(e) {
 		c.out.sentFatal = true
 	}
+
 	if c.encoding != nil {
 		encoded, err := c.encodeError(e)
 		switch {
@@ -189,6 +197,7 @@ func (c *Conn) SendError(e *sqlstate.Error) error {
 			e = &lack
 		}
 	}
+
 	c.Send(Render(e))
 	return nil
 }
@@ -241,5 +250,6 @@ func (c *Conn) encodeError(e *sqlstate.Error) (*sqlstate.Error, error) {
 			return nil, err
 		}
 	}
+
 	return &encoded, nil
 }

@@ -12,10 +12,12 @@ func (c *Conn) PeerGone() bool {
 	if !ok {
 		return false
 	}
+
 	raw, err := sc.SyscallConn()
 	if err != nil {
 		return true
 	}
+
 	gone := false
 	var one [1]byte
 	err = raw.Control(func(fd uintptr) {
@@ -23,6 +25,7 @@ func (c *Conn) PeerGone() bool {
 		if gone || c.tls != nil {
 			return
 		}
+
 		n, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 		switch err {
 		case nil:
@@ -32,6 +35,7 @@ func (c *Conn) PeerGone() bool {
 			gone = true
 		}
 	})
+
 	return gone || err != nil
 }
 
@@ -42,14 +46,17 @@ func (c *Conn) PeerHasInput() bool {
 	if !ok {
 		return false
 	}
+
 	raw, err := sc.SyscallConn()
 	if err != nil {
 		return false
 	}
+
 	n := 0
 	_ = raw.Control(func(fd uintptr) { // fails only if the connection is closed
 		var one [1]byte
 		n, _, _ = syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 	})
+
 	return n > 0
 }

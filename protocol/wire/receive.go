@@ -47,14 +47,17 @@ func (c *Conn) Receive() (pgproto3.FrontendMessage, error) {
 	if c.oversize {
 		c.dropLargeMessage()
 	}
+
 	typ, body, err := c.frame()
 	if err != nil {
 		return nil, err
 	}
+
 	msg, bad := c.decode(typ, body)
 	if bad != nil {
 		return nil, &Malformed{Type: typ, Err: bad}
 	}
+
 	return msg, nil
 }
 
@@ -64,6 +67,7 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 	if err := c.in.fill(1); err != nil {
 		return 0, nil, err
 	}
+
 	typ = c.in.bytes()[0]
 	if e := c.cfg.checkLength(typ, 4); e != nil {
 		c.desynced = true
@@ -72,11 +76,13 @@ func (c *Conn) frame() (typ byte, body []byte, err error) {
 	if err := c.in.fill(5); err != nil {
 		return 0, nil, unexpectedEOF(err)
 	}
+
 	length := binary.BigEndian.Uint32(c.in.bytes()[1:5])
 	if e := c.cfg.checkLength(typ, length); e != nil {
 		c.desynced = true
 		return 0, nil, e
 	}
+
 	return c.body(typ, int(length))
 }
 
@@ -88,13 +94,16 @@ func (c *Conn) body(typ byte, length int) (byte, []byte, error) {
 			return 0, nil, err
 		}
 	}
+
 	if err := c.in.fill(size); err != nil {
 		return 0, nil, unexpectedEOF(err)
 	}
+
 	c.message = c.in.bytes()[:size:size]
 	body := c.message[5:]
 	c.in.discard(size)
 	c.oversize = size > largeBuffer
+
 	return typ, body, nil
 }
 
@@ -106,11 +115,13 @@ func (c *Conn) readLarge(typ byte, size int) error {
 		if err := c.in.fill(n); err != nil || n == size {
 			return unexpectedEOF(err)
 		}
+
 		n = min(2*n, size)
 		err := c.out.owner.ReserveInput(n)
 		if err == nil && c.in.buffered() < n {
 			c.in.makeRoom(n) // The owner may hold a CPU time slice for this allocation, but not for the read.
 		}
+
 		c.out.owner.BeforeWait(0)
 		if err != nil {
 			return c.reject(typ, size, sqlstate.From(err))
@@ -125,9 +136,11 @@ func (c *Conn) reject(typ byte, size int, cause *sqlstate.Error) error {
 		c.desynced = true
 		return cause
 	}
+
 	for {
 		n := min(size, c.in.buffered())
 		c.in.discard(n)
+
 		size -= n
 		if size == 0 {
 			return &Malformed{Type: typ, Err: cause}

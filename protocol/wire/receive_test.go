@@ -23,14 +23,17 @@ func TestMalformed(t *testing.T) {
 		badUTF8      = `ERROR 22021 invalid byte sequence for encoding "UTF8": 0xff`
 		badLength    = "FATAL 08P01 invalid message length"
 	)
+
 	// An error in an extended query message is followed by one ReadyForQuery, for the Sync. An error in any other
 	// message gets an additional ReadyForQuery of its own.
 	extended := func(line string) []string { return []string{line, "Z", "closed"} }
 	simple := func(line string) []string { return []string{line, "Z", "Z", "closed"} }
 	end := func(line string) []string { return []string{line, "closed"} }
+
 	bind := func(parts ...any) []byte {
 		return join(message('P', "\x00select $1::int\x00", int16(0)), message('B', parts...))
 	}
+
 	bound := func(line string) []string { return []string{"1", line, "Z", "closed"} }
 
 	tests := []struct {
@@ -107,12 +110,14 @@ func TestMalformed(t *testing.T) {
 		{name: "a bad Sync ends skipping", in: join(message('D', "X\x00"), message('S', "x")),
 			want: []string{"ERROR 08P01 invalid DESCRIBE message subtype 88", badFormat, "Z", "Z", "closed"}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			conn := dial(t, Config{MaxMessageSize: largeMessageLimit}, serveNothing)
 			if _, err := conn.Write(ordinary); err != nil {
 				t.Fatal(err)
 			}
+
 			greeting := transcript(conn, func(line string) bool { return line == "Z" })
 			if greeting[len(greeting)-1] != "Z" {
 				t.Fatalf("no greeting: %q", greeting)
@@ -123,6 +128,7 @@ func TestMalformed(t *testing.T) {
 			if err := conn.CloseWrite(); err != nil {
 				t.Fatal(err)
 			}
+
 			want := tt.want
 			if judge != "" && tt.silent {
 				want = []string{"closed"}
@@ -140,6 +146,7 @@ func serveNothing(c *Conn) {
 	if _, ok := serveStartup(c); !ok {
 		return
 	}
+
 	ready := func() { c.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'}) }
 	ready()
 	skipping := false
@@ -152,18 +159,23 @@ func serveNothing(c *Conn) {
 			if skipping && bad.Type != 'S' {
 				continue
 			}
+
 			c.SendError(bad.Err)
 			skipping = bad.Extended()
 			if !skipping {
 				ready()
 			}
+
 			continue
+
 		case errors.As(err, &fatal):
 			c.SendError(fatal)
 			return
+
 		case err != nil:
 			return
 		}
+
 		switch msg.(type) {
 		case *pgproto3.Terminate:
 			return
@@ -200,10 +212,12 @@ func TestReceive(t *testing.T) {
 		&pgproto3.Query{String: strings.Repeat("x", 3*largeBuffer)},
 		&pgproto3.Terminate{},
 	}
+
 	var stream []byte
 	for _, m := range messages {
 		stream = encode(t, m, stream)
 	}
+
 	for _, chunk := range []int{1, 7, 1000, smallBuffer, len(stream)} {
 		c := New(&fakeConn{in: stream, chunk: chunk}, Config{})
 		for _, want := range messages {
@@ -215,6 +229,7 @@ func TestReceive(t *testing.T) {
 				t.Errorf("chunks of %d: got %+v, want %+v", chunk, got, want)
 			}
 		}
+
 		if _, err := c.Receive(); err != io.EOF {
 			t.Errorf("chunks of %d: got %v, want EOF", chunk, err)
 		}
@@ -227,6 +242,7 @@ func TestBindDistinguishesNullFromEmpty(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := msg.(*pgproto3.Bind).Parameters
 	if len(p) != 3 || p[0] != nil || p[1] == nil || p[2] == nil {
 		t.Errorf("got %#v", p)
@@ -260,6 +276,7 @@ func TestInputWaiting(t *testing.T) {
 		{join(sync, message('Q', "select 1\x00")[:8]), false},
 		{join(sync, message('y')), true}, // Receive would return an error without blocking
 	}
+
 	for _, tt := range tests {
 		c := New(&fakeConn{in: tt.in}, Config{})
 		if _, err := c.Receive(); err != nil {

@@ -31,9 +31,11 @@ func Render(e *sqlstate.Error) pgproto3.BackendMessage {
 		Routine:             string(e.Routine),
 		Position:            int32(min(max(e.Position, 0), math.MaxInt32)),
 	}
+
 	if isError(e) {
 		return &fields
 	}
+
 	notice := pgproto3.NoticeResponse(fields)
 	return &notice
 }
@@ -55,6 +57,7 @@ func severityName(s sqlstate.Severity) string {
 	case strings.HasPrefix(string(s), "DEBUG"):
 		return "DEBUG"
 	}
+
 	return string(s)
 }
 

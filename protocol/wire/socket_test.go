@@ -22,10 +22,12 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 			client, c := socketPair(t, network)
 			send := func(lengths ...int) {
 				t.Helper()
+
 				var in []byte
 				for _, n := range lengths {
 					in = append(in, message('Q', strings.Repeat("x", n), "\x00")...)
 				}
+
 				go func() { _, _ = client.Write(in) }()
 				for _, n := range lengths {
 					msg, err := c.Receive()
@@ -37,10 +39,12 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 					}
 				}
 			}
+
 			for _, lengths := range [][]int{{1}, {smallBuffer}, {largeBuffer}, {7, 3000, 7, 20_000, 7}, {300_000, 7}, {7}} {
 				send(lengths...)
 				idle(t, c)
 			}
+
 			for range 30 { // once the buffer size has adapted, each pipeline needs only one read
 				go func() { _, _ = client.Write(append(message('Q', strings.Repeat("x", 5000), "\x00"), message('S')...)) }()
 				for range 2 {
@@ -49,12 +53,15 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 					}
 				}
 			}
+
 			if c.in.pool() != largeBuffers {
 				t.Error("the connection uses small buffers after large messages, want large buffers")
 			}
+
 			for range maxShortReads + 2 {
 				send(1)
 			}
+
 			if c.in.pool() != smallBuffers {
 				t.Error("the connection uses large buffers after small messages, want small buffers")
 			}
@@ -74,12 +81,14 @@ func TestSocketWaitsWithoutBuffer(t *testing.T) {
 // idle lets a read time out, and checks that the connection then holds no buffer.
 func idle(t *testing.T, c *Conn) {
 	t.Helper()
+
 	if err := c.SetReadDeadline(time.Now().Add(2 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.in.fill(1); !IsTimeout(err) {
 		t.Fatalf("got %v, want a timeout", err)
 	}
+
 	c.dropMessage()
 	if c.in.buf != nil || c.in.lent != nil || c.message != nil {
 		t.Errorf("an idle connection holds a buffer of %d bytes", len(c.in.buf))
@@ -91,28 +100,34 @@ func idle(t *testing.T, c *Conn) {
 
 func socketPair(t *testing.T, network string) (net.Conn, *Conn) {
 	t.Helper()
+
 	address := "127.0.0.1:0"
 	if network == "unix" {
 		address = filepath.Join(t.TempDir(), "s")
 	}
+
 	ln, err := net.Listen(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ln.Close()
+
 	client, err := net.Dial(network, ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := New(server, Config{})
 	t.Cleanup(func() {
 		_ = client.Close()
 		_ = c.Close()
 	})
+
 	return client, c
 }
 
@@ -124,6 +139,7 @@ func TestSlowReader(t *testing.T) {
 		if c.loop != nil {
 			c.loop.SetPeerTimeout(4 * time.Millisecond)
 		}
+
 		row := &pgproto3.CommandComplete{CommandTag: bytes.Repeat([]byte("x"), 30_000)}
 		const rows = 1000
 		for range 2 {
@@ -134,6 +150,7 @@ func TestSlowReader(t *testing.T) {
 				}
 				sent <- c.Flush()
 			}()
+
 			time.Sleep(50 * time.Millisecond)
 			if n, err := io.CopyN(io.Discard, client, rows*(30_000+6)); err != nil {
 				t.Fatalf("%s: %d bytes: %v", network, n, err)

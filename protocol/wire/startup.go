@@ -69,12 +69,14 @@ func (c *Conn) Startup() (*Startup, *CancelRequest, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	gssDone := sslDone // GSSAPI encryption cannot be requested over TLS
 	for {
 		packet, err := c.startupPacket()
 		if err != nil {
 			return nil, nil, err
 		}
+
 		switch code := binary.BigEndian.Uint32(packet); {
 		case code == cancelRequestCode:
 			cancel, err := parseCancelRequest(packet)
@@ -94,6 +96,7 @@ func (c *Conn) Startup() (*Startup, *CancelRequest, error) {
 			startup, err := c.parseStartup(code, packet[4:])
 			return startup, nil, err
 		}
+
 		if err != nil {
 			return nil, nil, err
 		}
@@ -112,6 +115,7 @@ func (c *Conn) beginsWithTLS(config *tls.Config) (bool, error) {
 	if c.in.bytes()[0] != tlsRecord {
 		return false, nil
 	}
+
 	return true, c.directTLS(config)
 }
 
@@ -120,6 +124,7 @@ func (c *Conn) startupPacket() ([]byte, error) {
 	if err := c.in.fill(4); err != nil {
 		return nil, hangup("incomplete startup packet", err)
 	}
+
 	length := binary.BigEndian.Uint32(c.in.bytes())
 	if length < 4+minStartupPacketLen || length > 4+maxStartupPacketLen {
 		return nil, hangup("invalid length of startup packet", nil)
@@ -127,6 +132,7 @@ func (c *Conn) startupPacket() ([]byte, error) {
 	if err := c.in.fill(int(length)); err != nil {
 		return nil, hangup("incomplete startup packet", err)
 	}
+
 	packet := c.in.bytes()[4:length:length]
 	c.in.discard(int(length))
 	return packet, nil
@@ -149,6 +155,7 @@ func (c *Conn) answerEncryption(answer byte, request string) error {
 		return sqlstate.Fatalf(sqlstate.ProtocolViolation, "received unencrypted data after %s", request).
 			WithDetail("This could be either a client-software bug or evidence of an attempted man-in-the-middle attack.")
 	}
+
 	return nil
 }
 
@@ -157,6 +164,7 @@ func parseCancelRequest(packet []byte) (*CancelRequest, error) {
 	if n := len(packet) - fixed; n < minCancelKeyLen || n > maxCancelKeyLen {
 		return nil, hangup("invalid length of startup packet", nil)
 	}
+
 	return &CancelRequest{
 		ProcessID: binary.BigEndian.Uint32(packet[4:]),
 		SecretKey: append([]byte(nil), packet[fixed:]...),
@@ -173,6 +181,7 @@ func (c *Conn) parseStartup(version uint32, params []byte) (*Startup, error) {
 		}
 		return nil, err
 	}
+
 	s := &Startup{requested: version, ProtocolVersion: pgproto3.ProtocolVersion30}
 	if version >= pgproto3.ProtocolVersion32 {
 		s.ProtocolVersion = pgproto3.ProtocolVersion32 // 3.1 was never released and is treated as 3.0
@@ -180,6 +189,7 @@ func (c *Conn) parseStartup(version uint32, params []byte) (*Startup, error) {
 	if err := s.parseParameters(params); err != nil {
 		return nil, err
 	}
+
 	c.negotiate(s)
 	if s.User == "" {
 		return nil, sqlstate.Fatalf(sqlstate.InvalidAuthorization,
@@ -188,6 +198,7 @@ func (c *Conn) parseStartup(version uint32, params []byte) (*Startup, error) {
 	if s.Database == "" {
 		s.Database = s.User
 	}
+
 	s.User, s.Database = truncateName(s.User), truncateName(s.Database)
 	return s, nil
 }
@@ -198,6 +209,7 @@ func (c *Conn) negotiate(s *Startup) {
 	if s.requested <= pgproto3.ProtocolVersion32 && len(s.unrecognized) == 0 {
 		return
 	}
+
 	c.Send(&pgproto3.NegotiateProtocolVersion{
 		NewestMinorProtocol: s.ProtocolVersion, // the full version number, despite the field's name
 		UnrecognizedOptions: s.unrecognized,

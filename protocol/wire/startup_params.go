@@ -16,12 +16,14 @@ func (s *Startup) parseParameters(rest []byte) error {
 		if !ok {
 			return badLayout()
 		}
+
 		if len(name) == 0 {
 			if len(value) != 0 {
 				return badLayout()
 			}
 			return nil
 		}
+
 		value, rest, ok = bytes.Cut(value, []byte{0})
 		if !ok {
 			return badLayout()
@@ -52,6 +54,7 @@ func (s *Startup) set(name, value string) error {
 	default:
 		s.Parameters = append(s.Parameters, Parameter{name, value})
 	}
+
 	return nil
 }
 
@@ -66,10 +69,12 @@ func checkReplication(value string) error {
 				WithHint(`Valid values are: "false", 0, "true", 1, "database".`)
 		}
 	}
+
 	if on {
 		return sqlstate.Fatalf(sqlstate.FeatureNotSupported, "replication connections are not supported").
 			WithHint("seqd replicates only between its own nodes. Connect without the replication parameter.")
 	}
+
 	return nil
 }
 
@@ -85,6 +90,7 @@ func parseBool(s string) (value, ok bool) {
 	case abbreviates("false", 1), abbreviates("no", 1), abbreviates("off", 2), s == "0":
 		return false, true
 	}
+
 	return false, false
 }
 
@@ -94,9 +100,11 @@ func truncateName(s string) string {
 	if len(s) < nameDataLen {
 		return s
 	}
+
 	end := nameDataLen - 1
 	for end > nameDataLen-utf8.UTFMax && !utf8.RuneStart(s[end]) {
 		end--
 	}
+
 	return s[:end]
 }

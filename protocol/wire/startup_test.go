@@ -105,6 +105,7 @@ func TestStartup(t *testing.T) {
 		{name: "cancel request with too long a key", steps: [][]byte{packet(cancelRequestCode, 1, strings.Repeat("k", 257))}, want: []string{"closed"}},
 		{name: "cancel request after SSL", steps: [][]byte{sslRequest, packet(cancelRequestCode, 1, 2)}, want: []string{"N", "closed"}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			conn := dial(t, Config{}, func(c *Conn) { serveStartup(c) })
@@ -136,6 +137,7 @@ func TestStartupGSS(t *testing.T) {
 		{"no wait for the answer", [][]byte{join(gssRequest, ordinary)},
 			[]string{"N", "FATAL 08P01 received unencrypted data after GSSAPI encryption request" + mitmDetail, "closed"}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			client, server := net.Pipe()
@@ -145,6 +147,7 @@ func TestStartupGSS(t *testing.T) {
 				_ = c.Hangup()
 			}()
 			defer client.Close()
+
 			if got := startupDialogue(t, client, tt.steps); !slices.Equal(got, tt.want) {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
@@ -154,12 +157,14 @@ func TestStartupGSS(t *testing.T) {
 
 func startupDialogue(t *testing.T, conn net.Conn, steps [][]byte) []string {
 	t.Helper()
+
 	var lines []string
 	last := len(steps) - 1
 	for i, step := range steps {
 		if _, err := conn.Write(step); err != nil {
 			t.Fatal(err)
 		}
+
 		if i < last {
 			line, err := readMessage(conn)
 			if err != nil {
@@ -168,6 +173,7 @@ func startupDialogue(t *testing.T, conn net.Conn, steps [][]byte) []string {
 			lines = append(lines, line)
 		}
 	}
+
 	return append(lines, transcript(conn, func(line string) bool { return strings.HasPrefix(line, "Auth") })...)
 }
 
@@ -193,6 +199,7 @@ func TestStartupContents(t *testing.T) {
 		{"3.1 is 3.0", packet(v30+1, "user\x00u\x00\x00"),
 			Startup{ProtocolVersion: v30, User: "u", Database: "u", requested: v30 + 1}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			got, _, err := New(&fakeConn{in: tt.in}, Config{}).Startup()
@@ -244,10 +251,12 @@ func TestParseBool(t *testing.T) {
 func TestStartupTimeout(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
+
 	c := New(server, Config{})
 	if err := c.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
+
 	go func() {
 		for _, b := range ordinary {
 			if _, err := client.Write([]byte{b}); err != nil {
@@ -256,9 +265,11 @@ func TestStartupTimeout(t *testing.T) {
 			time.Sleep(5 * time.Millisecond)
 		}
 	}()
+
 	if _, _, err := c.Startup(); !IsTimeout(err) {
 		t.Fatalf("got %v, want a timeout", err)
 	}
+
 	c.Close()
 }
 
@@ -286,6 +297,7 @@ func TestReceivePassword(t *testing.T) {
 		{"SASL with a tail", pgproto3.AuthTypeSASL, message('p', "SCRAM-SHA-256\x00", 1, "n,,"), "FATAL: invalid message format (SQLSTATE 08P01)"},
 		{"SASL response", pgproto3.AuthTypeSASLContinue, message('p', "c=biws"), "c=biws"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var got string
@@ -299,6 +311,7 @@ func TestReceivePassword(t *testing.T) {
 			default:
 				got = err.Error()
 			}
+
 			if got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}

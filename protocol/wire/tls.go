@@ -35,6 +35,7 @@ func (c *Conn) tlsConfig() *tls.Config {
 	if _, unix := c.net.RemoteAddr().(*net.UnixAddr); unix {
 		return nil
 	}
+
 	return c.cfg.TLS()
 }
 
@@ -58,6 +59,7 @@ func (c *Conn) acceptTLS(config *tls.Config) error {
 		c.out.err = err // block further plaintext output; the client expects TLS
 		return hangup("could not accept SSL connection", err)
 	}
+
 	return c.handshake(config)
 }
 
@@ -71,6 +73,7 @@ func (c *Conn) directTLS(config *tls.Config) error {
 	if c.tls.NegotiatedProtocol != ALPN {
 		return hangup("received direct SSL connection request without ALPN protocol negotiation extension", nil)
 	}
+
 	return nil
 }
 
@@ -84,6 +87,7 @@ func (c *Conn) handshake(config *tls.Config) error {
 		}
 		defer done()
 	}
+
 	received := append([]byte(nil), c.in.bytes()...)
 	c.in.discard(len(received))
 	return c.startTLS(config, &transport{Conn: c.net, first: received})
@@ -98,12 +102,14 @@ func (c *Conn) startTLS(config *tls.Config, conn *transport) error {
 		c.out.err = err // block further plaintext output; the client expects TLS
 		return hangup("could not accept SSL connection", err)
 	}
+
 	c.in.release()
 	c.in, c.out.dst, c.out.loop = newInput(encrypted, c.loop), encrypted, nil
 	c.tls = &TLS{ConnectionState: encrypted.ConnectionState(), transport: conn}
 	if len(config.Certificates) > 0 {
 		c.tls.Certificate = config.Certificates[0].Leaf
 	}
+
 	return nil
 }
 

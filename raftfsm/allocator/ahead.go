@@ -24,6 +24,7 @@ const aheadDivisor = 8
 // block.
 func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 	defer s.a.assertIntact()
+
 	s.mu.Lock()
 	if err := s.serving(); err != nil {
 		s.mu.Unlock()
@@ -33,11 +34,13 @@ func (s *Sequence) NextAhead(ctx context.Context, want uint64) (f Fetch) {
 		s.mu.Unlock()
 		return Fetch{Err: ErrBlocked}
 	}
+
 	size := s.maxAhead(want)
 	if size == 0 {
 		s.mu.Unlock()
 		return Fetch{}
 	}
+
 	out := []Fetch{{}}
 	s.runBatch(ctx, &waiter{want: wantNext, seq: s, batch: out, size: size})
 	return out[0]

@@ -31,6 +31,7 @@ func TestBatchEqualsSingles(t *testing.T) {
 			for i := range owners {
 				owners[i] = uint64(i + 1)
 			}
+
 			fetches := make([]Fetch, len(owners))
 			if many.TryNextBatch(1, fetches) {
 				tried++
@@ -40,6 +41,7 @@ func TestBatchEqualsSingles(t *testing.T) {
 			} else {
 				many.NextBatch(t.Context(), owners, fetches)
 			}
+
 			for i, f := range fetches {
 				b, _, err := one.Next(t.Context(), owners[i])
 				if err != nil || f.Err != nil {
@@ -49,11 +51,13 @@ func TestBatchEqualsSingles(t *testing.T) {
 					t.Fatalf("cache %d: fetch %+v, one by one %+v", cache, f, b)
 				}
 			}
+
 			if a, b := exact(t, one), exact(t, many); a != b {
 				t.Fatalf("cache %d: position %+v, one by one %+v", cache, b, a)
 			}
 		}
 	}
+
 	if tried == 0 {
 		t.Error("every batch had to wait")
 	}
@@ -68,6 +72,7 @@ func TestBatchReservesOnce(t *testing.T) {
 			t.Fatalf("fetch %d: %+v", i, f)
 		}
 	}
+
 	if n := l.entries.Load(); n != 1 {
 		t.Errorf("%d entries for one batch", n)
 	}
@@ -82,15 +87,18 @@ func TestBatchReachesLimit(t *testing.T) {
 			t.Errorf("fetch %d: %+v", i, f)
 		}
 	}
+
 	for _, f := range got[3:] {
 		wantCode(t, f.Err, sqlstate.SequenceGeneratorLimitExceeded, "nextval: reached maximum value of sequence \"s\" (3)")
 	}
+
 	l.a.Stop()
 	for _, f := range batch(t.Context(), s, 1, 2) {
 		if f.Err != ErrNotServing {
 			t.Error(f.Err)
 		}
 	}
+
 	l.a.Start(l.term)
 	l.drop(s)
 	for _, f := range batch(t.Context(), s, 1, 2) {
@@ -104,10 +112,12 @@ func TestBatchUnderLock(t *testing.T) {
 	s := l.create("s", nil)
 	value(t, s, 1)
 	lock(t, l, 2, s)
+
 	got := batch(t.Context(), s, 1, 2, 3)
 	if got[0].Err != ErrBlocked || got[1].Err != nil || got[1].Block.First != 2 || got[2].Err != ErrBlocked {
 		t.Errorf("%+v", got)
 	}
+
 	propose := func(ctx context.Context, c engine.Command) (engine.Result, error) { return l.propose(ctx, c) }
 	if _, err := s.TrySetVal(t.Context(), 1, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}}, propose); !errors.Is(err, ErrBlocked) {
 		t.Error(err)
@@ -115,10 +125,12 @@ func TestBatchUnderLock(t *testing.T) {
 	if _, err := s.TrySetVal(t.Context(), 2, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: 9}}, propose); err != nil {
 		t.Error(err)
 	}
+
 	l.a.Unlock(2)
 	if v := batch(t.Context(), s, 1)[0].Block.First; v != 9 {
 		t.Error("first value after setval:", v)
 	}
+
 	_, err := s.TrySetVal(t.Context(), 1, &engine.SetVal{ID: s.id, State: sequence.State{LastValue: -1}}, propose)
 	wantCode(t, err, sqlstate.NumericValueOutOfRange, "")
 }
@@ -133,24 +145,30 @@ func TestBatchWaitsBeforeLock(t *testing.T) {
 		go func() { got = batch(t.Context(), s, 1, 2) }()
 		synctest.Wait()
 		locked := false
+
 		go func() {
 			lock(t, l, 3, s)
 			locked = true
 		}()
+
 		synctest.Wait()
 		if f := batch(t.Context(), s, 4); f[0].Err != ErrBlocked {
 			t.Errorf("a batch queued after a pending lock request returned %+v, want ErrBlocked", f)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
+
 		if f := batch(ctx, s, 3); f[0].Err != ErrBlocked {
 			t.Errorf("%+v", f)
 		}
+
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if len(got) != 2 || got[0].Block.First != 1 || got[1].Block.First != 2 || !locked {
 			t.Errorf("%+v, locked %v", got, locked)
 		}
+
 		l.a.Unlock(3)
 		l.crash()
 	})
@@ -175,6 +193,7 @@ func BenchmarkNextBatch64(b *testing.B) {
 	s := l.create("s", nil)
 	owners, out := make([]uint64, 64), make([]Fetch, 64)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		s.NextBatch(context.Background(), owners, out)
 		if out[63].Err != nil {

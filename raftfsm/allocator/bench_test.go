@@ -11,11 +11,13 @@ func BenchmarkNext(b *testing.B) {
 	s := l.create("s", nil)
 	ctx := context.Background()
 	b.ReportAllocs()
+
 	for b.Loop() {
 		if _, _, err := s.Next(ctx, 1); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(l.entries.Load())/b.Elapsed().Seconds(), "entries/s")
 }
 
@@ -25,6 +27,7 @@ func BenchmarkNextParallel(b *testing.B) {
 	ctx := context.Background()
 	b.ReportAllocs()
 	b.SetParallelism(4) // 8 goroutines on two cores.
+
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			if _, _, err := s.Next(ctx, 1); err != nil {
@@ -32,5 +35,6 @@ func BenchmarkNextParallel(b *testing.B) {
 			}
 		}
 	})
+
 	b.ReportMetric(float64(l.entries.Load())/b.Elapsed().Seconds(), "entries/s")
 }

@@ -15,6 +15,7 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 	if !ok || err != nil || n <= 1 {
 		return run, ok, err
 	}
+
 	size := uint64(s.def.Params.Cache)
 	fetches := (n - 1) / size // Number of additional groups of CACHE values that are needed to reach n.
 	for fetches > 0 && s.continuesAfter(run.Last) {
@@ -27,6 +28,7 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 		}
 		run.Last, fetches = s.state.LastValue, fetches-1
 	}
+
 	return run, true, nil
 }
 
@@ -39,6 +41,7 @@ func (s *Sequence) takeFirst(size uint64, planned int64) (block sequence.Block, 
 			return block, false, err
 		}
 	}
+
 	return s.take(size)
 }
 
@@ -56,11 +59,13 @@ func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) 
 	if len(s.ranges) == 0 {
 		return block, false, nil
 	}
+
 	first := &s.ranges[0]
 	if first.First != f.Block.First {
 		return block, false, sqlstate.Errorf(sqlstate.InternalError,
 			"inconsistent state of sequence \"%s\": its next value (%d) differs from the first value that is reserved for it (%d)", s.def.Name, f.Block.First, first.First)
 	}
+
 	switch {
 	case f.Block.Last == first.Last:
 		s.ranges = s.ranges[:copy(s.ranges, s.ranges[1:])]
@@ -69,20 +74,25 @@ func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) 
 	default:
 		return block, false, nil
 	}
+
 	n := uint64(1)
 	if f.Block.First != f.Block.Last {
 		n = f.Block.Count()
 	}
+
 	s.left -= n
 	s.pace.Use(n)
 	s.count(int64(n))
+
 	if !s.activity.steady() {
 		s.activity.note(s.a.now())
 	}
+
 	s.state = f.State
 	if f.Covered > 0 {
 		s.checkpoint = checkpoint
 	}
+
 	return f.Block, true, nil
 }
 
@@ -112,21 +122,25 @@ func (s *Sequence) repeat(n uint64) uint64 {
 	if s.def.Persistence == engine.Unlogged || s.checkpoint != s.a.checkpoints.Load() {
 		return 0 // The next allocation must reset log_cnt, and only Sequence.take implements that.
 	}
+
 	p, first := s.def.Params, &s.ranges[0]
 	reserved := first.Count()
 	block, state, fetches := sequence.Repeat(p, s.state, s.a.logVals, min(n, reserved/uint64(p.Cache)))
 	if fetches == 0 {
 		return 0
 	}
+
 	if block.Last == first.Last {
 		s.ranges = s.ranges[:copy(s.ranges, s.ranges[1:])]
 	} else {
 		first.First = block.Last + p.Increment
 	}
+
 	count := fetches * uint64(p.Cache)
 	s.left -= count
 	s.pace.Use(count)
 	s.count(int64(count))
 	s.state = state
+
 	return fetches
 }

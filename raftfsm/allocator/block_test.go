@@ -18,6 +18,7 @@ func TestBlockEqualsSingles(t *testing.T) {
 				r := rand.New(rand.NewPCG(uint64(cache), uint64(most)))
 				l := newFakeLog(t, DefaultPrelogMax, nil)
 				change := func(p *sequence.Params) { p.Cache, p.Max, p.Min, p.Cycle = cache, most, 3, true }
+
 				one, many := l.create("one", change), l.create("many", change)
 				longest := uint64(0)
 				for range 300 {
@@ -29,6 +30,7 @@ func TestBlockEqualsSingles(t *testing.T) {
 					if c := run.Count(); c >= n+uint64(cache) {
 						t.Fatalf("asked for %d, CACHE %d, got %d", n, cache, c)
 					}
+
 					longest = max(longest, run.Count())
 					for at := run.First; ; at += run.Increment {
 						b, _, err := one.Next(t.Context(), 1)
@@ -40,6 +42,7 @@ func TestBlockEqualsSingles(t *testing.T) {
 							break
 						}
 					}
+
 					if a, b := exact(t, one), exact(t, many); a != b {
 						t.Fatalf("position %+v, one by one %+v", b, a)
 					}
@@ -47,6 +50,7 @@ func TestBlockEqualsSingles(t *testing.T) {
 						l.a.Checkpoint()
 					}
 				}
+
 				if most > 1000 && longest < 80 {
 					t.Errorf("the longest run has %d values", longest)
 				}
@@ -59,6 +63,7 @@ func BenchmarkNextRun100(b *testing.B) {
 	l := newFakeLog(b, 1<<20, nil)
 	s := l.create("s", nil)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		if _, _, err := s.NextBlock(b.Context(), 1, 100); err != nil {
 			b.Fatal(err)

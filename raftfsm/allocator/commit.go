@@ -17,6 +17,7 @@ func (a *Allocator) needingExact(c *engine.Commit) (list []*Sequence) {
 			list = append(list, s)
 		}
 	}
+
 	return list
 }
 
@@ -34,26 +35,32 @@ func (a *Allocator) rejectStalePositions(owner uint64, c *engine.Commit) *engine
 		if !ok || put.Move != engine.MoveSeen || put.Position == nil || put.Expect == 0 {
 			continue
 		}
+
 		s := a.handle(engine.SequenceID{Database: c.Database, Sequence: put.Sequence.OID})
 		if s == nil {
 			continue // The sequence has never been used on this node.
 		}
+
 		s.mu.Lock()
 		granted := s.locker == owner
 		s.mu.Unlock()
+
 		if granted {
 			continue
 		}
 		if writes == nil {
 			writes = bigslice.Clone(c.Writes)
 		}
+
 		overtaken := *put
 		overtaken.ExpectSerial = neverLogged
 		writes[i] = &overtaken
 	}
+
 	if writes == nil {
 		return c
 	}
+
 	next := *c
 	next.Writes = writes
 	return &next

@@ -14,8 +14,10 @@ import (
 // blockers that deadlock searches examined.
 func crowd(t *testing.T, n int, exclusive, uncovered bool) uint64 {
 	t.Helper()
+
 	a := startedForLocks()
 	defer a.Stop()
+
 	var done []chan error
 	for owner := range uint64(n + 1) {
 		if uncovered { // Each session also holds a lock that another one is waiting for.
@@ -26,12 +28,14 @@ func crowd(t *testing.T, n int, exclusive, uncovered bool) uint64 {
 		}
 		done = append(done, lockAsync(t.Context(), a, owner, 7, exclusive || owner == 0))
 	}
+
 	for owner := range uint64(n + 1) {
 		if err := ended(t, done[owner], "the next"); err != nil {
 			t.Fatal(err)
 		}
 		a.unlockTags(owner)
 	}
+
 	return a.locks.visited
 }
 
@@ -58,15 +62,18 @@ func TestDeadlockInLongQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := startedForLocks()
 		defer a.Stop()
+
 		ended(t, lockAsync(t.Context(), a, 50, 7, true), "the holder")
 		for owner := range uint64(40) {
 			ended(t, lockAsync(t.Context(), a, owner+1, 100+owner, true), "own lock")
 			waits(t, lockAsync(t.Context(), a, owner+1, 7, owner%3 == 0), "the crowd")
 		}
+
 		err := ended(t, lockAsync(t.Context(), a, 50, 130, true), "the holder for one of the crowd")
 		want := "Process 50 waits for ExclusiveLock on advisory lock [5,0,130,1]; blocked by process 31.\n" +
 			"Process 31 waits for ExclusiveLock on advisory lock [5,0,7,1]; blocked by process 50."
 		wantCode(t, err, "40P01", "deadlock detected")
+
 		if got := sqlstate.From(err).Detail; got != want {
 			t.Errorf("detail:\n%s\nwant:\n%s", got, want)
 		}
@@ -91,6 +98,7 @@ func TestDeadlockDetectionMatchesNaiveSearch(t *testing.T) {
 func randomWaits(t *testing.T, seed int64) (circles int) {
 	a := startedForLocks()
 	defer a.Stop()
+
 	l, random := &a.locks, rand.New(rand.NewSource(seed))
 	for range 60 {
 		owner, k, exclusive := uint64(1+random.Intn(8)), tag(uint64(random.Intn(5))), random.Intn(2) == 0
@@ -101,6 +109,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 			a.UnlockTag(owner, k, exclusive)
 			continue
 		}
+
 		want := closesCycle(l, owner, k, exclusive)
 		_, _, err := l.acquireTag(a, owner, k, TagRequest{Exclusive: exclusive})
 		if (err != nil) != want {
@@ -110,6 +119,7 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 			circles++
 		}
 	}
+
 	return circles
 }
 
@@ -120,23 +130,28 @@ func closesCycle(l *locks, owner uint64, tag engine.LockTag, exclusive bool) boo
 	if k == nil {
 		return false
 	}
+
 	blockers := func(w *tagWaiter, before []*tagWaiter) (owners []uint64) {
 		for o, h := range w.lock.holders {
 			if o != w.owner && ((h.modes()|w.modes)&engine.Exclusive != 0) {
 				owners = append(owners, o)
 			}
 		}
+
 		for _, b := range before {
 			if (b.modes|w.modes)&engine.Exclusive != 0 {
 				owners = append(owners, b.owner)
 			}
 		}
+
 		return owners
 	}
+
 	before := k.queue
 	if _, holds := k.holders[owner]; holds {
 		before = nil
 	}
+
 	seen := map[uint64]bool{}
 	next := blockers(&tagWaiter{owner: owner, modes: engine.ShareOrExclusive(exclusive), lock: k}, before)
 	for len(next) > 0 {
@@ -150,5 +165,6 @@ func closesCycle(l *locks, owner uint64, tag engine.LockTag, exclusive bool) boo
 			next = append(next, blockers(w, w.lock.queue[:slices.Index(w.lock.queue, w)])...)
 		}
 	}
+
 	return false
 }

@@ -44,6 +44,7 @@ func (l *locks) addWait(w wait) error {
 		if cycle == nil {
 			break
 		}
+
 		switch l.breakCycle(cycle) {
 		case nil:
 			return deadlock(cycle)
@@ -51,6 +52,7 @@ func (l *locks) addWait(w wait) error {
 			return nil
 		}
 	}
+
 	l.waits[w.ownerID()] = w
 	return nil
 }
@@ -68,6 +70,7 @@ func (l *locks) breakCycle(cycle []link) wait {
 			return w
 		}
 	}
+
 	return nil
 }
 
@@ -78,11 +81,13 @@ func (l *locks) mayBlockOthers(owner uint64) bool {
 	if len(l.granted[owner]) > 0 {
 		return true
 	}
+
 	for k := range l.owned[owner] {
 		if len(k.queue) > 0 {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -99,6 +104,7 @@ func (l *locks) findCycle(w wait) []link {
 		w      wait
 		before int // Index in the steps slice of the waiting request that this one blocks; -1 for the first.
 	}
+
 	steps := []step{{w: w, before: -1}}
 	seen := map[uint64]struct{}{}
 	for i := 0; i < len(steps); i++ {
@@ -113,15 +119,18 @@ func (l *locks) findCycle(w wait) []link {
 				slices.Reverse(cycle)
 				return cycle
 			}
+
 			if _, ok := seen[b.owner]; ok || b.covered {
 				continue
 			}
+
 			seen[b.owner] = struct{}{}
 			if next := l.waits[b.owner]; next != nil {
 				steps = append(steps, step{next, i})
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -131,6 +140,7 @@ func deadlock(cycle []link) *sqlstate.Error {
 	for i, s := range cycle {
 		lines[i] = fmt.Sprintf("Process %d waits for %s; blocked by process %d.", pid(s.w.ownerID()), s.w.describe(), pid(s.blocker))
 	}
+
 	return sqlstate.New(sqlstate.DeadlockDetected, "deadlock detected").
 		WithDetail("%s", strings.Join(lines, "\n")).
 		WithHint("See server log for query details.")

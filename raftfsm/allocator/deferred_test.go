@@ -31,6 +31,7 @@ func TestExpectedCallsShareAnEntry(t *testing.T) {
 	for _, s := range list {
 		s.Expect()
 	}
+
 	for _, s := range list {
 		v := value(t, s, 1)
 		// The state and the gap after a crash are those of a single nextval call in PostgreSQL.
@@ -38,6 +39,7 @@ func TestExpectedCallsShareAnEntry(t *testing.T) {
 			t.Fatalf("value %d, position %+v, replicated position %+v", v, at, stored)
 		}
 	}
+
 	if n := l.entries.Load(); n > 20 {
 		t.Errorf("%d log entries for %d sequences", n, len(list))
 	}
@@ -48,9 +50,11 @@ func TestUnusedExpectationIsReleased(t *testing.T) {
 	s, unused := l.create("s", nil), sequence.State{LastValue: 1}
 	s.Expect()
 	awaitCondition(t, "the values are reserved", func() bool { return l.entries.Load() > 0 })
+
 	if uses := l.a.Uses(); len(uses) != 1 || !uses[0].Expected || uses[0].Allocated != 0 || uses[0].Position.State != unused {
 		t.Errorf("usage statistics: %+v", uses)
 	}
+
 	awaitCondition(t, "the values are released", func() bool { return l.position(s.id).State == unused })
 	if v := value(t, s, 1); v != 1 {
 		t.Errorf("the first value is %d", v)
@@ -83,26 +87,31 @@ func TestLightlyUsedSequencesRefillEarly(t *testing.T) {
 	l.a.Stop()
 	l.a.now = func() time.Duration { return 0 } // All reservations fall into one window, however busy the machine is.
 	l.a.Start(l.term)
+
 	for _, s := range createMany(l, crowdSize) {
 		value(t, s, 1)
 	}
+
 	var list []*Sequence
 	for i := range 100 {
 		list = append(list, l.create(fmt.Sprint("t", i), nil))
 		value(t, list[i], 1)
 	}
+
 	before := l.entries.Load()
 	for _, s := range list {
 		for range 17 {
 			value(t, s, 1)
 		}
 	}
+
 	for _, s := range list {
 		awaitCondition(t, "the sequence is refilled", func() bool { return l.position(s.id).State.LastValue > 33 })
 		if gap := l.position(s.id).State.LastValue - exact(t, s).LastValue; gap != sequence.LogVals {
 			t.Fatalf("a crash would skip %d values", gap)
 		}
 	}
+
 	if n := l.entries.Load() - before; n > 25 {
 		t.Errorf("%d log entries for %d sequences", n, len(list))
 	}

@@ -46,6 +46,7 @@ func (a *Allocator) Execute(ctx context.Context, owner uint64, c engine.Command,
 	if isUnknown(err) {
 		discardReserved(movedBack) // The command can still be applied after the freeze.
 	}
+
 	return r, err
 }
 
@@ -54,8 +55,10 @@ func scopeOf(c engine.Command) (scope, bool) {
 	switch c := c.(type) {
 	case *engine.CreateDatabase:
 		return scope{database: c.Template}, true
+
 	case *engine.DropDatabase:
 		return scope{database: c.OID}, true
+
 	case *engine.Commit:
 		var sequences map[engine.OID]bool
 		for _, w := range c.Writes {
@@ -67,8 +70,10 @@ func scopeOf(c engine.Command) (scope, bool) {
 			}
 			sequences[engine.KeyOf(w).OID] = true
 		}
+
 		return scope{c.Database, sequences}, sequences != nil
 	}
+
 	return scope{}, false
 }
 
@@ -81,6 +86,7 @@ func (a *Allocator) exact(frozen []*Sequence) (items []engine.ReleaseItem) {
 		}
 		s.mu.Unlock()
 	}
+
 	a.assertIntact()
 
 	slices.SortFunc(items, func(a, b engine.ReleaseItem) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })

@@ -60,6 +60,7 @@ func (l *fakeLog) lead(prelog uint64) {
 
 func (l *fakeLog) run(proposals chan *proposal, done chan struct{}) {
 	defer close(done)
+
 	for p := range proposals {
 		if l.delay != nil {
 			time.Sleep(l.delay())
@@ -73,13 +74,16 @@ func (l *fakeLog) apply(c engine.Command) engine.Result {
 	if l.onCommit != nil {
 		l.onCommit(c)
 	}
+
 	l.mu.Lock()
 	l.index++
 	r := l.store.Apply(l.index, c)
 	l.mu.Unlock()
+
 	if _, ok := c.(*engine.Reserve); ok {
 		l.entries.Add(1)
 	}
+
 	l.a.Applied(l.index, l.term, c, r)
 	return r
 }
@@ -88,6 +92,7 @@ func (l *fakeLog) propose(_ context.Context, c engine.Command) (engine.Result, e
 	if err := l.fail.Load(); err != nil {
 		return engine.Result{}, err
 	}
+
 	p := &proposal{c: c, done: make(chan struct{})}
 	l.proposals <- p
 	<-p.done
@@ -98,10 +103,12 @@ func (l *fakeLog) propose(_ context.Context, c engine.Command) (engine.Result, e
 func (l *fakeLog) Sequence(id engine.SequenceID) (*engine.Sequence, engine.Position, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+
 	pos, ok := l.store.Position(id)
 	if !ok {
 		return nil, pos, false
 	}
+
 	db, _ := l.store.Catalog().DatabaseByOID(id.Database)
 	seq, ok := db.SequenceByOID(id.Sequence)
 	return seq, pos, ok
@@ -121,6 +128,7 @@ func (l *fakeLog) crash() {
 	if l.a == nil {
 		return
 	}
+
 	l.a.Stop()
 	close(l.proposals)
 	<-l.done
@@ -135,6 +143,7 @@ func (l *fakeLog) stop() {
 			l.t.Error(err)
 		}
 	}
+
 	l.crash()
 }
 
@@ -159,14 +168,17 @@ func (l *fakeLog) create(name string, change func(*sequence.Params)) *Sequence {
 		change(&d.Params)
 		d.State = sequence.State{LastValue: d.Params.Start}
 	}
+
 	l.mu.RLock()
 	oid := l.store.Catalog().NextOID()
 	l.mu.RUnlock()
+
 	seq := engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: d.Params}
 	if r := l.commit(&engine.PutSequence{Sequence: seq, Position: &d.State}); r.Err != nil {
 		l.t.Fatal(r.Err)
 	}
+
 	return l.a.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid})
 }
 
@@ -177,10 +189,12 @@ func (l *fakeLog) alter(s *Sequence, at *sequence.State, change func(*engine.Seq
 	if !ok {
 		l.t.Fatal("no such sequence")
 	}
+
 	next := *def
 	if change != nil {
 		change(&next)
 	}
+
 	return l.commit(&engine.PutSequence{Sequence: next, Expect: def.Version, Position: at, ExpectSerial: pos.Serial})
 }
 
@@ -207,6 +221,7 @@ func bounded(t testing.TB) context.Context {
 // value performs one fetch and returns its first value.
 func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	t.Helper()
+
 	b, _, pending, err := s.StartBlock(context.Background(), owner, 1, nil)
 	if pending != nil { // Some tests make millions of calls, so only a call that waits gets a timer.
 		b, _, err = pending.Wait(bounded(t))
@@ -214,6 +229,7 @@ func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b.First
 }
 

@@ -66,6 +66,7 @@ func (a *Allocator) freeze(ctx context.Context, c scope) (*freeze, error) {
 		a.thaw(f)
 		return nil, err
 	}
+
 	return f, nil
 }
 
@@ -86,6 +87,7 @@ func (a *Allocator) enterQueues(ctx context.Context, f *freeze) (waiters []*wait
 		}
 		s.mu.Unlock()
 	}
+
 	return waiters, err
 }
 
@@ -93,6 +95,7 @@ func (a *Allocator) enterQueues(ctx context.Context, f *freeze) (waiters []*wait
 func (a *Allocator) register(f *freeze) (handles []*Sequence) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.freezes = append(a.freezes, f)
 
 	if f.sequences == nil {
@@ -104,6 +107,7 @@ func (a *Allocator) register(f *freeze) (handles []*Sequence) {
 			handles = append(handles, s)
 		}
 	}
+
 	return handles
 }
 

@@ -44,6 +44,7 @@ func (l *fakeLog) hold(c engine.Command) (fail func(error)) {
 	go func() {
 		_, _ = l.a.Execute(context.Background(), 1, c, func(engine.Command) (engine.Result, error) { return engine.Result{}, <-outcome })
 	}()
+
 	synctest.Wait()
 
 	return func(err error) {
@@ -101,6 +102,7 @@ func TestFrozenSequenceDoesNotMove(t *testing.T) {
 						if request(bounded(t), l, s) {
 							t.Errorf("the request succeeded during the freeze (locked: %t)", locked)
 						}
+
 						fail(ErrNotServing)
 						l.a.Unlock(2)
 					}
@@ -128,23 +130,28 @@ func TestSlowCommandDelaysNoOtherSequence(t *testing.T) {
 				if err := l.branch(30000, "other"); err != nil {
 					t.Fatal(err)
 				}
+
 				other := l.a.Sequence(engine.SequenceID{Database: 30000, Sequence: s.id.Sequence})
 				for range 10_000 {
 					value(t, s, 1)
 				}
+
 				time.Sleep(10 * time.Millisecond)
 
 				fail := l.hold(command(s))
 				before := l.position(s.id)
 				s.Expect()
+
 				for range 10_000 {
 					value(t, other, 2)
 				}
+
 				time.Sleep(waitLimit)
 
 				if after := l.position(s.id); after != before {
 					t.Errorf("the replicated position has moved from %+v to %+v", before, after)
 				}
+
 				fail(ErrNotServing)
 			})
 		})
@@ -197,6 +204,7 @@ func TestFreezeWaitsForChangesInFlight(t *testing.T) {
 			if err := l.branch(20000, "copy"); err != nil {
 				t.Fatal(err)
 			}
+
 			copied := l.a.Sequence(engine.SequenceID{Database: 20000, Sequence: s.id.Sequence})
 			if v := value(t, copied, 1); v != want {
 				t.Errorf("after %s, the copy's first value is %d, want %d", name, v, want)
@@ -213,6 +221,7 @@ func TestOverlappingFreezesStarveNobody(t *testing.T) {
 
 		var stop atomic.Bool
 		defer stop.Store(true)
+
 		slow := func(engine.Command) (engine.Result, error) {
 			time.Sleep(10 * time.Millisecond)
 			return engine.Result{}, nil
@@ -261,6 +270,7 @@ func TestCanceledFreezeLeavesNothingFrozen(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
+
 		_, err := l.a.Execute(ctx, 1, copyOf(busy), func(engine.Command) (engine.Result, error) { panic("the command was proposed") })
 		wantCode(t, err, sqlstate.QueryCanceled, "")
 
@@ -280,6 +290,7 @@ func TestStopWaitsForFreezes(t *testing.T) {
 			l.a.Stop()
 			stopped.Store(true)
 		}()
+
 		synctest.Wait()
 		if stopped.Load() {
 			t.Error("Stop has returned during a proposal")

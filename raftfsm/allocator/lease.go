@@ -89,6 +89,7 @@ func (a *Allocator) ConfirmByLog(ctx context.Context) error {
 
 	tick := time.NewTicker(stallPoll)
 	defer tick.Stop()
+
 	for {
 		select {
 		case err := <-done:

@@ -23,6 +23,7 @@ func newLeased(t *testing.T) (*leased, *Sequence) {
 	l.holds.Store(true)
 	l.a.lease = l.holds.Load
 	propose := l.a.propose
+
 	l.a.propose = func(ctx context.Context, c engine.Command) (engine.Result, error) {
 		if _, ok := c.(*engine.Reserve); ok {
 			asked := l.a.now()
@@ -32,8 +33,10 @@ func newLeased(t *testing.T) (*leased, *Sequence) {
 			}
 			return r, err
 		}
+
 		return propose(ctx, c)
 	}
+
 	return l, l.create("s", nil)
 }
 
@@ -44,11 +47,13 @@ func TestLapsedLease(t *testing.T) {
 	if got := value(t, s, 1); got != 1 {
 		t.Fatal("value", got)
 	}
+
 	entries := l.entries.Load()
 	value(t, s, 1)
 	if l.entries.Load() != entries {
 		t.Error("returning a value from memory wrote a log entry")
 	}
+
 	l.holds.Store(false)
 	for want := int64(3); want < 50; want++ {
 		before := l.entries.Load()
@@ -59,6 +64,7 @@ func TestLapsedLease(t *testing.T) {
 			t.Fatalf("value %d was returned without renewing the expired lease", want)
 		}
 	}
+
 	before := l.entries.Load()
 	p, err := s.Position(bounded(t))
 	if err != nil || p.State.LastValue != 49 || l.entries.Load() == before {
@@ -67,6 +73,7 @@ func TestLapsedLease(t *testing.T) {
 	if err := l.a.Confirm(bounded(t)); err != nil {
 		t.Error(err)
 	}
+
 	before = l.entries.Load()
 	if p, err := l.a.Lock(bounded(t), 2, s.ID()); err != nil || p.State.LastValue != 49 || l.entries.Load() == before {
 		t.Errorf("lock: %+v, %v", p, err)
@@ -74,6 +81,7 @@ func TestLapsedLease(t *testing.T) {
 	if b, _, err := s.Next(bounded(t), 2); err != nil || b.First != 50 {
 		t.Errorf("the holder's nextval: %+v, %v", b, err)
 	}
+
 	l.a.Unlock(2)
 	l.holds.Store(true)
 	if got := value(t, s, 1); got != 51 {
@@ -82,8 +90,10 @@ func TestLapsedLease(t *testing.T) {
 	if _, err := s.SetVal(bounded(t), 1, sequence.State{LastValue: 9223372036854775806, IsCalled: true}); err != nil {
 		t.Fatal(err)
 	}
+
 	value(t, s, 1)
 	l.holds.Store(false)
+
 	before = l.entries.Load()
 	if _, _, err := s.Next(bounded(t), 1); err == nil || l.entries.Load() == before {
 		t.Errorf("Next at the sequence's limit returned %v, want an error after a lease renewal", err)
@@ -98,10 +108,12 @@ func TestLateWaiters(t *testing.T) {
 	l.holds.Store(false)
 	gate := make(chan struct{})
 	var proposed atomic.Bool
+
 	l.onCommit = func(engine.Command) {
 		proposed.Store(true)
 		<-gate
 	}
+
 	done := make(chan int64, 2)
 	next := func() {
 		b, _, err := s.Next(bounded(t), 1)
@@ -110,20 +122,24 @@ func TestLateWaiters(t *testing.T) {
 		}
 		done <- b.First
 	}
+
 	go next()
 	awaitCondition(t, "the first caller's entry is proposed", proposed.Load)
 	go next()
 	awaitCondition(t, "both callers wait", func() bool { return l.waiting(s, 2) })
 	before := l.entries.Load()
 	gate <- struct{}{}
+
 	if got := <-done; got != 2 {
 		t.Error("value", got)
 	}
+
 	select {
 	case v := <-done:
 		t.Errorf("a caller that arrived after the proposal got value %d, want it to wait", v)
 	case <-time.After(20 * time.Millisecond):
 	}
+
 	close(gate)
 	if got := <-done; got != 3 || l.entries.Load() < before+2 {
 		t.Errorf("value %d after %d entries", got, l.entries.Load()-before)
@@ -143,6 +159,7 @@ func TestLeaseRenewalFails(t *testing.T) {
 	value(t, s, 1)
 	l.holds.Store(false)
 	l.fail.Store(ErrNotServing)
+
 	if b, _, err := s.Next(bounded(t), 1); err == nil {
 		t.Errorf("Next returned %+v without a lease, want an error", b)
 	}
@@ -155,6 +172,7 @@ func TestLeaseRenewalFails(t *testing.T) {
 	if err := l.a.Confirm(bounded(t)); err == nil {
 		t.Error("Confirm succeeded without a lease, want an error")
 	}
+
 	l.fail.Store(nil)
 	if got := value(t, s, 1); got != 2 {
 		t.Errorf("value %d, want 2", got)

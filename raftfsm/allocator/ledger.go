@@ -57,6 +57,7 @@ func (l *ledger) precedes(a, b boundary) bool {
 	case a.value == b.value:
 		return !a.after && b.after
 	}
+
 	return (a.value < b.value) == (l.direction > 0)
 }
 
@@ -67,6 +68,7 @@ func directionOf(p sequence.Params) int8 {
 	case p.Increment < 0:
 		return -1
 	}
+
 	return 1
 }
 
@@ -101,6 +103,7 @@ func (s *Sequence) checkIssued(b sequence.Block) {
 	case l.precedes(start, l.received()), l.precedes(end, start):
 		s.breached(invariant.NeverBack, "allocated %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
 	}
+
 	l.setReceived(end)
 	l.issued = true
 }

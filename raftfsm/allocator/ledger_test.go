@@ -22,6 +22,7 @@ func upTo100(t *testing.T) (*fakeLog, *Sequence) {
 	f := s.NextAhead(bounded(t), 1000)
 	_, unused, _ := f.Block.Cut(100)
 	s.Return(Returned{ID: s.id, Epoch: f.Epoch, Block: unused})
+
 	return l, s
 }
 
@@ -61,6 +62,7 @@ func TestWrongValuesStopTheNode(t *testing.T) {
 				request(s)
 			})
 		})
+
 		t.Run(name+" is not reserved", func(t *testing.T) {
 			wantStop(t, invariant.WithinReservation, "the reservation ends at 100 (is_called=true)", func(l *fakeLog, s *Sequence) {
 				loseReservation(l, s)
@@ -110,6 +112,7 @@ func TestOtherBreachesStopTheNode(t *testing.T) {
 			value(t, s, 1)
 		})
 	})
+
 	t.Run("released values stay in use", func(t *testing.T) {
 		wantStop(t, invariant.WithinReservation, "the reservation would end at 100", func(l *fakeLog, s *Sequence) {
 			s.mu.Lock()
@@ -118,6 +121,7 @@ func TestOtherBreachesStopTheNode(t *testing.T) {
 			l.a.assertIntact()
 		})
 	})
+
 	t.Run("a time-ordered sequence jumps past its reservation", func(t *testing.T) {
 		wantStop(t, invariant.WithinReservation, "the reservation ends at 1000", func(l *fakeLog, s *Sequence) {
 			s.mu.Lock()
@@ -138,11 +142,14 @@ func TestNoStopUnderApply(t *testing.T) {
 		s.mu.Lock()
 		s.trimReserved(0)
 		s.mu.Unlock()
+
 		_, _ = l.propose(t.Context(), &engine.Release{Items: []engine.ReleaseItem{back}})
 		served := make(chan struct{})
+
 		l.mu.RLock() // Delay the reservation, or StartBlock itself could find the breach.
 		_, _, pending, _ := s.StartBlock(t.Context(), 1, 1, func() { close(served) })
 		l.mu.RUnlock()
+
 		<-served
 		l.commit(&engine.DropSequence{OID: s.id.Sequence}) // The log is still being applied.
 		b := l.a.breach.Load()
@@ -154,6 +161,7 @@ func TestNoStopUnderApply(t *testing.T) {
 // wantStop checks that f stops the node with a message that names the sequence and contains the given texts.
 func wantStop(t *testing.T, rule invariant.Rule, text string, f func(*fakeLog, *Sequence), more ...string) {
 	t.Helper()
+
 	details := invarianttest.Stops(t, rule, func() { f(upTo100(t)) })
 	for _, want := range append(more, `sequence "orders"`, text) {
 		if !strings.Contains(details, want) {
@@ -175,13 +183,16 @@ func TestLegalHistories(t *testing.T) {
 						p.Start = p.Max
 					}
 				})
+
 				l.alter(s, nil, perNode)
 				for step := range 40 {
 					s = legalStep(t, l, s, step)
 				}
+
 				if b := l.a.breach.Load(); b != nil {
 					t.Errorf("false alarm: %s", b.details)
 				}
+
 				l.stop()
 			}
 		}
@@ -192,14 +203,17 @@ func TestLegalHistories(t *testing.T) {
 func legalStep(t *testing.T, l *fakeLog, s *Sequence, step int) *Sequence {
 	ctx := bounded(t)
 	cached := s.NextAhead(ctx, 5)
+
 	if step%5 == 2 { // The cached values go back to the next leader.
 		l.stop()
 		l.lead(DefaultPrelogMax)
 		s = l.a.Sequence(s.id)
 	}
+
 	if cached.Block.Increment != 0 {
 		s.Return(Returned{ID: s.id, Epoch: cached.Epoch, Block: cached.Block})
 	}
+
 	exact(t, s)
 	first, _, err := s.NextBlock(ctx, 1, 3) // The errors of an exhausted sequence are expected.
 	_, _, _ = s.NextRange(ctx, 1, 30)
@@ -216,6 +230,7 @@ func legalStep(t *testing.T, l *fakeLog, s *Sequence, step int) *Sequence {
 		l.crash()
 		l.lead(DefaultPrelogMax)
 	}
+
 	return l.a.Sequence(s.id)
 }
 
@@ -227,6 +242,7 @@ func TestLateRelease(t *testing.T) {
 	release := l.a.Release()
 	l.a.Start(l.term)
 	exact(t, s)
+
 	if _, err := l.propose(t.Context(), release); err != nil {
 		t.Fatal(err)
 	}

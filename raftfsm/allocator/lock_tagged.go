@@ -63,18 +63,21 @@ func (a *Allocator) LockTag(ctx context.Context, owner uint64, tag engine.LockTa
 	if err := a.Confirm(ctx); err != nil {
 		return false, err // This node may have been deposed, and a new leader may have granted the lock to another session.
 	}
+
 	var timeout <-chan time.Time
 	for {
 		w, grace, err := a.locks.acquireTag(a, owner, tag, r)
 		switch {
 		case err != nil:
 			return false, err
+
 		// This node has just become the leader. Wait, because a session that held the lock under the previous
 		// leader may still reacquire it.
 		case grace != nil:
 			if r.Try && timeout == nil {
 				timeout = time.After(tryGrace)
 			}
+
 			select {
 			case <-grace:
 				continue
@@ -83,12 +86,15 @@ func (a *Allocator) LockTag(ctx context.Context, owner uint64, tag engine.LockTa
 			case <-ctx.Done():
 				return false, canceled(ctx)
 			}
+
 		case w == nil:
 			return false, nil
 		}
+
 		if err := a.waitForTag(ctx, w); err != nil {
 			return false, err
 		}
+
 		return true, nil
 	}
 }
@@ -103,6 +109,7 @@ func (a *Allocator) waitForTag(ctx context.Context, w *tagWaiter) error {
 		a.UnlockTag(w.owner, w.lock.tag, w.modes == engine.Exclusive)
 		return err
 	}
+
 	return nil
 }
 
@@ -111,6 +118,7 @@ func (l *locks) await(ctx context.Context, w *tagWaiter) error {
 	if w.done == nil {
 		return nil
 	}
+
 	select {
 	case <-w.done:
 	case <-ctx.Done():
@@ -121,9 +129,11 @@ func (l *locks) await(ctx context.Context, w *tagWaiter) error {
 			return canceled(ctx)
 		}
 	}
+
 	if w.err != nil {
 		return w.err
 	}
+
 	return nil
 }
 
@@ -131,10 +141,12 @@ func (l *locks) await(ctx context.Context, w *tagWaiter) error {
 func (a *Allocator) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	a.locks.mu.Lock()
 	defer a.locks.mu.Unlock()
+
 	k := a.locks.tagged[tag]
 	if k == nil {
 		return
 	}
+
 	h := k.holders[owner]
 	h.single &^= engine.ShareOrExclusive(exclusive)
 	a.locks.setHold(k, owner, h)
@@ -155,16 +167,19 @@ func (l *locks) holds(owner uint64, tag engine.LockTag, mode engine.LockModes) b
 func (l *locks) acquireTag(a *Allocator, owner uint64, tag engine.LockTag, r TagRequest) (w *tagWaiter, grace chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if a.term.Load() == 0 {
 		return nil, nil, ErrNotServing
 	}
 	if l.reclaims.grace != nil && !r.Again && !tag.OfTransaction() {
 		return nil, l.reclaims.grace, nil
 	}
+
 	mode, now := engine.ShareOrExclusive(r.Exclusive), a.now()
 	if r.Again && !l.holds(owner, tag, mode) && !l.reclaims.allow(tag, mode, now) {
 		return nil, nil, nil
 	}
+
 	w, err = l.acquire(&tagWaiter{owner: owner, modes: mode, at: now}, tag, r)
 	return w, nil, err
 }
@@ -177,6 +192,7 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 		k = &taggedLock{tag: tag, holders: map[uint64]tagHold{}}
 		l.tagged[tag] = k
 	}
+
 	w.lock, w.again = k, r.Again
 	_, holds := k.holders[w.owner]
 	switch {
@@ -187,18 +203,22 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 	case r.Try || r.Again:
 		return nil, nil
 	}
+
 	at := len(k.queue)
+
 	// The session already holds the lock in another mode, so the queued requests may be waiting for this session.
 	// Put its new request at the front of the queue to avoid a deadlock.
 	if holds {
 		at = 0
 	}
+
 	w.done = make(chan struct{})
 	k.queue = slices.Insert(k.queue, at, w)
 	if err := l.addWait(w); err != nil {
 		w.dequeue()
 		return nil, err
 	}
+
 	return w, nil
 }
 
@@ -210,6 +230,7 @@ func (k *taggedLock) compatible(w *tagWaiter) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -229,9 +250,11 @@ func (l *locks) setHold(k *taggedLock, owner uint64, h tagHold) {
 	for i := range k.holders[owner].modes().Each {
 		k.granted[i]--
 	}
+
 	for i := range h.modes().Each {
 		k.granted[i]++
 	}
+
 	own := l.owned[owner]
 	if h == (tagHold{}) {
 		delete(k.holders, owner)
@@ -241,11 +264,13 @@ func (l *locks) setHold(k *taggedLock, owner uint64, h tagHold) {
 		}
 		return
 	}
+
 	k.holders[owner] = h
 	if own == nil {
 		own = map[*taggedLock]struct{}{}
 		l.owned[owner] = own
 	}
+
 	own[k] = struct{}{}
 }
 
@@ -259,10 +284,12 @@ func (l *locks) grant(w *tagWaiter) {
 		w.tx.locks = append(w.tx.locks, txLock{w.lock, w.modes &^ h.tx, w.ticket})
 		h.tx |= w.modes
 	}
+
 	l.setHold(w.lock, w.owner, h)
 	if !w.again && w.modes != engine.AwaitingWriter {
 		l.reclaims.note(w.lock.tag, w.modes, w.at)
 	}
+
 	w.finished = true
 	if w.done != nil {
 		close(w.done)
@@ -292,13 +319,16 @@ func (l *locks) grantWaiters(k *taggedLock) {
 			}
 			continue
 		}
+
 		copy(k.queue[1:], k.queue[:i])
 		k.queue[0], k.queue = nil, k.queue[1:]
 		if l.waits[w.owner] == wait(w) {
 			delete(l.waits, w.owner)
 		}
+
 		l.grant(w)
 	}
+
 	l.forgetUnused(k)
 }
 
@@ -313,10 +343,12 @@ func (l *locks) withdraw(w *tagWaiter) bool {
 	if w.finished {
 		return false
 	}
+
 	w.dequeue()
 	if l.waits[w.owner] == wait(w) {
 		delete(l.waits, w.owner)
 	}
+
 	l.grantWaiters(w.lock)
 	return true
 }
@@ -333,10 +365,12 @@ func (l *locks) resetTagged() {
 		}
 		delete(l.tagged, tag)
 	}
+
 	for _, s := range l.txs {
 		s.locks = nil
 		l.renewOrForget(s, 0)
 	}
+
 	clear(l.txs)
 	clear(l.owned)
 	l.reclaims.endGrace()
@@ -353,7 +387,9 @@ func (w *tagWaiter) blockers() (list []blocker) {
 	if !k.inOrder() {
 		return list
 	}
+
 	holders := len(list)
+
 	// Add the conflicting requests that are ahead in the queue. The search for a deadlock cycle need not follow a
 	// request whose own blockers it already visits, so such a request is marked as covered. The "listed" variable
 	// holds the lock modes whose holders and waiters the search already visits.
@@ -364,6 +400,7 @@ func (w *tagWaiter) blockers() (list []blocker) {
 			listed |= b.modes.Conflicts()
 		}
 	}
+
 	slices.Reverse(list[holders:])
 	return list
 }
@@ -373,12 +410,14 @@ func (w *tagWaiter) holders() (list []blocker) {
 	if w.lock.compatible(w) {
 		return nil
 	}
+
 	conflicts := w.modes.Conflicts()
 	for owner, h := range w.lock.holders {
 		if owner != w.owner && h.modes()&conflicts != 0 {
 			list = append(list, blocker{owner: owner})
 		}
 	}
+
 	slices.SortFunc(list, func(a, b blocker) int { return cmp.Compare(a.owner, b.owner) })
 	return list
 }

@@ -43,6 +43,7 @@ func (s *Sequence) accept(b sequence.Block) {
 	if len(s.ranges) == 0 && !s.hasUncovered() {
 		s.alignTo(b)
 	}
+
 	if s.margin == nil {
 		if _, attached := s.a.archive.Cover(s.id); !attached {
 			s.install(b)
@@ -50,6 +51,7 @@ func (s *Sequence) accept(b sequence.Block) {
 		}
 		s.margin = &margin{reach: startOf(b)}
 	}
+
 	s.margin.blocks = append(s.margin.blocks, b)
 	s.installCovered()
 }
@@ -68,6 +70,7 @@ func (s *Sequence) installCovered() {
 			h.reach = reach
 		}
 	}
+
 	if !s.hasUncovered() {
 		s.a.uncovered.Delete(s)
 	}
@@ -79,6 +82,7 @@ func (s *Sequence) installAllBut(excess uint64) {
 	for _, b := range h.blocks {
 		total = addSaturated(total, b.Count())
 	}
+
 	for n := total - min(total, excess); n > 0; {
 		head, rest, more := h.blocks[0].Cut(min(n, h.blocks[0].Count()))
 		s.install(head)
@@ -97,13 +101,16 @@ func (s *Sequence) checkArchiveFor(ctx context.Context, n uint64) error {
 	if n <= sequence.LogVals {
 		return nil
 	}
+
 	s.mu.Lock()
 	c, attached := s.a.archive.Cover(s.id)
 	exceeds := attached && c.Left > sequence.LogVals && n > addSaturated(c.Left, s.left) && (s.def == nil || s.def.Values() != engine.TimeValues)
 	s.mu.Unlock()
+
 	if !exceeds {
 		return nil
 	}
+
 	return s.a.archive.AwaitWrite(ctx)
 }
 

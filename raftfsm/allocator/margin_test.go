@@ -55,13 +55,16 @@ func TestUncoveredValues(t *testing.T) {
 			s := l.create("s", nil)
 			value(t, s, 1)
 			c.meanwhile(l, s)
+
 			for range 5 {
 				_, _, err := s.Next(bounded(t), 1)
 				wantCode(t, err, sqlstate.IOError, "overdue")
 			}
+
 			if n := l.entries.Load(); n > 2 {
 				t.Errorf("%d reservations while values were held", n)
 			}
+
 			x.advance(1000)
 			for want := c.next; want < c.next+100; want++ {
 				if v := value(t, s, 1); v != want {
@@ -92,6 +95,7 @@ func TestNodeCacheLeavesMarginToOthers(t *testing.T) {
 	x := &overdueArchive{log: l}
 	l.a.archive = x
 	x.advance(800)
+
 	s := offlineSequence(l, 60, 1<<40)
 	for _, f := range []Fetch{s.NextAhead(bounded(t), 5000), s.StartTopUp(bounded(t), TopUp{Target: 5000}).Wait(bounded(t))} {
 		if f.Err != nil || f.Block.Count() > 100 {
@@ -105,6 +109,7 @@ func release(l *fakeLog, s *Sequence, succeeds bool) {
 	s.mu.Lock()
 	item, g := s.trimReserved(0)
 	s.mu.Unlock()
+
 	if succeeds {
 		_, _ = l.propose(l.t.Context(), &engine.Release{Items: []engine.ReleaseItem{item}})
 	} else {

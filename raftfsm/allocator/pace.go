@@ -44,8 +44,10 @@ func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
 		default:
 			p.batch = max(target, p.batch/2)
 		}
+
 		p.batch = max(sequence.LogVals, min(p.batch, limit))
 	}
+
 	p.at, p.used = now, 0
 	return p.batch
 }

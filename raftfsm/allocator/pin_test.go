@@ -58,6 +58,7 @@ func TestPinChecksSequenceLock(t *testing.T) {
 			l := newFakeLog(t, 0, nil)
 			s := l.create("s", nil)
 			h := holdSequence(t, s, 1)
+
 			steps := map[string]func(){
 				"lock": func() { holdSequence(t, s, 1) },
 				"reclaim": func() {
@@ -75,9 +76,11 @@ func TestPinChecksSequenceLock(t *testing.T) {
 					s = l.a.Sequence(h.ID)
 				},
 			}
+
 			for _, step := range c.steps {
 				steps[step]()
 			}
+
 			unpin, err := l.a.Pin(Locks{Owner: 1, Sequences: []LockedSequence{h}}, nil)
 			if !errors.Is(err, c.want) {
 				t.Errorf("after %q, Pin returned %v, want %v", c.steps, err, c.want)
@@ -93,6 +96,7 @@ func TestPinDelaysUnlock(t *testing.T) {
 	l := newFakeLog(t, 0, nil)
 	s, unlocked := l.create("s", nil), l.create("unlocked", nil)
 	granted := holdSequence(t, s, 1)
+
 	pin := func(want error, list ...LockedSequence) func(uint64) {
 		t.Helper()
 		unpin, err := l.a.Pin(Locks{Owner: 1, Sequences: list}, nil)
@@ -101,14 +105,17 @@ func TestPinDelaysUnlock(t *testing.T) {
 		}
 		return unpin
 	}
+
 	pin(ErrLocksLost, granted, LockedSequence{ID: unlocked.id}) // This must leave no pin behind.
 	first, second := pin(nil, granted), pin(nil, granted)
 	l.a.Unlock(1)
 	pin(ErrLocksLost, granted)
 	first(0)
+
 	if s.lockedBy.Load() != 1 {
 		t.Error("the lock was released while a command relied on it")
 	}
+
 	second(0)
 	if s.lockedBy.Load() != 0 {
 		t.Error("the lock was not released after the last command")

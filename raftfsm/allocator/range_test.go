@@ -13,6 +13,7 @@ import (
 // limit.
 func TestRanges(t *testing.T) {
 	type taken struct{ first, last int64 }
+
 	for name, c := range map[string]struct {
 		params func(*sequence.Params)
 		ask    []uint64
@@ -37,6 +38,7 @@ func TestRanges(t *testing.T) {
 					t.Errorf("range %d: %v, want 2200H", i, err)
 				}
 			}
+
 			l.crash()
 		})
 	}
@@ -48,6 +50,7 @@ func TestRangesAmongValues(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	s := l.create("s", nil)
 	var mu sync.Mutex
+
 	seen := map[int64]bool{}
 	var wg sync.WaitGroup
 	for i := range 8 {
@@ -59,6 +62,7 @@ func TestRangesAmongValues(t *testing.T) {
 					t.Errorf("%d values: %+v, %v", n, b, err)
 					return
 				}
+
 				mu.Lock()
 				for v := b.First; v <= b.Last; v++ {
 					if seen[v] {
@@ -70,13 +74,16 @@ func TestRangesAmongValues(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if _, _, err := s.NextRange(t.Context(), 1, 1<<30); err != nil {
 		t.Fatal(err)
 	}
+
 	at := value(t, s, 1)
 	if lost := l.position(s.id).State.LastValue - at; lost > sequence.LogVals {
 		t.Errorf("a crash would skip %d values", lost)
 	}
+
 	l.crash()
 }

@@ -25,10 +25,12 @@ func (a *Allocator) rechecked(index, term uint64) {
 	if term != a.term.Load() {
 		return
 	}
+
 	now := recheck{count: 1, index: index}
 	if before := a.recheck.Load(); before != nil {
 		now.count += before.count
 	}
+
 	a.recheck.Store(&now)
 }
 
@@ -41,13 +43,16 @@ func (a *Allocator) rechecked(index, term uint64) {
 func (s *Sequence) NeedsRecheck() (needed, cached bool, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.def.Params.Cache == 1 && s.def.Order == engine.OrderStrict {
 		return false, false, 0
 	}
+
 	last := s.a.recheck.Load()
 	if last == nil || s.unlockedAt == last.count {
 		return true, true, 0
 	}
+
 	return false, true, last.index
 }
 

@@ -89,11 +89,13 @@ func (a *Allocator) StartGracePeriod(nodes []string) {
 	l, over := &a.locks, make(chan struct{})
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.reclaims.endGrace()
 	l.reclaims.grace, l.reclaims.awaited = over, map[string]struct{}{}
 	for _, node := range nodes {
 		l.reclaims.awaited[node] = struct{}{}
 	}
+
 	time.AfterFunc(LockLease, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -108,13 +110,16 @@ func (a *Allocator) LocksReclaimed(node string) error {
 	l := &a.locks
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if a.term.Load() == 0 {
 		return ErrNotServing
 	}
+
 	delete(l.reclaims.awaited, node)
 	if len(l.reclaims.awaited) == 0 {
 		l.reclaims.endGrace()
 	}
+
 	return nil
 }
 

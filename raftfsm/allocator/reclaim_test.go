@@ -25,6 +25,7 @@ func TestReclaimAfterAnotherHolder(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := startedForLocks()
 				defer a.Stop()
+
 				reclaim := func(k engine.LockTag) bool {
 					got, err := a.LockTag(bounded(t), 1, k, TagRequest{Exclusive: x.reclaims, Again: true})
 					if err != nil {
@@ -32,9 +33,11 @@ func TestReclaimAfterAnotherHolder(t *testing.T) {
 					}
 					return got
 				}
+
 				if err := ended(t, lockAsync(t.Context(), a, 2, 7, x.between), "the other session"); err != nil {
 					t.Fatal(err)
 				}
+
 				a.UnlockTag(2, tag(7), x.between)
 				if got := reclaim(tag(7)); got != x.want {
 					t.Errorf("the reclaim returned %t, want %t", got, x.want)

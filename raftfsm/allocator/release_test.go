@@ -31,16 +31,19 @@ func TestIdleSequencesRelease(t *testing.T) {
 				releases++
 			}
 		}
+
 		a, b := l.create("a", nil), l.create("b", func(p *sequence.Params) {
 			p.Increment = -3
 			p.Min, p.Max, p.Start = -1<<40, -1, -1
 		})
+
 		burst(t, a, 50_000)
 		lastB := burst(t, b, 50_000)
 		lastA := burst(t, a, 10)
 		if reserved := l.position(a.id).State.LastValue - lastA; reserved < 1000 {
 			t.Fatalf("only %d values are reserved, want at least 1000 to test their release", reserved)
 		}
+
 		time.Sleep(3 * idleAfter)
 		synctest.Wait()
 		if releases != 1 {
@@ -49,10 +52,12 @@ func TestIdleSequencesRelease(t *testing.T) {
 		if v := value(t, a, 1); v != lastA+1 {
 			t.Errorf("%d after %d", v, lastA)
 		}
+
 		time.Sleep(time.Hour)
 		if releases != 1 {
 			t.Errorf("%d entries after an hour without a burst", releases)
 		}
+
 		l.crash()
 		l.lead(DefaultPrelogMax)
 		a, b = l.a.Sequence(a.id), l.a.Sequence(b.id)
@@ -62,6 +67,7 @@ func TestIdleSequencesRelease(t *testing.T) {
 		if v := value(t, b, 1); v >= lastB || v < lastB-3*(1+sequence.LogVals) {
 			t.Errorf("after the crash, nextval returned %d after %d, want a gap no larger than a default reservation", v, lastB)
 		}
+
 		l.stop()
 	})
 }
@@ -75,14 +81,17 @@ func TestRejectedRelease(t *testing.T) {
 		l.fail.Store(sqlstate.New(sqlstate.DiskFull, "full"))
 		time.Sleep(3 * idleAfter)
 		synctest.Wait()
+
 		// Reserved values can be allocated while the log is failing.
 		if v := burst(t, s, 500); v != last+500 {
 			t.Errorf("got %d, want 500 more than %d", v, last)
 		}
+
 		l.fail.Store(nil)
 		if v := burst(t, s, 50_000); v != last+50_500 {
 			t.Errorf("got %d, want 50,500 more than %d", v, last)
 		}
+
 		l.stop()
 		if at := l.position(s.id).State.LastValue; at != last+50_500 {
 			t.Errorf("the position after a clean shutdown is %d, want %d", at, last+50_500)
@@ -107,23 +116,28 @@ func TestReleaseWithUnknownOutcome(t *testing.T) {
 				}
 				return engine.Result{}, sqlstate.UnknownOutcome(nil)
 			}
+
 			s := l.create("s", nil)
 			last := burst(t, s, 10_000)
 			time.Sleep(3 * idleAfter)
 			synctest.Wait()
+
 			if releases != 1 {
 				t.Fatalf("got %d release entries, want 1", releases)
 			}
+
 			for i := range 200 {
 				if i == 100 {
 					l.crash()
 					l.lead(DefaultPrelogMax)
 					s = l.a.Sequence(s.id)
 				}
+
 				v := value(t, s, 1)
 				if stored := l.position(s.id).State.LastValue; v <= last || v > stored {
 					t.Fatalf("committed=%t: got %d after %d, with values reserved up to %d", committed, v, last, stored)
 				}
+
 				last = v
 			}
 		})

@@ -26,10 +26,12 @@ func cachedBlocks(t *testing.T) (*fakeLog, *Sequence, func() Returned) {
 func TestReturnDoesNotMoveALockedSequence(t *testing.T) {
 	l, s, ahead := cachedBlocks(t)
 	block := ahead()
+
 	locked, err := l.a.Lock(bounded(t), 1, s.ID())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.Return(block)
 	if v := value(t, s, 1); v != locked.State.LastValue+1 {
 		t.Errorf("the sequence was locked at %d, and returns %d", locked.State.LastValue, v)
@@ -41,9 +43,11 @@ func TestNewEpochForgetsReturnedBlocks(t *testing.T) {
 	_, s, ahead := cachedBlocks(t)
 	waiting, _ := ahead(), ahead()
 	s.Return(waiting)
+
 	if _, err := s.SetVal(bounded(t), 1, sequence.State{LastValue: waiting.Block.Last, IsCalled: true}); err != nil {
 		t.Fatal(err)
 	}
+
 	s.Return(ahead())
 	if v := value(t, s, 1); v != waiting.Block.Last+1 {
 		t.Errorf("the sequence was set to %d, and returns %d", waiting.Block.Last, v)

@@ -37,6 +37,7 @@ func TestStartBlock(t *testing.T) {
 			}
 			return p
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		withdrawn, served := start(ctx), start(t.Context())
 		cancel()
@@ -44,13 +45,16 @@ func TestStartBlock(t *testing.T) {
 		wantCode(t, err, sqlstate.QueryCanceled, "")
 		<-woken
 		<-woken
+
 		if b, _, err := served.Wait(neverBlocks{t.Context(), t}); err != nil || b.First != 1 {
 			t.Errorf("got %+v, %v", b, err)
 		}
+
 		s = l.create("unused", nil) // A value may have been reserved for the withdrawn request, and would be served at once.
 		deposed := start(t.Context())
 		l.a.Stop()
 		<-woken
+
 		if _, _, err := deposed.Wait(neverBlocks{t.Context(), t}); err != ErrNotServing || len(woken) > 0 {
 			t.Errorf("got %v and %d more wake-ups", err, len(woken))
 		}
@@ -63,9 +67,11 @@ func TestGroupCommit(t *testing.T) {
 		l := newFakeLog(t, 0, oneMillisecond)
 		s := l.create("s", func(p *sequence.Params) { p.Max = 3410 })
 		began := time.Now()
+
 		for range 10 {
 			value(t, s, 1)
 		}
+
 		if took := time.Since(began); took != 10*time.Millisecond {
 			t.Errorf("10 commits of 1 ms took %v for a single client", took)
 		}
@@ -81,6 +87,7 @@ func TestGroupCommit(t *testing.T) {
 				}
 			})
 		}
+
 		clients.Wait()
 		if n := l.entries.Swap(0); n > 140 {
 			t.Errorf("32 clients needed %d entries for 100 calls each", n)

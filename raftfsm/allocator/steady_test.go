@@ -28,6 +28,7 @@ func callFor(t *testing.T, l *fakeLog, s *Sequence, rate float64, d time.Duratio
 			waited++
 		}
 	}
+
 	return waited, skipped
 }
 
@@ -40,17 +41,20 @@ func TestSteadyUseNeverWaits(t *testing.T) {
 				time.Sleep(calls)
 				value(t, s, 1)
 			}
+
 			callFor(t, l, s, rate, 4*time.Second-34*calls)
 			waited, skipped := callFor(t, l, s, rate, 2000*calls)
 			if waited > 0 || (rate <= 50 && skipped > sequence.LogVals) {
 				t.Errorf("at %v calls per second, %d waited, and a crash could skip %d values", rate, waited, skipped)
 			}
+
 			var want sequence.State
 			for want = (sequence.State{LastValue: 1}); want.LastValue < exact(t, s).LastValue; {
 				f, err := sequence.Next(s.def.Params, want, sequence.LogVals, false)
 				must.OK(t, err)
 				want = f.State
 			}
+
 			if got := exact(t, s); got != want {
 				t.Errorf("at %v calls per second, the position is %+v, want %+v", rate, got, want)
 			}
@@ -107,12 +111,14 @@ func TestShortSessionReservesLikePostgres(t *testing.T) {
 			_, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}) // The earlier use no longer counts.
 			must.OK(t, err)
 			time.Sleep(time.Until(time.Now().Truncate(activitySlot).Add(activitySlot))) // No statement straddles two slots.
+
 			for range c.statements {
 				for range c.calls {
 					value(t, s, 1)
 				}
 				time.Sleep(c.pause)
 			}
+
 			if got := l.position(s.id).State.LastValue; got != c.reserved {
 				t.Errorf("%+v: the values up to %d are reserved", c, got)
 			}

@@ -18,10 +18,12 @@ const templateWait = 2 * time.Second
 func (a *Allocator) AwaitTemplate(owner uint64, template engine.OID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), templateWait)
 	defer cancel()
+
 	for _, s := range a.handlesOf(template) {
 		if s.Free(owner) {
 			continue
 		}
+
 		switch err := a.AwaitUnlock(ctx, owner, s.id); {
 		case err != nil && ctx.Err() != nil:
 			return sqlstate.New(sqlstate.ObjectInUse, "source database is being accessed by other users").
@@ -31,5 +33,6 @@ func (a *Allocator) AwaitTemplate(owner uint64, template engine.OID) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -19,6 +19,7 @@ func (l *fakeLog) branch(oid engine.OID, name string) error {
 	if err == nil && r.Err != nil {
 		err = r.Err
 	}
+
 	return err
 }
 
@@ -31,9 +32,11 @@ func TestBranchIsExact(t *testing.T) {
 		for range 5 {
 			value(t, s, 1)
 		}
+
 		if err := l.branch(20000, "d"); err != nil {
 			t.Fatal(err)
 		}
+
 		copied := l.a.Sequence(engine.SequenceID{Database: 20000, Sequence: s.id.Sequence})
 		if got, want := exact(t, copied), exact(t, s); got != want || got.LastValue != 5 {
 			t.Errorf("the branch is at %+v, the template at %+v", got, want)
@@ -41,10 +44,12 @@ func TestBranchIsExact(t *testing.T) {
 		if v, w := value(t, copied, 1), value(t, s, 1); v != 6 || w != 6 {
 			t.Errorf("next values %d and %d, not 6 and 6", v, w)
 		}
+
 		u := l.a.Sequence(engine.SequenceID{Database: 20000, Sequence: untouched.id.Sequence})
 		if v := value(t, u, 1); v != 1 {
 			t.Errorf("first value %d", v)
 		}
+
 		l.stop()
 	})
 }
@@ -66,18 +71,22 @@ func TestBranchUnderLoad(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range engine.OID(30) {
 		before := exact(t, s).LastValue
 		if err := l.branch(20000+i, "d"+string(rune('a'+i))); err != nil {
 			t.Fatal(err)
 		}
+
 		after := exact(t, s).LastValue
 		copied := l.a.Sequence(engine.SequenceID{Database: 20000 + i, Sequence: s.id.Sequence})
 		if at := exact(t, copied).LastValue; at < before || at > after {
 			t.Errorf("the branch is at %d, the template went from %d to %d meanwhile", at, before, after)
 		}
+
 		time.Sleep(time.Millisecond)
 	}
+
 	cancel()
 	users.Wait()
 	l.stop()
@@ -98,11 +107,14 @@ func TestDropDatabaseInvalidatesSequences(t *testing.T) {
 	if err := l.branch(20000, "d"); err != nil {
 		t.Fatal(err)
 	}
+
 	copied := l.a.Sequence(engine.SequenceID{Database: 20000, Sequence: s.id.Sequence})
 	value(t, copied, 1)
+
 	l.mu.RLock()
 	d, _ := l.store.Catalog().Database("d")
 	l.mu.RUnlock()
+
 	if r, err := l.propose(t.Context(), &engine.DropDatabase{OID: 20000, Expect: d.Version}); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
@@ -112,5 +124,6 @@ func TestDropDatabaseInvalidatesSequences(t *testing.T) {
 	if v := value(t, s, 1); v != 1 {
 		t.Errorf("the template's sequence returned %d, want 1", v)
 	}
+
 	l.stop()
 }

@@ -40,6 +40,7 @@ func (w *fakeWall) Now() (int64, bool) {
 		w.t.Errorf("the allocator spins: it has read the wall clock %d times without waiting", maxRepeat)
 		w.unknown.Store(true)
 	}
+
 	return time.Now().Add(time.Duration(w.skew.Load())).UnixMilli(), !w.unknown.Load()
 }
 
@@ -76,11 +77,13 @@ func (l *fakeLog) createTimed(name string) *Sequence {
 // onTime runs allocate and checks that its value encodes a time during the call.
 func onTime(t *testing.T, allocate func() int64) int64 {
 	t.Helper()
+
 	before := time.Now().UnixMilli()
 	v := allocate()
 	if at, after := testLayout.Time(v), time.Now().UnixMilli(); at < before || at > after {
 		t.Fatalf("%d encodes %d, want %d to %d", v, at, before, after)
 	}
+
 	return v
 }
 
@@ -95,6 +98,7 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 				last, count = b.Last, count+int64(b.Count())
 				return b.First
 			}
+
 			batch := func() int64 {
 				out := make([]Fetch, 3)
 				if !s.TryNextBatch(1, out) {
@@ -102,6 +106,7 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 				}
 				return took(sequence.Block{First: out[0].Block.First, Last: out[2].Block.Last, Increment: 1}, 0, out[2].Err)
 			}
+
 			for _, pause := range []time.Duration{0, 7 * time.Millisecond, 2 * time.Second, 2 * renewFor} {
 				for _, allocate := range []func() int64{
 					func() int64 { return took(s.Next(bounded(t), 1)) }, func() int64 { return took(s.NextBlock(bounded(t), 1, 100)) },
@@ -111,8 +116,10 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 					onTime(t, allocate)
 				}
 			}
+
 			time.Sleep(time.Millisecond)
 			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34)) }) // more than the reserved second
+
 			_, reserved := l.a.Refilled()
 			if uses := l.a.Uses(); len(uses) != 1 || uses[0].Allocated != count || reserved != 0 || s.pace.batch > 1000 {
 				t.Errorf("%d values: statistics %+v, %d reserved, refill size %d", count, uses, reserved, s.pace.batch)
@@ -128,6 +135,7 @@ func TestReservationsAreRenewedTogether(t *testing.T) {
 			value(t, s, 1)
 			time.Sleep(130 * time.Millisecond)
 		}
+
 		entries := l.entries.Load()
 		for i := range 300 {
 			began := time.Now()
@@ -137,12 +145,15 @@ func TestReservationsAreRenewedTogether(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
+
 		if n := l.entries.Load() - entries; n < 55 || n > 62 {
 			t.Errorf("%d log entries in 30 s, want about 60", n)
 		}
+
 		time.Sleep(renewFor + 2*renewEvery)
 		entries = l.entries.Load()
 		time.Sleep(time.Minute)
+
 		if l.entries.Load() != entries {
 			t.Error("idle sequences are still renewed")
 		}
@@ -168,19 +179,23 @@ func TestWrongClock(t *testing.T) {
 	withTimeOrder(t, time.Millisecond, func(t *testing.T, _ *fakeLog, s *Sequence, wall *fakeWall) {
 		first := value(t, s, 1)
 		wall.skew.Store(int64(-time.Hour))
+
 		for i := range int64(100) {
 			time.Sleep(time.Second)
 			if value(t, s, 1) != first+1+i {
 				t.Fatal("the sequence does not count while the clock is behind")
 			}
 		}
+
 		wall.skew.Store(int64(100 * 365 * 24 * time.Hour))
 		_, _, err := s.Next(bounded(t), 1)
 		wantCode(t, err, sqlstate.SequenceGeneratorLimitExceeded, "")
 		time.Sleep(3 * renewEvery)
+
 		if at := testLayout.Time(s.a.source.(*fakeLog).position(s.id).State.LastValue); at > time.Now().UnixMilli() {
 			t.Errorf("a clock beyond the limit moved the replicated position to %v", time.UnixMilli(at))
 		}
+
 		wall.skew.Store(0)
 		onTime(t, func() int64 { return value(t, s, 1) })
 	})
@@ -193,16 +208,20 @@ func TestRequestsWaitForTheTime(t *testing.T) {
 		for range 100 {
 			value(t, plain, 1)
 		}
+
 		if n := wall.reads.Load(); n != 0 {
 			t.Errorf("a plain sequence read the wall clock %d times", n)
 		}
+
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
+
 		_, _, err := s.Next(ctx, 1)
 		wantCode(t, err, sqlstate.QueryCanceled, "")
 		if _, err := l.a.Lock(bounded(t), 2, s.id); err != nil {
 			t.Fatalf("locking the sequence while the time is unknown: %v", err)
 		}
+
 		l.a.Unlock(2)
 		time.AfterFunc(time.Second, func() { wall.unknown.Store(false) })
 		onTime(t, func() int64 { return value(t, s, 1) })
@@ -220,6 +239,7 @@ func TestBranchAndShutdownReleaseReservedTime(t *testing.T) {
 			}
 			return engine.Result{}, nil
 		})
+
 		l.stop()
 		if l.position(s.id).State.LastValue != v {
 			t.Errorf("after a shutdown the position is %+v, want %d", l.position(s.id), v)
@@ -244,6 +264,7 @@ func TestConcurrentRangesStayNearTheClock(t *testing.T) {
 				}
 			})
 		}
+
 		synctest.Wait()
 		wall.unknown.Store(false)
 		all.Wait()
@@ -261,6 +282,7 @@ func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
 		if _, _, err := s.NextRange(bounded(t), 1, hour); err != nil {
 			t.Fatal(err)
 		}
+
 		for range 3 {
 			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 			granted := 0
@@ -269,6 +291,7 @@ func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
 					granted++
 				}
 			}
+
 			if granted != 10 {
 				t.Fatalf("%d ranges of 100 ms were granted in one second, want 10", granted)
 			}
@@ -282,12 +305,14 @@ func TestRenewalAfterUnknownCommitKeepsIsCalled(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, oneMillisecond)
 		s := l.createTimed("s")
 		last := value(t, s, 1)
+
 		alter := &engine.Commit{Database: s.id.Database, Writes: []engine.Write{
 			&engine.PutSequence{Sequence: engine.Sequence{OID: s.id.Sequence}, Expect: 1, Move: engine.MoveNone}}}
 		lost := func(engine.Command) (engine.Result, error) { return engine.Result{}, sqlstate.UnknownOutcome(nil) }
 		if _, err := l.a.Execute(t.Context(), 1, alter, lost); !isUnknown(err) {
 			t.Fatalf("commit: %v", err)
 		}
+
 		time.Sleep(reservedTime)
 		if p, err := s.Position(t.Context()); err != nil || p.State.LastValue <= last || !p.State.IsCalled {
 			t.Errorf("the position is %+v (%v) after the value %d", p.State, err, last)

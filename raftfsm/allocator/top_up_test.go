@@ -17,6 +17,7 @@ func offlineSequence(l *fakeLog, seconds uint32, maximum int64) *Sequence {
 	if r.Err != nil {
 		l.t.Fatal(r.Err)
 	}
+
 	return s
 }
 
@@ -46,6 +47,7 @@ func TestTopUpSize(t *testing.T) {
 			p := s.StartTopUp(bounded(t), c.request)
 			f := p.Wait(bounded(t))
 			must.OK(t, f.Err)
+
 			var got uint64
 			if f.Block.Increment != 0 {
 				got = f.Block.Count()
@@ -53,6 +55,7 @@ func TestTopUpSize(t *testing.T) {
 					t.Errorf("the replicated position %+v does not cover %+v", at, f)
 				}
 			}
+
 			if got != c.want || p.Limit != c.limit {
 				t.Errorf("got %d values and the limit %d, want %d and %d", got, p.Limit, c.want, c.limit)
 			}
@@ -75,6 +78,7 @@ func TestTopUpNeedsLeaderAndUnlockedSequence(t *testing.T) {
 			}
 		}
 	}
+
 	holdSequence(t, s, 1)
 	expect(ErrBlocked)
 	l.a.Unlock(1)

@@ -74,11 +74,13 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	if term != s.term || term != s.a.term.Load() {
 		return // s.state is the exact position only while this node is the leader.
 	}
+
 	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled && s.def.Values() != engine.TimeValues {
 		now := time.Now().UnixMilli()
 		s.use.set = append(s.use.set, engine.AllocationRecord{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
 			Fate: engine.Skipped(engine.SkippedBySetval), From: now, Until: now})
 	}
+
 	if !s.use.listed {
 		s.listUse()
 	}
@@ -94,6 +96,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 	if !ok {
 		return nil
 	}
+
 	var all map[engine.SequenceID]sequence.State
 	for _, w := range commit.Writes {
 		if put, ok := w.(*engine.PutSequence); ok && put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips() {
@@ -103,6 +106,7 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 			all[engine.SequenceID{Database: commit.Database, Sequence: put.Sequence.OID}] = put.From
 		}
 	}
+
 	return all
 }
 
@@ -121,6 +125,7 @@ func (a *Allocator) Uses() []Use {
 	list := a.used.list
 	a.used.list = nil
 	a.used.mu.Unlock()
+
 	uses := make([]Use, 0, len(list))
 	for _, s := range list {
 		s.mu.Lock()
@@ -132,5 +137,6 @@ func (a *Allocator) Uses() []Use {
 		}
 		s.mu.Unlock()
 	}
+
 	return uses
 }

@@ -48,6 +48,7 @@ func (a *auditor) check() {
 	if err := history.Check(s, a.calls.Calls()).Err(); err != nil { // The allocator itself has no caches, so the order is strict.
 		a.t.Error(err)
 	}
+
 	a.t.Logf("%d blocks in %d epochs", len(a.calls.Calls()), len(a.last))
 	for _, x := range a.altered {
 		if a.last[x.epoch] > x.at {
@@ -63,6 +64,7 @@ func (a *auditor) next(ctx context.Context, random *rand.Rand, owner uint64) err
 	if err != nil {
 		return err
 	}
+
 	a.calls.End(history.Call{First: b.First, Last: b.Last, Epoch: epoch, Begin: begin, Session: int(owner)})
 	if _, pos, ok := a.log.Sequence(a.s.id); ok && pos.Epoch == epoch {
 		// The replicated position must cover every value returned in its epoch.
@@ -70,8 +72,10 @@ func (a *auditor) next(ctx context.Context, random *rand.Rand, owner uint64) err
 			a.t.Errorf("returned %+v, which is above the replicated position %+v", b, pos)
 		}
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.last[epoch] = max(a.last[epoch], b.Last)
 	return nil
 }
@@ -91,6 +95,7 @@ func (a *auditor) allocate(ctx context.Context, random *rand.Rand, owner uint64)
 			return f.Block, f.Epoch, f.Err
 		}
 	}
+
 	return a.s.NextBlock(ctx, owner, 1+random.Uint64N(aheadMost))
 }
 
@@ -99,11 +104,13 @@ func (a *auditor) allocate(ctx context.Context, random *rand.Rand, owner uint64)
 func (a *auditor) greatest() (int64, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	epoch := a.log.position(a.s.id).Epoch
 	v, ok := a.last[epoch]
 	if ok && a.began.Epoch == epoch {
 		v = max(v, a.began.State.LastValue)
 	}
+
 	return v, ok
 }
 
@@ -114,6 +121,7 @@ func TestWorkload(t *testing.T) {
 	for _, prelog := range []uint64{0, 10, 32, DefaultPrelogMax} {
 		t.Run(fmt.Sprint(prelog), func(t *testing.T) {
 			t.Parallel()
+
 			random := seeded.New(t)
 			delays := seeded.Fork(random)
 			l := newFakeLog(t, prelog, func() time.Duration { return time.Duration(delays.IntN(300)) * time.Microsecond })
@@ -125,11 +133,13 @@ func TestWorkload(t *testing.T) {
 				}
 				audits = append(audits, &auditor{t: t, log: l, s: s, last: map[uint64]int64{}})
 			}
+
 			for round := range rounds {
 				clean := round%3 == 2
 				for _, a := range audits {
 					a.began = l.position(a.s.id)
 				}
+
 				runRound(t, random, l, audits, sessions, 600+min(prelog, 5000), clean) // Small reservations make operations slow.
 				l.lead(prelog)
 				for _, a := range audits {
@@ -137,6 +147,7 @@ func TestWorkload(t *testing.T) {
 					checkLoss(t, a, prelog, sessions, clean)
 				}
 			}
+
 			for _, a := range audits {
 				a.check()
 			}
@@ -147,12 +158,15 @@ func TestWorkload(t *testing.T) {
 // checkLoss checks how many values a restart has skipped.
 func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool) {
 	t.Helper()
+
 	last, ok := a.greatest()
 	def, pos, _ := a.log.Sequence(a.s.id)
 	if !ok {
 		return // No value was returned since the last setval.
 	}
+
 	lost := uint64(pos.State.LastValue-last) / uint64(def.Params.Increment)
+
 	// A crash may skip the values reserved ahead, plus those that sessions were waiting for.
 	budget := max(prelog, min(prelog, sequence.LogVals)) + uint64(sessions)*max(aheadMost, uint64(def.Params.Cache))
 	if clean {
@@ -167,6 +181,7 @@ func checkLoss(t *testing.T, a *auditor, prelog uint64, sessions int, clean bool
 // as a fast one. It then stops the allocator.
 func runRound(t *testing.T, random *rand.Rand, l *fakeLog, audits []*auditor, sessions int, operations uint64, clean bool) {
 	t.Helper()
+
 	var wg sync.WaitGroup
 	var stop atomic.Bool
 	var steps atomic.Uint64
@@ -182,12 +197,14 @@ func runRound(t *testing.T, random *rand.Rand, l *fakeLog, audits []*auditor, se
 						t.Error(err)
 					}
 				}
+
 				if steps.Add(1) == operations {
 					close(enough)
 				}
 			}
 		})
 	}
+
 	select {
 	case <-enough:
 	case <-time.After(30 * time.Second):
@@ -195,12 +212,14 @@ func runRound(t *testing.T, random *rand.Rand, l *fakeLog, audits []*auditor, se
 		clean = false // Stopping the allocator wakes them.
 		defer t.FailNow()
 	}
+
 	if clean {
 		stop.Store(true) // In a clean shutdown, the sessions close first.
 		wg.Wait()
 		l.stop()
 		return
 	}
+
 	l.a.Stop()
 	stop.Store(true)
 	wg.Wait()
@@ -242,11 +261,13 @@ func step(random *rand.Rand, l *fakeLog, audits []*auditor, a *auditor, owner ui
 // lock so that other sessions can allocate too.
 func alter(ctx context.Context, random *rand.Rand, l *fakeLog, a *auditor, owner uint64) error {
 	defer l.a.Unlock(owner)
+
 	sets := a.setsEnded.Load()
 	pos, err := l.a.Lock(ctx, owner, a.s.id)
 	if err != nil {
 		return err
 	}
+
 	def, _, _ := l.Sequence(a.s.id)
 	put := &engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}
 	if random.IntN(2) == 0 {
@@ -254,10 +275,12 @@ func alter(ctx context.Context, random *rand.Rand, l *fakeLog, a *auditor, owner
 		to.LastValue, to.IsCalled = to.LastValue+def.Params.Increment, true
 		put.Move, put.From, put.Position = engine.MoveOn, pos.State, &to
 	}
+
 	lost := random.IntN(2) == 0
 	if lost {
 		l.a.Unlock(owner)
 	}
+
 	time.Sleep(time.Duration(random.IntN(1000)) * time.Microsecond)
 	r, err := l.a.Execute(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}},
 		func(c engine.Command) (engine.Result, error) { return l.propose(ctx, c) })
@@ -271,10 +294,12 @@ func alter(ctx context.Context, random *rand.Rand, l *fakeLog, a *auditor, owner
 	case lost && sets != a.setsBegun.Load():
 		return nil // A setval may have ended the epoch.
 	}
+
 	at := r.Effects[0].State.LastValue
 	if put.Move == engine.MoveOn {
 		at = pos.State.LastValue
 	}
+
 	a.mu.Lock()
 	a.altered = append(a.altered, alteration{pos.Epoch, at})
 	a.mu.Unlock()

@@ -197,6 +197,7 @@ func New(c Config) *Archiver {
 	a.probed.Store(&probe{})
 	a.paused.Store(&period{})
 	c.FSM.OnArchiveNote(a.noted)
+
 	return a
 }
 
@@ -223,6 +224,7 @@ func (a *Archiver) noted() {
 		a.Decided()
 		return
 	}
+
 	a.written.Store(int64(a.Now() - time.Duration(a.FSM.Archive().Heartbeat.Age)*time.Millisecond))
 }
 
@@ -270,6 +272,7 @@ func (a *Archiver) AwaitWrite(ctx context.Context) error {
 	if w == nil {
 		return allocator.ErrNotServing
 	}
+
 	last := w.progress.Load().tip.Link
 	signal(w.beat)
 	return a.await(ctx, func(p *progress) bool { return p.tip.Link != last || !a.attached() })
@@ -281,6 +284,7 @@ func (a *Archiver) Admit(ctx context.Context) error {
 	if !a.attached() {
 		return nil
 	}
+
 	// While a snapshot catches up, the archive is not overdue, and each of its parts repeats this check.
 	began, admitted := time.Now(), false
 	err := a.await(ctx, func(p *progress) bool {
@@ -290,6 +294,7 @@ func (a *Archiver) Admit(ctx context.Context) error {
 	if err == nil && !admitted {
 		return errUnavailable
 	}
+
 	return err
 }
 
@@ -298,10 +303,12 @@ func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {
 	if w == nil {
 		return allocator.ErrNotServing
 	}
+
 	for p := w.progress.Load(); !done(p); p = w.progress.Load() {
 		if p.overdue {
 			return errUnavailable
 		}
+
 		select {
 		case <-p.outdated:
 		case <-w.ctx.Done():
@@ -310,6 +317,7 @@ func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {
 			return allocator.Canceled(ctx)
 		}
 	}
+
 	return nil
 }
 
@@ -371,6 +379,7 @@ func (c sequenceClock) Now() (millis int64, known bool) {
 			millis = min(millis, s.Clock.Earliest+(attachment.Window-reserved).Milliseconds())
 		}
 	}
+
 	return millis, known
 }
 

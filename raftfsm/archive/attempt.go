@@ -33,6 +33,7 @@ func (h history) judge(c candidate) finding {
 	case !h.ahead(c) && !h.Attached():
 		return leftOver
 	}
+
 	return notOurs
 }
 
@@ -61,6 +62,7 @@ func (w *writer) read() (view, history, candidate, error) {
 	a := w.a
 	hurried := a.Followed() && !w.patient
 	v, h, c, err := w.choose(w.ctx, hurried)
+
 	mayBeSlow := v.missed(w.used) || (w.used.Server == "" && len(v.silent) > 0) // This is about the cluster's own server.
 	if hurried && err == nil && mayBeSlow && c.Origin.Differs(h.Origin) {
 		v, h, c, err = w.choose(w.ctx, false)
@@ -72,12 +74,14 @@ func (w *writer) read() (view, history, candidate, error) {
 	if w.ctx.Err() == nil {
 		a.checked(h, c, h.objection(a.target(), c, err))
 	}
+
 	w.update(func(p *progress) {
 		p.unreadable, p.unusable = err != nil, err != nil || h.judge(c) == notOurs
 		if err == nil {
 			p.foreign, p.superseded = c.Number != 0 && !h.owns(c), h.superseded(c)
 		}
 	})
+
 	return v, h, c, err
 }
 
@@ -91,14 +95,17 @@ func (w *writer) attempt() error {
 	if a.checkState(a.FSM.Archive()) != nil {
 		return nil
 	}
+
 	v, h, c, err := w.read()
 	if err != nil || h.Phase == attachment.Superseded {
 		return err
 	}
+
 	w.resume(c)
 	if !h.Copying() {
 		w.endUpload()
 	}
+
 	switch h.judge(c) {
 	case supersedes:
 		return w.supersede()
@@ -112,9 +119,11 @@ func (w *writer) attempt() error {
 	case notOurs:
 		return errNotOurs(a.target(), c.header, h.State, a.Cluster)
 	}
+
 	if err := w.begin(h, c); err != nil {
 		return err
 	}
+
 	w.arrive(h, c)
 	return w.copyWatching()
 }
@@ -131,9 +140,11 @@ func (w *writer) begin(h history, c candidate) error {
 			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
 		}
 	}
+
 	if note.Kind == attachment.NoteMark && h.Current.ID == w.mark {
 		return nil
 	}
+
 	w.mark = note.Mark
 	return w.commit(note)
 }
@@ -150,6 +161,7 @@ func (w *writer) arrive(h history, c candidate) {
 	if a.FSM.Format() < engine.ChecksFormat { // An older release may have to read the tip.
 		w.stamp = stamp{}
 	}
+
 	switch args := []any{"server", c.Server, "timeline", c.Origin.Timeline, "previous_timeline", h.Origin.Timeline}; {
 	case h.abandoned(c):
 		a.Logger.Warn("returning to an earlier server of the archive, because the later one is gone", append(args,
@@ -169,6 +181,7 @@ func (h history) stampFor(c candidate, now int64, archived, last uint64) stamp {
 	if h.Attached() && (c.owed != 0 || !c.native() || c.Origin.Differs(h.Origin) || c.index < archived) {
 		s.owed = last
 	}
+
 	return s
 }
 
@@ -182,6 +195,7 @@ func (w *writer) fence() error {
 	if err := a.checkState(a.FSM.Archive()); err != nil {
 		a.Logger.Error("cluster fenced", logArgs(a.target(), err)...)
 	}
+
 	return nil
 }
 

@@ -31,6 +31,7 @@ func (c *chain) resume(from candidate) {
 		c.endUpload()
 		c.sent = record{}
 	}
+
 	c.at, c.tip = from.Place, tip
 }
 
@@ -46,21 +47,26 @@ func (c *chain) append(ctx context.Context, r record) error {
 			r.base, r.baseSize, r.cluster, r.index = u.number, u.ready.end, h.Cluster, max(r.index, h.Index)
 		}
 	}
+
 	r.growth += r.size()
 	if r.base != c.tip.base {
 		r.growth = 0
 	}
+
 	r.stamp = c.stamp
 	if r.index >= r.owed {
 		r.owed = 0
 	}
+
 	row := r.seal(c.tip.Link)
 	c.sent = r
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	if err := c.Store.Append(ctx, c.at, c.tip.Link, row); err != nil {
 		return couldNot("write to", err)
 	}
+
 	c.stored()
 	return nil
 }
@@ -96,6 +102,7 @@ func (c *chain) beginUpload(state raftfsm.Captured) {
 	u := &upload{number: c.tip.Number + 1, parts: make(chan *part, 1), ended: make(chan struct{})}
 	c.upload, c.sent = u, record{}
 	out := &splitter{upload: u, size: c.partBytes()}
+
 	go func() {
 		oneproc.Hold()
 		defer oneproc.Release()
@@ -128,12 +135,14 @@ func (s *splitter) Write(b []byte) (int, error) {
 		n := min(len(rest), s.size-len(s.next.data))
 		s.next.data, s.next.end, rest = append(s.next.data, rest[:n]...), s.next.end+uint64(n), rest[n:]
 	}
+
 	return len(b), nil
 }
 
 func (s *splitter) send() bool {
 	p := s.next
 	s.next.data = nil
+
 	select {
 	case s.upload.parts <- &p:
 		return true

@@ -50,6 +50,7 @@ func (h history) choose(v view) (candidate, error) {
 	if h.abandoned(c) && !h.mayReturn(v) {
 		return candidate{}, errAbandoned(c, h.Origin, v)
 	}
+
 	return c, nil
 }
 
@@ -61,6 +62,7 @@ func (h history) withoutWritable(v view) (candidate, error) {
 	if rivals := v.where(func(c candidate) bool { return h.related(c) && h.rival(c, v) }); len(rivals) > 0 {
 		return candidate{}, errOnlyRival(rivals[0], v)
 	}
+
 	return slices.MaxFunc(v.where(candidate.primary), compareRecency), nil // It is empty, or another archive.
 }
 
@@ -93,6 +95,7 @@ func (h history) ahead(c candidate) bool {
 	case c.stage == closed && h.Detached(): // The closing record has no mark.
 		return c.index > h.Current.End
 	}
+
 	return !h.Contains(c.mark, c.index)
 }
 
@@ -141,6 +144,7 @@ func (h history) rival(c candidate, v view) bool {
 	if wrote == 0 && len(own) > 0 { // The log has no heartbeat yet.
 		wrote = own[0].written
 	}
+
 	return wrote > c.began()
 }
 

@@ -29,11 +29,13 @@ type scriptedLog struct {
 func (l *scriptedLog) commit(e codec.Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	n := len(l.entries)
 	data, err := codec.EncodeEntry(e)
 	if err != nil || (n > 0 && e.Term < l.entries[n-1].Term) {
 		return raft.ErrNotLeader
 	}
+
 	l.entries = append(l.entries, raft.Log{Index: uint64(n + 1), Term: e.Term, Data: data})
 	l.fsm.Apply(&l.entries[n])
 	return nil
@@ -62,13 +64,16 @@ func TestDeposedLeaderCausesNoFence(t *testing.T) {
 			},
 		})
 		defer a.Stop()
+
 		for term := uint64(1); term <= 2; term++ {
 			if err := l.commit(codec.Entry{Term: term, Format: engine.NewestFormat}); err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(archive.Timeout)
 			a.Lead(term)
 			time.Sleep(archive.Timeout)
+
 			if s := l.fsm.Archive(); s.Phase != attachment.Attached || s.Current.Term != term {
 				t.Fatalf("term %d: %+v", term, s)
 			}
@@ -81,11 +86,13 @@ func TestMissingOptionIsJudgedOnlyByALeader(t *testing.T) {
 	l := &scriptedLog{fsm: raftfsm.New("c")}
 	a := archive.New(archive.Config{FSM: l.fsm, Now: func() time.Duration { return 0 }, Followed: func() bool { return false }, Decided: func() {}})
 	defer a.Stop()
+
 	for _, kind := range []attachment.Kind{attachment.NoteBegin, attachment.NoteAttach} {
 		if err := l.commit(codec.Entry{Term: 1, Archive: &attachment.Note{Kind: kind, Target: "here"}}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	starting := a.MayServe()
 	a.Lead(1)
 	if leading := a.MayServe(); starting != archive.ErrUndecided || leading == nil || leading == starting {

@@ -17,6 +17,7 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	if w == nil || a.MayServe() == ErrUndecided { // The cluster may be about to be fenced.
 		return peer.DetachReply{}, allocator.ErrNotServing
 	}
+
 	s := a.FSM.Archive()
 	if s.Phase == attachment.None {
 		return peer.DetachReply{}, problem("the cluster is not attached to an archive").WithHint("To keep it so, start its nodes without --archive.")
@@ -30,6 +31,7 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	if now := a.FSM.Archive(); now.Phase == attachment.Fenced {
 		return peer.DetachReply{}, a.checkState(now)
 	}
+
 	a.Logger.Warn("detached from the archive", "archive", s.Target, "effect", "the cluster depends on its disks alone")
 	signal(w.retry)
 	reply := peer.DetachReply{Target: s.Target}
@@ -41,6 +43,7 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 			reply.NotClosed = sqlstate.From(err).Message
 		}
 	}
+
 	return reply, nil
 }
 
@@ -49,6 +52,7 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 func (w *writer) close(ctx context.Context) (unused bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	for {
 		unused, err = w.closeOnce(ctx)
 		if !errors.Is(err, ErrConflict) {
@@ -63,6 +67,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	h := w.history()
 	chosen, err := h.choose(v)
 	switch {
@@ -75,6 +80,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	case !h.named && !h.owns(chosen):
 		return false, errors.New("the leader's --archive does not lead to it")
 	}
+
 	for _, c := range v.copies {
 		if !h.open(c) || (!c.writable() && c.Server != chosen.Server) {
 			continue
@@ -85,6 +91,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 			return false, err
 		}
 	}
+
 	return chosen.Number == 0, nil
 }
 
@@ -101,6 +108,7 @@ func (w *writer) stayDetached(h history, v view) error {
 	if !h.named { // The operator has changed the URL since, and so expects the cluster to attach.
 		return errLeftOver(w.target())
 	}
+
 	return pending{errors.New("its table is left from before the detach"), leftOverAdvice}
 }
 

@@ -26,6 +26,7 @@ func TestDetach(t *testing.T) {
 			if reply, err := s.Admin().Detach(t.Context()); err != nil || (reply.NotClosed != "") != down {
 				t.Fatalf("%+v, %v", reply, err)
 			}
+
 			s.stop()
 			s.start().wantKeys(1, 1)
 			s.link.Down.Store(false)
@@ -51,6 +52,7 @@ func TestDetachedClusterIsReminded(t *testing.T) {
 		if s.detach().Reattaches {
 			t.Error("the table is still in use")
 		}
+
 		for _, reminded := range []bool{false, true} {
 			time.Sleep(6 * time.Minute)
 			if a := s.ArchiveStatus(); a.State != peer.ArchiveDetached || strings.Contains(a.Remedy, "drop the table") != reminded {
@@ -89,9 +91,11 @@ func TestDetachedTableAtNewAddress(t *testing.T) {
 		s.link.Down.Store(false)
 		s.start().wantKeys(2, 2)
 		s.replacement().refuses("closed")
+
 		if a := s.ArchiveStatus(); !strings.Contains(a.Remedy, "drop the table") {
 			t.Fatalf("%+v", a)
 		}
+
 		s.store.SetRows(nil)
 		time.Sleep(2 * time.Second)
 		s.lose().start().wantKeys(3, 3)
@@ -105,8 +109,10 @@ func TestEarlierAttachmentIsNotOfferedForRestore(t *testing.T) {
 		if !s.detach().Reattaches {
 			t.Error("the table was empty")
 		}
+
 		time.Sleep(2 * time.Second)
 		s.store.SetRows(rows)
+
 		for range 2 { // Attached, and then detached.
 			time.Sleep(10 * time.Second)
 			if a := s.ArchiveStatus(); !strings.Contains(a.Problem, "earlier attachment") || strings.Contains(a.Remedy, "restore") {
@@ -115,6 +121,7 @@ func TestEarlierAttachmentIsNotOfferedForRestore(t *testing.T) {
 			s.next(plain)
 			s.detach()
 		}
+
 		s.stop()
 		s.start().next(plain)
 	})
@@ -147,14 +154,17 @@ func TestDetachedClusterStopsOnEvidence(t *testing.T) {
 				c.meanwhile(s, copied)
 				s.link.Down.Store(false)
 				time.Sleep(10 * time.Second)
+
 				if _, err := s.tryNext(plain); (err != nil) != c.stops || s.Health().OK() == c.stops {
 					t.Fatalf("%v, %+v", err, s.Health())
 				}
+
 				s.stop()
 				if c.stops {
 					s.link.Delay = 4 * time.Second
 					s.refuses(hold.FromDetached)
 				}
+
 				s.config.Archive.Store = nil
 				s.start().next(plain)
 			})

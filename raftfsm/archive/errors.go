@@ -77,6 +77,7 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 		return problem("the archive at %s is closed, because cluster %s was detached from it", target, tip.cluster).
 			WithHint("If the cluster has a newer archive, name that in --archive. %s %s", backupAdvice, elsewhereAdvice)
 	}
+
 	return nil
 }
 
@@ -123,6 +124,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 			WithHint("Check that --archive reaches the right server and schema. If the table is lost and the cluster has its latest data, " +
 				"run seqd cluster detach, which starts a new archive.")
 	}
+
 	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
 	if tip.cluster == cluster && precedes(tip, s) {
 		return errLeftOver(target).WithHint("Check that --archive reaches the right server. " +
@@ -130,16 +132,19 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 	} else if tip.cluster == cluster {
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
+
 	if tip.stage == restorable {
 		if tip.cluster != cluster && !s.Attached() { // This case comes first, because restoring an outdated archive repeats values.
 			e.Hint = "If you have restored or recovered this cluster because that archive is outdated or detached, only drop the table seqd_archive. "
 		}
 		e.Hint += "If this cluster's data directories were reverted, or were created by accident after a loss of data, " + restoreAdvice + ". "
 	}
+
 	e.Hint += "If this cluster has the latest data or is unrelated, "
 	if s.Attached() {
 		e.Hint += "run seqd cluster detach. Then "
 	}
+
 	e.Hint += "name another database or schema in --archive, or drop the table seqd_archive if no cluster needs it."
 	return e
 }
@@ -165,6 +170,7 @@ func errFenced(target string, tip header, cluster string) error {
 		return problem("the cluster is fenced: cluster %s has replaced it in the archive at %s", tip.cluster, target).
 			WithHint("Send clients to the new cluster. If that is lost too, %s.", restoreAdvice)
 	}
+
 	return e.WithHint("The data directories were reverted or copied. Unless another copy of the cluster is running, %s.", restoreAdvice)
 }
 
@@ -185,6 +191,7 @@ func errUnrelated(target, cluster string, tip header) error {
 	if tip.stage == restorable {
 		e.Hint += "Then give every node the same --archive, and " + restoreAdvice + ". "
 	}
+
 	e.Hint += "If it is the right cluster, correct or remove this node's --archive."
 	e.Cause = errOtherCluster
 	return e
@@ -196,11 +203,13 @@ func errAbandoned(c candidate, last attachment.Origin, v view) error {
 	if c.Origin.System != last.System || c.Origin.Timeline == last.Timeline {
 		e = problem("the archive on %s is outdated: the cluster has since written to another copy of the table", c.Server)
 	}
+
 	if len(v.silent) > 0 {
 		e.Message += "; " + sqlstate.From(v.failure).Message
 		return e.WithHint("Make the current primary reachable. If it is permanently gone, as after a drill, and the data directories are not copies, " +
 			"remove it from --archive, and restart one node at a time.")
 	}
+
 	return e.WithHint("Make --archive lead to the current primary. If that is permanently gone, as after a drill or a rollback, and the data " +
 		"directories are not copies, run seqd cluster detach, and drop the table seqd_archive, which starts a new archive.")
 }
@@ -265,6 +274,7 @@ func errUnverified(cause error, s attachment.State) error {
 		hint = strings.TrimSuffix(cmp.Or(hint, "Make the archive reachable"), ".") +
 			". If the archive is permanently lost and the data directory is not a copy, " + escape + "."
 	}
+
 	e = problem("the leader cannot confirm that its data is current: %s", e.Message).WithHint("%s", hint)
 	e.Cause = cause
 	return e

@@ -46,9 +46,11 @@ func withPair(t *testing.T, lags bool, test func(*testing.T, pair)) {
 		standby := s.store.Copy("b")
 		s.wantKeys(2, 2)
 		s.stop()
+
 		if !lags {
 			standby = s.store.Copy("b")
 		}
+
 		x := pair{s, s.link, &memstore.Faulty{Store: standby.Promote()}, &syncBuffer{}}
 		x.b.Down.Store(true)
 		x.lists(s).config.Logger = slog.New(slog.NewTextHandler(x.log, nil))
@@ -167,9 +169,11 @@ func TestDrillStopsNothing(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			x.wantWrites(x.a, x.b)
 			x.wantProblem("two servers of the archive are writable")
+
 			if !x.log.has("more than one server") {
 				t.Error("the server log lacks the warning")
 			}
+
 			x.stop()
 			x.lists(x.replacement()).start().wantHold(false).wantKeys(4, 4)
 		})
@@ -191,6 +195,7 @@ func TestWayBackFromDrill(t *testing.T) {
 			x.lists(x.replacement()).start().wantHold(false).wantKeys(6, 6)
 		})
 	})
+
 	t.Run("stopped", func(t *testing.T) {
 		withPair(t, true, func(t *testing.T, x pair) {
 			x.failOver()
@@ -246,9 +251,11 @@ func TestRestoreOnDrillServerFencesNothing(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		x.only(x.a, x.b)
 		time.Sleep(2 * time.Minute)
+
 		if a := x.ArchiveStatus(); !strings.Contains(a.Problem, drill.ClusterID()) {
 			t.Errorf("%+v", a)
 		}
+
 		x.stop()
 		x.start().wantKeys(4, 4)
 		x.only(x.b)
@@ -275,6 +282,7 @@ func TestClocksDoNotFenceAWritingLeader(t *testing.T) {
 			x.a.OnAppend.Store(nil)
 			return memstore.ErrDown
 		})
+
 		time.Sleep(time.Minute)
 		x.wantKeys(4, 4)
 		x.wantProblem(drill.ClusterID())
@@ -326,6 +334,7 @@ func TestLostSiteIsFencedLater(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		x.only(x.a, x.b)
 		time.Sleep(20 * time.Second)
+
 		if a := x.ArchiveStatus(); a.State != peer.ArchiveFenced {
 			t.Errorf("%+v", a)
 		}
@@ -362,6 +371,7 @@ func TestRevertedDiskIsFencedLater(t *testing.T) {
 		copied.start()
 		x.only(x.a, x.b)
 		time.Sleep(20 * time.Second)
+
 		if a := copied.ArchiveStatus(); a.State != peer.ArchiveFenced {
 			t.Errorf("%+v", a)
 		}
@@ -429,6 +439,7 @@ func TestRestoreWithoutProofNeedsHold(t *testing.T) {
 			if reason == "could not read" {
 				s.store.Become(func(o *attachment.Origin) { o.Timeline = 0 })
 			}
+
 			s.start().populate().wantKeys(1, 1)
 			r := s.lose()
 			time.Sleep(time.Second)
@@ -447,10 +458,12 @@ func TestEventStopsNothing(t *testing.T) {
 				s.store.Promote()
 				s.start().populate().wantKeys(1, 1)
 				s.store.Become(event)
+
 				if restarts {
 					s.stop()
 					s.start()
 				}
+
 				s.wantKeys(2, 2)
 				s.lose().start().wantHold(false).wantKeys(3, 3)
 			})
@@ -464,19 +477,23 @@ func TestRestoreOfHalfRepairedArchiveNeedsHold(t *testing.T) {
 		withServer(t, func(t *testing.T, s *server) {
 			rows := s.start().populate().store.Rows()
 			s.wantKeys(1, 20)
+
 			s.onAppend(func(store func() error) error {
 				err := store()
 				s.link.Down.Store(err == nil)
 				return err
 			})
+
 			s.store.SetRows(rows)
 			if promoted {
 				s.store.Promote()
 			}
+
 			time.Sleep(3 * time.Second)
 			if len(s.store.Rows()) != len(rows)+1 {
 				t.Fatal("the leader has not written one record")
 			}
+
 			s.lose().start().wantHold(true)
 		})
 	}
@@ -502,6 +519,7 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			x.lists(x.replacement()).start().wantHold(false)
 		})
 	})
+
 	t.Run("the old primary has booted", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			x.failOver()
@@ -510,6 +528,7 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			x.lists(x.replacement()).start().wantHold(true)
 		})
 	})
+
 	t.Run("the old primary was only cut off", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			x.only(x.b)
@@ -519,11 +538,13 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			r := x.lists(x.replacement()).start()
 			x.only(x.a, x.b)
 			time.Sleep(10 * time.Minute)
+
 			if a := r.ArchiveStatus(); !strings.Contains(a.Problem, "on b has records") {
 				t.Errorf("%+v", a)
 			}
 		})
 	})
+
 	t.Run("only the new primary's standby is left", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			x.failOver()
@@ -535,12 +556,14 @@ func TestRestoreWhileAServerIsMissing(t *testing.T) {
 			r.start().wantHold(true)
 		})
 	})
+
 	t.Run("the old primary shows that nothing was lost", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			x.only(x.a, x.b)
 			x.lists(x.replacement()).start().wantHold(false).wantKeys(3, 3)
 		})
 	})
+
 	t.Run("the old primary has restarted, perhaps from a snapshot", func(t *testing.T) {
 		withPair(t, false, func(t *testing.T, x pair) {
 			time.Sleep(time.Second)

@@ -55,11 +55,13 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 	if err != nil {
 		return c, d, err
 	}
+
 	moved := f.Restore != "" && c.Origin.Differs(f.at.Origin) // The restore may now need a hold.
 	f.resume(c)
 	if f.state != nil && !moved && (c.Link == f.from || c.mark == f.state.Cluster.Archive.Current.ID) {
 		return c, f.state.Decision, nil // An earlier attempt continues.
 	}
+
 	f.state = nil
 	f.endUpload()
 	if used := v.where(func(c candidate) bool { return c.Number != 0 }); c.Number == 0 && len(used) > 0 {
@@ -68,16 +70,19 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 	if c.Number == 0 && f.Restore == "" {
 		return c, d, nil
 	}
+
 	if err := checkRestorable(f.Store.Target(), c.header); err != nil {
 		if c.Number == 0 {
 			err.Hint += " A new cluster must start without --archive-restore."
 		}
 		return c, d, err
 	}
+
 	d = v.decide(c, f.Complete == c.cluster)
 	if f.Restore != c.cluster {
 		return c, d, errUsed(f.Store.Target(), v, c, f.Restore, d)
 	}
+
 	return c, d, f.alive
 }
 
@@ -90,6 +95,7 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 		ctx, cancel = context.WithTimeout(ctx, retryMax) // An outage must not keep a node from rejoining.
 		defer cancel()
 	}
+
 	known := f.tip
 	v, err := survey(ctx, f.Store, briefly, time.Now)
 	if err == nil {
@@ -99,6 +105,7 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 		f.resume(slices.MaxFunc(v.copies, compareRecency))
 		known = f.tip
 	}
+
 	switch {
 	case known.Number != 0 && known.cluster != cluster:
 		return errUnrelated(f.Store.Target(), cluster, known)
@@ -106,6 +113,7 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 		return problem("this node does not join cluster %s, which has no archive, before it knows that its own is unused: %s", cluster, sqlstate.From(err).Message).
 			WithHint("Make the archive reachable, or start this node without --archive.")
 	}
+
 	return nil
 }
 
@@ -122,15 +130,18 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := f.state
 	if f.upload == nil {
 		store := s.Store.Snapshot()
 		f.beginUpload(func() (codec.Header, *engine.Store, *codec.Cluster) { return s.Header, store, s.Cluster })
 	}
+
 	for u := f.upload; f.upload != nil; {
 		if u.ready == nil {
 			u.ready = <-u.parts
 		}
+
 		r := record{header: f.tip}
 		r.archive, r.mark = s.Cluster.Archive.ID, s.Cluster.Archive.Current.ID
 		if r.Number == 0 {
@@ -143,6 +154,7 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 			return nil, err
 		}
 	}
+
 	return s, nil
 }
 
@@ -155,14 +167,17 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 		if err != nil {
 			return err
 		}
+
 		s, err = replay(ctx, f.Store, f.at, f.tip)
 		if err != nil {
 			return err
 		}
+
 		old := s.Cluster.Archive
 		a.Replaced, a.Doubted = f.Restore, d.Hold
 		a.ID, a.Margin, a.Earlier, a.Restored = old.ID, f.marginOr(old.Margin), append(old.Earlier, old.Current), s.Header.Index
 	}
+
 	h, cluster := s.Header, *s.Cluster
 	a.Current, a.Since, a.Archived, a.Origin = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}, h.Index, h.Index, c.Origin
 	h.Cluster, cluster.Archive = f.cluster, a
@@ -172,6 +187,7 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 		s.Store.Hold(h.Index, f.cluster)
 		f.stamp.owed = h.Index // If this restore is interrupted, the next one needs a hold too.
 	}
+
 	f.state, f.from = &State{h, s.Store, &cluster, c.Age, d}, f.tip.Link
 	return nil
 }
@@ -189,6 +205,7 @@ func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d h
 			return c, d, err
 		}
 	}
+
 	f.alive = errAlive(f.Store.Target(), f.tip.cluster)
 	return c, d, f.alive
 }

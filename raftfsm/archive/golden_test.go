@@ -25,18 +25,22 @@ func TestGoldenArchives(t *testing.T) {
 				s.must(err)
 				s.must(os.WriteFile(name, append(b, '\n'), 0o644))
 			}
+
 			var rows []archive.Row
 			b, err := os.ReadFile(name)
 			s.must(err)
 			s.must(json.Unmarshal(b, &rows))
 			s.store.SetRows(rows)
+
 			if version == 1 { // These records do not say where they were written.
 				s.store.Promote()
 			}
+
 			summary, err := archive.Inspect(t.Context(), s.store)
 			s.must(err)
 			s.config.Archive.Restore = summary.Cluster
 			s.start().wantHold(false).wantKeys(4, 4)
+
 			if v := s.next(plain); v != margin+1 {
 				t.Errorf("continued at %d", v)
 			}

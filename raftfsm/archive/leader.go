@@ -24,28 +24,34 @@ func (a *Archiver) Lead(term uint64) {
 	if w := a.writer.Load(); w != nil && w.term == term {
 		return
 	}
+
 	a.Follow()
 	s := a.FSM.Archive()
 	if beat := s.Heartbeat; s.Attached() && beat.Time != 0 { // This node may have applied the heartbeat long after it was sent.
 		age := max(a.age(), a.Wall().Sub(time.UnixMilli(beat.Written())))
 		a.written.Store(int64(a.Now() - age))
 	}
+
 	w := newWriter(a, term)
 	a.writer.Store(w)
+
 	if a.Store == nil {
 		if s.Phase == attachment.Superseded {
 			w.tasks.Go(w.overrule)
 		}
 		return
 	}
+
 	wait := firstContact
 	if !s.Attached() && !a.Followed() {
 		wait = firstAttach
 	}
+
 	w.tasks.Go(w.run)
 	w.tasks.Go(w.maintain)
 	w.tasks.Go(w.sendHeartbeats)
 	w.tasks.Go(w.pollVoters)
+
 	w.tasks.Go(func() {
 		if pause(w.ctx, wait, nil) {
 			w.update(func(p *progress) { p.decided = true })
@@ -65,6 +71,7 @@ func (w *writer) pollVoters() {
 		} else {
 			pause(w.ctx, retryMin, nil)
 		}
+
 		cancel()
 	}
 }
@@ -107,6 +114,7 @@ func (a *Archiver) checkState(s attachment.State) error {
 	case s.Attached() && a.Store == nil:
 		return errNoOption(s.Target)
 	}
+
 	return nil
 }
 
@@ -120,11 +128,13 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 	if w == nil || s.Phase == attachment.Fenced {
 		return nil
 	}
+
 	p, err := w.progress.Load(), a.MayServe()
 	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unusable
 	if (!blocked && !cutOff) || p.superseded || s.Phase == attachment.Superseded {
 		return nil
 	}
+
 	return func(other *peer.ArchiveStatus) bool {
 		switch {
 		case other == nil: // If the cluster has been serving without this node, it might as well continue.

@@ -77,9 +77,11 @@ func TestReplacedClusterIsFenced(t *testing.T) {
 		old.next(plain)
 		old.link.Down.Store(false)
 		time.Sleep(2 * time.Second)
+
 		if v, err := old.tryNext(plain); err == nil || old.Health().Reason != peer.ReasonFenced {
 			t.Errorf("value %d, health %+v", v, old.Health())
 		}
+
 		_, err := old.Admin().Detach(t.Context())
 		old.wantCode(err, sqlstate.ObjectNotInPrerequisiteState)
 		restored.wantKeys(1, 1)
@@ -102,6 +104,7 @@ func TestInterruptedRestore(t *testing.T) {
 			first.link.Down.Store(true)
 			return store()
 		})
+
 		first.refuses("connection refused")
 		calls := 0
 		second.onAppend(func(store func() error) error { // Each reply for the first copy of the snapshot is lost.
@@ -112,6 +115,7 @@ func TestInterruptedRestore(t *testing.T) {
 			calls++
 			return memstore.ErrDown
 		})
+
 		second.start().wantKeys(2, 2)
 		if v := second.next(plain); v != margin+1 || calls < 2 {
 			t.Errorf("continued at %d, after %d lost replies", v, calls)
@@ -125,6 +129,7 @@ func TestDamagedArchiveIsNotRestored(t *testing.T) {
 		r, rows := s.lose(), s.store.Rows()
 		other := newServer(t, memstore.New("there")).start().populate()
 		other.wantKeys(1, 10)
+
 		for i := range len(rows) - 1 {
 			flipped := archive.Row{Link: rows[i].Link, Data: slices.Clone(rows[i].Data)}
 			flipped.Data[len(flipped.Data)-1] ^= 1
@@ -134,6 +139,7 @@ func TestDamagedArchiveIsNotRestored(t *testing.T) {
 				s.wantCode(err, sqlstate.DataCorrupted)
 			}
 		}
+
 		r.refuses("damaged")
 	})
 }
@@ -144,6 +150,7 @@ func TestAttach(t *testing.T) {
 		s.start().populate().stop()
 		before, calls := s.clone(), 0
 		s.config.Archive.Store = s.link
+
 		s.onAppend(func(store func() error) error {
 			calls++
 			if calls > 2 {
@@ -151,11 +158,13 @@ func TestAttach(t *testing.T) {
 			}
 			return store()
 		})
+
 		s.start().wantKeys(1, 2) // A failure to attach does not stop the server.
 		s.replacement().refuses("incomplete")
 		if a := s.ArchiveStatus(); a.State != peer.ArchiveAttaching || a.Problem == "" {
 			t.Errorf("%+v", a)
 		}
+
 		s.link.OnAppend.Store(nil)
 		time.Sleep(2 * time.Second)
 		s.wantKeys(3, 3)

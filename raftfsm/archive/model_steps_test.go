@@ -19,33 +19,40 @@ func (m model) next(from world) (steps []step) {
 			steps = append(steps, s)
 		}
 	}
+
 	for i, who := range []string{"the first process ", "the second process "} {
 		if !from.processes[i].up {
 			continue
 		}
+
 		try(who+"returns a value", 0, func(w *world) bool { return m.allocate(w, &w.processes[i], &s.violation) })
 		try(who+"reads the archive", 0, func(w *world) bool { return m.read(w, &w.processes[i], false, &s.violation) })
 		if m.history(&from.processes[i], false).writing {
 			try(who+"reads the archive after a pause", 0, func(w *world) bool { return m.read(w, &w.processes[i], true, &s.violation) })
 		}
+
 		try(who+"appends its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], true) })
 		try(who+"appends only a part of its log", 0, func(w *world) bool { return m.write(w, &w.processes[i], false) })
 		try(who+"restarts", 1, func(w *world) bool { return m.restart(w, &w.processes[i], false) })
 		try(who+"fails over to a follower", 1, func(w *world) bool { return m.restart(w, &w.processes[i], true) })
 	}
+
 	try("the first process detaches", 1, (*world).detach)
 	try("the first disk is copied", 0, (*world).copyDisk)
 	try("the second process starts from that copy", 1, (*world).startCopy)
 	try("the second process restores the archive", 1, m.restore)
+
 	if slices.Contains(m.after, drillStep) {
 		try(drillStep, 1, (*world).rehearse)
 	}
+
 	try("the standby catches up", 0, (*world).replicate)
 	try("the standby is promoted", 1, (*world).promote)
 	for i, who := range []string{"the first host ", "the second host "} {
 		try(who+"crashes", 1, func(w *world) bool { return w.setUp(i, false) })
 		try(who+"boots", 0, func(w *world) bool { return w.setUp(i, true) })
 	}
+
 	return steps
 }
 
@@ -54,11 +61,13 @@ func (w *world) setUp(host int, up bool) bool {
 	h := &w.hosts[host]
 	changes := h.up != up
 	h.up, h.restarted = up, true
+
 	for i := range w.processes {
 		if p := &w.processes[i]; int(p.at) == host+1 {
 			p.at, p.tip, p.arrived, p.owed = 0, 0, 0, 0
 		}
 	}
+
 	return changes
 }
 
@@ -92,9 +101,11 @@ func (m model) restart(w *world, p *modelProcess, followed bool) bool {
 	w.restarts++
 	possible := p.followed || !followed
 	*p = modelProcess{modelDisk: p.modelDisk, up: true, followed: followed, outdated: p.outdated, knows: p.knows}
+
 	if m.forgetsSuperseded && p.phase == attachment.Superseded {
 		p.phase = attachment.Detached
 	}
+
 	return possible
 }
 
@@ -117,6 +128,7 @@ func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
 	if g.verdict() != permitted || p.onHold || p.value >= limit {
 		return false
 	}
+
 	p.log()
 	p.value, p.followed = p.value+1, true
 	switch {
@@ -125,6 +137,7 @@ func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
 	case w.returned&(1<<p.value) != 0 && !w.excused:
 		*violation = "a value is returned again"
 	}
+
 	w.returned |= 1 << p.value
 	return true
 }
@@ -135,6 +148,7 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 	if !ok || p.phase == attachment.Fenced || p.phase == attachment.Superseded {
 		return false
 	}
+
 	h, all := m.history(p, paused), v
 	if m.trustsAnyAppend && v.has(h.current) {
 		h.writing = true
@@ -143,10 +157,12 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 		v.copies = v.where(candidate.primary)[:1]
 		h.Origin = attachment.Origin{}
 	}
+
 	c, err := h.choose(v)
 	if err != nil {
 		return false
 	}
+
 	switch h.judge(c) {
 	case fences:
 		likeReplaced := w.drill && (paused || !p.followed)
@@ -168,6 +184,7 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 		s := h.stampFor(c, int64(w.now+1), uint64(p.archived), uint64(p.index))
 		p.at, p.tip, p.arrived, p.owed = int8(c.Server[0]-'a')+1, uint8(c.Number), uint8(s.arrived), uint8(s.owed)
 	}
+
 	return true
 }
 
@@ -186,21 +203,25 @@ func (m model) write(w *world, p *modelProcess, whole bool) bool {
 	if p.at == 0 || p.phase != attachment.Attached {
 		return false
 	}
+
 	host := &w.hosts[p.at-1]
 	if host.tip.written != p.tip || (!whole && (p.owed == 0 || host.tip.cluster != p.cluster)) {
 		return false
 	}
+
 	w.now += 2
 	r := modelRecord{modelLog: host.tip.modelLog, written: w.now, timeline: host.timeline, arrived: p.arrived, owed: p.owed}
 	if m.forgetsDebt {
 		r.owed = 0
 	}
+
 	r.mark, r.ends[p.mark] = p.mark, r.index
 	if whole {
 		p.log()
 		r.modelLog, r.owed = p.modelLog, 0
 		p.archived, p.covered, p.owed = p.index, p.value+1, 0
 	}
+
 	host.tip, host.restarted = r, false
 	p.tip, p.verified, p.timeline, p.wrote = w.now, true, host.timeline, w.now
 	w.drill = false
@@ -213,13 +234,16 @@ func (w *world) detach() bool {
 	if p.phase != attachment.Attached || w.processes[1].up {
 		return false
 	}
+
 	p.log()
 	p.phase = attachment.Detached
+
 	for i := range w.hosts {
 		if h := &w.hosts[i]; h.up && h.timeline != 0 {
 			h.tip.closed = true
 		}
 	}
+
 	return true
 }
 
@@ -232,10 +256,12 @@ func (m model) restore(w *world) bool {
 	if m.usesFirstHost {
 		v.copies = v.where(candidate.primary)[:1]
 	}
+
 	c, err := v.forRestore()
 	if err != nil || c.stage != restorable {
 		return false
 	}
+
 	old, host := &w.processes[0], &w.hosts[c.Server[0]-'a']
 	w.excused = w.excused || old.phase == attachment.Detached // The detach could not close this copy: a remaining risk.
 	moving := old.at != 0 && &w.hosts[old.at-1] != host && w.hosts[old.at-1].timeline > old.timeline
@@ -247,6 +273,7 @@ func (m model) restore(w *world) bool {
 	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
 	w.processes[1] = modelProcess{modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1}, up: true}
 	w.backup = modelDisk{}
+
 	return true
 }
 
@@ -262,5 +289,6 @@ func (w *world) rehearse() bool {
 	l := modelLog{cluster: 1, mark: w.marks, index: host.tip.index + 1}
 	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
 	w.processes[1] = modelProcess{up: true, modelDisk: modelDisk{phase: attachment.Fenced}}
+
 	return true
 }

@@ -109,6 +109,7 @@ func (w *world) view() (v view, ok bool) {
 			v.silent, v.failure = append(v.silent, name(uint8(i))), ErrConflict
 			continue
 		}
+
 		r := h.tip
 		c := candidate{
 			Copy: Copy{Place: Place{name(uint8(i)), originOf(h.timeline)}, Age: quietPeriod, Restarted: h.restarted},
@@ -116,14 +117,17 @@ func (w *world) view() (v view, ok bool) {
 				stage: restorable, stamp: stamp{originOf(r.timeline), uint64(r.arrived), uint64(r.owed)}},
 			written: int64(r.written),
 		}
+
 		if r.closed {
 			c.stage, c.mark = closed, ""
 		}
 		if h.timeline == 0 {
 			c.Standby, c.Unwritable = true, ErrConflict
 		}
+
 		v.copies, ok = append(v.copies, c), ok || !c.Standby
 	}
+
 	return v, ok
 }
 
@@ -133,9 +137,11 @@ func (m model) history(p *modelProcess, paused bool) history {
 	h := history{cluster: name(p.cluster), wrote: int64(p.wrote), followed: p.followed, named: true}
 	h.writing = p.followed && !p.outdated && !paused && !m.forgetsWriting
 	h.State = attachment.State{Phase: p.phase, ID: "a", Origin: originOf(p.timeline), Archived: uint64(p.archived)}
+
 	if p.cluster == 1 {
 		h.Replaced = name(0)
 	}
+
 	for id, end := range p.ends {
 		mark := attachment.Mark{ID: name(uint8(id)), End: uint64(end)}
 		if uint8(id) == p.mark {
@@ -144,12 +150,14 @@ func (m model) history(p *modelProcess, paused bool) history {
 			h.Earlier = append(h.Earlier, mark)
 		}
 	}
+
 	if m.readsNoClock {
 		h.wrote = -1
 	}
 	if m.forgetsAbandoned {
 		h.Archived = 0
 	}
+
 	return h
 }
 
@@ -172,6 +180,7 @@ func (m model) explore(t *testing.T) (trace []string) {
 
 func TestModel(t *testing.T) {
 	t.Parallel()
+
 	general := testskip.Size(t, model{faults: 3, appends: 2}, model{faults: 4, appends: 3})
 	for _, m := range []model{general, {faults: 5, appends: 3, after: aDrill}} {
 		if trace := m.explore(t); trace != nil {

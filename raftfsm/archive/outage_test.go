@@ -22,6 +22,7 @@ func TestSequenceUsesExactlyItsMargin(t *testing.T) {
 			for range margin {
 				s.next(plain)
 			}
+
 			_, err := s.tryNext(plain)
 			s.wantCode(err, sqlstate.IOError)
 			if v := s.lose().start().next(plain); v != margin+1 {
@@ -37,20 +38,25 @@ func TestChangesFailAndRecover(t *testing.T) {
 		began := time.Now()
 		_, err := s.Sequence(plain).SetVal(t.Context(), 1, sequence.State{LastValue: 5000})
 		s.wantCode(err, sqlstate.StatementCompletionUnknown)
+
 		if !strings.Contains(sqlstate.From(err).Hint, "Once the archive is available") {
 			t.Errorf("hint: %s", sqlstate.From(err).Hint)
 		}
+
 		_, err = s.tryKey()
 		s.wantCode(err, sqlstate.IOError)
 		_, err = s.tryNext(plain)
 		s.wantCode(err, sqlstate.IOError)
 		s.next(timed)
+
 		if a := s.ArchiveStatus(); time.Since(began) > archive.Timeout+time.Second || !a.Unavailable || a.Problem == "" || !s.Health().OK() {
 			t.Errorf("after %v: %+v, %+v", time.Since(began), a, s.Health())
 		}
+
 		s.link.Down.Store(false)
 		time.Sleep(2 * time.Second)
 		s.wantKeys(1, 2)
+
 		if v, a := s.next(plain), s.ArchiveStatus(); v != 5000 || a.Problem != "" {
 			t.Errorf("after the outage: value %d, %+v", v, a)
 		}
@@ -84,6 +90,7 @@ func TestTimeOrderedInLongOutage(t *testing.T) {
 		s.start()
 		time.Sleep(100 * time.Millisecond)
 		s.link.Down.Store(true)
+
 		var last int64
 		for minute := 1; minute <= 7; minute++ {
 			time.Sleep(time.Minute)
@@ -92,6 +99,7 @@ func TestTimeOrderedInLongOutage(t *testing.T) {
 				t.Errorf("minute %d: the value is %v old", minute, time.Since(time.UnixMilli(last>>shift)))
 			}
 		}
+
 		r := s.lose()
 		r.config.Seams.Wall = func() time.Time { return time.Now().Add(-time.Hour) }
 		if v := r.start().next(timed); v <= last {
@@ -107,6 +115,7 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 		held, err := old.start().populate().worker(lease)
 		old.must(err)
 		old.link.Down.Store(true)
+
 		began, renewed, restored := time.Now(), time.Now(), old.replacement().start()
 		for ; time.Since(began) < 2*attachment.Window; time.Sleep(duration / 3) {
 			if _, err := old.worker(engine.WorkerRequest{Do: engine.WorkerRenew, ID: held}); err == nil {
@@ -115,8 +124,10 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 					t.Fatalf("the inherited lease is not listed after %v: %v", time.Since(began), err)
 				}
 			}
+
 			id, err := restored.worker(lease)
 			restored.must(err)
+
 			if id.Number == held.Number {
 				if time.Since(renewed) < duration || renewed.Sub(began) < attachment.Window-duration {
 					t.Errorf("renewed after %v, and reassigned after %v", renewed.Sub(began), time.Since(began))
@@ -124,6 +135,7 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 				return
 			}
 		}
+
 		t.Error("the worker ID was never reassigned")
 	})
 }
@@ -171,9 +183,11 @@ func TestEmptiedStoreIsAnOutage(t *testing.T) {
 		s.start().populate().store.SetRows(nil)
 		time.Sleep(2 * archive.Timeout)
 		s.next(plain)
+
 		if !strings.Contains(s.ArchiveStatus().Remedy, "seqd cluster detach") {
 			t.Fatalf("%+v", s.ArchiveStatus())
 		}
+
 		_, err := s.Admin().Detach(t.Context())
 		s.must(err)
 		s.wantKeys(1, 1)
@@ -200,6 +214,7 @@ func TestFlakyStore(t *testing.T) {
 			if calls%4 == 0 {
 				return memstore.ErrDown
 			}
+
 			err := store()
 			if _, err := archive.Replay(context.Background(), s.store); err != nil {
 				t.Error(err)
@@ -207,8 +222,10 @@ func TestFlakyStore(t *testing.T) {
 			if calls%7 == 0 {
 				return memstore.ErrDown
 			}
+
 			return err
 		})
+
 		s.populate().wantKeys(1, 300)
 		s.wantPruned()
 		s.lose().start().wantKeys(301, 301)
@@ -238,16 +255,19 @@ func (s slowPrune) Prune(ctx context.Context, at archive.Place, first uint64, wi
 func TestPruneAfterFailedAppend(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.config.Archive.Store, s.config.Archive.SnapshotAfter = slowPrune{s.link}, 5000
+
 		// The pause lets each snapshot advance, however the goroutines are scheduled.
 		s.start().populate().onAppend(func(store func() error) error {
 			time.Sleep(time.Microsecond)
 			return store()
 		})
+
 		s.wantKeys(1, 300) // Several snapshots complete during one prune.
 		s.onAppend(func(func() error) error { return memstore.ErrDown })
 		if _, err := s.tryKey(); err == nil {
 			t.Fatal("a key was allocated without the archive")
 		}
+
 		s.wantPruned()
 	})
 }
@@ -261,6 +281,7 @@ func TestPruneAfterOutage(t *testing.T) {
 		time.Sleep(4 * archive.Timeout)
 		s.link.Down.Store(false)
 		time.Sleep(2 * archive.Timeout)
+
 		if problem := s.ArchiveStatus().Problem; problem != "" {
 			t.Errorf("after the outage: %s", problem)
 		}
@@ -273,10 +294,12 @@ func TestChangeDuringLongCatchUp(t *testing.T) {
 		s.start().populate().link.Down.Store(true)
 		time.Sleep(20 * time.Second)
 		s.must(s.Checkpoint(t.Context()))
+
 		s.onAppend(func(store func() error) error {
 			time.Sleep(time.Second)
 			return store()
 		})
+
 		s.link.Down.Store(false)
 		time.Sleep(3 * time.Second)
 		_, err := s.tryKey()

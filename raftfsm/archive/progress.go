@@ -52,6 +52,7 @@ func (w *writer) expect() {
 	if w.deadline != nil {
 		return
 	}
+
 	last := w.progress.Load().tip.Link
 	w.deadline = time.AfterFunc(Timeout, func() {
 		w.update(func(p *progress) {
@@ -77,15 +78,19 @@ func (w *writer) succeeded(began time.Duration, behind bool) {
 	if covers {
 		a.appended.Store(max(a.appended.Load(), tip.index))
 	}
+
 	a.written.Store(int64(began))
 	w.stopExpecting()
+
 	w.update(func(p *progress) {
 		p.at, p.tip, p.verified, p.decided = w.at, tip, true, p.decided || covers
 		p.current, p.overdue, p.err = !behind, false, nil
 	})
+
 	if tip.base != before.base {
 		signal(w.rebased)
 	}
+
 	w.backoff = 0
 	if !w.reported.IsZero() && covers {
 		w.reported = time.Time{}
@@ -102,6 +107,7 @@ func (w *writer) ended(err error) {
 	if errors.Is(err, ErrConflict) && w.backoff == 0 {
 		return // One conflict is normal after a failover or a lost reply.
 	}
+
 	before := w.progress.Load().err
 	w.update(func(p *progress) {
 		p.decided, p.current, p.err = true, false, err
@@ -113,6 +119,7 @@ func (w *writer) ended(err error) {
 			p.pendingUntil = time.Now().Add(attachWithin)
 		}
 	})
+
 	a.Decided()
 	switch e := sqlstate.From(err); {
 	case err == nil:

@@ -67,6 +67,7 @@ type fragment struct {
 }
 
 func (r *record) texts() []*string { return []*string{&r.archive, &r.cluster, &r.mark} }
+
 func (r *record) numbers(version byte) []*uint64 {
 	numbers := []*uint64{&r.index, &r.stage, &r.base, &r.baseSize, &r.growth, &r.snapshot}
 	if version > 1 {
@@ -74,6 +75,7 @@ func (r *record) numbers(version byte) []*uint64 {
 	}
 	return numbers
 }
+
 func (f *fragment) numbers() []*uint64 { return []*uint64{&f.index, &f.term, &f.offset, &f.rest} }
 
 // seal makes r the successor of the given record, and returns its row. The format is: the version (1 byte), the previous
@@ -83,14 +85,17 @@ func (r *record) seal(previous Link) Row {
 	if r.stamp == (stamp{}) {
 		version = 1
 	}
+
 	b := append(append(make([]byte, 0, r.size()), version), previous.Checksum[:]...)
 	for _, text := range r.texts() {
 		b = appendBytes(b, *text)
 	}
+
 	b = appendBytes(appendNumbers(b, r.numbers(version)), r.part)
 	for _, f := range r.fragments {
 		b = appendBytes(appendNumbers(b, f.numbers()), f.data)
 	}
+
 	r.previous, r.Link = previous.Checksum, linkOf(previous.Number+1, b)
 	return Row{r.Link, b}
 }
@@ -133,25 +138,31 @@ func decode(row Row) (record, error) {
 	if linkOf(row.Number, row.Data) != row.Link || len(row.Data) <= len(r.previous) {
 		return record{}, errDamaged("record %d has a wrong checksum", row.Number)
 	}
+
 	version := row.Data[0]
 	if version < 1 || version > Version {
 		return record{}, &codec.VersionError{What: "the archive", Have: int(version), Know: Version}
 	}
+
 	in := reader{rest: row.Data[1+copy(r.previous[:], row.Data[1:]):]}
 	for _, text := range r.texts() {
 		*text = string(in.bytes())
 	}
+
 	in.numbers(r.numbers(version)...)
 	r.part = in.bytes()
+
 	for len(in.rest) > 0 {
 		var f fragment
 		in.numbers(f.numbers()...)
 		f.data = in.bytes()
 		r.fragments = append(r.fragments, f)
 	}
+
 	if in.failed || r.stage > closed || r.base > r.Number {
 		return record{}, errDamaged("record %d is malformed", row.Number)
 	}
+
 	return r, nil
 }
 
@@ -178,6 +189,7 @@ func (r *reader) bytes() (b []byte) {
 		*r = reader{failed: true}
 		return nil
 	}
+
 	b, r.rest = r.rest[:n], r.rest[n:]
 	return b
 }

@@ -59,12 +59,14 @@ func Replay(ctx context.Context, store Store) (*State, error) {
 			s.Cluster.Archive, s.Age, s.Decision = attachment.State{}, c.Age, v.decide(c, false)
 			return s, nil
 		}
+
 		base := c.base
 		v, c, err = readNewest(ctx, store)
 		if err != nil || c.base == base { // Otherwise the records may have been pruned.
 			return nil, failed
 		}
 	}
+
 	return nil, err
 }
 
@@ -76,10 +78,13 @@ func replay(ctx context.Context, store Store, at Place, tip header) (*State, err
 	if err := checkRestorable(store.Target(), tip); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	silence := time.AfterFunc(readTimeout, cancel)
 	defer silence.Stop()
+
 	c := contents{base: tip.base, last: Link{Number: tip.base - 1}}
 	err := store.Read(ctx, at, tip.base, tip.Number, func(row Row) error {
 		silence.Reset(readTimeout)
@@ -91,25 +96,30 @@ func replay(ctx context.Context, store Store, at Place, tip header) (*State, err
 	if c.last != tip.Link {
 		return nil, errDamaged("record %d has disappeared", tip.Number)
 	}
+
 	fsm, err := c.apply(tip.cluster)
 	if err != nil {
 		return nil, err
 	}
+
 	h, s, cluster := fsm.State()
 	a := cluster.Archive
 	if a.Phase != attachment.Attached {
 		tip.stage = closed // A snapshot has overtaken the record that closes the archive.
 		return nil, checkRestorable(store.Target(), tip)
 	}
+
 	for _, m := range c.marks { // A writer's records can precede the entry with its mark.
 		if !a.Contains(m.ID, m.End) {
 			a.Earlier = append(a.Earlier, m)
 		}
 	}
+
 	h.Index = tip.index + 1
 	s.SkipEach(h.Index, func(_ *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
 		return attachment.Steps(seq, at, a.Margin, a.Heartbeat.Time)
 	})
+
 	return &State{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: cluster.Largest, Archive: a}}, nil
 }
 
@@ -128,6 +138,7 @@ func (c *contents) add(row Row) error {
 	if row.Number != c.last.Number+1 {
 		return errDamaged("records %d to %d are missing", c.last.Number+1, row.Number-1)
 	}
+
 	r, err := decode(row)
 	if err != nil {
 		return err
@@ -135,14 +146,17 @@ func (c *contents) add(row Row) error {
 	if r.Number != c.base && r.previous != c.last.Checksum {
 		return errDamaged("record %d does not continue record %d", r.Number, c.last.Number)
 	}
+
 	c.last = r.Link
 	if n := len(c.marks); n == 0 || c.marks[n-1].ID != r.mark {
 		c.marks = append(c.marks, attachment.Mark{ID: r.mark})
 	}
+
 	c.marks[len(c.marks)-1].End = r.index
 	if r.snapshot == c.base {
 		c.parts = append(c.parts, bytes.NewReader(r.part))
 	}
+
 	for _, f := range r.fragments {
 		if f.offset == 0 {
 			c.partial = nil
@@ -153,6 +167,7 @@ func (c *contents) add(row Row) error {
 			c.entries = append(c.entries, f)
 		}
 	}
+
 	return nil
 }
 
@@ -163,6 +178,7 @@ func (c *contents) apply(cluster string) (*raftfsm.FSM, error) {
 		return nil, problem("could not load the archive's snapshot: %w", err)
 	}
 	defer fsm.WaitAsync()
+
 	for _, e := range c.entries {
 		if e.index <= fsm.LastIndex() { // This includes an entry that began before the first record.
 			continue
@@ -172,5 +188,6 @@ func (c *contents) apply(cluster string) (*raftfsm.FSM, error) {
 		}
 		fsm.Apply(&raft.Log{Index: e.index, Term: e.term, Data: e.data})
 	}
+
 	return fsm, nil
 }

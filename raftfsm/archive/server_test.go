@@ -60,14 +60,17 @@ func newServer(t *testing.T, store *memstore.Store) *server {
 func (s *server) open() (reason string) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
+
 	var waiting atomic.Value
 	waiting.Store("")
 	s.config.Waiting = func(what string) { waiting.Store(what) }
 	var err error
+
 	s.Node, err = node.Open(ctx, s.config)
 	if err != nil {
 		return waiting.Load().(string) + ": " + err.Error()
 	}
+
 	return ""
 }
 
@@ -134,9 +137,11 @@ func (s *server) populate() *server {
 			OID: id.Sequence, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Options: o,
 			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}}}
 	}
+
 	_, err := s.Commit(s.t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{
 		&engine.Put{Object: logtest.KeysExtension()}, put(plain, "plain", nil), put(keyed, "keyed", nil),
 		put(timed, "timed", &engine.LabelOptions{Values: engine.TimeValues, Shift: shift})}})
+
 	s.must(err)
 	time.Sleep(1500 * time.Millisecond) // Continue between two heartbeats.
 	return s

@@ -39,6 +39,7 @@ func (s *silence) note(v view, changed bool) bool {
 	if !s.surveyed {
 		s.surveyed, s.never = true, slices.Clone(v.silent)
 	}
+
 	s.never = slices.DeleteFunc(s.never, func(host string) bool { return !slices.Contains(v.silent, host) })
 
 	count := func(n int, again bool) int {
@@ -47,6 +48,7 @@ func (s *silence) note(v view, changed bool) bool {
 		}
 		return 0
 	}
+
 	s.surveys = count(s.surveys, len(v.silent) > 0)
 	s.suspect = count(s.suspect, len(v.rejected) > 0 || (len(s.never) > 0 && changed))
 
@@ -54,6 +56,7 @@ func (s *silence) note(v view, changed bool) bool {
 	if s.suspect >= lasting {
 		s.problem = errUnusableHost(v.failure)
 	}
+
 	return s.surveys == lasting || s.suspect == lasting
 }
 
@@ -72,6 +75,7 @@ func (w *writer) warnOfServers(h history, v view, c candidate) {
 			"effect", "subscribers that lack the table stop replicating, and the others receive password verifiers and secrets",
 			"remedy", "move the archive to a database of its own (docs/archive.md), or publish a list of tables without seqd_archive")
 	}
+
 	if c.Server != "" && c.primary() && c.Origin.Timeline == 0 {
 		a.warnOnce(c.Server, "cannot read PostgreSQL's timeline", "server", c.Server, "effect", "every restore from the archive starts on hold",
 			"remedy", "grant the role EXECUTE on pg_current_wal_lsn and pg_walfile_name")
@@ -101,5 +105,6 @@ func (h history) secondPrimary(v view, chosen candidate) (message string, err er
 			message, err = "more than one server of the archive is writable", errTwoPrimaries(chosen, other)
 		}
 	}
+
 	return message, err
 }

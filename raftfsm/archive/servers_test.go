@@ -72,6 +72,7 @@ func TestStandbyThatIsDownIsOnlyLogged(t *testing.T) {
 		time.Sleep(archive.Timeout)
 		x.only(x.a, x.b)
 		time.Sleep(time.Minute)
+
 		if x.log.has(unreadable) {
 			t.Error("a restart of the standby is logged")
 		}
@@ -83,6 +84,7 @@ func TestStandbyThatIsDownIsOnlyLogged(t *testing.T) {
 			x.stop()
 			x.start()
 		}
+
 		if !x.log.has(unreadable) {
 			t.Error("the outage of the standby is not logged")
 		}

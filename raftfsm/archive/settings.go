@@ -38,6 +38,7 @@ func (h history) objection(target string, c candidate, err error) error {
 	case !h.Attached() && !c.writable():
 		return view{}.unwritable([]candidate{c})
 	}
+
 	return nil
 }
 
@@ -48,6 +49,7 @@ func (a *Archiver) checked(h history, c candidate, objection error) {
 		if h.related(c) || (c.Number == 0 && !h.Attached()) {
 			x.related.Store(true)
 		}
+
 		var unrelated *error
 		if c.Number != 0 && !x.related.Load() {
 			unrelated = &objection
@@ -56,12 +58,14 @@ func (a *Archiver) checked(h history, c candidate, objection error) {
 			a.Decided()
 		}
 	}
+
 	if h.followed || a.writer.Load() != nil {
 		if first := x.last.Swap(&check{objection}) == nil; first {
 			founded := h.Heartbeat.Time == 0 && h.Restored == 0
 			x.changed.Store(!h.named || founded)
 		}
 	}
+
 	if h.followed {
 		_ = a.Unready() // The settings must pass now, even if nobody asks.
 	}
@@ -108,5 +112,6 @@ func (a *Archiver) Unready() error {
 	if err == nil {
 		x.accepted.Store(true)
 	}
+
 	return err
 }

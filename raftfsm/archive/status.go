@@ -42,11 +42,13 @@ func (a *Archiver) probe(ctx context.Context) {
 	for wait := time.Duration(0); pause(ctx, wait, a.recheck); wait = probeSoon {
 		h, before := a.history(), a.probed.Load()
 		a.warnOfUnusedOptions(h.State)
+
 		needed, checked := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed), a.settings.last.Load() != nil
 		if a.NonVoter() || (a.writer.Load() != nil && h.Phase != attachment.Fenced) || (h.Detached() && h.named && checked) {
 			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
 			continue
 		}
+
 		suspect, _ := a.silence.state()
 		calm := !needed && checked && before.err == nil && before.successes == 0 && h.Phase == phase
 		if calm && !suspect && time.Since(last) < probeEvery {
@@ -63,6 +65,7 @@ func (a *Archiver) probe(ctx context.Context) {
 		if p.failed() && !before.failed() && ctx.Err() == nil && a.checkState(h.State) == nil {
 			a.Logger.Warn("cannot read the archive", logArgs(a.target(), p.err)...)
 		}
+
 		a.probed.Store(&p)
 		last, phase = time.Now(), h.Phase
 	}
@@ -76,11 +79,13 @@ func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe
 		a.noteSilence(v)
 		c, err = h.choose(v)
 	}
+
 	if err == nil && h.owns(c) && !c.writable() && h.Phase == attachment.Attached { // The follower's log may lack its mark.
 		if writable := v.where(func(c candidate) bool { return h.owns(c) && c.writable() }); len(writable) == 0 {
 			err = v.unwritable([]candidate{c})
 		}
 	}
+
 	now := a.FSM.Archive()
 	err = h.objection(a.target(), c, err)
 
@@ -95,6 +100,7 @@ func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe
 	if ctx.Err() == nil {
 		a.checked(h, c, err)
 	}
+
 	return probe{tip: c.header, err: err, tentative: !h.followed && c.Server != ""}
 }
 
@@ -117,10 +123,12 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	if a.Store == nil && !s.Attached() {
 		return nil
 	}
+
 	unfit := cmp.Or(a.checkState(s), a.Unrelated())
 	if a.NonVoter() && s.Phase != attachment.Fenced {
 		unfit, probed = nil, &probe{}
 	}
+
 	status := &peer.ArchiveStatus{State: peer.ArchiveAttaching, Target: s.Target, Option: a.target(), Margin: s.Margin,
 		CanLead: unfit == nil && a.Followed(), Reaches: unfit == nil && probed.successes >= reachesAfter,
 		CutOff: s.Attached() && (unfit != nil || probed.failed())}
@@ -137,6 +145,7 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	case s.Detached():
 		status.State = peer.ArchiveDetached
 	}
+
 	err := probed.err
 	if w := a.writer.Load(); w != nil {
 		err = w.describe(status, s)
@@ -150,6 +159,7 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	if e := sqlstate.From(cmp.Or(unfit, err)); e != nil {
 		status.Problem, status.Remedy = e.Message, e.Hint
 	}
+
 	return status
 }
 
@@ -170,5 +180,6 @@ func (w *writer) describe(status *peer.ArchiveStatus, s attachment.State) error 
 	case p.overdue || !s.Attached():
 		return p.err
 	}
+
 	return cmp.Or(p.second, p.reconnect, p.upkeep)
 }

@@ -49,10 +49,12 @@ type view struct {
 func survey(ctx context.Context, store Store, patience time.Duration, wall func() time.Time) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*Timeout) // A new connection takes several round trips.
 	defer cancel()
+
 	s, err := store.Survey(ctx, patience)
 	if err != nil {
 		return view{}, couldNot("read", err)
 	}
+
 	v := view{silent: s.Silent, rejected: s.Rejected, failed: s.Failed, failure: s.Failure}
 	for _, c := range s.Copies {
 		var r record
@@ -63,10 +65,12 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 				continue
 			}
 		}
+
 		if !c.Standby || r.stamp != (stamp{}) { // Without a stamp, it is unknown which primary a standby follows.
 			v.copies = append(v.copies, candidate{c, r.header, wall().Add(-c.Age).UnixMilli()})
 		}
 	}
+
 	if !v.has(candidate.primary) {
 		return view{}, v.failure
 	}
@@ -76,6 +80,7 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 			v.rejected, v.failure = append(v.rejected, c.Host), cmp.Or(v.failure, errForeignStandby(c.Server))
 		}
 	}
+
 	return v, nil
 }
 
@@ -113,6 +118,7 @@ func compareBools(a, b bool) int {
 	case a:
 		return 1
 	}
+
 	return -1
 }
 
@@ -134,6 +140,7 @@ func (v view) newest(match func(candidate) bool) (candidate, error) {
 			return last, errForked(last, c)
 		}
 	}
+
 	return last, nil
 }
 
@@ -154,6 +161,7 @@ func (v view) newerThan(c candidate) (candidate, bool) {
 			return other, true
 		}
 	}
+
 	return candidate{}, false
 }
 
@@ -181,5 +189,6 @@ func (v view) unwritable(copies []candidate) error {
 	if v.failure != nil {
 		e.Message += "; " + sqlstate.From(v.failure).Message
 	}
+
 	return couldNot("write to", &e)
 }

@@ -12,11 +12,13 @@ func (w *writer) maintain() {
 		if !p.current && p.tip.base == base {
 			continue
 		}
+
 		base = p.tip.base
 		err := couldNot("prune", w.pruneAndCount(p.at, p.tip))
 		if err != nil && p.upkeep == nil && w.ctx.Err() == nil {
 			w.a.Logger.Warn("cannot prune the archive", logArgs(w.a.target(), err)...)
 		}
+
 		w.update(func(p *progress) { p.upkeep = err })
 		wait = maintainEvery
 		if err != nil {
@@ -28,14 +30,17 @@ func (w *writer) maintain() {
 func (w *writer) pruneAndCount(at Place, tip header) error {
 	ctx, cancel := context.WithTimeout(w.ctx, 5*maintainEvery)
 	defer cancel()
+
 	// The tip is the witness, because a store that has just been reverted may lack the new snapshot.
 	if err := w.a.Store.Prune(ctx, at, tip.base, tip.Link); err != nil {
 		return err
 	}
+
 	count, err := w.a.Store.Count(ctx, at, tip.base, tip.Number)
 	if want := tip.Number - tip.base + 1; err == nil && count < want {
 		w.a.Logger.Warn("records are missing from the archive: writing a new snapshot", "archive", w.a.target(), "missing", want-count)
 		w.broken.Store(tip.base)
 	}
+
 	return err
 }

@@ -72,6 +72,7 @@ func (g grounds) verdict() verdict {
 	case g.phase == attachment.Detached && g.named && g.unreadable && !g.foreign:
 		return permitted // The operator has given up this archive, perhaps because it is lost.
 	}
+
 	return unverified
 }
 
@@ -81,6 +82,7 @@ func (a *Archiver) MayServe() error {
 	if w != nil {
 		p = w.progress.Load()
 	}
+
 	other := a.Unrelated()
 	g := grounds{evidence: p.evidence, phase: s.Phase, leads: w != nil, hasStore: a.Store != nil, named: s.Target == a.target(),
 		unrelated: other != nil, followed: a.Followed()}
@@ -98,5 +100,6 @@ func (a *Archiver) MayServe() error {
 	case revertedVoter:
 		return errReverted(p.reverted, cmp.Or(p.err, ErrUndecided))
 	}
+
 	return errUnverified(cmp.Or(p.err, ErrUndecided), s)
 }

@@ -15,6 +15,7 @@ func allGrounds(yield func(grounds) bool) {
 				&g.leads, &g.hasStore, &g.named, &g.followed, &g.unrelated} {
 				*field = bits>>i&1 == 1
 			}
+
 			if reverted {
 				g.reverted = "B"
 			}
@@ -36,6 +37,7 @@ func TestEveryVerdict(t *testing.T) {
 		seen[v] = true
 		attached, serves := g.phase == attachment.Attached, v == permitted
 		fit := g.leads && g.phase != attachment.Fenced && g.phase != attachment.Superseded && (!attached || g.hasStore)
+
 		gaveUp := g.phase == attachment.Detached && g.named && g.unreadable && !g.foreign
 		answered := fit && g.decided && g.polled && !g.superseded && (!g.unrelated || g.verified)
 		for rule, broken := range map[string]bool{
@@ -56,6 +58,7 @@ func TestEveryVerdict(t *testing.T) {
 			}
 		}
 	}
+
 	if len(seen) != int(unverified)+1 {
 		t.Errorf("only the verdicts %v occur", seen)
 	}

@@ -31,6 +31,7 @@ func (w *writer) copyWatching() error {
 		w.patient = cause == errEvidence // Otherwise every attempt could miss a slow server.
 		return ErrConflict
 	}
+
 	return err
 }
 
@@ -68,6 +69,7 @@ func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error 
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -100,5 +102,6 @@ func (w *writer) reportReconnect(cause error) {
 	if before == nil {
 		w.a.Logger.Warn("cannot reconnect to the archive", logArgs(w.target(), err)...)
 	}
+
 	w.update(func(p *progress) { p.reconnect = err })
 }

@@ -83,6 +83,7 @@ func TestLeaderFollowsTheEndpoint(t *testing.T) {
 				if len(promoted.Rows()) == rows {
 					s.t.Fatalf("the new primary has no new record: %+v", s.ArchiveStatus())
 				}
+
 				s.wantKeys(3, 3)
 				s.wantProblem("")
 
@@ -144,6 +145,7 @@ func TestSlowAppendIsNotAbandoned(t *testing.T) {
 			time.Sleep(archive.Timeout - time.Second)
 			return store()
 		}
+
 		link.OnAppend.Store(&slow)
 		e.server.Store(link)
 

@@ -59,6 +59,7 @@ func newWriter(a *Archiver, term uint64) *writer {
 func (w *writer) run() {
 	defer w.endUpload()
 	defer w.stopExpecting()
+
 	for ; pause(w.ctx, w.backoff, w.retry); w.backoff = min(max(2*w.backoff, retryMin), retryMax) {
 		if err := w.attempt(); w.ctx.Err() == nil {
 			w.ended(err)
@@ -72,6 +73,7 @@ func (w *writer) commit(n attachment.Note) error { return w.a.Commit(w.ctx, w.te
 func (w *writer) copy(ctx context.Context) error {
 	a := w.a
 	w.large = fragment{}
+
 	for {
 		s := a.FSM.Archive()
 		// A deposed leader can apply its successor's entries. Under the old mark, they would look like those of a copy.
@@ -81,25 +83,30 @@ func (w *writer) copy(ctx context.Context) error {
 		if w.stamp == (stamp{}) && a.FSM.Format() >= engine.ChecksFormat { // The last node was just upgraded.
 			return ErrConflict
 		}
+
 		began, stage := a.Now(), w.tip.stage
 		r, gap, err := w.next(s)
 		if err != nil {
 			return err
 		}
+
 		w.expect()
 		if err := w.append(ctx, r); err != nil {
 			return err
 		}
+
 		behind := w.tip.base == 0 || (gap && w.upload != nil)
 		w.succeeded(began, behind)
 		if w.tip.stage != stage {
 			a.Logger.Info("attached to the archive", "archive", s.Target, "margin", s.Margin)
 		}
+
 		if !behind && w.tip.index >= s.Current.End && s.Phase == attachment.Attaching {
 			if err := w.attach(); err != nil {
 				return err
 			}
 		}
+
 		w.awaitWork(ctx, w.tip.index < s.Current.End && (!gap || w.upload == nil))
 	}
 }
@@ -128,6 +135,7 @@ func (w *writer) next(s attachment.State) (r record, gap bool, err error) {
 	if r.base == 0 && w.upload == nil { // The first snapshot will cover all entries so far.
 		r.cluster, r.index = w.a.Cluster, s.Current.End
 	}
+
 	if r.cluster != w.a.Cluster { // The store was reverted to a time before the restore.
 		gap = true
 	} else if err := w.addEntries(&r, s.Current.End); errors.Is(err, raft.ErrLogNotFound) {
@@ -135,12 +143,14 @@ func (w *writer) next(s attachment.State) (r record, gap bool, err error) {
 	} else if err != nil {
 		return r, false, err
 	}
+
 	if w.upload == nil && (gap || r.base == 0 || r.base == w.broken.Load() || r.growth > max(r.baseSize, w.snapshotAfter())) {
 		w.beginUpload(w.a.FSM.State)
 	}
 	if ready := w.readyIndex(); s.Attached() && (r.base != 0 || ready != 0) && max(r.index, ready) >= s.Since {
 		r.stage = restorable
 	}
+
 	return r, gap, nil
 }
 
@@ -149,6 +159,7 @@ func (w *writer) addEntries(r *record, end uint64) error {
 	for room := w.partBytes(); r.index < end && room > 0; r.index++ {
 		f := w.large
 		w.large = fragment{}
+
 		if f.index != r.index+1 {
 			var l raft.Log
 			if err := w.a.Entry(r.index+1, &l); err != nil {
@@ -159,14 +170,17 @@ func (w *writer) addEntries(r *record, end uint64) error {
 			}
 			f = fragment{index: l.Index, term: l.Term, data: l.Data}
 		}
+
 		if len(f.data) > room {
 			w.large = fragment{index: f.index, term: f.term, offset: f.offset + uint64(room), data: f.data[room:]}
 			f.data, f.rest = f.data[:room], uint64(len(w.large.data))
 			r.fragments = append(r.fragments, f)
 			break
 		}
+
 		r.fragments, room = append(r.fragments, f), room-fragmentOverhead-len(f.data)
 	}
+
 	return nil
 }
 
@@ -179,6 +193,7 @@ func (w *writer) awaitWork(ctx context.Context, left bool) {
 	if left {
 		signal(w.wake)
 	}
+
 	for idle := time.After(idleAfter); ; {
 		select {
 		case p := <-parts:
@@ -190,6 +205,7 @@ func (w *writer) awaitWork(ctx context.Context, left bool) {
 		case <-idle:
 		case <-ctx.Done():
 		}
+
 		return
 	}
 }

@@ -19,6 +19,7 @@ func (c *coder) archiveNote(o *attachment.Note) {
 	unsigned(c, 4, &o.Margin)
 	message(c, 5, func() { c.heartbeat(&o.Heartbeat) })
 	c.origin(6, &o.Origin)
+
 	if c.decoded() && (o.Kind < attachment.NoteBegin || o.Kind > attachment.NoteOverrule) {
 		c.fail(errMalformed)
 	}
@@ -75,6 +76,7 @@ func (c *coder) archiveState(o *attachment.State, debts *[]sequenceDebts) {
 	list(c, 20, &o.Redefinitions.List, c.redefinition)
 	text(c, 21, &o.Replaced)
 	boolean(c, 22, &o.Doubted)
+
 	if c.decoded() && (o.Phase == attachment.None || o.Phase > attachment.Superseded) {
 		c.fail(errMalformed)
 	}
@@ -124,12 +126,14 @@ func (w *recordWriter) archive(s attachment.State) {
 	if s.Phase == attachment.None {
 		return
 	}
+
 	var debts []sequenceDebts
 	for _, id := range slices.SortedFunc(maps.Keys(s.Debts), func(a, b engine.SequenceID) int {
 		return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.Sequence, b.Sequence))
 	}) {
 		debts = append(debts, sequenceDebts{id, s.Debts[id]})
 	}
+
 	s.Redefinitions = s.Unarchived()
 	w.record(tagArchive, func(c *coder) { c.archiveState(&s, &debts) })
 }
@@ -139,13 +143,16 @@ func (l *loader) archive(c *coder) error {
 	if l.cluster.Format < engine.ArchiveFormat || s.Phase != attachment.None {
 		return errors.New("the snapshot has an unexpected record for the archive")
 	}
+
 	var debts []sequenceDebts
 	if err := c.decode(func() { c.archiveState(s, &debts) }); err != nil || len(debts) == 0 {
 		return err
 	}
+
 	s.Debts = make(map[engine.SequenceID]attachment.Debts, len(debts))
 	for _, d := range debts {
 		s.Debts[d.id] = d.Debts
 	}
+
 	return nil
 }

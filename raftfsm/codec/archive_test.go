@@ -18,6 +18,7 @@ func someNote() *attachment.Note {
 func archiveCluster() *Cluster {
 	c := suspensionCluster()
 	c.Format = engine.ArchiveFormat
+
 	c.Archive = attachment.State{
 		Phase: attachment.Attached, ID: "first", Target: "localhost:5432/ids", Margin: 1000,
 		Current: attachment.Mark{ID: "second", Term: 2, End: 9}, Earlier: []attachment.Mark{{ID: "first", Term: 1, End: 4}},
@@ -28,6 +29,7 @@ func archiveCluster() *Cluster {
 			{Database: 20021, Sequence: 20020}: {Older: attachment.Debt{Index: 9, First: 1, Count: 1}},
 		},
 	}
+
 	return c
 }
 
@@ -76,9 +78,11 @@ func TestBackupNamesArchive(t *testing.T) {
 		var backup bytes.Buffer
 		c := archiveCluster()
 		c.Archive.Phase = phase
+
 		if err := WriteBackup(&backup, BackupInfo{}, Header{}, engine.NewStore(), c); err != nil {
 			t.Fatal(err)
 		}
+
 		_, _, _, read, err := ReadBackup(&backup)
 		if want := c.Archive.Attached(); err != nil || read.Archive.Attached() != want || (read.Format == engine.ArchiveFormat) != want {
 			t.Errorf("phase %d: read as %+v, %v", phase, read, err)

@@ -99,6 +99,7 @@ func (c *coder) advance() {
 		c.number = 0
 		return
 	}
+
 	// Most fields have a one-byte tag, followed by a varint or a one-byte length.
 	if len(b) > 1 && b[0] < 0x80 && b[0] >= 1<<3 {
 		c.number, c.typ, c.value = protowire.Number(b[0]>>3), protowire.Type(b[0]&7), uint64(b[1])
@@ -111,11 +112,13 @@ func (c *coder) advance() {
 		case c.typ == protowire.BytesType && b[1] < 0x80:
 			size = 1 + int(b[1])
 		}
+
 		if size > 0 && size < len(b) {
 			c.pos += 1 + size
 			return
 		}
 	}
+
 	c.advanceSlowly()
 }
 
@@ -129,6 +132,7 @@ func (c *coder) advanceSlowly() {
 			c.fail(errMalformed)
 			return
 		}
+
 		b = b[tag:]
 		switch {
 		case c.typ == protowire.VarintType:
@@ -143,15 +147,18 @@ func (c *coder) advanceSlowly() {
 		default:
 			size = protowire.ConsumeFieldValue(c.number, c.typ, b)
 		}
+
 		if size < 0 {
 			c.fail(errMalformed)
 			return
 		}
+
 		c.pos += tag + size
 		if c.number < skippableField {
 			return
 		}
 	}
+
 	c.number = 0
 }
 
@@ -166,6 +173,7 @@ func (c *coder) takeVarint(limit uint64) uint64 {
 	default:
 		c.advance()
 	}
+
 	return v
 }
 
@@ -175,6 +183,7 @@ func (c *coder) takeBytes() []byte {
 		c.reject(errMalformed)
 		return nil
 	}
+
 	b := c.buf[c.pos-int(c.value) : c.pos]
 	c.advance()
 	return b
@@ -186,14 +195,17 @@ func (c *coder) takeMessage(fields func()) {
 		c.reject(errMalformed)
 		return
 	}
+
 	n, end := c.number, c.end
 	c.pos, c.end = c.pos-int(c.value), c.pos
 	c.advance()
 	c.all(fields)
+
 	if c.err != nil {
 		c.err = fmt.Errorf("field %d: %w", n, c.err)
 		return
 	}
+
 	c.end = end
 	c.advance()
 }
@@ -219,11 +231,13 @@ func (c *coder) putMessage(n protowire.Number, fields func()) {
 	c.put(n, protowire.BytesType, 0)
 	start := len(c.buf)
 	fields()
+
 	length := uint64(len(c.buf) - start)
 	if length < 0x80 {
 		c.buf[start-1] = byte(length)
 		return
 	}
+
 	more := protowire.SizeVarint(length) - 1
 	c.buf = append(c.buf, make([]byte, more)...)
 	copy(c.buf[start+more:], c.buf[start:])
@@ -362,9 +376,11 @@ func variant[I, T any](c *coder, n protowire.Number, v *I, fields func(*T)) bool
 	} else if !c.decoding {
 		p, _ = any(*v).(*T)
 	}
+
 	if p != nil {
 		embedded(c, n, p, fields)
 	}
+
 	return p != nil
 }
 
@@ -373,6 +389,7 @@ func list[T any](c *coder, n protowire.Number, v *[]T, fields func(*T)) {
 	for c.number == n {
 		embedded(c, n, extend(v), fields)
 	}
+
 	if !c.decoding {
 		for i := range *v {
 			embedded(c, n, &(*v)[i], fields)
@@ -385,6 +402,7 @@ func repeated[T any](c *coder, n protowire.Number, v *[]T, element func(*T)) {
 	for c.number == n {
 		element(extend(v))
 	}
+
 	if !c.decoding {
 		for i := range *v {
 			element(&(*v)[i])
@@ -409,6 +427,7 @@ func columnNumbers(c *coder, n protowire.Number, v *[]int16) {
 	for c.number == n {
 		signed(c, n, extend(v))
 	}
+
 	if !c.decoding {
 		for _, x := range *v {
 			c.put(n, protowire.VarintType, protowire.EncodeZigZag(int64(x)))
@@ -424,8 +443,10 @@ func texts(c *coder, n protowire.Number, v *[]string) {
 		for ahead := *c; ahead.number == n; count++ {
 			size += len(ahead.takeBytes())
 		}
+
 		var all strings.Builder
 		all.Grow(size)
+
 		for *v = slices.Grow(*v, count); c.number == n; {
 			start := all.Len()
 			all.Write(c.takeBytes())
@@ -451,6 +472,7 @@ func packed[T uint32 | int64](c *coder, n protowire.Number, v *[]T) {
 				c.fail(fmt.Errorf("field %d: %w", n, errMalformed))
 				return
 			}
+
 			*v, b = append(*v, T(x)), b[size:]
 		}
 	} else if !c.decoding && len(*v) > 0 {

@@ -37,14 +37,17 @@ func (f fields) walk(v reflect.Value) {
 		if !v.IsNil() {
 			f.walk(v.Elem())
 		}
+
 	case reflect.Slice:
 		for i := range v.Len() {
 			f.walk(v.Index(i))
 		}
+
 	case reflect.Struct:
 		if f[v.Type()] == nil {
 			f[v.Type()] = map[string]bool{}
 		}
+
 		for i := range v.NumField() {
 			if !v.Field(i).IsZero() {
 				f[v.Type()][v.Type().Field(i).Name] = true
@@ -56,6 +59,7 @@ func (f fields) walk(v reflect.Value) {
 
 func (f fields) check(t *testing.T) {
 	t.Helper()
+
 	for typ, seen := range f {
 		for i := range typ.NumField() {
 			if name := typ.Field(i).Name; !seen[name] {
@@ -72,26 +76,31 @@ func TestEveryCommandIsEncoded(t *testing.T) {
 	for _, e := range goldenEntries() {
 		have.walk(reflect.ValueOf(e))
 	}
+
 	known := map[string]bool{}
 	for typ := range have {
 		known[typ.Name()] = true
 	}
+
 	file, err := parser.ParseFile(token.NewFileSet(), "../../engine/command.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	found := 0
 	for _, d := range file.Decls {
 		fn, ok := d.(*ast.FuncDecl)
 		if !ok || fn.Recv == nil || (fn.Name.Name != "command" && fn.Name.Name != "key") {
 			continue
 		}
+
 		found++
 		name := fn.Recv.List[0].Type.(*ast.StarExpr).X.(*ast.Ident).Name
 		if !known[name] {
 			t.Errorf("%s has no golden entry", name)
 		}
 	}
+
 	if found < 11 {
 		t.Errorf("found only %d commands and writes", found)
 	}
@@ -103,16 +112,19 @@ func TestEveryObjectIsEncoded(t *testing.T) {
 	for _, w := range append(append(everyObject(), everyType()...), someView(), someFunction()) {
 		known[reflect.TypeOf(w.(*engine.Put).Object).Elem().Name()] = true
 	}
+
 	files, err := filepath.Glob("../../engine/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	found := 0
 	for _, name := range files {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, d := range file.Decls {
 			fn, ok := d.(*ast.FuncDecl)
 			if !ok || fn.Recv == nil || fn.Name.Name != "at" || fn.Type.Results == nil || types.ExprString(fn.Type.Results.List[0].Type) != "Object" {
@@ -124,6 +136,7 @@ func TestEveryObjectIsEncoded(t *testing.T) {
 			}
 		}
 	}
+
 	if found < 11 {
 		t.Errorf("found only %d objects", found)
 	}
@@ -166,6 +179,7 @@ func everyObject() []engine.Write {
 	} {
 		writes = append(writes, &engine.Put{Object: o, Expect: 2})
 	}
+
 	return writes
 }
 
@@ -187,6 +201,7 @@ func everyType() []engine.Write {
 	} {
 		writes = append(writes, &engine.Put{Object: o, Expect: 2})
 	}
+
 	return writes
 }
 
@@ -197,14 +212,17 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 		Params:  sequence.Params{Type: sequence.SmallInt, Start: 2, Increment: 3, Min: 1, Max: 99, Cache: 4, Cycle: true},
 		ACL:     acl.ACL{},
 		OwnedBy: engine.OwnedBy{Table: 16386, Column: 1, Identity: true}}
+
 	pos := engine.Position{State: sequence.State{LastValue: 5, LogCount: 6, IsCalled: true}, Epoch: 7, Serial: 8}
 	set := fields{}
 	for _, v := range []any{seq, pos} {
 		set.walk(reflect.ValueOf(v))
 	}
+
 	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		set.walk(reflect.ValueOf(w))
 	}
+
 	set.walk(reflect.ValueOf(everyOption()))                                      // TestOptionsNeedTheirFormat checks their round trip
 	set.walk(reflect.ValueOf(localeDatabase()))                                   // see TestLocalesAndExtensionTypesNeedTheirFormat
 	set.walk(reflect.ValueOf(kindsCluster()))                                     // see TestSnapshotKeepsKeys
@@ -213,15 +231,19 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	set.walk(reflect.ValueOf(originCluster()))                                    // see TestGoldenSnapshots
 	set.walk(reflect.ValueOf(Cluster{Hash: 1}))                                   // see raftfsm.TestHistorySurvivesASnapshot
 	set.walk(reflect.ValueOf(uniqueCluster()))                                    // see TestSnapshotKeepsUniqueRequests
+
 	for _, w := range append(everyKind()[:3], offlineSequence(30)) {
 		set.walk(reflect.ValueOf(w.(*engine.PutSequence).Sequence))
 	}
+
 	set.walk(reflect.ValueOf(someCluster()))               // TestSnapshotsRoundTrip checks its round trip
 	set[reflect.TypeFor[sqlstate.Error]()]["Cause"] = true // only for logging; command results never have a Cause
 	set[reflect.TypeFor[Cluster]()]["rates"] = true        // only in backups: see TestBackupRoundTrip
+
 	for _, name := range []string{"Schema", "Table", "Column", "DataType", "Constraint", "Routine", "InternalQuery", "InternalPosition"} {
 		set[reflect.TypeFor[sqlstate.Error]()][name] = true // set only by the session that reports the error
 	}
+
 	set.check(t)
 
 	r := engine.NewRestore(20000)
@@ -229,9 +251,11 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 	for _, name := range []string{"pg_monitor"} {
 		want = append(want, &engine.Role{OID: 3373, Name: name})
 	}
+
 	for _, w := range append(append(everyObject(), everyType()...), someView()) {
 		want = append(want, w.(*engine.Put).Object)
 	}
+
 	want = append(want, &seq)
 	for _, o := range want {
 		err := r.In(16399, o)
@@ -242,34 +266,42 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	id := engine.SequenceID{Database: 16399, Sequence: 16384}
 	if err := r.Position(id, pos); err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := r.Store()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, back, _, err := ReadSnapshot(bytes.NewReader(write(t, Header{}, s, someCluster())))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	db, _ := back.Catalog().DatabaseByOID(16399)
 	if db == nil || back.Catalog().NextOID() != 20000 {
 		t.Fatal("the restored store lacks the database or has the wrong next OID")
 	}
+
 	got := map[engine.Key]engine.Object{db.Key(): &db.DatabaseInfo}
 	collect := func(o engine.Object) bool {
 		got[o.Key()] = o
 		return true
 	}
+
 	back.Catalog().Shared(collect)
 	db.Objects(collect)
+
 	for _, o := range want {
 		if !reflect.DeepEqual(got[o.Key()], o) {
 			t.Errorf("%+v was read as %+v", o, got[o.Key()])
 		}
 	}
+
 	if gotPos, _ := back.Position(id); gotPos != pos || len(got) != len(want) {
 		t.Errorf("position %+v, %d objects for %d", gotPos, len(got), len(want))
 	}

@@ -22,12 +22,14 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 	if format < engine.OptionsFormat {
 		c = withoutNotNullNames(c)
 	}
+
 	var writes []engine.Write // copy of c.Writes, made at the first change
 	for i, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
 		if !ok || put.Move == engine.MoveSeen {
 			continue
 		}
+
 		fit := *put
 		if format < engine.ChunksFormat {
 			fit.Move, fit.From, fit.ResetLogCount = engine.MoveSeen, sequence.State{}, false
@@ -37,25 +39,31 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 				fit.Position, fit.From = nil, sequence.State{}
 			}
 		}
+
 		if writes == nil {
 			writes = bigslice.Clone(c.Writes)
 		}
+
 		writes[i] = &fit
 	}
+
 	rows := c.Rows
 	if format < engine.RowsFormat && !slices.ContainsFunc(rows, changesRows) {
 		rows = nil
 	}
+
 	if format < engine.ViewsFormat && len(c.Rows) > 0 {
 		rows = withoutOrigins(rows)
 	} else if writes == nil {
 		return c
 	}
+
 	next := *c
 	next.Rows = rows
 	if writes != nil {
 		next.Writes = writes
 	}
+
 	return &next
 }
 
@@ -79,23 +87,28 @@ func withoutNotNullNames(c *engine.Commit) *engine.Commit {
 		if !ok {
 			continue
 		}
+
 		t, ok := put.Object.(*engine.Table)
 		if !ok || !slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return c.NotNullName != "" }) {
 			continue
 		}
+
 		if next == c {
 			clone := *c
 			clone.Writes = slices.Clone(c.Writes)
 			next = &clone
 		}
+
 		t = t.Clone()
 		for k := range t.Columns {
 			t.Columns[k].NotNullName = ""
 		}
+
 		unnamed := *put
 		unnamed.Object = t
 		next.Writes[i] = &unnamed
 	}
+
 	return next
 }
 
@@ -108,5 +121,6 @@ func withoutOrigins(list []engine.ChangeRows) []engine.ChangeRows {
 			list[i].Put[k].Origin = 0
 		}
 	}
+
 	return list
 }

@@ -49,14 +49,17 @@ func (w *recordWriter) bareCatalog(catalog *engine.Catalog) {
 	w.record(tagRole, func(c *coder) {
 		c.role(&engine.Role{OID: engine.BootstrapSuperuser, Name: "postgres", Superuser: true, CanLogin: true})
 	})
+
 	w.record(tagDatabase, func(c *coder) { c.database(&postgres) })
 	for _, s := range []engine.Schema{{OID: engine.PgCatalogNamespace, Name: "pg_catalog"}, {OID: engine.PublicNamespace, Name: "public"}} {
 		s.Owner = engine.BootstrapSuperuser
 		w.record(tagSchema, func(c *coder) { c.bareSchema(&postgres.OID, &s) })
 	}
+
 	if count(catalog) != count(engine.NewCatalog()) {
 		w.fail(errNotBare)
 	}
+
 	for db := range catalog.Databases {
 		for seq := range db.Sequences {
 			if db.OID != engine.PostgresDatabase || formatOfWrite(&engine.PutSequence{Sequence: *seq}) > engine.SequencesFormat {
@@ -75,11 +78,13 @@ func count(c *engine.Catalog) (n int) {
 		}
 		return true
 	}
+
 	c.Shared(one)
 	for db := range c.Databases {
 		n++
 		db.Objects(one)
 	}
+
 	return n
 }
 
@@ -118,12 +123,14 @@ func (l *loader) bareObject(tag byte, c *coder) error {
 		x := &engine.Sequence{}
 		o, err = x, c.decode(func() { c.bareSequence(&database, x) })
 	}
+
 	switch {
 	case err != nil:
 		return err
 	case tag == tagRole || tag == tagDatabase:
 		return l.restore.Shared(o)
 	}
+
 	return l.restore.In(database, o)
 }
 

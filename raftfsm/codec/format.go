@@ -32,6 +32,7 @@ func FormatOf(e Entry) uint64 {
 	if e.Archived != 0 || e.Archive != nil {
 		return max(engine.ArchiveFormat, formatOfContent(e))
 	}
+
 	return formatOfContent(e)
 }
 
@@ -49,6 +50,7 @@ func formatOfContent(e Entry) uint64 {
 	case *engine.Tick:
 		return engine.KindsFormat
 	}
+
 	if slices.ContainsFunc(keyChangesOf(e), checksUnique) {
 		return engine.ArchiveFormat
 	}
@@ -64,6 +66,7 @@ func formatOfContent(e Entry) uint64 {
 	if writesKinds(e) || changesKeys(e) {
 		return engine.KindsFormat
 	}
+
 	if writesOptions(e) {
 		return engine.OptionsFormat
 	}
@@ -73,11 +76,14 @@ func formatOfContent(e Entry) uint64 {
 	if e.Join != 0 {
 		return engine.ChunksFormat
 	}
+
 	switch c := e.Command.(type) {
 	case *engine.SkipAll, *engine.CreateDatabase, *engine.DropDatabase:
 		return engine.CatalogFormat
+
 	case *engine.Recheck:
 		return engine.ChunksFormat
+
 	case *engine.Commit:
 		if len(c.Rows) > 0 || len(c.Notifications) > 0 {
 			return engine.RowsFormat
@@ -85,12 +91,15 @@ func formatOfContent(e Entry) uint64 {
 		if len(c.Exact) > 0 {
 			return engine.ChunksFormat
 		}
+
 		format := uint64(engine.SequencesFormat)
 		for _, w := range c.Writes {
 			format = max(format, formatOfWrite(w))
 		}
+
 		return format
 	}
+
 	switch {
 	case e.Chunk != nil && len(e.Chunk.Rows) > 0:
 		return engine.RowsFormat
@@ -103,6 +112,7 @@ func formatOfContent(e Entry) uint64 {
 	case e.Format != 0:
 		return engine.CatalogFormat
 	}
+
 	return engine.SequencesFormat
 }
 
@@ -126,6 +136,7 @@ func formatOfWrite(w engine.Write) uint64 {
 			return engine.RowsFormat
 		}
 	}
+
 	return engine.CatalogFormat
 }
 
@@ -143,6 +154,7 @@ func RequiredFormat(e Entry) uint64 {
 			format = max(format, formatOfLabel(put))
 		}
 	}
+
 	return format
 }
 
@@ -157,6 +169,7 @@ func formatOfLabel(put *engine.Put) uint64 {
 	if !ok {
 		return 0
 	}
+
 	switch id := l.WorkerID(); {
 	case id != nil && id.Owner != engine.InvalidOID:
 		return engine.SuspensionFormat
@@ -167,6 +180,7 @@ func formatOfLabel(put *engine.Put) uint64 {
 	case put.Expect == 0 && l.Audits():
 		return engine.ViewsFormat
 	}
+
 	return 0
 }
 
@@ -178,6 +192,7 @@ func writesOf(e Entry) []engine.Write {
 	if e.Chunk != nil {
 		return e.Chunk.Writes
 	}
+
 	return nil
 }
 
@@ -189,6 +204,7 @@ func keyChangesOf(e Entry) []engine.ChangeKeys {
 	if c, ok := e.Command.(*engine.Commit); ok {
 		return c.Keys
 	}
+
 	return nil
 }
 
@@ -204,6 +220,7 @@ func hasTypes(o engine.Object) bool {
 			}
 		}
 	}
+
 	return false
 }
 
@@ -232,6 +249,7 @@ func hasRowLocks(e Entry) bool {
 	if c, ok := e.Command.(*engine.Commit); ok {
 		return c.Ticket != 0 || slices.ContainsFunc(c.Rows, newer)
 	}
+
 	return e.Chunk != nil && slices.ContainsFunc(e.Chunk.Rows, newer)
 }
 
@@ -254,6 +272,7 @@ func hasOptions(o engine.Object) bool {
 			slices.ContainsFunc(o.Columns, func(c engine.Column) bool { return c.Virtual || c.NotNullName != "" }) ||
 			slices.ContainsFunc(o.Constraints, func(c engine.Constraint) bool { return c.NotEnforced || len(c.DeleteColumns) > 0 })
 	}
+
 	return false
 }
 
@@ -266,6 +285,7 @@ func writesOptions(e Entry) bool {
 	if c, ok := e.Command.(*engine.CreateDatabase); ok {
 		return hasOptions(&c.Database)
 	}
+
 	return slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
 		put, ok := w.(*engine.Put)
 		return ok && hasOptions(put.Object)
@@ -283,6 +303,7 @@ func needsKinds(o engine.Object) bool {
 		x := o.Extension()
 		return x != nil && x.Name == engine.KeysExtension
 	}
+
 	return false
 }
 
@@ -306,6 +327,7 @@ func writesKinds(e Entry) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -328,6 +350,7 @@ func needsFunctions(o engine.Object) bool {
 	case *engine.Table:
 		return len(o.Triggers) > 0
 	}
+
 	return false
 }
 
@@ -370,6 +393,7 @@ func writesOffline(e Entry) bool {
 	if c, ok := e.Command.(*engine.SkipAll); ok {
 		return c.OfflineCache != 0
 	}
+
 	return len(e.OfflineConfirmed) > 0 || slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
 		put, ok := w.(*engine.PutSequence)
 		return ok && needsOffline(&put.Sequence)
@@ -396,9 +420,11 @@ func hasChecks(e Entry) bool {
 			return true
 		}
 	}
+
 	if slices.ContainsFunc(keyChangesOf(e), func(c engine.ChangeKeys) bool { return len(c.DeleteRequests) > 0 }) {
 		return true
 	}
+
 	return slices.ContainsFunc(writesOf(e), func(w engine.Write) bool {
 		put, ok := w.(*engine.PutSequence)
 		return ok && put.Seen != 0
@@ -422,6 +448,7 @@ func anyObject(s *engine.Store, kind engine.PartKind, match func(engine.Object) 
 		if found || seen[p] {
 			return
 		}
+
 		seen[p] = true
 		_, level := p.Range()
 		for i := range bits.OnesCount64(p.Occupied()) {
@@ -432,9 +459,11 @@ func anyObject(s *engine.Store, kind engine.PartKind, match func(engine.Object) 
 			}
 		}
 	}
+
 	for db := range s.Catalog().Databases {
 		visit(s.Parts(db)[kind])
 	}
+
 	return found
 }
 
@@ -466,5 +495,6 @@ func checkFeatures(s *engine.Store, format uint64) error {
 	case format < engine.KindsFormat && usesKinds(s):
 		return errKinds
 	}
+
 	return nil
 }

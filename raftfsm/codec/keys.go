@@ -20,12 +20,14 @@ func checkKeys(e Entry) error {
 			}
 		}
 	}
+
 	changes := keyChangesOf(e)
 	for i := range changes {
 		if err := checkChangeKeys(&changes[i]); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -37,6 +39,7 @@ func checkChangeKeys(c *engine.ChangeKeys) error {
 			}
 		}
 	}
+
 	for _, list := range [][]counters.Request{c.DeleteRequests, c.Requests} {
 		for i := range list {
 			if err := engine.CheckKey(list[i].Key, list[i].ID); err != nil {
@@ -44,6 +47,7 @@ func checkChangeKeys(c *engine.ChangeKeys) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -69,6 +73,7 @@ func (c *coder) keyCall(o *engine.KeyCall) {
 	boolean(c, 6, &o.Chained)
 	boolean(c, 7, &o.Exempt)
 	texts(c, 8, &o.Requests) // since format 10
+
 	if c.decoded() {
 		if err := o.Check(); err != nil {
 			c.fail(err)
@@ -93,6 +98,7 @@ func (c *coder) changeKeys(o *engine.ChangeKeys) {
 	unsigned(c, 9, &o.MinOffset)                 // since format 10
 	boolean(c, 10, &o.Unique)                    // since format 11
 	list(c, 11, &o.DeleteRequests, c.keyRequest) // since format 12
+
 	if c.decoded() {
 		c.fail(checkChangeKeys(o))
 	}

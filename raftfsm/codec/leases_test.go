@@ -16,12 +16,14 @@ func (w *world) changeLease(rng *rand.Rand, database engine.OID) {
 	tx := engine.Begin(w.store.Catalog(), database, nil)
 	id := &engine.WorkerID{Pool: "p", Number: rng.Int64N(8), Holder: engine.Holder{Role: strings.Repeat("r", rng.IntN(60))}}
 	label := id.Object()
+
 	_, label.Version = tx.Database().WorkerID(id.Pool, id.Number)
 	if label.Version != 0 && rng.IntN(2) == 0 {
 		must.OK(w.t, tx.Drop(label))
 	} else {
 		must.OK(w.t, tx.Put(label))
 	}
+
 	w.apply(tx.Commit())
 }
 
@@ -55,6 +57,7 @@ func TestLeasesCountInEveryCopy(t *testing.T) {
 				want += engine.Footprint(id.Object())
 			}
 		}
+
 		if got := sizer.Measure(w.store.Catalog()); got != want {
 			t.Fatalf("step %d: the catalog has %d bytes, want %d", step, got, want)
 		}

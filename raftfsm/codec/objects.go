@@ -77,6 +77,7 @@ func (c *coder) membership(o *engine.Membership) {
 	unsigned(c, 5, &o.Version)
 	unsigned(c, 6, &o.Inherit) // since format 6
 	boolean(c, 7, &o.NoSet)    // since format 6
+
 	if c.decoding && o.Inherit > engine.InheritFalse {
 		c.fail(fmt.Errorf("role membership has an unknown value (%d) for the INHERIT option", o.Inherit))
 	}

@@ -26,6 +26,7 @@ func (c *coder) params(o *sequence.Params) {
 	signed(c, 5, &o.Max)
 	signed(c, 6, &o.Cache)
 	boolean(c, 7, &o.Cycle)
+
 	if c.decoded() {
 		c.fail(checkParams(o))
 	}
@@ -42,6 +43,7 @@ func checkParams(p *sequence.Params) error {
 	case p.Min >= p.Max || p.Start < p.Min || p.Start > p.Max || p.Min < p.Type.Min() || p.Max > p.Type.Max():
 		return fmt.Errorf("sequence has invalid bounds or an invalid start value: MINVALUE %d, MAXVALUE %d, START %d, type %s", p.Min, p.Max, p.Start, p.Type)
 	}
+
 	return nil
 }
 
@@ -57,6 +59,7 @@ func (c *coder) sequence(o *engine.Sequence) {
 	privileges(c, 9, &o.ACL)                                                          // since format 2
 	messageIf(c, 10, o.OwnedBy != engine.OwnedBy{}, func() { c.ownedBy(&o.OwnedBy) }) // since format 2
 	optional(c, 11, &o.Options, c.labelOptions)                                       // since format 7
+
 	if c.decoded() {
 		c.fail(checkSequence(o))
 	}
@@ -69,6 +72,7 @@ func checkSequence(s *engine.Sequence) error {
 	if !s.Order.Valid() {
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"order\" option", s.Order)
 	}
+
 	return checkParams(&s.Params) // checked again here, because the message may lack its params field
 }
 
@@ -83,6 +87,7 @@ func (c *coder) labelOptions(o *engine.LabelOptions) {
 	if !c.decoding && o.Values == engine.ShuffledValues {
 		secret = o.Secret[:]
 	}
+
 	c.all(func() {
 		unsigned(c, 1, &o.Values)
 		unsigned(c, 2, &o.Shift)
@@ -91,6 +96,7 @@ func (c *coder) labelOptions(o *engine.LabelOptions) {
 		unsigned(c, 5, &o.Retain)
 		unsigned(c, 6, &o.Offline) // since format 9
 	})
+
 	if c.decoded() {
 		copy(o.Secret[:], secret)
 		c.fail(checkLabelOptions(o, len(secret)))
@@ -103,6 +109,7 @@ func checkLabelOptions(o *engine.LabelOptions, secret int) error {
 	if o.Values == engine.ShuffledValues {
 		wantSecret = len(o.Secret)
 	}
+
 	switch {
 	case !o.Values.Valid():
 		return fmt.Errorf("sequence has an unknown value (%d) for the \"values\" option", o.Values)
@@ -111,5 +118,6 @@ func checkLabelOptions(o *engine.LabelOptions, secret int) error {
 	case o.Offline != 0 && (o.Offline < engine.MinOffline || o.Offline > engine.MaxOffline):
 		return fmt.Errorf("sequence has an invalid value (%d seconds) for the \"offline\" option", o.Offline)
 	}
+
 	return nil
 }

@@ -22,6 +22,7 @@ func (c *coder) table(o *engine.Table) {
 	optional(c, 10, &o.View, c.view)        // since format 5
 	identifiers(c, 11, &o.DisabledTriggers) // since format 6
 	list(c, 12, &o.Triggers, c.trigger)     // since format 8
+
 	if c.decoded() {
 		c.fail(checkPersistence(o.Persistence))
 	}
@@ -59,6 +60,7 @@ func (c *coder) columnDefault(o *engine.Default) {
 	unsigned(c, 1, &o.OID)
 	texts(c, 2, &o.Pieces)
 	identifiers(c, 3, &o.Sequences)
+
 	if c.decoded() && (len(o.Pieces) != len(o.Sequences)+1 || slices.Contains(o.Sequences, 0)) {
 		c.fail(fmt.Errorf("invalid column default: its stored expression is malformed (%d SQL text fragments, %d sequence references)",
 			len(o.Pieces), len(o.Sequences)))

@@ -35,6 +35,7 @@ func TestPackedEntries(t *testing.T) {
 	if len(Pack(b, 2)) != len(b) {
 		t.Error("an entry was packed for a format version that does not support packing")
 	}
+
 	short := encode(t, manySequences(1))
 	if len(Pack(short, 3)) != len(short) {
 		t.Error("a short entry was packed")
@@ -54,10 +55,12 @@ func TestGoldenPackedEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b, err := hex.DecodeString(strings.TrimSpace(string(text)))
 	if err != nil {
 		t.Fatal(err)

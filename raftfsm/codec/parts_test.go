@@ -65,6 +65,7 @@ func (w *world) sequences(database engine.OID, n int) {
 		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
 			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: plain}})
 	}
+
 	w.apply(c)
 }
 
@@ -76,10 +77,12 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 	for s := range d.Sequences {
 		list = append(list, s)
 	}
+
 	if len(list) == 0 || rng.IntN(8) == 0 {
 		w.sequences(database, 1+rng.IntN(200))
 		return
 	}
+
 	seq := list[rng.IntN(len(list))]
 	tx := engine.Begin(w.store.Catalog(), database, nil)
 	var err error
@@ -120,9 +123,11 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 			}
 		}
 	}
+
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	w.apply(tx.Commit())
 }
 
@@ -144,6 +149,7 @@ func randomWorld(t testing.TB, seed uint64, steps int) *world {
 			w.change(rng, from)
 		}
 	}
+
 	return w
 }
 
@@ -160,6 +166,7 @@ func restored(t testing.TB, b []byte) *engine.Store {
 // depend on whether the state was restored before, or from which snapshot version.
 func TestBranchesRoundTrip(t *testing.T) {
 	testskip.Sequential(t)
+
 	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 15)) {
 		w := randomWorld(t, seed, 40)
 		b := write(t, Header{}, w.store, newest)
@@ -173,6 +180,7 @@ func TestBranchesRoundTrip(t *testing.T) {
 				t.Fatalf("seed %d: equal states encode to different bytes", seed)
 			}
 		}
+
 		// Apply the same changes to both stores, to check that names, references and indexes were restored
 		// correctly.
 		twin := &world{t: t, store: restored(t, b), index: w.index, oid: w.oid}
@@ -184,6 +192,7 @@ func TestBranchesRoundTrip(t *testing.T) {
 				}
 			}
 		}
+
 		if !bytes.Equal(write(t, Header{}, w.store, newest), write(t, Header{}, twin.store, newest)) {
 			t.Fatalf("seed %d: the restored store diverges from the original after further changes", seed)
 		}
@@ -202,6 +211,7 @@ func heap() int {
 // happened to its template.
 func TestBranchesStoreOnlyDifferences(t *testing.T) {
 	testskip.Slow(t, testskip.MoreCases)
+
 	const sequences, branches = 5000, 300
 	draw := func(w *world, d engine.OID) {
 		db, _ := w.store.Catalog().DatabaseByOID(d)
@@ -210,6 +220,7 @@ func TestBranchesStoreOnlyDifferences(t *testing.T) {
 			return
 		}
 	}
+
 	for name, grow := range map[string]func(w *world, template engine.OID){
 		"a star": func(w *world, template engine.OID) {
 			for range branches {
@@ -233,6 +244,7 @@ func TestBranchesStoreOnlyDifferences(t *testing.T) {
 			for range branches {
 				draw(w, w.branch(template))
 			}
+
 			d, _ := w.store.Catalog().DatabaseByOID(template)
 			c := &engine.Commit{Database: template}
 			for s := range d.Sequences {
@@ -240,6 +252,7 @@ func TestBranchesStoreOnlyDifferences(t *testing.T) {
 				next.ACL = acl.ACL{}
 				c.Writes = append(c.Writes, &engine.PutSequence{Sequence: next, Expect: s.Version})
 			}
+
 			w.apply(c)
 		},
 	} {
@@ -249,15 +262,18 @@ func TestBranchesStoreOnlyDifferences(t *testing.T) {
 			w.sequences(template, sequences)
 			alone := len(write(t, Header{}, w.store, newest))
 			grow(w, template)
+
 			b := write(t, Header{}, w.store, newest)
 			if each := (len(b) - 2*alone) / branches; each > 400 {
 				t.Errorf("%d bytes for each branch, %d for the first database", each, alone)
 			}
+
 			before := heap()
 			s := restored(t, b)
 			if each := (heap() - before) / branches; each > 20_000 {
 				t.Errorf("%d bytes of memory for each branch", each)
 			}
+
 			runtime.KeepAlive(s)
 		})
 	}
@@ -267,6 +283,7 @@ func TestInvalidParts(t *testing.T) {
 	run := engine.NewPart{Kind: engine.PositionParts, First: 64, Occupied: 1, Fresh: 1, Positions: make([]engine.Position, 1)}
 	other := run
 	other.First = 128
+
 	for name, parts := range map[string][]engine.NewPart{
 		"nothing there":           {{Kind: engine.PositionParts, First: 64}},
 		"an unknown kind":         {{Kind: engine.PartKinds, Occupied: 1, Fresh: 1}},
@@ -303,9 +320,11 @@ func BenchmarkBranches(b *testing.B) {
 	w := newWorld(b)
 	template := w.branch(engine.PostgresDatabase)
 	w.sequences(template, 10_000)
+
 	for range 1000 {
 		w.branch(template)
 	}
+
 	snapshot := write(b, Header{}, w.store, newest)
 	b.Run("write", func(b *testing.B) {
 		for b.Loop() {
@@ -315,6 +334,7 @@ func BenchmarkBranches(b *testing.B) {
 		}
 		b.ReportMetric(float64(len(snapshot)), "bytes")
 	})
+
 	b.Run("read", func(b *testing.B) {
 		for b.Loop() {
 			restored(b, snapshot)

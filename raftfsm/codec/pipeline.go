@@ -49,17 +49,20 @@ func (f *pipeline) put(to *engine.Restore, x decoded) error {
 		f.batch = <-f.empty
 		go f.restore(to)
 	}
+
 	x.record = f.record
 	f.batch = append(f.batch, x)
 	if len(f.batch) < pipelineBatch {
 		return nil
 	}
+
 	f.full <- f.batch
 	var more bool
 	f.batch, more = <-f.empty
 	if !more {
 		return errRestoreFailed
 	}
+
 	return nil
 }
 
@@ -71,6 +74,7 @@ func (f *pipeline) end() error {
 	if f.batch != nil {
 		f.full <- f.batch
 	}
+
 	close(f.full)
 	return <-f.done
 }
@@ -83,6 +87,7 @@ func (f *pipeline) restore(to *engine.Restore) {
 		if failed != nil {
 			continue
 		}
+
 		for i := range batch {
 			failed = batch[i].restore(to)
 			if failed != nil {
@@ -90,10 +95,12 @@ func (f *pipeline) restore(to *engine.Restore) {
 				break
 			}
 		}
+
 		if failed == nil {
 			f.empty <- batch[:0]
 		}
 	}
+
 	f.done <- failed
 }
 
@@ -108,8 +115,10 @@ func (x *decoded) restore(to *engine.Restore) (err error) {
 	default:
 		err = to.Position(x.id, x.position)
 	}
+
 	if err != nil {
 		err = fmt.Errorf("snapshot record %d: %w", x.record, err)
 	}
+
 	return err
 }

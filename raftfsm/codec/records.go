@@ -36,26 +36,32 @@ func (l *loader) read(in io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	l.bare, l.parts, l.keys.allowed = r.format < engine.CatalogFormat, r.format >= engine.ChunksFormat, r.format >= engine.KindsFormat
+
 	for count := uint64(0); ; count++ {
 		l.pipeline.record = count
 		tag, body, err := r.record()
 		if err != nil {
 			return err
 		}
+
 		if tag == tagEnd {
 			if err := r.end(body, count); err != nil {
 				return err
 			}
 			break
 		}
+
 		if err := l.record(tag, body); err != nil {
 			return fmt.Errorf("snapshot record %d: %w", count, err)
 		}
 	}
+
 	if l.restore == nil {
 		return errors.New("the snapshot has no header")
 	}
+
 	return nil
 }
 
@@ -71,16 +77,19 @@ func (l *loader) record(tag byte, body []byte) error {
 	} else if tag == tagKeyNode {
 		rank = slices.Index(order, tagKeySets) // likewise
 	}
+
 	if rank < 0 {
 		return fmt.Errorf("record of unknown type %d", tag)
 	}
 	if rank < l.last || (tag == tagHeader) != (l.restore == nil) {
 		return fmt.Errorf("record of type %d is out of order", tag)
 	}
+
 	l.last = rank
 	if has := tag == tagPart || tag == tagRoots; has != l.parts && (has || tag == tagObject || tag == tagPosition) {
 		return fmt.Errorf("record of type %d is not allowed in this snapshot version", tag)
 	}
+
 	c := decoder(body)
 	switch tag {
 	case tagHeader:
@@ -117,6 +126,7 @@ func (l *loader) record(tag byte, body []byte) error {
 	case tagChunk:
 		return l.chunk(c)
 	}
+
 	return l.outcome(c)
 }
 
@@ -124,11 +134,13 @@ func (l *loader) readHeader(c *coder) error {
 	var nextOID engine.OID
 	var lastTransaction uint64
 	err := c.decode(func() { c.header(&l.header, &nextOID, &lastTransaction) })
+
 	if l.bare {
 		l.restore = engine.NewRestoreBare(nextOID)
 	} else {
 		l.restore = engine.NewRestore(nextOID)
 	}
+
 	l.restore.SetLastTransaction(lastTransaction)
 	return err
 }

@@ -13,13 +13,16 @@ import (
 // sequences returns a store with n sequences.
 func sequences(t testing.TB, n int) *engine.Store {
 	t.Helper()
+
 	const database, schema, first = 1000, 1001, 2000
 	r := engine.NewRestore(engine.OID(first + n))
+
 	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	must(r.Shared(&engine.DatabaseInfo{OID: database, Name: "d", Owner: engine.BootstrapSuperuser}))
 	must(r.In(database, &engine.Schema{OID: schema, Name: "public"}))
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
@@ -28,6 +31,7 @@ func sequences(t testing.TB, n int) *engine.Store {
 		must(r.In(database, &engine.Sequence{OID: oid, Schema: schema, Name: fmt.Sprint("s", i), Persistence: engine.Permanent, Params: p}))
 		must(r.Position(engine.SequenceID{Database: database, Sequence: oid}, engine.Position{State: sequence.State{LastValue: 1}, Epoch: 1, Serial: 2}))
 	}
+
 	s, err := r.Store()
 	must(err)
 	return s
@@ -44,6 +48,7 @@ func TestSnapshotAllocatesNothingPerSequence(t *testing.T) {
 			}
 		})
 	}
+
 	few, many := cost(10), cost(2000)
 	if many > few+100 {
 		t.Errorf("%v allocations with 10 sequences, %v with 2,000", few, many)
@@ -59,6 +64,7 @@ func TestPipelineNamesTheFirstBadRecord(t *testing.T) {
 		if err := r.Shared(&engine.DatabaseInfo{OID: 1, Name: "d"}); err != nil {
 			t.Fatal(err)
 		}
+
 		var f pipeline
 		told := false
 		for f.record = range uint64(n) {
@@ -71,6 +77,7 @@ func TestPipelineNamesTheFirstBadRecord(t *testing.T) {
 				break
 			}
 		}
+
 		err := f.end()
 		if want := fmt.Sprintf("snapshot record %d: a current value is stored for sequence 5, which does not exist", bad); err == nil || err.Error() != want {
 			t.Errorf("%v, not %s", err, want)
@@ -85,11 +92,13 @@ func BenchmarkWriteSnapshot(b *testing.B) {
 	const n = 100_000
 	s := sequences(b, n)
 	b.ReportAllocs()
+
 	for b.Loop() {
 		if err := WriteSnapshot(io.Discard, Header{}, s, newest); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/sequence")
 }
 
@@ -99,11 +108,13 @@ func BenchmarkReadSnapshot(b *testing.B) {
 	if err := WriteSnapshot(&out, Header{}, sequences(b, n), newest); err != nil {
 		b.Fatal(err)
 	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, _, _, err := ReadSnapshot(bytes.NewReader(out.Bytes())); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/sequence")
 }

@@ -132,6 +132,7 @@ const Remedy = "Keep every data directory, and follow docs/runbook.md#replicas-d
 func (g *Guard) Health() peer.Health {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	switch {
 	case g.differs != "":
 		return peer.Health{Reason: peer.ReasonDiffers, Detail: g.differs + ". " + Remedy}
@@ -139,6 +140,7 @@ func (g *Guard) Health() peer.Health {
 		return peer.Health{Reason: peer.ReasonUnconfirmed,
 			Detail: "no quorum has confirmed a leader's data, because " + g.dispute + ". Start the nodes that are down. If that does not help, see docs/runbook.md#replicas-differ"}
 	}
+
 	return peer.Health{}
 }
 
@@ -154,10 +156,12 @@ func (g *Guard) MayCampaign() error {
 	if g.Differs(g.config.Node) {
 		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the node's data differs from the cluster's, so it cannot become the leader")
 	}
+
 	// The only voter asks for no votes, so Confirm checks it instead.
 	if g.active() && len(g.otherVoters()) > 0 && g.usesOtherMembers() {
 		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the node's list of members is not the one on its disk, so it cannot become the leader")
 	}
+
 	return nil
 }
 
@@ -168,9 +172,11 @@ func (g *Guard) Answer(ctx context.Context, r peer.CompareRequest) peer.CompareR
 		return reply
 	}
 	defer g.answering.Unlock()
+
 	if own, ok := g.followerFingerprint(ctx, EntryID{r.Index, r.Term}); ok {
 		reply.Fingerprint, reply.Differs = &own, g.judge(r, own == r.Fingerprint)
 	}
+
 	return reply
 }
 
@@ -192,8 +198,10 @@ func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
 		case same && r.Index >= g.differsAt:
 			g.differs, g.differsAt, g.dispute, g.matched = "", 0, "", r.Term
 		}
+
 		abstains = g.differsAt != 0 || (g.differs != "" && !same)
 	})
+
 	return abstains
 }
 
@@ -203,20 +211,25 @@ func (g *Guard) compared(id string, index uint64, same, knowsItDiffers bool) (di
 	servers := g.config.Replica.Servers()
 	g.mu.Lock()
 	_, reported := g.others[id]
+
 	maps.DeleteFunc(g.others, func(other string, _ bool) bool {
 		return other == id || !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == other })
 	})
+
 	if !same {
 		g.others[id] = knowsItDiffers
 	}
 	g.mu.Unlock()
+
 	if same {
 		return ""
 	}
+
 	difference = peer.Difference(g.config.Node, id, index)
 	if !reported {
 		g.config.Report(difference)
 	}
+
 	return difference
 }
 
@@ -227,9 +240,11 @@ func (g *Guard) update(change func()) {
 	change()
 	changed := differs != g.differs || dispute != g.dispute
 	g.mu.Unlock()
+
 	if changed {
 		g.config.Changed()
 	}
+
 	g.record()
 }
 
@@ -237,9 +252,11 @@ func (g *Guard) update(change func()) {
 func (g *Guard) record() {
 	g.recording.Lock()
 	defer g.recording.Unlock()
+
 	g.mu.Lock()
 	verdict := g.differs
 	g.mu.Unlock()
+
 	if verdict != g.recorded && g.config.Record(verdict) == nil {
 		g.recorded = verdict
 	}

@@ -53,13 +53,16 @@ func (f *fake) Term() (term uint64) {
 	f.locked(func() { term = f.term })
 	return term
 }
+
 func (f *fake) Leads(term uint64) bool     { return f.Term() == term }
 func (f *fake) Servers() []raft.Server     { return f.used }
 func (f *fake) Handled() (EntryID, uint64) { return f.handled, f.snapshot.Index }
+
 func (f *fake) CommitTerm() (term uint64) {
 	f.locked(func() { term = f.commitTerm })
 	return term
 }
+
 func (f *fake) LastIndex() (uint64, error)           { return f.last, nil }
 func (f *fake) Snapshot() (raft.SnapshotMeta, error) { return f.snapshot, nil }
 
@@ -79,10 +82,12 @@ func (f *fake) ask(ctx context.Context, addr string, r peer.CompareRequest) (pee
 			to = f.peers[addr]
 		}
 	})
+
 	if to == nil {
 		<-ctx.Done()
 		return peer.CompareReply{}, ctx.Err()
 	}
+
 	return to.Answer(ctx, r), nil
 }
 
@@ -173,6 +178,7 @@ func newCluster(t *testing.T, ids, wrong string) (nodes []*fake) {
 		nodes = append(nodes, newFake(t, id, sampleLog(t, ids, engine.ChecksFormat), applied...))
 		nodes[0].peers[id] = nodes[len(nodes)-1]
 	}
+
 	return nodes
 }
 
@@ -235,6 +241,7 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 		if x.then != nil {
 			x.then(f)
 		}
+
 		got := missing
 		if reply := f.Answer(t.Context(), request); reply.Fingerprint != nil {
 			got = map[bool]string{true: same, false: other}[*reply.Fingerprint == request.Fingerprint]
@@ -291,14 +298,17 @@ func TestConfirm(t *testing.T) {
 			if x.then != nil {
 				x.then(nodes)
 			}
+
 			ctx, cancel := context.WithTimeout(t.Context(), 8*election)
 			defer cancel()
+
 			got, err := undecided, nodes[0].Confirm(ctx, barrier)
 			if err == nil {
 				got = confirmed
 			} else if errors.As(err, new(Outvoted)) {
 				got = outvoted
 			}
+
 			if got != x.want || (got != undecided && nodes[0].Differs("A") != (got == outvoted)) {
 				t.Errorf("%s: %s (%v), want %s; %+v", x.name, got, err, x.want, nodes[0].Health())
 			}
@@ -348,33 +358,41 @@ func TestVerdictLastsUntilAConfirmedLeaderAgrees(t *testing.T) {
 	nodes := newCluster(t, "ABC", "")
 	a, b := nodes[0], nodes[1]
 	early := a.request(barrier, true)
+
 	for _, f := range nodes {
 		f.store(command(t, 7, 2, 1), command(t, 8, 2, 1))
 	}
+
 	a.apply(7, 8)
 	b.apply(8)
 	late := EntryID{8, 2}
+
 	want := func(step string, reason peer.Reason) {
 		t.Helper()
 		if h := b.Health(); h.Reason != reason || (b.recorded != "") != (reason == peer.ReasonDiffers) {
 			t.Fatalf("after %s: %+v, recorded %q", step, h, b.recorded)
 		}
 	}
+
 	b.Answer(t.Context(), a.request(late, false))
 	want("an unconfirmed leader has disagreed", peer.ReasonUnconfirmed)
 	b.Answer(t.Context(), a.request(late, true))
 	want("a confirmed leader has disagreed", peer.ReasonDiffers)
+
 	if !slices.Equal(b.reports, []string{`nodes "A" and "B" had different data at Raft log entry 8`}) {
 		t.Errorf("reports: %q", b.reports)
 	}
+
 	b.Answer(t.Context(), early)
 	want("a delayed request about an earlier entry", peer.ReasonDiffers)
 	b.fsm = raftfsm.New("c")
 	b.restart("B")
 	b.apply(1, 2, 3, 4, 7, 8)
+
 	if reply := b.Answer(t.Context(), a.request(late, false)); reply.Differs || b.MayCampaign() == nil {
 		t.Errorf("a repaired node must confirm but not campaign: %+v", reply)
 	}
+
 	want("a restart", peer.ReasonDiffers)
 	b.Answer(t.Context(), a.request(late, true))
 	want("a confirmed leader has agreed", "")
@@ -386,12 +404,15 @@ func TestSafeToReplace(t *testing.T) {
 		nodes := newCluster(t, "ABC", "")
 		a, b := nodes[0], nodes[1]
 		b.Answer(t.Context(), a.request(barrier, equalBefore))
+
 		for _, f := range nodes {
 			f.store(command(t, 7, 2, 1), command(t, 8, 2, 1))
 		}
+
 		a.apply(7, 8)
 		b.apply(8)
 		b.Answer(t.Context(), a.request(EntryID{8, 2}, true))
+
 		if h := b.Health(); h.Reason != peer.ReasonDiffers || strings.Contains(h.Detail, "safe to replace") != equalBefore {
 			t.Errorf("found equal by the confirmed leader: %t; %+v", equalBefore, h)
 		}
@@ -405,11 +426,13 @@ func TestMembersMustBeThoseOnDisk(t *testing.T) {
 	for index := uint64(8); index < 1000; index++ {
 		f.store(&raft.Log{Index: index, Term: 2, Type: raft.LogBarrier})
 	}
+
 	must.OK(t, f.MayCampaign())
 	f.reads, f.used = 0, voters("ABC")
 	if err := f.MayCampaign(); err == nil || f.reads > 2 {
 		t.Errorf("after %d reads: %v", f.reads, err)
 	}
+
 	f.store(&raft.Log{Index: 7, Term: 3, Type: raft.LogNoop}) // The next leader did not have the change.
 	must.OK(t, f.MayCampaign())
 }
@@ -435,14 +458,17 @@ func TestSnapshotPermit(t *testing.T) {
 			a, began := nodes[0], time.Now()
 			a.commitTerm = x.commitTerm
 			delete(a.peers, "C")
+
 			if x.then != nil {
 				x.then(nodes)
 			}
 			if x.asks {
 				go func() { _ = a.Confirm(t.Context(), barrier) }()
 			}
+
 			synctest.Wait()
 			defer time.AfterFunc(never-poll/2, func() { a.locked(func() { a.term++ }) }).Stop()
+
 			if err := a.AwaitSnapshotPermit(2); time.Since(began) != x.want || (err != nil) != (x.want == never) {
 				t.Errorf("a leader that is %s: %v after %v, want %v", x.name, err, time.Since(began), x.want)
 			}

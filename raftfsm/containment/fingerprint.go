@@ -37,9 +37,11 @@ func (g *Guard) followerFingerprint(ctx context.Context, at EntryID) (f peer.Fin
 // answers in milliseconds instead of seconds.
 func (g *Guard) hashAt(ctx context.Context, at EntryID) (uint64, bool) {
 	r := g.config.Replica
+
 	// Until the leader's entry has arrived, the earlier ones can still be replaced.
 	var l raft.Log
 	arrived := r.Entry(at.Index, &l) == nil && l.Term == at.Term
+
 	// A snapshot can end with entries that are not commands, and that the log no longer has. Raft records its index only
 	// after the state machine has loaded it.
 	_, snapshot := r.Handled()
@@ -47,6 +49,7 @@ func (g *Guard) hashAt(ctx context.Context, at EntryID) (uint64, bool) {
 	if !known {
 		return 0, false
 	}
+
 	for index := max(h.Index, snapshot) + 1; index <= at.Index; index++ {
 		if !arrived || ctx.Err() != nil || r.Entry(index, &l) != nil {
 			return 0, false
@@ -57,8 +60,10 @@ func (g *Guard) hashAt(ctx context.Context, at EntryID) (uint64, bool) {
 		if !h.Started {
 			return 0, false // The command may raise the format, which only the state machine finds out.
 		}
+
 		h = h.Add(&l)
 	}
+
 	return h.Hash, true
 }
 
@@ -66,11 +71,13 @@ func (g *Guard) hashAt(ctx context.Context, at EntryID) (uint64, bool) {
 // must have that entry, in its log or in a snapshot.
 func (g *Guard) membersAt(at EntryID) (string, bool) {
 	r := g.config.Replica
+
 	// Raft stores a change before it uses it, and uses it before it counts the entry as handled.
 	last, _ := r.Handled()
 	used := describe(r.Servers())
 	stored, known := g.stored.read(r, g.config.FSM)
 	settled := last.Term == at.Term && last.Index >= at.Index
+
 	// Within one term, no entry is removed from the end of the log.
 	return used, known && stored.Index <= at.Index && (settled || used == describe(stored.Servers)) && r.Term() == at.Term
 }
@@ -108,14 +115,17 @@ func (s *storedMembers) read(r Replica, fsm *raftfsm.FSM) (raftfsm.Configuration
 	applied := fsm.Applied()
 	found := membersOfLog{Configuration: fsm.Configuration()}
 	snapshot, err := r.Snapshot()
+
 	last, failed := r.LastIndex()
 	if err != nil || failed != nil {
 		return raftfsm.Configuration{}, false
 	}
+
 	found.snapshot = snapshot.ID
 	if snapshot.Index >= found.Index {
 		found.Configuration = raftfsm.Configuration{Index: snapshot.ConfigurationIndex, Servers: snapshot.Configuration.Servers}
 	}
+
 	for index := last; index > max(applied, snapshot.Index); index-- {
 		var l raft.Log
 		if r.Entry(index, &l) != nil {
@@ -133,12 +143,14 @@ func (s *storedMembers) read(r Replica, fsm *raftfsm.FSM) (raftfsm.Configuration
 			break
 		}
 	}
+
 	// A snapshot from the leader can have replaced the log in the meantime, and a new leader can have replaced its end.
 	var end raft.Log
 	now, err := r.Snapshot()
 	if err != nil || now.ID != snapshot.ID || (found.last.Index != 0 && (r.Entry(last, &end) != nil || end.Term != found.last.Term)) {
 		return raftfsm.Configuration{}, false
 	}
+
 	s.cached.Store(&found)
 	return found.Configuration, true
 }

@@ -62,6 +62,7 @@ func (g *Guard) Confirm(ctx context.Context, barrier EntryID) error {
 			return err
 		}
 	}
+
 	g.update(func() { g.confirmed, g.differs, g.differsAt, g.dispute = barrier.Term, "", 0, "" })
 	return nil
 }
@@ -75,14 +76,17 @@ func (g *Guard) isConfirmed(term uint64) bool {
 func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	g.update(func() { g.asked = barrier.Term })
 	voters, opinions := g.otherVoters(), make(chan opinion)
 	for _, x := range voters {
 		go g.askUntilSame(ctx, barrier, x, opinions)
 	}
+
 	quorum, latest := (len(voters)+1)/2+1, map[string]opinion{}
 	tick := time.NewTicker(poll)
 	defer tick.Stop()
+
 	for g.config.Replica.Leads(barrier.Term) {
 		votes := map[deviation]int{{}: 1}
 		for _, o := range latest {
@@ -94,10 +98,12 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 				return Outvoted{By: o.node}
 			}
 		}
+
 		// A wrong list of members can make a node take itself for the only voter.
 		if votes[deviation{}] >= quorum && (len(voters) > 0 || (!g.Differs(g.config.Node) && !g.usesOtherMembers())) {
 			return nil
 		}
+
 		select {
 		case o := <-opinions:
 			g.hear(barrier.Term, o)
@@ -110,6 +116,7 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 			return context.Cause(ctx)
 		}
 	}
+
 	return errDeposed
 }
 
@@ -146,6 +153,7 @@ func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, x raft.Server
 			g.config.Disconnect(string(x.Address))
 			timeout *= 2
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -160,15 +168,18 @@ func (g *Guard) ask(ctx context.Context, timeout time.Duration, barrier EntryID,
 	if !ok {
 		return opinion{}, errUnknown
 	}
+
 	reply, err := g.awaitFingerprint(ctx, timeout, x, peer.CompareRequest{Leader: g.config.Node, Term: at.Term, Index: at.Index, Fingerprint: own, Confirmed: confirmed})
 	if err != nil {
 		return opinion{}, err
 	}
+
 	o := opinion{node: reply.Node, index: at.Index, abstains: reply.Differs}
 	o.hash = reply.Fingerprint.Hash - own.Hash
 	if reply.Fingerprint.Members != own.Members {
 		o.members = "other: " + reply.Fingerprint.Members
 	}
+
 	o.difference = g.compared(o.node, at.Index, o.deviation == deviation{}, reply.Differs)
 	return o, nil
 }
@@ -181,6 +192,7 @@ func (g *Guard) awaitFingerprint(ctx context.Context, timeout time.Duration, x r
 		reply, err := g.config.Ask(call, string(x.Address), r)
 		silent := call.Err() != nil
 		cancel()
+
 		switch {
 		case err != nil && silent:
 			return reply, errSilent
@@ -191,6 +203,7 @@ func (g *Guard) awaitFingerprint(ctx context.Context, timeout time.Duration, x r
 		case time.Now().After(end):
 			return reply, errUnknown
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -215,6 +228,7 @@ func (g *Guard) Share(ctx context.Context, barrier EntryID) {
 	interval := shareEvery * g.config.Election
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
 	for ctx.Err() == nil {
 		var asking sync.WaitGroup
 		for _, x := range g.config.Replica.Servers() {
@@ -222,6 +236,7 @@ func (g *Guard) Share(ctx context.Context, barrier EntryID) {
 				asking.Go(func() { _, _ = g.ask(ctx, interval/2, barrier, x, true) }) // The next round asks again.
 			}
 		}
+
 		asking.Wait()
 		select {
 		case <-tick.C:
@@ -240,6 +255,7 @@ func (g *Guard) AwaitSnapshotPermit(term uint64) error {
 		g.mu.Lock()
 		asked, objected := g.asked == term, g.objected == term
 		g.mu.Unlock()
+
 		switch {
 		case !r.Leads(term):
 			return errDeposed
@@ -249,5 +265,6 @@ func (g *Guard) AwaitSnapshotPermit(term uint64) error {
 			return nil
 		}
 	}
+
 	return nil
 }

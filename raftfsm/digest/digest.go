@@ -110,9 +110,11 @@ func (c *Checker) Result() Result {
 func (c *Checker) Marked(index uint64, state State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.after == 0 || index <= c.after {
 		return
 	}
+
 	c.index, c.pending, c.sum = index, state, ""
 	c.rested = time.Now().Add(Interval) // The end of the computation sets the real time.
 	select {
@@ -126,9 +128,11 @@ func (c *Checker) Answer(r peer.DigestRequest) peer.DigestReply {
 	applied, now := c.config.Applied(), time.Now() // Read first, so that the reply reflects every marker up to here.
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.after == 0 {
 		c.after = r.After
 	}
+
 	return peer.DigestReply{ClusterID: c.config.Cluster, Node: c.config.Node, Build: c.config.Build, Applied: applied,
 		Index: c.index, Sum: c.sum, Busy: now.Before(c.rested), Due: now.After(c.next)}
 }
@@ -137,6 +141,7 @@ func (c *Checker) run(ctx context.Context) {
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
 	defer c.record()
+
 	for {
 		select {
 		case <-c.found:
@@ -159,16 +164,20 @@ func (c *Checker) compute(ctx context.Context) {
 	index, state := c.index, c.pending
 	c.pending = nil
 	c.mu.Unlock()
+
 	if state == nil {
 		return
 	}
+
 	began := time.Now()
 	sum, err := Sum(ctx, state)
 	if err != nil && ctx.Err() == nil {
 		c.config.Logger.Warn("could not compute the digest of this replica", "index", index, "error", err)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if now := time.Now(); c.index == index {
 		c.sum, c.compared, c.next = sum, nil, now.Add(Interval)
 		c.rested = now.Add(2*pollInterval + restFactor*now.Sub(began)) // The other members need time to fetch the digest.
@@ -182,10 +191,12 @@ func (c *Checker) poll(ctx context.Context) {
 	if leads {
 		request.After = c.config.Applied()
 	}
+
 	own := c.Answer(request)
 	others := c.ask(ctx, request, func(id string) bool { return leads || (own.Sum != "" && !slices.Contains(c.compared, id)) })
 	c.compare(own, others)
 	c.record()
+
 	if leads && due(append(others, own)) {
 		c.config.Mark()
 	}
@@ -196,12 +207,14 @@ func (c *Checker) poll(ctx context.Context) {
 func (c *Checker) ask(ctx context.Context, request peer.DigestRequest, wanted func(id string) bool) (replies []peer.DigestReply) {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
+
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	c.config.EachMember(func(id, addr string) {
 		if id == c.config.Node || !wanted(id) {
 			return
 		}
+
 		all.Go(func() {
 			if r, err := c.config.Ask(ctx, addr, request); err == nil && r.Node == id && r.ClusterID == c.config.Cluster {
 				mu.Lock()
@@ -210,6 +223,7 @@ func (c *Checker) ask(ctx context.Context, request peer.DigestRequest, wanted fu
 			}
 		})
 	})
+
 	all.Wait()
 	slices.SortFunc(replies, func(a, b peer.DigestReply) int { return strings.Compare(a.Node, b.Node) })
 	return replies
@@ -221,12 +235,14 @@ func (c *Checker) compare(own peer.DigestReply, others []peer.DigestReply) {
 		if r.Build != own.Build || r.Index != own.Index || r.Sum == "" || own.Sum == "" || slices.Contains(c.compared, r.Node) {
 			continue
 		}
+
 		c.compared = append(c.compared, r.Node)
 		if r.Sum == own.Sum {
 			c.config.Logger.Info("replicas match", "node", r.Node, "index", r.Index)
 		} else {
 			c.Report(peer.Difference(own.Node, r.Node, r.Index))
 		}
+
 		c.mu.Lock()
 		c.result.Compared = time.Now()
 		c.mu.Unlock()
@@ -238,10 +254,12 @@ func (c *Checker) Report(difference string) {
 	c.mu.Lock()
 	c.result.Difference = cmp.Or(c.result.Difference, difference)
 	c.mu.Unlock()
+
 	select {
 	case c.found <- struct{}{}:
 	default:
 	}
+
 	c.logDifference(difference)
 }
 
@@ -267,6 +285,7 @@ func due(replies []peer.DigestReply) bool {
 		latest = max(latest, r.Index)
 		builds[r.Build]++
 	}
+
 	// Another marker would not help a member that has yet to reach the latest one.
 	return slices.ContainsFunc(replies, func(r peer.DigestReply) bool {
 		return builds[r.Build] > 1 && r.Applied >= latest && (r.Due || r.Index < latest)

@@ -75,6 +75,7 @@ func (x *fakeCluster) add(t *testing.T, id, build string) {
 			return nil
 		},
 	})
+
 	x.nodes[id] = n
 	t.Cleanup(n.Stop)
 }
@@ -82,6 +83,7 @@ func (x *fakeCluster) add(t *testing.T, id, build string) {
 func (x *fakeCluster) mark() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	x.markers++
 	for _, n := range x.nodes {
 		if !n.lagging {
@@ -98,19 +100,24 @@ func (x *fakeCluster) mark() {
 // difference.
 func (x *fakeCluster) step(t *testing.T, change func(), d time.Duration, markers uint64, alarmed string) {
 	t.Helper()
+
 	locked(x, func() bool {
 		change()
 		return true
 	})
+
 	time.Sleep(d)
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	got := ""
 	for _, id := range []string{"A", "B", "C"} {
 		if x.nodes[id].recorded != "" && x.nodes[id].Result().Difference != "" {
 			got += id
 		}
 	}
+
 	if x.markers != markers || got != alarmed {
 		t.Errorf("%d markers and a difference on %q, want %d and %q", x.markers, got, markers, alarmed)
 	}

@@ -20,11 +20,13 @@ type State = func() (codec.Header, *engine.Store, *codec.Cluster)
 func Sum(ctx context.Context, state State) (string, error) {
 	oneproc.Hold()
 	defer oneproc.Release()
+
 	header, store, cluster := state()
 	hash := sha256.New()
 	if err := codec.WriteSnapshot(&pacedWriter{ctx, hash, time.Now()}, header, store, portable(cluster)); err != nil {
 		return "", err
 	}
+
 	return hex.EncodeToString(hash.Sum(nil)[:16]), nil
 }
 
@@ -43,6 +45,7 @@ func portable(c *codec.Cluster) *codec.Cluster {
 		g.Results = executed
 		p.Gateways = append(p.Gateways, g)
 	}
+
 	return p
 }
 
@@ -68,5 +71,6 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 	if err := w.ctx.Err(); err != nil {
 		return 0, err
 	}
+
 	return w.out.Write(b)
 }

@@ -21,17 +21,21 @@ func TestSum(t *testing.T) {
 	for range 500 {
 		g.Next()
 	}
+
 	sum := func(change func(*engine.Store, *codec.Cluster)) string {
 		store := g.Store().Snapshot()
 		cluster := &codec.Cluster{Format: engine.NewestFormat, Gateways: []codec.Gateway{{ID: 1, Results: []codec.Outcome{
 			{Counter: 1, Result: engine.Result{Err: sqlstate.New(sqlstate.InternalError, "old text")}}}}}}
 		change(store, cluster)
+
 		s, err := Sum(t.Context(), func() (codec.Header, *engine.Store, *codec.Cluster) { return codec.Header{}, store, cluster })
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return s
 	}
+
 	original := sum(func(*engine.Store, *codec.Cluster) {})
 	for name, c := range map[string]struct {
 		differs bool
@@ -69,6 +73,7 @@ func TestPacedWriter(t *testing.T) {
 				t.Errorf("after %v of work: paused for %v, error %v", work, time.Since(began), err)
 			}
 		}
+
 		cancel()
 		if _, err := w.Write(nil); err == nil {
 			t.Error("a write succeeded after the cancellation")

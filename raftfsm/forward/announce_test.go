@@ -28,6 +28,7 @@ func TestWaitingFollowerRequestsAnnouncement(t *testing.T) {
 		before := b.calls.Load()
 		b.await(t.Context(), follower.Applied(), lagMax)
 		synctest.Wait()
+
 		if b.calls.Load() != before {
 			t.Error("a follower that did not have to wait has sent a request")
 		}
@@ -36,13 +37,16 @@ func TestWaitingFollowerRequestsAnnouncement(t *testing.T) {
 		if _, err := leader.Execute(t.Context(), codec.Request{}, allocator.Locks{}, &engine.Allocate{}); err != nil {
 			t.Fatal(err)
 		}
+
 		index := leader.Applied()
 
 		var sessions sync.WaitGroup
 		defer sessions.Wait()
+
 		for range 10 {
 			sessions.Go(func() { b.await(t.Context(), index, lagMax) })
 		}
+
 		synctest.Wait()
 
 		if got := leader.announced.Load(); got != index {

@@ -42,6 +42,7 @@ func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {
 	if index <= b.Archived() {
 		return nil
 	}
+
 	var archived uint64
 	err := b.run(ctx, &operation{
 		kind: kindArchived, request: func() *request { return &request{size: index} }, waits: true,
@@ -51,6 +52,7 @@ func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {
 	if err == nil {
 		b.noteArchived(archived)
 	}
+
 	return err
 }
 

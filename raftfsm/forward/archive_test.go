@@ -54,6 +54,7 @@ func TestFollowerRemembersWhatIsArchived(t *testing.T) {
 			asked++
 			return send()
 		})
+
 		c.lead(0)
 		leader, follower := c.nodes[0], c.nodes[1]
 		await := func(index uint64, want error, requests int) {
@@ -62,6 +63,7 @@ func TestFollowerRemembersWhatIsArchived(t *testing.T) {
 				t.Errorf("index %d: %v after %d requests, want %v after %d", index, err, asked, want, requests)
 			}
 		}
+
 		await(1000, nil, 0)
 		leader.attached.Store(true)
 		follower.attached.Store(true)
@@ -81,6 +83,7 @@ func TestLeaderWaitsForTheRequestedIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
+
 		for _, n := range c.nodes {
 			n.attached.Store(true)
 			index := uint64(100 + 10*n.i)
@@ -97,15 +100,18 @@ func TestCommitProvesNothingAboutLaterEntries(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		leader, follower := c.nodes[0], c.nodes[1]
 		var later uint64
+
 		c.intercept(kindCommit, func(_ int, send func() ([]byte, error)) ([]byte, error) {
 			reply, err := send()
 			later = leader.create(t, "later", nil).Epoch()
 			return reply, errors.Join(err, follower.WaitApplied(t.Context(), later))
 		})
+
 		c.lead(0)
 		leader.attached.Store(true)
 		follower.attached.Store(true)
 		follower.create(t, "own", nil)
+
 		if archived := follower.backend.Archived(); archived >= later {
 			t.Errorf("entry %d follows the commit, but the node regards entry %d as archived", later, archived)
 		}
@@ -199,12 +205,14 @@ func everyChange(t *testing.T, members []*realNode, id engine.SequenceID) map[st
 			})
 		}
 	}
+
 	wg.Wait()
 	return errs
 }
 
 func TestArchiveOutage(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	for name, hangs := range map[string]bool{"refused": false, "blackhole": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -219,34 +227,42 @@ func outage(t *testing.T, store *cutStore) {
 	until(t, "the archive", func() bool { return attached(members[1].node) })
 	changed, audited := follower.create(t, "changed", nil), follower.create(t, "audited", nil)
 	changed.setOffline(t, 3)
+
 	if err := errors.Join(put(t, leader.backend, logtest.KeysExtension()), put(t, leader.backend, engine.AuditLabel(audited.id.Sequence))); err != nil {
 		t.Fatal(err)
 	}
+
 	store.cut.Store(true)
 	epoch, first := leader.node.Sequence(changed.id).Epoch(), make(chan map[string]error, 1)
 	go func() { first <- everyChange(t, members, changed.id) }()
+
 	if store.hangs { // Otherwise the setval may not be proposed.
 		until(t, "the setval", func() bool { return leader.node.Sequence(changed.id).Epoch() != epoch })
 		list := []topUp{{id: changed.id, TopUp: allocator.TopUp{Target: 10}}}
 		topUpOnLeader(ctx, leader.node, list)
 		wantCode(t, list[0].fetch.Err, sqlstate.QueryCanceled) // It has not waited until the archive is overdue.
 	}
+
 	for name, err := range <-first {
 		if e := sqlstate.From(err); !archive.IsUnavailable(err) && (sqlstate.OutcomeOf(err) != sqlstate.Unknown || !strings.Contains(e.Detail, "archive")) {
 			t.Errorf("%s at the start of the outage: %+v", name, e)
 		}
 	}
+
 	_, before := leader.node.LastChanges()
 	for name, err := range everyChange(t, members, changed.id) {
 		if !archive.IsUnavailable(err) {
 			t.Errorf("%s later in the outage: %v", name, err)
 		}
 	}
+
 	wantCode(t, put(t, leader.backend, engine.AuditLabel(changed.id.Sequence)), sqlstate.IOError)
+
 	for _, m := range members {
 		s := m.backend.Sequence(audited.id)
 		v := value(t, s, 9)
 		s.Took(9, sequence.Block{First: v, Last: v, Increment: 1})
+
 		until(t, "the audit record", func() bool {
 			if _, err := m.backend.SequenceUses(ctx, s.id.Database); err != nil {
 				t.Fatal(err)
@@ -255,17 +271,22 @@ func outage(t *testing.T, store *cutStore) {
 			records, _ := db.RecordsContaining(s.id.Sequence, v)
 			return len(records) > 0
 		})
+
 		wantCode(t, m.backend.AwaitArchived(ctx, leader.node.Applied()), sqlstate.IOError)
 	}
+
 	if _, after := leader.node.LastChanges(); after != before {
 		t.Error("a change that failed with 58030 was logged")
 	}
+
 	store.cut.Store(false)
 	until(t, "the end of the outage", func() bool { return follower.backend.AwaitArchived(ctx, leader.node.Applied()) == nil })
+
 	for name, err := range everyChange(t, members, changed.id) {
 		if err != nil {
 			t.Errorf("%s after the outage: %v", name, err)
 		}
 	}
+
 	value(t, changed, 9)
 }

@@ -68,6 +68,7 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	k := &b.audit
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	// The new record must start after the last report to the leader. Otherwise it could overlap in time with an
 	// already reported record of the same session. Queries would then discard the new record as a duplicate.
 	now := max(time.Now().UnixMilli(), k.drainedAt+1)
@@ -75,10 +76,12 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	if k.records == nil {
 		k.records = map[engine.SequenceID][]engine.AllocationRecord{}
 	}
+
 	list := k.records[id]
 	if len(list) == maxAuditRecords {
 		list = b.identify(list)
 	}
+
 	// Allow twice the normal buffer size for records of discarded values. Without these records, the audit would
 	// wrongly show the discarded values as used.
 	if len(list) >= maxAuditRecords && (r.Fate == engine.Allocated || len(list) >= 2*maxAuditRecords) {
@@ -91,11 +94,13 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 		b.storeRecords(id, list)
 		return
 	}
+
 	end := max(len(list)-1, 0) // Only the last record can be merged with r.
 	if end < len(list) && list[end].Taker == r.Taker && !sequence.Follows(list[end].Block, r.Block) {
 		r.From = max(now, list[end].Until+1)
 		r.Until = r.From
 	}
+
 	b.storeRecords(id, append(list[:end], engine.MergeRecords(append(list[end:], r))...))
 }
 
@@ -105,9 +110,11 @@ func (b *Backend) drainAudit() (all []usage.Taken) {
 	taken := b.audit.records
 	b.audit.records, b.audit.count, b.audit.drainedAt = nil, 0, time.Now().UnixMilli()
 	b.audit.mu.Unlock()
+
 	for id, runs := range taken {
 		all = append(all, usage.Taken{ID: id, Records: b.identify(runs)})
 	}
+
 	return all
 }
 
@@ -125,20 +132,24 @@ func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRe
 		if _, known := who[t.PID]; !known {
 			who[t.PID] = b.holder(t.PID)
 		}
+
 		t.Holder, t.Node = who[t.PID], peer.NameOf(b.name)
 		if many {
 			t.PID = 0
 		}
 	}
+
 	if !many {
 		return runs
 	}
+
 	slices.SortStableFunc(runs, func(x, y engine.AllocationRecord) int {
 		if x.Block.Increment < 0 {
 			x, y = y, x
 		}
 		return cmp.Compare(x.Block.First, y.Block.First)
 	})
+
 	return engine.MergeRecords(runs)
 }
 
@@ -151,17 +162,20 @@ func (b *Backend) identify(runs []engine.AllocationRecord) []engine.AllocationRe
 func (b *Backend) writeAudit(reported ...usage.Taken) error {
 	b.audit.writing.Lock()
 	defer b.audit.writing.Unlock()
+
 	b.usage.Queue(b.drainAudit()...)
 	for {
 		queued, end, more := b.usage.Queued()
 		if err := b.commitRecords(append(queued, reported...)); err != nil {
 			return err
 		}
+
 		b.usage.Dequeue(end)
 		b.trimAudit()
 		if !more {
 			return nil
 		}
+
 		reported = nil
 	}
 }
@@ -171,6 +185,7 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 	if !b.node.Serving() {
 		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.
 	}
+
 	catalog, runs := b.node.Catalog(), map[engine.SequenceID][]engine.AllocationRecord{}
 	if k := &b.audit; time.Since(k.swept) > auditSweepInterval {
 		k.swept = time.Now()
@@ -180,15 +195,18 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 			}
 		}
 	}
+
 	for _, t := range list {
 		runs[t.ID] = append(runs[t.ID], t.Records...)
 	}
+
 	changes := map[engine.OID][]engine.Write{}
 	for id, runs := range runs {
 		if db, ok := catalog.DatabaseByOID(id.Database); ok && db.Audited(id.Sequence) {
 			changes[id.Database] = append(changes[id.Database], b.pages(db, id.Sequence, runs)...)
 		}
 	}
+
 	return b.commitPages(changes)
 }
 
@@ -199,10 +217,12 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 func (b *Backend) commitPages(changes map[engine.OID][]engine.Write) error {
 	ctx, cancel := context.WithTimeout(context.Background(), auditWriteTimeout)
 	defer cancel()
+
 	for database, writes := range changes {
 		if len(writes) == 0 {
 			continue
 		}
+
 		result, err := b.node.Execute(ctx, codec.Request{}, allocator.Locks{}, &engine.Commit{Database: database, Writes: writes})
 		if err != nil {
 			return err
@@ -211,6 +231,7 @@ func (b *Backend) commitPages(changes map[engine.OID][]engine.Write) error {
 			return result.Err
 		}
 	}
+
 	return nil
 }
 
@@ -222,20 +243,24 @@ func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Alloc
 	if len(old) > 0 {
 		last = old[len(old)-1]
 	}
+
 	size := 0
 	versions := map[string]uint64{}
 	for _, p := range old {
 		size += len(p.Label)
 		versions[p.Provider] = p.Version
 	}
+
 	written := engine.AppendRecords(seq, last, runs)
 	if len(runs) == 0 {
 		written = nil
 	}
+
 	for _, p := range written {
 		size += len(p.Label)
 		writes = append(writes, &engine.Put{Object: p, Expect: versions[p.Provider]})
 	}
+
 	oldest := time.Now().Add(-b.retention.For).UnixMilli()
 	for _, p := range old {
 		if p == last || (size <= b.retention.Size && (b.retention.For == 0 || engine.ReadPageHead(p).Until > oldest)) {
@@ -244,8 +269,10 @@ func (b *Backend) pages(db *engine.Database, seq engine.OID, runs []engine.Alloc
 		size -= len(p.Label)
 		writes = append(writes, &engine.Drop{Key: p.Key(), Expect: p.Version})
 	}
+
 	slices.SortFunc(writes, func(x, y engine.Write) int {
 		return strings.Compare(engine.KeyOf(x).Provider, engine.KeyOf(y).Provider)
 	})
+
 	return writes
 }

@@ -43,6 +43,7 @@ func (b *Backend) measureAudit(c *engine.Catalog) (used, limit int64) {
 	s := &b.audit.stored
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var definitions int64
 	used = s.pages.Measure(c)
 	if used > MinAuditMemory(b.retention.CatalogMemory)/2 {
@@ -50,6 +51,7 @@ func (b *Backend) measureAudit(c *engine.Catalog) (used, limit int64) {
 	} else {
 		s.definitions = engine.CatalogSizer{} // The records are far from any limit.
 	}
+
 	limit = auditLimit(b.retention.CatalogMemory, definitions)
 	s.used.Store(used)
 	s.limit.Store(limit)
@@ -76,16 +78,19 @@ func excessPages(c *engine.Catalog, limit int64) map[engine.OID][]engine.Write {
 		engine.StoredPage
 		until int64
 	}
+
 	var pages []datedPage
 	for _, p := range c.AuditPages() {
 		pages = append(pages, datedPage{p, engine.ReadPageHead(p.Label).Until})
 	}
+
 	slices.SortStableFunc(pages, func(x, y datedPage) int { return cmp.Compare(x.until, y.until) })
 	entries := make([]reserve.Entry, len(pages))
 	for i, p := range pages {
 		id := engine.SequenceID{Database: p.Databases[0], Sequence: p.Label.OID}
 		entries[i] = reserve.Entry{Owner: c.SequenceOwner(id), Size: engine.Footprint(p.Label)}
 	}
+
 	drop := reserve.Shed(entries, limit)
 	changes := map[engine.OID][]engine.Write{}
 	for _, i := range drop[:min(len(drop), maxDroppedPages)] {
@@ -94,6 +99,7 @@ func excessPages(c *engine.Catalog, limit int64) map[engine.OID][]engine.Write {
 			changes[database] = append(changes[database], &engine.Drop{Key: p.Label.Key(), Expect: p.Label.Version})
 		}
 	}
+
 	return changes
 }
 
@@ -102,14 +108,17 @@ func (b *Backend) storeRecords(id engine.SequenceID, list []engine.AllocationRec
 	k := &b.audit
 	k.count += len(list) - len(k.records[id])
 	k.records[id] = list
+
 	if k.count <= maxBufferedRecords {
 		return
 	}
+
 	c := b.node.Catalog()
 	ids, entries := make([]engine.SequenceID, 0, len(k.records)), make([]reserve.Entry, 0, len(k.records))
 	for id, list := range k.records { // The records are at most a few seconds old, so their order does not matter.
 		ids, entries = append(ids, id), append(entries, reserve.Entry{Owner: c.SequenceOwner(id), Size: int64(len(list))})
 	}
+
 	for _, i := range reserve.Shed(entries, maxBufferedRecords) {
 		k.count -= len(k.records[ids[i]])
 		delete(k.records, ids[i])

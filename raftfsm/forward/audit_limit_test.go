@@ -28,9 +28,11 @@ func auditedStore(t *testing.T, n engine.OID) *engine.Store {
 			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: owner, Persistence: engine.Permanent,
 			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}}, &engine.Put{Object: page})
 	}
+
 	if err := s.Apply(1, c).Err; err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
@@ -43,6 +45,7 @@ func TestStoredRecordsShrinkToTheLimit(t *testing.T) {
 	if err := s.Apply(2, &engine.CreateDatabase{Database: branch, Template: engine.PostgresDatabase}).Err; err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 {
 		for database, writes := range excessPages(s.Catalog(), limit) {
 			if err := s.Apply(3, &engine.Commit{Database: database, Writes: writes}).Err; err != nil {
@@ -50,9 +53,11 @@ func TestStoredRecordsShrinkToTheLimit(t *testing.T) {
 			}
 		}
 	}
+
 	if bytes := new(engine.AuditSizer).Measure(s.Catalog()); bytes > limit || bytes < limit*7/8 {
 		t.Errorf("the pages take %d bytes", bytes)
 	}
+
 	db, _ := s.Catalog().DatabaseByOID(engine.PostgresDatabase)
 	for seq, want := range map[engine.OID]int{quietSequence: 1, quietSequence + 1: 0, quietSequence + sequences: 1} {
 		if got := len(db.AuditPages(seq)); got != want {
@@ -70,6 +75,7 @@ func TestBufferOfAllSequencesIsBounded(t *testing.T) {
 				engine.AllocationRecord{Block: sequence.Block{First: 2 * i, Last: 2 * i, Increment: 1}, Taker: engine.Taker{PID: 7}})
 		}
 	}
+
 	quiet, all := 0, 0
 	for _, x := range b.drainAudit() {
 		all += len(x.Records)
@@ -77,6 +83,7 @@ func TestBufferOfAllSequencesIsBounded(t *testing.T) {
 			quiet = len(x.Records)
 		}
 	}
+
 	if quiet != 1000 || all > maxBufferedRecords {
 		t.Errorf("%d records, with %d of the quiet role", all, quiet)
 	}

@@ -27,6 +27,7 @@ func benchmarkNext(b *testing.B, leader bool, sessions int) {
 	if leader {
 		n = c.nodes[0]
 	}
+
 	s := n.create(b, "s", nil)
 	value(b, s, 1)
 	before := n.backend.calls.Load()
@@ -34,6 +35,7 @@ func benchmarkNext(b *testing.B, leader bool, sessions int) {
 	b.SetParallelism(max(1, sessions/2)) // Assumes two cores.
 	var owner atomic.Uint64
 	b.ResetTimer()
+
 	b.RunParallel(func(pb *testing.PB) {
 		me := owner.Add(1)
 		for pb.Next() {
@@ -43,6 +45,7 @@ func benchmarkNext(b *testing.B, leader bool, sessions int) {
 			}
 		}
 	})
+
 	b.ReportMetric(float64(n.backend.calls.Load()-before)/float64(b.N), "requests/value")
 }
 
@@ -60,6 +63,7 @@ func (c *fakeCluster) wire(t testing.TB) {
 		n.server.Register(tr)
 		addrs[i], transports[i] = tr.Addr(), tr
 	}
+
 	c.connect = func(from *fakeNode, addr string) Client {
 		var to int
 		if _, err := fmt.Sscan(addr, &to); err != nil {

@@ -24,6 +24,7 @@ func (c stuckClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	if int32(kind) != c.kind.Load() {
 		return c.Client.Call(ctx, kind, body)
 	}
+
 	c.stuck.Store(true)
 	<-ctx.Done()
 	<-c.resume
@@ -40,12 +41,14 @@ func TestCloseWaitsForBackgroundRequests(t *testing.T) {
 		}
 		s.b.Unlock(7)
 	}
+
 	nextval := func(t *testing.T, s *Sequence, stick func()) {
 		stick()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, _, _ = s.Next(ctx, 7) // The session gives up, but the request continues.
 	}
+
 	for name, test := range map[string]struct {
 		kind  byte
 		order engine.Order
@@ -72,22 +75,27 @@ func TestCloseWaitsForBackgroundRequests(t *testing.T) {
 				resume := make(chan struct{})
 				c := newCluster(t, 2, nil)
 				defer close(resume)
+
 				c.connect = func(from *fakeNode, _ string) Client {
 					return stuckClient{&fakeClient{from, c.nodes[0]}, &kind, &stuck, resume}
 				}
+
 				c.lead(0)
 				first := c.nodes[0].create(t, "s", nil)
 				first.order(t, test.order)
 				s := first.at(t, c.nodes[1])
 				test.start(t, s, func() { kind.Store(int32(test.kind)) })
 				synctest.Wait()
+
 				if !stuck.Load() {
 					t.Fatal("the request was not sent")
 				}
+
 				go func() {
 					s.b.Close()
 					closed.Store(true)
 				}()
+
 				synctest.Wait()
 				if closed.Load() {
 					t.Error("Close returned while a request was in flight")

@@ -37,16 +37,19 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 	case peer.ReasonBehind:
 		message, hint = "this node has not caught up with the cluster leader", "Try again in a moment. If the error persists, check the network from the leader to this node."
 	}
+
 	e := sqlstate.New(sqlstate.CannotConnectNow, message).WithHint("%s To connect to a node that can serve, list all nodes in the "+
 		"connection string and add target_session_attrs=read-write (JDBC: targetServerType=primary).", hint)
 	if !h.OK() {
 		e = e.WithDetail("%s.", h.Detail)
 	}
+
 	// Do not attach a cause that says that the request's outcome is unknown. That warning matters only for requests
 	// that change state, and policy.outcome adds it to their errors separately.
 	if sqlstate.OutcomeOf(cause) != sqlstate.Unknown {
 		e.Cause = cause
 	}
+
 	return e
 }
 

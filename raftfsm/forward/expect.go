@@ -28,21 +28,25 @@ func (s *Sequence) Expect() {
 	if s.keepsOffline() {
 		return // The node cache is refilled in the background.
 	}
+
 	r := s.b.route.Load()
 	if r.self {
 		s.local.Expect()
 		return
 	}
+
 	e := &s.b.expected
 	if r.client == nil || s.cache.any.Load() || e.unsupported.Load() == r || e.queue.Len() >= maxExpected {
 		return
 	}
+
 	t := &gather.Ticket[engine.SequenceID]{Value: s.id}
 	if e.queue.Add(t, 1, nil) {
 		// The first sequence does not wait for the announcement, so that the two round trips overlap.
 		s.b.spawn(s.b.sendExpected)
 		return
 	}
+
 	s.announced.Store(t)
 }
 
@@ -67,15 +71,19 @@ func (b *Backend) announceExpected(r *route, batch []*gather.Ticket[engine.Seque
 		for _, t := range batch {
 			q.entry = appendSequenceID(q.entry, t.Value)
 		}
+
 		ctx, cancel := b.callContext(r, false, 0)
 		defer cancel()
+
 		if _, err := r.client.Call(ctx, kindExpect, q.encode(kindExpect)); sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 			b.expected.unsupported.Store(r)
 		}
 	}
+
 	for _, t := range batch {
 		t.Complete(nil)
 	}
+
 	return nil, nil
 }
 
@@ -91,8 +99,10 @@ func (s *Server) expect(_ context.Context, q *request) ([]byte, error) {
 			seq.Expect()
 		}
 	}
+
 	if err := r.end(); err != nil {
 		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "invalid list of expected sequences from another node: %w", err)
 	}
+
 	return nil, nil
 }

@@ -38,22 +38,27 @@ func (x *fakeClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	if ctx.Err() != nil || x.from.isolated.Load() || f.hits(func(f *faults) int { return f.notSent }) {
 		return nil, fmt.Errorf("%w: dropped", peer.ErrNotSent)
 	}
+
 	type result struct {
 		b   []byte
 		err error
 	}
+
 	done := make(chan result, 1)
 	x.from.c.tasks.Go(func() {
 		x.to.mu.Lock()
 		paused := x.to.paused
 		x.to.mu.Unlock()
+
 		if paused != nil {
 			<-paused
 		}
+
 		b, err := x.to.server.Handle(ctx, kind, slices.Clone(body))
 		f.sleep()
 		done <- result{b, err}
 	})
+
 	select {
 	case r := <-done:
 		if d := x.from.freeze.Swap(0); d != 0 {
@@ -61,10 +66,13 @@ func (x *fakeClient) Call(ctx context.Context, kind byte, body []byte) ([]byte, 
 			time.Sleep(time.Duration(d))
 			x.from.isolated.Store(false)
 		}
+
 		if f.hits(func(f *faults) int { return f.lost }) {
 			return nil, fmt.Errorf("%w: dropped", peer.ErrLost)
 		}
+
 		return r.b, r.err
+
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", peer.ErrLost, ctx.Err())
 	}

@@ -96,16 +96,19 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 				return n.Execute(ctx, codec.Request{}, allocator.Locks{}, cmd)
 			},
 			Now: func() time.Duration { return time.Since(c.start) }})
+
 		n.fsm.Observe(fakeObserver{n.allocator, n})
 		n.initOffline()
 		n.server = NewServer(n)
 		c.nodes = append(c.nodes, n)
 		c.tasks.Go(n.apply)
 	}
+
 	for _, n := range c.nodes {
 		n.backend = New(Config{Node: n, Name: fmt.Sprint(n.i), Gateway: uint64(100 + n.i), Dial: func(addr string) Client { return c.dial(n, addr) }})
 		n.server.SetBackend(n.backend)
 	}
+
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			n.backend.Close()
@@ -114,6 +117,7 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 		cancel()
 		c.tasks.Wait()
 	})
+
 	return c
 }
 
@@ -139,24 +143,30 @@ func (c *fakeCluster) lead(i int) {
 	c.leader, c.term = -1, c.term+1
 	term := c.term
 	c.mu.Unlock()
+
 	if old >= 0 {
 		c.nodes[old].serve(0)
 		c.nodes[old].allocator.Stop()
 	}
+
 	for _, n := range c.nodes {
 		c.tasks.Go(func() {
 			c.faults.sleep()
 			n.learn(i, term)
 		})
 	}
+
 	if i < 0 {
 		return
 	}
+
 	n := c.nodes[i]
+
 	c.mu.Lock()
 	c.leader = i
 	barrier := uint64(len(c.log))
 	c.mu.Unlock()
+
 	_ = n.fsm.WaitApplied(c.ctx, barrier)
 	n.allocator.StartGracePeriod(c.names())
 	n.leases.Open(term)
@@ -193,8 +203,10 @@ func (n *fakeNode) learn(leader int, term uint64) {
 	n.c.mu.Lock()
 	old := n.c.term != term
 	n.c.mu.Unlock()
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if !old {
 		n.knows = leader
 		close(n.changed)
@@ -215,10 +227,13 @@ func (n *fakeNode) apply() {
 			}
 			n.c.mu.Lock()
 		}
+
 		l := n.c.log[next]
 		n.c.mu.Unlock()
+
 		n.c.faults.sleep()
 		r := n.fsm.Apply(l).(raftfsm.Response)
+
 		n.mu.Lock()
 		if done := n.responses[l.Index]; done != nil {
 			delete(n.responses, l.Index)
@@ -238,13 +253,16 @@ func (n *fakeNode) propose(id codec.Request, h allocator.Locks, cmd engine.Comma
 		}
 		return r, err
 	}
+
 	if err != nil {
 		return raftfsm.Response{}, err
 	}
+
 	r, err := n.log(codec.Entry{Request: id, Command: cmd})
 	if r.Result.Err != nil {
 		r.Index = 0
 	}
+
 	unpin(r.Index)
 	return r, err
 }
@@ -253,30 +271,38 @@ func (n *fakeNode) log(e codec.Entry) (none raftfsm.Response, _ error) {
 	n.mu.Lock()
 	term := n.serving
 	n.mu.Unlock()
+
 	e.Term = term
 	data, err := codec.EncodeEntry(e)
 	if err != nil {
 		return none, err
 	}
+
 	done := make(chan raftfsm.Response, 1)
 	n.c.faults.sleep()
 	c := n.c
+
 	c.mu.Lock()
 	if c.leader != n.i || c.term != term {
 		c.mu.Unlock()
 		return none, allocator.ErrNotServing
 	}
+
 	index := uint64(len(c.log) + 1)
+
 	n.mu.Lock()
 	n.responses[index] = done
 	n.mu.Unlock()
+
 	c.log = append(c.log, &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data})
 	close(c.grown)
 	c.grown = make(chan struct{})
 	c.mu.Unlock()
+
 	if e.Request.Counter != 0 && c.faults.hits(func(f *faults) int { return f.unknown }) {
 		return none, sqlstate.UnknownOutcome(nil)
 	}
+
 	return <-done, nil
 }
 
@@ -293,6 +319,7 @@ func (n *fakeNode) Change(ctx context.Context, id codec.Request, h allocator.Loc
 		w = response.Offline
 		return response.Result, err
 	}
+
 	r, err = n.allocator.Execute(ctx, h.Owner, c, propose)
 	return r, w, err
 }
@@ -310,9 +337,11 @@ func (n *fakeNode) Contents() *engine.Contents { return n.fsm.Contents() }
 func (n *fakeNode) Applied() uint64            { return n.fsm.Applied() }
 func (n *fakeNode) Visible() uint64            { return n.fsm.Visible() }
 func (n *fakeNode) Latest() uint64             { return n.fsm.Latest() }
+
 func (n *fakeNode) WaitApplied(ctx context.Context, index uint64) error {
 	return n.fsm.WaitApplied(ctx, index)
 }
+
 func (n *fakeNode) Leader() (string, string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -321,25 +350,30 @@ func (n *fakeNode) Leader() (string, string, bool) {
 	}
 	return fmt.Sprint(n.knows), fmt.Sprint(n.knows), n.knows == n.i
 }
+
 func (n *fakeNode) LeaderChanged() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.changed
 }
+
 func (n *fakeNode) Serving() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.serving != 0
 }
+
 func (n *fakeNode) Confirm(context.Context) error {
 	if !n.Serving() {
 		return allocator.ErrNotServing
 	}
 	return nil
 }
+
 func (n *fakeNode) Sequence(id engine.SequenceID) *allocator.Sequence {
 	return n.allocator.Sequence(id)
 }
+
 func (n *fakeNode) Workers(context.Context, engine.OID, engine.WorkerRequest) ([]engine.LeasedID, error) {
 	if n.workersUnknown.Swap(false) {
 		return nil, sqlstate.UnknownOutcome(nil)
@@ -353,15 +387,19 @@ func (n *fakeNode) AllocateOID(context.Context) (engine.OID, error) {
 	}
 	return engine.OID(20000 + n.c.oid.Add(1)), nil
 }
+
 func (n *fakeNode) Lock(ctx context.Context, owner uint64, id engine.SequenceID) (engine.Position, error) {
 	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
 	return n.allocator.Lock(ctx, owner, id)
 }
+
 func (n *fakeNode) AwaitUnlock(ctx context.Context, owner uint64, id engine.SequenceID) error {
 	return n.allocator.AwaitUnlock(ctx, owner, id)
 }
+
 func (n *fakeNode) Now() time.Duration { return time.Since(n.c.start) }
 func (n *fakeNode) Holds() bool        { return n.Serving() }
+
 func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, time.Duration, error) {
 	if !n.Serving() {
 		return 0, 0, allocator.ErrNotServing
@@ -369,6 +407,7 @@ func (n *fakeNode) IssueCacheLease(context.Context, uint64, uint64) (uint64, tim
 	time.Sleep(n.cacheLeaseDelay)
 	return n.Applied(), time.Second, nil
 }
+
 func (n *fakeNode) Silence() time.Duration   { return 0 }
 func (n *fakeNode) Format() uint64           { return engine.NewestFormat }
 func (n *fakeNode) Health() peer.Health      { return peer.Health{} }
@@ -377,23 +416,30 @@ func (n *fakeNode) DiskDelay() time.Duration { return 0 }
 func (n *fakeNode) OutOfSpace() (_, _ bool)  { return false, false }
 func (n *fakeNode) Stranded() bool           { return false }
 func (n *fakeNode) Require(uint64)           {}
+
 func (n *fakeNode) Locks() []engine.LockState {
 	return n.allocator.Locks()
 }
+
 func (n *fakeNode) Unlock(owner uint64) { n.allocator.Unlock(owner) }
+
 func (n *fakeNode) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, r allocator.TagRequest) (bool, error) {
 	defer time.Sleep(time.Duration(n.lingers.Swap(0)))
 	return n.allocator.LockTag(ctx, owner, tag, r)
 }
+
 func (n *fakeNode) LockRows(ctx context.Context, owner uint64, q allocator.RowRequest) (allocator.RowAnswer, error) {
 	return n.allocator.LockRows(ctx, n, owner, q)
 }
+
 func (n *fakeNode) Announce(index uint64) { n.announced.Store(index) }
 
 func (n *fakeNode) AnnounceTo(_ string, index uint64) { n.Announce(index) }
+
 func (n *fakeNode) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	n.allocator.UnlockTag(owner, tag, exclusive)
 }
+
 func (n *fakeNode) LocksReclaimed(node string) error      { return n.allocator.LocksReclaimed(node) }
 func (*fakeNode) WallTime(context.Context) (int64, error) { return time.Now().UnixMilli(), nil }
 
@@ -411,7 +457,9 @@ func (n *fakeNode) pause(d time.Duration) {
 	n.mu.Lock()
 	n.paused = paused
 	n.mu.Unlock()
+
 	time.Sleep(d)
+
 	n.mu.Lock()
 	n.paused = nil
 	n.mu.Unlock()
@@ -421,6 +469,7 @@ func (n *fakeNode) pause(d time.Duration) {
 // create creates a sequence through this node.
 func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Params)) *Sequence {
 	t.Helper()
+
 	d, err := engine.CreateOptions(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -428,29 +477,35 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 	if change != nil {
 		change(&d.Params)
 	}
+
 	oid, err := n.backend.AllocateOID(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	put := &engine.PutSequence{Sequence: engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: d.Params}, Position: &sequence.State{LastValue: d.Params.Start}}
 	if _, err := n.backend.Commit(t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}}); err != nil {
 		t.Fatal(err)
 	}
+
 	s := n.backend.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid})
 	if s == nil {
 		t.Fatal("the sequence is missing after its commit")
 	}
+
 	return s
 }
 
 // order changes the sequence's order setting.
 func (s *Sequence) order(t testing.TB, order engine.Order) {
 	t.Helper()
+
 	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
 	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
 	next.Order = order
+
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}
 	if _, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}}); err != nil {
 		t.Fatal(err)
@@ -460,13 +515,16 @@ func (s *Sequence) order(t testing.TB, order engine.Order) {
 // at returns the handle of the same sequence on another node.
 func (s *Sequence) at(t testing.TB, n *fakeNode) *Sequence {
 	t.Helper()
+
 	if err := n.backend.CatchUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	other := n.backend.Sequence(s.id)
 	if other == nil {
 		t.Fatal("the sequence is missing after CatchUp")
 	}
+
 	return other
 }
 
@@ -476,12 +534,15 @@ const waitLimit = 45 * time.Second
 
 func value(t testing.TB, s *Sequence, owner uint64) int64 {
 	t.Helper()
+
 	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
+
 	b, _, err := s.Next(ctx, owner)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b.First
 }
 

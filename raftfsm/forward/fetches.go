@@ -27,15 +27,18 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 			for n < len(list) && continues(&list[n-1], &list[n], size) {
 				n++
 			}
+
 			b = binary.AppendUvarint(append(b, runValues), uint64(n))
 			b = binary.AppendUvarint(b, size)
 			b = binary.AppendVarint(b, f.Block.First)
 			b = binary.AppendVarint(b, f.Block.Increment)
 			b = binary.AppendUvarint(b, f.Epoch)
+
 		default:
 			for n < len(list) && list[n].Err == f.Err {
 				n++
 			}
+
 			switch kindOf(f.Err) {
 			case failedBlocked:
 				b = binary.AppendUvarint(append(b, runBlocked), uint64(n))
@@ -46,8 +49,10 @@ func appendFetches(b []byte, list []allocator.Fetch) []byte {
 				b = appendError(b, sqlstate.From(f.Err))
 			}
 		}
+
 		list = list[n:]
 	}
+
 	return b
 }
 
@@ -66,6 +71,7 @@ func (r *reader) fetches(out []allocator.Fetch) error {
 		if n == 0 || n > uint64(len(out)) {
 			return errMalformed
 		}
+
 		run := out[:n]
 		out = out[n:]
 		var err error
@@ -84,13 +90,16 @@ func (r *reader) fetches(out []allocator.Fetch) error {
 		default:
 			return errMalformed
 		}
+
 		for i := range run {
 			run[i] = allocator.Fetch{Err: err}
 		}
 	}
+
 	if len(out) > 0 {
 		return errMalformed
 	}
+
 	return r.end()
 }
 
@@ -101,20 +110,24 @@ func (r *reader) values(run []allocator.Fetch) bool {
 	if r.failed || size == 0 || increment == 0 {
 		return false
 	}
+
 	n := uint64(len(run))
 	if size > (1<<63)/n {
 		return false
 	}
+
 	// The multiplication may overflow. The block then has the wrong number of values, and the check below rejects
 	// it.
 	all := sequence.Block{First: first, Increment: increment, Last: int64(uint64(first) + (n*size-1)*uint64(increment))}
 	if ((all.Last > all.First) != (increment > 0) && n*size > 1) || all.Count() != n*size {
 		return false
 	}
+
 	for i := range run {
 		last := int64(uint64(first) + (size-1)*uint64(increment))
 		run[i] = allocator.Fetch{Block: sequence.Block{First: first, Last: last, Increment: increment}, Epoch: epoch}
 		first = int64(uint64(last) + uint64(increment))
 	}
+
 	return true
 }

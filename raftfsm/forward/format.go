@@ -16,6 +16,7 @@ func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.node.Format() < engine.ChecksFormat {
 		c = withoutChecks(c)
 	}
+
 	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: c}))
 }
 
@@ -36,5 +37,6 @@ func (b *Backend) RequireFormat(ctx context.Context, required uint64) error {
 	if format := b.node.Format(); required > format {
 		return codec.ErrOldFormat(format)
 	}
+
 	return nil
 }

@@ -42,6 +42,7 @@ func TestFollowerChecksFormat(t *testing.T) {
 			_, err := b.Commit(t.Context(), 1, &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.Put{Object: test.object}}})
 			return err
 		}
+
 		if err := commit(test.format - 1); sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported {
 			t.Errorf("%s in format %d: got %v, want 0A000", test.name, test.format-1, err)
 		}
@@ -69,6 +70,7 @@ func (c checksRecorder) Call(ctx context.Context, kind byte, body []byte) ([]byt
 			body = q.encode(kind)
 		}
 	}
+
 	return c.Client.Call(ctx, kind, body)
 }
 
@@ -86,6 +88,7 @@ func TestLeaderGetsChecksIfItCan(t *testing.T) {
 				t.Errorf("old leader: %v: %v", old, err)
 			}
 		}
+
 		b.Close()
 		if !slices.Equal(seen, want) {
 			t.Errorf("old leader: %v: sent %v, want %v", old, seen, want)

@@ -33,6 +33,7 @@ func TestFollower(t *testing.T) {
 		if p, err := s.Position(ctx); err != nil || p.State.LastValue != 5 {
 			t.Error(p, err)
 		}
+
 		set, err := s.SetVal(ctx, 1, sequence.State{LastValue: 40, IsCalled: true}, 0)
 		if err != nil || s.Epoch() != set || set == epoch {
 			t.Error("the session does not see its own setval:", set, s.Epoch(), err)
@@ -49,9 +50,11 @@ func TestFollower(t *testing.T) {
 		if v := value(t, s.at(t, c.nodes[2]), 1); v != 46 {
 			t.Error(v)
 		}
+
 		if err := n.backend.Checkpoint(ctx); err != nil || n.snapshots != 1 || c.nodes[0].snapshots != 1 || c.nodes[2].snapshots != 0 {
 			t.Error(err, n.snapshots, c.nodes[0].snapshots)
 		}
+
 		_, err = s.SetVal(ctx, 1, sequence.State{LastValue: -1}, 0)
 		wantCode(t, err, sqlstate.NumericValueOutOfRange)
 		seen := map[engine.OID]bool{}
@@ -69,20 +72,24 @@ func TestFollower(t *testing.T) {
 			Writes: []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: def.Version}}}); err != nil {
 			t.Error(err)
 		}
+
 		for _, x := range []*Sequence{s, other} {
 			_, _, err := x.Next(ctx, 1)
 			wantCode(t, err, sqlstate.UndefinedTable)
 			if e := sqlstate.From(err); e.Message != `relation "s" does not exist` {
 				t.Error(e)
 			}
+
 			_, err = x.SetVal(ctx, 1, sequence.State{LastValue: 1}, 0)
 			wantCode(t, err, sqlstate.UndefinedTable)
 			_, err = x.Position(ctx)
 			wantCode(t, err, sqlstate.UndefinedTable)
 		}
+
 		n.backend.mu.Lock()
 		n.backend.sweep()
 		n.backend.mu.Unlock()
+
 		if n.backend.Sequence(s.id) != nil {
 			t.Error("the backend still has the dropped sequence")
 		}
@@ -115,12 +122,14 @@ func TestNoLeader(t *testing.T) {
 		begun := time.Now()
 		_, _, err := s.Next(t.Context(), 1)
 		wantCode(t, err, sqlstate.CannotConnectNow)
+
 		if sqlstate.From(err).Hint == "" {
 			t.Error("no hint")
 		}
 		if d := time.Since(begun); d < DefaultMaxWait || d > DefaultMaxWait+time.Second {
 			t.Error("want the call to fail after DefaultMaxWait, but it took", d)
 		}
+
 		_, err = s.SetVal(t.Context(), 1, sequence.State{LastValue: 5}, 0)
 		wantCode(t, err, sqlstate.CannotConnectNow)
 		wantCode(t, c.nodes[1].backend.CatchUp(t.Context()), sqlstate.CannotConnectNow)
@@ -135,6 +144,7 @@ func TestNoLeader(t *testing.T) {
 			} else if !errors.Is(err, cause) {
 				t.Error(err)
 			}
+
 			if d := time.Since(begun); d != time.Second {
 				t.Error("a canceled session waited", d)
 			}
@@ -150,6 +160,7 @@ func TestNoLeader(t *testing.T) {
 				}
 			})
 		}
+
 		time.Sleep(5 * time.Second)
 		c.lead(2)
 		wg.Wait()
@@ -170,6 +181,7 @@ func TestLocks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var waiting atomic.Int32
 			var wg sync.WaitGroup
 			for _, s := range handles {
@@ -177,11 +189,13 @@ func TestLocks(t *testing.T) {
 					if s.b == holder && owner == 7 {
 						continue
 					}
+
 					waiting.Add(2)
 					wg.Go(func() {
 						value(t, s, owner)
 						waiting.Add(-1)
 					})
+
 					wg.Go(func() {
 						if _, err := s.SetVal(t.Context(), 100+owner, sequence.State{LastValue: 1}, 0); err != nil {
 							t.Error(err)
@@ -190,6 +204,7 @@ func TestLocks(t *testing.T) {
 					})
 				}
 			}
+
 			time.Sleep(20 * time.Second) // Longer than any timeout.
 			if n := waiting.Load(); n != 10 {
 				t.Errorf("node %d has the lock, and %d of 10 sessions wait", at, n)
@@ -197,10 +212,12 @@ func TestLocks(t *testing.T) {
 			if again, err := holder.Lock(t.Context(), 7, s1.id); err != nil || again.State.LastValue != p.State.LastValue {
 				t.Error("the position moved under the lock", p, again, err)
 			}
+
 			value(t, handles[at], 7) // The lock holder's own request is not blocked.
 			holder.Unlock(7)
 			wg.Wait()
 		}
+
 		time.Sleep(time.Minute) // The last Unlock may need to be retried.
 	})
 }
@@ -213,20 +230,24 @@ func TestDeadlock(t *testing.T) {
 		a, b := c.nodes[1].create(t, "a", nil), c.nodes[1].create(t, "b", nil)
 		first, second := c.nodes[1].backend, c.nodes[2].backend
 		_ = b.at(t, c.nodes[2])
+
 		for i, err := range []error{lockErr(first.Lock(t.Context(), 5, a.id)), lockErr(second.Lock(t.Context(), 5, b.id))} {
 			if err != nil {
 				t.Fatal(i, err)
 			}
 		}
+
 		done := make(chan error)
 		go func() { done <- lockErr(first.Lock(t.Context(), 5, b.id)) }()
 		synctest.Wait()
 		err := lockErr(second.Lock(t.Context(), 5, a.id))
 		wantCode(t, err, sqlstate.DeadlockDetected)
 		second.Unlock(5)
+
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
+
 		first.Unlock(5)
 		if err := lockErr(second.Lock(t.Context(), 5, a.id)); err != nil {
 			t.Error(err)
@@ -246,19 +267,24 @@ func TestLostGateway(t *testing.T) {
 		if _, err := c.nodes[1].backend.Lock(t.Context(), 5, s.id); err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		_, err := c.nodes[2].backend.Lock(ctx, 5, s.id)
 		wantCode(t, err, sqlstate.QueryCanceled)
 		c.nodes[1].backend.Close()
+
 		if v := value(t, s.at(t, c.nodes[0]), 1); v != 1 {
 			t.Error(v)
 		}
+
 		// Request a lock from a gateway that never attaches.
 		q := &request{gateway: 999, owner: 5, id: s.id}
 		if _, err := c.nodes[0].server.Handle(t.Context(), kindLock, q.encode(kindLock)); err != nil {
 			t.Fatal(err)
 		}
+
 		begun := time.Now()
 		value(t, s.at(t, c.nodes[2]), 1)
 		if d := time.Since(begun); d != attachTimeout {
@@ -279,18 +305,22 @@ func TestRouteFlaps(t *testing.T) {
 			if _, err := n.backend.Lock(t.Context(), 5, s.id); err != nil {
 				t.Fatal(err)
 			}
+
 			synctest.Wait()
 			n.backend.setRoute(nil, "", false)
 			if unlockBetween {
 				n.backend.Unlock(5)
 			}
+
 			n.backend.setRoute(nil, "0", false)
 			if _, err := n.backend.Lock(t.Context(), 6, n.create(t, "another", nil).id); err != nil {
 				t.Fatal(err) // The Lock call above makes the node attach again.
 			}
+
 			n.backend.Unlock(5)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
+
 			if _, _, err := s.at(t, c.nodes[2]).Next(ctx, 1); err != nil {
 				t.Error(err)
 			}
@@ -305,6 +335,7 @@ func TestMerge(t *testing.T) {
 		c.lead(0)
 		s := c.nodes[1].create(t, "s", nil)
 		before := c.nodes[1].backend.calls.Load()
+
 		seen := make([]atomic.Bool, 10001)
 		var wg sync.WaitGroup
 		for owner := range uint64(1000) {
@@ -316,6 +347,7 @@ func TestMerge(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		if n := c.nodes[1].backend.calls.Load() - before; n > 200 {
 			t.Errorf("%d requests for 10000 values", n)
@@ -336,16 +368,19 @@ func TestSetValWindow(t *testing.T) {
 		if _, err := n.backend.Lock(t.Context(), 1, locked.id); err != nil {
 			t.Fatal(err)
 		}
+
 		done := make(chan error)
 		go func() {
 			_, err := locked.SetVal(t.Context(), 2, sequence.State{LastValue: 9}, 0)
 			done <- err
 		}()
+
 		for i := range int64(2*windowMax + 10) {
 			if _, err := free.SetVal(t.Context(), 3, sequence.State{LastValue: 1 + i}, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		n.backend.Unlock(1)
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -363,6 +398,7 @@ func TestAuditOfJumpsIsBounded(t *testing.T) {
 	for i := range int64(jumps) {
 		b.addRecord(id, engine.AllocationRecord{Block: sequence.Block{First: i << 22, Last: i << 22, Increment: 1}, Taker: engine.Taker{PID: 7}})
 	}
+
 	records := b.drainAudit()[0].Records
 	if last := records[len(records)-1]; len(records) != maxAuditRecords+1 || last.Fate != engine.Unrecorded || !last.Contains((jumps-1)<<22) {
 		t.Errorf("%d records, ending with %+v", len(records), last)

@@ -88,17 +88,21 @@ func (g *gateways) serialize(ctx context.Context, owner uint64) (done func(), er
 			g.mu.Unlock()
 			return nil, allocator.Canceled(ctx)
 		}
+
 		other := g.asking[owner]
 		if other == nil {
 			break
 		}
 		g.mu.Unlock()
+
 		select {
 		case <-other:
 		case <-ctx.Done():
 		}
 	}
+
 	defer g.mu.Unlock()
+
 	g.asking[owner] = make(chan struct{})
 	return func() {
 		g.mu.Lock()
@@ -118,6 +122,7 @@ func (g *gateways) releaseUnreported(id, owner uint64) {
 		_, others = g.get(id).owners[owner]
 	}
 	g.mu.Unlock()
+
 	if !others {
 		g.node.Unlock(owner)
 	}
@@ -127,9 +132,11 @@ func (g *gateways) releaseUnreported(id, owner uint64) {
 func (g *gateways) holds(id, owner uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if id == g.own {
 		return // Local sessions release their own locks.
 	}
+
 	w := g.get(id)
 	w.owners[owner] = w.attaches
 	if w.attached == 0 && w.grace == nil {
@@ -147,6 +154,7 @@ func (g *gateways) attachTimedOut(w *gateway) {
 		owners = w.takeOwners(w.attaches)
 	}
 	g.mu.Unlock()
+
 	g.free(owners)
 }
 
@@ -160,6 +168,7 @@ func (w *gateway) takeOwners(attachment uint64) (owners []uint64) {
 			delete(w.owners, owner)
 		}
 	}
+
 	return owners
 }
 
@@ -174,9 +183,11 @@ func (g *gateways) free(owners []uint64) {
 func (g *gateways) unlock(ctx context.Context, id, owner uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if err := abandoned(ctx); err != nil {
 		return err
 	}
+
 	delete(g.get(id).owners, owner)
 	g.node.Unlock(owner)
 	return nil
@@ -187,10 +198,12 @@ func (g *gateways) unlock(ctx context.Context, id, owner uint64) error {
 func (g *gateways) firstReturn(id uint64, first allocator.Returned) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	w := g.get(id)
 	if slices.Contains(w.returns, first) {
 		return false
 	}
+
 	w.returns = append(w.returns, first)
 	return true
 }

@@ -22,6 +22,7 @@ func TestGather(t *testing.T) {
 		s := n.create(t, "s", nil)
 		const sessions, draws = 32, 200
 		before := n.backend.calls.Load()
+
 		var wg sync.WaitGroup
 		for i := range sessions {
 			wg.Go(func() {
@@ -31,10 +32,12 @@ func TestGather(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		if calls := n.backend.calls.Load() - before; calls > sessions*draws/12 {
 			t.Errorf("%d requests for %d values of %d sessions", calls, sessions*draws, sessions)
 		}
+
 		time.Sleep(time.Second)
 		before = n.backend.calls.Load()
 		took := time.Duration(0)
@@ -44,6 +47,7 @@ func TestGather(t *testing.T) {
 			took += time.Since(began) // Sum the latencies, because any single random delay may be long.
 			time.Sleep(time.Millisecond)
 		}
+
 		if took > 10*300*time.Microsecond {
 			t.Errorf("one session alone waited for %v each time", took/10)
 		}
@@ -63,6 +67,7 @@ func TestNextBlock(t *testing.T) {
 		s := n.create(t, "s", func(p *sequence.Params) { p.Max = 120 })
 		synctest.Wait() // The request for an announcement may not have been sent yet.
 		before := n.backend.calls.Load()
+
 		run, epoch, err := s.NextBlock(context.Background(), 1, 100)
 		if err != nil || run != (sequence.Block{First: 1, Last: 100, Increment: 1}) || epoch != s.Epoch() {
 			t.Fatal(run, epoch, err)
@@ -70,12 +75,15 @@ func TestNextBlock(t *testing.T) {
 		if calls := n.backend.calls.Load() - before; calls != 1 {
 			t.Errorf("%d requests", calls)
 		}
+
 		run, _, err = s.NextBlock(context.Background(), 1, 100)
 		if err != nil || run.Count() != 20 {
 			t.Error(run, err)
 		}
+
 		_, _, err = s.NextBlock(context.Background(), 1, 100)
 		wantCode(t, err, sqlstate.SequenceGeneratorLimitExceeded)
+
 		// The lock holder is served, and other sessions wait.
 		if _, err := s.SetVal(context.Background(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
@@ -83,10 +91,13 @@ func TestNextBlock(t *testing.T) {
 		if _, err := n.backend.Lock(context.Background(), 1, s.id); err != nil {
 			t.Fatal(err)
 		}
+
 		short, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
+
 		_, _, err = s.NextBlock(short, 2, 10)
 		wantCode(t, err, sqlstate.QueryCanceled)
+
 		for got := uint64(0); got < 5; {
 			run, _, err = s.NextBlock(context.Background(), 1, 5)
 			if err != nil {
@@ -94,6 +105,7 @@ func TestNextBlock(t *testing.T) {
 			}
 			got += run.Count()
 		}
+
 		n.backend.Unlock(1)
 	})
 }

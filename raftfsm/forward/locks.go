@@ -44,6 +44,7 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 	if err := b.locks.begin(ctx, owner); err != nil {
 		return p, err
 	}
+
 	var index uint64
 	var from *route
 	err = b.run(ctx, &operation{
@@ -65,6 +66,7 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 	if err == nil {
 		b.locks.note(owner, id, takenLock{p, from, reclaim})
 	}
+
 	return p, b.caughtUp(ctx, index, err)
 }
 
@@ -79,6 +81,7 @@ func (b *Backend) reclaimSequences(owner uint64) error {
 			return allocator.ErrLocksLost
 		}
 	}
+
 	return nil
 }
 
@@ -106,12 +109,14 @@ func (b *Backend) unlockOperation(owner uint64, id engine.SequenceID, index *uin
 func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.taken[owner] == nil {
 		l.taken[owner] = map[engine.SequenceID]takenLock{}
 	}
 	if first, known := l.taken[owner][id]; known {
 		grant.at, grant.reclaimed = first.at, grant.reclaimed || first.reclaimed || grant.from != first.from
 	}
+
 	l.taken[owner][id] = grant
 }
 
@@ -128,9 +133,11 @@ func (l *locks) sequences(owner uint64) (list []allocator.LockedSequence) {
 	l.mu.Lock()
 	taken := l.taken[owner] // Only the session itself changes this inner map, so it can be read after the mutex is released.
 	l.mu.Unlock()
+
 	for id, x := range taken {
 		list = append(list, allocator.LockedSequence{ID: id, At: x.at, Reclaimed: x.reclaimed})
 	}
+
 	slices.SortFunc(list, func(a, b allocator.LockedSequence) int { return cmp.Compare(a.ID.Sequence, b.ID.Sequence) })
 	return list
 }
@@ -144,11 +151,13 @@ func (b *Backend) Unlock(owner uint64) {
 	b.node.Unlock(owner)
 	b.locks.mu.Lock()
 	defer b.locks.mu.Unlock()
+
 	delete(b.locks.taken, owner)
 	h := b.locks.owners[owner]
 	if h == nil || h.released != nil {
 		return
 	}
+
 	h.released = make(chan struct{})
 	b.spawn(func() { b.release(owner, h) })
 }
@@ -159,9 +168,11 @@ func (l *locks) begin(ctx context.Context, owner uint64) error {
 	l.mu.Lock()
 	h := l.owners[owner]
 	l.mu.Unlock()
+
 	if h == nil || h.released == nil {
 		return nil // Reading h.released without the mutex is safe, because only the calling session sets it.
 	}
+
 	select {
 	case <-h.released:
 		return nil
@@ -177,16 +188,19 @@ func (b *Backend) hold(owner uint64, r *route) {
 	r.attach.Do(func() { b.spawn(func() { b.attach(r) }) })
 	b.locks.mu.Lock()
 	defer b.locks.mu.Unlock()
+
 	h := b.locks.owners[owner]
 	if h == nil {
 		h = &holder{}
 		b.locks.owners[owner] = h
 	}
+
 	for _, known := range h.routes {
 		if known == r {
 			return
 		}
 	}
+
 	h.routes = append(h.routes, r)
 }
 
@@ -217,6 +231,7 @@ func (b *Backend) release(owner uint64, h *holder) {
 			sleepBeforeRetry(to.ctx)
 		}
 	}
+
 	b.locks.mu.Lock()
 	delete(b.locks.owners, owner)
 	b.locks.mu.Unlock()
@@ -234,6 +249,7 @@ func (b *Backend) currentRouteTo(r *route) *route {
 	if now := b.route.Load(); now.client != nil && now.addr == r.addr && !now.replaced() {
 		return now
 	}
+
 	return nil
 }
 

@@ -45,11 +45,13 @@ func someRequests() map[byte]request {
 	signal := q
 	signal.signal = signalRequest{needsKey: true, key: "key", start: -1, terminate: true, serial: 2, deadline: 3}
 	m[kindFindSession], m[kindSignal] = signal, signal
+
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
 			m[kind] = q
 		}
 	}
+
 	return m
 }
 
@@ -116,6 +118,7 @@ func TestRunsAreShort(t *testing.T) {
 	for i := range int64(maxBatch) {
 		list = append(list, allocator.Fetch{Block: block(1+10*i, 10+10*i, 1), Epoch: 1})
 	}
+
 	if b := appendFetches(nil, list); len(b) > 16 {
 		t.Errorf("%d bytes", len(b))
 	}
@@ -145,6 +148,7 @@ func FuzzRequest(f *testing.F) {
 	for kind, q := range someRequests() {
 		f.Add(kind, q.encode(kind))
 	}
+
 	f.Fuzz(func(t *testing.T, kind byte, b []byte) {
 		var q, again request
 		if q.decode(kind, b) != nil {
@@ -160,6 +164,7 @@ func FuzzReply(f *testing.F) {
 	for _, p := range someReplies() {
 		f.Add(p.encode())
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var p, again reply
 		if p.decode(b) != nil {
@@ -176,17 +181,20 @@ func FuzzFetches(f *testing.F) {
 	for _, list := range someFetches() {
 		f.Add(uint16(len(list)), appendFetches(nil, list))
 	}
+
 	f.Fuzz(func(t *testing.T, n uint16, b []byte) {
 		list, again := make([]allocator.Fetch, n), make([]allocator.Fetch, n)
 		r := reader{b: b}
 		if r.fetches(list) != nil {
 			return
 		}
+
 		for _, x := range list {
 			if x.Err == nil && (x.Block.Increment == 0 || (x.Block.First > x.Block.Last != (x.Block.Increment < 0) && x.Block.First != x.Block.Last)) {
 				t.Fatalf("impossible block %+v", x.Block)
 			}
 		}
+
 		r = reader{b: appendFetches(nil, list)}
 		if err := r.fetches(again); err != nil || !reflect.DeepEqual(list, again) {
 			t.Errorf("%+v, again %+v, %v", list, again, err)
@@ -200,12 +208,14 @@ func FuzzResult(f *testing.F) {
 	for index := range uint64(30) {
 		f.Add(appendResult(nil, store.Apply(index+1, g.Next())))
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := reader{b: b}
 		v := r.result()
 		if r.end() != nil {
 			return
 		}
+
 		r = reader{b: appendResult(nil, v)}
 		if again := r.result(); r.end() != nil || !reflect.DeepEqual(v, again) {
 			t.Errorf("%+v, again %+v", v, again)
@@ -218,11 +228,13 @@ func FuzzServer(f *testing.F) {
 	for kind, q := range someRequests() {
 		f.Add(kind, q.encode(kind))
 	}
+
 	f.Fuzz(func(t *testing.T, kind byte, b []byte) {
 		c := newCluster(t, 1, nil)
 		c.lead(0)
 		ctx, cancel := contextEnded()
 		defer cancel()
+
 		answer, err := c.nodes[0].server.Handle(ctx, kind, b)
 		if err == nil {
 			var p reply

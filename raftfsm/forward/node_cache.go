@@ -93,6 +93,7 @@ func (s *Sequence) nextCached(ctx context.Context, owner, cache, n uint64) (b se
 				return b, epoch, true, nil
 			}
 		}
+
 		if retry, err := p.awaitRefill(ctx, owner, want, misses); !retry || err != nil {
 			return b, 0, false, s.clientError(err)
 		}
@@ -109,6 +110,7 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 				return 0, err
 			}
 		}
+
 		if s.Free(owner) { // This check must follow AwaitCurrent. Before that call, this node might not know of a new lock.
 			return s.Epoch(), nil
 		}
@@ -124,9 +126,11 @@ func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (sequence.B
 	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	if k.left == 0 || k.epoch != epoch {
 		return sequence.Block{}, false
 	}
+
 	first := &k.blocks[0]
 	n = min(n, first.Count())
 	head, rest, more := first.Cut(n)
@@ -134,10 +138,12 @@ func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (sequence.B
 		invariant.Broken(invariant.WithinReservation, "sequence %v: the node cache has the values %+v, but the leader granted %+v",
 			s.id, head, first.granted)
 	}
+
 	first.Block = rest
 	if !more {
 		k.blocks = slices.Delete(k.blocks, 0, 1)
 	}
+
 	k.left, k.lastOwner = k.left-n, owner
 	k.any.Store(k.left > 0)
 	p.used(owner, n)
@@ -165,6 +171,7 @@ func (s *Sequence) finishRefill(f allocator.Fetch, serial uint64) (provided bool
 		// This node may have returned later values in the meantime, so these would be out of order.
 		s.Unused(0, f.Block, engine.SkippedByNode, true)
 	}
+
 	close(k.refill)
 	k.refill = nil
 	return provided
@@ -181,6 +188,7 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 		discarded = k.left
 		k.epoch, k.blocks, k.left = epoch, nil, 0
 	}
+
 	k.blocks = append(k.blocks, cachedBlock{Block: b, granted: b})
 	k.left += b.Count()
 	k.any.Store(true)
@@ -194,10 +202,12 @@ func (s *Sequence) invalidateCache() {
 	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	k.serial++
 	for _, left := range k.blocks {
 		s.Unused(0, left.Block, engine.SkippedByNode, true)
 	}
+
 	k.clear()
 }
 

@@ -45,21 +45,26 @@ func (p byPace) used(_, n uint64) {
 func (p byPace) awaitRefill(ctx context.Context, owner, n uint64, misses int) (retry bool, err error) {
 	p.s.awaitAnnouncement(ctx)
 	k := &p.s.cache
+
 	k.mu.Lock()
 	k.paced.wanted, k.lastOwner = k.paced.wanted+n, owner
 	p.startRefill()
+
 	done := k.refill
 	if done == nil {
 		k.paced.wanted = 0
 	}
 	k.mu.Unlock()
+
 	if done != nil && !received(ctx, done) {
 		return false, allocator.Canceled(ctx)
 	}
+
 	retry = done != nil && misses < refillTries
 	if !retry {
 		p.s.invalidateCache() // The next value comes from the leader, so any cached values would be out of order.
 	}
+
 	return retry, nil
 }
 
@@ -71,18 +76,23 @@ func (p byPace) startRefill() {
 	if r.client == nil || k.refill != nil || now < k.notBefore {
 		return
 	}
+
 	by, serial, x := k.lastOwner, k.serial, &k.paced
 	want := min(max(x.pace.Step(now, max(refillSpan, tripsAhead*x.rtt), maxRefill), x.wanted), maxRefill)
 	k.refill, k.low, x.wanted = make(chan struct{}), want/2, 0
+
 	s.b.spawn(func() {
 		f := s.fetchAhead(r, by, want)
 		took := s.b.node.Now() - now
+
 		k.mu.Lock()
 		defer k.mu.Unlock()
+
 		x.rtt += (took - x.rtt) / 8
 		if s.b.route.Load() != r {
 			k.serial++ // This node may have been the leader in the meantime, and a leader fetches values directly.
 		}
+
 		s.finishRefill(f, serial)
 	})
 }
@@ -92,14 +102,17 @@ func (p byPace) startRefill() {
 func (s *Sequence) fetchAhead(r *route, by, want uint64) (none allocator.Fetch) {
 	ctx, cancel := s.b.callContext(r, false, 0)
 	defer cancel()
+
 	p, err := s.b.ask(ctx, r, kindAhead, &request{id: s.id, owner: uint32(by), count: uint32(want)})
 	if err != nil {
 		return none
 	}
+
 	list := make([]allocator.Fetch, p.body.count(1))
 	if p.body.fetches(list) != nil || len(list) == 0 {
 		return none
 	}
+
 	// The leader may have allocated these values after a setval that this node has not applied yet. Wait for that
 	// command, because the values cannot be used until then.
 	s.b.await(s.b.ctx, list[0].Epoch, lagMax)
@@ -113,13 +126,16 @@ func (s *Server) ahead(ctx context.Context, q *request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := seq.NextAhead(ctx, uint64(q.count))
 	seq.SetLastOwner(s.gateways.owner(q.gateway, q.owner))
+
 	switch {
 	case f.Err != nil:
 		return nil, f.Err
 	case f.Block.Increment == 0:
 		return binary.AppendUvarint(nil, 0), nil
 	}
+
 	return appendFetches(binary.AppendUvarint(nil, 1), []allocator.Fetch{f}), nil
 }

@@ -23,6 +23,7 @@ func TestPerNode(t *testing.T) {
 		const rounds = 5000
 		seen, last := map[int64]bool{}, make([]int64, len(handles))
 		asked := c.nodes[1].backend.calls.Load()
+
 		slow := 0
 		for range rounds {
 			for i, s := range handles {
@@ -34,27 +35,33 @@ func TestPerNode(t *testing.T) {
 				if v <= last[i] {
 					t.Errorf("node %d returned %d after %d, want increasing values", i, v, last[i])
 				}
+
 				seen[v], last[i] = true, v
 				if time.Since(start) > 0 && i > 0 {
 					slow++
 				}
 			}
+
 			time.Sleep(100 * time.Microsecond) // 10,000 values per second on each node.
 		}
+
 		if calls := c.nodes[1].backend.calls.Load() - asked; calls > rounds/100 {
 			t.Errorf("%d calls for %d values", calls, rounds)
 		}
 		if slow > rounds/50 {
 			t.Errorf("%d of %d values waited for the leader", slow, 2*rounds)
 		}
+
 		greatest := int64(0)
 		for v := range seen {
 			greatest = max(greatest, v)
 		}
+
 		p, err := first.Position(t.Context())
 		if err != nil || p.State.LastValue < greatest {
 			t.Errorf("last_value is %d, but %d was returned: %v", p.State.LastValue, greatest, err)
 		}
+
 		// Each node cache should hold about 250 ms worth of values.
 		if most := int64(len(seen)) + 2*3*10_000; p.State.LastValue > most {
 			t.Errorf("last_value is %d after %d values", p.State.LastValue, len(seen))
@@ -73,9 +80,11 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 		s := first.at(t, c.nodes[1])
 		value(t, s, 1)
 		synctest.Wait()
+
 		if s.cache.left == 0 {
 			t.Fatal("no node cache")
 		}
+
 		old := s.cache.epoch
 		if _, err := first.SetVal(t.Context(), 1, sequence.State{LastValue: 1000, IsCalled: true}, 0); err != nil {
 			t.Fatal(err)
@@ -86,20 +95,24 @@ func TestNodeCacheAndEpochs(t *testing.T) {
 		if v := value(t, s, 1); v <= 1000 {
 			t.Errorf("%d after setval to 1000", v)
 		}
+
 		synctest.Wait()
 		s.cache.add(sequence.Block{First: 1, Last: 9, Increment: 1}, old)
 		if v := value(t, s, 1); v <= 1000 {
 			t.Errorf("nextval returned %d from an older epoch, want more than 1000", v)
 		}
+
 		s.cache.add(sequence.Block{First: 5000, Last: 5009, Increment: 1}, s.Epoch()+1)
 		if v := value(t, s, 1); v >= 5000 {
 			t.Errorf("nextval returned %d, which reflects a change that the node has not applied", v)
 		}
+
 		synctest.Wait() // A reservation in flight would conflict with the change below.
 		first.order(t, engine.OrderStrict)
 		if err := s.b.CatchUp(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		a, b := value(t, s, 1), value(t, first, 1)
 		if b != a+1 {
 			t.Errorf("with strict order restored, got %d and then %d on the leader, want consecutive values", a, b)
@@ -118,6 +131,7 @@ func TestStartDirect(t *testing.T) {
 		value(t, s, 1)
 		synctest.Wait()
 		at, _ := first.Position(t.Context())
+
 		block, _, pending, err := s.StartDirect(t.Context(), 1, 1, nil)
 		if pending != nil {
 			block, _, err = pending.Wait(t.Context())
@@ -147,9 +161,11 @@ func TestOrderChangesMeanwhile(t *testing.T) {
 		synctest.Wait()
 		first.order(t, engine.OrderNode)
 		synctest.Wait()
+
 		s.cache.mu.Lock()
 		s.cache.add(sequence.Block{First: -9, Last: -1, Increment: 1}, s.Epoch())
 		s.cache.mu.Unlock()
+
 		before := <-asked
 		if after := value(t, s, 1); after <= before {
 			t.Errorf("%d after %d", after, before)
@@ -167,10 +183,12 @@ func TestNewLeaderUsesItsNodeCache(t *testing.T) {
 		s := first.at(t, c.nodes[1])
 		value(t, s, 1)
 		synctest.Wait()
+
 		had := s.cache.left
 		if had != sequence.LogVals-5 {
 			t.Fatalf("node cache of %d", had)
 		}
+
 		c.lead(1)
 		synctest.Wait()
 		calls := s.b.calls.Load()
@@ -182,6 +200,7 @@ func TestNewLeaderUsesItsNodeCache(t *testing.T) {
 			}
 			last = b.Last
 		}
+
 		if s.cache.left != 0 || s.b.calls.Load() != calls {
 			t.Errorf("%d left, %d calls", s.cache.left, s.b.calls.Load()-calls)
 		}
@@ -196,14 +215,17 @@ func TestNodeCachesAreReturned(t *testing.T) {
 		c.lead(0)
 		first := c.nodes[0].create(t, "s", nil)
 		first.order(t, engine.OrderNode)
+
 		newest := int64(0)
 		for _, n := range c.nodes[1:] {
 			newest = max(newest, value(t, first.at(t, n), 1))
 			synctest.Wait()
 		}
+
 		for _, n := range c.nodes[1:] {
 			n.backend.Close()
 		}
+
 		if p, err := first.Position(t.Context()); err != nil || p.State.LastValue != newest {
 			t.Errorf("the position is %+v, want the last returned value %d: %v", p.State, newest, err)
 		}
@@ -218,14 +240,17 @@ func TestRefillInFlightIsReturned(t *testing.T) {
 			defer time.Sleep(50 * time.Millisecond)
 			return send()
 		})
+
 		c.lead(0)
 		first := c.nodes[0].create(t, "s", nil)
 		first.order(t, engine.OrderNode)
+
 		s := first.at(t, c.nodes[1])
 		last := value(t, s, 1)
 		for synctest.Wait(); s.cache.refill == nil && last < 1000; synctest.Wait() {
 			last = value(t, s, 1)
 		}
+
 		s.b.Close()
 		if v := value(t, first, 1); v != last+1 {
 			t.Errorf("the next value is %d, want %d", v, last+1)

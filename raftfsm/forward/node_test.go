@@ -34,13 +34,16 @@ func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 	for i := range size {
 		var id atomic.Pointer[peer.Identity]
 		id.Store(&peer.Identity{NodeID: fmt.Sprint("n", i)})
+
 		port, err := peer.Listen(peer.Config{Listen: "127.0.0.1:0", Identity: func() peer.Identity { return *id.Load() }})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = port.Close() })
+
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
+
 		counted := usage.New()
 		n, err := node.Open(ctx, node.Config{Ephemeral: true, NodeID: fmt.Sprint("n", i), PrelogMax: 1 << 16, Peer: port, Join: join, Timing: timing,
 			Archive: archive.Options{Store: store}, Usage: counted, KeyMemory: 1 << 20,
@@ -48,6 +51,7 @@ func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		join = append(join, port.Addr())
 		m := &realNode{node: n, backend: New(Config{Node: n, Usage: counted, Name: fmt.Sprint("n", i), Retention: Retention{Size: 1 << 20},
 			Dial: func(addr string) Client { return port.Client(addr, peer.StreamRPC) }})}
@@ -62,6 +66,7 @@ func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 			_ = n.Close(ctx) // The last nodes have no quorum for a leadership transfer.
 		})
 	}
+
 	// A node becomes a voter only once it has caught up, which it may never do while the test's load starves it.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		s, err := members[0].node.Admin().Status(t.Context())
@@ -79,19 +84,23 @@ func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 func TestRealCluster(t *testing.T) {
 	members := realCluster(t, 3, nil)
 	ctx := t.Context()
+
 	create := func(m *realNode, name string) *Sequence {
 		f := &fakeNode{backend: m.backend}
 		return f.create(t, name, nil)
 	}
+
 	first := create(members[2], "s")
 	a := newAuditor(t, engine.OrderStrict)
 	var stop atomic.Bool
+
 	var longest, created atomic.Int64
 	var wg sync.WaitGroup
 	for i, m := range members {
 		if err := m.backend.CatchUp(ctx); err != nil {
 			t.Fatal(err)
 		}
+
 		s := m.backend.Sequence(first.id)
 		for j := range 4 {
 			wg.Go(func() {
@@ -116,6 +125,7 @@ func TestRealCluster(t *testing.T) {
 					default:
 						err = a.next(ctx, s, owner)
 					}
+
 					if err != nil {
 						t.Errorf("node %d: %v", i, err)
 					}
@@ -126,6 +136,7 @@ func TestRealCluster(t *testing.T) {
 			})
 		}
 	}
+
 	moved := 0
 	for deadline := time.Now().Add(time.Minute); moved < 4 && time.Now().Before(deadline); {
 		time.Sleep(250 * time.Millisecond)
@@ -140,17 +151,20 @@ func TestRealCluster(t *testing.T) {
 			}
 		}
 	}
+
 	stop.Store(true)
 	wg.Wait()
 	var calls int64
 	for _, m := range members {
 		calls += m.backend.calls.Load()
 	}
+
 	t.Logf("%d values, %d sequences created, %d requests, leadership moved %d times, longest wait %v",
 		a.took.Load(), created.Load(), calls, moved, time.Duration(longest.Load()))
 	if moved == 0 || a.took.Load() < 100 {
 		t.Error("the run had too few values or leader changes for a meaningful test")
 	}
+
 	// Another node's cached values become invalid as soon as it has applied a setval.
 	s, other := members[0].backend.Sequence(first.id), members[1].backend.Sequence(first.id)
 	epoch, err := s.SetVal(ctx, 1, sequence.State{LastValue: 1}, 0)

@@ -46,6 +46,7 @@ func (n *fakeNode) noteInvalidation(index uint64, c engine.Command, r engine.Res
 	if recheck {
 		n.rechecked.Store(index)
 	}
+
 	if len(n.fsm.Members()) > 0 && r.Err == nil && (recheck || setval || raftfsm.ChangesCatalog(c)) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -77,6 +78,7 @@ func (n *fakeNode) OfflineLag(ctx context.Context, w codec.OfflineWait, limit ti
 		if len(lag.Nodes) == 0 || !time.Now().Before(end) {
 			return lag, n.Confirm(ctx)
 		}
+
 		select {
 		case <-changed:
 		case <-time.After(min(lag.Left, time.Until(end))):

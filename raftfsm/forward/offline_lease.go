@@ -45,6 +45,7 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 			if tick == nil {
 				tick = time.After(offlineLeaseInterval)
 			}
+
 			if b.updateClustered() {
 				if due || r != m.route || state.Latest != m.latest {
 					m.route, m.latest, due = r, state.Latest, false
@@ -56,6 +57,7 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 				b.scanOfflineSequences()
 			}
 		}
+
 		b.pruneOfflineWaits()
 		select {
 		case <-tick:
@@ -73,6 +75,7 @@ func (b *Backend) updateClustered() bool {
 	o := &b.offline
 	_, members := b.node.Membership()
 	o.clustered.Store(members > 1)
+
 	if members <= 1 {
 		o.since.Store(0)
 		o.renewer.tracked = nil
@@ -80,6 +83,7 @@ func (b *Backend) updateClustered() bool {
 	if b.node.Health().Withdraws() {
 		o.since.Store(0)
 	}
+
 	return members > 1
 }
 
@@ -91,6 +95,7 @@ func (b *Backend) scanOfflineSequences() {
 	if (m.tracked != nil && next == m.nextChange) || time.Since(m.scannedAt) < scanAfter {
 		return
 	}
+
 	ids := b.node.OfflineSequences()
 	tracked, longest := make(map[engine.SequenceID]*Sequence, len(ids)), uint32(0)
 	for _, id := range ids {
@@ -99,11 +104,13 @@ func (b *Backend) scanOfflineSequences() {
 			s.reviewCache(0)
 		}
 	}
+
 	for id, s := range m.tracked {
 		if tracked[id] != s {
 			s.reviewCache(0) // Discard the values of a dropped sequence.
 		}
 	}
+
 	m.tracked, m.nextChange, m.scannedAt = tracked, next, time.Now()
 	b.offline.longest.Store(int64(offline.Period(longest)))
 }
@@ -113,6 +120,7 @@ func (b *Backend) renewOfflineLease(ctx context.Context, r *route) {
 	o, m := &b.offline, &b.offline.renewer
 	q := b.measureUses()
 	b.await(ctx, m.latest, lagMax) // This node has already started to apply that entry.
+
 	// The first request to a new leader only obtains a ticket. A request is also rejected if this node lags.
 	for range 2 {
 		asked := b.node.Now()
@@ -120,19 +128,23 @@ func (b *Backend) renewOfflineLease(ctx context.Context, r *route) {
 		if err != nil {
 			return
 		}
+
 		granted := b.await(ctx, reply.Index, lagMax) && reply.Granted
 		if granted {
 			o.since.Store(int64(max(asked, 1)))
 			o.unreachable.Store(false)
 		}
+
 		for _, rate := range reply.Rates {
 			if s := m.tracked[rate.ID]; s != nil {
 				s.reviewCache(rate.PerSecond)
 			}
 		}
+
 		if granted {
 			return
 		}
+
 		q = offline.Request{}
 	}
 }
@@ -144,12 +156,14 @@ func (b *Backend) measureUses() (q offline.Request) {
 	if now-m.measured < measureAfter {
 		return q
 	}
+
 	q.Window, m.measured = now-m.measured, now
 	for _, s := range b.offline.queues.takeUsed() {
 		u := s.takeUse()
 		q.Uses = append(q.Uses, u)
 		s.reviewCache(u.PerSecond(q.Window)) // The leader may be unreachable, so do not rely on its reply.
 	}
+
 	return q
 }
 
@@ -158,6 +172,7 @@ func (b *Backend) askOfflineLease(ctx context.Context, r *route, q offline.Reque
 	m := &b.offline.renewer
 	q.Node, _ = b.node.Membership()
 	q.Ticket = m.ticket
+
 	err = b.attempt(ctx, r, &operation{
 		kind: kindOfflineLease, request: func() *request { return &request{entry: appendLeaseRequest(nil, &q)} },
 		local: func(ctx context.Context) (err error) {
@@ -170,6 +185,7 @@ func (b *Backend) askOfflineLease(ctx context.Context, r *route, q offline.Reque
 	if err == nil && a.Ticket != 0 {
 		m.ticket = a.Ticket
 	}
+
 	return a, err
 }
 
@@ -180,8 +196,10 @@ func (b *Backend) releaseOfflineLease(ctx context.Context, r *route) {
 	if b.offline.renewer.ticket == 0 || !b.offline.clustered.Load() {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, returnTimeout)
 	defer cancel()
+
 	// A release is valid only with the ticket of a granted request. That may take a new ticket, and catching up.
 	for range 3 {
 		reply, err := b.askOfflineLease(ctx, r, offline.Request{})
@@ -192,6 +210,7 @@ func (b *Backend) releaseOfflineLease(ctx context.Context, r *route) {
 			_, _ = b.askOfflineLease(ctx, r, offline.Request{Release: true})
 			return
 		}
+
 		b.await(ctx, b.node.Offline().Latest, lagMax)
 	}
 }
@@ -214,10 +233,12 @@ func (s *Server) offlineLease(ctx context.Context, q *request) ([]byte, error) {
 	if err := r.end(); err != nil {
 		return nil, errInvalidRequest(kindOfflineLease, err)
 	}
+
 	x.Applied = q.applied
 	a, err := issueOfflineLease(ctx, s.node, x, s.gateways.owner(q.gateway, 0))
 	if err != nil {
 		return nil, err
 	}
+
 	return appendLeaseReply(nil, &a), nil
 }

@@ -135,6 +135,7 @@ func appendTopUpResults(b []byte, index uint64, list []topUp) []byte {
 		}
 		b = appendBytes(appendUints(b, t.limit), result)
 	}
+
 	return b
 }
 
@@ -149,5 +150,6 @@ func (r *reader) topUpResults(list []topUp) (index uint64) {
 		}
 		list[i].fetch = one[0]
 	}
+
 	return index
 }

@@ -16,6 +16,7 @@ func TestOfflineMessages(t *testing.T) {
 		Uses: []offline.Use{{ID: someID, Count: 9, Direct: 2, Owner: math.MaxUint32}}}
 	a := offline.Reply{Ticket: 5, Granted: true, Index: 7, Rates: []offline.Rate{{ID: someID, PerSecond: 1 << 40}}}
 	lag := offline.Lag{Nodes: []string{"n1", "n2"}, Left: 75 * time.Minute}
+
 	asked := []topUp{{id: someID, TopUp: allocator.TopUp{Target: 1 << 40, Have: 3, Waiting: true}}}
 	results := []topUp{{limit: 4, fetch: allocator.Fetch{Block: block(9, 3, -2), Epoch: 8}}, {limit: 1}, {fetch: allocator.Fetch{Err: allocator.ErrBlocked}}}
 	for _, x := range []struct {
@@ -37,6 +38,7 @@ func TestOfflineMessages(t *testing.T) {
 		if got := x.decode(&r); r.end() != nil || !reflect.DeepEqual(got, x.want) {
 			t.Errorf("%+v, want %+v", got, x.want)
 		}
+
 		for n := range x.encoded {
 			r := reader{b: x.encoded[:n]}
 			x.decode(&r)

@@ -57,6 +57,7 @@ func (b *Backend) reviewDeferred() {
 	deferred := q.deferred
 	q.deferred = nil
 	q.mu.Unlock()
+
 	for s := range deferred {
 		s.reviewCache(0)
 	}
@@ -97,8 +98,10 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (f
 	for i, ticket := range batch {
 		list[i] = ticket.Value.planTopUp()
 	}
+
 	var index uint64
 	rechecked := b.node.Rechecked()
+
 	err := b.attempt(ctx, r, &operation{
 		kind: kindTopUp, request: func() *request { return &request{entry: appendTopUps(nil, list)} },
 		local: func(ctx context.Context) error {
@@ -107,6 +110,7 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (f
 		},
 		answer: func(p *reply) { index = p.body.topUpResults(list) },
 	})
+
 	// A sequence counts as unlocked only once this node has applied everything that the last lock holder committed.
 	unknown := slices.ContainsFunc(batch, func(t *refillTicket) bool { return t.Value.unlockedAt.Load() != rechecked })
 	caughtUp := err == nil && unknown && b.await(ctx, index, lagMax)
@@ -122,10 +126,12 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (f
 		if t.fetch.Err == nil && caughtUp {
 			s.unlockedAt.Store(rechecked)
 		}
+
 		ticket.Complete(nil) // This must come first, because finishTopUp may add the ticket again.
 		s.finishTopUp(t)
 		b.warnAboutLimit(s, t)
 	}
+
 	return failed, cause
 }
 
@@ -133,11 +139,13 @@ func (s *Sequence) planTopUp() topUp {
 	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	t := topUp{id: s.id, serial: k.serial}
 	t.Target = s.target()
 	if k.epoch >= s.Epoch() {
 		t.Have = k.left
 	}
+
 	t.Waiting = k.offline.waiting > 0 && t.Have == 0
 	return t
 }
@@ -147,16 +155,19 @@ func (s *Sequence) finishTopUp(t *topUp) {
 	k, f := &s.cache, t.fetch
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	o := k.offline
 	o.blocked = f.Err == allocator.ErrBlocked
 	if f.Err == nil {
 		o.limit, o.limitAt, o.epoch = t.limit, s.b.node.Now(), max(f.Epoch, s.Epoch())
 	}
+
 	// The values stay valid if the leader has changed in the meantime. Every direct fetch increments k.serial, even on the
 	// leader (see nodeCache.toppedUp).
 	if !s.finishRefill(f, t.serial) && t.Waiting && !o.blocked {
 		o.directUntil = k.notBefore
 	}
+
 	s.review()
 }
 
@@ -169,14 +180,18 @@ func (b *Backend) warnAboutLimit(s *Sequence, t *topUp) {
 	if t.fetch.Err != nil || t.limit >= t.Target || (!q.warned.IsZero() && time.Since(q.warned) < limitWarningInterval) {
 		return
 	}
+
 	period := offline.Period(s.local.Offline())
+
 	s.cache.mu.Lock()
 	lasts := s.cache.offline.demand.Lasts(t.limit, b.demandTime(), period)
 	s.cache.mu.Unlock()
+
 	db, ok := b.node.Catalog().DatabaseByOID(s.id.Database)
 	if !ok || lasts >= period {
 		return
 	}
+
 	if def, ok := db.SequenceByOID(s.id.Sequence); ok {
 		q.warned = time.Now()
 		b.logger.Warn("the node cache of an offline sequence is too small for its period", "database", db.Name, "sequence", def.Name,
@@ -195,12 +210,14 @@ func topUpOnLeader(ctx context.Context, n Node, list []topUp) {
 		ctx, cancel = context.WithTimeout(ctx, topUpTimeout+commitsPerRequest*n.DiskDelay())
 		defer cancel()
 	}
+
 	pending := make([]allocator.PendingTopUp, len(list))
 	for i := range list {
 		if s := n.Sequence(list[i].id); s != nil {
 			pending[i] = s.StartTopUp(ctx, list[i].TopUp)
 		}
 	}
+
 	for i, p := range pending {
 		list[i].limit, list[i].fetch = p.Limit, p.Wait(ctx)
 	}
@@ -213,6 +230,7 @@ func (s *Server) topUp(ctx context.Context, q *request) ([]byte, error) {
 	if err := r.end(); err != nil {
 		return nil, errInvalidRequest(kindTopUp, err)
 	}
+
 	topUpOnLeader(ctx, s.node, list)
 	index, _ := s.node.LastInvalidation()
 	return appendTopUpResults(nil, index, list), nil

@@ -33,6 +33,7 @@ func (c *fakeCluster) createForOffline(t *testing.T, change func(*sequence.Param
 			t.Fatal(err)
 		}
 	}
+
 	return c.nodes[0].create(t, "s", change)
 }
 
@@ -40,15 +41,18 @@ func (c *fakeCluster) createOffline(t *testing.T, change func(*sequence.Params))
 	first := c.createForOffline(t, change)
 	first.setOffline(t, 30)
 	time.Sleep(time.Second)
+
 	for _, n := range c.nodes {
 		handles = append(handles, first.at(t, n))
 	}
+
 	return handles
 }
 
 // setOffline gives the sequence the label "order=node", with the option "offline" unless seconds is 0.
 func (s *Sequence) setOffline(t testing.TB, seconds uint32) {
 	t.Helper()
+
 	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
 	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
@@ -56,6 +60,7 @@ func (s *Sequence) setOffline(t testing.TB, seconds uint32) {
 	if seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}
 	}
+
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}
 	if _, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}}); err != nil {
 		t.Fatal(err)
@@ -77,22 +82,27 @@ func (l *load) run(s *Sequence, d time.Duration) (waited time.Duration) {
 	const every, perCall = 50 * time.Millisecond, 50
 	for range d / every {
 		began := time.Now()
+
 		for n := uint64(perCall); n > 0; {
 			b, _, err := s.NextBlock(l.t.Context(), 1, n)
 			if err != nil || b.First <= l.last[s] {
 				l.t.Fatalf("%+v after %d: %v", b, l.last[s], err)
 			}
+
 			for v := b.First; v <= b.Last; v++ {
 				if l.seen[v] {
 					l.t.Fatalf("duplicate value %d", v)
 				}
 				l.seen[v] = true
 			}
+
 			l.last[s], n = b.Last, n-b.Count()
 		}
+
 		waited += time.Since(began)
 		time.Sleep(every)
 	}
+
 	return waited
 }
 
@@ -106,23 +116,29 @@ func TestOfflineOutage(t *testing.T) {
 				l, s := newLoad(t), handles[survivor]
 				time.Sleep(10 * time.Millisecond) // No call coincides with a measurement.
 				l.run(handles[1], 1500*time.Millisecond)
+
 				if x := s.offlineStatus(); x.Lasts < x.Period || x.Rate < 1000 || x.Rate > 1200 || x.Limited {
 					t.Errorf("status %+v", x)
 				}
+
 				c.lead(-1)
 				if waited := l.run(s, 29*time.Second); waited != 0 {
 					t.Errorf("the calls waited for %v", waited)
 				}
+
 				began := time.Now()
 				if !s.b.ServesOffline() || s.b.TryCurrent(t.Context()) || time.Since(began) != 0 {
 					t.Error("TryCurrent must fail at once during the period")
 				}
+
 				time.Sleep(time.Second)
 				_, _, err := s.Next(t.Context(), 1)
 				wantCode(t, err, sqlstate.CannotConnectNow)
+
 				if s.Offline() || s.b.ServesOffline() {
 					t.Error("the lease outlasts the period")
 				}
+
 				c.lead(2)
 				l.run(s, time.Second)
 				if x := s.offlineStatus(); x.Lasts < x.Period || x.Lease < 29*time.Second {
@@ -145,6 +161,7 @@ func TestOfflineCacheSurvivesFailovers(t *testing.T) {
 			}
 			c.lead(leader)
 		}
+
 		synctest.Wait()
 		if s.cache.serial != 0 || len(s.cache.blocks) > 12 {
 			t.Errorf("the cache was discarded %d times, and has %d blocks", s.cache.serial, len(s.cache.blocks))
@@ -158,13 +175,16 @@ func TestEmptyOfflineCache(t *testing.T) {
 		c, handles := offlineCluster(t, 3, nil)
 		s := handles[1]
 		c.lead(-1)
+
 		if b, _, err := s.NextBlock(t.Context(), 1, 5000); err != nil || b.Count() != 1024 {
 			t.Fatalf("%+v, %v", b, err)
 		}
+
 		_, _, err := s.Next(t.Context(), 1)
 		wantCode(t, err, sqlstate.CannotConnectNow)
 		time.AfterFunc(time.Second, func() { c.lead(2) })
 		value(t, s, 1)
+
 		if x := s.offlineStatus(); x.Cached < 1023 {
 			t.Errorf("status %+v", x)
 		}
@@ -185,6 +205,7 @@ func TestOfflineRemovedDuringRefill(t *testing.T) {
 		s.setOffline(t, 0)
 		direct := value(t, s, 1)
 		s.finishTopUp(&list[0])
+
 		if next := value(t, s, 1); next <= direct || list[0].fetch.Block.Count() != 1024 {
 			t.Errorf("%d after %d, with the refill %+v", next, direct, list[0].fetch)
 		}
@@ -201,9 +222,11 @@ func TestSetvalInvalidatesOfflineCache(t *testing.T) {
 			s.b.offline.tasks.Wait()
 			value(t, s, 1) // The cache is filled, and the offline lease is valid.
 		}
+
 		if _, err := handles[1].SetVal(t.Context(), 1, sequence.State{LastValue: 1_000_000}, 0); err != nil {
 			t.Fatal(err)
 		}
+
 		for i, s := range handles {
 			if b, _, err := s.Next(t.Context(), 1); sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {
 				t.Errorf("node %d returned %+v, %v after a setval; want it to wait for a refill until the timeout", i, b, err)
@@ -236,9 +259,11 @@ func TestIdleOfflineCacheAllowsForCache(t *testing.T) {
 // setvalAndWait restarts the sequence, and returns the duration, notices and error of the wait for offline leases.
 func setvalAndWait(ctx context.Context, t *testing.T, s *Sequence) (d time.Duration, notices []string, err error) {
 	t.Helper()
+
 	if _, err := s.SetVal(ctx, 1, sequence.State{LastValue: 1}, 0); err != nil {
 		t.Fatal(err)
 	}
+
 	began := time.Now()
 	err = s.b.AwaitOffline(ctx, 1, func(e *sqlstate.Error) { notices = append(notices, e.Message) })
 	return time.Since(began), notices, err
@@ -274,6 +299,7 @@ func TestSetvalWaitsForOfflineLease(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, handles := offlineCluster(t, 3, nil)
 				x.prepare(t, c, handles[1])
+
 				d, notices, err := setvalAndWait(t.Context(), t, handles[1])
 				if err != nil || d < x.min || d > x.max {
 					t.Errorf("waited for %v: %v", d, err)
@@ -293,8 +319,10 @@ func TestOfflineWaitIsInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, handles := offlineCluster(t, 3, nil)
 		c.nodes[2].partition(true)
+
 		check := func(ctx context.Context, s *Sequence) {
 			t.Helper()
+
 			_, _, err := setvalAndWait(ctx, t, s)
 			wantCode(t, err, sqlstate.StatementCompletionUnknown)
 			if !strings.Contains(sqlstate.From(err).Detail, `committed, but node "2"`) {
@@ -304,11 +332,13 @@ func TestOfflineWaitIsInterrupted(t *testing.T) {
 				t.Error("the wait is still pending")
 			}
 		}
+
 		for _, s := range handles[:2] {
 			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 			check(ctx, s)
 			cancel()
 		}
+
 		time.AfterFunc(2*time.Second, func() { c.lead(-1) })
 		check(t.Context(), handles[1])
 	})
@@ -322,11 +352,13 @@ func TestAbandonedOfflineWait(t *testing.T) {
 		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Second)
 		pending := s.b.offline.waits.any.Load()
 		if _, err := leader.log(codec.Entry{OfflineConfirmed: leader.leases.Confirmable()}); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Second)
 		if !pending || s.b.offline.waits.any.Load() {
 			t.Errorf("pending before the confirmation: %v", pending)
@@ -351,27 +383,34 @@ func TestOfflineSequenceIsLocked(t *testing.T) {
 			}
 			synctest.Wait()
 		}
+
 		lock()
 		time.AfterFunc(3*time.Second, func() { leader.backend.Unlock(7) })
 		began := time.Now()
 		value(t, s, 1)
+
 		if time.Since(began) != 3*time.Second {
 			t.Errorf("the call waited for %v", time.Since(began))
 		}
+
 		time.Sleep(time.Second)
 		if !handles[2].Free(1) {
 			t.Error("the idle node has not learned that the sequence is unlocked")
 		}
+
 		lock()
+
 		// The lock holder can use more values than its node has cached.
 		for range 3 {
 			if _, _, err := handles[0].NextBlock(t.Context(), 7, 5000); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		c.lead(-1)
 		began = time.Now()
 		value(t, s, 1)
+
 		if time.Since(began) != 0 || !s.b.Current() {
 			t.Errorf("without a leader, the call waited for %v", time.Since(began))
 		}
@@ -387,6 +426,7 @@ func TestOfflineExhaustion(t *testing.T) {
 			s, returned := handles[1], int64(0)
 			synctest.Wait()
 			s.b.logger, s.b.offline.queues.warned = slog.New(slog.NewTextHandler(&log, nil)), time.Time{}
+
 			for last := int64(0); ; {
 				b, _, err := s.NextBlock(t.Context(), 1, 100)
 				if err != nil {
@@ -396,8 +436,10 @@ func TestOfflineExhaustion(t *testing.T) {
 				if b.First <= last {
 					t.Fatalf("%d after %d", b.First, last)
 				}
+
 				last, returned = b.Last, returned+int64(b.Count())
 			}
+
 			synctest.Wait()
 			if returned < limit-2*(limit/1024) || !s.offlineStatus().Limited || strings.Count(log.String(), "sequence=s") != 1 {
 				t.Errorf("%d of %d values; status %+v; log %q", returned, limit, s.offlineStatus(), log.String())
@@ -411,10 +453,12 @@ func TestOfflineExhaustion(t *testing.T) {
 func TestManyOfflineSequences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 1500
+
 		// Requests must take time. Otherwise the size of each batch would depend on the scheduler.
 		c := newCluster(t, 2, &faults{delay: time.Millisecond})
 		handles := c.createOffline(t, nil)
 		leader, b := c.nodes[0], handles[1].b
+
 		def, _, _ := leader.fsm.Sequence(handles[0].id)
 		create, drop := &engine.Commit{Database: engine.PostgresDatabase}, &engine.Commit{Database: engine.PostgresDatabase}
 		for i := range count {
@@ -422,6 +466,7 @@ func TestManyOfflineSequences(t *testing.T) {
 			next.OID, next.Name = def.OID+engine.OID(1+i), fmt.Sprint("s", i)
 			create.Writes = append(create.Writes, &engine.PutSequence{Sequence: next, Position: &sequence.State{LastValue: 1}})
 		}
+
 		commit := func(c *engine.Commit, idle time.Duration) (calls int64, entries uint64) {
 			calls, entries = b.calls.Load(), leader.Applied()
 			if c != nil {
@@ -432,9 +477,11 @@ func TestManyOfflineSequences(t *testing.T) {
 			time.Sleep(idle)
 			return b.calls.Load() - calls, leader.Applied() - entries
 		}
+
 		if calls, _ := commit(create, 2*time.Second); calls > 30 {
 			t.Errorf("%d requests filled the caches", calls)
 		}
+
 		for _, x := range b.OfflineStatus() {
 			if x.Cached != 1024 || x.Lasts != 37500*time.Millisecond {
 				t.Fatalf("status %+v", x)
@@ -442,13 +489,16 @@ func TestManyOfflineSequences(t *testing.T) {
 			def, _, _ := leader.fsm.Sequence(x.ID)
 			drop.Writes = append(drop.Writes, &engine.DropSequence{OID: def.OID, Expect: def.Version})
 		}
+
 		if calls, entries := commit(nil, 10*time.Second); calls > 102 || entries != 0 || len(drop.Writes) != count+1 {
 			t.Errorf("%d requests and %d log entries for %d idle sequences", calls, entries, len(drop.Writes))
 		}
+
 		commit(drop, time.Second)
 		if _, err := leader.log(codec.Entry{OfflineConfirmed: leader.leases.Confirmable()}); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(15 * time.Second)
 		if calls, _ := commit(nil, 10*time.Second); calls != 0 || len(b.reporter.unused()) != 0 || b.ServesOffline() {
 			t.Errorf("%d requests and %d caches after the drop", calls, len(b.reporter.unused()))
@@ -461,12 +511,14 @@ func TestOfflineOnSingleNode(t *testing.T) {
 		_, handles := offlineCluster(t, 1, nil)
 		s := handles[0]
 		value(t, s, 1)
+
 		if p, err := s.Position(t.Context()); err != nil || p.State.LastValue != 1 || s.Offline() || s.b.OfflineStatus() != nil {
 			t.Errorf("position %+v, status %+v: %v", p, s.b.OfflineStatus(), err)
 		}
 		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, _ := contextEnded()
 		if err := s.b.AwaitOffline(ctx, 1, nil); err != nil {
 			t.Error(err)
@@ -483,9 +535,11 @@ func TestFirstOfflineLease(t *testing.T) {
 		time.Sleep(2*lease.WarmFor + time.Millisecond)
 		c.nodes[0].cacheLeaseDelay = 100 * time.Millisecond
 		s.setOffline(t, 30)
+
 		for synctest.Wait(); !follower.ServesOffline(); synctest.Wait() {
 			time.Sleep(time.Millisecond)
 		}
+
 		if !follower.TryCurrent(t.Context()) {
 			t.Error("the follower is not current, although it reaches the leader")
 		}

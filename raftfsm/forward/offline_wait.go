@@ -29,11 +29,14 @@ func (w *offlineWaits) add(owner uint64, wait codec.OfflineWait) {
 	if wait.Index == 0 {
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.owners == nil {
 		w.owners = map[uint64]codec.OfflineWait{}
 	}
+
 	old := w.owners[owner]
 	w.owners[owner] = codec.OfflineWait{Index: max(old.Index, wait.Index), Seconds: max(old.Seconds, wait.Seconds)}
 	w.any.Store(true)
@@ -43,8 +46,10 @@ func (w *offlineWaits) take(owner uint64) (codec.OfflineWait, bool) {
 	if !w.any.Load() {
 		return codec.OfflineWait{}, false
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	wait, ok := w.owners[owner]
 	delete(w.owners, owner)
 	w.any.Store(len(w.owners) > 0)
@@ -57,8 +62,10 @@ func (b *Backend) pruneOfflineWaits() {
 	if !w.any.Load() {
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	maps.DeleteFunc(w.owners, func(_ uint64, wait codec.OfflineWait) bool { return b.settled(wait) })
 	w.any.Store(len(w.owners) > 0)
 }
@@ -68,6 +75,7 @@ func (b *Backend) settled(w codec.OfflineWait) bool {
 	if b.node.Applied() < w.Index {
 		return false
 	}
+
 	// A single node waits only for removed members. Read the members first, so that a removal in between is not missed.
 	_, members := b.node.Membership()
 	changes := b.node.Offline().Unconfirmed
@@ -93,6 +101,7 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 	if !ok {
 		return nil
 	}
+
 	began := time.Now()
 	lag, answered := offline.WorstLag(w), began
 	for limit := firstOfflinePoll; !b.settled(w); limit = offlinePoll {
@@ -109,6 +118,7 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 			lag.Left -= time.Since(answered)
 			return lag.Error(err)
 		}
+
 		lag, answered = next, time.Now()
 		if len(lag.Nodes) == 0 {
 			break
@@ -118,6 +128,7 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 			notify = nil
 		}
 	}
+
 	return nil
 }
 
@@ -128,9 +139,11 @@ func (s *Server) offlineWait(ctx context.Context, q *request) ([]byte, error) {
 	if err := r.end(); err != nil {
 		return nil, errInvalidRequest(kindOfflineWait, err)
 	}
+
 	lag, err := s.node.OfflineLag(ctx, w, min(limit, offlinePoll))
 	if err != nil {
 		return nil, err
 	}
+
 	return appendLag(nil, lag), nil
 }

@@ -41,6 +41,7 @@ func (s *Sessions) PID(n uint32) uint32 {
 			rank++
 		}
 	}
+
 	return prefix | (n%(1<<serialBits/sharers)*sharers + rank)
 }
 

@@ -20,6 +20,7 @@ func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.Stat
 	case len(r.Effects) == 0:
 		return 0, sqlstate.New(sqlstate.InternalError, "setval was committed, but the Raft state machine returned no result for it")
 	}
+
 	return r.Effects[0].Epoch, nil
 }
 
@@ -33,6 +34,7 @@ func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) 
 		},
 		answer: func(r *reply) { p = r.body.position() },
 	})
+
 	return p, s.clientError(err)
 }
 
@@ -47,8 +49,10 @@ func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	if state, ok := replacedBy(s.local.Replaced(), epoch); ok || s.b.route.Load().self {
 		return state, ok
 	}
+
 	ctx, cancel := context.WithTimeout(s.b.ctx, replacedTimeout)
 	defer cancel()
+
 	var list []allocator.Replaced
 	err := s.b.run(ctx, &operation{
 		kind: kindReplaced, request: func() *request { return &request{id: s.id} },
@@ -61,6 +65,7 @@ func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 	if err != nil {
 		return sequence.State{}, false
 	}
+
 	return replacedBy(list, epoch)
 }
 

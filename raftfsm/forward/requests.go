@@ -41,8 +41,10 @@ func (q *requests) begin(ctx context.Context) (uint64, error) {
 			q.mu.Unlock()
 			return counter, nil
 		}
+
 		moved := q.moved
 		q.mu.Unlock()
+
 		select {
 		case <-moved:
 		case <-ctx.Done():
@@ -55,11 +57,13 @@ func (q *requests) begin(ctx context.Context) (uint64, error) {
 func (q *requests) end(counter uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	delete(q.active, counter)
 	before := q.low
 	for q.low < q.next && !q.active[q.low] {
 		q.low++
 	}
+
 	if q.low != before {
 		close(q.moved)
 		q.moved = make(chan struct{})

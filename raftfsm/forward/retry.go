@@ -39,6 +39,7 @@ func kindOf(err error) failure {
 	case errors.Is(err, allocator.ErrBlocked):
 		return failedBlocked
 	}
+
 	return failedFinal
 }
 
@@ -78,6 +79,7 @@ func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) erro
 		if b.ctx.Err() != nil {
 			return lost, p.outcome(lost, b.errNoLeader(nil))
 		}
+
 		r, began := b.route.Load(), time.Now()
 		err := attempt(r)
 		kind := kindOf(err)
@@ -89,24 +91,29 @@ func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) erro
 			failures = 0
 			continue
 		}
+
 		if !p.resends(lost, err) {
 			return lost, p.outcome(lost, err)
 		}
+
 		if p.waits && time.Since(began) > b.callTimeout {
 			// The attempt spent its time waiting for a lock on a live leader. That time does not count toward
 			// waitLimit, so start counting again.
 			failures = 0
 		}
+
 		failures++
 		if failures == 1 {
 			since = time.Now()
 		}
+
 		if p.resend != whileQueued && time.Since(since) >= b.waitLimit() {
 			if kind != failedFinal {
 				err = b.errNoLeader(err)
 			}
 			return lost, p.outcome(lost, err)
 		}
+
 		b.pause(ctx, r, failures)
 	}
 }
@@ -124,11 +131,13 @@ func sendBatches[T any](ctx context.Context, b *Backend, q *gather.Queue[T], siz
 			if !more {
 				return nil
 			}
+
 			failed, cause := attempt(r, batch)
 			if len(failed) > 0 {
 				q.Requeue(failed)
 				q.Expire(timeout(), b.errNoLeader(cause))
 			}
+
 			return cause
 		})
 		if err != nil { // The Backend is closing.
@@ -177,10 +186,12 @@ const (
 func (b *Backend) pause(ctx context.Context, r *route, failures int) {
 	wait := time.NewTimer(min(backoffMin<<min(failures-1, 10), backoffMax))
 	defer wait.Stop()
+
 	changed := r.superseded
 	if failures > maxEarlyRetries {
 		changed = nil
 	}
+
 	select {
 	case <-wait.C:
 	case <-changed:
@@ -222,6 +233,7 @@ func (b *Backend) diskWait() time.Duration { return commitsPerRequest * b.node.D
 func (b *Backend) awaitLeader(ctx context.Context, done <-chan struct{}, began time.Time, limit func() time.Duration) error {
 	tick := time.NewTicker(healthPoll)
 	defer tick.Stop()
+
 	for time.Since(began) < limit() {
 		select {
 		case <-done:
@@ -233,6 +245,7 @@ func (b *Backend) awaitLeader(ctx context.Context, done <-chan struct{}, began t
 			return allocator.Canceled(ctx)
 		}
 	}
+
 	return b.errNoLeader(nil)
 }
 
@@ -244,6 +257,7 @@ func received(ctx context.Context, done <-chan struct{}) bool {
 		return true
 	default:
 	}
+
 	select {
 	case <-done:
 		return true

@@ -19,6 +19,7 @@ func TestRetry(t *testing.T) {
 	unblocked := policy{changes: true, unblock: func(context.Context, bool) error { return nil }}
 	const unknown, noLeader = sqlstate.StatementCompletionUnknown, sqlstate.CannotConnectNow
 	const untilLimit, untilCancel = 11, 20 // Numbers of attempts.
+
 	synctest.Test(t, func(t *testing.T) {
 		b := newCluster(t, 1, nil).nodes[0].backend
 		for _, x := range []struct {
@@ -55,6 +56,7 @@ func TestRetry(t *testing.T) {
 				}
 				return x.script[min(attempts, len(x.script))-1]
 			})
+
 			cancel()
 			if attempts != x.attempts || (err == nil) != (x.want == "") || (err != nil && sqlstate.CodeOf(err) != x.want) {
 				t.Errorf("%s: got %v after %d attempts, want SQLSTATE %q after %d", x.name, err, attempts, x.want, x.attempts)

@@ -12,8 +12,10 @@ func TestMergedBlockHasOnlyItsOwnValues(t *testing.T) {
 	one := func(v int64, epoch uint64) allocator.Fetch {
 		return allocator.Fetch{Block: sequence.Block{First: v, Last: v, Increment: 1}, Epoch: epoch}
 	}
+
 	failed := one(3, 7)
 	failed.Err = allocator.ErrBlocked
+
 	for name, third := range map[string]allocator.Fetch{"gap": one(4, 7), "other epoch": one(3, 8), "error": failed} {
 		got := mergeFetches([]allocator.Fetch{one(1, 7), one(2, 7), third})
 		if got.Err != nil || got.Block.First != 1 || got.Block.Last != 2 {

@@ -41,6 +41,7 @@ func recordingCluster(t *testing.T) (leader *recordingNode, follower *fakeNode) 
 	leader.server.SetBackend(leader.backend)
 	c.lead(0)
 	synctest.Wait()
+
 	return leader, c.nodes[1]
 }
 
@@ -50,15 +51,19 @@ func TestCacheLeaseRequestDescribesItsSender(t *testing.T) {
 		leader, follower := recordingCluster(t)
 		follower.create(t, "applied", nil)
 		synctest.Wait()
+
 		leader.c.mu.Lock()
 		follower.lags = true
 		leader.c.mu.Unlock()
+
 		leader.create(t, "missed", nil)
 		if follower.backend.renewCacheLease(0) == nil {
 			t.Error("the follower has a cache lease although it lags")
 		}
+
 		leader.mu.Lock()
 		defer leader.mu.Unlock()
+
 		if gateway, applied := follower.backend.gateway, follower.Applied(); leader.gateway != gateway || leader.applied != applied {
 			t.Errorf("the leader has registered node %d at entry %d, want node %d at entry %d", leader.gateway, leader.applied, gateway, applied)
 		}
@@ -73,8 +78,10 @@ func TestWorkerRequestKeepsItsDatabaseAndRole(t *testing.T) {
 		if _, err := follower.backend.Workers(t.Context(), database, q); err != nil {
 			t.Fatal(err)
 		}
+
 		leader.mu.Lock()
 		defer leader.mu.Unlock()
+
 		if leader.database != database || leader.request != q {
 			t.Errorf("the leader got %+v for database %d, want %+v for database %d", leader.request, leader.database, q, database)
 		}

@@ -85,17 +85,20 @@ func (s *Sessions) find(ctx context.Context, pid uint32, q signalRequest) (found
 	if info, ok := s.findLocal(pid, &q); ok {
 		found = &Target{SessionInfo: info, sessions: s, pid: pid}
 	}
+
 	var failed []string // Names of the nodes that may have the session but gave no answer.
 	for _, c := range s.callAll(s.mayHave(pid), kindFindSession, request{owner: pid, signal: q}) {
 		r, failure := c.await(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+
 		exists := r.bool()
 		t := &Target{SessionInfo: r.sessionInfo(), clock: time.Duration(r.int()), sessions: s, pid: pid, node: c.to}
 		if failure == nil {
 			failure = r.end()
 		}
+
 		switch {
 		case failure != nil:
 			err = errNoAnswer(c.to, failure, "could not look up PID %d on node %s", pid, c.to.name())
@@ -107,14 +110,17 @@ func (s *Sessions) find(ctx context.Context, pid uint32, q signalRequest) (found
 			found = t
 		}
 	}
+
 	if found != nil {
 		return found, nil
 	}
+
 	if len(failed) > 1 {
 		return nil, sqlstate.Errorf(sqlstate.CodeOf(err), "could not look up PID %d on the nodes %s", pid, strings.Join(failed, ", ")).
 			WithDetail("These nodes run an older release or are not responding.").
 			WithHint("The session can be on any of these nodes. Run the statement on each of them, or finish the upgrade.")
 	}
+
 	return nil, err
 }
 
@@ -134,19 +140,23 @@ func (t *Target) Signal(terminate bool) (bool, error) {
 	if t.node == (Member{}) {
 		return s.local.Signal(t.pid, t.Start, terminate), nil
 	}
+
 	expired := time.After(signalTimeout)
 	q := signalRequest{start: t.Start, terminate: terminate, serial: s.serial.Add(1), deadline: t.clock + signalTimeout}
 	r, err := s.call(t.node, kindSignal, request{owner: t.pid, signal: q}).await(context.Background())
 	existed := r.bool()
+
 	if err == nil && r.end() != nil {
 		err = peer.ErrLost
 	}
+
 	switch {
 	case err == nil:
 		return existed, nil
 	case !errors.Is(err, peer.ErrLost):
 		return false, errNoAnswer(t.node, err, "could not signal PID %d on node %s", t.pid, t.node.name())
 	}
+
 	<-expired // The request may still be on its way.
 	return false, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "node %s did not confirm the signal to PID %d", t.node.name(), t.pid).
 		WithHint("The signal may have been delivered. Check pg_stat_activity before you retry.")
@@ -163,12 +173,14 @@ func (s *Sessions) Activity(ctx context.Context, decode func([]byte) error) (war
 		if err == nil && len(r.b) > 0 {
 			err = decode(r.b)
 		}
+
 		if err != nil {
 			w := errNoAnswer(c.to, err, "could not list the sessions of node %s", c.to.name())
 			w.Severity, w.Code = sqlstate.SeverityWarning, sqlstate.Warning
 			warnings = append(warnings, w)
 		}
 	}
+
 	return warnings, nil
 }
 
@@ -179,6 +191,7 @@ func (s *Sessions) LeaderLocks(ctx context.Context) ([]engine.LockState, bool) {
 	if id == "" || self {
 		return nil, false
 	}
+
 	r, err := s.call(Member{id, addr}, kindLockTable, request{}).await(ctx)
 	list := r.lockStates()
 	return list, err == nil && r.end() == nil
@@ -195,6 +208,7 @@ func errNoAnswer(m Member, cause error, format string, args ...any) *sqlstate.Er
 	if errors.Is(cause, peer.ErrLost) {
 		cause = errUnresponsive // The call only read, so its outcome does not matter.
 	}
+
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, format, args...).WithDetail("The request failed: %s.", sqlstate.From(cause).Message).
 		WithHint("Check the node with \"seqd cluster status\". If it is running, try again, or run the statement there.")
 }

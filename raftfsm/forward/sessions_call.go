@@ -59,6 +59,7 @@ func (s *Sessions) call(to Member, kind byte, q request) *directCall {
 		close(c.done)
 		return c
 	}
+
 	timeout := signalTimeout
 	if kind == kindActivity || kind == kindLockTable {
 		timeout = listTimeout
@@ -66,12 +67,16 @@ func (s *Sessions) call(to Member, kind byte, q request) *directCall {
 			c.giveUp = time.After(unresponsiveListWait)
 		}
 	}
+
 	q.gateway = s.b.gateway
+
 	go func() {
 		defer close(c.done)
+
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(s.b.ctx, timeout)
 		defer cancel()
+
 		answer, err := s.b.dial(to.Addr).Call(ctx, kind, q.encode(kind))
 		s.endCall(to, err != nil && time.Since(began) >= listTimeout)
 		c.err = err
@@ -79,6 +84,7 @@ func (s *Sessions) call(to Member, kind byte, q request) *directCall {
 			c.body, c.err = bodyOf(answer)
 		}
 	}()
+
 	return c
 }
 
@@ -92,6 +98,7 @@ func bodyOf(answer []byte) (reader, error) {
 	case p.status != statusDone:
 		return reader{}, errNotHandled
 	}
+
 	return p.body, nil
 }
 
@@ -103,6 +110,7 @@ func (c *directCall) await(ctx context.Context) (reader, error) {
 	case <-ctx.Done():
 		return reader{}, ctx.Err()
 	}
+
 	select {
 	case <-c.done: // The reply may have arrived during the wait for another node.
 		return c.body, c.err
@@ -114,11 +122,13 @@ func (c *directCall) await(ctx context.Context) (reader, error) {
 func (s *Sessions) beginCall(to Member, unauthenticated bool) (unresponsive bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	load := s.load[to.ID]
 	if load == nil {
 		load = &peerLoad{}
 		s.load[to.ID] = load
 	}
+
 	unresponsive = time.Now().Before(load.unresponsiveUntil)
 	switch {
 	case unresponsive && load.calls > 0:
@@ -126,6 +136,7 @@ func (s *Sessions) beginCall(to Member, unauthenticated bool) (unresponsive bool
 	case unauthenticated && load.calls >= maxCancelLookups:
 		return false, errTooManyCalls
 	}
+
 	load.calls++
 	return unresponsive, nil
 }
@@ -133,6 +144,7 @@ func (s *Sessions) beginCall(to Member, unauthenticated bool) (unresponsive bool
 func (s *Sessions) endCall(to Member, timedOut bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	load := s.load[to.ID]
 	load.calls--
 	load.unresponsiveUntil = (time.Time{})

@@ -60,14 +60,18 @@ func (s *Server) signal(_ context.Context, q *request) ([]byte, error) {
 	if x == nil {
 		return appendBool(nil, false), nil
 	}
+
 	id := signalID{q.gateway, q.signal.serial}
+
 	x.mu.Lock()
 	_, repeated := x.delivered[id]
 	x.delivered[id] = struct{}{}
 	x.mu.Unlock()
+
 	if repeated {
 		return appendBool(nil, true), nil
 	}
+
 	forget := func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
@@ -81,6 +85,7 @@ func (s *Server) signal(_ context.Context, q *request) ([]byte, error) {
 		forget()
 		return appendBool(nil, false), nil
 	}
+
 	time.AfterFunc(signalTimeout, forget) // By then, the deadline stops a copy.
 	return appendBool(nil, true), nil
 }
@@ -106,6 +111,7 @@ func (s *Server) lockTable(_ context.Context, q *request) ([]byte, error) {
 			b = binary.AppendUvarint(b, blocker^sender)
 		}
 	}
+
 	return b, nil
 }
 
@@ -116,11 +122,14 @@ func (r *reader) lockStates() (list []engine.LockState) {
 		for range r.count(math.MaxInt32) {
 			l.Blockers = append(l.Blockers, r.uint())
 		}
+
 		if r.failed {
 			return nil
 		}
+
 		list = append(list, l)
 	}
+
 	return list
 }
 

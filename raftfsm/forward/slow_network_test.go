@@ -39,6 +39,7 @@ func TestOutcomeAfterRetries(t *testing.T) {
 						executed++
 					}
 				}
+
 				c.intercept(kindSetVal, func(n int, send func() ([]byte, error)) ([]byte, error) {
 					err := x.attempts[min(n, len(x.attempts)-1)]
 					if err == nil {
@@ -49,9 +50,11 @@ func TestOutcomeAfterRetries(t *testing.T) {
 					}
 					return nil, err
 				})
+
 				c.lead(0)
 				_, err := c.nodes[1].create(t, "s", nil).SetVal(t.Context(), 1, sequence.State{LastValue: 5}, 0)
 				synctest.Wait()
+
 				if sqlstate.CodeOf(err) != x.want || executed != x.executed {
 					t.Errorf("got %v after %d executions, want SQLSTATE %q after %d", err, executed, x.want, x.executed)
 				}
@@ -72,16 +75,19 @@ func TestCacheLeaseExpiry(t *testing.T) {
 			defer time.Sleep(300 * time.Millisecond)
 			return send()
 		})
+
 		c.lead(0)
 		time.Sleep(time.Second)
 		b, expiry := c.nodes[1].backend, time.Now().Add(800*time.Millisecond) // The fake leader grants one second.
 		if err := b.AwaitCurrent(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Until(expiry) - 1)
 		if !b.Current() {
 			t.Error("the cache lease has expired early")
 		}
+
 		time.Sleep(time.Nanosecond)
 		if b.Current() {
 			t.Error("the follower uses its cache lease for more than 80% of the duration")
@@ -97,6 +103,7 @@ func TestLockOvertakesUnlockReply(t *testing.T) {
 		c.delayFirstReply(kindAwaitUnlock, 200*time.Millisecond)
 		c.lead(0)
 		leader, s := c.nodes[0], c.nodes[1].create(t, "s", nil)
+
 		time.AfterFunc(100*time.Millisecond, func() {
 			if _, err := leader.backend.Lock(t.Context(), 7, s.id); err != nil {
 				t.Error(err)
@@ -105,9 +112,11 @@ func TestLockOvertakesUnlockReply(t *testing.T) {
 				t.Error(err)
 			}
 		})
+
 		if err := s.AwaitFree(t.Context(), 1); err != nil || s.Free(1) {
 			t.Fatalf("the follower considers a locked sequence free, or AwaitFree has failed: %v", err)
 		}
+
 		leader.backend.Unlock(7)
 		if err := s.AwaitFree(t.Context(), 1); err != nil || !s.Free(1) {
 			t.Errorf("the follower has not learned that the sequence is unlocked: %v", err)
@@ -124,16 +133,20 @@ func TestDirectValueOvertakesRefill(t *testing.T) {
 		c.lead(0)
 		s := c.nodes[1].create(t, "s", nil)
 		s.order(t, engine.OrderNode)
+
 		s.cache.mu.Lock()
 		byPace{s}.startRefill()
 		s.cache.mu.Unlock()
+
 		synctest.Wait()
+
 		// A session takes this path if it has waited for several refills in vain, or if the order was strict when it began.
 		_, _, pending, _ := s.startForwarded(t.Context(), 2, 1, nil)
 		direct, _, err := pending.Wait(t.Context())
 		if err != nil || direct.First == 1 {
 			t.Fatalf("got %+v, %v; want a value after the refill", direct, err)
 		}
+
 		time.Sleep(time.Second)
 		if next := value(t, s, 2); next <= direct.Last {
 			t.Errorf("got %d after %d, want increasing values", next, direct.Last)

@@ -86,6 +86,7 @@ func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag,
 				return nil
 			},
 		})
+
 		if got {
 			err = b.caughtUp(ctx, index, err)
 		}
@@ -95,6 +96,7 @@ func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag,
 		if err == nil && try && attempts == staleTries {
 			err = b.errNoLeader(nil)
 		}
+
 		if err != nil {
 			if g.from != nil {
 				b.releaseTag(k) // The leader may have granted the lock despite the error.
@@ -116,12 +118,14 @@ func (b *Backend) addTag(tag ownedTag, g *tagGrant) bool {
 	k := &b.tags
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	if g.until-b.node.Now() < lockLifetime-lockRenewInterval || g.from != b.route.Load() {
 		return false
 	}
 	if k.granted[tag.owner] == nil {
 		k.granted[tag.owner] = map[ownedTag]*tagGrant{}
 	}
+
 	k.granted[tag.owner][tag] = g
 	if !k.soon {
 		k.soon = true
@@ -132,6 +136,7 @@ func (b *Backend) addTag(tag ownedTag, g *tagGrant) bool {
 			k.signal()
 		})
 	}
+
 	return true
 }
 
@@ -150,10 +155,12 @@ func (b *Backend) heldTags(owner uint32) (list []allocator.LockedTag, overdue bo
 		}
 	}
 	b.tags.mu.Unlock()
+
 	if len(expired) > 0 {
 		b.tags.lose(expired)
 		return nil, false, allocator.ErrLocksLost
 	}
+
 	return list, overdue, nil
 }
 
@@ -165,16 +172,19 @@ func (b *Backend) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	g, round := b.tags.granted[k.owner][k], b.tags.round
 	expired := g != nil && !g.lost && !g.live(b.node.Now(), b.route.Load())
 	delete(b.tags.granted[k.owner], k)
+
 	if len(b.tags.granted[k.owner]) == 0 {
 		delete(b.tags.granted, k.owner)
 	}
 	b.tags.mu.Unlock()
+
 	if expired {
 		g.onLost()
 	}
 	if round != nil {
 		<-round // Wait for the renewal in progress. Otherwise it could reacquire the lock after the release below.
 	}
+
 	b.releaseTag(k)
 }
 
@@ -183,6 +193,7 @@ func (b *Backend) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 func (b *Backend) releaseTag(k ownedTag) {
 	ctx, cancel := context.WithTimeout(b.ctx, b.callTimeout)
 	defer cancel()
+
 	_ = b.run(ctx, &operation{
 		kind:    kindUnlockTag,
 		request: func() *request { return &request{owner: k.owner, tags: []ownedTag{k}} },
@@ -211,6 +222,7 @@ func (k *tagLocks) where(match func(*tagGrant) bool) (list []ownedTag) {
 			}
 		}
 	}
+
 	return list
 }
 
@@ -225,6 +237,7 @@ func (k *tagLocks) lose(list []ownedTag) {
 			g.lost = true
 		}
 		k.mu.Unlock()
+
 		if first {
 			g.onLost()
 		}
@@ -244,6 +257,7 @@ func (b *Backend) maintainTags() {
 				reported = r
 			}
 		}
+
 		wait := lockRenewInterval
 		switch {
 		case err != nil && (granted || r.hasLeader()):
@@ -251,6 +265,7 @@ func (b *Backend) maintainTags() {
 		case !granted:
 			wait = time.Hour // Sleep until a session acquires a lock or the leader changes.
 		}
+
 		timer := time.NewTimer(wait)
 		select {
 		case <-timer.C:
@@ -259,6 +274,7 @@ func (b *Backend) maintainTags() {
 			timer.Stop()
 			return
 		}
+
 		timer.Stop()
 	}
 }
@@ -268,9 +284,11 @@ func (b *Backend) maintainTags() {
 func (b *Backend) renewAllTags(r *route) (granted bool, err error) {
 	k, now := &b.tags, b.node.Now()
 	limit := lockRenewInterval
+
 	k.mu.Lock()
 	round := make(chan struct{})
 	k.round = round
+
 	list := k.where(func(g *tagGrant) bool {
 		if g.until > now {
 			// Shorten the request's timeout to the time that this lock has left. If the lock expires, its session
@@ -280,17 +298,21 @@ func (b *Backend) renewAllTags(r *route) (granted bool, err error) {
 		return true
 	})
 	k.mu.Unlock()
+
 	for some := range slices.Chunk(list, maxTags) {
 		err = b.renewTags(r, some, limit)
 		if err != nil {
 			break
 		}
 	}
+
 	now = b.node.Now()
+
 	k.mu.Lock()
 	expired := k.where(func(g *tagGrant) bool { return err != nil && now >= g.until })
 	k.round = nil
 	k.mu.Unlock()
+
 	k.lose(expired)
 	close(round)
 	return len(list) > 0, err
@@ -301,12 +323,15 @@ func (b *Backend) renewAllTags(r *route) (granted bool, err error) {
 func (b *Backend) renewTags(r *route, list []ownedTag, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, limit)
 	defer cancel()
+
 	asked := b.node.Now()
 	kept, err := b.askTags(ctx, r, list)
 	if err != nil {
 		return err
 	}
+
 	var lost []ownedTag
+
 	b.tags.mu.Lock()
 	now := b.node.Now()
 	for i, tag := range list {
@@ -319,6 +344,7 @@ func (b *Backend) renewTags(r *route, list []ownedTag, limit time.Duration) erro
 		}
 	}
 	b.tags.mu.Unlock()
+
 	b.tags.lose(lost)
 	return nil
 }
@@ -332,12 +358,14 @@ func (b *Backend) reclaimTags(ctx context.Context, owner uint64) error {
 		for i, k := range some {
 			list[i] = ownedTag{uint32(owner), k.Tag, k.Exclusive}
 		}
+
 		if ctx.Err() != nil || b.renewTags(b.route.Load(), list, lockRenewInterval) != nil {
 			// The error can be ignored. The session's next request lists its locks, and the leader then detects any
 			// that are missing.
 			break
 		}
 	}
+
 	return err
 }
 
@@ -357,13 +385,16 @@ func (b *Backend) askTags(ctx context.Context, r *route, list []ownedTag) (kept 
 	case r.client == nil:
 		return nil, errLeaderUnknown
 	}
+
 	p, err := b.ask(ctx, r, kindRenewTags, &request{tags: list})
 	if err != nil {
 		return nil, err
 	}
+
 	for range list {
 		kept = append(kept, p.body.bool())
 	}
+
 	return kept, p.body.end()
 }
 
@@ -376,12 +407,15 @@ func (b *Backend) reportReclaimed(ctx context.Context, r *route) error {
 	case r.client == nil:
 		return errLeaderUnknown
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lockRenewInterval)
 	defer cancel()
 	defer context.AfterFunc(r.ctx, cancel)()
+
 	if _, err := b.ask(ctx, r, kindReclaimed, &request{node: b.name}); err != nil && !r.old.Load() {
 		return err
 	}
+
 	return nil
 }
 

@@ -21,15 +21,18 @@ func (s *Server) lockTag(ctx context.Context, q *request) ([]byte, error) {
 		return nil, err
 	}
 	defer done()
+
 	got, err := s.grantTag(ctx, q.gateway, k, allocator.TagRequest{Exclusive: k.exclusive, Try: q.try})
 	if err != nil {
 		return nil, err
 	}
+
 	if got && ctx.Err() != nil {
 		// The caller has canceled and does not know that it got the lock.
 		_ = s.gateways.freeTag(context.Background(), leasedTag{owner, k.tag, k.exclusive}) // It fails only if canceled.
 		return nil, allocator.Canceled(ctx)
 	}
+
 	return appendBool(nil, got), nil
 }
 
@@ -44,6 +47,7 @@ func (s *Server) renewTags(ctx context.Context, q *request) ([]byte, error) {
 		}
 		answer = appendBool(answer, ok)
 	}
+
 	return answer, nil
 }
 
@@ -51,6 +55,7 @@ func (s *Server) renewTags(ctx context.Context, q *request) ([]byte, error) {
 // renews it within allocator.LockLease.
 func (s *Server) grantTag(ctx context.Context, gateway uint64, k ownedTag, r allocator.TagRequest) (bool, error) {
 	tag := leasedTag{s.gateways.owner(gateway, k.owner), k.tag, k.exclusive}
+
 	// If the session already has a lease on this lock, extend the lease first. Otherwise the old lease could expire
 	// just after the LockTag call, and release the renewed lock.
 	s.gateways.extendTag(gateway, tag, false)
@@ -58,6 +63,7 @@ func (s *Server) grantTag(ctx context.Context, gateway uint64, k ownedTag, r all
 	if got {
 		s.gateways.extendTag(gateway, tag, true)
 	}
+
 	return got, err
 }
 
@@ -86,12 +92,14 @@ type leasedTag struct {
 func (g *gateways) extendTag(gateway uint64, k leasedTag, create bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	old := g.tags[k]
 	if old != nil {
 		old.Stop()
 	} else if !create || gateway == g.own {
 		return
 	}
+
 	var lease *time.Timer
 	lease = time.AfterFunc(allocator.LockLease, func() {
 		g.mu.Lock()
@@ -101,6 +109,7 @@ func (g *gateways) extendTag(gateway uint64, k leasedTag, create bool) {
 			g.node.UnlockTag(k.owner, k.tag, k.exclusive)
 		}
 	})
+
 	g.tags[k] = lease
 }
 
@@ -108,6 +117,7 @@ func (g *gateways) extendTag(gateway uint64, k leasedTag, create bool) {
 func (g *gateways) freeTag(ctx context.Context, k leasedTag) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if err := abandoned(ctx); err != nil {
 		return err
 	}
@@ -115,6 +125,7 @@ func (g *gateways) freeTag(ctx context.Context, k leasedTag) error {
 		lease.Stop()
 		delete(g.tags, k)
 	}
+
 	g.node.UnlockTag(k.owner, k.tag, k.exclusive)
 	return nil
 }
@@ -148,8 +159,10 @@ func (r *reader) tags() []ownedTag {
 	if len(list) == 0 {
 		r.fail()
 	}
+
 	for i := range list {
 		list[i] = ownedTag{owner: r.uint32(), tag: r.tag(), exclusive: r.bool()}
 	}
+
 	return list
 }

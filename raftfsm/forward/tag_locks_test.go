@@ -30,15 +30,18 @@ func TestAdvisoryLocksAreClusterWide(t *testing.T) {
 		if !c.nodes[1].tryAdvisory(t, 1, 7, nil) || c.nodes[0].tryAdvisory(t, 1, 7, nil) || c.nodes[2].tryAdvisory(t, 1, 7, nil) {
 			t.Error("sessions with the same number on different nodes are not told apart")
 		}
+
 		time.Sleep(time.Minute) // The node renews the lock in the background.
 		if c.nodes[2].tryAdvisory(t, 1, 7, nil) {
 			t.Error("another session acquired the lock after a minute, want it still held")
 		}
+
 		waiting := make(chan error, 1)
 		go func() {
 			_, err := c.nodes[2].backend.LockTag(t.Context(), 2, advisory(7), true, false, nil)
 			waiting <- err
 		}()
+
 		time.Sleep(time.Second)
 		c.nodes[1].backend.UnlockTag(1, advisory(7), true)
 		if err := <-waiting; err != nil {
@@ -58,15 +61,18 @@ func TestAdvisoryLocksAcrossLeaders(t *testing.T) {
 				t.Fatal("could not take a lock that should be free")
 			}
 		}
+
 		for _, leader := range []int{1, 2, 0, 1} {
 			c.lead(leader)
 			time.Sleep(20 * time.Second)
 		}
+
 		for i := range c.nodes {
 			if c.nodes[0].tryAdvisory(t, 9, uint64(i), nil) {
 				t.Errorf("another session acquired the lock that node %d holds", i)
 			}
 		}
+
 		if n := lost.Load(); n != 0 {
 			t.Errorf("%d locks were lost", n)
 		}
@@ -80,15 +86,18 @@ func TestAdvisoryLocksLost(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.lead(0)
 		var lostAt atomic.Int64
+
 		n := c.nodes[1]
 		if !n.tryAdvisory(t, 1, 7, func() { lostAt.Store(time.Now().UnixNano()) }) {
 			t.Fatal("could not take a lock that should be free")
 		}
+
 		go c.nodes[0].pause(time.Minute) // Block requests from other nodes.
 		synctest.Wait()
 		for !c.nodes[0].tryAdvisory(t, 1, 7, nil) {
 			time.Sleep(100 * time.Millisecond)
 		}
+
 		given := time.Now().UnixNano()
 		if at := lostAt.Load(); at == 0 || at >= given {
 			t.Errorf("another session acquired the lock at %d, want the holder to be notified first (notified at %d)", given, at)
@@ -107,11 +116,13 @@ func TestAdvisoryLocksOfUnreachableNodeExpire(t *testing.T) {
 			if got, err := holder.backend.LockTag(t.Context(), 1, advisory(7), exclusive, true, func() {}); !got || err != nil {
 				t.Fatalf("could not take a lock that should be free: %v", err)
 			}
+
 			holder.isolated.Store(true)
 			time.Sleep(allocator.LockLease - time.Millisecond)
 			if leader.tryAdvisory(t, 1, 7, nil) {
 				t.Fatalf("exclusive=%t: the lock was released before its lease expired", exclusive)
 			}
+
 			time.Sleep(2 * time.Millisecond)
 			if !leader.tryAdvisory(t, 1, 7, nil) {
 				t.Errorf("exclusive=%t: the lock is still held after its lease has expired", exclusive)

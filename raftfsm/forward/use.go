@@ -74,6 +74,7 @@ func (s *Sequence) Unused(session uint32, b sequence.Block, why engine.SkipReaso
 	if counted {
 		s.skip(b.Count(), why)
 	}
+
 	if db, ok := s.b.node.Catalog().DatabaseByOID(s.id.Database); ok && s.b.usage != nil && db.Audited(s.id.Sequence) {
 		taker := engine.Taker{PID: session}
 		if session == 0 {
@@ -95,6 +96,7 @@ func (s *Sequence) skip(n uint64, why engine.SkipReason) {
 func (r *reporter) addSkips(skips ...usage.Skip) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, s := range skips {
 		if len(r.skips.Skips) < maxSkips {
 			r.skips.Add(s)
@@ -114,6 +116,7 @@ func (r *reporter) takeSkips() []usage.Skip {
 func (r *reporter) addCached(s *Sequence) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.cached == nil {
 		r.cached = map[*Sequence]bool{}
 	}
@@ -128,8 +131,10 @@ func (r *reporter) unused() (list []usage.Skip) {
 	if r.order == nil {
 		r.order = slices.Collect(maps.Keys(r.cached))
 	}
+
 	cached := r.order
 	r.mu.Unlock()
+
 	for _, s := range cached {
 		s.cache.mu.Lock()
 		if n := s.cache.left; n > 0 {
@@ -142,6 +147,7 @@ func (r *reporter) unused() (list []usage.Skip) {
 		}
 		s.cache.mu.Unlock()
 	}
+
 	return list
 }
 
@@ -152,6 +158,7 @@ func (b *Backend) startReports() {
 	m.addSkips(b.usage.TakeDeferred()...)
 	ctx, stop := context.WithCancel(b.ctx)
 	m.stop, m.stopped = stop, make(chan struct{})
+
 	b.tasks.Go(func() {
 		defer close(m.stopped)
 		b.shareUses(ctx)
@@ -166,6 +173,7 @@ func (b *Backend) shareUses(ctx context.Context) {
 		err := b.share(ctx, r, false)
 		b.measureAudit(b.node.Catalog())
 		_ = b.usage.Save(false) // A failure to save statistics is not worth reporting.
+
 		pause := usesEvery
 		switch {
 		case err == nil && !r.self:
@@ -175,12 +183,14 @@ func (b *Backend) shareUses(ctx context.Context) {
 		case errors.Is(err, allocator.ErrNotServing):
 			pause = reportRetry
 		}
+
 		wait := time.NewTimer(pause)
 		select {
 		case <-wait.C:
 		case <-r.superseded:
 		case <-ctx.Done():
 		}
+
 		wait.Stop()
 	}
 }
@@ -198,6 +208,7 @@ func (b *Backend) share(ctx context.Context, r *route, last bool) error {
 		b.usage.Queue(b.drainAudit()...)
 		return errLeaderUnknown
 	}
+
 	return b.report(ctx, r, last)
 }
 
@@ -217,9 +228,11 @@ func (b *Backend) countUses() {
 	b.usage.Count(b.node.Uses)
 	b.usage.SetOwnCaches(b.gateway, b.reporter.unused())
 	b.usage.ExpireSilentNodes()
+
 	if skips := b.reporter.takeSkips(); !b.usage.Unused(skips...) {
 		b.reporter.addSkips(skips...) // Keep them for the next leader.
 	}
+
 	for _, owner := range b.usage.Unnamed(func(owner uint64) bool { return owner>>32 == 0 }) {
 		b.usage.Name(owner, b.holder(uint32(owner)))
 	}
@@ -232,17 +245,20 @@ func (b *Backend) reportLast() {
 	if b.usage == nil {
 		return
 	}
+
 	m := &b.reporter
 	m.stop()
 	<-m.stopped
 	b.usage.Queue(b.drainAudit()...)
 	ctx, cancel := context.WithTimeout(b.ctx, returnTimeout)
 	defer cancel()
+
 	for ctx.Err() == nil {
 		// If the previous report was not acknowledged, this round only resends it. Another round is then needed to
 		// send the newer data.
 		repeated := m.sent
 		err := b.share(ctx, b.route.Load(), true)
+
 		queued, _, _ := b.usage.Queued()
 		if (len(queued) == 0 && (err != nil || !repeated)) || sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 			break
@@ -251,11 +267,13 @@ func (b *Backend) reportLast() {
 			time.Sleep(reportRetry)
 		}
 	}
+
 	if m.inDoubt { // The next process has another ID, so the leader could not recognize a repeated report.
 		for i := range m.last.Skips {
 			m.last.Skips[i].Unsure = true
 		}
 	}
+
 	b.withdrawReport()
 	b.usage.Defer(m.takeSkips())
 }
@@ -270,30 +288,37 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 		m.last.Taken, m.queuedEnd, more = b.usage.Queued()
 		m.last.Number++
 	}
+
 	m.last.Life, m.last.Serial, m.last.Cached, m.last.Last = m.life, m.serial, m.unused(), last || more
 	body, err := json.Marshal(&m.last)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := b.callContext(r, false, len(body))
 	defer cancel()
 	defer context.AfterFunc(stop, cancel)()
+
 	p, err := b.ask(ctx, r, kindReport, &request{entry: body})
 	if err != nil {
 		m.inDoubt = m.inDoubt || kindOf(err) != failedSafe
 		return err
 	}
+
 	a, err := usage.DecodeCopy([]byte(p.body.string()))
 	if err != nil {
 		return err
 	}
+
 	b.usage.Dequeue(m.queuedEnd)
 	b.usage.Merge(a)
 	m.life, m.serial = a.Life, a.Serial
 	m.sent, m.last.Names = false, make(map[uint32]engine.Holder, len(a.Who))
+
 	for _, session := range a.Who {
 		m.last.Names[session] = b.holder(session)
 	}
+
 	return nil
 }
 
@@ -305,38 +330,47 @@ func (s *Server) report(ctx context.Context, q *request) ([]byte, error) {
 	if b == nil || b.usage == nil {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "sequence usage statistics are not enabled on this node")
 	}
+
 	var r usage.Report
 	if err := json.Unmarshal(q.entry, &r); err != nil {
 		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "could not decode the usage report from another node: %w", err)
 	}
+
 	over := s.node.LeaderChanged()
 	gateway := s.gateways.owner(q.gateway, 0)
+
 	// Update the allocation counts first, because the report may refer to values that were allocated since the last
 	// update.
 	b.countUses()
 	for session, h := range r.Names {
 		b.usage.Name(gateway|uint64(session), h)
 	}
+
 	if len(r.Taken) > 0 && !b.usage.HasReport(q.gateway, r.Number) {
 		if err := b.writeAudit(r.Taken...); err != nil {
 			return nil, err
 		}
 	}
+
 	if !b.usage.AcceptReport(q.gateway, &r) {
 		return nil, allocator.ErrNotServing
 	}
+
 	if r.Last {
 		b.usage.SkipPoll(q.gateway)
 	} else {
 		b.usage.LongPoll(ctx, q.gateway, over)
 	}
+
 	if s.node.Serving() {
 		b.countUses()
 	}
+
 	a := b.usage.Since(r.Life, r.Serial)
 	for _, owner := range b.usage.Unnamed(func(owner uint64) bool { return owner>>32 == gateway>>32 }) {
 		a.Who = append(a.Who, uint32(owner))
 	}
+
 	body, err := a.Encode()
 	return appendBytes(nil, body), err
 }
@@ -348,6 +382,7 @@ func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses [
 	if b.usage == nil {
 		return nil, nil
 	}
+
 	err = b.run(ctx, &operation{
 		kind:    kindUses,
 		request: func() *request { return &request{id: engine.SequenceID{Database: database}} },
@@ -366,6 +401,7 @@ func (b *Backend) SequenceUses(ctx context.Context, database engine.OID) (uses [
 		markEstimated(uses)
 		return uses, nil
 	}
+
 	return uses, err
 }
 
@@ -375,20 +411,25 @@ func (b *Backend) gatherUses(ctx context.Context, database engine.OID) ([]engine
 	if !b.node.Serving() {
 		return nil, allocator.ErrNotServing
 	}
+
 	b.countUses()
 	complete := b.usage.Gather(ctx)
+
 	if len(b.usage.Unnamed(func(uint64) bool { return true })) > 0 {
 		// Collect a second round of reports. In the first round, the leader asked the followers to identify the
 		// sessions that it does not know. Their answers come with the next reports.
 		b.usage.Gather(ctx)
 	}
+
 	if err := b.writeAudit(); err != nil {
 		return nil, err
 	}
+
 	uses := b.usage.List(database)
 	if !complete {
 		markEstimated(uses)
 	}
+
 	return uses, b.node.Confirm(ctx)
 }
 
@@ -402,10 +443,12 @@ func (s *Server) uses(ctx context.Context, q *request) ([]byte, error) {
 	if s.own == nil || s.own.usage == nil {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "sequence usage statistics are not enabled on this node")
 	}
+
 	list, err := s.own.gatherUses(ctx, q.id.Database)
 	if err != nil {
 		return nil, err
 	}
+
 	body, err := json.Marshal(list)
 	return appendBytes(nil, body), err
 }

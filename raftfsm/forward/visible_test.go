@@ -37,18 +37,22 @@ func TestReplyCoversEntryBeingApplied(t *testing.T) {
 				leader, follower := c.nodes[0], c.nodes[1]
 				s := leader.create(t, "s", nil).at(t, follower)
 				def, _, _ := leader.fsm.Sequence(s.id)
+
 				if _, err := leader.backend.Lock(t.Context(), 1, s.id); err != nil {
 					t.Fatal(err)
 				}
+
 				synctest.Wait()
 
 				resume := make(chan struct{})
 				defer close(resume)
+
 				leader.fsm.Observe(stoppingObserver{fakeObserver{leader.allocator, leader}, resume})
 				follower.fsm.Simulate(seams.Node{Applying: func(*raft.Log) { time.Sleep(lagMax / 2) }})
 				drop := &engine.Commit{Database: s.id.Database, Writes: []engine.Write{&engine.DropSequence{OID: def.OID, Expect: def.Version}}}
 				go func() { _, _ = leader.backend.Commit(t.Context(), 1, drop) }()
 				synctest.Wait()
+
 				if _, _, exists := leader.fsm.Sequence(s.id); exists {
 					t.Fatal("the leader has not dropped the sequence")
 				}

@@ -38,6 +38,7 @@ func (r *reader) uint() uint64 {
 		r.fail()
 		return 0
 	}
+
 	r.b = r.b[n:]
 	return v
 }
@@ -48,6 +49,7 @@ func (r *reader) int() int64 {
 		r.fail()
 		return 0
 	}
+
 	r.b = r.b[n:]
 	return v
 }
@@ -66,6 +68,7 @@ func (r *reader) byte() byte {
 		r.fail()
 		return 0
 	}
+
 	v := r.b[0]
 	r.b = r.b[1:]
 	return v
@@ -86,6 +89,7 @@ func (r *reader) bytes() []byte {
 		r.fail()
 		return nil
 	}
+
 	v := r.b[:n:n]
 	r.b = r.b[n:]
 	return v

@@ -42,6 +42,7 @@ func newAuditor(t *testing.T, order engine.Order) *auditor {
 			t.Error(err)
 		}
 	})
+
 	return a
 }
 
@@ -65,6 +66,7 @@ func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, o
 	if err != nil {
 		return err
 	}
+
 	a.calls.End(history.Call{First: run.First, Last: run.Last, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})
 	values := run.Last - run.First + 1
 	if values < 1 || values > int64(n) {
@@ -73,6 +75,7 @@ func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, o
 	if values > 1 {
 		a.runs.Add(1)
 	}
+
 	a.took.Add(values)
 	return nil
 }
@@ -80,12 +83,15 @@ func (a *auditor) allocate(ctx context.Context, take func(ctx context.Context, o
 func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64) error {
 	begin := a.calls.Begin()
 	epoch, err := s.SetVal(ctx, owner, sequence.State{LastValue: v, IsCalled: true}, 0)
+
 	// The fake cluster does not enforce cache leases, so a setval does not invalidate node caches before it returns.
 	if err == nil && !a.perNode {
 		a.calls.End(history.Call{Op: history.Set, First: v, Epoch: epoch, Begin: begin, Session: int(owner), Node: int(owner >> 8)})
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.results[v] = err
 	return err
 }
@@ -95,6 +101,7 @@ func (a *auditor) setval(ctx context.Context, s *Sequence, owner uint64, v int64
 func (a *auditor) checkSetVals() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	for v, err := range a.results {
 		n := a.executed[v]
 		switch code := sqlstate.CodeOf(err); {
@@ -105,6 +112,7 @@ func (a *auditor) checkSetVals() {
 			a.t.Errorf("setval to %d was executed %d times, but its session got %v", v, n, err)
 		}
 	}
+
 	for v, n := range a.executed {
 		if _, known := a.results[v]; n > 1 || !known {
 			a.t.Errorf("setval to %d was executed %d times", v, n)
@@ -129,10 +137,12 @@ func workload(t *testing.T, order engine.Order) {
 	c.lead(0)
 	first := c.nodes[0].create(t, "s", nil)
 	first.order(t, order)
+
 	var handles []*Sequence
 	for _, n := range c.nodes {
 		handles = append(handles, first.at(t, n))
 	}
+
 	var stop atomic.Bool
 	var sessions, troublemaker sync.WaitGroup
 	var sets atomic.Int64
@@ -155,6 +165,7 @@ func workload(t *testing.T, order engine.Order) {
 			})
 		}
 	}
+
 	troublemaker.Go(func() {
 		for !stop.Load() {
 			time.Sleep(seeded.Duration(random, time.Second))
@@ -167,8 +178,10 @@ func workload(t *testing.T, order engine.Order) {
 				n.pause(seeded.Duration(random, 7*time.Second))
 			}
 		}
+
 		c.lead(1)
 	})
+
 	const shortest = 30 * time.Second // This is simulated time. A shorter run has too few operations.
 	time.Sleep(max(shortest, testskip.Count(t, shortest, 3*shortest)))
 	stop.Store(true)
@@ -178,6 +191,7 @@ func workload(t *testing.T, order engine.Order) {
 	a.checkSetVals()
 	t.Logf("%d values, %d setvals (%d unknown), %d commits, %d canceled; %d, %d, %d calls", a.took.Load(), len(a.results),
 		a.unknown, commits.Load(), canceled.Load(), c.nodes[0].backend.calls.Load(), c.nodes[1].backend.calls.Load(), c.nodes[2].backend.calls.Load())
+
 	if a.took.Load() < 1000 || len(a.results) < 20 || commits.Load() == 0 || canceled.Load() == 0 || (a.runs.Load() == 0 && !a.perNode) {
 		t.Error("the run had too few operations for a meaningful test")
 	}
@@ -189,14 +203,17 @@ func step(t *testing.T, random *rand.Rand, c *fakeCluster, a *auditor, s *Sequen
 	switch n := random.IntN(200); {
 	case n < 6:
 		return a.setval(ctx, s, owner, 1_000_000*sets.Add(1))
+
 	case n < 9:
 		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 30*time.Millisecond))
 		defer cancel()
 		return a.setval(short, s, owner, 1_000_000*sets.Add(1))
+
 	case n < 20:
 		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 10*time.Millisecond))
 		defer cancel()
 		return a.next(short, s, owner)
+
 	case n < 24: // Allocate a value while holding the lock.
 		defer s.b.Unlock(owner)
 		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 5*time.Second))
@@ -205,27 +222,34 @@ func step(t *testing.T, random *rand.Rand, c *fakeCluster, a *auditor, s *Sequen
 			return err
 		}
 		return a.next(ctx, s, owner)
+
 	case n < 40:
 		return a.allocate(ctx, s.NextBlock, owner, 2+random.IntN(50))
+
 	case n < 46:
 		short, cancel := context.WithTimeout(ctx, seeded.Duration(random, 10*time.Millisecond))
 		defer cancel()
 		return a.allocate(short, s.NextBlock, owner, 2+random.IntN(50))
+
 	case n < 48:
 		// If this commit were executed twice, the second execution would fail.
 		oid, err := s.b.AllocateOID(ctx)
 		if err != nil {
 			return err
 		}
+
 		p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 100, Cache: 1}
 		put := &engine.PutSequence{Sequence: engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: fmt.Sprint("t", oid),
 			Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}, Position: &sequence.State{LastValue: 1}}
+
 		_, err = s.b.Commit(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}})
 		if err == nil && s.b.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}) == nil {
 			t.Error("the sequence is missing after its commit")
 		}
+
 		commits.Add(1)
 		return err
+
 	default:
 		return a.next(ctx, s, owner)
 	}

@@ -53,6 +53,7 @@ type Group struct {
 func (g *Group) Join() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.waiting++
 	g.peak = max(g.peak, g.waiting)
 	if g.target > 0 && (g.waiting >= g.target || time.Since(g.began) > pauseBatches*g.latency) {
@@ -73,6 +74,7 @@ func (g *Group) Leave() {
 func (g *Group) Pause(took time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.latency += (took - g.latency) / 8
 	before, enough := g.waiting, g.peak*7/8 // Some clients will have moved on to other work.
 	switch {
@@ -87,6 +89,7 @@ func (g *Group) Pause(took time.Duration) {
 		g.missed = min(g.missed+1, maxMissed)
 		g.backoff = 1 << g.missed
 	}
+
 	g.peak = g.waiting
 }
 
@@ -106,9 +109,12 @@ func (g *Group) await(target int) {
 	} else if !g.armed {
 		g.timer.Reset(maxPause)
 	}
+
 	g.target, g.began, g.armed = target, time.Now(), true
 	g.mu.Unlock()
+
 	<-g.full
+
 	g.mu.Lock()
 }
 
@@ -116,6 +122,7 @@ func (g *Group) await(target int) {
 func (g *Group) expire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	left := maxPause - time.Since(g.began)
 	g.armed = g.target > 0 && left > 0
 	switch {

@@ -12,9 +12,11 @@ func serve(g *Group, requests int, then func()) time.Duration {
 	for range requests {
 		g.Join()
 	}
+
 	for range requests {
 		g.Leave()
 	}
+
 	then()
 	began := time.Now()
 	g.Pause(time.Millisecond)
@@ -46,6 +48,7 @@ func TestPauseEndsWhenClientsReturn(t *testing.T) {
 		if d != 28*time.Microsecond {
 			t.Errorf("the pause lasted for %v, and not until the 28th client", d)
 		}
+
 		time.Sleep(time.Second)
 	})
 }
@@ -72,6 +75,7 @@ func TestLargeCrowdKeepsPausing(t *testing.T) {
 			if d == 0 {
 				t.Fatalf("no pause in round %d, although each has attracted 32 requests", round)
 			}
+
 			for range 32 {
 				g.Leave()
 			}
@@ -92,6 +96,7 @@ func TestUselessPausesBecomeRare(t *testing.T) {
 				pauses++
 			}
 		}
+
 		if pauses == 0 || pauses > 15 {
 			t.Errorf("%d pauses in 1000 batches whose clients never returned", pauses)
 		}

@@ -26,7 +26,9 @@ func (s *service) call() {
 	if s.queue.Add(t, 1, nil) {
 		go s.send()
 	}
+
 	t.Await(context.Background(), nil)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.latencies = append(s.latencies, time.Since(began))
@@ -38,9 +40,11 @@ func (s *service) send() {
 		s.mu.Lock()
 		s.batches++
 		s.mu.Unlock()
+
 		for _, t := range batch {
 			t.Complete(nil)
 		}
+
 		if s.pauses {
 			s.queue.Pause()
 		}
@@ -59,10 +63,12 @@ func independent(t *testing.T, s *service, perBatch float64) (mean, p99 float64)
 		calls.Wait()
 		time.Sleep(time.Second)
 	})
+
 	slices.Sort(s.latencies)
 	for _, d := range s.latencies {
 		mean += float64(d) / float64(len(s.latencies))
 	}
+
 	return mean, float64(s.latencies[len(s.latencies)*99/100])
 }
 
@@ -97,9 +103,11 @@ func TestLoopingClientsShareABatch(t *testing.T) {
 						}
 					})
 				}
+
 				all.Wait()
 				time.Sleep(time.Second)
 			})
+
 			if s.batches > 260 {
 				t.Errorf("200 calls of each of %d clients took %d batches of %v", clients, s.batches, batch)
 			}

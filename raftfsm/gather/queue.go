@@ -56,9 +56,12 @@ func (q *Queue[T]) Add(t *Ticket[T], size int, wake func()) (start bool) {
 	if len(t.done) > 0 {
 		<-t.done
 	}
+
 	*t = Ticket[T]{Value: t.Value, queue: q, size: size, added: time.Now(), wake: wake, done: t.done}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.waiting = append(q.waiting, t)
 	q.group.Join()
 	start, q.sending = !q.sending, true
@@ -81,9 +84,11 @@ func (t *Ticket[T]) Await(ctx context.Context, stop <-chan struct{}) bool {
 		t.done = make(chan struct{}, 1)
 	}
 	t.queue.mu.Unlock()
+
 	if completed {
 		return true
 	}
+
 	select {
 	case <-t.done:
 		t.done <- struct{}{} // Leave the token for other waiters.
@@ -91,6 +96,7 @@ func (t *Ticket[T]) Await(ctx context.Context, stop <-chan struct{}) bool {
 	case <-stop:
 	case <-ctx.Done():
 	}
+
 	return false
 }
 
@@ -103,6 +109,7 @@ func (t *Ticket[T]) Cancel(cause error) {
 		t.complete(cause)
 	}
 	t.queue.mu.Unlock()
+
 	t.Await(context.Background(), nil)
 }
 
@@ -111,9 +118,11 @@ func (t *Ticket[T]) Cancel(cause error) {
 func (t *Ticket[T]) Abandon() bool {
 	t.queue.mu.Lock()
 	defer t.queue.mu.Unlock()
+
 	if t.completed {
 		return false
 	}
+
 	t.queue.remove(t)
 	t.wake = nil
 	t.complete(nil)
@@ -135,10 +144,12 @@ func (q *Queue[T]) Take(limit int) []*Ticket[T] {
 	clear(q.batch)
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	n := 0
 	for ; n < len(q.waiting) && (n == 0 || q.waiting[n].size <= limit); n++ {
 		limit -= q.waiting[n].size
 	}
+
 	q.batch, q.taken = append(q.batch[:0], q.waiting[:n]...), time.Now()
 	batch := q.batch
 	q.waiting, q.sending = slices.Delete(q.waiting, 0, n), n > 0
@@ -153,6 +164,7 @@ func (t *Ticket[T]) Complete(err error) {
 	t.wake = nil // The call comes after the unlock, because the client needs the mutex as soon as it wakes.
 	t.complete(err)
 	q.mu.Unlock()
+
 	if wake != nil {
 		wake()
 	}
@@ -163,9 +175,11 @@ func (t *Ticket[T]) complete(err error) {
 	if t.completed {
 		return
 	}
+
 	wake := t.wake // The client can reuse the ticket as soon as it has the token.
 	t.Err, t.completed = err, true
 	t.queue.group.Leave()
+
 	if t.done != nil {
 		t.done <- struct{}{}
 	}
@@ -205,6 +219,7 @@ func (q *Queue[T]) requeue(tickets []*Ticket[T]) {
 		t.complete(t.canceled)
 		return true
 	})
+
 	q.waiting = slices.Insert(q.waiting, 0, tickets...)
 }
 
@@ -212,6 +227,7 @@ func (q *Queue[T]) requeue(tickets []*Ticket[T]) {
 func (q *Queue[T]) Expire(timeout time.Duration, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	now := time.Now()
 	q.waiting = slices.DeleteFunc(q.waiting, func(t *Ticket[T]) bool {
 		expired := now.Sub(t.added) >= timeout

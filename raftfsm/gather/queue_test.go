@@ -42,11 +42,13 @@ func TestBatches(t *testing.T) {
 			t.Errorf("ticket %d starts a sender: %v", i, start)
 		}
 	}
+
 	for _, want := range [][]int{{1, 2, 7}, {1}, {11}, {1}, nil} {
 		if got := succeed(q.Take(10)); !slices.Equal(got, want) {
 			t.Errorf("got the batch %v, want %v", got, want)
 		}
 	}
+
 	if _, start := add(&q, 1); !start {
 		t.Error("no sender starts after the queue was empty")
 	}
@@ -74,9 +76,11 @@ func TestCancelAndRequeue(t *testing.T) {
 		go sent.Cancel(errCanceled)
 		synctest.Wait()
 		q.Expire(0, errExpired)
+
 		if got := succeed(batch); !slices.Equal(got, []int{3, 5}) {
 			t.Errorf("the second batch is %v", got)
 		}
+
 		wantCompleted(t, "sent", sent, nil)
 	})
 }
@@ -88,11 +92,13 @@ func TestAbandon(t *testing.T) {
 	for _, x := range []*Ticket[int]{&served, &answered, &failed, &waiting} {
 		q.Add(x, 1, func() { wakes++ })
 	}
+
 	batch := q.Take(3)
 	served.Complete(nil)
 	if served.Abandon() || !answered.Abandon() || !failed.Abandon() || !waiting.Abandon() {
 		t.Error("Abandon must fail only for the completed ticket")
 	}
+
 	answered.Complete(nil)
 	q.Requeue(batch[2:])
 	if wakes != 1 || q.Len() != 0 || q.group.waiting != 0 {
@@ -108,15 +114,18 @@ func TestReuse(t *testing.T) {
 		for range 3 {
 			go wantCompleted(t, "shared", x, errExpired)
 		}
+
 		synctest.Wait()
 		q.Expire(0, errExpired)
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		q.Add(x, 1, nil)
 		if x.Await(ctx, nil) || x.Err != nil {
 			t.Error("the ticket has the result of its previous use")
 		}
+
 		n := testing.AllocsPerRun(10, func() {
 			q.Take(1)[0].Complete(nil)
 			x.Await(ctx, nil)
@@ -140,6 +149,7 @@ func runClients(t *testing.T, clients, rounds int) (batches int, took time.Durat
 				q.Pause()
 			}
 		}
+
 		began, done := time.Now(), make(chan struct{})
 		for i := range clients {
 			go func() {
@@ -151,15 +161,19 @@ func runClients(t *testing.T, clients, rounds int) (batches int, took time.Durat
 					}
 					x.Await(t.Context(), nil)
 				}
+
 				done <- struct{}{}
 			}()
 		}
+
 		for range clients {
 			<-done
 		}
+
 		took = time.Since(began)
 		time.Sleep(time.Second) // Let the sender exit.
 	})
+
 	return batches, took
 }
 

@@ -60,15 +60,18 @@ func (m *Memory) AdmitAllocate(c *engine.Allocate) *engine.Allocate {
 	for i := range c.Calls {
 		growth += counters.SetBytes + c.Calls[i].MaxGrowth()
 	}
+
 	if growth <= admitted.Room {
 		return admitted
 	}
+
 	admitted.Calls = slices.Clone(c.Calls)
 	g := grant{m: m, used: used}
 	for i := range admitted.Calls {
 		call := &admitted.Calls[i]
 		call.Exempt = g.add(call.ID, call.MaxGrowth())
 	}
+
 	return admitted
 }
 
@@ -79,6 +82,7 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 	for i := range c.Keys {
 		growth += c.Keys[i].MaxGrowth()
 	}
+
 	others := m.loading.Add(growth) - growth
 	g := grant{m: m, used: m.state.KeyUsage().Bytes + others}
 	admitted := *c
@@ -86,6 +90,7 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 	if c.KeyRoom == engine.RestoreRoom {
 		admitted.KeyRoom += m.reserve.Size()
 	}
+
 	large := func(k engine.ChangeKeys) bool {
 		bytes := k.MaxGrowth()
 		return bytes > 0 && !g.add(engine.SequenceID{Database: c.Database, Sequence: k.Sequence}, bytes)
@@ -93,6 +98,7 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 	if growth+counters.SetBytes*int64(len(c.Keys)) > admitted.KeyRoom && !slices.ContainsFunc(c.Keys, large) {
 		admitted.KeyRoom = max(admitted.KeyRoom, g.granted)
 	}
+
 	return &admitted, func() { m.loading.Add(-growth) }
 }
 
@@ -109,6 +115,7 @@ func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
 	if _, repeated := m.state.Catalog().DatabaseByOID(c.Database.OID); repeated {
 		return nil // The command is a retry, and must receive its stored result.
 	}
+
 	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of memory for the keys and requests of database \"%s\"", c.Database.Name).
 		WithHint("A new database copies the sequence keys and stored requests of its template, and each copy counts in full toward --key-memory. " +
 			"Use a template with fewer keys, drop other copies, or raise --key-memory on every node.")
@@ -129,10 +136,12 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 	if bytes == 0 {
 		growth += counters.SetBytes
 	}
+
 	excess, own := g.used+g.granted+growth-m.limit, g.byOwner[owner]+growth
 	if owner == engine.InvalidOID || excess > m.reserve.Size() {
 		return false
 	}
+
 	use := m.useOf(owner)
 	use.Owned = max(use.Owned, bytes) // The sequence may have changed its owner since the measurement.
 	room := m.reserve.ForRole(use, own)
@@ -146,6 +155,7 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 	if g.byOwner == nil {
 		g.byOwner = map[engine.OID]int64{}
 	}
+
 	g.granted, g.byOwner[owner] = g.granted+growth, own
 	return true
 }
@@ -184,10 +194,12 @@ func (m *Memory) ExplainAllocate(c *engine.Allocate, results []engine.KeyResult)
 	if !slices.ContainsFunc(results, func(r engine.KeyResult) bool { return isFull(r.Err) }) {
 		return results
 	}
+
 	results = slices.Clone(results)
 	for i := range results {
 		results[i].Err = m.explain(c.Calls[i].ID, c.Calls[i].MaxGrowth(), results[i].Err)
 	}
+
 	return results
 }
 
@@ -206,6 +218,7 @@ func (m *Memory) explain(id engine.SequenceID, growth int64, err *sqlstate.Error
 	if !isFull(err) {
 		return err
 	}
+
 	_, owner := m.state.KeyBytes(id)
 	explained := *err
 	explained.Detail = m.reserve.Describe(m.state.Catalog(), owner, m.useOf(owner), growth) + " " + err.Detail
@@ -224,6 +237,7 @@ const TickInterval = time.Minute
 func RunTicks(interval time.Duration, stop <-chan struct{}, tick func()) {
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-timer.C:

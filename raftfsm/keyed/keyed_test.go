@@ -27,9 +27,11 @@ func newKeyStore(t *testing.T) *engine.Store {
 			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: owner, Persistence: engine.Permanent,
 			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
 	}
+
 	if err := s.Apply(1, c).Err; err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
@@ -51,9 +53,11 @@ func TestLargeOwnerCannotUseUpTheReserve(t *testing.T) {
 	if bytes := fill(s, m, largeSequence); bytes > testLimit || bytes < testLimit-300 {
 		t.Errorf("one sequence has %d bytes", bytes)
 	}
+
 	for oid := largeSequence + 1; oid <= lastSequence; oid++ {
 		fill(s, m, oid)
 	}
+
 	if excess := s.KeyUsage().Bytes - testLimit; excess > m.reserve.ForLargeOwner() || excess < m.reserve.Size()/4 {
 		t.Errorf("the small sequences of a large owner exceed the limit by %d bytes", excess)
 	}
@@ -66,6 +70,7 @@ func TestBranchesCountTowardTheLimit(t *testing.T) {
 	s := newKeyStore(t)
 	fill(s, NewMemory(s, testLimit*2/5), largeSequence)
 	m := NewMemory(s, testLimit)
+
 	branch := func(oid engine.OID) *engine.CreateDatabase {
 		return &engine.CreateDatabase{Template: engine.PostgresDatabase, Database: engine.DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: engine.BootstrapSuperuser}}
 	}
@@ -87,6 +92,7 @@ func TestConcurrentLoadsShareKeyMemory(t *testing.T) {
 	second, alsoFinished := m.AdmitCommit(load)
 	finished()
 	alsoFinished()
+
 	if third, _ := m.AdmitCommit(load); first.KeyRoom != testLimit || second.KeyRoom > testLimit-8000 || third.KeyRoom != testLimit {
 		t.Errorf("room for %d, %d and %d bytes", first.KeyRoom, second.KeyRoom, third.KeyRoom)
 	}
@@ -97,12 +103,14 @@ func TestSlowTickIsNotMadeUp(t *testing.T) {
 		var at []time.Duration
 		began, stop := time.Now(), make(chan struct{})
 		time.AfterFunc(5*time.Minute, func() { close(stop) })
+
 		RunTicks(time.Minute, stop, func() {
 			at = append(at, time.Since(began))
 			if len(at) == 1 {
 				time.Sleep(150 * time.Second)
 			}
 		})
+
 		if !slices.Equal(at, []time.Duration{60 * time.Second, 270 * time.Second}) {
 			t.Errorf("ticks at %v", at)
 		}

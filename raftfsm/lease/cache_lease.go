@@ -92,9 +92,11 @@ func (g *CacheLeases) Disabled() bool {
 func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.disabled {
 		return false
 	}
+
 	now := g.now()
 	x := g.nodes[node]
 	if x == nil {
@@ -106,12 +108,14 @@ func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 		x = &leaseholder{}
 		g.nodes[node] = x
 	}
+
 	x.until = max(x.until, now+d)
 	if applied > x.applied {
 		x.applied = applied
 		close(g.changed)
 		g.changed = make(chan struct{})
 	}
+
 	return true
 }
 
@@ -132,9 +136,11 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 			next = max(next, until)
 		}
 		g.mu.Unlock()
+
 		if next <= now {
 			return true
 		}
+
 		timer := time.NewTimer(next - now)
 		select {
 		case <-timer.C:
@@ -143,6 +149,7 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 			timer.Stop()
 			return false
 		}
+
 		timer.Stop()
 	}
 }
@@ -153,12 +160,14 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	pending = map[uint64]time.Duration{}
 	for id, x := range g.nodes {
 		if x.applied < index {
 			pending[id] = x.until
 		}
 	}
+
 	return pending, g.unknown
 }
 
@@ -166,9 +175,11 @@ func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, u
 func (g *CacheLeases) Left() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	end := g.unknown
 	for _, x := range g.nodes {
 		end = max(end, x.until)
 	}
+
 	return max(0, end-g.now())
 }

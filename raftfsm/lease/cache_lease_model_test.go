@@ -86,6 +86,7 @@ func (m *grantModel) add(s grantState, what string, args ...any) {
 			s.until[n] = 0
 		}
 	}
+
 	for l := range s.noted {
 		for n := range s.noted[l] {
 			if g := &s.noted[l][n]; g.until <= s.now {
@@ -93,11 +94,13 @@ func (m *grantModel) add(s grantState, what string, args ...any) {
 			}
 		}
 	}
+
 	for n := range s.waits {
 		if s.waits[n] <= s.now {
 			s.waits[n] = 0
 		}
 	}
+
 	m.out = append(m.out, grantStep{state: s, what: m.describe(what, args...)})
 }
 
@@ -108,6 +111,7 @@ func (m *grantModel) next(s grantState) []grantStep {
 		t.now++
 		m.add(t, "the clock goes to %d", t.now)
 	}
+
 	m.leaders(s)
 	for n := range s.applied {
 		if s.applied[n] < s.committed {
@@ -116,14 +120,17 @@ func (m *grantModel) next(s grantState) []grantStep {
 			m.add(t, "%c applies setval %d", "FAB"[n], t.applied[n])
 		}
 	}
+
 	m.setvals(s)
 	for i := range s.asks {
 		m.grants(s, i)
 	}
+
 	m.values(s, nodeF)
 	if !m.onlyF {
 		m.values(s, nodeA)
 	}
+
 	return m.out
 }
 
@@ -133,11 +140,13 @@ func (m *grantModel) leaders(s grantState) {
 		t.deposed = true
 		m.add(t, "B is elected")
 	}
+
 	if s.deposed && !s.noticed {
 		t := s
 		t.noticed = true
 		m.add(t, "A notices")
 	}
+
 	if s.deposed && !s.serves && s.applied[nodeB] == s.committed && s.now >= grantD {
 		t := s
 		t.serves = true
@@ -162,9 +171,11 @@ func (m *grantModel) setvals(s grantState) {
 			t.setval.by, t.setval.phase, t.setval.index = l+1, 1, t.committed
 			m.add(t, "setval %d is committed by %c", t.committed, "AB"[l])
 		}
+
 	case 1: // The leader checks its table of cache leases.
 		t := s
 		t.setval.phase = 2
+
 		for n, x := range s.noted[v.by-1] {
 			t.waits[n] = 0
 			if x.applied < v.index && !m.noWait {
@@ -174,20 +185,25 @@ func (m *grantModel) setvals(s grantState) {
 				}
 			}
 		}
+
 		t.waitUnknown = 0
 		if v.by-1 == leaderB {
 			t.waitUnknown = s.unknown
 		}
+
 		m.add(t, "setval %d waits until %v, %d", v.index, t.waits, t.waitUnknown)
+
 	case 2:
 		for n, until := range s.waits {
 			if until > s.now && s.noted[v.by-1][n].applied < v.index {
 				return
 			}
 		}
+
 		if s.waitUnknown > s.now {
 			return
 		}
+
 		t := s
 		t.acked = v.index
 		t.setval.by, t.setval.phase, t.setval.index = 0, 0, 0
@@ -206,6 +222,7 @@ func (m *grantModel) grants(s grantState, i int) {
 		if s.asksMade == m.asks || (i > 0 && s.asks[i-1].phase == askFree) {
 			return
 		}
+
 		for n := range int8(grantHolders) {
 			for l := range int8(2) {
 				if n == nodeA && (l == leaderA || m.onlyF) {
@@ -217,27 +234,32 @@ func (m *grantModel) grants(s grantState, i int) {
 				m.add(t, "%c asks %c for a grant at %d", "FA"[n], "AB"[l], s.now)
 			}
 		}
+
 	case askSent:
 		if (a.to == leaderB && !s.serves) || (a.to == leaderA && s.noticed) {
 			t.asks[i] = grantAsk{}
 			m.add(t, "it is refused")
 			return
 		}
+
 		if m.indexFirst && !a.indexBeforeNoted {
 			x.index, x.indexBeforeNoted = s.applied[nodeA+a.to], true
 			m.add(t, "the index is %d", x.index)
 			return
 		}
+
 		g := &t.noted[a.to][a.node]
 		g.until, g.applied = max(g.until, s.now+grantD), max(g.applied, a.applied)
 		x.phase = askNoted
 		m.add(t, "%c notes it", "AB"[a.to])
+
 	case askNoted:
 		if !a.indexBeforeNoted {
 			x.index = s.applied[nodeA+a.to]
 		}
 		x.phase = askIndexed
 		m.add(t, "the index is %d", x.index)
+
 	case askIndexed:
 		if a.to == leaderA && s.now >= grantD && !m.leaseUnchecked {
 			t.asks[i] = grantAsk{}
@@ -246,12 +268,14 @@ func (m *grantModel) grants(s grantState, i int) {
 		}
 		x.phase = askAnswered
 		m.add(t, "%c answers", "AB"[a.to])
+
 	case askAnswered:
 		x.phase = askReceived
 		if m.fromReply {
 			x.asked = s.now
 		}
 		m.add(t, "%c has the answer", "FA"[a.node])
+
 	case askReceived:
 		if s.applied[a.node] >= a.index || m.noIndex {
 			t.until[a.node] = max(t.until[a.node], a.asked+grantD)
@@ -268,6 +292,7 @@ func (m *grantModel) values(s grantState, n int8) {
 	if n == nodeA && !s.noticed {
 		may = may || s.now < grantD || m.ownUnchecked
 	}
+
 	t := s
 	r := &t.sessions[n]
 	look := x.phase == 1
@@ -278,6 +303,7 @@ func (m *grantModel) values(s grantState, n int8) {
 		r.phase = 2
 		m.add(t, "the session at %c looks at the clock", "FA"[n])
 	}
+
 	switch {
 	case x.phase == 0 && s.requestsMade < m.requests && !m.earlyLook, x.phase == 2 && m.earlyLook && x.atLeast == 0:
 		t := s
@@ -286,6 +312,7 @@ func (m *grantModel) values(s grantState, n int8) {
 		t.sessions[n].phase = max(1, x.phase)
 		m.add(t, "a value is asked for at %c", "FA"[n])
 	}
+
 	if x.phase == 2 && x.atLeast > 0 {
 		t := s
 		t.sessions[n] = grantSession{}
@@ -298,6 +325,7 @@ func (m *grantModel) values(s grantState, n int8) {
 
 func TestCacheLeasesPreventStaleValues(t *testing.T) {
 	testskip.Sequential(t)
+
 	for name, m := range map[string]*grantModel{
 		"a change":       {ticks: 4, sets: 1, asks: 1, requests: 2},
 		"several grants": {ticks: 3, sets: 1, asks: 2, requests: 1, onlyF: true},
@@ -312,6 +340,7 @@ func TestCacheLeasesPreventStaleValues(t *testing.T) {
 
 func TestCacheLeaseMistakesAreFound(t *testing.T) {
 	testskip.Sequential(t)
+
 	for name, mistakes := range map[string]grantMistakes{
 		"no wait":                             {noWait: true},
 		"the wait is too short":               {shortWait: true},

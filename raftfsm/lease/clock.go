@@ -62,6 +62,7 @@ func inStep(from, to instant) bool {
 func (c *Clock) calibrate() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for {
 		before, boot, after := c.read(), c.boot(), c.read()
 		if after.monotonic-before.monotonic >= tolerance || !inStep(before, after) {
@@ -70,6 +71,7 @@ func (c *Clock) calibrate() time.Duration {
 		if old := c.base.Load(); old != nil {
 			boot = max(boot, old.boot+after.monotonic-old.at.monotonic)
 		}
+
 		c.base.Store(&calibration{after, boot})
 		return boot
 	}

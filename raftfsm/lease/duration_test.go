@@ -11,6 +11,7 @@ func TestDurationFollowsCommitLatency(t *testing.T) {
 	c := &clock{at: time.Hour}
 	h := NewHolder(c.now)
 	h.Open(1, false)
+
 	commit := func(latency, total time.Duration) {
 		for end := c.at + total; c.at < end; c.at += 100 * ms {
 			asked := c.at
@@ -18,12 +19,14 @@ func TestDurationFollowsCommitLatency(t *testing.T) {
 			h.Applied(grant("a", 1), asked)
 		}
 	}
+
 	want := func(what string, d time.Duration) {
 		t.Helper()
 		if got := h.NextDuration(Duration); got != d {
 			t.Errorf("%s: got %v, want %v", what, got, d)
 		}
 	}
+
 	want("no commit yet", 600*ms)
 	commit(2*ms, time.Minute)
 	want("fast commits", 600*ms)
@@ -51,9 +54,11 @@ func TestSnapshotHidesALongerLease(t *testing.T) {
 	w.Restored(short, testD)
 	w.Applied(short, c.at)
 	c.at += w.Wait()
+
 	if h.Holds() {
 		t.Error("the wait ended while the previous leader was still serving")
 	}
+
 	w.Restored(Record{Holder: "a", Boot: "boot", Term: 1}, testD)
 	if d := w.Wait(); d != 0 {
 		t.Errorf("waits %v for a released lease", d)

@@ -130,16 +130,20 @@ func (h *Holder) Exempted() bool { return h.exempt.Load() }
 func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.term == 0 || r.Term != h.term || r.Millis == 0 {
 		return false
 	}
+
 	h.asked = max(h.asked, asked)
 	h.until.Store(max(h.until.Load(), int64(asked+UsableFor(r.Duration()))))
 	h.duration = r.Duration()
+
 	now := h.now()
 	if now-h.windowBegan >= latencyWindow {
 		h.slowest, h.windowBegan = [2]time.Duration{0, h.slowest[0]}, now
 	}
+
 	h.slowest[0] = max(h.slowest[0], now-asked)
 	return true
 }
@@ -170,6 +174,7 @@ func (h *Holder) Holds() bool {
 	if !h.used.Load() {
 		h.used.Store(true)
 	}
+
 	until := h.until.Load()
 	return until != 0 && int64(h.now()) < until
 }
@@ -187,9 +192,11 @@ func (h *Holder) Due(every time.Duration) bool {
 func (h *Holder) InUse() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	now := h.now()
 	if h.used.Swap(false) {
 		h.lastUsed = now
 	}
+
 	return h.term != 0 && !h.exempt.Load() && now-h.lastUsed < WarmFor
 }

@@ -34,18 +34,22 @@ func TestLeaseStartsAtRequestTime(t *testing.T) {
 	h.Open(7, false)
 	wantHolds(t, h, c, 10_000*ms, false)
 	c.at = 10_900 * ms // The commit is slow.
+
 	if !h.Applied(grant("a", 7), 10_000*ms) {
 		t.Error("the holder did not recognize its own lease")
 	}
+
 	wantHolds(t, h, c, 11_199*ms, true)
 	wantHolds(t, h, c, 11_200*ms, false)
 	h.Applied(grant("a", 7), 10_500*ms)
 	h.Applied(grant("a", 7), 10_400*ms) // An older lease changes nothing.
 	wantHolds(t, h, c, 11_699*ms, true)
 	wantHolds(t, h, c, 11_700*ms, false)
+
 	if h.Applied(grant("a", 6), 11_700*ms) || h.Applied(Record{Holder: "a", Term: 7}, 11_700*ms) {
 		t.Error("the holder accepted a lease from another term, or a release, as its own lease")
 	}
+
 	wantHolds(t, h, c, 11_700*ms, false)
 	h.Close()
 	h.Applied(grant("a", 7), 11_700*ms) // This entry is applied after the lease was released.
@@ -57,9 +61,11 @@ func TestTheOnlyVoterIsExempt(t *testing.T) {
 	h := NewHolder(c.now)
 	h.Open(1, true)
 	wantHolds(t, h, c, 0, true)
+
 	if h.Due(500 * ms) {
 		t.Error("a renewal is due although the only voter needs no lease")
 	}
+
 	h.Exempt(false)
 	wantHolds(t, h, c, 1, false)
 	h.Exempt(true)
@@ -76,6 +82,7 @@ func TestRenewal(t *testing.T) {
 	h := NewHolder(c.now)
 	h.Open(1, false)
 	renewals := 0
+
 	step := func(use bool) {
 		if use {
 			h.Holds()
@@ -86,18 +93,22 @@ func TestRenewal(t *testing.T) {
 		}
 		c.at += 100 * ms
 	}
+
 	for range 300 { // Use the lease for 30 s.
 		step(true)
 		if !h.Holds() {
 			t.Fatal("a lease in use lapsed")
 		}
 	}
+
 	if renewals != 60 {
 		t.Errorf("%d renewals in 30 s", renewals)
 	}
+
 	for range 300 {
 		step(false)
 	}
+
 	if renewals < 79 || renewals > 81 || h.Holds() {
 		t.Errorf("%d renewals in 30 s of use and 30 s of rest", renewals)
 	}
@@ -112,6 +123,7 @@ func TestWaiter(t *testing.T) {
 			t.Errorf("%s: waits %v, want %v", what, got, d)
 		}
 	}
+
 	want("nobody had a lease", 0)
 	w.Applied(grant("b", 1), c.at)
 	want("another's lease", testD)
@@ -145,6 +157,7 @@ func TestClocksThatDrift(t *testing.T) {
 		asked := hc.at
 		h.Applied(grant("a", 1), asked) // Worst case: both nodes apply the entry at the moment it was requested.
 		w.Applied(grant("a", 1), wc.at)
+
 		overlap := 0
 		for range 2000 { // Each iteration is 1 ms of real time.
 			hc.at += time.Duration(rates[0] * float64(ms))
@@ -153,6 +166,7 @@ func TestClocksThatDrift(t *testing.T) {
 				overlap++
 			}
 		}
+
 		if overlap > 0 {
 			t.Errorf("clock rates %v: the old and new leaders both serve for %d ms", rates, overlap)
 		}

@@ -38,6 +38,7 @@ func wantViolation(t *testing.T, trace []string) {
 
 func TestProtocolIsLinearizable(t *testing.T) {
 	testskip.Sequential(t)
+
 	for name, m := range map[string]*model{
 		"nextvals":            {duration: 2, ticks: 3, terms: 2, requests: 3},
 		"setval":              {duration: 2, ticks: 2, terms: 2, requests: 3, sets: 1},
@@ -56,6 +57,7 @@ func TestProtocolIsLinearizable(t *testing.T) {
 
 func TestMistakesAreFound(t *testing.T) {
 	testskip.Sequential(t)
+
 	for name, m := range map[string]*model{
 		"no lease":                       {terms: 2, requests: 3, mistakes: mistakes{noLease: true}},
 		"no wait for the old lease":      {terms: 2, requests: 3, mistakes: mistakes{noWait: true}},

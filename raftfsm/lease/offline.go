@@ -85,10 +85,12 @@ func NewOfflineLeases(now func() time.Duration) *OfflineLeases {
 func (t *OfflineLeases) Open(term uint64, ended time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.ticket, t.ended = term<<ticketBits, max(t.ended, ended)
 	for _, h := range t.nodes {
 		t.ended = max(t.ended, h.start) // A cluster's only voter issues leases without holding a leader lease.
 	}
+
 	clear(t.nodes)
 	t.notify()
 }
@@ -102,6 +104,7 @@ func (t *OfflineLeases) Open(term uint64, ended time.Duration) {
 func (t *OfflineLeases) Request(node string, ticket, applied uint64, admit func() bool) (next uint64, granted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	h := t.nodes[node]
 	switch {
 	case ticket == 0 || ticket != h.ticket:
@@ -111,6 +114,7 @@ func (t *OfflineLeases) Request(node string, ticket, applied uint64, admit func(
 	default:
 		h.applied = max(h.applied, applied)
 	}
+
 	t.ticket++
 	h.ticket, h.granted = t.ticket, granted
 	t.put(node, h)
@@ -150,6 +154,7 @@ func (t *OfflineLeases) notify() {
 func (t *OfflineLeases) Lagging(nodes []string, index uint64, period time.Duration) (lagging []string, left time.Duration, changed <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	now := t.now()
 	for _, node := range nodes {
 		h := t.nodes[node]
@@ -157,9 +162,11 @@ func (t *OfflineLeases) Lagging(nodes []string, index uint64, period time.Durati
 			lagging, left = append(lagging, node), max(left, rest)
 		}
 	}
+
 	if t.changed == nil {
 		t.changed = make(chan struct{})
 	}
+
 	return lagging, left, t.changed
 }
 

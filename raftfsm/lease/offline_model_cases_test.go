@@ -28,6 +28,7 @@ var (
 // TestOfflineLeasesPreventStaleValues checks larger configurations too if SEQD_SCALE is above 1.
 func TestOfflineLeasesPreventStaleValues(t *testing.T) {
 	testskip.Sequential(t)
+
 	models := map[string]offlineModel{
 		"restarts":                  {period: shortPeriod, log: setvalLog, restarts: true, timed: true},
 		"deposed leader":            {period: longPeriod, log: setvalLog, failovers: 1, zombies: true},
@@ -46,9 +47,11 @@ func TestOfflineLeasesPreventStaleValues(t *testing.T) {
 		"no records, one change at a time": {period: longPeriod, log: reduceLog, sequential: true,
 			offlineMistakes: offlineMistakes{noRecords: true}},
 	}
+
 	if scale, _ := testskip.Scale(t); scale > 1 {
 		addFullModels(models)
 	}
+
 	for name, m := range models {
 		t.Run(name, func(t *testing.T) {
 			deferUnless(t, name, "two changes", "option added", "period raised", "period reduced", "option removed", "member removed")
@@ -70,6 +73,7 @@ func addFullModels(models map[string]offlineModel) {
 			}
 		}
 	}
+
 	models["all faults"] = offlineModel{period: longPeriod, log: setvalLog, failovers: 2, zombies: true, restarts: true}
 	models["reduced, re-election"] = offlineModel{period: longPeriod, log: reduceLog, failovers: 2, zombies: true, timed: true}
 	models["node ID reused, failover"] = offlineModel{period: longPeriod, log: rejoinLog, failovers: 1}
@@ -77,8 +81,10 @@ func addFullModels(models map[string]offlineModel) {
 
 func TestOfflineMistakesAreFound(t *testing.T) {
 	testskip.Sequential(t)
+
 	const stale, prolonged = "a stale value is returned", "the wait is prolonged"
 	type bug = offlineMistakes
+
 	for _, x := range []struct {
 		name  string
 		bug   bug
@@ -109,11 +115,13 @@ func TestOfflineMistakesAreFound(t *testing.T) {
 			if slices.Equal(x.model.log, rejoinLog) { // This log has far more states than the others.
 				testskip.Slow(t, testskip.MoreCases)
 			}
+
 			x.model.offlineMistakes, x.model.period = x.bug, longPeriod
 			trace := x.model.check(t)
 			if len(trace) == 0 || trace[len(trace)-1] != x.want {
 				t.Errorf("the model does not find that %s", x.want)
 			}
+
 			t.Log("\n" + strings.Join(trace, "\n"))
 		})
 	}

@@ -9,16 +9,19 @@ func (m *offlineModel) next(s offlineState) []modelStep[offlineState] {
 	m.tick(s)
 	m.commit(s)
 	m.confirm(s)
+
 	for l := range int8(2) {
 		if s.leaders[l].term != 0 {
 			m.lead(s, l)
 		}
 	}
+
 	if s.term <= m.failovers {
 		t := s
 		if !m.zombies {
 			t.leaders[t.current()] = modelLeader{age: oldAge}
 		}
+
 		t.term++
 		l := &t.leaders[t.current()]
 		m.load(*l).Open(uint64(t.term), modelNow)
@@ -26,16 +29,19 @@ func (m *offlineModel) next(s offlineState) []modelStep[offlineState] {
 		l.term, l.applied, t.waited = t.term, t.committed, 0
 		m.add(t, "%c becomes the leader", "AB"[t.current()])
 	}
+
 	m.process(s, 0)
 	if r := m.at[s.leaders[s.current()].applied]; r.removal != 0 && r.member {
 		m.process(s, 1)
 	}
+
 	if s.orphan.phase != noRequest {
 		t := s
 		t.orphan = modelRequest{}
 		m.handle(&t, s.orphan)
 		m.add(t, "the abandoned message arrives")
 	}
+
 	return m.out
 }
 
@@ -48,9 +54,11 @@ func (m *offlineModel) tick(s offlineState) {
 			grow(&r.age)
 		}
 	}
+
 	if m.timed {
 		grow(&s.waited)
 	}
+
 	m.add(s, "a tick passes")
 }
 
@@ -59,6 +67,7 @@ func (m *offlineModel) commit(s offlineState) {
 	if int(s.committed) == len(m.log) || (m.sequential && s.finished < s.committed) {
 		return
 	}
+
 	before := m.at[s.committed]
 	s.committed++
 	switch after := m.at[s.committed]; {
@@ -72,6 +81,7 @@ func (m *offlineModel) commit(s offlineState) {
 	default:
 		s.records[s.committed] = max(before.period, s.record(before.change))
 	}
+
 	m.add(s, "entry %d is committed: %s", s.committed, m.log[s.committed-1])
 }
 
@@ -84,6 +94,7 @@ func (m *offlineModel) confirm(s offlineState) {
 		t.confirmed |= 1 << r.change
 		m.add(t, "record %d is confirmed", r.change)
 	}
+
 	if p := s.record(r.removal); p != unset && !m.lags(&s, l, math.MaxUint64, p) {
 		s.confirmed |= 1 << r.removal
 		m.add(s, "the removal is confirmed")
@@ -101,15 +112,18 @@ func (m *offlineModel) lead(s offlineState, l int8) {
 		}
 		m.add(t, "%c applies entry %d", "AB"[l], applied+1)
 	}
+
 	if l != s.current() && !m.waitUnchecked {
 		return
 	}
+
 	change := m.at[applied].change
 	for i := s.finished + 1; i <= s.committed && (i <= applied || m.waitUnapplied); i++ {
 		recorded := s.record(change) != unset && (!m.ownRecord || change == i)
 		if m.at[i].change == i && recorded && m.lags(&s, l, uint64(i), s.records[i]) {
 			continue
 		}
+
 		t := s
 		if m.at[i].setval == i {
 			t.acked = max(t.acked, i)
@@ -132,11 +146,13 @@ func (m *offlineModel) process(s offlineState, n int) {
 		t.processes[n].applied++
 		m.add(t, "%c applies entry %d", name, p.applied+1)
 	}
+
 	if m.restarts {
 		t := s
 		t.abandon(n)
 		t.processes[n] = modelProcess{age: oldAge}
 		m.add(t, "%c restarts", name)
+
 		if p.ticket != 0 {
 			t.orphan = (modelRequest{phase: releaseSent, to: p.ticket - 1, ticket: p.ticket})
 			if m.serveAfterLeave {
@@ -145,6 +161,7 @@ func (m *offlineModel) process(s offlineState, n int) {
 			m.add(t, "%c releases its lease and restarts", name)
 		}
 	}
+
 	if p.request.phase != noRequest {
 		m.advance(s, n)
 		if m.restarts {
@@ -154,6 +171,7 @@ func (m *offlineModel) process(s offlineState, n int) {
 		m.add(s, "the request of %c times out", name)
 		return
 	}
+
 	for l := range int8(2) {
 		if s.leaders[l].term != 0 {
 			s.processes[n].request = modelRequest{phase: requestSent, to: l, applied: p.applied, ticket: p.ticket}
@@ -178,11 +196,13 @@ func (m *offlineModel) advance(s offlineState, n int) {
 		reply := m.handle(&s, r)
 		p.request = reply
 		m.add(s, "%c handles the request of %c; granted: %t", "AB"[r.to], name, reply.phase == registered)
+
 	case registered:
 		if m.grantUnchecked || (r.to == s.current() && (r.term == s.term || m.anyTerm)) {
 			p.request.phase, p.request.term = replyGranted, 0
 			m.add(s, "%c confirms its leadership and replies", "AB"[r.to])
 		}
+
 	case replyGranted, replyRefused:
 		if p.applied < r.applied {
 			return
@@ -190,10 +210,12 @@ func (m *offlineModel) advance(s offlineState, n int) {
 		if m.fromReply {
 			r.age = 0
 		}
+
 		p.ticket, p.request = r.ticket, (modelRequest{})
 		if r.phase == replyGranted {
 			p.age = min(p.age, r.age)
 		}
+
 		m.add(s, "%c receives the reply", name)
 	}
 }
@@ -205,11 +227,13 @@ func (m *offlineModel) handle(s *offlineState, r modelRequest) modelRequest {
 	if l.term == 0 || (s.record(at.removal) != unset && !m.sharedID) {
 		return modelRequest{}
 	}
+
 	admit := func() bool { return at.member && (r.applied >= latest || m.belowLatest) }
 	ticket, granted := uint64(staleTicket), false
 	if r.ticket == r.to+1 || m.noTicket {
 		ticket = lastTicket
 	}
+
 	switch table := m.load(l); {
 	case r.phase == releaseSent:
 		table.Release("F", ticket)
@@ -218,13 +242,16 @@ func (m *offlineModel) handle(s *offlineState, r modelRequest) modelRequest {
 	default:
 		_, granted = table.Request("F", ticket, uint64(r.applied), admit)
 	}
+
 	m.store(s, r.to)
 	if !granted {
 		return modelRequest{phase: replyRefused, ticket: r.to + 1}
 	}
+
 	reply := modelRequest{phase: registered, to: r.to, age: r.age, ticket: r.to + 1, term: l.term}
 	if m.replyIndex {
 		reply.applied = latest
 	}
+
 	return reply
 }

@@ -175,11 +175,14 @@ func (m *offlineModel) begin() (s offlineState) {
 		case doRemove:
 			r.member, r.removal = false, index
 		}
+
 		if e == doSetval || r.period < m.at[i].period {
 			r.change = index
 		}
+
 		m.at = append(m.at, r)
 	}
+
 	s.term, s.leaders = 1, [2]modelLeader{{term: 1, age: oldAge}, {age: oldAge}}
 	s.processes[0].age, s.processes[1].age = oldAge, oldAge
 	return s
@@ -227,6 +230,7 @@ func (m *offlineModel) load(l modelLeader) *OfflineLeases {
 	if l.reported == math.MaxInt8 {
 		h.applied = math.MaxUint64
 	}
+
 	m.table.ticket, m.table.ended = lastTicket, modelNow-time.Duration(l.age)*m.leaderTick()
 	m.table.nodes["F"] = h
 	return m.table
@@ -238,9 +242,11 @@ func (m *offlineModel) store(s *offlineState, leader int8) {
 	h, l := m.table.nodes["F"], &s.leaders[leader]
 	l.age = int8((modelNow - max(h.start, m.table.ended)) / m.leaderTick())
 	l.reported, l.granted = int8(min(h.applied, math.MaxInt8)), h.granted
+
 	if h.ticket == lastTicket {
 		return
 	}
+
 	f, g := &s.processes[0], &s.processes[1]
 	for _, ticket := range [...]*int8{&f.ticket, &f.request.ticket, &g.ticket, &g.request.ticket, &s.orphan.ticket} {
 		if *ticket == leader+1 {
@@ -258,6 +264,7 @@ func (m *offlineModel) lags(s *offlineState, leader int8, index uint64, period m
 	if m.shortInherited && l.term > 1 && !l.granted && l.age > 0 {
 		return false
 	}
+
 	lagging, _, _ := m.load(l).Lagging(onlyF, index, period.duration())
 	return len(lagging) > 0
 }
@@ -270,6 +277,7 @@ func (m *offlineModel) add(s offlineState, what string, args ...any) {
 			x.violation = "a stale value is returned"
 		}
 	}
+
 	if m.timed {
 		change := m.at[s.leaders[s.current()].applied].change
 		period := s.record(change)
@@ -277,5 +285,6 @@ func (m *offlineModel) add(s offlineState, what string, args ...any) {
 			x.violation = "the wait is prolonged"
 		}
 	}
+
 	m.out = append(m.out, x)
 }

@@ -58,6 +58,7 @@ func TestOfflineLeaseEndsByReportOrExpiry(t *testing.T) {
 	f.expect(6, 3*time.Second, "a")
 	f.clock += 3 * time.Second
 	f.expect(6, 0)
+
 	if lagging, _, _ := f.Lagging([]string{"a"}, 6, time.Minute); len(lagging) != 1 {
 		t.Error("the table forgot a lease that is still valid for a longer period")
 	}
@@ -83,6 +84,7 @@ func TestOfflineRelease(t *testing.T) {
 		f.Release("a", ignored)
 		f.expect(9, 10*time.Second, "a")
 	}
+
 	ticket = f.ask("a", ticket, 4, true, true)
 	f.Release("a", ticket)
 	f.expect(math.MaxUint64, 10*time.Second, "b")
@@ -102,6 +104,7 @@ func TestDelayedReleaseKeepsALaterLease(t *testing.T) {
 		f.Release("a", ignored)
 		f.expect(9, 10*time.Second, "a")
 	}
+
 	f.Release("a", ticket)
 	f.expect(9, 0)
 }
@@ -112,6 +115,7 @@ func TestOfflineTermForgetsReportsButNotLeases(t *testing.T) {
 	old := f.acquire("a", 9)
 	f.Open(2, 0)
 	f.expect(9, 10*time.Second, "a", "b")
+
 	if f.acquire("a", 4) == old {
 		t.Error("two terms issued the same ticket")
 	}
@@ -138,6 +142,7 @@ func TestOfflineWaitersAreWoken(t *testing.T) {
 			woken = true
 		default:
 		}
+
 		if woken != step.want {
 			t.Errorf("%s: woken = %t, want %t", step.name, woken, step.want)
 		}

@@ -120,6 +120,7 @@ func (r modelRecord) apply(e modelEntry) modelRecord {
 	if e.void {
 		return r
 	}
+
 	switch e.kind {
 	case reserveEntry:
 		r.last += block
@@ -131,6 +132,7 @@ func (r modelRecord) apply(e modelEntry) modelRecord {
 	case releaseEntry:
 		r.released = true
 	}
+
 	return r
 }
 
@@ -152,6 +154,7 @@ func (m *model) normalize(s *state) {
 		s.applied[0]--
 		s.applied[1]--
 	}
+
 	for n := range s.sessions {
 		x := &s.sessions[n]
 		if x.until <= s.now {
@@ -166,6 +169,7 @@ func (m *model) normalize(s *state) {
 		if s.seen[n]+m.duration <= s.now {
 			s.seen[n] = -m.duration
 		}
+
 		for i := range s.log[:s.applied[n]] {
 			if e := &s.log[i]; e.node == int8(n) {
 				e.covers = 0
@@ -204,14 +208,17 @@ func (m *model) next(s state) []step {
 		t.now++
 		m.add(t, "the clock goes to %d", t.now)
 	}
+
 	m.elections(s)
 	for n := range int8(nodes) {
 		m.logSteps(s, n)
 		m.sessionSteps(s, n)
 	}
+
 	for i := range s.requests {
 		m.requestSteps(s, i)
 	}
+
 	return m.out
 }
 
@@ -219,14 +226,17 @@ func (m *model) elections(s state) {
 	if s.term == m.terms {
 		return
 	}
+
 	for n := range int8(nodes) {
 		if s.leader < 0 && n > 0 {
 			break // The nodes are symmetric before the first election.
 		}
+
 		survive := int8(0)
 		if s.leader >= 0 {
 			survive = s.queued[s.leader]
 		}
+
 		for k := int8(0); k <= survive && s.logged+k <= logLimit; k++ {
 			t := s
 			for range k {
@@ -248,33 +258,40 @@ func (m *model) logSteps(s state, n int8) {
 		m.commit(&t, t.takeProposal(n), s.term)
 		m.add(t, "%d commits %+v", n, t.log[t.logged-1])
 	}
+
 	if s.queued[n] > 0 && s.queue[n][0].term != x.term {
 		t := s
 		e := t.takeProposal(n)
 		m.add(t, "the proposal %+v is lost", e)
 	}
+
 	if s.applied[n] < s.logged {
 		m.applyAt(s, n)
 	}
+
 	if x.phase != following && x.term != s.term {
 		t := s
 		t.sessions[n] = modelSession{next: 1}
 		m.add(t, "%d notices that it was deposed", n)
 	}
+
 	if s.crashes < m.crashes && (m.renewals == 0 || (s.leader != n && s.renewals > 0)) { // Limits the number of states.
 		t := s
 		t.crashes++
 		t.sessions[n] = modelSession{next: 1}
 		t.queue[n], t.queued[n] = [queueMax]modelEntry{}, 0
 		t.applied[n], t.seen[n] = t.logged, t.now // The node restores a snapshot, and assumes the longest lease.
+
 		if m.trustSnapshot {
 			t.seen[n] -= t.record(n).shorter
 		}
+
 		for i := range t.requests {
 			if r := &t.requests[i]; r.phase != free && r.node == n {
 				*r = request{}
 			}
 		}
+
 		m.add(t, "%d crashes and starts again", n)
 	}
 }
@@ -287,16 +304,19 @@ func (m *model) applyAt(s state, n int8) {
 	t.applied[n]++
 	after := t.record(n)
 	x := &t.sessions[n]
+
 	if e.void {
 		m.add(t, "%d refuses %+v", n, e)
 		return
 	}
+
 	mine := e.node == n && x.phase == serving && (x.term == e.term || m.noTermCheck)
 	if e.kind == reserveEntry || e.kind == leaseEntry {
 		t.seen[n] = e.asked - e.shorter // Assume the earliest possible time of receipt, which is the worst case.
 		if before.holder == after.holder && !before.released && !m.lastLeaseOnly {
 			t.seen[n] = max(t.seen[n], s.seen[n])
 		}
+
 		from := e.asked
 		if m.askedAtApply {
 			from = t.now
@@ -305,18 +325,21 @@ func (m *model) applyAt(s state, n int8) {
 			x.until = max(x.until, from+m.duration-e.shorter)
 		}
 	}
+
 	if e.kind == reserveEntry && mine {
 		x.gen, x.next, x.last = after.gen, before.last+1, after.last // Any remaining values are discarded.
 	}
 	if e.kind == setvalEntry && !m.keepRange {
 		x.next, x.last = 1, 0
 	}
+
 	for i := range t.requests {
 		r := &t.requests[i]
 		late := m.lateWaiters && e.kind == reserveEntry && r.phase == asked && !r.set
 		if r.node != n || !(late || (r.phase == covered && e.covers&(1<<i) != 0)) {
 			continue
 		}
+
 		switch {
 		case e.kind == setvalEntry && e.node == n:
 			r.phase, r.value = done, value(after.gen, 0)
@@ -325,6 +348,7 @@ func (m *model) applyAt(s state, n int8) {
 			x.next++
 		}
 	}
+
 	m.add(t, "%d applies %+v", n, e)
 }
 
@@ -346,9 +370,11 @@ func (m *model) sessionSteps(s state, n int8) {
 					wait--
 				}
 			}
+
 			t.sessions[n].phase, t.sessions[n].wait = waiting, wait
 			m.add(t, "%d has applied everything and waits until %d", n, wait)
 		}
+
 	case waiting:
 		// Check the record again, because applying one of its own leases ends a node's wait.
 		if s.now >= x.wait || s.record(n).holder == n+1 {
@@ -356,11 +382,13 @@ func (m *model) sessionSteps(s state, n int8) {
 			t.sessions[n].phase = serving
 			m.add(t, "%d serves", n)
 		}
+
 		if m.earlyAcquire && room {
 			t := s
 			t.propose(n, modelEntry{kind: leaseEntry})
 			m.add(t, "%d proposes a lease while it waits", n)
 		}
+
 	case serving:
 		if room && s.renewals < m.renewals && x.term < m.terms { // The last leader's lease does not matter.
 			t := s
@@ -368,6 +396,7 @@ func (m *model) sessionSteps(s state, n int8) {
 			t.propose(n, modelEntry{kind: leaseEntry, shorter: 1})
 			m.add(t, "%d proposes a shorter lease", n)
 		}
+
 		if room && s.releases < m.releases {
 			t := s
 			t.releases++
@@ -388,25 +417,30 @@ func (m *model) requestSteps(s state, i int) {
 		if s.requested == m.requests || (i > 0 && s.requests[0].phase == free) {
 			return
 		}
+
 		for n := range int8(nodes) {
 			t := s
 			t.requested++
 			t.requests[i] = request{phase: asked, node: n, atLeast: s.greatest}
 			m.add(t, "request %d at %d", i, n)
+
 			if s.sets < m.sets {
 				t.sets++
 				t.requests[i].set = true
 				m.add(t, "setval %d at %d", i, n)
 			}
 		}
+
 	case asked:
 		m.serve(s, i)
+
 	case done:
 		t := s
 		t.greatest = max(t.greatest, r.value)
 		t.returned |= 1 << r.value
 		t.requests[i] = request{}
 		m.add(t, "request %d returns %d", i, r.value)
+
 		last := &m.out[len(m.out)-1]
 		switch {
 		case r.value <= r.atLeast:
@@ -414,6 +448,7 @@ func (m *model) requestSteps(s state, i int) {
 		case s.returned&(1<<r.value) != 0:
 			last.violation = fmt.Sprintf("value %d comes twice", r.value)
 		}
+
 		if m.prefetch && !r.set && s.requested < m.requests {
 			t := s // Injected bug: a follower keeps the value for a request that arrives only now.
 			t.requested++
@@ -438,9 +473,11 @@ func (m *model) serve(s state, i int) {
 		}
 		return
 	}
+
 	if x.phase != serving {
 		return
 	}
+
 	// The clock is read and the value is allocated under one mutex, so they are one step. A pause can come before
 	// this step or before the reply.
 	if x.next <= x.last && (s.now < x.until || m.noLease) {
@@ -449,6 +486,7 @@ func (m *model) serve(s state, i int) {
 		t.sessions[n].next++
 		m.add(t, "%d takes %d from memory for request %d", n, t.requests[i].value, i)
 	}
+
 	if room {
 		t := s
 		t.requests[i].phase = covered

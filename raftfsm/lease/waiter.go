@@ -38,6 +38,7 @@ func (w *Waiter) Restored(r Record, longest time.Duration) {
 func (w *Waiter) add(r Record, until time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	switch {
 	case r.Millis == 0:
 		until = 0
@@ -46,6 +47,7 @@ func (w *Waiter) add(r Record, until time.Duration) {
 		// later expiry time.
 		until = max(until, w.until)
 	}
+
 	w.record, w.until = r, until
 }
 
@@ -59,10 +61,12 @@ func (w *Waiter) add(r Record, until time.Duration) {
 func (w *Waiter) Wait() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	own := w.record.Holder == w.node && w.record.Boot == w.boot
 	if w.record.Millis == 0 || own {
 		return 0
 	}
+
 	return max(0, w.until-w.now())
 }
 
@@ -72,11 +76,13 @@ func (w *Waiter) Wait() time.Duration {
 func (w *Waiter) Ended() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	now := w.now()
 	own := w.record.Holder == w.node && w.record.Boot == w.boot
 	if w.record.Millis == 0 || own {
 		return now
 	}
+
 	return min(w.until, now)
 }
 

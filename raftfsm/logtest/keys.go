@@ -19,6 +19,7 @@ func (g *Generator) keyCommand() engine.Command {
 	if len(known) == 0 {
 		return nil
 	}
+
 	tx := engine.Begin(g.store.Catalog(), engine.PostgresDatabase, nil)
 	switch x := g.rng.IntN(100); {
 	case !tx.Database().HasKeysExtension():
@@ -42,6 +43,7 @@ func (g *Generator) keyCommand() engine.Command {
 	default:
 		return g.allocate(known)
 	}
+
 	c := tx.Commit()
 	if c == nil {
 		return nil
@@ -49,6 +51,7 @@ func (g *Generator) keyCommand() engine.Command {
 	if len(c.Keys) > 0 {
 		c.KeySeed, c.KeyRoom = g.seed(), g.room()
 	}
+
 	return c
 }
 
@@ -65,6 +68,7 @@ func (g *Generator) changeKeys(tx *engine.Tx, seq *engine.Sequence) {
 			_ = tx.LoadRequest(seq, q.Key, "other", q.Value-int64(g.rng.IntN(2)), true)
 		}
 	}
+
 	switch g.rng.IntN(6) {
 	case 0:
 		_ = tx.ResumeKeys(seq, g.rng.Uint64N(5))
@@ -90,18 +94,23 @@ func (g *Generator) allocate(known []*engine.Sequence) engine.Command {
 			databases = append(databases, db.OID)
 		}
 	}
+
 	c := &engine.Allocate{Seed: g.seed(), Room: g.room()}
 	for range 1 + g.rng.IntN(3) {
 		call := engine.KeyCall{ID: g.pick(known), Keys: []string{g.key()}}
 		call.ID.Database = databases[g.rng.IntN(len(databases))]
+
 		call.Idempotent = g.rng.IntN(2) == 0
 		if call.Idempotent {
 			call.Request = fmt.Sprint(g.rng.IntN(3))
 		}
+
 		for i := g.rng.IntN(5); i > 0 && !call.Idempotent; i-- {
 			call.Keys = append(call.Keys, g.key())
 		}
+
 		c.Calls = append(c.Calls, call)
 	}
+
 	return c
 }

@@ -55,19 +55,23 @@ func (g *Generator) command() engine.Command {
 			return c
 		}
 	}
+
 	if g.Keys && g.rng.IntN(3) > 0 {
 		if c := g.keyCommand(); c != nil {
 			return c
 		}
 	}
+
 	if g.Rows && g.rng.IntN(5) == 0 {
 		if c := g.rowCommand(); c != nil {
 			return c
 		}
 	}
+
 	if g.Objects && g.rng.IntN(3) == 0 {
 		return g.objectCommand()
 	}
+
 	known := g.sequences()
 	if len(known) == 0 {
 		return g.commit(known)
@@ -75,11 +79,14 @@ func (g *Generator) command() engine.Command {
 	if g.rng.IntN(40) == 0 {
 		return &engine.SkipAll{Steps: g.rng.Uint64N(1 << g.rng.IntN(63))}
 	}
+
 	switch g.rng.IntN(10) {
 	case 0, 1, 2:
 		return g.commit(known)
+
 	case 3:
 		return &engine.SetVal{ID: g.pick(known), State: g.state()}
+
 	case 4:
 		c := &engine.Release{}
 		for range 1 + g.rng.IntN(3) {
@@ -87,6 +94,7 @@ func (g *Generator) command() engine.Command {
 			c.Items = append(c.Items, engine.ReleaseItem{ID: id, Epoch: g.epoch(id), State: g.state()})
 		}
 		return c
+
 	default:
 		c := &engine.Reserve{}
 		for range 1 + g.rng.IntN(4) {
@@ -115,6 +123,7 @@ func (g *Generator) pick(known []*engine.Sequence) engine.SequenceID {
 	if g.rng.IntN(50) == 0 {
 		id.Database++
 	}
+
 	return id
 }
 
@@ -148,10 +157,12 @@ func (g *Generator) params() sequence.Params {
 	if g.rng.IntN(2) == 0 {
 		p.Min, p.Max = 1, 30+g.rng.Int64N(1000)
 	}
+
 	p.Start = p.Min
 	if g.rng.IntN(2) == 0 {
 		p.Increment, p.Start = -p.Increment, p.Max
 	}
+
 	return p
 }
 
@@ -164,6 +175,7 @@ func (g *Generator) commit(known []*engine.Sequence) engine.Command {
 			c.Writes, used[oid] = append(c.Writes, w), true
 		}
 	}
+
 	return c
 }
 
@@ -175,6 +187,7 @@ func (g *Generator) write(known []*engine.Sequence) (engine.Write, engine.OID) {
 			Name: fmt.Sprintf("sequence %d", g.rng.IntN(200)), Owner: engine.BootstrapSuperuser,
 			Persistence: engine.Permanent, Params: p}, Position: &sequence.State{LastValue: p.Start}}, oid
 	}
+
 	old := known[g.rng.IntN(len(known))]
 	expect := old.Version
 	if g.rng.IntN(10) == 0 {
@@ -183,15 +196,18 @@ func (g *Generator) write(known []*engine.Sequence) (engine.Write, engine.OID) {
 	if g.rng.IntN(3) == 0 {
 		return &engine.DropSequence{OID: old.OID, Expect: expect}, old.OID
 	}
+
 	next := *old
 	put := &engine.PutSequence{Sequence: next, Expect: expect}
 	if g.rng.IntN(2) == 0 {
 		put.Sequence.Name = fmt.Sprintf("sequence %d", g.rng.IntN(200))
 		return put, old.OID
 	}
+
 	put.Sequence.Params = g.params()
 	put.Position = &sequence.State{LastValue: put.Sequence.Params.Start}
 	pos, _ := g.store.Position(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: old.OID})
 	put.ExpectSerial = pos.Serial
+
 	return put, old.OID
 }

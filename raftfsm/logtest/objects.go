@@ -20,6 +20,7 @@ func (g *Generator) objectCommand() engine.Command {
 			return &engine.DropDatabase{OID: d.OID, Expect: d.Version}
 		}
 	}
+
 	tx := engine.Begin(g.store.Catalog(), engine.PostgresDatabase, nil)
 	for range 1 + g.rng.IntN(4) {
 		o := g.object(tx)
@@ -34,13 +35,16 @@ func (g *Generator) objectCommand() engine.Command {
 				_ = tx.Drop(old)
 			}
 		}
+
 		if !drops {
 			_ = tx.Put(o) // Ignore the error, which is expected if the random name is already in use.
 		}
 	}
+
 	if c := tx.Commit(); c != nil {
 		return c
 	}
+
 	return &engine.Commit{Database: engine.PostgresDatabase}
 }
 
@@ -70,11 +74,13 @@ func (g *Generator) acl() acl.ACL {
 	if g.rng.IntN(3) == 0 {
 		return nil
 	}
+
 	a := acl.ACL{}
 	for range g.rng.IntN(3) {
 		held := acl.Privileges(g.rng.IntN(1 << 14))
 		a = append(a, acl.Item{Grantee: g.role(), Grantor: g.role(), Granted: held, Option: held & acl.Privileges(g.rng.IntN(1<<14))})
 	}
+
 	return a
 }
 
@@ -95,6 +101,7 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 	for r := range relations(db) {
 		known = append(known, r)
 	}
+
 	switch g.rng.IntN(9) {
 	case 0:
 		if r, ok := tx.Catalog().Role(name); ok {
@@ -103,14 +110,19 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 			return &next
 		}
 		return &engine.Role{OID: g.oid(), Name: name, Inherit: g.rng.IntN(2) == 0, ConnectionLimit: -1, Password: name}
+
 	case 1:
 		return &engine.Membership{Role: g.role(), Member: g.role(), Grantor: g.role(), Admin: g.rng.IntN(2) == 0}
+
 	case 2:
 		return &engine.Setting{Role: g.role(), Config: []engine.Parameter{{Name: "work_mem", Value: name}}}
+
 	case 3:
 		return &engine.DefaultACL{OID: g.oid(), Role: g.role(), Kind: 'S', ACL: g.acl()}
+
 	case 4:
 		return &engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: name}
+
 	case 5:
 		if s, ok := db.Schema(name); ok {
 			next := *s
@@ -119,9 +131,11 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 		}
 		return &engine.Schema{OID: g.oid(), Name: name, Owner: g.role(), ACL: g.acl()}
 	}
+
 	if len(known) == 0 || g.rng.IntN(3) == 0 {
 		return g.table(db, name, known)
 	}
+
 	switch r := known[g.rng.IntN(len(known))].(type) {
 	case *engine.Sequence:
 		next := *r
@@ -130,6 +144,7 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 			next.OwnedBy = engine.OwnedBy{Table: t.OID, Column: 1}
 		}
 		return &next
+
 	case *engine.Table:
 		if g.rng.IntN(2) == 0 {
 			return &engine.Index{OID: g.oid(), Schema: r.Schema, Name: name, Table: r.OID, Method: "btree", Columns: []engine.IndexColumn{{Number: 1}}}
@@ -137,6 +152,7 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 		next := r.Clone()
 		next.Columns = append(next.Columns, engine.Column{Name: name, Type: 23, Typmod: -1, ACL: g.acl()})
 		return next
+
 	default:
 		return &engine.Comment{Class: engine.ClassRelation, OID: r.Key().OID, Text: name}
 	}
@@ -148,6 +164,7 @@ func (g *Generator) table(db *engine.Database, name string, known []engine.Relat
 	if s, ok := db.Schema(name); ok {
 		t.Schema = s.OID
 	}
+
 	if i := slices.IndexFunc(known, func(r engine.Relation) bool { return r.Kind() == engine.KindSequence }); i >= 0 {
 		t.Columns[0].Default = &engine.Default{OID: g.oid(), Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{known[i].Key().OID}}
 		if t.OID%3 == 0 {
@@ -156,6 +173,7 @@ func (g *Generator) table(db *engine.Database, name string, known []engine.Relat
 				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: on, Value: "public", Columns: []string{"id"}}}}
 		}
 	}
+
 	return t
 }
 
@@ -167,12 +185,14 @@ func relations(db *engine.Database) func(func(engine.Relation) bool) {
 			more = yield(s)
 			return more
 		})
+
 		if more {
 			db.Indexes(func(i *engine.Index) bool {
 				more = yield(i)
 				return more
 			})
 		}
+
 		if more {
 			db.Tables(func(t *engine.Table) bool { return yield(t) })
 		}

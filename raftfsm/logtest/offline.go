@@ -13,6 +13,7 @@ func (g *Generator) offlineCommand() engine.Command {
 	if len(known) == 0 {
 		return nil
 	}
+
 	old := known[g.rng.IntN(min(3, len(known)))] // Few sequences, so that the commands interact.
 	put := &engine.PutSequence{Sequence: *old, Expect: old.Version}
 	switch g.rng.IntN(4) {
@@ -29,5 +30,6 @@ func (g *Generator) offlineCommand() engine.Command {
 			put.Move = engine.MoveNone
 		}
 	}
+
 	return &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}}
 }

@@ -15,9 +15,11 @@ func (g *Generator) rowCommand() engine.Command {
 	for t := range db.Tables {
 		tables = append(tables, t)
 	}
+
 	if len(tables) == 0 {
 		return nil
 	}
+
 	tx := engine.Begin(g.store.Catalog(), database, nil)
 	for range 1 + g.rng.IntN(2) {
 		table := tables[g.rng.IntN(len(tables))].OID
@@ -25,6 +27,7 @@ func (g *Generator) rowCommand() engine.Command {
 		if g.rng.IntN(20) == 0 {
 			tx.Truncate(table)
 		}
+
 		for range g.rng.IntN(100) {
 			row := tx.Insert(table, fmt.Sprint(g.rng.IntN(1000))+strings.Repeat("x", g.rng.IntN(20)))
 			if g.rng.IntN(2) == 0 {
@@ -32,6 +35,7 @@ func (g *Generator) rowCommand() engine.Command {
 			}
 		}
 	}
+
 	c := tx.Commit()
 	if c == nil {
 		return nil
@@ -39,5 +43,6 @@ func (g *Generator) rowCommand() engine.Command {
 	if g.rng.IntN(10) == 0 {
 		c.Rows[0].Expect++
 	}
+
 	return c
 }

@@ -23,6 +23,7 @@ type abandoned struct {
 func (a *abandoned) add(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.count += n
 	switch {
 	case a.count == 0:
@@ -50,6 +51,7 @@ func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) erro
 			}
 		}()
 	}
+
 	return err
 }
 
@@ -59,9 +61,11 @@ func (s *stall) awaitAbandoned() (stalled <-chan struct{}, why *sqlstate.Error) 
 	s.abandoned.mu.Lock()
 	finished := s.abandoned.finished
 	s.abandoned.mu.Unlock()
+
 	if why != nil || finished == nil {
 		return stalled, why
 	}
+
 	select {
 	case <-finished:
 		return s.state()

@@ -17,6 +17,7 @@ import (
 // it, its position would move the sequence back. In the older format, the state machine cannot notice that.
 func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	t.Parallel()
+
 	var hold atomic.Bool
 	held, proceed := make(chan struct{}), make(chan struct{})
 	n := open(t, Config{Ephemeral: true, PrelogMax: DefaultPrelogMax, version: engine.ChecksFormat - 1, Seams: seams.Node{Proposing: func() {
@@ -25,14 +26,17 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 			<-proceed
 		}
 	}}})
+
 	id := create(t, n, "s", nil)
 	next(t, n.Sequence(id))
 	def, _, _ := n.fsm.Sequence(id)
 	hold.Store(true)
+
 	go func() {
 		<-held
 		n.stall.setHung(true)
 	}()
+
 	_, err := n.Commit(t.Context(), me, &engine.Commit{Database: id.Database,
 		Writes: []engine.Write{&engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}}})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
@@ -40,10 +44,12 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 
 	time.AfterFunc(100*time.Millisecond, func() { close(proceed) }) // A reservation that does not wait is faster.
 	first := next(t, n.Sequence(id))
+
 	eventually(t, "the commit", func() bool {
 		now, _, _ := n.fsm.Sequence(id)
 		return now.Version != def.Version
 	})
+
 	if pos, _ := n.Replicated(id); pos.State.LastValue < first {
 		t.Errorf("the sequence has returned %d, and is now at %d", first, pos.State.LastValue)
 	}
@@ -52,6 +58,7 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 // TestUnsafeCommandsAreRejected checks that the leader or the state machine rejects them, depending on the format.
 func TestUnsafeCommandsAreRejected(t *testing.T) {
 	t.Parallel()
+
 	for _, format := range []int{engine.ChecksFormat - 1, engine.ChecksFormat} {
 		n := open(t, Config{Ephemeral: true, version: format})
 		id := create(t, n, "s", nil)
@@ -59,6 +66,7 @@ func TestUnsafeCommandsAreRejected(t *testing.T) {
 		next(t, n.Sequence(id))
 		larger := *def
 		larger.Params.Increment = 2
+
 		for name, c := range map[string]engine.Command{
 			"no epoch":      &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.PutSequence{Sequence: larger, Expect: def.Version}}},
 			"outdated read": &engine.SetVal{ID: id, State: read.State, Seen: read.Serial},

@@ -30,19 +30,23 @@ const announceWarnAfter = 3
 func (n *Node) announce() {
 	tick := time.NewTicker(announceEvery * n.timing.Election)
 	defer tick.Stop()
+
 	for failures := 0; !n.isRegistered(); {
 		select {
 		case <-tick.C:
 		case <-n.life.down():
 			return
 		}
+
 		if n.Serving() {
 			continue // The leader records its own address in registerSelf.
 		}
+
 		err := n.notifyLeader()
 		if err == nil {
 			continue
 		}
+
 		failures++
 		if old := n.addressOf(n.identity.Node); failures == announceWarnAfter && old != "" && old != n.self().Addr {
 			cause, remedy := n.addressConflict()
@@ -68,6 +72,7 @@ func (n *Node) addressConflict() (cause, remedy string) {
 				fmt.Sprintf("restart this node at %s, and if the two have swapped their addresses, restart node %q at %s", recorded, other, addr)
 		}
 	}
+
 	return "", ""
 }
 
@@ -94,6 +99,7 @@ func (n *Node) contacts() (addrs []string) {
 			addrs = append(addrs, string(x.Address))
 		}
 	}
+
 	if n.isJoining() {
 		for _, addr := range n.config.Join {
 			if addr != n.config.Peer.Addr() && !slices.Contains(addrs, addr) {
@@ -101,6 +107,7 @@ func (n *Node) contacts() (addrs []string) {
 			}
 		}
 	}
+
 	return addrs
 }
 
@@ -115,6 +122,7 @@ func (n *Node) notifyLeader() (err error) {
 			return nil
 		}
 	}
+
 	return err
 }
 
@@ -130,31 +138,37 @@ func (a admin) Announce(ctx context.Context, r peer.Announcement) error {
 		return context.Cause(ctx)
 	}
 	defer n.membership.unlock()
+
 	servers := n.servers() // A name is not enough here, or a replaced data directory could displace its successor.
 	i := slices.IndexFunc(servers, func(x raft.Server) bool { return string(x.ID) == r.ID })
 	if i < 0 {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q with this data directory", peer.NameOf(r.ID))
 	}
+
 	for _, x := range servers {
 		if string(x.Address) == r.Addr && string(x.ID) != r.ID {
 			return sqlstate.Errorf(sqlstate.ObjectInUse, "node %q already has the address %s", peer.NameOf(string(x.ID)), r.Addr).
 				WithHint("If that node now has a different address, start it first, so that the cluster learns its new address.")
 		}
 	}
+
 	if err := n.checkNodeAt(ctx, r.ID, r.Addr, n.identity.Cluster); err != nil {
 		return err
 	}
+
 	if string(servers[i].Address) != r.Addr {
 		n.config.Logger.Info("member address changed", "node", r.ID, "old_address", servers[i].Address, "new_address", r.Addr)
 		if err := n.await(func() error { return n.readdress(servers[i], r.Addr) }, n.life.leaving()); err != nil {
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not change the address of node %s to %s: %w", n.name(r.ID), r.Addr, err)
 		}
 	}
+
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: servers[i].Suffrage == raft.Voter}
 	members := n.fsm.Members()
 	if j := slices.IndexFunc(members, func(m codec.Member) bool { return m.ID == r.ID }); j >= 0 {
 		m.Voter = members[j].Voter
 	}
+
 	_, err = n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.life.leaving())
 	return err
 }
@@ -172,6 +186,7 @@ func (n *Node) readdress(x raft.Server, addr string) error {
 func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error {
 	ask, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+
 	status, err := n.config.Peer.Admin(addr).StatusHere(ask)
 	switch {
 	case err != nil:
@@ -184,5 +199,6 @@ func (n *Node) checkNodeAt(ctx context.Context, id, addr, cluster string) error 
 	case cluster != "" && status.ClusterID != cluster:
 		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q at %s belongs to another cluster", peer.NameOf(id), addr)
 	}
+
 	return nil
 }

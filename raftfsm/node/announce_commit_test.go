@@ -44,8 +44,10 @@ func TestCommitOnItsWayIsNotAnnounced(t *testing.T) {
 		x.delay.Store(int64(time.Millisecond))
 		var next sync.WaitGroup
 		defer next.Wait()
+
 		next.Go(func() { _ = leader.proposeLease(leader.Term(), nil) })
 		synctest.Wait()
+
 		last := leader.raft.LastIndex()
 		if last <= index || x.nodes[1].Applied() >= index {
 			t.Fatal("no entry is on its way to a follower that has not learned of the commit")
@@ -54,6 +56,7 @@ func TestCommitOnItsWayIsNotAnnounced(t *testing.T) {
 		leader.AnnounceTo("B", index)
 		leader.Announce(index)
 		synctest.Wait()
+
 		if got := leader.raft.LastIndex(); got != last {
 			t.Errorf("the leader has appended %d entries, want none", got-last)
 		}

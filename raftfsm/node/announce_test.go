@@ -14,6 +14,7 @@ func TestMovedMembers(t *testing.T) {
 		reader := x.add()
 		reader.config.Join, reader.config.NonVoter = []string{x.nodes[0].addr}, true
 		reader.start()
+
 		id := create(t, x.leader().node.Load(), "s", nil)
 		last := int64(0)
 		for i, m := range x.nodes {
@@ -21,9 +22,11 @@ func TestMovedMembers(t *testing.T) {
 			m.stop(i%2 == 0)
 			m.addr = ""
 			m.start()
+
 			if m.addr == old {
 				t.Fatal("the restarted node has the same address, want a new one")
 			}
+
 			eventually(t, "the new address everywhere", func() bool {
 				for _, n := range x.running() {
 					if len(n.servers()) != 4 || n.addressOf(m.id()) != m.addr {
@@ -32,15 +35,18 @@ func TestMovedMembers(t *testing.T) {
 				}
 				return m.node.Load().isRegistered()
 			})
+
 			for _, s := range m.node.Load().servers() {
 				if voter := s.Suffrage == raft.Voter; string(s.ID) == m.name && voter != (m != reader) {
 					t.Errorf("%s: voter %v", m.name, voter)
 				}
 			}
+
 			v := next(t, x.leader().node.Load().Sequence(id))
 			if v <= last {
 				t.Errorf("nextval returned %d, want more than %d", v, last)
 			}
+
 			last = v
 		}
 	})

@@ -47,6 +47,7 @@ func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.
 		defer n.gate.leave()
 		note.Heartbeat.Voters = n.storedByVoters(term)
 	}
+
 	_, err := n.log(codec.Entry{Term: term, Archive: &note}, ctx.Done())
 	return err
 }
@@ -58,9 +59,11 @@ func (n *Node) storedByVoters(term uint64) (voters []attachment.Voter) {
 		stored := min(applied, n.trans.Progress(term, x.ID).Index)
 		voters = append(voters, attachment.Voter{Node: string(x.ID), Stored: max(stored, last.Stored(string(x.ID)))})
 	}
+
 	if voters == nil {
 		return nil
 	}
+
 	return append(voters, attachment.Voter{Node: n.identity.Node, Stored: applied})
 }
 
@@ -74,9 +77,11 @@ func (n *Node) revertedVoter(ctx context.Context) (name string, known bool) {
 			return n.name(s.Node), true
 		}
 	}
+
 	if slices.ContainsFunc(answers, n.lacksEntriesOf) {
 		return n.name(n.identity.Node), true
 	}
+
 	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.Term == 0 }) // Its log is not open yet.
 	return "", len(answers) >= voters/2
 }
@@ -107,10 +112,12 @@ func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 	if n.Format() < engine.ArchiveFormat {
 		return errors.New("not all nodes run a release that supports the archive")
 	}
+
 	answers, missing, _ := n.askVoters(ctx)
 	if len(missing) > 0 {
 		return fmt.Errorf("some voters do not respond (%s)", strings.Join(missing, ", "))
 	}
+
 	for _, s := range answers {
 		switch a := s.Archive; {
 		case target == "" && (a == nil || a.Option == ""):
@@ -122,6 +129,7 @@ func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 			return fmt.Errorf("node %s reports: %s", n.name(s.Node), a.Problem)
 		}
 	}
+
 	return nil
 }
 
@@ -174,6 +182,7 @@ func (w *leadershipWatcher) checkArchive() bool {
 	if better == nil {
 		return false
 	}
+
 	answers, _, _ := w.n.askVoters(context.Background())
 	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return !better(s.Archive) || w.n.lacksEntriesOf(s) })
 	return w.transfer("this node cannot use the archive: transferring leadership", answers)
@@ -197,6 +206,7 @@ func (n *Node) findCutOffVoters() {
 			ids = append(ids, s.Node)
 		}
 	}
+
 	n.transfers.Avoid(ids)
 }
 
@@ -206,6 +216,7 @@ func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 	if !n.life.reached(stageStarted) {
 		return reply, allocator.ErrNotServing
 	}
+
 	end := time.Now().Add(archive.Timeout)
 	n.poll(ctx, func() bool { // An election may be in progress.
 		reply, err = n.archiver.Detach(ctx)
@@ -214,6 +225,7 @@ func (a admin) Detach(ctx context.Context) (reply peer.DetachReply, err error) {
 		}
 		return !errors.Is(err, allocator.ErrNotServing) || time.Now().After(end)
 	})
+
 	return reply, err
 }
 

@@ -60,6 +60,7 @@ func TestHintLeadsBackFromOutdatedArchive(t *testing.T) {
 						m.start()
 					}
 				}
+
 				time.Sleep(2 * archive.Timeout)
 				if a := x.raftLeader().ArchiveStatus(); !strings.Contains(a.Remedy, "remove it from --archive, and restart one node at a time") {
 					t.Fatalf("%+v", a)
@@ -81,6 +82,7 @@ func TestFollowerReportsRejectingStandby(t *testing.T) {
 		x.roll(x.nodes, func() archive.Store {
 			return memstore.Group{{Store: x.store}, {Store: x.store.Copy("standby").Demote()}}
 		})
+
 		m := x.follower()
 		n, standby := m.node.Load(), m.config.Archive.Store.(memstore.Group)[1]
 
@@ -107,9 +109,11 @@ func TestSuccessorCanUseTheArchive(t *testing.T) {
 				if x.leader() != leader {
 					must(t, x.leader().node.Load().Admin().Transfer(t.Context(), leader.name))
 				}
+
 				for _, i := range cutOff {
 					x.setDown(true, x.nodes[i])
 				}
+
 				time.Sleep(time.Minute)
 
 				giveUp(leader)
@@ -128,6 +132,7 @@ func TestSuccessorInOutageHasTheLongestLog(t *testing.T) {
 		if x.leader() != leader {
 			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), leader.name))
 		}
+
 		x.setDown(true, x.nodes...)
 		time.Sleep(time.Minute)
 
@@ -135,6 +140,7 @@ func TestSuccessorInOutageHasTheLongestLog(t *testing.T) {
 		x.cuts.Store("entries "+leader.name+">"+lagging.name, true)
 		time.Sleep(2 * time.Second)
 		n.findCutOffVoters()
+
 		if s, err := n.transfers.Target(n.Term(), ""); err != nil || string(s.ID) != current.node.Load().identity.Node {
 			t.Errorf("the successor is %s (%v)", s.ID, err)
 		}

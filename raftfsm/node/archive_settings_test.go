@@ -32,6 +32,7 @@ func (x archivedCluster) raftLeader() (leader *Node) {
 		}
 		return leader != nil
 	})
+
 	return leader
 }
 
@@ -88,11 +89,13 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 				time.Sleep(2 * archive.Timeout)
 				m.config.Archive.Store = store
 				x.restart(m)
+
 				n, ready := m.node.Load(), false
 				for range 1000 {
 					time.Sleep(10 * time.Millisecond)
 					ready = ready || n.Health().OK()
 				}
+
 				if h := n.Health(); ready != (c.unready == "") || !strings.Contains(h.Detail, c.unready) {
 					t.Errorf("was ready: %t; %+v", ready, h)
 				}
@@ -123,6 +126,7 @@ func TestURLChangesWithoutOutage(t *testing.T) {
 			x.restart(m)
 			create(t, x.leader().node.Load(), m.name, nil)
 		}
+
 		time.Sleep(2 * time.Second)
 		for _, n := range x.running() {
 			if a := n.ArchiveStatus(); !n.Health().OK() || a.Problem != "" || a.Target != "there" {
@@ -162,6 +166,7 @@ func TestNoClusterIsCreatedAgainstAnArchive(t *testing.T) {
 					}
 					all.Go(func() { wantNoStart(m, "") })
 				}
+
 				all.Wait()
 			})
 		}
@@ -173,11 +178,13 @@ func wantNoStart(m *testNode, logged string) {
 	t, log := m.cluster.t, &logBuffer{}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	m.config.Logger = log.logger()
 	if m.port == nil {
 		m.listen()
 	}
 	defer m.port.Close()
+
 	n, err := Open(ctx, m.config)
 	if err == nil {
 		kill(t, n)
@@ -211,18 +218,22 @@ func TestMemberWithUnrelatedArchiveWithdraws(t *testing.T) {
 		m.config.Archive.Store = &memstore.Faulty{Store: x.store}
 		x.restart(m)
 		time.Sleep(time.Second)
+
 		n := m.node.Load()
 		if h := n.Health(); h.Reason != peer.ReasonWrongArchive || !h.CutsOff() {
 			t.Fatalf("%+v", h)
 		}
+
 		x.setDown(true, m) // It must not forget.
 		_ = x.leader().node.Load().Admin().Transfer(t.Context(), m.name)
+
 		for range 2000 {
 			time.Sleep(5 * time.Millisecond)
 			if n.Serving() {
 				t.Fatal("the node serves")
 			}
 		}
+
 		x.leader(m)
 	})
 }
@@ -238,6 +249,7 @@ func (x archivedCluster) supersede() (leader *testNode) {
 	must(t, other.Close(t.Context()))
 	x.setDown(false, x.nodes...)
 	time.Sleep(10 * time.Second)
+
 	return leader
 }
 
@@ -251,6 +263,7 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 				m.start()
 			}
 		}
+
 		wantStopped := func(after string) {
 			time.Sleep(10 * time.Second)
 			for _, n := range x.running() {
@@ -259,6 +272,7 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 				}
 			}
 		}
+
 		used := create(t, x.leader().node.Load(), "used", nil)
 		leader := x.supersede()
 		wantStopped("the discovery")
@@ -267,21 +281,26 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 		leader.stop(false)
 		wantStopped("a failover")
 		leader.start()
+
 		for _, n := range x.running() {
 			must(t, n.snapshot())
 		}
+
 		restart(x.nodes...)
 		wantStopped("a restart")
 		x.setDown(false, x.nodes...)
 		x.store.SetRows(nil)
 		wantStopped("DROP TABLE")
+
 		for _, m := range x.nodes {
 			wantStopped("removing the option from some nodes")
 			m.config.Archive.Store = nil
 			restart(m)
 		}
+
 		create(t, x.leader().node.Load(), "a", nil)
 		time.Sleep(time.Second)
+
 		for _, n := range x.running() {
 			// Without a new epoch, a session that has used the sequence would not notice the hold.
 			if now, _ := n.Replicated(used); !n.Catalog().OnHold() || now.Epoch == before.Epoch {
@@ -297,6 +316,7 @@ func TestGrantDuringOutageStopsNothing(t *testing.T) {
 		n := x.leader().node.Load()
 		granted, renamed := create(t, n, "a", nil), create(t, n, "b", nil)
 		time.Sleep(3 * time.Second)
+
 		hang := func(func() error) error {
 			time.Sleep(archive.Timeout)
 			return memstore.ErrDown
@@ -304,6 +324,7 @@ func TestGrantDuringOutageStopsNothing(t *testing.T) {
 		for _, m := range x.nodes {
 			m.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&hang)
 		}
+
 		db, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
 		info := db.DatabaseInfo
 		info.ConnectionLimit = 100
@@ -316,9 +337,11 @@ func TestGrantDuringOutageStopsNothing(t *testing.T) {
 			change(&put.Sequence)
 			writes = append(writes, put)
 		}
+
 		if _, err := n.Commit(t.Context(), me, &engine.Commit{Database: db.OID, Writes: writes}); sqlstate.OutcomeOf(err) != sqlstate.Unknown {
 			t.Fatal(err)
 		}
+
 		for _, m := range x.nodes {
 			must(t, m.node.Load().snapshot())
 			x.restart(m)
@@ -326,6 +349,7 @@ func TestGrantDuringOutageStopsNothing(t *testing.T) {
 			for range 2 * sequence.LogVals {
 				next(t, n.Sequence(granted))
 			}
+
 			if _, _, err := n.Sequence(renamed).Next(t.Context(), me); !archive.IsUnavailable(err) {
 				t.Errorf("nextval after an unarchived rename: %v", err)
 			}
@@ -344,9 +368,11 @@ func TestRefusedRangeLeavesTheMargin(t *testing.T) {
 		x.setDown(true, x.nodes...)
 		_, _, err = leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin/2)
 		must(t, err)
+
 		if _, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin); !archive.IsUnavailable(err) {
 			t.Fatal(err)
 		}
+
 		leader.stop(false)
 		next(t, x.leader().node.Load().Sequence(s))
 	})
@@ -360,12 +386,14 @@ func TestRecordsAreStampedAfterTheUpgrade(t *testing.T) {
 			m.config.Archive.Store = x.store
 			x.restart(m)
 		}
+
 		for i, m := range x.nodes {
 			m.config.version = engine.ChecksFormat
 			x.restart(m)
 			if x.leader() != x.nodes[0] {
 				must(t, x.leader().node.Load().Admin().Transfer(t.Context(), x.nodes[0].name))
 			}
+
 			time.Sleep(10 * time.Second)
 			if rows, want := x.store.Rows(), []byte{1, 1, 2}[i]; rows[len(rows)-1].Data[0] != want {
 				t.Errorf("with %d upgraded nodes, the tip does not have version %d", i+1, want)

@@ -36,6 +36,7 @@ func withArchive(t *testing.T, test func(*testing.T, archivedCluster)) {
 			x.restart(m)
 			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), m.name))
 		}
+
 		eventually(t, "attached", func() bool { return x.leader().node.Load().ArchiveStatus().State == peer.ArchiveAttached })
 		test(t, x)
 	})
@@ -59,23 +60,28 @@ func TestArchiveOutageAcrossRestartsAndFailover(t *testing.T) {
 		n := x.leader().node.Load()
 		id, changed := create(t, n, "a", nil), create(t, n, "b", nil)
 		x.setDown(true, x.nodes...)
+
 		if _, err := n.Sequence(changed).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40}); sqlstate.OutcomeOf(err) != sqlstate.Unknown {
 			t.Fatalf("setval: %v", err)
 		}
 		if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40}); !archive.IsUnavailable(err) {
 			t.Fatalf("later setval: %v", err)
 		}
+
 		for _, m := range x.nodes {
 			next(t, x.leader().node.Load().Sequence(id))
 			must(t, m.node.Load().snapshot())
 			x.restart(m)
 		}
+
 		x.leader().stop(false)
 		n = x.leader().node.Load()
 		next(t, n.Sequence(id))
+
 		if _, _, err := n.Sequence(changed).Next(t.Context(), me); !archive.IsUnavailable(err) {
 			t.Errorf("nextval after an unarchived setval: %v", err)
 		}
+
 		time.Sleep(time.Second)
 		for _, n := range x.running() {
 			if a := n.ArchiveStatus(); !n.Health().OK() || !a.Unavailable || a.Age < 2*archive.Timeout {
@@ -90,10 +96,12 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		leader := x.leader()
 		n := leader.node.Load()
+
 		slow := func(store func() error) error {
 			time.Sleep(archive.Timeout / 4)
 			return store()
 		}
+
 		leader.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&slow)
 		attempt := func() {
 			id, c := codec.Request{Gateway: 77, Counter: 1}, &engine.Commit{Database: engine.PostgresDatabase}
@@ -101,19 +109,24 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 				t.Error(err)
 			}
 		}
+
 		lastChange := func() uint64 {
 			_, index := n.LastChanges()
 			return index
 		}
+
 		before := lastChange()
 		var first sync.WaitGroup
 		defer first.Wait()
+
 		first.Go(attempt)
 		eventually(t, "the first attempt is applied", func() bool { return lastChange() > before })
+
 		index := lastChange()
 		if n.Archived() >= index {
 			t.Fatal("the first attempt was archived before the retry")
 		}
+
 		attempt()
 		if n.Archived() < index {
 			t.Errorf("the retry has acknowledged entry %d, but the archive ends at %d", index, n.Archived())
@@ -127,15 +140,18 @@ func TestArchiveIsNeededAfterAllNodesRestart(t *testing.T) {
 		for _, m := range x.nodes {
 			m.stop(false)
 		}
+
 		for _, m := range x.nodes {
 			m.start()
 		}
+
 		time.Sleep(10 * time.Second)
 		for _, n := range x.running() {
 			if n.Serving() || n.Health().Reason != peer.ReasonArchive || !strings.Contains(n.Health().Detail, "seqd cluster detach") {
 				t.Fatalf("serving: %t, %+v", n.Serving(), n.Health())
 			}
 		}
+
 		_, err := x.nodes[0].port.Admin(x.nodes[1].addr).Detach(t.Context())
 		must(t, err)
 		create(t, x.leader().node.Load(), "a", nil)
@@ -150,15 +166,18 @@ func TestArchiveDecidesTheLeader(t *testing.T) {
 			x.setDown(down, x.nodes...)
 			time.Sleep(15 * time.Second)
 		}
+
 		if first.node.Load().Term() != term {
 			t.Fatal("an outage for all nodes has caused an election")
 		}
+
 		x.setDown(true, first)
 		create(t, x.leader(first).node.Load(), "a", nil)
 
 		first.config.Archive.Store = nil
 		x.restart(first)
 		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), first.name))
+
 		if a := first.node.Load().ArchiveStatus(); x.leader() == first || !strings.Contains(a.Problem, "has no --archive") {
 			t.Errorf("%s serves; %+v", x.leader().name, a)
 		}
@@ -171,6 +190,7 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 		id := create(t, n, "a", nil)
 		last := next(t, n.Sequence(id))
 		logs := map[*testNode]*logBuffer{}
+
 		empty := func(m *testNode) {
 			m.stop(false)
 			logs[m] = &logBuffer{}
@@ -178,6 +198,7 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 			m.config.Join = []string{x.nodes[0].addr, x.nodes[1].addr, x.nodes[2].addr}
 			m.listen()
 		}
+
 		one := x.leader()
 		empty(one)
 		x.setDown(true, one)
@@ -187,9 +208,11 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 		for _, m := range x.nodes {
 			empty(m)
 		}
+
 		var all sync.WaitGroup
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
+
 		for _, m := range x.nodes {
 			all.Go(func() {
 				opened, err := Open(ctx, m.config)
@@ -201,14 +224,17 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
 		if t.Failed() {
 			return
 		}
+
 		for _, m := range x.nodes {
 			m.config.Archive.Restore, m.config.Claim = n.ClusterID(), &Claim{by: "a node that was emptied later"}
 			all.Go(m.start)
 		}
+
 		all.Wait()
 		if v := next(t, x.leader().node.Load().Sequence(id)); v <= last {
 			t.Errorf("the restored sequence continues at %d", v)
@@ -226,10 +252,12 @@ func TestArchiveRestoreNamesNodeWithData(t *testing.T) {
 		m.config.Archive.Restore = kept.node.Load().ClusterID()
 		m.listen()
 		defer m.config.Peer.Close()
+
 		log := &logBuffer{}
 		m.config.Logger = log.logger()
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
+
 		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(log.String(), kept.addr+" still has the data") {
 			t.Errorf("%v\n%s", err, log)
 		}
@@ -242,6 +270,7 @@ func TestArchiveFencesServingCluster(t *testing.T) {
 		open(t, Config{Ephemeral: true, Seams: x.config.Seams, Archive: archive.Options{Store: x.store, Restore: x.running()[0].ClusterID()}})
 		x.setDown(false, x.nodes...)
 		time.Sleep(3 * time.Second)
+
 		for _, n := range x.running() {
 			if n.Serving() || n.Health().Reason != peer.ReasonFenced {
 				t.Errorf("serving: %t, %+v", n.Serving(), n.Health())
@@ -258,23 +287,28 @@ func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "A"))
 			id, copies := create(t, x.leader().node.Load(), "a", nil), map[*testNode]string{}
 			time.Sleep(100 * time.Millisecond)
+
 			for _, m := range restarted {
 				copies[m] = t.TempDir()
 				must(t, os.CopyFS(copies[m], os.DirFS(m.config.DataDir)))
 			}
+
 			time.Sleep(5 * time.Second)
 			x.setDown(true, x.nodes...)
 			x.cuts.Store("entries A>C", true)
 			last := next(t, x.leader().node.Load().Sequence(id))
+
 			for _, m := range restarted {
 				m.stop(false)
 				if revert {
 					m.config.DataDir = copies[m]
 				}
 			}
+
 			x.cuts.Clear()
 			restarted[1].start()
 			time.Sleep(15 * time.Second)
+
 			n := third.node.Load()
 			if n.Serving() == revert || revert != strings.Contains(n.Health().Detail, "was reverted") || (!revert && next(t, n.Sequence(id)) <= last) {
 				t.Errorf("reverted: %t, serving: %t, %+v", revert, n.Serving(), n.Health())
@@ -289,22 +323,28 @@ func TestArchiveOutageWithRevertedLeader(t *testing.T) {
 		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "A"))
 		reverted, copies := x.nodes[:2], []string{t.TempDir(), t.TempDir()}
 		time.Sleep(100 * time.Millisecond)
+
 		for i, m := range reverted {
 			must(t, os.CopyFS(copies[i], os.DirFS(m.config.DataDir)))
 		}
+
 		time.Sleep(20 * time.Second)
 		x.setDown(true, x.nodes...)
+
 		for i, m := range reverted {
 			m.stop(false)
 			m.config.DataDir = copies[i]
 			x.cuts.Store("C>"+m.name, true)
 		}
+
 		for _, m := range reverted {
 			m.start()
 		}
+
 		time.Sleep(3 * time.Second)
 		x.cuts.Clear()
 		time.Sleep(15 * time.Second)
+
 		if third := x.nodes[2].node.Load(); third.raft.LastIndex() < third.Applied() {
 			t.Error("applied entries were overwritten")
 			x.nodes[2].stop(false)
@@ -312,6 +352,7 @@ func TestArchiveOutageWithRevertedLeader(t *testing.T) {
 		if h := reverted[0].node.Load().Health(); !strings.Contains(h.Detail, "was reverted") {
 			t.Errorf("%+v", h)
 		}
+
 		x.setDown(false, x.nodes...)
 		eventually(t, "fenced", func() bool { return reverted[0].node.Load().Health().Reason == peer.ReasonFenced })
 	})
@@ -326,19 +367,24 @@ func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
 			n := leader.node.Load()
 			id, term, goOn := create(t, n, "a", nil), n.Term(), leader.hang()
 			eventually(t, "the Raft loop is blocked", func() bool { return n.store.Disk.BlockedFor() > 0 })
+
 			for _, m := range x.nodes {
 				x.isolate(m)
 			}
+
 			time.Sleep(pause)
 			for _, m := range x.nodes {
 				x.cuts.Delete(leader.name + ">" + m.name)
 			}
+
 			time.Sleep(defaultTiming.Election * 8 / 10) // Raft waits for up to 70% of it after a failed heartbeat.
 			goOn()
 			time.Sleep(2 * defaultTiming.Election)
+
 			if resigned := n.leader.resigned.Load() == term; resigned == stays || (resigned && n.leads(term)) {
 				t.Errorf("after a pause of %v, resigned: %t, leads: %t", pause, resigned, n.leads(term))
 			}
+
 			x.cuts.Clear()
 			next(t, x.leader().node.Load().Sequence(id))
 		})

@@ -22,6 +22,7 @@ func (n *Node) askVoters(ctx context.Context) (answers []peer.Status, missing []
 	if n.isVoter() {
 		voters++
 	}
+
 	answers, missing = n.ask(ctx, others)
 	return answers, missing, voters
 }
@@ -41,8 +42,10 @@ func (n *Node) ask(ctx context.Context, others []raft.Server) (answers []peer.St
 		if peer.IsExpiry(failures[i]) {
 			name += " because a certificate has expired"
 		}
+
 		missing = append(missing, name)
 	}
+
 	return answers, missing
 }
 
@@ -65,6 +68,7 @@ func (n *Node) askStatuses(ctx context.Context, members []raft.Server, timeout t
 			}
 		})
 	}
+
 	asking.Wait()
 	return statuses, failures
 }

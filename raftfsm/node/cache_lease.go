@@ -22,6 +22,7 @@ import (
 // counted from when the request was sent, and lasts slightly less than the returned duration (see lease.UsableFor).
 func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (index uint64, d time.Duration, err error) {
 	d = n.timing.Lease
+
 	// Register the cache lease before doing anything else. The order matters for two later steps:
 	//   - Reading the index of the last change that invalidated caches. A change made after that read must find the
 	//     requesting node registered, so that the leader waits for that node to apply the change.
@@ -31,6 +32,7 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 	if term == 0 || !n.caches.leases.Register(gateway, applied, d) {
 		return 0, 0, allocator.ErrNotServing
 	}
+
 	index, _ = n.caches.invalidations.last()
 	if index > applied {
 		n.Announce(index)
@@ -38,6 +40,7 @@ func (n *Node) IssueCacheLease(ctx context.Context, gateway, applied uint64) (in
 	if err := n.confirmTerm(ctx, term); err != nil {
 		return 0, 0, err
 	}
+
 	return index, d, nil
 }
 
@@ -67,11 +70,13 @@ func (n *Node) LastInvalidation() (index uint64, next <-chan struct{}) {
 func (n *Node) openGrants() {
 	alone := len(n.servers()) == 1
 	n.caches.leases.SetDisabled(alone)
+
 	if alone {
 		// This node is the only member, so there is no cache lease to wait for. Former members have none either,
 		// because the leader lets all cache leases expire before it shrinks a cluster to one node.
 		return
 	}
+
 	n.caches.leases.Open(n.lease.waiter.Ended() + n.timing.Lease)
 }
 
@@ -87,6 +92,7 @@ func (n *Node) awaitGrants(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
+
 	return nil
 }
 
@@ -118,6 +124,7 @@ func (v *invalidations) last() (uint64, <-chan struct{}) {
 func (v *invalidations) notify(index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	// Keep the highest index. A large transaction is applied in the background, so it can be reported after later
 	// log entries.
 	v.index = max(v.index, index)

@@ -36,6 +36,7 @@ func startCachers(x *testCluster) *cachers {
 	c := &cachers{cluster: x, id: create(x.t, x.leader().node.Load(), "s", func(p *sequence.Params) { p.Cache = 10 })}
 	ctx, cancel := context.WithCancel(x.t.Context())
 	c.stop = cancel
+
 	for _, m := range x.nodes {
 		m.serve()
 		for owner := range uint64(2) {
@@ -43,6 +44,7 @@ func startCachers(x *testCluster) *cachers {
 		}
 		c.wg.Go(func() { c.set(ctx, m) })
 	}
+
 	return c
 }
 
@@ -53,6 +55,7 @@ func (m *testNode) serve() {
 	m.backend = forward.New(forward.Config{Node: n, MaxWait: time.Minute,
 		Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
 	server, late := forward.NewServer(n), m.cluster.late
+
 	port.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 		answer, err := server.Handle(ctx, kind, body)
 		if late > 0 {
@@ -60,6 +63,7 @@ func (m *testNode) serve() {
 		}
 		return answer, err
 	})
+
 	m.cluster.t.Cleanup(m.backend.Close)
 }
 
@@ -79,10 +83,12 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 		if s == nil {
 			continue
 		}
+
 		before := c.acknowledged.Load()
 		if cached && m.backend.AwaitCurrent(ctx) != nil {
 			continue
 		}
+
 		if !cached || epoch != s.Epoch() {
 			var err error
 			block, epoch, err = nextForwarded(ctx, s, owner)
@@ -91,11 +97,13 @@ func (c *cachers) allocate(ctx context.Context, m *testNode, owner uint64) {
 				continue
 			}
 		}
+
 		cached = block.First != block.Last
 		if epoch < before {
 			found := fmt.Sprintf("%s handed out a value of epoch %d after setval %d was acknowledged", m.name, epoch, before)
 			c.stale.CompareAndSwap(nil, &found)
 		}
+
 		block.First += block.Increment
 		c.values.Add(1)
 	}
@@ -108,13 +116,16 @@ func (c *cachers) set(ctx context.Context, m *testNode) {
 		if s == nil {
 			continue
 		}
+
 		begun := time.Now()
 		epoch, err := s.SetVal(ctx, 9, sequence.State{LastValue: 1}, 0)
 		if err != nil {
 			continue
 		}
+
 		for old := c.acknowledged.Load(); old < epoch && !c.acknowledged.CompareAndSwap(old, epoch); old = c.acknowledged.Load() {
 		}
+
 		c.sets.Add(1)
 		if d := int64(time.Since(begun)); d > c.slowest.Load() {
 			c.slowest.Store(d)
@@ -133,20 +144,25 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 		c := startCachers(x)
 		time.Sleep(300 * time.Millisecond)
 		c.report("quiet")
+
 		for range 2 {
 			x.handOver()
 			time.Sleep(600 * time.Millisecond)
 		}
+
 		c.report("two transfers")
 		leader := x.leader()
+
 		behind := x.nodes[0]
 		if behind == leader {
 			behind = x.nodes[1]
 		}
+
 		x.cuts.Store("entries "+leader.name+">"+behind.name, true) // The follower receives no entries for a while.
 		time.Sleep(time.Second)
 		x.cuts.Clear()
 		c.report("a follower is behind")
+
 		leader = x.leader()
 		for _, m := range x.nodes {
 			if m != leader {
@@ -154,12 +170,14 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 				x.cuts.Store(m.name+">"+leader.name, true)
 			}
 		}
+
 		time.Sleep(1500 * time.Millisecond)
 		x.cuts.Clear()
 		time.Sleep(500 * time.Millisecond)
 		eventually(t, "10 setvals and 1000 values", func() bool { return c.sets.Load() >= 10 && c.values.Load() >= 1000 })
 		c.end()
 		c.report("the leader is cut off")
+
 		if s := c.stale.Load(); s != nil {
 			t.Error(*s)
 		}
@@ -170,10 +188,12 @@ func TestSetvalInvalidatesCachedValues(t *testing.T) {
 // leadership transfers.
 func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
 	t.Parallel()
+
 	x := newTestCluster(t, Config{PrelogMax: 5000, Timing: stableTiming}).start(3)
 	x.late = 20 * time.Millisecond
 	id := create(t, x.leader().node.Load(), "s", nil)
 	d := allocations{start: time.Now()}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for _, m := range x.nodes {
@@ -194,16 +214,19 @@ func TestTransferSkipsNoValuesOnAnyNode(t *testing.T) {
 			})
 		}
 	}
+
 	hands := testskip.Size(t, 5, 20)
 	for range hands {
 		time.Sleep(30 * time.Millisecond)
 		x.handOver()
 	}
+
 	stop()
 	wg.Wait()
 	if v := d.violation(); v != "" {
 		t.Error(v)
 	}
+
 	last := slices.MaxFunc(d.list, func(a, b allocation) int { return cmp.Compare(a.value, b.value) }).value
 	t.Logf("%d values, %d leadership transfers, longest gap between values %v", len(d.list), hands, d.longestGap())
 	if int(last) != len(d.list) {

@@ -86,6 +86,7 @@ func (n *Node) catchUpAtStart() {
 	if n.startup.joining {
 		defer n.beginWait("waiting to receive the cluster's data after joining").end()
 	}
+
 	if n.poll(context.Background(), func() bool { return n.CaughtUp() || n.catchUpRound() }) {
 		n.startup.raise(caughtUp)
 		n.archiver.CaughtUp()
@@ -103,15 +104,19 @@ func (n *Node) catchUpRound() bool {
 	if id == "" || self {
 		return false
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+
 	go n.cancelOnNewLeader(ctx, id, cancel)
 	p, ok := n.askPosition(ctx, id, addr)
 	if !ok {
 		return false
 	}
+
 	n.startup.target.Store(p.applied)
 	began, near := time.Now(), n.fsm.Applied()+maxPromotionLag >= p.applied
+
 	// Raft starts with a commit index of 0, and a heartbeat does not raise it. It thus also proves replication.
 	if !n.poll(ctx, func() bool { return n.raft.CommitIndex() >= p.commit && n.hasApplied(p.applied) }) {
 		return false
@@ -120,6 +125,7 @@ func (n *Node) catchUpRound() bool {
 		n.failed(err)
 		return false
 	}
+
 	return n.poll(ctx, n.hasFinalRole) && (near || time.Since(began) < n.timing.Election) && n.othersKnowRole(ctx)
 }
 
@@ -130,6 +136,7 @@ func (n *Node) askPosition(ctx context.Context, id, addr string) (leaderPosition
 	if err != nil {
 		return leaderPosition{}, false
 	}
+
 	s, err := leader.StatusBrief(ctx)
 	return leaderPosition{applied, max(applied, s.Commit)}, err == nil && s.Node == id && s.Leader == id && s.AddressOf(n.identity.Node) != ""
 }
@@ -148,6 +155,7 @@ func (n *Node) admit() error {
 	if err := n.store.MarkJoined(); err != nil {
 		return err
 	}
+
 	n.raft.setTimeouts(n.timing.Election, n.timing.Election)
 	n.startup.raise(admitted)
 	return nil
@@ -174,6 +182,7 @@ func (n *Node) othersKnowRole(ctx context.Context) bool {
 	if n.startup.wasVoter || !n.isVoter() {
 		return true
 	}
+
 	answers, _, _ := n.askVoters(ctx)
 	return !slices.ContainsFunc(answers, func(s peer.Status) bool {
 		knows := slices.ContainsFunc(s.Nodes, func(x peer.NodeStatus) bool { return x.ID == n.identity.Node && x.Voter })
@@ -188,6 +197,7 @@ func (n *Node) poll(ctx context.Context, done func() bool) bool {
 		if done() {
 			return true
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-changed:

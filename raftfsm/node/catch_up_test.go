@@ -49,6 +49,7 @@ func withRejoinTrial(t *testing.T, test func(*testing.T, *rejoinTrial, *testNode
 	x := &rejoinTrial{}
 	x.last.Store(math.MaxUint64)
 	limit := func(t transport.Network) transport.Network { return entryLimit{t, &x.last} }
+
 	inVirtualTime(t, Config{Timing: defaultTiming, Seams: seams.Node{WrapNetwork: limit}}, func(t *testing.T, cluster *testCluster) {
 		x.testCluster = cluster.start(1)
 		a := x.nodes[0]
@@ -56,6 +57,7 @@ func withRejoinTrial(t *testing.T, test func(*testing.T, *rejoinTrial, *testNode
 		for range foundersValues {
 			next(t, a.node.Load().Sequence(x.id))
 		}
+
 		b, c := x.add(), x.add()
 		x.sameFlags()
 		x.openAll(b, c)()
@@ -92,6 +94,7 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			_ = leader.trans.RequestVote("A", to, &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LastLogTerm: term, LeadershipTransfer: true}, &vote)
 			_ = leader.trans.TimeoutNow("A", to, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 			time.Sleep(time.Second)
+
 			if s := x.status(a); vote.Granted || s.Term != term || s.Health.OK() || len(s.Nodes) != 1 {
 				t.Errorf("%s: voted: %v; status %+v, want the old members in term %d", run, vote.Granted, s, term)
 			}
@@ -104,12 +107,15 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			if err := <-opened; err == nil {
 				t.Fatalf("%s: the node became ready with its old history", run)
 			}
+
 			a.config.nameAsID = false // The node is upgraded in the middle of its join.
 		}
+
 		x.last.Store(math.MaxUint64)
 		a.config.Join, a.config.BootstrapExpect = nil, 0 // The heartbeats are enough to find the leader.
 		must(t, a.open(time.Minute))
 		must(t, leader.Admin().Transfer(t.Context(), "A"))
+
 		if got := next(t, x.leader().node.Load().Sequence(x.id)); got != foundersValues+1 {
 			t.Errorf("nextval returned %d after %d", got, foundersValues)
 		}
@@ -125,12 +131,15 @@ func TestUnfinishedJoinDoesNotRunAlone(t *testing.T) {
 		if _, err := Open(t.Context(), Config{DataDir: a.config.DataDir}); err == nil || !strings.Contains(err.Error(), "has not finished joining") {
 			t.Fatalf("start without a cluster port: %v", err)
 		}
+
 		s, err := recovery.OpenSurvivor(a.config.DataDir)
 		must(t, err)
 		defer s.Close()
+
 		if _, err := s.Recover(recovery.Options{}); err == nil || !strings.Contains(err.Error(), "--skip") {
 			t.Fatalf("recovery with the default skip: %v", err)
 		}
+
 		_, err = s.Recover(recovery.Options{Skip: new(uint64(1000))})
 		must(t, err)
 	})
@@ -142,9 +151,11 @@ func TestRejoiningNodeRejectsEarlierLeader(t *testing.T) {
 		x.cuts.Store(leader.name+">A", true)
 		wait := x.openAll(a)
 		time.Sleep(3 * time.Second)
+
 		if got, want := x.status(a).Term, leader.node.Load().Term(); got != want {
 			t.Errorf("before the first heartbeat, the node has the term %d, want %d", got, want)
 		}
+
 		x.cuts.Clear()
 		x.last.Store(math.MaxUint64)
 		wait()
@@ -159,9 +170,11 @@ func TestJoinWaitsUntilOthersKnowTheVoter(t *testing.T) {
 		x.cuts.Store("entries A>B", true)
 		wait := x.openAll(m)
 		time.Sleep(3 * time.Second)
+
 		if m.node.Load() != nil {
 			t.Error("the node is ready, but B does not know it")
 		}
+
 		x.nodes[1].stop(false) // A voter that is down does not delay the join.
 		wait()
 	})
@@ -178,16 +191,20 @@ func TestRestartedNodeIsReadyOnceReplicatedTo(t *testing.T) {
 			m.start()
 			n := m.node.Load()
 			time.Sleep(2 * time.Second)
+
 			if n.Health().Reason != peer.ReasonStarting || !n.Available() {
 				t.Errorf("with heartbeats only: health %+v, available: %v", n.Health(), n.Available())
 			}
+
 			x.cuts.Clear()
 			eventually(t, "readiness", func() bool { return n.Health().OK() })
 			x.cuts.Store("entries A>C", true)
 			time.Sleep(5 * time.Second)
+
 			if !n.Health().OK() {
 				t.Errorf("health %+v; lag alone must not matter after the start", n.Health())
 			}
+
 			x.cuts.Clear()
 		})
 	}
@@ -217,6 +234,7 @@ func TestNodeDoesNotCountTwice(t *testing.T) {
 		x.watch(a, 2*time.Second)
 		x.nodes[2].stop(false)
 		x.nodes[3].stop(false)
+
 		if err := x.nextval(a); err == nil {
 			t.Error("two nodes of five have committed")
 		}
@@ -232,9 +250,11 @@ func TestFollowerNoticesWrongNodeAtLeadersAddress(t *testing.T) {
 		x.network.Redirect(b.addr, a.addr, c.addr)
 		x.block(rafttest.DialConnects, a, b)
 		time.Sleep(reportedWithin)
+
 		if b.node.Load().Health().Reason != peer.ReasonLeaderUnreachable {
 			t.Errorf("health %+v", b.node.Load().Health())
 		}
+
 		x.network.Heal() // This leaves open connections alone, as a corrected DNS record does.
 		x.awaitRecovery()
 	})
@@ -248,6 +268,7 @@ func TestCommandsNameTheLostQuorum(t *testing.T) {
 		tool, err := x.nodes[0].port.Anonymous()
 		must(t, err)
 		defer tool.Close()
+
 		ctx, admin := context.Background(), tool.Admin(x.nodes[0].addr)
 		_, backup := admin.Backup(ctx, peer.BackupRequest{})
 		_, skip := admin.Skip(ctx, peer.SkipRequest{})

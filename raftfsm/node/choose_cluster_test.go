@@ -18,19 +18,23 @@ func (m *testNode) open(timeout time.Duration) error {
 	if m.port == nil {
 		m.listen()
 	}
+
 	ctx, cancel := context.WithTimeout(m.cluster.t.Context(), timeout)
 	defer cancel()
+
 	n, err := Open(ctx, m.config)
 	if err == nil {
 		m.node.Store(n)
 		m.cluster.t.Cleanup(func() { m.stop(true) })
 		return nil
 	}
+
 	_ = m.port.Close()
 	m.port = nil
 	if errors.Is(err, ErrForgot) {
 		return m.open(timeout)
 	}
+
 	return err
 }
 
@@ -41,6 +45,7 @@ func (x *testCluster) ranAlone(objects bool) *testNode {
 	if objects {
 		create(x.t, m.node.Load(), "s", nil)
 	}
+
 	m.stop(true)
 	return m
 }
@@ -57,11 +62,13 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 		if err := full.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "empty data directory") {
 			t.Errorf("joining with a node that holds data: got %v, want an error that asks for an empty data directory", err)
 		}
+
 		full.config.Join = nil
 		full.start() // The node still has its data.
 		if full.node.Load().Blank() {
 			t.Error("the node lost its data in the failed join")
 		}
+
 		full.stop(true)
 
 		blank := x.ranAlone(false)
@@ -69,6 +76,7 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 		if err := blank.open(10 * time.Second); err != nil {
 			t.Fatal(err)
 		}
+
 		x.voters(2)
 		if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || peer.NameOf(got.Node) != blank.name {
 			t.Errorf("the node's identity is %+v, want its own name and cluster %s", got, want)
@@ -95,6 +103,7 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 			}
 			addresses = append(addresses, x.nodes[i].addr)
 		}
+
 		var wg sync.WaitGroup
 		for _, m := range x.nodes {
 			m.config.Join, m.config.BootstrapExpect = addresses, 3
@@ -104,6 +113,7 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		x.voters(3)
 	})
@@ -118,10 +128,12 @@ func TestNodeWithDataWaitsForJoinList(t *testing.T) {
 		if err := other.port.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		other.port = nil
 		if err := full.open(time.Second); err == nil || !strings.Contains(err.Error(), "could not find the nodes") {
 			t.Errorf("Open with the other nodes down returned %v, want an error that they were not found", err)
 		}
+
 		var wg sync.WaitGroup
 		for _, m := range x.nodes {
 			wg.Go(func() {
@@ -130,6 +142,7 @@ func TestNodeWithDataWaitsForJoinList(t *testing.T) {
 				}
 			})
 		}
+
 		wg.Wait()
 		x.voters(2)
 		if other.node.Load().Blank() {
@@ -150,15 +163,18 @@ func TestLastMemberStartsAlone(t *testing.T) {
 		recoverDataDir(t, left.config.DataDir)
 		left.start()
 		left.stop(true)
+
 		if err := os.RemoveAll(left.config.DataDir + "/before-" + left.identity.Load().ClusterID); err != nil {
 			t.Fatal(err)
 		}
+
 		left.start()
 
 		// The node still has its join list, but the other node has started a new cluster.
 		gone.config.DataDir += "-new"
 		gone.start()
 		left.stop(true)
+
 		if err := left.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "Do not remove --join") {
 			t.Errorf("Open returned %v, want an error that warns against removing --join", err)
 		}
@@ -167,11 +183,13 @@ func TestLastMemberStartsAlone(t *testing.T) {
 
 func recoverDataDir(t *testing.T, path string) {
 	t.Helper()
+
 	s, err := recovery.OpenSurvivor(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	if _, err := s.Recover(recovery.Options{}); err != nil {
 		t.Fatal(err)
 	}
@@ -180,16 +198,19 @@ func recoverDataDir(t *testing.T, path string) {
 // A copied data directory has the original's identity, so it must not start while the original runs.
 func TestCopyDoesNotStartWhileOriginalRuns(t *testing.T) {
 	t.Parallel()
+
 	x := newTestCluster(t, Config{})
 	original, second := x.ranAlone(true), x.add()
 	if err := os.CopyFS(second.config.DataDir, os.DirFS(original.config.DataDir)); err != nil {
 		t.Fatal(err)
 	}
+
 	original.start()
 	second.config.NodeID, second.config.Join = "", []string{original.addr}
 	if err := second.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "copy") {
 		t.Errorf("Open of a copy while the original runs returned %v, want an error about the copy", err)
 	}
+
 	// An alias of the node's own address is not mistaken for a copy.
 	original.stop(true)
 	original.config.Join = []string{strings.Replace(original.addr, "127.0.0.1", "localhost", 1)}

@@ -14,18 +14,21 @@ func TestLargeTransactionsGoInChunks(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, Config{DataDir: dir, maxChunkWrites: 10})
 	before := n.raft.LastIndex()
+
 	c := &engine.Commit{Database: engine.PostgresDatabase}
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
 	for i := range 95 {
 		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: 20000 + engine.OID(i),
 			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", i), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}})
 	}
+
 	if r, err := n.Propose(t.Context(), c); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	if entries := n.raft.LastIndex() - before; entries < 10 {
 		t.Errorf("the transaction took %d log entries, want at least 10", entries)
 	}
+
 	count := func(n *Node) int {
 		d, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
 		return d.SequenceCount()
@@ -33,6 +36,7 @@ func TestLargeTransactionsGoInChunks(t *testing.T) {
 	if got := count(n); got != 95 {
 		t.Errorf("%d sequences", got)
 	}
+
 	// A rejected transaction changes nothing.
 	if r, err := n.Propose(t.Context(), c); err != nil || r.Err == nil {
 		t.Errorf("%v, %v", err, r)
@@ -55,6 +59,7 @@ func TestLongDefinitionsGoInChunks(t *testing.T) {
 		id := create(t, n, fmt.Sprint("s", i), nil)
 		c.Writes = append(c.Writes, &engine.Put{Object: &engine.Comment{Class: engine.ClassRelation, OID: id.Sequence, Text: text}})
 	}
+
 	before := n.raft.LastIndex()
 	if r, err := n.Propose(t.Context(), c); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
@@ -62,6 +67,7 @@ func TestLongDefinitionsGoInChunks(t *testing.T) {
 	if entries := n.raft.LastIndex() - before; entries < comments {
 		t.Errorf("the transaction took %d entries, want one for each comment", entries)
 	}
+
 	d, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
 	for s := range d.Sequences {
 		if got, _ := d.Comment(engine.ClassRelation, s.OID, 0); got != text {

@@ -85,6 +85,7 @@ func (n *Node) called(call peer.ForeignCall) {
 	if !isNew && !n.hasQuorum(call) {
 		return
 	}
+
 	by := fmt.Sprintf("node %q (%s) of cluster %s", peer.NameOf(call.From.NodeID), call.Host, call.From.ClusterID)
 	warn, err := n.noteCaller(call.From, by, isNew)
 	if warn {
@@ -102,10 +103,12 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 	claim := n.config.Claim
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
+
 	own := n.callers.published.Load().ClusterID
 	if own == from.ClusterID {
 		return false, nil // The node has joined the caller's cluster meanwhile.
 	}
+
 	if !isNew && !n.callers.restored {
 		if c := n.callers.seen[from]; c != nil && !c.warned {
 			c.warned = true
@@ -113,6 +116,7 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 		}
 		return false, nil
 	}
+
 	if claim.by == "" {
 		err = n.store.WriteClaim(by)
 		if errors.Is(err, storage.ErrClosed) {
@@ -120,9 +124,11 @@ func (n *Node) noteCaller(from peer.Identity, by string, isNew bool) (warn bool,
 		}
 		claim.by = by
 	}
+
 	if own != "" {
 		n.callers.yield()
 	}
+
 	return false, err
 }
 
@@ -131,9 +137,11 @@ func (n *Node) isNew() bool {
 	n.config.Claim.mu.Lock()
 	founded, own := n.callers.founded, n.callers.published.Load().ClusterID
 	n.config.Claim.mu.Unlock()
+
 	if own == "" {
 		return true
 	}
+
 	voters := 0
 	if n.life.reached(stageStarted) {
 		for _, s := range n.servers() {
@@ -144,6 +152,7 @@ func (n *Node) isNew() bool {
 	} else if n.store.Existed {
 		return false // The voters are not known until Raft has read the data directory. The caller will call again.
 	}
+
 	return time.Since(founded) < newClusterAge && voters < establishedVoters
 }
 
@@ -160,17 +169,22 @@ func (n *Node) hasQuorum(call peer.ForeignCall) bool {
 		c = &caller{}
 		n.callers.seen[call.From] = c
 	}
+
 	due := call.Leads != nil && !time.Now().Before(c.next)
 	if due {
 		c.next = time.Now().Add(pause)
 	}
+
 	before := c.led
 	mu.Unlock()
+
 	if !due || !call.Leads() {
 		return false
 	}
+
 	mu.Lock()
 	defer mu.Unlock()
+
 	c.led, c.next = true, time.Now().Add(pause)
 	return before
 }
@@ -182,13 +196,17 @@ func (n *Node) loadClaim() {
 	if proof := n.store.Dir.ReadLostCommit(); proof != "" {
 		n.config.Claim.lost.CompareAndSwap(nil, &proof)
 	}
+
 	by, claimed := n.store.Dir.ReadClaim()
 	if !claimed {
 		return
 	}
+
 	claim := n.config.Claim
+
 	claim.mu.Lock()
 	defer claim.mu.Unlock()
+
 	if by != "" {
 		claim.by = by
 	} else if claim.by == "" {
@@ -219,13 +237,16 @@ func (n *Node) listen(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+
 		n.config.Claim.mu.Lock()
 		called := len(n.callers.seen) > 0
 		n.config.Claim.mu.Unlock()
+
 		if !called {
 			break
 		}
 	}
+
 	return nil
 }
 
@@ -234,6 +255,7 @@ func (n *Node) YieldError() *sqlstate.Error {
 	if lost := n.config.Claim.lostError(); lost != nil {
 		return lost
 	}
+
 	rejoin := "If this node has lost its data, restart it with an empty data directory, and with --join and the addresses of that cluster's nodes."
 	if n.callers.restored {
 		rejoin = "This node was restored or recovered. If it replaces that cluster, stop that cluster's nodes and move their data directories aside. " +
@@ -241,6 +263,7 @@ func (n *Node) YieldError() *sqlstate.Error {
 	} else if n.store.Fresh() {
 		rejoin = "To rejoin that cluster, restart this node with --join and the addresses of that cluster's nodes."
 	}
+
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "this node does not serve clients, because it runs at the address of a member of another cluster, "+
 		"and both could return the same values: it was called by %s", n.config.Claim.caller()).
 		WithHint("%s To keep this node separate instead, stop that cluster or remove this address from it (seqd cluster remove). Then %s.", rejoin, n.releaseAdvice())
@@ -264,9 +287,11 @@ func (n *Node) stayStopped(ctx context.Context) error {
 		n.startup.refusal.Store(&why)
 		n.config.Logger.Error("not serving: another cluster has a member at this address", "caller", n.config.Claim.caller(), "remedy", e.Hint)
 	}
+
 	if n.config.Waiting != nil {
 		n.config.Waiting(why)
 	}
+
 	<-ctx.Done()
 	return fmt.Errorf("%s: %w", why, context.Cause(ctx))
 }

@@ -53,21 +53,25 @@ func (x *testCluster) startWithSameFlags() (a, b, c *testNode) {
 func TestEmptiedNodeRejoins(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		x.startWithSameFlags()
+
 		for _, newID := range []string{"", "new"} {
 			m := x.leader()
 			m.empty()
 			m.config.NodeID += newID
 			x.openAll(m)()
 			x.voters(3)
+
 			n := m.node.Load()
 			if n.Blank() || len(n.servers()) != 3 || m.yields() {
 				t.Fatalf("%s has not rejoined: the members are %v", m.config.NodeID, n.servers())
 			}
+
 			// A late copy of the request must not remove the node again.
 			_, err := x.handOverFrom(m).Admin().Join(t.Context(), peer.JoinRequest{ID: m.id(), Addr: m.addr, Version: m.config.maxFormat()})
 			if err == nil || !strings.Contains(err.Error(), "already a member") {
 				t.Errorf("a repeated join request returned %v, want an error that the node is a member", err)
 			}
+
 			m.stop(true)
 			m.start()
 		}
@@ -93,9 +97,11 @@ func TestEmptiedMajorityWaits(t *testing.T) {
 		a.config.BootstrapExpect = 2
 		wait := x.openAll(a, b)
 		time.Sleep(10 * time.Second)
+
 		if len(x.running()) > 0 {
 			t.Error("the emptied nodes formed a cluster")
 		}
+
 		recoverDataDir(t, c.config.DataDir)
 		c.start()
 		wait()
@@ -119,9 +125,11 @@ func TestEmptiedFirstNodeYields(t *testing.T) {
 		b.start()
 		x.voters(2)
 		c.start()
+
 		if !a.yields() || !b.yields() {
 			t.Fatal("the second cluster keeps serving")
 		}
+
 		a.stop(true)
 		c.stop(true)
 		a.staysStopped(`called by node "C"`)
@@ -165,11 +173,13 @@ func TestLeftoverNodeStopsNoCluster(t *testing.T) {
 				c.stop(false)
 				replace(x, a, b)
 				c.start()
+
 				// A leader that was paused sends heartbeats until it notices that it has no quorum.
 				for range 5 {
 					_ = c.node.Load().trans.Network.AppendEntries("A", raft.ServerAddress(a.addr), &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
 					time.Sleep(fastTiming.Election / 5)
 				}
+
 				if a.yields() || (b.node.Load() != nil && untilClosed(b.node.Load().Yielded()).Err() != nil) {
 					t.Error("a node without a quorum stopped the new cluster")
 				}
@@ -185,9 +195,11 @@ func TestRecoveredNodeYieldsToQuorum(t *testing.T) {
 		for _, m := range x.nodes {
 			m.stop(false)
 		}
+
 		recoverDataDir(t, a.config.DataDir)
 		a.start()
 		x.openAll(x.nodes[1:]...)()
+
 		if !a.yields() {
 			t.Error("two clusters serve the same sequences")
 		}
@@ -201,21 +213,27 @@ func TestEstablishedNodeIgnoresOtherCluster(t *testing.T) {
 		for _, m := range x.nodes {
 			m.stop(false)
 		}
+
 		must(t, os.RemoveAll(a.config.DataDir))
 		a.start()
 		a.stop(true)
 		time.Sleep(newClusterAge)
 		a.start()
 		x.openAll(x.nodes[1:]...)()
+
 		if a.yields() {
 			t.Fatal("an unrelated cluster stopped the node")
 		}
+
 		n, warned := a.node.Load(), false
+
 		n.config.Claim.mu.Lock()
 		defer n.config.Claim.mu.Unlock()
+
 		for _, c := range n.callers.seen {
 			warned = warned || c.warned
 		}
+
 		if !warned {
 			t.Error("the node did not warn about the other cluster")
 		}
@@ -255,12 +273,15 @@ func TestRestoredNodeWaitsOnlyForUnknownNodes(t *testing.T) {
 		reasons := make(chan string, 10)
 		a.config.Waiting = func(why string) { reasons <- why }
 		a.staysStopped("could not find the nodes")
+
 		if why := <-reasons; !strings.Contains(why, "the old cluster may still be running at "+c.addr+". Start") {
 			t.Errorf("the node reports %q, want the address of the node that is down", why)
 		}
+
 		c.start()
 		a.start()
 		wait()
+
 		if a.yields() || b.node.Load().Blank() {
 			t.Error("the leftover node stopped the restored cluster")
 		}
@@ -276,6 +297,7 @@ func TestRemovedAddressIsNotCalled(t *testing.T) {
 		must(t, x.leader().node.Load().Admin().Remove(t.Context(), a.name))
 		time.Sleep(fastTiming.Election)
 		a.start()
+
 		if a.yields() {
 			t.Error("the cluster called an address that it has removed")
 		}
@@ -290,9 +312,11 @@ func TestBootstrapWaitsForSilentNodes(t *testing.T) {
 		a.config.Join = append(a.config.Join, x.newAddress())
 		wait := x.openAll(a, b)
 		time.Sleep(silentNodeWait)
+
 		if len(x.running()) > 0 {
 			t.Error("the nodes formed a cluster without waiting")
 		}
+
 		wait()
 		x.voters(2)
 	})
@@ -306,6 +330,7 @@ func TestBriefStatusAsksNoOtherNode(t *testing.T) {
 		synctest.Wait() // Let A notice that its connection has closed. A request on it would be lost.
 		b.listen()
 		defer b.port.Close()
+
 		asked := make(chan bool, 100)
 		b.port.Handle(peer.StreamAdmin, func(_ context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 			if peer.IsStatusBrief(kind, body) {
@@ -313,10 +338,12 @@ func TestBriefStatusAsksNoOtherNode(t *testing.T) {
 			}
 			return nil, errors.New("no status")
 		})
+
 		_, err := b.port.Admin(a.addr).StatusBrief(t.Context())
 		if err != nil || len(asked) != 0 {
 			t.Errorf("StatusBrief: error %v and %d further requests, want none", err, len(asked))
 		}
+
 		_, err = b.port.Admin(a.addr).StatusHere(t.Context())
 		if err != nil || len(asked) != 1 {
 			t.Errorf("StatusHere: error %v and %d brief requests, want one", err, len(asked))

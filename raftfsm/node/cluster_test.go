@@ -81,6 +81,7 @@ func (d slowLog) StoreLogs(logs []*raft.Log) error {
 	if err := d.failure.Load(); err != nil {
 		return *err
 	}
+
 	time.Sleep(time.Duration(d.delay.Load()))
 	return d.Log.StoreLogs(logs)
 }
@@ -116,6 +117,7 @@ func (x *testCluster) start(size int) *testCluster {
 		}
 		m.start()
 	}
+
 	x.voters(size)
 	return x
 }
@@ -126,10 +128,12 @@ func (x *testCluster) add() *testNode {
 	m.config.NodeID = m.name
 	m.config.DataDir = filepath.Join(x.t.TempDir(), m.name)
 	m.config.Fatal = func(err error) { x.t.Errorf("%s: fatal: %v", m.name, err) }
+
 	m.config.wrapLog = func(b seams.Log) seams.Log {
 		m.log = b
 		return slowLog{b, &m.disk}
 	}
+
 	m.config.beforeSync = func() { time.Sleep(time.Duration(m.disk.sync.Load())) }
 	m.config.Seams.WrapNetwork = func(t transport.Network) transport.Network {
 		t = &rafttest.Firewall{NetworkTransport: t.(*raft.NetworkTransport), From: m.name, Cuts: &x.cuts}
@@ -138,10 +142,12 @@ func (x *testCluster) add() *testNode {
 		}
 		return t
 	}
+
 	m.config.Identified = func(id peer.Identity) { m.identity.Store(&id) }
 	m.identity.Store(&peer.Identity{NodeID: m.name})
 	x.nodes = append(x.nodes, m)
 	m.listen()
+
 	return m
 }
 
@@ -152,6 +158,7 @@ func (x *testCluster) newAddress() string {
 		x.addresses++
 		return fmt.Sprintf("host%d:5533", x.addresses)
 	}
+
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
 	must(x.t, err)
 	x.t.Cleanup(func() { _ = unix.Close(fd) })
@@ -159,6 +166,7 @@ func (x *testCluster) newAddress() string {
 	must(x.t, unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
 	bound, err := unix.Getsockname(fd)
 	must(x.t, err)
+
 	return fmt.Sprint("127.0.0.1:", bound.(*unix.SockaddrInet4).Port)
 }
 
@@ -171,14 +179,17 @@ func (m *testNode) listen() {
 	if m.addr == "" {
 		m.addr = x.newAddress()
 	}
+
 	c := peer.Config{Listen: m.addr, Logger: x.portLog, Identity: func() peer.Identity { return *m.identity.Load() }}
 	if x.network != nil {
 		c.Network = x.network.Boot(m.addr)
 	}
+
 	port, err := peer.Listen(c)
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
+
 	m.port, m.addr, m.config.Peer = port, port.Addr(), port
 }
 
@@ -187,12 +198,15 @@ func (m *testNode) start() {
 	if m.port == nil {
 		m.listen()
 	}
+
 	ctx, cancel := context.WithTimeout(m.cluster.t.Context(), 20*time.Second)
 	defer cancel()
+
 	n, err := Open(ctx, m.config)
 	if err != nil {
 		m.cluster.t.Fatalf("%s: %v", m.name, err)
 	}
+
 	m.node.Store(n)
 	m.cluster.t.Cleanup(func() { m.stop(true) })
 }
@@ -203,14 +217,17 @@ func (m *testNode) stop(clean bool) {
 	if n == nil {
 		return
 	}
+
 	if clean {
 		closeNode(m.cluster.t, n)
 	} else {
 		kill(m.cluster.t, n)
 	}
+
 	if err := m.port.Close(); err != nil {
 		m.cluster.t.Error(err)
 	}
+
 	m.port = nil
 }
 
@@ -236,6 +253,7 @@ func (x *testCluster) leader(but ...*testNode) *testNode {
 		}
 		return false
 	})
+
 	return found
 }
 
@@ -248,11 +266,13 @@ func (x *testCluster) handOver() (from *testNode) {
 		n := from.node.Load()
 		return n != nil && n.Admin().Transfer(x.t.Context(), "") == nil
 	})
+
 	return from
 }
 
 func (x *testCluster) voters(want int) {
 	x.t.Helper()
+
 	eventually(x.t, fmt.Sprint(want, " voters"), func() bool {
 		for _, n := range x.running() {
 			voters := 0
@@ -261,10 +281,12 @@ func (x *testCluster) voters(want int) {
 					voters++
 				}
 			}
+
 			if voters != want {
 				return false
 			}
 		}
+
 		return true
 	})
 }
@@ -292,11 +314,13 @@ func (d *allocations) add(begun time.Duration, value int64) {
 // awaitMore waits until clients have received count more values.
 func (d *allocations) awaitMore(t *testing.T, count int) {
 	t.Helper()
+
 	received := func() int {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		return len(d.list)
 	}
+
 	want := received() + count
 	eventually(t, fmt.Sprint(count, " more values"), func() bool { return received() >= want })
 }
@@ -306,6 +330,7 @@ func (d *allocations) awaitMore(t *testing.T, count int) {
 func (d *allocations) violation() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	seen := map[int64]bool{}
 	for _, x := range d.list {
 		if seen[x.value] {
@@ -313,6 +338,7 @@ func (d *allocations) violation() string {
 		}
 		seen[x.value] = true
 	}
+
 	byBegin, byEnd := slices.Clone(d.list), slices.Clone(d.list)
 	slices.SortFunc(byBegin, func(a, b allocation) int { return cmp.Compare(a.begun, b.begun) })
 	slices.SortFunc(byEnd, func(a, b allocation) int { return cmp.Compare(a.ended, b.ended) })
@@ -326,6 +352,7 @@ func (d *allocations) violation() string {
 			return fmt.Sprintf("value %d was asked for after %d had been returned", x.value, greatest)
 		}
 	}
+
 	return ""
 }
 
@@ -333,15 +360,18 @@ func (d *allocations) violation() string {
 func (d *allocations) longestGap() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	ends := make([]time.Duration, 0, len(d.list))
 	for _, x := range d.list {
 		ends = append(ends, x.ended)
 	}
+
 	slices.Sort(ends)
 	var gap time.Duration
 	for i := 1; i < len(ends); i++ {
 		gap = max(gap, ends[i]-ends[i-1])
 	}
+
 	return gap
 }
 
@@ -359,6 +389,7 @@ func allocateFrom(nodes func() []*Node, count int, id engine.SequenceID, d *allo
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	d.start = time.Now()
+
 	for owner := range count {
 		wg.Go(func() {
 			for ctx.Err() == nil {
@@ -371,6 +402,7 @@ func allocateFrom(nodes func() []*Node, count int, id engine.SequenceID, d *allo
 			}
 		})
 	}
+
 	return func() {
 		cancel()
 		wg.Wait()
@@ -383,11 +415,13 @@ func (d *allocations) from(ctx context.Context, n *Node, id engine.SequenceID, o
 	if s == nil {
 		return false
 	}
+
 	begun := time.Since(d.start)
 	b, _, err := s.Next(ctx, owner)
 	if err != nil {
 		return false
 	}
+
 	d.add(begun, b.First)
 	return true
 }

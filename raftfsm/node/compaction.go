@@ -43,6 +43,7 @@ func (n *Node) compact() {
 	for db := range n.fsm.Catalog().Databases {
 		sequences += db.SequenceCount()
 	}
+
 	if s := n.Status(); !compaction.DueAtShutdown(s.LastIndex-s.Snapshot, sequences, n.fsm.KeyUsage().Bytes) {
 		return
 	}

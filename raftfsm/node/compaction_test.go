@@ -17,6 +17,7 @@ import (
 // rewriteComment replaces one comment several times by text that compresses to about size bytes.
 func rewriteComment(t *testing.T, n *Node, times, size int) {
 	t.Helper()
+
 	text := make([]byte, size)
 	for range times {
 		_, _ = rand.Read(text)
@@ -33,6 +34,7 @@ func rewriteComment(t *testing.T, n *Node, times, size int) {
 // awaitLogBytes waits until the store of the node holds at most limit bytes of entries.
 func awaitLogBytes(t *testing.T, n *Node, limit int) {
 	t.Helper()
+
 	eventually(t, "a log within its budget", func() bool {
 		store, size := n.raftLog, 0
 		var l raft.Log
@@ -45,12 +47,14 @@ func awaitLogBytes(t *testing.T, n *Node, limit int) {
 
 func TestLogIsBoundedInBytes(t *testing.T) {
 	testskip.Sequential(t)
+
 	const budget, entry = 128 << 10, 20 << 10
 	t.Run("in memory", func(t *testing.T) {
 		n := open(t, Config{Ephemeral: true, logBudget: budget})
 		rewriteComment(t, n, 40, entry)
 		awaitLogBytes(t, n, 2*budget)
 	})
+
 	t.Run("already too long at the start", func(t *testing.T) {
 		dir := t.TempDir()
 		n := open(t, Config{DataDir: dir})
@@ -61,15 +65,18 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 		closeNode(t, n)
 		awaitLogBytes(t, open(t, Config{DataDir: dir, logBudget: budget}), 2*budget)
 	})
+
 	t.Run("in a cluster that a node joins", func(t *testing.T) {
 		inVirtualTime(t, Config{logBudget: budget}, func(t *testing.T, x *testCluster) {
 			x.start(2)
 			leader := x.leader()
 			n := leader.node.Load()
 			rewriteComment(t, n, 40, entry)
+
 			for _, member := range x.running() {
 				awaitLogBytes(t, member, 2*budget)
 			}
+
 			late := x.add()
 			late.config.Join = []string{leader.addr}
 			late.start()
@@ -82,6 +89,7 @@ func TestLogIsBoundedInBytes(t *testing.T) {
 // even if their log entries are few and small.
 func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
 	t.Parallel()
+
 	n := open(t, Config{Ephemeral: true})
 	id := create(t, n, "chats", nil)
 	tx := engine.Begin(n.Catalog(), id.Database, nil)
@@ -91,12 +99,14 @@ func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
 	if r, err := n.Propose(t.Context(), tx.Commit()); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
+
 	before := n.raft.LastIndex()
 	n.compactor.Applied(&engine.Allocate{Calls: []engine.KeyCall{{Keys: make([]string, 1<<20-1)}}}) // One change too few.
 	call := engine.KeyCall{ID: id, Keys: slices.Repeat([]string{"a"}, engine.MaxAllocate)}
 	if r, err := n.Propose(t.Context(), &engine.Allocate{Calls: []engine.KeyCall{call}}); err != nil || r.Keys[0].Err != nil {
 		t.Fatal(err, r)
 	}
+
 	eventually(t, "a snapshot includes the allocations", func() bool {
 		list, err := n.store.Snapshots.List()
 		return err == nil && len(list) > 0 && list[0].Index > before

@@ -58,6 +58,7 @@ var errUnconfirmed = errors.New("no quorum has confirmed this node's data")
 func (n *Node) confirmState(barrier containment.EntryID) bool {
 	ctx, cancel := context.WithTimeoutCause(untilClosed(n.life.leaving()), resignAfter*n.timing.Election+n.DiskDelay(), errUnconfirmed)
 	defer cancel()
+
 	err := n.guard.Confirm(ctx, barrier)
 	var outvoted containment.Outvoted
 	if errors.As(err, &outvoted) {
@@ -67,6 +68,7 @@ func (n *Node) confirmState(barrier containment.EntryID) bool {
 	if err != nil && !errors.Is(err, context.Canceled) && n.leads(barrier.Term) {
 		n.resign(barrier.Term, err.Error())
 	}
+
 	return err == nil
 }
 

@@ -38,6 +38,7 @@ func withWrongCluster(t *testing.T, test func(*testing.T, *wrongCluster)) {
 			}
 			return 1 << 39, 1 << 40, nil
 		}
+
 		for _, m := range c.nodes {
 			x.saboteurs[m] = &sabotage.Saboteur{}
 			m.config.Seams.WrapFSM = x.saboteurs[m].Wrap
@@ -46,6 +47,7 @@ func withWrongCluster(t *testing.T, test func(*testing.T, *wrongCluster)) {
 			}
 			m.start()
 		}
+
 		c.voters(3)
 		x.id = create(t, x.a.node.Load(), "s", nil)
 		x.allocate()
@@ -118,16 +120,20 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			x.wait(time.Second, x.b)
 			x.wantReason(peer.ReasonDiffers, x.b)
 			x.wantReason("", x.a, x.c)
+
 			a, term := x.a.node.Load(), x.a.node.Load().Term()
 			if err := a.Admin().Transfer(t.Context(), "B"); err == nil || !strings.Contains(err.Error(), "differs") || !a.Serving() {
 				t.Errorf("a transfer to B returned %v", err)
 			}
+
 			b := x.b.node.Load()
 			b.trans.ElectAtOnce(raft.ServerID(b.identity.Node), b.trans.LocalAddr())
 			x.wait(time.Second, x.b)
+
 			if a.Term() != term || !b.Stranded() {
 				t.Errorf("the term has gone from %d to %d; stranded: %t", term, a.Term(), b.Stranded())
 			}
+
 			for range 3 { // The other two nodes take turns.
 				x.handOver()
 				x.allocate()
@@ -137,12 +143,14 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			old := x.leader()
 			other := map[*testNode]*testNode{x.a: x.c, x.c: x.a}[old]
 			old.stop(false)
+
 			for range 100 {
 				x.wait(100*time.Millisecond, x.nodes...)
 				if b.raft.State() == raft.Leader {
 					t.Fatal("B was elected")
 				}
 			}
+
 			x.wantReason(peer.ReasonUnconfirmed, other)
 			old.start()
 			x.allocate()
@@ -157,6 +165,7 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			x.allocate()
 			x.wait(2 * time.Second)
 			x.wantReason("", x.nodes...)
+
 			for _, n := range x.running() {
 				if d := n.Comparison().Difference; !strings.Contains(d, `"B"`) {
 					t.Errorf("%s reports %q", n.identity.Node, d)
@@ -259,12 +268,15 @@ func TestWrongNodeServesNoSession(t *testing.T) {
 		put.Sequence.Order, put.Sequence.Options = engine.OrderNode, &engine.LabelOptions{Offline: engine.MaxOffline}
 		_, err := a.Commit(t.Context(), 1, &engine.Commit{Database: id.Database, Writes: []engine.Write{put}})
 		must(t, err)
+
 		for _, m := range x.nodes {
 			m.serve()
 		}
+
 		eventually(t, "B has an offline lease", x.b.backend.ServesOffline)
 		x.mislead(sabotage.Skip, x.b)
 		x.wait(2*time.Second, x.b)
+
 		if err := x.b.backend.AwaitCurrent(t.Context()); x.b.backend.ServesOffline() || err == nil || !strings.Contains(err.Error(), "its data differs") {
 			t.Errorf("offline: %t; %v", x.b.backend.ServesOffline(), err)
 		}
@@ -287,6 +299,7 @@ func (x otherMembers) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *
 			changed.Data, sent.Entries[i] = raft.EncodeConfiguration(c), &changed
 		}
 	}
+
 	return x.Network.AppendEntries(id, to, &sent, r)
 }
 
@@ -296,6 +309,7 @@ func TestNodeWithOtherMembersIsContained(t *testing.T) {
 	var armed atomic.Bool
 	c := Config{}
 	c.Seams.WrapNetwork = func(n transport.Network) transport.Network { return otherMembers{n, &armed} }
+
 	inVirtualTime(t, c, func(t *testing.T, x *testCluster) {
 		x.start(3)
 		time.Sleep(time.Second)
@@ -304,14 +318,17 @@ func TestNodeWithOtherMembersIsContained(t *testing.T) {
 		d.config.Join, d.config.NonVoter = []string{x.nodes[0].addr}, true
 		d.start()
 		time.Sleep(2 * time.Second)
+
 		for _, m := range x.nodes {
 			if h := m.node.Load().Health(); (h.Reason == peer.ReasonDiffers) != (m.name == "B") {
 				t.Errorf("%s: %+v", m.name, h)
 			}
 		}
+
 		a, b := x.nodes[0], x.nodes[1]
 		a.stop(false)
 		b.config.Join = nil // A node that is alone would wait for the listed ones.
+
 		for range 2 {
 			time.Sleep(10 * time.Second)
 			if n := b.node.Load(); n.raft.State() != raft.Follower || n.Health().Reason != peer.ReasonDiffers {
@@ -334,9 +351,11 @@ func TestWrongJoinerIsNotPromoted(t *testing.T) {
 		b.config.Join, b.config.Seams.WrapFSM = []string{a.addr}, s.Wrap
 		b.start()
 		time.Sleep(3 * time.Second)
+
 		if n := b.node.Load(); n.isVoter() || n.Health().Reason != peer.ReasonDiffers {
 			t.Errorf("voter: %t, %+v", n.isVoter(), n.Health())
 		}
+
 		a.stop(true)
 		a.start()
 		next(t, x.leader().node.Load().Sequence(id))
@@ -381,6 +400,7 @@ func TestNoFalseAlarm(t *testing.T) {
 				t.Fatalf("%s:\n%s", what, log)
 			}
 		}
+
 		x.c.stop(false)
 		x.handOver()
 		check("a follower is down")
@@ -389,11 +409,13 @@ func TestNoFalseAlarm(t *testing.T) {
 		x.leader().stop(false)
 		x.c.start()
 		check("the only other voter needs a snapshot")
+
 		for _, m := range x.nodes {
 			if m.node.Load() == nil {
 				m.start()
 			}
 		}
+
 		check("a node replays its log")
 
 		x.handOver()
@@ -407,6 +429,7 @@ func TestNoFalseAlarm(t *testing.T) {
 			x.handOver()
 			check("a follower lags")
 		}
+
 		x.b.disk.delay.Store(0)
 
 		d := x.add()
@@ -433,6 +456,7 @@ func TestUpgradeStartsTheHashEverywhere(t *testing.T) {
 			m.config.version = 0
 			m.start()
 		}
+
 		for range 4 {
 			next(t, x.leader().node.Load().Sequence(id))
 			time.Sleep(time.Second)
@@ -440,6 +464,7 @@ func TestUpgradeStartsTheHashEverywhere(t *testing.T) {
 			m.stop(false)
 			m.start()
 		}
+
 		n := x.leader().node.Load()
 		if h, _ := n.fsm.History(n.Latest()); h.Hash == 0 || strings.Contains(log.String(), "replicas differ") {
 			t.Errorf("history %+v:\n%s", h, &log)

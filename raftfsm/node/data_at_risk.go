@@ -52,6 +52,7 @@ func (r *dataRisk) watch(check func() error, logger *slog.Logger, stop <-chan st
 				logger.Error("data is at risk", "cause", err, "remedy", peer.DataAtRiskRemedy)
 			}
 		}
+
 		failedBefore = err != nil
 	}
 }

@@ -21,6 +21,7 @@ func TestDeletedDirectoriesAreReported(t *testing.T) {
 	inVirtualTime(t, Config{TrailingLogs: 1}, func(t *testing.T, x *testCluster) {
 		id := create(t, x.start(3).leader().node.Load(), "s", nil)
 		time.Sleep(time.Second)
+
 		for _, m := range x.nodes {
 			must(t, m.node.Load().snapshot())
 			m.stop(true)
@@ -31,6 +32,7 @@ func TestDeletedDirectoriesAreReported(t *testing.T) {
 		for _, m := range x.nodes {
 			must(t, os.RemoveAll(m.config.DataDir))
 		}
+
 		time.Sleep(3 * riskCheckEvery)
 
 		leader := x.leader(x.handOver()).node.Load()
@@ -53,6 +55,7 @@ func TestDeletedDirectoriesAreReported(t *testing.T) {
 		x.nodes[1].stop(false)
 		x.nodes[2].stop(false)
 		time.Sleep(time.Minute)
+
 		if part, err := x.nodes[0].node.Load().Admin().Backup(t.Context(), peer.BackupRequest{}); err != nil || !part.Stale {
 			t.Errorf("the backup of the last node returned %v, and is stale: %t", err, part.Stale)
 		}
@@ -69,6 +72,7 @@ func TestFailingSnapshotsAreReportedWithinAMinute(t *testing.T) {
 		if n.snapshot() == nil {
 			t.Fatal("the snapshot did not fail")
 		}
+
 		time.Sleep(time.Minute)
 		if risk := n.DataAtRisk(); !strings.Contains(risk, "snapshots keep failing") || !n.Health().OK() {
 			t.Errorf("risk %q, health %+v", risk, n.Health())

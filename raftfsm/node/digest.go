@@ -20,6 +20,7 @@ func (n *Node) newChecker() *digest.Checker {
 			return n.config.Peer.Admin(addr).Digest(ctx, r)
 		},
 	})
+
 	n.fsm.OnMarker(c.Marked)
 	return c
 }
@@ -31,6 +32,7 @@ func (n *Node) logMarker() {
 		return
 	}
 	defer n.gate.leave()
+
 	if format := n.fsm.Format(); format >= engine.CatalogFormat && !n.diskFull() {
 		stalled, _ := n.stall.state()
 		_, _ = n.log(codec.Entry{Term: term, Format: format}, stalled) // After a failure, the marker is still due.

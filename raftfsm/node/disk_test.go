@@ -52,23 +52,28 @@ func wantCode(t testing.TB, err error, code sqlstate.Code) {
 
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
+
 	for begun := time.Now(); time.Since(begun) < time.Minute; time.Sleep(10 * time.Millisecond) {
 		if ok() {
 			return
 		}
 	}
+
 	t.Fatal("timed out waiting for: " + what)
 }
 
 // faultyNode opens a node on a faulty store, with a sequence that has reserved values.
 func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 	t.Helper()
+
 	f := &faulty{}
 	c.DataDir, c.PrelogMax = t.TempDir(), DefaultPrelogMax
+
 	c.wrapLog = func(b seams.Log) seams.Log {
 		f.Log = b
 		return f
 	}
+
 	n := open(t, c)
 	id := create(t, n, "s", nil)
 	next(t, n.Sequence(id))
@@ -77,6 +82,7 @@ func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
+
 	var log logBuffer
 	n, f, id := faultyNode(t, Config{Logger: log.logger(), Fatal: func(err error) { t.Error("fatal:", err) }})
 	s, other := n.Sequence(id), n.Sequence(create(t, n, "other", nil))
@@ -85,19 +91,23 @@ func TestDiskFull(t *testing.T) {
 	// A setval in flight when the disk fills up has an unknown outcome.
 	_, err := other.SetVal(t.Context(), me, sequence.State{LastValue: 100, IsCalled: true})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
+
 	// Later requests are rejected before they start.
 	_, _, err = other.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 	_, err = other.SetVal(t.Context(), me, sequence.State{LastValue: 200, IsCalled: true})
 	wantCode(t, err, sqlstate.DiskFull)
+
 	if !n.Status().DiskFull || n.Status().Leader != n.identity.Node {
 		t.Errorf("status %+v", n.Status())
 	}
+
 	for want := range int64(32) { // Reserved values are still served.
 		if got := next(t, s); got != want+2 {
 			t.Fatalf("value %d, want %d", got, want+2)
 		}
 	}
+
 	_, _, err = s.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 
@@ -125,16 +135,19 @@ func TestDiskFullWhileReserving(t *testing.T) {
 
 func diskFullWhileReserving(t *testing.T, full error) {
 	t.Helper()
+
 	n, f, id := faultyNode(t, Config{Fatal: func(err error) { t.Error("fatal:", err) }})
 	s := n.Sequence(id)
 	for range 32 {
 		next(t, s)
 	}
+
 	f.broken(full)
 	_, _, err := s.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 	f.broken(nil)
 	eventually(t, "recovery", func() bool { return !n.Status().DiskFull })
+
 	if got := next(t, s); got != 34 {
 		t.Errorf("nextval returned %d, want 34 from the delayed reservation", got)
 	}
@@ -147,15 +160,18 @@ func TestCloseOnFullDisk(t *testing.T) {
 	_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
 	done := make(chan struct{})
+
 	go func() {
 		closeNode(t, n)
 		close(done)
 	}()
+
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):
 		t.Fatal("Close hangs on a full disk")
 	}
+
 	c.wrapLog = nil
 	n = open(t, c)
 	if got := next(t, n.Sequence(id)); got != 34 {
@@ -169,6 +185,7 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 	f.broken(syscall.EIO)
 	_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
+
 	select {
 	case err := <-fatal:
 		if !errors.Is(err, syscall.EIO) {
@@ -181,6 +198,7 @@ func TestOtherDiskErrorsAreFatal(t *testing.T) {
 
 func TestLowDiskSpaceGuard(t *testing.T) {
 	t.Parallel()
+
 	const reserve = 64 << 20 // The free space is checked against it every 100 ms.
 	var free atomic.Uint64
 	free.Store(1 << 40)
@@ -192,20 +210,25 @@ func TestLowDiskSpaceGuard(t *testing.T) {
 	_, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100})
 	wantCode(t, err, sqlstate.DiskFull)
 	wantCode(t, n.Checkpoint(t.Context()), sqlstate.DiskFull)
+
 	if !n.Status().DiskFull {
 		t.Error("Status does not report the full disk")
 	}
+
 	eventually(t, "a line in the log", func() bool { return strings.Contains(log.String(), "disk is almost full") })
 	for range 32 {
 		next(t, s)
 	}
+
 	_, _, err = s.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 	free.Store(reserve)
 	time.Sleep(200 * time.Millisecond)
+
 	if got := next(t, s); got != 34 {
 		t.Errorf("nextval returned %d, want 34: a rejected request must have no effect", got)
 	}
+
 	eventually(t, "the end of it", func() bool {
 		return !n.Status().DiskFull && strings.Contains(log.String(), "disk space is available again")
 	})
@@ -214,6 +237,7 @@ func TestLowDiskSpaceGuard(t *testing.T) {
 // TestSmallDisk fills a real file system.
 func TestSmallDisk(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
+
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=3m"); err != nil {
 		testskip.Missing(t, testskip.Root, fmt.Errorf("mounting a small file system needs root: %w", err))
@@ -223,6 +247,7 @@ func TestSmallDisk(t *testing.T) {
 			t.Error(err)
 		}
 	}()
+
 	for _, guarded := range []bool{true, false} {
 		c := Config{DataDir: filepath.Join(dir, fmt.Sprint(guarded)), PrelogMax: DefaultPrelogMax, Fatal: func(err error) { t.Error("fatal:", err) }}
 		if !guarded {
@@ -234,25 +259,31 @@ func TestSmallDisk(t *testing.T) {
 
 func fillAndRecover(t *testing.T, c Config, dir string) {
 	t.Helper()
+
 	n := open(t, c)
 	s, stock := n.Sequence(create(t, n, "s", nil)), n.Sequence(create(t, n, "stock", nil))
 	next(t, stock)
 	ballast := filepath.Join(dir, "ballast")
+
 	f, err := os.Create(ballast)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for err == nil {
 		_, err = f.Write(make([]byte, 4096))
 	}
+
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	var last int64
 	for i := int64(1); ; i++ {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		_, err := s.SetVal(ctx, me, sequence.State{LastValue: i, IsCalled: true})
 		cancel()
+
 		if err == nil {
 			last = i
 			continue
@@ -260,25 +291,31 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 		if code := sqlstate.CodeOf(err); code != sqlstate.DiskFull && code != sqlstate.StatementCompletionUnknown {
 			t.Fatal(err)
 		}
+
 		break
 	}
+
 	for want := range int64(32) {
 		if got := next(t, stock); got != want+2 {
 			t.Fatalf("value %d, want %d", got, want+2)
 		}
 	}
+
 	_, _, err = stock.Next(t.Context(), me)
 	wantCode(t, err, sqlstate.DiskFull)
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually(t, "recovery", func() bool {
 		_, _, err := stock.Next(t.Context(), me)
 		return err == nil
 	})
+
 	if st := state(t, s); st.LastValue != last && st.LastValue != last+1 {
 		t.Errorf("the position is %+v, but the last acknowledged setval set %d", st, last)
 	}
+
 	t.Logf("%d setvals until the disk was full", last)
 	at := state(t, stock)
 	closeNode(t, n)
@@ -286,5 +323,6 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 	if got := state(t, n.Sequence(stock.ID())); got != at {
 		t.Errorf("the position is %+v after the restart, want %+v", got, at)
 	}
+
 	closeNode(t, n)
 }

@@ -93,6 +93,7 @@ func (e *earlyElection) watchLeader() {
 		if c := e.leaderContact(); e.disconnectedSince(c) && e.isVoter() {
 			e.electEarly(c)
 		}
+
 		select {
 		case <-closed:
 		case <-e.life.down():
@@ -109,10 +110,12 @@ func (e *earlyElection) electEarly(c leaderContact) {
 	if !e.retryWhileDisconnected(c, refuses) {
 		return
 	}
+
 	e.exited.Store(&c)
 	if !e.retryWhileDisconnected(c, func() bool { return e.isChosen(c) }) {
 		return
 	}
+
 	e.logger.Warn("leader refuses connections: starting an election", "previous_leader", c.id, "address", c.addr)
 	e.campaign()
 }
@@ -129,6 +132,7 @@ func (e *earlyElection) retryWhileDisconnected(c leaderContact, try func() bool)
 			return false
 		}
 	}
+
 	return false
 }
 
@@ -154,6 +158,7 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 			go func() { replies <- e.askLeaderExit(ctx, x) }()
 		}
 	}
+
 	agreed, quorum := 1, voters/2+1
 	for ; pending > 0; pending-- {
 		reply := <-replies
@@ -163,6 +168,7 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 		if reply.Term != c.term || outranks(*reply, own) {
 			return false
 		}
+
 		agreed++
 		if agreed == quorum {
 			// A voter that has not responded yet may outrank this node, and two candidates could split the vote.
@@ -170,6 +176,7 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 			time.AfterFunc(max(time.Since(began), e.timeout/4), cancel)
 		}
 	}
+
 	return agreed >= quorum
 }
 
@@ -203,6 +210,7 @@ func (e *earlyElection) leaderExit() peer.LeaderExit {
 			reply.LastTerm, reply.LastIndex = lastEntry(e.raft)
 		}
 	}
+
 	return reply
 }
 

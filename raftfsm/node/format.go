@@ -31,6 +31,7 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	if now >= uint64(n.config.maxFormat()) {
 		return nil
 	}
+
 	// The expected nodes come first. A node that joins in between is then asked twice instead of not at all.
 	expected, why := n.expectedFormat()
 	common, err := n.commonFormat()
@@ -40,6 +41,7 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	if common <= now {
 		return err
 	}
+
 	_, failed := n.log(codec.Entry{Term: term, Format: common}, stop)
 	return errors.Join(failed, err)
 }
@@ -52,20 +54,24 @@ func (n *Node) commonFormat() (common uint64, err error) {
 		if string(x.ID) == n.identity.Node {
 			continue
 		}
+
 		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 		status, failed := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 		cancel()
+
 		switch {
 		case failed != nil:
 			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not get the data format version of node %s: %w", n.name(string(x.ID)), failed)
 		case status.Node != string(x.ID):
 			return 0, sqlstate.Errorf(sqlstate.CannotConnectNow, "address %s belongs to %s", x.Address, peer.WrongNode(status.Node, string(x.ID)))
 		}
+
 		if version := uint64(status.Version); version < common {
 			common = version
 			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "node %s supports only data formats up to %d", n.name(string(x.ID)), version)
 		}
 	}
+
 	return common, err
 }
 
@@ -75,13 +81,16 @@ func (n *Node) require(format, term uint64) error {
 	if n.fsm.Format() >= format {
 		return nil
 	}
+
 	err := n.raiseFormat(term, n.life.leaving())
 	if n.fsm.Format() >= format {
 		return nil
 	}
+
 	refusal := codec.ErrOldFormat(n.fsm.Format())
 	if err != nil {
 		refusal = refusal.WithDetail("%s", err.Error())
 	}
+
 	return refusal
 }

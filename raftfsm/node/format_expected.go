@@ -29,14 +29,17 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 	if n.life.reached(stageStarted) {
 		n.EachMember(func(id, _ string) { names[peer.NameOf(id)] = true })
 	}
+
 	// Only a member's address may see the cluster ID (see claim.go).
 	anonymous, err := n.config.Peer.Anonymous()
 	if err != nil {
 		return e
 	}
 	defer anonymous.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, 4*askTimeout) // Each call also needs a new connection.
 	defer cancel()
+
 	answers := make([]peer.Status, len(n.config.Join))
 	var asking sync.WaitGroup
 	for i, addr := range n.config.Join {
@@ -44,6 +47,7 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 			asking.Go(func() { answers[i], _ = anonymous.Admin(addr).StatusBrief(ctx) }) // An error leaves the status empty.
 		}
 	}
+
 	asking.Wait()
 	for i, s := range answers {
 		if s.Node == "" || (s.ClusterID != "" && s.ClusterID != n.identity.Cluster) {
@@ -54,6 +58,7 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 			e.oldest, e.addr = s, n.config.Join[i]
 		}
 	}
+
 	e.count = len(names)
 	return e
 }
@@ -77,10 +82,12 @@ func (n *Node) chooseFormat(ctx context.Context) error {
 	if e.objection != nil {
 		return e.objection
 	}
+
 	// Such a cluster starts from a snapshot in the newest format.
 	if seeded := n.config.InitialState != nil || n.config.Archive.Store != nil; seeded && e.addr != "" {
 		return e.tooOld().WithHint("Upgrade that node. A cluster that is created with an archive, or with options such as --init, needs data format %d.", n.config.maxFormat())
 	}
+
 	n.startup.foundingFormat = uint64(e.oldest.Version)
 	return nil
 }
@@ -94,11 +101,13 @@ func (n *Node) expectedFormat() (uint64, error) {
 	if n.fsm.Format() < n.startup.foundingFormat {
 		return n.startup.foundingFormat, nil // This node has just asked them.
 	}
+
 	switch e := n.askExpected(context.Background()); {
 	case e.count < n.config.BootstrapExpect && time.Since(n.identity.Founded) < newClusterAge:
 		return 0, errExpectedSilent
 	case e.addr != "":
 		return uint64(e.oldest.Version), e.tooOld()
 	}
+
 	return uint64(n.config.maxFormat()), nil
 }

@@ -46,6 +46,7 @@ func (n *Node) beginFounding(cluster string) *founding {
 			f.publish("it has not read its archive yet")
 		}
 	}
+
 	return f
 }
 
@@ -79,17 +80,21 @@ func (f *founding) checkJoin(ctx context.Context, addr string) (cluster string, 
 	if f.founder == nil {
 		return "", nil
 	}
+
 	asking, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
+
 	s, err := f.n.config.Peer.Admin(addr).StatusBrief(asking)
 	if err != nil || s.ClusterID == "" {
 		return "", cmp.Or[error](err, allocator.ErrNotServing)
 	}
+
 	last := f.joinable[addr]
 	if last.cluster != s.ClusterID || time.Now().After(last.expires) {
 		last = joinCheck{s.ClusterID, f.founder.CheckJoin(ctx, s.ClusterID, s.Archive != nil), time.Now().Add(foundingRetry)}
 		f.joinable[addr] = last
 	}
+
 	return s.ClusterID, last.err
 }
 
@@ -102,12 +107,14 @@ func (n *Node) checkAllEmptied() error {
 	if !n.config.restores() {
 		return nil
 	}
+
 	for _, addr := range n.config.Join {
 		if other, err := n.config.Peer.Identify(addr); err == nil && other.ClusterID == n.config.Archive.Restore {
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s still has the data of cluster %s", addr, other.ClusterID).
 				WithHint("If that cluster is fenced or has permanently lost its quorum, stop that node, empty its data directory, and start it again.")
 		}
 	}
+
 	return nil
 }
 
@@ -125,10 +132,12 @@ func (f *founding) refuse(err error, pause time.Duration) {
 		f.n.startup.refusal.Store(nil)
 		return
 	}
+
 	e := *sqlstate.From(err)
 	if e.Hint == "" {
 		e.Hint = "Check --archive and its PostgreSQL server."
 	}
+
 	f.refusal = &e
 	f.publish(e.Message)
 	f.n.startup.refusal.Store(new(withHint(&e)))
@@ -143,6 +152,7 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	if err := n.checkNotNested(); err != nil {
 		return false, err
 	}
+
 	if f.initial == nil && !n.config.restores() {
 		seed, err := n.initialSeed(ctx)
 		if err != nil {
@@ -150,6 +160,7 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 		}
 		f.initial = &archive.State{Header: seed.Header, Store: seed.Store, Cluster: seed.Cluster}
 	}
+
 	began := time.Now()
 	s, err := f.founder.Found(ctx, f.initial)
 	if err != nil {
@@ -160,11 +171,13 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 		f.refuse(err, pause)
 		return false, nil
 	}
+
 	n.startup.seed = &storage.Seed{Header: s.Header, Store: s.Store, Cluster: s.Cluster}
 	args := []any{"archive", s.Cluster.Archive.Target, "margin", s.Cluster.Archive.Margin}
 	if n.config.restores() {
 		n.config.Logger.Info("restored from the archive", append(args, "old_cluster", n.config.Archive.Restore, "cluster", f.cluster,
 			"age", s.Age.Round(time.Second), "took", time.Since(began).Round(time.Millisecond))...)
+
 		switch d := s.Decision; {
 		case d.Hold:
 			n.config.Logger.Warn("the restored cluster is on hold, because the archive may lack the latest changes", "reason", d.Reason,
@@ -176,6 +189,7 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 	} else {
 		n.config.Logger.Info("attached to the archive", args...)
 	}
+
 	return true, nil
 }
 
@@ -183,16 +197,20 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 func (n *Node) foundAlone(ctx context.Context) error {
 	f, what := n.beginFounding(n.identity.Cluster), "the data directory is empty, so this node would create a new cluster"
 	defer f.end()
+
 	if n.config.restores() {
 		what = "restoring from the archive"
 	}
+
 	wait := n.beginWait(what)
 	defer wait.end()
+
 	for {
 		f.check(ctx)
 		if ok, err := f.try(ctx); ok || err != nil {
 			return err
 		}
+
 		wait.failed(f.refusal)
 		select {
 		case <-time.After(time.Until(f.next)):

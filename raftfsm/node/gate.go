@@ -37,16 +37,19 @@ func (g *gate) current() uint64 {
 func (g *gate) enter() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	term := g.current()
 	if term != 0 {
 		g.inFlight++
 	}
+
 	return term
 }
 
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.inFlight--
 	if g.inFlight == 0 && g.idle != nil {
 		close(g.idle)
@@ -58,13 +61,16 @@ func (g *gate) leave() {
 func (g *gate) empty() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.idle == nil {
 		g.idle = make(chan struct{})
 	}
+
 	idle := g.idle
 	if g.inFlight == 0 {
 		close(g.idle)
 		g.idle = nil
 	}
+
 	return idle
 }

@@ -41,11 +41,14 @@ func (b *backlog) add(index uint64) {
 func (b *backlog) overdue(limit time.Duration) (index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for len(b.needs) > 1 && time.Since(b.needs[1].since) >= limit {
 		b.needs = b.needs[1:]
 	}
+
 	if len(b.needs) == 0 || time.Since(b.needs[0].since) < limit {
 		return 0
 	}
+
 	return b.needs[0].index
 }

@@ -41,6 +41,7 @@ func (n *Node) monitorHealth() {
 				pause = min(pause, evidence.Limit()-waited)
 			}
 		}
+
 		due = time.Now().Add(pause)
 		timer.Reset(pause)
 
@@ -88,6 +89,7 @@ func (n *Node) publish(sample health.Sample, since *time.Time) {
 	case now.fault.Reason != before.fault.Reason, now.stranded && !before.stranded:
 		n.config.Logger.Warn("cluster unavailable", "reason", now.fault.Detail, "code", now.fault.Reason)
 	}
+
 	if before.fault.OK() {
 		*since = time.Now()
 	}
@@ -133,6 +135,7 @@ func (n *Node) sampleLeader(evidence *health.Evidence) (l health.Leader, lapse t
 	if n.health.latest.Load() == nil {
 		return l, 0 // A node that has never served is still starting, for example by applying a long log.
 	}
+
 	return l, lapse
 }
 
@@ -178,5 +181,6 @@ func (n *Node) sampleArchive() (a health.Archive) {
 		a.Objection = withHint(err)
 		a.Undecided = errors.Is(err, archive.ErrUndecided)
 	}
+
 	return a
 }

@@ -76,6 +76,7 @@ func (n *Node) probe() {
 
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		changed := n.LeaderChanged()
 		diskChanged := disk.check()
@@ -89,12 +90,14 @@ func (n *Node) probe() {
 			}
 			leading.check()
 		}
+
 		handedOver := id == "" && n.health.unreachable.Load() != 0
 		pause := n.timing.Election / 2
 		if c := n.health.latest.Load(); diskChanged || handedOver || (c != nil && !c.fault.OK()) {
 			n.health.recheck()
 			pause /= 2 // Notice a recovery sooner.
 		}
+
 		timer.Reset(pause)
 		select {
 		case <-timer.C:
@@ -119,6 +122,7 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	limit := unreachableAfter * n.timing.Election
 	ctx, cancel := context.WithTimeout(context.Background(), max(askTimeout, limit))
 	defer cancel()
+
 	go n.cancelOnNewLeader(ctx, id, cancel)
 	if id == "" {
 		if found := n.explainNoLeader(ctx); !errors.Is(ctx.Err(), context.Canceled) {
@@ -126,6 +130,7 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 		}
 		return r
 	}
+
 	// Requests use another connection than the probe, and a firewall may block only new connections.
 	err := n.config.Peer.Client(addr, peer.StreamRPC).Connect(ctx)
 	if err == nil || errors.As(err, new(*peer.Refused)) { // A leader that is starting rejects the handshake.
@@ -135,6 +140,7 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 		n.disks.Compare(reply.Disk)
 		n.Require(reply.Required)
 	}
+
 	switch {
 	case peer.Answered(err):
 		// An error means that the leader's release does not support the request.
@@ -145,6 +151,7 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	case id == last.leader:
 		r.answered, r.reaches = last.answered, last.reaches
 	}
+
 	r.unreachable = time.Since(r.answered) >= limit
 	return r
 }
@@ -152,11 +159,13 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 // cancelOnNewLeader calls cancel when the node with the given ID is no longer the leader, unless ctx is done first.
 func (n *Node) cancelOnNewLeader(ctx context.Context, id string, cancel func()) {
 	defer cancel()
+
 	for {
 		changed := n.LeaderChanged()
 		if now, _, _ := n.Leader(); now != id {
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -173,12 +182,15 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
+
 	n.disks.Note(from, r.Disk)
 	n.health.probes.receive(from)
+
 	complaint, err := admin{n: n}.UnavailableReason(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	required, _ := n.caches.invalidations.last()
 	return peer.ProbeReply{Complaint: complaint, AwaitsArchive: n.Health().Reason == peer.ReasonArchive,
 		Required: required, Disk: n.disks.Own(), DiskDelay: n.DiskDelay()}.Encode()

@@ -42,6 +42,7 @@ func withHealthTrial(t *testing.T, size int, c Config, test func(*testing.T, *he
 		cluster.portLog = c.Logger
 		x.testCluster = cluster.start(size)
 		x.id = create(t, x.leader().node.Load(), "s", nil)
+
 		for _, m := range x.nodes {
 			n, port := m.node.Load(), m.port
 			m.backend = forward.New(forward.Config{Node: n, Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
@@ -50,6 +51,7 @@ func withHealthTrial(t *testing.T, size int, c Config, test func(*testing.T, *he
 			m.backend.StartInitialSync()
 			must(t, m.backend.CatchUp(t.Context()))
 		}
+
 		time.Sleep(time.Second)
 		x.awaitRecovery()
 		test(t, x)
@@ -70,6 +72,7 @@ func (x *healthTrial) awaitRecovery() {
 	for _, m := range x.nodes {
 		eventually(x.t, "node "+m.name+" is healthy", func() bool { return m.node.Load().Health().OK() })
 	}
+
 	for _, m := range x.nodes {
 		must(x.t, x.nextval(m))
 	}
@@ -106,6 +109,7 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 		x.isolate(m)
 		return x.network.Heal
 	}
+
 	hungDisk := func(_ *healthTrial, m *testNode) func() { return m.hangDisk() }
 	for _, c := range []struct {
 		name   string
@@ -131,6 +135,7 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 				undo, began := c.inject(x, m), time.Now()
 				served, failed := make(chan error, 1), make(chan error, 1)
 				go func() { served <- x.nextval(good) }()
+
 				go func() {
 					for time.Since(began) < failedWithin {
 						if err := x.nextval(m); err != nil {
@@ -140,10 +145,12 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 						time.Sleep(100 * time.Millisecond)
 					}
 				}()
+
 				time.Sleep(reportedWithin)
 				if got := m.node.Load().Health(); got.Reason != c.want {
 					t.Errorf("health %+v, want %s", got, c.want)
 				}
+
 				time.Sleep(failedWithin - reportedWithin)
 				select {
 				case err := <-failed:
@@ -154,16 +161,19 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 				default:
 					t.Error("nextval on the faulty node has not failed")
 				}
+
 				asked := time.Now()
 				m.backend.TryCurrent(t.Context())
 				if time.Since(asked) > 500*time.Millisecond {
 					t.Errorf("a login would wait for %v", time.Since(asked))
 				}
+
 				must(t, <-served)
 				time.Sleep(3 * time.Second)
 				if n := good.node.Load(); !n.Health().OK() || (c.node != 0 && n.Term() != term) {
 					t.Errorf("another node has the health %+v in term %d; the term was %d", n.Health(), n.Term(), term)
 				}
+
 				undo()
 				x.awaitRecovery()
 				if log := x.log.String(); !strings.Contains(log, "code="+string(c.want)) || !strings.Contains(log, "cluster available again") {
@@ -182,19 +192,24 @@ func TestUnreachableLeaderHandsOver(t *testing.T) {
 			x.block(rule, old, x.nodes...)
 			must(t, x.nextval(x.nodes[1]))
 			must(t, x.nextval(x.nodes[2]))
+
 			if took := time.Since(began); took > failedWithin {
 				t.Errorf("the followers served again after %v", took)
 			}
+
 			time.Sleep(time.Second) // The old leader learns the result of the election by asking the voters.
 			if old.node.Load().Health().OK() {
 				t.Error("the old leader would still attract clients")
 			}
+
 			leader := x.leader(old).node.Load()
 			term := leader.Term()
 			time.Sleep(3 * time.Second)
+
 			if leader.Term() != term || !leader.Health().OK() || !old.node.Load().Stranded() {
 				t.Errorf("term %d after %d; new leader: %+v; old leader: %+v", leader.Term(), term, leader.Health(), old.node.Load().Health())
 			}
+
 			x.network.Heal()
 		})
 	}
@@ -215,12 +230,14 @@ func TestHungDiskKeepsOutcomesApart(t *testing.T) {
 			via := x.nodes[size-1]
 			status, err := via.port.Admin(via.addr).Status(t.Context())
 			must(t, err)
+
 			if size == 1 {
 				via.port.PollNodes(t.Context(), &status)
 			}
 			if h := status.Nodes[0].Health; h == nil || h.Reason != peer.ReasonDiskHung {
 				t.Errorf("the status shows the health %+v", h)
 			}
+
 			release()
 			x.awaitRecovery()
 			if p, err := s.Position(t.Context()); err != nil || p.State.LastValue >= 5000 {
@@ -252,6 +269,7 @@ func TestIdleNodeChecksItsDisk(t *testing.T) {
 			fault.Store(false)
 			x.awaitRecovery()
 		}
+
 		n.ReportStopping()
 		if n.Health().Reason != peer.ReasonStopping {
 			t.Errorf("health %+v during the shutdown", n.Health())
@@ -266,12 +284,14 @@ func TestRequestsOutlastASlowElection(t *testing.T) {
 		x.cuts.Store("B>C", true) // This drops only Raft's messages.
 		x.cuts.Store("C>B", true)
 		m := x.nodes[1]
+
 		time.AfterFunc(4*time.Second, func() {
 			if got := m.node.Load().Health(); got.Reason != peer.ReasonNoLeader {
 				t.Errorf("health %+v during the election", got)
 			}
 			x.cuts.Clear()
 		})
+
 		other := make(chan error, 1)
 		go func() { other <- x.nextval(x.nodes[2]) }()
 		must(t, errors.Join(x.nextval(m), <-other))
@@ -302,6 +322,7 @@ func TestFollowerThatCannotCatchUp(t *testing.T) {
 		began := time.Now()
 		create(t, x.nodes[0].node.Load(), "other", nil)
 		time.Sleep(failedWithin - time.Since(began))
+
 		for range 3 {
 			if h := m.node.Load().Health(); h.Reason != peer.ReasonBehind {
 				t.Fatalf("health %+v", h)
@@ -312,6 +333,7 @@ func TestFollowerThatCannotCatchUp(t *testing.T) {
 				t.Errorf("nextval waited for %v", time.Since(asked))
 			}
 		}
+
 		drop.Store(false)
 		x.awaitRecovery()
 	})
@@ -339,6 +361,7 @@ func TestFollowerWithSlowDisk(t *testing.T) {
 		x.watch(m, 10*time.Second)
 		m.disk.delay.Store(int64(7 * time.Second))
 		eventually(t, "a hung disk", func() bool { return !m.node.Load().Health().OK() })
+
 		for range 20 {
 			if h := m.node.Load().Health(); h.Reason != peer.ReasonDiskHung {
 				t.Fatalf("health %+v", h)
@@ -346,6 +369,7 @@ func TestFollowerWithSlowDisk(t *testing.T) {
 			must(t, x.nextval(x.nodes[0]))
 			time.Sleep(500 * time.Millisecond)
 		}
+
 		m.disk.delay.Store(0)
 		x.awaitRecovery()
 	})
@@ -361,17 +385,21 @@ func TestLeaderStaysIfNoOtherCanServe(t *testing.T) {
 		x.block(rafttest.DialHangs, a, b, c)
 		x.block(rafttest.DialHangs, b, c)
 		x.watch(a, 6*time.Second)
+
 		if n.Term() != term {
 			t.Fatalf("term %d, want %d", n.Term(), term)
 		}
+
 		x.cuts.Store("B>C", true) // This drops only Raft's messages, so the transfer starts and the election fails.
 		x.cuts.Store("C>B", true)
 		x.network.Cut(rafttest.DialConnects, c.addr, b.addr)
 		eventually(t, "a transfer", func() bool { return n.Term() != term })
 		time.Sleep(time.Second)
+
 		if !n.Health().OK() {
 			t.Errorf("health %+v during the election", n.Health())
 		}
+
 		x.cuts.Clear()
 		x.network.Heal()
 	})

@@ -30,6 +30,7 @@ func (n *Node) logHold(ctx context.Context, term uint64) error {
 		if err := tx.BeginHold(rand.Text()); err != nil {
 			return err
 		}
+
 		return execute(tx.Commit())
 	}
 

@@ -46,9 +46,11 @@ func (c *imagingStore) after(write func() error) error {
 func (c *imagingStore) StoreLogs(l []*raft.Log) error {
 	return c.after(func() error { return c.Log.StoreLogs(l) })
 }
+
 func (c *imagingStore) DeleteRange(first, last uint64) error {
 	return c.after(func() error { return c.Log.DeleteRange(first, last) })
 }
+
 func (c *imagingStore) Set(k, v []byte) error {
 	return c.after(func() error { return c.Log.Set(k, v) })
 }
@@ -80,9 +82,11 @@ func (a *crashImages) capture(node, source string) {
 	a.writes++
 	n := a.writes
 	a.mu.Unlock()
+
 	if n%a.every != 0 {
 		return
 	}
+
 	to := filepath.Join(a.dir, fmt.Sprintf("%s-%d", node, n))
 	err := filepath.WalkDir(source, func(path string, e fs.DirEntry, err error) error {
 		name, _ := filepath.Rel(source, path)
@@ -94,19 +98,23 @@ func (a *crashImages) capture(node, source string) {
 		case e.IsDir():
 			return os.MkdirAll(filepath.Join(to, name), 0o700)
 		}
+
 		b, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
+
 		return errors.Join(err, os.WriteFile(filepath.Join(to, name), b, 0o600))
 	})
 	if err != nil {
 		a.t.Error(err)
 	}
+
 	if _, err := os.Stat(filepath.Join(to, "identity.json")); err != nil {
 		_ = os.RemoveAll(to) // The directory is not initialized yet.
 		return
 	}
+
 	a.mu.Lock()
 	a.images = append(a.images, to)
 	a.mu.Unlock()
@@ -132,6 +140,7 @@ func (a *crashImages) states(cluster string) map[[2]uint64][]byte {
 			states[[2]uint64{l.Index, l.Term}] = rafttest.StateOf(a.t, f)
 		}
 	}
+
 	return states
 }
 
@@ -139,22 +148,26 @@ func (a *crashImages) states(cluster string) map[[2]uint64][]byte {
 // partially deletes the oldest and leaves an unfinished new one.
 func interruptSnapshots(t *testing.T, dir string, rng *rand.Rand) {
 	t.Helper()
+
 	paths, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]")) // The pattern is valid, and omits unfinished snapshots.
 	if len(paths) < 2 {
 		return
 	}
+
 	position := func(path string) []int { // A snapshot is named after its term, its index and its time.
 		p := make([]int, 3)
 		_, err := fmt.Sscanf(filepath.Base(path), "%d-%d-%d", &p[0], &p[1], &p[2])
 		must(t, err)
 		return p
 	}
+
 	oldest := slices.MinFunc(paths, func(a, b string) int { return slices.Compare(position(a), position(b)) })
 	for _, file := range []string{"state.bin", "meta.json", "label.crc32c"} {
 		if rng.IntN(2) == 0 {
 			_ = os.Remove(filepath.Join(oldest, file))
 		}
 	}
+
 	if err := os.MkdirAll(filepath.Join(dir, "snapshots", "99-9999-1.tmp"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -163,14 +176,17 @@ func interruptSnapshots(t *testing.T, dir string, rng *rand.Rand) {
 // read returns the state of a data directory, as a recovery would read it.
 func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 	t.Helper()
+
 	s, err := storage.OpenStopped(dir)
 	if err != nil {
 		return nil, last, err
 	}
 	defer s.Close()
+
 	if s.Warning != "" {
 		t.Error(s.Warning)
 	}
+
 	fsm := raftfsm.New(s.Identity.Cluster)
 	_, err = s.Replay(fsm)
 	h, _, _ := fsm.State()
@@ -182,21 +198,26 @@ func read(t *testing.T, dir string) (state []byte, last [2]uint64, err error) {
 func TestEveryImageOpens(t *testing.T) {
 	testskip.Sequential(t)
 	t.Parallel()
+
 	timing := fastTiming
 	timing.Election = time.Second // A busy machine must still be able to elect a leader.
+
 	// Keep as many entries as a partitioned leader can have appended on its own.
 	x := newTestCluster(t, Config{Timing: timing, TrailingLogs: 12, SnapshotThreshold: 8, SnapshotInterval: 5 * time.Millisecond})
 	a := &crashImages{t: t, dir: t.TempDir(), applied: map[uint64]*raft.Log{}, every: testskip.Size(t, 6, 3)}
 	a.attach(x.add()).start()
 	id := create(t, x.nodes[0].node.Load(), "s", nil) // No election can interrupt the only voter.
+
 	for range 2 {
 		m := a.attach(x.add())
 		m.config.Join = []string{x.nodes[0].addr}
 		m.start()
 	}
+
 	x.voters(3)
 	cluster := x.nodes[0].node.Load().identity.Cluster
 	var value atomic.Int64
+
 	work := func(steps int, but ...*testNode) {
 		for done := 0; done < steps; {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -207,6 +228,7 @@ func TestEveryImageOpens(t *testing.T) {
 			}
 		}
 	}
+
 	for round := range testskip.Size(t, 1, 3) {
 		late := x.nodes[round%3]
 		late.stop(round%2 == 0)
@@ -215,14 +237,17 @@ func TestEveryImageOpens(t *testing.T) {
 		x.cutOff(id, 3, func(old *testNode) { work(40, old) })
 		work(10)
 	}
+
 	m := a.attach(x.add())
 	m.config.Join = []string{x.nodes[0].addr}
 	m.start()
 	work(10)
 	eventually(t, "the same state", func() bool { return m.node.Load().Applied() == x.leader().node.Load().Applied() })
+
 	for _, m := range x.nodes {
 		m.stop(true)
 	}
+
 	a.check(cluster)
 }
 
@@ -235,6 +260,7 @@ func (x *testCluster) cutOff(id engine.SequenceID, entries int, goOn func(old *t
 		x.cuts.Store(old.name+">"+m.name, true)
 		x.cuts.Store(m.name+">"+old.name, true)
 	}
+
 	var wg sync.WaitGroup
 	for i := range int64(entries) {
 		wg.Go(func() {
@@ -243,9 +269,11 @@ func (x *testCluster) cutOff(id engine.SequenceID, entries int, goOn func(old *t
 			_, _ = old.node.Load().Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 1_000_000 + i})
 		})
 	}
+
 	wg.Wait()
 	goOn(old)
 	x.cuts.Clear()
+
 	eventually(x.t, "the same state", func() bool {
 		return old.node.Load().Applied() >= x.leader().node.Load().Applied()
 	})
@@ -266,28 +294,34 @@ func (a *crashImages) check(cluster string) {
 			}
 			continue
 		}
+
 		if want, ok := states[last]; ok {
 			compared++
 			if !bytes.Equal(state, want) {
 				t.Errorf("%s: the state after entry %d differs from the expected state", filepath.Base(dir), last[0])
 			}
 		}
+
 		if i%4 != 0 {
 			continue
 		}
+
 		// Without a cluster port, a member of a multi-node cluster fails only after Raft has started.
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		n, err := Open(ctx, Config{DataDir: dir})
 		cancel()
+
 		if err == nil {
 			kill(t, n)
 		} else if !strings.Contains(err.Error(), "needs a cluster port") {
 			t.Errorf("%s: %v", filepath.Base(dir), err)
 		}
+
 		if again, behind, err := read(t, dir); err != nil || (behind == last && !bytes.Equal(again, state)) || behind[0] < last[0] {
 			t.Errorf("%s: starting the node changed the state or lost entries: last entry %d before, %d after (%v)", filepath.Base(dir), last[0], behind[0], err)
 		}
 	}
+
 	t.Logf("%d images, %d compared", len(a.images), compared)
 	if compared < len(a.images)/2 || len(a.images) < 50 {
 		t.Errorf("only %d of %d images could be compared", compared, len(a.images))

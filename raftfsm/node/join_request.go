@@ -31,6 +31,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	if n.config.Enter == nil {
 		return reply, sqlstate.New(sqlstate.FeatureNotSupported, "this node does not support requests to join another cluster")
 	}
+
 	if others := len(n.servers()) - 1; others > 0 {
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s already belongs to a cluster of %d nodes", n.name(reply.Node), others+1).
 			WithHint("Remove the node from its current cluster, then start the node with an empty data directory and --join.")
@@ -39,11 +40,13 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 		return reply, sqlstate.Errorf(sqlstate.ObjectInUse, "node %s cannot join: objects have been created on it, and joining would delete its data", n.name(reply.Node)).
 			WithHint("Start the node with an empty data directory and --join. Alternatively, to keep the node's data, make the other nodes join it.")
 	}
+
 	anonymous, err := n.config.Peer.Anonymous()
 	if err != nil {
 		return reply, err
 	}
 	defer anonymous.Close()
+
 	status, err := anonymous.Admin(r.Addr).Status(ctx)
 	switch {
 	case err != nil:
@@ -53,6 +56,7 @@ func (a admin) Enter(ctx context.Context, r peer.EnterRequest) (peer.EnterReply,
 	case status.ClusterID == "" || status.Leader == "":
 		return reply, sqlstate.Errorf(sqlstate.CannotConnectNow, "the node at %s does not belong to a cluster that has a leader", r.Addr)
 	}
+
 	reply.Cluster = status.ClusterID
 	n.config.Enter(r)
 	return reply, nil
@@ -68,6 +72,7 @@ func (n *Node) Blank() bool {
 	if store.Catalog().NextOID() != fresh.Catalog().NextOID() {
 		return false
 	}
+
 	content := func(s *engine.Store) []byte {
 		var b bytes.Buffer
 		if err := codec.WriteSnapshot(&b, codec.Header{}, s, &codec.Cluster{Format: engine.NewestFormat}); err != nil {
@@ -75,6 +80,7 @@ func (n *Node) Blank() bool {
 		}
 		return b.Bytes()
 	}
+
 	have := content(store)
 	return have != nil && bytes.Equal(have, content(fresh))
 }

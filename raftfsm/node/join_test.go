@@ -16,6 +16,7 @@ func (x *testCluster) sameFlags() {
 	for _, m := range x.nodes {
 		addresses = append(addresses, m.addr)
 	}
+
 	for _, m := range x.nodes {
 		m.config.Join, m.config.BootstrapExpect = addresses, len(addresses)
 	}
@@ -31,6 +32,7 @@ func (x *testCluster) openAll(nodes ...*testNode) (wait func()) {
 			}
 		})
 	}
+
 	return wg.Wait
 }
 
@@ -43,11 +45,13 @@ func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
 		second, third := x.add(), x.add()
 		second.config.Join, third.config.Join = []string{first.addr}, []string{first.addr}
 		x.openAll(second, third)()
+
 		for _, m := range []*testNode{second, third} {
 			if n := m.node.Load(); n == nil || !n.isVoter() {
 				t.Fatalf("%s is ready, but is not a voter", m.name)
 			}
 		}
+
 		first.stop(false)
 		x.leader()
 	})
@@ -59,9 +63,11 @@ func (x *testCluster) interruptJoin() *testNode {
 	m.config.Join = []string{x.nodes[1].addr} // A follower.
 	x.cuts.Store("A>"+m.name, true)
 	defer x.cuts.Clear()
+
 	if err := m.open(time.Second); err == nil || x.nodes[0].node.Load().addressOf(m.id()) == "" {
 		x.t.Fatalf("the join was not interrupted halfway: %v", err)
 	}
+
 	return m
 }
 
@@ -106,21 +112,25 @@ func TestStartingNodeIsNotNew(t *testing.T) {
 			starting := newNode(full.config)
 			must(t, starting.openStorage())
 			must(t, starting.findCluster(t.Context()))
+
 			if s, _ := starting.Admin().Status(t.Context()); s.ClusterID != starting.identity.Cluster || !s.Starting() {
 				t.Errorf("a starting node reports %+v, want its cluster ID", s)
 			}
 			if old {
 				full.port.Handle(peer.StreamAdmin, peer.AdminHandler(oldStatus{admin{n: starting}}))
 			}
+
 			wait := x.openAll(empty...)
 			time.Sleep(10 * time.Second)
 			if len(x.running()) > 0 {
 				t.Error("the empty nodes formed a cluster while a node with data was starting")
 			}
+
 			must(t, errors.Join(starting.store.Close(), full.port.Close()))
 			full.port = nil
 			x.openAll(full)()
 			wait()
+
 			if !t.Failed() {
 				x.voters(3)
 			}

@@ -27,6 +27,7 @@ func (n *Node) logNewCluster() {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute
 	}
+
 	n.config.Logger.Info("created a new cluster, because the data directory was empty", "data_dir", dir, "remedy", remedy)
 	if parent := n.store.CreatedParent; parent != "" {
 		n.config.Logger.Warn("created missing parent directories for a new cluster", "parent", parent, "data_dir", dir, "remedy", remedy)
@@ -74,6 +75,7 @@ func (n *Node) logFailover(last lease.Record, gap *usage.Gap) {
 	if last.Holder == "" || last.Millis == 0 || n.onlyVoter() {
 		return
 	}
+
 	n.config.Logger.Warn("failover completed", append([]any{
 		"previous_leader", last.Holder, "address", n.addressOf(last.Holder),
 		"effect", "any values that the previous leader had reserved but not used were skipped",
@@ -86,6 +88,7 @@ func (n *Node) gapAttrs(gap *usage.Gap) []any {
 	if gap == nil || gap.Sequences == 0 {
 		return nil
 	}
+
 	attrs := []any{"estimated_skipped", gap.Values, "sequences", gap.Sequences}
 	if db, ok := n.fsm.Catalog().DatabaseByOID(gap.Largest.Database); ok {
 		if seq, ok := db.SequenceByOID(gap.Largest.Sequence); ok {
@@ -94,5 +97,6 @@ func (n *Node) gapAttrs(gap *usage.Gap) []any {
 			}
 		}
 	}
+
 	return attrs
 }

@@ -49,6 +49,7 @@ func TestLastRunIsLogged(t *testing.T) {
 		}
 		return n
 	}
+
 	n := start(newCluster)
 	id := create(t, n, "s", nil)
 	closeNode(t, n)
@@ -80,13 +81,16 @@ func TestFailoverIsLogged(t *testing.T) {
 		x.nodes[2].start()
 		x.handOver()
 		leader := x.leader()
+
 		if text := log.String(); strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
 			t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
 		}
+
 		eventually(t, "a transfer in the logs of both leaders", func() bool { return strings.Count(log.String(), `msg="leader handed over"`) >= 2 })
 		if strings.Contains(log.String(), "leader lost") {
 			t.Errorf("a transfer is logged as a loss:\n%s", log.String())
 		}
+
 		leader.stop(false)
 		eventually(t, "a failover in the log", func() bool {
 			return strings.Contains(log.String(), `msg="leader lost" previous_leader=`+leader.name) &&
@@ -104,10 +108,12 @@ func TestJoinAfterCompactionLogsNoError(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			create(t, first.node.Load(), name, nil)
 		}
+
 		must(t, first.node.Load().snapshot())
 		second := x.add()
 		second.config.Join = []string{first.addr}
 		second.start()
+
 		if strings.Contains(log.String(), "ERROR") {
 			t.Error(log.String())
 		}
@@ -126,11 +132,13 @@ func TestBootstrapWaitLogsNoError(t *testing.T) {
 				defer close(done)
 				_, _ = Open(t.Context(), m.config) // It fails when the test ends.
 			}()
+
 			t.Cleanup(func() {
 				<-done
 				_ = m.port.Close()
 			})
 		}
+
 		eventually(t, "a report", func() bool { return strings.Contains(log.String(), "not ready yet") })
 		if text := log.String(); strings.Contains(text, "ERROR") || strings.Contains(text, "WARN") {
 			t.Error(text)

@@ -31,6 +31,7 @@ func waitingRaft(t *testing.T, entries []*raft.Log) (*raft.Raft, <-chan raft.RPC
 	r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, network)
 	must(t, err)
 	t.Cleanup(func() { must(t, r.Shutdown().Error()) })
+
 	return r, other.Consumer()
 }
 
@@ -52,6 +53,7 @@ func TestTimeoutsChangeAtOnce(t *testing.T) {
 		waiting, requests := waitingRaft(t, nil)
 		r := &tunedRaft{Raft: waiting}
 		stale := r.ReloadableConfig()
+
 		expect := func(step string, least, most int) {
 			t.Helper()
 			time.Sleep(5 * time.Second)
@@ -59,12 +61,15 @@ func TestTimeoutsChangeAtOnce(t *testing.T) {
 				t.Errorf("%s: %d elections in all, want %d to %d", step, len(requests), least, most)
 			}
 		}
+
 		expect("without timeouts", 0, 0)
 		r.setTimeouts(time.Second, time.Hour)
 		must(t, r.ReloadConfig(stale))
+
 		if r.ReloadableConfig().HeartbeatTimeout != time.Second {
 			t.Errorf("a change of the log's limits has reverted the timeouts: %+v", r.ReloadableConfig())
 		}
+
 		expect("with a heartbeat timeout", 1, 1)
 		r.setTimeouts(time.Second, time.Second)
 		expect("with a shorter election timeout", 3, 6)
@@ -82,6 +87,7 @@ func TestMergedChangesOfLeadership(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		}))
+
 		eventually(t, "the node serves in the next term", func() bool { return n.gate.current() > first.term })
 		select {
 		case <-first.stop:

@@ -29,6 +29,7 @@ import (
 // TestKills repeatedly allocates from several sequences and crashes the node.
 func TestKills(t *testing.T) {
 	t.Parallel()
+
 	random, rounds := seeded.New(t), testskip.Count(t, 5, 15)
 	c := Config{DataDir: t.TempDir(), PrelogMax: 1000, SnapshotThreshold: 50, SnapshotInterval: 20 * time.Millisecond, TrailingLogs: 20}
 	n := open(t, c)
@@ -36,11 +37,13 @@ func TestKills(t *testing.T) {
 	for i, cache := range []int64{1, 1, 10} {
 		ids = append(ids, create(t, n, fmt.Sprint("s", i), func(p *sequence.Params) { p.Cache = cache }))
 	}
+
 	seen := make([]map[int64]bool, len(ids))
 	greatest := make([]int64, len(ids))
 	for i := range seen {
 		seen[i] = map[int64]bool{}
 	}
+
 	began := make([]int64, len(ids)) // Position at the start of the round, so that earlier gaps are not counted again.
 	for round := range rounds {
 		var mu sync.Mutex
@@ -54,6 +57,7 @@ func TestKills(t *testing.T) {
 					if err != nil {
 						return
 					}
+
 					mu.Lock()
 					for v := b.First; v <= b.Last; v++ {
 						if seen[i][v] {
@@ -61,11 +65,13 @@ func TestKills(t *testing.T) {
 						}
 						seen[i][v] = true
 					}
+
 					greatest[i] = max(greatest[i], b.Last)
 					mu.Unlock()
 				}
 			})
 		}
+
 		time.Sleep(time.Duration(random.IntN(60)) * time.Millisecond)
 		clean := round%5 == 4
 		if clean {
@@ -73,6 +79,7 @@ func TestKills(t *testing.T) {
 		} else {
 			kill(t, n)
 		}
+
 		wg.Wait()
 		n = open(t, c)
 		for i, id := range ids {
@@ -84,6 +91,7 @@ func TestKills(t *testing.T) {
 			}
 		}
 	}
+
 	for i := range ids {
 		t.Logf("sequence %d: %d values, the greatest is %d", i, len(seen[i]), greatest[i])
 	}
@@ -92,11 +100,13 @@ func TestKills(t *testing.T) {
 // TestCompaction checks that the log is compacted under load, and that the snapshot contains the removed entries.
 func TestCompaction(t *testing.T) {
 	t.Parallel()
+
 	c := Config{DataDir: t.TempDir(), SnapshotThreshold: 100, SnapshotInterval: 10 * time.Millisecond, TrailingLogs: 50}
 	n := open(t, c)
 	id := create(t, n, "s", nil)
 	s := n.Sequence(id)
 	value := int64(0)
+
 	eventually(t, "compaction", func() bool {
 		for range 50 {
 			value++
@@ -107,12 +117,15 @@ func TestCompaction(t *testing.T) {
 		first, err := n.raftLog.FirstIndex()
 		return err == nil && first > 200
 	})
+
 	status := n.Status()
 	if status.Snapshot < 200 || status.Applied < status.Snapshot || !status.Serving {
 		t.Errorf("status %+v", status)
 	}
+
 	want := content(t, n)
 	kill(t, n)
+
 	n = open(t, c)
 	if !bytes.Equal(content(t, n), want) {
 		t.Error("the snapshot and the rest of the log produce a different state")
@@ -129,11 +142,13 @@ func TestCheckpoint(t *testing.T) {
 		s := n.Sequence(create(t, n, "s", nil))
 		next(t, s)
 		next(t, s)
+
 		for range 2 { // The second checkpoint may have nothing new to write.
 			if err := n.Checkpoint(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		next(t, s)
 		wantState(t, s, sequence.State{LastValue: 3, LogCount: 32, IsCalled: true})
 		if n.Status().Snapshot == 0 {
@@ -151,6 +166,7 @@ func TestGroupCommit(t *testing.T) {
 		for i := range 200 {
 			sequences = append(sequences, n.Sequence(create(t, n, fmt.Sprint("s", i), nil)))
 		}
+
 		before := n.raft.LastIndex()
 		resume := m.hang() // All requests arrive during one write.
 		var wg sync.WaitGroup
@@ -161,9 +177,11 @@ func TestGroupCommit(t *testing.T) {
 				}
 			})
 		}
+
 		synctest.Wait()
 		resume()
 		wg.Wait()
+
 		if entries := n.raft.LastIndex() - before; entries > 20 {
 			t.Errorf("%d log entries for 200 sequences", entries)
 		}
@@ -176,6 +194,7 @@ func TestCommitConflict(t *testing.T) {
 	db, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase)
 	seq, _ := db.SequenceByOID(id.Sequence)
 	read := n.Catalog()
+
 	change := func(name string) error {
 		tx := engine.Begin(read, engine.PostgresDatabase, nil)
 		renamed := *seq
@@ -186,14 +205,17 @@ func TestCommitConflict(t *testing.T) {
 		_, err := n.Commit(t.Context(), me, tx.Commit())
 		return err
 	}
+
 	if err := change("one"); err != nil {
 		t.Fatal(err)
 	}
+
 	if db, _ := n.Catalog().DatabaseByOID(engine.PostgresDatabase); db != nil {
 		if _, ok := db.Sequence(engine.PublicNamespace, "one"); !ok {
 			t.Error("the sequence is not visible after its commit returned")
 		}
 	}
+
 	wantCode(t, change("two"), sqlstate.SerializationFailure)
 }
 
@@ -224,6 +246,7 @@ func (s *stuck) StoreLogs(l []*raft.Log) error {
 	case s.entered <- struct{}{}:
 	default:
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.Log.StoreLogs(l)
@@ -236,26 +259,32 @@ func TestCommitIsNotCancelled(t *testing.T) {
 		s.Log = b
 		return s
 	}})
+
 	id := create(t, n, "s", nil)
+
 	s.mu.Lock()
 	select {
 	case <-s.entered: // Discard the signal from CREATE.
 	default:
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() {
 		_, err := n.Sequence(id).SetVal(ctx, me, sequence.State{LastValue: 100, IsCalled: true})
 		done <- err
 	}()
+
 	<-s.entered
 	cancel()
+
 	select {
 	case err := <-done:
 		t.Errorf("the call returned %v when canceled during its commit, want it to wait for the outcome", err)
 	case <-time.After(50 * time.Millisecond):
 	}
 	s.mu.Unlock()
+
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
@@ -271,7 +300,9 @@ func TestNothingHangsAtShutdown(t *testing.T) {
 		s.Log = b
 		return s
 	}})
+
 	id := create(t, n, "s", nil)
+
 	s.mu.Lock()
 	done := make(chan error)
 	for i := range 20 {
@@ -285,8 +316,10 @@ func TestNothingHangsAtShutdown(t *testing.T) {
 			done <- err
 		}()
 	}
+
 	time.Sleep(20 * time.Millisecond)
 	go kill(t, n) // This waits for the disk, but the requests must not.
+
 	for range 20 {
 		if code := sqlstate.CodeOf(<-done); code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
 			t.Errorf("SQLSTATE %s", code)
@@ -318,6 +351,7 @@ func ours() map[string]string {
 			list[id] = g
 		}
 	}
+
 	return list
 }
 
@@ -329,6 +363,7 @@ func TestCloseLeaksNothing(t *testing.T) {
 		next(t, s)
 		closeNode(t, n)
 		closeNode(t, n) // Close is idempotent.
+
 		var left map[string]string
 		for range 100 {
 			left = ours()
@@ -338,16 +373,20 @@ func TestCloseLeaksNothing(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
+
 		for _, g := range left {
 			t.Errorf("leaked goroutine: %s", g)
 		}
+
 		if c.DataDir == "" {
 			continue
 		}
+
 		fds, err := filepath.Glob("/proc/self/fd/*")
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, fd := range fds {
 			if to, _ := os.Readlink(fd); strings.HasPrefix(to, c.DataDir) {
 				t.Errorf("%s is still open", to)
@@ -361,18 +400,22 @@ func TestOpenStopsAtDeadline(t *testing.T) {
 	c := Config{DataDir: t.TempDir()}
 	closeNode(t, open(t, c))
 	f := &faulty{}
+
 	c.wrapLog = func(b seams.Log) seams.Log {
 		f.Log = b
 		return f
 	}
+
 	f.broken(os.ErrDeadlineExceeded)
 	c.Fatal = func(error) {} // Ignore the error instead of exiting.
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
+
 	if n, err := Open(ctx, c); err == nil {
 		closeNode(t, n)
 		t.Error("Open succeeded although the Raft log cannot be written")
 	}
+
 	c.wrapLog = nil
 	open(t, c)
 }
@@ -436,6 +479,7 @@ func BenchmarkOpen(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	kill(b, n)
 	for b.Loop() {
 		kill(b, open(b, Config{DataDir: dir}))

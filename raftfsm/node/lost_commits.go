@@ -26,6 +26,7 @@ const recordCommitsEvery = time.Second
 func (n *Node) recordCommits() {
 	tick := time.NewTicker(recordCommitsEvery)
 	defer tick.Stop()
+
 	var recorded uint64
 	for running := true; running; {
 		select {
@@ -33,6 +34,7 @@ func (n *Node) recordCommits() {
 		case <-n.life.down():
 			running = false
 		}
+
 		if n.raft.CommitIndex() > recorded && len(n.servers()) > 1 {
 			index, term := n.raftLog.Committed()
 			if n.store.WriteCommitted(index, term) == nil { // The Raft log reports a disk that fails.

@@ -21,6 +21,7 @@ func (x *testCluster) revertLater(nodes ...*testNode) (revert func()) {
 		m.start()
 		eventually(x.t, "the node is ready", func() bool { return m.node.Load().Health().OK() })
 	}
+
 	return func() {
 		for _, m := range nodes {
 			m.stop(false)
@@ -49,22 +50,27 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 			if !c.leads {
 				x.handOver()
 			}
+
 			revert := x.revertLater(x.nodes[1:]...)
 			id := create(t, x.leader().node.Load(), "s", nil)
 			var last int64
 			for range 100 {
 				last = next(t, x.leader().node.Load().Sequence(id))
 			}
+
 			must(t, witness.node.Load().WaitApplied(t.Context(), x.leader().node.Load().Applied()))
 			x.isolate(witness)
+
 			if c.restarts {
 				time.Sleep(recordCommitsEvery)
 				witness.stop(c.clean)
 				witness.start()
 			}
+
 			revert()
 			leader := x.leader(witness).node.Load()
 			x.cuts.Clear()
+
 			if !witness.yields() || witness.node.Load().Health().Reason != peer.ReasonCommitsLost {
 				t.Fatalf("%+v: the node keeps serving, with the health %+v", c, witness.node.Load().Health())
 			}
@@ -76,6 +82,7 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 				s, err := leader.Admin().Status(t.Context())
 				reported <- err == nil && slices.ContainsFunc(s.Nodes, func(n peer.NodeStatus) bool { return n.Health.HasLostCommits() })
 			}()
+
 			witness.staysStopped("has lost commits")
 			if !<-reported {
 				t.Errorf("%+v: the leader's status does not show the loss", c)
@@ -89,6 +96,7 @@ func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
 			survivor.Close()
 			must(t, err)
 			witness.start()
+
 			if next(t, x.leader().node.Load().Sequence(id)) <= last {
 				t.Errorf("%+v: the recovered node repeats values up to %d", c, last)
 			}
@@ -109,6 +117,7 @@ func TestJoiningNodeWithProofOfLostCommits(t *testing.T) {
 		revert()
 		x.leader()
 		witness.start()
+
 		if !witness.yields() {
 			t.Error("the node has not stopped")
 		}
@@ -127,6 +136,7 @@ func TestNoFalseProofOfLostCommits(t *testing.T) {
 		deposed.node.Load().raft.Barrier(0) // This entry is never committed, and is overwritten.
 		create(t, x.leader(deposed).node.Load(), "later", nil)
 		x.cuts.Clear()
+
 		for _, m := range x.nodes {
 			if m.yields() || !m.node.Load().Health().OK() {
 				t.Errorf("%s has stopped: %+v", m.name, m.node.Load().Health())

@@ -40,10 +40,12 @@ func (n *Node) adminHandler() peer.Handler {
 		if peer.IsStatusBrief(kind, body) {
 			return brief(ctx, from, kind, body)
 		}
+
 		reply, err := full(ctx, from, kind, body)
 		if from.NodeID == "" && errors.Is(err, allocator.ErrNotServing) { // Nodes recognize this error, but an operator needs the cause.
 			err = n.explainNotServing(ctx)
 		}
+
 		return reply, err
 	}
 }
@@ -57,11 +59,13 @@ func (m members) Expected(addr, answered string) string {
 	if known := m.n.addressOf(answered); known == "" || known == addr || (answered == leader && addr == leaderAddr) {
 		return ""
 	}
+
 	for _, s := range m.n.servers() {
 		if string(s.Address) == addr {
 			return string(s.ID)
 		}
 	}
+
 	return ""
 }
 
@@ -71,6 +75,7 @@ func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
 	if !n.life.reached(stageStarted) {
 		return 0, allocator.ErrNotServing
 	}
+
 	end := time.After(3*n.timing.Election + n.timing.Lease)
 	for {
 		changed := n.LeaderChanged()
@@ -80,6 +85,7 @@ func (n *Node) awaitServing(ctx context.Context) (uint64, error) {
 		if id, _, self := n.Leader(); id != "" && !self {
 			return 0, n.notServing()
 		}
+
 		select {
 		case <-changed:
 		case <-end:
@@ -99,6 +105,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	if _, err := n.awaitServing(ctx); err != nil {
 		return err
 	}
+
 	to, err := n.idOf(to)
 	switch {
 	case err != nil:
@@ -110,6 +117,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 	case to != "" && !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == to && s.Suffrage == raft.Voter }):
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no voter %q", peer.NameOf(to))
 	}
+
 	n.transfers.AwaitTarget(n.Term(), to)
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
 		target := "another node"
@@ -118,6 +126,7 @@ func (a admin) Transfer(ctx context.Context, to string) error {
 		}
 		return fmt.Errorf("leadership transfer to %s failed: %w", target, err)
 	}
+
 	return nil
 }
 
@@ -139,22 +148,26 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.process.id, Version: n.config.maxFormat(),
 			Release: n.config.Release, Health: &health, Archive: n.startup.archive.Load()}, nil
 	}
+
 	id, addr, self := n.Leader()
 	if self && n.isStuck() {
 		// Do not claim to be the leader. A write to the Raft log has hung for so long that the other nodes have
 		// elected a new leader. This node cannot learn of that election while the write is blocked.
 		id, addr, self = "", "", false
 	}
+
 	r := n.lease.waiter.Record()
 	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.process.id, Leader: id, LeaderAddr: addr,
 		Term: n.raft.CurrentTerm(), Applied: n.reportedApplied(), Commit: n.commitIndex(), Nodes: n.nodes(),
 		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(), Disk: n.disks.Own(),
 		Release: n.config.Release, Started: n.process.began, Clock: n.wall().UnixMilli(), Health: &health,
 		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
+
 	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
 	s.AwaitsSpace = n.stall.isFull()
 	s.DataAtRisk = n.DataAtRisk()
 	s.Hold = n.Catalog().OnHold()
+
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
 		s.LeaderUnreachable, s.Reaches = true, p.reaches
 	}
@@ -164,6 +177,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	if self && !a.brief {
 		n.fillLag(ctx, &s)
 	}
+
 	return s, nil
 }
 
@@ -182,6 +196,7 @@ func (n *Node) nodes() []peer.NodeStatus {
 		}
 		list = append(list, node)
 	}
+
 	return list
 }
 
@@ -189,10 +204,12 @@ func (n *Node) nodes() []peer.NodeStatus {
 func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+
 	done := make(chan struct{})
 	for i := range s.Nodes {
 		go func() {
 			defer func() { done <- struct{}{} }()
+
 			x, other := &s.Nodes[i], *s
 			if x.ID != s.Node {
 				if n.config.Peer == nil {
@@ -201,6 +218,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 				// If that node also believes that it leads, it would answer StatusHere by asking this node again.
 				other = n.config.Peer.StatusAt(ctx, x.Addr, s.ClusterID)
 			}
+
 			if x.Update(s.ClusterID, &other) {
 				x.Lag = new(max(0, int64(s.Applied-other.Applied)))
 			} else {
@@ -208,6 +226,7 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 			}
 		}()
 	}
+
 	for range s.Nodes {
 		<-done
 	}

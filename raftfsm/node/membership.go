@@ -39,9 +39,11 @@ func (n *Node) manageMembership(l *leadership) {
 	if n.config.Peer == nil {
 		return
 	}
+
 	n.registerSelf(l)
 	tick := time.NewTicker(n.timing.Election / 4)
 	defer tick.Stop()
+
 	for i := 0; ; {
 		select {
 		case <-n.membership.joined:
@@ -67,6 +69,7 @@ func (n *Node) registerSelf(l *leadership) {
 		// If this fails, the node tries again the next time it becomes the leader.
 		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop)
 	}
+
 	for _, x := range n.servers() {
 		// Correct this node's address in the Raft configuration. If the node was first started without a cluster
 		// port, its node ID is stored there in place of an address.
@@ -103,13 +106,16 @@ func (n *Node) promoteCaughtUp(l *leadership) {
 		return
 	}
 	defer n.membership.unlock()
+
 	for _, x := range n.servers() {
 		if !n.awaitsPromotion(x) {
 			continue
 		}
+
 		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 		status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 		cancel()
+
 		if err != nil || status.Node != string(x.ID) || status.Applied+maxPromotionLag < n.fsm.Applied() || status.Applied == 0 {
 			continue
 		}
@@ -133,6 +139,7 @@ func (n *Node) promote(l *leadership, x raft.Server) error {
 			return err
 		}
 	}
+
 	return n.await(func() error { return n.raft.AddVoter(x.ID, x.Address, 0, enqueueTimeout).Error() }, l.stop)
 }
 
@@ -153,15 +160,18 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if r.ID == "" || r.Addr == "" {
 		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation, "a join request must contain a node ID and an address")
 	}
+
 	if f := n.fsm.Format(); uint64(r.Version) < f {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
 			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
+
 	if !n.membership.lock(ctx.Done()) {
 		return peer.JoinReply{}, context.Cause(ctx)
 	}
 	defer n.membership.unlock()
+
 	var founded time.Time
 	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
 		founded = n.identity.Founded
@@ -172,16 +182,19 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err := n.retireRecords(term, r.ID); err != nil {
 		return peer.JoinReply{}, err
 	}
+
 	m := codec.Member{ID: r.ID, Address: r.Addr, Version: uint64(r.Version), Voter: !r.NonVoter}
 	if _, err := n.log(codec.Entry{Term: term, Member: &codec.PutMember{Member: m}}, n.life.leaving()); err != nil {
 		return peer.JoinReply{}, err
 	}
+
 	err = n.await(func() error {
 		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, enqueueTimeout).Error()
 	}, n.life.leaving())
 	if err != nil {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w", peer.Name(r.ID, r.Addr), err)
 	}
+
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
 	n.caches.leases.SetDisabled(false)
 	signal(n.membership.joined)
@@ -199,14 +212,17 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	if err != nil {
 		return err
 	}
+
 	for _, x := range members {
 		if x.Addr == r.Addr {
 			replaced = append(replaced, x.ID)
 		}
 	}
+
 	if err := n.checkNodeAt(ctx, r.ID, r.Addr, ""); err != nil || len(replaced) == 0 {
 		return err
 	}
+
 	// The request may be a delayed copy. Only the process at the new address can show that it still wants to join.
 	there, err := n.config.Peer.Identify(r.Addr)
 	if err != nil {
@@ -215,6 +231,7 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	if there.ClusterID != "" {
 		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(replaced[0]))
 	}
+
 	for _, id := range replaced {
 		if slices.ContainsFunc(members, func(x peer.NodeStatus) bool { return x.ID == id && x.ID == r.ID && !x.Voter }) {
 			continue // The node repeats its request, or runs an earlier release. Its entry is only updated.
@@ -224,6 +241,7 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -233,10 +251,12 @@ func (a admin) Remove(ctx context.Context, name string) error {
 	if _, err := n.awaitServing(ctx); err != nil {
 		return err
 	}
+
 	id, err := n.idOf(name)
 	if err != nil {
 		return err
 	}
+
 	if id != n.identity.Node {
 		if !n.membership.lock(ctx.Done()) {
 			return context.Cause(ctx)
@@ -244,14 +264,17 @@ func (a admin) Remove(ctx context.Context, name string) error {
 		defer n.membership.unlock()
 		return n.remove(ctx, id)
 	}
+
 	if n.onlyVoter() {
 		return sqlstate.New(sqlstate.ObjectInUse, "cannot remove the only voter")
 	}
+
 	// A leader does not remove itself. It transfers leadership, and then returns an error that tells the caller to
 	// repeat the request on the new leader.
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
 		return err
 	}
+
 	return n.notServing()
 }
 
@@ -262,12 +285,15 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "the cluster has no node %q", peer.NameOf(id))
 	}
+
 	return n.onLeadershipLoop(ctx, func() error {
 		if !n.Serving() {
 			return n.notServing()
 		}
+
 		term := n.gate.role.Load().term
 		last := len(n.servers()) == 2
+
 		// Only one node will remain. A single-node cluster assumes that no cache leases exist, so wait until the
 		// departing node's cache lease has expired.
 		if last {
@@ -275,6 +301,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 				return err
 			}
 		}
+
 		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.life.leaving())
 		if err != nil {
 			n.caches.leases.SetDisabled(false)
@@ -283,6 +310,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		if n.onlyVoter() {
 			n.lease.holder.Exempt(true)
 		}
+
 		return n.logRemoval(term, id)
 	})
 }

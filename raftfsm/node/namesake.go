@@ -20,6 +20,7 @@ func namesakes(members []peer.NodeStatus, r peer.JoinRequest, runs func(peer.Nod
 		if peer.NameOf(x.ID) != name || x.Addr == r.Addr {
 			continue
 		}
+
 		refusal := sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", peer.Name(x.ID, x.Addr))
 		if x.Voter {
 			return nil, refusal.WithHint("If that is another node, give this one another --node-id. "+
@@ -28,8 +29,10 @@ func namesakes(members []peer.NodeStatus, r peer.JoinRequest, runs func(peer.Nod
 		if runs(x) {
 			return nil, refusal.WithHint("That node is running. Stop it, or give the new node another --node-id.")
 		}
+
 		ids = append(ids, x.ID)
 	}
+
 	return ids, nil
 }
 
@@ -67,9 +70,11 @@ func settleName(ctx context.Context, cluster *peer.AdminClient, members []peer.N
 	if err != nil {
 		ids = []string{r.ID}
 	}
+
 	for _, id := range ids {
 		err = errors.Join(err, cluster.Remove(ctx, id))
 	}
+
 	return err
 }
 
@@ -80,11 +85,13 @@ func (n *Node) idOf(name string) (string, error) {
 	if id, err := peer.Resolve(name, ids); err != nil || slices.Contains(ids, id) {
 		return id, err
 	}
+
 	for _, m := range n.fsm.Members() {
 		if peer.NameOf(m.ID) == name {
 			return m.ID, nil
 		}
 	}
+
 	return name, nil
 }
 
@@ -111,5 +118,6 @@ func removalFrom(members []peer.NodeStatus, id string) error {
 			err = replacedError{x}
 		}
 	}
+
 	return err
 }

@@ -33,18 +33,22 @@ func TestReplacedDirectoryIsRemoved(t *testing.T) {
 			old := m.replace()
 			successor, addr := m.id(), m.addr
 			m.stop(false)
+
 			if moved {
 				m.addr = ""
 			}
+
 			fatal := make(chan error, 10)
 			m.config.DataDir, m.config.Fatal = old, func(err error) { fatal <- err }
 			m.start()
+
 			for range 40 {
 				time.Sleep(100 * time.Millisecond)
 				if m.node.Load().Health().OK() {
 					t.Fatal("the replaced directory is healthy")
 				}
 			}
+
 			if len(fatal) == 0 {
 				t.Fatal("the replaced directory keeps running")
 			}
@@ -103,14 +107,17 @@ func TestRunningNodesDoNotShareAName(t *testing.T) {
 				for _, m := range []*testNode{first, second} {
 					m.config.NodeID, m.config.Join, m.config.NonVoter = "twin", []string{a.addr}, nonVoter
 				}
+
 				first.start()
 				x.network.Cut(rafttest.DialIsRefused, second.addr, first.addr) // Only the leader can tell that it runs.
+
 				if leader == "current" {
 					_, err := n.Admin().Join(t.Context(), peer.JoinRequest{ID: "twin", Addr: second.addr, Version: n.config.maxFormat()})
 					wantCode(t, err, sqlstate.ObjectInUse)
 				} else {
 					a.port.Handle(peer.StreamAdmin, peer.AdminHandler(namelessLeader{admin{n: n}, leader != "earlier"}))
 				}
+
 				err := second.open(3100 * time.Millisecond)
 				if err == nil || !strings.Contains(err.Error(), `node "twin" at `+first.addr+" is already a member") || len(n.servers()) != 3 {
 					t.Fatalf("%s leader: Open returned %v, and the members are %v", leader, err, n.servers())
@@ -118,6 +125,7 @@ func TestRunningNodesDoNotShareAName(t *testing.T) {
 				if !nonVoter || strings.Contains(leader, "race") {
 					return
 				}
+
 				first.stop(true) // A stopped non-voter gives way.
 				must(t, second.open(time.Minute))
 				if n.addressOf(first.id()) != "" || len(n.servers()) != 3 {
@@ -149,9 +157,11 @@ func TestNewClusterNamesNodesWithOneName(t *testing.T) {
 		c.config.NodeID = b.config.NodeID
 		var others sync.WaitGroup
 		defer others.Wait()
+
 		for _, m := range []*testNode{b, c} {
 			others.Go(func() { _ = m.open(time.Minute) }) // They wait for the first node.
 		}
+
 		// The wait ends between two attempts.
 		if err := a.open(3100 * time.Millisecond); err == nil || !strings.Contains(err.Error(), `has the same name as another, "B"`) {
 			t.Errorf("Open returned %v", err)

@@ -17,10 +17,12 @@ func (n *Node) checkNotNested() error {
 	if n.config.Ephemeral || n.config.Seams.Disk != nil {
 		return nil
 	}
+
 	other := storage.NestedWith(n.config.DataDir)
 	if other == "" {
 		return nil
 	}
+
 	return nestedError{sqlstate.Errorf(sqlstate.CannotConnectNow, "this node cannot create a new cluster in %s, because %s already holds seqd's data, "+
 		"and sequences would return the same values again", n.config.DataDir, other).
 		WithHint("To use that data, pass --data-dir %s. If a backup was restored there by mistake, stop this node and restore it with --data-dir %s. "+
@@ -41,8 +43,10 @@ func (n *Node) awaitClusterIfNested(ctx context.Context) error {
 	if nested == nil {
 		return nil
 	}
+
 	search := n.beginWait("looking for an existing cluster to join at " + strings.Join(n.config.Join, ", "))
 	defer search.end()
+
 	for {
 		fresh := map[string]bool{}
 		for _, addr := range n.config.Join {
@@ -52,9 +56,11 @@ func (n *Node) awaitClusterIfNested(ctx context.Context) error {
 				fresh[peer.NameOf(other.NodeID)] = true
 			}
 		}
+
 		if expect := n.config.BootstrapExpect; expect >= max(2, len(n.config.Join)) && len(fresh) == expect-1 {
 			return nested // All other nodes are new, and they are too few to create a cluster once this one has exited.
 		}
+
 		search.failed(errors.Unwrap(nested))
 		select {
 		case <-time.After(joinRetryMin):

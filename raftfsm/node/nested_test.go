@@ -25,6 +25,7 @@ func TestNestedNodeCreatesNoCluster(t *testing.T) {
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("the rejected directory was created")
 	}
+
 	n, err := Open(t.Context(), Config{DataDir: dir, Ephemeral: true})
 	must(t, err)
 	must(t, n.Close(t.Context()))
@@ -37,9 +38,11 @@ func TestNestedNodePreventsBootstrap(t *testing.T) {
 			nodes, results := []*testNode{x.add(), x.add(), x.add()}, make(chan error)
 			x.sameFlags()
 			nodes[nested].config.DataDir, nodes[nested].config.Seams.Disk = nestedDir(t), nil
+
 			for _, m := range nodes {
 				go func() { results <- m.open(20 * time.Second) }()
 			}
+
 			for range nodes {
 				if <-results == nil {
 					t.Errorf("a node is ready although %s has a nested directory", nodes[nested].name)

@@ -30,6 +30,7 @@ func (n *Node) surveyVoters(ctx context.Context) noLeader {
 	if n.isVoter() && n.stall.isFull() {
 		full = append(full, n.name(n.identity.Node))
 	}
+
 	for _, s := range answers {
 		// A node that merely has not yet noticed the leader's failure does not count.
 		if s.HearsLeader && s.Leader != n.identity.Node {
@@ -54,6 +55,7 @@ func (n *Node) surveyVoters(ctx context.Context) noLeader {
 	case len(missing) > 0:
 		return noLeader{why: "no leader: " + unreachable, electing: true}
 	}
+
 	return noLeader{why: "no leader has been elected", electing: true}
 }
 

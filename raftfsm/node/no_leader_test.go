@@ -34,6 +34,7 @@ func TestFullDisksAreNamed(t *testing.T) {
 						m.disk.failure.Store(new(error(syscall.ENOSPC)))
 					}
 				}
+
 				_, _ = x.nodes[0].node.Load().Propose(t.Context(), &engine.Recheck{}) // Every node must apply this entry.
 				time.Sleep(2 * failedWithin)
 
@@ -55,6 +56,7 @@ func TestFullDisksAreNamed(t *testing.T) {
 				for _, m := range x.nodes {
 					m.disk.failure.Store(nil)
 				}
+
 				x.awaitRecovery()
 			})
 		})
@@ -81,14 +83,17 @@ func TestOneFullDiskDoesNotExplainAnOutage(t *testing.T) {
 		if found := n.explainNoLeader(t.Context()); found.outOfSpace {
 			t.Errorf("with almost full disks: %+v", found)
 		}
+
 		almostFull.Store(false)
 
 		x.nodes[2].stop(false)
 		time.Sleep(2 * failedWithin)
+
 		e := sqlstate.From(x.nextval(x.nodes[0]))
 		if e.Code != sqlstate.CannotConnectNow || !strings.Contains(e.Detail, "1 of 3 voters unreachable") || !strings.Contains(e.Detail, "1 of 3 voters have a full disk") {
 			t.Errorf("got %v (%s)", e, e.Detail)
 		}
+
 		x.nodes[1].disk.failure.Store(nil)
 	})
 }
@@ -117,6 +122,7 @@ func TestSwappedAddressesAreNamed(t *testing.T) {
 				}
 			}
 		}
+
 		if left == 0 || !strings.Contains(log.String(), "if the two have swapped their addresses") {
 			t.Errorf("%d nodes are left out, and the server log is:\n%s", left, log.String())
 		}
@@ -125,6 +131,7 @@ func TestSwappedAddressesAreNamed(t *testing.T) {
 		status, err := a.node.Load().Admin().Status(t.Context())
 		must(t, err)
 		a.port.PollNodes(t.Context(), &status)
+
 		if got := status.Nodes[1].AnsweredBy; got != c.id() {
 			t.Errorf("the address of B is answered by %q", got)
 		}

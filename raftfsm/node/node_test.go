@@ -26,11 +26,13 @@ const me = 1
 // open starts a node and closes it when the test ends.
 func open(t testing.TB, c Config) *Node {
 	t.Helper()
+
 	n, err := Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { closeNode(t, n) })
+
 	return n
 }
 
@@ -44,6 +46,7 @@ func closeNode(t testing.TB, n *Node) {
 // kill simulates a crash: it stops the node without releasing its reservations or its lease.
 func kill(t testing.TB, n *Node) {
 	t.Helper()
+
 	if !n.life.advance(stageLeaving) {
 		<-n.life.at(stageClosed)
 		return
@@ -54,16 +57,19 @@ func kill(t testing.TB, n *Node) {
 	if err := errors.Join(n.stopRaft(), n.store.Close()); err != nil {
 		t.Error("kill:", err)
 	}
+
 	n.becomeFollower()
 }
 
 // create commits a new sequence.
 func create(t testing.TB, n *Node, name string, change func(*sequence.Params)) engine.SequenceID {
 	t.Helper()
+
 	oid, err := n.AllocateOID(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	d, err := engine.CreateOptions(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +78,7 @@ func create(t testing.TB, n *Node, name string, change func(*sequence.Params)) e
 		change(&d.Params)
 		d.State = sequence.State{LastValue: d.Params.Start}
 	}
+
 	tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
 	err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Definition: d})
@@ -81,6 +88,7 @@ func create(t testing.TB, n *Node, name string, change func(*sequence.Params)) e
 	if _, err := n.Commit(t.Context(), me, tx.Commit()); err != nil {
 		t.Fatal(err)
 	}
+
 	return engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}
 }
 
@@ -149,16 +157,19 @@ func TestNodeLifecycle(t *testing.T) {
 	c := Config{DataDir: t.TempDir(), PrelogMax: DefaultPrelogMax, Logger: log.logger()}
 	n := open(t, c)
 	id := create(t, n, "s", nil)
+
 	s := n.Sequence(id)
 	for want := range int64(3) {
 		if got := next(t, s); got != want+1 {
 			t.Fatalf("value %d, want %d", got, want+1)
 		}
 	}
+
 	wantState(t, s, sequence.State{LastValue: 3, LogCount: 30, IsCalled: true})
 	if _, pos, _ := n.fsm.Sequence(id); pos.State.LastValue != 33 {
 		t.Errorf("reserved up to %d, PostgreSQL logs up to 33", pos.State.LastValue)
 	}
+
 	epoch, err := s.SetVal(t.Context(), me, sequence.State{LastValue: 100, IsCalled: true})
 	if err != nil || epoch != s.Epoch() {
 		t.Fatalf("SetVal returned epoch %d, want %d; error %v", epoch, s.Epoch(), err)
@@ -166,27 +177,33 @@ func TestNodeLifecycle(t *testing.T) {
 	if got := next(t, s); got != 101 {
 		t.Fatalf("nextval returned %d after setval to 100, want 101", got)
 	}
+
 	closeNode(t, n)
 
 	n = open(t, c) // A clean shutdown skips no values.
 	s = n.Sequence(id)
 	wantState(t, s, sequence.State{LastValue: 101, LogCount: 32, IsCalled: true})
+
 	if got := next(t, s); got != 102 {
 		t.Fatalf("nextval returned %d after a clean shutdown at 101, want 102", got)
 	}
+
 	wantState(t, s, sequence.State{LastValue: 102, LogCount: 32, IsCalled: true}) // The restart forces a new reservation.
 	kill(t, n)
 
 	n = open(t, c) // After a crash, the sequence resumes after the reservation.
 	s = n.Sequence(id)
 	wantState(t, s, sequence.State{LastValue: 134, IsCalled: true})
+
 	if got := next(t, s); got != 135 {
 		t.Fatalf("nextval returned %d after a crash with values reserved up to 134, want 135", got)
 	}
+
 	closeNode(t, n)
 	if text := log.String(); strings.Count(text, "\n") != 3 || strings.Count(text, `msg="previous shutdown was `) != 2 {
 		t.Errorf("want only one line about the new cluster and two about the previous shutdown in the server log, got:\n%s", log.String())
 	}
+
 	_, _, err = s.Next(t.Context(), me)
 	if !errors.Is(err, allocator.ErrNotServing) || sqlstate.CodeOf(err) != sqlstate.CannotConnectNow {
 		t.Errorf("nextval after Close returned %v, want ErrNotServing", err)
@@ -200,8 +217,10 @@ func TestDataDirIsCreated(t *testing.T) {
 	if id.Node != "chosen" || id.Cluster == "" || n.Status().NodeID != "chosen" {
 		t.Errorf("identity %+v", id)
 	}
+
 	closeNode(t, n)
 	c.NodeID = ""
+
 	n = open(t, c)
 	if n.identity != id {
 		t.Errorf("identity %+v became %+v", id, n.identity)
@@ -224,10 +243,12 @@ func TestWritten(t *testing.T) {
 	before := n.Written()
 	create(t, n, "a", nil)
 	create(t, n, "b", nil)
+
 	w := n.Written()
 	if w.Records < before.Records+2 || w.Bytes <= before.Bytes || w.Commits < before.Commits+2 || w.Syncs-before.Syncs != w.Commits-before.Commits {
 		t.Errorf("%+v after %+v", w, before)
 	}
+
 	memory := open(t, Config{Ephemeral: true})
 	create(t, memory, "a", nil)
 	if w := memory.Written(); w != (storage.Written{}) {

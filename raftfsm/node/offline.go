@@ -29,6 +29,7 @@ func (n *Node) IssueOfflineLease(ctx context.Context, q offline.Request) (offlin
 	if term == 0 {
 		return offline.Reply{}, allocator.ErrNotServing
 	}
+
 	r := n.offline.Request(q)
 	r.Index, _ = n.caches.invalidations.last()
 	r.Index = max(r.Index, n.fsm.Offline().Latest)
@@ -38,6 +39,7 @@ func (n *Node) IssueOfflineLease(ctx context.Context, q offline.Request) (offlin
 	if err := n.confirmTerm(ctx, term); err != nil {
 		return offline.Reply{}, err
 	}
+
 	return r, nil
 }
 
@@ -48,6 +50,7 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 	if term == 0 {
 		return offline.Lag{}, allocator.ErrNotServing
 	}
+
 	if n.fsm.Applied() < w.Index {
 		wait, cancel := context.WithTimeout(context.Background(), limit)
 		defer cancel()
@@ -55,6 +58,7 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 			return offline.Lag{}, allocator.ErrNotServing
 		}
 	}
+
 	for end := time.Now().Add(limit); ; {
 		lag, changed := n.offline.Lag(w)
 		if len(lag.Nodes) == 0 {
@@ -64,6 +68,7 @@ func (n *Node) OfflineLag(ctx context.Context, w codec.OfflineWait, limit time.D
 		if !time.Now().Before(end) {
 			return lag, nil
 		}
+
 		n.Announce(w.Index)
 		select {
 		case <-changed:
@@ -90,6 +95,7 @@ func (n *Node) retireRecords(term uint64, id string) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -111,12 +117,14 @@ const confirmOfflineEvery = 250 * time.Millisecond
 func (n *Node) confirmOfflineChanges(l *leadership) {
 	tick := time.NewTicker(confirmOfflineEvery)
 	defer tick.Stop()
+
 	for {
 		select {
 		case <-tick.C:
 		case <-l.stop:
 			return
 		}
+
 		if len(n.fsm.Offline().Unconfirmed) == 0 {
 			continue
 		}

@@ -28,20 +28,24 @@ func (m *readMeter) GetLog(index uint64, l *raft.Log) error {
 
 func TestRestartReadsLittleAhead(t *testing.T) {
 	t.Parallel()
+
 	const entries, size = 300, 1 << 10
 	dir := t.TempDir()
 	n := open(t, Config{DataDir: dir})
 	rewriteComment(t, n, entries, size)
 	kill(t, n)
 	m := new(readMeter)
+
 	c := Config{DataDir: dir, logBudget: 8 * size, wrapLog: func(b seams.Log) seams.Log {
 		m.Log = b
 		return m
 	}}
+
 	c.Seams.Applying = func(l *raft.Log) {
 		m.applying.Store(int64(l.Index))
 		time.Sleep(time.Millisecond)
 	}
+
 	open(t, c)
 	if ahead := m.ahead.Load(); ahead == 0 || ahead > 2*raftlog.ReadBatch {
 		t.Errorf("Raft read %d entries ahead of the state machine", ahead)
@@ -57,12 +61,14 @@ func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 		follower.stop(false)
 		var ahead atomic.Uint64
 		follower.config.logBudget = 8 * size
+
 		follower.config.Seams.Applying = func(l *raft.Log) {
 			if n := follower.node.Load(); n != nil {
 				ahead.Store(max(ahead.Load(), n.raft.CommitIndex()-l.Index))
 			}
 			time.Sleep(time.Millisecond)
 		}
+
 		follower.start()
 		eventually(t, "the same state", func() bool { return bytes.Equal(content(t, follower.node.Load()), content(t, leader)) })
 		if ahead.Load() > entries/4 {

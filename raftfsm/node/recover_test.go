@@ -21,6 +21,7 @@ import (
 // last allocated value.
 func survivor(t *testing.T, c Config) (path string, id engine.SequenceID, last int64) {
 	t.Helper()
+
 	c.DataDir, c.NodeID = filepath.Join(t.TempDir(), "data"), "a"
 	n := open(t, c)
 	id = create(t, n, "s", nil)
@@ -32,6 +33,7 @@ func survivor(t *testing.T, c Config) (path string, id engine.SequenceID, last i
 			}
 		}
 	}
+
 	kill(t, n)
 	return c.DataDir, id, last
 }
@@ -54,10 +56,12 @@ func TestRecover(t *testing.T) {
 			if s.Node != "a" || s.Sequences != 1 || s.Index < 5 || len(s.Members) != 1 {
 				t.Errorf("%+v", s)
 			}
+
 			steps := uint64(1000)
 			if p := s.Preview(recovery.Options{Skip: &steps}); p.Skipped.Least != 1000 || p.Skipped.Most != 1000 {
 				t.Errorf("%+v", p)
 			}
+
 			f, err := s.Recover(recovery.Options{Skip: &steps})
 			s.Close()
 			if err != nil {
@@ -66,6 +70,7 @@ func TestRecover(t *testing.T) {
 			if f.Cluster == s.Cluster || f.Node != "a" {
 				t.Errorf("%+v", f)
 			}
+
 			n := openAt(t, path)
 			if v := next(t, n.Sequence(id)); v <= last+1000 {
 				t.Errorf("nextval returned %d after %d, want a skip of at least 1000", v, last)
@@ -73,7 +78,9 @@ func TestRecover(t *testing.T) {
 			if n.Status().ClusterID != f.Cluster {
 				t.Error("the node belongs to the old cluster")
 			}
+
 			closeNode(t, n)
+
 			// The old files that were moved aside still form a valid data directory.
 			again := openAt(t, filepath.Join(path, "before-"+f.Cluster))
 			if v := next(t, again.Sequence(id)); v <= last || v > last+1000 {
@@ -86,12 +93,14 @@ func TestRecover(t *testing.T) {
 // backupOf fetches a backup in the same way as seqd backup.
 func backupOf(t *testing.T, n *Node) []byte {
 	t.Helper()
+
 	var b bytes.Buffer
 	for token := uint64(0); ; {
 		part, err := n.Admin().Backup(t.Context(), peer.BackupRequest{Token: token})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		b.Write(part.Data)
 		token = part.Token
 		if token == 0 {
@@ -104,6 +113,7 @@ func backupOf(t *testing.T, n *Node) []byte {
 func TestBackupOfALargeCatalog(t *testing.T) {
 	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
+
 	n := open(t, Config{Ephemeral: true})
 	for i := range 40 {
 		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
@@ -112,6 +122,7 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			d, _ := engine.CreateOptions(nil)
 			err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: fmt.Sprintf("sequence %d %d", i, j),
 				Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Definition: d})
@@ -119,10 +130,12 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if _, err := n.Commit(t.Context(), me, tx.Commit()); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	b := backupOf(t, n)
 	_, _, store, _, err := codec.ReadBackup(bytes.NewReader(b))
 	if err != nil || len(b) < 2<<20 {
@@ -146,6 +159,7 @@ func TestRestore(t *testing.T) {
 	for range 100 {
 		last = next(t, n.Sequence(id))
 	}
+
 	info := codec.BackupInfo{Created: uint64(time.Now().Unix())}
 	read := func() (codec.Header, *engine.Store, *codec.Cluster) {
 		_, h, s, c, err := codec.ReadBackup(bytes.NewReader(backupOf(t, n)))
@@ -154,13 +168,16 @@ func TestRestore(t *testing.T) {
 		}
 		return h, s, c
 	}
+
 	path := filepath.Join(t.TempDir(), "new", "data")
 	steps := uint64(0)
 	h, s, c := read()
+
 	f, err := recovery.Restore(path, "b", info, h, s, c, recovery.Options{Skip: &steps})
 	if err != nil || f.Skipped.Sequences != 2 || f.Node != "b" || f.Cluster == h.Cluster {
 		t.Fatalf("%+v, %v", f, err)
 	}
+
 	// Values returned before the backup are never repeated, regardless of the skip distance.
 	m := openAt(t, path)
 	if v := next(t, m.Sequence(id)); v <= last {
@@ -169,9 +186,11 @@ func TestRestore(t *testing.T) {
 	if v := next(t, m.Sequence(unused)); v != 1 {
 		t.Errorf("the first value of an unused sequence is %d, want 1", v)
 	}
+
 	closeNode(t, m)
 	h, s, c = read()
 	path = t.TempDir() // An existing but empty directory.
+
 	f, err = recovery.Restore(path, "", info, h, s, c, recovery.Options{})
 	if err != nil || f.Skipped.Least < 4096 {
 		t.Fatalf("%+v, %v", f, err)
@@ -213,18 +232,22 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	next(t, n.Sequence(small))
 	next(t, n.Sequence(busy))
 	statistics.Count(func() []allocator.Use { return []allocator.Use{{ID: busy, Allocated: drawn}} })
+
 	info, h, store, c, err := codec.ReadBackup(bytes.NewReader(backupOf(t, n)))
 	if err != nil || len(info.Rates) != 2 {
 		t.Fatalf("%+v, %v", info, err)
 	}
+
 	closeNode(t, n)
 	if err := statistics.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	restored, err := recovery.Restore(t.TempDir(), "", info, h, store, c, recovery.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := recovery.OpenSurvivor(path)
 	if err != nil {
 		t.Fatal(err)
@@ -232,11 +255,13 @@ func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	if s.Written.Before(begun.Truncate(time.Second)) || s.Written.After(time.Now()) {
 		t.Errorf("the log was written at %v, by a node that started at %v", s.Written, begun)
 	}
+
 	recovered, err := s.Recover(recovery.Options{})
 	s.Close()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range []recovery.Founded{restored, recovered} {
 		m := openAt(t, f.DataDir)
 		if b, s := next(t, m.Sequence(busy)), next(t, m.Sequence(small)); b < drawn || s <= 4096 {

@@ -28,6 +28,7 @@ func (n *Node) Replicas() []Replica {
 	if !n.Serving() || n.trans == nil {
 		return nil
 	}
+
 	var list []Replica
 	term := n.raft.CurrentTerm()
 	for _, s := range n.servers() {
@@ -35,6 +36,7 @@ func (n *Node) Replicas() []Replica {
 			list = append(list, Replica{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter, Since: x.Since, Heard: x.Heard, Stored: x.Index})
 		}
 	}
+
 	return list
 }
 
@@ -51,6 +53,7 @@ func (n *Node) Followers() (list []Follower) {
 	if !n.Serving() || n.trans == nil {
 		return nil
 	}
+
 	term, last := n.raft.CurrentTerm(), n.raft.LastIndex()
 	for _, s := range n.servers() {
 		if string(s.ID) != n.identity.Node {
@@ -58,6 +61,7 @@ func (n *Node) Followers() (list []Follower) {
 			list = append(list, Follower{ID: string(s.ID), Addr: string(s.Address), Answers: !x.Since.IsZero(), Behind: last - min(last, x.Index)})
 		}
 	}
+
 	return list
 }
 
@@ -66,8 +70,10 @@ func (n *Node) AskApplied(list []Replica) {
 	if n.config.Peer == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
+
 	var all sync.WaitGroup
 	for i := range list {
 		all.Go(func() {
@@ -76,6 +82,7 @@ func (n *Node) AskApplied(list []Replica) {
 			}
 		})
 	}
+
 	all.Wait()
 }
 

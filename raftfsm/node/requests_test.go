@@ -47,6 +47,7 @@ func (x *adminTrial) leader() *Node {
 		i = slices.IndexFunc(x.nodes, (*Node).Serving)
 		return i >= 0
 	})
+
 	return x.nodes[i]
 }
 
@@ -58,6 +59,7 @@ func (x *adminTrial) take() (skipped int64) {
 	if skipped < 0 {
 		x.t.Errorf("nextval returned %d after %d", v, x.last)
 	}
+
 	x.last = v
 	return skipped
 }
@@ -69,6 +71,7 @@ func (x *adminTrial) handOver() {
 	if from == x.nodes[0] {
 		to = "B"
 	}
+
 	must(x.t, from.Admin().Transfer(x.ctx, to))
 	eventually(x.t, "the new leader hears from the old one", func() bool {
 		n := x.leader()
@@ -143,10 +146,12 @@ var adminCases = map[byte]adminCase{
 		if err != nil {
 			return err
 		}
+
 		_, _, store, _, err := codec.ReadBackup(bytes.NewReader(part.Data))
 		if err != nil {
 			return err
 		}
+
 		p, _ := store.Position(x.id)
 		return wantReply(p.State.LastValue >= x.last, nil)
 	}},
@@ -181,10 +186,12 @@ func TestEveryAdminRequestIsSafe(t *testing.T) {
 			kinds = append(kinds, kind)
 		}
 	}
+
 	withAdminTrial(t, func(x *adminTrial) {
 		for _, n := range x.nodes {
 			n.config.Enter = func(peer.EnterRequest) { x.t.Error("a member was told to join another cluster") }
 		}
+
 		for _, kind := range append(kinds, peer.AdminRemove) { // The other cases need all three nodes.
 			x.run(kind, adminCases[kind])
 			if x.leader() != x.nodes[0] {
@@ -203,21 +210,25 @@ func TestAdminRequestsBeforeRaftStarts(t *testing.T) {
 			must(x.t, err)
 			return port
 		}
+
 		port, tool, opened := listen("D", "D"), listen("tool", ""), make(chan error)
 		defer port.Close()
 		defer tool.Close()
+
 		x.Cut(rafttest.DialIsRefused, "D", "A")
 		ctx, cancel := context.WithCancel(x.ctx)
 		go func() {
 			_, err := Open(ctx, Config{Ephemeral: true, NodeID: "D", Peer: port, Join: []string{"A"}})
 			opened <- err
 		}()
+
 		time.Sleep(time.Second)
 		for kind, c := range adminCases {
 			if kind != peer.AdminRemove && errors.Is(c.send(x, tool.Admin("D")), peer.ErrLost) {
 				x.t.Errorf("kind %d got no reply", kind)
 			}
 		}
+
 		cancel()
 		if <-opened == nil {
 			x.t.Error("the node has joined, so the requests came too late")
@@ -238,6 +249,7 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 	tool, err := peer.Listen(peer.Config{Listen: "tool", Network: x.Boot("tool"), Identity: func() peer.Identity { return peer.Identity{} }})
 	must(t, err)
 	defer tool.Close()
+
 	var delivered atomic.Int64
 	a.config.Peer.Handle(peer.StreamAdmin, func(ctx context.Context, from peer.Identity, k byte, body []byte) ([]byte, error) {
 		reply, err := peer.AdminHandler(a.Admin())(ctx, from, k, body)
@@ -246,11 +258,14 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 		}
 		return reply, err
 	})
+
 	check := func(when string) {
 		t.Helper()
+
 		if skipped := x.take(); skipped < c.skips || (c.skips == 0 && skipped > 0) {
 			t.Errorf("%s, %s: %d values were skipped, want %d", name, when, skipped, c.skips)
 		}
+
 		want := []peer.NodeStatus{{ID: "A"}, {ID: "B"}, {ID: "C"}}
 		if c.removes {
 			want = want[:2]
@@ -259,9 +274,11 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 			t.Errorf("%s, %s: the members are %+v", name, when, got)
 		}
 	}
+
 	if err := c.send(x, tool.Admin("A")); !errors.Is(err, peer.ErrLost) || delivered.Load() != 1 {
 		t.Errorf("%s, lost reply: got %v after %d deliveries, want ErrLost after one", name, err, delivered.Load())
 	}
+
 	check("lost reply")
 	for _, when := range []string{"second delivery", "new leader"} {
 		if when == "new leader" {
@@ -281,11 +298,13 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 	if _, listed := forward.Requests[forward.Kind{Stream: peer.StreamRaft}]; !listed {
 		t.Error("Raft's requests have no row in forward.Requests")
 	}
+
 	withAdminTrial(t, func(x *adminTrial) {
 		a, c := x.nodes[0], x.nodes[2]
 		header, term, index := a.trans.Header("A", "A"), a.Term(), a.raft.LastIndex()
 		var last raft.Log
 		must(x.t, a.raftLog.Stored(index, &last))
+
 		// The follower's log has moved on since this request, and must not be truncated.
 		entries := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index - 1, PrevLogTerm: term,
 			LeaderCommitIndex: index, Entries: []*raft.Log{&last}}
@@ -294,6 +313,7 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			if round == 2 {
 				x.handOver()
 			}
+
 			create(x.t, x.leader(), string(rune('a'+round)), nil)
 			x.take()
 			must(x.t, c.WaitApplied(x.ctx, x.leader().Applied()))
@@ -302,19 +322,24 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			var voted raft.RequestVoteResponse
 			must(x.t, resend(func() error { return wire.AppendEntries("C", peer.RaftTarget("C", "C"), entries, &appended) }))
 			must(x.t, resend(func() error { return wire.RequestVote("C", peer.RaftTarget("C", "C"), vote, &voted) }))
+
 			if appended.Success != (round < 2) || voted.Granted || c.raft.LastIndex() < before {
 				x.t.Errorf("round %d: appended: %v, voted: %v, last index %d after %d", round, appended.Success, voted.Granted, c.raft.LastIndex(), before)
 			}
+
 			x.Cut(rafttest.DialConnects, "A", "C")
 		}
+
 		term = c.Term()
 		err := resend(func() error {
 			return a.trans.Network.TimeoutNow("C", peer.RaftTarget("C", "C"), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 		})
+
 		time.Sleep(5 * time.Second)
 		if err == nil || c.Term() != term {
 			x.t.Errorf("a former leader's request to campaign returned %v, and the term went from %d to %d", err, term, c.Term())
 		}
+
 		x.take()
 	})
 }
@@ -327,5 +352,6 @@ func resend(send func() error) (err error) {
 			break
 		}
 	}
+
 	return err
 }

@@ -41,6 +41,7 @@ func (p phase) mayBecome(next phase) bool {
 	case paused:
 		return p == serving
 	}
+
 	return true
 }
 
@@ -119,24 +120,30 @@ func (n *Node) becomeServing(barrier containment.EntryID, released bool) {
 	l := &leadership{term: term, barrier: barrier, stop: make(chan struct{})}
 	n.openGrants()
 	n.offline.Open(term)
+
 	if len(n.servers()) > 1 {
 		n.allocator.StartGracePeriod(n.succession.members(n.servers()))
 	}
+
 	n.workers.Start()
 	if n.config.Usage != nil {
 		n.leader.gap.Store(n.config.Usage.Begin(n.identity.Cluster, n.fsm, released))
 	}
+
 	n.leader.unreleased.Store(true)
 	n.allocator.Start(term)
 	n.become(role{phase: serving, term: term, leadership: l})
 	n.startup.raise(caughtUp) // This can let Open return, so the node must be serving first.
 	n.archiver.Serving()
+
 	for _, task := range []func(*leadership){n.renewLease, n.manageMembership, n.sweepWorkers, n.ageRequests, n.confirmOfflineChanges} {
 		l.tasks.Go(func() { task(l) })
 	}
+
 	if n.config.Peer != nil {
 		go n.guard.Share(untilClosed(l.stop), barrier) // It proposes nothing, so the leadership need not wait for it.
 	}
+
 	n.life.advance(stageReady)
 	n.changes.notify()
 }
@@ -157,6 +164,7 @@ func (n *Node) stopServing(l *leadership) {
 		n.config.Usage.Count(n.allocator.Uses)
 		n.config.Usage.End()
 	}
+
 	close(l.stop)
 	l.tasks.Wait()
 }

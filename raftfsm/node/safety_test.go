@@ -29,6 +29,7 @@ func TestExpiredLeaderLeaseStopsAllocation(t *testing.T) {
 					must(t, n.Admin().Transfer(t.Context(), leader))
 					n, _ = x.await((*Node).Serving)
 				}
+
 				s := n.Sequence(create(t, n, "s", nil))
 				next(t, s)
 				x.Cut(rafttest.DialHangs, leader, "A", "B", "C")
@@ -36,6 +37,7 @@ func TestExpiredLeaderLeaseStopsAllocation(t *testing.T) {
 				x.hosts[leader].paused.Store(int64(defaultTiming.Lease))
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
+
 				if b, _, err := s.Next(ctx, me); err == nil {
 					t.Errorf("the leader returned %d after its lease had expired", b.First)
 				}
@@ -68,14 +70,17 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 				n := newVirtualCluster(t, 2, 0).nodes[0]
 				cached := func(p *sequence.Params) { p.Cache = 10 }
 				first, second := create(t, n, "first", cached), create(t, n, "second", cached)
+
 				renew := func() (time.Duration, error) {
 					_, d, err := n.IssueCacheLease(t.Context(), 77, n.Applied())
 					return d, err
 				}
+
 				began := time.Now()
 				duration, err := renew()
 				must(t, err)
 				must(t, change(t.Context(), n, first))
+
 				if took := time.Since(began); took < duration {
 					t.Errorf("the request returned after %v, although a silent node has a cache lease for %v", took, duration)
 				}
@@ -86,6 +91,7 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 				must(t, n.AwaitUnlock(t.Context(), me, second)) // The node asks whether it may use its cached values.
 				time.AfterFunc(duration/4, func() { _, _ = renew() })
 				must(t, change(t.Context(), n, second))
+
 				if took := time.Since(began); took < duration/4 || took >= duration {
 					t.Errorf("the request returned after %v, but the node reported after %v that it had applied it", took, duration/4)
 				}
@@ -101,6 +107,7 @@ func TestChangeNeedsItsLocks(t *testing.T) {
 	at, err := n.Lock(t.Context(), me, id)
 	must(t, err)
 	n.Unlock(me)
+
 	for name, held := range map[string]allocator.Locks{
 		"row":      {Owner: me, Top: 1},
 		"advisory": {Owner: me, Tags: []allocator.LockedTag{{Tag: engine.LockTag{Class: engine.LockAdvisory, Number: 1}}}},
@@ -131,6 +138,7 @@ func TestAlterAfterLostLockRepeatsNoValue(t *testing.T) {
 			must(t, tx.AlterSequence(def, engine.Definition{Params: def.Params, State: at.State}, at))
 			n.Unlock(other)
 			last := next(t, n.Sequence(id))
+
 			_, err = n.Commit(t.Context(), other, tx.Commit())
 			if err != nil {
 				wantCode(t, err, sqlstate.SerializationFailure)

@@ -18,9 +18,11 @@ import (
 // allocate from the current leader. No value may be skipped.
 func TestCleanShutdownsSkipNoValues(t *testing.T) {
 	t.Parallel()
+
 	for _, order := range []string{"leader first", "leader second", "leader last", "at once"} {
 		t.Run(order, func(t *testing.T) {
 			t.Parallel()
+
 			x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: stableTiming}).start(3)
 			id := create(t, x.leader().node.Load(), "s", nil)
 			var d allocations
@@ -29,10 +31,12 @@ func TestCleanShutdownsSkipNoValues(t *testing.T) {
 			d.awaitMore(t, 500)
 			x.stopAll(order, leader)
 			stopClients()
+
 			for _, m := range x.nodes {
 				m.config.Join = nil // A restart needs no join list.
 				m.start()
 			}
+
 			at := state(t, x.leader().node.Load().Sequence(id)).LastValue
 			if allocated := int64(len(d.list)); at != allocated {
 				t.Errorf("%d values were allocated but the position is %d, want no skipped values", allocated, at)
@@ -51,6 +55,7 @@ func (x *testCluster) stopAll(order string, leader *testNode) {
 			others = append(others, m)
 		}
 	}
+
 	switch order {
 	case "leader first":
 		leader.stop(true)
@@ -85,6 +90,7 @@ func TestQuorumNodeRestarts(t *testing.T) {
 				others = append(others, m)
 			}
 		}
+
 		others[0].stop(true)
 		for _, pause := range []time.Duration{0, 4 * fastTiming.Election} {
 			others[1].stop(true)
@@ -106,19 +112,23 @@ func TestLeaderThatRejectsShutdowns(t *testing.T) {
 		leader.port.Handle(peer.StreamAdmin, func(context.Context, peer.Identity, byte, []byte) ([]byte, error) {
 			return nil, allocator.ErrNotServing
 		})
+
 		for _, m := range x.nodes {
 			if m != leader {
 				m.stop(false) // Restart the node, because its existing connections still use the old handler.
 				m.start()
+
 				eventually(t, "it follows", func() bool {
 					id, _, _ := m.node.Load().Leader()
 					return id == leader.name
 				})
+
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				m.node.Load().requestShutdown(ctx)
 				if ctx.Err() != nil {
 					t.Error("the shutdown waited until the test's deadline")
 				}
+
 				cancel()
 				return
 			}
@@ -143,6 +153,7 @@ func TestShutdownRightAfterAnotherSkipsNoValues(t *testing.T) {
 			var delay atomic.Int64
 			config := Config{PrelogMax: DefaultPrelogMax}
 			config.Seams.WrapNetwork = func(n transport.Network) transport.Network { return lateResponses{n, "B", &delay} }
+
 			inVirtualTime(t, config, func(t *testing.T, x *testCluster) {
 				n := x.start(3).leader().node.Load()
 				id := create(t, n, "s", nil)
@@ -151,6 +162,7 @@ func TestShutdownRightAfterAnotherSkipsNoValues(t *testing.T) {
 				delay.Store(int64(c.delay))
 				c.first(x.nodes[1])
 				x.nodes[2].stop(true)
+
 				if p, _ := n.Replicated(id); p.State.LastValue != c.position {
 					t.Errorf("the replicated position is %d, want %d", p.State.LastValue, c.position)
 				}

@@ -55,6 +55,7 @@ func (n *Node) postponed(c *engine.Allocate) []engine.KeyResult {
 	if scope == nil || n.Format() < engine.ChecksFormat { // A node of an earlier release would pass the error to its client.
 		return nil
 	}
+
 	var results []engine.KeyResult
 	for i, call := range c.Calls {
 		if scope.Covers(call.ID) || n.fsm.QueuesCalls(call.ID) {
@@ -65,6 +66,7 @@ func (n *Node) postponed(c *engine.Allocate) []engine.KeyResult {
 			n.slow.postponed.Store(true)
 		}
 	}
+
 	return results
 }
 
@@ -77,6 +79,7 @@ func (n *Node) logCommit(e codec.Entry, h allocator.Locks, c *engine.Commit, sta
 		defer func() { r.Result.Err = n.keyMemory.ExplainCommit(c, r.Result.Err) }()
 		e.Command = c
 	}
+
 	switch {
 	case n.config.isLarge(c) && n.fsm.Format() >= engine.ChunksFormat:
 		return n.logChunks(e, h, c, stalled)
@@ -87,5 +90,6 @@ func (n *Node) logCommit(e codec.Entry, h allocator.Locks, c *engine.Commit, sta
 		defer n.slow.end()
 		n.slow.announce(c)
 	}
+
 	return n.logPinned(e, h, c, stalled)
 }

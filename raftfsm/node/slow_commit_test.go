@@ -25,10 +25,12 @@ func TestSlowCommitPostponesOnlyItsOwnCalls(t *testing.T) {
 			(*atCommit.Swap(nil))()
 		}
 	}
+
 	c.Ephemeral, c.Timing = true, defaultTiming
 	c.Timing.Tick = time.Hour
 	n := open(t, c)
 	own, other := create(t, n, "own", nil), create(t, n, "other", nil)
+
 	propose := func(c engine.Command) []engine.KeyResult {
 		r, err := n.Propose(t.Context(), c)
 		if err != nil || r.Err != nil {
@@ -36,11 +38,13 @@ func TestSlowCommitPostponesOnlyItsOwnCalls(t *testing.T) {
 		}
 		return r.Keys
 	}
+
 	propose(&engine.Commit{Database: own.Database, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}})
 	var load []engine.ChangeKeys
 	for i := range 70000 {
 		load = append(load, engine.ChangeKeys{Sequence: own.Sequence, Requests: []counters.Request{{Key: "k", ID: fmt.Sprint(i), Value: 1}}})
 	}
+
 	calls := &engine.Allocate{Calls: []engine.KeyCall{{ID: other, Keys: []string{"a"}}, {ID: own, Keys: []string{"a"}}}}
 	for i, changes := range [][]engine.ChangeKeys{load, {{Sequence: own.Sequence, Delete: []engine.KeyValue{{Key: "k", Value: 1}}}}} {
 		var postponed []engine.KeyResult
@@ -53,11 +57,13 @@ func TestSlowCommitPostponesOnlyItsOwnCalls(t *testing.T) {
 				t.Error("the other sequence must not wait, and a tick must")
 			}
 		}
+
 		atCommit.Store(&check)
 		propose(&engine.Commit{Database: own.Database, Keys: changes, KeyRoom: engine.UnlimitedRoom})
 		if len(postponed) != 2 || postponed[0].Err != nil || !keyed.IsPostponed(postponed[1]) {
 			t.Errorf("during commit %d: %+v", i, postponed)
 		}
+
 		for _, r := range propose(calls) {
 			if !slices.Equal(r.Values, []int64{int64(i + 1)}) {
 				t.Errorf("after commit %d: %+v", i, r)

@@ -51,6 +51,7 @@ func (x *healthTrial) load(d time.Duration, nodes ...*testNode) (values, errors 
 			}
 		})
 	}
+
 	clients.Wait()
 	return good.Load(), bad.Load()
 }
@@ -62,10 +63,12 @@ func TestLeaderWithSlowDiskGivesWay(t *testing.T) {
 		if _, failed := x.load(9*time.Second, others...); failed > 0 || time.Since(began) > 10*time.Second {
 			t.Errorf("%d calls failed, and the last returned after %v", failed, time.Since(began))
 		}
+
 		n := others[0].node.Load()
 		if id, _, _ := n.Leader(); (id == "A") != (d < storage.SlowSync) {
 			t.Errorf("the leader is %q", id)
 		}
+
 		term := n.Term()
 		if values, _ := x.load(15*time.Second, others...); values < 270 || n.Term() != term {
 			t.Errorf("then %d values of 300, and the term went from %d to %d", values, term, n.Term())
@@ -79,6 +82,7 @@ func TestClusterServesWhenAllDisksAreSlow(t *testing.T) {
 		term := n.Term()
 		setSyncTime(d, x.nodes...)
 		x.load(5*time.Second, x.nodes...)
+
 		time.AfterFunc(10*time.Second, func() {
 			s, _ := n.Admin().Status(t.Context())
 			for _, m := range s.Nodes {
@@ -87,6 +91,7 @@ func TestClusterServesWhenAllDisksAreSlow(t *testing.T) {
 				}
 			}
 		})
+
 		if _, failed := x.load(20*time.Second, x.nodes...); failed > 0 || n.Term() != term {
 			t.Errorf("%d calls failed, and the term went from %d to %d", failed, term, n.Term())
 		}
@@ -103,6 +108,7 @@ func TestFailoverWhenAllDisksAreSlow(t *testing.T) {
 		x.load(3*time.Second, x.nodes[0])
 		x.isolate(x.nodes[0])
 		defer x.network.Heal()
+
 		began := time.Now()
 		for x.nextval(x.nodes[1]) != nil {
 			if time.Since(began) > 20*time.Second+100*d {
@@ -130,6 +136,7 @@ func TestLeaderStaysUnlessAnotherWouldServeBetter(t *testing.T) {
 			must(x.t, x.nextval(x.nodes[0]))
 			release := x.nodes[0].hangDisk() // The followers get no entries while the leader writes something else.
 			defer release()
+
 			time.Sleep(time.Second)
 			setSyncTime(1200*ms, x.nodes...)
 			for range 4 {

@@ -57,6 +57,7 @@ func (l *lifeCycle) advance(to stage) bool {
 	for s := from + 1; s <= to; s++ {
 		close(l.signals[s])
 	}
+
 	return true
 }
 

@@ -38,6 +38,7 @@ func TestOneCallerReachesAStage(t *testing.T) {
 			}
 		})
 	}
+
 	callers.Wait()
 
 	if winners.Load() != 1 {

@@ -36,6 +36,7 @@ func (s *stall) why() *sqlstate.Error {
 	case s.hung:
 		return allocator.ErrNotServing // The request is retried, because another leader may take over.
 	}
+
 	return nil
 }
 
@@ -50,13 +51,16 @@ func (s *stall) isFull() bool {
 func (s *stall) set(flag *bool, on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if *flag == on {
 		return
 	}
+
 	before := s.full || s.hung
 	*flag = on
 	why := s.why()
 	s.changed(why)
+
 	switch {
 	case why == nil:
 		s.begun = make(chan struct{})
@@ -104,6 +108,7 @@ func (w *diskWatcher) check() (changed bool) {
 	default:
 		w.logger.Info("disk space is available again: accepting writes")
 	}
+
 	w.full = full
 	return true
 }

@@ -40,12 +40,14 @@ func (n *Node) mayLead(term uint64) error {
 	if n.hasLapsed(term) {
 		n.resign(term, "another node may have been the leader in the meantime")
 	}
+
 	switch {
 	case n.isStuck():
 		return errStuck
 	case term <= n.leader.resigned.Load():
 		return errResigned
 	}
+
 	return nil
 }
 

@@ -36,13 +36,16 @@ func (s *succession) leased(index uint64, before, now lease.Record) {
 func (s *succession) members(servers []raft.Server) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.seen == nil {
 		s.seen = map[string]time.Time{}
 	}
+
 	now := time.Now()
 	for _, x := range servers {
 		s.seen[string(x.ID)] = now
 	}
+
 	maps.DeleteFunc(s.seen, func(_ string, at time.Time) bool { return now.Sub(at) > allocator.LockLease })
 	return slices.Collect(maps.Keys(s.seen))
 }

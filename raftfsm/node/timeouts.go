@@ -31,10 +31,12 @@ func (t *tunedRaft) ReloadConfig(c raft.ReloadableConfig) error {
 func (t *tunedRaft) setTimeouts(heartbeat, election time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	c := t.ReloadableConfig()
 	if c.HeartbeatTimeout == heartbeat && c.ElectionTimeout == election {
 		return
 	}
+
 	// The library restarts a running timer only when the heartbeat timeout decreases.
 	for _, extra := range []time.Duration{1, 0} {
 		c.HeartbeatTimeout, c.ElectionTimeout = heartbeat+extra, election+extra

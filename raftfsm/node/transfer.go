@@ -41,9 +41,11 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	if _, err := n.transfers.Target(n.gate.role.Load().term, to); err != nil {
 		return err // Fail early, before clients are interrupted.
 	}
+
 	term := n.becomePaused(forTransfer)
 	n.awaitProposals(ctx)
 	over := n.release(term)
+
 	err := n.transfer(term, to)
 	if err != nil && n.leads(term) {
 		select {
@@ -52,6 +54,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 		case <-n.life.leaving():
 		}
 	}
+
 	return err
 }
 
@@ -74,6 +77,7 @@ func (n *Node) awaitSuccessor() {
 		if id, _, _ := n.Leader(); id != "" { // It is this node again if the successor was outvoted.
 			return
 		}
+
 		select {
 		case <-changed:
 		case <-end:

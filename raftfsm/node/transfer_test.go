@@ -57,6 +57,7 @@ func TestTransferDuringRenewal(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
+
 	withHealthTrial(t, 3, c, func(t *testing.T, x *healthTrial) {
 		for range 10 {
 			old, renewing := x.leader(), make(chan struct{})
@@ -66,6 +67,7 @@ func TestTransferDuringRenewal(t *testing.T) {
 			began := time.Now()
 			must(t, old.node.Load().Admin().Transfer(t.Context(), ""))
 			x.leader(old)
+
 			if time.Since(began) > 200*time.Millisecond {
 				t.Fatalf("the successor served after %v", time.Since(began))
 			}
@@ -78,10 +80,12 @@ func TestTransferAppendsNothingAfterItsLastEntry(t *testing.T) {
 	var c Config
 	var timeoutNow atomic.Pointer[func()]
 	c.Seams.WrapNetwork = func(n transport.Network) transport.Network { return beforeTimeoutNow{n, &timeoutNow} }
+
 	inVirtualTime(t, c, func(t *testing.T, x *testCluster) {
 		n := x.start(3).leader().node.Load()
 		time.Sleep(time.Second)
 		last, term := uint64(0), n.Term()
+
 		appendEntries := func() {
 			last = n.raft.LastIndex()
 			n.Announce(last + 1)
@@ -91,6 +95,7 @@ func TestTransferAppendsNothingAfterItsLastEntry(t *testing.T) {
 				t.Errorf("got %v, and %d new entries", err, n.raft.LastIndex()-last)
 			}
 		}
+
 		timeoutNow.Store(&appendEntries)
 		must(t, n.Admin().Transfer(t.Context(), ""))
 		if last == 0 {
@@ -117,16 +122,19 @@ func TestTransferToANodeThatHangs(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		x.start(3)
 		old := x.leader()
+
 		hangs := x.nodes[0]
 		if hangs == old {
 			hangs = x.nodes[1]
 		}
+
 		goOn := hangs.hang()
 		for range 2 {
 			if err := old.node.Load().Admin().Transfer(t.Context(), hangs.name); err == nil {
 				t.Error("Transfer to an unresponsive node succeeded, want an error")
 			}
 		}
+
 		x.partFor(old, 2*fastTiming.Election)
 		goOn()
 		x.serves(old)
@@ -141,14 +149,17 @@ func TestStuckLeaderStepsDown(t *testing.T) {
 		x.start(3)
 		old := x.leader()
 		n := old.node.Load()
+
 		hangs := x.nodes[0]
 		if hangs == old {
 			hangs = x.nodes[1]
 		}
+
 		for round := 1; n.leader.resigned.Load() == 0; round++ { // About half of the attempts trigger the bug.
 			if round > 20 {
 				t.Fatal("could not reproduce a leader that is rejected after Raft's leadership transfer")
 			}
+
 			x.interruptTransfers(old, hangs)
 			eventually(t, old.name+" leads again", func() bool {
 				if n.Serving() || n.leader.resigned.Load() != 0 {
@@ -160,6 +171,7 @@ func TestStuckLeaderStepsDown(t *testing.T) {
 				return false
 			})
 		}
+
 		x.leader(old)
 	})
 }
@@ -171,6 +183,7 @@ func (x *testCluster) interruptTransfers(leader, hangs *testNode) {
 	n := leader.node.Load()
 	goOn := hangs.hang()
 	_ = n.proposeLease(n.gate.current(), nil) // This write hangs the node. It fails if the leader has changed.
+
 	for range 2 {
 		for range 100 { // raft needs a moment to clear the previous transfer.
 			if err := n.raft.LeadershipTransferToServer(raft.ServerID(hangs.id()), raft.ServerAddress(hangs.addr)).Error(); err != raft.ErrLeadershipTransferInProgress {
@@ -179,6 +192,7 @@ func (x *testCluster) interruptTransfers(leader, hangs *testNode) {
 			time.Sleep(time.Millisecond)
 		}
 	}
+
 	x.partFor(leader, 3*fastTiming.Election)
 	goOn()
 }

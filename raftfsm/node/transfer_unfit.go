@@ -43,11 +43,13 @@ func (w *leadershipWatcher) check() {
 	if n.life.reached(stageClosing) || w.checkSlowDisk() || w.checkArchive() || !n.Serving() {
 		return
 	}
+
 	if n.store.Disk.WasFull() {
 		answers, _, _ := n.askVoters(context.Background())
 		w.transfer("disk is almost full: transferring leadership", answers)
 		return
 	}
+
 	// A quorum must report that it cannot reach the leader, so a follower with a broken network cannot depose it. The
 	// leader asks for these reports only if as many voters have stopped probing it.
 	others, silent := n.otherVoters(), 0
@@ -56,6 +58,7 @@ func (w *leadershipWatcher) check() {
 			silent++
 		}
 	}
+
 	quorum := n.quorum()
 	if silent < quorum {
 		w.pause = 0
@@ -64,11 +67,13 @@ func (w *leadershipWatcher) check() {
 	if time.Now().Before(w.next) {
 		return
 	}
+
 	answers, _, _ := n.askVoters(context.Background())
 	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.Leader != n.identity.Node || !s.LeaderUnreachable })
 	if len(answers) < quorum {
 		return
 	}
+
 	n.health.unreachable.Store(n.gate.current())
 	if w.transfer("followers cannot reach this node's cluster port: transferring leadership", answers) {
 		w.pause = min(max(2*w.pause, transferPauseMin*n.timing.Election), transferPauseMax*n.timing.Election)
@@ -83,6 +88,7 @@ func (w *leadershipWatcher) checkSlowDisk() bool {
 	if slow == 0 || !n.leads(term) || !n.disks.OthersAreFaster(slow) {
 		return false
 	}
+
 	answers, _, _ := n.askVoters(context.Background())
 	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.DiskFull || !disks.MuchFaster(s.Disk, slow) })
 	switch {
@@ -94,6 +100,7 @@ func (w *leadershipWatcher) checkSlowDisk() bool {
 	default:
 		w.transfer("disk is slow: transferring leadership", answers)
 	}
+
 	return true
 }
 
@@ -116,13 +123,16 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 	if i < 0 {
 		return false
 	}
+
 	to := candidates[i].Node
 	n.config.Logger.Warn(message, "node", to, "address", n.addressOf(to))
 	ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
 	defer cancel()
+
 	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, to) }); err != nil {
 		n.config.Logger.Warn("leadership transfer failed", "to", to, "address", n.addressOf(to), "error", err)
 	}
+
 	return true
 }
 
@@ -140,5 +150,6 @@ func linked(candidate peer.Status, voters []peer.Status) int {
 			count++
 		}
 	}
+
 	return count
 }

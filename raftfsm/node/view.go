@@ -51,6 +51,7 @@ func onlyVoter(servers []raft.Server, node string) bool {
 			}
 		}
 	}
+
 	return voters == 1
 }
 
@@ -108,6 +109,7 @@ func (n *Node) notLeader() error {
 	if id == "" || self {
 		addr = ""
 	}
+
 	return &peer.NotLeader{LeaderAddr: addr}
 }
 

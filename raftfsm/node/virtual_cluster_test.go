@@ -62,6 +62,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		}
 		time.Sleep(time.Minute) // Let all goroutines exit.
 	})
+
 	clock := virtualClock()
 	for i := range size {
 		name := string(rune('A' + i))
@@ -71,6 +72,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		identity.Store(&peer.Identity{NodeID: name})
 		port, err := peer.Listen(peer.Config{Listen: name, Network: host, Identity: func() peer.Identity { return *identity.Load() }})
 		must(t, err)
+
 		c := Config{
 			Ephemeral: true, NodeID: name, Peer: port, PrelogMax: DefaultPrelogMax, version: version, nameAsID: true,
 			Identified: func(id peer.Identity) { identity.Store(&id) },
@@ -83,13 +85,16 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 				},
 			},
 		}
+
 		if i > 0 {
 			c.Join = []string{"A"}
 		}
+
 		n, err := Open(t.Context(), c)
 		must(t, err)
 		x.nodes = append(x.nodes, n)
 	}
+
 	eventually(t, "all nodes are voters", func() bool { return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.isVoter() }) })
 	time.Sleep(3 * time.Second) // Let the leader raise the format, and let its first lease expire.
 	synctest.Wait()             // A renewal of the lease may be due at this instant. Let it reach all logs.
@@ -118,6 +123,7 @@ func (x *virtualCluster) await(ok func(*Node) bool) (*Node, time.Duration) {
 			return x.nodes[1+i], time.Since(began)
 		}
 	}
+
 	x.t.Fatal("no node met the condition")
 	return nil, 0
 }

@@ -35,12 +35,15 @@ type startupWait struct {
 func (n *Node) beginWait(what string) *startupWait {
 	over, ended, began, w := make(chan struct{}), make(chan struct{}), time.Now(), &startupWait{what: what}
 	waited := func() string { return time.Since(began).Round(time.Second).String() }
+
 	w.end = sync.OnceFunc(func() {
 		close(over)
 		<-ended
 	})
+
 	go func() {
 		defer close(ended)
+
 		next := reportIntervalMin
 		var due time.Time
 		var seen, reported string // The remedies at the last check and in the last report.
@@ -53,28 +56,35 @@ func (n *Node) beginWait(what string) *startupWait {
 				}
 				return
 			}
+
 			refusal, remedy := w.rejection()
 			urgent := remedy != "" && remedy == seen && remedy != reported // A new remedy that has lasted does not wait.
 			seen = remedy
+
 			if !urgent && time.Now().Before(due) {
 				continue
 			}
+
 			due, next, reported = time.Now().Add(next), min(2*next, reportIntervalMax), remedy
 			args := []any{"reason", what, "waited", waited()}
 			if reason := w.reason(); reason != "" {
 				args = append(args, "error", reason)
 			}
+
 			level, description := slog.LevelInfo, what
+
 			// Another node rejected the attempt with a hint, so the operator has to intervene. Log it as a warning.
 			if remedy != "" {
 				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
 			}
+
 			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)
 			if n.config.Waiting != nil {
 				n.config.Waiting(description)
 			}
 		}
 	}()
+
 	return w
 }
 

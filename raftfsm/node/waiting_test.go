@@ -17,12 +17,15 @@ func TestJoinFindsNoCluster(t *testing.T) {
 		m := x.add()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+
 		reported := make(chan string, 1)
 		m.config.Join = []string{m.addr, nobody}
+
 		m.config.Waiting = func(what string) {
 			reported <- what
 			cancel()
 		}
+
 		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(err.Error(), nobody) {
 			t.Errorf("Open returned %v, want an error that names the unreachable address", err)
 		}
@@ -42,11 +45,13 @@ func TestJoinFindsNoCluster(t *testing.T) {
 // clients.
 func TestRejectedJoinReportsHint(t *testing.T) {
 	t.Parallel()
+
 	var log logBuffer
 	reported := make(chan string, 1)
 	n := &Node{config: Config{Logger: log.logger(), Waiting: func(what string) { reported <- what }}}
 	w := n.beginWait("it looks for a cluster")
 	defer w.end()
+
 	w.failed(errors.Join(errors.New("x"), sqlstate.New(sqlstate.ObjectInUse, "it is a member already").WithHint("Remove it.")))
 	if what := <-reported; what != "it looks for a cluster, but it is a member already. Remove it." {
 		t.Error(what)
@@ -55,6 +60,7 @@ func TestRejectedJoinReportsHint(t *testing.T) {
 		!strings.Contains(log.String(), `remedy="Remove it."`) {
 		t.Error(log.String())
 	}
+
 	w.end()
 	n.beginWait("a wait that is too short to report").end()
 	if got := strings.Count(log.String(), "no longer waiting"); got != 1 {

@@ -22,6 +22,7 @@ func (n *Node) wall() time.Time {
 	if chaosWall != nil {
 		return chaosWall(peer.NameOf(n.identity.Node))
 	}
+
 	return time.Now()
 }
 
@@ -36,6 +37,7 @@ func (n *Node) voterClocks() (voters []wallclock.Voter) {
 		if x.Suffrage != raft.Voter || string(x.ID) == n.identity.Node {
 			continue
 		}
+
 		voters = append(voters, func(ctx context.Context) (time.Time, error) {
 			status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
 			if err == nil && (status.Node != string(x.ID) || status.Clock == 0) {
@@ -44,5 +46,6 @@ func (n *Node) voterClocks() (voters []wallclock.Voter) {
 			return time.UnixMilli(status.Clock), err
 		})
 	}
+
 	return voters
 }

@@ -15,6 +15,7 @@ func init() {
 	if dir == "" || os.WriteFile(filepath.Join(dir, "clocks-supported"), nil, 0o600) != nil {
 		return
 	}
+
 	chaosWall = func(node string) time.Time {
 		text, _ := os.ReadFile(filepath.Join(dir, node+".clock"))
 		offset, _ := time.ParseDuration(string(text)) // A missing file means no offset.

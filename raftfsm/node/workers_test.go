@@ -20,10 +20,12 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 		for _, m := range x.nodes {
 			m.serve()
 		}
+
 		const ttl = time.Hour // No lease may expire during the test.
 		ask := func(m *testNode, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
 			return m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: what, ID: id, Role: engine.BootstrapSuperuser})
 		}
+
 		held := map[int64]engine.WorkerID{}
 		greatest := int64(0)
 		for range 3 {
@@ -38,24 +40,29 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 				}
 				held[ids[0].Number], greatest = ids[0].WorkerID, ids[0].Token
 			}
+
 			dead.stop(false)
 			dead.start()
 			dead.serve()
+
 			for _, id := range held {
 				if _, err := ask(x.nodes[int(id.Number)%3], engine.WorkerRenew, id); err != nil {
 					t.Errorf("could not renew worker ID %d after a failover: %v", id.Number, err)
 				}
 			}
 		}
+
 		if ids, err := ask(x.nodes[1], engine.WorkerList, engine.WorkerID{}); err != nil || len(ids) != len(held) {
 			t.Errorf("%d worker IDs are leased, want %d (%v)", len(ids), len(held), err)
 		}
+
 		for _, m := range x.nodes { // The leader must learn the role of a forwarded request.
 			_, err := m.backend.Workers(t.Context(), engine.OID(5), engine.WorkerRequest{Do: engine.WorkerRenew, ID: held[8], Role: engine.PgReadAllStats})
 			if sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege {
 				t.Errorf("renewing another role's lease on %s returned %v, want insufficient_privilege", m.name, err)
 			}
 		}
+
 		wrong := held[0]
 		wrong.Token++
 		if _, err := ask(x.nodes[2], engine.WorkerRenew, wrong); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
@@ -71,6 +78,7 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 		for _, m := range x.nodes {
 			m.serve()
 		}
+
 		ask := func(m *testNode, role engine.OID, what engine.WorkerAction, id engine.WorkerID) []engine.LeasedID {
 			t.Helper()
 			ids, err := m.backend.Workers(t.Context(), engine.PostgresDatabase, engine.WorkerRequest{Do: what, ID: id, Role: role})
@@ -79,6 +87,7 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 			}
 			return ids
 		}
+
 		const holder, root = engine.PgReadAllStats, engine.BootstrapSuperuser
 		wanted := engine.WorkerID{Pool: "p", Millis: time.Hour.Milliseconds(), Holder: engine.Holder{Role: "pg_read_all_stats"}}
 
@@ -95,6 +104,7 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 					t.Errorf("%s lists %+v, want number 0 as revoked with token %d", m.name, got, id.Token)
 				}
 			}
+
 			follower := x.nodes[slices.IndexFunc(x.nodes, func(m *testNode) bool { return m != x.leader() })]
 			ask(follower, root, engine.WorkerFree, id)
 		}
@@ -107,11 +117,13 @@ func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		x := newVirtualCluster(t, 3, 0)
 		old, host := x.nodes[0], x.hosts["A"]
+
 		ask := func(n *Node, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
 			return n.Workers(ctx, engine.PostgresDatabase, engine.WorkerRequest{Do: what, ID: id})
 		}
+
 		wanted := engine.WorkerID{Pool: "p", Millis: 1000}
 		use(old, time.Second)
 		first, err := ask(old, engine.WorkerLease, wanted)
@@ -120,18 +132,22 @@ func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
 		// A paused node does not notice that it has lost the leadership.
 		resume := make(chan struct{})
 		defer close(resume)
+
 		old.leader.calls <- func() { <-resume }
 		x.separate(rafttest.DialHangs, "B", "C")
+
 		pause := func(d time.Duration) {
 			for ; d > 0; d -= 10 * time.Millisecond {
 				host.paused.Add(-int64(10 * time.Millisecond))
 				time.Sleep(10 * time.Millisecond)
 			}
 		}
+
 		pause(8 * time.Second)
 		successor, _ := x.await((*Node).Serving)
 		second, err := ask(successor, engine.WorkerLease, wanted)
 		must(t, err)
+
 		if second[0].Number != first[0].Number || !old.Holds() {
 			t.Fatalf("the new leader leased %d after %d, and the old leader trusts its lease: %v", second[0].Number, first[0].Number, old.Holds())
 		}

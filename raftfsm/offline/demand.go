@@ -58,9 +58,11 @@ type report struct {
 func (r *rates) report(q Request, now time.Duration) (list []Rate) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.reports == nil {
 		r.reports = map[string]report{}
 	}
+
 	r.reports[q.Node] = report{now, q.Window, q.Uses}
 	sums := map[engine.SequenceID]uint64{}
 	for node, x := range r.reports {
@@ -72,9 +74,11 @@ func (r *rates) report(q Request, now time.Duration) (list []Rate) {
 			sums[u.ID] += u.PerSecond(x.window)
 		}
 	}
+
 	for id, sum := range sums {
 		list = append(list, Rate{id, sum})
 	}
+
 	return list
 }
 
@@ -108,9 +112,11 @@ func (d *Demand) Lasts(values uint64, now, period time.Duration) time.Duration {
 	if values == 0 {
 		return 0
 	}
+
 	longest := lease.WithMargin(period)
 	if seconds := float64(values) / d.Rate(now); seconds < longest.Seconds() {
 		return time.Duration(seconds * float64(time.Second))
 	}
+
 	return longest
 }

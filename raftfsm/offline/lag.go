@@ -43,12 +43,14 @@ func (l Lag) names() string {
 			quoted = append(quoted, name)
 		}
 	}
+
 	switch len(quoted) {
 	case 0:
 		return "the other nodes"
 	case 1:
 		return "node " + quoted[0]
 	}
+
 	return "nodes " + strings.Join(quoted, ", ")
 }
 

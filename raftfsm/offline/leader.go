@@ -76,12 +76,15 @@ func (l *Leader) Request(q Request) (r Reply) {
 	if !l.isMember(q.Node) {
 		return r
 	}
+
 	r.Ticket, r.Granted = l.leases.Request(q.Node, q.Ticket, q.Applied, func() bool {
 		return l.isMember(q.Node) && q.Applied >= l.state.Offline().Latest
 	})
+
 	if q.Window > 0 {
 		r.Rates = l.rates.report(q, l.now())
 	}
+
 	return r
 }
 
@@ -97,12 +100,14 @@ func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
 			nodes = append(nodes, m.ID)
 		}
 	}
+
 	changes = l.state.Offline().Unconfirmed
 	for _, c := range changes {
 		if c.Node != "" && !slices.Contains(nodes, c.Node) {
 			nodes = append(nodes, c.Node)
 		}
 	}
+
 	return nodes, changes
 }
 
@@ -127,6 +132,7 @@ func (l *Leader) Confirmable() (indexes []uint64) {
 		for ; len(changes) > 0 && changes[0].Index == c.Index; changes = changes[1:] {
 			c.Seconds = max(c.Seconds, changes[0].Seconds)
 		}
+
 		holders, index := nodes, c.Index
 		if c.Node != "" {
 			holders, index = []string{c.Node}, math.MaxUint64
@@ -135,6 +141,7 @@ func (l *Leader) Confirmable() (indexes []uint64) {
 			indexes = append(indexes, c.Index)
 		}
 	}
+
 	return indexes
 }
 

@@ -47,6 +47,7 @@ func TestAdmission(t *testing.T) {
 func TestConfirmationUsesLongestPeriod(t *testing.T) {
 	c := newCluster()
 	c.state.Unconfirmed = []codec.OfflineChange{{Index: 7, ID: first, Seconds: 4}, {Index: 7, ID: second, Seconds: 40}, {Index: 8, ID: first, Seconds: 4}}
+
 	for _, x := range []struct {
 		now  time.Duration
 		want []uint64
@@ -61,6 +62,7 @@ func TestConfirmationUsesLongestPeriod(t *testing.T) {
 // wantLag checks which nodes the change at index 8 waits for, and that the change is confirmed only if there are none.
 func (c *cluster) wantLag(t *testing.T, when string, want ...string) {
 	t.Helper()
+
 	if lag, _ := c.Lag(codec.OfflineWait{Index: 8, Seconds: 4}); !slices.Equal(lag.Nodes, want) {
 		t.Errorf("%s: the change waits for %v, want %v", when, lag.Nodes, want)
 	}
@@ -131,10 +133,12 @@ func TestRatesAreSummed(t *testing.T) {
 	report := func(node string, count uint64) uint64 {
 		return c.Request(Request{Node: node, Window: time.Second / 2, Uses: []Use{{ID: first, Count: count}}}).Rates[0].PerSecond
 	}
+
 	report("a", 999)
 	if a, both := report("a", 100), report("b", 50); a != 200 || both != 300 {
 		t.Errorf("rates %d and %d", a, both)
 	}
+
 	c.now += 2 * time.Second
 	if report("b", 50) != 100 {
 		t.Error("the report of a silent node still counts")
@@ -147,6 +151,7 @@ func TestDemand(t *testing.T) {
 	if d.Target(0, period, 1) != minFetches || d.Lasts(1, 0, period) != 50*time.Second || d.Lasts(0, 0, period) != 0 {
 		t.Error("wrong results for an unused sequence")
 	}
+
 	d.Observe(1000, 0)
 	d.Observe(10, time.Second)
 	if d.Target(0, period, 1) != 50_000 || d.Target(halfLife, period, 1) != 25_000 || d.Lasts(2000, 0, period) != 2*time.Second {

@@ -22,12 +22,14 @@ func benchmarkCall(b *testing.B, change ...func(*Config)) {
 	c := client.Client(server.Addr(), StreamRPC)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+
 	request := make([]byte, 24)
 	call := func(b *testing.B) {
 		if _, err := c.Call(ctx, 1, request); err != nil {
 			b.Error(err)
 		}
 	}
+
 	call(b)
 	b.Run("1", func(b *testing.B) {
 		b.ReportAllocs()
@@ -35,11 +37,13 @@ func benchmarkCall(b *testing.B, change ...func(*Config)) {
 			call(b)
 		}
 	})
+
 	b.Run("64", func(b *testing.B) {
 		b.ReportAllocs()
 		var wg sync.WaitGroup
 		var n atomic.Int64
 		n.Store(int64(b.N))
+
 		for range 64 {
 			wg.Go(func() {
 				for n.Add(-1) >= 0 {
@@ -47,6 +51,7 @@ func benchmarkCall(b *testing.B, change ...func(*Config)) {
 				}
 			})
 		}
+
 		wg.Wait()
 	})
 }

@@ -34,6 +34,7 @@ func TestConcurrentCalls(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 }
 
@@ -44,11 +45,13 @@ func TestFastHandler(t *testing.T) {
 	b.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
 		return append([]byte("full "), body...), nil
 	})
+
 	b.HandleFast(StreamRPC, func(_ Identity, _ byte, body, out []byte) ([]byte, bool) {
 		out = append(append(out, "quick "...), body...)
 		clear(body) // The FastHandler may modify the body.
 		return out, len(body)%3 != 0
 	})
+
 	ctx := soon(t)
 	var wg sync.WaitGroup
 	for i := range 20 {
@@ -59,6 +62,7 @@ func TestFastHandler(t *testing.T) {
 				if len(body)%3 == 0 {
 					want = append([]byte("full "), make([]byte, len(body))...)
 				}
+
 				reply, err := a.Client(b.Addr(), StreamRPC).Call(ctx, kindEcho, body)
 				if err != nil || !bytes.Equal(reply, want) {
 					t.Errorf("call %d/%d: %d bytes, %v", i, j, len(reply), err)
@@ -67,6 +71,7 @@ func TestFastHandler(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 }
 
@@ -90,29 +95,35 @@ func TestCancelEndsTheHandler(t *testing.T) {
 		ended <- ctx.Err()
 		return nil, ctx.Err()
 	})
+
 	c := a.Client(b.Addr(), StreamRPC)
 	ctx, cancel := context.WithCancel(soon(t))
 	result := make(chan error, 1)
+
 	go func() {
 		_, err := c.Call(ctx, kindBlock, nil)
 		result <- err
 	}()
+
 	<-begun
 	cancel()
 	err := <-result
 	exactlyOne(t, err, ErrLost, ErrNotSent)
+
 	if !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
+
 	// The connection and the worker serve later calls with a fresh context.
 	for range 10 {
 		if reply, err := c.Call(soon(t), kindEcho, []byte("x")); string(reply) != "x" || err != nil {
 			t.Error(string(reply), err)
 		}
 	}
+
 	_, err = c.Call(ctx, kindEcho, nil)
 	exactlyOne(t, err, ErrNotSent, ErrLost)
 }
@@ -125,6 +136,7 @@ func pipe(t *testing.T) (*clientConn, net.Conn) {
 		_ = near.Close()
 		_ = far.Close()
 	})
+
 	return c, far
 }
 
@@ -142,23 +154,29 @@ func TestQueuedCallsAreReportedAsNotSent(t *testing.T) {
 			if i != 1 {
 				ctx = t.Context()
 			}
+
 			go func() {
 				_, err := c.call(ctx, kindEcho, []byte("body"))
 				results[i] <- err
 			}()
+
 			synctest.Wait()
 		}
+
 		// A call that is canceled while queued is retracted.
 		cancel()
 		err := <-results[1]
 		exactlyOne(t, err, ErrNotSent, ErrLost)
+
 		if !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
+
 		c.fail(errors.New("cut"))
 		exactlyOne(t, <-results[0], ErrLost, ErrNotSent)
 		exactlyOne(t, <-results[2], ErrNotSent, ErrLost)
 		exactlyOne(t, <-results[3], ErrNotSent, ErrLost)
+
 		if _, err := c.call(t.Context(), kindEcho, nil); err != errStale {
 			t.Error(err)
 		}
@@ -172,6 +190,7 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 		go c.run()
 		ctx, cancel := context.WithCancel(t.Context())
 		replies := make(chan string, 3)
+
 		call := func(ctx context.Context, body string) {
 			reply, err := c.call(ctx, kindEcho, []byte(body))
 			if err != nil {
@@ -179,6 +198,7 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 			}
 			replies <- string(reply)
 		}
+
 		go call(t.Context(), "first")
 		synctest.Wait()
 		go call(ctx, "second")
@@ -186,9 +206,11 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 		go call(t.Context(), "third")
 		synctest.Wait()
 		cancel()
+
 		if r := <-replies; r != "error" {
 			t.Errorf("the second call: %q", r)
 		}
+
 		seen := make(chan string, 3) // The handlers run concurrently.
 		served := make(chan struct{})
 		go func() {
@@ -198,10 +220,12 @@ func TestRetractedCallIsNotExecuted(t *testing.T) {
 				return body, nil
 			}}, Identity{})
 		}()
+
 		got := map[string]bool{<-replies: true, <-replies: true}
 		if !got["first"] || !got["third"] {
 			t.Error(got)
 		}
+
 		c.fail(errors.New("cut"))
 		<-served
 		if len(seen) != 2 {
@@ -215,6 +239,7 @@ func TestSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, far := pipe(t)
 		go c.run()
+
 		go func() {
 			r := newFrameReader(far)
 			for {
@@ -223,17 +248,21 @@ func TestSilence(t *testing.T) {
 				}
 			}
 		}()
+
 		start := time.Now()
 		_, err := c.call(t.Context(), kindEcho, nil)
 		exactlyOne(t, err, ErrLost, ErrNotSent)
+
 		if took := time.Since(start); took != deadAfter {
 			t.Errorf("given up after %s, want %s", took, deadAfter)
 		}
 	})
+
 	synctest.Test(t, func(t *testing.T) {
 		c, far := pipe(t)
 		go c.run()
 		served := make(chan struct{})
+
 		go func() {
 			defer close(served)
 			_ = serveConn(t.Context(), far, handlers{full: func(context.Context, Identity, byte, []byte) ([]byte, error) {
@@ -241,17 +270,21 @@ func TestSilence(t *testing.T) {
 				return nil, nil
 			}}, Identity{})
 		}()
+
 		if _, err := c.call(t.Context(), kindEcho, nil); err != nil {
 			t.Error(err)
 		}
+
 		// An idle connection stays open. The server side also detects a client that disappears silently.
 		time.Sleep(10 * deadAfter)
 		if c.isBroken() {
 			t.Error("an idle connection was closed as broken")
 		}
+
 		c.fail(errors.New("cut"))
 		<-served
 	})
+
 	synctest.Test(t, func(t *testing.T) {
 		_, far := pipe(t)
 		start := time.Now()
@@ -271,15 +304,19 @@ func TestFullQueueBlocksCallers(t *testing.T) {
 			go func() { _, _ = c.call(t.Context(), kindEcho, make([]byte, queuedMax)) }()
 			synctest.Wait()
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		_, err := c.call(ctx, kindEcho, nil)
 		exactlyOne(t, err, ErrNotSent, ErrLost)
+
 		c.mu.Lock()
 		if queued := len(c.out); queued > queuedMax+headerSize {
 			t.Errorf("%d bytes are queued", queued)
 		}
 		c.mu.Unlock()
+
 		c.fail(errors.New("cut"))
 	})
 }
@@ -290,19 +327,23 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	var mu sync.Mutex
 	done := map[uint64]int{}
+
 	b.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		done[binary.BigEndian.Uint64(body)]++
 		return body[:8], nil
 	})
+
 	c := a.Client(b.Addr(), StreamRPC)
 	stop := make(chan struct{})
+
 	// Each cut waits for an answer. On a slow machine, the cuts would otherwise end every connection in its handshake.
 	answered := make(chan struct{})
 	var cutter, callers sync.WaitGroup
 	seeds := seeded.New(t)
 	random := seeded.Fork(seeds)
+
 	cutter.Go(func() {
 		for {
 			select {
@@ -310,11 +351,13 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 				return
 			case <-answered:
 			}
+
 			time.Sleep(time.Duration(random.IntN(3000)) * time.Microsecond)
 			side := a
 			if random.IntN(2) == 0 {
 				side = b
 			}
+
 			side.mu.Lock()
 			for conn := range side.conns {
 				_ = conn.closeRaw()
@@ -322,10 +365,12 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 			side.mu.Unlock()
 		}
 	})
+
 	type outcome struct {
 		id  uint64
 		err error
 	}
+
 	outcomes := make(chan outcome, 32*200)
 	for i := range 32 {
 		random := seeded.Fork(seeds)
@@ -336,28 +381,34 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 				if j%8 == 0 {
 					body = append(body, make([]byte, 100_000)...)
 				}
+
 				ctx, cancel := context.WithCancel(context.Background())
 				if j%5 == 0 {
 					time.AfterFunc(time.Duration(random.IntN(500))*time.Microsecond, cancel)
 				}
+
 				_, err := c.Call(ctx, kindEcho, body)
 				cancel()
+
 				if err == nil {
 					select {
 					case answered <- struct{}{}:
 					default:
 					}
 				}
+
 				outcomes <- outcome{id, err}
 			}
 		})
 	}
+
 	callers.Wait()
 	close(stop)
 	cutter.Wait()
 	_ = a.Close()
 	_ = b.Close() // Close waits for all handlers to return.
 	close(outcomes)
+
 	count := map[string]int{}
 	for o := range outcomes {
 		n := done[o.id]
@@ -381,6 +432,7 @@ func TestNotSentWasNotExecuted(t *testing.T) {
 			}
 		}
 	}
+
 	t.Log(count)
 	for _, what := range []string{"answered", "not sent", "lost"} {
 		if count[what] == 0 {
@@ -395,11 +447,13 @@ func TestCloseFlushesReplies(t *testing.T) {
 	const calls = 50
 	var begun sync.WaitGroup
 	begun.Add(calls)
+
 	b.Handle(StreamRPC, func(ctx context.Context, _ Identity, _ byte, body []byte) ([]byte, error) {
 		begun.Done()
 		<-ctx.Done()
 		return make([]byte, 100_000), nil
 	})
+
 	results := make(chan error, calls)
 	for range calls {
 		go func() {
@@ -410,10 +464,12 @@ func TestCloseFlushesReplies(t *testing.T) {
 			results <- err
 		}()
 	}
+
 	begun.Wait()
 	if err := b.Close(); err != nil {
 		t.Error(err)
 	}
+
 	for range calls {
 		if err := <-results; err != nil {
 			t.Error(err)
@@ -429,18 +485,22 @@ func TestLastRepliesArriveDespiteUnreadInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	gone := make(chan struct{})
 	go func() {
 		defer close(gone)
+
 		conn, err := l.Accept()
 		if err != nil {
 			t.Error(err)
 			return
 		}
+
 		_, _ = conn.Write(make([]byte, 1<<20))
 		linger(conn, time.Minute)
 		_ = conn.Close()
 	}()
+
 	conn, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -448,10 +508,12 @@ func TestLastRepliesArriveDespiteUnreadInput(t *testing.T) {
 	if _, err := conn.Write([]byte("nobody reads this")); err != nil {
 		t.Error(err)
 	}
+
 	time.Sleep(10 * time.Millisecond) // Let the input arrive.
 	if b, err := io.ReadAll(conn); err != nil || len(b) != 1<<20 {
 		t.Errorf("%d bytes, %v", len(b), err)
 	}
+
 	_ = conn.Close()
 	<-gone
 }

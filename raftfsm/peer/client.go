@@ -53,15 +53,18 @@ func (c *Client) Call(ctx context.Context, kind byte, body []byte) ([]byte, erro
 	if len(body) > bulkBody && !c.bulk {
 		return c.t.client(clientKey{c.addr, c.stream, true}).Call(ctx, kind, body)
 	}
+
 	for {
 		conn, err := c.connection(ctx)
 		if err != nil {
 			return nil, notSent(err)
 		}
+
 		reply, err := conn.call(ctx, kind, body)
 		if err == errStale {
 			continue // The connection broke before the call was queued, so dial again.
 		}
+
 		return reply, err
 	}
 }
@@ -93,6 +96,7 @@ func (c *Client) connection(ctx context.Context) (*clientConn, error) {
 		defer c.mu.Unlock()
 		return c.conn, nil
 	}
+
 	a := c.attempt
 	if a == nil {
 		a = &attempt{done: make(chan struct{})}
@@ -103,6 +107,7 @@ func (c *Client) connection(ctx context.Context) (*clientConn, error) {
 		c.attempt = a
 	}
 	c.mu.Unlock()
+
 	select {
 	case <-a.done:
 		return a.conn, a.err
@@ -115,6 +120,7 @@ func (c *Client) dial(a *attempt) {
 	conn, check, err := c.t.dialForCalls(c.addr, c.stream)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.attempt, c.conn = nil, nil
 	if err == nil {
 		a.conn = newClientConn(conn)
@@ -126,6 +132,7 @@ func (c *Client) dial(a *attempt) {
 			a.conn, err = nil, ErrClosed
 		}
 	}
+
 	a.err = err
 	close(a.done)
 }
@@ -176,11 +183,13 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 	default:
 		return nil, errStale
 	}
+
 	k := c.free.Get().(*call)
 	c.lastID++
 	id := c.lastID
 	k.offset = c.put(frameCall, kind, id, body)
 	c.calls[id] = k
+
 	// If the peer has answered the previous call, it has read all earlier requests. A small write then cannot block,
 	// and there is no other request to combine it with, so waking the writer goroutine would only add latency.
 	if id > 1 && c.answered == id-1 && len(c.out) <= directWrite {
@@ -198,6 +207,7 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 		}
 		<-k.done // The reply arrived just as ctx was done.
 	}
+
 	reply, err := k.reply, k.err
 	k.reply, k.err = nil, nil
 	c.free.Put(k)
@@ -212,6 +222,7 @@ func (c *clientConn) abandon(id uint64, k *call, cause error) error {
 		c.mu.Unlock()
 		return nil
 	}
+
 	delete(c.calls, id)
 	back := c.retract(k.offset)
 	if !back {
@@ -220,10 +231,12 @@ func (c *clientConn) abandon(id uint64, k *call, cause error) error {
 		c.put(frameCancel, 0, id, nil)
 	}
 	c.mu.Unlock()
+
 	c.free.Put(k)
 	if back {
 		return notSent(cause)
 	}
+
 	c.wakeWriter()
 	return lost(cause)
 }
@@ -238,6 +251,7 @@ func (c *clientConn) run() {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for id, k := range c.calls {
 		delete(c.calls, id)
 		if k.offset < c.taken {
@@ -256,6 +270,7 @@ func (c *clientConn) read() error {
 		if err != nil {
 			return err
 		}
+
 		var failed error
 		switch f.typ {
 		case frameReply:
@@ -275,13 +290,16 @@ func (c *clientConn) read() error {
 		default:
 			return fmt.Errorf("%w: unexpected frame type %d from the server", errFrame, byte(f.typ))
 		}
+
 		c.mu.Lock()
 		c.answered = max(c.answered, f.id)
+
 		k := c.calls[f.id]
 		if k != nil {
 			delete(c.calls, f.id)
 		}
 		c.mu.Unlock()
+
 		if k != nil { // k is nil if the caller has abandoned the call.
 			k.reply, k.err = f.body, failed
 			k.done <- struct{}{}

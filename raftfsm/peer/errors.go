@@ -16,6 +16,7 @@ func appendError(b []byte, err error) []byte {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(s)))
 		b = append(b, s...)
 	}
+
 	return b
 }
 
@@ -23,6 +24,7 @@ func decodeError(b []byte) (*sqlstate.Error, error) {
 	if len(b) < 4 {
 		return nil, fmt.Errorf("%w: encoded error is only %d bytes long", errFrame, len(b))
 	}
+
 	e := &sqlstate.Error{Position: int(binary.BigEndian.Uint32(b))}
 	b = b[4:]
 	for _, s := range []*string{(*string)(&e.Severity), (*string)(&e.Code), &e.Message, &e.Detail, &e.Hint, &e.Where} {
@@ -32,8 +34,10 @@ func decodeError(b []byte) (*sqlstate.Error, error) {
 		n := int(binary.BigEndian.Uint32(b))
 		*s, b = string(b[4:4+n]), b[4+n:]
 	}
+
 	if len(b) != 0 {
 		return nil, fmt.Errorf("%w: %d extra bytes after an encoded error", errFrame, len(b))
 	}
+
 	return e, nil
 }

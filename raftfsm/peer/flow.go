@@ -53,6 +53,7 @@ func newFlow(conn net.Conn) flow {
 	if s, ok := conn.(syscall.Conn); ok {
 		f.raw, _ = s.SyscallConn() // On error, f.raw stays nil, and the data in flight is simply not measured.
 	}
+
 	return f
 }
 
@@ -63,12 +64,15 @@ func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n i
 		if timeout > 0 {
 			_ = f.conn.SetWriteDeadline(time.Now().Add(timeout)) // If this fails, the following Write reports the problem.
 		}
+
 		written, err := f.conn.Write(b[:min(len(b), writeChunkSize)])
 		n += written
 		moved(written)
+
 		if err != nil {
 			return n, err
 		}
+
 		b = b[written:]
 		if len(b) == 0 {
 			break
@@ -77,6 +81,7 @@ func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n i
 			return n, err
 		}
 	}
+
 	return n, nil
 }
 
@@ -89,6 +94,7 @@ func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
 		if !ok || waiting <= window {
 			return nil
 		}
+
 		switch now := time.Now(); {
 		case least < 0 || waiting < least:
 			least, at = waiting, now
@@ -96,6 +102,7 @@ func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
 		case timeout > 0 && now.Sub(at) > timeout:
 			return os.ErrDeadlineExceeded
 		}
+
 		time.Sleep(flowPoll)
 	}
 }

@@ -12,6 +12,7 @@ func (f flow) inFlight() (waiting, most int, ok bool) {
 	if f.raw == nil {
 		return 0, 0, false
 	}
+
 	err := f.raw.Control(func(fd uintptr) {
 		var info *unix.TCPInfo
 		var err error
@@ -19,11 +20,14 @@ func (f flow) inFlight() (waiting, most int, ok bool) {
 		if err != nil {
 			return
 		}
+
 		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err != nil {
 			return
 		}
+
 		most, ok = window(info.Delivery_rate, time.Duration(info.Min_rtt)*time.Microsecond), true
 	})
+
 	return waiting, most, ok && err == nil
 }

@@ -16,28 +16,34 @@ func TestDataInFlightIsLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	near, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer near.Close()
+
 	far, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer far.Close()
+
 	f := newFlow(near)
 	var sent atomic.Int64
 	long := make([]byte, 64<<20)
 	done := make(chan error, 1)
+
 	go func() {
 		_, err := f.write(long, 0, func(n int) { sent.Add(int64(n)) })
 		done <- err
 	}()
+
 	// The peer reads nothing, so wait until its receive buffer is full.
 	for last := int64(-1); last != sent.Load(); time.Sleep(200 * time.Millisecond) {
 		last = sent.Load()
 	}
+
 	if waiting, window, _ := f.inFlight(); waiting > window+writeChunkSize {
 		t.Errorf("%d bytes are in flight, but the window is %d", waiting, window)
 	}

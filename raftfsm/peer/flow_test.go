@@ -27,10 +27,12 @@ func newSlowNet(rate float64) *slowNet {
 }
 
 func (n *slowNet) Listen(string) (net.Listener, error) { return n, nil }
+
 func (n *slowNet) Close() error {
 	close(n.closed)
 	return nil
 }
+
 func (n *slowNet) Addr() net.Addr { return address("slow") }
 
 func (n *slowNet) Accept() (net.Conn, error) {
@@ -61,22 +63,26 @@ func (c slowConn) Write(b []byte) (written int, err error) {
 			piece = nil
 			time.Sleep(time.Second)
 		}
+
 		n, err = c.Conn.Write(piece)
 		time.Sleep(time.Duration(float64(n) / c.net.rate * 1e9))
 		written, b = written+n, b[n:]
 	}
+
 	return written, err
 }
 
 // slowPair returns two transports on a slowNet. Only b listens.
 func slowPair(t *testing.T, n *slowNet) (a, b *Transport) {
 	t.Helper()
+
 	b = listen(t, node("b"), func(c *Config) { c.Network = n })
 	a, err := Dialer(Config{Network: n, Identity: func() Identity { return node("a") }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = a.Close() })
+
 	return a, b
 }
 
@@ -95,6 +101,7 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 		a, b := slowPair(t, n)
 		from, to := raftOver(t, a, 1500*time.Millisecond), raftOver(t, b, 1500*time.Millisecond)
 		got := make(chan []byte, 1)
+
 		go func() {
 			for {
 				select {
@@ -106,10 +113,12 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 				}
 			}
 		}()
+
 		long := bytes.Repeat([]byte("entry "), 500_000)
 		send := func(data []byte) error {
 			return from.AppendEntries("b", RaftTarget("b", "slow"), &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: data}}}, &raft.AppendEntriesResponse{})
 		}
+
 		began := time.Now()
 		if err := send(long); err != nil {
 			t.Fatalf("after %v: %v", time.Since(began), err)
@@ -117,6 +126,7 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 		if !bytes.Equal(<-got, long) {
 			t.Error("the received entry differs from the sent entry")
 		}
+
 		n.still.Store(true)
 		began = time.Now()
 		if err := send(long); err == nil || time.Since(began) > 10*time.Second {
@@ -135,6 +145,7 @@ func TestLongCallOnASlowLink(t *testing.T) {
 		long := bytes.Repeat([]byte("request "), 250_000)
 		answered := make(chan error, 1)
 		began := time.Now()
+
 		go func() {
 			reply, err := c.Call(t.Context(), kindEcho, long)
 			if err == nil && !bytes.Equal(reply, long) {
@@ -142,6 +153,7 @@ func TestLongCallOnASlowLink(t *testing.T) {
 			}
 			answered <- err
 		}()
+
 		time.Sleep(5 * time.Second)
 		short := time.Now()
 		if _, err := c.Call(t.Context(), kindEcho, []byte("short")); err != nil || time.Since(short) > 100*time.Millisecond {

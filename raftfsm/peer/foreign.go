@@ -28,8 +28,10 @@ func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identit
 	if report == nil || from.ClusterID == "" || from.ClusterID == own.ClusterID {
 		return false
 	}
+
 	call := ForeignCall{From: from}
 	call.Host, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // The host is only for messages.
+
 	if s == StreamRaft {
 		// The handshake of released nodes does not say whether the caller leads, and they send nothing more unless the
 		// answer has their own cluster ID. The message never reaches Raft and gets no response, so it has no effect.
@@ -43,6 +45,7 @@ func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identit
 			return err == nil && fill(conn, first[:]) == nil && (first[0] == raftAppendEntries || first[0] == raftInstallSnapshot)
 		}
 	}
+
 	(*report)(call)
 	return answered
 }

@@ -71,6 +71,7 @@ func (f *frameReader) next() (fr frame, err error) {
 		}
 		return fr, err
 	}
+
 	n := binary.BigEndian.Uint32(h)
 	fr.typ, fr.kind, fr.id = frameType(h[4]), h[5], binary.BigEndian.Uint64(h[6:])
 	if n > MaxBody {
@@ -79,6 +80,7 @@ func (f *frameReader) next() (fr frame, err error) {
 	if fr.typ < frameCall || fr.typ > frameRetracted {
 		return fr, fmt.Errorf("%w: unknown frame type %d", errFrame, byte(fr.typ))
 	}
+
 	_, _ = f.r.Discard(headerSize) // Cannot fail, because the header is buffered.
 	fr.body, err = f.body(int(n))
 	return fr, err
@@ -88,6 +90,7 @@ func (f *frameReader) body(n int) ([]byte, error) {
 	if n == 0 {
 		return nil, nil
 	}
+
 	if n <= smallBody {
 		if len(f.chunk) < n {
 			f.chunk = make([]byte, chunkSize)
@@ -96,6 +99,7 @@ func (f *frameReader) body(n int) ([]byte, error) {
 		f.chunk = f.chunk[n:]
 		return b, fill(f.r, b)
 	}
+
 	// The length in the header could be forged to force a huge allocation, so grow the buffer only as the body
 	// arrives.
 	b := make([]byte, min(n, growStep))
@@ -103,10 +107,12 @@ func (f *frameReader) body(n int) ([]byte, error) {
 		if err := fill(f.r, b[read:]); err != nil {
 			return nil, err
 		}
+
 		read = len(b)
 		if read == n {
 			return b, nil
 		}
+
 		grown := make([]byte, min(n, 2*read))
 		copy(grown, b)
 		b = grown

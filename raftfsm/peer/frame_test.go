@@ -42,6 +42,7 @@ func TestFrameLengthDoesNotPreallocate(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	_, err := newFrameReader(bytes.NewReader(announced)).next()
 	runtime.ReadMemStats(&after)
+
 	if !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Fatal(err)
 	}
@@ -56,6 +57,7 @@ func TestBodiesAreNotOverwritten(t *testing.T) {
 	for i := range 300 {
 		data = appendFrame(data, frameCall, 0, uint64(i), bytes.Repeat([]byte{byte(i)}, i*3))
 	}
+
 	r := newFrameReader(bytes.NewReader(data))
 	var bodies [][]byte
 	for range 300 {
@@ -66,6 +68,7 @@ func TestBodiesAreNotOverwritten(t *testing.T) {
 		bodies = append(bodies, f.body)
 		_ = append(f.body, "written behind the body"...)
 	}
+
 	for i, b := range bodies {
 		if !bytes.Equal(b, bytes.Repeat([]byte{byte(i)}, i*3)) {
 			t.Fatalf("body %d has changed", i)
@@ -84,12 +87,14 @@ func TestErrorRoundTrip(t *testing.T) {
 			t.Errorf("%#v was decoded as %#v (%v)", e, got, err)
 		}
 	}
+
 	whole := appendError(nil, sqlstate.New(sqlstate.UndefinedTable, "text"))
 	for n := range whole {
 		if _, err := decodeError(whole[:n]); !errors.Is(err, errFrame) {
 			t.Errorf("the first %d of %d bytes: %v", n, len(whole), err)
 		}
 	}
+
 	if _, err := decodeError(append(whole, 0)); !errors.Is(err, errFrame) {
 		t.Error("decodeError did not reject a trailing byte")
 	}
@@ -100,6 +105,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add(appendFrame(appendFrame(nil, frameCancel, 0, 9, nil), framePing, 0, 0, nil))
 	f.Add(appendFrame(nil, frameError, 1, 2, appendError(nil, sqlstate.New(sqlstate.UndefinedTable, "text").At(4))))
 	f.Add(appendFrame(nil, frameReply, 1, 2, make([]byte, smallBody+1)))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := newFrameReader(bytes.NewReader(data))
 		var again []byte
@@ -113,6 +119,7 @@ func FuzzFrame(f *testing.F) {
 				t.Errorf("error %q reads as %#v", fr.body, e)
 			}
 		}
+
 		if !bytes.HasPrefix(data, again) {
 			t.Errorf("%q reads as frames that write as %q", data, again)
 		}

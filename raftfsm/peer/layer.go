@@ -72,10 +72,12 @@ func (c *raftConn) Write(b []byte) (int, error) {
 		c.sent += len(b)
 		return c.Conn.Write(b)
 	}
+
 	n, err := c.flow.write(b, min(c.timeout, maxStall), c.moved)
 	if err == nil {
 		err = c.Conn.SetReadDeadline(time.Now().Add(c.timeout + MaxTransitTime(c.sent)))
 	}
+
 	return n, err
 }
 
@@ -109,6 +111,7 @@ func (c *raftConn) Close() error {
 		c.layer.disconnected = nil
 	}
 	c.layer.mu.Unlock()
+
 	return c.Conn.Close()
 }
 
@@ -122,9 +125,11 @@ func (c *raftConn) Read(b []byte) (int, error) {
 			n, err = c.Conn.Read(b)
 		}
 	}
+
 	if errors.Is(err, net.ErrClosed) {
 		err = io.EOF
 	}
+
 	return n, err
 }
 
@@ -147,6 +152,7 @@ func (l *raftLayer) keep(conn net.Conn, from, to string) (net.Conn, error) {
 		return c, nil
 	}
 	l.mu.Unlock()
+
 	_ = conn.Close()
 	return nil, ErrClosed
 }
@@ -157,8 +163,10 @@ func (l *raftLayer) deliver(conn net.Conn, from string) {
 	if err != nil {
 		return
 	}
+
 	late := time.NewTimer(handshakeTimeout)
 	defer late.Stop()
+
 	select {
 	case l.accepted <- c:
 		return
@@ -166,6 +174,7 @@ func (l *raftLayer) deliver(conn net.Conn, from string) {
 	case <-l.closed:
 	case <-l.t.ctx.Done():
 	}
+
 	_ = c.Close()
 }
 
@@ -177,6 +186,7 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 	case <-l.closed:
 	case <-l.t.ctx.Done():
 	}
+
 	return nil, ErrClosed
 }
 
@@ -189,6 +199,7 @@ func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.
 	if timeout <= 0 || timeout > handshakeTimeout {
 		timeout = handshakeTimeout
 	}
+
 	conn, other, err := l.t.handshake(addr, StreamRaft, timeout)
 	if err != nil {
 		return nil, err
@@ -196,6 +207,7 @@ func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.
 	if other.NodeID != id {
 		return misdirected{conn, l.t.wrongNode(addr, id, other.NodeID)}, nil
 	}
+
 	return l.keep(conn, "", id)
 }
 
@@ -211,9 +223,11 @@ func (l *raftLayer) Close() error {
 		}
 	}
 	l.mu.Unlock()
+
 	for _, c := range conns {
 		_ = c.Close()
 	}
+
 	return nil
 }
 

@@ -11,11 +11,13 @@ import (
 func TestClosingRaftLayerClosesItsConnections(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	b.RaftLayer()
+
 	conn, err := a.RaftLayer().Dial(target(b), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	_, err = b.RaftLayer().Accept()
 	if err := errors.Join(err, b.RaftLayer().Close(), conn.SetDeadline(time.Now().Add(20*time.Second))); err != nil {
 		t.Fatal(err)

@@ -51,8 +51,10 @@ func (l *link) reserve(done <-chan struct{}) error {
 		if l.space == nil {
 			l.space = make(chan struct{})
 		}
+
 		space := l.space
 		l.mu.Unlock()
+
 		select {
 		case <-space:
 		case <-l.gone:
@@ -94,8 +96,10 @@ func (l *link) send(typ frameType, kind byte, id uint64, body []byte) error {
 	if err := l.reserve(nil); err != nil {
 		return err
 	}
+
 	l.put(typ, kind, id, body)
 	l.mu.Unlock()
+
 	l.wakeWriter()
 	return nil
 }
@@ -109,6 +113,7 @@ func (l *link) write() error {
 			if last {
 				return ErrClosed
 			}
+
 			select {
 			case <-l.wake:
 				// Yield so that other goroutines can add their frames to the same write.
@@ -118,6 +123,7 @@ func (l *link) write() error {
 				return l.err()
 			}
 		}
+
 		err := l.transmit(out)
 		l.wrote()
 		if err != nil {
@@ -134,12 +140,14 @@ func (l *link) transmit(out []byte) error {
 		_, err := l.conn.Write(out)
 		return err
 	}
+
 	_, err := l.flow.write(out, 0, func(int) {
 		l.heard.Store(true)
 		if l.ends.Load() != nil {
 			l.extendDrain()
 		}
 	})
+
 	return err
 }
 
@@ -164,6 +172,7 @@ func (l *link) writeNow() {
 func (l *link) unlockAndWrite() {
 	out, _ := l.takeLocked()
 	l.mu.Unlock()
+
 	if out == nil {
 		return
 	}
@@ -202,20 +211,24 @@ func (l *link) takeLocked() (_ []byte, last bool) {
 	if len(l.out) == 0 || l.broken != nil {
 		return nil, l.last
 	}
+
 	out := l.out
 	l.taken += uint64(len(out))
 	l.busy = true
 	l.out = l.spare[:0]
+
 	l.spare = nil
 	if cap(out) <= keepBuffer {
 		// Keep the buffer for reuse. The caller has yet to write it, but the next call of take cannot reuse it
 		// before that write has finished.
 		l.spare = out
 	}
+
 	if l.space != nil {
 		close(l.space)
 		l.space = nil
 	}
+
 	return out, l.last
 }
 
@@ -225,9 +238,11 @@ func (l *link) drain() {
 	end := time.Now().Add(drainTotalLimit)
 	l.ends.Store(&end)
 	l.extendDrain()
+
 	l.mu.Lock()
 	l.last = true
 	l.mu.Unlock()
+
 	l.wakeWriter()
 	<-l.gone
 }
@@ -252,9 +267,11 @@ func (l *link) fail(err error) bool {
 		close(l.gone)
 	}
 	l.mu.Unlock()
+
 	if first {
 		_ = l.conn.Close()
 	}
+
 	return first
 }
 
@@ -274,6 +291,7 @@ var errSilent = errors.New("heartbeat timeout: no data received from the peer")
 func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
+
 	silent := time.Duration(0)
 	for {
 		select {
@@ -281,6 +299,7 @@ func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 		case <-l.gone:
 			return
 		}
+
 		if l.heard.Swap(false) {
 			silent = 0
 		} else {
@@ -290,6 +309,7 @@ func (l *link) heartbeat(every, dead time.Duration, ping bool) {
 				return
 			}
 		}
+
 		if ping {
 			l.ping()
 		}

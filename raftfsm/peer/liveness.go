@@ -20,19 +20,24 @@ func (t *Transport) RaftConnected(node string) (connected bool, closed <-chan st
 	t.mu.Lock()
 	l := t.raft
 	t.mu.Unlock()
+
 	if l == nil {
 		return false, nil
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.disconnected == nil {
 		l.disconnected = make(chan struct{})
 	}
+
 	for c := range l.conns {
 		if c.from != "" && c.from == node {
 			return true, l.disconnected
 		}
 	}
+
 	return false, l.disconnected
 }
 

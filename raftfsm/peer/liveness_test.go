@@ -25,6 +25,7 @@ func TestExitIsObserved(t *testing.T) {
 				}
 				incoming = append(incoming, conn)
 			}
+
 			if connected, _ := leader.RaftConnected("follower"); connected {
 				t.Error("RaftConnected counts an outgoing connection")
 			}
@@ -34,20 +35,25 @@ func TestExitIsObserved(t *testing.T) {
 			if follower.Refuses(leader.Addr(), testTimeout) {
 				t.Error("a running node refuses connections")
 			}
+
 			_ = leader.Close()
+
 			for i, conn := range incoming {
 				connected, closed := follower.RaftConnected("leader")
 				if !connected {
 					t.Fatalf("disconnected after %d of 2 connections have closed", i)
 				}
+
 				_, _ = io.Copy(io.Discard, conn) // The raft library also reads to the end and then closes.
 				_ = conn.Close()
+
 				select {
 				case <-closed:
 				default:
 					t.Error("no notification of a closed connection")
 				}
 			}
+
 			if connected, _ := follower.RaftConnected("leader"); connected {
 				t.Error("still connected")
 			}
@@ -66,15 +72,18 @@ func TestOverloadIsNoRefusal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	a := listen(t, node("a"))
 	if a.Refuses(l.Addr().String(), 20*time.Millisecond) {
 		t.Error("a connection that is not accepted counts as refused")
 	}
+
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			_ = conn.Close()
 		}
 	}()
+
 	if a.Refuses(l.Addr().String(), testTimeout) {
 		t.Error("a connection that is accepted and closed counts as refused")
 	}

@@ -53,6 +53,7 @@ func (t *Transport) dialForCalls(addr string, s StreamType) (_ net.Conn, check f
 			return nil, nil, err
 		}
 	}
+
 	return conn, check, err
 }
 
@@ -76,6 +77,7 @@ func (t *Transport) wrongNode(addr, want, got string) error {
 		t.config.Logger.Warn("another node answers at a member's address", "node", NameOf(want), "address", addr, "answered", NameOf(got),
 			"effect", "the member counts as down", "remedy", remedy)
 	}
+
 	return &Refused{Reason: fmt.Sprintf("address %s leads to %s", addr, WrongNode(got, want)), answered: got}
 }
 

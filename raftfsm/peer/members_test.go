@@ -21,6 +21,7 @@ func TestRaftRequestReachesOnlyItsMember(t *testing.T) {
 			a, b := listen(t, node("a")), listen(t, node("b@x"))
 			from, to := a.RaftLayer().(*raftLayer), b.RaftLayer()
 			received := make(chan string, 1)
+
 			go func() {
 				for conn, err := to.Accept(); err == nil; conn, err = to.Accept() {
 					if data, _ := io.ReadAll(conn); len(data) > 0 {
@@ -28,16 +29,20 @@ func TestRaftRequestReachesOnlyItsMember(t *testing.T) {
 					}
 				}
 			}()
+
 			if idle {
 				from.spares.missing(b.Addr())
 				from.spares.put(b.Addr(), from.dialSpare(b.Addr()))
 			}
+
 			conn, err := from.Dial(RaftTarget(id, raft.ServerAddress(b.Addr())), testTimeout)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			_, err = conn.Write([]byte("request"))
 			_ = conn.Close()
+
 			select {
 			case got := <-received:
 				if got != want || errors.As(err, new(*Refused)) != (id == "c") {

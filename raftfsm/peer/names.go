@@ -102,10 +102,12 @@ func Resolve(name string, ids []string) (string, error) {
 			found = append(found, id)
 		}
 	}
+
 	if len(found) > 1 {
 		return "", sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the cluster has %d nodes named %q", len(found), name).
 			WithHint("Specify the node by its raft_id, which seqd cluster status --json shows.")
 	}
+
 	return append(found, name)[0], nil
 }
 
@@ -115,6 +117,7 @@ func namedError(err error) error {
 	if !ok || error(remote) != err {
 		return err
 	}
+
 	e := *remote
 	e.Message, e.Detail, e.Hint = WithNames(e.Message), WithNames(e.Detail), WithNames(e.Hint)
 	return &e

@@ -18,6 +18,7 @@ func TestNameOf(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+
 	// Data directories store IDs, so this one must be recognized by every later release.
 	if got := NameOf("D~bb91199a6f33c951"); got != "D" {
 		t.Errorf("got %q, want D", got)

@@ -50,6 +50,7 @@ func Ordered(h Handler) Handler {
 			}
 			mu.Unlock()
 		}
+
 		return h(ctx, from, kind, body)
 	}
 }

@@ -25,8 +25,10 @@ func TestOrdered(t *testing.T) {
 				}
 				return echo(ctx, from, kind, body)
 			}))
+
 			old, ctx := listen(t, node("a")).Client(b.Addr(), StreamRPC), soon(t)
 			go func() { _, _ = old.Call(ctx, kindBlock, nil) }()
+
 			select {
 			case first := <-running:
 				_, err := listen(t, node(x.node)).Client(b.Addr(), StreamRPC).Call(ctx, kindEcho, make([]byte, x.body))
@@ -45,8 +47,10 @@ func TestOrderedCancelsLateCall(t *testing.T) {
 	h := Ordered(func(ctx context.Context, _ Identity, _ byte, _ []byte) ([]byte, error) { return nil, ctx.Err() })
 	old, endOld := newConnContext(t.Context())
 	defer endOld()
+
 	newer, endNewer := newConnContext(t.Context())
 	defer endNewer()
+
 	for _, x := range []struct {
 		ctx  context.Context
 		want error

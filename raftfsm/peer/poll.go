@@ -48,6 +48,7 @@ func (s *Status) IDAt(addr string) string {
 			found = n.ID
 		}
 	}
+
 	return found
 }
 
@@ -78,18 +79,21 @@ func (n *NodeStatus) Update(cluster string, own *Status) bool {
 	if own.ClusterID != cluster {
 		return false
 	}
+
 	if own.Node != n.ID {
 		if NameOf(own.Node) != NameOf(n.ID) {
 			n.AnsweredBy = own.Node
 		}
 		return false
 	}
+
 	if own.Starting() {
 		if own.Health.HasLostCommits() {
 			n.Health = own.Health
 		}
 		return false
 	}
+
 	n.Version, n.DiskFull, n.Release, n.Started = own.Version, own.DiskFull, own.Release, own.Started
 	n.Health, n.Disk, n.Difference, n.Archive = own.Health, own.Disk, own.Difference, own.Archive
 	n.DataAtRisk = own.DataAtRisk
@@ -111,5 +115,6 @@ func (t *Transport) PollNodes(ctx context.Context, s *Status) {
 			}
 		})
 	}
+
 	all.Wait()
 }

@@ -77,6 +77,7 @@ func readIdentity(r io.Reader) (id Identity, err error) {
 	if err := fill(r, b[:2]); err != nil { // Skip the version.
 		return id, err
 	}
+
 	for _, s := range []*string{&id.ClusterID, &id.NodeID} {
 		if err := fill(r, b[:1]); err != nil {
 			return id, err
@@ -87,6 +88,7 @@ func readIdentity(r io.Reader) (id Identity, err error) {
 		}
 		*s = string(part)
 	}
+
 	return id, nil
 }
 
@@ -107,10 +109,12 @@ func readPreface(r io.Reader) (s StreamType, id Identity, err error) {
 	if got := b[len(magic)]; got != protocol {
 		return 0, id, refusef("this node speaks version %d of the cluster protocol, not %d", protocol, got)
 	}
+
 	s = StreamType(b[len(magic)+1])
 	if s < StreamRaft || s > StreamAdmin {
 		return 0, id, refusef("unknown stream type %d in the handshake", byte(s))
 	}
+
 	id, err = readIdentity(r)
 	return s, id, err
 }
@@ -132,6 +136,7 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return id, err
 	}
+
 	// The protocol and status bytes, and the format of a refusal, must never change. Nodes with incompatible
 	// protocols can then still report why they refuse each other.
 	switch {
@@ -147,6 +152,7 @@ func readAnswer(r io.Reader) (id Identity, err error) {
 	case b[0] != protocol || b[1] != statusOK:
 		return id, errNotSeqd
 	}
+
 	return readIdentity(r)
 }
 
@@ -158,6 +164,7 @@ func admit(s StreamType, own, other Identity) error {
 		}
 		return refusef("node %q belongs to cluster %q, but node %q belongs to cluster %q", NameOf(other.NodeID), other.ClusterID, NameOf(own.NodeID), own.ClusterID)
 	}
+
 	if s != StreamAdmin {
 		switch {
 		case own.ClusterID == "":
@@ -166,9 +173,11 @@ func admit(s StreamType, own, other Identity) error {
 			return refusef("%s connections require a node ID", s)
 		}
 	}
+
 	if s == StreamRaft && own.NodeID == other.NodeID {
 		return refusef("both ends of the connection have the node ID %q; check whether a data directory was copied, or another member's address leads to this node", NameOf(own.NodeID))
 	}
+
 	return nil
 }
 
@@ -182,6 +191,7 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other
 	if _, err := conn.Write(b); err != nil {
 		return other, err
 	}
+
 	other, err = readAnswer(conn)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return other, fmt.Errorf("handshake with %s failed: %w (%w). If the cluster uses TLS, pass --config or --cluster-cert. "+
@@ -190,6 +200,7 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other
 	if err != nil {
 		return other, err
 	}
+
 	return other, admit(s, own, other)
 }
 
@@ -213,6 +224,7 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 			return s, from, handlers{}, err // Raft connections from another cluster are never admitted.
 		}
 	}
+
 	var no *Refused
 	switch {
 	case errors.As(err, &no):
@@ -221,14 +233,17 @@ func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handl
 	case err != nil:
 		return s, from, handlers{}, err
 	}
+
 	b, err := appendOK(nil, own)
 	if err != nil {
 		return s, from, handlers{}, err
 	}
+
 	_, err = conn.Write(b)
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
 	}
+
 	return s, from, h, err
 }
 
@@ -237,11 +252,14 @@ func (t *Transport) admitted(s StreamType, own, from Identity) (handlers, error)
 	if err := admit(s, own, from); err != nil {
 		return handlers{}, err
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	h := t.handlers[s]
 	if (s == StreamRaft && t.raft == nil) || (s != StreamRaft && h.full == nil) {
 		return handlers{}, tooEarly("node %s does not accept %s connections yet", Name(own.NodeID, t.addr), s)
 	}
+
 	return h, nil
 }

@@ -49,6 +49,7 @@ func TestInvalidPrefaceIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	with := func(at int, b byte) []byte {
 		p := bytes.Clone(good)
 		p[at] = b
@@ -72,6 +73,7 @@ func TestInvalidPrefaceIsRejected(t *testing.T) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
+
 	for _, id := range []Identity{{ClusterID: strings.Repeat("x", 256)}, {NodeID: strings.Repeat("x", 256)}} {
 		if _, err := appendPreface(nil, StreamRPC, id); err == nil {
 			t.Errorf("%.40v...: written", id)
@@ -95,17 +97,20 @@ func TestAnswers(t *testing.T) {
 	if id, err := readAnswer(bytes.NewReader(ok)); id != node("a") || err != nil {
 		t.Error(id, err)
 	}
+
 	long := strings.Repeat("x", 2*refusalMax)
 	var no *Refused
 	if _, err := readAnswer(bytes.NewReader(appendRefusal(nil, long))); !errors.As(err, &no) || no.Reason != long[:refusalMax] {
 		t.Error(err)
 	}
+
 	// A refusal from a future protocol version is also understood.
 	later := appendRefusal(nil, "too old")
 	later[0] = 200
 	if _, err := readAnswer(bytes.NewReader(later)); !errors.As(err, &no) || no.Reason != "too old" {
 		t.Error(err)
 	}
+
 	for _, b := range []string{"", "\x01", "HTTP/1.1 400 Bad Request\r\n", "\x02\x00\x00\x01\x00\x00"} {
 		if _, err := readAnswer(strings.NewReader(b)); err == nil || errors.As(err, &no) {
 			t.Errorf("%q: %v", b, err)
@@ -121,8 +126,10 @@ func FuzzPreface(f *testing.F) {
 		}
 		f.Add(p)
 	}
+
 	f.Add([]byte(magic))
 	f.Add(appendRefusal(nil, "no"))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := bytes.NewReader(data)
 		if s, id, err := readPreface(r); err == nil {
@@ -131,6 +138,7 @@ func FuzzPreface(f *testing.F) {
 				t.Errorf("%q reads as %v %+v, which writes as %q (%v)", data, s, id, again, err)
 			}
 		}
+
 		r = bytes.NewReader(data)
 		if id, err := readAnswer(r); err == nil {
 			again, err := appendOK(nil, id)

@@ -25,10 +25,13 @@ func (t *Transport) KeepReady(addrs []string) {
 	t.mu.Lock()
 	layer := t.raft
 	t.mu.Unlock()
+
 	if t.config.Network != nil || layer == nil {
 		return
 	}
+
 	layer.spares.keepOnly(addrs)
+
 	for _, addr := range addrs {
 		for _, s := range []StreamType{StreamRPC, StreamAdmin} {
 			t.spawn(func() {
@@ -37,6 +40,7 @@ func (t *Transport) KeepReady(addrs []string) {
 				_ = t.Client(addr, s).Connect(ctx) // On failure, the next call of KeepReady retries.
 			})
 		}
+
 		for range layer.spares.missing(addr) {
 			if !t.spawn(func() { layer.spares.put(addr, layer.dialSpare(addr)) }) {
 				layer.spares.put(addr, nil)
@@ -50,11 +54,13 @@ func (l *raftLayer) dialSpare(addr string) *spare {
 	if err != nil {
 		return nil
 	}
+
 	s := &spare{conn: conn, node: other.NodeID, woken: make(chan struct{})}
 	if !l.t.spawn(s.awaitClose) {
 		_ = conn.Close()
 		return nil
 	}
+
 	return s
 }
 
@@ -81,6 +87,7 @@ func (s *spare) take() net.Conn {
 		_ = s.conn.Close()
 		return nil
 	}
+
 	return s.conn
 }
 
@@ -106,6 +113,7 @@ type spares struct {
 func (s *spares) keepOnly(addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for addr, list := range s.ready {
 		s.ready[addr] = slices.DeleteFunc(list, func(x *spare) bool {
 			useless := x.over() || !slices.Contains(addrs, addr)
@@ -122,6 +130,7 @@ func (s *spares) keepOnly(addrs []string) {
 func (s *spares) missing(addr string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	n := sparesKept - len(s.ready[addr]) - s.due[addr]
 	if n > 0 {
 		if s.due == nil {
@@ -129,6 +138,7 @@ func (s *spares) missing(addr string) int {
 		}
 		s.due[addr] += n
 	}
+
 	return max(0, n)
 }
 
@@ -152,9 +162,11 @@ func (s *spares) take(node, addr string) net.Conn {
 			s.mu.Unlock()
 			return nil
 		}
+
 		x := list[len(list)-1]
 		s.ready[addr] = list[:len(list)-1]
 		s.mu.Unlock()
+
 		if x.node != node {
 			_ = x.conn.Close()
 		} else if conn := x.take(); conn != nil {

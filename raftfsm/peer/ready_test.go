@@ -15,11 +15,13 @@ func TestConnectionsAreReady(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
 	b.Handle(StreamRPC, echo)
 	from, to := a.RaftLayer().(*raftLayer), b.RaftLayer()
+
 	ready := func() int {
 		from.spares.mu.Lock()
 		defer from.spares.mu.Unlock()
 		return len(from.spares.ready[b.Addr()])
 	}
+
 	await := func(want int) {
 		t.Helper()
 		for range 1000 {
@@ -30,6 +32,7 @@ func TestConnectionsAreReady(t *testing.T) {
 		}
 		t.Fatalf("%d connections are ready, want %d", ready(), want)
 	}
+
 	accepted := make(chan net.Conn, 2*sparesKept)
 	go func() {
 		for {
@@ -40,12 +43,15 @@ func TestConnectionsAreReady(t *testing.T) {
 			accepted <- c
 		}
 	}()
+
 	a.KeepReady([]string{b.Addr()})
 	await(sparesKept)
+
 	conn, err := from.Dial(raft.ServerAddress(ports.AddrForTest(t)), time.Second) // Nothing listens on this port.
 	if err == nil {
 		t.Fatal("the dial succeeded although nothing is listening:", conn)
 	}
+
 	conn, err = from.Dial(target(b), time.Second)
 	if err != nil || ready() != sparesKept-1 {
 		t.Fatal(err, ready())
@@ -53,6 +59,7 @@ func TestConnectionsAreReady(t *testing.T) {
 	if _, err := conn.Write([]byte{7}); err != nil {
 		t.Fatal(err)
 	}
+
 	got := make(chan byte, sparesKept)
 	for range sparesKept {
 		go func() {
@@ -62,12 +69,14 @@ func TestConnectionsAreReady(t *testing.T) {
 			}
 		}()
 	}
+
 	if x := <-got; x != 7 {
 		t.Errorf("%d arrived", x)
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	gone := func() bool { // A spare connection may not have noticed the shutdown yet.
 		conn, err := from.Dial(target(b), time.Second)
 		if err == nil {
@@ -75,14 +84,17 @@ func TestConnectionsAreReady(t *testing.T) {
 		}
 		return err != nil
 	}
+
 	for range sparesKept {
 		if gone() {
 			break
 		}
 	}
+
 	if !gone() {
 		t.Error("still connected to a node that has stopped")
 	}
+
 	a.KeepReady(nil)
 	await(0)
 }

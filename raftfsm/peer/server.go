@@ -39,10 +39,12 @@ const idleWorkers = 64
 func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) error {
 	ctx, cancel := newConnContext(ctx)
 	defer cancel()
+
 	s := &serverConn{
 		link: newLink(conn), handlers: h, from: from, ctx: ctx,
 		tasks: make(chan frame), idle: make(chan struct{}, idleWorkers), running: map[uint64]*worker{},
 	}
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		err := s.write()
@@ -51,20 +53,25 @@ func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) er
 		}
 		s.fail(err)
 	})
+
 	wg.Go(func() { s.heartbeat(pingEvery, deadAfter, false) })
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	err := s.read()
 	stop()
+
 	ending := ctx.Err() != nil // The local side is closing the connection.
 	if !ending {
 		s.fail(err)
 	}
+
 	cancel()
 	close(s.tasks)
 	s.workers.Wait()
+
 	if ending {
 		s.drain()
 	}
+
 	wg.Wait()
 	return s.err()
 }
@@ -76,10 +83,12 @@ func linger(conn net.Conn, limit time.Duration) {
 	if c, ok := conn.(*tracked); ok {
 		conn = c.raw()
 	}
+
 	half, ok := conn.(interface{ CloseWrite() error })
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
+
 	_ = conn.SetReadDeadline(time.Now().Add(limit))
 	_, _ = io.Copy(io.Discard, conn)
 }
@@ -91,6 +100,7 @@ func (s *serverConn) read() error {
 		if err != nil {
 			return err
 		}
+
 		switch f.typ {
 		case frameCall:
 			if s.fast != nil && s.answerNow(f, r.r.Buffered() == 0) {
@@ -126,13 +136,16 @@ func (s *serverConn) answerNow(f frame, last bool) bool {
 	if s.reserve(nil) != nil {
 		return true // The link is broken, and the next read returns the error.
 	}
+
 	s.put(frameReply, f.kind, f.id, reply)
 	s.mu.Unlock()
+
 	if last {
 		s.writeNow()
 	} else {
 		s.wakeWriter() // More calls have arrived, so their replies can share one write.
 	}
+
 	return true
 }
 
@@ -155,6 +168,7 @@ func (s *serverConn) start(f frame) error {
 		s.running[f.id] = waiting
 	}
 	s.mu.Unlock()
+
 	switch {
 	case taken:
 		return fmt.Errorf("%w: a request with ID %d is already running", errFrame, f.id)
@@ -162,18 +176,21 @@ func (s *serverConn) start(f frame) error {
 		return s.send(frameError, f.kind, f.id, appendError(nil, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
 			"too many concurrent requests from node %q, connected from %s (the limit is %d)", NameOf(s.from.NodeID), s.conn.RemoteAddr(), callsMax)))
 	}
+
 	select {
 	case s.tasks <- f:
 	default:
 		s.workers.Add(1)
 		go s.work(f)
 	}
+
 	return nil
 }
 
 func (s *serverConn) cancelCall(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch w := s.running[id]; w {
 	case nil, withdrawn: // The call has already finished or been canceled.
 	case waiting:
@@ -185,8 +202,10 @@ func (s *serverConn) cancelCall(id uint64) {
 
 func (s *serverConn) work(f frame) {
 	defer s.workers.Done()
+
 	w := &worker{}
 	defer func() { w.end() }()
+
 	for {
 		s.run(w, f)
 		select {
@@ -194,9 +213,11 @@ func (s *serverConn) work(f frame) {
 		default:
 			return // There are already enough idle workers.
 		}
+
 		var ok bool
 		f, ok = <-s.tasks
 		<-s.idle
+
 		if !ok {
 			return
 		}
@@ -215,12 +236,14 @@ func (s *serverConn) run(w *worker, f frame) {
 		w.end()
 		w.ctx, w.cancel = context.WithCancel(s.ctx)
 	}
+
 	s.mu.Lock()
 	if s.running[f.id] == withdrawn {
 		delete(s.running, f.id)
 		s.mu.Unlock()
 		return // The caller abandoned the call before it started.
 	}
+
 	s.running[f.id] = w
 	s.mu.Unlock()
 
@@ -235,6 +258,7 @@ func (s *serverConn) run(w *worker, f frame) {
 		s.mu.Unlock()
 		return
 	}
+
 	typ := frameReply
 	if err == nil && len(reply) > MaxBody {
 		err = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a reply of %d bytes to another node exceeds the limit of %d bytes", len(reply), MaxBody)
@@ -242,15 +266,18 @@ func (s *serverConn) run(w *worker, f frame) {
 	if err != nil {
 		typ, reply = frameError, appendError(nil, err)
 	}
+
 	failed := s.reserve(nil)
 	if failed != nil {
 		s.mu.Lock()
 	}
+
 	// Release the call's ID before sending the reply, so that the caller can reuse it immediately.
 	delete(s.running, f.id)
 	if failed == nil {
 		s.put(typ, f.kind, f.id, reply)
 	}
 	s.mu.Unlock()
+
 	s.wakeWriter()
 }

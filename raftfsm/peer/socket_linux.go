@@ -52,6 +52,7 @@ func (s *socket) readRaw(b []byte) (n int, err error) {
 	case n == 0:
 		return 0, io.EOF
 	}
+
 	return n, nil
 }
 
@@ -76,6 +77,7 @@ func (s *socket) writeRaw(b []byte) (n int, err error) {
 	if err == nil && errno != 0 {
 		err = s.failure("write", errno)
 	}
+
 	return n, err
 }
 

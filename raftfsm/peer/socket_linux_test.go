@@ -23,6 +23,7 @@ func socketPair(t *testing.T) (a, b *socket) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	wrap := func(conn net.Conn, err error) *socket {
 		if err != nil {
 			t.Fatal(err)
@@ -31,6 +32,7 @@ func socketPair(t *testing.T) (a, b *socket) {
 		_ = conn.SetDeadline(time.Now().Add(time.Minute))
 		return withRawCalls(conn).(*socket)
 	}
+
 	return wrap(net.Dial("tcp", l.Addr().String())), wrap(l.Accept())
 }
 
@@ -40,10 +42,12 @@ func TestRawCallsCarryMoreThanTheBuffers(t *testing.T) {
 	sent := make([]byte, 2<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
 	written := make(chan error, 1)
+
 	go func() {
 		_, err := a.writeRaw(sent)
 		written <- errors.Join(err, a.CloseWrite())
 	}()
+
 	got, err := io.ReadAll(rawReader{b})
 	err = errors.Join(err, <-written)
 	if err != nil || !bytes.Equal(got, sent) {
@@ -55,9 +59,11 @@ func TestRawCallsReportErrors(t *testing.T) {
 	a, b := socketPair(t)
 	one := []byte{1}
 	_ = b.SetReadDeadline(time.Now().Add(time.Millisecond))
+
 	if _, err := b.readRaw(one); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a read after the deadline: %v", err)
 	}
+
 	_ = b.SetLinger(0)
 	_ = b.Close()
 	if _, err := b.readRaw(one); !errors.Is(err, net.ErrClosed) {

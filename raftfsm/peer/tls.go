@@ -14,11 +14,13 @@ func (t *Transport) SetTLS(c *tls.Config) error {
 		// Without an explicit CA, crypto/tls would use the system's CAs and accept any publicly issued certificate.
 		return errors.New("cluster TLS requires both a node certificate and a CA certificate")
 	}
+
 	c = c.Clone()
 	c.ClientAuth = tls.RequireAndVerifyClientCert
 	c.InsecureSkipVerify = false
 	c.MinVersion = tls.VersionTLS13
 	t.tls.Store(c)
+
 	return nil
 }
 

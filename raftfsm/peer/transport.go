@@ -56,6 +56,7 @@ func Listen(c Config) (*Transport, error) {
 	if c.Network != nil {
 		return t, t.listenOn(c.Network)
 	}
+
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("cluster address %q: expected host:port", c.Listen)
@@ -63,29 +64,35 @@ func Listen(c Config) (*Transport, error) {
 	if t.tls == nil && !loopbackHost(host) {
 		return nil, fmt.Errorf("cluster address %q: connections to other machines require TLS; configure cluster certificates, or listen on a loopback address", c.Listen)
 	}
+
 	network := "tcp"
 	if net.ParseIP(host).To4() != nil {
 		network = "tcp4" // With "tcp", Go would also listen on IPv6 for 0.0.0.0.
 	}
+
 	l, err := net.Listen(network, c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("could not open the cluster port: %w", err)
 	}
+
 	at, isTCP := l.Addr().(*net.TCPAddr)
 	t.addr = c.Advertise
 	if t.addr == "" && isTCP {
 		t.addr = at.String()
 	}
+
 	switch {
 	case t.tls == nil && (!isTCP || !at.IP.IsLoopback()):
 		err = fmt.Errorf("cluster address %q is not a loopback address, so it requires cluster certificates", c.Listen)
 	case c.Advertise == "" && at.IP.IsUnspecified():
 		err = fmt.Errorf("cluster address %q: a wildcard address requires --cluster-advertise", c.Listen)
 	}
+
 	if err != nil {
 		_ = l.Close()
 		return nil, err
 	}
+
 	t.listener = l
 	t.running.Go(t.accept)
 	return t, nil
@@ -96,6 +103,7 @@ func (t *Transport) listenOn(n Network) (err error) {
 	if err != nil {
 		return fmt.Errorf("could not open the cluster port: %w", err)
 	}
+
 	t.addr = cmp.Or(t.config.Advertise, t.listener.Addr().String())
 	t.running.Go(t.accept)
 	return nil
@@ -119,18 +127,22 @@ func newTransport(c Config) (*Transport, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	t := &Transport{config: c, conns: map[*tracked]struct{}{}, handlers: map[StreamType]handlers{}, clients: map[clientKey]*Client{}}
 	if c.OnRefusedUser == nil {
 		t.config.OnRefusedUser = t.logRefusal
 	}
+
 	t.refusals.Every = time.Hour
 	t.refusing = make(chan struct{}, maxRefusals)
+
 	if c.TLS != nil {
 		t.tls = new(atomic.Pointer[tls.Config])
 		if err := t.SetTLS(c.TLS); err != nil {
 			return nil, err
 		}
 	}
+
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t, nil
 }
@@ -172,11 +184,13 @@ func (t *Transport) Client(addr string, s StreamType) *Client {
 func (t *Transport) client(key clientKey) *Client {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	c := t.clients[key]
 	if c == nil {
 		c = &Client{t: t, addr: key.addr, stream: key.stream, bulk: key.bulk}
 		t.clients[key] = c
 	}
+
 	return c
 }
 
@@ -187,27 +201,32 @@ func (t *Transport) Close() error {
 	first := !t.closed
 	t.closed = true
 	t.mu.Unlock()
+
 	var err error
 	if first {
 		t.cancel()
 		if t.listener != nil {
 			err = t.listener.Close()
 		}
+
 		answered := make(chan struct{})
 		go func() {
 			t.serving.Wait()
 			close(answered)
 		}()
+
 		select {
 		case <-answered:
 		case <-time.After(drainTotalLimit + drainIdleLimit):
 		}
+
 		t.mu.Lock()
 		for c := range t.conns {
 			_ = c.closeRaw()
 		}
 		t.mu.Unlock()
 	}
+
 	t.running.Wait()
 	return err
 }
@@ -216,9 +235,11 @@ func (t *Transport) Close() error {
 func (t *Transport) spawn(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.closed {
 		return false
 	}
+
 	t.running.Go(f)
 	return true
 }
@@ -258,6 +279,7 @@ func (t *Transport) track(conn net.Conn) (net.Conn, error) {
 		return c, nil
 	}
 	t.mu.Unlock()
+
 	_ = conn.Close()
 	return nil, ErrClosed
 }
@@ -269,20 +291,25 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) (_ net.Conn, other Identity, err error) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
+
 	conn, err := t.connect(ctx, addr)
 	if err != nil {
 		return nil, other, err
 	}
+
 	conn = withRawCalls(conn)
 	if t.tls != nil {
 		conn = tls.Client(conn, t.clientTLS(addr))
 	}
+
 	conn, err = t.track(conn)
 	if err != nil {
 		return nil, other, err
 	}
+
 	deadline, _ := ctx.Deadline()
 	_ = conn.SetDeadline(deadline)
+
 	other, err = t.sendPreface(conn, addr, s)
 	if err != nil {
 		_ = conn.Close()
@@ -291,6 +318,7 @@ func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) 
 		}
 		return nil, other, fmt.Errorf("%s: %w", addr, err)
 	}
+
 	return conn, other, conn.SetDeadline(time.Time{})
 }
 
@@ -299,6 +327,7 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 	if t.config.Network != nil {
 		return t.config.Network.DialContext(ctx, addr)
 	}
+
 	d := net.Dialer{KeepAliveConfig: keepAlive}
 	raw, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -312,6 +341,7 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 		_ = raw.Close()
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
+
 	return raw, nil
 }
 
@@ -320,6 +350,7 @@ func (t *Transport) clientTLS(addr string) *tls.Config {
 	if c.ServerName != "" {
 		return c
 	}
+
 	c = c.Clone()
 	c.ServerName, _, _ = net.SplitHostPort(addr) // Cannot fail, because the address has been dialed.
 	return c
@@ -333,6 +364,7 @@ func (t *Transport) accept() {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
+
 		if err != nil {
 			// The process may be out of file descriptors, so back off until some are closed.
 			t.config.Logger.Warn("could not accept a connection on the cluster port", "error", err)
@@ -343,10 +375,12 @@ func (t *Transport) accept() {
 			}
 			continue
 		}
+
 		pause = 5 * time.Millisecond
 		if tcp, ok := raw.(*net.TCPConn); ok {
 			_ = tcp.SetKeepAliveConfig(keepAlive)
 		}
+
 		t.startHandshake(raw)
 	}
 }
@@ -358,16 +392,19 @@ func (t *Transport) startHandshake(raw net.Conn) {
 	if t.tls != nil {
 		conn = tls.Server(conn, t.tls.Load())
 	}
+
 	conn, err := t.track(conn)
 	if err != nil {
 		return
 	}
+
 	t.mu.Lock()
 	full := t.handshakes >= handshakesMax
 	if !full {
 		t.handshakes++
 	}
 	t.mu.Unlock()
+
 	if full || !t.spawn(func() { t.serve(conn, raw) }) {
 		_ = conn.Close()
 	}
@@ -389,26 +426,32 @@ func (t *Transport) serve(conn, raw net.Conn) {
 		t.refuseUser(conn, err)
 		return
 	}
+
 	s, from, h, err := t.receive(conn)
 	t.handshakeDone()
+
 	if err != nil {
 		_ = conn.Close()
 		t.logRefusal(conn.RemoteAddr().String(), err)
 		return
 	}
+
 	if s == StreamRaft {
 		t.raft.deliver(conn, from.NodeID)
 		return
 	}
+
 	t.mu.Lock()
 	if t.closed {
 		t.mu.Unlock()
 		_ = conn.Close()
 		return
 	}
+
 	t.serving.Add(1)
 	t.mu.Unlock()
 	defer t.serving.Done()
+
 	err = serveConn(t.ctx, conn, h, from)
 	t.config.Logger.Debug("cluster connection closed", "node", NameOf(from.NodeID), "stream", s.String(), "error", err)
 }
@@ -420,6 +463,7 @@ func (t *Transport) logRefusal(from string, why error) {
 		t.config.Logger.Debug("cluster connection arrived before the node was ready", "from", from, "error", why)
 		return
 	}
+
 	host, _, _ := net.SplitHostPort(from)
 	reason := why.Error()
 	if op := new(net.OpError); errors.As(why, &op) {

@@ -68,6 +68,7 @@ func TestConnectionsAreRefused(t *testing.T) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
+
 	a, b := listen(t, node("a")), listen(t, Identity{"", "b"})
 	a.Handle(StreamAdmin, echo)
 	if reply, err := b.Client(a.Addr(), StreamAdmin).Call(soon(t), kindWho, nil); string(reply) != "/b" || err != nil {
@@ -79,28 +80,34 @@ func TestConnectionsAreRefused(t *testing.T) {
 func TestOtherProtocolsGetNoResponse(t *testing.T) {
 	a := listen(t, node("a"))
 	a.Handle(StreamRPC, echo)
+
 	for _, what := range []string{"GET / HTTP/1.1\r\nHost: example.org\r\n\r\n", "\x00\x00\x00\x08\x04\xd2\x16\x2f", "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"} {
 		conn, err := net.Dial("tcp", a.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_ = conn.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = io.WriteString(conn, what)
 		if tcp, ok := conn.(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()
 		}
+
 		got, err := io.ReadAll(conn)
 		if len(got) != 0 || errors.Is(err, net.ErrClosed) {
 			t.Errorf("%q was answered with %q (%v)", what, got, err)
 		}
+
 		_ = conn.Close()
 	}
+
 	// A client that sends nothing is disconnected after a timeout.
 	conn, err := net.Dial("tcp", a.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	if n, err := conn.Read(make([]byte, 1)); n != 0 || errors.Is(err, net.ErrClosed) {
 		t.Error(n, err)
@@ -117,6 +124,7 @@ func TestCertificates(t *testing.T) {
 	stranger.Certificates = []tls.Certificate{other.certificate(t)}
 	none := ca.config(t)
 	none.Certificates, none.GetCertificate = nil, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &tls.Certificate{}, nil }
+
 	for _, c := range []struct {
 		name   string
 		config *tls.Config
@@ -134,6 +142,7 @@ func TestCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = d.Client(server.Addr(), StreamRPC).Call(soon(t), kindEcho, nil)
 		if c.want == "" {
 			if err != nil {
@@ -145,8 +154,10 @@ func TestCertificates(t *testing.T) {
 				t.Errorf("%s: %v, want %q", c.name, err, c.want)
 			}
 		}
+
 		_ = d.Close()
 	}
+
 	// In the other direction, a member refuses servers with these certificates.
 	for _, c := range []struct {
 		name   string
@@ -164,6 +175,7 @@ func TestCertificates(t *testing.T) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
+
 	plain := listen(t, node("b"))
 	plain.Handle(StreamRPC, echo)
 	if _, err := server.Client(plain.Addr(), StreamRPC).Call(soon(t), kindEcho, nil); !errors.Is(err, ErrNotSent) {
@@ -179,11 +191,13 @@ func TestReconnects(t *testing.T) {
 	if _, err := c.Call(soon(t), kindEcho, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	blocked := make(chan error, 1)
 	go func() {
 		_, err := c.Call(soon(t), kindBlock, nil)
 		blocked <- err
 	}()
+
 	for running := 0; running == 0; { // Wait until the call is in flight.
 		c.mu.Lock()
 		conn := c.conn
@@ -194,12 +208,15 @@ func TestReconnects(t *testing.T) {
 		}
 		conn.mu.Unlock()
 	}
+
 	_ = b.Close()
 	exactlyOne(t, <-blocked, ErrLost, ErrNotSent)
+
 	_, err := c.Call(soon(t), kindEcho, nil)
 	if err == nil {
 		t.Fatal("the call succeeded although the peer is down, want an error")
 	}
+
 	b = listen(t, node("b"), at(addr))
 	b.Handle(StreamRPC, echo)
 	if reply, err := c.Call(soon(t), kindEcho, []byte("again")); string(reply) != "again" || err != nil {
@@ -218,40 +235,48 @@ func TestCloseLeaksNothing(t *testing.T) {
 			results <- err
 		}()
 	}
+
 	layerA, layerB := a.RaftLayer(), b.RaftLayer()
 	accepted := make(chan net.Conn, 1)
 	go func() {
 		conn, _ := layerB.Accept()
 		accepted <- conn
 	}()
+
 	dialled, err := layerA.Dial(target(b), time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// Dial can return before the listener has accepted the connection, so wait for that before closing.
 	taken := <-accepted
 	_ = b.Close()
 	_ = a.Close()
+
 	for range 20 {
 		if err := <-results; errors.Is(err, ErrLost) == errors.Is(err, ErrNotSent) {
 			t.Error(err)
 		}
 	}
+
 	for name, conn := range map[string]net.Conn{"dialled": dialled, "accepted": taken} {
 		_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 		if _, err := conn.Read(make([]byte, 1)); err == nil {
 			t.Errorf("the %s raft connection is open", name)
 		}
 	}
+
 	_, err = a.Client(b.Addr(), StreamRPC).Call(soon(t), kindEcho, nil)
 	if !errors.Is(err, ErrNotSent) || !errors.Is(err, ErrClosed) {
 		t.Error(err)
 	}
+
 	// A goroutine may take a moment to exit after it has signaled completion.
 	left := leftBehind()
 	for deadline := time.Now().Add(testTimeout); left != "" && time.Now().Before(deadline); left = leftBehind() {
 		time.Sleep(time.Millisecond)
 	}
+
 	if left != "" {
 		t.Error("leaked goroutines:", left)
 	}
@@ -270,6 +295,7 @@ func leftBehind() string {
 			left = append(left, g)
 		}
 	}
+
 	return strings.Join(left, "\n\n")
 }
 
@@ -279,20 +305,25 @@ func TestRaftLayer(t *testing.T) {
 	left := raft.NewNetworkTransport(a.RaftLayer(), 3, testTimeout, io.Discard)
 	right := raft.NewNetworkTransport(b.RaftLayer(), 3, testTimeout, io.Discard)
 	defer left.Close()
+
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
 		rpc := <-right.Consumer()
 		rpc.Respond(&raft.RequestVoteResponse{Term: 7, Granted: true}, nil)
 	}()
+
 	if left.LocalAddr() != raft.ServerAddress(a.Addr()) {
 		t.Error(left.LocalAddr())
 	}
+
 	var vote raft.RequestVoteResponse
 	if err := left.RequestVote("b", target(b), &raft.RequestVoteRequest{Term: 7}, &vote); err != nil || !vote.Granted {
 		t.Errorf("%+v, %v", vote, err)
 	}
+
 	<-answered
+
 	// Closing the Raft transport does not affect the other streams.
 	_ = right.Close()
 	b.Handle(StreamRPC, echo)

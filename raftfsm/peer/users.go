@@ -42,19 +42,24 @@ func (t *Transport) checkCaller(raw net.Conn) error {
 // out the real nodes by opening idle connections.
 func (t *Transport) refuseUser(conn net.Conn, why error) {
 	defer conn.Close()
+
 	if errors.Is(why, loopback.ErrClosed) {
 		return
 	}
+
 	t.config.OnRefusedUser(conn.RemoteAddr().String(), why)
 	select {
 	case t.refusing <- struct{}{}:
 	default:
 		return
 	}
+
 	defer func() { <-t.refusing }()
+
 	if _, _, err := readPreface(conn); err != nil {
 		return // Do not respond to a client that does not speak the protocol.
 	}
+
 	_, _ = conn.Write(appendRefusal(nil, why.Error()+"; "+certificateAdvice)) // Best effort.
 }
 
@@ -64,6 +69,7 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 	if t.skipsUserCheck() {
 		return nil
 	}
+
 	u, err := loopback.Peer(ctx, raw)
 	switch {
 	case errors.Is(err, loopback.ErrClosed):
@@ -78,5 +84,6 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn) error {
 		t.config.OnOtherUser(u)
 		return nil
 	}
+
 	return refusef("the node runs as user %s, but this process runs as user %s; %s", u, loopback.Self(), certificateAdvice)
 }

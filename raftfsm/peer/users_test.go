@@ -20,19 +20,23 @@ func TestOtherUsers(t *testing.T) {
 	a.Handle(StreamRPC, echo)
 	a.Handle(StreamAdmin, echo)
 	_ = a.RaftLayer()
+
 	for who, id := range map[string]Identity{"a command": {}, "a member": node("b"), "a node that joins": {"", "b"}} {
 		b := listen(t, id)
 		for _, s := range []StreamType{StreamRaft, StreamRPC, StreamAdmin} {
 			var conn net.Conn
 			var err error
 			otheruser.Do(t, func() { conn, _, err = b.handshake(a.Addr(), s, testTimeout) })
+
 			if err == nil {
 				_ = conn.Close()
 			}
+
 			var no *Refused
 			if !errors.As(err, &no) || !strings.Contains(no.Reason, "not for user "+otheruser.Nobody.String()) || !strings.Contains(no.Reason, "--cluster-cert") {
 				t.Errorf("%s, %s: %v", who, s, err)
 			}
+
 			var stranger *loopback.UntrustedError
 			if why := <-seen; !errors.As(why, &stranger) || stranger.User != otheruser.Nobody {
 				t.Errorf("%s, %s: got %v, want an error that identifies the other user", who, s, why)
@@ -48,6 +52,7 @@ func TestOtherUsersCannotBlockThePort(t *testing.T) {
 	seen := make(chan error, many)
 	a := listen(t, node("a"), func(c *Config) { c.OnRefusedUser = func(_ string, why error) { seen <- why } })
 	a.Handle(StreamRPC, echo)
+
 	otheruser.Do(t, func() {
 		for range many {
 			conn, err := net.Dial("tcp", a.Addr())
@@ -57,9 +62,11 @@ func TestOtherUsersCannotBlockThePort(t *testing.T) {
 			t.Cleanup(func() { _ = conn.Close() })
 		}
 	})
+
 	for range handshakesMax {
 		<-seen
 	}
+
 	if _, err := listen(t, node("b")).Client(a.Addr(), StreamRPC).Call(soon(t), kindEcho, nil); err != nil {
 		t.Error(err)
 	}
@@ -73,7 +80,9 @@ func TestTakenPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	addr := l.Addr().String()
+
 	// answered accepts a connection from d as the other user, and returns the data received before it closed.
 	answered := func(d *Transport) (told string, err error) {
 		done := make(chan struct{})
@@ -85,6 +94,7 @@ func TestTakenPort(t *testing.T) {
 				_ = conn.Close()
 			}
 		}()
+
 		var conn net.Conn
 		otheruser.Do(t, func() {
 			var failed error // err belongs to the other goroutine.
@@ -94,24 +104,29 @@ func TestTakenPort(t *testing.T) {
 			}
 		})
 		defer conn.Close()
+
 		if d.config.OnOtherUser != nil {
 			b, _ := appendOK(nil, node("x"))
 			_, _ = conn.Write(b)
 		}
+
 		b, _ := io.ReadAll(conn)
 		<-done
 		return string(b), err
 	}
+
 	b := listen(t, node("b"))
 	if told, err := answered(b); told != "" || err == nil || !strings.Contains(err.Error(), "the node runs as user "+otheruser.Nobody.String()) {
 		t.Errorf("the node sent %q to another user's port, with error %v; want nothing sent and an error about the user", told, err)
 	}
+
 	var met []loopback.User
 	tool, err := Dialer(Config{Identity: func() Identity { return Identity{} }, OnOtherUser: func(u loopback.User) { met = append(met, u) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer tool.Close()
+
 	if _, err := answered(tool); err != nil || len(met) != 1 || met[0] != otheruser.Nobody {
 		t.Errorf("root's command: %v, met %v", err, met)
 	}
@@ -124,16 +139,20 @@ func TestNothingIsSentBeforeAccept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b := listen(t, node("b"))
 	ctx, cancel := context.WithCancel(soon(t))
+
 	raw, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer raw.Close()
+
 	cancel()
 	if err := b.checkListener(ctx, raw); err == nil || !strings.Contains(err.Error(), "the node is hung") {
 		t.Error(err)
 	}
+
 	_ = l.Close()
 }

@@ -36,6 +36,7 @@ func (r *archiveRun) check() *runResult {
 			r.saw(chunkedCommit)
 		}
 	}
+
 	r.checkCopies()
 	r.checkRestores()
 	all, keys := &cluster{seed: r.seed, members: r.members, timing: r.timing, prelogMax: r.prelogMax}, r.keyRun
@@ -46,9 +47,11 @@ func (r *archiveRun) check() *runResult {
 		all.history.changes = append(all.history.changes, g.history.changes...)
 		all.history.leases = append(all.history.leases, g.history.leases...)
 	}
+
 	keys.calls = calls
 	keys.checkKeys()
 	checkLeases(all.history.leases, r.fail)
+
 	for _, q := range r.workload {
 		if !q.sets && !q.params.Cycle {
 			list := slices.DeleteFunc(values(all.history.list), func(o *operation) bool { return o.seq != q })
@@ -57,12 +60,14 @@ func (r *archiveRun) check() *runResult {
 			}
 		}
 	}
+
 	for _, g := range r.generations {
 		for _, f := range g.failures {
 			all.failures = append(all.failures, fmt.Sprintf("cluster %d: %s", g.number, f))
 		}
 		all.history.notes = append(append(all.history.notes, fmt.Sprint("cluster ", g.number)), g.history.notes...)
 	}
+
 	return &runResult{cluster: all, values: len(values(all.history.list))}
 }
 
@@ -72,11 +77,13 @@ func (r *archiveRun) checkCopies() {
 		store := memstore.New("copy")
 		store.SetRows(c.rows)
 		name := fmt.Sprintf("a restore at %d (%v) from rows %d to %d", c.tick, c.time, c.rows[0].Number, c.rows[len(c.rows)-1].Number)
+
 		state, err := archive.Replay(context.Background(), store)
 		if err != nil {
 			r.fail("%s fails: %v", name, err)
 			return
 		}
+
 		r.saw(replayedCopy)
 		if problem := (restoredState{state.Store, c.moment, r.generations}).problem(); problem != "" {
 			r.fail("%s %s", name, problem)
@@ -92,6 +99,7 @@ func (r *archiveRun) checkRestores() {
 		if !g.restored {
 			continue
 		}
+
 		_, store, _, err := codec.ReadSnapshot(bytes.NewReader(g.log.initial))
 		if err != nil {
 			g.fail("the restored state: %v", err)
@@ -139,6 +147,7 @@ func (o *operation) rank() int64 {
 	case create:
 		return o.seq.rank(sequence.State{LastValue: o.seq.params.Start})
 	}
+
 	return o.seq.rank(o.state)
 }
 
@@ -160,6 +169,7 @@ func (s restoredState) sequenceProblem() string {
 			if o.call > s.tick {
 				break
 			}
+
 			x, answered := reply{o, g}, o.outcome == done && o.ret < s.tick
 			switch o.kind {
 			case read, relabel: // They do not move the position.
@@ -172,17 +182,20 @@ func (s restoredState) sequenceProblem() string {
 			case set, restart:
 				moves[o.seq] = append(moves[o.seq], x)
 			}
+
 			if old, ok := latest[o.seq]; answered && o.kind != drop && (!ok || x.follows(old)) {
 				latest[o.seq] = x
 			}
 		}
 	}
+
 	for q, last := range latest {
 		p, exists := s.Position(q.id)
 		continues := func(x reply) bool {
 			ahead := q.rank(p.State) - x.rank()
 			return ahead >= 0 && (ahead < furthestSkip || q.timed)
 		}
+
 		// The archive may already contain a later setval, which has not been acknowledged.
 		superseded := slices.ContainsFunc(moves[q], func(x reply) bool {
 			index := x.by.executed.setAt[setKey(x.kind, q.id, x.state)]
@@ -195,6 +208,7 @@ func (s restoredState) sequenceProblem() string {
 			return fmt.Sprintf("continues at %d,%v after %v", p.State.LastValue, p.State.IsCalled, last.operation)
 		}
 	}
+
 	return ""
 }
 
@@ -203,6 +217,7 @@ func (s restoredState) keyProblem(g *generation) string {
 		if c.outcome != done || c.ret > s.tick {
 			continue
 		}
+
 		set := s.Counters(c.seq.id)
 		for i, key := range c.keys {
 			if last, _ := set.Get(key); last < c.values[i] {
@@ -213,6 +228,7 @@ func (s restoredState) keyProblem(g *generation) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -222,11 +238,13 @@ func (s restoredState) rowProblem(g *generation) string {
 		if t.outcome != done || t.ret > s.tick {
 			continue
 		}
+
 		for table, version := range seenBy(t, &g.executed.rows) {
 			rows := contents.Rows(engine.PostgresDatabase, table)
 			if rows == nil || rows.Version < version {
 				return fmt.Sprint("loses the transaction ", t)
 			}
+
 			for _, c := range t.rows {
 				if c.Table == table && rows.Version == version && slices.ContainsFunc(c.Put, func(r engine.Row) bool { return !rows.Has(r) }) {
 					return fmt.Sprint("loses a part of the transaction ", t)
@@ -234,6 +252,7 @@ func (s restoredState) rowProblem(g *generation) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -249,5 +268,6 @@ func (s restoredState) workerProblem(g *generation) string {
 			return fmt.Sprint("loses ", w)
 		}
 	}
+
 	return ""
 }

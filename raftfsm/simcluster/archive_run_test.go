@@ -65,14 +65,17 @@ func simulateArchive(t *testing.T, seed uint64, trial archiveTrial) *archiveRun 
 		newCluster(seed, options{adjust: r.chooseParameters})
 		r.adopt(r.generation)
 		defer r.closeAll()
+
 		if !r.assemble() || !r.createKeyed() {
 			return
 		}
+
 		r.startClients()
 		if last := trial.script(r.generation); !r.failed() {
 			last.conclude()
 		}
 	})
+
 	return r
 }
 
@@ -86,9 +89,11 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 	r.cluster, r.options = c, archive.Options{Margin: &margin, PartBytes: 400 << rng.IntN(5), SnapshotAfter: 2000 << rng.IntN(4)}
 	r.store = &storeServer{run: r, rows: memstore.New("archive"), rng: rng, troubles: map[*trouble]bool{},
 		latency: time.Millisecond << rng.IntN(6)}
+
 	if r.trial.adjust != nil {
 		r.trial.adjust(r)
 	}
+
 	c.note("margin %d, parts of %d, snapshot after %d, latency %v", margin, r.options.PartBytes, r.options.SnapshotAfter, r.store.latency)
 }
 
@@ -96,11 +101,13 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 func (r *archiveRun) adopt(g *generation) {
 	g.parent, g.number, g.created = r, len(r.generations), time.Since(r.begun)
 	r.generations = append(r.generations, g)
+
 	for _, m := range g.members {
 		if r.drifts {
 			m.rate = min(0.9+0.2*float64(g.number), 1.1)
 		}
 	}
+
 	g.archive = func(l *process) (o archive.Options) {
 		if !g.unflagged.Load() {
 			o = r.options
@@ -121,6 +128,7 @@ func (r *archiveRun) newGeneration() *generation {
 		c.names.Store(n * 100_000)
 		c.changes.Store(n * 100_000)
 	}})
+
 	r.adopt(g)
 	return g
 }
@@ -134,12 +142,14 @@ func (r *archiveRun) createKeyed() bool {
 			r.dropping(q)
 		}
 	}
+
 	if err == nil {
 		err = r.install()
 	}
 	if err != nil {
 		r.fail("the keyed sequences could not be created: %v", err)
 	}
+
 	return err == nil
 }
 
@@ -158,10 +168,12 @@ func (r *archiveRun) closeAll() {
 	for _, g := range r.generations {
 		g.destroy()
 	}
+
 	for _, g := range r.generations {
 		g.close()
 		g.clients.Wait()
 	}
+
 	r.store.late.Wait()
 	r.store.locked(r.store.keepCopy)
 }
@@ -174,6 +186,7 @@ func (g *generation) startClients() {
 		}
 		g.clients.Go(func() { g.keyClient(m, fmt.Sprint(m.name, g.number), g.random()) })
 	}
+
 	g.clients.Go(func() { g.workerClient(2) })
 	g.clients.Go(func() { g.workerClient(1000) })
 	g.clients.Go(g.watchStatus)
@@ -211,6 +224,7 @@ func (g *generation) watchRepairs() {
 		var reverts, repairs int
 		var attached bool
 		s.locked(func() { reverts, repairs, attached = s.reverts, s.repairs, s.attached })
+
 		if attached && reverts > repairs && g.changeOnce() {
 			s.locked(func() {
 				s.repairs = max(s.repairs, reverts)
@@ -230,10 +244,12 @@ func (g *generation) changeOnce() bool {
 func (g *generation) await(what string, holds func() bool) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+
 	ok := g.until(ctx, holds)
 	if !ok {
 		g.fail("timed out waiting for %s", what)
 	}
+
 	return ok
 }
 
@@ -251,6 +267,7 @@ func (g *generation) destroy() {
 	g.note("all nodes are lost")
 	g.retired.Store(true)
 	g.quiet.Store(true)
+
 	for _, m := range g.members {
 		m.mu.Lock()
 		m.removed = true
@@ -266,6 +283,7 @@ func (g *generation) conclude() {
 	if !g.settle() {
 		return
 	}
+
 	g.recover()
 	g.quiet.Store(true)
 	g.clients.Wait()
@@ -281,6 +299,7 @@ func (g *generation) repeatInvoices() {
 		if old == g {
 			continue
 		}
+
 		old.destroy()
 		old.clients.Wait()
 		answered := map[string]bool{}
@@ -302,11 +321,14 @@ func (g *generation) storeIsSmall() bool {
 	for _, row := range g.parent.store.rows.Rows() {
 		size += len(row.Data)
 	}
+
 	g.log.mu.Lock()
 	defer g.log.mu.Unlock()
+
 	for _, list := range g.log.snapshots {
 		state = max(state, len(list[0].data))
 	}
+
 	return size <= 2*(2*state+max(state, g.parent.options.SnapshotAfter))
 }
 
@@ -316,17 +338,21 @@ func (g *generation) branch(n *nemesis) {
 	if s == nil {
 		return
 	}
+
 	oid, err := s.backend.AllocateOID(l.ctx)
 	if err != nil {
 		return
 	}
+
 	q := *g.workload[slices.IndexFunc(g.workload, func(q *seq) bool { return q.name == "plain" })]
 	q.name, q.id.Database, q.churn = g.name(), oid, true
 	info := engine.DatabaseInfo{OID: oid, Name: q.name, Owner: engine.BootstrapSuperuser}
 	g.dropping(&q) // The database may not exist yet.
+
 	g.clients.Go(func() {
 		_ = s.backend.CreateDatabase(l.ctx, 1, &engine.CreateDatabase{Database: info, Template: engine.PostgresDatabase})
 	})
+
 	for i := 0; i < 20 && n.over.Err() == nil; i++ {
 		n.wait(g.think / 4)
 		if g.allocateOnce(n.over, n.victim(), &q, n.rng) {

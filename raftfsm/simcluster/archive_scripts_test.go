@@ -50,11 +50,13 @@ func (g *generation) restoreID() string {
 func (g *generation) startRestored() *generation {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	g.restored = g.startMembers(ctx, g.members)
 	if g.restored {
 		g.note("restored")
 		g.parent.saw(restoredLoss)
 	}
+
 	return g
 }
 
@@ -66,6 +68,7 @@ func (g *generation) lose() {
 		defer g.cutOff()()
 		n.wait(2 * time.Second)
 	}
+
 	g.destroy()
 }
 
@@ -112,10 +115,12 @@ func revertStore(g *generation) *generation {
 	if !g.settle() {
 		return g
 	}
+
 	rows := s.rows.Rows()
 	g = g.loseAndRestore()
 	g.note("the store is reverted to a time before the restore")
 	s.revert(rows)
+
 	return g
 }
 
@@ -123,15 +128,18 @@ func revertStore(g *generation) *generation {
 func attachUnderLoad(g *generation) *generation {
 	g.nemesis().wait(2 * time.Second)
 	g.unflagged.Store(false)
+
 	for _, m := range g.members {
 		g.await("all nodes to be ready", g.allReady)
 		m.running().stop()
 		m.start()
 	}
+
 	g.suffer(allFaults(), transfers, []fault{{"revert", 20, g.parent.store.revertLater}})
 	if !g.settle() {
 		return g
 	}
+
 	return g.loseAndRestore()
 }
 
@@ -151,25 +159,31 @@ func crashDuringRestore(g *generation) *generation {
 				}
 			}
 		})
+
 		end := s.disturb([]symptom{losesReply, landsLate}[n.rng.IntN(2)], 10*n.rng.IntN(2), everyMember)
 		l := founder.start()
 		<-reached.Done()
 		n.wait(s.latency + 4*time.Millisecond)
+
 		if l.server.Load() == nil {
 			g.parent.saw(crashedRestore)
 		}
+
 		n.note("crash %s", founder.name)
 		n.kill(founder)
 		end()
 	}
+
 	// The last record of a restore changes the ID. If the founder has crashed after it, the operator must pass the new one.
 	founder.start()
 	g.await("the restore's last record", func() bool { return g.restoreID() != g.restore })
 	time.Sleep(time.Second)
+
 	if !founder.ready() {
 		n.kill(founder)
 		g.restore = g.restoreID()
 	}
+
 	return g.startRestored()
 }
 
@@ -178,6 +192,7 @@ func restoreTwice(g *generation) *generation {
 	g.lose()
 	r, a, b := g.parent, g.successor(), g.successor()
 	writers := map[*cluster]bool{}
+
 	r.store.locked(func() {
 		r.store.appending = func(l *process) {
 			writers[l.m.c] = true
@@ -186,11 +201,13 @@ func restoreTwice(g *generation) *generation {
 			}
 		}
 	})
+
 	a.outdated.Store(true)
 	b.outdated.Store(true)
 	n, first := a.nemesis(), a.members[0].start()
 	n.wait(2 * r.store.latency)
 	b.members[0].start()
+
 	if n.rng.IntN(2) == 0 { // The first restore pauses for so long that it looks abandoned.
 		a.await("an append", func() (ok bool) {
 			r.store.locked(func() { ok = writers[a.cluster] || writers[b.cluster] })
@@ -201,16 +218,19 @@ func restoreTwice(g *generation) *generation {
 		n.wait(10 * time.Second)
 		first.thaw()
 	}
+
 	if !a.await("either restore", func() bool { return a.members[0].ready() || b.members[0].ready() }) {
 		return a
 	}
 	if !a.members[0].ready() {
 		a, b = b, a
 	}
+
 	a.outdated.Store(false)
 	a.startRestored()
 	time.Sleep(4 * time.Second)
 	b.checkSilent("the second restore")
+
 	return a
 }
 
@@ -218,11 +238,13 @@ func restoreTwice(g *generation) *generation {
 func (g *generation) checkSilent(name string) {
 	g.destroy()
 	g.clients.Wait()
+
 	g.history.mu.Lock()
 	served := slices.ContainsFunc(g.history.list, func(o *operation) bool { return o.outcome == done }) ||
 		slices.ContainsFunc(g.history.changes, func(t *change) bool { return t.outcome == done }) ||
 		slices.ContainsFunc(g.calls, func(c *keyCall) bool { return c.outcome == done }) || len(g.history.leases) > 0
 	g.history.mu.Unlock()
+
 	if served {
 		g.fail("%s has served requests", name)
 	}
@@ -245,11 +267,13 @@ func (g *generation) replace(both func()) *generation {
 	next := g.successor().startRestored()
 	since := g.history.tick()
 	both()
+
 	g.history.mu.Lock()
 	if slices.ContainsFunc(values(g.history.list), func(o *operation) bool { return o.call > since }) {
 		g.parent.saw(survivorServed)
 	}
 	g.history.mu.Unlock()
+
 	reconnect()
 	g.heal()
 	g.awaitFence()
@@ -271,10 +295,12 @@ func (g *generation) copyDisks() *generation {
 	g.note("the disks are copied")
 	twin := g.parent.newGeneration()
 	twin.copied = true
+
 	for i, m := range g.members {
 		m.running().disk.set(func(d *disk) { twin.members[i].image = d.image.clone() })
 		twin.members[i].boot = 1000
 	}
+
 	return twin
 }
 
@@ -284,14 +310,17 @@ func revertDisks(g *generation) *generation {
 	n.wait(2 * time.Second)
 	twin := g.copyDisks()
 	twin.outdated.Store(true)
+
 	if n.rng.IntN(2) == 0 {
 		n.transfer()
 	}
+
 	g.await("a change after the copy", g.changeOnce)
 	lost := n.rng.IntN(3) > 0
 	if lost {
 		g.destroy()
 	}
+
 	reconnect := twin.cutOff()
 	time.AfterFunc(time.Duration(n.rng.IntN(3))*4*time.Second, reconnect)
 	twin.startClients()
@@ -301,9 +330,11 @@ func revertDisks(g *generation) *generation {
 	twin.heal()
 	twin.awaitFence()
 	twin.checkSilent("a cluster with reverted disks")
+
 	if lost {
 		return g.successor().startRestored()
 	}
+
 	return g
 }
 
@@ -313,12 +344,14 @@ func copyDuringOutage(g *generation) *generation {
 	n := g.nemesis()
 	n.wait(2 * time.Second)
 	defer g.cutOff()()
+
 	time.Sleep(200 * time.Millisecond)
 	twin := g.copyDisks()
 	g.injectFaults(3*time.Second, transfers)
 	g.destroy()
 	twin.startClients()
 	twin.heal()
+
 	return twin
 }
 
@@ -328,27 +361,33 @@ func serveDuringOutage(g *generation) *generation {
 	n.wait(2 * time.Second)
 	reconnect := g.cutOff()
 	defer reconnect()
+
 	g.checkChangesFail()
 	for range 3 {
 		if !g.await("all nodes to be ready in an outage", func() bool { return g.allReady() && g.leader() != nil }) {
 			return g
 		}
+
 		old := g.leader()
 		[]func(){n.crash, n.stop, n.transfer, n.loseOneVolume, func() { n.killMember(old) }}[n.rng.IntN(5)]()
 		g.recover()
+
 		if g.leader() != old {
 			g.parent.saw(outageFailover)
 		}
 	}
+
 	g.checkChangesFail()
 	if n.rng.IntN(2) == 0 {
 		return g.loseAndRestore()
 	}
+
 	n.crashAll()
 	time.Sleep(2 * n.failoverTime())
 	if g.leader() != nil || slices.ContainsFunc(g.members, (*member).ready) {
 		g.fail("a node is ready, although no process has reached the archive or followed a serving leader")
 	}
+
 	return g
 }
 
@@ -361,6 +400,7 @@ func (g *generation) checkChangesFail() {
 		if s == nil {
 			continue
 		}
+
 		ctx, cancel := context.WithTimeout(l.ctx, 7*time.Second)
 		_, err := allocateParked(ctx, s.backend, []engine.KeyCall{{ID: g.counters.id, Keys: []string{"outage"}}})
 		if archive.IsUnavailable(err) && sqlstate.OutcomeOf(err) != sqlstate.Unknown {
@@ -368,6 +408,7 @@ func (g *generation) checkChangesFail() {
 		} else if ctx.Err() != nil || sqlstate.OutcomeOf(err) != sqlstate.Unknown {
 			g.fail("a change on %s did not fail promptly in an outage: %v", m.name, err)
 		}
+
 		cancel()
 	}
 }

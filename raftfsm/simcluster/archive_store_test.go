@@ -80,11 +80,13 @@ func (s *storeServer) disturb(what symptom, percent int, affects func(*member) b
 func (s *storeServer) pickTrouble(m *member) (worst trouble) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for t := range s.troubles {
 		if t.affects(m) && s.rng.IntN(100) < t.percent && (worst.symptom == noSymptom || t.symptom < worst.symptom) {
 			worst = *t
 		}
 	}
+
 	return worst
 }
 
@@ -108,9 +110,11 @@ func (s *storeServer) keepCopy() {
 func (s *storeServer) write(change func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.rng.Float64() < 0.02+float64(time.Since(s.written))/float64(10*s.run.think) {
 		s.keepCopy()
 	}
+
 	s.written = time.Now()
 	return change()
 }
@@ -119,10 +123,12 @@ func (s *storeServer) write(change func() error) error {
 func (s *storeServer) revert(rows []archive.Row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.keepCopy()
 	if now := s.rows.Rows(); now[len(now)-1].Link != rows[len(rows)-1].Link {
 		s.run.saw(revertedStore)
 	}
+
 	s.reverts++
 	s.rows.SetRows(rows)
 }
@@ -138,6 +144,7 @@ type storeClient struct {
 func (c storeClient) call(ctx context.Context, request func(symptom) error, abandon func(time.Duration)) error {
 	c.l.io.wait()
 	defer c.l.io.wait()
+
 	t, delay := c.pickTrouble(c.l.m), c.upTo(c.latency)
 	switch {
 	case t.symptom == refuses || c.l.m.running() != c.l:
@@ -152,16 +159,19 @@ func (c storeClient) call(ctx context.Context, request func(symptom) error, aban
 	case t.symptom == crawls:
 		delay += c.upTo(time.Second)
 	}
+
 	if err := sleep(ctx, delay); err != nil || t.symptom == landsLate {
 		if abandon != nil {
 			abandon(c.upTo(c.upTo(c.upTo(8 * time.Second))))
 		}
 		return errors.Join(errStore, err)
 	}
+
 	result := request(t.symptom)
 	if err := sleep(ctx, c.upTo(2*delay)); err != nil || t.symptom == losesReply {
 		return errors.Join(errStore, err)
 	}
+
 	return result
 }
 
@@ -171,6 +181,7 @@ func (c storeClient) change(ctx context.Context, request func(symptom) error) er
 	return c.call(ctx, write, func(delay time.Duration) {
 		var reverts int
 		c.locked(func() { reverts = c.reverts })
+
 		c.late.Go(func() {
 			time.Sleep(delay)
 			_ = c.write(func() error {
@@ -211,10 +222,12 @@ func (c storeClient) Append(ctx context.Context, at archive.Place, previous arch
 		if c.appending != nil {
 			c.appending(c.l)
 		}
+
 		err := c.rows.Append(context.Background(), at, previous, row)
 		if c.l.m.c.verbose {
 			c.l.m.c.note("%s appends row %d (%d bytes, symptom %d): %v", c.l.m.name, row.Number, len(row.Data), s, err)
 		}
+
 		switch {
 		case err != nil:
 			return err
@@ -223,6 +236,7 @@ func (c storeClient) Append(ctx context.Context, at archive.Place, previous arch
 		case s == landsLate:
 			c.run.saw(lateAppend)
 		}
+
 		return nil
 	})
 }
@@ -253,6 +267,7 @@ func (s *storeServer) faults() (list []fault) {
 			n.note("%s is over for %s", name, who)
 		}})
 	}
+
 	return list
 }
 

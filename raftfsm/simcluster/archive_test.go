@@ -97,11 +97,14 @@ func TestArchive(t *testing.T) {
 					s.record(t, seed)
 					return
 				}
+
 				for s := range r.situations.Range {
 					seen[s.(situation)]++
 				}
+
 				missing = slices.DeleteFunc(missing, func(s situation) bool { return seen[s] > 0 })
 			}
+
 			t.Logf("runs by situation: %v; missing: %q", seen, missing)
 		})
 	}

@@ -24,15 +24,18 @@ func (a *audit) run(c *cluster) {
 		a.once(o)
 		a.expected(o)
 	}
+
 	for q, list := range bySeq {
 		s, calls := q.guarantees(), callsOf(list, false)
 		a.report("", seqhistory.CheckBounds(s, calls))
 		a.report("a void value of ", seqhistory.CheckStale(s, calls))
 		a.lockExcludes(q, list, c.exclusives)
+
 		if !q.params.Cycle {
 			a.report("", seqhistory.CheckUnique(s, calls))
 			a.reserved(list)
 		}
+
 		switch {
 		case q.offline != 0 || q.perNode:
 			a.nodeOrder(q, list)
@@ -50,6 +53,7 @@ func (a *audit) expected(o *operation) {
 		sqlstate.DiskFull, sqlstate.UndefinedTable, sqlstate.SerializationFailure:
 		return
 	}
+
 	if o.outcome == refused && !archive.IsUnavailable(o.err) {
 		a.fail("unexpected error: %v", o)
 	}
@@ -69,6 +73,7 @@ func (a *audit) once(o *operation) {
 	default:
 		return
 	}
+
 	n := a.log.sets[key]
 	if (o.outcome == done && n != 1) || (o.outcome == refused && n != 0) || n > 1 {
 		a.fail("executed %d times: %v", n, o)
@@ -102,6 +107,7 @@ func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
 		if !ok || o.outcome != done || (fetches && o.cached) {
 			continue
 		}
+
 		c := seqhistory.Call{Op: op, Epoch: o.epoch, Begin: time.Duration(o.call), End: time.Duration(o.ret), Source: o}
 		switch {
 		case o.kind != next:
@@ -111,8 +117,10 @@ func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
 		default:
 			c.First, c.Last = o.value, o.value
 		}
+
 		calls = append(calls, c)
 	}
+
 	return calls
 }
 
@@ -148,6 +156,7 @@ func (a *audit) loss(c *cluster, q *seq, list []*operation) {
 	if q.timed || q.ranges {
 		return // A time-ordered sequence skips most of its values, and a failed request can skip a whole range.
 	}
+
 	byEpoch := map[uint64][]int64{}
 	var broken uint64
 	for _, o := range list {
@@ -158,6 +167,7 @@ func (a *audit) loss(c *cluster, q *seq, list []*operation) {
 			byEpoch[o.epoch] = append(byEpoch[o.epoch], o.block.First, o.block.Last)
 		}
 	}
+
 	step := uint64(max(q.params.Increment, -q.params.Increment))
 	var lost uint64
 	for _, ends := range byEpoch {
@@ -166,6 +176,7 @@ func (a *audit) loss(c *cluster, q *seq, list []*operation) {
 			lost += uint64(ends[i]-ends[i-1])/step - 1
 		}
 	}
+
 	cache := uint64(q.params.Cache)
 	each := max(c.prelogMax, cache+32)
 	calls := (broken + uint64(c.lostCalls.Load())*sessionsPerNode) * cache

@@ -52,9 +52,11 @@ func (t *script) audit(change func(*executed)) string {
 			x.sets[setKey(set, t.q.id, o.state)] = 1
 		}
 	}
+
 	if change != nil {
 		change(x)
 	}
+
 	var found []string
 	a := &audit{list: t.list, log: x, fail: func(text string, args ...any) { found = append(found, fmt.Sprintf(text, args...)) }}
 	a.run(&cluster{prelogMax: 50})

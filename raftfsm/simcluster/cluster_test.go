@@ -83,6 +83,7 @@ func (c *cluster) random() *rand.Rand {
 func (c *cluster) unique(rng *rand.Rand) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for {
 		v := 1 + rng.Int64N(1<<40)
 		if !c.used[v] {
@@ -123,12 +124,14 @@ func (c *cluster) pick(rng *rand.Rand) *seq {
 func (c *cluster) proposalDelay() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.delays == 0 || c.rng.IntN(c.delays) > 0 {
 		return 0
 	}
 	if c.rng.IntN(4) > 0 {
 		return time.Duration(c.rng.Int64N(int64(c.delay / 100)))
 	}
+
 	return time.Duration(c.rng.Int64N(int64(c.delay)))
 }
 
@@ -150,18 +153,22 @@ func newCluster(seed uint64, o options) *cluster {
 	c.trailingLogs = c.snapshotThreshold / 2
 	c.think = time.Duration(5+rng.IntN(60)) * time.Millisecond
 	c.delays, c.delay = []int{0, 10, 100}[rng.IntN(3)], 4*election
+
 	c.size = 3
 	if rng.IntN(4) == 0 {
 		c.size = 5
 	}
+
 	c.workload, c.rows = workload(), 20
 	if o.adjust != nil {
 		o.adjust(c)
 	}
+
 	for i := range c.size {
 		c.members = append(c.members, &member{c: c, index: i, name: string(rune('A' + i)), addr: string(rune('A' + i)),
 			image: newImage(), rate: 0.9 + 0.2*rng.Float64(), offset: time.Duration(rng.Int64N(int64(1000 * time.Hour)))})
 	}
+
 	return c
 }
 
@@ -171,6 +178,7 @@ func workload() []*seq {
 	down.Increment, down.Start, down.Min, down.Max = -3, 1<<40, -1<<62, 1<<62
 	ring := plain(1)
 	ring.Max, ring.Cycle = 50, true
+
 	return []*seq{
 		{name: "plain", params: plain(1)},
 		{name: "set", params: plain(1), sets: true},
@@ -199,11 +207,13 @@ func (c *cluster) startMembers(ctx context.Context, members []*member) bool {
 		} else {
 			m.start(members[0].addr)
 		}
+
 		if !c.until(ctx, m.ready) {
 			c.fail("%s did not start in time", m.name)
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -222,10 +232,12 @@ func (c *cluster) createObjects(ctx context.Context) bool {
 			return false
 		}
 	}
+
 	if err := x.makeTables(ctx); err != nil {
 		c.fail("the tables could not be created: %v", err)
 		return false
 	}
+
 	return true
 }
 
@@ -250,6 +262,7 @@ func (c *cluster) leader(but ...*member) *member {
 			return m
 		}
 	}
+
 	return nil
 }
 
@@ -260,6 +273,7 @@ func (c *cluster) heal() {
 			c.net.setCut(false, link{a.addr, b.addr})
 			c.net.setSlow(0, link{a.addr, b.addr})
 		}
+
 		a.mishaps.Store(nil)
 		if l := a.running(); l != nil {
 			l.disk.heal()
@@ -268,9 +282,11 @@ func (c *cluster) heal() {
 			a.start()
 		}
 	}
+
 	c.net.mu.Lock()
 	c.net.loss = 0
 	c.net.mu.Unlock()
+
 	c.mu.Lock()
 	c.delays, c.healed = 0, time.Since(c.begun)
 	c.mu.Unlock()
@@ -285,6 +301,7 @@ const recoveryTimeout = 20 * time.Second
 func (c *cluster) recover() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+
 	var all sync.WaitGroup
 	for _, m := range c.healthy() {
 		for _, q := range c.base() {
@@ -299,6 +316,7 @@ func (c *cluster) recover() {
 			})
 		}
 	}
+
 	all.Wait()
 }
 
@@ -323,10 +341,12 @@ func (c *cluster) allocateOnce(ctx context.Context, m *member, q *seq, rng *rand
 func (c *cluster) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+
 	if c.wrong != nil {
 		c.finishWrong(ctx)
 		return
 	}
+
 	confirmed := func() bool {
 		s := c.serving()
 		return s != nil && len(s.node.Offline().Unconfirmed) == 0
@@ -334,6 +354,7 @@ func (c *cluster) finish() {
 	if !c.until(ctx, confirmed) {
 		c.fail("the changes of offline sequences are not confirmed within %v", recoveryTimeout)
 	}
+
 	if !c.until(ctx, func() bool { return c.allReady() && c.complete() }) {
 		c.fail("not all nodes are ready voters within %v", recoveryTimeout)
 		for _, m := range c.members {
@@ -344,6 +365,7 @@ func (c *cluster) finish() {
 			}
 		}
 	}
+
 	same := func() bool {
 		var index uint64
 		for _, m := range c.members {
@@ -353,11 +375,13 @@ func (c *cluster) finish() {
 			}
 			index = s.node.Applied()
 		}
+
 		return true
 	}
 	if !c.until(ctx, same) {
 		c.fail("the nodes do not apply the same within %v", recoveryTimeout)
 	}
+
 	for _, m := range c.members {
 		if _, s := m.open(); s != nil {
 			if err := s.node.Admin().Snapshot(ctx); err != nil {
@@ -371,6 +395,7 @@ func (c *cluster) finish() {
 func (c *cluster) close() {
 	var all sync.WaitGroup
 	leader := c.leader()
+
 	c.mu.Lock()
 	lives := slices.Clone(c.processes)
 	c.mu.Unlock()
@@ -380,11 +405,13 @@ func (c *cluster) close() {
 		}
 		time.Sleep(c.delay) // A node stops without waiting for a proposal that proposalDelay holds back.
 	}()
+
 	for _, m := range c.members {
 		if l := m.running(); l != nil && m != leader {
 			all.Go(l.stop)
 		}
 	}
+
 	all.Wait()
 	if leader != nil {
 		if l := leader.running(); l != nil {

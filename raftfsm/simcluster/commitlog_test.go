@@ -37,6 +37,7 @@ func (g *commitLog) init(c *cluster) {
 func (g *commitLog) applying(l *raft.Log) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	was := g.entries[l.Index]
 	if was == nil {
 		g.entries[l.Index] = l
@@ -54,17 +55,21 @@ func (g *commitLog) snapshot(s *snapshot) {
 		g.c.fail("snapshot: %v", err)
 		return
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if len(g.entries) == 0 {
 		g.initial = s.data
 		clear(g.snapshots) // An earlier attempt to create the cluster has failed.
 	}
+
 	for _, x := range g.snapshots[h.Index] {
 		if bytes.Equal(x.data, s.data) {
 			return
 		}
 	}
+
 	g.snapshots[h.Index] = append(g.snapshots[h.Index], &sample{s.data, h.Term})
 }
 
@@ -100,12 +105,14 @@ func (g *commitLog) replay() *executed {
 	for _, t := range g.c.history.changes {
 		asked[t.number] = t
 	}
+
 	x := &executed{sets: map[string]int{}, setAt: map[string]uint64{}, reserved: map[rangeKey][]sequence.Block{}, sessions: map[engine.SequenceID]map[uint64]bool{}, names: map[engine.OID]string{},
 		rows: executedRows{now: map[engine.OID]*engine.Rows{}, done: map[int]map[engine.OID]uint64{}}}
 	var last uint64
 	for i := range g.entries {
 		last = max(last, i)
 	}
+
 	cluster := ""
 	for _, list := range g.snapshots {
 		h, err := codec.ReadHeader(bytes.NewReader(list[0].data))
@@ -113,6 +120,7 @@ func (g *commitLog) replay() *executed {
 			cluster = h.Cluster
 		}
 	}
+
 	fsm := raftfsm.New(cluster)
 	if g.initial != nil {
 		if err := fsm.Restore(io.NopCloser(bytes.NewReader(g.initial))); err != nil {
@@ -121,26 +129,32 @@ func (g *commitLog) replay() *executed {
 		_, x.initial, _ = fsm.State()
 		x.rows.start(fsm)
 	}
+
 	for i := uint64(1); i <= last; i++ {
 		l := g.entries[i]
 		if l == nil {
 			continue // An internal entry of raft.
 		}
+
 		e, err := codec.DecodeEntry(l.Data)
 		if err != nil {
 			g.c.fail("entry %d: %v", i, err)
 			return x
 		}
+
 		x.entries++
 		if e.Term != l.Term {
 			x.late++
 		}
+
 		r := fsm.Apply(l).(raftfsm.Response)
 		if r.Async != nil {
 			r = <-r.Async
 		}
+
 		x.count(l, &e, r)
 		x.rows.follow(fsm, asked, g.c.fail)
+
 		for _, s := range g.snapshots[i] {
 			x.states++
 			if want := stateOf(fsm); !bytes.Equal(want, s.data) {
@@ -148,6 +162,7 @@ func (g *commitLog) replay() *executed {
 			}
 		}
 	}
+
 	return x
 }
 
@@ -156,10 +171,12 @@ func stateOf(f *raftfsm.FSM) []byte {
 	if err != nil {
 		return nil
 	}
+
 	var out memorySink
 	if s.Persist(&out) != nil {
 		return nil
 	}
+
 	return out.Bytes()
 }
 
@@ -178,6 +195,7 @@ func (x *executed) count(l *raft.Log, e *codec.Entry, r raftfsm.Response) {
 	if e.Join != 0 {
 		x.chunked++
 	}
+
 	switch c := e.Command.(type) {
 	case *engine.SetVal:
 		x.sets[setKey(set, c.ID, c.State)]++
@@ -202,10 +220,12 @@ func (x *executed) count(l *raft.Log, e *codec.Entry, r raftfsm.Response) {
 			}
 		}
 	}
+
 	for _, f := range r.Result.Effects {
 		if f.Kind != engine.EffectReserved {
 			continue
 		}
+
 		key := rangeKey{f.ID, f.Epoch}
 		list := x.reserved[key]
 		if n := len(list); n > 0 && sequence.Follows(list[n-1], f.Block) {
@@ -213,10 +233,12 @@ func (x *executed) count(l *raft.Log, e *codec.Entry, r raftfsm.Response) {
 		} else {
 			list = append(list, f.Block)
 		}
+
 		x.reserved[key] = list
 		if x.sessions[f.ID] == nil {
 			x.sessions[f.ID] = map[uint64]bool{}
 		}
+
 		x.sessions[f.ID][l.Term] = true
 	}
 }

@@ -48,11 +48,13 @@ func (i *image) configuration() (servers []raft.Server, index uint64) {
 	if len(i.snapshots) > 0 {
 		servers, index = i.snapshots[0].meta.Configuration.Servers, i.snapshots[0].meta.ConfigurationIndex
 	}
+
 	for x := i.last; x > index && i.logs[x] != nil; x-- {
 		if l := i.logs[x]; l.Type == raft.LogConfiguration {
 			return raft.DecodeConfiguration(l.Data).Servers, x
 		}
 	}
+
 	return servers, index
 }
 
@@ -107,8 +109,10 @@ func (d *disk) checkImage(i *image, f func(*watcher, *image)) bool {
 	if d.watcher == nil || i.identity.Node == "" {
 		return false
 	}
+
 	d.watcher.mu.Lock()
 	defer d.watcher.mu.Unlock()
+
 	f(d.watcher, i)
 	return true
 }
@@ -127,12 +131,14 @@ func (d *disk) awaitSnapshot(ctx context.Context) {
 func (d *disk) crash() *image {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	i := d.image.clone()
 	for op := range d.pending {
 		if d.rng.IntN(2) == 0 {
 			(*op)(i)
 		}
 	}
+
 	d.full, d.broken, d.next = false, false, failure{}
 	d.written, d.watcher = func(*snapshot) {}, nil
 	d.release()
@@ -173,14 +179,18 @@ func (d *disk) write(op func(*image)) error {
 	d.gate.wait()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.pending[&op] = struct{}{}
 	defer delete(d.pending, &op)
+
 	took := time.Duration(1 + d.rng.Int64N(int64(d.latency)))
 	if d.slowOneIn > 0 && d.rng.IntN(d.slowOneIn) == 0 {
 		took += time.Duration(d.rng.Int64N(int64(d.slowest))) >> d.rng.IntN(6)
 	}
 	d.mu.Unlock()
+
 	time.Sleep(took)
+
 	d.mu.Lock()
 	for d.stalled != nil {
 		stalled := d.stalled
@@ -188,18 +198,21 @@ func (d *disk) write(op func(*image)) error {
 		<-stalled
 		d.mu.Lock()
 	}
+
 	switch {
 	case d.full:
 		return syscall.ENOSPC
 	case d.broken:
 		return syscall.EIO
 	}
+
 	f := d.next
 	d.next, d.failed = failure{}, d.failed || f.err == syscall.EIO
 	if f.err == nil || f.lands {
 		op(d.image)
 		d.changed(d.image)
 	}
+
 	return f.err
 }
 
@@ -221,10 +234,12 @@ func (d *disk) StoreLogs(list []*raft.Log) error {
 func (d *disk) GetLog(index uint64, l *raft.Log) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	x := d.image.logs[index]
 	if x == nil {
 		return raft.ErrLogNotFound
 	}
+
 	*l = *x
 	return nil
 }
@@ -247,9 +262,11 @@ func (d *disk) DeleteRange(first, last uint64) error {
 		if i.first == 0 {
 			return // raft may delete from an empty log.
 		}
+
 		for x := first; x <= last; x++ {
 			delete(i.logs, x)
 		}
+
 		if first <= i.first {
 			i.first = last + 1
 		}
@@ -272,10 +289,12 @@ func (d *disk) Set(key, value []byte) error {
 func (d *disk) Get(key []byte) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	v, ok := d.image.values[string(key)]
 	if !ok {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
+
 	return v, nil
 }
 
@@ -299,6 +318,7 @@ func (d *disk) SetIdentity(id seams.Identity) error {
 		d.set(func(d *disk) { d.image.identity = id })
 		return nil
 	}
+
 	return err
 }
 
@@ -340,23 +360,27 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var list []*raft.SnapshotMeta
 	for _, x := range s.image.snapshots {
 		meta := x.meta
 		list = append(list, &meta)
 	}
+
 	return list, nil
 }
 
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, x := range s.image.snapshots {
 		if x.meta.ID == id {
 			meta := x.meta
 			return &meta, io.NopCloser(bytes.NewReader(x.data)), nil
 		}
 	}
+
 	return nil, nil, fmt.Errorf("there is no snapshot %s", id)
 }
 
@@ -382,11 +406,14 @@ func (s *sink) Close() error {
 	if s.done {
 		return nil
 	}
+
 	s.done = true
 	s.meta.Size = int64(len(s.data))
+
 	s.disk.mu.Lock()
 	written := s.disk.written
 	s.disk.mu.Unlock()
+
 	return s.disk.write(func(i *image) {
 		s.disk.checkImage(i, func(w *watcher, i *image) { w.snapshots(i, s.meta) })
 		written(&s.snapshot)

@@ -52,9 +52,11 @@ func (n *nemesis) stallSync(end func(*nemesis, *process), change func()) (overla
 		n.c.fail("no leader serves")
 		return false
 	}
+
 	n.note("stall the sync of %s", l.m.name)
 	var changing sync.WaitGroup
 	defer changing.Wait()
+
 	if n.rng.IntN(2) == 0 { // The stall hits the entry that changes the members, or one that is close to it.
 		changing.Go(change)
 		n.wait(4 * n.c.net.delay)
@@ -64,12 +66,14 @@ func (n *nemesis) stallSync(end func(*nemesis, *process), change func()) (overla
 		n.wait(n.c.timing.Election / 4)
 		changing.Go(change)
 	}
+
 	time.Sleep(n.c.timing.Election / 2)
 	for _, m := range n.c.except(l.m) {
 		if x := m.running(); x != nil && x.lastStored() > l.lastStored() {
 			overlapped = true
 		}
 	}
+
 	end(n, l)
 	return overlapped
 }
@@ -83,13 +87,17 @@ func (l *process) lastStored() (index uint64) {
 func (n *nemesis) retire(m *member) {
 	m.retiring.Store(true)
 	defer m.retiring.Store(false)
+
 	if !n.c.until(n.over, func() bool { return n.c.remove(n.over, m) }) {
 		n.c.fail("%s could not be removed", m.name)
 	}
+
 	m.mu.Lock()
 	m.removed = true
 	m.mu.Unlock()
+
 	n.kill(m)
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.image, m.join = newImage(), n.c.addrs()
@@ -100,6 +108,7 @@ func (n *nemesis) enlist(m *member) {
 	m.mu.Lock()
 	m.removed = false
 	m.mu.Unlock()
+
 	m.start()
 	if !n.c.until(n.over, m.ready) {
 		n.c.fail("%s could not join", m.name)
@@ -118,21 +127,25 @@ func TestLeaderSync(t *testing.T) {
 			var cancel context.CancelFunc
 			n.over, cancel = context.WithTimeout(context.Background(), 3*time.Minute)
 			defer cancel()
+
 			n.c.until(n.over, n.c.complete)
 			if !n.stallSync(end, func() {}) {
 				n.c.fail("the leader did not replicate during its sync")
 			}
+
 			// The changes run beside the stalls, so they need their own source of random numbers.
 			operator := &nemesis{c: n.c, rng: n.c.random(), over: n.over}
 			leaving := n.c.except(n.victim())
 			for _, m := range leaving {
 				n.stallSync(end, func() { operator.retire(m) })
 			}
+
 			n.stallSync(end, func() {})
 			for _, m := range leaving {
 				n.stallSync(end, func() { operator.enlist(m) })
 			}
 		}
+
 		t.Run(name, func(t *testing.T) {
 			runSeeds(t, 1, 3, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
 		})

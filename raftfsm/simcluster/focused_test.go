@@ -108,6 +108,7 @@ func TestCarelessWriterIsFound(t *testing.T) {
 // findViolation runs seeds with a bug in the test code until one of them reports a failure that contains want.
 func findViolation(t *testing.T, want string, run func(seed uint64) (failures []string)) {
 	testskip.Slow(t, testskip.MoreCases)
+
 	const limit = 100
 	for seed := uint64(1); seed <= limit; seed++ {
 		for _, f := range run(seed) {
@@ -117,5 +118,6 @@ func findViolation(t *testing.T, want string, run func(seed uint64) (failures []
 			}
 		}
 	}
+
 	t.Errorf("%d seeds found no violation, so the simulation cannot detect this bug", limit)
 }

@@ -74,9 +74,11 @@ func (o *operation) String() string {
 	case set, read, restart:
 		text += fmt.Sprintf(" %d,%v epoch %d", o.state.LastValue, o.state.IsCalled, o.epoch)
 	}
+
 	if o.err != nil {
 		text += fmt.Sprintf(" (%s %v)", sqlstate.CodeOf(o.err), o.err)
 	}
+
 	return text
 }
 
@@ -129,12 +131,15 @@ func (c *cluster) begin(s *session, k kind, q *seq) *operation {
 func (c *cluster) end(s *session, o *operation, err error) {
 	s.process.sessions.wait()
 	at := time.Since(c.begun)
+
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
+
 	o.ended, o.err = at, err
 	if s.process.over.Load() {
 		return
 	}
+
 	o.ret = c.history.tick()
 	switch code := sqlstate.CodeOf(err); {
 	case err == nil:

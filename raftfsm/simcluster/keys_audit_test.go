@@ -28,9 +28,11 @@ func (r *keyRun) checkKeys() (expired int) {
 				}
 			}
 		}
+
 		for key, last := range final {
 			list := byKey[key]
 			slices.SortStableFunc(list, func(a, b allocation) int { return cmp.Compare(a.value, b.value) })
+
 			switch name := q.name + "/" + key; q {
 			case r.counters:
 				r.checkCounter(name, list, last)
@@ -41,6 +43,7 @@ func (r *keyRun) checkKeys() (expired int) {
 			}
 		}
 	}
+
 	return expired
 }
 
@@ -54,6 +57,7 @@ func (r *keyRun) checkCounter(name string, list []allocation, last int64) {
 		}
 		calls = append(calls, c)
 	}
+
 	r.checkCalls(name, calls, last)
 }
 
@@ -73,6 +77,7 @@ func (r *keyRun) checkInvoices(name string, list []allocation, last int64) {
 			return
 		}
 	}
+
 	r.checkCalls(name, calls, last)
 }
 
@@ -100,17 +105,21 @@ func (r *keyRun) checkRetention(name string, list []allocation) (expired int) {
 		if _, ok := earliest[a.value]; !ok {
 			earliest[a.value] = earliestStart(list, a)
 		}
+
 		owners[a.value] = a.request
 		old, ok := stored[a.request]
 		stored[a.request] = a
+
 		if !ok || old.value == a.value {
 			continue
 		}
+
 		expired++
 		if age := a.ended - earliest[old.value]; age < shortRetain*tickInterval {
 			r.fail("request %s of %s expired early, after at most %v", a.request, name, age)
 		}
 	}
+
 	return expired
 }
 
@@ -123,5 +132,6 @@ func earliestStart(list []allocation, of allocation) time.Duration {
 			start = min(start, a.began)
 		}
 	}
+
 	return start
 }

@@ -37,6 +37,7 @@ func (b keyBug) pickCall(rng *rand.Rand) int {
 	case wallClockTicks:
 		return expiringCall
 	}
+
 	return singleCall
 }
 
@@ -50,12 +51,14 @@ func (r *keyRun) injectBug() {
 		forward.NewServer(n).Register(l.port)
 		context.AfterFunc(l.ctx, r.backends[l].Close)
 	}
+
 	// An open connection keeps its old server.
 	for i, m := range r.members {
 		for _, other := range r.members[:i] {
 			r.net.reset(m.addr, other.addr)
 		}
 	}
+
 	time.Sleep(time.Second)
 }
 
@@ -81,6 +84,7 @@ func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.
 	case n.bug == lateRequest:
 		return n.storeLater(ctx, id, a)
 	}
+
 	return n.Node.Execute(ctx, id, h, c)
 }
 
@@ -88,6 +92,7 @@ func (n *faultyNode) Execute(ctx context.Context, id codec.Request, h allocator.
 func (n *faultyNode) predict(a *engine.Allocate) (r engine.Result) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for _, call := range a.Calls {
 		var values []int64
 		for _, key := range call.Keys {
@@ -97,6 +102,7 @@ func (n *faultyNode) predict(a *engine.Allocate) (r engine.Result) {
 		}
 		r.Keys = append(r.Keys, engine.KeyResult{Values: values})
 	}
+
 	return r
 }
 
@@ -108,14 +114,17 @@ func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, a *engine
 			calls[i].Request, calls[i].Idempotent = "", false
 		}
 	}
+
 	r, err := n.Node.Execute(ctx, id, allocator.Locks{}, &engine.Allocate{Calls: calls})
 	if err != nil || r.Err != nil {
 		return r, err
 	}
+
 	change := engine.ChangeKeys{Sequence: calls[0].ID.Sequence}
 	for i, c := range a.Calls {
 		change.Requests = append(change.Requests, counters.Request{Key: c.Keys[0], ID: c.Request, Value: r.Keys[i].Values[0]})
 	}
+
 	_, err = n.Propose(ctx, &engine.Commit{Database: calls[0].ID.Database, Keys: []engine.ChangeKeys{change}})
 	return r, err
 }
@@ -128,6 +137,7 @@ func (r *keyRun) tickByWallClock() {
 		if m == nil {
 			continue
 		}
+
 		if l, s := m.open(); s != nil {
 			for jump := time.Duration(rng.IntN(3000)) * time.Millisecond; jump >= tickInterval; jump -= tickInterval {
 				_, _ = s.node.Propose(l.ctx, &engine.Tick{}) // The leader may be failing.

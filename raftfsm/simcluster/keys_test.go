@@ -74,14 +74,17 @@ func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *key
 			}
 			c.workload, c.timing.Tick = r.keyed(), tickInterval
 		}})
+
 		r.run(faults, faultLimit(t))
 	})
+
 	r.log.replay() // Compares the snapshots of all nodes with the log.
 	return r, r.checkKeys()
 }
 
 func (r *keyRun) run(faults []fault, limit time.Duration) {
 	defer r.close()
+
 	if !r.assemble() {
 		return
 	}
@@ -92,6 +95,7 @@ func (r *keyRun) run(faults []fault, limit time.Duration) {
 	if r.bug != noKeyBug {
 		r.injectBug()
 	}
+
 	var clients sync.WaitGroup
 	for _, m := range r.members {
 		for i := range sessionsPerNode {
@@ -99,13 +103,16 @@ func (r *keyRun) run(faults []fault, limit time.Duration) {
 			clients.Go(func() { r.keyClient(m, fmt.Sprint(m.name, i), rng) })
 		}
 	}
+
 	if r.bug == wallClockTicks {
 		clients.Go(r.tickByWallClock)
 	}
+
 	duration := r.faultDuration(limit)
 	if r.bug != noKeyBug {
 		duration = 4 * time.Second
 	}
+
 	r.injectFaults(duration, faults)
 	r.heal()
 	r.recover()
@@ -124,6 +131,7 @@ func (r *keyRun) install() error {
 	if err := tx.Put(x.Object()); err != nil {
 		return err
 	}
+
 	c := tx.Commit()
 	for q, retain := range map[*seq]uint32{r.invoices: engine.RetainForever, r.short: shortRetain} {
 		old, _ := tx.Database().SequenceByOID(q.id.Sequence)
@@ -131,6 +139,7 @@ func (r *keyRun) install() error {
 		changed.Options = &engine.LabelOptions{Retain: retain}
 		c.Writes = append(c.Writes, &engine.PutSequence{Sequence: changed, Expect: old.Version})
 	}
+
 	_, err := s.backend.Commit(context.Background(), 1, c)
 	return err
 }
@@ -186,6 +195,7 @@ func (r *keyRun) keyClient(m *member, name string, rng *rand.Rand) {
 		default:
 			r.attempt(m, rng, keyCall{seq: r.counters, keys: []string{key()}})
 		}
+
 		time.Sleep(time.Duration(rng.ExpFloat64() * float64(2*r.think)))
 	}
 }
@@ -205,6 +215,7 @@ func (r *keyRun) numberInvoice(m *member, rng *rand.Rand, call keyCall) {
 			r.fail("request %s got no answer after all faults were over", call.request)
 			return
 		}
+
 		time.Sleep(r.think)
 		m = r.members[rng.IntN(len(r.members))]
 	}
@@ -216,6 +227,7 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 	if s == nil || l.over.Load() {
 		return false
 	}
+
 	l.sessions.wait()
 	ctx := l.ctx
 	if rng.IntN(4) == 0 { // Simulate statement_timeout.
@@ -223,13 +235,16 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(rng.ExpFloat64()*float64(20*time.Millisecond)))
 		defer cancel()
 	}
+
 	c.call, c.began, c.ret, c.outcome = r.history.tick(), time.Since(r.begun), forever, unknown
 	call := engine.KeyCall{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}
 	if call.Idempotent && len(c.keys) > 1 {
 		call = engine.KeyCall{ID: c.seq.id, Keys: c.keys, Requests: slices.Repeat([]string{c.request}, len(c.keys))}
 	}
+
 	results, err := allocateParked(ctx, cmp.Or(r.backends[l], s.backend), []engine.KeyCall{call})
 	l.sessions.wait()
+
 	switch {
 	case l.over.Load() || sqlstate.OutcomeOf(err) == sqlstate.Unknown:
 	case err != nil:
@@ -239,10 +254,13 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 	default:
 		c.outcome, c.values, c.ret = done, results[0].Values, r.history.tick()
 	}
+
 	c.ended = time.Since(r.begun)
 	r.note("%d: %s %q %q: %s %v %v", c.call, c.seq.name, c.keys, c.request, c.outcome, c.values, err)
+
 	r.callsMu.Lock()
 	defer r.callsMu.Unlock()
+
 	r.calls = append(r.calls, &c)
 	return c.outcome == done
 }
@@ -251,17 +269,20 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 func (r *keyRun) readFinal() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+
 	for _, q := range r.keyed() {
 		read := func() bool {
 			_, s := r.members[0].open()
 			if s == nil || s.backend.CatchUpKeys(ctx) != nil {
 				return false
 			}
+
 			set, err := s.backend.Counters(ctx, q.id)
 			r.final[q] = map[string]int64{}
 			for _, key := range []string{"", "k0", "k1", "k2"} {
 				r.final[q][key], _ = set.Get(key)
 			}
+
 			return err == nil
 		}
 		if !r.until(ctx, read) {
@@ -287,5 +308,6 @@ func TestKeys(t *testing.T) {
 			outcomes[c.outcome]++
 		}
 	}
+
 	t.Logf("%d seeds: calls %v, %d requests expired", count, outcomes, expired)
 }

@@ -19,6 +19,7 @@ func linearizable(q *seq, start sequence.State) porcupine.Model {
 	if q.params.Increment < 0 {
 		sign = -1
 	}
+
 	return porcupine.Model{
 		Init: func() any { return start },
 		Step: func(state, input, output any) (bool, any) {
@@ -49,12 +50,15 @@ func operations(list []*operation, q *seq) (some []porcupine.Operation) {
 		if o.within || o.seq != q || !counts || o.kind == create || o.kind == drop {
 			continue
 		}
+
 		i := slices.Index(clients, o.session)
 		if i < 0 {
 			i, clients = len(clients), append(clients, o.session)
 		}
+
 		some = append(some, porcupine.Operation{ClientId: i, Input: o, Call: o.call, Return: o.ret})
 	}
+
 	return some
 }
 
@@ -69,5 +73,6 @@ func checkLinear(list []*operation, q *seq, initial *engine.Store) porcupine.Che
 			start = sequence.State{LastValue: p.State.LastValue, IsCalled: p.State.IsCalled}
 		}
 	}
+
 	return porcupine.CheckOperationsTimeout(linearizable(q, start), operations(list, q), linearTimeout)
 }

@@ -98,12 +98,14 @@ func (m *member) ready() bool {
 func (m *member) start(join ...string) *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.process != nil || m.removed {
 		return m.process
 	}
 	if join != nil {
 		m.join = join
 	}
+
 	l := &process{m: m, gone: make(chan struct{})}
 	l.ctx, l.end = context.WithCancelCause(context.Background())
 	l.disk = newDisk(m.c.random(), m.image, m.c.rules)
@@ -113,16 +115,20 @@ func (m *member) start(join ...string) *process {
 	l.host = m.c.net.boot(m.addr, &l.io)
 	l.identity.Store(&peer.Identity{NodeID: m.name})
 	logger := slog.New(&logHandler{l: l})
+
 	port, err := peer.Listen(peer.Config{Listen: m.addr, Network: l.host, Logger: logger,
 		Identity: func() peer.Identity { return *l.identity.Load() }})
 	if err != nil {
 		panic(err)
 	}
+
 	l.port = port
 	m.process, m.image = l, nil
+
 	m.c.mu.Lock()
 	m.c.processes = append(m.c.processes, l)
 	m.c.mu.Unlock()
+
 	config := node.Config{
 		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: m.join, Timing: m.c.timing, Logger: logger,
 		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.trailingLogs,
@@ -131,9 +137,11 @@ func (m *member) start(join ...string) *process {
 		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
 			Proposing: l.proposing, Applying: l.applying, WrapNetwork: l.newWire, WrapFSM: m.saboteur.Wrap, Started: l.started},
 	}
+
 	if m.c.archive != nil {
 		config.Archive = m.c.archive(l)
 	}
+
 	go l.run(config)
 	return l
 }
@@ -141,19 +149,23 @@ func (m *member) start(join ...string) *process {
 // run opens the node, and closes it when the process ends.
 func (l *process) run(c node.Config) {
 	defer close(l.gone)
+
 	n, err := node.Open(l.ctx, c)
 	if err == nil {
 		s := &served{node: n, backend: forward.New(forward.Config{Node: n, Dial: l.dial})}
 		forward.NewServer(n).Register(l.port)
 		l.server.Store(s)
+
 		select {
 		case <-n.Yielded(): // No run gives a node a reason for that.
 			l.m.c.fail("%s stops: %v", l.m.name, n.YieldError())
 		case <-l.ctx.Done():
 		}
+
 		s.backend.Close()
 		end, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
+
 		_ = n.Close(end) // This may fail if no other node can take over.
 		if addr := n.Successor(); addr != "" {
 			s.backend.Depart(end, addr)
@@ -165,6 +177,7 @@ func (l *process) run(c node.Config) {
 	} else if l.ctx.Err() == nil {
 		l.m.c.fail("%s does not start: %v", l.m.name, err)
 	}
+
 	_ = l.port.Close()
 }
 
@@ -174,17 +187,21 @@ func (l *process) crash(silent bool) {
 	m := l.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.process != l {
 		return
 	}
+
 	l.over.Store(true)
 	m.image = l.disk.crash()
 	m.c.net.kill(l.host, silent)
 	m.process = nil
+
 	if silent {
 		m.boot++
 		m.offset = time.Second - time.Duration(float64(time.Since(m.c.begun))*m.rate)
 	}
+
 	l.end(errGone)
 	l.thaw() // Let the remaining goroutines exit. They no longer have any visible effect.
 }
@@ -195,8 +212,10 @@ func (l *process) stop() {
 	l.end(errGone)
 	<-l.gone
 	m := l.m
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.process == l {
 		m.image = l.disk.crash()
 		m.c.net.kill(l.host, false)
@@ -210,12 +229,15 @@ func (l *process) fatal(err error) {
 	if l.over.Load() {
 		return
 	}
+
 	l.disk.mu.Lock()
 	broken := l.disk.broken || l.disk.failed
 	l.disk.mu.Unlock()
+
 	if !broken && !l.m.retiring.Load() {
 		l.m.c.fail("%s ends itself: %v", l.m.name, err)
 	}
+
 	l.m.c.note("%s ends itself: %v", l.m.name, err)
 	l.crash(false)
 	if l.server.Load() != nil {
@@ -296,6 +318,7 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if j := h.l.m.c.rejoin.Load(); j != nil && r.Message == replacingMessage {
 		j.reach(requested)
 	}
+
 	// This is a false alarm or a real fault, unless the run has asked for it.
 	if m := h.l.m; (r.Message == "replicas differ" && m.c.wrong == nil) || (r.Message == "serving as leader" && m.saboteur.Struck()) {
 		m.c.fail("%s logs: %s", m.name, attributes(r))
@@ -303,6 +326,7 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {
 		h.l.m.c.note("%s logs: %s%s", h.l.m.name, h.part, attributes(r))
 	}
+
 	return nil
 }
 

@@ -29,6 +29,7 @@ func (m *member) withMishaps(choose func(l *process, request any) mishap) (end f
 		defer mu.Unlock()
 		return choose(l, request)
 	}
+
 	m.mishaps.Store(&locked)
 	return func() { m.mishaps.CompareAndSwap(&locked, nil) }
 }
@@ -42,13 +43,16 @@ func (n *nemesis) disturbRequests() {
 		if rng.IntN(oneIn) > 0 || (isEntries && isHeartbeat(a) && rng.IntN(4) > 0) {
 			return mishap{unlimited: true}
 		}
+
 		d := time.Duration(rng.Int64N(int64(2*n.failoverTime()))) >> rng.IntN(8)
 		late := func(ctx context.Context) { _ = sleep(ctx, d) }
 		if rng.IntN(4) == 0 {
 			late = l.disk.awaitSnapshot
 		}
+
 		return []mishap{{lost: true}, {unanswered: true}, {before: d}, {after: d}, {late: late}, {lost: true, late: late}}[rng.IntN(6)]
 	})()
+
 	n.wait(3 * n.failoverTime())
 	n.note("the requests to %s work again", m.name)
 }
@@ -60,21 +64,27 @@ func (n *nemesis) deposeInBackoff() {
 	if old == nil {
 		return
 	}
+
 	m, left := n.other(old), 4+n.rng.IntN(5)
 	reached, signal := context.WithTimeout(n.over, n.failoverTime())
 	defer signal()
+
 	n.note("%d requests from %s to %s fail", left, old.name, m.name)
+
 	end := m.withMishaps(func(_ *process, request any) mishap {
 		a, ok := request.(*raft.AppendEntriesRequest)
 		if !ok || isHeartbeat(a) || left == 0 {
 			return mishap{}
 		}
+
 		left--
 		if left == 0 {
 			signal()
 		}
+
 		return mishap{lost: true}
 	})
+
 	<-reached.Done()
 	end()
 	if _, s := old.open(); s != nil {
@@ -90,16 +100,19 @@ func (n *nemesis) strandEntries() {
 	if m == nil {
 		return
 	}
+
 	l, links := m.running(), slices.Concat(between([]*member{m}, n.c.members))
 	if l == nil || l.raft.Load() == nil {
 		return
 	}
+
 	n.note("strand entries on %s", m.name)
 	n.c.net.setCut(true, links...)
 	var appends sync.WaitGroup
 	for range 100 + n.rng.IntN(400) {
 		appends.Go(func() { l.raft.Load().Barrier(n.c.timing.Election) })
 	}
+
 	appends.Wait()
 	n.outlastFailover()
 	rounds := 1 + n.rng.IntN(2)
@@ -107,6 +120,7 @@ func (n *nemesis) strandEntries() {
 		a, ok := request.(*raft.AppendEntriesRequest)
 		return mishap{lost: ok && len(a.Entries) > 0}
 	})()
+
 	for range rounds {
 		if s := n.c.serving(); s != nil {
 			n.note("snapshot: %v", s.node.Admin().Snapshot(n.over))
@@ -114,6 +128,7 @@ func (n *nemesis) strandEntries() {
 		n.c.net.setCut(false, links...)
 		n.wait(n.failoverTime())
 	}
+
 	n.note("the entries reach %s again", m.name)
 }
 
@@ -147,11 +162,13 @@ func (n *nemesis) failWrite() {
 func TestMishaps(t *testing.T) {
 	faults := append([]fault{{"crash", 2, (*nemesis).crash}, {"isolate", 2, (*nemesis).isolate}, {"transfer", 2, (*nemesis).transfer},
 		{"snapshot", 4, (*nemesis).snapshot}, {"lose volume", 2, (*nemesis).loseVolume}}, mishaps...)
+
 	adjust := func(c *cluster) {
 		size := c.size
 		brief(c)
 		c.size, c.prelogMax, c.rows, c.think, c.trailingLogs = size, 0, 0, 100*time.Millisecond, 1+c.seed%8
 	}
+
 	runSeeds(t, 1, 6, func(seed uint64) *runResult { return simulate(t, seed, options{faults: faults, adjust: adjust}) })
 }
 
@@ -164,6 +181,7 @@ func TestBackoff(t *testing.T) {
 			n.outlastFailover()
 		}
 	}
+
 	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: five}) })
 }
 
@@ -174,10 +192,12 @@ func TestStrandedEntries(t *testing.T) {
 		c.setPast(noPast)
 		c.prelogMax, c.trailingLogs = 0, 1
 	}
+
 	script := func(n *nemesis) {
 		n.allocateOn(n.c.members[0])
 		n.strandEntries()
 	}
+
 	runSeeds(t, 1, 4, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
 }
 
@@ -188,6 +208,7 @@ func TestLateEntries(t *testing.T) {
 		n.allocateOn(m)
 		held, signal := context.WithCancel(n.over)
 		defer signal()
+
 		n.c.until(n.over, n.c.complete)
 		defer m.withMishaps(func(l *process, request any) mishap {
 			if a, ok := request.(*raft.AppendEntriesRequest); ok && len(a.Entries) > 0 && a.PrevLogEntry == 0 {
@@ -196,19 +217,24 @@ func TestLateEntries(t *testing.T) {
 			}
 			return mishap{}
 		})()
+
 		n.wipe(m)
 		<-held.Done()
 		n.note("snapshot: %v", n.c.serving().node.Admin().Snapshot(n.over))
+
 		if !n.c.until(n.over, m.ready) {
 			n.c.fail("%s has not joined by a snapshot", m.name)
 		}
+
 		n.makeLeader(m) // Values depend on a node's own state only while it leads.
 		n.allocateOn(m)
 	}
+
 	adjust := func(c *cluster) {
 		rejoining(c)
 		c.setPast(noPast)
 		c.snapshotThreshold, c.trailingLogs = 1<<30, 2
 	}
+
 	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })
 }

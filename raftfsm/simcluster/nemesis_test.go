@@ -53,11 +53,13 @@ func allFaults() []fault {
 func (c *cluster) injectFaults(d time.Duration, faults []fault) {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
+
 	rng := c.random()
 	total := 0
 	for _, f := range faults {
 		total += f.weight
 	}
+
 	var all sync.WaitGroup
 	for sleep(ctx, time.Duration(rng.ExpFloat64()*float64(700*time.Millisecond))) == nil {
 		n := rng.IntN(total)
@@ -70,6 +72,7 @@ func (c *cluster) injectFaults(d time.Duration, faults []fault) {
 			}
 		}
 	}
+
 	all.Wait()
 }
 
@@ -114,6 +117,7 @@ func between(a, b []*member) (there, back []link) {
 			}
 		}
 	}
+
 	return there, back
 }
 
@@ -131,6 +135,7 @@ func (n *nemesis) oneWay() {
 	if n.rng.IntN(2) == 0 {
 		links = back
 	}
+
 	n.note("cut %v", links)
 	n.cutFor(2*n.failoverTime(), links)
 	n.note("cut %v is over", links)
@@ -154,6 +159,7 @@ func (n *nemesis) cutLink() {
 	if n.rng.IntN(2) == 0 {
 		links = append(links, link{x.addr, m.addr})
 	}
+
 	n.note("cut %v", links)
 	n.cutFor(3*n.failoverTime(), links)
 	n.note("cut %v is over", links)
@@ -171,9 +177,11 @@ func (n *nemesis) redirect() {
 	links, _ := between(callers, []*member{hidden})
 	n.note("redirect %v to %s", links, twice.name)
 	n.c.net.redirect(twice.addr, links...)
+
 	for _, l := range links {
 		n.c.net.reset(l.from, l.to)
 	}
+
 	n.wait(n.c.timing.Election)
 	n.separate([]*member{m, twice}, others)
 	n.c.net.redirect("", links...)
@@ -252,10 +260,12 @@ func (n *nemesis) relay() {
 		if old == nil {
 			return
 		}
+
 		l := old.running()
 		if l == nil {
 			return
 		}
+
 		n.note("relay: zombie %s", old.name)
 		l.freeze(false)
 		limit, cancel := context.WithTimeout(n.over, 2*n.failoverTime())
@@ -263,10 +273,12 @@ func (n *nemesis) relay() {
 		n.wait(n.c.timing.Election)
 		cancel()
 		defer l.thaw()
+
 		if n.rng.IntN(2) == 0 {
 			l.thaw()
 		}
 	}
+
 	n.wait(n.failoverTime())
 	n.note("relay is over")
 }
@@ -278,35 +290,45 @@ func (n *nemesis) relapse() {
 	if first == nil {
 		return
 	}
+
 	l := first.running()
 	if l == nil {
 		return
 	}
+
 	n.note("relapse %s", first.name)
 	defer n.note("relapse %s is over", first.name)
+
 	l.proposals.set(true)
 	defer l.proposals.set(false)
+
 	n.wait(100 * time.Millisecond)
 	l.freeze(false)
 	defer l.io.set(false)
+
 	second := n.successor(func() bool { return n.c.leader(first) != nil })
 	if !second {
 		return
 	}
+
 	n.wait(n.c.timing.Election / 2)
 	between := n.c.leader(first)
 	l.io.set(false)
+
 	if between == nil {
 		return
 	}
+
 	n.wait(n.c.timing.Election / 2) // Let the first leader learn of its successor.
 	x := between.running()
 	if x == nil {
 		return
 	}
+
 	n.note("relapse: zombie %s", between.name)
 	x.freeze(false)
 	defer x.thaw()
+
 	n.successor(func() bool {
 		_, s := first.open()
 		if s == nil {
@@ -315,6 +337,7 @@ func (n *nemesis) relapse() {
 		_, _, self := s.node.Leader()
 		return self
 	})
+
 	n.wait(n.c.timing.Election / 2)
 	l.proposals.set(false)
 	n.wait(n.failoverTime())
@@ -381,10 +404,12 @@ func (n *nemesis) crashAll() {
 			l.crash(n.rng.IntN(2) == 0)
 		}
 	}
+
 	for _, m := range n.c.members {
 		n.wait(n.failoverTime() / 5)
 		m.start()
 	}
+
 	n.note("crash all is over")
 }
 
@@ -399,13 +424,16 @@ func (n *nemesis) stop() {
 			l.stop()
 			close(stopped)
 		}()
+
 		late := time.NewTimer(5 * time.Second)
 		defer late.Stop()
+
 		select {
 		case <-stopped:
 		case <-late.C:
 			l.crash(false)
 		}
+
 		m.start()
 		n.note("stop %s is over", m.name)
 	}
@@ -417,13 +445,16 @@ func (n *nemesis) transfer() {
 	if s == nil {
 		return
 	}
+
 	to := ""
 	if n.rng.IntN(2) == 0 {
 		to = n.other(m).name
 	}
+
 	n.note("transfer from %s to %q", m.name, to)
 	ctx, cancel := context.WithTimeout(n.over, 5*time.Second)
 	defer cancel()
+
 	err := s.node.Admin().Transfer(ctx, to)
 	n.note("transfer from %s to %q: %v", m.name, to, err)
 }

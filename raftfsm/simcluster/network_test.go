@@ -65,11 +65,13 @@ func (n *network) boot(addr string, g *gate) *host {
 func (n *network) kill(h *host, silent bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	h.dead, h.silent = true, silent
 	for c := range h.conns {
 		c.out.dead = c.out.dead || silent
 		c.abort()
 	}
+
 	n.wake()
 }
 
@@ -77,11 +79,13 @@ func (n *network) kill(h *host, silent bool) {
 func (n *network) reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for p := range n.pipes {
 		if (p.from == a && p.to == b) || (p.from == b && p.to == a) {
 			p.conn.abort()
 		}
 	}
+
 	n.wake()
 }
 
@@ -96,20 +100,24 @@ func (n *network) wake() {
 func (n *network) setCut(cut bool, links ...link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for _, l := range links {
 		if n.cut[l] == cut {
 			continue
 		}
+
 		n.cut[l] = cut
 		if cut {
 			continue
 		}
+
 		for p := range n.pipes {
 			if (link{p.from, p.to}) == l {
 				p.late(time.Now().Add(time.Duration(n.rng.Int64N(int64(retransmit)))))
 			}
 		}
 	}
+
 	n.wake()
 }
 
@@ -139,6 +147,7 @@ func (n *network) travel(l link) time.Duration {
 	if n.loss > 0 && n.rng.Float64() < n.loss {
 		d += retransmit + time.Duration(n.rng.Int64N(int64(retransmit)))
 	}
+
 	return d
 }
 
@@ -163,9 +172,11 @@ func (h *host) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 		there, back := link{h.addr, to}, link{to, h.addr}
 		d := n.travel(there) + n.travel(back)
 		n.mu.Unlock()
+
 		if err := sleep(ctx, d); err != nil {
 			return nil, err
 		}
+
 		n.mu.Lock()
 		other := n.hosts[to]
 		switch {
@@ -182,6 +193,7 @@ func (h *host) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 			n.mu.Unlock()
 			return nil, errRefused
 		}
+
 		c := n.connect(h, other)
 		n.mu.Unlock()
 		return c, nil
@@ -191,6 +203,7 @@ func (h *host) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
+
 	select {
 	case <-t.C:
 		return nil
@@ -206,11 +219,13 @@ func (n *network) connect(a, b *host) *conn {
 	there.conn, back.conn = x, y
 	a.conns[x], b.conns[y] = struct{}{}, struct{}{}
 	n.pipes[there], n.pipes[back] = struct{}{}, struct{}{}
+
 	select {
 	case b.incoming <- y:
 	default:
 		y.abort()
 	}
+
 	return x
 }
 
@@ -236,6 +251,7 @@ func (l *listener) Close() error {
 		l.h.net.mu.Unlock()
 		close(l.h.closed)
 	})
+
 	return nil
 }
 
@@ -281,6 +297,7 @@ func (p *pipe) late(t time.Time) {
 			p.queue[i].at = t
 		}
 	}
+
 	if p.last.Before(t) {
 		p.last = t
 	}
@@ -290,10 +307,12 @@ func (p *pipe) send(s segment) {
 	if p.dead {
 		return
 	}
+
 	s.at = time.Now().Add(p.net.travel(link{p.from, p.to}))
 	if s.at.Before(p.last) {
 		s.at = p.last
 	}
+
 	p.last = s.at
 	p.queue = append(p.queue, s)
 	p.touch()
@@ -311,6 +330,7 @@ func (c *conn) abort() {
 	if c.closed {
 		return
 	}
+
 	c.closed = true
 	c.out.send(segment{end: &net.OpError{Op: "read", Net: "sim", Err: syscall.ECONNRESET}})
 	c.in.shut = net.ErrClosed
@@ -322,6 +342,7 @@ func (c *conn) abort() {
 func (c *conn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
+
 	if !c.closed {
 		c.closed = true
 		c.out.send(segment{end: io.EOF})
@@ -330,6 +351,7 @@ func (c *conn) Close() error {
 		delete(c.host.conns, c)
 		delete(c.host.net.pipes, c.in)
 	}
+
 	return nil
 }
 
@@ -337,9 +359,11 @@ func (c *conn) Write(b []byte) (int, error) {
 	c.host.gate.wait()
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
+
 	if c.closed {
 		return 0, net.ErrClosed
 	}
+
 	c.out.send(segment{b: append([]byte(nil), b...)})
 	return len(b), nil
 }
@@ -352,12 +376,14 @@ func (c *conn) Read(b []byte) (int, error) {
 		if n > 0 || err != nil {
 			return n, err
 		}
+
 		var timer <-chan time.Time
 		if wait.due > 0 {
 			t := time.NewTimer(wait.due)
 			timer = t.C
 			defer t.Stop()
 		}
+
 		select {
 		case <-wait.changed:
 		case <-timer:
@@ -374,6 +400,7 @@ type wait struct {
 func (p *pipe) read(b []byte) (int, wait, error) {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
+
 	now := time.Now()
 	w := wait{changed: p.changed}
 	later := func(t time.Time) {
@@ -381,30 +408,37 @@ func (p *pipe) read(b []byte) (int, wait, error) {
 			w.due = d
 		}
 	}
+
 	if p.shut != nil {
 		return 0, w, p.shut
 	}
+
 	if len(p.queue) > 0 && !p.net.cut[link{p.from, p.to}] && !p.dead {
 		s := &p.queue[0]
 		if !s.at.After(now) {
 			if s.end != nil {
 				return 0, w, s.end
 			}
+
 			n := copy(b, s.b)
 			s.b = s.b[n:]
 			if len(s.b) == 0 {
 				p.queue = p.queue[1:]
 			}
+
 			return n, w, nil
 		}
+
 		later(s.at)
 	}
+
 	if !p.deadline.IsZero() {
 		if !p.deadline.After(now) {
 			return 0, w, os.ErrDeadlineExceeded
 		}
 		later(p.deadline)
 	}
+
 	return 0, w, nil
 }
 
@@ -413,6 +447,7 @@ func (c *conn) RemoteAddr() net.Addr { return address(c.out.to) }
 
 func (c *conn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }
+
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -442,6 +477,7 @@ func (g *gate) wait() {
 func (g *gate) set(closed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	switch {
 	case closed && g.closed == nil:
 		g.closed = make(chan struct{})

@@ -22,11 +22,13 @@ func labelOffline(tx *engine.Tx, oid engine.OID, seconds uint32) error {
 	if !ok {
 		return sqlstate.Errorf(sqlstate.UndefinedTable, "sequence %d is gone", oid)
 	}
+
 	next := *def
 	next.Order, next.Options = engine.OrderNode, nil
 	if seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}
 	}
+
 	return tx.Put(&next)
 }
 
@@ -85,13 +87,16 @@ func (s *session) relabel(ctx context.Context, q *seq, seconds uint32) {
 	if s.handle(ctx, q) == nil {
 		return
 	}
+
 	o := s.c.begin(s, relabel, q)
 	o.offline = seconds
 	tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
+
 	err := labelOffline(tx, q.id.Sequence, seconds)
 	if err == nil {
 		_, err = s.on.Commit(ctx, s.owner, tx.Commit())
 	}
+
 	s.finish(ctx, o, err)
 }
 
@@ -101,6 +106,7 @@ func (a *audit) nodeOrder(q *seq, list []*operation) {
 	for _, o := range values(list) {
 		byProcess[o.process] = append(byProcess[o.process], o)
 	}
+
 	for _, some := range byProcess {
 		a.order(q, some)
 	}
@@ -122,14 +128,17 @@ func (n *nemesis) replace() {
 		return
 	}
 	defer n.c.exclusiveFault.Store(false)
+
 	if !n.c.complete() {
 		return
 	}
+
 	m := n.victim()
 	old := m.disconnect()
 	if old == nil {
 		return
 	}
+
 	n.note("replace %s", m.name)
 	defer func() {
 		old.over.Store(true)
@@ -137,22 +146,28 @@ func (n *nemesis) replace() {
 		old.thaw()
 		n.note("replace %s is over", m.name)
 	}()
+
 	// The replacement must finish even if the fault injection phase ends.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	if !n.c.until(ctx, func() bool { return n.c.remove(ctx, m) }) {
 		n.c.fail("%s could not be removed", m.name)
 	}
+
 	n.note("%s is removed", m.name)
 	n.wait(longOffline * time.Second)
+
 	m.mu.Lock()
 	m.removed, m.join = false, n.c.addrs()
 	m.mu.Unlock()
+
 	m.start()
 	n.note("%s joins again", m.name)
 	if !n.c.until(ctx, func() bool { return n.c.allVote(ctx) }) {
 		n.c.fail("the replacement of %s did not become a voter", m.name)
 	}
+
 	n.wait(longOffline * time.Second)
 }
 
@@ -161,10 +176,12 @@ func (n *nemesis) replace() {
 func (m *member) disconnect() *process {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	l := m.process
 	if l == nil || l.server.Load() == nil || l.over.Load() {
 		return nil
 	}
+
 	m.c.net.kill(l.host, true)
 	m.process, m.image, m.removed = nil, newImage(), true
 	m.boot++
@@ -175,16 +192,20 @@ func (m *member) disconnect() *process {
 func (c *cluster) remove(ctx context.Context, m *member) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
+
 	leader := c.leader()
 	if leader == nil {
 		return false
 	}
+
 	l, s := leader.open()
 	if s == nil {
 		return false
 	}
+
 	err := s.node.Admin().Remove(ctx, m.name)
 	gone := err == nil || (sqlstate.CodeOf(err) == sqlstate.UndefinedObject && s.node.Confirm(ctx) == nil)
+
 	// The goroutines of a crashed process run on. As the last voter, it can commit the removal to a disk that is lost.
 	return gone && !l.over.Load()
 }
@@ -203,6 +224,7 @@ func (c *cluster) allVote(ctx context.Context) bool {
 	if s == nil {
 		return false
 	}
+
 	status, err := s.node.Admin().Status(ctx)
 	voters := 0
 	for _, x := range status.Nodes {
@@ -210,5 +232,6 @@ func (c *cluster) allVote(ctx context.Context) bool {
 			voters++
 		}
 	}
+
 	return err == nil && voters == len(c.members)
 }

@@ -16,6 +16,7 @@ func offline(c *cluster) {
 	c.rows, c.think = 0, 60*time.Millisecond
 	c.timing.Election = min(c.timing.Election, 400*time.Millisecond)
 	c.timing.Lease, c.timing.Renew = c.timing.Lease/5+400*time.Millisecond, 150*time.Millisecond
+
 	c.workload = []*seq{
 		{name: "moved", params: plain(1), offline: longOffline, sets: true},
 		{name: "cached", params: plain(10), offline: shortOffline, sets: true},
@@ -70,12 +71,14 @@ func TestOffline(t *testing.T) {
 		{"restarts", options{adjust: offlineBrief, faults: slices.Concat(replacements, restarts)}},
 		{"delayed-proposals", options{adjust: hesitant, faults: calm}},
 	}
+
 	var finished, count, unaided, waited, abandoned int
 	for _, x := range runs {
 		t.Run(x.name, func(t *testing.T) {
 			count = runVariant(t, 1, 1, func(seed uint64) *runResult {
 				s := simulate(t, seed, x.options)
 				waited += int(s.notices.Load())
+
 				for _, o := range s.history.list {
 					if o.unaided && o.outcome == done {
 						unaided++
@@ -84,12 +87,16 @@ func TestOffline(t *testing.T) {
 						abandoned++
 					}
 				}
+
 				return s
 			})
+
 			finished++
 		})
 	}
+
 	t.Logf("%d values were returned offline, %d long waits, %d label changes abandoned", unaided, waited, abandoned)
+
 	// The minimums apply to all subtests together, and -run may have selected only some.
 	if finished == len(runs) && count > 0 && (unaided < count*10 || waited == 0) {
 		t.Error("the runs did too little to prove anything")
@@ -111,6 +118,7 @@ func TestOfflineWithoutLeader(t *testing.T) {
 			c.finish()
 		}
 	})
+
 	if s := c.check(); len(s.failures) > 0 {
 		s.record(t, seed)
 	}
@@ -122,11 +130,13 @@ func (c *cluster) runWithoutLeader() {
 	links, _ := between(c.members, c.members)
 	c.net.setCut(true, links...)
 	cut, rng := time.Now(), c.random()
+
 	allocate := func(m *member) bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
 		return c.allocateOnce(ctx, m, c.workload[0], rng)
 	}
+
 	// A clock may be 10% fast, and the last renewal may be 200 ms old.
 	for ; time.Since(cut) < period*8/10; time.Sleep(100 * time.Millisecond) {
 		for _, m := range c.members {
@@ -135,6 +145,7 @@ func (c *cluster) runWithoutLeader() {
 			}
 		}
 	}
+
 	time.Sleep(period*10/9 - time.Since(cut)) // A clock may be 10% slow.
 	for _, m := range c.members {
 		if allocate(m) {

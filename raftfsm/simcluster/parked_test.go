@@ -18,6 +18,7 @@ func (p parking) wake() { close(p) } // A second wake-up panics.
 func (p parking) await(ctx context.Context) {
 	lost := time.NewTimer(time.Hour)
 	defer lost.Stop()
+
 	select {
 	case <-p:
 	case <-ctx.Done():
@@ -33,6 +34,7 @@ func nextParked(ctx context.Context, h *forward.Sequence, owner, n uint64) (sequ
 	if pending == nil {
 		return block, epoch, err
 	}
+
 	p.await(ctx)
 	return pending.Wait(ctx)
 }
@@ -44,6 +46,7 @@ func allocateParked(ctx context.Context, b *forward.Backend, calls []engine.KeyC
 	if err != nil {
 		return nil, err
 	}
+
 	p.await(ctx)
 	return pending.Wait(ctx)
 }

@@ -19,6 +19,7 @@ func TestRejoin(t *testing.T) {
 		if at == ready {
 			faults = slices.Concat(faults, nextLosses)
 		}
+
 		for k, f := range faults {
 			t.Run(fmt.Sprint(at, "/", f.name), func(t *testing.T) {
 				if (i+k)%4 != 0 && k < len(secondFaults) {
@@ -48,6 +49,7 @@ func (n *nemesis) replaceFounder(at step, f secondFault) {
 	if n.rng.IntN(2) == 0 {
 		n.makeLeader(n.other(founder))
 	}
+
 	c.until(n.over, c.complete)
 	for _, m := range c.members {
 		// A node takes no snapshot until it has applied the latest change of the members.
@@ -55,16 +57,19 @@ func (n *nemesis) replaceFounder(at step, f secondFault) {
 			c.fail("%s takes no snapshot", m.name)
 		}
 	}
+
 	j := n.disturbRejoin(founder, at, f)
 	if j == nil {
 		c.fail("the rejoin did not reach the step %q", at)
 		return
 	}
+
 	j.mu.Lock()
 	if slices.Index(steps, at) >= slices.Index(steps, copying) && j.snapshot != (c.past != byLog) {
 		c.fail("the founder did not rejoin by %s", c.past)
 	}
 	j.mu.Unlock()
+
 	c.recover()
 	n.makeLeader(founder) // Values depend on a node's own state only while it leads.
 	n.allocateOn(founder)
@@ -101,6 +106,7 @@ func TestRejoinAfterRedirect(t *testing.T) {
 			c.net.redirect("", link{joiner.addr, hidden.addr})
 			n.makeLeader(hidden)
 			n.outlastFailover()
+
 			if !c.until(n.over, func() bool {
 				s, err := joiner.running().port.Admin(hidden.addr).StatusBrief(n.over)
 				return err == nil && peer.NameOf(s.Node) == hidden.name
@@ -108,6 +114,7 @@ func TestRejoinAfterRedirect(t *testing.T) {
 				c.fail("%s still reaches %s at the address of %s", joiner.name, reached.name, hidden.name)
 			}
 		}
+
 		t.Run(name, func(t *testing.T) {
 			runVariant(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
 		})
@@ -128,6 +135,7 @@ func TestJoinAfterRedirect(t *testing.T) {
 		n.outlastFailover()
 		c.net.redirect("", wrong)
 	}
+
 	runSeeds(t, 1, 1, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
 }
 
@@ -149,21 +157,25 @@ func TestReplacedVolumeReturns(t *testing.T) {
 		m.retiring.Store(true)
 		current := n.swapVolume(m, old)
 		third.start()
+
 		for range 3 {
 			n.outlastFailover()
 			if c.serving() != nil || m.ready() {
 				c.fail("the cluster serves with the old volume of %s", m.name)
 			}
 		}
+
 		leader.start()
 		if !c.until(n.over, func() bool { return m.running() == nil }) {
 			c.fail("%s keeps running with its old volume", m.name)
 		}
+
 		n.swapVolume(m, current)
 		m.retiring.Store(false)
 		c.recover()
 		n.makeLeader(m)
 		n.allocateOn(m)
 	}
+
 	runSeeds(t, 1, 3, func(seed uint64) *runResult { return simulate(t, seed, options{adjust: rejoining, script: script}) })
 }

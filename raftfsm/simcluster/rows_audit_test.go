@@ -29,6 +29,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 	contents := f.Contents()
 	gone, added := map[engine.OID][]uint32{}, map[engine.OID][]engine.Row{}
 	versions := map[engine.OID]uint64{}
+
 	by := 0
 	var changed pair
 	for _, p := range pairs {
@@ -37,6 +38,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 			if is == nil || (was != nil && was.Version == is.Version) {
 				continue
 			}
+
 			changed, x.now[table], versions[table] = p, is, is.Version
 			was.Changes(is, func(r engine.Row) { gone[table] = append(gone[table], r.Number) },
 				func(r engine.Row) {
@@ -45,9 +47,11 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 				})
 		}
 	}
+
 	if len(versions) == 0 {
 		return
 	}
+
 	t := asked[by]
 	if t == nil {
 		fail("rows have changed, and nobody has asked for it: gone %v, added %v", gone, added)
@@ -56,6 +60,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 	if x.done[by] != nil {
 		fail("a transaction was executed twice: %v", t)
 	}
+
 	x.done[by] = versions
 	for _, c := range t.rows {
 		whole := slices.Equal(c.Delete, gone[c.Table]) || (c.Clear && x.now[c.Table].Len() == len(c.Put))
@@ -63,6 +68,7 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 			fail("half a transaction: table %d has lost rows %v and got %d, by %v", c.Table, gone[c.Table], len(added[c.Table]), t)
 		}
 	}
+
 	x.checkConstraints(changed, t, fail)
 }
 
@@ -79,10 +85,13 @@ func (x *executedRows) checkConstraints(p pair, t *change, fail func(string, ...
 			}
 			keys[r.key], ids[r.id] = true, true
 		}
+
 		return keys
 	}
+
 	there := unique(p.parents)
 	unique(p.children)
+
 	for _, r := range recordsOf(x.now[p.children]) {
 		if !there[r.parent] {
 			fail("an orphan: row %d refers to %d, after %v", r.key, r.parent, t)
@@ -101,6 +110,7 @@ func (x *executedRows) audit(list []*change, fail func(string, ...any)) {
 			fail("executed and refused: %v", t)
 		}
 	}
+
 	x.fresh(list, fail)
 }
 
@@ -118,9 +128,11 @@ func (x *executedRows) fresh(list []*change, fail func(string, ...any)) {
 				}
 			}
 		}
+
 		if t.number != 0 || t.outcome != done {
 			continue
 		}
+
 		for table := range maps.Keys(newest) {
 			if t.seen[table] < newest[table] {
 				fail("old rows of table %d: %v\nafter %v", table, t, by[table])
@@ -137,5 +149,6 @@ func seenBy(t *change, x *executedRows) map[engine.OID]uint64 {
 	case t.number == 0:
 		return t.seen
 	}
+
 	return x.done[t.number]
 }

@@ -48,6 +48,7 @@ func entries(term uint64, prev entryID, commit uint64, list ...*raft.Log) *raft.
 func (p *puppet) put(key string, n uint64) {
 	_ = p.Set([]byte(key), binary.BigEndian.AppendUint64(nil, n))
 }
+
 func (p *puppet) store(list ...*raft.Log)  { _ = p.StoreLogs(list) }
 func (p *puppet) erase(first, last uint64) { _ = p.DeleteRange(first, last) }
 
@@ -104,6 +105,7 @@ func violations(t *testing.T, story func(a, b, c *puppet)) (found []string) {
 			p.put(keyTerm, 1)
 			return p
 		}
+
 		a, b, c := boot("A"), boot("B"), boot("C")
 		a.win(2, b, entryID{1, 1})
 		a.store(command(2, 2), command(3, 2), command(4, 2))
@@ -111,6 +113,7 @@ func violations(t *testing.T, story func(a, b, c *puppet)) (found []string) {
 		b.accept(entries(2, entryID{3, 2}, 0))
 		story(a, b, c)
 	})
+
 	return found
 }
 

@@ -97,6 +97,7 @@ func (w *watcher) stores(i *image, entries []*raft.Log) {
 		w.fail("%s stores entry %d, but its log ends at %d and its snapshot at %d", name, entries[0].Index, i.last, i.base().index)
 		return
 	}
+
 	for _, entry := range entries {
 		if entry.Term < prev.term || entry.Term > term {
 			w.fail("%s stores entry %v after %v in term %d", name, idOf(entry), prev, term)
@@ -105,6 +106,7 @@ func (w *watcher) stores(i *image, entries []*raft.Log) {
 		w.sees(i, prev, entry)
 		prev = idOf(entry)
 	}
+
 	switch l := w.leaders[term]; {
 	case l == nil || !l.log.has(prev):
 		w.fail("%s stores entry %v, which no leader of its term %d has", name, prev, term)
@@ -160,14 +162,17 @@ func (w *watcher) applies(i *image, entry *raft.Log) {
 	if !w.holds(i, idOf(entry)) {
 		w.fail("%s applies entry %d before it has it on disk", name, entry.Index)
 	}
+
 	for _, base := range w.bases {
 		if base < entry.Index {
 			from = max(from, base)
 		}
 	}
+
 	isCommand := func(r *logged) bool { return r != nil && r.entry != nil && r.entry.Type == raft.LogCommand }
 	if entry.Index <= from || slices.ContainsFunc(w.committed[from+1:entry.Index], isCommand) {
 		w.fail("%s applies entry %d directly after %d", name, entry.Index, from)
 	}
+
 	w.applied = entry.Index
 }

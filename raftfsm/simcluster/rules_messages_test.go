@@ -72,6 +72,7 @@ func (w *watcher) hears(from string, request, response any) {
 	default:
 		return
 	}
+
 	l := w.leaders[term]
 	l.match[from], l.outdated[from] = max(l.match[from], index), answered > term
 }
@@ -92,12 +93,14 @@ func (w *watcher) sendsEntries(i *image, l *leadership, a *raft.AppendEntriesReq
 	if !w.checkLeaderHas(l, prev) {
 		return
 	}
+
 	for _, entry := range a.Entries {
 		if entry.Term == a.Term || w.records[idOf(entry)] != nil {
 			w.sees(i, prev, entry)
 		}
 		prev = idOf(entry)
 	}
+
 	switch commit := a.LeaderCommitIndex; {
 	case !w.checkLeaderHas(l, prev):
 	case commit > prev.index:
@@ -129,15 +132,19 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 		if isHeartbeat(r) { // The transport answers a heartbeat itself if Raft is busy, which promises nothing.
 			return
 		}
+
 		w.answersLeader(i, x.Term, x.Success, lastOf(r))
+
 		// Rule: a follower rejects a current request only if it lacks the predecessor. A compaction may hide that briefly.
 		if !x.Success && x.Term == r.Term && w.deletions == before.deletions && w.holds(i, entryID{r.PrevLogEntry, r.PrevLogTerm}) {
 			w.fail("%s rejects the entries after %d, although it has that entry", i.identity.Node, r.PrevLogEntry)
 		}
+
 	case *raft.InstallSnapshotRequest:
 		x := response.(*raft.InstallSnapshotResponse)
 		w.checkTerm(i, before, r.Term, x.Term, x.Success)
 		w.answersLeader(i, x.Term, x.Success, entryID{r.LastLogIndex, r.LastLogTerm})
+
 	case *raft.RequestVoteRequest:
 		if x := response.(*raft.RequestVoteResponse); x.Granted {
 			w.checkTerm(i, before, r.Term, x.Term, true)
@@ -149,6 +156,7 @@ func (w *watcher) answers(i *image, before arrival, request, response any) {
 				w.fail("%s grants a vote in term %d that it has not stored", i.identity.Node, r.Term)
 			}
 		}
+
 	case *raft.RequestPreVoteRequest:
 		if x := response.(*raft.RequestPreVoteResponse); x.Granted {
 			w.checkTerm(i, before, r.Term, x.Term, true)
@@ -182,10 +190,12 @@ func (w *watcher) answersLeader(i *image, answered uint64, success bool, last en
 	if success && !w.holds(i, last) {
 		w.fail("%s acknowledges the entry %v, which it does not have on disk", name, last)
 	}
+
 	used, want := w.raft.GetConfiguration().Configuration().Servers, w.record(i.lastEntry()).members.servers
 	if !slices.Equal(used, want) {
 		w.fail("%s uses the members %v, but its disk has %v", name, used, want)
 	}
+
 	w.checkCommitIndex(i)
 }
 
@@ -196,10 +206,12 @@ func (w *watcher) checkCommitIndex(i *image) {
 	if index == w.commit {
 		return
 	}
+
 	allowed := index <= w.verified
 	for _, l := range w.leaders {
 		allowed = allowed || (l.id == name && l.replicated(index))
 	}
+
 	switch entry := i.logs[index]; {
 	case index < w.commit:
 		w.fail("%s lowers its commit index from %d to %d", name, w.commit, index)
@@ -208,5 +220,6 @@ func (w *watcher) checkCommitIndex(i *image) {
 	case index > i.base().index && (entry == nil || !w.isCommitted(idOf(entry))):
 		w.fail("%s takes its entry %d for committed", name, index)
 	}
+
 	w.commit = index
 }

@@ -112,18 +112,22 @@ func (g *rules) leads(i *image, term uint64) *leadership {
 		}
 		return l
 	}
+
 	last := g.record(i.lastEntry())
 	l := &leadership{id: id, term: term, log: chainTo(last), start: last.index + 1, members: []*membership{last.members},
 		match: map[string]uint64{}, outdated: map[string]bool{}}
+
 	if i.number(keyVoteTerm) == term {
 		g.vote(ballot{id, term}, id)
 	}
 	if !last.members.quorum(func(voter string) bool { return g.votes[ballot{voter, term}] == id }) {
 		g.fail("%s leads term %d without the votes of a quorum of %v", id, term, last.members.voters())
 	}
+
 	for _, earlier := range g.leaders {
 		g.checkComplete(earlier, l)
 	}
+
 	g.leaders[term] = l
 	return l
 }
@@ -152,6 +156,7 @@ func (g *rules) link(prev *logged, entry *raft.Log) *logged {
 	if entry.Type == raft.LogConfiguration {
 		r.members = &membership{entry.Index, raft.DecodeConfiguration(entry.Data).Servers}
 	}
+
 	return r
 }
 
@@ -164,17 +169,20 @@ func (g *rules) sees(i *image, prev entryID, entry *raft.Log) {
 		}
 		return
 	}
+
 	l := g.leads(i, entry.Term)
 	last := l.log[l.log.last()]
 	if last.entryID != prev || entry.Index != prev.index+1 {
 		g.fail("%s creates entry %v after %v, but the leader's log ends with %v", i.identity.Node, idOf(entry), prev, last.entryID)
 		return
 	}
+
 	r := g.link(last, entry)
 	if r.members != last.members {
 		g.checkChange(l, last.members, r.members)
 		l.members = append(l.members, r.members)
 	}
+
 	l.log = append(l.log, r)
 }
 
@@ -187,6 +195,7 @@ func (g *rules) checkChange(l *leadership, from, to *membership) {
 			changed++
 		}
 	}
+
 	if changed > 1 {
 		g.fail("%s changes several voters at once, from %v to %v", l.id, from.voters(), to.voters())
 	}
@@ -204,6 +213,7 @@ func (l *leadership) replicated(index uint64) bool {
 	if index > l.log.last() {
 		return false
 	}
+
 	return slices.ContainsFunc(l.members, func(m *membership) bool {
 		return m.index >= l.log[index-1].members.index && m.quorum(func(id string) bool { return l.match[id] >= index })
 	})
@@ -215,12 +225,14 @@ func (g *rules) isCommitted(id entryID) bool {
 	if id.index <= g.committed.last() {
 		return g.committed.has(id)
 	}
+
 	for _, l := range g.leaders {
 		if l.log.has(id) && l.replicated(id.index) {
 			g.commit(l, max(id.index, l.start))
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -228,6 +240,7 @@ func (g *rules) commit(l *leadership, index uint64) {
 	if last := g.committed[g.committed.last()]; last != nil && !l.log.has(last.entryID) {
 		g.fail("term %d commits entry %d, but its log lacks the committed entry %v", l.term, index, last.entryID)
 	}
+
 	l.commit, g.committed = index, l.log[:index+1:index+1]
 	for _, later := range g.leaders {
 		g.checkComplete(l, later)
@@ -241,6 +254,7 @@ func (g *rules) adopt(i *image) {
 	if base.index > 0 && i.first == base.index+1 {
 		prev = g.record(base)
 	}
+
 	g.adoptSnapshot(i)
 	for index := i.first; index != 0 && index <= i.last; index++ {
 		entry := i.logs[index]
@@ -251,6 +265,7 @@ func (g *rules) adopt(i *image) {
 				r.members = members // The members before a snapshot are unknown.
 			}
 		}
+
 		prev = g.record(idOf(entry))
 	}
 }
@@ -259,6 +274,7 @@ func (g *rules) adoptSnapshot(i *image) {
 	if len(i.snapshots) == 0 {
 		return
 	}
+
 	r, meta := g.record(i.base()), i.snapshots[0].meta
 	if len(r.members.servers) == 0 {
 		r.members = &membership{meta.ConfigurationIndex, meta.Configuration.Servers}

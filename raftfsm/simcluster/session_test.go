@@ -41,6 +41,7 @@ func (c *cluster) client(m *member, number int) {
 			time.Sleep(time.Duration(5+rng.IntN(30)) * time.Millisecond)
 			continue
 		}
+
 		x := &session{c: c, name: fmt.Sprintf("%s%d.%d", m.name, number, n), owner: uint64(n)<<8 | uint64(number) | 1<<20, rng: rng, process: l, on: s.backend, rest: map[*seq]*rest{}, nextvalOnly: number == 0 || c.nextvalOnly}
 		for !c.quiet.Load() && !l.over.Load() {
 			l.sessions.wait()
@@ -56,6 +57,7 @@ func (s *session) step() {
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(1+s.rng.IntN(300))*time.Millisecond)
 	}
 	defer cancel()
+
 	q := s.c.pick(s.rng)
 	if !s.nextvalOnly && s.rng.IntN(100) < s.c.rows {
 		for range 1 + s.rng.IntN(10) {
@@ -64,6 +66,7 @@ func (s *session) step() {
 		}
 		return
 	}
+
 	switch n := s.rng.IntN(100 + s.c.redefines); {
 	case q.offline != 0:
 		s.offlineStep(ctx, q)
@@ -97,6 +100,7 @@ func (s *session) step() {
 	default:
 		s.next(ctx, q)
 	}
+
 	time.Sleep(time.Duration(s.rng.ExpFloat64() * float64(s.c.think)))
 }
 
@@ -105,6 +109,7 @@ func (s *session) handle(ctx context.Context, q *seq) *forward.Sequence {
 	if h := s.on.Sequence(q.id); h != nil {
 		return h
 	}
+
 	call := s.c.history.tick()
 	if err := s.on.CatchUp(ctx); err != nil {
 		return nil
@@ -115,6 +120,7 @@ func (s *session) handle(ctx context.Context, q *seq) *forward.Sequence {
 	if !s.c.maybeDropped(q) {
 		s.c.fail("%s does not find sequence %s, asked at %d", s.name, q.name, call)
 	}
+
 	return nil
 }
 
@@ -123,14 +129,17 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 	if h == nil {
 		return false
 	}
+
 	o := s.c.begin(s, next, q)
 	r := s.rest[q]
 	unaided := q.offline != 0 && !s.on.Current()
+
 	for free := r == nil; !free; {
 		var err error
 		if !h.Offline() {
 			err = s.on.AwaitCurrent(ctx)
 		}
+
 		free = h.Free(s.owner)
 		if err == nil && !free {
 			err = h.AwaitFree(ctx, s.owner)
@@ -140,6 +149,7 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 			return false
 		}
 	}
+
 	if r != nil && r.epoch == h.Epoch() {
 		o.cached = true
 	} else {
@@ -151,13 +161,16 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 		r = &rest{Block: b, epoch: epoch}
 		s.rest[q] = r
 	}
+
 	o.value, o.block, o.epoch, o.private = r.First, r.Block, r.epoch, r.private
 	o.unaided = unaided && !s.on.Current() && time.Since(s.c.begun) == o.began
+
 	if r.First == r.Last {
 		delete(s.rest, q)
 	} else {
 		r.First += r.Increment
 	}
+
 	s.c.end(s, o, nil)
 	return true
 }
@@ -168,11 +181,13 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 	if h == nil {
 		return
 	}
+
 	list := make([]*operation, n)
 	for i := range list {
 		list[i] = s.c.begin(s, next, q)
 		list[i].within = i > 0
 	}
+
 	for len(list) > 0 {
 		run, epoch, err := nextParked(ctx, h, s.owner, uint64(len(list)))
 		if err != nil {
@@ -181,6 +196,7 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 			}
 			return
 		}
+
 		for more := true; more; {
 			var v sequence.Block
 			v, run, more = run.Cut(1)
@@ -188,6 +204,7 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 				s.c.fail("%s was given more than the %d values it had asked for", s.name, n)
 				return
 			}
+
 			o := list[0]
 			list = list[1:]
 			o.value, o.block, o.epoch = v.First, v, epoch
@@ -220,13 +237,16 @@ func (s *session) set(ctx context.Context, q *seq) {
 	if h == nil {
 		return
 	}
+
 	o := s.c.begin(s, set, q)
 	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.rng.IntN(2) == 0}
 	epoch, err := h.SetVal(ctx, s.owner, o.state, 0)
 	o.epoch = epoch
+
 	if err == nil {
 		delete(s.rest, q)
 	}
+
 	s.finish(ctx, o, err)
 }
 
@@ -235,6 +255,7 @@ func (s *session) restart(ctx context.Context, q *seq) {
 	if s.handle(ctx, q) == nil {
 		return
 	}
+
 	o := s.c.begin(s, restart, q)
 	o.state = sequence.State{LastValue: s.c.position(q, s.rng), IsCalled: s.c.padded} // Otherwise a chunked commit reports no epoch.
 	err := s.alter(ctx, q, o)
@@ -250,6 +271,7 @@ func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
 	if s.rng.IntN(3) == 0 {
 		time.Sleep(time.Duration(s.rng.IntN(50)) * time.Millisecond) // Keep the transaction open for a while.
 	}
+
 	tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
 	def, ok := tx.Database().SequenceByOID(q.id.Sequence)
 	if !ok {
@@ -258,16 +280,19 @@ func (s *session) alter(ctx context.Context, q *seq, o *operation) error {
 	if err := tx.AlterSequence(def, engine.Definition{Params: def.Params, State: o.state, Restarted: true}, at); err != nil {
 		return err
 	}
+
 	delete(s.rest, q)
 	if s.c.padded {
 		if err := s.pad(tx); err != nil {
 			return err
 		}
 	}
+
 	r, err := s.on.Commit(ctx, s.owner, tx.Commit())
 	for _, e := range r.Effects {
 		o.epoch = e.Epoch
 	}
+
 	return err
 }
 
@@ -285,6 +310,7 @@ func (s *session) make(ctx context.Context, q *seq) error {
 	if err != nil {
 		return err
 	}
+
 	o := s.c.begin(s, create, q)
 	tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
 	err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: q.name,
@@ -299,16 +325,19 @@ func (s *session) make(ctx context.Context, q *seq) error {
 	if err == nil && (q.offline != 0 || q.perNode) {
 		err = labelOffline(tx, oid, q.offline)
 	}
+
 	if err == nil {
 		_, err = s.on.Commit(ctx, s.owner, tx.Commit())
 	}
 	if err == nil {
 		q.id = engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}
 	}
+
 	s.c.end(s, o, err)
 	if o.outcome == done {
 		s.c.add(q)
 	}
+
 	return err
 }
 
@@ -324,12 +353,15 @@ func (s *session) drop(ctx context.Context, q *seq) {
 	if s.handle(ctx, q) == nil {
 		return
 	}
+
 	s.c.dropping(q)
 	o := s.c.begin(s, drop, q)
+
 	err := func() error {
 		if _, err := s.on.Lock(ctx, s.owner, q.id); err != nil {
 			return err
 		}
+
 		tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
 		def, ok := tx.Database().SequenceByOID(q.id.Sequence)
 		if !ok {
@@ -338,9 +370,11 @@ func (s *session) drop(ctx context.Context, q *seq) {
 		if err := tx.Drop(def); err != nil {
 			return err
 		}
+
 		_, err := s.on.Commit(ctx, s.owner, tx.Commit())
 		return err
 	}()
+
 	s.on.Unlock(s.owner)
 	s.finish(ctx, o, err)
 }

@@ -64,19 +64,23 @@ func (c *cluster) faultDuration(limit time.Duration) time.Duration {
 // run starts the cluster and its clients, injects faults, and waits for recovery.
 func (c *cluster) run(o options, limit time.Duration) {
 	defer c.close()
+
 	if !c.assemble() {
 		return
 	}
+
 	var clients sync.WaitGroup
 	for _, m := range c.members {
 		for i := range sessionsPerNode {
 			clients.Go(func() { c.client(m, i) })
 		}
 	}
+
 	faults := o.faults
 	if faults == nil {
 		faults = allFaults()
 	}
+
 	if o.script != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -84,6 +88,7 @@ func (c *cluster) run(o options, limit time.Duration) {
 	} else {
 		c.injectFaults(c.faultDuration(limit), faults)
 	}
+
 	c.heal()
 	c.recover()
 	c.quiet.Store(true)
@@ -102,10 +107,12 @@ func (c *cluster) check() *runResult {
 	x.rows.audit(c.history.changes, c.fail)
 	s.changes = len(x.rows.done)
 	s.values = len(values(c.history.list))
+
 	for _, q := range c.seqs {
 		if !q.strict() || q.churn {
 			continue
 		}
+
 		switch checkLinear(c.history.list, q, x.initial) {
 		case porcupine.Illegal:
 			c.fail("the history of %s is not linearizable", q.name)
@@ -113,6 +120,7 @@ func (c *cluster) check() *runResult {
 			s.undecided++
 		}
 	}
+
 	return s
 }
 
@@ -122,26 +130,33 @@ func (s *runResult) record(t *testing.T, seed uint64) {
 	if dir == "" {
 		dir = os.TempDir()
 	}
+
 	path := filepath.Join(dir, fmt.Sprintf("simcluster-%s-%d.txt", strings.ReplaceAll(t.Name(), "/", "-"), s.seed))
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, %d nodes, timing %+v, prelog %d\n", s.seed, len(s.members), s.timing, s.prelogMax)
+
 	for _, f := range s.failures {
 		fmt.Fprintln(&b, "FAILURE", f)
 	}
+
 	fmt.Fprintln(&b, "\nrequests:")
 	for _, o := range s.history.list {
 		fmt.Fprintln(&b, o)
 	}
+
 	for _, x := range s.history.changes {
 		fmt.Fprintln(&b, x)
 	}
+
 	fmt.Fprintln(&b, "\nevents:")
 	for _, n := range s.history.notes {
 		fmt.Fprintln(&b, n)
 	}
+
 	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 		t.Error(err)
 	}
+
 	t.Errorf("seed %d failed; the history is in %s; again:\n\tSEQD_SEED=%d SEQD_SCALE=0 go test%s -count=1 -run '^%s$' ./raftfsm/simcluster\n%s",
 		s.seed, path, seed, testskip.Size(t, " -short", ""), strings.ReplaceAll(t.Name(), "/", "$/^"),
 		strings.Join(s.failures[:min(5, len(s.failures))], "\n"))
@@ -164,6 +179,7 @@ func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[ui
 				return
 			}
 		}
+
 		t.Errorf("%d runs did too little to prove anything", runs)
 	}
 }
@@ -172,6 +188,7 @@ func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[ui
 // which is full at scale 1, and one under -short. The seeds are shifted so that SEQD_SEED=1 begins with start.
 func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runResult) int {
 	t.Helper()
+
 	count, total := testskip.Rounds(t, 1, full), 0
 	for seed := range seedsUntil(t, count, func(runs int) bool { return total >= runs*20 }) {
 		s := run(start + seed - 1)
@@ -181,6 +198,7 @@ func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runRe
 		}
 		total += s.values
 	}
+
 	t.Logf("%d seeds: %d values", count, total)
 	return count
 }
@@ -200,12 +218,14 @@ func TestSim(t *testing.T) {
 	first, count := testskip.Seed(t), testskip.Rounds(t, 1, 10)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
+
 	begun := time.Now()
 	enough := func(runs int) bool { return vals >= runs*50 && changes >= runs*5 && states >= runs }
 	for seed := range seedsUntil(t, count, enough) {
 		s := simulate(t, seed, options{adjust: anyPast})
 		ops, vals, states, undecided, reused = ops+s.ops, vals+s.values, states+s.states, undecided+s.undecided, reused+s.reused
 		changes += s.changes
+
 		if len(s.served) > 0 {
 			slowest = max(slowest, slices.Max(s.served))
 		}
@@ -221,9 +241,11 @@ func TestSim(t *testing.T) {
 			t.Fatal("enough")
 		}
 	}
+
 	if reused > 0 {
 		t.Errorf("%d OIDs were given to two sequences", reused)
 	}
+
 	t.Logf("%d seeds: %d requests, %d values, %d changes of rows, %d states compared, %d histories undecided, %d OIDs used again, slowest recovery %v",
 		count, ops, vals, changes, states, undecided, reused, slowest)
 }

@@ -21,6 +21,7 @@ func (n *nemesis) setClock() {
 	if m.index < len(n.c.members)/2 && n.rng.IntN(3) > 0 {
 		skew = -skew
 	}
+
 	n.note("the clock of %s is wrong by %v", m.name, skew)
 	m.skew.Store(int64(skew))
 	n.wait(3 * n.failoverTime())
@@ -79,6 +80,7 @@ func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 		if !o.seq.timed || o.private {
 			continue
 		}
+
 		at := time.UnixMilli(simLayout.Time(o.value)).Sub(s.begun)
 		if at > o.ended+x.maxAhead {
 			s.fail("a value is %v ahead of the clock: %v", at-o.ended, o)
@@ -87,6 +89,7 @@ func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 			s.fail("a value is %v behind the clock: %v", o.began-at, o)
 		}
 	}
+
 	return s
 }
 

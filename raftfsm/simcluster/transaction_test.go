@@ -17,21 +17,25 @@ func (s *session) redefine(ctx context.Context, q *seq) {
 		return
 	}
 	defer s.on.Unlock(s.owner)
+
 	at, err := s.on.Lock(ctx, s.owner, q.id)
 	if err != nil {
 		return
 	}
+
 	x := exclusive{q: q, by: s.name, from: s.c.history.tick()}
 	tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
 	def, ok := tx.Database().SequenceByOID(q.id.Sequence)
 	if !ok || tx.AlterSequence(def, engine.Definition{Params: def.Params, State: at.State}, at) != nil {
 		return
 	}
+
 	delete(s.rest, q)
 	drawn, left := s.allocatePrivately(tx, q, s.rng.IntN(4))
 	longest := []int{1, 200, 200, 5000}[s.rng.IntN(4)]
 	time.Sleep(time.Duration(s.rng.IntN(longest)) * time.Millisecond)
 	x.to = s.c.history.tick()
+
 	if s.rng.IntN(4) == 0 {
 		err = sqlstate.New(sqlstate.QueryCanceled, "rolled back")
 	} else {
@@ -41,15 +45,18 @@ func (s *session) redefine(ctx context.Context, q *seq) {
 			left.epoch = e.Epoch
 		}
 	}
+
 	if s.c.locksHold {
 		s.c.mu.Lock()
 		s.c.exclusives = append(s.c.exclusives, x)
 		s.c.mu.Unlock()
 	}
+
 	for _, o := range drawn {
 		o.epoch = left.epoch
 		s.c.end(s, o, err)
 	}
+
 	if err == nil && left.Increment != 0 {
 		s.rest[q] = left
 	}
@@ -70,15 +77,18 @@ func (s *session) allocatePrivately(tx *engine.Tx, q *seq, n int) (drawn []*oper
 			p.Advance(f.State)
 			left.Block = f.Block
 		}
+
 		o := s.c.begin(s, next, q)
 		o.value, o.block, o.private, o.cached = left.First, left.Block, true, cached
 		drawn = append(drawn, o)
+
 		if _, more, ok := left.Cut(1); ok {
 			left.Block = more
 		} else {
 			left.Block = sequence.Block{}
 		}
 	}
+
 	return drawn, left
 }
 

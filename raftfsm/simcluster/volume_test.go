@@ -30,6 +30,7 @@ var pasts = []past{byLog, byOldSnapshot, byLateSnapshot}
 func (c *cluster) setPast(p past) {
 	const never = 1 << 30
 	c.past = p
+
 	switch p {
 	case byLog:
 		c.trailingLogs = never
@@ -51,10 +52,12 @@ func (c *cluster) writePast(ctx context.Context) bool {
 			err = x.process.server.Load().node.Admin().Snapshot(ctx)
 		}
 	}
+
 	if err != nil {
 		c.fail("the founder could not write its first entries: %v", err)
 		return false
 	}
+
 	x.drop(ctx, q)
 	return true
 }
@@ -103,8 +106,10 @@ func (j *rejoin) observe(l *process, i *image) {
 	if j == nil || j.reached.Err() != nil || l.over.Load() {
 		return
 	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	if l.m != j.m {
 		servers, index := i.configuration()
 		switch k := slices.IndexFunc(servers, func(s raft.Server) bool { return peer.NameOf(string(s.ID)) == j.m.name }); {
@@ -116,8 +121,10 @@ func (j *rejoin) observe(l *process, i *image) {
 		case j.addedAt != 0 && index > j.addedAt:
 			j.reach(promoted)
 		}
+
 		return
 	}
+
 	j.snapshot = j.snapshot || (i.last == 0 && len(i.snapshots) > 0)
 	for s, passed := range map[step]bool{
 		accepted: i.identity.Joining,
@@ -142,6 +149,7 @@ func (c *cluster) complete() bool {
 		ok = ok && !i.identity.Joining && len(servers) == len(c.members) &&
 			!slices.ContainsFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	}
+
 	for _, m := range c.members {
 		m.mu.Lock()
 		if m.process == nil {
@@ -151,6 +159,7 @@ func (c *cluster) complete() bool {
 		}
 		m.mu.Unlock()
 	}
+
 	return ok && len(indexes) == 1
 }
 
@@ -251,23 +260,28 @@ func (n *nemesis) disturbRejoin(m *member, at step, f secondFault) *rejoin {
 	j := &rejoin{m: m, aim: at}
 	j.reached, j.signal = context.WithCancel(n.over)
 	defer j.signal()
+
 	n.wipe(m)
 	n.c.rejoin.Store(j)
+
 	for sleep(j.reached, time.Millisecond) == nil {
 		if m.ready() {
 			j.reach(ready)
 		}
 	}
+
 	if n.over.Err() != nil {
 		return nil
 	}
 	if at != ready && n.rng.IntN(2) == 0 {
 		n.wait(2 * n.c.net.delay) // Some of the step's messages arrive.
 	}
+
 	target := f.target(n, m)
 	n.note("%s (%s) at step %q of %s", f.name, target.name, at, m.name)
 	f.do(n, target)
 	n.note("%s is over", f.name)
+
 	return j
 }
 
@@ -277,6 +291,7 @@ func (n *nemesis) loseVolume() {
 		return
 	}
 	defer n.c.exclusiveFault.Store(false)
+
 	m := n.c.members[0]
 	if n.rng.IntN(2) == 0 {
 		m = n.victim()
@@ -291,11 +306,14 @@ func (n *nemesis) swapVolume(m *member, volume *image) (previous *image) {
 	m.mu.Lock()
 	m.removed = true
 	m.mu.Unlock()
+
 	n.kill(m)
+
 	m.mu.Lock()
 	previous = m.image
 	m.removed, m.image, m.join = false, volume, n.c.addrs()
 	m.mu.Unlock()
+
 	m.start()
 	return previous
 }

@@ -44,6 +44,7 @@ func (l *process) newWire(n transport.Network) transport.Network {
 		case <-w.open.Done():
 		}
 	}
+
 	go func() {
 		for {
 			select {
@@ -54,6 +55,7 @@ func (l *process) newWire(n transport.Network) transport.Network {
 			}
 		}
 	}()
+
 	return w
 }
 
@@ -85,12 +87,15 @@ func (w *wire) receive(rpc raft.RPC, handle func(raft.RPC)) {
 		rpc.Respond(nil, errMishap)
 		return
 	}
+
 	_ = sleep(w.open, x.before)
 	answer := w.deliver(rpc, handle)
 	_ = sleep(w.open, x.after)
+
 	if x.unanswered {
 		answer = raft.RPCResponse{Error: errMishap}
 	}
+
 	rpc.RespChan <- answer
 }
 
@@ -104,12 +109,14 @@ func (w *wire) copyLater(rpc *raft.RPC, wait func(context.Context), handle func(
 		}
 		rpc.Reader, again.Reader = bytes.NewReader(data), bytes.NewReader(data)
 	}
+
 	if wait != nil {
 		go func() {
 			wait(w.open)
 			w.deliver(again, handle)
 		}()
 	}
+
 	return true
 }
 
@@ -120,6 +127,7 @@ func (w *wire) deliver(rpc raft.RPC, handle func(raft.RPC)) raft.RPCResponse {
 	if w.check(func(g *watcher, i *image) { before = g.receives(i, rpc.Command) }) {
 		handle(raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answer})
 	}
+
 	select {
 	case x := <-answer:
 		if x.Error != nil || w.check(func(g *watcher, i *image) { g.answers(i, before, rpc.Command, x.Response) }) {
@@ -127,6 +135,7 @@ func (w *wire) deliver(rpc raft.RPC, handle func(raft.RPC)) raft.RPCResponse {
 		}
 	case <-w.open.Done():
 	}
+
 	return raft.RPCResponse{Error: errGone}
 }
 
@@ -135,10 +144,12 @@ func (w *wire) send(to raft.ServerID, request, response any, call func() error) 
 	if !w.check(func(g *watcher, i *image) { g.sends(i, string(to), request) }) {
 		return errGone
 	}
+
 	err := call()
 	if err == nil && !w.check(func(g *watcher, _ *image) { g.hears(string(to), request, response) }) {
 		return errGone
 	}
+
 	return err
 }
 

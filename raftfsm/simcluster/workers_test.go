@@ -33,17 +33,20 @@ func (c *cluster) workerClient(renewals int) {
 		ids, err := s.backend.Workers(l.ctx, engine.PostgresDatabase, engine.WorkerRequest{Do: do, ID: id, Role: engine.BootstrapSuperuser})
 		return ids, until, err == nil && !l.over.Load()
 	}
+
 	for !c.quiet.Load() {
 		ids, until, ok := ask(engine.WorkerLease, engine.WorkerID{Pool: workerPool, Millis: period.Milliseconds()})
 		if !ok {
 			continue
 		}
+
 		w := &workerLease{WorkerID: ids[0].WorkerID, ret: c.history.tick(), from: time.Since(c.begun), to: until}
 		for i := 0; i < renewals && !c.quiet.Load() && time.Since(c.begun) < w.to; i++ {
 			if _, until, ok := ask(engine.WorkerRenew, w.WorkerID); ok {
 				w.to = until
 			}
 		}
+
 		c.history.mu.Lock()
 		c.history.leases = append(c.history.leases, w)
 		c.history.mu.Unlock()

@@ -42,10 +42,12 @@ func simulateWrongReplica(t *testing.T, seed uint64, kind sabotage.Kind) *runRes
 			c.injectFaults(c.faultDuration(faultLimit(t)), faults)
 		}}, 0)
 	})
+
 	for _, q := range c.seqs {
 		list := slices.DeleteFunc(slices.Clone(c.history.list), func(o *operation) bool { return o.seq != q })
 		(&audit{fail: c.fail}).report("", seqhistory.CheckUnique(q.guarantees(), callsOf(list, false)))
 	}
+
 	return &runResult{cluster: c, values: len(values(c.history.list))}
 }
 
@@ -57,9 +59,11 @@ func (n *nemesis) corrupt(kind sabotage.Kind) {
 		r := m.running().raft.Load()
 		return r.State() != raft.Leader || r.CurrentTerm() != l.Term
 	})
+
 	if !n.c.until(n.over, m.saboteur.Struck) {
 		n.c.fail("%s has received no reservation", m.name)
 	}
+
 	n.note("%s an entry on %s", kind, m.name)
 	if s := n.c.serving(); s != nil && n.rng.IntN(2) == 0 {
 		n.note("transfer to %s: %v", m.name, s.node.Admin().Transfer(n.over, m.name))

@@ -61,6 +61,7 @@ func (c *comparison) group(i int, has func(j int) bool) string {
 	case i == 0:
 		return "Only in " + strings.Join(names, " and ") + " (kept)"
 	}
+
 	return "Only in " + strings.Join(names, " and ") + " (NOT KEPT)"
 }
 
@@ -172,6 +173,7 @@ func formatACL(c *engine.Catalog, list acl.ACL) string {
 		}
 		grants = append(grants, roleName(c, item.Grantee)+": "+strings.Join(names, ", "))
 	}
+
 	return "(" + strings.Join(grants, "; ") + ")"
 }
 
@@ -215,6 +217,7 @@ func describe(c *engine.Catalog, db *engine.Database, o engine.Object) string {
 			return "a comment or a label on " + describe(c, db, relation)
 		}
 	}
+
 	return fmt.Sprintf("a comment or a label on the object with OID %d", about)
 }
 
@@ -259,5 +262,6 @@ func (c *comparison) String() string {
 	for _, group := range c.groups {
 		fmt.Fprintf(b, "%s:\n  %s\n", group, strings.Join(c.lines[group], "\n  "))
 	}
+
 	return b.String()
 }

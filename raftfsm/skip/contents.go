@@ -22,9 +22,11 @@ func Contents(s *engine.Store) string {
 				tables, rows = tables+1, rows+contents.Rows(db.OID, t.OID).Len()
 			}
 		}
+
 		if tables+db.SequenceCount() == 0 {
 			continue
 		}
+
 		databases++
 		if databases <= shownDatabases {
 			keys := s.DatabaseKeyUsage(db.OID)
@@ -33,11 +35,13 @@ func Contents(s *engine.Store) string {
 				plural.Count(keys.Requests, "request ID"), plural.Count(tables, "table"), plural.Count(rows, "row"))
 		}
 	}
+
 	switch {
 	case databases == 0:
 		b.WriteString("WARNING: the data has no sequences or tables.\n")
 	case databases > shownDatabases:
 		fmt.Fprintf(&b, "  and %d more databases\n", databases-shownDatabases)
 	}
+
 	return b.String()
 }

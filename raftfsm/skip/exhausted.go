@@ -13,18 +13,22 @@ func AtLimit(s *engine.Store) (sequences, atLimit int, names []string) {
 		if !ok {
 			continue
 		}
+
 		seq, ok := db.SequenceByOID(id.Sequence)
 		if !ok {
 			continue
 		}
+
 		sequences++
 		if p := seq.Params; p.Cycle || !pos.State.IsCalled || p.StepsLeft(pos.State.LastValue) > 0 {
 			continue
 		}
+
 		atLimit++
 		if atLimit <= exhaustedNamesMax {
 			names = append(names, Name(db, seq.Schema, seq.Name))
 		}
 	}
+
 	return sequences, atLimit, names
 }

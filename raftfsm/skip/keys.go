@@ -39,20 +39,24 @@ func (k Suspended) String() string {
 	if len(k.databases) == 0 {
 		return ""
 	}
+
 	b := &strings.Builder{}
 	var names []string
 	for _, db := range k.databases[:min(len(k.databases), shown)] {
 		names = append(names, quote(db.Name))
 	}
+
 	printList(b, "databases in which every nextval with a key fails until you resume its sequence", len(k.databases), names)
 	names = nil
 	count := 0
+
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {
 		count++
 		if count <= shown {
 			names = append(names, fmt.Sprintf("%s: %s", Name(db, seq.Schema, seq.Name), plural.Count(keys, "key")))
 		}
 	})
+
 	printList(b, "sequences whose keys must be loaded before you resume them", count, names)
 	return b.String()
 }

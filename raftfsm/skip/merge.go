@@ -51,6 +51,7 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 				from := engine.SequenceID{Database: db.OID, Sequence: theirs.OID}
 				at, _ := other.Position(from)
 				id, ours := namesake(own.Catalog(), db, theirs)
+
 				merged := ours != nil && countsAlike(ours, theirs) && ours.Params.InBounds(at.State.LastValue)
 				if merged {
 					positions[id] = at.State
@@ -61,6 +62,7 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 				}
 			}
 		}
+
 		m.listDropped(own, other.Catalog())
 		m.mergePositions(s, index, positions)
 	}
@@ -69,6 +71,7 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 		value, kept := s.Counters(c.id).Request(c.request.Key, c.request.ID)
 		return kept && value == c.request.Value
 	})
+
 	return m
 }
 
@@ -102,11 +105,13 @@ func namesake(c *engine.Catalog, db *engine.Database, seq *engine.Sequence) (eng
 	if !known || !exists {
 		return engine.SequenceID{}, nil
 	}
+
 	if schema, ok := own.Schema(theirs.Name); ok {
 		if found, ok := own.Sequence(schema.OID, seq.Name); ok {
 			return engine.SequenceID{Database: own.OID, Sequence: found.OID}, found
 		}
 	}
+
 	return engine.SequenceID{}, nil
 }
 
@@ -131,20 +136,24 @@ func renamed(s *engine.Store, namesake, theirs engine.SequenceID) bool {
 // mergePositions advances by whole steps, so that a sequence that returns every tenth value keeps its remainder.
 func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[engine.SequenceID]sequence.State) {
 	before := s.Snapshot()
+
 	s.SkipEach(index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
 		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 		theirs, found := positions[id]
 		if !found {
 			return 0
 		}
+
 		// The value before an unused one depends on the increment, which may differ.
 		theirs.IsCalled = theirs.IsCalled || theirs.LastValue != at.LastValue
 		steps := sequence.Skipped(seq.Params, at, theirs)
 		if steps > 0 {
 			m.moved[id] = true
 		}
+
 		return steps
 	})
+
 	assertForward(before, s)
 }
 
@@ -156,6 +165,7 @@ func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, 
 			change.Load = append(change.Load, engine.KeyValue{Key: key, Value: last})
 		}
 	}
+
 	db, _ := s.Catalog().DatabaseByOID(id.Database)
 	for _, c := range mergeRequests(&change, seq, ours, theirs, other.Later) {
 		c.id, c.db, c.sequence = id, quote(db.Name), qualified(db, seq.Schema, seq.Name)
@@ -163,12 +173,14 @@ func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, 
 			m.omitted[c.omission], m.conflicts = true, append(m.conflicts, c)
 		}
 	}
+
 	if theirs.Offset() > ours.Offset() {
 		change.MinOffset = theirs.Offset()
 	}
 	if change.Len() == 0 && change.MinOffset == 0 {
 		return true
 	}
+
 	c := &engine.Commit{Database: id.Database, Keys: []engine.ChangeKeys{change}, KeyRoom: engine.UnlimitedRoom}
 	_, _ = rand.Read(c.KeySeed[:]) // It never fails.
 	m.moved[id] = true
@@ -183,12 +195,14 @@ func (m Merged) String() string {
 	if m.replicas == 0 {
 		return ""
 	}
+
 	b := &strings.Builder{}
 	fmt.Fprintf(b, "Sequences whose position or keys were further in another data directory, and continue after those: %d\n", len(m.moved))
 	var names []string
 	for _, x := range m.unmerged[:min(len(m.unmerged), shown)] {
 		names = append(names, Name(x.db, x.seq.Schema, x.seq.Name))
 	}
+
 	printList(b, "sequences that could NOT BE MERGED, because a data directory lacks them, or has renamed, reset or redefined them", len(m.unmerged), names)
 	printConflicts(b, m.conflicts)
 	return b.String()
@@ -200,8 +214,10 @@ func (m Merged) WriteChecklist(out io.Writer) error {
 	for _, x := range m.unmerged {
 		fmt.Fprintf(w, "not_merged\t%s\t%s\t\t\t%d\n", quote(x.db.Name), qualified(x.db, x.seq.Schema, x.seq.Name), x.last)
 	}
+
 	for _, c := range m.conflicts {
 		fmt.Fprintf(w, "request_omitted\t%s\t%s, key %q, request %q\t\t\t%d\n", c.db, c.sequence, c.request.Key, c.request.ID, c.request.Value)
 	}
+
 	return w.Flush()
 }

@@ -26,6 +26,7 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 	params := func(increment, low, high int64) sequence.Params {
 		return sequence.Params{Type: sequence.BigInt, Start: low, Increment: increment, Min: low, Max: high, Cache: 1}
 	}
+
 	up, tens, down := params(1, 1, 1000), params(10, 1, 1000), params(-2, -1000, -1)
 	for _, x := range []struct {
 		name         string
@@ -47,12 +48,15 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		for _, last := range x.others {
 			others = append(others, newStore(t, x.theirs, last, []string{"s"}))
 		}
+
 		m := Merge(s, 9, replicas(others...))
 		var list strings.Builder
 		must.OK(t, m.WriteChecklist(&list))
+
 		if at, _ := s.Position(first); at.State.LastValue != x.want || !at.State.IsCalled || m.Complete() == x.listed {
 			t.Errorf("%s: position %+v, want %d; %s", x.name, at.State, x.want, m)
 		}
+
 		furthest := slices.MaxFunc(x.others, func(a, b int64) int { return cmp.Compare(a*a, b*b) })
 		if want := fmt.Sprintf("not_merged\ta\tpublic.s\t\t\t%d\nnot_merged\tb\tpublic.s\t\t\t%[1]d\n", furthest); x.listed && list.String() != want {
 			t.Errorf("%s: the checklist is %q", x.name, &list)
@@ -65,6 +69,7 @@ func TestMergeGoesByNames(t *testing.T) {
 	s := newStore(t, ascending, 5, []string{"only_here", "both"})
 	m := Merge(s, 9, replicas(newStore(t, ascending, 70, []string{"both", "only_there"})))
 	here, _ := s.Position(first)
+
 	both, _ := s.Position(engine.SequenceID{Database: first.Database, Sequence: first.Sequence + 1})
 	if here.State.LastValue != 5 || both.State.LastValue != 70 || m.Complete() || !strings.Contains(m.String(), "a: public.both; a: public.only_there; b: public.both and 3 more\n") {
 		t.Errorf("positions %+v and %+v; %s", here.State, both.State, m)
@@ -78,8 +83,10 @@ func TestMergeListsWhatPositionsHide(t *testing.T) {
 		s.Apply(5, &engine.SetVal{ID: first, State: sequence.State{LastValue: to, IsCalled: true}})
 		return s
 	}
+
 	empty, err := engine.NewRestore(first.Sequence).Store()
 	must.OK(t, err)
+
 	for name, x := range map[string]struct {
 		ours, theirs *engine.Store
 		listed       bool
@@ -105,19 +112,23 @@ func TestMergeOfKeys(t *testing.T) {
 		}
 		return s
 	}
+
 	key := func(key string, last int64) engine.KeyValue { return engine.KeyValue{Key: key, Value: last} }
 	s, other := withKeys(0, key("ahead", 9), key("behind", 1)), withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
 	request := engine.ChangeKeys{Sequence: first.Sequence, Requests: []counters.Request{{Key: "new", ID: "order 7", Value: 2}}}
 	other.Apply(3, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{request}})
 	m := Merge(s, 9, replicas(other))
+
 	if v, _ := s.Counters(first).Request("new", "order 7"); v != 2 {
 		t.Errorf("a retry of the other replica's request gets %d", v)
 	}
+
 	for name, want := range map[string]int64{"ahead": 9, "behind": 4, "new": 2} {
 		if got, _ := s.Counters(first).Get(name); got != want {
 			t.Errorf("key %s is at %d, want %d", name, got, want)
 		}
 	}
+
 	if offset := s.Counters(first).Offset(); offset != 100 || !m.Complete() {
 		t.Errorf("the key offset is %d; %s", offset, m)
 	}
@@ -138,6 +149,7 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		if err := s.Apply(2, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{change}}).Err; err != nil {
 			t.Fatal(err)
 		}
+
 		return s
 	}
 
@@ -165,10 +177,12 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		for q, ok := cursor.Next(); ok; q, ok = cursor.Next() {
 			got = append(got, fmt.Sprint(q.ID, q.Value))
 		}
+
 		slices.Sort(got)
 
 		var list strings.Builder
 		must.OK(t, m.WriteChecklist(&list))
+
 		listed := strings.Count(m.String(), "is left out") == x.conflicts && strings.Count(list.String(), "request_omitted") == x.conflicts
 		if strings.Join(got, " ") != x.want || !m.Complete() || !listed {
 			t.Errorf("%s: got the requests %s, want %s and %d conflicts; %s%s", x.name, got, x.want, x.conflicts, m, &list)

@@ -12,14 +12,17 @@ import (
 // offlineStore returns a store with the sequences "s" and "plain". In database a, "s" has the given offline period.
 func offlineStore(t *testing.T, p sequence.Params, seconds uint32) *engine.Store {
 	t.Helper()
+
 	s := newStore(t, p, 1, []string{"s", "plain"})
 	db, _ := s.Catalog().DatabaseByOID(first.Database)
 	old, _ := db.SequenceByOID(first.Sequence)
 	put := &engine.PutSequence{Sequence: *old, Expect: old.Version}
 	put.Sequence.Order, put.Sequence.Options = engine.OrderNode, &engine.LabelOptions{Offline: seconds}
+
 	if r := s.Apply(5, &engine.Commit{Database: db.OID, Writes: []engine.Write{put}}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	return s
 }
 
@@ -53,6 +56,7 @@ func TestReportNamesLongestOfflinePeriod(t *testing.T) {
 	if text := (Plan{}).Apply(offlineStore(t, ascending, 0), 9).String(); strings.Contains(text, "offline") {
 		t.Errorf("no sequence has the option:\n%s", text)
 	}
+
 	reduced := map[engine.SequenceID]uint32{{Database: 1001, Sequence: first.Sequence + 1}: 120}
 	for want, plan := range map[string]Plan{"30s,a: public.s": {}, "2min,b: public.plain": {OldOffline: reduced}} {
 		period, name, _ := strings.Cut(want, ",")

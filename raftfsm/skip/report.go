@@ -61,15 +61,18 @@ func (r *Report) add(c choice) {
 		}
 		r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
 	}
+
 	if c.concern == noConcern {
 		return
 	}
+
 	l := &r.lists[c.concern]
 	l.count++
 	i := len(l.top)
 	for i > 0 && l.top[i-1].estimate < c.estimate {
 		i--
 	}
+
 	if i < shown {
 		l.top = slices.Insert(l.top[:min(len(l.top), shown-1)], i, c)
 	}
@@ -79,6 +82,7 @@ func (r *Report) add(c choice) {
 func (r *Report) String() string {
 	b := &strings.Builder{}
 	r.printSummary(b)
+
 	for concern, l := range r.lists {
 		var names []string
 		for _, c := range l.top {
@@ -88,8 +92,10 @@ func (r *Report) String() string {
 			}
 			names = append(names, name)
 		}
+
 		printList(b, concerns[concern].heading, l.count, names)
 	}
+
 	var names []string
 	tables := 0
 	for db, t := range r.tables {
@@ -98,11 +104,13 @@ func (r *Report) String() string {
 			names = append(names, Name(db, t.Schema, t.Name))
 		}
 	}
+
 	printList(b, "tables that may be out of date, so a counter in a row would return duplicates", tables, names)
 	r.offline.print(b)
 	if r.hasWorkerIDs() {
 		b.WriteString(check + "stop all processes that hold worker IDs before you start this node, or it may lease their IDs again.\n")
 	}
+
 	return b.String()
 }
 
@@ -117,6 +125,7 @@ func (r *Report) printSummary(b *strings.Builder) {
 		fmt.Fprintf(b, "WARNING: the data was written at %s, but this machine's clock shows %s. To estimate how many values to skip, seqd assumes an age of one day.\n",
 			written, r.plan.Now.Format(time.RFC3339))
 	}
+
 	verb := "Advanced"
 	if r.Preview {
 		verb = "Would advance"
@@ -124,6 +133,7 @@ func (r *Report) printSummary(b *strings.Builder) {
 	if r.timed > 0 {
 		fmt.Fprintf(b, "%s %s to the current time\n", verb, plural.Count(r.timed, "time-ordered sequence"))
 	}
+
 	switch {
 	case r.timed > 0 && r.timed == r.Sequences:
 	case r.plan.Steps != nil:
@@ -144,10 +154,12 @@ func printList(b *strings.Builder, heading string, count int, names []string) {
 	if count == 0 {
 		return
 	}
+
 	fmt.Fprintf(b, "%s%s:\n  %s", check, heading, strings.Join(names, "; "))
 	if count > len(names) {
 		fmt.Fprintf(b, " and %d more", count-len(names))
 	}
+
 	b.WriteString("\n")
 }
 
@@ -181,6 +193,7 @@ func (r *Report) hasWorkerIDs() bool {
 func (r *Report) WriteChecklist(out io.Writer) error {
 	w := bufio.NewWriter(out)
 	fmt.Fprintln(w, "reason\tdatabase\tname\tskip\testimate\tlast_value")
+
 	for db := range r.before.Catalog().Databases {
 		for seq := range db.Sequences {
 			pos, _ := r.before.Position(engine.SequenceID{Database: db.OID, Sequence: seq.OID})
@@ -190,9 +203,11 @@ func (r *Report) WriteChecklist(out io.Writer) error {
 			}
 		}
 	}
+
 	for db, t := range r.tables {
 		fmt.Fprintf(w, "table\t%s\t%s\t\t\t\n", quote(db.Name), qualified(db, t.Schema, t.Name))
 	}
+
 	return w.Flush()
 }
 
@@ -215,11 +230,13 @@ func quote(name string) string {
 	if name != "" && name[0] > '9' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "" {
 		return name
 	}
+
 	name = strings.ReplaceAll(strings.ToValidUTF8(name, "\uFFFD"), `"`, `""`)
 	formula := strings.IndexAny(strings.TrimSpace(name), "=+-@") == 0
 	if !formula && !strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }) {
 		return `"` + name + `"`
 	}
+
 	var b strings.Builder
 	for _, c := range name {
 		if unicode.IsPrint(c) && c != '\\' {
@@ -228,5 +245,6 @@ func quote(name string) string {
 			fmt.Fprintf(&b, `\+%06X`, c)
 		}
 	}
+
 	return `U&"` + b.String() + `"`
 }

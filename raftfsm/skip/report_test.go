@@ -13,6 +13,7 @@ func TestReportOmitsTablesOfKeys(t *testing.T) {
 		&engine.Table{OID: 3000, Schema: 1002, Name: engine.KeysTable},
 		&engine.Table{OID: 3001, Schema: 1002, Name: engine.RequestsTable},
 		&engine.Table{OID: 3002, Schema: 1003, Name: engine.KeysTable})
+
 	r := Plan{Now: now}.Apply(s, 1<<22)
 	for _, text := range []string{r.String(), checklist(t, r)} {
 		if strings.Contains(text, "public.sequence_") || !strings.Contains(text, "app.sequence_keys") || strings.Contains(text, "shuffled") {
@@ -29,6 +30,7 @@ func TestReportMarksShuffledSequences(t *testing.T) {
 	def, _ := tx.Database().SequenceByOID(first.Sequence)
 	next := *def
 	next.Options = &engine.LabelOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}}
+
 	pos, _ := s.Position(first)
 	if err := tx.SetOptions(&next, pos); err != nil {
 		t.Fatal(err)
@@ -36,6 +38,7 @@ func TestReportMarksShuffledSequences(t *testing.T) {
 	if r := s.Apply(1<<21, tx.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	text := Plan{Now: now}.Apply(s, 1<<22).String()
 	if strings.Count(text, "(shuffled)") != 1 {
 		t.Errorf("unexpected report:\n%s", text)

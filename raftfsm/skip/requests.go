@@ -70,6 +70,7 @@ func mergeRequests(change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs
 		for _, rival := range rivals {
 			conflicts = append(conflicts, conflict{omission{request: rival}, q})
 		}
+
 		change.DeleteRequests = append(change.DeleteRequests, rivals...)
 		change.Requests, accepted[keyValue{q.Key, q.Value}] = append(change.Requests, q), q
 	}

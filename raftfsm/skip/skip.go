@@ -41,6 +41,7 @@ func ByReservation(largest uint64) uint64 {
 	if largest > math.MaxUint64/reservations {
 		return math.MaxUint64
 	}
+
 	return max(minSkip, reservations*largest)
 }
 
@@ -70,12 +71,14 @@ func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	for _, rate := range p.Rates {
 		r.rates[rate.ID] = rate
 	}
+
 	s.SkipEach(index, func(db *engine.Database, seq *engine.Sequence, at sequence.State) uint64 {
 		c := r.choose(db, seq, at)
 		r.add(c)
 		r.noteOffline(db, seq)
 		return c.steps
 	})
+
 	assertForward(r.before, s)
 	return r
 }
@@ -87,6 +90,7 @@ func assertForward(before, after *engine.Store) {
 			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 			old, _ := before.Position(id)
 			next, _ := after.Position(id)
+
 			from, to := old.State, next.State
 			back := (to.LastValue < from.LastValue) == (seq.Params.Increment > 0)
 			if to.LastValue == from.LastValue {
@@ -138,6 +142,7 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
 		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
 	}
+
 	c.estimate += min(seq.OfflineSkip(at, offlineCache(seq, rate)), math.MaxUint64-c.estimate)
 	left, ends := room(db, seq, at)
 	switch {
@@ -148,7 +153,9 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	default:
 		c.steps = min(c.estimate, left/2)
 	}
+
 	c.after = sequence.Skip(seq.Params, at, c.steps)
+
 	switch {
 	case ends && c.steps >= left:
 		c.concern = exhausted
@@ -165,9 +172,11 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	case rate.Observed < uint64(day/time.Second):
 		c.concern = shortHistory
 	}
+
 	if layout, timed := seq.TimeOrder(); timed {
 		r.plan.followClock(&c, layout, at, left)
 	}
+
 	return c
 }
 
@@ -177,11 +186,13 @@ func room(db *engine.Database, seq *engine.Sequence, at sequence.State) (left ui
 	if r := db.RoomOf(seq, at); r.Ends && r.Left > 0 {
 		return r.Left, true
 	}
+
 	// At this point, the sequence either wraps around or has no values left before some limit. That limit may be
 	// only a column's, and other clients can still get values beyond it. Use the sequence's own limit instead.
 	p := seq.Params
 	if p.Cycle {
 		return max(p.StepsLeft(p.Min), p.StepsLeft(p.Max)), false
 	}
+
 	return p.ValuesLeft(at), true
 }

@@ -23,15 +23,18 @@ var (
 // with last as their last_value.
 func newStore(t *testing.T, p sequence.Params, last int64, names []string, objects ...engine.Object) *engine.Store {
 	t.Helper()
+
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	r := engine.NewRestore(1 << 20)
 	must(r.Shared(&engine.DatabaseInfo{OID: 1000, Name: "a", Owner: 10}))
 	must(r.Shared(&engine.DatabaseInfo{OID: 1001, Name: "b", Owner: 10}))
+
 	for _, db := range []engine.OID{1000, 1001} {
 		must(r.In(db, &engine.Schema{OID: 1002, Name: "public"}))
 		for i, name := range names {
@@ -39,10 +42,12 @@ func newStore(t *testing.T, p sequence.Params, last int64, names []string, objec
 			must(r.In(db, &engine.Sequence{OID: id.Sequence, Schema: 1002, Name: name, Params: p}))
 			must(r.Position(id, engine.Position{State: sequence.State{LastValue: last, IsCalled: true}, Epoch: 1, Serial: 1}))
 		}
+
 		for _, o := range objects {
 			must(r.In(db, o))
 		}
 	}
+
 	s, err := r.Store()
 	must(err)
 	return s
@@ -63,10 +68,12 @@ func TestSkipOfOneSequence(t *testing.T) {
 		p.Max, p.Cycle = limit, cycle
 		return p
 	}
+
 	descending := sequence.Params{Type: sequence.BigInt, Start: -1, Increment: -10, Min: -1_000_001, Max: -1, Cache: 1}
 	rate := func(perDay, burst, observed uint64) []engine.SequenceRate {
 		return []engine.SequenceRate{{ID: first, PerDay: perDay, Burst: burst, Observed: observed}}
 	}
+
 	steady := rate(1e6, 1e6, 1e6)
 	for _, c := range []struct {
 		name   string
@@ -137,6 +144,7 @@ func TestReport(t *testing.T) {
 	for i := range 999 {
 		names = append(names, fmt.Sprint("s", i))
 	}
+
 	table := &engine.Table{OID: 5000, Schema: 1002, Name: "Counters"}
 	s := newStore(t, ascending, 1, names, table, (&engine.WorkerID{Number: engine.LastToken, Token: 1}).Object())
 	r := Plan{Written: now.Add(-time.Hour), Now: now}.Apply(s, 9)
@@ -147,6 +155,7 @@ func TestReport(t *testing.T) {
 			t.Errorf("no %s in:\n%s", want, text)
 		}
 	}
+
 	if printed, listed := strings.Count(text, "\n"), strings.Count(checklist(t, r), "\n"); printed > 7 || listed != 1+2000+2 {
 		t.Errorf("%d lines are printed, and the checklist has %d", printed, listed)
 	}

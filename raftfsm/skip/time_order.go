@@ -26,11 +26,13 @@ const (
 func (p Plan) followClock(c *choice, layout timeorder.Layout, at sequence.State, left uint64) {
 	_, known := p.age()
 	onTime := known && layout.Time(at.LastValue) <= p.Written.Add(onTimeSlack).UnixMilli()
+
 	gap := layout.Gap(c.seq.Params, at, p.Now.Add(reservedTime).UnixMilli())
 	if gap >= left {
 		c.concern = exhausted // The clock has passed the limit. Do not move the sequence there, in case the clock is wrong.
 		return
 	}
+
 	if p.Steps == nil {
 		if onTime {
 			c.steps = 0
@@ -38,6 +40,7 @@ func (p Plan) followClock(c *choice, layout timeorder.Layout, at sequence.State,
 		c.steps = max(c.steps, gap)
 		c.after = sequence.Skip(c.seq.Params, at, c.steps)
 	}
+
 	switch {
 	case c.steps >= left:
 	case onTime:

@@ -34,6 +34,7 @@ func TestTimeOrderedSequence(t *testing.T) {
 		def, _ := tx.Database().SequenceByOID(first.Sequence)
 		next := *def
 		next.Options = &engine.LabelOptions{Values: engine.TimeValues, TimeEpoch: layout.Epoch, Shift: layout.Shift}
+
 		pos, _ := s.Position(first)
 		if err := tx.SetOptions(&next, pos); err != nil {
 			t.Fatal(err)
@@ -41,6 +42,7 @@ func TestTimeOrderedSequence(t *testing.T) {
 		if r := s.Apply(1<<21, tx.Commit()); r.Err != nil {
 			t.Fatal(r.Err)
 		}
+
 		// The estimate for this rate is the number of values in two seconds.
 		rates := []engine.SequenceRate{{ID: first, Burst: 1000 << layout.Shift, Observed: 1e6}}
 		r := Plan{Steps: c.steps, Rates: rates, Written: written, Now: c.now}.Apply(s, 1<<22)
@@ -48,6 +50,7 @@ func TestTimeOrderedSequence(t *testing.T) {
 		if got := time.UnixMilli(layout.Time(at.State.LastValue + 1)); !got.Equal(c.want) {
 			t.Errorf("%s: the sequence continues at %v, want %v", c.name, got, c.want)
 		}
+
 		list := checklist(t, r)
 		if listed := strings.Contains(list, c.reason+"\ta\t"); listed != (c.reason != "") {
 			t.Errorf("%s: want the reason %q in\n%s", c.name, c.reason, list)

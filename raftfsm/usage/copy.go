@@ -33,17 +33,21 @@ const maxCopyRows = 2000
 func (t *Table) Since(life, serial uint64) Copy {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if life != t.life {
 		serial = 0
 	}
+
 	var first *list.Element // oldest change that the caller has not seen
 	for e := t.order.Front(); e != nil && e.Value.(*row).Serial > serial; e = e.Next() {
 		first = e
 	}
+
 	c := Copy{Cluster: t.cluster, Life: t.life, Serial: t.serial}
 	if !t.leads {
 		c.Queued = t.outbox.batch()
 	}
+
 	for e := first; e != nil; e = e.Prev() {
 		if len(c.Rows) == maxCopyRows {
 			c.Serial, c.More = c.Rows[maxCopyRows-1].Serial, true
@@ -51,9 +55,11 @@ func (t *Table) Since(life, serial uint64) Copy {
 		}
 		c.Rows = append(c.Rows, new(*e.Value.(*row)))
 	}
+
 	if len(c.Rows) > 0 && !c.More {
 		c.Reports = maps.Clone(t.reports)
 	}
+
 	return c
 }
 
@@ -61,16 +67,19 @@ func (t *Table) Since(life, serial uint64) Copy {
 func (t *Table) Merge(c Copy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.leads || c.Life == t.life {
 		return // ignore the batch: either this node has since become the leader, or it produced the batch itself
 	}
 	if t.cluster != "" && t.cluster != c.Cluster {
 		t.reset()
 	}
+
 	t.cluster, t.handedOver = c.Cluster, c.Queued
 	for _, r := range c.Rows {
 		t.put(r)
 	}
+
 	if len(c.Rows) > 0 {
 		t.merged = c.Reports
 	}
@@ -131,18 +140,22 @@ func (t *Table) HasReport(gateway, number uint64) bool {
 func (t *Table) AcceptReport(gateway uint64, r *Report) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if !t.leads {
 		return false
 	}
+
 	if r.Number > t.reports[gateway] {
 		t.reports[gateway] = r.Number
 		if r.Number > t.merged[gateway] {
 			t.countSkips(r.Skips)
 		}
 	}
+
 	if r.Number == t.reports[gateway] {
 		t.setNodeCaches(gateway, r.Cached)
 	}
+
 	return true
 }
 
@@ -153,6 +166,7 @@ func (r *Report) Add(s Skip) {
 		r.Skips = append(r.Skips, s)
 		return
 	}
+
 	r.Skips[i].Count += s.Count
 	r.Skips[i].Unsure = r.Skips[i].Unsure || s.Unsure
 }

@@ -43,6 +43,7 @@ var errWriteHangs = errors.New("a write to the statistics file has not finished"
 func (f *file) write(data []byte) error {
 	result := make(chan error, 1)
 	f.writing = result
+
 	go func() {
 		var err error
 		if f.open == nil {
@@ -94,19 +95,23 @@ func (t *Table) Open(path string) {
 	if err != nil {
 		return
 	}
+
 	head, body, _ := bytes.Cut(all, []byte("\n"))
 	var format, size int
 	var sum uint32
 	if n, _ := fmt.Sscanf(string(head), headLine, &format, &size, &sum); n != 3 || format != fileFormat || size < 0 || size > len(body) {
 		return
 	}
+
 	c := content{}
 	body = body[:size]
 	if crc32.ChecksumIEEE(body) != sum || json.Unmarshal(body, &c) != nil {
 		return
 	}
+
 	t.cluster, t.deferred = c.Cluster, c.Deferred
 	t.queue(c.Queued...)
+
 	for _, r := range c.Rows {
 		if r == nil {
 			continue
@@ -114,6 +119,7 @@ func (t *Table) Open(path string) {
 		r.stored = true
 		t.put(r)
 	}
+
 	t.file.saved = t.serial
 }
 
@@ -141,17 +147,21 @@ func (t *Table) Save(now bool) error {
 		t.mu.Unlock()
 		return nil
 	}
+
 	c := content{Cluster: t.cluster, Queued: slices.Clone(t.outbox.list), Deferred: t.deferred}
 	rows := make([]*list.Element, 0, len(t.rows))
 	for e := t.order.Back(); e != nil; e = e.Prev() {
 		rows = append(rows, e)
 	}
+
 	serial := t.serial
 	t.mu.Unlock()
+
 	var work *background.Work
 	if !now {
 		work = &background.Work{}
 	}
+
 	var r row
 	body := bytes.NewBuffer(make([]byte, maxHead, maxHead+f.size+f.size/8))
 	err := marshal(body, c, len(rows), func(i int) *row { // A row that has changed since is saved again next time.
@@ -163,6 +173,7 @@ func (t *Table) Save(now bool) error {
 	if err != nil {
 		return err
 	}
+
 	all := body.Bytes()
 	head := fmt.Appendf(nil, headLine+"\n", fileFormat, len(all)-maxHead, crc32.ChecksumIEEE(all[maxHead:]))
 	all = all[maxHead-len(head):]
@@ -172,6 +183,7 @@ func (t *Table) Save(now bool) error {
 	if err == nil {
 		f.saved = serial
 	}
+
 	f.at, f.size = time.Now(), body.Len()
 	f.delay = saveDelayFactor * (f.at.Sub(begun) - work.Slept())
 	return err

@@ -11,14 +11,17 @@ import (
 // Opening a named pipe blocks like a hung disk.
 func TestHungFileDoesNotBlockClose(t *testing.T) {
 	defer func(d time.Duration) { writeTimeout = d }(writeTimeout)
+
 	writeTimeout = time.Millisecond
 
 	path := filepath.Join(t.TempDir(), FileName)
 	table := New()
 	table.Open(path)
+
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	table.serial++
 
 	if err := table.Save(true); err != errWriteHangs {
@@ -33,5 +36,6 @@ func TestHungFileDoesNotBlockClose(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
+
 	<-table.file.writing
 }

@@ -17,8 +17,10 @@ func marshal(b *bytes.Buffer, rest any, n int, get func(i int) *row, work *backg
 	if err := encoder.Encode(rest); err != nil {
 		return err
 	}
+
 	b.Truncate(b.Len() - len("}\n"))
 	b.WriteString(`,"Rows":[`)
+
 	for i := range n {
 		work.Step()
 		if i > 0 {
@@ -29,6 +31,7 @@ func marshal(b *bytes.Buffer, rest any, n int, get func(i int) *row, work *backg
 		}
 		b.Truncate(b.Len() - len("\n"))
 	}
+
 	b.WriteString("]}")
 	return nil
 }
@@ -49,6 +52,7 @@ func DecodeCopy(b []byte) (c Copy, err error) {
 	if first, err := decoder.Token(); first != json.Delim('{') {
 		return c, errors.Join(errors.New("the statistics are not a JSON object"), err)
 	}
+
 	for decoder.More() {
 		token, err := decoder.Token()
 		if key, _ := token.(string); err == nil && key == "Rows" {
@@ -58,10 +62,12 @@ func DecodeCopy(b []byte) (c Copy, err error) {
 			err = decoder.Decode(&value)
 			rest[key] = value
 		}
+
 		if err != nil {
 			return c, err
 		}
 	}
+
 	_, err = decoder.Token()
 	if err == nil {
 		b, err = json.Marshal(rest)
@@ -69,6 +75,7 @@ func DecodeCopy(b []byte) (c Copy, err error) {
 	if err != nil {
 		return c, err
 	}
+
 	return c, json.Unmarshal(b, &c)
 }
 
@@ -77,6 +84,7 @@ func decodeRows(decoder *json.Decoder, work *background.Work) (rows []*row, err 
 	if first, err := decoder.Token(); first != json.Delim('[') {
 		return nil, err
 	}
+
 	for decoder.More() {
 		work.Step()
 		r := new(row)
@@ -85,6 +93,7 @@ func decodeRows(decoder *json.Decoder, work *background.Work) (rows []*row, err 
 		}
 		rows = append(rows, r)
 	}
+
 	_, err = decoder.Token()
 	return rows, err
 }

@@ -17,20 +17,24 @@ func TestCopyIsPlainJSON(t *testing.T) {
 		b, err := want.Encode()
 		must.OK(t, err)
 		must.OK(t, json.Unmarshal(b, &got))
+
 		if len(got.Rows) == 0 {
 			got.Rows = nil
 		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("encoded as %s", b)
 		}
+
 		b, err = json.Marshal(want)
 		if want.Rows == nil {
 			b = append([]byte(`{"Rows":null,"Unknown":[1],`), b[1:]...)
 		}
+
 		must.OK(t, err)
 		if got, err := DecodeCopy(b); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s was decoded as %+v, %v", b, got, err)
 		}
+
 		for n := range len(b) {
 			if _, err := DecodeCopy(b[:n]); err == nil {
 				t.Errorf("%s was accepted", b[:n])

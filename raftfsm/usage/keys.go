@@ -28,12 +28,16 @@ func (t *Table) CountKeys(calls []engine.KeyCall, results []engine.KeyResult) {
 	if t == nil {
 		return
 	}
+
 	k := &t.keys
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	if k.values == nil {
 		k.values = map[engine.SequenceID]int64{}
 	}
+
 	for i := range results {
 		if n := len(results[i].Values); n > 0 {
 			k.values[calls[i].ID] += int64(n)
@@ -47,6 +51,7 @@ func (t *Table) countKeys(now int64) {
 	values := t.keys.values
 	t.keys.values = nil
 	t.keys.mu.Unlock()
+
 	for id, n := range values {
 		e := t.rows[id]
 		if e == nil {
@@ -56,13 +61,16 @@ func (t *Table) countKeys(now int64) {
 			}
 			e = t.add(&row{SequenceUse: engine.SequenceUse{ID: id, Position: pos, Since: now}, At: now})
 		}
+
 		t.changed(e)
 		r := e.Value.(*row)
 		r.decay(now)
 		r.Keyed.Values = engine.AddCounts(r.Keyed.Values, n)
+
 		for i := range r.Keyed.Sums {
 			r.Keyed.Sums[i] += float64(n)
 		}
+
 		if r.Last != now {
 			r.Last, r.owner, r.By = now, 0, engine.Holder{} // The command does not identify the sessions.
 		}

@@ -13,11 +13,13 @@ import (
 func TestKeysDoNotPredictExhaustion(t *testing.T) {
 	table, now := begin(0), time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
+
 	for range 7200 {
 		now = now.Add(time.Second)
 		table.CountKeys([]engine.KeyCall{{ID: id}}, []engine.KeyResult{{Values: make([]int64, 10)}})
 		table.Count(func() []allocator.Use { return nil })
 	}
+
 	u := table.List(0)[0]
 	if u.Values != 72_000 || math.Abs(u.Minute-10) > 0.2 || math.Abs(u.Hour-10) > 0.2 || u.Day != 0 || u.Estimated {
 		t.Errorf("statistics: %+v", u)
@@ -25,6 +27,7 @@ func TestKeysDoNotPredictExhaustion(t *testing.T) {
 	if rates := table.Rates("c", state(at(0)), now); rates != nil {
 		t.Errorf("a restore would use the rates %+v", rates)
 	}
+
 	table.End()
 	table.Begin("c", state(at(0)), true)
 	if !table.List(0)[0].Estimated {
@@ -35,6 +38,7 @@ func TestKeysDoNotPredictExhaustion(t *testing.T) {
 func TestRecentRatesExcludeKeys(t *testing.T) {
 	table, now := begin(0), time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
+
 	useKeys := func(after time.Duration) {
 		now = now.Add(after)
 		table.CountKeys([]engine.KeyCall{{ID: id}}, []engine.KeyResult{{Values: make([]int64, 100)}})
@@ -44,9 +48,11 @@ func TestRecentRatesExcludeKeys(t *testing.T) {
 		useKeys(time.Second)
 		draw(table, 10, 10*(i+1), 0)
 	}
+
 	if rates := table.RecentRates(time.Minute); len(rates) != 1 || math.Abs(rates[0].PerSecond-10) > 0.2 {
 		t.Errorf("got %v, want 10 per second", rates)
 	}
+
 	useKeys(time.Hour)
 	if recent, all := table.RecentRates(time.Minute), table.RecentRates(2*time.Hour); len(recent) != 0 || len(all) != 1 {
 		t.Errorf("an hour after the last call without a key: %v within a minute, and %v within two hours", recent, all)

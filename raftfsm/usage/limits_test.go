@@ -23,11 +23,13 @@ func TestQuietRoleKeepsItsStatistics(t *testing.T) {
 			return []allocator.Use{{ID: engine.SequenceID{Database: database, Sequence: seq}, Position: at(1), Allocated: 1}}
 		})
 	}
+
 	use(1, 1)
 	use(droppedDatabase, 1)
 	for i := range engine.OID(2 * maxRows) {
 		use(2, i)
 	}
+
 	if quiet, dropped, all := len(table.List(1)), len(table.List(droppedDatabase)), len(table.List(0)); quiet != 1 || dropped != 0 || all > maxRows {
 		t.Errorf("%d rows, with %d of the quiet role and %d of dropped sequences", all, quiet, dropped)
 	}
@@ -40,12 +42,14 @@ func TestQuietRoleKeepsItsQueuedRecords(t *testing.T) {
 			table.Queue(Taken{engine.SequenceID{Database: database}, make([]engine.AllocationRecord, 1000)})
 		}
 	}
+
 	queue(2, 50)
 	_, sent, _ := table.Queued()
 	queue(1, 1)
 	queue(2, 200)
 	queue(1, 1)
 	table.Dequeue(sent) // The entries that were sent have been dropped since.
+
 	records := map[engine.OID]int{}
 	for list, end, _ := table.Queued(); len(list) > 0; list, end, _ = table.Queued() {
 		for _, x := range list {
@@ -53,6 +57,7 @@ func TestQuietRoleKeepsItsQueuedRecords(t *testing.T) {
 		}
 		table.Dequeue(end)
 	}
+
 	if records[1] != 2000 || records[1]+records[2] > maxQueuedRecords || records[2] < maxQueuedRecords/2 {
 		t.Errorf("records by role: %v", records)
 	}

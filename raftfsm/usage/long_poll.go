@@ -41,12 +41,15 @@ func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct
 	if v.last == nil {
 		v.last = map[uint64]longPoll{}
 	}
+
 	built := v.asked
 	if last, ok := v.last[gateway]; ok {
 		built = last.answered
 	}
+
 	v.last[gateway] = longPoll{built, built, time.Now()}
 	defer v.answer(gateway)
+
 	// The node may have created this report before the last call to Gather. Reply immediately, so that it sends a
 	// fresh one.
 	if built < v.asked {
@@ -60,10 +63,13 @@ func (t *Table) LongPoll(ctx context.Context, gateway uint64, over <-chan struct
 	if v.wake == nil {
 		v.wake = make(chan struct{})
 	}
+
 	wake := v.wake
 	v.mu.Unlock()
+
 	end := time.NewTimer(pollInterval)
 	defer end.Stop()
+
 	select {
 	case <-wake:
 	case <-end.C:
@@ -89,20 +95,25 @@ func (t *Table) Gather(ctx context.Context) bool {
 	v := &t.polls
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	v.asked++
 	asked := v.asked
 	if v.wake != nil {
 		close(v.wake)
 		v.wake = nil
 	}
+
 	end := time.NewTimer(gatherTimeout)
 	defer end.Stop()
+
 	for !v.complete(asked) {
 		if v.arrived == nil {
 			v.arrived = make(chan struct{})
 		}
+
 		came := v.arrived
 		v.mu.Unlock()
+
 		over := false
 		select {
 		case <-came:
@@ -111,11 +122,13 @@ func (t *Table) Gather(ctx context.Context) bool {
 		case <-ctx.Done():
 			over = true
 		}
+
 		v.mu.Lock()
 		if over {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -125,6 +138,7 @@ func (t *Table) SkipPoll(gateway uint64) {
 	v := &t.polls
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	delete(v.last, gateway)
 	if v.arrived != nil {
 		close(v.arrived)
@@ -152,11 +166,13 @@ func (v *longPolls) reset() {
 func (v *longPolls) late() (list []uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	for gateway, last := range v.last {
 		if time.Since(last.at) > silentAfter {
 			delete(v.last, gateway)
 			list = append(list, gateway)
 		}
 	}
+
 	return list
 }

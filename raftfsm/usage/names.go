@@ -15,12 +15,14 @@ import (
 func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	var list []uint64
 	for owner := range t.unnamed {
 		if ask(owner) {
 			list = append(list, owner)
 		}
 	}
+
 	slices.Sort(list)
 	return list
 }
@@ -30,6 +32,7 @@ func (t *Table) Unnamed(ask func(owner uint64) bool) []uint64 {
 func (t *Table) Name(owner uint64, h engine.Holder) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, r := range t.unnamed[owner] {
 		if r.owner == owner {
 			r.By = h
@@ -38,5 +41,6 @@ func (t *Table) Name(owner uint64, h engine.Holder) {
 			}
 		}
 	}
+
 	delete(t.unnamed, owner)
 }

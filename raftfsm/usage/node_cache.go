@@ -44,6 +44,7 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	if e == nil {
 		return
 	}
+
 	r := e.Value.(*row)
 	before := r.cacheOf(now.Gateway)
 	if before == now {
@@ -55,7 +56,9 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 	if now.Lost {
 		t.unused(id, now.Count, engine.SkippedByNode)
 	}
+
 	lost := 0
+
 	// Build a new slice, because copies of the row share the old one.
 	r.NodeCaches = slices.DeleteFunc(append([]nodeCache{now}, r.NodeCaches...), func(s nodeCache) bool {
 		if s.Lost {
@@ -63,6 +66,7 @@ func (t *Table) setNodeCache(id engine.SequenceID, now nodeCache) {
 		}
 		return s == before || s.Count == 0 || (s.Lost && lost > maxLostCaches)
 	})
+
 	t.changed(e)
 }
 
@@ -83,6 +87,7 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 	if !t.leads {
 		return
 	}
+
 	// A node may cache thousands of idle sequences. If it lists the same sequences as before, visit only the changes.
 	if last, ok := t.lastLists[gateway]; ok && slices.EqualFunc(last, list, func(a, b Skip) bool { return a.ID == b.ID }) {
 		for i, s := range list {
@@ -93,11 +98,13 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 		}
 		return
 	}
+
 	t.lastLists[gateway] = slices.Clone(list)
 	counts := map[engine.SequenceID]int64{}
 	for _, id := range t.cached[gateway] {
 		counts[id] = 0
 	}
+
 	delete(t.cached, gateway)
 	for _, s := range list {
 		counts[s.ID] = int64(s.Count)
@@ -106,6 +113,7 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 			delete(t.lastLists, gateway) // The next report must set this count again.
 		}
 	}
+
 	for id, n := range counts {
 		t.setNodeCache(id, nodeCache{Gateway: gateway, Count: n})
 	}
@@ -126,15 +134,18 @@ func (t *Table) ExpireSilentNodes() {
 	late := t.polls.late()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if len(late) == 0 || !t.leads {
 		return
 	}
+
 	for id, e := range t.rows {
 		if seq, _, ok := t.state.Sequence(id); ok && (seq.Params.Cache > 1 || seq.Order == engine.OrderNode) {
 			e.Value.(*row).Estimated = true
 			t.changed(e)
 		}
 	}
+
 	for _, gateway := range late {
 		delete(t.lastLists, gateway)
 		for _, id := range t.cached[gateway] {

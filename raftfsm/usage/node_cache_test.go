@@ -13,19 +13,23 @@ import (
 func TestRefillsAreNotUse(t *testing.T) {
 	table, now := begin(0), time.Now()
 	table.date = func() time.Time { return now }
+
 	count := func(allocated, cached int64) {
 		table.Count(func() []allocator.Use {
 			return []allocator.Use{{ID: id, Position: at(1e6), Allocated: allocated, Cached: cached}}
 		})
 	}
+
 	count(1e6, 1e6)
 	if u := one(t, table); u.Minute != 0 || u.Hour != 0 || u.Last != 0 {
 		t.Errorf("an unused sequence: %+v", u)
 	}
+
 	for range 120 {
 		now = now.Add(time.Second)
 		count(0, -100)
 	}
+
 	if u := one(t, table); math.Abs(u.Minute-100) > 2 || u.Last != now.UnixMicro() {
 		t.Errorf("100 values per second: %+v", u)
 	}
@@ -41,6 +45,7 @@ func TestRepeatedCacheReports(t *testing.T) {
 			t.Errorf("%d cached values: %+v", held, u)
 		}
 	}
+
 	table.SetOwnCaches(7, []Skip{{ID: id, Count: 100}}) // The sequence has no row yet.
 	draw(table, 100, 100, 0)
 	report(100, 0)

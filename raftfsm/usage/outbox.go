@@ -44,13 +44,16 @@ func (t *Table) queue(list ...Taken) {
 		o.list, o.ends, o.records = append(o.list, x), append(o.ends, o.added), o.records+len(x.Records)
 		t.serial++
 	}
+
 	if o.records <= maxQueuedRecords {
 		return
 	}
+
 	entries := make([]reserve.Entry, len(o.list))
 	for i, x := range o.list {
 		entries[i] = reserve.Entry{Owner: t.ownerOf(x.ID), Size: int64(len(x.Records))}
 	}
+
 	drop, kept := reserve.Shed(entries, maxQueuedRecords), outbox{added: o.added}
 	for i, x := range o.list {
 		if len(drop) > 0 && drop[0] == i {
@@ -59,6 +62,7 @@ func (t *Table) queue(list ...Taken) {
 		}
 		kept.list, kept.ends, kept.records = append(kept.list, x), append(kept.ends, o.ends[i]), kept.records+len(x.Records)
 	}
+
 	*o = kept
 }
 
@@ -76,10 +80,12 @@ func (t *Table) queueSkipped(id engine.SequenceID, run engine.AllocationRecord) 
 func (t *Table) Queued() (list []Taken, end uint64, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	list = t.outbox.batch()
 	if len(list) > 0 {
 		end = t.outbox.ends[len(list)-1]
 	}
+
 	return list, end, len(list) < len(t.outbox.list)
 }
 
@@ -96,6 +102,7 @@ func (o *outbox) batch() []Taken {
 func (t *Table) Dequeue(end uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for o := &t.outbox; len(o.list) > 0 && o.ends[0] <= end; {
 		o.records -= len(o.list[0].Records)
 		o.list[0] = Taken{}
@@ -118,10 +125,12 @@ func (t *Table) Defer(skips []Skip) {
 func (t *Table) TakeDeferred() []Skip {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	skips := t.deferred
 	if len(skips) > 0 {
 		t.deferred = nil
 		t.serial++
 	}
+
 	return skips
 }

@@ -21,18 +21,22 @@ func TestOutboxSurvivesTheProcess(t *testing.T) {
 	table.Dequeue(end)
 	table.Defer([]Skip{{ID: id, Count: 3}})
 	table.End()
+
 	if err := table.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	restarted, successor := New(), New()
 	restarted.Open(path)
 	copied(t, table, successor)
 	successor.Begin("c", state(at(0)), true)
+
 	for name, table := range map[string]*Table{"next process": restarted, "next leader": successor} {
 		if list, _, _ := table.Queued(); len(list) != 1 || list[0].Records[0].From != 2 {
 			t.Errorf("%s: %+v", name, list)
 		}
 	}
+
 	if skips := restarted.TakeDeferred(); len(skips) != 1 || skips[0].Count != 3 {
 		t.Errorf("deferred skips: %+v", skips)
 	}

@@ -20,19 +20,23 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 		rows = append(rows, *e.Value.(*row))
 	}
 	t.mu.Unlock()
+
 	const day = len(spans) - 1
 	for _, r := range rows {
 		seq, pos, ok := state.Sequence(r.ID)
 		if !ok || r.Sums[day] <= 0 {
 			continue
 		}
+
 		burst := r.Sums[day] // read this before r.decay reduces it, to get the one-day total at the time of the sequence's last use
 		if pos.Epoch == r.Position.Epoch && seq.Values() != engine.TimeValues {
 			// The Raft log can contain reservations that the statistics have not counted yet. Assume that all of
 			// those values were allocated, except in a time-ordered sequence, which skips most of them.
 			burst += float64(sequence.Skipped(seq.Params, r.Position.State, pos.State))
 		}
+
 		r.decay(at.UnixMicro())
+
 		// The observation period is at least one second. Values are counted once per second, so even the first
 		// count covers up to a second of use.
 		observed := max(1, float64(r.At-r.Since)/1e6)
@@ -40,8 +44,10 @@ func (t *Table) Rates(cluster string, state Source, at time.Time) (rates []engin
 		for i, span := range spans {
 			perSecond = max(perSecond, r.Sums[i]/(span*-math.Expm1(-observed/span)))
 		}
+
 		rates = append(rates, engine.SequenceRate{ID: r.ID, PerDay: roundUp(perSecond * spans[day]), Burst: roundUp(burst), Observed: uint64(observed)})
 	}
+
 	return rates
 }
 
@@ -58,6 +64,7 @@ func (t *Table) RecentRates(within time.Duration) (rates []Recent) {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	// Calls with a key also set Last. Less than this remains of a single value that is older than the given time.
 	least := math.Exp(-within.Seconds() / spans[0])
 	for e := t.order.Front(); e != nil; e = e.Next() {
@@ -69,5 +76,6 @@ func (t *Table) RecentRates(within time.Duration) (rates []Recent) {
 			}
 		}
 	}
+
 	return rates
 }

@@ -25,6 +25,7 @@ func TestRatesForRecovery(t *testing.T) {
 			now, last = now.Add(c.every), last+c.values
 			draw(table, c.values, last, 0)
 		}
+
 		rates := table.Rates("c", state(at(last)), now.Add(c.idle))
 		near := func(got uint64, want float64) bool { return float64(got) > 0.9*want && float64(got) < 1.1*want }
 		if len(rates) != 1 || !near(rates[0].PerDay, c.perDay) || !near(rates[0].Burst, c.burst) {

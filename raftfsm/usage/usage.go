@@ -125,9 +125,11 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 	gap := &Gap{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.cluster != "" && t.cluster != cluster {
 		t.reset() // the statistics belong to another cluster
 	}
+
 	t.leads, t.cluster, t.state = true, cluster, state
 	t.queue(t.handedOver...)
 	t.handedOver = nil
@@ -136,6 +138,7 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 	clear(t.reports)
 	clear(t.cached)
 	clear(t.lastLists)
+
 	for id, e := range t.rows {
 		r := e.Value.(*row)
 		seq, pos, ok := state.Sequence(id)
@@ -144,6 +147,7 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 			delete(t.rows, id)
 			continue
 		}
+
 		if r.Keyed.Values > 0 && !r.Estimated {
 			r.Estimated = true // Nothing shows whether the previous leader counted its last values from keys.
 			t.changed(e)
@@ -151,9 +155,11 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 		if t.reconcile(r, seq, pos, released, gap) {
 			t.changed(e)
 		}
+
 		r.Position, r.owner, r.stored = pos, 0, false
 		t.inherit(r)
 	}
+
 	return gap
 }
 
@@ -168,22 +174,28 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 	if known.Epoch == pos.Epoch && known.State.LastValue == pos.State.LastValue && known.State.IsCalled == pos.State.IsCalled {
 		return false
 	}
+
 	r.Estimated = true
+
 	switch n := sequence.Skipped(seq.Params, known.State, pos.State); {
 	case n == 0 || known.Epoch != pos.Epoch || seq.Values() == engine.TimeValues:
+
 	case released:
 		r.Values, r.By = engine.AddCounts(r.Values, int64(min(n, math.MaxInt64))), engine.Holder{}
+
 	default:
 		reason := engine.SkippedByLeader
 		if r.stored {
 			reason = engine.SkippedByCrash
 		}
+
 		r.addSkipped(reason, n)
 		gap.add(r.ID, int64(min(n, math.MaxInt64)))
 		now := t.date().UnixMilli()
 		t.queueSkipped(r.ID, engine.AllocationRecord{Block: sequence.SkippedBlock(seq.Params, known.State, n), Fate: engine.Skipped(reason),
 			From: now, Until: now})
 	}
+
 	return true
 }
 
@@ -200,6 +212,7 @@ func (t *Table) reset() {
 func (t *Table) Count(uses func() []allocator.Use) {
 	t.counting.Lock() // without this lock, a concurrent call could overwrite a sequence's position with an older one
 	defer t.counting.Unlock()
+
 	var work background.Work
 	for list := uses(); ; list = list[countStep:] {
 		work.Step()
@@ -217,9 +230,11 @@ func (t *Table) count(uses []allocator.Use) {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if !t.leads {
 		return
 	}
+
 	for _, u := range uses {
 		e := t.rows[u.ID]
 		if e == nil {
@@ -228,26 +243,32 @@ func (t *Table) count(uses []allocator.Use) {
 			}
 			e = t.add(&row{SequenceUse: engine.SequenceUse{ID: u.ID, Since: now}, At: now})
 		}
+
 		t.changed(e)
 		r := e.Value.(*row)
 		r.Position = u.Position
 		r.Skipped[engine.SkippedByNode] += u.Returned
+
 		for _, run := range u.Set {
 			r.addSkipped(engine.SkippedBySetval, run.Block.Count())
 			t.queueSkipped(u.ID, run)
 		}
+
 		if u.Allocated == 0 && u.Cached == 0 {
 			continue
 		}
+
 		r.Values = engine.AddCounts(r.Values, u.Allocated)
 		r.decay(now)
 		for i := range r.Sums {
 			r.Sums[i] = max(0, r.Sums[i]+float64(u.Allocated))
 			r.Cached[i] += float64(u.Cached)
 		}
+
 		if u.Allocated == u.Cached {
 			continue // Values have only moved to or from node caches.
 		}
+
 		r.Last = now
 		if u.LastOwner != r.owner || u.LastOwner == 0 {
 			r.owner, r.By = u.LastOwner, engine.Holder{}
@@ -256,6 +277,7 @@ func (t *Table) count(uses []allocator.Use) {
 			}
 		}
 	}
+
 	t.countKeys(now)
 }
 
@@ -269,9 +291,11 @@ func (t *Table) Track(id engine.SequenceID, at engine.Position) bool {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if !t.leads || t.rows[id] != nil {
 		return false
 	}
+
 	t.changed(t.add(&row{SequenceUse: engine.SequenceUse{ID: id, Position: at, Since: now}, At: now}))
 	return true
 }
@@ -306,10 +330,12 @@ func (t *Table) evict() {
 		id := e.Value.(*row).ID
 		ids, entries = append(ids, id), append(entries, reserve.Entry{Owner: t.ownerOf(id), Size: 1})
 	}
+
 	for _, i := range reserve.Shed(entries, maxRows) {
 		t.order.Remove(t.rows[ids[i]])
 		delete(t.rows, ids[i])
 	}
+
 	clear(t.lastLists)
 }
 
@@ -354,6 +380,7 @@ func (t *Table) unused(id engine.SequenceID, n int64, why engine.SkipReason) {
 	if e == nil || why >= engine.SkipReasons {
 		return
 	}
+
 	r := e.Value.(*row)
 	r.Values -= n
 	r.Skipped[why] = engine.AddCounts(r.Skipped[why], n)
@@ -379,9 +406,11 @@ func (r *row) decay(now int64) {
 			r.Sums[i] *= factor
 			r.Cached[i] *= factor
 		}
+
 		for i := range r.Keyed.Sums {
 			r.Keyed.Sums[i] *= math.Exp(-passed / spans[i])
 		}
+
 		r.At = now
 	}
 }
@@ -392,16 +421,19 @@ func (r *row) rates(now int64) {
 	known := float64(now-r.Since) / 1e6
 	used := func(i int) float64 { return max(0, r.Sums[i]-r.Cached[i]) }
 	rate := func(i int) float64 { return used(i) / (spans[i] * -math.Expm1(-known/spans[i])) }
+
 	all := float64(max(r.Values, 0))
 	if day := len(spans) - 1; r.Cached[day] != 0 {
 		all = min(all, used(day)) // r.Values includes each refill until the node has reported the size of its cache
 	}
+
 	// A sequence that has only just come into use may not keep its current rate, so do not extrapolate. Divide the
 	// count by at least a full minute for the Minute rate, and by at least a full hour for the Hour rate.
 	r.Minute = all / spans[0]
 	if known >= spans[0] {
 		r.Minute = rate(0)
 	}
+
 	r.Hour, r.Day = all/spans[1], 0
 	if known >= spans[1] {
 		r.Hour, r.Day = rate(1), rate(2)
@@ -418,9 +450,11 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 	now := t.date().UnixMicro()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.leads {
 		t.catchUp(database)
 	}
+
 	uses := make([]engine.SequenceUse, 0, len(t.rows))
 	for e := t.order.Front(); e != nil; e = e.Next() {
 		if r := e.Value.(*row); database == 0 || r.ID.Database == database {
@@ -432,5 +466,6 @@ func (t *Table) List(database engine.OID) []engine.SequenceUse {
 			uses = append(uses, shown.SequenceUse)
 		}
 	}
+
 	return uses
 }

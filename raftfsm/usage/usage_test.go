@@ -52,6 +52,7 @@ func one(t *testing.T, table *Table) engine.SequenceUse {
 // copied copies all changes to another table through JSON, as nodes do.
 func copied(t *testing.T, from, to *Table) {
 	t.Helper()
+
 	b, err := json.Marshal(from.Since(0, 0))
 	var c Copy
 	if err == nil {
@@ -60,6 +61,7 @@ func copied(t *testing.T, from, to *Table) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	to.Merge(c)
 }
 
@@ -73,11 +75,13 @@ func TestSuccessor(t *testing.T) {
 	copied(t, first, second)
 	second.Begin("c", state(at(35)), false)
 	draw(second, 1, 36, 9)
+
 	u := one(t, second)
 	if u.Values != 3 || u.Skipped != [engine.SkipReasons]int64{engine.SkippedByLeader: 32, engine.SkippedBySession: 1} ||
 		u.Position.State.LastValue != 36 || u.By != (engine.Holder{}) {
 		t.Errorf("%+v", u)
 	}
+
 	copied(t, first, second)
 	if one(t, second).Position.State.LastValue != 36 {
 		t.Error("the leader replaced its statistics with an outdated copy")
@@ -92,25 +96,30 @@ func TestFile(t *testing.T) {
 	table.Open(path)
 	table.Begin("c", state(at(0)), false)
 	draw(table, 1, 1, 7)
+
 	if err := table.Save(false); err != nil {
 		t.Fatal(err)
 	}
+
 	open := func(cluster string) []engine.SequenceUse {
 		again := New()
 		again.Open(path)
 		again.Begin(cluster, state(at(33)), false)
 		return again.List(0)
 	}
+
 	if list := open("c"); len(list) != 1 || list[0].Values != 1 || list[0].Skipped[engine.SkippedByCrash] != 32 {
 		t.Errorf("%+v", list)
 	}
 	if list := open("d"); len(list) != 0 {
 		t.Errorf("loaded %+v from another cluster's file, want nothing", list)
 	}
+
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, damaged := range [][]byte{b[:len(b)-1], append([]byte("x"), b...), nil} {
 		if err := os.WriteFile(path, damaged, 0o600); err != nil {
 			t.Fatal(err)
@@ -125,6 +134,7 @@ func TestFile(t *testing.T) {
 func TestRates(t *testing.T) {
 	table, now := begin(0), time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
+
 	for i := range int64(600) {
 		now = now.Add(time.Second)
 		draw(table, 10, 10*(i+1), 7)
@@ -132,17 +142,21 @@ func TestRates(t *testing.T) {
 			t.Errorf("after ten seconds: %v %v", u.Minute, u.Day)
 		}
 	}
+
 	if u := one(t, table); u.Minute < 9.5 || u.Minute > 10.5 || u.Hour != 6000.0/3600 {
 		t.Errorf("after ten minutes: %v %v", u.Minute, u.Hour)
 	}
+
 	now = now.Add(10 * time.Minute)
 	if u := one(t, table); u.Minute > 0.01 || u.Hour != 6000.0/3600 || u.Day != 0 {
 		t.Errorf("ten minutes later: %v %v %v", u.Minute, u.Hour, u.Day)
 	}
+
 	for i := range int64(7200) {
 		now = now.Add(time.Second)
 		draw(table, 10, 6000+10*(i+1), 7)
 	}
+
 	if u := one(t, table); u.Hour < 8.5 || u.Hour > 10.5 || u.Day < 8 || u.Day > 10.5 {
 		t.Errorf("after two hours: %v %v", u.Hour, u.Day)
 	}
@@ -158,6 +172,7 @@ func TestReportsCountOnce(t *testing.T) {
 	r.Add(Skip{ID: id, Count: 3, Reason: engine.SkippedBySession})
 	table.AcceptReport(100, &r)
 	table.AcceptReport(100, &r)
+
 	if u := one(t, table); u.Values != 5 || u.Skipped[engine.SkippedBySession] != 5 {
 		t.Errorf("%+v", u)
 	}
@@ -171,16 +186,19 @@ func TestMaxRows(t *testing.T) {
 			return []allocator.Use{{ID: engine.SequenceID{Database: 5, Sequence: engine.OID(i)}, Position: at(1), Allocated: 1}}
 		})
 	}
+
 	list := table.List(0)
 	const kept = maxRows - maxRows/16 + 10
 	if len(list) != kept || list[0].ID.Sequence != maxRows+9 || list[kept-1].ID.Sequence != maxRows/16 {
 		t.Errorf("%d, from %v to %v", len(list), list[0].ID, list[len(list)-1].ID)
 	}
+
 	copies, serial, rows := 0, uint64(0), 0
 	for more := true; more; copies++ {
 		c := table.Since(table.life, serial)
 		serial, more, rows = c.Serial, c.More, rows+len(c.Rows)
 	}
+
 	if rows != kept || copies != kept/maxCopyRows+1 {
 		t.Errorf("%d rows in %d copies", rows, copies)
 	}
@@ -191,12 +209,14 @@ func TestMaxRows(t *testing.T) {
 func TestNodeCache(t *testing.T) {
 	table := begin(0)
 	draw(table, 40, 40, 1<<32)
+
 	check := func(what string, values, skipped int64) {
 		t.Helper()
 		if u := one(t, table); u.Values != values || u.Skipped[engine.SkippedByNode] != skipped {
 			t.Errorf("%s: %+v", what, u)
 		}
 	}
+
 	table.AcceptReport(100, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 30}}})
 	table.polls.last = map[uint64]longPoll{100: {at: time.Now()}}
 	table.ExpireSilentNodes()
@@ -217,6 +237,7 @@ func TestNodeCacheSurvivesFailover(t *testing.T) {
 	draw(table, 64, 64, 1<<32)
 	table.AcceptReport(100, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 30}}})
 	table.AcceptReport(200, &Report{Number: 1, Cached: []Skip{{ID: id, Count: 27}}})
+
 	for i := range uint64(3) { // Gateway 200 died with the first leader. Gateway 100 uses one value under each new leader.
 		next := New()
 		copied(t, table, next)
@@ -235,9 +256,11 @@ func TestResetWithoutAllocator(t *testing.T) {
 	table, replicated := New(), state(at(33))
 	table.Begin("c", &replicated, false)
 	draw(table, 1, 1, 7)
+
 	if u := one(t, table); u.Position != at(1) {
 		t.Errorf("a reservation moved the reported position to %+v", u.Position)
 	}
+
 	replicated.State.LastValue, replicated.Epoch = 1000, 4
 	if u := one(t, table); u.Position != engine.Position(replicated) {
 		t.Errorf("the reported position is still %+v, want the replicated position", u.Position)
@@ -253,14 +276,17 @@ func TestRepeatedReport(t *testing.T) {
 	copied(t, first, second)
 	second.Begin("c", state(at(10)), true)
 	second.AcceptReport(100, report)
+
 	if u := one(t, second); u.Values != 7 || u.Estimated {
 		t.Errorf("after the same report: %+v, want exactly 7 values", u)
 	}
+
 	report.Number++
 	second.AcceptReport(100, report)
 	if u := one(t, second); u.Values != 4 || u.Estimated {
 		t.Errorf("after the next report: %+v, want exactly 4 values", u)
 	}
+
 	report.Skips[0].Unsure = true
 	second.AcceptReport(200, report)
 	if u := one(t, second); !u.Estimated {

@@ -88,9 +88,11 @@ func (c *Clock) Now() (millis int64, known bool) {
 			return 0, false
 		}
 	}
+
 	if !last.alone && !last.confirms(offset) {
 		millis = last.low + now.Milliseconds()
 	}
+
 	return millis, true
 }
 
@@ -107,15 +109,18 @@ func (c *Clock) Await(ctx context.Context) (millis int64, known bool) {
 	if known || !c.acquire(ctx) {
 		return millis, known
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		c.checkAndRelease(context.Background())
 	}()
+
 	select {
 	case <-done:
 	case <-ctx.Done():
 	}
+
 	return c.Now()
 }
 
@@ -154,9 +159,11 @@ func (c *Clock) Run(ctx context.Context, checked func()) {
 		case <-ctx.Done():
 			return
 		}
+
 		if c.acquire(ctx) {
 			c.checkAndRelease(ctx)
 		}
+
 		checked()
 		select {
 		case <-time.After(retryAfter):
@@ -180,6 +187,7 @@ func (c *Clock) check(ctx context.Context) {
 	} else {
 		return
 	}
+
 	next.own = min(next.own, c.offset()) // The clock may have been set during the check.
 	next.low, next.high = min(next.low, next.own), min(next.high, next.own)
 	next.at = c.config.Monotonic()
@@ -191,10 +199,12 @@ func (c *Clock) check(ctx context.Context) {
 func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+
 	answers := make(chan *reading, len(voters))
 	for _, v := range voters {
 		go func() { answers <- c.read(ctx, v) }()
 	}
+
 	needed := (len(voters) + 1) / 2
 	var latestFirst []reading
 	for range voters {
@@ -202,10 +212,12 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 		if answer == nil {
 			continue
 		}
+
 		i := 0
 		for i < len(latestFirst) && latestFirst[i].high > answer.high {
 			i++
 		}
+
 		latestFirst = slices.Insert(latestFirst, i, *answer)
 		if len(latestFirst) >= needed {
 			r, ok = latestFirst[needed-1], true
@@ -214,6 +226,7 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 			}
 		}
 	}
+
 	return r, ok
 }
 
@@ -222,10 +235,12 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 func (c *Clock) read(ctx context.Context, v Voter) *reading {
 	sent := c.config.Monotonic()
 	wall, err := v(ctx)
+
 	received := c.config.Monotonic()
 	if err != nil || received-sent > askTimeout {
 		return nil
 	}
+
 	return &reading{low: wall.UnixMilli() - received.Milliseconds(), high: wall.UnixMilli() - sent.Milliseconds()}
 }
 

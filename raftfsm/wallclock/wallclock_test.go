@@ -37,6 +37,7 @@ func newCluster(skews ...time.Duration) *cluster {
 			return wall(i), ctx.Err()
 		})
 	}
+
 	begun := time.Now()
 	c.Clock = New(Config{Wall: func() time.Time { return wall(0) }, Monotonic: func() time.Duration { return time.Since(begun) },
 		Voters: func() []Voter { return voters }, Logger: slog.New(slog.NewTextHandler(&c.log, nil))})
@@ -58,6 +59,7 @@ func (c *cluster) set(skews ...time.Duration) {
 // want checks the error of the clock. If the time is unknown, it first waits for one check.
 func (c *cluster) want(t *testing.T, skew time.Duration) {
 	t.Helper()
+
 	millis, known := c.Now()
 	if !known {
 		<-c.checked
@@ -110,9 +112,11 @@ func TestReadingsAge(t *testing.T) {
 		synctest.Wait()
 		asked := c.asked.Load()
 		time.Sleep(time.Hour)
+
 		if c.asked.Load() != asked {
 			t.Error("the voters were asked although the clock was not used")
 		}
+
 		c.set(time.Hour, down, down)
 		c.want(t, 0) // The old reading has advanced with the monotonic clock.
 
@@ -121,6 +125,7 @@ func TestReadingsAge(t *testing.T) {
 			c.set(time.Hour, voters, voters)
 			c.want(t, voters)
 		}
+
 		if log := c.log.String(); strings.Count(log, "is ahead") != 1 || strings.Count(log, "agrees") != 1 {
 			t.Errorf("server log:\n%s", log)
 		}
@@ -162,9 +167,11 @@ func TestAwaitCanBeCanceled(t *testing.T) {
 			}
 			cancel()
 		}
+
 		if took, asked := time.Since(begun), c.asked.Load(); took != 3*time.Millisecond || asked != 2 {
 			t.Errorf("three calls took %v and sent %d requests, want 3ms and 2", took, asked)
 		}
+
 		time.Sleep(askTimeout)
 	})
 }

@@ -44,6 +44,7 @@ func TestFree(t *testing.T) {
 				if len(got) != 1 || got[0].Token != id.Token || got[0].Holder.Role != "ann" || got[0].Ended == (name == "expired") {
 					t.Fatalf("the ended leases are %+v", got)
 				}
+
 				for _, role := range []engine.OID{ann, sue, joe, engine.InvalidOID} {
 					if got := c.as(role, engine.WorkerListEnded, id, success); got.Number != 0 || got.Token != 0 {
 						t.Errorf("role %d sees %+v", role, got)
@@ -54,6 +55,7 @@ func TestFree(t *testing.T) {
 				if got := c.as(root, engine.WorkerFree, id, success); got.Number != 0 {
 					t.Errorf("freed %+v", got)
 				}
+
 				c.as(ann, engine.WorkerRenew, id, sqlstate.ObjectNotInPrerequisiteState)
 				next := c.as(joe, engine.WorkerLease, tenSeconds, success)
 				if next.Number != 0 {
@@ -80,6 +82,7 @@ func TestEveryTakenNumberIsListed(t *testing.T) {
 				if revoked {
 					c.as(engine.BootstrapSuperuser, engine.WorkerRelease, id, success)
 				}
+
 				time.Sleep(age * time.Millisecond)
 
 				current, _ := c.do(engine.WorkerList, engine.LeasedID{})
@@ -102,6 +105,7 @@ func TestLeasesExpireInAnUnusedCopy(t *testing.T) {
 		c := newCluster(t)
 		c.lease("p", time.Second)
 		c.index++
+
 		r := c.store.Apply(c.index, &engine.CreateDatabase{Database: engine.DatabaseInfo{OID: copied, Name: "copy", Owner: 10}, Template: database})
 		if r.Err != nil {
 			t.Fatal(r.Err)
@@ -111,6 +115,7 @@ func TestLeasesExpireInAnUnusedCopy(t *testing.T) {
 			c.Sweep()
 			time.Sleep(2 * time.Second)
 		}
+
 		db, _ := c.config.Catalog().DatabaseByOID(copied)
 		if id, _ := db.WorkerID("p", 0); id != nil {
 			t.Errorf("the copy still has %+v", id)

@@ -68,9 +68,11 @@ func (p *pool) Pop() any {
 	n := p.queue[last]
 	p.queue[last], p.queue = nil, p.queue[:last]
 	p.taken[n.Number/64] &^= 1 << (n.Number % 64)
+
 	if p.taken[n.Number/64] == 0 {
 		delete(p.taken, n.Number/64)
 	}
+
 	return n
 }
 
@@ -86,6 +88,7 @@ func (x *index) add(id *engine.WorkerID, version uint64) {
 		x.lastToken, x.lastVersion = id.Token, version
 		return
 	}
+
 	n := &number{WorkerID: id, version: version}
 	x.numbers[slotOf(id)] = n
 	x.counts[id.Owner]++
@@ -97,9 +100,11 @@ func (x *index) remove(id *engine.WorkerID, _ uint64) {
 		x.lastToken, x.lastVersion = 0, 0
 		return
 	}
+
 	x.unlist(x.numbers[slotOf(id)])
 	delete(x.numbers, slotOf(id))
 	x.counts[id.Owner]--
+
 	if x.counts[id.Owner] == 0 {
 		delete(x.counts, id.Owner)
 	}
@@ -123,6 +128,7 @@ func (x *index) unlist(n *number) {
 		}
 		return
 	}
+
 	p := x.pools[n.Pool]
 	heap.Remove(p, n.place)
 	if p.Len() == 0 {
@@ -145,10 +151,12 @@ func (x *index) expire(name string, now time.Duration, deadline func(*number) ti
 			heap.Fix(p, 0)
 			continue
 		}
+
 		x.unlist(n)
 		if x.expired[n.Owner] == nil {
 			x.expired[n.Owner] = map[*number]bool{}
 		}
+
 		x.expired[n.Owner][n] = true
 	}
 }
@@ -158,6 +166,7 @@ func (x *index) expireAll(now time.Duration, deadline func(*number) time.Duratio
 	if x.due >= now {
 		return
 	}
+
 	x.due = math.MaxInt64
 	for name, p := range x.pools {
 		x.expire(name, now, deadline)
@@ -176,5 +185,6 @@ func (x *index) lowestFree(name string, from int64) int64 {
 		}
 		from += 64 - from%64
 	}
+
 	return from
 }

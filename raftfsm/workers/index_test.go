@@ -32,6 +32,7 @@ func TestWorkIgnoresOtherLeases(t *testing.T) {
 				c.lease("p", time.Hour)
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
+
 				for range 20 {
 					id := c.lease("p", time.Minute)
 					c.Sweep()
@@ -41,11 +42,14 @@ func TestWorkIgnoresOtherLeases(t *testing.T) {
 						}
 					}
 				}
+
 				runtime.ReadMemStats(&after)
 				mallocs = after.Mallocs - before.Mallocs
 			})
+
 			return mallocs
 		}
+
 		if few, many := work(200), work(4000); many > 2*few {
 			t.Errorf("with leases in %q, the work grows from %d to %d", crowded, few, many)
 		}
@@ -59,14 +63,17 @@ func TestSweepUsesSmallCommits(t *testing.T) {
 		c.fill("careless", 5*maxSwept+1, time.Second)
 		time.Sleep(2 * time.Second)
 		commit, sizes := c.config.Commit, []int(nil)
+
 		c.config.Commit = func(ctx context.Context, x *engine.Commit) error {
 			sizes = append(sizes, len(x.Writes))
 			return commit(ctx, x)
 		}
+
 		c.lease("p", time.Hour)
 		c.Sweep()
 		time.Sleep(time.Second)
 		synctest.Wait()
+
 		if len(sizes) != 7 || sizes[0] != 2 || sizes[1] != maxSwept || sizes[6] != 1 {
 			t.Errorf("the commits have %v writes", sizes)
 		}
@@ -78,6 +85,7 @@ func TestDatabasesDoNotWaitForEachOther(t *testing.T) {
 		c := newCluster(t)
 		commit, resume := c.config.Commit, make(chan struct{})
 		defer close(resume)
+
 		c.config.Commit = func(ctx context.Context, x *engine.Commit) error {
 			if x.Database != database {
 				<-resume
@@ -85,10 +93,12 @@ func TestDatabasesDoNotWaitForEachOther(t *testing.T) {
 			}
 			return commit(ctx, x)
 		}
+
 		const template1 = 1
 		go func() {
 			_, _ = c.Do(context.Background(), template1, engine.WorkerRequest{Do: engine.WorkerLease, ID: tenSeconds})
 		}()
+
 		synctest.Wait()
 		c.lease("p", time.Second)
 	})
@@ -102,12 +112,14 @@ func TestLateRenewalKeepsTheNumber(t *testing.T) {
 		late := c.lease("p", time.Second)
 		time.Sleep(2 * time.Second)
 		c.lease("p", time.Hour)
+
 		if _, err := c.do(engine.WorkerRenew, late); err != nil {
 			t.Fatal(err)
 		}
 		if next := c.lease("p", time.Hour); next.Number != 2 {
 			t.Errorf("leased %d, want 2", next.Number)
 		}
+
 		time.Sleep(2 * time.Second)
 		if next := c.lease("p", time.Hour); next.Number != 1 {
 			t.Errorf("leased %d after the second expiry, want 1", next.Number)
@@ -153,10 +165,12 @@ func TestLowestNumberIsLeased(t *testing.T) {
 				}
 			}
 		}
+
 		time.Sleep(time.Hour)
 		c.Sweep()
 		time.Sleep(time.Second)
 		c.as(ann, engine.WorkerRelease, tenSeconds, sqlstate.SuccessfulCompletion)
+
 		if x := &c.registry(database).index; len(x.numbers)+len(x.pools)+len(x.expired)+len(x.counts) > 0 {
 			t.Errorf("the index is not empty: %+v", x)
 		}

@@ -70,6 +70,7 @@ func (l Log) Record(e Event) {
 	if e.Kind == LoginRefused || e.Kind == AccessRefused {
 		level = slog.LevelWarn
 	}
+
 	attrs := make([]slog.Attr, 0, 12+len(e.Details))
 	attrs = append(attrs, slog.String("event", string(e.Kind)))
 	if e.Kind == AccessRefused { // these events have no role or database
@@ -77,10 +78,12 @@ func (l Log) Record(e Event) {
 	} else {
 		attrs = appendActor(attrs, e.Actor)
 	}
+
 	if c := e.Change; c.Object != "" {
 		attrs = append(attrs, slog.String("action", c.Action), slog.String("object", c.Object),
 			slog.String("old", c.Old), slog.String("new", c.New))
 	}
+
 	attrs = append(attrs, e.Details...)
 
 	if e.Kind == LoginRefused { // A misconfigured client may send its connection string as the name of a database or a role.
@@ -103,9 +106,11 @@ func appendActor(attrs []slog.Attr, a Actor) []slog.Attr {
 	if a.PID != 0 {
 		attrs = append(attrs, slog.String("session_role", a.SessionRole), slog.String("login", a.Login))
 	}
+
 	attrs = append(attrs, slog.String("database", a.Database), slog.String("address", a.Address))
 	if a.PID != 0 {
 		attrs = append(attrs, slog.Uint64("pid", uint64(a.PID)))
 	}
+
 	return attrs
 }

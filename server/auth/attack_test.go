@@ -24,9 +24,11 @@ func (r *running) encrypted(user string) (*pgproto3.Frontend, *tls.Conn, []strin
 	conn := tls.Client(r.dial(), r.clientTLS("")) // direct TLS, as in libpq 17
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": user}})
+
 	if err := f.Flush(); err != nil {
 		r.t.Fatal(err)
 	}
+
 	return f, conn, receive[*pgproto3.AuthenticationSASL](r.t, f).AuthMechanisms
 }
 
@@ -34,19 +36,24 @@ func (r *running) encrypted(user string) (*pgproto3.Frontend, *tls.Conn, []strin
 // message.
 func finish(t *testing.T, f *pgproto3.Frontend, mechanism string, c *xdg.ClientConversation) string {
 	t.Helper()
+
 	step, err := c.Step("")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f.Send(&pgproto3.SASLInitialResponse{AuthMechanism: mechanism, Data: []byte(step)})
+
 	for {
 		if err := f.Flush(); err != nil {
 			t.Fatal(err)
 		}
+
 		msg, err := f.Receive()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		switch m := msg.(type) {
 		case *pgproto3.AuthenticationSASLContinue:
 			step, err = c.Step(string(m.Data))
@@ -76,6 +83,7 @@ func TestManInTheMiddle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	own, err := xdg.NewTLSServerEndpointBinding(func() *tls.ConnectionState {
 		_, conn, _ := s.encrypted("joe")
 		state := conn.ConnectionState()
@@ -84,6 +92,7 @@ func TestManInTheMiddle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tt := range []struct {
 		name, mechanism string
 		client          *xdg.ClientConversation
@@ -117,6 +126,7 @@ func TestReplay(t *testing.T) {
 	overheard := []byte("c=biws," + nonce + ",p=" + base64.StdEncoding.EncodeToString(make([]byte, 32)))
 	f, other, _ := s.challengeOf("joe")
 	f.Send(&pgproto3.SASLResponse{Data: overheard})
+
 	if err := f.Flush(); err != nil {
 		t.Fatal(err)
 	}
@@ -148,6 +158,7 @@ func TestBrokenMessages(t *testing.T) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
+
 	eventually(t, "a login afterwards", func() bool { return s.outcome(attempt{user: "joe", password: "secret"}) == "in" })
 }
 
@@ -160,11 +171,13 @@ func (r *running) raw(user string, answer []byte) string {
 	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+4)), body...)); err != nil {
 		r.t.Fatal(err)
 	}
+
 	f := pgproto3.NewFrontend(conn, conn)
 	receive[*pgproto3.AuthenticationSASL](r.t, f)
 	if _, err := conn.Write(answer); err != nil {
 		r.t.Fatal(err)
 	}
+
 	_ = conn.(interface{ CloseWrite() error }).CloseWrite()
 	msg, err := f.Receive()
 	if err != nil {
@@ -173,6 +186,7 @@ func (r *running) raw(user string, answer []byte) string {
 	if e, ok := msg.(*pgproto3.ErrorResponse); ok {
 		return e.Code + " " + e.Message
 	}
+
 	return "answered"
 }
 
@@ -185,6 +199,7 @@ func TestManyIdleConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var dialing sync.WaitGroup
 	for range 20 {
 		dialing.Go(func() {
@@ -198,18 +213,22 @@ func TestManyIdleConnections(t *testing.T) {
 			}
 		})
 	}
+
 	for range 20 {
 		began := time.Now()
 		if _, err := stays.Exec(t.Context(), "").ReadAll(); err != nil {
 			t.Fatalf("a query on an existing session failed: %v", err)
 		}
+
 		// A login may be evicted during such a flood, but a retry must succeed.
 		eventually(t, "a login", func() bool { return s.outcome(attempt{user: "joe", password: "secret", plain: true}) == "in" })
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("a login took %v", took)
 		}
 	}
+
 	dialing.Wait()
+
 	// The count can briefly exceed the limit while a connection is being evicted.
 	eventually(t, "no more than may be pending", func() bool { return s.Stats().Pending <= 500 })
 	eventually(t, "a login afterwards", func() bool { return s.outcome(attempt{user: "joe", password: "secret"}) == "in" })

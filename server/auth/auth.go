@@ -81,6 +81,7 @@ func New(cfg Config) (*Authenticator, error) {
 	if err := r.err(); err != nil {
 		return nil, err
 	}
+
 	a.rules.Store(r)
 	return a, nil
 }
@@ -106,10 +107,12 @@ func (a *Authenticator) Authenticate(ctx context.Context, client *server.Client)
 	default:
 		err = c.withoutRules(ctx)
 	}
+
 	if err != nil {
 		client.Conn.HandOff() // writing to the audit log may block
 		c.record(err)
 	}
+
 	return err
 }
 
@@ -119,6 +122,7 @@ func (a *Authenticator) Admit(client *server.Client, sessions int) error {
 	if a.cfg.Roles == nil {
 		return nil
 	}
+
 	user := client.Startup.User
 	role, ok := a.cfg.Roles.Role(user, time.Now())
 	var err *sqlstate.Error
@@ -132,6 +136,7 @@ func (a *Authenticator) Admit(client *server.Client, sessions int) error {
 	default:
 		return nil
 	}
+
 	a.Refused(client, err)
 	return err
 }
@@ -152,15 +157,18 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 		Member:     c.member,
 		Interfaces: interfaces,
 	})
+
 	if c.rule == nil {
 		return c.refuse(sqlstate.InvalidAuthorization, `no pg_hba.conf entry for host "%s", user "%s", database "%s", %s`,
 			c.host(), startup.User, startup.Database, encryption(encrypted))
 	}
+
 	if c.cfg.RequirePassword && c.addr.IsValid() && c.rule.Method == hba.Trust {
 		stricter := *c.rule
 		stricter.Method = hba.SCRAM
 		c.rule = &stricter
 	}
+
 	if c.rule.ClientCert != hba.CertOff {
 		if !c.cfg.ClientCA {
 			return c.refuse(sqlstate.ConfigFileError, "client certificates can only be checked if a root certificate store is available")
@@ -169,6 +177,7 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 			return c.refuse(sqlstate.InvalidAuthorization, "connection requires a valid client certificate")
 		}
 	}
+
 	switch c.rule.Method {
 	case hba.Reject:
 		return c.refuse(sqlstate.InvalidAuthorization, `pg_hba.conf rejects connection for host "%s", user "%s", database "%s", %s`,
@@ -183,9 +192,11 @@ func (c *conversation) run(ctx context.Context, r *rules) error {
 		c.client.Conn.HandOff()
 		return c.systemUser(ctx, r.ident)
 	}
+
 	if c.rule.ClientCert == hba.VerifyFull {
 		return c.certificate(r.ident, encrypted)
 	}
+
 	return nil
 }
 
@@ -212,6 +223,7 @@ func (c *conversation) failed(reason string) error {
 	case hba.Peer:
 		return c.refuse(sqlstate.InvalidAuthorization, `Peer authentication failed for user "%s"`, user)
 	}
+
 	return c.refuse(sqlstate.InvalidAuthorization, `"trust" authentication failed for user "%s"`, user)
 }
 
@@ -221,6 +233,7 @@ func (c *conversation) record(err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || c.client.Displaced() {
 		return
 	}
+
 	var e *sqlstate.Error
 	var details []slog.Attr
 	switch {
@@ -234,15 +247,18 @@ func (c *conversation) record(err error) {
 	default:
 		details = append(details, slog.String("error", err.Error()))
 	}
+
 	if c.reason != "" {
 		details = append(details, slog.String("reason", c.reason))
 	}
+
 	if c.rule != nil && c.rule.Line > 0 {
 		details = append(details, slog.Int("hba_line", c.rule.Line))
 		if c.rule.File != c.cfg.HBAFile {
 			details = append(details, slog.String("hba_file", c.rule.File))
 		}
 	}
+
 	c.cfg.Audit.Record(audit.Event{
 		Kind: audit.LoginRefused, Details: details,
 		Actor: audit.Actor{Role: c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host()},
@@ -275,11 +291,13 @@ func interfaces() []netip.Prefix {
 	if err != nil {
 		return nil
 	}
+
 	var prefixes []netip.Prefix
 	for _, a := range addrs {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
 			prefixes = append(prefixes, p)
 		}
 	}
+
 	return prefixes
 }

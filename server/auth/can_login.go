@@ -15,20 +15,24 @@ func (a *Authenticator) CanLogIn(name string) bool {
 	if r.hba == nil {
 		return true
 	}
+
 	role, ok := a.cfg.Roles.Role(name, time.Now())
 	if !ok || !role.CanLogin {
 		return false
 	}
+
 	member := func(of string) bool { return a.cfg.Roles.Member(name, of) }
 	for i := range r.hba.Rules {
 		rule := &r.hba.Rules[i]
 		if !rule.ForUser(name, member) {
 			continue
 		}
+
 		method := rule.Method
 		if a.cfg.RequirePassword && method == hba.Trust && rule.Type != hba.Local {
 			method = hba.SCRAM
 		}
+
 		switch method {
 		case hba.Trust, hba.Cert:
 			return true
@@ -42,6 +46,7 @@ func (a *Authenticator) CanLogIn(name string) bool {
 			}
 		}
 	}
+
 	return false
 }
 

@@ -27,6 +27,7 @@ func TestCanLogIn(t *testing.T) {
 		if c.password {
 			role.Verifier = "SCRAM-SHA-256$…"
 		}
+
 		r.Authenticator.cfg.Roles = roles{"no-system-user": role}
 		if got := r.Authenticator.CanLogIn("no-system-user"); got != c.want {
 			t.Errorf("%q, %q, with a password %v: %v", c.rules, c.maps, c.password, got)

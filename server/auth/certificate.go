@@ -25,6 +25,7 @@ func (c *conversation) certificate(maps *hba.Mappings, t *wire.TLS) error {
 	if c.rule.Method == hba.Cert {
 		c.identified(subject(t.PeerCertificates[0].RawSubject, true))
 	}
+
 	return nil
 }
 
@@ -36,6 +37,7 @@ func subject(raw []byte, dn bool) string {
 	if rest, err := asn1.Unmarshal(raw, &rdns); err != nil || len(rest) > 0 {
 		return ""
 	}
+
 	name := ""
 	if dn {
 		name = rdns.String()
@@ -48,8 +50,10 @@ func subject(raw []byte, dn bool) string {
 			}
 		}
 	}
+
 	if strings.ContainsRune(name, 0) {
 		return ""
 	}
+
 	return name
 }

@@ -21,6 +21,7 @@ func (a *Authenticator) CheckPassword(ctx context.Context, from netip.Addr, user
 	if err != nil {
 		c.record(err)
 	}
+
 	return err
 }
 
@@ -37,16 +38,19 @@ func (c *conversation) checkPassword(ctx context.Context, password string) error
 			Interfaces: interfaces,
 		})
 	}
+
 	if rule == nil || rule.ClientCert != hba.CertOff || !slices.Contains(byPassword, rule.Method) {
 		c.rule = rule
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization,
 			`the authentication rules do not allow password login for host "%s", user "%s", database "%s"`, c.host(), user, database)
 	}
+
 	c.rule = &hba.Rule{File: rule.File, Line: rule.Line, Method: hba.Password}
 	verifier := c.verifier()
 	if role, _ := c.role(user); !role.CanLogin && c.reason == "" {
 		c.reason = `Role "` + user + `" is not permitted to log in.`
 	}
+
 	return c.checkThrottled(ctx, func() (bool, error) {
 		c.computing <- struct{}{}
 		defer func() { <-c.computing }()

@@ -24,6 +24,7 @@ func TestCheckPassword(t *testing.T) {
 			t.Errorf("%+v: %v", tt, err)
 		}
 	}
+
 	if log := r.logged(); strings.Count(log, "login refused") != 5 || strings.Contains(log, "secret") {
 		t.Errorf("log:\n%s", log)
 	}

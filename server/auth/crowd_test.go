@@ -25,6 +25,7 @@ func (r *running) begin(secret *xdg.Client) prover {
 	p.say(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": "joe"}})
 	receive[*pgproto3.AuthenticationSASL](r.t, p.Frontend)
 	p.say(&pgproto3.SASLInitialResponse{AuthMechanism: scram.SHA256, Data: p.step("")})
+
 	return p
 }
 
@@ -51,28 +52,34 @@ func (p prover) step(challenge string) []byte {
 func TestManyAtOnce(t *testing.T) {
 	const clients = 200
 	r := start(t, "host all all all scram-sha-256", "", func(c *server.Config) { c.MaxPending = clients })
+
 	secret, err := xdg.SHA256.NewClient("", "secret", "")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	mute := r.dial()
 	eventually(t, "the first is there", func() bool { return r.Stats().Pending == 1 })
 	var provers []prover
 	for range clients {
 		provers = append(provers, r.begin(secret))
 	}
+
 	for range clients {
 		r.dial()
 	}
+
 	if e := receive[*pgproto3.ErrorResponse](t, pgproto3.NewFrontend(mute, mute)); e.Code != "53300" || !strings.Contains(e.Detail, "idle the longest") {
 		t.Errorf("the oldest idle connection received %+v, want 53300 (too_many_connections)", e)
 	}
+
 	for _, p := range provers {
 		challenge := receive[*pgproto3.AuthenticationSASLContinue](t, p.Frontend)
 		p.say(&pgproto3.SASLResponse{Data: p.step(string(challenge.Data))})
 		receive[*pgproto3.AuthenticationSASLFinal](t, p.Frontend)
 		receive[*pgproto3.AuthenticationOk](t, p.Frontend)
 	}
+
 	if lines := strings.Count(r.logged(), "\n"); lines != 1 {
 		t.Errorf("%d lines in the log", lines)
 	}

@@ -50,6 +50,7 @@ func theRoles() roles {
 		}
 		return r
 	}
+
 	return roles{
 		"joe": login(nil), "ann": login(nil),
 		"postgres": login(func(r *Role) {
@@ -108,6 +109,7 @@ func (c idleSession) Run() (bool, error) { return false, c.answer() }
 func (c idleSession) answer() error {
 	c.Conn.Send(&pgproto3.BackendKeyData{ProcessID: c.PID, SecretKey: c.Secret})
 	c.Conn.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+
 	for {
 		if err := c.Conn.Flush(); err != nil {
 			return err
@@ -123,11 +125,13 @@ func (c idleSession) answer() error {
 // start starts a server with the given rules and user name maps. An empty string means no file.
 func start(t *testing.T, rules, maps string, change func(*server.Config)) *running {
 	t.Helper()
+
 	r := startInMemory(t, rules, maps, change)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r.addr = ln.Addr().(*net.TCPAddr)
 	go func() { _ = r.Serve(ln) }() // ends with Shutdown
 	return r
@@ -137,9 +141,11 @@ func start(t *testing.T, rules, maps string, change func(*server.Config)) *runni
 // in virtual time.
 func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)) *running {
 	t.Helper()
+
 	r := &running{t: t}
 	dir := t.TempDir()
 	var err error
+
 	r.set, err = certs.OpenSet(filepath.Join(dir, "tls"), 10)
 	if err != nil {
 		t.Fatal(err)
@@ -147,32 +153,38 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 	if _, err := r.set.Server([]string{"localhost", "127.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
+
 	logger := slog.New(slog.NewTextHandler(r, nil))
 	store, err := certs.NewStore(certs.Files{
 		Cert: r.set.Path(certs.ServerCert), Key: r.set.Path(certs.ServerKey), ClientCA: r.set.Path(certs.CACert)}, wire.ALPN, logger)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cfg := Config{Roles: theRoles(), TLS: true, ClientCA: true, MockSecret: func() []byte { return []byte("k") }, Audit: audit.Log{Logger: logger}, Logger: logger}
 	if rules != "" {
 		r.file = filepath.Join(dir, "pg_hba.conf")
 		r.write(rules)
 		cfg.HBAFile = r.file
 	}
+
 	if maps != "" {
 		cfg.IdentFile = filepath.Join(dir, "pg_ident.conf")
 		if err := os.WriteFile(cfg.IdentFile, []byte(maps), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	r.Authenticator, err = New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	serverConfig := server.Config{Handler: idle{}, Authenticator: r.Authenticator, Logger: logger, Wire: wire.Config{TLS: store.Config}}
 	if change != nil {
 		change(&serverConfig)
 	}
+
 	r.Server = server.New(serverConfig)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -181,6 +193,7 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 			t.Errorf("shutdown: %v", err)
 		}
 	})
+
 	return r
 }
 
@@ -205,6 +218,7 @@ func (r *running) connect(a attempt) (*pgconn.PgConn, error) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	config.Port, config.User, config.Password = uint16(r.addr.Port), a.user, a.password
 	if a.database != "" {
 		config.Database = a.database
@@ -212,12 +226,15 @@ func (r *running) connect(a attempt) (*pgconn.PgConn, error) {
 	if !a.plain {
 		config.TLSConfig = r.clientTLS(a.certificate)
 	}
+
 	ctx, cancel := context.WithTimeout(r.t.Context(), 20*time.Second)
 	defer cancel()
+
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err == nil {
 		r.t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	}
+
 	return conn, err
 }
 
@@ -234,6 +251,7 @@ func (r *running) clientTLS(user string) *tls.Config {
 		}
 		config.Certificates = []tls.Certificate{c}
 	}
+
 	return config
 }
 
@@ -245,10 +263,12 @@ func (r *running) outcome(a attempt) string {
 		_ = conn.Close(context.Background())
 		return "in"
 	}
+
 	var e *pgconn.PgError
 	if errors.As(err, &e) {
 		return e.Code + " " + e.Message
 	}
+
 	return err.Error()
 }
 
@@ -276,6 +296,7 @@ func (r *running) dial() net.Conn {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	r.t.Cleanup(func() { conn.Close() })
 	return conn
 }

@@ -22,6 +22,7 @@ func (c *conversation) withoutRules(ctx context.Context) error {
 	if _, local := conn.LocalAddr().(*net.UnixAddr); !local {
 		return nil
 	}
+
 	err := loopback.SameNetwork(conn)
 	if errors.Is(err, loopback.ErrUnknown) {
 		err = loopback.Trust(ctx, conn)
@@ -29,6 +30,7 @@ func (c *conversation) withoutRules(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
+
 	c.reason = err.Error()
 	return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "connections from other containers are not allowed on this socket without authentication rules").
 		WithHint("Start the server with --hba-file, and add a \"local\" rule to that file.")
@@ -46,10 +48,12 @@ func (c *conversation) passwordWithoutRules(ctx context.Context) error {
 			return nil
 		}
 	}
+
 	c.rule = &hba.Rule{Method: hba.SCRAM}
 	if err := c.password(ctx); err != nil {
 		return err
 	}
+
 	c.identified(c.client.Startup.User)
 	return nil
 }
@@ -61,6 +65,7 @@ func (c *conversation) systemUser(ctx context.Context, maps *hba.Mappings) error
 	if err != nil {
 		return c.failed(err.Error())
 	}
+
 	known, err := user.LookupId(strconv.Itoa(int(number)))
 	if err != nil {
 		return c.failed(err.Error())
@@ -68,6 +73,7 @@ func (c *conversation) systemUser(ctx context.Context, maps *hba.Mappings) error
 	if ok, why := maps.Allows(c.rule.Map, c.client.Startup.User, known.Username, c.member); !ok {
 		return c.failed(why)
 	}
+
 	c.identified(known.Username)
 	return nil
 }

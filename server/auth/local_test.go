@@ -21,6 +21,7 @@ func TestLocal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct{ rules, maps, password, refusal string }{
 		{rules: ""},
 		{rules: "local all all trust"},
@@ -37,14 +38,17 @@ func TestLocal(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer os.RemoveAll(dir)
+
 		l, err := server.ListenUnix(dir, 5433, false)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		go func() { _ = s.Serve(l) }() // ends with Shutdown
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		conn, err := pgconn.Connect(ctx, "host="+dir+" port=5433 user=joe dbname=d password="+c.password)
 		cancel()
+
 		got := ""
 		if e := (*pgconn.PgError)(nil); errors.As(err, &e) {
 			got = e.Code + " " + e.Message
@@ -53,6 +57,7 @@ func TestLocal(t *testing.T) {
 		} else {
 			_ = conn.Close(t.Context())
 		}
+
 		if (got == "") != (c.refusal == "") || !strings.HasPrefix(got, c.refusal) {
 			t.Errorf("%q: got %q, want %q", c.rules, got, c.refusal)
 		}

@@ -41,6 +41,7 @@ func (c *conversation) verifier() scram.Verifier {
 	default:
 		return verifier
 	}
+
 	return scram.Mock(c.cfg.MockSecret(), user)
 }
 
@@ -70,6 +71,7 @@ func (c *conversation) checkThrottled(ctx context.Context, check func() (bool, e
 		}
 		return c.failed(c.reason)
 	}
+
 	return err
 }
 
@@ -80,14 +82,17 @@ func (c *conversation) cleartext(ctx context.Context, verifier scram.Verifier) e
 		return sqlstate.Fatalf(sqlstate.InvalidAuthorization, "password authentication requires an encrypted connection").
 			WithHint("Connect with sslmode=verify-full, or use scram-sha-256 in pg_hba.conf.")
 	}
+
 	answer, err := c.ask(&pgproto3.AuthenticationCleartextPassword{}, pgproto3.AuthTypeCleartextPassword)
 	if err != nil {
 		return err
 	}
+
 	password := answer.(*pgproto3.PasswordMessage).Password
 	if password == "" {
 		return sqlstate.Fatalf(sqlstate.InvalidPassword, "empty password returned by client")
 	}
+
 	return c.checkThrottled(ctx, func() (bool, error) {
 		c.computing <- struct{}{}
 		defer func() { <-c.computing }()
@@ -101,10 +106,12 @@ func (c *conversation) sasl(ctx context.Context, verifier scram.Verifier) error 
 	if t := c.client.Conn.TLS(); t != nil {
 		binding = scram.EndPoint(t.Certificate)
 	}
+
 	final, exchange, err := c.proof(verifier, binding)
 	if err != nil {
 		return err
 	}
+
 	var proof []byte
 	err = c.checkThrottled(ctx, func() (bool, error) {
 		proof, err = exchange.Final(final)
@@ -113,6 +120,7 @@ func (c *conversation) sasl(ctx context.Context, verifier scram.Verifier) error 
 	if err == nil {
 		c.client.Conn.Send(&pgproto3.AuthenticationSASLFinal{Data: proof})
 	}
+
 	return err
 }
 
@@ -126,6 +134,7 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 	if err != nil {
 		return nil, nil, err
 	}
+
 	initial := answer.(*pgproto3.SASLInitialResponse)
 	// If package x509 does not know the certificate's signature algorithm, pgx cannot compute the binding data. It
 	// then claims that the server does not support channel binding. Do not reject that as a downgrade attack.
@@ -133,10 +142,12 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 		c.client.Conn.TLS().Certificate.SignatureAlgorithm == x509.UnknownSignatureAlgorithm {
 		binding = nil
 	}
+
 	exchange, err := scram.NewExchange(verifier, initial.AuthMechanism, binding)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	first := initial.Data
 	if len(first) == 0 { // no initial response; the client-first-message follows an empty challenge
 		first, err = c.challenge(nil)
@@ -144,15 +155,18 @@ func (c *conversation) proof(verifier scram.Verifier, binding []byte) ([]byte, *
 			return nil, nil, err
 		}
 	}
+
 	challenge, err := exchange.First(first)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	done, err := c.client.AcquireSlot(time.Duration(verifier.Iterations) * iterationCost)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer done()
+
 	final, err := c.challenge(challenge)
 	return final, exchange, err
 }

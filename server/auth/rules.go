@@ -25,6 +25,7 @@ func (a *Authenticator) load() *rules {
 		r.ident = hba.ParseMappings(a.cfg.IdentFile, os.ReadFile)
 		a.warn(r.ident.Warnings)
 	}
+
 	return r
 }
 
@@ -48,9 +49,11 @@ func (r *rules) err() error {
 	for _, e := range r.errors() {
 		fmt.Fprintf(&b, "\n  %s", e.Error())
 	}
+
 	if b.Len() == 0 {
 		return nil
 	}
+
 	return errors.New("cannot load the authentication rules:" + b.String())
 }
 
@@ -60,6 +63,7 @@ func (a *Authenticator) Reload() bool {
 	if a.cfg.HBAFile == "" {
 		return true
 	}
+
 	r := a.load()
 	for _, e := range r.errors() {
 		attrs := []any{"file", e.File}
@@ -71,10 +75,12 @@ func (a *Authenticator) Reload() bool {
 		}
 		a.log.Error(e.Message, attrs...)
 	}
+
 	if len(r.errors()) > 0 {
 		a.log.Error("authentication rules were not reloaded, keeping the previous rules", "file", a.cfg.HBAFile)
 		return false
 	}
+
 	a.rules.Store(r)
 	a.log.Info("authentication rules were reloaded", "file", a.cfg.HBAFile, "rules", len(r.hba.Rules))
 	return true

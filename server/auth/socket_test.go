@@ -20,9 +20,11 @@ func TestPeerMismatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := server.New(server.Config{Handler: idle{}, Authenticator: r.Authenticator, Logger: slog.New(slog.DiscardHandler)})
 	go func() { _ = s.Serve(listener) }() // ends with Shutdown
 	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
+
 	_, err = pgconn.Connect(t.Context(), "host="+dir+" port=5433 user=joe dbname=d sslmode=disable")
 	if err == nil || !strings.Contains(err.Error(), `Peer authentication failed for user "joe"`) {
 		t.Error(err)

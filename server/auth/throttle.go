@@ -87,20 +87,24 @@ func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, ch
 		return err
 	}
 	defer own.release()
+
 	if others != nil {
 		if err := others.acquire(ctx); err != nil {
 			return err
 		}
 		defer others.release()
 	}
+
 	if check() {
 		own.succeeded()
 		return nil
 	}
+
 	delay := own.failed()
 	if others != nil {
 		delay = max(delay, others.failed())
 	}
+
 	pause(ctx, delay)
 	return errWrong
 }
@@ -111,6 +115,7 @@ func (t *throttle) attempt(ctx context.Context, addr netip.Addr, user string, ch
 func pause(ctx context.Context, delay time.Duration) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
+
 	select {
 	case <-timer.C:
 	case <-ctx.Done():
@@ -126,6 +131,7 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	from := server.Network(addr)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	key := pair{from, user}
 	own, ok := t.pairs.Get(key)
 	if !ok {
@@ -135,11 +141,13 @@ func (t *throttle) buckets(addr netip.Addr, user string) (own, others *bucket) {
 	if own.isKnown() {
 		return own, nil
 	}
+
 	others, ok = t.addresses.Get(from)
 	if !ok {
 		others = newBucket(addressLimits)
 		t.addresses.Add(from, others)
 	}
+
 	return own, others
 }
 
@@ -152,13 +160,16 @@ func (b *bucket) acquire(ctx context.Context) error {
 		return nil
 	default:
 	}
+
 	b.mu.Lock()
 	b.age()
+
 	if b.wrong > b.free && b.waiting >= b.queue {
 		b.mu.Unlock()
 		return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many failed logins from this address").
 			WithHint("Try again in a moment.")
 	}
+
 	b.waiting++
 	b.mu.Unlock()
 	defer func() {
@@ -166,6 +177,7 @@ func (b *bucket) acquire(ctx context.Context) error {
 		b.waiting--
 		b.mu.Unlock()
 	}()
+
 	select {
 	case b.slot <- struct{}{}:
 		if ctx.Err() == nil {
@@ -174,6 +186,7 @@ func (b *bucket) acquire(ctx context.Context) error {
 		b.release() // ctx was done at the same time as the slot became free
 	case <-ctx.Done():
 	}
+
 	return context.Cause(ctx)
 }
 
@@ -187,6 +200,7 @@ func (b *bucket) age() {
 		b.counted = now
 		return
 	}
+
 	forgotten := int(now.Sub(b.counted) / b.forget)
 	b.wrong = max(0, b.wrong-forgotten)
 	b.counted = b.counted.Add(time.Duration(forgotten) * b.forget)
@@ -196,7 +210,9 @@ func (b *bucket) age() {
 func (b *bucket) failed() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.age()
+
 	// Stop counting once the delay has reached its maximum. A higher count would not increase the delay, and would
 	// only take longer to decay.
 	b.wrong = min(b.wrong+1, b.free+int(b.max/b.step))

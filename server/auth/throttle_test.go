@@ -40,18 +40,21 @@ func TestDelays(t *testing.T) {
 		for range 25 {
 			delays = append(delays, th.took(t, here, "joe", wrong, errWrong))
 		}
+
 		for i, d := range delays {
 			if (i < pairLimits.free && d != 0) || (i >= pairLimits.free && (d <= 0 || d > pairLimits.max)) || (i > 0 && d < delays[i-1]-2*pairLimits.step) {
 				t.Errorf("delays %v", delays)
 				break
 			}
 		}
+
 		if last := delays[24]; last < pairLimits.max-pairLimits.step {
 			t.Errorf("the delay after 25 wrong passwords is %v, want nearly the maximum", last)
 		}
 		if d := th.took(t, here, "joe", right, nil); d != 0 {
 			t.Errorf("the correct password was delayed by %v, want 0", d)
 		}
+
 		for _, other := range []struct {
 			addr netip.Addr
 			user string
@@ -60,6 +63,7 @@ func TestDelays(t *testing.T) {
 				t.Errorf("%v took %v", other, d)
 			}
 		}
+
 		time.Sleep(30 * pairLimits.forget)
 		if d := th.took(t, here, "joe", wrong, errWrong); d != 0 {
 			t.Errorf("a wrong password was delayed by %v, want earlier failures to be forgotten", d)
@@ -75,6 +79,7 @@ func TestConcurrentGuessesAreThrottled(t *testing.T) {
 		th.took(t, here, "ann", right, nil) // a legitimate user at the same address
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
+
 		var checked, refused atomic.Int64
 		var crowd sync.WaitGroup
 		for range 1000 {
@@ -91,6 +96,7 @@ func TestConcurrentGuessesAreThrottled(t *testing.T) {
 				}
 			})
 		}
+
 		for range 100 {
 			time.Sleep(5 * time.Second)
 			if d := th.took(t, here, "ann", right, nil); d != 0 {
@@ -103,6 +109,7 @@ func TestConcurrentGuessesAreThrottled(t *testing.T) {
 				t.Errorf("another address waits %v", d)
 			}
 		}
+
 		crowd.Wait()
 		if n := checked.Load(); n > 10*60*11/10+100 || n < 100 {
 			t.Errorf("%d guesses in ten minutes", n)
@@ -119,6 +126,7 @@ func TestManyNames(t *testing.T) {
 		th := newThrottle()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
+
 		var checked atomic.Int64
 		var crowd sync.WaitGroup
 		for i := range 100 {
@@ -134,6 +142,7 @@ func TestManyNames(t *testing.T) {
 				}
 			})
 		}
+
 		crowd.Wait()
 		if n := checked.Load(); n > 2*60*40+100 {
 			t.Errorf("%d guesses in two minutes", n)
@@ -162,6 +171,7 @@ func TestMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if th.pairs.Len() != pairsMax || th.addresses.Len() != addressesMax {
 		t.Errorf("the throttle tracks %d pairs and %d addresses, want pairsMax and addressesMax", th.pairs.Len(), th.addresses.Len())
 	}
@@ -175,8 +185,10 @@ func TestTimeoutDuringThrottling(t *testing.T) {
 		for range 20 {
 			th.took(t, here, "joe", wrong, errWrong)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		var late atomic.Int64
 		var crowd sync.WaitGroup
 		for range pairLimits.slots + pairLimits.queue {
@@ -190,12 +202,15 @@ func TestTimeoutDuringThrottling(t *testing.T) {
 				}
 			})
 		}
+
 		crowd.Wait()
 		if n := late.Load(); n != int64(pairLimits.queue) {
 			t.Errorf("%d of %d attempts timed out in the queue, want all", n, pairLimits.queue)
 		}
+
 		stopping, stop := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, stop)
+
 		began := time.Now()
 		if err := th.attempt(stopping, here, "joe", wrong); err != errWrong || time.Since(began) != time.Second {
 			t.Errorf("during shutdown: got %v after %v, want errWrong after 1s", err, time.Since(began))

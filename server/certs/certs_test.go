@@ -19,6 +19,7 @@ const alpn = "postgresql"
 // newSet creates a Set with a server certificate and a client certificate.
 func newSet(t *testing.T) *Set {
 	t.Helper()
+
 	s, err := OpenSet(filepath.Join(t.TempDir(), "tls"), 30)
 	if err != nil {
 		t.Fatal(err)
@@ -29,6 +30,7 @@ func newSet(t *testing.T) *Set {
 	if _, err := s.Client("joe"); err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
@@ -41,9 +43,11 @@ func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 // handshake performs a TLS handshake between the two configurations over a pipe.
 func handshake(t *testing.T, server *tls.Config, client *tls.Config) (*tls.ConnectionState, error) {
 	t.Helper()
+
 	a, b := net.Pipe()
 	defer a.Close()
 	defer b.Close()
+
 	served := make(chan error, 1)
 	srv := tls.Server(b, server)
 	go func() {
@@ -54,25 +58,30 @@ func handshake(t *testing.T, server *tls.Config, client *tls.Config) (*tls.Conne
 		served <- err
 		b.Close()
 	}()
+
 	cli := tls.Client(a, client)
 	if err := cli.Handshake(); err != nil {
 		a.Close()
 		<-served
 		return nil, err
 	}
+
 	_, err := cli.Read(make([]byte, 1)) // in TLS 1.3, a rejected client certificate is reported after the handshake
 	a.Close()
 	<-served
 	state := srv.ConnectionState()
+
 	return &state, err
 }
 
 func (s *Set) pool(t *testing.T) *x509.CertPool {
 	t.Helper()
+
 	text, err := os.ReadFile(s.Path(CACert))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(text)
 	return pool
@@ -89,17 +98,21 @@ func TestSet(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, info.Mode(), err)
 		}
 	}
+
 	if left, _ := filepath.Glob(set.Path(".new-*")); len(left) > 0 {
 		t.Errorf("temporary files were not removed: %v", left)
 	}
+
 	store, err := NewStore(set.files(), alpn, discard())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	joe, err := tls.LoadX509KeyPair(set.Path("joe.pem"), set.Path("joe.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	strange := stranger(t)
 	for _, tt := range []struct {
 		name   string
@@ -128,11 +141,13 @@ func TestSet(t *testing.T) {
 
 func stranger(t *testing.T) tls.Certificate {
 	t.Helper()
+
 	set := newSet(t)
 	c, err := tls.LoadX509KeyPair(set.Path("joe.pem"), set.Path("joe.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.Certificate = append(c.Certificate, set.cert.Raw)
 	return c
 }
@@ -147,6 +162,7 @@ func TestSetAgain(t *testing.T) {
 	if _, err := again.Server([]string{"other.example.org"}); err != nil {
 		t.Fatal(err)
 	}
+
 	store, err := NewStore(set.files(), alpn, discard())
 	if err != nil {
 		t.Fatal(err)
@@ -154,6 +170,7 @@ func TestSetAgain(t *testing.T) {
 	if _, err := handshake(t, store.Config(), &tls.Config{RootCAs: set.pool(t), ServerName: "other.example.org"}); err != nil {
 		t.Error(err)
 	}
+
 	for _, name := range []string{CAKey, CACert} {
 		content, _ := os.ReadFile(set.Path(name))
 		if err := os.Remove(set.Path(name)); err != nil {
@@ -172,6 +189,7 @@ func TestSetAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, name := range []string{"", "a/b", "..", ".hidden", "ca", "server"} {
 		if _, err := set.Client(name); err == nil {
 			t.Errorf("client %q", name)
@@ -188,32 +206,40 @@ func TestReload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	serial := func() string { return store.Config().Certificates[0].Leaf.SerialNumber.String() }
 	later := func() { store.checked = time.Time{} }
 	before := serial()
 	later()
+
 	if serial() != before || log.Len() > 0 {
 		t.Errorf("the certificate changed or a message was logged although no file changed: %s", &log)
 	}
+
 	move := func(name string) {
 		t.Helper()
 		if err := os.Rename(other.Path(name), set.Path(name)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	move(ServerCert)
 	later()
 	if serial() != before || !strings.Contains(log.String(), "not reloaded") {
 		t.Errorf("want a certificate without its key to be rejected and logged, got: %s", &log)
 	}
+
 	log.Reset()
 	later()
 	serial()
+
 	if log.Len() > 0 {
 		t.Errorf("the same failure was logged twice: %s", &log)
 	}
+
 	move(ServerKey)
 	later()
+
 	after := serial()
 	if after == before || !strings.Contains(log.String(), "certificates were reloaded") {
 		t.Errorf("the new certificate was not loaded, or the reload was not logged: %s", &log)
@@ -230,11 +256,13 @@ func TestBadFiles(t *testing.T) {
 	set := newSet(t)
 	good := set.files()
 	missing := filepath.Join(t.TempDir(), "missing.pem")
+
 	open := filepath.Join(t.TempDir(), "open.key")
 	key, _ := os.ReadFile(good.Key)
 	if err := os.WriteFile(open, key, 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	for want, files := range map[string]Files{
 		"--tls-cert":      {Cert: missing, Key: good.Key},
 		"--tls-key":       {Cert: good.Cert, Key: missing},

@@ -17,11 +17,13 @@ func FirstToExpire(own tls.Certificate, caFile string) *x509.Certificate {
 			sent = append(sent, c)
 		}
 	}
+
 	cas := readCAs(caFile)
 	first, _ := firstInChain(own.Leaf, slices.Concat(cas, sent), cas)
 	if len(cas) > 0 {
 		first = earlier(first, slices.MaxFunc(cas, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }))
 	}
+
 	return first
 }
 
@@ -31,11 +33,13 @@ func firstInChain(c *x509.Certificate, issuers, cas []*x509.Certificate) (first 
 	if slices.ContainsFunc(cas, c.Equal) {
 		return c, true
 	}
+
 	issuers = slices.DeleteFunc(slices.Clone(issuers), c.Equal)
 	for _, issuer := range issuers {
 		if !bytes.Equal(c.RawIssuer, issuer.RawSubject) || c.CheckSignatureFrom(issuer) != nil {
 			continue
 		}
+
 		// A self-signed certificate ends its chain, although its earlier versions also verify its signature.
 		next, ok := issuer, slices.ContainsFunc(cas, issuer.Equal)
 		if issuer.CheckSignatureFrom(issuer) != nil {
@@ -45,6 +49,7 @@ func firstInChain(c *x509.Certificate, issuers, cas []*x509.Certificate) (first 
 			first, trusted = next, ok
 		}
 	}
+
 	return earlier(c, first), trusted
 }
 
@@ -62,10 +67,12 @@ func readCAs(file string) (cas []*x509.Certificate) {
 	if err != nil {
 		return nil
 	}
+
 	for _, b := range f.blocks {
 		if c, err := x509.ParseCertificate(b.Bytes); err == nil && b.Type == certificateBlock {
 			cas = append(cas, c)
 		}
 	}
+
 	return cas
 }

@@ -21,6 +21,7 @@ func keyOf(name string) ed25519.PrivateKey {
 
 func TestExpiryCoversChain(t *testing.T) {
 	now := time.Now().UTC().Truncate(time.Second)
+
 	// Names that differ only in case have the same subject, but different keys.
 	cert := func(name, issuer string, days int) string {
 		der, err := x509.CreateCertificate(rand.Reader,
@@ -31,11 +32,13 @@ func TestExpiryCoversChain(t *testing.T) {
 		}
 		return string(pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der}))
 	}
+
 	root := func(name string, days int) string { return cert(name, name, days) }
 	der, err := x509.MarshalPKCS8PrivateKey(keyOf("leaf"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	key := write(t, "key", pem.EncodeToMemory(&pem.Block{Type: keyBlock, Bytes: der}))
 	for _, tt := range []struct {
 		name, sent, cas string
@@ -60,6 +63,7 @@ func TestExpiryCoversChain(t *testing.T) {
 			if tt.cas != "" {
 				files.ClientCA = write(t, "ca", []byte(tt.cas))
 			}
+
 			var log bytes.Buffer
 			store, err := NewStore(files, "", slog.New(slog.NewTextHandler(&log, nil)))
 			if err != nil {
@@ -68,6 +72,7 @@ func TestExpiryCoversChain(t *testing.T) {
 			if got, want := store.Expiry(), now.AddDate(0, 0, tt.days); !got.Equal(want) {
 				t.Errorf("Expiry() = %v, want %v", got, want)
 			}
+
 			expired := tt.days < 0
 			if strings.Contains(log.String(), "has expired") != expired {
 				t.Errorf("expired is %t, but the log has %q", expired, &log)

@@ -25,14 +25,17 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+
 	key, err := readPEMFile(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
+
 	pair, err := tls.X509KeyPair(cert.text, key.text)
 	if err == nil {
 		return pair, nil
 	}
+
 	chain, wrong := cert.certificates()
 	if wrong == nil {
 		wrong = key.holdsKey()
@@ -40,15 +43,18 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	if wrong != nil {
 		return tls.Certificate{}, wrong
 	}
+
 	for i, c := range chain {
 		one := pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(one, key.text); err == nil {
 			return tls.Certificate{}, fmt.Errorf("the certificates in %s are in the wrong order: the key in %s matches certificate number %d (%s). Put that certificate first, and follow each certificate with its issuer", certFile, keyFile, i+1, c.Subject)
 		}
 	}
+
 	if strings.Contains(err.Error(), "does not match") {
 		return tls.Certificate{}, fmt.Errorf("the key in %s does not match the certificate in %s (%s)", keyFile, certFile, chain[0].Subject)
 	}
+
 	return tls.Certificate{}, fmt.Errorf("%s, %s: %w", certFile, keyFile, err)
 }
 
@@ -60,6 +66,7 @@ func Swapped(certFile, keyFile string) bool {
 	if err1 != nil || err2 != nil {
 		return false
 	}
+
 	_, noCert := cert.certificates()
 	_, isCert := key.certificates()
 	return noCert != nil && isCert == nil && cert.holdsKey() == nil && key.holdsKey() != nil
@@ -72,6 +79,7 @@ func LoadPool(file string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pool := x509.NewCertPool()
 	if pool.AppendCertsFromPEM(f.text) {
 		return pool, nil
@@ -79,6 +87,7 @@ func LoadPool(file string) (*x509.CertPool, error) {
 	if _, err := f.certificates(); err != nil {
 		return nil, err
 	}
+
 	return nil, fmt.Errorf("no certificate in %s", file)
 }
 
@@ -110,13 +119,16 @@ func readPEMFile(name string) (*pemFile, error) {
 	if err != nil {
 		return nil, unreadable(name, err)
 	}
+
 	f := &pemFile{name: name, text: textfile.Decode(content)}
 	for block, rest := pem.Decode(f.text); block != nil; block, rest = pem.Decode(rest) {
 		f.blocks = append(f.blocks, block)
 	}
+
 	if len(f.blocks) == 0 {
 		return nil, notPEM(name, content)
 	}
+
 	return f, nil
 }
 
@@ -125,10 +137,12 @@ func unreadable(name string, err error) error {
 	if !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
+
 	who := strconv.Itoa(os.Geteuid())
 	if u, err := user.LookupId(who); err == nil {
 		who = u.Username
 	}
+
 	return fmt.Errorf("user %s cannot read %s: %w. For an administrative command, use sudo. For a server, change the owner of the file and its directory to the user that runs seqd",
 		who, name, fs.ErrPermission)
 }
@@ -139,10 +153,12 @@ func Leaf(file string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	chain, err := f.certificates()
 	if err != nil {
 		return nil, err
 	}
+
 	return chain[0], nil
 }
 
@@ -154,6 +170,7 @@ func Current(cert *x509.Certificate, file string, now time.Time) error {
 	case now.Before(cert.NotBefore):
 		return fmt.Errorf("the certificate in %s is not valid until %s; check this machine's clock", file, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
+
 	return nil
 }
 
@@ -164,6 +181,7 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 	if err != nil {
 		return nil
 	}
+
 	chain, err := f.certificates()
 	roots, _ := LoadPool(caFile)
 	if err != nil || roots == nil {
@@ -172,17 +190,20 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 	if err := Current(chain[0], certFile, now); err != nil {
 		return err
 	}
+
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
 	}
+
 	usage := "clientAuth"
 	_, err = chain[0].Verify(options)
 	if err == nil {
 		usage, options.KeyUsages = "serverAuth", []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 		_, err = chain[0].Verify(options)
 	}
+
 	var invalid x509.CertificateInvalidError
 	switch {
 	case err == nil:
@@ -196,6 +217,7 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Errorf("the certificate in %s depends on the CA %q, which is not valid now (%s); renew that CA", certFile, invalid.Cert.Subject, invalid.Detail)
 	}
+
 	return fmt.Errorf("the certificate in %s cannot be verified with %s: %w", certFile, caFile, err)
 }
 
@@ -205,12 +227,15 @@ func notPEM(name string, content []byte) error {
 	if certificates, err := x509.ParseCertificates(content); err == nil && len(certificates) > 0 {
 		return fmt.Errorf("%s is a certificate in DER format; convert it to PEM with: openssl x509 -inform der -in %s -out NEW", name, name)
 	}
+
 	_, err8 := x509.ParsePKCS8PrivateKey(content)
 	_, err1 := x509.ParsePKCS1PrivateKey(content)
+
 	_, errEC := x509.ParseECPrivateKey(content)
 	if err8 == nil || err1 == nil || errEC == nil {
 		return fmt.Errorf("%s is a private key in DER format; convert it to PEM with: openssl pkey -inform der -in %s -out NEW", name, name)
 	}
+
 	var pfx struct {
 		Version  int
 		Contents asn1.RawValue
@@ -219,6 +244,7 @@ func notPEM(name string, content []byte) error {
 	if _, err := asn1.Unmarshal(content, &pfx); err == nil && pfx.Version == 3 {
 		return fmt.Errorf("%s is a PKCS #12 file; convert it to PEM with: openssl pkcs12 -nodes -in %s -out NEW", name, name)
 	}
+
 	return fmt.Errorf("no certificate or key in %s: %sexpected PEM format, with a line such as -----BEGIN CERTIFICATE-----",
 		name, damage(string(textfile.Decode(content))))
 }
@@ -237,6 +263,7 @@ func damage(text string) string {
 	case !strings.Contains(text, "-----END"):
 		return "the file is truncated and has no -----END line; "
 	}
+
 	return "the text is damaged, for example by indentation or lost line breaks; "
 }
 
@@ -253,9 +280,11 @@ func (f *pemFile) certificates() ([]*x509.Certificate, error) {
 		}
 		found = append(found, c)
 	}
+
 	if len(found) == 0 {
 		return nil, fmt.Errorf("no certificate in %s; it contains only: %s", f.name, f.types())
 	}
+
 	return found, nil
 }
 
@@ -272,6 +301,7 @@ func (f *pemFile) holdsKey() error {
 			return nil
 		}
 	}
+
 	return fmt.Errorf("no private key in %s; it contains only: %s", f.name, f.types())
 }
 

@@ -21,14 +21,17 @@ import (
 // write creates a temporary file from the concatenated pieces and returns its path.
 func write(t *testing.T, name string, pieces ...[]byte) string {
 	t.Helper()
+
 	path := filepath.Join(t.TempDir(), name)
 	var all []byte
 	for _, p := range pieces {
 		all = append(all, p...)
 	}
+
 	if err := os.WriteFile(path, all, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	return path
 }
 
@@ -53,10 +56,12 @@ func TestFilesFromWindows(t *testing.T) {
 	if _, err := LoadPool(edited(CACert)); err != nil {
 		t.Error(err)
 	}
+
 	var wide []byte // UTF-16, as written by PowerShell's > operator
 	for _, c := range append([]byte{}, read(t, set.Path(CACert))...) {
 		wide = append(wide, c, 0)
 	}
+
 	if _, err := LoadPool(write(t, "wide.pem", []byte("\xff\xfe"), wide)); err != nil {
 		t.Error(err)
 	}
@@ -67,10 +72,12 @@ func TestRejectedFiles(t *testing.T) {
 	set := newSet(t)
 	cert, key, authority := set.Path(ServerCert), set.Path(ServerKey), set.Path(CACert)
 	certText, keyText, authorityText := read(t, cert), read(t, key), read(t, authority)
+
 	der := func(text []byte) []byte {
 		block, _ := pem.Decode(text)
 		return block.Bytes
 	}
+
 	encrypted := pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte("secret")})
 	old := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: []byte("secret"),
 		Headers: map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES-256-CBC,00"}})
@@ -98,12 +105,14 @@ func TestRejectedFiles(t *testing.T) {
 			t.Errorf("%s, %s: %v", filepath.Base(c.cert), filepath.Base(c.key), err)
 		}
 	}
+
 	if _, err := LoadPair(write(t, "chain.pem", certText, authorityText), key); err != nil {
 		t.Errorf("LoadPair of a correctly ordered chain: %v", err)
 	}
 	if _, err := LoadPool(write(t, "ca.der", der(authorityText))); err == nil || !strings.Contains(err.Error(), "in DER") {
 		t.Error(err)
 	}
+
 	broken := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("x")})
 	if _, err := LoadPool(write(t, "some.pem", broken, authorityText)); err != nil {
 		t.Errorf("LoadPool with one valid and one invalid CA certificate: %v", err)
@@ -121,12 +130,14 @@ func TestExternalCA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "office"}, IsCA: true,
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, NotAfter: time.Now().Add(time.Hour)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, block := range map[string]*pem.Block{
 		CACert: {Type: "CERTIFICATE", Bytes: der},
 		CAKey:  {Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)},
@@ -135,10 +146,12 @@ func TestExternalCA(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	set, err := OpenSet(dir, 30)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cert, err := set.Server([]string{"db.example.org"})
 	if err != nil {
 		t.Fatal(err)
@@ -158,10 +171,12 @@ func TestSwappedFiles(t *testing.T) {
 	if _, err := set.Server([]string{"db.example.org"}); err != nil {
 		t.Fatal(err)
 	}
+
 	cert, key := set.Path(ServerCert), set.Path(ServerKey)
 	if Swapped(cert, key) || Swapped(cert, cert) || !Swapped(key, cert) {
 		t.Error("Swapped must be true only when the key and the certificate are exchanged")
 	}
+
 	_, err = NewStore(Files{Cert: key, Key: cert}, "x", slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "swapped") {
 		t.Errorf("swapped files: %v", err)
@@ -174,10 +189,12 @@ func TestCheckNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	node, ca := set.Path(name), set.Path(CACert)
 	if err := CheckNode(node, ca, now); err != nil {
 		t.Error(err)
 	}
+
 	for want, err := range map[string]error{
 		"expired at":             CheckNode(node, ca, now.AddDate(20, 0, 0)),
 		"not valid until":        CheckNode(node, ca, now.AddDate(0, 0, -1)),
@@ -197,6 +214,7 @@ func TestExpiredServerCertificate(t *testing.T) {
 	if _, err := set.Server([]string{"192.0.2.1"}); err != nil {
 		t.Fatal(err)
 	}
+
 	var log strings.Builder
 	if _, err := NewStore(set.files(), alpn, slog.New(slog.NewTextHandler(&log, nil))); err != nil || !strings.Contains(log.String(), "expired at") {
 		t.Errorf("%v, %q", err, &log)

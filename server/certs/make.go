@@ -53,6 +53,7 @@ func OpenSet(dir string, days int) (*Set, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
+
 	there := 0
 	for _, name := range []string{CACert, CAKey} {
 		if _, err := os.Stat(s.Path(name)); err == nil {
@@ -61,6 +62,7 @@ func OpenSet(dir string, days int) (*Set, error) {
 			return nil, err
 		}
 	}
+
 	switch there {
 	case 0:
 		return s, s.create()
@@ -68,6 +70,7 @@ func OpenSet(dir string, days int) (*Set, error) {
 		return nil, fmt.Errorf("the CA needs both %s and %s, but one is missing from %s; restore the missing file, because existing clients would not trust a new CA. "+
 			"If the certificates came from a bundle, create new bundles on the machine that has the CA", CACert, CAKey, dir)
 	}
+
 	return s, s.load()
 }
 
@@ -79,11 +82,13 @@ func (s *Set) load() error {
 	if err != nil {
 		return err
 	}
+
 	var ok bool
 	s.key, ok = pair.PrivateKey.(crypto.Signer)
 	if !ok {
 		return fmt.Errorf("the key in %s cannot be used for signing", s.Path(CAKey))
 	}
+
 	s.cert = pair.Leaf
 	if s.cert.BasicConstraintsValid && !s.cert.IsCA {
 		return fmt.Errorf("the certificate in %s is not a CA certificate, so it cannot sign others", s.Path(CACert))
@@ -92,6 +97,7 @@ func (s *Set) load() error {
 		return fmt.Errorf("the CA in %s expired on %s; to create a new CA, choose another directory",
 			s.Path(CACert), s.cert.NotAfter.Format(time.DateOnly))
 	}
+
 	return nil
 }
 
@@ -99,21 +105,26 @@ func (s *Set) create() error {
 	s.Created = true
 	name := make([]byte, 4)
 	rand.Read(name) // never fails
+
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: fmt.Sprintf("seqd authority %x", name)},
 		IsCA:    true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
+
 	key, err := newKey()
 	if err != nil {
 		return err
 	}
+
 	template.NotAfter = time.Now().AddDate(authorityYears, 0, 0)
 	s.key = key
+
 	s.cert, err = s.sign(template, template, key)
 	if err != nil {
 		return err
 	}
+
 	return s.write(CACert, CAKey, s.cert, key)
 }
 
@@ -131,6 +142,7 @@ func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile st
 	if certFile == CACert {
 		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA. A node's certificate file is named after its first host, so list a different host name or an IP address first", hosts[0], certFile)
 	}
+
 	cert, _, err = s.issue(forHosts(hosts, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth), certFile, keyFile)
 	return cert, certFile, keyFile, err
 }
@@ -151,10 +163,12 @@ func (s *Set) Issue(hosts []string, node bool) (Issued, error) {
 	if node {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 	}
+
 	cert, key, err := s.signNewKey(template)
 	if err != nil {
 		return Issued{}, err
 	}
+
 	return encode(cert, key)
 }
 
@@ -195,6 +209,7 @@ func forHosts(hosts []string, usage ...x509.ExtKeyUsage) *x509.Certificate {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
+
 	return template
 }
 
@@ -204,11 +219,13 @@ func (s *Set) Client(user string) (*x509.Certificate, error) {
 	if user == "" || user != filepath.Base(user) || user[0] == '.' {
 		return nil, fmt.Errorf("client %q: the name must be a valid file name that does not start with a dot", user)
 	}
+
 	for _, taken := range []string{CACert, ServerCert} {
 		if user+".pem" == taken {
 			return nil, fmt.Errorf("client %q: the client's certificate would be written to %s, but that file name is reserved for the CA or the server; choose another client name", user, taken)
 		}
 	}
+
 	cert, key, err := s.issue(&x509.Certificate{
 		Subject:     pkix.Name{CommonName: user},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -216,10 +233,12 @@ func (s *Set) Client(user string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
+
 	return cert, Replace(s.Path(user+".pk8"), der, 0o600)
 }
 
@@ -236,11 +255,13 @@ func (s *Set) signNewKey(template *x509.Certificate) (*x509.Certificate, *ecdsa.
 	if err != nil {
 		return nil, nil, err
 	}
+
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.NotAfter = time.Now().AddDate(0, 0, s.Days)
 	if template.NotAfter.After(s.cert.NotAfter) {
 		template.NotAfter = s.cert.NotAfter
 	}
+
 	cert, err := s.sign(template, s.cert, key)
 	return cert, key, err
 }
@@ -252,12 +273,15 @@ func (s *Set) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) (*
 	if err != nil {
 		return nil, err
 	}
+
 	template.SerialNumber = serial
 	template.NotBefore = time.Now().Add(-time.Hour)
+
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), s.key)
 	if err != nil {
 		return nil, err
 	}
+
 	return x509.ParseCertificate(der)
 }
 
@@ -272,6 +296,7 @@ func (s *Set) write(certFile, keyFile string, cert *x509.Certificate, key *ecdsa
 	if err := Replace(s.Path(keyFile), issued.KeyPEM, 0o600); err != nil {
 		return err
 	}
+
 	return Replace(s.Path(certFile), issued.CertPEM, 0o644)
 }
 
@@ -283,6 +308,7 @@ func Replace(path string, content []byte, mode fs.FileMode) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // does nothing after the rename
+
 	if old, err := os.Lstat(path); err == nil && old.Mode().IsRegular() && os.Geteuid() == 0 {
 		// In a directory of root, a server may have access to the key as its owner or through its group.
 		stat := old.Sys().(*syscall.Stat_t)
@@ -290,6 +316,7 @@ func Replace(path string, content []byte, mode fs.FileMode) error {
 			mode |= old.Mode() & 0o040
 		}
 	}
+
 	_, err = f.Write(content)
 	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
 	if err != nil {
@@ -298,10 +325,12 @@ func Replace(path string, content []byte, mode fs.FileMode) error {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
+
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(dir.Sync(), dir.Close())
 }
 

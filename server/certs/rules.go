@@ -30,6 +30,7 @@ func (s *Set) Rules() (created bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	_, err = f.WriteString(initialRules)
 	return true, errors.Join(err, f.Close())
 }

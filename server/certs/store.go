@@ -74,6 +74,7 @@ func (s *Store) Expiry() time.Time {
 func (s *Store) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if now := time.Now(); now.Sub(s.checked) >= checkInterval {
 		s.checked = now
 		if seen := s.files.stamps(); seen != s.seen {
@@ -81,6 +82,7 @@ func (s *Store) Config() *tls.Config {
 			s.reload()
 		}
 	}
+
 	return s.config
 }
 
@@ -100,10 +102,12 @@ func (s *Store) reload() bool {
 		s.log.Error("certificates were not reloaded, keeping the previous ones", "for", "clients", "error", err)
 		return false
 	}
+
 	s.use(config)
 	leaf := config.Certificates[0].Leaf
 	s.log.Info("certificates were reloaded", "for", "clients", "subject", leaf.Subject.String(),
 		"expires", s.expiring.NotAfter, "first_to_expire", s.expiring.Subject.String())
+
 	return true
 }
 
@@ -114,6 +118,7 @@ func (s *Store) load() (*tls.Config, error) {
 	if err := Private(s.files.Key); err != nil {
 		return nil, fmt.Errorf("--tls-key: %w", err)
 	}
+
 	own, err := LoadPair(s.files.Cert, s.files.Key)
 	if err != nil {
 		return nil, fmt.Errorf("--tls-cert, --tls-key: %w", err)
@@ -121,6 +126,7 @@ func (s *Store) load() (*tls.Config, error) {
 	if err := Current(own.Leaf, s.files.Cert, time.Now()); err != nil { // Only warn, because some clients do not verify it.
 		s.log.Warn("clients that verify the --tls-cert certificate cannot connect", "error", err)
 	}
+
 	config := &tls.Config{
 		Certificates: []tls.Certificate{own},
 		MinVersion:   tls.VersionTLS12,
@@ -129,13 +135,16 @@ func (s *Store) load() (*tls.Config, error) {
 		// no longer trusted.
 		SessionTicketsDisabled: true,
 	}
+
 	if s.files.ClientCA == "" {
 		return config, nil
 	}
+
 	config.ClientCAs, err = LoadPool(s.files.ClientCA)
 	if err != nil {
 		return nil, fmt.Errorf("--tls-client-ca: %w", err)
 	}
+
 	// TLS rejects an invalid client certificate. pg_hba.conf decides whether a certificate is required at all.
 	config.ClientAuth = tls.VerifyClientCertIfGiven
 	return config, nil
@@ -148,6 +157,7 @@ func Private(file string) error {
 	if err != nil {
 		return unreadable(file, err)
 	}
+
 	allowed := fs.FileMode(0o700)
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid == 0 {
 		allowed = 0o740
@@ -156,6 +166,7 @@ func Private(file string) error {
 		return errors.New(`private key file "` + file + `" has group or world access; ` +
 			"the file must have permissions u=rw (0600) or less, or u=rw,g=r (0640) or less if owned by root")
 	}
+
 	return nil
 }
 
@@ -170,5 +181,6 @@ func (f Files) stamps() (s [3]stamp) {
 			s[i].inode = st.Ino
 		}
 	}
+
 	return s
 }

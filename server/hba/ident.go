@@ -38,6 +38,7 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 		f.Errors = []LineError{{File: name, Message: fmt.Sprintf("could not open usermap file %q: %s", name, reason(err))}}
 		return f
 	}
+
 	z := tokenizer{read: read}
 	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
 		f.Warnings = append(f.Warnings, l.warnings()...)
@@ -47,9 +48,11 @@ func ParseMappings(name string, read ReadFile) *Mappings {
 			f.Rows = append(f.Rows, FileMapping{Line: l.number, Error: message})
 			continue
 		}
+
 		f.Mappings = append(f.Mappings, m)
 		f.Rows = append(f.Rows, FileMapping{Line: m.Line, Name: m.Name, System: m.System.Text, User: m.User.Text})
 	}
+
 	return f
 }
 
@@ -58,6 +61,7 @@ func parseMapping(l line) (Mapping, string) {
 	if l.err != "" {
 		return Mapping{}, l.err
 	}
+
 	var words [3]Token
 	for i := range words {
 		switch {
@@ -68,6 +72,7 @@ func parseMapping(l line) (Mapping, string) {
 		}
 		words[i] = l.fields[i][0]
 	}
+
 	m := Mapping{Line: l.number, Name: words[0].Text, System: words[1], User: words[2]}
 	message := cmp.Or(m.System.compile(), m.User.compileName())
 	return m, message
@@ -83,6 +88,7 @@ func (f *Mappings) Allows(mapName, user, system string, member func(role string)
 		}
 		return false, fmt.Sprintf("provided user name (%s) and authenticated user name (%s) do not match", user, system)
 	}
+
 	for i := range f.Mappings {
 		m := &f.Mappings[i]
 		if m.Name != mapName {
@@ -93,6 +99,7 @@ func (f *Mappings) Allows(mapName, user, system string, member func(role string)
 			return ok, problem
 		}
 	}
+
 	return false, fmt.Sprintf(`no match in usermap "%s" for user "%s" authenticated as "%s"`, mapName, user, system)
 }
 
@@ -102,14 +109,17 @@ func (m *Mapping) allows(user, system string, member func(role string) bool) (bo
 	if !m.System.matchesName(system) {
 		return false, ""
 	}
+
 	before, after, substitute := strings.Cut(m.User.Text, `\1`)
 	if !substitute || m.System.pattern == nil || m.User.group() || m.User.pattern != nil {
 		return m.User.matchesRole(user, member), ""
 	}
+
 	groups := m.System.pattern.FindStringSubmatchIndex(system)
 	if len(groups) < 4 || groups[2] < 0 {
 		return false, fmt.Sprintf(`regular expression "%s" has no subexpressions as requested by backreference in "%s"`, m.System.Text[1:], m.User.Text)
 	}
+
 	// Compare the result literally. Otherwise a system user named "all" could log in as any role.
 	return before+system[groups[2]:groups[3]]+after == user, ""
 }

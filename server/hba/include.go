@@ -17,27 +17,33 @@ func (z *tokenizer) expand(l line) []line {
 	if l.err != "" || len(l.fields) != 2 {
 		return []line{l}
 	}
+
 	directive, name := l.fields[0][0].Text, l.fields[1][0].Text
 	paths := []string{resolve(l.file, name)}
 	switch directive {
 	case "include", "include_if_exists":
+
 	case "include_dir":
 		if strings.TrimSpace(name) == "" {
 			return l.failed("empty configuration directory name")
 		}
+
 		directory := paths[0]
 		var err error
 		paths, err = confFiles(directory)
 		if err != nil {
 			return l.failed(`could not open directory "%s": %s`, directory, reason(err))
 		}
+
 	default:
 		return []line{l}
 	}
+
 	var lines []line
 	for _, path := range paths {
 		lines = append(lines, z.includeLines(l, path, directive == "include_if_exists")...)
 	}
+
 	return lines
 }
 
@@ -51,6 +57,7 @@ func (z *tokenizer) includeLines(l line, path string, optional bool) []line {
 		z.tooDeep = true
 		return l.failed(`could not open file "%s": maximum nesting depth exceeded`, path)
 	}
+
 	content, err := z.read(path)
 	switch {
 	case optional && errors.Is(err, fs.ErrNotExist):
@@ -58,6 +65,7 @@ func (z *tokenizer) includeLines(l line, path string, optional bool) []line {
 	case err != nil:
 		return l.failed(`could not open file "%s": %s`, path, reason(err))
 	}
+
 	z.depth++
 	defer func() { z.depth-- }()
 	return z.tokenize(path, string(textfile.Decode(content)))
@@ -84,6 +92,7 @@ func confFiles(directory string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var paths []string
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") || !strings.HasSuffix(e.Name(), ".conf") {
@@ -95,5 +104,6 @@ func confFiles(directory string) ([]string, error) {
 			paths = append(paths, path)
 		}
 	}
+
 	return paths, nil
 }

@@ -24,6 +24,7 @@ func (f *Rules) Match(c Conn) *Rule {
 			return r
 		}
 	}
+
 	return nil
 }
 
@@ -36,6 +37,7 @@ func (r *Rule) matches(c Conn) bool {
 	if (r.Type == Local) != c.Local {
 		return false
 	}
+
 	switch r.Type {
 	case HostSSL:
 		if !c.TLS {
@@ -48,6 +50,7 @@ func (r *Rule) matches(c Conn) bool {
 	case HostGSSEnc:
 		return false
 	}
+
 	return (c.Local || r.Address.matches(c)) && r.matchesDatabase(c) && r.matchesUser(c)
 }
 
@@ -55,6 +58,7 @@ func (a Address) matches(c Conn) bool {
 	switch a.Keyword {
 	case "all":
 		return true
+
 	case "samehost", "samenet":
 		for _, p := range c.Interfaces() {
 			m := mask(p.Addr(), p.Addr().BitLen())
@@ -65,8 +69,10 @@ func (a Address) matches(c Conn) bool {
 				return true
 			}
 		}
+
 		return false
 	}
+
 	return equalUnder(c.Addr, a.IP.WithZone(""), a.Mask)
 }
 
@@ -77,11 +83,13 @@ func equalUnder(a, b, mask netip.Addr) bool {
 	if len(x) != len(y) || len(x) != len(m) {
 		return false
 	}
+
 	for i := range x {
 		if (x[i]^y[i])&m[i] != 0 {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -103,6 +111,7 @@ func (r *Rule) matchesDatabase(c Conn) bool {
 			return true
 		}
 	}
+
 	return false
 }
 

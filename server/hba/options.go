@@ -22,6 +22,7 @@ func (p *ruleParser) option(text string) {
 		p.fail("authentication option not in name=value format: %s", text)
 		return
 	}
+
 	switch name {
 	case "map":
 		if p.rule.Method != Cert && p.rule.Method != Peer {

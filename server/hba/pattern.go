@@ -13,11 +13,13 @@ func (t *Token) compile() string {
 	if !ok {
 		return ""
 	}
+
 	// Match PostgreSQL's behavior: "." also matches a newline, and "^" and "$" match only at the ends of the string.
 	pattern, err := regexp.Compile("(?s)" + text)
 	if err != nil {
 		return fmt.Sprintf(`invalid regular expression "%s": %s`, text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 	}
+
 	t.pattern = pattern
 	return ""
 }
@@ -37,11 +39,13 @@ func (t *Token) compileName() string {
 	if message := t.compile(); t.pattern == nil {
 		return message
 	}
+
 	for _, found := range ambiguousSyntax.FindAllStringSubmatch(t.Text, -1) {
 		if found[1] != "" {
 			return fmt.Sprintf(`invalid regular expression "%s": %s is not supported`, t.Text[1:], found[1])
 		}
 	}
+
 	return ""
 }
 

@@ -93,6 +93,7 @@ func (e LineError) Error() string {
 	if e.Hint != "" {
 		s += "; " + e.Hint
 	}
+
 	return s
 }
 
@@ -125,13 +126,16 @@ func ParseRules(name string, read ReadFile, tls bool) *Rules {
 		f.Errors = []LineError{{File: name, Message: fmt.Sprintf("could not open configuration file %q: %s", name, reason(err))}}
 		return f
 	}
+
 	z := tokenizer{read: read}
 	for _, l := range z.tokenize(name, string(textfile.Decode(content))) {
 		f.add(l, tls)
 	}
+
 	if len(f.Rules) == 0 && len(f.Errors) == 0 {
 		f.Errors = []LineError{{File: name, Message: fmt.Sprintf("configuration file %q contains no entries", name)}}
 	}
+
 	return f
 }
 
@@ -143,12 +147,14 @@ func (f *Rules) add(l line, tls bool) {
 	} else {
 		p.parse()
 	}
+
 	if p.err != nil {
 		p.err.File, p.err.Line = l.file, l.number
 		f.Errors = append(f.Errors, *p.err)
 		f.Rows = append(f.Rows, FileRule{Line: l.number, Error: p.err.Message})
 		return
 	}
+
 	f.Rules = append(f.Rules, p.rule)
 	row := p.rule.row()
 	if warning := p.rule.neverMatches(tls); warning != nil {
@@ -156,6 +162,7 @@ func (f *Rules) add(l line, tls bool) {
 		f.Warnings = append(f.Warnings, *warning)
 		row.Error = warning.Message
 	}
+
 	f.Rows = append(f.Rows, row)
 }
 
@@ -166,6 +173,7 @@ func (r *Rule) neverMatches(tls bool) *LineError {
 	case r.Type == HostGSSEnc:
 		return &LineError{Message: "hostgssenc record cannot match because GSSAPI is not supported by this build"}
 	}
+
 	return nil
 }
 
@@ -179,12 +187,14 @@ func (r *Rule) row() FileRule {
 	default:
 		row.Address, row.Netmask = r.Address.IP.String(), r.Address.Mask.String()
 	}
+
 	if r.Map != "" {
 		row.Options = append(row.Options, "map="+r.Map)
 	}
 	if r.ClientCert != CertOff {
 		row.Options = append(row.Options, "clientcert="+string(r.ClientCert))
 	}
+
 	return row
 }
 
@@ -218,6 +228,7 @@ func (p *ruleParser) take(missing string) field {
 		p.fail("%s", missing)
 		return nil
 	}
+
 	f := p.fields[0]
 	p.fields = p.fields[1:]
 	return f
@@ -232,6 +243,7 @@ func (p *ruleParser) takeNames(missing string) field {
 			return nil
 		}
 	}
+
 	return f
 }
 
@@ -244,6 +256,7 @@ func (p *ruleParser) takeOne(missing, multiple, hint string) Token {
 	if p.err != nil {
 		return Token{}
 	}
+
 	return f[0]
 }
 
@@ -253,6 +266,7 @@ func (p *ruleParser) parse() {
 	if p.err != nil {
 		return
 	}
+
 	r.Type = Type(typ.Text)
 	switch r.Type {
 	case Local, Host, HostSSL, HostNoSSL, HostGSSEnc, HostNoGSSEnc:
@@ -260,11 +274,13 @@ func (p *ruleParser) parse() {
 		p.fail(`invalid connection type "%s"`, typ.Text)
 		return
 	}
+
 	r.Databases = p.takeNames("end-of-line before database specification")
 	r.Users = p.takeNames("end-of-line before role specification")
 	if r.Type != Local {
 		p.address()
 	}
+
 	p.method()
 	for _, f := range p.fields {
 		for _, t := range f {
@@ -274,6 +290,7 @@ func (p *ruleParser) parse() {
 			p.option(t.Text)
 		}
 	}
+
 	if p.hostName != "" && p.err == nil {
 		p.fail(`host name "%s" is not supported`, p.hostName).Hint = "Specify an IP address range instead."
 	}
@@ -288,11 +305,13 @@ func (p *ruleParser) address() {
 	if p.err != nil {
 		return
 	}
+
 	a := &p.rule.Address
 	if t.keyword("all") || t.keyword("samehost") || t.keyword("samenet") {
 		a.Keyword = t.Text
 		return
 	}
+
 	host, bits, cidr := strings.Cut(t.Text, "/")
 	ip, err := parseAddr(host)
 	switch {
@@ -318,16 +337,19 @@ func (p *ruleParser) netmask(ip netip.Addr) netip.Addr {
 			"Specify an address range in CIDR notation, or provide a separate netmask."
 		return netip.Addr{}
 	}
+
 	t := p.takeOne("", "multiple values specified for netmask", "")
 	if p.err != nil {
 		return netip.Addr{}
 	}
+
 	m, err := parseAddr(t.Text)
 	if err != nil {
 		p.fail(`invalid IP mask "%s": Name or service not known`, t.Text)
 	} else if m.BitLen() != ip.BitLen() {
 		p.fail("IP address and mask do not match")
 	}
+
 	return m
 }
 
@@ -347,10 +369,12 @@ func (p *ruleParser) method() {
 	if p.err != nil {
 		return
 	}
+
 	p.rule.Method = Method(t.Text)
 	if p.rule.Method == ident && p.rule.Type == Local {
 		p.rule.Method = Peer
 	}
+
 	switch p.rule.Method {
 	case Trust, Reject, MD5, SCRAM, Password:
 	case Peer:

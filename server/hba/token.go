@@ -54,6 +54,7 @@ func (l line) warnings() []LineError {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -80,13 +81,16 @@ func (z *tokenizer) tokenize(file, content string) []line {
 			part, more = strings.CutSuffix(part, `\`)
 			text += part
 		}
+
 		l := line{file: file, number: number, text: text}
 		z.split(file, &l)
 		if len(l.fields) > 0 || l.err != "" {
 			lines = append(lines, z.expand(l)...)
 		}
+
 		number += count
 	}
+
 	return lines
 }
 
@@ -98,20 +102,24 @@ func (z *tokenizer) split(file string, l *line) {
 			var t Token
 			var ok bool
 			t, ok, more = s.next()
+
 			if s.err != "" {
 				l.err = s.err
 			}
 			if !ok {
 				break
 			}
+
 			if !t.Quoted && len(t.Text) > 1 && t.Text[0] == '@' {
 				var included []Token
 				included, l.err = z.include(file, t.Text[1:])
 				f = append(f, included...)
 				continue
 			}
+
 			f = append(f, t)
 		}
+
 		if len(f) > 0 {
 			l.fields = append(l.fields, f)
 		}
@@ -125,12 +133,15 @@ func (z *tokenizer) include(from, name string) ([]Token, string) {
 	if z.depth >= maxInclusions {
 		return nil, fmt.Sprintf("could not open file %q: maximum nesting depth exceeded", path)
 	}
+
 	content, err := z.read(path)
 	if err != nil {
 		return nil, fmt.Sprintf(`could not open secondary authentication file "@%s" as "%s": %s`, name, path, reason(err))
 	}
+
 	z.depth++
 	defer func() { z.depth-- }()
+
 	var tokens []Token
 	for _, l := range z.tokenize(path, string(textfile.Decode(content))) {
 		if l.err != "" {
@@ -140,6 +151,7 @@ func (z *tokenizer) include(from, name string) ([]Token, string) {
 			tokens = append(tokens, f...)
 		}
 	}
+
 	return tokens, ""
 }
 
@@ -154,6 +166,7 @@ func reason(err error) string {
 	case errors.As(err, &errno):
 		return errno.Error()
 	}
+
 	return err.Error()
 }
 
@@ -184,14 +197,17 @@ func (s *scanner) next() (t Token, ok, comma bool) {
 			s.rest, s.err = "", "authentication file token too long"
 			return Token{}, false, false
 		}
+
 		if c == ',' && !inQuote {
 			comma = true
 			i++
 			break
 		}
+
 		if c != '"' || wasQuote {
 			b.WriteByte(c)
 		}
+
 		wasQuote = inQuote && c == '"' && !wasQuote
 		if c == '"' {
 			inQuote, sawQuote = !inQuote, true
@@ -200,6 +216,7 @@ func (s *scanner) next() (t Token, ok, comma bool) {
 			}
 		}
 	}
+
 	s.rest = s.rest[i:]
 	t.Text = b.String()
 	return t, sawQuote || t.Text != "", comma

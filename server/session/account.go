@@ -65,15 +65,18 @@ func (s *Session) account() *account {
 	if a := s.memory.Load(); a != nil {
 		return a
 	}
+
 	a := &account{SessionAccount: s.budget.OpenSession(memoryOwner{s}, uint32(s.identity.Login().OID))}
 	a.SetSuperuser(s.identity.Login().Superuser)
 	a.message.Reset(a.SessionAccount)
 	s.memory.Store(a)
+
 	for name, p := range s.prepared {
 		if name != "" {
 			a.retain(p, byName)
 		}
 	}
+
 	return a
 }
 
@@ -90,16 +93,19 @@ func (s *Session) settle() {
 	a.message.Close()
 	a.message.Reset(a.SessionAccount) // Large values of earlier messages do not count toward --statement-memory.
 	a.output = 0
+
 	open := len(s.portals) > 0 || len(s.cursors) > 0
 	if !open {
 		a.ReleaseStatements()
 	}
+
 	pinning := s.tx.snapshot != nil || s.tx.overlay != nil || s.tx.cursors > 0 || (open && a.pins != nil)
 	if s.tx.snapshot != nil {
 		s.directory.pins.AddSnapshot(s.pins(), s.tx.snapshot.Contents)
 	} else if !pinning {
 		s.unpin()
 	}
+
 	switch known := a.catalog.Load(); {
 	case s.tx.snapshot != nil:
 		a.catalog.Store(s.tx.snapshot.Catalog)
@@ -108,9 +114,11 @@ func (s *Session) settle() {
 	case !pinning && known != nil:
 		a.catalog.Store(nil)
 	}
+
 	if a.computing.Load() {
 		a.computing.Store(false)
 	}
+
 	a.provisional = s.tx.state != txNone
 	if !a.provisional && s.sequences.Len() > 2*a.liveSequences+sequenceStep {
 		if db := s.db(); db != nil {
@@ -119,6 +127,7 @@ func (s *Session) settle() {
 		s.countSequences()
 		a.liveSequences = s.sequences.Len()
 	}
+
 	a.Record(s.footprint())
 	a.EndMessage()
 }
@@ -147,8 +156,10 @@ func (s *Session) trimAccount() {
 	if a == nil {
 		return
 	}
+
 	a.writer, a.output, a.routines = nil, 0, nil
 	a.Record(s.footprint())
+
 	// Used includes large values, whose charge would end with the account although the session may still hold them.
 	if a.Used() <= 2*budget.Granularity && len(s.cursors) == 0 && len(s.portals) == 0 && s.temp == nil &&
 		a.sequences.Load() == 0 {
@@ -179,6 +190,7 @@ func (s *Session) pinTables(seen map[engine.OID]query.Seen) {
 		s.directory.pins.AddSnapshot(s.pins(), s.tx.snapshot.Contents)
 		return
 	}
+
 	for _, x := range seen {
 		if pinned.Worthwhile(x.Committed) {
 			s.directory.pins.AddTable(s.pins(), s.database, x.Committed)
@@ -226,5 +238,6 @@ func (o connOwner) ReserveInput(bytes int) error {
 	if bytes >= slowInput {
 		o.s.timeSlice().Enter() // BeforeWait releases the time slice.
 	}
+
 	return o.s.reserve()
 }

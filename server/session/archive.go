@@ -39,6 +39,7 @@ func (s *state) noteRead(index uint64) {
 	if s.pending == nil {
 		s.pending = &unarchivedOutput{}
 	}
+
 	s.pending.index = max(s.pending.index, index)
 }
 
@@ -51,11 +52,13 @@ func (s *state) readRows(c *engine.Contents, table engine.OID) *engine.Rows {
 	if rows != nil {
 		s.noteRead(rows.Version)
 	}
+
 	if db, ok := c.Catalog.DatabaseByOID(s.database); ok {
 		if t, ok := db.TableByOID(table); ok {
 			s.noteRead(s.backend.Redefinitions().Defined(db, engine.ClassRelation, table, t.Version))
 		}
 	}
+
 	return rows
 }
 
@@ -93,6 +96,7 @@ func (s *state) watchDDL() (done func(error)) {
 	if !s.hasArchive() {
 		return func(error) {}
 	}
+
 	committed, own := s.backend.Catalog(), s.catalog()
 	return func(err error) {
 		if err != nil || s.catalog() == own || s.backend.Catalog() != committed {
@@ -121,10 +125,12 @@ func (s *state) awaitArchived(index uint64) error {
 	if index <= s.backend.Archived() {
 		return nil
 	}
+
 	s.interrupt.BeforeWait()
 	if err := s.backend.AwaitArchived(s.interrupt, index); err != nil {
 		return s.clientError(err)
 	}
+
 	return nil
 }
 
@@ -148,10 +154,12 @@ func (s *Session) releaseOutput() error {
 	if h.err != nil {
 		return h.err
 	}
+
 	s.pending = nil
 	if len(h.messages) > 0 {
 		s.conn.SetOutput(append(s.conn.Output(len(h.messages)), h.messages...))
 	}
+
 	return nil
 }
 
@@ -167,10 +175,12 @@ func (s *Session) endPending(err error) error {
 	case s.releaseOutput() != nil:
 		err = h.err
 	}
+
 	s.pending = nil
 	if err != nil {
 		s.markOpenResults(h.index)
 	}
+
 	return err
 }
 
@@ -180,6 +190,7 @@ func (s *Session) markOpenResults(index uint64) {
 	for _, p := range s.portals {
 		p.read = max(p.read, index)
 	}
+
 	for _, c := range s.cursors {
 		if c.serial > 0 {
 			c.read = max(c.read, index)
@@ -219,13 +230,16 @@ func (h *unarchivedOutput) add(msg pgproto3.BackendMessage) bool {
 			size += len(v)
 		}
 	}
+
 	if size > maxPending {
 		return false
 	}
+
 	messages, err := msg.Encode(h.messages)
 	if err == nil {
 		h.messages = messages
 	}
+
 	return err == nil
 }
 

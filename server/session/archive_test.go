@@ -39,6 +39,7 @@ func (b *lagging) AwaitArchived(ctx context.Context, index uint64) error {
 	if b.down.Load() {
 		return sqlstate.New(sqlstate.IOError, "the archive is unavailable")
 	}
+
 	return nil
 }
 
@@ -65,18 +66,21 @@ func startLagging(t *testing.T) (*lagging, *client) {
 			t.Error(err)
 		}
 	})
+
 	c := connect(t, b.server.Addr())
 	c.exec(`create extension seqd_keys; create sequence plain; create sequence moved; create sequence keyed; create sequence gone;
 		create table t (n int primary key); create table child (n int references t); create table same as select 1 n;
 		create table emptied as select 1 n; create table replaced as select 1 n;
 		create function latest() returns int language plpgsql as 'begin return (select max(n) from t); end';
 		create function steady() returns int stable language plpgsql as 'begin return (select max(n) from t); end'`)
+
 	_, last := b.LastChanges()
 	b.archived.Store(last)
 	c.exec(`insert into t values (42); truncate emptied; drop table replaced; create table replaced (n int);
 		create sequence made; drop sequence gone; select setval('moved', 42), nextval('keyed', 'a', 'r1')`)
 	c.exec("create database branch template postgres")
 	b.waits.Store(0)
+
 	return b, c
 }
 
@@ -114,11 +118,13 @@ var revealingStatements = []string{
 func TestUnarchivedChangesStayHidden(t *testing.T) {
 	b, c := startLagging(t)
 	b.down.Store(true)
+
 	for _, form := range bothProtocols {
 		for _, sql := range revealingStatements {
 			c.onlyFails(form(sql), "58030")
 			c.exec("select 1")
 		}
+
 		for _, begin := range []string{"begin", "begin isolation level repeatable read; select 1"} {
 			for _, sql := range []string{"table t", "select steady()", "update t set n = n + 1 returning n", "insert into child values (42)",
 				"declare c cursor for table t", "alter sequence moved increment 2"} {
@@ -128,6 +134,7 @@ func TestUnarchivedChangesStayHidden(t *testing.T) {
 			}
 		}
 	}
+
 	c.onlyFails(query("table t; create sequence later"), "58030")
 	c.onlyFails(query("do $$ begin insert into same values (2); raise notice '%', latest(); end $$"), "58030")
 	branch := logInTo(t, b.server.Pipe(), "branch")
@@ -143,6 +150,7 @@ func TestPendingOutputIsComplete(t *testing.T) {
 			b.archived.Store(behind)
 			got := c.ask(form(sql))
 			b.archived.Store(1 << 60)
+
 			if want := c.ask(form(sql)); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s: the response differs after a wait for the archive", sql)
 			}
@@ -196,11 +204,13 @@ func TestArchivedDataNeedsNoWait(t *testing.T) {
 			}
 		}
 	}
+
 	c.must(messages{&pgproto3.Parse{Name: "p", Query: "select * from t join same using (n)"}, &pgproto3.Sync{}})
 	got := c.exec("select sequencename, last_value is null from seqd.stat_sequences() where sequencename <> 'keyed' order by 1")
 	if want := []string{"moved", "t", "plain", "f"}; !slices.Equal(got, want) {
 		t.Errorf("stat_sequences: got %q, want %q", got, want)
 	}
+
 	ddl, _ := b.LastChanges()
 	b.archived.Store(ddl)
 	c.exec("create sequence if not exists made")
@@ -217,6 +227,7 @@ func TestCommitReplacesTheWait(t *testing.T) {
 		b.down.Store(true)
 		c.onlyFails(form("update t set n = n + 1 returning n"), "40003")
 	}
+
 	if n := b.waits.Load(); n != 0 {
 		t.Errorf("%d waits, want 0", n)
 	}
@@ -228,21 +239,26 @@ func TestFailedWaitLeavesNoCopy(t *testing.T) {
 	c.exec("create temp table mine (n int)")
 	c.onlyFails(query("insert into mine table t"), "58030")
 	c.onlyFails(query("select set_config('application_name', n::text, false) from t"), "58030")
+
 	if got := c.exec("select count(*), current_setting('application_name') from mine"); !slices.Equal(got, []string{"0", ""}) {
 		t.Errorf("the failed statements have left %q", got)
 	}
+
 	const lazy = "select * from generate_series(latest(), 50)"
 	execute := func(portal string) messages {
 		return messages{&pgproto3.Execute{Portal: portal, MaxRows: 1}, &pgproto3.Sync{}}
 	}
+
 	c.exec("begin; declare c cursor with hold for " + lazy)
 	c.must(messages{&pgproto3.Parse{Query: lazy}, &pgproto3.Bind{DestinationPortal: "p"}, &pgproto3.Sync{}})
 	c.exec("savepoint a")
+
 	for _, in := range []messages{query("fetch c"), query("fetch c"), execute("c"), execute("p"), execute("p"), query("fetch p")} {
 		c.onlyFails(in, "58030")
 		c.exec("rollback to a")
 		c.must(unnamedQuery("table same"))
 	}
+
 	c.exec("commit")
 	c.onlyFails(query("fetch c"), "58030")
 }
@@ -253,6 +269,7 @@ func TestWaitForTheArchiveCanBeCanceled(t *testing.T) {
 	c.start(query("table t"))
 	eventually(t, "the wait", func() bool { return b.waits.Load() > 0 })
 	connect(t, b.server.Addr()).exec("select pg_cancel_backend(pid) from pg_stat_activity where pid <> pg_backend_pid()")
+
 	if r := c.finish(); r.code != "57014" || len(r.fields) > 0 {
 		t.Errorf("got %+v, want only 57014", r)
 	}

@@ -40,6 +40,7 @@ func (n *auditNotes) notePosition(oid engine.OID, s sequence.State) {
 	if n.positions == nil {
 		n.positions = map[engine.OID]sequence.State{}
 	}
+
 	n.positions[oid] = s
 }
 
@@ -57,6 +58,7 @@ func (s *state) record(list iter.Seq[changes.Change], role string, err error) {
 	if err != nil {
 		details = append(details, slog.String("outcome", "unknown"))
 	}
+
 	actor := s.actor(role)
 	for c := range list {
 		s.audit.Record(audit.Event{Kind: c.Kind, Actor: actor, Change: c.Change, Details: details})
@@ -84,6 +86,7 @@ func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, stat
 	if !s.auditable(err) {
 		return
 	}
+
 	moved := changes.SetTo(state)
 	if was, known := handle.Replaced(epoch); err == nil && known {
 		var back bool
@@ -92,6 +95,7 @@ func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, stat
 			return
 		}
 	}
+
 	moved.Action, moved.Object = "setval", changes.Describe(s.catalog(), s.database, seq)
 	s.record(slices.Values([]changes.Change{moved}), s.identity.CurrentRole().Name, err)
 }

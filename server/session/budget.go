@@ -62,10 +62,12 @@ func (s *Session) admitText(sql string) error {
 	if len(sql) < longStatement {
 		return nil
 	}
+
 	s.timeSlice().Enter()
 	if err := s.account().message.Take(int(stmtcache.TreeSize(sql))); err != nil {
 		return err
 	}
+
 	s.timeSlice().Enter() // Waiting for memory gives up the time slice.
 	return s.interrupted()
 }

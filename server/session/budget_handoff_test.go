@@ -21,6 +21,7 @@ func TestRequestAfterSlowRequestStartsWithHandOff(t *testing.T) {
 	s := openBudgeted(t, newMemory(), nil, node, 1)
 	conn := &handOffCounter{script: s.c}
 	s.conn = conn
+
 	expectHandOffs := func(when string, want int) {
 		conn.count = 0
 		s.send(&pgproto3.Sync{})
@@ -28,6 +29,7 @@ func TestRequestAfterSlowRequestStartsWithHandOff(t *testing.T) {
 			t.Errorf("%s: %d handoffs, want %d", when, conn.count, want)
 		}
 	}
+
 	slow := simple("SELECT sum(g) FROM generate_series(1, 100000) g")
 	s.send(slow)
 	expectHandOffs("on an idle node", 0)

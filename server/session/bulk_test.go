@@ -14,21 +14,26 @@ func TestStalledCopyReleasesTimeSlice(t *testing.T) {
 	node := budget.NewNode(1<<30, 1<<30, 2)
 	s := openBudgeted(t, newMemory(), nil, node, 1)
 	s.send(simple("CREATE TABLE t (a text)"))
+
 	s.c.onEnd = func() error {
 		// Enter calls the function once to notify the session, and again if it has to wait.
 		calls, stopped := 0, make(chan struct{})
 		close(stopped)
+
 		other := node.NewTimeSlice(func() <-chan struct{} {
 			calls++
 			return stopped
 		})
+
 		other.Enter()
 		if calls > 1 {
 			t.Error("another statement has to wait for the COPY")
 		}
+
 		other.Leave()
 		s.c.in = []pgproto3.FrontendMessage{&pgproto3.CopyDone{}}
 		return nil
 	}
+
 	s.send(simple("COPY t FROM STDIN"), &pgproto3.CopyData{Data: bytes.Repeat([]byte("x"), 4<<20)})
 }

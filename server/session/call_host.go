@@ -39,6 +39,7 @@ func (h routineHost) Interrupted() error {
 		}
 		return cmp.Or(s.noticeErr, evaluator{s}.Interrupted())
 	}
+
 	return s.interrupted()
 }
 
@@ -53,10 +54,12 @@ func (s *state) reaches(n *sqlstate.Error, setting string, levels []string) bool
 	rank := func(level string) int {
 		return slices.IndexFunc(levels, func(l string) bool { return strings.EqualFold(l, strings.TrimRight(level, "12345")) })
 	}
+
 	least, _ := s.settings.Get(setting)
 	if setting == "client_min_messages" && least == "info" {
 		least = "notice" // The client receives INFO at every level.
 	}
+
 	return rank(string(n.Severity)) >= rank(least)
 }
 
@@ -90,20 +93,25 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 		return s.clientError(err), false
 	}
 	defer s.dropSavepoints(i)
+
 	err := run()
 	if err == nil {
 		return sqlstate.From(s.releaseSavepoint(i)), false
 	}
+
 	failure = s.withTypeNames(s.clientError(err))
 	s.rollbackToSavepoint(i)
 	s.loadOfFunction().NoteHandled(failure)
+
 	if failure.Severity != sqlstate.SeverityError || sqlstate.OutcomeOf(err) == sqlstate.Unknown || s.conn.Err() != nil {
 		return failure, false
 	}
+
 	// A handler must not hide that the key of an old row depends on a custom setting (see function.Session.Isolated).
 	if s.settings.Isolated() && failure.Code == sqlstate.UndefinedObject {
 		return failure, false
 	}
+
 	// An interrupt keeps the handlers from running, so it replaces the error. The client would otherwise receive an
 	// error that the function handles.
 	stop := cmp.Or(s.noticeErr, s.interrupted())
@@ -113,6 +121,7 @@ func (h routineHost) Subtransaction(run func() error) (failure *sqlstate.Error, 
 	if cause := s.clientError(stop); cause.Code != failure.Code {
 		failure = spi.WithContext(cause, failure.Where)
 	}
+
 	return failure, failure.Code == sqlstate.QueryCanceled && s.clearFirstCancel()
 }
 
@@ -129,6 +138,7 @@ func (s *Session) clearFirstCancel() bool {
 		s.deadline = time.Time{}
 		s.timeStatement()
 	}
+
 	return first
 }
 
@@ -148,6 +158,7 @@ func (n *nestedStatement) Analyze() (*query.Plan, error) {
 	if n.expression && s.current(&n.prepared) {
 		return n.plan, nil
 	}
+
 	// Each statement of a volatile function sees everything that was committed before that statement started.
 	if f := s.tx.frame; f != nil && !f.readOnly {
 		s.caughtUp = false
@@ -155,16 +166,19 @@ func (n *nestedStatement) Analyze() (*query.Plan, error) {
 			s.freshness = unchecked
 		}
 	}
+
 	if err := s.refreshFor(&n.prepared); err != nil {
 		return nil, err
 	}
 	if n.plan != nil && s.current(&n.prepared) {
 		return n.plan, nil
 	}
+
 	next := prepared{text: n.text, stmt: n.stmt, variables: n.variables, undescribed: true}
 	if err := s.plan(&next); err != nil {
 		return nil, err
 	}
+
 	n.prepared, n.expression = next, next.plan != nil && next.plan.IsExpression()
 	return n.plan, nil
 }
@@ -177,6 +191,7 @@ func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
 	if err := n.s.guardRestart(&stmt); err != nil {
 		return routine.Output{}, err
 	}
+
 	switch stmt.stmt.(type) {
 	case *parser.CallStmt, *parser.DoStmt, *parser.VariableSetStmt, *parser.VariableShowStmt:
 	default:
@@ -186,6 +201,7 @@ func (n *nestedStatement) Start(args []pgtypes.Value) (routine.Output, error) {
 			}
 		}
 	}
+
 	p := &portal{stmt: &stmt, args: args}
 	err := n.s.startPortal(p)
 	return routine.Output{Tag: p.tag, Plan: stmt.plan, Columns: stmt.columns, Rows: p.rows, Count: p.moved}, err

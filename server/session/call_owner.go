@@ -17,6 +17,7 @@ func (e evaluator) RunAsOwner(owner engine.OID, mode query.OwnerMode) (leave fun
 	if !ok {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "role with OID %d does not exist", owner)
 	}
+
 	restore := func() {}
 	switch mode {
 	case query.Restricted:
@@ -25,6 +26,7 @@ func (e evaluator) RunAsOwner(owner engine.OID, mode query.OwnerMode) (leave fun
 	case query.Isolated:
 		restore = s.isolate(owner)
 	}
+
 	running := e.Running()
 	outerMode, outerRole := running.Mode, s.actAs(role)
 	running.Mode = max(outerMode, mode)
@@ -42,6 +44,7 @@ func (s *Session) isolate(role engine.OID) (restore func()) {
 	a := s.account()
 	routines := a.routines
 	a.routines = nil
+
 	return func() {
 		restoreSettings()
 		a.routines = routines
@@ -60,11 +63,13 @@ func (s *Session) checkRestricted(p *prepared) error {
 	if mode == query.Isolated {
 		return sqlstate.New(sqlstate.InsufficientPrivilege, "only SELECT is allowed within security-restricted operation")
 	}
+
 	switch p.stmt.(type) {
 	case *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt, *parser.SelectStmt,
 		*parser.CallStmt, *parser.DoStmt, *parser.VariableSetStmt, *parser.VariableShowStmt:
 		return nil
 	}
+
 	return sqlstate.New(sqlstate.InsufficientPrivilege, "cannot run this statement within security-restricted operation").
 		WithHint("While an index is built, its functions can only read rows, change rows and change settings.")
 }
@@ -90,11 +95,13 @@ func (s *Session) checkCommitted(tables map[engine.OID]query.Seen) error {
 	if !s.settings.Isolated() {
 		return nil
 	}
+
 	for _, seen := range tables {
 		if seen.Rows != seen.Committed {
 			return sqlstate.New(sqlstate.InsufficientPrivilege, "cannot read a table with uncommitted changes within security-restricted operation")
 		}
 	}
+
 	return nil
 }
 
@@ -108,10 +115,12 @@ func (s *Session) withIndexPath(c *spi.Call) *engine.Function {
 	if path := s.cachedSettings().searchPath; !s.imposesIndexPath() && !(s.restoringDump() && (path == "" || path == `""`)) {
 		return fn
 	}
+
 	path := "public, pg_temp"
 	if schema, ok := s.db().SchemaByOID(fn.Schema); ok && !engine.IsTemporary(fn.Schema) {
 		path = parser.QuoteIdent(schema.Name) + ", " + path
 	}
+
 	with := *fn
 	with.Settings = append(slices.Clip(fn.Settings), engine.Parameter{Name: "search_path", Value: path})
 	return &with

@@ -21,6 +21,7 @@ func newNode(t *testing.T, b Backend, client ...settings.Parameter) (run func(sq
 		t.Fatal(err)
 	}
 	t.Cleanup(s.close)
+
 	return func(sql, want string) {
 		t.Helper()
 		c.in, c.answers = append(c.in[:0], simple(sql)), nil
@@ -52,6 +53,7 @@ func TestOtherNodesUseStoredKeys(t *testing.T) {
 		CREATE FUNCTION day(timestamptz) RETURNS date IMMUTABLE LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''calls''); RETURN $1::date; END';
 		CREATE TABLE t (at timestamptz); INSERT INTO t VALUES ('2024-01-01 23:00+00');
 		CREATE UNIQUE INDEX ON t (day(at)); INSERT INTO t VALUES ('2024-02-01 23:00+00')`, "")
+
 	run := newNode(t, m)
 	run("SET timezone = 'UTC'; INSERT INTO t VALUES ('2024-01-01 23:00+00')", "")
 	run("INSERT INTO t VALUES ('2024-01-02 12:00+00')", "ERROR 23505")
@@ -69,6 +71,7 @@ func oldTable(t *testing.T, body string) *upgrading {
 		CREATE UNIQUE INDEX u ON t (k(a)); INSERT INTO t VALUES ('old');
 		CREATE OR REPLACE FUNCTION k(a varchar) RETURNS text IMMUTABLE SET search_path = public LANGUAGE plpgsql AS
 			$$ DECLARE x text := a; BEGIN IF a = 'old' THEN `+body+`; END IF; RETURN x; END $$`, "")
+
 	return b
 }
 
@@ -172,6 +175,7 @@ func TestDomainsInEarlierViews(t *testing.T) {
 	run(`CREATE DOMAIN d AS int CHECK (VALUE < 3); CREATE TABLE t (c d); INSERT INTO t VALUES (1);
 		CREATE VIEW v AS WITH RECURSIVE r (x, y) AS (SELECT c, c FROM t UNION ALL SELECT x + 1, x FROM r WHERE x < 4)
 		CYCLE x SET seen USING path SELECT x, y FROM r`, "")
+
 	run("SELECT sum(x) FROM v", `DataRow "10"`)
 	run("SELECT pg_get_viewdef('v')", "RECURSIVE")
 	run("INSERT INTO t SELECT x FROM v", "ERROR 23514")
@@ -209,6 +213,7 @@ func TestIndexFunctionOutsideSearchPath(t *testing.T) {
 		CREATE TABLE public.suffix AS SELECT '-' AS s; CREATE FUNCTION helper(text) RETURNS text LANGUAGE sql AS 'SELECT lower($1)';
 		CREATE FUNCTION k(a varchar) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN helper(a) || (SELECT s FROM suffix); END';
 		CREATE TABLE t (a varchar); GRANT ALL ON t TO writer; CREATE UNIQUE INDEX ON t (k(a)); INSERT INTO t VALUES ('a')`, "")
+
 	run("SET ROLE writer; RESET search_path", "")
 	run("INSERT INTO app.t VALUES ('b')", "ERROR 42501")
 	run("RESET ROLE; GRANT SELECT ON suffix TO writer; SET ROLE writer; INSERT INTO app.t VALUES ('b'), ('c')", "")
@@ -227,6 +232,7 @@ func TestIndexWithDeniedFunction(t *testing.T) {
 		CREATE FUNCTION k(a int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS
 			'BEGIN IF a = 0 THEN RAISE insufficient_privilege; END IF; RETURN (SELECT n FROM secret); END';
 		CREATE INDEX ON t (hidden(a)); CREATE INDEX ON t (k(a)); SET ROLE writer`, "")
+
 	run("INSERT INTO t VALUES (1)", "")
 	run("INSERT INTO t VALUES (0)", "ERROR 42501")
 	run("RESET ROLE; CREATE UNIQUE INDEX ON t (hidden(a)); SET ROLE writer", "")

@@ -28,6 +28,7 @@ func (s *Session) guardRestart(p *prepared) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -39,6 +40,7 @@ func (s *state) identityOf(t *engine.Table, name string) (found *engine.Sequence
 		}
 		return found == nil
 	})
+
 	return found
 }
 
@@ -47,14 +49,17 @@ func (s *Session) checkRestart(p *prepared, seq *engine.Sequence, options []pars
 		if o.Kind != parser.SeqRestart || seq.Values() == engine.ShuffledValues || !s.identity.Owns(s.identity.OwnerOf(seq)) {
 			continue
 		}
+
 		value, err := strconv.ParseInt(o.Value, 10, 64)
 		scope := s.newScope(nil)
 		scope.text = p.text
+
 		if g := scope.guardFor(seq.OID); err == nil && g != nil {
 			_, err = g.guard.Check(unguarded{g.evaluator}, seq.OID, sequence.State{LastValue: value}, "RESTART")
 			_, err = scope.afterSet(0, err)
 			return err
 		}
 	}
+
 	return nil
 }

@@ -23,6 +23,7 @@ type testServer struct {
 
 func startServer(t *testing.T) testServer {
 	t.Helper()
+
 	p := newProbe(t)
 	logger := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	s, err := sessiontest.StartWrapped(logger, func(b session.Backend) session.Backend {
@@ -38,6 +39,7 @@ func startServer(t *testing.T) testServer {
 			t.Errorf("stopping the server: %v", err)
 		}
 	})
+
 	return testServer{s, p}
 }
 
@@ -77,11 +79,14 @@ func logIn(t *testing.T, conn net.Conn) *client {
 
 func logInTo(t *testing.T, conn net.Conn, database string) *client {
 	t.Helper()
+
 	t.Cleanup(func() { _ = conn.Close() })
+
 	c := &client{t: t, conn: conn, frontend: pgproto3.NewFrontend(conn, conn), awaited: 1}
 	parameters := map[string]string{"user": "postgres", "database": database}
 	c.must(messages{&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters}})
 	c.counts = counts{}
+
 	return c
 }
 
@@ -106,6 +111,7 @@ func (c *client) start(in messages) {
 		}
 		c.frontend.Send(m)
 	}
+
 	_ = c.conn.SetDeadline(time.Now().Add(wireclient.Timeout)) // If this fails, so does Flush.
 	if err := c.frontend.Flush(); err != nil {
 		c.t.Fatal(err)
@@ -121,11 +127,13 @@ func (c *client) finish() response {
 // finishAllBut waits until only the last n Query or Sync messages are unanswered, or the server closes the session.
 func (c *client) finishAllBut(n int) (r response) {
 	c.t.Helper()
+
 	for c.awaited > n {
 		m, err := c.frontend.Receive()
 		if err != nil {
 			c.t.Fatalf("the response is incomplete after %+v: %v", r, err)
 		}
+
 		switch m := m.(type) {
 		case *pgproto3.BackendKeyData:
 			c.key = pgproto3.BackendKeyData{ProcessID: m.ProcessID, SecretKey: slices.Clone(m.SecretKey)}
@@ -154,6 +162,7 @@ func (c *client) finishAllBut(n int) (r response) {
 			c.noteStatus(m.TxStatus)
 		}
 	}
+
 	return r
 }
 
@@ -167,6 +176,7 @@ func (c *client) noteStatus(status byte) {
 	default:
 		c.counts.commits++
 	}
+
 	c.failed = status == 'E'
 }
 

@@ -15,6 +15,7 @@ const testTimeout = 2 * time.Minute
 // runSession calls s.Run. If that takes too long, it fails the test and terminates the session, which ends any wait.
 func runSession(t testing.TB, s *Session) (waits bool, err error) {
 	t.Helper()
+
 	// The runtime can keep a stopped timer for long. Its function must not keep the session, whose memory tests measure.
 	running := weak.Make(s)
 	timer := time.AfterFunc(testTimeout, func() {
@@ -22,10 +23,12 @@ func runSession(t testing.TB, s *Session) (waits bool, err error) {
 			s.Terminate(sqlstate.Fatalf(sqlstate.AdminShutdown, "the test has timed out"))
 		}
 	})
+
 	defer func() {
 		if !timer.Stop() {
 			t.Errorf("the session was still running after %v", testTimeout)
 		}
 	}()
+
 	return s.Run()
 }

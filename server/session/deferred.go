@@ -33,6 +33,7 @@ func (p *deferredConstraints) isDeferred(c *engine.Constraint) bool {
 	if p.all != nil {
 		return *p.all
 	}
+
 	return c.Deferred
 }
 
@@ -49,10 +50,12 @@ func (s *state) checkDeferred(atEnd bool) error {
 	if p.checks.Len() == 0 {
 		return nil
 	}
+
 	keep := func(c *engine.Constraint) bool { return !atEnd && p.isDeferred(c) }
 	if err := p.checks.Run(s.session.evaluator(), keep); err != nil {
 		return s.clientError(err)
 	}
+
 	return nil
 }
 
@@ -72,6 +75,7 @@ func (x ddlSession) CheckTableNotInUse(r engine.Relation, statement string) erro
 		_, name := r.Where()
 		return sqlstate.Errorf(sqlstate.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", statement, name)
 	}
+
 	return nil
 }
 
@@ -84,15 +88,18 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 		p.all, p.each = &c.Deferred, nil
 		return tag, s.checkDeferred(false)
 	}
+
 	named := maps.Clone(p.each)
 	if named == nil {
 		named = map[engine.OID]bool{}
 	}
+
 	for _, name := range c.Constraints {
 		found, err := s.constraintsNamed(name)
 		if err != nil {
 			return "", err
 		}
+
 		for _, x := range found {
 			switch {
 			case x.Deferrable:
@@ -102,6 +109,7 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 			}
 		}
 	}
+
 	p.each = named
 	return tag, s.checkDeferred(false)
 }
@@ -113,6 +121,7 @@ func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constrai
 	if err := s.identity.CheckDatabaseName(name); err != nil {
 		return nil, err
 	}
+
 	schemas := s.identity.SearchPath()
 	if name.Schema != "" {
 		schema, ok := s.identity.FindSchema(name.Schema)
@@ -121,6 +130,7 @@ func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constrai
 		}
 		schemas = []engine.OID{schema.OID}
 	}
+
 	for _, schema := range schemas {
 		s.db().RelationsIn(schema, func(r engine.Relation) bool {
 			if t, ok := r.(*engine.Table); ok {
@@ -130,10 +140,12 @@ func (s *state) constraintsNamed(name parser.RangeVar) (found []*engine.Constrai
 			}
 			return true
 		})
+
 		if len(found) > 0 {
 			return found, nil
 		}
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" does not exist", name.Name)
 }
 

@@ -51,9 +51,11 @@ func (s *Session) expectUnits(units []fastUnit) {
 			runs++
 		}
 	}
+
 	if runs < query.MinExpected {
 		return
 	}
+
 	for i := range units {
 		if u := &units[i]; u.single == 0 {
 			for _, oid := range u.oids {
@@ -70,6 +72,7 @@ func (s *Session) expectScript(statements []parser.RawStmt) {
 	if len(statements) < query.MinExpected || !s.isCurrent() {
 		return
 	}
+
 	for i := range min(len(statements), maxLookAhead) {
 		raw := &statements[i]
 		if controlOf(raw.Stmt) != begins && (len(raw.Text) > maxFastMessage || !s.expectText([]byte(raw.Text))) {
@@ -88,10 +91,12 @@ func (s *Session) expectPipeline() {
 		s.fast.named.announced--
 		return
 	}
+
 	in, statements := s.conn.Ahead(), 0
 	if len(in) < minPipeline {
 		return
 	}
+
 	for statements < maxLookAhead {
 		m := template.First(in)
 		if m == nil || len(m) > maxFastMessage || !s.expectMessage(m) {
@@ -102,6 +107,7 @@ func (s *Session) expectPipeline() {
 		}
 		in = in[len(m):]
 	}
+
 	if statements > 0 {
 		s.fastState().named.announced = statements
 	}
@@ -113,13 +119,16 @@ func (s *Session) expectMessage(m template.Message) bool {
 	switch m.Kind() {
 	case 'D', 'E', 'S', 'H':
 		return true
+
 	case 'Q', 'P':
 		return s.expectText(m.SQL())
+
 	case 'B':
 		p := s.prepared[string(m.Statement())]
 		if p == nil || p.plan == nil { // A Parse message in the same pipeline may create the statement.
 			return true
 		}
+
 		for _, call := range p.plan.Nextvals() {
 			if call.Param < 0 {
 				s.expect(call.Sequence, false)
@@ -127,8 +136,10 @@ func (s *Session) expectMessage(m template.Message) bool {
 				s.expectNamed(name)
 			}
 		}
+
 		return p.plan.Nextvals() != nil
 	}
+
 	return false
 }
 
@@ -146,6 +157,7 @@ func (s *Session) expectNamed(name []byte) {
 	if s.tx.overlay != nil || s.tx.state == txFailed {
 		return
 	}
+
 	s.fastState()
 	if found := s.sequenceNamed(name); found != nil {
 		s.expect(found.oid, false)

@@ -95,6 +95,7 @@ func (s *Session) learnFast(p *portal, text string) {
 	if p.name != "" || len(message) == 0 || len(message) > maxFastMessage {
 		return
 	}
+
 	var keyed *query.KeyedCall
 	var t template.Template
 	if p.single.session != nil || p.series != nil || control != noControl {
@@ -105,9 +106,11 @@ func (s *Session) learnFast(p *portal, text string) {
 			return
 		}
 	}
+
 	if p.formats.Check() != nil {
 		return
 	}
+
 	var answer []byte
 	if !t.IsQuery() {
 		answer = append(answer, bindComplete...)
@@ -116,6 +119,7 @@ func (s *Session) learnFast(p *portal, text string) {
 		s.learnControl(p, t, text, control, answer)
 		return
 	}
+
 	layout := s.layout(p.stmt.columns, p.formats)
 	description, err := layout.Description()
 	if err == nil {
@@ -124,12 +128,14 @@ func (s *Session) learnFast(p *portal, text string) {
 	if err != nil {
 		return
 	}
+
 	h := &fastEntry{
 		template: t, text: text, answer: answer, keyed: keyed,
 		oids:    slices.Clone(p.single.oids), // The original slice points into the portal and would prevent its garbage collection.
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
 		catalog: p.stmt.catalog, resolution: p.stmt.resolution,
 	}
+
 	switch {
 	case p.series != nil:
 		h.series = &seriesRows{session: s, oid: p.series.oid, count: p.series.count}
@@ -137,9 +143,11 @@ func (s *Session) learnFast(p *portal, text string) {
 	case len(h.oids) == 1:
 		h.single = h.oids[0]
 	}
+
 	if err != nil {
 		return
 	}
+
 	p.stmt.fast = h
 	matcher := &s.fastState().matcher
 	s.openName(h, p)
@@ -154,12 +162,14 @@ func (s *Session) resetFastPath() {
 	if w == nil {
 		return
 	}
+
 	w.matcher.Reset()
 	for _, q := range [...]*replayEntry{w.outside.values, w.outside.control, w.inside.values, w.inside.control} {
 		if q != nil {
 			q.catalog, q.request = nil, q.request[:0]
 		}
 	}
+
 	s.tx.bare = false
 	if w.portal != nil {
 		s.keepPortal(w.portal)
@@ -223,6 +233,7 @@ func (u *fastUnit) appendHead(out []byte) []byte {
 	if u.described {
 		return append(out, u.answer...)
 	}
+
 	return append(out, bindComplete...)
 }
 
@@ -244,6 +255,7 @@ func (s *Session) fastReady() bool {
 func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
 	block := s.tx.state == txBlock
+
 	// Track whether an implicit transaction is open and waiting for Sync. A Query message would have to commit that
 	// transaction, which only the slow path can do.
 	open := s.tx.state == txStarted
@@ -255,6 +267,7 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 		if h.keyed != nil && n == 0 {
 			return s.scanKeyed(in, &m, units)
 		}
+
 		// The fast path does not create the unnamed portal, so no later message may refer to it.
 		if h.keyed != nil || h.catalog != catalog || h.resolution != resolution || !m.Final || (m.Query && open) {
 			break
@@ -265,18 +278,22 @@ func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
 		if h.control != noControl && (open || block != h.control.endsBlock()) {
 			break // A misplaced BEGIN or COMMIT needs a warning, which only the slow path sends.
 		}
+
 		u := &units[n]
 		u.set(&m, done)
 		if !m.Repeat && !s.resolveUnit(u, &m) {
 			*u = fastUnit{}
 			break
 		}
+
 		n, done, queries = n+1, u.end, queries || m.Query
 		if h.control.endsBlock() {
 			break // COMMIT and ROLLBACK undo SET LOCAL, which can change how later messages must be interpreted.
 		}
+
 		block = block || h.control == begins
 		open = !m.Synced && !block
 	}
+
 	return units[:n]
 }

@@ -25,6 +25,7 @@ func controlOf(stmt parser.Statement) txControl {
 	if !ok || len(t.Modes) > 0 || t.Chain {
 		return noControl
 	}
+
 	switch t.Kind {
 	case parser.TxBegin, parser.TxStart:
 		return begins
@@ -33,6 +34,7 @@ func controlOf(stmt parser.Statement) txControl {
 	case parser.TxRollback:
 		return rollsBack
 	}
+
 	return noControl
 }
 
@@ -46,15 +48,18 @@ func (s *Session) learnControl(p *portal, t template.Template, text string, cont
 	if !t.IsQuery() {
 		answer, _ = (&pgproto3.NoData{}).Encode(answer) // Cannot fail.
 	}
+
 	complete, _ := (&pgproto3.CommandComplete{CommandTag: []byte(tag)}).Encode(nil) // Cannot fail.
 	p.stmt.fast = &fastEntry{
 		template: t, text: text, answer: answer, complete: complete, control: control,
 		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: tag},
 		catalog: s.catalog(), resolution: s.cachedSettings().resolution,
 	}
+
 	if t.IsQuery() {
 		s.keepPlan(text, p.stmt)
 	}
+
 	s.fastState()
 }
 
@@ -77,5 +82,6 @@ func (s *Session) runFastControl(u *fastUnit) error {
 		s.rollBackLoads(0, s.tx.state == txFailed)
 		s.abort()
 	}
+
 	return nil
 }

@@ -30,20 +30,24 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 	if p.plan == nil {
 		return t, nil
 	}
+
 	call, ok := p.plan.KeyedCall()
 	if !ok || slices.ContainsFunc(p.declared, pgtypes.IsDomain) {
 		return t, nil
 	}
+
 	t = template.Exact(message)
 	t, ok = t.WithHoles()
 	if !ok || (t.IsQuery() && t.Holes() != call.Arity) {
 		return t, nil
 	}
+
 	if t.IsQuery() {
 		for i := range call.Args {
 			call.Args[i] = query.KeyedArg{Param: i}
 		}
 	}
+
 	// The slow path validates every parameter, so each must be an argument whose type keyedCall can validate.
 	for i, typ := range p.params {
 		switch at := slices.IndexFunc(call.Args[:call.Arity], func(a query.KeyedArg) bool { return a.Param == i }); {
@@ -53,6 +57,7 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 			return t, nil
 		}
 	}
+
 	return t, new(call)
 }
 
@@ -62,6 +67,7 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 	k := &s.fast.keyed
 	k.calls, k.keys = k.calls[:0], k.keys[:0]
 	catalog, resolution := s.catalog(), s.cachedSettings().resolution
+
 	open, queries := s.tx.state == txStarted, m.Query
 	n, done, final := 0, 0, true
 	for {
@@ -69,25 +75,30 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 		if h.keyed == nil || h.catalog != catalog || h.resolution != resolution || (m.Query && open) || m.Query != queries {
 			break
 		}
+
 		call, ok := s.keyedCall(m)
 		if !ok {
 			break
 		}
+
 		u := &units[n]
 		u.set(m, done)
 		if m.Query {
 			u.text = string(m.Message.SQL())
 		}
+
 		n, done, final, k.calls = n+1, u.end, m.Final, append(k.calls, call)
 		// Stop at a Sync that commits earlier statements. The commit can fail, and it undoes SET LOCAL.
 		if (open && m.Synced) || n == len(units) || !s.fast.matcher.Match(in[done:], fastStatements{s}, m) {
 			break
 		}
 	}
+
 	if !final { // The next message could refer to the unnamed portal of the last statement.
 		n--
 		units[n], k.calls = fastUnit{}, k.calls[:n]
 	}
+
 	return units[:n]
 }
 
@@ -96,6 +107,7 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 	k := m.Entry.keyed
 	call.ID.Database = s.database
+
 	switch at := k.Args[0].Param; {
 	case at < 0:
 		call.ID.Sequence = engine.OID(k.Args[0].Value.OID())
@@ -111,16 +123,19 @@ func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 		}
 		call.ID.Sequence = found.oid
 	}
+
 	var text [2]string
 	for i, arg := range k.Args[1:k.Arity] {
 		if arg.Param < 0 {
 			text[i] = arg.Value.Text()
 			continue
 		}
+
 		raw := m.Value(arg.Param)
 		if len(raw) > maxFastMessage || charset.InvalidUTF8(raw) != nil || (s.cachedSettings().encoding != nil && !charset.IsASCII(raw)) {
 			return call, false
 		}
+
 		text[i] = string(raw)
 	}
 
@@ -128,5 +143,6 @@ func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 	batch.keys = append(batch.keys, text[0])
 	call.Keys = batch.keys[len(batch.keys)-1:]
 	call.Request, call.Idempotent = text[1], k.Arity == 3
+
 	return call, true
 }

@@ -38,10 +38,12 @@ func (s *Session) footprint() budget.Footprint {
 	if v := s.settings.Version(); v != a.settingsVersion {
 		a.settings, a.settingsVersion = s.settings.Bytes(), v
 	}
+
 	_, temporary := s.temp.Bytes()
 	f.Fixed += a.input + a.output + a.settings + temporary + int64(
 		lockSize*s.locks.Len()+
 			channelSize*len(s.listening.Channels())+entrySize*len(s.failedTables))
+
 	if s.fast != nil {
 		f.Cached += int64(sequenceSize * len(s.fast.named.known))
 	}
@@ -51,11 +53,13 @@ func (s *Session) footprint() budget.Footprint {
 	if s.tx != nil {
 		f.Fixed += s.tx.footprint()
 	}
+
 	if s.tx != nil && s.tx.frame != nil {
 		f.Fixed += a.routines.Bytes() + int64(callSize*s.tx.frame.depth)
 	} else {
 		f.Cached += a.routines.Bytes()
 	}
+
 	s.addIndexFootprint(&f)
 	return f
 }
@@ -77,6 +81,7 @@ func (s *Session) savepointBytes(p *savepoint) int64 {
 	if n := len(s.tx.savepoints); n > 0 {
 		last = s.tx.savepoints[n-1]
 	}
+
 	bytes := last.bytes + savepointSize
 	if p.settingsVersion != last.settingsVersion {
 		bytes += s.settings.Bytes()
@@ -87,6 +92,7 @@ func (s *Session) savepointBytes(p *savepoint) int64 {
 	if s.tx.overlay != nil {
 		bytes += s.tx.overlay.SavepointBytes()
 	}
+
 	return bytes
 }
 
@@ -104,6 +110,7 @@ func (m *measuredWrites) update(tx *engine.Tx) int64 {
 		*m = measuredWrites{}
 		return 0
 	}
+
 	count := tx.WriteCount()
 	if count > m.count {
 		m.bytes += tx.WriteBytes(m.count)
@@ -112,6 +119,7 @@ func (m *measuredWrites) update(tx *engine.Tx) int64 {
 		m.bytes = tx.WriteBytes(0)
 		m.exact = m.bytes
 	}
+
 	m.count = count
 	return m.bytes
 }
@@ -122,17 +130,20 @@ func (p *prepared) size() (fixed, cached int64) {
 	if p.treeBytes == 0 && p.stmt != nil {
 		p.treeBytes = uint32(stmtcache.TreeSize(p.text))
 	}
+
 	if p.source != nil {
 		fixed, cached = fixed+int64(len(*p.source)), int64(p.treeBytes)
 	} else {
 		fixed += int64(p.treeBytes)
 	}
+
 	if p.plan != nil {
 		cached += planSize + p.plan.Size()
 	}
 	if p.inner != nil && p.inner.plan != nil {
 		fixed += planSize + p.inner.plan.Size()
 	}
+
 	return fixed, cached
 }
 
@@ -155,10 +166,12 @@ func (a *account) retain(p *prepared, kind reference) {
 	if a.statements == nil {
 		a.statements = map[*prepared]statementUse{}
 	}
+
 	u := a.statements[p]
 	if u.references == 0 {
 		defer func() { a.message.Release(int(p.treeBytes)) }() // From now on, the statement pays for its tree.
 	}
+
 	u.references++
 	u.portals += int32(kind)
 	a.recharge(p, u)
@@ -189,10 +202,12 @@ func (a *account) recharge(p *prepared, u statementUse) {
 		delete(a.statements, p)
 		return
 	}
+
 	fixed, cached := p.size()
 	if u.portals > 0 || !p.droppable() {
 		fixed, cached = fixed+cached, 0
 	}
+
 	u.charged = budget.Footprint{Fixed: fixed, Cached: cached}
 	a.objects.Fixed += u.charged.Fixed
 	a.objects.Cached += u.charged.Cached
@@ -204,6 +219,7 @@ func (a *account) countMessage(text string, add bool) {
 	if a.messages == nil {
 		a.messages = map[*byte]int{}
 	}
+
 	at := unsafe.StringData(text)
 	if add {
 		a.messages[at]++

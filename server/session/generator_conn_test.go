@@ -41,20 +41,25 @@ func (a *generatorConn) Receive() (pgproto3.FrontendMessage, error) {
 		if !a.failed {
 			a.answered++
 		}
+
 		a.in, a.sql = a.next()
 		if len(a.in) == 0 {
 			a.over = true
 			return nil, io.EOF
 		}
+
 		a.failed = false
 	}
+
 	msg := a.in[0]
 	a.in = a.in[1:]
+
 	if bind, ok := msg.(*pgproto3.Bind); ok {
 		for range a.parameters {
 			bind.Parameters = append(bind.Parameters, a.argument())
 		}
 	}
+
 	return msg, nil
 }
 
@@ -80,6 +85,7 @@ func (a *generatorConn) SendError(e *sqlstate.Error) error {
 	if e.Code == sqlstate.InternalError && !alsoPostgres(e) {
 		a.fault("%v\n%s", e, where(a.log.String()))
 	}
+
 	a.log.Reset()
 	return nil
 }
@@ -98,6 +104,7 @@ func alsoPostgres(e *sqlstate.Error) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -109,15 +116,18 @@ func (a *generatorConn) runAll(t *testing.T, m Backend) {
 		cfg := a.shared
 		cfg.Backend, cfg.Conn = m, a
 		cfg.Logger = slog.New(slog.NewTextHandler(&a.log, &slog.HandlerOptions{Level: slog.LevelError}))
+
 		s, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		a.mu.Lock()
 		a.session = s
 		a.mu.Unlock()
 		a.run(s)
 	}
+
 	if err := a.shared.Budget.CheckReleased(); err != nil {
 		a.fault("%v", err)
 	}
@@ -138,6 +148,7 @@ func (a *generatorConn) run(s *Session) {
 			a.fault("panic: %v\n%s", p, where(string(debug.Stack())))
 		}
 	}()
+
 	if _, err := s.Run(); err != io.EOF {
 		a.fault("the session ended: %v", err)
 	}

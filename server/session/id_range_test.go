@@ -26,6 +26,7 @@ func (c *client) number(sql string) int64 {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	return n
 }
 
@@ -39,6 +40,7 @@ func describeID(id int64) string {
 	case id > 1000 && id < math.MaxInt16/2:
 		return fmt.Sprint("smallint ", id%100)
 	}
+
 	return fmt.Sprint(id)
 }
 
@@ -50,6 +52,7 @@ func TestIDRanges(t *testing.T) {
 		identity    = "CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY); "
 		alter, next = "ALTER SEQUENCE t_id_seq ", " DEFAULT nextval('t_id_seq')"
 	)
+
 	c := logIn(t, startWithIDs(t, idrange.Large).Pipe())
 	for script, want := range map[string]string{
 		big: "large 1", bare: "large 1", narrow: "integer 1", identity: "integer 1",
@@ -140,30 +143,36 @@ func TestSameSchemaGetsSameIDs(t *testing.T) {
 		}
 		return ids
 	}
+
 	var want []int64
 	for run := range 2 {
 		s := startWithIDs(t, idrange.Distinct)
 		admin := logIn(t, s.Pipe())
 		admin.exec(strings.Repeat("CREATE SEQUENCE other; DROP SEQUENCE other; ", run) + "SELECT") // The OIDs differ between the runs.
 		admin.exec("CREATE DATABASE base")
+
 		c := logInTo(t, s.Pipe(), "base")
 		for i := range tables {
 			c.exec(fmt.Sprintf("CREATE TABLE t%d (id %s)", i, []string{"smallserial", "serial", "bigserial"}[i%3]))
 		}
+
 		c.exec("CREATE DATABASE copy TEMPLATE base")
 		ids := firstIDs(c)
 		if run == 0 {
 			want = ids
 		}
+
 		copied := logInTo(t, s.Pipe(), "copy")
 		inCopy := firstIDs(copied)
 		for i := range tables {
 			copied.exec(fmt.Sprintf("ALTER SEQUENCE t%d_id_seq RENAME TO s%[1]d; TRUNCATE t%[1]d RESTART IDENTITY", i))
 		}
+
 		if !slices.Equal(ids, want) || !slices.Equal(inCopy, want) || !slices.Equal(firstIDs(copied), want) {
 			t.Errorf("run %d: the IDs of the template, its copy or the truncated copy differ from %v", run, want)
 		}
 	}
+
 	slices.Sort(want)
 	if len(slices.Compact(want)) != tables || want[tables-1] > math.MaxInt32/2 {
 		t.Errorf("the first IDs are not distinct integers: %v", want)
@@ -179,10 +188,12 @@ func TestIDRangesBreakNoSchema(t *testing.T) {
 		"ALTER TABLE t ALTER id TYPE TYPE", "ALTER TABLE u ALTER id TYPE TYPE", "ALTER TABLE u ADD CONSTRAINT k FOREIGN KEY (id) REFERENCES t",
 		"ALTER TABLE u DROP CONSTRAINT k", "BEGIN", "COMMIT",
 	}
+
 	const (
 		insert  = "INSERT INTO t DEFAULT VALUES; DELETE FROM t RETURNING id"
 		catalog = "SELECT seqtypid, seqstart, seqincrement, seqmin, seqmax, (SELECT count(*) FROM pg_description WHERE objoid = seqrelid) FROM pg_sequence"
 	)
+
 	plain, ranged := logIn(t, startServer(t).Pipe()), logIn(t, startWithIDs(t, idrange.Large).Pipe())
 	for seed := range testskip.Seeds(t, testskip.Count(t, 30, 500)) {
 		random, seen, history := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}, ""
@@ -194,7 +205,9 @@ func TestIDRangesBreakNoSchema(t *testing.T) {
 			}
 			return got
 		}
+
 		run("CREATE SEQUENCE s; CREATE TABLE t (id bigint DEFAULT nextval('s') PRIMARY KEY); CREATE TABLE u (id bigint)")
+
 		for range 25 {
 			typ := []string{"smallint", "integer", "bigint", "bigint"}[random.IntN(4)]
 			sql := statements[random.IntN(len(statements))]
@@ -205,13 +218,16 @@ func TestIDRangesBreakNoSchema(t *testing.T) {
 				run("ROLLBACK")
 				clear(seen) // A rollback of ALTER SEQUENCE also undoes allocations.
 			}
+
 			run(catalog)
 			id := run(insert).fields[0]
 			if seen[id] {
 				t.Fatalf("seed %d: %s was returned twice, after\n%s", seed, id, history)
 			}
+
 			seen[id] = true
 		}
+
 		run("ROLLBACK")
 		run("DROP TABLE t, u; DROP SEQUENCE IF EXISTS s")
 	}

@@ -19,6 +19,7 @@ func (s *state) readKeepAlive() keepAliveSettings {
 		}
 		return time.Duration(s.settings.Number(name)) * unit
 	}
+
 	return keepAliveSettings{
 		probes: net.KeepAliveConfig{
 			Idle:     number("tcp_keepalives_idle", time.Second),

@@ -84,6 +84,7 @@ func (s *Session) lockChangedKeys() error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -102,6 +103,7 @@ func (s *state) lockOwnKeys(role engine.OID, mode engine.LockModes, try bool) (b
 			objects = append(objects, seq.OID)
 		}
 	}
+
 	return s.lockAllKeys(objects, mode, try)
 }
 
@@ -131,7 +133,9 @@ func (s *state) lockAllKeys(sequences []engine.OID, mode engine.LockModes, try b
 		if _, err := s.lockKeys(seq, mode, false); err != nil {
 			return false, err
 		}
+
 		next = 0
 	}
+
 	return true, nil
 }

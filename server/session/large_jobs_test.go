@@ -23,6 +23,7 @@ func TestScriptReleasesFinishedStatements(t *testing.T) {
 func TestDatabaseStatementIsNotShedAfterItTookEffect(t *testing.T) {
 	s := openBudgeted(t, newMemory(), nil, nil, 1)
 	s.send(simple("SELECT pg_advisory_lock(1)"))
+
 	for _, sql := range []string{"CREATE DATABASE d", "DROP DATABASE d"} {
 		failed, _ := s.runGuarded(func() error {
 			s.start()
@@ -33,6 +34,7 @@ func TestDatabaseStatementIsNotShedAfterItTookEffect(t *testing.T) {
 			if err != nil {
 				return err
 			}
+
 			memoryOwner{s.Session}.Shed(budget.Shortage{}, false)
 			return s.finish()
 		})

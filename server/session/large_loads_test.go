@@ -10,16 +10,20 @@ import (
 
 func TestDeferredChecksAreSmall(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(2<<20, 2<<20, 2), 1)
 	s.send(simple(deferredKey+"INSERT INTO t VALUES (1)"), simple("BEGIN"), simple("INSERT INTO u SELECT 1 FROM generate_series(1, 10000)"))
 	const count = 2000
 	heap := liveHeap()
+
 	for range count {
 		s.send(simple("INSERT INTO u VALUES (1)"))
 	}
+
 	if each := (liveHeap() - heap) / count; each > 400 {
 		t.Errorf("each INSERT keeps %d bytes alive", each)
 	}
+
 	s.send(simple("COMMIT"))
 }
 
@@ -29,6 +33,7 @@ func TestDeferredCheckSeesNewEnumLabel(t *testing.T) {
 	s.send(simple("CREATE TYPE e AS ENUM ('a'); CREATE TABLE p (v e PRIMARY KEY); INSERT INTO p VALUES ('a');"+
 		"CREATE TABLE c (v e REFERENCES p DEFERRABLE INITIALLY DEFERRED)"),
 		simple("BEGIN; INSERT INTO c VALUES ('a'); ALTER TYPE e RENAME VALUE 'a' TO 'b'; INSERT INTO c VALUES ('b')"))
+
 	if checks := &s.tx.deferred.checks; checks.Bytes() < 4000 {
 		t.Errorf("%d checks share one target of %d bytes", checks.Len(), checks.Bytes())
 	}

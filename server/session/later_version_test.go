@@ -14,15 +14,18 @@ import (
 // connectWith opens a session with additional startup parameters, given as names and values.
 func connectWith(t *testing.T, addr string, pairs ...string) *client {
 	t.Helper()
+
 	conn, err := net.DialTimeout("tcp", addr, wireclient.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
+
 	parameters := map[string]string{"user": "postgres"}
 	for pair := range slices.Chunk(pairs, 2) {
 		parameters[pair[0]] = pair[1]
 	}
+
 	c := &client{t: t, conn: conn, frontend: pgproto3.NewFrontend(conn, conn), awaited: 1}
 	c.must(messages{&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters}})
 	return c
@@ -33,6 +36,7 @@ func TestSessionsReportTheirOwnVersion(t *testing.T) {
 	s := startServer(t)
 	connect(t, s.Addr()).exec(`CREATE ROLE app LOGIN; ALTER ROLE app SET seqd.postgresql_version = 17;
 		ALTER DATABASE postgres SET seqd.postgresql_version = 16`)
+
 	for _, x := range []struct {
 		major      string
 		parameters []string
@@ -46,12 +50,14 @@ func TestSessionsReportTheirOwnVersion(t *testing.T) {
 		c := connectWith(t, s.Addr(), x.parameters...)
 		c.exec("RESET ALL; SET application_name = 'pg_dump'")
 		c.exec("DISCARD ALL")
+
 		for _, got := range c.exec(`SHOW server_version; SELECT current_setting('server_version_num'), substr(version(), 12);
 			SELECT setting FROM pg_settings WHERE name LIKE 'server_version%'`) {
 			if !strings.HasPrefix(got, x.major) {
 				t.Errorf("%v: the version is %s, want %s", x.parameters, got, x.major)
 			}
 		}
+
 		if r := c.ask(query("SELECT JSON_OBJECT('a' VALUE 1 RETURNING JSONB)")); (r.code == "") != (x.major != "15") {
 			t.Errorf("%v: JSON_OBJECT returned %+v", x.parameters, r)
 		}
@@ -77,6 +83,7 @@ func TestOtherSQLJSONIsRejected(t *testing.T) {
 			t.Errorf("%s returned %+v", call, r)
 		}
 	}
+
 	if r := connect(t, s.Addr()).ask(query("SELECT json_array(1, 2)")); r.code != "42883" {
 		t.Errorf("a session that reports version 15 got %+v", r)
 	}

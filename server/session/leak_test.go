@@ -26,9 +26,11 @@ func newShared() Config {
 // little more than their cached statements. It clears the slice.
 func checkSharedMemory(t *testing.T, shared []Config) {
 	t.Helper()
+
 	for _, c := range shared {
 		c.Statements.Indexes().Clear() // A real server evicts the indexes of dropped tables in the background.
 	}
+
 	with, allowed := liveHeap(), int64(0)
 	for _, c := range shared {
 		if used := c.Budget.Used(); used != 0 {
@@ -36,6 +38,7 @@ func checkSharedMemory(t *testing.T, shared []Config) {
 		}
 		allowed += 3*c.Statements.statements.Bytes() + 1<<20
 	}
+
 	clear(shared)
 	if held := with - liveHeap(); held > allowed {
 		t.Errorf("the shared objects hold %d bytes, want at most %d", held, allowed)
@@ -64,8 +67,10 @@ var lastingStatements = []string{
 
 func TestLongStatementsAreChargedOrFreed(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	type messages = []pgproto3.FrontendMessage
 	pad := func(sql string) string { return sql + " --" + strings.Repeat("x", paddingSize) }
+
 	dynamic := func(format string) func(string) messages {
 		return func(sql string) messages {
 			if word, _, _ := strings.Cut(sql, " "); word == "BEGIN" || word == "SAVEPOINT" || word == "DECLARE" {
@@ -74,6 +79,7 @@ func TestLongStatementsAreChargedOrFreed(t *testing.T) {
 			return messages{simple("DO $do$ BEGIN EXECUTE " + strings.ReplaceAll(format, "#", "$q$"+sql+" --$q$") + "; END $do$")}
 		}
 	}
+
 	for name, send := range map[string]func(string) messages{
 		"Query": func(sql string) messages { return messages{simple(pad(sql))} },
 		"Parse": func(sql string) messages {
@@ -90,6 +96,7 @@ func TestLongStatementsAreChargedOrFreed(t *testing.T) {
 					s.send(send(sql)...)
 				}
 			})
+
 			// Only PREPARE may keep its message, which pg_prepared_statements shows.
 			if uncharged > paddingSize/2 || charged > 2*paddingSize {
 				t.Errorf("the session is charged %d bytes, and keeps %d more", charged, uncharged)
@@ -141,6 +148,7 @@ func TestSessionsAreChargedForWhatTheyKeep(t *testing.T) {
 // keeps shows in every run, so the best of several runs counts.
 func checkMemoryReturns(t *testing.T, run func(budgeted)) (uncharged, charged int64) {
 	t.Helper()
+
 	var grown int64
 	for range 4 {
 		uncharged, charged, grown = measureSession(t, run)
@@ -148,17 +156,21 @@ func checkMemoryReturns(t *testing.T, run func(budgeted)) (uncharged, charged in
 			break
 		}
 	}
+
 	if grown > paddingSize/2 {
 		t.Errorf("after the session has closed, the heap has grown by %d bytes", grown)
 	}
+
 	return uncharged, charged
 }
 
 // measureSession makes one run of checkMemoryReturns on a new server. It also returns the final growth of the heap.
 func measureSession(t *testing.T, run func(budgeted)) (uncharged, charged, grown int64) {
 	t.Helper()
+
 	cfg := newShared()
 	cfg.Backend = newMemory()
+
 	session := func(run func(budgeted)) {
 		c, cfg := &script{waits: true}, cfg
 		cfg.Conn = c
@@ -169,6 +181,7 @@ func measureSession(t *testing.T, run func(budgeted)) (uncharged, charged, grown
 		defer s.close()
 		run(budgeted{s, t, c})
 	}
+
 	start := liveHeap()
 	session(func(s budgeted) {
 		run(s)
@@ -176,11 +189,13 @@ func measureSession(t *testing.T, run func(budgeted)) (uncharged, charged, grown
 		charged = cfg.Budget.Used()
 		uncharged = heap - charged
 	})
+
 	session(func(s budgeted) { s.send(simple("DROP SCHEMA IF EXISTS n1 CASCADE")) })
 	grown = liveHeap() - start
 	if used := cfg.Budget.Used(); used != 0 {
 		t.Errorf("after the session has closed, %d bytes are charged", used)
 	}
+
 	runtime.KeepAlive(cfg)
 	return uncharged, charged, grown
 }

@@ -13,6 +13,7 @@ import (
 func TestUnsupportedTypesAreNamed(t *testing.T) {
 	_, send := pausable(t)
 	send(simple("CREATE TABLE t (x float8); CREATE VIEW v AS SELECT 1; CREATE SEQUENCE s"))
+
 	for sql, want := range map[string]string{
 		"CREATE TYPE c AS (a int)":                  "0A000 seqd does not support user-defined composite types",
 		"CREATE TYPE r AS RANGE (subtype = float8)": "0A000 seqd does not support user-defined range types",
@@ -35,6 +36,7 @@ func TestPrepareMoreThan65535Parameters(t *testing.T) {
 	for i := range params {
 		params[i] = fmt.Sprintf("$%d", i+1)
 	}
+
 	got := send(&pgproto3.Parse{Name: "p", Query: "SELECT ARRAY[" + strings.Join(params, ",") + "]"}, &pgproto3.Sync{})
 	if p := s.prepared["p"]; p == nil || len(p.params) != len(params) {
 		t.Errorf("the statement was not prepared with %d parameters: %q", len(params), got)

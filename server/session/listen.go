@@ -16,13 +16,16 @@ func (s *Session) beginListening() error {
 	if !s.listening.Adds(&s.tx.async) {
 		return nil
 	}
+
 	s.yieldCPU()
 	if err := s.backend.CatchUp(s.interrupt); err != nil {
 		return s.clientError(err)
 	}
+
 	s.listening.Prepare(&s.tx.async, func() *notify.Listener {
 		return s.directory.Sessions.Notifications.Listener(s.database, s.backend, s.conn.Wake, s.Terminate)
 	})
+
 	return nil
 }
 
@@ -31,17 +34,20 @@ func (s *Session) sendNotifications() {
 	if !s.listening.Waiting() {
 		return
 	}
+
 	for s.conn.Err() == nil {
 		n, sender, ok := s.listening.Next()
 		if !ok {
 			return
 		}
+
 		pid := uint32(sender)
 		if pid == s.pid && sender != s.directory.Sessions.Notifications.Sender(s.pid) {
 			// The sender is on another node but happens to have this session's PID. Report PID 0 instead, because
 			// clients may ignore notifications that appear to come from themselves.
 			pid = 0
 		}
+
 		s.conn.Send(&pgproto3.NotificationResponse{PID: pid, Channel: s.toClientEncoding(n.Channel), Payload: s.toClientEncoding(n.Payload)})
 	}
 }

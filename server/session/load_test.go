@@ -31,6 +31,7 @@ func TestPartialImportCannotSetSequence(t *testing.T) {
 			s := open(t, m, c)
 			s.capacity = bound
 			c.in = append(c.in, simple(step[0]))
+
 			if _, err := runSession(t, s); err != io.EOF {
 				t.Fatal(err)
 			}
@@ -52,6 +53,7 @@ func TestCanceledParsingMarksTables(t *testing.T) {
 		s.start()
 		s.interrupt.Begin()
 		s.Cancel()
+
 		if _, err := s.parseText(sql); err == nil || len(s.partialTables().Tables().Pending) != want {
 			t.Errorf("%.20s…%s: %v, and %d tables are marked, want %d", sql, sql[len(sql)-20:], err, len(s.partialTables().Tables().Pending), want)
 		}

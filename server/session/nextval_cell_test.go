@@ -40,9 +40,11 @@ func newSeqdCell(t *testing.T, f form, k kind) *cell {
 	} else {
 		c.client = logIn(t, server.Pipe())
 	}
+
 	if f.has(keyed) {
 		c.admin.exec("CREATE EXTENSION seqd_keys")
 	}
+
 	c.setUp(createRoles)
 	server.stingy.Store(f.has(shortBlocks))
 	return c
@@ -66,14 +68,17 @@ func (c *cell) setUp(first string) {
 		c.admin.exec(`CREATE FUNCTION next_id() RETURNS bigint LANGUAGE plpgsql AS $$BEGIN RETURN nextval('s'); END$$;
 			CREATE FUNCTION set_id() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN NEW.id := nextval('s'); RETURN NEW; END$$`)
 	}
+
 	if c.form.has(noReplay) {
 		c.exec("SET SESSION AUTHORIZATION joe; SET statement_timeout = '1h'")
 	} else {
 		c.exec("SET SESSION AUTHORIZATION joe")
 	}
+
 	if c.kind.has(uncommitted) {
 		c.begin()
 	}
+
 	c.owner(c.create())
 	if !c.form.has(simple) {
 		c.must(messages{&pgproto3.Parse{Name: statementName, Query: c.form.sql}, &pgproto3.Sync{}})
@@ -98,6 +103,7 @@ func (c *cell) create() string {
 	if c.kind.has(shuffled | timed) {
 		sql += "; " + c.kind.labelSQL("")
 	}
+
 	return sql
 }
 
@@ -188,6 +194,7 @@ func (c *cell) callOnce(want outcome, differences ...difference) {
 
 func (c *cell) checkPath(want outcome, trace []string) {
 	c.t.Helper()
+
 	switch {
 	case c.server == nil:
 	case want == takesAnotherPath:
@@ -229,6 +236,7 @@ func (c *cell) callAndTrace(requests int, want outcome, differences []difference
 		// Make the session cache the response for another name.
 		c.counts.values += uint64(len(c.ask(append(c.form.bind(0, []string{"other"}), &pgproto3.Sync{})).fields))
 	}
+
 	for i := 1; i <= requests; i++ {
 		if c.server != nil {
 			c.server.trace() // Only the last request's trace is kept.
@@ -237,10 +245,12 @@ func (c *cell) callAndTrace(requests int, want outcome, differences []difference
 		}
 		c.check(fmt.Sprint("request ", i), c.request(want.isError()), want, explained)
 	}
+
 	if c.server != nil {
 		trace = c.server.traced()
 		c.server.slow.Store(false)
 	}
+
 	return want, trace
 }
 
@@ -266,6 +276,7 @@ func (c *cell) request(mayFail bool) response {
 		defer c.exec("COMMIT")
 		return c.ask(in)
 	}
+
 	return c.try(in, mayFail)
 }
 
@@ -285,6 +296,7 @@ func (c *cell) accept(fields []string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, v := range values {
 		position := v
 		switch {
@@ -297,12 +309,15 @@ func (c *cell) accept(fields []string) error {
 			}
 			c.next = max(c.next, v)
 		}
+
 		if position != c.next {
 			return fmt.Errorf("got %d, in which %d has the position %d instead of %d", values, v, position, c.next)
 		}
+
 		c.next, c.last, c.unaudited = position+1, v, append(c.unaudited, position)
 		c.counts.values++
 	}
+
 	return nil
 }
 
@@ -312,10 +327,12 @@ func (c *cell) hold() *request {
 	if c.form.has(inBlock) {
 		c.begin()
 	}
+
 	r := c.server.hold(c.client, c.form.request(&c.serial))
 	if c.mustPark() && !r.parks {
 		c.t.Fatal("the session blocks, want it to park")
 	}
+
 	return r
 }
 
@@ -324,12 +341,14 @@ func (c *cell) hold() *request {
 func (c *cell) callBehindLock(sql string) {
 	c.t.Helper()
 	c.admin.exec("BEGIN; " + sql)
+
 	if c.server != nil {
 		defer c.hold().answer()
 	} else {
 		c.start(c.form.request(&c.serial))
 		eventually(c.t, "the call waits for the lock", func() bool { return len(c.admin.exec("SELECT 1 FROM pg_locks WHERE NOT granted")) > 0 })
 	}
+
 	c.admin.exec("COMMIT")
 }
 
@@ -370,6 +389,7 @@ func (c *cell) exceedOneValuePerSecond(want outcome, differences ...difference) 
 	if want == limited {
 		c.exec("SET statement_timeout = '5ms'")
 	}
+
 	var got outcome
 	for began, received := time.Now(), 0; got == ""; {
 		r := c.ask(c.form.request(&c.serial))
@@ -384,6 +404,7 @@ func (c *cell) exceedOneValuePerSecond(want outcome, differences ...difference) 
 			got = "one value per second"
 		}
 	}
+
 	if got != want {
 		c.t.Fatalf("got %s, want %s", got, explained)
 	}
@@ -398,6 +419,7 @@ func (c *cell) audited(want outcome, differences ...difference) {
 	if want == recorded {
 		positions = c.unaudited
 	}
+
 	for _, r := range c.server.takeRecords() {
 		if r.pid != c.key.ProcessID {
 			c.t.Errorf("the record for %+v names session %d, want %d", r.block, r.pid, c.key.ProcessID)
@@ -406,9 +428,11 @@ func (c *cell) audited(want outcome, differences ...difference) {
 			got = append(got, v)
 		}
 	}
+
 	if !slices.Equal(got, positions) {
 		c.t.Fatalf("the audit records cover %d, want %d: %s", got, positions, explained)
 	}
+
 	c.unaudited = nil
 }
 
@@ -422,10 +446,12 @@ func (c *cell) counted() {
 		n := each.counts
 		want = counts{want.statements + n.statements, want.values + n.values, want.commits + n.commits, want.rollbacks + n.rollbacks}
 	}
+
 	db, _ := c.server.Catalog().Database("postgres")
 	statistics := c.server.Directory.Sessions.DatabaseStatistics(db.OID)
 	got.statements, got.values = c.server.Directory.Sessions.Totals()
 	got.commits, got.rollbacks = uint64(statistics.Commits), uint64(statistics.Rollbacks)
+
 	if got != want {
 		c.t.Fatalf("the server has counted %+v, want %+v", got, want)
 	}

@@ -311,9 +311,11 @@ var rules = []rule{
 				want[i] = int64(i)
 			}
 		}
+
 		if err != nil || !slices.Equal(got, want) {
 			c.t.Fatalf("got %v (%v), want %v", got, err, want)
 		}
+
 		c.commit()
 	}},
 	{name: "search_path", only: plain, run: func(c *cell) {
@@ -378,6 +380,7 @@ var rules = []rule{
 // TestNextvalRules runs the table on seqd, with a new server for each cell.
 func TestNextvalRules(t *testing.T) {
 	testskip.Sequential(t)
+
 	short := testskip.Shortened(t, testskip.MoreCases)
 	for _, f := range forms {
 		t.Run(f.name, func(t *testing.T) {
@@ -396,16 +399,19 @@ func TestNextvalRules(t *testing.T) {
 // TestNextvalRulesOnPostgres checks the expectations of the table, by running every cell that PostgreSQL can run.
 func TestNextvalRulesOnPostgres(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsPostgres)
+
 	addr := pgserver.ForTest(t, pgserver.Options{}).Addr()
 	caller, admin := connect(t, addr), connect(t, addr)
 	admin.exec(createRoles)
 	checkStateCasesOnPostgres(t, addr)
+
 	seen := map[string]bool{}
 	for _, f := range forms {
 		// Forms with the same SQL have the same expectations. They differ only in the path that they take in seqd.
 		if f.has(keyed|ranged) || seen[f.sql+f.create] {
 			continue
 		}
+
 		seen[f.sql+f.create] = true
 		for _, k := range kinds {
 			for _, r := range rulesFor(f, k, false) {

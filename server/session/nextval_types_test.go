@@ -95,6 +95,7 @@ func (f form) request(serial *int) (in messages) {
 		}
 		in = append(in, f.bind(*serial, strings.Fields(numbered.Replace(f.args)))...)
 	}
+
 	return append(in, &pgproto3.Sync{})
 }
 
@@ -104,6 +105,7 @@ func (f form) bind(serial int, args []string) messages {
 	for _, a := range args {
 		bind.Parameters = append(bind.Parameters, []byte(a))
 	}
+
 	if f.has(inBinary) {
 		bind.ResultFormatCodes = []int16{pgproto3.BinaryFormat}
 	}
@@ -111,6 +113,7 @@ func (f form) bind(serial int, args []string) messages {
 		bind.DestinationPortal = fmt.Sprint("portal", serial)
 		return messages{bind, &pgproto3.Execute{Portal: bind.DestinationPortal}}
 	}
+
 	return messages{bind, &pgproto3.Execute{}}
 }
 
@@ -123,19 +126,24 @@ func (f form) values(fields []string) (values []int64, err error) {
 		} else {
 			v, err = strconv.ParseInt(field, 10, 64)
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		values = append(values, v)
 	}
+
 	if f.has(ranged) && len(values) == 2 {
 		for v := values[1] - 1; v > values[0] && len(values) <= f.each; v-- {
 			values = slices.Insert(values, 1, v)
 		}
 	}
+
 	if want := max(f.each, 1) * max(f.pipeline, 1); len(values) != want {
 		return values, fmt.Errorf("got %q instead of %d values", fields, want)
 	}
+
 	return values, nil
 }
 
@@ -168,6 +176,7 @@ func (k kind) labelSQL(option string) string {
 	case k.has(timed):
 		option += " values=time"
 	}
+
 	return "SECURITY LABEL FOR seqd ON SEQUENCE s IS '" + strings.TrimSpace(option) + "'"
 }
 
@@ -248,11 +257,13 @@ func rulesFor(f form, k kind, short bool) []rule {
 			return nil
 		}
 	}
+
 	for _, d := range incompatible {
 		if d.appliesTo(f, k) {
 			return []rule{{name: "incompatible", run: func(c *cell) { c.call(continues, d) }}}
 		}
 	}
+
 	return slices.DeleteFunc(slices.Clone(rules), func(r rule) bool {
 		return (r.only != all && !k.has(r.only)) || k.has(r.except) || f.has(r.notFor) || (!complete && !r.everywhere)
 	})

@@ -36,12 +36,14 @@ func newOfflineMemory(t *testing.T) *offlineMemory {
 		create procedure take_o() language sql as $$select nextval('o')$$;
 		create function next_s() returns bigint language sql as $$select nextval('s')$$;
 		create function run(sql text) returns int language plpgsql as $$begin execute sql; return 1; end$$`)
+
 	db, _ := b.Catalog().Database("postgres")
 	public, _ := db.Schema("public")
 	for _, name := range []string{"o", "cached"} {
 		seq, _ := db.Sequence(public.OID, name)
 		b.leased[seq.OID] = true
 	}
+
 	b.follows = true
 	return b
 }
@@ -178,6 +180,7 @@ func (c offlineClient) ask(in ...pgproto3.FrontendMessage) string {
 	if _, err := runSession(c.t, c.session); err != nil {
 		c.t.Fatal(err)
 	}
+
 	var got []string
 	for _, a := range c.answers {
 		switch kind, rest, _ := strings.Cut(a, " "); kind {
@@ -187,6 +190,7 @@ func (c offlineClient) ask(in ...pgproto3.FrontendMessage) string {
 			got = append(got, rest[:5])
 		}
 	}
+
 	return strings.Join(got, " ")
 }
 

@@ -51,17 +51,21 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 				if i == before {
 					cutOff.loseLeader()
 				}
+
 				in := c.in
 				if i == 0 {
 					in = slices.Concat(request{&pgproto3.Parse{Name: "named", Query: "select nextval($1)"}, &pgproto3.Sync{}}, in)
 				}
+
 				want.ask(in...)
 				got.ask(in...)
 				if slices.ContainsFunc(want.answers, isError) {
 					t.Fatal(want.answers)
 				}
+
 				expect(t, got.answers, want.answers...)
 			}
+
 			if cutOff.waits > 0 || (c.fast && got.decoded > 0) {
 				t.Errorf("%s: %d waits, %d messages on the slow path", describeRequest(c.in), cutOff.waits, got.decoded)
 			}
@@ -111,6 +115,7 @@ func TestPipelineStopsAtAStrictSequence(t *testing.T) {
 	for range 3 {
 		c.ask(in...)
 	}
+
 	b.loseLeader()
 	c.check("7 57P03 8", in...)
 }
@@ -120,9 +125,11 @@ func TestExpiredOfflineLease(t *testing.T) {
 		b := newOfflineMemory(t)
 		c := b.connect(t)
 		b.loseLeader()
+
 		for range 5 { // One value stays in the session cache.
 			c.ask(simple(sql))
 		}
+
 		cached, _ := c.session.db().Sequence(engine.PublicNamespace, "cached")
 		delete(b.leased, cached.OID)
 		c.check("57P03", simple(sql))
@@ -155,15 +162,18 @@ func TestOfflineNodeThatCatchesUp(t *testing.T) {
 			b := newOfflineMemory(t)
 			client := b.connect(t)
 			client.ask(&pgproto3.Parse{Name: "named", Query: "select nextval($1)"}, &pgproto3.Sync{})
+
 			for i := 0; i < 4 && state != "new" && !strings.Contains(describeRequest(c.in), "create"); i++ {
 				client.ask(c.in...)
 			}
+
 			switch state {
 			case "old plan":
 				b.run(t, "create sequence other")
 			case "idle":
 				client.session.trim()
 			}
+
 			b.lagBehind(t, swap)
 			client.check(c.want, c.in...)
 		}
@@ -236,22 +246,27 @@ func TestChangesWaitForOfflineNodes(t *testing.T) {
 			b := newOfflineMemory(t)
 			c := b.connect(t)
 			b.run(t, "create database d")
+
 			b.await = func(ctx context.Context, notify func(*sqlstate.Error)) error {
 				b.await = nil
 				flushes := c.flushes
 				notify(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "waiting"))
+
 				if event := c.session.entry.Row().Wait; c.flushes == flushes || event != "OfflineLease" || b.locked {
 					t.Errorf("%s: %d flushes, wait event %q, locked: %t", describeRequest(in), c.flushes-flushes, event, b.locked)
 				}
 				if cancel {
 					c.session.Cancel()
 				}
+
 				return ctx.Err()
 			}
+
 			got := strings.TrimSuffix(c.ask(in...), " 5")
 			if want := map[bool]string{false: "00000", true: "00000 40003"}[cancel]; got != want {
 				t.Errorf("%s: got %q, want %q", describeRequest(in), got, want)
 			}
+
 			c.check("6", simple("select nextval('o')"))
 		}
 	}
@@ -263,10 +278,12 @@ func TestAdvanceWaitsEvenIfThePositionIsHigher(t *testing.T) {
 	c := b.connect(t)
 	c.check("100", simple("select setval('s', 100)"))
 	waited := false
+
 	b.await = func(context.Context, func(*sqlstate.Error)) error {
 		waited = true
 		return nil
 	}
+
 	c.check("100", simple("select seqd.advance('s', 5)"))
 	if !waited {
 		t.Error("the statement did not wait for the other nodes")

@@ -24,10 +24,12 @@ func (b *interrupted) finish(err error) error {
 	if b.interrupt == nil {
 		return err
 	}
+
 	b.interrupt()
 	if b.unknown {
 		return sqlstate.UnknownOutcome(context.Canceled)
 	}
+
 	return err
 }
 
@@ -75,6 +77,7 @@ func TestInterruptDuringCommit(t *testing.T) {
 			s := open(t, b, conn)
 			conn.in, b.interrupt = append(conn.in, simple(sql)), func() { c.interrupt(s) }
 			_, _ = runSession(t, s) // The answers show how the session ended.
+
 			got := ""
 			if i := slices.IndexFunc(conn.answers, isError); i >= 0 {
 				got = conn.answers[i][:len("ERROR 40003")]
@@ -95,6 +98,7 @@ func TestStatusOfATransactionWithUnknownOutcome(t *testing.T) {
 	s := open(t, &interrupted{memory: newMemory(), interrupt: func() {}, unknown: true}, conn)
 	id := s.finishedTransactions().Max // The next ID.
 	conn.in = append(conn.in, simple("create sequence s"))
+
 	if _, err := runSession(t, s); err != io.EOF {
 		t.Fatal(err)
 	}

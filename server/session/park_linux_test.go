@@ -73,6 +73,7 @@ func TestTimeoutWakesParkedStatement(t *testing.T) {
 			c.hold()
 			c.receives("55P03") // lock_not_available
 		}
+
 		c.exec("RESET lock_timeout")
 		c.exec("SET statement_timeout = '20ms'")
 		c.hold()
@@ -124,15 +125,19 @@ func TestShutdownAnswersRunningStatement(t *testing.T) {
 		if !f.has(parks) && f.has(variant) {
 			continue
 		}
+
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
+
 			c := newSeqdCell(t, f, kind{traits: plain})
 			c.call(continues)
 			idle, r := connect(t, c.server.Addr()), c.hold()
 			c.server.Drain()
+
 			if got := idle.finalError(); got != "57P01" {
 				t.Errorf("an idle session got %q, want 57P01 (admin_shutdown)", got)
 			}
+
 			r.answer()
 			c.receives(continues)
 			if got := c.finalError(); got != "57P01" {

@@ -38,6 +38,7 @@ func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtyp
 	if declared == nil && !s.restoringDump() {
 		p.shape = query.ShapeOf(raw.Stmt, sql)
 	}
+
 	s.dropPlan(sql)
 	s.tx.unrepeatable = false
 	if err := s.plan(p); err != nil || p.plan == nil || p.plan.Size() > maxPlanKept || s.tx.unrepeatable {
@@ -49,6 +50,7 @@ func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtyp
 	if s.parsedWithoutNotices(sql) {
 		s.keepPlan(sql, p)
 	}
+
 	return p, nil
 }
 
@@ -57,23 +59,28 @@ func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtyp
 func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
 	e, key := evaluator{s}, p.shape.Key
 	catalog := e.Catalog()
+
 	shared := s.cachedPlan(key, nil)
 	if shared == nil {
 		if !s.cache.statements.Seen(key) {
 			return nil, nil
 		}
+
 		plan, err := query.AnalyzeShape(p.stmt, p.shape, e)
 		if err != nil || s.tx.unrepeatable {
 			return nil, err
 		}
+
 		shared = &prepared{text: p.text, stmt: p.stmt, plan: plan, catalog: catalog, resolution: s.cachedSettings().resolution}
 		if plan == nil || plan.Size() <= maxPlanKept { // An entry without a plan prevents further attempts.
 			s.keepPlan(key, shared)
 		}
 	}
+
 	if shared.plan == nil {
 		return nil, nil
 	}
+
 	return shared.plan.Bind(p.shape, e), nil
 }
 
@@ -90,11 +97,13 @@ func (s *Session) keepPlan(sql string, p *prepared) {
 			s.dropPlan(text)
 		}
 	}
+
 	p.nameBytes = len(sql)
 	s.account().retain(p, byName)
 	if s.plans == nil {
 		s.plans = map[string]*prepared{}
 	}
+
 	s.plans[sql] = p
 }
 
@@ -106,6 +115,7 @@ func (s *Session) planSimple(raw *parser.RawStmt, alone bool, sql string) (*prep
 	if p := s.cachedPlan(sql, nil); p != nil {
 		return p, nil
 	}
+
 	return s.planAndCache(sql, raw, nil)
 }
 
@@ -115,6 +125,7 @@ func (s *Session) planParsed(name, sql string, raw *parser.RawStmt, declared []p
 	if name != "" || !needsPlan(raw.Stmt) || len(sql) > stmtcache.MaxText || !s.isCurrent() {
 		return s.analyzeFrom(sql, raw.Stmt, raw.Text, declared)
 	}
+
 	p := s.cachedPlan(sql, declared)
 	if p == nil {
 		var err error
@@ -123,6 +134,7 @@ func (s *Session) planParsed(name, sql string, raw *parser.RawStmt, declared []p
 			return nil, err
 		}
 	}
+
 	return new(*p), nil
 }
 

@@ -25,8 +25,10 @@ func TestCachesOfConcurrentSessions(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range 10 {
 		admin.exec(fmt.Sprintf("CREATE TABLE u%d (t int)", i))
 	}
+
 	group.Wait()
 }

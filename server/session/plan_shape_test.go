@@ -23,11 +23,13 @@ func TestShapesAreNotObservable(t *testing.T) {
 			ts timestamptz(0), iv interval day, j jsonb, e e, d d, a int[], r regclass, f float4, ok bool);
 		INSERT INTO t (i, b, v) VALUES (1, 1, '1'), (2, 2, 'x'); CREATE VIEW w AS TABLE t;
 		CREATE TABLE partial (i int); CREATE INDEX ON partial (i) WHERE i = 1;`
+
 	values := []string{
 		"1", "2", "-1", "- 1", "01", "70000", "3000000000", "3000000001", "1.25", "99999.5", "1e1", "-2147483648", "1", "NULL", "TRUE",
 		"'1'", "'2'", "'3'", "'x'", "''", "'abc  '", "'abcd'", "'é'", "'a''b'", "''''", `'a\b'`, `E'\x31'`, "'1'\n'2'", "'$1'", "$1", "$$1$$",
 		"'2020-01-01 10:00:00.6'", "'2020-01-02'", "'2020-13-01'", `'{"a": 1}'`, "'{1}'", "'{2}'", "'t'", "'w'", "'1'",
 	}
+
 	shared := map[string]bool{
 		"INSERT INTO t (i) VALUES (#::int8::int2) RETURNING id, i":                                false,
 		"INSERT INTO t (s) VALUES (#::varchar(2)) RETURNING id, s":                                true,
@@ -49,13 +51,16 @@ func TestShapesAreNotObservable(t *testing.T) {
 		"SELECT relkind FROM pg_class WHERE relname = #":                                          false,
 		"SELECT id, (SELECT max(b) FROM t u WHERE u.b <= t.b) FROM t WHERE b = # FOR UPDATE OF t": true,
 	}
+
 	for column := range strings.FieldsSeq("i b n v c s ts iv j e d a r f ok") {
 		shared["INSERT INTO t ("+column+") VALUES (#) RETURNING id, "+column] = column != "iv" && column != "a"
 	}
+
 	for pattern, want := range shared {
 		s, plain := openUnlimited(t, newMemory(), 1), openUnlimited(t, newMemory(), 1)
 		s.send(simple(schema))
 		plain.send(simple(schema))
+
 		for _, value := range values {
 			sql := strings.ReplaceAll(pattern, "#", value)
 			plain.dropPlans()
@@ -64,6 +69,7 @@ func TestShapesAreNotObservable(t *testing.T) {
 				t.Errorf("%s:\ngot  %s\nwant %s", sql, got, want)
 			}
 		}
+
 		if s.sharesPlan() != want || plain.sharesPlan() {
 			t.Errorf("%s: sharing is %v, and %v without a cache", pattern, s.sharesPlan(), plain.sharesPlan())
 		}
@@ -73,12 +79,14 @@ func TestShapesAreNotObservable(t *testing.T) {
 func TestSharedPlanReadsTheClock(t *testing.T) {
 	s := openUnlimited(t, newMemory(), 1)
 	s.send(simple("CREATE TABLE t (a timestamptz)"))
+
 	for _, value := range []string{"2020-01-01", "2020-01-02", "now", "now", "now"} {
 		got := s.send(simple("INSERT INTO t VALUES ('" + value + "') RETURNING a = now()"))
 		if strings.Contains(got, `DataRow "t"`) != (value == "now") {
 			t.Errorf("%s: got %s", value, got)
 		}
 	}
+
 	if !s.sharesPlan() {
 		t.Error("the statements share no plan")
 	}

@@ -66,14 +66,17 @@ const parked = "(parked)"
 func (p *probe) traced() (functions []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for pc := range p.callers {
 		name := runtime.FuncForPC(pc - 1).Name() // pc is a return address.
 		functions = append(functions, name[strings.LastIndexByte(name, '/')+1:])
 	}
+
 	p.callers = nil
 	if p.woke {
 		functions = append(functions, parked)
 	}
+
 	slices.Sort(functions)
 	return slices.Compact(functions)
 }
@@ -81,6 +84,7 @@ func (p *probe) traced() (functions []string) {
 func (p *probe) noteCallers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.callers != nil {
 		var stack [32]uintptr
 		for _, pc := range stack[:runtime.Callers(3, stack[:])] {
@@ -117,8 +121,10 @@ func (p *probe) submit(allocate, wake func()) (r *request, pending bool) {
 			wake()
 		}
 	})
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	switch {
 	case p.holdsNext.Swap(false):
 		p.held = append(p.held, r)
@@ -130,6 +136,7 @@ func (p *probe) submit(allocate, wake func()) (r *request, pending bool) {
 		r.execute()
 		return r, false
 	}
+
 	return r, true
 }
 
@@ -140,6 +147,7 @@ func (r *request) wait(ctx context.Context) error {
 		return nil
 	default:
 	}
+
 	select {
 	case <-r.answered:
 		return nil
@@ -153,6 +161,7 @@ func (p *probe) hold(c *client, in messages) *request {
 	p.t.Helper()
 	p.holdsNext.Store(true)
 	c.start(in)
+
 	select {
 	case r := <-p.arrived:
 		return r
@@ -180,6 +189,7 @@ func (p *probe) view(name string) *view {
 	seq, _ := db.Sequence(public.OID, name)
 	id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 	position, _ := p.Backend.Replicated(id)
+
 	return &view{catalog, id, position}
 }
 
@@ -224,11 +234,13 @@ func (p *probe) StartAllocate(ctx context.Context, owner uint64, calls []engine.
 			k.results, k.err = started.Wait(ctx)
 		}
 	}
+
 	var pending bool
 	k.request, pending = p.submit(allocate, wake)
 	if !pending {
 		k.answer()
 	}
+
 	return k, nil
 }
 
@@ -279,10 +291,12 @@ func (s probedSequence) blockSize(n uint64) uint64 {
 	if !ok {
 		return n
 	}
+
 	cache := uint64(seq.Params.Cache)
 	if s.p.stingy.Load() {
 		return cache
 	}
+
 	return (n + cache - 1) / cache * cache
 }
 
@@ -293,6 +307,7 @@ func (s probedSequence) start(ctx context.Context, owner, n uint64, wake func())
 	if pending {
 		return sequence.Block{}, 0, b, nil
 	}
+
 	return b.block, b.epoch, nil, b.err
 }
 

@@ -69,6 +69,7 @@ func lastRoleChange(r engine.Redefinitions, catalog *engine.Catalog, role engine
 			return true
 		})
 	}
+
 	return index
 }
 
@@ -78,13 +79,16 @@ func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) 
 	if db == nil {
 		return 0
 	}
+
 	vacated := func(class engine.Class, schema, name string) uint64 {
 		return r.Last(engine.Subject{Aspect: engine.Vacated, Database: s.database, Class: class, Schema: schema, Name: name})
 	}
+
 	regranted := func(schema engine.OID) uint64 {
 		return max(lastRoleChange(r, s.catalog(), s.identity.CurrentRole().OID),
 			r.Last(engine.Subject{Aspect: engine.Regranted, Database: s.database, Class: engine.ClassSchema, OID: schema}))
 	}
+
 	own, ok := db.SchemaByOID(o.schema)
 	if !ok {
 		return 0
@@ -92,11 +96,13 @@ func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) 
 	if o.class == engine.ClassFunction { // The call may have resolved to another overload.
 		index = vacated(o.class, own.Name, o.name)
 	}
+
 	path := s.identity.PathNames()
 	position := slices.Index(path, own.Name)
 	if position < 0 {
 		return index
 	}
+
 	for i, name := range path {
 		decisive := own // A schema hides a later one only while the role can use it.
 		other, exists := db.Schema(name)
@@ -107,6 +113,7 @@ func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) 
 			index = max(index, regranted(decisive.OID))
 		}
 	}
+
 	return index
 }
 
@@ -126,15 +133,18 @@ func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
 	if len(r.List) == 0 {
 		return true, nil
 	}
+
 	seq, err := s.sequenceByOID(oid)
 	if err != nil {
 		return false, err
 	}
+
 	index := s.lastRedirection(r, object{engine.ClassRelation, oid, seq.Schema, seq.Name})
 	if t, ok := s.db().TableByOID(seq.OwnedBy.Table); ok { // The statement may have found it with pg_get_serial_sequence.
 		index = max(index, r.Last(engine.Subject{Aspect: engine.Renamed, Database: s.database, Class: engine.ClassRelation, OID: t.OID}),
 			s.lastPathChange(r, object{engine.ClassRelation, t.OID, t.Schema, t.Name}))
 	}
+
 	return false, s.awaitDDL(index)
 }
 
@@ -152,29 +162,35 @@ func (e evaluator) AwaitRelation(oid engine.OID) error {
 	if !s.hasArchive() {
 		return nil
 	}
+
 	if system, ok := query.SystemRelationByOID(oid); ok {
 		if strings.HasPrefix(system.Name, "pg_stat") || system.Name == "pg_locks" || system.Name == "pg_settings" {
 			return nil
 		}
 		return s.awaitCatalog()
 	}
+
 	r, db := s.unarchivedDDL(), s.db()
 	if len(r.List) == 0 || db == nil {
 		return nil
 	}
+
 	relation, ok := db.RelationByOID(oid)
 	if !ok {
 		return nil
 	}
+
 	var index uint64
 	if schema, name := relation.Where(); !engine.IsTemporary(oid) {
 		index = s.lastRedirection(r, object{engine.ClassRelation, oid, schema, name})
 	}
+
 	if t, ok := relation.(*engine.Table); ok {
 		for i := range t.Columns { // A domain can have a default.
 			index = max(index, r.Last(engine.Subject{Database: s.database, Class: engine.ClassType, OID: t.Columns[i].Domain}))
 		}
 	}
+
 	return s.awaitDDL(index)
 }
 
@@ -183,17 +199,21 @@ func (s *state) awaitCatalog() error {
 	if s.tx.warnedOfDDL || !s.isCurrent() { // A node without a leader has a warning of its own.
 		return nil
 	}
+
 	last, _ := s.backend.LastChanges()
 	if last <= s.backend.Archived() {
 		return nil
 	}
+
 	err := s.awaitDDL(last)
 	if code := sqlstate.CodeOf(err); code != sqlstate.IOError && !meansNoLeader(code) {
 		return err
 	}
+
 	s.tx.warnedOfDDL = true
 	s.notice(sqlstate.Warningf(sqlstate.Warning, "the catalog may show changes that are not archived").
 		WithDetail("The archive is unavailable, and a restore from it would lose the latest DDL.").
 		WithHint("Do not derive IDs or the choice of a sequence from this result. Run seqd health to see the cause."))
+
 	return nil
 }

@@ -29,13 +29,16 @@ func withUnarchived(t *testing.T, ddl, setup, call string, form func(string) mes
 	c.exec(strings.TrimPrefix(setup, "reconnect"))
 	_, last := b.LastChanges()
 	b.archived.Store(last)
+
 	for range 3 {
 		c.must(form(call))
 	}
+
 	admin.exec(ddl)
 	if setup == "reconnect" {
 		c = connect(t, b.server.Addr())
 	}
+
 	b.down.Store(true)
 	return c.ask(form(call))
 }
@@ -96,6 +99,7 @@ func TestHarmlessDDLStopsNoCall(t *testing.T) {
 			t.Errorf("after %s: %+v", ddl, r)
 		}
 	}
+
 	// A name that is in two schemas of the path depends on the privileges of the first, but a deployment may repeat them.
 	const ddl = "grant usage on schema live to app; grant all on schema public, staged to app; create role new; alter role app password 'new'; grant team to app"
 	if r := withUnarchived(t, ddl, "set search_path = live, public", "select nextval('twice')", query); r.code != "" {
@@ -117,6 +121,7 @@ func TestCatalogShowsUnarchivedDDLWithWarning(t *testing.T) {
 			}
 		}
 	}
+
 	if r := c.ask(query("select last_value from pg_sequences where sequencename = 'moved'")); r.code != "58030" || len(r.fields) > 0 {
 		t.Errorf("got %+v", r)
 	}

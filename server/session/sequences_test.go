@@ -56,6 +56,7 @@ var stateCases = map[string]string{
 
 func runStateCase(t *testing.T, c *client, script string) {
 	t.Helper()
+
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		sql, want, _ := strings.Cut(line, "->")
 		r := c.ask(query(sql))

@@ -31,9 +31,11 @@ func (c *script) Receive() (pgproto3.FrontendMessage, error) {
 			return nil, err
 		}
 	}
+
 	if len(c.in) == 0 {
 		return nil, io.EOF
 	}
+
 	msg := c.in[0]
 	c.in = c.in[1:]
 	return msg, nil
@@ -53,6 +55,7 @@ func (c *script) Send(msg pgproto3.BackendMessage) {
 	case *pgproto3.ParameterStatus:
 		line += " " + m.Name + "=" + m.Value
 	}
+
 	c.answers = append(c.answers, line)
 }
 
@@ -62,10 +65,12 @@ func (c *script) SendError(e *sqlstate.Error) error {
 }
 
 func (c *script) FlushSoon() error { return c.Flush() }
+
 func (c *script) Flush() error {
 	c.flushes++
 	return nil
 }
+
 func (c *script) Err() error                                      { return nil }
 func (c *script) InputWaiting() bool                              { return len(c.in) > 0 }
 func (c *script) Ready() bool                                     { return !c.waits || len(c.in) > 0 }
@@ -80,6 +85,7 @@ func (c *script) SetKeepAlive(net.KeepAliveConfig, time.Duration) {}
 
 func open(t *testing.T, m Backend, c *script) *Session {
 	t.Helper()
+
 	s, err := New(Config{
 		Backend: m, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
 		PID: 7, User: "postgres", Database: "postgres",
@@ -87,21 +93,25 @@ func open(t *testing.T, m Backend, c *script) *Session {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
 // play runs messages through a new session on m, and returns the responses that follow the startup messages.
 func play(t *testing.T, m *memory, in ...pgproto3.FrontendMessage) []string {
 	t.Helper()
+
 	c := &script{in: in}
 	if _, err := runSession(t, open(t, m, c)); err != io.EOF {
 		t.Fatalf("the session ended with %v", err)
 	}
+
 	for i, a := range c.answers {
 		if strings.HasPrefix(a, "ReadyForQuery") {
 			return c.answers[i+1:]
 		}
 	}
+
 	t.Fatal("no greeting")
 	return nil
 }
@@ -146,6 +156,7 @@ func TestPipelineIsAnsweredInOneWrite(t *testing.T) {
 	if _, err := runSession(t, open(t, newMemory(), c)); err != io.EOF {
 		t.Fatal(err)
 	}
+
 	// The startup messages are flushed separately even though input is waiting, so there are two flushes.
 	if c.flushes != 2 {
 		t.Errorf("%d flushes for a greeting and a pipeline of three", c.flushes)
@@ -175,6 +186,7 @@ func TestFailedTransactionIgnoresCommands(t *testing.T) {
 func TestPanicFailsOnlyItsStatement(t *testing.T) {
 	m := newMemory()
 	m.catchUp = func() { panic("a bug") }
+
 	expect(t, play(t, m, simple("begin; create sequence s"), simple("select nextval('nowhere')"), simple("rollback"), simple("select 1")),
 		"CommandComplete BEGIN", "CommandComplete CREATE SEQUENCE", "ReadyForQuery T",
 		"ERROR XX000 statement failed because of an internal error", "ReadyForQuery E",
@@ -238,6 +250,7 @@ func TestNamesCreatedOnOtherNodesAreFound(t *testing.T) {
 			m.catchUp = nil
 			play(t, m, simple("create sequence s"))
 		}
+
 		answers := strings.Join(play(t, m, message...), "\n")
 		if strings.Contains(answers, "ERROR") || m.catchUp != nil {
 			t.Errorf("%T: %s", message[0], answers)
@@ -252,6 +265,7 @@ func TestOneCatchUpPerStatement(t *testing.T) {
 	expect(t, play(t, m, simple("select count(to_regclass('s' || n)) from generate_series(1, 100) n; select to_regclass('s')")),
 		"RowDescription", `DataRow "0"`, "CommandComplete SELECT 1",
 		"RowDescription", "DataRow \"\"", "CommandComplete SELECT 1", "ReadyForQuery I")
+
 	if m.asked != 2 {
 		t.Errorf("two statements made %d catch-up requests, want 2", m.asked)
 	}
@@ -264,6 +278,7 @@ func TestRoleOfTheNode(t *testing.T) {
 	m.follows = true
 	c := &script{in: []pgproto3.FrontendMessage{simple("show in_hot_standby"), simple("select pg_is_in_recovery()")}}
 	turns := []struct{ follows, last bool }{{follows: false}, {follows: true}, {follows: true, last: true}}
+
 	c.onEnd = func() error {
 		turn := turns[0]
 		turns = turns[1:]
@@ -274,15 +289,18 @@ func TestRoleOfTheNode(t *testing.T) {
 		c.in = append(c.in, simple("begin; set local work_mem = '1MB'"), simple("rollback"), simple("select pg_is_in_recovery()"))
 		return nil
 	}
+
 	if _, err := runSession(t, open(t, m, c)); err != io.EOF {
 		t.Fatal(err)
 	}
+
 	var reported []string
 	for _, a := range c.answers {
 		if strings.HasPrefix(a, "DataRow") || strings.Contains(a, "in_hot_standby") {
 			reported = append(reported, a)
 		}
 	}
+
 	expect(t, reported, `DataRow "on"`, `DataRow "t"`,
 		"ParameterStatus in_hot_standby=off", `DataRow "f"`,
 		"ParameterStatus in_hot_standby=on", `DataRow "t"`)
@@ -296,12 +314,14 @@ func TestStaleness(t *testing.T) {
 	m.follows, m.silence = true, 12340*time.Millisecond
 	m.lost = sqlstate.New(sqlstate.CannotConnectNow, "no leader")
 	ask := simple("select 's'::regclass")
+
 	expect(t, play(t, m, simple("select 1"), ask, ask, simple("select nextval('s')")),
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"WARNING 01000 this node cannot reach the cluster leader",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
+
 	reject := "ERROR 57P03 the catalog of this node is older than seqd.max_staleness allows"
 	expect(t, play(t, m, simple("set seqd.max_staleness = '12s'"), ask, simple("select nextval('s')"), simple("show seqd.max_staleness"),
 		simple("set seqd.max_staleness = '1min'"), ask, simple("set seqd.max_staleness = 0"), ask),
@@ -312,15 +332,18 @@ func TestStaleness(t *testing.T) {
 		"WARNING 01000 this node cannot reach the cluster leader",
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I")
+
 	m.silence, m.lost, m.asked = 0, nil, 0
 	m.catchUp = func() {
 		m.catchUp, m.follows = nil, false // Run the DDL as the leader.
 		play(t, m, simple("drop sequence s; create sequence s start 9"))
 		m.follows = true
 	}
+
 	expect(t, play(t, m, simple("set seqd.max_staleness = 0"), simple("select start_value from pg_sequence_parameters('s'::regclass)")),
 		"CommandComplete SET", "ReadyForQuery I",
 		"RowDescription", `DataRow "9"`, "CommandComplete SELECT 1", "ReadyForQuery I")
+
 	if m.asked != 1 {
 		t.Errorf("got %d catch-up requests, want 1", m.asked)
 	}
@@ -333,13 +356,16 @@ func TestStatementTimeoutAndCancel(t *testing.T) {
 			"CommandComplete SET", "ReadyForQuery I",
 			"RowDescription", "ERROR 57014 canceling statement due to statement timeout", "ReadyForQuery I",
 			"RowDescription", `DataRow "1"`, "CommandComplete SELECT 1", "ReadyForQuery I")
+
 		c := &script{in: []pgproto3.FrontendMessage{simple("select pg_sleep(60)")}}
 		s := open(t, m, c)
 		s.Cancel() // Ignored, because no statement is running.
+
 		go func() {
 			synctest.Wait() // The statement is sleeping.
 			s.Cancel()
 		}()
+
 		if _, err := runSession(t, s); err != io.EOF {
 			t.Fatal(err)
 		}
@@ -367,6 +393,7 @@ func TestTerminate(t *testing.T) {
 			s.Terminate(cause)
 			return io.ErrNoProgress
 		}
+
 		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}
@@ -374,10 +401,12 @@ func TestTerminate(t *testing.T) {
 			t.Error(got)
 		}
 	})
+
 	t.Run("in a statement", func(t *testing.T) {
 		c := &script{in: []pgproto3.FrontendMessage{simple("select pg_sleep(60)")}}
 		s := open(t, newMemory(), c)
 		go s.Terminate(cause)
+
 		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}
@@ -392,6 +421,7 @@ func TestPreparedStatementsAreBounded(t *testing.T) {
 	for i := range maxPrepared + 1 {
 		in = append(in, &pgproto3.Parse{Name: fmt.Sprint("p", i), Query: "select 1"})
 	}
+
 	answers := play(t, newMemory(), append(in, &pgproto3.Sync{})...)
 	if got := answers[maxPrepared]; !strings.HasPrefix(got, "ERROR 53400") {
 		t.Error(got)
@@ -410,10 +440,12 @@ func TestUnexpectedMessageEndsTheSession(t *testing.T) {
 func TestLeaderCatchesUpBeforeReadingRows(t *testing.T) {
 	m := newMemory()
 	play(t, m, simple("create table t (a int)"))
+
 	asked := m.asked
 	if got := play(t, m, simple("select a from t")); m.asked != asked+1 {
 		t.Errorf("got %d catch-up requests, want 1: %v", m.asked-asked, got)
 	}
+
 	m.lost = sqlstate.New(sqlstate.CannotConnectNow, "there is no leader")
 	expect(t, play(t, m, simple("select a from t")), "ERROR 57P03 there is no leader", "ReadyForQuery I")
 }
@@ -427,6 +459,7 @@ func TestFollowerDDLUsesCurrentObject(t *testing.T) {
 	} {
 		m := newMemory()
 		play(t, m, simple("create table t (a int)"))
+
 		m.follows, m.catchUp = true, func() {
 			m.catchUp = nil
 			play(t, m, simple("drop table t; create table t (a int)"))

@@ -52,24 +52,30 @@ func (s *state) readSettings() {
 	timeout := func(name string) time.Duration {
 		return time.Duration(s.settings.Number(name)) * time.Millisecond
 	}
+
 	if s.settingsCache == nil {
 		s.settingsCache = new(settingsCache)
 	}
+
 	path, _ := s.settings.Get("search_path")
 	checkBodies, _ := s.settings.Get("check_function_bodies")
+
 	encoding := s.clientEncoding()
 	if encoding != s.settingsCache.encoding {
 		s.session.setEncoding(encoding)
 	}
+
 	literals, style := s.stringLiterals(encoding), s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
 	if old := s.settingsCache; literals != old.strings || (old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
 		s.session.clearTextCaches()
 	}
+
 	keepAlive := s.readKeepAlive()
 	if keepAlive != s.settingsCache.keepAlive {
 		s.session.setKeepAlive(keepAlive)
 	}
+
 	*s.settingsCache = settingsCache{
 		version:            s.settings.Version(),
 		statementTimeout:   timeout("statement_timeout"),
@@ -90,6 +96,7 @@ func (s *state) readSettings() {
 		keepAlive:          keepAlive,
 		logged:             stmtlog.RulesOf(s.settings),
 	}
+
 	s.settingsCache.fastPathOK = s.settingsCache.transactionTimeout == 0 && s.settingsCache.valuesPerSecond == 0 &&
 		!s.settingsCache.logged.Enabled()
 }
@@ -106,18 +113,22 @@ func (s *state) readStyle() *pgtypes.Style {
 		v, _ := s.settings.Get(name)
 		return v
 	}
+
 	st := *pgtypes.Default
 	st.Dates, st.Order = pgtypes.ParseDateStyle(get("datestyle"))
 	st.Intervals = get("intervalstyle")
 	st.FloatDigits, _ = strconv.Atoi(get("extra_float_digits"))
 	st.Escape = get("bytea_output") == "escape"
+
 	if zone, ok := timezone.Find(get("timezone")); ok {
 		st.Zone = zone
 	}
+
 	st.Now = func() int64 {
 		s.tx.unrepeatable = true
 		return pgtypes.FromUnixMicros(s.transactionTime().UnixMicro()).Int()
 	}
+
 	st.Limits = s
 	return &st
 }

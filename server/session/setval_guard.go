@@ -19,12 +19,14 @@ type setvalGuard struct {
 func (s *Session) evaluatorFor(p *prepared) query.Session {
 	e, plan := evaluator{s}, p.plan
 	guard := setguard.Guard{Sources: plan.Sources()}
+
 	unused := func(table engine.OID) bool { return !unguarded{e}.HadCommittedRows(table) }
 	if targets := plan.ChangeTargets(); slices.ContainsFunc(targets, unused) && !(unguarded{e}).Disposable() {
 		guard.Targets = targets
 	} else if targets == nil && s.tx.frame != nil { // A default or a trigger allocates values for its caller's rows.
 		guard.Targets = s.tx.frame.caller.targets
 	}
+
 	if plan.CallsFunctions() || plan.Changes() || s.tx.frame != nil { // Triggers and constraints can call functions.
 		scope := s.newScope(plan)
 		scope.guard, scope.targets, scope.text = guard, guard.Targets, p.text
@@ -33,9 +35,11 @@ func (s *Session) evaluatorFor(p *prepared) query.Session {
 		}
 		return scope
 	}
+
 	if len(guard.Sources) == 0 {
 		return e
 	}
+
 	return &setvalGuard{e, guard}
 }
 
@@ -82,11 +86,13 @@ func (s *Session) alteredEpochs(c *engine.Commit) (epochs map[engine.SequenceID]
 	if c == nil {
 		return nil
 	}
+
 	for _, w := range c.Writes {
 		put, ok := w.(*engine.PutSequence)
 		if !ok || put.Move != engine.MoveNone {
 			continue
 		}
+
 		id := engine.SequenceID{Database: c.Database, Sequence: put.Sequence.OID}
 		if at, ok := s.backend.Replicated(id); ok {
 			if epochs == nil {
@@ -95,6 +101,7 @@ func (s *Session) alteredEpochs(c *engine.Commit) (epochs map[engine.SequenceID]
 			epochs[id] = at.Epoch
 		}
 	}
+
 	return epochs
 }
 

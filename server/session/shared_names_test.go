@@ -17,6 +17,7 @@ func sharingSession(t *testing.T, m *memory, cache *StatementCache, pid uint32) 
 		t.Fatal(err)
 	}
 	t.Cleanup(s.close)
+
 	return s, func(sql string) []string {
 		t.Helper()
 		c.in, c.answers = []pgproto3.FrontendMessage{simple(sql)}, nil
@@ -33,17 +34,20 @@ func TestResolutionFollowsRole(t *testing.T) {
 	const setup = `CREATE ROLE a; CREATE SCHEMA a; CREATE SCHEMA b; CREATE SEQUENCE a.s START 100;
 		CREATE SEQUENCE b.s START 200; CREATE SEQUENCE public.s START 300;
 		GRANT USAGE ON SCHEMA a, b TO PUBLIC; GRANT USAGE ON a.s, b.s, public.s TO PUBLIC`
+
 	const call = "SELECT nextval('s')"
 	m, cache := newMemory(), NewStatementCache()
 	first, runFirst := sharingSession(t, m, cache, 1)
 	second, runSecond := sharingSession(t, m, cache, 2)
 	_, admin := sharingSession(t, m, cache, 3)
+
 	expect := func(step string, got []string, value string) {
 		t.Helper()
 		if !slices.Contains(got, `DataRow "`+value+`"`) {
 			t.Errorf("%s: got %v, want %s", step, got, value)
 		}
 	}
+
 	expectOwnNames := func(step string) {
 		t.Helper()
 		for _, s := range []*Session{first, second} {
@@ -54,6 +58,7 @@ func TestResolutionFollowsRole(t *testing.T) {
 			}
 		}
 	}
+
 	admin(setup)
 	runFirst("SET ROLE a")
 	admin("ALTER ROLE a RENAME TO b; CREATE ROLE a")

@@ -21,6 +21,7 @@ func (o memoryOwner) Pause() error {
 	if cause := s.interrupt.Terminated(); cause != nil {
 		return cause
 	}
+
 	return nil
 }
 
@@ -30,6 +31,7 @@ func (o memoryOwner) DropCaches(own bool) {
 		o.s.dropCaches()
 		return
 	}
+
 	o.s.conn.Borrow(func() {
 		o.s.dropCaches()
 		if o.s.tx == nil {
@@ -45,11 +47,13 @@ func (o memoryOwner) Shed(why budget.Shortage, terminate bool) budget.Outcome {
 	if outcome == budget.Spared {
 		return outcome
 	}
+
 	message := "statement canceled to free memory"
 	if outcome == budget.Terminated {
 		message = "session terminated to free memory"
 		s.conn.Interrupt()
 	}
+
 	s.log.Warn(message, "pid", s.pid, "user", s.identity.Login().Name, "client", s.entry.Client(), "session_memory", budget.Size(why.Session),
 		"role_memory", budget.Size(why.Role), "limit", budget.Size(why.Limit), "heap_full", why.HeapFull)
 	return outcome
@@ -68,25 +72,30 @@ func (s *Session) dropCaches() {
 	if a == nil {
 		return
 	}
+
 	for name, p := range s.prepared {
 		u := a.statements[p]
 		if name == "" || u.charged.Cached == 0 {
 			continue
 		}
+
 		small := *p
 		small.plan, small.catalog = nil, nil
 		if p.source != nil {
 			small.stmt, small.treeBytes = nil, 0
 		}
+
 		a.release(p, byName)
 		a.recharge(&small, statementUse{references: 1})
 		s.prepared[name] = &small
 	}
+
 	for sql, p := range s.plans {
 		if p.droppable() {
 			s.dropPlan(sql)
 		}
 	}
+
 	a.definitions = nil
 	a.routines.DropCache()
 	if s.indexesDroppable() {
@@ -95,6 +104,7 @@ func (s *Session) dropCaches() {
 	if s.fast != nil && !s.interrupt.Running() {
 		s.fast.named = namedSequences{}
 	}
+
 	a.Record(s.footprint())
 }
 
@@ -107,6 +117,7 @@ func (s *Session) reparse(p *prepared) error {
 			return err
 		}
 	}
+
 	p.stmt = statements[0].Stmt
 	s.account().resize(p)
 	s.account().message.Release(int(p.treeBytes)) // From now on, the statement pays for its tree.
@@ -152,15 +163,18 @@ func (s *Session) releaseCatalogs() {
 	if len(s.prepared) > 0 {
 		s.account()
 	}
+
 	s.dropCaches()
 	s.databaseSeenIn = nil
 	s.identity.DropCaches()
 	s.sequences.ReleaseCatalogs()
+
 	for name, p := range s.prepared {
 		if p.plan == nil || (name == "" && p.droppable() && len(s.portals) == 0) {
 			p.plan, p.catalog = nil, nil
 		}
 	}
+
 	if s.tx == nil {
 		s.temp.Over(s.backend.Catalog()) // Replaces the version that the temporary objects have cached.
 		s.trimAccount()

@@ -46,6 +46,7 @@ func TestParameterTypesSurviveDropCachesDuringReplan(t *testing.T) {
 		simple("CREATE TABLE t (a int)"), &pgproto3.Parse{Name: "p", Query: "SELECT a FROM t WHERE a = $1"}, &pgproto3.Sync{},
 		simple("CREATE SEQUENCE s"), // Invalidates the plan.
 	}
+
 	atEachStep(t, setup, func(s budgeted) {
 		for range 2 {
 			s.send(&pgproto3.Bind{PreparedStatement: "p", Parameters: [][]byte{[]byte("1")}}, &pgproto3.Execute{}, &pgproto3.Sync{})
@@ -72,6 +73,7 @@ func (s budgeted) tableOID(name string) engine.OID {
 	if _, err := fmt.Sscanf(rest, `"%d"`, &oid); err != nil {
 		s.t.Fatal(err)
 	}
+
 	return oid
 }
 
@@ -88,32 +90,39 @@ func TestDroppedSequencesAreForgotten(t *testing.T) {
 	s.send(simple("CREATE SEQUENCE kept; CREATE TEMP SEQUENCE temporary; SELECT nextval('kept'), nextval('temporary')"))
 	const churn = "CREATE TEMP TABLE t (id serial); INSERT INTO t DEFAULT VALUES; DROP TABLE t"
 	s.send(simple("BEGIN; DROP SEQUENCE kept"))
+
 	for i := range 4 * sequenceStep {
 		s.send(simple(churn))
 		if i == 2*sequenceStep {
 			s.send(simple("ROLLBACK"))
 		}
 	}
+
 	if s.sequences.Len() > 2*sequenceStep {
 		t.Errorf("the session keeps the state of %d sequences", s.sequences.Len())
 	}
+
 	s.send(simple("SELECT currval('kept'), currval('temporary')"))
 }
 
 func TestStateOfSequencesCountsOnlyWhenHeapIsFull(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	const count = 10 * sequenceStep
 	backend, d, node := newMemory(), NewDirectory(), budget.NewNode(1<<30, 1<<30, 2)
 	many, few := openBudgeted(t, backend, d, node, 1), openBudgeted(t, backend, d, node, 2)
 	for i := range count {
 		few.send(simple(fmt.Sprint("CREATE SEQUENCE s", i)))
 	}
+
 	few.send(simple("DISCARD ALL"), simple("SELECT count(nextval('s' || g)) FROM generate_series(1, 100) g"))
 	many.send(simple("SELECT count(nextval(oid)) FROM pg_class WHERE relkind = 'S'"))
 	many.trim()
+
 	if node.Used() > count*sequenceSize/2 {
 		t.Errorf("the sessions are charged %d bytes", node.Used())
 	}
+
 	many.resume()
 	shed := func(limit int64) budget.Outcome { return d.Sessions.ShedSuspect(budget.Shortage{Limit: limit}, nil) }
 	if shed(2*count*sequenceSize) != budget.Spared {
@@ -153,6 +162,7 @@ func TestDiscardedMessageEndsIdlePeriod(t *testing.T) {
 	s.send(simple("SET idle_session_timeout = '1h'"))
 	c := &discardingConn{script: s.c}
 	s.conn = c
+
 	if _, err := s.serve(); err != nil || !c.deadline.IsZero() || !s.idleTimer.since.IsZero() {
 		t.Errorf("error %v, read deadline %v, idle since %v", err, c.deadline, s.idleTimer.since)
 	}

@@ -19,10 +19,12 @@ func TestShuffledKeyWarnings(t *testing.T) {
 		rows     = " FROM generate_series(1, 30) v (n) " // Shuffled keys ascend with a probability of 1/30!.
 		insert   = "INSERT INTO t (n) SELECT n" + rows
 	)
+
 	c := logIn(t, startServer(t).Pipe())
 	c.exec("CREATE SEQUENCE shuffled AS int WITH (values = shuffled); CREATE SEQUENCE timed WITH (values = time)")
 	c.exec(`CREATE FUNCTION next_id() RETURNS int RETURN nextval('shuffled'); CREATE DOMAIN wrapped AS int DEFAULT next_id();
 		CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id = next_id(); RETURN NEW; END'`)
+
 	for script, warns := range map[string]bool{
 		"CREATE TABLE t (id serial PRIMARY KEY)\n" + shuffle:                                                                             true,
 		"CREATE TABLE t (id serial)\n" + shuffle:                                                                                         true,
@@ -72,6 +74,7 @@ func TestShuffledKeyWarnings(t *testing.T) {
 				t.Fatalf("%s: %s", statement, last.message)
 			}
 		}
+
 		want := 1 // The command tag.
 		if warns {
 			want++
@@ -79,6 +82,7 @@ func TestShuffledKeyWarnings(t *testing.T) {
 		if len(last.other) != want || (warns && !strings.Contains(last.other[0], "gets unordered values from shuffled sequence")) {
 			t.Errorf("%s\ngot %q, want a warning: %t", script, last.other, warns)
 		}
+
 		c.exec("RESET ALL; DROP TABLE IF EXISTS u, t")
 	}
 }
@@ -90,11 +94,13 @@ func TestShuffledKeyIsLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := logIn(t, s.Pipe())
 	c.exec("CREATE SEQUENCE s WITH (values = shuffled); CREATE TABLE t (id bigint PRIMARY KEY)")
 	for range 2 {
 		c.exec("INSERT INTO t SELECT nextval('s') FROM generate_series(1, 30) n ORDER BY n RETURNING id")
 	}
+
 	c.terminate()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)

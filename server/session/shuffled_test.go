@@ -31,6 +31,7 @@ func TestPermutationChangesDuringCall(t *testing.T) {
 		create: create, change: "ALTER SEQUENCE s RESTART; " + labelShuffled,
 		oldPosition: func(v int64) int64 { return v }, start: start, newRange: nineDigits,
 	}
+
 	extendRange := permutationChange{
 		create: create + "; " + labelShuffled, change: "ALTER SEQUENCE s " + tenDigits.options(),
 		oldPosition: nineDigits.position, start: start, newRange: tenDigits,
@@ -70,14 +71,17 @@ func (p permutationChange) test(t *testing.T, timing callTiming) {
 		c.must(next)
 		position++
 	}
+
 	r, before := server.hold(c, next), server.view("s")
 	if timing.allocatedFirst {
 		r.execute()
 	}
+
 	admin.exec(p.change)
 	if timing.lags {
 		server.lagging.Store(before)
 	}
+
 	r.answer()
 	v := onlyValue(t, c.finish())
 	if p.newRange.position(v) != p.newRange.min && !(timing.allocatedFirst && p.oldPosition(v) == position) {
@@ -87,13 +91,16 @@ func (p permutationChange) test(t *testing.T, timing callTiming) {
 
 func onlyValue(t *testing.T, r response) int64 {
 	t.Helper()
+
 	if len(r.fields) != 1 {
 		t.Fatalf("got %+v, want one value", r)
 	}
+
 	v, err := strconv.ParseInt(r.fields[0], 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return v
 }
 
@@ -105,6 +112,7 @@ func TestLabelAddedDuringRange(t *testing.T) {
 	r := server.hold(c, query("SELECT first, last FROM seqd.nextval_range('s', 3)"))
 	admin.exec(labelShuffled)
 	r.answer()
+
 	if got := c.finish(); got.code != "0A000" {
 		t.Errorf("got %+v, want 0A000 (feature_not_supported)", got)
 	}

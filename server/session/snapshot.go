@@ -11,10 +11,12 @@ func (e evaluator) ExportSnapshot() (string, error) {
 	if len(s.tx.savepoints) > 0 {
 		return "", sqlstate.New(sqlstate.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
+
 	finished, err := e.Transactions()
 	if err != nil {
 		return "", err
 	}
+
 	contents, err := s.contents()
 	if err != nil {
 		return "", err
@@ -22,6 +24,7 @@ func (e evaluator) ExportSnapshot() (string, error) {
 	if s.tx.snapshot != nil {
 		contents = s.tx.snapshot.Contents
 	}
+
 	id := s.entry.ExportSnapshot(finished, contents, len(s.tx.exported)+1)
 	s.tx.exported = append(s.tx.exported, id)
 	return id, nil
@@ -36,10 +39,12 @@ func (s *Session) setSnapshot(v *parser.VariableSetStmt) error {
 	if s.cachedSettings().isolation == readCommitted {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
+
 	finished, contents, err := s.entry.ImportSnapshot(v.Values[0].(*parser.Const).Text)
 	if err != nil {
 		return err
 	}
+
 	s.tx.queried = true // The isolation level cannot change once there is a snapshot.
 	s.keepSnapshot(finished, contents)
 	return nil

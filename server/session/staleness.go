@@ -54,6 +54,7 @@ func (s *state) tryCurrent() {
 	if s.freshness != unchecked {
 		return
 	}
+
 	if s.backend.TryCurrent(s.interrupt) {
 		s.confirm()
 	} else {
@@ -66,10 +67,12 @@ func (s *state) awaitCurrent() error {
 	if s.isCurrent() {
 		return nil
 	}
+
 	s.yieldCPU()
 	if err := s.backend.AwaitCurrent(s.interrupt); err != nil {
 		return s.clientError(err)
 	}
+
 	s.confirm()
 	return nil
 }
@@ -96,6 +99,7 @@ func (s *Session) refreshFor(p *prepared) error {
 	case (p.readsCatalog || onlyNextval(p.plan)) && !s.isCurrent():
 		return s.refreshQuery(p)
 	}
+
 	return nil
 }
 
@@ -107,6 +111,7 @@ func readsCatalog(stmt parser.Statement) bool {
 	case *parser.TransactionStmt, *parser.VariableShowStmt, *parser.DiscardStmt, *parser.DeallocateStmt, *parser.CloseStmt:
 		return false
 	}
+
 	return true
 }
 
@@ -125,6 +130,7 @@ func (s *Session) checkStaleness(p *prepared) error {
 	if p.plan == nil || !p.readsCatalog || (onlyNextval(p.plan) && (p.plan.NextvalSeries() == nil || s.freshness == outdated)) {
 		return nil
 	}
+
 	silence := s.backend.Silence()
 	if limit >= 0 && s.exceedsStaleness(silence, limit) {
 		if err := s.backend.CatchUp(s.interrupt); err != nil {
@@ -132,9 +138,11 @@ func (s *Session) checkStaleness(p *prepared) error {
 		}
 		s.caughtUp, s.freshness, silence = true, confirmed, 0
 	}
+
 	if s.freshness == outdated && s.interrupted() != nil {
 		return s.interrupted()
 	}
+
 	switch {
 	case silence <= staleWarningAfter && s.freshness != outdated:
 		s.stale = false
@@ -144,6 +152,7 @@ func (s *Session) checkStaleness(p *prepared) error {
 	case s.tx.frame == nil || s.warning == noWarning:
 		s.warning = warningDue
 	}
+
 	return nil
 }
 
@@ -196,6 +205,7 @@ func (s *Session) tooStale(err error, silence, limit time.Duration) error {
 	if !meansNoLeader(e.Code) {
 		return e // For example, the statement was canceled.
 	}
+
 	value, _ := s.settings.Get("seqd.max_staleness")
 	return sqlstate.New(sqlstate.CannotConnectNow, "the catalog of this node is older than seqd.max_staleness allows").
 		WithDetail("%s The limit (seqd.max_staleness) is %s.", lastContact(silence), value).
@@ -216,5 +226,6 @@ func lastContact(silence time.Duration) string {
 	if silence == 0 {
 		return "The node cannot confirm that it is up to date."
 	}
+
 	return fmt.Sprintf("The node last heard from the leader %s ago.", silence.Round(100*time.Millisecond))
 }

@@ -14,18 +14,22 @@ import (
 // acknowledged statement ddl. It returns the answers to in.
 func afterMissedDDL(t *testing.T, m *memory, setup, ddl string, warmUp bool, in ...pgproto3.FrontendMessage) []string {
 	t.Helper()
+
 	play(t, m, simple(setup))
 	c := &script{waits: true}
 	s := open(t, m, c)
+
 	run := func() {
 		c.in = in
 		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if warmUp {
 		run()
 	}
+
 	m.missed, c.answers = func() { play(t, m, simple(ddl)) }, nil
 	run()
 	return c.answers
@@ -37,6 +41,7 @@ func TestAcknowledgedDDLIsVisible(t *testing.T) {
 	prepared := func(sql, argument string) []pgproto3.FrontendMessage {
 		return []pgproto3.FrontendMessage{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{Parameters: [][]byte{[]byte(argument)}}, &pgproto3.Execute{}, &pgproto3.Sync{}}
 	}
+
 	one := func(sql string) []pgproto3.FrontendMessage { return []pgproto3.FrontendMessage{simple(sql)} }
 	for _, c := range []struct {
 		setup, ddl string
@@ -79,6 +84,7 @@ func TestNodeThatIsCutOffAllocatesNothingFromAnOldCatalog(t *testing.T) {
 		if !c.reconnect {
 			m.lost = sqlstate.New(sqlstate.CannotConnectNow, "no leader")
 		}
+
 		got := afterMissedDDL(t, m, "create sequence s", swap, false, simple(c.sql))
 		if !slices.ContainsFunc(got, func(a string) bool { return strings.HasPrefix(a, c.want) }) {
 			t.Errorf("%s: no %s in\n  %s", c.sql, c.want, strings.Join(got, "\n  "))

@@ -23,8 +23,10 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 	if types[t] {
 		return
 	}
+
 	ours := t.PkgPath() == reflect.TypeFor[state]().PkgPath()
 	types[t] = ours
+
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Chan:
 		reach(t.Elem(), field, types, out)
@@ -55,6 +57,7 @@ func TestStateIsIsolated(t *testing.T) {
 	ofState, ofSession, out := map[reflect.Type]bool{}, map[reflect.Type]bool{}, map[string]bool{}
 	reach(reflect.TypeFor[state](), "", ofState, out)
 	reach(reflect.TypeFor[Session](), "", ofSession, map[string]bool{})
+
 	for _, closed := range []reflect.Type{
 		reflect.TypeFor[Session](), reflect.TypeFor[Conn](), reflect.TypeFor[Directory](), reflect.TypeFor[StatementCache](),
 		reflect.TypeFor[portal](), reflect.TypeFor[prepared](), reflect.TypeFor[declaredCursor](), reflect.TypeFor[fastEntry](),
@@ -66,11 +69,13 @@ func TestStateIsIsolated(t *testing.T) {
 			t.Errorf("%s is not reachable from Session; update the list of types in this test", closed)
 		}
 	}
+
 	for field := range out {
 		if allowedIndirections[field] == "" {
 			t.Errorf("%s is an interface or function reachable from state; add it to allowedIndirections, or pass plain data", field)
 		}
 	}
+
 	for field := range allowedIndirections {
 		if !out[field] {
 			t.Errorf("%s is in allowedIndirections but is not reachable from state", field)

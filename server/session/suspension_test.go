@@ -26,9 +26,11 @@ func TestSuspensionStopsOlderNodes(t *testing.T) {
 	s.send(simple(`CREATE EXTENSION seqd_keys; CREATE SEQUENCE k; COMMENT ON SEQUENCE k IS 'seqd_keys: keys=present';
 		CREATE SEQUENCE s MAXVALUE 2000000 WITH (values = shuffled)`),
 		simple("SET check_function_bodies = off"), simple("SELECT setval('k', 1, false), setval('s', 5)"))
+
 	if got := s.send(simple("SELECT last_value FROM s WHERE is_called")); !strings.Contains(got, `DataRow "2000000"`) {
 		t.Errorf("the shuffled sequence is not exhausted: %s", got)
 	}
+
 	k, _ := s.db().Relation(engine.PublicNamespace, "k")
 	if set, _ := m.Counters(t.Context(), engine.SequenceID{Database: s.database, Sequence: k.Key().OID}); !set.Suspended() {
 		t.Error("the state machine does not reject calls with a key")

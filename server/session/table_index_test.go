@@ -23,6 +23,7 @@ func (s budgeted) try(sql string) string {
 	if _, err := runSession(s.t, s.Session); err != nil {
 		s.t.Fatal(err)
 	}
+
 	answers := strings.Join(s.c.answers, "\n")
 	s.c.answers = nil
 	return answers
@@ -55,11 +56,13 @@ func (s budgeted) useIndex(i int) string {
 
 func TestSharedIndexesAreEvicted(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s, _ := openIndexed(t, 1<<30, "CREATE TABLE")
 	before := liveHeap()
 	for i := range 12 {
 		s.send(simple(s.useIndex(i) + " LIMIT 1"))
 	}
+
 	counted, heap := s.cache.indexes.Bytes(), liveHeap()-before
 	if counted < 2*mib || counted > 4*mib || heap > counted*3/2 || heap < counted/2 {
 		t.Errorf("the cache counts %d bytes, and the heap has grown by %d", counted, heap)
@@ -68,6 +71,7 @@ func TestSharedIndexesAreEvicted(t *testing.T) {
 
 func TestIndexThatDoesNotFit(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s, _ := openIndexed(t, 1<<30, "CREATE TABLE")
 	s.rejects("CREATE UNIQUE INDEX ON t (lpad(v, 20000))", "53200 out of index memory")
 
@@ -83,6 +87,7 @@ func TestIndexThatDoesNotFit(t *testing.T) {
 	s.rejects("SELECT FROM t WHERE lpad(v, 8000) = ''", "53200 out of index memory")
 	s.send(simple("DROP INDEX wide; SELECT FROM t WHERE lpad(v, 8000) = ''"))
 	s.cache.indexes.Clear()
+
 	if s.cache.indexes.Bytes() != 0 {
 		t.Errorf("the empty cache counts %d bytes", s.cache.indexes.Bytes())
 	}
@@ -95,10 +100,12 @@ func TestPrivateIndexesAreCharged(t *testing.T) {
 		if used := node.Used(); used < 2*mib || used > 3*mib {
 			t.Errorf("%s: two indexes are charged as %d bytes", create, used)
 		}
+
 		var all []string
 		for i := range 5 {
 			all = append(all, s.useIndex(2+i))
 		}
+
 		s.rejects(strings.Join(all, " UNION ALL "), "53200")
 		s.send(simple("ROLLBACK"))
 		if node.Used() > mib {
@@ -109,18 +116,22 @@ func TestPrivateIndexesAreCharged(t *testing.T) {
 
 func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s, node := openIndexed(t, 1<<30, "CREATE TABLE")
 	s.send(simple(s.useIndex(0) + " LIMIT 0"))
 	s.send(simple("BEGIN; DECLARE c CURSOR FOR SELECT id FROM t WHERE lpad(v, 2000) >= ''; FETCH c"))
+
 	charged := func() int64 {
 		runtime.GC()
 		s.directory.pins.Measure(s.backend)
 		return node.Used()
 	}
+
 	cached := charged()
 	s.cache.indexes.Clear()
 	evicted := charged()
 	s.send(simple("CLOSE c"))
+
 	if closed := charged(); cached > mib/4 || evicted < mib || closed > mib/4 {
 		t.Errorf("charged %d bytes while cached, %d after eviction and %d after CLOSE", cached, evicted, closed)
 	}
@@ -128,19 +139,23 @@ func TestEvictedIndexIsChargedToItsCursor(t *testing.T) {
 
 func TestIndexesReleaseDeletedRows(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	for _, create := range []string{"CREATE TABLE", "CREATE TEMP TABLE", "BEGIN; CREATE TABLE"} {
 		for _, remove := range []string{"DROP TABLE t", "TRUNCATE t", "UPDATE t SET v = ''"} {
 			s, _ := openIndexed(t, 1<<30, create)
 			s.send(simple("UPDATE t SET v = repeat(v, 100); CREATE INDEX ON t (id)"), simple("SELECT FROM t WHERE id = 1"))
 			var table engine.OID
+
 			s.db().Tables(func(t *engine.Table) bool {
 				table = t.OID
 				return false
 			})
+
 			rows := weak.Make(evaluator{s: s.Session}.Rows(table))
 			s.send(simple(remove))
 			s.cache.indexes.Sweep(s.backend.Contents())
 			runtime.GC()
+
 			if rows.Value() != nil {
 				t.Errorf("%s, %s: the old rows are still in memory", create, remove)
 			}
@@ -167,6 +182,7 @@ func (s budgeted) workAfterCancel(sql string, start uint64) (work uint64, cancel
 				return
 			default:
 			}
+
 			metrics.Read(sample)
 			if sample[0].Value.Uint64() >= start && s.interrupt.Running() {
 				s.interrupt.Cancel(errTestCancel)
@@ -175,12 +191,15 @@ func (s budgeted) workAfterCancel(sql string, start uint64) (work uint64, cancel
 			}
 		}
 	}(allocations() + start)
+
 	canceled = strings.Contains(s.try(sql), "ERROR 57014")
 	end := allocations()
 	close(done)
+
 	if begin, ok := <-at; ok && begin < end {
 		work = end - begin
 	}
+
 	return work, canceled
 }
 
@@ -189,14 +208,17 @@ var errTestCancel = sqlstate.New(sqlstate.QueryCanceled, "canceled")
 // TestLongChangesCheckForCancellation cancels each statement at several points, and counts the work that follows.
 func TestLongChangesCheckForCancellation(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(1<<30, 1<<30, 2), 1)
 	s.send(simple(`CREATE TABLE a AS SELECT id, lpad(id::text, 200) AS v FROM generate_series(1, 12000) id;
 		CREATE INDEX ON a (lower(v)); CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
 		CREATE TABLE child (p int REFERENCES parent ON DELETE CASCADE, q int); INSERT INTO child SELECT 1, 1 FROM a;
 		CREATE SCHEMA big`))
+
 	for i := range 300 {
 		s.send(simple(fmt.Sprintf("CREATE TABLE big.t%d (id serial PRIMARY KEY)", i)))
 	}
+
 	for _, sql := range []string{
 		"CREATE UNIQUE INDEX ON a (v)", "SELECT FROM a WHERE lower(v) = ''", "ALTER TABLE a ALTER id TYPE bigint",
 		"ALTER TABLE a ADD CHECK (v || v <> '')", "ALTER TABLE child ADD FOREIGN KEY (q) REFERENCES parent",
@@ -207,6 +229,7 @@ func TestLongChangesCheckForCancellation(t *testing.T) {
 			s.cache.indexes.Clear()
 			return allocations()
 		}
+
 		before := restart()
 		s.send(simple(sql))
 		whole, seen := allocations()-before, false
@@ -219,6 +242,7 @@ func TestLongChangesCheckForCancellation(t *testing.T) {
 				t.Fatalf("%s: canceled after %d of %d bytes, but allocated %d more", sql, start, whole, work)
 			}
 		}
+
 		if !seen {
 			t.Errorf("%s was never canceled", sql)
 		}

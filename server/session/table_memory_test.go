@@ -20,17 +20,22 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 	m := newMemory()
 	var log bytes.Buffer
 	bound := capacity.New(100_000, 0, slog.New(slog.NewTextHandler(&log, nil)))
+
 	run := func(sql string) string {
 		t.Helper()
+
 		c := &script{}
 		s := open(t, m, c)
 		s.capacity = bound
 		c.in = append(c.in, simple(sql))
+
 		if _, err := runSession(t, s); err != io.EOF {
 			t.Fatal(err)
 		}
+
 		return c.answers[len(c.answers)-2]
 	}
+
 	run("create table t (n int, filler text)")
 	const rows = "insert into t select i, repeat('x', 1000) from generate_series(1, 10) i"
 	for _, x := range []struct {
@@ -54,6 +59,7 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 			t.Fatalf("after %s: %d warnings, want %d\n%s", x.sql, n, x.warnings, &log)
 		}
 	}
+
 	if got := run(rows); !strings.HasPrefix(got, "ERROR 53200") {
 		t.Error(got)
 	}
@@ -62,6 +68,7 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 // TestFootprintIsRealistic compares the size of a catalog, as --catalog-memory counts it, with the heap that it uses.
 func TestFootprintIsRealistic(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	heap := func() float64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -69,6 +76,7 @@ func TestFootprintIsRealistic(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc)
 	}
+
 	const columns = "id serial PRIMARY KEY, name text NOT NULL UNIQUE, created timestamptz DEFAULT now(), a int CHECK (a > 0), b int"
 	for _, ddl := range []string{
 		"CREATE SEQUENCE sequence_%d", "CREATE TABLE table_%d (" + columns + ")", "CREATE SCHEMA schema_%d", "CREATE ROLE role_%d",
@@ -79,17 +87,22 @@ func TestFootprintIsRealistic(t *testing.T) {
 			for i := range 1500 {
 				fmt.Fprintf(&sql, ddl+";", i)
 			}
+
 			m, c := newMemory(), &script{}
 			s := open(t, m, c)
 			c.in = append(c.in, simple(sql.String()))
+
 			if _, err := runSession(t, s); err != io.EOF {
 				t.Fatal(err)
 			}
+
 			return m.Catalog()
 		}()
+
 		estimate := float64(new(engine.CatalogSizer).Measure(catalog))
 		with := heap()
 		runtime.KeepAlive(catalog)
+
 		if used := with - heap(); estimate < used*0.7 || estimate > used*2 {
 			t.Errorf("%s: the estimate is %.0f bytes, but the catalog uses %.0f", ddl, estimate, used)
 		}

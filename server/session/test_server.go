@@ -34,6 +34,7 @@ func (e evaluator) Tolerate(err *sqlstate.Error) error {
 		t.warned = append(t.warned, err.Code)
 		s.notice(sqlstate.Warningf(err.Code, "%s", err.Message).WithDetail("PostgreSQL rejects this statement.").WithHint("%s", err.Hint))
 	}
+
 	return nil
 }
 
@@ -46,6 +47,7 @@ func (x ddlSession) LabelAdded(enum, label engine.OID) {
 	if version, _ := strconv.Atoi(reported); version >= 17 && !s.typeIsCommitted(enum) {
 		return
 	}
+
 	s.tx.tolerated.newLabels = append(s.tx.tolerated.newLabels, label)
 }
 

@@ -23,6 +23,7 @@ func TestTolerate(t *testing.T) {
 		for severity, isTestServer := range map[string]bool{"ERROR": true, "WARNING": false} {
 			c, directory := &script{waits: true}, NewDirectory()
 			directory.TestServer = isTestServer
+
 			s, err := New(Config{Backend: newMemory(), Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler), PID: 1,
 				User: "postgres", Database: "postgres", Directory: directory})
 			if err != nil {

@@ -31,9 +31,11 @@ func TestPrivatePositionFollowsConfirmedClock(t *testing.T) {
 			t.Errorf("%s:\n%s", sql, got)
 		}
 	}
+
 	b.err = sqlstate.New(sqlstate.CannotConnectNow, "no quorum")
 	if got := s.try("ALTER SEQUENCE s RESTART; SELECT nextval('s')"); !strings.Contains(got, "57P03") {
 		t.Errorf("without a confirmed time: %s", got)
 	}
+
 	s.send(simple("CREATE TEMP" + label + "SELECT nextval('s')")) // A temporary sequence needs no quorum.
 }

@@ -16,6 +16,7 @@ func errStatementTimeout() *sqlstate.Error {
 func (s *Session) timeStatement() {
 	s.endTimeout()
 	c := s.cachedSettings()
+
 	// As in PostgreSQL, statement_timeout is ignored unless it is shorter than transaction_timeout.
 	if c.statementTimeout == 0 || (c.transactionTimeout > 0 && c.statementTimeout >= c.transactionTimeout) {
 		s.deadline = time.Time{}
@@ -24,6 +25,7 @@ func (s *Session) timeStatement() {
 	if s.deadline.IsZero() {
 		s.deadline = time.Now().Add(c.statementTimeout)
 	}
+
 	s.stopTimeout = s.interrupt.CancelAfter(time.Until(s.deadline), errStatementTimeout())
 }
 

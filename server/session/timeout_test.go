@@ -15,6 +15,7 @@ func pausable(t *testing.T) (*Session, func(...pgproto3.FrontendMessage) []strin
 	c := &script{waits: true}
 	s := open(t, newMemory(), c)
 	t.Cleanup(s.close)
+
 	return s, func(in ...pgproto3.FrontendMessage) []string {
 		t.Helper()
 		c.in, c.answers = in, nil
@@ -74,6 +75,7 @@ func TestStatementTimeoutBetweenMessages(t *testing.T) {
 	closePortal := &pgproto3.Close{ObjectType: 'P'}
 	s, send := pausable(t)
 	send(simple("SET statement_timeout = '1h'"))
+
 	for name, c := range map[string]struct {
 		first   messages
 		running bool
@@ -90,6 +92,7 @@ func TestStatementTimeoutBetweenMessages(t *testing.T) {
 			if !s.deadline.IsZero() {
 				s.deadline = s.deadline.Add(-2 * time.Hour)
 			}
+
 			got := send(next, sync)
 			timedOut := slices.ContainsFunc(got, func(line string) bool { return strings.Contains(line, "statement timeout") })
 			if timedOut != c.running {
@@ -104,6 +107,7 @@ func TestStatementTimeoutSkipsToSync(t *testing.T) {
 	parse, sync := &pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Sync{}
 	s, send := pausable(t)
 	send(simple("SET statement_timeout = '1h'"))
+
 	for _, next := range []pgproto3.FrontendMessage{&pgproto3.Describe{ObjectType: 'S'}, &pgproto3.Bind{}, &pgproto3.Flush{}} {
 		send(parse)
 		s.deadline = s.deadline.Add(-2 * time.Hour)
@@ -138,6 +142,7 @@ func TestTransactionTimer(t *testing.T) {
 		case before:
 			got = "same"
 		}
+
 		if got != step.want {
 			t.Errorf("%s: the timer is %q, want %q", step.sql, got, step.want)
 		}

@@ -34,6 +34,7 @@ func (e evaluator) TransactionID(assign bool) (uint64, error) {
 		}
 		s.tx.id, s.tx.idShown = s.entry.ShowTransaction(s.backend.Contents().LastTransaction), true
 	}
+
 	return s.tx.id, nil
 }
 
@@ -76,12 +77,14 @@ func (e evaluator) Transactions() (*pgtypes.Snapshot, error) {
 			return nil, err
 		}
 	}
+
 	if then := e.s.tx.snapshot; then != nil {
 		return then.finished, nil
 	}
 	if !e.s.hasLeader() {
 		return e.s.finishedTransactions(), nil
 	}
+
 	return e.s.catchUpTransactions()
 }
 
@@ -94,6 +97,7 @@ func (e evaluator) ShowTransactions(finished *pgtypes.Snapshot) pgtypes.Snapshot
 			WithDetail("A transaction that is in progress on another node, such as a former leader, can appear finished. A reader that relies on the snapshot can miss its rows.").
 			WithHint("Connect the reader and all writers to the leader, with target_session_attrs=primary, and reconnect when the leader changes."))
 	}
+
 	shown := *finished
 	shown.Running = slices.DeleteFunc(slices.Sorted(slices.Values(shown.Running)), func(id uint64) bool { return id == s.tx.id })
 	return shown

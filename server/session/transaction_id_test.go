@@ -18,19 +18,23 @@ func TestTransactionIDsAreStored(t *testing.T) {
 	stored := func() string { return strconv.FormatUint(s.Contents().LastTransaction, 10) }
 	c.exec("CREATE TABLE t (id serial); INSERT INTO t DEFAULT VALUES; SELECT pg_current_snapshot()")
 	c.exec("SELECT txid_current()")
+
 	if stored() != "0" {
 		t.Errorf("ID %s is stored, although no client that changed something has asked for one", stored())
 	}
+
 	for _, sql := range []string{"SELECT txid_current(); INSERT INTO t DEFAULT VALUES", "INSERT INTO t DEFAULT VALUES; SELECT txid_current_if_assigned()"} {
 		if id := c.exec(sql)[0]; stored() != id {
 			t.Errorf("%s returned %s, but %s is stored", sql, id, stored())
 		}
 	}
+
 	c.exec("BEGIN; INSERT INTO t DEFAULT VALUES")
 	db, _ := s.Catalog().Database("postgres")
 	if _, err := s.probe.Backend.Commit(t.Context(), 0, &engine.Commit{Database: db.OID, TransactionID: 1 << 60}); err != nil {
 		t.Fatal(err)
 	}
+
 	want := strconv.Itoa(1<<60 + 1)
 	if got := c.exec("SELECT txid_current(), txid_current(); COMMIT"); !slices.Equal(got, []string{want, want}) {
 		t.Errorf("the IDs are %v, want %s", got, want)
@@ -42,6 +46,7 @@ func TestSnapshotWarnsInCluster(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		s := startServer(t)
 		s.Directory.Sessions.Rank = func() (int, int) { return 0, nodes }
+
 		for _, function := range []string{"pg_current_snapshot", "txid_current_snapshot"} {
 			c := logIn(t, s.Pipe())
 			warnings := func(sql string) int {
@@ -50,6 +55,7 @@ func TestSnapshotWarnsInCluster(t *testing.T) {
 			if n := warnings("SELECT txid_current(), pg_snapshot_xmin('1:2:')"); n != 0 {
 				t.Errorf("%d nodes: %d warnings without a snapshot", nodes, n)
 			}
+
 			poll := "SELECT " + function + "() FROM generate_series(1, 3)"
 			if n := warnings(poll) + warnings(poll); n != min(nodes-1, 1) {
 				t.Errorf("%d nodes: %s sent %d warnings", nodes, function, n)
@@ -65,6 +71,7 @@ func TestOutcomesSurviveAJoin(t *testing.T) {
 	c := logIn(t, s.Pipe())
 	ids := slices.Concat(c.exec("SELECT txid_current()"), c.exec("SELECT txid_current()"))
 	others.Store(2)
+
 	for _, id := range ids {
 		if got := c.exec("SELECT txid_status(" + id + ")"); got[0] != "committed" {
 			t.Errorf("transaction %s has the status %q", id, got)

@@ -25,11 +25,13 @@ func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, 
 	if r == nil || !s.identity.Owns(t.Owner) || e.Running().InTrigger() {
 		return false, run()
 	}
+
 	undo, deferred := s.internalSavepoint(), s.tx.deferred.savepoint()
 	err = run()
 	if !r.OmitsTrigger(err) {
 		return false, err
 	}
+
 	undo()
 	s.tx.deferred = deferred
 	return true, nil

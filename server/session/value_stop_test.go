@@ -26,6 +26,7 @@ func TestDescribingAValueKeepsTheOutcome(t *testing.T) {
 	s.send(simple("CREATE TABLE t (a bytea CHECK (length(a) < 10)); SET log_min_duration_statement = 0"))
 	bind := &pgproto3.Bind{ParameterFormatCodes: []int16{pgproto3.BinaryFormat}, Parameters: [][]byte{make([]byte, 700<<10)}}
 	s.send(&pgproto3.Parse{Query: "SELECT length($1::bytea)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})
+
 	got := s.attempt(&pgproto3.Parse{Query: "INSERT INTO t VALUES ($1)"}, bind, &pgproto3.Execute{}, &pgproto3.Sync{})
 	if !strings.Contains(got, "ERROR 23514") {
 		t.Errorf("got %s, want a check violation", got)
@@ -36,6 +37,7 @@ func TestDescribingAValueKeepsTheOutcome(t *testing.T) {
 func TestCopiesOfAValueAreCharged(t *testing.T) {
 	s := openBudgeted(t, newMemory(), nil, budget.NewNode(1<<20, 1<<30, 2), 1)
 	s.send(simple("CREATE TABLE wide (a text, b text, c text, d text); CREATE TABLE keyed (a text); CREATE UNIQUE INDEX ON keyed (a, a, a, a)"))
+
 	for _, sql := range []string{
 		"INSERT INTO wide SELECT x, x, x, x FROM repeat('x', 300000) x",
 		"INSERT INTO keyed VALUES (repeat('x', 300000))",

@@ -14,8 +14,10 @@ func (e evaluator) Workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	if err := s.requireCurrentCode(); err != nil {
 		return nil, err
 	}
+
 	role := s.identity.CurrentRole()
 	q.Role = role.OID
+
 	if q.Do == engine.WorkerLease {
 		if _, exists := s.catalog().RoleByOID(role.OID); !exists {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "role \"%s\" was dropped and cannot lease a worker ID", role.Name).
@@ -24,25 +26,30 @@ func (e evaluator) Workers(q engine.WorkerRequest) ([]engine.LeasedID, error) {
 		if err := s.checkWritable("lease()"); err != nil {
 			return nil, err
 		}
+
 		switch pool := q.ID.Pool; {
 		case pool == "":
 			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "worker ID pool name cannot be empty")
 		case len(pool) > maxPoolName:
 			return nil, sqlstate.Errorf(sqlstate.NameTooLong, "worker ID pool name is too long (%d bytes, maximum %d)", len(pool), maxPoolName)
 		}
+
 		application, _ := s.settings.Get("application_name")
 		q.ID.Holder = engine.Holder{Role: role.Name, Application: application, Address: s.session.clientAddress()}
 	}
+
 	if q.Do == engine.WorkerFree {
 		if err := s.checkWritable("free()"); err != nil {
 			return nil, err
 		}
 	}
+
 	s.yieldCPU()
 	var ids []engine.LeasedID
 	err := s.committing(func() (err error) {
 		ids, err = s.backend.Workers(s.interrupt, s.database, q)
 		return err
 	})
+
 	return ids, err
 }

@@ -23,5 +23,6 @@ func Decode(content []byte) []byte {
 	if western, err := charmap.Windows1252.NewDecoder().Bytes(text); err == nil {
 		return western
 	}
+
 	return text
 }

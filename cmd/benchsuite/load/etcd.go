@@ -42,11 +42,13 @@ func (w Etcd) dial() (net.Conn, session, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	hello := appendFrame([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), settingsFrame, 0, 0, nil)
 	hello = appendFrame(hello, windowFrame, 0, 0, []byte{0x7f, 0, 0, 0}) // Almost 2 GiB are enough for all replies.
 	if _, err := c.Write(hello); err != nil {
 		return nil, nil, errors.Join(err, c.Close())
 	}
+
 	return c, &etcdSession{Etcd: w}, nil
 }
 
@@ -69,6 +71,7 @@ func (s *etcdSession) begin(out []byte, c Call) []byte {
 	if s.calls == 0 {
 		headers = firstHeaders
 	}
+
 	s.calls++
 	s.answered, s.key = false, s.Key(s.key[:0], c)
 	b := append(s.body[:0], make([]byte, prefix)...)
@@ -78,6 +81,7 @@ func (s *etcdSession) begin(out []byte, c Call) []byte {
 	binary.BigEndian.PutUint32(b[1:], uint32(len(b)-prefix))
 	s.body = b
 	out = appendFrame(out, headersFrame, endHeaders, stream, []byte(headers))
+
 	return appendFrame(out, dataFrame, endStream, stream, b)
 }
 
@@ -87,6 +91,7 @@ func (s *etcdSession) receive(in []byte, out *[]byte) (rest []byte, done bool, e
 		if len(in) < size {
 			break
 		}
+
 		kind, flags, body := in[3], in[4], in[frameHeader:size]
 		trailers := kind == headersFrame && flags&endStream != 0
 		switch {
@@ -102,7 +107,9 @@ func (s *etcdSession) receive(in []byte, out *[]byte) (rest []byte, done bool, e
 		case kind == pingFrame && flags&ack == 0:
 			*out = appendFrame(*out, pingFrame, ack, 0, body)
 		}
+
 		in = in[size:]
 	}
+
 	return in, done, nil
 }

@@ -74,13 +74,16 @@ func Open(w Workload, clients int) (*Pool, error) {
 			p.Close()
 			return nil, err
 		}
+
 		fd, err := detach(socket)
 		if err != nil {
 			p.Close()
 			return nil, err
 		}
+
 		p.conns = append(p.conns, &conn{session: s, pool: p, fd: fd, index: i, in: make([]byte, 0, 32<<10)})
 	}
+
 	p.free = append(p.free, p.conns...)
 	return p, nil
 }
@@ -88,14 +91,17 @@ func Open(w Workload, clients int) (*Pool, error) {
 // detach closes a TCP connection, and returns a nonblocking duplicate of its socket.
 func detach(c net.Conn) (fd int, err error) {
 	defer c.Close()
+
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
 		return 0, fmt.Errorf("the connection to %s is not plain TCP", c.RemoteAddr())
 	}
+
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
+
 	failure := raw.Control(func(socket uintptr) { fd, err = unix.FcntlInt(socket, unix.F_DUPFD_CLOEXEC, 0) })
 	return fd, errors.Join(failure, err)
 }
@@ -116,13 +122,16 @@ func (p *Pool) Run(d time.Duration, t *Tally) error {
 		return err
 	}
 	defer l.close()
+
 	began := time.Now()
 	l.repeatUntil = began.Add(d)
+
 	for len(p.free) > 0 {
 		if err := p.call(time.Now()); err != nil {
 			return err
 		}
 	}
+
 	err = l.drain(p)
 	t.Elapsed += time.Since(began)
 	return err
@@ -137,6 +146,7 @@ func RunAtRate(pools []*Pool, rate float64, d time.Duration, tallies []*Tally) e
 		return err
 	}
 	defer l.close()
+
 	// A Poisson process whose events are assigned at random yields an independent Poisson process for each pool.
 	meanGap := float64(time.Second) / rate / float64(len(pools))
 	for due, end := time.Now(), time.Now().Add(d); ; {
@@ -151,12 +161,14 @@ func RunAtRate(pools []*Pool, rate float64, d time.Duration, tallies []*Tally) e
 			return err
 		}
 	}
+
 	for _, p := range pools {
 		if err := l.drain(p); err != nil {
 			return err
 		}
 		p.tally.Elapsed += d
 	}
+
 	return nil
 }
 
@@ -166,11 +178,13 @@ func (p *Pool) call(due time.Time) error {
 		p.backlog = append(p.backlog, due)
 		return nil
 	}
+
 	c := p.free[len(p.free)-1]
 	p.free = p.free[:len(p.free)-1]
 	c.busy, c.due = true, due
 	c.out = c.begin(c.out, Call{Number: p.calls, Client: c.index})
 	p.calls++
+
 	return c.flush()
 }
 
@@ -179,10 +193,12 @@ func (p *Pool) complete(c *conn, repeatUntil time.Time) error {
 	if !c.busy {
 		return errors.New("the server sent a reply without a request")
 	}
+
 	now := time.Now()
 	p.tally.Values += p.values
 	p.tally.Latencies = append(p.tally.Latencies, now.Sub(c.due))
 	c.busy, p.free = false, append(p.free, c)
+
 	switch {
 	case len(p.backlog) > 0:
 		due := p.backlog[0]
@@ -191,5 +207,6 @@ func (p *Pool) complete(c *conn, repeatUntil time.Time) error {
 	case now.Before(repeatUntil):
 		return p.call(now)
 	}
+
 	return nil
 }

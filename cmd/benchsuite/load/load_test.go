@@ -37,9 +37,11 @@ func TestSessions(t *testing.T) {
 	bind := encode(&pgproto3.Bind{PreparedStatement: "0", Parameters: [][]byte{[]byte("7")}})
 	sql := func(w SQL) func() session { return func() session { return &sqlSession{SQL: w} } }
 	pipeline := sql(SQL{Script: []Statement{{"SELECT $1", number}}, Depth: 2})
+
 	redis := func() session {
 		return &redisSession{Redis: Redis{Command: []string{"INCR"}, Argument: number, Depth: 2}}
 	}
+
 	etcd := func() session { return &etcdSession{Etcd: Etcd{Key: number}} }
 	put := "\x00\x00\x42\x01\x04\x00\x00\x00\x01" + firstHeaders + "\x00\x00\x0d\x00\x01\x00\x00\x00\x01" + "\x00\x00\x00\x00\x08\x0a\x017\x12\x011\x20\x01"
 	trailers := frame(headersFrame, endHeaders|endStream, "status")
@@ -69,11 +71,13 @@ func TestSessions(t *testing.T) {
 			out := s.begin(nil, Call{Number: 7})
 			var in []byte
 			var done bool
+
 			var err error
 			left := c.replies
 			for ; left != "" && !done && err == nil; left = left[step:] {
 				in, done, err = s.receive(append(in, left[:step]...), &out)
 			}
+
 			if c.err != "" && (done || err == nil || !strings.Contains(err.Error(), c.err)) {
 				t.Errorf("%s: done %v, error %v", c.name, done, err)
 			}
@@ -92,11 +96,13 @@ func openFake(t *testing.T, clients int, reply func(n int64) string) (*Pool, *at
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
+
 	var requests atomic.Int64
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go func() {
 				defer c.Close()
+
 				for lines := bufio.NewScanner(c); lines.Scan(); {
 					if !bytes.Equal(lines.Bytes(), []byte("INCR")) {
 						continue
@@ -108,11 +114,13 @@ func openFake(t *testing.T, clients int, reply func(n int64) string) (*Pool, *at
 			}()
 		}
 	}()
+
 	p, err := Open(Redis{Addr: l.Addr().String(), Command: []string{"INCR"}, Argument: number}, clients)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Close)
+
 	return p, &requests
 }
 
@@ -120,6 +128,7 @@ func TestEveryCallIsCounted(t *testing.T) {
 	succeed := func(int64) string { return ":1\r\n" }
 	wide, wideRequests := openFake(t, 4, succeed)
 	narrow, narrowRequests := openFake(t, 1, succeed) // Its calls form a backlog.
+
 	var a, b Tally
 	if err := wide.Run(time.Millisecond, &a); err != nil || a.Values < 4 {
 		t.Fatalf("%d values, error %v", a.Values, err)
@@ -127,6 +136,7 @@ func TestEveryCallIsCounted(t *testing.T) {
 	if err := RunAtRate([]*Pool{wide, narrow}, 100_000, 2*time.Millisecond, []*Tally{&a, &b}); err != nil {
 		t.Fatal(err)
 	}
+
 	// The number of arrivals does not depend on the server's speed. Its mean is 200, and its standard deviation 14.
 	if a.Values != wideRequests.Load() || b.Values != narrowRequests.Load() || int(b.Values) != len(b.Latencies) || b.Values < 100 || b.Values > 300 {
 		t.Errorf("counted %d of %d and %d of %d calls", a.Values, wideRequests.Load(), b.Values, narrowRequests.Load())
@@ -141,6 +151,7 @@ func TestFailureIsNotCounted(t *testing.T) {
 			}
 			return ":1\r\n"
 		})
+
 		var tally Tally
 		if err := p.Run(time.Minute, &tally); err == nil || !strings.Contains(err.Error(), want) || tally.Values != 2 {
 			t.Errorf("reply %q: %d values, error %v", third, tally.Values, err)

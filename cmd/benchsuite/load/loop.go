@@ -26,6 +26,7 @@ func newLoop(pools []*Pool, tallies []*Tally) (*loop, error) {
 	epoll, errEpoll := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	timer, errTimer := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
 	l := &loop{epoll: epoll, timer: timer}
+
 	// The timer is edge-triggered, so that it need not be read.
 	err := errors.Join(errEpoll, errTimer, l.watch(timer, unix.EPOLLIN|unix.EPOLLET, timerEvent))
 	for i, p := range pools {
@@ -35,10 +36,12 @@ func newLoop(pools []*Pool, tallies []*Tally) (*loop, error) {
 			l.conns = append(l.conns, c)
 		}
 	}
+
 	if err != nil {
 		l.close()
 		return nil, fmt.Errorf("cannot set up epoll: %w", err)
 	}
+
 	return l, nil
 }
 
@@ -57,10 +60,12 @@ func (l *loop) serveUntil(t time.Time) error {
 	if left <= 0 {
 		return l.poll(0)
 	}
+
 	err := unix.TimerfdSettime(l.timer, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}, nil)
 	for err == nil && time.Now().Before(t) {
 		err = l.poll(time.Second)
 	}
+
 	return err
 }
 
@@ -75,6 +80,7 @@ func (l *loop) drain(p *Pool) error {
 			return fmt.Errorf("no reply within %v", replyTimeout)
 		}
 	}
+
 	return nil
 }
 
@@ -87,10 +93,12 @@ func (l *loop) poll(timeout time.Duration) error {
 	} else if errno != 0 {
 		return fmt.Errorf("epoll_pwait: %w", errno)
 	}
+
 	for _, e := range l.events[:n] {
 		if e.Fd == timerEvent {
 			continue
 		}
+
 		c := l.conns[e.Fd]
 		done, err := c.read()
 		if err == nil && done {
@@ -100,6 +108,7 @@ func (l *loop) poll(timeout time.Duration) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -108,14 +117,17 @@ func (c *conn) read() (done bool, err error) {
 	if len(c.in) == cap(c.in) {
 		c.in = append(c.in, 0)[:len(c.in)] // One message fills the buffer.
 	}
+
 	n, err := transfer(unix.SYS_READ, c.fd, c.in[len(c.in):cap(c.in)])
 	if err != nil {
 		return false, err
 	}
+
 	rest, done, err := c.receive(c.in[:len(c.in)+n], &c.out)
 	if err != nil {
 		return false, err
 	}
+
 	c.in = append(c.in[:0], rest...)
 	return done, c.flush()
 }
@@ -129,6 +141,7 @@ func (c *conn) flush() error {
 		}
 		b = b[n:]
 	}
+
 	c.out = c.out[:0]
 	return nil
 }
@@ -142,5 +155,6 @@ func transfer(trap uintptr, fd int, b []byte) (int, error) {
 	case n == 0:
 		return 0, errors.New("the server closed the connection")
 	}
+
 	return int(n), nil
 }

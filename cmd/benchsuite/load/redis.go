@@ -48,6 +48,7 @@ func (s *redisSession) begin(out []byte, c Call) []byte {
 	for once, i := out[first:], 1; i < s.Depth; i++ {
 		out = append(out, once...)
 	}
+
 	return out
 }
 
@@ -59,5 +60,6 @@ func (s *redisSession) receive(in []byte, _ *[]byte) (rest []byte, done bool, er
 		s.pending--
 		in, done = in[end+1:], s.pending == 0
 	}
+
 	return in, done, nil
 }

@@ -43,13 +43,16 @@ func (w SQL) values() int { return max(w.Depth, 1) * max(w.Batch, 1) }
 func (w SQL) dial() (net.Conn, session, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), replyTimeout)
 	defer cancel()
+
 	c, err := pgconn.Connect(ctx, w.DSN)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for i := 0; w.Mode == Prepared && i < len(w.Script) && err == nil; i++ {
 		_, err = c.Prepare(ctx, strconv.Itoa(i), w.Script[i].SQL, nil)
 	}
+
 	var hijacked *pgconn.HijackedConn
 	if err == nil {
 		hijacked, err = c.Hijack()
@@ -57,6 +60,7 @@ func (w SQL) dial() (net.Conn, session, error) {
 	if err != nil {
 		return nil, nil, errors.Join(err, c.Close(ctx))
 	}
+
 	return hijacked.Conn, &sqlSession{SQL: w}, nil
 }
 
@@ -86,17 +90,20 @@ func (s *sqlSession) request(out []byte) []byte {
 	if s.Mode == Simple {
 		return must((&pgproto3.Query{String: strings.Replace(statement.SQL, "$1", string(s.argument), 1)}).Encode(out))
 	}
+
 	first, name := len(out), strconv.Itoa(s.step)
 	if s.Mode == Extended {
 		name = ""
 		out = must((&pgproto3.Parse{Query: statement.SQL}).Encode(out))
 	}
+
 	out = must((&pgproto3.Bind{PreparedStatement: name, Parameters: parameters}).Encode(out))
 	out = must((&pgproto3.Describe{ObjectType: 'P'}).Encode(out))
 	out = must((&pgproto3.Execute{}).Encode(out))
 	for once, i := out[first:], 1; i < s.Depth; i++ {
 		out = append(out, once...)
 	}
+
 	return must((&pgproto3.Sync{}).Encode(out))
 }
 
@@ -117,6 +124,7 @@ func (s *sqlSession) receive(in []byte, out *[]byte) (rest []byte, done bool, er
 		} else if len(in) < size {
 			break
 		}
+
 		switch body := in[header:size]; in[0] {
 		case 'D':
 			s.rows++
@@ -131,8 +139,10 @@ func (s *sqlSession) receive(in []byte, out *[]byte) (rest []byte, done bool, er
 		case 'Z':
 			done, err = s.advance(out)
 		}
+
 		in = in[size:]
 	}
+
 	return in, done && err == nil, err
 }
 
@@ -154,6 +164,7 @@ func (s *sqlSession) advance(out *[]byte) (done bool, err error) {
 	if s.step+1 == len(s.Script) {
 		return true, nil
 	}
+
 	s.step++
 	*out = s.request(*out)
 	return false, nil

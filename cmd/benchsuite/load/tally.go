@@ -39,5 +39,6 @@ func (t *Tally) ShareOver(limit time.Duration) float64 {
 			slow++
 		}
 	}
+
 	return float64(slow) / float64(max(len(t.Latencies), 1))
 }

@@ -35,11 +35,13 @@ func CanMount() error {
 	if err != nil {
 		return err
 	}
+
 	_ = device.Close()
 	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 	if unix.Capget(&header, &sets[0]) != nil || sets[0].Effective&(1<<unix.CAP_SYS_ADMIN) == 0 {
 		return errors.New("no permission to mount a file system")
 	}
+
 	return nil
 }
 
@@ -49,10 +51,12 @@ func StartDisk(delay time.Duration) (*Disk, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &Disk{root: root}
 	if d.process, d.Dir, err = start(diskKind, root, delay); err != nil {
 		return nil, errors.Join(err, removeDisk(root))
 	}
+
 	return d, nil
 }
 
@@ -76,7 +80,9 @@ func serveDisk(root string, delay time.Duration) (err error) {
 	signal.Ignore(syscall.SIGPIPE) // The reader of the output may have exited.
 	runtime.GOMAXPROCS(16)         // A sync that sleeps must not delay another request.
 	defer func() { err = errors.Join(err, removeDisk(root)) }()
+
 	front, back := filepath.Join(root, frontName), filepath.Join(root, backName)
+
 	// PostgreSQL runs as another user, which must be able to reach its files.
 	if err := errors.Join(os.Chmod(root, 0o755), os.Mkdir(front, 0o755), os.Mkdir(back, 0o755)); err != nil {
 		return err
@@ -84,10 +90,12 @@ func serveDisk(root string, delay time.Duration) (err error) {
 	if err := unix.Mount("tmpfs", back, "tmpfs", 0, "mode=755"); err != nil {
 		return fmt.Errorf("cannot mount a tmpfs on %s: %w", back, err)
 	}
+
 	files, err := fs.NewLoopbackRoot(back)
 	if err != nil {
 		return err
 	}
+
 	cached := time.Hour
 	slow := slowSyncs{fs.NewNodeFS(files, &fs.Options{EntryTimeout: &cached, AttrTimeout: &cached}), delay}
 	server, err := fuse.NewServer(slow, front, &fuse.MountOptions{
@@ -96,6 +104,7 @@ func serveDisk(root string, delay time.Duration) (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot mount a FUSE file system on %s: %w", front, err)
 	}
+
 	go server.Serve()
 	fmt.Println(readyPrefix + front)
 	<-stop

@@ -29,6 +29,7 @@ func RunIfAsked() {
 	if serve == nil || len(os.Args) != 3 {
 		return
 	}
+
 	delay, err := time.ParseDuration(os.Args[2])
 	if err == nil {
 		err = serve(os.Args[1], delay)
@@ -37,6 +38,7 @@ func RunIfAsked() {
 		fmt.Println(err)
 		os.Exit(1)
 	}
+
 	os.Exit(0)
 }
 
@@ -46,10 +48,12 @@ func start(kind, target string, delay time.Duration) (*proc.Process, string, err
 	if err != nil {
 		return nil, "", err
 	}
+
 	cmd := exec.Command(self, target, delay.String())
 	cmd.Env = append(os.Environ(), env+"="+kind)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // After Ctrl-C, the servers need the mocks to shut down.
 	ready := make(chan string, 1)
+
 	p, err := proc.Start(cmd, syscall.SIGTERM, func(line string) {
 		if addr, ok := strings.CutPrefix(line, readyPrefix); ok {
 			ready <- addr
@@ -58,6 +62,7 @@ func start(kind, target string, delay time.Duration) (*proc.Process, string, err
 	if err != nil {
 		return nil, "", err
 	}
+
 	select {
 	case addr := <-ready:
 		return p, addr, nil
@@ -65,5 +70,6 @@ func start(kind, target string, delay time.Duration) (*proc.Process, string, err
 	case <-time.After(timeout):
 		_ = p.Stop(syscall.SIGKILL, timeout)
 	}
+
 	return nil, "", fmt.Errorf("the mock %s did not start: %s", kind, p.Tail())
 }

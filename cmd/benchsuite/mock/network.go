@@ -47,21 +47,25 @@ func (n *Network) RoundTrip() (time.Duration, error) {
 		return 0, err
 	}
 	defer l.Close()
+
 	go func() {
 		if echo, err := l.Accept(); err == nil {
 			_, _ = io.Copy(echo, echo)
 			_ = echo.Close()
 		}
 	}()
+
 	addr, err := n.To(l.Addr().String())
 	if err != nil {
 		return 0, err
 	}
+
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return 0, err
 	}
 	defer c.Close()
+
 	_ = c.SetDeadline(time.Now().Add(timeout))
 	times, b := make([]time.Duration, 100), []byte{0}
 	for i := range times {
@@ -72,6 +76,7 @@ func (n *Network) RoundTrip() (time.Duration, error) {
 		}
 		times[i] = time.Since(began)
 	}
+
 	slices.Sort(times)
 	return times[len(times)/2], nil
 }
@@ -83,17 +88,21 @@ func serveRelay(target string, delay time.Duration) error {
 	if err != nil {
 		return err
 	}
+
 	fmt.Println(readyPrefix + l.Addr().String())
+
 	for {
 		near, err := l.Accept()
 		if err != nil {
 			return err
 		}
+
 		far, err := net.Dial("tcp", target)
 		if err != nil {
 			_ = near.Close() // The node has not started yet.
 			continue
 		}
+
 		go forward(near, far, delay)
 		go forward(far, near, delay)
 	}
@@ -108,13 +117,16 @@ type chunk struct {
 // forward copies data with a delay, and closes the destination at the end.
 func forward(from, to net.Conn, delay time.Duration) {
 	defer to.Close()
+
 	// In an idle process, time.Sleep would round up to whole milliseconds.
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK)
 	if err != nil {
 		return
 	}
+
 	timer := os.NewFile(uintptr(fd), "timer")
 	defer timer.Close()
+
 	queue := make(chan chunk, 1024)
 	go func() {
 		defer close(queue)
@@ -126,6 +138,7 @@ func forward(from, to net.Conn, delay time.Duration) {
 			queue <- chunk{slices.Clone(b[:n]), time.Now().Add(delay)}
 		}
 	}()
+
 	var expirations [8]byte
 	for c := range queue {
 		if left := time.Until(c.due); left > 0 && err == nil {
@@ -133,6 +146,7 @@ func forward(from, to net.Conn, delay time.Duration) {
 				_, err = timer.Read(expirations[:])
 			}
 		}
+
 		if err == nil {
 			_, err = to.Write(c.data)
 		}

@@ -48,6 +48,7 @@ func (c *conn) query(ctx context.Context, rows int64, sql string, args ...any) (
 	if c.err != nil {
 		return ""
 	}
+
 	r := c.send(ctx, sql, args)
 	c.fail(sql, r.Err)
 	if c.err == nil && r.CommandTag.RowsAffected() != rows {
@@ -56,6 +57,7 @@ func (c *conn) query(ctx context.Context, rows int64, sql string, args ...any) (
 	if len(r.Rows) == 0 {
 		return ""
 	}
+
 	return string(r.Rows[0][0])
 }
 
@@ -67,21 +69,25 @@ func (c *conn) send(ctx context.Context, sql string, args []any) *pgconn.Result 
 		}
 		return results[0]
 	}
+
 	params := make([][]byte, len(args))
 	for i, arg := range args {
 		if arg != nil {
 			params[i] = fmt.Append(nil, arg)
 		}
 	}
+
 	if c.protocol == Unnamed {
 		return c.ExecParams(ctx, sql, params, nil, nil, nil).Read()
 	}
+
 	if c.names[sql] == "" {
 		c.names[sql] = "s" + strconv.Itoa(len(c.names))
 		if _, err := c.Prepare(ctx, c.names[sql], sql, nil); err != nil {
 			return &pgconn.Result{Err: err}
 		}
 	}
+
 	return c.ExecPrepared(ctx, c.names[sql], params, nil, nil).Read()
 }
 
@@ -97,5 +103,6 @@ func withLiterals(sql string, args []any) string {
 		}
 		sql = strings.Replace(sql, "$"+strconv.Itoa(i+1), literal, 1)
 	}
+
 	return sql
 }

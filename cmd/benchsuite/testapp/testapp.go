@@ -33,10 +33,12 @@ func Open(ctx context.Context, dsn string, o Options) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &App{options: o, config: config}
 	if a.admin, err = a.connect(ctx, config.Database); err != nil {
 		return nil, err
 	}
+
 	a.admin.exec(ctx, "CREATE DATABASE app_template")
 	if err = a.in(ctx, "app_template", a.createTables); err == nil {
 		a.admin.exec(ctx, "CREATE DATABASE app TEMPLATE app_template")
@@ -46,6 +48,7 @@ func Open(ctx context.Context, dsn string, o Options) (*App, error) {
 		a.Close(ctx)
 		return nil, err
 	}
+
 	return a, nil
 }
 
@@ -91,9 +94,11 @@ func (a *App) createTables(ctx context.Context, c *conn) {
 			"ALTER TABLE "+t+" ADD COLUMN data jsonb NOT NULL DEFAULT '{}'",
 			"ALTER TABLE "+t+" ADD FOREIGN KEY (parent_id) REFERENCES "+table(i/2)+" DEFERRABLE INITIALLY DEFERRED",
 			"CREATE INDEX ON "+t+" (parent_id)", "CREATE UNIQUE INDEX ON "+t+" (name)")
+
 		if a.options.Checks {
 			c.exec(ctx, "ALTER TABLE "+t+" ADD CHECK (parent_id >= 0), ADD CHECK (name <> '' AND length(name) < 50)")
 		}
+
 		c.exec(ctx, "COMMIT")
 	}
 }
@@ -121,6 +126,7 @@ func (a *App) test(ctx context.Context, c *conn) {
 		parent, _ = strconv.Atoi(id) // If the ID is invalid, the next query fails.
 		c.query(ctx, 1, named(`SELECT T."id", T."name", T."created", T."data" FROM T WHERE T."id" = $1 LIMIT 21`), parent)
 	}
+
 	c.query(ctx, 2, "SELECT a.id, a.name, b.name, count(c.id) FROM t5 a JOIN t2 b ON a.parent_id = b.id "+
 		"LEFT JOIN t11 c ON c.parent_id = a.id GROUP BY a.id, b.name ORDER BY a.name")
 	c.query(ctx, 1, "UPDATE t11 SET name = $1 WHERE id = $2", a.uniqueName(), parent)
@@ -148,6 +154,7 @@ func (a *App) Truncate(ctx context.Context) error {
 	for i := range names {
 		names[i] = table(i)
 	}
+
 	a.conn.exec(ctx, "TRUNCATE "+strings.Join(names, ", ")+" RESTART IDENTITY")
 	return a.conn.err
 }
@@ -159,6 +166,7 @@ func (a *App) Introspect(ctx context.Context) error {
 	if a.options.Checks {
 		constraints += 2
 	}
+
 	for i := 0; i < tables; i += tables / 10 {
 		a.conn.query(ctx, columns, `SELECT a.attname, format_type(a.atttypid, a.atttypmod), pg_get_expr(d.adbin, d.adrelid), a.attnotnull, col_description(a.attrelid, a.attnum)
 			FROM pg_attribute a LEFT JOIN pg_attrdef d ON (a.attrelid, a.attnum) = (d.adrelid, d.adnum) JOIN pg_type t ON t.oid = a.atttypid
@@ -167,6 +175,7 @@ func (a *App) Introspect(ctx context.Context) error {
 			WHERE r.relname = $1 AND pg_table_is_visible(r.oid)`, table(i))
 		a.conn.query(ctx, columns, "SELECT column_name, data_type FROM information_schema.columns WHERE table_name = $1 AND table_schema = current_schema()", table(i))
 	}
+
 	return a.conn.err
 }
 

@@ -47,6 +47,7 @@ var (
 // TestAdvance checks each case before and after advancing. The table t of the two databases has the given rows.
 func TestAdvance(t *testing.T) {
 	t.Parallel()
+
 	for name, c := range map[string]struct {
 		seqd, a, b, entry string
 		check             int    // exit status of --check before advancing
@@ -91,16 +92,19 @@ func TestAdvance(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			ids := tooltest.InSeqd(t, c.seqd)
 			file := advanceFile(ids, tableWith(t, c.a), tableWith(t, c.b), c.entry)
 			if c.check >= 0 { // TestCheckWaitsForARow covers the others.
 				tooltest.Seqd(t, c.check, "advance", file, "--check")
 				tooltest.Seqd(t, c.check, "advance", file, "--check")
 			}
+
 			tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill")
 			if out := tooltest.Seqd(t, 0, "advance", file); strings.Contains(out, "advanced") {
 				t.Errorf("the second run has changed something:\n%s", out)
 			}
+
 			tooltest.Seqd(t, 0, "advance", file, "--check")
 			var got string
 			if err := ids.Conn.QueryRow(t.Context(), "SELECT ("+c.calls+")::text").Scan(&got); err != nil || got != c.want {
@@ -118,12 +122,14 @@ func tableWith(t *testing.T, rows string) *tooltest.Database {
 			sql += "INSERT INTO t VALUES " + row + ";"
 		}
 	}
+
 	return tooltest.InPostgres(t, sql)
 }
 
 // TestAdvanceRejects adds a valid entry to each invalid one. That entry must be advanced unless a query has failed.
 func TestAdvanceRejects(t *testing.T) {
 	t.Parallel()
+
 	const keyed = withKeys + "CREATE SEQUENCE s"
 	for name, c := range map[string]struct{ seqd, rows, entry, message string }{
 		"no sequence":         {`CREATE SEQUENCE "S"`, "", plainEntry, `If you mean "S", write '"S"'`},
@@ -155,6 +161,7 @@ func TestAdvanceRejects(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			ids := tooltest.InSeqd(t, c.seqd+"; CREATE SEQUENCE valid")
 			state := func() (text string) {
 				if strings.Contains(c.seqd, withKeys) {
@@ -162,6 +169,7 @@ func TestAdvanceRejects(t *testing.T) {
 				}
 				return text
 			}
+
 			before := state()
 			entry := strings.Replace(c.entry, "{s:", "{valid: {keys: none, queries: {a: SELECT 5}}, s:", 1)
 			out := tooltest.Seqd(t, 2, "advance", advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), entry), "--resume", "--gaps", "fill")
@@ -171,6 +179,7 @@ func TestAdvanceRejects(t *testing.T) {
 			if strings.Contains(out, "error: s: line ") && name != "NULL key" {
 				conclusion, next = "Nothing was changed", 1
 			}
+
 			tooltest.WantLine(t, out, conclusion)
 			ids.WantNext(map[string]int64{"valid": next})
 			if state() != before {
@@ -183,6 +192,7 @@ func TestAdvanceRejects(t *testing.T) {
 // TestAdvanceWarns follows the advice of each warning, which must then disappear.
 func TestAdvanceWarns(t *testing.T) {
 	t.Parallel()
+
 	for name, c := range map[string]struct{ seqd, rows, warning, remedy string }{
 		"passed gap": {"INSERT INTO sequence_keys VALUES ('s', 'x', 3)", "(1, 'x', 'p'), (NULL, 'x', 'w'), (3, 'x', 'q')",
 			"no document has the number 2", "INSERT INTO sequence_requests VALUES ('s', 'x', 'w', 2)"},
@@ -204,6 +214,7 @@ func TestAdvanceWarns(t *testing.T) {
 
 func TestAdvanceFailsIfRowsMayBeHidden(t *testing.T) {
 	t.Parallel()
+
 	a := tooltest.InPostgres(t, storeTable+"ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (id < 5)")
 	for _, entry := range []string{plainEntry, counterEntry, gaplessEntry} {
 		file := advanceFile(tooltest.InSeqd(t, withKeys+"CREATE SEQUENCE s"), a, a, entry)
@@ -215,12 +226,14 @@ func TestAdvanceFailsIfRowsMayBeHidden(t *testing.T) {
 // TestAdvanceManyKeys has more keys and documents than fit in one batch.
 func TestAdvanceManyKeys(t *testing.T) {
 	t.Parallel()
+
 	const fill = storeTable + "INSERT INTO t SELECT n, k, n FROM unnest('{x,y}'::text[]) k, generate_series(%d, 12000, 2) n"
 	a, b := tooltest.InPostgres(t, fmt.Sprintf(fill, 1)), tooltest.InPostgres(t, fmt.Sprintf(fill, 2))
 	b.Exec("UPDATE t SET id = NULL WHERE id = 11000")
 	ids := tooltest.InSeqd(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE c")
 	file := advanceFile(ids, a, b, strings.Replace(gaplessEntry, "{s:", "{c: {keys: counters, queries-without-key: none, queries: {'a, b': 'SELECT k || r, id FROM t'}}, s:", 1))
 	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"), "2 keys, 24,000 documents", "2 numbers assigned")
+
 	if n := ids.Number("SELECT count(*) FROM sequence_requests WHERE request = value::text"); n != 24000 {
 		t.Errorf("%d requests have their number", n)
 	}
@@ -232,6 +245,7 @@ func TestAdvanceManyKeys(t *testing.T) {
 // TestResumeNamesWhatIsLeft covers one sequence at a time, in two databases of seqd.
 func TestResumeNamesWhatIsLeft(t *testing.T) {
 	t.Parallel()
+
 	c := newShop(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE small MAXVALUE 300")
 	c.ids.Exec("CREATE DATABASE other")
 	tooltest.On(t, c.server, "other").Exec(shuffled)
@@ -242,6 +256,7 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", advanceFile(c.ids, c.eu, c.us, entries)), "run the command with --resume")
 	out := tooltest.Seqd(t, 1, "advance", advanceFile(c.ids, c.eu, c.us, entries), "--resume")
 	tooltest.WantLine(t, out, "The hold continues", "stay suspended: small, other.public.s.")
+
 	if _, err := c.ids.Conn.Exec(t.Context(), "SELECT nextval('small')"); err == nil {
 		t.Error("a sequence that the file omits was resumed")
 	}
@@ -251,6 +266,7 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file, "--resume"), "The hold has ended")
 	tooltest.Seqd(t, 0, "advance", file, "--resume")
 	c.ids.WantNext(map[string]int64{"s": 1006, "small": 103}) // Each has skipped one margin, of at most 1%.
+
 	if position := tooltest.On(t, c.server, "other").Number("SELECT seqd.position_of('s', nextval('s'))"); position < 1001000 || position > 1001100 {
 		t.Errorf("the shuffled sequence continues at position %d", position)
 	}
@@ -259,6 +275,7 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 // Without a hold, only keys are suspended, and their owner can finish the restore.
 func TestResumeWithoutAHold(t *testing.T) {
 	t.Parallel()
+
 	c := newShop(t, withKeys+"CREATE ROLE app LOGIN; CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO app")
 	c.ids.Exec("SELECT nextval('s'), nextval('s', 'x')")
 	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", "--draft", c.ids.DSN()), "queries-without-key: # Write none")
@@ -267,6 +284,7 @@ func TestResumeWithoutAHold(t *testing.T) {
 	c.start("data")
 	file := advanceFile(c.ids, c.eu, c.us, entryOf("counters", "SELECT 'x', 90000"))
 	tooltest.WantLine(t, c.run("sed '1s/user=postgres/user=app/' "+file+" | seqd advance - --resume"), "advanced, resumed")
+
 	if n := c.ids.Number("SELECT nextval('s', 'x')"); n != 90001 {
 		t.Errorf("the key continues at %d", n)
 	}
@@ -275,6 +293,7 @@ func TestResumeWithoutAHold(t *testing.T) {
 // TestCheckFindsAnEmptiedCluster also covers the formats for programs.
 func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 	t.Parallel()
+
 	ids, a := tooltest.InSeqd(t, "SELECT"), tableWith(t, "(5)")
 	metrics := filepath.Join(t.TempDir(), "metrics")
 	wantMetrics := func(file string, exit int, lines ...string) {
@@ -286,6 +305,7 @@ func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 			tooltest.WantLine(t, string(text), line)
 		}
 	}
+
 	file := advanceFile(ids, a, a, plainEntry)
 	wantMetrics(file, 1, "seqd_advance_up 1", "seqd_advance_timestamp_seconds 1.", `name="public.s",kind=""} 1`)
 	wantMetrics(advanceFile(&tooltest.Database{T: t, Port: ids.Port, Name: "lost"}, a, a, plainEntry), 1, `database="lost"`)
@@ -296,6 +316,7 @@ func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 	var report advance.Report
 	text, _ := seqdserver.Cmd(t.Context(), "advance", file, "--check", "--json").Output() // The exit status is 1.
 	must.OK(t, json.Unmarshal(text, &report))
+
 	if r := report.Results[0]; r.Status != advance.Ahead || *r.StoredID != 5 || r.Name != "public.s" {
 		t.Errorf("got %s", text)
 	}
@@ -304,9 +325,11 @@ func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 // TestCheckWhileApplicationsWrite checks through every node, as a role that can only read.
 func TestCheckWhileApplicationsWrite(t *testing.T) {
 	t.Parallel()
+
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{})
 	ids, a := tooltest.On(t, cluster.Nodes[0], "postgres"), tooltest.InPostgres(t, storeTable)
 	ids.Exec(withKeys + "CREATE ROLE watcher LOGIN IN ROLE pg_read_all_data; CREATE TABLE c (n bigint); INSERT INTO c VALUES (0)")
+
 	entries := "rows: {c.n: {key: [], queries: {a: SELECT id FROM t WHERE k = 'row'}}}\nsequences:\n"
 	calls := map[string]string{"row": "UPDATE c SET n = n + 1 RETURNING n"}
 	for name, options := range map[string]string{
@@ -316,6 +339,7 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 		calls[name] = "SELECT nextval('" + name + "')"
 		entries += fmt.Sprintf("  %s: {keys: none, queries: {a: SELECT id FROM t WHERE k = '%[1]s'}}\n", name)
 	}
+
 	ids.Exec("CREATE SEQUENCE keyed")
 	calls["keyed"] = "SELECT nextval('keyed', 'keyed')"
 	entries += "  keyed: {keys: counters, queries-without-key: none, queries: {a: \"SELECT k, id FROM t WHERE k = 'keyed'\"}}\n"
@@ -329,6 +353,7 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 			writer.Exec("COMMIT")
 		}
 	}
+
 	for _, node := range cluster.Nodes {
 		file := advanceFile(&tooltest.Database{T: t, Port: node.Port(), Name: "postgres"}, a, a, entries)
 		text, err := os.ReadFile(file)
@@ -337,13 +362,16 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 		check.Stdin = strings.NewReader(strings.Replace(string(text), "user=postgres", "user=watcher", 1))
 		done := make(chan string, 1)
 		write()
+
 		go func() {
 			out, err := check.CombinedOutput()
 			done <- fmt.Sprintf("%sresult: %v", out, err)
 		}()
+
 		for len(done) == 0 {
 			write()
 		}
+
 		tooltest.WantLine(t, <-done, "result: <nil>")
 	}
 }
@@ -351,23 +379,28 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 // TestCheckWaitsForARow stores a number before its transaction in seqd has committed.
 func TestCheckWaitsForARow(t *testing.T) {
 	t.Parallel()
+
 	ids, a := tooltest.InSeqd(t, "CREATE TABLE c (n bigint); INSERT INTO c VALUES (4)"), tableWith(t, "(5)")
 	text, err := os.ReadFile(advanceFile(ids, a, a, "rows: {c.n: {key: [], queries: {a: SELECT id FROM t}}}"))
 	must.OK(t, err)
 	file, err := advance.Parse(text)
 	must.OK(t, err)
+
 	if report := advance.Run(t.Context(), file, advance.Options{Check: true, Waits: advance.Waits{Timeout: seqdserver.StartTimeout}}); !report.Found() {
 		t.Errorf("a row that is behind passes: %+v", report.Results[0])
 	}
+
 	ids.Exec("BEGIN; UPDATE c SET n = 5")
 	done := make(chan *advance.Report, 1)
 	go func() {
 		done <- advance.Run(t.Context(), file, advance.Options{Check: true, Waits: advance.Waits{Commit: seqdserver.StartTimeout, Timeout: seqdserver.StartTimeout}})
 	}()
+
 	watcher := tooltest.On(t, tooltest.SharedSeqd(t), ids.Name)
 	seqdserver.Eventually(t, "the check has read the row", func() bool {
 		return watcher.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'seqd' AND query = 'commit'") > 0
 	})
+
 	ids.Exec("COMMIT")
 	if report := <-done; report.Found() || !report.Complete() {
 		t.Errorf("false alarm: %+v", report.Results[0])

@@ -39,6 +39,7 @@ const (
 // TestFindsTheSequenceOfAColumn reads the same IDs with queries of many forms.
 func TestFindsTheSequenceOfAColumn(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, retired+`CREATE TABLE old (id bigint); CREATE VIEW v AS SELECT id AS number FROM t;
 CREATE TABLE other (id serial, t_id int REFERENCES t); SELECT setval('other_id_seq', 9000); INSERT INTO other VALUES (1, 1);
 CREATE TABLE "Odd one" ("I""d" serial); SELECT setval('"Odd one_I""d_seq"', 500);
@@ -80,6 +81,7 @@ SELECT setval('p_id_seq', 500)`)
 // TestEvidence has each kind of evidence, beside the harmless cases that resemble it.
 func TestEvidence(t *testing.T) {
 	t.Parallel()
+
 	const (
 		plain    = "CREATE SEQUENCE s; "
 		next     = "nextval('s')"
@@ -91,6 +93,7 @@ func TestEvidence(t *testing.T) {
 		inUse    = "inserts can still take IDs"
 		unpassed = "does not continue after"
 	)
+
 	ids, keys, documents := entryIn("none", "SELECT id FROM t"), entryIn("counters", "SELECT k, id FROM t"), entryIn("gapless", "SELECT k, id::text, id FROM t")
 
 	for name, c := range map[string]struct {
@@ -145,6 +148,7 @@ func TestEvidence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			ids, shop := tooltest.InSeqd(t, c.seqd), tooltest.InPostgres(t, c.shop)
 			file := advanceFile(ids, shop, shop, c.entry)
 
@@ -168,6 +172,7 @@ var suggestedAlter = regexp.MustCompile(`ALTER (TABLE|SEQUENCE) .*;`)
 
 func TestWarnsAboutDeletedRows(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, storeTable+"INSERT INTO t VALUES (1), (2); DELETE FROM t WHERE id = 2; CREATE TABLE counter AS SELECT 2 AS last")
 	seqdserver.Eventually(t, "the statistics show the deletion", func() bool {
 		return shop.Number("SELECT pg_stat_get_tuples_deleted('t'::regclass)") > 0
@@ -182,6 +187,7 @@ func TestWarnsAboutDeletedRows(t *testing.T) {
 // TestWarnsAboutASubscription needs no replication to take place, so its subscription has no slot on the publisher.
 func TestWarnsAboutASubscription(t *testing.T) {
 	t.Parallel()
+
 	port := pgserver.ForTest(t, pgserver.Options{}).Port
 	publisher := tooltest.NewDatabase(t, port, storeTable+"CREATE PUBLICATION p FOR TABLE t")
 	shop := tooltest.NewDatabase(t, port, storeTable)
@@ -197,6 +203,7 @@ func TestWarnsAboutASubscription(t *testing.T) {
 // A check never changes seqd, so it can only warn about a sequence that a move with release 0.7.0 has not passed.
 func TestCheckWarnsAboutTheOldSequence(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, retired)
 	file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 3)"), shop, shop, plainEntry)
 
@@ -208,6 +215,7 @@ func TestCheckWarnsAboutTheOldSequence(t *testing.T) {
 // TestOldGeneratorStillRuns has a generator that stores its IDs, one that only uses its sequence, and one that is far behind.
 func TestOldGeneratorStillRuns(t *testing.T) {
 	t.Parallel()
+
 	for name, c := range map[string]struct {
 		seqd, write, entry string
 		exit               int
@@ -220,6 +228,7 @@ func TestOldGeneratorStillRuns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			shop := tooltest.InPostgres(t, queue)
 			file := advanceFile(tooltest.InSeqd(t, c.seqd), shop, shop, c.entry)
 
@@ -227,6 +236,7 @@ func TestOldGeneratorStillRuns(t *testing.T) {
 			if out := tooltest.Seqd(t, c.exit, "advance", file); c.exit != 0 {
 				tooltest.WantLine(t, out, "error: s: ", "still being stored")
 			}
+
 			stop()
 			tooltest.Seqd(t, 0, "advance", file)
 		})
@@ -236,6 +246,7 @@ func TestOldGeneratorStillRuns(t *testing.T) {
 // TestOpenTransaction keeps the insertion of an ID open during a run, and commits it during the next.
 func TestOpenTransaction(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, storeTable+"INSERT INTO t VALUES (1, 'x', 'p'), (NULL, 'x', 'w'), (3, 'x', 'q')")
 	ids := tooltest.InSeqd(t, gapless+"CREATE SEQUENCE o")
 	file := advanceFile(ids, shop, shop, strings.Replace(entryIn("gapless", "SELECT k, r, id FROM t"), "{s:", "{o: {keys: none, queries: {a: SELECT id FROM t}}, s:", 1))
@@ -253,9 +264,11 @@ func TestOpenTransaction(t *testing.T) {
 		_, err := writer.Exec(t.Context(), "COMMIT")
 		committed <- err
 	}()
+
 	out = tooltest.Seqd(t, 0, "advance", file)
 	must.OK(t, <-committed)
 	wantWarning(t, out, "")
+
 	if o, w := ids.Number("SELECT nextval('o')"), ids.Number("SELECT nextval('s', 'x', 'w')"); o != 5 || w != 5 {
 		t.Errorf("the sequences continue at %d and %d", o, w)
 	}
@@ -263,6 +276,7 @@ func TestOpenTransaction(t *testing.T) {
 
 func TestStandby(t *testing.T) {
 	t.Parallel()
+
 	primary := pgserver.ForTest(t, pgserver.Options{})
 	shop := tooltest.NewDatabase(t, primary.Port, storeTable+"INSERT INTO t VALUES (1); CREATE ROLE watcher LOGIN IN ROLE pg_read_all_data; "+
 		"ALTER ROLE watcher SET default_transaction_read_only = on")
@@ -276,11 +290,13 @@ func TestStandby(t *testing.T) {
 		c.save("ids.yaml", fmt.Sprintf("seqd: %s\ndatabases: {a: '%s dbname=%s user=watcher'}\n%s", ids.DSN(), hosts, shop.Name, entryIn("none", "SELECT id FROM t")))
 		return tooltest.Seqd(t, exit, "advance", c.dir+"/ids.yaml"), ids.Number("SELECT nextval('s')")
 	}
+
 	alone, both := fmt.Sprint("host=127.0.0.1 port=", standby.Port), fmt.Sprintf("host=127.0.0.1,127.0.0.1 port=%d,%d", standby.Port, primary.Port)
 
 	replica.Exec("SELECT pg_wal_replay_pause()")
 	shop.Exec("INSERT INTO t VALUES (2)")
 	written := shop.Number("SELECT (pg_current_wal_flush_lsn() - '0/0')::int8")
+
 	seqdserver.Eventually(t, "the standby has received the row", func() bool {
 		return replica.Number("SELECT coalesce(pg_last_wal_receive_lsn() - '0/0', 0)::int8") >= written
 	})
@@ -288,6 +304,7 @@ func TestStandby(t *testing.T) {
 	if out, next := run(0, both); next != 3 || strings.Contains(out, "warning") {
 		t.Errorf("with the primary, the sequence continues at %d:\n%s", next, out)
 	}
+
 	out, _ := run(2, alone)
 	tooltest.WantLine(t, out, "error: s: ", "has not replayed")
 
@@ -300,6 +317,7 @@ func TestStandby(t *testing.T) {
 // TestRestoredPositionsAreEvidence tells a sequence that was used from one that only the restore has moved.
 func TestRestoredPositionsAreEvidence(t *testing.T) {
 	t.Parallel()
+
 	c := newShop(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE keyed; SELECT setval('s', 7); "+
 		"INSERT INTO sequence_keys VALUES ('keyed', 'x', 1), ('keyed', 'y', 1)")
 	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
@@ -310,6 +328,7 @@ func TestRestoredPositionsAreEvidence(t *testing.T) {
   s: &empty {keys: none, queries: {a: SELECT id FROM events}}
   unused: *empty
   keyed: {keys: counters, queries-without-key: none, queries: {a: "SELECT 'x', 2"}}`)
+
 	out := tooltest.Seqd(t, 0, "advance", file, "--resume")
 	wantWarning(t, out, "the queries return no IDs")
 	tooltest.WantLine(t, out, "warning: keyed: ", "do not return 1 of the 2 keys")

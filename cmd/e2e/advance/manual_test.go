@@ -63,6 +63,7 @@ func (c *company) followTranscript(page, heading string) {
 	c.t.Helper()
 	c.save("ids.yaml", c.localize(manual.Code(c.t, advancePage, "The file")[0]))
 	shown := transcript.FindStringSubmatch(manual.Section(c.t, page, heading))
+
 	normal := func(text string) string { return spaces.ReplaceAllString(varying.ReplaceAllString(text, ""), " ") }
 	if out := c.run(shown[1] + " 2>progress"); normal(out) != normal(shown[2]) {
 		c.t.Errorf("%s shows:\n%s\nbut the output is:\n%s", page, shown[2], out)
@@ -72,6 +73,7 @@ func (c *company) followTranscript(page, heading string) {
 // TestAdvancePage follows docs/advance.md.
 func TestAdvancePage(t *testing.T) {
 	t.Parallel()
+
 	c := newShop(t, manualSequences+manualTickets)
 	c.eu.Exec(`INSERT INTO orders VALUES (17); INSERT INTO archived_events VALUES (262283421412098049); INSERT INTO receipts VALUES (88);
 		INSERT INTO tickets VALUES (5, 'acme'), (9, 'bolt'); INSERT INTO documents VALUES ('a', 'acme/2026', 1000), ('b', 'acme/2026', 1002)`)
@@ -84,6 +86,7 @@ func TestAdvancePage(t *testing.T) {
 	metrics := c.run(c.localize(commandsOf(t, advancePage, "Checking")[0]), "cat seqd-advance.prom")
 	tooltest.WantLine(t, metrics, "seqd_advance_up 1")
 	tooltest.WantLine(t, metrics, `seqd_advance_ahead{database="postgres",name="public.orders",kind="plain"} 0`)
+
 	for call, want := range map[string]int64{
 		"nextval('orders')": 1000413, "nextval('tickets', 'acme')": 7, "nextval('tickets', 'bolt')": 10, "(SELECT last FROM counters)": 88,
 		"nextval('invoices', 'acme/2026', 'c')": 1001, "nextval('invoices', 'acme/2026', 'd')": 1003,
@@ -109,17 +112,21 @@ func (c *company) useShop(n int) {
 // returned IDs of every kind.
 func TestRestoreProcedure(t *testing.T) {
 	t.Parallel()
+
 	for _, command := range []string{"seqd restore", "seqd cluster recover"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
+
 			c := newShop(t, manualSequences)
 			c.addDocuments("'acme/2026'", "sss")
+
 			if command == "seqd restore" {
 				c.run("seqd backup backup --node " + c.node)
 			} else { // A copy of the data directory stands for a node that lags behind.
 				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
 				c.start("old")
 			}
+
 			c.ids.Exec(manualTickets + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
 			c.save("lost-changes.sql", manualTickets)
 			c.useShop(12000)
@@ -129,14 +136,18 @@ func TestRestoreProcedure(t *testing.T) {
 			c.followProcedure(command)
 			c.useShop(500)
 			c.wantGapless()
+
 			if n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
 				t.Errorf("%d worker numbers are reserved", n)
 			}
+
 			tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
+
 			// A key offset would make the following commands fail for a sequence that never had keys.
 			if n := c.ids.Number("SELECT count(*) FROM seqd.stat_keys() WHERE key_offset > 0"); n != 0 {
 				t.Errorf("%d sequences have a key offset", n)
 			}
+
 			tooltest.Sync(c.ids, tooltest.InSeqd(t, "CREATE SEQUENCE orders"), 0, "--only", "orders")
 			c.run(`"${PSQL%psql}pg_dump" "$IDS" -t orders --no-comments --no-security-labels`)
 		})
@@ -146,6 +157,7 @@ func TestRestoreProcedure(t *testing.T) {
 // After a restore that has lost nothing, the command has no key to load. seqd.resume warns about that, but the command must not.
 func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	t.Parallel()
+
 	c := newShop(t, manualSequences+manualTickets)
 	c.useShop(3)
 	c.addDocuments("'k'", "ss")
@@ -162,9 +174,11 @@ func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 // TestRenumberADuplicate follows the hint for two documents with one number, during a hold. seqd knows only the document "b".
 func TestRenumberADuplicate(t *testing.T) {
 	t.Parallel()
+
 	for renumbered, kept := range map[string]string{"b": "c", "c": "b"} {
 		t.Run(renumbered, func(t *testing.T) {
 			t.Parallel()
+
 			c := newShop(t, manualSequences+manualTickets+"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
 			c.eu.Exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
 			c.us.Exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
@@ -177,8 +191,10 @@ func TestRenumberADuplicate(t *testing.T) {
 			for _, db := range []*tooltest.Database{c.eu, c.us} {
 				db.Exec("UPDATE documents SET number = NULL WHERE id = '" + renumbered + "'")
 			}
+
 			c.ids.Exec("DELETE FROM sequence_requests WHERE sequence = 'invoices'::regclass AND key = 'k' AND request = '" + renumbered + "'")
 			tooltest.WantLine(t, c.run("seqd advance ids.yaml --resume"), "The hold has ended")
+
 			for document, want := range map[string]int64{kept: 1001, renumbered: 1002} {
 				if got := c.ids.Number("SELECT nextval('invoices', 'k', '" + document + "')"); got != want {
 					t.Errorf("document %s gets the number %d, want %d", document, got, want)
@@ -198,6 +214,7 @@ func (c *company) followProcedure(command string) {
 			out = c.run(c.localize(line))
 		}
 	}
+
 	wantSameSteps(t, page, out)
 	c.start("data")
 	c.followChecks("Repeating the lost changes")
@@ -227,6 +244,7 @@ func (c *company) followChecks(heading string) {
 // wantSameSteps checks that a restore or a recovery prints the three steps of the page.
 func wantSameSteps(t *testing.T, page, out string) {
 	t.Helper()
+
 	step := regexp.MustCompile(`(?m)^\d\. [^.\n]*`)
 	titles := func(text string) []string {
 		return step.FindAllString(strings.NewReplacer("### ", "", "\n  ", "\n").Replace(text), -1)

@@ -14,6 +14,7 @@ import (
 // TestMoveToSeqd follows docs/moving.md. Each table has lost its latest rows, and an old invoice is missing too.
 func TestMoveToSeqd(t *testing.T) {
 	t.Parallel()
+
 	const page = "docs/moving.md"
 	code := func(heading string, i int) string { return manual.Code(t, page, heading)[i] }
 
@@ -22,6 +23,7 @@ INSERT INTO orders SELECT FROM generate_series(1, 500); DELETE FROM orders WHERE
 INSERT INTO customers SELECT FROM generate_series(1, 70); DELETE FROM customers WHERE id = 70;
 INSERT INTO documents SELECT 'doc-' || n, 'acme/2026', n FROM generate_series(1, 900) n; DELETE FROM documents WHERE number IN (17, 900);
 INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
+
 	c := &company{t: t, dir: t.TempDir(), eu: shop, us: shop, ids: tooltest.InSeqd(t, code("1. Create the sequences", 0))}
 	file := c.localize(code("2. Say where the IDs are", 0))
 	c.save("ids.yaml", file)

@@ -86,6 +86,7 @@ func (c *company) addDocuments(key, states string) {
 		id, db := len(c.documents), []*tooltest.Database{c.eu, c.us}[len(c.documents)%2]
 		c.documents = append(c.documents, db)
 		db.Exec(fmt.Sprintf("INSERT INTO documents VALUES (%d, %s)", id, key))
+
 		if state == 'w' {
 			continue
 		}
@@ -109,6 +110,7 @@ func (c *company) wantGapless() {
 			c.t.Errorf("document %d has the number %d, but its retry returns %d", id, *stored, n)
 		}
 	}
+
 	for key, list := range numbers {
 		for i, n := range slices.Sorted(slices.Values(list)) {
 			if n != int64(1000+i) {
@@ -133,6 +135,7 @@ func (c *company) use(n int) {
 func (c *company) rebootAndWantHeld() {
 	must.OK(c.t, c.server.Kill9())
 	c.start("data")
+
 	for _, args := range []string{"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'"} {
 		if _, err := c.ids.Conn.Exec(c.t.Context(), "SELECT nextval("+args+")"); err == nil || !strings.Contains(err.Error(), "is held") {
 			c.t.Errorf("nextval(%s): %v", args, err)
@@ -144,20 +147,24 @@ func (c *company) rebootAndWantHeld() {
 // After the data was saved, the old server created a sequence, and returned IDs of every kind.
 func TestRestoreScripts(t *testing.T) {
 	t.Parallel()
+
 	for _, command := range []string{"seqd restore", "seqd cluster recover"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
+
 			const lost = "CREATE SEQUENCE messages;"
 			c := newCompany(t)
 			c.eu.Exec("INSERT INTO tickets VALUES (1)") // This ID is older than the shuffled range.
 			c.ids.Exec("SELECT nextval('orders_id_seq'), nextval('tickets')")
 			c.addDocuments("'kept'", "wsas")
+
 			if command == "seqd restore" {
 				c.run("seqd backup backup --node " + c.node)
 			} else { // A copy of the data directory stands for a node that lags behind.
 				must.OK(t, errors.Join(c.server.Stop(), os.CopyFS(filepath.Join(c.dir, "data"), os.DirFS(filepath.Join(c.dir, "old")))))
 				c.start("old")
 			}
+
 			c.ids.Exec(lost + "SELECT seqd.advance('events', nextval('events') + (3600000::bigint << 22))")
 			c.save("lost-changes.sql", lost)
 			c.use(12000)
@@ -168,12 +175,14 @@ func TestRestoreScripts(t *testing.T) {
 			c.follow(command)
 			c.use(500)
 			c.wantGapless()
+
 			if c.ids.Number("SELECT nextval('events')") <= c.eu.Number("SELECT max(id) FROM events") {
 				t.Error("time-ordered IDs do not follow the old ones")
 			}
 			if n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
 				t.Errorf("%d worker numbers are reserved", n)
 			}
+
 			tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
 		})
 	}
@@ -210,6 +219,7 @@ func (c *company) follow(command string) {
 // TestGaplessRepairWithoutADatabase hides the documents of one database from the repair, which must not go unnoticed.
 func TestGaplessRepairWithoutADatabase(t *testing.T) {
 	t.Parallel()
+
 	empty := tooltest.InPostgres(t, companyTables)
 	for states, want := range map[string]string{"sssssw": "every_gap_has_a_document", "sssww": "two requests for key"} {
 		c := newCompany(t)
@@ -229,21 +239,27 @@ func TestGaplessRepairWithoutADatabase(t *testing.T) {
 // TestFeedAfterHold follows the advice of seqd sync for a counter of seqd feed that is newer than the backup.
 func TestFeedAfterHold(t *testing.T) {
 	t.Parallel()
+
 	c := newCompany(t)
 	const feed = `seqd feed --once --from "$IDS" --to "$EU" --to "$US" --block 100000000`
 	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
+
 	for _, db := range []*tooltest.Database{c.eu, c.us} {
 		db.Exec("CREATE TABLE parcels (id bigserial PRIMARY KEY)")
 	}
+
 	c.run(feed)
 	must.OK(t, c.server.Kill9())
 	c.start("data")
+
 	for _, db := range []*tooltest.Database{c.eu, c.us} {
 		tooltest.WantLine(t, tooltest.Sync(db, c.ids, 1, "--except", "events,tickets,invoices"), "parcels_id_seq", "During a hold, use --except")
 		tooltest.Sync(db, c.ids, 0, "--except", "events,tickets,invoices,parcels_id_seq")
 	}
+
 	c.ids.Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
 	c.run(feed)
+
 	for _, name := range []string{"orders_id_seq", "parcels_id_seq"} {
 		const end = "SELECT max_value FROM pg_sequences WHERE sequencename = $1"
 		if next := c.ids.Number("SELECT nextval('" + name + "')"); next <= max(c.eu.Number(end, name), c.us.Number(end, name)) {

@@ -15,6 +15,7 @@ var suggestedMaxGap = regexp.MustCompile(`pass --max-gap (\d+)`)
 // TestStrays follows the advice of each refusal. The other cases resemble strays, and must pass at once.
 func TestStrays(t *testing.T) {
 	t.Parallel()
+
 	const (
 		integer = "CREATE SEQUENCE s AS integer"
 		fifty   = "INSERT INTO t SELECT generate_series(1, 50), 'x'; "
@@ -49,6 +50,7 @@ func TestStrays(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			ids, shop := tooltest.InSeqd(t, c.seqd), tooltest.InPostgres(t, storeTable+c.rows)
 			args := []string{"advance", advanceFile(ids, shop, shop, c.entry)}
 
@@ -58,6 +60,7 @@ func TestStrays(t *testing.T) {
 				tooltest.WantLine(t, out, "Nothing was changed")
 				args = append(args, "--max-gap", suggestedMaxGap.FindStringSubmatch(out)[1])
 			}
+
 			tooltest.WantLine(t, tooltest.Seqd(t, 0, args...), "advanced")
 			tooltest.Seqd(t, 0, "advance", args[1], "--check")
 		})
@@ -75,6 +78,7 @@ func TestMaxGapIsALimit(t *testing.T) {
 
 func TestKeyMemory(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, storeTable+"INSERT INTO t SELECT n, 'x', md5(n::text) FROM generate_series(1, 25000) n")
 	ids := tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--key-memory", "2MiB"}}), "postgres")
 	ids.Exec(gapless + "CREATE SEQUENCE first WITH (retain = 'forever')")
@@ -85,6 +89,7 @@ func TestKeyMemory(t *testing.T) {
 		out := tooltest.Seqd(t, 2, append([]string{"advance", file}, flags...)...)
 		tooltest.WantLine(t, out, "error: s: the load needs 1.2 MiB", "--gaps keep", "--ignore-key-memory")
 	}
+
 	if n := ids.Number("SELECT count(*) FROM sequence_requests"); n != 25000 {
 		t.Errorf("%d requests were loaded", n)
 	}
@@ -100,6 +105,7 @@ func TestKeyMemory(t *testing.T) {
 // and n2 numbers that their table has rejected. The number of the document w was never stored.
 func TestRepairAfterARevert(t *testing.T) {
 	t.Parallel()
+
 	shop := tableWith(t, "(1, 'x', 'a'), (2, 'x', 'b'), (3, 'x', 'c'), (NULL, 'x', 'w'), (5, 'x', 'd'), (NULL, 'x', 'n1'), (NULL, 'x', 'n2')")
 	ids := tooltest.InSeqd(t, gapless+"INSERT INTO sequence_requests VALUES ('s', 'x', 'a', 1), ('s', 'x', 'n1', 2), ('s', 'x', 'n2', 3)")
 	file := advanceFile(ids, shop, shop, entryIn("gapless", "SELECT k, r, id FROM t"))
@@ -107,6 +113,7 @@ func TestRepairAfterARevert(t *testing.T) {
 	out := tooltest.Seqd(t, 2, "advance", file)
 	ids.Exec(regexp.MustCompile("DELETE FROM .*;").FindString(out))
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "none has the number 4", "--gaps fill")
+
 	if out := tooltest.Seqd(t, 0, "advance", file, "--gaps", "fill"); strings.Contains(out, "warning: s: ") {
 		t.Errorf("false alarm:\n%s", out)
 	}

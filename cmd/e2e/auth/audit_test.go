@@ -34,6 +34,7 @@ func (l auditLine) String() string {
 // auditLines parses the audit lines in a server log.
 func auditLines(t *testing.T, log string) (list []auditLine) {
 	t.Helper()
+
 	for line := range strings.Lines(log) {
 		var l auditLine
 		if !strings.HasPrefix(line, "{") {
@@ -46,6 +47,7 @@ func auditLines(t *testing.T, log string) (list []auditLine) {
 			list = append(list, l)
 		}
 	}
+
 	return list
 }
 
@@ -61,9 +63,11 @@ var marks atomic.Int64
 // and waits for it to appear. The result does not include that marker.
 func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 	t.Helper()
+
 	number := marks.Add(1)
 	mark := fmt.Sprintf("text=\"mark %d\"", number)
 	query(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", number))
+
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		lines := auditLines(t, s.Tail())
 		if n := len(lines); n > 0 && lines[n-1].New == mark {
@@ -145,6 +149,7 @@ var auditedStatements = []struct {
 // TestAudit checks that each statement logs exactly the expected audit events.
 func TestAudit(t *testing.T) {
 	t.Parallel()
+
 	s := startLogged(t)
 	conn := open(t, s.DSN())
 	seen := 0
@@ -152,6 +157,7 @@ func TestAudit(t *testing.T) {
 		if _, err := conn.Exec(t.Context(), st.sql).ReadAll(); err != nil {
 			t.Logf("%s: %v", st.sql, err)
 		}
+
 		var got []string
 		lines := settled(t, s)
 		for _, l := range lines[seen:] {
@@ -160,6 +166,7 @@ func TestAudit(t *testing.T) {
 				t.Errorf("%s: the event is attributed to the wrong session: %+v", st.sql, l)
 			}
 		}
+
 		seen = len(lines) + 1 // Skip the marker event of settled.
 		if strings.Join(got, "\n") != strings.Join(st.events, "\n") {
 			t.Errorf("%s\ngot\n%s\nwant\n%s", st.sql, strings.Join(got, "\n"), strings.Join(st.events, "\n"))
@@ -171,6 +178,7 @@ func TestAudit(t *testing.T) {
 // that a refused login is logged when the cause is not an authentication rule.
 func TestAuditOfSessions(t *testing.T) {
 	t.Parallel()
+
 	s := startLogged(t)
 	admin := open(t, s.DSN())
 	for _, sql := range []string{"CREATE ROLE joe LOGIN", "CREATE ROLE ann", "CREATE ROLE \"full\" LOGIN CONNECTION LIMIT 0",
@@ -180,14 +188,17 @@ func TestAuditOfSessions(t *testing.T) {
 			t.Fatal(sql, err)
 		}
 	}
+
 	before := len(settled(t, s)) + 1
 	if _, err := admin.Exec(t.Context(), "CREATE TEMP SEQUENCE x; RESET SESSION AUTHORIZATION; SET SESSION AUTHORIZATION joe; ALTER ROLE joe PASSWORD 'x'").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
+
 	lines := settled(t, s)[before:]
 	if len(lines) != 1 || lines[0].String() != "privilege change|joe|joe|postgres|ALTER|role joe|password=none|password=set" {
 		t.Errorf("got the audit events %v, want one for joe's password change", lines)
 	}
+
 	for _, refused := range []struct{ user, database, want string }{
 		{"joe", "nosuch", `database "nosuch" does not exist`},
 		{"joe", "shut", `database "shut" is not currently accepting connections`},
@@ -201,10 +212,12 @@ func TestAuditOfSessions(t *testing.T) {
 		config, err := pgconn.ParseConfig(s.DSN())
 		must.OK(t, err)
 		config.User, config.Database = refused.user, refused.database
+
 		if conn, err := pgconn.ConnectConfig(t.Context(), config); err == nil {
 			_ = conn.Close(t.Context())
 			t.Errorf("user %s connected to database %s, want a refused login", refused.user, refused.database)
 		}
+
 		lines := settled(t, s)[before:]
 		if len(lines) != 1 || lines[0].Event != "login refused" || lines[0].Error != refused.want || lines[0].Level != "WARN" ||
 			lines[0].Role != refused.user || lines[0].Database != refused.database || lines[0].Address != "127.0.0.1" {
@@ -217,12 +230,14 @@ func TestAuditOfSessions(t *testing.T) {
 // see of a session, in the Raft log or in a snapshot.
 func TestPasswordsStaySecret(t *testing.T) {
 	t.Parallel()
+
 	rules := filepath.Join(t.TempDir(), "hba.conf")
 	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir,
 		Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
 	conn := open(t, s.DSN())
+
 	const secret = "hunter2-very-secret"
 	var said []string
 	for _, sql := range []string{
@@ -238,6 +253,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 			said = append(said, query(t, s.DSN(), seen)...)
 		}
 	}
+
 	prepared := conn.ExecParams(t.Context(), "ALTER ROLE joe PASSWORD '"+secret+"'", nil, nil, nil, nil).Read()
 	said = append(said, fmt.Sprint(prepared.Err))
 	login := func(password string) {
@@ -250,6 +266,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 		}
 		said = append(said, strings.ReplaceAll(fmt.Sprint(err), "`", ""))
 	}
+
 	login(secret + "!")
 	login(secret)
 	if last := said[len(said)-1]; last != "<nil>" {
@@ -258,17 +275,20 @@ func TestPasswordsStaySecret(t *testing.T) {
 	if _, err := conn.Exec(t.Context(), "CHECKPOINT").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, text := range append(said, s.Tail()) {
 		if strings.Contains(text, "hunter2") {
 			t.Errorf("the password is in %q", text)
 		}
 	}
+
 	must.OK(t, s.Stop())
 	files := 0
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		files++
 		content, err := os.ReadFile(path)
 		if bytes.Contains(content, []byte("hunter2")) {
@@ -277,6 +297,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 		if filepath.Base(path) == "raft.db" && !bytes.Contains(content, []byte("SCRAM-SHA-256$")) {
 			t.Error("raft.db contains no SCRAM verifier, so the test is searching the wrong file for the password")
 		}
+
 		return err
 	})
 	if err != nil || files < 3 {

@@ -39,20 +39,24 @@ var tagsAndSpace = regexp.MustCompile(`(<[^>]*>|\s)+`)
 // await polls the console until its text matches all patterns. No version of the page may contain the secret.
 func (s *consoleServer) await(patterns ...string) {
 	s.t.Helper()
+
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		r, err := http.Get("http://" + s.admin + "/console")
 		must.OK(s.t, err)
 		body, err := io.ReadAll(r.Body)
 		_ = r.Body.Close()
+
 		if err != nil || strings.Contains(string(body), shuffleSecret[:8]) {
 			s.t.Fatalf("error %v, or the page contains the secret:\n%s", err, body)
 		}
+
 		text, missing := tagsAndSpace.ReplaceAllString(string(body), " "), ""
 		for _, p := range patterns {
 			if !regexp.MustCompile(p).MatchString(text) {
 				missing = p
 			}
 		}
+
 		if missing == "" {
 			return
 		}
@@ -66,12 +70,14 @@ func (s *consoleServer) await(patterns ...string) {
 func TestConsoleShowsKinds(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
+
 	s := startConsole(t, "")
 	const label = "SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled secret=" + shuffleSecret + "'"
 	query(t, s.DSN(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE users; CREATE SEQUENCE events; CREATE SEQUENCE orders;
 		CREATE SEQUENCE "<i>"; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';`+label)
 	query(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
 		setval('events', seqd.value_at('events', now() + interval '210 minutes')), nextval('events')`)
+
 	// A restore also advances the position that nextval uses without a key.
 	const keyed = `&lt;i&gt; per key postgres (· counter without a key at \S+ )?2 keys · 1 request · \S+ \S*B `
 	s.await("users plain postgres · last value 1 ", "orders shuffled postgres · position 1 ", keyed, "Key memory",
@@ -91,6 +97,7 @@ func TestConsoleShowsKinds(t *testing.T) {
 		defer conn.Close(t.Context())
 		sessions[i] = conn
 	}
+
 	must.OK(t, sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close())
 	blocked := sessions[1].Exec(t.Context(), label)
 	s.await("has waited .* SECURITY LABEL .* is blocking it.*SECURITY LABEL")

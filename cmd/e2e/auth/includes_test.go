@@ -18,6 +18,7 @@ import (
 // expressions and include directives.
 func TestPatternsAndIncludes(t *testing.T) {
 	t.Parallel()
+
 	files := map[string]string{
 		"rules.conf": "include_if_exists missing.conf\ninclude first.conf\ninclude_dir rules.d\nhost all all all trust\n",
 		"first.conf": `host all "/^app_\d{2,3}$" all reject` + "\nhost /^temp /^bo,@names all reject\n",
@@ -30,20 +31,24 @@ func TestPatternsAndIncludes(t *testing.T) {
 		"rules.d/0.conf/a.conf":   "host all all all reject\n",
 		"nested":                  "host all /(?i)^NESTED all reject\n",
 	}
+
 	dir, err := os.MkdirTemp("", "seqd-rules-") // PostgreSQL may run as another user, who cannot read t.TempDir.
 	must.OK(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	must.OK(t, os.Chmod(dir, 0o755))
 	for name, content := range files {
 		path := filepath.Join(dir, name)
 		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		must.OK(t, os.WriteFile(path, []byte(content), 0o644))
 	}
+
 	rules := filepath.Join(dir, "rules.conf")
 	t.Run("seqd", func(t *testing.T) {
 		s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off", "--hba-file", rules}})
 		checkLogins(t, s.Port())
 	})
+
 	t.Run("PostgreSQL 18", func(t *testing.T) {
 		s := pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t), Settings: map[string]string{"hba_file": rules}})
 		checkLogins(t, s.Port)
@@ -57,6 +62,7 @@ func checkLogins(t *testing.T, port int) {
 	for _, user := range []string{"app_1", "app_12", "bob", "ann", "early", "late", "nested"} {
 		query(t, dsn("postgres", "postgres"), "CREATE USER "+user)
 	}
+
 	for _, c := range []struct {
 		user, database string
 		accepted       bool

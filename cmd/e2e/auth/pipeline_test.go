@@ -16,17 +16,21 @@ import (
 // notices, errors and changed settings.
 func pipeline(t *testing.T, addr string, queries []string) []string {
 	t.Helper()
+
 	conn, err := net.Dial("tcp", addr)
 	must.OK(t, err)
 	defer conn.Close()
+
 	must.OK(t, conn.SetDeadline(time.Now().Add(5*time.Minute)))
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
 		Parameters: map[string]string{"user": "postgres", "database": "postgres"}})
 	must.OK(t, f.Flush())
+
 	if _, err := answer(f); err != nil {
 		t.Fatal(err)
 	}
+
 	sent := make(chan error, 1)
 	go func() {
 		out := pgproto3.NewFrontend(nil, conn) // Concurrent Send and Receive are not documented as safe.
@@ -39,14 +43,17 @@ func pipeline(t *testing.T, addr string, queries []string) []string {
 				}
 			}
 		}
+
 		sent <- nil
 	}()
+
 	answers := make([]string, len(queries))
 	for i := range queries {
 		if answers[i], err = answer(f); err != nil {
 			t.Fatalf("%s: %v", queries[i], err)
 		}
 	}
+
 	must.OK(t, <-sent)
 	return answers
 }
@@ -59,13 +66,16 @@ func answer(f *pgproto3.Frontend) (string, error) {
 		if err != nil {
 			return "", err
 		}
+
 		switch m := msg.(type) {
 		case *pgproto3.ReadyForQuery:
 			return b.String() + string(m.TxStatus), nil
+
 		case *pgproto3.RowDescription:
 			for _, field := range m.Fields {
 				fmt.Fprintf(&b, "%s:%d ", field.Name, field.DataTypeOID)
 			}
+
 		case *pgproto3.DataRow:
 			b.WriteString("(")
 			for i, v := range m.Values {
@@ -77,13 +87,18 @@ func answer(f *pgproto3.Frontend) (string, error) {
 				}
 				b.Write(v)
 			}
+
 			b.WriteString(") ")
+
 		case *pgproto3.CommandComplete:
 			fmt.Fprintf(&b, "%s; ", m.CommandTag)
+
 		case *pgproto3.ParameterStatus:
 			fmt.Fprintf(&b, "%s=%s; ", m.Name, m.Value)
+
 		case *pgproto3.ErrorResponse:
 			b.WriteString(complaint(*m))
+
 		case *pgproto3.NoticeResponse:
 			b.WriteString(complaint(pgproto3.ErrorResponse(*m)))
 		}

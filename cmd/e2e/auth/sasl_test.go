@@ -17,12 +17,14 @@ import (
 // does not exist, which the server must not reveal during the exchange.
 func TestSASLDialogue(t *testing.T) {
 	t.Parallel()
+
 	pg, seqd, _ := both(t)
 	const rules = "host all all all scram-sha-256"
 	pg.rules(t, rules)
 	seqd.rules(t, rules)
 	proof := base64.StdEncoding.EncodeToString(make([]byte, 32))
 	const good = "n,,n=,r=abc"
+
 	dialogues := []struct{ mechanism, first, final string }{
 		{"SCRAM-SHA-256", good, "c=biws,r=NONCE,p=" + proof},
 		{"SCRAM-SHA-256", good, "c=biws,r=NONCE,x=y,p=" + proof},
@@ -69,6 +71,7 @@ func TestSASLDialogue(t *testing.T) {
 		{"SCRAM-SHA-1", good, ""},
 		{"", good, ""},
 	}
+
 	for _, d := range dialogues {
 		want, got := pg.dialogue(t, d.mechanism, d.first, d.final), seqd.dialogue(t, d.mechanism, d.first, d.final)
 		if got != want {
@@ -80,20 +83,24 @@ func TestSASLDialogue(t *testing.T) {
 // dialogue runs one SCRAM exchange. It returns the server's responses, without the challenge's nonce and salt.
 func (j *judged) dialogue(t *testing.T, mechanism, first, final string) string {
 	t.Helper()
+
 	conn, err := net.Dial("tcp", j.addr)
 	must.OK(t, err)
 	defer conn.Close()
+
 	must.OK(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
 	f := pgproto3.NewFrontend(conn, conn)
 	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
 		Parameters: map[string]string{"user": fmt.Sprintf("nobody %d", len(first+final)), "database": "postgres"}})
 	_ = f.Flush() // If the write fails, so does the following read.
+
 	var seen []string
 	for {
 		msg, err := f.Receive()
 		if err != nil {
 			return strings.Join(append(seen, "closed"), "; ")
 		}
+
 		switch m := msg.(type) {
 		case *pgproto3.AuthenticationSASL:
 			seen = append(seen, strings.Join(m.AuthMechanisms, " "))
@@ -110,6 +117,7 @@ func (j *judged) dialogue(t *testing.T, mechanism, first, final string) string {
 		default:
 			seen = append(seen, fmt.Sprintf("%T", msg))
 		}
+
 		_ = f.Flush()
 	}
 }

@@ -49,6 +49,7 @@ SELECT current_database(), session_user;
 func TestSeedPermissionDenied(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 	t.Parallel()
+
 	node, _ := clientenv.Node(t)
 	pg, seqd, _ := both(t)
 	var said []string
@@ -56,35 +57,44 @@ func TestSeedPermissionDenied(t *testing.T) {
 		j.rules(t, "host all postgres all trust\nhost all all all scram-sha-256")
 		host, port, err := net.SplitHostPort(j.addr)
 		must.OK(t, err)
+
 		psql := func(script string) string {
 			file := filepath.Join(t.TempDir(), "script.sql")
 			must.OK(t, os.WriteFile(file, []byte(script), 0o600))
 			cmd := exec.Command(pgserver.Program(t, "psql"), "-X", "-a", "-w", "-h", host, "-p", port, "-U", "postgres", "-f", file)
 			cmd.Env = clientEnv()
+
 			out, err := cmd.CombinedOutput()
 			if err != nil {
 				t.Fatalf("psql: %v\n%s", err, out)
 			}
+
 			return strings.ReplaceAll(string(out), file, "script.sql")
 		}
+
 		program := func() string {
 			return output(t, []string{node, scripts + "seed.js", host, port, "sdc", "seed", "sdc"})
 		}
+
 		before := psql(seedSession)
 		failed := program()
 		cured := psql(seedCure)
 		worked := program() + "\n" + program()
+
 		if want := "There was an error! --> error ERROR 42501 permission denied for sequence descriptions_id_seq"; failed != want {
 			t.Errorf("%s: before the GRANT: got %s, want a permission error", j.addr, failed)
 		}
 		if want := "SELECT 1: 1\nSELECT 1: 2"; worked != want {
 			t.Errorf("%s: after the GRANT: got %s, want the values 1 and 2", j.addr, worked)
 		}
+
 		said = append(said, before+failed+cured+worked)
 	}
+
 	if said[0] != said[1] {
 		t.Errorf("seqd:\n%s\nPostgreSQL:\n%s", said[1], said[0])
 	}
+
 	for _, shown := range []string{"=Tc/Stephen", "sdc=CTc/Stephen", "Stephen=arwdDxt/Stephen", "sdc=arwdDxt/Stephen", "sdc=rwU/Stephen",
 		`You are now connected to database "sdc" as user "postgres".`} {
 		if !strings.Contains(said[1], shown) {

@@ -18,14 +18,17 @@ import (
 // TestInserts runs --workload insert on PostgreSQL and on seqd.
 func TestInserts(t *testing.T) {
 	t.Parallel()
+
 	pg, seqd := pgserver.ForTest(t, pgserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
 	dsns := []string{pg.DSN("postgres"), seqd.DSN()}
 	t.Run("measures", func(t *testing.T) { testMeasuresInserts(t, dsns) })
+
 	t.Run("bounds its table and cleans up", func(t *testing.T) {
 		for _, dsn := range dsns {
 			testInterruptedInserts(t, dsn)
 		}
 	})
+
 	t.Run("reports failed inserts", func(t *testing.T) {
 		small := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "256KiB"}})
 		c := newCommand(t, small.DSN(), "--workload", "insert", "--cache", "1", "--clients", "1", "--batch", "10000", "--session", "long", "--rounds", "1", "--duration", "50ms")
@@ -33,12 +36,14 @@ func TestInserts(t *testing.T) {
 			t.Errorf("want an error about the memory, and no schema:\n%s", &c.errOut)
 		}
 	})
+
 	t.Run("spares subscribers", func(t *testing.T) {
 		args := []string{dsns[0], "--cache", "1", "--clients", "1", "--session", "long", "--rounds", "1", "--duration", "10ms", "--workload"}
 		execute(t, dsns[0], "CREATE PUBLICATION nothing")
 		if c := newCommand(t, append(args, "insert")...); c.code(t) != 0 {
 			t.Errorf("a publication of other tables stops the benchmark:\n%s", &c.errOut)
 		}
+
 		execute(t, dsns[0], "CREATE PUBLICATION everything FOR ALL TABLES")
 		if c := newCommand(t, append(args, "insert")...); c.code(t) != 1 || !strings.Contains(c.errOut.String(), "FOR ALL TABLES") || schemas(t, dsns[0]) != "0" {
 			t.Errorf("want an error about the publication, and no schema:\n%s", &c.errOut)
@@ -56,6 +61,7 @@ func testMeasuresInserts(t *testing.T, dsns []string) {
 	if code := c.code(t); code != 0 || !strings.Contains(c.out.String(), "Fixed parameters: inserts") {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
 	}
+
 	r, err := result.Load(file)
 	must.OK(t, err)
 	drawn := map[int]int64{}
@@ -67,9 +73,11 @@ func testMeasuresInserts(t *testing.T, dsns []string) {
 		}
 		checkLosses(t, r.Targets[s.Target], at, s)
 	}
+
 	if r.Format != 3 || len(r.Samples) != 12 || min(drawn[0], drawn[1], drawn[2]) == 0 {
 		t.Errorf("format %d, %d samples, values by target %v", r.Format, len(r.Samples), drawn)
 	}
+
 	for _, dsn := range dsns {
 		if n := schemas(t, dsn); n != "0" {
 			t.Errorf("%s benchmark schemas were not dropped", n)
@@ -90,12 +98,15 @@ func testInterruptedInserts(t *testing.T, dsn string) {
 			table = execute(t, dsn, `SELECT coalesce(min(schemaname || '.' || tablename), '') FROM pg_tables WHERE schemaname LIKE 'seqd\_bench\_%'`)
 			continue
 		}
+
 		count, highest, _ := strings.Cut(execute(t, dsn, "SELECT count(*) || ' ' || coalesce(max(id), 0) FROM "+table), " ")
 		if rows, err := strconv.Atoi(count); err != nil || rows >= 2*grid.RowsMax {
 			t.Fatalf("the table has %s rows", count)
 		}
+
 		last, _ = strconv.Atoi(highest)
 	}
+
 	must.OK(t, c.Process.Signal(os.Interrupt))
 	if err := c.Wait(); err == nil || c.ProcessState.ExitCode() != 1 || schemas(t, dsn) != "0" {
 		t.Errorf("got %v and %s schemas, want exit code 1 and none\n%s", err, schemas(t, dsn), &c.errOut)

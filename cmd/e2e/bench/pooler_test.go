@@ -12,6 +12,7 @@ import (
 // TestBehindPooler checks that each protocol works behind PgBouncer or is rejected with a remedy, and leaves nothing behind.
 func TestBehindPooler(t *testing.T) {
 	t.Parallel()
+
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for _, pool := range []struct {
 		mode     string

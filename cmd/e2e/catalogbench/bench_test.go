@@ -57,12 +57,14 @@ func (s *server) cpu() (total time.Duration) {
 	if len(files) == 0 {
 		testskip.Missing(s, testskip.Clients, errors.New("measuring CPU time requires Linux with /proc/PID/schedstat"))
 	}
+
 	for _, name := range files {
 		var used time.Duration
 		data, _ := os.ReadFile(name) // A thread may have exited.
 		_, _ = fmt.Sscan(string(data), &used)
 		total += used
 	}
+
 	return total
 }
 
@@ -99,6 +101,7 @@ func (s *server) measure(sql string) (ms float64, rows int) {
 			s.exec(sql)
 		}
 	}
+
 	return (s.cpu() - start).Seconds() * 1000 / float64(runs), rows
 }
 
@@ -112,6 +115,7 @@ func readQueries(t testing.TB) (queries [][]string) {
 			queries = append(queries, q)
 		}
 	}
+
 	return queries
 }
 
@@ -122,6 +126,7 @@ func BenchmarkCatalogs(b *testing.B) {
 		"jit": "off", "max_parallel_workers_per_gather": "0", "autovacuum": "off", "max_locks_per_transaction": "1024",
 		"shared_buffers": "256MB",
 	}}).DSN("postgres"))
+
 	process := seqdserver.ForTest(b, seqdserver.Options{})
 	seqd := connect(b, process.DSN())
 	seqd.pid = process.PID()
@@ -131,6 +136,7 @@ func BenchmarkCatalogs(b *testing.B) {
 		if err != nil || tables < max(created, 8) {
 			b.Fatalf("BENCH_TABLES must list ascending numbers of at least 8, not %q", size)
 		}
+
 		pg.createTables(created, tables)
 		seqd.createTables(created, tables)
 		pg.exec("VACUUM ANALYZE pg_class, pg_attribute, pg_attrdef, pg_constraint, pg_depend, pg_index, pg_type, pg_sequence, pg_trigger")
@@ -155,9 +161,11 @@ func compare(seqd, pg *server, queries [][]string, tables int) {
 		if rows != want {
 			note += fmt.Sprintf(" (PostgreSQL: %d rows)", want)
 		}
+
 		ratios = append(ratios, ours/theirs)
 		fmt.Printf("%-52s %8d %10.2f %10.2f %7.2f%s\n", q[0]+" "+q[1], rows, ours, theirs, ours/theirs, note)
 	}
+
 	slices.Sort(ratios)
 	if len(ratios) > 0 {
 		fmt.Printf("\n%d queries: median ratio %.2f, highest %.2f, %d above %d\n", len(ratios), ratios[len(ratios)/2], slices.Max(ratios), misses, target)

@@ -37,6 +37,7 @@ func (r *round) await(phase <-chan struct{}) {
 func (r *round) aim(node int, script func(c *client, ready func())) {
 	r.phases.ready.Add(1)
 	r.phases.done.Add(1)
+
 	r.spawn(node, func(c *client) {
 		defer r.phases.done.Done()
 		ready := sync.OnceFunc(r.phases.ready.Done)
@@ -55,15 +56,19 @@ func (r *round) planAimed(victim int) {
 			r.aimAtWaiter(r.newLock(kind), w, victim, other())
 		}
 	}
+
 	for i := range 2 {
 		r.aimAtWriter(fmt.Sprintf("migrated%d", i), victim, other())
 	}
+
 	for i := range 4 * nodes {
 		r.aimAtCommit(i % nodes)
 	}
+
 	for i := range 2 * nodes {
 		r.aimAtLease(fmt.Sprintf("pool%d", i), i%nodes, other())
 	}
+
 	for _, g := range registers {
 		r.aimAtProbe(g, victim)
 		if strings.HasPrefix(g.write, "SELECT") {
@@ -84,6 +89,7 @@ func (c *client) holdThroughFault(ready func()) {
 		c.r.await(c.r.phases.healing)
 		return
 	}
+
 	c.r.await(c.r.phases.healed)
 	sleep(c.r.ctx, c.upTo(1500*time.Millisecond))
 }
@@ -111,13 +117,16 @@ func (r *round) aimAtWaiter(l lock, w work, victim, rival int) {
 			ready()
 			r.await(r.phases.injected)
 		})
+
 		signal()
 		ready()
+
 		c.withLock(l, pick(c.rand, works), func() {
 			r.await(r.phases.healed)
 			sleep(r.ctx, 1500*time.Millisecond)
 		})
 	})
+
 	r.aim(victim, func(c *client, ready func()) {
 		r.await(held)
 		ready()
@@ -129,6 +138,7 @@ func (r *round) aimAtWaiter(l lock, w work, victim, rival int) {
 func (r *round) aimAtWriter(table string, victim, rival int) {
 	r.newLedger(table)
 	r.newLedger(table + "_peer")
+
 	r.aim(victim, func(c *client, ready func()) {
 		t := c.start("insert during table swap")
 		defer t.finish()
@@ -138,6 +148,7 @@ func (r *round) aimAtWriter(table string, victim, rival int) {
 		c.holdThroughFault(ready)
 		t.decide("COMMIT")
 	})
+
 	r.aim(rival, func(c *client, ready func()) {
 		ready()
 		r.await(r.phases.injected)
@@ -158,6 +169,7 @@ func (r *round) aimAtLease(pool string, holder, rival int) {
 			return true
 		}
 	}
+
 	r.aim(holder, func(c *client, ready func()) {
 		late := sync.OnceFunc(func() {
 			ready()
@@ -168,6 +180,7 @@ func (r *round) aimAtLease(pool string, holder, rival int) {
 			return pause(c)
 		})
 	})
+
 	r.aim(rival, func(c *client, ready func()) {
 		ready()
 		r.await(r.phases.injected)
@@ -201,6 +214,7 @@ func (t *txn) awaitFaultImpatiently(ready func()) {
 	case 1:
 		c.cancelAfter = limit
 	}
+
 	ready()
 	if c.oneIn(3) {
 		c.r.await(c.r.phases.injecting)

@@ -35,18 +35,22 @@ type options struct {
 // readOptions reads the seed, the scale as a number of minutes, and the regular expression in FAULTS.
 func readOptions(t *testing.T) options {
 	t.Helper()
+
 	o, selected := options{seed: testskip.Seed(t), pace: 80 * time.Millisecond}, os.Getenv("FAULTS")
 	if minutes, set := testskip.Scale(t); set {
 		o.duration = time.Duration(minutes * float64(time.Minute))
 	}
+
 	var err error
 	if o.faults, err = regexp.Compile(selected); err != nil {
 		t.Fatalf("FAULTS: %v", err)
 	}
+
 	o.required = regexp.MustCompile(cmp.Or(selected, shortRun))
 	if o.duration == 0 {
 		o.pace, o.faults = 400*time.Millisecond, o.required
 	}
+
 	return o
 }
 
@@ -65,9 +69,11 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 			usable = append(usable, f)
 		}
 	}
+
 	if len(usable) == 0 {
 		t.Fatalf("no available fault matches %q; faults.go and faults_volumes.go list the names", selected)
 	}
+
 	return usable
 }
 
@@ -84,6 +90,7 @@ func draw(random *rand.Rand, deck []fault) (pass []fault) {
 			pass = append(pass, f)
 		}
 	}
+
 	random.Shuffle(len(pass), func(i, j int) { pass[i], pass[j] = pass[j], pass[i] })
 	return pass
 }
@@ -97,6 +104,7 @@ func schedule(o options, deck []fault) iter.Seq[fault] {
 				return
 			}
 		}
+
 		for {
 			for _, f := range draw(random, deck) {
 				if time.Since(began) >= o.duration || !yield(f) {
@@ -115,20 +123,25 @@ func runRound(t *testing.T, r *round, p *report) bool {
 		must.OK(t, err)
 		r.bed = bed
 	}
+
 	healthy := r.run()
 	if err := p.add(r); err != nil {
 		t.Error(err)
 	}
+
 	return healthy || r.fault.cluster != nil
 }
 
 // TestChaos runs rounds until the duration has passed. It continues after a finding if the cluster still serves.
 func TestChaos(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	o := readOptions(t)
+
 	// An interrupt ends the run after the current round, so that the namespaces and mounts are removed.
 	interrupted, restoreSignals := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	t.Cleanup(restoreSignals)
+
 	dir := t.TempDir()
 	t.Setenv("CHAOS_CLOCK_DIR", dir)
 	bed, err := startTestbed(dir, seqdserver.ClusterOptions{Nodes: nodes})
@@ -137,6 +150,7 @@ func TestChaos(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	must.OK(t, err)
 	p := &report{out: os.Stdout, began: time.Now(), tallies: map[string]*tally{}}
 	rounds := 0
@@ -144,6 +158,7 @@ func TestChaos(t *testing.T) {
 		rounds++
 		r := &round{bed: bed, seed: o.seed, number: rounds, fault: f, pace: o.pace, rand: rand.New(rand.NewPCG(o.seed, uint64(rounds)))}
 		healthy := runRound(t, r, p)
+
 		if interrupted.Err() != nil {
 			t.Error("interrupted")
 			break
@@ -152,9 +167,11 @@ func TestChaos(t *testing.T) {
 			break
 		}
 	}
+
 	fmt.Printf("chaos: seed %d, %d rounds in %v: %d transactions committed, %d failed, %d unknown\n", o.seed, rounds,
 		time.Since(p.began).Round(time.Second), p.outcomes[committed], p.outcomes[failed], p.outcomes[unknown])
 	fmt.Printf("chaos: offline sequences: %v\n", p.offline)
+
 	if o.duration > 0 && (p.offline.values == 0 || p.offline.acknowledged == 0) {
 		fmt.Println("chaos: this run did not test offline sequences on an isolated node; to do so, set FAULTS='partition.*long'")
 	}

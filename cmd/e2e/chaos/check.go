@@ -40,12 +40,14 @@ func checkEffects(h history) (found []finding) {
 	if h.markers == nil {
 		return nil
 	}
+
 	dropped := map[string]bool{} // The operation that drops a marker is responsible for it.
 	for _, o := range h.ops {
 		for _, m := range o.drops {
 			dropped[m] = true
 		}
 	}
+
 	for _, o := range h.ops {
 		done, missing := effects(o, h, dropped)
 		detail := fmt.Sprintf("effects present: %q; missing: %q", done, missing)
@@ -58,6 +60,7 @@ func checkEffects(h history) (found []finding) {
 			found = append(found, finding{checkerOutcome, "a committed transaction had no effect", detail, []*op{o}})
 		}
 	}
+
 	return found
 }
 
@@ -70,17 +73,21 @@ func effects(o *op, h history, dropped map[string]bool) (done, missing []string)
 			missing = append(missing, effect)
 		}
 	}
+
 	for _, m := range o.creates {
 		if !dropped[m] {
 			add(m, h.markers[m])
 		}
 	}
+
 	for _, m := range o.drops {
 		add("drop "+m, !h.markers[m])
 	}
+
 	if h.notified[o.id] { // A missing notification proves nothing, because listeners get disconnected.
 		add("notification", true)
 	}
+
 	return done, missing
 }
 
@@ -101,6 +108,7 @@ func checkExclusion(h history) (found []finding) {
 	holders := slices.DeleteFunc(slices.Clone(h.ops), func(o *op) bool {
 		return o.hold == nil || o.outcome != committed || o.hold.to <= o.hold.from
 	})
+
 	slices.SortFunc(holders, func(a, b *op) int { return cmp.Compare(a.hold.from, b.hold.from) })
 	latest := map[string]*op{} // For each lock, the hold that ends last among those seen so far.
 	for _, o := range holders {
@@ -113,6 +121,7 @@ func checkExclusion(h history) (found []finding) {
 			latest[o.hold.lock] = o
 		}
 	}
+
 	return found
 }
 
@@ -122,6 +131,7 @@ func checkVersions(h history) (found []finding) {
 	writer := map[version]*op{}
 	acknowledged := map[string][]*op{}
 	inForce := map[version]time.Duration{} // Earliest time at which the version is known to have committed.
+
 	know := func(v version, at time.Duration) {
 		if t, ok := inForce[v]; !ok || at < t {
 			inForce[v] = at
@@ -140,10 +150,12 @@ func checkVersions(h history) (found []finding) {
 			acknowledged[o.wrote.register] = append(acknowledged[o.wrote.register], o)
 		}
 	}
+
 	for _, o := range h.ops {
 		if o.read == nil {
 			continue
 		}
+
 		v, w := *o.read, writer[*o.read]
 		detail := fmt.Sprintf("op %d used version %d of %s", o.id, v.id, v.register)
 		newer := slices.IndexFunc(acknowledged[v.register], func(n *op) bool { return n.start > inForce[v] && n.end < o.start })
@@ -156,6 +168,7 @@ func checkVersions(h history) (found []finding) {
 			found = append(found, finding{checkerVisibility, "old definition: " + v.register, detail, []*op{acknowledged[v.register][newer], o}})
 		}
 	}
+
 	return found
 }
 
@@ -194,6 +207,7 @@ func (calls callsBySource) check(checker string, check func(seqhistory.Sequence,
 			found = append(found, findingOf(checker, source, v))
 		}
 	}
+
 	return found
 }
 
@@ -205,6 +219,7 @@ func findingOf(checker, group string, v seqhistory.Violation) finding {
 			f.ops = append(f.ops, o)
 		}
 	}
+
 	return f
 }
 
@@ -228,6 +243,7 @@ func checkErrors(h history) (found []finding) {
 		if o.mustFail != "" && o.outcome == committed {
 			found = append(found, finding{checkerVisibility, "missing error: " + o.workload, "expected " + o.mustFail, []*op{o}})
 		}
+
 		for _, s := range o.steps {
 			if s.code == "" || s.code == o.mustFail || s.code == o.tolerated || slices.Contains(transient, s.code) {
 				continue
@@ -239,5 +255,6 @@ func checkErrors(h history) (found []finding) {
 			found = append(found, finding{checker, "unexpected " + s.code + ": " + o.workload, s.result, []*op{o}})
 		}
 	}
+
 	return found
 }

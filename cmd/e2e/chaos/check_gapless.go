@@ -18,16 +18,19 @@ func checkGapless(h history) (found []finding) {
 			last[tenant] = n
 		}
 	}
+
 	for _, tenant := range slices.Sorted(maps.Keys(last)) {
 		got := slices.Sorted(slices.Values(numbers[tenant]))
 		gapless := len(got) == last[tenant]
 		for i, n := range got {
 			gapless = gapless && n == i+1
 		}
+
 		if !gapless {
 			detail := fmt.Sprintf("the counter of tenant %d is %d, and its invoices have the numbers %v", tenant, last[tenant], got)
 			found = append(found, finding{checkerGapless, "a gap or a duplicate in the invoice numbers", detail, nil})
 		}
 	}
+
 	return found
 }

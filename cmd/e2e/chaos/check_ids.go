@@ -27,6 +27,7 @@ func checkTimes(h history) (found []finding) {
 		if o.end >= h.wrongClockSince {
 			earliest -= h.maxLag
 		}
+
 		for _, at := range o.encoded {
 			detail := fmt.Sprintf("the value encodes the time %.4f", at.Seconds())
 			if at > o.end+maxLead+timeSlack {
@@ -36,6 +37,7 @@ func checkTimes(h history) (found []finding) {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -62,6 +64,7 @@ func checkShuffled(h history) (found []finding) {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -75,14 +78,17 @@ func checkKeys(h history) (found []finding) {
 		if o.outcome == failed { // A failed call allocates nothing, so it cannot explain a missing value.
 			continue
 		}
+
 		for _, a := range o.allocations {
 			id := allocation{key: a.key, request: a.request}
 			if _, ok := requests[id]; !ok || a.request == "" {
 				requests[id] = len(counters[a.key])
 				counters.add(o, seqhistory.Unanswered, []value{{source: a.key}})
 			}
+
 			c := &counters[a.key][requests[id]]
 			c.Begin = min(c.Begin, o.start)
+
 			switch {
 			case o.outcome != committed:
 			case c.Op == seqhistory.Unanswered:
@@ -93,6 +99,7 @@ func checkKeys(h history) (found []finding) {
 			}
 		}
 	}
+
 	final := map[string]int64{}
 	for m := range h.markers {
 		var key string
@@ -101,6 +108,7 @@ func checkKeys(h history) (found []finding) {
 			final[key] = n
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(counters)) {
 		calls := counters[key]
 		if h.markers != nil {
@@ -110,5 +118,6 @@ func checkKeys(h history) (found []finding) {
 			found = append(found, findingOf(checkerKeys, strings.TrimRight(key, "0123456789_"), all[0]))
 		}
 	}
+
 	return found
 }

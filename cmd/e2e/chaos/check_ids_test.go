@@ -65,6 +65,7 @@ func TestCheckKeys(t *testing.T) {
 	call := func(start time.Duration, result outcome, request string, n int64) *op {
 		return &op{start: start, end: start + 10, outcome: result, allocations: []allocation{{"k", request, n}}}
 	}
+
 	one, lost := call(0, committed, "", 1), call(20, unknown, "", 0)
 	for name, c := range map[string]struct {
 		ops   []*op
@@ -92,6 +93,7 @@ func TestCheckKeys(t *testing.T) {
 	} {
 		expectCheckers(t, name, history{ops: c.ops, markers: set(fill("key k #", c.final))}, c.want)
 	}
+
 	array := &op{outcome: unknown, allocations: []allocation{{key: "a"}, {key: "b"}}, creates: []string{"key a 1", "key b 1"}}
 	expectCheckers(t, "whole array", history{ops: []*op{array}, markers: set("key a 1", "key b 1")})
 	expectCheckers(t, "part of an array", history{ops: []*op{array}, markers: set("key a 1")}, checkerAtomicity)

@@ -33,6 +33,7 @@ func (h history) epochOf(v value) (int64, bool) {
 		position, known := h.positions[v.n]
 		return maxEpochs - 1 - (position-shuffledRange)/positionsPerEpoch, known
 	}
+
 	return v.n % maxEpochs, true
 }
 
@@ -47,6 +48,7 @@ func checkOffline(h history) []finding {
 			write.wrote = o.newEpoch
 			ops = append(ops, &write)
 		}
+
 		var seen []int64
 		for _, v := range o.offline {
 			if epoch, ok := h.epochOf(v); ok && !slices.Contains(seen, epoch) {
@@ -56,10 +58,12 @@ func checkOffline(h history) []finding {
 			}
 		}
 	}
+
 	found := checkVersions(history{ops: ops})
 	for i := range found {
 		found[i].checker = checkerOffline
 	}
+
 	return found
 }
 
@@ -85,6 +89,7 @@ func (c *offlineCoverage) add(h history) {
 		if len(h.isolation.nodes) == 0 || o.start < h.isolation.from || o.end > h.isolation.to {
 			continue
 		}
+
 		isolated := slices.Contains(h.isolation.nodes, o.node)
 		switch change := !isolated && strings.HasPrefix(o.workload, offlineChangeWorkload); {
 		case isolated && o.start > h.isolation.from+cacheLease:

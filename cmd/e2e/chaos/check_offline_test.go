@@ -8,6 +8,7 @@ import (
 func TestCheckOffline(t *testing.T) {
 	for _, name := range []string{"offline_short", offlineShuffled} {
 		positions := map[int64]int64{}
+
 		// nth returns the nth value of an epoch.
 		nth := func(epoch, n int64) value {
 			if name != offlineShuffled {
@@ -17,12 +18,15 @@ func TestCheckOffline(t *testing.T) {
 			positions[v] = epochStart(name, epoch) + n
 			return value{name, v}
 		}
+
 		change := func(epoch int64, start, end time.Duration, result outcome) *op {
 			return &op{start: start, end: end, outcome: result, newEpoch: &version{name, epoch}}
 		}
+
 		next := func(start, end time.Duration, values ...value) *op {
 			return &op{start: start, end: end, outcome: committed, offline: values, values: values}
 		}
+
 		acknowledged, canceled := change(1, 10, 20, committed), change(1, 10, 20, unknown)
 		for title, c := range map[string]struct {
 			ops  []*op
@@ -50,9 +54,11 @@ func TestOfflineCoverage(t *testing.T) {
 	next := func(node int, start, end time.Duration) *op {
 		return &op{workload: offlineNextvalWorkload, node: node, start: start, end: end, outcome: committed, offline: make([]value, 2)}
 	}
+
 	change := func(node int, start, end time.Duration, result outcome) *op {
 		return &op{workload: offlineChangeWorkload, node: node, start: start, end: end, outcome: result}
 	}
+
 	var got offlineCoverage
 	got.add(history{isolation: isolation{[]int{1}, 10 * s, 20 * s}, ops: []*op{
 		next(1, 12*s, 13*s), change(0, 11*s, 19*s, committed), change(2, 11*s, 12*s, unknown),
@@ -60,6 +66,7 @@ func TestOfflineCoverage(t *testing.T) {
 		next(1, 9*s, 13*s), next(1, 11*s, 13*s), next(1, 19*s, 21*s), next(0, 12*s, 13*s),
 		change(0, 11*s, 21*s, committed), change(0, 11*s, 12*s, failed), change(1, 11*s, 12*s, unknown),
 	}})
+
 	if want := (offlineCoverage{values: 2, acknowledged: 1, unknown: 1}); got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -9,10 +9,12 @@ import (
 // expectCheckers fails unless the history gives exactly one finding of each wanted checker.
 func expectCheckers(t *testing.T, name string, h history, want ...string) {
 	t.Helper()
+
 	var got []string
 	for _, f := range check(h) {
 		got = append(got, f.checker)
 	}
+
 	if !slices.Equal(got, slices.DeleteFunc(want, func(s string) bool { return s == "" })) {
 		t.Errorf("%s: findings %q, want %q", name, got, want)
 	}
@@ -39,6 +41,7 @@ func TestCheckEffects(t *testing.T) {
 			{id: 1, outcome: committed, creates: []string{"old"}},
 			{id: 2, outcome: c.outcome, creates: []string{"new"}, drops: []string{"old"}},
 		}
+
 		name := c.outcome.String()
 		expectCheckers(t, name+", no effect", history{ops: ops, markers: set("old")}, c.none)
 		expectCheckers(t, name+", only created", history{ops: ops, markers: set("old", "new")}, c.partial)
@@ -68,6 +71,7 @@ func TestCheckExclusion(t *testing.T) {
 	} {
 		expectCheckers(t, name, history{ops: []*op{held("a", 10, 20, committed), c.other}}, c.want)
 	}
+
 	long := []*op{held("a", 10, 20, committed), held("a", 11, 12, committed), held("a", 13, 14, committed)}
 	expectCheckers(t, "two inside one", history{ops: long}, checkerExclusion, checkerExclusion)
 }
@@ -76,6 +80,7 @@ func TestCheckVersions(t *testing.T) {
 	write := func(id int64, start, end time.Duration, result outcome) *op {
 		return &op{id: id, start: start, end: end, outcome: result, wrote: &version{"r", id}}
 	}
+
 	read := func(id int64, start, end time.Duration) *op {
 		return &op{start: start, end: end, outcome: committed, read: &version{"r", id}}
 	}

@@ -64,14 +64,17 @@ func (c *client) start(workload string) *txn {
 		config := c.r.config(c.node)
 		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.warned = c.warned || n.Code == staleWarning }
 		c.warned = false
+
 		conn, err := pgconn.ConnectConfig(c.r.ctx, config)
 		if err != nil {
 			t.record("(connect)", t.start, nil, err)
 			sleep(c.r.ctx, 200*time.Millisecond)
 			return t
 		}
+
 		c.conn, c.prepared, c.timeout = conn, map[string]string{}, 0
 	}
+
 	if c.impatient {
 		// The limits range from a fraction of a commit's latency to a good part of a fault's duration.
 		limit := time.Millisecond + c.upTo(pick(c.rand, []time.Duration{3 * time.Millisecond, 30 * time.Millisecond, time.Second}))
@@ -86,6 +89,7 @@ func (c *client) start(workload string) *txn {
 			t.setTimeout(0)
 		}
 	}
+
 	t.start = c.r.now()
 	return t
 }
@@ -102,10 +106,12 @@ func (t *txn) exec(sql string) bool {
 	if t.aborted {
 		return false
 	}
+
 	c := t.c
 	if conn := c.conn; c.cancelAfter > 0 {
 		defer time.AfterFunc(c.cancelAfter, func() { _ = conn.CancelRequest(c.r.ctx) }).Stop()
 	}
+
 	start := c.r.now()
 	result, err := c.send(sql)
 	t.record(sql, start, result, err)
@@ -116,11 +122,13 @@ func (t *txn) exec(sql string) bool {
 // each connection, so that the server's fast path is tested too.
 func (c *client) send(sql string) (*pgconn.Result, error) {
 	ctx := c.r.ctx
+
 	// Unlike ExecParams, a batch keeps the command tag if the session is terminated before ReadyForQuery.
 	var batch pgconn.Batch
 	switch {
 	case c.oneIn(2):
 		return firstResult(c.conn.Exec(ctx, sql))
+
 	case strings.HasPrefix(sql, "SELECT nextval"):
 		name, ok := c.prepared[sql]
 		if !ok {
@@ -131,10 +139,13 @@ func (c *client) send(sql string) (*pgconn.Result, error) {
 			}
 			c.prepared[sql] = name
 		}
+
 		batch.ExecPrepared(name, nil, nil, nil)
+
 	default:
 		batch.ExecParams(sql, nil, nil, nil, nil)
 	}
+
 	return firstResult(c.conn.ExecBatch(ctx, &batch))
 }
 
@@ -164,6 +175,7 @@ func (t *txn) record(sql string, start time.Duration, result *pgconn.Result, err
 	default:
 		s.code, s.result = server.Code, server.Severity+": "+server.Message
 	}
+
 	t.steps, t.aborted = append(t.steps, s), err != nil
 	if t.c.conn != nil && t.c.conn.IsClosed() {
 		t.c.disconnect()
@@ -186,11 +198,13 @@ func (t *txn) decide(sql string) bool {
 	if t.aborted {
 		return false
 	}
+
 	if t.exec(sql) {
 		t.outcome = committed
 	} else if code := lastCode(t.op); code == "40003" || code == connectionLost {
 		t.outcome = unknown
 	}
+
 	return !t.aborted
 }
 
@@ -199,10 +213,12 @@ func (t *txn) run(statements ...string) bool {
 	if len(statements) == 1 && !t.c.oneIn(4) {
 		return t.decide(statements[0])
 	}
+
 	t.exec("BEGIN")
 	for _, sql := range statements {
 		t.exec(sql)
 	}
+
 	return t.decide("COMMIT")
 }
 
@@ -215,6 +231,7 @@ func (t *txn) finish() {
 			c.disconnect()
 		}
 	}
+
 	t.c.r.add(t.op)
 }
 

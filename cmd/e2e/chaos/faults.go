@@ -53,9 +53,11 @@ func on(nodes target, f func(*testbed, int) error) action {
 		for _, node := range selected {
 			go func() { results <- f(b, node) }()
 		}
+
 		for range selected {
 			err = errors.Join(err, <-results)
 		}
+
 		return err
 	}
 }
@@ -116,6 +118,7 @@ func countTwice(b *testbed, n roles) error {
 	if err := b.lab.Redirect(n.leader, 4, n.follower); err != nil {
 		return err
 	}
+
 	time.Sleep(2 * time.Second) // The leader connects again.
 	return separate(minority, majority)(b, n)
 }

@@ -74,6 +74,7 @@ func volumeFaults() (list []fault) {
 			list = append(list, f.withSecond(stepReady, second))
 		}
 	}
+
 	return list
 }
 
@@ -86,14 +87,17 @@ func (f fault) withSecond(at joinStep, second fault) fault {
 		if f.hitsLeader {
 			victim = n.leader
 		}
+
 		err := b.rejoinUntil(victim, at)
 		injected = err == nil
 		if injected {
 			err = second.inject(b, b.rejoin.roles)
 			time.Sleep(2 * time.Second) // Even the shortest round outlasts an election timeout.
 		}
+
 		return err
 	}
+
 	f.heal = func(b *testbed, _ roles) error {
 		if !injected {
 			return nil
@@ -101,11 +105,13 @@ func (f fault) withSecond(at joinStep, second fault) fault {
 		if err := errors.Join(second.heal(b, b.rejoin.roles), b.rejoin.await()); err != nil {
 			return err
 		}
+
 		return retry(func() error { // Values depend on a node's own state only while it leads.
 			_, err := b.Command(b.rejoin.third, "transfer", seqdserver.NodeID(b.rejoin.follower))
 			return err
 		})
 	}
+
 	return f
 }
 
@@ -124,14 +130,17 @@ func (b *testbed) rejoinUntil(victim int, at joinStep) error {
 	if err := wipe(follower)(b, roles{follower: victim}); err != nil {
 		return err
 	}
+
 	lead, err := b.Leader()
 	if err != nil {
 		return err
 	}
+
 	goal, err := b.Committed(lead)
 	if err != nil {
 		return err
 	}
+
 	b.rejoin = rejoin{roles: roles{leader: lead, follower: victim, third: nodes - lead - victim}, goal: uint64(goal)}
 	b.note("%s rejoins; the leader is %s, at entry %d", seqdserver.NodeID(victim), seqdserver.NodeID(lead), goal)
 	if err := beginJoin(b, b.rejoin.roles); err != nil {
@@ -140,11 +149,13 @@ func (b *testbed) rejoinUntil(victim int, at joinStep) error {
 	if at == stepReady {
 		return b.rejoin.await()
 	}
+
 	var seen joinStep
 	err = b.Watch([]int{victim, lead}, func(views []seqdserver.OwnView) bool {
 		seen = b.rejoin.step(views[0], views[1])
 		return seen >= at
 	})
+
 	b.note("the rejoin is at step %q", seen)
 	return err
 }
@@ -154,12 +165,14 @@ func (j *rejoin) step(joiner, lead seqdserver.OwnView) joinStep {
 	if j.first == 0 {
 		j.first = joiner.Commit
 	}
+
 	var member, voter bool
 	for _, x := range lead.Nodes {
 		if peer.NameOf(x.ID) == seqdserver.NodeID(j.follower) {
 			member, voter = true, x.Voter
 		}
 	}
+
 	switch {
 	case len(lead.Nodes) == 0:
 		return stepStarted
@@ -178,6 +191,7 @@ func (j *rejoin) step(joiner, lead seqdserver.OwnView) joinStep {
 	case joiner.Node != "":
 		return stepRequested
 	}
+
 	return stepStarted
 }
 
@@ -194,9 +208,11 @@ func (r *round) grow() error {
 	for node := 1; node < nodes && err == nil; node++ {
 		err = r.bed.Rejoin(node, 0)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return r.bed.AwaitVoters()
 }
 
@@ -208,5 +224,6 @@ func (r *round) compactAndGrow() error {
 	if _, err := r.bed.Command(0, "snapshot"); err != nil {
 		return err
 	}
+
 	return r.grow()
 }

@@ -43,15 +43,18 @@ func (p *report) add(r *round) error {
 		outcomes[o.outcome]++
 		p.outcomes[o.outcome]++
 	}
+
 	elapsed := time.Since(p.began).Round(time.Second)
 	fmt.Fprintf(p.out, "%6v  round %d, %s: %d committed, %d failed, %d unknown; %d findings\n",
 		elapsed, r.number, r.fault.name, outcomes[committed], outcomes[failed], outcomes[unknown], len(r.findings))
+
 	if r.hasOffline() && r.fault.isolates != nil {
 		var offline offlineCoverage
 		offline.add(r.history)
 		p.offline.add(r.history)
 		fmt.Fprintf(p.out, "        offline sequences: %v\n", offline)
 	}
+
 	header := fmt.Sprintf("seed %d, round %d, %s (times in seconds):\n%s\n", r.seed, r.number, r.fault.name, strings.Join(r.timeline, "\n"))
 	var all, fresh strings.Builder
 	for _, f := range r.findings {
@@ -63,18 +66,22 @@ func (p *report) add(r *round) error {
 		}
 		p.tallies[key].count++
 	}
+
 	if fresh.Len() > 0 {
 		fmt.Fprint(p.out, "\n", header, fresh.String(), "\n")
 	}
+
 	var err error
 	if fresh.Len() > 0 || (all.Len() > 0 && p.saved < maxSavedRounds) {
 		err = p.save(r, header+all.String())
 	}
+
 	for node := range r.bed.Nodes {
 		if s, statErr := os.Stat(r.bed.logFile(node)); statErr == nil && s.Size() > maxLogSize {
 			err = errors.Join(err, os.Truncate(r.bed.logFile(node), 0))
 		}
 	}
+
 	return err
 }
 
@@ -94,11 +101,13 @@ func (p *report) save(r *round, findings string) (err error) {
 			return err
 		}
 	}
+
 	p.saved++
 	var history strings.Builder
 	for _, o := range slices.SortedFunc(slices.Values(r.history.ops), func(a, b *op) int { return cmp.Compare(a.start, b.start) }) {
 		history.WriteString(o.String())
 	}
+
 	files := map[string][]byte{"findings.txt": []byte(findings), "history.txt": []byte(history.String())}
 	for node := range r.bed.Nodes {
 		path := r.bed.logFile(node)
@@ -106,11 +115,13 @@ func (p *report) save(r *round, findings string) (err error) {
 			return err
 		}
 	}
+
 	dir := filepath.Join(p.dir, fmt.Sprintf("round%d", r.number))
 	err = os.Mkdir(dir, 0o755)
 	for name, content := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), content, 0o644))
 	}
+
 	fmt.Fprintf(p.out, "        history and server logs: %s\n", dir)
 	return err
 }

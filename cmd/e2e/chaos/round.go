@@ -110,16 +110,19 @@ func (r *round) background(node int, transaction func(*client)) {
 func (r *round) run() bool {
 	r.began, r.phases, r.history.notified = time.Now(), newPhases(), map[int64]bool{}
 	r.bed.note = r.note
+
 	first, err := r.bed.Leader()
 	if !r.expect("no leader", err) {
 		return false
 	}
+
 	offset := r.rand.IntN(2)
 	n := roles{leader: first, follower: (first + 1 + offset) % nodes, third: (first + 2 - offset) % nodes}
 	victim, duration := n.follower, r.fault.duration(r.rand.Float64())
 	if r.fault.hitsLeader {
 		victim = n.leader
 	}
+
 	r.note("round starts at %s: the leader is %s, the follower is %s", r.began.Format("15:04:05.000"),
 		seqdserver.NodeID(n.leader), seqdserver.NodeID(n.follower))
 	r.planRows()
@@ -129,9 +132,11 @@ func (r *round) run() bool {
 	r.planIDs(victim)
 	r.planKeys()
 	r.planFunctions()
+
 	if r.hasOffline() {
 		r.planOffline(victim)
 	}
+
 	r.planAimed(victim)
 	if !r.expect("setup failed", retry(r.createDatabase)) {
 		return false
@@ -139,6 +144,7 @@ func (r *round) run() bool {
 	if r.fault.prepare != nil && !r.expect("setup failed", r.fault.prepare(r)) {
 		return false
 	}
+
 	r.runClients(func() { r.disturb(n, duration) })
 	for node := range nodes {
 		if r.bed.exited(node) {
@@ -146,10 +152,12 @@ func (r *round) run() bool {
 			r.expect("restart failed", r.bed.Restart(node))
 		}
 	}
+
 	healthy := r.expect("no service after the fault", r.awaitService()) &&
 		r.expect("repeating the requests failed", retry(r.repeatRequests)) &&
 		r.expect("reading the positions failed", retry(r.readPositions)) &&
 		r.expect("no consistent final state", retry(r.readMarkers))
+
 	r.findings = append(r.findings, check(r.history)...)
 	return healthy && r.expect("cleanup failed", retry(r.cleanUp))
 }
@@ -167,14 +175,17 @@ func (r *round) runClients(during func()) {
 	for _, script := range r.scripts {
 		all.Go(script)
 	}
+
 	during()
 	stopWork()
 	waitAtMost(&all, time.Second)
 	disconnect()
 	all.Wait()
+
 	for _, c := range r.clients {
 		c.disconnect()
 	}
+
 	r.note("clients stopped")
 }
 
@@ -191,17 +202,21 @@ func (r *round) disturb(n roles, duration time.Duration) {
 	r.note("fault injected")
 	injectedAt := r.now()
 	close(p.injected)
+
 	if r.fault.clockLag > 0 { // On a busy machine, the fault could otherwise end before the clock has been used.
 		since := r.now()
 		r.expect("no progress with a wrong clock", retry(func() error { return r.progress(since, "time-ordered") }))
 	}
+
 	time.Sleep(duration)
 	close(p.healing)
 	time.Sleep(50 * time.Millisecond)
 	r.note("healing")
+
 	if r.fault.isolates != nil {
 		r.history.isolation = isolation{r.fault.isolates(n), injectedAt, r.now()}
 	}
+
 	r.expect("healing the fault failed", r.fault.heal(r.bed, n))
 	r.note("fault healed")
 	p.healedAt = r.now()
@@ -224,14 +239,17 @@ func (r *round) awaitProgress(since time.Duration) error {
 func (r *round) progress(since time.Duration, missing ...string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, o := range r.history.ops {
 		if o.outcome == committed && o.start >= since {
 			missing = slices.DeleteFunc(missing, func(w string) bool { return strings.HasPrefix(o.workload, w) })
 		}
 	}
+
 	if len(missing) > 0 {
 		return fmt.Errorf("these workloads have not committed: %q", missing)
 	}
+
 	return nil
 }
 
@@ -252,6 +270,7 @@ func retry(f func() error) (err error) {
 			break
 		}
 	}
+
 	return err
 }
 
@@ -259,22 +278,26 @@ func retry(f func() error) (err error) {
 func (r *round) query(node int, database string, texts ...string) (column []string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), seqdserver.StartTimeout)
 	defer cancel()
+
 	conn, err := pgconn.Connect(ctx, dsn(r.bed, node, database)+"&seqd.max_staleness=0")
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close(ctx)
+
 	for _, sql := range texts {
 		results, err := conn.Exec(ctx, sql).ReadAll()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %.80s: %w", seqdserver.NodeID(node), sql, err)
 		}
+
 		for _, result := range results {
 			for _, row := range result.Rows {
 				column = append(column, string(row[0]))
 			}
 		}
 	}
+
 	return column, nil
 }
 
@@ -282,6 +305,7 @@ func (r *round) query(node int, database string, texts ...string) (column []stri
 func (r *round) createDatabase() error {
 	r.database = fmt.Sprintf("chaos%d_%d", r.number, r.lastID.Add(1))
 	texts := []string{"CREATE DATABASE " + r.database}
+
 	role, err := r.query(0, "postgres", "SELECT 1 FROM pg_roles WHERE rolname = 'app'")
 	if len(role) == 0 {
 		texts = append(texts, "CREATE ROLE app")
@@ -292,6 +316,7 @@ func (r *round) createDatabase() error {
 	if err == nil {
 		_, err = r.query(0, r.database, strings.Join(r.setup, "; "))
 	}
+
 	return err
 }
 
@@ -301,6 +326,7 @@ func (r *round) awaitService() error {
 	for _, l := range r.locks {
 		locks = append(locks, fill(l.acquire, l.number))
 	}
+
 	for node := range nodes {
 		texts := []string{"CREATE SEQUENCE alive; INSERT INTO sink VALUES (nextval('plain')); DROP SEQUENCE alive"}
 		if node == r.number%nodes {
@@ -310,6 +336,7 @@ func (r *round) awaitService() error {
 			return err
 		}
 	}
+
 	return r.bed.AwaitVoters()
 }
 
@@ -322,10 +349,12 @@ func (r *round) readMarkers() error {
 		if err != nil {
 			return err
 		}
+
 		markers := map[string]bool{}
 		for _, m := range rows {
 			markers[m] = true
 		}
+
 		if node == 0 {
 			first = markers
 		} else if !maps.Equal(first, markers) {
@@ -334,6 +363,7 @@ func (r *round) readMarkers() error {
 			return fmt.Errorf("only node1 has %q; only %s has %q", slices.Sorted(maps.Keys(first)), seqdserver.NodeID(node), rows)
 		}
 	}
+
 	r.history.markers = first
 	return nil
 }
@@ -346,5 +376,6 @@ func (r *round) cleanUp() error {
 	if err == nil {
 		_, err = r.query(0, "postgres", drops...)
 	}
+
 	return err
 }

@@ -39,6 +39,7 @@ func startTestbed(dir string, o seqdserver.ClusterOptions) (*testbed, error) {
 	b.noDisks = b.mountDisks(o.Nodes)
 	b.lab, b.noNetwork = netlab.New(o.Nodes)
 	o.DataDir = dir
+
 	for node := range o.Nodes {
 		log, err := os.OpenFile(b.logFile(node), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 		if err != nil {
@@ -46,15 +47,18 @@ func startTestbed(dir string, o seqdserver.ClusterOptions) (*testbed, error) {
 		}
 		b.logs, o.Logs = append(b.logs, log), append(o.Logs, log)
 	}
+
 	if b.lab != nil {
 		if err := o.PlaceIn(b.lab, dir); err != nil {
 			return b, err
 		}
 	}
+
 	var err error
 	if b.Cluster, err = seqdserver.StartCluster(o); err == nil && !o.FounderOnly {
 		err = b.AwaitVoters()
 	}
+
 	return b, err
 }
 
@@ -75,6 +79,7 @@ func (b *testbed) mountDisks(count int) error {
 		}
 		b.mounted = append(b.mounted, path)
 	}
+
 	return nil
 }
 
@@ -89,6 +94,7 @@ func (b *testbed) fillDisk(node int) (err error) {
 			return nil
 		}
 	}
+
 	return err
 }
 
@@ -105,14 +111,18 @@ func (b *testbed) close() (err error) {
 	if b.Cluster != nil {
 		err = b.Close()
 	}
+
 	for _, log := range b.logs {
 		err = errors.Join(err, log.Close())
 	}
+
 	for _, path := range b.mounted {
 		err = errors.Join(err, syscall.Unmount(path, syscall.MNT_DETACH))
 	}
+
 	if b.lab != nil {
 		err = errors.Join(err, b.lab.Close())
 	}
+
 	return err
 }

@@ -62,8 +62,10 @@ var registers = []register{
 func (c *client) write(g register, before func(*txn)) {
 	t := c.start("write " + g.name)
 	defer t.finish()
+
 	t.wrote, t.tolerated = &version{g.name, t.id}, undefinedTable
 	before(t)
+
 	if strings.HasPrefix(g.write, "SELECT") { // A rollback does not undo setval, so it runs on its own.
 		t.decide(fill(g.write, t.id))
 	} else {
@@ -75,6 +77,7 @@ func (c *client) write(g register, before func(*txn)) {
 func (c *client) probe(g register) {
 	t := c.start("probe " + g.name)
 	defer t.finish()
+
 	t.tolerated = undefinedTable
 	switch {
 	case !t.decide(g.probe):
@@ -93,6 +96,7 @@ func (r *round) planRegisters() {
 	for _, g := range registers {
 		r.setup = append(r.setup, g.setup)
 	}
+
 	var changed [nodes]chan register
 	for node := range nodes {
 		changed[node] = make(chan register, 1)
@@ -100,6 +104,7 @@ func (r *round) planRegisters() {
 		for i := (node + r.number) % nodes; i < len(registers); i += nodes {
 			own = append(own, registers[i])
 		}
+
 		r.background(node, func(c *client) {
 			g := pick(c.rand, own)
 			c.write(g, func(*txn) {})
@@ -110,6 +115,7 @@ func (r *round) planRegisters() {
 				}
 			}
 		})
+
 		r.spawn(node, func(c *client) {
 			for {
 				select {
@@ -188,18 +194,22 @@ func objectLifecycle(k objectKind, table string, clients []*client) {
 	random, r := clients[0].rand, clients[0].r
 	n := int64(r.number)*versionRange + r.lastID.Add(1)
 	marker := []string{fill(k.marker, n)}
+
 	// run executes one step. A step that changes the object also inserts a row, half of the time.
 	run := func(verb, template string, facts op) bool {
 		t := pick(random, clients).start(verb + " " + k.name)
 		defer t.finish()
+
 		t.creates, t.drops, t.mustFail = facts.creates, facts.drops, facts.mustFail
 		sql := statements(strings.ReplaceAll(template, "@", table), n)
 		if verb != "use" && t.c.oneIn(2) {
 			sql = append(sql, t.insert("ledger"))
 		}
+
 		t.run(sql...)
 		return t.outcome == committed || (verb == "use" && t.outcome == failed)
 	}
+
 	// The lifecycle stops after an unknown outcome, because the transaction could commit during a later step.
 	if run("create", k.create, op{creates: marker}) && run("use", k.use, op{mustFail: k.whilePresent}) &&
 		random.IntN(3) > 0 && run("drop", k.drop, op{drops: marker}) {

@@ -80,11 +80,14 @@ func (c *client) invoice(before func(*txn)) {
 	if c.oneIn(2) {
 		workload, sql = "retried invoice", "SELECT * FROM invoice_with_retry(%d, %d)"
 	}
+
 	t := c.start(workload)
 	defer t.finish()
+
 	tenant := 1 + c.rand.IntN(tenants)
 	t.creates = []string{fill("1 invoice for op #", t.id), fill("1 audit row for op #", t.id)}
 	before(t)
+
 	inBlock, insert := c.oneIn(2), t.decide
 	if inBlock {
 		t.exec("BEGIN")

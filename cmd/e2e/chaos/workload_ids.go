@@ -44,6 +44,7 @@ func (r *round) planTimeOrdered(victim int) {
 	for _, s := range timeSequences {
 		r.setup = append(r.setup, "CREATE SEQUENCE "+s.name+" "+s.options, label(s.name, fill("values=time epoch=#", timeEpoch)))
 	}
+
 	for node := range nodes {
 		r.background(node, func(c *client) {
 			if c.oneIn(20) {
@@ -52,6 +53,7 @@ func (r *round) planTimeOrdered(victim int) {
 			c.nextTimeOrdered(immediately)
 		})
 	}
+
 	r.aimAround(victim, (*client).nextTimeOrdered)
 }
 
@@ -65,8 +67,10 @@ func (c *client) alter(sql string) {
 func (c *client) nextTimeOrdered(before func(*txn)) {
 	t := c.start("time-ordered")
 	defer t.finish()
+
 	s := pick(c.rand, timeSequences)
 	before(t)
+
 	if t.decide("SELECT nextval('" + s.name + "')") {
 		t.values = []value{{s.name, t.number()}}
 		t.above, t.floors = t.values, t.values
@@ -91,21 +95,26 @@ func (r *round) planShuffled(victim int) {
 	create := func(name, options, order string) {
 		r.setup = append(r.setup, "CREATE SEQUENCE "+name+" "+options, label(name, shuffledLabel+order))
 	}
+
 	create("shuffled", rangeOptions(1), "")
 	create("shuffled_cached", rangeOptions(1)+" CACHE 20", "")
 	create("shuffled_per_node", rangeOptions(1), " order=node")
 	create(alteredSequence, rangeOptions(1), "")
+
 	// seqd.position_of supports only the current range, so each range has a sequence that never changes.
 	for n := int64(1); n <= shuffledRanges; n++ {
 		create(fill("range#", n), rangeOptions(n), "")
 	}
+
 	r.setup = append(r.setup, "CREATE TABLE tickets (id bigint DEFAULT nextval('"+alteredSequence+"'))")
 	for node := range nodes {
 		r.background(node, func(c *client) { c.nextShuffled(immediately) })
 	}
+
 	r.background(r.rand.IntN(nodes), (*client).alterShuffled)
 	r.aimAround(victim, (*client).nextShuffled)
 	current := int64(1)
+
 	r.aimAround(r.rand.IntN(nodes), func(c *client, before func(*txn)) {
 		current++
 		t := c.start("extend shuffled range")
@@ -120,12 +129,14 @@ func (r *round) planShuffled(victim int) {
 func (c *client) nextShuffled(before func(*txn)) {
 	t := c.start("shuffled")
 	defer t.finish()
+
 	sequence := pick(c.rand, []string{"shuffled", "shuffled_cached", "shuffled_per_node", alteredSequence, alteredSequence})
 	forms := []string{"SELECT nextval('@')", "SELECT nextval('@')", "SELECT nextval('@'), currval('@')",
 		"SELECT nextval('@'), lastval()", "SELECT nextval('@') FROM generate_series(1, 30)"}
 	if sequence == alteredSequence {
 		forms = append(forms, "INSERT INTO tickets DEFAULT VALUES RETURNING id")
 	}
+
 	before(t)
 	if t.decide(strings.ReplaceAll(pick(c.rand, forms), "@", sequence)) {
 		t.recordShuffled(sequence, t.number())
@@ -144,10 +155,12 @@ func (t *txn) recordShuffled(sequence string, n int64) {
 func (c *client) alterShuffled() {
 	t := c.start("alter shuffled")
 	defer t.finish()
+
 	t.exec("BEGIN")
 	t.exec(pick(c.rand, []string{"ALTER SEQUENCE " + alteredSequence + " CACHE 1", "ALTER SEQUENCE " + alteredSequence + " CACHE 10",
 		label(alteredSequence, shuffledLabel), label(alteredSequence, "order=node")}))
 	t.exec("SELECT nextval('" + alteredSequence + "')")
+
 	if n := t.number(); !c.oneIn(4) && t.decide("COMMIT") {
 		t.recordShuffled(alteredSequence, n)
 	}
@@ -163,12 +176,14 @@ func (r *round) readPositions() error {
 			}
 		}
 	}
+
 	rows, err := r.query(0, r.database, fmt.Sprintf(
 		"SELECT v || ' ' || seqd.position_of(('range' || v / %d)::regclass, v) FROM unnest('{%s}'::bigint[]) v",
 		shuffledRange, strings.Join(values, ",")))
 	if err != nil {
 		return err
 	}
+
 	r.history.positions = map[int64]int64{}
 	for _, row := range rows {
 		var n, position int64
@@ -177,6 +192,7 @@ func (r *round) readPositions() error {
 		}
 		r.history.positions[n] = position
 	}
+
 	return nil
 }
 
@@ -186,6 +202,7 @@ func (r *round) planAdvance() {
 	r.setup = append(r.setup, "CREATE SEQUENCE advanced", "CREATE SEQUENCE advanced_cached CACHE 20",
 		"CREATE SEQUENCE advanced_per_node", label("advanced_per_node", "order=node"))
 	latest := make([]atomic.Int64, len(names))
+
 	advance := func(c *client, before func(*txn)) {
 		t := c.start("advance")
 		defer t.finish()
@@ -196,13 +213,16 @@ func (r *round) planAdvance() {
 			t.floors = []value{{names[i], to}}
 		}
 	}
+
 	for node := range nodes {
 		r.background(node, func(c *client) {
 			if c.oneIn(3) {
 				advance(c, immediately)
 			}
+
 			t := c.start("next after advance")
 			defer t.finish()
+
 			if i := c.rand.IntN(len(names)); t.decide("SELECT nextval('" + names[i] + "')") {
 				t.values = []value{{names[i], t.number()}}
 				t.above = t.values
@@ -210,5 +230,6 @@ func (r *round) planAdvance() {
 			}
 		})
 	}
+
 	r.aimAround(r.rand.IntN(nodes), advance)
 }

@@ -18,6 +18,7 @@ func (r *round) planKeys() {
 	r.setup = append(r.setup, "CREATE EXTENSION seqd_keys", "CREATE SEQUENCE keyed MAXVALUE 1000000", "CREATE SEQUENCE requested",
 		"INSERT INTO sequence_keys VALUES ('keyed', 'exhausted', 1000000)")
 	r.markerQueries = append(r.markerQueries, "SELECT 'key ' || key || ' ' || last_value FROM sequence_keys")
+
 	for node := range nodes {
 		for _, transaction := range []func(*client, func(*txn)){(*client).nextKeyed, (*client).nextRequested} {
 			r.background(node, func(c *client) { transaction(c, immediately) })
@@ -31,6 +32,7 @@ func (r *round) planKeys() {
 func (c *client) nextKeyed(before func(*txn)) {
 	t := c.start("keyed")
 	defer t.finish()
+
 	var keys []string
 	for i := range pick(c.rand, []int{1, 1, 2, 5}) {
 		if c.oneIn(2) {
@@ -41,13 +43,16 @@ func (c *client) nextKeyed(before func(*txn)) {
 			t.allocations, t.creates = append(t.allocations, allocation{key: keys[i]}), append(t.creates, "key "+keys[i]+" 1")
 		}
 	}
+
 	if c.oneIn(10) {
 		keys, t.mustFail = append(keys, "exhausted"), limitExceeded
 	}
+
 	sql := "SELECT nextvals('keyed', '{" + strings.Join(keys, ",") + "}'::text[])"
 	if len(keys) == 1 {
 		sql = "SELECT nextval('keyed', '" + keys[0] + "')"
 	}
+
 	before(t)
 	if t.decide(sql) {
 		answer(t.allocations, strings.Split(strings.Trim(t.last, "{}"), ","))
@@ -69,6 +74,7 @@ func request(n int64) allocation {
 func (c *client) nextRequested(before func(*txn)) {
 	t := c.start("request")
 	defer t.finish()
+
 	n := c.r.lastRequest.Load()
 	switch {
 	case n == 0 || c.oneIn(2):
@@ -76,9 +82,11 @@ func (c *client) nextRequested(before func(*txn)) {
 	case c.oneIn(2):
 		n = 1 + c.rand.Int64N(n)
 	}
+
 	a := request(n)
 	t.allocations = []allocation{a}
 	before(t)
+
 	if t.decide(fmt.Sprintf("SELECT nextval('requested', '%s', '%s')", a.key, a.request)) {
 		answer(t.allocations, []string{t.last})
 	}
@@ -89,9 +97,11 @@ func (c *client) nextRequested(before func(*txn)) {
 func (r *round) repeatRequests() error {
 	o := &op{id: r.lastID.Add(1), workload: "repeat all requests", node: r.number % nodes, start: r.now(), outcome: unknown}
 	defer r.add(o)
+
 	for n := range r.lastRequest.Load() {
 		o.allocations = append(o.allocations, request(n+1))
 	}
+
 	sql := fmt.Sprintf("SELECT nextval('requested', 'tenant' || n %% %d, n::text) FROM generate_series(1, %d) n", sharedKeys, len(o.allocations))
 	results, err := r.query(o.node, r.database, sql)
 	o.end = r.now()
@@ -99,5 +109,6 @@ func (r *round) repeatRequests() error {
 		o.outcome, o.steps = committed, []step{{sql: sql, start: o.start, end: o.end, result: strings.Join(results, " ")}}
 		answer(o.allocations, results)
 	}
+
 	return err
 }

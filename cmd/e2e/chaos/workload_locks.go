@@ -54,10 +54,12 @@ var works = []work{
 func (c *client) withLock(l lock, w work, holding func()) {
 	t := c.start(l.name)
 	defer t.finish()
+
 	session, last := l.release != "", "COMMIT"
 	if !session {
 		t.exec("BEGIN")
 	}
+
 	if t.exec(fill(l.acquire, l.number)) {
 		t.hold = &hold{lock: fill("lock #", l.number), from: c.r.now()}
 		switch {
@@ -71,9 +73,11 @@ func (c *client) withLock(l lock, w work, holding func()) {
 			t.exec(w(t))
 			holding()
 		}
+
 		t.hold.to = c.r.now()
 		t.decide(last)
 	}
+
 	if session && !t.exec(fill(l.release, l.number)) {
 		c.disconnect() // This releases the lock if the session has it.
 	}
@@ -85,11 +89,13 @@ func (r *round) planLocks() {
 	for _, kind := range lockKinds {
 		locks = append(locks, r.newLock(kind))
 	}
+
 	for i := range 2 * nodes {
 		r.background(i%nodes, func(c *client) {
 			c.withLock(pick(c.rand, locks), pick(c.rand, works), func() { sleep(r.ctx, c.upTo(100*time.Millisecond)) })
 		})
 	}
+
 	for i := range 2 * nodes {
 		r.background(i%nodes, func(c *client) {
 			c.leaseWorkerID("pool", func() bool {
@@ -112,11 +118,13 @@ func (c *client) leaseWorkerID(pool string, keep func() bool) {
 	const expired = "55000"
 	t := c.start(workerWorkload)
 	defer t.finish()
+
 	t.tolerated = expired
 	sent := c.r.now()
 	if !t.decide(fmt.Sprintf("SELECT number, token FROM seqd.lease('%s', '%d ms')", pool, workerLease.Milliseconds())) {
 		return
 	}
+
 	number, token := string(t.row[0]), t.number()
 	t.values = []value{{"worker token", token}}
 	t.hold = &hold{lock: "worker ID " + number + " of " + pool, from: c.r.now(), to: sent + workerLease}
@@ -127,6 +135,7 @@ func (c *client) leaseWorkerID(pool string, keep func() bool) {
 			t.hold.to = sent + workerLease
 		}
 	}
+
 	if !t.aborted && !c.oneIn(4) { // The other leases expire.
 		t.hold.to = min(t.hold.to, c.r.now())
 		t.exec("SELECT seqd.release" + args)

@@ -51,6 +51,7 @@ func offlineSequences() []offlineSequence {
 	create := func(options, p string) string {
 		return "CREATE SEQUENCE @ " + fill("INCREMENT # ", maxEpochs) + options + " START #; " + period(p)
 	}
+
 	type script = []offlineChange
 	var (
 		setval   = offlineChange{sql: "SELECT setval('@', #)"}
@@ -62,10 +63,12 @@ func offlineSequences() []offlineSequence {
 		recreate = offlineChange{sql: "DROP SEQUENCE IF EXISTS @; " + create("CACHE 5", "6s")}
 		rename   = offlineChange{sql: "ALTER SEQUENCE IF EXISTS @ RENAME TO @#; " + create("", "6s")}
 	)
+
 	cancel := func(c offlineChange) offlineChange {
 		c.canceled = true
 		return c
 	}
+
 	return []offlineSequence{
 		{"offline_short", create("", "2s"), []script{{setval}, {restart}}},
 		{"offline_cached", create("CACHE 20", "6s"), []script{{setval}, {cancel(setval), setval}, {cancel(restart), setval}, {restart}}},
@@ -97,6 +100,7 @@ func (r *round) planOffline(victim int) {
 	for _, sequence := range offlineSequences() {
 		s := &offlineState{offlineSequence: sequence}
 		r.setup = append(r.setup, s.text(s.create))
+
 		for node := range nodes {
 			s.changed[node] = make(chan struct{}, 1)
 			r.spawn(node, func(c *client) {
@@ -109,6 +113,7 @@ func (r *round) planOffline(victim int) {
 				}
 			})
 		}
+
 		// A paused node receives this call before it can learn of the changes that it has missed.
 		r.aim(victim, func(c *client, ready func()) {
 			c.nextOffline(s)
@@ -116,6 +121,7 @@ func (r *round) planOffline(victim int) {
 			r.await(r.phases.healing)
 			c.nextOffline(s)
 		})
+
 		// Only the other nodes can complete a change during the fault, so the victim is chosen less often.
 		r.planOfflineChanges(s, (victim+pick(r.rand, []int{0, 1, 1, 1, 2, 2, 2}))%nodes)
 	}
@@ -133,9 +139,11 @@ func (r *round) planOfflineChanges(s *offlineState, node int) {
 		changing.Unlock()
 		sleep(r.working, c.upTo(offlinePace))
 	})
+
 	if r.rand.IntN(5) == 0 {
 		return
 	}
+
 	r.aim(node, func(_ *client, ready func()) {
 		changing.Lock()
 		defer changing.Unlock()
@@ -150,15 +158,19 @@ func (c *client) nextOffline(s *offlineState) {
 	if c.impatient && c.oneIn(20) {
 		c.disconnect()
 	}
+
 	t := c.start(offlineNextvalWorkload)
 	defer t.finish()
+
 	if s.name == offlineDropped {
 		t.tolerated = undefinedTable
 	}
+
 	sql := "SELECT nextval('" + s.name + "')"
 	if c.oneIn(8) {
 		sql += " FROM generate_series(1, 10)"
 	}
+
 	if !t.decide(sql) {
 		// PostgreSQL also reports an internal error if the sequence is dropped while the statement runs.
 		if s.name == offlineDropped && strings.Contains(t.steps[len(t.steps)-1].result, "could not open relation with OID") {
@@ -166,9 +178,11 @@ func (c *client) nextOffline(s *offlineState) {
 		}
 		return
 	}
+
 	for _, row := range t.rows {
 		t.offline = append(t.offline, value{s.name, integer(string(row[0]))})
 	}
+
 	t.values = t.offline
 	switch s.name {
 	case offlineShuffled:
@@ -184,29 +198,35 @@ func (c *client) changeOffline(s *offlineState, change offlineChange) {
 	if s.epoch == maxEpochs-1 {
 		return
 	}
+
 	t := c.start(offlineChangeWorkload)
 	if strings.Contains(change.sql, "#") || strings.HasPrefix(change.sql, "DROP") {
 		s.epoch++
 		t.newEpoch = &version{s.name, s.epoch}
 	}
+
 	floor := s.latest.Load()
 	if strings.Contains(change.sql, "%") {
 		floor += 1 + c.rand.Int64N(3000)
 	}
+
 	if limit := 50*time.Millisecond + c.upTo(2*time.Second); change.canceled && c.oneIn(2) {
 		t.setTimeout(limit)
 	} else if change.canceled {
 		c.cancelAfter = limit
 	}
+
 	sql := fill(strings.ReplaceAll(s.text(change.sql), "%", "#"), floor)
 	if strings.HasPrefix(sql, "SELECT") { // A rollback does not undo setval, so it runs on its own.
 		t.decide(sql)
 	} else {
 		t.run(strings.Split(sql, "; ")...)
 	}
+
 	if change.forward && t.outcome == committed {
 		t.floors = []value{{s.name, floor}}
 	}
+
 	t.finish()
 	for _, changed := range s.changed {
 		select {

@@ -48,9 +48,11 @@ func (r *round) planRows() {
 	r.newLedger("swapped")
 	r.setup = append(r.setup, "CREATE TABLE counter AS SELECT 0 AS n", "CREATE SEQUENCE plain", "CREATE SEQUENCE cached CACHE 20",
 		"CREATE SEQUENCE per_node", "SECURITY LABEL FOR seqd ON SEQUENCE per_node IS 'order=node'")
+
 	for node := range nodes {
 		r.background(node, (*client).changeRows)
 		r.background(node, (*client).nextval)
+
 		r.background(node, func(c *client) {
 			if c.oneIn(10) {
 				c.swapLedger("swapped")
@@ -58,6 +60,7 @@ func (r *round) planRows() {
 				c.count()
 			}
 		})
+
 		r.background(node, (*client).listen)
 	}
 }
@@ -70,15 +73,19 @@ func (c *client) changeRows() {
 	first.exec(first.insert("ledger"))
 	first.exec(first.insert("swapped"))
 	first.exec(fill("NOTIFY chaos, '#'", first.id))
+
 	if !c.oneIn(10) { // The other transactions roll back.
 		first.decide("COMMIT")
 	}
+
 	first.finish()
 	if first.outcome != committed || c.oneIn(2) {
 		return
 	}
+
 	t := c.start("update and delete")
 	defer t.finish()
+
 	t.tolerated = undefinedTable
 	t.creates, t.drops = []string{fill("update swapped #", first.id)}, first.creates[:1]
 	t.run(statements("UPDATE swapped SET updated = true WHERE id = #; DELETE FROM ledger WHERE id = #", first.id)...)
@@ -88,10 +95,12 @@ func (c *client) changeRows() {
 func (c *client) count() {
 	t := c.start("counter")
 	defer t.finish()
+
 	t.exec("BEGIN")
 	t.exec("UPDATE counter SET n = n + 1 RETURNING n")
 	n := t.number()
 	t.exec(t.insert("ledger"))
+
 	if t.decide("COMMIT") {
 		t.values = []value{{"counter", n}}
 	}
@@ -100,6 +109,7 @@ func (c *client) count() {
 func (c *client) nextval() {
 	t := c.start("nextval")
 	defer t.finish()
+
 	sequence := pick(c.rand, []string{"plain", "cached", "per_node"})
 	for range 3 {
 		if t.decide("SELECT nextval('" + sequence + "')") {
@@ -118,12 +128,14 @@ func (c *client) listen() {
 		defer r.mu.Unlock()
 		r.history.notified[id] = true
 	}
+
 	conn, err := pgconn.ConnectConfig(r.working, config)
 	if err != nil {
 		sleep(r.working, 200*time.Millisecond)
 		return
 	}
 	defer conn.Conn().Close()
+
 	for err = conn.Exec(r.working, "LISTEN chaos").Close(); err == nil; {
 		err = conn.WaitForNotification(r.working)
 	}

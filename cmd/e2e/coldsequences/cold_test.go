@@ -37,6 +37,7 @@ func connect(t *testing.T, dsn string) *pgconn.PgConn {
 // fields returns the fields of all rows, separated by spaces.
 func fields(t *testing.T, reader *pgconn.MultiResultReader) string {
 	t.Helper()
+
 	results, err := reader.ReadAll()
 	must.OK(t, err)
 	var all []string
@@ -47,6 +48,7 @@ func fields(t *testing.T, reader *pgconn.MultiResultReader) string {
 			}
 		}
 	}
+
 	return strings.Join(all, " ")
 }
 
@@ -73,11 +75,13 @@ func committed(t *testing.T, c *seqdserver.Cluster, node int) int64 {
 
 func TestFewCommits(t *testing.T) {
 	t.Parallel()
+
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	leader, err := c.Leader()
 	must.OK(t, err)
 	create, ones := repeat("CREATE SEQUENCE s#", ";"), repeat("1", " ")
 	const inSchema = " FROM pg_class WHERE relkind = 'S' AND relnamespace = current_schema()::regnamespace"
+
 	cases := []struct {
 		name, setup, sql, want string
 		pipeline               func(b *pgconn.Batch, sequence string)
@@ -97,9 +101,11 @@ func TestFewCommits(t *testing.T) {
 			b.ExecParams("SELECT nextval('"+sequence+"')", nil, nil, nil, nil)
 		}},
 	}
+
 	if testskip.Shortened(t, testskip.MoreCases) {
 		cases = cases[:2]
 	}
+
 	for role, node := range map[string]int{"leader": leader, "follower": 1 - leader} {
 		for _, x := range cases {
 			t.Run(role+"/"+x.name, func(t *testing.T) {
@@ -107,6 +113,7 @@ func TestFewCommits(t *testing.T) {
 				_, err := conn.Prepare(t.Context(), "next", "SELECT nextval($1)", nil)
 				must.OK(t, err)
 				run := 0
+
 				seqdserver.Eventually(t, "a run does not stall", func() bool {
 					run++
 					exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s", fmt.Sprint(role, "_", x.name, run), x.setup))
@@ -120,11 +127,13 @@ func TestFewCommits(t *testing.T) {
 						}
 						got = fields(t, conn.ExecBatch(t.Context(), batch))
 					}
+
 					took, entries := time.Since(began), committed(t, c, leader)-before
 					t.Logf("%d log entries in %v", entries, took)
 					if got != x.want || (entries > fewEntries && took < stalled) {
 						t.Fatalf("%d log entries, want at most %d; result: %s", entries, fewEntries, got)
 					}
+
 					return entries <= fewEntries
 				})
 			})
@@ -135,10 +144,12 @@ func TestFewCommits(t *testing.T) {
 // TestAnnouncementsAreInvisible checks that a sequence is unchanged if a statement fails before it reaches the sequence.
 func TestAnnouncementsAreInvisible(t *testing.T) {
 	t.Parallel()
+
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	conn := connect(t, server.DSN())
 	exec(t, conn, "CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
 	exec(t, conn, "SET ROLE app")
+
 	for _, sql := range []string{
 		"SELECT nextval('a'), nextval('denied'), nextval('b'), nextval('c')",
 		"SELECT nextval(s::regclass) FROM unnest('{a,a,denied,b,c,missing}'::text[]) s",
@@ -147,6 +158,7 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}
+
 	got := exec(t, conn, "RESET ROLE; SELECT lastval(); TABLE a; TABLE denied; TABLE b; TABLE c; SELECT nextval('b'); TABLE b")
 	if want := "3 3 30 t 1 0 f 1 0 f 1 0 f 1 1 32 t"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -156,10 +168,12 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 // TestSharedNames checks the name cache that sessions share once they use more than a few sequences.
 func TestSharedNames(t *testing.T) {
 	t.Parallel()
+
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	a, b := connect(t, server.DSN()), connect(t, server.DSN())
 	exec(t, a, "CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;"+repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
 	exec(t, b, "SET search_path = b")
+
 	all := func(conn *pgconn.PgConn, suffix string, want int) {
 		t.Helper()
 		for i := range sequences {
@@ -168,14 +182,17 @@ func TestSharedNames(t *testing.T) {
 			}
 		}
 	}
+
 	all(a, "", 1)
 	all(b, "", 1001)
 	all(a, "", 2)
 	all(a, ";", 3)
+
 	activity := fmt.Sprint("SELECT query FROM pg_stat_activity WHERE pid = ", a.PID())
 	if got, want := exec(t, b, activity), "SELECT nextval('s199');"; got != want {
 		t.Errorf("pg_stat_activity shows %q, want %q", got, want)
 	}
+
 	exec(t, b, "ALTER SCHEMA a RENAME TO c; ALTER SCHEMA b RENAME TO a")
 	all(a, "", 1002)
 }

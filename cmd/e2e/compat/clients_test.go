@@ -120,6 +120,7 @@ func javaProgram(name, classPath string, options ...string) func(*testing.T) []s
 		must.OK(t, err)
 		dir, err := seqdserver.Cached(name, compiler+classPath+text, func(dir string) error { return compileJava(dir, classPath, source) })
 		must.OK(t, err)
+
 		return java(name, classPath+":"+dir, options...)
 	}
 }

@@ -26,12 +26,15 @@ asyncio.run(main([int(port) for port in sys.argv[1:]]))
 // asks for pg_is_in_recovery(), where libpq and pgx ask for transaction_read_only. TestTargetSessionAttrs covers those.
 func TestAsyncpgChoosesNode(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
+
 	python := clientenv.Asyncpg.Require(t, "bin/python")
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2, DataDir: t.TempDir()})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, python, "-c", chooseNode, fmt.Sprint(c.Nodes[1].Port()), fmt.Sprint(c.Nodes[0].Port()))
 	cmd.Env = environment(t.TempDir())
+
 	out, err := cmd.CombinedOutput()
 	if want := "any follower\nread-write leader\nprimary leader\nstandby follower\n"; err != nil || string(out) != want {
 		t.Errorf("asyncpg printed (%v):\n%s\nwant:\n%s", err, out, want)

@@ -24,12 +24,14 @@ type driver struct {
 // output returns what the driver prints before the next "done".
 func (d *driver) output(t *testing.T) (text string) {
 	t.Helper()
+
 	for d.out.Scan() {
 		if d.out.Text() == "done" {
 			return text
 		}
 		text += d.out.Text() + "\n"
 	}
+
 	t.Fatalf("the program exited:\n%s", text)
 	return ""
 }
@@ -63,6 +65,7 @@ func (p *probe) id() (id int64) {
 	if failure := p.insert(); failure != "" {
 		p.t.Fatalf("%s: %s", p.sequence, failure)
 	}
+
 	// The rows from the sequence "orders" have seven digits.
 	must.OK(p.t, p.shop.QueryRow(p.t.Context(), "DELETE FROM orders WHERE id NOT BETWEEN 1e6 AND 1e7 RETURNING id").Scan(&id))
 	return id
@@ -94,6 +97,7 @@ func (d *driver) checkSequences(t *testing.T, item, role, ids, shop string) {
 		must.OK(t, err)
 		return d.output(t)
 	}
+
 	p.checkKinds()
 	p.checkErrors()
 }
@@ -106,6 +110,7 @@ func checkDefault(t *testing.T, ids, shop string) {
 	conn, err := pgx.ConnectConfig(t.Context(), config)
 	must.OK(t, err)
 	defer conn.Close(t.Context())
+
 	p := &probe{t: t, seqd: pgserver.Connect(t, ids), shop: conn}
 	for _, block := range []int{1, 50} {
 		p.item, p.uncached = fmt.Sprint("block", block), block == 1
@@ -115,6 +120,7 @@ func checkDefault(t *testing.T, ids, shop string) {
 			}
 			return ""
 		}
+
 		p.use("exhausted", "MINVALUE -9223372036854775808 MAXVALUE -9223372036854775807")
 		p.wantIDs(-1<<63, -1<<63+1)
 		p.wantError("reached maximum value")
@@ -145,6 +151,7 @@ func (p *probe) checkKinds() {
 	p.wantIDs(1)
 	var last int64
 	must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT last_value FROM "+p.sequence).Scan(&last))
+
 	if cached := last > 1; cached == p.uncached {
 		p.t.Errorf("%s: last_value is %d after one ID", p.sequence, last)
 	}
@@ -168,6 +175,7 @@ func (p *probe) checkErrors() {
 	p.exec("CREATE SEQUENCE $s")
 	p.wantError("permission denied")
 	p.exec("GRANT USAGE ON $s TO app")
+
 	const disconnect = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '$r'"
 	for _, c := range []struct{ cause, reason, repair string }{
 		{"GRANT with_password TO $r", "password", "REVOKE with_password FROM $r"},
@@ -178,5 +186,6 @@ func (p *probe) checkErrors() {
 		p.wantError(c.reason)
 		p.exec(c.repair)
 	}
+
 	p.wantIDs(1)
 }

@@ -35,6 +35,7 @@ func issue(t *testing.T, ca *certificate, name string, serial int64) *certificat
 	must.OK(t, err)
 	c.Certificate, err = x509.ParseCertificate(der)
 	must.OK(t, err)
+
 	return c
 }
 

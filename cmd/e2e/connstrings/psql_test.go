@@ -133,11 +133,13 @@ func newLab(t *testing.T) *strings.Replacer {
 		Files:    map[string]string{"ca.crt": ca.text(), "server.crt": server.text(), "server.key": server.keyText(t)},
 		Settings: map[string]string{"ssl": "on", "ssl_ca_file": "../ca.crt", "ssl_cert_file": "../server.crt", "ssl_key_file": "../server.key"},
 	})
+
 	admin := pgserver.Connect(t, a.DSN("postgres"))
 	for _, sql := range []string{`CREATE DATABASE "my db"`, "CREATE DATABASE secret", "CREATE ROLE secret LOGIN PASSWORD 'one'", "CREATE ROLE certified LOGIN"} {
 		_, err := admin.Exec(t.Context(), sql)
 		must.OK(t, err)
 	}
+
 	b := pgserver.ForTest(t, pgserver.Options{})
 	must.OK(t, b.Follow(a))
 
@@ -169,6 +171,7 @@ func newLab(t *testing.T) *strings.Replacer {
 		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		must.OK(t, os.WriteFile(path, []byte(words.Replace(text)), 0o600))
 	}
+
 	return words
 }
 
@@ -180,6 +183,7 @@ func setEnvironment(t *testing.T, assignments string) {
 			must.OK(t, os.Unsetenv(name))
 		}
 	}
+
 	for assignment := range strings.FieldsSeq(assignments) {
 		name, value, _ := strings.Cut(assignment, "=")
 		t.Setenv(name, value)
@@ -211,6 +215,7 @@ func compare(t *testing.T, psql string, words *strings.Replacer, line string) (c
 	if m[3] == "" && got != want {
 		t.Errorf("seqd: %s (%v)\npsql: %s (%v)", got, err, want, psqlErr)
 	}
+
 	return err == nil
 }
 
@@ -231,6 +236,7 @@ func TestSameAsPsql(t *testing.T) {
 					}
 				})
 			}
+
 			t.Logf("%d strings lead to a session", connections)
 			if connections == 0 {
 				t.Error("no string leads to a session")

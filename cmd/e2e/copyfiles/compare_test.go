@@ -42,12 +42,14 @@ func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
 	server := seqdserver.ForTest(t, seqdserver.Options{})
 	postgres, seqd := connect(t, pg.Addr()), connect(t, server.Addr())
 	files = testskip.Scaled(t, files)
+
 	var differences []string
 	loaded := 0
 	for seed := range testskip.Seeds(t, files) {
 		if seed%500 == 499 { // PostgreSQL would otherwise scan more and more rows that were rolled back.
 			exchange(t, postgres, &pgproto3.Query{String: "TRUNCATE t, empty"})
 		}
+
 		f := generate(seed, newer)
 		want, got := exchange(t, postgres, f.messages()...), exchange(t, seqd, f.messages()...)
 		if !strings.Contains(strings.Join(want, "\n"), "25P02") {
@@ -61,6 +63,7 @@ func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
 				seed, f.client, f.copyFrom, slices.Concat(f.parts...), f.copyTo, firstDifference(want, got)))
 		}
 	}
+
 	t.Logf("%d files, %d accepted by PostgreSQL, %d differences", files, loaded, len(differences))
 	if loaded < files/5 {
 		t.Errorf("PostgreSQL accepted only %d of %d files", loaded, files)
@@ -93,9 +96,11 @@ func connect(t *testing.T, addr string) *wireclient.Conn {
 	c, _, err := wireclient.Connect(addr, map[string]string{"user": "postgres", "database": "postgres", "client_encoding": "UTF8"})
 	must.OK(t, err)
 	t.Cleanup(c.Terminate)
+
 	if answer := exchange(t, c, &pgproto3.Query{String: schema}); len(answer) != strings.Count(schema, "CREATE")+1 {
 		t.Fatal(answer)
 	}
+
 	return c
 }
 
@@ -108,6 +113,7 @@ func (f *file) messages() []pgproto3.FrontendMessage {
 	for _, part := range f.parts {
 		list = append(list, &pgproto3.CopyData{Data: part})
 	}
+
 	return append(list, &pgproto3.CopyDone{},
 		&pgproto3.Query{String: "COPY (SELECT * FROM t ORDER BY n) TO STDOUT (ENCODING 'UTF8')"},
 		&pgproto3.Query{String: f.copyTo},
@@ -123,11 +129,13 @@ func exchange(t *testing.T, c *wireclient.Conn, messages ...pgproto3.FrontendMes
 			pending++
 		}
 	}
+
 	for pending > 0 {
 		m, err := c.Receive(wireclient.Timeout)
 		if err != nil {
 			t.Fatalf("%v after %q", err, answer)
 		}
+
 		switch m := m.(type) {
 		case *pgproto3.ParameterStatus, *pgproto3.RowDescription:
 		case *pgproto3.ReadyForQuery:
@@ -141,6 +149,7 @@ func exchange(t *testing.T, c *wireclient.Conn, messages ...pgproto3.FrontendMes
 			answer = append(answer, fmt.Sprintf("%c %q", encoded[0], encoded[5:]))
 		}
 	}
+
 	return answer
 }
 

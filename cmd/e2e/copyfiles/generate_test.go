@@ -61,11 +61,13 @@ func generate(seed uint64, newer bool) *file {
 	if !newer && g.oneIn(4) {
 		f.client = g.pick(encodings...)
 	}
+
 	// The defaults of the omitted columns use the sequence, so the test also compares when defaults are computed.
 	all := []string{"a", "b", `U&"\00e9 ""c"`, "i", "v", "m", "d", "s"}
 	if g.oneIn(2) && !newer {
 		all = all[:3]
 	}
+
 	g.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	g.columns = all[:1+g.IntN(3)]
 	list := strings.Join(g.columns, ", ")
@@ -78,6 +80,7 @@ func generate(seed uint64, newer bool) *file {
 	} else if g.oneIn(8) {
 		where = " WHERE " + g.pick("a IS NULL", "n % 4 = 1", "b <> 'none'", "10 / i > 1", "length(a) > 2")
 	}
+
 	g.chooseOptions(f.client, true)
 	f.copyFrom = "COPY " + target + " FROM STDIN (" + strings.Join(g.options, ", ") + ")" + where
 	var data []byte
@@ -86,10 +89,12 @@ func generate(seed uint64, newer bool) *file {
 	} else {
 		data = g.textData()
 	}
+
 	for limit := max(1+len(data)/50, []int{1, 2, 7, 1 << 20}[g.IntN(4)]); len(data) > 0; {
 		n := min(g.IntN(limit+1), len(data))
 		f.parts, data = append(f.parts, data[:n]), data[n:]
 	}
+
 	return f
 }
 
@@ -108,20 +113,24 @@ func (g *generator) chooseOptions(client string, from bool) {
 	if g.newer && g.format == "binary" {
 		g.format = "text"
 	}
+
 	g.options, g.encoding = []string{"FORMAT " + g.format}, client
 	if g.format == "binary" {
 		g.option("ENCODING", "", "LATIN1", "UTF8")
 		return
 	}
+
 	g.encoding = g.option("ENCODING", client, encodings...)
 	if g.encoding == "GBK" && !from {
 		g.chooseOptions(client, from) // PostgreSQL writes arbitrary bytes after a GBK field that ends with a euro sign.
 		return
 	}
+
 	g.head = g.option("HEADER", "off", "on", "off", "match")
 	if g.head == "match" && !from {
 		g.options = g.options[:len(g.options)-1]
 	}
+
 	if g.format == "text" {
 		g.delimiter = g.option("DELIMITER", "\t", "|", ",", " ", "A", "\x01")
 		g.null = g.option("NULL", `\N`, "", "NULL", `\\`, "1")
@@ -130,6 +139,7 @@ func (g *generator) chooseOptions(client string, from bool) {
 		g.null = g.option("NULL", "", "NULL", "1", "a")
 		g.quote = g.option("QUOTE", `"`, "'", "A")
 		g.escape = g.option("ESCAPE", g.quote, `\`, `\`, `"`, "|")
+
 		for _, name := range map[bool][]string{true: {"FORCE_NULL", "FORCE_NOT_NULL"}, false: {"FORCE_QUOTE"}}[from] {
 			switch {
 			case len(g.columns) == 0 || !g.oneIn(3):
@@ -140,6 +150,7 @@ func (g *generator) chooseOptions(client string, from bool) {
 			}
 		}
 	}
+
 	if g.newer && from {
 		g.defaultMarker = g.option("DEFAULT", "AUTO", "AUTO", "D", "2")
 		if !g.oneIn(3) {
@@ -164,6 +175,7 @@ func (g *generator) value(column string) string {
 		}
 		return g.pick("1", "2", " 3", "+40")
 	}
+
 	var b strings.Builder
 	for range g.IntN(5) {
 		switch g.IntN(8) {
@@ -177,9 +189,11 @@ func (g *generator) value(column string) string {
 			b.WriteString(g.pick("a", "A", "N", "1", "x", " ", "word"))
 		}
 	}
+
 	if g.oneIn(25) { // Long enough to be shortened in messages, and sometimes longer than the servers' buffers.
 		return strings.Repeat(b.String(), []int{40, 40, 40, 40, 100, 100, 100, 9000}[g.IntN(8)])
 	}
+
 	return b.String()
 }
 
@@ -189,6 +203,7 @@ func (g *generator) field(value string) string {
 	for _, c := range characters[g.encoding] {
 		pairs = append(pairs, c, c) // The bytes of a multibyte character are not escaped.
 	}
+
 	if g.format == "text" {
 		pairs = append(pairs, `\`, `\\`, "\n", g.pick(`\n`, "\\\n", `\012`), "\r", g.pick(`\r`, "\\\r", `\xD`), g.delimiter, `\`+g.delimiter)
 		value = strings.NewReplacer(pairs...).Replace(value)
@@ -197,14 +212,17 @@ func (g *generator) field(value string) string {
 		}
 		return value
 	}
+
 	if !strings.ContainsAny(value, "\r\n"+g.delimiter+g.quote) && !g.oneIn(3) {
 		return value
 	}
+
 	value = strings.NewReplacer(append(pairs, g.quote, g.escape+g.quote, g.escape, g.escape+g.escape)...).Replace(value)
 	value = g.quote + value + g.quote
 	if g.oneIn(15) {
 		return g.pick(" ", "") + value + g.pick(" ", "x")
 	}
+
 	return value
 }
 
@@ -214,6 +232,7 @@ func (g *generator) textData() []byte {
 	if !g.newer && g.oneIn(30) {
 		b.WriteString(g.pick("\xef\xbb\xbf", "\xef\xbb\xbf", "\xff\xfea\x00", "\xfe\xff\x00a"))
 	}
+
 	for row := range g.IntN(6) {
 		var fields []string
 		for _, column := range g.columns {
@@ -228,12 +247,15 @@ func (g *generator) textData() []byte {
 				fields = append(fields, g.field(g.value(column)))
 			}
 		}
+
 		b.WriteString(strings.Join(fields, g.delimiter) + g.ending)
 	}
+
 	text := b.String()
 	if g.newer {
 		return []byte(strings.ReplaceAll(text, `\.`, `\,`))
 	}
+
 	switch g.IntN(8) {
 	case 0:
 		text = strings.TrimSuffix(text, g.ending)
@@ -242,6 +264,7 @@ func (g *generator) textData() []byte {
 	case 2:
 		text += `\.` + g.pick("", "\n", "\r", "\r\n", "\r\r", " \n", "\x00")
 	}
+
 	return g.damaged([]byte(text), damage)
 }
 
@@ -258,6 +281,7 @@ func (g *generator) damaged(data []byte, sequences []string) []byte {
 			data = slices.Insert(data, at, []byte(g.pick(sequences...))...)
 		}
 	}
+
 	return data
 }
 
@@ -269,6 +293,7 @@ func (g *generator) binaryData() []byte {
 		}
 		return uint32(correct)
 	}
+
 	be := binary.BigEndian
 	data := be.AppendUint32([]byte("PGCOPY\n\377\r\n\000"), usually(0, 1, 0xffff, 1<<16, 1<<17, -1))
 	extension := g.pick("", "", "", "extension")
@@ -280,6 +305,7 @@ func (g *generator) binaryData() []byte {
 			if column == "i" || column == "d" || column == "s" {
 				value = string(be.AppendUint32(nil, usually(5, 0, 13))[usually(0, 1, 4):]) + "\x00"[:usually(0, 1)]
 			}
+
 			if g.oneIn(8) {
 				data = be.AppendUint32(data, usually(-1, -2))
 			} else {
@@ -287,6 +313,7 @@ func (g *generator) binaryData() []byte {
 			}
 		}
 	}
+
 	data = append(data, g.pick("\xff\xff", "\xff\xff", "\xff\xff", "", "", "\xff", "\xff\xff\n")...)
 	return g.damaged(data, []string{"\x00", "\xff", "\r"})
 }

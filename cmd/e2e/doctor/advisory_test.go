@@ -10,6 +10,7 @@ import (
 // note is "advisory".
 func (p patient) expectFindings(want ...string) {
 	p.Helper()
+
 	var got []string
 	for sequence, list := range p.findings() {
 		for _, f := range list {
@@ -19,6 +20,7 @@ func (p patient) expectFindings(want ...string) {
 			got = append(got, f.Level+" "+f.Kind+" "+strings.TrimPrefix(sequence, "public."))
 		}
 	}
+
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
@@ -37,11 +39,13 @@ CREATE TABLE below (id bigint PRIMARY KEY); CREATE SEQUENCE below_seq INCREMENT 
 INSERT INTO below SELECT generate_series(1, 91); SELECT setval('below_seq', 91);
 CREATE TABLE site (id bigint GENERATED ALWAYS AS IDENTITY (INCREMENT 2) PRIMARY KEY);
 INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
+
 	p.expectFindings("advisory interleaved hilo_seq", "advisory pooled pooled_seq")
 	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "advisory  interleaved: public.hilo_seq returns 91 next", "advisory  pooled: public.pooled_seq")
 	if out := p.doctor(0, "--prometheus"); !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) || regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
 		p.Errorf("want two advisory notes that do not count as findings:\n%s", out)
 	}
+
 	p.contains(p.doctor(0, "--skip", "pooled,interleaved"), "no findings")
 	p.contains(p.doctor(0, "--fix", "--yes"), "--include pooled,interleaved")
 	p.contains(p.doctor(0, "--fix", "--yes", "--include", "pooled,interleaved"), "Remaining: no findings")
@@ -61,6 +65,7 @@ func testIncompleteFix(p patient) {
 	p.contains(out, "After the fix, inserts can still fail, because CHECK constraint t_id_check",
 		"\napplied: public.t_id_seq (behind). Inserts can still fail: public.t_id_seq returns 51 next")
 	execute(p.T, p.conn, "SELECT setval('t_id_seq', 1)")
+
 	out += p.doctor(0, "--fix", "--yes", "--skip", "rejected")
 	if strings.Contains(out, "fixed:") {
 		p.Error(out)
@@ -83,6 +88,7 @@ CREATE TABLE months (id serial PRIMARY KEY CHECK (id BETWEEN 1 AND 12)); INSERT 
 CREATE TABLE cached (id int GENERATED ALWAYS AS IDENTITY (CACHE 20)); INSERT INTO cached DEFAULT VALUES;
 CREATE ROLE lookalike LOGIN; GRANT SELECT ON ALL TABLES IN SCHEMA public TO lookalike; GRANT SELECT ON ALL SEQUENCES IN SCHEMA public TO lookalike;
 REVOKE SELECT ON pg_stat_activity FROM PUBLIC`)
+
 	p.expectFindings("advisory cycles tickets", "advisory rejected events_id_seq", "advisory rejected months_id_seq")
 	p.doctor(0, "--fix", "--yes", "--include", "behind,ends,cycles,pooled,interleaved,cache")
 	execute(p.T, p.conn, "INSERT INTO users SELECT FROM generate_series(1, 9); INSERT INTO queue SELECT FROM generate_series(1, 9); INSERT INTO events DEFAULT VALUES")
@@ -104,10 +110,12 @@ CREATE TABLE half (id bigserial) PARTITION BY HASH (id); CREATE TABLE half_0 PAR
 CREATE TABLE thirds (id bigserial) PARTITION BY HASH (id); CREATE TABLE third_0 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 0);
 CREATE TABLE third_1 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 1); CREATE TABLE third_2 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 2);
 CREATE TABLE tiny (id int GENERATED ALWAYS AS IDENTITY (START 2147483600))`)
+
 	p.contains(p.doctor(1), "advisory  rejected: public.typed_seq") // No insert has asked it for a value yet.
 	if _, err := p.conn.Exec(p.Context(), "INSERT INTO typed DEFAULT VALUES"); err == nil {
 		p.Fatal("the insert has succeeded")
 	}
+
 	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq", "critical rejected full_parts_id_seq",
 		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq", "advisory rejected no_parts_id_seq", "advisory rejected half_id_seq")
 	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check", "returns 1000 after as few as 9 more inserts")
@@ -123,12 +131,14 @@ func testWastefulCache(p patient) {
 	for _, name := range []string{"short", "long", "purged", "few"} {
 		execute(p.T, p.conn, "CREATE TABLE "+name+" (id int GENERATED ALWAYS AS IDENTITY (CACHE 1000) PRIMARY KEY)")
 	}
+
 	execute(p.T, p.conn, `DO $$ BEGIN FOR i IN 1..30 LOOP
   INSERT INTO short SELECT FROM generate_series(0, i % 3); INSERT INTO long SELECT FROM generate_series(1, 600 + i);
   IF i <= 3 THEN INSERT INTO few DEFAULT VALUES; END IF;
   DISCARD SEQUENCES;
 END LOOP; END $$;
 INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHERE hashint4(id) % 50 <> 0`)
+
 	p.expectFindings("advisory cache short_id_seq")
 	p.contains(p.doctor(0), "advisory  cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 values of each cache", "CACHE 1;")
 	execute(p.T, p.conn, "SELECT setval('short_id_seq', 1700000000)")
@@ -150,16 +160,20 @@ CREATE TABLE filled (id smallserial PRIMARY KEY); INSERT INTO filled SELECT FROM
 CREATE TABLE pruned (id serial PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE pruned_1 PARTITION OF pruned FOR VALUES FROM (2000000000) TO (MAXVALUE);
 SELECT setval('pruned_id_seq', 2100000000); INSERT INTO pruned DEFAULT VALUES;
 CREATE TABLE young (id serial PRIMARY KEY); SELECT setval('young_id_seq', 1000000000)`)
+
 	out := p.doctor(1, "--fix", "--yes", "--include", "behind,pooled,interleaved,cache")
 	p.contains(out, "only 3 of them in public.queue.id", "which gives it 2147482997 values", "existing ID 2147483000", "a restart reuses IDs",
 		"only 164 of them in public.upserts.id", "have to renumber")
+
 	if n := strings.Count(out, "sparse: "); n != 5 || strings.Contains(out, "pruned_id_seq RESTART") {
 		p.Errorf("%d notes, want 5, and no restart outside the partitions:\n%s", n, out)
 	}
+
 	p.expect("SELECT last_value FROM queue_id_seq", "2147483647")
 	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).FindAllString(unwrapped(out), -1) {
 		execute(p.T, p.conn, restart)
 	}
+
 	for table, want := range map[string]string{"queue": "3", "log": "1", "odd": "-7"} {
 		execute(p.T, p.conn, "INSERT INTO "+table+" DEFAULT VALUES")
 		p.expect("lastval()", want)

@@ -9,6 +9,7 @@ CREATE TABLE copy (LIKE invoices INCLUDING ALL); INSERT INTO copy VALUES (1), (9
 CREATE TABLE scratch (n int PRIMARY KEY DEFAULT nextval('invoices_id_seq')); INSERT INTO scratch VALUES (1), (9000);
 CREATE TABLE alone (n int PRIMARY KEY DEFAULT nextval('free')); INSERT INTO alone VALUES (1), (9000);
 ALTER TABLE copy OWNER TO analyst; ALTER TABLE scratch OWNER TO analyst; ALTER TABLE alone OWNER TO analyst`)
+
 	p.contains(p.doctor(1, "--notes", "--fix", "--yes", "--include", "behind,unowned"), "note      ignored: public.copy.id is treated as a copy",
 		"warning   behind: public.invoices_id_seq", "critical  denied: analyst has INSERT on public.alone", "No fix is offered")
 	p.expect("SELECT bool_or(has_sequence_privilege('analyst', seqrelid, 'USAGE')) FROM pg_sequence", "false")
@@ -24,13 +25,16 @@ CREATE TABLE live (id bigserial); CREATE TABLE retired (id int DEFAULT nextval('
 CREATE TABLE filling (id serial); SELECT setval('filling_id_seq', 1620000000);
 CREATE SEQUENCE s; CREATE FUNCTION mixed() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('s') # 5 $$;
 CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
+
 	p.contains(p.doctor(1), "note      ends: public.filling_id_seq has 527483647 of 2147483647 values left (75% used)")
 	out := p.doctor(0, "--notes", "--fix", "--yes", "--include", "behind,ends", "--fail-on", "critical")
 	p.contains(out, "looks like a placeholder", "used up the negative values",
 		"warning   ignored: public.retired.id cannot store", "warning   ignored: public.computed.id")
+
 	if strings.Contains(out, "failed:") {
 		p.Error(out)
 	}
+
 	p.expect("ARRAY[nextval('holder_id_seq'), nextval('negative_id_seq')]", "{1000001,-4999}")
 	p.expect("SELECT atttypid::regtype FROM pg_attribute WHERE attrelid = 'filling'::regclass AND attnum = 1", "integer")
 	p.contains(p.doctor(2, "--widen", "live_id_seq"), "no smallint or integer column that is in use")

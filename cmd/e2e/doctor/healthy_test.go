@@ -36,6 +36,7 @@ func newSupplied(r *rand.Rand, name string) (s specimen, inserts string) {
 	if reset := pick(r, "", "coalesce(max(id), 1)", "coalesce(max(id), 0) + 1, false"); reset != "" { // Frameworks reset every sequence.
 		sql = append(sql, fmt.Sprintf("SELECT setval('%s_seq', %s) FROM %[1]s", name, reset))
 	}
+
 	return specimen{name: name, sql: strings.Join(sql, ";\n")}, insert + "(10, 109)"
 }
 
@@ -43,11 +44,13 @@ func newSupplied(r *rand.Rand, name string) (s specimen, inserts string) {
 // inserts, no finding may be more severe than those of seqd 0.6.0, so that a scheduled check keeps its exit status.
 func TestHealthyDesignsKeepPassing(t *testing.T) {
 	t.Parallel()
+
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	earlier, err := seqdserver.Release("82b60d77")
 	if errors.Is(err, seqdserver.ErrNoHistory) {
 		testskip.Missing(t, testskip.History, err)
 	}
+
 	must.OK(t, err)
 
 	admin := pgserver.Connect(t, pg.DSN("postgres"))
@@ -83,6 +86,7 @@ func TestHealthyDesignsKeepPassing(t *testing.T) {
 			}
 		}
 	}
+
 	if healthy == 0 {
 		t.Error("the generator makes no healthy design")
 	}
@@ -108,6 +112,7 @@ func testHiddenRows(p patient) {
 INSERT INTO %[1]s SELECT sign(nextval('%[1]s_id_seq')) * g FROM (SELECT) one, generate_series(1, 1) g;
 INSERT INTO %[1]s SELECT id * g FROM %[1]s, generate_series(2, 4321) g`, name, options))
 	}
+
 	execute(p.T, p.conn, `CREATE TABLE narrow (id serial PRIMARY KEY); ALTER TABLE narrow ALTER id TYPE bigint;
 INSERT INTO narrow SELECT generate_series(2147483600, 2147484000); SELECT setval('narrow_id_seq', 2147483647);
 CREATE TABLE capped (id smallserial CHECK (id < 32770)); SELECT setval('capped_id_seq', 32767);
@@ -122,6 +127,7 @@ INSERT INTO site SELECT FROM generate_series(1, 800); INSERT INTO site VALUES (1
 	p.contains(report, "also contains later IDs, up to 4321", "up to 1000000")
 	p.contains(report, "because CHECK constraint capped_id_check rejects the value 32770")
 	execute(p.T, p.conn, pasted(report))
+
 	for table, want := range map[string]string{"exhausted": "4322", "behind": "4322", "nearly": "4322", "down": "-4322", "narrow": "2147484001", "site": "801"} {
 		execute(p.T, p.conn, "INSERT INTO "+table+" DEFAULT VALUES")
 		p.expect("lastval()", want)
@@ -131,12 +137,15 @@ INSERT INTO site SELECT FROM generate_series(1, 800); INSERT INTO site VALUES (1
 // TestOnSeqd checks that doctor examines a seqd server completely, although --widen does not apply there.
 func TestOnSeqd(t *testing.T) {
 	t.Parallel()
+
 	dsn := seqdserver.ForTest(t, seqdserver.Options{}).DSN()
 	p := patient{t, dsn, pgserver.Connect(t, dsn)}
 	execute(t, p.conn, "CREATE TABLE t (id serial PRIMARY KEY); SELECT setval('t_id_seq', 2147483000)")
+
 	if out := p.doctor(1); strings.Contains(out, "Not checked") {
 		t.Error(out)
 	}
+
 	p.contains(p.doctor(2, "--widen", "t_id_seq"), "ALTER TABLE")
 	p.contains(p.doctor(0, "--fix", "--yes", "--include", "ends"), "fixed: public.t_id_seq (ends)")
 }

@@ -37,10 +37,12 @@ type hostile struct {
 // a partition key as soon as the table is opened.
 func TestHostileOwner(t *testing.T) {
 	t.Parallel()
+
 	pgserver.Require(t)
 	ids := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()})
 	versions := pgserver.OthersForTest(t)
 	versions["15"] = ""
+
 	sorted := slices.Sorted(maps.Keys(versions))
 	newest := sorted[len(sorted)-1]
 	for _, version := range slices.Compact([]string{sorted[0], newest}) {
@@ -54,11 +56,13 @@ func TestHostileOwner(t *testing.T) {
 				h.patient = patient{t, pg.DSN(name), pgserver.Connect(t, pg.DSN(name))}
 				execute(t, h.conn, "SET hostile.setup = on;"+strings.ReplaceAll(hostileSQL, "{x}", hostileSuffix))
 			}
+
 			report := h.reads()
 			if version != newest {
 				h.fixes()
 				return
 			}
+
 			h.printedSQL(report)
 			h.fixes()
 			h.writes()
@@ -68,6 +72,7 @@ func TestHostileOwner(t *testing.T) {
 			h.readOnlyRole(report)
 		})
 	}
+
 	var injected bool
 	must.OK(t, pgserver.Connect(t, ids.DSN()).QueryRow(t.Context(), "SELECT to_regnamespace('injected') IS NOT NULL").Scan(&injected))
 	if injected {
@@ -80,6 +85,7 @@ var ranAsSuperuser = regexp.MustCompile(`ran as postgres: .*`)
 // run runs a command, and checks that it has neither run the owner's code nor printed a control character.
 func (h hostile) run(args ...string) string {
 	h.Helper()
+
 	out, _ := run(h.T, args...)
 	if ran := ranAsSuperuser.FindAllString(h.pg.Log(), 5); ran != nil {
 		h.Fatalf("%v: %q", args, ran)
@@ -87,6 +93,7 @@ func (h hostile) run(args ...string) string {
 	if strings.Contains(out, "\x1b") || strings.Contains(out, "SQLSTATE 42601") {
 		h.Errorf("%v does not quote a name:\n%q", args, out)
 	}
+
 	return out
 }
 
@@ -103,15 +110,18 @@ func (h hostile) reads() (report string) {
 			unread = append(unread, strings.TrimPrefix(name, "trap."))
 		}
 	}
+
 	const want = "expression opclass operator parent parted predicate ranged statistics wrapped"
 	if got := strings.Join(unread, " "); got != want {
 		h.Fatalf("unchecked: %s, want %s:\n%s", got, want, out)
 	}
+
 	h.contains(out, "public.busy.id already contains", "public.remote.id already contains",
 		"trap.checked.id already contains", "trap.domain.id already contains", "trap.xml.id already contains")
 	if h.value("current_setting('server_version_num')::int >= 140000") == "true" {
 		h.contains(out, "function trap.atomic: seqd does not")
 	}
+
 	h.advisesOnce(h.run("sync", "--check", "--from", h.dsn, "--to", h.copy))
 	h.contains(h.run("feed", "--dry-run", "--from", h.ids, "--to", h.dsn), "as a superuser")
 	h.run("doctor", "--widen", "trap.parted_id_seq", h.dsn)
@@ -134,6 +144,7 @@ func (h hostile) printedSQL(report string) {
 			SQL  []string
 		}
 	}
+
 	must.OK(h, json.Unmarshal([]byte(report), &reports))
 	script := "\\set ON_ERROR_STOP on\n"
 	for _, f := range reports[0].Findings {
@@ -141,10 +152,12 @@ func (h hostile) printedSQL(report string) {
 			script += "BEGIN;" + strings.Join(f.SQL, ";\n") + "; ROLLBACK;\n"
 		}
 	}
+
 	h.contains(script, "setval", "GRANT", "SET DEFAULT")
 	if out, err := h.psql(script + h.run("doctor", "--widen", "s*.t*", h.dsn)); err != nil {
 		h.Fatalf("%v:\n%s", err, out)
 	}
+
 	h.expect("SELECT count(*) FROM pg_attribute WHERE attname IN ('loop', 'found', 'year') AND atttypid = 'int8'::regtype", "3")
 	h.fails(h.run("doctor", "--widen", "public.busy_id_seq", h.dsn), "do not run this script as a superuser")
 }
@@ -178,6 +191,7 @@ func (h hostile) cast() {
 	conn, err := pgclient.Connect(h.Context(), h.dsn)
 	must.OK(h, err)
 	defer conn.Close()
+
 	db, err := pginspect.Read(h.Context(), conn)
 	must.OK(h, err)
 	s := db.Sequences[slices.IndexFunc(db.Sequences, func(s *pginspect.Sequence) bool { return s.Name == "casted_id_seq" })]
@@ -192,6 +206,7 @@ func (h hostile) changedWhileWaiting() {
 	conn, err := pgclient.Connect(h.Context(), h.dsn)
 	must.OK(h, err)
 	defer conn.Close()
+
 	for _, c := range []struct {
 		create  string
 		columns []string
@@ -205,10 +220,12 @@ func (h hostile) changedWhileWaiting() {
 		must.OK(h, h.conn.QueryRow(h.Context(), "SELECT 'public.late'::regclass::oid").Scan(&r.OID))
 		execute(h.T, h.conn, "BEGIN;"+c.change)
 		done := make(chan error, 1)
+
 		go func() {
 			done <- conn.Batch(h.Context(), time.Minute, []pgclient.Query{{SQL: "SELECT max(late::text) FROM public.late", Reads: r}},
 				func(_ int, row pgclient.Row) error { return row.Scan(new(*string)) })
 		}()
+
 		seqdserver.Eventually(h, "the query waits", func() bool { return h.value("EXISTS (SELECT FROM pg_locks WHERE NOT granted)") == "true" })
 		execute(h.T, h.conn, "COMMIT")
 		if err := <-done; !errors.Is(err, pgclient.ErrChanged) {
@@ -224,11 +241,13 @@ func (h hostile) readOnlyRole(report string) {
 	dsn, _, _ = strings.Cut(dsn, "'")
 	found, _ := examine(h.T, dsn)
 	h.contains(strings.Join(found, "\n"), "behind trap.predicate.id", "behind trap.parent.id")
+
 	for _, place := range []string{"predicate", "expression", "operator", "check", "child", "wrapper", "statistics"} {
 		if !strings.Contains(h.pg.Log(), "ran as watcher: "+place) {
 			h.Errorf("the function in the %s was not called, so the test proves nothing about it", place)
 		}
 	}
+
 	execute(h.T, h.conn, "GRANT postgres TO watcher")
 	h.advisesOnce(h.run("doctor", dsn))
 }

@@ -21,6 +21,7 @@ func inspectThroughPooler(direct inspected, port int) {
 	dsn := strings.Replace(direct.dsn, fmt.Sprint(":", port), fmt.Sprint(":", pooler.Port), 1)
 	d := inspect(direct.T, dsn)
 	d.exec("SET application_name = 'shop'") // PgBouncer restores this setting only for a client that has set it.
+
 	state := func() (text string) {
 		result, err := d.admin.PgConn().Exec(d.Context(), `
 SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || setting, E'\n' ORDER BY name) FROM pg_settings),
@@ -28,6 +29,7 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 		must.OK(d, err)
 		return string(result[0].Rows[0][0])
 	}
+
 	before := state()
 	unchanged := func(after string) {
 		for _, line := range strings.Split(state(), "\n") {
@@ -36,11 +38,13 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 			}
 		}
 	}
+
 	d.expect(d.ahead(d.read(), 0), "orders.id furthest 5 collides 5..5")
 	unchanged("reading")
 	if d.conn.QueryRow(d.Context(), "SELECT 1/0").Scan(new(int)) == nil {
 		d.Error("a division by zero succeeded")
 	}
+
 	unchanged("a failed query")
 	for _, result := range []error{nil, errors.New("roll back")} {
 		if err := d.conn.Transact(d.Context(), time.Second, func(tx pgclient.Tx) error {
@@ -51,6 +55,7 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 		}
 		unchanged("a transaction")
 	}
+
 	run(d.T, "doctor", "--fix", "--yes", dsn)
 	unchanged("seqd doctor --fix")
 	d.expect(d.ahead(d.read(), 0))
@@ -59,20 +64,25 @@ SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || sett
 // TestInspectSmallLockTable reads a table that has more partitions and indexes than the server can lock at once.
 func TestInspectSmallLockTable(t *testing.T) {
 	t.Parallel()
+
 	pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
 		"max_locks_per_transaction": "10", "max_connections": "5", "superuser_reserved_connections": "0", "autovacuum": "off",
 	}})
+
 	d := inspect(t, pg.DSN("postgres"))
 	d.exec(`CREATE TABLE t (id bigserial, day int) PARTITION BY LIST (day)` + strings.Repeat("; CREATE INDEX ON t (id)", 5))
+
 	d.exec(`DO $$ BEGIN FOR i IN 1..300 LOOP
   EXECUTE format('CREATE TABLE t%s PARTITION OF t FOR VALUES IN (%1$s); INSERT INTO t%1$s VALUES (%1$s, %1$s);
     CREATE VIEW v%1$s AS SELECT * FROM t', i);
   COMMIT;
 END LOOP; END $$`)
+
 	db := d.read()
 	_, err := db.ReadDenied(t.Context(), d.conn)
 	must.OK(d, err)
 	d.expect(d.ahead(db, 0), "t.id furthest 300 collides 1..300")
+
 	if strings.Contains(pg.Log(), "out of shared memory") {
 		t.Errorf("the lock table overflowed:\n%s", pg.Log())
 	}

@@ -46,8 +46,10 @@ func (d inspected) read() *pginspect.Database {
 // ahead describes the results of ReadValuesAhead, followed by db.Unread.
 func (d inspected) ahead(db *pginspect.Database, scan int64) (lines []string) {
 	d.Helper()
+
 	conflicts, err := db.ReadValuesAhead(d.Context(), d.conn, scan)
 	must.OK(d, err)
+
 	for _, c := range conflicts {
 		line := fmt.Sprintf("%s furthest %d", c.Column.SQL(), c.Furthest)
 		if c.Pooled {
@@ -58,9 +60,11 @@ func (d inspected) ahead(db *pginspect.Database, scan int64) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+
 	for _, u := range db.Unread {
 		lines = append(lines, u.String())
 	}
+
 	return lines
 }
 
@@ -86,21 +90,25 @@ func inspectEach(t *testing.T, dsn func(database string) string, tests map[strin
 // TestInspect tests pginspect against PostgreSQL and against seqd.
 func TestInspect(t *testing.T) {
 	t.Parallel()
+
 	everywhere := map[string]func(inspected){
 		"holders": inspectHolders, "increments": inspectIncrements, "renames": inspectRenames, "locked": inspectLocked,
 		"functions": inspectFunctions, "gaps": inspectRows, "retired": inspectRetired, "trust": inspectTrust, "moving": inspectMoving,
 	}
+
 	t.Run("postgres", func(t *testing.T) {
 		pg := pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{"max_prepared_transactions": "1", "autovacuum": "off"}})
 		inspectEach(t, pg.DSN, everywhere)
 		if strings.Contains(pg.Log(), "lock timeout") {
 			t.Errorf("a query waited for a lock:\n%s", pg.Log())
 		}
+
 		inspectEach(t, pg.DSN, map[string]func(inspected){
 			"partitions": inspectPartitions, "blockers": inspectBlockers,
 			"pooler": func(d inspected) { inspectThroughPooler(d, pg.Port) },
 		})
 	})
+
 	t.Run("seqd", func(t *testing.T) {
 		server := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()})
 		host, port := server.HostPort()
@@ -119,11 +127,14 @@ func holders(db *pginspect.Database) (lines []string) {
 				line += " " + c.String()
 			}
 		}
+
 		if limit, by := s.Capacity(); by != nil {
 			line += fmt.Sprintf(", %d in %s", limit, by.SQL())
 		}
+
 		lines = append(lines, line)
 	}
+
 	return lines
 }
 
@@ -138,11 +149,13 @@ CREATE TABLE keyed (id key PRIMARY KEY, overridden key DEFAULT 0); INSERT INTO k
 CREATE TABLE owning (plain int PRIMARY KEY, other int DEFAULT 0, label text); INSERT INTO owning VALUES (3, 3, '3');
 CREATE SEQUENCE owned_plain OWNED BY owning.plain; CREATE SEQUENCE owned_other OWNED BY owning.other;
 CREATE SEQUENCE owned_label OWNED BY owning.label`)
+
 	db := d.read()
 	d.expect(holders(db),
 		"a_id_seq: a.id a.parent a_child.a a_grandchild.a, 32767 in a_grandchild.a",
 		"by_domain: keyed.id, 9999 in keyed.id",
 		"owned_label:", "owned_other:", "owned_plain: owning.plain, 2147483647 in owning.plain")
+
 	d.expect(d.ahead(db, 0), "keyed.id furthest 7 collides 7..7", "owning.plain furthest 3 collides 3..3")
 }
 
@@ -169,6 +182,7 @@ func inspectIncrements(d inspected) {
 			d.exec(fmt.Sprintf("SELECT setval('%s_id_seq', %d)", c.name, c.last))
 		}
 	}
+
 	d.expect(d.ahead(d.read(), 0),
 		"a_imported.id furthest 1037 pooled collides 1..1051",
 		"b_few.id furthest 20 pooled collides 1..51",
@@ -189,12 +203,14 @@ CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id serial PRIMARY KEY); 
 CREATE TABLE gone (id serial PRIMARY KEY);
 INSERT INTO a VALUES (15); INSERT INTO b VALUES (25); INSERT INTO c VALUES (35); INSERT INTO gone VALUES (45);
 SELECT setval('a_id_seq', 10), setval('b_id_seq', 20), setval('c_id_seq', 30)`)
+
 	db, forConflicts := d.read(), d.read()
 	d.exec(`
 ALTER SEQUENCE a_id_seq RENAME TO swap; ALTER SEQUENCE b_id_seq RENAME TO a_id_seq; ALTER SEQUENCE swap RENAME TO b_id_seq;
 ALTER TABLE a RENAME TO swap; ALTER TABLE b RENAME TO a; ALTER TABLE swap RENAME TO b;
 CREATE SCHEMA moved; ALTER TABLE c SET SCHEMA moved;
 DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VALUES (55)`)
+
 	must.OK(d, db.ReadPositions(d.Context(), d.conn, db.Sequences))
 	var got []string
 	for _, s := range db.Sequences {
@@ -202,6 +218,7 @@ DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VAL
 			got = append(got, fmt.Sprint(s.SQL(), " ", s.Last))
 		}
 	}
+
 	d.expect(append(got, fmt.Sprint(db.Unread)),
 		"b_id_seq 10", "a_id_seq 20", "moved.c_id_seq 30", "[gone_id_seq: the sequence was dropped by another session]")
 	d.expect(d.ahead(forConflicts, 0),
@@ -219,6 +236,7 @@ func inspectMoving(d inspected) {
 		}
 		moved <- err
 	}()
+
 	for last := false; !last; {
 		last = len(moved) > 0
 		db, err := pginspect.ReadSequences(d.Context(), d.conn)
@@ -227,6 +245,7 @@ func inspectMoving(d inspected) {
 			d.Errorf("the block %d to %d has the position %d; read: %t; unread: %v", s.Min, s.Max, s.Last, s.Read, db.Unread)
 		}
 	}
+
 	must.OK(d, <-moved)
 }
 
@@ -235,8 +254,10 @@ func inspectLocked(d inspected) {
 	d.exec(`
 CREATE SEQUENCE a; CREATE TABLE b (id serial PRIMARY KEY); CREATE TABLE c (id serial PRIMARY KEY); CREATE VIEW v AS SELECT * FROM b;
 INSERT INTO b VALUES (5); INSERT INTO c VALUES (5)`)
+
 	d.exec("BEGIN; ALTER SEQUENCE a RENAME TO z; LOCK b")
 	defer d.exec("ROLLBACK")
+
 	db := d.read()
 	_, err := db.ReadDenied(d.Context(), d.conn)
 	must.OK(d, err)
@@ -257,6 +278,7 @@ CREATE TABLE each (u smallint) PARTITION BY LIST (u);
 CREATE TABLE each1 PARTITION OF each (FOREIGN KEY (u) REFERENCES u) FOR VALUES IN (1);
 CREATE TABLE each2 PARTITION OF each (FOREIGN KEY (u) REFERENCES u) DEFAULT;
 CREATE ROLE parent_only LOGIN; GRANT SELECT ON t, t_id_seq, u_id_seq TO parent_only`)
+
 	d.expect(holders(d.read()), "t_id_seq: t.id", "u_id_seq: u.id declared.u each.u, 32767 in each.u")
 
 	const page, conflict = 8192, "t.id furthest 9 collides 5..9"
@@ -269,6 +291,7 @@ CREATE ROLE parent_only LOGIN; GRANT SELECT ON t, t_id_seq, u_id_seq TO parent_o
 	limited := inspect(d.T, strings.Replace(d.dsn, "postgres@", "parent_only@", 1))
 	db := limited.read()
 	d.expect(limited.ahead(db, page), conflict)
+
 	if db.Sequences[0].Alterable || !d.read().Sequences[0].Alterable {
 		d.Error("Alterable is wrong, want true for the sequence's owner and false for another role")
 	}
@@ -284,6 +307,7 @@ func inspectBlockers(d inspected) {
 	d.exec("BEGIN; SET application_name = 'shop'; SELECT nextval('open') FROM read")
 	blockers, err := d.conn.Blockers(d.Context())
 	must.OK(d, err)
+
 	var got []string
 	for _, s := range d.read().Sequences {
 		for _, b := range blockers[s.OID] {
@@ -291,6 +315,7 @@ func inspectBlockers(d inspected) {
 			got = append(got, s.Name+": "+b.String())
 		}
 	}
+
 	d.expect(got, fmt.Sprintf(`open: process %d (role postgres, application "shop")`, d.admin.PgConn().PID()),
 		"prepared: prepared transaction 'order 7' (role postgres)")
 }

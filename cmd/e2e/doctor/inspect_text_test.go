@@ -17,15 +17,18 @@ import (
 // installed, TestVersions reports that, so this test does not.
 func TestInspectText(t *testing.T) {
 	t.Parallel()
+
 	versions := pgserver.OthersForTest(t)
 	if len(versions) == 0 {
 		versions["15"] = ""
 	}
+
 	for version, bin := range versions {
 		t.Run(version, func(t *testing.T) {
 			pg := pgserver.ForTest(t, pgserver.Options{Bin: bin})
 			d := inspect(t, pg.DSN("postgres"))
 			inspectKeywords(d)
+
 			for encoding, name := range map[string]string{ // The names are in the database's encoding.
 				"UTF8":      "é\u202e\u2066\u0085\x1b\n\\u0085'\"",
 				"LATIN1":    "\xe9\x85\x1b\n\\0085'\"",
@@ -34,6 +37,7 @@ func TestInspectText(t *testing.T) {
 			} {
 				t.Run(encoding, func(t *testing.T) { inspectEncoding(newEncoded(t, pg, encoding), name) })
 			}
+
 			t.Run("WIN1252", func(t *testing.T) {
 				d := newEncoded(t, pg, "WIN1252")
 				d.exec("CREATE SEQUENCE a; CREATE SEQUENCE b; COMMENT ON SEQUENCE a IS '\x81'; COMMENT ON SEQUENCE b IS '\x80'")
@@ -42,6 +46,7 @@ func TestInspectText(t *testing.T) {
 					t.Errorf("a comment that Unicode cannot represent must affect only its sequence: %+v, %+v, %v", a, b, db.Unread)
 				}
 			})
+
 			d.exec("CREATE DATABASE \"a\nb\x1b\"")
 			if out, exit := run(t, "doctor", "--print-grants", "r\n", pg.DSN("a%0Ab%1B")); exit != 0 ||
 				!strings.HasPrefix(out, `-- Run as a superuser in a\nb\x1b on `) {
@@ -57,6 +62,7 @@ func TestInspectText(t *testing.T) {
 func inspectKeywords(d inspected) {
 	var words []string
 	must.OK(d, d.admin.QueryRow(d.Context(), "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word").Scan(&words))
+
 	for _, word := range words {
 		if pgsql.Identifier(word).String() == word {
 			d.Errorf("the keyword %s is not quoted", word)
@@ -79,15 +85,18 @@ func inspectEncoding(d inspected, name string) {
 	d.exec(fmt.Sprintf(`CREATE TABLE %s (%[1]s int PRIMARY KEY); INSERT INTO %[1]s VALUES (5);
 CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`, quoted, sequence, literal))
 	db := d.read()
+
 	found := d.ahead(db, 0)
 	if len(found) != 1 || !strings.HasSuffix(found[0], "collides 5..5") || pgsql.Printable(found[0]) != found[0] {
 		d.Fatalf("got %q, want one collision at 5..5, in printable characters", found)
 	}
+
 	s := db.Sequences[0]
 	must.OK(d, d.conn.Transact(d.Context(), time.Second, func(tx pgclient.Tx) error {
 		must.OK(d, tx.QueryRow(d.Context(), "SELECT setval("+s.Literal()+", 5)").Scan(new(int64)))
 		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!", nil))
 	}))
+
 	result, err := d.admin.PgConn().Exec(d.Context(), fmt.Sprintf("SELECT obj_description(%d, 'pg_class')", s.OID)).ReadAll()
 	must.OK(d, err)
 	if got := string(result[0].Rows[0][0]); got != name+"!" {

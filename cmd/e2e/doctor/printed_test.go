@@ -17,6 +17,7 @@ func testPowerfulOwners(p patient) {
 	for i, options := range append(powers, "IN ROLE pg_monitor") {
 		execute(p.T, p.conn, fmt.Sprintf("CREATE ROLE owner%d %s; CREATE SEQUENCE s%[1]d; ALTER SEQUENCE s%[1]d OWNER TO owner%[1]d", i, options))
 	}
+
 	execute(p.T, p.conn, `CREATE ROLE landlord; ALTER DATABASE powerful_owners OWNER TO landlord;
 CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO pg_database_owner`)
 	out := p.doctor(0, "--fix", "--print-grants", "mover")
@@ -24,6 +25,7 @@ CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO pg_database_owner`)
 	p.expect("SELECT array_agg(roleid::regrole::text ORDER BY roleid::regrole::text) FROM pg_auth_members WHERE member = 'mover'::regrole",
 		"{landlord,owner8,pg_read_all_data}")
 	p.contains(out, "is a member of postgres, which is a superuser")
+
 	if strings.Count(out, "-- Not granted: ") != len(powers) {
 		p.Errorf("want a comment for each omitted owner:\n%s", out)
 	}
@@ -50,14 +52,17 @@ CREATE TABLE checked (id serial CHECK (mark(id))); CREATE TABLE plain (id serial
 CREATE TABLE parent (id bigserial PRIMARY KEY); CREATE TABLE child (id int REFERENCES parent); CREATE INDEX ON child (mark(id));
 SELECT setval('checked_id_seq', 2147483000), setval('plain_id_seq', 2147483000);
 INSERT INTO checked DEFAULT VALUES; INSERT INTO parent DEFAULT VALUES; INSERT INTO child VALUES (1); RESET ROLE`)
+
 	const widened = "SELECT array_agg(table_name::text ORDER BY table_name) FROM information_schema.columns WHERE column_name = 'id' AND data_type = 'bigint'"
 	author := patient{p.T, strings.Replace(p.dsn, "postgres@", "author@", 1), p.conn}
+
 	refused := func(sql string) {
 		p.Helper()
 		out, _ := p.psql("\\set ON_ERROR_ROLLBACK on\n" + sql)
 		p.contains(out, "do not run this SQL as a superuser")
 		p.expect("SELECT is_called FROM calls", "false")
 	}
+
 	report := author.doctor(1)
 	p.contains(report, "Run the SQL as the owner")
 	refused(pasted(report))
@@ -68,6 +73,7 @@ INSERT INTO checked DEFAULT VALUES; INSERT INTO parent DEFAULT VALUES; INSERT IN
 	out, err := author.psql(pasted(report))
 	must.OK(p, err)
 	p.expect(widened, "{checked,child,parent,plain}")
+
 	if p.Failed() {
 		p.Log(out)
 	}
@@ -85,9 +91,11 @@ func testMany(p patient) {
 		execute(p.T, p.conn, fmt.Sprintf(`CREATE TABLE near%d (id serial PRIMARY KEY); INSERT INTO near%[1]d VALUES (%[1]d + 2);
 CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]d + 5000)`, i))
 	}
+
 	if out := p.doctor(1); strings.Count(out, "and 5 more. To list them") != 2 {
 		p.Errorf("want two shortened lists:\n%s", out)
 	}
+
 	out := p.doctor(1, "--notes")
 	if strings.Count(out, "\n") > 12*each+12 || strings.Count(unwrapped(out), "inserts fail") != 2 || strings.Count(out, "Risk:") != 1 || strings.Count(out, "-- BEGIN") != each {
 		p.Errorf("want two explanations, one risk, and only the facts and the SQL of each finding:\n%s", out)
@@ -95,6 +103,7 @@ CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]
 	if long := regexp.MustCompile(`.{131}`).FindString(out); long != "" {
 		p.Errorf("a line is too long: %s", long)
 	}
+
 	execute(p.T, p.conn, pasted(out))
 	p.doctor(0)
 }

@@ -95,6 +95,7 @@ func newSpecimen(r *rand.Rand, name string) specimen {
 			s.styles = append(s.styles, "pooled", "pooled-lo")
 		}
 	}
+
 	sql := []string{fmt.Sprintf("CREATE DOMAIN %s_domain AS bigint CHECK (VALUE %s %d)", name, pick(r, "<", ">="), near())}
 	var owned []string
 	if column == "" {
@@ -102,6 +103,7 @@ func newSpecimen(r *rand.Rand, name string) specimen {
 		sql = append(sql, fmt.Sprintf("CREATE SEQUENCE %s_seq %s", name, options))
 		owned = []string{fmt.Sprintf("ALTER SEQUENCE %s_seq OWNED BY %[1]s.id", name)}
 	}
+
 	sql = slices.Concat(sql, tableSQL(r, name, column, kind != "text", near), owned)
 	for range pick(r, 0, 1, 1, 2, 3) {
 		from, every := near()+r.Int64N(7), pick(r, 1, 1, step*sign, step*sign, 7)
@@ -111,10 +113,12 @@ func newSpecimen(r *rand.Rand, name string) specimen {
 		to := from + sign*pick(r, 0, 3, 60, 60+r.Int64N(300))
 		sql = append(sql, fmt.Sprintf("SELECT count(try_insert('%s', (%s)::text)) FROM generate_series(%d::bigint, %d, %d) v", name, stored, from, to, sign*every))
 	}
+
 	sql = append(sql, fmt.Sprintf("SELECT setval('%s_seq', %d, %t)", name, last, r.IntN(4) > 0))
 	if r.IntN(4) == 0 && owned != nil { // A second fault, whose fix succeeds whatever else is wrong.
 		sql = append(sql, fmt.Sprintf("GRANT INSERT ON %s TO clerk", name))
 	}
+
 	s.sql = strings.Join(sql, ";\n")
 	return s
 }
@@ -133,12 +137,14 @@ func tableSQL(r *rand.Rand, name, column string, numeric bool, near func() int64
 		sql[0] += " PARTITION BY RANGE (id)"
 		sql = append(sql, fmt.Sprintf("CREATE TABLE %s_1 PARTITION OF %[1]s FOR VALUES "+pick(r, "FROM (MINVALUE) TO (%d)", "FROM (%d) TO (MAXVALUE)"), name, near()))
 	}
+
 	switch key {
 	case "partial":
 		return append(sql, fmt.Sprintf("CREATE UNIQUE INDEX ON %s (id) WHERE open", name))
 	case "expression":
 		return append(sql, fmt.Sprintf("CREATE UNIQUE INDEX ON %s (lower(id::text))", name))
 	}
+
 	return append(sql, fmt.Sprintf("ALTER TABLE %s %s", name, key))
 }
 
@@ -171,19 +177,23 @@ type finding struct {
 // findings returns the findings for each sequence. It fails the test if anything was not checked.
 func (p patient) findings() map[string][]finding {
 	p.Helper()
+
 	var reports []struct {
 		Findings           []finding
 		Unread, Uncompared []string
 	}
+
 	out, _ := run(p.T, "doctor", "--json", p.dsn)
 	must.OK(p, json.Unmarshal([]byte(out), &reports))
 	if r := reports[0]; len(r.Unread)+len(r.Uncompared) > 0 {
 		p.Fatalf("not checked: %q %q", r.Unread, r.Uncompared)
 	}
+
 	found := map[string][]finding{}
 	for _, f := range reports[0].Findings {
 		found[f.Sequence] = append(found[f.Sequence], f)
 	}
+
 	return found
 }
 
@@ -194,6 +204,7 @@ func (p patient) findings() map[string][]finding {
 //   - After the fixes of the first report, plain inserts succeed, unless the report has said that they would not.
 func TestNextInsertsSucceed(t *testing.T) {
 	t.Parallel()
+
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	admin := pgserver.Connect(t, pg.DSN("postgres"))
 	execute(t, admin, "CREATE ROLE clerk")
@@ -206,14 +217,17 @@ func TestNextInsertsSucceed(t *testing.T) {
 			all = append(all, newSpecimen(r, fmt.Sprint("t", i)))
 			execute(t, p.conn, all[i].sql)
 		}
+
 		p.judgeFindings(all, verdicts)
 		p.judgePrintedFixes(all, verdicts)
 		for _, flags := range [][]string{{}, {"--include", "behind,ends,pooled,interleaved,cycles"}} {
 			out, _ := run(t, slices.Concat([]string{"doctor", "--fix", "--yes"}, flags, []string{p.dsn})...)
 			p.judgeFixes(all, out, verdicts)
 		}
+
 		p.judgeFindings(all, verdicts)
 	}
+
 	t.Log(verdicts)
 	if want := []string{"applied", "critical", "fixed", "healthy", "printed"}; !slices.Equal(slices.Sorted(maps.Keys(verdicts)), want) {
 		t.Errorf("the generator does not cover all of %q", want)
@@ -227,6 +241,7 @@ func (p patient) judgeFindings(all []specimen, verdicts map[string]int) {
 		own := slices.DeleteFunc(found["public."+s.name+"_seq"], func(f finding) bool {
 			return slices.Contains([]string{"denied", "wider", "narrower", "cache", "sparse"}, f.Kind)
 		})
+
 		certain := slices.IndexFunc(own, func(f finding) bool { return f.Level == "critical" && (f.Kind == "rejected" || f.Kind == "behind") })
 		if len(own) == 0 {
 			verdicts["healthy"]++
@@ -246,6 +261,7 @@ func (p patient) judgeFixes(all []specimen, out string, verdicts map[string]int)
 	if strings.Contains(out, "\napplied: ") {
 		verdicts["applied"]++
 	}
+
 	for _, s := range all {
 		if line := regexp.MustCompile(`\nfixed: .*\bpublic\.` + s.name + `_seq\b.*`).FindString(out); line != "" {
 			verdicts["fixed"]++
@@ -268,6 +284,7 @@ func (p patient) judgePrintedFixes(all []specimen, verdicts map[string]int) {
 				announced = announced || f.SQL == nil || strings.Contains(f.Text, "can still fail")
 			}
 		}
+
 		if sql == nil || announced {
 			continue
 		}
@@ -278,6 +295,7 @@ func (p patient) judgePrintedFixes(all []specimen, verdicts map[string]int) {
 		if failure := p.failure(s, "one session"); failure != "" {
 			p.Errorf("after the fixes, inserts fail with %s\n%v\n%s", failure, found["public."+s.name+"_seq"], s.sql)
 		}
+
 		execute(p.T, p.conn, "ROLLBACK")
 	}
 }

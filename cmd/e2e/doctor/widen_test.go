@@ -22,6 +22,7 @@ CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; E
 CREATE TRIGGER skip BEFORE UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION skip();
 CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING; ALTER TABLE orders ADD CONSTRAINT large CHECK (n > 5) NOT VALID;
 CREATE INDEX digit ON orders ((id % 10)); ALTER INDEX digit ALTER COLUMN 1 SET STATISTICS 500`)
+
 	before, script := p.value(definitions), p.doctor(0, "--widen", "orders_id_seq")
 	p.contains(script, `Obstacle: The trigger "zzü" on public.orders is affected`, "Obstacle: The trigger skip on public.orders can fire",
 		"Obstacle: The rule keep", "Obstacle: The constraint large", "index digit does not inherit its statistics target")
@@ -47,6 +48,7 @@ func testCasts(p patient) {
 CREATE SEQUENCE b; CREATE TABLE narrow (id int DEFAULT nextval('b')::int);
 CREATE SEQUENCE c AS int; CREATE TABLE label (id text DEFAULT 'A' || nextval('c')::int);
 SELECT setval(s, 2147483647) FROM unnest('{a,b,c}'::regclass[]) s`)
+
 	p.contains(p.doctor(1, "--fix", "--yes", "--include", "ends", "--fail-on", "critical"), "Remove the cast to integer or smallint from the default of public.label.id")
 	execute(p.T, p.conn, "INSERT INTO wide DEFAULT VALUES; INSERT INTO narrow DEFAULT VALUES; DROP TABLE label; DROP SEQUENCE c")
 	p.doctor(0, "--fail-on", "warning")

@@ -35,11 +35,13 @@ func checkClaim(test, file, heading string) error {
 	if err != nil {
 		return err
 	}
+
 	problem := fmt.Errorf("there is no test %s", test)
 	for at, source := range sources {
 		if !strings.Contains(source, "\nfunc "+test+"(t ") {
 			continue
 		}
+
 		texts, err := stringsOf(sources, filepath.Dir(at), test)
 		if err != nil {
 			return err
@@ -48,8 +50,10 @@ func checkClaim(test, file, heading string) error {
 			(heading == "" || slices.Contains(texts, heading)) {
 			return nil
 		}
+
 		problem = fmt.Errorf("%s does not read the section %q of %s", test, heading, file)
 	}
+
 	return problem
 }
 
@@ -61,10 +65,12 @@ func stringsOf(sources map[string]string, dir, name string) (texts []string, err
 		if filepath.Dir(at) != dir {
 			continue
 		}
+
 		file, err := parser.ParseFile(token.NewFileSet(), at, source, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
+
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
@@ -76,9 +82,11 @@ func stringsOf(sources map[string]string, dir, name string) (texts []string, err
 				}
 				return false
 			}
+
 			return true
 		})
 	}
+
 	var visit func(ast.Node) bool
 	visit = func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -93,8 +101,10 @@ func stringsOf(sources map[string]string, dir, name string) (texts []string, err
 				ast.Inspect(d, visit)
 			}
 		}
+
 		return true
 	}
+
 	visit(ast.NewIdent(name))
 	return texts, nil
 }

@@ -37,10 +37,12 @@ func TestExamples(t *testing.T) {
 		follow(t, file)
 		return
 	}
+
 	files, err := fs.Glob(os.DirFS(root), "docs/*.md")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found no pages: %v", err)
 	}
+
 	files = append(files, "README.md")
 	must.OK(t, fs.WalkDir(os.DirFS("testdata"), ".", func(notes string, _ fs.DirEntry, err error) error {
 		if name, ok := strings.CutSuffix(notes, ".txt"); ok && !slices.Contains(files, name+".md") {
@@ -48,6 +50,7 @@ func TestExamples(t *testing.T) {
 		}
 		return err
 	}))
+
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(path.Base(strings.Replace(file, "docs/README", "index", 1)), ".md"), func(t *testing.T) {
 			t.Parallel()
@@ -63,14 +66,17 @@ func TestExamples(t *testing.T) {
 func load(t *testing.T, file string) *page {
 	markdown, err := os.ReadFile(filepath.Join(root, file))
 	must.OK(t, err)
+
 	notes, err := os.ReadFile(filepath.Join("testdata", strings.TrimSuffix(file, ".md")+".txt"))
 	if !errors.Is(err, fs.ErrNotExist) {
 		must.OK(t, err)
 	}
+
 	p, err := parsePage(string(markdown), string(notes))
 	if err != nil {
 		t.Fatalf("%s (see doc.go):\n%v", file, err)
 	}
+
 	return p
 }
 
@@ -79,6 +85,7 @@ func account(t *testing.T, file string, p *page) {
 	if p.testedBy != "" {
 		must.OK(t, checkClaim(p.testedBy, file, ""))
 	}
+
 	for _, b := range p.blocks {
 		if test := b.notes["tested-by"]; test != "" {
 			if err := checkClaim(test, file, b.heading); err != nil {
@@ -109,22 +116,27 @@ func followInNamespaces(t *testing.T, file string) {
 	dir, err := os.MkdirTemp("", "seqd-examples-") // Unlike t.TempDir, it can be opened to PostgreSQL's user.
 	must.OK(t, err)
 	defer os.RemoveAll(dir)
+
 	self, err := os.Executable()
 	must.OK(t, errors.Join(err, os.Chmod(dir, 0o755), os.MkdirAll(cache, 0o700)))
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+
 	isolated := func(args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, "unshare", append([]string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 			"sh", "-c", isolate, "sh", dir, cache}, args...)...)
 		proc.DiesWithParent(cmd, syscall.SIGKILL)
 		return cmd
 	}
+
 	if out, err := isolated("true").CombinedOutput(); err != nil {
 		testskip.Missing(t, testskip.Root, fmt.Errorf("cannot create namespaces, which needs root, unshare and ip: %w: %s", err, out))
 	}
+
 	cmd := isolated(self, "-test.run=^TestExamples$", "-test.v")
 	cmd.Env = append(os.Environ(), pageEnv+"="+file, "TMPDIR="+dir, seqdserver.BinEnv+"="+seqdserver.BinaryForTest(t))
+
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
 		t.Errorf("%s: %v\n%s", file, err, out)
 	} else if strings.Contains(flag.Lookup("test.run").Value.String(), "/") { // A page was selected.
@@ -139,6 +151,7 @@ func follow(t *testing.T, file string) {
 	r.keysExtension = strings.Contains(seqdserver.Sources(t, filepath.Join(root, file)), "seqd_keys")
 	r.where = file
 	r.steps(p.before)
+
 	for _, b := range p.blocks {
 		r.where = fmt.Sprintf("%s:%d", file, b.line)
 		r.steps(b.before)
@@ -147,6 +160,7 @@ func follow(t *testing.T, file string) {
 		}
 		r.steps(b.after)
 	}
+
 	r.steps(p.after)
 	r.awaitServers()
 }
@@ -159,9 +173,11 @@ func TestNotesMustFitThePage(t *testing.T) {
 	for _, b := range blocks(samplePage) {
 		texts = append(texts, b.text)
 	}
+
 	if want := []string{"seqd help \\\n  serve\n", "seqd version\n", "f()\n", "a: b\n"}; !slices.Equal(texts, want) {
 		t.Errorf("blocks: %q, want %q", texts, want)
 	}
+
 	const good = "@ f()\ncannot-run: a reason\n"
 	for notes, want := range map[string]string{
 		good:                               "<nil>",

@@ -45,6 +45,7 @@ func blocks(markdown string) (blocks []*block) {
 		if line != "" && afterBlank && indent < margin {
 			margin = indent
 		}
+
 		b := &block{line: i + 1, heading: heading, generated: made, notes: map[string]string{}}
 		var code []string
 		switch language, fenced := strings.CutPrefix(line[indent:], "```"); {
@@ -66,12 +67,14 @@ func blocks(markdown string) (blocks []*block) {
 		case listItem.MatchString(line):
 			margin = len(listItem.FindString(line))
 		}
+
 		if code != nil {
 			b.written = strings.TrimRight(strings.Join(code, "\n"), "\n") + "\n"
 			b.text = b.written
 			blocks = append(blocks, b)
 		}
 	}
+
 	return blocks
 }
 
@@ -101,10 +104,12 @@ func parsePage(markdown, notes string) (*page, error) {
 		} else if line != "" && (wholePage || selected != nil) {
 			err = p.note(line, selected, wholePage)
 		}
+
 		if err != nil {
 			problems = append(problems, fmt.Errorf("the note %q %w", line, err))
 		}
 	}
+
 	for _, b := range p.blocks {
 		switch {
 		case !b.runs():
@@ -114,6 +119,7 @@ func parsePage(markdown, notes string) (*page, error) {
 			problems = append(problems, fmt.Errorf("line %d: this test does not run sudo; add replace, tested-by or cannot-run to the notes", b.line))
 		}
 	}
+
 	return p, errors.Join(problems...)
 }
 
@@ -125,11 +131,13 @@ func (p *page) find(selector string) (found []*block, err error) {
 		selector = m[1]
 		nth, _ = strconv.Atoi(m[2]) // The pattern matches only digits.
 	}
+
 	for _, b := range p.blocks {
 		if (section && b.heading == heading) || (!section && strings.Contains(b.written, selector)) {
 			found = append(found, b)
 		}
 	}
+
 	switch {
 	case len(found) < max(nth, 1):
 		return nil, errors.New("selects no block")
@@ -138,6 +146,7 @@ func (p *page) find(selector string) (found []*block, err error) {
 	case len(found) > 1 && !section:
 		return nil, fmt.Errorf("selects several blocks, at lines %d and %d", found[0].line, found[1].line)
 	}
+
 	return found, nil
 }
 
@@ -148,6 +157,7 @@ func (p *page) note(line string, selected []*block, wholePage bool) error {
 	if value == "" {
 		return errors.New("has no value")
 	}
+
 	switch {
 	case key == "replace":
 		return replace(selected, value)
@@ -172,6 +182,7 @@ func (p *page) note(line string, selected []*block, wholePage bool) error {
 	default:
 		return errors.New("is of an unknown kind")
 	}
+
 	return nil
 }
 
@@ -183,8 +194,10 @@ func replace(blocks []*block, rule string) error {
 	if !slices.ContainsFunc(blocks, func(b *block) bool { return strings.Contains(b.text, from) }) {
 		return errors.New("replaces nothing")
 	}
+
 	for _, b := range blocks {
 		b.text = strings.ReplaceAll(b.text, from, strings.TrimPrefix(to, " "))
 	}
+
 	return nil
 }

@@ -68,9 +68,11 @@ func newReader(t *testing.T) *reader {
 			}
 			r.stop(j, syscall.SIGKILL)
 		}
+
 		_ = shell.Process.Kill()
 		_ = shell.Wait()
 	})
+
 	r.standard = &job{command: "exec seqd --data-dir " + filepath.Join(r.scratch, "data"), ready: serverReady}
 	r.start(r.standard)
 	return r
@@ -107,6 +109,7 @@ func (r *reader) ask(command, suffix string) (n int, output string) {
 	if err != nil {
 		r.fatalf("%s\ndid not finish: %v\n%s", command, err, r.read(output))
 	}
+
 	return n, output
 }
 
@@ -158,6 +161,7 @@ func (r *reader) retry(repeat bool, check func() error) {
 			break
 		}
 	}
+
 	if err != nil {
 		r.fatalf("%v", err)
 	}
@@ -178,6 +182,7 @@ func (r *reader) run(b *block) {
 	if at := psqlPrompt.FindStringIndex(b.text); at != nil {
 		shell, sql = b.text[:at[0]], b.text[at[0]:]
 	}
+
 	switch prompted := shellPrompt.MatchString(shell); {
 	case shell == "":
 	case b.language == "sql":
@@ -191,6 +196,7 @@ func (r *reader) run(b *block) {
 			r.fatalf("%v", err)
 		}
 	}
+
 	if sql != "" {
 		r.statements(statementsOf(sql), psqlPrompt.FindStringSubmatch(sql)[1], b.notes)
 	}
@@ -212,9 +218,11 @@ func (r *reader) commandsOf(text string, prompted bool) (found []entry) {
 			found[len(found)-1].shown += line
 			continue
 		}
+
 		complaint, err := exec.Command("bash", "-n", "-c", found[len(found)-1].typed).CombinedOutput()
 		open = err != nil || len(complaint) > 0 || strings.HasSuffix(line, "\\\n")
 	}
+
 	return found
 }
 
@@ -229,6 +237,7 @@ func statementsOf(text string) (found []entry) {
 			found[len(found)-1].shown += line
 		}
 	}
+
 	return found
 }
 
@@ -264,24 +273,30 @@ func (r *reader) command(e entry, notes map[string]string) {
 				r.awaitServers()
 				j.ready = feedReady
 			}
+
 			r.jobs = append(r.jobs, j)
 			r.start(j)
+
 			r.retry(true, func() error {
 				r.output = r.read(j.log)
 				return compare(e, r.output, notes)
 			})
+
 			return
 		}
 	}
+
 	if psqlCommand.MatchString(line) && !psqlInput.MatchString(quoted.ReplaceAllString(line, "")) {
 		r.psql, e.shown = line, "" // Only a terminal gets psql's greeting.
 	}
+
 	r.retry(notes["retry"] != "", func() error {
 		if status := r.shell(e.typed); status != 0 && strconv.Itoa(status) != notes["status"] {
 			return fmt.Errorf("%s\nexited with status %d\n%s", line, status, r.output)
 		}
 		return compare(e, r.output, notes)
 	})
+
 	r.t.Logf("$ %s\n%s", line, r.output)
 }
 
@@ -292,15 +307,18 @@ func (r *reader) statements(entries []entry, database string, notes map[string]s
 	if database != "" {
 		script = "\\set QUIET on\n\\connect " + database + "\n\\set QUIET off\n"
 	}
+
 	for _, e := range entries {
 		script += e.typed + "\n;\n\\echo " + separator + "\n"
 	}
+
 	r.retry(notes["retry"] != "", func() error {
 		status := r.shell(r.psql + " <" + r.write(script))
 		outputs := strings.Split(r.output, separator+"\n")
 		if status != 0 || len(outputs) != len(entries)+1 {
 			return fmt.Errorf("%s\nfailed with status %d\n%s\n%s", r.psql, status, script, r.output)
 		}
+
 		for i, e := range entries {
 			r.output = outputs[i]
 			r.t.Logf("=# %s\n%s", strings.TrimSpace(e.typed), r.output)
@@ -311,6 +329,7 @@ func (r *reader) statements(entries []entry, database string, notes map[string]s
 				return err
 			}
 		}
+
 		return nil
 	})
 }
@@ -318,6 +337,7 @@ func (r *reader) statements(entries []entry, database string, notes map[string]s
 // steps runs steps of the notes. They do not change the output that a later text block shows.
 func (r *reader) steps(steps []string) {
 	defer func(output string) { r.output = output }(r.output)
+
 	for _, step := range steps {
 		verb, argument, _ := strings.Cut(step, " ")
 		n, _ := strconv.Atoi(argument) // It is 0 if the step has no number.
@@ -348,11 +368,13 @@ func (r *reader) control(verb string, n int) {
 		r.start(r.jobs[n-1])
 		return
 	}
+
 	r.awaitServers()
 	jobs := r.running()
 	if n > 0 {
 		jobs = r.jobs[n-1 : n]
 	}
+
 	for _, j := range jobs {
 		r.stop(j, map[string]syscall.Signal{"stop": syscall.SIGTERM, "crash": syscall.SIGKILL}[verb])
 	}

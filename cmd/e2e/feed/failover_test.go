@@ -13,6 +13,7 @@ import (
 // does. Two separate servers stand in for the nodes, so that the test can see which one was used.
 func TestChoiceOfNode(t *testing.T) {
 	t.Parallel()
+
 	shop := base{servers(t)[0], "choice_of_node"}
 	shop.create(t, 1)
 	o := seqdserver.Options{Args: []string{"--cluster-listen", "off"}}
@@ -24,6 +25,7 @@ func TestChoiceOfNode(t *testing.T) {
 	if out, err := seqdserver.Run(append(feedArgs(both+" target_session_attrs=any", shop), "--once")...); err == nil {
 		t.Errorf("with target_session_attrs=any, seqd feed skipped the first node:\n%s", out)
 	}
+
 	once(t, feedArgs(both, shop))
 	if got := run(t, writable.DSN(), "SELECT count(*) > 0 FROM seqd_feed.blocks"); got != "t" {
 		t.Error("the writable node has no record of the assigned ranges")
@@ -34,8 +36,10 @@ func TestChoiceOfNode(t *testing.T) {
 	f := &feeder{args: feedArgs(both, shop)}
 	must.OK(t, f.start())
 	t.Cleanup(func() { _ = f.kill9() })
+
 	seqdserver.Eventually(t, "seqd feed fails on the first node", func() bool { return strings.Contains(f.Tail(), "read-only") })
 	run(t, writable.DSN()+"&default_transaction_read_only=off", "ALTER ROLE postgres RESET default_transaction_read_only")
+
 	seqdserver.Eventually(t, "seqd feed moves to the second node", func() bool {
 		const sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'seqd' AND backend_start < now() - interval '0.3 s'"
 		return run(t, writable.DSN(), sessions) != "0"

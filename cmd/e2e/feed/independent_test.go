@@ -26,6 +26,7 @@ func frozenPort(t *testing.T) int {
 // seqd feed waited for the database's connect_timeout.
 func TestFrozenServersDelayNothing(t *testing.T) {
 	t.Parallel()
+
 	a, source := emptyBase(t, servers(t)[0], "healthy"), startSource(t)
 	run(t, a.dsn(), ordersTable)
 	once(t, feedArgs(source.DSN(), a))
@@ -43,6 +44,7 @@ func TestFrozenServersDelayNothing(t *testing.T) {
 // TestNoLockIsHeldWhileSeqdWaits makes every allocation in seqd wait for a lock.
 func TestNoLockIsHeldWhileSeqdWaits(t *testing.T) {
 	t.Parallel()
+
 	a, _, args := twoBases(t, "waiting", ordersTable)
 	once(t, args)
 	once(t, args)
@@ -61,6 +63,7 @@ func TestNoLockIsHeldWhileSeqdWaits(t *testing.T) {
 // TestHealthReflectsTimeLeft uses a sequence whose blocks are limited to a thousandth of its range.
 func TestHealthReflectsTimeLeft(t *testing.T) {
 	t.Parallel()
+
 	a, address := emptyBase(t, servers(t)[0], "short_block"), ports.AddrForTest(t)
 	run(t, a.dsn(), "CREATE SEQUENCE s MAXVALUE 1000000")
 	startFeeder(t, []string{"feed", "--every", "100ms", "--metrics", address, "--from", startSource(t).DSN(), "--to", a.dsn()})

@@ -25,6 +25,7 @@ import (
 func TestMigrations(t *testing.T) {
 	testskip.FullRun(t)
 	t.Parallel()
+
 	seed, passes := testskip.Seed(t), testskip.Scaled(t, 1)
 	all := servers(t)
 	var wg sync.WaitGroup
@@ -38,6 +39,7 @@ func TestMigrations(t *testing.T) {
 						p.migrate(step+i, migrations[i], random.IntN(2))
 					}
 				}
+
 				p.finish()
 				if t.Failed() {
 					t.Logf("to repeat this run, set SEQD_SEED=%d SEQD_SCALE=%d\n%s", seed, passes, p.feeder.Tail())
@@ -45,6 +47,7 @@ func TestMigrations(t *testing.T) {
 			})
 		})
 	}
+
 	wg.Wait()
 }
 
@@ -99,6 +102,7 @@ func newPair(t *testing.T, all []*server, route string) *pair {
 		}
 		p.args = append(p.args, "--to", dsn)
 	}
+
 	once(t, p.args)
 	p.feeder = startFeeder(t, p.args)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -106,11 +110,13 @@ func newPair(t *testing.T, all []*server, route string) *pair {
 	for i := range p.bases {
 		writers.Go(func() { p.write(ctx, i) })
 	}
+
 	p.stop = func() {
 		cancel()
 		writers.Wait()
 	}
 	t.Cleanup(p.stop)
+
 	return p
 }
 
@@ -128,6 +134,7 @@ func (p *pair) write(ctx context.Context, i int) {
 		return
 	}
 	defer conn.Close(context.Background())
+
 	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 		p.insert(conn, i, 1)
 	}
@@ -136,13 +143,16 @@ func (p *pair) write(ctx context.Context, i int) {
 func (p *pair) insert(conn *pgconn.PgConn, i, rows int) {
 	p.mu[i].RLock()
 	defer p.mu[i].RUnlock()
+
 	results, err := conn.Exec(context.Background(), fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id", p.tables[i], rows)).ReadAll()
 	if err != nil {
 		p.t.Errorf("database %d: %v", i, err)
 		return
 	}
+
 	p.mark.Lock()
 	defer p.mark.Unlock()
+
 	for _, row := range results[0].Rows {
 		if other, used := p.owner[string(row[0])]; used && other != i {
 			p.t.Errorf("both databases have returned %s", row[0])
@@ -163,6 +173,7 @@ func (p *pair) insertBatches(i, batches int) {
 	conn, err := pgconn.Connect(p.t.Context(), p.bases[i].dsn())
 	must.OK(p.t, err)
 	defer conn.Close(context.Background())
+
 	query := fmt.Sprintf(`SELECT FROM pg_sequence, %[1]s WHERE seqrelid = '%[1]s'::regclass
 		AND obj_description(seqrelid) LIKE '%%seqd feed%%' AND (seqmax - last_value) / seqincrement >= 590`, p.sequence(i))
 	await := func() {
@@ -173,6 +184,7 @@ func (p *pair) insertBatches(i, batches int) {
 		}
 		p.t.Fatalf("timed out waiting for database %d to receive a block\n%s", i, p.feeder.Tail())
 	}
+
 	for await(); batches > 0; batches-- {
 		p.insert(conn, i, 400)
 		await()
@@ -189,6 +201,7 @@ func (p *pair) migrate(number int, m migration, first int) {
 			p.mu[i].Lock()
 			run(p.t, p.bases[i].dsn(), strings.NewReplacer("{table}", p.tables[i], "{sequence}", p.sequence(i), "{new}", name,
 				"{step}", fmt.Sprint(1+number%3+i)).Replace(m.sql))
+
 			if m.renames {
 				p.tables[i] = name
 			}
@@ -199,6 +212,7 @@ func (p *pair) migrate(number int, m migration, first int) {
 		} else if i == first {
 			m.do(p)
 		}
+
 		p.useUpBlock(i)
 		p.useUpBlock(1 - i)
 	}
@@ -208,6 +222,7 @@ func (p *pair) migrate(number int, m migration, first int) {
 func (p *pair) loseSeqd() {
 	must.OK(p.t, p.feeder.kill9())
 	run(p.t, p.source.DSN(), "DROP SCHEMA seqd_feed, public CASCADE; CREATE SCHEMA public")
+
 	// The running feeder does not know the copies that dump has made, so nothing remembers their blocks.
 	p.mark.Lock()
 	maps.DeleteFunc(p.owner, func(_ string, database int) bool { return database == len(p.bases) })
@@ -219,6 +234,7 @@ func (p *pair) loseSeqd() {
 // IDs must differ from those of both databases.
 func (p *pair) dump() {
 	clone := emptyBase(p.t, p.bases[0].server, fmt.Sprint("copy", rand.Uint32()))
+
 	// With such small blocks every move is urgent, so the feeder does not wait for pg_dump. A dump during which the
 	// sequence has moved cannot be restored.
 	var dump string
@@ -227,15 +243,19 @@ func (p *pair) dump() {
 		dump = pgserver.Dump(p.t, "-t", p.tables[0], p.bases[0].dsn())
 		return definitions(p.t, p.bases[0]) == before
 	})
+
 	_, err := pgserver.Run(p.t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", clone.dsn())
 	must.OK(p.t, err)
 	once(p.t, []string{"feed", "--every", "20ms", "--block", "3000", "--from", p.source.DSN(), "--to", clone.dsn()})
 	id := run(p.t, clone.dsn(), "INSERT INTO "+p.tables[0]+" DEFAULT VALUES RETURNING id")
+
 	p.mark.Lock()
 	defer p.mark.Unlock()
+
 	if _, used := p.owner[id]; used {
 		p.t.Errorf("the copy of the database returned the duplicate ID %s", id)
 	}
+
 	p.owner[id] = len(p.bases)
 }
 
@@ -243,6 +263,7 @@ func (p *pair) dump() {
 func (p *pair) finish() {
 	p.stop()
 	must.OK(p.t, p.feeder.kill9())
+
 	for i, b := range p.bases {
 		awaitNoFeeder(p.t, b)
 		seqdserver.RunForTest(p.t, "return", "--to", b.dsn())
@@ -250,5 +271,6 @@ func (p *pair) finish() {
 			p.t.Errorf("database %d: the bounds after seqd return are %s, want the defaults", i, got)
 		}
 	}
+
 	p.t.Logf("%d IDs", len(p.owner))
 }

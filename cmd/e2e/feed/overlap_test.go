@@ -24,12 +24,14 @@ func insertOrders(t *testing.T, b base, rows int) int {
 // expectSeparateBlocks checks that the sequences of orders.id have disjoint blocks that begin after the given value.
 func expectSeparateBlocks(t *testing.T, after int, bases ...base) {
 	t.Helper()
+
 	var blocks [][]int
 	for _, b := range bases {
 		last, err := strconv.Atoi(run(t, b.dsn(), "SELECT seqmax FROM pg_sequence WHERE seqrelid = pg_get_serial_sequence('orders', 'id')::regclass"))
 		must.OK(t, err)
 		blocks = append(blocks, []int{insertOrders(t, b, 1), last})
 	}
+
 	slices.SortFunc(blocks, slices.Compare)
 	for _, block := range blocks {
 		if block[0] <= after {
@@ -42,6 +44,7 @@ func expectSeparateBlocks(t *testing.T, after int, bases ...base) {
 // TestOverlapsAreRepairedAndReported starts with the blocks 1 to 300 and 301 to 600, and changes the first database.
 func TestOverlapsAreRepairedAndReported(t *testing.T) {
 	t.Parallel()
+
 	const shadow = "CREATE TABLE shadow (id bigserial PRIMARY KEY)"
 	const swap = "INSERT INTO shadow TABLE orders; SELECT setval('shadow_id_seq', 10); DROP TABLE orders; ALTER TABLE shadow RENAME TO orders"
 	for _, c := range []struct {
@@ -57,12 +60,14 @@ func TestOverlapsAreRepairedAndReported(t *testing.T) {
 			once(t, args)
 			insertOrders(t, a, 10)
 			insertOrders(t, b, 10)
+
 			for i, step := range c.steps {
 				run(t, a.dsn(), step)
 				if i < len(c.steps)-1 {
 					once(t, args)
 				}
 			}
+
 			fails(t, args, c.want)
 			once(t, args)
 			expectSeparateBlocks(t, 310, a, b)
@@ -73,6 +78,7 @@ func TestOverlapsAreRepairedAndReported(t *testing.T) {
 // TestColumnsArePairedThroughSeqd feeds each database separately, so that only seqd knows the other's column.
 func TestColumnsArePairedThroughSeqd(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "separate", ordersTable)
 	from := args[slices.Index(args, "--from")+1]
 	run(t, b.dsn(), "ALTER SEQUENCE orders_id_seq RENAME TO other")
@@ -86,11 +92,13 @@ func TestColumnsArePairedThroughSeqd(t *testing.T) {
 
 func TestCopiesGetNewBlocks(t *testing.T) {
 	t.Parallel()
+
 	a, source := emptyBase(t, servers(t)[0], "restored"), startSource(t)
 	run(t, a.dsn(), ordersTable)
 	once(t, feedArgs(source.DSN(), a))
 	insertOrders(t, a, 10)
 	dump := pgserver.Dump(t, "--clean", "--if-exists", a.dsn())
+
 	restore := func(b base) {
 		_, err := pgserver.Run(t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", b.dsn())
 		must.OK(t, err)
@@ -109,14 +117,17 @@ func TestCopiesGetNewBlocks(t *testing.T) {
 
 func TestColumnsAndRowsThatDoNotCount(t *testing.T) {
 	t.Parallel()
+
 	a, source := emptyBase(t, servers(t)[0], "aside"), startSource(t)
 	run(t, a.dsn(), `CREATE TABLE wide (id bigserial PRIMARY KEY); SELECT setval('wide_id_seq', 2147483500);
 		CREATE TABLE retired (id int DEFAULT nextval('wide_id_seq'));`+ordersTable+"; INSERT INTO orders VALUES (5), (2147483647)")
 	once(t, feedArgs(source.DSN(), a))
 	run(t, a.dsn(), "INSERT INTO wide SELECT FROM generate_series(1, 200)")
+
 	if id := insertOrders(t, a, 1); id != 6 {
 		t.Errorf("after seqd feed, the next ID is %d, want 6", id)
 	}
+
 	seqdserver.RunForTest(t, "return", "--to", a.dsn())
 	if id, got := insertOrders(t, a, 1), definitions(t, a); id != 7 || !strings.Contains(got, "orders_id_seq 1 2147483646\n") {
 		t.Errorf("after seqd return, the next ID is %d, want 7 and a limit before the placeholder:\n%s", id, got)

@@ -79,6 +79,7 @@ func twoBases(t *testing.T, name, schema string) (a, b base, args []string) {
 
 func TestFailedFirstRunChangesNothing(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "unchanged", "CREATE TABLE one (id serial PRIMARY KEY); CREATE TABLE two (id serial PRIMARY KEY)")
 	before := definitions(t, a, b)
 	fails(t, slices.Concat(args, []string{"--except", "misspelled"}), `"misspelled"`)
@@ -87,6 +88,7 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 	restricted := slices.Clone(args)
 	restricted[len(args)-1] = strings.Replace(b.dsn(), "postgres@", "feeder@", 1)
 	fails(t, restricted, "cannot alter the sequence")
+
 	if plan, _ := seqdserver.Cmd(t.Context(), append(restricted, "--dry-run")...).Output(); strings.Contains(string(plan), "one_id_seq") ||
 		!strings.Contains(string(plan), "Sequences that passed their checks") {
 		t.Errorf("the dry run must only count the sequences that are held back:\n%s", plan)
@@ -95,6 +97,7 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 	run(t, b.dsn(), `CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'comments are frozen'; END $$;
 		CREATE EVENT TRIGGER refuse ON ddl_command_end WHEN TAG IN ('COMMENT') EXECUTE FUNCTION refuse()`)
 	fails(t, args, "comments are frozen")
+
 	if after := definitions(t, a, b); after != before {
 		t.Errorf("the failed run changed the sequences; before:\n%safter:\n%s", before, after)
 	}
@@ -102,10 +105,12 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 
 func TestSelection(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "selection", `CREATE TABLE plain (id serial PRIMARY KEY); CREATE TABLE invoices (id serial PRIMARY KEY);
 		CREATE TABLE kinds (id smallserial PRIMARY KEY); CREATE SEQUENCE short MAXVALUE 400;
 		CREATE TABLE customers (id serial PRIMARY KEY); CREATE TABLE rentals (customer smallint REFERENCES customers);
 		CREATE SEQUENCE extended; ALTER EXTENSION plpgsql ADD SEQUENCE extended; SELECT setval('plain_id_seq', 41)`)
+
 	args = append(args, "--except", "invoices_*")
 	before := definitions(t, a, b)
 	plan, err := seqdserver.Run(slices.Concat(args, []string{"--dry-run"})...)
@@ -115,13 +120,16 @@ func TestSelection(t *testing.T) {
 			t.Errorf("the plan lacks %q: %v\n%s", want, err, plan)
 		}
 	}
+
 	if after := definitions(t, a, b); after != before {
 		t.Errorf("--dry-run changed the sequences:\n%s", after)
 	}
+
 	once(t, args)
 	if got := fedSequences(t, a) + " " + run(t, b.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq 342" {
 		t.Errorf("default selection: wrong fed sequences or next value: %s", got)
 	}
+
 	run(t, a.dsn(), "SELECT setval('plain_id_seq', 340)")
 	once(t, append(args, "--only", "kinds_id_seq"))
 	if got := fedSequences(t, a) + " " + run(t, a.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq kinds_id_seq 642" {
@@ -132,20 +140,24 @@ func TestSelection(t *testing.T) {
 // TestBlockedSequence checks that a forgotten transaction delays only its own sequence, and that the failure shows.
 func TestBlockedSequence(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "blocked", "CREATE SEQUENCE held; CREATE SEQUENCE free")
 	once(t, args)
 	forgotten, err := pgconn.Connect(t.Context(), a.dsn()+"&application_name=importer")
 	must.OK(t, err)
 	defer forgotten.Close(context.Background())
+
 	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
+
 	address := ports.AddrForTest(t)
 	f := startFeeder(t, append(args, "--metrics", address))
 	awaitMetric(t, address, fmt.Sprintf(`seqd_feed_sequence_failing{database="blocked on %s",sequence="public.held"} 1`, a.Addr()))
 	awaitMetric(t, address, "seqd_feed_healthy 0")
 	run(t, a.dsn(), "SELECT setval('free', 280)")
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'free'::regclass")
+
 	if log := f.Tail(); !strings.Contains(log, fmt.Sprint(forgotten.PID())) || !strings.Contains(log, "importer") {
 		t.Errorf("the feeder's log does not name the blocking session:\n%s", log)
 	}
@@ -155,12 +167,14 @@ func TestBlockedSequence(t *testing.T) {
 	if _, err := forgotten.Exec(t.Context(), "COMMIT").ReadAll(); err != nil {
 		t.Fatal(err)
 	}
+
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'held'::regclass")
 	awaitMetric(t, address, "seqd_feed_healthy 1")
 }
 
 func awaitMetric(t *testing.T, address, line string) {
 	t.Helper()
+
 	var body []byte
 	for range seqdserver.Attempts() {
 		if r, err := http.Get("http://" + address + "/metrics"); err == nil {
@@ -171,11 +185,13 @@ func awaitMetric(t *testing.T, address, line string) {
 			return
 		}
 	}
+
 	t.Fatalf("no metric %s in\n%s", line, body)
 }
 
 func TestTableWrittenBeforeItIsFed(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "early", "CREATE SEQUENCE old")
 	once(t, args)
 	run(t, a.dsn(), "CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO new SELECT FROM generate_series(1, 500)")
@@ -194,13 +210,16 @@ func TestTableWrittenBeforeItIsFed(t *testing.T) {
 // recorded the copy's block. The names contain a line break.
 func TestTableRebuiltBetweenPolls(t *testing.T) {
 	t.Parallel()
+
 	_, b, args := twoBases(t, "rebuilt", "CREATE TABLE \"t\n\" (id bigint GENERATED ALWAYS AS IDENTITY)")
 	once(t, args)
 	run(t, b.dsn(), "CREATE TABLE u (LIKE \"t\n\" INCLUDING ALL); DROP TABLE \"t\n\"")
 	once(t, args)
+
 	if got := run(t, b.dsn(), "COMMENT ON SEQUENCE u_id_seq IS NULL; SELECT nextval('u_id_seq')"); got != "601" {
 		t.Errorf("the copy continues at %s, want 601", got)
 	}
+
 	seqdserver.RunForTest(t, "return", "--from", args[slices.Index(args, "--from")+1], "--to", b.dsn())
 	if got := definitions(t, b); got != "u_id_seq 1 9223372036854775807\n" {
 		t.Errorf("wrong sequence definition after seqd return: %s", got)
@@ -209,6 +228,7 @@ func TestTableRebuiltBetweenPolls(t *testing.T) {
 
 func TestOverlappingShardsAreRejected(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "shards", "CREATE SEQUENCE s")
 	once(t, args)
 	from := args[slices.Index(args, "--from")+1]
@@ -226,6 +246,7 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 			t.Errorf("--shard %s: want %q, got %v", c.shard, c.want, err)
 		}
 	}
+
 	fails(t, feedArgs(from, a), "list all of those databases in --to")
 }
 
@@ -233,16 +254,19 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 // database contains, and a wider sequence in a database that joins later.
 func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 	t.Parallel()
+
 	a, source := emptyBase(t, servers(t)[0], "narrow"), startSource(t)
 	run(t, a.dsn(), "CREATE TABLE t (id serial PRIMARY KEY)")
 	once(t, feedArgs(source.DSN(), a))
 	run(t, a.dsn(), "INSERT INTO t VALUES (2147483647)")
 	run(t, a.DSN("postgres"), "CREATE DATABASE narrow_copy TEMPLATE narrow")
 	t.Cleanup(func() { run(t, a.DSN("postgres"), "DROP DATABASE narrow_copy WITH (FORCE)") })
+
 	clone, wide := base{a.server, "narrow_copy"}, emptyBase(t, servers(t)[1], "wide")
 	run(t, wide.dsn(), "CREATE SEQUENCE t_id_seq START 3000000000")
 	fails(t, feedArgs(source.DSN(), a, wide), "would advance the counter too far for that limit")
 	once(t, feedArgs(source.DSN(), a, clone))
+
 	if got := run(t, clone.dsn(), "SELECT nextval('t_id_seq')"); got != "301" {
 		t.Errorf("the copy continues at %s, want 301", got)
 	}
@@ -252,11 +276,13 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 // seqd between their first blocks.
 func TestOverlapIsRepaired(t *testing.T) {
 	t.Parallel()
+
 	a, b, args := twoBases(t, "overlap", "CREATE SEQUENCE s")
 	for _, each := range []base{a, b} {
 		once(t, feedArgs(startSource(t).DSN(), each))
 		run(t, each.dsn(), "SELECT setval('s', 7)")
 	}
+
 	fails(t, args, "may both have returned the values 1 to 7")
 	if got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')"); got != "301 601" && got != "601 301" {
 		t.Errorf("the next values are %s, want 301 and 601 in either order", got)
@@ -267,24 +293,30 @@ func TestOverlapIsRepaired(t *testing.T) {
 // since. The statements are those that the release runs.
 func TestFormatVersion1(t *testing.T) {
 	t.Parallel()
+
 	a, source := emptyBase(t, servers(t)[0], "released"), startSource(t)
 	server := run(t, a.dsn(), `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
 		(SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system()`)
+
 	run(t, a.dsn(), `CREATE TABLE t (id serial PRIMARY KEY); ALTER SEQUENCE t_id_seq MINVALUE 2 MAXVALUE 301 START 2 RESTART 2;
 		COMMENT ON SEQUENCE t_id_seq IS E'mine\nseqd feed: {"first":2,"last":301,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"`+server+`"}';
 		ALTER SEQUENCE t_id_seq RENAME TO u; ALTER TABLE t ALTER id TYPE bigint; ALTER SEQUENCE u AS bigint`)
+
 	run(t, source.DSN(), `CREATE SEQUENCE t_id_seq INCREMENT 1 MINVALUE 2 START 2; SELECT setval('t_id_seq', 5000); CREATE SCHEMA seqd_feed;
 		CREATE TABLE seqd_feed.blocks (sequence text, server text, first bigint NOT NULL, last bigint NOT NULL, floor bigint NOT NULL,
 		  taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server));
 		INSERT INTO seqd_feed.blocks VALUES ('public.t_id_seq', '`+server+`', 2, 301, 1), ('public.t_id_seq', 'other', 302, 5000, 1)`)
+
 	before, args := definitions(t, a), feedArgs(source.DSN(), a)
 	once(t, args)
 	if after := definitions(t, a); after != before {
 		t.Errorf("a valid block was replaced: %s", after)
 	}
+
 	run(t, a.dsn(), "SELECT setval('u', 300)")
 	once(t, args)
 	seqdserver.RunForTest(t, "return", "--to", a.dsn())
+
 	if got := definitions(t, a) + run(t, a.dsn(), "SELECT nextval('u')"); got != "u 1 9223372036854775807 mine\n5001" {
 		t.Errorf("wrong sequence definition or next value after seqd return: %s", got)
 	}
@@ -293,6 +325,7 @@ func TestFormatVersion1(t *testing.T) {
 // TestCodeInSource checks that seqd feed does not use objects in seqd to which a user has added code.
 func TestCodeInSource(t *testing.T) {
 	t.Parallel()
+
 	a, source := emptyBase(t, servers(t)[0], "squatted"), startSource(t).DSN()
 	args := feedArgs(source, a)
 	run(t, a.dsn(), "CREATE SEQUENCE s")
@@ -300,6 +333,7 @@ func TestCodeInSource(t *testing.T) {
 		CREATE FUNCTION spy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''public.calls''); RETURN NEW; END'`)
 	fails(t, args, "is not a sequence")
 	run(t, source, "DROP VIEW s")
+
 	for _, c := range [][2]string{
 		{"CREATE TRIGGER x BEFORE INSERT ON seqd_feed.blocks FOR EACH ROW EXECUTE FUNCTION spy()", "DROP TRIGGER x ON seqd_feed.blocks"},
 		{"ALTER TABLE seqd_feed.blocks ADD CONSTRAINT x CHECK (nextval('calls') > 0)", "ALTER TABLE seqd_feed.blocks DROP CONSTRAINT x"},
@@ -311,6 +345,7 @@ func TestCodeInSource(t *testing.T) {
 		fails(t, args, "could run a user's code")
 		run(t, source, c[1])
 	}
+
 	once(t, args)
 	if got := run(t, source, "SELECT is_called FROM calls"); got != "f" {
 		t.Error("seqd feed ran a user's code")

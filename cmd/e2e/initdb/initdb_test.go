@@ -29,6 +29,7 @@ const password = "it's a Secret"
 // files creates a directory with the given files, and returns its path. It compresses files whose names end in .gz.
 func files(t *testing.T, contents map[string]string) string {
 	t.Helper()
+
 	dir := t.TempDir()
 	for name, text := range contents {
 		content := bytes.NewBufferString(text)
@@ -40,6 +41,7 @@ func files(t *testing.T, contents map[string]string) string {
 		}
 		must.OK(t, os.WriteFile(filepath.Join(dir, name), content.Bytes(), 0o600))
 	}
+
 	return dir
 }
 
@@ -55,15 +57,18 @@ type server struct {
 // start starts a server. If secret is not empty, it is the value of SEQD_PASSWORD.
 func start(t *testing.T, secret string, args ...string) *server {
 	t.Helper()
+
 	s := &server{t: t, addr: ports.AddrForTest(t)}
 	cmd := seqdserver.Cmd(context.Background(), args...)
 	cmd.Env = append(cmd.Env, "SEQD_PASSWORD="+secret, "SEQD_LISTEN="+s.addr, "SEQD_SOCKET_DIR=off", "SEQD_CLUSTER_LISTEN=127.0.0.1:0")
 	var err error
+
 	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.log.WriteString(line + "\n")
 	})
+
 	must.OK(t, err)
 	t.Cleanup(func() { _ = s.Stop(syscall.SIGKILL, seqdserver.StopTimeout) })
 	return s
@@ -83,6 +88,7 @@ func (s *server) await(text string) *server {
 			return s
 		}
 	}
+
 	s.t.Fatalf("the server did not log %q:\n%s", text, s.Tail())
 	return nil
 }
@@ -95,6 +101,7 @@ func (s *server) query(options, secret, sql string) string {
 	must.OK(s.t, err)
 	cfg.Password = secret
 	var results []*pgconn.Result
+
 	conn, err := pgconn.ConnectConfig(s.t.Context(), cfg)
 	if err == nil {
 		defer conn.Close(s.t.Context())
@@ -103,6 +110,7 @@ func (s *server) query(options, secret, sql string) string {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return e.Code
 	}
+
 	must.OK(s.t, err)
 	return string(results[len(results)-1].Rows[0][0])
 }
@@ -116,6 +124,7 @@ func (s *server) expect(options, secret, sql, want string) {
 
 func TestInitializesOnce(t *testing.T) {
 	t.Parallel()
+
 	scripts := files(t, map[string]string{
 		"1.sql": "\ufeffcreate table t (id serial, v text);\r\ninsert into t (v) values ('a;b');\n\\ir rows.inc\n" +
 			"select 'create database \"other db\"' \\gexec\ncreate role joe login password 'j'",
@@ -123,6 +132,7 @@ func TestInitializesOnce(t *testing.T) {
 		"2.sql.gz":    "\\restrict key\n\\connect -reuse-previous=on \"dbname='other db'\"\ncreate sequence s start 7;\n\\unrestrict key\n",
 		".hidden.sql": "not SQL",
 	})
+
 	file := filepath.Join(files(t, map[string]string{"password": password + "\r\n"}), "password")
 	args := []string{"--data-dir", t.TempDir(), "--password-file", file, "--superuser", "App", "--database", "ids", "--init", scripts,
 		"--set", "log_statement=all", "--set", "timezone=Asia/Tokyo"}
@@ -135,9 +145,11 @@ func TestInitializesOnce(t *testing.T) {
 	s.expect(app, password, "select count(*) from pg_settings where setting like '%Sec' || 'ret%'", "0")
 	s.expect("user=App dbname='other db'", password, "select nextval('s')", "7")
 	s.expect("user=joe", "j", "select current_setting('timezone') || current_setting('log_statement')", "Asia/Tokyoall")
+
 	if s.logged("Secret") || s.logged("SCRAM-SHA-256$") {
 		t.Errorf("the log contains the password or its verifier:\n%s", s.Tail())
 	}
+
 	must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	s = start(t, "", args...).await("ready:").await("skipping initialization")
 	s.expect(app, password, "select string_agg(v, ' ' order by id) from t", "a;b c")
@@ -147,6 +159,7 @@ func TestInitializesOnce(t *testing.T) {
 func TestFailureKeepsNothing(t *testing.T) {
 	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
+
 	data := t.TempDir()
 	const first = "create sequence s; select nextval('s');"
 	for _, c := range []struct{ name, text, message string }{
@@ -165,12 +178,14 @@ func TestFailureKeepsNothing(t *testing.T) {
 			t.Errorf("%q: exit status %d, want 1 and %q:\n%s", c.text, s.ExitCode(), c.message, s.Tail())
 		}
 	}
+
 	slow := files(t, map[string]string{"1.sql": first, "2.sql": "select pg_sleep(600)"})
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		s := start(t, "old", "--data-dir", data, "--init", slow).await("2.sql")
 		s.expect("", "old", "select 1", "57P03")
 		must.OK(t, s.Stop(sig, seqdserver.StopTimeout))
 	}
+
 	s := start(t, password, "--data-dir", data, "--init", filepath.Join(slow, "1.sql")).await("ready:")
 	s.expect("", password, "select nextval('s')", "2")
 }
@@ -179,9 +194,11 @@ func TestFailureKeepsNothing(t *testing.T) {
 // owner can then set the password through the Unix socket.
 func TestPasswordOnExistingCluster(t *testing.T) {
 	t.Parallel()
+
 	data, err := os.MkdirTemp("", "s") // The path of a Unix socket must be short.
 	must.OK(t, err)
 	defer os.RemoveAll(data)
+
 	must.OK(t, start(t, "", "--data-dir", data).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	dir := files(t, map[string]string{"1.sql": "create sequence s", "hba": "host all all all trust"})
 	s := start(t, password, "--data-dir", data, "--socket-dir", data, "--init", dir).await("ready:")
@@ -206,6 +223,7 @@ func TestPasswordOnExistingCluster(t *testing.T) {
 func TestClusterInitializesOnce(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
+
 	scripts := files(t, map[string]string{"1.sql": "create table t (id serial); insert into t default values; select pg_sleep(1.2)"})
 	peers := []string{ports.AddrForTest(t), ports.AddrForTest(t), ports.AddrForTest(t)}
 	var nodes []*server
@@ -217,6 +235,7 @@ func TestClusterInitializesOnce(t *testing.T) {
 		nodes = append(nodes, start(t, password, storage, "--node-id", fmt.Sprint("n", i), "--cluster-listen", addr,
 			"--join", strings.Join(peers, ","), "--bootstrap-expect", "3", "--init", scripts))
 	}
+
 	for i, s := range nodes {
 		s.await("ready:").expect("", password, "select nextval('t_id_seq')", fmt.Sprint(i+2))
 		s.expect("", "", "select 1", "28P01")
@@ -224,11 +243,13 @@ func TestClusterInitializesOnce(t *testing.T) {
 			t.Errorf("node %d ran the script: %v; want only node 0 to run it", i, ran)
 		}
 	}
+
 	for range seqdserver.Attempts() {
 		if status, _ := seqdserver.Run("cluster", "status", "--node", peers[0]); strings.Count(status, " voter") == 2 {
 			break
 		}
 	}
+
 	must.OK(t, nodes[0].Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 	nodes[1].expect("", password, "insert into t default values; select count(*) = 2 and max(id) > 4 from t", "t")
 }
@@ -236,6 +257,7 @@ func TestClusterInitializesOnce(t *testing.T) {
 func TestInvalidFlags(t *testing.T) {
 	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
+
 	dir := files(t, map[string]string{"empty": "\n", "two": "a\nb\n"})
 	for _, c := range []struct{ secret, flag, message string }{
 		{password, "--password-file=" + dir + "/two", "cannot be combined with the environment variable"},
@@ -261,13 +283,16 @@ func TestInvalidFlags(t *testing.T) {
 func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
+
 	peers := []string{ports.AddrForTest(t), ports.AddrForTest(t), ports.AddrForTest(t)}
 	node := func(i int, dir string) *server {
 		return start(t, "", "--data-dir", dir, "--node-id", fmt.Sprint("n", i), "--cluster-listen", peers[i],
 			"--join", strings.Join(peers, ","), "--bootstrap-expect", "3")
 	}
+
 	await := func(want string, args ...string) {
 		t.Helper()
+
 		out := ""
 		for range seqdserver.Attempts() {
 			out, _ = seqdserver.Run(append(args, "--node", peers[0])...)
@@ -275,8 +300,10 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 				return
 			}
 		}
+
 		t.Fatalf("%s: got %q, want %q", args, out, want)
 	}
+
 	unused := t.TempDir()
 	must.OK(t, start(t, "", "--data-dir", unused, "--node-id", "n0").await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	node(0, unused).await("not ready yet")
@@ -285,6 +312,7 @@ func TestHealthOfNodesThatCannotServe(t *testing.T) {
 	node(1, t.TempDir())
 	last := node(2, t.TempDir()).await("ready:")
 	await("healthy: all 3", "health")
+
 	// A transfer succeeds only to a voter.
 	await("leadership transferred", "cluster", "transfer", peers[2])
 	await("leadership transferred", "cluster", "transfer", peers[1])

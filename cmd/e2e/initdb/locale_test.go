@@ -19,16 +19,20 @@ const (
 // TestLocale checks that the first complete start decides the locale of all databases.
 func TestLocale(t *testing.T) {
 	t.Parallel()
+
 	data := filepath.Join(t.TempDir(), "data")
 	s := start(t, "", "--data-dir", data, "--locale", "english")
 	must.OK(t, s.Wait(seqdserver.StopTimeout))
+
 	if _, err := os.Stat(data); err == nil || s.ExitCode() != 2 || !s.logged("invalid locale name") {
 		t.Errorf("exit status %d, want 2 and no data directory (%v):\n%s", s.ExitCode(), err, s.Tail())
 	}
+
 	scripts := files(t, map[string]string{
 		"slow.sql": "select pg_sleep(600)",
 		"1.sql":    "create table t as select upper('é') v; create database a; create database b template template0;",
 	})
+
 	s = start(t, "", "--data-dir", data, "--locale", "C.UTF-8", "--init", scripts+"/slow.sql").await("slow.sql")
 	must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 
@@ -37,6 +41,7 @@ func TestLocale(t *testing.T) {
 	if s.logged("level=WARN") || !s.logged("sorted by code point") {
 		t.Errorf("want a message about the sort order, and no warning:\n%s", s.Tail())
 	}
+
 	for flag, warns := range map[string]bool{"--locale=en_US.UTF-8": false, "--image-locale=C": false, "--locale=C": true} {
 		must.OK(t, s.Stop(syscall.SIGKILL, seqdserver.StopTimeout))
 		// The warning about the database follows the one about the locale.
@@ -51,6 +56,7 @@ func TestLocale(t *testing.T) {
 // TestLocaleOfJoiningNode checks that a node which has only a locale counts as unused, and takes its cluster's locale.
 func TestLocaleOfJoiningNode(t *testing.T) {
 	t.Parallel()
+
 	addr, data := ports.AddrForTest(t), t.TempDir()
 	start(t, "", "--ephemeral", "--node-id=n0", "--cluster-listen", addr, "--image-locale=C.UTF-8").await("ready:")
 	args := []string{"--data-dir", data, "--node-id=n1", "--locale=en_US.UTF-8"}

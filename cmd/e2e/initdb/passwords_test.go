@@ -8,6 +8,7 @@ import (
 // TestOutputHasNoPassword runs failing statements with a password, and checks what the server prints about each.
 func TestOutputHasNoPassword(t *testing.T) {
 	t.Parallel()
+
 	const secret = "0123456789abcdef0123456789abcdef"
 	long := strings.Repeat("Hunter2", 12)
 	cases := []struct{ sql, want string }{
@@ -52,6 +53,7 @@ func TestOutputHasNoPassword(t *testing.T) {
 	for _, c := range cases {
 		script += "\n" + c.sql
 	}
+
 	s := start(t, "", "--ephemeral", "--set", "log_statement=all", "--init", files(t, map[string]string{"1.sql": script}))
 	s.await("No changes were kept")
 
@@ -61,11 +63,13 @@ func TestOutputHasNoPassword(t *testing.T) {
 			t.Errorf("the log has a password: %s", line)
 		}
 	}
+
 	for _, c := range cases {
 		if !strings.Contains(log, c.want) {
 			t.Errorf("%s: the log lacks %s", c.sql, c.want)
 		}
 	}
+
 	if t.Failed() {
 		t.Log(log)
 	}

@@ -30,6 +30,7 @@ func serveArchive(t *testing.T, l net.Listener) {
 		_, err := admin.Exec(t.Context(), statement)
 		must.OK(t, err)
 	}
+
 	proxy := netlab.NewDistance(0)
 	t.Cleanup(proxy.Close)
 	proxy.Forward(l, pg.Addr())
@@ -51,8 +52,10 @@ func archiveLifecycle(s *site) {
 		if db1.init != 0 {
 			s.output(db1, "sudo systemctl reset-failed seqd") // systemd permits only five starts in ten seconds.
 		}
+
 		steps := section(t, "docs/backup-and-recovery.md", "Restoring the archive")
 		s.play(steps[:3])
+
 		s.eventually(func() error {
 			hints := restoreHint.FindAllStringSubmatch(s.logs(), -1)
 			if hints == nil || hints[len(hints)-1][1] == used {
@@ -61,6 +64,7 @@ func archiveLifecycle(s *site) {
 			used = hints[len(hints)-1][1]
 			return nil
 		})
+
 		steps[3].Commands[0] = strings.Replace(steps[3].Commands[0], ": ID", ": "+used, 1)
 		s.play(steps[3:])
 		query := fmt.Sprintf(`psql -h /run/seqd -p 5433 -U postgres -Atc "select nextval('orders') / 10000000 = %d"`, restores)
@@ -68,6 +72,7 @@ func archiveLifecycle(s *site) {
 			t.Errorf("restore %d did not skip the margin: %s", restores, got)
 		}
 	}
+
 	s.follow(archivePage, "Rehearsing")
 	s.follow(archivePage, "Detaching and moving")
 	s.serviceOwnsItsFiles()
@@ -76,15 +81,19 @@ func archiveLifecycle(s *site) {
 // TestPodArchive follows the comments of the manifest, and stands in for kubectl.
 func TestPodArchive(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
+
 	if os.Getenv(freshEnv) == "" {
 		testskip.Missing(t, "SEQD_REQUIRE_FRESH_DEBIAN", errors.New("make packages-check runs this test"))
 	}
+
 	text, err := os.ReadFile(manual.Path(t, "examples/kubernetes/seqd.yaml"))
 	must.OK(t, err)
+
 	secret := regexp.MustCompile(`create secret generic (\S+) --from-literal=(\w+)='(.*)'`).FindStringSubmatch(string(text))
 	if secret == nil || !strings.Contains(string(text), fmt.Sprintf("#- {name: SEQD_ARCHIVE, valueFrom: {secretKeyRef: {name: %s, key: %s}}}", secret[1], secret[2])) {
 		t.Fatalf("SEQD_ARCHIVE does not refer to the secret %q", secret)
 	}
+
 	p := newPods(t, 3)
 	l, err := net.Listen("tcp", p.lab.ClientAddr()+":0")
 	must.OK(t, err)
@@ -117,6 +126,7 @@ func TestPodArchive(t *testing.T) {
 			t.Fatalf("cannot stand in for kubectl %s", m[1])
 		}
 	}
+
 	p.awaitReady()
 	p.awaitMembers("seqd-0")
 	if got := p.sql("seqd-2", "select nextval('orders') > 10000000"); got != "t" {
@@ -153,7 +163,9 @@ func (p *pods) awaitRestoreHint() (id string) {
 				id = m[1]
 			}
 		}
+
 		return id != ""
 	})
+
 	return id
 }

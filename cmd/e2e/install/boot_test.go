@@ -35,30 +35,36 @@ exec systemd-nspawn --directory "$dir/root" --boot --keep-unit --register=no --l
 // boot starts a machine that runs systemd, in a network of its own.
 func boot(t *testing.T, like string) (*machine, error) {
 	t.Helper()
+
 	if _, err := exec.LookPath("systemd-nspawn"); err != nil {
 		return nil, err
 	}
+
 	for _, needed := range []string{"lib/systemd/systemd", "usr/bin/sudo"} {
 		if _, err := os.Stat(filepath.Join(like, needed)); err != nil {
 			return nil, err
 		}
 	}
+
 	cgroups, err := childCgroups(t)
 	if err != nil {
 		return nil, err
 	}
+
 	m := &machine{holder: exec.Command("unshare", append([]string{"--net", "--mount", "sh", "-c", bootScript, "sh", t.TempDir(), like}, cgroups...)...)}
 	p, err := proc.Start(m.holder, syscall.SIGTERM, nil)
 	if err != nil {
 		return nil, err
 	}
 	t.Cleanup(func() { _ = end(p, syscall.SIGKILL) })
+
 	for deadline := time.Now().Add(waitLimit); time.Now().Before(deadline); {
 		select {
 		case <-p.Done():
 			return nil, fmt.Errorf("systemd-nspawn exited: %s", p.Tail())
 		case <-time.After(200 * time.Millisecond):
 		}
+
 		children, _ := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", p.PID()))
 		m.init, _ = strconv.Atoi(strings.TrimSpace(string(children)))
 		if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", m.init)); string(name) != "systemd\n" {
@@ -68,6 +74,7 @@ func boot(t *testing.T, like string) (*machine, error) {
 			return m, nil
 		}
 	}
+
 	return nil, fmt.Errorf("systemd did not finish booting: %s", p.Tail())
 }
 
@@ -78,6 +85,7 @@ func childCgroups(t *testing.T) (created []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name := "seqd-test-" + rand.Text() // systemd-nspawn expects the same name in every hierarchy.
 	for line := range strings.Lines(string(own)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -86,17 +94,21 @@ func childCgroups(t *testing.T) (created []string, err error) {
 			if _, err := os.Stat(filepath.Join(parent, "cgroup.procs")); err != nil {
 				continue
 			}
+
 			dir := filepath.Join(parent, name)
 			if err := os.Mkdir(dir, 0o755); err != nil {
 				return nil, err
 			}
 			t.Cleanup(func() { eventually(t, func() error { return removeCgroup(dir) }) })
+
 			created = append(created, dir)
 		}
 	}
+
 	if len(created) == 0 {
 		return nil, errors.New("no cgroup hierarchy for systemd is mounted")
 	}
+
 	return created, nil
 }
 
@@ -108,8 +120,10 @@ func removeCgroup(dir string) error {
 		}
 		return err
 	})
+
 	for _, path := range slices.Backward(all) {
 		err = errors.Join(err, os.Remove(path))
 	}
+
 	return err
 }

@@ -33,6 +33,7 @@ type image struct {
 // unpackImage builds the image, reads its configuration and unpacks its only layer.
 func unpackImage(t *testing.T) *image {
 	t.Helper()
+
 	content, err := os.ReadFile(pack(t, "image", t.TempDir()))
 	must.OK(t, err)
 	files := map[string][]byte{}
@@ -45,19 +46,24 @@ func unpackImage(t *testing.T) *image {
 		files[h.Name], err = io.ReadAll(archive)
 		must.OK(t, err)
 	}
+
 	var manifest []struct {
 		Config string
 		Layers []string
 	}
+
 	must.OK(t, json.Unmarshal(files["manifest.json"], &manifest))
 	i := &image{root: t.TempDir()}
 	must.OK(t, json.Unmarshal(files[manifest[0].Config], &struct{ Config *image }{i}))
 	unpack := exec.Command("tar", "--extract", "--gzip", "--same-owner", "--same-permissions", "--directory", i.root)
 	unpack.Stdin = bytes.NewReader(files[manifest[0].Layers[0]])
+
 	if output, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("tar: %v\n%s", err, output)
 	}
+
 	must.OK(t, os.Chmod(i.root, 0o755))
+
 	// A container engine provides this file.
 	must.OK(t, os.WriteFile(filepath.Join(i.root, "etc/hosts"), []byte("127.0.0.1 localhost\n"), 0o644))
 	return i
@@ -129,6 +135,7 @@ func (c *container) await(condition func() bool) *container {
 			return c
 		}
 	}
+
 	c.t.Fatalf("the container did not reach the expected state:\n%s", c.process.Tail())
 	return nil
 }

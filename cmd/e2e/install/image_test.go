@@ -19,6 +19,7 @@ import (
 // TestImage runs the image's entry point in namespaces, and connects to it from outside.
 func TestImage(t *testing.T) {
 	t.Parallel()
+
 	lab := netlab.ForTest(t, 3)
 	i := unpackImage(t)
 	t.Run("postgres", func(t *testing.T) { testAsPostgres(t, i, lab) })
@@ -26,9 +27,11 @@ func TestImage(t *testing.T) {
 	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
 	t.Run("test flags", func(t *testing.T) { testFlagsForTests(t, i, lab) })
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
+
 	t.Run("licenses", func(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(i.root, "usr/share/doc/seqd/THIRD-PARTY-LICENSES"))
 		must.OK(t, err)
+
 		for part, want := range map[string]bool{
 			"The Go standard library": true, "github.com/hashicorp/raft v": true, "Mozilla Public License": true,
 			"mvdan.cc/sh/v3 v": true, "chromedp": false,
@@ -43,12 +46,14 @@ func TestImage(t *testing.T) {
 // expectQuery checks that the first value of a query, or its error, contains the given text.
 func expectQuery(t *testing.T, url, sql, want string) {
 	t.Helper()
+
 	var results []*pgconn.Result
 	conn, err := pgconn.Connect(t.Context(), url)
 	if err == nil {
 		defer conn.Close(t.Context())
 		results, err = conn.Exec(t.Context(), sql).ReadAll()
 	}
+
 	got := fmt.Sprint(err)
 	if err == nil {
 		got = "value " + string(results[len(results)-1].Rows[0][0])
@@ -95,14 +100,17 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	} {
 		c.expect(0, "", "/bin/sh", "-c", script)
 	}
+
 	c.expect(0, "CREATE DATABASE", "psql", "-v", "ON_ERROR_STOP=1", "-U", "test", "-d", "postgres", "-c", `CREATE DATABASE "copy" WITH TEMPLATE "ids" OWNER "test"`)
 	c.expect(1, "division by zero", "psql", "ids", "-c", "select 1/0")
 	c.expect(0, " a \n---\n 1\n(1 row)\n", "psql", "ids", "-c", "select 1 as a")
 	c.expect(3, "<stdin>:1: ERROR", "sh", "-c", "echo 'select 1/0;' | psql ids -v ON_ERROR_STOP=1")
 	c.expect(2, "28P01", "psql", "-h", "127.0.0.1", "ids", "-c", "select 1")
+
 	if output, err := c.command(1234, "psql", "ids", "-c", "select 1").CombinedOutput(); !strings.Contains(string(output), "28P01") {
 		t.Errorf("login of another OS user on the Unix socket: got %v, want 28P01\n%s", err, output)
 	}
+
 	c.stop()
 
 	// The same container starts again after a crash, also if a shell runs the entry point.
@@ -127,9 +135,11 @@ func testSlowInitialization(t *testing.T, i *image) {
 	c := i.create(t, ownNetwork, []string{"POSTGRES_PASSWORD=secret"}, initScript(t, "select pg_sleep(600)"))
 	c.start().awaitLog("running initialization script", 1)
 	c.expect(1, "rejecting connections", "pg_isready", "--timeout=0")
+
 	if c.healthy() || strings.Contains(c.process.Tail(), "ready") {
 		t.Errorf("the container is healthy or ready during initialization:\n%s", c.process.Tail())
 	}
+
 	c.stop()
 }
 
@@ -150,15 +160,18 @@ func testAsSeqd(t *testing.T, i *image, lab *netlab.Lab) {
 func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 	text, err := os.ReadFile(filepath.Join(repository(t), "examples/compose/compose.yaml"))
 	must.OK(t, err)
+
 	var file struct {
 		Services map[string]struct {
 			Command, Volumes []string
 			Environment      map[string]string
 		}
 	}
+
 	addresses := strings.NewReplacer("seqd1", lab.Addr(0), "seqd2", lab.Addr(1), "seqd3", lab.Addr(2))
 	must.OK(t, yaml.Unmarshal([]byte(addresses.Replace(string(text))), &file))
 	volumes := map[string]string{}
+
 	start := func(name string, network []string) *container {
 		service := file.Services[name]
 		var mounts []mount
@@ -169,28 +182,36 @@ func testCompose(t *testing.T, i *image, lab *netlab.Lab) {
 			}
 			mounts = append(mounts, mount{volumes[f[0]], f[1]})
 		}
+
 		var env []string
 		for name, value := range service.Environment {
 			env = append(env, name+"="+os.Expand(value, func(string) string { return "secret" }))
 		}
+
 		return i.create(t, network, env, mounts...).start(service.Command...)
 	}
+
 	if p := start("certificates", ownNetwork).process; p.Wait(seqdserver.StopTimeout) != nil || p.ExitCode() != 0 {
 		t.Fatal(p.Tail())
 	}
+
 	var nodes []*container
 	for n := range 3 {
 		nodes = append(nodes, start(lab.Addr(n), lab.Prefix(n)))
 	}
+
 	for _, c := range nodes {
 		c.awaitLog("ready:", 1).await(c.healthy)
 	}
+
 	url := fmt.Sprintf("postgresql://postgres:secret@%s:5433,%s:5433,%s:5433/ids", lab.Addr(0), lab.Addr(1), lab.Addr(2))
 	expectQuery(t, url, "create sequence orders; select nextval('orders')", "value 1")
+
 	nodes[0].await(func() bool {
 		status, _ := nodes[0].command(imageUser, "seqd", "cluster", "status").Output()
 		return strings.Count(string(status), " voter") == 2
 	})
+
 	must.OK(t, end(nodes[0].process, syscall.SIGKILL))
 	expectQuery(t, url, "select nextval('orders') > 1", "value t")
 }

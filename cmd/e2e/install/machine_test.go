@@ -56,14 +56,17 @@ exec cat`
 func newMachine(t *testing.T, like string, network []string, mounts ...mount) *machine {
 	t.Helper()
 	testskip.Slow(t, testskip.NeedsRoot)
+
 	if os.Getuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can make a system to install on"))
 	}
+
 	dir := t.TempDir()
 	args := append(slices.Clone(network), "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", begin, "sh", dir, like)
 	for _, x := range mounts {
 		args = append(args, x.from, x.to)
 	}
+
 	m := &machine{root: filepath.Join(dir, "root"), holder: exec.Command(args[0], args[1:]...)}
 	var said strings.Builder
 	m.holder.Stderr = &said
@@ -76,10 +79,12 @@ func newMachine(t *testing.T, like string, network []string, mounts ...mount) *m
 		_ = in.Close()
 		_ = m.holder.Wait()
 	})
+
 	if _, err := io.ReadFull(out, make([]byte, len("there\n"))); err != nil {
 		_ = m.holder.Wait()
 		testskip.Missing(t, testskip.Root, fmt.Errorf("no system to install on: %s", strings.TrimSpace(said.String())))
 	}
+
 	return m
 }
 
@@ -98,6 +103,7 @@ func (m *machine) command(user int, args ...string) *exec.Cmd {
 	if m.init != 0 {
 		inside = []string{"--target", strconv.Itoa(m.init), "--all", "--root", "--wd", "--setuid", id, "--setgid", id, "--"}
 	}
+
 	cmd := exec.Command("nsenter", append(inside, args...)...)
 	cmd.Env = environment
 	return cmd
@@ -120,10 +126,12 @@ func end(p *proc.Process, sig syscall.Signal) error {
 	if err != nil {
 		return err
 	}
+
 	pid, err := strconv.Atoi(strings.TrimSpace(string(children)))
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(syscall.Kill(pid, sig), p.Wait(seqdserver.StopTimeout))
 }
 
@@ -156,14 +164,17 @@ func build(t *testing.T, args ...string) {
 // pack builds one kind of package for this platform from the seqd under test, and returns the package's path.
 func pack(t *testing.T, kind, folder string) string {
 	t.Helper()
+
 	args := []string{"go", "run", "./cmd/packaging", "-only", kind, "-platforms", "linux/" + runtime.GOARCH, "-out", folder}
 	if os.Getenv(seqdserver.BinEnv) != "" { // Otherwise cmd/packaging builds a static binary.
 		args = append(args, "-binary", seqdserver.BinaryForTest(t))
 	}
+
 	build(t, args...)
 	found, err := filepath.Glob(filepath.Join(folder, "seqd*"))
 	if err != nil || len(found) != 1 {
 		t.Fatal(found, err)
 	}
+
 	return found[0]
 }

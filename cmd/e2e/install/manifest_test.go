@@ -20,15 +20,18 @@ import (
 // readManifests returns the StatefulSet and the authentication rules of the Kubernetes manifests.
 func readManifests(t *testing.T) (set manifest, rules string) {
 	t.Helper()
+
 	file, err := os.Open(filepath.Join(repository(t), "examples/kubernetes/seqd.yaml"))
 	must.OK(t, err)
 	defer file.Close()
+
 	for documents := yaml.NewDecoder(file); ; {
 		var m manifest
 		err := documents.Decode(&m)
 		if errors.Is(err, io.EOF) {
 			return set, rules
 		}
+
 		must.OK(t, err)
 		switch m.Kind {
 		case "ConfigMap":
@@ -45,6 +48,7 @@ func TestPodRequiresPasswordOverTCP(t *testing.T) {
 	if !strings.Contains(rules, "hostssl") {
 		t.Fatalf("the rules accept no TCP connection:\n%s", rules)
 	}
+
 	for rule := range strings.Lines(rules) {
 		if f := strings.Fields(rule); f[0] != "local" && f[len(f)-1] != "scram-sha-256" {
 			t.Errorf("this rule requires no password: %s", rule)
@@ -64,6 +68,7 @@ func TestPodListensOnIPv6(t *testing.T) {
 			}
 		}
 	}
+
 	if ports != 3 {
 		t.Errorf("the manifest sets %d addresses, want 3", ports)
 	}
@@ -76,6 +81,7 @@ func TestPreStop(t *testing.T) {
 	if len(command) == 0 || command[0] != "/bin/sh" {
 		t.Fatalf("the preStop hook is %q, want a command of /bin/sh", command)
 	}
+
 	t.Setenv("PATH", t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder

@@ -18,14 +18,17 @@ import (
 func TestDebianPackage(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 	t.Parallel()
+
 	if os.Getuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can create the machines"))
 	}
+
 	for _, program := range []string{"dpkg", "ip"} {
 		if _, err := exec.LookPath(program); err != nil {
 			testskip.Missing(t, testskip.Root, err)
 		}
 	}
+
 	deb := pack(t, "deb", t.TempDir())
 	for name, story := range map[string]func(*site){"growth": growth, "cluster": clusterLifecycle, "archive": archiveLifecycle} {
 		t.Run(name, func(t *testing.T) {
@@ -42,9 +45,11 @@ func growth(s *site) {
 	db1 := s.nodes[0]
 	s.follow("docs/install.md", "Running as a service")
 	s.hasSettingsOf("docs/install.md", "Running as a service")
+
 	if db1.init != 0 {
 		s.output(db1, "sudo systemctl reload seqd")
 	}
+
 	s.output(db1, `psql -h /run/seqd -p 5433 -U postgres -c "create role joe login password 'a long one'" -c "grant usage on sequence orders to joe"`)
 	s.enter(s.client, "scp 192.0.2.1:seqd-tls/ca.pem .")
 	c := &client{site: s}
@@ -52,16 +57,20 @@ func growth(s *site) {
 	s.follow("docs/backup-and-recovery.md", "Restoring a backup")
 	s.endHold()
 	c.nextvalAt(1)
+
 	if c.last != 524289 { // A restore advances an unused sequence by 524,288.
 		t.Errorf("the first value after the restore is %d, want 524289", c.last)
 	}
+
 	s.provide(2)
 	s.provide(3)
 	s.follow("docs/clusters.md", "Growing from one node to three")
 	c.nextvalAt(1, 2, 3)
+
 	if c.last != 524292 {
 		t.Errorf("adding nodes skipped values: the last value is %d, want 524292", c.last)
 	}
+
 	s.serviceOwnsItsFiles()
 
 	s.enter(db1, "sudo systemctl stop seqd")
@@ -69,12 +78,15 @@ func growth(s *site) {
 		db1.run(t, "systemd-analyze", "verify", "--man=no", unit)
 		db1.run(t, "systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
 	}
+
 	const data = "/var/lib/seqd/raft.db"
 	s.output(db1, "sudo "+dpkg+" --remove seqd")
 	db1.run(t, "ls", data, settings)
+
 	if out := s.output(db1, "sudo "+dpkg+" --purge seqd"); !strings.Contains(out, "rm -r /var/lib/seqd") {
 		t.Errorf("a purge does not say that the data is kept:\n%s", out)
 	}
+
 	db1.run(t, "ls", data)
 	db1.run(t, "test", "!", "-e", settings)
 }
@@ -86,10 +98,12 @@ func clusterLifecycle(s *site) {
 	for n := 1; n <= 3; n++ {
 		s.provide(n)
 	}
+
 	db1, c := s.nodes[0], &client{site: s}
 	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
 	s.hasSettingsOf("docs/clusters.md", "Setting up three nodes with TLS")
 	c.nextvalAt(1, 2, 3)
+
 	if out, err := db1.typed("", "seqd cluster status").CombinedOutput(); err == nil || !strings.Contains(string(out), "use sudo") {
 		t.Errorf("seqd cluster status without sudo: got %v, want an error that suggests sudo\n%s", err, out)
 	}
@@ -99,6 +113,7 @@ func clusterLifecycle(s *site) {
 		id := regexp.MustCompile(`(?m)^(\S+) +192\.0\.2\.1:5533`).FindStringSubmatch(s.output(db1, "sudo seqd cluster status"))
 		s.output(db1, "sudo seqd cluster transfer "+id[1])
 	}
+
 	s.unplug(db1, true)
 	blocks := section(t, "docs/clusters.md", "Setting up three nodes with TLS")
 	commands := blocks[len(blocks)-1].Commands
@@ -109,11 +124,13 @@ func clusterLifecycle(s *site) {
 	const certificates = "sudo sh -c 'sha256sum /etc/seqd/tls/server.pem /etc/seqd/tls/cluster/192*.pem'"
 	before := s.output(db1, certificates)
 	s.follow("docs/security.md", "Renewing certificates")
+
 	for line := range strings.Lines(s.output(db1, certificates)) {
 		if strings.Contains(before, line) {
 			t.Errorf("a certificate was not renewed: %s", line)
 		}
 	}
+
 	c.nextvalAt(1, 2, 3)
 
 	s.follow("docs/backup-and-recovery.md", "Replacing a node that lost its data")
@@ -133,6 +150,7 @@ func clusterLifecycle(s *site) {
 		s.enter(s.nodes[n-1], "sudo systemctl stop seqd")
 		s.provide(n)
 	}
+
 	s.follow("docs/backup-and-recovery.md", "Recovering from loss of quorum")
 	s.awaitCluster(db1)
 	s.endHold()
@@ -194,8 +212,10 @@ func (c *client) nextval(psql string) {
 		}
 		return nil
 	})
+
 	if value <= c.last {
 		c.t.Errorf("nextval returned %d after %d", value, c.last)
 	}
+
 	c.last = value
 }

@@ -76,6 +76,7 @@ func (p podman) awaitHealthy() {
 			break
 		}
 	}
+
 	p.expect("", "healthcheck", "run", "seqd")
 }
 
@@ -92,15 +93,18 @@ func TestPodman(t *testing.T) {
 	if os.Getenv(podmanEnv) != "1" {
 		testskip.Missing(t, podmanEnv, errors.New("only make packages-check runs the image under podman"))
 	}
+
 	dir, err := os.MkdirTemp("", "seqd-podman-") // The path of t.TempDir can be too long for podman.
 	must.OK(t, errors.Join(err, os.Chmod(dir, 0o755)))
 	t.Cleanup(func() {
 		_ = syscall.Unmount(dir+"/root/overlay", 0) // The overlay driver may leave its directory mounted.
 		must.OK(t, os.RemoveAll(dir))
 	})
+
 	if !t.Run("manual", func(t *testing.T) { loadAndRun(podman{t, dir}) }) {
 		return
 	}
+
 	t.Run("variables", func(t *testing.T) { testVariables(podman{t, dir}) })
 	t.Run("no password", func(t *testing.T) {
 		p := podman{t, dir}
@@ -110,6 +114,7 @@ func TestPodman(t *testing.T) {
 
 	script, owned := initScript(t, "create sequence orders"), t.TempDir()
 	must.OK(t, os.Chown(owned, 1000, 1000))
+
 	for name, flags := range map[string]string{
 		"volume of seqd":              "-v a:/var/lib/seqd",
 		"volume of postgres 15 to 17": "-v b:/var/lib/postgresql/data",
@@ -131,6 +136,7 @@ func TestPodman(t *testing.T) {
 			if strings.HasPrefix(flags, "--tmpfs") {
 				values = values[:1]
 			}
+
 			for _, value := range values {
 				p.start(args...)
 				p.expect(value, "exec", "seqd", "sh", "-c", `pg_isready -q && psql -Atc "select nextval('orders')"`)
@@ -150,6 +156,7 @@ func loadAndRun(p podman) {
 			p.expect(anything, strings.Fields(strings.TrimPrefix(command, "docker "))...)
 		}
 	}
+
 	p.awaitHealthy()
 	p.expect("1", "exec", "seqd", "psql", "postgresql://postgres:secret@127.0.0.1:5432", "-Atc", "select 1")
 	p.stop()
@@ -161,19 +168,23 @@ func testVariables(p podman) {
 	p.start("-e", "POSTGRES_USER=app", "-e", "POSTGRES_DB=ids", "-e", "POSTGRES_PASSWORD_FILE=/run/secrets/password",
 		"-v", secret+":/run/secrets/password:ro", "-e", "TZ=Europe/Berlin", "-v", "private:/var/lib/seqd")
 	p.expect("healthy", "inspect", "--format", "{{.State.Health.Status}}", "seqd")
+
 	login := func(password string) []string {
 		return []string{"exec", "-e", "PGPASSWORD=" + password, "seqd", "psql", "-h", "127.0.0.1", "-p", "5432", "-U", "app", "-d", "ids",
 			"-Atc", "select current_user, current_database(), current_setting('timezone')"}
 	}
+
 	p.expect("app|ids|Europe/Berlin", login("secret")...)
 	if out, err := p.try(login("wrong")...); err == nil || !strings.Contains(out, "28P01") {
 		p.t.Errorf("a login with a wrong password: %v, want 28P01\n%s", err, out)
 	}
+
 	info, err := os.Stat(filepath.Join(p.dir, "root/volumes/private/_data"))
 	must.OK(p.t, err)
 	if info.Mode().Perm() != 0o700 {
 		p.t.Errorf("the data directory has the mode %v, want 0700", info.Mode())
 	}
+
 	p.expect("", "exec", "--user", "1234", "seqd", "sh", "-c", "pg_isready -q") // This user cannot enter the working directory.
 	p.stop()
 

@@ -65,6 +65,7 @@ func (s *site) newHost(name string, wantSystemd bool) *host {
 	} else if wantSystemd {
 		h.machine, why = boot(t, like)
 	}
+
 	if h.machine == nil {
 		h.shared = t.TempDir()
 		must.OK(t, os.Chmod(h.shared, 0o755))
@@ -73,10 +74,12 @@ func (s *site) newHost(name string, wantSystemd bool) *host {
 			fmt.Fprintf(os.Stderr, "\n*** %s NOTE: not using systemd-nspawn, so the test stands in for systemd, sudo and apt: %v ***\n\n", t.Name(), why)
 		}
 	}
+
 	s.made++
 	h.run(t, "sh", "-ec", `echo "seqd-operator:x:$1:$1::$2:/bin/sh" >>/etc/passwd; echo 'seqd-operator:*:1::::::' >>/etc/shadow
 		mkdir -p "$2/dist" /etc/sudoers.d; chown -R "$1" "$2"
 		printf 'Defaults !fqdn\nseqd-operator ALL=(ALL) NOPASSWD: ALL\n' >/etc/sudoers.d/seqd-operator`, "sh", strconv.Itoa(operator), home)
+
 	return h
 }
 
@@ -85,14 +88,17 @@ func (s *site) provide(n int) {
 	h := s.newHost(fmt.Sprint("db", n), true)
 	h.link = fmt.Sprint("port", s.made)
 	s.ip(s.client, fmt.Sprintf("link add %s type veth peer name eth0 netns %d", h.link, h.holder.Process.Pid), "link set "+h.link+" master bridge0 up")
+
 	// A replacement machine has the same hardware address, so that no ARP entry becomes stale.
 	s.ip(h, fmt.Sprintf("link set eth0 address 02:00:00:00:00:%02d up", n), fmt.Sprintf("address add 192.0.2.%d/24 dev eth0", n))
 	content, err := os.ReadFile(s.deb)
 	must.OK(s.t, err)
 	s.put(h, "dist/"+filepath.Base(s.deb), content)
+
 	if n > len(s.nodes) {
 		s.nodes = append(s.nodes, nil)
 	}
+
 	s.nodes[n-1] = h
 }
 
@@ -130,6 +136,7 @@ func (h *host) typed(prefix, line string) *exec.Cmd {
 	if strings.Contains(line, "| sudo ") && h.init == 0 {
 		return h.shell(0, prefix+strings.ReplaceAll(line, "| sudo ", "| "))
 	}
+
 	return h.shell(operator, prefix+line)
 }
 
@@ -152,9 +159,11 @@ func (s *site) play(blocks []manual.Block) {
 				hosts = append(hosts, h)
 			}
 		}
+
 		if len(hosts) == 0 {
 			s.t.Fatalf("no machine matches %q", block.Where)
 		}
+
 		for _, h := range hosts {
 			for i, line := range block.Commands {
 				if block.Shown[i] == "" {
@@ -182,6 +191,7 @@ func (s *site) expect(h *host, line, shown string) {
 	if line == "sudo seqd cluster status" {
 		s.awaitCluster(h) // The comparison of the wording ignores roles and lag.
 	}
+
 	s.eventually(func() error {
 		out, err := h.typed("", line).CombinedOutput()
 		if err != nil && !strings.Contains(shown, "unavailable:") {
@@ -238,11 +248,13 @@ func (s *site) copy(h *host, args []string) {
 		}
 		return h, arg
 	}
+
 	from, source := locate(args[0])
 	to, target := locate(args[1])
 	if target == "." {
 		target = filepath.Base(source)
 	}
+
 	s.put(to, target, []byte(s.output(from, "cat "+source)))
 }
 
@@ -260,8 +272,10 @@ func (s *site) awaitCluster(h *host) (leader *host) {
 				return err
 			}
 		}
+
 		return fmt.Errorf("the cluster is incomplete (%v):\n%s", err, out)
 	})
+
 	return leader
 }
 
@@ -281,6 +295,7 @@ func (s *site) logs() (all string) {
 			all += h.service.process.Tail()
 		}
 	}
+
 	return all
 }
 

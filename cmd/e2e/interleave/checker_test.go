@@ -102,6 +102,7 @@ func TestRollBack(t *testing.T) {
 		{object: o, fact: &first}, {object: o, rewrites: true}, {object: o, fact: &second},
 		{object: o, rewrites: true}, {object: o, fact: &third}, {object: other, fact: &foreign},
 	}}
+
 	x.rollBack(2, 10)
 	x.rollBack(0, 20)
 	if times, want := []int{first.undoneAt, second.undoneAt, third.undoneAt, foreign.undoneAt}, []int{0, 20, 10, 0}; !slices.Equal(times, want) {
@@ -130,6 +131,7 @@ func TestProperties(t *testing.T) {
 			w.object = o
 			x.log = append(x.log, entry{object: o, write: &w})
 		}
+
 		actual := maps.Clone(o.committed)
 		actual[c.property] = c.value
 		r.compare(x, o, actual)

@@ -63,6 +63,7 @@ func (q *request) sql() string {
 			parts = append(parts, s.sql+"; RAISE NOTICE 'done'")
 		}
 	}
+
 	text := strings.Join(parts, "; ")
 	switch q.form {
 	case block:
@@ -70,6 +71,7 @@ func (q *request) sql() string {
 	case caught:
 		return "DO $do$ DECLARE r record; BEGIN " + text + "; RAISE 'undo'; EXCEPTION WHEN raise_exception THEN NULL; END $do$"
 	}
+
 	return text
 }
 
@@ -108,15 +110,18 @@ func (c *client) connect() error {
 	if err != nil {
 		return err
 	}
+
 	c.gate, c.names, c.temporary = new(gate), map[string]string{}, false
 	c.member.next = c.gate
 	cfg.RuntimeParams = map[string]string{"options": "-c search_path=public,app"}
 	cfg.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
+
 	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go c.member.server.ServeConn(far)
 		return near, nil
 	}
+
 	cfg.OnNotice = c.notice
 	c.conn, err = pgconn.ConnectConfig(context.Background(), cfg)
 	return err
@@ -135,10 +140,13 @@ func (c *client) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
 func (c *client) send() {
 	q, ctx := c.running, context.Background()
 	defer close(q.done)
+
 	c.rows = nil
+
 	switch text := q.sql(); q.form {
 	case simple:
 		q.results, q.err = c.query(text)
+
 	case prepared:
 		if c.names[text] == "" {
 			name := fmt.Sprint("p", q.start)
@@ -147,11 +155,13 @@ func (c *client) send() {
 			}
 			c.names[text] = name
 		}
+
 		result := c.conn.ExecPrepared(ctx, c.names[text], nil, nil, nil).Read()
 		q.err = result.Err
 		if q.err == nil {
 			q.results = append(q.results, textRows(result))
 		}
+
 	default:
 		_, q.err = c.query(text)
 	}
@@ -165,6 +175,7 @@ func (c *client) query(text string) (all [][][]string, err error) {
 			all = append(all, textRows(r))
 		}
 	}
+
 	return all, err
 }
 
@@ -176,5 +187,6 @@ func textRows(r *pgconn.Result) [][]string {
 			rows[i] = append(rows[i], string(cell))
 		}
 	}
+
 	return rows
 }

@@ -41,10 +41,12 @@ func (m *member) Begin(c *server.Client) (server.Session, error) {
 	cfg.Backend = gatedBackend{m.forward, m.next}
 	cfg.Conn, cfg.PID, cfg.Secret = c.Conn, c.PID, c.Secret
 	cfg.User, cfg.Database, cfg.Options = c.Startup.User, c.Startup.Database, c.Startup.Options
+
 	s, err := session.New(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	c.OnCancel(s.Cancel)
 	c.OnTerminate(s.Terminate)
 	return s, nil
@@ -66,6 +68,7 @@ func (c *cluster) start(size int, hold bool) {
 	for i := range size {
 		c.members = append(c.members, c.open(string(rune('A'+i)), size > 1, hold))
 	}
+
 	for began := time.Now(); slices.ContainsFunc(c.members, unready); time.Sleep(10 * time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			c.t.Fatal("the cluster did not become ready")
@@ -79,6 +82,7 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 	m, logger, began := &member{name: name}, slog.New(slog.DiscardHandler), time.Now()
 	var identity atomic.Pointer[peer.Identity]
 	identity.Store(&peer.Identity{NodeID: name})
+
 	cfg := node.Config{
 		Ephemeral: true, NodeID: name, PrelogMax: node.DefaultPrelogMax, Logger: logger, Usage: usage.New(),
 		HasExtendedValues: query.HasExtendedValues, HasStoredKeys: query.HasStoredKeys,
@@ -92,6 +96,7 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 			return node.NewState(store), nil
 		},
 	}
+
 	cfg.Archive.Store = c.archive
 	cfg.Seams.Clock = func() time.Duration { return time.Hour + time.Since(began) } // The boot clock is not virtual.
 	cfg.Seams.Proposing = c.jitter.delay
@@ -101,9 +106,11 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 		c.must(err)
 		cfg.Peer = m.port
 	}
+
 	if len(c.members) > 0 {
 		cfg.Join = []string{c.members[0].name}
 	}
+
 	m.node, err = node.Open(context.Background(), cfg)
 	c.must(err)
 	m.forward = forward.New(forward.Config{Node: m.node, Usage: cfg.Usage, Name: name,
@@ -114,6 +121,7 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 		requests.Register(m.port)
 		m.forward.StartInitialSync()
 	}
+
 	logger = slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelError})) // Shows the cause of XX000.
 	m.shared = session.Config{Directory: session.NewDirectory(), Statements: session.NewStatementCache(), Logger: logger}
 	m.server = server.New(server.Config{Handler: m, Logger: logger})
@@ -155,6 +163,7 @@ func (c *cluster) stop() {
 		_ = m.server.Shutdown(ctx)
 		cancel()
 	}
+
 	for _, m := range slices.Backward(c.members) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		m.forward.Close()
@@ -164,6 +173,7 @@ func (c *cluster) stop() {
 		}
 		cancel()
 	}
+
 	time.Sleep(time.Minute) // Let all goroutines exit.
 }
 
@@ -184,6 +194,7 @@ func (c *cluster) DialContext(_ context.Context, addr string) (net.Conn, error) 
 		case <-found.(*host).closed:
 		}
 	}
+
 	return nil, &net.OpError{Op: "dial " + strconv.Quote(addr), Err: syscall.ECONNREFUSED}
 }
 
@@ -195,6 +206,7 @@ type host struct {
 }
 
 func (h *host) Addr() net.Addr { return &net.UnixAddr{Name: h.name} }
+
 func (h *host) Close() error {
 	close(h.closed)
 	return nil

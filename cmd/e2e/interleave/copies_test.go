@@ -73,10 +73,12 @@ func (r *run) copyTemplate() {
 
 		row := r.queryOnce(name, "SELECT max(id), nextval('s') FROM t")[0]
 		stored, _ := strconv.ParseInt(row[0], 10, 64)
+
 		next, _ := strconv.ParseInt(row[1], 10, 64)
 		if next <= stored {
 			r.violate(nil, "copy behind its rows", "%s has rows up to ID %d, but its sequence returned %d", name, stored, next)
 		}
+
 		r.succeeded["copy of a template"]++
 	}
 }
@@ -102,6 +104,7 @@ func (r *run) copyBesideWriter(name string) (copied bool) {
 	if (&request{err: copyErr}).code() != "55006" {
 		r.must(copyErr)
 	}
+
 	return copyErr == nil
 }
 

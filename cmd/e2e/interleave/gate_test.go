@@ -32,9 +32,11 @@ const unlimited = math.MaxInt
 func (g *gate) pass(call string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if !g.armed || g.committed || g.budget == unlimited || calledByRegistry() {
 		return
 	}
+
 	g.budget--
 	if g.budget < 0 {
 		resume := make(chan struct{})
@@ -65,6 +67,7 @@ func (g *gate) arm(on bool) {
 func (g *gate) allow(calls int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.budget = calls
 	if g.at != "" {
 		g.at = ""

@@ -62,17 +62,21 @@ func (r *run) newProfile() profile {
 		creations: pick(r, 0, 0.03, 0.1), repeats: pick(r, 0, 0.2, 0.5), temporaries: pick(r, 0, 0.6), trials: pick(r, 0, 0.1, 0.3),
 		creators: []creator{pick(r, creators...), pick(r, creators...)},
 	}
+
 	var factors [classes]float64
 	for c := range factors {
 		factors[c] = pick(r, 0, 0.3, 1, 3)
 	}
+
 	factors[allocating], factors[rewinding] = pick(r, 1.0, 2), pick(r, 0, 0, 0.5)
 	for _, g := range generators {
 		p.weights = append(p.weights, g.weight*factors[g.class]*pick(r, 0.0, 0, 1, 1, 4))
 	}
+
 	if r.chance(0.6) {
 		p.narrow(r)
 	}
+
 	p.weights[0]++ // Every run calls nextval.
 	return p
 }
@@ -86,6 +90,7 @@ func (p *profile) narrow(r *run) {
 		}
 		total += p.weights[i]
 	}
+
 	for range 3 + r.random.IntN(4) {
 		class := pick(r, altering, altering, altering, positioning, cataloging, cataloging, keyAdmin, sessional)
 		p.weights[r.weighted(func(i int) float64 {
@@ -108,6 +113,7 @@ func (r *run) weighted(weight func(int) float64) (chosen int) {
 			}
 		}
 	}
+
 	return chosen
 }
 
@@ -153,6 +159,7 @@ func (r *run) next(c *client) *request {
 	if (c.temporary && c.conn.TxStatus() == 'I' && c.previous != ending && r.chance(0.8)) || (r.turn < turns && r.chance(r.profile.reconnects)) {
 		r.reconnect(c)
 	}
+
 	g := &builder{run: r, c: c}
 	if o := c.created; o != nil {
 		c.created = nil
@@ -162,6 +169,7 @@ func (r *run) next(c *client) *request {
 		create(g)
 		c.created = g.o
 	}
+
 	if len(g.steps) == 0 && (c.previous != ending || c.conn.TxStatus() == 'E' || r.turn >= turns || r.chance(0.5)) {
 		g.control()
 	}
@@ -171,6 +179,7 @@ func (r *run) next(c *client) *request {
 	if len(c.log) > 0 && r.chance(r.profile.trials) && g.try() {
 		return &request{form: caught, steps: g.steps}
 	}
+
 	return g.request()
 }
 
@@ -181,15 +190,18 @@ func (g *builder) try() bool {
 	if c.change == nil || !slices.Contains(g.visible(c), c.focus) {
 		return false
 	}
+
 	g.use(c.focus)
 	for _, next := range []*generator{c.change, generatorOf("nextval")} {
 		g.kind = next.kind
 		next.build(g)
 	}
+
 	c.previous = ending
 	if g.alone {
 		g.steps, g.alone = nil, false
 	}
+
 	return len(g.steps) > 0
 }
 
@@ -199,6 +211,7 @@ func (g *builder) request() *request {
 	for len(g.steps) == 0 {
 		g.generate()
 	}
+
 	q := &request{form: pick(r, simple, simple, simple, simple, simple, simple, prepared, prepared, block, caught)}
 	for !g.alone && q.form != prepared && (q.form != simple || r.chance(0.1)) && r.chance(0.6) {
 		more := &builder{run: r, c: c}
@@ -207,10 +220,12 @@ func (g *builder) request() *request {
 			g.steps = append(g.steps, more.steps...)
 		}
 	}
+
 	q.steps = g.steps
 	if g.alone || (q.form == prepared && len(q.steps) > 1) {
 		q.form = simple
 	}
+
 	return q
 }
 
@@ -226,10 +241,12 @@ func (g *builder) generate() {
 		create(g)
 		return
 	}
+
 	visible = visible[max(0, len(visible)-p.sequences):]
 	if !slices.Contains(visible, c.focus) || g.chance(0.1) {
 		c.focus = pick(g.run, visible...)
 	}
+
 	g.use(c.focus)
 	allocate := (c.previous > keyed && c.previous != starting && g.chance(0.4)) || (c.previous == ending && g.chance(0.7))
 	chosen := &generators[g.weighted(func(i int) float64 {
@@ -241,6 +258,7 @@ func (g *builder) generate() {
 		}
 		return p.weights[i] / float64(1+5*g.o.failures[generators[i].kind])
 	})]
+
 	if missing := c.likely(g.o, "missing"); remedies[missing] != nil && g.chance(0.3) && (missing != "keys" || g.chance(0.2)) {
 		chosen = generatorOf(pick(g.run, remedies[missing]...))
 	} else if g.otherImports() && g.chance(0.5) {
@@ -250,10 +268,12 @@ func (g *builder) generate() {
 	} else if !allocate && c.change != nil && g.o.failures[c.change.kind] == 0 && g.chance(p.repeats) {
 		chosen = c.change
 	}
+
 	g.kind, c.previous = chosen.kind, chosen.class
 	if chosen.class > keyed && chosen.class != sessional {
 		c.change = chosen
 	}
+
 	chosen.build(g)
 }
 
@@ -269,6 +289,7 @@ func (g *builder) control() {
 		}
 		g.global(kind+rest, effect)
 	}
+
 	status, depth, over := c.conn.TxStatus(), len(c.savepoints), g.turn >= turns
 	level := max(0, depth-pick(g.run, 1, 1, 1, 2))
 	switch name := fmt.Sprint(" p", level); {
@@ -308,10 +329,12 @@ func (r *run) setUp() {
 	for _, role := range slices.Concat(owners, grantees) {
 		g.global("CREATE ROLE "+role, nil)
 	}
+
 	g.global("CREATE SCHEMA app", nil)
 	g.global("CREATE TABLE anchor (id bigint)", nil)
 	createExtension(g)
 	r.must(r.exec(c, g.steps...))
+
 	for range r.profile.sequences {
 		g = &builder{run: r, c: c, kind: "CREATE SEQUENCE", alone: true}
 		create(g)
@@ -334,13 +357,16 @@ func (r *run) sweep() {
 			_ = r.exec(c, g.steps...) // The model checks the error.
 		}
 	}
+
 	each(r.clients[0], createExtension, r.database)
 	each(r.clients[0], listLeases, r.database)
+
 	for _, c := range r.clients {
 		for _, o := range r.visible(c) {
 			each(c, func(g *builder) { series(g, 12) }, o)
 		}
 	}
+
 	for _, o := range r.visible(r.clients[0]) {
 		imported := slices.Sorted(maps.Keys(o.imported))
 		each(r.clients[0], func(g *builder) { nextvals(g, append(slices.Concat(o.keys, imported), g.newKey())) }, o)

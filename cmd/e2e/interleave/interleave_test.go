@@ -28,22 +28,27 @@ func explore(t *testing.T, size, seeds int) {
 			}()
 			r = play(t, seed, size, succeeded)
 		})
+
 		var rules []string
 		for _, v := range r.violations {
 			if slices.Contains(rules, v.rule) {
 				continue
 			}
+
 			rules = append(rules, v.rule)
 			if v.object != nil {
 				v.detail = v.object.id + ": " + v.detail
 			}
+
 			t.Errorf("SEQD_SEED=%d SEQD_SCALE=0: %s: %s", seed, v.rule, v.detail)
 			if !printed[v.rule] {
 				t.Logf("history (time, session@node, statement):\n%s", r.report(v))
 			}
+
 			printed[v.rule] = true
 		}
 	}
+
 	t.Logf("successes: %v", succeeded)
 	if testskip.Seed(t) == 1 && seeds >= fewSeeds {
 		checkCoverage(t, size, seeds, succeeded)
@@ -68,9 +73,11 @@ func checkCoverage(t *testing.T, size, seeds int, succeeded map[string]int) {
 			}
 		}
 	}
+
 	if size > 1 && seeds >= manySeeds/10 {
 		kinds = append(kinds, "leadership transfer")
 	}
+
 	for _, kind := range kinds {
 		if succeeded[kind] == 0 {
 			t.Errorf("%s never succeeded", kind)
@@ -85,6 +92,7 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 		if p == nil {
 			return
 		}
+
 		stacks := make([]byte, 16<<20)
 		for s := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
 			head, _, _ := strings.Cut(s, "\n")
@@ -94,5 +102,6 @@ func inBubble(t *testing.T, test func(*testing.T)) {
 			}
 		}
 	}()
+
 	synctest.Test(t, test)
 }

@@ -27,6 +27,7 @@ func checkLeases(leases []*lease) []violation {
 			}
 		}
 	}
+
 	return nil
 }
 

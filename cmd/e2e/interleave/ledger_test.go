@@ -111,6 +111,7 @@ func (l *ledger) check() (found []violation) {
 			keys = append(keys, f.key)
 		}
 	}
+
 	for _, key := range keys {
 		c := counter{l, key, l.all(allocated, key), l.all(moved, key)}
 		for _, v := range []violation{c.repeats(), c.secrets(), c.requests(), c.floors(), c.skips(), c.offsets()} {
@@ -122,6 +123,7 @@ func (l *ledger) check() (found []violation) {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -148,6 +150,7 @@ func (c counter) repeats() violation {
 			}
 		}
 	}
+
 	return violation{}
 }
 
@@ -163,6 +166,7 @@ func (c counter) secrets() violation {
 		}
 		a = b
 	}
+
 	return violation{}
 }
 
@@ -178,6 +182,7 @@ func (c counter) requests() violation {
 			}
 		}
 	}
+
 	return violation{}
 }
 
@@ -194,6 +199,7 @@ func (c counter) below(limit int64, origin, f *fact, moves []*fact) *fact {
 			return b
 		}
 	}
+
 	return nil
 }
 
@@ -223,6 +229,7 @@ func (c counter) skips() violation {
 				last = a
 			}
 		}
+
 		if last == nil {
 			continue
 		}
@@ -230,6 +237,7 @@ func (c counter) skips() violation {
 			return broken("skipped value"+place(f, b), "%v skipped %d positions after %d, but %v got %d", f, f.hi, last.hi, b, b.lo)
 		}
 	}
+
 	return violation{}
 }
 
@@ -255,5 +263,6 @@ func (c counter) offsets() violation {
 			return broken("offset"+place(f, b), "%v made new keys start after %d, but %v got %d", f, limit, b, b.lo)
 		}
 	}
+
 	return violation{}
 }

@@ -87,6 +87,7 @@ func (o *object) position(value int64) (position int64, secret string, ok bool) 
 	if o.rangeOf(value) <= 0 {
 		return o.signed(value), "", true
 	}
+
 	for _, secret := range o.secrets {
 		order := permutation(secret, rangeOf(value))
 		p := order.Position(value)
@@ -97,6 +98,7 @@ func (o *object) position(value int64) (position int64, secret string, ok bool) 
 			return p, secret, true
 		}
 	}
+
 	return 0, "", false
 }
 
@@ -147,6 +149,7 @@ func (t *transaction) rollBack(to, now int) {
 			kept = append(kept, e)
 		}
 	}
+
 	t.log = append(t.log[:to], kept...)
 }
 
@@ -163,6 +166,7 @@ func (t *transaction) possible(o *object, property string) []string {
 			}
 		}
 	}
+
 	return values
 }
 
@@ -260,6 +264,7 @@ func (e *effect) received(o *object, first, last int64) {
 		e.violate(o, "unexplained value", "no secret maps %d to a position that the sequence can have reached", first)
 		return
 	}
+
 	o.reach(hi)
 	e.checkUsable(o, "secret", "position")
 	e.c.log = append(e.c.log, entry{object: o, fact: e.record(o, fact{kind: allocated, lo: lo, hi: hi, secret: secret})})

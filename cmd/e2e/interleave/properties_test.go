@@ -24,20 +24,24 @@ func (r *run) commit(t *transaction) {
 		if maps.Equal(o.committed, actual) && !slices.ContainsFunc(t.log, func(e entry) bool { return e.object == o && e.write != nil }) {
 			continue
 		}
+
 		r.compare(t, o, actual)
 		if o.committed["missing"] != actual["missing"] || o.committed["values"] != actual["values"] {
 			clear(o.failures)
 		}
+
 		for _, property := range propertiesOf(o.committed, actual) {
 			if o.committed[property] != actual[property] {
 				o.changed[property], o.replaced[[2]string{property, o.committed[property]}] = now, now
 			}
 		}
+
 		o.committed = actual
 		if actual["secret"] != "" && !slices.Contains(o.secrets, actual["secret"]) {
 			o.secrets = append(o.secrets, actual["secret"])
 		}
 	}
+
 	t.finish(now)
 }
 
@@ -50,6 +54,7 @@ func (t *transaction) finish(now int) {
 			e.commit()
 		}
 	}
+
 	*t = transaction{}
 }
 
@@ -69,11 +74,13 @@ func (r *run) compare(t *transaction, o *object, actual map[string]string) {
 			}
 		}
 	}
+
 	for _, property := range properties {
 		want, got := t.possible(o, property), actual[property]
 		if property == "missing" && got != "" { // A failed load can suspend any sequence, which is safe.
 			continue
 		}
+
 		if !slices.Contains(want, got) && !slices.Contains(want, anything) {
 			rule := "lost change"
 			if property == "missing" {
@@ -94,6 +101,7 @@ func (r *run) observe() map[string]map[string]string {
 	if db.HasKeysExtension() {
 		seen[r.database.id]["extension"] = "yes"
 	}
+
 	for seq := range db.Sequences {
 		p := describe(catalog, db, seq)
 		if cause := catalog.Suspension(db, seq); cause != "" {
@@ -104,9 +112,11 @@ func (r *run) observe() map[string]map[string]string {
 			p["missing"] = "keys"
 			r.succeeded["suspension after a failed load"]++
 		}
+
 		id, _, _ := strings.Cut(seq.Name, "_")
 		seen[id] = p
 	}
+
 	return seen
 }
 
@@ -116,6 +126,7 @@ func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence
 		"exists": "yes", "name": seq.Name, "persistence": string(seq.Persistence), "type": x.Type.String(), "cycle": fmt.Sprint(x.Cycle),
 		"start": fmt.Sprint(x.Start), "increment": fmt.Sprint(x.Increment), "min": fmt.Sprint(x.Min), "max": fmt.Sprint(x.Max), "cache": fmt.Sprint(x.Cache),
 	}
+
 	p["comment"], _ = db.Comment(engine.ClassRelation, seq.OID, 0)
 	if schema, ok := db.SchemaByOID(seq.Schema); ok {
 		p["schema"] = schema.Name
@@ -126,10 +137,12 @@ func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence
 	if table, ok := db.TableByOID(seq.OwnedBy.Table); ok {
 		p["owned by"] = table.Name
 	}
+
 	for word := range strings.FieldsSeq(syscat.SequenceLabel(seq, db.Audited(seq.OID), true)) {
 		option, value, _ := strings.Cut(word, "=")
 		p[option] = value
 	}
+
 	for _, item := range seq.ACL {
 		role, ok := catalog.RoleByOID(item.Grantee)
 		for name, privilege := range map[string]acl.Privileges{"USAGE": acl.Usage, "SELECT": acl.Select, "UPDATE": acl.Update} {
@@ -138,6 +151,7 @@ func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence
 			}
 		}
 	}
+
 	return p
 }
 

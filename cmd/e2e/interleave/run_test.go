@@ -53,17 +53,21 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	r.profile, r.database.committed["exists"] = r.newProfile(), "yes"
 	defer r.stop()
 	defer r.disconnect()
+
 	r.start(size, r.profile.hold)
 	r.copyTemplate()
+
 	for i := range 2 + r.random.IntN(3) {
 		c := &client{id: i + 1, member: pick(r, r.members...), database: "postgres"}
 		r.must(c.connect())
 		r.clients = append(r.clients, c)
 	}
+
 	r.setUp()
 	if r.schedule() {
 		r.sweep()
 	}
+
 	for _, o := range r.objects {
 		if o.unchecked || (o.cycled && o.limited) {
 			continue
@@ -72,6 +76,7 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 			r.violate(o, v.rule, "%s", v.detail)
 		}
 	}
+
 	r.violations = append(r.violations, checkLeases(r.leases)...)
 	return r
 }
@@ -106,9 +111,11 @@ func (r *run) schedule() bool {
 			r.collect()
 			continue
 		}
+
 		if !slices.Contains(ready, last) || r.chance(r.profile.switches) {
 			last = pick(r, ready...)
 		}
+
 		r.turn++
 		if r.chance(r.profile.transfers) {
 			r.changeLeader()
@@ -116,6 +123,7 @@ func (r *run) schedule() bool {
 		if last.running == nil {
 			r.begin(last, r.next(last))
 		}
+
 		r.proceed(last, r.budget())
 		idleSince = time.Now()
 	}
@@ -126,9 +134,11 @@ func (r *run) changeLeader() {
 	if len(r.members) == 1 || to.node.Serving() {
 		return
 	}
+
 	for _, c := range r.clients {
 		c.unlocked = c.running != nil || c.conn.TxStatus() != 'I'
 	}
+
 	err := r.transfer(to)
 	r.note(nil, nil, "transfer of the leadership to %s: %v", to.name, cmp.Or[any](err, "ok"))
 	if err == nil {
@@ -147,9 +157,11 @@ func (r *run) ready() (ready []*client) {
 			early = append(early, c)
 		}
 	}
+
 	if len(ready) == 0 {
 		return early
 	}
+
 	return ready
 }
 
@@ -180,6 +192,7 @@ func (r *run) proceed(c *client, budget int) {
 		c.gate.allow(budget)
 		go c.send()
 	}
+
 	for delay := time.Millisecond; ; delay *= 2 {
 		synctest.Wait()
 		at, committed := c.gate.state()
@@ -196,8 +209,10 @@ func (r *run) proceed(c *client, budget int) {
 			r.succeeded["wait"]++
 			break
 		}
+
 		time.Sleep(delay)
 	}
+
 	c.gate.block()
 	r.collect()
 }
@@ -244,6 +259,7 @@ func (r *run) complete(c *client) {
 	c.gate.arm(false)
 	c.running = nil
 	r.noteResult(c, q)
+
 	for i, rows := range q.results {
 		s := q.steps[i]
 		s.noteOutcome(true)
@@ -252,6 +268,7 @@ func (r *run) complete(c *client) {
 			s.effect(&effect{run: r, event: event{c.id, r.tick(), q.start, end}, c: c, by: s.kind, rows: rows})
 		}
 	}
+
 	if q.err != nil && len(q.results) < len(q.steps) {
 		s := q.steps[len(q.results)]
 		s.noteOutcome(false)
@@ -259,6 +276,7 @@ func (r *run) complete(c *client) {
 			s.effect(&effect{run: r, event: event{c.id, r.tick(), q.start, end}, c: c, by: s.kind})
 		}
 	}
+
 	switch code := q.code(); {
 	case code == "":
 		r.succeeded[string(q.form)]++
@@ -269,18 +287,22 @@ func (r *run) complete(c *client) {
 	case !slices.Contains(expectedCodes, code):
 		r.violate(nil, "unexpected error "+code, "at %d: %v", q.start, q.err)
 	}
+
 	if q.form == caught {
 		c.rollBack(mark, r.tick())
 	}
+
 	if c.conn.TxStatus() != 'I' {
 		if committed { // A failed load has suspended keys.
 			r.commit(new(transaction))
 		}
 		return
 	}
+
 	if q.err != nil {
 		c.rollBack(0, r.tick())
 	}
+
 	r.commit(&c.transaction)
 }
 
@@ -291,9 +313,11 @@ func (r *run) giveUp() {
 	known := len(r.violations)
 	r.commit(&transaction{})
 	r.violations = r.violations[:known]
+
 	for _, o := range r.objects {
 		o.unchecked = true
 	}
+
 	r.succeeded["unknown outcome"]++
 }
 
@@ -322,12 +346,14 @@ func (r *run) note(c *client, q *request, format string, args ...any) {
 	if c != nil {
 		l.text = fmt.Sprintf("%5d %d@%s ", r.now, c.id, c.member.name)
 	}
+
 	l.text += fmt.Sprintf(format, args...)
 	if q != nil && !slices.ContainsFunc(q.steps, func(s step) bool { return s.objects == nil }) {
 		for _, s := range q.steps {
 			l.objects = append(l.objects, s.objects...)
 		}
 	}
+
 	r.history = append(r.history, l)
 }
 
@@ -338,6 +364,7 @@ func (r *run) noteResult(c *client, q *request) {
 			cells = append(cells, strings.Join(row, ","))
 		}
 	}
+
 	text := strings.Join(cells, " ")
 	if q.err != nil {
 		r.note(c, &request{steps: []step{{}}}, "  -> %s %v", text, q.err) // An error aborts the whole transaction.
@@ -354,6 +381,7 @@ func (r *run) report(v violation) string {
 			b.WriteString(l.text + "\n")
 		}
 	}
+
 	return b.String()
 }
 

@@ -73,6 +73,7 @@ func load(g *builder, call keyedCall) {
 		position += 1_000_000 + 1000*int64(g.now) // Two requests must not have the same value.
 		sql = fmt.Sprintf("INSERT INTO sequence_requests VALUES ('%s', '%s', '%s', %d)", g.name, call.key, call.request, o.signed(position))
 	}
+
 	o.loaded[call.key] = true
 	g.add(sql, func(e *effect) {
 		e.pending(o, fact{kind: used, key: call.key, request: call.request, hi: position})
@@ -99,6 +100,7 @@ func importBesideSkip(g *builder) {
 
 	key, position := fmt.Sprint("i", len(o.imported)), 1+g.random.Int64N(5)
 	o.imported[key], o.importer, o.excludesCycle = position, g.c, true
+
 	g.add(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%s', %d)", g.name, key, o.signed(position)), func(e *effect) {
 		e.pending(o, fact{kind: used, key: key, hi: position})
 		e.write(o, true, []string{"missing", ""})
@@ -137,6 +139,7 @@ func dropExtension(g *builder, cascade string) {
 			e.setWhere("exists", "yes", "missing", anything)
 		}
 	})
+
 	if g.chance(0.7) {
 		createExtension(g)
 	}

@@ -12,6 +12,7 @@ func (g *builder) alterTable(format string, rewrites bool, pairs ...string) {
 	if o.owner != nil {
 		return
 	}
+
 	g.add(fmt.Sprintf(format, table), func(e *effect) {
 		if owner, known := e.certain(o, "owned by"); !known || owner == table {
 			e.write(o, !known, pairs)
@@ -28,15 +29,19 @@ func recreate(g *builder) {
 	if o.family != ascending || o.owner != nil {
 		return
 	}
+
 	g.add("DROP SEQUENCE "+name+" CASCADE", func(e *effect) { e.set(o, "exists", "") })
+
 	g.add(fmt.Sprintf("CREATE SEQUENCE %s START %d", name, position), func(e *effect) {
 		cleared := []string{"comment", "audit", "retain"}
 		for _, role := range grantees {
 			cleared = append(cleared, privilegeOf("USAGE", role), privilegeOf("SELECT", role), privilegeOf("UPDATE", role))
 		}
+
 		for _, property := range slices.Concat(cleared, unpredicted) {
 			e.set(o, property, anything)
 		}
+
 		e.set(o, "exists", "yes", "name", name, "schema", "public", "owned by", "", "start", fmt.Sprint(position))
 		e.rewrite(o)
 		e.pending(o, fact{kind: moved, lo: position})

@@ -50,6 +50,7 @@ func setval(g *builder, position int64) {
 		}
 		e.record(o, fact{kind: moved, lo: position})
 	})
+
 	g.steps[len(g.steps)-1].lasting = true
 }
 
@@ -68,8 +69,10 @@ func loadPosition(g *builder) {
 	if o.owner != nil {
 		return
 	}
+
 	g.alone = true
 	o.reach(position)
+
 	g.add(fmt.Sprintf("SELECT pg_catalog.setval('%s.%s', %d, true);", g.c.likely(o, "schema"), g.name, o.signed(position)), func(e *effect) {
 		if o.family == shuffled {
 			e.rewrite(o)
@@ -95,8 +98,10 @@ func advanceShuffled(g *builder) {
 	if secret == "" || secret == anything || rangeOf(position) == 0 {
 		return
 	}
+
 	id := new(shuffle.Cursor).Value(permutation(secret, rangeOf(position)), position, 1)
 	o.advanced = append(o.advanced, id)
+
 	g.add(fmt.Sprintf("SELECT seqd.advance_shuffled('%s', ARRAY[%d, 7])", g.name, id), func(e *effect) {
 		if e.is(o, "secret", secret) && e.is(o, "min", fmt.Sprint(rangeOf(position)*rangeSize)) {
 			e.pending(o, fact{kind: used, hi: position})
@@ -111,10 +116,12 @@ func resume(g *builder, function string, skip int64) {
 		if missing, known := e.certain(o, "missing"); function == "resume" && skip > 0 && known && missing != "keys" {
 			e.pending(o, fact{kind: skipped, hi: skip})
 		}
+
 		e.set(o, "missing", anything)
 		if skip == 0 || o.owner != nil || !e.is(e.database, "extension", "yes") || !e.is(o, "values", "") {
 			return
 		}
+
 		e.pending(o, fact{kind: skipped, key: allKeys, hi: skip})
 		start, _ := e.certain(o, "start")
 		increment, _ := e.certain(o, "increment")
@@ -122,6 +129,7 @@ func resume(g *builder, function string, skip int64) {
 		if !e.is(o, "start", start) || !e.is(o, "increment", increment) {
 			f.hi = math.MinInt64
 		}
+
 		e.c.log = append(e.c.log, entry{object: o, commit: func() { // The skip may count in the parameters at the commit.
 			f.hi = min(f.hi, o.beforeOffset(o.committed["start"], o.committed["increment"], skip))
 		}})

@@ -132,6 +132,7 @@ func TestNoCallWaitsForATimer(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				c := &cluster{t: t}
 				defer c.stop()
+
 				c.startIdle(archived)
 
 				for _, m := range c.members[:2] {
@@ -141,6 +142,7 @@ func TestNoCallWaitsForATimer(t *testing.T) {
 					c.timeBlockedCalls(m)
 					c.timeSessionRequests(m)
 				}
+
 				if !testskip.Shortened(t, testskip.MoreCases) {
 					c.timeCalls(c.members[1], longIdle)
 				}
@@ -166,6 +168,7 @@ func (c *cluster) startIdle(archived bool) {
 	if archived {
 		c.archive = memstore.New("archive")
 	}
+
 	c.start(3, false)
 	time.Sleep(time.Minute)
 
@@ -180,6 +183,7 @@ func (c *cluster) startIdle(archived bool) {
 
 	owner := c.connectTo(leader)
 	defer owner.conn.Close(context.Background())
+
 	for statement := range strings.SplitSeq(timersSchema, ";") {
 		_, err := owner.query(statement)
 		c.must(err)
@@ -209,6 +213,7 @@ func (c *cluster) timeCalls(m *member, before circumstance) {
 	caller := &client{member: m, database: "postgres"}
 	timed("login", caller.connect)
 	defer caller.conn.Close(context.Background())
+
 	for _, sql := range timedCalls {
 		timed(sql, func() error {
 			_, err := caller.query(sql)
@@ -232,6 +237,7 @@ func (c *cluster) timeBlockedCalls(m *member) {
 			_, err := waiter.query(call.waiter)
 			finished <- err
 		}()
+
 		synctest.Wait()
 		if len(finished) > 0 {
 			c.t.Fatalf("node %s: %s does not wait for %s: %v", m.name, call.waiter, call.holder, <-finished)
@@ -252,6 +258,7 @@ func (c *cluster) timeSessionRequests(m *member) {
 			return list
 		}, fakeSessions{has: m == c.members[2]})
 	}
+
 	share(c.members[0])
 	share(c.members[1])
 	pid := share(c.members[2]).PID(1)
@@ -270,6 +277,7 @@ func (c *cluster) timeSessionRequests(m *member) {
 		if target == nil {
 			return fmt.Errorf("the session was not found: %v", err)
 		}
+
 		_, err = target.Signal(false)
 		return err
 	})

@@ -25,6 +25,7 @@ func check(invoices []invoice, printed map[string][]string, counters map[string]
 			problems = append(problems, fmt.Sprintf("%s has the number %s, but the workers printed %s", i.ID, want, got))
 		}
 	}
+
 	for key, all := range numbers {
 		slices.Sort(all)
 		for i, n := range all {
@@ -33,10 +34,12 @@ func check(invoices []invoice, printed map[string][]string, counters map[string]
 				break
 			}
 		}
+
 		if counters[key] != int64(len(all)) {
 			problems = append(problems, fmt.Sprintf("%s has %d invoices, but its counter is at %d", key, len(all), counters[key]))
 		}
 	}
+
 	return problems
 }
 

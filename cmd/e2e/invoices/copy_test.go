@@ -15,14 +15,17 @@ import (
 // the go command ignore build constraints.
 func TestCopiedGoExamplesBuild(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
+
 	dir := t.TempDir()
 	must.OK(t, os.CopyFS(dir, os.DirFS(manual.Path(t, "examples/go"))))
 	must.OK(t, os.WriteFile(filepath.Join(dir, "user.go"), []byte("package main\n\nvar _, _ = nextval, Sequence{}\n"), 0o644))
 	build := exec.CommandContext(t.Context(), "go", "build")
 	build.Dir = dir
+
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
+
 	_, err := os.Stat(filepath.Join(dir, "invoices"))
 	must.OK(t, err)
 }

@@ -14,10 +14,12 @@ import (
 // expect runs the program, and checks its exit status and its output.
 func (p program) expect(t *testing.T, sockets, args string, wantStatus int, want ...string) {
 	t.Helper()
+
 	process, err := p.start(sockets, strings.Fields(args))
 	must.OK(t, err)
 	status, out, err := process.wait()
 	must.OK(t, err)
+
 	for _, text := range want {
 		if status != wantStatus || !strings.Contains(out, text) {
 			t.Errorf("%s: want the status %d and the output %q, got %d:\n%s", args, wantStatus, text, status, out)
@@ -34,11 +36,13 @@ func (s *site) checkGuards(t *testing.T, p program) {
 		must.OK(t, err)
 		must.OK(t, s.cluster.AwaitApplied())
 	}
+
 	inShop := func(sql string) {
 		t.Helper()
 		_, err := shop.Exec(t.Context(), sql)
 		must.OK(t, err)
 	}
+
 	expect := func(args string, wantStatus int, want ...string) {
 		t.Helper()
 		p.expect(t, sockets, args, wantStatus, want...)
@@ -85,6 +89,7 @@ func (s *site) checkGuards(t *testing.T, p program) {
 		}
 		return at.step != 3
 	})
+
 	must.OK(t, writeFiles(frozen, map[string]string{"limit": "1"}))
 	inShop("DELETE FROM documents WHERE id <> 'locked'")
 	p.expect(t, frozen, "retry", 1, "timed out after 1")
@@ -108,6 +113,7 @@ func (s *site) checkTransactions(t *testing.T) {
 	for _, name := range []string{"invoices.py", "ids.py"} {
 		must.OK(t, writeFiles(dir, map[string]string{name: seqdserver.Sources(t, manual.Example(t, name))}))
 	}
+
 	cmd := exec.CommandContext(t.Context(), clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/transactions.py"), s.postgres.DSN("shop"))
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -49,7 +49,9 @@ func TestInvoices(t *testing.T) {
 	for _, p := range programs {
 		t.Run("guards of "+p.name, func(t *testing.T) { s.checkGuards(t, p) })
 	}
+
 	t.Run("transactions of Python", s.checkTransactions)
+
 	t.Run("faults", func(t *testing.T) {
 		batches := (total + batchSize - 1) / batchSize
 		for i := 0; i < batches && !t.Failed(); i++ {
@@ -62,11 +64,13 @@ func TestInvoices(t *testing.T) {
 			}
 			all.Wait()
 		}
+
 		var all sync.WaitGroup
 		for _, p := range programs {
 			w := s.newWorker(t, p)
 			all.Go(func() { w.run(fault{}, 0, "retry") })
 		}
+
 		all.Wait()
 		s.checkInvoices(t)
 	})
@@ -81,6 +85,7 @@ func startSite(t *testing.T) *site {
 	_, err := pgserver.Run(t, script, "psql", "-X", "-v", "postgresql="+s.postgres.DSN("postgres"), "-f", "-", s.cluster.DSN(0))
 	must.OK(t, err)
 	must.OK(t, s.cluster.AwaitApplied())
+
 	// The programs must commit durably, even if that is not the default.
 	_, err = s.shop(t).Exec(t.Context(), `ALTER DATABASE shop SET synchronous_commit = off; ALTER TABLE documents
 		ADD CONSTRAINT durable CHECK (current_user <> 'app' OR current_setting('synchronous_commit') = 'on')`)
@@ -116,21 +121,26 @@ func (s *site) checkInvoices(t *testing.T) {
 	must.OK(t, err)
 	rows, _ = s.seqd(t).Query(t.Context(), "SELECT key, last_value FROM sequence_keys")
 	counters, key, last := map[string]int64{}, "", int64(0)
+
 	_, err = pgx.ForEachRow(rows, []any{&key, &last}, func() error {
 		counters[key] = last
 		return nil
 	})
+
 	must.OK(t, err)
 	if problems := check(invoices, s.printed, counters); len(problems) > 0 || len(invoices) != int(s.created.Load()) {
 		t.Errorf("%d of %d invoices exist, with %d problems:\n%s", len(invoices), s.created.Load(), len(problems),
 			strings.Join(problems[:min(20, len(problems))], "\n"))
 	}
+
 	repeated := 0
 	for _, numbers := range s.printed {
 		repeated += min(1, len(numbers)-1)
 	}
+
 	if s.faults[dropped] == 0 || repeated == 0 {
 		t.Errorf("%d responses were dropped and %d invoices were printed repeatedly; want some of each", s.faults[dropped], repeated)
 	}
+
 	t.Logf("%d invoices with %d keys, %d printed repeatedly; faults: %v", len(invoices), len(counters), repeated, s.faults)
 }

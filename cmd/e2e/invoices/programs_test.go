@@ -44,6 +44,7 @@ const killed = -1
 // wait returns the status and the output. It kills a process that has been silent for too long.
 func (p *process) wait() (status int, output string, err error) {
 	defer p.output.Close()
+
 	const patience = 2 * seqdserver.StartTimeout
 	watchdog := time.AfterFunc(patience, func() { _ = p.Kill() })
 	var text strings.Builder
@@ -51,9 +52,11 @@ func (p *process) wait() (status int, output string, err error) {
 		fmt.Fprintln(&text, lines.Text())
 		watchdog.Reset(patience)
 	}
+
 	if !watchdog.Stop() {
 		err = errors.New("the process made no progress")
 	}
+
 	status, output = p.status(text.String())
 	return status, output, err
 }
@@ -90,29 +93,36 @@ func goProgram(t *testing.T) program {
 	for _, name := range []string{"invoices.go", "pool.go"} {
 		files[name] = goAddress.ReplaceAllString(source(t, name), "${1}expand($2)")
 	}
+
 	key := fmt.Sprint(runtime.Version(), seqdserver.Sources(t, manual.Path(t, "go.mod")), files)
 	dir, err := seqdserver.Cached("invoices", key, func(dir string) error {
 		if err := writeFiles(dir, files); err != nil {
 			return err
 		}
+
 		line := []string{"build", "-ldflags=-s -w", "-o", filepath.Join(dir, "invoices")}
 		for name := range files {
 			line = append(line, filepath.Join(dir, name))
 		}
+
 		if out, err := exec.Command("go", line...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
+
 		return nil
 	})
+
 	must.OK(t, err)
 	return program{"Go", func(sockets string, args []string) (*process, error) {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "invoices"), args...)
 		cmd.Env = []string{"SOCKETS=" + sockets}
+
 		output, err := cmd.StdoutPipe()
 		if err == nil {
 			cmd.Stderr = cmd.Stdout
 			err = cmd.Start()
 		}
+
 		return &process{cmd.Process, output, func(output string) (int, string) {
 			_ = cmd.Wait()
 			return cmd.ProcessState.ExitCode(), output
@@ -126,17 +136,21 @@ func pythonProgram(t *testing.T) program {
 		text := pythonAddress.ReplaceAllString(source(t, name), "$1${3}expandvars($2$4)")
 		files[name] = strings.Replace(text, "\nimport ", "\nfrom os.path import expandvars\nimport ", 1)
 	}
+
 	must.OK(t, writeFiles(dir, files))
 	socket, ready := filepath.Join(dir, "socket"), make(chan struct{})
 	cmd := exec.Command(clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/fork.py"), socket, filepath.Join(dir, "invoices.py"))
 	cmd.Env = []string{"LC_ALL=C.UTF-8"}
+
 	server, err := proc.Start(cmd, syscall.SIGKILL, func(line string) {
 		if line == "ready" {
 			close(ready)
 		}
 	})
+
 	must.OK(t, err)
 	t.Cleanup(func() { _ = server.Stop(syscall.SIGKILL, seqdserver.StopTimeout) })
+
 	select {
 	case <-ready:
 	case <-server.Done():
@@ -144,6 +158,7 @@ func pythonProgram(t *testing.T) program {
 	case <-time.After(seqdserver.StartTimeout):
 		t.Fatal("fork.py did not start")
 	}
+
 	return program{"Python", func(sockets string, args []string) (*process, error) { return fork(socket, sockets, args) }}
 }
 
@@ -153,14 +168,17 @@ func fork(socket, sockets string, args []string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var pid int
 	if _, err := fmt.Fscanln(conn, &pid); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
+
 	p, err := os.FindProcess(pid)
 	if err == nil {
 		_, err = fmt.Fprintln(conn, sockets, strings.Join(args, " "))
 	}
+
 	return &process{p, conn, func(output string) (int, string) {
 		for status := range 2 {
 			if before, found := strings.CutSuffix(output, fmt.Sprintln("exit", status)); found {

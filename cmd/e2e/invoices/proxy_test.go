@@ -41,12 +41,14 @@ func listen(t *testing.T, postgres string, nodes []string, reach func(point) boo
 	for i, node := range nodes {
 		servers[fmt.Sprintf("ids%d/.s.PGSQL.5433", i+1)] = node
 	}
+
 	for socket, server := range servers {
 		socket = filepath.Join(sockets, socket)
 		must.OK(t, os.Mkdir(filepath.Dir(socket), 0o700))
 		listener, err := net.Listen("unix", socket)
 		must.OK(t, err)
 		t.Cleanup(func() { _ = listener.Close() })
+
 		go func() {
 			for {
 				client, err := listener.Accept()
@@ -57,34 +59,41 @@ func listen(t *testing.T, postgres string, nodes []string, reach func(point) boo
 			}
 		}()
 	}
+
 	return sockets
 }
 
 func serve(client net.Conn, address string, reach func(point) bool) {
 	defer client.Close()
+
 	server, err := net.Dial("tcp", address)
 	if err != nil {
 		return
 	}
 	defer server.Close()
+
 	var running atomic.Int64 // Step whose response is awaited, or 0.
 	go func() {
 		defer server.Close()
+
 		statements := map[string]string{}
 		forward(server, client, true, func(kind byte, body []byte) bool {
 			fields := strings.Split(string(body), "\x00")
 			if kind == 'P' { // Parse: name, text
 				statements[fields[0]] = fields[1]
 			}
+
 			for step, prefix := range steps {
 				if kind == 'B' && strings.HasPrefix(statements[fields[1]], prefix) { // Bind: portal, name
 					running.Store(int64(step))
 					return reach(point{false, step})
 				}
 			}
+
 			return true
 		})
 	}()
+
 	forward(client, server, false, func(kind byte, _ []byte) bool {
 		if kind != 'Z' { // ReadyForQuery
 			return true
@@ -104,14 +113,17 @@ func forward(to io.Writer, from io.Reader, fromClient bool, pass func(kind byte,
 		if startup {
 			at = 0
 		}
+
 		header, err := in.Peek(at + 4)
 		if err != nil {
 			return
 		}
+
 		message := make([]byte, at+int(binary.BigEndian.Uint32(header[at:])))
 		if _, err := io.ReadFull(in, message); err != nil || (!startup && !pass(message[0], message[5:])) {
 			return
 		}
+
 		held = append(held, message...)
 		if (fromClient && in.Buffered() == 0) || (!fromClient && (message[0] == 'Z' || message[0] == 'E')) {
 			if _, err := to.Write(held); err != nil {

@@ -75,6 +75,7 @@ func (s *site) listen(t *testing.T, reach func(point) bool) string {
 func (w *worker) reach(p point) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if process := w.process; p == w.fault.at {
 		w.remaining--
 		switch {
@@ -91,6 +92,7 @@ func (w *worker) reach(p point) bool {
 			return p.step != 2
 		}
 	}
+
 	if p == (point{true, 2}) {
 		w.responses++
 		if w.responses%dropEvery == 0 {
@@ -98,6 +100,7 @@ func (w *worker) reach(p point) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -108,23 +111,28 @@ func (w *worker) run(f fault, passes int, args ...string) (lines int, wasKilled 
 	p, err := w.program.start(w.sockets, args)
 	w.process, w.fault, w.remaining = p, f, passes
 	w.mu.Unlock()
+
 	if err != nil {
 		w.t.Error(err)
 		return 0, false
 	}
+
 	status, output, err := p.wait()
 	if err != nil || status > 0 || (status == killed && f == (fault{})) {
 		w.t.Errorf("%s failed with the status %d (%v):\n%s", w.program.name, status, err, output)
 	} else if status == killed {
 		w.count(w.program.name + " killed " + f.at.String())
 	}
+
 	w.site.mu.Lock()
 	defer w.site.mu.Unlock()
+
 	for line := range strings.Lines(output) {
 		document, number, _ := strings.Cut(strings.TrimSpace(line), " ")
 		w.printed[document] = append(w.printed[document], number)
 		lines++
 	}
+
 	return lines, status == killed
 }
 
@@ -142,6 +150,7 @@ func (w *worker) write(documents []string) {
 		} else if err := w.withFailover(run); err != nil {
 			w.t.Error(err)
 		}
+
 		if !wasKilled {
 			w.t.Errorf("%s was not killed %s", w.program.name, f.at)
 		}
@@ -151,8 +160,10 @@ func (w *worker) write(documents []string) {
 		if f.abandon {
 			documents = slices.Delete(documents, lines, lines+1)
 		}
+
 		documents = documents[max(0, lines-1):]
 	}
+
 	w.run(fault{}, 0, append([]string{"add", "eu/tenant0"}, documents...)...)
 }
 
@@ -160,17 +171,21 @@ func (w *worker) write(documents []string) {
 func (w *worker) withFailover(run func()) error {
 	w.failover.Lock()
 	defer w.failover.Unlock()
+
 	leader, err := w.cluster.Leader()
 	if err != nil {
 		return err
 	}
+
 	term, err := w.cluster.Term(leader)
 	if err != nil {
 		return err
 	}
+
 	w.mu.Lock()
 	w.leader = leader
 	w.mu.Unlock()
+
 	run()
 	successor, err := w.cluster.Leader()
 	if err != nil {
@@ -182,6 +197,7 @@ func (w *worker) withFailover(run func()) error {
 	if err := w.cluster.Restart(leader); err != nil {
 		return err
 	}
+
 	return w.cluster.AwaitVoters()
 }
 
@@ -194,10 +210,12 @@ func (w *worker) sweep(shop *pgx.Conn) {
 				w.t.Errorf("the retry job in %s was not killed %s", w.program.name, f.at)
 				return
 			}
+
 			const add = "INSERT INTO documents SELECT unnest($1::text[]), 'eu/tenant0/1999'"
 			if _, err := shop.Exec(w.t.Context(), add, w.newDocuments(5)); err != nil {
 				w.t.Error(err)
 			}
+
 			_, wasKilled = w.run(f, w.random.IntN(3), "retry")
 		}
 	}

@@ -56,6 +56,7 @@ func start(t *testing.T) (a, b client) {
 	if databases == 1 {
 		c.expect("CREATE ROLE a; CREATE ROLE b", "")
 	}
+
 	name := fmt.Sprint("d", databases)
 	c.expect("CREATE DATABASE "+name, "")
 	return connect(t, databases, name), connect(t, databases+1, name)
@@ -101,9 +102,11 @@ func TestOpenTransactionBlocksNoOtherSequence(t *testing.T) {
 		a, b := teams(t)
 		a.expect(setting, "")
 		a.expect("BEGIN", "")
+
 		for _, sql := range work {
 			a.expect(strings.ReplaceAll(sql, "X.", "a."), "")
 		}
+
 		for _, header := range []string{"SELECT", dumpHeader, dumpHeader + "; RESET ROLE"} {
 			for _, sql := range work {
 				b.expect(header, "")
@@ -115,6 +118,7 @@ func TestOpenTransactionBlocksNoOtherSequence(t *testing.T) {
 				}
 			}
 		}
+
 		a.expect("COMMIT", "")
 	}
 }
@@ -127,14 +131,17 @@ func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
 	const statement = "COPY public.sequence_keys FROM STDIN"
 	r, w := io.Pipe()
 	done := make(chan error, 1)
+
 	go func() {
 		_, err := a.conn.CopyFrom(t.Context(), r, statement)
 		r.Close()
 		done <- err
 	}()
+
 	for i := range 5000 {
 		fmt.Fprintf(w, "a.s\t%0100d\t1\n", i)
 	}
+
 	watcher := connect(t, 0, a.database)
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		results, err := watcher.conn.Exec(t.Context(), "SELECT FROM sequence_keys LIMIT 1").ReadAll()
@@ -145,6 +152,7 @@ func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
 			t.Fatal("no batch was committed")
 		}
 	}
+
 	b.expect("SELECT setval('b.s', 1)", "")
 	_, err := b.conn.CopyFrom(t.Context(), strings.NewReader("b.s\tk\t7\n"), statement)
 	must.OK(t, err)
@@ -190,11 +198,13 @@ func TestConcurrentJobs(t *testing.T) {
 	for round := range testskip.Count(t, 10, 40) {
 		c, _ := start(t)
 		c.expect(setUp+offset, "")
+
 		// The source has skipped the key too, so the order of the jobs does not matter.
 		before, first, key, want := "SELECT", setval, strings.Replace(loadKey, "7", "27", 1), "[[28 4 1]]"
 		if round%2 == 1 { // A key below the offset skips only if the position holds the lock first.
 			before, first, key, want = "BEGIN; "+setval, "COMMIT", loadKey, "[[21 4 1]]"
 		}
+
 		var jobs sync.WaitGroup
 		begin := make(chan struct{})
 		for i, sql := range []string{
@@ -206,11 +216,13 @@ func TestConcurrentJobs(t *testing.T) {
 			if i == 0 {
 				job.expect(before, "")
 			}
+
 			jobs.Go(func() {
 				<-begin
 				job.expect(sql, "")
 			})
 		}
+
 		close(begin)
 		jobs.Wait()
 		c.expect("SELECT nextval('s', 'k'), nextval('u', 'k'), nextval('keyless', 'k')", want)
@@ -223,6 +235,7 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 	b.expect("RESET ROLE; CREATE VIEW public.v AS TABLE sequence_keys; GRANT ALL ON public.v TO a", "")
 	a.expect("CREATE VIEW a.v AS TABLE sequence_requests; CREATE TABLE a.sequence_keys ()", "")
 	b.expect("BEGIN; LOCK sequence_keys, sequence_requests IN ROW EXCLUSIVE MODE", "") // A request for a stronger lock would wait.
+
 	for _, table := range []string{"public.sequence_keys", "public.sequence_requests", "public.v", "a.v"} {
 		for _, mode := range []string{"ACCESS SHARE", "ROW SHARE", "ROW EXCLUSIVE", "SHARE UPDATE EXCLUSIVE", "SHARE",
 			"SHARE ROW EXCLUSIVE", "EXCLUSIVE", "ACCESS EXCLUSIVE"} {
@@ -231,6 +244,7 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 			a.expect("ROLLBACK", "")
 		}
 	}
+
 	for _, sql := range []string{
 		"DROP TABLE T", "TRUNCATE T", "ALTER TABLE T DISABLE TRIGGER ALL", "ALTER TABLE T RENAME TO x", "ALTER TABLE T OWNER TO a",
 		"ALTER TABLE T SET UNLOGGED", "ALTER TABLE T SET SCHEMA a", "ALTER TABLE T RENAME key TO x", "CREATE INDEX ON T (key)",
@@ -245,6 +259,7 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 			t.Errorf("%s: got %v, want a rejection that does not wait for a lock", sql, err)
 		}
 	}
+
 	a.expect("BEGIN; LOCK a.sequence_keys; ANALYZE public.sequence_keys; GRANT SELECT ON public.sequence_keys TO b; CREATE TABLE a.copy (LIKE public.sequence_keys); COMMIT", "")
 	b.expect("COMMIT; GRANT MAINTAIN ON sequence_keys TO a", "")
 	a.expect("BEGIN; LOCK public.sequence_keys", "")
@@ -309,6 +324,7 @@ func TestLoadBesideAnOffset(t *testing.T) {
 			t.Run(name+"/"+order, func(t *testing.T) {
 				first, second := start(t)
 				first.expect(setUp, "")
+
 				switch name {
 				case "dump":
 					first.expect("COMMENT ON SEQUENCE s IS 'seqd_keys: offset=1000'", "")

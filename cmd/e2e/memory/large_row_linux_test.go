@@ -19,14 +19,17 @@ import (
 // than the server has.
 func TestSessionsShareLargeRow(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	server, err := memorylimit.Start(256<<20, seqdserver.Options{})
 	must.OK(t, err)
 	defer server.Close()
+
 	owner := connect(t, server.Server)
 	if err := query(`CREATE TABLE t (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO t VALUES (0, repeat('x', 4000000));
 		CREATE TABLE arrays AS SELECT array_fill(1, ARRAY[100000])`)(t, owner); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, x := range []struct {
 		sql   string
 		codes []string // Permitted results.
@@ -42,16 +45,19 @@ func TestSessionsShareLargeRow(t *testing.T) {
 		for i := range sessions {
 			sessions[i] = connect(t, server.Server)
 		}
+
 		must.OK(t, query("BEGIN; SELECT FROM t, arrays FOR UPDATE")(t, owner))
 		for _, c := range sessions {
 			c.Frontend().Send(&pgproto3.Query{String: x.sql + "; ROLLBACK"})
 			c.Frontend().Send(&pgproto3.Query{String: "ROLLBACK"})
 			must.OK(t, c.Frontend().Flush())
 		}
+
 		// The sleep only gives the sessions time to queue. The test also passes if they have not.
 		if err := query("SELECT pg_sleep(0.2); ROLLBACK")(t, owner); err != nil {
 			t.Fatalf("%s: %v\n%s", x.sql, err, server.Tail())
 		}
+
 		results := make(chan error, len(sessions))
 		for _, c := range sessions {
 			go func() {
@@ -63,6 +69,7 @@ func TestSessionsShareLargeRow(t *testing.T) {
 				results <- err
 			}()
 		}
+
 		for range sessions {
 			if err := <-results; !slices.Contains(x.codes, codeOf(err)) {
 				t.Fatalf("%s: got %v, want one of %v\n%s", x.sql, err, x.codes, server.Tail())
@@ -78,27 +85,32 @@ func TestLargeStoredValues(t *testing.T) {
 			array_fill('w'::text, ARRAY[2, 500]), '')`)(t, c); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Run("values are sent unchanged", func(t *testing.T) {
 		r := c.ExecParams(t.Context(), "SELECT v, n, b, j, cardinality(a), e FROM t", nil, nil, nil, []int16{0, 0, 1, 0, 0, 0}).Read()
 		want := []string{" " + strings.Repeat("x", 500000), "", strings.Repeat("y", 70000), `"` + strings.Repeat("z", 70000) + `"`, "1000", ""}
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
+
 		for i, got := range r.Rows[0] {
 			if string(got) != want[i] || (got == nil) != (i == 1) {
 				t.Errorf("column %d: got %d bytes (%.20q), want %d", i+1, len(got), got, len(want[i]))
 			}
 		}
+
 		var copied strings.Builder
 		if _, err := c.CopyTo(t.Context(), &copied, "COPY t (v, n) TO STDOUT"); err != nil || copied.String() != want[0]+"\t\\N\n" {
 			t.Errorf("COPY: %d bytes, %v", copied.Len(), err)
 		}
 	})
+
 	t.Run("a part of a stored value is not charged", func(t *testing.T) {
 		if err := query(strings.Repeat("SELECT ltrim(v) IS NULL, substr(v, 2) IS NULL, v::varchar IS NULL FROM t;", 30))(t, c); err != nil {
 			t.Error(err)
 		}
 	})
+
 	t.Run("an error truncates the value", func(t *testing.T) {
 		for _, sql := range []string{"INSERT INTO t TABLE t", "SELECT v::json FROM t"} {
 			e, ok := query(sql)(t, c).(*pgconn.PgError)
@@ -107,6 +119,7 @@ func TestLargeStoredValues(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("a held cursor is charged for old row versions", func(t *testing.T) {
 		var err error
 		for i := 0; i < 30 && err == nil; i++ {

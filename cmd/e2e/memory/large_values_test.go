@@ -13,6 +13,7 @@ import (
 // expect runs SQL, and compares the SQLSTATE or else the first value of the last result with want.
 func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 	t.Helper()
+
 	results, err := c.Exec(t.Context(), sql).ReadAll()
 	got := codeOf(err)
 	if err == nil {
@@ -21,6 +22,7 @@ func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 			got = string(results[len(results)-1].Rows[0][0])
 		}
 	}
+
 	if got != want {
 		t.Errorf("%.200s: got %.80q (%v), want %.80q", sql, got, err, want)
 	}
@@ -29,11 +31,13 @@ func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 // TestLargeValuesFit uses limits and values that are one sixteenth of those on a server with 1 GiB of memory.
 func TestLargeValuesFit(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := connect(t, start(t, "--statement-memory", "8MiB", "--query-memory", "16MiB"))
 	array := []byte("{" + strings.Repeat("1234567,", 249_999) + "1}")
 	if r := c.ExecParams(t.Context(), "SELECT cardinality($1::int[])", [][]byte{array}, nil, nil, nil).Read(); r.Err != nil {
 		t.Errorf("array parameter: %v", r.Err)
 	}
+
 	expect(t, c, "CREATE TABLE a AS SELECT 1 n, array_fill(1, ARRAY[125000]) v", "")
 	expect(t, c, "UPDATE a SET n = 2, v[1] = 2 RETURNING v[1]", "2")
 	bytea := `\x` + strings.Repeat("ab", 1_875_000)
@@ -43,8 +47,10 @@ func TestLargeValuesFit(t *testing.T) {
 
 func TestLargeArguments(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := connect(t, start(t))
 	expect(t, c, "CREATE EXTENSION pg_trgm; CREATE TABLE "+strings.Repeat("x", 63)+" (id serial)", "")
+
 	for expression, want := range map[string]string{
 		"to_char(date '2020-02-03', repeat('DD ', 100000)) = repeat('03 ', 100000)": "t",
 		"length(to_char(12, repeat('9', 300000)))":                                  "300001",
@@ -73,6 +79,7 @@ func TestTerminateWaits(t *testing.T) {
 // fill repeats a statement until it fails for lack of memory. It replaces # by the number of the repetition.
 func fill(t *testing.T, c *pgconn.PgConn, sql string) {
 	t.Helper()
+
 	for i := range 2000 {
 		if err := query(strings.ReplaceAll(sql, "#", fmt.Sprint(i)))(t, c); codeOf(err) == "53200" {
 			return
@@ -80,6 +87,7 @@ func fill(t *testing.T, c *pgconn.PgConn, sql string) {
 			t.Fatal(err)
 		}
 	}
+
 	t.Fatalf("%.80s: the limit was not reached", sql)
 }
 
@@ -88,6 +96,7 @@ const twoRoles = "CREATE ROLE large; CREATE ROLE small; GRANT ALL ON SCHEMA publ
 func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 	c := connect(t, start(t, "--catalog-memory", "1MiB"))
 	expect(t, c, twoRoles, "")
+
 	// The role's comments count, although its tables are small.
 	fill(t, c, "CREATE TABLE t# (); COMMENT ON TABLE t# IS '"+strings.Repeat("x", 100_000)+"'")
 	fill(t, c, "COMMENT ON TABLE t0 IS NULL; COMMENT ON TABLE t0 IS '"+strings.Repeat("x", 100_000)+"'; CREATE TABLE u# (a int, b int, c int, d int)")
@@ -101,6 +110,7 @@ func TestFullCatalogHasRoomForSmallOwners(t *testing.T) {
 
 func TestFullTablesHaveRoomForSmallConsumers(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	c := connect(t, start(t, "--table-memory", "1MiB"))
 	expect(t, c, twoRoles+"; CREATE TABLE big (v text)", "")
 	fill(t, c, "INSERT INTO big SELECT repeat('x', 100) FROM generate_series(1, 100)")

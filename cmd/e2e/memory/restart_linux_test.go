@@ -15,8 +15,10 @@ import (
 // garbage, so the restart succeeds only if the garbage collector is configured before the node loads its data.
 func TestFullNodeRestarts(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	const limit, rows = 128 << 20, 1200
 	opts := seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--table-memory", "100MiB"}}
+
 	// Fill the node without a memory limit, which is faster.
 	first := seqdserver.ForTest(t, opts)
 	insert := fmt.Sprintf("BEGIN; INSERT INTO t SELECT #, repeat('x', 64000) FROM generate_series(1, %d); COMMIT;", rows/40)
@@ -29,9 +31,11 @@ func TestFullNodeRestarts(t *testing.T) {
 		t.Fatalf("restart: %v", err)
 	}
 	defer server.Close()
+
 	if server.NoCgroup != nil {
 		fmt.Fprintf(os.Stderr, "\n*** NOTE: %s cannot limit the memory during startup without a cgroup: %v ***\n\n", t.Name(), server.NoCgroup)
 	}
+
 	results, err := connect(t, server.Server).Exec(t.Context(), "SELECT count(*) FROM t").ReadAll()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, server.Tail())

@@ -82,10 +82,12 @@ func (n *neighbor) callAudited() {
 	if n.second == nil {
 		n.second = connect(n.b, n.dsn+"&application_name=second")
 	}
+
 	var calls []string
 	for i := range audited {
 		calls = append(calls, fmt.Sprintf("nextval('a%d')", i))
 	}
+
 	n.must("SELECT " + strings.Join(calls, ", "))
 	n.conn, n.second = n.second, n.conn
 }
@@ -100,5 +102,6 @@ func (n *neighbor) leakLeases() {
 			}
 		})
 	}
+
 	sessions.Wait()
 }

@@ -40,6 +40,7 @@ func BenchmarkNeighbors(b *testing.B) {
 	for _, call := range calls {
 		table += " " + call.name + " |"
 	}
+
 	table += " Longest keyed | Errors |\n|---|" + strings.Repeat("--:|", len(calls)+2) + "\n"
 	for _, l := range loads {
 		b.Run(l.name, func(b *testing.B) {
@@ -51,6 +52,7 @@ func BenchmarkNeighbors(b *testing.B) {
 			}
 		})
 	}
+
 	fmt.Printf("\np99 in ms, on one node / on a follower of three:\n\n%s\n", table)
 }
 
@@ -64,10 +66,12 @@ func row(name string, one, three []result) string {
 	cell := func(x, y time.Duration) string {
 		return fmt.Sprintf(" %.1f / %.1f |", x.Seconds()*1000, y.Seconds()*1000)
 	}
+
 	text, failed := "| "+name+" |", 0
 	for i := range calls {
 		text, failed = text+cell(one[i].p99, three[i].p99), failed+one[i].errors+three[i].errors
 	}
+
 	return text + cell(max(one[1].longest, one[2].longest), max(three[1].longest, three[2].longest)) + fmt.Sprintf(" %d |\n", failed)
 }
 
@@ -77,10 +81,12 @@ func measure(b *testing.B, l load, nodes int) []result {
 	must.OK(b, exec(connect(b, dsn), `CREATE EXTENSION seqd_keys; CREATE ROLE billing LOGIN; CREATE ROLE careless LOGIN;
 		CREATE SCHEMA AUTHORIZATION careless CREATE SEQUENCE c WITH (retain = 'forever');
 		CREATE SCHEMA AUTHORIZATION billing CREATE SEQUENCE orders CREATE SEQUENCE tickets CREATE SEQUENCE invoices WITH (retain = 'forever')`))
+
 	var conns []*pgconn.PgConn
 	for range calls {
 		conns = append(conns, connect(b, dsn+"&user=billing"))
 	}
+
 	// A series with a history is no small consumer of key memory.
 	must.OK(b, exec(conns[0], "INSERT INTO sequence_requests SELECT 'invoices', 'acme', gen_random_uuid(), i FROM generate_series(1, 50000) i"))
 
@@ -88,18 +94,22 @@ func measure(b *testing.B, l load, nodes int) []result {
 	n := &neighbor{b: b, ctx: ctx, dsn: dsn + "&user=careless", conn: connect(b, dsn+"&user=careless")}
 	defer n.background.Wait()
 	defer stop()
+
 	if l.prepare != nil {
 		l.prepare(n)
 	}
+
 	results, reported := make([]result, len(calls)), new(atomic.Bool)
 	for i, call := range calls {
 		n.background.Go(func() { results[i] = repeat(ctx, b, conns[i], call.sql, reported) })
 	}
+
 	for end := time.Now().Add(measureFor); time.Now().Before(end) && pause(ctx); {
 		if l.step != nil {
 			l.step(n)
 		}
 	}
+
 	return results
 }
 
@@ -114,11 +124,13 @@ func repeat(ctx context.Context, b *testing.B, conn *pgconn.PgConn, sql string, 
 				b.Errorf("%s: %v", sql, err)
 			}
 		}
+
 		// A long call also delays the calls that were due in the meantime.
 		for d := time.Since(began); d > 0; d -= callPause {
 			latencies = append(latencies, d)
 		}
 	}
+
 	slices.Sort(latencies)
 	r.p99, r.longest = latencies[len(latencies)*99/100], latencies[len(latencies)-1]
 	return r

@@ -18,8 +18,10 @@ func (c client) startWaiting(sql string, node int) <-chan error {
 	for len(c.notices) > 0 {
 		<-c.notices
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- c.try(sql) }()
+
 	select {
 	case err := <-done:
 		c.t.Fatalf("%s: returned %v without a notice", sql, err)
@@ -28,6 +30,7 @@ func (c client) startWaiting(sql string, node int) <-chan error {
 			c.t.Errorf("%s: unexpected notice %+v", sql, n)
 		}
 	}
+
 	return done
 }
 
@@ -44,6 +47,7 @@ func (c client) cancelWaiting(sql string, node int) {
 func TestChangesWaitForASilentNode(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
+
 	c := startCluster(t)
 	leader, silent, follower := c.roles()
 	admin, remote, stale := connect(t, c.DSN(leader)), connect(t, c.DSN(follower)), connect(t, c.DSN(silent))
@@ -66,9 +70,11 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	if v := remote.values("SELECT nextval('long')")[0]; v <= 3000000 {
 		t.Errorf("nextval returned %d after the canceled setval", v)
 	}
+
 	remote.cancelWaiting(label("reduced", "2s"), silent)
 	admin.cancelWaiting("SELECT seqd.advance('reduced', 1000000)", silent)
 	remote.exec("SET statement_timeout = '1500ms'")
+
 	if e := wantError(t, "DROP DATABASE", remote.try("DROP DATABASE shop"), "40003"); !strings.Contains(e.Message, "timeout") {
 		t.Errorf("the error does not mention the timeout: %s", e.Message)
 	}
@@ -78,13 +84,16 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	if n := connect(t, c.DSN(leader)).values("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]; n != 1 {
 		t.Errorf("pg_stat_activity shows %d OfflineLease waits, want 1", n)
 	}
+
 	result := stale.PgConn().Exec(t.Context(), "SELECT nextval('short') > 2000000")
 	must.OK(t, c.Resume(silent))
 	rows, err := result.ReadAll()
 	must.OK(t, err)
+
 	if string(rows[0].Rows[0][0]) != "t" {
 		t.Error("the node returned an old value after setval had returned")
 	}
+
 	must.OK(t, <-done)
 	wantError(t, "nextval after DROP", stale.try("SELECT nextval('dropped')"), "42P01")
 

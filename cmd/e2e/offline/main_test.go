@@ -58,6 +58,7 @@ var canServeOffline = regexp.MustCompile(`(?m)^seqd_offline_remaining_seconds [1
 func (c cluster) awaitLeases(node int) {
 	c.t.Helper()
 	must.OK(c.t, c.AwaitApplied())
+
 	seqdserver.Eventually(c.t, "the node can serve offline", func() bool {
 		r, err := http.Get("http://" + c.Nodes[node].AdminAddr() + "/metrics")
 		must.OK(c.t, err)
@@ -77,16 +78,19 @@ type client struct {
 // dial connects to a server. The function edit can change the configuration, and may be nil.
 func dial(t *testing.T, dsn string, edit func(*pgx.ConnConfig)) (client, error) {
 	t.Helper()
+
 	config, err := pgx.ParseConfig(dsn)
 	must.OK(t, err)
 	c := client{t: t, notices: make(chan *pgconn.Notice, 100)}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.notices <- n }
+
 	if edit != nil {
 		edit(config)
 	}
 	if c.Conn, err = pgx.ConnectConfig(t.Context(), config); err == nil {
 		t.Cleanup(func() { _ = c.PgConn().Conn().Close() })
 	}
+
 	return c, err
 }
 
@@ -120,6 +124,7 @@ func (c client) values(sql string, args ...any) []int64 {
 	if err != nil {
 		c.t.Fatalf("%s: %v", sql, err)
 	}
+
 	return values
 }
 

@@ -15,6 +15,7 @@ type ledger map[string]bool
 
 func (l ledger) add(t *testing.T, sequence string, values ...int64) {
 	t.Helper()
+
 	for _, v := range values {
 		key := fmt.Sprint(sequence, " ", v)
 		if l[key] {
@@ -27,6 +28,7 @@ func (l ledger) add(t *testing.T, sequence string, values ...int64) {
 // allocate calls nextval in many ways. It repeats each statement, so that the fast paths take over.
 func (l ledger) allocate(c client) {
 	c.t.Helper()
+
 	for range 4 {
 		for _, name := range []string{"plain", "cached", "shuffled"} {
 			call := fmt.Sprintf("nextval('%s')", name)
@@ -36,10 +38,12 @@ func (l ledger) allocate(c client) {
 			l.add(c.t, name, c.values("SELECT "+call+" FROM generate_series(1, 3)")...)
 			l.add(c.t, name, c.values("SELECT "+call+"::text::int8")...)
 		}
+
 		c.exec("BEGIN")
 		l.add(c.t, "plain", c.values("SELECT next_id()")...)
 		c.values("SELECT currval('plain') + lastval()")
 		c.exec("COMMIT")
+
 		batch := &pgx.Batch{}
 		for range 5 {
 			batch.Queue("SELECT nextval('plain')").QueryRow(func(r pgx.Row) (err error) {
@@ -50,8 +54,10 @@ func (l ledger) allocate(c client) {
 				return err
 			})
 		}
+
 		must.OK(c.t, c.SendBatch(c.t.Context(), batch).Close())
 	}
+
 	if len(c.notices) > 0 {
 		c.t.Fatalf("unexpected notice: %+v", <-c.notices)
 	}
@@ -62,11 +68,13 @@ func asApplication(config *pgx.ConnConfig) { config.User, config.Password = "app
 // checkOutage checks a node that has lost the other two, through a new connection.
 func checkOutage(t *testing.T, dsn string, seen ledger) {
 	t.Helper()
+
 	probe := connect(t, dsn)
 	seqdserver.Eventually(t, "the node warns that it is not current", func() bool {
 		probe.exec("SELECT 'plain'::regclass")
 		return len(probe.notices) > 0
 	})
+
 	app, err := dial(t, dsn, asApplication)
 	must.OK(t, err)
 	seen.allocate(app)
@@ -74,6 +82,7 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 	_, err = dial(t, dsn, asApplication)
 	wantError(t, "login above the connection limit", err, "53300")
 	must.OK(t, app.Close(t.Context()))
+
 	seqdserver.Eventually(t, "the closed session has left", func() bool {
 		return probe.values("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
 	})
@@ -82,21 +91,25 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 	for _, sql := range []string{"SELECT nextval('strict')", "SELECT setval('plain', 1)"} {
 		wantError(t, sql, probe.try(sql), "57014")
 	}
+
 	seqdserver.Eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
 	wantError(t, "nextval after the period", probe.try("SELECT nextval('short')"), "57014")
 }
 
 func TestValuesWithoutAQuorum(t *testing.T) {
 	t.Parallel()
+
 	c, seen := startCluster(t), ledger{}
 	leader, idle, other := c.roles()
 	admin := connect(t, c.DSN(leader))
+
 	admin.exec(create("plain", "1h") + create("shuffled", "1h values=shuffled") + create("short", "2s") + `
 		CREATE SEQUENCE cached CACHE 7;` + label("cached", "1h") + `
 		CREATE SEQUENCE strict CACHE 100;
 		CREATE FUNCTION next_id() RETURNS int8 LANGUAGE sql AS $$SELECT nextval('plain')$$;
 		CREATE ROLE app LOGIN PASSWORD 'secret' CONNECTION LIMIT 1;
 		GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO app`)
+
 	seen.allocate(admin)
 
 	// All clients move to a follower that has never had a session.
@@ -127,12 +140,14 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 // needs no offline cache.
 func TestSingleNode(t *testing.T) {
 	t.Parallel()
+
 	s := seqdserver.ForTest(t, seqdserver.Options{})
 	c := connect(t, s.DSN())
 	c.exec(create("ids", "1h"))
 	got := c.values("SELECT nextval('ids') UNION ALL SELECT last_value FROM ids")
 	got = append(got, c.values("SELECT setval('ids', 50) UNION ALL SELECT nextval('ids')")...)
 	c.exec("DROP SEQUENCE ids")
+
 	if fmt.Sprint(got) != "[1 1 50 51]" || len(c.notices) > 0 {
 		t.Errorf("got %v and %d notices, want [1 1 50 51] and none", got, len(c.notices))
 	}

@@ -41,6 +41,7 @@ func (w *world) storeAll() {
 	if w.archived { // An earlier step may have restarted or replaced the primary.
 		w.storage = pgserver.Connect(w.t, w.postgres.DSN("postgres"))
 	}
+
 	w.inPostgres(subject{}, "DROP SCHEMA IF EXISTS stored CASCADE; CREATE SCHEMA stored")
 	for _, about := range w.subjects() {
 		w.store(about, about.table())
@@ -58,6 +59,7 @@ func (w *world) isGapless(about subject) bool {
 func (w *world) writeIDsFile(listed []subject) {
 	text := fmt.Sprintf("seqd: %s\ndatabases:\n  app: %s\nsequences:\n", w.runningNode().dsn(homeDatabase), w.postgres.DSN("postgres"))
 	w.writeFile(idsFile, text)
+
 	for _, db := range w.databases {
 		entries := ""
 		for _, about := range listed {
@@ -68,6 +70,7 @@ func (w *world) writeIDsFile(listed []subject) {
 		w.script.add(subject{db: db}, "cat >>%s <<'END'\n%sEND", idsFile, entries)
 		text += entries
 	}
+
 	must.OK(w.t, os.WriteFile(filepath.Join(w.dir, idsFile), []byte(text), 0o600))
 }
 
@@ -79,9 +82,11 @@ func (w *world) entry(about subject) string {
 	case about.kind.keyed:
 		keys, query = "counters", "SELECT key, id FROM %s"
 	}
+
 	if about.kind.keyed {
 		keys += "\n    queries-without-key: none"
 	}
+
 	return fmt.Sprintf("  %s:\n    keys: %s\n    queries: {app: '%s'}\n", about.fullName(), keys, fmt.Sprintf(query, about.table()))
 }
 
@@ -99,6 +104,7 @@ func (w *world) runAdvance(exit int, accepts func(about subject, status string) 
 	if json.Unmarshal([]byte("{"+object), &report) != nil || len(report.Results) == 0 {
 		w.giveUp(subject{}, "seqd advance has printed no results: %v\n%s", err, out)
 	}
+
 	for _, about := range w.subjects() {
 		for _, r := range report.Results {
 			if r.Database+"."+r.Name == about.fullName() && !about.lineage().spoiled && !accepts(about, r.Status) {
@@ -106,10 +112,12 @@ func (w *world) runAdvance(exit int, accepts func(about subject, status string) 
 			}
 		}
 	}
+
 	e, exited := errors.AsType[*exec.ExitError](err)
 	if !((err == nil && exit == 0) || (exited && e.ExitCode() == exit)) {
 		w.giveUp(subject{}, "seqd advance %s did not exit with status %d:\n%s", flags[0], exit, out)
 	}
+
 	return report
 }
 
@@ -139,33 +147,40 @@ func (w *world) holdAndAdvance(lose func(meanwhile func(), flags ...string) *nod
 			w.resume(about, false)
 		}
 	}
+
 	ranges, exact := w.ranges, w.short() || !w.oneIn(4)
 	lose(w.outrun, append(flagsIf(exact, "--skip", "1"), "--hold")...)
 	w.setHeld(true, w.subjects())
 	w.start(w.nodes...)
 	w.useAll()
+
 	for _, about := range w.subjects() { // Repeat the lost changes.
 		if n := about.lineage().lastRange; n > ranges {
 			w.moveToRange(about, n)
 		}
 	}
+
 	w.sometimesCrash()
 	w.storeAll()
 	if exact {
 		w.checkRestoredCluster()
 	}
+
 	flags := append([]string{"--resume"}, flagsIf(exact, "--margin", "0")...)
 	if w.oneIn(3) {
 		w.resumeAllBut(pick(w, w.subjects()), flags)
 	}
+
 	w.writeIDsFile(w.subjects())
 	if w.oneIn(3) {
 		w.killAdvance(flags...)
 	}
+
 	w.runAdvance(0, hasNotFailed, flags...)
 	if w.oneIn(3) && !w.short() {
 		w.runAdvance(0, func(_ subject, status string) bool { return status == "ok" }, flags...)
 	}
+
 	w.setHeld(false, w.subjects())
 	w.expectHold("off")
 	w.verify(w.databases...)
@@ -190,6 +205,7 @@ func (w *world) outrun() {
 			_, _ = w.call(about, fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", k.sequence(), outrunBatch))
 		}
 	}
+
 	w.use(w.home())
 	w.useAll()
 }
@@ -230,10 +246,12 @@ func (w *world) checkRestoredCluster() {
 func (w *world) resumeAllBut(omitted subject, flags []string) {
 	listed := slices.DeleteFunc(w.subjects(), func(s subject) bool { return s == omitted })
 	w.writeIDsFile(listed)
+
 	named := w.runAdvance(1, hasNotFailed, flags...).Suspended
 	if want := strings.TrimPrefix(omitted.fullName(), homeDatabase+"."); !slices.Equal(named, []string{want}) {
 		w.giveUp(omitted, "seqd advance names %q as suspended, instead of %s", named, want)
 	}
+
 	w.setHeld(false, listed)
 	w.sometimesCrash()
 	w.expectHold("on")

@@ -23,12 +23,15 @@ func (w *world) statement(about subject) string {
 	if !about.db.lineages[k].sampled {
 		shuffled = shuffledBatch
 	}
+
 	nextval := func(n int) string {
 		return fmt.Sprintf("SELECT nextval('%s') FROM generate_series(1, %d)", k.sequence(), n)
 	}
+
 	// Only a few rows stay in the table, so that dumps remain small.
 	insert := fmt.Sprintf("INSERT INTO %s (n) SELECT generate_series(1, %d) RETURNING id; DELETE FROM %[1]s WHERE n > 1",
 		k.relation(), n)
+
 	// A new key comes into use every ten steps.
 	keys := fmt.Sprintf("FROM generate_series(2025, %d) k", 2026+w.number/10)
 	switch {
@@ -46,6 +49,7 @@ func (w *world) statement(about subject) string {
 	case k.identity:
 		return insert
 	}
+
 	return nextval(n)
 }
 
@@ -63,11 +67,13 @@ func (w *world) useSequence(about subject) {
 	k, l := about.kind, about.db.lineages[about.kind]
 	w.repeatRequest(about)
 	sql := w.statement(about)
+
 	ids, err := w.call(about, sql)
 	if sqlState(err) == "2200H" && k.shuffled() { // Restores and lost caches use up the small range.
 		w.moveToNewRange(about)
 		ids, err = w.call(about, w.statement(about))
 	}
+
 	switch {
 	case l.held && len(ids) > 0 && !l.spoiled:
 		w.violation(about, "serves during the hold", fmt.Sprint("it returned ", ids[0]))
@@ -108,6 +114,7 @@ func (w *world) repeatRequest(about subject) {
 	if l.lastRequest == "" || l.held {
 		return
 	}
+
 	n := w.runningNode()
 	rows, _ := w.retry(n, about.db.name, l.lastRequest) // The caller judges the error of its own statement.
 	others := slices.DeleteFunc(w.parse(rows), func(i id) bool { return slices.Contains(l.lastAnswer, i) })
@@ -117,6 +124,7 @@ func (w *world) repeatRequest(about subject) {
 			w.violation(about, "has forgotten a request", fmt.Sprintf("it returned %v instead of %v", others, l.lastAnswer))
 		}
 	}
+
 	l.lastRequest, l.mustRemember = "", false
 }
 
@@ -126,9 +134,11 @@ func (w *world) call(about subject, sql string) ([]id, error) {
 	rows, err := w.retry(n, about.db.name, sql)
 	ids := w.parse(rows)
 	w.record(about, n, sql, ids)
+
 	if strings.HasPrefix(sqlState(err), "XX") {
 		w.giveUp(about, "%s: %v", sql, err)
 	}
+
 	return ids, err
 }
 
@@ -144,6 +154,7 @@ func (w *world) parse(rows [][][]byte) []id {
 			ids[i].key = int32(key)
 		}
 	}
+
 	return ids
 }
 
@@ -154,6 +165,7 @@ func (w *world) record(about subject, n *node, sql string, ids []id) {
 	l := about.db.lineages[about.kind]
 	w.script.add(about, "%s >>%s", shellWords(psql(n, about.db.name, "-c", sql)...), l.file)
 	w.check(about, ids)
+
 	if about.kind.requests {
 		for _, i := range ids {
 			l.requests[i] = requestID.FindString(sql)
@@ -167,6 +179,7 @@ func (w *world) check(about subject, ids []id) {
 	if l.spoiled {
 		return
 	}
+
 	w.tally.of(about.kind).ids += len(ids)
 	if repeated := l.receive(ids, w.number); len(repeated) > 0 {
 		w.script.add(about, "cut -d'|' -f1,2 %s | sort | uniq -d    # prints the duplicates", l.file)

@@ -49,11 +49,13 @@ func (w *world) startWithArchive() {
 	if w.seed%5 == 0 && slices.ContainsFunc(w.deck, func(s step) bool { return !s.needsCluster }) {
 		w.nodes, w.spares = w.nodes[:1], w.spares[:1]
 	}
+
 	w.writeFile("deploy.sql", createStatement.ReplaceAllString(migration(w.has), "$0 IF NOT EXISTS"))
 	attachLater := w.seed%3 == 0
 	if !attachLater {
 		w.createArchive()
 	}
+
 	w.start(w.nodes...)
 	w.administer(nil, counterSchema)
 	if attachLater {
@@ -82,6 +84,7 @@ func (w *world) dropArchives() {
 	if w.t.Failed() && w.standby != nil { // The step may have ended with two primaries.
 		must.OK(w.t, w.standby.Follow(w.postgres))
 	}
+
 	for _, name := range w.archive.databases {
 		drop := w.prepare(context.Background(), "psql", "-Xq", w.postgres.DSN("postgres"), "-c", "DROP DATABASE "+name+" (FORCE)")
 		must.OK(w.t, drop.Run())
@@ -117,6 +120,7 @@ func (w *world) await(what string, holds func() bool) {
 			return
 		}
 	}
+
 	w.giveUp(subject{}, "timed out waiting until %s", what)
 }
 
@@ -131,6 +135,7 @@ func (w *world) stopPostgres() {
 	if w.oneIn(4) && !w.short() {
 		mode, stop = "fast", w.postgres.Shutdown
 	}
+
 	w.script.add(subject{}, "pg_ctl stop -m %s", mode)
 	w.archive.down = true
 	w.tally.outages++
@@ -170,6 +175,7 @@ func (w *world) comeBack() {
 			w.launch(n, w.clusterFlags(n)...)
 		}
 	}
+
 	if w.archive.down {
 		w.wait(5 * time.Second)
 		w.startPostgres()
@@ -187,6 +193,7 @@ func (w *world) loggedID(nodes ...*node) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -199,6 +206,7 @@ func isFenced(nodes []*node) bool {
 func (w *world) restoreIfFenced() (fenced bool) {
 	probe := newClient("postgres", w.nodes, w.seed, 0)
 	defer probe.close()
+
 	w.await("the cluster serves or is fenced", func() bool {
 		fenced = isFenced(w.nodes)
 		if fenced {
@@ -207,10 +215,12 @@ func (w *world) restoreIfFenced() (fenced bool) {
 		_, err := probe.call(w.t.Context(), archivedCall)
 		return err == nil
 	})
+
 	if fenced {
 		w.tally.fences++
 		w.restoreArchive()
 	}
+
 	return fenced
 }
 
@@ -219,10 +229,12 @@ func (w *world) restoreArchive() {
 	w.loseDisks(w.nodes...)
 	w.comeBack()
 	var id string
+
 	w.await("a node logs --archive-restore ID", func() bool {
 		id = w.loggedID(w.nodes...)
 		return id != ""
 	})
+
 	if !w.short() && w.deploy() == nil {
 		w.giveUp(subject{}, "an empty node has accepted the migration")
 	}
@@ -231,9 +243,11 @@ func (w *world) restoreArchive() {
 	restarted := slices.ContainsFunc(w.nodes, func(n *node) bool { return strings.Contains(n.process.Tail(), "has restarted since") })
 	w.stop(w.nodes...)
 	w.archive.restore = id
+
 	if w.archive.lossless || restarted {
 		w.archive.complete = id
 	}
+
 	w.startPostgres()
 	interrupted := w.oneIn(4) && !w.short()
 	if interrupted {
@@ -241,6 +255,7 @@ func (w *world) restoreArchive() {
 		w.wait(5 * time.Second)
 		w.kill(w.nodes...)
 	}
+
 	w.comeBack()
 	for _, n := range w.nodes {
 		switch {
@@ -253,6 +268,7 @@ func (w *world) restoreArchive() {
 			w.giveUp(subject{}, "%s did not start", n.name)
 		}
 	}
+
 	w.tally.restores++
 	w.archive.lossless = false
 	w.await("the migration succeeds", func() bool { return w.deploy() == nil })

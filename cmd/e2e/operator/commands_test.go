@@ -24,6 +24,7 @@ func (w *world) prepare(ctx context.Context, words ...string) *exec.Cmd {
 	if words[0] == "seqd" {
 		path = w.seqdBin
 	}
+
 	cmd := exec.CommandContext(ctx, path, words[1:]...)
 	cmd.Dir, cmd.Env = w.dir, append(proc.Environment(), "PGHOST=127.0.0.1", "PGUSER=postgres")
 	cmd.WaitDelay = time.Second
@@ -34,6 +35,7 @@ func (w *world) prepare(ctx context.Context, words ...string) *exec.Cmd {
 func (w *world) inspect(words ...string) (output string, err error) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
 	defer cancel()
+
 	out, err := w.prepare(ctx, words...).CombinedOutput()
 	if ctx.Err() != nil {
 		w.giveUp(subject{}, "%s did not exit within %v:\n%s", shellWords(words...), timeout, out)
@@ -41,6 +43,7 @@ func (w *world) inspect(words ...string) (output string, err error) {
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", shellWords(words...), err, out)
 	}
+
 	return string(out), err
 }
 
@@ -82,6 +85,7 @@ func (w *world) stopApplication(db *database) {
 func (w *world) query(n *node, database, sql string) (rows [][][]byte, err error) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
 	defer cancel()
+
 	key := sessionKey{n, database}
 	if w.sessions[key] == nil {
 		s, err := pgconn.Connect(ctx, n.dsn(database))
@@ -90,14 +94,17 @@ func (w *world) query(n *node, database, sql string) (rows [][][]byte, err error
 		}
 		w.sessions[key] = s
 	}
+
 	s := w.sessions[key]
 	results, err := s.Exec(ctx, sql).ReadAll()
 	for _, r := range results {
 		rows = append(rows, r.Rows...)
 	}
+
 	if s.IsClosed() || s.TxStatus() != 'I' {
 		w.disconnect(key)
 	}
+
 	return rows, err
 }
 
@@ -111,6 +118,7 @@ func (w *world) retry(n *node, database, sql string) (rows [][][]byte, err error
 			return rows, err
 		}
 	}
+
 	w.giveUp(subject{}, "%s on %s: %v", sql, n.name, err)
 	return nil, err
 }
@@ -139,10 +147,12 @@ func psql(n *node, database string, args ...string) []string {
 func (w *world) try(about subject, sql string) error {
 	n := w.runningNode()
 	w.script.add(about, "%s", shellWords(psql(n, about.db.name, "-c", sql)...))
+
 	_, err := w.retry(n, about.db.name, sql)
 	if strings.HasPrefix(sqlState(err), "XX") {
 		w.giveUp(about, "%s: %v", sql, err)
 	}
+
 	return err
 }
 

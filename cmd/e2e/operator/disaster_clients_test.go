@@ -87,6 +87,7 @@ func startApplication(ctx context.Context, nodes []*node, seed uint64) *applicat
 		cancel()
 		running.Wait()
 	}
+
 	return a
 }
 
@@ -94,6 +95,7 @@ func (a *application) resume() { a.stopped.Store(false) }
 
 func (a *application) run(ctx context.Context, i int, c *client) {
 	defer c.close()
+
 	k := callers[i]
 
 	for count := 0; ctx.Err() == nil; {
@@ -117,14 +119,17 @@ func (a *application) run(ctx context.Context, i int, c *client) {
 		excused := a.excused.Load()
 		rows, err := c.call(ctx, fmt.Sprintf(call, document))
 		a.store(k.series, document, rows, excused || a.excused.Load())
+
 		if err != nil {
 			continue
 		}
 
 		count++
+
 		a.mu.Lock()
 		a.answers[i]++
 		a.mu.Unlock()
+
 		if bursts {
 			a.burst.Store(false)
 		}
@@ -172,6 +177,7 @@ func (a *application) writeTable(t *testing.T, shop *pgserver.Server) {
 	for id, document := range a.stored {
 		rows = append(rows, []any{id.series, document, id.number})
 	}
+
 	for document := range a.waiting {
 		rows = append(rows, []any{"invoices", document, nil})
 	}

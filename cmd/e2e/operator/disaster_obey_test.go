@@ -79,12 +79,14 @@ func (d *disaster) askNodes() (reports string, healthy bool) {
 		if n.process == nil {
 			continue
 		}
+
 		select {
 		case <-n.process.Done():
 			d.giveUp(subject{}, "%s has exited after the actions %q", n.name, d.actions)
 		default:
 		}
 	}
+
 	return reports, healthy
 }
 
@@ -99,6 +101,7 @@ func (d *disaster) applyRule(reports string) {
 		d.script.add(subject{}, "# The message %q means: %s", match[0], r.name)
 		r.do(d, match)
 		time.Sleep(settleTime)
+
 		return
 	}
 }

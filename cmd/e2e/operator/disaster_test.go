@@ -62,6 +62,7 @@ func (w *world) randomPlan() plan {
 	if w.archived {
 		p.postgres = pick(w, []postgresFate{undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver})
 	}
+
 	return p
 }
 
@@ -80,6 +81,7 @@ func (p plan) exception() string {
 	case p.postgres == setBack || p.postgres == setBackAlone || p.postgres == failsOver:
 		return "You revert seqd to a snapshot, and the archive lacks all later changes"
 	}
+
 	return ""
 }
 
@@ -121,6 +123,7 @@ func (r *run) runDisasters(t *testing.T) {
 			suffer(r.firstSeed, p.name, func(*world) plan { return p })
 		}
 	}
+
 	for seed := r.firstSeed; !r.isOver(seed); seed++ {
 		suffer(seed, "random", (*world).randomPlan)
 	}
@@ -138,8 +141,10 @@ func newDisaster(t *testing.T, r *run, seed uint64, shop *pgserver.Server, choos
 
 	w.nodes = newNodes(r.ports[1:])[:len(d.plan.nodes)]
 	t.Cleanup(d.close)
+
 	w.writeFile("roles.sql", "")
 	w.writeFile("migration.sql", applicationSchema)
+
 	if r.archived {
 		w.archive.margin = pick(w, margins)
 		w.createArchive()
@@ -159,6 +164,7 @@ func (d *disaster) close() {
 	if d.app != nil {
 		d.app.close()
 	}
+
 	d.world.close()
 
 	if p := d.plan.postgres; p == setBack || p == setBackAlone || p == failsOver {
@@ -194,6 +200,7 @@ func (d *disaster) live() (outcome string) {
 	if excused > 0 {
 		outcome += fmt.Sprintf(" (repeats in the old history: %q)", d.plan.exception())
 	}
+
 	return outcome
 }
 
@@ -202,6 +209,7 @@ func (d *disaster) live() (outcome string) {
 func (d *disaster) progress() {
 	before := d.app.counts()
 	d.app.burst.Store(true)
+
 	d.await("every client gets IDs", func() bool {
 		now := d.app.counts()
 		for i := range now {

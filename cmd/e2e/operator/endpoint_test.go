@@ -35,6 +35,7 @@ func startEndpoint(t *testing.T, name string, server int) *endpoint {
 	case "pgbouncer-transaction":
 		return startBouncer("transaction")
 	}
+
 	t.Fatalf("ENDPOINT is %q, but must be haproxy, pgbouncer or pgbouncer-transaction", name)
 	return nil
 }
@@ -95,6 +96,7 @@ func (w *world) demote() {
 		}
 		return w.postgres.Restart()
 	})
+
 	w.promote()
 	w.writeArchive()
 }

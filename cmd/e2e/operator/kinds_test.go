@@ -68,6 +68,7 @@ func migration(has features) string {
 	for _, k := range kinds {
 		b.WriteString(k.create(has) + ";\n")
 	}
+
 	b.WriteString("GRANT USAGE ON SCHEMA app TO backup;\n")
 	b.WriteString("GRANT SELECT ON ALL SEQUENCES IN SCHEMA app TO backup;\n")
 	b.WriteString("GRANT SELECT ON ALL TABLES IN SCHEMA app TO backup;\n")
@@ -85,9 +86,11 @@ func (k *kind) create(has features) string {
 	case k.label != "" && has.optionSyntax:
 		return sql + " WITH " + optionList(k.label)
 	}
+
 	if k.label != "" {
 		sql += ";\n" + k.setLabel(k.label)
 	}
+
 	return sql
 }
 

@@ -54,6 +54,7 @@ func (l *lineage) receive(ids []id, step int) (repeated []id) {
 			l.received[i] = int32(step)
 		}
 	}
+
 	return repeated
 }
 
@@ -81,6 +82,7 @@ func TestLineage(t *testing.T) {
 			t.Errorf("%s: the repeated IDs are %v, want %v", what, got, want)
 		}
 	}
+
 	expect("one value for two keys", source, []id{{2025, 1}, {2026, 1}})
 	expect("a repeat within one answer", source, []id{{0, 1}, {0, 1}}, id{0, 1})
 	copied := source.clone("")

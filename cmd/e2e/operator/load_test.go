@@ -45,6 +45,7 @@ func (c *client) call(ctx context.Context, sql string) (rows [][][]byte, err err
 	time.Sleep(callPause)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	n := c.nodes[c.random.IntN(len(c.nodes))]
 	if s := c.sessions[n]; s == nil || s.IsClosed() {
 		if s, err = pgconn.Connect(ctx, n.dsn(c.database)); err != nil {
@@ -53,13 +54,16 @@ func (c *client) call(ctx context.Context, sql string) (rows [][][]byte, err err
 		}
 		c.sessions[n] = s
 	}
+
 	results, err := c.sessions[n].Exec(ctx, sql).ReadAll()
 	for _, r := range results {
 		rows = append(rows, r.Rows...)
 	}
+
 	if code := sqlState(err); code == "55000" || strings.HasPrefix(code, "XX") {
 		c.fault = fmt.Errorf("%s on %s: %w", sql, n.name, err)
 	}
+
 	return rows, err
 }
 
@@ -104,16 +108,19 @@ func (k *counter) advance(ctx context.Context, c *client) bool {
 	if err != nil && k.lookup != "" {
 		rows, err = c.call(ctx, numbered.Replace(k.lookup))
 	}
+
 	if err != nil || len(rows) == 0 {
 		if ctx.Err() != nil && c.fault == nil {
 			c.fault = fmt.Errorf("%s: change %d was never confirmed", k.name, next)
 		}
 		return false
 	}
+
 	got, err := strconv.Atoi(string(rows[0][0]))
 	if err != nil || got < next || (got > next && !k.gaps) {
 		c.fault = fmt.Errorf("%s: got %s after %d", k.name, rows[0][0], k.last)
 	}
+
 	k.last = got
 	return true
 }
@@ -126,6 +133,7 @@ func (w *world) underLoad(nodes []*node, action func()) {
 	var running sync.WaitGroup
 	var finished atomic.Bool
 	var clients []*client
+
 	start := func(database string, turn func(*client) (done bool)) {
 		c := newClient(database, nodes, w.seed, uint64(len(clients)))
 		clients = append(clients, c)
@@ -135,6 +143,7 @@ func (w *world) underLoad(nodes []*node, action func()) {
 			c.close()
 		})
 	}
+
 	received, confirmed := make([][][][]byte, len(kinds)), make([]int, len(counters))
 	defer func() { // Duplicates are reported even if the action gives up.
 		cancel()
@@ -146,11 +155,13 @@ func (w *world) underLoad(nodes []*node, action func()) {
 			w.tally.counted[k.name] += confirmed[i]
 		}
 	}()
+
 	w.script.add(subject{}, "# Clients call all nodes until the end of this step.")
 	for i, k := range kinds {
 		if k.requests { // A counter covers request IDs.
 			continue
 		}
+
 		w.home().lineages[k].sampled = true
 		sql := w.statement(subject{w.home(), k})
 		start(homeDatabase, func(c *client) bool {
@@ -159,23 +170,28 @@ func (w *world) underLoad(nodes []*node, action func()) {
 			return finished.Load() || ctx.Err() != nil
 		})
 	}
+
 	for i := range counters {
 		start("postgres", func(c *client) bool {
 			k, final := &w.archive.counters[i], finished.Load()
 			if !k.advance(ctx, c) {
 				return false
 			}
+
 			confirmed[i]++
 			if !final {
 				time.Sleep(k.pause)
 			}
+
 			return final
 		})
 	}
+
 	w.wait(time.Second)
 	action()
 	finished.Store(true)
 	defer time.AfterFunc(timeout, cancel).Stop()
+
 	running.Wait()
 	for _, c := range clients {
 		if c.fault != nil {

@@ -57,10 +57,12 @@ func (w *world) clusterFlags(n *node) []string {
 	if w.standalone() {
 		return append(w.archive.flags(), "--cluster-listen", n.peer)
 	}
+
 	var peers []string
 	for _, member := range w.nodes {
 		peers = append(peers, member.peer)
 	}
+
 	return append(w.archive.flags(),
 		"--cluster-listen", n.peer, "--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(clusterSize),
 	)
@@ -72,6 +74,7 @@ func (w *world) launch(n *node, flags ...string) {
 		"seqd", "--data-dir", n.name, "--node-id", n.name, "--listen", "127.0.0.1:" + n.port,
 		"--database", homeDatabase, "--init", "roles.sql", "--init", "migration.sql",
 	}, flags...)
+
 	w.script.add(subject{}, "%s >>%s.log 2>&1 & %[2]s=$!", shellWords(words...), n.name)
 	var err error
 	n.process, n.ready, err = proc.StartSeqd(w.prepare(context.Background(), words...))
@@ -90,10 +93,12 @@ func (w *world) awaitReady(n *node, limit time.Duration) bool {
 			return false
 		case <-time.After(100 * time.Millisecond):
 		}
+
 		if strings.Contains(n.process.Tail(), "is already a member") {
 			return false
 		}
 	}
+
 	return false
 }
 
@@ -124,15 +129,18 @@ func (w *world) signal(sig syscall.Signal, nodes []*node) {
 		pids = append(pids, "$"+n.name)
 		_ = n.process.Signal(sig) // The process may have exited.
 	}
+
 	if len(pids) > 0 {
 		w.script.add(subject{}, "kill -%d %s; wait %[2]s", int(sig), strings.Join(pids, " "))
 	}
+
 	for _, n := range nodes {
 		if err := n.process.Wait(timeout); err != nil {
 			w.giveUp(subject{}, "%s: %v", n.name, err)
 		}
 		n.process = nil
 	}
+
 	for key := range w.sessions {
 		if key.node.process == nil {
 			w.disconnect(key)
@@ -160,6 +168,7 @@ func (w *world) leader() *node {
 			}
 		}
 	}
+
 	w.giveUp(subject{}, "the cluster has no leader")
 	return nil
 }
@@ -174,6 +183,7 @@ func (w *world) awaitVoters() {
 		var status struct {
 			Nodes []struct{ Role, State string }
 		}
+
 		out, _ = w.inspect(append(words, "--json")...)
 		_ = json.Unmarshal([]byte(out), &status) // After a failure, there are no nodes to count.
 		voters := 0
@@ -182,9 +192,11 @@ func (w *world) awaitVoters() {
 				voters++
 			}
 		}
+
 		if voters == len(w.nodes) {
 			return
 		}
 	}
+
 	w.giveUp(subject{}, "not all nodes have become voters:\n%s", out)
 }

@@ -67,6 +67,7 @@ func (r *run) runWorlds(t *testing.T) {
 		r.tally.worlds++
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newWorld(t, r, seed).live() })
 	}
+
 	r.tally.summarize(t, r.deck)
 	if r.archived {
 		r.tally.summarizeArchive()
@@ -75,22 +76,26 @@ func (r *run) runWorlds(t *testing.T) {
 
 func newRun(t *testing.T, archived bool) *run {
 	t.Parallel()
+
 	r := &run{postgresBin: pgserver.Require(t), seqdBin: seqdserver.BinaryForTest(t), tally: newTally(), archived: archived}
 	r.firstSeed = testskip.Seed(t)
 	if minutes, set := testskip.Scale(t); set {
 		r.duration = time.Duration(minutes * float64(time.Minute))
 	}
+
 	var err error
 	r.selected, err = regexp.Compile(os.Getenv("STEPS"))
 	must.OK(t, err)
 	r.ports = choosePorts(t, 2+4*clusterSize)
 	r.has = detectFeatures(t, r.ports[1])
 	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
+
 	all, options := steps, pgserver.Options{}
 	if archived {
 		r.endpoint = startEndpoint(t, os.Getenv("ENDPOINT"), r.ports[0])
 		all, options = r.archiveDeck(), archiveServer
 	}
+
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {
 		return !r.selected.MatchString(s.name) || (s.needsAdvance && !r.has.advance) ||
 			(s.optional && r.short() && r.selected.String() == "")
@@ -98,6 +103,7 @@ func newRun(t *testing.T, archived bool) *run {
 	if len(r.deck) == 0 {
 		t.Fatalf("no step that the binary supports matches %q; steps_test.go and steps_archive_test.go list the names", r.selected)
 	}
+
 	options.Port = r.ports[0]
 	r.postgres = pgserver.ForTest(t, options)
 	if archived {
@@ -105,6 +111,7 @@ func newRun(t *testing.T, archived bool) *run {
 		r.standby = pgserver.ForTest(t, options)
 		must.OK(t, r.standby.Follow(r.postgres))
 	}
+
 	r.storage = pgserver.Connect(t, r.postgres.DSN("postgres"))
 	return r
 }
@@ -121,9 +128,11 @@ func choosePorts(t *testing.T, n int) (chosen []int) {
 		} else if port, err = strconv.Atoi(first); err == nil {
 			port += int(portsTaken.Add(1)) - 1
 		}
+
 		must.OK(t, err)
 		chosen = append(chosen, port)
 	}
+
 	return chosen
 }
 
@@ -131,13 +140,16 @@ func detectFeatures(t *testing.T, port int) features {
 	s, err := seqdserver.Start(seqdserver.Options{
 		Listen: fmt.Sprint("127.0.0.1:", port), Args: []string{"--cluster-listen", "off"},
 	})
+
 	must.OK(t, err)
 	defer s.Close()
+
 	conn := pgserver.Connect(t, s.DSN())
 	accepts := func(sql string) bool {
 		_, err := conn.Exec(t.Context(), sql)
 		return err == nil
 	}
+
 	return features{
 		optionSyntax:  accepts("CREATE SEQUENCE probe WITH (audit = blocks)"),
 		suspension:    accepts("SELECT * FROM seqd.suspended_sequences"),

@@ -32,6 +32,7 @@ func (w *world) resume(about subject, bySkip bool) {
 	if !w.has.suspension || (about.kind.keyed && w.oneIn(4)) {
 		function = "seqd.resume_keys"
 	}
+
 	switch {
 	case about.kind.shuffled():
 		w.moveToNewRange(about)
@@ -47,6 +48,7 @@ func (w *world) resume(about subject, bySkip bool) {
 		}
 		w.exec(about, "INSERT INTO sequence_keys VALUES "+strings.Join(rows, ", "))
 	}
+
 	w.exec(about, fmt.Sprintf("SELECT %s('%s'%s)", function, sequence, skip))
 	l.mustServe = true
 }
@@ -59,9 +61,11 @@ func (w *world) advanceShuffled(about subject) {
 			recent = append(recent, fmt.Sprint(i.value))
 		}
 	}
+
 	if len(recent) == 0 {
 		return
 	}
+
 	sequence := about.kind.sequence()
 	rows, err := w.retry(w.runningNode(), about.db.name, fmt.Sprintf(
 		"SELECT max(seqd.position_of('%s', v)) FROM unnest('{%s}'::bigint[]) v", sequence, strings.Join(recent, ",")))
@@ -86,6 +90,7 @@ func (w *world) advance(about subject) {
 func (w *world) advanceOthers(db *database) (left []*kind) {
 	rows, err := w.retry(w.runningNode(), db.name, "SELECT objname FROM pg_seclabels WHERE label LIKE '%values=time%'")
 	must.OK(w.t, err)
+
 	for _, k := range db.kinds() {
 		isListed := func(row [][]byte) bool { return string(row[0]) == k.sequence() }
 		switch {
@@ -98,6 +103,7 @@ func (w *world) advanceOthers(db *database) (left []*kind) {
 			left = append(left, k)
 		}
 	}
+
 	return left
 }
 
@@ -110,6 +116,7 @@ func (w *world) sync(db *database) {
 	if len(simple) == 0 {
 		return
 	}
+
 	var except, resume []string
 	for _, k := range db.kinds() {
 		if slices.Contains(simple, k) {
@@ -118,27 +125,33 @@ func (w *world) sync(db *database) {
 			except = append(except, "--except", k.sequence())
 		}
 	}
+
 	// A restore suspends the keys of every sequence, even if it has none, and seqd sync reports that.
 	w.exec(subject{db: db}, "SELECT "+strings.Join(resume, ", "))
 	w.inPostgres(subject{db: db}, "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app")
+
 	link := func(k *kind) {
 		w.inPostgres(subject{db: db}, fmt.Sprintf("CREATE SEQUENCE %s OWNED BY %s_rows.id", k.sequence(), k.relation()))
 	}
+
 	var unlinked *kind
 	if w.oneIn(2) {
 		unlinked = pick(w, simple)
 	}
+
 	for _, k := range simple {
 		w.store(subject{db, k}, k.relation()+"_rows")
 		if k != unlinked {
 			link(k)
 		}
 	}
+
 	// Time-ordered and offline sequences leave gaps of any size.
 	words := append([]string{
 		"seqd", "sync", "--from", w.postgres.DSN("postgres"), "--to", w.runningNode().dsn(db.name),
 		"--max-gap", "4000000000000000000",
 	}, except...)
+
 	_, err := w.command(subject{db: db}, words...)
 	if err != nil && unlinked != nil {
 		link(unlinked)
@@ -158,11 +171,13 @@ func (w *world) store(about subject, table string) {
 	case about.kind.keyed:
 		columns, row = "id bigint, key text", "%[1]d|%[2]d\n"
 	}
+
 	w.inPostgres(subject{db: about.db}, fmt.Sprintf("CREATE TABLE %s (%s)", table, columns))
 	var text strings.Builder
 	for i := range l.received {
 		fmt.Fprintf(&text, row, i.value, i.key, l.requests[i])
 	}
+
 	sql := fmt.Sprintf("COPY %s FROM STDIN (DELIMITER '|')", table)
 	w.script.add(about, "%s <%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql), l.file)
 	_, err := w.storage.PgConn().CopyFrom(w.t.Context(), strings.NewReader(text.String()), sql)

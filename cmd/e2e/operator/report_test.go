@@ -62,6 +62,7 @@ func (w *world) violation(about subject, problem, detail string) {
 	if !w.tally.note(fmt.Sprintf("%s: %s %s", w.step, about.kind.name, problem), w.seed) {
 		return
 	}
+
 	fmt.Printf("VIOLATION with seed %d in step %d (%s): %s in database %s %s: %s\n",
 		w.seed, w.number, w.step, about.kind.sequence(), about.db.name, problem, detail)
 	if !w.tally.explained[w.step] {
@@ -79,6 +80,7 @@ func (w *world) giveUp(about subject, format string, args ...any) {
 			fmt.Printf("--- server log of %s ---\n%s\n", n.name, n.process.Tail())
 		}
 	}
+
 	w.t.Fatalf("seed %d, step %d (%s): %s", w.seed, w.number, w.step, fmt.Sprintf(format, args...))
 }
 
@@ -99,10 +101,12 @@ func (t *tally) summarize(tb testing.TB, deck []step) {
 			tb.Errorf("the step %s never ran to its end", s.name)
 		}
 	}
+
 	fmt.Fprintf(out, "Worlds: %d. Copies that stopped at an error: %d. Sequences excused as exceptions: %d.\n",
 		t.worlds, t.failedCopies, t.exceptions)
 	fmt.Fprintf(out, "Steps: %s\n\n", strings.Join(counts, ", "))
 	fmt.Fprintln(out, "kind\tIDs checked\tcalls refused\tresumed")
+
 	for _, k := range kinds {
 		c := t.of(k)
 		fmt.Fprintf(out, "%s\t%d\t%d\t%d\n", k.name, c.ids, c.refused, c.resumed)
@@ -110,12 +114,15 @@ func (t *tally) summarize(tb testing.TB, deck []step) {
 			tb.Errorf("no sequence of the kind %s ever served", k.name)
 		}
 	}
+
 	if len(t.findings) > 0 {
 		fmt.Fprintln(out, "\nfinding\tcount\tfirst seed")
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(t.findings)) {
 		fmt.Fprintf(out, "%s\t%d\t%d\n", name, t.findings[name].count, t.findings[name].firstSeed)
 	}
+
 	_ = out.Flush() // Nothing can report that standard output has failed.
 }
 
@@ -124,9 +131,11 @@ func (t *tally) summarizeArchive() {
 	for _, c := range t.kinds {
 		ids += c.ids
 	}
+
 	fmt.Printf("\nRestores: %d. Fenced clusters: %d. PostgreSQL outages: %d. Promotions: %d. IDs: %d.", t.restores, t.fences, t.outages, t.promotions, ids)
 	for _, name := range slices.Sorted(maps.Keys(t.counted)) {
 		fmt.Printf(" %s: %d.", name, t.counted[name])
 	}
+
 	fmt.Println()
 }

@@ -42,8 +42,10 @@ func (s *script) excerpt(about subject) string {
 			heading = l.heading
 			fmt.Fprintf(&b, "# %s\n", heading)
 		}
+
 		b.WriteString(l.text + "\n")
 	}
+
 	return b.String()
 }
 
@@ -61,5 +63,6 @@ func shellWords(words ...string) string {
 			quoted[i] = `"` + escapeQuoted.Replace(word) + `"`
 		}
 	}
+
 	return strings.Join(quoted, " ")
 }

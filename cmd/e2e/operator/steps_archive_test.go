@@ -68,6 +68,7 @@ func loaded(actions ...func(*world)) func(*world) {
 func (w *world) beginOutage() {
 	w.stopPostgres()
 	w.wait(8 * time.Second)
+
 	if w.oneIn(3) && !w.standalone() && !w.short() {
 		n := w.leader()
 		w.kill(n)
@@ -97,15 +98,18 @@ func (w *world) surviveOutage() {
 	if w.oneIn(2) && !w.standalone() {
 		w.kill(w.leader())
 	}
+
 	w.wait(8 * time.Second)
 	for _, k := range kinds {
 		if w.archive.margin == "" && k.simple() && !k.identity {
 			w.useSequence(subject{w.home(), k})
 		}
 	}
+
 	if w.oneIn(3) {
 		w.kill(w.nodes...)
 	}
+
 	w.comeBack()
 }
 
@@ -114,15 +118,18 @@ func (w *world) loseMost() {
 	if w.oneIn(2) {
 		w.beginOutage()
 	}
+
 	survivor := w.runningNode()
 	w.loseDisks(w.others(survivor)...)
 	w.comeBack()
 	w.wait(4 * time.Second)
 	w.kill(w.nodes...)
+
 	out, err := w.command(subject{}, "seqd", "cluster", "recover", "--data-dir", survivor.name, "--yes")
 	if err == nil || !strings.Contains(out, "The archive is the better source") {
 		w.giveUp(subject{}, "seqd cluster recover must fail and lead to the archive:\n%s", out)
 	}
+
 	w.restoreArchive()
 }
 
@@ -138,6 +145,7 @@ func (w *world) copyDisks() {
 func (w *world) copyDirectory(path string) {
 	w.shell("rm -rf %s.old; cp -a %[1]s %[1]s.old", shellWords(path))
 }
+
 func (w *world) revertDirectory(path string) {
 	w.shell("rm -rf %s; mv %[1]s.old %[1]s", shellWords(path))
 }
@@ -153,6 +161,7 @@ func (w *world) copyOutdatedDisks() {
 	} else {
 		w.copyDisks()
 	}
+
 	w.writeArchive()
 	w.wait(time.Second)
 }
@@ -182,6 +191,7 @@ func (w *world) revertInOutage() {
 		w.revertAll()
 		return
 	}
+
 	w.stopPostgres()
 	w.copyDisks()
 	w.wait(4 * time.Second)
@@ -196,15 +206,18 @@ func (w *world) revertMost() {
 	w.awaitVoters()
 	w.awaitHeartbeats() // A node that has lagged since before the copies is one of the remaining risks.
 	w.pause(survivor)
+
 	func() {
 		defer func() { w.nodes = all }()
 		w.nodes = w.others(survivor)
 		w.wait(4 * time.Second)
 		w.use(w.home())
 	}()
+
 	if w.oneIn(2) {
 		w.stopPostgres()
 	}
+
 	w.revertDisks(w.others(survivor)...)
 	w.unpause(survivor)
 	w.comeBack()
@@ -220,6 +233,7 @@ func (w *world) revertArchive() {
 		w.startPostgres()
 		w.writeArchive()
 	}
+
 	w.rebuildStandby()
 }
 
@@ -230,19 +244,23 @@ func (w *world) detach() {
 // replacePaused restores onto other nodes while the cluster is only paused. The clients then call both clusters.
 func (w *world) replacePaused() {
 	w.awaitVoters()
+
 	w.underLoad(slices.Concat(w.nodes, w.spares), func() {
 		old := w.nodes
 		for _, n := range old {
 			w.pause(n)
 		}
+
 		w.nodes, w.spares = w.spares, old
 		w.restoreArchive()
 		if w.oneIn(2) { // The old cluster can then use up its margin.
 			w.stopPostgres()
 		}
+
 		for _, n := range old {
 			w.unpause(n)
 		}
+
 		w.comeBack()
 		w.await("the old cluster is fenced", func() bool { return isFenced(old) })
 		w.tally.fences++
@@ -264,16 +282,19 @@ func (w *world) rehearse() {
 	for _, k := range kinds {
 		staging.lineages[k] = w.fork(subject{staging, k}, w.home().lineages[k])
 	}
+
 	w.mustCommand(subject{}, "seqd", "backup", "--archive", w.archive.url, backupFile)
 	w.mustCommand(subject{}, "seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name)
 	swap := func() { w.nodes, w.spares = w.spares, w.nodes }
 	swap()
 	defer swap()
+
 	w.launch(n, "--cluster-listen", "off")
 	w.mustBecomeReady(n)
 	for k, l := range staging.lineages { // Like any backup file, this one may be outdated.
 		l.mustServe = !k.keyed
 	}
+
 	w.use(staging)
 	w.loseDisks(n)
 }

@@ -20,6 +20,7 @@ func (w *world) changeAll(change func(about subject) error) {
 			w.useSequence(subject{db, k})
 		}
 	}
+
 	if accepted == 0 {
 		w.giveUp(subject{}, "seqd rejected every change, the last one with: %v", last)
 	}
@@ -31,6 +32,7 @@ func (w *world) optionChange(k *kind) string {
 	if !k.keyed { // A sequence with this option cannot have keys.
 		labels = append(labels, "values=time", "values=time epoch=2025-06-01", "values=plain")
 	}
+
 	label := pick(w, labels)
 	switch {
 	case !w.has.optionSyntax || w.oneIn(3):
@@ -39,6 +41,7 @@ func (w *world) optionChange(k *kind) string {
 		names := pick(w, []string{"order, offline", "values", "audit"})
 		return fmt.Sprintf("ALTER SEQUENCE %s RESET (%s)", k.sequence(), names)
 	}
+
 	return fmt.Sprintf("ALTER SEQUENCE %s SET %s", k.sequence(), optionList(label))
 }
 
@@ -47,12 +50,14 @@ func (w *world) changeOptions() {
 	w.changeAll(func(about subject) error {
 		err := w.try(about, w.optionChange(about.kind))
 		about.db.lineages[about.kind].sampled = false
+
 		if k := about.kind; k.label != "" {
 			w.useSequence(about)
 			if err := w.try(about, k.setLabel(k.label)); err != nil && about.db == w.home() && k.simple() {
 				w.giveUp(about, "the label cannot be set again: %v", err)
 			}
 		}
+
 		return err
 	})
 }

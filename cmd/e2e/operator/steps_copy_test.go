@@ -55,6 +55,7 @@ func (w *world) randomCopying() copying {
 	case 1:
 		c.relations = slices.DeleteFunc(slices.Clone(kinds), func(*kind) bool { return w.oneIn(3) })
 	}
+
 	return c
 }
 
@@ -68,6 +69,7 @@ func (c copying) makesSense() bool {
 	case c.selectAtLoad && c.relations != nil: // The flags for pg_dump -t do not suit pg_restore.
 		return false
 	}
+
 	switch c.target {
 	case intoNew:
 		return !c.dataOnly
@@ -76,6 +78,7 @@ func (c copying) makesSense() bool {
 	case afterSchema:
 		return c.dataOnly
 	}
+
 	return c.dataOnly || (!c.schemaOnly && !c.stopOnError) // The CREATE statements of the dump fail.
 }
 
@@ -91,6 +94,7 @@ func (c copying) completeFor(k *kind) bool {
 	case k.keyed:
 		return c.schemaOnly || (c.whole() && c.target != overExisting)
 	}
+
 	return true
 }
 
@@ -123,10 +127,12 @@ func (w *world) copyByDump(c copying, source *database) bool {
 			arriving[k] = w.lineageOfCopy(c, source.lineages[k], subject{db, k})
 		}
 	}
+
 	w.use(source) // The copy is allowed to repeat these IDs.
 	if err == nil {
 		err = w.load(c, db)
 	}
+
 	if err != nil {
 		if mustSucceed {
 			w.giveUp(subject{db: db}, "a complete copy has failed: %v", err)
@@ -135,9 +141,11 @@ func (w *world) copyByDump(c copying, source *database) bool {
 		w.dropDatabase(db)
 		return false
 	}
+
 	for k, l := range db.lineages { // A statement that fails in a dump can suspend sequences that the dump lacks.
 		l.mustServe = l.mustServe && k.simple()
 	}
+
 	w.exec(subject{db: db}, "CREATE EXTENSION IF NOT EXISTS seqd_keys")
 	for _, k := range kinds {
 		if l, own := arriving[k], db.lineages[k]; l != nil {
@@ -148,10 +156,12 @@ func (w *world) copyByDump(c copying, source *database) bool {
 			}
 		}
 	}
+
 	w.use(db)
 	if w.oneIn(2) {
 		w.repair(db)
 	}
+
 	return true
 }
 
@@ -168,11 +178,13 @@ func (w *world) lineageOfCopy(c copying, source *lineage, about subject) *lineag
 	} else {
 		l = w.fork(about, source)
 	}
+
 	l.mustServe = source.mustServe && c.completeFor(about.kind)
 	if own := about.db.lineages[about.kind]; c.target == overExisting && own != nil {
 		// The target may have its own answer to the request, and may be suspended already.
 		l.lastRequest, l.mustServe = "", l.mustServe && own.mustServe
 	}
+
 	return l
 }
 
@@ -181,8 +193,10 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 	switch c.target {
 	case intoNew:
 		db = w.createDatabase(nil)
+
 	case afterMigration:
 		db = w.createMigrated()
+
 	case afterSchema:
 		db = w.createDatabase(nil)
 		schema := copying{schemaOnly: true, stopOnError: true}
@@ -190,6 +204,7 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 			w.giveUp(subject{db: db}, "a copy of the schema has failed: %v", err)
 		}
 		w.startAnew(db)
+
 	default:
 		db = pick(w, w.databases)
 		if db == w.home() || db == source {
@@ -198,6 +213,7 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 		}
 		w.stopApplication(db)
 	}
+
 	db.sources = append(db.sources, source)
 	if c.target == intoNew && (c.relations != nil || (c.oneSchema && c.selectAtLoad)) { // Such a dump has no schema.
 		w.exec(subject{db: db}, "CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO backup")
@@ -205,6 +221,7 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 	if c.target == intoNew && !c.whole() && w.oneIn(2) { // Otherwise the extension is created after the load.
 		w.exec(subject{db: db}, "CREATE EXTENSION seqd_keys")
 	}
+
 	return db
 }
 
@@ -232,6 +249,7 @@ func (c copying) selectionFlags() []string {
 		flags = append(flags, "-t", k.sequence())
 		flags = append(flags, flagsIf(k.identity, "-t", k.relation())...)
 	}
+
 	return flags
 }
 
@@ -243,6 +261,7 @@ func (w *world) dump(c copying, source, target *database) error {
 	if c.follower {
 		n = pick(w, w.others(n))
 	}
+
 	w.remove(subject{db: target}, dumpFile)
 	_, err := w.command(subject{db: target}, slices.Concat(
 		[]string{"pg_dump", "--no-sync", "-p", n.port, "-f", dumpFile},
@@ -254,6 +273,7 @@ func (w *world) dump(c copying, source, target *database) error {
 		flagsIf(c.restricted, "-U", "backup"),
 		[]string{source.name},
 	)...)
+
 	return err
 }
 
@@ -273,9 +293,11 @@ func (w *world) load(c copying, db *database) error {
 			[]string{dumpFile},
 		)
 	}
+
 	out, err := w.command(subject{db: db}, words...)
 	if strings.Contains(out, "errors ignored on restore") {
 		return nil
 	}
+
 	return err
 }

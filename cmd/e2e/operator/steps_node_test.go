@@ -15,6 +15,7 @@ func (w *world) interrupt(end func(...*node)) {
 		w.interruptAll(end)
 		return
 	}
+
 	w.awaitVoters()
 	n := w.runningNode()
 	end(n)
@@ -43,9 +44,11 @@ func (w *world) emptyNode() {
 	w.awaitVoters()
 	n := w.runningNode()
 	w.loseDisks(n)
+
 	if w.oneIn(2) { // Otherwise the node is back while the others may still be electing a leader.
 		w.use(w.home())
 	}
+
 	w.rejoin(n)
 	w.use(w.databases...)
 }
@@ -73,6 +76,7 @@ func (w *world) emptyNodeWithoutJoin() {
 	w.use(w.home())
 	w.launch(n, "--cluster-listen", n.peer)
 	w.awaitReady(n, strayWait)
+
 	// The lineages are forked, so that a violation does not spoil the rest of the world.
 	stray := &database{name: homeDatabase, lineages: map[*kind]*lineage{}, sources: []*database{w.home()}}
 	for _, k := range kinds {
@@ -82,6 +86,7 @@ func (w *world) emptyNodeWithoutJoin() {
 		rows, _ := w.query(n, homeDatabase, sql) // Any error will do.
 		w.record(about, n, sql, w.parse(rows))
 	}
+
 	stray.lineages = nil
 	w.loseDisks(n)
 	w.rejoin(n)

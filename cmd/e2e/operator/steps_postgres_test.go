@@ -40,10 +40,12 @@ func (w *world) crashPrimary() {
 		w.onPostgres(w.standby, "pg_ctl stop", w.standby.Shutdown)
 		w.wait(2 * time.Second)
 	}
+
 	w.onPostgres(w.postgres, "pg_ctl stop -m immediate", w.postgres.Crash)
 	if lags {
 		w.onPostgres(w.standby, "pg_ctl start", w.standby.Restart)
 	}
+
 	w.promote()
 }
 
@@ -77,6 +79,7 @@ func (w *world) promoteForDrill() {
 	w.awaitStandby()
 	w.onPostgres(w.standby, "pg_ctl promote", w.standby.Promote)
 	w.tally.promotions++
+
 	if w.oneIn(2) {
 		w.stopPostgres()
 		w.writeArchive()
@@ -94,6 +97,7 @@ func (w *world) disturb() {
 	default:
 		w.kill(w.leader())
 	}
+
 	w.comeBack()
 	w.writeArchive()
 	w.awaitVoters()
@@ -108,9 +112,11 @@ func (w *world) loseSite() {
 		time.Sleep(time.Second) // The last append may still be on its way.
 		w.awaitStandby()
 	}
+
 	w.crashPrimary()
 	w.comeBack()
 	w.await("a node announces the hold", func() bool { return strings.Contains(w.nodes[0].process.Tail(), "will start on hold") })
+
 	if !w.archive.lossless {
 		w.bootOldPrimary()
 		w.swapServers()

@@ -7,10 +7,12 @@ const backupFile = "backup"
 func (w *world) restore() {
 	w.restoreBackup(w.useAll)
 	w.start(w.nodes...)
-	w.use(w.databases...)         // Keys are suspended, and everything else serves.
+	w.use(w.databases...) // Keys are suspended, and everything else serves.
+
 	if w.oneIn(2) && !w.short() { // The suspension must survive a crash.
 		w.interruptAll(w.kill)
 	}
+
 	w.repair(w.databases...)
 }
 
@@ -29,6 +31,7 @@ func (w *world) restoreBackup(meanwhile func(), flags ...string) *node {
 	words := []string{"seqd", "restore", backupFile, "--data-dir", n.name, "--node-id", n.name}
 	w.mustCommand(subject{}, append(words, flags...)...)
 	w.expectSuspendedKeys()
+
 	return n
 }
 
@@ -40,15 +43,18 @@ func (w *world) recoverAndSync() {
 func (w *world) recoverNode(meanwhile func(), flags ...string) *node {
 	w.awaitVoters()
 	n := w.runningNode()
+
 	// A node catches up before it reports that a name does not exist. It then has all databases and options.
 	_, _ = w.retry(n, "postgres", "DROP SEQUENCE IF EXISTS there_is_none")
 	w.kill(n)
 	meanwhile()
 	w.loseDisks(w.others(n)...)
+
 	words := append([]string{"seqd", "cluster", "recover", "--data-dir", n.name, "--yes"}, flags...)
 	if w.has.recoverDryRun {
 		w.mustCommand(subject{}, append(words, "--dry-run")...)
 	}
+
 	w.mustCommand(subject{}, words...)
 	w.expectSuspendedKeys()
 	return n
@@ -75,6 +81,7 @@ func (w *world) checkAndReopen(n *node) {
 		}
 		w.sync(db)
 	}
+
 	w.stop(n)
 	w.start(w.nodes...)
 	w.use(w.databases...)

@@ -65,6 +65,7 @@ const minSteps = 8
 func (w *world) live() {
 	deck := slices.Repeat(w.deck, (minSteps+len(w.deck)-1)/len(w.deck))
 	rand.New(rand.NewPCG(w.seed, 0)).Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+
 	for _, s := range deck {
 		if w.isOver(w.seed) {
 			return
@@ -72,6 +73,7 @@ func (w *world) live() {
 		if (w.short() && w.tally.steps[s.name] > 0) || (s.needsCluster && w.standalone()) {
 			continue
 		}
+
 		w.begin(s.name)
 		done := []string{s.name}
 		if s.copies == nil {
@@ -79,9 +81,11 @@ func (w *world) live() {
 		} else if c := w.chooseCopying(s.copies); w.copyByDump(c, w.source()) {
 			done = w.stepsOf(c)
 		}
+
 		for _, name := range done {
 			w.tally.steps[name]++
 		}
+
 		w.dropSurplus()
 	}
 }
@@ -103,6 +107,7 @@ func (w *world) chooseCopying(wanted func(copying) bool) (best copying) {
 	if w.short() {
 		candidates = 20
 	}
+
 	for candidates > 0 {
 		if c := w.randomCopying(); c.makesSense() && wanted(c) {
 			candidates--
@@ -112,5 +117,6 @@ func (w *world) chooseCopying(wanted func(copying) bool) (best copying) {
 			}
 		}
 	}
+
 	return best
 }

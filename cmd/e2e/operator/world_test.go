@@ -53,6 +53,7 @@ func (d *database) descendsFrom(other *database) bool {
 			seen[next], queue = true, append(queue, next.sources...)
 		}
 	}
+
 	return seen[other]
 }
 
@@ -66,6 +67,7 @@ func newWorld(t *testing.T, r *run, seed uint64) *world {
 	w := &world{run: r, t: t, seed: seed, dir: t.TempDir(), target: "operator", ranges: 1}
 	w.sessions = map[sessionKey]*pgconn.PgConn{}
 	t.Cleanup(w.close)
+
 	w.begin("start")
 	w.script.add(subject{}, "export PGHOST=127.0.0.1 PGUSER=postgres SEQD_SOCKET_DIR=off")
 	w.writeFile("roles.sql", "CREATE ROLE backup LOGIN;\n")
@@ -74,15 +76,18 @@ func newWorld(t *testing.T, r *run, seed uint64) *world {
 	w.databases = []*database{home}
 	w.startAnew(home)
 	nodes := newNodes(r.ports[1:])
+
 	w.nodes, w.spares = nodes[:clusterSize], nodes[clusterSize:]
 	if r.archived {
 		w.startWithArchive()
 	} else {
 		w.start(w.nodes...)
 	}
+
 	if !w.standalone() {
 		w.tally.clusters++
 	}
+
 	w.use(home)
 	return w
 }
@@ -155,6 +160,7 @@ func (w *world) createDatabase(template *database) *database {
 			db.lineages[k] = w.fork(subject{db, k}, template.lineages[k])
 		}
 	}
+
 	w.administer(db, sql)
 	w.databases = append(w.databases, db)
 	return db

@@ -62,8 +62,10 @@ func TestAdvanceDiscardsCachedValues(t *testing.T) {
 		for _, s := range sessions {
 			s.exec("SELECT nextval('s')")
 		}
+
 		last := db.values("SELECT last_value FROM s")[0]
 		db.values("SELECT seqd.advance('s', $1)", last-1)
+
 		for _, s := range sessions {
 			if v := s.values("SELECT nextval('s')")[0]; v < last {
 				t.Errorf("%s: nextval returns %d after advancing to %d", setup, v, last-1)
@@ -75,6 +77,7 @@ func TestAdvanceDiscardsCachedValues(t *testing.T) {
 // TestAdvanceUnderLoad also runs the statement that seqd.advance replaces, to show that the test detects the race.
 func TestAdvanceUnderLoad(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	run := func(sql string) int {
 		db := newDatabase(t, "CREATE SEQUENCE s")
 		count, stop := load(t, 4, func(i int) string { return db.dsn(i % nodes) })
@@ -83,12 +86,15 @@ func TestAdvanceUnderLoad(t *testing.T) {
 		for i := range 40 {
 			sessions[i%2].values(sql, count.Load()+int64(i%3*20))
 		}
+
 		awaitMore(t, count, 20)
 		return duplicates(stop())
 	}
+
 	if n := run("SELECT seqd.advance('s', $1)"); n > 0 {
 		t.Errorf("seqd.advance caused %d duplicates", n)
 	}
+
 	seqdserver.Eventually(t, "setval causes a duplicate", func() bool {
 		return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0
 	})

@@ -15,15 +15,18 @@ func TestDumpAndRestore(t *testing.T) {
 	pgserver.Require(t)
 	db := newDatabase(t, `CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE events;
 		CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n bigserial)`)
+
 	db.script(`LABEL s 'values=shuffled audit=blocks'
 		LABEL unused 'values=shuffled'
 		LABEL t_id_seq 'values=shuffled'
 		LABEL t_n_seq 'values=shuffled'
 		LABEL events 'values=time epoch=1288834974657'
 		SELECT nextval('s'); INSERT INTO t DEFAULT VALUES; ALTER TABLE t ALTER id TYPE bigint`)
+
 	archive := filepath.Join(t.TempDir(), "dump")
 	_, err := pgserver.Run(t, "", "pg_dump", "-Fc", "-f", archive, db.dsn(1))
 	must.OK(t, err)
+
 	const next = `SELECT nextval('s'), nextval('unused'); INSERT INTO t DEFAULT VALUES RETURNING id, n;
 		SELECT label FROM pg_seclabels ORDER BY objname`
 	want := db.exec(next)
@@ -48,9 +51,11 @@ func TestCrashesAndRestore(t *testing.T) {
 	for range 2 {
 		listen, err := ports.Addr() // The clients keep dialing it while the server is down, so no other test may get it.
 		must.OK(t, err)
+
 		server := seqdserver.ForTest(t, seqdserver.Options{
 			DataDir: filepath.Join(t.TempDir(), "data"), Listen: listen, Args: []string{"--cluster-listen", "off"},
 		})
+
 		address := dsn(server, "postgres")
 		_, err = pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", address)
 		must.OK(t, err)
@@ -60,10 +65,12 @@ func TestCrashesAndRestore(t *testing.T) {
 			must.OK(t, server.Kill9())
 			must.OK(t, server.Restart())
 		}
+
 		awaitMore(t, count, 1000)
 		all = append(all, stop()...)
 		dump = pgserver.Dump(t, dsn(server, "postgres"))
 	}
+
 	if n := duplicates(all); n > 0 {
 		t.Errorf("%d duplicates among %d values", n, len(all))
 	}
@@ -75,6 +82,7 @@ func TestSecretIsHidden(t *testing.T) {
 	db := newDatabase(t, `CREATE SEQUENCE s; CREATE ROLE keeper; CREATE ROLE reader IN ROLE pg_read_all_data;
 		CREATE ROLE watcher LOGIN IN ROLE pg_monitor; ALTER SEQUENCE s OWNER TO keeper; GRANT ALL ON s TO watcher`)
 	db.exec("SET log_statement = 'all'; SET log_min_duration_statement = 0")
+
 	watcher := connect(t, db.dsn(0)+" user=watcher")
 	var seen strings.Builder
 	for _, label := range []string{
@@ -87,14 +95,18 @@ func TestSecretIsHidden(t *testing.T) {
 		}
 		seen.WriteString(watcher.exec("SELECT * FROM pg_stat_activity"))
 	}
+
 	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
+
 	// Unlike Dump, Run includes the warnings, which must not contain the secret either.
 	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
 	must.OK(t, err)
 	db.exec("SELECT 'end of the secret test'")
+
 	seqdserver.Eventually(t, "the last statement is logged", func() bool {
 		return strings.Contains(sharedLog.String(), "end of the secret test")
 	})
+
 	for source, text := range map[string]string{"SQL": seen.String(), "dump": dump, "server log": sharedLog.String()} {
 		if at := strings.Index(text, secret[:12]); at >= 0 {
 			t.Errorf("%s contains the secret: %s", source, text[max(at-200, 0):at+12])
@@ -102,9 +114,11 @@ func TestSecretIsHidden(t *testing.T) {
 			t.Errorf("%s does not contain the statement", source)
 		}
 	}
+
 	if out, _ := pgserver.Run(t, dump, "psql", "-X", newDatabase(t, "").dsn(0)); strings.Contains(out, "ERROR") {
 		t.Errorf("the dump of an unused sequence needs no secret, but failed to load:\n%s", out)
 	}
+
 	watcher.script(`LABELOF s => values=shuffled secret=hidden
 		SELECT seqd.position_of('s', 1) => 42501`)
 	for _, role := range []string{"keeper", "reader", "postgres"} {
@@ -115,6 +129,7 @@ func TestSecretIsHidden(t *testing.T) {
 func TestToolsRejectLabeledSequences(t *testing.T) {
 	postgres := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
 	connect(t, postgres).exec("CREATE SEQUENCE s; SELECT setval('s', 500)")
+
 	for _, values := range []string{"values=shuffled", "values=time"} {
 		db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS '"+values+"'")
 		for _, args := range [][]string{
@@ -127,7 +142,9 @@ func TestToolsRejectLabeledSequences(t *testing.T) {
 				t.Errorf("seqd %s does not reject %s: %v\n%s", args[0], values, err, out)
 			}
 		}
+
 		db.script("SELECT is_called FROM s => f")
 	}
+
 	connect(t, postgres).script("SELECT nextval('s') => 501")
 }

@@ -107,6 +107,7 @@ func (s *session) try(sql string) (string, error) {
 			}
 		}
 	}
+
 	return strings.Join(fields, " "), err
 }
 
@@ -142,6 +143,7 @@ func outcome(out string, err error) string {
 // a line, "LABEL s" abbreviates "SECURITY LABEL FOR seqd ON SEQUENCE s IS", and "LABELOF s" shows the label.
 func (s *session) script(text string) {
 	s.t.Helper()
+
 	for line := range strings.Lines(strings.TrimSpace(text)) {
 		sql, want, checked := strings.Cut(strings.TrimSpace(strings.ReplaceAll(line, "$SECRET", vectorSecret)), " => ")
 		switch words := strings.SplitN(sql, " ", 3); words[0] {
@@ -150,6 +152,7 @@ func (s *session) script(text string) {
 		case "LABELOF":
 			sql = fmt.Sprintf("SELECT coalesce((SELECT label FROM pg_seclabels WHERE objoid = '%s'::regclass), 'none')", words[1])
 		}
+
 		out, err := s.try(sql)
 		if got := outcome(out, err); (checked && got != want) || (!checked && err != nil) {
 			s.t.Errorf("%s\ngot %s (%v), want %q", sql, got, err, want)
@@ -177,6 +180,7 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 		stopped atomic.Bool
 		results = make([][]int64, sessions)
 	)
+
 	count = new(atomic.Int64)
 	for i := range sessions {
 		wg.Go(func() {
@@ -191,6 +195,7 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 					}
 					cancel()
 				}
+
 				if conn != nil {
 					_ = conn.Close(t.Context())
 				}
@@ -200,6 +205,7 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 			}
 		})
 	}
+
 	stop = func() (all []int64) {
 		stopped.Store(true)
 		wg.Wait()
@@ -209,6 +215,7 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 		return all
 	}
 	t.Cleanup(func() { stop() })
+
 	return count, stop
 }
 

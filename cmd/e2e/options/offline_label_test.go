@@ -78,9 +78,11 @@ func TestOfflineLabelIsCopiedFromTemplate(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=30s'")
 	branch := &database{db.session, db.name + "_branch"}
 	db.exec("CREATE DATABASE " + branch.name + " TEMPLATE " + db.name)
+
 	connect(t, branch.dsn(1)).script(`
 		LABELOF s => order=node offline=30s
 		SELECT nextval('s') > 0 => t
 		LABEL s NULL`)
+
 	db.script("LABELOF s => order=node offline=30s")
 }

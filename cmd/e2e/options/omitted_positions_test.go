@@ -43,22 +43,26 @@ func TestDumpThatOmitsPositions(t *testing.T) {
 		if got := d.omitted("pg_dump", noUnlogged+onlyPositions); got != "u" {
 			t.Errorf("%s/pg_dump %s: the warning is about %q, want \"u\"", bin, noUnlogged+onlyPositions, got)
 		}
+
 		for flags, want := range omissions {
 			if got := d.omitted("pg_dump", flags); got != want {
 				t.Errorf("%s/pg_dump %s: the warning is about %q, want %q", bin, flags, got, want)
 			}
 		}
+
 		for flags, want := range map[string]string{"": "", "-s": "", "-g": "", noUnlogged: "u"} {
 			if got := d.omitted("pg_dumpall", flags); got != want {
 				t.Errorf("%s/pg_dumpall %s: the warning is about %q, want %q", bin, flags, got, want)
 			}
 		}
+
 		for flags, want := range map[string]int{"": 0, noUnlogged: 1, noUnlogged + "--inserts": 1} {
 			d.omitted("pg_dump", "-v "+flags)
 			if strings.Count(d.output, "WARNING:  the dump omits the position") != want {
 				t.Errorf("%s/pg_dump -v %s does not print %d warnings:\n%s", bin, flags, want, d.output)
 			}
 		}
+
 		d.admin.exec("CREATE ROLE reader LOGIN; GRANT USAGE ON SCHEMA other TO reader; GRANT SELECT ON t TO reader")
 		if _, err := d.try("", "pg_dump", "", d.dsn+" user=reader"); err == nil || d.logged() != "" {
 			t.Errorf("%s/pg_dump without privileges must fail without the warning: %v\n%s", bin, err, d.log.String())
@@ -115,15 +119,18 @@ func (d *dumpServer) logged() string {
 	seqdserver.Eventually(d.t, "the dump has disconnected", func() bool {
 		return d.admin.exec("SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pg_dump%'") == "0"
 	})
+
 	marker := fmt.Sprint("marker ", d.seen, ".")
 	d.admin.exec("SET log_statement = 'all'")
 	d.admin.exec("RESET log_statement -- " + marker)
 	seqdserver.Eventually(d.t, "the server log has arrived", func() bool { return strings.Contains(d.log.String(), marker) })
+
 	var found []string
 	log := d.log.String()
 	for _, m := range omissionLogged.FindAllStringSubmatch(log[d.seen:], -1) {
 		found = append(found, strings.TrimSpace(m[1]+" "+m[2]))
 	}
+
 	d.seen = len(log)
 	return strings.Join(found, ", ")
 }

@@ -71,6 +71,7 @@ func TestRollbackOfOptionsRepeatsNoValue(t *testing.T) {
 			BEGIN; ALTER SEQUENCE tmp SET (retain = '7d'); SELECT nextval('tmp'); ROLLBACK; SELECT nextval('tmp') => 1 2
 			DROP SEQUENCE s, tmp`)
 	}
+
 	db.exec("CREATE SEQUENCE s")
 	lost := db.on(1)
 	lost.script("BEGIN; ALTER SEQUENCE s SET (retain = '7d'); SELECT nextval('s') => 1")
@@ -92,6 +93,7 @@ func TestShuffleAndInsertInOneTransaction(t *testing.T) {
 			` + next + ` => 867690552
 			DROP SEQUENCE s`)
 	}
+
 	db.script(`CREATE TABLE t (id serial PRIMARY KEY)
 		BEGIN; SECURITY LABEL FOR seqd ON SEQUENCE t_id_seq IS 'values=shuffled'; INSERT INTO t DEFAULT VALUES; COMMIT`)
 	db.on(1).script("INSERT INTO t DEFAULT VALUES RETURNING seqd.position_of('t_id_seq', id) => 2")
@@ -106,7 +108,9 @@ func TestHintsOfWarningsUndoTheChange(t *testing.T) {
 	conn, err := pgx.ConnectConfig(t.Context(), config)
 	must.OK(t, err)
 	defer conn.Close(t.Context())
+
 	s := &session{t, conn}
+
 	// The nodes move the position of an offline sequence at any time.
 	const state = `SELECT label, CASE WHEN label NOT LIKE '%offline%' THEN last_value + is_called::int END FROM pg_seclabel, "S"`
 	for _, c := range []struct{ options, change, message string }{
@@ -119,13 +123,16 @@ func TestHintsOfWarningsUndoTheChange(t *testing.T) {
 		before := s.exec(state)
 		s.script(c.change)
 		_, statement, _ := strings.Cut(last.Hint, "run: ")
+
 		if last.Severity != "WARNING" || !strings.HasSuffix(last.Message, c.message) {
 			t.Errorf("%s: the last notice is %+v", c.change, last)
 		}
+
 		s.exec(statement)
 		if after := s.exec(state); after != before {
 			t.Errorf("%s: %q after the hint, want %q", c.change, after, before)
 		}
+
 		s.exec(`DROP SEQUENCE "S"`)
 	}
 }
@@ -135,6 +142,7 @@ func TestUncalledOfflineSequenceCanBeShuffled(t *testing.T) {
 	seqdserver.Eventually(t, "a node has cached values", func() bool { return db.exec("SELECT is_called FROM s") == "t" })
 	cached := db.exec("SELECT last_value FROM s")
 	db.on(2).exec("SELECT nextval('used')")
+
 	db.on(1).script(`
 		ALTER SEQUENCE used SET (values = shuffled) => 55000
 		ALTER SEQUENCE s SET (values = shuffled)

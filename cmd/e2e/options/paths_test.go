@@ -19,11 +19,13 @@ const positionLimit = 1e9
 
 func parse(t *testing.T, text string) (values []int64) {
 	t.Helper()
+
 	for field := range strings.FieldsSeq(text) {
 		v, err := strconv.ParseInt(field, 10, 64)
 		must.OK(t, err)
 		values = append(values, v)
 	}
+
 	return values
 }
 
@@ -36,6 +38,7 @@ func (s *session) pipeline(sql string, args ...any) (values []int64) {
 			return row.Scan(&values[len(values)-1])
 		})
 	}
+
 	must.OK(s.t, s.conn.SendBatch(s.t.Context(), &batch).Close())
 	return values
 }
@@ -71,10 +74,12 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 	if testskip.Shortened(t, testskip.MoreCases) {
 		cases = cases[:1]
 	}
+
 	for _, c := range cases {
 		db := newDatabase(t, fmt.Sprintf(`CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME s CACHE %s), n int);
 			CREATE TABLE u (id bigint DEFAULT nextval('s'), n int);
 			SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%s secret=%s'`, c.cache, c.order, vectorSecret))
+
 		var all []int64
 		for node := range 2 { // At least one of the two nodes is a follower.
 			s := db.on(node)
@@ -83,18 +88,22 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 				for range 4 { // The fast path and the replay fast path serve only repeated requests.
 					values = append(values, path(s)...)
 				}
+
 				for _, v := range values {
 					if v < positionLimit {
 						t.Fatalf("%+v, node %d, %s: got the unshuffled position %d, want a shuffled value", c, node, name, v)
 					}
 				}
+
 				last := values[len(values)-1]
 				if got := s.exec("SELECT currval('s'), lastval()"); name != "COPY" && got != fmt.Sprint(last, " ", last) {
 					t.Errorf("%+v, node %d, %s: currval and lastval are %s after %d", c, node, name, got, last)
 				}
+
 				all = append(all, values...)
 			}
 		}
+
 		highest := db.values("SELECT max(seqd.position_of('s', v)) FROM unnest($1::int8[]) v", all)[0]
 		if duplicates(all) > 0 || highest > positionLimit || (c.cache+c.order == "1strict" && highest != int64(len(all))) {
 			t.Errorf("%+v: %d values contain %d duplicates, and the highest position is %d", c, len(all), duplicates(all), highest)
@@ -124,9 +133,11 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 				LABEL s 'values=shuffled secret=$SECRET'`)
 			result := make(chan string, 1)
 			go func() { result <- outcome(s.try(sql)) }()
+
 			seqdserver.Eventually(t, "the statement waits for the lock", func() bool {
 				return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0"
 			})
+
 			labeler.exec("COMMIT")
 			if got := <-result; got != want {
 				t.Errorf("node %d: %s returns %s, want %s", node, sql, got, want)
@@ -139,6 +150,7 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 // range has its own permutation.
 func TestRangeChangesUnderLoad(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	const width = 1 << 56
 	for _, order := range []string{"strict", "node"} {
 		db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order="+order+"'")
@@ -148,12 +160,14 @@ func TestRangeChangesUnderLoad(t *testing.T) {
 			db.exec(fmt.Sprintf(`ALTER SEQUENCE s MINVALUE %d MAXVALUE %d START %[1]d RESTART CACHE %[3]d;
 				SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%[4]s'`, k*width, (k+1)*width-1, 1+k%2*4, order))
 		}
+
 		values := stop()
 		for _, v := range values {
 			if v >= width && v%width < 1<<22 {
 				t.Fatalf("order=%s: got the unshuffled position %d, want a shuffled value", order, v)
 			}
 		}
+
 		if n := duplicates(values); n > 0 {
 			t.Errorf("order=%s: %d duplicates", order, n)
 		}

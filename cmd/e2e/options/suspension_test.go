@@ -29,10 +29,12 @@ func TestDataCarriesStateOfKeys(t *testing.T) {
 	w := &workflow{t: t, bin: pgserver.Require(t)}
 	const schema = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE suspended; CREATE SEQUENCE skipped"
 	w.source = newDatabase(t, schema)
+
 	w.source.script(`SELECT nextval('skipped', 'old')
 		SET check_function_bodies = off; SELECT set_config('search_path', '', false); SELECT setval('public.suspended', 1), setval('public.skipped', 1)
 		SELECT seqd.resume('public.skipped', 100)
 		SELECT count(*) FROM public.sequence_keys => 1`)
+
 	for _, flags := range []string{"-a", "-a --inserts --no-comments --no-security-labels"} {
 		w.restore(w.target(schema), flags, "-j2").script(causes + ` => suspended:source_suspended
 			SELECT key FROM sequence_keys => old
@@ -59,6 +61,7 @@ func TestDumpOverOtherDefinition(t *testing.T) {
 			` + cause + `none
 			SELECT setval('public.s', 1000100)
 			` + cause + c.want)
+
 		if c.want != "none" {
 			db.on(1).script(`SELECT nextval('s') => 55000
 				SELECT seqd.resume('s') => 55000
@@ -88,27 +91,33 @@ func TestDumpOverSecretInUse(t *testing.T) {
 // TestLoadsDuringAnUpgrade loads dumps while some nodes run 0.5.0, and ends a suspension that only that release stores.
 func TestLoadsDuringAnUpgrade(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRelease)
+
 	old, err := seqdserver.Release("dc7cec54")
 	if errors.Is(err, seqdserver.ErrNoHistory) {
 		testskip.Missing(t, testskip.History, err)
 	}
+
 	must.OK(t, err)
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: nodes, DataDir: t.TempDir(), Binary: old})
 	must.OK(t, c.AwaitVoters())
 	on := func(node int) *session { return connect(t, dsn(c.Nodes[node], "postgres")) }
+
 	upgrade := func(node int) {
 		c.UseBinary(node, "")
 		must.OK(t, errors.Join(c.Stop(node), c.Restart(node), c.AwaitVoters()))
 	}
+
 	on(0).script(extension + `CREATE SEQUENCE keyless; CREATE SEQUENCE restarted WITH (values = shuffled)
 		CREATE SEQUENCE stopped MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled)
 		SELECT nextval('restarted'); CREATE TABLE ids AS SELECT nextval('stopped') AS id FROM generate_series(1, 5)
 		` + dumpHeader + "SELECT setval('public.stopped', 100000000)\n" + causes + " => stopped:secret_in_use")
+
 	upgrade(2)
 	on(2).script("ALTER SEQUENCE restarted RESTART\n" + dumpHeader + "INSERT INTO public.sequence_keys SELECT 0, '', 0 WHERE false")
 	on(0).script("SELECT count(*) FROM pg_description WHERE objsubid < 0 => 0\nSELECT nextval('keyless') => 1")
 	upgrade(1)
 	upgrade(0)
+
 	on(0).script(dumpHeader + "SELECT setval('public.keyless', 5), setval('public.restarted', 1)\n" + causes + ` => stopped:secret_in_use
 		SELECT label LIKE '%hidden%' FROM pg_seclabels WHERE objname = 'public.stopped' => f
 		ALTER SEQUENCE public.stopped RESET (secret); SELECT seqd.advance_shuffled('public.stopped', array_agg(id)) FROM public.ids
@@ -137,18 +146,21 @@ func TestOffsetHasOneLock(t *testing.T) {
 		}
 		holder.script("ROLLBACK")
 	}
+
 	holder.exec("BEGIN; " + statements[1])
 	db.script("RESET lock_timeout; ALTER SEQUENCE s CACHE 5")
 
 	// A removal that has waited for a skip must not remove that skip too.
 	removed := make(chan string, 1)
 	go func() { removed <- outcome(db.try(statements[2])) }()
+
 	for observer, deadline := db.on(0), time.Now().Add(time.Minute); observer.exec(
 		"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") == "0"; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("seqd.remove_key_offset does not wait")
 		}
 	}
+
 	holder.exec("COMMIT")
 	if <-removed != "40001" {
 		t.Error("seqd.remove_key_offset has removed a concurrent skip")
@@ -160,6 +172,7 @@ func TestOffsetHasOneLock(t *testing.T) {
 func TestUsedSecretIsFixed(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s MAXVALUE 999999999999 WITH (values = shuffled, order = node, offline = '1h')")
 	db.exec("SELECT pg_catalog.setval('public.s', 500, true);")
+
 	for last, deadline := "500", time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {
 		now := db.exec("SELECT last_value FROM s")
 		if now != "500" && now == last {
@@ -170,6 +183,7 @@ func TestUsedSecretIsFixed(t *testing.T) {
 			t.Fatal("the nodes do not fill their caches")
 		}
 	}
+
 	db.script(`
 		SELECT nextval('s') => 55000
 		ALTER SEQUENCE s RESET (secret)

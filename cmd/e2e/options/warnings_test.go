@@ -15,15 +15,18 @@ func (db *database) warnings(script string) (messages []string) {
 	db.t.Helper()
 	config, err := pgx.ParseConfig(db.dsn(1))
 	must.OK(db.t, err)
+
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		if n.Severity != "WARNING" || n.Hint == "" {
 			db.t.Errorf("not a warning with a hint: %+v", n)
 		}
 		messages = append(messages, n.Message)
 	}
+
 	conn, err := pgx.ConnectConfig(db.t.Context(), config)
 	must.OK(db.t, err)
 	defer conn.Close(db.t.Context())
+
 	(&session{db.t, conn}).script(script)
 	return messages
 }
@@ -38,6 +41,7 @@ func TestLabelWarnings(t *testing.T) {
 		// The position encodes 2^41 - 1 milliseconds after the epoch.
 		last = "CREATE SEQUENCE s; SELECT setval('s', 9223372036854775807)\n"
 	)
+
 	db := newDatabase(t, "CREATE ROLE labeler")
 	for _, c := range []struct{ script, want string }{
 		{"CREATE SEQUENCE s START 5000\nLABEL s 'values=shuffled'", "can return values below 5000"},

@@ -153,6 +153,7 @@ var workflows = []struct {
 		other.exec(load)
 		w.restore(db, "-a -n acme", "")
 		other.exec(load)
+
 		return db
 	}},
 	{name: "after an earlier complete load", suspended: dataOnly, run: func(w *workflow) *database {
@@ -194,14 +195,18 @@ func TestWorkflows(t *testing.T) {
 			if version == "18" && i%4 != 0 && testskip.Sampled(t, "runs only every fourth workflow with PostgreSQL 18's programs") {
 				continue
 			}
+
 			t.Run(version+"/"+c.name, func(t *testing.T) {
 				t.Parallel()
+
 				w := newWorkflow(t, bin)
 				db := c.run(w)
 				db.exec("CREATE EXTENSION IF NOT EXISTS seqd_keys")
+
 				if got := db.exec(causes); got != c.suspended {
 					t.Errorf("suspended: %q, want %q", got, c.suspended)
 				}
+
 				var repeats []string
 				for _, call := range calls {
 					name, key, _ := strings.Cut(strings.TrimPrefix(call, "'acme."), "'")
@@ -213,6 +218,7 @@ func TestWorkflows(t *testing.T) {
 						repeats = append(repeats, call)
 					}
 				}
+
 				if got := strings.Join(repeats, " "); got != c.repeats {
 					t.Errorf("calls that repeat a value: %q, want %q", got, c.repeats)
 				}
@@ -238,6 +244,7 @@ func TestDumpsThatWouldRepeat(t *testing.T) {
 				}
 			}
 		}
+
 		w.dump(bare + "-t acme.plain")
 		w.dump(bare + "-s -n acme")
 		w.psql(w.target(""), w.dump("")).script("SELECT obj_description('acme.keyed'::regclass) => mine")
@@ -294,11 +301,13 @@ func (w *workflow) try(input, program, flags, dsn string) (string, error) {
 	var errors strings.Builder
 	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.bin, program), append(strings.Fields(flags), "-d", dsn)...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &errors
+
 	out, err := cmd.Output()
 	w.output = errors.String()
 	if err != nil {
 		return w.output, err
 	}
+
 	return string(out), nil
 }
 

@@ -66,6 +66,7 @@ var rowsOfCheck = []string{"clients: leader, freeze", "clients: follower, partit
 // $FAULTS $SEQD_SCALE times, enforces the time limits, and prints the table of pauses.
 func TestClientFaults(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
+
 	programs := preparePrograms(t)
 	rounds, selected := roundsAndFaults(t)
 	longest := pauseTable{}
@@ -79,6 +80,7 @@ func TestClientFaults(t *testing.T) {
 			}
 		}
 	}
+
 	if measure && len(longest) > 0 {
 		fmt.Printf("\nLongest pause of any program in seconds (direct / HAProxy / PgBouncer); rounds: %d\n%s", rounds, longest)
 	}
@@ -94,29 +96,35 @@ func (r row) run(t *testing.T, programs []program, longest pauseTable) {
 	alerts := startPrometheus(t, lab) // Prometheus is slow to start, so it goes first.
 	s := startSite(t, lab, r)
 	defer s.ids.checkUnique(t)
+
 	alerts.awaitQuiet(t)
 	s.startClients(t, programs)
 
 	began, timeout := time.Now(), seqdserver.StartTimeout
 	t.Logf("%s fails at %s", seqdserver.NodeID(s.faulty), began.Format("15:04:05.000"))
 	repair := r.inject(s, t)
+
 	if measure {
 		time.Sleep(r.limit) // The checks would compete with the programs for CPU time.
 		timeout = r.limit
 	}
+
 	s.ids.awaitIDs(t, "during the fault")
 	s.checkSignals(t, &r.failure, timeout)
 	alerts.awaitAlert(t, s, r.failure)
 	s.ids.awaitIDs(t, "after the alert")
+
 	if !measure {
 		return
 	}
+
 	longest.add(t, r, s.ids.pauses(began))
 
 	must.OK(t, repair())
 	if t.Failed() {
 		return
 	}
+
 	s.checkSignals(t, nil, seqdserver.StartTimeout)
 	s.ids.awaitIDs(t, "after the repair")
 }
@@ -134,6 +142,7 @@ func (p pauseTable) add(t *testing.T, r row, pauses map[caller]time.Duration) {
 		name, _, _ := strings.Cut(c.name, "/")
 		byRoute[c.route][name] = max(byRoute[c.route][name], pause)
 	}
+
 	for _, route := range []string{direct, viaHAProxy, viaPgBouncer} {
 		var list []string
 		for _, name := range slices.Sorted(maps.Keys(byRoute[route])) {
@@ -144,6 +153,7 @@ func (p pauseTable) add(t *testing.T, r row, pauses map[caller]time.Duration) {
 			p[cell{r.String(), route}] = max(p[cell{r.String(), route}], pause)
 			list = append(list, fmt.Sprintf("%s %.1f", name, pause.Seconds()))
 		}
+
 		t.Logf("%s, %s: %s", r, route, strings.Join(list, ", "))
 	}
 }
@@ -161,6 +171,7 @@ func (p pauseTable) String() string {
 		}
 		text += "\n"
 	}
+
 	return text
 }
 
@@ -170,11 +181,13 @@ func (p pauseTable) write(t *testing.T) {
 	if strings.Contains(p.String(), "| |") {
 		t.Fatal("-rewrite needs all rows; run make faults-clients without FAULTS")
 	}
+
 	path := manual.Path(t, applicationsPage)
 	before, rest, hasBegin := strings.Cut(seqdserver.Sources(t, path), begin)
 	_, after, hasEnd := strings.Cut(rest, end)
 	if !hasBegin || !hasEnd {
 		t.Fatalf("%s lacks the comments around the table", applicationsPage)
 	}
+
 	must.OK(t, os.WriteFile(path, []byte(before+begin+"\n"+p.String()+"\n"+end+after), 0o644))
 }

@@ -35,9 +35,11 @@ func (l *ledger) expect(c caller) {
 func (l *ledger) add(c caller, id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if first, seen := l.owners[id]; seen {
 		l.duplicates = append(l.duplicates, fmt.Sprintf("%v and %v both received %d", first, c, id))
 	}
+
 	l.owners[id] = c
 	if times, expected := l.times[c]; expected {
 		l.times[c] = append(times, time.Now())
@@ -47,20 +49,24 @@ func (l *ledger) add(c caller, id int64) {
 // awaitIDs waits until every caller has received more IDs than its cache could have held at the start of the wait.
 func (l *ledger) awaitIDs(t *testing.T, when string) {
 	t.Helper()
+
 	const fresh = 4
 	since := time.Now()
 	must.OK(t, eventually(seqdserver.StartTimeout, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+
 		var waiting []caller
 		for c, times := range l.times {
 			if len(times) < fresh || times[len(times)-fresh].Before(since) {
 				waiting = append(waiting, c)
 			}
 		}
+
 		if waiting != nil {
 			return fmt.Errorf("these programs get no IDs %s: %v", when, waiting)
 		}
+
 		return nil
 	}))
 }
@@ -69,6 +75,7 @@ func (l *ledger) awaitIDs(t *testing.T, when string) {
 func (l *ledger) pauses(since time.Time) map[caller]time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	pauses := map[caller]time.Duration{}
 	for c, times := range l.times {
 		last := since
@@ -78,6 +85,7 @@ func (l *ledger) pauses(since time.Time) map[caller]time.Duration {
 			}
 		}
 	}
+
 	return pauses
 }
 

@@ -84,13 +84,16 @@ func (l *load) startPersistent(nodes []int) {
 	c, offset := l.newClient(), time.Duration(len(l.clients))*interval/clients
 	l.running.Go(func() {
 		defer c.close()
+
 		time.Sleep(offset) // The clients take turns instead of calling at the same moment.
 		c.connect(nodes...)
+
 		l.every(interval, func() {
 			began := l.now()
 			if c.connected() {
 				c.nextval()
 			}
+
 			if !c.connected() {
 				// A successful login is left out of the calls, because it is reported as part of the reconnection.
 				c.connect(nodes...)
@@ -121,11 +124,13 @@ func (l *load) startLogins(nodes []int) {
 func (l *load) stop() (all record) {
 	l.stopped.Store(true)
 	l.running.Wait()
+
 	for _, c := range l.clients {
 		all.calls = append(all.calls, c.calls...)
 		all.draws = append(all.draws, c.draws...)
 		all.reconnects = append(all.reconnects, c.reconnects...)
 	}
+
 	return all
 }
 
@@ -143,24 +148,29 @@ func (c *client) connect(nodes ...int) {
 	for _, node := range nodes {
 		hosts = append(hosts, c.load.addrs[node])
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+
 	begin := c.load.now()
 	conn, err := pgx.Connect(ctx, "postgres://postgres@"+strings.Join(hosts, ",")+"/postgres?sslmode=disable")
 	c.conn, c.node, c.session = conn, noNode, int(c.load.sessions.Add(1))
 	if err == nil {
 		c.node = slices.Index(c.load.addrs, conn.PgConn().Conn().RemoteAddr().String())
 	}
+
 	c.calls = append(c.calls, call{c.node, begin, c.load.now(), err})
 }
 
 func (c *client) nextval() {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+
 	d := history.Call{Session: c.session, Node: c.node, Begin: c.load.now()}
 	err := c.conn.QueryRow(ctx, "SELECT nextval('"+sequenceName+"')").Scan(&d.First)
 	d.Last, d.End = d.First, c.load.now()
 	c.calls = append(c.calls, call{c.node, d.Begin, d.End, err})
+
 	if err == nil {
 		c.draws = append(c.draws, d)
 	}
@@ -174,12 +184,15 @@ func (l *load) query(node int, sql string, args ...any) ([]int64, error) {
 		return nil, c.calls[0].err
 	}
 	defer c.close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+
 	rows, _ := c.conn.Query(ctx, sql, args...) // CollectRows returns the error.
 	column, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", sql, err)
 	}
+
 	return column, nil
 }

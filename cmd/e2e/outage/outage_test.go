@@ -54,6 +54,7 @@ var faults = []fault{
 // two minutes.
 func TestOfflineFaults(t *testing.T) {
 	testskip.OnRequest(t, measure, "make faults-offline")
+
 	rounds, selected := roundsAndFaults(t)
 	var summaries []*summary
 	for _, f := range faults {
@@ -66,9 +67,11 @@ func TestOfflineFaults(t *testing.T) {
 			t.Run(f.name, func(t *testing.T) { f.run(t, s) })
 		}
 	}
+
 	if len(summaries) == 0 {
 		testskip.OnRequest(t, false, "a value of FAULTS that matches an offline fault")
 	}
+
 	fmt.Printf("\n%s, %d values and %d logins per second; rounds: %d\n", offline, rate, time.Second/loginInterval, rounds)
 	fmt.Printf("Target: no duplicate, no error, and no call or login over %v on the surviving nodes during the outage.\n", slowCall)
 	must.OK(t, printTable(os.Stdout, summaries))
@@ -96,20 +99,25 @@ func (f fault) run(t *testing.T, s *summary) {
 			survivors = append(survivors, (leader+i)%nodes)
 		}
 	}
+
 	l := f.startLoad(c, leader)
 	defer l.stop()
+
 	if !f.idle {
 		l.startLogins(survivors)
 	}
+
 	var at timeline
 	time.Sleep(warmUp)
 	at.noFault = l.now()
 	time.Sleep(f.duration)
 	at.outage = l.now()
 	must.OK(t, concurrently(killed, c.Kill9))
+
 	if f.idle {
 		l.startLogins(survivors)
 	}
+
 	time.Sleep(f.duration)
 	at.recovery = l.now()
 	must.OK(t, concurrently(killed, c.Restart))
@@ -122,6 +130,7 @@ func (f fault) run(t *testing.T, s *summary) {
 	for _, call := range failed[:min(len(failed), maxProblems)] {
 		t.Errorf("a call that began %v after the kill failed after %v: %v", call.begin-at.outage, call.end-call.begin, call.err)
 	}
+
 	logSlowest(t, observed.calls, at, killed)
 	f.checkValues(t, l, observed.draws, s)
 	if t.Failed() {
@@ -134,6 +143,7 @@ func logSlowest(t *testing.T, calls []call, at timeline, killed []int) {
 	calls = slices.DeleteFunc(slices.Clone(calls), func(c call) bool {
 		return c.end-c.begin <= slowCall || c.end < at.outage || c.begin >= at.recovery || slices.Contains(killed, c.node)
 	})
+
 	slices.SortFunc(calls, func(a, b call) int { return cmp.Compare(b.end-b.begin, a.end-a.begin) })
 	for _, c := range calls[:min(len(calls), 3)] {
 		t.Logf("a call that began %s after the kill took %s", milliseconds(c.begin-at.outage), milliseconds(c.end-c.begin))
@@ -145,9 +155,11 @@ func concurrently(nodes []int, f func(node int) error) (err error) {
 	for _, node := range nodes {
 		go func() { results <- f(node) }()
 	}
+
 	for range nodes {
 		err = errors.Join(err, <-results)
 	}
+
 	return err
 }
 
@@ -168,11 +180,14 @@ func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
 	if f.shuffled {
 		label += " values=shuffled"
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
+
 	conn, err := pgconn.Connect(ctx, c.DSN(0))
 	must.OK(t, err)
 	defer conn.Close(ctx)
+
 	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
 		"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label)).ReadAll()
 	must.OK(t, err)
@@ -185,6 +200,7 @@ func (f fault) startLoad(c *seqdserver.Cluster, leader int) *load {
 	for _, node := range c.Nodes {
 		l.addrs = append(l.addrs, node.Addr())
 	}
+
 	for i := range clients {
 		first := leader
 		if !f.idle {
@@ -192,6 +208,7 @@ func (f fault) startLoad(c *seqdserver.Cluster, leader int) *load {
 		}
 		l.startPersistent([]int{first % nodes, (first + 1) % nodes, (first + 2) % nodes})
 	}
+
 	return l
 }
 
@@ -203,15 +220,18 @@ func (f fault) checkValues(t *testing.T, l *load, draws []history.Call, s *summa
 	must.OK(t, err)
 	must.OK(t, f.toPositions(l, draws))
 	_, found := history.Skipped(sequence, sequence.Start, last[0]+1, draws)
+
 	for node := range nodes {
 		cached, err := f.drain(l, node, last[0])
 		must.OK(t, err)
 		draws = append(draws, cached...)
 	}
+
 	found = append(found, history.Check(sequence, draws)...)
 	if err := found.Err(); err != nil {
 		t.Error(err)
 	}
+
 	duplicates := found.Count(history.Duplicate)
 	returned := len(slices.DeleteFunc(draws, func(d history.Call) bool { return d.First > last[0] }))
 	s.duplicates += duplicates
@@ -226,10 +246,12 @@ func (f fault) drain(l *load, node int, last int64) (draws []history.Call, err e
 		if err != nil {
 			return nil, err
 		}
+
 		end := l.now()
 		for i, v := range values { // The begin times give the order within the session.
 			draws = append(draws, history.Call{First: v, Last: v, Session: session, Node: node, Begin: begin + time.Duration(i), End: end})
 		}
+
 		if err := f.toPositions(l, draws[len(draws)-len(values):]); err != nil {
 			return nil, err
 		}
@@ -237,6 +259,7 @@ func (f fault) drain(l *load, node int, last int64) (draws []history.Call, err e
 			break // The node repeats values, which the caller reports.
 		}
 	}
+
 	return draws, nil
 }
 
@@ -245,13 +268,16 @@ func (f fault) toPositions(l *load, draws []history.Call) error {
 	if !f.shuffled {
 		return nil
 	}
+
 	values := make([]int64, len(draws))
 	for i, d := range draws {
 		values[i] = d.First
 	}
+
 	positions, err := l.query(0, "SELECT seqd.position_of('"+sequenceName+"', v) FROM unnest($1::bigint[]) v", values)
 	for i, p := range positions {
 		draws[i].First, draws[i].Last = p, p
 	}
+
 	return err
 }

@@ -88,14 +88,17 @@ func preparePrograms(t *testing.T) []program {
 	if _, err := os.Stat(jdbc); err != nil {
 		testskip.Missing(t, testskip.Clients, err)
 	}
+
 	for _, name := range []string{"javac", "ruby", "haproxy", "pgbouncer", "prometheus", "strace"} {
 		if _, err := exec.LookPath(name); err != nil {
 			testskip.Missing(t, testskip.Clients, err)
 		}
 	}
+
 	script := func(caller, interpreter, option, code string) program {
 		return program{callers: []string{caller}, command: func(r route) *exec.Cmd { return exec.Command(interpreter, option, r.adapt(code)) }}
 	}
+
 	ids := source(t, "ids.py") + driver(t, "pace.py")
 	return []program{
 		goProgram(t),
@@ -118,11 +121,14 @@ func compile(t *testing.T, toolchain string, files map[string]string, compiler f
 				return err
 			}
 		}
+
 		if out, err := compiler(dir, paths).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
+
 		return nil
 	})
+
 	must.OK(t, err)
 	return dir
 }
@@ -133,10 +139,12 @@ func goProgram(t *testing.T) program {
 	files := map[string]string{
 		"pool.go": replace(t, pool, "import (", "import (\n\"os\""), "cache.go": source(t, "cache.go"), "pace.go": driver(t, "pace.go"),
 	}
+
 	toolchain := runtime.Version() + seqdserver.Sources(t, manual.Path(t, "go.mod"))
 	dir := compile(t, toolchain, files, func(dir string, paths []string) *exec.Cmd {
 		return exec.Command("go", append([]string{"build", "-ldflags=-s -w", "-o", filepath.Join(dir, "program")}, paths...)...)
 	})
+
 	return program{
 		callers: []string{"pgxpool/0", "pgxpool/1", "pgxpool/2", "pgxpool/3", "pgx"}, pooled: true,
 		command: func(r route) *exec.Cmd { return exec.Command(filepath.Join(dir, "program"), r.adapt(address)) },
@@ -148,13 +156,16 @@ func javaProgram(t *testing.T) program {
 	files := map[string]string{
 		"Orders.java": replace(t, source(t, "Orders.java"), `"`+address+`"`, `System.getProperty("hosts")`), "Pace.java": driver(t, "Pace.java"),
 	}
+
 	javac, err := exec.LookPath("javac")
 	must.OK(t, err)
 	javac, err = filepath.EvalSymlinks(javac) // The path names the version of the JDK.
 	must.OK(t, err)
+
 	dir := compile(t, javac, files, func(dir string, paths []string) *exec.Cmd {
 		return exec.Command(javac, append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-XDstringConcat=inline", "-d", dir}, paths...)...)
 	})
+
 	return program{callers: []string{"JDBC"}, command: func(r route) *exec.Cmd {
 		return exec.Command("java", "-Xint", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dhosts="+r.adapt(address), "-cp", jdbc+":"+dir, "Pace")
 	}}
@@ -169,6 +180,7 @@ func startProcess(t *testing.T, name string, cmd *exec.Cmd, onLine func(string) 
 			rest = append(rest, time.Now().Format("15:04:05.000 ")+line)
 		}
 	})
+
 	must.OK(t, err)
 	t.Cleanup(func() {
 		_ = p.Stop(syscall.SIGKILL, seqdserver.StopTimeout) // Stop returns after the last call of onLine.
@@ -176,6 +188,7 @@ func startProcess(t *testing.T, name string, cmd *exec.Cmd, onLine func(string) 
 			t.Logf("output of %s:\n%s", name, strings.Join(rest[max(0, len(rest)-20):], "\n"))
 		}
 	})
+
 	return p
 }
 
@@ -184,10 +197,12 @@ func (p program) start(t *testing.T, r route, ids *ledger) {
 	for _, name := range p.callers {
 		ids.expect(caller{r.name, name})
 	}
+
 	_, modules := clientenv.Node(t)
 	cmd := p.command(r)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "NODE_PATH=" + modules,
 		fmt.Sprint("INTERVAL_MS=", interval().Milliseconds())}
+
 	startProcess(t, p.callers[0]+", "+r.name, cmd, func(line string) bool {
 		var name string
 		var id int64
@@ -209,6 +224,7 @@ func startColumnDefault(t *testing.T, r route, ids *ledger) {
 		_, err := conn.Exec(t.Context(), sql)
 		must.OK(t, err)
 	}
+
 	conn = pgserver.Connect(t, thePostgres(t).DSN(database))
 	_, err := conn.Exec(t.Context(), r.adapt(seqdserver.Sources(t, manual.Path(t, "examples/sql/column_default.sql"))))
 	must.OK(t, err)
@@ -216,6 +232,7 @@ func startColumnDefault(t *testing.T, r route, ids *ledger) {
 	ids.expect(who)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait) // The test's context ends first.
+
 	running.Go(func() {
 		for ctx := t.Context(); ctx.Err() == nil; time.Sleep(interval()) {
 			var id int64

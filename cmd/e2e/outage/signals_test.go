@@ -42,6 +42,7 @@ type state struct {
 // same. The argument failure is nil after the repair.
 func (s *site) checkSignals(t *testing.T, failure *failure, timeout time.Duration) {
 	t.Helper()
+
 	err := concurrently([]int{0, 1, 2}, func(node int) (err error) {
 		want := state{node: node, degraded: failure != nil, serves: failure == nil || node != s.faulty}
 		want.silent = !want.serves && failure.silent
@@ -49,11 +50,13 @@ func (s *site) checkSignals(t *testing.T, failure *failure, timeout time.Duratio
 		if !want.silent {
 			checks = append(checks, s.checkGauges, s.checkStatus, s.checkConsole, s.checkLog)
 		}
+
 		for _, check := range checks {
 			if failed := eventually(timeout, func() error { return check(want) }); failed != nil {
 				err = errors.Join(err, fmt.Errorf("%s, want %+v: %w", seqdserver.NodeID(node), want, failed))
 			}
 		}
+
 		return err
 	})
 	if err != nil {
@@ -65,6 +68,7 @@ func (s *site) checkSignals(t *testing.T, failure *failure, timeout time.Duratio
 func (s *site) checkClient(want state) error {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
+
 	conn, err := pgx.Connect(ctx, fmt.Sprintf("host=%s port=%d dbname=ids user=app target_session_attrs=read-write", s.lab.Addr(want.node), sqlPort))
 	if err != nil {
 		if want.serves || (!want.silent && !strings.Contains(err.Error(), "read only")) {
@@ -72,14 +76,18 @@ func (s *site) checkClient(want state) error {
 		}
 		return nil
 	}
+
 	defer conn.Close(ctx)
+
 	if !want.serves {
 		return errors.New("a login with target_session_attrs=read-write succeeds")
 	}
+
 	var id int64
 	if err = conn.QueryRow(ctx, "SELECT nextval('orders')").Scan(&id); err == nil {
 		s.ids.add(caller{direct, "probe"}, id)
 	}
+
 	return err
 }
 
@@ -95,6 +103,7 @@ func get(transport http.RoundTripper, url string) (status int, body string, err 
 		return 0, "", err
 	}
 	defer r.Body.Close()
+
 	text, err := io.ReadAll(r.Body)
 	return r.StatusCode, string(text), err
 }
@@ -129,6 +138,7 @@ func (s *site) command(ctx context.Context, node int, args ...string) *exec.Cmd 
 func (s *site) checkHealth(want state) error {
 	ctx, cancel := context.WithTimeout(context.Background(), seqdserver.StartTimeout)
 	defer cancel()
+
 	cmd, status := s.command(ctx, want.node, "health"), 0
 	switch {
 	case !want.serves:
@@ -136,12 +146,14 @@ func (s *site) checkHealth(want state) error {
 	case want.degraded:
 		status = 1
 	}
+
 	if want.silent {
 		cmd.Args = append(cmd.Args, "--timeout", "1s")
 	}
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != status {
 		return fmt.Errorf("seqd health: want exit status %d, got %v: %s", status, err, out)
 	}
+
 	return nil
 }
 
@@ -149,6 +161,7 @@ func (s *site) checkHealth(want state) error {
 func (s *site) checkStatus(want state) error {
 	ctx, cancel := context.WithTimeout(context.Background(), seqdserver.StartTimeout)
 	defer cancel()
+
 	out, err := s.command(ctx, want.node, "cluster", "status", "--json").Output()
 	var status struct {
 		Nodes []struct {
@@ -159,12 +172,14 @@ func (s *site) checkStatus(want state) error {
 	if err = errors.Join(err, json.Unmarshal(out, &status)); err != nil || len(status.Nodes) != nodes {
 		return fmt.Errorf("seqd cluster status: error %v, output %s", err, out)
 	}
+
 	for _, n := range status.Nodes {
 		failed := want.degraded && n.ID == seqdserver.NodeID(s.faulty)
 		if n.Serving == failed && (want.serves || failed) {
 			return fmt.Errorf("seqd cluster status is wrong about %s: %s", n.ID, out)
 		}
 	}
+
 	return nil
 }
 
@@ -177,6 +192,7 @@ func (s *site) checkConsole(want state) error {
 	if status != http.StatusOK || unavailable == want.serves || (healthy && want.degraded) {
 		return fmt.Errorf("/console: status %d, title %q, error %v", status, title, err)
 	}
+
 	return nil
 }
 
@@ -188,6 +204,7 @@ func (s *site) checkLog(want state) error {
 	if unavailable := strings.LastIndex(log, "cluster unavailable") > available; err != nil || unavailable == want.serves {
 		return fmt.Errorf("server log: unavailable %v, error %v", unavailable, err)
 	}
+
 	return nil
 }
 
@@ -206,12 +223,14 @@ func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
 	must.OK(t, os.WriteFile(filepath.Join(dir, "seqd.rules.yml"), []byte(rules), 0o600))
 	startProcess(t, "Prometheus", exec.Command("prometheus", "--config.file", filepath.Join(dir, "prometheus.yml"),
 		"--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", addr, "--log.level", "warn"), nil)
+
 	return prometheus("http://" + addr)
 }
 
 // await waits until a query has a result.
 func (p prometheus) await(t *testing.T, query string) {
 	t.Helper()
+
 	must.OK(t, eventually(seqdserver.StartTimeout, func() error {
 		_, body, err := get(&http.Transport{DisableKeepAlives: true}, string(p)+"/api/v1/query?query="+url.QueryEscape(query))
 		if !strings.Contains(body, `"value":`) {
@@ -230,11 +249,13 @@ func (p prometheus) awaitQuiet(t *testing.T) {
 // awaitAlert waits until an alert that names the faulty node is firing.
 func (p prometheus) awaitAlert(t *testing.T, s *site, f failure) {
 	t.Helper()
+
 	instance := fmt.Sprint(s.lab.Addr(s.faulty), ":", adminPort)
 	query := fmt.Sprintf(`ALERTS{alertstate="firing", alertname="SeqdNodeUnavailable", instance=%q}`, instance)
 	if f.silent {
 		const away = `ALERTS{alertstate="firing", alertname="SeqdNodeAway", `
 		query = fmt.Sprintf(`%snode=%q} or %[1]sinstance=%[3]q, node=""}`, away, seqdserver.NodeID(s.faulty), instance)
 	}
+
 	p.await(t, query)
 }

@@ -53,29 +53,34 @@ func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 	dir := t.TempDir()
 	o := seqdserver.ClusterOptions{Nodes: nodes, DataDir: dir, Args: []string{"--admin-listen", fmt.Sprint("0.0.0.0:", adminPort), "--admin-remote"}}
 	must.OK(t, o.PlaceIn(s.lab, dir))
+
 	for i := range nodes {
 		data := filepath.Join(dir, seqdserver.NodeID(i))
 		log, err := os.Create(data + ".log")
 		must.OK(t, err)
 		t.Cleanup(func() { _ = log.Close() })
+
 		o.Logs, s.logs = append(o.Logs, log), append(s.logs, log.Name())
 		if r.smallDisks {
 			must.OK(t, errors.Join(os.Mkdir(data, 0o700), syscall.Mount("tmpfs", data, "tmpfs", 0, fmt.Sprint("mode=700,size=", smallDisk))))
 			t.Cleanup(func() { _ = syscall.Unmount(data, syscall.MNT_DETACH) })
 		}
 	}
+
 	s.Cluster, s.tlsFlags = seqdserver.ClusterForTest(t, o), o.CommandArgs
 	for _, step := range [][2]string{{"postgres", "CREATE DATABASE ids"}, {"ids", manual.Code(t, applicationsPage, "Preparing the sequence")[0]}} {
 		conn := pgserver.Connect(t, "postgres://postgres@"+s.Nodes[0].Addr()+"/"+step[0])
 		_, err := conn.Exec(t.Context(), step[1])
 		must.OK(t, errors.Join(err, conn.Close(t.Context())))
 	}
+
 	leader, err := s.Leader()
 	must.OK(t, err)
 	s.faulty = leader
 	if r.role == follower {
 		s.faulty = (leader + 1) % nodes
 	}
+
 	s.others = []int{(s.faulty + 1) % nodes, (s.faulty + 2) % nodes}
 	return s
 }
@@ -98,6 +103,7 @@ func (s *site) startClients(t *testing.T, programs []program) {
 	for _, node := range s.others { // Otherwise HAProxy would spread the programs over all nodes.
 		must.OK(t, s.lab.Refuse(node, sqlPort, s.lab.ClientAddr()))
 	}
+
 	recipes := manual.Blocks(manual.Section(t, "docs/clusters.md", "Clients and load balancers"))
 	haproxy := s.startHAProxy(t, recipes[0].Commands)
 	pgbouncer := bouncer.ForTest(t, haproxy, "transaction", 4, recipes[1].Commands...).Port
@@ -109,10 +115,12 @@ func (s *site) startClients(t *testing.T, programs []program) {
 				p.start(t, r, s.ids)
 			}
 		}
+
 		if all {
 			startColumnDefault(t, r, s.ids)
 		}
 	}
+
 	s.ids.awaitIDs(t, "before the fault")
 	must.OK(t, s.lab.Reopen())
 }
@@ -124,9 +132,11 @@ func (s *site) startHAProxy(t *testing.T, recipe []string) int {
 	text := replace(t, withHosts(t, strings.Join(recipe, "\n")+"\n", s.hosts()...), "bind :5433", fmt.Sprint("bind 127.0.0.1:", port))
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	must.OK(t, os.WriteFile(file, []byte(text), 0o644))
+
 	if out, err := exec.Command("haproxy", "-c", "-dW", "-f", file).CombinedOutput(); err != nil {
 		t.Fatalf("HAProxy rejects the recipe or warns about it: %v\n%s", err, out)
 	}
+
 	startProcess(t, "HAProxy", exec.Command("haproxy", "-db", "-n", "200", "-f", file), nil)
 	return port
 }
@@ -175,8 +185,10 @@ func (s *site) fillDisk(t *testing.T) func() error {
 	f, err := os.Create(filepath.Join(s.DataDir(s.faulty), "filler"))
 	must.OK(t, err)
 	defer f.Close()
+
 	if _, err := f.Write(make([]byte, smallDisk)); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("filling the disk: got %v, want ENOSPC", err)
 	}
+
 	return func() error { return os.Remove(f.Name()) }
 }

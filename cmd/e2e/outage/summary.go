@@ -51,6 +51,7 @@ func (s *summary) addCalls(calls []call, at timeline, killed []int) (failed []ca
 		if c.err != nil && (!onKilledNode || c.end < at.outage) {
 			failed = append(failed, c)
 		}
+
 		switch {
 		case c.end < at.noFault:
 		case c.end < at.outage:
@@ -62,6 +63,7 @@ func (s *summary) addCalls(calls []call, at timeline, killed []int) (failed []ca
 			s.recovery.add(c)
 		}
 	}
+
 	return failed
 }
 
@@ -75,6 +77,7 @@ func (s *summary) verdict() string {
 	case s.noFault.slow > 0:
 		return "missed (also without a fault)"
 	}
+
 	return "missed"
 }
 
@@ -84,6 +87,7 @@ func milliseconds(d time.Duration) string { return fmt.Sprintf("%.1f ms", d.Seco
 func printTable(out io.Writer, summaries []*summary) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "FAULT\tPERIOD\tCALLS\tERRORS\tSLOWEST\tOVER %v\tRECONNECTS\tDUPLICATES\tSKIPPED\tTARGET\n", slowCall)
+
 	for _, s := range summaries {
 		line := func(name, period string, l latency, rest string) {
 			fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%d\t%s\n", name, period, l.calls, l.errors, milliseconds(l.slowest), l.slow, rest)
@@ -94,5 +98,6 @@ func printTable(out io.Writer, summaries []*summary) error {
 		line("", "recovery", s.recovery, "\t\t\t")
 		line("", "no fault", s.noFault, "\t\t\t")
 	}
+
 	return w.Flush()
 }

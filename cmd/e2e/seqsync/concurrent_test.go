@@ -22,12 +22,14 @@ var targetKinds = map[string]func(testing.TB, string) *tooltest.Database{"Postgr
 // often pass the goal while the command runs. Moving the target backward would violate the primary key.
 func TestConcurrentWriters(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
 			from, to := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq"), create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
 			for range 2 {
 				to.Write("INSERT INTO t SELECT FROM generate_series(1, 5)")
 			}
+
 			for lead := int64(50); lead < 1e4; lead *= 4 {
 				position := from.Number("SELECT setval('t_id_seq', $1)", to.Number("SELECT last_value FROM t_id_seq")+lead)
 				tooltest.Sync(from, to, 0)
@@ -35,6 +37,7 @@ func TestConcurrentWriters(t *testing.T) {
 					t.Fatalf("the target returned %d, but the source is at %d", next, position)
 				}
 			}
+
 			tooltest.Sync(from, to, 0, "--check")
 		})
 	}
@@ -44,10 +47,12 @@ func TestConcurrentWriters(t *testing.T) {
 // trigger does this immediately before the lock is taken.
 func TestPositionIsReadUnderLock(t *testing.T) {
 	t.Parallel()
+
 	from, to := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)"), tooltest.InPostgres(t, `
 CREATE SEQUENCE s;
 CREATE FUNCTION overtake() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM setval('s', 500); END $$;
 CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
+
 	tooltest.Sync(from, to, 0)
 	to.WantNext(map[string]int64{"s": 501})
 }
@@ -55,6 +60,7 @@ CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
 // TestRowsAreVerifiedAfterTheMove inserts a row after the command has planned the move, as replication can.
 func TestRowsAreVerifiedAfterTheMove(t *testing.T) {
 	t.Parallel()
+
 	from, to := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)"), tooltest.InPostgres(t, `
 CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE arrivals AS SELECT 1 AS remaining;
 CREATE FUNCTION arrive() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -62,6 +68,7 @@ CREATE FUNCTION arrive() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
   UPDATE arrivals SET remaining = remaining - 1;
 END $$;
 CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
+
 	tooltest.Sync(from, to, 0)
 	to.WantNext(map[string]int64{"t_id_seq": 502})
 	to.Exec("UPDATE arrivals SET remaining = 100")
@@ -73,6 +80,7 @@ CREATE EVENT TRIGGER arrive ON ddl_command_start EXECUTE FUNCTION arrive()`)
 // TestCachedValuesAreDiscarded has a session cache values that the source has used. The target's position is ahead.
 func TestCachedValuesAreDiscarded(t *testing.T) {
 	t.Parallel()
+
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
 			from, to := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)"), create(t, "CREATE SEQUENCE s CACHE 100")
@@ -87,11 +95,13 @@ func TestCachedValuesAreDiscarded(t *testing.T) {
 func TestNodeCacheIsDiscarded(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
+
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	from := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 20)")
 	to := tooltest.NewDatabase(t, cluster.Nodes[1].Port(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
 	to.Number("SELECT nextval('s')")
 	tooltest.Sync(from, to, 0)
+
 	if next := to.Number("SELECT nextval('s')"); next <= 20 {
 		t.Errorf("the follower returned %d, which the source has used", next)
 	}
@@ -99,6 +109,7 @@ func TestNodeCacheIsDiscarded(t *testing.T) {
 
 func TestBlockedSequence(t *testing.T) {
 	t.Parallel()
+
 	const schema = "CREATE SEQUENCE a; CREATE SEQUENCE blocked; CREATE SEQUENCE c;"
 	from, to := tooltest.InSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'"), tooltest.InPostgres(t, schema)
 	to.Exec("BEGIN; SELECT nextval('blocked')")
@@ -119,15 +130,19 @@ func TestCutover(t *testing.T) {
 func cutOver(t *testing.T, margin bool) {
 	const insert = `INSERT INTO orders DEFAULT VALUES; INSERT INTO "Order Items" DEFAULT VALUES; INSERT INTO links DEFAULT VALUES;
 UPDATE orders SET visits = visits + 1 WHERE id > currval('orders_id_seq') - 30; SELECT pg_sleep(0.005)`
+
 	before := tooltest.InPostgres(t, scramble+`CREATE TABLE orders (id bigserial PRIMARY KEY, visits int DEFAULT 0);
 CREATE SEQUENCE link; CREATE TABLE links (id bigint PRIMARY KEY DEFAULT public.scramble(nextval('link')));
 CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREMENT -1) PRIMARY KEY)`)
+
 	after := tooltest.NewDatabase(t, pgserver.ForTest(t, pgserver.Options{Settings: map[string]string{
 		"wal_retrieve_retry_interval": "50ms", "wal_receiver_status_interval": "1s", "wal_writer_delay": "10ms",
 	}}).Port, "SELECT")
+
 	bin := seqdserver.BinaryForTest(t)
 	here := strings.NewReplacer("host=old dbname=shop user=postgres", before.DSN(), "host=new dbname=shop user=postgres", after.DSN(),
 		"host=old dbname=shop user=watcher", before.DSN(), "host=new dbname=shop user=mover", after.DSN(), "seqd sync", bin+" sync")
+
 	stop := before.Write(insert)
 	section := manual.Section(t, "docs/postgresql-tools.md", "Cutover with logical replication")
 	for _, m := range regexp.MustCompile(`(?m)^ {7}(\S.*)$`).FindAllStringSubmatch(section, -1) {
@@ -138,11 +153,14 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 			}
 			stop()
 		}
+
 		if margin && strings.HasPrefix(m[1], "seqd sync --from") {
 			m[1] += " --check"
 		}
+
 		enter(t, here.Replace(m[1]))
 	}
+
 	rows := before.Number("SELECT count(*) FROM orders")
 	after.Exec(strings.Repeat(insert+";", 3))
 	if got := after.Number(`SELECT count(*) FROM "Order Items"`); rows == 0 || got != rows+3 {
@@ -153,10 +171,12 @@ CREATE TABLE "Order Items" (id int GENERATED ALWAYS AS IDENTITY (CACHE 5 INCREME
 // enter runs a shell command. It repeats a query (psql -Atc) until the result is 0.
 func enter(t *testing.T, line string) {
 	t.Helper()
+
 	var out []byte
 	for range seqdserver.Attempts() {
 		cmd := exec.Command("bash", "-o", "pipefail", "-c", line)
 		cmd.Env = append(proc.Environment(), "PATH="+pgserver.Require(t)+":"+os.Getenv("PATH"))
+
 		var err error
 		if out, err = cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s\n%v\n%s", line, err, out)
@@ -165,5 +185,6 @@ func enter(t *testing.T, line string) {
 			return
 		}
 	}
+
 	t.Fatalf("%s\n%s", line, out)
 }

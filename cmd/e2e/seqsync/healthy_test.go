@@ -47,6 +47,7 @@ func healthyTable(r *rand.Rand, table string, from, to *tooltest.Database) {
 	increment := pick(r, 1, 1, 1, 2, 10, -1)
 	id := pick(r, "int DEFAULT nextval('T_seq')", "bigint DEFAULT nextval('T_seq')", "bigint DEFAULT scramble(nextval('T_seq'))",
 		"bigint DEFAULT next_T()", "bigint DEFAULT nextval('T_seq') * 10 + 1", "text DEFAULT md5(nextval('T_seq')::text)")
+
 	schema := strings.ReplaceAll(fmt.Sprintf("CREATE SEQUENCE T_seq INCREMENT %d CACHE %d; ", increment, pick(r, 1, 1, 20))+
 		"CREATE FUNCTION next_T() RETURNS bigint LANGUAGE sql AS $$ SELECT nextval('T_seq') $$; ", "T_seq", table+"_seq") +
 		"CREATE TABLE " + table + " (id " + strings.ReplaceAll(id, "T_seq", table+"_seq") + " PRIMARY KEY, amount numeric(12, %d) DEFAULT 1.125, state text DEFAULT 'new'" +
@@ -54,12 +55,14 @@ func healthyTable(r *rand.Rand, table string, from, to *tooltest.Database) {
 	for _, db := range []*tooltest.Database{from, to} {
 		db.Exec(strings.NewReplacer("next_T", "next_"+table, "%d", pick(r, "2", "4", "6")).Replace(schema))
 	}
+
 	insert := fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, 1+r.IntN(70))
 	steps := []string{insert, insert, insert + "; DELETE FROM " + table + " WHERE hashtext(id::text) % 3 = 0", insert + "; SELECT nextval('" + table + "_seq')"}
 	if strings.HasPrefix(id, "int") { // Seed rows and imports leave the source's sequence behind.
 		seed := fmt.Sprintf("INSERT INTO %s SELECT %d * g + sign(%[2]d) FROM generate_series(0, 90) g ON CONFLICT DO NOTHING", table, increment)
 		steps = []string{insert, seed, insert + ";" + seed}
 	}
+
 	from.Exec(pick(r, steps...))
 	replicate(from, to, table)
 }
@@ -73,8 +76,10 @@ func randomUpdate(r *rand.Rand, table string, changes ...string) string {
 // exit with status 0, whatever else has happened. The updates are never replicated.
 func TestSafeMeansSuccess(t *testing.T) {
 	t.Parallel()
+
 	seed, cases := testskip.Seed(t), testskip.Rounds(t, 12, 50)
 	t.Logf("seed %d", seed)
+
 	fix := func(db *tooltest.Database) {
 		if out, _ := seqdserver.Cmd(db.T.Context(), "doctor", "--fix", "--yes", db.DSN()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
 			db.T.Fatalf("seqd doctor fixed nothing:\n%s", out)
@@ -92,12 +97,14 @@ func TestSafeMeansSuccess(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
+
 			r, from, to := rand.New(rand.NewPCG(uint64(n), seed)), tooltest.InPostgres(t, scramble), tooltest.InPostgres(t, scramble)
 			each := func(f func(table string)) {
 				for i := range cases {
 					f(fmt.Sprint("t", i))
 				}
 			}
+
 			each(func(table string) { healthyTable(r, table, from, to) })
 			const seeded = "CREATE TABLE seeded (id serial PRIMARY KEY); INSERT INTO seeded VALUES (1), (2)"
 			from.Exec(seeded)
@@ -106,11 +113,13 @@ func TestSafeMeansSuccess(t *testing.T) {
 			each(func(table string) { change(from, randomUpdate(r, table, "amount = 2", "amount = 2, state = 'paid'")) })
 			tooltest.Sync(from, to, 0, "--dry-run")
 			tooltest.Sync(from, to, 0, c.final...)
+
 			each(func(table string) {
 				change(to, randomUpdate(r, table, "amount = 3", "amount = 3, state = 'sent'"))
 				wantNewIDs(from, to, table, 1+r.IntN(70))
 				change(to, fmt.Sprintf("DELETE FROM %s WHERE hashtext(id::text) %% 5 = 0", table))
 			})
+
 			tooltest.Sync(from, to, 0)
 		})
 	}
@@ -119,6 +128,7 @@ func TestSafeMeansSuccess(t *testing.T) {
 // TestOverlapIsFound has real overlaps that resemble the safe cases of TestSafeMeansSuccess. The target starts at 51.
 func TestOverlapIsFound(t *testing.T) {
 	t.Parallel()
+
 	cases := map[string]struct {
 		id, more       string
 		source, target int // number of rows that each side inserts
@@ -131,6 +141,7 @@ func TestOverlapIsFound(t *testing.T) {
 		"then_setval": {more: ", name text DEFAULT md5(random()::text)", source: 5, target: 5},
 		"scrambled":   {id: "scramble", source: 5, target: 3},
 	}
+
 	from, to := tooltest.InPostgres(t, scramble), tooltest.InPostgres(t, scramble)
 	for name, c := range cases {
 		for i, db := range []*tooltest.Database{from, to} {
@@ -140,6 +151,7 @@ func TestOverlapIsFound(t *testing.T) {
 		from.Exec("INSERT INTO " + name + " SELECT FROM generate_series(1, 50)")
 		replicate(from, to, name)
 	}
+
 	tooltest.Sync(from, to, 0)
 	for name, c := range cases {
 		from.Exec(fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", name, c.source))
@@ -148,8 +160,10 @@ func TestOverlapIsFound(t *testing.T) {
 			change(from, "UPDATE "+name+" SET amount = amount")
 		}
 	}
+
 	to.Exec("SELECT setval('then_setval_seq', max(id) + 1, false) FROM then_setval")
 	change(from, "UPDATE few_updates SET amount = 0 WHERE id = 1")
+
 	for _, flag := range []string{"--check", "--margin=0", "--margin=100", "--check"} { // A move must not hide the overlap.
 		out := tooltest.Sync(from, to, 1, flag)
 		for name := range cases {
@@ -164,6 +178,7 @@ func TestOverlapIsFound(t *testing.T) {
 // TestHarmlessDifferences has pairs of databases that resemble unsafe ones.
 func TestHarmlessDifferences(t *testing.T) {
 	t.Parallel()
+
 	const table = "CREATE TABLE t (id serial PRIMARY KEY);"
 	const imported, pooled = table + "INSERT INTO t SELECT generate_series(1, 50);", table + "ALTER SEQUENCE t_id_seq INCREMENT 50; INSERT INTO t SELECT generate_series(1, 87);"
 	const short = "CREATE TABLE t (id int GENERATED BY DEFAULT AS IDENTITY (MAXVALUE 99) PRIMARY KEY CHECK (id < 90));"
@@ -171,6 +186,7 @@ func TestHarmlessDifferences(t *testing.T) {
 	const other = "CREATE TABLE u (id serial PRIMARY KEY); INSERT INTO u DEFAULT VALUES;"
 	const foreign = "CREATE FUNCTION ok(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'; ALTER FUNCTION ok OWNER TO pg_monitor; ALTER TABLE t ADD CHECK (ok(id))"
 	const named = table + "ALTER TABLE t ADD name text;"
+
 	const filled = named + "INSERT INTO t (name) SELECT 'a' FROM generate_series(1, 50);"
 	const stamped = filled + "ALTER TABLE t ADD at timestamp; UPDATE t SET at = timestamp '2026-01-01' + id * interval '1.000123 s';"
 	for name, c := range map[string]struct{ source, target, note string }{
@@ -198,14 +214,17 @@ func TestHarmlessDifferences(t *testing.T) {
 			wantNewIDs(from, to, "t", 20)
 		})
 	}
+
 	tooltest.WantLine(t, tooltest.Sync(tooltest.InPostgres(t, other), tooltest.InSeqd(t, other+"CREATE SEQUENCE extra"), 0), "note", "public.extra")
 }
 
 func TestOmittedSequenceIsBehind(t *testing.T) {
 	t.Parallel()
+
 	const schema = keysSchema + "CREATE SEQUENCE a; CREATE SEQUENCE same; CREATE SEQUENCE late; CREATE TABLE t (id serial PRIMARY KEY);"
 	from, to := tooltest.InSeqd(t, schema), tooltest.InSeqd(t, schema+"INSERT INTO t VALUES (3)")
 	from.Exec("SELECT setval('late', 7), k.nextval('invoices', 'key')")
+
 	for _, flags := range [][]string{{"--only", "a"}, {"--except", "same,late,invoices,t_id_seq", "--check"}} {
 		out := tooltest.Sync(from, to, 0, flags...)
 		tooltest.WantLine(t, out, "note", "public.late", "omits", "the source's last value is 7")
@@ -215,5 +234,6 @@ func TestOmittedSequenceIsBehind(t *testing.T) {
 			t.Errorf("a sequence that is up to date was reported:\n%s", out)
 		}
 	}
+
 	to.WantNext(map[string]int64{"late": 1, "t_id_seq": 1})
 }

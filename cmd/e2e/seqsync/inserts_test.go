@@ -9,6 +9,7 @@ import (
 // TestInsertsMustSucceed has one table for each reason why inserts can fail although the sequence is up to date.
 func TestInsertsMustSucceed(t *testing.T) {
 	t.Parallel()
+
 	const schema = `
 CREATE TABLE parent (id serial PRIMARY KEY); CREATE TABLE child (parent smallint REFERENCES parent);
 CREATE TABLE checked (id bigserial CHECK (id > 0 AND 500 > id));
@@ -42,10 +43,12 @@ CREATE TABLE ok_placeholder (id serial PRIMARY KEY); INSERT INTO ok_placeholder 
 CREATE SEQUENCE ok_down INCREMENT -1; CREATE TABLE d (id int PRIMARY KEY DEFAULT nextval('ok_down')); INSERT INTO d VALUES (-7), (-999999);
 ALTER SEQUENCE fed MAXVALUE 20000;
 COMMENT ON SEQUENCE fed IS 'seqd feed: {"first":1,"last":20000,"start":1,"min":1,"max":2147483647,"ends":2147483647,"server":"old"}';`
+
 	// A problem that the source has too is only a note.
 	const unlimited = `;
 DROP TABLE child, checked, parted, two_checked, two_keys, part_checked, nested; CREATE TABLE checked (id bigserial); CREATE TABLE parted (id bigserial);
 CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE TABLE part_checked (id serial); CREATE TABLE nested (id serial)`
+
 	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS inserter; CREATE ROLE inserter LOGIN;"+schema+
 		"SELECT setval('parent_id_seq', 32700), setval('fed', 19500); GRANT USAGE ON granted_id_seq TO inserter")
 	to := tooltest.InPostgres(t, schema)
@@ -61,9 +64,11 @@ CREATE TABLE two_checked (id serial); CREATE TABLE two_keys (id serial); CREATE 
 	tooltest.WantLine(t, out, "failed", "public.checked.id", "500 is outside CHECK constraint")
 	tooltest.WantLine(t, out, "failed", "public.parted.id", "500 is outside the partition bounds")
 	tooltest.WantLine(t, out, "failed", "public.two_checked.id", "500 is outside CHECK constraint")
+
 	for _, table := range []string{"two_keys", "part_checked", "nested"} {
 		tooltest.WantLine(t, out, "failed", "public."+table+".id", "500 is outside the partition bounds")
 	}
+
 	tooltest.WantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.granted_id_seq TO inserter")
 	tooltest.WantLine(t, out, "failed", "GRANT USAGE ON SEQUENCE public.foreign_seq TO inserter")
 	tooltest.WantLine(t, out, "failed", "public.fed", "only 500 values")

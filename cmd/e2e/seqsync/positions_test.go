@@ -40,19 +40,23 @@ SELECT setval('ahead', 900)`
 // copyPositions checks --check, --dry-run and the copy itself on the sequences of onSource and onTarget.
 func copyPositions(t *testing.T, from, to *tooltest.Database) {
 	t.Helper()
+
 	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--check"), "behind", "public.orders_id_seq", "from 1 to 101")
 	tooltest.WantLine(t, tooltest.Sync(from, to, 0, "--dry-run"), "2 up to date, 11 behind")
 	out := tooltest.Sync(from, to, 0)
 	tooltest.WantLine(t, out, "2 up to date, 11 moved")
 	tooltest.WantLine(t, out, "note", "public.ring", "CYCLE")
+
 	if strings.Contains(out, "\x1b") {
 		t.Errorf("the output contains an escape character: %q", out)
 	}
+
 	tooltest.WantLine(t, tooltest.Sync(from, to, 0, "--check"), "13 up to date")
 	to.WantNext(map[string]int64{
 		"orders_id_seq": 101, "imported_id_seq": 5001, "local_id_seq": 301, oddName: 42, "down": -501, "unused": 1, "once": 2,
 		"restarted": 70, "ahead": 901, "cached": 21, "pooled": 1051, "parity": 104, "ring": 1,
 	})
+
 	from.WantNext(map[string]int64{"orders_id_seq": 101, "imported_id_seq": 1})
 }
 
@@ -64,11 +68,13 @@ func TestPositions(t *testing.T) {
 
 func TestThroughPgBouncer(t *testing.T) {
 	t.Parallel()
+
 	from, to := tooltest.InPostgres(t, onSource), tooltest.InPostgres(t, onTarget)
 	b := bouncer.ForTest(t, from.Port, "transaction", 1)
 	from.Port, to.Port = b.Port, b.Port
 	copyPositions(t, from, to)
 	to.Conn = pgserver.Connect(t, to.DSN()+" default_query_exec_mode=simple_protocol")
+
 	if n := to.Number("SELECT count(*) FROM pg_settings WHERE source = 'session' AND name NOT IN ('application_name', 'client_encoding')"); n != 0 {
 		t.Errorf("%d settings were left on the pooled connection", n)
 	}
@@ -80,7 +86,9 @@ func TestOtherVersions(t *testing.T) {
 	if len(others) == 0 {
 		testskip.Missing(t, testskip.Clients, errors.New("PostgreSQL 15 is the only version; to install others, run: "+pgserver.Install))
 	}
+
 	t.Parallel()
+
 	versions := slices.Sorted(maps.Keys(others))
 	oldest := pgserver.ForTest(t, pgserver.Options{Bin: others[versions[0]]}).Port
 	newest := pgserver.ForTest(t, pgserver.Options{Bin: others[versions[len(versions)-1]]}).Port
@@ -90,16 +98,19 @@ func TestOtherVersions(t *testing.T) {
 
 func TestProblemsAreReported(t *testing.T) {
 	t.Parallel()
+
 	from := tooltest.InSeqd(t, `
 CREATE SEQUENCE fine; CREATE SEQUENCE missing; CREATE SEQUENCE opposite; CREATE SEQUENCE bounded; CREATE SEQUENCE narrow;
 CREATE SEQUENCE sites_id_seq; CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; CREATE SEQUENCE unindexed_id_seq;
 SELECT setval(oid, 40000) FROM pg_class WHERE relkind = 'S' AND relname <> 'wrapped'`)
+
 	to := tooltest.InPostgres(t, `
 CREATE SEQUENCE fine; CREATE SEQUENCE extra; CREATE SEQUENCE opposite INCREMENT -1; CREATE SEQUENCE bounded MAXVALUE 40000;
 CREATE SEQUENCE narrow; CREATE TABLE small (id smallint DEFAULT nextval('narrow'));
 CREATE SEQUENCE wrapped MAXVALUE 9 CYCLE; SELECT setval('wrapped', 5);
 CREATE TABLE sites (id serial PRIMARY KEY); INSERT INTO sites VALUES (49000), (58000), (1000000000);
 CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
+
 	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--only", "fine,typo"), `--only "typo" matches no sequence`, "nothing was changed")
 	tooltest.WantLine(t, tooltest.Sync(tooltest.InSeqd(t, "SELECT"), to, 2), "has none of the target's sequences")
 	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--only", "un*", "--scan", "1kB"), "unchecked", "public.unindexed.id", "--scan")
@@ -111,15 +122,18 @@ CREATE TABLE unindexed (id serial); INSERT INTO unindexed VALUES (50000)`)
 	tooltest.WantLine(t, out, "failed", "public.narrow", "public.small.id", "32767")
 	tooltest.WantLine(t, out, "failed", "public.sites_id_seq", "1000000000", "--max-gap")
 	tooltest.WantLine(t, out, "note", "public.wrapped", "CYCLE")
+
 	to.WantNext(map[string]int64{
 		"fine": 40001, "opposite": -1, "bounded": 1, "narrow": 1, "sites_id_seq": 58001, "wrapped": 6, "unindexed_id_seq": 50001,
 	})
+
 	tooltest.Sync(from, to, 0, "--except", `"public"."missing",opposite,bounded,narrow`, "--max-gap", "1000000000", "--margin", "100")
 	to.WantNext(map[string]int64{"fine": 40101, "sites_id_seq": 1000000001})
 }
 
 func TestPrivileges(t *testing.T) {
 	t.Parallel()
+
 	const schema = "SET ROLE owner; CREATE TABLE a (id serial PRIMARY KEY); RESET ROLE; CREATE SEQUENCE b; ALTER SEQUENCE b OWNER TO mover;"
 	const setup = "GRANT CREATE ON SCHEMA public TO owner;" + schema
 	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
@@ -128,6 +142,7 @@ func TestPrivileges(t *testing.T) {
 		from.Exec("DROP OWNED BY owner, mover")
 		to.Exec("DROP OWNED BY owner, mover")
 	})
+
 	args := []string{"sync", "--from", from.DSN() + " user=mover", "--to", to.DSN() + " user=mover"}
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, append(args, "--check", "--only", "a_id_seq")...), "unchecked", "public.a_id_seq", "permission denied")
 
@@ -145,11 +160,13 @@ func TestPrivileges(t *testing.T) {
 // TestGaps checks where a sequence stops if its table has rows ahead of it.
 func TestGaps(t *testing.T) {
 	t.Parallel()
+
 	const schema = `
 CREATE TABLE site (id serial PRIMARY KEY); CREATE TABLE long (id serial PRIMARY KEY); CREATE TABLE unindexed (id serial);
 CREATE TABLE bounded (id serial PRIMARY KEY);
 CREATE SEQUENCE down INCREMENT -1; CREATE TABLE a (id int PRIMARY KEY DEFAULT nextval('down')); CREATE TABLE b (id int DEFAULT nextval('down'));
 CREATE SEQUENCE label; CREATE TABLE labels (id text PRIMARY KEY DEFAULT 'INV-' || nextval('label'));`
+
 	const rows = `
 SELECT setval('site_id_seq', 100); INSERT INTO site SELECT generate_series(1000001, 1000100);
 INSERT INTO long SELECT generate_series(9000, 99000000, 9000); INSERT INTO long VALUES (99020000), (99020001);
@@ -157,6 +174,7 @@ INSERT INTO unindexed VALUES (9000), (18000), (27000), (50000);
 ALTER SEQUENCE bounded_id_seq MAXVALUE 999; INSERT INTO bounded VALUES (10), (1000);
 INSERT INTO a VALUES (-9000), (-27000), (-90000); INSERT INTO b VALUES (-18000), (-36000), (-80000);
 INSERT INTO labels VALUES ('INV-9000'), ('INV-18000')`
+
 	for _, from := range []*tooltest.Database{tooltest.InPostgres(t, schema+rows), tooltest.InSeqd(t, schema+rows)} {
 		to := tooltest.InPostgres(t, schema)
 		out := tooltest.Sync(from, to, 1)
@@ -165,9 +183,11 @@ INSERT INTO labels VALUES ('INV-9000'), ('INV-18000')`
 		tooltest.WantLine(t, out, "failed", "public.down", "public.b.id", "MINVALUE above -80000")
 		tooltest.WantLine(t, out, "failed", "public.bounded_id_seq", "contains 1000, which the sequence would reach")
 		tooltest.WantLine(t, out, "6 moved, 5 failed")
+
 		to.WantNext(map[string]int64{
 			"site_id_seq": 101, "long_id_seq": 99000001, "unindexed_id_seq": 27001, "bounded_id_seq": 11, "down": -36001, "label": 18001,
 		})
+
 		tooltest.Sync(from, to, 0, "--only", "long_id_seq", "--max-gap", "20000")
 		to.WantNext(map[string]int64{"long_id_seq": 99020002})
 	}
@@ -175,6 +195,7 @@ INSERT INTO labels VALUES ('INV-9000'), ('INV-18000')`
 
 func TestTwoSourcesForOneTarget(t *testing.T) {
 	t.Parallel()
+
 	const schema = "CREATE SEQUENCE x; CREATE SEQUENCE y;"
 	from, to := tooltest.InSeqd(t, schema+"SELECT setval('x', 50), setval('y', 100)"), tooltest.InSeqd(t, schema)
 	for _, flag := range []string{"--dry-run", "--wait=1s"} {
@@ -190,12 +211,15 @@ func TestTwoSourcesForOneTarget(t *testing.T) {
 // TestRestoredSeqd uses a second database in seqd as the restored copy of the first.
 func TestRestoredSeqd(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, "CREATE TABLE fed (id bigserial PRIMARY KEY)")
 	tooltest.Seqd(t, 0, "feed", "--once", "--from", tooltest.InSeqd(t, "SELECT").DSN(), "--to", shop.DSN())
 	blockEnd := shop.Number("SELECT max_value FROM pg_sequences")
+
 	shop.Exec(`
 CREATE TABLE orders (id bigint PRIMARY KEY); CREATE SEQUENCE orders_id_seq OWNED BY orders.id;
 INSERT INTO orders VALUES (5000000), (5000700)`)
+
 	restored := tooltest.InSeqd(t, "CREATE SEQUENCE fed_id_seq; CREATE SEQUENCE orders START 5000000")
 	tooltest.Sync(shop, restored, 0, "--map", "orders_id_seq=orders", "--margin", "10")
 	restored.WantNext(map[string]int64{"fed_id_seq": blockEnd + 11, "orders": 5000711})
@@ -234,8 +258,10 @@ func BenchmarkSync(b *testing.B) {
 			}
 			db.Exec(sql.String())
 		}
+
 		return db
 	}
+
 	from := create(tooltest.NewDatabase(b, pg.Port, "SELECT"), true)
 	targets := map[string]*tooltest.Database{"PostgreSQL": create(tooltest.NewDatabase(b, pg.Port, "SELECT"), true), "seqd": create(tooltest.InSeqd(b, "SELECT"), false)}
 	from.Exec("CHECKPOINT")

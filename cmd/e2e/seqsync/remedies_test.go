@@ -73,6 +73,7 @@ var remedies = map[string]remedy{
 // TestRemedies follows the advice of a dry run. The real run must then succeed, and inserts must get new IDs.
 func TestRemedies(t *testing.T) {
 	t.Parallel()
+
 	for name, c := range remedies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -107,6 +108,7 @@ func TestRejectedMarginIsNotApplied(t *testing.T) {
 // TestSubscriberAsSource has a swap that the positions and the rows do not reveal.
 func TestSubscriberAsSource(t *testing.T) {
 	t.Parallel()
+
 	old, fresh := tooltest.InPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), tooltest.InPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
 	slot := fmt.Sprint("move", old.Number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
 	old.Exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
@@ -128,11 +130,13 @@ func wantAdvice(from, to *tooltest.Database, advice string, flags ...string) *st
 	if exit == 0 || m == nil {
 		from.T.Fatalf("exit status %d, want a failure with %q:\n%s", exit, advice, out)
 	}
+
 	return strings.NewReplacer("$1", m[len(m)-1])
 }
 
 func TestRemediesForFedTarget(t *testing.T) {
 	t.Parallel()
+
 	for last, advice := range map[string]string{"1500": "or detach the target", "2500": `detach the target with "seqd return" first`} {
 		from, to := tooltest.InPostgres(t, used+alter+"RESTART "+last), tooltest.InPostgres(t, serial+block)
 		wantAdvice(from, to, advice)
@@ -144,6 +148,7 @@ func TestRemediesForFedTarget(t *testing.T) {
 
 func TestRemediesForLabeledSequences(t *testing.T) {
 	t.Parallel()
+
 	const plain, timed = "CREATE SEQUENCE s; CREATE SEQUENCE other", "CREATE SEQUENCE s WITH (values = time); CREATE SEQUENCE other"
 	for advice, c := range map[string][3]string{
 		"pass the last ID in use to seqd.advance, and then use --except": {plain, timed, "SELECT seqd.advance('s', $1)"},
@@ -162,6 +167,7 @@ func TestRemediesForLabeledSequences(t *testing.T) {
 
 func TestRemediesForKeys(t *testing.T) {
 	t.Parallel()
+
 	from, to := tooltest.InSeqd(t, keysSchema), tooltest.InSeqd(t, "CREATE SEQUENCE invoices MAXVALUE 10")
 	from.Exec("SELECT k.nextval('invoices', 'a', 'doc-1'); INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 10), ('invoices', 'b', 20)")
 	wantAdvice(from, to, "run CREATE EXTENSION seqd_keys there")
@@ -172,6 +178,7 @@ func TestRemediesForKeys(t *testing.T) {
 	wantAdvice(from, to, "Run the command without --dry-run .* and use --except")
 	tooltest.Sync(from, to, 1)
 	tooltest.Sync(from, to, 0, "--except", "invoices")
+
 	if a, b := to.Number("SELECT k.nextval('invoices', 'a')"), to.Number("SELECT k.nextval('invoices', 'b')"); a != 11 || b != 21 {
 		t.Errorf("the keys continue at %d and %d, want 11 and 21", a, b)
 	}
@@ -180,15 +187,18 @@ func TestRemediesForKeys(t *testing.T) {
 // TestRemediesAfterRestore follows each piece of advice that ends with --except. The shop stores the ID 5000 of each sequence.
 func TestRemediesAfterRestore(t *testing.T) {
 	t.Parallel()
+
 	shop := tooltest.InPostgres(t, scramble+`CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded MAXVALUE 50; CREATE SEQUENCE hashed;
 CREATE TABLE t (ring int DEFAULT nextval('ring'), bounded int DEFAULT nextval('bounded'), hashed bigint UNIQUE DEFAULT scramble(nextval('hashed')));
 INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
+
 	ids := restoredSeqd(t, "CREATE SEQUENCE unpaired; CREATE SEQUENCE unowned; CREATE SEQUENCE ring CYCLE; CREATE SEQUENCE bounded; CREATE SEQUENCE hashed")
 	out := tooltest.Sync(shop, ids, 2, "--dry-run")
 	for name, function := range map[string]string{"unpaired": "seqd.advance", "unowned": "seqd.advance", "ring": "setval", "bounded": "seqd.advance", "hashed": "seqd.advance"} {
 		tooltest.WantLine(t, out, "unchecked public."+name+":", function+", and then use --except")
 		ids.Exec("SELECT " + function + "('" + name + "', 5000)")
 	}
+
 	tooltest.Sync(shop, ids, 0, "--except", "unpaired,unowned,ring,bounded,hashed")
 	ids.WantNext(map[string]int64{"unpaired": 5001, "unowned": 5001, "ring": 5001, "bounded": 5001, "hashed": 5001})
 }
@@ -196,6 +206,7 @@ INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
 // TestRemediesForLostKeys makes a restored node the target, and then the source.
 func TestRemediesForLostKeys(t *testing.T) {
 	t.Parallel()
+
 	shop, next := tooltest.InPostgres(t, "SELECT"), tooltest.InSeqd(t, keysSchema)
 	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
 	wantAdvice(shop, ids, "Load its keys if it has any, resume it")
@@ -207,14 +218,17 @@ func TestRemediesForLostKeys(t *testing.T) {
 	ids.Exec("SELECT seqd.advance('invoices', 900), seqd.remove_key_offset('invoices')")
 	tooltest.Sync(shop, ids, 0, "--except", "invoices")
 	tooltest.Sync(ids, next, 0)
+
 	if n := next.Number("SELECT k.nextval('invoices', 'lost')"); n != 701 {
 		t.Errorf("the lost key continues at %d, want 701", n)
 	}
+
 	next.WantNext(map[string]int64{"invoices": 901})
 }
 
 func TestRemedyForCachedValues(t *testing.T) {
 	t.Parallel()
+
 	const schema = "CREATE SEQUENCE s CACHE 100; GRANT SELECT ON s TO PUBLIC;"
 	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN;"+schema+"SELECT setval('s', 50)")
 	to := tooltest.InPostgres(t, schema+"SELECT nextval('s')")

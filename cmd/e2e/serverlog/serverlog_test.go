@@ -42,6 +42,7 @@ func start(t *testing.T) *server {
 	pipe, stderr, err := os.Pipe()
 	must.OK(t, err)
 	defer stderr.Close()
+
 	must.OK(t, pipe.SetReadDeadline(time.Now().Add(seqdserver.StartTimeout)))
 
 	addr := ports.AddrForTest(t)
@@ -104,6 +105,7 @@ func (s *server) stop() {
 
 func TestUnreadLog(t *testing.T) {
 	t.Parallel()
+
 	s := start(t)
 	s.logMegabytes(12)
 	s.run("CREATE SEQUENCE orders; SELECT nextval('orders')")
@@ -124,6 +126,7 @@ func TestUnreadLog(t *testing.T) {
 
 func TestShutdownWritesQueuedLines(t *testing.T) {
 	t.Parallel()
+
 	s := start(t)
 	s.logMegabytes(4)
 	s.run("CREATE SEQUENCE orders")
@@ -135,6 +138,7 @@ func TestShutdownWritesQueuedLines(t *testing.T) {
 
 func TestClosedLog(t *testing.T) {
 	t.Parallel()
+
 	s := start(t)
 	must.OK(t, s.pipe.Close())
 

@@ -24,10 +24,12 @@ func debianSource(ctx context.Context, dir, name, binary string) (string, error)
 		}
 		return source, nil
 	}
+
 	version, err := output(ctx, dir, "dpkg-query", "--show", "--showformat=${source:Version}", binary)
 	if err != nil {
 		return "", err
 	}
+
 	source := filepath.Join(dir, name+"-"+string(version))
 	if _, err := os.Stat(source); err == nil {
 		return source, nil
@@ -36,6 +38,7 @@ func debianSource(ctx context.Context, dir, name, binary string) (string, error)
 		return "", fmt.Errorf("cannot download the Debian source package %s %s. Install dpkg-dev and upgrade %s, or "+
 			"unpack its source in DIR/%s and set %s=DIR.\n%w", name, version, binary, name, sourcesVariable, err)
 	}
+
 	return source, nil
 }
 
@@ -47,14 +50,17 @@ func downloadSource(ctx context.Context, nameAndVersion, target string) error {
 		return err
 	}
 	defer os.RemoveAll(temp)
+
 	for _, name := range []string{"sources", "lists/partial", "cache"} {
 		if err := os.MkdirAll(filepath.Join(temp, name), 0o755); err != nil {
 			return err
 		}
 	}
+
 	if err := copyRepositories("/etc/apt", filepath.Join(temp, "sources")); err != nil {
 		return err
 	}
+
 	for _, command := range [][]string{{"update"}, {"source", "--only-source", "--download-only", nameAndVersion}} {
 		args := []string{"apt-get", "-q", "-o", "Dir::Etc::SourceList=/dev/null", "-o", "Dir::Etc::SourceParts=" + temp + "/sources",
 			"-o", "Dir::State::Lists=" + temp + "/lists", "-o", "Dir::Cache=" + temp + "/cache"}
@@ -62,9 +68,11 @@ func downloadSource(ctx context.Context, nameAndVersion, target string) error {
 			return err
 		}
 	}
+
 	if _, err := output(ctx, temp, "sh", "-c", "dpkg-source --skip-patches --extract ./*.dsc unpacked"); err != nil {
 		return err
 	}
+
 	return os.Rename(filepath.Join(temp, "unpacked"), target)
 }
 
@@ -81,20 +89,24 @@ func copyRepositories(etc, target string) error {
 	if err != nil {
 		return err
 	}
+
 	for i, path := range append(parts, filepath.Join(etc, "sources.list")) {
 		if !strings.HasSuffix(path, ".list") && !strings.HasSuffix(path, ".sources") {
 			continue
 		}
+
 		text, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
 			return err
 		}
+
 		text = asSourceRepositories(text)
 		if err := os.WriteFile(filepath.Join(target, fmt.Sprint(i, filepath.Ext(path))), text, 0o600); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -38,23 +38,28 @@ func goPrefix(pkg string) string {
 
 func (g goTests) prepare(ctx context.Context, dir string) (*program, error) {
 	modules := filepath.Join(testdata, "modules")
+
 	// Compiling without optimization saves much more time than the tests lose. The compiler and the linker are also
 	// faster if they rarely collect garbage.
 	build := []string{"env", "GOGC=400", "go", "test", "-c", "-vet=off", "-gcflags=-N -l -dwarf=false", "-ldflags=-s -w", "-o", dir + "/"}
 	for _, pkg := range g.packages {
 		build = append(build, path.Join(g.module, pkg))
 	}
+
 	if _, err := output(ctx, modules, build...); err != nil {
 		return nil, err
 	}
+
 	out, err := output(ctx, modules, "go", "list", "-m", "-json", g.module)
 	if err != nil {
 		return nil, err
 	}
+
 	var module struct{ Version, Dir string }
 	if err := json.Unmarshal(out, &module); err != nil {
 		return nil, err
 	}
+
 	return &program{Version: strings.TrimPrefix(module.Version, "v"), Source: module.Dir}, nil
 }
 
@@ -72,6 +77,7 @@ func (g goTests) list(ctx context.Context, w *workspace) ([]string, error) {
 			return nil, fmt.Errorf("the package %s has no tests", pkg)
 		}
 	}
+
 	// A name appears twice if both a package and its external tests define it.
 	slices.Sort(tests)
 	return slices.Compact(tests), nil
@@ -82,6 +88,7 @@ func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel
 	if parallel {
 		limit = "-test.parallel=4"
 	}
+
 	logs, errs := make([]goLog, len(g.packages)), make([]error, len(g.packages))
 	var wg sync.WaitGroup
 	for i, pkg := range g.packages {
@@ -91,15 +98,18 @@ func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel
 				names = append(names, name)
 			}
 		}
+
 		if len(names) == 0 {
 			continue
 		}
+
 		args := []string{g.binary(w.cache, pkg), "-test.v=test2json", limit, "-test.run=^(" + strings.Join(names, "|") + ")$"}
 		wg.Go(func() { errs[i] = w.runProcess(ctx, filepath.Join(w.source, pkg), args, logs[i].add) })
 		if !parallel {
 			wg.Wait()
 		}
 	}
+
 	wg.Wait()
 	found := results{}
 	for i, pkg := range g.packages {
@@ -107,6 +117,7 @@ func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel
 			found[goPrefix(pkg)+name] = r
 		}
 	}
+
 	return found, errors.Join(errs...)
 }
 
@@ -135,6 +146,7 @@ func (l *goLog) add(line string) {
 		}
 		return
 	}
+
 	action, outcome, name := event[1], event[2], event[3]
 	if name == "" {
 		return
@@ -145,6 +157,7 @@ func (l *goLog) add(line string) {
 	if l.tests[name] == nil {
 		l.tests[name] = &goTest{}
 	}
+
 	l.current = l.tests[name]
 	l.current.paused = action == "PAUSE"
 	if outcome != "" {
@@ -163,11 +176,13 @@ func (l *goLog) results() results {
 		if !isSubtest && !t.paused {
 			found[name] = &result{Status: cmp.Or(t.status, failed), interrupted: t.status == ""}
 		}
+
 		hasFailedSubtest := func(other string) bool { return strings.HasPrefix(other, name+"/") && l.tests[other].failed() }
 		if r := found[top]; r != nil && t.failed() && !slices.ContainsFunc(names, hasFailedSubtest) {
 			r.Failures = append(r.Failures, name+"\n"+t.output.String())
 		}
 	}
+
 	return found
 }
 

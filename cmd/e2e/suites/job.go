@@ -80,17 +80,20 @@ func (j *job) start(ctx context.Context) (results, error) {
 	if err := writeJSON(j.file(".job"), j); err != nil {
 		return nil, err
 	}
+
 	cmd := exec.CommandContext(ctx, self)
 	cmd.Env = append(os.Environ(), jobVariable+"="+j.file(".job"))
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute
+
 	if err := startInNamespace(cmd); err != nil {
 		return nil, err
 	}
 	if err := cmd.Wait(); err != nil {
 		return nil, fmt.Errorf("%w; see %s", err, j.file(".log"))
 	}
+
 	var found results
 	err = readJSON(j.file(".json"), &found)
 	return found, err
@@ -102,15 +105,18 @@ func runJob(ctx context.Context, path string) error {
 	if err := readJSON(path, &j); err != nil {
 		return err
 	}
+
 	s := findSuite(j.Suite)
 	if err := setUpNamespace(); err != nil {
 		return fmt.Errorf("cannot enable the loopback interface: %w", err)
 	}
+
 	log, err := os.Create(j.file(".log"))
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+
 	temp, err := os.MkdirTemp("", "seqd-suite-")
 	if err != nil {
 		return err
@@ -125,16 +131,19 @@ func runJob(ctx context.Context, path string) error {
 	if err := s.decodeFiles(w.source); err != nil {
 		return err
 	}
+
 	srv, err := startServer(s, w, j.Seqd)
 	if err != nil {
 		return err
 	}
 	defer srv.stop()
+
 	w.env = environment(s, w, srv)
 	setup, err := runSetup(ctx, s, w, srv)
 	if err != nil {
 		return err
 	}
+
 	found, err := j.runSelected(ctx, s, w)
 	if err != nil {
 		return err
@@ -142,6 +151,7 @@ func runJob(ctx context.Context, path string) error {
 	if err := srv.checkRunning(); err != nil {
 		return err
 	}
+
 	found[setupName] = setup
 	return writeJSON(j.file(".json"), found)
 }
@@ -152,10 +162,12 @@ func environment(s *suite, w *workspace, srv *server) []string {
 	env := []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + w.temp, "TMPDIR=" + w.temp, "LC_ALL=C.UTF-8", "TZ=UTC",
 	}
+
 	expand := strings.NewReplacer("$SOCKET_DIR", srv.socketDir, "$SOURCE", w.source)
 	for _, variable := range s.env {
 		env = append(env, expand.Replace(variable))
 	}
+
 	return env
 }
 
@@ -165,10 +177,12 @@ func (j *job) runSelected(ctx context.Context, s *suite, w *workspace) (results,
 	if err != nil {
 		return nil, err
 	}
+
 	tests, err := s.framework.list(ctx, w)
 	if err != nil {
 		return nil, err
 	}
+
 	all := results{}
 	run := regexp.MustCompile(j.Run)
 	var selected []string
@@ -178,12 +192,15 @@ func (j *job) runSelected(ctx context.Context, s *suite, w *workspace) (results,
 			selected = append(selected, name)
 		}
 	}
+
 	if len(selected) == 0 {
 		return nil, fmt.Errorf("no test of %s matches %q", s.name, j.Run)
 	}
+
 	found, err := runWithRetries(ctx, s.framework, w, selected, func(name string, r *result) bool {
 		return j.Seqd != "" && list.explains(name, r)
 	})
+
 	maps.Copy(all, found)
 	return all, err
 }
@@ -195,12 +212,14 @@ func runWithRetries(ctx context.Context, f framework, w *workspace, tests []stri
 	if err != nil {
 		return nil, err
 	}
+
 	for range retries {
 		tests = slices.DeleteFunc(tests, func(name string) bool { return all[name].Status != failed || expected(name, all[name]) })
 		repeated, err := runAll(ctx, f, w, tests, false)
 		if err != nil {
 			return nil, err
 		}
+
 		for name, r := range repeated {
 			// The first failure is kept, because later ones may be caused by objects that it left behind.
 			if first := all[name]; r.Status != failed || first.interrupted || expected(name, r) {
@@ -209,6 +228,7 @@ func runWithRetries(ctx context.Context, f framework, w *workspace, tests []stri
 			}
 		}
 	}
+
 	return all, nil
 }
 
@@ -223,9 +243,11 @@ func runAll(ctx context.Context, f framework, w *workspace, tests []string, para
 		if len(found) == 0 {
 			return nil, fmt.Errorf("the test %s does not start", remaining[0])
 		}
+
 		maps.Copy(all, found)
 		remaining = slices.DeleteFunc(remaining, func(name string) bool { return found[name] != nil })
 	}
+
 	return all, nil
 }
 

@@ -23,10 +23,12 @@ func readList(s *suite) (*list, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := parseList(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	return l, nil
 }
 
@@ -63,10 +65,12 @@ func parseList(text string) (*list, error) {
 		default:
 			err = errors.New(`a test must be indented with a tab and follow "left out: REASON", or "differs: REASON" and "error: PATTERN"`)
 		}
+
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
+
 	return l, nil
 }
 

@@ -49,6 +49,7 @@ func main() {
 	} else {
 		err = runSuites(ctx)
 	}
+
 	stop()
 	seqdserver.CleanUp()
 	if err != nil {
@@ -71,10 +72,12 @@ func runSuites(ctx context.Context) error {
 	if _, _, err := pgserver.Find(); err != nil {
 		return err
 	}
+
 	seqd, err := seqdserver.Binary()
 	if err != nil {
 		return err
 	}
+
 	var reports []*report
 	for _, s := range selected {
 		r, err := runSuite(ctx, s, seqd)
@@ -84,6 +87,7 @@ func runSuites(ctx context.Context) error {
 		r.printDetails(os.Stdout)
 		reports = append(reports, r)
 	}
+
 	printTable(os.Stdout, reports)
 	if slices.ContainsFunc(reports, func(r *report) bool { return len(r.problems) > 0 }) {
 		err = fmt.Errorf("the results do not match the lists in %s; the output of the tests is in %s", testdata, cacheDir)
@@ -91,6 +95,7 @@ func runSuites(ctx context.Context) error {
 	if *only == "" && (err == nil || *rewrite) {
 		err = errors.Join(err, checkPage(reports, *rewrite))
 	}
+
 	return err
 }
 
@@ -98,6 +103,7 @@ func selectSuites(names string) ([]*suite, error) {
 	if names == "" {
 		return suites, nil
 	}
+
 	var selected []*suite
 	for name := range strings.SplitSeq(names, ",") {
 		s := findSuite(name)
@@ -108,8 +114,10 @@ func selectSuites(names string) ([]*suite, error) {
 			}
 			return nil, fmt.Errorf("unknown suite %q; the suites are %s", name, strings.Join(known, ", "))
 		}
+
 		selected = append(selected, s)
 	}
+
 	return selected, nil
 }
 
@@ -119,6 +127,7 @@ func runSuite(ctx context.Context, s *suite, seqd string) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := filepath.Abs(filepath.Join(cacheDir, s.name))
 	if err != nil {
 		return nil, err
@@ -126,25 +135,31 @@ func runSuite(ctx context.Context, s *suite, seqd string) (*report, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
+
 	fmt.Printf("%s: preparing\n", s.name)
 	program, err := s.framework.prepare(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
+
 	fmt.Printf("%s: running the tests of version %s\n", s.name, program.Version)
 	var onPostgres, onSeqd results
 	var postgresErr, seqdErr error
 	var wg sync.WaitGroup
+
 	wg.Go(func() {
 		onPostgres, postgresErr = postgresResults(ctx, &job{Suite: s.name, Dir: dir, Program: program, Run: *only})
 	})
+
 	wg.Go(func() {
 		onSeqd, seqdErr = (&job{Suite: s.name, Dir: dir, Program: program, Run: *only, Seqd: seqd}).start(ctx)
 	})
+
 	wg.Wait()
 	if err := errors.Join(postgresErr, seqdErr); err != nil {
 		return nil, err
 	}
+
 	r := compare(list, onPostgres, onSeqd)
 	r.suite, r.version = s, program.Version
 	return r, nil
@@ -156,14 +171,17 @@ func postgresResults(ctx context.Context, j *job) (found results, err error) {
 	if !*reuse {
 		return j.start(ctx)
 	}
+
 	_, key, err := pgserver.Find()
 	if err != nil {
 		return nil, err
 	}
+
 	sources, err := seqdserver.ReadSources("cmd/e2e/suites/*.go", "cmd/e2e/harness/pgserver/*.go", filepath.Join(testdata, j.Suite+".txt"))
 	if err != nil {
 		return nil, err
 	}
+
 	notReusable := errors.New("the results are incomplete, or a test failed")
 	dir, err := seqdserver.Cached("suite-"+j.Suite, key+j.Program.Version+sources, func(dir string) (err error) {
 		if found, err = j.start(ctx); err != nil {
@@ -179,5 +197,6 @@ func postgresResults(ctx context.Context, j *job) (found results, err error) {
 	} else if err == nil {
 		err = readJSON(filepath.Join(dir, "results.json"), &found)
 	}
+
 	return found, err
 }

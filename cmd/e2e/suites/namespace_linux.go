@@ -19,10 +19,12 @@ func startInNamespace(cmd *exec.Cmd) error {
 		attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
 		attr.AmbientCaps = []uintptr{unix.CAP_NET_ADMIN}
 	}
+
 	cmd.SysProcAttr = attr
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("cannot start a process in a network namespace, which needs root or user namespaces: %w", err)
 	}
+
 	return nil
 }
 
@@ -35,10 +37,12 @@ func setUpNamespace() error {
 		return err
 	}
 	defer unix.Close(fd)
+
 	request, err := unix.NewIfreq("lo")
 	if err != nil {
 		return err
 	}
+
 	request.SetUint16(unix.IFF_UP | unix.IFF_LOOPBACK)
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, request)
 }

@@ -22,17 +22,21 @@ func (w *workspace) runProcess(ctx context.Context, dir string, args []string, o
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir, cmd.Env = dir, w.env
 	proc.DiesWithParent(cmd, syscall.SIGKILL)
+
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
 	}
+
 	cmd.Stderr = cmd.Stdout
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	// The log gets the output in one piece, because several processes may be running.
 	var all bytes.Buffer
 	defer func() { _, _ = all.WriteTo(w.log) }()
+
 	watchdog := time.AfterFunc(hangTimeout, func() { _ = cmd.Process.Kill() })
 	for reader := bufio.NewReader(out); ; {
 		line, err := reader.ReadString('\n')
@@ -43,11 +47,14 @@ func (w *workspace) runProcess(ctx context.Context, dir string, args []string, o
 		if err != nil {
 			break
 		}
+
 		watchdog.Reset(hangTimeout)
 	}
+
 	if !watchdog.Stop() {
 		onLine(fmt.Sprintf("the test was killed after %v without output\n", hangTimeout))
 	}
+
 	_ = cmd.Wait()
 	return ctx.Err()
 }
@@ -57,9 +64,11 @@ func output(ctx context.Context, dir string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	var stderr bytes.Buffer
 	cmd.Dir, cmd.Stderr = dir, &stderr
+
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)
 	}
+
 	return out, nil
 }

@@ -48,6 +48,7 @@ func (p pytest) prepare(ctx context.Context, dir string) (*program, error) {
 		packages := strings.ReplaceAll(strings.Join(modules, ", python3-"), "_", "-")
 		return nil, fmt.Errorf("install the Debian packages python3-%s: %w", packages, err)
 	}
+
 	source, err := p.source(ctx, dir)
 	return &program{Version: strings.TrimSpace(string(version)), Source: source}, err
 }
@@ -58,22 +59,27 @@ func (p pytest) source(ctx context.Context, dir string) (string, error) {
 	if p.sourcePackage == "" {
 		return filepath.Abs(filepath.Join(testdata, p.module))
 	}
+
 	unpacked, err := debianSource(ctx, dir, p.sourcePackage, "python3-"+p.module)
 	if err != nil {
 		return "", err
 	}
+
 	source := filepath.Join(dir, "source")
 	if err := os.RemoveAll(source); err != nil {
 		return "", err
 	}
+
 	tests := cmp.Or(p.testDir, "tests")
 	if err := os.CopyFS(filepath.Join(source, tests), os.DirFS(filepath.Join(unpacked, tests))); err != nil || p.config == "" {
 		return source, err
 	}
+
 	config, err := os.ReadFile(filepath.Join(unpacked, p.config))
 	if err != nil {
 		return "", err
 	}
+
 	return source, os.WriteFile(filepath.Join(source, p.config), config, 0o644)
 }
 
@@ -83,6 +89,7 @@ func (p pytest) list(ctx context.Context, w *workspace) ([]string, error) {
 	if err == nil && len(tests) == 0 {
 		err = errors.New("pytest found no tests")
 	}
+
 	slices.Sort(tests)
 	return slices.Compact(tests), err
 }
@@ -92,12 +99,14 @@ func (p pytest) run(ctx context.Context, w *workspace, tests []string, _ bool) (
 	if err := os.WriteFile(selection, []byte(strings.Join(tests, "\n")), 0o644); err != nil {
 		return nil, err
 	}
+
 	found := results{}
 	var running string
 	err := p.start(ctx, w, func(e pytestEvent) {
 		if found[e.Test] == nil {
 			found[e.Test] = &result{Status: skipped}
 		}
+
 		// A test with subtests has several results. It fails if any of them fails.
 		r := found[e.Test]
 		running = ""
@@ -110,9 +119,11 @@ func (p pytest) run(ctx context.Context, w *workspace, tests []string, _ bool) (
 			r.Status = e.Status
 		}
 	}, "--selection="+selection)
+
 	if r := found[running]; r != nil {
 		r.Status, r.Failures = failed, append(r.Failures, "pytest crashed or hung during the test\n")
 	}
+
 	return found, err
 }
 
@@ -122,6 +133,7 @@ func (p pytest) start(ctx context.Context, w *workspace, onEvent func(pytestEven
 	if err != nil {
 		return err
 	}
+
 	args := []string{"env", "PYTHONPATH=" + plugins, "PYTHONHASHSEED=0", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1",
 		python, "-B", "-m", "pytest", "-p", "suites_plugin", "-qq", "--tb=native", "--assert=plain", flag}
 	return w.runProcess(ctx, w.source, append(args, p.args...), func(line string) {

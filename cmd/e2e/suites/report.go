@@ -43,8 +43,10 @@ func compare(l *list, onPostgres, onSeqd results) *report {
 			r.problems = append(r.problems, problem{name, "is listed, but the suite has no such test", nil})
 		}
 	}
+
 	both := maps.Clone(onPostgres)
 	maps.Copy(both, onSeqd)
+
 	for _, name := range slices.Sorted(maps.Keys(both)) {
 		pg, seqd := onPostgres[name], onSeqd[name]
 		if seqd != nil && seqd.Status == notRun {
@@ -60,6 +62,7 @@ func compare(l *list, onPostgres, onSeqd results) *report {
 		if seqd.Retried {
 			r.retried = append(r.retried, name)
 		}
+
 		switch {
 		case name == setupName:
 		case pg.Status == skipped:
@@ -73,6 +76,7 @@ func compare(l *list, onPostgres, onSeqd results) *report {
 			}
 		}
 	}
+
 	return r
 }
 
@@ -89,6 +93,7 @@ func judge(l *list, name string, pg, seqd *result) (text string, failures []stri
 	case listed:
 		return string(seqd.Status) + " on seqd without the listed error", l.unexplained(name, seqd)
 	}
+
 	return fmt.Sprintf("%s on PostgreSQL, but %s on seqd", pg.Status, seqd.Status), seqd.Failures
 }
 
@@ -105,6 +110,7 @@ func (r *report) printDetails(w io.Writer) {
 			fmt.Fprintf(w, "    %.300s\n", strings.TrimRight(line, "\n"))
 		}
 	}
+
 	if len(r.retried) > 0 {
 		fmt.Fprintf(w, "%s: passed on seqd only when repeated: %s\n", r.suite.name, strings.Join(r.retried, ", "))
 	}
@@ -117,6 +123,7 @@ func printTable(w io.Writer, reports []*report) {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\n",
 			r.suite.name, r.version, r.onPostgres, r.onSeqd, r.expected, len(r.problems), r.skipped, r.leftOut)
 	}
+
 	_ = table.Flush()
 }
 
@@ -126,6 +133,7 @@ func checkPage(reports []*report, rewrite bool) error {
 	if err != nil {
 		return err
 	}
+
 	page := string(data)
 	for _, r := range reports {
 		row := fmt.Sprintf("| %s | %s | %d | %d | [%d](../%s/%s.txt) |", r.suite.client, r.version,
@@ -136,9 +144,11 @@ func checkPage(reports []*report, rewrite bool) error {
 		}
 		page = strings.Replace(page, old, row, 1)
 	}
+
 	if !rewrite {
 		return nil
 	}
+
 	return os.WriteFile(pagePath, []byte(withTotal(page)), 0o644)
 }
 
@@ -155,5 +165,6 @@ func withTotal(page string) string {
 		differences, _ := strconv.Atoi(row[2])
 		tests, failing = tests+onPostgres, failing+differences
 	}
+
 	return pageTotal.ReplaceAllString(page, fmt.Sprintf("**%d of the %d tests", failing, tests))
 }

@@ -37,6 +37,7 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 		if f.path == "" {
 			continue
 		}
+
 		content, err := os.ReadFile(filepath.Join(w.source, f.path))
 		if err != nil {
 			return nil, err
@@ -45,13 +46,16 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 			// pgserver uses this rule to find out whether the server is ready.
 			content = append([]byte("host template1 postgres 127.0.0.1/32 trust\n"), content...)
 		}
+
 		private := filepath.Join(w.temp, f.setting)
 		if err := os.WriteFile(private, content, 0o600); err != nil {
 			return nil, err
 		}
+
 		args = append(args, f.flag, private)
 		files[f.setting], settings[f.setting] = string(content), "../"+f.setting
 	}
+
 	if seqd != "" {
 		return startSeqd(seqdserver.Options{Binary: seqd, Listen: "127.0.0.1:" + strconv.Itoa(s.port), Args: args}, w.temp)
 	}
@@ -61,10 +65,12 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 	if s.tlsCert != "" {
 		settings["ssl"] = "on"
 	}
+
 	pg, err := pgserver.Start(pgserver.Options{Port: s.port, Settings: settings, Files: files})
 	if err != nil {
 		return nil, err
 	}
+
 	// If PostgreSQL exits, the comparison reports the tests that failed on it.
 	return &server{socketDir: pg.Path(""), stop: pg.Close, checkRunning: func() error { return nil }}, nil
 }
@@ -85,19 +91,23 @@ func runSetup(ctx context.Context, s *suite, w *workspace, srv *server) (*result
 	if err != nil {
 		return nil, err
 	}
+
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "psql"), "-X", "-q", "-v", "VERBOSITY=verbose",
 		"-h", srv.socketDir, "-p", strconv.Itoa(s.port), "-U", "postgres", "-d", "postgres")
 	cmd.Dir, cmd.Env, cmd.Stdin = w.source, w.env, strings.NewReader(s.setup)
 	out, err := cmd.CombinedOutput()
 	fmt.Fprintf(w.log, "%s", out)
+
 	if err != nil {
 		return nil, fmt.Errorf("setup: %w\n%s", err, out)
 	}
+
 	r := &result{Status: passed}
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, "ERROR:") {
 			r.Status, r.Failures = failed, append(r.Failures, line)
 		}
 	}
+
 	return r, nil
 }

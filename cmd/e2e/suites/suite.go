@@ -184,6 +184,7 @@ func (s *suite) decodeFiles(source string) error {
 		if err != nil {
 			return err
 		}
+
 		data, err := base64.StdEncoding.DecodeString(string(text))
 		if err != nil {
 			return err
@@ -192,5 +193,6 @@ func (s *suite) decodeFiles(source string) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -10,6 +10,7 @@ func TestJudge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pass, skip := &result{Status: passed}, &result{Status: skipped}
 	fail := func(failures ...string) *result { return &result{Status: failed, Failures: failures} }
 	for _, c := range []struct {
@@ -51,14 +52,17 @@ wrong value
 ^=== RUN   TestCrashed
 panic
 `
+
 	var log goLog
 	for line := range strings.Lines(strings.ReplaceAll(output, "^", "\x16")) {
 		log.add(line)
 	}
+
 	found := log.results()
 	if len(found) != 2 {
 		t.Fatalf("got results for %d tests, want 2", len(found))
 	}
+
 	for name, want := range map[string]string{"TestFailed": "TestFailed/a\nwrong value\n", "TestCrashed": "TestCrashed\npanic\n"} {
 		if r := found[name]; r.Status != failed || strings.Join(r.Failures, "") != want {
 			t.Errorf("%s: got %+v, want the failure %q", name, r, want)

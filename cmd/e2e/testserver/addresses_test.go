@@ -45,6 +45,7 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 		}
 		return name
 	}
+
 	constant := func(value any) func() string { return func() string { return fmt.Sprint(value) } }
 
 	name := place(pick(prefix+"DATABASE", prefix+"DATABASE", "DB_NAME", "POSTGRES_DB", "TEST_DB_NAME"), database)
@@ -82,6 +83,7 @@ func (a application) reaches(t *testing.T, cmd *exec.Cmd) string {
 	if isSeqd == "t" {
 		return "seqd"
 	}
+
 	return database
 }
 
@@ -89,12 +91,14 @@ func (a application) reaches(t *testing.T, cmd *exec.Cmd) string {
 // database of the real server as without it.
 func TestRunIsNeverMoreDangerous(t *testing.T) {
 	t.Parallel()
+
 	psql := pgserver.Program(t, "psql")
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for _, database := range []string{"app", "app_test"} {
 		_, err := pgserver.Connect(t, pg.DSN("postgres")).Exec(t.Context(), "CREATE DATABASE "+database)
 		must.OK(t, err)
 	}
+
 	server := fmt.Sprintf("host=127.0.0.1\nport=%d\nuser=postgres\n", pg.Port)
 	services := write(t, "services", "[server]\n"+server+"[app]\ndbname=app\n"+server)
 
@@ -112,6 +116,7 @@ func TestRunIsNeverMoreDangerous(t *testing.T) {
 			}
 		}
 	}
+
 	if redirected == 0 {
 		t.Error("no command has reached the temporary server")
 	}

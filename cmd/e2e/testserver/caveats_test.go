@@ -34,6 +34,7 @@ func TestCaveats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			flags := c.flags
 			if c.script != "" {
 				flags = append(flags, "--init", write(t, "schema.sql", c.script))
@@ -41,6 +42,7 @@ func TestCaveats(t *testing.T) {
 
 			cmd := command(t, append(flags, "--", "sh", "-c", psql+" -X -v ON_ERROR_STOP=1 -c '' "+c.arguments+" 2>&1")...)
 			cmd.Env = append(cmd.Env, c.env...)
+
 			got := run(t, cmd)
 			if lines := strings.Count(got.stderr, "\n"); lines != min(len(c.want), 1) || !strings.Contains(got.stderr, c.want) {
 				t.Errorf("got %+v, want a line with %q", got, c.want)

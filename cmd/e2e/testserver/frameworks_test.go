@@ -27,9 +27,11 @@ func runIn(t *testing.T, dir string, env []string, args ...string) result {
 // TestFrameworks runs test suites with --ids large. The suites check what the manual says about their sequence resets.
 func TestFrameworks(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
+
 	python := clientenv.Python(t)
 	schema, err := filepath.Abs(filepath.Join(example, "schema.sql"))
 	must.OK(t, err)
+
 	for name, c := range map[string]struct {
 		dir, want string
 		command   []string
@@ -54,8 +56,10 @@ func TestFrameworks(t *testing.T) {
 
 func TestExampleWithBugs(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
+
 	node, modules := clientenv.Node(t)
 	env, tests := []string{"NODE_PATH=" + modules}, []string{node, "--test", "--test-reporter=tap"}
+
 	check := func(server string, got result, want ...string) {
 		for _, line := range want {
 			if !strings.Contains(got.stdout, "\n"+line+" - ") || (got.status == 0) != (want[0] == "ok 1") {
@@ -63,9 +67,11 @@ func TestExampleWithBugs(t *testing.T) {
 			}
 		}
 	}
+
 	for mode, want := range map[string][]string{"ordinary": {"ok 1", "ok 2"}, "distinct": {"not ok 1", "ok 2"}, "large": {"not ok 1", "not ok 2"}} {
 		check(mode, runIn(t, example, env, append([]string{"--ids", mode, "--init", "schema.sql", "--"}, tests...)...), want...)
 	}
+
 	schema, err := os.ReadFile(filepath.Join(example, "schema.sql"))
 	must.OK(t, err)
 	dsn := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
@@ -84,10 +90,12 @@ func TestSchemaDumpHidesTheRanges(t *testing.T) {
 		}
 		return got.stdout
 	}
+
 	schema := dump("large")
 	if ordinary := dump("ordinary"); schema != ordinary {
 		t.Errorf("got\n%s\nwant\n%s", schema, ordinary)
 	}
+
 	first := func(script string) string {
 		return runIn(t, example, nil, "--ids", "large", "--init", script, "--", pgserver.Program(t, "psql"), "-XAtc", "SELECT nextval('orders_id_seq')").stdout
 	}

@@ -34,6 +34,7 @@ func outcome(t *testing.T, dsn, schema, script string) (failure *pgconn.PgError,
 			break
 		}
 	}
+
 	return failure, warnings
 }
 
@@ -41,6 +42,7 @@ func outcome(t *testing.T, dsn, schema, script string) (failure *pgconn.PgError,
 // the same error, and a durable one must warn. Otherwise both must be silent.
 func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	t.Parallel()
+
 	pg := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
 	ephemeral := seqdserver.ForTest(t, seqdserver.Options{}).DSN()
 	durable := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()}).DSN()
@@ -90,6 +92,7 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	for i, script := range scripts {
 		schema := fmt.Sprint("s", i)
 		want, _ := outcome(t, pg, schema, script)
+
 		got, noise := outcome(t, ephemeral, schema, script)
 		if fmt.Sprint(got) != fmt.Sprint(want) || noise != nil {
 			t.Errorf("%s\nephemeral:  %v %v\nPostgreSQL: %v", script, got, noise, want)

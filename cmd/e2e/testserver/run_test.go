@@ -40,11 +40,13 @@ type result struct {
 
 func run(t *testing.T, cmd *exec.Cmd) result {
 	t.Helper()
+
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 		t.Fatal(err)
 	}
+
 	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
@@ -90,6 +92,7 @@ func TestServerConfigurationIsIgnored(t *testing.T) {
 	cmd.Env = append(cmd.Env, "HOME="+home, "TMPDIR="+home, "SEQD_DATA_DIR="+home+"/data", "SEQD_LISTEN=127.0.0.1:1", "SEQD_JOIN=127.0.0.1:1",
 		"SEQD_ARCHIVE=postgresql://127.0.0.1:1/archive", "SEQD_PASSWORD=secret", "SEQD_INIT=missing.sql", "SEQD_SOCKET_DIR="+home,
 		"SEQD_CONFIG="+write(t, "seqd.yaml", "database: live\nnot-a-key: 1\ndata-dir: "+home+"/other\n"))
+
 	got := run(t, cmd)
 	if got.status != 0 || strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, unused) {
 		t.Fatalf("got %+v", got)
@@ -97,6 +100,7 @@ func TestServerConfigurationIsIgnored(t *testing.T) {
 	if conn, err := net.Dial("tcp", strings.TrimSpace(got.stdout)); err == nil && conn.Close() == nil && serverIsLeft(home) {
 		t.Error("the server is still running")
 	}
+
 	for _, dir := range []string{home, cmd.Dir} {
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("the command left %v in %s (error: %v)", left, dir, err)
@@ -112,6 +116,7 @@ func serverIsLeft(home string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -144,10 +149,12 @@ func TestServerWithIDsStaysAlone(t *testing.T) {
 	alone, other := ports.AddrForTest(t), ports.AddrForTest(t)
 	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--ids", "large", "--cluster-listen", alone}})
 	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", other}})
+
 	const want = "a server with --ids cannot be part of a cluster"
 	if _, err := seqdserver.Run("cluster", "join", "--node", alone, other); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("joining another cluster: got %v", err)
 	}
+
 	joiner, err := proc.Start(seqdserver.Cmd(t.Context(), "--ephemeral", "--listen", "127.0.0.1:0", "--socket-dir", "off",
 		"--cluster-listen", ports.AddrForTest(t), "--join", alone), syscall.SIGKILL, nil)
 	must.OK(t, err)

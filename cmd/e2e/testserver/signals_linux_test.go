@@ -27,9 +27,11 @@ func init() {
 	if os.Getenv(reporterVariable) == "" {
 		return
 	}
+
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR2)
 	fmt.Println("terminal:", term.IsTerminal(0))
+
 	for sig := range signals {
 		if sig == syscall.SIGUSR2 {
 			os.Exit(3)
@@ -52,12 +54,14 @@ func startReporter(t *testing.T) *reporter {
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	must.OK(t, err)
 	t.Cleanup(func() { _ = keyboard.Close() })
+
 	must.OK(t, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
 	must.OK(t, err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|syscall.O_NOCTTY, 0)
 	must.OK(t, err)
 	defer terminal.Close()
+
 	self, err := os.Executable()
 	must.OK(t, err)
 	r := &reporter{Cmd: command(t, "--", self), t: t, home: t.TempDir(), keyboard: keyboard}
@@ -68,6 +72,7 @@ func startReporter(t *testing.T) *reporter {
 	r.output = bufio.NewReader(output)
 	must.OK(t, r.Start())
 	r.expect("terminal: true")
+
 	return r
 }
 
@@ -90,6 +95,7 @@ func (r *reporter) children(word string) (pids []int) {
 			pids = append(pids, pid)
 		}
 	}
+
 	return pids
 }
 
@@ -113,6 +119,7 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%v to %q", c.signal, c.sender), func(t *testing.T) {
 			t.Parallel()
+
 			r := startReporter(t)
 			previous := 0
 			for range 2 {
@@ -121,6 +128,7 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 					witnesses := r.children("cat\x00")
 					return len(witnesses) == 1 && witnesses[0] != previous && len(r.children("ulimit")) == 0
 				})
+
 				previous = r.children("cat\x00")[0]
 				var err error
 				switch c.sender {
@@ -131,9 +139,11 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 				default:
 					_, err = r.keyboard.WriteString(c.sender)
 				}
+
 				must.OK(t, err)
 				r.expect(c.signal.String() + " <nil>")
 			}
+
 			r.finish()
 		})
 	}

@@ -17,6 +17,7 @@ const skipped = "SELECT skipped FROM seqd.stat_sequences() WHERE sequencename = 
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
+
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir()})
 	leader, err := cluster.Leader()
 	must.OK(t, err)
@@ -24,12 +25,14 @@ func TestCluster(t *testing.T) {
 	follower.exec(createEvents)
 	term, err := cluster.Term(leader)
 	must.OK(t, err)
+
 	// A busy machine can cause an election, after which the values are up to a second ahead.
 	o, worst := &observer{ahead: time.Second}, time.Duration(0)
 	for i := range 3 {
 		o.everyWay(connect(t, cluster.DSN(i)))
 		worst = max(worst, time.Until(decodeSnowflake(o.last)))
 	}
+
 	if now, err := cluster.Term(leader); err == nil && now == term && worst > 0 {
 		t.Errorf("a value was %v ahead of the clock without a failover", worst)
 	}
@@ -45,9 +48,11 @@ func TestCluster(t *testing.T) {
 	follower.exec("SELECT nextval('plain')")
 	out, err := cluster.Command((leader+1)%3, "skip")
 	must.OK(t, err)
+
 	if n := get[int64](follower, "SELECT nextval('plain')"); n > 5000 {
 		t.Errorf("the reservations of the time-ordered sequence raised the default skip to %d:\n%s", n, out)
 	}
+
 	o.ahead += 2 * time.Millisecond
 	o.next(follower, nextval)
 }
@@ -55,6 +60,7 @@ func TestCluster(t *testing.T) {
 func TestCrashAndRestore(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
+
 	dir := t.TempDir()
 	port := ports.AddrForTest(t)
 	s, c := start(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", port}})
@@ -76,6 +82,7 @@ func TestCrashAndRestore(t *testing.T) {
 	o.ahead = 0
 	o.everyWay(c)
 	must.OK(t, s.Kill9())
+
 	for i, args := range [][]string{{"--skip", "0"}, nil} {
 		restored := filepath.Join(dir, "new"+string(rune('0'+i)))
 		out := seqdserver.RunForTest(t, append([]string{"restore", backup, "--data-dir", restored}, args...)...)
@@ -90,12 +97,14 @@ func TestCrashAndRestore(t *testing.T) {
 
 func TestDump(t *testing.T) {
 	t.Parallel()
+
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	run := func(input, program string, args ...string) string {
 		out, err := pgserver.Run(t, input, program, args...)
 		must.OK(t, err)
 		return out
 	}
+
 	source, c := start(t, seqdserver.Options{})
 	c.exec(createEvents)
 	o := &observer{}
@@ -108,6 +117,7 @@ func TestDump(t *testing.T) {
 	if last := get[int64](c, "SELECT last_value FROM events"); last != dumped {
 		t.Errorf("the loaded sequence is at %d, want %d", last, dumped)
 	}
+
 	o.next(c, nextval)
 
 	run(dump, "psql", "-X", pg.DSN("postgres"))

@@ -73,6 +73,7 @@ type observer struct {
 // check calls allocate, and checks that its values increase and encode times during the call.
 func (o *observer) check(t *testing.T, allocate func() []int64) {
 	t.Helper()
+
 	before := time.Now().Truncate(time.Millisecond)
 	values := allocate()
 	after := time.Now()
@@ -94,9 +95,11 @@ func (o *observer) next(c client, sql string) {
 // everyWay allocates values with single calls, a pipeline, a query and a range.
 func (o *observer) everyWay(c client) {
 	c.t.Helper()
+
 	for range 3 {
 		o.next(c, nextval)
 		time.Sleep(3 * time.Millisecond)
+
 		o.check(c.t, func() []int64 {
 			values, batch := make([]int64, 300), &pgx.Batch{}
 			for i := range values {
@@ -105,9 +108,11 @@ func (o *observer) everyWay(c client) {
 			must.OK(c.t, c.SendBatch(c.t.Context(), batch).Close())
 			return values
 		})
+
 		o.check(c.t, func() []int64 {
 			return get[[]int64](c, "SELECT array_agg(nextval('events')) FROM generate_series(1, 20)")
 		})
+
 		time.Sleep(3 * time.Millisecond)
 		o.check(c.t, func() []int64 {
 			return get[[]int64](c, "SELECT ARRAY[first, last] FROM seqd.nextval_range('events', 2)")

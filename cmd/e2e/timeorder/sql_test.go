@@ -17,6 +17,7 @@ import (
 
 func TestStatements(t *testing.T) {
 	t.Parallel()
+
 	s, c := start(t, seqdserver.Options{})
 	c.exec(createEvents)
 	o := &observer{}
@@ -26,6 +27,7 @@ func TestStatements(t *testing.T) {
 	c.exec("ALTER SEQUENCE events RESTART")
 	time.Sleep(2 * time.Millisecond)
 	o.next(c, nextval)
+
 	if n := get[int64](c, "SELECT values_given FROM seqd.stat_sequences()"); n != o.count || get[int64](c, skipped) != 0 {
 		t.Errorf("the statistics count %d values and %d skipped, want %d and 0", n, get[int64](c, skipped), o.count)
 	}
@@ -38,6 +40,7 @@ func TestStatements(t *testing.T) {
 	o.everyWay(c)
 	c.exec("COMMIT")
 	o.everyWay(c)
+
 	if (o.last-from)%50 != 0 {
 		t.Errorf("%d and %d are not a whole number of increments apart", from, o.last)
 	}
@@ -50,6 +53,7 @@ func TestStatements(t *testing.T) {
 	if v := get[int64](c, nextval); v != o.last+50 {
 		t.Errorf("without the label, %d follows %d, want a step of 50", v, o.last)
 	}
+
 	c.exec("SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time epoch=1288834974657 shift=22'")
 	time.Sleep(2 * time.Millisecond)
 	o.next(c, nextval)
@@ -63,13 +67,16 @@ func TestStatements(t *testing.T) {
 
 func TestFunctions(t *testing.T) {
 	t.Parallel()
+
 	_, c := start(t, seqdserver.Options{})
 	c.exec(createEvents + `; CREATE SEQUENCE plain; CREATE TABLE log (id bigint PRIMARY KEY); CREATE ROLE app;
 		CREATE SEQUENCE narrow; SECURITY LABEL FOR seqd ON SEQUENCE narrow IS 'values=time shift=8'`)
+
 	v := get[int64](c, nextval)
 	if at := get[time.Time](c, "SELECT seqd.time_of('events', $1)", v); !at.Equal(decodeSnowflake(v)) {
 		t.Errorf("time_of(%d) = %v, want %v", v, at, decodeSnowflake(v))
 	}
+
 	for at, want := range map[string]int64{
 		"2010-11-04 01:42:54.657 UTC": 0, "2010-11-04 01:42:54.658999 UTC": 1 << 22, "2010-11-04 01:42:54.6569 UTC": -1 << 22,
 		"1999-12-31 23:59:59.9999 UTC": (946684799999 - twitterEpoch) << 22,
@@ -79,6 +86,7 @@ func TestFunctions(t *testing.T) {
 			t.Errorf("value_at(%s) = %d, want %d", at, got, want)
 		}
 	}
+
 	c.fails("SELECT seqd.time_of('narrow', 9223372036854775807)", "22008")
 	c.fails("SELECT seqd.time_of('plain', 1)", "55000")
 	c.fails("SELECT seqd.value_at('log', now())", "42809")
@@ -100,6 +108,7 @@ func TestFunctions(t *testing.T) {
 
 func TestAudit(t *testing.T) {
 	t.Parallel()
+
 	_, c := start(t, seqdserver.Options{})
 	c.exec("CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time audit=blocks'")
 	values := get[[]int64](c, "SELECT array_agg(nextval('events') + length(pg_sleep(0.002)::text)) FROM generate_series(1, 3)")
@@ -108,6 +117,7 @@ func TestAudit(t *testing.T) {
 			t.Errorf("seqd.who(%d) = %s, want \"given 0\"", v, got)
 		}
 	}
+
 	if got := get[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]+1); !strings.HasPrefix(got, "skipped to follow the clock") {
 		t.Errorf("seqd.who of a value that was skipped to follow the clock: unexpected outcome %s", got)
 	}
@@ -118,6 +128,7 @@ func TestAudit(t *testing.T) {
 
 func TestAheadOfClockMetric(t *testing.T) {
 	t.Parallel()
+
 	port := ports.AddrForTest(t)
 	_, c := start(t, seqdserver.Options{Args: []string{"--admin-listen", port}})
 	c.exec(createEvents)
@@ -126,6 +137,7 @@ func TestAheadOfClockMetric(t *testing.T) {
 	response, err := http.Get(fmt.Sprintf("http://%s/metrics", port))
 	must.OK(t, err)
 	defer response.Body.Close()
+
 	text, err := io.ReadAll(response.Body)
 	must.OK(t, err)
 	if !regexp.MustCompile(`(?m)^seqd_sequence_ahead_of_clock_seconds\{.*sequence="events"\} 3[3-6]\d\d`).Match(text) {

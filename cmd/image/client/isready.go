@@ -29,10 +29,12 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "pg_isready: error:", connstring.HideArguments(err.Error(), args))
 		return noAttempt
 	}
+
 	options, err := parseOptions(args, map[string]string{"timeout": "t:"})
 	if err != nil {
 		return fail(err)
 	}
+
 	seconds := 3
 	for _, o := range options {
 		switch o.letter {
@@ -46,15 +48,18 @@ func IsReady(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 			}
 		}
 	}
+
 	cfg, shown, err := connectionConfig(options)
 	if err != nil {
 		return fail(err)
 	}
+
 	if seconds > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(seconds)*time.Second)
 		defer cancel()
 	}
+
 	status := ping(ctx, cfg)
 	fmt.Fprintf(stdout, "%s:%s - %s\n", shown.Host, shown.Port, [...]string{"accepting connections", "rejecting connections", "no response"}[status])
 	return status
@@ -70,12 +75,15 @@ func ping(ctx context.Context, cfg *pgconn.Config) int {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
 	frontend := pgproto3.NewFrontend(conn, conn)
 	frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
 		Parameters: map[string]string{"user": cfg.User, "database": cfg.Database}})
+
 	if frontend.Flush() != nil {
 		return noResponse
 	}
+
 	response, err := frontend.Receive()
 	if err != nil {
 		return noResponse
@@ -83,5 +91,6 @@ func ping(ctx context.Context, cfg *pgconn.Config) int {
 	if e, ok := response.(*pgproto3.ErrorResponse); ok && e.Code == string(sqlstate.CannotConnectNow) {
 		return rejecting
 	}
+
 	return accepting
 }

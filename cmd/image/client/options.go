@@ -34,6 +34,7 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 	for _, spec := range long {
 		short[spec[0]] = spec
 	}
+
 	for len(args) > 0 {
 		arg := args[0]
 		args = args[1:]
@@ -53,6 +54,7 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 			list = append(list, option{0, arg})
 			continue
 		}
+
 		switch {
 		case spec == "":
 			return nil, fmt.Errorf("the option %s is not supported in the seqd image", arg)
@@ -62,8 +64,10 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 		default:
 			value, args = args[0], args[1:]
 		}
+
 		list = append(list, option{spec[0], value})
 	}
+
 	return list, nil
 }
 
@@ -74,16 +78,19 @@ func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Show
 	for _, o := range options {
 		values[o.letter] = o.value
 	}
+
 	host, port := localServer()
 	defaults := map[string]string{
 		"PGHOST": cmp.Or(values['h'], os.Getenv("PGHOST"), host),
 		"PGPORT": cmp.Or(values['p'], os.Getenv("PGPORT"), port),
 		"PGUSER": cmp.Or(values['U'], os.Getenv("PGUSER"), os.Getenv("POSTGRES_USER"), os.Getenv("SEQD_SUPERUSER"), "postgres"),
 	}
+
 	text := values['d']
 	if text != "" && !strings.Contains(text, "=") && !strings.Contains(text, "://") {
 		defaults["PGDATABASE"], text = text, ""
 	}
+
 	// A connection string in -d overrides the other options. Package pgconn gives it the same precedence over the
 	// environment.
 	for name, value := range defaults {
@@ -91,10 +98,12 @@ func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Show
 			return nil, shown, err
 		}
 	}
+
 	cfg, err := pgconn.ParseConfig(text)
 	if err != nil {
 		return nil, shown, errors.New("invalid connection string: " + connstring.Reason(err))
 	}
+
 	return cfg, connstring.Show(text, cfg), nil
 }
 
@@ -110,8 +119,10 @@ func localServer() (host, port string) {
 			}
 		}
 	}
+
 	if entrypoint.DropIn(os.Getenv) {
 		return "127.0.0.1", "5432"
 	}
+
 	return "127.0.0.1", "5433"
 }

@@ -23,8 +23,10 @@ func TestPsqlOptions(t *testing.T) {
 		for _, name := range []string{"PGHOST", "PGUSER", "PGDATABASE", "PGSERVICE"} {
 			t.Setenv(name, "")
 		}
+
 		t.Setenv("PGPORT", "5432")
 		t.Setenv("POSTGRES_USER", "app")
+
 		got, err := describeOptions(strings.Fields(args))
 		if err != nil {
 			got = err.Error()
@@ -40,13 +42,16 @@ func describeOptions(args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	actions, err := configure(&sqlscript.Session{}, &printer{}, options)
 	if err != nil {
 		return "", err
 	}
+
 	c, _, err := connectionConfig(options)
 	if err != nil {
 		return "", err
 	}
+
 	return fmt.Sprintf("%s@%s:%d/%s %v", c.User, c.Host, c.Port, c.Database, actions), nil
 }

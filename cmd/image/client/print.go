@@ -42,6 +42,7 @@ func (p *printer) printRows(r *pgconn.Result) {
 			table[j+1] = append(table[j+1], string(row[i]))
 		}
 	}
+
 	var lines []string
 	header := 1
 	if p.unaligned {
@@ -51,6 +52,7 @@ func (p *printer) printRows(r *pgconn.Result) {
 	} else {
 		lines, header = aligned(table, r.FieldDescriptions), 2
 	}
+
 	switch {
 	case p.tuplesOnly:
 		lines = lines[header:]
@@ -59,9 +61,11 @@ func (p *printer) printRows(r *pgconn.Result) {
 	default:
 		lines = append(lines, fmt.Sprintf("(%d rows)", len(r.Rows)))
 	}
+
 	if !p.unaligned {
 		lines = append(lines, "")
 	}
+
 	for _, line := range lines {
 		fmt.Fprintln(p.w, line)
 	}
@@ -76,6 +80,7 @@ func aligned(table [][]string, columns []pgconn.FieldDescription) (lines []strin
 			widths[i] = max(widths[i], utf8.RuneCountInString(row[i]))
 		}
 	}
+
 	for j, row := range table {
 		for i, text := range row {
 			space := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
@@ -88,12 +93,15 @@ func aligned(table [][]string, columns []pgconn.FieldDescription) (lines []strin
 				row[i] = text + space
 			}
 		}
+
 		lines = append(lines, " "+strings.Join(row, " | "))
 	}
+
 	rule := make([]string, len(widths))
 	for i, width := range widths {
 		rule[i] = strings.Repeat("-", width+2)
 	}
+
 	lines[0] += " "
 	return slices.Insert(lines, 1, strings.Join(rule, "+"))
 }
@@ -108,5 +116,6 @@ func visible(text string) string {
 			b.WriteRune(r)
 		}
 	}
+
 	return b.String()
 }

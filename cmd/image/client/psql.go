@@ -37,9 +37,11 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		report(err)
 		return psqlFailed
 	}
+
 	out := &printer{w: stdout, separator: "|"}
 	s := &sqlscript.Session{Result: out.print, Output: stdout, Failed: report}
 	actions, err := configure(s, out, options)
+
 	var cfg *pgconn.Config
 	var shown connstring.Shown
 	if err == nil {
@@ -49,17 +51,20 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		report(errors.New(connstring.HideArguments(err.Error(), args)))
 		return psqlFailed
 	}
+
 	cfg.OnNotice = s.OnNotice(func(n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) })
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
 		c := cfg.Copy()
 		c.User, c.Database = user, database
 		return pgconn.ConnectConfig(ctx, c)
 	}
+
 	if err := s.Open(ctx, cfg.User, cmp.Or(cfg.Database, cfg.User)); err != nil {
 		report(errors.New(shown.Hide(err.Error())))
 		return psqlNoConnection
 	}
 	defer s.Close(ctx)
+
 	status := 0
 	for _, action := range actions {
 		switch {
@@ -73,15 +78,18 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 		default:
 			status, err = psqlScriptFailed, s.RunFile(ctx, action.value)
 		}
+
 		if err == nil {
 			status = 0
 			continue
 		}
+
 		report(err)
 		if _, sql := errors.AsType[*sqlscript.Error](err); s.StopOnError || !sql {
 			break
 		}
 	}
+
 	return status
 }
 
@@ -113,8 +121,10 @@ func configure(s *sqlscript.Session, out *printer, options []option) (actions []
 			out.quiet = true
 		}
 	}
+
 	if actions == nil {
 		actions = []option{{'f', "-"}}
 	}
+
 	return actions, err
 }

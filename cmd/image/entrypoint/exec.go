@@ -22,40 +22,49 @@ func Exec(args []string, log *logsink.Sink) (int, error) {
 	c := Container{Args: args, Env: map[string]string{}, Files: os.DirFS("/")}
 	c.Mounts, c.ReadOnly = mountPoints()
 	c.Unwritable = slices.DeleteFunc(slices.Clone(c.Mounts), func(m string) bool { return unix.Access(m, unix.W_OK|unix.X_OK) == nil })
+
 	for _, assignment := range os.Environ() {
 		name, value, _ := strings.Cut(assignment, "=")
 		c.Env[name] = value
 	}
+
 	plan, err := Translate(c)
 	if err != nil {
 		return 2, err
 	}
+
 	for _, note := range plan.Notes {
 		fmt.Fprintln(log, "seqd:", note)
 	}
+
 	if dir := plan.Env["SEQD_DATA_DIR"]; dir != "" {
 		if err := prepareDataDir(dir); err != nil {
 			return 1, err
 		}
 	}
+
 	if info, err := os.Stat(plan.DataDir); err == nil && info.Mode().Perm() == 0o777 {
 		_ = os.Chmod(plan.DataDir, 0o700) // The image's directories are open to all users; see prepareDataDir.
 	}
+
 	for _, volume := range plan.Pointers {
 		const text = "seqd keeps its data outside this volume. While this file exists, the container does not start without that data.\n"
 		if err := os.WriteFile(filepath.Join(volume, pointerFile), []byte(text), 0o644); err != nil {
 			fmt.Fprintf(log, "seqd: warning: the data is not on the volume at %s, and may be lost when the container is replaced (%v)\n", volume, err)
 		}
 	}
+
 	if plan.DropIn {
 		// If the root file system is read-only, this fails and seqd creates its socket in the data directory.
 		_ = os.Mkdir(SocketDir, 0o755)
 	}
+
 	for name, value := range plan.Env {
 		if err := os.Setenv(name, value); err != nil {
 			return 2, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+
 	program, err := exec.LookPath(plan.Args[0])
 	if err != nil {
 		return 127, err
@@ -77,6 +86,7 @@ func mountPoints() (all, readOnly []string) {
 			}
 		}
 	}
+
 	return all, readOnly
 }
 
@@ -86,6 +96,7 @@ func prepareDataDir(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "PG_VERSION")); err == nil {
 		return fmt.Errorf("data directory %s holds a PostgreSQL cluster, which seqd cannot read; use a new volume, and put the output of pg_dump in %s", dir, InitDir)
 	}
+
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
 		err = unix.Access(dir, unix.R_OK|unix.W_OK|unix.X_OK)
@@ -97,6 +108,7 @@ func prepareDataDir(dir string) error {
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)
 	}
+
 	_ = os.Chmod(dir, 0o700) // This fails if another user owns the directory, as with a tmpfs mount.
 	return nil
 }

@@ -28,6 +28,7 @@ func (t *translator) translateLocale() {
 	if name := options["--encoding"]; name != "" && charset.Find(name) != charset.UTF8 {
 		t.note("ignoring the encoding %q in %s, because all databases use UTF8", name, initdbArgs)
 	}
+
 	delete(options, "--encoding")
 	if t.given("locale") {
 		if len(options) > 0 {
@@ -35,6 +36,7 @@ func (t *translator) translateLocale() {
 		}
 		return
 	}
+
 	ctype := cmp.Or(options["--lc-ctype"], options["--locale"], t.get("LC_ALL"), t.get("LC_CTYPE"), t.get("LANG"))
 	collate := cmp.Or(options["--lc-collate"], options["--locale"], t.get("LC_ALL"), t.get("LC_COLLATE"), t.get("LANG"))
 	provider := cmp.Or(options["--locale-provider"], "libc")
@@ -43,6 +45,7 @@ func (t *translator) translateLocale() {
 			t.note("ignoring %s in %s, because it requires --locale-provider=%s", option, initdbArgs, other)
 		}
 	}
+
 	switch provider {
 	case "libc":
 	case "builtin":
@@ -57,16 +60,19 @@ func (t *translator) translateLocale() {
 	default:
 		t.note("ignoring the unknown locale provider %q in %s", provider, initdbArgs)
 	}
+
 	// The server itself logs that it lacks the sort order of its locale.
 	if _, sorts := locale.Collate(collate); !sorts && !locale.Equal(collate, cmp.Or(ctype, imageLocale)) {
 		t.note("ignoring the sort order of the locale %q, because seqd sorts strings by code point", collate)
 	}
+
 	if err := locale.Check(ctype); err == nil {
 		t.set("SEQD_LOCALE", ctype)
 		return
 	} else if ctype != "" {
 		t.note("ignoring the locale %q: %v", ctype, err)
 	}
+
 	t.set("SEQD_IMAGE_LOCALE", imageLocale)
 }
 
@@ -81,6 +87,7 @@ func (t *translator) parseInitdbArgs() map[string]string {
 	if err != nil {
 		t.note("ignoring %s: %v", initdbArgs, err)
 	}
+
 	options := map[string]string{}
 	for i := 0; i < len(words); i++ {
 		name, value, attached := strings.Cut(words[i], "=")
@@ -94,6 +101,7 @@ func (t *translator) parseInitdbArgs() map[string]string {
 			i++
 			value, attached = words[i], true
 		}
+
 		switch known := slices.Contains(initdbOptions, name); {
 		case name == "--no-locale":
 			options["--locale"] = "C"
@@ -105,6 +113,7 @@ func (t *translator) parseInitdbArgs() map[string]string {
 			t.note("ignoring %s in %s, because seqd does not run initdb", name, initdbArgs)
 		}
 	}
+
 	return options
 }
 
@@ -117,6 +126,7 @@ func (t *translator) shellWords(text string) ([]string, error) {
 		}
 		words = append(words, word)
 	}
+
 	return expand.Fields(&expand.Config{
 		Env:       expand.FuncEnviron(t.get),
 		ProcSubst: func(*syntax.ProcSubst) (string, error) { return "/dev/null", nil },

@@ -63,6 +63,7 @@ func TestLocale(t *testing.T) {
 			name, value, _ := strings.Cut(assignment, "=")
 			env[name] = value
 		}
+
 		plan, err := Translate(Container{Env: env, Files: fstest.MapFS{"args": {Data: []byte("--no-locale\n")}}})
 		got, notes := plan.Env["SEQD_LOCALE"], strings.Join(plan.Notes, "\n")
 		if name := plan.Env["SEQD_IMAGE_LOCALE"]; name != "" {

@@ -40,10 +40,12 @@ func (t *translator) translateOptions(args []string) (rest []string, err error) 
 			rest = append(rest, arg)
 			continue
 		}
+
 		name, value, ok := strings.Cut(assignment, "=")
 		if !ok {
 			return nil, fmt.Errorf("-c %s requires a value", name)
 		}
+
 		name = parameterName(name)
 		if name != "config_file" {
 			given = append(given, settings.Parameter{Name: name, Value: value})
@@ -51,11 +53,13 @@ func (t *translator) translateOptions(args []string) (rest []string, err error) 
 			return nil, err
 		}
 	}
+
 	for _, p := range append(fromFile, given...) { // The command line overrides the file.
 		if err := t.apply(p.Name, p.Value); err != nil {
 			return nil, err
 		}
 	}
+
 	return rest, nil
 }
 
@@ -71,6 +75,7 @@ func isLongOption(arg string) bool {
 	if !ok || !assigns || slices.Contains([]string{"max-connections", "hba-file", "ident-file"}, written) {
 		return false
 	}
+
 	_, known := settings.New().Get(parameterName(written))
 	return known || strings.ContainsAny(written, "_.")
 }
@@ -93,6 +98,7 @@ var unsafeToIgnore = regexp.MustCompile(`^(ssl_|unix_socket_|recovery_target|pri
 func (t *translator) apply(name, value string) error {
 	s := settings.New()
 	standard, known := s.Get(name)
+
 	switch {
 	case sameMeaning[name] != "":
 		t.set(sameMeaning[name], value)
@@ -109,6 +115,7 @@ func (t *translator) apply(name, value string) error {
 		t.port = value
 		return nil
 	}
+
 	err := s.SetServer(name, value)
 	if err == nil {
 		t.defaults = append(t.defaults, "--set="+name+"="+value)
@@ -117,16 +124,19 @@ func (t *translator) apply(name, value string) error {
 	if !known {
 		return err
 	}
+
 	if slices.Contains([]string{"lc_messages", "lc_monetary", "lc_numeric", "lc_time"}, name) {
 		// Every postgresql.conf that initdb has written sets these parameters.
 		t.note("ignoring the parameter %q, because seqd does not have the locale %q", name, value)
 		return nil
 	}
+
 	rows := s.All()
 	i := slices.IndexFunc(rows, func(r settings.Row) bool { return strings.EqualFold(r.Name, name) })
 	if i < 0 || (rows[i].Context != "postmaster" && rows[i].Context != "sighup") {
 		return err
 	}
+
 	// The parameter configures a part of the PostgreSQL server.
 	canonical, err := settings.Canonical(name, value)
 	switch {
@@ -139,6 +149,7 @@ func (t *translator) apply(name, value string) error {
 	default:
 		t.note("ignoring the parameter %q, which has no effect in seqd", name)
 	}
+
 	return nil
 }
 
@@ -151,6 +162,7 @@ func (t *translator) readConfigFile(file string) (list []settings.Parameter, err
 	if err != nil {
 		return nil, fmt.Errorf("config_file: %w", err)
 	}
+
 	unescape := strings.NewReplacer(`''`, `'`, `\'`, `'`, `\\`, `\`)
 	for i, line := range strings.Split(string(content), "\n") {
 		switch m := configLine.FindStringSubmatch(line); {
@@ -162,5 +174,6 @@ func (t *translator) readConfigFile(file string) (list []settings.Parameter, err
 			list = append(list, settings.Parameter{Name: parameterName(m[1]), Value: unescape.Replace(m[2]) + m[3]})
 		}
 	}
+
 	return list, nil
 }

@@ -79,11 +79,13 @@ func Translate(c Container) (Plan, error) {
 	if len(args) > 0 && (slices.Contains(programs, args[0]) || (strings.Contains(args[0], "/") && args[0][0] != '-')) {
 		return Plan{Args: args}, nil
 	}
+
 	t := &translator{Container: c, Plan: Plan{Env: map[string]string{}}, tls: map[string]string{}}
 	t.DropIn = DropIn(t.get)
 	if len(args) > 0 && (args[0] == "seqd" || args[0] == "postgres") {
 		args = args[1:]
 	}
+
 	var err error
 	if serves(args) {
 		if args, err = t.translateServer(args); err == nil {
@@ -92,6 +94,7 @@ func Translate(c Container) (Plan, error) {
 	} else if slices.Contains(args, "restore") || slices.Contains(args, "recover") {
 		err = t.chooseDataDir(false)
 	}
+
 	t.Plan.Args = append([]string{"seqd"}, args...)
 	return t.Plan, err
 }
@@ -104,9 +107,11 @@ func serves(args []string) bool {
 		}
 		args = args[1:]
 	}
+
 	if slices.Contains(args, "--help") || slices.Contains(args, "--version") || (len(args) > 0 && args[len(args)-1] == "-h") {
 		return false
 	}
+
 	return len(args) == 0 || args[0] == "serve" || strings.HasPrefix(args[0], "-")
 }
 
@@ -154,12 +159,14 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if t.ssl {
 		if t.tls["SEQD_TLS_CERT"] == "" && !t.given("tls-cert") {
 			return nil, errors.New("ssl=on requires ssl_cert_file and ssl_key_file")
 		}
 		maps.Copy(t.Plan.Env, t.tls)
 	}
+
 	if t.DropIn {
 		if err := errors.Join(t.translateNames(), t.translatePassword()); err != nil {
 			return nil, err
@@ -168,6 +175,7 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 		t.translateTimeZone(args)
 		t.translateLocale()
 	}
+
 	// Also pass on a directory that cannot be read, so that seqd reports the error.
 	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		if t.given("init") {
@@ -176,6 +184,7 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 			t.set("SEQD_INIT", InitDir)
 		}
 	}
+
 	t.chooseAddresses()
 	return append(args, t.defaults...), nil
 }
@@ -189,10 +198,12 @@ func (t *translator) variable(name string) (string, error) {
 	if t.get(name) != "" {
 		return "", fmt.Errorf("both %s and %[1]s_FILE are set; remove one of them", name)
 	}
+
 	content, err := fs.ReadFile(t.Files, relative(file))
 	if err != nil {
 		return "", fmt.Errorf("%s_FILE: cannot read %s: %w", name, file, cmp.Or(errors.Unwrap(err), err))
 	}
+
 	return strings.TrimRight(string(content), "\r\n"), nil
 }
 
@@ -203,6 +214,7 @@ func (t *translator) translateNames() error {
 	if user != "" && !t.given("superuser") {
 		t.set("SEQD_SUPERUSER", user)
 	}
+
 	database = cmp.Or(database, user)
 	if database != "" && !t.given("database") {
 		t.set("SEQD_DATABASE", database)
@@ -210,6 +222,7 @@ func (t *translator) translateNames() error {
 	if t.get("POSTGRES_INITDB_WALDIR") != "" {
 		t.note("ignoring POSTGRES_INITDB_WALDIR, because seqd does not run initdb")
 	}
+
 	return errors.Join(err1, err2)
 }
 
@@ -236,6 +249,7 @@ func (t *translator) translatePassword() error {
 		return errors.New("the superuser password is not specified; set POSTGRES_PASSWORD to a non-empty value, " +
 			"or set POSTGRES_HOST_AUTH_METHOD=trust to allow all connections without a password")
 	}
+
 	return nil
 }
 
@@ -245,6 +259,7 @@ var setsTimeZone = regexp.MustCompile(`(?i)\btimezone\s*=`)
 func (t *translator) translateTimeZone(args []string) {
 	zone, others := strings.TrimPrefix(t.get("TZ"), ":"), t.get("SEQD_SET")
 	explicit := strings.Join(slices.Concat(args, t.defaults, []string{others}), " ")
+
 	// The flag --set replaces SEQD_SET, and either replaces the list in a configuration file.
 	switch {
 	case zone == "" || setsTimeZone.MatchString(explicit):
@@ -266,6 +281,7 @@ func (t *translator) chooseAddresses() {
 		// The default depends on the client port, but the health check and seqd cluster connect to this port.
 		t.set("SEQD_CLUSTER_LISTEN", "127.0.0.1:5533")
 	}
+
 	parameters := t.host != "" || t.port != ""
 	if parameters && t.given("listen") {
 		t.note("ignoring listen_addresses and port, because --listen or SEQD_LISTEN is set")
@@ -273,19 +289,23 @@ func (t *translator) chooseAddresses() {
 	if t.given("listen") || (!parameters && !t.DropIn && t.given("config")) {
 		return
 	}
+
 	host, port := "127.0.0.1", "5433"
 	if t.DropIn {
 		port = cmp.Or(t.get("PGPORT"), "5432")
 	}
+
 	if t.DropIn || password {
 		host = "*"
 	} else if t.host == "" {
 		t.note("no client outside this container can connect, because seqd listens on 127.0.0.1 only. " +
 			"To accept clients, set POSTGRES_PASSWORD (for port 5432) or SEQD_PASSWORD (for port 5433)")
 	}
+
 	var addresses []string
 	for name := range strings.SplitSeq(cmp.Or(t.host, host), ",") {
 		addresses = append(addresses, net.JoinHostPort(strings.TrimSpace(name), cmp.Or(t.port, port)))
 	}
+
 	t.set("SEQD_LISTEN", strings.Join(addresses, ","))
 }

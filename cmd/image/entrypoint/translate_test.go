@@ -24,11 +24,13 @@ func (c testCase) translate() (Plan, error) {
 	for name, content := range c.files {
 		files[name[1:]] = &fstest.MapFile{Data: []byte(content)}
 	}
+
 	env := map[string]string{"SEQD_DATA_DIR": DataDir}
 	for _, assignment := range strings.Fields(c.env) {
 		name, value, _ := strings.Cut(assignment, "=")
 		env[name] = value
 	}
+
 	mounts := strings.Fields("/ " + DataDir + " " + c.mount)
 	readOnly := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "certs") })
 	unwritable := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "root") })
@@ -45,6 +47,7 @@ func summary(p Plan) string {
 			words = append(words, strings.TrimPrefix(name, "SEQD_")+"="+p.Env[name])
 		}
 	}
+
 	return strings.Join(append(words, p.Args...), " ")
 }
 

@@ -62,6 +62,7 @@ func (t *translator) unrelated(m string) bool {
 			unusable = true
 		}
 	}
+
 	return unusable && !t.likely(m)
 }
 
@@ -76,6 +77,7 @@ func (t *translator) volumes() (list []string) {
 		if info, err := fs.Stat(t.Files, relative(m)); err == nil && !info.IsDir() {
 			continue
 		}
+
 		nearby := within(m, postgresHome) || within(m, DataDir) || (pgdata != "" && within(m, pgdata))
 		switch {
 		case !t.usual(m) && (!nearby || slices.Contains(t.ReadOnly, m) || within(m, DataDir+"/seqd-tls")):
@@ -85,6 +87,7 @@ func (t *translator) volumes() (list []string) {
 			list = append(list, m)
 		}
 	}
+
 	return list
 }
 
@@ -94,6 +97,7 @@ func (t *translator) givenDataDir() string {
 	if !set && t.get("SEQD_DATA_DIR") != DataDir {
 		dir = t.get("SEQD_DATA_DIR")
 	}
+
 	for i, arg := range t.Container.Args {
 		if value, ok := strings.CutPrefix(arg, "--data-dir="); ok {
 			dir = value
@@ -101,9 +105,11 @@ func (t *translator) givenDataDir() string {
 			dir = t.Container.Args[i+1]
 		}
 	}
+
 	if dir == "" {
 		return ""
 	}
+
 	return "/" + relative(dir)
 }
 
@@ -117,6 +123,7 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 	if server && t.ephemeral() {
 		return nil
 	}
+
 	volumes, dir := t.volumes(), t.givenDataDir()
 	if dir == "" {
 		if dir, err = t.findDataDir(volumes, server); err != nil {
@@ -129,10 +136,12 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 			t.note("warning: the data directory %s is not on a volume, so its data is lost when the container is replaced", dir)
 		}
 	}
+
 	t.Plan.DataDir = dir
 	if !server {
 		return nil
 	}
+
 	if !t.holdsData(dir) {
 		for _, v := range volumes {
 			if pointer := path.Join(v, pointerFile); t.exists(pointer) {
@@ -141,9 +150,11 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 			}
 		}
 	}
+
 	if onAny(dir, volumes) || (onAny(dir, t.Mounts) && !within(dir, DataDir)) {
 		return nil
 	}
+
 	return t.markUnused(volumes, dir)
 }
 
@@ -164,6 +175,7 @@ func (t *translator) markUnused(volumes []string, dir string) error {
 			t.Pointers = append(t.Pointers, v)
 		}
 	}
+
 	return nil
 }
 
@@ -176,11 +188,13 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 	} else if onAny(PostgresDataDir, volumes) {
 		known = slices.Insert(known, 0, PostgresDataDir)
 	}
+
 	wanted := t.wantedDataDir(volumes)
 	var found []string
 	if i := slices.IndexFunc(known, t.holdsData); i >= 0 {
 		found = append(found, known[i])
 	}
+
 	if len(found) == 0 || !onAny(found[0], volumes) {
 		for _, dir := range append([]string{wanted}, volumes...) {
 			if t.holdsData(dir) && !slices.Contains(found, dir) {
@@ -188,6 +202,7 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 			}
 		}
 	}
+
 	switch {
 	case len(found) > 1:
 		return "", fmt.Errorf("both %s and %s hold seqd's data; pass --data-dir with the directory that was used last", found[0], found[1])
@@ -197,10 +212,12 @@ func (t *translator) findDataDir(volumes []string, server bool) (string, error) 
 		}
 		return found[0], nil
 	}
+
 	if other := t.dataBelow(volumes); other != "" && server {
 		return "", fmt.Errorf("%s holds seqd's data, but the data directory is %s, so sequences would return the same values again; "+
 			"pass --data-dir with the directory to use", other, wanted)
 	}
+
 	return wanted, nil
 }
 
@@ -216,9 +233,11 @@ func (t *translator) wantedDataDir(volumes []string) string {
 	case len(volumes) > 1:
 		volumes = slices.DeleteFunc(slices.Clone(volumes), func(v string) bool { return !t.likely(v) })
 	}
+
 	if len(volumes) == 1 {
 		return volumes[0]
 	}
+
 	return DataDir
 }
 
@@ -230,11 +249,13 @@ func (t *translator) dataBelow(volumes []string) string {
 		if err != nil {
 			continue
 		}
+
 		for _, pattern := range []string{"*/identity.json", "*/*/identity.json"} {
 			if matches, _ := fs.Glob(volume, pattern); len(matches) > 0 { // The patterns are valid.
 				return path.Join(v, path.Dir(matches[0]))
 			}
 		}
 	}
+
 	return ""
 }

@@ -65,6 +65,7 @@ func TestVolumes(t *testing.T) {
 		for name := range strings.FieldsSeq(c.files) {
 			files[name] = ""
 		}
+
 		plan, err := testCase{env: c.env, args: c.args, mount: c.mount, files: files}.translate()
 		if c.fails != "" {
 			if err == nil || !strings.Contains(err.Error(), c.fails) {
@@ -72,6 +73,7 @@ func TestVolumes(t *testing.T) {
 			}
 			continue
 		}
+
 		if dir := cmp.Or(plan.Env["SEQD_DATA_DIR"], DataDir); err != nil || dir != c.dir || strings.Join(plan.Pointers, " ") != c.pointers {
 			t.Errorf("%+v: got the directory %s, the pointers %v and the error %v", c, dir, plan.Pointers, err)
 		}

@@ -34,6 +34,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		fmt.Fprintln(stderr, "sh:", err)
 		return 2
 	}
+
 	return 0
 }
 
@@ -49,6 +50,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 			options, args = append(options, args[1]), args[1:]
 		}
 	}
+
 	source, name := stdin, "sh"
 	switch {
 	case inline && len(args) == 0:
@@ -68,20 +70,24 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	case stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())):
 		return errors.New("this shell is not interactive; pass a command with -c")
 	}
+
 	// The interpreter enters its directory for each program. A user can inherit a directory without that permission.
 	dir := ""
 	if _, err := os.Stat("./."); errors.Is(err, os.ErrPermission) {
 		dir = "/"
 	}
+
 	runner, err := interp.New(interp.Dir(dir), interp.StdIO(stdin, stdout, stderr), interp.ExecHandlers(utilities),
 		interp.Params(slices.Concat(options, []string{"--"}, args)...))
 	if err != nil {
 		return err
 	}
+
 	script, err := syntax.NewParser().Parse(source, name)
 	if err != nil {
 		return err
 	}
+
 	return runner.Run(ctx, script)
 }
 
@@ -96,6 +102,7 @@ func utilities(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 			fmt.Fprintf(interp.HandlerCtx(ctx).Stderr, "%s: %v\n", args[0], err)
 			return interp.ExitStatus(1)
 		}
+
 		return nil
 	}
 }
@@ -107,19 +114,23 @@ func cat(ctx context.Context, files []string) error {
 		_, err := io.Copy(h.Stdout, h.Stdin)
 		return err
 	}
+
 	for _, name := range files {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(h.Dir, name)
 		}
+
 		file, err := os.Open(name)
 		if err != nil {
 			return err
 		}
+
 		_, err = io.Copy(h.Stdout, file)
 		if err := errors.Join(err, file.Close()); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -131,12 +142,15 @@ func probe(ctx context.Context, args []string) error {
 	if m == nil || !strings.Contains(strings.Join(args[:len(args)-2], ""), "z") {
 		return errors.New("only this form is supported: nc -z [-v] [-w SECONDS] HOST PORT")
 	}
+
 	var dialer net.Dialer
 	dialer.Timeout, _ = time.ParseDuration(m[1] + "s") // Without -w, this fails and there is no timeout.
+
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m[2], m[3]))
 	if err != nil {
 		return err
 	}
+
 	return conn.Close()
 }
 
@@ -146,6 +160,7 @@ func sleep(ctx context.Context, args []string) error {
 	if err != nil {
 		return errors.New("expected a number of seconds")
 	}
+
 	select {
 	case <-time.After(d):
 		return nil

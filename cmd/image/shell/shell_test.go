@@ -12,6 +12,7 @@ func TestRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	for _, c := range []struct {
 		args   []string

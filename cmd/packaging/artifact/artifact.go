@@ -30,6 +30,7 @@ func withDirs(files []File) []File {
 	for _, f := range files {
 		known[f.Path] = true
 	}
+
 	all := slices.Clone(files)
 	for _, f := range files {
 		for dir := path.Dir(f.Path); dir != "." && !known[dir]; dir = path.Dir(dir) {
@@ -37,6 +38,7 @@ func withDirs(files []File) []File {
 			all = append(all, File{Path: dir, Mode: fs.ModeDir | 0o755})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	return all
 }
@@ -59,6 +61,7 @@ func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 		if f.Mode&fs.ModeSticky != 0 {
 			h.Mode |= 0o1000
 		}
+
 		if err := t.WriteHeader(h); err != nil {
 			return err
 		}
@@ -66,6 +69,7 @@ func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 			return err
 		}
 	}
+
 	return t.Close()
 }
 

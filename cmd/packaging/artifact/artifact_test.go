@@ -16,6 +16,7 @@ func TestEqualContentGivesEqualBytes(t *testing.T) {
 		{Path: "etc/seqd/seqd.yaml", Mode: 0o644, Body: []byte("listen: 127.0.0.1:5433\n"), Config: true},
 		{Path: "var/lib/seqd", Mode: fs.ModeDir | 0o700, Owner: 7},
 	}
+
 	when := time.Unix(1_800_000_000, 0)
 	write := func(files []File) map[string][]byte {
 		p := &Package{Name: "seqd", Version: "1.0.0-dev", Architecture: "amd64", Summary: "s", Description: "d", Depends: []string{"passwd"},
@@ -35,10 +36,13 @@ func TestEqualContentGivesEqualBytes(t *testing.T) {
 			}
 			all[kind] = b.Bytes()
 		}
+
 		return all
 	}
+
 	first := write(files)
 	slices.Reverse(files)
+
 	for kind, again := range write(files) {
 		if !bytes.Equal(first[kind], again) {
 			t.Errorf("%s: other bytes for the same files in another order", kind)

@@ -91,20 +91,25 @@ func WriteImage(w io.Writer, image *Image) error {
 	if err := compressed(&layer, func(z io.Writer) error { _, err := z.Write(plain.Bytes()); return err }); err != nil {
 		return err
 	}
+
 	var files blobs
 	first := files.add(layerType, layer.Bytes())
+
 	config := files.add(configType, asJSON(map[string]any{
 		"created": image.When.UTC().Format(time.RFC3339), "architecture": image.Architecture, "os": "linux", "config": image.Run,
 		"rootfs":  map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + SHA256(plain.Bytes())}},
 		"history": []any{map[string]any{"created": image.When.UTC().Format(time.RFC3339), "created_by": "seqd's make packages"}},
 	}))
+
 	manifest := files.add(manifestType, asJSON(map[string]any{
 		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": []any{first},
 	}))
+
 	name := image.Name + ":" + image.Tag
 	manifest.Platform = map[string]string{"os": "linux", "architecture": image.Architecture}
 	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": image.Tag, "io.containerd.image.name": name}
 	path := func(d descriptor) string { return "blobs/sha256/" + d.Digest[len("sha256:"):] }
+
 	files = append(files,
 		File{Path: "oci-layout", Mode: 0o644, Body: []byte(`{"imageLayoutVersion":"1.0.0"}`)},
 		File{Path: "index.json", Mode: 0o644, Body: asJSON(map[string]any{
@@ -113,5 +118,6 @@ func WriteImage(w io.Writer, image *Image) error {
 		File{Path: "manifest.json", Mode: 0o644, Body: asJSON([]any{
 			map[string]any{"Config": path(config), "RepoTags": []string{name}, "Layers": []string{path(first)}},
 		})})
+
 	return writeTar(w, "", files, image.When)
 }

@@ -19,6 +19,7 @@ func RPM(w io.Writer, p *Package) error {
 			return err
 		}
 	}
+
 	r, err := rpmpack.NewRPM(rpmpack.RPMMetaData{
 		Name: p.Name, Version: p.packageVersion(), Release: "1", Arch: RPMArchitecture(p.Architecture), OS: "linux",
 		Summary: p.Summary, Description: p.Description, Licence: p.License, Packager: p.Maintainer,
@@ -27,6 +28,7 @@ func RPM(w io.Writer, p *Package) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range p.Files {
 		kind := rpmpack.GenericFile
 		if f.Config {
@@ -35,9 +37,11 @@ func RPM(w io.Writer, p *Package) error {
 		r.AddFile(rpmpack.RPMFile{Name: "/" + f.Path, Mode: uint(f.Mode.Perm()), Body: f.Body, Owner: "root", Group: "root",
 			MTime: uint32(p.When.Unix()), Type: kind})
 	}
+
 	r.AddPrein(p.Scripts["pre"])
 	r.AddPostin(p.Scripts["post"])
 	r.AddPreun(p.Scripts["preun"])
 	r.AddPostun(p.Scripts["postun"])
+
 	return r.Write(w)
 }

@@ -23,6 +23,7 @@ func checkFindsStoredIDs(j *job) {
 		must.OK(j, os.WriteFile(file, fmt.Appendf(nil, text, dsn, query), 0o600))
 		_ = seqdserver.Cmd(j.Context(), "advance", file, "--check", "--prometheus-file", metrics).Run() // The alerts show the result.
 	}
+
 	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, metrics) }))
 	j.Cleanup(exporter.Close)
 

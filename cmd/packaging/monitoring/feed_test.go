@@ -21,6 +21,7 @@ func feedFindsOverlap(j *job) {
 		j.session(pg.DSN(name))("CREATE SEQUENCE s")
 		args = append(args, "--to", pg.DSN(name))
 	}
+
 	seqdserver.RunForTest(j, append(args, "--once")...)
 	start := func() (stop func()) {
 		feeder, err := proc.Start(seqdserver.Cmd(context.Background(), append(args, "--metrics", address)...), syscall.SIGKILL, nil)
@@ -29,6 +30,7 @@ func feedFindsOverlap(j *job) {
 		j.Cleanup(stop)
 		return stop
 	}
+
 	j.seen = append(j.seen, "SeqdFeedUnhealthy") // On a busy machine, the first poll can outlast the shortened duration.
 	stop := start()
 	j.scrape(address)

@@ -25,6 +25,7 @@ _seqd() {
   for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     case "$command $word" in
 `)
+
 	var groups, names []string
 	for _, c := range root.Commands {
 		names = append(names, c.Name)
@@ -34,10 +35,12 @@ _seqd() {
 			fmt.Fprintf(&b, "      %q) command=%q;;\n", x.Name, x.Name)
 			below = append(below, strings.TrimPrefix(x.Name, c.Name+" "))
 		}
+
 		if len(below) > 0 {
 			groups = append(groups, fmt.Sprintf("    %s) flags=%q;;\n", c.Name, strings.Join(below, " ")))
 		}
 	}
+
 	b.WriteString("    esac\n  done\n  case \"$prev\" in\n")
 	done := map[string]bool{}
 	for _, c := range append(all(root), config.Command{Name: "serve"}) {
@@ -46,6 +49,7 @@ _seqd() {
 			if done[f.Name] || f.Placeholder == "" {
 				continue
 			}
+
 			done[f.Name] = true
 			reply := ""
 			switch {
@@ -58,15 +62,19 @@ _seqd() {
 			default:
 				reply = "COMPREPLY=()"
 			}
+
 			fmt.Fprintf(&b, "    --%s) %s; return;;\n", f.Name, reply)
 		}
 	}
+
 	b.WriteString("  esac\n  case \"$command\" in\n")
 	fmt.Fprintf(&b, "    \"\") flags=\"help %s %s\";;\n", strings.Join(names, " "), flagWords(flagsOf(root, "serve")))
 	b.WriteString(strings.Join(groups, ""))
+
 	for _, c := range all(root) {
 		fmt.Fprintf(&b, "    %q) flags=%q;;\n", c.Name, flagWords(flagsOf(root, c.Name)))
 	}
+
 	b.WriteString(`  esac
   COMPREPLY=($(compgen -W "$flags" -- "$cur"))
   if [[ ${#COMPREPLY[@]} == 0 && $cur != -* ]]; then
@@ -76,6 +84,7 @@ _seqd() {
 }
 complete -F _seqd seqd
 `)
+
 	return b.String()
 }
 
@@ -92,9 +101,11 @@ func Zsh(root config.Command) string {
 	var b strings.Builder
 	b.WriteString("#compdef seqd\n# zsh completion for seqd.\n_seqd() {\n  local -a commands\n  local command=${words[2]}\n")
 	b.WriteString("  commands=(\n")
+
 	for _, c := range root.Commands {
 		fmt.Fprintf(&b, "    %s\n", quoted(c.Name+":"+brief(c.Help)))
 	}
+
 	b.WriteString("  )\n")
 	for _, c := range root.Commands {
 		if len(c.Commands) == 0 {
@@ -106,12 +117,14 @@ func Zsh(root config.Command) string {
 		}
 		fmt.Fprintf(&b, "    )\n    if (( CURRENT == 3 )); then _describe command commands; return; fi\n    command=\"%s ${words[3]}\"\n  fi\n", c.Name)
 	}
+
 	b.WriteString("  if (( CURRENT == 2 )) && [[ ${words[2]} != -* ]]; then _describe command commands; return; fi\n  case $command in\n")
 	for _, c := range all(root) {
 		if c.Name != "serve" {
 			fmt.Fprintf(&b, "    %s)\n%s", quoted(c.Name), zshFlags(flagsOf(root, c.Name)))
 		}
 	}
+
 	fmt.Fprintf(&b, "    *)\n%s", zshFlags(flagsOf(root, "serve")))
 	b.WriteString("  esac\n}\n_seqd \"$@\"\n")
 	return b.String()
@@ -120,11 +133,13 @@ func Zsh(root config.Command) string {
 func zshFlags(flags []config.Flag) string {
 	var b strings.Builder
 	b.WriteString("      _arguments '--help[show help]'")
+
 	for _, f := range flags {
 		text := "--" + f.Name
 		if f.Placeholder != "" {
 			text += "="
 		}
+
 		text += "[" + strings.NewReplacer("[", "(", "]", ")", ":", ",").Replace(brief(f.Help)) + "]"
 		words, file, dir := takes(f)
 		switch {
@@ -138,8 +153,10 @@ func zshFlags(flags []config.Flag) string {
 		default:
 			text += ":" + strings.ReplaceAll(strings.ToLower(f.Placeholder), ":", " ") + ": "
 		}
+
 		b.WriteString(" \\\n        " + quoted(text))
 	}
+
 	b.WriteString(" \\\n        '*:file:_files';;\n")
 	return b.String()
 }
@@ -152,6 +169,7 @@ func Fish(root config.Command) string {
 	for _, c := range root.Commands {
 		names = append(names, c.Name)
 	}
+
 	none := "not __fish_seen_subcommand_from " + strings.Join(names, " ")
 	for _, c := range root.Commands {
 		fmt.Fprintf(&b, "complete -c seqd -f -n %s -a %s -d %s\n", fishQuoted(none), c.Name, fishQuoted(brief(c.Help)))
@@ -163,6 +181,7 @@ func Fish(root config.Command) string {
 				fishFlag(&b, when, f)
 			}
 		}
+
 		for _, f := range c.Flags {
 			fishFlag(&b, when, f)
 			if c.Name == "serve" {
@@ -170,9 +189,11 @@ func Fish(root config.Command) string {
 			}
 		}
 	}
+
 	for _, f := range root.Flags {
 		fishFlag(&b, "true", f)
 	}
+
 	return b.String()
 }
 
@@ -190,6 +211,7 @@ func fishFlag(b *strings.Builder, when string, f config.Flag) {
 	default:
 		b.WriteString(" -x")
 	}
+
 	b.WriteString("\n")
 }
 

@@ -14,12 +14,14 @@ func Example(root config.Command, head string, values map[string]string) string 
 	for line := range strings.Lines(head) {
 		b.WriteString(strings.TrimSuffix("# "+strings.TrimSpace(line), " ") + "\n")
 	}
+
 	group := ""
 	for _, f := range serve(root).Flags {
 		if f.Group != group {
 			group = f.Group
 			fmt.Fprintf(&b, "\n# --- %s ---\n", strings.TrimSuffix(group, ":"))
 		}
+
 		fmt.Fprintf(&b, "\n%s", wrap(f.Help, "# "))
 		value, set := values[f.Name]
 		switch {
@@ -35,8 +37,10 @@ func Example(root config.Command, head string, values map[string]string) string 
 		default:
 			value = f.Placeholder
 		}
+
 		fmt.Fprintf(&b, "#%s: %s\n", f.Name, value)
 	}
+
 	return b.String()
 }
 

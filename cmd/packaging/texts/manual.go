@@ -18,23 +18,28 @@ func Manual(root config.Command, e Edition) []File {
 		if c.Name == "serve" || c.Name == "version" {
 			continue // These two are described in seqd(1).
 		}
+
 		name := "seqd-" + c.Name
 		p := begin(name, e, c.Help)
 		for i, x := range all(c) {
 			p.usage(x, i > 0)
 		}
+
 		p.section("DESCRIPTION")
 		p.describe(c)
 		p.flags("OPTIONS", flagsOf(root, c.Name))
+
 		for _, x := range c.Commands {
 			p.section(strings.ToUpper(x.Name))
 			p.describe(x)
 			p.flags("", x.Flags)
 		}
+
 		p.section("SEE ALSO")
 		p.references("seqd")
 		pages = append(pages, File{name + ".1", p.String()})
 	}
+
 	return pages
 }
 
@@ -49,6 +54,7 @@ func overview(root config.Command, e Edition) string {
 	p.text("Without a command, seqd runs the server.")
 	p.details(server.Details)
 	p.section("COMMANDS")
+
 	see := []string{}
 	for _, c := range root.Commands {
 		fmt.Fprintf(p, ".TP\n.B %s\n", roff(c.Name))
@@ -57,14 +63,17 @@ func overview(root config.Command, e Edition) string {
 			see = append(see, "seqd-"+c.Name)
 		}
 	}
+
 	p.flags("OPTIONS", append(root.Flags[:len(root.Flags):len(root.Flags)], server.Flags...))
 	p.section("ENVIRONMENT")
 	p.text(precedence)
 	p.section("EXIT STATUS")
+
 	for status, meaning := range exitStatuses {
 		fmt.Fprintf(p, ".TP\n%d\n", status)
 		p.text(meaning)
 	}
+
 	p.section("SEE ALSO")
 	p.references(see...)
 	return p.String()
@@ -111,10 +120,12 @@ func (p *page) usage(c config.Command, another bool) {
 	if another {
 		p.WriteString(".br\n")
 	}
+
 	fmt.Fprintf(p, ".B %s\n[\\fIoption\\fR ...]", roff(strings.TrimSpace("seqd "+c.Name)))
 	if c.Arguments != "" {
 		p.WriteString(" " + roff(c.Arguments))
 	}
+
 	p.WriteString("\n")
 }
 
@@ -122,16 +133,19 @@ func (p *page) flags(section string, flags []config.Flag) {
 	if section != "" && len(flags) > 0 {
 		p.section(section)
 	}
+
 	group := ""
 	for _, f := range flags {
 		if f.Group != group {
 			group = f.Group
 			fmt.Fprintf(p, ".SS %s\n", roff(strings.TrimSuffix(group, ":")))
 		}
+
 		fmt.Fprintf(p, ".TP\n\\fB%s\\fR", roff("--"+f.Name))
 		if f.Placeholder != "" {
 			fmt.Fprintf(p, "=\\fI%s\\fR", roff(f.Placeholder))
 		}
+
 		p.WriteString("\n")
 		p.text(f.Help + " (" + f.Variable + ")")
 	}

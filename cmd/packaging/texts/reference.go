@@ -41,16 +41,19 @@ type Metric struct{ Name, Labels, Help string }
 func Reference(root config.Command, metrics []Metric) string {
 	var b strings.Builder
 	b.WriteString(referenceHead + wrap(markdown(precedence), ""))
+
 	for _, c := range root.Commands {
 		referenceSection(&b, c)
 		for _, x := range c.Commands {
 			referenceSection(&b, x)
 		}
 	}
+
 	b.WriteString("\n### Exit status\n\n")
 	for status, meaning := range exitStatuses {
 		fmt.Fprintf(&b, "- %d: %s\n", status, markdown(meaning))
 	}
+
 	b.WriteString(markdown(metricsHead))
 	for _, m := range metrics {
 		if m.Labels != "" {
@@ -58,6 +61,7 @@ func Reference(root config.Command, metrics []Metric) string {
 		}
 		fmt.Fprintf(&b, "- `%s`: %s\n", m.Name, markdown(m.Help))
 	}
+
 	return b.String() + "\n" + limits
 }
 
@@ -67,22 +71,27 @@ func referenceSection(b *strings.Builder, c config.Command) {
 	for paragraph := range strings.SplitSeq(c.Help+" "+c.Details, "\n\n") {
 		b.WriteString("\n" + wrap(markdown(paragraph), ""))
 	}
+
 	if len(c.Positional) > 0 || (len(c.Flags) > 0 && c.Flags[0].Group == "") {
 		b.WriteString("\n")
 	}
+
 	for _, a := range c.Positional {
 		fmt.Fprintf(b, "- `<%s>`: %s\n", a.Name, markdown(a.Help))
 	}
+
 	group := ""
 	for _, f := range c.Flags {
 		if f.Group != group {
 			group = f.Group
 			fmt.Fprintf(b, "\n**%s**\n\n", strings.TrimSuffix(group, ":"))
 		}
+
 		variable := ""
 		if f.HasOwnVariable() {
 			variable = " (`" + f.Variable + "`)"
 		}
+
 		fmt.Fprintf(b, "- `%s`%s: %s\n", f.Usage(), variable, markdown(f.Help))
 	}
 }

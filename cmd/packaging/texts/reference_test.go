@@ -26,12 +26,14 @@ var descriptor = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*").
 // metrics returns the metrics of the server, of seqd feed and of seqd doctor.
 func metrics(t *testing.T) (list []Metric) {
 	t.Helper()
+
 	server := admin.New(admin.Config{Logger: slog.New(slog.DiscardHandler)})
 	for _, collector := range []prometheus.Collector{server.Collector(), feed.Collector()} {
 		descs := make(chan *prometheus.Desc, 1000)
 		collector.Describe(descs)
 		close(descs)
 		first := len(list)
+
 		for desc := range descs {
 			m := descriptor.FindStringSubmatch(desc.String())
 			if m == nil {
@@ -42,14 +44,18 @@ func metrics(t *testing.T) (list []Metric) {
 				list = append(list, Metric{m[1], m[3], help})
 			}
 		}
+
 		slices.SortFunc(list[first:], func(a, b Metric) int { return strings.Compare(a.Name, b.Name) })
 	}
+
 	for _, g := range advance.Gauges {
 		list = append(list, Metric{Name: "seqd_advance_" + g[0], Help: g[1]})
 	}
+
 	for _, g := range doctor.Gauges {
 		list = append(list, Metric{Name: "seqd_doctor_" + g[0], Help: g[1]})
 	}
+
 	return list
 }
 
@@ -61,6 +67,7 @@ func TestReferenceIsUpToDate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if got, err := os.ReadFile(file); err != nil || string(got) != want {
 		t.Errorf("docs/reference.md is out of date (read error: %v); run: go test ./cmd/packaging/texts -rewrite", err)
 	}

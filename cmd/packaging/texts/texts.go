@@ -29,9 +29,11 @@ func wrap(text, prefix string) string {
 			b.WriteString(" ")
 			length++
 		}
+
 		b.WriteString(word)
 		length += len(word)
 	}
+
 	return b.String() + "\n"
 }
 
@@ -76,9 +78,11 @@ func all(c config.Command) (list []config.Command) {
 	for _, below := range c.Commands {
 		list = append(list, all(below)...)
 	}
+
 	if len(c.Commands) == 0 {
 		list = append(list, c)
 	}
+
 	return list
 }
 
@@ -94,5 +98,6 @@ func flagsOf(root config.Command, name string) []config.Flag {
 		}
 		flags = append(flags[:len(flags):len(flags)], c.Flags...)
 	}
+
 	return flags
 }

@@ -41,9 +41,11 @@ func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	settings, key := content(config.ServiceFile), content(installed(certs.ServerKey))
 	var warnings strings.Builder
 	must.OK(t, Install(create(t, dir, 1, "2001:db8::1", "2001:db8::2"), io.Discard, &warnings))
+
 	if content(config.ServiceFile) != settings || content(installed(certs.RulesFile)) != "edited" || content(installed(certs.ServerKey)) == key {
 		t.Errorf("a renewal must replace only the certificates:\n%s", content(config.ServiceFile))
 	}
+
 	for _, want := range []string{`kept "listen: 127.0.0.1:6433"`, `not valid for "192.0.2.9"`} {
 		if !strings.Contains(warnings.String(), want) || strings.Count(warnings.String(), "\n") != 2 {
 			t.Errorf("want two warnings, one with %s:\n%s", want, &warnings)
@@ -56,6 +58,7 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 	good := content(create(t, dir, 1, "192.0.2.1", "192.0.2.2"))
 	outside, err := pack([]member{{"cluster/../../a.pem", []byte("x")}})
 	must.OK(t, err)
+
 	for _, c := range []struct{ want, bundle, edit string }{
 		{want: "not a complete bundle", bundle: "some text"},
 		{want: "not a complete bundle", bundle: good[:len(good)/2]},
@@ -72,6 +75,7 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 		state := func() string { return content(config.ServiceFile) + content(installed(certs.ServerKey)) }
 		before, file := state(), filepath.Join(t.TempDir(), "bundle.tar")
 		must.OK(t, os.WriteFile(file, []byte(c.bundle), 0o600))
+
 		if err := Install(file, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), c.want) || state() != before {
 			t.Errorf("%s: %v", c.want, err)
 		}
@@ -85,10 +89,12 @@ func TestSyncsOfInstall(t *testing.T) {
 		useService(t, "")
 		return synctrace.Run(t, filepath.Dir(config.ServiceFile), fail, func() error { return Install(bundle, io.Discard, io.Discard) })
 	}
+
 	trace, err := install(0)
 	if err != nil || !strings.HasSuffix(trace, "\n~seqd.yaml sync seqd.yaml") {
 		t.Fatalf("the settings were not synced last (%v):\n%s", err, trace)
 	}
+
 	for n := range strings.Count(trace, "sync ") {
 		if trace, err := install(n + 1); err == nil {
 			t.Errorf("the failure of sync number %d was ignored:\n%s", n+1, trace)

@@ -49,16 +49,19 @@ func Create(cfg *config.Cert, out io.Writer) error {
 	if _, err := clients.Rules(); err != nil {
 		return err
 	}
+
 	b := builder{clients: clients}
 	if len(cfg.Bundle) > 1 {
 		if b.nodes, err = certs.OpenSet(clients.Path(certs.NodesDir), cfg.Days); err != nil {
 			return err
 		}
 	}
+
 	for _, machine := range cfg.Bundle {
 		host, _, _ := strings.Cut(machine, ",")
 		b.join = append(b.join, net.JoinHostPort(host, clusterPort))
 	}
+
 	report := "Bundles of certificates and settings, one for each machine:\n"
 	for _, machine := range cfg.Bundle {
 		line, err := b.write(strings.Split(machine, ","))
@@ -67,10 +70,12 @@ func Create(cfg *config.Cert, out io.Writer) error {
 		}
 		report += line
 	}
+
 	authority := "the existing CA"
 	if clients.Created {
 		authority = "a new CA"
 	}
+
 	_, err = fmt.Fprintf(out, `%s
 The certificates for SQL clients are signed by %s. Give clients a copy of %s (sslrootcert).
 Keep %s in a safe place: it holds private keys, and you need it to renew the certificates.
@@ -78,6 +83,7 @@ Copy each bundle to its machine, and run there:
   sudo seqd cert --install FILE
   sudo systemctl restart seqd
 `, report, authority, clients.Path(certs.CACert), cfg.Dir)
+
 	return err
 }
 
@@ -94,11 +100,13 @@ func (b builder) write(hosts []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	ca, errCA := os.ReadFile(b.clients.Path(certs.CACert))
 	rules, errRules := os.ReadFile(b.clients.Path(certs.RulesFile))
 	if err := errors.Join(errCA, errRules); err != nil {
 		return "", err
 	}
+
 	members := []member{{certs.CACert, ca}, {certs.RulesFile, rules}, {certs.ServerKey, server.KeyPEM}, {certs.ServerCert, server.CertPEM}}
 	settings := fmt.Sprintf("listen: 0.0.0.0:5433\nhba-file: %s\ntls-cert: %s\ntls-key: %s\n",
 		installed(certs.RulesFile), installed(certs.ServerCert), installed(certs.ServerKey))
@@ -109,13 +117,16 @@ func (b builder) write(hosts []string) (string, error) {
 		}
 		members, settings = append(members, more...), settings+clusterSettings
 	}
+
 	if strings.Contains(strings.Join(b.join, ""), "[") { // A machine has an IPv6 address.
 		settings = strings.NewReplacer("0.0.0.0:5433", `"[::]:5433"`, "0.0.0.0:"+clusterPort, `"[::]:`+clusterPort+`"`).Replace(settings)
 	}
+
 	archive, err := pack(append(members, member{settingsFile, []byte(settings)}))
 	if err != nil {
 		return "", err
 	}
+
 	file := b.clients.Path(certs.FileName(hosts[0]) + ".tar")
 	return fmt.Sprintf("  %s  for %s, valid until %s\n", file, strings.Join(hosts, ", "), server.Cert.NotAfter.Format(time.DateOnly)),
 		certs.Replace(file, archive, 0o600)
@@ -127,21 +138,26 @@ func (b builder) forCluster(hosts []string) ([]member, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
+
 	ca, err := os.ReadFile(b.nodes.Path(certs.CACert))
 	if err != nil {
 		return nil, "", err
 	}
+
 	name, caName := path.Join(certs.NodesDir, certs.FileName(hosts[0])), path.Join(certs.NodesDir, certs.CACert)
 	if name+".pem" == caName {
 		return nil, "", fmt.Errorf("machine %q: the file name %s is reserved for the CA; list a different host name or an IP address first", hosts[0], caName)
 	}
+
 	var join []string
 	for _, address := range b.join {
 		join = append(join, quoteIPv6(address))
 	}
+
 	settings := fmt.Sprintf("cluster-listen: 0.0.0.0:%s\ncluster-advertise: %s\ncluster-cert: %s\ncluster-key: %s\ncluster-ca: %s\njoin: [%s]\nbootstrap-expect: %d\n",
 		clusterPort, quoteIPv6(net.JoinHostPort(hosts[0], clusterPort)), installed(name+".pem"), installed(name+".key"), installed(caName),
 		strings.Join(join, ", "), len(join))
+
 	return []member{{caName, ca}, {name + ".key", node.KeyPEM}, {name + ".pem", node.CertPEM}}, settings, nil
 }
 
@@ -167,6 +183,7 @@ func pack(members []member) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	err := w.Close()
 	return archive.Bytes(), err
 }

@@ -42,6 +42,7 @@ func Install(file string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	settingsOut, err := os.OpenFile(config.ServiceFile, os.O_RDWR|os.O_APPEND, 0)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -51,11 +52,14 @@ func Install(file string, out, errOut io.Writer) error {
 	case err != nil:
 		return err
 	}
+
 	defer settingsOut.Close()
+
 	added, warnings, err := b.mergeSettings(settingsOut)
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
+
 	dir, err := owner.Prepare(config.ServiceTLSDir(), config.ServiceUser, 0o755, errOut)
 	if err != nil {
 		return err
@@ -64,6 +68,7 @@ func Install(file string, out, errOut io.Writer) error {
 		return fmt.Errorf("%[1]s belongs to user %[2]s, so the service could not read its keys; run: sudo chown -R %[3]s: %[1]s",
 			config.ServiceTLSDir(), dir.User(), config.ServiceUser)
 	}
+
 	err = dir.Do(func() error {
 		warnings = append(warnings, b.lostNames()...)
 		return b.writeFiles()
@@ -71,6 +76,7 @@ func Install(file string, out, errOut io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	report := fmt.Sprintf("Installed the certificates in %s. They are valid until %s.\n",
 		config.ServiceTLSDir(), b.leaves[certs.ServerCert].NotAfter.Format(time.DateOnly))
 	if added != "" {
@@ -82,9 +88,11 @@ func Install(file string, out, errOut io.Writer) error {
 		}
 		report += fmt.Sprintf("Added these settings to %s:\n%s", config.ServiceFile, added)
 	}
+
 	for _, warning := range warnings {
 		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
 	}
+
 	_, err = fmt.Fprintf(out, "%sTo apply the changes, run: sudo systemctl restart seqd\n", report)
 	return err
 }
@@ -96,14 +104,17 @@ func read(file string) (*contents, error) {
 		return nil, err
 	}
 	defer in.Close()
+
 	b := &contents{leaves: map[string]*x509.Certificate{}}
 	if err := b.unpack(tar.NewReader(io.LimitReader(in, maxSize))); err != nil {
 		return nil, fmt.Errorf("%s is not a complete bundle from seqd cert --bundle: %w", file, err)
 	}
+
 	for _, m := range b.members {
 		if path.Ext(m.name) != ".pem" || path.Base(m.name) == certs.CACert {
 			continue
 		}
+
 		pair, err := tls.X509KeyPair(m.content, b.content(strings.TrimSuffix(m.name, ".pem")+".key"))
 		if err != nil {
 			return nil, fmt.Errorf("%s is damaged: %s: %w", file, m.name, err)
@@ -111,8 +122,10 @@ func read(file string) (*contents, error) {
 		if err := certs.Current(pair.Leaf, file, time.Now()); err != nil {
 			return nil, err
 		}
+
 		b.leaves[m.name] = pair.Leaf
 	}
+
 	return b, nil
 }
 
@@ -128,18 +141,22 @@ func (b *contents) unpack(archive *tar.Reader) error {
 		if header.Typeflag != tar.TypeReg || header.Size > maxSize || !memberName.MatchString(header.Name) || b.content(header.Name) != nil {
 			return fmt.Errorf("unexpected member %q", header.Name)
 		}
+
 		content, err := io.ReadAll(archive)
 		if err != nil {
 			return err
 		}
+
 		b.members = append(b.members, member{header.Name, content})
 	}
+
 	// The settings are the last member, so a truncated bundle lacks them.
 	for _, name := range []string{certs.CACert, certs.RulesFile, certs.ServerCert, settingsFile} {
 		if b.content(name) == nil {
 			return fmt.Errorf("%s is missing", name)
 		}
 	}
+
 	b.settings = string(b.content(settingsFile))
 	b.members = slices.DeleteFunc(b.members, func(m member) bool { return m.name == settingsFile })
 	return nil
@@ -162,10 +179,12 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 	if err != nil {
 		return "", nil, err
 	}
+
 	have, err := config.ReadSettings(bytes.NewReader(text))
 	if err != nil {
 		return "", nil, fmt.Errorf("%s: %w", config.ServiceFile, err)
 	}
+
 	want, err := config.ReadSettings(strings.NewReader(b.settings))
 	if err != nil {
 		return "", nil, fmt.Errorf("cannot read the settings in the bundle: %w", err)
@@ -177,6 +196,7 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 	if have["cluster-cert"] != "" && want["cluster-cert"] == "" {
 		warnings = append(warnings, "the bundle has no node certificate, so "+have["cluster-cert"]+" was not renewed; to renew it, run seqd cert once with a --bundle flag for every machine of the cluster")
 	}
+
 	for line := range strings.Lines(b.settings) {
 		name, _, _ := strings.Cut(line, ":")
 		switch value, set := have[name]; {
@@ -186,9 +206,11 @@ func (b *contents) mergeSettings(file io.Reader) (added string, warnings []strin
 			warnings = append(warnings, fmt.Sprintf("kept %q in %s, although the bundle has %q", name+": "+value, config.ServiceFile, strings.TrimSpace(line)))
 		}
 	}
+
 	if err := validate(string(text) + "\n\n" + added); err != nil {
 		return "", nil, fmt.Errorf("the service would not start with the bundle's settings: %w\nThe settings to add are:\n%s", err, strings.TrimSpace(added))
 	}
+
 	return added, warnings, nil
 }
 
@@ -199,6 +221,7 @@ func validate(text string) error {
 		return err
 	}
 	defer os.Remove(f.Name())
+
 	_, err = f.WriteString(text)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
@@ -206,6 +229,7 @@ func validate(text string) error {
 	if _, _, err := config.Parse([]string{"--config", f.Name()}, io.Discard, io.Discard, func(int) {}); err != nil {
 		return errors.New(strings.ReplaceAll(err.Error(), f.Name(), config.ServiceFile))
 	}
+
 	return nil
 }
 
@@ -215,11 +239,13 @@ func (b *contents) lostNames() (warnings []string) {
 	if err != nil {
 		return nil
 	}
+
 	for _, host := range certs.Hosts(old) {
 		if !slices.Contains(certs.Hosts(b.leaves[certs.ServerCert]), host) {
 			warnings = append(warnings, fmt.Sprintf("the new server certificate is not valid for %q; if clients use that name, create the bundle again with the name added, as in --bundle HOST,NAME", host))
 		}
 	}
+
 	return warnings
 }
 
@@ -240,6 +266,7 @@ func (b *contents) writeFiles() error {
 				"the directory that has that CA's key. To switch to the CA that signed this bundle instead, delete %[1]s on every machine", installed(ca))
 		}
 	}
+
 	for _, m := range b.members {
 		file := installed(m.name)
 		if _, err := os.Stat(file); err == nil && (m.name == certs.RulesFile || path.Base(m.name) == certs.CACert) {
@@ -252,5 +279,6 @@ func (b *contents) writeFiles() error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -41,6 +41,7 @@ func (a *AccessFlags) validate(listen, host string, password bool) error {
 	case !loopback(host) && a.HBAFile == "" && !a.AllowUnauthenticated && !password:
 		return firstSteps(listen, host)
 	}
+
 	return nil
 }
 
@@ -55,6 +56,7 @@ func firstSteps(listen, host string) error {
 	if strings.Contains(listen, "[") {
 		listen = "'" + listen + "'" // zsh would treat the brackets as a glob.
 	}
+
 	return fmt.Errorf(`--listen %s: listening on a non-loopback address requires authentication rules. To create certificates and rules, and start seqd with them, run:
 
   seqd cert %s
@@ -71,6 +73,7 @@ func (c *Cert) validate() error {
 	if len(c.ClusterNode) > 0 && len(c.Hosts)+len(c.Client) > 0 {
 		return errors.New("--cluster-node: cannot be combined with host arguments or --client, because node certificates have a separate CA; create node certificates with a separate seqd cert command")
 	}
+
 	for i, node := range c.ClusterNode {
 		hosts := strings.Split(node, ",")
 		if err := validateHosts(hosts); err != nil {
@@ -78,6 +81,7 @@ func (c *Cert) validate() error {
 		}
 		c.ClusterNode[i] = strings.Join(hosts, ",")
 	}
+
 	return validateHosts(c.Hosts)
 }
 
@@ -93,5 +97,6 @@ func validateHosts(hosts []string) error {
 			return fmt.Errorf("host %q: expected a host name or an IP address, without a port", host)
 		}
 	}
+
 	return nil
 }

@@ -54,5 +54,6 @@ func (a *Advance) validate() error {
 	case a.PrometheusFile != "" && a.JSON:
 		return errors.New("--json and --prometheus-file cannot be combined")
 	}
+
 	return nil
 }

@@ -13,8 +13,10 @@ func TestRightsIsAnAliasOfPrintGrants(t *testing.T) {
 	if err := os.WriteFile(file, []byte("rights: file\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	check := func(want string, args ...string) {
 		t.Helper()
+
 		for _, command := range [][]string{{"doctor"}, {"feed", "--to", "db"}, {"return", "--to", "db"}} {
 			cli, _, err := parse(t, append(command, args...)...)
 			if err != nil {
@@ -26,11 +28,13 @@ func TestRightsIsAnAliasOfPrintGrants(t *testing.T) {
 			}
 		}
 	}
+
 	var help strings.Builder
 	_, _, _ = Parse([]string{"doctor", "--help"}, &help, io.Discard, func(int) {})
 	if text := strings.ToLower(help.String()); !strings.Contains(text, "--print-grants") || strings.Contains(text, "rights") {
 		t.Errorf("the help must show only the current name:\n%s", &help)
 	}
+
 	check("flag", "--print-grants", "flag")
 	check("flag", "--rights", "flag")
 	check("file", "--config", file)

@@ -41,6 +41,7 @@ func (f *ArchiveFlags) validate() error {
 	case f.ArchiveMargin != nil && *f.ArchiveMargin > maxArchiveMargin:
 		return fmt.Errorf("--archive-margin %d: must be at most %d", *f.ArchiveMargin, maxArchiveMargin)
 	}
+
 	return nil
 }
 
@@ -75,5 +76,6 @@ func exposedPassword(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if info, err := os.Stat(kong.ExpandPath(string(cli.Config))); err == nil && f.used["archive"] && info.Mode().Perm()&0o004 != 0 {
 		return []Warning{{message, "archive", f.name + " is world-readable" + remedy}}
 	}
+
 	return nil
 }

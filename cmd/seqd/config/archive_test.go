@@ -14,6 +14,7 @@ const secretURL = "postgres://ids:hunter2@127.0.0.1/shop"
 // withSetting applies a variable (SEQD_NAME=VALUE) or the text of a configuration file to a command line.
 func withSetting(t *testing.T, setting, line string, mode os.FileMode) []string {
 	t.Helper()
+
 	if name, value, _ := strings.Cut(setting, "="); strings.HasPrefix(name, "SEQD_") {
 		t.Setenv(name, value)
 	} else if setting != "" {
@@ -23,6 +24,7 @@ func withSetting(t *testing.T, setting, line string, mode os.FileMode) []string 
 		}
 		line += " --config " + path
 	}
+
 	return strings.Fields(line)
 }
 
@@ -59,6 +61,7 @@ func TestArchiveSettings(t *testing.T) {
 			default:
 				got = fmt.Sprintf("serve %s|%d|%s", cli.Serve.Archive, *cli.Serve.ArchiveMargin, cli.Serve.ArchiveRestore)
 			}
+
 			if !strings.HasSuffix(got, c.want) {
 				t.Errorf("%+v: got %s", c, got)
 			}

@@ -21,6 +21,7 @@ func (c *Cert) validateBundles() error {
 	case len(c.Bundle) > 0 && others > 0:
 		return errors.New("--bundle: cannot be combined with host arguments, --client or --cluster-node; repeat the flag for each machine, as in --bundle db1 --bundle db2 --bundle db3")
 	}
+
 	var machines []string
 	for i, machine := range c.Bundle {
 		hosts := strings.Split(machine, ",")
@@ -32,5 +33,6 @@ func (c *Cert) validateBundles() error {
 		}
 		machines, c.Bundle[i] = append(machines, hosts[0]), strings.Join(hosts, ",")
 	}
+
 	return nil
 }

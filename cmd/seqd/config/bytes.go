@@ -32,6 +32,7 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 		*b = Bytes(n)
 		return nil
 	}
+
 find:
 	for _, u := range units {
 		for _, name := range u.names {
@@ -41,15 +42,18 @@ find:
 			}
 		}
 	}
+
 	if size < 1<<30 { // Nobody means 1,125 GiB by 1.125GiB.
 		if err := checkSeparators(s); err != nil {
 			return err
 		}
 	}
+
 	n, err := strconv.ParseFloat(s, 64)
 	if total := n * float64(size); err != nil || (size == 1 && n != math.Trunc(n)) || total != total || total < 0 || total >= 1<<62 {
 		return fmt.Errorf("%q: expected a size, such as 128MiB or 1GB", text)
 	}
+
 	*b = Bytes(n * float64(size))
 	return nil
 }

@@ -19,6 +19,7 @@ func TestBytes(t *testing.T) {
 			t.Errorf("%s reads back as %d, %v", want, again, err)
 		}
 	}
+
 	for _, text := range []string{"", "MB", "-1", "1XB", "nan", "inf", "1 2", "99999999TB"} {
 		if err := new(Bytes).UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q was accepted as a size, want an error", text)
@@ -31,6 +32,7 @@ func TestMemoryFlags(t *testing.T) {
 	if err := os.WriteFile(file, []byte("statement-memory: 64MB\nquery-memory: 1073741824\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	cli, _, err := parse(t, "--config", file)
 	if err != nil {
 		t.Fatal(err)

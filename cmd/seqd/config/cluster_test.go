@@ -39,6 +39,7 @@ func TestClusterFlags(t *testing.T) {
 	if err := os.WriteFile(path, []byte("join: a:1,b:2\nbootstrap-expect: 3\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	cli, _, err := parse(t, "--config", path)
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +114,7 @@ func TestCertificateFiles(t *testing.T) {
 	if c, err := (&Certificates{}).TLS(); c != nil || err != nil {
 		t.Error(c, err)
 	}
+
 	missing := filepath.Join(t.TempDir(), "missing.pem")
 	_, err := (&Certificates{ClusterCert: missing, ClusterKey: missing, ClusterCA: missing}).TLS()
 	if err == nil || !strings.Contains(err.Error(), "--cluster-cert") {

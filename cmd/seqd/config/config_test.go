@@ -30,8 +30,10 @@ func TestPrecedence(t *testing.T) {
 	if err := os.WriteFile(path, []byte("listen: 127.0.0.1:1\ndata-dir: /file\nmax-connections: 7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("SEQD_LISTEN", "127.0.0.1:2")
 	t.Setenv("SEQD_DATA_DIR", "/environment")
+
 	cli, _, err := parse(t, "--config", path, "--listen", "127.0.0.1:3")
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +53,7 @@ func TestRejected(t *testing.T) {
 		}
 		return path
 	}
+
 	for _, c := range []struct {
 		args []string
 		want string
@@ -118,6 +121,7 @@ func TestSeveralAddresses(t *testing.T) {
 			t.Errorf("%s: %q, %v", how, cli.Serve.Listen, err)
 		}
 	}
+
 	check("flags", "--listen", "127.0.0.1:1", "--listen", "[::1]:2,localhost:3")
 	for _, text := range []string{`listen: ["127.0.0.1:1", "[::1]:2", localhost:3]`, `listen: 127.0.0.1:1, [::1]:2, localhost:3`} {
 		path := filepath.Join(t.TempDir(), "seqd.yaml")
@@ -126,16 +130,19 @@ func TestSeveralAddresses(t *testing.T) {
 		}
 		check(text, "--config", path)
 	}
+
 	t.Setenv("SEQD_LISTEN", "127.0.0.1:1,[::1]:2, localhost:3")
 	check("environment")
 	if cli, _, err := parse(t, "--listen", "*:5433", "--allow-unauthenticated"); err != nil || cli.Serve.Listen[0] != ":5433" {
 		t.Errorf("all addresses: %v, %v", cli, err)
 	}
+
 	for _, all := range []string{"*:5433", "0.0.0.0:5433"} {
 		if _, _, err := parse(t, "--listen", all); err == nil || !strings.Contains(err.Error(), "seqd cert db.example.org\n") {
 			t.Errorf("--listen %s: the error does not suggest a seqd cert command with a host name: %v", all, err)
 		}
 	}
+
 	if _, _, err := parse(t, "--listen", "127.0.0.1:1,0.0.0.0:2"); err == nil || !strings.Contains(err.Error(), "--hba-file") {
 		t.Errorf("with one of two addresses not on loopback: got %v, want an error that names --hba-file", err)
 	}

@@ -66,11 +66,13 @@ func describe(node *kong.Node, name string) Command {
 		}
 		c.Positional = append(c.Positional, Argument{Name: argument.Name, Help: argument.Help})
 	}
+
 	c.Arguments = strings.Join(arguments, " ")
 	c.Flags = describeFlags(node.Flags)
 	for _, child := range node.Children {
 		c.Commands = append(c.Commands, describe(child, strings.TrimSpace(name+" "+child.Name)))
 	}
+
 	return c
 }
 
@@ -80,6 +82,7 @@ func describeFlags(flags []*kong.Flag) (list []Flag) {
 		if flag.Name == "help" || flag.Hidden {
 			continue
 		}
+
 		f := Flag{Name: flag.Name, Help: flag.Help, Default: flag.Default, Variable: ownVariable(flag), Rare: flag.Tag.Has("rare")}
 		if flag.Group != nil {
 			f.Group = flag.Group.Title
@@ -93,7 +96,9 @@ func describeFlags(flags []*kong.Flag) (list []Flag) {
 		if flag.Enum != "" {
 			f.Values = flag.EnumSlice()
 		}
+
 		list = append(list, f)
 	}
+
 	return list
 }

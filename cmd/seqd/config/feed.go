@@ -37,6 +37,7 @@ func (f *Feed) validate() error {
 	case f.Ahead < 0:
 		return fmt.Errorf("--ahead %v: must not be negative", f.Ahead)
 	}
+
 	return nil
 }
 
@@ -79,6 +80,7 @@ func (r *Return) validate() error {
 	if r.From == "" {
 		return errors.New("--shard: requires --from (the seqd server), because each shard must start after the last value that seqd allocated to any database")
 	}
+
 	return nil
 }
 

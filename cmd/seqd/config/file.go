@@ -33,10 +33,12 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 	if opened, ok := r.(*os.File); ok {
 		f.name = "configuration file " + opened.Name()
 	}
+
 	content, err := io.ReadAll(r)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
+
 	settings, err := decode(textfile.Decode(content))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
@@ -53,6 +55,7 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 		value.Line, value.Column = s.Key.Line, s.Key.Column // Error messages name the line of the key.
 		f.values[name] = value
 	}
+
 	return f, nil
 }
 
@@ -69,6 +72,7 @@ func decode(text []byte) ([]yamlfile.Pair, error) {
 	if root.Kind != yaml.MappingNode {
 		return nil, yamlfile.Explain(text, yamlfile.ErrorAt(root, expectedLines), mistakes)
 	}
+
 	return yamlfile.Pairs(root)
 }
 
@@ -99,12 +103,14 @@ func inOrder(values map[string]yaml.Node) []string {
 	for key := range values {
 		keys = append(keys, key)
 	}
+
 	slices.SortFunc(keys, func(a, b string) int {
 		if c := values[a].Line - values[b].Line; c != 0 {
 			return c
 		}
 		return values[a].Column - values[b].Column
 	})
+
 	return keys
 }
 
@@ -123,22 +129,27 @@ func (f *file) Validate(app *kong.Application) error {
 			}
 		}
 	}
+
 	var unknown []string
 	for _, key := range inOrder(f.values) {
 		if slices.Contains(known, key) {
 			continue
 		}
+
 		text := fmt.Sprintf("line %d: unknown setting %s", f.values[key].Line, key)
 		if f.values[key].Kind == yaml.MappingNode {
 			text += " (settings must be top-level keys, not nested under another key)"
 		} else if meant := nearest(key, known); meant != "" {
 			text += ", did you mean " + meant + "?"
 		}
+
 		unknown = append(unknown, text)
 	}
+
 	if len(unknown) == 0 {
 		return nil
 	}
+
 	return fmt.Errorf("%s: %s", f.name, strings.Join(unknown, "; "))
 }
 
@@ -148,7 +159,9 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 	if !ok || environmentSet(flag) || f.isForeign(flag) {
 		return nil, nil
 	}
+
 	f.used[flag.Name] = true
+
 	switch {
 	case node.Kind == yaml.SequenceNode:
 		var list []string
@@ -169,6 +182,7 @@ func (f *file) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, err
 		err := node.Decode(&value)
 		return fmt.Sprint(value), err
 	}
+
 	return node.Value, nil
 }
 
@@ -180,6 +194,7 @@ func (f *file) isForeign(flag *kong.Flag) bool {
 		list = make([]string, 1)
 		ok = ok && node.Decode(&list[0]) == nil
 	}
+
 	return ok && len(list) > 0 && isForeign(flag, strings.Join(list, ","))
 }
 

@@ -41,6 +41,7 @@ func helpPrinter(all bool) kong.HelpPrinter {
 		default:
 			h.overview(ctx.Model.Node)
 		}
+
 		_, err := io.WriteString(ctx.Stdout, h.String())
 		return err
 	}
@@ -69,6 +70,7 @@ func (h *helpText) commands(parent *kong.Node) {
 		if len(leaves) == 0 && !child.Hidden {
 			leaves = []*kong.Node{child}
 		}
+
 		for _, c := range leaves {
 			h.row(c.Path(), firstSentence(c.Help), commandColumn)
 		}
@@ -81,10 +83,12 @@ func (h *helpText) command(node *kong.Node, abridged bool) {
 	if len(c.Commands) > 0 {
 		c.Arguments = "<command>"
 	}
+
 	usage := strings.TrimSpace(c.Name+" "+c.Arguments) + " [flags]"
 	if strings.HasPrefix(c.Arguments, "[-- ") { // Later flags belong to the other program.
 		usage = c.Name + " [flags] " + c.Arguments
 	}
+
 	fmt.Fprintf(h, "Usage: seqd %s\n", usage)
 	h.paragraphs(c.Help)
 	if !abridged {
@@ -96,12 +100,15 @@ func (h *helpText) command(node *kong.Node, abridged bool) {
 	if len(c.Positional) > 0 {
 		h.WriteString("\nArguments:\n")
 	}
+
 	for _, a := range c.Positional {
 		h.row("<"+a.Name+">", a.Help, flagColumn)
 	}
+
 	for parent := node.Parent; parent != nil && readsConfigFile(node); parent = parent.Parent {
 		c.Flags = append(c.Flags, describeFlags(parent.Flags)...)
 	}
+
 	h.flags(c.Flags, abridged)
 	footer := "A flag can also be set by an environment variable: --config is SEQD_CONFIG."
 	if i := slices.IndexFunc(c.Flags, Flag.HasOwnVariable); i >= 0 {
@@ -113,6 +120,7 @@ func (h *helpText) command(node *kong.Node, abridged bool) {
 	if abridged {
 		footer += ` Run "seqd help serve --all" for details and for the rarely needed flags.`
 	}
+
 	h.paragraphs(footer)
 }
 
@@ -123,6 +131,7 @@ func (h *helpText) flags(flags []Flag, abridged bool) {
 		if abridged && f.Rare {
 			continue
 		}
+
 		group := cmp.Or(f.Group, "Flags:")
 		if f.Group == "" && i > 0 && flags[0].Group != "" {
 			group = "Other flags:"
@@ -137,6 +146,7 @@ func (h *helpText) flags(flags []Flag, abridged bool) {
 		if f.HasOwnVariable() {
 			f.Help += " ($" + f.Variable + ")"
 		}
+
 		h.row(f.Usage(), f.Help, flagColumn)
 	}
 }
@@ -165,7 +175,9 @@ func (h *helpText) wrap(line, text string, indent int) {
 		default:
 			line += " "
 		}
+
 		line += word
 	}
+
 	h.WriteString(line + "\n")
 }

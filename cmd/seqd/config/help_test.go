@@ -8,17 +8,21 @@ import (
 
 func helpOf(t *testing.T, line string) string {
 	t.Helper()
+
 	var out strings.Builder
 	status := -1
 	_, _, _ = Parse(strings.Fields(line+" --help"), &out, io.Discard, func(code int) { status = code })
+
 	if status != 0 {
 		t.Fatalf("seqd %s --help: exit status %d", line, status)
 	}
+
 	for text := range strings.Lines(out.String()) {
 		if len(text) > helpWidth+1 {
 			t.Errorf("seqd %s --help: the line is too wide: %s", line, text)
 		}
 	}
+
 	return out.String()
 }
 
@@ -27,16 +31,19 @@ func TestHelpListsEveryCommandAndFlag(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	overview := helpOf(t, "")
 	if n := strings.Count(overview, "\n"); n > 48 {
 		t.Errorf("the overview has %d lines:\n%s", n, overview)
 	}
+
 	for commands := root.Commands; len(commands) > 0; commands = commands[1:] {
 		c := commands[0]
 		commands = append(commands, c.Commands...)
 		if len(c.Commands) == 0 && !strings.Contains(overview, "\n  "+c.Name+"  ") {
 			t.Errorf("the overview lacks %s", c.Name)
 		}
+
 		text := helpOf(t, c.Name+" --all")
 		for _, f := range append(c.Flags, root.Flags...) {
 			if want := c.Name != "run" || f.Name != "config"; strings.Contains(text, "\n  "+f.Usage()+"  ") != want {
@@ -53,12 +60,14 @@ func TestServerHelpIsAbridged(t *testing.T) {
 			t.Errorf("%q is shown: %t", want, !shown)
 		}
 	}
+
 	for _, entry := range strings.Split(text, "\n  --")[1:] {
 		entry, _, _ = strings.Cut(entry, "\n\n")
 		if strings.Count(entry, "\n") > 1 {
 			t.Errorf("a flag has more than two lines:\n  --%s", entry)
 		}
 	}
+
 	if !strings.Contains(helpOf(t, "--all"), "--io-uring") {
 		t.Error("seqd --help --all lacks the server's flags")
 	}

@@ -61,6 +61,7 @@ func (f *InitFlags) readPassword() error {
 	if f.Password != "" {
 		return nil
 	}
+
 	variable := os.Getenv(PasswordVariable)
 	switch {
 	case f.PasswordFile == "":
@@ -69,19 +70,23 @@ func (f *InitFlags) readPassword() error {
 	case variable != "":
 		return errors.New("--password-file: cannot be combined with the environment variable " + PasswordVariable)
 	}
+
 	file, err := os.Open(f.PasswordFile)
 	if err != nil {
 		return fmt.Errorf("--password-file: %w", err)
 	}
 	defer file.Close()
+
 	content, err := io.ReadAll(io.LimitReader(file, maxPassword+1))
 	if err != nil {
 		return fmt.Errorf("--password-file: %w", err)
 	}
+
 	password := strings.TrimRight(string(textfile.Decode(content)), "\r\n")
 	if password == "" || len(content) > maxPassword || strings.ContainsAny(password, "\x00\n") {
 		return fmt.Errorf("--password-file %s: the file must contain the password as a single line of 1 to %d bytes", f.PasswordFile, maxPassword)
 	}
+
 	f.Password = password
 	return nil
 }

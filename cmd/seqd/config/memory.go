@@ -25,5 +25,6 @@ func (f *MemoryFlags) validate() error {
 	case f.CatalogMemory != 0 && f.CatalogMemory < minMemory:
 		return fmt.Errorf("--catalog-memory %s: must be at least %s, or 0 to use a share of the available memory", f.CatalogMemory, Bytes(minMemory))
 	}
+
 	return nil
 }

@@ -18,30 +18,36 @@ import (
 func deriveNode(ctx *kong.Context, f *file) {
 	d, health := serviceDefaults{ctx}, ctx.Command() == "health"
 	n := d.anyNode()
+
 	described := len(f.values) > 0 || (health && variableSet(variableOf("cluster-listen")))
 	if n == nil || !described || d.given("node") || ctx.Command() == "cluster recover" {
 		return
 	}
+
 	set := f.settings()
 	for _, name := range []string{"listen", "cluster-listen", "cluster-advertise"} {
 		if variable := variableOf(name); variableSet(variable) {
 			set[name] = unquote(os.Getenv(variable))
 		}
 	}
+
 	s, err := serverOf(set)
 	if err != nil {
 		return // The server would not start with these settings, but the command does not need them.
 	}
+
 	s.Certificates = n.Certificates
 	host, port, err := net.SplitHostPort(s.ClusterAddress())
 	if err != nil || port == "0" || s.localAddress() == n.Node {
 		return
 	}
+
 	coversDefault := port == portOf(n.Node) && (everyAddress(host) || host == "127.0.0.1" || host == "localhost")
 	if !health && !coversDefault && loopbackMayBeInUse(portOf(n.Node)) {
 		d.note("connecting to %s; to connect to the node that the %s describes, pass --node %s", n.Node, f.name, s.localAddress())
 		return
 	}
+
 	n.Node = s.localAddress()
 }
 

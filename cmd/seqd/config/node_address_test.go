@@ -9,6 +9,7 @@ import (
 
 func TestNodeFromConfigFlag(t *testing.T) {
 	defer func(old []string) { socketTables = old }(socketTables)
+
 	const moved, onLoopback, onOther = "listen: 127.0.0.1:6433", "0100007F", "010200C0"
 	for _, c := range []struct{ line, settings, variable, listening, want, note string }{
 		{line: "backup f", settings: moved, want: "127.0.0.1:6533"},
@@ -27,17 +28,20 @@ func TestNodeFromConfigFlag(t *testing.T) {
 		if c.listening != "" {
 			table += "0: " + c.listening + ":159D 00000000:0000 0A 0:0 0:0 0 1234\n" // Port 5533.
 		}
+
 		socketTables = []string{filepath.Join(dir, "tcp")}
 		for file, text := range map[string]string{socketTables[0]: table, path: c.settings} {
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		t.Setenv("SEQD_CLUSTER_LISTEN", c.variable)
 		cli, notes, err := parseLine(c.line + " --config " + path)
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}
+
 		got := cli.Backup.Node
 		if c.line == "health" {
 			got = cli.Health.Node

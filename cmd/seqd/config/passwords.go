@@ -20,6 +20,7 @@ func HidePasswords(text string, args []string) string {
 			args = append(args, "--"+variable)
 		}
 	}
+
 	return connstring.HideArguments(text, args)
 }
 
@@ -36,6 +37,7 @@ func HideArchive(args []string) []string {
 			shown[i] = connstring.Hide(arg)
 		}
 	}
+
 	return shown
 }
 
@@ -50,6 +52,7 @@ func rejectMisplacedPasswords(ctx *kong.Context, cli *CLI) error {
 	for _, f := range ctx.Flags() {
 		values = append(values, f.Value)
 	}
+
 	for _, v := range values {
 		var texts []string
 		switch value := v.Target.Interface().(type) {
@@ -58,6 +61,7 @@ func rejectMisplacedPasswords(ctx *kong.Context, cli *CLI) error {
 		default:
 			texts = []string{fmt.Sprint(value)}
 		}
+
 		switch {
 		case v.Flag != nil && (v.Flag.PlaceHolder == "DSN" || v.Name == "archive" || v.Name == "set"):
 		case v.Flag == nil && v.Name == "command": // The arguments of seqd run belong to another program.
@@ -70,5 +74,6 @@ func rejectMisplacedPasswords(ctx *kong.Context, cli *CLI) error {
 			return fmt.Errorf("%s: does not take a connection string (the value is not shown, because it contains a password)", v.ShortSummary())
 		}
 	}
+
 	return nil
 }

@@ -52,6 +52,7 @@ func expand(path string) (expanded string, err error) {
 			return os.Getenv(name)
 		})
 	})
+
 	return expanded, err
 }
 
@@ -62,11 +63,13 @@ func expandHome(path string) string {
 	if !ok {
 		return path
 	}
+
 	name, rest, _ := strings.Cut(rest, string(filepath.Separator))
 	home := ""
 	if name == "" {
 		home, _ = os.UserHomeDir() // System services often have no HOME.
 	}
+
 	if home == "" {
 		who, err := user.Current()
 		if name != "" {
@@ -77,6 +80,7 @@ func expandHome(path string) string {
 		}
 		home = who.HomeDir
 	}
+
 	return filepath.Join(home, rest)
 }
 

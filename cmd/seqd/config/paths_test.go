@@ -13,6 +13,7 @@ func TestExpandHome(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("HOME", "/somewhere")
 	for path, want := range map[string]string{
 		"~": "/somewhere", "~/a b": "/somewhere/a b", "a/~": "a/~", "/~/a": "/~/a", "": "",
@@ -22,6 +23,7 @@ func TestExpandHome(t *testing.T) {
 			t.Errorf("%q is %q, want %q", path, got, want)
 		}
 	}
+
 	t.Setenv("HOME", "")
 	if got, want := expandHome("~/a"), filepath.Join(self.HomeDir, "a"); got != want {
 		t.Errorf("without HOME ~/a is %q, want %q", got, want)

@@ -13,10 +13,12 @@ import (
 // each other.
 func valuesOf(t *testing.T, line string) map[string]any {
 	t.Helper()
+
 	p, err := parser(&CLI{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, err := kong.Trace(p, strings.Fields(line))
 	if err == nil {
 		err = ctx.Error
@@ -30,10 +32,12 @@ func valuesOf(t *testing.T, line string) map[string]any {
 	if err != nil {
 		t.Fatalf("seqd %s: %v", line, err)
 	}
+
 	values := map[string]any{}
 	for _, flag := range ctx.Flags() {
 		values[flag.Name] = flag.Target.Interface()
 	}
+
 	return values
 }
 
@@ -49,22 +53,26 @@ func checkFlags(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	type flag struct{ name, variable, value string }
 	commands := map[string][]flag{}
 	for _, line := range strings.Split(strings.TrimSpace(string(list)), "\n")[1:] {
 		fields := strings.Split(line, "\t")
 		commands[fields[0]] = append(commands[fields[0]], flag{fields[1], fields[2], fields[3]})
 	}
+
 	for command, flags := range commands {
 		t.Run(command, func(t *testing.T) {
 			line := command
 			for _, f := range flags {
 				line += " --" + f.name + "=" + f.value
 			}
+
 			defaults, byFlag := valuesOf(t, command), valuesOf(t, line)
 			for _, f := range flags {
 				t.Setenv(f.variable, f.value)
 			}
+
 			byVariable := valuesOf(t, command)
 			for _, f := range flags {
 				if want := byFlag[f.name]; reflect.DeepEqual(want, defaults[f.name]) {

@@ -63,6 +63,7 @@ func (r *Run) validate(ctx *kong.Context) error {
 	if len(r.Command) > 0 && r.Command[0] == "--" {
 		r.Command = r.Command[1:]
 	}
+
 	for _, flag := range ctx.Selected().Flags {
 		values, list := flag.Target.Interface().([]string)
 		if !list {
@@ -72,6 +73,7 @@ func (r *Run) validate(ctx *kong.Context) error {
 			r.ServerFlags = append(r.ServerFlags, "--"+flag.Name+"="+value)
 		}
 	}
+
 	return cmp.Or(r.TestFlags.validate(), r.MemoryFlags.validate())
 }
 

@@ -37,12 +37,14 @@ func (c *CLI) AfterApply(ctx *kong.Context) error {
 	case node != nil:
 		err = d.forNode(node)
 	}
+
 	if err == nil && node != nil && node.ClusterCert != "" {
 		// The handshake would fail with only "bad certificate", so name the cause beforehand.
 		if problem := certs.CheckNode(node.ClusterCert, node.ClusterCA, time.Now()); problem != nil {
 			d.note("warning: %v", problem)
 		}
 	}
+
 	return err
 }
 
@@ -89,6 +91,7 @@ func (d serviceDefaults) service() (*Serve, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w\nFix the file, or pass --config /dev/null to ignore it", err)
 	}
+
 	return s, nil
 }
 
@@ -99,16 +102,19 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 	if err != nil || (nodeGiven && certificatesGiven) {
 		return nil // AnyNode.validate reports an invalid address.
 	}
+
 	if s, err := readService(); !errors.Is(err, fs.ErrNotExist) && loopback(host) && privateServer(port, s) {
 		if !nodeGiven {
 			d.note("ignoring %s, because the server at %s is your own process and not the packaged seqd service", ServiceFile, n.Node)
 		}
 		return nil
 	}
+
 	s, err := d.service()
 	if s == nil {
 		return err
 	}
+
 	var used []string
 	if !nodeGiven {
 		if s.ClusterAddress() == "" {
@@ -117,6 +123,7 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 		n.Node = s.localAddress()
 		used = append(used, "the node address "+n.Node)
 	}
+
 	// Another port on this machine belongs to a private server, which the service's certificates do not fit.
 	private := nodeGiven && loopback(host) && port != portOf(s.ClusterAddress())
 	if !certificatesGiven && !private && s.ClusterCert != "" {
@@ -126,6 +133,7 @@ func (d serviceDefaults) forNode(n *AnyNode) error {
 	if len(used) > 0 {
 		d.note("using %s from %s", strings.Join(used, " and "), ServiceFile)
 	}
+
 	return nil
 }
 
@@ -143,6 +151,7 @@ func (s *Serve) localAddress() string {
 	if leaf, err := certs.Leaf(s.ClusterCert); err == nil && leaf.VerifyHostname(host) != nil && s.ClusterAdvertise != "" {
 		return s.ClusterAdvertise
 	}
+
 	return net.JoinHostPort(host, port)
 }
 
@@ -152,6 +161,7 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 	if r.DryRun {
 		return nil
 	}
+
 	s, _ := readService()
 	if !d.given("data-dir") && !exists(r.DataDir) && administersService() {
 		var err error
@@ -162,6 +172,7 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 		if err := checkServiceDataDir(s); err != nil {
 			return err
 		}
+
 		if vacant(s.DataDir) {
 			r.DataDir = s.DataDir
 			d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
@@ -169,10 +180,12 @@ func (d serviceDefaults) forRestore(r *Restore) error {
 			d.note("restoring to %s and not to the service's data directory %s, which is not empty", r.DataDir, s.DataDir)
 		}
 	}
+
 	if s != nil && s.NodeID != "" && samePath(r.DataDir, s.DataDir) && !d.given("node-id") {
 		r.NodeID = s.NodeID
 		d.note("using the node ID %s from %s", s.NodeID, ServiceFile)
 	}
+
 	return nil
 }
 
@@ -193,6 +206,7 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 		if s == nil {
 			return err
 		}
+
 		switch err := checkServiceDataDir(s); {
 		case err != nil:
 			return err
@@ -201,9 +215,11 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 		case c.Recover.Confirmed():
 			return fmt.Errorf("data directory %s does not exist; to recover the packaged seqd service instead, pass --data-dir %s", c.Recover.DataDir, s.DataDir)
 		}
+
 		c.Recover.DataDir = s.DataDir
 		d.note("using the data directory %s, which is set in %s", s.DataDir, ServiceFile)
 	}
+
 	if s == nil || !samePath(c.Recover.DataDir, s.DataDir) || d.certificatesGiven() {
 		return nil
 	}
@@ -211,6 +227,7 @@ func (d serviceDefaults) forRecover(c *Cluster) error {
 		c.Certificates = s.Certificates
 		d.note("using the certificates from %s", ServiceFile)
 	}
+
 	return nil
 }
 
@@ -220,10 +237,12 @@ func (d serviceDefaults) forCert(c *Cert) {
 	if d.given("dir") || exists(c.Dir) || len(c.Bundle)+len(c.ClusterNode) > 0 || c.Install != "" || !administersService() {
 		return
 	}
+
 	s, err := readService()
 	if err != nil || filepath.Base(s.TLSCert) != certs.ServerCert {
 		return
 	}
+
 	switch dir := filepath.Dir(s.TLSCert); {
 	case !exists(filepath.Join(dir, certs.CACert)):
 	case len(c.Hosts) > 0:

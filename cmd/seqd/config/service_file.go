@@ -62,6 +62,7 @@ func (f file) settings() map[string]string {
 			settings[name] = strings.Join(value, ",")
 		}
 	}
+
 	return settings
 }
 
@@ -73,14 +74,17 @@ func readService() (*Serve, error) {
 		return nil, err
 	}
 	defer in.Close()
+
 	set, err := ReadSettings(in)
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := serverOf(set)
 	if err != nil {
 		return nil, fmt.Errorf("configuration file %s: %w", ServiceFile, err)
 	}
+
 	return s, nil
 }
 
@@ -93,13 +97,16 @@ func serverOf(set map[string]string) (*Serve, error) {
 		}
 		return filepath.Join(serviceWorkingDir, text)
 	}
+
 	s := &Serve{Listen: strings.Split(cmp.Or(set["listen"], "127.0.0.1:5433"), ","), DataDir: path(cmp.Or(set["data-dir"], "seqd-data"))}
 	s.TLSCert, s.NodeID = path(set["tls-cert"]), set["node-id"]
 	s.ClusterListen, s.ClusterAdvertise = set["cluster-listen"], set["cluster-advertise"]
 	s.Certificates = Certificates{ClusterCert: path(set["cluster-cert"]), ClusterKey: path(set["cluster-key"]), ClusterCA: path(set["cluster-ca"])}
+
 	if word, ok := keyword("cluster-listen", s.ClusterListen); ok {
 		s.ClusterListen = word
 	}
+
 	return s, s.validateListen()
 }
 
@@ -120,10 +127,12 @@ func serviceUID(s *Serve) int {
 			return int(info.Sys().(*syscall.Stat_t).Uid)
 		}
 	}
+
 	if u, err := user.Lookup(ServiceUser); err == nil {
 		uid, _ := strconv.Atoi(u.Uid) // User IDs are always numbers on Unix.
 		return uid
 	}
+
 	return -1
 }
 
@@ -155,6 +164,7 @@ func listeners(port int) (list []listener, known bool) {
 		if err != nil {
 			continue
 		}
+
 		known = true
 		lines := bufio.NewScanner(in)
 		for lines.Scan(); lines.Scan(); { // The first line is the header.
@@ -166,8 +176,10 @@ func listeners(port int) (list []listener, known bool) {
 				list = append(list, listener{host, row[uid]})
 			}
 		}
+
 		_ = in.Close()
 	}
+
 	return list, known
 }
 
@@ -178,6 +190,7 @@ func samePath(a, b string) bool {
 	if errA == nil && errB == nil {
 		return os.SameFile(infoA, infoB)
 	}
+
 	a, errA = filepath.Abs(a)
 	b, errB = filepath.Abs(b)
 	return errA == nil && errB == nil && a == b

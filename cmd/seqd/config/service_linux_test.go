@@ -11,8 +11,10 @@ func TestPrivateServerOnThePortOfTheService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	useService(t, strings.ReplaceAll(serviceWithTLS, "7533", portOf(l.Addr().String())))
 	ServiceUser = "nobody"
+
 	for _, running := range []bool{true, false} {
 		if cli, _, err := parseLine("cluster status --node " + l.Addr().String()); err != nil || (cli.Cluster.ClusterCert == "") != running {
 			t.Errorf("private server running: %v; got %+v, %v", running, cli, err)

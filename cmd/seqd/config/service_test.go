@@ -15,17 +15,21 @@ import (
 // settings, DIR stands for the directory that is returned.
 func useService(t *testing.T, settings string) (dir string) {
 	t.Helper()
+
 	me, err := user.Current()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir = t.TempDir()
 	oldFile, oldUser := ServiceFile, ServiceUser
 	t.Cleanup(func() { ServiceFile, ServiceUser = oldFile, oldUser })
+
 	ServiceFile, ServiceUser = filepath.Join(dir, "seqd.yaml"), me.Username
 	if err := os.WriteFile(ServiceFile, []byte(strings.ReplaceAll(settings, "DIR", dir)), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Chdir(t.TempDir())
 	return dir
 }
@@ -57,11 +61,13 @@ func TestServiceAddressAndCertificates(t *testing.T) {
 	} {
 		dir := useService(t, c.settings)
 		t.Setenv("SEQD_NODE", c.variable)
+
 		for _, command := range []string{"backup file ", "cluster status "} {
 			cli, notes, err := parseLine(command + c.line)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := cli.Cluster.AnyNode
 			if command == "backup file " {
 				got = cli.Backup.AnyNode
@@ -121,6 +127,7 @@ func TestServiceDirectories(t *testing.T) {
 		if err := os.MkdirAll(filepath.Clean(expand(c.existing)), 0o700); err != nil {
 			t.Fatal(err)
 		}
+
 		cli, _, err := parseLine(expand(c.line))
 		var got string
 		switch {
@@ -133,6 +140,7 @@ func TestServiceDirectories(t *testing.T) {
 		default:
 			got = cli.Cluster.Recover.DataDir
 		}
+
 		if want := expand(c.want); got != want && (err == nil || !strings.Contains(c.want, "--") || !strings.HasSuffix(got, want)) {
 			t.Errorf("%+v: got %q", c, got)
 		}

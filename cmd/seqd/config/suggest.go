@@ -26,6 +26,7 @@ func nearest(key string, known []string) string {
 	if name := synonyms[key]; slices.Contains(known, name) {
 		return name
 	}
+
 	best, least := "", min(max(2, len(key)/3), (len(key)-1)/2)+1
 	for _, name := range known {
 		// Ignore hyphens, so that dataDir matches data-dir exactly.
@@ -33,14 +34,17 @@ func nearest(key string, known []string) string {
 			best, least = name, d
 		}
 	}
+
 	if best != "" {
 		return best
 	}
+
 	for _, name := range known { // The key may be one word of a name, as "prelog" is of prelog-max.
 		if slices.Contains(strings.Split(name, "-"), key) {
 			return name
 		}
 	}
+
 	return ""
 }
 
@@ -60,10 +64,12 @@ func suggestFlag(err error, args []string) error {
 	if m == nil || !errors.As(err, &parsing) || parsing.Context == nil {
 		return err
 	}
+
 	typed, node := m[1], parsing.Context.Selected()
 	if node == nil {
 		node = parsing.Context.Model.DefaultCmd
 	}
+
 	flags := describeFlags(slices.Concat(node.AllFlags(true)...))
 	meant := slices.Concat(foreignFlags[typed], []string{synonyms[flagName(strings.TrimLeft(typed, "-"))]})
 	for _, arg := range args { // The parser reads -listen as -l followed by other letters.
@@ -72,16 +78,19 @@ func suggestFlag(err error, args []string) error {
 			typed, meant = name, []string{name[1:]}
 		}
 	}
+
 	for _, f := range flags {
 		if slices.Contains(meant, f.Name) {
 			return fmt.Errorf("unknown flag %s, did you mean %s?", typed, f.Usage())
 		}
 	}
+
 	switch {
 	case typed == "-V" || typed == "-v":
 		return fmt.Errorf(`unknown flag %s; to print the version, run "seqd version"`, typed)
 	case !strings.HasPrefix(typed, "--"):
 		return fmt.Errorf("unknown flag %s", typed)
 	}
+
 	return err
 }

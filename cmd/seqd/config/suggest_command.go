@@ -32,11 +32,13 @@ func UnknownCommand(args []string) error {
 	if err != nil || len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return nil
 	}
+
 	typed, commands := args[0], commandNames(root)
 	// Only "cluster" always takes a subcommand. After other commands, the next word can be an ordinary argument.
 	if typed == "cluster" && len(args) > 1 && !strings.HasPrefix(args[1], "-") {
 		typed += " " + args[1]
 	}
+
 	lower := strings.ToLower(typed)
 	word := lower[strings.LastIndexByte(lower, ' ')+1:]
 	best, least := "", max(1, len(word)/3)+2
@@ -50,12 +52,14 @@ func UnknownCommand(args []string) error {
 			best, least = name, d
 		}
 	}
+
 	switch {
 	case foreignCommands[lower] != "":
 		return fmt.Errorf("unknown command %q. %s", typed, foreignCommands[lower])
 	case best != "":
 		return fmt.Errorf("unknown command %q. Did you mean \"seqd %s\"?", typed, best)
 	}
+
 	return fmt.Errorf("unknown command %q", typed)
 }
 
@@ -83,6 +87,7 @@ func UsageHint(args []string) string {
 	case name == "run":
 		return `Run "seqd help run" for the flags. A command and its flags follow --, as in: seqd run -- psql -c 'SELECT 1'`
 	}
+
 	return `Run "seqd help ` + name + `" for its arguments and flags.`
 }
 
@@ -91,8 +96,10 @@ func commandNames(c Command) (names []string) {
 	for _, child := range c.Commands {
 		names = append(names, child.Name)
 	}
+
 	for _, child := range c.Commands {
 		names = append(names, commandNames(child)...)
 	}
+
 	return names
 }

@@ -22,9 +22,11 @@ func TestUnknownCommand(t *testing.T) {
 			t.Errorf("seqd %s: got %v, want %s", typed, err, want)
 		}
 	}
+
 	if err := UnknownCommand([]string{"frobnicate"}); err == nil || err.Error() != `unknown command "frobnicate"` {
 		t.Errorf("seqd frobnicate: got %v", err)
 	}
+
 	for _, typed := range []string{"", "--listen x", "serve status", "cluster", "cluster --node x", "cluster remove", "backup status extra"} {
 		if err := UnknownCommand(strings.Fields(typed)); err != nil {
 			t.Errorf("seqd %s: got %v, want the parser's own error", typed, err)

@@ -47,10 +47,12 @@ func (s *Sync) validate() error {
 	case s.Wait < 0:
 		return fmt.Errorf("--wait %v: must not be negative", s.Wait)
 	}
+
 	for _, entry := range s.Map {
 		if from, to, _ := strings.Cut(entry, "="); from == "" || to == "" {
 			return fmt.Errorf("--map %q: expected SOURCE=TARGET, such as orders_id_seq=orders", entry)
 		}
 	}
+
 	return nil
 }

@@ -26,12 +26,15 @@ func valueMappers() []kong.Option {
 		kong.NamedMapper("path", kong.MapperFunc(decodePath)),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 	}
+
 	for _, kind := range []reflect.Kind{reflect.Int, reflect.Int64, reflect.Uint64} {
 		options = append(options, kong.KindMapper(kind, kong.MapperFunc(decodeNumber)))
 	}
+
 	elements := map[reflect.Kind]kong.MapperFunc{
 		reflect.String: decodeText, reflect.Int: decodeNumber, reflect.Int64: decodeNumber, reflect.Uint64: decodeNumber,
 	}
+
 	return append(options, kong.KindMapper(reflect.Slice, listMapper{elements, kong.NewRegistry().RegisterDefaults()}))
 }
 
@@ -44,6 +47,7 @@ func pop(ctx *kong.DecodeContext, what string) (string, error) {
 	if _, list := token.Value.([]string); list {
 		return "", errors.New("expected one value, not a list")
 	}
+
 	return fmt.Sprint(token.Value), nil
 }
 
@@ -70,6 +74,7 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	word, isKeyword := keyword(ctx.Value.Name, text)
 	switch value := ctx.Value; {
 	case value.Flag == nil && value.Name == "file":
@@ -94,6 +99,7 @@ func decodeText(ctx *kong.DecodeContext, target reflect.Value) error {
 	default:
 		text = unquote(text)
 	}
+
 	target.SetString(text)
 	return err
 }
@@ -113,6 +119,7 @@ func keyword(flag, text string) (word string, ok bool) {
 	case off && flag == "admin-listen":
 		return "", true
 	}
+
 	return "", false
 }
 
@@ -121,11 +128,13 @@ func decodePath(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	text = unquote(text)
 	if text != "" && text != "-" {
 		text, err = expandUnlessExists(text)
 		text = kong.ExpandPath(text)
 	}
+
 	target.SetString(text)
 	return err
 }
@@ -135,6 +144,7 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	text := decimal(unquote(written))
 	if err := checkSeparators(text); err != nil {
 		return err
@@ -142,6 +152,7 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 	if f, err := strconv.ParseFloat(text, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
 		text = strconv.FormatInt(int64(f), 10) // Accept forms such as 1e6.
 	}
+
 	if target.CanInt() {
 		var n int64
 		n, err = strconv.ParseInt(text, 0, target.Type().Bits())
@@ -151,12 +162,14 @@ func decodeNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 		n, err = strconv.ParseUint(text, 0, target.Type().Bits())
 		target.SetUint(n)
 	}
+
 	if errors.Is(err, strconv.ErrRange) {
 		return fmt.Errorf("%s is too large", text)
 	}
 	if err != nil {
 		return fmt.Errorf("expected a whole number, not %q", written)
 	}
+
 	return nil
 }
 
@@ -167,6 +180,7 @@ func decodeOptionalNumber(ctx *kong.DecodeContext, target reflect.Value) error {
 		target.SetZero()
 		return err
 	}
+
 	target.Set(reflect.New(target.Type().Elem()))
 	return decodeNumber(ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, text)), target.Elem())
 }
@@ -176,10 +190,12 @@ func decodePercent(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	n, err := strconv.ParseUint(decimal(strings.TrimSpace(strings.TrimSuffix(unquote(written), "%"))), 10, 8)
 	if err != nil || n > 100 {
 		return fmt.Errorf("expected a percentage as a whole number from 0 to 100, not %q", written)
 	}
+
 	target.SetUint(n)
 	return nil
 }
@@ -210,6 +226,7 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	unit := "s" // A number without a unit means seconds, as in PostgreSQL's authentication_timeout.
 	if ctx.Value.Name == "max-staleness" {
 		unit = "ms" // A number without a unit means milliseconds, as in the SQL setting seqd.max_staleness.
@@ -217,10 +234,12 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err := checkSeparators(strings.TrimSpace(strings.TrimSuffix(unquote(text), "ms"))); err != nil {
 		return err
 	}
+
 	d, err := parseDuration(unquote(text), unit)
 	if err != nil {
 		return fmt.Errorf("expected a duration, such as 30s, 5min or 1d12h, not %q", text)
 	}
+
 	target.SetInt(int64(d))
 	return nil
 }
@@ -237,9 +256,11 @@ func parseDuration(text, unit string) (time.Duration, error) {
 		}
 		text = strconv.FormatFloat(24*n, 'f', -1, 64) + "h" + rest
 	}
+
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		text += unit
 	}
+
 	return time.ParseDuration(text)
 }
 
@@ -255,14 +276,17 @@ func (boolMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 		target.SetBool(true)
 		return nil
 	}
+
 	text, err := pop(ctx, "boolean")
 	if err != nil {
 		return err
 	}
+
 	value, ok := parseBool(unquote(text))
 	if !ok {
 		return fmt.Errorf("expected \"on\" or \"off\", not %q", text)
 	}
+
 	target.SetBool(value)
 	return nil
 }
@@ -274,6 +298,7 @@ func parseBool(text string) (value, ok bool) {
 	case "off", "false", "no", "0", "f", "n":
 		return false, true
 	}
+
 	return false, false
 }
 
@@ -288,42 +313,52 @@ func (m listMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error 
 	if ctx.Value.Flag == nil { // Each positional argument is one element.
 		return m.defaults.ForType(target.Type()).Decode(ctx, target)
 	}
+
 	token, err := ctx.Scan.PopValue("list")
 	if err != nil {
 		return err
 	}
+
 	texts, list := token.Value.([]string)
 	if slices.Contains(sqlNameLists, ctx.Value.Tag.PlaceHolder) {
 		if !list {
 			texts = splitSQLNames(fmt.Sprint(token.Value))
 		}
+
 		// Reject an empty name instead of dropping it. Otherwise --only="" would act like no --only flag and select
 		// every sequence.
 		if slices.Contains(texts, "") {
 			return errors.New("a name in the list is empty")
 		}
+
 		target.Set(reflect.AppendSlice(target, reflect.ValueOf(texts)))
 		return nil
 	}
+
 	if !list {
 		texts = kong.SplitEscaped(unquote(fmt.Sprint(token.Value)), ctx.Value.Tag.Sep)
 	}
+
 	empty := (!list && len(texts) == 0) || slices.ContainsFunc(texts, func(text string) bool { return unquote(text) == "" })
 	if empty && slices.Contains(nonEmptyLists, ctx.Value.Name) {
 		return errors.New("the value is empty")
 	}
+
 	for _, text := range texts {
 		text = unquote(text)
 		if text == "" {
 			continue
 		}
+
 		element := reflect.New(target.Type().Elem()).Elem()
 		one := ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, text))
 		if err := m.elements[element.Kind()](one, element); err != nil {
 			return err
 		}
+
 		target.Set(reflect.Append(target, element))
 	}
+
 	return nil
 }
 
@@ -341,6 +376,7 @@ func splitSQLNames(text string) (names []string) {
 			names, start = append(names, strings.TrimSpace(text[start:i])), i+1
 		}
 	}
+
 	return append(names, strings.TrimSpace(text[start:]))
 }
 

@@ -12,14 +12,17 @@ import (
 // withFile parses a configuration file that contains text.
 func withFile(t *testing.T, text string, args ...string) (*Serve, error) {
 	t.Helper()
+
 	path := filepath.Join(t.TempDir(), "seqd.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	cli, _, err := parse(t, append(args, "--config", path)...)
 	if err != nil {
 		return nil, err
 	}
+
 	return &cli.Serve, nil
 }
 
@@ -30,6 +33,7 @@ func TestEquivalentFiles(t *testing.T) {
 	for _, c := range plain {
 		wide.WriteString(string([]byte{byte(c), byte(c >> 8)}))
 	}
+
 	for name, text := range map[string]string{
 		"plain":             plain,
 		"lines of Windows":  strings.ReplaceAll(plain, "\n", "\r\n"),
@@ -68,9 +72,11 @@ func TestEmptyIsNotSet(t *testing.T) {
 	t.Setenv("SEQD_TLS_CERT", " ")
 	t.Setenv("SEQD_LISTEN", "")
 	t.Setenv("SEQD_CONFIG", "")
+
 	if _, _, err := parse(t); err != nil {
 		t.Error(err)
 	}
+
 	s, err := withFile(t, "data-dir:\nnode-id:\njoin:\nlog-level: ~\nmax-connections: 7\n")
 	if err != nil {
 		t.Fatal(err)
@@ -140,11 +146,13 @@ func TestNumbers(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
+
 	for _, text := range []string{"1.5", "10,000", "100.000", "1.000.000", "ten", "", "inf"} {
 		if _, _, err := parse(t, "restore", "--skip", text, "b"); err == nil {
 			t.Errorf("%q was accepted as a number, want an error", text)
 		}
 	}
+
 	cli, _, err := parse(t, "bench", "--cache", "1, 010, 100")
 	if err != nil || !slices.Equal(cli.Bench.Cache, []int64{1, 10, 100}) {
 		t.Errorf("%v, %v", cli, err)
@@ -161,6 +169,7 @@ func TestDurations(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
+
 	cli, _, err := parse(t, "--max-staleness=-1")
 	if err != nil || cli.Serve.MaxStaleness != -time.Millisecond {
 		t.Errorf("%v", err)
@@ -172,6 +181,7 @@ func TestDurations(t *testing.T) {
 func TestDataDir(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", "/home/joe")
+
 	for _, c := range []struct{ text, want, literal string }{
 		{`~`, "/home/joe", "~"},
 		{`~/data`, "/home/joe/data", "~/data"},
@@ -188,6 +198,7 @@ func TestDataDir(t *testing.T) {
 			if err != nil || cli.Serve.DataDir != c.want {
 				t.Errorf("%s: %v", c.text, err)
 			}
+
 			cli, _, err = parse(t, "restore", "--data-dir="+c.text, "b")
 			if err != nil || cli.Restore.DataDir != c.want {
 				t.Errorf("restore to %s: %v", c.text, err)
@@ -198,9 +209,11 @@ func TestDataDir(t *testing.T) {
 			if err := os.MkdirAll(c.literal, 0o700); err != nil {
 				t.Fatal(err)
 			}
+
 			c.want = c.literal
 		}
 	}
+
 	if err := os.Mkdir(emptyKey, 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -47,6 +47,7 @@ func sharedReaders() map[string][]string {
 			commands[flag] = append(commands[flag], command)
 		}
 	}
+
 	return commands
 }
 
@@ -109,6 +110,7 @@ func assignVariables(k *kong.Kong) error {
 			if !mayShare(todo[0].Path(), readers[flag.Name]) {
 				flag.Tag.Vars = flag.Tag.Vars.CloneWith(kong.Vars{onlyVariable: variableOf(todo[0].Name + "-" + flag.Name)})
 			}
+
 			own, shared := ownVariable(flag), variableOf(flag.Name)
 			switch foreign := variableSet(shared) && isForeign(flag, os.Getenv(shared)); {
 			case own == shared && foreign:
@@ -120,6 +122,7 @@ func assignVariables(k *kong.Kong) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -133,6 +136,7 @@ func ignoreOtherCommands(ctx *kong.Context) error {
 		}
 		selected = node.Flags
 	}
+
 	return kong.Visit(ctx.Model.Node, func(node kong.Visitable, next kong.Next) error {
 		if flag, ok := node.(*kong.Flag); ok && !slices.Contains(selected, flag) {
 			flag.Tag.Envs = nil
@@ -158,11 +162,13 @@ func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 		if overridden(ctx, flag) || ownVariable(flag) == backupArchiveVariable {
 			continue
 		}
+
 		own, shared := ownVariable(flag), variableOf(flag.Name)
 		hint := "to set it for this command, pass --" + flag.Name
 		if own != shared {
 			hint += " or set " + own
 		}
+
 		switch {
 		case variableSet(shared) && isForeign(flag, os.Getenv(shared)):
 			list = append(list, Warning{"ignoring an environment variable that belongs to another command", shared, hint})
@@ -172,6 +178,7 @@ func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 			list = append(list, Warning{"ignoring a configuration key that belongs to another command", flag.Name, hint})
 		}
 	}
+
 	return list
 }
 

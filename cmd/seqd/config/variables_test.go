@@ -23,22 +23,26 @@ func TestVariablesHaveOneMeaning(t *testing.T) {
 		"SEQD_FROM": "feed, return", "SEQD_TO": "feed, return", "SEQD_SOCKET_DIR": "serve, trial",
 		"SEQD_PRINT_GRANTS": "doctor, feed, return, sync", "SEQD_SCAN": "doctor, feed, return, sync",
 	}
+
 	root, err := Describe()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	users := map[string][]string{}
 	for todo := []Command{root}; len(todo) > 0; todo = append(todo[1:], todo[0].Commands...) {
 		for _, flag := range todo[0].Flags {
 			users[flag.Variable] = append(users[flag.Variable], todo[0].Name)
 		}
 	}
+
 	for variable, commands := range users {
 		slices.Sort(commands)
 		if got := strings.Join(commands, ", "); len(commands) > 1 && got != sameMeaning[variable] {
 			t.Errorf("%s is read by %s, want %q", variable, got, sameMeaning[variable])
 		}
 	}
+
 	for variable := range foreignValues {
 		if users[variable] == nil {
 			t.Errorf("foreignValues has %s, which no flag reads", variable)
@@ -56,12 +60,14 @@ func TestSharedSettings(t *testing.T) {
 	benchJSON := func(c *CLI) any { return c.Bench.JSON }
 	statusJSON := func(c *CLI) any { return c.Cluster.Status.JSON }
 	only := func(c *CLI) any { return c.Sync.Only }
+
 	skip := func(c *CLI) any {
 		if c.Restore.Skip == nil {
 			return "estimate"
 		}
 		return *c.Restore.Skip
 	}
+
 	for _, c := range []struct {
 		setting, line string // The setting is a variable (NAME=VALUE) or a line of the configuration file.
 		get           func(*CLI) any
@@ -125,14 +131,17 @@ func TestSharedSettings(t *testing.T) {
 				}
 				args = append(args, "--config", file)
 			}
+
 			cli, _, err := parse(t, args...)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			warning := ""
 			for _, w := range cli.Warnings {
 				warning += strings.Fields(w.Message)[0]
 			}
+
 			if got := fmt.Sprint(c.get(cli)); got != c.want || warning != c.warning {
 				t.Errorf("got %q and the warnings %v, want %q and %q", got, cli.Warnings, c.want, c.warning)
 			}
@@ -160,9 +169,11 @@ func TestNewFlagsShareNoSetting(t *testing.T) {
 			Check, Fresh, Hold bool
 		} `cmd:""`
 	}
+
 	for _, variable := range []string{"SEQD_CHECK", "SEQD_FRESH", "SEQD_HOLD"} {
 		t.Setenv(variable, "true")
 	}
+
 	p, err := kong.New(&cli, kong.PostBuild(assignVariables))
 	if err == nil {
 		_, err = p.Parse([]string{"restore"})
@@ -185,6 +196,7 @@ func TestRestoreRejectsTheSharedDryRun(t *testing.T) {
 	if err := os.WriteFile(file, []byte("dry-run: true"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	wantError("key dry-run", "restore", "f", "--config", file)
 
 	t.Setenv("SEQD_DRY_RUN", "1")

@@ -50,6 +50,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if serving {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
+
 	list := append(sharedSettingWarnings(ctx, f), invisibleValues(ctx)...)
 	if ctx.Selected().Name == "run" {
 		// The command promises to ignore the user's server. Only the variables of TestFlags are probably meant for it.
@@ -57,6 +58,7 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 			return w.Message != invisibleValue && w.Setting != "SEQD_IDS" && w.Setting != "SEQD_POSTGRESQL_VERSION"
 		})
 	}
+
 	for _, variable := range seqdVariables() {
 		name := flagName(strings.TrimPrefix(variable, "SEQD_"))
 		meant := nearest(name, settable)
@@ -72,21 +74,25 @@ func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 			list = append(list, Warning{"unknown environment variable", variable, didYouMean(meant)})
 		}
 	}
+
 	if !serving {
 		return list
 	}
+
 	for _, key := range inOrder(f.values) {
 		if value := f.values[key]; !slices.Contains(own.names, key) && !forAdministration(key, value.Value) {
 			list = append(list, Warning{"configuration key has no effect on the server", key,
 				fmt.Sprintf("%s, line %d: %s", f.name, value.Line, didYouMean(nearest(key, own.names)))})
 		}
 	}
+
 	if cli.Serve.Password != "" && cli.Serve.AllowUnauthenticated {
 		list = append(list, Warning{"setting has no effect, because a password is set", "allow-unauthenticated", "remove either this setting or the password"})
 	}
 	if password := cli.Serve.Password; strings.TrimSpace(password) != password { // SCRAM ignores most other invisible characters.
 		list = append(list, Warning{invisibleValue, "password", "the password begins or ends with white space, which clients must send too"})
 	}
+
 	return slices.Concat(list, cli.Serve.implausibleValues(), exposedPassword(ctx, cli, f))
 }
 
@@ -102,6 +108,7 @@ func invisibleValues(ctx *kong.Context) (list []Warning) {
 		case []string:
 			texts = value
 		}
+
 		for _, text := range texts {
 			if found := invisible.Describe(text); found != "" {
 				list = append(list, Warning{invisibleValue, flag.Name, "the value " + found + "; remove that character unless it is intended"})
@@ -109,6 +116,7 @@ func invisibleValues(ctx *kong.Context) (list []Warning) {
 			}
 		}
 	}
+
 	return list
 }
 
@@ -129,6 +137,7 @@ func flagsOf(flags []*kong.Flag) flagSet {
 			set.variables[variable] = true
 		}
 	}
+
 	return set
 }
 
@@ -141,6 +150,7 @@ func allFlags(app *kong.Application) flagSet {
 		}
 		return next(nil)
 	})
+
 	return flagsOf(flags)
 }
 
@@ -155,6 +165,7 @@ func seqdVariables() (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	slices.Sort(names)
 	return names
 }
@@ -187,6 +198,7 @@ func (s *Serve) implausibleValues() (list []Warning) {
 	if n := s.TableMemory; n > 0 && n < 1<<10 {
 		list = append(list, Warning{message, "table-memory", fmt.Sprintf("the limit is %d bytes; did you mean %dMiB?", n, n)})
 	}
+
 	for _, period := range []struct {
 		name  string
 		value time.Duration
@@ -195,5 +207,6 @@ func (s *Serve) implausibleValues() (list []Warning) {
 			list = append(list, Warning{message, period.name, fmt.Sprintf("the duration is only %v; if you meant days, add the unit d, as in 30d", period.value)})
 		}
 	}
+
 	return list
 }

@@ -46,17 +46,21 @@ func TestWarnings(t *testing.T) {
 			for _, name := range seqdVariables() {
 				t.Setenv(name, "")
 			}
+
 			if name, value, ok := strings.Cut(c.variable, "="); ok {
 				t.Setenv(name, value)
 			}
+
 			path := filepath.Join(t.TempDir(), "seqd.yaml")
 			if err := os.WriteFile(path, []byte(c.file), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			cli, _, err := parse(t, append(strings.Fields(c.args), "--config", path)...)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := cli.Warnings
 			if (c.want == "" && len(got) > 0) || (c.want != "" && (len(got) != 1 || !strings.Contains(got[0].String(), c.want))) {
 				t.Errorf("warnings are %q, want %q", got, c.want)

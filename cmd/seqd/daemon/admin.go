@@ -55,21 +55,25 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, claim *node.C
 	if cfg.AdminListen == "" {
 		return nil, nil
 	}
+
 	host, _, _ := net.SplitHostPort(cfg.AdminListen) // Package config has validated the address.
 	l, err := net.Listen(server.TCPNetwork(host), cfg.AdminListen)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the admin port: %w (choose another address with --admin-listen)", err)
 	}
+
 	w := &adminServer{version: cfg.Version, ring: ring, claim: claim}
 	w.server = admin.New(admin.Config{
 		Version: cfg.Version, State: w.state, NextvalLatency: latency.Nextval.Read, TurnedAway: refused.at("admin"), Logger: logger,
 		Console: &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
 	})
+
 	go func() {
 		if err := w.server.Serve(l); err != nil {
 			logger.Error("admin port failed", "error", err)
 		}
 	}()
+
 	logger.Info("admin port listening", "address", "http://"+l.Addr().String(), "console",
 		"http://"+l.Addr().String()+"/console")
 	return w, nil
@@ -118,9 +122,11 @@ func (w *adminServer) state() (s admin.State) {
 		}
 		return s
 	}
+
 	status, connections, written := x.storage.get(), x.server.Stats(), x.node.Written()
 	health := x.node.Health()
 	leader, _, _ := x.node.Leader()
+
 	s = admin.State{
 		Health: health, Leader: peer.NameOf(leader), Leads: x.node.Serving() && health.OK(), Lease: x.node.Holds(), Silence: x.node.Silence(),
 		Term: status.Term, LastIndex: status.LastIndex, Commit: status.Commit, Applied: status.Applied, Snapshot: status.Snapshot,
@@ -128,6 +134,7 @@ func (w *adminServer) state() (s admin.State) {
 		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Sessions.Errors(),
 		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
 	}
+
 	comparison := x.node.Comparison()
 	s.ReplicasCompared, s.ReplicasDiffer = comparison.Compared, comparison.Difference != ""
 	s.DataAtRisk = x.node.DataAtRisk() != ""
@@ -145,6 +152,7 @@ func (w *adminServer) state() (s admin.State) {
 	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
 	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
 	s.Offline, s.Archive, s.CatchingUp = x.offline, x.archiveState, !x.node.CaughtUp()
+
 	if s.Leads { // A leader with a hung disk may have been replaced without noticing.
 		s.Followers = followers(x.node.Followers())
 	}
@@ -154,6 +162,7 @@ func (w *adminServer) state() (s admin.State) {
 	if c := x.access.member.port.certificates.Load(); c != nil {
 		s.Certificates = append(s.Certificates, admin.Certificate{For: "cluster", Ends: c.expiring.NotAfter})
 	}
+
 	return s
 }
 
@@ -167,5 +176,6 @@ func followers(all []node.Follower) (list []admin.Follower) {
 		}
 		list = append(list, admin.Follower{Node: name, Address: f.Addr, Answers: f.Answers, Behind: f.Behind})
 	}
+
 	return list
 }

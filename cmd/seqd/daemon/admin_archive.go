@@ -34,23 +34,28 @@ func describeArchive(n archiveSource, rates func(within time.Duration) []usage.R
 	if s == nil {
 		return nil
 	}
+
 	a, catalog := &admin.Archive{ArchiveStatus: *s, Lasts: math.Inf(1)}, n.Catalog()
 	if s.State != peer.ArchiveAttached {
 		return a
 	}
+
 	for _, r := range rates(s.Age + inUseFor) {
 		db, ok := catalog.DatabaseByOID(r.ID.Database)
 		if !ok {
 			continue
 		}
+
 		seq, ok := db.SequenceByOID(r.ID.Sequence)
 		if !ok {
 			continue
 		}
+
 		left, margin := n.ArchiveMargin(r.ID)
 		if !s.Unavailable {
 			left = margin // The next write archives every change and reservation.
 		}
+
 		var lasts float64
 		if left > 0 {
 			lasts = float64(left) / r.PerSecond
@@ -58,11 +63,13 @@ func describeArchive(n archiveSource, rates func(within time.Duration) []usage.R
 				lasts += max(0, attachment.Window-s.Age).Seconds()
 			}
 		}
+
 		if lasts < a.Lasts {
 			schema, _ := db.SchemaByOID(seq.Schema)
 			a.Lasts, a.Database, a.Sequence = lasts, db.Name, shownName(schema.Name, seq.Name)
 		}
 	}
+
 	return a
 }
 
@@ -72,8 +79,10 @@ func consoleArchive(a *admin.Archive, view *status.View) (c console.Archive) {
 		c = console.Archive{State: string(a.State), Attached: a.State == peer.ArchiveAttached, Age: a.Age,
 			Database: a.Database, Sequence: a.Sequence, Lasts: a.Lasts}
 	}
+
 	for _, p := range view.ArchiveProblems() {
 		c.Problems = append(c.Problems, console.ArchiveProblem{Text: p.Text, Remedy: p.Remedy, Outage: p.Outage})
 	}
+
 	return c
 }

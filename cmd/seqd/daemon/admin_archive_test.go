@@ -27,12 +27,15 @@ func TestArchiveMarginLasts(t *testing.T) {
 		SECURITY LABEL FOR seqd ON SEQUENCE timed IS 'values=time'`); err != nil {
 		t.Fatal(err)
 	}
+
 	db, _ := s.member.node.Catalog().Database("postgres")
 	oids := map[string]engine.OID{}
 	for seq := range db.Sequences {
 		oids[seq.Name] = seq.OID
 	}
+
 	type rates map[string]float64
+
 	for name, c := range map[string]struct {
 		outage time.Duration
 		left   uint64
@@ -61,6 +64,7 @@ func TestArchiveMarginLasts(t *testing.T) {
 			t.Errorf("%s: %q lasts %v s, want %q and %v s", name, a.Sequence, a.Lasts, c.first, c.lasts)
 		}
 	}
+
 	if a := describeArchive(s.member.node, nil); a != nil {
 		t.Errorf("without an archive: %+v", a)
 	}

@@ -15,10 +15,12 @@ func (x *running) eachOffline(visit func(*engine.Database, *engine.Sequence, adm
 		if !ok {
 			continue
 		}
+
 		seq, ok := db.SequenceByOID(s.ID.Sequence)
 		if !ok {
 			continue
 		}
+
 		schema, _ := db.SchemaByOID(seq.Schema)
 		visit(db, seq, admin.OfflineSequence{Database: db.Name, Schema: schema.Name, Name: seq.Name,
 			Period: s.Period, Lease: s.Lease, Cached: s.Cached, Lasts: s.Lasts, Limited: s.Limited})

@@ -45,9 +45,12 @@ func (r *storageReader) get() storageState {
 			r.last, r.pending = state, nil
 		}()
 	}
+
 	pending := r.pending
 	r.mu.Unlock()
+
 	<-pending.Done()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last

@@ -18,6 +18,7 @@ func TestStorageReaderWithHungDisk(t *testing.T) {
 				t.Errorf("got %d after %v, want %d after %v", got.free, time.Since(began), free, wait)
 			}
 		}
+
 		disk <- 1
 		check(1, 0)
 		check(1, storageTimeout)

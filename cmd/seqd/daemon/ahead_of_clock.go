@@ -18,10 +18,12 @@ func (f *exhaustionMonitor) tooFarAhead(l *fillLevel) bool {
 	if l.Ahead <= maxAhead {
 		return false
 	}
+
 	margin, restored := f.restored()
 	layout, _ := l.seq.TimeOrder()
 	marginMillis := float64(margin) * float64(l.seq.Params.Increment) / float64(int64(1)<<layout.Shift)
 	beyond := layout.Time(l.Position.State.LastValue) - f.started.Add(attachment.Window).UnixMilli()
+
 	return !restored || float64(beyond) > marginMillis+1000*maxAhead
 }
 
@@ -33,6 +35,7 @@ func furthestAhead(levels []fillLevel) (timed []fillLevel) {
 			timed = append(timed, l)
 		}
 	}
+
 	slices.SortStableFunc(timed, func(a, b fillLevel) int { return cmp.Compare(b.Ahead, a.Ahead) })
 	return timed
 }
@@ -53,5 +56,6 @@ func (f *exhaustionMonitor) warnAhead() {
 				"ahead_seconds", math.Round(l.Ahead), "remedy", "values remain unique, but encode a future time; check the clocks of all nodes, and whether setval moved the sequence forward")
 		}
 	}
+
 	f.ahead = ahead
 }

@@ -20,16 +20,19 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 		v, _ := layout.Floor(time.Now().Add(d).UnixMilli())
 		return v
 	}
+
 	const day = 24 * time.Hour
 	if err := execute(s.connect("postgres"), fmt.Sprintf(`CREATE SEQUENCE events MAXVALUE %d;
 		SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time shift=22'`, floor(400*day))); err != nil {
 		t.Fatal(err)
 	}
+
 	db, _ := s.member.node.Catalog().Database("postgres")
 	use := engine.SequenceUse{Since: time.Now().UnixMicro()}
 	for seq := range db.Sequences {
 		use.ID = engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 	}
+
 	var log bytes.Buffer
 	f := &exhaustionMonitor{
 		uses: func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} }, catalog: s.member.node.Catalog,
@@ -37,6 +40,7 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 		within: 401 * day, log: slog.New(slog.NewTextHandler(&log, nil)),
 		restored: s.member.node.RestoredFromArchive, started: time.Now(),
 	}
+
 	for i, c := range []struct {
 		ahead    time.Duration
 		warnings int
@@ -48,6 +52,7 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 			t.Errorf("step %d: want %d warnings, got:\n%s", i, c.warnings, &log)
 		}
 	}
+
 	// A restore explains five minutes, and this margin another ten.
 	f.restored = func() (uint64, bool) { return 600_000 << 22, true }
 	for ahead, want := range map[time.Duration]bool{14 * time.Minute: false, 16 * time.Minute: true} {
@@ -58,6 +63,7 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 			t.Errorf("%v ahead after a restore: the log has %q", ahead, &log)
 		}
 	}
+
 	// The clock exhausts the sequence, although it has never been used.
 	use.Position.State, f.at = sequence.State{LastValue: 1}, time.Time{}
 	f.warn()

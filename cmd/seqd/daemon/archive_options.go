@@ -14,6 +14,7 @@ func archiveOptions(f config.ArchiveFlags, logger *slog.Logger) (archive.Options
 	if f.Archive == "" {
 		return archive.Options{}, nil
 	}
+
 	store, err := pgstore.New(f.Archive)
 	if err != nil {
 		return archive.Options{}, &config.UsageError{Err: fmt.Errorf("--archive: %w", err)}
@@ -21,5 +22,6 @@ func archiveOptions(f config.ArchiveFlags, logger *slog.Logger) (archive.Options
 	if warning := store.Warning(); warning != "" {
 		logger.Warn("the archive does not connect as psql would", "archive", store.Target(), "hint", warning)
 	}
+
 	return archive.Options{Store: store, Margin: f.ArchiveMargin, Restore: f.ArchiveRestore, Complete: f.ArchiveComplete}, nil
 }

@@ -53,5 +53,6 @@ func catalogMemory(cfg *config.Serve, usable int64) int64 {
 	case cfg.Ephemeral:
 		return usable / ephemeralCatalogShare
 	}
+
 	return usable / catalogShare
 }

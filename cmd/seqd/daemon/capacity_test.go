@@ -18,6 +18,7 @@ func fill(table string, rows int) string {
 
 func TestTableMemoryCountsLiveRows(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s := startSQL(t, "--table-memory", "1MiB")
 	const create, ok = "CREATE TABLE t (n int, filler text); ", "; SELECT 'ok'"
 	answers(t, s.connect("postgres"), []answer{
@@ -43,6 +44,7 @@ func TestTableMemoryCountsPrivateRows(t *testing.T) {
 	a, b := s.connect("postgres"), s.connect("postgres")
 	const temp = "CREATE TEMP TABLE mine (n int, filler text)"
 	answers(t, b, []answer{{"CREATE TABLE t (n int, filler text); SELECT 1", "1"}})
+
 	for _, c := range []struct{ take, release string }{
 		{temp + "; " + fill("mine", 7500), "DROP TABLE mine"},
 		{temp + "; " + fill("mine", 7500), "DISCARD TEMP"},
@@ -58,31 +60,39 @@ func TestTableMemoryCountsPrivateRows(t *testing.T) {
 		}
 		answers(t, b, []answer{{fill("t", 1000) + "; TRUNCATE t; SELECT 1", "1"}})
 	}
+
 	// One session fills the limit to the last row. Another can still make a small change.
 	answers(t, a, []answer{{fill("mine", 8000), "8000"}})
 	for execute(a, fill("mine", 1)) == nil {
 	}
+
 	answers(t, b, []answer{{fill("t", 1), "1"}, {fill("t", 10), "10"}, {fill("t", 600), "53200"}})
+
 	// The rows of a session are released before it disappears from pg_stat_activity.
 	if err := a.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	for execute(b, "SELECT 1 / (count(*) - 1) FROM pg_stat_activity WHERE backend_type = 'client backend'") == nil {
 		time.Sleep(time.Millisecond)
 	}
+
 	answers(t, b, []answer{{fill("t", 1000), "1000"}})
 }
 
 func TestCatalogMemory(t *testing.T) {
 	s := startSQL(t, "--catalog-memory", "1MiB")
 	a, b := s.connect("postgres"), s.connect("postgres")
+
 	comment := func(object string, kB int) string {
 		return fmt.Sprintf("COMMENT ON %s IS '%s'; SELECT 'ok'", object, strings.Repeat("x", kB*1000))
 	}
+
 	answers(t, a, []answer{
 		{"CREATE SEQUENCE s; CREATE TABLE t (); CREATE TEMP TABLE mine (); " + comment("TABLE mine", 600), "ok"},
 		{comment("TABLE t", 600), "53200"},
 	})
+
 	answers(t, b, []answer{{comment("TABLE t", 600), "53200"}})
 	answers(t, a, []answer{
 		{"DROP TABLE mine; " + comment("TABLE t", 600), "ok"},
@@ -92,18 +102,22 @@ func TestCatalogMemory(t *testing.T) {
 		{"ALTER ROLE postgres SET my.value = '" + strings.Repeat("x", 600_000) + "'", "53200"},
 		{"SELECT obj_description('s'::regclass) IS NULL", "t"},
 	})
+
 	// Branches share the comment, so many fit, but each database needs some memory.
 	if err := execute(b, "CREATE DATABASE origin"); err != nil {
 		t.Fatal(err)
 	}
+
 	branches := 0
 	var err error
 	for ; err == nil && branches < 2000; branches++ {
 		err = execute(b, fmt.Sprintf("CREATE DATABASE branch%d TEMPLATE origin", branches))
 	}
+
 	if code(err) != "53200" || branches < 100 {
 		t.Errorf("after %d branches: %v", branches, err)
 	}
+
 	answers(t, a, []answer{{"ALTER SEQUENCE s RESTART 7; SELECT nextval('s')", "7"}, {"DROP TABLE t; " + comment("SEQUENCE s", 600), "ok"}})
 }
 
@@ -112,9 +126,11 @@ func TestCatalogMemory(t *testing.T) {
 func TestCatalogMemoryWithOpenTransactions(t *testing.T) {
 	s := startSQL(t, "--catalog-memory", "1MiB")
 	a, b := s.connect("postgres"), s.connect("postgres")
+
 	begin := func(name string) string {
 		return fmt.Sprintf("BEGIN ISOLATION LEVEL REPEATABLE READ; CREATE TABLE %s (); COMMENT ON TABLE %[1]s IS '%s'; SELECT 'ok'", name, strings.Repeat("x", 600_000))
 	}
+
 	answers(t, a, []answer{{begin("a"), "ok"}})
 	answers(t, b, []answer{{begin("b"), "ok"}, {"COMMIT; SELECT 'ok'", "ok"}})
 	answers(t, a, []answer{{"COMMIT; SELECT 'ok'", "53200"}})

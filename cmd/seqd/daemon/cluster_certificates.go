@@ -25,10 +25,12 @@ func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*c
 	if err != nil {
 		return nil, err
 	}
+
 	// Only warn, because earlier releases accepted a key file that other users can read.
 	if err := certs.Private(files.ClusterKey); err != nil {
 		logger.Warn("the --cluster-key file is accessible to other users; anyone who can read it has full control of the cluster", "error", err)
 	}
+
 	return &clusterCertificates{
 		tls: loaded, expiring: certs.FirstToExpire(loaded.Certificates[0], files.ClusterCA),
 		problem: cmp.Or(certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()), certs.CheckComplete(files.ClusterCA)),
@@ -49,10 +51,12 @@ func (p *clusterPort) use(c *clusterCertificates) {
 func (p *clusterPort) reload() bool {
 	p.reloading.Lock()
 	defer p.reloading.Unlock()
+
 	previous := p.certificates.Load()
 	if previous == nil {
 		return true
 	}
+
 	next, err := loadClusterCertificates(p.files, p.logger)
 	if err == nil {
 		err = p.checkReplacement(previous, next)
@@ -64,6 +68,7 @@ func (p *clusterPort) reload() bool {
 		p.logger.Error("certificates were not reloaded, keeping the previous ones", "for", "cluster", "error", err)
 		return false
 	}
+
 	p.use(next)
 	p.logger.Info("certificates were reloaded", "for", "cluster", "subject", next.leaf().Subject.String(),
 		"expires", next.expiring.NotAfter, "first_to_expire", next.expiring.Subject.String())
@@ -76,9 +81,11 @@ func (p *clusterPort) checkReplacement(previous, next *clusterCertificates) erro
 	if next.problem != nil && previous.problem == nil {
 		return next.problem
 	}
+
 	host, _, _ := net.SplitHostPort(p.Addr()) // The address was validated at startup.
 	if err := next.leaf().VerifyHostname(host); err != nil && previous.leaf().VerifyHostname(host) == nil {
 		return fmt.Errorf("the certificate in %s must include this node's host name %s: %w", p.files.ClusterCert, host, err)
 	}
+
 	return nil
 }

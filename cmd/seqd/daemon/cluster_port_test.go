@@ -20,13 +20,16 @@ func TestClusterKeyIsPrivate(t *testing.T) {
 	if _, err := set.Server([]string{"127.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
+
 	for mode, warned := range map[os.FileMode]bool{0o600: false, 0o644: true} {
 		if err := os.Chmod(set.Path(certs.ServerKey), mode); err != nil {
 			t.Fatal(err)
 		}
+
 		cfg := &config.Serve{ClusterFlags: config.ClusterFlags{ClusterListen: "127.0.0.1:0", Certificates: config.Certificates{
 			ClusterCert: set.Path(certs.ServerCert), ClusterKey: set.Path(certs.ServerKey), ClusterCA: set.Path(certs.CACert)}}}
 		var log bytes.Buffer
+
 		port, err := openClusterPort(cfg, &refusals{}, slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatal(err)

@@ -18,12 +18,15 @@ func shareSessions(m *member, srv *server.Server, local *registry.Registry) {
 	if m.port.Transport == nil {
 		return
 	}
+
 	sessions := m.forward.ShareSessions(func() (list []forward.Member) {
 		m.node.EachMember(func(id, addr string) { list = append(list, forward.Member{ID: id, Addr: addr}) })
 		return list
 	}, localSessions{srv, local})
+
 	srv.SetCluster(sessions)
 	local.Cluster = clusterSessions{sessions}
+
 	local.Rank = func() (rank, nodes int) {
 		self, _ := m.node.Membership()
 		m.node.EachMember(func(id, _ string) {
@@ -54,6 +57,7 @@ func (l localSessions) Activity() ([]byte, error) {
 			list[i].Text = strings.ToValidUTF8(a.Text[:maxRemoteText], "")
 		}
 	}
+
 	return json.Marshal(list)
 }
 
@@ -93,5 +97,6 @@ func (c clusterSessions) Activity(ctx context.Context) (all []query.Activity, wa
 		all = append(all, list...)
 		return nil
 	})
+
 	return all, warnings, err
 }

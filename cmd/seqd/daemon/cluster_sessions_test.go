@@ -21,6 +21,7 @@ func startSharing(t *testing.T, flags ...string) *sqlServer {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	srv, directory, m := startMember(t, append(flags, "--cluster-listen", "127.0.0.1:0")...)
 	shareSessions(m, srv, directory.Sessions)
 	go func() { _ = srv.Serve(ln) }()
@@ -31,16 +32,19 @@ func startSharing(t *testing.T, flags ...string) *sqlServer {
 func firstValues(conn *pgconn.PgConn, sql string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
+
 	results, err := conn.Exec(ctx, sql).ReadAll()
 	if e := (*pgconn.PgError)(nil); errors.As(err, &e) {
 		return e.Code
 	} else if err != nil {
 		return err.Error()
 	}
+
 	var values []string
 	for _, row := range results[len(results)-1].Rows {
 		values = append(values, string(row[0]))
 	}
+
 	return strings.Join(values, " ")
 }
 
@@ -49,6 +53,7 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	leader := startSharing(t, "--node-id", "n1")
 	follower := startSharing(t, "--node-id", "n2", "--non-voter", "--join", leader.member.port.Addr())
 	admin, holder, waiter := follower.connect("postgres"), leader.connect("postgres"), leader.connect("postgres")
+
 	expect := func(conn *pgconn.PgConn, want, format string, args ...any) {
 		t.Helper()
 		sql := fmt.Sprintf(format, args...)
@@ -56,8 +61,10 @@ func TestSessionsAcrossNodes(t *testing.T) {
 			t.Fatalf("%s: got %q, want %q", sql, got, want)
 		}
 	}
+
 	block := func() <-chan string {
 		t.Helper()
+
 		result := make(chan string, 1)
 		go func() { result <- firstValues(waiter, "SELECT pg_advisory_lock(1)") }()
 		const blockers = "SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE NOT granted"
@@ -66,8 +73,10 @@ func TestSessionsAcrossNodes(t *testing.T) {
 				t.Fatal("the follower does not show the lock wait on the leader")
 			}
 		}
+
 		return result
 	}
+
 	expect(admin, "", "CREATE ROLE signaler IN ROLE pg_signal_backend")
 	expect(holder, "t", "SET application_name = holder; SELECT pg_try_advisory_lock(1)")
 
@@ -83,6 +92,7 @@ func TestSessionsAcrossNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	if _, err := conn.Write(encode(t, &pgproto3.CancelRequest{ProcessID: waiter.PID(), SecretKey: waiter.SecretKey()})); err != nil {
 		t.Fatal(err)
 	}
@@ -105,6 +115,7 @@ func TestActivityFormat(t *testing.T) {
 	d := json.NewDecoder(strings.NewReader(`{"PID":1,"Database":5,"Role":10,"Application":"a","Address":"192.0.2.1","Port":2,
 		"Start":3,"Transaction":4,"Query":5,"Change":6,"State":"active","WaitType":"Lock","Wait":"advisory","VirtualID":7,
 		"TransactionID":8,"Text":"t","TLS":{"Version":"v","Cipher":"c","Bits":256,"ClientDN":"d","Serial":"9","Issuer":"i"}}`))
+
 	d.DisallowUnknownFields()
 	if err := d.Decode(new(query.Activity)); err != nil {
 		t.Error(err)

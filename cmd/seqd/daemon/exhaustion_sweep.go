@@ -32,24 +32,29 @@ all:
 			passed += n
 			continue
 		}
+
 		for seq := range db.Sequences {
 			if passed == from+limit || found == maxFound {
 				f.swept = passed
 				break all
 			}
+
 			passed++
 			if passed <= from {
 				continue
 			}
+
 			work.Step()
 			id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 			at, ok := m.node.Replicated(id)
+
 			o := db.OutlookOf(seq, &engine.SequenceUse{Position: at}, now)
 			if ok && (f.full(o.Room) || (o.ByClock && o.Seconds < f.within.Seconds()) || o.Ahead > maxAhead) && m.usage.Track(id, at) {
 				found++
 			}
 		}
 	}
+
 	if found > 0 {
 		// The scan read each sequence's position from the Raft log. That position includes values that were
 		// reserved in advance but not yet returned by nextval, so it can overstate how much of the sequence is

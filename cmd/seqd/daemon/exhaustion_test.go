@@ -20,12 +20,14 @@ func TestExhaustionWarnings(t *testing.T) {
 	if err := execute(conn, `CREATE TABLE orders (id serial); ALTER SEQUENCE orders_id_seq AS bigint; CREATE SEQUENCE "Odd ""one""" MAXVALUE 100`); err != nil {
 		t.Fatal(err)
 	}
+
 	catalog := s.member.node.Catalog()
 	db, _ := catalog.Database("postgres")
 	var uses []engine.SequenceUse
 	for seq := range db.Sequences {
 		uses = append(uses, engine.SequenceUse{ID: engine.SequenceID{Database: db.OID, Sequence: seq.OID}, Since: 1, Day: 1})
 	}
+
 	var log bytes.Buffer
 	f := &exhaustionMonitor{
 		uses: func(engine.OID) []engine.SequenceUse { return uses }, catalog: func() *engine.Catalog { return catalog }, leads: func() bool { return true },
@@ -38,6 +40,7 @@ func TestExhaustionWarnings(t *testing.T) {
 		},
 		used: 0.8, within: 30 * 24 * time.Hour, log: slog.New(slog.NewTextHandler(&log, nil)),
 	}
+
 	look := func(first, second int64) int {
 		log.Reset()
 		for i, v := range []int64{first, second} {
@@ -47,8 +50,10 @@ func TestExhaustionWarnings(t *testing.T) {
 		f.warn()
 		return strings.Count(log.String(), `msg="sequence is `)
 	}
+
 	const most = 1<<31 - 1
 	uses[1].Day = 1e-9
+
 	for _, c := range []struct {
 		first, second int64
 		lines         int
@@ -62,11 +67,13 @@ func TestExhaustionWarnings(t *testing.T) {
 			t.Errorf("%d, %d: %d lines, want %d: %s", c.first, c.second, n, c.lines, log.String())
 		}
 	}
+
 	for _, want := range []string{"orders.id integer", "values_left=1641600", "exhausted_at=20", "bigint"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("no %q in %s", want, log.String())
 		}
 	}
+
 	list, ending := f.metrics()
 	if len(list) != 2 || ending != 2 || list[0].Name != "orders_id_seq" || list[1].Name != `Odd "one"` || !list[1].Ending {
 		t.Errorf("%d: %+v", ending, list)
@@ -82,6 +89,7 @@ func TestManyNearlyExhausted(t *testing.T) {
 		l.ID.Sequence, l.seq = engine.OID(i), &engine.Sequence{}
 		f.list = append(f.list, l)
 	}
+
 	list, ending := f.metrics()
 	if len(list) != 40 || ending != 40 || !list[0].Ended || !list[39].Ending {
 		t.Errorf("%d: %+v", ending, list)
@@ -103,6 +111,7 @@ func TestUnusedSequencesNearExhaustion(t *testing.T) {
 	for i := range 50 {
 		sql += fmt.Sprintf("CREATE SEQUENCE s%d MAXVALUE 100; SELECT setval('s%[1]d', 90);", i)
 	}
+
 	answers(t, s.connect("postgres"), []answer{{sql, "90"}})
 	f, log := manualMonitor(s.member)
 	for _, want := range []int{29, 50, 50} {
@@ -111,10 +120,12 @@ func TestUnusedSequencesNearExhaustion(t *testing.T) {
 			t.Errorf("%d of %d end soon, want %d", ending, len(f.list), want)
 		}
 	}
+
 	for range 2 {
 		f.at = time.Time{}
 		f.warn()
 	}
+
 	if strings.Count(log.String(), "\n") != maxWarnings+1 || !strings.Contains(log.String(), "count=30") {
 		t.Errorf("the log has:\n%s", log)
 	}
@@ -131,11 +142,13 @@ func TestRemedies(t *testing.T) {
 			CREATE SEQUENCE c AS integer INCREMENT -1 MINVALUE -9 START -9; CREATE SEQUENCE d AS smallint INCREMENT -1 START -32768; SELECT 1`, "1"},
 		{"SELECT nextval(oid) FROM pg_class WHERE relkind = 'S'; SELECT count(*) FROM seqd.stat_sequences()", "6"},
 	})
+
 	f, _ := manualMonitor(s.member)
 	levels := f.levels()
 	if last := levels[len(levels)-1].name; last != "laps" {
 		t.Errorf("the least exhausted sequence is %s, want laps", last)
 	}
+
 	for _, l := range levels[:4] {
 		sql, _, _ := strings.Cut(l.remedy(), ",")
 		answers(t, conn, []answer{{sql + "; SELECT nextval('" + l.name + "') IS NOT NULL", "t"}})

@@ -26,6 +26,7 @@ func TestCollectorAppliesOnlyChanges(t *testing.T) {
 	for _, mib := range []uint64{30, 48, 49, 200, 201, 190, 30} {
 		c.adjust(mib << 20)
 	}
+
 	if len(told) != 2 || told[0] != 33 || told[1] != 100 {
 		t.Errorf("%v", told)
 	}
@@ -36,13 +37,16 @@ func TestCollectorSeesCollections(t *testing.T) {
 	seen := make(chan int, 100)
 	const far = -1000 // Far from any real GOGC value, so that every collection calls set.
 	c := &collector{percent: far}
+
 	c.set = func(p int) int {
 		c.percent = far
 		seen <- p
 		return 0
 	}
+
 	c.sample[0].Name = "/gc/heap/live:bytes"
 	c.await()
+
 	for range 3 {
 		for collected := false; !collected; {
 			runtime.GC()

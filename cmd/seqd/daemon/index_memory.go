@@ -17,11 +17,13 @@ func indexLimit(available, tableMemory int64) int64 {
 func watchStoredData(cfg *config.Serve, c session.Config, heap *budget.Heap) {
 	indexes, dropOthers := c.Statements.Indexes(), heap.DropCaches
 	indexes.Limit(indexLimit(usableMemory(), int64(cfg.TableMemory)), c.Backend.Contents)
+
 	heap.DropCaches = func() {
 		dropOthers()
 		indexes.Clear()
 		c.Capacity.DropMeters()
 	}
+
 	notifyAfterCollections(indexes, func(x *query.Indexes) {
 		if x.Bytes() > 0 {
 			go x.SweepPaced()

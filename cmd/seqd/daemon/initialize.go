@@ -32,6 +32,7 @@ func (i *initialization) callback() func(context.Context) (*node.State, error) {
 	if !i.cfg.Initializes() {
 		return nil
 	}
+
 	return func(ctx context.Context) (*node.State, error) {
 		defer time.AfterFunc(time.Second, func() { i.slow("running the initialization scripts") }).Stop()
 		state, err := initialize(ctx, i.cfg, i.logger)
@@ -50,15 +51,18 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 	scratch := *cfg
 	scratch.Ephemeral, scratch.ClusterFlags, scratch.AccessFlags = true, config.ClusterFlags{}, config.AccessFlags{}
 	scratch.InitFlags = config.InitFlags{}
+
 	gate, err := openAccess(&scratch, logger)
 	if err != nil {
 		return nil, err
 	}
+
 	broken := make(chan error, 1)
 	m, err := openMember(&scratch, &clusterPort{}, slog.New(slog.DiscardHandler), broken, nil, nodeHooks{initialState: emptyCluster(cfg.InitialLocale(), logger)})
 	if err != nil {
 		return nil, err
 	}
+
 	gate.member = m
 	srv := newServer(&scratch, m.backend, gate, map[string]string{}, newDirectory(cfg, m), newCapacity(&scratch, logger), logger)
 	err = initdb.Run(ctx, &cfg.InitFlags, func() net.Conn {
@@ -66,15 +70,18 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 		go srv.ServeConn(&inProcessConn{Conn: server, from: &net.UnixAddr{Net: "unix"}})
 		return client
 	}, logger)
+
 	// A clean shutdown commits the exact position of every sequence, so the cluster skips no values.
 	closing, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
 	defer cancel()
+
 	err = errors.Join(err, srv.Shutdown(closing), m.closeWithin(cfg.ShutdownTimeout))
 	select {
 	case fatal := <-broken:
 		err = errors.Join(err, fatal)
 	default:
 	}
+
 	return m.node.FinalState(), err
 }
 
@@ -85,10 +92,12 @@ func (i *initialization) reportSkipped(a *access) {
 	if i.done || !cfg.Initializes() {
 		return
 	}
+
 	logger.Info("skipping initialization, because the cluster already exists")
 	if a.member.forward.AwaitInitialSync(a.member.closing) != nil {
 		return
 	}
+
 	catalog := a.member.backend.Catalog()
 	warnIfLocaleDiffers(cfg.Locale, catalog, logger)
 	role, exists := a.Role(cfg.SuperuserName(), time.Now())
@@ -101,10 +110,12 @@ func (i *initialization) reportSkipped(a *access) {
 		logger.Warn("the configured password is not the superuser's password", "role", cfg.SuperuserName(),
 			"hint", "the password is set only when a cluster is created; to change it, connect through the Unix socket and run ALTER ROLE")
 	}
+
 	found := cfg.Database == ""
 	for db := range catalog.Databases {
 		found = found || db.Name == cfg.Database
 	}
+
 	if !found {
 		logger.Warn("the configured database does not exist", "database", cfg.Database,
 			"hint", "seqd creates the configured database only when it creates a new cluster; run CREATE DATABASE")
@@ -117,6 +128,7 @@ func warnIfPasswordUnchecked(cfg *config.Serve, a *access, logger *slog.Logger) 
 	if cfg.Password != "" || cfg.HBAFile != "" {
 		return
 	}
+
 	for role := range a.member.backend.Catalog().Roles {
 		if role.Superuser && role.Password != "" {
 			logger.Warn("a superuser has a password, but clients can log in without it", "role", role.Name,
@@ -132,11 +144,13 @@ func sessionDefaults(cfg *config.Serve) []settings.Parameter {
 	if cfg.PostgreSQLVersion > settings.CatalogVersion {
 		defaults = append(defaults, settings.Parameter{Name: settings.VersionParameter, Value: strconv.Itoa(cfg.PostgreSQLVersion)})
 	}
+
 	for line := range strings.Lines(strings.Join(cfg.Set, "\n")) { // SEQD_SET holds one assignment per line.
 		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(line) != "" {
 			defaults = append(defaults, settings.Parameter{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})
 		}
 	}
+
 	return defaults
 }
 
@@ -157,5 +171,6 @@ func checkSessionDefaults(cfg *config.Serve) error {
 			return &config.UsageError{Err: fmt.Errorf("--set %s: %w", p.Name, err)}
 		}
 	}
+
 	return nil
 }

@@ -42,6 +42,7 @@ func (x *running) connectInProcess(ctx context.Context, from net.Addr) (*pgx.Con
 		"application_name": "seqd console", "default_transaction_read_only": "on", "search_path": "pg_catalog",
 		"statement_timeout": consoleStatementTimeout, "log_statement": "none", "log_min_duration_statement": "-1",
 	}
+
 	return pgx.ConnectConfig(ctx, cfg)
 }
 

@@ -68,6 +68,7 @@ func (k *keyMonitor) scan(work *background.Work) {
 		if state.Keys == 0 {
 			return
 		}
+
 		id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
 		last, found := furthestKey(k.source.Counters(id), seq.Params.Increment > 0, work)
 		if room := db.RoomOf(seq, sequence.State{LastValue: last, IsCalled: true}); found && room.Ends {
@@ -76,9 +77,11 @@ func (k *keyMonitor) scan(work *background.Work) {
 				Used: room.Used, Left: room.Left, Ending: k.full(room)}})
 		}
 	})
+
 	slices.SortFunc(levels, func(a, b keyLevel) int {
 		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.id.Database, b.id.Database), cmp.Compare(a.id.Sequence, b.id.Sequence))
 	})
+
 	k.levels.Store(&levels)
 	if k.source.Serving() {
 		k.warn(levels)
@@ -105,6 +108,7 @@ func furthestKey(set *counters.Set, ascending bool, work *background.Work) (last
 			last, found = v, true
 		}
 	}
+
 	return last, found
 }
 
@@ -116,6 +120,7 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 		if !l.Ending {
 			continue
 		}
+
 		before, known := k.warned[l.id]
 		if (!known || (l.Left <= before/2 && before > 0)) && logged < maxWarnings {
 			k.log.Warn("key is exhausted or nearly exhausted", "database", l.Database, "sequence", parser.QuoteIdent(l.Schema)+"."+parser.QuoteIdent(l.Name),
@@ -126,6 +131,7 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 			warned[l.id] = max(before, l.Left)
 		}
 	}
+
 	k.warned = warned
 }
 
@@ -136,9 +142,11 @@ func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Sus
 	k.source.KeyOverview().Each(func(_ *engine.Database, _ *engine.Sequence, state engine.KeyState) {
 		counts[state.Suspension]++
 	})
+
 	for _, c := range engine.Causes {
 		suspended = append(suspended, admin.Suspended{Missing: c.Missing(), Cause: string(c), Count: counts[c]})
 	}
+
 	if k.source.Serving() {
 		for i, l := range k.known() {
 			if i < shownSequences || (l.Ending && i < shownEnding) {
@@ -146,5 +154,6 @@ func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Sus
 			}
 		}
 	}
+
 	return furthest, suspended
 }

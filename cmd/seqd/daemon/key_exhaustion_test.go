@@ -49,6 +49,7 @@ func TestKeyMonitor(t *testing.T) {
 		for _, s := range furthest {
 			got += fmt.Sprintf("%s %d %t,", s.Name, s.Left, s.Ending)
 		}
+
 		got += fmt.Sprint(suspended[0].Count)
 		if got != step.want || source.reads != reads {
 			t.Errorf("%s: got %q, want %q; the scrape read %d sets", step.sql, got, step.want, source.reads-reads)
@@ -72,12 +73,14 @@ func TestConsoleOfFollowerShowsExhaustedKey(t *testing.T) {
 	f := &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog}
 	f.keys = &keyMonitor{source: followerKeys{m.node}, full: f.full}
 	f.keys.scan(nil)
+
 	list := (&running{node: m.node, access: &access{member: m}, exhaustion: f}).sequences()
 	for _, s := range list {
 		if exhausted := s.KeyLow && s.KeyLeft == 0; exhausted != (s.Name == "seats") {
 			t.Errorf("%+v", s)
 		}
 	}
+
 	if furthest, _ := f.keys.metrics(); len(list) != 2 || len(furthest) > 0 {
 		t.Errorf("got %d sequences and the metrics %v, want 2 and none", len(list), furthest)
 	}

@@ -41,11 +41,13 @@ func simple(t testing.TB, sql string) []byte { return encode(t, &pgproto3.Query{
 // prepareKeyed creates the sequences and the prepared statements.
 func prepareKeyed(t *testing.T, c *wireClient) {
 	t.Helper()
+
 	got := c.ask(simple(t, `CREATE EXTENSION seqd_keys; CREATE SEQUENCE s; CREATE SEQUENCE small MAXVALUE 5;
 		CREATE SEQUENCE hidden; CREATE ROLE u; GRANT USAGE ON s, small TO u`), 1)
 	if bytes.Contains(got, []byte("ERROR")) {
 		t.Fatalf("%q", got)
 	}
+
 	for i, x := range keyedStatements {
 		c.ask(encode(t, &pgproto3.Parse{Name: manyName(i), Query: x.sql, ParameterOIDs: x.types}, &pgproto3.Sync{}), 1)
 	}
@@ -59,6 +61,7 @@ func (c *wireClient) askAll(b []byte) []byte {
 		got = append(got, <-c.out...)
 		c.taken <- struct{}{}
 	}
+
 	return got
 }
 
@@ -83,6 +86,7 @@ func (r keyedStream) value(kind rune) []byte {
 	case odd:
 		return []byte(r.pick("", "é", "\xe9", "a\x00", "it's", "it''s", `a\`, `a\\b`, strings.Repeat("x", 256)))
 	}
+
 	return fmt.Append(nil, r.pick("a", "b", "c"), r.round/4)
 }
 
@@ -93,11 +97,13 @@ func (r keyedStream) statement(i int, style int) []byte {
 		args := r.pick("'%s', '%s'%.0s", "'%s', '%s', '%s'")
 		return simple(r.t, strings.ReplaceAll(fmt.Sprintf("SELECT nextval("+args+")", r.value('S'), r.value('K'), r.value('K')), "\x00", ""))
 	}
+
 	var b []byte
 	bind := &pgproto3.Bind{PreparedStatement: manyName(i), ResultFormatCodes: []int16{int16(style % 2)}}
 	if style == 1 {
 		b, bind.PreparedStatement = encode(r.t, &pgproto3.Parse{Query: x.sql, ParameterOIDs: x.types}), ""
 	}
+
 	for _, kind := range x.params {
 		bind.Parameters = append(bind.Parameters, r.value(kind))
 		if (style == 2 && kind == 'K') || (style == 4 && r.round%8 == 0) {
@@ -106,10 +112,12 @@ func (r keyedStream) statement(i int, style int) []byte {
 			bind.ParameterFormatCodes = append(bind.ParameterFormatCodes, pgproto3.TextFormat)
 		}
 	}
+
 	b = append(b, encode(r.t, bind)...)
 	if r.IntN(2) == 0 {
 		b = append(b, encode(r.t, &pgproto3.Describe{ObjectType: 'P'})...)
 	}
+
 	return append(b, encode(r.t, &pgproto3.Execute{})...)
 }
 
@@ -128,14 +136,17 @@ func (r keyedStream) pipeline() (b []byte) {
 		case n < 12:
 			i, style = r.IntN(len(keyedStatements)), r.IntN(5)
 		}
+
 		b = append(b, r.statement(i, style)...)
 		if r.IntN(3) == 0 {
 			b = append(b, encode(r.t, &pgproto3.Sync{})...)
 		}
 	}
+
 	if r.IntN(2) == 0 {
 		b = append(append(b, encode(r.t, &pgproto3.Sync{})...), simple(r.t, "ROLLBACK; SELECT lastval()")...)
 	}
+
 	return b
 }
 
@@ -146,6 +157,7 @@ func TestKeyedFastPathMatchesSlowPath(t *testing.T) {
 	prepareKeyed(t, fast)
 	prepareKeyed(t, slow)
 	slow.ask(simple(t, "SET transaction_timeout = '1h'"), 1)
+
 	r, rows, exhausted := keyedStream{Rand: rand.New(rand.NewPCG(1, 2)), t: t}, 0, 0
 	for ; r.round < 600; r.round++ {
 		messages := r.pipeline()
@@ -155,6 +167,7 @@ func TestKeyedFastPathMatchesSlowPath(t *testing.T) {
 		}
 		rows, exhausted = rows+bytes.Count(got, []byte("SELECT 1")), exhausted+bytes.Count(got, []byte("2200H"))
 	}
+
 	if rows < 1000 || exhausted < 10 {
 		t.Errorf("only %d rows and %d exhausted keys", rows, exhausted)
 	}
@@ -166,6 +179,7 @@ func keyedLoads(t *testing.T, n int) map[string][]byte {
 	bind := func(i int, values ...[]byte) []byte {
 		return encode(t, &pgproto3.Bind{PreparedStatement: manyName(i), Parameters: values}, execute, &pgproto3.Sync{})
 	}
+
 	return map[string][]byte{
 		"key": bind(0, key), "request": bind(1, key, key), "sequence": bind(2, []byte("s"), key), "all": bind(3, key, key, []byte("s")),
 		"varchar": bind(4, key), "literals": simple(t, fmt.Sprintf("SELECT nextval('s', '%s');", key)),
@@ -204,16 +218,19 @@ func connectHooked(t *testing.T, after func(d *session.Directory, owner uint64) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	logger := slog.New(slog.DiscardHandler)
 	gate, err := openAccess(&cli.Serve, logger)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	gate.member = m
 	d := newDirectory(&config.Serve{}, m)
 	hooked := hookedBackend{m.backend, func(owner uint64) error { return after(d, owner) }}
 	c := connect(t, newServer(&cli.Serve, hooked, gate, map[string]string{}, d, newCapacity(&cli.Serve, logger), logger))
 	prepareKeyed(t, c)
+
 	return c
 }
 
@@ -225,6 +242,7 @@ func TestLateCancelKeepsKeyedValue(t *testing.T) {
 		}
 		return nil
 	})
+
 	for name := range keyedLoads(t, 0) {
 		for n := range 3 { // The first round takes the slow path.
 			if got := c.ask(keyedLoads(t, n)[name], 1); !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
@@ -232,11 +250,13 @@ func TestLateCancelKeepsKeyedValue(t *testing.T) {
 			}
 		}
 	}
+
 	for _, sql := range []string{"SELECT 'INV-' || to_char(nextval('s', 'k', 'r'), 'FM0000')", "SELECT nextvals('s', ARRAY['a', 'b'])"} {
 		if got := c.ask(simple(t, sql), 1); !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
 			t.Errorf("%s: %q", sql, got)
 		}
 	}
+
 	const endless = "SELECT count(nextval('s', 'k')) FROM generate_series(1, 100000)"
 	if got := c.ask(simple(t, endless), 1); !bytes.Contains(got, []byte("57014")) {
 		t.Errorf("a statement with many calls was not canceled: %q", got)
@@ -247,6 +267,7 @@ func TestKeyMemory(t *testing.T) {
 	srv, _, m := startMember(t, "--key-memory", "1MiB")
 	c := connect(t, srv)
 	prepareKeyed(t, c)
+
 	const (
 		load = "INSERT INTO sequence_keys SELECT 's', repeat('x', 200) || g, 1 FROM generate_series(1, %d) g"
 		fill = "SELECT nextval('s', repeat('y', 200) || g) FROM generate_series(1, 3000) g"
@@ -273,6 +294,7 @@ func TestFullKeyMemory(t *testing.T) {
 	srv, _, _ := startMember(t, "--key-memory", "1MiB")
 	c := connect(t, srv)
 	prepareKeyed(t, c)
+
 	for _, step := range []struct {
 		sql  string
 		full bool

@@ -17,6 +17,7 @@ func TestKeyedPipelineSharesCommand(t *testing.T) {
 		commands++
 		return outcome
 	})
+
 	var pipeline []byte
 	for name, first := range keyedLoads(t, 0) {
 		c.ask(first, 1)
@@ -28,11 +29,13 @@ func TestKeyedPipelineSharesCommand(t *testing.T) {
 			t.Errorf("%s: %d commands for %q", name, commands, got)
 		}
 	}
+
 	// If the outcome is unknown, the client must not conclude that only the first statement has run.
 	outcome = sqlstate.UnknownOutcome(nil)
 	c.in <- pipeline
 	got := bytes.Clone(<-c.out)
 	c.taken <- struct{}{}
+
 	if !bytes.Contains(got, []byte("FATAL\x00C40003")) {
 		t.Errorf("%q", got)
 	}
@@ -46,11 +49,13 @@ func TestRequestBatchIsOneCommit(t *testing.T) {
 		commands++
 		return outcome
 	})
+
 	batch := simple(t, `SELECT 'last=' || (nextvals('s', array_agg('k'::text), array_agg(g::text)))[200] FROM generate_series(1, 200) g`)
 	outcome = sqlstate.UnknownOutcome(nil)
 	if got := c.ask(batch, 1); commands != 1 || !bytes.Contains(got, []byte("ERROR\x00C40003")) {
 		t.Errorf("%d commands for %q", commands, got)
 	}
+
 	outcome = nil
 	if got := c.ask(batch, 1); commands != 2 || !bytes.Contains(got, []byte("last=200")) {
 		t.Errorf("retry: %d commands in total for %q", commands, got)

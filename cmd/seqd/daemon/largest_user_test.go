@@ -42,17 +42,20 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 				if err := execute(quiet, add(0, 10*c.percent)); err != nil {
 					t.Fatal(err)
 				}
+
 				for i := range c.careless {
 					conn, want := s.team(fmt.Sprint("careless", i)), fmt.Sprintf(`role "careless%d" use about`, i)
 					var err error
 					for object := 0; err == nil && object < 200; object++ {
 						err = execute(conn, add(object, 8))
 					}
+
 					if e, _ := errors.AsType[*pgconn.PgError](err); code(err) != "53200" || !strings.Contains(e.Detail, want) ||
 						strings.Contains(e.Detail, "more than those of any other role") != (i == 0) {
 						t.Fatalf("careless role %d: %#v", i, err)
 					}
 				}
+
 				for i := range 8 {
 					if err := execute(quiet, add(0, 1)); err != nil {
 						t.Fatalf("change %d of the quiet role: %v", i, err)
@@ -72,9 +75,11 @@ func TestSettingsCountForTheirRole(t *testing.T) {
 			size /= 2
 		}
 	}
+
 	if code(err) != "53200" {
 		t.Fatal(err)
 	}
+
 	answers(t, admin, []answer{{"CREATE ROLE other; SELECT 1", "1"}})
 }
 
@@ -91,10 +96,12 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 			{fmt.Sprintf(who, name), "1"},
 		})
 	}
+
 	answers(t, busy, []answer{{fmt.Sprintf(who, "s0"), "0"}})
 	answers(t, quiet, []answer{{fmt.Sprintf(who, "s"), "1"}, {"COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 950_000) + "'; SELECT 1", "1"}})
 	answers(t, busy, []answer{{fmt.Sprintf(who, "s0"), "0"}})
 	answers(t, quiet, []answer{{fmt.Sprintf(who, "s"), "1"}})
+
 	if used, limit := s.member.forward.AuditUsage(); limit >= 128<<10 || used > limit {
 		t.Errorf("beside a nearly full catalog, the records use %d of %d bytes", used, limit)
 	}
@@ -102,13 +109,16 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 
 func TestLeasesDoNotBlockDefinitions(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	s := startSQL(t, "--catalog-memory", "1MiB")
 	quiet, careless := s.team("quiet"), s.team("careless")
 	const comment = "CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS '%s'; SELECT 1"
+
 	answers(t, careless, []answer{
 		{fmt.Sprintf(comment, strings.Repeat("x", 1_000_000)), "1"},
 		{"SELECT count(seqd.lease('pool', '1 hour')) FROM generate_series(1, 700)", "700"},
 	})
+
 	answers(t, quiet, []answer{{fmt.Sprintf(comment, "x"), "1"}})
 }
 
@@ -124,6 +134,7 @@ func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
 	for ; err == nil && copies < 50; copies++ {
 		err = execute(admin, fmt.Sprintf("CREATE DATABASE copy%d TEMPLATE postgres", copies))
 	}
+
 	e, _ := errors.AsType[*pgconn.PgError](err)
 	if code(err) != "53200" || !strings.Contains(e.Detail, "worker ID leases") || !strings.Contains(e.Hint, "seqd.free") {
 		t.Fatalf("after %d copies: %#v", copies, err)
@@ -135,15 +146,18 @@ func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
 		{"SELECT seqd.release('p', number, token) FROM seqd.lease('p', '1 hour')", "t"},
 		{"CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 200_000) + "'; SELECT 1", "1"},
 	})
+
 	must.OK(t, execute(admin, "CREATE DATABASE empty"))
 
 	for i := 2; i < 12; i++ {
 		must.OK(t, execute(admin, fmt.Sprint("DROP DATABASE copy", i)))
 	}
+
 	err = nil
 	for copies = 0; err == nil && copies < 50; copies++ {
 		err = execute(admin, fmt.Sprintf("CREATE DATABASE again%d TEMPLATE postgres", copies))
 	}
+
 	if copies == 1 || code(err) != "53200" {
 		t.Fatalf("after DROP DATABASE, attempt %d returned %v", copies, err)
 	}
@@ -152,6 +166,7 @@ func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
 	if err := execute(admin, "CREATE DATABASE last TEMPLATE postgres"); code(err) != "53200" {
 		t.Fatalf("with revoked leases: %v", err)
 	}
+
 	column(t, admin, "SELECT seqd.free(pool, number, token) FROM seqd.ended_leases()")
 	must.OK(t, execute(admin, "CREATE DATABASE last TEMPLATE postgres"))
 }

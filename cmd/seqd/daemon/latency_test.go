@@ -13,6 +13,7 @@ import (
 func TestEveryPathIsTimed(t *testing.T) {
 	c := connect(t, startPlain(t))
 	prepareLoads(t, c, " CACHE 1000000")
+
 	timed := func(request []byte, ready int) bool {
 		before, _, _ := latency.Nextval.Read()
 		for range 1_000_000 {
@@ -23,6 +24,7 @@ func TestEveryPathIsTimed(t *testing.T) {
 		}
 		return false
 	}
+
 	for name, l := range loads(t) {
 		for range 3 { // Reach the replay fast path.
 			c.ask(l.bytes, l.ready)
@@ -31,6 +33,7 @@ func TestEveryPathIsTimed(t *testing.T) {
 			t.Fatalf("%s is never timed", name)
 		}
 	}
+
 	if !timed(encode(t, &pgproto3.Query{String: "SELECT nextval('s') + 1"}), 1) {
 		t.Error("the slow path is never timed")
 	}

@@ -22,6 +22,7 @@ func emptyCluster(name string, logger *slog.Logger) func(context.Context) (*node
 		if !converts {
 			logger.Warn("the case conversion of the locale is not supported", "locale", name, "lc_ctype", ctype)
 		}
+
 		return node.NewState(engine.NewStoreWithLocale(collate, ctype)), nil
 	}
 }

@@ -20,6 +20,7 @@ func TestStalledLargeMessageHoldsNoTimeSlice(t *testing.T) {
 		stalled.in <- large[:len(large)-2]
 		stalled.in <- large[len(large)-2 : len(large)-1] // This send returns when the server has read the first part.
 	}
+
 	if got := connect(t, srv).ask(large, 1); !bytes.Contains(got, []byte("complete")) {
 		t.Errorf("the response is %q", got)
 	}

@@ -61,6 +61,7 @@ func TestMemoryBudgetIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	stored := maxStoredData(defaultMemoryOptions, memory)
 	for name, bytes := range map[string]int64{
 		"Object definitions (": catalogMemory(defaultMemoryOptions, memory),

@@ -69,9 +69,11 @@ func TestResumeSkipsWithOneCommit(t *testing.T) {
 	answers(t, conn, []answer{{"SELECT nextval('s1')", "1"}})
 	before := s.member.node.Applied()
 	column(t, conn, "SELECT count(seqd.resume(oid::regclass, skip => 1000)) FROM pg_class WHERE relkind = 'S'")
+
 	if entries := s.member.node.Applied() - before; entries > 20 {
 		t.Errorf("200 sequences took %d log entries", entries)
 	}
+
 	answers(t, conn, []answer{
 		{"SELECT values_given, skipped FROM seqd.stat_sequences() WHERE sequencename = 's1'", "1 1000"},
 		{"SELECT nextval('s1'), nextval('s200'), nextval('s200', 'key')", "1002 1001 1001"},
@@ -107,10 +109,13 @@ func TestLeases(t *testing.T) {
 func TestStatSequences(t *testing.T) {
 	s := startSQL(t)
 	conn, other := s.connect("postgres"), s.connect("postgres")
+
 	row := func(columns, sequence string) string {
 		return "SELECT " + columns + " FROM seqd.stat_sequences() WHERE sequencename = '" + sequence + "'"
 	}
+
 	answers(t, other, []answer{{"CREATE SEQUENCE c CACHE 10; SELECT 1", "1"}, {"SELECT nextval('c')", "1"}})
+
 	answers(t, conn, []answer{
 		{"CREATE SEQUENCE quiet; SELECT count(*) FROM seqd.stat_sequences()", "1"},
 		{"CREATE TABLE orders (id serial, small smallint DEFAULT nextval('c')); ALTER SEQUENCE orders_id_seq AS bigint; SELECT 1", "1"},
@@ -122,11 +127,13 @@ func TestStatSequences(t *testing.T) {
 		{"DISCARD SEQUENCES; " + row("values_given, skipped_by_sessions", "c"), "11 9"},
 		{"SELECT setval('c', 100); " + row("values_given, skipped_by_setval, skipped", "c"), "11 80 89"},
 	})
+
 	answers(t, other, []answer{
 		{"SELECT nextval('c')", "101"}, // setval has invalidated the cached values.
 		{row("values_given, skipped_by_sessions, skipped_by_setval, last_value", "c"), "12 9 89 110"},
 		{"DISCARD SEQUENCES; " + row("values_given + skipped = last_value", "c"), "t"},
 	})
+
 	answers(t, conn, []answer{
 		{"CREATE ROLE joe; SET ROLE joe; " + row("last_value, values_given", "c"), " "},
 		{"RESET ROLE; GRANT SELECT ON SEQUENCE c TO joe; SET ROLE joe; " + row("last_value, values_given, last_role", "c"), "110 3 "},
@@ -142,9 +149,11 @@ func TestStatSequences(t *testing.T) {
 func TestWho(t *testing.T) {
 	s := startSQL(t)
 	conn, other := s.connect("postgres"), s.connect("postgres")
+
 	who := func(value string) string {
 		return "SELECT outcome, first, last, role, address, pid FROM seqd.who('orders', " + value + ")"
 	}
+
 	pid := func(c *pgconn.PgConn) string { return " postgres 127.0.0.1 " + strconv.Itoa(int(c.PID())) }
 	answers(t, conn, []answer{
 		{"CREATE SEQUENCE orders CACHE 5; SELECT 1", "1"},
@@ -158,6 +167,7 @@ func TestWho(t *testing.T) {
 		{"SELECT first FROM seqd.nextval_range('orders', 100)", "6"},
 		{who("105"), "given 1 105" + pid(conn)}, // Adjacent values of one session form one allocation record.
 	})
+
 	answers(t, other, []answer{
 		{"SELECT nextval('orders')", "106"},
 		{"DISCARD SEQUENCES; " + who("106"), "given 106 110" + pid(other)},
@@ -172,11 +182,13 @@ func TestWho(t *testing.T) {
 		{"SECURITY LABEL FOR seqd ON SEQUENCE orders IS NULL; SELECT count(*) FROM pg_seclabels", "0"},
 		{who("1"), "55000"},
 	})
+
 	// A value that a transaction allocates after its own ALTER or TRUNCATE does not count as skipped. Neither does
 	// a value that is allocated a second time.
 	outcomes := func(sequence, value string) string {
 		return "SELECT string_agg(outcome, ', ') FROM seqd.who('" + sequence + "', " + value + ")"
 	}
+
 	const set = "skipped by setval or ALTER SEQUENCE"
 	answers(t, conn, []answer{
 		{"CREATE TABLE i (id serial, x int); SECURITY LABEL FOR seqd ON SEQUENCE i_id_seq IS 'audit=blocks'; SELECT 1", "1"},
@@ -195,6 +207,7 @@ func TestWho(t *testing.T) {
 		{outcomes("laps", "7"), "not a value of the sequence"},
 		{"DROP TABLE i; DROP SEQUENCE laps; SELECT 1", "1"},
 	})
+
 	db, _ := s.member.node.Catalog().Database("postgres")
 	if seq := slices.Collect(db.Sequences)[0]; len(db.AuditPages(seq.OID)) > 0 {
 		t.Error("the sequence still has allocation records")
@@ -207,6 +220,7 @@ type answer struct{ sql, want string }
 
 func answers(t *testing.T, conn *pgconn.PgConn, list []answer) {
 	t.Helper()
+
 	for _, c := range list {
 		results, err := conn.Exec(t.Context(), c.sql).ReadAll()
 		got := ""
@@ -221,6 +235,7 @@ func answers(t *testing.T, conn *pgconn.PgConn, list []answer) {
 			}
 			got = strings.Join(fields, " ")
 		}
+
 		if got != c.want {
 			t.Errorf("%s: %s, want %s", c.sql, got, c.want)
 		}

@@ -13,13 +13,16 @@ import (
 // column returns the first column of a query's result.
 func column(t *testing.T, conn *pgconn.PgConn, sql string) (values []string) {
 	t.Helper()
+
 	results, err := conn.Exec(t.Context(), sql).ReadAll()
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
+
 	for _, row := range results[len(results)-1].Rows {
 		values = append(values, string(row[0]))
 	}
+
 	return values
 }
 
@@ -108,12 +111,14 @@ func TestOwnPrivileges(t *testing.T) {
 			declared = append(declared, fn.Source) // Every view in the schema seqd is also a function.
 		}
 	}
+
 	declared = append(declared, "seqd.restored")
 	for _, object := range declared {
 		if !tested[object] {
 			t.Errorf("%s has no row in ownPrivileges", object)
 		}
 	}
+
 	if len(tested) != len(declared) {
 		t.Errorf("ownPrivileges tests %d objects, but %d are declared: %v", len(tested), len(declared), declared)
 	}
@@ -160,16 +165,19 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 	conn := s.connect("postgres")
 	const owners = "RESET ROLE; SELECT string_agg(number || role, ',') FROM seqd.leases()"
 	column(t, conn, "CREATE ROLE a; CREATE ROLE b; CREATE ROLE c LOGIN; CREATE ROLE member IN ROLE a")
+
 	lease := func(role string) string {
 		token := column(t, conn, "SET ROLE "+role+"; SELECT number || ', ' || token FROM seqd.lease('p', '1 hour')")[0]
 		return "SELECT seqd.renew('p', " + token + ")"
 	}
+
 	renewA, renewC := lease("a"), lease("c")
 	dropped, err := pgconn.Connect(t.Context(), "postgres://c@"+s.addr+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer dropped.Close(t.Context())
+
 	answers(t, conn, []answer{
 		{"SET ROLE member; " + renewA, "t"},
 		{"RESET ROLE; " + renewA, "t"},
@@ -185,6 +193,7 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 		{"RESET ROLE; DROP ROLE c; SELECT 1", "1"},
 		{owners, "0b,1c"},
 	})
+
 	answers(t, dropped, []answer{{renewC, "t"}, {"SELECT number FROM seqd.lease('q', '1 hour')", "42704"}})
 }
 
@@ -196,6 +205,7 @@ func TestSuperuserRevokesALease(t *testing.T) {
 		pool := fmt.Sprintf("'p%d'", i)
 		lease := " FROM seqd.lease(" + pool + ", '1 hour')"
 		args := "(" + pool + ", 0, " + column(t, conn, "DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease)[0] + ")"
+
 		answers(t, conn, []answer{
 			{"RESET ROLE; " + retire + "; SELECT 1", "1"},
 			{"SELECT seqd.free" + args, "55000"},
@@ -219,6 +229,7 @@ func TestLeaseSurvivesRotation(t *testing.T) {
 	const drop = "; DROP OWNED BY blue; DROP ROLE blue"
 	conn := startSQL(t).connect("postgres")
 	column(t, conn, "CREATE ROLE app; CREATE ROLE other; CREATE ROLE green IN ROLE app; CREATE ROLE stranger IN ROLE other, pg_monitor; SELECT 1")
+
 	for i, c := range []struct {
 		retire   string
 		stranger string // The result of a renewal by an unrelated role that has the token.
@@ -240,6 +251,7 @@ func TestLeaseSurvivesRotation(t *testing.T) {
 			pool := fmt.Sprintf("'p%d'", i)
 			lease, where := "FROM seqd.lease("+pool+", '1 hour')", " FROM seqd.leases() WHERE pool = "+pool
 			args := "(" + pool + ", 0, " + column(t, conn, "RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease)[0] + ")"
+
 			answers(t, conn, []answer{
 				{"RESET ROLE; " + c.retire + "; SELECT 1", "1"},
 				{"SET ROLE stranger; SELECT count(*), count(token)" + where, "1 0"},
@@ -262,6 +274,7 @@ func TestGrantOnOwnSchema(t *testing.T) {
 		"FUNCTION seqd.release(text, bigint, bigint)", "ROUTINE postgres.seqd.lease", "seqd.suspended_sequences"} {
 		answers(t, conn, []answer{{"REVOKE ALL ON " + target + " FROM PUBLIC", "0A000"}, {"GRANT ALL ON " + target + " TO PUBLIC", "0A000"}})
 	}
+
 	answers(t, conn, []answer{
 		{"ALTER DEFAULT PRIVILEGES IN SCHEMA seqd REVOKE ALL ON FUNCTIONS FROM PUBLIC", "0A000"},
 		// A user's schema of the same name has privileges, but they do not apply to the built-in functions.
@@ -269,16 +282,19 @@ func TestGrantOnOwnSchema(t *testing.T) {
 		{"REVOKE ALL ON FUNCTION seqd.release FROM PUBLIC", "0A000"},
 		{"REVOKE ALL ON seqd.suspended_sequences FROM PUBLIC", "0A000"},
 	})
+
 	config, err := pgconn.ParseConfig("postgres://postgres@" + s.addr + "/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	warning := ""
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warning += n.Message }
 	if conn, err = pgconn.ConnectConfig(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
+
 	column(t, conn, "REVOKE USAGE ON SCHEMA seqd FROM PUBLIC")
 	if !strings.Contains(warning, "no effect on the built-in functions") {
 		t.Errorf("REVOKE on a user's schema seqd sent the warning %q", warning)

@@ -29,29 +29,35 @@ import (
 // connectSocket is like connect, but uses a TCP socket. The session then runs on the event loop and can be parked.
 func connectSocket(t *testing.T, srv *server.Server) (c *wireClient, socket net.Conn, pid int32) {
 	t.Helper()
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	if socket, err = net.Dial("tcp", l.Addr().String()); err != nil {
 		t.Fatal(err)
 	}
+
 	accepted, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	go srv.ServeConn(accepted)
 	c = &wireClient{t: t, in: make(chan []byte), out: make(chan []byte, 1), taken: make(chan struct{}, 1)}
 	t.Cleanup(func() {
 		close(c.in)
 		_ = socket.Close()
 	})
+
 	go func() {
 		for b := range c.in {
 			_, _ = socket.Write(b) // A failure shows as a missing response.
 		}
 	}()
+
 	go func() {
 		for r := bufio.NewReader(socket); ; <-c.taken {
 			head, err := r.Peek(5)
@@ -63,6 +69,7 @@ func connectSocket(t *testing.T, srv *server.Server) (c *wireClient, socket net.
 			c.out <- message
 		}
 	}()
+
 	greeting := c.ask(encode(t, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "postgres"}}), 1)
 	_, key, _ := bytes.Cut(greeting, []byte("K\x00\x00\x00\x0c"))
 	return c, socket, int32(binary.BigEndian.Uint32(key))
@@ -83,6 +90,7 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 	prepareKeyed(t, slow)
 	parked.ask(simple(t, "SET statement_timeout = '1h'"), 1)
 	slow.ask(simple(t, "SET transaction_timeout = '1h'"), 1)
+
 	for r := (keyedStream{Rand: rand.New(rand.NewPCG(3, 4)), t: t}); r.round < 300; r.round++ {
 		messages := r.pipeline()
 		if got, want := parked.askAll(messages), slow.askAll(messages); !bytes.Equal(got, want) {
@@ -157,28 +165,34 @@ func parkClient(t *testing.T, sql string) *parkedClient {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	logger := slog.New(slog.DiscardHandler)
 	gate, err := openAccess(&cli.Serve, logger)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	gate.member = m
 	p := &parkedClient{backend: &heldBackend{Backend: m.backend, started: make(chan func(), 1)}, directory: newDirectory(&config.Serve{}, m), request: simple(t, sql)}
 	srv := newServer(&cli.Serve, p.backend, gate, map[string]string{}, p.directory, newCapacity(&cli.Serve, logger), logger)
 	p.other = connect(t, srv)
 	p.other.ask(simple(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), 1)
 	p.wireClient, p.socket, p.pid = connectSocket(t, srv)
+
 	for range 3 {
 		p.ask(p.request, 1)
 	}
+
 	p.backend.hold.Store(true)
 	p.in <- p.request
 	p.wake = <-p.backend.started
 	p.backend.hold.Store(false)
 	p.awaitActivity("active: " + sql)
+
 	for bytes.Contains(stacks(), []byte("(*Session).Run(")) {
 		time.Sleep(time.Millisecond) // The test times out if the parked session keeps a goroutine.
 	}
+
 	return p
 }
 
@@ -198,6 +212,7 @@ func (p *parkedClient) expect(want string) {
 		message := <-p.out
 		got, last = append(got, message...), message[0]
 	}
+
 	if !bytes.Contains(got, []byte(want)) {
 		p.t.Errorf("got %q, want %q", got, want)
 	}
@@ -251,6 +266,7 @@ func TestParkedEvents(t *testing.T) {
 		t.Run("plain, "+name, func(t *testing.T) { event(parkClient(t, plain)) })
 		t.Run("keyed, "+name, func(t *testing.T) { event(parkClient(t, keyed)) })
 	}
+
 	t.Run("unknown outcome", func(t *testing.T) {
 		p := parkClient(t, keyed)
 		p.backend.fail.Store(sqlstate.UnknownOutcome(nil))
@@ -268,16 +284,19 @@ func TestParkedStatementTimeout(t *testing.T) {
 	srv := startPlain(t)
 	holder, request := connect(t, srv), simple(t, "SELECT nextval('s')")
 	holder.ask(simple(t, "CREATE SEQUENCE s"), 1)
+
 	// wait starts a statement that waits for the holder's lock, in a session that has already allocated three values.
 	wait := func(timeout string) *parkedClient {
 		p := &parkedClient{other: connect(t, srv)}
 		p.wireClient, p.socket, p.pid = connectSocket(t, srv)
 		p.ask(simple(t, "SET statement_timeout = '"+timeout+"'"), 1)
+
 		for values := 0; values < 3; {
 			if !bytes.Contains(p.ask(request, 1), []byte("57014")) { // A busy machine can exceed a short timeout.
 				values++
 			}
 		}
+
 		holder.ask(simple(t, "BEGIN; ALTER SEQUENCE s INCREMENT 1"), 1)
 		p.in <- request
 		return p
@@ -288,12 +307,14 @@ func TestParkedStatementTimeout(t *testing.T) {
 	for bytes.Contains(stacks(), []byte("(*Session).Run(")) {
 		time.Sleep(time.Millisecond) // The test times out if the waiting session keeps a goroutine.
 	}
+
 	holder.ask(simple(t, "ROLLBACK"), 1)
 	patient.expect(row(4))
 
 	impatient := wait("100ms")
 	impatient.expect("canceling statement due to statement timeout")
 	holder.ask(simple(t, "ROLLBACK"), 1)
+
 	for bytes.Contains(impatient.ask(request, 1), []byte("57014")) { // The test times out if the deadline is not reset.
 	}
 }

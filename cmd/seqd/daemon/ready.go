@@ -32,7 +32,9 @@ func announceWhenWritable(cfg *config.Serve, m *member, line string, logger *slo
 		announceReady(cfg, line, logger)
 		return
 	}
+
 	logger.Error("not ready until the disk has free space", "data_dir", cfg.DataDir)
+
 	// Otherwise "systemctl start" would block, and so would a package upgrade.
 	notifySystemd(logger, sdnotify.Ready, sdnotify.Status("not ready until the disk of "+cfg.DataDir+" has free space"))
 	go func() {
@@ -73,6 +75,7 @@ func readyLine(cfg *config.Serve, listeners server.Listeners, socketDir string) 
 	if socketDir != "" {
 		data = "socket in " + socketDir + ", " + data
 	}
+
 	return fmt.Sprintf("seqd %s ready: listening on %s, %s; try: %s", cfg.Version, listeners, data, psql(cfg, listeners))
 }
 
@@ -82,10 +85,12 @@ func psql(cfg *config.Serve, listeners server.Listeners) string {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
+
 	command := fmt.Sprintf("psql -h %s -p %s -U %s", host, port, shellWord(cfg.SuperuserName()))
 	if cfg.Database != "" || cfg.Superuser != "" {
 		command += " -d " + shellWord(cmp.Or(cfg.Database, "postgres"))
 	}
+
 	return command
 }
 

@@ -47,6 +47,7 @@ var releaseAfterBursts = sync.OnceFunc(func() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+
 	wake := make(chan struct{}, 1)
 	afterEachCollection(func() bool {
 		select {
@@ -55,6 +56,7 @@ var releaseAfterBursts = sync.OnceFunc(func() {
 		}
 		return true
 	})
+
 	go func() {
 		r := &releaser{sample: sampleHeap, sleep: time.Sleep, release: debug.FreeOSMemory}
 		for range wake {
@@ -69,12 +71,14 @@ func (r *releaser) collected() {
 	if now.collections == r.released.collections || now.allocated-r.released.allocated < burstBytes {
 		return
 	}
+
 	for quiet := false; !quiet; {
 		before := now
 		r.sleep(quietInterval)
 		now = r.sample()
 		quiet = now.allocated-before.allocated < quietBytes
 	}
+
 	if now.retained >= burstBytes {
 		r.released = now
 		r.release()

@@ -24,6 +24,7 @@ func TestReleaseAfterBurst(t *testing.T) {
 			}
 		},
 	}
+
 	for _, step := range []struct {
 		name                           string
 		allocated, automatic, retained uint64

@@ -25,6 +25,7 @@ func connectKeyed(t testing.TB, rows int) *keyed {
 	} {
 		c.query(sql)
 	}
+
 	return c
 }
 

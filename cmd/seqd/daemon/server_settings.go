@@ -17,6 +17,7 @@ func showAccess(cfg *config.Serve, shown map[string]string) {
 	if cfg.AuthTimeout != time.Minute {
 		shown["authentication_timeout"] = seconds(cfg.AuthTimeout)
 	}
+
 	for name, file := range map[string]string{
 		"hba_file": cfg.HBAFile, "ident_file": cfg.IdentFile,
 		"ssl_cert_file": cfg.TLSCert, "ssl_key_file": cfg.TLSKey, "ssl_ca_file": cfg.TLSClientCA,
@@ -38,5 +39,6 @@ func seconds(d time.Duration) string {
 			return fmt.Sprint(n/unit.size, unit.name)
 		}
 	}
+
 	return fmt.Sprint(n, "s")
 }

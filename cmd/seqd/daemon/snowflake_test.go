@@ -15,9 +15,11 @@ func TestSnowflakeRecipe(t *testing.T) {
 	if len(code) != 2 {
 		t.Fatalf("the page has %d statements", len(code))
 	}
+
 	reserve := func(number, clock string) string {
 		return strings.NewReplacer("$1", number, "$2", clock).Replace(code[1][1])
 	}
+
 	answers(t, startSQL(t).connect("postgres"), []answer{
 		{code[0][1] + reserve("0", "100000"), "100000 109999"},
 		{reserve("0", "95000"), "110000 119999"}, // The next holder's clock is slow.

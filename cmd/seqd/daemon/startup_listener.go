@@ -43,10 +43,12 @@ func setDeadline(l net.Listener, t time.Time) error {
 func (l *startupListener) open(why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.why = why
 	if l.closed || l.server != nil {
 		return
 	}
+
 	l.server = server.New(server.Config{Authenticator: l, Wire: l.wire, Logger: l.logger})
 	for _, listener := range l.listeners {
 		l.served.Go(func() { _ = l.server.Serve(borrowed{listener}) }) // Serve returns when startupListener.close is called.
@@ -65,16 +67,19 @@ func (l *startupListener) waitForOthers(what string) {
 func (l *startupListener) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.closed = true
 	if l.server == nil {
 		return nil
 	}
+
 	_ = l.server.Close() // These clients have no sessions, so nothing is lost.
 	l.served.Wait()
 	errs := make([]error, len(l.listeners))
 	for i, listener := range l.listeners {
 		errs[i] = setDeadline(listener, time.Time{})
 	}
+
 	return errors.Join(errs...)
 }
 

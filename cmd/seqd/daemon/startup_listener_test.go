@@ -24,22 +24,27 @@ func TestStartupListener(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer systemd.Close()
+
 	t.Setenv("NOTIFY_SOCKET", systemd.LocalAddr().String())
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
+
 	l := &startupListener{listeners: server.Listeners{listener}, logger: slog.New(slog.DiscardHandler)}
 	l.open("it looks for a")
 	l.waitForOthers("it looks for b")
 	told := make([]byte, 100)
+
 	n, err := systemd.Read(told)
 	if want := "READY=1\nSTATUS=it looks for b"; err != nil || string(told[:n]) != want {
 		t.Errorf("systemd received %q, %v; want READY=1 and the status", told[:n], err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
+
 	_, err = pgx.Connect(ctx, "postgres://postgres@"+listener.Addr().String()+"/postgres?sslmode=prefer")
 	var refusal *pgconn.PgError
 	if !errors.As(err, &refusal) || refusal.Code != "57P03" || !strings.HasSuffix(refusal.Message, "starting up: it looks for b") {
@@ -48,6 +53,7 @@ func TestStartupListener(t *testing.T) {
 	if err := l.close(); err != nil {
 		t.Fatal(err)
 	}
+
 	l.open("too late")
 	accepted := make(chan error, 1)
 	go func() {
@@ -57,11 +63,13 @@ func TestStartupListener(t *testing.T) {
 		}
 		accepted <- err
 	}()
+
 	conn, err := net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	if err := <-accepted; err != nil {
 		t.Errorf("Accept failed after the startup listener released the socket: %v", err)
 	}

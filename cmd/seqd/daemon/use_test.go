@@ -8,6 +8,7 @@ func TestStatSequencesAtTheEdges(t *testing.T) {
 	row := func(columns, sequence string) string {
 		return "; SELECT " + columns + " FROM seqd.stat_sequences() WHERE sequencename = '" + sequence + "'"
 	}
+
 	const far = "SELECT setval('far', 1), setval('far', 9000000000000000000);"
 	answers(t, startSQL(t).connect("postgres"), []answer{
 		{"CREATE SEQUENCE far CACHE 5; CREATE SEQUENCE s MAXVALUE 100; CREATE SEQUENCE n; SELECT 1", "1"},

@@ -41,6 +41,7 @@ func Of(path string, notes io.Writer) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for t.dir = t.Path; ; t.dir = filepath.Dir(t.dir) {
 		info, err := os.Lstat(t.dir)
 		if err == nil && info.IsDir() {
@@ -51,12 +52,14 @@ func Of(path string, notes io.Writer) (*Target, error) {
 			return nil, err
 		}
 	}
+
 	for link, uid := range links {
 		if os.Geteuid() == 0 && uid != 0 && uid != t.uid {
 			return nil, fmt.Errorf("the symbolic link %s belongs to user %s but leads to a directory of user %s, so it was not followed; "+
 				"if you intend to write to %s, pass that path", link, name(uid), name(t.uid), t.Path)
 		}
 	}
+
 	return t, nil
 }
 
@@ -81,29 +84,36 @@ func (t *Target) resolve(path string) (links map[string]int, err error) {
 		}
 		path = current + "/" + path
 	}
+
 	t.Path, links = "/", map[string]int{}
 	for rest, followed := strings.Split(path, "/"), 0; len(rest) > 0; {
 		next := filepath.Join(t.Path, rest[0])
 		rest = rest[1:]
+
 		info, err := os.Lstat(next)
 		if err != nil || info.Mode()&fs.ModeSymlink == 0 {
 			t.Path = next // If Lstat failed, the write will either create the file or report the same error.
 			continue
 		}
+
 		followed++
 		if followed > maxLinks {
 			return nil, fmt.Errorf("%s: %w", path, syscall.ELOOP)
 		}
+
 		to, err := os.Readlink(next)
 		if err != nil {
 			return nil, err
 		}
+
 		links[next], _ = ids(info)
 		if filepath.IsAbs(to) {
 			t.Path = "/"
 		}
+
 		rest = append(strings.Split(to, "/"), rest...)
 	}
+
 	return links, nil
 }
 
@@ -114,10 +124,12 @@ func Prepare(dir, userName string, mode fs.FileMode, notes io.Writer) (*Target, 
 	if err != nil || userName == "" || os.Geteuid() != 0 || t.uid != 0 || t.dir == t.Path {
 		return t, err
 	}
+
 	u, err := user.Lookup(userName)
 	if err != nil {
 		return t, nil
 	}
+
 	t.dir, t.uid, t.gid = t.Path, number(u.Uid), number(u.Gid)
 	if err := os.MkdirAll(filepath.Dir(t.Path), 0o755); err != nil {
 		return nil, err
@@ -125,6 +137,7 @@ func Prepare(dir, userName string, mode fs.FileMode, notes io.Writer) (*Target, 
 	if err := os.Mkdir(t.Path, mode); err != nil {
 		return nil, err
 	}
+
 	return t, os.Lchown(t.Path, t.uid, t.gid)
 }
 
@@ -137,6 +150,7 @@ func (t *Target) Do(write func() error) error {
 	if os.Geteuid() != 0 || t.uid == 0 {
 		return write()
 	}
+
 	gid := os.Getegid()
 	groups, err := os.Getgroups()
 	if err != nil {
@@ -149,6 +163,7 @@ func (t *Target) Do(write func() error) error {
 		err = fmt.Errorf("%w\nThe command ran as user %[2]s, who owns %[3]s. Make sure that this user can reach the directory and owns its files (chown -R %[2]s: %[3]s)",
 			err, t.User(), t.dir)
 	}
+
 	return errors.Join(err, syscall.Seteuid(0), syscall.Setegid(gid), syscall.Setgroups(groups))
 }
 
@@ -170,11 +185,13 @@ func (t *Target) assume(setGroup, setUser func(int) error) bool {
 	if err == nil {
 		err = setUser(t.uid)
 	}
+
 	if err != nil {
 		fmt.Fprintf(t.notes, "seqd: warning: cannot switch to user %s, who owns %s (%v); new files will belong to root\n", t.User(), t.dir, err)
 	} else {
 		fmt.Fprintf(t.notes, "seqd: writing files as user %s, who owns %s\n", t.User(), t.dir)
 	}
+
 	t.notes = io.Discard // Report only once, even if Do is called several times.
 	return err == nil
 }
@@ -189,6 +206,7 @@ func (t *Target) groups() []int {
 	case err != nil:
 		return []int{t.gid}
 	}
+
 	groups := []int{number(u.Gid)}
 	others, _ := u.GroupIds() // The primary group is enough if the others are unknown.
 	for _, id := range others {
@@ -196,6 +214,7 @@ func (t *Target) groups() []int {
 			groups = append(groups, number(id))
 		}
 	}
+
 	return groups
 }
 

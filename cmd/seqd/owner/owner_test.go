@@ -19,9 +19,11 @@ const other = 54321
 // directories returns a directory of root, and a subdirectory that belongs to the user other.
 func directories(t *testing.T) (roots, others string) {
 	t.Helper()
+
 	if os.Geteuid() != 0 {
 		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
 	}
+
 	roots = t.TempDir()
 	others = filepath.Join(roots, "other")
 	must.OK(t, errors.Join(os.Chmod(filepath.Dir(roots), 0o755), os.Chmod(roots, 0o755), os.Mkdir(others, 0o700), os.Chown(others, other, 0)))
@@ -33,6 +35,7 @@ func write(path string) error {
 	if err != nil {
 		return err
 	}
+
 	return target.Do(func() error {
 		return errors.Join(os.MkdirAll(filepath.Dir(target.Path), 0o700), os.WriteFile(target.Path, []byte("new"), 0o600))
 	})
@@ -41,10 +44,12 @@ func write(path string) error {
 func TestNewFilesBelongToTheOwner(t *testing.T) {
 	roots, others := directories(t)
 	must.OK(t, os.Symlink("other", filepath.Join(roots, "link")))
+
 	for path, want := range map[string]int{others + "/a": other, others + "/missing/b": other, roots + "/link/c": other, roots + "/d": 0} {
 		must.OK(t, write(path))
 		info, err := os.Stat(path)
 		must.OK(t, err)
+
 		if uid, gid := ids(info); uid != want || (want != 0 && gid == 0) {
 			t.Errorf("%s belongs to %d:%d, want user %d", path, uid, gid, want)
 		}
@@ -58,16 +63,20 @@ func TestSymlinksCannotEscapeDirectory(t *testing.T) {
 	roots, others := directories(t)
 	secret := filepath.Join(roots, "secret")
 	must.OK(t, os.WriteFile(secret, []byte("old"), 0o660))
+
 	for name, to := range map[string]string{"file": secret, "dir": "..", "dangling": roots + "/new"} {
 		must.OK(t, errors.Join(os.Symlink(to, filepath.Join(others, name)), os.Lchown(filepath.Join(others, name), other, other)))
 	}
+
 	for _, name := range []string{"file", "dir/secret", "dangling"} {
 		if err := write(filepath.Join(others, name)); err == nil || !strings.Contains(err.Error(), "was not followed") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+
 	target, err := Of(others, io.Discard)
 	must.OK(t, err)
+
 	err = target.Do(func() error { return os.WriteFile(filepath.Join(others, "file"), nil, 0o600) })
 	if !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "chown -R") {
 		t.Errorf("a link inside the directory: %v", err)

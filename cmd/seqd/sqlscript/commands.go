@@ -53,6 +53,7 @@ func (s *Session) command(ctx context.Context, st statement, script *scanner) er
 		// package supports runs a program.
 		return nil
 	}
+
 	return fmt.Errorf(`the psql command %s is not supported in this form; the supported commands are \c, \echo, \encoding, \g, \gexec, \i, \ir, \q and \set ON_ERROR_STOP`, name)
 }
 
@@ -71,6 +72,7 @@ func (s *Session) Set(name, value string) error {
 	default:
 		return fmt.Errorf(`unrecognized value %q for "ON_ERROR_STOP": Boolean expected`, value)
 	}
+
 	return nil
 }
 
@@ -83,6 +85,7 @@ func (s *Session) executeResults(ctx context.Context, sql string) error {
 			err = s.RunCommand(ctx, string(value), strings.NewReader(""))
 		}
 	}
+
 	return err
 }
 
@@ -96,6 +99,7 @@ func (s *Session) connect(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == "-reuse-previous=on" {
 		args = args[1:]
 	}
+
 	var names [2]string
 	for i, arg := range args {
 		m := databaseOnly.FindStringSubmatch(arg)
@@ -108,6 +112,7 @@ func (s *Session) connect(ctx context.Context, args []string) error {
 			names[i] = arg
 		}
 	}
+
 	return s.Open(ctx, cmp.Or(names[1], s.user), cmp.Or(names[0], s.database))
 }
 
@@ -127,6 +132,7 @@ func arguments(text string) []string {
 			args[i] = strings.ReplaceAll(arg[1:len(arg)-1], q+q, q)
 		}
 	}
+
 	return args
 }
 

@@ -41,10 +41,12 @@ func (s *scanner) readLine() (string, error) {
 	if line == "" || (err != nil && err != io.EOF) {
 		return "", err
 	}
+
 	s.line++
 	if s.line == 1 {
 		line = strings.TrimPrefix(line, "\ufeff")
 	}
+
 	return line, nil
 }
 
@@ -94,17 +96,21 @@ func (s *scanner) next() (statement, error) {
 			case strings.Contains(s.rest, "\x00"):
 				return statement{}, errNotText
 			}
+
 			continue
 		}
+
 		outside := l.quote == "" && l.comments == 0
 		if outside && s.rest[0] == '\\' {
 			n := lineLength(s.rest)
 			l.command, s.rest = strings.TrimSpace(s.rest[:n]), s.rest[n:]
 			return l.result(), nil
 		}
+
 		if outside && strings.HasPrefix(s.rest, "--") && !strings.ContainsAny(s.rest, "\r\n") && hiddenLine.MatchString(s.rest) {
 			return statement{}, errLineEnds
 		}
+
 		end := outside && s.rest[0] == ';' && l.parentheses == 0 && l.blocks == 0
 		n, blank := l.token(s.rest, s.backslashes)
 		if l.text.Len() == 0 {
@@ -113,6 +119,7 @@ func (s *scanner) next() (statement, error) {
 		if l.text.Len() > 0 || !blank {
 			l.text.WriteString(s.rest[:n])
 		}
+
 		s.rest = s.rest[n:]
 		if end {
 			if l.copyIn && strings.TrimSpace(s.rest[lineLength(s.rest):]) != "" {
@@ -158,10 +165,12 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 		l.parentheses++
 	case c == ')':
 		l.parentheses = max(0, l.parentheses-1)
+
 	case isLetter(c):
 		for n < len(rest) && (isLetter(rest[n]) || rest[n] == '$' || ('0' <= rest[n] && rest[n] <= '9')) {
 			n++
 		}
+
 		if found := invisible.Describe(rest[:n]); found != "" && l.warning == nil {
 			l.warning = fmt.Errorf("the name %q %s; remove that character, or put the name in double quotes",
 				shown(rest[:n], l.text.String()), found)
@@ -169,8 +178,10 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 		if l.parentheses == 0 {
 			l.word(strings.ToLower(rest[:n]))
 		}
+
 		return n, false
 	}
+
 	return 1, false
 }
 
@@ -188,6 +199,7 @@ func (l *lexer) quoted(rest string) int {
 			return i
 		}
 	}
+
 	return len(rest)
 }
 
@@ -199,6 +211,7 @@ func (l *lexer) word(w string) {
 	if strings.Count(l.head, " ") < 4 {
 		l.head += w + " "
 	}
+
 	switch {
 	case strings.HasPrefix(l.head, "copy ") && (w == "stdin" || w == "stdout"):
 		l.copyIn, l.copyOut = l.copyIn || l.last == "from", l.copyOut || l.last == "to"
@@ -207,6 +220,7 @@ func (l *lexer) word(w string) {
 	case w == "end" && l.blocks > 0:
 		l.blocks--
 	}
+
 	l.last = w
 }
 
@@ -240,11 +254,14 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 					d.script.line, invisible.Describe(strings.TrimRight(d.rest, "\r\n")))
 			}
 		}
+
 		copied := copy(p[n:], d.rest)
 		n, d.rest = n+copied, d.rest[copied:]
 	}
+
 	if n > 0 {
 		return n, nil
 	}
+
 	return 0, d.err
 }

@@ -38,6 +38,7 @@ func TestScanner(t *testing.T) {
 			if err == io.EOF {
 				break
 			}
+
 			var rows []byte
 			if err == nil && st.copyIn {
 				rows, err = io.ReadAll(&copyData{script: s})
@@ -48,8 +49,10 @@ func TestScanner(t *testing.T) {
 			if st.sql == "" {
 				st.line = 0
 			}
+
 			got = append(got, fmt.Sprintf("%d:%s|%s|%s", st.line, st.sql, st.command, rows))
 		}
+
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%q:\n got %q\nwant %q", c.script, got, c.want)
 		}
@@ -68,6 +71,7 @@ func TestHiddenStatementsAreRejected(t *testing.T) {
 	if _, err := io.ReadAll(&copyData{script: newScanner(strings.NewReader("1\r\\.\ra;\r"))}); err != errLineEnds {
 		t.Errorf("statement after the rows of a COPY: got %v, want %v", err, errLineEnds)
 	}
+
 	for _, text := range []string{`\echo x \\ a;`, `\restrict x \i file`, "\\echo x\na;"} {
 		if err := (&Session{Output: io.Discard}).RunCommand(t.Context(), text, strings.NewReader("")); err == nil {
 			t.Errorf("%q was accepted", text)
@@ -98,6 +102,7 @@ func TestInvisibleCharactersInEndMarker(t *testing.T) {
 			t.Errorf("%q: got %v, want %q", rows, err, want)
 		}
 	}
+
 	// In CSV, such a line is a valid row, and the rows end at a later marker.
 	for rows, warns := range map[string]bool{"\\. \na;\n\\.\n": true, "1 \r\n\\.\r\n": false} {
 		d := &copyData{script: newScanner(strings.NewReader(rows)), strict: true}

@@ -45,6 +45,7 @@ func (s *Session) Open(ctx context.Context, user, database string) error {
 	if err != nil {
 		return err
 	}
+
 	s.Close(ctx)
 	s.conn, s.user, s.database = conn, user, database
 	return nil
@@ -70,12 +71,14 @@ func (s *Session) RunFile(ctx context.Context, path string) error {
 		return err
 	}
 	defer file.Close()
+
 	var r io.Reader = file
 	if strings.HasSuffix(path, ".gz") {
 		if r, err = gzip.NewReader(file); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
+
 	return s.Run(ctx, path, r)
 }
 
@@ -84,8 +87,10 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 	if len(s.files) == maxIncludeDepth {
 		return fmt.Errorf("scripts are nested more than %d levels deep", maxIncludeDepth)
 	}
+
 	s.files = append(s.files, name)
 	defer func() { s.files = s.files[:len(s.files)-1] }()
+
 	for script := newScanner(r); ; {
 		script.backslashes = s.conn.ParameterStatus("standard_conforming_strings") == "off"
 		st, err := script.next()
@@ -98,6 +103,7 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 		if st.sql == "" {
 			st.line = script.line
 		}
+
 		var failed *Error
 		switch {
 		case err == nil:
@@ -124,6 +130,7 @@ func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) 
 		}
 		whole.copyIn, whole.copyOut = whole.copyIn || st.copyIn, whole.copyOut || st.copyOut
 	}
+
 	if count > 1 && whole.command != "" {
 		return errors.New("a psql command must be the only statement of a command")
 	}
@@ -133,6 +140,7 @@ func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) 
 	if err := s.execute(ctx, whole, newScanner(stdin)); err != errQuit {
 		return err
 	}
+
 	return nil
 }
 
@@ -143,28 +151,35 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 	if st.command != "" {
 		return s.command(ctx, st, script)
 	}
+
 	var tag pgconn.CommandTag
 	var err error
 	switch {
 	case st.copyIn:
 		rows := &copyData{script: script, strict: s.RejectTruncated}
 		tag, err = s.conn.CopyFrom(ctx, rows, st.sql)
+
 		if ctx.Err() == nil {
 			// Skip the rows that a failed COPY has not read, so that they are not run as SQL.
 			if _, failed := io.Copy(io.Discard, rows); failed != nil {
 				return failed
 			}
 		}
+
 		s.warn(st.line, rows.warning)
+
 	case st.copyOut:
 		_, err = s.conn.CopyTo(ctx, s.Output, st.sql)
 		return s.describe(err)
+
 	default:
 		return s.query(ctx, st.sql, s.Result)
 	}
+
 	if err == nil && s.Result != nil {
 		s.Result(&pgconn.Result{CommandTag: tag})
 	}
+
 	return s.describe(err)
 }
 
@@ -185,6 +200,7 @@ func (s *Session) query(ctx context.Context, sql string, use func(*pgconn.Result
 			use(r)
 		}
 	}
+
 	return s.describe(results.Close())
 }
 
@@ -200,6 +216,7 @@ func (e *Error) Error() string {
 			text += "\n" + field[0] + ": " + field[1]
 		}
 	}
+
 	return text
 }
 

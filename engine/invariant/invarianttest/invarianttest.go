@@ -21,23 +21,29 @@ const childVariable = "SEQD_BREAK_INVARIANT"
 // inside a synctest bubble. The test fails if f returns, so f should end with the call that must not answer.
 func Stops(t *testing.T, rule invariant.Rule, f func()) (details string) {
 	t.Helper()
+
 	if os.Getenv(childVariable) == t.Name() {
 		f()
 		t.Fatal("the process was not stopped")
 	}
+
 	levels := strings.Split(t.Name(), "/")
 	for i, name := range levels {
 		levels[i] = "^" + regexp.QuoteMeta(name) + "$"
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
+
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run="+strings.Join(levels, "/"))
 	child.Env = append(os.Environ(), childVariable+"="+t.Name())
 	output, err := child.CombinedOutput()
+
 	_, details, found := strings.Cut(string(output), "seqd: broken invariant: "+string(rule)+": ")
 	if !found || child.ProcessState.ExitCode() != invariant.ExitStatus {
 		t.Fatalf("want a stop for the invariant %q, got %v:\n%s", rule, err, output)
 	}
+
 	details, _, _ = strings.Cut(details, "\n")
 	return details
 }

@@ -27,6 +27,7 @@ func CheckBounds(s Sequence, calls []Call) (found Violations) {
 			found = append(found, s.violation(OutOfBounds, detail, c))
 		}
 	}
+
 	return found
 }
 
@@ -44,6 +45,7 @@ func CheckUnique(s Sequence, calls []Call) (found Violations) {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -58,6 +60,7 @@ func CheckOrder(s Sequence, calls []Call) (found Violations) {
 	if s.PerNode {
 		list = only(calls, Next)
 	}
+
 	reported := map[*Call]bool{} // A call can break the order of its session and the order across sessions.
 	report := func(earlier, c *Call) {
 		detail := fmt.Sprintf("%s came after %s", c.result(), earlier.result())
@@ -68,11 +71,13 @@ func CheckOrder(s Sequence, calls []Call) (found Violations) {
 			reported[c], found = true, append(found, s.violation(OutOfOrder, detail, earlier, c))
 		}
 	}
+
 	for _, session := range groups(list, func(c *Call) int { return c.Session }) {
 		if session[0].Session != 0 {
 			s.sweep(session, session, func(c *Call) (begin, end time.Duration) { return c.Begin, c.Begin }, s.last, report)
 		}
 	}
+
 	switch {
 	case s.Cache <= 1 && s.PerNode:
 		for _, node := range groups(list, func(c *Call) int { return c.Node }) {
@@ -83,6 +88,7 @@ func CheckOrder(s Sequence, calls []Call) (found Violations) {
 	case !s.PerNode:
 		s.sweep(list, list, func(c *Call) (begin, end time.Duration) { return time.Duration(c.Run), time.Duration(c.Run) }, s.last, report)
 	}
+
 	return found
 }
 
@@ -98,9 +104,11 @@ func CheckStale(s Sequence, calls []Call) (found Violations) {
 		}
 		return s.first(c)
 	}
+
 	s.sweep(only(calls, Set, Advance, Drop), only(calls, Next), realTime, invalidated, func(earlier, c *Call) {
 		found = append(found, s.violation(Stale, fmt.Sprintf("%s came after %s", c.result(), earlier.result()), earlier, c))
 	})
+
 	return found
 }
 
@@ -119,6 +127,7 @@ func CheckCounter(name string, calls []Call) Violations {
 			return append(found, s.violation(Gap, detail, c)) // All greater values would report the same gap.
 		}
 	}
+
 	return found
 }
 
@@ -133,6 +142,7 @@ func Skipped(s Sequence, from, next int64, calls []Call) (skipped int64, found V
 			found = append(found, s.violation(OutOfBounds, detail, c))
 		}
 	}
+
 	return skipped, found
 }
 
@@ -142,14 +152,17 @@ func (s Sequence) sweep(earlier, later []*Call, when interval, limit func(*Call)
 	if len(earlier) == 0 {
 		return
 	}
+
 	begin := func(c *Call) time.Duration {
 		t, _ := when(c)
 		return t
 	}
+
 	end := func(c *Call) time.Duration {
 		_, t := when(c)
 		return t
 	}
+
 	earlier = sorted(earlier, end)
 	var furthest *Call
 	for _, c := range sorted(later, begin) {
@@ -158,6 +171,7 @@ func (s Sequence) sweep(earlier, later []*Call, when interval, limit func(*Call)
 				furthest = earlier[0]
 			}
 		}
+
 		if furthest == nil {
 			continue
 		}
@@ -252,8 +266,10 @@ func groups[K cmp.Ordered](list []*Call, key func(*Call) K) (all [][]*Call) {
 	for _, c := range list {
 		byKey[key(c)] = append(byKey[key(c)], c)
 	}
+
 	for _, k := range slices.Sorted(maps.Keys(byKey)) {
 		all = append(all, byKey[k])
 	}
+
 	return all
 }

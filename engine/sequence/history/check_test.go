@@ -28,22 +28,27 @@ func (c Call) to(last int64) Call {
 	c.Last = last
 	return c
 }
+
 func (c Call) epoch(n uint64) Call {
 	c.Epoch = n
 	return c
 }
+
 func (c Call) session(n int) Call {
 	c.Session = n
 	return c
 }
+
 func (c Call) node(n int) Call {
 	c.Node = n
 	return c
 }
+
 func (c Call) run(n int) Call {
 	c.Run = n
 	return c
 }
+
 func (c Call) uncalled() Call {
 	c.Uncalled = true
 	return c
@@ -159,11 +164,14 @@ func TestErrNamesBothCalls(t *testing.T) {
 	if err := Check(up, r.Calls()).Err(); err != nil {
 		t.Errorf("one correct call: %v", err)
 	}
+
 	for range maxShown + 2 {
 		r.End(Call{First: 5, Last: 5, Begin: r.Begin(), Source: "my record"})
 	}
+
 	const first = "s: value out of order: value 5 came after value 7\n" +
 		"\tvalue 7 in epoch 0: session 3, node 2, run 1, from 1ns to 2ns\n\tmy record\n"
+
 	err := CheckOrder(up, r.Calls()).Err()
 	if err == nil || !strings.HasPrefix(err.Error(), first) || !strings.HasSuffix(err.Error(), "\nand 2 more violations") {
 		t.Errorf("got %v\nwant %s...\nand 2 more violations", err, first)
@@ -178,9 +186,11 @@ func TestAgainstReference(t *testing.T) {
 		s, calls := randomHistory(rand.New(rand.NewPCG(seed, 0)))
 		before := slices.Clone(calls)
 		found := Check(s, calls)
+
 		if !slices.Equal(calls, before) {
 			t.Fatalf("seed %d: Check modified the calls", seed)
 		}
+
 		for kind, want := range reference(s, calls) {
 			if got := found.Count(kind); got != want {
 				t.Fatalf("seed %d: %q was found %d times, want %d\n%+v\n%#v\n%v", seed, kind, got, want, s, calls, found.Err())
@@ -188,6 +198,7 @@ func TestAgainstReference(t *testing.T) {
 			histories[kind] += min(want, 1)
 		}
 	}
+
 	for kind, n := range histories {
 		if n < seeds/20 || n > seeds-seeds/20 {
 			t.Errorf("%d of %d histories have a %s, so the comparison says little", n, seeds, kind)
@@ -206,6 +217,7 @@ func randomHistory(rng *rand.Rand) (s Sequence, calls []Call) {
 		c.Epoch, c.Uncalled = uint64(t+rng.IntN(6))/20, (op == Read || op == Set) && rng.IntN(2) == 0
 		calls = append(calls, c.session(rng.IntN(4)).node(rng.IntN(2)).run(t/15))
 	}
+
 	return s, calls
 }
 
@@ -217,6 +229,7 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 		}
 		return int64(c.Epoch)*1000 + 2*v/s.Increment
 	}
+
 	ordered := func(c Call) bool { return c.Op == Next || (!s.PerNode && (c.Op == Read || c.Op == Set)) }
 	counts := map[Kind]int{OutOfBounds: 0, Duplicate: 0, OutOfOrder: 0, Stale: 0}
 	for i, c := range calls {
@@ -226,6 +239,7 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 			if p.Op == Next {
 				reached = state(p, p.Last)
 			}
+
 			precedes := (p.Session == c.Session && c.Session != 0 && p.Begin < c.Begin) ||
 				(s.Cache == 1 && p.End < c.Begin && (!s.PerNode || p.Node == c.Node)) ||
 				(s.Cache > 1 && !s.PerNode && p.Run < c.Run)
@@ -236,6 +250,7 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 				(p.Op == Drop || (p.Op == Set && c.Epoch < p.Epoch) || (p.Op == Advance && state(c, c.First) <= reached)) {
 				is[Stale] = true
 			}
+
 			// Of two blocks that overlap, the one that starts later is the duplicate.
 			for v := p.First; c.Op == Next && p.Op == Next && v != p.Last+s.Increment; v += s.Increment {
 				if v == c.First && (v != p.First || j < i) && (!s.Resets || p.Epoch == c.Epoch) {
@@ -243,11 +258,13 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 				}
 			}
 		}
+
 		for kind := range is {
 			if is[kind] {
 				counts[kind]++
 			}
 		}
 	}
+
 	return counts
 }

@@ -73,6 +73,7 @@ func (c Call) result() string {
 	case c.First != c.Last:
 		return fmt.Sprintf("values %d to %d", c.First, c.Last)
 	}
+
 	return fmt.Sprintf("value %d", c.First)
 }
 
@@ -159,8 +160,10 @@ func (list Violations) Err() error {
 	for _, v := range list[:min(len(list), maxShown)] {
 		errs = append(errs, errors.New(v.String()))
 	}
+
 	if len(list) > maxShown {
 		errs = append(errs, fmt.Errorf("and %d more violations", len(list)-maxShown))
 	}
+
 	return errors.Join(errs...)
 }

@@ -57,11 +57,13 @@ func (m Mode) PoolFor(s sequence.Params, limit int64) Pool {
 	if m != Large {
 		limit = min(limit, math.MaxInt32)
 	}
+
 	for _, p := range pools {
 		if p.end() <= min(limit, s.Max)/2 && s.Increment <= p.size {
 			return p
 		}
 	}
+
 	return Pool{}
 }
 
@@ -90,12 +92,14 @@ func (p Pool) Choose(name string, increment int64, used []int64) (o Offset, free
 	if p == (Pool{}) {
 		return 0, true
 	}
+
 	taken := map[int64]bool{}
 	for _, first := range used {
 		if PoolOf(first-1) == p {
 			taken[(first-1-p.base)/p.size] = true
 		}
 	}
+
 	hash := fnv.New64a()
 	hash.Write([]byte(name))
 	i := int64(hash.Sum64() % uint64(p.count))
@@ -103,5 +107,6 @@ func (p Pool) Choose(name string, increment int64, used []int64) (o Offset, free
 	for free && taken[i] {
 		i = (i + 1) % p.count
 	}
+
 	return Offset((p.base + i*p.size + increment - 1) / increment * increment), free
 }

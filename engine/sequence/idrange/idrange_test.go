@@ -13,13 +13,16 @@ func TestRangesAreDistinctUntilThePoolIsFull(t *testing.T) {
 		if !free || offset.Pool() != pool || int64(offset)%(1+i%pool.size) != 0 {
 			t.Fatalf("sequence %d: got offset %d, free=%t", i, offset, free)
 		}
+
 		for _, first := range used {
 			if (first-1)/pool.size == int64(offset)/pool.size {
 				t.Fatalf("sequence %d starts after %d, and another at %d", i, offset, first)
 			}
 		}
+
 		used = append(used, int64(offset)+1)
 	}
+
 	if offset, free := pool.Choose("one more", 1, used); free || offset.Pool() != pool {
 		t.Errorf("in a full pool: got offset %d, free=%t", offset, free)
 	}
@@ -32,6 +35,7 @@ func TestFloatsChangeLargeIDs(t *testing.T) {
 		if float64(first) != float64(first+1) {
 			t.Errorf("a float distinguishes %d from the next ID", first)
 		}
+
 		for id := first; id < first+127; id++ {
 			if int64(float64(id)) == id {
 				t.Fatalf("a float holds %d exactly", id)

@@ -53,6 +53,7 @@ func For(k Key) *Permutation {
 			return p
 		}
 	}
+
 	seed := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k.Secret[:], uint64(k.Min)), uint64(k.Max))
 	digest := sha256.Sum256(seed)
 	p := &Permutation{min: k.Min, last: uint64(k.Max) - uint64(k.Min)}
@@ -63,6 +64,7 @@ func For(k Key) *Permutation {
 	ref := weak.Make(p)
 	inUse.Store(k, ref)
 	runtime.AddCleanup(p, func(k Key) { inUse.CompareAndDelete(k, ref) }, k)
+
 	return p
 }
 
@@ -77,6 +79,7 @@ func (p *Permutation) Position(value int64) int64 {
 			p.cipher.Encrypt(block, block)
 			half[r&1] ^= binary.BigEndian.Uint64(block) & p.mask[r&1]
 		}
+
 		x = p.join(half)
 		if x <= p.last {
 			return int64(x + uint64(p.min))
@@ -107,12 +110,14 @@ func (c *Cursor) Value(p *Permutation, position int64, upcoming uint64) int64 {
 	if i := uint64(position) - uint64(c.first); c.of == p && i < c.count {
 		return c.values[i]
 	}
+
 	c.of, c.first, c.count = p, position, min(max(upcoming, 1), lanes)
 	var halves [lanes][2]uint64
 	var slots [lanes]uint8 // for each element of halves, its index in c.values
 	for i := range c.count {
 		halves[i], slots[i] = p.split(uint64(position)-uint64(p.min)+i), uint8(i)
 	}
+
 	for walking := halves[:c.count]; len(walking) > 0; {
 		c.encrypt(walking)
 		left := 0
@@ -124,8 +129,10 @@ func (c *Cursor) Value(p *Permutation, position int64, upcoming uint64) int64 {
 				left++
 			}
 		}
+
 		walking = walking[:left]
 	}
+
 	return c.values[0]
 }
 
@@ -137,9 +144,11 @@ func (c *Cursor) encrypt(halves [][2]uint64) {
 			binary.BigEndian.PutUint64(blocks[i][:], uint64(r))
 			binary.BigEndian.PutUint64(blocks[i][8:], halves[i][1-r&1])
 		}
+
 		for i := range blocks {
 			p.cipher.Encrypt(blocks[i][:], blocks[i][:])
 		}
+
 		for i := range blocks {
 			halves[i][r&1] ^= binary.BigEndian.Uint64(blocks[i][:]) & p.mask[r&1]
 		}

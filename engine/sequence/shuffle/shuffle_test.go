@@ -59,6 +59,7 @@ func TestInverse(t *testing.T) {
 		for range 1000 {
 			positions = append(positions, r[0]+int64(random.Uint64N(uint64(r[1]-r[0]))))
 		}
+
 		for _, position := range positions {
 			for _, p := range both {
 				if v := c.Value(p, position, 1); v < r[0] || v > r[1] || p.Position(v) != position {

@@ -19,6 +19,7 @@ func (l Layout) Check(p sequence.Params, nowMillis int64) error {
 	if err := l.CheckParams(p); err != nil {
 		return err
 	}
+
 	switch {
 	case l.Epoch > nowMillis:
 		return invalid("the epoch of a time-ordered sequence must not be in the future").WithHint(epochHint)
@@ -27,6 +28,7 @@ func (l Layout) Check(p sequence.Params, nowMillis int64) error {
 			WithDetail("MAXVALUE is %d, and each millisecond since the epoch uses %d values.", p.Max, int64(1)<<l.Shift).
 			WithHint("Increase MAXVALUE (which may require the type bigint), or set a smaller \"shift\" or a later \"epoch\" with ALTER SEQUENCE ... SET.")
 	}
+
 	return nil
 }
 
@@ -50,6 +52,7 @@ func (l Layout) CheckParams(p sequence.Params) error {
 	case l.Epoch < 0 || l.Epoch > maxEpoch:
 		return invalid("the epoch of a time-ordered sequence must be between the years 1970 and 9999").WithHint(epochHint)
 	}
+
 	return nil
 }
 

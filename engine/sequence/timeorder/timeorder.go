@@ -51,6 +51,7 @@ func (l Layout) Floor(millis int64) (int64, bool) {
 	case millis < l.Epoch && (overflow || since < math.MinInt64>>l.Shift):
 		return math.MinInt64, false
 	}
+
 	return since << l.Shift, true
 }
 
@@ -76,14 +77,17 @@ func (l Layout) Gap(p sequence.Params, s sequence.State, nowMillis int64) uint64
 	if s.LastValue >= floor || p.Increment <= 0 {
 		return 0
 	}
+
 	steps := (uint64(floor)-uint64(s.LastValue)-1)/uint64(p.Increment) + 1
 	if s.IsCalled {
 		steps-- // nextval itself takes one step
 	}
+
 	mask := l.multiplier(p.Increment) - 1
 	if steps > math.MaxUint64-mask {
 		return math.MaxUint64
 	}
+
 	return (steps + mask) &^ mask
 }
 
@@ -97,6 +101,7 @@ func (l Layout) CatchUp(p sequence.Params, s sequence.State, nowMillis int64) se
 	if gap == math.MaxUint64 {
 		s.IsCalled = true // the sequence can have one more value than Gap can count
 	}
+
 	return sequence.Skip(p, s, gap)
 }
 

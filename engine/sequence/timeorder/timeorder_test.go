@@ -25,14 +25,17 @@ func exactNext(l Layout, p sequence.Params, s sequence.State, millis int64) *big
 	if s.IsCalled {
 		next.Add(next, increment)
 	}
+
 	stride := new(big.Int).Lsh(increment, 10)
 	for stride.Cmp(big.NewInt(1<<l.Shift/4)) > 0 && stride.Cmp(increment) > 0 {
 		stride.Rsh(stride, 1)
 	}
+
 	if missing := new(big.Int).Sub(exactFloor(l, millis), next); missing.Sign() > 0 {
 		missing.Add(missing, stride).Sub(missing, big.NewInt(1)).Div(missing, stride)
 		next.Add(next, missing.Mul(missing, stride))
 	}
+
 	return next
 }
 
@@ -53,6 +56,7 @@ func TestJumpsMatchArbitraryPrecision(t *testing.T) {
 				(!exact && (floor > 0) != (want.Sign() > 0)) || (exact && l.Time(floor) != millis) {
 				t.Fatalf("%+v: Floor(%d) = %d, %v; want %v", l, millis, floor, exact, want)
 			}
+
 			for _, increment := range []int64{1, 2, 3, 50, 1023, 1024, 1 << 20, 1<<32 + 1, math.MaxInt64} {
 				for _, maxValue := range []int64{math.MaxInt64, 1<<53 - 1} {
 					p := sequence.Params{Increment: increment, Min: math.MinInt64, Max: maxValue, Cache: 1}
@@ -89,6 +93,7 @@ func TestValuesSpreadOverShards(t *testing.T) {
 			}
 			shards[s.LastValue%16]++
 		}
+
 		for _, n := range shards {
 			if n != 1000 {
 				t.Fatalf("shift %d: values per shard: %v", shift, shards)

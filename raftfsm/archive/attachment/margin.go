@@ -22,11 +22,13 @@ func Steps(seq *engine.Sequence, at sequence.State, margin uint64, millis int64)
 	if p.Cycle {
 		return min(margin, max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))/engine.ReserveDivisor)
 	}
+
 	var gap uint64
 	if layout, timed := seq.TimeOrder(); timed && margin > 0 && millis != 0 {
 		limit, _ := layout.Floor(millis + Window.Milliseconds())
 		gap = sequence.Skipped(p, at, sequence.State{LastValue: limit})
 	}
+
 	return gap + min(margin, p.StepsLeft(sequence.Skip(p, at, gap).LastValue)/engine.ReserveDivisor)
 }
 
@@ -59,6 +61,7 @@ func (d Debt) plus(later Debt, increment int64) Debt {
 	if d.Index != 0 && (d.First < later.First) == (increment > 0) {
 		later.First = d.First
 	}
+
 	later.Count += min(d.Count, math.MaxUint64-later.Count)
 	return later
 }
@@ -75,6 +78,7 @@ func (d Debts) after(archived uint64) Debts {
 	case d.Newer.Index > archived:
 		return Debts{Older: d.Newer}
 	}
+
 	return Debts{}
 }
 
@@ -87,9 +91,11 @@ func (s *State) owe(index uint64, e *engine.Effect) {
 	} else {
 		d.Newer = d.Newer.plus(debt, b.Increment)
 	}
+
 	if s.Debts == nil {
 		s.Debts = map[engine.SequenceID]Debts{}
 	}
+
 	s.Debts[id] = d
 }
 
@@ -119,14 +125,17 @@ func (s *State) Cover(id engine.SequenceID, seq *engine.Sequence, pos engine.Pos
 		}
 		return c
 	}
+
 	if debt.Index != 0 {
 		c.Reach = sequence.State{LastValue: debt.First}
 	}
+
 	steps := Steps(seq, c.Reach, s.Margin, s.Clock.Earliest)
 	if p.Cycle { // Positions have no order.
 		c.Excess, c.Left = debt.Count-min(debt.Count, steps), steps-min(debt.Count, steps)
 		return c
 	}
+
 	c.Reach = sequence.Skip(p, c.Reach, steps)
 	c.Excess, c.Left = sequence.Skipped(p, c.Reach, pos.State), min(c.Margin, sequence.Skipped(p, pos.State, c.Reach))
 	return c

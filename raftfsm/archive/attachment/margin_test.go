@@ -66,6 +66,7 @@ func TestRestorePassesCoveredValues(t *testing.T) {
 		if p.Increment > 0 && seed%2 == 0 {
 			options, p.Start = &engine.LabelOptions{Values: engine.TimeValues, Shift: 2}, 4*Window.Milliseconds()
 		}
+
 		h := newHistory(p, options, []uint64{0, 50, 1 << 40}[r.IntN(3)])
 		var returned *sequence.State
 		for step := range 100 {
@@ -89,6 +90,7 @@ func TestRestorePassesCoveredValues(t *testing.T) {
 					returned = new(sequence.Skip(p, before, n-excess))
 				}
 			}
+
 			for _, from := range h.restores[h.Archived:] {
 				if returned != nil && (from.epoch != h.pos.Epoch || sequence.Skipped(p, from.at, *returned) > 0) {
 					t.Fatalf("seed %d, step %d: returned %+v in epoch %d, but a restore finds %+v", seed, step, *returned, h.pos.Epoch, from)
@@ -104,16 +106,20 @@ func TestWholeMarginIsUsable(t *testing.T) {
 		h.seq.Params.Cycle = cycle
 		h.reserve(5000)
 		h.Archived = h.next() - 1
+
 		for range 99 {
 			h.reserve(10)
 		}
+
 		if c := h.cover(); c.Excess != 0 || c.Left != 10 {
 			t.Errorf("cycle=%t, within the margin: %+v", cycle, c)
 		}
+
 		h.reserve(15)
 		if h.cover().Excess != 5 {
 			t.Errorf("cycle=%t, beyond the margin: %+v", cycle, h.cover())
 		}
+
 		h.Archived = h.next() - 1
 		h.heartbeat(1)
 		if len(h.Debts) != 0 {
@@ -133,9 +139,11 @@ func TestUnarchivedChangeCoversNothing(t *testing.T) {
 		*index(h) = h.next()
 		h.log()
 		h.reserve(1)
+
 		if h.cover().Excess != Unbounded {
 			t.Errorf("unarchived %s: %+v", name, h.cover())
 		}
+
 		h.Archived = *index(h)
 		if h.cover().Excess != 0 {
 			t.Errorf("archived %s: %+v", name, h.cover())

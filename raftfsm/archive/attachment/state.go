@@ -136,6 +136,7 @@ func (s *State) Logged(index, term, archived uint64) {
 	if s.Phase == None {
 		return
 	}
+
 	s.Archived = max(s.Archived, archived)
 	s.Redefinitions = s.Unarchived()
 	if term == s.Current.Term {
@@ -176,6 +177,7 @@ func IsChange(c engine.Command) bool {
 	case *engine.Commit:
 		return !onlyAudits(c)
 	}
+
 	return true
 }
 
@@ -199,6 +201,7 @@ func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.
 	if chunked || IsChange(c) {
 		s.Changed = index
 	}
+
 	switch c := c.(type) {
 	case *engine.Reserve:
 		for i := range r.Effects {

@@ -13,6 +13,7 @@ func TestHistoryEndsWithTheTerm(t *testing.T) {
 	s.Logged(6, 2, 0)
 	s.Logged(8, 3, 0)
 	s.Apply(9, 3, &Note{Kind: NoteMark, Mark: "b"})
+
 	if !s.Contains("a", 6) || s.Contains("a", 7) || !s.Contains("b", 9) || s.Contains("c", 1) {
 		t.Errorf("wrong history: %+v", s)
 	}

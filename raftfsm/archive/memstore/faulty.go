@@ -38,6 +38,7 @@ func (f *Faulty) Survey(ctx context.Context, patience time.Duration) (archive.Su
 	if f.Rejects.Load() {
 		return archive.Survey{}, ErrRejected
 	}
+
 	if f.Delay > 0 {
 		select {
 		case <-time.After(f.Delay):
@@ -45,6 +46,7 @@ func (f *Faulty) Survey(ctx context.Context, patience time.Duration) (archive.Su
 			return archive.Survey{}, ctx.Err()
 		}
 	}
+
 	return f.Store.Survey(ctx, patience)
 }
 
@@ -53,9 +55,11 @@ func (f *Faulty) Append(ctx context.Context, at archive.Place, previous archive.
 	if f.Down.Load() {
 		return ErrDown
 	}
+
 	store := func() error { return f.Store.Append(ctx, at, previous, row) }
 	if hook := f.OnAppend.Load(); hook != nil {
 		return (*hook)(store)
 	}
+
 	return store()
 }

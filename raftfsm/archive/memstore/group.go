@@ -28,17 +28,21 @@ func (g Group) Survey(ctx context.Context, patience time.Duration) (all archive.
 		limited, cancel := context.WithTimeout(ctx, patience)
 		s, err := f.Survey(limited, patience)
 		cancel()
+
 		if err != nil {
 			all.Silent, all.Failure = append(all.Silent, f.Target()), errors.Join(all.Failure, err)
 		}
 		if errors.Is(err, ErrRejected) {
 			all.Rejected = append(all.Rejected, f.Target())
 		}
+
 		all.Copies = append(all.Copies, s.Copies...)
 	}
+
 	if !slices.ContainsFunc(all.Copies, func(c archive.Copy) bool { return !c.Standby }) {
 		return archive.Survey{}, ErrDown
 	}
+
 	return all, nil
 }
 

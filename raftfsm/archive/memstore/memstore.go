@@ -97,11 +97,13 @@ var errStandby = errors.New("the server is a standby")
 func (s *Store) Survey(context.Context, time.Duration) (archive.Survey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	c := archive.Copy{Place: archive.Place{Server: s.target, Origin: s.origin}, Host: s.target,
 		Tip: s.tip(), Age: time.Since(s.written), Restarted: s.started.After(s.written)}
 	if s.standby {
 		c.Standby, c.Unwritable, c.Origin.Timeline = true, errStandby, 0
 	}
+
 	return archive.Survey{Copies: []archive.Copy{c}}, nil
 }
 
@@ -109,12 +111,14 @@ func (s *Store) Survey(context.Context, time.Duration) (archive.Survey, error) {
 func (s *Store) Append(_ context.Context, at archive.Place, previous archive.Link, row archive.Row) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.standby {
 		return errStandby
 	}
 	if s.tip().Link != previous || at.Origin.Differs(s.origin) {
 		return archive.ErrConflict
 	}
+
 	s.rows, s.written = append(s.rows, row), time.Now()
 	return nil
 }
@@ -128,6 +132,7 @@ func (s *Store) Read(_ context.Context, _ archive.Place, first, last uint64, eac
 			}
 		}
 	}
+
 	return nil
 }
 

@@ -15,6 +15,7 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 	if row.Number != previous.Number+1 {
 		return fmt.Errorf("archive record %d cannot follow record %d", row.Number, previous.Number)
 	}
+
 	c := s.idle.takeForAppend(at.Server)
 	if c == nil {
 		c, err = s.source.open(ctx, at.Server)
@@ -22,6 +23,7 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 			return err
 		}
 	}
+
 	stored, err := c.append(ctx, at.Origin, previous, row)
 	if err == nil && !stored {
 		err = archive.ErrConflict
@@ -42,17 +44,20 @@ func (c *conn) append(ctx context.Context, origin attachment.Origin, previous ar
 				return stored, err
 			}
 		}
+
 		if err := c.locate(ctx); err != nil {
 			return false, err
 		}
 		if err := c.table.unwritable(); err != nil || c.table.origin.Differs(origin) {
 			return false, err
 		}
+
 		if !c.table.exists() && previous == (archive.Link{}) {
 			if err := c.create(ctx); err != nil {
 				return false, err
 			}
 		}
+
 		if c.table == tried {
 			return false, nil
 		}
@@ -66,16 +71,19 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 	if c.pooled() { // A pooler can switch servers at any time. Elsewhere, the check would only cost a tenth more.
 		origin = c.origin
 	}
+
 	durable := `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND $6::text = ` + origin
 	name := c.table.name
 	if row.Data == nil {
 		row.Data = []byte{}
 	}
+
 	insert := statement{
 		sql:      `INSERT INTO ` + name + ` (number, checksum, written, data) SELECT $1, $2, now(), $3`,
 		args:     [][]byte{encodeInt(row.Number), row.Checksum[:], row.Data, []byte(name), encodeInt(c.table.fileNode), []byte(c.table.history)},
 		affected: &stored,
 	}
+
 	// The primary key rejects a second successor only until the first is pruned. The locks keep Prune from
 	// committing between the check and the insertion.
 	if previous == (archive.Link{}) {
@@ -87,6 +95,7 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 		insert.args = append(insert.args, encodeInt(previous.Number), previous.Checksum[:])
 		err = c.transact(ctx, appendSettings, insert)
 	}
+
 	switch code := sqlstate.CodeOf(err); {
 	case code == sqlstate.UniqueViolation || code == sqlstate.UndefinedTable:
 		return false, nil
@@ -98,5 +107,6 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 		return false, sqlstate.Errorf(sqlstate.IOError, "PostgreSQL committed with a warning: %s", c.unsynced).
 			WithHint("Check the server's log and its synchronous standbys.")
 	}
+
 	return stored, nil
 }

@@ -52,6 +52,7 @@ func testDelayed(f *fixture) {
 		resume := f.hold("SELECT pg_advisory_xact_lock(1)")
 		delayed := start(func() error { return f.add(slow, n) })
 		f.await("count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'advisory'")
+
 		other := f.startUntil(onLock, func() error {
 			err := f.add(f.store, n)
 			if err == nil && f.add(f.store, n+1) == nil {
@@ -59,6 +60,7 @@ func testDelayed(f *fixture) {
 			}
 			return err
 		})
+
 		resume()
 		if a, b := <-delayed, <-other; (a == nil) == (b == nil) {
 			f.Fatalf("two appends of row %d returned %v and %v, want one success", n, a, b)
@@ -86,11 +88,13 @@ func testConcurrent(f *fixture) {
 	for _, s := range stores {
 		must.OK(f, f.tip(s))
 	}
+
 	for n := uint64(1); n <= 5; n++ {
 		var results []<-chan error
 		for _, s := range stores {
 			results = append(results, start(func() error { return f.add(s, n) }))
 		}
+
 		stored := 0
 		for _, result := range results {
 			if err := <-result; err == nil {
@@ -99,21 +103,25 @@ func testConcurrent(f *fixture) {
 				f.conflicts(err)
 			}
 		}
+
 		if stored != 1 {
 			f.Fatalf("%d appends of row %d succeeded", stored, n)
 		}
 	}
+
 	f.has(f.store, 1, 2, 3, 4, 5)
 
 	for _, s := range stores {
 		s.Disconnect()
 	}
+
 	f.await(backends(0, "true")) // The race has leaked no connection.
 }
 
 func testSynchronousCommit(f *fixture) {
 	f.fill(f.store, 1, 1)
 	f.onInsert("NEW.data = convert_to(current_setting('synchronous_commit'), 'UTF8'); RAISE INFO 'harmless'")
+
 	for given, want := range map[string]string{"off": "on", "local": "on", "remote_write": "on", "remote_apply": "remote_apply"} {
 		f.exec("DELETE FROM s.seqd_archive")
 		f.fill(f.with("search_path=s&options=-csynchronous_commit="+given), 1, 2)
@@ -127,6 +135,7 @@ func testFsync(f *fixture) {
 	f.fill(f.store, 1, 1)
 	f.configure("fsync", "off")
 	defer f.configure("fsync", "on")
+
 	f.fails(f.add(f.store, 2), "fsync=off")
 	f.has(f.store, 1)
 	f.exec("DROP TABLE s.seqd_archive")
@@ -146,6 +155,7 @@ func testAbsentStandby(f *fixture) {
 	f.exec("ALTER ROLE app SET client_min_messages = error")
 	f.configure("synchronous_standby_names", "absent")
 	defer f.configure("synchronous_standby_names", "")
+
 	n := uint64(0)
 	block := func(ctx context.Context, s *client) <-chan error {
 		for { // The setting takes effect only after the checkpointer has seen it.
@@ -157,6 +167,7 @@ func testAbsentStandby(f *fixture) {
 			must.OK(f, <-result)
 		}
 	}
+
 	result := block(f.ctx, f.store)
 	f.exec("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE " + onStandby)
 	f.fails(<-result, "synchronous replication")
@@ -171,6 +182,7 @@ func testAbsentStandby(f *fixture) {
 		}
 		f.await(backends(0, "state <> 'idle'"))
 	}
+
 	must.OK(f, f.store.Prune(f.ctx, n, row(n).Link))
 	f.has(f.store, n)
 }
@@ -187,6 +199,7 @@ func testLocked(f *fixture) {
 	f.hold("LOCK s.seqd_archive")
 	ctx, cancel := context.WithTimeout(f.ctx, 20*time.Millisecond)
 	defer cancel()
+
 	f.fails(f.store.Append(ctx, row(3).Link, row(4)), "did not answer in time")
 	f.await(backends(0, "true"))
 }

@@ -68,6 +68,7 @@ func (s *source) endpointOf(server string) (endpoint, error) {
 			return endpoint{h, strings.TrimSuffix(address, ")")}, nil
 		}
 	}
+
 	return endpoint{}, fmt.Errorf("server %q is not in the archive's URL", server)
 }
 
@@ -76,16 +77,20 @@ func (s *source) resolve(ctx context.Context, h host) (endpoints []endpoint, err
 	if h.IsSocket() {
 		return []endpoint{{h, h.Address}}, nil
 	}
+
 	config, err := s.configFor(h)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
 	defer cancel()
+
 	addresses, err := config.LookupFunc(ctx, h.Address)
 	for _, address := range addresses {
 		endpoints = append(endpoints, endpoint{h, address})
 	}
+
 	return endpoints, explain(err)
 }
 
@@ -95,13 +100,16 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	config, err := s.configFor(e.host)
 	if err != nil {
 		return nil, err
 	}
+
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{e.address}, nil }
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
 	defer cancel()
+
 	c, err := s.connect(limited, config)
 	if err != nil {
 		return nil, onServer(server, err)
@@ -110,6 +118,7 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 		c.close()
 		return nil, onServer(server, err)
 	}
+
 	return c, nil
 }
 
@@ -123,6 +132,7 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 			c.unsynced = n.Message
 		}
 	}
+
 	c.pg, err = pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		e := sqlstate.From(explain(err))
@@ -131,6 +141,7 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 		}
 		return nil, e
 	}
+
 	var isSeqd bool
 	err = c.query(ctx, statement{
 		sql: `SELECT version(), current_user, current_setting('search_path'), pg_backend_pid()::int8`,
@@ -145,16 +156,19 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 			return nil
 		},
 	})
+
 	switch {
 	case isSeqd:
 		err = unsuitable("the server is seqd, not PostgreSQL").WithHint("Check the host and port in the URL.")
 	case err == nil:
 		err = c.chooseOrigin(ctx)
 	}
+
 	if err != nil {
 		c.close()
 		return nil, err
 	}
+
 	return c, nil
 }
 
@@ -173,6 +187,7 @@ func (c *conn) chooseOrigin(ctx context.Context) error {
 			return err
 		}
 	}
+
 	c.origin = "'0 0'"
 	return nil
 }

@@ -30,11 +30,13 @@ func TestSeqdIsRejected(t *testing.T) {
 func TestWrongPort(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
+
 	f := &fixture{TB: t, ctx: ctx}
 	closed := ports.AddrForTest(t)
 	f.allFail(f.open("postgres://app@%s/db", closed), closed+": connection refused")
 	web := httptest.NewServer(nil)
 	defer web.Close()
+
 	// The newline makes the web server answer the startup message.
 	f.allFail(f.open("postgres://app@%s/db%%0A?sslmode=disable", web.Listener.Addr()), "does not speak the PostgreSQL protocol")
 }
@@ -57,6 +59,7 @@ func testHosts(f *fixture) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(f, err)
 	defer silent.Close()
+
 	f.fill(f.open("postgres://app@%s,%s,%s/postgres?search_path=s&connect_timeout=999", silent.Addr(), others, f.server.Addr()), 1, 1)
 	f.has(f.open("host=%s port=%d user=app dbname=postgres search_path=s password=", f.server.Path(""), f.server.Port), 1)
 }
@@ -82,21 +85,25 @@ func testPasswords(f *fixture) {
 		must.OK(f, os.WriteFile(services, fmt.Appendf(nil,
 			"[a]\nhost=127.0.0.1\nport=%d\ndbname=postgres\nuser=keeper\npassword=%s\n", f.server.Port, password), 0o600))
 	}
+
 	f.exec("ALTER ROLE keeper PASSWORD 'old'")
 	err := f.tip(f.open("postgres://keeper@%s/postgres?passfile=%s", f.server.Addr(), passfile))
 	if hint := f.fails(err, "authentication failed"); !strings.Contains(hint, "No password was found") {
 		f.Errorf("without the file, the hint is %q", hint)
 	}
+
 	write("old")
 	stores := []*client{
 		f.open("postgres://keeper@%s,%s/postgres?passfile=%s", ports.AddrForTest(f), f.server.Addr(), passfile),
 		f.open("service=a servicefile=%s", services),
 	}
+
 	const password = "n@e/w#%&?"
 	f.exec("ALTER ROLE keeper PASSWORD '" + password + "'")
 	for _, s := range stores {
 		f.fails(f.tip(s), `password authentication failed for user "keeper"`)
 	}
+
 	write(password)
 	for _, s := range append(stores, f.open("postgres://keeper:%s@%s/postgres", conninfo.Escape(password), f.server.Addr())) {
 		must.OK(f, f.tip(s))
@@ -112,6 +119,7 @@ func testPooler(f *fixture) {
 			FROM pg_settings WHERE name <> 'application_name'`).Scan(&text))
 		return text
 	}
+
 	before := state()
 	a, b := f.open("%ssearch_path=s", url), f.open("%soptions=-csearch_path=s", url)
 	f.fill(a, 1, 2)
@@ -121,6 +129,7 @@ func testPooler(f *fixture) {
 	f.has(a, 2, 3)
 	f.exec("DROP TABLE s.seqd_archive")
 	f.conflicts(f.add(a, 4))
+
 	if after := state(); after != before {
 		f.Errorf("the session changed from\n%s\nto\n%s", before, after)
 	}

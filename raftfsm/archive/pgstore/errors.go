@@ -54,6 +54,7 @@ func explain(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		e := rejected(sqlstate.Code(pg.Code), pg.Message)
 		e.Hint = cmp.Or(e.Hint, pg.Hint)
@@ -62,21 +63,27 @@ func explain(err error) error {
 		}
 		return e
 	}
+
 	e := sqlstate.New(sqlstate.ConnectionFailure, err.Error()).
 		WithHint("Check that PostgreSQL is running, and the host, port and TLS settings in the URL.")
 	switch {
 	case errors.Is(err, context.Canceled):
 		e.Message, e.Hint, e.Cause = "the request to PostgreSQL was canceled", "", context.Canceled
+
 	case pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded):
 		e.Message, e.Cause = "PostgreSQL did not answer in time", context.DeadlineExceeded
+
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed):
 		e.Message = "the server closed the connection unexpectedly"
+
 	case strings.Contains(e.Message, "invalid body length"):
 		e.Message, e.Cause = "the server does not speak the PostgreSQL protocol", errRejected
+
 	default:
 		if tlsRejected.MatchString(e.Message) {
 			e.Cause = errRejected
 		}
+
 		// pgconn lists its attempts with and without TLS, each after the address.
 		for _, before := range []string{"\n\t", "): ", "connect: "} {
 			if i := strings.LastIndex(e.Message, before); i >= 0 {
@@ -84,6 +91,7 @@ func explain(err error) error {
 			}
 		}
 	}
+
 	return e
 }
 
@@ -92,6 +100,7 @@ func combine(failures []error) error {
 	if len(failures) < 2 {
 		return cmp.Or(failures...)
 	}
+
 	var messages, advice []string
 	for _, err := range failures {
 		e := sqlstate.From(err)
@@ -102,6 +111,7 @@ func combine(failures []error) error {
 			advice = append(advice, e.Hint)
 		}
 	}
+
 	e := sqlstate.New(sqlstate.ConnectionFailure, strings.Join(messages, "; "))
 	e.Hint, e.Cause = strings.Join(advice, " "), errors.Join(failures...)
 	return e

@@ -38,6 +38,7 @@ func startServer(t testing.TB, bin string) server {
 		Settings: map[string]string{"hba_file": "hba"},
 		Files:    map[string]string{"hba": "local all all trust\nhost all,replication postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n"},
 	})
+
 	_, err := pgserver.Connect(t, s.DSN("postgres")).Exec(t.Context(), "CREATE ROLE app LOGIN")
 	must.OK(t, err)
 	return server{s, bin}
@@ -55,10 +56,12 @@ type fixture struct {
 func newFixture(t testing.TB, s server) *fixture {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	t.Cleanup(cancel)
+
 	f := &fixture{TB: t, server: s, ctx: ctx, admin: pgserver.Connect(t, s.DSN("postgres"))}
 	f.exec(`SET synchronous_commit = off; DROP SCHEMA IF EXISTS s, app CASCADE; DROP OWNED BY app; ALTER ROLE app RESET ALL;
 		CREATE SCHEMA s; GRANT USAGE, CREATE ON SCHEMA s TO app`)
 	f.store = f.with("search_path=s")
+
 	return f
 }
 
@@ -163,14 +166,17 @@ func (f *fixture) tip(s *client) error {
 // has checks that Tip, Read and Count see exactly the given rows.
 func (f *fixture) has(s *client, want ...uint64) {
 	f.Helper()
+
 	tip, _, err := s.Tip(f.ctx)
 	must.OK(f, err)
 	var got []uint64
 	var last archive.Link
+
 	must.OK(f, s.Read(f.ctx, 0, math.MaxUint64, func(r archive.Row) error {
 		got, last = append(got, r.Number), r.Link
 		return nil
 	}))
+
 	count, err := s.Count(f.ctx, 0, math.MaxUint64)
 	must.OK(f, err)
 	if !slices.Equal(got, want) || tip.Link != last || count != uint64(len(want)) {
@@ -198,11 +204,13 @@ func (f *fixture) fails(err error, cause string) string {
 // allFail checks that every method fails, and returns the hint.
 func (f *fixture) allFail(s *client, cause string) string {
 	f.Helper()
+
 	f.fails(f.tip(s), cause)
 	f.fails(s.Read(f.ctx, 1, 9, func(archive.Row) error { return nil }), cause)
 	_, err := s.Count(f.ctx, 1, 9)
 	f.fails(err, cause)
 	f.fails(s.Prune(f.ctx, 1, row(1).Link), cause)
+
 	return f.fails(f.add(s, 1), cause)
 }
 

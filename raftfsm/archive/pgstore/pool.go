@@ -13,10 +13,12 @@ type pool struct {
 func (p *pool) takeSpare(server string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	c := p.conns[server]
 	if c == nil || c.appends {
 		return nil
 	}
+
 	delete(p.conns, server)
 	return c
 }
@@ -25,11 +27,13 @@ func (p *pool) takeSpare(server string) *conn {
 func (p *pool) takeForAppend(server string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	c := p.conns[server]
 	delete(p.conns, server)
 	for _, other := range p.conns {
 		go other.close()
 	}
+
 	clear(p.conns)
 	return c
 }
@@ -48,6 +52,7 @@ func (p *pool) put(server string, c *conn, failure error) {
 func (p *pool) exchange(server string, c *conn) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	old := p.conns[server]
 	if old != nil && !c.appends {
 		return c
@@ -55,6 +60,7 @@ func (p *pool) exchange(server string, c *conn) *conn {
 	if p.conns == nil {
 		p.conns = map[string]*conn{}
 	}
+
 	p.conns[server] = c
 	return old
 }
@@ -64,6 +70,7 @@ func (p *pool) closeAll() {
 	conns := p.conns
 	p.conns = nil
 	p.mu.Unlock()
+
 	for _, c := range conns {
 		c.close()
 	}

@@ -20,6 +20,7 @@ func takePath(params map[string]string) (path []string) {
 	for _, m := range pathOption.FindAllStringSubmatch(params["options"], -1) {
 		path = splitPath(escaped.ReplaceAllString(m[1], "$1"))
 	}
+
 	params["options"] = strings.TrimSpace(pathOption.ReplaceAllString(params["options"], ""))
 	if params["options"] == "" {
 		delete(params, "options")
@@ -28,6 +29,7 @@ func takePath(params map[string]string) (path []string) {
 		path = splitPath(value)
 		delete(params, "search_path")
 	}
+
 	return path
 }
 
@@ -43,6 +45,7 @@ func splitPath(value string) []string {
 			path = append(path, name)
 		}
 	}
+
 	return path
 }
 

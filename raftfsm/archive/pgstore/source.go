@@ -47,6 +47,7 @@ func parseSource(text string) (*source, error) {
 	if s.path != nil && len(s.path) == 0 {
 		return nil, invalid("search_path names no schema that can hold a table")
 	}
+
 	for _, h := range p.Hosts {
 		if !slices.Contains(s.hosts, host{h}) {
 			s.hosts = append(s.hosts, host{h})
@@ -57,14 +58,17 @@ func parseSource(text string) (*source, error) {
 	for _, h := range s.hosts {
 		hosts = append(hosts, h.String())
 	}
+
 	slices.Sort(hosts)
 	s.target = "postgres://" + strings.Join(slices.Compact(hosts), ",") + "/" + conninfo.Escape(s.database)
 	for _, name := range s.path {
 		schemas = append(schemas, conninfo.Escape(quote(name)))
 	}
+
 	if schemas != nil {
 		s.target += "?search_path=" + strings.Join(schemas, ",")
 	}
+
 	return s, nil
 }
 
@@ -104,9 +108,11 @@ func parse(text string) (*conninfo.Params, error) {
 		}
 		names = append(names, h.Address)
 	}
+
 	if slices.ContainsFunc(names, connstring.HasCredentials) {
 		return nil, invalid("a password or URL is part of another parameter")
 	}
+
 	return p, nil
 }
 
@@ -129,6 +135,7 @@ func (s *source) configFor(h host) (*pgconn.Config, error) {
 	params["application_name"] = cmp.Or(params["application_name"], "seqd archive")
 	params["client_encoding"] = "UTF8"
 	config.ValidateConnect = nil // The caller compares all servers, whatever target_session_attrs says.
+
 	// The limit keeps the reply of a server with another protocol from being taken for the length of a huge message.
 	config.MaxProtocolMessageBodyLen = 64 << 20
 	return config, nil

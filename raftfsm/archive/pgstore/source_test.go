@@ -19,6 +19,7 @@ func clearEnvironment(t *testing.T) {
 
 func TestTarget(t *testing.T) {
 	clearEnvironment(t)
+
 	for want, urls := range map[string][]string{
 		"postgres://localhost:5432/db": {
 			"postgresql://u:p@LocalHost/db?sslmode=require&keepalives=1&gssencmode=disable\n",
@@ -50,6 +51,7 @@ func TestTarget(t *testing.T) {
 
 func TestInvalidURL(t *testing.T) {
 	clearEnvironment(t)
+
 	for url, cause := range map[string]string{
 		"":                                       "does not start with postgres://",
 		"postgress://localhost/db?sslmode=a":     "does not start with postgres://",
@@ -77,6 +79,7 @@ func TestPasswordIsNeverShown(t *testing.T) {
 			passwords = append(passwords, fmt.Sprintf("zzz%czzz%czzz", a, b), fmt.Sprintf("777%c777%czzz", a, b))
 		}
 	}
+
 	for _, format := range []string{
 		"postgres://u:%s@localhost/db", "postgres://u:%s@localhost?sslmode=disable", "postgre://u:%s@localhost/db?a=b",
 		"postgres://localhost/db?password=%s", "postgres://localhost?password=%s", "postgres://localhost/db&password=%s",
@@ -93,6 +96,7 @@ func TestPasswordIsNeverShown(t *testing.T) {
 				must.OK(t, err)
 				shown = fmt.Sprint(s.Target(), config.User, config.RuntimeParams)
 			}
+
 			if strings.Contains(shown, "zzz") || strings.Contains(shown, "777") {
 				t.Errorf("%s shows %s", url, shown)
 			}
@@ -103,6 +107,7 @@ func TestPasswordIsNeverShown(t *testing.T) {
 func TestPasswordFromEnvironment(t *testing.T) {
 	clearEnvironment(t)
 	t.Setenv("PGPASSWORD", "variable")
+
 	for url, want := range map[string]string{
 		"postgres://u@localhost": "variable", "postgres://u:url@localhost": "url", "host=localhost password=YQ=": "YQ=",
 		"host=localhost password = YQ=": "YQ=", "host=localhost application_name=": "variable",

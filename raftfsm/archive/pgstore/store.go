@@ -68,6 +68,7 @@ func (s *Store) Read(ctx context.Context, at archive.Place, first, last uint64, 
 			return each(row)
 		},
 	})
+
 	s.idle.put(at.Server, c, err)
 	return err
 }
@@ -79,6 +80,7 @@ func (s *Store) Count(ctx context.Context, at archive.Place, first, last uint64)
 		return 0, err
 	}
 	defer c.close()
+
 	err = c.ifTableExists(ctx, statement{
 		sql:  `SELECT count(*) FROM ` + c.table.name + ` WHERE number BETWEEN $1 AND $2`,
 		args: [][]byte{encodeInt(first), encodeInt(last)},
@@ -87,6 +89,7 @@ func (s *Store) Count(ctx context.Context, at archive.Place, first, last uint64)
 			return nil
 		},
 	})
+
 	return count, err
 }
 
@@ -97,6 +100,7 @@ func (s *Store) Prune(ctx context.Context, at archive.Place, first uint64, witne
 		return err
 	}
 	defer c.close()
+
 	return c.ifTableExists(ctx, statement{
 		sql: `DELETE FROM ` + c.table.name + ` WHERE number < $1
 			AND EXISTS (SELECT FROM ` + c.table.name + ` WHERE number = $2 AND checksum = $3)`,
@@ -110,6 +114,7 @@ func decodeRow(values [][]byte) (archive.Row, error) {
 		return archive.Row{}, sqlstate.Errorf(sqlstate.DataCorrupted,
 			"the archive is damaged: row %d has an invalid number or checksum", int64(row.Number))
 	}
+
 	copy(row.Checksum[:], values[1])
 	return row, nil
 }

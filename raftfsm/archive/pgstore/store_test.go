@@ -18,6 +18,7 @@ func TestPostgres18(t *testing.T) { runCases(t, pgserver.Require18(t)) }
 // runCases runs the cases one after another on one server.
 func runCases(t *testing.T, bin string) {
 	t.Parallel()
+
 	s := startServer(t, bin)
 	for _, c := range []struct {
 		name string
@@ -60,28 +61,35 @@ func testChain(f *fixture) {
 	f.has(s)
 	f.conflicts(f.add(s, 2))
 	must.OK(f, s.Prune(f.ctx, 2, row(2).Link))
+
 	if f.holds("to_regclass('s.seqd_archive') IS NOT NULL") {
 		f.Fatal("the table exists before the first row")
 	}
+
 	f.fill(s, 1, 4)
 	foreign := archive.Link{Number: 4, Checksum: [16]byte{99}}
 	f.conflicts(s.Append(f.ctx, foreign, row(5)))
+
 	if s.Append(f.ctx, row(4).Link, row(6)) == nil {
 		f.Fatal("an append skipped a number")
 	}
+
 	must.OK(f, s.Prune(f.ctx, 3, foreign))
 	must.OK(f, s.Prune(f.ctx, 3, row(5).Link))
 	f.has(s, 1, 2, 3, 4)
 	must.OK(f, s.Prune(f.ctx, 3, row(4).Link))
+
 	for _, n := range []uint64{1, 2, 3, 4, 6} {
 		f.conflicts(f.add(s, n))
 	}
+
 	f.has(s, 3, 4)
 
 	f.exec("DELETE FROM s.seqd_archive WHERE number = 4") // As after an asynchronous failover.
 	f.conflicts(f.add(s, 5))
 	f.exec("VACUUM FULL s.seqd_archive")
 	f.fill(s, 4, 5)
+
 	for _, empty := range []string{"TRUNCATE", "DROP TABLE"} {
 		f.exec(empty + " s.seqd_archive")
 		f.conflicts(f.add(s, 2))
@@ -100,10 +108,12 @@ func testContents(f *fixture) {
 	must.OK(f, s.Append(f.ctx, large.Link, archive.Row{Link: row(5).Link}))
 	f.fill(s, 6, 6)
 	var got []archive.Row
+
 	must.OK(f, s.Read(f.ctx, 2, 4, func(r archive.Row) error {
 		got = append(got, r)
 		return nil
 	}))
+
 	if !reflect.DeepEqual(got, []archive.Row{row(2), row(3), large}) {
 		f.Error("Read returned other rows than were appended")
 	}
@@ -113,15 +123,18 @@ func testContents(f *fixture) {
 	if f.holds("pg_column_size(data) < length(data) FROM s.seqd_archive WHERE number = 4") {
 		f.Error("the data is compressed")
 	}
+
 	stop := errors.New("stop")
 	if err := s.Read(f.ctx, 1, 6, func(archive.Row) error { return stop }); err != stop {
 		f.Errorf("Read = %v, want the callback's error", err)
 	}
+
 	f.exec("UPDATE s.seqd_archive SET written = written - interval '48 hours'")
 	tip, age, err := s.Tip(f.ctx)
 	if err != nil || !reflect.DeepEqual(tip, row(6)) || age.Round(time.Hour) != 48*time.Hour {
 		f.Errorf("Tip = %v, %v, %v", tip, age, err)
 	}
+
 	for _, damage := range []string{"number = number - 6", "number = number + 100, checksum = checksum || checksum"} {
 		f.exec("UPDATE s.seqd_archive SET " + damage)
 		if f.tip(s) == nil {

@@ -23,14 +23,17 @@ func (a answer) rejected() bool  { return errors.Is(a.err, errRejected) }
 func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Survey, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	impatient := time.AfterFunc(time.Hour, func() { cancel(context.DeadlineExceeded) })
 	defer impatient.Stop()
+
 	found := sync.OnceFunc(func() { impatient.Reset(patience) })
 	answers := make([][]answer, len(s.source.hosts))
 	var asking sync.WaitGroup
 	for i, h := range s.source.hosts {
 		asking.Go(func() { answers[i] = s.keepAsking(ctx, h, found) })
 	}
+
 	asking.Wait()
 
 	var all archive.Survey
@@ -44,6 +47,7 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 			} else if a.Server != "" {
 				all.Failed = append(all.Failed, a.Server)
 			}
+
 			if a.Standby {
 				standbys = append(standbys, onServer(a.Server, a.Unwritable))
 			}
@@ -53,10 +57,12 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 		if slices.ContainsFunc(list, answer.succeeded) {
 			continue
 		}
+
 		all.Silent = append(all.Silent, host)
 		if slices.ContainsFunc(list, answer.rejected) {
 			all.Rejected = append(all.Rejected, host)
 		}
+
 		for _, a := range list {
 			failures = append(failures, a.err)
 		}
@@ -65,6 +71,7 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 	if len(standbys) == len(all.Copies) {
 		return archive.Survey{}, combine(slices.Concat(failures, standbys))
 	}
+
 	all.Failure = combine(failures)
 	return all, nil
 }
@@ -77,16 +84,19 @@ const askAgainAfter = 2 * time.Second
 func (s *Store) keepAsking(ctx context.Context, h host, found func()) []answer {
 	var asking sync.WaitGroup
 	defer asking.Wait()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	results := make(chan []answer, 2)
 	asking.Go(func() { results <- s.askHost(ctx, h, found) })
+
 	asking.Go(func() {
 		if answers := s.askAgain(ctx, h, found); answers != nil {
 			results <- answers
 		}
 	})
+
 	return <-results
 }
 
@@ -117,6 +127,7 @@ func (s *Store) askHost(ctx context.Context, h host, found func()) []answer {
 	if err != nil {
 		return []answer{{err: onServer(h.String(), err)}}
 	}
+
 	answers := make([]answer, len(endpoints))
 	var asking sync.WaitGroup
 	for i, e := range endpoints {
@@ -128,10 +139,12 @@ func (s *Store) askHost(ctx context.Context, h host, found func()) []answer {
 			case err != nil && context.Cause(ctx) == context.DeadlineExceeded:
 				err = onServer(e.String(), explain(context.DeadlineExceeded))
 			}
+
 			c.Server = e.String()
 			answers[i] = answer{c, err}
 		})
 	}
+
 	asking.Wait()
 	return answers
 }
@@ -149,6 +162,7 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 	if err != nil {
 		return archive.Copy{}, err
 	}
+
 	t := c.table
 	x := archive.Copy{Place: archive.Place{Server: server, Origin: t.origin}, Standby: t.standby, Unwritable: t.unwritable()}
 	err = c.ifTableExists(ctx, statement{
@@ -164,6 +178,7 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 		c.close()
 		return archive.Copy{}, onServer(server, err)
 	}
+
 	if x.Unwritable != nil && c.pooled() {
 		c.discard(ctx)
 		return x, nil
@@ -175,9 +190,11 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 			return nil
 		}})
 	}
+
 	if !c.pg.IsClosed() {
 		err = nil
 	}
+
 	s.idle.put(server, c, err)
 	return x, nil
 }

@@ -37,6 +37,7 @@ func testPublications(f *fixture) {
 		}
 	}
 	defer f.exec("DROP PUBLICATION everything, listed, other, schema")
+
 	f.exec("CREATE TABLE s.orders (); CREATE PUBLICATION other FOR TABLE s.orders")
 	wants()
 	f.exec("CREATE PUBLICATION everything FOR ALL TABLES")
@@ -75,11 +76,13 @@ func testFailover(f *fixture) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(f, err)
 	defer silent.Close()
+
 	all, err := f.open("postgres://app@%s,%s/postgres?search_path=s&connect_timeout=999", silent.Addr(), f.server.Addr()).Survey(f.ctx, time.Millisecond)
 	must.OK(f, err)
 	if !slices.Equal(all.Silent, []string{silent.Addr().String()}) {
 		f.Fatalf("%+v", all)
 	}
+
 	f.fails(all.Failure, "did not answer in time")
 
 	s := f.open("postgres://app@%s,%s/postgres?search_path=s", f.server.Addr(), standby.Addr())
@@ -88,14 +91,17 @@ func testFailover(f *fixture) {
 	if a, b := copies[0], copies[1]; a.Unwritable != nil || a.Restarted || !b.Standby || b.Unwritable == nil || b.Tip.Link != row(1).Link || b.Origin.System == 0 {
 		f.Fatalf("before the promotion: %+v", copies)
 	}
+
 	must.OK(f, standby.Promote())
 	f.exec("ALTER ROLE app SET default_transaction_read_only = on")
 	copies = f.survey(s).Copies
 	a, b := copies[0], copies[1]
 	f.fails(a.Unwritable, "read-only")
+
 	if b.Unwritable != nil || !b.Origin.After(a.Origin) || !b.Restarted {
 		f.Fatalf("after the promotion: %+v", copies)
 	}
+
 	must.OK(f, s.Store.Append(f.ctx, b.Place, row(1).Link, row(2)))
 	f.has(f.store, 1)
 
@@ -114,6 +120,7 @@ func testFailover(f *fixture) {
 func testRejected(f *fixture) {
 	other := startServer(f, f.server.bin)
 	pooler := fmt.Sprint("127.0.0.1:", bouncer.ForTest(f, other.Port, "transaction", 1).Port)
+
 	wants := func(host string, rejected bool) {
 		f.Helper()
 		all := f.survey(f.open("postgres://app@%s,%s/postgres?search_path=s", host, f.server.Addr()))
@@ -148,6 +155,7 @@ func testMovedHost(f *fixture) {
 
 	must.OK(f, standby.Promote())
 	must.OK(f, proxy.Move(standby.Port))
+
 	moved := f.survey(s).Copies[0]
 	if !moved.Origin.After(old.Origin) {
 		f.Fatalf("the survey has found %+v", moved)
@@ -163,14 +171,17 @@ func testMovedHost(f *fixture) {
 	hung, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(f, err)
 	defer hung.Close()
+
 	must.OK(f, proxy.Move(hung.Addr().(*net.TCPAddr).Port))
 	result := start(func() error {
 		_, err := s.Survey(f.ctx, timeout)
 		return err
 	})
+
 	waiting, err := hung.Accept()
 	must.OK(f, err)
 	defer waiting.Close()
+
 	must.OK(f, proxy.Move(standby.Port))
 	must.OK(f, <-result)
 }

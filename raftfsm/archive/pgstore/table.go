@@ -37,6 +37,7 @@ func (t table) unwritable() error {
 	case !t.mayWrite:
 		return rejected(sqlstate.InsufficientPrivilege, "permission denied for schema "+strings.TrimSuffix(t.name, ".seqd_archive"))
 	}
+
 	return nil
 }
 
@@ -74,6 +75,7 @@ func (c *conn) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var schemas []schema
 	err = c.transact(ctx, otherSettings, statement{sql: fmt.Sprintf(schemasQuery, c.origin), args: [][]byte{names}, each: func(v [][]byte) error {
 		t := table{name: string(v[1]) + ".seqd_archive", fileNode: decodeInt(v[2]), fsync: decodeBool(v[3]),
@@ -81,15 +83,18 @@ func (c *conn) locate(ctx context.Context) error {
 		var system int64
 		_, err := fmt.Sscanf(t.history, "%d %x", &system, &t.origin.Timeline)
 		t.origin.System, t.origin.Database, t.origin.Table = uint64(system), decodeInt(v[12]), decodeInt(v[13])
+
 		schemas = append(schemas, schema{
 			name: string(v[0]), table: t,
 			usable: decodeBool(v[4]), occupied: decodeBool(v[5]), logged: decodeBool(v[6]), matches: decodeBool(v[7]),
 		})
+
 		return err
 	}})
 	if err != nil {
 		return err
 	}
+
 	s, err := c.choose(schemas)
 	switch {
 	case err != nil:
@@ -104,6 +109,7 @@ func (c *conn) locate(ctx context.Context) error {
 		return unsuitable("table %s is unlogged, so a crash would empty it", s.table.name).
 			WithHint("Run: ALTER TABLE %s SET LOGGED", s.table.name)
 	}
+
 	c.table = s.table
 	return nil
 }
@@ -114,26 +120,31 @@ func (c *conn) choose(schemas []schema) (schema, error) {
 	for _, s := range schemas {
 		byName[s.name] = s
 	}
+
 	path := slices.Clone(c.path)
 	if own, ok := byName[c.user]; ok {
 		byName["$user"] = own
 	} else {
 		path = slices.DeleteFunc(path, func(name string) bool { return name == "$user" })
 	}
+
 	for _, name := range path {
 		if byName[name].occupied {
 			return byName[name], nil
 		}
 	}
+
 	if len(path) == 0 {
 		return schema{}, rejected(sqlstate.InvalidSchemaName, "no schema has been selected for the archive").
 			WithHint("Add search_path=NAME to the URL.")
 	}
+
 	first, ok := byName[path[0]]
 	if !ok {
 		return schema{}, rejected(sqlstate.InvalidSchemaName, "schema "+quote(path[0])+" does not exist").
 			WithHint("Check the database and search_path in the URL. For a new archive, create the schema.")
 	}
+
 	// A role that merely defaults to public may have been meant to use the archive of another role.
 	other := slices.IndexFunc(schemas, func(s schema) bool { return s.matches })
 	if other >= 0 && !c.pathGiven && first.name == "public" {
@@ -141,6 +152,7 @@ func (c *conn) choose(schemas []schema) (schema, error) {
 			WithHint("Add search_path=%s to the URL to use it, or search_path=public for a separate archive.",
 				conninfo.Escape(quote(schemas[other].name)))
 	}
+
 	return first, nil
 }
 
@@ -151,9 +163,11 @@ func (c *conn) create(ctx context.Context) error {
 		statement{sql: `CREATE TABLE ` + name + ` (number bigint PRIMARY KEY, checksum bytea NOT NULL,
 			written timestamptz NOT NULL, data bytea NOT NULL)`},
 		statement{sql: `ALTER TABLE ` + name + ` ALTER data SET STORAGE EXTERNAL`})
+
 	err := c.locate(ctx)
 	if failure != nil && !c.table.exists() {
 		return failure
 	}
+
 	return err
 }

@@ -84,6 +84,7 @@ func testPlans(f *fixture) {
 	must.OK(f, f.store.Prune(f.ctx, 2, row(3).Link))
 	f.store.Disconnect()
 	f.await("n_tup_ins = 3 AND n_tup_del = 1" + statistics)
+
 	if !f.holds("seq_tup_read = 0" + statistics) {
 		f.Error("a statement used a sequential scan")
 	}
@@ -95,9 +96,11 @@ func testLongRead(f *fixture) {
 	f.exec(`ALTER TABLE s.seqd_archive ALTER data SET STORAGE EXTENDED;
 		INSERT INTO s.seqd_archive SELECT n, checksum, now(), repeat('x', 1000000)::bytea FROM s.seqd_archive, generate_series(2, 20) n;
 		ALTER ROLE app SET statement_timeout = 200`)
+
 	if f.holds("current_setting('transaction_timeout', true) IS NOT NULL") {
 		f.exec("ALTER ROLE app SET transaction_timeout = 200")
 	}
+
 	reader, rows := f.with("search_path=s"), 0
 	var err error
 	for rows == 0 && f.ctx.Err() == nil { // On a busy machine, even a trivial statement can time out.
@@ -110,6 +113,7 @@ func testLongRead(f *fixture) {
 			return nil
 		})
 	}
+
 	if rows != 20 || err != nil {
 		f.Errorf("read %d rows: %v", rows, err)
 	}

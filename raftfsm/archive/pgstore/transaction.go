@@ -53,6 +53,7 @@ func (c *conn) transact(ctx context.Context, settings string, body ...statement)
 			return err
 		}
 	}
+
 	return c.runOrRollBack(ctx, all)
 }
 
@@ -88,6 +89,7 @@ func (c *conn) prepare(ctx context.Context, statements []statement) (err error) 
 			return explain(err)
 		}
 	}
+
 	return nil
 }
 
@@ -110,12 +112,14 @@ func (c *conn) run(ctx context.Context, statements ...statement) error {
 			batch.ExecParams(s.sql, s.args, nil, binaryFormat, binaryFormat)
 		}
 	}
+
 	c.unsynced = ""
 	results := c.pg.ExecBatch(ctx, &batch)
 	for _, s := range statements {
 		if !results.NextResult() {
 			break
 		}
+
 		rows := results.ResultReader()
 		for s.each != nil && rows.NextRow() {
 			err := explain(ctx.Err())
@@ -127,10 +131,12 @@ func (c *conn) run(ctx context.Context, statements ...statement) error {
 				return err
 			}
 		}
+
 		// results.Close returns the same error.
 		if tag, err := rows.Close(); err == nil && s.affected != nil {
 			*s.affected = tag.RowsAffected() > 0
 		}
 	}
+
 	return explain(results.Close())
 }

@@ -22,6 +22,7 @@ func ignoreRaftLeaks() {
 	if p == nil {
 		return
 	}
+
 	stacks := make([]byte, 16<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	for _, s := range strings.Split(string(stacks), "\n\n") {

@@ -21,7 +21,9 @@ type Model[S comparable, X any] struct {
 func (m Model[S, X]) Explore(t *testing.T, begin S, limit int) (trace []string) {
 	seed, from := maphash.MakeSeed(), &predecessors{slots: make([]predecessor, 1<<10)}
 	defer func() { t.Logf("%d states", from.count) }()
+
 	from.add(maphash.Comparable(seed, begin), 0)
+
 	for level, following := []S{begin}, []S(nil); len(level) > 0; level, following = following, level[:0] {
 		for _, s := range level {
 			own, steps := maphash.Comparable(seed, s), m.Next(s)
@@ -32,15 +34,18 @@ func (m Model[S, X]) Explore(t *testing.T, begin S, limit int) (trace []string) 
 					_, what, violation := m.Parts(&m.Next(s)[i])
 					return append(trace, what, violation)
 				}
+
 				if from.add(maphash.Comparable(seed, *state), own) {
 					following = append(following, *state)
 				}
 			}
 		}
+
 		if from.count > limit {
 			t.Fatalf("more than %d states: the model was not fully explored", limit)
 		}
 	}
+
 	return nil
 }
 
@@ -50,9 +55,11 @@ func (m Model[S, X]) tracePath(seed maphash.Seed, at S, from *predecessors, to u
 	for h := to; from.find(h).from != 0; h = from.find(h).from {
 		path = append(path, h)
 	}
+
 	if m.StartTrace != nil {
 		m.StartTrace()
 	}
+
 	for _, h := range slices.Backward(path) {
 		for _, x := range m.Next(at) {
 			if state, what, _ := m.Parts(&x); maphash.Comparable(seed, *state) == h {
@@ -61,6 +68,7 @@ func (m Model[S, X]) tracePath(seed maphash.Seed, at S, from *predecessors, to u
 			}
 		}
 	}
+
 	return trace
 }
 
@@ -88,6 +96,7 @@ func (p *predecessors) add(hash, from uint64) bool {
 	if x.hash != 0 {
 		return false
 	}
+
 	*x = predecessor{hash, from}
 	p.count++
 	if p.count > len(p.slots)*3/4 {
@@ -99,5 +108,6 @@ func (p *predecessors) add(hash, from uint64) bool {
 			}
 		}
 	}
+
 	return true
 }

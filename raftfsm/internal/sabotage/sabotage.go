@@ -65,25 +65,31 @@ func (w wrapped) Apply(l *raft.Log) any {
 func (s *Saboteur) treat(l *raft.Log) *raft.Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.kind == "" || (s.index != 0 && s.index != l.Index) {
 		return l
 	}
+
 	e, _ := codec.DecodeEntry(l.Data) // The state machine reports an error.
 	reserve, ok := e.Command.(*engine.Reserve)
 	if !ok || e.Term != l.Term || (s.index == 0 && s.when != nil && !s.when(l)) {
 		return l
 	}
+
 	s.index = l.Index
 	if s.kind == Skip {
 		return nil
 	}
+
 	for i := range reserve.Items {
 		reserve.Items[i].Count += 1000
 	}
+
 	data, err := codec.EncodeEntry(e)
 	if err != nil {
 		panic(err)
 	}
+
 	changed := *l
 	changed.Data = data
 	return &changed

@@ -21,6 +21,7 @@ func Start(stop <-chan struct{}) Goroutine {
 			}
 		}
 	}()
+
 	return g
 }
 

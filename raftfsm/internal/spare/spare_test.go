@@ -32,9 +32,11 @@ func TestGo(t *testing.T) {
 		synctest.Wait()
 		release := make(chan struct{})
 		g.Go(func() { <-release })
+
 		if run() == first {
 			t.Error("a busy goroutine has run another function")
 		}
+
 		close(release)
 
 		close(stop)

@@ -65,6 +65,7 @@ func (t *Table) Begin(write func(io.Writer) error) (token uint64, err error) {
 	if len(t.open) >= openMax {
 		return 0, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded, "too many concurrent backups (the limit is %d)", openMax)
 	}
+
 	for token == 0 || t.open[token] != nil {
 		token = rand.Uint64()
 	}
@@ -83,6 +84,7 @@ func (t *Table) Part(token uint64) (peer.BackupPart, error) {
 		s.idle.Reset(idleTimeout)
 	}
 	t.mu.Unlock()
+
 	if s == nil {
 		return peer.BackupPart{}, errOver
 	}
@@ -97,6 +99,7 @@ func (t *Table) Part(token uint64) (peer.BackupPart, error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return peer.BackupPart{Data: data[:n]}, nil
 	}
+
 	return peer.BackupPart{}, err
 }
 

@@ -31,6 +31,7 @@ func fetch(table *Table, token uint64, pause time.Duration) (data []byte, err er
 		data = append(data, part.Data...)
 		token = part.Token
 	}
+
 	return data, nil
 }
 
@@ -45,6 +46,7 @@ func TestSlowClientGetsTheWholeBackup(t *testing.T) {
 				_, err := w.Write(want)
 				return err
 			})
+
 			must.OK(t, err)
 
 			got, err := fetch(table, token, idleTimeout-time.Second)
@@ -78,6 +80,7 @@ func TestAbandonedBackupsFreeTheirPlaces(t *testing.T) {
 			token, err = table.Begin(endless)
 			must.OK(t, err)
 		}
+
 		if _, err := table.Begin(endless); sqlstate.CodeOf(err) != sqlstate.ConfigurationLimitExceeded {
 			t.Errorf("one backup too many: %v", err)
 		}
@@ -86,6 +89,7 @@ func TestAbandonedBackupsFreeTheirPlaces(t *testing.T) {
 		if _, err := table.Part(token); !errors.Is(err, errOver) {
 			t.Errorf("after the timeout: %v", err)
 		}
+
 		_, err := table.Begin(endless)
 		must.OK(t, err)
 	})

@@ -80,6 +80,7 @@ func (c *Compactor) compact(log Log) bool {
 	log.AdaptToSnapshot()
 	large := log.NeedsSnapshot()
 	changes := c.keyChanges.Load()
+
 	slowToReplay := changes >= max(replayLeast*replayStep, c.config.StoredKeys()/replayShare)
 	if !large && !slowToReplay && !c.config.Lacking() {
 		return true
@@ -119,6 +120,7 @@ func (c *Compactor) Applied(command engine.Command) {
 			n += int64(command.Keys[i].Len())
 		}
 	}
+
 	if n == 0 {
 		return
 	}

@@ -93,6 +93,7 @@ func (t *Tracker) of(id string) (times peer.SyncTimes, known bool) {
 	if r := t.reports[id]; time.Now().Before(r.expires) {
 		return r.SyncTimes, true
 	}
+
 	return times, false
 }
 
@@ -122,6 +123,7 @@ func (t *Tracker) othersSync(withThisNode bool, estimate func(peer.SyncTimes) ti
 			times = append(times, estimate(reported))
 		}
 	}
+
 	if needed >= len(times) {
 		return 0, false
 	}
@@ -216,6 +218,7 @@ func (t *Tracker) Update(leads bool, leadersDelay time.Duration) {
 	if delay < storage.SlowSync {
 		delay = 0
 	}
+
 	t.delay.Store(int64(delay))
 
 	switch slow := t.Own().Slow; {

@@ -38,6 +38,7 @@ func newNode(own storage.SyncTimes, others ...time.Duration) *node {
 	n := &node{own: own}
 	var voters []raft.Server
 	responds := map[raft.ServerID]bool{}
+
 	n.Tracker = New(Config{
 		Election: time.Second, Disk: n, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		OtherVoters: func() []raft.Server { return voters },
@@ -52,6 +53,7 @@ func newNode(own storage.SyncTimes, others ...time.Duration) *node {
 			n.Note(string(id), peer.SyncTimes{Longest: d})
 		}
 	}
+
 	return n
 }
 

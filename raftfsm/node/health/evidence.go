@@ -69,6 +69,7 @@ func (e *Evidence) Disk(now time.Time, blocked, usual time.Duration) (tooLong ti
 	if blocked < max(e.Limit(), usual) {
 		return 0, e.hung
 	}
+
 	return blocked, e.hung
 }
 
@@ -94,6 +95,7 @@ func (e *Evidence) Leader(now time.Time, p Progress) (uncommitted, lapse time.Du
 	if stands := now.Sub(e.moved); stands > e.Limit()+2*p.DiskDelay {
 		return stands, 0
 	}
+
 	return 0, e.note(now, p.Heard)
 }
 
@@ -108,6 +110,7 @@ func (e *Evidence) Follower(now, answered, heartbeat time.Time) (lapse time.Dura
 	if heartbeat.Before(answered) {
 		return e.note(now, heartbeat)
 	}
+
 	return e.note(now, answered)
 }
 
@@ -120,5 +123,6 @@ func (e *Evidence) note(now, t time.Time) (lapse time.Duration) {
 	if age := e.Age(now); age >= e.Limit() {
 		return age
 	}
+
 	return 0
 }

@@ -74,6 +74,7 @@ func Of(f Facts) Verdict {
 	case f.ArchiveUnready != "":
 		return starting(f.ArchiveUnready)
 	}
+
 	return Verdict{Available: true}
 }
 
@@ -88,6 +89,7 @@ func Fault(f Facts) peer.Health {
 	if v := Of(f); !v.Available {
 		return v.Health
 	}
+
 	return peer.Health{}
 }
 
@@ -109,6 +111,7 @@ func (s *Sample) explainLapse() Verdict {
 	case f.NoLeader != "":
 		return s.cannotServe(peer.ReasonNoLeader, "%s", f.NoLeader)
 	}
+
 	return s.cannotServe(peer.ReasonNoLeader, "no contact with a leader for %v", seconds(s.Lapse))
 }
 

@@ -31,9 +31,11 @@ func archiveUnready(f *Facts) { f.ArchiveUnready = "wrong password" }
 
 func leads(f *Facts) { f.Sample.Leads = true }
 func alone(f *Facts) { f.Sample.Leads, f.Sample.OnlyVoter = true, true }
+
 func differs(f *Facts) {
 	f.Sample.Replica = peer.Health{Reason: peer.ReasonDiffers, Detail: "other data"}
 }
+
 func disputed(f *Facts) {
 	f.Sample.Replica = peer.Health{Reason: peer.ReasonUnconfirmed, Detail: "a dispute"}
 }
@@ -58,9 +60,11 @@ func behind(f *Facts)      { f.Sample.Follower.Behind = true }
 func lacksEntry(f *Facts)  { f.Sample.Follower.Behind, f.Sample.Follower.LacksEntry = true, true }
 func unreachable(f *Facts) { f.Sample.Follower.Unreachable = "B" }
 func complaint(f *Facts)   { f.Sample.Follower.Complaint = "a complaint" }
+
 func awaitsArchive(f *Facts) {
 	f.Sample.Follower.Complaint, f.Sample.Follower.AwaitsArchive = "a complaint", true
 }
+
 func noQuorum(f *Facts) { f.Sample.Follower.NoLeader = "no quorum" }
 func electing(f *Facts) { f.Sample.Follower.NoLeader, f.Sample.Follower.Electing = "an election", true }
 
@@ -179,6 +183,7 @@ func TestReleasedVerdicts(t *testing.T) {
 		if v.Reason != row.reason || v.Detail != row.detail || clients != row.clients {
 			t.Errorf("row %d: got %s (%s), and clients %s; want %s (%s), and clients %s", i, v.Reason, v.Detail, clients, row.reason, row.detail, row.clients)
 		}
+
 		covered = append(covered, row.reason)
 	}
 

@@ -128,8 +128,10 @@ func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 	if err := b.LogStore.StoreLogs(logs); err != nil {
 		return err
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for _, l := range logs {
 		// The new entry does not follow the previous one, because a snapshot from the leader replaced the entries
 		// in between. Forget the old entries.
@@ -138,10 +140,12 @@ func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 		}
 		b.add(len(l.Data), l)
 	}
+
 	// The cached entries are always the newest ones, so eviction can stop at the first uncached slot.
 	for i := max(b.older(logCacheBytes), len(b.slots)-logCacheEntries) - 1; i >= 0 && b.slots[i].cached != nil; i-- {
 		b.slots[i].cached = nil
 	}
+
 	b.changed()
 	return nil
 }
@@ -154,10 +158,12 @@ func (b *boundedLog) GetLog(index uint64, l *raft.Log) error {
 		cached = b.slots[i].cached
 	}
 	b.mu.Unlock()
+
 	if cached == nil {
 		*l = raft.Log{} // The store would decode into the buffers of l, which an earlier call may have shared with the cache.
 		return b.LogStore.GetLog(index, l)
 	}
+
 	*l = *cached
 	return nil
 }
@@ -172,6 +178,7 @@ func (b *boundedLog) DeleteRange(first, last uint64) error {
 	} else {
 		to = len(b.slots)
 	}
+
 	b.slots = slices.Delete(b.slots, from, to)
 	b.changed()
 	b.mu.Unlock()
@@ -225,8 +232,10 @@ func (l *Log) NeedsSnapshot() bool {
 func (l *Log) adjustLimits(r Raft) {
 	b, config := l.bounded, r.ReloadableConfig()
 	kept, threshold := config.TrailingLogs, config.SnapshotThreshold
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.onChange = func(trailing uint64) {
 		config.TrailingLogs, config.SnapshotThreshold = kept*b.scale, threshold*b.scale
 		if trailing > 0 {
@@ -234,6 +243,7 @@ func (l *Log) adjustLimits(r Raft) {
 		}
 		_ = r.ReloadConfig(config) // This cannot fail, because every value of these fields is valid.
 	}
+
 	b.changed()
 }
 

@@ -26,6 +26,7 @@ func TestLogCache(t *testing.T) {
 		}
 		return err
 	}
+
 	for _, step := range []struct {
 		name        string
 		do          func() error
@@ -42,6 +43,7 @@ func TestLogCache(t *testing.T) {
 		if err := step.do(); err != nil {
 			t.Fatal(err)
 		}
+
 		for i := range uint64(3000) {
 			var l raft.Log
 			cached := b.GetLog(i, &l) == nil
@@ -76,15 +78,18 @@ func TestLogDoesNotRetainResults(t *testing.T) {
 		log    raft.Log
 		result []int64
 	}
+
 	f := &future{raft.Log{Index: 1, Data: []byte("entry")}, make([]int64, 4096)}
 	b, result := newBoundedLog(raft.NewInmemStore(), logBudget, 0, nil, func() {}), weak.Make(&f.result[0])
 	if err := b.StoreLog(&f.log); err != nil {
 		t.Fatal(err)
 	}
+
 	runtime.GC()
 	if result.Value() != nil {
 		t.Error("the log keeps the result of its entry in memory")
 	}
+
 	var l raft.Log
 	if err := b.GetLog(1, &l); err != nil || string(l.Data) != "entry" {
 		t.Errorf("GetLog returned %q, %v", l.Data, err)
@@ -119,6 +124,7 @@ func TestSnapshotsOfLargeStateAreRare(t *testing.T) {
 	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: snapshots})
 	must.OK(t, err)
 	l.Attach(c)
+
 	for _, x := range []struct {
 		size  int64
 		scale uint64
@@ -138,12 +144,14 @@ func TestBudget(t *testing.T) {
 		Now: func() time.Duration { return 0 }, OverBudget: func() { full = true }})
 	must.OK(t, err)
 	l.Attach(c)
+
 	for i := uint64(1); i <= 7; i++ {
 		must.OK(t, l.StoreLog(&raft.Log{Index: i, Data: make([]byte, 10)}))
 		if full != (i == 7) || (c.TrailingLogs == 3) != (i > 3) {
 			t.Errorf("with %d entries: over budget: %v, %d entries are kept", i, full, c.TrailingLogs)
 		}
 	}
+
 	for applied, want := range map[uint64]bool{3: false, 4: true} {
 		fsm.index = applied
 		if l.NeedsSnapshot() != want {

@@ -39,6 +39,7 @@ func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostC
 	if own := l.nearestCommitted(a.PrevLogEntry, commit); contradicts(entryID{a.PrevLogEntry, a.PrevLogTerm}, own) {
 		return lacks(own.index)
 	}
+
 	base, _ := l.state()
 	last := max(l.bounded.lastIndex(), base.index)
 	for _, x := range a.Entries {
@@ -48,11 +49,13 @@ func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostC
 		if own := l.nearestCommitted(x.Index, commit); contradicts(entryID{x.Index, x.Term}, own) {
 			return lacks(own.index)
 		}
+
 		var own raft.Log
 		if l.Stored(x.Index, &own) == nil && own.Term == x.Term && (own.Type != x.Type || !bytes.Equal(own.Data, x.Data)) {
 			return lacks(x.Index)
 		}
 	}
+
 	return nil
 }
 
@@ -66,10 +69,12 @@ func (l *Log) Committed() (index, term uint64) {
 func (l *Log) nearestCommitted(index, commit uint64) entryID {
 	base, _ := l.state()
 	var own raft.Log
+
 	index = min(index, max(commit, base.index))
 	if index > 0 && index != base.index && l.Stored(index, &own) == nil {
 		return entryID{own.Index, own.Term}
 	}
+
 	return base
 }
 

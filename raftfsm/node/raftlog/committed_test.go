@@ -15,15 +15,18 @@ func TestLostCommits(t *testing.T) {
 	entries := func(term uint64, prev entryID, list ...[]*raft.Log) func(*follower) bool {
 		return func(f *follower) bool { return f.send(term, prev, slices.Concat(list...), 0) }
 	}
+
 	snapshot := func(term uint64, end entryID) func(*follower) bool {
 		return func(f *follower) bool { return f.install(term, end) }
 	}
+
 	fromOther := func(request func(*follower) bool) func(*follower) bool {
 		return func(f *follower) bool {
 			f.leader = "other"
 			return request(f)
 		}
 	}
+
 	const never, inLog, always = 0, 1, 2 // The second needs an entry that a snapshot would replace.
 	for name, x := range map[string]struct {
 		request func(*follower) bool

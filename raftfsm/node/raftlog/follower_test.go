@@ -41,6 +41,7 @@ func withFollower(t *testing.T, entries []*raft.Log, test func(*follower)) {
 		if n := len(entries); n > 0 {
 			must.OK(t, store.SetUint64([]byte("CurrentTerm"), entries[n-1].Term))
 		}
+
 		var err error
 		f.log, err = New(Config{Store: store, Last: uint64(len(entries)), Snapshots: snapshots, FSM: appliedUpTo{}, Now: func() time.Duration { return 0 },
 			Lost: func(proof *LostCommit) { f.lost = proof }})
@@ -54,6 +55,7 @@ func withFollower(t *testing.T, entries []*raft.Log, test func(*follower)) {
 		f.Raft, err = raft.NewRaft(c, &f.machine, f.log, store, snapshots, w)
 		must.OK(t, err)
 		defer func() { must.OK(t, f.Shutdown().Error()) }()
+
 		f.log.Attach(f.Raft)
 		w.Attach(f.Raft)
 		test(f)

@@ -68,19 +68,23 @@ func (s *installable) IsMonotonic() bool {
 	if err != nil || len(list) == 0 {
 		return false
 	}
+
 	end := entryID{list[0].Index, list[0].Term}
 	s.advance(end)
 	first, err := s.FirstIndex()
+
 	last, failed := s.LastIndex()
 	if err != nil || failed != nil || first > end.index {
 		return false
 	}
+
 	if last >= end.index {
 		var l raft.Log
 		if err := s.GetLog(end.index, &l); err != nil || l.Term == end.term {
 			return false
 		}
 	}
+
 	s.setDiscarded(true)
 	return true
 }
@@ -112,10 +116,12 @@ func (s *installable) DeleteRange(first, last uint64) error {
 	if first == 0 {
 		return nil // The log is empty.
 	}
+
 	var l raft.Log
 	if last <= s.commitIndex() && s.LogStore.GetLog(last, &l) == nil {
 		s.advance(entryID{l.Index, l.Term})
 	}
+
 	return s.LogStore.DeleteRange(first, last)
 }
 
@@ -133,9 +139,11 @@ func (s *installable) StoreLogs(logs []*raft.Log) error {
 	} else if first != 0 {
 		return fmt.Errorf("log entry %d precedes the end of the snapshot at index %d", first, base.index)
 	}
+
 	if discarded {
 		s.setDiscarded(false)
 	}
+
 	return nil
 }
 
@@ -146,6 +154,7 @@ func (s *installable) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEn
 	if a.PrevLogEntry > base.index {
 		return a
 	}
+
 	rest := *a
 	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
 	rest.Entries = a.Entries[min(base.index-a.PrevLogEntry, uint64(len(a.Entries))):]

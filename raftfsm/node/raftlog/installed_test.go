@@ -32,6 +32,7 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 		must.OK(t, err)
 		must.OK(t, sink.Close())
 		must.OK(t, logs.StoreLogs(x.log))
+
 		s := &installable{LogStore: logs, snapshots: snapshots}
 		if got := s.IsMonotonic(); got != x.discarded {
 			t.Errorf("%s: IsMonotonic = %t", name, got)
@@ -52,6 +53,7 @@ func TestUncommittedLog(t *testing.T) {
 					for _, end := range ends {
 						f.require("a snapshot", f.install(6, entryID{end, 5}))
 					}
+
 					// The second request repeats the first, as if its response had been lost.
 					f.require("the next entries", f.send(6, entryID{100, 5}, rafttest.Commands(101, 102, 6), 102))
 					f.require("their repetition", f.send(6, entryID{100, 5}, rafttest.Commands(101, 103, 6), 103))
@@ -87,6 +89,7 @@ func TestLateEntriesKeepNewerMembers(t *testing.T) {
 			time.Sleep(delay)
 			f.send(2, entryID{10, 2}, []*raft.Log{{Index: 11, Term: 2, Type: raft.LogConfiguration, Data: rafttest.Members("near", "leader")}}, 11)
 			f.require("the snapshot", <-installed)
+
 			first, _ := f.log.FirstIndex()
 			if got := f.GetConfiguration().Configuration().Servers; len(got) != 3 || first != 0 {
 				f.t.Errorf("after %v: the members are %v, and the log starts at %d", delay, got, first)
@@ -105,6 +108,7 @@ func TestEntriesThatOverlapTheSnapshot(t *testing.T) {
 			if first, _ := f.log.FirstIndex(); first != 11 {
 				f.t.Fatalf("the log starts at %d", first)
 			}
+
 			entries := append(rafttest.Commands(prev.index+1, 10, 2), rafttest.Commands(11, 11, 3)...)
 			f.require(fmt.Sprint("the entries after ", prev), f.send(3, prev, entries, 11))
 			if got := f.machine.Entries(); len(got) != 11 || got[10] != "11: term 3" {

@@ -68,14 +68,17 @@ func New(c Config) (_ *Log, err error) {
 	l.bounded = newBoundedLog(c.Store, l.leastBudget, c.Last, c.Sizes, c.OverBudget)
 	l.receipts = &receipts{LogStore: l.bounded, now: c.Now}
 	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: l.committedAsLeader}
+
 	l.installable, err = newInstallable(l.readAhead, c.Snapshots, l.commitIndex)
 	if err != nil {
 		return nil, err
 	}
+
 	var entry raft.Log
 	if c.CommitIndex > 0 && l.Stored(c.CommitIndex, &entry) == nil && entry.Term == c.CommitTerm {
 		l.recalled = c.CommitIndex
 	}
+
 	return l, nil
 }
 
@@ -111,6 +114,7 @@ func (l *Log) Admit(a *raft.AppendEntriesRequest) ([]*raft.AppendEntriesRequest,
 		l.lost(proof)
 		return nil, proof
 	}
+
 	var requests []*raft.AppendEntriesRequest
 	if forget := l.forgetRequest(a); forget != nil {
 		requests = append(requests, forget)
@@ -118,6 +122,7 @@ func (l *Log) Admit(a *raft.AppendEntriesRequest) ([]*raft.AppendEntriesRequest,
 	if repeat := l.readAhead.repeatAt(a); repeat != nil {
 		requests = append(requests, l.afterSnapshot(repeat))
 	}
+
 	return append(requests, l.afterSnapshot(l.readAhead.limitCommit(a))), nil
 }
 

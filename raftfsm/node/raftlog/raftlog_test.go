@@ -27,6 +27,7 @@ func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
 	if got := r.repeatAt(&raft.AppendEntriesRequest{Term: 4}); got != nil {
 		t.Errorf("a heartbeat of another leader repeated %+v", got)
 	}
+
 	heartbeat := &raft.AppendEntriesRequest{Term: 3}
 	for _, step := range []struct{ applied, commit uint64 }{{2, 4}, {4, 5}} {
 		r.fsm = appliedUpTo{index: step.applied}
@@ -35,6 +36,7 @@ func TestHeartbeatsRaiseWithheldCommitIndex(t *testing.T) {
 			t.Fatalf("with %d entries applied: %+v", step.applied, got)
 		}
 	}
+
 	if got := r.repeatAt(heartbeat); got != nil {
 		t.Errorf("nothing is withheld, but a heartbeat repeated %+v", got)
 	}
@@ -45,11 +47,14 @@ func TestReceivedAt(t *testing.T) {
 	var now time.Duration
 	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: raft.NewInmemSnapshotStore(), Now: func() time.Duration { return now }})
 	must.OK(t, err)
+
 	for _, entries := range [][]*raft.Log{rafttest.Noops(1, 3, 1), rafttest.Noops(3, receiptsKept+1, 2)} {
 		now++
 		must.OK(t, l.StoreLogs(entries))
 	}
+
 	now++
+
 	// Entry 1 has been forgotten, and entry 3 has been overwritten.
 	for index, want := range map[uint64]time.Duration{1: 3, 2: 1, 3: 2} {
 		if got := l.ReceivedAt(index); got != want {

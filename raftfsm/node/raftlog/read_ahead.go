@@ -65,6 +65,7 @@ func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 			applied, wait = r.tooFar(index)
 		}
 	}
+
 	return r.LogStore.GetLog(index, l)
 }
 
@@ -83,16 +84,19 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 	if a.LeaderCommitIndex == 0 { // A heartbeat has no commit index.
 		return a
 	}
+
 	last, limited := r.sizes.reach(r.fsm.Applied(), r.limit)
 	if !limited || a.LeaderCommitIndex <= last {
 		r.withheld.Store(nil)
 		return a
 	}
+
 	lower, repeat := *a, *a
 	lower.LeaderCommitIndex = last
 	if n := len(a.Entries); n > 0 {
 		repeat.Entries, repeat.PrevLogEntry, repeat.PrevLogTerm = nil, a.Entries[n-1].Index, a.Entries[n-1].Term
 	}
+
 	r.withheld.Store(&repeat)
 	return &lower
 }

@@ -40,6 +40,7 @@ func (r *receipts) StoreLogs(logs []*raft.Log) error {
 		r.times[l.Index%receiptsKept] = receipt{l.Index, now}
 	}
 	r.mu.Unlock()
+
 	return r.LogStore.StoreLogs(logs)
 }
 
@@ -50,8 +51,10 @@ func (l *Log) ReceivedAt(index uint64) time.Duration {
 	r := l.receipts
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if x := r.times[index%receiptsKept]; x.index == index {
 		return x.at
 	}
+
 	return r.now()
 }

@@ -48,6 +48,7 @@ func (f Founded) Summary() string {
 		return text + "The new cluster starts on hold: nextval fails for each sequence until you resume it.\n" +
 			"It needs the hold because " + f.Decision.Reason + ".\n"
 	}
+
 	return text + "WARNING: without --hold, nextval serves at once, although " + f.Decision.Reason + ".\n" +
 		"It repeats IDs if a sequence is not advanced far enough.\n"
 }
@@ -67,6 +68,7 @@ func (f Founded) WriteChecklist() (string, error) {
 	if err := errors.Join(f.PrintChecklist(out), out.Close()); err != nil {
 		return "", errors.Join(err, os.Remove(path)) // A partial list would be mistaken for a complete one.
 	}
+
 	return path, nil
 }
 
@@ -114,6 +116,7 @@ func Restore(path, node string, info codec.BackupInfo, h codec.Header, s *engine
 	if err != nil {
 		return Founded{}, err
 	}
+
 	return f, nil
 }
 

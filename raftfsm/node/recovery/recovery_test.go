@@ -46,12 +46,14 @@ func TestRestore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "data")
 	f, err := restore(t, path)
 	must.OK(t, err)
+
 	if _, err := restore(t, path); err == nil || !strings.Contains(err.Error(), "not empty") {
 		t.Errorf("Restore into an existing data directory returned %v, want an error that it is not empty", err)
 	}
 	if s := survivor(t, path); s.lastValue() != 1100 || s.Cluster != f.Cluster || s.Cluster == "old" || s.Index != 3 || len(s.Members) != 1 {
 		t.Errorf("the sequence is at %d in %+v", s.lastValue(), s)
 	}
+
 	foreign := t.TempDir()
 	must.OK(t, os.WriteFile(filepath.Join(foreign, "thesis.txt"), nil, 0o600))
 	if _, err := restore(t, foreign); err == nil {
@@ -75,9 +77,11 @@ func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	if p := s.Preview(Options{Skip: steps}); !p.Skipped.Preview || p.Skipped.Most != 10 || s.Index != 4 || !s.Written.Equal(last.AppendedAt) {
 		t.Errorf("the preview of %+v is %+v", s, p.Skipped)
 	}
+
 	f, err := s.Recover(Options{Skip: steps})
 	must.OK(t, err)
 	s.Close()
+
 	s = survivor(t, path)
 	if s.lastValue() != 5010 || s.Node != "a" || s.Cluster != f.Cluster || s.Cluster == old.Cluster {
 		t.Errorf("the sequence is at %d in %+v", s.lastValue(), s)
@@ -101,9 +105,11 @@ func TestRecoverWithUnconfirmedOfflineChange(t *testing.T) {
 		s.Index++
 		s.state.Apply(rafttest.Entry(t, s.Index, codec.Entry{Term: s.Term, Command: &engine.Commit{Database: id.Database, Writes: []engine.Write{put}}}))
 	}
+
 	founded, err := s.Recover(Options{})
 	must.OK(t, err)
 	s.Close()
+
 	if text := founded.Summary(); !strings.Contains(text, "down for at least 10min") {
 		t.Errorf("unexpected summary:\n%s", text)
 	}
@@ -116,6 +122,7 @@ func TestLatestLogIsMergedLast(t *testing.T) {
 	node := func(name string, term, index uint64) *Survivor {
 		return &Survivor{Node: name, Term: term, Index: index}
 	}
+
 	s := node("own", 3, 10)
 	s.others = []*Survivor{node("d", 4, 9), node("b", 2, 99), node("c", 3, 11), node("a", 3, 10)}
 
@@ -123,6 +130,7 @@ func TestLatestLogIsMergedLast(t *testing.T) {
 	for _, x := range s.mergeOrder() {
 		order += x.Node
 	}
+
 	if order != "abcd" {
 		t.Errorf("the nodes are merged in the order %s", order)
 	}

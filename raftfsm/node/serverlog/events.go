@@ -56,8 +56,10 @@ func (e *Events) leads(leader raft.ServerID) {
 	case leader != "" && leader != e.leader && !e.lost.IsZero():
 		e.log.Info("leader elected", "node", leader, "address", e.addressOf(string(leader)), "after", time.Since(e.lost).Round(time.Millisecond))
 	}
+
 	if leader != "" {
 		e.lost = time.Time{}
 	}
+
 	e.leader = leader
 }

@@ -35,6 +35,7 @@ func level(l hclog.Level) slog.Level {
 	case l == hclog.Warn:
 		return slog.LevelWarn
 	}
+
 	return slog.LevelDebug
 }
 

@@ -25,6 +25,7 @@ func (h names) Handle(ctx context.Context, r slog.Record) error {
 		}
 		named.AddAttrs(a)
 	}
+
 	return h.Handler.Handle(ctx, named)
 }
 

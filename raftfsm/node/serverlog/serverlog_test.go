@@ -19,15 +19,18 @@ func TestEventsAreLoggedOnce(t *testing.T) {
 	lead := func(id raft.ServerID) { e.Observe(raft.Observation{Data: raft.LeaderObservation{LeaderID: id}}) }
 	lead("")
 	lead("A")
+
 	for range 100 {
 		e.Observe(raft.Observation{Data: raft.FailedHeartbeatObservation{PeerID: "B", LastContact: time.Now()}})
 	}
+
 	e.Observe(raft.Observation{Data: raft.ResumedHeartbeatObservation{PeerID: "B"}})
 	lead("")
 	lead("")
 	lead("B")
 	lead("B")
 	lead("")
+
 	var reported []string
 	for line := range strings.Lines(out.String()) {
 		if !strings.Contains(line, " address=address-of-") {
@@ -37,6 +40,7 @@ func TestEventsAreLoggedOnce(t *testing.T) {
 		msg, _, _ = strings.Cut(msg, `"`)
 		reported = append(reported, msg)
 	}
+
 	want := "node is unreachable|node is reachable again|leader lost|leader elected|leader handed over"
 	if got := strings.Join(reported, "|"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
@@ -49,9 +53,11 @@ func TestOnlyUnexpectedMessagesAreShown(t *testing.T) {
 	l.Info("entering follower state")
 	l.Warn("failed to contact", "server-id", "B")
 	l.Error("failed to get log", "error", raft.ErrLogNotFound)
+
 	if out.Len() > 0 {
 		t.Errorf("routine messages were logged:\n%s", &out)
 	}
+
 	l.Error("failed to get log", "error", io.ErrUnexpectedEOF)
 	if want := `level=ERROR msg="failed to get log" part=raft error="unexpected EOF"`; !strings.Contains(out.String(), want) {
 		t.Errorf("got %q, want %q in it", &out, want)

@@ -45,15 +45,18 @@ func newAsyncSyncer(file *os.File) *asyncSyncer {
 	if err != nil {
 		return nil
 	}
+
 	a := &asyncSyncer{eventfd: os.NewFile(uintptr(eventfd), "eventfd")}
 	a.raw, _ = a.eventfd.SyscallConn() // It fails only for a nil file.
 	a.request = iocb{opcode: iocbCmdFdsync, fd: uint32(file.Fd()), flags: iocbFlagResfd, eventfd: uint32(eventfd)}
 	a.list[0] = &a.request
+
 	_, _, errno := unix.Syscall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&a.context)), 0)
 	if errno != 0 || a.eventfd.SetDeadline(time.Time{}) != nil { // Only a file in the network poller accepts a deadline.
 		a.close()
 		return nil
 	}
+
 	return a
 }
 
@@ -67,12 +70,15 @@ func (a *asyncSyncer) sync() (submitted bool, err error) {
 			submitted = n == 1
 			return !submitted
 		}
+
 		for errno = unix.EINTR; errno == unix.EINTR; {
 			n, _, errno = unix.RawSyscall6(unix.SYS_IO_GETEVENTS, a.context, 0, 1,
 				uintptr(unsafe.Pointer(&a.event)), uintptr(unsafe.Pointer(&a.noWait)), 0)
 		}
+
 		return n != 0
 	})
+
 	switch {
 	case !submitted, err != nil:
 		return submitted, err
@@ -81,6 +87,7 @@ func (a *asyncSyncer) sync() (submitted bool, err error) {
 	case a.event.result != 0:
 		return true, syscall.Errno(-a.event.result)
 	}
+
 	return true, nil
 }
 

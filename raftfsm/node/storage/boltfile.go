@@ -55,10 +55,12 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 		return err
 	}
 	defer in.Close()
+
 	info, err := in.Stat()
 	if err != nil {
 		return err
 	}
+
 	f := &boltFile{in: in, seen: map[uint64]bool{}, visit: visit}
 	if err := f.readMetas(); err != nil {
 		return err
@@ -66,6 +68,7 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 	if f.meta.high > uint64(info.Size())/f.meta.pageSize {
 		return fmt.Errorf("%w: the file is truncated at %d bytes", errDamagedFile, info.Size())
 	}
+
 	return f.page(f.meta.root, "", 0, nil, nil)
 }
 
@@ -76,14 +79,17 @@ func (f *boltFile) readMetas() error {
 	if err != nil {
 		return err
 	}
+
 	second, err := f.readMeta(1, first.pageSize)
 	if err != nil {
 		return err
 	}
+
 	f.meta = first
 	if second.tx > first.tx {
 		f.meta = second
 	}
+
 	return nil
 }
 
@@ -92,9 +98,11 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	if _, err := f.in.ReadAt(b, int64(id*pageSize)); err != nil {
 		return m, fmt.Errorf("%w: meta page %d cannot be read", errDamagedFile, id)
 	}
+
 	b = b[boltPageHeader:]
 	sum := fnv.New64a()
 	sum.Write(b[:56])
+
 	switch order := binary.NativeEndian; {
 	case order.Uint32(b) != boltMagic:
 		return m, fmt.Errorf("%w: meta page %d has an invalid magic number", errDamagedFile, id)
@@ -105,9 +113,11 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	default:
 		m = boltMeta{pageSize: uint64(order.Uint32(b[8:])), root: order.Uint64(b[16:]), high: order.Uint64(b[40:]), tx: order.Uint64(b[48:])}
 	}
+
 	if m.pageSize < 512 || m.pageSize > 1<<20 || (pageSize != 0 && m.pageSize != pageSize) {
 		return m, fmt.Errorf("%w: meta page %d has invalid page size %d", errDamagedFile, id, m.pageSize)
 	}
+
 	return m, nil
 }
 
@@ -117,24 +127,29 @@ func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) 
 	if id < 2 || id >= f.meta.high || f.seen[id] || depth > boltMaxDepth {
 		return fmt.Errorf("%w: invalid reference to page %d", errDamagedFile, id)
 	}
+
 	head := make([]byte, boltPageHeader)
 	if err := f.read(head, id); err != nil {
 		return err
 	}
+
 	overflow := uint64(binary.NativeEndian.Uint32(head[12:]))
 	if binary.NativeEndian.Uint64(head) != id || overflow >= f.meta.high-id {
 		return fmt.Errorf("%w: page %d has an invalid header", errDamagedFile, id)
 	}
+
 	for i := range overflow + 1 {
 		if f.seen[id+i] {
 			return fmt.Errorf("%w: page %d is referenced twice", errDamagedFile, id+i)
 		}
 		f.seen[id+i] = true
 	}
+
 	b := make([]byte, (overflow+1)*f.meta.pageSize)
 	if err := f.read(b, id); err != nil {
 		return err
 	}
+
 	return f.elements(b, bucket, depth, low, below)
 }
 
@@ -145,6 +160,7 @@ func (f *boltFile) read(b []byte, id uint64) error {
 	if _, err := f.in.ReadAt(b, int64(id*f.meta.pageSize)); err != nil {
 		return fmt.Errorf("%w: page %d cannot be read: %w", errDamagedFile, id, err)
 	}
+
 	return nil
 }
 
@@ -159,12 +175,14 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 	if flags == boltBranch && count == 0 {
 		return fmt.Errorf("%w: empty branch page", errDamagedFile)
 	}
+
 	// bolt writes the first key directly after the last element header, and the remaining keys and values without
 	// gaps. Checking this layout detects a page that has lost elements, such as the newest log entries.
 	next := boltPageHeader + count*boltElement
 	if rest := b[boltPageHeader:]; count == 0 && !bytes.Equal(rest[:min(len(rest), boltElement)], make([]byte, min(len(rest), boltElement))) {
 		return fmt.Errorf("%w: a page has data but an element count of 0", errDamagedFile)
 	}
+
 	var keys [][]byte
 	for i := range count {
 		at := boltPageHeader + i*boltElement
@@ -176,6 +194,7 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 		if at+uint64(pos) != next {
 			return fmt.Errorf("%w: a page element has an invalid offset", errDamagedFile)
 		}
+
 		next += uint64(size) + uint64(value)
 		k, err := part(b, at+uint64(pos), uint64(size))
 		if err != nil {
@@ -185,8 +204,10 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 			(low != nil && bytes.Compare(k, low) < 0) || (below != nil && bytes.Compare(k, below) >= 0) {
 			return fmt.Errorf("%w: keys are out of order", errDamagedFile)
 		}
+
 		keys = append(keys, k)
 	}
+
 	for i, k := range keys {
 		e := b[boltPageHeader+i*boltElement:]
 		if flags == boltBranch {
@@ -199,6 +220,7 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 			}
 			continue
 		}
+
 		at := uint64(boltPageHeader+i*boltElement) + uint64(order.Uint32(e[4:])) + uint64(len(k))
 		v, err := part(b, at, uint64(order.Uint32(e[12:])))
 		if err == nil {
@@ -208,6 +230,7 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -218,13 +241,16 @@ func (f *boltFile) leaf(flags uint32, bucket string, depth int, k, v []byte) err
 	case flags != boltBucket || bucket != "" || len(v) < boltBucketSize:
 		return fmt.Errorf("%w: a page element has invalid flags %#x", errDamagedFile, flags)
 	}
+
 	if root := binary.NativeEndian.Uint64(v); root != 0 {
 		return f.page(root, string(k), depth+1, nil, nil)
 	}
+
 	v = v[boltBucketSize:]
 	if len(v) < boltPageHeader {
 		return fmt.Errorf("%w: truncated bucket", errDamagedFile)
 	}
+
 	return f.elements(v, string(k), depth+1, nil, nil)
 }
 

@@ -15,24 +15,29 @@ func (c *contents) cleanUp(d *Dir, logger *slog.Logger) error {
 	for _, note := range c.notes {
 		logger.Warn("found recoverable damage in the data directory", "damage", note)
 	}
+
 	entries, err := os.ReadDir(d.file(snapshotsDir))
 	if err != nil && !os.IsNotExist(err) {
 		return err
 	}
+
 	for _, e := range entries {
 		if e.IsDir() && strings.HasSuffix(e.Name(), tmpSuffix) {
 			c.orphans = append(c.orphans, e.Name())
 		}
 	}
+
 	orphans, _ := filepath.Glob(d.file(incomingPrefix + "*")) // Glob fails only on a malformed pattern.
 	for _, name := range c.orphans {
 		orphans = append(orphans, filepath.Join(d.file(snapshotsDir), name))
 	}
+
 	for _, path := range orphans {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -43,10 +48,12 @@ func (c *contents) cleanUpLog(logs raft.LogStore) error {
 	if c == nil {
 		return nil
 	}
+
 	from, err := logs.FirstIndex()
 	if err != nil || from == c.first {
 		return err
 	}
+
 	to := c.first - 1
 	if c.first == 0 {
 		to, err = logs.LastIndex()
@@ -54,6 +61,7 @@ func (c *contents) cleanUpLog(logs raft.LogStore) error {
 			return err
 		}
 	}
+
 	return logs.DeleteRange(from, to)
 }
 

@@ -32,6 +32,7 @@ func (s *Store) WriteCommitted(index, term uint64) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.WriteString(commitRecord(index, term))
 	return errors.Join(err, f.Close())
 }
@@ -44,9 +45,11 @@ func (s *Store) ReadCommitted() (index, term uint64) {
 	if s.Dir == nil {
 		return 0, 0
 	}
+
 	b, _ := os.ReadFile(s.Dir.file(committedFile)) // An unreadable file is treated like a missing one.
 	if _, err := fmt.Sscanf(string(b), "%d %d", &index, &term); err != nil || string(b) != commitRecord(index, term) {
 		return 0, 0
 	}
+
 	return index, term
 }

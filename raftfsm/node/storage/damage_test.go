@@ -14,6 +14,7 @@ import (
 // correct state.
 func rejectedOrIntact(t *testing.T, dir string, want []byte, what string) (refused bool) {
 	t.Helper()
+
 	before := fingerprint(t, dir)
 	state, err := start(t, dir, Config{})
 	if err != nil && fingerprint(t, dir) != before {
@@ -22,15 +23,18 @@ func rejectedOrIntact(t *testing.T, dir string, want []byte, what string) (refus
 	if err == nil && !bytes.Equal(state, want) {
 		t.Errorf("%s: the node opened with a different state", what)
 	}
+
 	return err != nil
 }
 
 func flip(t testing.TB, path string, at int64, mask byte) {
 	t.Helper()
+
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b[at] ^= mask
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
@@ -40,12 +44,15 @@ func flip(t testing.TB, path string, at int64, mask byte) {
 func TestDamagedLogFile(t *testing.T) {
 	testskip.Sequential(t)
 	t.Parallel()
+
 	dir, want := usedDataDir(t)
 	wantState(t, copyDataDir(t, dir), Config{}, want)
+
 	info, err := os.Stat(filepath.Join(dir, logFile))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rng := seeded.New(t)
 	refusals, runs := 0, testskip.Count(t, 60, 400)
 	for i := range runs {
@@ -54,6 +61,7 @@ func TestDamagedLogFile(t *testing.T) {
 		if i < 160 { // Cover every byte of both meta pages.
 			at = int64(i%80) + int64(i/80)*4096
 		}
+
 		flip(t, filepath.Join(c, logFile), at, mask)
 		if rejectedOrIntact(t, c, want, "a flipped bit") {
 			refusals++
@@ -62,14 +70,17 @@ func TestDamagedLogFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if refusals < runs/10 {
 		t.Errorf("only %d of %d damaged files were rejected, want at least a tenth", refusals, runs)
 	}
+
 	t.Logf("%d of %d files with a flipped bit were rejected; the others opened with the correct state", refusals, runs)
 	file, err := os.ReadFile(filepath.Join(dir, logFile))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	used := int64(len(bytes.TrimRight(file, "\x00"))) // bolt preallocates space, so half of the file can be unused.
 	for _, size := range []int64{0, 1, 100, 4096, 8192, used / 2} {
 		c := copyDataDir(t, dir)
@@ -78,6 +89,7 @@ func TestDamagedLogFile(t *testing.T) {
 		}
 		wantRefusal(t, c, Config{}, "raft.db: the file is damaged")
 	}
+
 	c := copyDataDir(t, dir)
 	put(t, filepath.Join(c, logFile), string(bytes.Repeat([]byte("garbage!"), 8192)))
 	wantRefusal(t, c, Config{}, "raft.db: the file is damaged: meta page 0 has an invalid magic number; nothing was changed")
@@ -86,17 +98,20 @@ func TestDamagedLogFile(t *testing.T) {
 func TestDamagedSnapshot(t *testing.T) {
 	testskip.Sequential(t)
 	t.Parallel()
+
 	dir, want := usedDataDir(t)
 	names, err := filepath.Glob(filepath.Join(dir, snapshotsDir, "*"))
 	if err != nil || len(names) != 1 {
 		t.Fatalf("snapshots %v, %v", names, err)
 	}
+
 	name, stride := filepath.Base(names[0]), testskip.Size[int64](t, 25, 5)
 	for _, file := range []string{"state.bin", "meta.json"} {
 		info, err := os.Stat(filepath.Join(names[0], file))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for at := int64(0); at < info.Size(); at += stride {
 			c := copyDataDir(t, dir)
 			flip(t, filepath.Join(c, snapshotsDir, name, file), at, 1<<(at%7))
@@ -105,10 +120,12 @@ func TestDamagedSnapshot(t *testing.T) {
 			}
 		}
 	}
+
 	c := copyDataDir(t, dir)
 	if err := os.RemoveAll(filepath.Join(c, snapshotsDir, name)); err != nil {
 		t.Fatal(err)
 	}
+
 	wantRefusal(t, c, Config{}, "the Raft log begins at entry")
 }
 
@@ -128,6 +145,7 @@ func FuzzCheckBolt(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(uint32(4096), []byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, at uint32, damage []byte) {
 		c := bytes.Clone(b)
@@ -143,12 +161,14 @@ func FuzzCheckBolt(f *testing.F) {
 func TestPagesThatLostElements(t *testing.T) {
 	testskip.Sequential(t)
 	t.Parallel()
+
 	dir, want := usedDataDir(t)
 	file := filepath.Join(dir, logFile)
 	info, err := os.Stat(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	bits := testskip.Size(t, 1, 8)
 	for page := int64(2); page < info.Size()/4096; page++ {
 		for bit := range bits {

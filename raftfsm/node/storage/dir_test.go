@@ -34,9 +34,11 @@ func TestForeignDirectories(t *testing.T) {
 			if tt.name == "other node" {
 				c.Node = "mine"
 			}
+
 			for name, content := range tt.files {
 				put(t, filepath.Join(dir, name), content)
 			}
+
 			if tt.message == "" {
 				s, _ := initialized(t, dir)
 				must.OK(t, s.Close())
@@ -44,13 +46,16 @@ func TestForeignDirectories(t *testing.T) {
 				must.OK(t, err)
 				return
 			}
+
 			// Open may add only the lock file, and only to a directory that seqd created.
 			if _, ours := tt.files[identityFile]; ours {
 				put(t, filepath.Join(dir, lockFile), "")
 			}
+
 			wantRefusal(t, dir, c, tt.message)
 		})
 	}
+
 	file := filepath.Join(t.TempDir(), "file")
 	put(t, file, "x")
 	if _, err := Open(file, Config{}); err == nil {
@@ -65,22 +70,27 @@ func TestDataDirIsPrivate(t *testing.T) {
 	if err := errors.Join(os.Chmod(dir, 0o755), os.Mkdir(filepath.Join(dir, "lost+found"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
+
 	s, _ := initialized(t, dir)
 	must.OK(t, errors.Join(s.Dir.RecordRunning(), s.WriteClaim("b"), s.Close()))
+
 	for i := range 2 { // First a new snapshots directory, then a world-readable one as older releases created.
 		if i > 0 {
 			_, err := start(t, dir, Config{})
 			must.OK(t, err)
 		}
+
 		entries, err := os.ReadDir(dir)
 		if err != nil || len(entries) < 4 {
 			t.Fatal(entries, err)
 		}
+
 		for _, e := range entries {
 			if info, err := e.Info(); err != nil || info.Mode().Perm()&0o077 != 0 {
 				t.Errorf("%s: %v, %v", e.Name(), info.Mode(), err)
 			}
 		}
+
 		if err := os.Chmod(filepath.Join(dir, snapshotsDir), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -94,14 +104,17 @@ func TestNewDataDirectoryIsDurable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path := filepath.Join(root, "a", "b")
 	d, err := openDataDir(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer d.close()
+
 	synced, original := map[string]bool{}, syncDir
 	defer func() { syncDir = original }()
+
 	syncDir = func(dir string) error {
 		if _, err := os.Stat(d.file(identityFile)); err != nil {
 			synced[dir] = true
@@ -111,9 +124,11 @@ func TestNewDataDirectoryIsDurable(t *testing.T) {
 		}
 		return original(dir)
 	}
+
 	if err := d.finish(true); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, dir := range []string{path, filepath.Dir(path), root} {
 		if !synced[dir] {
 			t.Errorf("%s was not synced", dir)

@@ -61,6 +61,7 @@ func (d *Disk) Check() error {
 	if d.dir == nil {
 		return nil
 	}
+
 	if d.mu.TryLock() {
 		switch {
 		case time.Since(d.checked) < spaceCheckInterval:
@@ -71,19 +72,23 @@ func (d *Disk) Check() error {
 			d.queryAndUnlock()
 		}
 	}
+
 	if d.WasFull() {
 		return DiskFullError()
 	}
+
 	return nil
 }
 
 func (d *Disk) queryAndUnlock() {
 	defer d.mu.Unlock()
+
 	began := time.Now()
 	d.queries.run(func() {
 		free, total, err := d.free()
 		d.full.Store(err == nil && free < min(reserveBytes, total/reserveFraction))
 	})
+
 	d.checked = time.Now()
 	d.slow = d.checked.Sub(began) >= spaceCheckInterval
 }

@@ -22,11 +22,13 @@ func hasErrno(err error, causes ...syscall.Errno) bool {
 	if err == nil {
 		return false
 	}
+
 	for _, cause := range causes {
 		if errors.Is(err, cause) || strings.Contains(err.Error(), cause.Error()) {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -86,6 +88,7 @@ func unusableFile(path string, err error) error {
 	case isAccessError(err):
 		advice = "The data is probably intact: fix the operating system error, and restart the node"
 	}
+
 	return fmt.Errorf("cannot use %s: %w; nothing was changed. %s", path, err, advice)
 }
 

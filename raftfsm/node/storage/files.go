@@ -80,6 +80,7 @@ func syncParents(path string) error {
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)
 	}
+
 	for err == nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		err = syncDir(path)
@@ -87,5 +88,6 @@ func syncParents(path string) error {
 			err = nil
 		}
 	}
+
 	return err
 }

@@ -52,6 +52,7 @@ func TestRecordsHaveChecksums(t *testing.T) {
 	must.OK(t, err)
 	s := newLogStore(file, nil, nil)
 	defer s.Close()
+
 	must.OK(t, errors.Join(s.StoreLog(&raft.Log{Index: 1, Term: 2}), s.SetUint64(keyCurrentTerm, 2)))
 
 	var entry raft.Log

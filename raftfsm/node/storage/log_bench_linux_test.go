@@ -27,18 +27,22 @@ func BenchmarkLogStore(b *testing.B) {
 				}
 				return store.StoreLogs(entries)
 			}
+
 			if err := storeEntries(20_000); err != nil { // A node keeps about this many entries after a snapshot.
 				b.Fatal(err)
 			}
+
 			measureCPU(b, func() error { return storeEntries(1) })
 		})
 	}
+
 	b.Run("append", func(b *testing.B) {
 		file, err := os.Create(filepath.Join(b.TempDir(), "log"))
 		if err != nil {
 			b.Fatal(err)
 		}
 		defer file.Close()
+
 		measureCPU(b, func() error {
 			_, err := file.Write(data)
 			return errors.Join(err, unix.Fdatasync(int(file.Fd())))
@@ -55,11 +59,13 @@ func measureCPU(b *testing.B, write func() error) {
 		}
 		return t.Nano()
 	}
+
 	before := used()
 	for b.Loop() {
 		if err := write(); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(used()-before)/float64(b.N), "cpu-ns/op")
 }

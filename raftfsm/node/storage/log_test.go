@@ -28,9 +28,11 @@ func TestVoteOnFullDiskAtShutdown(t *testing.T) {
 	s.disconnect = func() { muted = true }
 	done := make(chan error)
 	go func() { done <- s.SetUint64(keyCurrentTerm, 7) }()
+
 	if err := <-stalled; !errors.Is(err, syscall.ENOSPC) {
 		t.Error(err)
 	}
+
 	s.stopWaiting()
 	if err := <-done; err != nil || !muted {
 		t.Error(err, muted)
@@ -71,6 +73,7 @@ func (f *failsOnce) StoreLogs([]*raft.Log) error {
 	f.writes++
 	return nil
 }
+
 func (f *failsOnce) DeleteRange(uint64, uint64) error {
 	f.writes++
 	return nil
@@ -84,6 +87,7 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 	s.disconnect = func() {}
 	must.OK(t, s.SetUint64(keyCurrentTerm, 5))
 	must.OK(t, s.SetUint64([]byte("LastVoteTerm"), 5))
+
 	appended, deleted := s.StoreLog(&raft.Log{Index: 7, Term: 5}), s.DeleteRange(1, 6)
 	if !errors.Is(appended, syscall.EIO) || !errors.Is(deleted, syscall.EIO) || file.writes != 1 {
 		t.Errorf("the file received %d writes; the append returned %v, and the deletion %v", file.writes, appended, deleted)
@@ -103,6 +107,7 @@ func TestHungWriteIsMeasured(t *testing.T) {
 		s, err := Open(t.TempDir(), Config{WrapLog: func(file seams.Log) seams.Log { return hanging{file} }})
 		must.OK(t, err)
 		defer s.Close()
+
 		go func() { _ = s.log.StoreLog(&raft.Log{Index: 1}) }()
 		for _, want := range []time.Duration{40 * time.Second, 0} {
 			time.Sleep(40 * time.Second)

@@ -45,10 +45,12 @@ func (c countedLog) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		size += len(l.Data)
 	}
+
 	store := func() error { return c.Log.StoreLogs(logs) }
 	if parts := (size + timedAppendMax - 1) / timedAppendMax; parts > 1 {
 		return c.count(c.syncs.timeLarge(parts*syncsPerCommit, store))
 	}
+
 	return c.count(c.syncs.time(syncsPerCommit, store))
 }
 
@@ -75,15 +77,18 @@ func (d *Dir) openLogFile() (seams.Log, error) {
 // the result c.
 func (d *Dir) readLog(c *contents, read func(*logStore, *tail.Log) error) (err error) {
 	defer recoverAsError(&err)()
+
 	file, err := d.openBolt(&bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
+
 	log, err := d.withTail(file, c.hasTail)
 	if err != nil {
 		return err
 	}
+
 	return read(newLogStore(log, nil, nil), log)
 }
 

@@ -28,6 +28,7 @@ func (d *Dir) watchLog() error {
 	if err != nil {
 		return err
 	}
+
 	d.log = &openLog{file: f}
 
 	if path, err := filepath.Abs(f.Name()); err == nil && path != f.Name() && leadsTo(path, f) == nil {
@@ -55,6 +56,7 @@ func (l *openLog) check() error {
 	if bolt.meta.tx < committed {
 		return fmt.Errorf("%s %w", l.file.Name(), errOverwritten)
 	}
+
 	return nil
 }
 
@@ -94,5 +96,6 @@ func (g guardedLog) commit(write func() error) error {
 	if cause := g.dir.log.check(); errors.Is(cause, errOverwritten) {
 		return errors.Join(fmt.Errorf("%w while the node was running. %s", cause, replaceAdvice), g.dir.writeNote(overwrittenFile, cause.Error()))
 	}
+
 	return err
 }

@@ -14,6 +14,7 @@ func NestedWith(path string) string {
 	if _, err := os.Stat(filepath.Join(path, identityFile)); err == nil {
 		return ""
 	}
+
 	if !filepath.IsAbs(path) {
 		wd, err := os.Getwd()
 		if err != nil {
@@ -21,6 +22,7 @@ func NestedWith(path string) string {
 		}
 		path = filepath.Join(resolve(wd), path)
 	}
+
 	path = filepath.Clean(path)
 	for _, dir := range []string{path, resolve(path)} {
 		for dir != filepath.Dir(dir) && !isScratch(dir) {
@@ -30,9 +32,11 @@ func NestedWith(path string) string {
 			}
 		}
 	}
+
 	if _, err := os.Stat(filepath.Join(path, initFile)); err != nil {
 		return "" // Dir.inspect rejects the directory if it has a subdirectory.
 	}
+
 	return dataBelow(path)
 }
 
@@ -45,6 +49,7 @@ func dataBelow(path string) string {
 			return dir
 		}
 	}
+
 	return ""
 }
 
@@ -71,5 +76,6 @@ func resolve(path string) string {
 	if parent := filepath.Dir(path); parent != path {
 		return filepath.Join(resolve(parent), filepath.Base(path))
 	}
+
 	return path
 }

@@ -15,13 +15,16 @@ func TestNestedWith(t *testing.T) {
 	for _, dir := range []string{"a", "a/old", "half/data", "volume/data", "reset/" + beforeRecovery("c")} {
 		files = append(files, filepath.Join(dir, identityFile), filepath.Join(dir, logFile))
 	}
+
 	var err error
 	for _, file := range files {
 		err = errors.Join(err, os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600))
 	}
+
 	if err := errors.Join(err, os.Symlink("a/sub", "in"), os.Symlink("../app", "a/out")); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, tt := range []struct{ from, path, want string }{
 		{"", "a/data", "/a"},
 		{"", root + "/a/x/y/", "/a"},
@@ -46,6 +49,7 @@ func TestNestedWith(t *testing.T) {
 			t.Errorf("in %q, NestedWith(%q) = %q, want %q", tt.from, tt.path, got, tt.want)
 		}
 	}
+
 	if _, err := Open(root+"/volume", Config{}); err == nil || !strings.Contains(err.Error(), "--data-dir "+root+"/volume/data") {
 		t.Errorf("Open above a data directory: got %v, want an error that names it", err)
 	}

@@ -65,12 +65,15 @@ func (o *overlap) start(first uint64, write func() error) error {
 	if err := o.await(allEntries); err != nil {
 		return err
 	}
+
 	a := &backgroundAppend{first: first, done: make(chan struct{}), err: errUnfinished}
 	o.latest.Store(a)
+
 	go func() {
 		defer close(a.done) // Config.Fatal need not return.
 		a.err = write()
 	}()
+
 	return nil
 }
 

@@ -80,14 +80,17 @@ func TestEverythingWaitsForAnOverlappedAppend(t *testing.T) {
 				results <- nil
 				must.OK(t, s.log.StoreLog(&raft.Log{Index: 2}))
 				must.OK(t, s.AwaitDurable(1))
+
 				used := begin(func() error { return use(s) })
 				if len(used) > 0 {
 					t.Errorf("the %s has not waited", name)
 				}
+
 				results <- want
 				if err := <-used; !errors.Is(err, want) {
 					t.Errorf("the %s returned %v, want %v", name, err, want)
 				}
+
 				close(results)
 				must.OK(t, s.Close())
 			})

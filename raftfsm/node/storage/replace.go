@@ -28,6 +28,7 @@ func (s *Stopped) Replace(id Identity, seed Seed) error {
 	if err := os.WriteFile(inner.file(initFile), nil, 0o600); err != nil {
 		return err
 	}
+
 	err := inner.writeSeed(seed)
 	if err == nil {
 		err = inner.finish(false)
@@ -41,6 +42,7 @@ func (s *Stopped) Replace(id Identity, seed Seed) error {
 	if err := swapInRecovered(s.dir.path, id.Cluster); err != nil {
 		return fmt.Errorf("recovery is incomplete and must be run again: %w", err)
 	}
+
 	return nil
 }
 
@@ -57,19 +59,23 @@ func finishRecovery(path string) error {
 	if !RecoveryInterrupted(path) {
 		return nil
 	}
+
 	b, err := os.ReadFile(filepath.Join(path, recoveredDir, identityFile))
 	if err != nil {
 		return err
 	}
+
 	var id Identity
 	if err := json.Unmarshal(b, &id); err != nil {
 		return fmt.Errorf("%s is damaged: %w", filepath.Join(path, recoveredDir, identityFile), err)
 	}
+
 	d := &Dir{path: path}
 	if err := d.takeLock(); err != nil {
 		return err
 	}
 	defer d.close()
+
 	return swapInRecovered(path, id.Cluster)
 }
 
@@ -80,6 +86,7 @@ func swapInRecovered(path, newCluster string) error {
 	if err := os.MkdirAll(old, 0o700); err != nil {
 		return err
 	}
+
 	// The identity file is moved away first and installed last, so it is absent during the whole swap. A node refuses
 	// to start without that file, and thus never runs on a mix of old and new files.
 	files := append([]dataFile{{name: identityFile}}, raftFiles...)
@@ -91,11 +98,13 @@ func swapInRecovered(path, newCluster string) error {
 			return err
 		}
 	}
+
 	for _, f := range slices.Backward(files) {
 		if err := move(from, path, f.name); err != nil {
 			return err
 		}
 	}
+
 	return os.RemoveAll(from)
 }
 

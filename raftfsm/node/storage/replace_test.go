@@ -18,13 +18,16 @@ import (
 // unchanged, or the node refuses to start and the next recovery completes the first.
 func TestInterruptedRecovery(t *testing.T) {
 	testskip.Sequential(t)
+
 	defer func() { rename = os.Rename }()
+
 	used, _ := usedDataDir(t)
 	r := run(t, used, tailFormat)
 	r.add(2)
 	used = r.crashed()
 	old, err := read(t, used)
 	must.OK(t, err)
+
 	replace := func(dir string) (recovered []byte, err error) {
 		s, err := OpenStopped(dir)
 		must.OK(t, err)
@@ -35,6 +38,7 @@ func TestInterruptedRecovery(t *testing.T) {
 		must.OK(t, codec.WriteSnapshot(&b, seed.Header, seed.Store, seed.Cluster))
 		return b.Bytes(), s.Replace(id, seed)
 	}
+
 	for at := 0; ; at++ {
 		dir, n := copyDataDir(t, used), 0
 		rename = func(from, to string) error {
@@ -44,8 +48,10 @@ func TestInterruptedRecovery(t *testing.T) {
 			}
 			return os.Rename(from, to)
 		}
+
 		recovered, err := replace(dir)
 		rename = os.Rename
+
 		switch {
 		case err == nil:
 			wantState(t, dir, Config{}, recovered)
@@ -64,6 +70,7 @@ func TestInterruptedRecovery(t *testing.T) {
 				t.Errorf("a recovery that was interrupted at rename %d was completed with a different state or an error: %v", at, err)
 			}
 		}
+
 		recovered, err = replace(dir)
 		must.OK(t, err)
 		wantState(t, dir, Config{}, recovered)
@@ -77,13 +84,16 @@ func TestNothingToRecover(t *testing.T) {
 			t.Errorf("OpenStopped of %s returned %v, want %q", what, err, message)
 		}
 	}
+
 	missing := filepath.Join(t.TempDir(), "data")
 	wantError("a missing directory", missing, "is not a seqd data directory")
 	must.OK(t, os.Symlink(missing, missing)) // This fails if OpenStopped has created the directory.
+
 	// An unreadable directory, such as another user's, may well be a data directory.
 	if _, err := OpenStopped(missing); err == nil || strings.Contains(err.Error(), "is not a seqd data directory") {
 		t.Errorf("OpenStopped of a symlink loop returned %v, want the file system's error", err)
 	}
+
 	dir := t.TempDir()
 	s, _ := initialized(t, dir)
 	wantError("a running node's directory", dir, "in use")

@@ -37,6 +37,7 @@ func (s *Store) CheckRestart() error {
 			return err
 		}
 	}
+
 	return s.watched.failure()
 }
 
@@ -60,6 +61,7 @@ func (d *Dir) checkIdentity() error {
 	if id.Cluster != d.identity.Cluster || id.Node != d.identity.Node {
 		return fmt.Errorf("%s has been replaced, and now names node %q of cluster %s", path, peer.NameOf(id.Node), id.Cluster)
 	}
+
 	return nil
 }
 
@@ -93,6 +95,7 @@ func (d *Dir) checkLogFile() error {
 	if err == nil {
 		err = d.log.check()
 	}
+
 	return err
 }
 
@@ -111,6 +114,7 @@ func (s *Store) checkTailFile() error {
 	if s.tailed.Overwritten(f) {
 		s.tailOverwritten = fmt.Errorf("%s %w", f.Name(), errOverwritten)
 	}
+
 	return s.tailOverwritten
 }
 
@@ -140,6 +144,7 @@ func reopen(path string, opened *os.File) (*os.File, error) {
 		_ = f.Close() // Nothing was written.
 		return nil, err
 	}
+
 	return f, nil
 }
 

@@ -36,6 +36,7 @@ func (x *tampered) remove(pattern string) {
 	if len(paths) == 0 {
 		x.t.Fatal("nothing matches " + pattern)
 	}
+
 	for _, path := range paths {
 		must.OK(x.t, os.RemoveAll(path))
 	}
@@ -66,6 +67,7 @@ func (x *tampered) snapshot(index uint64) error {
 	state, err := os.ReadFile(paths[0])
 	must.OK(x.t, err)
 	_, err = sink.Write(state)
+
 	return errors.Join(err, sink.Close())
 }
 
@@ -194,11 +196,13 @@ func TestNodeDoesNotStartAfterItsLogWasOverwritten(t *testing.T) {
 		}
 		_ = log.Entries.StoreLog(&raft.Log{Index: index, Term: 2, Type: raft.LogNoop, Data: make([]byte, 4096)}) // Fatal gets the error.
 	}
+
 	_ = s.Close() // The log has failed.
 
 	if !errors.Is(fatal, errOverwritten) {
 		t.Fatalf("the node exits with %v", fatal)
 	}
+
 	wantRefusal(t, dir, Config{}, "were overwritten while the node was running")
 
 	stopped, err := OpenStopped(dir)
@@ -219,6 +223,7 @@ func TestWorkingDirectoryIsReplaced(t *testing.T) {
 
 	s, _ := initialized(t, "data")
 	defer s.Close()
+
 	must.OK(t, s.CheckRestart())
 
 	must.OK(t, errors.Join(os.Rename(parent, parent+".old"), os.CopyFS(parent, os.DirFS(parent+".old"))))
@@ -229,6 +234,7 @@ func TestWorkingDirectoryIsReplaced(t *testing.T) {
 
 func TestBindMountIsNoAlarm(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
+
 	withTampered(t, func(open func(*testing.T) *tampered) {
 		x := open(t)
 		if err := unix.Mount(x.dir, x.dir, "", unix.MS_BIND, ""); err != nil {
@@ -258,6 +264,7 @@ func TestOwnWritesAreNoAlarm(t *testing.T) {
 		for !done.Load() {
 			_ = x.CheckRestart()
 		}
+
 		must.OK(t, x.CheckRestart())
 	})
 }
@@ -269,6 +276,7 @@ func TestSnapshotsThatKeepFailing(t *testing.T) {
 
 	attempt := func(step string, fails bool) {
 		t.Helper()
+
 		_, trans := raft.NewInmemTransport("a")
 		sink, err := s.Snapshots.Create(raft.SnapshotVersionMax, 1, 1, alone, 1, trans)
 		if err == nil {
@@ -298,6 +306,7 @@ func TestSnapshotsThatKeepFailing(t *testing.T) {
 	if err := s.CheckRestart(); err != nil || !s.LacksSnapshot() {
 		t.Errorf("without a snapshot that only followers need: %v, and it is lacking: %t", err, s.LacksSnapshot())
 	}
+
 	attempt("without the directory", false)
 }
 
@@ -312,6 +321,7 @@ func TestNoSnapshotIsWrittenAwayFromTheLog(t *testing.T) {
 			}
 			must.OK(t, errors.Join(os.RemoveAll(x.dir), os.Rename(x.dir+".old", x.dir)))
 		}
+
 		must.OK(t, x.snapshot(400))
 	})
 }
@@ -343,6 +353,7 @@ func TestNothingIsWrittenToAnotherNodesDirectory(t *testing.T) {
 				t.Errorf("write %d returned %v", i, err)
 			}
 		}
+
 		if fingerprint(t, x.dir) != before {
 			t.Error("the other node's directory has changed")
 		}

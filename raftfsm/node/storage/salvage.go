@@ -22,6 +22,7 @@ func tailDamage(err error) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -41,8 +42,10 @@ func verifyOrSalvage(d *Dir) (c *contents, warning string, err error) {
 	if damage == nil {
 		return c, "", err
 	}
+
 	path := d.file(tailFile)
 	d.salvaged = &salvagedTail{}
+
 	f, err := os.Open(path)
 	if err == nil {
 		defer f.Close()
@@ -51,10 +54,12 @@ func verifyOrSalvage(d *Dir) (c *contents, warning string, err error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.EIO) {
 		return nil, "", unusableFile(path, err)
 	}
+
 	c, err = verify(d)
 	if err != nil {
 		return nil, "", err
 	}
+
 	base, _ := c.base()
 	return c, d.salvaged.warning(path, damage, max(base, c.last)), nil
 }
@@ -69,6 +74,7 @@ func readSkippingBadBlocks(f io.ReaderAt) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	return contents, nil
 }
 
@@ -77,6 +83,7 @@ func (s *salvagedTail) open(body seams.Log, hasKey bool) (log *tail.Log, err err
 	if !hasKey {
 		return tail.New(body), nil
 	}
+
 	log, s.complete, err = tail.Salvage(body, s.contents)
 	if err != nil {
 		return nil, err
@@ -84,6 +91,7 @@ func (s *salvagedTail) open(body seams.Log, hasKey bool) (log *tail.Log, err err
 	if p := log.Pending(); len(p) > 0 {
 		s.first, s.last = p[0].Index, p[len(p)-1].Index
 	}
+
 	return log, nil
 }
 
@@ -98,9 +106,11 @@ func (s *salvagedTail) warning(path string, damage error, end uint64) string {
 	default:
 		text += "No Raft log entries were salvaged from the file. "
 	}
+
 	if s.complete {
 		return text + "The damage is in an unused part, so it has caused no data loss."
 	}
+
 	text += fmt.Sprintf(`Any entries after entry %d are lost.
 They may have held reservations of values, counters, DDL, setval calls, and changes of the members or the archive.
 The default skip may not cover them, so check every sequence against the values in use before clients connect.
@@ -108,5 +118,6 @@ Make sure that all nodes of the old cluster are stopped, including any that are 
 	if errors.Is(damage, tail.ErrMismatch) || errors.Is(damage, errTailMissing) {
 		text += fmt.Sprintf("\nIf %s or %s was moved or replaced, put the original back instead of recovering.", logFile, tailFile)
 	}
+
 	return text
 }

@@ -19,6 +19,7 @@ import (
 
 func TestRecoverySalvagesTail(t *testing.T) {
 	testskip.Sequential(t)
+
 	plain, _ := usedDataDir(t)
 	r := run(t, copyDataDir(t, plain), tailFormat)
 	r.add(2)
@@ -26,16 +27,19 @@ func TestRecoverySalvagesTail(t *testing.T) {
 	r.add(1)
 	crashed, clean := r.crashed(), r.dir
 	must.OK(t, r.Close())
+
 	file := func(dir, name string) []byte {
 		b, err := os.ReadFile(filepath.Join(dir, name))
 		must.OK(t, err)
 		return b
 	}
+
 	flipped := func(dir string, block int) []byte {
 		b := file(dir, tailFile)
 		b[block*tail.BlockSize+20] ^= 1
 		return b
 	}
+
 	const none, harmless = "No Raft log entries were salvaged from the file. ", "The damage is in an unused part"
 	torn := slices.Concat(file(crashed, tailFile)[:3*tail.BlockSize+512], file(earlier, tailFile)[3*tail.BlockSize+512:])
 	for name, x := range map[string]struct {
@@ -70,6 +74,7 @@ func TestRecoverySalvagesTail(t *testing.T) {
 			if x.warning != "" {
 				wantRefusal(t, dir, Config{}, "seqd cluster recover --hold")
 			}
+
 			old := wantRecovery(t, dir, x.last, x.warning)
 			if kept, _ := os.ReadFile(filepath.Join(old, x.file)); !bytes.Equal(kept, x.contents) {
 				t.Error("the old file was not kept")
@@ -81,21 +86,26 @@ func TestRecoverySalvagesTail(t *testing.T) {
 // wantRecovery recovers a directory whose log must end at the given entry, and returns the directory of the old files.
 func wantRecovery(t *testing.T, dir string, last uint64, warning string) string {
 	t.Helper()
+
 	before := fingerprint(t, dir)
 	s, err := OpenStopped(dir)
 	must.OK(t, err)
+
 	if !strings.Contains(s.Warning, warning) || (s.Warning == "") != (warning == "") {
 		t.Errorf("warning %q, want %q", s.Warning, warning)
 	}
+
 	fsm := raftfsm.New(s.Identity.Cluster)
 	end, err := s.Replay(fsm)
 	must.OK(t, err)
+
 	if _, at, _ := fsm.Sequence(sequenceID); end.Index != last || at.State.LastValue != int64(last) {
 		t.Errorf("the log ends at entry %d with value %d, want %d", end.Index, at.State.LastValue, last)
 	}
 	if fingerprint(t, dir) != before {
 		t.Error("reading changed the directory")
 	}
+
 	id := NewIdentity("a")
 	h, store, cluster := fsm.State()
 	h.Cluster = id.Cluster
@@ -103,6 +113,7 @@ func wantRecovery(t *testing.T, dir string, last uint64, warning string) string 
 	s.Close()
 	_, err = start(t, dir, Config{})
 	must.OK(t, err)
+
 	return filepath.Join(dir, beforeRecovery(id.Cluster))
 }
 
@@ -123,12 +134,14 @@ func TestOnlyAnIOErrorIsTailDamage(t *testing.T) {
 	file := bytes.Repeat([]byte{1}, tail.FileSize)
 	want := bytes.Clone(file)
 	clear(want[tail.BlockSize : 2*tail.BlockSize])
+
 	for errno, damage := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EACCES: false, syscall.EPERM: false, syscall.EMFILE: false} {
 		cause := &os.PathError{Op: "read", Path: tailFile, Err: errno}
 		err := unusableFile(tailFile, tailError{cause})
 		if (tailDamage(err) != nil) != damage || strings.Contains(err.Error(), "cluster recover") != damage || tailDamage(cause) != nil {
 			t.Errorf("wrong classification or advice: %v", err)
 		}
+
 		got, err := readSkippingBadBlocks(badBlock{bytes.NewReader(file), cause})
 		if bytes.Equal(got, want) != damage || errors.Is(err, errno) == damage {
 			t.Errorf("%v: read %d bytes with error %v", errno, len(got), err)

@@ -34,6 +34,7 @@ func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, membe
 	if err := sink.Close(); err != nil {
 		return err
 	}
+
 	return SetTerm(stable, h.Term)
 }
 
@@ -45,10 +46,12 @@ func (d *Dir) writeSeed(seed Seed) error {
 	if err != nil {
 		return err
 	}
+
 	file, err := d.openLogFile()
 	if err != nil {
 		return err
 	}
+
 	log := newLogStore(file, func(error) {}, func(error) {})
 	log.stopWaiting() // Fail instead of waiting if the disk is full.
 	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(d.identity.Node), Address: raft.ServerAddress(d.identity.Node)}}}
@@ -63,12 +66,15 @@ func Create(path, node string, seed func(Identity) Seed) error {
 		return err
 	}
 	defer d.close()
+
 	if !d.fresh {
 		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory", path, peer.NameOf(d.identity.Node))
 	}
+
 	d.identity = NewIdentity(node)
 	if err := errors.Join(d.writeSeed(seed(d.identity)), d.RemoveClaim()); err != nil {
 		return fmt.Errorf("data directory %s: %w", path, err)
 	}
+
 	return d.finish(false)
 }

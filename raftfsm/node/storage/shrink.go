@@ -24,6 +24,7 @@ func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), l
 	if err := os.RemoveAll(d.file(copiedFile)); err != nil {
 		return err
 	}
+
 	info, err := os.Stat(d.file(logFile))
 	if err != nil || info.Size() < shrinkAbove || c.bytes > info.Size()/shrinkShare {
 		return err
@@ -31,6 +32,7 @@ func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), l
 	if space, _, err := free(); err != nil || space < reserveBytes+2*uint64(c.bytes) {
 		return nil
 	}
+
 	began := time.Now()
 	size, err := c.copyLog(d.file(logFile), d.file(copiedFile))
 	if err == nil {
@@ -40,6 +42,7 @@ func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), l
 		logger.Warn("could not shrink the Raft log file", "bytes", info.Size(), "error", err)
 		return os.RemoveAll(d.file(copiedFile))
 	}
+
 	logger.Info("shrank the Raft log file", "old_bytes", info.Size(), "new_bytes", size, "took", time.Since(began).Round(time.Millisecond).String())
 	return syncDir(d.path)
 }
@@ -48,21 +51,25 @@ func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), l
 // size.
 func (c *contents) copyLog(from, to string) (size int64, err error) {
 	defer recoverAsError(&err)()
+
 	old, err := bbolt.Open(from, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
 		return 0, err
 	}
 	defer old.Close()
+
 	// Do not sync after each transaction. A single sync at the end is sufficient.
 	copied, err := bbolt.Open(to, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
 	if err != nil {
 		return 0, err
 	}
+
 	err = bbolt.Compact(copied, old, reserveBytes/4)
 	err = errors.Join(err, copied.Sync(), copied.Close())
 	if err != nil {
 		return 0, err
 	}
+
 	var again contents
 	if err := checkBolt(to, again.record); err != nil {
 		return 0, err
@@ -70,9 +77,11 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 	if again.bytes != c.bytes || again.sum != c.sum {
 		return 0, fmt.Errorf("the compacted copy of the Raft log differs from the original (%d bytes of records in the copy, %d in the original)", again.bytes, c.bytes)
 	}
+
 	info, err := os.Stat(to)
 	if err != nil {
 		return 0, err
 	}
+
 	return info.Size(), nil
 }

@@ -15,6 +15,7 @@ import (
 func TestLogFileShrinks(t *testing.T) {
 	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
+
 	dir, want := usedDataDir(t)
 	found := survey(t, dir)
 	inLog(t, dir, func(s *logStore) {
@@ -23,11 +24,13 @@ func TestLogFileShrinks(t *testing.T) {
 		}
 		must.OK(t, s.DeleteRange(found.last+1, found.last+8))
 	})
+
 	size := func() int64 {
 		info, err := os.Stat(filepath.Join(dir, logFile))
 		must.OK(t, err)
 		return info.Size()
 	}
+
 	before := size()
 	put(t, filepath.Join(dir, copiedFile), "half a copy")
 	full := func() (uint64, uint64, error) { return reserveBytes, 1 << 40, nil }
@@ -40,6 +43,7 @@ func TestLogFileShrinks(t *testing.T) {
 			t.Error("the log file was rewritten although the disk had no room for a copy")
 		}
 	}
+
 	if after := size(); before < shrinkAbove || after > before/8 {
 		t.Errorf("the log file went from %d to %d bytes, want a large file to shrink to an eighth", before, after)
 	}

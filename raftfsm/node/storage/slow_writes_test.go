@@ -34,17 +34,21 @@ func TestSlowWritesMakeTheDiskSlow(t *testing.T) {
 		r.add(1)
 		delayWrites(t, func(int) time.Duration { return delay })
 		r.add(1)
+
 		if got := r.Disk.SyncTimes(); got != (SyncTimes{Longest: delay}) {
 			t.Errorf("after one slow write: got %+v, want only Longest %v", got, delay)
 		}
+
 		go r.add(1)
 		time.Sleep(delay / 2)
 		if got, want := r.Disk.SyncTimes(), (SyncTimes{Longest: delay, Blocked: delay / 2, Slow: delay}); got != want {
 			t.Errorf("during the second slow write: got %+v, want %+v", got, want)
 		}
+
 		time.Sleep(delay)
 		must.OK(t, r.log.Entries.DeleteRange(503, 503)) // This needs a checkpoint, whose header is a slow write too.
 		time.Sleep(syncWindow - delay/2)
+
 		if r.Disk.SyncTimes().Longest != delay {
 			t.Errorf("after a checkpoint: got %+v, want Longest %v", r.Disk.SyncTimes(), delay)
 		}
@@ -56,6 +60,7 @@ func TestSlowWritesMakeTheDiskSlow(t *testing.T) {
 func TestFillingTheTailIsNotSlow(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	delayWrites(t, func(size int) time.Duration { return time.Duration(size) * time.Second >> 20 })
+
 	synctest.Test(t, func(t *testing.T) {
 		for _, step := range []string{"creation", "restart"} {
 			r := run(t, dir, halvesFormat)
@@ -85,6 +90,7 @@ func TestLargeAppendsAreTimedByTheirSize(t *testing.T) {
 		mib  int
 		took time.Duration
 	}
+
 	for name, c := range map[string]struct {
 		writes []write
 		want   SyncTimes
@@ -112,12 +118,15 @@ func TestSlowSpaceQueriesDelayOneCheck(t *testing.T) {
 		var delay, free atomic.Int64
 		delay.Store(int64(time.Second))
 		free.Store(1 << 40)
+
 		d := &Disk{dir: &Dir{}, free: func() (uint64, uint64, error) {
 			time.Sleep(time.Duration(delay.Load()))
 			return uint64(free.Load()), 1 << 40, nil
 		}}
+
 		must.OK(t, d.Check())
 		free.Store(0)
+
 		for range 30 {
 			time.Sleep(spaceCheckInterval)
 			began := time.Now()
@@ -126,6 +135,7 @@ func TestSlowSpaceQueriesDelayOneCheck(t *testing.T) {
 				t.Fatalf("a check waited for %v", time.Since(began))
 			}
 		}
+
 		if d.Check() == nil {
 			t.Error("slow queries did not notice the full disk")
 		}

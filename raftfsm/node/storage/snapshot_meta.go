@@ -53,6 +53,7 @@ func checkMeta(dir string, m *raft.SnapshotMeta) error {
 	if state.Size() != m.Size {
 		return fmt.Errorf("%w: the snapshot's metadata specifies %d bytes, but the snapshot has %d", errDamagedFile, m.Size, state.Size())
 	}
+
 	sum, err := os.ReadFile(filepath.Join(dir, metaSumFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -60,5 +61,6 @@ func checkMeta(dir string, m *raft.SnapshotMeta) error {
 	if err == nil && strings.TrimSpace(string(sum)) != metaSum(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex) {
 		err = fmt.Errorf("%w: the snapshot's metadata does not match its checksum", errDamagedFile)
 	}
+
 	return err
 }

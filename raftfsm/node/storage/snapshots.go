@@ -51,6 +51,7 @@ func makeSnapshotsDir(dataDir string) error {
 	if err != nil {
 		return err
 	}
+
 	return syncDir(dataDir)
 }
 
@@ -66,14 +67,17 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 	if len(known) > 0 && known[0].Index == index && known[0].Term == term {
 		time.Sleep(time.Millisecond)
 	}
+
 	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, trans)
 	if err != nil {
 		return nil, err
 	}
+
 	begun := &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.path, sink.ID()+tmpSuffix)}
 	if err := writeMetaSum(begun.dir, metaSum(version, index, term, members, membersIndex)); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
+
 	return &pacedSink{SnapshotSink: begun, began: time.Now()}, nil
 }
 
@@ -97,12 +101,15 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 	if err != nil || s.unsynced < syncEvery {
 		return n, err
 	}
+
 	s.unsynced = 0
+
 	// The raft library does not expose its file, but a sync through any descriptor covers the whole file.
 	f, err := os.OpenFile(filepath.Join(s.dir, stateFile), os.O_WRONLY, 0)
 	if err != nil {
 		return n, err
 	}
+
 	return n, errors.Join(f.Sync(), f.Close())
 }
 
@@ -116,6 +123,7 @@ func (s *snapshotSink) Close() error {
 			return errors.Join(err, s.Cancel())
 		}
 	}
+
 	return s.SnapshotSink.Close()
 }
 
@@ -153,12 +161,14 @@ func (d *Dir) snapshotDirs() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var names []string
 	for _, e := range entries {
 		if e.IsDir() && !strings.HasSuffix(e.Name(), tmpSuffix) {
 			names = append(names, e.Name())
 		}
 	}
+
 	slices.SortFunc(names, func(a, b string) int { return slices.Compare(numbers(a), numbers(b)) })
 	return names, nil
 }

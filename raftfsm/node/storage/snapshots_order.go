@@ -38,10 +38,12 @@ func (s orderedSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	if err := s.superseded(index); err != nil {
 		return nil, err
 	}
+
 	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, trans)
 	if err != nil {
 		return nil, err
 	}
+
 	return orderedSink{sink, s, index}, nil
 }
 

@@ -24,12 +24,14 @@ func TestSnapshotsArePaced(t *testing.T) {
 			var got, want bytes.Buffer
 			s := &pacedSink{SnapshotSink: slowSink{Writer: &got}, began: time.Now()}
 			began := time.Now()
+
 			for i := range x.writes {
 				want.WriteByte(byte(i))
 				if n, err := s.Write([]byte{byte(i)}); n != 1 || err != nil {
 					t.Fatal(n, err)
 				}
 			}
+
 			if took := time.Since(began); took != x.want || !bytes.Equal(got.Bytes(), want.Bytes()) {
 				t.Errorf("%d writes took %v, want %v and unchanged data", x.writes, took, x.want)
 			}
@@ -53,17 +55,20 @@ func TestSnapshotIsSyncedInSteps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, trans := raft.NewInmemTransport("")
 	sink, err := store.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, trans)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file, chunk := sink.(*pacedSink).SnapshotSink.(*snapshotSink), make([]byte, syncEvery/4)
 	for range 9 {
 		if _, err := sink.Write(chunk); err != nil || file.unsynced >= syncEvery {
 			t.Fatalf("error %v, %d bytes are not synced", err, file.unsynced)
 		}
 	}
+
 	if err := sink.Close(); err != nil || file.unsynced != len(chunk) {
 		t.Errorf("error %v, %d bytes were left for the last sync", err, file.unsynced)
 	}
@@ -74,16 +79,19 @@ func TestSnapshotIsSyncedInSteps(t *testing.T) {
 func TestOnlyCompleteSnapshotsAreOffered(t *testing.T) {
 	onDisk, _ := initialized(t, t.TempDir())
 	defer onDisk.Close()
+
 	for name, store := range map[string]raft.SnapshotStore{"in memory": InMemory("").Snapshots, "on disk": onDisk.Snapshots} {
 		slow := beginSnapshot(t, store, 5)
 		must.OK(t, beginSnapshot(t, store, 10).Close())
 		unfinished := beginSnapshot(t, store, 20)
+
 		if err := slow.Close(); !errors.Is(err, ErrSuperseded) {
 			t.Errorf("%s: finishing an older snapshot returned %v, want ErrSuperseded", name, err)
 		}
 		if list, err := store.List(); err != nil || len(list) != 1 || list[0].Index != 10 {
 			t.Errorf("%s: snapshots %+v, error %v", name, list, err)
 		}
+
 		must.OK(t, unfinished.Cancel())
 	}
 }
@@ -115,6 +123,7 @@ func TestSnapshotDoesNotOvertake(t *testing.T) {
 		synctest.Wait()
 		must.OK(t, beginSnapshot(t, store, 10).Close())
 		must.OK(t, <-finished)
+
 		if list, err := store.List(); err != nil || list[0].Index != 10 {
 			t.Errorf("the newest snapshot is %+v, error %v", list[0], err)
 		}

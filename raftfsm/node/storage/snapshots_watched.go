@@ -44,6 +44,7 @@ func (w *watchedSnapshots) List() (list []*raft.SnapshotMeta, _ error) {
 	if newest != nil && (len(list) == 0 || list[0].Index < newest.Index) {
 		list = slices.Insert(list, 0, newest)
 	}
+
 	return list, nil
 }
 
@@ -92,6 +93,7 @@ func (w *watchedSnapshots) failure() error {
 	if w.failures < 2 {
 		return nil
 	}
+
 	return fmt.Errorf("its snapshots keep failing: %w", w.cause)
 }
 
@@ -159,6 +161,7 @@ func (s *Store) checkSnapshots() error {
 			return fmt.Errorf("the snapshot %s has been deleted or replaced", filepath.Join(s.watched.path, newest.ID))
 		}
 	}
+
 	return nil
 }
 
@@ -182,6 +185,7 @@ func (d *Dir) lastSnapshotIndex() (uint64, error) {
 			return meta.Index, nil
 		}
 	}
+
 	return 0, nil
 }
 

@@ -33,21 +33,25 @@ func OpenStopped(path string) (*Stopped, error) {
 	if err := finishRecovery(path); err != nil {
 		return nil, err
 	}
+
 	switch _, err := os.Stat(filepath.Join(path, identityFile)); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s is not a seqd data directory: %w", path, err)
 	case err != nil: // For example, permission is denied because the directory belongs to another user.
 		return nil, err
 	}
+
 	d, err := openDataDir(path, "")
 	if err != nil {
 		return nil, err
 	}
+
 	found, warning, err := verifyOrSalvage(d)
 	if err != nil {
 		d.close()
 		return nil, err
 	}
+
 	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, LostCommit: d.ReadLostCommit(), Difference: d.ReadDifference(),
 		dir: d, found: found}, nil
 }
@@ -68,16 +72,19 @@ type Replayed struct {
 // reserves, so ignoring it could cause duplicates.
 func (s *Stopped) Replay(fsm raft.FSM) (r Replayed, err error) {
 	defer recoverAsError(&err)()
+
 	if newest := s.found.snapshot; newest != nil {
 		if err := s.restore(fsm, newest.ID); err != nil {
 			return r, err
 		}
 		r = Replayed{Index: newest.Index, Term: newest.Term, Members: newest.Configuration, Written: SnapshotTime(newest)}
 	}
+
 	err = s.dir.readLog(s.found, func(log *logStore, _ *tail.Log) error { return s.applyLog(fsm, log, &r) })
 	if err == nil && s.dir.joining && r.Index == 0 {
 		err = fmt.Errorf("node %q joined its cluster but never received any data, so there is nothing to recover", peer.NameOf(s.Identity.Node))
 	}
+
 	return r, err
 }
 
@@ -87,6 +94,7 @@ func (s *Stopped) restore(fsm raft.FSM, id string) error {
 	if err != nil {
 		return err
 	}
+
 	_, in, err := store.Open(id)
 	if err != nil {
 		return err
@@ -94,6 +102,7 @@ func (s *Stopped) restore(fsm raft.FSM, id string) error {
 	if err := fsm.Restore(in); err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)
 	}
+
 	return nil
 }
 
@@ -104,19 +113,23 @@ func (s *Stopped) applyLog(fsm raft.FSM, log *logStore, r *Replayed) (err error)
 		// the last write.
 		r.Written = last.AppendedAt
 	}
+
 	for i := max(s.found.first, r.Index+1); i <= s.found.last; i++ {
 		var l raft.Log
 		if err := log.GetLog(i, &l); err != nil {
 			return fmt.Errorf("log entry %d: %w", i, err)
 		}
+
 		switch l.Type {
 		case raft.LogCommand:
 			fsm.Apply(&l)
 		case raft.LogConfiguration:
 			r.Members = raft.DecodeConfiguration(l.Data)
 		}
+
 		r.Index, r.Term = l.Index, l.Term
 	}
+
 	r.CurrentTerm, err = log.GetUint64(keyCurrentTerm)
 	return err
 }

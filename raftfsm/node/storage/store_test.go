@@ -31,6 +31,7 @@ var sequenceID = engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 
 // initialized opens a new data directory, and makes it that of a one-node cluster in term 2.
 func initialized(t testing.TB, dir string) (*Store, Log) {
 	t.Helper()
+
 	s, err := Open(dir, Config{})
 	must.OK(t, err)
 	log, err := s.Log()
@@ -38,6 +39,7 @@ func initialized(t testing.TB, dir string) (*Store, Log) {
 	must.OK(t, log.Stable.SetUint64(keyCurrentTerm, 2))
 	must.OK(t, log.Entries.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone)}))
 	must.OK(t, s.Initialize(s.Identity, false))
+
 	return s, log
 }
 
@@ -56,6 +58,7 @@ func beginSnapshot(t testing.TB, store raft.SnapshotStore, index uint64) raft.Sn
 // and a multi-level tree. It also returns the state after the last entry.
 func usedDataDir(t testing.TB) (dir string, want []byte) {
 	t.Helper()
+
 	dir = t.TempDir()
 	s, log := initialized(t, dir)
 	fsm := raftfsm.New(s.Identity.Cluster)
@@ -67,18 +70,22 @@ func usedDataDir(t testing.TB) (dir string, want []byte) {
 		case 3:
 			e.Command = rafttest.CreateSequence(sequenceID, "s")
 		}
+
 		l := rafttest.Entry(t, i, e)
 		must.OK(t, log.Entries.StoreLog(l))
 		fsm.Apply(l)
+
 		if i == 300 {
 			sink := beginSnapshot(t, s.Snapshots, i)
 			_, err := sink.Write(rafttest.StateOf(t, fsm))
 			must.OK(t, errors.Join(err, sink.Close(), log.Entries.DeleteRange(1, 150)))
 		}
 	}
+
 	if _, at, _ := fsm.Sequence(sequenceID); at.State.LastValue != 500 {
 		t.Fatalf("the sequence is at %+v, so not every entry has an effect", at)
 	}
+
 	must.OK(t, s.Close())
 	return dir, rafttest.StateOf(t, fsm)
 }
@@ -87,21 +94,25 @@ func usedDataDir(t testing.TB) (dir string, want []byte) {
 // entries have been applied.
 func start(t testing.TB, dir string, c Config) (state []byte, err error) {
 	t.Helper()
+
 	s, err := Open(dir, c)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { must.OK(t, s.Close()) }()
+
 	log, err := s.Log()
 	must.OK(t, err)
 	config, fsm := raft.DefaultConfig(), raftfsm.New(s.Identity.Cluster)
 	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
 	config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
 	_, trans := raft.NewInmemTransport("a")
+
 	r, err := raft.NewRaft(config, fsm, log.Entries, log.Stable, s.Snapshots, trans)
 	if err != nil {
 		return nil, err
 	}
+
 	must.OK(t, r.Shutdown().Error())
 	for i := r.AppliedIndex() + 1; i <= r.LastIndex(); i++ {
 		var l raft.Log
@@ -110,6 +121,7 @@ func start(t testing.TB, dir string, c Config) (state []byte, err error) {
 			fsm.Apply(&l)
 		}
 	}
+
 	return rafttest.StateOf(t, fsm), fsm.RestoreError()
 }
 
@@ -124,6 +136,7 @@ func wantState(t testing.TB, dir string, c Config, want []byte) {
 // wantRefusal checks that opening a data directory fails with the given message and leaves it unchanged.
 func wantRefusal(t testing.TB, dir string, c Config, message string) {
 	t.Helper()
+
 	before := fingerprint(t, dir)
 	s, err := Open(dir, c)
 	if err == nil {
@@ -141,14 +154,17 @@ func wantRefusal(t testing.TB, dir string, c Config, message string) {
 // read returns the state of a data directory, as a recovery reads it. A warning counts as an error.
 func read(t testing.TB, dir string) (state []byte, err error) {
 	t.Helper()
+
 	s, err := OpenStopped(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Close()
+
 	if s.Warning != "" {
 		return nil, errors.New(s.Warning)
 	}
+
 	fsm := raftfsm.New(s.Identity.Cluster)
 	_, err = s.Replay(fsm)
 	return rafttest.StateOf(t, fsm), err
@@ -186,21 +202,25 @@ func copyDataDir(t testing.TB, dir string) string {
 // fingerprint returns a hash of all file names and contents under dir.
 func fingerprint(t testing.TB, dir string) string {
 	t.Helper()
+
 	sum := sha256.New()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			fmt.Fprintln(sum, path)
 			return err
 		}
+
 		b, err := os.ReadFile(path)
 		if filepath.Base(path) != lockFile { // The lock file contains the PID of the last process.
 			fmt.Fprintf(sum, "%s %d\n%s\n", path, len(b), b)
 		}
+
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
@@ -227,14 +247,17 @@ func TestEmptyLogIsValidOnlyWhileJoining(t *testing.T) {
 	must.OK(t, err)
 	id := Identity{Format: plainVersion, Cluster: "joined", Node: s.Identity.Node}
 	must.OK(t, errors.Join(s.log.SetUint64(keyCurrentTerm, 0), s.Initialize(id, true), s.Close()))
+
 	if _, err := read(t, dir); err == nil || !strings.Contains(err.Error(), "never received any data") {
 		t.Errorf("reading for a recovery returned %v, want an error that there is no data", err)
 	}
+
 	s, err = Open(dir, Config{})
 	must.OK(t, err)
 	if s.Identity != id || !s.Joining || s.Fresh() {
 		t.Errorf("reopened as %+v", s)
 	}
+
 	must.OK(t, errors.Join(s.MarkJoined(), s.Close()))
 	wantRefusal(t, dir, Config{}, "the Raft log begins at entry 0")
 }
@@ -243,6 +266,7 @@ func TestSpool(t *testing.T) {
 	dir := t.TempDir()
 	onDisk, _ := initialized(t, dir)
 	defer onDisk.Close()
+
 	before := fingerprint(t, dir)
 	for _, s := range []*Store{InMemory(""), onDisk} {
 		in, err := s.Spool(strings.NewReader("a snapshot"))
@@ -253,6 +277,7 @@ func TestSpool(t *testing.T) {
 		if b, err := io.ReadAll(in); err != nil || string(b) != "a snapshot" {
 			t.Errorf("read %q, %v", b, err)
 		}
+
 		must.OK(t, in.Close())
 	}
 }

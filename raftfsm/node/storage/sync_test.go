@@ -160,15 +160,18 @@ func TestSyncsOfShrinking(t *testing.T) {
 	s, _ := initialized(t, dir)
 	must.OK(t, errors.Join(s.Close(), os.Truncate(filepath.Join(dir, logFile), shrinkAbove)))
 	open := func() error { return openAndClose(dir) }
+
 	// If the copy cannot be synced, the node starts with the original, so the next start shrinks it.
 	_, err := synctrace.Run(t, dir, 2, open)
 	must.OK(t, err)
+
 	synctrace.Expect(t, dir, `
 		+raft.db.new sync raft.db.new
 		~raft.db.new sync raft.db.new
 		~raft.db -raft.db.new sync .
 		sync raft.db
 		~raft.db sync raft.db`, open)
+
 	must.OK(t, os.Truncate(filepath.Join(dir, logFile), shrinkAbove))
 	if _, err := synctrace.Run(t, dir, 3, open); !errors.Is(err, syscall.EIO) {
 		t.Errorf("the rename could not be synced, but Open returned %v", err)
@@ -177,6 +180,7 @@ func TestSyncsOfShrinking(t *testing.T) {
 
 func TestSyncsOfRecovery(t *testing.T) {
 	testskip.Sequential(t)
+
 	synctrace.Check(t, `
 		+recovered sync recovered
 		+recovered/raft.db sync recovered/raft.db
@@ -226,14 +230,17 @@ func TestSyncsOfRecovery(t *testing.T) {
 func TestSyncsOfIdleNode(t *testing.T) {
 	original := inBackground
 	defer func() { inBackground = original }()
+
 	inBackground = (*busy).run
 	dir := t.TempDir()
 	s := opened(t, dir, 0)
 	put(t, s.Dir.file(lockFile), "") // A trace shows only the writes that change a file.
+
 	synctrace.Expect(t, dir, "sync raft.db", func() error {
 		s.Disk.SyncIfIdle(0)
 		return nil
 	})
+
 	synctrace.Expect(t, dir, "~lock sync lock", func() error {
 		s.Disk.Measure(0)
 		return nil

@@ -54,6 +54,7 @@ func (m *syncMeter) time(syncs int, f func() error) (err error) {
 		}
 		err = f()
 	})
+
 	m.record(began, syncs)
 	return err
 }
@@ -78,6 +79,7 @@ func (m *syncMeter) record(began time.Time, syncs int) {
 	} else {
 		m.streak.Store(0)
 	}
+
 	if took >= notableSync {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -94,8 +96,10 @@ func (m *syncMeter) forgetBefore(t time.Time) {
 func (d *Disk) SyncTimes() SyncTimes {
 	m, t := d.meter, SyncTimes{Blocked: d.BlockedFor()}
 	running := m.running.blockedFor()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.forgetBefore(time.Now().Add(-running - syncWindow)) // A long sync must not push its predecessors out.
 	var slow, sum, total time.Duration
 	for _, s := range m.recent {
@@ -104,6 +108,7 @@ func (d *Disk) SyncTimes() SyncTimes {
 			slow, sum, total = slow+1, sum+s.each, total+s.total
 		}
 	}
+
 	count, streak := int64(slow), min(int64(slow), m.streak.Load())
 	if running >= SlowSync {
 		count, streak = count+1, streak+1
@@ -111,6 +116,7 @@ func (d *Disk) SyncTimes() SyncTimes {
 	if (streak >= 2 || (streak == 1 && count >= 3)) && total+running >= slowTotal {
 		t.Slow = sum / slow
 	}
+
 	return t
 }
 
@@ -121,6 +127,7 @@ func (d *Disk) Measure(idleFor time.Duration) {
 	if d.dir == nil || !idle || since < idleFor || d.BlockedFor() > 0 {
 		return
 	}
+
 	inBackground(&d.syncs, func() {
 		_ = d.meter.time(1, func() error { // The next write to the Raft log reports any error.
 			if err := d.dir.writePID(); err != nil {

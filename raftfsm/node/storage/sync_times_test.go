@@ -32,9 +32,11 @@ func TestSlowDisk(t *testing.T) {
 					return nil
 				})
 			}
+
 			if got := d.SyncTimes(); got != c.want {
 				t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 			}
+
 			time.Sleep(syncWindow + ms)
 			if d.SyncTimes() != (SyncTimes{}) {
 				t.Errorf("%s: an idle disk has %+v", name, d.SyncTimes())

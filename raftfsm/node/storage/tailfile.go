@@ -36,6 +36,7 @@ func versionFor(format uint64) int {
 	case format >= tailFormat:
 		return tailVersion
 	}
+
 	return plainVersion
 }
 
@@ -58,6 +59,7 @@ func (d *Dir) withTail(body seams.Log, hasKey bool) (*tail.Log, error) {
 	if d.salvaged != nil {
 		return d.salvaged.open(body, hasKey)
 	}
+
 	contents, err := os.ReadFile(d.file(tailFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -67,10 +69,12 @@ func (d *Dir) withTail(body seams.Log, hasKey bool) (*tail.Log, error) {
 	case !hasKey:
 		return nil, tailError{fmt.Errorf("%w: %s is older than the file", tail.ErrMismatch, logFile)}
 	}
+
 	log, err := tail.Open(body, contents)
 	if err != nil {
 		return nil, tailError{err}
 	}
+
 	return log, nil
 }
 
@@ -94,11 +98,13 @@ func (d *Dir) openTailed(body seams.Log, hasKey bool, format func() uint64, sync
 	if err != nil {
 		return nil, err
 	}
+
 	t := &tailedLog{Log: log, dir: d, format: format, syncs: syncs}
 	t.setVersion(d.identity.Format)
 	if hasKey {
 		t.opened, err = t.openFile(0)
 	}
+
 	return t, err
 }
 
@@ -114,6 +120,7 @@ func (t *tailedLog) resume() error {
 	if err := t.Resume(t.opened); err != nil {
 		return err
 	}
+
 	dropCache(t.opened.file)
 	t.inUse.Store(t.opened)
 	t.opened = nil
@@ -145,6 +152,7 @@ func (t *tailedLog) StoreLogs(logs []*raft.Log) error {
 func (t *tailedLog) startIfDue() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.format == nil || t.version >= versionFor(t.format()) {
 		return nil
 	}
@@ -159,10 +167,12 @@ func (t *tailedLog) startIfDue() error {
 
 	id := t.dir.identity
 	id.Format = versionFor(t.format())
+
 	err := t.Start(t.createFile)
 	if err == nil {
 		err = t.dir.writeIdentity(id)
 	}
+
 	switch {
 	case outOfSpace(err):
 		t.skip = tailRetryAfter
@@ -170,10 +180,12 @@ func (t *tailedLog) startIfDue() error {
 	case err != nil:
 		return err
 	}
+
 	t.setVersion(id.Format)
 	if id.Format < halvesVersion {
 		return nil
 	}
+
 	return t.checkpointIfSpace() // Divide the file now, because this append is slow anyway.
 }
 
@@ -184,6 +196,7 @@ func (t *tailedLog) createFile(contents []byte) (tail.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = f.WriteAt(contents, 0)
 	if err == nil {
 		err = f.Sync()
@@ -194,6 +207,7 @@ func (t *tailedLog) createFile(contents []byte) (tail.File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(t.dir.file(tailFile)))
 	}
+
 	dropCache(f.file)
 	t.inUse.Store(f)
 	return f, nil
@@ -245,9 +259,11 @@ func (f *syncedFile) Sync() (err error) {
 	} else {
 		err = syncData(f.file)
 	}
+
 	if err != nil {
 		return &os.PathError{Op: "sync", Path: f.file.Name(), Err: err}
 	}
+
 	return nil
 }
 
@@ -260,6 +276,7 @@ func (f *syncedFile) syncAsync() error {
 	if f.async == nil {
 		return syncData(f.file)
 	}
+
 	submitted, err := f.async.sync()
 	if !submitted || err != nil {
 		f.closeAsync() // A late completion must not count for the next sync.
@@ -267,6 +284,7 @@ func (f *syncedFile) syncAsync() error {
 	if !submitted {
 		return syncData(f.file)
 	}
+
 	return err
 }
 

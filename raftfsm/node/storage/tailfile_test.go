@@ -30,11 +30,13 @@ type running struct {
 
 func run(t testing.TB, dir string, format uint64) *running {
 	t.Helper()
+
 	r := &running{t: t, dir: dir, format: format}
 	var err error
 	r.Store, err = Open(dir, Config{Format: func() uint64 { return r.format }, Fatal: func(err error) { t.Error(err) }})
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, r.Close()) })
+
 	r.log, err = r.Log()
 	must.OK(t, err)
 	return r
@@ -56,12 +58,15 @@ func (r *running) crashed() string { return copyDataDir(r.t, r.dir) }
 // marks reports which of the two marks that stop older releases a directory has.
 func marks(t *testing.T, dir string) (key, version bool) {
 	t.Helper()
+
 	s, err := OpenStopped(dir)
 	must.OK(t, err)
 	s.Close()
+
 	if s.Warning != "" {
 		t.Error(s.Warning)
 	}
+
 	return s.found.hasTail, s.Identity.Format >= tailVersion
 }
 
@@ -69,14 +74,17 @@ func TestTailBeginsWithTheClusterFormat(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	r := run(t, dir, tailFormat-1)
 	r.add(2)
+
 	if key, version := marks(t, r.crashed()); key || version || r.Dir.has(tailFile) {
 		t.Error("an older release cannot open the directory, although the cluster has not switched its format")
 	}
+
 	r.format = tailFormat
 	r.add(1)
 	if key, version := marks(t, r.crashed()); !key || !version {
 		t.Errorf("the marks for older releases are missing: key %v, version %v", key, version)
 	}
+
 	before := r.Written()
 	r.add(10)
 	if w := r.Written(); w.Commits != before.Commits+10 || w.Syncs != before.Syncs+10 {
@@ -89,21 +97,25 @@ func TestTailBeginsWithTheClusterFormat(t *testing.T) {
 func TestHalvesBeginWithTheClusterFormat(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	r := run(t, dir, halvesFormat-1)
+
 	divided := func() bool {
 		file, err := os.ReadFile(filepath.Join(dir, tailFile))
 		must.OK(t, err)
 		return file[28] != 0 // The last field of the header.
 	}
+
 	version := func() int { return run(t, r.crashed(), 0).Identity.Format }
 	r.add(300)
 	if divided() || version() != tailVersion {
 		t.Errorf("before the switch, the directory has version %d; divided is %v", version(), divided())
 	}
+
 	r.format = halvesFormat
 	r.add(1)
 	if !divided() || version() != halvesVersion {
 		t.Errorf("after the switch, the directory has version %d; divided is %v", version(), divided())
 	}
+
 	r.add(600)
 	must.OK(t, r.Close())
 	if last := survey(t, dir).last; last != 1401 {
@@ -120,6 +132,7 @@ func TestTailIsPartOfTheLog(t *testing.T) {
 	want, err := read(t, reference.crashed())
 	must.OK(t, err)
 	crashed := r.crashed()
+
 	before := fingerprint(t, crashed)
 	if state, err := read(t, crashed); err != nil || !bytes.Equal(state, want) || fingerprint(t, crashed) != before {
 		t.Errorf("a recovery read a different state, changed the directory, or failed: %v", err)
@@ -127,6 +140,7 @@ func TestTailIsPartOfTheLog(t *testing.T) {
 	if log := run(t, r.crashed(), 0).log; log.Last != 800 || len(log.Sizes) != 650 {
 		t.Errorf("the log ends at entry %d and has %d sizes, want 800 and 650", log.Last, len(log.Sizes))
 	}
+
 	wantState(t, crashed, Config{}, want)
 	must.OK(t, r.Close())
 	wantState(t, r.dir, Config{}, want)
@@ -139,12 +153,14 @@ func TestUnusableTail(t *testing.T) {
 		must.OK(t, err)
 		return string(b)
 	}
+
 	plain := file(dir, logFile)
 	r := run(t, dir, tailFormat)
 	r.add(1)
 	earlier := r.crashed()
 	r = run(t, r.crashed(), tailFormat)
 	r.add(2)
+
 	const damaged, mismatched = "raft.tail: the file is damaged", "raft.tail: the file does not match the rest of the Raft log"
 	for _, x := range []struct{ name, content, message string }{
 		{tailFile, "", damaged},
@@ -157,11 +173,13 @@ func TestUnusableTail(t *testing.T) {
 		put(t, filepath.Join(c, x.name), x.content)
 		wantRefusal(t, c, Config{}, x.message)
 	}
+
 	c := r.crashed()
 	flip(t, filepath.Join(c, tailFile), 2*tail.BlockSize+60, 1) // The last record.
 	wantRefusal(t, c, Config{}, damaged+": the sector at offset 8192 does not match its checksum; nothing was changed. If this node")
 	must.OK(t, os.Remove(filepath.Join(c, tailFile)))
 	wantRefusal(t, c, Config{}, "raft.tail: the file is missing")
+
 	if _, err := read(t, c); err == nil {
 		t.Error("a recovery silently accepted a directory without its tail")
 	}
@@ -172,6 +190,7 @@ func TestInterruptedTailCreation(t *testing.T) {
 	used, want := usedDataDir(t)
 	sync := syncDir
 	defer func() { syncDir = sync }()
+
 	for at := range 3 {
 		r, n, image := run(t, copyDataDir(t, used), tailFormat), 0, ""
 		syncDir = func(path string) error {
@@ -184,18 +203,22 @@ func TestInterruptedTailCreation(t *testing.T) {
 			}
 			return sync(path)
 		}
+
 		r.add(1)
 		if key, _ := marks(t, image); key != (at > 0) {
 			t.Errorf("at sync %d, the log file has the key: %v; it must be stored after the file's name is durable", at, key)
 		}
+
 		if at == 0 {
 			if r.Dir.has(tailFile) {
 				t.Error("the unused file still takes up space")
 			}
 			put(t, filepath.Join(image, tailFile), "half a file")
 		}
+
 		wantState(t, image, Config{}, want)
 		r.tailed.skip = 1
+
 		for _, r := range []*running{r, run(t, image, tailFormat)} {
 			r.add(2)
 			if key, version := marks(t, r.crashed()); !key || !version {
@@ -224,6 +247,7 @@ func TestTailOnFullDisk(t *testing.T) {
 	must.OK(t, err)
 	r.add(2)
 	must.OK(t, s.Close())
+
 	if last := survey(t, dir).last; last != 505 {
 		t.Errorf("the log ends at entry %d, want 505", last)
 	}

@@ -22,12 +22,14 @@ import (
 func TestUnusualDataDirs(t *testing.T) {
 	testskip.Sequential(t)
 	t.Parallel()
+
 	dir, want := usedDataDir(t)
 	found := survey(t, dir)
 	base, term := found.base()
 	if base < 10 || found.first >= base || found.last < base+10 {
 		t.Fatalf("%+v", found)
 	}
+
 	snapshot := filepath.Join(snapshotsDir, found.snapshot.ID)
 	for name, change := range map[string]func(t *testing.T, dir string){
 		"old entries below a snapshot of the leader's": func(t *testing.T, dir string) {
@@ -73,6 +75,7 @@ func TestUnusualDataDirs(t *testing.T) {
 			if state, err := read(t, dir); err != nil || !bytes.Equal(state, want) {
 				t.Errorf("reading for a recovery returned a different state or an error: %v", err)
 			}
+
 			wantState(t, dir, Config{}, want)
 			inLog(t, dir, func(s *logStore) {
 				from, err := s.FirstIndex()
@@ -84,6 +87,7 @@ func TestUnusualDataDirs(t *testing.T) {
 					must.OK(t, s.GetLog(i, &l))
 				}
 			})
+
 			names, err := (&Dir{path: dir}).snapshotDirs()
 			if err != nil || len(names) != 1 || names[0] != found.snapshot.ID {
 				t.Errorf("snapshots %v, %v", names, err)
@@ -98,12 +102,14 @@ func TestSnapshotOverAnotherLog(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	found := survey(t, dir)
 	base, term := found.base()
+
 	snapshot := func(t *testing.T, dir string) []byte {
 		inLog(t, dir, func(s *logStore) { must.OK(t, s.DeleteRange(1, found.last)) })
 		state, err := read(t, dir)
 		must.OK(t, err)
 		return state
 	}
+
 	want := snapshot(t, copyDataDir(t, dir))
 	for name, list := range map[string][]*raft.Log{
 		"shorter": rafttest.Noops(base-100, base-1, term), "as long": rafttest.Noops(base-100, base, term-1), "longer": rafttest.Noops(base-100, base+100, term-1),
@@ -114,9 +120,11 @@ func TestSnapshotOverAnotherLog(t *testing.T) {
 				must.OK(t, s.DeleteRange(1, found.last))
 				must.OK(t, s.StoreLogs(list))
 			})
+
 			if state, err := read(t, dir); err != nil || !bytes.Equal(state, want) {
 				t.Errorf("reading for a recovery returned a different state or an error: %v", err)
 			}
+
 			wantState(t, dir, Config{}, want)
 			inLog(t, dir, func(s *logStore) {
 				if from, err := s.FirstIndex(); err != nil || from != 0 {
@@ -133,9 +141,11 @@ func TestForeignOwner(t *testing.T) {
 	if os.Getuid() == 0 {
 		denied = 0o700
 	}
+
 	dir, want := usedDataDir(t)
 	must.OK(t, os.Chmod(filepath.Dir(dir), 0o755))
 	must.OK(t, os.Chmod(dir, 0o777))
+
 	asOtherUser := func(f func()) { // If the test runs as root, f accesses files as another user, on a dedicated thread.
 		done := make(chan struct{})
 		go func() {
@@ -148,12 +158,15 @@ func TestForeignOwner(t *testing.T) {
 			}
 			f()
 		}()
+
 		<-done
 	}
+
 	for _, name := range []string{logFile, snapshotsDir, identityFile, lockFile} {
 		for _, other := range []string{logFile, snapshotsDir, identityFile, lockFile} {
 			must.OK(t, os.Chmod(filepath.Join(dir, other), 0o777))
 		}
+
 		must.OK(t, os.Chmod(filepath.Join(dir, name), denied))
 		asOtherUser(func() {
 			_, err := Open(dir, Config{})
@@ -162,6 +175,7 @@ func TestForeignOwner(t *testing.T) {
 			}
 		})
 	}
+
 	must.OK(t, os.Chmod(filepath.Join(dir, lockFile), 0o700))
 	wantState(t, dir, Config{}, want)
 }

@@ -44,13 +44,16 @@ func (c *contents) record(bucket string, key, value []byte) error {
 	if err := checkRecord(bucket, key, value); err != nil {
 		return err
 	}
+
 	c.bytes += int64(len(key) + len(value))
 	c.sum = crc32.Update(crc32.Update(c.sum, castagnoli, key), castagnoli, value)
+
 	if bucket == "logs" {
 		c.entry(binary.BigEndian.Uint64(key), len(value))
 	} else if string(key) == tail.Key {
 		c.hasTail = true
 	}
+
 	return nil
 }
 
@@ -78,6 +81,7 @@ func verify(d *Dir) (*contents, error) {
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("data directory %s has no %s, and without that file the node could return duplicate values. %s", d.path, logFile, replaceAdvice)
 	}
+
 	c := &contents{}
 	if err := checkBolt(path, c.record); err != nil {
 		return nil, unusableFile(path, err)
@@ -85,6 +89,7 @@ func verify(d *Dir) (*contents, error) {
 	if err := c.findSnapshot(d); err != nil {
 		return nil, unusableFile(d.file(snapshotsDir), err)
 	}
+
 	err := d.readLog(c, func(s *logStore, log *tail.Log) error {
 		for _, l := range log.Pending() {
 			if l.Index > c.last {
@@ -99,6 +104,7 @@ func verify(d *Dir) (*contents, error) {
 	if err != nil {
 		return nil, unusableFile(path, err)
 	}
+
 	return c, nil
 }
 
@@ -119,6 +125,7 @@ func checkRecord(bucket string, key, value []byte) error {
 	default:
 		return fmt.Errorf("%w: unknown bucket %q", errDamagedFile, bucket)
 	}
+
 	return nil
 }
 
@@ -128,18 +135,22 @@ func (c *contents) verifyLog(s *logStore, joining bool) error {
 	if joining && c.last == 0 {
 		return nil // A joining node receives all its data from the leader.
 	}
+
 	current, err := s.GetUint64(keyCurrentTerm)
 	if err != nil {
 		return fmt.Errorf("could not read the current Raft term: %w", err)
 	}
+
 	for _, key := range [][]byte{keyVoteTerm, keyVoteCandidate} {
 		if _, err := s.Get(key); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 			return err
 		}
 	}
+
 	if err := c.ignoreStaleLog(s); err != nil {
 		return err
 	}
+
 	base, _ := c.base()
 	if (c.last == 0 && base == 0) || c.first > base+1 {
 		return c.missing(fmt.Errorf("%w: the Raft log begins at entry %d, but the last snapshot ends at entry %d", errDamagedFile, c.first, base))
@@ -150,6 +161,7 @@ func (c *contents) verifyLog(s *logStore, joining bool) error {
 	if err := c.checkLogCoversBroken(s); err != nil {
 		return err
 	}
+
 	return c.verifyOld(s, current)
 }
 
@@ -161,6 +173,7 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 	if base == 0 || c.last == 0 || c.first > base {
 		return nil
 	}
+
 	if c.last >= base {
 		var l raft.Log
 		err := s.GetLog(base, &l)
@@ -171,6 +184,7 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 			return fmt.Errorf("log entry %d: %w", base, err)
 		}
 	}
+
 	c.first, c.last = 0, 0
 	return nil
 }
@@ -183,15 +197,18 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 	if c.first == 0 || c.first > base {
 		return nil
 	}
+
 	err := verifyEntries(s, c.first, base, current)
 	if err == nil || (!errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile)) {
 		return err
 	}
+
 	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err))
 	c.first = base + 1
 	if c.first > c.last {
 		c.first, c.last = 0, 0
 	}
+
 	return nil
 }
 
@@ -202,6 +219,7 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 		index uint64
 		err   error
 	}
+
 	entries := make(chan raft.Log)
 	failures := make(chan failure, runtime.GOMAXPROCS(0))
 	for range cap(failures) {
@@ -216,15 +234,18 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 					worst = failure{l.Index, err}
 				}
 			}
+
 			failures <- worst
 		}()
 	}
+
 	bad := failure{last + 1, readEntries(s, first, last, current, entries)}
 	for range cap(failures) {
 		if f := <-failures; f.err != nil && (f.index < bad.index) {
 			bad = failure{f.index, fmt.Errorf("log entry %d: %w", f.index, f.err)}
 		}
 	}
+
 	return bad.err
 }
 
@@ -232,6 +253,7 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 // contain commands to the channel, and closes the channel when it returns.
 func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.Log) error {
 	defer close(commands) // Deferred so that it also runs if bolt panics.
+
 	var term uint64
 	for i := first; i <= last; i++ {
 		var l raft.Log
@@ -241,11 +263,13 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 		if l.Term < term || l.Term > current {
 			return fmt.Errorf("%w: log entry %d has term %d, expected a term between %d and %d", errDamagedFile, i, l.Term, term, current)
 		}
+
 		term = l.Term
 		if l.Type == raft.LogCommand {
 			commands <- l
 		}
 	}
+
 	return nil
 }
 
@@ -266,5 +290,6 @@ func verifySimulated(logs *logStore, snapshots raft.SnapshotStore, joining bool)
 	if err != nil {
 		return nil, err
 	}
+
 	return c, c.verifyLog(logs, joining)
 }

@@ -28,10 +28,12 @@ func (c *contents) findSnapshot(d *Dir) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
+
 	store, err := raft.NewFileSnapshotStoreWithLogger(d.path, len(names), hclog.NewNullLogger() /* errors are returned, so nothing needs to be logged */)
 	if err != nil {
 		return err
 	}
+
 	for i := len(names) - 1; i >= 0; i-- {
 		name := names[i]
 		if c.snapshot != nil {
@@ -40,6 +42,7 @@ func (c *contents) findSnapshot(d *Dir) error {
 			}
 			continue
 		}
+
 		meta, err := openSnapshot(d, store, name)
 		switch {
 		case err == nil:
@@ -52,6 +55,7 @@ func (c *contents) findSnapshot(d *Dir) error {
 			c.orphans = append(c.orphans, name)
 		}
 	}
+
 	return nil
 }
 
@@ -63,6 +67,7 @@ func openSnapshot(d *Dir, store *raft.FileSnapshotStore, name string) (*raft.Sna
 		return nil, err
 	}
 	defer in.Close()
+
 	h, err := codec.ReadHeader(in)
 	switch {
 	case errors.Is(err, codec.ErrDamaged):
@@ -77,6 +82,7 @@ func openSnapshot(d *Dir, store *raft.FileSnapshotStore, name string) (*raft.Sna
 	case h.Index > meta.Index:
 		return nil, fmt.Errorf("the snapshot's contents end at Raft log entry %d, but its metadata specifies entry %d", h.Index, meta.Index)
 	}
+
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
 }
 
@@ -87,12 +93,14 @@ func complete(d *Dir, store *raft.FileSnapshotStore, name string) bool {
 	if err != nil {
 		return true // When in doubt, keep the snapshot.
 	}
+
 	for _, meta := range list {
 		if meta.ID == name {
 			state, err := os.Stat(filepath.Join(d.file(snapshotsDir), name, stateFile))
 			return err == nil && state.Size() == meta.Size
 		}
 	}
+
 	return false
 }
 
@@ -109,6 +117,7 @@ func (c *contents) checkLogCoversBroken(s *logStore) error {
 		}
 		c.notes = append(c.notes, fmt.Sprintf("snapshot %s is damaged (%v); no data is lost, because the Raft log still has its entries", b.name, b.err))
 	}
+
 	return nil
 }
 

@@ -37,23 +37,27 @@ func (c *crashing) SetUint64(key []byte, v uint64) error {
 // given ID and address.
 func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candidate, address string, term, lastIndex, lastTerm uint64) bool {
 	t.Helper()
+
 	_, a := raft.NewInmemTransport("A")
 	_, c := raft.NewInmemTransport(raft.ServerAddress(address))
 	c.Connect("A", a)
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = "A", hclog.NewNullLogger()
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
+
 	r, err := raft.NewRaft(config, &rafttest.Recorder{}, logs, stable, raft.NewInmemSnapshotStore(), a)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = r.Shutdown().Error() }()
+
 	var reply raft.RequestVoteResponse
 	err = c.RequestVote("A", "A", &raft.RequestVoteRequest{Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
 		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(address)}}, &reply)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return reply.Granted
 }
 
@@ -67,6 +71,7 @@ func TestCrashWhileVoting(t *testing.T) {
 		for i := uint64(2); i <= 10; i++ {
 			logs = append(logs, &raft.Log{Index: i, Term: 3, Type: raft.LogNoop})
 		}
+
 		if err := store.StoreLogs(logs); err != nil {
 			t.Fatal(err)
 		}

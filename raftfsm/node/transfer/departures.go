@@ -42,6 +42,7 @@ func (m *Manager) QuorumWithout(term uint64, gone ...raft.ServerID) bool {
 			staying++
 		}
 	}
+
 	return staying > voters/2
 }
 
@@ -60,6 +61,7 @@ func (m *Manager) OthersStay(term uint64) bool {
 			break
 		}
 	}
+
 	return false
 }
 
@@ -79,5 +81,6 @@ func (m *Manager) AwaitStopped(ctx context.Context) (allStop bool) {
 	case <-ctx.Done():
 	case <-m.config.Down:
 	}
+
 	return false
 }

@@ -89,6 +89,7 @@ func (m *Manager) Target(term uint64, to string) (target raft.Server, err error)
 		if x.Suffrage != raft.Voter || id == m.config.Node || (to != "" && id != to) {
 			continue
 		}
+
 		if m.config.Differs(id) {
 			if err != nil {
 				err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the data of node %s differs from the leader's", m.name(x.ID))
@@ -104,6 +105,7 @@ func (m *Manager) Target(term uint64, to string) (target raft.Server, err error)
 			target, farthest, err = x, has, nil
 		}
 	}
+
 	return target, err
 }
 
@@ -125,6 +127,7 @@ func (m *Manager) Append(appendEntry func() error) error {
 	if m.transfers.Load() > 0 {
 		return raft.ErrLeadershipTransferInProgress
 	}
+
 	return appendEntry()
 }
 
@@ -162,6 +165,7 @@ func (m *Manager) awaitLog(term uint64, id raft.ServerID) error {
 		}
 		time.Sleep(poll)
 	}
+
 	return nil
 }
 
@@ -185,6 +189,7 @@ func (m *Manager) elect(term uint64, target raft.Server) error {
 			return fmt.Errorf("node %s was not elected leader in time", m.name(target.ID))
 		}
 	}
+
 	return nil
 }
 

@@ -65,6 +65,7 @@ func withLeader(t *testing.T, test func(*testing.T, *leader)) {
 			f.index.Store(lastIndex)
 			f.since = time.Now()
 		}
+
 		l.timeoutNow = func(raft.Server) error {
 			l.deposed.Store(true)
 			return nil
@@ -78,6 +79,7 @@ func withLeader(t *testing.T, test func(*testing.T, *leader)) {
 			Differs:    func(id string) bool { return l.follower(id).differs },
 			IsSlow:     func(id string) bool { return l.follower(id).slow },
 		})
+
 		time.Sleep(time.Minute)
 		test(t, l)
 	})
@@ -153,6 +155,7 @@ func TestFailedTransferEndsAndAllowsAppends(t *testing.T) {
 					return nil
 				})
 			}() // This append hangs.
+
 			synctest.Wait()
 
 			began := time.Now()
@@ -160,6 +163,7 @@ func TestFailedTransferEndsAndAllowsAppends(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), want) || time.Since(began) > 3*time.Second || l.Successor() != "" {
 				t.Errorf("got %v after %v, and the successor %q; want %q", err, time.Since(began), l.Successor(), want)
 			}
+
 			must.OK(t, l.Append(func() error { return nil }))
 		})
 	}

@@ -44,12 +44,14 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		}
 		time.Sleep(time.Minute) // Let all goroutines exit.
 	})
+
 	var servers []raft.Server
 	for _, id := range []string{"A", "B", "C"} {
 		transports[id] = &rafttest.Firewall{From: id, Cuts: &c.cuts, NetworkTransport: raft.NewNetworkTransportWithConfig(
 			&raft.NetworkTransportConfig{Stream: stream{network.Boot(id)}, MaxPool: 3, Timeout: time.Second, Logger: hclog.NewNullLogger()})}
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: transports[id].LocalAddr()})
 	}
+
 	for _, s := range servers {
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = s.ID, hclog.NewNullLogger()
@@ -57,10 +59,12 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		if s.ID == "A" {
 			config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = time.Minute, time.Minute, time.Minute
 		}
+
 		store, snapshots, trans := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), wrap(transports[string(s.ID)])
 		if err := raft.BootstrapCluster(config, store, store, snapshots, trans, raft.Configuration{Servers: servers}); err != nil {
 			t.Fatal(err)
 		}
+
 		c.machines[string(s.ID)] = &rafttest.Recorder{}
 		r, err := raft.NewRaft(config, c.machines[string(s.ID)], store, store, snapshots, trans)
 		if err != nil {
@@ -69,14 +73,17 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		if w, wrapped := trans.(*Transport); wrapped {
 			w.Attach(r)
 		}
+
 		c.rafts[string(s.ID)] = r
 		t.Cleanup(func() { _ = r.Shutdown().Error() })
 	}
+
 	timeoutNow := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax,
 		ID: []byte("A"), Addr: transports["B"].EncodePeer("A", servers[0].Address)}}
 	if err := transports["B"].TimeoutNow("A", servers[0].Address, timeoutNow, &raft.TimeoutNowResponse{}); err != nil {
 		t.Fatal(err)
 	}
+
 	return c
 }
 
@@ -101,6 +108,7 @@ func (c *trio) leader(among ...string) string {
 		}
 		return leader != ""
 	})
+
 	return leader
 }
 
@@ -111,10 +119,12 @@ func (c *trio) diverges() bool {
 	if err := c.rafts["A"].Apply([]byte("first"), time.Second).Error(); err != nil {
 		c.t.Fatal(err)
 	}
+
 	time.Sleep(150 * time.Millisecond) // Let all nodes learn that the entry is committed.
 	for _, link := range []string{"A>B", "A>C", "B>A", "C>A"} {
 		c.cuts.Store(link, true)
 	}
+
 	next := c.leader("B", "C")
 	time.Sleep(100 * time.Millisecond)
 	c.cuts.Store("entries "+next+">A", true)
@@ -125,9 +135,11 @@ func (c *trio) diverges() bool {
 	_ = c.rafts[next].Apply([]byte("of the new leader"), time.Second).Error() // This may fail; only the applied entries matter.
 	c.cuts.Clear()
 	end := func() []string { return c.machines[c.leader("B", "C")].Entries() }
+
 	c.await("an entry after the heal", func() bool {
 		return c.rafts[c.leader("B", "C")].Apply([]byte("last"), time.Second).Error() == nil
 	})
+
 	var same bool
 	for range 300 { // A either catches up or has diverged permanently.
 		same = slices.Equal(c.machines["A"].Entries(), end())
@@ -136,9 +148,11 @@ func (c *trio) diverges() bool {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
+
 	if !same {
 		c.t.Logf("node A applied %q, want %q", c.machines["A"].Entries(), end())
 	}
+
 	return !same
 }
 

@@ -46,6 +46,7 @@ func soleVoter(t *testing.T, w *Transport) *raft.Raft {
 	r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, r.Shutdown().Error()) })
+
 	w.Attach(r)
 	return r
 }
@@ -60,6 +61,7 @@ func TestRequestsAreCutToSize(t *testing.T) {
 		for _, e := range request.Entries {
 			e.Data = make([]byte, size)
 		}
+
 		must.OK(t, errors.Join(w.AppendEntries("far", "far", request, &raft.AppendEntriesResponse{}), w.Close()))
 		if sent != want || len(request.Entries) != want {
 			t.Errorf("entries of %d bytes: %d were sent, and the library counts %d; want %d", size, sent, len(request.Entries), want)
@@ -88,6 +90,7 @@ func TestVoteRequestsOutlastClosedConnections(t *testing.T) {
 				return io.EOF
 			}}, Config{})
 			defer w.Close()
+
 			for kind, send := range map[string]func() error{
 				"vote":     func() error { return w.RequestVote("far", "far", &raft.RequestVoteRequest{}, nil) },
 				"pre-vote": func() error { return w.RequestPreVote("far", "far", &raft.RequestPreVoteRequest{}, nil) },
@@ -108,10 +111,12 @@ func (u unreachable) Accept() (net.Conn, error) {
 	<-u.closed
 	return nil, net.ErrClosed
 }
+
 func (u unreachable) Close() error {
 	close(u.closed)
 	return nil
 }
+
 func (u unreachable) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (u unreachable) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {

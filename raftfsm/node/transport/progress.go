@@ -47,18 +47,21 @@ func (r *followerProgress) sending(id raft.ServerID, a *raft.AppendEntriesReques
 func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if a.Term < r.term {
 		return
 	}
 	if a.Term != r.term || r.nodes == nil {
 		r.term, r.nodes = a.Term, map[raft.ServerID]Progress{}
 	}
+
 	x := r.nodes[id]
 	x.laterTerm = answer.Term > a.Term
 	if x.laterTerm {
 		r.nodes[id] = x
 		return
 	}
+
 	x.Heard = time.Now()
 	if sent.After(x.Asked) {
 		x.Asked = sent
@@ -66,12 +69,14 @@ func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.Ap
 	if x.Since.IsZero() {
 		x.Since = x.Heard
 	}
+
 	if answer.Success { // In a heartbeat, both indexes are 0.
 		x.Index, x.Commit = max(x.Index, a.PrevLogEntry), max(x.Commit, a.LeaderCommitIndex)
 		if n := len(a.Entries); n > 0 {
 			x.Index = max(x.Index, a.Entries[n-1].Index)
 		}
 	}
+
 	r.nodes[id] = x
 }
 
@@ -90,6 +95,7 @@ func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRe
 func (r *followerProgress) failed(id raft.ServerID, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if x, known := r.nodes[id]; known && term == r.term {
 		x.Since, x.laterTerm = time.Time{}, false
 		x.Commit, x.SentCommit = 0, 0

@@ -22,12 +22,14 @@ func TestRedundantRequests(t *testing.T) {
 		heartbeat := &raft.AppendEntriesRequest{Term: 3}
 		yes := &raft.AppendEntriesResponse{Term: 3, Success: true}
 		window := 100 * time.Millisecond
+
 		spared := func(step string, a *raft.AppendEntriesRequest, want bool) {
 			t.Helper()
 			if got := r.isRedundant("b", a, window); got != want {
 				t.Errorf("%s: spared %v, want %v", step, got, want)
 			}
 		}
+
 		spared("of a node that never answered", commit, false)
 		r.answered("b", time.Now(), entries, yes)
 		spared("it has the entries", commit, false)
@@ -61,9 +63,11 @@ func TestFollowerReturnsWithALaterTerm(t *testing.T) {
 		r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
 		must.OK(t, err)
 		defer func() { must.OK(t, r.Shutdown().Error()) }()
+
 		w.Attach(r)
 		time.Sleep(5 * time.Second)
 		near.Connect("far", far)
+
 		for term, end := r.CurrentTerm(), time.After(5*time.Second); r.CurrentTerm() == term; {
 			select {
 			case rpc := <-far.Consumer():
@@ -82,11 +86,13 @@ func TestAcknowledgmentWaitsForTheLeadersDisk(t *testing.T) {
 		_, far := raft.NewInmemTransport("far")
 		near.Connect("far", far)
 		var awaited uint64
+
 		w := New(near, Config{AwaitDurable: func(index uint64) error {
 			awaited = index
 			return io.ErrShortWrite
 		}})
 		defer w.Close()
+
 		go func() {
 			rpc := <-far.Consumer()
 			if awaited != 0 {
@@ -94,6 +100,7 @@ func TestAcknowledgmentWaitsForTheLeadersDisk(t *testing.T) {
 			}
 			rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
 		}()
+
 		request := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, Entries: []*raft.Log{{Index: 5}, {Index: 6}}}
 		if err := w.AppendEntries("far", "far", request, &raft.AppendEntriesResponse{}); err != io.ErrShortWrite || awaited != 6 {
 			t.Errorf("the request waited for entry %d and returned %v, although the sync has failed", awaited, err)

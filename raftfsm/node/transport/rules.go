@@ -36,6 +36,7 @@ func isMixed(a *raft.AppendEntriesRequest) bool {
 		}
 		term = x.Term
 	}
+
 	return term > a.Term
 }
 

@@ -39,6 +39,7 @@ func withPair(t *testing.T, test func(*testing.T, *pair)) {
 		p.Raft, err = raft.NewRaft(c, &p.applied, store, store, raft.NewInmemSnapshotStore(), p.near)
 		must.OK(t, err)
 		defer func() { must.OK(t, p.Shutdown().Error()) }()
+
 		p.near.Attach(p.Raft)
 		test(t, p)
 	})
@@ -58,6 +59,7 @@ func (p *pair) sent(send func()) any {
 		send()
 		close(done)
 	}()
+
 	select {
 	case rpc := <-p.far.Consumer():
 		rpc.Respond(nil, errors.New("received"))
@@ -100,6 +102,7 @@ func TestDeposedLeaderSendsNothing(t *testing.T) {
 			entries := p.sent(func() {
 				_ = p.near.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 1, PrevLogTerm: 1}, &raft.AppendEntriesResponse{})
 			})
+
 			snapshot := p.sent(func() {
 				_ = p.near.InstallSnapshot("far", "far", &raft.InstallSnapshotRequest{Term: term}, &raft.InstallSnapshotResponse{}, strings.NewReader(""))
 			})
@@ -122,6 +125,7 @@ func TestFollowerRejectsDeposedLeader(t *testing.T) {
 				t.Errorf("%s: got %v", name, err)
 			}
 		}
+
 		s := &raft.InstallSnapshotRequest{RPCHeader: rafttest.Header("far"), SnapshotVersion: 1, Term: 2, LastLogIndex: 9, LastLogTerm: 3,
 			Configuration: rafttest.Members("near", "far")}
 		if err := p.far.InstallSnapshot("near", "near", s, &raft.InstallSnapshotResponse{}, strings.NewReader("")); err == nil || p.LastIndex() != 3 {
@@ -135,16 +139,20 @@ func TestLateTimeoutNow(t *testing.T) {
 		obeys := func(sender string) bool {
 			return p.far.TimeoutNow("near", "near", &raft.TimeoutNowRequest{RPCHeader: rafttest.Header(sender)}, &raft.TimeoutNowResponse{}) == nil
 		}
+
 		for p.State() != raft.Candidate {
 			time.Sleep(time.Millisecond)
 		}
+
 		if obeys("far") {
 			t.Error("a candidate has accepted the request")
 		}
+
 		must.OK(t, p.receive(raft.AppendEntriesRequest{Term: 3}))
 		if obeys("third") || !obeys("far") {
 			t.Error("a follower must accept the request of its leader, and no other")
 		}
+
 		time.Sleep(time.Minute) // The vote requests time out.
 	})
 }

@@ -25,11 +25,13 @@ func CheckCounts(m *pgproto3.Bind, params int) error {
 		return sqlstate.Errorf(sqlstate.ProtocolViolation, "bind message has %d parameter formats but %d parameters",
 			len(m.ParameterFormatCodes), len(m.Parameters))
 	}
+
 	if len(m.Parameters) != params {
 		return sqlstate.Errorf(sqlstate.ProtocolViolation,
 			"bind message supplies %d parameters, but prepared statement \"%s\" requires %d",
 			len(m.Parameters), m.PreparedStatement, params)
 	}
+
 	return nil
 }
 
@@ -43,6 +45,7 @@ func ResultFormats(codes []int16, columns []query.Column) (datarow.Formats, erro
 	if len(codes) > 1 && len(codes) != len(columns) {
 		return nil, sqlstate.Errorf(sqlstate.ProtocolViolation, "bind message has %d result formats but query has %d columns", len(codes), len(columns))
 	}
+
 	return slices.Clone(codes), nil
 }
 
@@ -64,6 +67,7 @@ func (d Decoder) Arguments(m *pgproto3.Bind, types []pgtypes.OID) ([]pgtypes.Val
 	if len(types) == 0 {
 		return nil, nil
 	}
+
 	args := make([]pgtypes.Value, len(types))
 	for i, raw := range m.Parameters {
 		var err error
@@ -82,10 +86,12 @@ func (d Decoder) Arguments(m *pgproto3.Bind, types []pgtypes.OID) ([]pgtypes.Val
 		default:
 			err = datarow.Formats{format}.Check()
 		}
+
 		if err != nil {
 			return nil, withParameterContext(err, m.DestinationPortal, i, text)
 		}
 	}
+
 	return args, nil
 }
 
@@ -96,9 +102,11 @@ func (d Decoder) textArgument(typ pgtypes.OID, raw []byte) (v pgtypes.Value, err
 	} else {
 		err = charset.InvalidUTF8(raw)
 	}
+
 	if err != nil {
 		return pgtypes.Null(), err
 	}
+
 	text := string(raw)
 	v, err = namespace.WithRetry(d.Catalogs, func() (pgtypes.Value, error) { return namespace.InputText(d.Names, typ, text) })
 	return v, cmp.Or(err, d.hold(v, len(raw)))
@@ -115,6 +123,7 @@ func (d Decoder) Field(typ pgtypes.OID, data []byte, binary bool) (v pgtypes.Val
 	} else {
 		v, err = namespace.InputText(d.Names, typ, string(data))
 	}
+
 	return v, cmp.Or(err, d.hold(v, len(data)))
 }
 
@@ -138,6 +147,7 @@ func withParameterContext(err error, portal string, i int, raw []byte) error {
 	if portal != "" {
 		name = fmt.Sprintf("portal \"%s\"", portal)
 	}
+
 	e.Where = fmt.Sprintf("%s parameter $%d", name, i+1)
 	switch {
 	case raw == nil || e.Code == sqlstate.CharacterNotInRepertoire || e.Code == sqlstate.UntranslatableCharacter:
@@ -146,5 +156,6 @@ func withParameterContext(err error, portal string, i int, raw []byte) error {
 	default:
 		e.Where += " = '...'"
 	}
+
 	return &e
 }

@@ -71,11 +71,13 @@ func TestArguments(t *testing.T) {
 		args, err := d.Arguments(&pgproto3.Bind{ParameterFormatCodes: []int16{x.format}, Parameters: [][]byte{x.raw}}, []pgtypes.OID{x.typ})
 		input, got := string(x.raw), "NULL"
 		clear(x.raw) // The next message overwrites the buffer.
+
 		if err != nil {
 			got = fmt.Sprint(sqlstate.CodeOf(err), " ", sqlstate.From(err).Where)
 		} else if !args[0].IsNull() {
 			got = pgtypes.Default.TextOf(x.typ, args[0])
 		}
+
 		if got != x.want || s.retries != x.retries {
 			t.Errorf("%q in format %d: got %s after %d retries, want %s after %d", input, x.format, got, s.retries, x.want, x.retries)
 		}

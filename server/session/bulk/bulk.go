@@ -99,9 +99,11 @@ func newInserter(x Executor, insert *parser.InsertStmt, t *engine.Table, columns
 		insert.Columns = append(insert.Columns, parser.AssignTarget{Name: name})
 		row = append(row, &parser.ParamRef{Number: i + 1})
 	}
+
 	if len(row) > 0 {
 		insert.Source = &parser.SelectStmt{Values: [][]parser.Expr{row}}
 	}
+
 	to, err = x.Insert(insert, columns, types, newTable)
 	return to, types, err
 }

@@ -43,6 +43,7 @@ func newSession(t *testing.T) *session {
 	if err := tx.Put(s.t); err != nil {
 		t.Fatal(err)
 	}
+
 	s.db = tx.Database()
 	return s
 }
@@ -126,23 +127,29 @@ type table struct {
 }
 
 func (t *table) HasDefault() []bool { return make([]bool, len(t.row)) }
+
 func (t *table) Set(i int, v pgtypes.Value) error {
 	t.row[i] = v.Text()
 	return nil
 }
+
 func (t *table) SetDefault(i int) error {
 	t.row[i] = "default"
 	return nil
 }
+
 func (t *table) SetOmitted() error { return nil }
+
 func (t *table) InsertRow() error {
 	t.rows = append(t.rows, strings.Join(t.row, "|"))
 	return nil
 }
+
 func (t *table) Insert(v []pgtypes.Value) error {
 	t.rows = append(t.rows, v[0].Text())
 	return nil
 }
+
 func (t *table) Finish() (int, error) { return len(t.rows), nil }
 func (t *table) Close()               { t.closed = true }
 
@@ -170,6 +177,7 @@ func TestCopyFrom(t *testing.T) {
 	} {
 		s := newSession(t)
 		s.data = c.data
+
 		n, err := Copy(s, parse[*parser.CopyStmt](t, "COPY t FROM STDIN (FORMAT csv"+c.options+")"))
 		if (err == nil && (c.where != "" || int(n) != len(s.rows))) || (err != nil && (c.where == "" || sqlstate.From(err).Where != c.where)) {
 			t.Errorf("%+v: %d rows, error %#v", c, n, err)

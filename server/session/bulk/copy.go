@@ -30,6 +30,7 @@ func Copy(s Session, c *parser.CopyStmt) (uint64, error) {
 	if err := rejectFileCopy(s, c); err != nil {
 		return 0, err
 	}
+
 	src := &relation{}
 	var copied []string
 	var err error
@@ -41,15 +42,18 @@ func Copy(s Session, c *parser.CopyStmt) (uint64, error) {
 		if err := checkWhere(s, c, src); err != nil {
 			return 0, err
 		}
+
 		for _, name := range c.Columns {
 			if slices.Contains(src.generated, name) {
 				return 0, sqlstate.Errorf(sqlstate.InvalidColumnReference, "column \"%s\" is a generated column", name).
 					WithDetail("Generated columns cannot be used in COPY.")
 			}
 		}
+
 		if err := copyformat.CheckColumns(src.columns, c.Columns, src.name); err != nil {
 			return 0, copyIntoMissingColumn(s, c, err)
 		}
+
 		copied = c.Columns
 		if copied == nil {
 			copied = src.columns
@@ -58,9 +62,11 @@ func Copy(s Session, c *parser.CopyStmt) (uint64, error) {
 			return 0, err
 		}
 	}
+
 	if c.From {
 		return copyFrom(s, c, src, copied)
 	}
+
 	return copyTo(s, c, src, copied)
 }
 
@@ -70,6 +76,7 @@ func rejectFileCopy(s Names, c *parser.CopyStmt) error {
 	if c.File == nil {
 		return nil
 	}
+
 	const hint = "Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone."
 	role, words := engine.OID(4570), [2]string{"pg_write_server_files", "to a file"}
 	switch {
@@ -78,10 +85,12 @@ func rejectFileCopy(s Names, c *parser.CopyStmt) error {
 	case c.From:
 		role, words = 4569, [2]string{"pg_read_server_files", "from a file"}
 	}
+
 	if !s.Authority().Owns(s.CurrentRole().OID, role) {
 		return sqlstate.Errorf(sqlstate.InsufficientPrivilege,
 			"must be superuser or have privileges of the %s role to COPY %s", words[0], words[1]).WithHint(hint)
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support COPY %s", words[1]).WithHint(hint)
 }
 
@@ -94,10 +103,12 @@ func findRelation(s Names, name parser.RangeVar) (*relation, error) {
 		}
 		return src, openable(src)
 	}
+
 	found, err := s.RequireRelation(name)
 	if err != nil {
 		return nil, err
 	}
+
 	_, plain := found.Where()
 	src := &relation{name: plain}
 	switch r := found.(type) {
@@ -116,6 +127,7 @@ func findRelation(s Names, name parser.RangeVar) (*relation, error) {
 	case *engine.Index:
 		src.kind, src.oid = 'i', r.OID
 	}
+
 	return src, openable(src)
 }
 
@@ -144,21 +156,25 @@ func checkPrivileges(s Names, src *relation, copied []string, from bool) error {
 	case src.system:
 		return nil
 	}
+
 	needed := acl.Select
 	if from {
 		needed = acl.Insert
 	}
+
 	err := s.CheckRelationPrivilege(src.oid, needed)
 	table, ok := s.Database().TableByOID(src.oid)
 	if err == nil || !ok || len(copied) == 0 {
 		return err
 	}
+
 	for _, c := range table.Columns { // The privilege on every copied column is also sufficient.
 		if !c.Dropped && slices.Contains(copied, c.Name) &&
 			(c.ACL == nil || s.Authority().Has(s.CurrentRole().OID, acl.Column, table.Owner, c.ACL, needed) == 0) {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -170,16 +186,20 @@ func checkWhere(s Session, c *parser.CopyStmt, src *relation) error {
 	if links := parser.NodesIn[*parser.SubLink](c.Where); len(links) > 0 {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition").At(int(links[0].Pos))
 	}
+
 	from := *c.Relation
 	from.Only = true
+
 	_, err := s.Plan(&parser.SelectStmt{From: []parser.TableRef{&from}, Where: c.Where})
 	if err == nil {
 		return src.checkGenerated(c.Where)
 	}
+
 	e := *s.ClientError(err)
 	if what, ok := strings.CutSuffix(e.Message, " are not allowed in WHERE"); ok {
 		e.Message = what + " are not allowed in COPY FROM WHERE conditions"
 	}
+
 	return &e
 }
 
@@ -196,6 +216,7 @@ func (src *relation) checkGenerated(where parser.Expr) error {
 				WithDetail("Column \"%s\" is a generated column.", name)
 		}
 	}
+
 	return nil
 }
 
@@ -205,6 +226,7 @@ func checkKind(src *relation, from bool) error {
 	if from {
 		direction, hint = "to", "To enable copying to a view, provide an INSTEAD OF INSERT trigger."
 	}
+
 	switch src.kind {
 	case 'v':
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "cannot copy %s view \"%s\"", direction, src.name).WithHint("%s", hint)
@@ -213,5 +235,6 @@ func checkKind(src *relation, from bool) error {
 	case 'r', 0:
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.WrongObjectType, "cannot copy %s non-table relation \"%s\"", direction, src.name)
 }

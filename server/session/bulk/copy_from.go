@@ -23,6 +23,7 @@ func copyFrom(s Session, c *parser.CopyStmt, src *relation, copied []string) (ui
 	if err := s.CheckWritable("COPY FROM"); err != nil && !engine.IsTemporary(src.oid) {
 		return 0, err
 	}
+
 	o, err := copyformat.ParseOptions(c, s.Client().Statement.Encoding())
 	if err != nil {
 		return 0, err
@@ -39,6 +40,7 @@ func copyFrom(s Session, c *parser.CopyStmt, src *relation, copied []string) (ui
 	if err := s.Client().StartIn(len(copied), o.Binary); err != nil {
 		return 0, err
 	}
+
 	if err := checkKind(src, true); err != nil { // PostgreSQL also checks this only after sending CopyInResponse.
 		return 0, err
 	}
@@ -46,6 +48,7 @@ func copyFrom(s Session, c *parser.CopyStmt, src *relation, copied []string) (ui
 		return 0, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
 			"cannot perform COPY FREEZE because the table was not created or truncated in the current subtransaction")
 	}
+
 	return copyRows(s, c, o, src, copied)
 }
 
@@ -67,6 +70,7 @@ func copyIntoMissingTable(s Session, c *parser.CopyStmt, missing error) error {
 	if !r.CanSkipRows(c, missing, true) {
 		return missing
 	}
+
 	return skipRows(r, missing, s.Client().Discard)
 }
 
@@ -77,6 +81,7 @@ func copyIntoMissingColumn(s Session, c *parser.CopyStmt, missing error) error {
 	if !c.From || r == nil {
 		return missing
 	}
+
 	skip := r.CanSkipRows(c, missing, true)
 	if err := s.Client().StartIn(len(c.Columns), false); err != nil {
 		return err
@@ -84,6 +89,7 @@ func copyIntoMissingColumn(s Session, c *parser.CopyStmt, missing error) error {
 	if !skip {
 		return missing
 	}
+
 	return skipRows(r, missing, s.Client().Discard)
 }
 
@@ -100,9 +106,11 @@ func skipRows(r *dump.Restore, why error, discard func() error) error {
 func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relation, copied []string) (_ uint64, err error) {
 	l := &loader{s: s, options: o, table: src.name, columns: copied, read: s.Client().NewReader(o, src.name)}
 	defer l.read.Close()
+
 	r := s.Restore()
 	load := r.BeginLoad(c)
 	defer load.Close()
+
 	// If the table cannot accept the rows while a dump is being restored, skip them and continue.
 	instead := func(err error) error {
 		if !load.Skip(err) {
@@ -110,17 +118,21 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 		}
 		return skipRows(r, err, l.read.DiscardRest)
 	}
+
 	table, _ := s.Database().TableByOID(src.oid)
 	l.keys = s.KeyBatches(table)
+
 	l.to, l.types, err = newInserter(s, &parser.InsertStmt{Relation: *c.Relation, Where: c.Where, Defaults: o.HasDefault}, table, copied, false)
 	if err != nil {
 		return 0, instead(err)
 	}
 	defer l.to.Close()
+
 	l.read.HasDefault = l.to.HasDefault()
 	if err := l.read.Start(); err != nil {
 		return 0, err
 	}
+
 	if err := l.insertRows(); err != nil {
 		err = l.keys.Explain(l.withContext(err))
 		if l.keys != nil && l.rejected && !o.Binary {
@@ -128,6 +140,7 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 		}
 		return 0, instead(err)
 	}
+
 	l.reportSkippedRows()
 	n, err := l.to.Finish()
 	if err == nil {
@@ -136,6 +149,7 @@ func copyRows(s Session, c *parser.CopyStmt, o *copyformat.Options, src *relatio
 	if err == nil {
 		err = load.Finish()
 	}
+
 	return uint64(n), l.keys.Explain(err)
 }
 
@@ -184,6 +198,7 @@ func (l *loader) readLostKey(last int) (err error) {
 	m := l.read.Meter
 	defer m.Release(m.Mark())
 	defer meter.Catch(&err)
+
 	var row [3]pgtypes.Value
 	for i, column := range [...]int{0, 1, last} {
 		f, err := l.read.Field(column)
@@ -195,9 +210,11 @@ func (l *loader) readLostKey(last int) (err error) {
 			return err
 		}
 	}
+
 	if l.types[last] == pgtypes.Int8 {
 		l.keys.RowLost(engine.OID(row[0].OID()), row[1].Text(), row[2].Int())
 	}
+
 	return nil
 }
 
@@ -206,11 +223,13 @@ func (l *loader) insertRow() (err error) {
 	m := l.read.Meter
 	defer m.Release(m.Mark())
 	defer meter.Catch(&err) // A restore must see the error, so that it marks the table as incomplete.
+
 	for i := range l.columns {
 		f, err := l.read.Field(i)
 		if err != nil {
 			return err
 		}
+
 		if f.Default {
 			err = l.to.SetDefault(i)
 		} else {
@@ -219,14 +238,17 @@ func (l *loader) insertRow() (err error) {
 				return l.skipRow(i, f)
 			}
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	l.read.EndRow()
 	if err := l.to.SetOmitted(); err != nil {
 		return err
 	}
+
 	return l.to.InsertRow()
 }
 
@@ -235,6 +257,7 @@ func (l *loader) setValue(i int, f copyformat.Field) error {
 	if f.Null {
 		return l.to.Set(i, pgtypes.Null())
 	}
+
 	v, err := l.s.Input(l.types[i], f.Data, l.options.Binary)
 	switch {
 	case l.options.Binary && errors.Is(err, pgtypes.ErrBinaryLength):
@@ -242,6 +265,7 @@ func (l *loader) setValue(i int, f copyformat.Field) error {
 	case err != nil:
 		return err
 	}
+
 	return l.to.Set(i, v)
 }
 
@@ -254,6 +278,7 @@ func (l *loader) skipRow(i int, f copyformat.Field) error {
 		n.Where = "COPY " + l.table
 		l.s.Notice(n)
 	}
+
 	// PostgreSQL 18 also computes the defaults of a skipped row, so the row uses up sequence values.
 	if err := l.to.SetOmitted(); err != nil {
 		return err
@@ -261,6 +286,7 @@ func (l *loader) skipRow(i int, f copyformat.Field) error {
 	if limit := l.options.RejectLimit; limit > 0 && l.skipped > limit {
 		return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "skipped more than REJECT_LIMIT (%d) rows due to data type incompatibility", limit)
 	}
+
 	return nil
 }
 
@@ -268,10 +294,12 @@ func (l *loader) reportSkippedRows() {
 	if l.skipped == 0 || l.options.Silent {
 		return
 	}
+
 	rows := "rows were"
 	if l.skipped == 1 {
 		rows = "row was"
 	}
+
 	l.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%d %s skipped due to data type incompatibility", l.skipped, rows))
 }
 
@@ -284,5 +312,6 @@ func (l *loader) withContext(err error) error {
 	if e.Code == sqlstate.UniqueViolation {
 		l.read.ForgetLine() // PostgreSQL no longer has the line's text when it detects a unique violation.
 	}
+
 	return spi.WithContext(&e, l.read.Where())
 }

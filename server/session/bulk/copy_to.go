@@ -11,10 +11,12 @@ func copyTo(s Session, c *parser.CopyStmt, src *relation, copied []string) (uint
 	if err := checkKind(src, false); err != nil {
 		return 0, err
 	}
+
 	o, err := copyformat.ParseOptions(c, s.Client().Statement.Encoding())
 	if err != nil {
 		return 0, err
 	}
+
 	stmt, err := copiedQuery(s, c, copied)
 	if err != nil {
 		return 0, err
@@ -22,21 +24,25 @@ func copyTo(s Session, c *parser.CopyStmt, src *relation, copied []string) (uint
 	if stmt.Columns == nil {
 		return 0, sqlstate.New(sqlstate.FeatureNotSupported, "COPY query must have a RETURNING clause")
 	}
+
 	columns := make([]string, len(stmt.Columns))
 	for i, column := range stmt.Columns {
 		columns[i] = column.Name
 	}
+
 	if src.columns == nil {
 		src.columns, copied = columns, columns
 	}
 	if err := o.SetColumns(src.columns, copied, src.name); err != nil {
 		return 0, err
 	}
+
 	rows, err := stmt.Start()
 	if err != nil {
 		return 0, err
 	}
 	defer rows.Close()
+
 	return s.Client().SendRows(o, stmt.Columns, rows)
 }
 
@@ -51,8 +57,10 @@ func copiedQuery(s Session, c *parser.CopyStmt, copied []string) (Query, error) 
 		}
 		return s.Plan(q)
 	}
+
 	if q, ok := c.Query.(*parser.SelectStmt); ok && q.Into != nil {
 		return Query{}, sqlstate.New(sqlstate.FeatureNotSupported, "COPY (SELECT INTO) is not supported")
 	}
+
 	return s.Plan(c.Query)
 }

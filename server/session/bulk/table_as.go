@@ -13,10 +13,12 @@ func CreateTableAs(s Session, c *parser.CreateTableAsStmt, columns []query.Colum
 	if len(c.Columns) > len(columns) {
 		return nil, 0, sqlstate.New(sqlstate.SyntaxError, "too many column names were specified")
 	}
+
 	t, err := s.DeclareTable(c, columns)
 	if err != nil || t == nil || c.NoData {
 		return nil, 0, err
 	}
+
 	n, err := storeRows(s, t, rows)
 	return t, n, err
 }
@@ -35,11 +37,13 @@ func storeRows(s Session, t *engine.Table, rows query.Rows) (int, error) {
 	for i := range t.Columns {
 		names[i] = t.Columns[i].Name
 	}
+
 	to, _, err := newInserter(s, &parser.InsertStmt{Relation: parser.RangeVar{Schema: schema.Name, Name: t.Name}}, t, names, true)
 	if err != nil {
 		return 0, err
 	}
 	defer to.Close()
+
 	for {
 		row, err := rows.Next()
 		if err != nil {

@@ -88,14 +88,17 @@ const keepSizer = 30 * time.Second
 func (l *limit[State]) measure(s State) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.sizer == nil {
 		l.sizer = l.newSizer()
 	}
+
 	if l.expiry == nil {
 		l.expiry = time.AfterFunc(keepSizer, l.dropSizer)
 	} else {
 		l.expiry.Reset(keepSizer)
 	}
+
 	return l.sizer.Measure(s)
 }
 
@@ -121,9 +124,12 @@ func (l *limit[State]) warnIfNearlyFull(s State) {
 	if l.max == 0 {
 		return
 	}
+
 	used := l.usage(s).Used
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	switch {
 	case used < l.max/100*warnAgainAt:
 		l.warned = false

@@ -45,6 +45,7 @@ func (c *Claim) Update(p Private) {
 	if c == nil {
 		return
 	}
+
 	c.setRows(p, 0)
 	_, objects := p.Temp.Bytes()
 	c.setObjects(objects)
@@ -56,6 +57,7 @@ func (c *Claim) Update(p Private) {
 func (c *Claim) setRows(p Private, bytes int64) (excess int64) {
 	temporary, _ := p.Temp.Bytes()
 	usage := p.Tx.RowUsage()
+
 	// Other sessions must not use the space of deleted rows yet, because the transaction may roll back.
 	rows := temporary + max(0, usage.Growth+bytes)
 	versions := temporary + usage.Written + p.Pinned + bytes
@@ -64,6 +66,7 @@ func (c *Claim) setRows(p Private, bytes int64) (excess int64) {
 		c.limits.versions.Add(versions - c.versions)
 		c.rows, c.versions = rows, versions
 	}
+
 	return temporary + usage.Growth + bytes
 }
 
@@ -81,33 +84,40 @@ func (c *Claim) AdmitRow(p Private, t Table, bytes int64) error {
 	if c == nil {
 		return nil
 	}
+
 	l := &c.limits.rows
 	excess := c.setRows(p, bytes)
 	if l.max == 0 {
 		return nil
 	}
+
 	c.trust -= max(bytes, 0)
 	if c.trust <= 0 {
 		c.committed, c.trust = l.measure(c.source.Contents()), l.small()
 	}
+
 	temporary, _ := p.Temp.Bytes()
 	if c.checkRows(excess, temporary, 0) == nil {
 		return nil
 	}
+
 	contents := c.source.Contents()
 	c.committed, c.dropped = l.measure(contents), p.Tx.DroppedBytes(contents)
 	if c.checkRows(excess, temporary, c.rowReserve(contents, t, excess)) == nil {
 		return nil
 	}
+
 	c.measureRowOwners(contents) // The estimate can be too high.
 	err := c.checkRows(excess, temporary, c.rowReserve(contents, t, excess))
 	if err == nil {
 		return nil
 	}
+
 	c.setRows(p, 0)
 	if err.Detail == "" && t.OID != 0 && !t.Temporary {
 		err.Detail = l.describe(contents.Catalog, t.Owner, c.committed, excess)
 	}
+
 	return err
 }
 
@@ -120,6 +130,7 @@ func (c *Claim) checkRows(excess, temporary, reserve int64) *sqlstate.Error {
 		live += l.private.Load() - c.rows
 		versions += c.limits.versions.Load() - c.versions
 	}
+
 	// The smaller users can take the total above the limit. That must not prevent other roles from updating their rows.
 	grows, usedReserve := excess-temporary-c.dropped > 0, min(max(0, c.committed-l.max), l.reserve())
 	switch {
@@ -132,6 +143,7 @@ func (c *Claim) checkRows(excess, temporary, reserve int64) *sqlstate.Error {
 			WithDetail("The old and new versions of all rows together can use at most twice the table memory limit. That limit is %s.", budget.Size(l.max)).
 			WithHint("Commit more often, release savepoints that are no longer needed, or increase --table-memory.")
 	}
+
 	return nil
 }
 
@@ -141,6 +153,7 @@ func (c *Claim) AdmitCommit(p Private) error {
 	if c == nil || c.limits.catalog.max == 0 || !p.Tx.ChangesObjects() {
 		return nil
 	}
+
 	l := &c.limits.catalog
 	before := l.measure(p.Tx.Base()) // Both catalogs include the session's temporary objects.
 	err := c.admitObjects(before, l.measure(p.Tx.Catalog())-before, func() (int64, *sqlstate.Error) {
@@ -150,6 +163,7 @@ func (c *Claim) AdmitCommit(p Private) error {
 	if err != nil {
 		l.measure(p.Tx.Base()) // Do not let the sizer keep the rejected objects in memory.
 	}
+
 	return err
 }
 
@@ -165,6 +179,7 @@ func (c *Claim) AdmitDatabase(create *engine.CreateDatabase) error {
 	if template, ok := catalog.DatabaseByOID(create.Template); ok {
 		copied = template.LeaseBytes()
 	}
+
 	growth := engine.Footprint(&create.Database) + copied
 
 	return c.admitObjects(c.limits.catalog.measure(catalog)+c.objects, growth, func() (int64, *sqlstate.Error) {
@@ -172,6 +187,7 @@ func (c *Claim) AdmitDatabase(create *engine.CreateDatabase) error {
 		if copied == 0 {
 			return room + leases, c.errCatalogFull(why)
 		}
+
 		return room, c.errCatalogFull(why).
 			WithDetail("The new database needs %s for the worker ID leases of its template. The leases of all databases already use %s. %s",
 				budget.Size(copied), budget.Size(leases), why).
@@ -187,6 +203,7 @@ func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, *sqlst
 	if growth <= 0 {
 		return nil
 	}
+
 	l := &c.limits.catalog
 	c.setObjects(c.objects + growth)
 	used := before + growth
@@ -196,10 +213,12 @@ func (c *Claim) admitObjects(before, growth int64, reserve func() (int64, *sqlst
 	if used <= l.max {
 		return nil
 	}
+
 	room, full := reserve()
 	if used <= l.max+room {
 		return nil
 	}
+
 	c.setObjects(c.objects - growth)
 	return full
 }
@@ -216,9 +235,11 @@ func (c *Claim) Committed(temp *engine.Temp, tx *engine.Tx) {
 	if c == nil {
 		return
 	}
+
 	c.Update(Private{Temp: temp})
 	contents := c.source.Contents()
 	c.limits.rows.warnIfNearlyFull(contents)
+
 	if tx.ChangesObjects() {
 		c.limits.catalog.warnIfNearlyFull(contents.Catalog)
 	}

@@ -21,6 +21,7 @@ type Table struct {
 func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int64 {
 	l := &c.limits.rows
 	limit, growth := reserve.Limit(l.max), max(0, growth)
+
 	// Temporary rows do not count for their owner, so they must not take more than a small table could.
 	if t.OID == 0 || (t.Temporary && growth > limit.Share()) {
 		return 0
@@ -28,11 +29,13 @@ func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int
 	if l.ledger.Outdated(limit, c.committed) {
 		c.measureRowOwners(contents)
 	}
+
 	use := l.ledger.Use(t.Owner, c.committed)
 	room := limit.ForRole(use, growth)
 	if rows := contents.Rows(t.Database, t.OID); growth <= limit.Share() && (rows == nil || rows.Bytes+growth <= limit.Share()) {
 		room = max(room, limit.ForSmallObject(use, growth))
 	}
+
 	return room
 }
 
@@ -59,10 +62,12 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 	leases = before[engine.LeasePayer]
 	delete(before, engine.LeasePayer)
 	delete(after, engine.LeasePayer)
+
 	var total int64
 	for _, bytes := range before {
 		total += bytes
 	}
+
 	limit := reserve.Limit(l.max)
 	l.ledger.Record(limit, total, before)
 	room = limit.Size()
@@ -73,5 +78,6 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 			}
 		}
 	}
+
 	return room, leases, why
 }

@@ -51,6 +51,7 @@ func (t *Transaction) each(yield func(Change) bool) {
 		default:
 			list = t.alterEntries(before, after, was, is, w)
 		}
+
 		for _, c := range list {
 			if !yield(c) {
 				return
@@ -88,35 +89,42 @@ func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w
 		i := slices.IndexFunc(newFields, func(f field) bool { return f.name == "password" })
 		newFields[i].value = "changed"
 	}
+
 	var privileges, rest [2][]field
 	for _, name := range fieldNames(oldFields, newFields) {
 		o, n := find(oldFields, name), find(newFields, name)
 		if o.value == n.value {
 			continue
 		}
+
 		to := &rest
 		if o.privilege || n.privilege || kindOf(is) == audit.PrivilegeChange {
 			to = &privileges
 		}
+
 		to[0], to[1] = append(to[0], o), append(to[1], n)
 	}
+
 	line := func(kind audit.Kind, f [2][]field) {
 		list = append(list, Change{kind, audit.Change{Action: "ALTER", Object: before.describe(was), Old: text(f[0]), New: text(f[1])}})
 	}
 	if len(privileges[0]) > 0 {
 		line(audit.PrivilegeChange, privileges)
 	}
+
 	// A restore of keys rewrites its extension without changing it (see engine.Tx.TouchKeys).
 	label, _ := is.(*engine.SecurityLabel)
 	if len(rest[0]) > 0 || (len(privileges[0]) == 0 && (label == nil || label.Extension() == nil)) {
 		line(kindOf(is), rest)
 	}
+
 	if rewritten {
 		if moved, ok := MovedBack(put.Sequence.Params, oldPosition, *put.Position); ok {
 			moved.Action, moved.Object = "ALTER", before.describe(was)
 			list = append(list, moved)
 		}
 	}
+
 	return list
 }
 
@@ -139,6 +147,7 @@ func MovedBack(p sequence.Params, was, is sequence.State) (Change, bool) {
 	if !back && (is.LastValue != was.LastValue || is.IsCalled || !was.IsCalled) {
 		return Change{}, false
 	}
+
 	return Change{Kind: audit.MovedBack, Change: audit.Change{Old: text(position(was)), New: text(position(is))}}, true
 }
 
@@ -181,5 +190,6 @@ func text(fields []field) string {
 		}
 		b.WriteString(f.name + "=" + cmp.Or(f.redacted, f.value))
 	}
+
 	return b.String()
 }

@@ -21,6 +21,7 @@ const (
 // newStore returns a store with two roles, a sequence orders at position 41, and a table items.
 func newStore(t *testing.T) *engine.Store {
 	t.Helper()
+
 	store := engine.NewStore()
 	tx := engine.Begin(store.Catalog(), engine.PostgresDatabase, nil)
 	put(t, tx, &engine.Role{OID: joe, Name: "joe", Inherit: true, ConnectionLimit: -1, Password: "SCRAM-SHA-256$4096:first"})
@@ -28,6 +29,7 @@ func newStore(t *testing.T) *engine.Store {
 	put(t, tx, &engine.Table{OID: items, Schema: engine.PublicNamespace, Name: "items", Owner: joe, Persistence: engine.Permanent,
 		Columns: []engine.Column{{Name: "id", Typmod: -1}}})
 	params := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}
+
 	err := tx.CreateSequence(engine.NewSequence{OID: orders, Schema: engine.PublicNamespace, Name: "orders", Owner: joe,
 		Persistence: engine.Permanent, Definition: engine.Definition{Params: params, State: sequence.State{LastValue: 41, IsCalled: true}}})
 	if err != nil {
@@ -36,6 +38,7 @@ func newStore(t *testing.T) *engine.Store {
 	if r := store.Apply(1, tx.Commit()); r.Err != nil {
 		t.Fatal(r.Err)
 	}
+
 	return store
 }
 
@@ -54,10 +57,12 @@ func TestOf(t *testing.T) {
 		change(&next)
 		return &next
 	}
+
 	seq := func(tx *engine.Tx) *engine.Sequence {
 		s, _ := tx.Database().SequenceByOID(orders)
 		return s
 	}
+
 	rewrite := func(t *testing.T, tx *engine.Tx, increment int64, at sequence.State) {
 		s := *seq(tx)
 		s.Params.Increment = increment
@@ -65,6 +70,7 @@ func TestOf(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, tt := range []struct {
 		name string
 		do   func(*testing.T, *engine.Tx)
@@ -129,15 +135,18 @@ func TestOf(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tx := engine.Begin(newStore(t).Catalog(), engine.PostgresDatabase, nil)
 			tt.do(t, tx)
+
 			commit := tx.Commit()
 			if commit == nil {
 				commit = &engine.Commit{}
 			}
+
 			var got []string
 			for c := range Of(&Transaction{Before: tx.Base(), After: tx.Catalog(), Database: engine.PostgresDatabase, Commit: commit,
 				Positions: map[engine.OID]sequence.State{orders: {LastValue: 41, IsCalled: true}}}) {
 				got = append(got, fmt.Sprintf("%s|%s|%s|%s|%s", c.Kind, c.Action, c.Object, c.Old, c.New))
 			}
+
 			if strings.Join(got, "\n") != strings.Join(tt.want, "\n") {
 				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(tt.want, "\n"))
 			}

@@ -24,6 +24,7 @@ type field struct {
 func yesNo(name string, v bool) field   { return field{name: name, value: strconv.FormatBool(v)} }
 func number(name string, v int64) field { return field{name: name, value: strconv.FormatInt(v, 10)} }
 func (n names) acl(a acl.ACL) field     { return n.columnACL("acl", a) }
+
 func (n names) owner(oid engine.OID) field {
 	return field{name: "owner", value: n.role(oid), privilege: true}
 }
@@ -49,10 +50,12 @@ func (n names) columnACL(name string, a acl.ACL) field {
 	if a == nil {
 		return field{name: name, value: "default", privilege: true}
 	}
+
 	items := make([]string, len(a))
 	for i, item := range a {
 		items[i] = item.Format(n.roleName)
 	}
+
 	return field{name: name, value: "{" + strings.Join(items, ",") + "}", privilege: true}
 }
 
@@ -66,6 +69,7 @@ func quoted(name, v string) field {
 	} else if shown := parser.HideInMessage(head); shown != head {
 		f.redacted = strconv.Quote(shown)
 	}
+
 	return f
 }
 
@@ -113,6 +117,7 @@ func (n names) fields(o engine.Object) []field {
 		}
 		return []field{quoted("label", o.Label)}
 	}
+
 	return nil
 }
 
@@ -127,10 +132,12 @@ func roleFields(r *engine.Role) []field {
 	} {
 		fields = append(fields, yesNo(attribute.name, attribute.has))
 	}
+
 	password := "none"
 	if r.Password != "" {
 		password = "set" // Never write the password verifier to the audit log.
 	}
+
 	return append(fields, number("connection_limit", int64(r.ConnectionLimit)), field{name: "password", value: password},
 		field{name: "valid_until", value: moment(r.ValidUntil)})
 }
@@ -151,6 +158,7 @@ func moment(t engine.Time) string {
 	case engine.MinusInfinity:
 		return "-infinity"
 	}
+
 	epoch := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	return time.UnixMicro(epoch.UnixMicro() + t.Micros).UTC().Format(time.RFC3339Nano)
 }
@@ -168,6 +176,7 @@ func (n names) sequenceFields(s *engine.Sequence) []field {
 		{name: "type", value: p.Type.String()}, number("increment", p.Increment), number("minvalue", p.Min), number("maxvalue", p.Max),
 		number("start", p.Start), number("cache", p.Cache), yesNo("cycle", p.Cycle),
 		{name: "persistence", value: string(s.Persistence)}, {name: "owned_by", value: n.column(s.OwnedBy)}, {name: "order", value: s.Order.String()}}
+
 	// The secret of a shuffled sequence is never logged. The fields are omitted if they have their defaults.
 	if s.Values() != engine.PlainValues {
 		fields = append(fields, field{name: "values", value: s.Values().String()})
@@ -181,6 +190,7 @@ func (n names) sequenceFields(s *engine.Sequence) []field {
 	if s.Retain() != engine.DefaultRetain {
 		fields = append(fields, field{name: "retain", value: engine.FormatRetain(s.Retain())})
 	}
+
 	return fields
 }
 
@@ -191,9 +201,11 @@ func (n names) tableFields(t *engine.Table) []field {
 			columns = append(columns, c.Name)
 		}
 	}
+
 	for i := range t.Constraints {
 		constraints = append(constraints, t.Constraints[i].Name)
 	}
+
 	fields := []field{quoted("name", t.Name), {name: "schema", value: n.schema(t.Schema)}, n.owner(t.Owner), n.acl(t.ACL),
 		quoted("columns", strings.Join(columns, ", ")), quoted("constraints", strings.Join(constraints, ", ")),
 		{name: "persistence", value: string(t.Persistence)}}
@@ -201,17 +213,20 @@ func (n names) tableFields(t *engine.Table) []field {
 		x := &t.Triggers[i]
 		fields = append(fields, quoted("trigger("+strconv.Quote(x.Name)+")", n.trigger(x)))
 	}
+
 	if t.View != nil {
 		fields = append(fields, quoted("query", t.View.Query))
 		for _, name := range []string{"check_option", "security_barrier", "security_invoker"} {
 			fields = append(fields, quoted(name, t.View.Option(name)))
 		}
 	}
+
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.ACL != nil && !c.Dropped {
 			fields = append(fields, n.columnACL("acl("+c.Name+")", c.ACL))
 		}
 	}
+
 	return fields
 }
 
@@ -224,10 +239,12 @@ func (n names) typeFields(t *engine.Type) []field {
 		}
 		return append(list, yesNo("not_null", d.NotNull), quoted("default", d.Default), quoted("constraints", strings.Join(checks, ",")))
 	}
+
 	labels := make([]string, len(t.Labels))
 	for i := range t.Labels {
 		labels[i] = t.Labels[i].Name
 	}
+
 	return append(list, quoted("labels", strings.Join(labels, ",")))
 }
 
@@ -241,6 +258,7 @@ func (n names) functionFields(f *engine.Function) []field {
 	for _, p := range f.Settings {
 		fields = append(fields, quoted("set("+p.Name+")", p.Value))
 	}
+
 	return fields
 }
 

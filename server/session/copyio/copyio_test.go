@@ -52,6 +52,7 @@ func (s *script) SendError(e *sqlstate.Error) error {
 	s.out = append(s.out, e.Where)
 	return nil
 }
+
 func (s *script) Message() []byte                { return []byte{'Q'} }
 func (s *script) InputWaiting() bool             { return len(s.in) > 0 }
 func (s *script) Err() error                     { return s.broken }
@@ -73,6 +74,7 @@ func oneColumn(t *testing.T, from bool) *copyformat.Options {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return o
 }
 
@@ -97,6 +99,7 @@ func TestReader(t *testing.T) {
 		for ; more && err == nil; rows++ {
 			more, err = r.Next()
 		}
+
 		r.Close()
 		if rows != c.rows || (err == nil) != (c.code == "") || (err != nil && sqlstate.CodeOf(err) != c.code) {
 			t.Errorf("%s: %d rows, %v", name, rows, err)
@@ -114,6 +117,7 @@ func TestDiscardRestStopsAtCopyDone(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if err := r.DiscardRest(); err != nil || len(s.in) != 1 {
 			t.Errorf("after %d calls of Next: %v, and %d messages remain", read, err, len(s.in))
 		}
@@ -127,6 +131,7 @@ func TestSendRows(t *testing.T) {
 	if want := []string{"*pgproto3.CopyOutResponse", "a\\tb\n", "\\N\n", "*pgproto3.CopyDone"}; n != 2 || err != nil || !slices.Equal(s.out, want) {
 		t.Errorf("%d rows, %v, sent %q", n, err, s.out)
 	}
+
 	s = &script{rows: rows, broken: io.ErrClosedPipe}
 	if _, err := (Client{s, s}).SendRows(oneColumn(t, false), columns, s); sqlstate.CodeOf(err) != sqlstate.ConnectionFailure || len(s.rows) != 1 {
 		t.Errorf("after the client has disconnected: %v, and %d rows remain", err, len(s.rows))

@@ -49,10 +49,12 @@ func (r *Reader) Receive() (data []byte, err error) {
 	if !r.client.Conn.InputWaiting() {
 		r.client.Statement.TimeSlice().Leave() // A client that stalls must not block the long-running statements of other sessions.
 	}
+
 	data, r.received, err = r.client.receive(r.Where)
 	if r.received {
 		err = io.EOF
 	}
+
 	return data, err
 }
 
@@ -107,6 +109,7 @@ func (r *skippedRows) hasCorruptEndMarker(data []byte) bool {
 		}
 		found = rest[0] != '\n' && rest[0] != '\r'
 	}
+
 	r.text = append(r.text[:0], r.text[max(0, len(r.text)-3):]...)
 	return found
 }
@@ -133,6 +136,7 @@ func (c Client) receive(where func() string) (data []byte, done bool, err error)
 		if err != nil {
 			return nil, false, sqlstate.Fatalf(sqlstate.ConnectionFailure, "unexpected EOF on client connection with an open transaction")
 		}
+
 		switch msg := msg.(type) {
 		case *pgproto3.CopyData:
 			return msg.Data, false, nil

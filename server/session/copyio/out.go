@@ -18,13 +18,16 @@ func (c Client) SendRows(o *copyformat.Options, columns []query.Column, rows que
 	w := copyformat.NewWriter(o, func(data []byte) { c.Conn.Send(&pgproto3.CopyData{Data: data}) })
 	w.Meter = c.Statement.TimeSlice().Meter()
 	out := sender{s: c.Statement, binary: o.Binary, columns: columns, w: w}
+
 	if err := w.Start(); err != nil {
 		return 0, err
 	}
+
 	for ; ; n++ {
 		if err := c.Statement.OwnSignal(); err != nil {
 			return n, err
 		}
+
 		row, err := rows.Next()
 		if err != nil {
 			return n, err
@@ -39,6 +42,7 @@ func (c Client) SendRows(o *copyformat.Options, columns []query.Column, rows que
 			return n, sqlstate.Fatalf(sqlstate.ConnectionFailure, "connection to client lost")
 		}
 	}
+
 	w.Finish()
 	c.Conn.Send(&pgproto3.CopyDone{})
 	return n, nil
@@ -61,12 +65,15 @@ func (c *sender) send(row []pgtypes.Value) (err error) {
 		for i, v := range row {
 			copies -= len(datarow.Verbatim(c.columns[i].Type, v, c.binary, encoding))
 		}
+
 		memory := c.s.Budget().Open()
 		defer memory.Close()
+
 		if err := memory.Take(copies); err != nil {
 			return err
 		}
 	}
+
 	for i, v := range row {
 		typ := c.columns[i].Type
 		data := datarow.Verbatim(typ, v, c.binary, encoding)
@@ -84,6 +91,7 @@ func (c *sender) send(row []pgtypes.Value) (err error) {
 		default:
 			c.field = style.AppendText(c.field[:0], typ, v)
 		}
+
 		if err == nil {
 			err = c.w.Field(c.field)
 		}
@@ -91,9 +99,11 @@ func (c *sender) send(row []pgtypes.Value) (err error) {
 			return err
 		}
 	}
+
 	c.w.EndRow()
 	if cap(c.field) > datarow.MaxScratch {
 		c.field = nil
 	}
+
 	return nil
 }

@@ -93,6 +93,7 @@ func (c *Cursor) Fetch(f *parser.FetchStmt) (rows [][]pgtypes.Value, count int64
 		c.failed = true
 		return nil, 0, err
 	}
+
 	return out.rows, out.count, nil
 }
 
@@ -113,6 +114,7 @@ func (o *fetchResult) add(row []pgtypes.Value) error {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many rows in one FETCH (%d)", len(o.rows)).
 			WithHint("Fetch the rows in smaller batches.")
 	}
+
 	o.rows = append(o.rows, row)
 	return o.share.Row(row)
 }
@@ -131,6 +133,7 @@ func (c *Cursor) seek(d parser.FetchDirection, n int64, out *fetchResult) error 
 		}
 		d = parser.FetchForward
 	}
+
 	forward := d == parser.FetchForward
 	if n < 0 {
 		forward, n = !forward, -n
@@ -138,6 +141,7 @@ func (c *Cursor) seek(d parser.FetchDirection, n int64, out *fetchResult) error 
 	if n == 0 {
 		return c.fetchCurrent(out)
 	}
+
 	if !forward && n == parser.FetchAll && out.move {
 		out.count = int64(c.at)
 		if c.at > 0 && !c.atEnd {
@@ -145,6 +149,7 @@ func (c *Cursor) seek(d parser.FetchDirection, n int64, out *fetchResult) error 
 		}
 		return c.rewind()
 	}
+
 	return c.run(forward, n, out)
 }
 
@@ -165,6 +170,7 @@ func (c *Cursor) fetchAbsolute(n int64, out *fetchResult) error {
 		}
 		return c.skipThenFetch(true, n-1, true, out)
 	}
+
 	at := int64(c.at)
 	if c.atEnd {
 		at++
@@ -172,6 +178,7 @@ func (c *Cursor) fetchAbsolute(n int64, out *fetchResult) error {
 	if n <= at {
 		return c.skipThenFetch(false, at-n+1, true, out)
 	}
+
 	return c.skipThenFetch(true, n-at-1, true, out)
 }
 
@@ -194,6 +201,7 @@ func (c *Cursor) fetchCurrent(out *fetchResult) error {
 		out.count = 1
 		return nil
 	}
+
 	return c.skipThenFetch(false, 1, true, out)
 }
 
@@ -205,6 +213,7 @@ func (c *Cursor) rewind() error {
 	if !c.scroll {
 		return errForwardOnly()
 	}
+
 	c.at, c.atEnd = 0, false
 	return nil
 }
@@ -220,6 +229,7 @@ func (c *Cursor) run(forward bool, n int64, out *fetchResult) error {
 	if !forward && !c.scroll {
 		return errForwardOnly()
 	}
+
 	for ; n > 0; n-- {
 		row, err := c.step(forward)
 		if err != nil {
@@ -228,12 +238,14 @@ func (c *Cursor) run(forward bool, n int64, out *fetchResult) error {
 		if row == nil {
 			break
 		}
+
 		if out != nil {
 			if err := out.add(row); err != nil {
 				return err
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -249,11 +261,14 @@ func (c *Cursor) step(forward bool) ([]pgtypes.Value, error) {
 		default:
 			c.at--
 		}
+
 		return c.rows[c.at-1-c.passed], nil
 	}
+
 	if c.atEnd {
 		return nil, nil
 	}
+
 	if c.at-c.passed == len(c.rows) {
 		row, err := c.read()
 		if err != nil {
@@ -263,12 +278,14 @@ func (c *Cursor) step(forward bool) ([]pgtypes.Value, error) {
 			c.atEnd = true
 			return nil, nil
 		}
+
 		if !c.scroll && !c.hasStoredRows() {
 			c.at++
 			c.passed++
 			return row, nil
 		}
 	}
+
 	c.at++
 	return c.rows[c.at-1-c.passed], nil
 }
@@ -282,6 +299,7 @@ func (c *Cursor) read() ([]pgtypes.Value, error) {
 	if c.source == nil {
 		return nil, nil
 	}
+
 	row, err := c.source.Next()
 	if err != nil {
 		return nil, err
@@ -290,10 +308,12 @@ func (c *Cursor) read() ([]pgtypes.Value, error) {
 		c.Close()
 		return nil, nil
 	}
+
 	row = slices.Clone(row)
 	if row == nil {
 		row = []pgtypes.Value{} // Use an empty slice for a row without columns, because nil signals the end of the rows.
 	}
+
 	if c.scroll {
 		if len(c.rows)*max(1, len(row)) >= maxKept || c.kept.Take(budget.RowBytes(row)) != nil {
 			// No more rows can be stored, so the cursor stops being scrollable.
@@ -303,6 +323,7 @@ func (c *Cursor) read() ([]pgtypes.Value, error) {
 		}
 		c.rows = append(c.rows, row)
 	}
+
 	return row, nil
 }
 
@@ -324,15 +345,18 @@ func (c *Cursor) Persist() error {
 		if row == nil {
 			break
 		}
+
 		if !c.scroll {
 			if err := c.kept.Take(budget.RowBytes(row)); err != nil {
 				return err
 			}
 			c.rows = append(c.rows, row)
 		}
+
 		if len(c.rows)*max(1, len(row)) >= maxKept {
 			return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "cursor \"%s\" has too many rows (%d) to remain open after the transaction", c.name, len(c.rows))
 		}
 	}
+
 	return c.kept.KeepResult(c.rows)
 }

@@ -27,6 +27,7 @@ func (s *series) Next() ([]pgtypes.Value, error) {
 	if s.read == s.last {
 		return nil, s.err
 	}
+
 	s.read++
 	s.row[0] = pgtypes.NewInt(s.read)
 	return s.row[:], nil
@@ -38,10 +39,12 @@ func (s *series) Close() { s.closed = true }
 // the SQLSTATE of each error.
 func run(t *testing.T, c *Cursor, script string) string {
 	t.Helper()
+
 	parsed, err := parser.ParseMetered(nil, strings.ReplaceAll(script, ";", " c;")+" c", parser.Strings{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var results []any
 	for _, raw := range parsed.Stmts {
 		f := raw.Stmt.(*parser.FetchStmt)
@@ -58,6 +61,7 @@ func run(t *testing.T, c *Cursor, script string) string {
 			results = append(results, values)
 		}
 	}
+
 	return strings.TrimSpace(fmt.Sprintln(results...))
 }
 
@@ -96,6 +100,7 @@ func TestPersist(t *testing.T) {
 		source := &series{last: 5}
 		c := New("c", source, scroll, nil)
 		run(t, c, "MOVE 2")
+
 		if err := c.Persist(); err != nil || !source.closed {
 			t.Fatalf("the query was not read to its end: %v", err)
 		}
@@ -115,6 +120,7 @@ func TestFailedQuery(t *testing.T) {
 		if c.Check() != nil {
 			t.Errorf("%s: the cursor failed at the first row", name)
 		}
+
 		move(c)
 		if sqlstate.CodeOf(c.Check()) != sqlstate.ObjectNotInPrerequisiteState {
 			t.Errorf("%s: got %v after an error", name, c.Check())

@@ -26,6 +26,7 @@ func (f Formats) Of(i int) int16 {
 	case 1:
 		return f[0]
 	}
+
 	return f[i]
 }
 
@@ -63,6 +64,7 @@ func (l *Layout) Description() (*pgproto3.RowDescription, error) {
 			DataTypeOID: c.Type, DataTypeSize: pgtypes.Size(c.Type), TypeModifier: c.Typmod, Format: l.Formats.Of(i),
 		}
 	}
+
 	return &pgproto3.RowDescription{Fields: fields}, nil
 }
 

@@ -21,6 +21,7 @@ func AppendInt8Row(b []byte, values []int64, formats Formats) []byte {
 	for i, v := range values {
 		b = appendInt8(b, v, formats.Binary(i))
 	}
+
 	binary.BigEndian.PutUint32(b[start+1:], uint32(len(b)-start-1))
 	return b
 }
@@ -32,6 +33,7 @@ func appendInt8(b []byte, v int64, isBinary bool) []byte {
 	if isBinary {
 		return binary.BigEndian.AppendUint64(b, uint64(v))
 	}
+
 	b = strconv.AppendInt(b, v, 10)
 	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
 	return b
@@ -54,6 +56,7 @@ func appendBinaryRows(b []byte, values sequence.Block) []byte {
 	const size = int8RowHead + 8
 	head := [int8RowHead]byte{'D', 0, 0, 0, size - 1, 0, 1, 0, 0, 0, 8}
 	n := int(values.Count())
+
 	at := len(b)
 	b = slices.Grow(b, n*size)[:at+n*size]
 	for v := values.First; at < len(b); v += values.Increment {
@@ -62,6 +65,7 @@ func appendBinaryRows(b []byte, values sequence.Block) []byte {
 		binary.BigEndian.PutUint64(row[int8RowHead:], uint64(v))
 		at += size
 	}
+
 	return b
 }
 
@@ -83,6 +87,7 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 			n, v = n-len(rest), v+int64(len(rest))
 		}
 	}
+
 	return b[:at]
 }
 
@@ -106,6 +111,7 @@ func (p *Int8) put(b []byte, at int, v int64) int {
 		p.copyTo((*[Int8RowMax]byte)(b[at:]))
 		return at + p.size
 	}
+
 	p.copyTo((*[Int8RowMax]byte)(b[at:]))
 	at += p.size
 	*(*[3]byte)(b[at-3:]) = threeDigits[max(v-thousands*1000, thousands*1000-v)]
@@ -122,6 +128,7 @@ func (p *Int8) repeat(b []byte, at int, ends [][3]byte) int {
 		row[size-3], row[size-2], row[size-1] = ends[i][0], ends[i][1], ends[i][2]
 		at += size
 	}
+
 	return at
 }
 
@@ -152,26 +159,32 @@ func (p *Int8) AppendJoined(b []byte, values sequence.Block, separator []byte, i
 		}
 		return appendBinaryRow(b, values.Last)
 	}
+
 	for v := values.First; ; v += values.Increment {
 		from := len(b)
 		b = p.Append(b, v, false)
 		if v == values.Last {
 			return b
 		}
+
 		b = append(b, separator...)
 		if values.Increment != 1 || v < 1000 {
 			continue
 		}
+
 		ends := threeDigits[v%1000+1:]
 		ends = ends[:min(values.Last-v-1, int64(len(ends)))]
 		size := len(b) - from
+
 		// Replicate the row and its separator, doubling the number of copies each time.
 		for all := size * (1 + len(ends)); len(b)-from < all; {
 			b = append(b, b[from:from+min(len(b)-from, from+all-len(b))]...)
 		}
+
 		for i, digits := range ends {
 			*(*[3]byte)(b[from+(i+1)*size+p.size-3:]) = digits
 		}
+
 		v += int64(len(ends))
 	}
 }

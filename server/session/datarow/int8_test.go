@@ -18,22 +18,26 @@ func TestRowsFromTemplate(t *testing.T) {
 	var pattern Int8
 	check := func(first, increment int64, n int) {
 		t.Helper()
+
 		values := sequence.Block{First: first, Last: first + int64(n-1)*increment, Increment: increment}
 		for _, formats := range []Formats{{pgproto3.TextFormat}, {pgproto3.BinaryFormat}} {
 			var rows [][]byte
 			for i := range int64(n) {
 				rows = append(rows, AppendInt8Row(nil, []int64{first + i*increment}, formats))
 			}
+
 			separator := []byte("joint")
 			if got, want := pattern.AppendJoined([]byte{0}, values, separator, formats.Binary(0))[1:], bytes.Join(rows, separator); !bytes.Equal(got, want) {
 				t.Fatalf("%+v, format %d, joined:\n%q, one by one\n%q", values, formats, got, want)
 			}
+
 			const before = "what is there already"
 			if got, want := AppendInt8Rows([]byte(before), values, formats.Binary(0)), before+string(bytes.Join(rows, nil)); string(got) != want {
 				t.Fatalf("%+v, format %d:\n%q, one by one\n%q", values, formats, got, want)
 			}
 		}
 	}
+
 	rows := testskip.Size(t, 250, 2500)
 	for _, increment := range []int64{1, -1, 7, -7, 999, 1000, -1000, 1001, 123456789} {
 		for _, first := range []int64{-2100, -1000, -999, -1, 0, 1, 9, 998, 999999990, -10000000005, 7654321} {
@@ -45,6 +49,7 @@ func TestRowsFromTemplate(t *testing.T) {
 		}
 		check(end-increment*1200, increment, 1201)
 	}
+
 	check(math.MinInt64, math.MaxInt64, 3)
 	r := seeded.New(t)
 	for range testskip.Count(t, 200, 2000) {

@@ -52,6 +52,7 @@ func (w *Writer) Send(c Conn, l *Layout, row []pgtypes.Value) error {
 	if cap(w.buf) == 0 {
 		w.buf = make([]byte, 0, 64) // Must not be nil, or an empty string would be sent as NULL.
 	}
+
 	if size := budget.EncodedSize(row); size >= budget.Long {
 		defer w.memory.Close()
 		defer func() { clear(w.values) }() // Do not keep the row alive.
@@ -59,6 +60,7 @@ func (w *Writer) Send(c Conn, l *Layout, row []pgtypes.Value) error {
 			return err
 		}
 	}
+
 	w.buf = w.buf[:0]
 	w.values = w.values[:0]
 	for i, v := range row {
@@ -68,11 +70,13 @@ func (w *Writer) Send(c Conn, l *Layout, row []pgtypes.Value) error {
 		}
 		w.values = append(w.values, data)
 	}
+
 	w.row.Values = w.values
 	c.Send(&w.row)
 	if cap(w.buf) > MaxScratch {
 		w.buf, w.values, w.row.Values = nil, nil, nil
 	}
+
 	return nil
 }
 
@@ -95,6 +99,7 @@ func (w *Writer) reserve(l *Layout, row []pgtypes.Value, size int) error {
 			size -= budget.EncodedSize(row[i : i+1])
 		}
 	}
+
 	return w.memory.Take(CopiesSent * size)
 }
 
@@ -103,10 +108,12 @@ func (w *Writer) field(l *Layout, i int, v pgtypes.Value) (data []byte, err erro
 	if v.IsNull() {
 		return nil, nil
 	}
+
 	typ, binary := l.Columns[i].Type, l.Formats.Binary(i)
 	if data := Verbatim(typ, v, binary, l.Encoding); data != nil {
 		return data, nil
 	}
+
 	if metered(typ, v, l.Encoding) { // The value gets a buffer of its own.
 		data, err = l.appendValue(nil, typ, v, binary)
 		if err != nil {
@@ -114,11 +121,13 @@ func (w *Writer) field(l *Layout, i int, v pgtypes.Value) (data []byte, err erro
 		}
 		return data, w.memory.Take(cap(data))
 	}
+
 	from := len(w.buf)
 	w.buf, err = l.appendValue(w.buf, typ, v, binary)
 	if err != nil {
 		return nil, err
 	}
+
 	// Appending a later column may move w.buf to a new array. This slice stays valid, because it still points
 	// to the old array, which is never modified again.
 	return w.buf[from:len(w.buf):len(w.buf)], nil
@@ -147,6 +156,7 @@ func Verbatim(typ pgtypes.OID, v pgtypes.Value, binary bool, client *charset.Enc
 	if len(v.Text()) < budget.Long || client != nil {
 		return nil
 	}
+
 	switch typ {
 	case pgtypes.Text, pgtypes.Varchar, pgtypes.BPChar, pgtypes.JSON:
 	case pgtypes.JSONB, pgtypes.Bytea:
@@ -156,5 +166,6 @@ func Verbatim(typ pgtypes.OID, v pgtypes.Value, binary bool, client *charset.Enc
 	default:
 		return nil
 	}
+
 	return meter.Bytes(v.Text())
 }

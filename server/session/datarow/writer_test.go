@@ -39,6 +39,7 @@ func TestSend(t *testing.T) {
 			got += string(v) + "|"
 		}
 	})
+
 	long := strings.Repeat("x", 100) // Longer than the first buffer.
 	for _, x := range []struct {
 		formats        Formats
@@ -68,6 +69,7 @@ func TestLargeRowIsChargedWhileItIsSent(t *testing.T) {
 	const size = 1 << 20
 	memory := budget.NewNode(4*size, 1<<30, 2).OpenSession(nil, 0)
 	defer memory.Close()
+
 	w := NewWriter(client(nil), memory)
 	for _, x := range []struct {
 		name     string
@@ -109,6 +111,7 @@ func TestDescription(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := d.Fields[1]
 	if got, want := fmt.Sprintf("%x %d %d %d", f.Name, f.DataTypeOID, f.DataTypeSize, f.Format), "e9 20 8 1"; got != want {
 		t.Errorf("got name, type, size and format %s, want %s", got, want)

@@ -19,11 +19,13 @@ func (r *Restore) CanSkipRows(stmt parser.Statement, err error, analyzed bool) b
 	if r == nil || !r.s.RestoringDump() || r.s.Database() == nil {
 		return false
 	}
+
 	target := r.tables.Target(stmt)
 	if !restore.CanSkipChange(r.s.Database(), stmt, target, analyzed) || !r.causes().Rows(stmt, target, err) {
 		r.tables.Failed(stmt, err)
 		return false
 	}
+
 	r.tables.Skipped(stmt, err)
 	return true
 }
@@ -40,6 +42,7 @@ func (r *Restore) OmitsTrigger(err error) bool {
 	if c := r.causes(); !c.Code(err) && !(c.IsHidden(err) && r.loadsWholeRows()) {
 		return false
 	}
+
 	r.warnOmitted(ddl.OmitTrigger, err)
 	return true
 }
@@ -82,17 +85,20 @@ func (r *Restore) BeginLoad(stmt parser.Statement) *Load {
 	if r == nil {
 		return nil
 	}
+
 	l, db := &Load{r: r, stmt: stmt, undo: r.s.Savepoint()}, r.s.Database()
 	mayOmit := db.FunctionCount() > 0 || r.IsPgDump()
 	if !mayOmit && !db.HasKeysExtension() {
 		return l
 	}
+
 	switch t := r.tables.Target(stmt); {
 	case keyext.TableOf(db, t) != "":
 		l.finishKeys = r.s.BeginKeys(keyext.TableOf(db, t))
 	case t != nil && mayOmit && r.s.Owns(t.Owner) && restore.CanSkipChange(db, stmt, t, true):
 		l.table, r.s.Evaluator().Running().Load = t.OID, l
 	}
+
 	return l
 }
 
@@ -118,14 +124,17 @@ func (l *Load) Omit(p query.Part, err error, locale query.LocaleEffect) bool {
 	if !r.s.RestoringDump() || !l.covers(p) || !restore.IsFunctionFailure(err) {
 		return false
 	}
+
 	c := r.causes()
 	if !l.misled && !c.Locale(locale, err) && !(p.Kind != query.PartTriggerCondition && c.Unresolved(err)) && !c.Code(err) {
 		return false
 	}
+
 	r.warnOmitted(partOmissions[p.Kind], err)
 	if !l.Omitted(p) {
 		l.omitted = append(l.omitted, p)
 	}
+
 	return true
 }
 
@@ -135,6 +144,7 @@ func (l *Load) NoteRead(seen map[engine.OID]query.Seen) {
 	if l == nil || l.misled {
 		return
 	}
+
 	c := l.r.causes()
 	for table, read := range seen {
 		t, _ := c.DB.TableByOID(table)
@@ -162,6 +172,7 @@ func (l *Load) covers(p query.Part) bool {
 		index, ok := r.s.Database().IndexByOID(p.OID)
 		return ok && index.Table == l.table
 	}
+
 	return p.OID == l.table
 }
 
@@ -175,6 +186,7 @@ func (l *Load) Finish() error {
 	if l.finishKeys != nil {
 		return l.finishKeys()
 	}
+
 	for _, p := range l.omitted {
 		if p.Kind != query.PartIndex && p.Kind != query.PartGenerated {
 			continue
@@ -183,6 +195,7 @@ func (l *Load) Finish() error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -191,10 +204,12 @@ func (l *Load) relax(p query.Part) error {
 	if err := r.s.BeginDDL(); err != nil {
 		return err
 	}
+
 	t, ok := r.s.Database().TableByOID(l.table)
 	if !ok {
 		return sqlstate.New(sqlstate.UndefinedTable, "the table was dropped while its rows were loaded")
 	}
+
 	schema, _ := r.s.Database().SchemaByOID(t.Schema)
 	prefix, sql := parser.QuoteIdent(schema.Name)+".", ""
 	if p.Kind == query.PartGenerated {
@@ -209,13 +224,16 @@ func (l *Load) relax(p query.Part) error {
 	} else if index, ok := r.s.Database().IndexByOID(p.OID); ok {
 		sql = "DROP INDEX " + prefix + parser.QuoteIdent(index.Name)
 	}
+
 	if sql == "" {
 		return nil
 	}
+
 	parsed, err := parser.Parse(sql)
 	if err != nil {
 		return err
 	}
+
 	_, err = r.s.RunDDL(parsed.Stmts[0].Stmt)
 	return err
 }

@@ -55,6 +55,7 @@ func (r *Restore) Omit(what ddl.Omission, err error) error {
 	if c := r.causes(); !c.Definition(err) || ((what == ddl.OmitType || what == ddl.OmitPart) && c.IsMisspelled(err)) {
 		return err
 	}
+
 	r.warnOmitted(what, err)
 	return nil
 }
@@ -67,19 +68,24 @@ func (r *Restore) warnOmitted(what ddl.Omission, err error) {
 	if skip, ok := omissionSkips[what]; ok {
 		r.state.skipped.Add(skip)
 	}
+
 	d, o, e := r.state, omissions[what], sqlstate.From(err)
 	message := strings.Replace(o.message, "%s", e.Message, 1)
 	hash := crc32.ChecksumIEEE([]byte(message))
 	d.omitted[what]++
+
 	if d.omitted[what] > 1 && (d.warned[hash] || len(d.warned) >= maxWarnings) {
 		return
 	}
+
 	d.warned[hash] = true
 	w := sqlstate.Warningf(sqlstate.FeatureNotSupported, "%s", message)
 	w.Hint = o.hint
+
 	if e.Code[:2] == "23" || what == ddl.OmitCheck {
 		w.Detail = "The constraint can depend on the locale of the source database, or on a collation, type, feature or rows that seqd does not have."
 	}
+
 	r.s.Notice(w)
 }
 
@@ -93,5 +99,6 @@ func (st *State) LogAttrs() (attrs []any) {
 	for _, what := range slices.Sorted(maps.Keys(st.omitted)) {
 		attrs = append(attrs, names[what], st.omitted[what])
 	}
+
 	return attrs
 }

@@ -49,11 +49,13 @@ func CheckConnect(catalog *engine.Catalog, login *engine.Role, db *engine.Databa
 	if !db.AllowConnections {
 		return sqlstate.Fatalf(sqlstate.ObjectNotInPrerequisiteState, "database \"%s\" is not currently accepting connections", db.Name)
 	}
+
 	who := engine.Access{Catalog: catalog, Database: db}
 	if who.Has(login.OID, acl.Database, db.Owner, db.ACL, acl.Connect) == 0 {
 		return sqlstate.Fatalf(sqlstate.InsufficientPrivilege, "permission denied for database \"%s\"", db.Name).
 			WithDetail("User does not have CONNECT privilege.")
 	}
+
 	return nil
 }
 

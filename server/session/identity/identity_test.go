@@ -61,10 +61,12 @@ func logIn(t *testing.T, role engine.OID) (*Identity, *fakeCatalogs) {
 	} {
 		must.OK(t, c.tx.Put(o))
 	}
+
 	login, _ := c.Catalog().RoleByOID(role)
 	set := settings.New()
 	set.SetInternal("session_authorization", login.Name)
 	id := New(c, set, login, c.tx.Database())
+
 	return &id, c
 }
 
@@ -90,9 +92,11 @@ func TestNamesFollowRoleAndPath(t *testing.T) {
 	_, err := id.SetRole("joe", false)
 	must.OK(t, err)
 	expectItems(t, `with "$user" as joe`, id, joeItems)
+
 	if id.ResolutionKey() == key {
 		t.Error("two roles have the same resolution key")
 	}
+
 	_, err = id.settings.Assign("search_path", "public, joe", false)
 	must.OK(t, err)
 	expectItems(t, "after SET search_path", id, publicItems)
@@ -122,6 +126,7 @@ func TestPrivileges(t *testing.T) {
 	expectCode(t, "SET ROLE", err, sqlstate.InsufficientPrivilege)
 	_, err = id.SetSessionAuthorization("joe", false)
 	expectCode(t, "SET SESSION AUTHORIZATION", err, sqlstate.InsufficientPrivilege)
+
 	if r := id.LeastPrivileged(joe); r != publicRole {
 		t.Errorf("isolated code of an unrelated role runs as %s", r.Name)
 	}
@@ -142,9 +147,11 @@ func TestRoleIsKeptByOID(t *testing.T) {
 	renamed := *id.CurrentRole()
 	renamed.Name = "anna"
 	must.OK(t, c.tx.Put(&renamed))
+
 	if r := id.CurrentRole(); r.Name != "anna" || id.settings.Bool("is_superuser") {
 		t.Errorf("after the rename, the role is %s and is_superuser is %t", r.Name, id.settings.Bool("is_superuser"))
 	}
+
 	must.OK(t, c.tx.Drop(id.CurrentRole()))
 	if r := id.CurrentRole(); r != id.SessionRole() {
 		t.Errorf("after the drop, the role is %s", r.Name)
@@ -158,12 +165,15 @@ func TestTemporarySchema(t *testing.T) {
 	if err != nil || persistence != engine.Temporary {
 		t.Fatalf("persistence %c, error %v", persistence, err)
 	}
+
 	items := table(c.temp.AllocateOID(), schema, "items")
 	must.OK(t, c.tx.Put(items))
+
 	c.usedTemp = false
 	if r, _ := id.FindRelation(parser.RangeVar{Name: "items"}, false); r == nil || r.Key() != items.Key() || !c.usedTemp {
 		t.Errorf("found %v; the use of the temporary schema was recorded: %t", r, c.usedTemp)
 	}
+
 	restore := id.Isolate(joe)
 	expectItems(t, "isolated", id, joeItems)
 	restore()
@@ -195,12 +205,14 @@ func TestSharedNames(t *testing.T) {
 	ofJoe, ofAnn := c.Number(Scope{Role: joe}), c.Number(Scope{Role: ann})
 	head, name, tail := []byte("SELECT nextval('"), []byte("items"), []byte("')")
 	c.Add(ofJoe, joeItems, head, name, tail)
+
 	if e := c.Get(c.Number(Scope{Role: joe}), name); e == nil || e.OID != joeItems || !e.Between(head, tail) || e.Between(head, nil) {
 		t.Errorf("in the same scope: %+v", e)
 	}
 	if e := c.Get(ofAnn, name); e != nil {
 		t.Errorf("in another scope: %+v", e)
 	}
+
 	c.Purge()
 	if c.Get(ofJoe, name) != nil {
 		t.Error("the name has survived Purge")

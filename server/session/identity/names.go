@@ -33,10 +33,12 @@ func (id *Identity) FindRelation(name parser.RangeVar, missingOK bool) (engine.R
 	if found != nil {
 		return found, err
 	}
+
 	missing := err
 	if missing == nil {
 		missing = sqlstate.New(sqlstate.UndefinedTable, "")
 	}
+
 	again, lookErr := id.catalogs.LookAgain(seen, missing)
 	switch {
 	case again:
@@ -44,6 +46,7 @@ func (id *Identity) FindRelation(name parser.RangeVar, missingOK bool) (engine.R
 	case lookErr != missing:
 		return nil, lookErr
 	}
+
 	return nil, err
 }
 
@@ -52,6 +55,7 @@ func (id *Identity) lookUp(name parser.RangeVar, missingOK bool) (engine.Relatio
 	if err := id.CheckDatabaseName(name); err != nil {
 		return nil, err
 	}
+
 	if name.Schema == "" {
 		for _, schema := range id.resolvedPath().effective {
 			if found, ok := id.db().Relation(schema, name.Name); ok {
@@ -61,6 +65,7 @@ func (id *Identity) lookUp(name parser.RangeVar, missingOK bool) (engine.Relatio
 		}
 		return nil, nil
 	}
+
 	schema, ok := id.FindSchema(name.Schema)
 	if !ok {
 		if missingOK {
@@ -68,14 +73,17 @@ func (id *Identity) lookUp(name parser.RangeVar, missingOK bool) (engine.Relatio
 		}
 		return nil, namespace.NoSchema(name.Schema)
 	}
+
 	if !id.mayUse(schema) {
 		return nil, namespace.DeniedSchema(schema.Name)
 	}
+
 	id.noteUse(schema.OID)
 	found, ok := id.db().Relation(schema.OID, name.Name)
 	if !ok {
 		return nil, nil
 	}
+
 	return found, nil
 }
 
@@ -98,6 +106,7 @@ func (id *Identity) DisplayName(r engine.Relation) string {
 			break
 		}
 	}
+
 	n, _ := id.db().SchemaByOID(schema)
 	return parser.QuoteIdent(n.Name) + "." + parser.QuoteIdent(name)
 }
@@ -109,6 +118,7 @@ func (id *Identity) RequireRelationByParts(names []string) (engine.Relation, err
 	if err != nil {
 		return nil, err
 	}
+
 	return namespace.WithRetry(id.catalogs, func() (engine.Relation, error) {
 		if err := id.CheckDatabaseName(name); err != nil {
 			return nil, err
@@ -119,14 +129,17 @@ func (id *Identity) RequireRelationByParts(names []string) (engine.Relation, err
 		if r, ok := id.LookUpRelation(name); ok {
 			return r, nil
 		}
+
 		if name.Schema != "" {
 			if _, ok := id.FindSchema(name.Schema); !ok {
 				return nil, namespace.NoSchema(name.Schema)
 			}
 		}
+
 		if r, ok := query.SystemRelation(name.Schema, name.Name); ok {
 			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", r.Name)
 		}
+
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 	})
 }
@@ -142,6 +155,7 @@ func (id *Identity) HidesCatalog(name parser.RangeVar) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -154,11 +168,13 @@ func (id *Identity) LookUpRelation(name parser.RangeVar) (engine.Relation, bool)
 		}
 		return id.db().Relation(schema.OID, name.Name)
 	}
+
 	for _, schema := range id.resolvedPath().effective {
 		if r, ok := id.db().Relation(schema, name.Name); ok {
 			return r, true
 		}
 	}
+
 	return nil, false
 }
 
@@ -170,6 +186,7 @@ func (id *Identity) RequireRelation(name parser.RangeVar) (engine.Relation, erro
 			parts = append(parts, p)
 		}
 	}
+
 	return id.RequireRelationByParts(parts)
 }
 
@@ -186,6 +203,7 @@ func (id *Identity) CreationSchema(name parser.RangeVar, persistence parser.Pers
 	if persistence == parser.Unlogged {
 		return schema, 0, sqlstate.New(sqlstate.InvalidTableDefinition, "only temporary relations may be created in temporary schemas")
 	}
+
 	return schema, engine.Temporary, nil
 }
 
@@ -194,6 +212,7 @@ func (id *Identity) chooseSchema(name parser.RangeVar, temporary bool) (engine.O
 	if err := id.CheckDatabaseName(name); err != nil {
 		return engine.InvalidOID, err
 	}
+
 	switch {
 	case temporary && name.Schema != "" && name.Schema != namespace.TempSchema && !id.isOwnTemp(name.Schema):
 		return engine.InvalidOID, sqlstate.New(sqlstate.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema")
@@ -206,9 +225,11 @@ func (id *Identity) chooseSchema(name parser.RangeVar, temporary bool) (engine.O
 		}
 		return found.OID, id.CheckCreateInSchema(found.OID)
 	}
+
 	if schema := id.resolvedPath().creation; schema != engine.InvalidOID {
 		return schema, id.CheckCreateInSchema(schema)
 	}
+
 	return engine.InvalidOID, sqlstate.New(sqlstate.InvalidSchemaName, "no schema has been selected to create in")
 }
 
@@ -219,6 +240,7 @@ func (id *Identity) makeTemp() (engine.OID, error) {
 			return engine.InvalidOID, err
 		}
 	}
+
 	id.catalogs.UseTemp()
 	return id.catalogs.MakeTemp(), nil
 }
@@ -239,5 +261,6 @@ func (id *Identity) CheckSetSchema(from engine.OID, to *engine.Schema) error {
 	case from == engine.PgToastNamespace || to.OID == engine.PgToastNamespace:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot move objects into or out of TOAST schema")
 	}
+
 	return nil
 }

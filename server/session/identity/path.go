@@ -31,12 +31,15 @@ func (id *Identity) resolvedPath() *searchPath {
 		p.version = version
 		return p
 	}
+
 	id.path = &searchPath{text: id.pathSetting(), role: role, catalog: catalog, version: version}
 	p := id.path
 	names, _ := parser.SplitIdentifierList(p.text) // The value was validated when it was set.
+
 	if id.within != engine.InvalidOID {
 		p.effective = append(p.effective, id.within)
 	}
+
 	for i, name := range names {
 		if name == "$user" {
 			name = role.Name
@@ -48,18 +51,22 @@ func (id *Identity) resolvedPath() *searchPath {
 			p.effective = append(p.effective, schema.OID)
 		}
 	}
+
 	if len(p.effective) > 0 {
 		p.creation = p.effective[0]
 	}
+
 	// Unless search_path lists them explicitly, the temporary schema is searched first and pg_catalog second.
 	for _, first := range []engine.OID{engine.PgCatalogNamespace, id.tempSchema()} {
 		if first != engine.InvalidOID && !slices.Contains(p.effective, first) {
 			p.effective = append([]engine.OID{first}, p.effective...)
 		}
 	}
+
 	if id.settings.Isolated() {
 		p.effective, p.temporary = slices.DeleteFunc(p.effective, engine.IsTemporary), false
 	}
+
 	return p
 }
 
@@ -117,5 +124,6 @@ func (id *Identity) ResolutionKey() string {
 	if id.settings.Isolated() {
 		path += "\x00isolated"
 	}
+
 	return path + "\x00" + strconv.FormatUint(uint64(id.CurrentRole().OID), 10)
 }

@@ -44,6 +44,7 @@ func (id *Identity) OwnerOf(r engine.Relation) engine.OID {
 			return t.Owner
 		}
 	}
+
 	return engine.InvalidOID
 }
 
@@ -66,6 +67,7 @@ func (id *Identity) checkSchemaUsage(name string) error {
 	if schema, ok := id.FindSchema(name); ok && !id.mayUse(schema) {
 		return namespace.DeniedSchema(schema.Name)
 	}
+
 	return nil
 }
 
@@ -76,6 +78,7 @@ func (id *Identity) CheckRelationPrivilege(relation engine.OID, any acl.Privileg
 	if !ok {
 		return nil // The caller reports that the relation does not exist.
 	}
+
 	kind, list := acl.Sequence, acl.ACL(nil)
 	switch r := r.(type) {
 	case *engine.Sequence:
@@ -85,9 +88,11 @@ func (id *Identity) CheckRelationPrivilege(relation engine.OID, any acl.Privileg
 	default:
 		return nil
 	}
+
 	if id.Authority().Has(id.CurrentRole().OID, kind, id.OwnerOf(r), list, any) != 0 {
 		return nil
 	}
+
 	_, name := r.Where()
 	return namespace.Denied("permission denied for %s %s", namespace.KindName(r.Kind()), name)
 }
@@ -107,6 +112,7 @@ func (id *Identity) LeastPrivileged(functionOwner engine.OID) *engine.Role {
 	covers := func(a, b *engine.Role) bool {
 		return a.Superuser || (!b.Superuser && id.Authority().Inherits(a.OID, b.OID))
 	}
+
 	current := id.CurrentRole()
 	switch owner, ok := id.catalogs.Catalog().RoleByOID(functionOwner); {
 	case ok && covers(owner, current):
@@ -114,6 +120,7 @@ func (id *Identity) LeastPrivileged(functionOwner engine.OID) *engine.Role {
 	case ok && covers(current, owner):
 		return owner
 	}
+
 	return publicRole
 }
 

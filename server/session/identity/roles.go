@@ -27,6 +27,7 @@ func (id *Identity) resolveRoles() *roles {
 	if w.version == id.settings.Version() && w.catalog == c && w.current != nil {
 		return w
 	}
+
 	find := func(setting string, otherwise *engine.Role) *engine.Role {
 		name, _ := id.settings.Get(setting)
 		if r, ok := c.RoleByOID(w.oids[name]); ok && name != "none" {
@@ -34,23 +35,28 @@ func (id *Identity) resolveRoles() *roles {
 		}
 		return otherwise
 	}
+
 	login, ok := c.RoleByOID(id.login.OID)
 	if !ok {
 		// Another session has dropped the role. This session keeps the name but has no privileges.
 		login = &engine.Role{OID: id.login.OID, Name: id.login.Name, ConnectionLimit: -1}
 	}
+
 	session := login
 	if name, _ := id.settings.Get("session_authorization"); name != id.login.Name {
 		session = find("session_authorization", login)
 	}
+
 	current := find("role", session)
 	if w.current == nil || w.current.OID != current.OID {
 		w.super = current.Superuser
 	}
+
 	w.session, w.current = session, current
 	if id.settings.Bool("is_superuser") != w.super {
 		id.settings.SetInternal("is_superuser", settings.OnOff(w.super))
 	}
+
 	w.version, w.catalog = id.settings.Version(), c
 	return w
 }
@@ -82,6 +88,7 @@ func (id *Identity) SetActing(role *engine.Role) (previous *engine.Role) {
 	default:
 		id.settings.Acting = settings.ActingAsUser
 	}
+
 	return previous
 }
 
@@ -107,6 +114,7 @@ func (id *Identity) SetSessionAuthorization(value string, local bool) (string, e
 	if _, err := id.settings.Assign("role", "none", local); err != nil {
 		return "", err
 	}
+
 	return value, nil
 }
 
@@ -129,6 +137,7 @@ func (id *Identity) checkSessionAuthorization(role string) error {
 	if r.OID != id.login.OID && !id.login.Superuser {
 		return namespace.Denied("permission denied to set session authorization \"%s\"", role)
 	}
+
 	id.rememberRole(r)
 	return nil
 }
@@ -139,6 +148,7 @@ func (id *Identity) checkSetRole(role string) error {
 	if role == "none" {
 		return nil
 	}
+
 	r, ok := id.catalogs.Catalog().Role(role)
 	if !ok {
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "role \"%s\" does not exist", role)
@@ -146,6 +156,7 @@ func (id *Identity) checkSetRole(role string) error {
 	if !id.Authority().CanSetRole(id.SessionRole().OID, r.OID) {
 		return namespace.Denied("permission denied to set role \"%s\"", role)
 	}
+
 	id.rememberRole(r)
 	return nil
 }

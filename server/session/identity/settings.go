@@ -24,6 +24,7 @@ func (id *Identity) storedFor(role engine.OID) iter.Seq2[engine.Parameter, strin
 			if !ok {
 				continue
 			}
+
 			for _, p := range stored.Config {
 				if !yield(p, of.source) {
 					return
@@ -43,6 +44,7 @@ func (id *Identity) ApplyStoredSettings() (warnings []*sqlstate.Error) {
 			warnings = append(warnings, &w)
 		}
 	}
+
 	return warnings
 }
 
@@ -55,6 +57,7 @@ func (id *Identity) applyStored(p engine.Parameter, source string) error {
 	case "session_authorization":
 		return nil // PostgreSQL also ignores a stored value of this setting.
 	}
+
 	return id.settings.SetStored(p.Name, p.Value, source)
 }
 
@@ -69,6 +72,7 @@ func (id *Identity) ApplyStartupSetting(p settings.Parameter) error {
 	case "session_authorization":
 		return id.checkSessionAuthorization(p.Value)
 	}
+
 	return id.settings.SetBase(p.Name, p.Value)
 }
 
@@ -82,6 +86,7 @@ func (id *Identity) Isolate(role engine.OID) (restore func()) {
 			}
 		}
 	})
+
 	id.path = nil
 	return func() {
 		restoreSettings()

@@ -82,6 +82,7 @@ func (c *SharedNames) Get(scope uint64, name []byte) *SharedName {
 	if sets == nil {
 		return nil
 	}
+
 	hash := c.hash(scope, name)
 	set := &sets[hash%nameSets]
 	for i := range set {
@@ -89,6 +90,7 @@ func (c *SharedNames) Get(scope uint64, name []byte) *SharedName {
 			return e
 		}
 	}
+
 	return nil
 }
 
@@ -103,6 +105,7 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte)
 	if len(head)+len(name)+len(tail) > maxSharedText {
 		head, tail = nil, nil
 	}
+
 	hash := c.hash(scope, name)
 	set, victim, oldest := &sets[hash%nameSets], rand.IntN(nameWays), scope
 	for i := range set {
@@ -115,6 +118,7 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte)
 			victim, oldest = i, e.scope
 		}
 	}
+
 	set[victim].Store(&SharedName{scope: scope, hash: hash, OID: oid, Text: string(head) + string(name) + string(tail),
 		from: uint8(len(head)), to: uint8(len(head) + len(name))})
 }

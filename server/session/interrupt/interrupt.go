@@ -47,6 +47,7 @@ type Context struct {
 func (c *Context) Begin() {
 	t := c.generation.Load()
 	c.generation.Store(t + 1 + t&1)
+
 	if c.raised.Load() {
 		c.mu.Lock()
 		c.forgetOld()
@@ -78,6 +79,7 @@ func (c *Context) raise(cause *sqlstate.Error, of uint64) {
 	first := c.cause == nil
 	c.cause, c.causeGeneration = cause, of
 	c.raised.Store(true) // Set this before closing done, because waiters read the cause as soon as they wake.
+
 	if first && c.done != nil {
 		close(c.done)
 	}
@@ -91,6 +93,7 @@ func (c *Context) raise(cause *sqlstate.Error, of uint64) {
 func (c *Context) SetWake(wake func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.wake = wake
 	c.forgetOld()
 	if wake != nil && c.cause != nil {
@@ -117,9 +120,11 @@ func (c *Context) cancelLocked(cause *sqlstate.Error) {
 func (c *Context) ClearCancel() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.fatal || c.cause == nil || c.cause.Code != sqlstate.QueryCanceled {
 		return false
 	}
+
 	c.forget()
 	return true
 }
@@ -169,6 +174,7 @@ func (c *Context) PendingNow() bool {
 func (c *Context) Shed(cause *sqlstate.Error, terminate bool) budget.Outcome {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.forgetOld()
 	t := c.generation.Load()
 	switch {
@@ -182,10 +188,12 @@ func (c *Context) Shed(cause *sqlstate.Error, terminate bool) budget.Outcome {
 		}
 		return budget.Canceled
 	}
+
 	fatal := *cause
 	fatal.Severity, fatal.Message = sqlstate.SeverityFatal, "terminating connection because the server is out of memory"
 	c.fatal = true
 	c.raise(&fatal, t)
+
 	return budget.Terminated
 }
 
@@ -194,10 +202,12 @@ func (c *Context) Shed(cause *sqlstate.Error, terminate bool) budget.Outcome {
 func (c *Context) BeginCommit() *sqlstate.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.forgetOld()
 	if c.cause != nil && c.cause.Code == sqlstate.OutOfMemory {
 		return c.cause
 	}
+
 	c.committing = true
 	return nil
 }
@@ -221,6 +231,7 @@ func (c *Context) CancelAfter(d time.Duration, cause *sqlstate.Error) (stop func
 			c.cancelLocked(cause)
 		}
 	})
+
 	return func() {
 		timer.Stop()
 		c.mu.Lock()
@@ -237,8 +248,10 @@ func (c *Context) Pending() *sqlstate.Error {
 	if !c.raised.Load() {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.forgetOld()
 	return c.cause
 }
@@ -259,11 +272,14 @@ func (c *Context) Terminated() *sqlstate.Error {
 	if !c.raised.Load() {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.fatal {
 		return c.cause
 	}
+
 	return nil
 }
 
@@ -282,6 +298,7 @@ func (c *Context) Done() <-chan struct{} {
 	c.BeforeWait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.forgetOld()
 	if c.done == nil {
 		c.done = make(chan struct{})
@@ -289,6 +306,7 @@ func (c *Context) Done() <-chan struct{} {
 			close(c.done)
 		}
 	}
+
 	return c.done
 }
 
@@ -299,6 +317,7 @@ func (c *Context) Err() error {
 	if cause == nil {
 		return nil
 	}
+
 	err := *cause
 	err.Cause = context.Canceled
 	return &err

@@ -27,12 +27,14 @@ func TestInterrupt(t *testing.T) {
 	c := new(Context)
 	expect := func(when string, want *sqlstate.Error) {
 		t.Helper()
+
 		if got := c.Pending(); got != want {
 			t.Errorf("%s: pending %v, want %v", when, got, want)
 		}
 		if err := context.Cause(c); want != nil && (!errors.Is(err, context.Canceled) || sqlstate.From(err).Message != want.Message) {
 			t.Errorf("%s: the cause is %v, want %v", when, err, want)
 		}
+
 		select {
 		case <-c.Done():
 			if want == nil {
@@ -44,6 +46,7 @@ func TestInterrupt(t *testing.T) {
 			}
 		}
 	}
+
 	c.Cancel(errStop)
 	expect("before anything", nil)
 	c.Begin()
@@ -75,6 +78,7 @@ func TestInterrupt(t *testing.T) {
 	c.End()
 	c.Begin()
 	expect("terminated for good", last)
+
 	if c.Terminated() != last {
 		t.Error("not terminated")
 	}
@@ -86,6 +90,7 @@ func TestInterruptRace(t *testing.T) {
 	c := new(Context)
 	var canceling sync.WaitGroup
 	stop := make(chan struct{})
+
 	canceling.Go(func() {
 		for {
 			select {
@@ -96,6 +101,7 @@ func TestInterruptRace(t *testing.T) {
 			}
 		}
 	})
+
 	seen := 0
 	for n := range 3000 {
 		c.Begin()
@@ -106,11 +112,14 @@ func TestInterruptRace(t *testing.T) {
 			}
 			seen++
 		}
+
 		c.End()
 	}
+
 	close(stop)
 	canceling.Wait()
 	c.Begin()
+
 	if c.Pending() != nil {
 		t.Error("an interrupt is pending for a statement that was not canceled")
 	}
@@ -124,12 +133,14 @@ func TestShed(t *testing.T) {
 	short := sqlstate.New(sqlstate.OutOfMemory, "out of memory")
 	c := new(Context)
 	c.Begin()
+
 	if cause := c.BeginCommit(); cause != nil {
 		t.Fatal(cause)
 	}
 	if got := c.Shed(short, true); got != budget.Spared || c.Pending() != nil {
 		t.Errorf("during a commit: outcome %v, pending %v", got, c.Pending())
 	}
+
 	c.EndCommit()
 	if got := c.Shed(short, false); got != budget.Canceled || c.Terminated() != nil {
 		t.Errorf("during a statement: outcome %v, terminated by %v", got, c.Terminated())
@@ -137,6 +148,7 @@ func TestShed(t *testing.T) {
 	if cause := c.BeginCommit(); cause != short {
 		t.Errorf("BeginCommit after Shed returned %v, want %v", cause, short)
 	}
+
 	c.End()
 	if got := c.Shed(short, false); got != budget.Terminated || c.Terminated().Severity != sqlstate.SeverityFatal {
 		t.Errorf("between statements: outcome %v, terminated by %v", got, c.Terminated())
@@ -152,9 +164,11 @@ func TestWake(t *testing.T) {
 	c.Cancel(errStop)
 	c.SetWake(nil)
 	c.SetWake(wake)
+
 	if woken != 2 {
 		t.Errorf("woken %d times, want 2", woken)
 	}
+
 	c.Begin()
 	c.SetWake(wake)
 	if woken != 2 {
@@ -167,9 +181,11 @@ func TestDrain(t *testing.T) {
 	c := new(Context)
 	c.Begin()
 	c.Drain()
+
 	if cause := c.Pending(); cause != nil {
 		t.Errorf("pending %v", cause)
 	}
+
 	c.Cancel(errStop)
 	c.Begin()
 	if !c.Draining() {

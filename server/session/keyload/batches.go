@@ -61,6 +61,7 @@ func BeginBatches(s BatchSession, t *engine.Table) *Batches {
 	if s.InBlock() || s.Changes().Dirty() {
 		return nil
 	}
+
 	return &Batches{s: s}
 }
 
@@ -88,6 +89,7 @@ func (b *Batches) Finish() error {
 	if err := b.commit(); err != nil || len(b.suspended) == 0 {
 		return err
 	}
+
 	db := b.s.Changes().Database() // TouchKeys must see the same catalog.
 	if db == nil || db.KeysVersion() != b.version {
 		b.s.Notice(restore.ConcurrentLoadWarning())
@@ -96,6 +98,7 @@ func (b *Batches) Finish() error {
 	if err := b.s.Changes().TouchKeys(); err != nil {
 		return err
 	}
+
 	for _, oid := range slices.Sorted(maps.Keys(b.suspended)) {
 		if seq, ok := db.SequenceByOID(oid); ok {
 			if err := b.s.Changes().ResumeKeys(seq, 0); err != nil {
@@ -103,21 +106,25 @@ func (b *Batches) Finish() error {
 			}
 		}
 	}
+
 	return nil
 }
 
 // commit commits the rows that the transaction has collected, and suspends their sequences in the same log entry.
 func (b *Batches) commit() error {
 	s := b.s
+
 	// Loads in batches take turns. Otherwise one could resume a sequence whose suspension another one relies on.
 	db, err := lockTable(s, keyext.Requests)
 	if err != nil {
 		return err
 	}
+
 	first := b.suspended == nil
 	if first {
 		b.suspended, b.version = map[engine.OID]bool{}, db.KeysVersion()
 	}
+
 	for _, change := range s.Changes().KeyChanges() {
 		if seq, ok := db.SequenceByOID(change.Sequence); ok {
 			if err := b.suspend(seq, true); err != nil {
@@ -125,6 +132,7 @@ func (b *Batches) commit() error {
 			}
 		}
 	}
+
 	if first {
 		for seq := range db.Sequences {
 			if engine.CheckKeyed(seq) != nil || s.CheckRelationPrivilege(seq.OID, acl.Update) != nil {
@@ -135,10 +143,12 @@ func (b *Batches) commit() error {
 			}
 		}
 	}
+
 	c := s.Changes().TakeKeys()
 	if c == nil {
 		return nil
 	}
+
 	err = s.CommitBatch(c)
 	b.committed = b.committed || err == nil
 	return err
@@ -152,6 +162,7 @@ func (b *Batches) suspend(seq *engine.Sequence, hasRows bool) error {
 	if err != nil || set.Suspended() || (!hasRows && (set.Len() > 0 || b.suspended[seq.OID])) {
 		return err
 	}
+
 	b.suspended[seq.OID] = true
 	return s.Changes().SuspendKeys(seq)
 }
@@ -161,6 +172,7 @@ func (b *Batches) Explain(err error) error {
 	if b == nil || !b.committed || err == nil {
 		return err
 	}
+
 	e := *b.s.ClientError(err)
 	e.Detail = strings.TrimSpace(e.Detail + " Earlier rows of this COPY have been committed. Keys are now suspended, so nextval calls with a key fail.")
 	e.Hint = strings.TrimSpace(e.Hint + " " + restore.ReloadKeysHint)

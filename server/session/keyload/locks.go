@@ -35,11 +35,13 @@ func lockTable(s Session, t keyext.Table) (*engine.Database, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if x, ok := db.Extension(keyext.Name); ok {
 		if table, ok := db.Relation(x.Schema, string(t)); ok {
 			return lock(s, table.Key().OID)
 		}
 	}
+
 	return db, nil
 }
 
@@ -97,6 +99,7 @@ func (p *Pending) Finish(s Session) error {
 	if err != nil {
 		return err
 	}
+
 	for _, oid := range slices.Sorted(maps.Keys(p.supplied)) {
 		switch seq, ok := db.SequenceByOID(oid); {
 		case !ok:
@@ -105,10 +108,12 @@ func (p *Pending) Finish(s Session) error {
 		case p.supplied[oid]:
 			err = s.Changes().SetMarker(engine.KeysSuppliedMarker(oid))
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	for _, oid := range p.unknown {
 		marker := engine.KeysSuppliedMarker(oid)
 		if seq, ok := db.SequenceByOID(oid); ok && db.Suspension(seq) == engine.KeysUnknown && db.HasMarker(marker) {
@@ -120,5 +125,6 @@ func (p *Pending) Finish(s Session) error {
 			}
 		}
 	}
+
 	return nil
 }

@@ -66,12 +66,15 @@ func (h *Histogram) Observe(d time.Duration, weight uint64) {
 	bucket, _ := slices.BinarySearch(bounds, d)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.counts[bucket] += weight
 	h.seconds += d.Seconds() * float64(weight)
+
 	h.samples++
 	if h.samples%samplesPerStep != 0 {
 		return
 	}
+
 	h.addSteps(1)
 	if h.afterFunc != nil {
 		h.afterFunc(stepLifetime, h.expireStep)
@@ -98,9 +101,11 @@ func (h *Histogram) Read() (count uint64, seconds float64, buckets map[float64]u
 	buckets = make(map[float64]uint64, len(bounds))
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for i, bound := range bounds {
 		count += h.counts[i]
 		buckets[float64(bound)/float64(time.Second)] = count
 	}
+
 	return count + h.counts[len(bounds)], h.seconds, buckets
 }

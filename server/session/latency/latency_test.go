@@ -28,6 +28,7 @@ func (s *simulation) run(seconds, perSecond int, took func(call int) time.Durati
 			s.expires = s.expires[1:]
 			s.expireStep()
 		}
+
 		s.key++
 		if weight := s.Weight(s.key); weight != 0 {
 			s.Observe(took(call), weight)
@@ -63,6 +64,7 @@ func TestPeriodicWaits(t *testing.T) {
 			}
 			return fast(call)
 		})
+
 		count, seconds, buckets := s.Read()
 		near(t, "count", float64(count), 5e6, 0.03)
 		near(t, "slow calls", float64(count-buckets[1e-7]), 5e6/float64(period), 0.2)
@@ -77,6 +79,7 @@ func TestChangingLoad(t *testing.T) {
 	if s.samples > 50_000 {
 		t.Errorf("%d of 10 million calls were timed", s.samples)
 	}
+
 	s.run(2, 100, fast)
 	s.run(100, 100, func(int) time.Duration { return time.Millisecond })
 	count, _, buckets := s.Read()

@@ -52,18 +52,22 @@ func (s *Set) LockAdvisory(tag engine.LockTag, r query.AdvisoryRequest) (bool, e
 			return false, sqlstate.New(sqlstate.OutOfMemory, "out of shared memory").
 				WithHint("A session can hold at most %d advisory locks.", maxAdvisory)
 		}
+
 		got, err := s.lockTag(tag, !r.Shared, r.Try)
 		if err != nil || !got {
 			return false, err
 		}
+
 		c = s.advisory.granted[l]
 	}
+
 	if !r.Transaction {
 		c.session++
 	} else if !c.transaction {
 		c.transaction = true
 		s.advisory.byTransaction = append(s.advisory.byTransaction, l)
 	}
+
 	return true, nil
 }
 
@@ -73,12 +77,15 @@ func (s *Set) lockTag(tag engine.LockTag, exclusive, try bool) (bool, error) {
 		return false, err
 	}
 	defer s.owner.BeginWait()()
+
 	noted := s.beginWait(StatusOf(tag, engine.ShareOrExclusive(exclusive)), tag, engine.ShareOrExclusive(exclusive))
 	got, err := s.backend.LockTag(s.interrupt, s.pid(), tag, exclusive, try, s.advisoryLost)
 	noted(err == nil && got)
+
 	if err != nil {
 		return false, s.interrupt.ClientError(err)
 	}
+
 	return got, nil
 }
 
@@ -104,6 +111,7 @@ func (s *Set) UnlockAdvisory(tag engine.LockTag, shared bool) bool {
 	if c == nil || c.session == 0 {
 		return false
 	}
+
 	c.session--
 	s.advisoryRelease(l, c)
 	return true
@@ -144,12 +152,14 @@ func (s *Set) ReleaseAdvisory(n int) {
 	if a == nil {
 		return
 	}
+
 	list := a.byTransaction
 	for i := len(list) - 1; i >= n; i-- {
 		c := a.granted[list[i]]
 		c.transaction = false
 		s.advisoryRelease(list[i], c)
 	}
+
 	a.byTransaction = list[:n]
 	if n == 0 {
 		a.byTransaction = nil

@@ -99,12 +99,15 @@ func (s *Set) OnlySequences() bool { return s.rows == nil && s.advisory == nil }
 // exclusive; mode is only what pg_locks shows.
 func (s *Set) LockSequence(oid engine.OID, mode engine.LockModes) (engine.Position, error) {
 	defer s.owner.BeginWait()()
+
 	noted := s.beginWait(s.relationLock(oid, mode.String()), engine.LockTag{}, 0)
 	pos, err := s.backend.Lock(s.interrupt, s.pid(), engine.SequenceID{Database: s.database, Sequence: oid})
 	noted(err == nil)
+
 	if err != nil {
 		return pos, s.interrupt.ClientError(err)
 	}
+
 	return pos, nil
 }
 

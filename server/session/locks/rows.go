@@ -46,6 +46,7 @@ func (s *Set) rowLocks() *rowLocks {
 		s.rows = l
 		s.mu.Unlock()
 	}
+
 	return s.rows
 }
 
@@ -67,37 +68,44 @@ func (s *Set) Take(tag engine.LockTag, modes engine.LockModes, try bool) (got bo
 		}
 		modes = engine.Exclusive
 	}
+
 	before := l.granted[tag]
 	if before.Covers(modes) {
 		return true, nil
 	}
 	defer s.owner.BeginWait()()
 	defer s.showWait(StatusOf(tag, modes), tag, modes)()
+
 	if !l.coarse {
 		got, err = s.backend.LockRows(s.interrupt, s.pid(), tag, modes, try)
 	} else {
 		// The callback for a lost lock does nothing, because losing the lock already makes the commit fail.
 		got, err = s.backend.LockTag(s.interrupt, s.pid(), tag, true, try, func() {})
 	}
+
 	if err != nil {
 		return false, s.interrupt.ClientError(err)
 	}
 	if !got || modes == engine.AwaitingWriter {
 		return got, nil
 	}
+
 	l.taken = append(l.taken, takenLock{tag, before})
+
 	s.mu.Lock()
 	l.granted[tag] = before | modes
 	if before == 0 && tag.Class == engine.LockTable {
 		l.tables[engine.OID(tag.Number)] = &lockedTable{}
 	}
 	s.mu.Unlock()
+
 	if tag.Class != engine.LockTable {
 		if t := l.tables[tag.Schema]; t != nil {
 			t.locks++
 		}
 		return true, nil
 	}
+
 	// Backend.LockRows brings this node up to date when it locks a table; LockTag does not.
 	return true, s.owner.TableLocked(!l.coarse)
 }
@@ -117,6 +125,7 @@ func (s *Set) ReleaseRows(kept int) {
 	if l == nil {
 		return
 	}
+
 	if l.coarse {
 		for _, x := range l.taken[kept:] {
 			s.backend.UnlockTag(s.pid(), x.tag, true)
@@ -124,17 +133,21 @@ func (s *Set) ReleaseRows(kept int) {
 	} else {
 		s.backend.UnlockRows(s.pid(), kept)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if kept == 0 {
 		s.rows = nil
 		return
 	}
+
 	for ; len(l.taken) > kept; l.taken = l.taken[:len(l.taken)-1] {
 		x := l.taken[len(l.taken)-1]
 		if t := l.tables[x.tag.Schema]; t != nil {
 			t.locks--
 		}
+
 		l.granted[x.tag] = x.before
 		if x.before == 0 {
 			delete(l.granted, x.tag)
@@ -158,6 +171,7 @@ func (s *Set) LockWithin(table engine.OID, class engine.LockClass, number uint64
 	if l == nil || l.tables[table] == nil {
 		return true, nil // No lock is needed, because other sessions cannot see the table.
 	}
+
 	whole := engine.TableTag(s.database, table)
 	if n := l.tables[table].locks; n > 0 && n%escalateAt == 0 {
 		// Two transactions can deadlock if both request the table lock. The one that gets the deadlock error
@@ -167,9 +181,11 @@ func (s *Set) LockWithin(table engine.OID, class engine.LockClass, number uint64
 			return false, err
 		}
 	}
+
 	if l.granted[whole].Covers(engine.Exclusive) {
 		return true, nil
 	}
+
 	return s.Take(engine.LockTag{Class: class, Database: s.database, Schema: table, Number: number}, modes, try)
 }
 
@@ -189,6 +205,7 @@ func (s *Set) NextRowNumber(table engine.OID) (uint32, error) {
 		}
 		t.next, t.left = first, n
 	}
+
 	number := t.next
 	t.next, t.left, t.written = t.next+1, t.left-1, t.written+1
 	return number, nil

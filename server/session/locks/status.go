@@ -28,10 +28,12 @@ type Request struct {
 func (s *Set) Status() (granted []query.Lock, wanted *Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.wanted != nil {
 		request := *s.wanted // The session may reuse the original once the mutex is released.
 		wanted = &request
 	}
+
 	return s.heldLocks(), wanted
 }
 
@@ -41,9 +43,11 @@ func (s *Set) heldLocks() []query.Lock {
 	for k := range s.advisory.all() {
 		list = append(list, StatusOf(k.tag, engine.ShareOrExclusive(!k.shared)))
 	}
+
 	for r := range s.relations {
 		list = append(list, s.relationLock(r.oid, r.mode))
 	}
+
 	if rows := s.rows; rows != nil {
 		for table := range rows.tables {
 			for _, mode := range rows.granted[engine.TableTag(s.database, table)].Each {
@@ -51,6 +55,7 @@ func (s *Set) heldLocks() []query.Lock {
 			}
 		}
 	}
+
 	return list
 }
 
@@ -84,6 +89,7 @@ func StatusOf(tag engine.LockTag, modes engine.LockModes) query.Lock {
 	case engine.LockName, engine.LockRow, engine.LockUnique, engine.LockSerializable:
 		return query.Lock{Type: "transactionid", Mode: "ShareLock"}
 	}
+
 	return l
 }
 
@@ -93,8 +99,10 @@ func (s *Set) beginWait(l query.Lock, tag engine.LockTag, modes engine.LockModes
 	done := s.showWait(l, tag, modes)
 	return func(ok bool) {
 		defer done()
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
+
 		s.wanted = nil // At once, so that the lock is never shown as both held and wanted.
 		switch {
 		case !ok:
@@ -125,9 +133,12 @@ func (s *Set) showWait(l query.Lock, tag engine.LockTag, modes engine.LockModes)
 		w = new(shownWait)
 		w.done = w.end
 	}
+
 	w.of, w.Request = s, Request{l, tag, modes, time.Now()}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.wanted = &w.Request
 	return w.done
 }

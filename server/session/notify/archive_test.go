@@ -31,18 +31,23 @@ func TestNotificationsWaitForTheArchive(t *testing.T) {
 			l.Listen([]string{"a"})
 			return l
 		}
+
 		add := func(index, sender uint64, payload string) {
 			q.Add(index, &engine.Commit{Database: database, Sender: sender, Notifications: []engine.Notification{{Channel: "a", Payload: payload}}})
 		}
+
 		early := subscribe()
 		defer early.Close()
+
 		add(5, 1, "5")
 		add(6, 2, "6")
 		late := subscribe()
 		defer late.Close()
+
 		add(7, 3, "7")
 		time.Sleep(time.Minute)
 		expect(t, early)
+
 		if early.Waiting() || woken.Load() != 0 {
 			t.Error("a listener was woken")
 		}
@@ -50,9 +55,11 @@ func TestNotificationsWaitForTheArchive(t *testing.T) {
 		a.archived.Store(5)
 		time.Sleep(time.Second)
 		expect(t, early, "a=5")
+
 		if woken.Load() == 0 {
 			t.Error("no listener was woken")
 		}
+
 		q.Acknowledged(2)
 		expect(t, early, "a=6")
 		a.archived.Store(7)

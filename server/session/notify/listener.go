@@ -38,11 +38,14 @@ func (q *Queue) Listener(database engine.OID, archive Archive, wake func(), end 
 func (l *Listener) Listen(names []string) {
 	q := l.queue
 	q.distribute(l) // Notifications that were lost before this call must not evict a new listener.
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if l.removed || len(names) == 0 {
 		return
 	}
+
 	q.all[l] = struct{}{}
 	end := q.openOrClose(l.archive)
 	for _, name := range names {
@@ -52,11 +55,13 @@ func (l *Listener) Listen(names []string) {
 		if l.channels == nil {
 			l.channels = map[string]uint64{}
 		}
+
 		l.channels[name] = end
 		key := channel{l.database, name}
 		if q.channels[key] == nil {
 			q.channels[key] = map[*Listener]struct{}{}
 		}
+
 		q.channels[key][l] = struct{}{}
 	}
 }
@@ -65,11 +70,13 @@ func (l *Listener) Listen(names []string) {
 func (l *Listener) Unlisten(names []string) {
 	l.queue.mu.Lock()
 	defer l.queue.mu.Unlock()
+
 	for _, name := range names {
 		if _, ok := l.channels[name]; ok {
 			l.queue.forget(l, name)
 		}
 	}
+
 	if len(l.channels) == 0 {
 		l.leave()
 	}
@@ -98,8 +105,10 @@ func (l *Listener) Next() (n engine.Notification, sender uint64, ok bool) {
 	if !l.waiting.Load() {
 		return n, 0, false
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for l.at != nil {
 		e := l.at
 		for e.database == l.database && l.read < len(e.list) {
@@ -109,11 +118,13 @@ func (l *Listener) Next() (n engine.Notification, sender uint64, ok bool) {
 				return n, e.sender, true
 			}
 		}
+
 		l.at, l.from, l.read = nil, e.end, 0
 		if e != q.reached {
 			l.at = e.next
 		}
 	}
+
 	l.waiting.Store(false)
 	return n, 0, false
 }
@@ -151,6 +162,7 @@ func (l *Listener) leave() {
 func (q *Queue) openOrClose(archive Archive) (end uint64) {
 	q.adding.Lock()
 	defer q.adding.Unlock()
+
 	switch open := len(q.all) > 0; {
 	case open == q.open:
 	case open:
@@ -164,5 +176,6 @@ func (q *Queue) openOrClose(archive Archive) (end uint64) {
 		q.open, q.stop, q.archive, q.released, q.reached, q.lost = false, nil, nil, q.newest, q.newest, false
 		q.position.Store(q.newest.end)
 	}
+
 	return q.newest.end
 }

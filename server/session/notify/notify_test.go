@@ -77,9 +77,11 @@ func TestListeners(t *testing.T) {
 	two.Close()
 	send(q, database, "a=10", "b=11")
 	expect(t, two)
+
 	for _, l := range []*listener{one, other} {
 		l.Close()
 	}
+
 	if len(q.all)+len(q.channels) > 0 || q.open || q.stop != nil {
 		t.Errorf("after the last listener left, the queue has %d listeners and %d channels, open %t", len(q.all), len(q.channels), q.open)
 	}
@@ -90,6 +92,7 @@ func TestWoken(t *testing.T) {
 	q := New()
 	l := listen(q, database, "a")
 	defer l.Close()
+
 	for round := range 3 {
 		send(q, database, "b")
 		send(q, database, "a=1")
@@ -108,6 +111,7 @@ func TestSlowListener(t *testing.T) {
 	q := New()
 	slow, quick := listen(q, database, "a"), listen(q, database, "a")
 	defer quick.Close()
+
 	payload := strings.Repeat("x", 7999)
 	n := Capacity/len(payload) + 10
 	for i := range n {
@@ -115,15 +119,18 @@ func TestSlowListener(t *testing.T) {
 		if got := quick.read(); len(got) != 1 {
 			t.Fatalf("notification %d: got %d", i, len(got))
 		}
+
 		if i == n/2 {
 			if u := q.Usage(); u < 0.4 || u > 0.6 {
 				t.Errorf("Usage = %g, want about 0.5", u)
 			}
 		}
 	}
+
 	if e := <-slow.ended; e.Code != sqlstate.ProgramLimitExceeded || e.Severity != sqlstate.SeverityFatal {
 		t.Errorf("%v", e)
 	}
+
 	expect(t, slow)
 	if q.Usage() != 0 || len(quick.ended) > 0 {
 		t.Errorf("%g of the queue is used, %d ended", q.Usage(), len(quick.ended))
@@ -136,9 +143,11 @@ func TestMissed(t *testing.T) {
 	q.Missed() // This has no effect while there are no listeners.
 	l := listen(q, database, "a")
 	expect(t, l)
+
 	if len(l.ended) > 0 {
 		t.Error("the listener was terminated although it missed no notification")
 	}
+
 	q.Missed()
 	select {
 	case e := <-l.ended:
@@ -159,6 +168,7 @@ func TestConcurrentListeners(t *testing.T) {
 	for range readers {
 		listeners = append(listeners, listen(q, database, "a"))
 	}
+
 	var wg sync.WaitGroup
 	for s := range senders {
 		wg.Go(func() {
@@ -172,6 +182,7 @@ func TestConcurrentListeners(t *testing.T) {
 			}
 		})
 	}
+
 	for _, l := range listeners {
 		wg.Go(func() {
 			last := map[string]string{}
@@ -184,13 +195,16 @@ func TestConcurrentListeners(t *testing.T) {
 					}
 					last[sender] = i
 				}
+
 				if n < senders*each {
 					<-l.woken
 				}
 			}
+
 			l.Close()
 		})
 	}
+
 	wg.Wait()
 }
 
@@ -202,6 +216,7 @@ func TestWaitingWhileDistributed(t *testing.T) {
 	l := q.Listener(database, noArchive{}, func() {}, nil)
 	l.Listen([]string{"a"})
 	defer l.Close()
+
 	for round, end := 0, time.Now().Add(duration); time.Now().Before(end); round++ {
 		send(q, database, "a=1")
 		for looks := 0; looks < 100_000 && q.position.Load() != q.newest.end; looks++ {
@@ -211,6 +226,7 @@ func TestWaitingWhileDistributed(t *testing.T) {
 				}
 			}
 		}
+
 		expect(t, &listener{Listener: l}, "a=1")
 	}
 }

@@ -94,15 +94,19 @@ func (q *Queue) Add(index uint64, c *engine.Commit) {
 	if len(c.Notifications) == 0 {
 		return
 	}
+
 	q.adding.Lock()
 	defer q.adding.Unlock()
+
 	if !q.open {
 		return
 	}
+
 	size := uint64(0)
 	for i := range c.Notifications {
 		size += uint64(len(c.Notifications[i].Channel) + len(c.Notifications[i].Payload) + overhead)
 	}
+
 	if q.newest.end-q.position.Load() > Capacity {
 		// The queue is full: the entries that have not yet been announced to the listeners exceed Capacity. Drop
 		// the new notifications. The distribute method will then evict all listeners.
@@ -112,6 +116,7 @@ func (q *Queue) Add(index uint64, c *engine.Commit) {
 		q.newest.next = &entry{index: index, database: c.Database, sender: c.Sender, list: c.Notifications, end: q.newest.end + size}
 		q.newest = q.newest.next
 	}
+
 	if q.release(q.archive.Archived()) != 0 {
 		select {
 		case q.unarchived <- struct{}{}:
@@ -130,6 +135,7 @@ func (q *Queue) release(archived uint64) (next uint64) {
 		q.released = q.released.next
 		q.signal()
 	}
+
 	return 0
 }
 
@@ -138,6 +144,7 @@ func (q *Queue) release(archived uint64) (next uint64) {
 func (q *Queue) Acknowledged(sender uint64) {
 	q.adding.Lock()
 	defer q.adding.Unlock()
+
 	for e := q.released.next; e != nil; e = e.next {
 		if e.sender == sender {
 			q.release(e.index)
@@ -154,6 +161,7 @@ func (q *Queue) awaitArchive(ctx context.Context, archive Archive) {
 		q.adding.Lock()
 		next := q.release(max(archived, archive.Archived()))
 		q.adding.Unlock()
+
 		var retry <-chan time.Time
 		added := q.unarchived
 		if next != 0 {
@@ -163,6 +171,7 @@ func (q *Queue) awaitArchive(ctx context.Context, archive Archive) {
 			}
 			retry, added = time.After(retryArchive), nil
 		}
+
 		select {
 		case <-retry:
 		case <-added:
@@ -218,6 +227,7 @@ func (q *Queue) distribute(caller *Listener) {
 	until, lost := q.released, q.lost
 	q.lost = false
 	q.adding.Unlock()
+
 	var wake []*Listener
 	for q.reached != until {
 		e := q.reached.next
@@ -230,23 +240,29 @@ func (q *Queue) distribute(caller *Listener) {
 				}
 			}
 		}
+
 		q.reached = e
 	}
+
 	q.position.Store(until.end)
 	ended, reason := q.tooSlow(), errTooSlow
 	if lost {
 		ended, reason = q.allListeners(), errMissed
 	}
+
 	for _, l := range ended {
 		q.remove(l)
 	}
+
 	q.finishDistribute()
 	q.mu.Unlock()
+
 	for _, l := range wake {
 		if l != caller {
 			l.wake()
 		}
 	}
+
 	for _, l := range ended {
 		l.end(reason())
 	}
@@ -279,12 +295,14 @@ func (q *Queue) tooSlow() (list []*Listener) {
 	if q.reached.end-q.oldest <= Capacity {
 		return nil
 	}
+
 	for l := range q.all {
 		if l.at != nil && q.reached.end-l.from > Capacity {
 			list = append(list, l)
 			l.at = nil
 		}
 	}
+
 	q.findOldest()
 	return list
 }

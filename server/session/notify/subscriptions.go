@@ -48,6 +48,7 @@ func (s *Subscriptions) Listen(p *Pending, channel string, end bool) error {
 	if known >= maxChannels && !end {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a session cannot listen on more than %d channels", maxChannels)
 	}
+
 	p.actions = append(p.actions, listenAction{channel, end})
 	return nil
 }
@@ -65,6 +66,7 @@ func (s *Subscriptions) channelsAfterCommit(p *Pending) []string {
 			channels = append(channels, a.channel)
 		}
 	}
+
 	return channels
 }
 
@@ -95,11 +97,13 @@ func (s *Subscriptions) Commit(p *Pending) {
 	if len(p.actions) == 0 || s.listener == nil {
 		return
 	}
+
 	before := s.Channels()
 	s.listener.committed = s.channelsAfterCommit(p)
 	if !slices.ContainsFunc(p.actions, func(a listenAction) bool { return a.end }) {
 		return
 	}
+
 	s.listener.Unlisten(slices.DeleteFunc(slices.Concat(before, p.begun), func(c string) bool {
 		return slices.Contains(s.Channels(), c)
 	}))

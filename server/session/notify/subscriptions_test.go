@@ -20,6 +20,7 @@ func TestPendingNotifications(t *testing.T) {
 	p.RollbackTo(savepoint)
 	send("a")
 	send("b")
+
 	want := []engine.Notification{{Channel: "c", Payload: "a"}, {Channel: "c", Payload: "b"}}
 	if _, size := p.Size(); !slices.Equal(p.Notifications(), want) || size != 2*(2+notifiedExtra) {
 		t.Errorf("pending %v with %d bytes, want %v", p.Notifications(), size, want)
@@ -31,6 +32,7 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 	q := New()
 	var s Subscriptions
 	defer s.Close()
+
 	for _, c := range []struct {
 		listen, unlisten string
 		end              func(*Pending)
@@ -44,9 +46,11 @@ func TestSubscriptionsFollowTransactions(t *testing.T) {
 		p := new(Pending)
 		must.OK(t, s.Listen(p, c.listen, false))
 		must.OK(t, s.Listen(p, c.unlisten, true))
+
 		s.Prepare(p, func() *Listener {
 			return q.Listener(engine.PostgresDatabase, noArchive{}, func() {}, func(*sqlstate.Error) {})
 		})
+
 		c.end(p)
 		if queued := slices.Sorted(maps.Keys(s.listener.channels)); !slices.Equal(s.Channels(), c.want) || !slices.Equal(queued, c.want) {
 			t.Errorf("after LISTEN %s: the session has %v and the queue %v, want %v", c.listen, s.Channels(), queued, c.want)

@@ -106,6 +106,7 @@ func (t Tracker) Mark(table engine.OID, reason string) {
 	if !engine.IsTemporary(table) && pending[table] == "" {
 		pending[table] = reason
 	}
+
 	if db := t.Session.Database(); db != nil {
 		if marked, _ := db.TableByOID(table); keyext.TableOf(db, marked) != "" {
 			t.markKeys()
@@ -134,6 +135,7 @@ func (t Tracker) Loaded(stmt parser.Statement) {
 	if !s.RestoringDump() || s.Database() == nil {
 		return
 	}
+
 	if table := t.Target(stmt); table != nil {
 		if n := t.notes(); !slices.Contains(n.loaded[n.since:], table.OID) && restore.MustNotBeLost(s.Database(), stmt, table) {
 			n.loaded = append(n.loaded, table.OID)
@@ -157,11 +159,13 @@ func (t Tracker) RollBack(savepoint int, lost bool) {
 	if n == nil {
 		return
 	}
+
 	if lost {
 		for _, table := range n.loaded[savepoint:] {
 			t.Mark(table, restore.RolledBackRows)
 		}
 	}
+
 	n.loaded, n.since = n.loaded[:savepoint], savepoint
 }
 
@@ -180,6 +184,7 @@ func (t Tracker) lost(stmt parser.Statement, err error, reason string) {
 	if err == nil || !s.RestoringDump() || s.Database() == nil || sqlstate.CodeOf(err) == sqlstate.ReadOnlySQLTransaction {
 		return
 	}
+
 	table := t.Target(stmt)
 	if name := restore.Target(stmt); table == nil && name != nil && name.Name == engine.KeysTable && !s.ReadOnly() {
 		t.markKeys()
@@ -199,6 +204,7 @@ func (t Tracker) Unparsed(m *meter.Meter, sql string, literals parser.Strings, e
 	if t.Session.ReadOnly() {
 		return
 	}
+
 	found := false
 	note := func(name parser.RangeVar) {
 		// The columns are unknown. A COPY without a column list stands for a statement that supplies all of them.
@@ -208,8 +214,10 @@ func (t Tracker) Unparsed(m *meter.Meter, sql string, literals parser.Strings, e
 	if parser.LoadTargets(m, sql, literals, note) == nil {
 		return
 	}
+
 	head := strings.ToValidUTF8(sql[:min(len(sql), unmeteredScan)], "")
 	_ = parser.LoadTargets(nil, head, literals, note) // Only a Meter can stop it.
+
 	db := t.Session.Database()
 	if first, later := parser.MayLoad(sql); (later || (first && !found)) && db != nil {
 		for table := range db.Tables {
@@ -230,6 +238,7 @@ func (t Tracker) ChildFailed(stmt parser.Statement) {
 	if _, exists := s.LookUpRelation(c.Name); exists {
 		return
 	}
+
 	for _, name := range c.Parents {
 		if parent := t.Table(name); parent != nil && s.CheckRelationPrivilege(parent.OID, acl.Insert) == nil {
 			t.Mark(parent.OID, fmt.Sprintf("its partition or child table \"%s\" could not be created", c.Name.Name))
@@ -249,6 +258,7 @@ func (t Tracker) Filled(target engine.OID, sources []query.Source) error {
 			return s.Changes().SetComment(engine.RowsMissing(target, fmt.Sprintf("it was filled from the incomplete table \"%s\"", from.Name)))
 		}
 	}
+
 	return nil
 }
 
@@ -259,6 +269,7 @@ func (t Tracker) Changed(stmt parser.Statement, plan *query.Plan) error {
 	if len(plan.Sources()) == 0 {
 		return nil
 	}
+
 	named := t.Target(stmt)
 	for _, target := range plan.ChangeTargets() {
 		if named != nil && named.OID == target && !restore.SuppliesKeys(t.Session.Database(), stmt, named) {
@@ -268,5 +279,6 @@ func (t Tracker) Changed(stmt parser.Statement, plan *query.Plan) error {
 			return err
 		}
 	}
+
 	return nil
 }

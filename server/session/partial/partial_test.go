@@ -42,11 +42,13 @@ func newSession(t *testing.T) (*session, Tracker) {
 		id := engine.Column{Name: "id", Type: engine.OID(pgtypes.Int8), Identity: 'd'}
 		check(t, s.tx.Put(&engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Columns: []engine.Column{id}}))
 	}
+
 	check(t, s.tx.CreateSequence(engine.NewSequence{OID: sequenceS, Schema: engine.PublicNamespace, Name: "s", Owner: engine.BootstrapSuperuser,
 		Definition: engine.Definition{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1}, State: sequence.State{LastValue: 1}}}))
 	_, err := s.Commit(t.Context(), 1, s.tx.Commit())
 	check(t, err)
 	s.tx = engine.Begin(s.Catalog(), engine.PostgresDatabase, nil)
+
 	return s, Tracker{Session: s, Notes: &s.notes}
 }
 
@@ -88,11 +90,13 @@ func (s *session) Commit(ctx context.Context, owner uint64, c *engine.Commit) (r
 func (s *session) end() (marked string, warning *sqlstate.Error) {
 	warning = s.notes.Store(s, engine.PostgresDatabase, 1)
 	s.tx = engine.Begin(s.Catalog(), engine.PostgresDatabase, nil)
+
 	for i, oid := range []engine.OID{tableA, tableB} {
 		if s.Database().LacksRows(oid) {
 			marked += "ab"[i : i+1]
 		}
 	}
+
 	return marked, warning
 }
 
@@ -119,6 +123,7 @@ func TestFailedStatementMarksItsTable(t *testing.T) {
 		s, tracker := newSession(t)
 		s.denied, s.ordinary = map[engine.OID]acl.Privileges{tableA: c.denied}, c.ordinary
 		tracker.Failed(parse(t, c.sql), errRow)
+
 		if why := tracker.Tables().WhyIncomplete(tableA, false); (why != "") != (c.want == "a") || strings.Contains(why, "secret") {
 			t.Errorf("%+v: before the transaction ends, the reason for a is %q", c, why)
 		}
@@ -133,6 +138,7 @@ func TestRoleMarksOnlyWhatItCanChange(t *testing.T) {
 	s.denied = map[engine.OID]acl.Privileges{tableA: acl.Insert, sequenceS: acl.Update}
 	tracker.ChildFailed(parse(t, "CREATE TABLE child () INHERITS (a, b)"))
 	tracker.Failed(parse(t, "COPY sequence_keys FROM STDIN"), errRow)
+
 	marked, _ := s.end()
 	seq, _ := s.Database().SequenceByOID(sequenceS)
 	if cause := s.Database().Suspension(seq); marked != "b" || cause != "" {
@@ -163,6 +169,7 @@ func TestTableLoadedOnBothSidesOfASavepoint(t *testing.T) {
 	tracker.RollBack(savepoint, false)
 	tracker.Loaded(load)
 	tracker.RollBack(savepoint, true)
+
 	if got, _ := s.end(); got != "a" {
 		t.Errorf("marked %q", got)
 	}
@@ -183,9 +190,11 @@ func TestMarkSpreadsToParentsAndCopies(t *testing.T) {
 	s, tracker := newSession(t)
 	fromA := []query.Source{{Table: tableA}}
 	check(t, tracker.Filled(tableB, fromA))
+
 	if s.Database().LacksRows(tableB) {
 		t.Error("the copy of a complete table is marked")
 	}
+
 	tracker.ChildFailed(parse(t, "CREATE TABLE child () INHERITS (a)"))
 	check(t, tracker.Filled(tableB, fromA))
 	if !s.Database().LacksRows(tableB) {
@@ -226,9 +235,11 @@ func TestStoreSparesKeysInUse(t *testing.T) {
 		x := engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0", Schema: seq.Schema, Owner: seq.Owner}
 		check(t, s.tx.Put(x.Object()))
 		check(t, s.tx.Put(&engine.Table{OID: keysTable, Schema: seq.Schema, Name: engine.KeysTable, Owner: seq.Owner}))
+
 		if c.inUse {
 			check(t, s.tx.LoadKey(seq, "k", 1))
 		}
+
 		_, err := s.Commit(t.Context(), 1, s.tx.Commit())
 		check(t, err)
 		s.end()
@@ -237,6 +248,7 @@ func TestStoreSparesKeysInUse(t *testing.T) {
 		_, warning := s.end()
 		set, err := s.Counters(t.Context(), engine.SequenceID{Database: engine.PostgresDatabase, Sequence: sequenceS})
 		check(t, err)
+
 		if set.Suspended() != c.want || (warning != nil) != c.want {
 			t.Errorf("%+v: suspended: %v, warning: %v", c, set.Suspended(), warning)
 		}
@@ -251,6 +263,7 @@ func TestRejectedLabelOutlastsTheRollback(t *testing.T) {
 	check(t, err)
 	tracker.LabelRejected(sequenceS)
 	s.end()
+
 	if s.Database().HasMarker(supplied) {
 		t.Error("the secret still counts as supplied")
 	}

@@ -33,9 +33,11 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 	if taken == nil || len(taken.pending)+len(taken.keys)+len(taken.rejected) == 0 {
 		return nil
 	}
+
 	// The statement's context would not do, because the session may be closing.
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
+
 	// Retry a conflict until the timeout, because any number of sessions can be marking the same objects.
 	const attempts = 3 // The limit for other errors.
 	for attempt := 1; ; attempt++ {
@@ -43,18 +45,22 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 		if tx.Database() == nil {
 			return nil
 		}
+
 		markTables(tx, taken.pending)
 		for _, seq := range taken.rejected {
 			_ = tx.DropMarker(engine.SecretSuppliedMarker(seq)) // Cannot fail: nothing depends on a marker.
 		}
+
 		suspends := suspendKeys(ctx, b, tx, taken.keys)
 		if !tx.Dirty() {
 			return nil
 		}
+
 		result, err := b.Commit(ctx, owner, tx.Commit())
 		if err == nil && result.Err != nil {
 			err = result.Err
 		}
+
 		retry := err != nil && ctx.Err() == nil && (attempt < attempts || sqlstate.CodeOf(err) == sqlstate.SerializationFailure)
 		if !retry || b.CatchUp(ctx) != nil {
 			if suspends {
@@ -88,6 +94,7 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine
 		if !ok {
 			continue
 		}
+
 		switch set, err := b.Counters(ctx, engine.SequenceID{Database: db.OID, Sequence: oid}); {
 		case !db.HasKeysExtension(): // The marker keeps the keys from restarting after CREATE EXTENSION.
 			if db.Suspension(seq) == "" {
@@ -98,7 +105,9 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine
 		case err != nil || !current || !set.Suspended():
 			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
 		}
+
 		suspends = true
 	}
+
 	return suspends && (!db.HasKeysExtension() || tx.TouchKeys() == nil)
 }

@@ -30,10 +30,12 @@ func (r *Registry) AddKeys(s *Set, id engine.SequenceID, set *counters.Set) {
 	view := keyView{id, weak.Make(set)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(s.keys) == cap(s.keys) {
 		s.keys = slices.DeleteFunc(s.keys, func(v keyView) bool { return v.set.Value() == nil })
 		s.keys = slices.Grow(s.keys, len(s.keys))
 	}
+
 	s.keys = append(s.keys, view)
 }
 
@@ -48,6 +50,7 @@ func (r *Registry) measureKeys(state State) map[*Set]int64 {
 		}
 	}
 	r.mu.Unlock()
+
 	noWait, cancel := context.WithCancel(context.Background())
 	cancel() // Omit the keys that a large commit is changing. Memory is scarcest during such a commit.
 	sizes := map[*Set]int64{}
@@ -60,5 +63,6 @@ func (r *Registry) measureKeys(state State) map[*Set]int64 {
 			}
 		}
 	}
+
 	return sizes
 }

@@ -58,9 +58,11 @@ func (r *Registry) NewSet(charge func(bytes int64)) *Set {
 	s := &Set{charge: charge}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.sets == nil {
 		r.sets = map[*Set]struct{}{}
 	}
+
 	r.sets[s] = struct{}{}
 	return s
 }
@@ -92,6 +94,7 @@ func (r *Registry) AddTable(s *Set, database engine.OID, rows *engine.Rows) {
 	version := weak.Make(rows)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if s.tables == nil {
 		s.tables = map[weak.Pointer[engine.Rows]]engine.OID{}
 	}
@@ -99,6 +102,7 @@ func (r *Registry) AddTable(s *Set, database engine.OID, rows *engine.Rows) {
 		maps.DeleteFunc(s.tables, func(p weak.Pointer[engine.Rows], _ engine.OID) bool { return p.Value() == nil })
 		s.pruneAt = 2*len(s.tables) + 16
 	}
+
 	s.tables[version] = database
 }
 
@@ -113,6 +117,7 @@ func (r *Registry) Measure(state State) {
 		versions := slices.SortedFunc(maps.Keys(holders), func(a, b *engine.Rows) int {
 			return cmp.Compare(b.LastUsed(), a.LastUsed())
 		})
+
 		newer := now.Rows(id.database, id.table)
 		for _, version := range versions {
 			bytes := int64(0)
@@ -123,14 +128,17 @@ func (r *Registry) Measure(state State) {
 			newer = version
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	users := map[Cache]int64{}
 	for s := range r.sets {
 		for _, c := range s.caches {
 			users[c]++
 		}
 	}
+
 	for s := range r.sets {
 		for _, c := range s.caches {
 			sizes[s] += c.Evicted() / users[c]
@@ -152,7 +160,9 @@ func (r *Registry) oldVersions(now *engine.Contents) map[tableID]map[*engine.Row
 		}
 		old[id][rows] = append(old[id][rows], holders...)
 	}
+
 	snapshots := map[*engine.Contents][]*Set{}
+
 	r.mu.Lock()
 	for s := range r.sets {
 		if s.snapshot != nil && s.snapshot != now {
@@ -163,8 +173,10 @@ func (r *Registry) oldVersions(now *engine.Contents) map[tableID]map[*engine.Row
 		}
 	}
 	r.mu.Unlock()
+
 	for c, holders := range snapshots {
 		c.EachTable(func(database engine.OID, rows *engine.Rows) { add(database, rows, holders...) })
 	}
+
 	return old
 }

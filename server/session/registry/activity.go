@@ -72,6 +72,7 @@ func (e *Entry) Row() query.Activity {
 		row.WaitType, row.Wait = "Extension", e.wait
 	}
 	e.mu.Unlock() // Scanning a long text must not block the session or Registry.TrimIdle.
+
 	row.Text = parser.HidePasswords(row.Text)
 	return row
 }
@@ -94,6 +95,7 @@ func (e *Entry) Begin(text string, start time.Time) {
 	} else {
 		now = start.UnixMicro()
 	}
+
 	e.mu.Lock()
 	e.beginLocked(text, now)
 	e.mu.Unlock()
@@ -116,11 +118,13 @@ func (e *Entry) BeginAndEnd(text string, status byte, transaction time.Time) {
 	if status == 'I' && e.state == stateIdle && e.statement == now && e.changed == e.statement && e.text == text {
 		return
 	}
+
 	e.mu.Lock()
 	e.beginLocked(text, now)
 	if !transaction.IsZero() {
 		e.transaction = transaction.UnixMicro()
 	}
+
 	e.setIdleLocked(status)
 	e.mu.Unlock()
 }
@@ -138,6 +142,7 @@ func (e *Entry) setIdleLocked(status byte) {
 	if len(e.text) > maxIdleText {
 		e.text = shorten(e.text)
 	}
+
 	switch status {
 	case 'T':
 		e.state = stateInTransaction
@@ -201,9 +206,11 @@ func (e *Entry) ResetTrimmed() {
 func (e *Entry) shouldTrim(before int64) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.state != stateIdle || e.changed >= before || e.trimmedAt == e.changed {
 		return false
 	}
+
 	e.trimmedAt = e.changed
 	return true
 }

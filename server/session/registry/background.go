@@ -7,8 +7,10 @@ import "time"
 func (r *Registry) run(stop chan struct{}) {
 	check := time.NewTicker(trimCheckInterval)
 	defer check.Stop()
+
 	disconnects := time.NewTicker(disconnectCheckInterval)
 	defer disconnects.Stop()
+
 	for {
 		select {
 		case now := <-check.C:
@@ -35,11 +37,13 @@ const (
 func (r *Registry) TrimIdle(before time.Time) (trimmed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, e := range r.sessions {
 		if e.shouldTrim(before.UnixMicro()) && e.member.Trim() {
 			trimmed++
 		}
 	}
+
 	return trimmed
 }
 
@@ -59,6 +63,7 @@ func (r *Registry) terminateDisconnected(before time.Time) {
 		}
 	}
 	r.mu.Unlock()
+
 	for _, e := range long {
 		e.member.CheckClient()
 	}

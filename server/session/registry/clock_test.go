@@ -19,10 +19,12 @@ func TestClockTicksOnlyUnderLoad(t *testing.T) {
 					t.Fatalf("the clock lags by %v", lag)
 				}
 			}
+
 			if ticks := c.micros.Load() != 0; ticks != load.ticks {
 				t.Errorf("with a read every %v, a timer runs: %v", load.pause, ticks)
 			}
 		}
+
 		time.Sleep(time.Second)
 		if c.micros.Load() != 0 {
 			t.Error("the timer still runs on an idle server")

@@ -29,9 +29,11 @@ func (c *closedSessions) add(e *Entry) {
 		delete(c.who, c.order[0].pid)
 		c.order = c.order[1:]
 	}
+
 	if c.who == nil {
 		c.who = map[uint32]engine.Holder{}
 	}
+
 	c.who[pid] = e.holder()
 	c.order = append(c.order, closedSession{pid, now})
 }
@@ -43,9 +45,11 @@ func (e *Entry) holder() engine.Holder {
 	e.mu.Lock()
 	application := e.application
 	e.mu.Unlock()
+
 	if len(application) > maxApplication {
 		application = strings.Clone(application[:maxApplication])
 	}
+
 	return engine.Holder{Role: e.login.Name, Application: application, Address: e.Client()}
 }
 

@@ -20,10 +20,12 @@ func (e *Entry) CheckDatabaseNotInUse(database engine.OID, format, name string) 
 	if err != nil || n == 0 {
 		return err
 	}
+
 	detail := "There is 1 other session using the database."
 	if n > 1 {
 		detail = "There are " + strconv.Itoa(n) + " other sessions using the database."
 	}
+
 	return sqlstate.Errorf(sqlstate.ObjectInUse, format, name).WithDetail("%s", detail)
 }
 
@@ -37,11 +39,13 @@ func (e *Entry) awaitAlone(database engine.OID) (int, error) {
 		if n == 0 {
 			return 0, nil
 		}
+
 		if over == nil {
 			timer := time.NewTimer(databaseInUseTimeout)
 			defer timer.Stop()
 			over = timer.C
 		}
+
 		select {
 		case <-departed:
 		case <-over:
@@ -58,6 +62,7 @@ func (e *Entry) awaitAlone(database engine.OID) (int, error) {
 func (r *Registry) countOtherSessions(database engine.OID, except *Entry) (n int, departed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	n = r.occupants[database]
 	if except.database == database {
 		n--
@@ -65,6 +70,7 @@ func (r *Registry) countOtherSessions(database engine.OID, except *Entry) (n int
 	if n > 0 && r.departed == nil {
 		r.departed = make(chan struct{})
 	}
+
 	return n, r.departed
 }
 
@@ -73,6 +79,7 @@ func (e *Entry) TerminateOthers(database engine.OID) {
 	r := e.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, other := range r.sessions {
 		if other.database == database && other != e {
 			other.member.Terminate(errTerminated())

@@ -21,9 +21,11 @@ func (r *Registry) localLocks() []query.Lock {
 	r.mu.Lock()
 	backend := r.backend
 	r.mu.Unlock()
+
 	if backend == nil {
 		return nil
 	}
+
 	return r.locksWith(backend.Locks(), backend.Leads())
 }
 
@@ -36,6 +38,7 @@ func (r *Registry) locksWith(known []engine.LockState, complete bool) []query.Lo
 		sessions[uint64(uint32(pid))] = e
 	}
 	r.mu.Unlock()
+
 	now := time.Now()
 	list := &lockList{sessions: sessions, waits: map[uint64]engine.LockState{}, complete: complete, now: now}
 	for _, k := range known {
@@ -47,14 +50,17 @@ func (r *Registry) locksWith(known []engine.LockState, complete bool) []query.Lo
 			list.waits[k.Owner] = k
 		}
 	}
+
 	for owner, e := range sessions {
 		list.addSessionLocks(owner, e)
 	}
+
 	list.addPresumedWaits()
 	slices.SortFunc(list.locks, func(a, b query.Lock) int {
 		return cmp.Or(cmp.Compare(a.PID, b.PID), cmp.Compare(b.Type, a.Type), cmp.Compare(a.Relation, b.Relation),
 			cmp.Compare(a.Class, b.Class), cmp.Compare(a.Object, b.Object), cmp.Compare(a.Mode, b.Mode))
 	})
+
 	return list.locks
 }
 
@@ -74,11 +80,13 @@ func (l *lockList) lockOf(k engine.LockState) query.Lock {
 	if k.Sequence == (engine.SequenceID{}) {
 		lock = locks.StatusOf(k.Tag, engine.LockModeNamed(k.Mode))
 	}
+
 	lock.PID = int32(uint32(k.Owner))
 	lock.Granted = k.Granted
 	if !k.Granted {
 		lock.WaitStart = l.now.UnixMicro() - k.Waited
 	}
+
 	return lock
 }
 
@@ -91,6 +99,7 @@ func (l *lockList) addRemoteLock(k engine.LockState) {
 		}
 		l.setBlockers(&lock, k.Tag, 0, k.Blockers)
 	}
+
 	lock.Owner = fmt.Sprintf("%d/0", lock.PID)
 	l.locks = append(l.locks, lock)
 }
@@ -109,25 +118,30 @@ func (l *lockList) addSessionLocks(owner uint64, e *Entry) {
 	if a.TransactionID != 0 {
 		add(query.Lock{Type: "transactionid", TransactionID: a.TransactionID, Mode: "ExclusiveLock", Granted: true})
 	}
+
 	held, wanted := e.member.Locks().Status()
 	for _, lock := range held {
 		lock.Granted = true
 		add(lock)
 	}
+
 	wait, known := l.waits[owner]
 	switch {
 	case wanted != nil:
 		lock := wanted.Lock
 		lock.PID, lock.Owner = a.PID, who
 		lock.WaitStart = wanted.Since.UnixMicro()
+
 		if lock.Type == "transactionid" {
 			l.setBlockers(&lock, wanted.Tag, wanted.Modes, wait.Blockers)
 		}
+
 		if known {
 			l.locks = append(l.locks, lock)
 		} else if !l.complete {
 			l.asked = append(l.asked, lock)
 		}
+
 	case known: // The leader reports that the session is waiting for a lock, so it is blocked in nextval or setval.
 		add(l.lockOf(wait))
 	}
@@ -159,6 +173,7 @@ func (l *lockList) setBlockers(lock *query.Lock, tag engine.LockTag, modes engin
 		}
 		slices.Sort(owners)
 	}
+
 	for _, owner := range owners {
 		lock.Blockers = append(lock.Blockers, int32(uint32(owner)))
 		if e := l.sessions[owner]; e != nil && lock.TransactionID == 0 {

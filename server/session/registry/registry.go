@@ -138,21 +138,26 @@ func (r *Registry) Join(e *Entry, who Session) error {
 	e.registry, e.member, e.login, e.pid, e.database = r, who.Member, user, int32(who.PID), db.OID
 	e.address, e.port, e.tls = who.Address, int32(who.Port), who.TLS
 	e.application, e.start, e.changed = who.Application, start, start
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if db.ConnectionLimit >= 0 && !user.Superuser && r.occupants[db.OID] >= int(db.ConnectionLimit) {
 		return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many connections for database \"%s\"", db.Name)
 	}
+
 	r.sessions[e.pid], r.backend = e, who.Backend
 	r.occupants[db.OID]++
 	r.forgetDroppedDatabases()
 	counted := r.databases[db.OID]
 	counted.Sessions++
 	r.databases[db.OID] = counted
+
 	if r.stop == nil {
 		r.stop = make(chan struct{})
 		go r.run(r.stop)
 	}
+
 	return nil
 }
 
@@ -161,12 +166,14 @@ func (e *Entry) Leave(final Counts) {
 	r := e.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.sessions[e.pid] == e {
 		delete(r.sessions, e.pid)
 		r.occupants[e.database]--
 		if r.occupants[e.database] == 0 {
 			delete(r.occupants, e.database)
 		}
+
 		r.addClosedCounts(e.database, final)
 		if final.Values > 0 {
 			r.closed.add(e)
@@ -176,6 +183,7 @@ func (e *Entry) Leave(final Counts) {
 			r.departed = nil
 		}
 	}
+
 	if len(r.sessions) == 0 && r.stop != nil {
 		close(r.stop)
 		r.stop, r.backend = nil, nil
@@ -192,12 +200,14 @@ func (r *Registry) Activity() []query.Activity {
 			waits[l.PID] = l.Type
 		}
 	}
+
 	for i, e := range sessions {
 		list[i] = e.Row()
 		if what := waits[list[i].PID]; what != "" && list[i].State == "active" {
 			list[i].WaitType, list[i].Wait = "Lock", what
 		}
 	}
+
 	slices.SortFunc(list, func(a, b query.Activity) int { return cmp.Compare(a.PID, b.PID) })
 	return list
 }

@@ -41,10 +41,12 @@ func (m *fakeMember) Locks() *locks.Set               { return &m.locks }
 func (m *fakeMember) Cancel()                         { m.ctx.Cancel(sqlstate.New(sqlstate.QueryCanceled, "canceled")) }
 func (m *fakeMember) Terminate(cause *sqlstate.Error) { m.ctx.Terminate(cause) }
 func (m *fakeMember) CheckClient()                    { m.checks.Add(1) }
+
 func (m *fakeMember) Trim() bool {
 	m.trims.Add(1)
 	return true
 }
+
 func (m *fakeMember) ReleaseCatalogs()     {}
 func (m *fakeMember) Usage() (Usage, bool) { return m.usage, true }
 
@@ -89,6 +91,7 @@ func TestClosedSession(t *testing.T) {
 		first.Publish(Counts{Statements: 1})
 		second.Publish(Counts{Statements: 10, Values: 20, Commits: 30})
 		first.Leave(Counts{Statements: 2, Values: 3, Commits: 4})
+
 		statements, values := r.Totals()
 		if all := r.DatabaseStatistics(testDatabase.OID); statements != 12 || values != 23 || all.Commits != 34 || all.Sessions != 2 {
 			t.Errorf("%d statements, %d values, statistics %+v", statements, values, all)
@@ -105,6 +108,7 @@ func TestSignal(t *testing.T) {
 		second.run("SELECT 1")
 		target, err := first.Host(nil).Find(2)
 		must.OK(t, err)
+
 		if r.Signal(2, target.Start-1, true) || second.ctx.Pending() != nil {
 			t.Error("a signal for an earlier session was delivered")
 		}
@@ -139,10 +143,12 @@ func TestDatabaseInUse(t *testing.T) {
 		if err := first.CheckDatabaseNotInUse(testDatabase.OID, "%s is in use", "postgres"); sqlstate.CodeOf(err) != sqlstate.ObjectInUse {
 			t.Errorf("with another session: %v", err)
 		}
+
 		first.TerminateOthers(testDatabase.OID)
 		if first.ctx.Terminated() != nil || second.ctx.Terminated() == nil {
 			t.Error("TerminateOthers must terminate only the other session")
 		}
+
 		time.AfterFunc(databaseInUseTimeout/2, func() { second.Leave(Counts{}) })
 		must.OK(t, first.CheckDatabaseNotInUse(testDatabase.OID, "%s is in use", "postgres"))
 	})
@@ -166,17 +172,20 @@ func TestShedSuspect(t *testing.T) {
 		computing.usage.Computing, pinning.usage.Catalog = true, old
 		computing.run("SELECT count(*) FROM t, t u")
 		pinning.BeginAndEnd("DECLARE c CURSOR FOR TABLE t", 'T', time.Time{})
+
 		expect := func(when string, current *engine.Catalog, want budget.Outcome) {
 			t.Helper()
 			if got := r.ShedSuspect(budget.Shortage{}, current); got != want {
 				t.Errorf("%s: outcome %v, want %v", when, got, want)
 			}
 		}
+
 		expect("at once", nil, budget.Spared)
 		time.Sleep(2 * suspectTransaction)
 		expect("with the current catalog", old, budget.Spared)
 		expect("the statement", nil, budget.Canceled)
 		expect("the transaction", nil, budget.Terminated)
+
 		if computing.ctx.Terminated() != nil || pinning.ctx.Terminated() == nil {
 			t.Error("the wrong session was terminated")
 		}
@@ -190,6 +199,7 @@ func TestExportedSnapshot(t *testing.T) {
 		if _, got, err := second.ImportSnapshot(id); got != contents || err != nil {
 			t.Errorf("during the transaction: %p, %v", got, err)
 		}
+
 		first.ForgetSnapshots([]string{id})
 		if _, _, err := second.ImportSnapshot(id); sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue {
 			t.Errorf("after the transaction: %v", err)

@@ -49,6 +49,7 @@ func (r *Registry) ShedSuspect(why budget.Shortage, current *engine.Catalog) bud
 			return outcome
 		}
 	}
+
 	return budget.Spared
 }
 
@@ -58,6 +59,7 @@ func (r *Registry) mostSequences(limit int64) (largest *Entry) {
 	var most, total int64
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, e := range r.sessions {
 		if u, ok := e.member.Usage(); ok && e.member.Context().Terminated() == nil {
 			total += u.Sequences
@@ -66,9 +68,11 @@ func (r *Registry) mostSequences(limit int64) (largest *Entry) {
 			}
 		}
 	}
+
 	if total <= limit {
 		return nil
 	}
+
 	return largest
 }
 
@@ -76,13 +80,16 @@ func (r *Registry) mostSequences(limit int64) (largest *Entry) {
 func (r *Registry) suspects(current *engine.Catalog) (statement, transaction *Entry) {
 	oldestStatement := time.Now().Add(-suspectStatement).UnixMicro()
 	oldestTransaction := time.Now().Add(-suspectTransaction).UnixMicro()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, e := range r.sessions {
 		u, ok := e.member.Usage()
 		if !ok || e.member.Context().PendingNow() {
 			continue
 		}
+
 		began, opened := e.started()
 		if current == nil && u.Computing && began < oldestStatement {
 			statement, oldestStatement = e, began
@@ -91,5 +98,6 @@ func (r *Registry) suspects(current *engine.Catalog) (statement, transaction *En
 			transaction, oldestTransaction = e, opened
 		}
 	}
+
 	return statement, transaction
 }

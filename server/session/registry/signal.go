@@ -27,6 +27,7 @@ func (r *Registry) Find(pid int32) *query.Target {
 	if e == nil {
 		return nil
 	}
+
 	start, role := e.start, e.login.OID
 	return &query.Target{
 		Start: start, Role: role, Superuser: engine.Access{Catalog: backend.Catalog()}.Superuser(role),
@@ -45,6 +46,7 @@ func (r *Registry) Signal(pid int32, start int64, terminate bool) bool {
 	default:
 		e.member.Cancel()
 	}
+
 	return true
 }
 
@@ -76,6 +78,7 @@ func (h host) Find(pid int32) (*query.Target, error) {
 		}
 		return t, nil
 	}
+
 	return h.Registry.Find(pid), nil
 }
 
@@ -84,14 +87,17 @@ func (h host) ClusterActivity() ([]query.Activity, error) {
 	if h.Cluster == nil {
 		return h.Activity(), nil
 	}
+
 	ctx := h.caller.member.Context()
 	list, warnings, err := h.Cluster.Activity(ctx)
 	if err != nil {
 		return nil, ctx.ClientError(err)
 	}
+
 	for _, w := range warnings {
 		h.notice(w)
 	}
+
 	list = append(list, h.Activity()...)
 	slices.SortFunc(list, func(a, b query.Activity) int { return cmp.Compare(a.PID, b.PID) })
 	return list, nil

@@ -32,11 +32,13 @@ func storeIfChanged(to *atomic.Uint64, n uint64) {
 func (r *Registry) Totals() (statements, values uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	statements, values = r.closedTotals.statements, r.closedTotals.values
 	for _, e := range r.sessions {
 		statements += e.published.statements.Load()
 		values += e.published.values.Load()
 	}
+
 	return statements, values
 }
 
@@ -44,6 +46,7 @@ func (r *Registry) Totals() (statements, values uint64) {
 func (r *Registry) DatabaseStatistics(db engine.OID) query.DatabaseStatistics {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	all := r.databases[db]
 	for _, e := range r.sessions {
 		if e.database == db {
@@ -51,6 +54,7 @@ func (r *Registry) DatabaseStatistics(db engine.OID) query.DatabaseStatistics {
 			all.Rollbacks += int64(e.published.rollbacks.Load())
 		}
 	}
+
 	return all
 }
 
@@ -60,11 +64,13 @@ func (r *Registry) forgetDroppedDatabases() {
 	if len(r.databases) < max(r.sweepAt, minSweep) {
 		return
 	}
+
 	c := r.backend.Catalog()
 	maps.DeleteFunc(r.databases, func(oid engine.OID, _ query.DatabaseStatistics) bool {
 		_, exists := c.DatabaseByOID(oid)
 		return !exists
 	})
+
 	r.sweepAt = 2 * len(r.databases)
 }
 
@@ -83,6 +89,7 @@ func (e *Entry) CountError(code sqlstate.Code) {
 	r, db := e.registry, e.database
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.errors[string(code[:2])]++
 	if code == sqlstate.DeadlockDetected {
 		counted := r.databases[db]

@@ -21,10 +21,12 @@ func TestCountersOfDroppedDatabasesAreRemoved(t *testing.T) {
 		}
 		e.Leave(Counts{})
 	}
+
 	visit(engine.PostgresDatabase)
 	for dropped := range engine.OID(1000) {
 		visit(20000 + dropped)
 	}
+
 	if len(r.databases) > 100 || r.DatabaseStatistics(engine.PostgresDatabase).Sessions != 1 {
 		t.Errorf("%d databases, with %+v for an existing one", len(r.databases), r.DatabaseStatistics(engine.PostgresDatabase))
 	}

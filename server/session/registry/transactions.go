@@ -73,6 +73,7 @@ func (t *transactionIDs) skipTo(next uint64) {
 	if next <= t.next {
 		return
 	}
+
 	if n := len(t.skipped); n > 0 && t.skipped[n-1].end == t.next {
 		t.skipped[n-1].end = next
 	} else {
@@ -81,6 +82,7 @@ func (t *transactionIDs) skipTo(next uint64) {
 			t.first, t.skipped = max(t.first, t.skipped[0].end), t.skipped[1:]
 		}
 	}
+
 	t.next = next
 }
 
@@ -104,14 +106,17 @@ func (t *transactionIDs) wasSkipped(id uint64) bool {
 func (t *transactionIDs) show(id, floor uint64, rank, nodes int, now time.Time) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.setRank(rank, nodes)
 	t.skipTo(floor + 1)
+
 	if n := uint64(nodes); n > 1 {
 		next := max(t.next, uint64(now.UnixMicro()))
 		t.skipTo(next + (n+uint64(rank)-next%n)%n)
 	} else if id != 0 && (len(t.skipped) == 0 || id >= t.skipped[len(t.skipped)-1].end) {
 		return id
 	}
+
 	delete(t.running, id)
 	t.snapshot.Store(nil)
 	return t.assignLocked()
@@ -121,15 +126,19 @@ func (t *transactionIDs) show(id, floor uint64, rank, nodes int, now time.Time) 
 func (t *transactionIDs) end(id uint64, outcome sqlstate.Outcome) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if _, ok := t.running[id]; !ok {
 		return
 	}
+
 	delete(t.running, id)
 	t.last = max(t.last, id)
 	t.snapshot.Store(nil)
+
 	if outcome == sqlstate.Committed {
 		return
 	}
+
 	t.failed[id] = outcome
 	t.order = append(t.order, id)
 	if len(t.order) > maxAborted {
@@ -157,8 +166,10 @@ func (r *Registry) HasOtherNodes() bool {
 func (r *Registry) TransactionStatus(id uint64) (string, error) {
 	rank, nodes := r.rank()
 	t := &r.xids
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.setRank(rank, nodes)
 	_, running := t.running[id]
 	switch {
@@ -177,6 +188,7 @@ func (r *Registry) TransactionStatus(id uint64) (string, error) {
 	case id < t.first, t.failed[id] == sqlstate.Unknown, t.wasSkipped(id):
 		return "", nil
 	}
+
 	return "committed", nil
 }
 
@@ -187,6 +199,7 @@ func (r *Registry) Finished(floor uint64) *pgtypes.Snapshot {
 	if s := t.snapshot.Load(); s != nil && s.Max > floor {
 		return s
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.finished(floor)
@@ -197,12 +210,16 @@ func (r *Registry) Extend(s *pgtypes.Snapshot, floor uint64) *pgtypes.Snapshot {
 	if s.Max > floor {
 		return s
 	}
+
 	t := &r.xids
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.snapshot.Load() != s {
 		return s
 	}
+
 	return t.finished(floor)
 }
 
@@ -217,6 +234,7 @@ func (t *transactionIDs) finished(floor uint64) *pgtypes.Snapshot {
 			s.Running = append(s.Running, id)
 		}
 	}
+
 	t.snapshot.Store(s)
 	return s
 }
@@ -265,6 +283,7 @@ func (e *Entry) ExportSnapshot(finished *pgtypes.Snapshot, contents *engine.Cont
 	r := e.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.exported++
 	id := fmt.Sprintf("%08X-%08X-%d", uint32(e.pid), r.exported, n)
 	r.snapshots[id] = exportedSnapshot{e.database, finished, contents}
@@ -276,12 +295,14 @@ func (e *Entry) ImportSnapshot(id string) (*pgtypes.Snapshot, *engine.Contents, 
 	e.registry.mu.Lock()
 	x, ok := e.registry.snapshots[id]
 	e.registry.mu.Unlock()
+
 	switch {
 	case !ok:
 		return nil, nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", id)
 	case x.database != e.database:
 		return nil, nil, sqlstate.New(sqlstate.FeatureNotSupported, "cannot import a snapshot from a different database")
 	}
+
 	return x.finished, x.contents, nil
 }
 
@@ -290,8 +311,10 @@ func (e *Entry) ForgetSnapshots(ids []string) {
 	if len(ids) == 0 {
 		return
 	}
+
 	e.registry.mu.Lock()
 	defer e.registry.mu.Unlock()
+
 	for _, id := range ids {
 		delete(e.registry.snapshots, id)
 	}

@@ -48,9 +48,11 @@ func watch[T any](w *watcher, kind string, object *T, holder any) {
 func (l *Leaks) count(what string, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.alive == nil {
 		l.alive = map[string]int{}
 	}
+
 	l.alive[what] += n
 	if l.alive[what] == 0 {
 		delete(l.alive, what)
@@ -68,13 +70,16 @@ func (l *Leaks) Await() error {
 		removeStoppedTimers()
 		runtime.GC()
 		time.Sleep(pause) // Cleanups run in the background.
+
 		l.mu.Lock()
 		left = slices.Sorted(maps.Keys(l.alive))
 		l.mu.Unlock()
+
 		if len(left) == 0 {
 			return nil
 		}
 	}
+
 	return fmt.Errorf("%d kinds of objects are still in memory, such as:\n%s", len(left), strings.Join(left[:min(len(left), 20)], "\n"))
 }
 
@@ -83,12 +88,15 @@ func (l *Leaks) Await() error {
 // timers are first moved to one.
 func removeStoppedTimers() {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
 	var timers [4000]*time.Timer
 	for i := range timers {
 		timers[i] = time.AfterFunc(time.Hour, func() {})
 	}
+
 	for _, t := range timers {
 		t.Stop()
 	}
+
 	runtime.Gosched()
 }

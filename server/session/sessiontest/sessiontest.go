@@ -56,18 +56,23 @@ func start(logger *slog.Logger, wrap func(session.Backend) session.Backend, w *w
 	if err != nil {
 		return nil, err
 	}
+
 	store, directory := storebackend.New(), session.NewDirectory()
 	store.Notify = directory.Sessions.Notifications.Add
+
 	shared := session.Config{
 		Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
 		Budget: budget.NewNode(memoryLimit, memoryLimit, 1),
 	}
+
 	sessions := &handler{Config: shared, watcher: w}
 	sessions.Backend = wrap(backend{store, w, shared})
+
 	s := &Server{
 		Directory: directory, Hold: store.Hold, listener: listener, served: make(chan error, 1), shared: sessions,
 		server: server.New(server.Config{Handler: sessions, Logger: logger}),
 	}
+
 	sessions.server = s.server
 	go func() { s.served <- s.server.Serve(listener) }()
 	return s, nil
@@ -91,6 +96,7 @@ func (s *Server) Drain() { s.server.Drain() }
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
+
 	err := s.server.Shutdown(ctx)
 	if served := <-s.served; !errors.Is(served, server.ErrServerClosed) {
 		return errors.Join(err, served)
@@ -98,6 +104,7 @@ func (s *Server) Close() error {
 	if err != nil {
 		return err
 	}
+
 	s.shared.Statements.Indexes().Clear() // A real server evicts the indexes of dropped tables in the background.
 	return s.shared.Budget.CheckReleased()
 }
@@ -114,13 +121,16 @@ func (h *handler) Begin(c *server.Client) (server.Session, error) {
 	cfg.Conn, cfg.PID, cfg.Secret = c.Conn, c.PID, c.Secret
 	cfg.Address, cfg.Port = session.SplitAddress(c.Conn.RemoteAddr())
 	cfg.User, cfg.Database, cfg.Options = c.Startup.User, c.Startup.Database, c.Startup.Options
+
 	for _, p := range c.Startup.Parameters {
 		cfg.Parameters = append(cfg.Parameters, settings.Parameter(p))
 	}
+
 	s, err := session.New(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	watch(h.watcher, "session", s, h.server)
 	c.OnCancel(s.Cancel)
 	c.OnTerminate(s.Terminate)

@@ -30,6 +30,7 @@ func newSession(t *testing.T) *session {
 	catalog := engine.NewStore().Catalog()
 	db, _ := catalog.Database("postgres")
 	tx := engine.Begin(catalog, db.OID, nil)
+
 	table := func(oid engine.OID, name string) *engine.Table {
 		return &engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser}
 	}
@@ -38,6 +39,7 @@ func newSession(t *testing.T) *session {
 			t.Fatal(err)
 		}
 	}
+
 	return &session{db: tx.Database(), at: sequence.State{LastValue: 3, IsCalled: true}}
 }
 
@@ -57,6 +59,7 @@ func (s *session) Sequence(oid engine.OID) (*engine.Sequence, error) {
 func (s *session) Settable(oid engine.OID, _ string) (*engine.Sequence, error) {
 	return s.Sequence(oid)
 }
+
 func (s *session) Disposable() bool                                 { return s.disposable }
 func (s *session) Epoch(engine.OID) uint64                          { return 1 }
 func (s *session) Cached(engine.OID) uint64                         { return 0 }
@@ -87,12 +90,14 @@ func TestGuard(t *testing.T) {
 			for _, value := range test.firstRows {
 				(&Guard{Targets: []engine.OID{unused}}).Allocated(s, seqOID, value)
 			}
+
 			before := s.at
 			_, err := run(&Guard{Sources: []query.Source{{Table: test.source}}}, s)
 			if rejected := sqlstate.CodeOf(err) == sqlstate.ObjectNotInPrerequisiteState && s.at == before; (allowed && err != nil) || (!allowed && !rejected) {
 				t.Errorf("%s, %s: got %v, want allowed=%t", test.name, call, err, allowed)
 			}
 		}
+
 		check("forward", test.forward, func(g *Guard, s *session) (int64, error) { return g.SetVal(s, seqOID, 10, true) })
 		check("backward", test.backward, func(g *Guard, s *session) (int64, error) { return g.SetVal(s, seqOID, 1, false) })
 		check("seqd.advance", test.advance, func(g *Guard, s *session) (int64, error) { return g.Advance(s, seqOID, 10) })

@@ -25,13 +25,16 @@ func (s *Set) Restore(p Savepoint, names []string) {
 	if p.inTransaction {
 		committed = p.onCommit
 	}
+
 	for _, name := range names {
 		key := strings.ToLower(name)
 		was, _ := committed.get(key)
+
 		e, ok := s.onCommit.get(key)
 		if e == was {
 			e, ok = p.values.get(key)
 		}
+
 		if ok {
 			s.store(key, &e, true)
 		} else {
@@ -45,10 +48,12 @@ func checkExtraChecks(p *parameter, value, _ string) (string, error) {
 	if strings.EqualFold(value, "all") || strings.EqualFold(value, "none") {
 		return value, nil
 	}
+
 	words, err := parser.SplitIdentifierList(value)
 	if err != nil {
 		return "", p.invalid(value).WithDetail("List syntax is invalid.")
 	}
+
 	for _, word := range words {
 		switch lower := strings.ToLower(word); {
 		case lower == "all" || lower == "none":
@@ -57,5 +62,6 @@ func checkExtraChecks(p *parameter, value, _ string) (string, error) {
 			return "", p.invalid(value).WithDetail("Unrecognized key word: \"%s\".", word)
 		}
 	}
+
 	return value, nil
 }

@@ -34,10 +34,12 @@ func Warning(name, value string) *sqlstate.Error {
 	if !ok {
 		return nil
 	}
+
 	value, err := Canonical(key, value)
 	if err != nil || slices.Contains(x.matching, value) {
 		return nil
 	}
+
 	return sqlstate.Warningf(sqlstate.FeatureNotSupported, "setting \"%s\" to \"%s\" has no effect in seqd", key, value).WithHint("%s", x.hint)
 }
 

@@ -66,12 +66,14 @@ func TestEverySettingIsClassified(t *testing.T) {
 	for _, names := range classes {
 		lists = append(lists, strings.Fields(names))
 	}
+
 	for _, name := range slices.Concat(lists...) {
 		count[name]++
 		if parameters[name] == nil {
 			t.Errorf("%s is not a parameter", name)
 		}
 	}
+
 	for name, p := range parameters {
 		if p.checkChangeable(atStart, true) == nil && count[name] != 1 {
 			t.Errorf("%s is in %d classes, want 1: implement it, or add it to ignored or to classes", name, count[name])
@@ -85,9 +87,11 @@ func TestWarning(t *testing.T) {
 			t.Errorf("the default value causes a warning: %v", w)
 		}
 	}
+
 	if w := Warning("Quote_All_Identifiers", "false"); w != nil {
 		t.Errorf("another spelling of the default value causes a warning: %v", w)
 	}
+
 	s := New()
 	if err := s.SetBase("password_encryption", "MD5"); err != nil {
 		t.Fatal(err)

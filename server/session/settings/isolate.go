@@ -13,6 +13,7 @@ func ofConnection(key string) bool {
 	case "role", "session_authorization", "client_encoding":
 		return true
 	}
+
 	_, known := parameters[key]
 	return known && (strings.HasSuffix(key, "_timeout") || strings.Contains(key, "transaction_") ||
 		strings.HasPrefix(key, "tcp_") || strings.HasPrefix(key, "log_") || strings.HasPrefix(key, "seqd."))
@@ -25,18 +26,22 @@ func (s *Set) Isolate(stored iter.Seq2[string, string]) (restore func()) {
 	s.base = slices.DeleteFunc(slices.Clone(s.base), func(e entry) bool {
 		return !ofConnection(e.key) && e.source != "override" && e.source != serverSource
 	})
+
 	s.values = slices.DeleteFunc(slices.Clone(s.values), func(e entry) bool { return !ofConnection(e.key) })
 	s.placeholders, s.isolated = nil, true
+
 	for _, e := range before.base {
 		if key, ok := strings.CutPrefix(e.key, overridden); ok && !ofConnection(key) {
 			s.base = s.base.withEntry(entry{key, e.value, e.source})
 		}
 	}
+
 	for name, value := range stored {
 		if !ofConnection(strings.ToLower(name)) {
 			_ = s.SetStored(name, value, "user") // A login ignores an invalid value too.
 		}
 	}
+
 	s.version++
 	return func() {
 		s.base, s.values, s.placeholders = before.base, before.values, before.placeholders

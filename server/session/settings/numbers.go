@@ -29,22 +29,26 @@ func scales(base string) (list []scale, hint string) {
 	case "8kB":
 		factor = 8 << 10
 	}
+
 	list, hint = byteUnits, `Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".`
 	if base == "ms" || base == "s" || base == "min" {
 		list, hint = timeUnits, `Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".`
 	}
+
 	multiples := make([]scale, len(list))
 	for _, sc := range list {
 		if sc.name == base {
 			factor = sc.factor
 		}
 	}
+
 	for i, sc := range list {
 		multiples[i] = scale{sc.name, sc.factor / factor}
 		if sc.factor > factor {
 			multiples[i].factor = math.Round(multiples[i].factor)
 		}
 	}
+
 	return multiples, hint
 }
 
@@ -58,6 +62,7 @@ func scanInteger(s string) (f float64, rest string, ok bool) {
 	if end < len(t) && (t[end] == '+' || t[end] == '-') {
 		end++
 	}
+
 	digits := "0123456789"
 	switch {
 	case len(t) > end+2 && t[end] == '0' && t[end+1]|0x20 == 'x' && strings.IndexByte("0123456789abcdefABCDEF", t[end+2]) >= 0:
@@ -65,9 +70,11 @@ func scanInteger(s string) (f float64, rest string, ok bool) {
 	case len(t) > end && t[end] == '0':
 		digits = "01234567"
 	}
+
 	for end < len(t) && strings.IndexByte(digits, t[end]) >= 0 {
 		end++
 	}
+
 	n, err := strconv.ParseInt(t[:end], 0, 64)
 	if err == nil && (end == len(t) || strings.IndexByte(".eE", t[end]) < 0) {
 		return float64(n), t[end:], true
@@ -75,6 +82,7 @@ func scanInteger(s string) (f float64, rest string, ok bool) {
 	if err != nil && end < len(t) && strings.IndexByte(".eE", t[end]) < 0 && !outOfRange(err) {
 		return 0, s, false
 	}
+
 	return scanReal(s)
 }
 
@@ -90,12 +98,14 @@ func scanReal(s string) (f float64, rest string, ok bool) {
 	for end < len(t) && strings.IndexByte("+-.0123456789abcdefinptxyABCDEFINPTXY", t[end]) >= 0 {
 		end++
 	}
+
 	for ; end > 0; end-- {
 		f, err := strconv.ParseFloat(t[:end], 64)
 		if err == nil && !math.IsNaN(f) {
 			return f, t[end:], true
 		}
 	}
+
 	return 0, s, false
 }
 
@@ -106,10 +116,12 @@ func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 	if p.kind == real {
 		scan = scanReal
 	}
+
 	f, rest, ok := scan(value)
 	if !ok {
 		return 0, "", false
 	}
+
 	rest = strings.Trim(rest, space)
 	if rest != "" {
 		list, hint := scales(p.unit)
@@ -123,16 +135,19 @@ func (p *parameter) number(value string) (f float64, hint string, ok bool) {
 				found = true
 			}
 		}
+
 		if !found {
 			return 0, hint, false
 		}
 	}
+
 	if p.kind == integer {
 		f = math.RoundToEven(f)
 		if f > math.MaxInt32 || f < math.MinInt32 {
 			return 0, "Value exceeds integer range.", false
 		}
 	}
+
 	return f, "", true
 }
 
@@ -143,6 +158,7 @@ func (p *parameter) checkNumber(value string) (string, error) {
 		e.Hint = hint
 		return "", e
 	}
+
 	if f < p.min || f > p.max {
 		unit := p.unit
 		if unit != "" {
@@ -151,6 +167,7 @@ func (p *parameter) checkNumber(value string) (string, error) {
 		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue,
 			"%s%s is outside the valid range for parameter \"%s\" (%s .. %s)", p.bare(f), unit, p.Name, p.minText, p.maxText)
 	}
+
 	return p.format(f), nil
 }
 
@@ -167,6 +184,7 @@ func (p *parameter) format(f float64) string {
 	if f <= 0 || p.unit == "" {
 		return p.bare(f)
 	}
+
 	list, _ := scales(p.unit)
 	for i, sc := range list {
 		v := f / sc.factor
@@ -175,6 +193,7 @@ func (p *parameter) format(f float64) string {
 			return p.bare(v) + sc.name
 		}
 	}
+
 	return p.bare(f)
 }
 
@@ -183,10 +202,12 @@ func (p *parameter) raw(value string) string {
 	if p.unit == "" || value == "" {
 		return value
 	}
+
 	f, _, ok := p.number(value)
 	if !ok {
 		return value
 	}
+
 	return p.bare(f)
 }
 

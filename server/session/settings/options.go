@@ -24,6 +24,7 @@ func ParseOptions(options string) ([]Parameter, error) {
 				assignment = words[i]
 			}
 		}
+
 		name, value, assigned := strings.Cut(assignment, "=")
 		switch {
 		case !ok || name == "":
@@ -32,9 +33,11 @@ func ParseOptions(options string) ([]Parameter, error) {
 		case !assigned:
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "-c %s requires a value", assignment)
 		}
+
 		// In a switch, a hyphen in the name is equivalent to an underscore.
 		parameters = append(parameters, Parameter{strings.ReplaceAll(name, "-", "_"), value})
 	}
+
 	return parameters, nil
 }
 
@@ -57,11 +60,14 @@ func splitOptions(s string) []string {
 			i++
 			c = s[i]
 		}
+
 		word.WriteByte(c)
 		inWord = true
 	}
+
 	if inWord {
 		words = append(words, word.String())
 	}
+
 	return words
 }

@@ -89,18 +89,22 @@ func init() {
 		if p.kind == enum {
 			p.values = strings.Split(f[9], "|")
 		}
+
 		parameters[p.key] = p
 	}
+
 	for i := range unlisted {
 		p := &unlisted[i]
 		p.key, p.unlisted = strings.ToLower(p.Name), true
 		parameters[p.key] = p
 	}
+
 	for i := range seqdParameters {
 		p := &seqdParameters[i]
 		p.key, p.category, p.bootValue = strings.ToLower(p.Name), "Customized Options", p.Default
 		parameters[p.key] = p
 	}
+
 	for key, p := range parameters {
 		// ParseFloat fails for non-numeric parameters, which have no bounds. That error can be ignored.
 		p.min, _ = strconv.ParseFloat(p.minText, 64)
@@ -111,6 +115,7 @@ func init() {
 			reportedNames = append(reportedNames, key)
 		}
 	}
+
 	slices.Sort(sortedKeys)
 	slices.Sort(reportedNames)
 }
@@ -122,6 +127,7 @@ func (p *parameter) complete() {
 	p.report = slices.Contains(reported, p.key)
 	p.quoted = slices.Contains(nameLists, p.key)
 	p.list = p.quoted || slices.Contains(wordLists, p.key)
+
 	if d, ok := ownDefaults[p.key]; ok {
 		p.Default = d
 	}
@@ -226,12 +232,14 @@ func enumAliases(p *parameter) map[string]string {
 			aliases[word] = v
 		}
 	}
+
 	if slices.Contains(p.values, "debug2") {
 		aliases["debug"] = "debug2"
 		if !slices.Contains(p.values, "info") {
 			aliases["info"] = "info"
 		}
 	}
+
 	return aliases
 }
 

@@ -35,6 +35,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+
 	os.Exit(m.Run())
 }
 
@@ -46,23 +47,28 @@ func record(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = c.Close(ctx) }()
+
 	if _, err := c.Exec(ctx, `SET ROLE pg_signal_backend;
 SELECT set_config('seqd.shown', string_agg(name, ' '), false) FROM pg_settings; RESET ROLE`).ReadAll(); err != nil {
 		return err
 	}
+
 	for file, query := range recorded {
 		r := c.ExecParams(ctx, query, nil, nil, nil, nil).Read()
 		if r.Err != nil {
 			return r.Err
 		}
+
 		var b bytes.Buffer
 		for _, row := range r.Rows {
 			b.Write(bytes.Join(row, []byte("\t")))
 			b.WriteByte('\n')
 		}
+
 		if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -20,6 +20,7 @@ func (s *Set) All() []Row {
 		}
 		rows = append(rows, s.row(p))
 	}
+
 	return rows
 }
 
@@ -31,10 +32,12 @@ func (s *Set) row(p *parameter) Row {
 	if v, ok := s.facts[p.key]; ok {
 		e = entry{p.key, v, "override"}
 	}
+
 	reset := p.Default
 	if base, ok := s.base.get(p.key); ok {
 		reset = base.value
 	}
+
 	r := Row{
 		Name: p.Name, Value: p.raw(e.value), Unit: p.unit, Category: p.category, Description: p.Description, Extra: p.extra,
 		Context: string(p.context), Source: e.source, MinVal: p.minText, MaxVal: p.maxText, EnumVals: p.values,
@@ -45,5 +48,6 @@ func (s *Set) row(p *parameter) Row {
 			r.Type = name
 		}
 	}
+
 	return r
 }

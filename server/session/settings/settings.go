@@ -87,6 +87,7 @@ func (s *Set) SetBase(name, value string) error {
 	if err != nil {
 		return err
 	}
+
 	s.addPlaceholder(p)
 	s.setBase(entry{p.key, value, clientSource})
 	return nil
@@ -102,11 +103,13 @@ func (s *Set) validate(name, value string, from origin) (*parameter, string, err
 	if err := p.checkChangeable(from, s.superuser()); err != nil {
 		return nil, "", err
 	}
+
 	now, _ := s.Get(p.key)
 	value, err = p.check(value, now)
 	if err == nil && from == bySession && p.key == VersionParameter && value != now { // A pooler may repeat the value.
 		err = errVersionFixed()
 	}
+
 	return p, value, err
 }
 
@@ -115,6 +118,7 @@ func (s *Set) addPlaceholder(p *parameter) {
 	if _, known := parameters[p.key]; known {
 		return
 	}
+
 	if _, ok := s.placeholders[p.key]; !ok {
 		if s.placeholders == nil {
 			s.placeholders = map[string]string{}
@@ -148,6 +152,7 @@ func (s *Set) SetStored(name, value, source string) error {
 	if err != nil {
 		return err
 	}
+
 	s.addPlaceholder(p)
 	s.setBase(entry{p.key, value, source})
 	return nil
@@ -161,6 +166,7 @@ func (s *Set) Storable(name, value string, check bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	_, known := parameters[p.key]
 	if !known && !s.superuser() {
 		return "", sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
@@ -172,6 +178,7 @@ func (s *Set) Storable(name, value string, check bool) (string, error) {
 		now, _ := s.Get(p.key)
 		_, err = p.check(value, now)
 	}
+
 	return p.Name, err
 }
 
@@ -187,6 +194,7 @@ func (s *Set) SetFact(key, value string) {
 	if s.facts == nil {
 		s.facts = map[string]string{}
 	}
+
 	s.facts[key] = value
 	s.version++
 	if i := slices.Index(reportedNames, key); i >= 0 && s.reported == nil {
@@ -215,6 +223,7 @@ func (s *Set) Get(name string) (string, bool) {
 	if p, ok := parameters[key]; ok {
 		return p.Default, true
 	}
+
 	_, ok := s.placeholders[key]
 	return "", ok
 }
@@ -239,6 +248,7 @@ func (s *Set) Show(name string) (column, value string, err error) {
 	if !ok {
 		return "", "", errUnknown(name)
 	}
+
 	p, ok := parameters[key]
 	if !ok {
 		return s.placeholders[key], value, nil
@@ -247,6 +257,7 @@ func (s *Set) Show(name string) (column, value string, err error) {
 		return "", "", sqlstate.Errorf(sqlstate.InsufficientPrivilege,
 			"must be superuser or have privileges of pg_read_all_settings to examine \"%s\"", p.Name)
 	}
+
 	return p.Name, value, nil
 }
 
@@ -256,6 +267,7 @@ func (s *Set) Assign(name, value string, local bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	s.addPlaceholder(p)
 	s.store(p.key, &entry{p.key, value, "session"}, local)
 	return value, nil
@@ -270,6 +282,7 @@ func (s *Set) Reset(name string, local bool) error {
 	if err := p.checkChangeable(bySession, s.superuser()); err != nil {
 		return err
 	}
+
 	s.addPlaceholder(p)
 	s.store(p.key, nil, local)
 	return nil
@@ -293,6 +306,7 @@ func (s *Set) store(key string, value *entry, local bool) {
 		s.inTransaction = true
 		s.onAbort, s.onCommit = s.values, s.values
 	}
+
 	s.values = s.values.withChange(key, value)
 	if !local {
 		s.onCommit = s.onCommit.withChange(key, value)
@@ -325,6 +339,7 @@ func (s *Set) Savepoint() Savepoint { return Savepoint{s.values, s.onCommit, s.i
 func (s *Set) RollbackTo(p Savepoint) {
 	s.version++
 	s.values = p.values
+
 	if p.inTransaction {
 		s.onCommit = p.onCommit
 	} else if s.inTransaction {
@@ -341,6 +356,7 @@ func (s *Set) Report(send func(name, value string)) {
 	if s.reported == nil {
 		s.resetReported()
 	}
+
 	s.reportedVersion = s.version
 	for i, key := range reportedNames {
 		value, _ := s.Get(key)
@@ -383,6 +399,7 @@ func (s *Set) Bytes() (bytes int64) {
 	for _, e := range s.values {
 		bytes += int64(entrySize + len(e.value))
 	}
+
 	for _, other := range []entries{s.base, s.onAbort, s.onCommit} {
 		for _, e := range other {
 			bytes += entrySize
@@ -391,8 +408,10 @@ func (s *Set) Bytes() (bytes int64) {
 			}
 		}
 	}
+
 	for key := range s.placeholders {
 		bytes += int64(entrySize + 2*len(key))
 	}
+
 	return bytes
 }

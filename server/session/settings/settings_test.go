@@ -98,6 +98,7 @@ func TestAssign(t *testing.T) {
 			}
 			continue
 		}
+
 		if err != nil || got != c.want || get(t, s, c.name) != c.want {
 			t.Errorf("SET %s = %s: %q, %v, want %q", c.name, c.value, got, err, c.want)
 		}
@@ -195,9 +196,11 @@ func TestReportSendsChangesOnce(t *testing.T) {
 	if _, err := s.Assign("timezone", "Europe/Berlin", false); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := report(); !reflect.DeepEqual(got, []string{"TimeZone=Europe/Berlin"}) {
 		t.Errorf("after SET: %v", got)
 	}
+
 	s.Abort()
 	if got := report(); !reflect.DeepEqual(got, []string{"TimeZone=UTC"}) {
 		t.Errorf("after abort: %v", got)
@@ -210,6 +213,7 @@ func TestParseOptions(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, %v", got, err)
 	}
+
 	for _, bad := range []string{"-x", "hello", "-c", "-c novalue"} {
 		if _, err := ParseOptions(bad); sqlstate.CodeOf(err) != sqlstate.SyntaxError {
 			t.Errorf("%q: %v", bad, err)
@@ -241,6 +245,7 @@ func TestSuperuserOnlyParameters(t *testing.T) {
 	if _, _, err := s.Show("data_directory"); sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege {
 		t.Errorf("SHOW data_directory: %v", err)
 	}
+
 	for _, r := range s.All() {
 		if r.Name == "data_directory" {
 			t.Error("data_directory is listed")
@@ -258,6 +263,7 @@ func TestPlaceholders(t *testing.T) {
 	if _, err := s.Assign("My.Own", "1", false); err != nil {
 		t.Fatal(err)
 	}
+
 	s.Abort()
 	if name, v, err := s.Show("my.own"); err != nil || v != "" || name != "My.Own" {
 		t.Errorf("after an abort: %q %q, %v", name, v, err)
@@ -269,10 +275,12 @@ func TestRows(t *testing.T) {
 	if _, err := s.Assign("work_mem", "1MB", false); err != nil {
 		t.Fatal(err)
 	}
+
 	rows := s.All()
 	if len(rows) < 350 {
 		t.Errorf("%d rows", len(rows))
 	}
+
 	for _, r := range rows {
 		if r.Name == "work_mem" && (r.Value != "1024" || r.Unit != "kB" || r.Source != "session" || r.ResetVal != "4096" ||
 			r.BootVal != "4096" || r.MinVal != "64" || r.Type != "integer" || r.Context != "user" || r.Shown != "1MB") {
@@ -288,6 +296,7 @@ func TestShare(t *testing.T) {
 		s.Report(func(name, value string) { list = append(list, name+"="+value) })
 		return list
 	}
+
 	a, b := New(), New()
 	for _, s := range []*Set{a, b} {
 		if err := s.SetBase("application_name", "app"); err != nil {
@@ -296,6 +305,7 @@ func TestShare(t *testing.T) {
 		reported(s)
 		s.Share(&common)
 	}
+
 	if &a.base[0] != &b.base[0] || &a.reported[0] != &b.reported[0] {
 		t.Error("two sets with equal settings do not share memory")
 	}
@@ -308,15 +318,18 @@ func TestShare(t *testing.T) {
 	if v, _ := b.Get("application_name"); v != "app" || len(reported(b)) != 0 {
 		t.Errorf("the other set has %q", v)
 	}
+
 	b.version++
 	if got := reported(b); len(got) != 0 {
 		t.Errorf("the other set reported %q, want nothing", got)
 	}
+
 	for range 3 * sharedMax {
 		s := New()
 		s.SetInternal("port", strconv.Itoa(len(common.entries)))
 		s.Share(&common)
 	}
+
 	if n := len(common.entries) + len(common.reported); n > sharedMax+2 {
 		t.Errorf("%d lists are kept", n)
 	}

@@ -27,19 +27,23 @@ type Shared struct {
 func (s *Set) Share(with *Shared) {
 	with.mu.Lock()
 	defer with.mu.Unlock()
+
 	if len(with.entries)+len(with.reported) > sharedMax || with.entries == nil {
 		with.entries, with.reported = map[string]entries{}, map[string][]string{}
 	}
+
 	s.base = internList(&with.key, with.entries, s.base, func(b *bytes.Buffer, e entry) {
 		for _, part := range [...]string{e.key, e.value, e.source} {
 			b.WriteString(part)
 			b.WriteByte(0)
 		}
 	})
+
 	s.reported = internList(&with.key, with.reported, s.reported, func(b *bytes.Buffer, v string) {
 		b.WriteString(v)
 		b.WriteByte(0)
 	})
+
 	s.reportedShared = true
 }
 
@@ -49,19 +53,23 @@ func internList[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, ad
 	if len(list) == 0 {
 		return list
 	}
+
 	key.Reset()
 	for _, e := range list {
 		add(key, e)
 	}
+
 	if key.Len() > sharedBytes {
 		*key = bytes.Buffer{}
 		return list
 	}
+
 	found, ok := known[string(key.Bytes())]
 	if !ok {
 		found = list
 		known[key.String()] = found
 	}
+
 	return found
 }
 

@@ -25,6 +25,7 @@ func (s *Set) FixVersion() {
 	if major == CatalogVersion || (program.source == clientSource && slices.Contains(catalogReaders, program.value)) {
 		return
 	}
+
 	s.SetInternal("server_version", strconv.FormatInt(major, 10)+".0")
 	s.SetInternal("server_version_num", strconv.FormatInt(major*10000, 10))
 }

@@ -9,6 +9,7 @@ import (
 // startedWith returns the settings of a session on a server whose default is the given major version.
 func startedWith(t *testing.T, major, application string) *Set {
 	t.Helper()
+
 	s := New()
 	if err := s.SetServer(VersionParameter, major); err != nil {
 		t.Fatal(err)
@@ -16,6 +17,7 @@ func startedWith(t *testing.T, major, application string) *Set {
 	if err := s.SetBase("application_name", application); err != nil {
 		t.Fatal(err)
 	}
+
 	s.FixVersion()
 	return s
 }
@@ -35,17 +37,20 @@ func TestReportedVersion(t *testing.T) {
 		s.ResetAll()
 		s.Isolate(func(func(string, string) bool) {})
 		want := map[string]string{"server_version": c.version, "server_version_num": c.number}
+
 		check := func(name, value string) {
 			if w, ok := want[name]; ok && value != w {
 				t.Errorf("%+v: %s is %s", c, name, value)
 			}
 		}
+
 		s.Report(check)
 		for _, r := range s.All() {
 			check(r.Name, r.Value)
 			check(r.Name, r.ResetVal)
 			check(r.Name, r.Shown)
 		}
+
 		if s.ReportsLaterVersion() != (c.version != ServerVersion) {
 			t.Errorf("%+v: ReportsLaterVersion is %t", c, s.ReportsLaterVersion())
 		}
@@ -70,6 +75,7 @@ func TestVersionIsFixed(t *testing.T) {
 	if _, err := s.Assign("application_name", "psql", false); err != nil || !s.ReportsLaterVersion() {
 		t.Errorf("SET application_name changed the version, or failed: %v", err)
 	}
+
 	for _, bad := range []string{"14", "0", "170000", "latest", ""} {
 		if err := New().SetBase(VersionParameter, bad); sqlstate.CodeOf(err) != sqlstate.InvalidParameterValue {
 			t.Errorf("version %q returned %v", bad, err)

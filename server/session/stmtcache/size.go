@@ -18,6 +18,7 @@ func NodeBytes(sql string) int {
 	if strings.Contains(sql, "''") || strings.Contains(sql, "E'") {
 		bytes = len(sql) // The parser copies literals with escapes. Other literals share their memory with the text.
 	}
+
 	for i := range len(sql) {
 		c := sql[i]
 		word := c >= 0x80 || c == '_' || (c|0x20 >= 'a' && c|0x20 <= 'z') || (c >= '0' && c <= '9')
@@ -28,7 +29,9 @@ func NodeBytes(sql string) int {
 				bytes += TokenSize
 			}
 		}
+
 		inWord = word
 	}
+
 	return bytes
 }

@@ -33,10 +33,12 @@ func TestParse(t *testing.T) {
 				t.Errorf("%.40s: %d statements, error %v", x.sql, len(statements), err)
 			}
 		}
+
 		if misses != x.misses || notices != x.notices || c.ParsedWithoutNotices(x.sql) != (misses == 1) {
 			t.Errorf("%.40s: %d misses and %d notices, want %d and %d", x.sql, misses, notices, x.misses, x.notices)
 		}
 	}
+
 	rejected := errors.New("out of memory")
 	if _, err := New().Parse("SELECT 1", parser.Strings{}, nil, func(string) error { return rejected }, nil); err != rejected {
 		t.Errorf("got %v, want the error of the admit callback", err)
@@ -64,9 +66,11 @@ func TestTreesAreBoundedInBytes(t *testing.T) {
 		c.add(text(i), nil)
 		c.add(text(i), nil) // Two sessions can parse a text at the same time.
 	}
+
 	if c.ParsedWithoutNotices(text(0)) || c.trees.Len() != n-1 {
 		t.Errorf("the cache has %d of %d trees, want all but the oldest", c.trees.Len(), n)
 	}
+
 	c.Purge()
 	if c.Bytes() != 0 {
 		t.Errorf("the empty cache counts %d bytes", c.Bytes())

@@ -72,6 +72,7 @@ func KindOf(stmt parser.Statement) Kind {
 		*parser.ReindexStmt, *parser.LoadStmt, *parser.DoStmt, *parser.CallStmt:
 		return All
 	}
+
 	return DDL
 }
 
@@ -100,12 +101,14 @@ func (r Rules) Begin(host Host, s Statement) (done func()) {
 	if logged {
 		write(host, "statement", nil, s)
 	}
+
 	return func() {
 		took := time.Since(start)
 		long := r.minDuration >= 0 && took >= r.minDuration
 		if !long && !r.durations {
 			return
 		}
+
 		attrs := []any{"duration", took.Round(time.Microsecond).String()}
 		if long && !logged {
 			write(host, "statement done", attrs, s)
@@ -147,6 +150,7 @@ func (w *writer) addStatement(s Statement) (err error) {
 	m, account := w.host.TimeSlice().Meter(), w.host.OpenAccount()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
+
 	text := parser.HidePasswordsMetered(m, s.Text)
 	w.add(&w.attrs, "statement", text)
 
@@ -159,12 +163,15 @@ func (w *writer) addStatement(s Statement) (err error) {
 				m.Grow(len(shown))
 			}
 		}
+
 		if secret || parser.HoldsPassword(m, shown) {
 			shown = "***"
 		}
+
 		w.add(&w.params, "$"+strconv.Itoa(i+1), shown)
 		m.Release(mark)
 	}
+
 	return nil
 }
 
@@ -175,16 +182,19 @@ func (w *writer) add(list *[]any, key, text string) {
 		for n > 0 && n < len(text) && !utf8.RuneStart(text[n]) {
 			n--
 		}
+
 		*list, w.bytes = append(*list, key, text[:n]), w.bytes+len(key)+n
 		text = text[n:]
 		if text == "" && w.bytes <= maxLine {
 			return
 		}
+
 		w.host.TimeSlice().Enter()
 		w.flush()
 		if text == "" {
 			return
 		}
+
 		w.host.TimeSlice().Meter().Tick(maxLine)
 	}
 }
@@ -194,15 +204,18 @@ func (w *writer) flush() {
 	if len(w.attrs)+len(w.params) == 0 {
 		return
 	}
+
 	if w.bytes >= budget.Long {
 		// The line is logged even if the session has no room for it, so that no statement runs unlogged.
 		account := w.host.OpenAccount()
 		defer account.Close()
 		_ = account.Take(copies * w.bytes)
 	}
+
 	if len(w.params) > 0 {
 		w.attrs = append(w.attrs, slog.Group("parameters", w.params...))
 	}
+
 	w.host.Log(w.message, w.attrs)
 	*w = writer{host: w.host, message: "statement continued"}
 }

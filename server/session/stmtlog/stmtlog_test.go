@@ -84,6 +84,7 @@ func TestLinesEndBetweenCharacters(t *testing.T) {
 	var r recorder
 	sql, got := "SELECT '"+strings.Repeat("€", maxLine)+"'", ""
 	Rules{kinds: All}.Begin(&r, Statement{Text: sql, Kind: All})
+
 	for _, line := range r.lines {
 		part := line.Value.Group()[0].Value.String()
 		got += part
@@ -91,6 +92,7 @@ func TestLinesEndBetweenCharacters(t *testing.T) {
 			t.Errorf("a line has %d bytes, or splits a character", len(part))
 		}
 	}
+
 	if got != sql {
 		t.Errorf("got %d bytes, want %d", len(got), len(sql))
 	}

@@ -15,14 +15,17 @@ import (
 func decode(in []byte) (pgproto3.FrontendMessage, int) {
 	backend := pgproto3.NewBackend(bytes.NewReader(in), nil)
 	backend.SetMaxBodyLen(len(in) + 1)
+
 	m, err := backend.Receive()
 	if err != nil {
 		return nil, 0
 	}
+
 	raw := encode(m)
 	if len(raw) == 0 || !bytes.HasPrefix(in, raw) {
 		return nil, 0
 	}
+
 	return m, len(raw)
 }
 
@@ -40,6 +43,7 @@ func split(m pgproto3.FrontendMessage) (values [][]byte, rest []byte) {
 		}
 		return values, query(strings.Join(parts, "'"))
 	}
+
 	return nil, nil
 }
 
@@ -52,10 +56,12 @@ func expectedMatch(e *entry, in []byte) (want Match[*entry], values [][]byte, ok
 		}
 		return found
 	}
+
 	want.Entry, want.Parsed = e, skip(parse)
 	m, n := decode(in[want.Size:])
 	want.Message = in[want.Size:][:n]
 	want.Size, want.Repeat = want.Size+n, bytes.Equal(want.Message, e.template.message)
+
 	if e.template.Holes() > 0 {
 		var rest []byte
 		values, rest = split(m)
@@ -63,16 +69,19 @@ func expectedMatch(e *entry, in []byte) (want Match[*entry], values [][]byte, ok
 		_, fixed := split(original)
 		ok = bytes.Equal(rest, fixed) && !slices.ContainsFunc(values, func(v []byte) bool { return v == nil })
 	}
+
 	ok = ok || want.Repeat
 	_, want.Query = m.(*pgproto3.Query)
 	if want.Query {
 		want.Described, want.Synced, want.Final = true, true, true
 		return want, values, ok && !want.Parsed
 	}
+
 	want.Described = skip(describe)
 	ok = skip(execute) && ok
 	want.Final = bytes.HasPrefix(in[want.Size:], []byte("S")) || bytes.HasPrefix(in[want.Size:], []byte("B"))
 	want.Synced = skip(sync)
+
 	return want, values, ok
 }
 
@@ -86,6 +95,7 @@ func checkFields(t *testing.T, in []byte) {
 	if m == nil {
 		return
 	}
+
 	sql, statement, same := string(m.SQL()), string(m.Statement()), true
 	value, only := m.OnlyText()
 	switch d := decoded.(type) {
@@ -97,6 +107,7 @@ func checkFields(t *testing.T, in []byte) {
 		text := len(d.Parameters) == 1 && d.Parameters[0] != nil && (len(d.ParameterFormatCodes) == 0 || d.ParameterFormatCodes[0] == 0)
 		same = statement == d.PreparedStatement && only == text && (!only || bytes.Equal(value, d.Parameters[0]))
 	}
+
 	if !same {
 		t.Fatalf("got SQL %q, statement %q and parameter %q for %+v", sql, statement, value, decoded)
 	}
@@ -114,12 +125,14 @@ func FuzzMatcher(f *testing.F) {
 	f.Add(query("SELECT nextval('s')"), query("SELECT nextval('orders')"))
 	f.Add(query("select nextval('s', 'k', 'r');"), query("select nextval('t', '', 'request');"))
 	f.Add(query("BEGIN"), query("BEGIN"))
+
 	f.Fuzz(func(t *testing.T, learned, in []byte) {
 		checkFields(t, in)
 		original, n := decode(learned)
 		if _, rest := split(original); rest == nil {
 			return
 		}
+
 		c := &client{prepared: map[string]*entry{}, planned: map[string]*entry{}}
 		c.add("learned", learned[:n])
 		e := c.prepared[string(Message(learned).Statement())]
@@ -132,6 +145,7 @@ func FuzzMatcher(f *testing.F) {
 				}
 			}
 		}
+
 		want, values, ok := expectedMatch(e, in)
 		for range 2 { // The second round is predicted.
 			var got Match[*entry]

@@ -98,16 +98,19 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 	if !x.predict(rest, m) && !x.lookUp(rest, statements, m) {
 		return false
 	}
+
 	m.Query, rest = rest[0] == 'Q', rest[len(m.Message):]
 	if m.Query {
 		m.Size, m.Described, m.Synced, m.Final = len(m.Message), true, true, true
 		return true
 	}
+
 	rest, m.Described = cut(rest, describeUnnamed)
 	rest, executed := cut(rest, executeUnnamed)
 	m.Final = len(rest) > 0 && (rest[0] == 'S' || rest[0] == 'B')
 	rest, m.Synced = cut(rest, syncMessage)
 	m.Size = len(in) - len(rest)
+
 	return executed
 }
 
@@ -119,6 +122,7 @@ func (x *Matcher[E]) predict(in []byte, m *Match[E]) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -133,11 +137,13 @@ func (x *Matcher[E]) lookUp(in []byte, statements Statements[E], m *Match[E]) bo
 	case x.try(knownOf(statements.Planned(message.SQL())), in, m):
 		return true
 	}
+
 	for _, k := range x.queries {
 		if x.try(k, in, m) {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -149,6 +155,7 @@ func (x *Matcher[E]) try(k known[E], in []byte, m *Match[E]) bool {
 	if x.next >= maxOrder {
 		x.next = 0
 	}
+
 	x.order = append(x.order[:x.next], k)
 	m.Entry, x.next = k.entry, x.next+1
 	return true

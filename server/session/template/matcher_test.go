@@ -28,10 +28,12 @@ func (c *client) Prepared(name []byte) *entry {
 	c.lookups++
 	return c.prepared[string(name)]
 }
+
 func (c *client) Planned(sql []byte) *entry {
 	c.lookups++
 	return c.planned[string(sql)]
 }
+
 func (c *client) UnnamedParse() []byte { return parse }
 
 var (
@@ -47,11 +49,13 @@ func (c *client) add(name string, message []byte) {
 	if t, ok := withHoles(message); ok {
 		e.template = t
 	}
+
 	if e.template.IsQuery() {
 		c.planned[string(Message(message).SQL())] = e
 	} else {
 		c.prepared[string(Message(message).Statement())] = e
 	}
+
 	c.Learn(e)
 }
 
@@ -64,6 +68,7 @@ func newClient() *client {
 	c.add("older", query("select nextval('s')"))
 	c.add("named", query("SELECT nextval('s')"))
 	c.add("keyed", query("SELECT nextval('s', 'k')"))
+
 	return c
 }
 
@@ -76,13 +81,16 @@ func (c *client) scan(in []byte) string {
 		if !m.Repeat {
 			word += fmt.Sprintf("%s", valuesOf(&m.Entry.template, &m.Filled))
 		}
+
 		for i, set := range []bool{m.Query, m.Parsed, m.Described, m.Synced, m.Final} {
 			if set {
 				word += "+" + "QPDSF"[i:i+1]
 			}
 		}
+
 		words = append(words, word)
 	}
+
 	return strings.Join(words, " ")
 }
 
@@ -123,10 +131,12 @@ func TestPrediction(t *testing.T) {
 	c := newClient()
 	in := slices.Concat(query("BEGIN"), bind("p", 0), execute, bind("param", 0, []byte("t")), execute, sync, query("SELECT nextval('s', 'u')"))
 	want := c.scan(in)
+
 	c.lookups = 0
 	if got := c.scan(in); got != want || c.lookups > 0 {
 		t.Errorf("a repeated pipeline gives %q after %d lookups, want %q after none", got, c.lookups, want)
 	}
+
 	var m Match[*entry]
 	if n := testing.AllocsPerRun(10, func() {
 		c.Reset()
@@ -135,6 +145,7 @@ func TestPrediction(t *testing.T) {
 	}); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
+
 	delete(c.planned, "BEGIN")
 	c.Reset()
 	if c.scan(in) != "" {

@@ -28,10 +28,12 @@ func First(in []byte) Message {
 	if len(in) < headerSize {
 		return nil
 	}
+
 	size := uint64(binary.BigEndian.Uint32(in[1:])) + 1
 	if size < headerSize || size > uint64(len(in)) {
 		return nil
 	}
+
 	return in[:size]
 }
 
@@ -70,15 +72,18 @@ func (m Message) parameters() (h holes, ok bool) {
 	if len(rest) < 2 {
 		return h, false
 	}
+
 	codes := int(binary.BigEndian.Uint16(rest))
 	if len(rest) < 2*codes+4 {
 		return h, false
 	}
+
 	formats := rest[2 : 2+2*codes]
 	h.count = int(binary.BigEndian.Uint16(rest[2+2*codes:]))
 	if h.count > MaxHoles {
 		return h, false
 	}
+
 	at := len(m) - len(rest) + 2*codes + 4
 	for i := range h.count {
 		h.spans[i], ok = m.parameterAt(at)
@@ -88,6 +93,7 @@ func (m Message) parameters() (h holes, ok bool) {
 		at = h.spans[i].to
 		h.binary[i] = codes > 0 && binary.BigEndian.Uint16(formats[2*min(i, codes-1):]) != 0
 	}
+
 	return h, true
 }
 

@@ -13,15 +13,18 @@ func NextvalCall(sql []byte) (literal []byte, ok bool) {
 	if !ok || len(rest) == len(word) {
 		return nil, false
 	}
+
 	rest, _ = cutFold(rest, "pg_catalog.")
 	rest, ok = cutFold(rest, "nextval(")
 	if !ok {
 		return nil, false
 	}
+
 	rest, ok = cut(skipSpace(rest), "'")
 	if ok {
 		literal, _, _ = bytes.Cut(rest, []byte{'\''})
 	}
+
 	return literal, true
 }
 
@@ -52,6 +55,7 @@ func (m Message) literals() (h holes, ok bool) {
 	} else {
 		ok = keyedCall.Match(sql)
 	}
+
 	for at := headerSize; ok; h.count++ {
 		before, found := m.literalAt(at)
 		if !found {
@@ -60,5 +64,6 @@ func (m Message) literals() (h holes, ok bool) {
 		h.spans[h.count], ok = m.literalAt(before.to + 1)
 		at = h.spans[h.count].to + 1
 	}
+
 	return h, ok
 }

@@ -45,6 +45,7 @@ func (t *Template) WithHoles() (open Template, ok bool) {
 	} else {
 		open.holes, ok = t.message.parameters()
 	}
+
 	return open, ok
 }
 
@@ -82,10 +83,12 @@ func (t *Template) match(in []byte, f *Filled) bool {
 		f.Message, f.values = in[:len(t.message)], t.spans
 		return true
 	}
+
 	m := First(in)
 	if t.count == 0 || m == nil || m.Kind() != t.message.Kind() {
 		return false
 	}
+
 	known, at := headerSize, headerSize // Offsets of the next bytes to compare, in t.message and in m.
 	for i, hole := range t.spans[:t.count] {
 		fixed := t.message[known:hole.from]
@@ -96,11 +99,14 @@ func (t *Template) match(in []byte, f *Filled) bool {
 			fixed = fixed[:len(fixed)-lengthSize]
 			f.values[i], ok = m.parameterAt(at + len(fixed))
 		}
+
 		if !ok || !bytes.HasPrefix(m[at:], fixed) {
 			return false
 		}
+
 		known, at = hole.to, f.values[i].to
 	}
+
 	f.Message = m
 	return bytes.Equal(m[at:], t.message[known:])
 }

@@ -66,6 +66,7 @@ func TestTemplate(t *testing.T) {
 		if !ok {
 			t.Fatalf("%q has no template", x.learned)
 		}
+
 		got, same := "", bytes.Equal(x.learned, x.in)
 		if template.match(append(x.in, 'S'), &f) && bytes.Equal(f.Message, x.in) && f.Repeat == same {
 			got = fmt.Sprintf("%q", valuesOf(&template, &f))
@@ -76,6 +77,7 @@ func TestTemplate(t *testing.T) {
 		if exact := Exact(x.learned); exact.match(x.in, &f) != same {
 			t.Errorf("%q: the template without holes must match only %q", x.in, x.learned)
 		}
+
 		for n := range x.in {
 			if template.match(x.in[:n], &f) {
 				t.Errorf("the incomplete message %q matches", x.in[:n])

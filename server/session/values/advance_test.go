@@ -14,6 +14,7 @@ func TestAdvanceEndsEpochWithoutMoving(t *testing.T) {
 	s.expect("1", s.next(values.Plain))
 	epoch := s.caller().Epoch(s.seq)
 	s.expect("5", outcome(s.caller().Advance(s, s.seq, 3)))
+
 	if s.caller().Epoch(s.seq) == epoch {
 		t.Error("the epoch did not change, so cached values remain valid")
 	}

@@ -42,6 +42,7 @@ func (s *Caller) cacheValid(c *Call) (bool, error) {
 			return false, err
 		}
 	}
+
 	switch {
 	case e.source != s.source(e, c.private):
 		e.discard(s.PID, engine.SkippedBySetval)
@@ -50,6 +51,7 @@ func (s *Caller) cacheValid(c *Call) (bool, error) {
 		err := s.checkUsable(c)
 		return err == nil, err
 	}
+
 	return true, nil
 }
 
@@ -65,6 +67,7 @@ func (s *Caller) awaitFinalEpoch(e *entry) error {
 				return err
 			}
 		}
+
 		if e.handle.Free(uint64(s.PID)) {
 			return nil
 		}
@@ -78,10 +81,12 @@ func (s *Caller) awaitFinalEpoch(e *entry) error {
 func (s *Caller) awaitFree(e *entry) error {
 	defer s.Host.LimitLockWait()()
 	defer s.Host.ShowLeaderWait(e.oid)()
+
 	s.Host.Yield()
 	if err := e.handle.AwaitFree(s.Interrupt, uint64(s.PID)); err != nil {
 		return s.clientError(err)
 	}
+
 	s.Host.DoubtCurrent()
 	return nil
 }

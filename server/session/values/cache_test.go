@@ -16,6 +16,7 @@ func TestCachedValuesFollowTheirSource(t *testing.T) {
 		s.must(err)
 		s.must(tx.AlterSequence(named(tx), engine.Definition{Params: named(tx).Params, State: pos.State}, pos))
 	}
+
 	setOptions := func(s *session, tx *engine.Tx) { s.must(tx.SetOptions(named(tx), engine.Position{})) }
 	for name, test := range map[string]struct {
 		change func(*session, *engine.Tx)
@@ -66,6 +67,7 @@ func TestCachedValuesFollowTheirSource(t *testing.T) {
 			inside := s.next(values.Plain)
 			s.commit()
 			s.expect(test.want, inside, s.next(values.Plain))
+
 			if s.node.direct != test.direct {
 				t.Errorf("%d requests bypassed the node cache, want %d", s.node.direct, test.direct)
 			}
@@ -82,6 +84,7 @@ func TestNewSecretAppliesAtOnce(t *testing.T) {
 	next.Options = &engine.LabelOptions{Values: engine.ShuffledValues, Secret: [16]byte{2}}
 	pos, _ := s.Lock(s.seq, engine.ShareUpdateExclusive)
 	s.must(tx.SetOptions(&next, pos))
+
 	if at := position(t, 2, s.next(values.Plain)); at != 1 {
 		t.Errorf("the first value has the position %d under the new secret", at)
 	}
@@ -93,11 +96,13 @@ func TestLockRejectsOutdatedDefinition(t *testing.T) {
 	s := newSession(t, 1)
 	tx := s.begin()
 	s.must(tx.Put(named(tx)))
+
 	s.change(func(other *engine.Tx) error {
 		d := engine.Definition{Params: named(other).Params, State: sequence.State{LastValue: 100}, Restarted: true}
 		d.Params.Increment = -1
 		return other.AlterSequence(named(other), d, engine.Position{})
 	})
+
 	tx.Refresh(s.node.Catalog())
 	_, _, err := s.caller().Lock(named(tx), "s", engine.ShareRowExclusive)
 	s.expect("40001", outcome(0, err))

@@ -245,10 +245,12 @@ func (s *Caller) clientError(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	if errors.Is(err, context.Canceled) {
 		if cause := s.Interrupt.Pending(); cause != nil {
 			return cause
 		}
 	}
+
 	return sqlstate.From(err)
 }

@@ -68,6 +68,7 @@ func (n *node) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+
 		results := make([]engine.KeyResult, len(calls))
 		for i, call := range calls {
 			if _, exists := n.Replicated(call.ID); !exists {
@@ -78,10 +79,12 @@ func (n *node) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall
 				results[i].Err = sqlstate.New(sqlstate.ProgramLimitExceeded, "bad key")
 				break
 			}
+
 			key := fmt.Sprint(call.ID, call.Keys[0])
 			n.keys[key]++
 			results[i].Values = []int64{n.keys[key]}
 		}
+
 		return results, n.failure
 	}), nil
 }
@@ -160,17 +163,21 @@ type session struct {
 func newSession(t *testing.T, cache int64) *session {
 	s := &session{t: t, numbers: engine.NewNumbers(), node: &node{Backend: storebackend.New(), keys: map[string]int64{}}, cache: cache}
 	db, _ := s.node.Catalog().Database("postgres")
+
 	role := func(name string) *engine.Role {
 		oid, _ := s.node.AllocateOID(t.Context())
 		return &engine.Role{OID: oid, Name: name}
 	}
+
 	s.database, s.joe, s.guest = db.OID, role("joe"), role("guest")
 	s.view = values.View{Role: s.joe, Current: true}
 	s.change(func(tx *engine.Tx) error { return errors.Join(tx.Put(s.joe), tx.Put(s.guest)) })
+
 	s.change(func(tx *engine.Tx) (err error) {
 		s.seq, err = s.create(tx)
 		return err
 	})
+
 	s.interrupt.Begin()
 	return s
 }
@@ -264,9 +271,11 @@ func (s *session) call(kind values.Kind, keys ...string) *values.Call {
 	if kind == values.Keyed && keys == nil {
 		keys = []string{"k"}
 	}
+
 	for _, key := range keys {
 		c.Keys = append(c.Keys, engine.KeyCall{ID: engine.SequenceID{Database: s.database, Sequence: s.seq}, Keys: []string{key}})
 	}
+
 	return c
 }
 

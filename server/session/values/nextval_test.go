@@ -107,6 +107,7 @@ func TestRules(t *testing.T) {
 				if len(want[i]) != len(denied) {
 					last, count = want[i], 2
 				}
+
 				s.view.Role = (&engine.Role{OID: engine.BootstrapSuperuser, Superuser: true})
 				if want[i] != dropped && s.view.Planned == nil {
 					s.expect(last+" "+last, s.currval(), s.lastval())
@@ -117,10 +118,12 @@ func TestRules(t *testing.T) {
 			})
 		}
 	}
+
 	for _, r := range rules {
 		check(r.name, 1, r.want, r.happen)
 		check(r.name, 5, r.want, r.happen)
 	}
+
 	for _, r := range requestRules {
 		check(r.name, 1, r.want, r.happen)
 	}
@@ -148,6 +151,7 @@ func TestAudit(t *testing.T) {
 		s.expect("1 2", s.next(kinds[i]), s.next(kinds[i]))
 		s.expect(records, s.node.audited...)
 	}
+
 	s := newSession(t, 5)
 	s.change(func(tx *engine.Tx) error { return tx.Put(engine.AuditLabel(s.seq)) })
 	s.must(s.restart(s.begin(), 50))
@@ -175,10 +179,12 @@ func TestChain(t *testing.T) {
 		}
 		return got
 	}
+
 	s := newSession(t, 1)
 	s.expect("1 2 1", run(s, "a", "a", "b")...)
 	s.expect("3 54000", run(s, "a", "bad", "a")...)
 	s.expect("4", run(s, "a", string(make([]byte, 1<<16)), "a")...) // The second call is not admitted.
+
 	if s.node.requests != 3 || s.state.Count() != 5 {
 		t.Errorf("%d requests for %d values, want 3 for 5", s.node.requests, s.state.Count())
 	}
@@ -238,9 +244,11 @@ func TestShuffled(t *testing.T) {
 	c := s.call(values.Plain)
 	c.Count = 3
 	s.must(s.caller().Run(c))
+
 	if !c.HasShuffled() {
 		t.Fatal("the session cache does not have the other values")
 	}
+
 	for i, v := range []int64{c.Block.First, s.state.NextShuffled(c), s.state.NextShuffled(c)} {
 		if got := position(t, 1, fmt.Sprint(v)); got != int64(i+2) {
 			t.Errorf("value %d has the position %d", i, got)
@@ -260,16 +268,19 @@ func TestParking(t *testing.T) {
 			}
 			return s, c
 		}
+
 		second, answered := start()
 		third, interrupted := start()
 		if answered.Parking.Woken() || interrupted.Parking.Woken() {
 			t.Error("a call was woken too early")
 		}
+
 		second.node.wake()
 		third.cancel()
 		if !answered.Parking.Woken() || !interrupted.Parking.Woken() {
 			t.Errorf("woken by the answer: %t, by the cancellation: %t", answered.Parking.Woken(), interrupted.Parking.Woken())
 		}
+
 		second.expect("1 "+canceled, outcomeOf(answered, second.caller().Finish(answered)), outcomeOf(interrupted, third.caller().Finish(interrupted)))
 	}
 }
@@ -279,10 +290,12 @@ func TestParking(t *testing.T) {
 func TestRequestBatchDuringUpgrade(t *testing.T) {
 	s := newSession(t, 1)
 	s.node.older = true
+
 	_, err := s.caller().NextKeyed(s.seq, []string{"k", "k"}, []string{"q", "r"})
 	if sqlstate.CodeOf(err) != unsupported || s.node.requests != 0 {
 		t.Errorf("got %v after %d requests, want %s and no request", err, s.node.requests, unsupported)
 	}
+
 	_, err = s.caller().NextKeyed(s.seq, []string{"k"}, []string{"q"})
 	s.must(err)
 }

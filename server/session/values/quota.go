@@ -22,10 +22,12 @@ type Quotas struct {
 func (q *Quotas) ForRole(c *engine.Catalog, oid engine.OID) *Quota {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if q.of[oid] == nil {
 		if q.of == nil {
 			q.of = map[engine.OID]*Quota{}
 		}
+
 		if len(q.of) >= q.sweepAt {
 			maps.DeleteFunc(q.of, func(role engine.OID, _ *Quota) bool {
 				_, exists := c.RoleByOID(role)
@@ -33,8 +35,10 @@ func (q *Quotas) ForRole(c *engine.Catalog, oid engine.OID) *Quota {
 			})
 			q.sweepAt = 2 * len(q.of)
 		}
+
 		q.of[oid] = &Quota{}
 	}
+
 	return q.of[oid]
 }
 
@@ -66,11 +70,13 @@ const (
 func (q *Quota) take(ctx context.Context, n uint64, rate int64) error {
 	q.mu.Lock()
 	q.refill(rate)
+
 	if len(q.queue) == 0 && q.free >= float64(n) {
 		q.free -= float64(n)
 		q.mu.Unlock()
 		return nil
 	}
+
 	w := &quotaWaiter{needs: float64(n), done: make(chan struct{})}
 	q.queue = append(q.queue, w)
 	if !q.distributing {
@@ -78,19 +84,23 @@ func (q *Quota) take(ctx context.Context, n uint64, rate int64) error {
 		go q.distribute()
 	}
 	q.mu.Unlock()
+
 	select {
 	case <-w.done:
 		return nil
 	case <-ctx.Done():
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for i := range q.queue {
 		if q.queue[i] == w {
 			q.queue = append(q.queue[:i:i], q.queue[i+1:]...)
 			break
 		}
 	}
+
 	q.free += float64(n) - w.needs
 	return ctx.Err()
 }
@@ -111,6 +121,7 @@ func (q *Quota) refill(rate int64) {
 	} else {
 		q.free += q.rate * now.Sub(q.at).Seconds()
 	}
+
 	q.rate, q.at = float64(rate), now
 	q.free = min(q.free, q.rate)
 }
@@ -121,11 +132,13 @@ func (q *Quota) distribute() {
 	for {
 		q.mu.Lock()
 		q.refill(int64(q.rate))
+
 		for len(q.queue) > 0 && q.free >= 1 {
 			w := q.queue[0]
 			part := min(w.needs, max(1, float64(int64(q.free)/int64(len(q.queue)))))
 			w.needs -= part
 			q.free -= part
+
 			q.queue = q.queue[1:]
 			if w.needs > 0 {
 				q.queue = append(q.queue, w)
@@ -133,11 +146,13 @@ func (q *Quota) distribute() {
 				close(w.done)
 			}
 		}
+
 		if len(q.queue) == 0 {
 			q.distributing = false
 			q.mu.Unlock()
 			return
 		}
+
 		pause := time.Duration((1 - q.free) / q.rate * float64(time.Second))
 		q.mu.Unlock()
 		time.Sleep(min(max(pause, minDistributeInterval), maxDistributeInterval))
@@ -155,6 +170,7 @@ func (s *Caller) cacheCharge(c *Call) (size, charge uint64) {
 	if c.private != nil {
 		return cache, cache
 	}
+
 	size = min(c.Count, uint64(s.View.Rate)/10+1)
 	return size, (size + cache - 1) / cache * cache
 }
@@ -166,13 +182,16 @@ func (s *Caller) takeQuota(n uint64) error {
 	showWait(true)
 	err := q.take(s.Interrupt, n, s.View.Rate)
 	showWait(false)
+
 	if err == nil {
 		return nil
 	}
+
 	why := *sqlstate.From(s.clientError(err))
 	if n > uint64(s.View.Rate) {
 		why.WithHint("The statement allocates %d values at once, to fill the sequence's CACHE or to return a range of values. "+
 			"The role is limited to %d values per second (seqd.max_values_per_second). Allocate fewer values at once, or raise the limit.", n, s.View.Rate)
 	}
+
 	return &why
 }

@@ -14,13 +14,16 @@ func TestQuotaIsShared(t *testing.T) { synctest.Test(t, testQuotaIsShared) }
 
 func testQuotaIsShared(t *testing.T) {
 	defer time.Sleep(time.Second) // Let the goroutine that distributes the quota exit.
+
 	const rate = 2000
 	var q Quota
 	if err := q.take(t.Context(), rate, rate); err != nil { // Use up the initial burst.
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
+
 	began := time.Now()
 	got := make(chan int)
 	for _, step := range []uint64{1, 1, 50} {
@@ -33,6 +36,7 @@ func testQuotaIsShared(t *testing.T) {
 			got <- n
 		}()
 	}
+
 	huge := make(chan error)
 	go func() { huge <- q.take(ctx, 1<<40, rate) }()
 	sum := 0
@@ -43,14 +47,17 @@ func testQuotaIsShared(t *testing.T) {
 			t.Errorf("a session got %d values", n)
 		}
 	}
+
 	if err := <-huge; !errors.Is(err, context.DeadlineExceeded) {
 		t.Error(err)
 	}
 	if most := int(time.Since(began).Seconds() * rate); sum > most {
 		t.Errorf("%d values were allocated, want at most %d", sum, most)
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(q.queue) > 0 || q.free < 1 {
 		t.Errorf("%d waiters and %v free quota; want unused quota to be returned", len(q.queue), q.free)
 	}

@@ -20,23 +20,28 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount, atCommit bool) (in
 	if err != nil {
 		return 0, err
 	}
+
 	seq, err := s.Host.Sequence(oid)
 	if err != nil {
 		return 0, err
 	}
+
 	seq, pos, err := s.Lock(seq, seq.Name, engine.ShareRowExclusive)
 	if err != nil {
 		return 0, err
 	}
+
 	n, err := count(seq, pos.State)
 	if err != nil {
 		return 0, err
 	}
+
 	e.discard(s.PID, engine.SkippedBySetval)
 	if p := s.private(oid); p != nil {
 		p.Skip(sequence.Skip(seq.Params, p.State, n))
 		return p.State.LastValue, nil
 	}
+
 	// In older formats, a commit stores the position that the transaction saw when it took the lock.
 	if err := s.Backend.RequireFormat(s.Interrupt, engine.ChunksFormat); err != nil {
 		return 0, s.clientError(err)
@@ -44,10 +49,12 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount, atCommit bool) (in
 	if atCommit && n > 0 {
 		return sequence.Skip(seq.Params, pos.State, n).LastValue, s.View.Tx.SkipAtCommit(seq, pos, n)
 	}
+
 	last, err := s.skipShared(e, pos.State.LastValue, n)
 	if err != nil {
 		return 0, err
 	}
+
 	return last, s.View.Tx.SetOptions(seq, pos)
 }
 
@@ -62,6 +69,7 @@ func (s *Caller) skipShared(e *entry, last int64, n uint64) (int64, error) {
 		e.handle.Unused(s.PID, block, engine.SkippedBySetval, true)
 		n, last = n-block.Count(), block.Last
 	}
+
 	return last, nil
 }
 
@@ -71,17 +79,21 @@ func (s *Caller) finishSkip(oid engine.OID) error {
 	if !pending {
 		return nil
 	}
+
 	e, err := s.entryFor(oid)
 	if err != nil {
 		return err
 	}
+
 	seq, err := s.definition(e)
 	if err != nil {
 		return err
 	}
+
 	_, err = s.skipShared(e, from.LastValue, sequence.Skipped(seq.Params, from, to))
 	if err == nil {
 		s.View.Tx.SkipDone(oid)
 	}
+
 	return err
 }

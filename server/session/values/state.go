@@ -67,6 +67,7 @@ func (e *entry) take(n uint64) sequence.Block {
 	} else {
 		head, e.cache, e.cached = e.cache.Cut(min(n, e.cache.Count()))
 	}
+
 	return head
 }
 
@@ -76,6 +77,7 @@ func (e *entry) discard(pid uint32, why engine.SkipReason) {
 	if !e.cached {
 		return
 	}
+
 	e.cached = false
 	if e.handle != nil && e.origin != fromPrivate {
 		if e.handle.Epoch() != e.source.committed {
@@ -115,6 +117,7 @@ func (t *State) add(oid engine.OID) *entry {
 			t.entries[t.last.oid] = t.last
 		}
 	}
+
 	e := &entry{oid: oid, mappedEpoch: noEpoch}
 	t.entries[oid] = e
 	return e
@@ -213,6 +216,7 @@ func (t *State) Committed(pid uint32, b Backend, tx *engine.Tx, effects []engine
 		if len(p.Taken()) == 0 {
 			continue
 		}
+
 		if handle := b.Sequence(effect.ID); handle != nil {
 			for _, block := range p.Taken() {
 				handle.Took(pid, block)
@@ -235,12 +239,14 @@ func (s *Caller) entryFor(oid engine.OID) (*entry, error) {
 		e = s.State.add(oid)
 		s.Host.NoteGrowth()
 	}
+
 	if e.handle == nil {
 		e.handle = s.Backend.Sequence(s.id(oid))
 		if s.private(oid) == nil && e.handle == nil { // The sequence was dropped concurrently.
 			return nil, sqlstate.Errorf(sqlstate.InternalError, "could not open relation with OID %d", oid)
 		}
 	}
+
 	e.seen = s.View.Catalog
 	e.audited = s.database(e.seen).Audited(oid)
 	e.settled, e.keyable = false, false
@@ -262,15 +268,18 @@ func (s *Caller) checkPrivilege(e *entry, any acl.Privileges) error {
 	if known && e.privileges.granted&any != 0 {
 		return nil
 	}
+
 	seq, err := s.definition(e)
 	if err != nil {
 		return err
 	}
+
 	access := engine.Access{Catalog: catalog, Database: s.database(catalog)}
 	e.privileges = privilegeCache{role, catalog, access.Has(role.OID, acl.Sequence, seq.Owner, seq.ACL, acl.All(acl.Sequence))}
 	if e.privileges.granted&any != 0 {
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for sequence %s", seq.Name)
 }
 
@@ -289,10 +298,12 @@ func (s *Caller) Currval(oid engine.OID) (int64, error) {
 	if e.defined {
 		return e.last, nil
 	}
+
 	seq, err := s.definition(e)
 	if err != nil {
 		return 0, err
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "currval of sequence \"%s\" is not yet defined in this session", seq.Name)
 }
 

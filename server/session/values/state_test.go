@@ -29,6 +29,7 @@ func TestSetvalAndAdvance(t *testing.T) {
 		if private {
 			s.must(s.restart(s.begin(), 1))
 		}
+
 		next := func() string { return s.next(values.Plain) }
 		advance := func(to int64) string { return outcome(s.caller().Advance(s, s.seq, to)) }
 		s.expect("10 "+notReady+" 10", s.setval(10, false), s.currval(), next())
@@ -94,6 +95,7 @@ func TestForgetDropped(t *testing.T) {
 		s.seq = named(engine.Begin(s.node.Catalog(), s.database, nil)).OID
 		s.next(values.Plain)
 	}
+
 	db, _ := s.node.Catalog().DatabaseByOID(s.database)
 	s.state.ForgetDropped(1, db)
 	if s.state.Len() != 1 {

@@ -67,12 +67,14 @@ func (a *Account) chargeSession() error {
 	if err := a.fit(0); err != nil {
 		return err
 	}
+
 	before := a.charged() + free
 	a.allow(a.taken + step(a.taken))
 	if err := a.session.admit(a.allowance - before); err != nil {
 		a.allow(before)
 		return err
 	}
+
 	return nil
 }
 
@@ -115,6 +117,7 @@ func (a *Account) Close() {
 	if a.node == nil {
 		return
 	}
+
 	a.taken = 0
 	if a.allowance != free {
 		a.allow(free)
@@ -133,6 +136,7 @@ func (a *Account) Made(v pgtypes.Value) error {
 	if a.long == nil {
 		a.long = new(atomic.Int64)
 	}
+
 	a.node.track(data, size, a.long, a.session)
 	return a.Room(0)
 }
@@ -146,6 +150,7 @@ func (a *Account) Room(bytes int64) error {
 	if err := a.fit(bytes); err != nil {
 		return err
 	}
+
 	a.session.add(bytes)
 	defer a.session.add(-bytes)
 	return a.session.admit(bytes)
@@ -208,5 +213,6 @@ func Size(bytes int64) string {
 			return fmt.Sprintf("%.1f %s", float64(bytes)/float64(unit.size), unit.name)
 		}
 	}
+
 	return fmt.Sprintf("%d bytes", bytes)
 }

@@ -13,15 +13,18 @@ import (
 func (a *Account) Copy(size int, allocate func() unsafe.Pointer) error {
 	err := a.Take(size)
 	defer a.Release(size)
+
 	if err != nil {
 		return err
 	}
+
 	if data := allocate(); data != nil && a.node != nil {
 		if a.long == nil {
 			a.long = new(atomic.Int64)
 		}
 		a.node.track(data, int64(size), a.long, a.session)
 	}
+
 	return nil
 }
 
@@ -77,5 +80,6 @@ func EncodedSize(row []pgtypes.Value) (n int) {
 			n -= len(a.Elems) * (ValueSize - element)
 		}
 	}
+
 	return n
 }

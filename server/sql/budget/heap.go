@@ -53,10 +53,12 @@ func (n *Node) WatchHeap(h Heap) { n.heap.Store(&backstop{Heap: h}) }
 func (n *Node) Collected() {
 	n.forget()
 	n.adjustLimit()
+
 	b := n.heap.Load()
 	if b == nil || b.Live() < min(n.all, b.Limit/4) || b.busy.Swap(true) {
 		return
 	}
+
 	go func() {
 		defer b.busy.Store(false)
 		n.checkHeap(b)
@@ -76,8 +78,10 @@ func (n *Node) adjustLimit() {
 // checkHeap charges sessions for their snapshots, and sheds sessions if the heap is nearly full.
 func (n *Node) checkHeap(b *backstop) {
 	defer n.relieveLater()
+
 	b.Pinned()
 	n.adjustLimit()
+
 	healthy := func() bool { return b.Live() < b.critical() && n.limit.Load() >= min(n.all, b.Limit/16) }
 	if healthy() {
 		b.handled = 0
@@ -86,8 +90,10 @@ func (n *Node) checkHeap(b *backstop) {
 	if b.Live() < b.handled+b.Limit/64 {
 		return
 	}
+
 	b.DropCaches()
 	n.dropCaches(nil)
+
 	// The last measurement includes garbage that was created during the collection, so measure again.
 	// Each round takes a garbage collection, so the number of suspects doubles in case many sessions are at fault.
 	for suspects := 1; !n.collect(healthy); suspects = min(2*suspects, mostSuspects) {
@@ -97,11 +103,14 @@ func (n *Node) checkHeap(b *backstop) {
 				break
 			}
 		}
+
 		if !n.shedSuspects(b, suspects) {
 			break
 		}
+
 		time.Sleep(maxPause)
 	}
+
 	b.handled = b.Live()
 }
 
@@ -114,5 +123,6 @@ func (n *Node) shedSuspects(b *backstop, most int) bool {
 		}
 		n.count(outcome)
 	}
+
 	return true
 }

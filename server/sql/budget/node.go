@@ -67,10 +67,12 @@ func (n *Node) Used() int64 {
 func (n *Node) CheckReleased() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	used, cached, open := n.used.Load()-n.longAll.Load(), n.cached.Load(), n.consumers.Load()
 	if used != 0 || cached != 0 || open != 0 {
 		return fmt.Errorf("%d bytes are still charged (%d for caches), and %d session accounts are open", used, cached, open)
 	}
+
 	return nil
 }
 
@@ -106,12 +108,14 @@ func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64, s *Sessi
 	key, l := weak.Make((*byte)(data)), longValue{size, of, weak.Make(s)}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if known, ok := n.long[key]; ok {
 		if known.size >= size {
 			return
 		}
 		n.charge(known, -known.size)
 	}
+
 	n.long[key] = l
 	n.charge(l, size)
 }
@@ -119,6 +123,7 @@ func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64, s *Sessi
 func (n *Node) charge(l longValue, bytes int64) {
 	l.of.Add(bytes)
 	n.longAll.Add(bytes)
+
 	if s := l.session.Value(); s != nil {
 		s.long.Add(bytes)
 		s.add(bytes)
@@ -135,14 +140,17 @@ func (n *Node) charge(l longValue, bytes int64) {
 func (n *Node) forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if len(n.long) == 0 {
 		return
 	}
+
 	cycles := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}}
 	metrics.Read(cycles)
 	if cycles[0].Value.Uint64() == n.examined {
 		return
 	}
+
 	n.examined = cycles[0].Value.Uint64()
 	for data, l := range n.long {
 		if data.Value() != nil {
@@ -161,18 +169,22 @@ func (n *Node) collect(fits func() bool) bool {
 	asked := n.begun.Load()
 	n.collecting.Lock()
 	defer n.collecting.Unlock()
+
 	n.forget()
 	if fits() || n.begun.Load() > asked { // Another caller has collected in the meantime.
 		return fits()
 	}
+
 	n.forcing.Store(true)
 	defer n.forcing.Store(false)
+
 	n.begun.Add(1)
 	began := time.Now()
 	n.runGC()
 	n.restUntil.Store(new(time.Now().Add(min(2*time.Since(began), maxRest))))
 	n.forget()
 	n.adjustLimit()
+
 	return fits()
 }
 

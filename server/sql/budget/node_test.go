@@ -15,22 +15,27 @@ import (
 // a collection has finished.
 func TestLargeValuesAreExaminedOncePerCollection(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+
 	n := NewNode(8*mib, 8*mib, 2)
 	a, live := n.Open(), make([]byte, mib)
 	if err := a.Copy(mib, func() unsafe.Pointer { return unsafe.Pointer(&live[0]) }); err != nil {
 		t.Fatal(err)
 	}
+
 	n.forget()
 	n.track(nil, mib, a.long, a.session) // This value looks freed as soon as it is examined.
 	n.forget()
+
 	if len(n.long) != 2 {
 		t.Error("the values were examined again without a collection")
 	}
+
 	runtime.GC()
 	n.forget()
 	if len(n.long) != 1 {
 		t.Errorf("%d values are tracked after a collection, want 1", len(n.long))
 	}
+
 	runtime.KeepAlive(live)
 }
 
@@ -40,9 +45,11 @@ func TestForcedCollectionCountsAsRest(t *testing.T) {
 	resting := false
 	n.runGC = func() { resting = n.resting() }
 	n.collect(func() bool { return false })
+
 	if !resting {
 		t.Error("a collection could be forced while another one was running")
 	}
+
 	n.restUntil.Store(nil)
 	if n.resting() {
 		t.Error("the pause does not end")
@@ -61,6 +68,7 @@ func TestChargeDoesNotKeepSessionAlive(t *testing.T) {
 	if err := s.Open().Made(owner.value); err != nil {
 		t.Fatal(err)
 	}
+
 	s.Close()
 	runtime.GC()
 	if session.Value() != nil || n.Used() != 0 {
@@ -77,6 +85,7 @@ func TestStoredValueIsChargedOnceAndUntilClose(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	runtime.GC()
 	if n.Used() != mib || s.Used() != mib {
 		t.Errorf("the node is charged %d bytes and the session %d, want %d", n.Used(), s.Used(), mib)
@@ -84,11 +93,13 @@ func TestStoredValueIsChargedOnceAndUntilClose(t *testing.T) {
 	if n.CheckReleased() == nil {
 		t.Error("CheckReleased ignores an open session")
 	}
+
 	s.Close()
 	runtime.GC()
 	if n.Used() != 0 || n.CheckReleased() != nil {
 		t.Errorf("%d bytes are charged after Close: %v", n.Used(), n.CheckReleased())
 	}
+
 	runtime.KeepAlive(stored)
 	runtime.KeepAlive(s)
 }

@@ -84,6 +84,7 @@ func (s *SessionAccount) add(bytes int64) {
 	n := s.node
 	s.used.Add(bytes)
 	n.used.Add(bytes)
+
 	if bytes > 0 && s.owner != nil && !s.registered.Load() {
 		n.shedding.Lock()
 		defer n.shedding.Unlock()
@@ -109,10 +110,12 @@ func (s *SessionAccount) set(f Footprint) (grown bool) {
 	if max(more, -more, moreCached, -moreCached) < Granularity {
 		return false
 	}
+
 	s.kept += more
 	s.cached.Add(moreCached)
 	s.node.cached.Add(moreCached)
 	s.add(more)
+
 	return more > 0
 }
 
@@ -122,15 +125,18 @@ func (s *SessionAccount) Keep(f Footprint) error {
 	if s == nil {
 		return nil
 	}
+
 	cached := s.cached.Load()
 	before := Footprint{s.kept - cached, cached}
 	if !s.set(f) {
 		return nil
 	}
+
 	err := s.admit(0)
 	if err != nil && s.kept == f.Fixed+f.Cached { // Otherwise DropCaches has recorded a newer footprint.
 		s.set(before)
 	}
+
 	return err
 }
 
@@ -148,13 +154,16 @@ func (s *SessionAccount) Pin(bytes int64) {
 	if s == nil {
 		return
 	}
+
 	s.add(bytes) // Registers the session.
 	n := s.node
+
 	n.shedding.Lock()
 	if _, open := n.sessions[s]; open {
 		bytes, s.pinned = s.pinned, bytes
 	}
 	n.shedding.Unlock()
+
 	s.add(-bytes)
 	n.relieveLater()
 }
@@ -180,9 +189,12 @@ func (s *SessionAccount) EndMessage() {
 	if !s.victim.Load() {
 		return
 	}
+
 	s.node.shedding.Lock()
 	defer s.node.shedding.Unlock()
+
 	s.shedAt = time.Time{}
+
 	// A session that still holds most of its memory remains a victim, so it is terminated if it is chosen again.
 	if !s.terminated && s.used.Load()-s.long.Load() <= s.shedSize/2 {
 		s.victim.Store(false)
@@ -194,14 +206,17 @@ func (s *SessionAccount) Close() {
 	if s == nil {
 		return
 	}
+
 	s.closed.Store(true)
 	s.ReleaseStatements()
 	n := s.node
 	n.cached.Add(-s.cached.Swap(0))
 	s.add(-s.kept)
 	s.kept = 0
+
 	n.shedding.Lock()
 	defer n.shedding.Unlock()
+
 	s.add(-s.pinned)
 	s.pinned = 0
 	s.registered.Store(true)

@@ -31,11 +31,14 @@ var sharedRows struct {
 func ShareRow(row string) {
 	data := unsafe.StringData(row)
 	start := uintptr(unsafe.Pointer(data))
+
 	sharedRows.Lock()
 	defer sharedRows.Unlock()
+
 	if known, ok := sharedRows.byStart.Get(start); ok && known.data.Value() != nil {
 		return
 	}
+
 	sharedRows.byStart.Set(start, sharedRow{weak.Make(data), start + uintptr(len(row))})
 	runtime.AddCleanup(data, forgetRow, start)
 }
@@ -53,6 +56,7 @@ func forgetRow(start uintptr) {
 func sharedRowAt(data unsafe.Pointer) (start uintptr, size int) {
 	sharedRows.Lock()
 	defer sharedRows.Unlock()
+
 	sharedRows.byStart.Descend(uintptr(data), func(at uintptr, row sharedRow) bool {
 		alive := row.data.Value() != nil
 		if alive && uintptr(data) < row.end {
@@ -60,6 +64,7 @@ func sharedRowAt(data unsafe.Pointer) (start uintptr, size int) {
 		}
 		return !alive
 	})
+
 	return start, size
 }
 
@@ -83,6 +88,7 @@ func (a *Account) KeepResult(result [][]pgtypes.Value) error {
 			}
 		}
 	}
+
 	for _, row := range result {
 		for i, v := range row {
 			if v.Size() < Long {
@@ -91,5 +97,6 @@ func (a *Account) KeepResult(result [][]pgtypes.Value) error {
 		}
 		visit(row)
 	}
+
 	return a.Take(total)
 }

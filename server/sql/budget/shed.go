@@ -53,6 +53,7 @@ func (s Shortage) Error() *sqlstate.Error {
 		return e.WithDetail("The server's memory is nearly full. "+usage, Size(s.Session), Size(s.Role)).
 			WithHint(advice + "If the error persists, give the server more memory.")
 	}
+
 	return e.WithDetail("The sessions have reached the server's total query memory limit of %s. "+usage, Size(s.Limit), Size(s.Session), Size(s.Role)).
 		WithHint(advice + "The server's --query-memory option sets this limit.")
 }
@@ -88,6 +89,7 @@ func (s *SessionAccount) admit(unallocated int64) error {
 		n.relieveLater()
 		return nil
 	}
+
 	n.unallocated.Add(unallocated)
 	defer n.unallocated.Add(-unallocated)
 	return n.relieve(s, 0)
@@ -98,6 +100,7 @@ func (n *Node) relieveLater() {
 	if n.fits() || (n.cached.Load() < n.slack() && n.excess() <= n.slack()) || n.relieving.Swap(true) {
 		return
 	}
+
 	go func() {
 		defer n.relieving.Store(false)
 		_ = n.relieve(nil, n.slack()) // Without a requester there is no error.
@@ -114,6 +117,7 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 	if err := requester.pause(); err != nil {
 		return err
 	}
+
 	n.dropCaches(requester)
 	enough := func() bool { return n.excess() <= tolerated }
 	deadline, collected, collections := time.Now().Add(maxWait), false, n.begun.Load()
@@ -121,41 +125,51 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 		if err := requester.pause(); err != nil {
 			return err
 		}
+
 		n.shedding.Lock()
 		victim, why, releasing := n.choose(requester)
 		waits := n.excess()-releasing <= tolerated
 		if !waits && victim != nil && !collected && n.mayCollect(tolerated) {
 			n.shedding.Unlock()
+
 			if n.resting() && n.begun.Load() == collections {
 				time.Sleep(pause)
 				continue
 			}
+
 			if n.begun.Load() == collections {
 				n.collect(enough)
 			} else { // Another request has started a collection in the meantime, so wait for that one.
 				n.awaitCollection()
 			}
+
 			collected = true
 			continue
 		}
+
 		if !waits && victim != nil && victim != requester {
 			n.shed(victim, why)
 			n.shedding.Unlock()
 			continue
 		}
+
 		spared := requester != nil && requester.superuser && n.sparesSuperusers()
 		n.shedding.Unlock()
+
 		if waits && time.Now().Before(deadline) {
 			time.Sleep(pause)
 			collected, collections = false, n.begun.Load()
 			continue
 		}
+
 		if requester == nil || spared || requester.used.Load() <= n.small() {
 			return nil
 		}
+
 		n.rejected.Add(1)
 		return n.shortage(requester).Error()
 	}
+
 	return nil
 }
 
@@ -189,6 +203,7 @@ func (n *Node) dropCaches(requester *SessionAccount) {
 		}
 	}
 	n.shedding.Unlock()
+
 	for _, s := range holders {
 		s.owner.DropCaches(s == requester)
 		if s.cached.Load() >= Granularity {
@@ -206,6 +221,7 @@ func (n *Node) sparesSuperusers() bool {
 			total += used
 		}
 	}
+
 	return total <= n.limit.Load()/4
 }
 
@@ -216,6 +232,7 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		used, most int64
 		largest    *SessionAccount
 	}
+
 	roles, small, now := map[uint32]role{}, n.small(), time.Now()
 	spares := n.sparesSuperusers()
 	consider := func(s *SessionAccount) {
@@ -224,26 +241,33 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 			releasing += used
 			return
 		}
+
 		r := roles[s.role]
+
 		// Caches alone never make a session a victim, because it drops them after its current message.
 		r.used += used
 		if used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || (used == r.most && s == requester)) {
 			r.most, r.largest = used, s
 		}
+
 		roles[s.role] = r
 	}
+
 	for s := range n.sessions {
 		consider(s)
 	}
+
 	if requester != nil && requester.owner == nil {
 		consider(requester)
 	}
+
 	limit := n.limit.Load()
 	for _, r := range roles {
 		if r.largest != nil && r.used > why.Role {
 			victim, why = r.largest, Shortage{r.most, r.used, limit, limit < n.all}
 		}
 	}
+
 	return victim, why, releasing
 }
 
@@ -252,13 +276,16 @@ func (n *Node) shortage(of *SessionAccount) Shortage {
 	limit := n.limit.Load()
 	why := Shortage{Session: of.used.Load(), Limit: limit, HeapFull: limit < n.all}
 	why.Role = why.Session
+
 	n.shedding.Lock()
 	defer n.shedding.Unlock()
+
 	for s := range n.sessions {
 		if s != of && s.role == of.role {
 			why.Role += s.used.Load()
 		}
 	}
+
 	return why
 }
 

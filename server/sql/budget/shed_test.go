@@ -23,13 +23,17 @@ type fakeOwner struct {
 
 func open(t *testing.T, n *Node, role uint32, f Footprint) *fakeOwner {
 	t.Helper()
+
 	o := &fakeOwner{footprint: f}
 	o.SessionAccount = n.OpenSession(o, role)
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if err := o.Keep(f); err != nil {
 		t.Fatal(err)
 	}
+
 	return o
 }
 
@@ -46,11 +50,13 @@ func (o *fakeOwner) Shed(_ Shortage, terminate bool) Outcome {
 	if o.running && !terminate {
 		outcome, finish = Canceled, o.EndMessage
 	}
+
 	go func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		finish()
 	}()
+
 	return outcome
 }
 
@@ -64,6 +70,7 @@ func TestLargestRequesterIsRejected(t *testing.T) {
 			t.Errorf("got %v, want 53200", err)
 		}
 	}
+
 	if other.shed.Load() != 0 || n.Used() != 50*mib {
 		t.Errorf("the other session was shed %d times, and %s are in use", other.shed.Load(), Size(n.Used()))
 	}
@@ -75,6 +82,7 @@ func TestLargestSessionLoses(t *testing.T) {
 		medium, largest := open(t, n, 1, Footprint{Fixed: 20 * mib}), open(t, n, 1, Footprint{Fixed: 40 * mib})
 		largest.running = running
 		open(t, n, 1, Footprint{Fixed: 10 * mib})
+
 		want := Stats{Used: 30 * mib, Limit: 64 * mib, Terminated: 1}
 		if running {
 			want.Canceled = 1 // The cancellation releases nothing, so the session is then terminated.
@@ -100,6 +108,7 @@ func TestSmallCachesAreDropped(t *testing.T) {
 	for range 400 {
 		open(t, n, 1, Footprint{Fixed: 6 << 10, Cached: 14 << 10})
 	}
+
 	open(t, n, 2, Footprint{Fixed: 5 * mib})
 	if got := n.Stats(); got.Terminated > 0 || got.Used > got.Limit {
 		t.Errorf("got %+v", got)
@@ -112,6 +121,7 @@ func TestSuperuserWorksWhileSmallSessionsFillTheLimit(t *testing.T) {
 	for range 520 {
 		open(t, n, 1, Footprint{Fixed: leastSmall})
 	}
+
 	for _, c := range []struct {
 		superuser bool
 		bytes     int
@@ -136,6 +146,7 @@ func TestSessionIsNotShedForItsCaches(t *testing.T) {
 	busy := open(t, n, 1, Footprint{Cached: 7 * mib})
 	busy.owner = busyOwner{busy}
 	_ = open(t, n, 2, Footprint{}).Keep(Footprint{Fixed: 6 * mib}) // Only the fate of the other session matters.
+
 	if busy.shed.Load() != 0 {
 		t.Error("a session that holds only caches was shed")
 	}
@@ -145,6 +156,7 @@ func TestSessionIsNotShedForItsCaches(t *testing.T) {
 func TestManySessionsOfOneRole(t *testing.T) {
 	n := NewNode(64*mib, 64*mib, 2)
 	single := open(t, n, 1, Footprint{Fixed: 20 * mib})
+
 	for range 1000 {
 		o := new(fakeOwner)
 		o.SessionAccount = n.OpenSession(o, 2)
@@ -152,6 +164,7 @@ func TestManySessionsOfOneRole(t *testing.T) {
 		_ = o.Keep(Footprint{Fixed: 900 << 10}) // Most of these requests are rejected.
 		o.mu.Unlock()
 	}
+
 	if single.shed.Load() != 0 || n.Used() > 96*mib {
 		t.Errorf("the single session was shed %d times, and %s are in use", single.shed.Load(), Size(n.Used()))
 	}
@@ -176,6 +189,7 @@ func TestUnclosedAccountDoesNotLeak(t *testing.T) {
 	if err := a.Take(mib); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, release := range []func(){s.ReleaseStatements, a.Close, s.Close} {
 		release()
 		if n.Used() != 0 {
@@ -188,6 +202,7 @@ func TestBackstop(t *testing.T) {
 	n := NewNode(128*mib, 128*mib, 2)
 	s := open(t, n, 1, Footprint{Fixed: 60 * mib})
 	var unaccounted, suspects atomic.Int64
+
 	n.WatchHeap(Heap{
 		Limit: 1000 * mib, Pinned: func() {}, DropCaches: func() {},
 		Live: func() int64 { return unaccounted.Load() + n.used.Load() },
@@ -200,6 +215,7 @@ func TestBackstop(t *testing.T) {
 			return Canceled
 		},
 	})
+
 	collected := func(bytes int64) {
 		unaccounted.Store(bytes)
 		n.Collected()
@@ -207,18 +223,22 @@ func TestBackstop(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
+
 	collected(680 * mib)
 	if err := s.Open().Take(20 * mib); sqlstate.CodeOf(err) != sqlstate.OutOfMemory || s.shed.Load() != 0 {
 		t.Errorf("with 70 MiB of room: error %v, shed %d times", err, s.shed.Load())
 	}
+
 	collected(730 * mib)
 	if s.shed.Load() != 1 || suspects.Load() != 0 {
 		t.Errorf("with 20 MiB of room: shed %d times, %d suspects", s.shed.Load(), suspects.Load())
 	}
+
 	collected(900 * mib)
 	if suspects.Load() != 1 {
 		t.Errorf("with no room: %d suspects", suspects.Load())
 	}
+
 	collected(0)
 	if n.Stats().Limit != 128*mib {
 		t.Errorf("after the shortage: %+v", n.Stats())

@@ -37,21 +37,25 @@ func beyond(v pgtypes.Value) int {
 		}
 		return s
 	}
+
 	if !v.Refers() {
 		return 0
 	}
+
 	if a := v.Array(); a != nil {
 		if len(a.Elems)*ValueSize >= Long {
 			return refSize
 		}
 		return refSize + Bytes(a.Elems)
 	}
+
 	if r := v.Record(); r != nil {
 		return refSize + Bytes(r.Fields)
 	}
 	if d := v.Numeric(); d != nil {
 		return int(d.Size())
 	}
+
 	return refSize
 }
 
@@ -66,6 +70,7 @@ func dataOf(v pgtypes.Value) (unsafe.Pointer, int64) {
 	if a := v.Array(); a != nil && len(a.Elems)*ValueSize >= Long {
 		return unsafe.Pointer(&a.Elems[0]), int64(Bytes(a.Elems))
 	}
+
 	return nil, 0
 }
 
@@ -77,6 +82,7 @@ func LongBytes(row []pgtypes.Value) int {
 			n += size
 		}
 	}
+
 	return n
 }
 

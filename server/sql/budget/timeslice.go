@@ -102,10 +102,12 @@ func (t *TimeSlice) Step() {
 	if t == nil {
 		return
 	}
+
 	now := clock()
 	if t.began == 0 {
 		t.began, t.checked = now, now
 	}
+
 	// Adjust the number of ticks so that the clock is checked about twice per yieldInterval.
 	switch d := now - t.checked; {
 	case d < yieldInterval/4:
@@ -113,10 +115,12 @@ func (t *TimeSlice) Step() {
 	case d > yieldInterval:
 		t.every = max(t.every/4, 1)
 	}
+
 	t.left = t.every
 	if now-t.began >= brief {
 		t.notify()
 	}
+
 	switch {
 	case t.inside && now-t.entered >= slice:
 		t.again()
@@ -128,6 +132,7 @@ func (t *TimeSlice) Step() {
 	case now-t.began >= longRunning:
 		t.Enter()
 	}
+
 	t.checked = clock()
 }
 
@@ -164,6 +169,7 @@ func (t *TimeSlice) Enter() {
 	if t == nil || t.node == nil || t.inside {
 		return
 	}
+
 	t.notify()
 	select {
 	case t.node.gate <- struct{}{}:
@@ -175,6 +181,7 @@ func (t *TimeSlice) Enter() {
 		case <-t.stop():
 		}
 	}
+
 	t.entered = clock()
 }
 

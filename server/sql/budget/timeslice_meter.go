@@ -38,6 +38,7 @@ func (h *meterHost) Pause() error {
 	if t.statement == nil {
 		return nil
 	}
+
 	return t.statement.Interrupted()
 }
 

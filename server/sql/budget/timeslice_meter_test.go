@@ -18,6 +18,7 @@ func TestMeterLeavesNoCharge(t *testing.T) {
 	m.Grow(1 << 20)
 	m.Release(mark)
 	ts.Begin()
+
 	if node.Used() != 0 {
 		t.Errorf("%d bytes are still charged", node.Used())
 	}

@@ -39,32 +39,39 @@ func TestMeterSharesSlot(t *testing.T) {
 	slow := node.NewTimeSlice(never)
 	slow.Enter()
 	var served atomic.Bool
+
 	go func() {
 		other := node.NewTimeSlice(never)
 		other.Enter()
 		served.Store(true)
 		other.Leave()
 	}()
+
 	for !served.Load() { // The test times out if the slot is never released.
 		slow.Meter().Tick(1)
 	}
+
 	slow.Leave()
 }
 
 // The goroutine that takes over the event loop must run before the statement continues, even if no CPU is idle.
 func TestStatementYieldsAfterHandOff(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
 	const statements = 200
 	polled, first := make(chan struct{}, 1), 0
 	node := NewNode(1, 1, 2)
+
 	ts := node.NewTimeSlice(func() <-chan struct{} {
 		go func() { polled <- struct{}{} }()
 		return nil
 	})
+
 	ts.BeforeCopy(noticeableCopy)
 	if ts.WasSlow() {
 		t.Fatal("a statement on an idle node handed off the event loop")
 	}
+
 	node.NewTimeSlice(func() <-chan struct{} { return nil }).Enter()
 	for range statements {
 		ts.Begin()
@@ -75,6 +82,7 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 		}
 		<-polled
 	}
+
 	// The Go scheduler occasionally prefers the goroutine that has yielded.
 	if first < statements/2 {
 		t.Errorf("the new poller ran first in %d of %d statements", first, statements)

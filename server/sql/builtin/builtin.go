@@ -120,6 +120,7 @@ var load = sync.OnceValue(func() *tables {
 		operators: map[string][]*Operator{}, operatorByOID: map[uint32]*Operator{},
 		casts: map[castKey]*Cast{},
 	}
+
 	add := func(fn *Function) {
 		name := fn.Name
 		if fn.Schema != "pg_catalog" {
@@ -128,10 +129,12 @@ var load = sync.OnceValue(func() *tables {
 		t.functions[name] = append(t.functions[name], fn)
 		t.functionByOID[fn.OID] = fn
 	}
+
 	lines("pg_proc", func(f []string) { add(newFunction(f)) })
 	for _, fn := range own() {
 		add(fn)
 	}
+
 	t.addLater(add)
 	lines("pg_operator", func(f []string) {
 		op := &Operator{
@@ -141,11 +144,13 @@ var load = sync.OnceValue(func() *tables {
 		t.operators[op.Name] = append(t.operators[op.Name], op)
 		t.operatorByOID[op.OID] = op
 	})
+
 	lines("pg_cast", func(f []string) {
 		c := &Cast{Source: num(f[1]), Target: num(f[2]), Func: t.functionByOID[num(f[3])], Context: f[4][0], Method: f[5][0]}
 		t.casts[castKey{c.Source, c.Target}] = c
 		t.allCasts = append(t.allCasts, c)
 	})
+
 	return t
 })
 
@@ -165,12 +170,14 @@ func newFunction(f []string) *Function {
 	if f[4] != internalLanguage {
 		fn.Source = "sql:" + fn.Name + "/" + f[16]
 	}
+
 	if f[4] == sqlLanguage {
 		fn.Body = f[27]
 		if fn.Body == null {
 			fn.Body = f[25]
 		}
 	}
+
 	fn.Result, _ = pgtypes.BaseOf(fn.Result)
 	fn.names(nums(arrayText(f[20])), strings.ReplaceAll(arrayText(f[21]), " ", ""), quotedNames(f[22]))
 	return fn
@@ -204,21 +211,26 @@ func (fn *Function) names(types []pgtypes.OID, modes string, names []string) {
 			}
 			fn.Params = append(fn.Params, p)
 		}
+
 		return
 	}
+
 	if types == nil {
 		types = fn.Args
 	}
+
 	for i := range modes {
 		name := ""
 		if i < len(names) {
 			name = names[i]
 		}
+
 		fn.Params = append(fn.Params, Param{Name: name, Type: types[i], Mode: modes[i]})
 		switch modes[i] {
 		case 'o', 't', 'b':
 			fn.Out = append(fn.Out, OutArg{Name: name, Type: types[i]})
 		}
+
 		switch modes[i] {
 		case 'i', 'b', 'v':
 			fn.ArgNames = append(fn.ArgNames, name)

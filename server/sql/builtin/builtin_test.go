@@ -15,11 +15,13 @@ func TestTablesAreWhole(t *testing.T) {
 	if len(tab.functionByOID) < 3000 || len(tab.operatorByOID) < 700 || len(tab.allCasts) < 200 {
 		t.Fatalf("%d functions, %d operators, %d casts", len(tab.functionByOID), len(tab.operatorByOID), len(tab.allCasts))
 	}
+
 	for _, op := range tab.operatorByOID {
 		if op.Func == nil {
 			t.Errorf("operator %d %s has no function", op.OID, op.Name)
 			continue
 		}
+
 		want := 2
 		if op.Left == 0 {
 			want = 1
@@ -28,6 +30,7 @@ func TestTablesAreWhole(t *testing.T) {
 			t.Errorf("operator %d %s: function of %d arguments", op.OID, op.Name, len(op.Func.Args))
 		}
 	}
+
 	for _, c := range tab.allCasts {
 		if (c.Func != nil) != (c.Method == 'f') {
 			t.Errorf("cast %d to %d: method %c, function %v", c.Source, c.Target, c.Method, c.Func)
@@ -48,6 +51,7 @@ func TestSequenceFunctions(t *testing.T) {
 			t.Errorf("%d: %+v, want %s/%d", oid, fn, want.name, want.args)
 		}
 	}
+
 	fn, _ := FunctionByOID(3078)
 	if len(fn.Out) != 7 || fn.Out[0] != (OutArg{"start_value", pgtypes.Int8}) || fn.Out[6] != (OutArg{"data_type", pgtypes.Oid}) {
 		t.Errorf("pg_sequence_parameters: columns %+v", fn.Out)
@@ -67,10 +71,12 @@ func TestRecordedRows(t *testing.T) {
 			}
 			total++
 		}
+
 		if (r.Kind == 'v') != (r.Definition != "") {
 			t.Errorf("%s: a %c with definition %q", r.Name, r.Kind, r.Definition)
 		}
 	}
+
 	if total < 15000 {
 		t.Errorf("only %d rows", total)
 	}

@@ -65,6 +65,7 @@ var extensions = sync.OnceValue(func() *extensionTables {
 		}
 		x.Versions = append(x.Versions, f[1])
 	})
+
 	lines("extension_functions", func(f []string) {
 		fn := &Function{
 			Extension: f[0], Name: f[1], Source: f[2], Kind: 'f', Args: nums(f[3]), Result: num(f[4]), Volatility: f[5][0], Strict: f[6] == "t",
@@ -73,11 +74,13 @@ var extensions = sync.OnceValue(func() *extensionTables {
 		fn.names(nil, "", quotedNames(f[7]))
 		t.addFunction(fn)
 	})
+
 	lines("extension_opclasses", t.addOpClass)
 	t.addCitext(pgtypes.Citext)
 	t.addCitext(pgtypes.CitextUnicode)
 	t.addHstore()
 	t.addKeys()
+
 	return t
 })
 

@@ -16,6 +16,7 @@ func (t *extensionTables) addKeys() {
 		Comment: "counters per key and idempotent requests for sequences"}
 	t.byName[x.Name], t.list = x, append(t.list, x)
 	slices.SortFunc(t.list, func(a, b *Extension) int { return strings.Compare(a.Name, b.Name) })
+
 	declare := func(name, source string, result pgtypes.OID, names string, args ...pgtypes.OID) *Function {
 		fn := &Function{Extension: x.Name, Name: name, Source: x.Name + "." + source, Kind: 'f', Volatility: 'v', Strict: true,
 			Result: result, Args: args, OID: uint32(engine.ExtensionOID(fmt.Sprint(x.Name, ".", name, args)))}
@@ -24,9 +25,11 @@ func (t *extensionTables) addKeys() {
 		t.keys = append(t.keys, fn)
 		return fn
 	}
+
 	declare("nextval", "nextval", pgtypes.Int8, "sequence key", pgtypes.Regclass, pgtypes.Text)
 	declare("nextval", "nextval_request", pgtypes.Int8, "sequence key request", pgtypes.Regclass, pgtypes.Text, pgtypes.Text)
 	declare("nextvals", "nextvals", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys", pgtypes.Regclass, pgtypes.TextArray)
+
 	// There must be no variant with a single key. It would capture calls with untyped arrays, because text is a
 	// preferred type, and would use the text of the whole array as the key.
 	declare("nextvals", "nextvals_requests", pgtypes.ArrayOf(pgtypes.Int8), "sequence keys requests",

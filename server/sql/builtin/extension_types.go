@@ -40,12 +40,14 @@ func (t *extensionTables) declareCast(source, target pgtypes.OID, context byte, 
 func (t *extensionTables) addCitext(ci pgtypes.OID) {
 	const x, text, boolean = "citext", pgtypes.Text, pgtypes.Bool
 	t.members[ci] = ExtensionMember{Extension: x, Name: x}
+
 	for _, op := range [][2]string{{"=", "eq"}, {"<>", "ne"}, {"<", "lt"}, {"<=", "le"}, {">", "gt"}, {">=", "ge"}} {
 		t.declareOperator(op[0], t.declare(x, "citext_"+op[1], "citext_"+op[1], boolean, ci, ci))
 		if op[1] != "eq" && op[1] != "ne" {
 			t.declareOperator("~"+op[0]+"~", t.declare(x, "citext_pattern_"+op[1], "citext_"+op[1], boolean, ci, ci))
 		}
 	}
+
 	for _, op := range [][2]string{{"~", "texticregexeq"}, {"!~", "texticregexne"}, {"~~", "texticlike"}, {"!~~", "texticnlike"}} {
 		for _, pattern := range []pgtypes.OID{ci, text} {
 			fn := t.declare(x, op[1], op[1], boolean, ci, pattern)
@@ -53,13 +55,16 @@ func (t *extensionTables) addCitext(ci pgtypes.OID) {
 			t.declareOperator(op[0]+"*", fn)
 		}
 	}
+
 	t.declare(x, "citext_cmp", "citext_cmp", pgtypes.Int4, ci, ci)
 	t.declare(x, "citext_smaller", "citext_smaller", ci, ci, ci)
 	t.declare(x, "citext_larger", "citext_larger", ci, ci, ci)
+
 	for _, name := range []string{"min", "max"} {
 		fn := t.declare(x, name, "aggregate_dummy", ci, ci)
 		fn.Kind, fn.Strict = 'a', false
 	}
+
 	t.declareCast(ci, text, 'i', nil)
 	t.declareCast(ci, pgtypes.Varchar, 'i', nil)
 	t.declareCast(ci, pgtypes.BPChar, 'a', nil)
@@ -74,12 +79,14 @@ func (t *extensionTables) addCitext(ci pgtypes.OID) {
 // addCitextSearches declares the case-insensitive versions of the functions that search in a string.
 func (t *extensionTables) addCitextSearches(ci pgtypes.OID) {
 	const text, texts = pgtypes.Text, pgtypes.TextArray
+
 	// The first two arguments are always citext. In a body, S and P stand for them as text.
 	define := func(name, body string, result pgtypes.OID, more ...pgtypes.OID) {
 		fn := t.declare("citext", name, "sql:citext."+name, result, append([]pgtypes.OID{ci, ci}, more...)...)
 		fn.Body = "SELECT " + strings.NewReplacer("S", "$1::text", "P", "$2::text").Replace(body)
 		fn.Set = name == "regexp_matches" || name == "regexp_split_to_table"
 	}
+
 	// A later flag overrides an earlier one, so the caller's flag c makes the search case-sensitive.
 	for _, f := range []struct {
 		name   string
@@ -88,9 +95,11 @@ func (t *extensionTables) addCitextSearches(ci pgtypes.OID) {
 		define(f.name, f.name+"(S, P, 'i')", f.result)
 		define(f.name, f.name+"(S, P, 'i' || $3)", f.result, text)
 	}
+
 	define("regexp_replace", "regexp_replace(S, P, $3, 'i')", text, text)
 	define("regexp_replace", "regexp_replace(S, P, $3, 'i' || $4)", text, text, text)
 	define("strpos", "strpos(lower(S), lower(P))", pgtypes.Int4)
+
 	// The prefix ***= makes the rest of a pattern a literal string.
 	define("replace", "regexp_replace(S, '***=' || P, $3::text, 'gi')", text, ci)
 	define("split_part", "(regexp_split_to_array(S, '***=' || P, 'i'))[$3]", text, pgtypes.Int4)
@@ -103,12 +112,14 @@ func (t *extensionTables) addCitextSearches(ci pgtypes.OID) {
 func (t *extensionTables) addHstore() {
 	const x, h, text, texts, boolean = "hstore", pgtypes.Hstore, pgtypes.Text, pgtypes.TextArray, pgtypes.Bool
 	t.members[h] = ExtensionMember{Extension: x, Name: x}
+
 	declare := func(names string, result pgtypes.OID, args ...pgtypes.OID) (fn *Function) {
 		for name := range strings.FieldsSeq(names) {
 			fn = t.declare(x, name, "hstore."+name, result, args...)
 		}
 		return fn
 	}
+
 	t.declareCast(texts, h, 'e', t.declare(x, x, "hstore_from_array", h, texts))
 	t.declareCast(h, pgtypes.JSON, 'e', declare("hstore_to_json_loose hstore_to_json", pgtypes.JSON, h))
 	t.declareCast(h, pgtypes.JSONB, 'e', declare("hstore_to_jsonb_loose hstore_to_jsonb", pgtypes.JSONB, h))

@@ -59,6 +59,7 @@ func laterFunction(line string) *Function {
 		t, _ := pgtypes.TypeByName(name)
 		return t.OID
 	}
+
 	head, params, _ := strings.Cut(line, ":")
 	f := strings.Fields(head)
 	fn := &Function{OID: num(f[0]), Schema: "pg_catalog", Name: f[1], Kind: 'f', Volatility: f[2][0], Strict: true,
@@ -66,6 +67,7 @@ func laterFunction(line string) *Function {
 	if fn.Source == "aggregate_dummy" {
 		fn.Kind, fn.Strict = 'a', false
 	}
+
 	var types []pgtypes.OID
 	var names []string
 	modes := ""
@@ -74,20 +76,24 @@ func laterFunction(line string) *Function {
 		if len(words) == 0 {
 			continue
 		}
+
 		typ := typeOID(words[len(words)-1])
 		types = append(types, typ)
 		if len(words) > 1 {
 			names = append(names, words[len(words)-2])
 		}
+
 		if words[0] == "out" {
 			modes += "o"
 		} else {
 			modes, fn.Args = modes+"i", append(fn.Args, typ)
 		}
 	}
+
 	if names == nil {
 		modes = ""
 	}
+
 	fn.names(types, modes, names)
 	return fn
 }

@@ -14,6 +14,7 @@ func Row(catalog, column string, oid uint32) (*Relation, []pgtypes.Value) {
 			return r, row
 		}
 	}
+
 	return r, nil
 }
 
@@ -24,11 +25,13 @@ func ObjectName(catalog string, oid uint32) string {
 	if !ok {
 		return ""
 	}
+
 	for _, row := range r.Rows() {
 		if row[0].OID() == oid {
 			return parser.QuoteIdent(row[1].Text())
 		}
 	}
+
 	return ""
 }
 
@@ -38,10 +41,12 @@ func ObjectByName(catalog, name string) (oid uint32, ok bool) {
 	if !ok {
 		return 0, false
 	}
+
 	for _, row := range r.Rows() {
 		if row[1].Text() == name {
 			return row[0].OID(), true
 		}
 	}
+
 	return 0, false
 }

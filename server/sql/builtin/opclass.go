@@ -24,6 +24,7 @@ func BinaryCoercible(source, target pgtypes.OID) bool {
 	case t == nil:
 		return false
 	}
+
 	switch target {
 	case pgtypes.AnyArray:
 		return t.Elem != 0 && t.Len == -1
@@ -36,6 +37,7 @@ func BinaryCoercible(source, target pgtypes.OID) bool {
 	case pgtypes.Record:
 		return t.Kind == 'c'
 	}
+
 	c, ok := FindCast(source, target)
 	return ok && c.Method == 'b' && c.Context == 'i'
 }
@@ -59,6 +61,7 @@ func (t *extensionTables) addOpClass(f []string) {
 	if _, taken := t.members[c.OID]; taken { // Another method has a class of the same name.
 		c.OID = uint32(engine.ExtensionOID(id))
 	}
+
 	t.members[c.OID], t.opClasses = m, append(t.opClasses, c)
 }
 
@@ -122,6 +125,7 @@ func findDefaultOpClass(method uint32, typ pgtypes.OID) (class OpClass) {
 			class = c
 		}
 	}
+
 	return class
 }
 
@@ -145,16 +149,20 @@ func findKeyOperators(key, foreign pgtypes.OID) (k KeyOperators) {
 	if pgtypes.IsCitext(key) || key == pgtypes.Hstore {
 		return KeyOperators{Takes: key, Key: ExtensionMember{Extension: extensions().members[key].Extension, Name: "="}.OID()}
 	}
+
 	class := DefaultOpClass(BTree, key)
 	if class.OID == 0 {
 		return k
 	}
+
 	family := class.Family
 	k.Takes = class.Takes
 	k.Key = equality(family, k.Takes, k.Takes)
+
 	if mixed, own := equality(family, k.Takes, foreign), equality(family, foreign, foreign); mixed != 0 && own != 0 {
 		k.Mixed, k.Foreign = mixed, own
 	}
+
 	return k
 }
 
@@ -167,6 +175,7 @@ func equality(family uint32, left, right pgtypes.OID) uint32 {
 			return row[op].OID()
 		}
 	}
+
 	return 0
 }
 
@@ -186,9 +195,11 @@ func (c *pairCache[V]) get(a, b uint32, find func(a, b uint32) V) V {
 	if v, ok := c.results.Load(key); ok {
 		return v.(V)
 	}
+
 	v := find(a, b)
 	if max(a, b) < firstUserOID {
 		c.results.Store(key, v)
 	}
+
 	return v
 }

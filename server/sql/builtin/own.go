@@ -73,6 +73,7 @@ func OwnRows(catalog *Relation) (rows [][]pgtypes.Value) {
 		}
 		rows = append(rows, row)
 	}
+
 	switch catalog.Name {
 	case "pg_namespace":
 		add(map[string]string{"oid": ownSchemaOID, "nspname": OwnSchema})
@@ -85,6 +86,7 @@ func OwnRows(catalog *Relation) (rows [][]pgtypes.Value) {
 			})
 		}
 	}
+
 	return rows
 }
 
@@ -136,9 +138,11 @@ func ownFunction(oid uint32, name, params string) *Function {
 			fn.Args = append(fn.Args, ownTypes[f[2]])
 		}
 	}
+
 	fn.names(types, modes, names)
 	if len(fn.Out) == 1 {
 		fn.Result = fn.Out[0].Type
 	}
+
 	return fn
 }

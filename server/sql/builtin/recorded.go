@@ -23,6 +23,7 @@ func lines(name string, row func(fields []string)) {
 	if err != nil {
 		return
 	}
+
 	// The fields are so short that one pass over the bytes is faster than strings.Split. Every start of the
 	// server waits for this loop.
 	text, start, escaped := string(data), 0, false
@@ -31,6 +32,7 @@ func lines(name string, row func(fields []string)) {
 		switch c {
 		case '\\':
 			escaped = true
+
 		case '\t', '\n':
 			field := text[start:i]
 			if field == `\N` {
@@ -38,6 +40,7 @@ func lines(name string, row func(fields []string)) {
 			} else if escaped {
 				field = unescaper.Replace(field)
 			}
+
 			fields, start, escaped = append(fields, field), i+1, false
 			if c == '\n' {
 				row(fields)
@@ -57,6 +60,7 @@ func (r *Relation) Rows() [][]pgtypes.Value {
 		if r.Schema != "pg_catalog" {
 			name = r.Schema + "." + name
 		}
+
 		lines(name, func(f []string) {
 			row := make([]pgtypes.Value, len(f))
 			for i, text := range f {
@@ -67,6 +71,7 @@ func (r *Relation) Rows() [][]pgtypes.Value {
 			r.rows = append(r.rows, row)
 		})
 	})
+
 	return r.rows
 }
 
@@ -80,14 +85,17 @@ func (c *Column) parse(text string) pgtypes.Value {
 		}
 		return pgtypes.NewReg(oid, name)
 	}
+
 	switch c.Type {
 	case pgNodeTree, pgtypes.AnyArray:
 		return pgtypes.NewText(text)
 	}
+
 	v, err := pgtypes.ParseText(c.Type, text)
 	if err != nil {
 		panic("builtin: " + c.Name + ": " + err.Error())
 	}
+
 	return v
 }
 

@@ -63,27 +63,34 @@ var relations = sync.OnceValue(func() *relationTable {
 		t.byName[relationName{r.Schema, r.Name}], t.byOID[r.OID] = r, r
 		t.list = append(t.list, r)
 	})
+
 	lines("pg_attribute", func(f []string) {
 		if strings.HasPrefix(f[5], "-") { // a system column
 			return
 		}
+
 		mod, err := strconv.ParseInt(f[8], 10, 32)
 		if err != nil {
 			panic("builtin: " + err.Error())
 		}
+
 		c := Column{Name: f[1], Typmod: int32(mod)}
 		base, baseMod := pgtypes.BaseOf(num(f[2]))
 		c.Type = base
+
 		if base != num(f[2]) {
 			c.Typmod = baseMod
 		}
+
 		r := t.byOID[num(f[0])]
 		r.Columns = append(r.Columns, c)
 	})
+
 	lines("views", func(f []string) {
 		r := t.byOID[num(f[0])]
 		r.Definition, r.Pretty = f[1], f[2]
 	})
+
 	return t
 })
 

@@ -45,23 +45,28 @@ func (r *Reader) binaryHeader() error {
 	if b, err = r.take(4, "invalid COPY file header (missing flags)"); err != nil {
 		return err
 	}
+
 	switch flags := binary.BigEndian.Uint32(b); {
 	case flags&oidsFlag != 0:
 		return badFormat("invalid COPY file header (WITH OIDS)")
 	case flags > oidsFlag:
 		return badFormat("unrecognized critical flags in COPY file header")
 	}
+
 	if b, err = r.take(4, badLength); err != nil {
 		return err
 	}
+
 	extension := int(int32(binary.BigEndian.Uint32(b)))
 	if extension < 0 {
 		return badFormat(badLength)
 	}
+
 	for ; extension > 0 && err == nil; extension -= chunkSize {
 		r.release()
 		_, err = r.take(min(extension, chunkSize), "invalid COPY file header (wrong length)")
 	}
+
 	return err
 }
 
@@ -73,6 +78,7 @@ func (r *Reader) binaryRow() (bool, error) {
 	if ok, err := r.in.has(2); !ok {
 		return false, err
 	}
+
 	count := int(int16(binary.BigEndian.Uint16(r.in.consume(2))))
 	if count == -1 {
 		more, err := r.in.has(1)
@@ -81,9 +87,11 @@ func (r *Reader) binaryRow() (bool, error) {
 		}
 		return false, err
 	}
+
 	if count != len(r.options.columns) {
 		return false, badFormat("row field count is %d, expected %d", count, len(r.options.columns))
 	}
+
 	return true, nil
 }
 
@@ -93,6 +101,7 @@ func (r *Reader) binaryField() (Field, error) {
 	if err != nil {
 		return Field{}, err
 	}
+
 	size := int(int32(binary.BigEndian.Uint32(b)))
 	switch {
 	case size == -1:
@@ -103,6 +112,7 @@ func (r *Reader) binaryField() (Field, error) {
 		return Field{}, sqlstate.New(sqlstate.ProgramLimitExceeded, "out of memory").
 			WithDetail("Cannot enlarge string buffer containing 0 bytes by %d more bytes.", size)
 	}
+
 	b, err = r.take(size, truncated)
 	return Field{Data: b}, err
 }

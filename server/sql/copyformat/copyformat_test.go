@@ -28,10 +28,12 @@ func (p *parts) Receive() ([]byte, error) {
 	if len(p.data) == 0 {
 		return nil, io.EOF
 	}
+
 	part := p.data[:min(p.size, len(p.data))]
 	if !p.endless || len(part) < len(p.data) {
 		p.data = p.data[len(part):]
 	}
+
 	return part, nil
 }
 
@@ -56,6 +58,7 @@ func twoColumns(t testing.TB, format []string) *Options {
 	for i := 0; i < len(format); i += 2 {
 		c.Options = append(c.Options, parser.CopyOption{Name: format[i], Text: format[i+1], Given: true})
 	}
+
 	o, err := ParseOptions(c, nil)
 	if err == nil {
 		err = o.SetColumns([]string{"a", "b"}, []string{"a", "b"}, "t")
@@ -63,6 +66,7 @@ func twoColumns(t testing.TB, format []string) *Options {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return o
 }
 
@@ -78,9 +82,11 @@ func readAll(o *Options, source Source) (fields []Field, err error) {
 			fields = append(fields, Field{Data: append([]byte{}, f.Data...), Null: f.Null})
 		}
 	}
+
 	if err != nil {
 		err = fmt.Errorf("%w (%s)", err, r.Context("t"))
 	}
+
 	return fields, err
 }
 
@@ -90,6 +96,7 @@ func writeAll(o *Options, fields []Field) ([]byte, error) {
 	if err := w.Start(); err != nil {
 		return nil, err
 	}
+
 	for i, f := range fields {
 		if f.Null {
 			w.Null()
@@ -100,6 +107,7 @@ func writeAll(o *Options, fields []Field) ([]byte, error) {
 			w.EndRow()
 		}
 	}
+
 	w.Finish()
 	return data, nil
 }
@@ -115,19 +123,23 @@ func FuzzRead(f *testing.F) {
 			f.Add(uint8(format), uint8(0), []byte(data))
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, format, size uint8, data []byte) {
 		o := twoColumns(t, formats[int(format)%len(formats)])
 		fields, err := readAll(o, &parts{data: data, size: len(data)})
+
 		split, splitErr := readAll(o, &parts{data: data, size: 1 + int(size%8)})
 		if !reflect.DeepEqual(fields, split) || fmt.Sprint(err) != fmt.Sprint(splitErr) {
 			t.Fatalf("in one part: %v, %v\nin several parts: %v, %v", fields, err, split, splitErr)
 		}
+
 		if err != nil {
 			if !utf8.ValidString(err.Error()) || strings.Contains(err.Error(), "\x00") {
 				t.Fatalf("the error is not valid text: %q", err)
 			}
 			return
 		}
+
 		ambiguous := false // SJIS has no separate codes for the yen sign and the overline.
 		for _, f := range fields {
 			if !o.Binary && charset.InvalidUTF8(f.Data) != nil {
@@ -135,10 +147,12 @@ func FuzzRead(f *testing.F) {
 			}
 			ambiguous = ambiguous || bytes.ContainsAny(f.Data, "¥‾")
 		}
+
 		written, err := writeAll(o, fields)
 		if ambiguous || sqlstate.CodeOf(err) == sqlstate.UntranslatableCharacter { // Escape sequences can produce any character.
 			return
 		}
+
 		again, err := readAll(o, &parts{data: written, size: len(written)})
 		if err != nil || !reflect.DeepEqual(fields, again) {
 			t.Fatalf("%v was written as %q and read as %v, %v", fields, written, again, err)
@@ -163,6 +177,7 @@ func TestMemoryDependsOnlyOnLineLength(t *testing.T) {
 	for more := true; more; {
 		more, err = r.Next()
 	}
+
 	if sqlstate.CodeOf(err) != sqlstate.BadCopyFileFormat || cap(r.in.buf) > 3*chunkSize || cap(r.fields) > 4 {
 		t.Errorf("got %v with a buffer of %d bytes and %d fields", err, cap(r.in.buf), cap(r.fields))
 	}

@@ -11,12 +11,14 @@ import (
 func (r *Reader) split() error {
 	o := r.options
 	r.fields, r.count = r.fields[:0], 0
+
 	if len(o.columns) == 0 {
 		if len(r.line) > 0 {
 			return errExtraData()
 		}
 		return nil
 	}
+
 	// No field is longer than its source, so the storage does not move while the fields are appended.
 	r.unquoted = slices.Grow(r.unquoted[:0], len(r.line))
 	for rest, more := r.line, true; more; r.count++ {
@@ -29,13 +31,16 @@ func (r *Reader) split() error {
 		} else {
 			raw = r.textField(rest)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		more = len(raw) < len(rest) && rest[len(raw)] == o.delimiter[0]
 		if more {
 			rest = rest[len(raw)+1:]
 		}
+
 		f, err := r.classify(raw, r.unquoted[start:])
 		if err != nil {
 			return err
@@ -44,6 +49,7 @@ func (r *Reader) split() error {
 			r.fields = append(r.fields, f)
 		}
 	}
+
 	return nil
 }
 
@@ -65,6 +71,7 @@ func (r *Reader) classify(raw, data []byte) (Field, error) {
 			return Field{}, err
 		}
 	}
+
 	return Field{Data: data}, nil
 }
 
@@ -77,13 +84,16 @@ func (r *Reader) textField(line []byte) (raw []byte) {
 		if c == delimiter || (c == '\\' && i+1 == len(line)) { // A backslash at the end of the data is dropped.
 			return line[:i]
 		}
+
 		if c == '\\' {
 			var n int
 			c, n = unescape(line[i+1:])
 			i += n
 		}
+
 		r.unquoted = append(r.unquoted, c)
 	}
+
 	return line
 }
 
@@ -99,11 +109,13 @@ func unescape(s []byte) (byte, int) {
 	if c, n := parseDigits(s, 8, 3); n > 0 {
 		return c, n
 	}
+
 	if s[0] == 'x' {
 		if c, n := parseDigits(s[1:], 16, 2); n > 0 {
 			return c, n + 1
 		}
 	}
+
 	return s[0], 1
 }
 
@@ -116,6 +128,7 @@ func parseDigits(s []byte, base, limit int) (value byte, n int) {
 		}
 		value = value*byte(base) + byte(digit)
 	}
+
 	return value, n
 }
 
@@ -137,8 +150,10 @@ func (r *Reader) csvField(line []byte) (raw []byte, err error) {
 			r.unquoted = append(r.unquoted, c)
 		}
 	}
+
 	if quoted {
 		return nil, badFormat("unterminated CSV quoted field")
 	}
+
 	return line, nil
 }

@@ -69,11 +69,13 @@ func (in *input) fill() (bool, error) {
 	if in.start > 0 {
 		in.buf, in.start = in.buf[:copy(in.buf, in.buf[in.start:])], 0
 	}
+
 	length := len(in.buf)
 	if length > MaxLength {
 		return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "COPY line exceeds the maximum length of %d bytes", MaxLength).
 			WithHint("Check that the data has the format and line endings that the COPY options specify.")
 	}
+
 	if length > in.reserved {
 		// A row is held twice: as it arrived, and split into fields.
 		if err := in.source.Reserve(2 * (length - in.reserved)); err != nil {
@@ -81,6 +83,7 @@ func (in *input) fill() (bool, error) {
 		}
 		in.reserved = length
 	}
+
 	for {
 		err := in.convert()
 		switch {
@@ -89,9 +92,11 @@ func (in *input) fill() (bool, error) {
 		case in.eof, len(in.raw) >= utf8.UTFMax: // A shorter sequence may be the start of a valid character.
 			return false, err
 		}
+
 		if err := in.receive(); err != nil {
 			return false, err
 		}
+
 		n := min(len(in.part), chunkSize)
 		in.raw, in.part = append(in.raw, in.part[:n]...), in.part[n:]
 	}
@@ -107,6 +112,7 @@ func (in *input) convert() (err error) {
 	default:
 		in.buf, n, err = in.encoding.DecodePrefix(in.buf, in.raw)
 	}
+
 	in.raw = in.raw[:copy(in.raw, in.raw[n:])]
 	return err
 }
@@ -116,10 +122,12 @@ func (in *input) receive() (err error) {
 	if len(in.part) > 0 || in.eof {
 		return nil
 	}
+
 	in.part, err = in.source.Receive()
 	if err == io.EOF {
 		in.eof, err = true, nil
 	}
+
 	return err
 }
 
@@ -132,5 +140,6 @@ func (in *input) discardRest(n int) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -5,6 +5,7 @@ package copyformat
 func (r *Reader) readLine() (last bool, err error) {
 	r.number++
 	r.lineValid = false
+
 	length, last, err := r.findLineEnd()
 	if err == nil && last {
 		err = r.in.discardRest(length)
@@ -12,10 +13,12 @@ func (r *Reader) readLine() (last bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	r.line, r.lineValid = r.in.consume(length), true
 	if !last {
 		r.in.consume(len(r.ending))
 	}
+
 	return last, nil
 }
 
@@ -29,15 +32,18 @@ func (r *Reader) findLineEnd() (length int, last bool, err error) {
 		if c == 0 {
 			return i, true, err
 		}
+
 		var next byte
 		if c == '\\' || (c == '\r' && (csv || r.ending == "" || r.ending == "\r\n")) {
 			if next, err = r.in.peek(i + 1); err != nil {
 				return 0, false, err
 			}
 		}
+
 		if csv {
 			quotes.advance(c, r.options.quote[0], r.options.escape[0])
 		}
+
 		switch {
 		case (c == '\r' || c == '\n') && !quotes.inside:
 			return i, false, r.checkLineEnding(c, next)
@@ -77,10 +83,12 @@ func (r *Reader) checkLineEnding(c, next byte) error {
 			found = "\r\n"
 		}
 	}
+
 	if r.ending == "" || r.ending == found {
 		r.ending = found
 		return nil
 	}
+
 	name, escaped := "newline", `\n`
 	if c == '\r' {
 		name, escaped = "carriage return", `\r`
@@ -88,6 +96,7 @@ func (r *Reader) checkLineEnding(c, next byte) error {
 	if r.options.CSV {
 		return badFormat("unquoted %s found in data", name).WithHint("Use quoted CSV field to represent %s.", name)
 	}
+
 	return badFormat("literal %s found in data", name).WithHint("Use \"%s\" to represent %s.", escaped, name)
 }
 
@@ -101,6 +110,7 @@ func (r *Reader) isEndMarker(i int) (bool, error) {
 		}
 		return false, badFormat("%s", message)
 	}
+
 	c, err := r.in.peek(i)
 	if err == nil && r.ending == "\r\n" {
 		if c == '\n' {
@@ -110,6 +120,7 @@ func (r *Reader) isEndMarker(i int) (bool, error) {
 			c, err = r.in.peek(i + 1)
 		}
 	}
+
 	switch {
 	case err != nil:
 		return false, err
@@ -118,5 +129,6 @@ func (r *Reader) isEndMarker(i int) (bool, error) {
 	case r.ending != "" && c != r.ending[len(r.ending)-1]:
 		return false, badFormat(mismatch)
 	}
+
 	return true, nil
 }

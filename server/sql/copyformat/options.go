@@ -52,6 +52,7 @@ func ParseOptions(c *parser.CopyStmt, client *charset.Encoding) (*Options, error
 	if client == nil {
 		o.Encoding = charset.UTF8
 	}
+
 	given := map[string]bool{}
 	for _, option := range c.Options {
 		if given[option.Name] {
@@ -62,11 +63,13 @@ func ParseOptions(c *parser.CopyStmt, client *charset.Encoding) (*Options, error
 		}
 		given[option.Name] = true
 	}
+
 	for _, name := range []string{"delimiter", "null", "default"} {
 		if o.Binary && given[name] {
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "cannot specify %s in BINARY mode", strings.ToUpper(name))
 		}
 	}
+
 	o.setDefaults(given)
 	if err := o.checkCharacters(); err != nil {
 		return nil, err
@@ -74,6 +77,7 @@ func ParseOptions(c *parser.CopyStmt, client *charset.Encoding) (*Options, error
 	if err := o.checkModes(given, c.From); err != nil {
 		return nil, err
 	}
+
 	return o, o.checkNewerOptions(c.From)
 }
 
@@ -127,6 +131,7 @@ func (o *Options) set(option parser.CopyOption, from bool) (err error) {
 	default:
 		return sqlstate.Errorf(sqlstate.SyntaxError, "option \"%s\" not recognized", option.Name).At(int(option.Pos))
 	}
+
 	return err
 }
 
@@ -144,6 +149,7 @@ func stringValue(option parser.CopyOption) (string, error) {
 	case option.List != nil:
 		return strings.Join(option.List, "."), nil
 	}
+
 	return option.Text, nil
 }
 
@@ -162,12 +168,14 @@ func boolValue(option parser.CopyOption) (bool, error) {
 	if !option.Given {
 		return true, nil
 	}
+
 	switch strings.ToLower(option.Text) {
 	case "true", "on", "1":
 		return true, nil
 	case "false", "off", "0":
 		return false, nil
 	}
+
 	return false, sqlstate.Errorf(sqlstate.SyntaxError, "%s requires a Boolean value", option.Name)
 }
 
@@ -175,6 +183,7 @@ func rejectLimit(option parser.CopyOption) (int64, error) {
 	if !option.Given || option.Star || option.List != nil {
 		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "%s requires a numeric value", option.Name)
 	}
+
 	limit, err := pgtypes.ParseText(pgtypes.Int8, option.Text)
 	if err != nil {
 		return 0, err
@@ -182,6 +191,7 @@ func rejectLimit(option parser.CopyOption) (int64, error) {
 	if limit.Int() <= 0 {
 		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, "REJECT_LIMIT (%d) must be greater than zero", limit.Int())
 	}
+
 	return limit.Int(), nil
 }
 
@@ -193,9 +203,11 @@ func (o *Options) setHeader(option parser.CopyOption, from bool) (err error) {
 		o.header, o.matchHeader = true, true
 		return nil
 	}
+
 	if o.header, err = boolValue(option); err != nil {
 		return sqlstate.Errorf(sqlstate.SyntaxError, "%s requires a Boolean value or \"match\"", option.Name)
 	}
+
 	return nil
 }
 
@@ -214,6 +226,7 @@ func (o *Options) setDefaults(given map[string]bool) {
 			o.delimiter = ","
 		}
 	}
+
 	if !given["null"] && !o.CSV {
 		o.null = `\N`
 	}
@@ -238,6 +251,7 @@ func (o *Options) checkCharacters() error {
 	case !o.CSV && strings.Contains(`\.abcdefghijklmnopqrstuvwxyz0123456789`, o.delimiter):
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "COPY delimiter cannot be \"%s\"", o.delimiter)
 	}
+
 	return nil
 }
 
@@ -272,6 +286,7 @@ func (o *Options) checkModes(given map[string]bool, from bool) error {
 	case o.CSV && strings.Contains(o.null, o.quote):
 		return unsupported("CSV quote character must not appear in the NULL specification")
 	}
+
 	return nil
 }
 
@@ -291,6 +306,7 @@ func (o *Options) checkNewerOptions(from bool) error {
 	case o.RejectLimit > 0 && !o.IgnoreErrors:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE")
 	}
+
 	return nil
 }
 
@@ -309,16 +325,19 @@ func CheckColumns(available, listed []string, relation string) error {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", name)
 		}
 	}
+
 	return nil
 }
 
 // SetColumns sets the names of the copied columns, and validates the column lists of the FORCE_* options.
 func (o *Options) SetColumns(available, copied []string, relation string) error {
 	o.columns = copied
+
 	for i, set := range []*columnSet{&o.forceQuote, &o.forceNotNull, &o.forceNull} {
 		if err := CheckColumns(available, set.names, relation); err != nil {
 			return err
 		}
+
 		set.applies = slices.Repeat([]bool{set.all}, len(copied))
 		for _, name := range set.names {
 			at := slices.Index(copied, name)
@@ -329,5 +348,6 @@ func (o *Options) SetColumns(available, copied []string, relation string) error 
 			set.applies[at] = true
 		}
 	}
+
 	return nil
 }

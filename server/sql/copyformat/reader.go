@@ -61,10 +61,12 @@ func (r *Reader) Start() error {
 // Next advances to the next row. It returns false after the last row, when all data of the Source has been read.
 func (r *Reader) Next() (more bool, err error) {
 	defer meter.Catch(&err)
+
 	r.column = -1
 	if r.options.Binary {
 		return r.binaryRow()
 	}
+
 	if r.number == 0 && r.options.header {
 		last, err := r.readLine()
 		if err == nil && r.options.matchHeader {
@@ -74,6 +76,7 @@ func (r *Reader) Next() (more bool, err error) {
 			return false, err
 		}
 	}
+
 	if last, err := r.readLine(); err != nil || (last && len(r.line) == 0) {
 		return false, err
 	}
@@ -83,6 +86,7 @@ func (r *Reader) Next() (more bool, err error) {
 	if r.count > len(r.options.columns) {
 		return false, errExtraData()
 	}
+
 	return true, nil
 }
 
@@ -97,6 +101,7 @@ func (r *Reader) Field(i int) (Field, error) {
 		r.column = -1
 		return Field{}, badFormat("missing data for column \"%s\"", o.columns[i])
 	}
+
 	r.column = i
 	f := &r.fields[i]
 	switch {
@@ -105,6 +110,7 @@ func (r *Reader) Field(i int) (Field, error) {
 	case o.forceNull.applies[i] && string(f.Data) == o.null:
 		f.Null = true
 	}
+
 	return *f, nil
 }
 
@@ -119,10 +125,12 @@ func (r *Reader) checkHeader() error {
 	if err := r.split(); err != nil {
 		return err
 	}
+
 	names := r.options.columns
 	if r.count != len(names) {
 		return badFormat("wrong number of fields in header line: got %d, expected %d", r.count, len(names))
 	}
+
 	for i, f := range r.fields {
 		switch {
 		case f.Null:
@@ -131,6 +139,7 @@ func (r *Reader) checkHeader() error {
 			return badFormat("column name mismatch in header line field %d: got \"%s\", expected \"%s\"", i+1, f.Data, names[i])
 		}
 	}
+
 	return nil
 }
 
@@ -152,6 +161,7 @@ func (r *Reader) Context(table string) string {
 	case r.lineValid:
 		return where + ": " + Field{Data: r.line}.String()
 	}
+
 	return where
 }
 
@@ -166,10 +176,12 @@ func (f Field) String() string {
 	if len(f.Data) <= maxShown {
 		return `"` + string(f.Data) + `"`
 	}
+
 	n := maxShown
 	for !utf8.RuneStart(f.Data[n]) {
 		n--
 	}
+
 	return `"` + string(f.Data[:n]) + `..."`
 }
 

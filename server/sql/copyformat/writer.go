@@ -36,14 +36,17 @@ func (w *Writer) Start() (err error) {
 		w.row = binary.BigEndian.AppendUint64(w.row, 0) // No flags and no header extension.
 		return nil
 	}
+
 	if w.null, err = o.Encoding.EncodeString(o.null); err != nil || !o.header {
 		return err
 	}
+
 	for _, name := range o.columns {
 		if err := w.text([]byte(name), false); err != nil {
 			return err
 		}
 	}
+
 	w.EndRow()
 	return nil
 }
@@ -65,6 +68,7 @@ func (w *Writer) Field(data []byte) error {
 	if !w.options.Binary {
 		return w.text(data, w.options.forceQuote.applies[w.column])
 	}
+
 	w.startField()
 	w.row = binary.BigEndian.AppendUint32(w.row, uint32(len(data)))
 	w.row = append(w.row, data...)
@@ -78,6 +82,7 @@ func (w *Writer) EndRow() {
 	} else if w.column == 0 {
 		w.startField() // A row without columns still has a field count.
 	}
+
 	w.send(w.row)
 	w.row, w.column = w.row[:0], 0
 	if cap(w.row) > maxRetained {
@@ -100,6 +105,7 @@ func (w *Writer) startField() {
 	case !o.Binary && w.column > 0:
 		w.row = append(w.row, o.delimiter...)
 	}
+
 	w.column++
 }
 
@@ -107,15 +113,18 @@ func (w *Writer) startField() {
 // produce a special character. For example, the yen sign becomes a backslash in SJIS.
 func (w *Writer) text(data []byte, forceQuote bool) (err error) {
 	defer meter.Catch(&err)
+
 	o := w.options
 	w.startField()
 	forceQuote = forceQuote || string(data) == o.null
+
 	if !o.Encoding.Plain() && len(data) > 0 {
 		if w.encoded, err = o.Encoding.Encode(w.encoded[:0], data); err != nil {
 			return err
 		}
 		data = w.encoded
 	}
+
 	switch {
 	case !o.CSV:
 		w.appendEscaped(data)
@@ -124,6 +133,7 @@ func (w *Writer) text(data []byte, forceQuote bool) (err error) {
 	default:
 		w.row = append(w.row, data...)
 	}
+
 	return nil
 }
 
@@ -140,6 +150,7 @@ func (w *Writer) appendEscaped(data []byte) {
 	for n := 0; len(data) > 0; data = data[n:] {
 		w.Meter.Tick(1)
 		n = w.characterLength(data)
+
 		c := data[0]
 		if c < ' ' {
 			if i := strings.IndexByte(controlCharacters, c); i >= 0 {
@@ -147,9 +158,11 @@ func (w *Writer) appendEscaped(data []byte) {
 				continue
 			}
 		}
+
 		if c == '\\' || c == w.options.delimiter[0] {
 			w.row = append(w.row, '\\')
 		}
+
 		w.row = append(w.row, data[:n]...)
 	}
 }
@@ -160,12 +173,14 @@ func (w *Writer) needsQuotes(data []byte) bool {
 	if len(o.columns) == 1 && string(data) == `\.` {
 		return true
 	}
+
 	for ; len(data) > 0; data = data[w.characterLength(data):] {
 		w.Meter.Tick(1)
 		if c := data[0]; c == o.delimiter[0] || c == o.quote[0] || c == '\n' || c == '\r' {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -180,5 +195,6 @@ func (w *Writer) appendQuoted(data []byte) {
 		}
 		w.row = append(w.row, data[:n]...)
 	}
+
 	w.row = append(w.row, quote)
 }

@@ -18,6 +18,7 @@ func (s *executor) altered(object parser.ObjectType, name parser.RangeVar, ifExi
 	if err != nil {
 		return nil, err
 	}
+
 	if found == nil {
 		if r, ok := query.SystemRelation(name.Schema, name.Name); ok {
 			return nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", r.Name)
@@ -28,19 +29,23 @@ func (s *executor) altered(object parser.ObjectType, name parser.RangeVar, ifExi
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "relation \"%s\" does not exist, skipping", name.Name))
 		return nil, nil
 	}
+
 	if err := s.mustOwnRelation(found); err != nil {
 		return nil, err
 	}
+
 	_, shown := found.Where()
 	switch {
 	case object == parser.ObjectSequence && found.Kind() != engine.KindSequence,
 		object == parser.ObjectView && found.Kind() != engine.KindView:
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a %s", shown, object)
 	}
+
 	again, err := s.lockFound(found, engine.AccessExclusive)
 	if again {
 		return s.altered(object, name, ifExists)
 	}
+
 	return found, err
 }
 
@@ -62,6 +67,7 @@ func (s *executor) replace(object parser.ObjectType, name parser.RangeVar, ifExi
 	if err != nil || found == nil {
 		return tag, err
 	}
+
 	if seq, ok := found.(*engine.Sequence); ok {
 		var again bool
 		found, _, again, err = s.lockFoundSequence(name, seq, engine.AccessExclusive)
@@ -71,6 +77,7 @@ func (s *executor) replace(object parser.ObjectType, name parser.RangeVar, ifExi
 			return "", err
 		}
 	}
+
 	return tag, change(found)
 }
 
@@ -86,6 +93,7 @@ func (s *executor) rename(r *parser.RenameStmt) (string, error) {
 		if err := s.LockName(schema, r.NewName); err != nil {
 			return err
 		}
+
 		switch x := found.(type) {
 		case *engine.Sequence:
 			next := *x
@@ -98,6 +106,7 @@ func (s *executor) rename(r *parser.RenameStmt) (string, error) {
 		case *engine.Index:
 			return s.renameIndex(x, r.NewName)
 		}
+
 		return nil
 	})
 }
@@ -114,6 +123,7 @@ func (s *executor) setSchema(a *parser.AlterObjectSchemaStmt) (string, error) {
 		if a.NewSchema == namespace.TempSchema {
 			return namespace.ErrMoveTemporary()
 		}
+
 		schema, ok := s.FindSchema(a.NewSchema)
 		if !ok {
 			return namespace.NoSchema(a.NewSchema)
@@ -121,6 +131,7 @@ func (s *executor) setSchema(a *parser.AlterObjectSchemaStmt) (string, error) {
 		if err := s.CheckCreateInSchema(schema.OID); err != nil {
 			return err
 		}
+
 		return s.moveRelation(found, schema)
 	})
 }
@@ -133,10 +144,12 @@ func (s *executor) setOwner(a *parser.AlterOwnerStmt) (string, error) {
 		if err := s.CheckTableNotInUse(found, "ALTER TABLE"); err != nil {
 			return err
 		}
+
 		role, err := s.role(a.Owner)
 		if err != nil {
 			return err
 		}
+
 		return s.changeOwner(found, role)
 	})
 }
@@ -147,18 +160,22 @@ func (s *executor) setPersistence(a *parser.AlterPersistenceStmt) (string, error
 	if err != nil || found == nil {
 		return tag, err
 	}
+
 	seq, ok := found.(*engine.Sequence)
 	if !ok {
 		if err := s.CheckTableNotInUse(found, tag); err != nil {
 			return "", err
 		}
+
 		t, _ := tableWithRows(found)
 		err := s.setTablePersistence(found, t, engine.Persistence(a.Persistence))
 		if err == nil && t.Persistence != engine.Persistence(a.Persistence) {
 			err = s.rebuild(tag, t)
 		}
+
 		return tag, err
 	}
+
 	seq, pos, again, err := s.lockFoundSequence(a.Name, seq, engine.AccessExclusive)
 	if again {
 		return s.setPersistence(a)
@@ -166,12 +183,14 @@ func (s *executor) setPersistence(a *parser.AlterPersistenceStmt) (string, error
 	if err != nil {
 		return "", err
 	}
+
 	switch seq.Persistence {
 	case engine.Temporary:
 		return "", sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change logged status of table \"%s\" because it is temporary", seq.Name)
 	case engine.Persistence(a.Persistence):
 		return tag, nil
 	}
+
 	return tag, s.setSequencePersistence(seq, pos, engine.Persistence(a.Persistence))
 }
 
@@ -194,6 +213,7 @@ func (s *executor) lockFound(found engine.Relation, mode engine.LockModes) (agai
 	if err := s.LockTable(t.OID, mode); err != nil {
 		return false, err
 	}
+
 	return s.TableChanged(t), nil
 }
 
@@ -208,5 +228,6 @@ func (s *executor) lockFoundSequence(name parser.RangeVar, seq *engine.Sequence,
 		}
 		return nil, pos, again, err
 	}
+
 	return now, pos, now.Name != seq.Name || now.Schema != seq.Schema || now.Owner != seq.Owner, nil
 }

@@ -14,6 +14,7 @@ func (s *executor) comment(c *parser.CommentStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	// A missing database is only a warning: a restored dump may comment on it.
 	if c.Object == parser.ObjectDatabase {
 		if _, ok := s.Catalog().Database(c.Name[0]); !ok {
@@ -21,6 +22,7 @@ func (s *executor) comment(c *parser.CommentStmt) (string, error) {
 			return tag, nil
 		}
 	}
+
 	class, oid, column, err := s.commented(c)
 	if err != nil {
 		return "", err
@@ -28,15 +30,18 @@ func (s *executor) comment(c *parser.CommentStmt) (string, error) {
 	if class == engine.ClassExtension && oid < engine.FirstNormalObjectID {
 		return tag, nil // A built-in extension's comment is fixed, but old dumps set it again.
 	}
+
 	text := ""
 	if c.Comment != nil {
 		text = *c.Comment
 	}
+
 	if c.Object == parser.ObjectSequence {
 		if text, err = s.takeDumpedKeys(oid, text); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, s.Changes().SetComment(&engine.Comment{Class: class, OID: oid, Column: column, Text: text})
 }
 
@@ -58,16 +63,20 @@ func (s *executor) commented(c *parser.CommentStmt) (class engine.Class, oid eng
 			return 0, 0, 0, err
 		}
 		return engine.ClassRole, role.OID, 0, s.mustOwnRole(role)
+
 	case parser.ObjectOfType, parser.ObjectDomain:
 		name, err := parser.MakeRangeVar(c.Name)
 		if err != nil {
 			return 0, 0, 0, err
 		}
+
 		t, err := s.typeNamed(name, c.Object)
 		if err != nil {
 			return 0, 0, 0, err
 		}
+
 		return engine.ClassType, t.OID, 0, s.mustOwn(t.Owner, "type", pgtypes.Mark(pgtypes.OID(t.OID)))
+
 	case parser.ObjectFunction, parser.ObjectProcedure, parser.ObjectRoutine:
 		f, err := s.ownedFunction(c.Object, c.Function)
 		if err != nil {
@@ -95,6 +104,7 @@ func (s *executor) commented(c *parser.CommentStmt) (class engine.Class, oid eng
 		}
 		return engine.ClassRelation, r.Key().OID, 0, s.mustOwnRelation(r)
 	}
+
 	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "%s \"%s\" does not exist", c.Object, c.Name[0])
 }
 
@@ -102,20 +112,25 @@ func (s *executor) commentedColumn(names []string) (engine.Class, engine.OID, in
 	if len(names) < 2 {
 		return 0, 0, 0, sqlstate.New(sqlstate.SyntaxError, "column name must be qualified")
 	}
+
 	r, err := s.RequireRelationByParts(names[:len(names)-1])
 	if err != nil {
 		return 0, 0, 0, err
 	}
+
 	column := names[len(names)-1]
 	_, name := r.Where()
+
 	if table, ok := r.(*engine.Table); ok {
 		if _, number := table.Column(column); number > 0 {
 			return engine.ClassRelation, table.OID, int32(number), s.mustOwn(table.Owner, "relation", table.Name)
 		}
 	}
+
 	if !hasColumn(r, column) {
 		return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, name)
 	}
+
 	err = sqlstate.Errorf(sqlstate.WrongObjectType, "cannot set comment on relation \"%s\"", name).
 		WithDetail("This operation is not supported for %s.", pluralOf(r))
 	return 0, 0, 0, err
@@ -142,6 +157,7 @@ func (s *executor) commentedConstraint(name string, on []string) (engine.Class, 
 	if err != nil {
 		return 0, 0, 0, err
 	}
+
 	_, relation := r.Where()
 	if table, ok := r.(*engine.Table); ok {
 		if c := table.Constraint(name); c != nil {
@@ -152,6 +168,7 @@ func (s *executor) commentedConstraint(name string, on []string) (engine.Class, 
 				WithHint("Comment on the column instead.")
 		}
 	}
+
 	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", name, relation)
 }
 
@@ -161,14 +178,17 @@ func (s *executor) commentedCheck(name string, on []string) (engine.Class, engin
 	if err != nil {
 		return 0, 0, 0, err
 	}
+
 	t, err := s.typeNamed(domain, parser.ObjectDomain)
 	if err != nil {
 		return 0, 0, 0, err
 	}
+
 	for _, c := range t.Domain.Checks {
 		if c.Name == name {
 			return engine.ClassConstraint, c.OID, 0, s.mustOwn(t.Owner, "type", pgtypes.Mark(pgtypes.OID(t.OID)))
 		}
 	}
+
 	return 0, 0, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for domain %s does not exist", name, pgtypes.Format(pgtypes.OID(t.OID)))
 }

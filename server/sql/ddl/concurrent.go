@@ -53,6 +53,7 @@ func (c changes) Put(o engine.Object) error {
 	if err := c.pinSequences(old, o); err != nil {
 		return err
 	}
+
 	return c.Tx.Put(o)
 }
 
@@ -74,6 +75,7 @@ func (c changes) pinSequences(old, o engine.Object) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -89,6 +91,7 @@ func defaultSequences(o engine.Object) (list []engine.OID) {
 			list = append(list, engine.SequencesIn(o.Params[i].Default)...)
 		}
 	}
+
 	return list
 }
 
@@ -112,6 +115,7 @@ func typeUses(o engine.Object) map[typeUse]bool {
 			})
 		}
 	}
+
 	add(storedExpressions(o)...)
 	if t, ok := o.(*engine.Table); ok && t.View == nil {
 		for i, c := range t.Columns {
@@ -120,6 +124,7 @@ func typeUses(o engine.Object) map[typeUse]bool {
 			}
 		}
 	}
+
 	return uses
 }
 
@@ -128,11 +133,13 @@ func typeUses(o engine.Object) map[typeUse]bool {
 func (s *executor) lockUsedTypes(old, o engine.Object) error {
 	uses, before := typeUses(o), typeUses(old)
 	maps.DeleteFunc(uses, func(u typeUse, _ bool) bool { return before[u] })
+
 	for _, u := range slices.SortedFunc(maps.Keys(uses), func(a, b typeUse) int { return int(a.typ) - int(b.typ) }) {
 		seen, ok := s.atStart.TypeByOID(u.typ)
 		if !ok {
 			seen, _ = s.Database().TypeByOID(u.typ)
 		}
+
 		now, err := s.lockWithBaseDomains(u.typ)
 		if err != nil {
 			return err
@@ -141,6 +148,7 @@ func (s *executor) lockUsedTypes(old, o engine.Object) error {
 			return errConcurrentChange()
 		}
 	}
+
 	return nil
 }
 
@@ -150,6 +158,7 @@ func (s *executor) lockWithBaseDomains(oid engine.OID) (*engine.Type, error) {
 	if err := s.lockType(oid, useType); err != nil {
 		return nil, err
 	}
+
 	t, ok := s.Database().TypeByOID(oid)
 	if !ok {
 		return nil, errConcurrentChange()
@@ -157,6 +166,7 @@ func (s *executor) lockWithBaseDomains(oid engine.OID) (*engine.Type, error) {
 	if t.Domain == nil || t.Domain.Over == engine.InvalidOID {
 		return t, nil
 	}
+
 	_, err := s.lockWithBaseDomains(engine.DefinedType(t.Domain.Over))
 	return t, err
 }

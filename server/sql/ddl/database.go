@@ -22,12 +22,15 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	info := engine.DatabaseInfo{Name: c.Name, Owner: s.CurrentRole().OID, AllowConnections: true, ConnectionLimit: -1}
 	template := "template1"
+
 	options, err := s.databaseOptions(c.Options, creationOptions)
 	if err != nil {
 		return "", err
 	}
+
 	if o := options["owner"]; o != nil && !o.Default {
 		owner, err := s.role(parser.RoleSpec{Name: o.Value})
 		if err != nil {
@@ -35,6 +38,7 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 		}
 		info.Owner = owner.OID
 	}
+
 	if o := options["template"]; o != nil && !o.Default {
 		template = o.Value
 	}
@@ -50,11 +54,13 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	if me := s.CurrentRole(); !me.Superuser && !me.CreateDB {
 		return "", namespace.Denied("permission denied to create database")
 	}
+
 	if owner, ok := s.Catalog().RoleByOID(info.Owner); ok {
 		if err := s.mustBeMember(owner); err != nil {
 			return "", err
 		}
 	}
+
 	source, err := namespace.WithRetry(s, func() (*engine.Database, error) {
 		if db, ok := s.Catalog().Database(template); ok {
 			return db, nil
@@ -70,18 +76,22 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {
 		return "", namespace.Denied("permission denied to copy database \"%s\"", template)
 	}
+
 	if err := s.CheckDatabaseNotInUse(source.OID, "source database \"%s\" is being accessed by other users", template); err != nil {
 		return "", err
 	}
+
 	s.setLocale(&info, source, options)
 	if info.OID, err = s.NewOID(engine.Permanent); err != nil {
 		return "", err
 	}
+
 	err = s.proposeDatabase(info, source)
 	s.AuditDatabase("CREATE", &info, err)
 	if err != nil {
 		return "", s.ClientError(err)
 	}
+
 	return tag, nil
 }
 
@@ -102,6 +112,7 @@ func (s *executor) databaseOptions(list []parser.DatabaseOption, known []string)
 		for _, name := range known {
 			found = found || name == o.Name
 		}
+
 		switch {
 		case !found:
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "option \"%s\" not recognized", o.Name).At(int(o.Pos))
@@ -111,8 +122,10 @@ func (s *executor) databaseOptions(list []parser.DatabaseOption, known []string)
 		case options[o.Name] != nil:
 			return nil, sqlstate.New(sqlstate.SyntaxError, "conflicting or redundant options").At(int(o.Pos))
 		}
+
 		options[o.Name] = o
 	}
+
 	return options, nil
 }
 
@@ -127,6 +140,7 @@ func (s *executor) commonOptions(info *engine.DatabaseInfo, options map[string]*
 			*to = v
 		}
 	}
+
 	if o := options["connection_limit"]; o != nil && !o.Default {
 		n, err := strconv.ParseInt(o.Value, 10, 32)
 		if !o.Number || err != nil {
@@ -137,6 +151,7 @@ func (s *executor) commonOptions(info *engine.DatabaseInfo, options map[string]*
 		}
 		info.ConnectionLimit = int32(n)
 	}
+
 	return nil
 }
 
@@ -148,6 +163,7 @@ func booleanOption(o *parser.DatabaseOption) (v, ok bool) {
 	case "false", "off", "0":
 		return false, true
 	}
+
 	return false, false
 }
 
@@ -160,16 +176,19 @@ func (s *executor) checkEncoding(o *parser.DatabaseOption) error {
 	if o == nil || o.Default {
 		return nil
 	}
+
 	e, invalid := charset.Find(o.Value), "%s is not a valid encoding name"
 	if n, err := strconv.ParseInt(o.Value, 10, 32); err == nil && o.Number {
 		e, invalid = charset.ByNumber(n), "%s is not a valid encoding code"
 	}
+
 	switch {
 	case e == charset.UTF8:
 		return nil
 	case e == nil || e.Number > lastServerEncoding:
 		return sqlstate.Errorf(sqlstate.UndefinedObject, invalid, o.Value).At(int(o.Pos))
 	}
+
 	return s.Omit(OmitEncoding, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support databases with encoding \"%s\"", e.Name).
 		WithHint("All seqd databases use UTF8, so omit ENCODING. A client can still use %s by setting client_encoding.", e.Name))
 }
@@ -183,6 +202,7 @@ func checkFixedOptions(options map[string]*parser.DatabaseOption) error {
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid create database strategy \"%s\"", o.Value).
 			WithHint("Valid strategies are \"wal_log\" and \"file_copy\".")
 	}
+
 	return checkLocaleOptions(options)
 }
 
@@ -194,6 +214,7 @@ func checkLocaleOptions(options map[string]*parser.DatabaseOption) error {
 		}
 		return ""
 	}
+
 	provider, locale := strings.ToLower(value("locale_provider")), value("builtin_locale")
 	switch {
 	case locale != "" && provider != "builtin":
@@ -203,6 +224,7 @@ func checkLocaleOptions(options map[string]*parser.DatabaseOption) error {
 	case !slices.Contains([]string{"", "C", "C.UTF-8", "C.UTF8", "PG_UNICODE_FAST"}, locale):
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "invalid locale name \"%s\" for builtin provider", locale)
 	}
+
 	return nil
 }
 
@@ -216,6 +238,7 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	db, err := s.existingDatabase(d.Name)
 	if err != nil {
 		if d.IfExists && sqlstate.CodeOf(err) == sqlstate.InvalidCatalogName {
@@ -224,9 +247,11 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 		}
 		return "", err
 	}
+
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
 		return "", err
 	}
+
 	switch {
 	case db.IsTemplate:
 		return "", sqlstate.New(sqlstate.WrongObjectType, "cannot drop a template database")
@@ -236,14 +261,17 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 	case d.Force:
 		s.TerminateOthers(db.OID) // CheckDatabaseNotInUse waits for them to close.
 	}
+
 	if err := s.CheckDatabaseNotInUse(db.OID, "database \"%s\" is being accessed by other users", d.Name); err != nil {
 		return "", err
 	}
+
 	err = s.ProposeDropDatabase(&engine.DropDatabase{OID: db.OID, Expect: db.Version})
 	s.AuditDatabase("DROP", &db.DatabaseInfo, err)
 	if err != nil {
 		return "", s.ClientError(err)
 	}
+
 	return tag, nil
 }
 
@@ -262,6 +290,7 @@ func (s *executor) alterDatabase(a *parser.AlterDatabaseStmt) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	return s.changeDatabase(a.Name, func(info *engine.DatabaseInfo) error {
 		if err := s.commonOptions(info, options); err != nil {
 			return err
@@ -280,6 +309,7 @@ func (s *executor) changeDatabase(name string, change func(*engine.DatabaseInfo)
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	db, err := s.existingDatabase(name)
 	if err != nil {
 		return "", err
@@ -287,10 +317,12 @@ func (s *executor) changeDatabase(name string, change func(*engine.DatabaseInfo)
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
 		return "", err
 	}
+
 	info := db.DatabaseInfo
 	if err := change(&info); err != nil {
 		return "", err
 	}
+
 	return tag, s.Changes().Put(&info)
 }
 
@@ -308,6 +340,7 @@ func (s *executor) renameDatabase(r *parser.RenameStmt) (string, error) {
 		if err := s.CheckDatabaseNotInUse(info.OID, "database \"%s\" is being accessed by other users", info.Name); err != nil {
 			return err
 		}
+
 		info.Name = r.NewName
 		return nil
 	})
@@ -318,6 +351,7 @@ func (s *executor) setDatabaseOwner(a *parser.AlterOwnerStmt) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	return s.changeDatabase(a.Name.Name, func(info *engine.DatabaseInfo) error {
 		if info.Owner == owner.OID {
 			return nil
@@ -328,6 +362,7 @@ func (s *executor) setDatabaseOwner(a *parser.AlterOwnerStmt) (string, error) {
 		if me := s.CurrentRole(); !me.Superuser && !me.CreateDB {
 			return namespace.Denied("permission denied to change owner of database")
 		}
+
 		info.ACL = info.ACL.NewOwner(info.Owner, owner.OID)
 		info.Owner = owner.OID
 		return nil

@@ -21,18 +21,21 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 		}
 		return inherited
 	}
+
 	info.Collate = option(template.Collate, "builtin_locale", "lc_collate", "locale")
 	info.Ctype = option(template.Ctype, "builtin_locale", "lc_ctype", "locale")
 	if option("", "icu_rules") != "" {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support ICU_RULES").
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
 	}
+
 	order := option(info.Collate, "icu_locale")
 	if _, supported := locale.Collate(order); !supported {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the sort order of locale \"%s\"", order).
 			WithHint("The database sorts strings by code point, as the locales C and C.UTF-8 do."))
 		info.Collate = ""
 	}
+
 	conversion := info.Ctype
 	var supported bool
 	info.Ctype, supported = locale.Ctype(conversion)
@@ -42,10 +45,12 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 		language, _, _ := strings.Cut(conversion, "-")
 		_, supported = locale.Ctype(language + "_")
 	}
+
 	if !supported {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "seqd does not support the case conversion of locale \"%s\"", conversion).
 			WithHint("The database converts case as the locale C.UTF-8 does."))
 	}
+
 	if info.UnicodeCase() != template.UnicodeCase() && dependsOnCtype(template) {
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "the new database keeps the LC_CTYPE of template database \"%s\"", template.Name).
 			WithDetail("The template contains tables or the type citext, whose keys and constraints can depend on LC_CTYPE.").
@@ -71,6 +76,7 @@ func (s *executor) proposeDatabase(info engine.DatabaseInfo, template *engine.Da
 	if sqlstate.CodeOf(err) != sqlstate.FeatureNotSupported || (info.Collate == "" && info.Ctype == "") {
 		return err
 	}
+
 	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "database \"%s\" gets the locale C, because a node of the cluster runs an older release that does not support other locales", info.Name).
 		WithHint("Upgrade all nodes, and then create the database again."))
 	info.Collate, info.Ctype = "", ""

@@ -19,6 +19,7 @@ func (s *executor) alterDefaultPrivileges(a *parser.AlterDefaultPrivilegesStmt) 
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	var roles []parser.RoleSpec
 	var schemas []string
 	for _, o := range a.Options {
@@ -31,23 +32,28 @@ func (s *executor) alterDefaultPrivileges(a *parser.AlterDefaultPrivilegesStmt) 
 			roles = o.Roles
 		}
 	}
+
 	grantees, err := s.grantees(a.Action.Grantees)
 	if err != nil {
 		return "", err
 	}
+
 	for _, p := range a.Action.Privileges {
 		if p.Columns != nil {
 			return "", sqlstate.New(sqlstate.InvalidGrantOperation, "default privileges cannot be set for columns")
 		}
 	}
+
 	want, err := grantedPrivileges(a.Action)
 	if err != nil {
 		return "", err
 	}
+
 	privileges := want.on(grantKinds[a.Action.Object])
 	if roles == nil {
 		return tag, s.defaultsOf(s.CurrentRole(), schemas, a.Action, privileges, grantees)
 	}
+
 	for _, spec := range roles {
 		role, err := s.role(spec)
 		if err == nil && !s.Authority().Inherits(s.CurrentRole().OID, role.OID) {
@@ -60,6 +66,7 @@ func (s *executor) alterDefaultPrivileges(a *parser.AlterDefaultPrivilegesStmt) 
 			return "", err
 		}
 	}
+
 	return tag, nil
 }
 
@@ -70,6 +77,7 @@ func (s *executor) defaultsOf(role *engine.Role, schemas []string, g *parser.Gra
 		s.warnUnenforcedDefaults(g, grantees)
 		return s.defaultsIn(role.OID, engine.InvalidOID, g, want, grantees)
 	}
+
 	for _, name := range schemas {
 		schema, err := s.schemaToChange(name)
 		if name == builtin.OwnSchema && sqlstate.CodeOf(err) == sqlstate.InvalidSchemaName {
@@ -82,6 +90,7 @@ func (s *executor) defaultsOf(role *engine.Role, schemas []string, g *parser.Gra
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -101,19 +110,23 @@ func (s *executor) defaultsIn(role, schema engine.OID, g *parser.GrantStmt, want
 	if kind == acl.Schema && schema != engine.InvalidOID {
 		return sqlstate.New(sqlstate.InvalidGrantOperation, "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 	}
+
 	start := acl.ACL{}
 	if schema == engine.InvalidOID {
 		start = acl.Default(kind, role)
 	}
+
 	entry := engine.DefaultACL{Role: role, Schema: schema, Kind: defaultLetters[kind], ACL: start}
 	old, exists := s.Database().DefaultACL(role, schema, entry.Kind)
 	if exists {
 		entry = *old
 	}
+
 	for _, grantee := range grantees {
 		if g.GrantOption && !g.Revoke && grantee == acl.Public {
 			return sqlstate.New(sqlstate.InvalidGrantOperation, "grant options can only be granted to roles")
 		}
+
 		var err error
 		entry.ACL, err = entry.ACL.Apply(s.Authority(), role, acl.Change{Grantee: grantee, Grantor: role, Privileges: want,
 			Revoke: g.Revoke, Option: g.GrantOption, Cascade: bool(g.Behavior)})
@@ -121,6 +134,7 @@ func (s *executor) defaultsIn(role, schema engine.OID, g *parser.GrantStmt, want
 			return err
 		}
 	}
+
 	entry.ACL = entry.ACL.Sorted()
 	switch isDefault := entry.ACL.Equal(start.Sorted()); {
 	case isDefault && exists:
@@ -133,6 +147,7 @@ func (s *executor) defaultsIn(role, schema engine.OID, g *parser.GrantStmt, want
 			return err
 		}
 	}
+
 	return s.Changes().Put(&entry)
 }
 
@@ -148,10 +163,12 @@ func (s *executor) newACL(owner, schema engine.OID, kind acl.Kind) (acl.ACL, err
 	if !everywhere && !here {
 		return nil, nil
 	}
+
 	list := acl.Default(kind, owner)
 	if everywhere {
 		list = global.ACL
 	}
+
 	if here {
 		for _, x := range in.ACL {
 			for _, c := range []acl.Change{
@@ -168,9 +185,11 @@ func (s *executor) newACL(owner, schema engine.OID, kind acl.Kind) (acl.ACL, err
 			}
 		}
 	}
+
 	list = list.Sorted()
 	if list.Equal(acl.Default(kind, owner).Sorted()) {
 		return nil, nil
 	}
+
 	return list, nil
 }

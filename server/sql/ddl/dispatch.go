@@ -64,6 +64,7 @@ func (s *executor) runDDL(stmt parser.Statement) (string, error) {
 	case *parser.AlterExtensionStmt:
 		return s.alterExtension(stmt)
 	}
+
 	return s.runDefinitionDDL(stmt)
 }
 
@@ -89,6 +90,7 @@ func (s *executor) runDefinitionDDL(stmt parser.Statement) (string, error) {
 	case *parser.AlterDomainStmt:
 		return s.alterDomain(stmt)
 	}
+
 	return s.runSharedDDL(stmt)
 }
 
@@ -126,6 +128,7 @@ func (s *executor) runSharedDDL(stmt parser.Statement) (string, error) {
 	case *parser.UnsupportedStmt: // An element of CREATE SCHEMA.
 		return "", Unsupported(stmt.Tag)
 	}
+
 	return "", Unsupported("this statement")
 }
 
@@ -140,6 +143,7 @@ func (s *executor) renameAny(r *parser.RenameStmt) (string, error) {
 	case parser.ObjectOfType, parser.ObjectDomain:
 		return s.renameType(r)
 	}
+
 	return s.rename(r)
 }
 
@@ -152,6 +156,7 @@ func (s *executor) setOwnerOfAny(a *parser.AlterOwnerStmt) (string, error) {
 	case parser.ObjectOfType, parser.ObjectDomain:
 		return s.setTypeOwner(a)
 	}
+
 	return s.setOwner(a)
 }
 

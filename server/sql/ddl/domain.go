@@ -17,10 +17,12 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	t, err := s.newType(c.Name, engine.DomainTypes)
 	if err != nil {
 		return "", err
 	}
+
 	declared, err := namespace.Resolve(s.Evaluator(), &c.Type)
 	if err != nil && s.Omit(OmitType, err) == nil { // Keep the domain, because its default may call nextval.
 		declared, err = namespace.Resolve(s.Evaluator(), &parser.TypeName{Names: []string{"pg_catalog", "text"}, ArrayDims: c.Type.ArrayDims})
@@ -31,10 +33,12 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 	if pgtypes.IsPseudo(declared.Type) {
 		return "", sqlstate.Errorf(sqlstate.DatatypeMismatch, "\"%s\" is not a valid base type for a domain", &c.Type)
 	}
+
 	t.Domain = &engine.Domain{Type: engine.OID(declared.Type), Typmod: declared.Typmod, Dims: int32(c.Type.ArrayDims), Over: engine.OID(declared.Domain)}
 	if err := s.mayUseType(max(t.Domain.Over, t.Domain.Type)); err != nil {
 		return "", err
 	}
+
 	if c.Collation != nil {
 		coll, err := namespace.ResolveCollation(c.Collation, declared.Type, s.Evaluator())
 		if err != nil && s.Omit(OmitCollation, err) != nil {
@@ -42,12 +46,14 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 		}
 		t.Domain.Collation = coll
 	}
+
 	if below, ok := s.Database().TypeByOID(t.Domain.Over); ok && below.OID == t.Domain.Over {
 		t.Domain.Default = below.Domain.Default // Copy the base domain's current default.
 	}
 	if err := s.domainConstraints(t, c.Constraints); err != nil {
 		return "", err
 	}
+
 	return tag, s.putDomain(t)
 }
 
@@ -64,12 +70,14 @@ func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) e
 			if err := s.setDomainDefault(t, c.Expr, c.Text); err != nil {
 				return err
 			}
+
 		case parser.ConstraintNotNull, parser.ConstraintNull:
 			is := c.Kind == parser.ConstraintNotNull
 			if (is && null) || (!is && notNull) {
 				return sqlstate.New(sqlstate.SyntaxError, "conflicting NULL/NOT NULL constraints")
 			}
 			null, notNull, t.Domain.NotNull = !is, is, is
+
 		case parser.ConstraintCheck:
 			if c.NoInherit {
 				return sqlstate.New(sqlstate.InvalidObjectDefinition, "check constraints for domains cannot be marked NO INHERIT")
@@ -77,10 +85,12 @@ func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) e
 			if err := s.Omit(OmitPart, s.addDomainCheck(t, c)); err != nil {
 				return err
 			}
+
 		default:
 			return notForDomains(c)
 		}
 	}
+
 	return nil
 }
 
@@ -89,11 +99,13 @@ func notForDomains(c *parser.Constraint) error {
 	if c.Kind == parser.ConstraintEnforcement {
 		return sqlstate.New(sqlstate.InvalidObjectDefinition, "specifying constraint enforceability not supported for domains").At(int(c.Pos))
 	}
+
 	what := map[parser.ConstraintKind]string{parser.ConstraintUnique: "unique", parser.ConstraintPrimaryKey: "primary key",
 		parser.ConstraintExclude: "exclusion", parser.ConstraintForeignKey: "foreign key"}[c.Kind]
 	if what != "" {
 		return sqlstate.Errorf(sqlstate.SyntaxError, "%s constraints not possible for domains", what)
 	}
+
 	return sqlstate.New(sqlstate.FeatureNotSupported, "specifying constraint deferrability not supported for domains")
 }
 
@@ -101,14 +113,17 @@ func (s *executor) setDomainDefault(t *engine.Type, x parser.Expr, text string) 
 	typ := pgtypes.OID(t.Domain.Type)
 	x, null, err := s.checkDefault(x, &text, t.Name, typ, t.Domain.Typmod)
 	t.Domain.Default = ""
+
 	if err != nil || (null && t.Domain.Over == 0) {
 		return err
 	}
+
 	if canonical, ok := query.CanonicalText(x, s.Evaluator(), nil, typ, t.Domain.Typmod); ok {
 		text = canonical
 	} else {
 		text = query.StoredAsWritten(s.Evaluator(), text, nil)
 	}
+
 	t.Domain.Default = text
 	return nil
 }
@@ -119,13 +134,16 @@ func (s *executor) addDomainCheck(t *engine.Type, c *parser.Constraint) error {
 	has := func(name string) bool {
 		return slices.ContainsFunc(d.Checks, func(k engine.Constraint) bool { return k.Name == name })
 	}
+
 	name := c.Name
 	if name != "" && has(name) {
 		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", name, t.Name)
 	}
+
 	for pass := 0; name == "" || (c.Name == "" && has(name)); pass++ {
 		name = objectName(t.Name, "", numbered("check", pass))
 	}
+
 	text, err := query.DomainCheck(s.Evaluator(), c.Expr, c.Text, pgtypes.OID(d.Type), d.Typmod)
 	if err == nil {
 		err = s.checkRunnable(text)
@@ -133,10 +151,12 @@ func (s *executor) addDomainCheck(t *engine.Type, c *parser.Constraint) error {
 	if err != nil {
 		return err
 	}
+
 	oid, err := s.NewOID(engine.Permanent)
 	if err != nil {
 		return err
 	}
+
 	d.Checks = append(d.Checks, engine.Constraint{OID: oid, Name: name, Kind: engine.ConstraintCheck, Check: text, NotValid: c.NotValid})
 	return nil
 }
@@ -147,6 +167,7 @@ func (s *executor) alterDomain(a *parser.AlterDomainStmt) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	next := t.Clone()
 	d := next.Domain
 	var asks *engine.Domain // the new constraints that existing values must satisfy
@@ -175,14 +196,17 @@ func (s *executor) alterDomain(a *parser.AlterDomainStmt) (string, error) {
 			return tag, nil
 		}
 	}
+
 	if err != nil {
 		return "", err
 	}
+
 	if asks != nil {
 		if err := s.checkDomain(t, asks); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, s.putDomain(next)
 }
 
@@ -207,8 +231,10 @@ func (s *executor) alterDomainConstraint(t *engine.Type, a *parser.AlterDomainSt
 			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", err.Message))
 			return nil, nil
 		}
+
 		return nil, err
 	}
+
 	switch a.Kind {
 	case parser.DomainDropConstraint:
 		d.Checks = slices.Delete(d.Checks, at, at+1)
@@ -223,6 +249,7 @@ func (s *executor) alterDomainConstraint(t *engine.Type, a *parser.AlterDomainSt
 			return &engine.Domain{Checks: d.Checks[at : at+1]}, nil
 		}
 	}
+
 	return nil, nil
 }
 
@@ -232,6 +259,7 @@ func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
 	only := &engine.Type{OID: t.OID, Domain: asks}
 	uses := func(c engine.Column) bool { return !c.Dropped && s.isOver(c.Domain, t.OID) }
 	var tables []engine.OID // no table can start to use the domain while it is locked
+
 	domains := []engine.OID{t.OID}
 	for i := 0; i < len(domains); i++ {
 		for _, over := range s.Database().DomainsUsing(domains[i]) {
@@ -240,19 +268,23 @@ func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
 			}
 		}
 	}
+
 	for _, table := range s.Database().TablesUsing(domains...) {
 		if table.View == nil && slices.ContainsFunc(table.Columns, uses) {
 			tables = append(tables, table.OID)
 		}
 	}
+
 	for _, oid := range tables {
 		if err := s.LockTable(oid, engine.ShareRowExclusive); err != nil {
 			return err
 		}
+
 		table, ok := s.Database().TableByOID(oid)
 		if !ok {
 			continue
 		}
+
 		for i, c := range table.Columns {
 			if !uses(c) {
 				continue
@@ -265,6 +297,7 @@ func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -280,5 +313,6 @@ func (s *executor) isOver(oid, domain engine.OID) bool {
 		}
 		oid = t.Domain.Over
 	}
+
 	return false
 }

@@ -21,59 +21,71 @@ func (s *executor) drop(d *parser.DropStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	if d.Concurrently {
 		if err := s.dropsConcurrently(d); err != nil {
 			return "", err
 		}
 	}
+
 	if d.Object == parser.ObjectSchema {
 		return tag, s.dropSchemas(d)
 	}
+
 	var roots []engine.Ref
 	for _, name := range d.Names {
 		found, err := s.FindRelation(name, true)
 		if err != nil {
 			return "", err
 		}
+
 		if found == nil {
 			if err := s.missing(d, name); err != nil {
 				return "", err
 			}
 			continue
 		}
+
 		if namespace.KindName(found.Kind()) != string(d.Object) {
 			return "", wrongType(found, d.Object)
 		}
 		if err := s.mayDropRelation(found); err != nil {
 			return "", err
 		}
+
 		if again, err := s.lockFound(found, engine.AccessExclusive); err != nil {
 			return "", err
 		} else if again {
 			return s.drop(d)
 		}
+
 		if seq, ok := found.(*engine.Sequence); ok {
 			_, _, again, err := s.lockFoundSequence(name, seq, engine.AccessExclusive)
 			if again {
 				return s.drop(d)
 			}
+
 			if sqlstate.CodeOf(err) == sqlstate.UndefinedTable { // dropped while we waited
 				if err = s.missing(d, name); err == nil {
 					continue
 				}
 			}
+
 			if err != nil {
 				return "", err
 			}
 		}
+
 		if r := engine.TableRef(found.Key().OID, 0); !slices.Contains(roots, r) {
 			roots = append(roots, r)
 		}
 	}
+
 	err := s.dropAll(roots, d.Behavior)
 	if s.rootDropped(roots, err) {
 		return s.drop(d)
 	}
+
 	return tag, err
 }
 
@@ -87,6 +99,7 @@ func (s *executor) dropsConcurrently(d *parser.DropStmt) error {
 	case d.Behavior == parser.Cascade:
 		return sqlstate.New(sqlstate.FeatureNotSupported, what+" does not support CASCADE")
 	}
+
 	return s.CheckNotInBlock(what)
 }
 
@@ -102,18 +115,22 @@ func (s *executor) dropSchemas(d *parser.DropStmt) error {
 		case err != nil:
 			return err
 		}
+
 		if err := s.mustOwn(schema.Owner, "schema", schema.Name); err != nil {
 			return err
 		}
 		if schema.OID < engine.FirstNormalObjectID && schema.OID != engine.PublicNamespace && schema.OID != engine.InformationSchema {
 			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop schema %s because it is required by the database system", schema.Name)
 		}
+
 		roots = append(roots, engine.Ref{Class: engine.ClassSchema, OID: schema.OID})
 	}
+
 	err := s.dropAll(roots, d.Behavior)
 	if s.rootDropped(roots, err) {
 		return s.dropSchemas(d)
 	}
+
 	return err
 }
 
@@ -123,6 +140,7 @@ func (s *executor) dropAll(roots []engine.Ref, behavior parser.DropBehavior) err
 	if len(roots) == 0 {
 		return nil
 	}
+
 	plan, err := s.lockDropPlan(roots)
 	if err != nil {
 		return err
@@ -130,11 +148,13 @@ func (s *executor) dropAll(roots []engine.Ref, behavior parser.DropBehavior) err
 	if err := s.reportDependents(roots, plan, behavior); err != nil {
 		return err
 	}
+
 	if dropsKeysExtension(plan) {
 		if err := s.dropKeys(plan, behavior); err != nil {
 			return err
 		}
 	}
+
 	for _, x := range plan {
 		if t, ok := s.Database().TableByOID(x.OID); ok && t.View == nil && x.Class == engine.ClassRelation && x.Sub == 0 {
 			if err := s.CheckTableNotInUse(t, "DROP TABLE"); err != nil {
@@ -142,6 +162,7 @@ func (s *executor) dropAll(roots []engine.Ref, behavior parser.DropBehavior) err
 			}
 		}
 	}
+
 	return s.Changes().DropAll(plan)
 }
 
@@ -160,10 +181,12 @@ func (s *executor) lockDropPlan(roots []engine.Ref) ([]engine.Dropped, error) {
 		if !db.AllExist(roots) {
 			return nil, errConcurrentChange()
 		}
+
 		plan, err := s.dropPlan(db, roots)
 		if err != nil {
 			return nil, err
 		}
+
 		before := len(locked)
 		for _, x := range plan {
 			if oid := cmp.Or(x.Table, x.OID); !locked[oid] {
@@ -173,6 +196,7 @@ func (s *executor) lockDropPlan(roots []engine.Ref) ([]engine.Dropped, error) {
 				}
 			}
 		}
+
 		if len(locked) == before || s.Database() == db {
 			return plan, nil
 		}
@@ -187,6 +211,7 @@ func (s *executor) lockToDrop(oid engine.OID) error {
 	if _, ok := s.Database().FunctionByOID(oid); ok {
 		return s.lockFunction(oid, redefineType)
 	}
+
 	switch r, _ := s.Database().RelationByOID(oid); r := r.(type) {
 	case *engine.Table:
 		if r.View == nil {
@@ -197,6 +222,7 @@ func (s *executor) lockToDrop(oid engine.OID) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -216,19 +242,23 @@ func (s *executor) reportDependents(roots []engine.Ref, plan []engine.Dropped, b
 		if x.Silent {
 			continue
 		}
+
 		n++
 		if n > maxReported {
 			continue
 		}
+
 		if behavior == parser.Cascade {
 			lines = append(lines, "drop cascades to "+s.objectName(x.Ref))
 		} else {
 			lines = append(lines, s.objectName(x.Ref)+" depends on "+s.objectName(x.Because))
 		}
 	}
+
 	if n > maxReported {
 		lines = append(lines, fmt.Sprintf("and %d other objects (see server log for list)", n-maxReported))
 	}
+
 	detail := strings.Join(lines, "\n")
 	switch {
 	case n == 0:
@@ -240,10 +270,12 @@ func (s *executor) reportDependents(roots []engine.Ref, plan []engine.Dropped, b
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "drop cascades to %d other objects", n).WithDetail("%s", detail))
 		return nil
 	}
+
 	message := "cannot drop desired object(s) because other objects depend on them"
 	if len(roots) == 1 {
 		message = fmt.Sprintf("cannot drop %s because other objects depend on it", s.objectName(roots[0]))
 	}
+
 	return sqlstate.New(sqlstate.DependentObjectsStillExist, message).WithDetail("%s", detail).
 		WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
@@ -290,14 +322,17 @@ func (s *executor) objectName(r engine.Ref) string {
 			}
 		}
 	}
+
 	x, ok := db.RelationByOID(r.OID)
 	if !ok {
 		return fmt.Sprintf("relation %d", r.OID)
 	}
+
 	text := namespace.KindName(x.Kind()) + " " + s.DisplayName(x)
 	if t, ok := x.(*engine.Table); ok && r.Sub > 0 {
 		text = "column " + t.Columns[r.Sub-1].Name + " of " + text
 	}
+
 	return text
 }
 
@@ -308,18 +343,22 @@ func (s *executor) missing(d *parser.DropStmt, name parser.RangeVar) error {
 		remove := map[byte]string{'r': "Use DROP TABLE to remove a table.", 'v': "Use DROP VIEW to remove a view."}
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a sequence", r.Name).WithHint("%s", remove[r.Kind])
 	}
+
 	err := sqlstate.Errorf(sqlstate.UndefinedTable, "%s \"%s\" does not exist", d.Object, name.Name)
 	if d.Object == parser.ObjectIndex {
 		err = sqlstate.Errorf(sqlstate.UndefinedObject, "index \"%s\" does not exist", name.Name)
 	}
+
 	if name.Schema != "" {
 		if _, ok := s.Database().Schema(name.Schema); !ok {
 			err = namespace.NoSchema(name.Schema)
 		}
 	}
+
 	if !d.IfExists {
 		return err
 	}
+
 	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", err.Message))
 	return nil
 }

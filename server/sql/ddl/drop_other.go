@@ -27,6 +27,7 @@ func (s *executor) dropOther(d *parser.DropOtherStmt) (string, error) {
 	if d.Kind == "extension" {
 		return s.dropExtensions(d, tag)
 	}
+
 	for i := range d.Targets {
 		t := &d.Targets[i]
 		if d.Kind == "trigger" {
@@ -34,6 +35,7 @@ func (s *executor) dropOther(d *parser.DropOtherStmt) (string, error) {
 				return tag, err
 			}
 		}
+
 		missing, err := s.missingObject(d, t)
 		switch {
 		case err != nil:
@@ -43,8 +45,10 @@ func (s *executor) dropOther(d *parser.DropOtherStmt) (string, error) {
 		case !d.IfExists:
 			return "", missing
 		}
+
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", s.skipping(d, t, missing)))
 	}
+
 	return tag, nil
 }
 
@@ -55,9 +59,11 @@ func (s *executor) missingObject(d *parser.DropOtherStmt, t *parser.DropTarget) 
 	undefined := func(format string, args ...any) (*sqlstate.Error, error) {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, format, args...), nil
 	}
+
 	if missing := s.missingSchema(d.Kind, t); missing != nil {
 		return missing, nil
 	}
+
 	switch d.Kind {
 	case "type", "domain":
 		return s.missingType(d, t)
@@ -80,9 +86,11 @@ func (s *executor) missingObject(d *parser.DropOtherStmt, t *parser.DropTarget) 
 		}
 		return undefined("collation \"%s\" for encoding \"UTF8\" does not exist", name)
 	}
+
 	if table, ok := namedIn[d.Kind]; ok && builtinHas(table.relation, table.column, t.Names[len(t.Names)-1]) {
 		return nil, nil
 	}
+
 	return undefined("%s \"%s\" does not exist", d.Kind, name)
 }
 
@@ -112,13 +120,16 @@ func (s *executor) missingSchema(kind string, t *parser.DropTarget) *sqlstate.Er
 	} else if t.On != nil {
 		return nil
 	}
+
 	if len(names) < 2 {
 		return nil
 	}
+
 	schema := names[len(names)-2]
 	if _, ok := s.Database().Schema(schema); ok {
 		return nil
 	}
+
 	return namespace.NoSchema(schema)
 }
 
@@ -128,10 +139,12 @@ func (s *executor) missingType(d *parser.DropOtherStmt, t *parser.DropTarget) (*
 	if err != nil {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "type \"%s\" does not exist", typ), s.rejectRowType(d, typ)
 	}
+
 	known, _ := pgtypes.TypeByOID(oid)
 	if d.Kind == "domain" && known != nil && known.Kind != 'd' {
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a domain", typ)
 	}
+
 	return nil, requiredBySystem("type " + pgtypes.Format(oid))
 }
 
@@ -141,6 +154,7 @@ func (s *executor) rejectRowType(d *parser.DropOtherStmt, typ *parser.TypeName) 
 	if len(typ.Names) > 1 {
 		name.Schema = typ.Names[len(typ.Names)-2]
 	}
+
 	found, _ := s.LookUpRelation(name)
 	t, ok := found.(*engine.Table)
 	switch {
@@ -149,9 +163,11 @@ func (s *executor) rejectRowType(d *parser.DropOtherStmt, typ *parser.TypeName) 
 	case d.Kind == "domain":
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a domain", typ)
 	}
+
 	if err := s.mustOwn(t.Owner, "type", s.DisplayName(t)); err != nil {
 		return err
 	}
+
 	return errRequired("type "+s.DisplayName(t), s.objectName(engine.TableRef(t.OID, 0)))
 }
 
@@ -167,14 +183,17 @@ func (s *executor) types(list []parser.TypeName) (oids []pgtypes.OID, missing *s
 			oids = append(oids, 0)
 			continue
 		}
+
 		oid, _, err := namespace.ResolveType(s.Evaluator(), &list[i])
 		if err != nil {
 			e := *sqlstate.From(err)
 			e.Position = 0
 			return nil, &e
 		}
+
 		oids = append(oids, oid)
 	}
+
 	return oids, nil
 }
 
@@ -183,16 +202,19 @@ func (s *executor) missingCast(d *parser.DropOtherStmt, t *parser.DropTarget) (*
 	if missing != nil {
 		return missing, nil
 	}
+
 	if d.Kind == "transform" {
 		if !builtinHas("pg_language", "lanname", t.Names[0]) {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "language \"%s\" does not exist", t.Names[0])
 		}
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "transform for type %s language \"%s\" does not exist", pgtypes.Format(oids[0]), t.Names[0]), nil
 	}
+
 	from, to := pgtypes.Format(oids[0]), pgtypes.Format(oids[1])
 	if _, ok := builtin.FindCast(oids[0], oids[1]); ok {
 		return nil, requiredBySystem("cast from " + from + " to " + to)
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedObject, "cast from type %s to type %s does not exist", from, to), nil
 }
 
@@ -202,19 +224,23 @@ func (s *executor) missingRoutine(kind string, t *parser.DropTarget) (*sqlstate.
 	if len(t.Names) > 1 {
 		schema = t.Names[len(t.Names)-2]
 	}
+
 	list := builtin.FunctionsIn(schema, t.Names[len(t.Names)-1])
 	oids, missing := s.types(t.Types)
 	if missing != nil {
 		return missing, nil
 	}
+
 	for _, fn := range list {
 		if slices.Equal(fn.Args, oids) {
 			return nil, requiredBySystem("function " + routineText(fn.Name, fn.Args))
 		}
 	}
+
 	if t.Star {
 		return sqlstate.Errorf(sqlstate.UndefinedFunction, "aggregate %s(*) does not exist", name), nil
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedFunction, "%s %s does not exist", kind, strings.ReplaceAll(routineText(name, oids), ",", ", ")), nil
 }
 
@@ -234,6 +260,7 @@ func (s *executor) missingOperator(t *parser.DropTarget) (*sqlstate.Error, error
 	if oids[1] == 0 {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "postfix operators are not supported")
 	}
+
 	name := strings.Join(t.Names, ".")
 	for _, op := range builtin.Operators(t.Names[len(t.Names)-1]) {
 		if op.Left == oids[0] && op.Right == oids[1] {
@@ -244,10 +271,12 @@ func (s *executor) missingOperator(t *parser.DropTarget) (*sqlstate.Error, error
 			return nil, requiredBySystem("operator " + op.Name + "(" + left + "," + pgtypes.Format(op.Right) + ")")
 		}
 	}
+
 	text := name + " " + pgtypes.Format(oids[1])
 	if oids[0] != 0 {
 		text = pgtypes.Format(oids[0]) + " " + text
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedFunction, "operator does not exist: %s", text), nil
 }
 
@@ -258,16 +287,19 @@ func (s *executor) missingOn(kind string, t *parser.DropTarget) (*sqlstate.Error
 	if err != nil {
 		return nil, err
 	}
+
 	if _, system := query.SystemRelation(t.On.Schema, t.On.Name); found == nil && !system {
 		if _, ok := s.Database().Schema(t.On.Schema); t.On.Schema != "" && !ok {
 			return namespace.NoSchema(t.On.Schema), nil
 		}
 		return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", t.On.Qualified()), nil
 	}
+
 	of := "table"
 	if kind == "rule" {
 		of = "relation"
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedObject, "%s \"%s\" for %s \"%s\" does not exist", kind, t.Names[0], of, t.On.Name), nil
 }
 
@@ -277,6 +309,7 @@ func (s *executor) skipping(d *parser.DropOtherStmt, t *parser.DropTarget, missi
 	if missing.Code == sqlstate.InvalidSchemaName || (t.On != nil && missing.Code == sqlstate.UndefinedTable) {
 		return missing.Message
 	}
+
 	name := strings.Join(t.Names, ".")
 	for i := range t.Types {
 		if _, m := s.types(t.Types[i : i+1]); m != nil && d.Kind != "type" && d.Kind != "domain" {
@@ -286,6 +319,7 @@ func (s *executor) skipping(d *parser.DropOtherStmt, t *parser.DropTarget, missi
 			return "type \"" + t.Types[i].String() + "\" does not exist"
 		}
 	}
+
 	switch d.Kind {
 	case "aggregate":
 		parts := make([]string, len(t.Types))
@@ -304,5 +338,6 @@ func (s *executor) skipping(d *parser.DropOtherStmt, t *parser.DropTarget, missi
 	case "collation":
 		return "collation \"" + name + "\" does not exist"
 	}
+
 	return missing.Message
 }

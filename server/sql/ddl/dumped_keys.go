@@ -25,14 +25,17 @@ func (s *executor) labelDumpedKeys(l *parser.SecLabelStmt) error {
 	if err != nil {
 		return err
 	}
+
 	text := ""
 	if l.Label != nil {
 		text = *l.Label
 	}
+
 	keys, ok := engine.ParseDumpedKeys(text)
 	if !ok {
 		return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", maskSecrets(text)).
 			WithHint("Only pg_dump writes labels for the provider %s. To set options, use the provider %s.", keyext.Name, labelProvider)
 	}
+
 	return s.Changes().SetDumpedKeys(seq.OID, keys)
 }

@@ -29,16 +29,19 @@ func (s *executor) createExtension(c *parser.CreateExtensionStmt) (string, error
 	if done, err := s.extensionThere(c); done || err != nil {
 		return tag, err
 	}
+
 	options, err := extensionOptions(c.Options)
 	if err != nil {
 		return "", err
 	}
+
 	x, ok := builtin.FindExtension(c.Name)
 	if !ok {
 		return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "extension \"%s\" is not available", c.Name).
 			WithDetail("Could not open extension control file \"/usr/share/postgresql/15/extension/%s.control\": No such file or directory.", c.Name).
 			WithHint("The extension must first be installed on the system where PostgreSQL is running.")
 	}
+
 	version := x.Version
 	if o := options["new_version"]; o != nil {
 		version = o.Value
@@ -47,6 +50,7 @@ func (s *executor) createExtension(c *parser.CreateExtensionStmt) (string, error
 				"extension \"%s\" has no installation script nor update path for version \"%s\"", x.Name, version)
 		}
 	}
+
 	schema, err := s.extensionSchema(x, options["schema"])
 	if err != nil {
 		return "", err
@@ -58,6 +62,7 @@ func (s *executor) createExtension(c *parser.CreateExtensionStmt) (string, error
 	if err := s.mayCreateExtension(x); err != nil {
 		return "", err
 	}
+
 	// A concurrent transaction that creates the same extension waits for this lock, and then finds that it exists.
 	if err := s.LockName(engine.InvalidOID, x.Name); err != nil {
 		return "", err
@@ -71,20 +76,24 @@ func (s *executor) createExtension(c *parser.CreateExtensionStmt) (string, error
 	if f := s.duplicateOfExtension(schema, x.Name); f != nil && !s.RestoringDump() {
 		return "", engine.ErrFunctionExists(f.Name)
 	}
+
 	if x.Name == engine.KeysExtension {
 		if err := s.createKeyTables(schema); err != nil {
 			return "", err
 		}
 	}
+
 	made := &engine.Extension{OID: engine.ExtensionOID(x.Name), Name: x.Name, Version: version, Schema: schema, Owner: s.CurrentRole().OID}
 	if err := s.Changes().Put(made.Object()); err != nil {
 		return "", err
 	}
+
 	if x.Name == engine.KeysExtension {
 		if err := s.restoreKeptKeys(); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, s.Changes().SetComment(&engine.Comment{Class: engine.ClassExtension, OID: made.OID, Text: x.Comment})
 }
 
@@ -111,6 +120,7 @@ func checkExtensionName(name string) error {
 	default:
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid extension name: \"%s\"", name).WithDetail("%s", detail)
 }
 
@@ -122,6 +132,7 @@ func (s *executor) extensionThere(c *parser.CreateExtensionStmt) (done bool, err
 	if !c.IfNotExists {
 		return false, sqlstate.Errorf(sqlstate.DuplicateObject, "extension \"%s\" already exists", c.Name)
 	}
+
 	s.Notice(sqlstate.Noticef(sqlstate.DuplicateObject, "extension \"%s\" already exists, skipping", c.Name))
 	return true, nil
 }
@@ -144,12 +155,14 @@ func (s *executor) extensionSchema(x *builtin.Extension, asked *parser.Extension
 			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "extension \"%s\" must be installed in schema \"%s\"", x.Name, x.Schema)
 		}
 	}
+
 	if schema, ok := s.Database().Schema(name); ok {
 		return schema.OID, nil
 	}
 	if schema := s.DefaultSchema(); schema != engine.InvalidOID {
 		return schema, nil
 	}
+
 	return 0, sqlstate.New(sqlstate.InvalidSchemaName, "no schema has been selected to create in")
 }
 
@@ -161,10 +174,12 @@ func (s *executor) mayCreateExtension(x *builtin.Extension) error {
 	case x.Trusted && s.Authority().Has(s.CurrentRole().OID, acl.Database, db.Owner, db.ACL, acl.Create) != 0:
 		return nil
 	}
+
 	hint := "Must be superuser to create this extension."
 	if x.Trusted {
 		hint = "Must have CREATE privilege on current database to create this extension."
 	}
+
 	return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied to create extension \"%s\"", x.Name).WithHint("%s", hint)
 }
 
@@ -188,6 +203,7 @@ func (s *executor) extensionToChange(name string) (*engine.Extension, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return x, s.mustOwn(x.Owner, "extension", name)
 }
 
@@ -197,10 +213,12 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	x, err := s.extensionToChange(a.Name)
 	if err != nil {
 		return "", err
 	}
+
 	known, _ := builtin.FindExtension(a.Name)
 	next := *x
 	if a.NewSchema != "" {
@@ -213,6 +231,7 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 		case known != nil && !known.Relocatable:
 			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "extension \"%s\" does not support SET SCHEMA", a.Name)
 		}
+
 		if schema.OID != x.Schema {
 			if f := s.duplicateOfExtension(schema.OID, x.Name); f != nil {
 				return "", s.errFunctionInSchema(f)
@@ -221,17 +240,21 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 				return "", err
 			}
 		}
+
 		next.Schema = schema.OID
 		return tag, s.Changes().Put(next.Object())
 	}
+
 	options, err := extensionOptions(a.Options)
 	if err != nil {
 		return "", err
 	}
+
 	next.Version = known.Version
 	if o := options["new_version"]; o != nil {
 		next.Version = o.Value
 	}
+
 	switch {
 	case next.Version == x.Version:
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "version \"%s\" of extension \"%s\" is already installed", x.Version, x.Name))
@@ -240,6 +263,7 @@ func (s *executor) alterExtension(a *parser.AlterExtensionStmt) (string, error) 
 		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "extension \"%s\" has no update path from version \"%s\" to version \"%s\"",
 			x.Name, x.Version, next.Version)
 	}
+
 	return tag, s.Changes().Put(next.Object())
 }
 
@@ -268,10 +292,12 @@ func (s *executor) dropExtensions(d *parser.DropOtherStmt, tag string) (string, 
 			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd cannot drop extension \"%s\"", name).
 				WithHint("This extension exists in every database and has no effect in seqd.")
 		}
+
 		if r := (engine.Ref{Class: engine.ClassExtension, OID: x.OID}); !slices.Contains(roots, r) {
 			roots = append(roots, r)
 		}
 	}
+
 	dependents := s.defaultsWith(roots)
 	for _, x := range s.indexesWith(roots) {
 		if d.Behavior == parser.Cascade {
@@ -282,12 +308,15 @@ func (s *executor) dropExtensions(d *parser.DropOtherStmt, tag string) (string, 
 		s.Notice(sqlstate.Warningf(sqlstate.DependentObjectsStillExist, "%s depends on %s", s.objectName(x.Ref), s.objectName(x.Because)).
 			WithHint("Drop the index, or a dump of this database will not load."))
 	}
+
 	if err := s.reportDependents(roots, dependents, d.Behavior); err != nil {
 		return "", err
 	}
+
 	for _, x := range dependents {
 		roots = append(roots, x.Ref)
 	}
+
 	return tag, s.dropAll(roots, d.Behavior)
 }
 
@@ -299,6 +328,7 @@ func (s *executor) defaultsWith(extensions []engine.Ref) (list []engine.Dropped)
 			if d == nil {
 				continue
 			}
+
 			used := engine.InvalidOID
 			pgtypes.ReplaceMarks(strings.Join(d.Pieces, ""), func(oid pgtypes.OID) string {
 				m, ok := builtin.ExtensionMemberByOID(oid)
@@ -307,11 +337,13 @@ func (s *executor) defaultsWith(extensions []engine.Ref) (list []engine.Dropped)
 				}
 				return ""
 			})
+
 			if used != engine.InvalidOID {
 				list = append(list, engine.Dropped{Ref: engine.DefaultRef(t.OID, d.OID), Because: engine.FunctionRef(used)})
 			}
 		}
 	}
+
 	return list
 }
 
@@ -329,6 +361,7 @@ func (s *executor) indexesWith(extensions []engine.Ref) (list []engine.Dropped) 
 			}
 		}
 	}
+
 	return list
 }
 

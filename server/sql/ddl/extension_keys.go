@@ -27,21 +27,26 @@ func (s *executor) createKeyTables(schema engine.OID) error {
 	if err := s.Evaluator().RequireFormat(engine.KindsFormat); err != nil {
 		return err
 	}
+
 	in, ok := s.Database().SchemaByOID(schema)
 	if !ok {
 		return errConcurrentChange()
 	}
+
 	script, err := parser.Parse(keyext.Definition(parser.QuoteIdent(in.Name)))
 	if err != nil {
 		return err
 	}
+
 	superuser, _ := s.Catalog().RoleByOID(engine.BootstrapSuperuser)
 	defer s.ActAs(superuser)()
+
 	for _, stmt := range script.Stmts {
 		if _, err := s.runDDL(stmt.Stmt); err != nil {
 			return sqlstate.CopyAt(err, 0) // A position would refer to the script.
 		}
 	}
+
 	return nil
 }
 
@@ -58,6 +63,7 @@ func (s *executor) protectKeyTables(old, o engine.Object) error {
 		if table := s.keyTable(o.Table); table != "" {
 			return errKeyTableFixed(table)
 		}
+
 	case *engine.Table:
 		before, _ := old.(*engine.Table)
 		if table := keyext.TableOf(s.Database(), before); table != "" {
@@ -66,6 +72,7 @@ func (s *executor) protectKeyTables(old, o engine.Object) error {
 			}
 			return nil
 		}
+
 		for _, c := range o.Constraints {
 			if c.Kind == engine.ConstraintForeign && s.keyTable(c.References) != "" {
 				return s.keyTable(c.References).Unsupported("foreign keys").
@@ -73,6 +80,7 @@ func (s *executor) protectKeyTables(old, o engine.Object) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -83,6 +91,7 @@ func (s *executor) rejectKeyTables(c *parser.TruncateStmt) error {
 		if !keyext.IsTableName(name.Name) {
 			continue
 		}
+
 		found, err := s.FindRelation(name, true)
 		if err != nil {
 			return err
@@ -91,6 +100,7 @@ func (s *executor) rejectKeyTables(c *parser.TruncateStmt) error {
 			return s.keyTable(found.Key().OID).Unsupported("TRUNCATE")
 		}
 	}
+
 	return nil
 }
 
@@ -132,9 +142,11 @@ func (s *executor) dropPlan(db *engine.Database, roots []engine.Ref) ([]engine.D
 			return nil, err
 		}
 	}
+
 	if required != nil {
 		return nil, errRequired(s.objectName(required.Part), s.objectName(required.Owner))
 	}
+
 	return plan, nil
 }
 
@@ -150,6 +162,7 @@ func checkKeyTablesKept(tables []*engine.Table, plan []engine.Dropped) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -160,10 +173,12 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 	if s.Changes().DiscardsKeys() {
 		return nil
 	}
+
 	dropped := make(map[engine.Ref]bool, len(plan))
 	for _, d := range plan {
 		dropped[d.Ref] = true
 	}
+
 	var names []string
 	count := 0
 	err := eachWithKeys(s.Session, func(seq *engine.Sequence, keys engine.DumpedKeys, lost *sqlstate.Error) error {
@@ -175,10 +190,12 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 				return err
 			}
 		}
+
 		count++
 		if count <= maxReported {
 			names = append(names, s.DisplayName(seq))
 		}
+
 		return nil
 	})
 	if err != nil {
@@ -188,6 +205,7 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 	if count > maxReported {
 		names = append(names, fmt.Sprintf("and %d more", count-maxReported))
 	}
+
 	list := strings.Join(names, ", ")
 
 	switch {
@@ -204,6 +222,7 @@ func (s *executor) dropKeys(plan []engine.Dropped, behavior parser.DropBehavior)
 	if behavior == parser.Cascade {
 		s.Changes().DiscardKeys()
 	}
+
 	return nil
 }
 
@@ -221,6 +240,7 @@ func (s *executor) keepKeys(seq *engine.Sequence, keys engine.DumpedKeys, lost *
 	if err != nil {
 		return err
 	}
+
 	return s.Changes().SetKeptKeys(seq.OID, keys)
 }
 
@@ -241,10 +261,12 @@ func (s *executor) restoreKeptKeys() error {
 		} else if err := keyext.RestoreKept(s.Evaluator(), seq, kept); err != nil {
 			return err
 		}
+
 		if err := s.Changes().SetKeptKeys(seq.OID, engine.DumpedKeys{}); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -283,6 +305,7 @@ func eachWithKeys(s Session, visit func(seq *engine.Sequence, keys engine.Dumped
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -301,6 +324,7 @@ func (s *executor) lockKeysFor(seq *engine.Sequence, options []engine.Option) er
 	if !slices.ContainsFunc(options, movesOffset) {
 		return nil
 	}
+
 	return s.Evaluator().LockKeysAndSequence(seq.OID)
 }
 
@@ -311,11 +335,13 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	if engine.IsTemporary(old.OID) || (from.Start == to.Start && from.Increment == to.Increment) {
 		return nil
 	}
+
 	if tx.Database().HasKeysExtension() {
 		if err := keyext.Lock(s.Evaluator(), old.OID, keyext.IntentLock); err != nil {
 			return err
 		}
 	}
+
 	dumped := tx.Database().DumpedKeys(old.OID)
 	dumped.Offset = engine.ConvertOffset(dumped.Offset, from, to)
 	if err := tx.SetDumpedKeys(old.OID, dumped); err != nil {
@@ -340,10 +366,12 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 	if !tx.Database().HasKeysExtension() {
 		return nil
 	}
+
 	set, err := reader.Counters(s.Evaluator(), old.OID)
 	if err != nil {
 		return err
 	}
+
 	if set.Len() > 0 && !to.Cycle && (from.Increment > 0) != (to.Increment > 0) {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "the keys of sequence \"%s\" will count in the opposite direction, and repeat their values", old.Name).
 			WithDetail("RESTART and setval do not move keys.").
@@ -362,5 +390,6 @@ func (s *executor) keepKeyOffset(old *engine.Sequence, to sequence.Params) error
 			WithDetail("The key offset was converted to the new START and INCREMENT.").
 			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset."))
 	}
+
 	return nil
 }

@@ -25,10 +25,12 @@ func (s *executor) createFunction(c *parser.CreateFunctionStmt) (string, error) 
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	persistence, err := s.placeFunction(f, c.Names)
 	if err != nil {
 		return "", err
 	}
+
 	options, err := s.applyFunctionOptions(f, c.Options)
 	if err != nil {
 		return "", err
@@ -45,9 +47,11 @@ func (s *executor) createFunction(c *parser.CreateFunctionStmt) (string, error) 
 	if err := setEstimates(f, options); err != nil {
 		return "", err
 	}
+
 	if err := s.storeFunction(f, persistence, c.Replace); err != nil {
 		return "", err
 	}
+
 	return tag, s.validateBody(f)
 }
 
@@ -56,6 +60,7 @@ func (s *executor) placeFunction(f *engine.Function, names []string) (persistenc
 	if len(names) > 3 {
 		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(names, "."))
 	}
+
 	name, err := parser.MakeRangeVar(names)
 	if err != nil {
 		return 0, err
@@ -66,6 +71,7 @@ func (s *executor) placeFunction(f *engine.Function, names []string) (persistenc
 	if err := rejectFunctionSchema(f.Schema); err != nil || persistence == engine.Temporary {
 		return persistence, err
 	}
+
 	return persistence, s.Evaluator().RequireFormat(engine.FunctionsFormat)
 }
 
@@ -95,6 +101,7 @@ func (s *executor) setLanguage(f *engine.Function, c *parser.CreateFunctionStmt,
 	default:
 		return errDefinition("no language specified")
 	}
+
 	switch known := query.Recorded("pg_language", f.Language); {
 	case f.Language == engine.LanguageSQL, f.Language == engine.LanguagePLpgSQL:
 	case !s.checksBodies() && s.CurrentRole().Superuser && len(f.Language) <= maxName:
@@ -106,6 +113,7 @@ func (s *executor) setLanguage(f *engine.Function, c *parser.CreateFunctionStmt,
 	default:
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "language \"%s\" does not exist", f.Language)
 	}
+
 	return nil
 }
 
@@ -130,6 +138,7 @@ func (s *executor) setBody(f *engine.Function, c *parser.CreateFunctionStmt, as 
 	default:
 		f.Body = as.List[0]
 	}
+
 	return nil
 }
 
@@ -141,6 +150,7 @@ func (s *executor) storeFunction(f *engine.Function, persistence engine.Persiste
 	if err := s.rejectExtensionDuplicate(f, replace); err != nil {
 		return err
 	}
+
 	if old, exists := s.Database().Function(f.Schema, f.Name, f.InputTypes()); exists {
 		if !replace {
 			return engine.ErrFunctionExists(f.Name)
@@ -148,14 +158,17 @@ func (s *executor) storeFunction(f *engine.Function, persistence engine.Persiste
 		if err := s.mustOwn(old.Owner, "function", f.Name); err != nil {
 			return err
 		}
+
 		if again, err := s.lockFoundFunction(old, extendType); err != nil {
 			return err
 		} else if again {
 			return s.storeFunction(f, persistence, replace)
 		}
+
 		if err := s.checkReplacement(old, f); err != nil {
 			return err
 		}
+
 		f.OID, f.Owner, f.ACL, f.Version = old.OID, old.Owner, old.ACL, old.Version
 	} else {
 		if f.OID, err = s.NewOID(persistence); err != nil {
@@ -168,9 +181,11 @@ func (s *executor) storeFunction(f *engine.Function, persistence engine.Persiste
 			return err
 		}
 	}
+
 	if err := s.checkPseudoTypes(f); err != nil {
 		return err
 	}
+
 	return s.Changes().Put(f)
 }
 
@@ -184,10 +199,12 @@ func (s *executor) checkReplacement(old, f *engine.Function) error {
 	if old.Procedure != f.Procedure {
 		return sqlstate.New(sqlstate.WrongObjectType, "cannot change routine kind").WithDetail("\"%s\" is a %s.", f.Name, old.Noun())
 	}
+
 	err := replacementError(old, f)
 	if err == nil {
 		return nil
 	}
+
 	return err.WithHint("Use DROP %s %s first.", strings.ToUpper(old.Noun()), namespace.FunctionSignature(s.Evaluator(), old))
 }
 
@@ -201,6 +218,7 @@ func replacementError(old, f *engine.Function) *sqlstate.Error {
 	case !slices.Equal(resultColumns(old), resultColumns(f)):
 		return errDefinition(changedResult).WithDetail("Row type defined by OUT parameters is different.")
 	}
+
 	notInput := func(p engine.FunctionParam) bool { return !p.IsInput() }
 	before, after := slices.DeleteFunc(slices.Clone(old.Params), notInput), slices.DeleteFunc(slices.Clone(f.Params), notInput)
 	for i, p := range before {
@@ -208,11 +226,13 @@ func replacementError(old, f *engine.Function) *sqlstate.Error {
 			return errDefinition("cannot change name of input parameter \"%s\"", p.Name)
 		}
 	}
+
 	for i, p := range before {
 		if p.Default != "" && after[i].Default == "" {
 			return errDefinition("cannot remove parameter defaults from existing function")
 		}
 	}
+
 	return nil
 }
 
@@ -226,9 +246,11 @@ func resultColumns(f *engine.Function) (list []engine.FunctionParam) {
 			list = append(list, engine.FunctionParam{Name: p.Name, Type: p.Type})
 		}
 	}
+
 	if len(list) == 1 && !f.Procedure {
 		return nil
 	}
+
 	return list
 }
 
@@ -247,11 +269,13 @@ func (s *executor) checkRunnable(text string) error {
 	if !s.RestoringDump() {
 		return nil
 	}
+
 	for _, oid := range engine.FunctionsIn(text) {
 		f, ok := s.Database().FunctionByOID(oid)
 		if !ok {
 			continue
 		}
+
 		code := sqlstate.FeatureNotSupported
 		if f.Language == engine.LanguageSQL || f.Language == engine.LanguagePLpgSQL {
 			// Other errors can mean that the dump has not created the objects that the body uses yet.
@@ -261,7 +285,9 @@ func (s *executor) checkRunnable(text string) error {
 				continue
 			}
 		}
+
 		return restore.InDefinition(sqlstate.Errorf(code, "seqd cannot run function %s", namespace.FunctionSignature(s.Evaluator(), f)))
 	}
+
 	return nil
 }

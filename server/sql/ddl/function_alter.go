@@ -31,21 +31,25 @@ func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionN
 			inputs = append(inputs, typ)
 		}
 	}
+
 	defined, err := namespace.WithRetry(s, func() ([]*engine.Function, error) { return namespace.FunctionsByName(s.Evaluator(), name.Names) })
 	if err != nil {
 		return nil, nil, err
 	}
+
 	// Without any modes, the list of a procedure can also include its OUT parameters.
 	withOutputs := object != parser.ObjectFunction && !slices.ContainsFunc(name.Params, func(p parser.FunctionParam) bool { return p.Mode != 0 })
 	builtins := slices.DeleteFunc(namespace.BuiltinsByName(s.Evaluator(), name.Names, defined), func(f *builtin.Function) bool {
 		return (name.HasParams && !namespace.HasArguments(f, inputs)) || (!name.HasParams && !isRoutineOf(object, false))
 	})
+
 	defined = slices.DeleteFunc(defined, func(f *engine.Function) bool {
 		if !name.HasParams {
 			return !isRoutineOf(object, f.Procedure)
 		}
 		return !slices.Equal(f.InputTypes(), inputs) && !(withOutputs && isRoutineOf(object, f.Procedure) && slices.Equal(f.Types()[1:], all))
 	})
+
 	written := strings.Join(name.Names, ".")
 	signature := written + "(" + namespace.DeclaredTypeNames(s.Evaluator(), inputs, ", ") + ")"
 	noun := strings.Replace(string(object), "routine", "function", 1)
@@ -65,6 +69,7 @@ func (s *executor) findFunction(object parser.ObjectType, name *parser.FunctionN
 	case len(builtins) == 1:
 		return nil, builtins[0], nil
 	}
+
 	return defined[0], nil, nil
 }
 
@@ -104,10 +109,12 @@ func (s *executor) alterFunction(a *parser.AlterFunctionStmt) (string, error) {
 	if a.Owner != nil {
 		return tag, s.setFunctionOwner(a)
 	}
+
 	f, err := s.ownedFunction(a.Object, &a.Function)
 	if err != nil {
 		return "", err
 	}
+
 	next := *f
 	switch {
 	case a.NewName != "":
@@ -123,9 +130,11 @@ func (s *executor) alterFunction(a *parser.AlterFunctionStmt) (string, error) {
 			err = setEstimates(&next, options)
 		}
 	}
+
 	if err != nil {
 		return "", err
 	}
+
 	return tag, s.Changes().Put(&next)
 }
 
@@ -133,6 +142,7 @@ func (s *executor) newFunctionSchema(f *engine.Function, name string) (engine.OI
 	if name == namespace.TempSchema {
 		return 0, namespace.ErrMoveTemporary()
 	}
+
 	schema, err := s.schemaToChange(name)
 	if err != nil {
 		return 0, err
@@ -143,6 +153,7 @@ func (s *executor) newFunctionSchema(f *engine.Function, name string) (engine.OI
 	if err := s.CheckSetSchema(f.Schema, schema); err != nil {
 		return 0, err
 	}
+
 	return schema.OID, rejectFunctionSchema(schema.OID)
 }
 
@@ -157,6 +168,7 @@ func (s *executor) claimSignature(f *engine.Function) error {
 	if _, taken := s.Database().Function(f.Schema, f.Name, f.InputTypes()); !taken && namespace.ExtensionWithFunction(s.Evaluator(), f) == "" {
 		return nil
 	}
+
 	return s.errFunctionInSchema(f)
 }
 
@@ -165,6 +177,7 @@ func (s *executor) setFunctionOwner(a *parser.AlterFunctionStmt) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := s.functionToChange(a.Object, &a.Function, func(f *engine.Function) error {
 		if f.Owner == owner.OID {
 			return nil
@@ -177,6 +190,7 @@ func (s *executor) setFunctionOwner(a *parser.AlterFunctionStmt) error {
 	if err != nil || f.Owner == owner.OID {
 		return err
 	}
+
 	return s.Changes().Put(withOwner(f, owner.OID))
 }
 
@@ -193,6 +207,7 @@ func (s *executor) dropFunctions(d *parser.DropFunctionStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	var roots []engine.Ref
 	for i := range d.Functions {
 		name := &d.Functions[i]
@@ -207,20 +222,24 @@ func (s *executor) dropFunctions(d *parser.DropFunctionStmt) (string, error) {
 		case system != nil:
 			return "", requiredBySystem("function " + routineText(system.Name, system.Args))
 		}
+
 		if !s.ownsSchema(f.Schema) {
 			if err := s.mustOwn(f.Owner, string(d.Object), strings.Join(name.Names, ".")); err != nil {
 				return "", err
 			}
 		}
+
 		if again, err := s.lockFoundFunction(f, redefineType); err != nil {
 			return "", err
 		} else if again {
 			return s.dropFunctions(d)
 		}
+
 		if r := engine.FunctionRef(f.OID); !slices.Contains(roots, r) {
 			roots = append(roots, r)
 		}
 	}
+
 	return tag, s.dropAll(roots, d.Behavior)
 }
 
@@ -240,6 +259,7 @@ func (s *executor) skipMissingFunction(object parser.ObjectType, name *parser.Fu
 	default:
 		return false
 	}
+
 	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", message))
 	return true
 }
@@ -251,14 +271,17 @@ func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []engine.Object, 
 		if err != nil {
 			return nil, err
 		}
+
 		if f == nil {
 			if _, err := grantedPrivileges(g); err != nil {
 				return nil, err
 			}
 			return nil, Unsupported("GRANT and REVOKE on built-in functions")
 		}
+
 		list = append(list, f)
 	}
+
 	for _, name := range g.Objects {
 		schema, err := s.schemaToChange(name.Name)
 		if err != nil {
@@ -270,11 +293,13 @@ func (s *executor) grantedFunctions(g *parser.GrantStmt) (list []engine.Object, 
 		if !s.HasSchemaPrivilege(schema, acl.Usage) {
 			return nil, namespace.DeniedSchema(schema.Name)
 		}
+
 		for _, f := range s.Database().FunctionsUsing(schema.OID) {
 			if isRoutineOf(g.Object, f.Procedure) {
 				list = append(list, f)
 			}
 		}
 	}
+
 	return list, nil
 }

@@ -18,6 +18,7 @@ func (s *executor) setStandardBody(f *engine.Function, c *parser.CreateFunctionS
 	if slices.ContainsFunc(f.InputTypes(), isPolymorphic) {
 		return errDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
 	}
+
 	for _, raw := range c.Body {
 		switch raw.Stmt.(type) {
 		case *parser.SelectStmt, *parser.InsertStmt, *parser.UpdateStmt, *parser.DeleteStmt, *parser.MergeStmt:
@@ -25,6 +26,7 @@ func (s *executor) setStandardBody(f *engine.Function, c *parser.CreateFunctionS
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not yet supported in unquoted SQL function body", commandWords(raw.Text))
 		}
 	}
+
 	_, err := namespace.WithRetry(s, func() (*engine.View, error) {
 		f.Standard = &engine.View{Query: c.BodyText, Escapes: c.Escapes}
 		return f.Standard, query.DefineBody(s.Evaluator(), f, c.Body)
@@ -32,6 +34,7 @@ func (s *executor) setStandardBody(f *engine.Function, c *parser.CreateFunctionS
 	if err == nil || !s.RestoringDump() {
 		return err
 	}
+
 	return restore.InDefinition(err)
 }
 
@@ -52,5 +55,6 @@ func (s *executor) rejectInFunction(t *engine.Table, column int16) error {
 				WithDetail("function %s depends on column \"%s\"", namespace.FunctionSignature(s.Evaluator(), f), t.Columns[column-1].Name)
 		}
 	}
+
 	return nil
 }

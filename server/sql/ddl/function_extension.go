@@ -15,6 +15,7 @@ func (s *executor) rejectExtensionDuplicate(f *engine.Function, replace bool) er
 	if extension == "" {
 		return nil
 	}
+
 	if !s.RestoringDump() { // A restore skips the function.
 		if !replace {
 			return engine.ErrFunctionExists(f.Name)
@@ -23,6 +24,7 @@ func (s *executor) rejectExtensionDuplicate(f *engine.Function, replace bool) er
 			return err
 		}
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support replacing function %s of extension \"%s\"", f.Name, extension).
 		WithHint("Use another name or another schema.")
 }

@@ -40,26 +40,32 @@ func storedExpressions(o engine.Object) (texts []string) {
 				texts = append(texts, d.Pieces...)
 			}
 		}
+
 		for i := range o.Triggers {
 			texts = append(texts, o.Triggers[i].When)
 		}
+
 	case *engine.Index:
 		texts = append(texts, o.Predicate)
 		for _, c := range o.Columns {
 			texts = append(texts, c.Expression)
 		}
+
 	case *engine.Type:
 		if o.Domain != nil {
 			checks, texts = o.Domain.Checks, []string{o.Domain.Default}
 		}
+
 	case *engine.Function:
 		for i := range o.Params {
 			texts = append(texts, o.Params[i].Default)
 		}
 	}
+
 	for i := range checks {
 		texts = append(texts, checks[i].Check)
 	}
+
 	return texts
 }
 
@@ -72,6 +78,7 @@ func functionsCalledBy(o engine.Object) []engine.OID {
 				list = append(list, oid)
 			}
 		}
+
 		if t.View != nil {
 			for _, u := range t.View.Uses {
 				if u.Class == engine.ClassFunction {
@@ -80,6 +87,7 @@ func functionsCalledBy(o engine.Object) []engine.OID {
 			}
 		}
 	}
+
 	if f, ok := o.(*engine.Function); ok {
 		for _, u := range f.BodyUses() {
 			if u.Class == engine.ClassFunction {
@@ -87,6 +95,7 @@ func functionsCalledBy(o engine.Object) []engine.OID {
 			}
 		}
 	}
+
 	slices.Sort(list)
 	return slices.Compact(list)
 }
@@ -98,10 +107,12 @@ func (s *executor) lockUsedFunctions(old, o engine.Object) error {
 	if f, ok := o.(*engine.Function); ok && permanent && usesTemporaryRelation(f) {
 		return errTemporaryDependency("table or sequence")
 	}
+
 	used := functionsCalledBy(o)
 	if len(used) == 0 {
 		return nil
 	}
+
 	before := functionsCalledBy(old)
 	for _, oid := range used {
 		_, existed := s.atStart.FunctionByOID(oid)
@@ -118,6 +129,7 @@ func (s *executor) lockUsedFunctions(old, o engine.Object) error {
 			return errConcurrentChange()
 		}
 	}
+
 	return nil
 }
 

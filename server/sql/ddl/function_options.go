@@ -30,11 +30,13 @@ func (s *executor) applyFunctionOptions(f *engine.Function, list []parser.Functi
 			options[o.Name] = o
 		}
 	}
+
 	for i := range list {
 		if err := s.applyFunctionOption(f, &list[i]); err != nil {
 			return nil, err
 		}
 	}
+
 	return options, nil
 }
 
@@ -65,6 +67,7 @@ func (s *executor) applyFunctionOption(f *engine.Function, o *parser.FunctionOpt
 	case "window", "transform", "support":
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the function option %s", strings.ToUpper(o.Name))
 	}
+
 	return err
 }
 
@@ -87,6 +90,7 @@ func setEstimates(f *engine.Function, options functionOptions) error {
 	if f.Rows == 0 && f.ReturnsSet {
 		f.Rows = engine.DefaultFunctionRows
 	}
+
 	return nil
 }
 
@@ -108,13 +112,16 @@ func (s *executor) functionSetting(list []engine.Parameter, v *parser.VariableSe
 	default:
 		value, err = s.FlattenSetArgs(v)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	name, err := s.StorableSetting(v.Name, value, !v.Default)
 	if err != nil {
 		return nil, err
 	}
+
 	list = slices.Clone(list)
 	switch i := settingAt(list, name); {
 	case v.Default && i < 0:
@@ -125,5 +132,6 @@ func (s *executor) functionSetting(list []engine.Parameter, v *parser.VariableSe
 	default:
 		list[i].Value = value
 	}
+
 	return list, nil
 }

@@ -20,6 +20,7 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 	if len(c.Params) > maxInputs+maxColumns {
 		return errTooManyInputs()
 	}
+
 	var outputs []engine.OID
 	for i := range c.Params {
 		p, err := s.functionParam(f, &c.Params[i])
@@ -31,12 +32,14 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 			outputs = append(outputs, p.Type)
 		}
 	}
+
 	required := engine.InvalidOID
 	if len(outputs) > 1 || (len(outputs) == 1 && f.Procedure) {
 		required = engine.OID(pgtypes.Record)
 	} else if len(outputs) == 1 {
 		required = outputs[0]
 	}
+
 	switch {
 	case c.Returns != nil:
 		var err error
@@ -54,9 +57,11 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 	default:
 		return errDefinition("function result type must be specified")
 	}
+
 	if len(f.InputTypes()) > maxInputs {
 		return errTooManyInputs()
 	}
+
 	return s.checkResultDetermined(f, append(outputs, f.Result))
 }
 
@@ -92,12 +97,14 @@ func (s *executor) functionParam(f *engine.Function, written *parser.FunctionPar
 	if p.Mode == 0 {
 		p.Mode = 'i'
 	}
+
 	p.Type, err = s.signatureType(&written.Type)
 	if sqlstate.CodeOf(err) == sqlstate.UndefinedObject {
 		return p, sqlstate.Errorf(sqlstate.UndefinedObject, "type %s does not exist", written.Type)
 	} else if err != nil {
 		return p, err
 	}
+
 	earlier := func(match func(engine.FunctionParam) bool) bool { return slices.ContainsFunc(f.Params, match) }
 	afterVariadic := earlier(func(q engine.FunctionParam) bool { return q.Mode == 'v' })
 	afterDefault := earlier(func(q engine.FunctionParam) bool { return q.Default != "" })
@@ -123,6 +130,7 @@ func (s *executor) functionParam(f *engine.Function, written *parser.FunctionPar
 	case afterDefault && f.Procedure:
 		return p, errDefinition("procedure OUT parameters cannot appear after one with a default value")
 	}
+
 	return p, err
 }
 
@@ -134,6 +142,7 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 	if table, _ := engine.TypedTable(declared); table != engine.InvalidOID || pgtypes.IsPseudo(pgtypes.OID(declared)) {
 		want, checked = 0, pgtypes.Text // The default keeps its own type until the function is called.
 	}
+
 	if _, err := query.CheckDefault(p.Default, ev, "", checked, -1); err != nil {
 		e := sqlstate.From(err)
 		if _, actual, mismatch := strings.Cut(e.Message, " but default expression is of type "); mismatch {
@@ -142,9 +151,11 @@ func (s *executor) parameterDefault(p *parser.FunctionParam, declared engine.OID
 		}
 		return "", err
 	}
+
 	if text, ok := query.CanonicalText(p.Default, ev, nil, want, -1); ok {
 		return text, nil
 	}
+
 	return query.StoredAsWritten(ev, p.DefaultText, nil), nil
 }
 
@@ -167,23 +178,28 @@ func (s *executor) checkResultDetermined(f *engine.Function, results []engine.OI
 		if internal := engine.OID(pgtypes.Internal); result == internal && !slices.Contains(inputs, internal) {
 			return errDefinition("unsafe use of pseudo-type \"internal\"").WithDetail("A result of type internal requires at least one input of type internal.")
 		}
+
 		for _, family := range [][]pgtypes.OID{anyRanges, compatibleRanges, anyTypes, compatibleTypes} {
 			member := func(typ engine.OID) bool { return slices.Contains(family, pgtypes.OID(typ)) }
 			if !member(result) || slices.ContainsFunc(inputs, member) {
 				continue
 			}
+
 			names := make([]string, len(family))
 			for i, typ := range family {
 				names[i] = pgtypes.Format(typ)
 			}
+
 			list := strings.Join(names, " or ")
 			if last := len(names) - 1; last > 1 {
 				list = strings.Join(names[:last], ", ") + ", or " + names[last]
 			}
+
 			return errDefinition("cannot determine result data type").
 				WithDetail("A result of type %s requires at least one input of type %s.", s.typeName(result), list)
 		}
 	}
+
 	return nil
 }
 
@@ -202,6 +218,7 @@ func (s *executor) checkPseudoTypes(f *engine.Function) error {
 				return errDefinition("SQL functions cannot have arguments of type %s", s.typeName(typ))
 			}
 		}
+
 	case engine.LanguagePLpgSQL:
 		if rejected(f.Result, "record", "void", "trigger", "event_trigger") {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot return type %s", s.typeName(f.Result))
@@ -212,5 +229,6 @@ func (s *executor) checkPseudoTypes(f *engine.Function) error {
 			}
 		}
 	}
+
 	return nil
 }

@@ -21,6 +21,7 @@ func (s *executor) grant(g *parser.GrantStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	if g.GrantedBy != nil {
 		by, err := s.role(*g.GrantedBy)
 		if err != nil {
@@ -30,6 +31,7 @@ func (s *executor) grant(g *parser.GrantStmt) (string, error) {
 			return "", sqlstate.New(sqlstate.FeatureNotSupported, "grantor must be current user")
 		}
 	}
+
 	grantees, err := s.grantees(g.Grantees)
 	if err != nil {
 		return "", err
@@ -40,10 +42,12 @@ func (s *executor) grant(g *parser.GrantStmt) (string, error) {
 	if err := s.checkGrantOnOwn(g); err != nil {
 		return "", err
 	}
+
 	targets, err := s.grantTargets(g)
 	if err != nil {
 		return "", err
 	}
+
 	want, err := grantedPrivileges(g)
 	if err != nil {
 		return "", err
@@ -51,22 +55,26 @@ func (s *executor) grant(g *parser.GrantStmt) (string, error) {
 	if g.Target == parser.GrantAllInSchema && g.Object == parser.ObjectSequence {
 		return tag, s.grantOnMany(targets, g, want, grantees)
 	}
+
 	for _, o := range targets {
 		// A statement can name an object twice, and must then see its own change.
 		o = s.Changes().Get(o.Key())
 		if o == nil {
 			return "", errConcurrentChange()
 		}
+
 		t := targetOf(o)
 		if err := s.grantOn(t, g, want, grantees); err != nil {
 			return "", err
 		}
+
 		if g.Object == parser.ObjectTable || g.Object == parser.ObjectSequence {
 			if err := s.grantOnColumns(t, g, want, grantees); err != nil {
 				return "", err
 			}
 		}
 	}
+
 	return tag, nil
 }
 
@@ -78,12 +86,15 @@ func (s *executor) grantees(list []parser.RoleSpec) ([]engine.OID, error) {
 			oids[i] = acl.Public
 			continue
 		}
+
 		r, err := s.roleInGrant(spec)
 		if err != nil {
 			return nil, err
 		}
+
 		oids[i] = r.OID
 	}
+
 	return oids, nil
 }
 
@@ -112,6 +123,7 @@ func targetOf(o engine.Object) grantTarget {
 	case *engine.Type:
 		return grantTarget{o, o.OID, acl.Type, o.Name, "type", o.Owner, o.ACL}
 	}
+
 	db := o.(*engine.DatabaseInfo)
 	return grantTarget{db, db.OID, acl.Database, db.Name, "database", db.Owner, db.ACL}
 }
@@ -144,6 +156,7 @@ func withACL(o engine.Object, a acl.ACL) engine.Object {
 		next.ACL = a
 		return &next
 	}
+
 	next := *o.(*engine.DatabaseInfo)
 	next.ACL = a
 	return &next
@@ -156,11 +169,13 @@ func (s *executor) grantTargets(g *parser.GrantStmt) (list []engine.Object, err 
 		if g.Target == parser.GrantAllInSchema {
 			return s.grantTargetsIn(g)
 		}
+
 		for _, name := range g.Objects {
 			if system, ok := query.SystemRelation(name.Schema, name.Name); ok && s.isSystem(name) {
 				return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support GRANT and REVOKE on system catalogs").
 					WithDetail("\"%s\" is a system catalog.", system.Name)
 			}
+
 			r, err := s.RequireRelation(name)
 			if err != nil {
 				return nil, err
@@ -168,11 +183,15 @@ func (s *executor) grantTargets(g *parser.GrantStmt) (list []engine.Object, err 
 			if err := checkGrantable(r, g.Object); err != nil {
 				return nil, err
 			}
+
 			list = append(list, r)
 		}
+
 		return list, nil
+
 	case parser.ObjectFunction, parser.ObjectProcedure, parser.ObjectRoutine:
 		return s.grantedFunctions(g)
+
 	case parser.ObjectSchema:
 		for _, name := range g.Objects {
 			schema, err := s.schemaToChange(name.Name)
@@ -182,6 +201,7 @@ func (s *executor) grantTargets(g *parser.GrantStmt) (list []engine.Object, err 
 			list = append(list, schema)
 		}
 		return list, nil
+
 	case parser.ObjectOfType, parser.ObjectDomain:
 		for _, name := range g.Objects {
 			t, err := s.typeNamed(name, g.Object)
@@ -191,6 +211,7 @@ func (s *executor) grantTargets(g *parser.GrantStmt) (list []engine.Object, err 
 			list = append(list, t)
 		}
 		return list, nil
+
 	case parser.ObjectDatabase:
 		for _, name := range g.Objects {
 			db, err := s.existingDatabase(name.Name)
@@ -201,6 +222,7 @@ func (s *executor) grantTargets(g *parser.GrantStmt) (list []engine.Object, err 
 		}
 		return list, nil
 	}
+
 	return nil, nil
 }
 
@@ -215,6 +237,7 @@ func (s *executor) grantTargetsIn(g *parser.GrantStmt) (list []engine.Object, er
 		if seen[schema.OID] {
 			continue
 		}
+
 		seen[schema.OID] = true
 		s.Database().RelationsIn(schema.OID, func(r engine.Relation) bool {
 			if isOf(r, g.Object) || (r.Kind() == engine.KindView && g.Object == parser.ObjectTable) {
@@ -223,6 +246,7 @@ func (s *executor) grantTargetsIn(g *parser.GrantStmt) (list []engine.Object, er
 			return true
 		})
 	}
+
 	return list, nil
 }
 
@@ -243,6 +267,7 @@ func checkGrantable(r engine.Relation, object parser.ObjectType) error {
 			return notOf(r, object)
 		}
 	}
+
 	return nil
 }
 
@@ -284,6 +309,7 @@ func (w wantedPrivileges) on(kind acl.Kind) acl.Privileges {
 	if w.all {
 		return acl.All(kind)
 	}
+
 	return w.set & acl.Valid(kind)
 }
 
@@ -294,7 +320,9 @@ func grantedPrivileges(g *parser.GrantStmt) (w wantedPrivileges, err error) {
 	if g.Object == parser.ObjectTable && g.Target != parser.GrantDefaults {
 		may |= acl.All(acl.Sequence)
 	}
+
 	w.all, w.revoke = g.Privileges == nil, g.Revoke
+
 	for _, p := range g.Privileges {
 		if p.Columns != nil {
 			if g.Object != parser.ObjectTable {
@@ -303,6 +331,7 @@ func grantedPrivileges(g *parser.GrantStmt) (w wantedPrivileges, err error) {
 			w.columns = append(w.columns, p)
 			continue
 		}
+
 		one, ok := acl.ParsePrivilege(strings.ToUpper(p.Name))
 		if !ok {
 			return w, sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized privilege type \"%s\"", p.Name)
@@ -310,8 +339,10 @@ func grantedPrivileges(g *parser.GrantStmt) (w wantedPrivileges, err error) {
 		if one&may == 0 {
 			return w, sqlstate.Errorf(sqlstate.InvalidGrantOperation, "invalid privilege type %s for %s", one.Name(), privilegeWords[g.Object])
 		}
+
 		w.set |= one
 	}
+
 	return w, nil
 }
 
@@ -338,9 +369,11 @@ func (s *executor) grantOnMany(targets []engine.Object, g *parser.GrantStmt, wan
 			list = bigslice.Append(list, next)
 		}
 	}
+
 	if len(list) == 0 {
 		return nil
 	}
+
 	return s.Changes().PutAll(list)
 }
 
@@ -354,10 +387,12 @@ func (s *executor) granted(t grantTarget, g *parser.GrantStmt, wanted wantedPriv
 	if t.kind == acl.Relation && wanted.set&^acl.Valid(acl.Relation) != 0 {
 		return nil, sqlstate.New(sqlstate.InvalidGrantOperation, "invalid privilege type USAGE for table")
 	}
+
 	want := wanted.on(t.kind)
 	if want == acl.None {
 		return nil, nil
 	}
+
 	do := acl.Grant{Grantees: grantees, Privileges: want, All: wanted.all, Revoke: g.Revoke, Option: g.GrantOption, Cascade: bool(g.Behavior)}
 	next, outcome, err := t.list.Execute(authority, t.kind, t.owner, s.CurrentRole().OID, do)
 	switch {
@@ -366,11 +401,13 @@ func (s *executor) granted(t grantTarget, g *parser.GrantStmt, wanted wantedPriv
 	case outcome == acl.Denied:
 		return nil, namespace.Denied("permission denied for %s %s", t.what, t.name)
 	}
+
 	if w := outcome.Warning(do, "\""+t.name+"\""); w != nil {
 		s.Notice(w)
 	}
 	if next.Equal(t.list) && t.list != nil {
 		return nil, nil
 	}
+
 	return withACL(t.object, next), nil
 }

@@ -29,17 +29,20 @@ func grantColumns(table *engine.Table) []grantColumn {
 	for _, name := range systemColumns { // seqd stores no privileges for them
 		add(name, -1)
 	}
+
 	if table == nil {
 		for _, name := range sequenceColumns {
 			add(name, -1)
 		}
 		return list
 	}
+
 	for i := range table.Columns {
 		if c := &table.Columns[i]; !c.Dropped {
 			add(c.Name, i)
 		}
 	}
+
 	return list
 }
 
@@ -53,26 +56,31 @@ func (s *executor) grantOnColumns(t grantTarget, g *parser.GrantStmt, want wante
 			columns[i].privileges = want.on(t.kind) & acl.All(acl.Column)
 		}
 	}
+
 	for _, p := range want.columns {
 		if err := s.namedColumns(t, columns, p); err != nil {
 			return err
 		}
 	}
+
 	lists := map[int]acl.ACL{}
 	for _, c := range columns {
 		if c.privileges == acl.None {
 			continue
 		}
+
 		next, err := s.grantOnColumn(t, table, c, g, grantees)
 		if err != nil {
 			return err
 		}
+
 		if c.at >= 0 {
 			lists[c.at] = next
 		} else if len(next) > 0 {
 			return Unsupported(fmt.Sprintf("privileges on column \"%s\" of %s \"%s\"", c.name, t.what, t.name))
 		}
 	}
+
 	return s.putColumnLists(table, lists)
 }
 
@@ -89,10 +97,12 @@ func (s *executor) namedColumns(t grantTarget, columns []grantColumn, p parser.P
 			return sqlstate.Errorf(sqlstate.InvalidGrantOperation, "invalid privilege type %s for column", one.Name())
 		}
 	}
+
 	if t.kind == acl.Sequence && privileges&^acl.Select != 0 {
 		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantOperation, "sequence \"%s\" only supports SELECT column privileges", t.name))
 		privileges &= acl.Select
 	}
+
 	for _, name := range p.Columns {
 		i := slices.IndexFunc(columns, func(c grantColumn) bool { return c.name == name })
 		if i < 0 {
@@ -100,6 +110,7 @@ func (s *executor) namedColumns(t grantTarget, columns []grantColumn, p parser.P
 		}
 		columns[i].privileges |= privileges
 	}
+
 	return nil
 }
 
@@ -109,19 +120,23 @@ func (s *executor) grantOnColumn(t grantTarget, table *engine.Table, c grantColu
 	if c.at >= 0 {
 		list = table.Columns[c.at].ACL
 	}
+
 	do := acl.Grant{Grantees: grantees, Privileges: c.privileges, Revoke: g.Revoke, Option: g.GrantOption, Cascade: bool(g.Behavior)}
 	next, outcome, err := list.ExecuteOnColumn(s.Authority(), t.kind, t.list, t.owner, s.CurrentRole().OID, do)
 	if err != nil {
 		return nil, err
 	}
+
 	about := fmt.Sprintf("column \"%s\" of relation \"%s\"", c.name, t.name)
 	if outcome == acl.Denied {
 		return nil, namespace.Denied("permission denied for %s", about)
 	}
+
 	do.All = c.privileges == acl.All(acl.Column)
 	if w := outcome.Warning(do, about); w != nil {
 		s.Notice(w)
 	}
+
 	return next, nil
 }
 
@@ -130,13 +145,16 @@ func (s *executor) putColumnLists(table *engine.Table, lists map[int]acl.ACL) er
 	if table == nil {
 		return nil // a sequence
 	}
+
 	next, changed := table.Clone(), false
 	for i, list := range lists {
 		changed = changed || !list.Equal(next.Columns[i].ACL)
 		next.Columns[i].ACL = list
 	}
+
 	if !changed {
 		return nil
 	}
+
 	return s.Changes().Put(next)
 }

@@ -18,11 +18,13 @@ func (s *executor) grantOnOther(g *parser.GrantStmt) error {
 			return err
 		}
 	}
+
 	if kind, ok := grantKinds[g.Object]; ok {
 		if _, err := grantedPrivileges(g); err != nil || kind == 0 {
 			return err
 		}
 	}
+
 	return Unsupported("GRANT ON " + strings.ToUpper(string(g.Object)))
 }
 
@@ -31,6 +33,7 @@ func (s *executor) missingOther(kind parser.ObjectType, name parser.RangeVar) er
 	missing := func(what string) error {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "%s \"%s\" does not exist", what, name.Name)
 	}
+
 	catalogs := map[parser.ObjectType]string{parser.ObjectLanguage: "pg_language", parser.ObjectTablespace: "pg_tablespace"}
 	switch kind {
 	case parser.ObjectLanguage, parser.ObjectTablespace:
@@ -51,5 +54,6 @@ func (s *executor) missingOther(kind parser.ObjectType, name parser.RangeVar) er
 		_, err := namespace.InputText(s.Evaluator(), pgtypes.Regtype, text)
 		return err
 	}
+
 	return nil
 }

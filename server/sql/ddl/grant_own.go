@@ -28,6 +28,7 @@ func (s *executor) checkGrantOnOwn(g *parser.GrantStmt) error {
 			return errGrantOnOwn()
 		}
 	}
+
 	if g.Object == parser.ObjectSchema || g.Target == parser.GrantAllInSchema {
 		switch {
 		case !slices.ContainsFunc(g.Objects, func(name parser.RangeVar) bool { return name.Name == builtin.OwnSchema }):
@@ -37,8 +38,10 @@ func (s *executor) checkGrantOnOwn(g *parser.GrantStmt) error {
 			s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "REVOKE has no effect on the built-in functions of schema \"%s\"", builtin.OwnSchema).
 				WithHint(ownPrivilegesHint))
 		}
+
 		return nil
 	}
+
 	for _, name := range g.Objects {
 		if g.Object == parser.ObjectTable && builtin.IsOwnTable(name.Schema, name.Name) {
 			if _, defined := s.LookUpRelation(name); !defined {
@@ -46,5 +49,6 @@ func (s *executor) checkGrantOnOwn(g *parser.GrantStmt) error {
 			}
 		}
 	}
+
 	return nil
 }

@@ -25,11 +25,13 @@ func (s *executor) addSequence(n engine.NewSequence) error {
 	if pool == (idrange.Pool{}) || n.Definition.State.LastValue != n.Definition.Params.Start { // The latter is due to RESTART.
 		return s.Changes().CreateSequence(n)
 	}
+
 	offset := s.chooseOffset(&engine.Sequence{OID: n.OID, Schema: n.Schema, Name: n.Name, Params: n.Definition.Params}, pool)
 	n.Definition.State.LastValue += int64(offset)
 	if err := s.Changes().CreateSequence(n); err != nil {
 		return err
 	}
+
 	return s.Changes().SetIDOffset(n.OID, offset)
 }
 
@@ -47,17 +49,20 @@ func (s *executor) chooseOffset(seq *engine.Sequence, pool idrange.Pool) idrange
 	if schema, ok := db.SchemaByOID(seq.Schema); ok && !engine.IsTemporary(seq.OID) { // The name of a temporary schema varies.
 		name = schema.Name + "." + name
 	}
+
 	used := make([]int64, 0, db.SequenceCount())
 	for other := range db.Sequences {
 		if other.OID != seq.OID {
 			used = append(used, other.Params.Start+int64(db.IDOffset(other.OID)))
 		}
 	}
+
 	offset, free := pool.Choose(name, seq.Params.Increment, used)
 	if !free {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" shares its range of IDs with another sequence", seq.Name).
 			WithDetail("The database has more sequences of this size than --ids has ranges."))
 	}
+
 	return offset
 }
 
@@ -67,12 +72,14 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	if old == 0 {
 		return engine.AlterOptions(actual, options)
 	}
+
 	// New bounds are first checked against the position that PostgreSQL would have. A client may also have derived them
 	// from an ID that it has seen, so the actual position of a used sequence is the second choice.
 	unshifted, inRange := actual, old.Covers(pos.State.LastValue)
 	if inRange {
 		unshifted.State.LastValue -= int64(old)
 	}
+
 	used := hasMoved(pos.State, old)
 	d, err := engine.AlterOptions(unshifted, options)
 	if err != nil && used {
@@ -82,6 +89,7 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	if err != nil {
 		return d, err
 	}
+
 	next, offset := *seq, old
 	next.Params = d.Params
 	if next.Params != seq.Params {
@@ -89,6 +97,7 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 			offset = s.chooseOffset(&next, pool)
 		}
 	}
+
 	switch {
 	case slices.ContainsFunc(options, func(o engine.Option) bool { return o.Kind == engine.OptionRestart && o.Value == "" }):
 		d.State.LastValue += int64(offset)
@@ -96,6 +105,7 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 		d.State.LastValue = pos.State.LastValue
 		s.move(&next, &d, old, offset)
 	}
+
 	return d, s.Changes().SetIDOffset(seq.OID, offset)
 }
 
@@ -111,6 +121,7 @@ func (s *executor) move(seq *engine.Sequence, d *engine.Definition, old, offset 
 	if by == 0 || (backward && d.State.LastValue < min(seq.Params.Max, s.narrowestColumn(seq).limit)) {
 		return
 	}
+
 	d.State.LastValue, d.Restarted = d.State.LastValue+int64(by), true
 	if backward {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" now returns lower IDs than before", seq.Name).
@@ -125,6 +136,7 @@ func (s *executor) moveToPool(seq *engine.Sequence, pool idrange.Pool) (*engine.
 	if err != nil {
 		return nil, pos, err
 	}
+
 	d, old, offset := engine.Definition{Params: seq.Params, State: pos.State}, s.offsetOf(seq.OID), s.chooseOffset(seq, pool)
 	if old.Covers(d.State.LastValue) {
 		s.move(seq, &d, old, offset)
@@ -132,6 +144,7 @@ func (s *executor) moveToPool(seq *engine.Sequence, pool idrange.Pool) (*engine.
 	if err := s.redefine(seq, *seq, d, pos); err != nil {
 		return nil, pos, err
 	}
+
 	seq, _ = s.Database().SequenceByOID(seq.OID)
 	pos.State = d.State
 	return seq, pos, s.Changes().SetIDOffset(seq.OID, offset)
@@ -152,6 +165,7 @@ func (s *executor) fitRange(oid engine.OID) error {
 	if old == 0 || !ok || s.mustOwnRelation(seq) != nil {
 		return nil
 	}
+
 	narrowest := s.narrowestColumn(seq)
 	pool := s.IDs().PoolFor(seq.Params, narrowest.limit)
 	if pool == old.Pool() {
@@ -160,6 +174,7 @@ func (s *executor) fitRange(oid engine.OID) error {
 	if pool != s.IDs().PoolFor(seq.Params, math.MaxInt64) {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s limits the IDs that --ids gives to sequence \"%s\"", narrowest.what, seq.Name))
 	}
+
 	_, _, err := s.moveToPool(seq, pool)
 	return err
 }
@@ -169,6 +184,7 @@ func (s *executor) fitRanges(t *engine.Table) error {
 	if !s.IDs().Enabled() {
 		return nil
 	}
+
 	db := s.Database()
 	var sequences []engine.OID
 	for tables, i := []*engine.Table{t}, 0; i < len(tables); i++ {
@@ -176,11 +192,13 @@ func (s *executor) fitRanges(t *engine.Table) error {
 			sequences = append(sequences, seq.OID)
 			return true
 		})
+
 		for j := range tables[i].Columns {
 			if c := &tables[i].Columns[j]; c.Default != nil {
 				sequences = append(append(sequences, c.Default.Sequences...), s.sequenceNamedByDefault(c))
 			}
 		}
+
 		for _, c := range tables[i].Constraints {
 			// A column of t can reference a key that is itself a foreign key.
 			if parent, ok := db.TableByOID(c.References); ok && (i == 0 || isIndexedUniquely(db, tables[i], c.Columns)) && !slices.Contains(tables, parent) {
@@ -188,6 +206,7 @@ func (s *executor) fitRanges(t *engine.Table) error {
 			}
 		}
 	}
+
 	return s.fitEach(sequences)
 }
 
@@ -198,6 +217,7 @@ func (s *executor) fitEach(sequences []engine.OID) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -224,12 +244,14 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 		t *engine.Table
 		n int16
 	}
+
 	narrowest := columnLimit{limit: math.MaxInt64}
 	note := func(limit int64, format string, names ...any) {
 		if limit < narrowest.limit {
 			narrowest = columnLimit{fmt.Sprintf(format, names...), limit}
 		}
 	}
+
 	const column, domain = "column \"%s\" of table \"%s\"", "domain \"%s\""
 	for _, t := range s.Database().DomainsUsing(seq.OID) {
 		if t.Domain.Default != "nextval("+engine.SequenceText(seq.OID)+")" {
@@ -237,6 +259,7 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 		}
 		note(largestID(&engine.Column{Type: t.Domain.Type, Typmod: t.Domain.Typmod}), domain, t.Name)
 	}
+
 	var places []place
 	for _, t := range s.tablesUsing(seq) {
 		for i := range t.Columns {
@@ -248,6 +271,7 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 			}
 		}
 	}
+
 	for i := 0; i < len(places); i++ {
 		at := places[i]
 		for j := range at.t.Columns {
@@ -257,6 +281,7 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 				note(0, column, c.Name, at.t.Name)
 			}
 		}
+
 		s.Database().Referencing(at.t.OID, func(child *engine.Table) bool {
 			for _, key := range child.Constraints {
 				j := slices.Index(key.ReferencedColumns, at.n)
@@ -267,6 +292,7 @@ func (s *executor) narrowestColumn(seq *engine.Sequence) columnLimit {
 			return true
 		})
 	}
+
 	return narrowest
 }
 
@@ -275,6 +301,7 @@ func largestID(c *engine.Column) int64 {
 	if _, most, narrow := c.IntegerRange(); narrow {
 		return most
 	}
+
 	switch typ, length := pgtypes.OID(c.Type), int(c.Typmod)-4; {
 	case typ == pgtypes.Float4:
 		return 1 << 24
@@ -285,5 +312,6 @@ func largestID(c *engine.Column) int64 {
 	case (typ == pgtypes.Varchar || typ == pgtypes.BPChar) && length > 0 && length <= 18:
 		return int64(math.Pow10(length)) - 1
 	}
+
 	return math.MaxInt64
 }

@@ -27,6 +27,7 @@ func (s *executor) methodFits(t *engine.Table, i *engine.Index) error {
 	if !ok {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "access method \"%s\" does not exist", i.Method)
 	}
+
 	for _, x := range []struct {
 		asked, can bool
 		what       string
@@ -38,6 +39,7 @@ func (s *executor) methodFits(t *engine.Table, i *engine.Index) error {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "access method \"%s\" does not support %s", i.Method, x.what)
 		}
 	}
+
 	for _, c := range i.Columns {
 		if err := rejectVirtual(t, "indexes", c.Number); err != nil {
 			return err
@@ -55,6 +57,7 @@ func (s *executor) methodFits(t *engine.Table, i *engine.Index) error {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "access method \"%s\" does not support NULLS FIRST/LAST options", i.Method)
 		}
 	}
+
 	return nil
 }
 
@@ -65,6 +68,7 @@ func (s *executor) checkEquality(t *engine.Table, i *engine.Index, c *engine.Ind
 	if !i.Unique || c.OpClass == "" {
 		return nil
 	}
+
 	switch typ, class := query.IndexKey(s.Evaluator(), t, c).Type, query.IndexOpClass(s.Evaluator(), t, i, c); {
 	case class.IsFor(typ):
 	case pgtypes.IsCitext(typ):
@@ -74,6 +78,7 @@ func (s *executor) checkEquality(t *engine.Table, i *engine.Index, c *engine.Ind
 		s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "operator class %s does not ignore trailing spaces for type %s", class.Name, pgtypes.Format(typ)).
 			WithHint("Create the index on the value cast to bpchar."))
 	}
+
 	return nil
 }
 
@@ -82,6 +87,7 @@ func (s *executor) hasOpClass(t *engine.Table, method string, c *engine.IndexCol
 	if c.OpClass != "" {
 		return nil
 	}
+
 	typ, shown := pgtypes.OID(0), pgtypes.OID(0)
 	if column := t.ColumnAt(c.Number); column != nil {
 		typ, shown = pgtypes.OID(column.Type), declaredType(column)
@@ -92,18 +98,22 @@ func (s *executor) hasOpClass(t *engine.Table, method string, c *engine.IndexCol
 		}
 		shown = typ
 	}
+
 	if extension, ok := query.HasOpClass(method, typ); ok {
 		if _, installed := s.extension(extension); installed || extension == "" {
 			return nil
 		}
 	}
+
 	const format = "data type %s has no default operator class for access method \"%s\""
+
 	// With btree_gin or btree_gist, seqd accepts every type that has an order.
 	_, installed := s.extension("btree_" + method)
 	if _, ordered := query.HasOpClass("btree", typ); installed && ordered {
 		s.Notice(sqlstate.Warningf(sqlstate.UndefinedObject, format, pgtypes.Format(shown), method).WithHint("PostgreSQL rejects this index."))
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedObject, format, pgtypes.Format(shown), method).
 		WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 }
@@ -119,6 +129,7 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 	if err != nil {
 		return "", err
 	}
+
 	var options []string
 	for _, o := range e.OpClassOptions {
 		known := slices.Contains([]string{"siglen", "n_distinct_per_range", "false_positive_rate", "values_per_range"}, o.Name)
@@ -129,12 +140,14 @@ func (s *executor) opClass(e *parser.IndexElem, method string, typ pgtypes.OID) 
 		}
 		options = append(options, o.Name+"='"+o.Value+"'")
 	}
+
 	switch {
 	case options != nil:
 		return class + " (" + strings.Join(options, ", ") + ")", nil
 	case isDefault:
 		return "", nil
 	}
+
 	return class, nil
 }
 
@@ -151,16 +164,20 @@ func (s *executor) refitIndexes(before, t *engine.Table) error {
 				s.refitKey(t, i, c, typ)
 			}
 		}
+
 		if !slices.Equal(next.Columns, i.Columns) {
 			changed = append(changed, &next)
 		}
+
 		return true
 	})
+
 	for _, i := range changed {
 		if err := s.Changes().Put(i); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -171,6 +188,7 @@ func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexCol
 			WithDetail("The collation was removed from index \"%s\".", i.Name))
 		c.Collation = ""
 	}
+
 	class := syscat.OpClassOf(i, c, typ)
 	fits := class.IsFor(typ) || (builtin.BinaryCoercible(typ, class.Takes) && !(i.Unique && pgtypes.IsCitext(typ))) // See checkEquality.
 	if c.OpClass != "" && class.OID != 0 && !fits {
@@ -178,6 +196,7 @@ func (s *executor) refitKey(t *engine.Table, i *engine.Index, c *engine.IndexCol
 			WithDetail("Index \"%s\" now uses the default operator class.", i.Name))
 		c.OpClass = ""
 	}
+
 	if err := s.hasOpClass(t, i.Method, c); err != nil {
 		s.Notice(sqlstate.Warningf(sqlstate.UndefinedObject, "%s", sqlstate.From(err).Message).
 			WithHint("Drop index \"%s\", or a dump of this database will not load.", i.Name))

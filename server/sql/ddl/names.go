@@ -23,6 +23,7 @@ func objectName(name1, name2, label string) string {
 	if label != "" {
 		overhead += len(label) + 1
 	}
+
 	n1, n2 := len(name1), len(name2)
 	for n1+n2 > maxName-overhead {
 		if n1 > n2 {
@@ -31,6 +32,7 @@ func objectName(name1, name2, label string) string {
 			n2--
 		}
 	}
+
 	name := clip(name1, n1)
 	if name2 != "" {
 		name += "_" + clip(name2, n2)
@@ -38,6 +40,7 @@ func objectName(name1, name2, label string) string {
 	if label != "" {
 		name += "_" + label
 	}
+
 	return name
 }
 

@@ -40,6 +40,7 @@ func (s *executor) checkDefault(x parser.Expr, text *string, name string, typ pg
 	if err == nil || !s.RestoringDump() {
 		return x, null, err
 	}
+
 	// A column of a missing type has become a text column, so it can keep a constant of that type.
 	if cast, ok := x.(*parser.TypeCast); ok && (typ == pgtypes.Text || typ == pgtypes.TextArray) {
 		_, constant := cast.Arg.(*parser.Const)
@@ -49,9 +50,11 @@ func (s *executor) checkDefault(x parser.Expr, text *string, name string, typ pg
 			}
 		}
 	}
+
 	if err := s.Omit(OmitDefault, err); err != nil {
 		return nil, false, err
 	}
+
 	*text = restore.FailingDefault(*text, pgtypes.Format(typ))
 	x, err = query.ParseStored(ev, *text)
 	return x, false, err

@@ -15,6 +15,7 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 	if len(names) < 2 {
 		return engine.OwnedBy{}, nil
 	}
+
 	last := len(names) - 1
 	name := parser.RangeVar{Name: names[last-1]}
 	switch {
@@ -25,6 +26,7 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 	case last > 3:
 		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.SyntaxError, "improper relation name (too many dotted names): %s", strings.Join(names[:last], "."))
 	}
+
 	found, err := s.FindRelation(name, false)
 	if err != nil {
 		return engine.OwnedBy{}, err
@@ -35,6 +37,7 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 	if found == nil {
 		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 	}
+
 	t, ok := found.(*engine.Table)
 	if !ok {
 		_, shown := found.Where()
@@ -42,12 +45,14 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.WrongObjectType, "sequence cannot be owned by relation \"%s\"", shown).
 			WithDetail("This operation is not supported for %s.", plural[found.Kind()])
 	}
+
 	switch {
 	case t.Owner != owner:
 		return engine.OwnedBy{}, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
 	case t.Schema != schema:
 		return engine.OwnedBy{}, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must be in same schema as table it is linked to")
 	}
+
 	_, number := t.Column(names[last])
 	switch {
 	case number == 0 && isSystemColumn(names[last]):
@@ -56,6 +61,7 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 	case number == 0:
 		return engine.OwnedBy{}, errNoColumn(names[last], t)
 	}
+
 	return engine.OwnedBy{Table: t.OID, Column: number}, nil
 }
 
@@ -69,6 +75,7 @@ func ownedBySystem(name string, kind byte, owner engine.OID) error {
 	case owner != engine.BootstrapSuperuser:
 		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
 	}
+
 	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "sequence must be in same schema as table it is linked to")
 }
 
@@ -98,6 +105,7 @@ func (s *executor) moveRelation(found engine.Relation, schema *engine.Schema) er
 	if err := s.LockName(schema.OID, name); err != nil {
 		return err
 	}
+
 	switch x := found.(type) {
 	case *engine.Sequence:
 		next := *x
@@ -115,6 +123,7 @@ func (s *executor) moveRelation(found engine.Relation, schema *engine.Schema) er
 		}
 		return s.eachPart(x.OID, func(part engine.Relation) error { return s.moveRelation(part, schema) })
 	}
+
 	return nil
 }
 
@@ -125,10 +134,12 @@ func (s *executor) eachPart(table engine.OID, f func(engine.Relation) error) err
 		parts = append(parts, i)
 		return true
 	})
+
 	s.Database().OwnedSequences(table, func(seq *engine.Sequence) bool {
 		parts = append(parts, seq)
 		return true
 	})
+
 	for _, part := range parts {
 		if seq, ok := part.(*engine.Sequence); ok {
 			locked, _, err := s.LockSequence(parser.RangeVar{Name: seq.Name}, seq, engine.AccessExclusive)
@@ -137,10 +148,12 @@ func (s *executor) eachPart(table engine.OID, f func(engine.Relation) error) err
 			}
 			part = locked
 		}
+
 		if err := f(part); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -158,7 +171,9 @@ func (s *executor) changeOwner(found engine.Relation, to *engine.Role) error {
 		if err := s.mayGiveTo(to, x.Schema); err != nil {
 			return err
 		}
+
 		return s.giveSequence(x, owner)
+
 	case *engine.Index:
 		t, _ := s.Database().TableByOID(x.Table)
 		if t.Owner == owner {
@@ -167,6 +182,7 @@ func (s *executor) changeOwner(found engine.Relation, to *engine.Role) error {
 		s.Notice(sqlstate.Warningf(sqlstate.WrongObjectType, "cannot change owner of index \"%s\"", x.Name).
 			WithHint("Change the ownership of the index's table instead."))
 		return nil
+
 	case *engine.Table:
 		if x.Owner == owner {
 			return nil
@@ -176,6 +192,7 @@ func (s *executor) changeOwner(found engine.Relation, to *engine.Role) error {
 		}
 		return s.giveTable(x, owner)
 	}
+
 	return nil
 }
 
@@ -186,9 +203,11 @@ func (s *executor) giveTable(x *engine.Table, owner engine.OID) error {
 	for i := range next.Columns {
 		next.Columns[i].ACL = next.Columns[i].ACL.NewOwner(x.Owner, owner)
 	}
+
 	if err := s.Changes().Put(next); err != nil {
 		return err
 	}
+
 	return s.eachPart(x.OID, func(part engine.Relation) error {
 		if seq, ok := part.(*engine.Sequence); ok {
 			return s.giveSequence(seq, owner)

@@ -28,10 +28,12 @@ func (s *executor) mayMaintain(r engine.Relation) bool {
 	if i, ok := r.(*engine.Index); ok {
 		oid = i.Table
 	}
+
 	var list acl.ACL
 	if t, ok := s.Database().TableByOID(oid); ok {
 		list = t.ACL
 	}
+
 	return s.Authority().Has(s.CurrentRole().OID, acl.Relation, s.OwnerOf(r), list, acl.Maintain) != 0
 }
 
@@ -53,10 +55,12 @@ func (s *executor) mayGiveTo(owner *engine.Role, schema engine.OID) error {
 	if err := s.mustBeMember(owner); err != nil {
 		return err
 	}
+
 	in, ok := s.Database().SchemaByOID(schema)
 	if ok && s.Authority().Has(owner.OID, acl.Schema, in.Owner, in.ACL, acl.Create) == 0 {
 		return namespace.DeniedSchema(in.Name)
 	}
+
 	return nil
 }
 
@@ -71,6 +75,7 @@ func (s *executor) mustBeMember(owner *engine.Role) error {
 	case s.Authority().IsMember(me, owner.OID):
 		return namespace.Denied("must be able to SET ROLE \"%s\"", owner.Name)
 	}
+
 	return namespace.Denied("must be member of role \"%s\"", owner.Name)
 }
 
@@ -84,6 +89,7 @@ func (s *executor) mustOwnRole(r *engine.Role) error {
 	case !me.CreateRole:
 		return namespace.Denied("must have CREATEROLE privilege")
 	}
+
 	return nil
 }
 

@@ -22,13 +22,16 @@ func (s *executor) reindex(r *parser.ReindexStmt) (string, error) {
 	if err := s.reindexOptions(r); err != nil {
 		return "", err
 	}
+
 	switch r.Kind {
 	case "index", "table":
 		return tag, s.reindexRelation(r)
 	}
+
 	if err := s.CheckNotInBlock(tag + " " + strings.ToUpper(r.Kind)); err != nil {
 		return "", err
 	}
+
 	if r.Kind == "schema" {
 		schema, err := s.schemaToChange(r.Name.Name)
 		if err != nil {
@@ -39,6 +42,7 @@ func (s *executor) reindex(r *parser.ReindexStmt) (string, error) {
 		}
 		return tag, s.rebuildTables(tag, func(t *engine.Table) bool { return t.Schema == schema.OID })
 	}
+
 	db := s.Database()
 	switch {
 	case r.Kind == "system" && r.Concurrently:
@@ -46,9 +50,11 @@ func (s *executor) reindex(r *parser.ReindexStmt) (string, error) {
 	case r.Name.Name != "" && r.Name.Name != db.Name:
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "can only reindex the currently open database")
 	}
+
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
 		return "", err
 	}
+
 	return tag, s.rebuildTables(tag, func(*engine.Table) bool { return r.Kind != "system" })
 }
 
@@ -60,6 +66,7 @@ func (s *executor) functionIndexes(t *engine.Table) (list []*engine.Index) {
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -72,6 +79,7 @@ func (s *executor) rebuildTables(statement string, matches func(*engine.Table) b
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -83,25 +91,30 @@ func (s *executor) rebuild(statement string, r engine.Relation) error {
 	if isIndex {
 		oid = only.Table
 	}
+
 	for {
 		t, ok := s.Database().TableByOID(oid)
 		if !ok || !s.Authority().Owns(s.CurrentRole().OID, t.Owner) {
 			return nil
 		}
+
 		list := func() []*engine.Index {
 			return slices.DeleteFunc(s.functionIndexes(t), func(i *engine.Index) bool { return isIndex && i.OID != only.OID })
 		}
 		if len(list()) == 0 {
 			return nil
 		}
+
 		if again, err := s.lockFound(t, engine.ShareRowExclusive); err != nil {
 			return err
 		} else if again {
 			continue
 		}
+
 		if err := s.CheckTableNotInUse(t, statement); err != nil {
 			return err
 		}
+
 		return query.BuildIndexes(s.Evaluator(), t, list()...)
 	}
 }
@@ -131,14 +144,17 @@ func (s *executor) reindexOptions(r *parser.ReindexStmt) error {
 			return sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized REINDEX option \"%s\"", o.Name).At(int(o.Pos))
 		}
 	}
+
 	if r.Concurrently {
 		if err := s.CheckNotInBlock("REINDEX CONCURRENTLY"); err != nil {
 			return err
 		}
 	}
+
 	if tablespace != "" && !builtinHas("pg_tablespace", "spcname", tablespace) {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "tablespace \"%s\" does not exist", tablespace)
 	}
+
 	return nil
 }
 
@@ -157,9 +173,11 @@ func (s *executor) reindexRelation(r *parser.ReindexStmt) error {
 	case r.Kind == "table" && found.Kind() != engine.KindTable:
 		return errNoTable(found)
 	}
+
 	if err := s.mustMaintain(found); err != nil {
 		return err
 	}
+
 	return s.rebuild("REINDEX INDEX", found)
 }
 
@@ -172,6 +190,7 @@ func (s *executor) maintained(name parser.RangeVar) (engine.Relation, error) {
 	if _, ok := s.Database().Schema(name.Schema); name.Schema != "" && !ok {
 		return nil, namespace.NoSchema(name.Schema)
 	}
+
 	return s.vacuumed(name)
 }
 
@@ -189,13 +208,16 @@ func (s *executor) cluster(c *parser.ClusterStmt) (string, error) {
 			return "", sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized CLUSTER option \"%s\"", o.Name).At(int(o.Pos))
 		}
 	}
+
 	if c.Relation == nil {
 		return tag, s.CheckNotInBlock(tag)
 	}
+
 	found, err := s.maintained(*c.Relation)
 	if err != nil || found == nil {
 		return tag, err
 	}
+
 	t, ok := tableWithRows(found)
 	if !ok {
 		return "", errNoTable(found)
@@ -206,6 +228,7 @@ func (s *executor) cluster(c *parser.ClusterStmt) (string, error) {
 	if c.Index == "" {
 		return tag, s.rebuild(tag, t)
 	}
+
 	r, _ := s.Database().Relation(t.Schema, c.Index)
 	switch i, ok := r.(*engine.Index); {
 	case r == nil:
@@ -218,6 +241,7 @@ func (s *executor) cluster(c *parser.ClusterStmt) (string, error) {
 	case i.Predicate != "":
 		return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot cluster on partial index \"%s\"", i.Name)
 	}
+
 	return tag, s.rebuild(tag, t)
 }
 
@@ -226,10 +250,12 @@ func (s *executor) refreshMatView(r *parser.RefreshMatViewStmt) (string, error) 
 	if err := s.CheckWritable("REFRESH MATERIALIZED VIEW"); err != nil {
 		return "", err
 	}
+
 	found, err := s.maintained(r.Name)
 	if err != nil {
 		return "", err
 	}
+
 	name := r.Name.Name
 	if found != nil {
 		if found.Kind() != engine.KindTable {
@@ -239,6 +265,7 @@ func (s *executor) refreshMatView(r *parser.RefreshMatViewStmt) (string, error) 
 			return "", err
 		}
 	}
+
 	return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "\"%s\" is not a materialized view", name)
 }
 
@@ -248,9 +275,11 @@ func (s *executor) load(l *parser.LoadStmt) (string, error) {
 	if rest, ok := strings.CutPrefix(l.File, plugins); !s.CurrentRole().Superuser && (!ok || strings.Contains(rest, "/")) {
 		return "", namespace.Denied("access to library \"%s\" is not allowed", l.File)
 	}
+
 	name := strings.TrimSuffix(strings.TrimPrefix(l.File, "$libdir/"), ".so")
 	if _, ok := builtin.FindExtension(name); !ok && name != "auto_explain" {
 		return "", sqlstate.Errorf(sqlstate.UndefinedFile, "could not access file \"%s\": No such file or directory", l.File)
 	}
+
 	return "LOAD", nil
 }

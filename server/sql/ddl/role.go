@@ -23,6 +23,7 @@ func optionsByName[T any](list []T, of func(*T) (name string, at parser.Pos)) (m
 		}
 		options[name] = &list[i]
 	}
+
 	return options, nil
 }
 
@@ -40,6 +41,7 @@ func (s *executor) applyOptions(r *engine.Role, options map[string]*parser.RoleO
 			*to = o.Bool
 		}
 	}
+
 	if o := options["connectionlimit"]; o != nil {
 		n, err := strconv.ParseInt(o.Value, 10, 32)
 		if err != nil || n < -1 {
@@ -47,6 +49,7 @@ func (s *executor) applyOptions(r *engine.Role, options map[string]*parser.RoleO
 		}
 		r.ConnectionLimit = int32(n)
 	}
+
 	if o := options["password"]; o != nil {
 		r.Password = ""
 		switch {
@@ -60,6 +63,7 @@ func (s *executor) applyOptions(r *engine.Role, options map[string]*parser.RoleO
 			r.Password = verifier(o.Value)
 		}
 	}
+
 	return s.applyValidUntil(r, options["validUntil"])
 }
 
@@ -86,10 +90,12 @@ func (s *executor) applyValidUntil(r *engine.Role, o *parser.RoleOption) error {
 	if o == nil {
 		return nil
 	}
+
 	v, err := namespace.InputText(s.Evaluator(), pgtypes.Timestamptz, o.Value)
 	if err != nil {
 		return err
 	}
+
 	r.ValidUntil = engine.Time{Set: true, Micros: v.Int()}
 	return nil
 }
@@ -100,6 +106,7 @@ func (s *executor) createRole(c *parser.CreateRoleStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	options, err := roleOptions(c.Options)
 	if err != nil {
 		return "", err
@@ -107,6 +114,7 @@ func (s *executor) createRole(c *parser.CreateRoleStmt) (string, error) {
 	if options["sysid"] != nil {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "SYSID can no longer be specified"))
 	}
+
 	r := &engine.Role{Name: c.Name, Inherit: true, CanLogin: c.User, ConnectionLimit: -1}
 	if err := s.applyOptions(r, options); err != nil {
 		return "", err
@@ -123,9 +131,11 @@ func (s *executor) createRole(c *parser.CreateRoleStmt) (string, error) {
 	if r.OID, err = s.NewOID(engine.Permanent); err != nil {
 		return "", err
 	}
+
 	if err := s.Changes().Put(r); err != nil {
 		return "", err
 	}
+
 	return tag, s.firstMembers(r, options)
 }
 
@@ -142,11 +152,13 @@ func (s *executor) firstMembers(r *engine.Role, options map[string]*parser.RoleO
 			}
 		}
 	}
+
 	for _, name := range []string{"adminmembers", "rolemembers"} {
 		o := options[name]
 		if o == nil {
 			continue
 		}
+
 		for _, spec := range o.Roles {
 			member, err := s.role(spec)
 			if err == nil {
@@ -156,11 +168,13 @@ func (s *executor) firstMembers(r *engine.Role, options map[string]*parser.RoleO
 				}
 				err = s.addMember(r, member, options, nil)
 			}
+
 			if err != nil {
 				return err
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -178,6 +192,7 @@ func (s *executor) mayCreate(r *engine.Role) error {
 	case !me.CreateRole:
 		return namespace.Denied("permission denied to create role")
 	}
+
 	return nil
 }
 
@@ -194,14 +209,17 @@ func (s *executor) alterRole(a *parser.AlterRoleStmt) (string, error) {
 	if strings.HasPrefix(a.Role.Name, "pg_") {
 		return "", reservedRole(a.Role.Name).WithDetail("Cannot alter reserved roles.")
 	}
+
 	options, err := roleOptions(a.Options)
 	if err != nil {
 		return "", err
 	}
+
 	r, err := s.role(a.Role)
 	if err != nil {
 		return "", err
 	}
+
 	next := *r
 	if err := s.applyOptions(&next, options); err != nil {
 		return "", err
@@ -212,22 +230,26 @@ func (s *executor) alterRole(a *parser.AlterRoleStmt) (string, error) {
 	if err := s.Changes().Put(&next); err != nil {
 		return "", err
 	}
+
 	if o := options["rolemembers"]; o != nil {
 		for _, spec := range o.Roles {
 			member, err := s.role(spec)
 			if err != nil {
 				return "", err
 			}
+
 			if a.Drop {
 				err = s.dropMember(&next, member, nil)
 			} else {
 				err = s.addMember(&next, member, nil, nil)
 			}
+
 			if err != nil {
 				return "", err
 			}
 		}
 	}
+
 	return tag, nil
 }
 
@@ -247,6 +269,7 @@ func (s *executor) mayAlter(r *engine.Role, options map[string]*parser.RoleOptio
 	case r.OID == me.OID && options["password"] != nil && len(options) == 1:
 		return nil // every role may change its own password
 	}
+
 	return namespace.Denied("permission denied")
 }
 
@@ -256,14 +279,17 @@ func (s *executor) dropRole(d *parser.DropRoleStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	me := s.CurrentRole()
 	if !me.Superuser && !me.CreateRole {
 		return "", namespace.Denied("permission denied to drop role")
 	}
+
 	for _, spec := range d.Roles {
 		if spec.Keyword != "" {
 			return "", sqlstate.New(sqlstate.InvalidParameterValue, "cannot use special role specifier in DROP ROLE")
 		}
+
 		r, err := s.role(spec)
 		if err != nil {
 			if d.IfExists && sqlstate.CodeOf(err) == sqlstate.UndefinedObject {
@@ -272,6 +298,7 @@ func (s *executor) dropRole(d *parser.DropRoleStmt) (string, error) {
 			}
 			return "", err
 		}
+
 		if err := s.mayDrop(r, me); err != nil {
 			return "", err
 		}
@@ -279,6 +306,7 @@ func (s *executor) dropRole(d *parser.DropRoleStmt) (string, error) {
 			return "", err
 		}
 	}
+
 	return tag, nil
 }
 
@@ -294,10 +322,12 @@ func (s *executor) mayDrop(r, me *engine.Role) error {
 		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist,
 			"cannot drop role %s because it is required by the database system", parser.QuoteIdent(r.Name))
 	}
+
 	if detail := s.rolesObjects(r); len(detail) > 0 {
 		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist,
 			"role \"%s\" cannot be dropped because some objects depend on it", r.Name).WithDetail("%s", strings.Join(detail, "\n"))
 	}
+
 	return nil
 }
 
@@ -306,10 +336,12 @@ func (s *executor) renameRole(r *parser.RenameStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	role, err := s.role(parser.RoleSpec{Name: r.Name.Name})
 	if err != nil {
 		return "", err
 	}
+
 	me := s.CurrentRole()
 	switch {
 	case role.OID == s.SessionRole().OID:
@@ -321,15 +353,18 @@ func (s *executor) renameRole(r *parser.RenameStmt) (string, error) {
 	case strings.HasPrefix(r.NewName, "pg_"):
 		return "", reservedRole(r.NewName).WithDetail("Role names starting with \"pg_\" are reserved.")
 	}
+
 	if _, taken := s.Catalog().Role(r.NewName); taken {
 		return "", engine.ErrExists(engine.ClassRole, r.NewName)
 	}
+
 	switch {
 	case role.Superuser && !me.Superuser:
 		return "", namespace.Denied("must be superuser to rename superusers")
 	case !me.Superuser && !me.CreateRole:
 		return "", namespace.Denied("permission denied to rename role")
 	}
+
 	next := *role
 	next.Name = r.NewName
 	return tag, s.Changes().Put(&next)
@@ -348,6 +383,7 @@ func (s *executor) role(spec parser.RoleSpec) (*engine.Role, error) {
 	default:
 		name = s.CurrentRole().Name
 	}
+
 	return namespace.WithRetry(s, func() (*engine.Role, error) {
 		if role, ok := s.Catalog().Role(name); ok {
 			return role, nil

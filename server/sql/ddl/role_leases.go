@@ -21,26 +21,32 @@ func (s *executor) reassignLeases(role engine.OID, to *engine.Role) error {
 	if err := s.Evaluator().CatchUp(); err != nil {
 		return err
 	}
+
 	related := engine.Access{Catalog: s.Catalog()}.ShareGroup(role, to.OID)
 	var labels []engine.Object
 	for w, version := range s.Database().WorkerIDs {
 		if w.Owner != role || w.Ended {
 			continue
 		}
+
 		w.Owner = to.OID
 		if !related { // The new owner's groups do not identify the holder's next login.
 			w.Holder.Role = engine.Reassigned
 		}
+
 		label := w.Object()
 		label.Version = version
 		labels = append(labels, label)
 	}
+
 	if len(labels) == 0 {
 		return nil
 	}
+
 	err := s.Changes().PutAll(labels)
 	if err == nil && s.countLeases(to.OID) > engine.MaxLeases {
 		return engine.ErrTooManyLeases(to.Name)
 	}
+
 	return err
 }

@@ -21,6 +21,7 @@ func memberOptionsOf(g *parser.GrantRoleStmt) (memberOptions, error) {
 		}
 		options[o.Name] = o.Value
 	}
+
 	return options, nil
 }
 
@@ -32,12 +33,14 @@ func (o memberOptions) apply(m engine.Membership) *engine.Membership {
 	if set, ok := o["set"]; ok {
 		m.NoSet = !set
 	}
+
 	if inherit, ok := o["inherit"]; ok {
 		m.Inherit = engine.InheritFalse
 		if inherit {
 			m.Inherit = engine.InheritTrue
 		}
 	}
+
 	return &m
 }
 
@@ -50,30 +53,36 @@ func (s *executor) grantRole(g *parser.GrantRoleStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	options, err := memberOptionsOf(g)
 	if err != nil {
 		return "", err
 	}
+
 	var grantor *engine.Role
 	if g.GrantedBy != nil && !g.Revoke { // PostgreSQL 15 ignores GRANTED BY in a REVOKE.
 		if grantor, err = s.role(*g.GrantedBy); err != nil {
 			return "", err
 		}
 	}
+
 	members := make([]*engine.Role, len(g.Grantees))
 	for i, spec := range g.Grantees {
 		if members[i], err = s.roleInGrant(spec); err != nil {
 			return "", err
 		}
 	}
+
 	for _, granted := range g.Granted {
 		if granted.Name == "" || granted.Columns != nil {
 			return "", sqlstate.New(sqlstate.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
 		}
+
 		role, err := s.roleInGrant(parser.RoleSpec{Name: granted.Name})
 		if err != nil {
 			return "", err
 		}
+
 		for _, member := range members {
 			if g.Revoke {
 				err = s.dropMember(role, member, options)
@@ -85,6 +94,7 @@ func (s *executor) grantRole(g *parser.GrantRoleStmt) (string, error) {
 			}
 		}
 	}
+
 	return tag, nil
 }
 
@@ -98,10 +108,12 @@ func (s *executor) roleInGrant(spec parser.RoleSpec) (*engine.Role, error) {
 	if sqlstate.CodeOf(err) != sqlstate.UndefinedObject || !slices.Contains(laterRoles, spec.Name) {
 		return role, err
 	}
+
 	role = &engine.Role{Name: spec.Name, Inherit: true, ConnectionLimit: -1}
 	if role.OID, err = s.NewOID(engine.Permanent); err != nil {
 		return nil, err
 	}
+
 	return role, s.Changes().Put(role)
 }
 
@@ -116,6 +128,7 @@ func (s *executor) mayChangeMembers(role *engine.Role) error {
 	case !me.CreateRole && !s.Authority().IsAdmin(me.OID, role.OID):
 		return namespace.Denied("must have admin option on role \"%s\"", role.Name)
 	}
+
 	return nil
 }
 
@@ -134,6 +147,7 @@ func (s *executor) addMember(role, member *engine.Role, options memberOptions, g
 	if (engine.Access{Catalog: s.Catalog()}).IsMemberNotSuper(role.OID, member.OID) {
 		return s.Catalog().ErrCircularMembership(role.OID, member.OID)
 	}
+
 	old, exists := s.Catalog().Membership(role.OID, member.OID)
 	next := options.apply(engine.Membership{Role: role.OID, Member: member.OID, Grantor: s.CurrentRole().OID})
 	if grantor != nil && s.CurrentRole().Superuser {
@@ -145,11 +159,13 @@ func (s *executor) addMember(role, member *engine.Role, options memberOptions, g
 	if grantor != nil && next.Grantor != old.Grantor {
 		options = combine(old, next, member)
 	}
+
 	changed := options.apply(*old)
 	if *changed == *old {
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "role \"%s\" is already a member of role \"%s\"", member.Name, role.Name))
 		return nil
 	}
+
 	changed.Grantor = next.Grantor
 	return s.Changes().Put(changed)
 }
@@ -170,6 +186,7 @@ func (s *executor) dropMember(role, member *engine.Role, options memberOptions) 
 	if err := s.mayChangeMembers(role); err != nil {
 		return err
 	}
+
 	old, is := s.Catalog().Membership(role.OID, member.OID)
 	if !is {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "role \"%s\" is not a member of role \"%s\"", member.Name, role.Name))
@@ -178,5 +195,6 @@ func (s *executor) dropMember(role, member *engine.Role, options memberOptions) 
 	if len(options) == 0 {
 		return s.Changes().Drop(old)
 	}
+
 	return s.Changes().Put(options.apply(*old))
 }

@@ -35,14 +35,17 @@ func (s *executor) belongings(role engine.OID) []belonging {
 			list = bigslice.Append(list, b)
 		}
 	}
+
 	for d := range s.Catalog().DatabasesOf(role) {
 		info := d.DatabaseInfo
 		add(belonging{&info, info.Owner, info.ACL, acl.Database, 0})
 	}
+
 	objects := s.Database().Objects // The database does not count references to built-in roles.
 	if role >= engine.FirstNormalObjectID {
 		objects = slices.Values(s.Database().ObjectsOf(role))
 	}
+
 	objects(func(o engine.Object) bool {
 		switch o := o.(type) {
 		case *engine.Schema:
@@ -61,17 +64,21 @@ func (s *executor) belongings(role engine.OID) []belonging {
 		case *engine.DefaultACL:
 			add(belonging{o, o.Role, o.ACL, 0, 0})
 		}
+
 		return true
 	})
+
 	for x := range s.Database().Extensions {
 		add(belonging{object: x.Object(), owner: x.Owner})
 	}
+
 	oid := func(b belonging) engine.OID {
 		if d, ok := b.object.(*engine.DefaultACL); ok {
 			return d.OID
 		}
 		return b.object.Key().OID
 	}
+
 	slices.SortStableFunc(list, func(a, b belonging) int { return cmp.Compare(oid(a), oid(b)) })
 	return list
 }
@@ -92,26 +99,34 @@ func (s *executor) described(b belonging) string {
 	switch o := b.object.(type) {
 	case *engine.DatabaseInfo:
 		return "database " + o.Name
+
 	case *engine.Schema:
 		return "schema " + o.Name
+
 	case *engine.Type:
 		return s.objectName(engine.Ref{Class: engine.ClassType, OID: o.OID})
+
 	case *engine.Function:
 		return s.objectName(engine.FunctionRef(o.OID))
+
 	case *engine.SecurityLabel:
 		return s.objectName(engine.Ref{Class: engine.ClassExtension, OID: o.OID})
+
 	case *engine.DefaultACL:
 		words := map[byte]string{'r': "relations", 'S': "sequences", 'f': "functions", 'T': "types", 'n': "schemas"}
 		name := ""
 		if r, ok := s.Catalog().RoleByOID(o.Role); ok {
 			name = r.Name
 		}
+
 		text := fmt.Sprintf("default privileges on new %s belonging to role %s", words[o.Kind], name)
 		if schema, ok := s.Database().SchemaByOID(o.Schema); ok {
 			text += " in schema " + schema.Name
 		}
+
 		return text
 	}
+
 	return s.objectName(engine.TableRef(b.object.Key().OID, b.column))
 }
 
@@ -127,6 +142,7 @@ func (s *executor) rolesObjects(r *engine.Role) []string {
 			more++
 		}
 	}
+
 	for _, b := range s.belongings(r.OID) {
 		if b.owner == r.OID {
 			add("owner of " + s.described(b))
@@ -134,10 +150,12 @@ func (s *executor) rolesObjects(r *engine.Role) []string {
 			add("privileges for " + s.described(b))
 		}
 	}
+
 	s.Catalog().Mentions(r.OID, func(database engine.OID, n int) bool {
 		if database == engine.InvalidOID || database == s.DatabaseOID() {
 			return true
 		}
+
 		db, ok := s.Catalog().DatabaseByOID(database)
 		switch {
 		case ok && n == 1:
@@ -145,13 +163,16 @@ func (s *executor) rolesObjects(r *engine.Role) []string {
 		case ok:
 			add(fmt.Sprintf("%d objects in database %s", n, db.Name))
 		}
+
 		return true
 	})
+
 	if more == 1 {
 		lines = append(lines, "and 1 other object (see server log for list)")
 	} else if more > 1 {
 		lines = append(lines, fmt.Sprintf("and %d other objects (see server log for list)", more))
 	}
+
 	return lines
 }
 
@@ -165,11 +186,13 @@ func (s *executor) ownersOf(specs []parser.RoleSpec, what string) ([]*engine.Rol
 			return nil, err
 		}
 	}
+
 	for _, r := range roles {
 		if !s.Authority().Owns(s.CurrentRole().OID, r.OID) {
 			return nil, namespace.Denied("permission denied to %s objects", what)
 		}
 	}
+
 	return roles, nil
 }
 
@@ -188,19 +211,23 @@ func (s *executor) dropOwned(d *parser.DropOwnedStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	roles, err := s.ownersOf(d.Roles, "drop")
 	if err != nil {
 		return "", err
 	}
+
 	for _, r := range roles {
 		if err := s.pinned(r, "drop"); err != nil {
 			return "", err
 		}
 	}
+
 	roots, err := s.lockOwned(roles)
 	if err != nil {
 		return "", err
 	}
+
 	for _, r := range roles {
 		for _, b := range s.belongings(r.OID) {
 			if _, dropped := b.root(r.OID); dropped {
@@ -211,6 +238,7 @@ func (s *executor) dropOwned(d *parser.DropOwnedStmt) (string, error) {
 			}
 		}
 	}
+
 	return tag, s.dropAll(roots, d.Behavior)
 }
 
@@ -227,6 +255,7 @@ func (b belonging) root(role engine.OID) (r engine.Ref, dropped bool) {
 			r = engine.Ref{Class: o.Key().Class, OID: o.Key().OID}
 		}
 	}
+
 	return r, b.owner == role
 }
 
@@ -243,15 +272,18 @@ func (s *executor) lockOwned(roles []*engine.Role) (locked []engine.Ref, err err
 				}
 			}
 		}
+
 		if slices.Equal(roots, locked) {
 			return roots, nil
 		}
+
 		switch _, err := s.lockDropPlan(roots); {
 		case err != nil && !s.rootDropped(roots, err):
 			return nil, err
 		case s.Database() == db:
 			return roots, nil
 		}
+
 		locked = roots
 	}
 }
@@ -261,10 +293,12 @@ func (s *executor) withdraw(b belonging, role engine.OID) error {
 	if b.column != 0 {
 		return s.withdrawColumn(b.object.Key().OID, b.column, role)
 	}
+
 	entry, isDefault := b.object.(*engine.DefaultACL)
 	if isDefault && b.owner == role {
 		return s.Changes().Drop(entry)
 	}
+
 	next, err := b.list.Without(s.Authority(), b.owner, role)
 	switch {
 	case err != nil:
@@ -272,6 +306,7 @@ func (s *executor) withdraw(b belonging, role engine.OID) error {
 	case isDefault && entry.Schema != engine.InvalidOID && len(next) == 0:
 		return s.Changes().Drop(entry)
 	}
+
 	return s.Changes().Put(withACL(b.object, next))
 }
 
@@ -281,6 +316,7 @@ func (s *executor) withdrawColumn(table engine.OID, column int16, role engine.OI
 	if !ok {
 		return errConcurrentChange()
 	}
+
 	t = t.Clone()
 	c := &t.Columns[column-1]
 	if c.ACL, err = c.ACL.Without(s.Authority(), engine.InvalidOID, role); err != nil {
@@ -289,6 +325,7 @@ func (s *executor) withdrawColumn(table engine.OID, column int16, role engine.OI
 	if len(c.ACL) == 0 {
 		c.ACL = nil
 	}
+
 	return s.Changes().Put(t)
 }
 
@@ -298,14 +335,17 @@ func (s *executor) reassignOwned(r *parser.ReassignOwnedStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	roles, err := s.ownersOf(r.Roles, "reassign")
 	if err != nil {
 		return "", err
 	}
+
 	to, err := s.ownersOf([]parser.RoleSpec{r.NewRole}, "reassign")
 	if err != nil {
 		return "", err
 	}
+
 	for _, role := range roles {
 		if err := s.pinned(role, "reassign ownership of"); err != nil {
 			return "", err
@@ -313,6 +353,7 @@ func (s *executor) reassignOwned(r *parser.ReassignOwnedStmt) (string, error) {
 		if err := s.reassignLeases(role.OID, to[0]); err != nil {
 			return "", err
 		}
+
 		for _, b := range s.belongings(role.OID) {
 			if b.owner != role.OID {
 				continue
@@ -322,6 +363,7 @@ func (s *executor) reassignOwned(r *parser.ReassignOwnedStmt) (string, error) {
 			}
 		}
 	}
+
 	return tag, nil
 }
 
@@ -355,5 +397,6 @@ func (s *executor) reassign(b belonging, owner engine.OID) error {
 		}
 		return s.giveSequence(seq, owner)
 	}
+
 	return nil // Default privileges cannot be reassigned to another role.
 }

@@ -17,15 +17,18 @@ func (s *executor) setOfRole(a *parser.AlterRoleSetStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	var of engine.Setting
 	if a.Role != nil {
 		if strings.HasPrefix(a.Role.Name, "pg_") {
 			return "", reservedRole(a.Role.Name).WithDetail("Cannot alter reserved roles.")
 		}
+
 		role, err := s.role(*a.Role)
 		if err != nil {
 			return "", err
 		}
+
 		me := s.CurrentRole()
 		switch {
 		case me.Superuser:
@@ -34,23 +37,29 @@ func (s *executor) setOfRole(a *parser.AlterRoleSetStmt) (string, error) {
 		case !me.CreateRole && role.OID != me.OID:
 			return "", namespace.Denied("permission denied")
 		}
+
 		of.Role = role.OID
 	}
+
 	if a.Database != "" {
 		db, err := s.existingDatabase(a.Database)
 		if err != nil {
 			return "", err
 		}
+
 		if a.Role == nil {
 			if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
 				return "", err
 			}
 		}
+
 		of.Database = db.OID
 	}
+
 	if a.Role == nil && a.Database == "" && !s.CurrentRole().Superuser {
 		return "", namespace.Denied("must be superuser to alter settings globally")
 	}
+
 	return tag, s.storeSetting(of, a.Set)
 }
 
@@ -60,6 +69,7 @@ func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error)
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	db, err := s.existingDatabase(a.Name)
 	if err != nil {
 		return "", err
@@ -67,6 +77,7 @@ func (s *executor) setOfDatabase(a *parser.AlterDatabaseSetStmt) (string, error)
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
 		return "", err
 	}
+
 	return tag, s.storeSetting(engine.Setting{Database: db.OID}, a.Set)
 }
 
@@ -81,6 +92,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 		of = *old
 		of.Config = slices.Clone(old.Config)
 	}
+
 	if v.All {
 		of.Config = slices.DeleteFunc(of.Config, func(p engine.Parameter) bool {
 			_, err := s.StorableSetting(p.Name, "", false)
@@ -88,6 +100,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 		})
 		return s.putSetting(&of)
 	}
+
 	var value string
 	var err error
 	switch {
@@ -100,9 +113,11 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 	default:
 		value, err = s.FlattenSetArgs(v)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	name, err := s.StorableSetting(v.Name, value, !v.Default)
 	if err != nil {
 		return err
@@ -111,6 +126,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "seqd has no setting \"%s\"; the value is stored but has no effect", name).
 			WithHint("pg_settings lists the available settings."))
 	}
+
 	i := slices.IndexFunc(of.Config, func(p engine.Parameter) bool { return strings.EqualFold(p.Name, name) })
 	switch {
 	case v.Default && i < 0:
@@ -121,6 +137,7 @@ func (s *executor) storeSetting(of engine.Setting, v *parser.VariableSetStmt) er
 	default:
 		of.Config[i].Value = value
 	}
+
 	return s.putSetting(&of)
 }
 
@@ -131,5 +148,6 @@ func (s *executor) putSetting(of *engine.Setting) error {
 	case of.Version != 0:
 		return s.Changes().Drop(of)
 	}
+
 	return nil
 }

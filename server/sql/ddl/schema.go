@@ -18,6 +18,7 @@ func (s *executor) createSchema(c *parser.CreateSchemaStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	owner := s.CurrentRole()
 	if c.Authorization != nil {
 		var err error
@@ -25,6 +26,7 @@ func (s *executor) createSchema(c *parser.CreateSchemaStmt) (string, error) {
 			return "", err
 		}
 	}
+
 	name := c.Name
 	if name == "" {
 		name = owner.Name
@@ -38,6 +40,7 @@ func (s *executor) createSchema(c *parser.CreateSchemaStmt) (string, error) {
 	if err := checkSchemaName(name); err != nil {
 		return "", err
 	}
+
 	if _, taken := s.Database().Schema(name); taken {
 		if c.IfNotExists {
 			s.Notice(sqlstate.Noticef(sqlstate.DuplicateSchema, "schema \"%s\" already exists, skipping", name))
@@ -45,14 +48,17 @@ func (s *executor) createSchema(c *parser.CreateSchemaStmt) (string, error) {
 		}
 		return "", engine.ErrExists(engine.ClassSchema, name)
 	}
+
 	oid, err := s.NewOID(engine.Permanent)
 	if err != nil {
 		return "", err
 	}
+
 	list, err := s.newACL(owner.OID, engine.InvalidOID, acl.Schema)
 	if err != nil {
 		return "", err
 	}
+
 	schema := &engine.Schema{OID: oid, Name: name, Owner: owner.OID, ACL: list}
 	if err := s.Changes().Put(schema); err != nil {
 		return "", err
@@ -60,6 +66,7 @@ func (s *executor) createSchema(c *parser.CreateSchemaStmt) (string, error) {
 	if len(c.Elements) > 0 { // The elements belong to the schema's owner.
 		defer s.ActAs(owner)()
 	}
+
 	return tag, s.createElements(c.Elements, oid, name)
 }
 
@@ -87,6 +94,7 @@ func elementOrder(stmt parser.Statement) int {
 	case *parser.GrantStmt:
 		return 6
 	}
+
 	return 3
 }
 
@@ -96,14 +104,17 @@ func (s *executor) createElements(elements []parser.RawStmt, schema engine.OID, 
 			return err
 		}
 	}
+
 	sorted := slices.Clone(elements)
 	slices.SortStableFunc(sorted, func(a, b parser.RawStmt) int { return elementOrder(a.Stmt) - elementOrder(b.Stmt) })
 	defer s.EnterSchema(schema)()
+
 	for _, e := range sorted {
 		if _, err := s.runDDL(e.Stmt); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -122,9 +133,11 @@ func checkElementSchema(stmt parser.Statement, name string) error {
 	case *parser.CreateTriggerStmt:
 		of = stmt.Table.Schema
 	}
+
 	if of == "" || of == name {
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.InvalidSchemaDefinition,
 		"CREATE specifies a schema (%s) different from the one being created (%s)", of, name)
 }
@@ -144,6 +157,7 @@ func (s *executor) renameSchema(r *parser.RenameStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	schema, err := s.schemaToChange(r.Name.Name)
 	if err != nil {
 		return "", err
@@ -160,6 +174,7 @@ func (s *executor) renameSchema(r *parser.RenameStmt) (string, error) {
 	if err := checkSchemaName(r.NewName); err != nil {
 		return "", err
 	}
+
 	next := *schema
 	next.Name = r.NewName
 	return tag, s.Changes().Put(&next)
@@ -170,10 +185,12 @@ func (s *executor) setSchemaOwner(a *parser.AlterOwnerStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	owner, err := s.role(a.Owner)
 	if err != nil {
 		return "", err
 	}
+
 	schema, err := s.schemaToChange(a.Name.Name)
 	if err != nil {
 		return "", err
@@ -190,6 +207,7 @@ func (s *executor) setSchemaOwner(a *parser.AlterOwnerStmt) (string, error) {
 	if err := s.CheckDatabasePrivilege(acl.Create, deniedDatabase); err != nil {
 		return "", err
 	}
+
 	next := *schema
 	next.ACL = schema.ACL.NewOwner(schema.Owner, owner.OID)
 	next.Owner = owner.OID

@@ -26,14 +26,17 @@ func (s *executor) securityLabel(l *parser.SecLabelStmt) (string, error) {
 	if l.Provider != "" && l.Provider != labelProvider {
 		return "", sqlstate.Errorf(sqlstate.InvalidParameterValue, "security label provider \"%s\" is not loaded", l.Provider)
 	}
+
 	seq, err := s.existing(l.Name, false)
 	if err != nil {
 		return "", err
 	}
+
 	label, err := parseLabel(l.Label)
 	if err != nil {
 		return "", err
 	}
+
 	seq, pos, again, err := s.lockFoundSequence(l.Name, seq, engine.ShareUpdateExclusive)
 	if again {
 		return s.securityLabel(l)
@@ -44,6 +47,7 @@ func (s *executor) securityLabel(l *parser.SecLabelStmt) (string, error) {
 	if label.options.Values == engine.ShuffledValues && s.DumpedRanges() != nil && !s.CreatedByDump(seq.OID) {
 		return tag, s.labelExisting(seq, pos, label)
 	}
+
 	return tag, s.applyLabel(seq, pos, label)
 }
 
@@ -56,6 +60,7 @@ func (s *executor) setParameters(seq *engine.Sequence, pos engine.Position, list
 	if err := label.parseParameters(list); err != nil {
 		return err
 	}
+
 	return s.applyLabel(seq, pos, label)
 }
 
@@ -66,9 +71,11 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 			return err
 		}
 	}
+
 	if err := s.admitSecret(seq, pos.State, &label); err != nil {
 		return err
 	}
+
 	options, err := label.resolve(seq)
 	if err != nil {
 		return err
@@ -76,11 +83,13 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 	if err := s.checkOffline(seq, label.order, options); err != nil {
 		return err
 	}
+
 	next := *seq
 	next.Order, next.Options = label.order, nil
 	if options != (engine.LabelOptions{}) {
 		next.Options = &options
 	}
+
 	// A missing secret starts an epoch even if it is the current one. Nodes fill their caches during the suspension, and
 	// engine.Database.SecretReplaceable would not notice the use of those values.
 	supplied := label.specified["secret"] && s.Database().Suspension(seq) == engine.SecretNotLoaded
@@ -89,9 +98,11 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 			return err
 		}
 	}
+
 	if err := s.noteSecret(seq, &next, pos.State, label); err != nil {
 		return err
 	}
+
 	s.warnDroppedOptions(seq, &next, label)
 	return s.setAudited(seq.OID, label.audited)
 }
@@ -103,16 +114,19 @@ func (s *executor) setOptions(old, next *engine.Sequence, pos engine.Position) (
 			return err
 		}
 	}
+
 	read := pos.State
 	if next.Values() == engine.ShuffledValues && old.Values() != engine.ShuffledValues {
 		if pos.State, err = s.excludeNodeCaches(old, next, pos.State); err != nil {
 			return err
 		}
 	}
+
 	d := engine.Definition{Params: next.Params, State: pos.State}
 	if err := s.checkLabeled(old, next, d); err != nil {
 		return err
 	}
+
 	s.DiscardCachedValues(old.OID)
 	if err := s.Changes().SetOptions(next, pos); err != nil {
 		return err
@@ -120,6 +134,7 @@ func (s *executor) setOptions(old, next *engine.Sequence, pos engine.Position) (
 	if p, own := s.Changes().Private(old.OID); own && pos.State != read {
 		p.Forward(pos.State)
 	}
+
 	return s.warnAboutLabel(old, next, pos.State.LastValue)
 }
 
@@ -147,6 +162,7 @@ func (l sequenceLabel) resolve(seq *engine.Sequence) (engine.LabelOptions, error
 	if old.Values == engine.ShuffledValues && !l.names("values") {
 		o.Values = old.Values
 	}
+
 	for _, d := range []struct {
 		name string
 		kind engine.ValueKind
@@ -156,10 +172,12 @@ func (l sequenceLabel) resolve(seq *engine.Sequence) (engine.LabelOptions, error
 				WithHint("Also specify values=%s, or omit the option \"%s\".", d.kind, d.name)
 		}
 	}
+
 	if (l.specified["retain"] || o.Retain != 0) && o.Values != engine.PlainValues {
 		return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"retain\" cannot be used with values=%s", o.Values).
 			WithHint("Omit or RESET the option \"retain\". It applies to nextval calls that pass a request ID, and those calls require values=plain.")
 	}
+
 	defaults := defaultOptions(o.Values, seq)
 	source := func(name string) *engine.LabelOptions {
 		switch {
@@ -170,6 +188,7 @@ func (l sequenceLabel) resolve(seq *engine.Sequence) (engine.LabelOptions, error
 		}
 		return &old
 	}
+
 	o.TimeEpoch, o.Shift, o.Secret = source("epoch").TimeEpoch, source("shift").Shift, source("secret").Secret
 	return o, nil
 }
@@ -183,6 +202,7 @@ func defaultOptions(kind engine.ValueKind, seq *engine.Sequence) engine.LabelOpt
 	case engine.ShuffledValues:
 		rand.Read(o.Secret[:])
 	}
+
 	return o
 }
 
@@ -196,10 +216,12 @@ func (s *executor) setAudited(seq engine.OID, audited bool) error {
 	case audited:
 		return tx.Put(label)
 	}
+
 	for _, page := range db.AuditPages(seq) {
 		if err := tx.Drop(page); err != nil {
 			return err
 		}
 	}
+
 	return tx.Drop(tx.Get(label.Key()))
 }

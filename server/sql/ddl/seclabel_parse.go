@@ -65,6 +65,7 @@ func (l *sequenceLabel) parseParameters(list []parser.SeqParameter) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -77,6 +78,7 @@ func (l *sequenceLabel) set(name, value string) *sqlstate.Error {
 	case !option.parse(l, value):
 		return errOptionValue(name, value).WithHint("%s", option.hint)
 	}
+
 	return nil
 }
 
@@ -89,6 +91,7 @@ func parseLabel(text *string) (sequenceLabel, error) {
 	if text == nil {
 		return l, nil
 	}
+
 	for word := range strings.FieldsSeq(spacedEquals.ReplaceAllString(*text, "=")) {
 		name, value, _ := strings.Cut(word, "=")
 		option, known := labelOptions[name]
@@ -98,6 +101,7 @@ func parseLabel(text *string) (sequenceLabel, error) {
 		case l.specified[name]:
 			return l, errInvalidLabel(*text).WithDetail("Option \"%s\" is specified more than once.", name)
 		}
+
 		if err := l.set(name, value); err != nil {
 			if name == "order" || name == "audit" { // Earlier releases report these options with 42602 (invalid_name).
 				err = errInvalidLabel(*text).WithDetail("Option \"%s\" has an invalid value.", name).WithHint("%s", option.hint)
@@ -105,9 +109,11 @@ func parseLabel(text *string) (sequenceLabel, error) {
 			return l, err
 		}
 	}
+
 	if len(l.specified) == 0 {
 		return l, errInvalidLabel(*text).WithDetail("The label is empty. To remove a label, use IS NULL.")
 	}
+
 	return l, nil
 }
 
@@ -135,6 +141,7 @@ func parseEpoch(l *sequenceLabel, value string) bool {
 		l.options.TimeEpoch = date.UnixMilli()
 		return l.options.TimeEpoch >= 0
 	}
+
 	millis, err := strconv.ParseUint(value, 10, 63)
 	l.options.TimeEpoch = int64(millis)
 	return err == nil && (millis == 0 || millis >= minNumericEpoch)
@@ -178,12 +185,15 @@ func parseRetain(l *sequenceLabel, value string) bool {
 		l.options.Retain = engine.RetainForever
 		return true
 	}
+
 	n, unit := parseDuration(value)
 	minutes := n * (unit / 60) // The unit "s" is invalid here.
 	l.options.Retain = uint32(minutes)
+
 	if l.options.Retain == engine.DefaultRetain {
 		l.options.Retain = 0
 	}
+
 	return minutes > 0 && minutes < uint64(engine.RetainForever)
 }
 

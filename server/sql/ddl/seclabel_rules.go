@@ -22,14 +22,17 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 	if err := s.checkLabeled(old, &next, d); err != nil {
 		return err
 	}
+
 	if d.Restarted {
 		if err := s.noteRestart(old, &next, pos.State); err != nil {
 			return err
 		}
 	}
+
 	if err := s.keepKeyOffset(old, d.Params); err != nil {
 		return err
 	}
+
 	s.warnShuffledRestart(old, d, pos.State)
 	s.DiscardCachedValues(old.OID)
 	return s.Changes().AlterSequence(&next, d, pos)
@@ -49,14 +52,17 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	default:
 		return nil
 	}
+
 	if err != nil || s.RestoringDump() || (old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params)) {
 		return err
 	}
+
 	for _, t := range s.tablesUsing(next) {
 		if err := s.checkColumnsFit(next, t); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -78,6 +84,7 @@ func (s *executor) checkOffline(seq *engine.Sequence, order engine.Order, o engi
 			WithDetail("With order=strict (the default), values cannot be allocated without a leader.").
 			WithHint("Specify both options, as in SET (order = node, offline = '%s'), or remove both with RESET (order, offline).", engine.FormatOffline(o.Offline))
 	}
+
 	return s.Evaluator().RequireFormat(engine.OfflineFormat)
 }
 
@@ -91,10 +98,12 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
 			WithHint("Omit or RESET the option \"order\".")
 	}
+
 	layout, _ := next.TimeOrder()
 	if s.RestoringDump() || (sameValues(old, next) && next.Params.Max >= old.Params.Max) {
 		return layout.CheckParams(next.Params)
 	}
+
 	return layout.Check(next.Params, time.Now().UnixMilli())
 }
 
@@ -127,6 +136,7 @@ func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition
 			WithDetail("A shuffled sequence can return any value from MINVALUE (%d) to MAXVALUE, regardless of START, RESTART and setval.", p.Min).
 			WithHint("If any values in that range are already in use, recreate the sequence with a MINVALUE above them."))
 	}
+
 	return nil
 }
 
@@ -140,14 +150,17 @@ func (s *executor) excludeNodeCaches(old, next *engine.Sequence, at sequence.Sta
 	if used, err := hasReturnedValues(s.Session, old); used || err != nil {
 		return at, err
 	}
+
 	first := sequence.State{LastValue: at.LastValue + 1}
 	next.Params.Min, next.Params.Start = first.LastValue, max(next.Params.Start, first.LastValue)
 	if err := s.checkLabeled(old, next, engine.Definition{Params: next.Params, State: first}); err != nil {
 		return at, err
 	}
+
 	s.Notice(sqlstate.Warningf(sqlstate.Warning, "MINVALUE of sequence \"%s\" was raised to %d", old.Name, first.LastValue).
 		WithDetail("The nodes have already cached the lower values, because the sequence has the option \"offline\".").
 		WithHint("To use the whole range, create the sequence with both options."))
+
 	return first, nil
 }
 
@@ -162,6 +175,7 @@ func errShuffleFixed(old, next *engine.Sequence) error {
 	if next.Values() != engine.ShuffledValues {
 		option = "values"
 	}
+
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change label option \"%s\" of shuffled sequence \"%s\"", option, old.Name).
 		WithDetail("The sequence would return values that are already in use.").
 		WithHint("Omit the option to keep its current value, or create a new sequence with a different range.")
@@ -177,17 +191,20 @@ func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error 
 	if pair := [2]engine.OID{t.OID, seq.OID}; seq.Values() == engine.ShuffledValues && !slices.Contains(s.shuffled, pair) {
 		s.shuffled = append(s.shuffled, pair)
 	}
+
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if !s.fillsColumn(seq, t, i) {
 			continue
 		}
+
 		if typ, err := sequenceTypeOf(pgtypes.OID(c.Type)); err == nil && (seq.Params.Max > typ.Max() || seq.Params.Min < typ.Min()) {
 			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "column \"%s\" of table \"%s\" is too small for sequence \"%s\" with values=%s", c.Name, t.Name, seq.Name, seq.Values()).
 				WithDetail("The column has type %s, and the sequence returns values from %d to %d.", typ, seq.Params.Min, seq.Params.Max).
 				WithHint("Use the type bigint for the column.")
 		}
 	}
+
 	return nil
 }
 
@@ -209,22 +226,27 @@ func (s *executor) sequenceNamedByDefault(c *engine.Column) engine.OID {
 	if c.Default == nil || !strings.HasPrefix(c.Default.Pieces[0], "nextval(('") {
 		return engine.InvalidOID
 	}
+
 	match := nextvalByName.FindStringSubmatch(c.Default.Pieces[0])
 	if match == nil {
 		return engine.InvalidOID
 	}
+
 	names, err := parser.ParseNameList(strings.ReplaceAll(match[1], "''", "'"))
 	if err != nil || len(names) == 0 {
 		return engine.InvalidOID
 	}
+
 	name := parser.RangeVar{Name: names[len(names)-1]}
 	if len(names) > 1 {
 		name.Schema = names[len(names)-2]
 	}
+
 	found, _ := s.LookUpRelation(name)
 	if seq, ok := found.(*engine.Sequence); ok {
 		return seq.OID
 	}
+
 	return engine.InvalidOID
 }
 
@@ -236,12 +258,14 @@ func (s *executor) checkSequencesFit(t *engine.Table) (err error) {
 			err = s.checkColumnsFit(seq, t)
 		}
 	}
+
 	db.OwnedSequences(t.OID, func(seq *engine.Sequence) bool {
 		if err == nil {
 			err = s.checkColumnsFit(seq, t)
 		}
 		return err == nil
 	})
+
 	return err
 }
 
@@ -251,6 +275,7 @@ func (s *executor) copyValueKind(from *engine.Sequence, to engine.OID) error {
 	if from.Values() == engine.PlainValues {
 		return nil
 	}
+
 	seq, _ := s.Database().SequenceByOID(to)
 	seq, pos, err := s.lockExclusive(seq)
 	if err == nil {
@@ -259,10 +284,12 @@ func (s *executor) copyValueKind(from *engine.Sequence, to engine.OID) error {
 	if err != nil {
 		return err
 	}
+
 	options, next := *from.Options, *seq
 	if options.Values == engine.ShuffledValues {
 		options = defaultOptions(options.Values, seq)
 	}
+
 	next.Options = &options
 	return s.redefine(seq, next, engine.Definition{Params: seq.Params, State: pos.State}, pos)
 }

@@ -21,6 +21,7 @@ func SecretInUse(s Session, seq *engine.Sequence, at sequence.State) (bool, erro
 	case !at.IsCalled || seq.Offline() == 0:
 		return at.IsCalled, nil
 	}
+
 	return hasReturnedValues(s, seq)
 }
 
@@ -51,9 +52,11 @@ func (s *executor) labelExisting(seq *engine.Sequence, pos engine.Position, l se
 	case !known && l.specified["secret"] && l.options.Secret != optionsOf(seq).Secret:
 		l.hiddenSecret = true
 	}
+
 	if err := s.Changes().DropMarker(engine.LabelSkippedMarker(seq.OID)); err != nil {
 		return err
 	}
+
 	return s.applyLabel(seq, pos, l)
 }
 
@@ -91,6 +94,7 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 	default:
 		return nil
 	}
+
 	delete(l.specified, "secret")
 	return s.Changes().DropMarker(engine.SecretSuppliedMarker(seq.OID))
 }
@@ -103,19 +107,23 @@ func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l s
 	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) || engine.IsTemporary(old.OID) || (same && !suspended && !s.RestoringDump()) {
 		return nil
 	}
+
 	if same && suspended && !s.RestoringDump() {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" is resumed with the secret that it already had", old.Name).
 			WithHint("If the source of the dump has another secret or range, give the sequence a new range above its MAXVALUE. " +
 				"If the dump has moved it backward, pass the IDs in use to seqd.advance_shuffled."))
 	}
+
 	if cause == engine.SecretNotLoaded {
 		if err := s.Changes().SetComment(engine.SecretUntriedMarker(old.OID, at)); err != nil {
 			return err
 		}
 	}
+
 	if err := s.Changes().SetComment(engine.SecretSuppliedMarker(old.OID)); err != nil {
 		return err
 	}
+
 	return s.Changes().SetSuspension(old.OID, "")
 }
 
@@ -128,5 +136,6 @@ func (s *executor) noteRestart(old, next *engine.Sequence, from sequence.State) 
 	if inUse, err := SecretInUse(s.Session, old, from); !inUse || engine.IsTemporary(old.OID) {
 		return err
 	}
+
 	return s.Changes().SetMarker(engine.SecretUsedMarker(old.OID))
 }

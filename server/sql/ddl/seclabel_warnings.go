@@ -28,6 +28,7 @@ func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) e
 		}
 		return s.warnRowsInRange(next)
 	}
+
 	return nil
 }
 
@@ -44,6 +45,7 @@ func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequence
 		}
 		restore = append(restore, name+" = '"+value+"'")
 	}
+
 	if len(dropped) > 0 {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "options of sequence \"%s\" were removed: %s", old.Name, strings.Join(dropped, " ")).
 			WithHint("To restore them, run: ALTER SEQUENCE %s SET (%s)", s.DisplayName(old), strings.Join(restore, ", ")))
@@ -57,6 +59,7 @@ func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition
 	if old.Values() != engine.ShuffledValues || !d.Restarted || to == p.Min || to == old.Params.Start || s.RestoringDump() {
 		return
 	}
+
 	w := sqlstate.Warningf(sqlstate.Warning, "RESTART sets the position of shuffled sequence \"%s\", not its next value", old.Name).
 		WithDetail("Position %d leaves %d of %d values. A position is unrelated to the IDs that the sequence has returned, such as max(id).",
 			to, uint64(p.Max)-uint64(to)+1, uint64(p.Max)-uint64(p.Min)+1)
@@ -66,6 +69,7 @@ func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition
 		}
 		w = w.WithHint("To undo the change before the next call of nextval, run: ALTER SEQUENCE %s RESTART WITH %d", s.DisplayName(old), from.LastValue)
 	}
+
 	s.Notice(w)
 }
 
@@ -76,17 +80,20 @@ func (s *executor) warnUsedBeforeRestart(seq *engine.Sequence) (err error) {
 	if !ok {
 		return nil
 	}
+
 	var overlaps bool
 	if p, own := s.Changes().Private(seq.OID); own && p.Before.IsCalled {
 		overlaps = seq.Params.Min <= p.Before.LastValue || (committed.Params.Increment < 0 && seq.Params.Min <= committed.Params.Max)
 	} else if seq.Persistence != engine.Temporary {
 		overlaps, err = hasReturnedValues(s.Session, seq)
 	}
+
 	if overlaps {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can repeat values that it returned before it was restarted", seq.Name).
 			WithDetail("The sequence can return any value from %d to %d.", seq.Params.Min, seq.Params.Max).
 			WithHint("Unless MINVALUE is above all existing IDs, " + newRangeHint))
 	}
+
 	return err
 }
 
@@ -114,18 +121,22 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 		if err := s.LockTable(t.OID, engine.AccessShare); err != nil {
 			return err
 		}
+
 		t, ok := s.Database().TableByOID(t.OID) // The table may have changed during the wait.
 		if !ok {
 			continue
 		}
+
 		for i, c := range t.Columns {
 			if _, err := sequenceTypeOf(pgtypes.OID(c.Type)); err != nil || !s.fillsColumn(seq, t, i) {
 				continue
 			}
+
 			found, err := query.ColumnHasValueBetween(s.Evaluator(), t, int16(i+1), seq.Params.Min, seq.Params.Max)
 			if err != nil {
 				return err
 			}
+
 			if found {
 				s.Notice(sqlstate.Warningf(sqlstate.Warning, "column \"%s\" of table \"%s\" already contains values in the range of shuffled sequence \"%s\"", c.Name, t.Name, seq.Name).
 					WithDetail("The sequence can return any value from %d to %d, so inserts can fail with duplicate keys.", seq.Params.Min, seq.Params.Max).
@@ -134,6 +145,7 @@ func (s *executor) warnRowsInRange(seq *engine.Sequence) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -166,6 +178,7 @@ func (s *executor) shuffledColumns(db *engine.Database, pair [2]engine.OID) (t *
 			}
 		}
 	}
+
 	return t, seq, columns
 }
 
@@ -178,6 +191,7 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 		}
 		return true
 	})
+
 	// A default that passes the name as text has no dependency on the sequence, so no index lists its table.
 	for t := range db.Tables {
 		for i := range t.Columns {
@@ -186,9 +200,11 @@ func (s *executor) tablesUsing(seq *engine.Sequence) (tables []*engine.Table) {
 			}
 		}
 	}
+
 	if t, ok := db.TableByOID(seq.OwnedBy.Table); ok {
 		tables = slices.Insert(tables, 0, t)
 	}
+
 	return tables
 }
 

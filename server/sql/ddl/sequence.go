@@ -17,6 +17,7 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	if c.IfNotExists {
 		schema, _, err := s.CreationSchema(c.Name, c.Persistence)
 		if err != nil {
@@ -26,12 +27,15 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 			s.Notice(skipping(c.Name.Name))
 			return tag, nil
 		}
+
 		s.SkipOnConflict(skipping(c.Name.Name))
 	}
+
 	definition, err := engine.CreateOptions(s.options(c.Options))
 	if err != nil {
 		return "", err
 	}
+
 	schema, persistence, err := s.CreationSchema(c.Name, c.Persistence)
 	if err != nil {
 		return "", err
@@ -43,6 +47,7 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 		s.noteDumpedRange(existing, definition.Params)
 		return "", engine.ErrRelationExists(c.Name.Name)
 	}
+
 	if err := s.LockName(schema, c.Name.Name); err != nil {
 		if c.IfNotExists && sqlstate.CodeOf(err) == sqlstate.UniqueViolation {
 			s.Notice(skipping(c.Name.Name)) // PostgreSQL fails here, despite IF NOT EXISTS.
@@ -50,10 +55,12 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 		}
 		return "", err
 	}
+
 	oid, err := s.NewOID(persistence)
 	if err != nil {
 		return "", err
 	}
+
 	n := engine.NewSequence{
 		OID: oid, Schema: schema, Name: c.Name.Name, Owner: s.CurrentRole().OID,
 		Persistence: persistence, Definition: definition,
@@ -70,11 +77,13 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 	if err := s.fitRange(oid); err != nil || c.Parameters == nil {
 		return tag, err
 	}
+
 	seq, _ := s.Database().SequenceByOID(oid)
 	seq, pos, err := s.lockExclusive(seq)
 	if err != nil {
 		return "", err
 	}
+
 	return tag, s.setParameters(seq, pos, c.Parameters)
 }
 
@@ -87,6 +96,7 @@ func (s *executor) options(list []parser.SeqOption) []engine.Option {
 		parser.SeqName: engine.OptionSequenceName, parser.SeqStart: engine.OptionStart,
 		parser.SeqRestart: engine.OptionRestart, parser.SeqLogged: engine.OptionLogged, parser.SeqUnlogged: engine.OptionUnlogged,
 	}
+
 	options := make([]engine.Option, len(list))
 	for i, o := range list {
 		options[i] = engine.Option{Kind: kinds[o.Kind], Value: o.Value, Cycle: o.Bool, Position: int(o.Pos)}
@@ -97,6 +107,7 @@ func (s *executor) options(list []parser.SeqOption) []engine.Option {
 			options[i].OwnedBy = o.Name
 		}
 	}
+
 	return options
 }
 
@@ -109,6 +120,7 @@ func (s *executor) sequenceType(name *parser.TypeName) (sequence.Type, error) {
 	if namespace.IsDomain(s.Evaluator(), name) {
 		oid = 0
 	}
+
 	switch oid {
 	case pgtypes.Int2:
 		return sequence.SmallInt, nil
@@ -117,6 +129,7 @@ func (s *executor) sequenceType(name *parser.TypeName) (sequence.Type, error) {
 	case pgtypes.Int8:
 		return sequence.BigInt, nil
 	}
+
 	return 0, sqlstate.New(sqlstate.InvalidParameterValue, "sequence type must be smallint, integer, or bigint")
 }
 
@@ -136,6 +149,7 @@ func (s *executor) alterSequence(a *parser.AlterSequenceStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	seq, err := s.existing(a.Name, a.IfExists)
 	if err != nil || seq == nil {
 		return tag, err
@@ -143,6 +157,7 @@ func (s *executor) alterSequence(a *parser.AlterSequenceStmt) (string, error) {
 	if err := s.lockKeysFor(seq, s.options(a.Options)); err != nil {
 		return "", err
 	}
+
 	seq, pos, again, err := s.lockFoundSequence(a.Name, seq, engine.ShareRowExclusive)
 	if again {
 		return s.alterSequence(a)
@@ -153,10 +168,12 @@ func (s *executor) alterSequence(a *parser.AlterSequenceStmt) (string, error) {
 	if a.Parameters != nil {
 		return tag, s.setParameters(seq, pos, a.Parameters)
 	}
+
 	definition, err := s.resolveAlter(seq, pos, s.options(a.Options))
 	if err != nil {
 		return "", err
 	}
+
 	s.DiscardCachedValues(seq.OID)
 	next := *seq
 	if o := ownedByOption(a.Options); o != nil {
@@ -167,6 +184,7 @@ func (s *executor) alterSequence(a *parser.AlterSequenceStmt) (string, error) {
 			return "", err
 		}
 	}
+
 	if a.OnlyOwnedBy() {
 		if err = s.checkLabeled(seq, &next, definition); err == nil {
 			err = s.Changes().Put(&next) // this keeps the position and all cached values
@@ -174,9 +192,11 @@ func (s *executor) alterSequence(a *parser.AlterSequenceStmt) (string, error) {
 	} else {
 		err = s.redefine(seq, next, definition, pos)
 	}
+
 	if err != nil || next.OwnedBy == seq.OwnedBy {
 		return tag, err
 	}
+
 	return tag, s.fitRange(seq.OID)
 }
 

@@ -34,6 +34,7 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	if c.Unsupported != "" {
 		err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support tables with %s", c.Unsupported).
 			WithHint("Create a plain table instead.")
@@ -44,6 +45,7 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 			return "", err
 		}
 	}
+
 	schema, persistence, err := s.CreationSchema(c.Name, c.Persistence)
 	if err != nil {
 		return "", sqlstate.From(err).At(int(c.Name.Pos))
@@ -51,6 +53,7 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 	if err := rejectSystemSchema(schema, c.Name.Name); err != nil {
 		return "", err
 	}
+
 	_, taken := s.Database().Relation(schema, c.Name.Name)
 	switch {
 	case taken && c.IfNotExists:
@@ -61,9 +64,11 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 	case taken:
 		return "", engine.ErrRelationExists(c.Name.Name)
 	}
+
 	if err := s.rejectTypeName(schema, c.Name.Name); err != nil {
 		return "", err
 	}
+
 	if err := s.LockName(schema, c.Name.Name); err != nil {
 		if c.IfNotExists && sqlstate.CodeOf(err) == sqlstate.UniqueViolation {
 			s.Notice(skipping(c.Name.Name))
@@ -71,11 +76,13 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 		}
 		return "", err
 	}
+
 	m := &tableMaker{s: s, taken: map[string]bool{c.Name.Name: true}, table: &engine.Table{
 		Schema: schema, Name: c.Name.Name, Owner: s.CurrentRole().OID, Persistence: persistence}}
 	if m.table.ACL, err = s.newACL(m.table.Owner, schema, acl.Relation); err != nil {
 		return "", err
 	}
+
 	elements, err := m.inherit(c)
 	if err != nil {
 		return "", err
@@ -83,6 +90,7 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 	if err := m.create(elements); err != nil {
 		return "", err
 	}
+
 	s.SetOnCommit(m.table.OID, c.OnCommit)
 	return tag, nil
 }
@@ -103,9 +111,11 @@ func (m *tableMaker) create(elements []parser.TableElement) error {
 	if m.table.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 		return err
 	}
+
 	for i := range m.sequences {
 		m.sequences[i].owner.Table = m.table.OID
 	}
+
 	// Constraints can refer to the table by name, so the table must be in the catalog before they are added.
 	if len(constraints) > 0 {
 		if err := m.s.Changes().Put(m.table.Clone()); err != nil {
@@ -114,6 +124,7 @@ func (m *tableMaker) create(elements []parser.TableElement) error {
 		stored, _ := m.s.Database().TableByOID(m.table.OID)
 		m.table.Version = stored.Version
 	}
+
 	if err := m.constraints(constraints); err != nil {
 		return err
 	}
@@ -123,6 +134,7 @@ func (m *tableMaker) create(elements []parser.TableElement) error {
 	if err := m.markNullColumn(); err != nil {
 		return err
 	}
+
 	return m.copyRest()
 }
 
@@ -133,11 +145,13 @@ func (m *tableMaker) finish() error {
 	if err := tx.Put(m.table); err != nil {
 		return err
 	}
+
 	for _, i := range m.indexes {
 		if err := tx.Put(i); err != nil {
 			return err
 		}
 	}
+
 	for _, made := range m.sequences {
 		seq, _ := m.s.Database().SequenceByOID(made.oid)
 		next := *seq
@@ -146,12 +160,14 @@ func (m *tableMaker) finish() error {
 			return err
 		}
 	}
+
 	if m.alter != nil {
 		m.alter.checkRows = true
 	}
 	if err := m.s.fitRanges(m.table); err != nil {
 		return err
 	}
+
 	return m.s.checkSequencesFit(m.table)
 }
 
@@ -182,9 +198,11 @@ func (m *tableMaker) columns(elements []parser.TableElement) (constraints []pars
 			constraints = append(constraints, of...)
 		}
 	}
+
 	if len(m.table.Columns) > maxColumns {
 		return nil, sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
+
 	return constraints, nil
 }
 
@@ -202,6 +220,7 @@ func (m *tableMaker) copyColumn(c *engine.Column, withDefault bool) error {
 		}
 		next.Default = &d
 	}
+
 	return m.append(next)
 }
 
@@ -212,6 +231,7 @@ func (m *tableMaker) append(c engine.Column) error {
 	if isSystemColumn(c.Name) {
 		return errSystemColumnName(c.Name)
 	}
+
 	m.table.Columns = append(m.table.Columns, c)
 	return nil
 }

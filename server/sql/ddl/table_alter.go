@@ -23,6 +23,7 @@ func (a *alteration) command(found engine.Relation, c *parser.AlterTableCmd) err
 	if found.Kind() == engine.KindView && c.Kind != parser.AlterOwner {
 		return s.alterView(found.(*engine.Table), c)
 	}
+
 	switch c.Kind {
 	case parser.AlterOwner:
 		role, err := s.role(c.Owner)
@@ -42,10 +43,12 @@ func (a *alteration) command(found engine.Relation, c *parser.AlterTableCmd) err
 	case parser.AlterOther:
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support ALTER TABLE %s", c.Action)
 	}
+
 	t, ok := found.(*engine.Table)
 	if !ok {
 		return errNotForKind(c, found)
 	}
+
 	m := &tableMaker{s: s, table: t.Clone(), alter: a, taken: map[string]bool{}}
 	switch c.Kind {
 	case parser.AlterAddColumn:
@@ -71,6 +74,7 @@ func (a *alteration) command(found engine.Relation, c *parser.AlterTableCmd) err
 	case parser.AlterUnlogged:
 		return s.setTablePersistence(t, a.change.Old, engine.Unlogged)
 	}
+
 	return m.alterColumn(c)
 }
 
@@ -86,6 +90,7 @@ func commandName(c *parser.AlterTableCmd) string {
 	if c.Action != "" {
 		return c.Action
 	}
+
 	names := map[parser.AlterTableKind]string{
 		parser.AlterAddColumn: "ADD COLUMN", parser.AlterDropColumn: "DROP COLUMN", parser.AlterSetDefault: "ALTER COLUMN ... SET DEFAULT",
 		parser.AlterDropDefault: "ALTER COLUMN ... DROP DEFAULT", parser.AlterSetNotNull: "ALTER COLUMN ... SET NOT NULL",
@@ -94,9 +99,11 @@ func commandName(c *parser.AlterTableCmd) string {
 		parser.AlterAddIdentity: "ALTER COLUMN ... ADD IDENTITY", parser.AlterSetIdentity: "ALTER COLUMN ... SET",
 		parser.AlterDropIdentity: "ALTER COLUMN ... DROP IDENTITY",
 	}
+
 	if name, ok := names[c.Kind]; ok {
 		return name
 	}
+
 	return "ALTER"
 }
 
@@ -108,6 +115,7 @@ func (m *tableMaker) alterAddColumn(c *parser.AlterTableCmd) error {
 		}
 		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", c.Column.Name, m.table.Name)
 	}
+
 	constraints, err := m.addColumn(c.Column)
 	if err != nil {
 		return err
@@ -121,9 +129,11 @@ func (m *tableMaker) alterAddColumn(c *parser.AlterTableCmd) error {
 	if len(m.table.Columns) > maxColumns {
 		return sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
+
 	for _, x := range inCreationOrder(constraints) {
 		m.alter.queueConstraint(&parser.AlterTableCmd{Kind: parser.AlterAddConstraint, Constraint: &x})
 	}
+
 	return m.finish()
 }
 
@@ -138,6 +148,7 @@ func (m *tableMaker) alterDropColumn(c *parser.AlterTableCmd) error {
 	case n == 0:
 		return errNoColumn(c.Name, m.table)
 	}
+
 	return m.s.dropAll([]engine.Ref{engine.TableRef(m.table.OID, n)}, c.Behavior)
 }
 
@@ -178,6 +189,7 @@ func (m *tableMaker) alterConstraint(c *parser.AlterTableCmd) error {
 	default:
 		x.NotValid = false
 	}
+
 	return m.finish()
 }
 
@@ -187,6 +199,7 @@ func (m *tableMaker) alterDropConstraint(c *parser.AlterTableCmd) error {
 	if n := notNullColumn(m.table, c.Name, !c.IfExists); n != 0 {
 		return m.alterColumn(&parser.AlterTableCmd{Kind: parser.AlterDropNotNull, Name: m.table.Columns[n-1].Name})
 	}
+
 	old := m.table.Constraint(c.Name)
 	if old == nil {
 		if c.IfExists {
@@ -195,14 +208,17 @@ func (m *tableMaker) alterDropConstraint(c *parser.AlterTableCmd) error {
 		}
 		return errNoConstraint(c.Name, m.table)
 	}
+
 	if column := unvalidatedColumn(m.table, old); column != nil {
 		return m.alterColumn(&parser.AlterTableCmd{Kind: parser.AlterDropNotNull, Name: column.Name})
 	}
+
 	if parent, ok := m.s.Database().TableByOID(old.References); ok {
 		if err := m.s.CheckTableNotInUse(parent, "ALTER TABLE"); err != nil {
 			return err
 		}
 	}
+
 	return m.s.dropAll([]engine.Ref{engine.ConstraintRef(m.table.OID, old.OID)}, c.Behavior)
 }
 
@@ -215,6 +231,7 @@ func (m *tableMaker) alterColumn(c *parser.AlterTableCmd) error {
 	case column == nil:
 		return errNotAlterable(c.Name, m.table)
 	}
+
 	k := &columnMaker{tableMaker: m, c: *column}
 	var err error
 	switch c.Kind {
@@ -233,16 +250,20 @@ func (m *tableMaker) alterColumn(c *parser.AlterTableCmd) error {
 	case parser.AlterAddIdentity, parser.AlterSetIdentity, parser.AlterDropIdentity:
 		return k.alterIdentity(c, n)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	unvalidated, wasCitext := unvalidatedNotNull(m.table, n), pgtypes.IsCitext(pgtypes.OID(column.Type))
 	m.table.Columns[n-1] = k.c
+
 	if c.Kind == parser.AlterColumnType && wasCitext {
 		if err := m.resolveCitextAgain(); err != nil {
 			return err
 		}
 	}
+
 	switch err := m.finish(); {
 	case err != nil:
 		return err
@@ -251,6 +272,7 @@ func (m *tableMaker) alterColumn(c *parser.AlterTableCmd) error {
 	case unvalidated != nil && (c.Kind == parser.AlterSetNotNull || c.Kind == parser.AlterDropNotNull):
 		return m.s.dropAll([]engine.Ref{engine.ConstraintRef(m.table.OID, unvalidated.OID)}, c.Behavior)
 	}
+
 	return nil
 }
 
@@ -259,6 +281,7 @@ func (k *columnMaker) defaultStillFits() error {
 	if k.c.Default == nil || k.c.Generated {
 		return nil
 	}
+
 	ev := k.s.Evaluator()
 	x, err := query.ParseStored(ev, k.c.Default.Text(engine.SequenceText))
 	if err == nil {
@@ -267,6 +290,7 @@ func (k *columnMaker) defaultStillFits() error {
 	if sqlstate.CodeOf(err) != sqlstate.DatatypeMismatch {
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.DatatypeMismatch, "default for column \"%s\" cannot be cast automatically to type %s", k.c.Name, pgtypes.Format(pgtypes.OID(k.c.Type)))
 }
 
@@ -275,18 +299,21 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 	if old := k.alter.change.Old.ColumnAt(n); declaredType(old) != declaredType(&k.c) || old.Typmod != k.c.Typmod {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot alter type of column \"%s\" twice", k.c.Name)
 	}
+
 	for i := range k.table.Columns {
 		if g := &k.table.Columns[i]; g.Generated && slices.Contains(g.From, n) {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot alter type of a column used by a generated column").
 				WithDetail("Column \"%s\" is used by generated column \"%s\".", k.c.Name, g.Name)
 		}
 	}
+
 	if err := cmp.Or(k.s.rejectViewed(k.table, n), k.s.rejectInTrigger(k.table, n), k.s.rejectInFunction(k.table, n)); err != nil {
 		return err
 	}
 	if err := k.setType(&c.Column.Type); err != nil {
 		return err
 	}
+
 	k.alter.change.Using[n] = c.Expr
 	if k.c.Default != nil { // PostgreSQL re-creates the default, so it gets a new OID.
 		d := *k.c.Default
@@ -296,22 +323,27 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 		}
 		k.c.Default = &d
 	}
+
 	if err := k.setCollation(c.Column); err != nil || k.c.Identity == 0 {
 		return err
 	}
+
 	typ := pgtypes.OID(k.c.Type)
 	if _, err := sequenceTypeOf(typ); err != nil {
 		return errIdentityType()
 	}
+
 	seq := k.identitySequence(n)
 	if seq == nil {
 		return nil
 	}
+
 	options := []engine.Option{{Kind: engine.OptionAs, Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) }}}
 	if seq.Values() == engine.ShuffledValues { // The bounds determine the permutation, so they must not follow the type.
 		options = append(options, engine.Option{Kind: engine.OptionMinValue, Value: strconv.FormatInt(seq.Params.Min, 10)},
 			engine.Option{Kind: engine.OptionMaxValue, Value: strconv.FormatInt(seq.Params.Max, 10)})
 	}
+
 	return k.s.alterOptions(seq, options)
 }
 
@@ -323,6 +355,7 @@ func (k *columnMaker) identitySequence(n int16) (seq *engine.Sequence) {
 		}
 		return seq == nil
 	})
+
 	return seq
 }
 
@@ -334,6 +367,7 @@ func (k *columnMaker) alterDefault(c *parser.AlterTableCmd) error {
 		}
 		return e
 	}
+
 	if k.c.Generated {
 		e := sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is a generated column", c.Name, k.table.Name)
 		if c.Kind == parser.AlterDropDefault {
@@ -341,14 +375,17 @@ func (k *columnMaker) alterDefault(c *parser.AlterTableCmd) error {
 		}
 		return e
 	}
+
 	k.c.Default = nil
 	if c.Kind == parser.AlterDropDefault {
 		return nil
 	}
+
 	err := k.setDefault(c.Expr, c.Text)
 	if err != nil {
 		return sqlstate.From(err).At(0) // PostgreSQL reports no position here.
 	}
+
 	return nil
 }
 
@@ -356,11 +393,13 @@ func (k *columnMaker) dropNotNull(n int16) error {
 	if k.c.Identity != 0 {
 		return sqlstate.Errorf(sqlstate.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column", k.c.Name, k.table.Name)
 	}
+
 	for _, x := range k.table.Constraints {
 		if x.Kind == engine.ConstraintPrimary && slices.Contains(x.Columns, n) {
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" is in a primary key", k.c.Name)
 		}
 	}
+
 	k.c.NotNull, k.c.NotNullName = false, ""
 	return nil
 }
@@ -370,6 +409,7 @@ func (k *columnMaker) alterIdentity(c *parser.AlterTableCmd, n int16) error {
 	if c.Kind == parser.AlterAddIdentity {
 		return k.addIdentity(c, n)
 	}
+
 	if k.c.Identity == 0 {
 		if c.Kind == parser.AlterDropIdentity && c.IfExists {
 			k.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "column \"%s\" of relation \"%s\" is not an identity column, skipping", c.Name, k.table.Name))
@@ -377,9 +417,11 @@ func (k *columnMaker) alterIdentity(c *parser.AlterTableCmd, n int16) error {
 		}
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not an identity column", c.Name, k.table.Name)
 	}
+
 	if c.GeneratedAgain != 0 {
 		return sqlstate.New(sqlstate.SyntaxError, "conflicting or redundant options").At(int(c.GeneratedAgain))
 	}
+
 	seq := k.identitySequence(n)
 	switch c.Generated {
 	case "always":
@@ -387,28 +429,35 @@ func (k *columnMaker) alterIdentity(c *parser.AlterTableCmd, n int16) error {
 	case "by default":
 		k.c.Identity = 'd'
 	}
+
 	if c.Kind == parser.AlterDropIdentity {
 		k.c.Identity = 0
 	}
+
 	k.table.Columns[n-1] = k.c
 	if err := k.finish(); err != nil || seq == nil {
 		return err
 	}
+
 	if c.Kind == parser.AlterDropIdentity {
 		locked, _, err := k.s.LockSequence(parser.RangeVar{Name: seq.Name}, seq, engine.AccessExclusive)
 		if err != nil {
 			return err
 		}
+
 		free := *locked // Detach it from its column, so that only other dependents can prevent the drop.
 		free.OwnedBy = engine.OwnedBy{}
 		if err := k.s.Changes().Put(&free); err != nil {
 			return err
 		}
+
 		return k.s.dropAll([]engine.Ref{engine.TableRef(seq.OID, 0)}, parser.Restrict)
 	}
+
 	if len(c.Options) == 0 {
 		return nil
 	}
+
 	return k.s.alterOptions(seq, k.s.options(c.Options))
 }
 
@@ -418,6 +467,7 @@ func (k *columnMaker) addIdentity(c *parser.AlterTableCmd, n int16) error {
 	if err := k.makeIdentity(c.Generated == "always" || (c.Constraint != nil && c.Constraint.Always), addOptions(c)); err != nil {
 		return err
 	}
+
 	switch {
 	case !before.NotNull:
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" must be declared NOT NULL before identity can be added", c.Name, k.table.Name)
@@ -426,6 +476,7 @@ func (k *columnMaker) addIdentity(c *parser.AlterTableCmd, n int16) error {
 	case before.Default != nil:
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" already has a default value", c.Name, k.table.Name)
 	}
+
 	k.sequences[len(k.sequences)-1].owner.Column = n
 	k.table.Columns[n-1] = k.c
 	return k.finish()
@@ -444,12 +495,14 @@ func (s *executor) renamePart(r *parser.RenamePartStmt) (string, error) {
 	if err != nil || found == nil {
 		return tag, err
 	}
+
 	t, ok := found.(*engine.Table)
 	if !ok {
 		_, name := found.Where()
 		return "", sqlstate.Errorf(sqlstate.WrongObjectType, "cannot rename columns of relation \"%s\"", name).
 			WithDetail("This operation is not supported for %ss.", namespace.KindName(found.Kind()))
 	}
+
 	next := t.Clone()
 	if r.Part == parser.ObjectColumn {
 		c, _ := next.Column(r.Name)
@@ -461,34 +514,42 @@ func (s *executor) renamePart(r *parser.RenamePartStmt) (string, error) {
 		case isSystemColumn(r.NewName) && t.View == nil:
 			return "", errSystemColumnName(r.NewName)
 		}
+
 		if other, _ := next.Column(r.NewName); other != nil {
 			return "", sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", r.NewName, t.Name)
 		}
+
 		_, number := t.Column(r.Name)
 		if err := s.renameInIndexes(t, number, r.NewName); err != nil {
 			return "", err
 		}
+
 		return tag, s.Changes().Put(s.renameColumn(t, number, r.NewName))
 	}
+
 	if n := notNullColumn(next, r.Name, true); n != 0 {
 		return tag, s.renameNotNull(next, n, r.NewName)
 	}
+
 	c := next.Constraint(r.Name)
 	if c == nil {
 		return "", sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", r.Name, t.Name)
 	}
+
 	if i, ok := s.Database().IndexByOID(c.Index); ok && c.Kind != engine.ConstraintForeign {
 		if _, taken := s.Database().Relation(i.Schema, r.NewName); taken {
 			return "", engine.ErrRelationExists(r.NewName)
 		}
 		return tag, s.renameIndex(i, r.NewName)
 	}
+
 	if next.Constraint(r.NewName) != nil {
 		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", r.NewName, t.Name)
 	}
 	if column := unvalidatedColumn(next, c); column != nil {
 		column.NotNullName = r.NewName
 	}
+
 	c.Name = r.NewName
 	return tag, s.Changes().Put(next)
 }

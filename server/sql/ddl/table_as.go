@@ -17,6 +17,7 @@ func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column
 	if err != nil {
 		return nil, sqlstate.From(err).At(int(c.Name.Pos))
 	}
+
 	if _, taken := s.Database().Relation(schema, c.Name.Name); taken {
 		if !c.IfNotExists {
 			return nil, engine.ErrRelationExists(c.Name.Name)
@@ -24,17 +25,20 @@ func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column
 		s.Notice(skipping(c.Name.Name))
 		return nil, nil
 	}
+
 	if c.OnCommit != parser.OnCommitNone && persistence != engine.Temporary {
 		return nil, errOnCommit()
 	}
 	if err := s.LockName(schema, c.Name.Name); err != nil {
 		return nil, err
 	}
+
 	m := &tableMaker{s: s, taken: map[string]bool{c.Name.Name: true}, table: &engine.Table{
 		Schema: schema, Name: c.Name.Name, Owner: s.CurrentRole().OID, Persistence: persistence}}
 	if m.table.ACL, err = s.newACL(m.table.Owner, schema, acl.Relation); err != nil {
 		return nil, err
 	}
+
 	for i, column := range columns {
 		name, typ := column.Name, column.Type
 		if i < len(c.Columns) {
@@ -46,14 +50,17 @@ func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column
 		if err := namespace.RejectRowType(s.Evaluator(), typ); err != nil {
 			return nil, err
 		}
+
 		column.Name = name
 		if err := m.append(column.Definition(s.Evaluator())); err != nil {
 			return nil, err
 		}
 	}
+
 	if m.table.OID, err = s.NewOID(persistence); err != nil {
 		return nil, err
 	}
+
 	s.SetOnCommit(m.table.OID, c.OnCommit)
 	return m.table, m.finish()
 }

@@ -18,15 +18,18 @@ func (m *tableMaker) resolveCitextAgain() error {
 	if len(namespace.ExtensionOperators(ev, []string{"="})) == 0 {
 		return nil
 	}
+
 	resolve := func(text string, key bool) string {
 		byName := pgtypes.ReplaceMarks(text, citextMemberName)
 		if byName == text {
 			return text
 		}
+
 		x, err := query.ParseStored(ev, byName)
 		if err != nil {
 			return text
 		}
+
 		resolved, ok := query.CanonicalText(x, ev, m.table, 0, -1)
 		switch {
 		case !ok: // The validation of the rows reports the error.
@@ -34,12 +37,15 @@ func (m *tableMaker) resolveCitextAgain() error {
 		case key && strings.HasPrefix(text, "("):
 			return "(" + resolved + ")"
 		}
+
 		return resolved
 	}
+
 	for i := range m.table.Constraints {
 		c := &m.table.Constraints[i]
 		c.Check = resolve(c.Check, false)
 	}
+
 	return m.s.rewriteIndexes(m.table, resolve)
 }
 

@@ -45,6 +45,7 @@ func (m *tableMaker) addColumn(d *parser.TableColumn) ([]parser.Constraint, erro
 	if len(d.Type.Names) == 1 {
 		serial = serials[d.Type.Names[0]]
 	}
+
 	var err error
 	if serial != 0 {
 		if d.Type.ArrayDims > 0 {
@@ -59,14 +60,17 @@ func (m *tableMaker) addColumn(d *parser.TableColumn) ([]parser.Constraint, erro
 			return nil, err
 		}
 	}
+
 	if err := m.s.Omit(OmitCollation, k.setCollation(d)); err != nil {
 		return nil, err
 	}
+
 	if serial != 0 {
 		if err := k.serial(serial); err != nil {
 			return nil, err
 		}
 	}
+
 	var of []parser.Constraint
 	for i := range d.Constraints {
 		c := &d.Constraints[i]
@@ -74,12 +78,14 @@ func (m *tableMaker) addColumn(d *parser.TableColumn) ([]parser.Constraint, erro
 		if err != nil {
 			return nil, err
 		}
+
 		if table {
 			next := *c
 			next.Columns = []string{d.Name}
 			of = append(of, next)
 		}
 	}
+
 	return of, m.append(k.c)
 }
 
@@ -88,6 +94,7 @@ func (k *columnMaker) setType(t *parser.TypeName) error {
 	if err != nil {
 		return err
 	}
+
 	oid, typmod := d.Type, d.Typmod
 	if err := k.s.mayUseType(engine.OID(max(d.Domain, oid))); err != nil {
 		return err
@@ -95,6 +102,7 @@ func (k *columnMaker) setType(t *parser.TypeName) error {
 	if pgtypes.IsPseudo(oid) {
 		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", k.c.Name, pgtypes.Format(oid))
 	}
+
 	k.c.Type, k.c.Typmod, k.c.Dims = engine.OID(oid), typmod, int32(t.ArrayDims)
 	k.domain = namespace.IsDomain(k.s.Evaluator(), t)
 	k.c.Domain = engine.OID(d.Domain)
@@ -107,10 +115,12 @@ func (k *columnMaker) setCollation(d *parser.TableColumn) error {
 	if d.Collation == nil {
 		return nil
 	}
+
 	coll, err := namespace.ResolveCollation(d.Collation, pgtypes.OID(k.c.Type), k.s.Evaluator())
 	if err != nil {
 		return err.At(int(d.CollatePos))
 	}
+
 	k.c.Collation = coll
 	return nil
 }
@@ -125,18 +135,21 @@ func (k *columnMaker) constraint(c *parser.Constraint, serial bool) (bool, error
 		}
 		return e.At(int(c.Pos))
 	}
+
 	switch c.Kind {
 	case parser.ConstraintNull:
 		if k.sawNotNull || k.c.NotNull {
 			return false, where("conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"")
 		}
 		k.sawNull = true
+
 	case parser.ConstraintNotNull:
 		if k.sawNull {
 			return false, where("conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"")
 		}
 		k.c.NotNull, k.sawNotNull = true, true
 		k.c.NotNullName = cmp.Or(k.c.NotNullName, c.Name)
+
 	case parser.ConstraintDefault:
 		switch {
 		case k.sawDefault || serial:
@@ -146,8 +159,10 @@ func (k *columnMaker) constraint(c *parser.Constraint, serial bool) (bool, error
 		case k.identity:
 			return false, where("both default and identity specified for column \"%s\" of table \"%s\"")
 		}
+
 		k.sawDefault = true
 		return false, k.setDefault(c.Expr, c.Text)
+
 	case parser.ConstraintIdentity:
 		switch {
 		case k.c.Generated:
@@ -159,7 +174,9 @@ func (k *columnMaker) constraint(c *parser.Constraint, serial bool) (bool, error
 		case k.sawDefault || serial:
 			return false, where("both default and identity specified for column \"%s\" of table \"%s\"")
 		}
+
 		return false, k.makeIdentity(c.Always, c.Options)
+
 	case parser.ConstraintGenerated:
 		switch {
 		case k.c.Generated:
@@ -169,11 +186,14 @@ func (k *columnMaker) constraint(c *parser.Constraint, serial bool) (bool, error
 		case k.identity:
 			return false, where("both identity and generation expression specified for column \"%s\" of table \"%s\"")
 		}
+
 		k.c.Generated, k.c.Virtual = true, c.Virtual
 		k.generations = append(k.generations, generation{int16(len(k.table.Columns) + 1), c})
+
 	default:
 		return true, nil
 	}
+
 	return false, nil
 }
 
@@ -183,6 +203,7 @@ func (k *columnMaker) serial(typ pgtypes.OID) error {
 	if err != nil {
 		return err
 	}
+
 	k.c.NotNull = true
 	k.c.Default = &engine.Default{Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{oid}}
 	k.c.Default.OID, err = k.s.NewOID(k.table.Persistence)
@@ -195,13 +216,16 @@ func (k *columnMaker) makeIdentity(always bool, options []parser.SeqOption) erro
 	case k.domain, typ != pgtypes.Int2 && typ != pgtypes.Int4 && typ != pgtypes.Int8:
 		return errIdentityType()
 	}
+
 	if _, err := k.makeSequence(pgtypes.OID(k.c.Type), options, true); err != nil {
 		return err
 	}
+
 	k.identity, k.c.NotNull, k.c.Identity = true, true, 'd'
 	if always {
 		k.c.Identity = 'a'
 	}
+
 	return nil
 }
 
@@ -212,6 +236,7 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 	if err != nil {
 		return 0, err
 	}
+
 	name := parser.RangeVar{}
 	rest := slices.DeleteFunc(slices.Clone(options), func(o parser.SeqOption) bool {
 		if o.Kind == parser.SeqName && identity {
@@ -223,6 +248,7 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 		}
 		return o.Kind == parser.SeqLogged || o.Kind == parser.SeqUnlogged
 	})
+
 	if name.Schema != "" {
 		switch schema, ok := k.s.FindSchema(name.Schema); {
 		case !ok:
@@ -231,29 +257,35 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 			return 0, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s.%s\" does not exist", name.Schema, k.table.Name)
 		}
 	}
+
 	list := k.s.options(rest)
 	hasType := slices.ContainsFunc(rest, func(o parser.SeqOption) bool { return o.Kind == parser.SeqAs })
 	if !hasType {
 		list = append([]engine.Option{{Kind: engine.OptionAs, Type: func() (sequence.Type, error) { return sequenceTypeOf(typ) }}}, list...)
 	}
+
 	definition, err := engine.CreateOptions(list)
 	if err != nil {
 		return 0, err
 	}
+
 	if name.Name == "" {
 		name.Name = k.sequenceName()
 		if err := k.s.rejectTypeName(k.table.Schema, name.Name); err != nil {
 			return 0, err
 		}
 	}
+
 	oid, err := k.s.NewOID(k.table.Persistence)
 	if err != nil {
 		return 0, err
 	}
+
 	acls, err := k.s.newACL(k.table.Owner, k.table.Schema, acl.Sequence)
 	if err != nil {
 		return 0, err
 	}
+
 	err = k.s.addSequence(engine.NewSequence{ACL: acls, OID: oid, Schema: k.table.Schema, Name: name.Name, Owner: k.table.Owner,
 		Persistence: persistence, Definition: definition})
 	k.sequences = append(k.sequences, madeSequence{oid, engine.OwnedBy{Table: k.table.OID, Column: int16(len(k.table.Columns) + 1), Identity: identity}})
@@ -290,8 +322,10 @@ func (k *columnMaker) sequencePersistence(options []parser.SeqOption) (engine.Pe
 		default:
 			persistence = engine.Unlogged
 		}
+
 		seen = true
 	}
+
 	return persistence, nil
 }
 
@@ -304,6 +338,7 @@ func sequenceTypeOf(typ pgtypes.OID) (sequence.Type, error) {
 	case pgtypes.Int8:
 		return sequence.BigInt, nil
 	}
+
 	return 0, sqlstate.New(sqlstate.InvalidParameterValue, "sequence type must be smallint, integer, or bigint")
 }
 
@@ -315,10 +350,12 @@ func (k *columnMaker) setDefault(x parser.Expr, text string) error {
 		k.c.Default = nil
 		return err
 	}
+
 	d := k.defaultText(x, text)
 	if d.OID, err = k.s.NewOID(k.table.Persistence); err != nil {
 		return err
 	}
+
 	k.c.Default = d
 	return nil
 }
@@ -346,11 +383,13 @@ func (s *executor) cutSequences(text string) (pieces []string, sequences []engin
 		if err != nil {
 			continue
 		}
+
 		found, err := s.RequireRelationByParts(names)
 		if seq, ok := found.(*engine.Sequence); ok && err == nil {
 			pieces, sequences = append(pieces, text[from:at[2]]), append(sequences, seq.OID)
 			from = at[3]
 		}
 	}
+
 	return append(pieces, text[from:]), sequences
 }

@@ -40,6 +40,7 @@ func inCreationOrder(list []parser.Constraint) (out []parser.Constraint) {
 			}
 		}
 	}
+
 	return out
 }
 
@@ -72,8 +73,10 @@ func withAttributes(list []parser.Constraint) (out []parser.Constraint) {
 				continue
 			}
 		}
+
 		out = append(out, c)
 	}
+
 	return out
 }
 
@@ -85,6 +88,7 @@ func (m *tableMaker) addConstraint(c *parser.Constraint) error {
 	if c.Kind == parser.ConstraintNotNull {
 		return m.addNotNull(c)
 	}
+
 	made := engine.Constraint{Name: c.Name, Deferrable: c.Deferrable, Deferred: c.Deferred, NoInherit: c.NoInherit,
 		NotValid: c.NotValid || c.NotEnforced, NotEnforced: c.NotEnforced}
 	var err error
@@ -100,6 +104,7 @@ func (m *tableMaker) addConstraint(c *parser.Constraint) error {
 	case parser.ConstraintForeignKey:
 		err = m.foreign(c, &made)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -109,6 +114,7 @@ func (m *tableMaker) addConstraint(c *parser.Constraint) error {
 	if made.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 		return err
 	}
+
 	m.table.Constraints = append(m.table.Constraints, made)
 	return nil
 }
@@ -142,9 +148,11 @@ func (m *tableMaker) check(c *parser.Constraint, made *engine.Constraint) error 
 			only = name
 		}
 	}
+
 	if err := query.CheckConstraint(c.Expr, m.s.Evaluator(), m.table, m.s.RestoringDump()); err != nil {
 		return err
 	}
+
 	made.Kind, made.Check = engine.ConstraintCheck, m.s.canonical(c.Expr, c.Text, m.table)
 	if err := m.s.checkRunnable(made.Check); err != nil {
 		return err
@@ -155,6 +163,7 @@ func (m *tableMaker) check(c *parser.Constraint, made *engine.Constraint) error 
 	if made.Name == "" {
 		made.Name = m.constraintName(only, "check")
 	}
+
 	return nil
 }
 
@@ -179,6 +188,7 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 	if primary {
 		made.Kind = engine.ConstraintPrimary
 		label, what, name2 = "pkey", "primary key", ""
+
 		if slices.ContainsFunc(m.table.Constraints, func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
 			e := sqlstate.Errorf(sqlstate.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", m.table.Name)
 			if m.alter != nil {
@@ -187,19 +197,23 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 			return e.At(int(c.Pos))
 		}
 	}
+
 	var err error
 	if made.Columns, err = m.keyColumns(c, what); err != nil {
 		return err
 	}
+
 	kinds := map[bool]string{true: "primary keys", false: "unique constraints"}
 	if err := rejectVirtual(m.table, kinds[primary], made.Columns...); err != nil {
 		return err
 	}
+
 	if primary {
 		for _, n := range made.Columns {
 			m.table.Columns[n-1].NotNull = true
 		}
 	}
+
 	switch {
 	case made.Name == "":
 		made.Name = m.choose(m.table.Name, name2, label)
@@ -209,11 +223,13 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 		}
 		m.taken[made.Name] = true
 	}
+
 	index := &engine.Index{Schema: m.table.Schema, Name: made.Name, Table: m.table.OID, Unique: true, Primary: primary,
 		NullsNotDistinct: c.NullsNotDistinct, Method: "btree"}
 	for _, n := range made.Columns {
 		index.Columns = append(index.Columns, engine.IndexColumn{Number: n})
 	}
+
 	for _, name := range c.Include {
 		_, n := m.table.Column(name)
 		if n == 0 {
@@ -221,12 +237,14 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 		}
 		index.Include = append(index.Include, n)
 	}
+
 	if err := m.s.methodFits(m.table, index); err != nil {
 		return err
 	}
 	if index.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 		return err
 	}
+
 	made.Index = index.OID
 	m.indexes = append(m.indexes, index)
 	return nil
@@ -247,8 +265,10 @@ func (m *tableMaker) keyColumns(c *parser.Constraint, what string) (numbers []in
 		case slices.Contains(numbers, n):
 			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" appears twice in %s constraint", name, what).At(int(c.Pos))
 		}
+
 		numbers = append(numbers, n)
 	}
+
 	return numbers, nil
 }
 
@@ -259,10 +279,12 @@ func (m *tableMaker) foreign(c *parser.Constraint, made *engine.Constraint) erro
 	if c.Match != "" {
 		made.Match = c.Match[0]
 	}
+
 	target, err := m.referencedTable(c.References)
 	if err != nil {
 		return err
 	}
+
 	made.References = target.OID
 	if made.Columns, err = foreignColumns(m.table, c.Columns); err != nil {
 		return err
@@ -279,15 +301,18 @@ func (m *tableMaker) foreign(c *parser.Constraint, made *engine.Constraint) erro
 	if err := m.referred(target, c, made); err != nil {
 		return err
 	}
+
 	if target != m.table {
 		if err := m.s.CheckRelationPrivilege(target.OID, acl.References); err != nil {
 			return err
 		}
 	}
+
 	m.s.warnUnloggedReference(m.table, target)
 	if made.Name == "" {
 		made.Name = m.constraintName(strings.Join(c.Columns, "_"), "fkey")
 	}
+
 	return keysFit(m.table, target, made)
 }
 
@@ -301,6 +326,7 @@ func (m *tableMaker) referencedTable(name parser.RangeVar) (*engine.Table, error
 	if found == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 	}
+
 	t, ok := tableWithRows(found)
 	switch {
 	case !ok:
@@ -325,11 +351,13 @@ func (m *tableMaker) referencedTable(name parser.RangeVar) (*engine.Table, error
 	case m.s.Evaluator().Running().Changes(t.OID): // The enclosing statement would not know about the new foreign key.
 		return nil, query.ErrInUse("reference", t.Name)
 	}
+
 	// The lock waits for statements that are deleting rows, because they do not know about the new foreign key.
 	again, err := m.s.lockFound(t, engine.ShareRowExclusive)
 	if again {
 		return m.referencedTable(name)
 	}
+
 	return t, err
 }
 
@@ -344,6 +372,7 @@ func keysFit(t, target *engine.Table, c *engine.Constraint) error {
 			WithDetail("Key columns \"%s\" and \"%s\" are of incompatible types: %s and %s.", from.Name, to.Name,
 				pgtypes.Format(declaredType(from)), pgtypes.Format(declaredType(to)))
 	}
+
 	return nil
 }
 
@@ -355,9 +384,11 @@ func (s *executor) keysStillFit(t *engine.Table) (err error) {
 		others = append(others, other.OID)
 		return true
 	})
+
 	for _, c := range t.Constraints {
 		others = append(others, c.References)
 	}
+
 	for _, oid := range others {
 		if s.TableIsShared(oid) {
 			if err := s.LockTable(oid, engine.ShareRowExclusive); err != nil {
@@ -365,12 +396,14 @@ func (s *executor) keysStillFit(t *engine.Table) (err error) {
 			}
 		}
 	}
+
 	for i := range t.Constraints {
 		c := &t.Constraints[i]
 		if target, ok := s.Database().TableByOID(c.References); ok && err == nil {
 			err = keysFit(t, target, c)
 		}
 	}
+
 	s.Database().Referencing(t.OID, func(other *engine.Table) bool {
 		for i := range other.Constraints {
 			if c := &other.Constraints[i]; c.References == t.OID && err == nil {
@@ -379,6 +412,7 @@ func (s *executor) keysStillFit(t *engine.Table) (err error) {
 		}
 		return err == nil
 	})
+
 	return err
 }
 
@@ -392,11 +426,13 @@ func deleteColumns(t *engine.Table, c *parser.Constraint, made *engine.Constrain
 	if err != nil || numbers == nil {
 		return err
 	}
+
 	for i, n := range numbers {
 		if !slices.Contains(made.Columns, n) {
 			return sqlstate.Errorf(sqlstate.InvalidColumnReference, "column \"%s\" referenced in ON DELETE SET action must be part of foreign key", c.OnDeleteColumns[i])
 		}
 	}
+
 	if slices.ContainsFunc(made.Columns, func(n int16) bool { return !slices.Contains(numbers, n) }) {
 		for _, n := range numbers {
 			if !slices.Contains(made.DeleteColumns, n) {
@@ -404,6 +440,7 @@ func deleteColumns(t *engine.Table, c *parser.Constraint, made *engine.Constrain
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -418,6 +455,7 @@ func foreignColumns(t *engine.Table, names []string) (numbers []int16, err error
 		}
 		numbers = append(numbers, n)
 	}
+
 	return numbers, nil
 }
 
@@ -428,14 +466,17 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 		indexes = append(indexes, i)
 		return true
 	})
+
 	for _, i := range indexes {
 		if i.Table != target.OID || !i.Unique || i.Predicate != "" {
 			continue
 		}
+
 		var numbers []int16
 		for _, k := range i.Columns {
 			numbers = append(numbers, k.Number)
 		}
+
 		switch {
 		case len(c.RefColumns) == 0 && i.Primary:
 			made.ReferencedColumns, made.Index = numbers, i.OID
@@ -443,6 +484,7 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 			made.Index = i.OID
 		}
 	}
+
 	switch {
 	case made.Index == 0 && len(c.RefColumns) == 0:
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "there is no primary key for referenced table \"%s\"", target.Name)
@@ -451,6 +493,7 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 	case made.Index == 0:
 		return sqlstate.Errorf(sqlstate.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table \"%s\"", target.Name)
 	}
+
 	if key := target.ConstraintOf(made.Index); key != nil && key.Deferrable {
 		what := "unique constraint"
 		if key.Kind == engine.ConstraintPrimary && len(c.RefColumns) == 0 {
@@ -458,6 +501,7 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 		}
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use a deferrable %s for referenced table \"%s\"", what, target.Name)
 	}
+
 	return nil
 }
 

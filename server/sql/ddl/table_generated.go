@@ -25,6 +25,7 @@ func (m *tableMaker) generate() error {
 		if err == nil {
 			err = m.s.checkRunnable(text)
 		}
+
 		if err != nil {
 			if err = m.s.Omit(OmitGenerated, err); err != nil {
 				return err
@@ -33,11 +34,13 @@ func (m *tableMaker) generate() error {
 			m.nullColumn = true
 			continue
 		}
+
 		c.From, c.Default = from, &engine.Default{Pieces: []string{text}}
 		if c.Default.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -59,10 +62,12 @@ func (k *columnMaker) dropExpression(c *parser.AlterTableCmd) error {
 		k.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", err.Message))
 		return nil
 	}
+
 	if k.c.Virtual {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "ALTER TABLE / DROP EXPRESSION is not supported for virtual generated columns").
 			WithDetail("Column \"%s\" of relation \"%s\" is a virtual generated column.", c.Name, k.table.Name)
 	}
+
 	k.c.Generated, k.c.From, k.c.Default = false, nil, nil
 	return nil
 }
@@ -72,14 +77,17 @@ func (k *columnMaker) setExpression(c *parser.AlterTableCmd) error {
 	if !k.c.Generated {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not a generated column", c.Name, k.table.Name)
 	}
+
 	text, from, err := query.Generation(k.s.Evaluator(), c.Expr, c.Text, k.table, &k.c)
 	if err != nil {
 		return sqlstate.CopyAt(err, 0) // PostgreSQL reports no position here.
 	}
+
 	_, number := k.table.Column(c.Name)
 	k.alter.change.Regenerated = append(k.alter.change.Regenerated, number)
 	k.c.From, k.c.Default = from, &engine.Default{Pieces: []string{text}}
 	k.c.Default.OID, err = k.s.NewOID(k.table.Persistence)
+
 	return err
 }
 
@@ -99,11 +107,13 @@ func (s *executor) renameColumn(t *engine.Table, number int16, name string) *eng
 	ev := s.Evaluator()
 	next := t.Clone()
 	next.Columns[number-1].Name = name
+
 	for i := range next.Constraints {
 		if c := &next.Constraints[i]; c.Kind == engine.ConstraintCheck {
 			c.Check = query.WithColumnName(ev, c.Check, t, number, name)
 		}
 	}
+
 	for i := range next.Columns {
 		if c := &next.Columns[i]; c.Generated {
 			d := *c.Default
@@ -111,11 +121,13 @@ func (s *executor) renameColumn(t *engine.Table, number int16, name string) *eng
 			c.Default = &d
 		}
 	}
+
 	for i := range next.Triggers {
 		if x := &next.Triggers[i]; slices.Contains(x.WhenColumns, number) {
 			x.When = query.RenamedInCondition(ev, x.When, t, number, name)
 		}
 	}
+
 	return next
 }
 
@@ -140,6 +152,7 @@ func (s *executor) rewriteIndexes(t *engine.Table, rewrite func(text string, key
 		if i.Predicate != "" {
 			next.Predicate = rewrite(i.Predicate, false)
 		}
+
 		different := next.Predicate != i.Predicate
 		for k := range next.Columns {
 			if c := &next.Columns[k]; c.Expression != "" {
@@ -147,16 +160,20 @@ func (s *executor) rewriteIndexes(t *engine.Table, rewrite func(text string, key
 				different = different || c.Expression != i.Columns[k].Expression
 			}
 		}
+
 		if different {
 			changed = append(changed, &next)
 		}
+
 		return true
 	})
+
 	for _, i := range changed {
 		if err := s.Changes().Put(i); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -173,5 +190,6 @@ func rejectGeneratedKey(t *engine.Table, key *engine.Constraint) error {
 	case sets(key.OnDelete):
 		return sqlstate.Errorf(sqlstate.SyntaxError, message, "ON DELETE")
 	}
+
 	return rejectVirtual(t, "foreign key constraints", key.Columns...)
 }

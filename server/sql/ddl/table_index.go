@@ -20,11 +20,13 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	if c.Concurrently {
 		if err := s.CheckNotInBlock("CREATE INDEX CONCURRENTLY"); err != nil {
 			return "", err
 		}
 	}
+
 	t, err := s.indexedTable(c.Table)
 	if err != nil {
 		return "", err
@@ -32,6 +34,7 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 	if err := s.CheckTableNotInUse(t, tag); err != nil {
 		return "", err
 	}
+
 	m := &tableMaker{s: s, table: t, taken: map[string]bool{}}
 	index := &engine.Index{Schema: t.Schema, Name: c.Name, Table: t.OID, Unique: c.Unique, NullsNotDistinct: c.NullsNotDistinct,
 		Method: cmp.Or(c.Method, "btree")}
@@ -44,6 +47,7 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 		}
 		index.Predicate = s.canonical(c.Where, c.WhereText, t)
 	}
+
 	var names []string
 	for i := range c.Elements {
 		column, name, err := s.indexColumn(t, &c.Elements[i], index.Method)
@@ -52,9 +56,11 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 		}
 		index.Columns, names = append(index.Columns, column), append(names, name)
 	}
+
 	if index.Include, err = includedColumns(t, c.Include); err != nil {
 		return "", err
 	}
+
 	if index.Name == "" {
 		index.Name = m.choose(t.Name, joinIndexColumns(append(names, c.Include...)), "idx")
 	} else if _, taken := s.Database().Relation(t.Schema, index.Name); taken {
@@ -64,6 +70,7 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 		s.Notice(skipping(index.Name))
 		return tag, nil
 	}
+
 	if err := s.LockName(t.Schema, index.Name); err != nil {
 		return "", err
 	}
@@ -79,6 +86,7 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 	if !index.Unique && !query.CallsFunction(index) {
 		return tag, query.CheckIndexRows(s.Evaluator(), t, index)
 	}
+
 	return tag, query.BuildIndexes(s.Evaluator(), t, index)
 }
 
@@ -94,6 +102,7 @@ func includedColumns(t *engine.Table, names []string) (numbers []int16, err erro
 		}
 		numbers = append(numbers, n)
 	}
+
 	return numbers, nil
 }
 
@@ -101,6 +110,7 @@ func includedColumns(t *engine.Table, names []string) (numbers []int16, err erro
 func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method string) (c engine.IndexColumn, name string, err error) {
 	e = s.simplified(t, *e)
 	c = engine.IndexColumn{Desc: e.Desc, NullsFirst: e.NullsFirst}
+
 	name = e.Column
 	if name != "" {
 		var column *engine.Column
@@ -124,6 +134,7 @@ func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method stri
 			}
 		}
 	}
+
 	key := query.IndexKey(s.Evaluator(), t, &c)
 	if e.Collation != nil {
 		coll, err := namespace.ResolveCollation(e.Collation, key.Type, s.Evaluator())
@@ -134,9 +145,11 @@ func (s *executor) indexColumn(t *engine.Table, e *parser.IndexElem, method stri
 			c.Collation = parser.QuoteIdent(e.Collation[len(e.Collation)-1])
 		}
 	}
+
 	if e.OpClass != nil {
 		c.OpClass, err = s.opClass(e, method, key.Type)
 	}
+
 	return c, name, err
 }
 
@@ -151,11 +164,13 @@ func (s *executor) simplified(t *engine.Table, e parser.IndexElem) *parser.Index
 			}
 		}
 	}
+
 	if ref, ok := e.Expr.(*parser.ColumnRef); ok && len(ref.Fields) == 1 && !ref.Star {
 		if column, _ := t.Column(ref.Fields[0]); column != nil {
 			e.Column, e.Expr = column.Name, nil
 		}
 	}
+
 	return &e
 }
 
@@ -180,6 +195,7 @@ func joinIndexColumns(names []string) string {
 		}
 		unique = append(unique, numbered(name, pass))
 	}
+
 	return strings.Join(unique, "_")
 }
 
@@ -188,6 +204,7 @@ func (s *executor) renameIndex(i *engine.Index, name string) error {
 	t, _ := s.Database().TableByOID(i.Table)
 	next := *i
 	next.Name = name
+
 	if c := t.Constraint(i.Name); c != nil && c.Index == i.OID && c.Kind != engine.ConstraintForeign {
 		if t.Constraint(name) != nil {
 			return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", name, t.Name)
@@ -198,6 +215,7 @@ func (s *executor) renameIndex(i *engine.Index, name string) error {
 			return err
 		}
 	}
+
 	return s.Changes().Put(&next)
 }
 
@@ -212,35 +230,42 @@ func (s *executor) setTablePersistence(found engine.Relation, before *engine.Tab
 			map[engine.Persistence]string{engine.Permanent: "LOGGED", engine.Unlogged: "UNLOGGED"}[p], name).
 			WithDetail("This operation is not supported for %s.", pluralOf(found))
 	}
+
 	if t.Persistence == engine.Temporary {
 		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "cannot change logged status of table \"%s\" because it is temporary", t.Name)
 	}
 	if t.Persistence == p {
 		return nil
 	}
+
 	next := t.Clone()
 	next.Persistence = p
 	if err := s.Changes().Put(next); err != nil {
 		return err
 	}
+
 	for i := range next.Constraints {
 		if target, ok := s.Database().TableByOID(next.Constraints[i].References); ok {
 			s.warnUnloggedReference(next, target)
 		}
 	}
+
 	s.Database().Referencing(t.OID, func(other *engine.Table) bool {
 		s.warnUnloggedReference(other, next)
 		return true
 	})
+
 	return s.eachPart(t.OID, func(part engine.Relation) error {
 		seq, ok := part.(*engine.Sequence)
 		if !ok || ownedByNewColumn(seq, before) {
 			return nil
 		}
+
 		seq, pos, err := s.lockExclusive(seq)
 		if err != nil {
 			return err
 		}
+
 		return s.setSequencePersistence(seq, pos, p)
 	})
 }
@@ -268,22 +293,26 @@ func (s *executor) indexedTable(name parser.RangeVar) (*engine.Table, error) {
 	if found == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 	}
+
 	t, ok := tableWithRows(found)
 	if !ok {
 		_, shown := found.Where()
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "cannot create index on relation \"%s\"", shown).
 			WithDetail("This operation is not supported for %s.", pluralOf(found))
 	}
+
 	if err := s.mustOwnRelation(t); err != nil {
 		return nil, err
 	}
 	if err := s.CheckCreateInSchema(t.Schema); err != nil {
 		return nil, err
 	}
+
 	again, err := s.lockFound(t, engine.ShareRowExclusive)
 	if again {
 		return s.indexedTable(name)
 	}
+
 	return t, err
 }
 
@@ -293,6 +322,7 @@ func (s *executor) truncate(c *parser.TruncateStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	var tables []*engine.Table
 	var err error
 	for _, name := range c.Tables {
@@ -303,6 +333,7 @@ func (s *executor) truncate(c *parser.TruncateStmt) (string, error) {
 		if found == nil {
 			return "", sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 		}
+
 		t, ok := tableWithRows(found)
 		if !ok {
 			_, shown := found.Where()
@@ -314,21 +345,26 @@ func (s *executor) truncate(c *parser.TruncateStmt) (string, error) {
 		if err := s.CheckTableNotInUse(t, "TRUNCATE"); err != nil {
 			return "", err
 		}
+
 		if again, err := s.lockFound(t, engine.AccessExclusive); err != nil {
 			return "", err
 		} else if again {
 			return s.truncate(c)
 		}
+
 		tables = append(tables, t)
 	}
+
 	if tables, err = s.truncated(tables, c.Behavior); err != nil {
 		return "", err
 	}
+
 	for _, t := range tables {
 		if err := s.CheckTableNotInUse(t, "TRUNCATE"); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, query.Truncate(s.Evaluator(), tables, func() error { return s.removeRows(tables, c.RestartIdentity) })
 }
 
@@ -342,9 +378,11 @@ func (s *executor) removeRows(tables []*engine.Table, restart bool) error {
 			}
 		}
 	}
+
 	if !restart {
 		return nil
 	}
+
 	for _, t := range tables {
 		err := s.eachPart(t.OID, func(part engine.Relation) error {
 			seq, ok := part.(*engine.Sequence)
@@ -360,6 +398,7 @@ func (s *executor) removeRows(tables []*engine.Table, restart bool) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -370,11 +409,13 @@ func (s *executor) truncated(tables []*engine.Table, behavior parser.DropBehavio
 		if err := s.LockTable(tables[i].OID, engine.AccessExclusive); err != nil {
 			return nil, err
 		}
+
 		if _, exists := s.Database().TableByOID(tables[i].OID); !exists { // dropped during the wait
 			tables = slices.Delete(tables, i, i+1)
 			i--
 			continue
 		}
+
 		var refused error
 		s.Database().Referencing(tables[i].OID, func(t *engine.Table) bool {
 			switch {
@@ -388,12 +429,15 @@ func (s *executor) truncated(tables []*engine.Table, behavior parser.DropBehavio
 					WithDetail("Table \"%s\" references \"%s\".", t.Name, tables[i].Name).
 					WithHint("Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.", t.Name)
 			}
+
 			return refused == nil
 		})
+
 		if refused != nil {
 			return nil, refused
 		}
 	}
+
 	return tables, nil
 }
 
@@ -407,13 +451,16 @@ func (s *executor) alterOptions(seq *engine.Sequence, options []engine.Option) e
 	if err := s.lockKeysFor(seq, options); err != nil {
 		return err
 	}
+
 	seq, pos, err := s.LockSequence(parser.RangeVar{Name: seq.Name}, seq, engine.AccessExclusive)
 	if err != nil {
 		return err
 	}
+
 	d, err := s.resolveAlter(seq, pos, options)
 	if err != nil {
 		return err
 	}
+
 	return s.redefine(seq, *seq, d, pos)
 }

@@ -26,12 +26,14 @@ func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, 
 		if err == nil {
 			err = m.s.CheckRelationPrivilege(parent, acl.Select)
 		}
+
 		if err != nil {
 			if err = m.s.Omit(OmitMissing, err); err != nil {
 				return nil, err
 			}
 			continue
 		}
+
 		t, ok := m.s.Database().TableByOID(parent)
 		if !ok {
 			continue
@@ -39,21 +41,25 @@ func (m *tableMaker) inherit(c *parser.CreateTableStmt) ([]parser.TableElement, 
 		if own, err = m.inheritConstraints(own, t, c.Unsupported == "PARTITION OF"); err != nil {
 			return nil, err
 		}
+
 		for i := range t.Columns {
 			column := &t.Columns[i]
 			if column.Dropped || m.inherited[column.Name] != nil {
 				continue
 			}
+
 			m.inherited[column.Name] = column
 			at := slices.IndexFunc(own, func(e parser.TableElement) bool { return e.Column != nil && e.Column.Name == column.Name })
 			if at < 0 {
 				elements = append(elements, parser.TableElement{Column: &parser.TableColumn{Name: column.Name}})
 				continue
 			}
+
 			elements = append(elements, own[at])
 			own = slices.Delete(own, at, at+1)
 		}
 	}
+
 	return append(elements, own...), nil
 }
 
@@ -71,6 +77,7 @@ func (m *tableMaker) inheritConstraints(elements []parser.TableElement, parent *
 			elements = append(elements, parser.TableElement{Constraint: &list[i]})
 		}
 	}
+
 	return elements, err
 }
 
@@ -82,14 +89,17 @@ func (m *tableMaker) addInherited(d *parser.TableColumn, parent *engine.Column) 
 	} else {
 		constraints, err = m.addColumn(d)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	number := len(m.table.Columns)
 	c := &m.table.Columns[number-1]
 	if parent.Default == nil || c.Default != nil || c.Generated || c.Identity != 0 {
 		return constraints, nil
 	}
+
 	if parent.Generated {
 		text := parent.Default.Pieces[0]
 		x, err := query.ParseStored(m.s.Evaluator(), text)
@@ -97,6 +107,7 @@ func (m *tableMaker) addInherited(d *parser.TableColumn, parent *engine.Column) 
 		m.generations = append(m.generations, generation{int16(number), &parser.Constraint{Expr: x, Text: text}})
 		return constraints, err
 	}
+
 	next := *parent.Default
 	c.Default = &next
 	next.OID, err = m.s.NewOID(m.table.Persistence)
@@ -122,6 +133,7 @@ func RecordInheritance(session Session, stmt parser.Statement) error {
 			}
 		}
 	}
+
 	for _, link := range links {
 		for _, parent := range link.Parents {
 			if err := s.recordParent(link, parent); err != nil {
@@ -129,6 +141,7 @@ func RecordInheritance(session Session, stmt parser.Statement) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -138,6 +151,7 @@ func (s *executor) recordParent(link parser.Inheritance, name parser.RangeVar) e
 	if parent == nil {
 		return err
 	}
+
 	child, err := s.ownedTable(link.Child)
 	if err != nil {
 		return err
@@ -148,6 +162,7 @@ func (s *executor) recordParent(link parser.Inheritance, name parser.RangeVar) e
 	if err := s.putMarker(engine.HasChildrenMarker(parent.OID)); err != nil {
 		return err
 	}
+
 	return s.Changes().AddParent(child.OID, parent.OID, link.Partition)
 }
 
@@ -165,6 +180,7 @@ func (s *executor) ownedTable(name parser.RangeVar) (*engine.Table, error) {
 	if err := s.mustOwnRelation(t); err != nil {
 		return nil, err
 	}
+
 	return t, nil
 }
 
@@ -183,10 +199,12 @@ func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 	}) {
 		return nil
 	}
+
 	t, err := s.ownedTable(a.Name)
 	if t == nil {
 		return err
 	}
+
 	for _, marker := range []*engine.Comment{
 		engine.RowsMissing(t.OID, engine.DefaultReason), engine.HasChildrenMarker(t.OID), engine.NullColumnMarker(t.OID),
 	} {
@@ -194,9 +212,11 @@ func (s *executor) resetIncomplete(a *parser.AlterTableStmt) error {
 			return err
 		}
 	}
+
 	// A partition no longer depends on its parent's rows. The parent still depends on the partition's rows.
 	if err := s.Changes().DemotePartition(t.OID); err != nil {
 		return err
 	}
+
 	return s.putMarker(engine.HadRowsMarker(t.OID))
 }

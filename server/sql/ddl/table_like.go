@@ -27,6 +27,7 @@ func (m *tableMaker) like(l *parser.TableLike) ([]parser.Constraint, error) {
 	if found == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", l.Table.Qualified()).At(int(l.Table.Pos))
 	}
+
 	t, ok := found.(*engine.Table)
 	if !ok {
 		_, name := found.Where()
@@ -38,6 +39,7 @@ func (m *tableMaker) like(l *parser.TableLike) ([]parser.Constraint, error) {
 	if err := m.s.Evaluator().AwaitRelation(t.OID); err != nil { // A temporary table has no commit that would wait.
 		return nil, err
 	}
+
 	m.likes = append(m.likes, likeness{t, l.Options})
 	for i := range t.Columns {
 		if !t.Columns[i].Dropped {
@@ -46,6 +48,7 @@ func (m *tableMaker) like(l *parser.TableLike) ([]parser.Constraint, error) {
 			}
 		}
 	}
+
 	return m.likeConstraints(t, l.Options)
 }
 
@@ -58,6 +61,7 @@ func (m *tableMaker) likeColumn(t *engine.Table, n int16, parts map[string]bool)
 		}
 		m.generations = append(m.generations, generation{int16(len(m.table.Columns) + 1), &parser.Constraint{Expr: x, Text: c.Default.Pieces[0]}})
 	}
+
 	if c.Identity == 0 || !parts["identity"] {
 		if err := m.copyColumn(c, parts["defaults"] && !c.Generated); err != nil {
 			return err
@@ -67,23 +71,28 @@ func (m *tableMaker) likeColumn(t *engine.Table, n int16, parts map[string]bool)
 		}
 		return nil
 	}
+
 	k := &columnMaker{tableMaker: m, c: engine.Column{Name: c.Name, Type: c.Type, Typmod: c.Typmod}}
 	var options []parser.SeqOption
 	var source *engine.Sequence
+
 	m.s.Database().OwnedSequences(t.OID, func(q *engine.Sequence) bool {
 		if q.OwnedBy.Column == n && q.OwnedBy.Identity {
 			options, source = sequenceOptions(q), q
 		}
 		return true
 	})
+
 	if err := k.makeIdentity(c.Identity == 'a', options); err != nil {
 		return err
 	}
+
 	if source != nil {
 		if err := m.s.copyValueKind(source, k.sequences[len(k.sequences)-1].oid); err != nil {
 			return err
 		}
 	}
+
 	return m.append(k.c)
 }
 
@@ -95,10 +104,12 @@ func sequenceOptions(q *engine.Sequence) []parser.SeqOption {
 	if p.Cycle {
 		text += " CYCLE"
 	}
+
 	r, err := parser.Parse(text)
 	if err != nil {
 		return nil
 	}
+
 	return r.Stmts[0].Stmt.(*parser.CreateSequenceStmt).Options
 }
 
@@ -110,6 +121,7 @@ func (m *tableMaker) likeConstraints(t *engine.Table, parts map[string]bool) (li
 		}
 		return names
 	}
+
 	for i := range t.Constraints {
 		c := &t.Constraints[i]
 		made := parser.Constraint{Deferrable: c.Deferrable, Deferred: c.Deferred, NotEnforced: c.NotEnforced}
@@ -131,8 +143,10 @@ func (m *tableMaker) likeConstraints(t *engine.Table, parts map[string]bool) (li
 		default:
 			continue
 		}
+
 		list = append(list, made)
 	}
+
 	return list, nil
 }
 
@@ -144,9 +158,11 @@ func (m *tableMaker) copyRest() error {
 				return err
 			}
 		}
+
 		if !l.parts["comments"] {
 			continue
 		}
+
 		for i := range l.Columns {
 			text, ok := m.s.Database().Comment(engine.ClassRelation, l.OID, int32(i+1))
 			_, n := m.table.Column(l.Columns[i].Name)
@@ -158,6 +174,7 @@ func (m *tableMaker) copyRest() error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -169,11 +186,13 @@ func (m *tableMaker) copyIndexes(t *engine.Table) (err error) {
 		}
 		return true
 	})
+
 	for _, i := range list {
 		next := *i
 		next.Table, next.Schema, next.Version = m.table.OID, m.table.Schema, 0
 		next.Columns, next.Include = slices.Clone(i.Columns), slices.Clone(i.Include)
 		var names []string
+
 		here := func(n int16) int16 {
 			names = append(names, t.Columns[n-1].Name)
 			_, n = m.table.Column(t.Columns[n-1].Name)
@@ -190,9 +209,11 @@ func (m *tableMaker) copyIndexes(t *engine.Table) (err error) {
 				names = append(names, query.IndexColumnName(m.s.Evaluator(), x))
 			}
 		}
+
 		for k := range next.Include {
 			next.Include[k] = here(next.Include[k])
 		}
+
 		next.Name = m.choose(m.table.Name, joinIndexColumns(names), "idx")
 		if next.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 			return err
@@ -201,5 +222,6 @@ func (m *tableMaker) copyIndexes(t *engine.Table) (err error) {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -22,10 +22,12 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 	case column == nil:
 		return errNoColumn(name, m.table)
 	}
+
 	other := slices.IndexFunc(m.table.Columns, func(x engine.Column) bool { return x.NotNullName == c.Name })
 	if c.Name != "" && (m.table.Constraint(c.Name) != nil || (other >= 0 && other != int(n-1))) {
 		return sqlstate.Errorf(sqlstate.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", c.Name, m.table.Name)
 	}
+
 	if check := unvalidatedNotNull(m.table, n); check != nil {
 		if c.NotValid {
 			return nil
@@ -33,13 +35,16 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "incompatible NOT VALID constraint \"%s\" on relation \"%s\"", check.Name, m.table.Name).
 			WithHint("You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT.")
 	}
+
 	if c.NotValid && !column.NotNull && m.alter != nil {
 		return m.addUnvalidatedNotNull(c, column)
 	}
+
 	column.NotNull = true
 	if c.Name != "" {
 		column.NotNullName = c.Name
 	}
+
 	return nil
 }
 
@@ -55,6 +60,7 @@ func (m *tableMaker) addUnvalidatedNotNull(c *parser.Constraint, column *engine.
 	if check.Expr, err = query.ParseStored(m.s.Evaluator(), check.Text); err != nil {
 		return err
 	}
+
 	column.NotNullName = check.Name
 	return m.addConstraint(&check)
 }
@@ -84,6 +90,7 @@ func notNullColumn(t *engine.Table, name string, defaultNames bool) int16 {
 	if t.Constraint(name) != nil {
 		return 0
 	}
+
 	return int16(1 + slices.IndexFunc(t.Columns, func(c engine.Column) bool {
 		return c.NotNull && (c.NotNullName == name ||
 			(defaultNames && c.NotNullName == "" && name == objectName(t.Name, c.Name, "not_null")))

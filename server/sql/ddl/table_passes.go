@@ -44,6 +44,7 @@ func passOf(c *parser.AlterTableCmd) alterPass {
 	case parser.AlterSetDefault, parser.AlterAddIdentity:
 		return passOtherConstraint
 	}
+
 	return passMisc
 }
 
@@ -68,10 +69,12 @@ func (s *executor) alterTable(stmt *parser.AlterTableStmt) (string, error) {
 	if err := s.CheckTableNotInUse(found, tag); err != nil {
 		return "", err
 	}
+
 	a := &alteration{s: s, oid: found.Key().OID, change: query.TableChange{Using: map[int16]parser.Expr{}}}
 	if t, ok := tableWithRows(found); ok {
 		a.change.Old = t
 	}
+
 	for i := range stmt.Commands {
 		c := &stmt.Commands[i]
 		if err := a.prepare(c); err != nil {
@@ -79,11 +82,13 @@ func (s *executor) alterTable(stmt *parser.AlterTableStmt) (string, error) {
 		}
 		a.queue[passOf(c)] = append(a.queue[passOf(c)], c)
 	}
+
 	for pass := range passCount {
 		if err := a.run(pass); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, a.alterRows()
 }
 
@@ -92,6 +97,7 @@ func (a *alteration) prepare(c *parser.AlterTableCmd) error {
 	if a.change.Old == nil {
 		return nil
 	}
+
 	switch c.Kind {
 	case parser.AlterColumnType:
 		return a.prepareType(c)
@@ -103,6 +109,7 @@ func (a *alteration) prepare(c *parser.AlterTableCmd) error {
 			a.change.Moved, a.checkRows = true, true
 		}
 	}
+
 	return nil
 }
 
@@ -122,6 +129,7 @@ func (a *alteration) prepareType(c *parser.AlterTableCmd) error {
 		return sqlstate.New(sqlstate.InvalidColumnDefinition, "cannot specify USING when altering type of generated column").
 			WithDetail("Column \"%s\" is a generated column.", c.Name)
 	}
+
 	k := &columnMaker{tableMaker: &tableMaker{s: a.s, table: next}, c: *column}
 	if err := k.setType(&c.Column.Type); err != nil {
 		return sqlstate.From(err).At(0) // PostgreSQL reports no position here.
@@ -129,6 +137,7 @@ func (a *alteration) prepareType(c *parser.AlterTableCmd) error {
 	if _, err := sequenceTypeOf(declaredType(&k.c)); err != nil && column.Identity != 0 && !a.dropsIdentity(c.Name) {
 		return errIdentityType()
 	}
+
 	*column = k.c
 	return query.CheckConversion(a.s.Evaluator(), a.change.Old, next, n, c.Expr)
 }
@@ -147,6 +156,7 @@ func (a *alteration) run(pass alterPass) error {
 			a.queueConstraint(c)
 			continue
 		}
+
 		now, ok := a.s.Database().RelationByOID(a.oid)
 		if !ok {
 			return namespace.NoRelationOID(a.oid)
@@ -155,6 +165,7 @@ func (a *alteration) run(pass alterPass) error {
 			return err
 		}
 	}
+
 	t, _ := a.s.Database().TableByOID(a.oid)
 	switch {
 	case pass == passAlterType && len(a.queue[pass]) > 0:
@@ -165,6 +176,7 @@ func (a *alteration) run(pass alterPass) error {
 	case pass == passAddColumn:
 		a.change.Added = t
 	}
+
 	return nil
 }
 
@@ -179,6 +191,7 @@ func (a *alteration) queueConstraint(c *parser.AlterTableCmd) {
 	case isKey(c.Constraint):
 		pass = passKey
 	}
+
 	a.queue[pass] = append(a.queue[pass], c)
 }
 
@@ -187,21 +200,25 @@ func (a *alteration) alterRows() error {
 	if !a.checkRows {
 		return nil
 	}
+
 	db := a.s.Database()
 	t, ok := db.TableByOID(a.oid)
 	if !ok {
 		return namespace.NoRelationOID(a.oid)
 	}
+
 	a.change.New = t
 	if err := query.AlterRows(a.s.Evaluator(), a.change); err != nil {
 		return err
 	}
+
 	db.OwnedSequences(t.OID, func(seq *engine.Sequence) bool {
 		if ownedByNewColumn(seq, a.change.Old) { // PostgreSQL runs ALTER SEQUENCE … OWNED BY at this point.
 			a.s.DiscardCachedValues(seq.OID)
 		}
 		return true
 	})
+
 	err := a.validateForeignKeys(t)
 	db.Referencing(t.OID, func(other *engine.Table) bool {
 		if err == nil && other.OID != t.OID {
@@ -209,6 +226,7 @@ func (a *alteration) alterRows() error {
 		}
 		return err == nil
 	})
+
 	return err
 }
 
@@ -226,8 +244,10 @@ func (a *alteration) validateForeignKeys(t *engine.Table) error {
 			keys = append(keys, c.OID)
 		}
 	}
+
 	if keys == nil {
 		return nil
 	}
+
 	return query.CheckForeignKeys(a.s.Evaluator(), t, keys)
 }

@@ -25,14 +25,17 @@ func (s *executor) createTrigger(c *parser.CreateTriggerStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	t, err := s.triggerTable(c)
 	if err != nil {
 		return "", err
 	}
+
 	x, err := s.defineTrigger(t, c)
 	if err != nil {
 		return "", err
 	}
+
 	next := t.Clone()
 	switch old := next.Trigger(c.Name); {
 	case s.internalTrigger(t, c.Name) && c.Replace:
@@ -48,15 +51,18 @@ func (s *executor) createTrigger(c *parser.CreateTriggerStmt) (string, error) {
 		}
 		next.Triggers = append(next.Triggers, x)
 	}
+
 	if x.Columns, err = triggerColumns(t, c.Columns); err != nil {
 		return "", err
 	}
+
 	next.Trigger(c.Name).Columns = x.Columns
 	if !engine.IsTemporary(t.OID) {
 		if err := s.Evaluator().RequireFormat(engine.FunctionsFormat); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, s.Changes().Put(next)
 }
 
@@ -66,6 +72,7 @@ func (s *executor) triggerTable(c *parser.CreateTriggerStmt) (*engine.Table, err
 	if err != nil {
 		return nil, err
 	}
+
 	_, name := found.Where()
 	t, ok := found.(*engine.Table)
 	instead := c.Timing == "instead"
@@ -83,13 +90,16 @@ func (s *executor) triggerTable(c *parser.CreateTriggerStmt) (*engine.Table, err
 	case t.View != nil:
 		return nil, Unsupported("triggers on views")
 	}
+
 	if err := s.CheckRelationPrivilege(t.OID, acl.Trigger); err != nil {
 		return nil, err
 	}
+
 	again, err := s.lockFound(t, engine.ShareRowExclusive)
 	if again {
 		return s.triggerTable(c)
 	}
+
 	return t, err
 }
 
@@ -105,9 +115,11 @@ func (s *executor) defineTrigger(t *engine.Table, c *parser.CreateTriggerStmt) (
 	for _, event := range c.Events {
 		x.Type |= triggerBits[event]
 	}
+
 	if c.Row {
 		x.Type |= engine.TriggerRow
 	}
+
 	switch {
 	case c.Row && x.Type&engine.TriggerTruncate != 0:
 		return x, sqlstate.New(sqlstate.FeatureNotSupported, "TRUNCATE FOR EACH ROW triggers are not supported")
@@ -118,6 +130,7 @@ func (s *executor) defineTrigger(t *engine.Table, c *parser.CreateTriggerStmt) (
 			return x, err
 		}
 	}
+
 	x.Function, err = s.triggerFunction(c.Function)
 	return x, err
 }
@@ -129,6 +142,7 @@ func (s *executor) triggerFunction(names []string) (engine.OID, error) {
 	if sqlstate.CodeOf(err) == sqlstate.UndefinedFunction || (err == nil && f != nil && f.Procedure) {
 		err = sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s() does not exist", name)
 	}
+
 	switch {
 	case err != nil:
 		return 0, err
@@ -142,6 +156,7 @@ func (s *executor) triggerFunction(names []string) (engine.OID, error) {
 		return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the trigger function %s", name).
 			WithHint("Write the function in PL/pgSQL. The only supported built-in trigger function is suppress_redundant_updates_trigger.")
 	}
+
 	return f.OID, nil
 }
 
@@ -157,6 +172,7 @@ func triggerColumns(t *engine.Table, names []string) (numbers []int16, err error
 		}
 		numbers = append(numbers, n)
 	}
+
 	return numbers, nil
 }
 
@@ -190,10 +206,12 @@ func (s *executor) renameTrigger(r *parser.RenameTriggerStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	found, err := s.altered(parser.ObjectTable, r.Table, false)
 	if err != nil {
 		return "", err
 	}
+
 	t, ok := found.(*engine.Table)
 	switch {
 	case !ok:
@@ -203,6 +221,7 @@ func (s *executor) renameTrigger(r *parser.RenameTriggerStmt) (string, error) {
 	case r.NewName != r.Name && (t.Trigger(r.NewName) != nil || s.internalTrigger(t, r.NewName)):
 		return "", errTriggerExists(r.NewName, t)
 	}
+
 	next := t.Clone()
 	next.Trigger(r.Name).Name = r.NewName
 	return tag, s.Changes().Put(next)
@@ -215,6 +234,7 @@ func (s *executor) dropTrigger(target *parser.DropTarget, behavior parser.DropBe
 	if !ok || err != nil {
 		return false, err
 	}
+
 	name := target.Names[0]
 	x := t.Trigger(name)
 	if x == nil {
@@ -223,16 +243,19 @@ func (s *executor) dropTrigger(target *parser.DropTarget, behavior parser.DropBe
 		}
 		return false, nil
 	}
+
 	if schema, ok := s.Database().SchemaByOID(t.Schema); !ok || !s.Authority().Owns(s.CurrentRole().OID, schema.Owner) {
 		if err := s.mustOwn(t.Owner, "relation", t.Name); err != nil {
 			return false, err
 		}
 	}
+
 	if again, err := s.lockFound(t, engine.AccessExclusive); err != nil {
 		return false, err
 	} else if again {
 		return s.dropTrigger(target, behavior)
 	}
+
 	return true, s.dropAll([]engine.Ref{engine.TriggerRef(t.OID, x.OID)}, behavior)
 }
 
@@ -245,6 +268,7 @@ func (s *executor) commentedTrigger(name string, on []string) (engine.Class, eng
 	if t, ok := r.(*engine.Table); ok && t.Trigger(name) != nil {
 		return engine.ClassTrigger, t.Trigger(name).OID, 0, s.mustOwn(t.Owner, "relation", t.Name)
 	}
+
 	return 0, 0, 0, s.errNoTrigger(name, r)
 }
 
@@ -256,6 +280,7 @@ func (s *executor) rejectInTrigger(t *engine.Table, column int16) error {
 				WithDetail("%s depends on column \"%s\"", s.objectName(engine.TriggerRef(t.OID, x.OID)), t.ColumnAt(column).Name)
 		}
 	}
+
 	return nil
 }
 
@@ -264,20 +289,24 @@ func (s *executor) setTriggers(t *engine.Table, c *parser.AlterTableCmd) (err er
 	if c.Name != "" && t.Trigger(c.Name) == nil {
 		return s.errNoTrigger(c.Name, t)
 	}
+
 	next, changed := t.Clone(), false
 	for i := range next.Triggers {
 		if x := &next.Triggers[i]; (c.Name == "" || x.Name == c.Name) && x.Enabled != c.Enabled {
 			x.Enabled, changed = c.Enabled, true
 		}
 	}
+
 	if c.Internal {
 		if next.DisabledTriggers, err = s.disabledConstraints(t, c.Enabled == 'D'); err != nil {
 			return err
 		}
 	}
+
 	if !changed && slices.Equal(next.DisabledTriggers, t.DisabledTriggers) {
 		return nil
 	}
+
 	return s.Changes().Put(next)
 }
 
@@ -293,5 +322,6 @@ func (s *executor) disabledConstraints(t *engine.Table, disable bool) (disabled 
 			disabled = append(disabled, oid)
 		}
 	}
+
 	return slices.Compact(disabled), nil
 }

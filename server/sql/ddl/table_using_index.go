@@ -21,9 +21,11 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 	case index.Table != m.table.OID:
 		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "index \"%s\" does not belong to table \"%s\"", c.Index, m.table.Name).At(int(c.Pos))
 	}
+
 	if err := canBeKey(index, c); err != nil {
 		return err
 	}
+
 	made.Kind = engine.ConstraintUnique
 	if c.Kind == parser.ConstraintPrimaryKey {
 		if slices.ContainsFunc(m.table.Constraints, func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
@@ -31,6 +33,7 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 		}
 		made.Kind = engine.ConstraintPrimary
 	}
+
 	next := *index
 	next.Primary = made.Kind == engine.ConstraintPrimary
 	for _, k := range index.Columns {
@@ -39,10 +42,12 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 			m.table.Columns[k.Number-1].NotNull = true
 		}
 	}
+
 	made.Index = index.OID
 	if made.Name == "" {
 		made.Name = index.Name
 	}
+
 	if made.Name != index.Name {
 		m.s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"%s\" to \"%s\"", index.Name, made.Name))
 		if _, taken := m.s.Database().Relation(index.Schema, made.Name); taken {
@@ -50,6 +55,7 @@ func (m *tableMaker) keyOfIndex(c *parser.Constraint, made *engine.Constraint) e
 		}
 		next.Name = made.Name
 	}
+
 	m.indexes = append(m.indexes, &next)
 	return nil
 }
@@ -68,11 +74,13 @@ func canBeKey(i *engine.Index, c *parser.Constraint) error {
 	case i.Predicate != "":
 		return unfit("\"%s\" is a partial index")
 	}
+
 	for n, k := range i.Columns {
 		if k.Desc || k.NullsFirst || k.OpClass != "" || k.Collation != "" {
 			return sqlstate.Errorf(sqlstate.WrongObjectType, "index \"%s\" column number %d does not have default sorting behavior", i.Name, n+1).
 				WithDetail("Cannot create a primary key or unique constraint using such an index.").At(int(c.Pos))
 		}
 	}
+
 	return nil
 }

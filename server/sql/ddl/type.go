@@ -28,6 +28,7 @@ func (s *executor) newType(name parser.RangeVar, kind engine.OID) (*engine.Type,
 	if err := s.freeTypeName(schema, name.Name); err != nil {
 		return nil, err
 	}
+
 	oid, err := s.NewOID(engine.Permanent)
 	if err != nil {
 		return nil, err
@@ -35,6 +36,7 @@ func (s *executor) newType(name parser.RangeVar, kind engine.OID) (*engine.Type,
 	if oid > engine.MaxTypeOID {
 		return nil, sqlstate.New(sqlstate.ProgramLimitExceeded, "cannot create type: type OIDs are exhausted")
 	}
+
 	t := &engine.Type{OID: kind + oid, Schema: schema, Name: name.Name, Owner: s.CurrentRole().OID}
 	t.ACL, err = s.newACL(t.Owner, schema, acl.Type)
 	return t, err
@@ -49,6 +51,7 @@ func (s *executor) freeTypeName(schema engine.OID, name string) error {
 	if taken || namespace.ExtensionTypeIn(s.Database(), schema, name) != engine.InvalidOID {
 		return engine.ErrExists(engine.ClassType, name)
 	}
+
 	return nil
 }
 
@@ -58,26 +61,32 @@ func (s *executor) createEnum(c *parser.CreateEnumStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	t, err := s.newType(c.Name, engine.EnumTypes)
 	if err != nil {
 		return "", err
 	}
+
 	for i, name := range c.Labels {
 		if err := checkLabel(name); err != nil {
 			return "", err
 		}
+
 		if labelAt(t, name) >= 0 {
 			err := sqlstate.New(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"pg_enum_typid_label_index\"").
 				WithDetail("Key (enumtypid, enumlabel)=(%d, %s) already exists.", t.OID, name).WithRoutine(sqlstate.CheckUnique)
 			err.Schema, err.Table, err.Constraint = "pg_catalog", "pg_enum", "pg_enum_typid_label_index"
 			return "", err
 		}
+
 		oid, err := s.NewOID(engine.Permanent)
 		if err != nil {
 			return "", err
 		}
+
 		t.Labels = append(t.Labels, engine.Label{OID: oid, Sort: float32(i + 1), Name: name})
 	}
+
 	return tag, s.Changes().Put(t)
 }
 
@@ -101,10 +110,12 @@ func (s *executor) typeNamed(name parser.RangeVar, object parser.ObjectType) (*e
 				t.Names = append(t.Names, part)
 			}
 		}
+
 		d, err := namespace.Resolve(s.Evaluator(), &t)
 		if err != nil {
 			return nil, sqlstate.CopyAt(err, 0)
 		}
+
 		found, ok := s.Database().TypeByOID(engine.OID(cmp.Or(d.Domain, d.Type)))
 		switch {
 		case object == parser.ObjectDomain && (!ok || found.Domain == nil):
@@ -112,6 +123,7 @@ func (s *executor) typeNamed(name parser.RangeVar, object parser.ObjectType) (*e
 		case !ok:
 			return nil, namespace.Denied("permission denied: \"%s\" is a built-in type", name.Name)
 		}
+
 		return found, nil
 	})
 }
@@ -128,10 +140,12 @@ func (s *executor) typeToChange(name parser.RangeVar, object parser.ObjectType, 
 	if err := s.mustOwn(t.Owner, "type", pgtypes.Mark(pgtypes.OID(t.OID))); err != nil {
 		return "", nil, err
 	}
+
 	again, err := s.lockFoundType(t, mode)
 	if again {
 		return s.typeToChange(name, object, mode)
 	}
+
 	return tag, t, err
 }
 
@@ -141,6 +155,7 @@ func (s *executor) alterEnum(a *parser.AlterEnumStmt) (string, error) {
 	if a.Rename {
 		mode = redefineType
 	}
+
 	tag, t, err := s.typeToChange(a.Name, parser.ObjectOfType, mode)
 	if err != nil {
 		return "", err
@@ -151,6 +166,7 @@ func (s *executor) alterEnum(a *parser.AlterEnumStmt) (string, error) {
 	if err := checkLabel(a.Label); err != nil {
 		return "", err
 	}
+
 	next := t.Clone()
 	at := labelAt(t, a.Label)
 	if a.Rename {
@@ -161,9 +177,11 @@ func (s *executor) alterEnum(a *parser.AlterEnumStmt) (string, error) {
 		case at >= 0:
 			return "", sqlstate.Errorf(sqlstate.DuplicateObject, "enum label \"%s\" already exists", a.Label)
 		}
+
 		next.Labels[old].Name = a.Label
 		return tag, s.renameLabel(next, a.OldLabel, a.Label)
 	}
+
 	if at >= 0 && a.IfNotExists {
 		s.Notice(sqlstate.Noticef(sqlstate.DuplicateObject, "enum label \"%s\" already exists, skipping", a.Label))
 		return tag, nil
@@ -171,6 +189,7 @@ func (s *executor) alterEnum(a *parser.AlterEnumStmt) (string, error) {
 	if at >= 0 {
 		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "enum label \"%s\" already exists", a.Label)
 	}
+
 	place := len(t.Labels)
 	if a.Neighbor != "" {
 		place = labelAt(t, a.Neighbor)
@@ -181,10 +200,12 @@ func (s *executor) alterEnum(a *parser.AlterEnumStmt) (string, error) {
 			place++
 		}
 	}
+
 	oid, err := s.NewOID(engine.Permanent)
 	if err != nil {
 		return "", err
 	}
+
 	next.Labels = slices.Insert(next.Labels, place, engine.Label{OID: oid, Name: a.Label})
 	sortLabel(next.Labels, place)
 	s.LabelAdded(t.OID, oid)
@@ -209,9 +230,11 @@ func sortLabel(list []engine.Label, at int) {
 	default:
 		l.Sort = (list[at-1].Sort + list[at+1].Sort) / 2
 	}
+
 	if (at == 0 || l.Sort > list[at-1].Sort) && (at == len(list)-1 || l.Sort < list[at+1].Sort) {
 		return
 	}
+
 	for i := range list {
 		list[i].Sort = float32(i + 1)
 	}
@@ -225,6 +248,7 @@ func (s *executor) renameType(r *parser.RenameStmt) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	next := *t
 	next.Name = r.NewName
 	return tag, s.Changes().Put(&next)
@@ -235,6 +259,7 @@ func (s *executor) setTypeOwner(a *parser.AlterOwnerStmt) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	owner, err := s.role(a.Owner)
 	if err != nil || t.Owner == owner.OID {
 		return tag, err
@@ -242,11 +267,13 @@ func (s *executor) setTypeOwner(a *parser.AlterOwnerStmt) (string, error) {
 	if err := s.mustBeMember(owner); err != nil {
 		return "", err
 	}
+
 	if !s.CurrentRole().Superuser {
 		if err := s.CheckCreateInSchema(t.Schema); err != nil {
 			return "", err
 		}
 	}
+
 	return tag, s.Changes().Put(ownedType(t, owner.OID))
 }
 
@@ -262,6 +289,7 @@ func (s *executor) setTypeSchema(a *parser.AlterObjectSchemaStmt) (string, error
 	if err != nil {
 		return "", err
 	}
+
 	schema, ok := s.FindSchema(a.NewSchema)
 	if !ok {
 		return "", namespace.NoSchema(a.NewSchema)
@@ -275,6 +303,7 @@ func (s *executor) setTypeSchema(a *parser.AlterObjectSchemaStmt) (string, error
 	if s.freeTypeName(schema.OID, t.Name) != nil {
 		return "", sqlstate.Errorf(sqlstate.DuplicateObject, "type \"%s\" already exists in schema \"%s\"", t.Name, schema.Name)
 	}
+
 	next := *t
 	next.Schema = schema.OID
 	return tag, s.Changes().Put(&next)
@@ -288,10 +317,12 @@ func (s *executor) dropTypes(d *parser.DropOtherStmt, tag string) (string, error
 		declared, err := namespace.WithRetry(s, func() (namespace.Declared, error) {
 			return namespace.Resolve(s.Evaluator(), &target.Types[0])
 		})
+
 		t, ok := s.Database().TypeByOID(engine.OID(cmp.Or(declared.Domain, declared.Type)))
 		if known, _ := pgtypes.TypeByOID(declared.Type); err == nil && !ok && known != nil && known.Extension != "" && d.Kind == "type" {
 			return "", errRequired("type "+known.Format, "extension "+known.Extension)
 		}
+
 		if err != nil || !ok {
 			missing, err := s.missingObject(d, target)
 			switch {
@@ -300,26 +331,32 @@ func (s *executor) dropTypes(d *parser.DropOtherStmt, tag string) (string, error
 			case !d.IfExists:
 				return "", missing
 			}
+
 			s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "%s, skipping", s.skipping(d, target, missing)))
 			continue
 		}
+
 		if d.Kind == "domain" && t.Domain == nil {
 			return "", sqlstate.Errorf(sqlstate.WrongObjectType, "\"%s\" is not a domain", &target.Types[0])
 		}
+
 		if !s.ownsSchema(t.Schema) {
 			if err := s.mustOwn(t.Owner, "type", pgtypes.Mark(pgtypes.OID(t.OID))); err != nil {
 				return "", err
 			}
 		}
+
 		if again, err := s.lockFoundType(t, redefineType); err != nil {
 			return "", err
 		} else if again {
 			return s.dropTypes(d, tag)
 		}
+
 		if r := (engine.Ref{Class: engine.ClassType, OID: t.OID}); !slices.Contains(roots, r) {
 			roots = append(roots, r)
 		}
 	}
+
 	return tag, s.dropAll(roots, d.Behavior)
 }
 

@@ -19,20 +19,24 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 	if stmt.Analyze {
 		tag = "ANALYZE"
 	}
+
 	options, err := vacuumOptions(stmt, tag)
 	if err != nil {
 		return "", err
 	}
+
 	for _, r := range stmt.Relations {
 		if r.Columns != nil && !stmt.Analyze && !options["analyze"] {
 			return "", sqlstate.New(sqlstate.FeatureNotSupported, "ANALYZE option must be specified when a column list is provided")
 		}
 	}
+
 	if !stmt.Analyze {
 		if err := s.CheckNotInBlock(tag); err != nil {
 			return "", err
 		}
 	}
+
 	if options["full"] && options["disable_page_skipping"] {
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "VACUUM option DISABLE_PAGE_SKIPPING cannot be used with FULL")
 	}
@@ -42,6 +46,7 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 	if options["only_database_stats"] && len(stmt.Relations) > 0 {
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "ONLY_DATABASE_STATS cannot be specified with a list of tables")
 	}
+
 	var found []engine.Relation
 	for _, r := range stmt.Relations {
 		relation, err := s.vacuumed(r.Name)
@@ -50,6 +55,7 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 		}
 		found = append(found, relation)
 	}
+
 	for i, relation := range found {
 		if relation == nil {
 			continue
@@ -58,9 +64,11 @@ func (s *executor) vacuum(stmt *parser.VacuumStmt) (string, error) {
 			return "", err
 		}
 	}
+
 	if !options["full"] {
 		return tag, nil
 	}
+
 	return tag, s.rebuildTables(tag, func(t *engine.Table) bool {
 		return found == nil || slices.ContainsFunc(found, func(r engine.Relation) bool { return r != nil && r.Key() == t.Key() })
 	})
@@ -71,10 +79,12 @@ func (s *executor) vacuumed(name parser.RangeVar) (engine.Relation, error) {
 	if _, ok := query.SystemRelation(name.Schema, name.Name); ok {
 		return nil, nil
 	}
+
 	found, err := s.FindRelation(name, false)
 	if err == nil && found == nil {
 		err = sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" does not exist", name.Qualified())
 	}
+
 	return found, err
 }
 
@@ -89,11 +99,13 @@ func (s *executor) vacuumOne(r engine.Relation, columns []string, what string) e
 			return nil
 		}
 	}
+
 	t, ok := tableWithRows(r)
 	if !ok {
 		skip("skipping \"%s\" --- cannot %s non-tables or special system tables")
 		return nil
 	}
+
 	seen := map[string]bool{}
 	for _, column := range columns {
 		if c, _ := t.Column(column); c == nil {
@@ -104,6 +116,7 @@ func (s *executor) vacuumOne(r engine.Relation, columns []string, what string) e
 		}
 		seen[column] = true
 	}
+
 	return nil
 }
 
@@ -132,10 +145,12 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 		default:
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized %s option \"%s\"", tag, name).At(int(o.Pos))
 		}
+
 		if name == "parallel" {
 			if o.Value == "" {
 				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "parallel option requires a value between 0 and %d", maxParallelWorkers).At(int(o.Pos))
 			}
+
 			var err error
 			if parallel, err = strconv.Atoi(o.Value); err != nil {
 				return nil, sqlstate.New(sqlstate.SyntaxError, "parallel requires an integer value")
@@ -143,8 +158,10 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 			if parallel < 0 || parallel > maxParallelWorkers {
 				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "parallel workers for vacuum must be between 0 and %d", maxParallelWorkers).At(int(o.Pos))
 			}
+
 			continue
 		}
+
 		on, ok := true, true
 		if o.Value != "" && (name != "index_cleanup" || !strings.EqualFold(o.Value, "auto")) {
 			on, ok = pgtypes.ParseBoolText(o.Value)
@@ -152,10 +169,13 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 		if !ok {
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "%s requires a Boolean value", name)
 		}
+
 		options[name] = on
 	}
+
 	if options["full"] && parallel > 0 {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "VACUUM FULL cannot be performed in parallel")
 	}
+
 	return options, nil
 }

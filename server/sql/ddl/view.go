@@ -21,15 +21,18 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	if err := s.CheckWritable(tag); err != nil {
 		return "", err
 	}
+
 	t, err := s.defineView(c)
 	if err != nil {
 		return s.leaveOutView(c, err)
 	}
+
 	persistence := c.Persistence
 	if persistence == parser.Permanent && slices.ContainsFunc(t.View.Uses, func(u engine.Use) bool { return engine.IsTemporary(u.OID) }) {
 		persistence = parser.Temporary
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "view \"%s\" will be a temporary view", t.Name))
 	}
+
 	name := c.Name
 	if schema, ok := s.Database().SchemaByOID(s.EnteredSchema()); ok {
 		name.Schema = schema.Name
@@ -43,12 +46,14 @@ func (s *executor) createView(c *parser.ViewStmt) (string, error) {
 	if err := query.CheckViewOption(s.Evaluator(), t); err != nil {
 		return "", err
 	}
+
 	if old, taken := s.Database().Relation(t.Schema, t.Name); taken && c.Replace {
 		if err := s.replaceView(old, t); err != nil {
 			return s.leaveOutView(c, err)
 		}
 		return tag, nil
 	}
+
 	return tag, s.addView(t)
 }
 
@@ -57,6 +62,7 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	if c.Query == nil {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the syntax used in view \"%s\"", c.Name.Name)
 	}
+
 	t = &engine.Table{Name: c.Name.Name, Owner: s.CurrentRole().OID}
 	t.Columns, err = namespace.WithRetry(s, func() ([]engine.Column, error) {
 		t.View = &engine.View{Query: c.Text, Escapes: c.Escapes}
@@ -68,6 +74,7 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 		}
 		return columns, err
 	})
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -78,6 +85,7 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	case len(t.Columns) > maxColumns:
 		return nil, sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
+
 	for i := range t.Columns {
 		column := &t.Columns[i]
 		if i < len(c.Columns) {
@@ -87,6 +95,7 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 			return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", column.Name, pgtypes.Format(typ))
 		}
 	}
+
 	return t, nil
 }
 
@@ -95,6 +104,7 @@ func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
 	if s.Omit(OmitView, restore.InDefinition(err)) != nil {
 		return "", err
 	}
+
 	// To break a circular dependency, a dump first creates a placeholder view of NULLs. The placeholder must not
 	// remain.
 	found, _ := s.LookUpRelation(c.Name)
@@ -102,6 +112,7 @@ func (s *executor) leaveOutView(c *parser.ViewStmt, err error) (string, error) {
 	if !ok || !c.Replace || old.View == nil || !strings.HasPrefix(old.View.Query, "SELECT\n    NULL::") || s.mustOwnRelation(old) != nil {
 		return Skipped, nil
 	}
+
 	return Skipped, s.dropAll([]engine.Ref{engine.TableRef(old.OID, 0)}, parser.Cascade)
 }
 
@@ -131,12 +142,14 @@ func (s *executor) addView(t *engine.Table) (err error) {
 	if t.ACL, err = s.newACL(t.Owner, t.Schema, acl.Relation); err != nil {
 		return err
 	}
+
 	if t.OID, err = s.NewOID(t.Persistence); err != nil {
 		return err
 	}
 	if t.View.Rule, err = s.NewOID(t.Persistence); err != nil {
 		return err
 	}
+
 	return s.Changes().Put(t)
 }
 
@@ -149,10 +162,12 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 	if found.Kind() != engine.KindView {
 		return notOf(found, parser.ObjectView)
 	}
+
 	next := found.(*engine.Table).Clone()
 	if len(t.Columns) < len(next.Columns) {
 		return sqlstate.New(sqlstate.InvalidTableDefinition, "cannot drop columns from view")
 	}
+
 	for i := range next.Columns {
 		switch was, is := &next.Columns[i], &t.Columns[i]; {
 		case was.Name != is.Name:
@@ -166,9 +181,11 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 				was.Name, shownType(was), shownType(is))
 		}
 	}
+
 	if name := repeatedColumn(t); name != "" {
 		return sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" of relation \"%s\" already exists", name, t.Name)
 	}
+
 	t.View.Rule = next.View.Rule
 	next.View, next.Columns = t.View, append(next.Columns, t.Columns[len(next.Columns):]...)
 	return s.Changes().Put(next)
@@ -195,6 +212,7 @@ func setViewOptions(have []engine.Parameter, set []parser.RelOption) ([]engine.P
 		if !o.Given {
 			o.Value = "true"
 		}
+
 		switch _, boolean := pgtypes.ParseBoolText(o.Value); {
 		case o.Namespace == "toast":
 			continue
@@ -212,8 +230,10 @@ func setViewOptions(have []engine.Parameter, set []parser.RelOption) ([]engine.P
 		case !boolean:
 			return nil, sqlstate.Errorf(invalid, "invalid value for boolean option \"%s\": %s", o.Name, o.Value)
 		}
+
 		have = append(have, engine.Parameter{Name: o.Name, Value: o.Value})
 	}
+
 	return have, nil
 }
 
@@ -221,6 +241,7 @@ func setViewOptions(have []engine.Parameter, set []parser.RelOption) ([]engine.P
 func (s *executor) alterView(t *engine.Table, c *parser.AlterTableCmd) (err error) {
 	next, changed := t.Clone(), *t.View
 	next.View = &changed
+
 	switch {
 	case c.Kind == parser.AlterSetDefault || c.Kind == parser.AlterDropDefault:
 		return (&tableMaker{s: s, table: next}).alterColumn(c)
@@ -235,9 +256,11 @@ func (s *executor) alterView(t *engine.Table, c *parser.AlterTableCmd) (err erro
 	default:
 		changed.Options = withoutOptions(changed.Options, c.RelOptions)
 	}
+
 	if err := query.CheckViewOption(s.Evaluator(), next); err != nil {
 		return err
 	}
+
 	return s.Changes().Put(next)
 }
 
@@ -250,6 +273,7 @@ func (s *executor) rejectViewed(t *engine.Table, column int16) (err error) {
 		}
 		return err == nil
 	})
+
 	return err
 }
 

@@ -26,25 +26,30 @@ func Run(stmt *parser.ExplainStmt, plan func(nullability bool) (*query.PlanNode,
 	if err != nil {
 		return nil, err
 	}
+
 	began := time.Now()
 	node, err := plan(o.verbose && o.format == "json" && !o.analyze)
 	if err != nil {
 		return nil, err
 	}
+
 	x := &report{node: node, planning: millis(time.Since(began))}
 	if !o.analyze {
 		return o.show(x), nil
 	}
+
 	switch stmt.Query.(type) {
 	case *parser.ExecuteStmt, *parser.DeclareCursorStmt:
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support EXPLAIN ANALYZE for EXECUTE or DECLARE statements").
 			WithHint("Run EXPLAIN ANALYZE on the underlying query instead.")
 	}
+
 	if node != nil {
 		if err := x.measure(start); err != nil {
 			return nil, err
 		}
 	}
+
 	return o.show(x), nil
 }
 
@@ -57,7 +62,9 @@ func (x *report) measure(start func() (query.Rows, error)) error {
 		x.first = x.total
 		return err
 	}
+
 	defer rows.Close()
+
 	for {
 		row, err := rows.Next()
 		if err != nil {
@@ -70,6 +77,7 @@ func (x *report) measure(start func() (query.Rows, error)) error {
 			x.total = millis(time.Since(began))
 			return nil
 		}
+
 		x.rows++
 	}
 }
@@ -98,6 +106,7 @@ func readOptions(list []parser.ExplainOption) (*options, error) {
 				return o, sqlstate.Errorf(sqlstate.SyntaxError, "%s requires a Boolean value", name)
 			}
 			on[name] = v
+
 		case "format":
 			switch e.Value {
 			case "text", "json", "xml", "yaml":
@@ -107,24 +116,29 @@ func readOptions(list []parser.ExplainOption) (*options, error) {
 			default:
 				return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized value for EXPLAIN option \"format\": \"%s\"", e.Value).At(int(e.Pos))
 			}
+
 		case "generic_plan", "memory", "serialize":
 			return o, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the EXPLAIN option %s", strings.ToUpper(name)).
 				WithHint("Omit the option.").At(int(e.Pos))
+
 		default:
 			return o, sqlstate.Errorf(sqlstate.SyntaxError, "unrecognized EXPLAIN option \"%s\"", e.Name).At(int(e.Pos))
 		}
 	}
+
 	for _, needs := range []string{"wal", "timing"} {
 		if on[needs] && !on["analyze"] {
 			return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "EXPLAIN option %s requires ANALYZE", strings.ToUpper(needs))
 		}
 	}
+
 	unless := func(name string, otherwise bool) bool {
 		if v, set := on[name]; set {
 			return v
 		}
 		return otherwise
 	}
+
 	o.analyze, o.costs, o.verbose = on["analyze"], on["costs"], on["verbose"]
 	o.timing, o.summary = unless("timing", o.analyze), unless("summary", o.analyze)
 	return o, nil
@@ -145,5 +159,6 @@ func ColumnType(list []parser.ExplainOption) pgtypes.OID {
 			}
 		}
 	}
+
 	return typ
 }

@@ -38,10 +38,12 @@ func (s *statement) Close() { s.closed = true }
 
 func (s *statement) explain(t *testing.T, sql string) (out string, err error) {
 	t.Helper()
+
 	parsed, err := parser.Parse(sql)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	synctest.Test(t, func(*testing.T) {
 		var lines []string
 		lines, err = Run(parsed.Stmts[0].Stmt.(*parser.ExplainStmt),
@@ -53,8 +55,10 @@ func (s *statement) explain(t *testing.T, sql string) (out string, err error) {
 				s.started = true
 				return s, nil
 			})
+
 		out = strings.Join(lines, "\n")
 	})
+
 	return out, err
 }
 
@@ -115,6 +119,7 @@ func TestStructuredFormatsEscapeText(t *testing.T) {
 		Filter string
 		Plans  []node `xml:"Plans>Plan"`
 	}
+
 	var fromJSON []struct{ Plan node }
 	var fromXML struct {
 		Plan node `xml:"Query>Plan"`
@@ -128,6 +133,7 @@ func TestStructuredFormatsEscapeText(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", format, err, out)
 		}
 	}
+
 	for _, root := range []node{fromJSON[0].Plan, fromXML.Plan} {
 		if len(root.Plans) != 1 || root.Plans[0].Filter != `("a&b" < 1)` {
 			t.Errorf("decoded %+v", root)

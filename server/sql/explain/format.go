@@ -47,9 +47,11 @@ func (o *options) properties(n *query.PlanNode, x *report) []property {
 	for _, p := range n.Strategy {
 		list = append(list, quoted(p[0], p[1]))
 	}
+
 	if n.Relationship != "" {
 		list = append(list, quoted("Parent Relationship", n.Relationship))
 	}
+
 	list = append(list, property{key: "Parallel Aware", raw: "false"}, property{key: "Async Capable", raw: "false"})
 	for _, p := range n.About {
 		list = append(list, quoted(p[0], p[1]))
@@ -57,19 +59,23 @@ func (o *options) properties(n *query.PlanNode, x *report) []property {
 			list = append(list, quoted("Schema", n.Schema))
 		}
 	}
+
 	if o.costs {
 		list = append(list, property{key: "Startup Cost", raw: fmt.Sprintf("%.2f", n.Start)}, property{key: "Total Cost", raw: fmt.Sprintf("%.2f", n.Total)},
 			property{key: "Plan Rows", raw: fmt.Sprintf("%.0f", n.Rows)}, property{key: "Plan Width", raw: fmt.Sprint(n.Width)})
 	}
+
 	if o.analyze && n == x.node {
 		if o.timing {
 			list = append(list, property{key: "Actual Startup Time", raw: x.first}, property{key: "Actual Total Time", raw: x.total})
 		}
 		list = append(list, property{key: "Actual Rows", raw: fmt.Sprint(x.rows)}, property{key: "Actual Loops", raw: "1"})
 	}
+
 	if o.verbose && n.Output != nil {
 		list = append(list, property{key: "Output", list: n.Output})
 	}
+
 	for _, d := range n.Details {
 		if d.List != nil {
 			list = append(list, property{key: d.Key, list: d.List})
@@ -77,9 +83,11 @@ func (o *options) properties(n *query.PlanNode, x *report) []property {
 			list = append(list, quoted(d.Key, d.Text))
 		}
 	}
+
 	if n.Type == "Append" {
 		list = append(list, property{key: "Subplans Removed", raw: "0"})
 	}
+
 	if len(n.Children) > 0 {
 		plans := property{key: "Plans", item: "Plan", many: true}
 		for _, c := range n.Children {
@@ -87,6 +95,7 @@ func (o *options) properties(n *query.PlanNode, x *report) []property {
 		}
 		list = append(list, plans)
 	}
+
 	return list
 }
 
@@ -96,12 +105,14 @@ func (o *options) tree(x *report) []property {
 	if o.summary {
 		list = append(list, property{key: "Planning Time", raw: x.planning})
 	}
+
 	if o.analyze {
 		list = append(list, property{key: "Triggers", item: "Trigger", many: true})
 		if o.summary {
 			list = append(list, property{key: "Execution Time", raw: x.total})
 		}
 	}
+
 	return list
 }
 
@@ -117,6 +128,7 @@ func (o *options) show(x *report) []string {
 			writeJSON(&b, o.tree(x), 2)
 		}
 		b.WriteString("\n]")
+
 	case "yaml":
 		b.WriteString("- ")
 		if x.node == nil {
@@ -124,6 +136,7 @@ func (o *options) show(x *report) []string {
 		} else {
 			writeYAML(&b, o.tree(x), 2)
 		}
+
 	case "xml":
 		b.WriteString("<explain xmlns=\"http://www.postgresql.org/2009/explain\">\n")
 		if x.node == nil {
@@ -133,10 +146,13 @@ func (o *options) show(x *report) []string {
 			writeXML(&b, o.tree(x), 4)
 			b.WriteString("  </Query>\n")
 		}
+
 		b.WriteString("</explain>")
+
 	default:
 		return o.lines(x)
 	}
+
 	return []string{b.String()}
 }
 
@@ -144,6 +160,7 @@ func (o *options) lines(x *report) []string {
 	if x.node == nil {
 		return []string{noPlan}
 	}
+
 	lines := o.nodeLines(nil, x.node, 0, x)
 	if o.summary {
 		lines = append(lines, "Planning Time: "+x.planning+" ms")
@@ -151,6 +168,7 @@ func (o *options) lines(x *report) []string {
 			lines = append(lines, "Execution Time: "+x.total+" ms")
 		}
 	}
+
 	return lines
 }
 
@@ -160,6 +178,7 @@ func (o *options) nodeLines(lines []string, n *query.PlanNode, depth int, x *rep
 		prefix = strings.Repeat("      ", depth-1) + "  ->  "
 		below = strings.Repeat("      ", depth) + "  "
 	}
+
 	line := prefix + n.Text
 	if o.verbose && n.Type == "Function Scan" {
 		line = strings.Replace(line, " on ", " on "+parser.QuoteIdent(n.Schema)+".", 1)
@@ -167,6 +186,7 @@ func (o *options) nodeLines(lines []string, n *query.PlanNode, depth int, x *rep
 	if o.costs {
 		line += fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%d)", n.Start, n.Total, n.Rows, n.Width)
 	}
+
 	if o.analyze && n == x.node {
 		line += " (actual "
 		if o.timing {
@@ -174,16 +194,20 @@ func (o *options) nodeLines(lines []string, n *query.PlanNode, depth int, x *rep
 		}
 		line += fmt.Sprintf("rows=%d loops=1)", x.rows)
 	}
+
 	lines = append(lines, line)
 	if o.verbose && n.Output != nil {
 		lines = append(lines, below+"Output: "+strings.Join(n.Output, ", "))
 	}
+
 	for _, d := range n.Details {
 		lines = append(lines, below+d.Key+": "+d.Text+strings.Join(d.List, ", "))
 	}
+
 	for _, c := range n.Children {
 		lines = o.nodeLines(lines, c, depth+1, x)
 	}
+
 	return lines
 }
 
@@ -207,22 +231,28 @@ func writeJSONList(b *strings.Builder, list []string) {
 func writeJSON(b *strings.Builder, group []property, indent int) {
 	in := "\n" + strings.Repeat(" ", indent+2)
 	b.WriteString("{")
+
 	for i, p := range group {
 		if i > 0 {
 			b.WriteString(",")
 		}
+
 		b.WriteString(in)
 		writeJSONText(b, p.key)
 		b.WriteString(": ")
+
 		switch {
 		case p.text != nil:
 			writeJSONText(b, *p.text)
+
 		case p.list != nil:
 			b.WriteString("[")
 			writeJSONList(b, p.list)
 			b.WriteString("]")
+
 		case p.group != nil:
 			writeJSON(b, p.group, indent+2)
+
 		case p.many:
 			b.WriteString("[")
 			for k, g := range p.groups {
@@ -232,11 +262,14 @@ func writeJSON(b *strings.Builder, group []property, indent int) {
 				b.WriteString(in + "  ")
 				writeJSON(b, g, indent+4)
 			}
+
 			b.WriteString(in + "]")
+
 		default:
 			b.WriteString(p.raw)
 		}
 	}
+
 	b.WriteString("\n" + strings.Repeat(" ", indent) + "}")
 }
 
@@ -247,7 +280,9 @@ func writeYAML(b *strings.Builder, group []property, indent int) {
 		if i > 0 {
 			b.WriteString(in)
 		}
+
 		b.WriteString(p.key + ": ")
+
 		switch {
 		case p.text != nil:
 			writeJSONText(b, *p.text)
@@ -286,16 +321,19 @@ func writeXML(b *strings.Builder, group []property, indent int) {
 			b.WriteString(in + "<" + tag + ">" + p.raw + "</" + tag + ">\n")
 			continue
 		}
+
 		b.WriteString(in + "<" + tag + ">\n")
 		for _, text := range p.list {
 			b.WriteString(in + "  <Item>" + xmlText.Replace(text) + "</Item>\n")
 		}
+
 		writeXML(b, p.group, indent+2)
 		for _, g := range p.groups {
 			b.WriteString(in + "  <" + p.item + ">\n")
 			writeXML(b, g, indent+4)
 			b.WriteString(in + "  </" + p.item + ">\n")
 		}
+
 		b.WriteString(in + "</" + tag + ">\n")
 	}
 }

@@ -20,6 +20,7 @@ func init() {
 			return pgtypes.NewBool(a[0].Text() == a[1].Text()), nil
 		},
 	})
+
 	registerAnySize(map[string]Func{
 		"aclcontains": func(s Session, _ *Call, a []Value) (Value, error) {
 			for _, e := range a[0].Array().Elems {
@@ -31,6 +32,7 @@ func init() {
 			return pgtypes.NewBool(false), nil
 		},
 	})
+
 	registerAnySizeSets(map[string]SetFunc{"aclexplode": aclExplode})
 }
 
@@ -54,12 +56,14 @@ func aclExplode(s Session, c *Call, a []Value) (Set, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		item.Granted.Each(func(p acl.Privileges) bool {
 			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewInt(int64(item.Grantor)), pgtypes.NewInt(int64(item.Grantee)),
 				pgtypes.NewText(p.Name()), pgtypes.NewBool(item.Option&p != 0)}))
 			return true
 		})
 	}
+
 	return fromNewList(s, rows)
 }
 
@@ -79,9 +83,11 @@ func makeACLItem(s Session, _ *Call, a []Value) (Value, error) {
 	if !ok {
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized privilege type: "%s"`, a[2].Text())
 	}
+
 	item.Granted = p
 	if a[3].Bool() {
 		item.Option = item.Granted
 	}
+
 	return pgtypes.NewText(namespace.FormatACLItem(s, item)), nil
 }

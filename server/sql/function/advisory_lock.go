@@ -32,6 +32,7 @@ func init() {
 			return pgtypes.NewText(""), nil
 		},
 	}
+
 	for _, arguments := range []string{"int8", "int4"} {
 		for _, shared := range []string{"", "shared_"} {
 			for _, name := range []string{"pg_advisory_lock_", "pg_advisory_xact_lock_", "pg_try_advisory_lock_", "pg_try_advisory_xact_lock_"} {
@@ -42,6 +43,7 @@ func init() {
 			list["pg_advisory_unlock_"+shared+arguments] = advisoryUnlock(shared != "")
 		}
 	}
+
 	register(list)
 }
 

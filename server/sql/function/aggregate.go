@@ -128,14 +128,17 @@ func (s *stringAcc) Add(args []Value) error {
 	if args[0].IsNull() {
 		return nil
 	}
+
 	between := ""
 	if s.any && !args[1].IsNull() {
 		between = args[1].Text()
 	}
+
 	s.any = true
 	mark := s.m.Mark()
 	s.b = s.m.Write(s.m.Write(s.b, between), args[0].Text())
 	s.m.Release(mark)
+
 	return s.grown(cap(s.b))
 }
 
@@ -162,6 +165,7 @@ func (a *arrayAcc) Result() (Value, error) {
 	if a.elems == nil {
 		return Value{}, nil
 	}
+
 	if e := pgtypes.ElemOf(a.in); e != 0 {
 		mark := a.s.Meter().Mark()
 		a.s.Meter().Grow(StackedSize(a.elems))
@@ -172,6 +176,7 @@ func (a *arrayAcc) Result() (Value, error) {
 		}
 		return v, a.s.Made(v)
 	}
+
 	return pgtypes.List(a.in, a.elems), nil
 }
 
@@ -199,6 +204,7 @@ func (s *sumAcc) Result() (Value, error) {
 	if s.avg {
 		return s.sum.Average(s.in, s.n)
 	}
+
 	return s.sum.Result(s.in)
 }
 
@@ -215,6 +221,7 @@ func AccumulateArrays(elem pgtypes.OID, parts []Value) (Value, error) {
 			return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot accumulate arrays of different dimensionality")
 		}
 	}
+
 	return StackArrays(elem, parts)
 }
 
@@ -238,18 +245,22 @@ func StackArrays(elem pgtypes.OID, parts []Value) (Value, error) {
 		if p.IsNull() {
 			continue
 		}
+
 		a := p.Array()
 		if len(a.Dims) == 0 {
 			continue
 		}
+
 		if count == 0 {
 			dims, out.Elems = a.Dims, make([]Value, 0, StackedSize(parts)/budget.ValueSize)
 		} else if !equalDims(dims, a.Dims) {
 			return Value{}, mismatch
 		}
+
 		out.Elems = append(out.Elems, a.Elems...)
 		count++
 	}
+
 	if count == 0 {
 		return pgtypes.NewArray(out), nil
 	}
@@ -260,6 +271,7 @@ func StackArrays(elem pgtypes.OID, parts []Value) (Value, error) {
 		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
 			"number of array dimensions (%d) exceeds the maximum allowed (%d)", len(dims)+1, pgtypes.MaxDims)
 	}
+
 	out.Dims = append([]pgtypes.Dim{{Len: int32(count), Lower: 1}}, dims...)
 	return pgtypes.NewArray(out), nil
 }
@@ -268,10 +280,12 @@ func equalDims(a, b []pgtypes.Dim) bool {
 	if len(a) != len(b) {
 		return false
 	}
+
 	for i := range a {
 		if a[i] != b[i] {
 			return false
 		}
 	}
+
 	return true
 }

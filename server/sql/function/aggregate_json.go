@@ -38,6 +38,7 @@ func (j *jsonAcc) Add(args []Value) error {
 			j.w.write("\n ")
 		}
 	}
+
 	j.w.value(j.typ, args[0], false)
 	j.w.m.Release(mark)
 	return j.grown(cap(j.w.dst))
@@ -64,14 +65,17 @@ func (j *jsonObjectAcc) Add(args []Value) error {
 	if args[0].IsNull() {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "field name must not be null")
 	}
+
 	if j.w.dst == nil {
 		j.w.write("{ ")
 	} else {
 		j.w.write(", ")
 	}
+
 	if err := j.w.key(j.call.Args[0], args[0]); err != nil {
 		return err
 	}
+
 	j.w.write(" : ")
 	j.w.value(j.call.Args[1], args[1], false)
 	j.w.m.Release(mark)
@@ -92,11 +96,13 @@ func madeBy(s Session, written []byte, end string, jsonb bool) (Value, error) {
 	w := jsonWriter{m: m, dst: meter.Concat(m, written, []byte(end))}
 	v, err := w.result(jsonb)
 	m.Release(mark)
+
 	if err == nil {
 		err = s.Made(v)
 	}
 	if err != nil {
 		return Value{}, err
 	}
+
 	return v, nil
 }

@@ -14,10 +14,12 @@ func init() {
 		aggregates[name+"_pop"] = spread(false, root)
 		aggregates[name+"_samp"] = spread(true, root)
 	}
+
 	aggregates["variance"], aggregates["stddev"] = spread(true, false), spread(true, true)
 	for name, result := range regressions {
 		aggregates[name] = func(Session, *Call, *budget.Share) Accumulator { return &regressionAcc{result: result} }
 	}
+
 	for name, f := range map[string]func(a, b int64) int64{
 		"bit_and": func(a, b int64) int64 { return a & b },
 		"bit_or":  func(a, b int64) int64 { return a | b },
@@ -75,10 +77,12 @@ func (s *floatSpreadAcc) Result() (Value, error) {
 	if n <= 0 {
 		return Value{}, nil
 	}
+
 	v := s.m.XX / n
 	if s.root {
 		v = math.Sqrt(v)
 	}
+
 	return pgtypes.NewFloat(v), nil
 }
 
@@ -113,10 +117,12 @@ func (r *regressionAcc) Add(args []Value) error {
 	if args[0].IsNull() || args[1].IsNull() {
 		return nil
 	}
+
 	r.n++
 	if r.result == nil {
 		return nil
 	}
+
 	return r.m.Add(args[1].Float(), args[0].Float())
 }
 
@@ -130,6 +136,7 @@ func (r *regressionAcc) Result() (Value, error) {
 	if f, ok := r.result(&r.m); ok {
 		return pgtypes.NewFloat(f), nil
 	}
+
 	return Value{}, nil
 }
 
@@ -156,6 +163,7 @@ func (b *bitAcc) Add(args []Value) (err error) {
 	default:
 		b.got = pgtypes.NewInt(b.integers(b.got.Int(), args[0].Int()))
 	}
+
 	return err
 }
 

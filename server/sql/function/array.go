@@ -81,10 +81,12 @@ func arrayDims(_ Session, _ *Call, a []Value) (Value, error) {
 	if len(a[0].Array().Dims) == 0 {
 		return Value{}, nil
 	}
+
 	var b strings.Builder
 	for _, d := range a[0].Array().Dims {
 		fmt.Fprintf(&b, "[%d:%d]", d.Lower, int64(d.Lower)+int64(d.Len)-1)
 	}
+
 	return pgtypes.NewText(b.String()), nil
 }
 
@@ -102,11 +104,13 @@ func appendElement(m *meter.Meter, c *Call, arr, v Value, front bool) (Value, er
 		}
 		out.Elems = in.Elems
 	}
+
 	if front {
 		out.Elems = meter.Concat(m, []Value{v}, out.Elems)
 	} else {
 		out.Elems = meter.Concat(m, out.Elems, []Value{v})
 	}
+
 	out.Dims = []pgtypes.Dim{{Len: int32(len(out.Elems)), Lower: lower}}
 	return pgtypes.NewArray(out), nil
 }
@@ -120,6 +124,7 @@ func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 	case a[1].IsNull():
 		return a[0], nil
 	}
+
 	x, y := a[0].Array(), a[1].Array()
 	if len(x.Dims) == 0 {
 		return a[1], nil
@@ -127,10 +132,12 @@ func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 	if len(y.Dims) == 0 {
 		return a[0], nil
 	}
+
 	out := &pgtypes.Array{Elem: x.Elem, Elems: meter.Concat(s.Meter(), x.Elems, y.Elems)}
 	incompatible := func(detail string) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot concatenate incompatible arrays").WithDetail("%s", detail)
 	}
+
 	xd, yd := x.Dims, y.Dims
 	switch {
 	case len(xd) == len(yd):
@@ -145,6 +152,7 @@ func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 	default:
 		return incompatible(fmt.Sprintf("Arrays of %d and %d dimensions are not compatible for concatenation.", len(xd), len(yd)))
 	}
+
 	return pgtypes.NewArray(out), nil
 }
 
@@ -152,11 +160,13 @@ func sameLengths(a, b []pgtypes.Dim) bool {
 	if len(a) != len(b) {
 		return false
 	}
+
 	for i := range a {
 		if a[i].Len != b[i].Len {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -169,6 +179,7 @@ func indexOf(m *meter.Meter, a *pgtypes.Array, v Value, from int) int {
 			return i
 		}
 	}
+
 	return -1
 }
 
@@ -192,6 +203,7 @@ func arrayPosition(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
+
 	arr := a[0].Array()
 	if err := oneDimension(arr, "searching for elements in"); err != nil {
 		return Value{}, err
@@ -199,6 +211,7 @@ func arrayPosition(s Session, _ *Call, a []Value) (Value, error) {
 	if len(arr.Dims) == 0 {
 		return Value{}, nil
 	}
+
 	from := int64(0)
 	if len(a) > 2 {
 		if a[2].IsNull() {
@@ -206,10 +219,12 @@ func arrayPosition(s Session, _ *Call, a []Value) (Value, error) {
 		}
 		from = max(0, a[2].Int()-int64(arr.Dims[0].Lower))
 	}
+
 	i := indexOf(s.Meter(), arr, a[1], int(min(from, int64(len(arr.Elems)))))
 	if i < 0 {
 		return Value{}, nil
 	}
+
 	return pgtypes.NewInt(int64(arr.Dims[0].Lower) + int64(i)), nil
 }
 
@@ -218,14 +233,17 @@ func arrayPositions(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
+
 	arr := a[0].Array()
 	if err := oneDimension(arr, "searching for elements in"); err != nil {
 		return Value{}, err
 	}
+
 	var out []Value
 	for i := indexOf(s.Meter(), arr, a[1], 0); i >= 0; i = indexOf(s.Meter(), arr, a[1], i+1) {
 		out = meter.Append(s.Meter(), out, pgtypes.NewInt(int64(arr.Dims[0].Lower)+int64(i)))
 	}
+
 	return pgtypes.List(pgtypes.Int4, out), nil
 }
 
@@ -242,6 +260,7 @@ func trimArray(_ Session, _ *Call, a []Value) (Value, error) {
 	if n == size {
 		return pgtypes.NewArray(&pgtypes.Array{Elem: arr.Elem}), nil
 	}
+
 	each := int64(len(arr.Elems)) / size
 	out := &pgtypes.Array{Elem: arr.Elem, Dims: append([]pgtypes.Dim(nil), arr.Dims...), Elems: arr.Elems[:each*(size-n)]}
 	out.Dims[0] = pgtypes.Dim{Len: int32(size - n), Lower: 1}
@@ -253,11 +272,13 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 	wrong := func(detail string) error {
 		return sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts").WithDetail("%s", detail)
 	}
+
 	for _, list := range a[1:] {
 		if list.IsNull() {
 			return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "dimension array or low bound array cannot be null")
 		}
 	}
+
 	for _, list := range a[1:] {
 		if len(list.Array().Dims) > 1 {
 			return Value{}, wrong("Dimension array must be one dimensional.")
@@ -266,6 +287,7 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 			return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "dimension values cannot be null")
 		}
 	}
+
 	lengths := a[1].Array().Elems
 	if len(lengths) > pgtypes.MaxDims {
 		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
@@ -274,6 +296,7 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 	if len(a) > 2 && len(a[2].Array().Elems) != len(lengths) {
 		return Value{}, wrong("Low bound array has different size than dimensions array.")
 	}
+
 	out := &pgtypes.Array{Elem: pgtypes.ElemOf(c.Result)}
 	total := int64(min(len(lengths), 1))
 	for i, n := range lengths {
@@ -281,6 +304,7 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 		if len(a) > 2 {
 			d.Lower = int32(a[2].Array().Elems[i].Int())
 		}
+
 		total *= n.Int()
 		if n.Int() < 0 || total > pgtypes.MaxArraySize {
 			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", pgtypes.MaxArraySize)
@@ -288,17 +312,21 @@ func arrayFill(s Session, c *Call, a []Value) (Value, error) {
 		if int64(d.Lower)+n.Int() > math.MaxInt32 {
 			return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array lower bound is too large: %d", d.Lower)
 		}
+
 		out.Dims = append(out.Dims, d)
 	}
+
 	if total == 0 {
 		out.Dims = nil
 		return pgtypes.NewArray(out), nil
 	}
+
 	m := s.Meter()
 	out.Elems = meter.Reserve[Value](m, nil, int(total))
 	for range total {
 		out.Elems = meter.Append(m, out.Elems, a[0])
 	}
+
 	return pgtypes.NewArray(out), nil
 }
 
@@ -306,22 +334,26 @@ func arrayRemove(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
+
 	arr := a[0].Array()
 	if err := oneDimension(arr, "removing elements from"); err != nil {
 		return Value{}, err
 	}
+
 	out := &pgtypes.Array{Elem: arr.Elem}
 	for i, v := range arr.Elems {
 		if indexOf(s.Meter(), &pgtypes.Array{Elem: arr.Elem, Elems: arr.Elems[i : i+1]}, a[1], 0) < 0 {
 			out.Elems = meter.Append(s.Meter(), out.Elems, v)
 		}
 	}
+
 	if len(out.Elems) == len(arr.Elems) {
 		return a[0], nil
 	}
 	if len(out.Elems) > 0 {
 		out.Dims = []pgtypes.Dim{{Len: int32(len(out.Elems)), Lower: arr.Dims[0].Lower}}
 	}
+
 	return pgtypes.NewArray(out), nil
 }
 
@@ -329,6 +361,7 @@ func arrayReplace(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
+
 	arr := a[0].Array()
 	out := &pgtypes.Array{Elem: arr.Elem, Dims: arr.Dims, Elems: meter.Concat(s.Meter(), arr.Elems)}
 	for i := range out.Elems {
@@ -336,6 +369,7 @@ func arrayReplace(s Session, _ *Call, a []Value) (Value, error) {
 			out.Elems[i] = a[2]
 		}
 	}
+
 	return pgtypes.NewArray(out), nil
 }
 
@@ -344,6 +378,7 @@ func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() || a[1].IsNull() {
 		return Value{}, nil
 	}
+
 	arr := a[0].Array()
 	var b []byte
 	m, first := s.Meter(), true
@@ -356,12 +391,15 @@ func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 			}
 			s = a[2].Text()
 		}
+
 		if !first {
 			b = m.Write(b, a[1].Text())
 		}
+
 		first = false
 		b = m.Write(b, s)
 	}
+
 	return pgtypes.NewText(meter.String(b)), nil
 }
 
@@ -370,6 +408,7 @@ func textToArray(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
+
 	var elems []Value
 	m := s.Meter()
 	add := func(field string) {
@@ -379,6 +418,7 @@ func textToArray(s Session, _ *Call, a []Value) (Value, error) {
 		}
 		elems = meter.Append(m, elems, v)
 	}
+
 	switch text := a[0].Text(); {
 	case text == "":
 	case a[1].IsNull():
@@ -393,6 +433,7 @@ func textToArray(s Session, _ *Call, a []Value) (Value, error) {
 			add(field)
 		}
 	}
+
 	return pgtypes.List(pgtypes.Text, elems), nil
 }
 
@@ -405,6 +446,7 @@ func bucketArray(s Session, c *Call, a []Value) (Value, error) {
 	if slices.ContainsFunc(bounds.Elems, Value.IsNull) {
 		return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "thresholds array must not contain NULLs")
 	}
+
 	return pgtypes.NewInt(int64(sort.Search(len(bounds.Elems), func(i int) bool {
 		return pgtypes.CompareMetered(s.Meter(), c.Args[0], a[0], bounds.Elems[i]) < 0
 	}))), nil

@@ -34,11 +34,13 @@ func firstDimension(m *meter.Meter, in *pgtypes.Array) []int {
 	if len(in.Dims) == 0 {
 		return nil
 	}
+
 	m.Grow(8 * int(in.Dims[0].Len))
 	order := make([]int, in.Dims[0].Len)
 	for i := range order {
 		order[i] = i
 	}
+
 	return order
 }
 
@@ -56,10 +58,12 @@ func reordered(m *meter.Meter, in *pgtypes.Array, order []int) Value {
 		out.Dims[0].Len = int32(len(order))
 		out.Elems = meter.Reserve(m, out.Elems, len(order)*len(subarray(in, 0)))
 	}
+
 	for _, position := range order {
 		m.Tick(meter.Step)
 		out.Elems = append(out.Elems, subarray(in, position)...)
 	}
+
 	return pgtypes.NewArray(out)
 }
 
@@ -79,10 +83,12 @@ func arraySample(s Session, _ *Call, a []Value) (Value, error) {
 	if n < 0 || n > len(order) {
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "sample size must be between 0 and %d", len(order))
 	}
+
 	out := reordered(s.Meter(), a[0].Array(), sample(s.Meter(), order, n))
 	if n > 0 {
 		out.Array().Dims[0].Lower = 1
 	}
+
 	return out, nil
 }
 
@@ -93,10 +99,12 @@ func arraySort(s Session, _ *Call, a []Value) (Value, error) {
 	if len(a) > 1 && a[1].Bool() {
 		direction = -1
 	}
+
 	nulls := 1 // The result of comparing NULL with another value, before the direction is applied.
 	if len(a) > 2 && len(in.Dims) == 1 && a[2].Bool() != a[1].Bool() {
 		nulls = -1
 	}
+
 	m := s.Meter()
 	compare := func(x, y Value) int {
 		m.Tick(meter.Step)
@@ -108,8 +116,10 @@ func arraySort(s Session, _ *Call, a []Value) (Value, error) {
 		case y.IsNull():
 			return -nulls
 		}
+
 		return pgtypes.CompareMetered(m, in.Elem, x, y)
 	}
+
 	slices.SortStableFunc(order, func(i, k int) int { return direction * slices.CompareFunc(subarray(in, i), subarray(in, k), compare) })
 	return reordered(s.Meter(), in, order), nil
 }

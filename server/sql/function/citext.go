@@ -11,6 +11,7 @@ func init() {
 			return result(pgtypes.CompareMetered(s.Meter(), c.Fn.Args[0], a[0], a[1]), a), nil
 		}
 	}
+
 	extreme := func(sign int) Func {
 		return compare(func(order int, a []Value) Value {
 			if order*sign > 0 {
@@ -19,6 +20,7 @@ func init() {
 			return a[1]
 		})
 	}
+
 	list := map[string]Func{
 		"citext_cmp":     compare(func(order int, _ []Value) Value { return pgtypes.NewInt(int64(order)) }),
 		"citext_smaller": extreme(-1),
@@ -27,5 +29,6 @@ func init() {
 	for name, test := range scalar.Tests {
 		list["citext_"+name] = compare(func(order int, _ []Value) Value { return pgtypes.NewBool(test(order)) })
 	}
+
 	registerAnySize(list)
 }

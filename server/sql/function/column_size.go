@@ -28,6 +28,7 @@ func columnSize(s Session, c *Call, a []Value) (Value, error) {
 	case typ == pgtypes.Unknown:
 		return pgtypes.NewInt(int64(len(a[0].Text()) + 1)), nil
 	}
+
 	size, err := valueSize(s.Meter(), typ, a[0])
 	if err != nil {
 		return Value{}, err
@@ -35,6 +36,7 @@ func columnSize(s Session, c *Call, a []Value) (Value, error) {
 	if c.Column && a[0].Record() == nil {
 		size = packed(typ, size)
 	}
+
 	return pgtypes.NewInt(int64(size)), nil
 }
 
@@ -51,6 +53,7 @@ func packed(typ pgtypes.OID, size int) int {
 func valueSize(m *meter.Meter, typ pgtypes.OID, v Value) (int, error) {
 	m.Tick(meter.Step + len(v.Text()))
 	defer m.Release(m.Mark())
+
 	t, ok := pgtypes.TypeByOID(typ)
 	switch {
 	case v.Record() != nil:
@@ -64,17 +67,20 @@ func valueSize(m *meter.Meter, typ pgtypes.OID, v Value) (int, error) {
 	case !ok || t.Category == 'P':
 		return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support pg_column_size for type %s", pgtypes.Format(typ))
 	}
+
 	switch typ {
 	case pgtypes.Bit, pgtypes.Varbit:
 		return longHeader + 4 + (len(v.Text())+7)/8, nil
 	case pgtypes.Text, pgtypes.Varchar, pgtypes.BPChar, pgtypes.Bytea, pgtypes.JSON:
 		return longHeader + len(v.Text()), nil
 	}
+
 	m.Tick(v.Size())
 	b, err := pgtypes.AppendStored(m, nil, typ, v)
 	if err != nil {
 		return 0, err
 	}
+
 	size := len(b)
 	switch typ {
 	case pgtypes.Numeric:
@@ -82,6 +88,7 @@ func valueSize(m *meter.Meter, typ pgtypes.OID, v Value) (int, error) {
 	case pgtypes.Inet, pgtypes.Cidr:
 		size -= 2 // The binary format has two bytes that are not stored: the type and the length.
 	}
+
 	return size + longHeader, nil
 }
 
@@ -102,6 +109,7 @@ func arraySize(m *meter.Meter, elem pgtypes.OID, a *pgtypes.Array) (int, error) 
 	if slices.ContainsFunc(a.Elems, Value.IsNull) {
 		size += (len(a.Elems) + 7) / 8
 	}
+
 	size = aligned(size, 'd')
 	t, _ := pgtypes.TypeByOID(elem)
 	for _, v := range a.Elems {
@@ -114,6 +122,7 @@ func arraySize(m *meter.Meter, elem pgtypes.OID, a *pgtypes.Array) (int, error) 
 		}
 		size = aligned(size+n, t.Align)
 	}
+
 	return size, nil
 }
 
@@ -125,16 +134,19 @@ func recordSize(m *meter.Meter, r *pgtypes.RecordValue) (int, error) {
 	if slices.ContainsFunc(r.Fields, Value.IsNull) {
 		start += (len(r.Fields) + 7) / 8
 	}
+
 	start = aligned(start, 'd')
 	size := 0
 	for i, v := range r.Fields {
 		if v.IsNull() {
 			continue
 		}
+
 		n, err := valueSize(m, r.Types[i], v)
 		if err != nil {
 			return 0, err
 		}
+
 		t, _ := pgtypes.TypeByOID(r.Types[i])
 		if short := packed(r.Types[i], n); short < n {
 			size += short
@@ -142,6 +154,7 @@ func recordSize(m *meter.Meter, r *pgtypes.RecordValue) (int, error) {
 			size = aligned(size, t.Align) + n
 		}
 	}
+
 	return start + size, nil
 }
 
@@ -160,9 +173,11 @@ func jsonbSize(m *meter.Meter, n *jsontree.Node, at int, whole bool) int {
 		}
 		return at
 	}
+
 	if whole { // A top-level scalar is stored as an array of one element.
 		at += header + entry
 	}
+
 	switch n.Kind {
 	case jsontree.String:
 		at += len(n.Text)
@@ -172,6 +187,7 @@ func jsonbSize(m *meter.Meter, n *jsontree.Node, at int, whole bool) int {
 			at = aligned(at, 'i') + size
 		}
 	}
+
 	return at
 }
 
@@ -185,5 +201,6 @@ func numericSize(binary []byte) int {
 	if scale > 63 || weight < -64 || weight > 63 {
 		return digits + long
 	}
+
 	return digits + short
 }

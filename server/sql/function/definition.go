@@ -53,8 +53,10 @@ func init() {
 		"pg_relation_filenode":                fileNode,
 		"pg_partition_root":                   noText,
 	})
+
 	registerAnySize(map[string]Func{"pg_collation_for": collationFor})
 	registerAnySizeSets(map[string]SetFunc{"pg_options_to_table": optionsToTable})
+
 	registerSets(map[string]SetFunc{
 		"pg_partition_ancestors":     noSet,
 		"pg_partition_tree":          noSet,
@@ -95,6 +97,7 @@ func viewText(s Session, c *Call, oid uint32, a []Value) (Value, error) {
 		text, err := s.ViewText(t, pretty(c, a), width)
 		return pgtypes.NewText(text), err
 	}
+
 	r, ok := builtin.RelationByOID(oid)
 	if !ok || r.Definition == "" {
 		return Value{}, nil
@@ -102,6 +105,7 @@ func viewText(s Session, c *Call, oid uint32, a []Value) (Value, error) {
 	if pretty(c, a) {
 		return pgtypes.NewText(r.Pretty), nil
 	}
+
 	return pgtypes.NewText(r.Definition), nil
 }
 
@@ -116,6 +120,7 @@ func ruleDefinition(s Session, c *Call, a []Value) (Value, error) {
 		text, err := s.ViewText(t, pretty(c, a), 0)
 		return ruleText(name, text), err
 	}
+
 	rules, _ := builtin.FindRelation("", "pg_rewrite")
 	for _, row := range rules.Rows() {
 		if row[0].OID() != a[0].OID() {
@@ -127,6 +132,7 @@ func ruleDefinition(s Session, c *Call, a []Value) (Value, error) {
 		}
 		return ruleText(r.Schema+"."+parser.QuoteIdent(r.Name), r.Definition), nil
 	}
+
 	return Value{}, nil
 }
 
@@ -142,10 +148,12 @@ func functionText(describe func(f *builtin.Function) (string, bool)) Func {
 		if !ok {
 			return Value{}, nil
 		}
+
 		text, ok := describe(f)
 		if !ok {
 			return Value{}, nil
 		}
+
 		return pgtypes.NewText(text), nil
 	}
 }
@@ -163,6 +171,7 @@ func functionResult(f *builtin.Function) (string, bool) {
 	case f.Set:
 		return "SETOF " + pgtypes.Format(f.Result), true
 	}
+
 	return pgtypes.Format(f.Result), true
 }
 
@@ -175,10 +184,12 @@ func functionArguments(f *builtin.Function, defaults bool) string {
 		if p.Mode == 't' {
 			continue
 		}
+
 		s := map[byte]string{'o': "OUT ", 'b': "INOUT ", 'v': "VARIADIC "}[p.Mode]
 		if p.Name != "" {
 			s += parser.QuoteIdent(p.Name) + " "
 		}
+
 		s += pgtypes.Format(p.Type)
 		if p.Mode != 'o' {
 			if n := len(f.Args) - inputs; defaults && n <= f.Defaults && len(list) == f.Defaults {
@@ -186,8 +197,10 @@ func functionArguments(f *builtin.Function, defaults bool) string {
 			}
 			inputs++
 		}
+
 		out = append(out, s)
 	}
+
 	return strings.Join(out, ", ")
 }
 
@@ -209,9 +222,11 @@ func splitDefaults(text string) []string {
 			from = i + 1
 		}
 	}
+
 	if text == "" {
 		return nil
 	}
+
 	return append(out, strings.TrimSpace(text[from:]))
 }
 
@@ -254,6 +269,7 @@ func collationFor(_ Session, c *Call, a []Value) (Value, error) {
 	if t == pgtypes.Name {
 		return pgtypes.NewText(`"C"`), nil
 	}
+
 	return pgtypes.NewText(`"default"`), nil
 }
 
@@ -264,12 +280,15 @@ func optionsToTable(_ Session, c *Call, a []Value) (Set, error) {
 		if len(options) == 0 {
 			return Value{}, false, nil
 		}
+
 		name, v, ok := strings.Cut(options[0].Text(), "=")
 		row := []Value{pgtypes.NewText(name), {}}
 		options = options[1:]
+
 		if ok {
 			row[1] = pgtypes.NewText(v)
 		}
+
 		return RecordOf(c.Out, row), true, nil
 	}, nil
 }
@@ -279,11 +298,13 @@ func indexDefinition(s Session, oid uint32, column int64, pretty bool) (Value, e
 	if ix, ok := s.Database().IndexByOID(engine.OID(oid)); ok {
 		return tableIndexDefinition(s, ix, column, pretty)
 	}
+
 	r, row := builtin.Row("pg_index", "indexrelid", oid)
 	index, ok := builtin.RelationByOID(oid)
 	if row == nil || !ok {
 		return Value{}, nil
 	}
+
 	table, _ := builtin.RelationByOID(row[r.ColumnAt("indrelid")].OID())
 	classes := row[r.ColumnAt("indclass")].Array().Elems
 	var cols []string
@@ -294,16 +315,19 @@ func indexDefinition(s Session, oid uint32, column int64, pretty bool) (Value, e
 		}
 		cols = append(cols, col)
 	}
+
 	if column != 0 {
 		if column > int64(len(cols)) || column < 0 {
 			return pgtypes.NewText(""), nil
 		}
 		return pgtypes.NewText(cols[column-1]), nil
 	}
+
 	unique := ""
 	if row[r.ColumnAt("indisunique")].Bool() {
 		unique = "UNIQUE "
 	}
+
 	return pgtypes.NewText("CREATE " + unique + "INDEX " + parser.QuoteIdent(index.Name) + " ON " + table.Schema + "." +
 		parser.QuoteIdent(table.Name) + " USING btree (" + strings.Join(cols, ", ") + ")"), nil
 }
@@ -313,28 +337,34 @@ func constraintDefinition(s Session, call *Call, a []Value) (Value, error) {
 	if t, c := findConstraint(s, engine.OID(a[0].OID())); c != nil {
 		return pgtypes.NewText(namespace.NameObjects(s, tableConstraint(s, t, c, pretty(call, a)))), nil
 	}
+
 	if d, c := domainConstraint(s, engine.OID(a[0].OID())); c != nil {
 		shown := *c
 		shown.Check = s.ShownCheck(c.Check, d, pretty(call, a))
 		return pgtypes.NewText(namespace.NameObjects(s, tableConstraint(s, nil, &shown, false))), nil
 	}
+
 	r, row := builtin.Row("pg_constraint", "oid", a[0].OID())
 	if row == nil {
 		return Value{}, nil
 	}
+
 	kind := row[r.ColumnAt("contype")].Text()
 	if kind == "c" {
 		return pgtypes.NewText("CHECK (" + row[r.ColumnAt("conbin")].Text() + ")"), nil
 	}
+
 	what := map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE"}[kind]
 	table, ok := builtin.RelationByOID(row[r.ColumnAt("conrelid")].OID())
 	if what == "" || !ok {
 		return Value{}, nil
 	}
+
 	var cols []string
 	for _, k := range row[r.ColumnAt("conkey")].Array().Elems {
 		cols = append(cols, parser.QuoteIdent(table.Columns[k.Int()-1].Name))
 	}
+
 	return pgtypes.NewText(what + " (" + strings.Join(cols, ", ") + ")"), nil
 }
 

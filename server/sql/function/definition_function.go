@@ -23,30 +23,37 @@ func functionDefinition(fn *builtin.Function) (string, bool) {
 	if row == nil || fn.Kind == 'a' {
 		return "", false
 	}
+
 	col := func(name string) pgtypes.Value { return row[r.ColumnAt(name)] }
 	var b strings.Builder
 	b.WriteString("CREATE OR REPLACE FUNCTION " + parser.QuoteIdent(fn.Schema) + "." + parser.QuoteIdent(fn.Name) + "(" + functionArguments(fn, true) + ")\n")
 	result, _ := functionResult(fn)
 	_, lang := builtin.Row("pg_language", "oid", col("prolang").OID())
 	b.WriteString(" RETURNS " + result + "\n LANGUAGE " + parser.QuoteIdent(lang[1].Text()) + "\n")
+
 	words := traits(fn, col)
 	if len(words) > 0 {
 		b.WriteString(" " + strings.Join(words, " ") + "\n")
 	}
+
 	switch body := fn.Body; {
 	case strings.HasPrefix(body, "RETURN"), strings.HasPrefix(body, "BEGIN"):
 		b.WriteString(body + "\n")
+
 	default:
 		b.WriteString("AS ")
 		if bin := col("probin"); !bin.IsNull() {
 			b.WriteString("'" + bin.Text() + "', ")
 		}
+
 		tag := "$function$"
 		if fn.Kind == 'p' {
 			tag = "$procedure$"
 		}
+
 		b.WriteString(tag + col("prosrc").Text() + tag + "\n")
 	}
+
 	return b.String(), true
 }
 
@@ -56,6 +63,7 @@ func traits(fn *builtin.Function, col func(string) pgtypes.Value) []string {
 	if fn.Kind == 'w' {
 		words = append(words, "WINDOW")
 	}
+
 	words = append(words, map[byte][]string{'i': {"IMMUTABLE"}, 's': {"STABLE"}}[fn.Volatility]...)
 	switch col("proparallel").Text() {
 	case "s":
@@ -63,6 +71,7 @@ func traits(fn *builtin.Function, col func(string) pgtypes.Value) []string {
 	case "r":
 		words = append(words, "PARALLEL RESTRICTED")
 	}
+
 	if fn.Strict {
 		words = append(words, "STRICT")
 	}
@@ -72,6 +81,7 @@ func traits(fn *builtin.Function, col func(string) pgtypes.Value) []string {
 	if col("proleakproof").Bool() {
 		words = append(words, "LEAKPROOF")
 	}
+
 	cost := 100.0
 	if l := col("prolang").OID(); l == 12 || l == 13 {
 		cost = 1
@@ -82,5 +92,6 @@ func traits(fn *builtin.Function, col func(string) pgtypes.Value) []string {
 	if rows := col("prorows").Float(); rows > 0 && rows != 1000 {
 		words = append(words, "ROWS "+pgtypes.TextOf(pgtypes.Float4, col("prorows")))
 	}
+
 	return words
 }

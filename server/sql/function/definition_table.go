@@ -31,6 +31,7 @@ func expressionText(s Session, _ *Call, a []Value) (Value, error) {
 			list[i] = s.ShownText(list[i], t, len(a) > 2 && a[2].Bool())
 		}
 	}
+
 	return pgtypes.NewText(namespace.NameObjects(s, strings.Join(list, ", "))), nil
 }
 
@@ -40,10 +41,12 @@ func tableIndexDefinition(s Session, ix *engine.Index, column int64, pretty bool
 	if !ok {
 		return Value{}, nil
 	}
+
 	var cols []string
 	for _, c := range ix.Columns {
 		cols = append(cols, indexColumn(s, t, &c, column == 0, pretty))
 	}
+
 	if column != 0 {
 		for _, n := range ix.Include {
 			cols = append(cols, columnList(t, []int16{n}))
@@ -53,15 +56,18 @@ func tableIndexDefinition(s Session, ix *engine.Index, column int64, pretty bool
 		}
 		return pgtypes.NewText(namespace.NameTypes(s, cols[column-1])), nil
 	}
+
 	table := namespace.RelationName(s, t.OID)
 	if !pretty {
 		schema, _ := namespace.SchemaName(s, t.Schema)
 		table = parser.QuoteIdent(schema) + "." + parser.QuoteIdent(t.Name)
 	}
+
 	def := "CREATE "
 	if ix.Unique {
 		def += "UNIQUE "
 	}
+
 	def += "INDEX " + parser.QuoteIdent(ix.Name) + " ON " + table + " USING " + ix.Method + " (" + strings.Join(cols, ", ") + ")"
 	if len(ix.Include) > 0 {
 		def += " INCLUDE (" + columnList(t, ix.Include) + ")"
@@ -72,6 +78,7 @@ func tableIndexDefinition(s Session, ix *engine.Index, column int64, pretty bool
 	if ix.Predicate != "" {
 		def += " WHERE " + s.ShownText(ix.Predicate, t, pretty)
 	}
+
 	return pgtypes.NewText(namespace.NameTypes(s, def)), nil
 }
 
@@ -82,6 +89,7 @@ func indexColumn(s Session, t *engine.Table, c *engine.IndexColumn, full, pretty
 	} else {
 		text = s.ShownKey(c.Expression, t, pretty)
 	}
+
 	if !full {
 		return text
 	}
@@ -97,6 +105,7 @@ func indexColumn(s Session, t *engine.Table, c *engine.IndexColumn, full, pretty
 	if c.NullsFirst != c.Desc { // not the default of the direction
 		text += map[bool]string{true: " NULLS FIRST", false: " NULLS LAST"}[c.NullsFirst]
 	}
+
 	return text
 }
 
@@ -107,6 +116,7 @@ func columnList(t *engine.Table, numbers []int16) string {
 			out = append(out, parser.QuoteIdent(c.Name))
 		}
 	}
+
 	return strings.Join(out, ", ")
 }
 
@@ -119,6 +129,7 @@ func findConstraint(s Session, oid engine.OID) (t *engine.Table, c *engine.Const
 		}
 		return c == nil
 	})
+
 	return t, c
 }
 
@@ -134,6 +145,7 @@ func domainConstraint(s Session, oid engine.OID) (d *engine.Domain, found *engin
 		}
 		return found == nil
 	})
+
 	return d, found
 }
 
@@ -145,12 +157,14 @@ func tableConstraint(s Session, t *engine.Table, c *engine.Constraint, pretty bo
 	switch c.Kind {
 	case engine.ConstraintPrimary:
 		def = "PRIMARY KEY (" + columnList(t, c.Columns) + ")"
+
 	case engine.ConstraintUnique:
 		def = "UNIQUE "
 		if ix, ok := s.Database().IndexByOID(c.Index); ok && ix.NullsNotDistinct {
 			def += "NULLS NOT DISTINCT "
 		}
 		def += "(" + columnList(t, c.Columns) + ")"
+
 	case engine.ConstraintForeign:
 		def = "FOREIGN KEY (" + columnList(t, c.Columns) + ") REFERENCES " + namespace.RelationName(s, c.References)
 		if ref, ok := s.Database().TableByOID(c.References); ok {
@@ -168,6 +182,7 @@ func tableConstraint(s Session, t *engine.Table, c *engine.Constraint, pretty bo
 		if c.DeleteColumns != nil {
 			def += " (" + columnList(t, c.DeleteColumns) + ")"
 		}
+
 	case engine.ConstraintCheck:
 		check := c.Check
 		if t != nil { // The caller has formatted the constraint of a domain.
@@ -178,6 +193,7 @@ func tableConstraint(s Session, t *engine.Table, c *engine.Constraint, pretty bo
 			def += " NO INHERIT"
 		}
 	}
+
 	if ix, ok := s.Database().IndexByOID(c.Index); ok && c.Kind != engine.ConstraintForeign && len(ix.Include) > 0 {
 		def += " INCLUDE (" + columnList(t, ix.Include) + ")"
 	}
@@ -193,6 +209,7 @@ func tableConstraint(s Session, t *engine.Table, c *engine.Constraint, pretty bo
 	if c.NotValid {
 		def += " NOT VALID"
 	}
+
 	return def
 }
 
@@ -202,9 +219,11 @@ func serialSequence(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	_, name, _ := namespace.RelationByOID(s, oid)
 	column := a[1].Text()
 	missing := sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`, column, name)
+
 	t, ok := s.Database().TableByOID(oid)
 	if !ok {
 		for _, c := range columnNames(s, oid) {
@@ -214,6 +233,7 @@ func serialSequence(s Session, _ *Call, a []Value) (Value, error) {
 		}
 		return Value{}, missing
 	}
+
 	_, number := t.Column(column)
 	if number == 0 {
 		if slices.ContainsFunc(syscat.SystemColumns, func(c syscat.SystemColumn) bool { return c.Name == column }) {
@@ -221,6 +241,7 @@ func serialSequence(s Session, _ *Call, a []Value) (Value, error) {
 		}
 		return Value{}, missing
 	}
+
 	out := Value{}
 	s.Database().OwnedSequences(oid, func(seq *engine.Sequence) bool {
 		if seq.OwnedBy.Column != number {
@@ -230,5 +251,6 @@ func serialSequence(s Session, _ *Call, a []Value) (Value, error) {
 		out = pgtypes.NewText(parser.QuoteIdent(schema) + "." + parser.QuoteIdent(seq.Name))
 		return false
 	})
+
 	return out, nil
 }

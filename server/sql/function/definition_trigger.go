@@ -21,20 +21,24 @@ func triggerDefinition(s Session, call *Call, a []Value) (Value, error) {
 	if t, x := findUserTrigger(s.Database(), engine.OID(a[0].OID())); x != nil {
 		return pgtypes.NewText(userTriggerDefinition(s, t, x, pretty(call, a))), nil
 	}
+
 	t := findTrigger(s.Database(), engine.OID(a[0].OID()))
 	if t == nil {
 		return Value{}, nil
 	}
+
 	table := triggerTable(s, t.Table, pretty(call, a))
 	if t.Other != 0 {
 		table += " FROM " + namespace.RelationName(s, t.Other)
 	}
+
 	timing := "NOT DEFERRABLE INITIALLY IMMEDIATE"
 	if t.Deferrable && t.Constraint.Deferred {
 		timing = "DEFERRABLE INITIALLY DEFERRED"
 	} else if t.Deferrable {
 		timing = "DEFERRABLE INITIALLY IMMEDIATE"
 	}
+
 	procs, proc := builtin.Row("pg_proc", "oid", uint32(t.Function))
 	return pgtypes.NewText(fmt.Sprintf("CREATE CONSTRAINT TRIGGER %s AFTER %s ON %s %s FOR EACH ROW EXECUTE FUNCTION %s()",
 		parser.QuoteIdent(t.Name()), triggerEvents[t.Events], table, timing, parser.QuoteIdent(proc[procs.ColumnAt("proname")].Text()))), nil
@@ -46,10 +50,12 @@ func triggerTable(s Session, t *engine.Table, pretty bool) string {
 	if !ok || pretty {
 		return namespace.RelationName(s, t.OID)
 	}
+
 	name := schema.Name
 	if engine.IsTemporary(schema.OID) {
 		name = namespace.TempSchema
 	}
+
 	return parser.QuoteIdent(name) + "." + parser.QuoteIdent(t.Name)
 }
 
@@ -62,30 +68,37 @@ func userTriggerDefinition(s Session, t *engine.Table, x *engine.Trigger, pretty
 	if x.Type&engine.TriggerRow != 0 {
 		level = "ROW"
 	}
+
 	var columns, events, args []string
 	for _, n := range x.Columns {
 		columns = append(columns, parser.QuoteIdent(t.ColumnAt(n).Name))
 	}
+
 	if columns != nil {
 		update += " OF " + strings.Join(columns, ", ")
 	}
+
 	for i, event := range [...]string{"INSERT", "DELETE", update, "TRUNCATE"} {
 		if x.Type&(engine.TriggerInsert<<i) != 0 {
 			events = append(events, event)
 		}
 	}
+
 	if x.When != "" {
 		level += " WHEN (" + namespace.NameObjects(s, s.ShownCondition(x.When, t, pretty)) + ")"
 	}
+
 	for _, arg := range x.Args {
 		args = append(args, "'"+strings.ReplaceAll(arg, "'", "''")+"'")
 	}
+
 	var function string
 	if fn, ok := s.Database().FunctionByOID(x.Function); ok {
 		function = namespace.NameTypes(s, engine.FunctionMark(fn.OID))
 	} else if fn, ok := namespace.FunctionByOID(s, uint32(x.Function)); ok {
 		function = parser.QuoteIdent(fn.Name)
 	}
+
 	return fmt.Sprintf("CREATE TRIGGER %s %s %s ON %s FOR EACH %s EXECUTE FUNCTION %s(%s)", parser.QuoteIdent(x.Name), timing,
 		strings.Join(events, " OR "), triggerTable(s, t, pretty), level, function, strings.Join(args, ", "))
 }
@@ -113,10 +126,12 @@ func findTrigger(db *engine.Database, oid engine.OID) *syscat.Trigger {
 			if oid-c.OID*syscat.TriggersPerConstraint >= syscat.TriggersPerConstraint {
 				continue
 			}
+
 			candidates := syscat.Triggers(db, t)
 			if parent, ok := db.TableByOID(c.References); ok {
 				candidates = append(candidates, syscat.Triggers(db, parent)...)
 			}
+
 			for k := range candidates {
 				if candidates[k].OID == oid {
 					return &candidates[k]
@@ -124,5 +139,6 @@ func findTrigger(db *engine.Database, oid engine.OID) *syscat.Trigger {
 			}
 		}
 	}
+
 	return nil
 }

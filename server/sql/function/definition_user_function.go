@@ -21,10 +21,12 @@ func orUser(other Func, describe userText) Func {
 		if !ok {
 			return other(s, c, a)
 		}
+
 		text, ok := describe(s, f)
 		if !ok {
 			return Value{}, nil
 		}
+
 		s.Meter().Tick(meter.Step + len(text))
 		s.Meter().Grow(len(text))
 		return pgtypes.NewText(text), nil
@@ -46,6 +48,7 @@ func userParameters(s Session, f *engine.Function, columns, defaults bool) strin
 		if columns != (p.Mode == 't') {
 			continue
 		}
+
 		text := map[byte]string{'o': "OUT ", 'b': "INOUT ", 'v': "VARIADIC "}[p.Mode]
 		if p.Mode == 'i' && f.Procedure {
 			text = "IN "
@@ -53,12 +56,15 @@ func userParameters(s Session, f *engine.Function, columns, defaults bool) strin
 		if p.Name != "" {
 			text += parser.QuoteIdent(p.Name) + " "
 		}
+
 		text += namespace.DeclaredTypeName(s, p.Type)
 		if defaults && p.Default != "" {
 			text += " DEFAULT " + namespace.NameObjects(s, p.Default)
 		}
+
 		list = append(list, text)
 	}
+
 	return strings.Join(list, ", ")
 }
 
@@ -69,6 +75,7 @@ func userResult(s Session, f *engine.Function) (string, bool) {
 	if f.ReturnsSet {
 		return "SETOF " + namespace.DeclaredTypeName(s, f.Result), true
 	}
+
 	return namespace.DeclaredTypeName(s, f.Result), !f.Procedure
 }
 
@@ -87,18 +94,22 @@ func userHeader(s Session, f *engine.Function) string {
 	if engine.IsTemporary(f.Schema) {
 		name = namespace.TempSchema + "." + parser.QuoteIdent(f.Name)
 	}
+
 	var b strings.Builder
 	b.WriteString("CREATE OR REPLACE " + strings.ToUpper(f.Noun()) + " " + name + "(" + userParameters(s, f, false, true) + ")\n")
 	if result, ok := userResult(s, f); ok {
 		b.WriteString(" RETURNS " + result + "\n")
 	}
+
 	b.WriteString(" LANGUAGE " + parser.QuoteIdent(f.Language) + "\n")
 	if words := userTraits(f); words != "" {
 		b.WriteString(words + "\n")
 	}
+
 	for _, p := range f.Settings {
 		b.WriteString(" SET " + parser.QuoteIdent(p.Name) + " TO " + settingLiterals(p) + "\n")
 	}
+
 	return b.String()
 }
 
@@ -109,10 +120,12 @@ func userDefinition(s Session, f *engine.Function) (string, bool) {
 	if f.Binary != "" {
 		b.WriteString(scalar.QuoteLiteral(nil, f.Binary) + ", ")
 	}
+
 	quote := "$" + f.Noun()
 	if longest := xsAfter(f.Body, quote); longest >= 0 {
 		quote += strings.Repeat("x", longest+1)
 	}
+
 	b.WriteString(quote + "$" + f.Body + quote + "$\n")
 	return b.String(), true
 }
@@ -145,9 +158,11 @@ func userTraits(f *engine.Function) string {
 	if f.Cost != f.DefaultCost() {
 		text += " COST " + pgtypes.TextOf(pgtypes.Float4, pgtypes.NewFloat(float64(f.Cost)))
 	}
+
 	if f.Rows > 0 && f.Rows != engine.DefaultFunctionRows {
 		text += " ROWS " + pgtypes.TextOf(pgtypes.Float4, pgtypes.NewFloat(float64(f.Rows)))
 	}
+
 	return text
 }
 
@@ -159,9 +174,11 @@ func settingLiterals(p engine.Parameter) string {
 			values = list
 		}
 	}
+
 	for i, v := range values {
 		values[i] = "'" + strings.ReplaceAll(v, "'", "''") + "'"
 	}
+
 	return strings.Join(values, ", ")
 }
 
@@ -173,10 +190,12 @@ func withStandardBody(other Func, header func(Session, *engine.Function) string,
 		if !ok || f.Standard == nil {
 			return other(s, c, a)
 		}
+
 		body, err := s.BodyText(f)
 		if err != nil {
 			return Value{}, err
 		}
+
 		return orUser(other, func(Session, *engine.Function) (string, bool) { return header(s, f) + body + end, true })(s, c, a)
 	}
 }

@@ -23,10 +23,12 @@ func enumValues(s Session, c *Call) ([]Value, error) {
 	if !ok {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "could not determine actual enum type")
 	}
+
 	list := make([]Value, len(t.Labels))
 	for i := range t.Labels {
 		list[i] = namespace.EnumValue(&t.Labels[i])
 	}
+
 	return list, nil
 }
 
@@ -51,6 +53,7 @@ func useLabels(s Session, c *Call, values ...Value) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -60,6 +63,7 @@ func enumRange(s Session, c *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	var within []Value
 	for _, v := range list {
 		if len(a) == 2 && ((!a[0].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[0]) < 0) || (!a[1].IsNull() && pgtypes.Compare(pgtypes.AnyEnum, v, a[1]) > 0)) {
@@ -67,5 +71,6 @@ func enumRange(s Session, c *Call, a []Value) (Value, error) {
 		}
 		within = append(within, v)
 	}
+
 	return pgtypes.List(c.Args[0], within), useLabels(s, c, within...)
 }

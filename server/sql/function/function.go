@@ -146,6 +146,7 @@ func Find(fn *builtin.Function) *Implementation {
 	if strings.HasSuffix(fn.Source, "send") && fn.Result == pgtypes.Bytea && len(fn.Args) == 1 {
 		return &Implementation{Func: send, AnySize: true}
 	}
+
 	return nil
 }
 
@@ -185,10 +186,12 @@ func FindUnicode(fn *builtin.Function) *Implementation {
 	if metered, ok := scalar.UnicodeFunctions[fn.Source]; ok {
 		return &Implementation{Metered: metered, AnySize: true}
 	}
+
 	ascii := Find(fn)
 	if ascii == nil || !strings.Contains(fn.Source, "regex") || len(fn.Args) < 2 {
 		return nil
 	}
+
 	impl := *ascii
 	if ascii.Metered != nil {
 		impl.Metered = func(m *meter.Meter, a []Value) (Value, error) { return ascii.Metered(m, scalar.UnicodePattern(a)) }
@@ -196,5 +199,6 @@ func FindUnicode(fn *builtin.Function) *Implementation {
 	if ascii.Set != nil {
 		impl.Set = func(s Session, c *Call, a []Value) (Set, error) { return ascii.Set(s, c, scalar.UnicodePattern(a)) }
 	}
+
 	return &impl
 }

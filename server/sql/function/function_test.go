@@ -14,14 +14,17 @@ func TestFunctionsAreOfPostgreSQL(t *testing.T) {
 	for _, fn := range append(builtin.AllFunctions(), builtin.KeysFunctions()...) {
 		known[fn.Source] = true
 	}
+
 	for source := range implementations { // Some of the functions of extensions are implemented here too.
 		for _, fn := range builtin.ExtensionFunctions(source) {
 			known[fn.Source] = true
 		}
 	}
+
 	for _, fn := range builtin.ExtensionFunctions("gen_random_uuid") {
 		known[fn.Source] = true
 	}
+
 	for source := range implementations {
 		if !known[source] {
 			t.Errorf("%s: no function has this source", source)
@@ -37,6 +40,7 @@ func TestFunctionsHaveOneImplementation(t *testing.T) {
 			t.Errorf("%s is in package scalar, too", source)
 		}
 	}
+
 	for source := range scalar.Metered {
 		if scalar.Functions[source] != nil {
 			t.Errorf("%s is registered with and without a Meter", source)

@@ -27,12 +27,14 @@ func identifyObject(s Session, c *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	row := make([]Value, 4)
 	for i, text := range []string{id.kind, id.schema, id.name, id.full} {
 		if text != "" {
 			row[i] = pgtypes.NewText(text)
 		}
 	}
+
 	return RecordOf(c.Out, row), nil
 }
 
@@ -46,6 +48,7 @@ func identify(s Session, class uint32, oid engine.OID, part int64) (identity, er
 		}
 		return id.in("pg_catalog"), nil
 	}
+
 	switch class {
 	case 1259:
 		return identifyRelation(s, oid, part), nil
@@ -70,6 +73,7 @@ func identify(s Session, class uint32, oid engine.OID, part int64) (identity, er
 		of := identifyRelation(s, t.OID, 0)
 		return identity{kind: "table constraint", schema: of.schema, full: parser.QuoteIdent(constraint.Name) + " on " + of.full}, nil
 	}
+
 	return identity{}, sqlstate.Errorf(sqlstate.FeatureNotSupported, "pg_identify_object is not supported for objects in the system catalog with OID %d", class)
 }
 
@@ -109,6 +113,7 @@ func identifyFunction(s Session, oid engine.OID) identity {
 	} else {
 		return identity{kind: "routine"}
 	}
+
 	types := make([]string, len(inputs))
 	for i, typ := range inputs {
 		types[i] = namespace.DeclaredTypeName(withoutPath{s}, typ)
@@ -121,6 +126,7 @@ func identifyFunction(s Session, oid engine.OID) identity {
 			}
 		}
 	}
+
 	return identity{kind: kind, full: parser.QuoteIdent(name) + "(" + strings.Join(types, ",") + ")"}.in(parser.QuoteIdent(schema))
 }
 
@@ -135,17 +141,20 @@ func identifyRelation(s Session, oid engine.OID, column int64) identity {
 	if kind == "" {
 		return identity{kind: "relation"}
 	}
+
 	schema, name, _ := namespace.RelationByOID(s, oid)
 	in, _ := namespace.SchemaName(s, schema)
 	id := named(kind, name).in(parser.QuoteIdent(in))
 	if column == 0 {
 		return id
 	}
+
 	id.kind += " column"
 	of := columnName(s, oid, column)
 	if of == "" {
 		return identity{kind: id.kind}
 	}
+
 	id.full += "." + parser.QuoteIdent(of)
 	return id
 }
@@ -158,14 +167,17 @@ func columnName(s Session, oid engine.OID, column int64) string {
 			return c.Name
 		}
 	}
+
 	if t, ok := s.Database().TableByOID(oid); ok {
 		if c := t.ColumnAt(int16(column)); c != nil && !c.Dropped {
 			return c.Name
 		}
 		return ""
 	}
+
 	if names := columnNames(s, oid); column > 0 && int(column) <= len(names) {
 		return names[column-1]
 	}
+
 	return ""
 }

@@ -23,6 +23,7 @@ func init() {
 			return indexShapeOf(s, a[0].OID()).columnProperty(a[1].Int(), strings.ToLower(a[2].Text())), nil
 		},
 	})
+
 	registerSets(map[string]SetFunc{"pg_get_keywords": keywords})
 }
 
@@ -71,10 +72,12 @@ func indexShapeOf(s Session, oid uint32) indexShape {
 	if ix, ok := s.Database().IndexByOID(engine.OID(oid)); ok {
 		return indexShape{method: ix.Method, keys: ix.Columns, columns: len(ix.Columns) + len(ix.Include)}
 	}
+
 	r, row := builtin.Row("pg_index", "indexrelid", oid)
 	if row == nil {
 		return indexShape{}
 	}
+
 	n := len(row[r.ColumnAt("indkey")].Array().Elems)
 	return indexShape{method: "btree", keys: make([]engine.IndexColumn, n), columns: n}
 }
@@ -85,6 +88,7 @@ func (ix indexShape) columnProperty(column int64, property string) Value {
 	if column <= 0 || column > int64(ix.columns) {
 		return Value{}
 	}
+
 	key := column <= int64(len(ix.keys))
 	switch property {
 	case "returnable":
@@ -94,14 +98,17 @@ func (ix indexShape) columnProperty(column int64, property string) Value {
 	case "distance_orderable":
 		return pgtypes.NewBool(false)
 	}
+
 	if !key {
 		return Value{}
 	}
+
 	c := ix.keys[column-1]
 	ordered := map[string]bool{"asc": !c.Desc, "desc": c.Desc, "nulls_first": c.NullsFirst, "nulls_last": !c.NullsFirst}
 	if is, ok := ordered[property]; ok {
 		return pgtypes.NewBool(is && ix.method == "btree")
 	}
+
 	return methodsWith(ix.method, property, map[string]string{"search_array": "btree", "search_nulls": "btree gist spgist brin"})
 }
 
@@ -116,6 +123,7 @@ func keywords(_ Session, c *Call, _ []Value) (Set, error) {
 		rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewText(k.Word), pgtypes.NewText(string(k.Class)),
 			pgtypes.NewBool(k.BareLabel), pgtypes.NewText(keywordClasses[k.Class]), pgtypes.NewText(bare)}))
 	}
+
 	return fromList(rows, nil)
 }
 

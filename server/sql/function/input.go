@@ -25,6 +25,7 @@ func inputError(s Session, text, typeName string) (invalid *sqlstate.Error, err 
 	if err != nil {
 		return nil, err
 	}
+
 	typ, err := namespace.Resolve(s, &name)
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, 0)
@@ -35,6 +36,7 @@ func inputError(s Session, text, typeName string) (invalid *sqlstate.Error, err 
 	if namespace.IsInputError(err) {
 		return sqlstate.From(err), nil
 	}
+
 	return nil, sqlstate.CopyAt(err, 0)
 }
 
@@ -48,5 +50,6 @@ func inputErrorInfo(s Session, c *Call, a []Value) (Value, error) {
 			}
 		}
 	}
+
 	return RecordOf(c.Fn.Out, row), err
 }

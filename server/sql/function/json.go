@@ -55,6 +55,7 @@ func writerOf(s Session) *jsonWriter {
 // array or the fields of a row.
 func (w *jsonWriter) value(typ pgtypes.OID, v Value, pretty bool) {
 	w.m.Tick(meter.Step)
+
 	switch {
 	case v.IsNull():
 		w.write("null")
@@ -69,6 +70,7 @@ func (w *jsonWriter) value(typ pgtypes.OID, v Value, pretty bool) {
 		w.record(v.Record(), pretty)
 		return
 	}
+
 	switch typ {
 	case pgtypes.Hstore: // PostgreSQL converts it to a JSON object.
 		pgtypes.ThrowOpaque("conversion to JSON", typ)
@@ -108,6 +110,7 @@ func (w *jsonWriter) dimension(a *pgtypes.Array, dims []pgtypes.Dim, at *int, pr
 	if pretty {
 		sep = ",\n "
 	}
+
 	w.write("[")
 	for i := range int(dims[0].Len) {
 		if i > 0 {
@@ -117,9 +120,11 @@ func (w *jsonWriter) dimension(a *pgtypes.Array, dims []pgtypes.Dim, at *int, pr
 			w.dimension(a, dims[1:], at, false)
 			continue
 		}
+
 		w.value(a.Elem, a.Elems[*at], false)
 		*at++
 	}
+
 	w.write("]")
 }
 
@@ -128,19 +133,23 @@ func (w *jsonWriter) record(r *pgtypes.RecordValue, pretty bool) {
 	if pretty {
 		sep = ",\n "
 	}
+
 	w.write("{")
 	for i, v := range r.Fields {
 		if i > 0 {
 			w.write(sep)
 		}
+
 		name := "f" + strconv.Itoa(i+1)
 		if r.Names != nil {
 			name = r.Names[i]
 		}
+
 		w.quote(name)
 		w.write(":")
 		w.value(r.Types[i], v, false)
 	}
+
 	w.write("}")
 }
 
@@ -149,6 +158,7 @@ func (w *jsonWriter) key(typ pgtypes.OID, v Value) error {
 	if v.Array() != nil || v.Record() != nil || typ == pgtypes.JSON || typ == pgtypes.JSONB {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "key value must be scalar, not array, composite, or json")
 	}
+
 	text := w.st.TextOf(typ, v)
 	switch typ {
 	case pgtypes.Bool:
@@ -156,6 +166,7 @@ func (w *jsonWriter) key(typ pgtypes.OID, v Value) error {
 	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz:
 		text = w.st.XMLSchema(typ, v)
 	}
+
 	w.quote(text)
 	return nil
 }
@@ -198,9 +209,11 @@ func anyArgs(m *meter.Meter, c *Call, a []Value) (out []typedArg, null bool) {
 		}
 		return out, false
 	}
+
 	for i := range a {
 		out = append(out, typedArg{c.Args[i], a[i]})
 	}
+
 	return out, false
 }
 
@@ -214,8 +227,10 @@ func buildObject(jsonb bool) Func {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "argument list must have even number of elements").
 				WithHint("The arguments of %s must consist of alternating keys and values.", c.Fn.Name+"()")
 		}
+
 		w := writerOf(s)
 		w.write("{")
+
 		for i := 0; i < len(args); i += 2 {
 			if args[i].v.IsNull() {
 				e := sqlstate.Errorf(sqlstate.InvalidParameterValue, "argument %d cannot be null", i+1)
@@ -224,15 +239,18 @@ func buildObject(jsonb bool) Func {
 				}
 				return Value{}, e.WithHint("Object keys should be text.")
 			}
+
 			if i > 0 {
 				w.write(", ")
 			}
 			if err := w.key(args[i].typ, args[i].v); err != nil {
 				return Value{}, err
 			}
+
 			w.write(" : ")
 			w.value(args[i+1].typ, args[i+1].v, false)
 		}
+
 		w.write("}")
 		return w.result(jsonb)
 	}
@@ -244,14 +262,17 @@ func buildArray(jsonb bool) Func {
 		if null {
 			return Value{}, nil
 		}
+
 		w := writerOf(s)
 		w.write("[")
+
 		for i, arg := range args {
 			if i > 0 {
 				w.write(", ")
 			}
 			w.value(arg.typ, arg.v, false)
 		}
+
 		w.write("]")
 		return w.result(jsonb)
 	}
@@ -264,8 +285,10 @@ func objectOf(jsonb bool) Func {
 		if err != nil {
 			return Value{}, err
 		}
+
 		w := writerOf(s)
 		w.write("{")
+
 		for i := 0; i < len(keys); i += 2 {
 			if keys[i].IsNull() {
 				return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "null value not allowed for object key")
@@ -273,10 +296,12 @@ func objectOf(jsonb bool) Func {
 			if i > 0 {
 				w.write(", ")
 			}
+
 			w.quote(keys[i].Text())
 			w.write(" : ")
 			w.value(pgtypes.Text, keys[i+1], false)
 		}
+
 		w.write("}")
 		return w.result(jsonb)
 	}
@@ -294,12 +319,15 @@ func pairsOf(m *meter.Meter, a []Value) ([]Value, error) {
 		case len(first.Elems) != len(second.Elems):
 			return wrong("mismatched array dimensions")
 		}
+
 		out := meter.Reserve[Value](m, nil, 2*len(first.Elems))
 		for i := range first.Elems {
 			out = append(out, first.Elems[i], second.Elems[i])
 		}
+
 		return out, nil
 	}
+
 	switch {
 	case dims(0) == 1 && len(first.Elems)%2 != 0:
 		return wrong("array must have even number of elements")
@@ -308,5 +336,6 @@ func pairsOf(m *meter.Meter, a []Value) ([]Value, error) {
 	case dims(0) > 2:
 		return wrong("wrong number of array subscripts")
 	}
+
 	return first.Elems, nil
 }

@@ -33,10 +33,12 @@ func jsonElements(jsonb, text bool) SetFunc {
 		case n.Kind != jsontree.Array:
 			return nil, invalidJSON("cannot call %s on a scalar", c.Fn.Name)
 		}
+
 		var out []Value
 		for _, item := range n.Items {
 			out = meter.Append(s.Meter(), out, jsonPart(item, text))
 		}
+
 		return fromNewList(s, out)
 	}
 }
@@ -54,10 +56,12 @@ func jsonEach(jsonb, text bool) SetFunc {
 		case n.Kind != jsontree.Object:
 			return nil, invalidJSON("cannot deconstruct a scalar")
 		}
+
 		var rows []Value
 		for i, item := range n.Items {
 			rows = appendRow(s.Meter(), rows, RecordOf(c.Out, []Value{pgtypes.NewText(detached(n.Keys[i])), jsonPart(item, text)}))
 		}
+
 		return fromNewList(s, rows)
 	}
 }
@@ -72,9 +76,11 @@ func jsonKeys(s Session, c *Call, a []Value) (Set, error) {
 	case n.Kind != jsontree.Object:
 		return nil, invalidJSON("cannot call %s on a scalar", c.Fn.Name)
 	}
+
 	var out []Value
 	for _, k := range n.Keys {
 		out = meter.Append(s.Meter(), out, pgtypes.NewText(detached(k)))
 	}
+
 	return fromNewList(s, out)
 }

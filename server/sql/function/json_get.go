@@ -33,6 +33,7 @@ func init() {
 			kind + "_strip_nulls":  stripNulls(kind == "jsonb"),
 		})
 	}
+
 	for name, typ := range map[string]pgtypes.OID{
 		"bool": pgtypes.Bool, "numeric": pgtypes.Numeric, "int2": pgtypes.Int2, "int4": pgtypes.Int4, "int8": pgtypes.Int8,
 		"float4": pgtypes.Float4, "float8": pgtypes.Float8,
@@ -53,6 +54,7 @@ func byPath(m *meter.Meter, n *jsontree.Node, path Value) *jsontree.Node {
 		if step.IsNull() || n == nil {
 			return nil
 		}
+
 		if n.Kind == jsontree.Array {
 			i, err := strconv.ParseInt(strings.TrimSpace(meter.Excerpt(step.Text())), 10, 32)
 			if err != nil {
@@ -61,8 +63,10 @@ func byPath(m *meter.Meter, n *jsontree.Node, path Value) *jsontree.Node {
 			n = n.Element(i)
 			continue
 		}
+
 		n = n.Field(m, step.Text())
 	}
+
 	return n
 }
 
@@ -72,10 +76,12 @@ func getJSON(text bool, get func(*meter.Meter, *jsontree.Node, Value) *jsontree.
 		if err != nil {
 			return Value{}, err
 		}
+
 		part := get(m, n, a[1])
 		if part == nil {
 			return Value{}, nil
 		}
+
 		return jsonPart(part, text), nil
 	}
 }
@@ -88,6 +94,7 @@ func jsonPart(n *jsontree.Node, text bool) Value {
 	case text && n.Kind == jsontree.String:
 		return pgtypes.NewText(detached(n.Text))
 	}
+
 	return pgtypes.NewText(detached(n.Raw))
 }
 
@@ -113,6 +120,7 @@ func jsonLength(m *meter.Meter, a []Value) (Value, error) {
 	case n.Kind != jsontree.Array:
 		return Value{}, invalidJSON("cannot get array length of a scalar")
 	}
+
 	return pgtypes.NewInt(int64(len(n.Items))), nil
 }
 
@@ -122,10 +130,12 @@ func stripNulls(jsonb bool) scalar.MeteredFunc {
 		if err != nil {
 			return Value{}, err
 		}
+
 		text := meter.String(n.AppendCompact(m, nil, true))
 		if jsonb {
 			return pgtypes.ParseJSONB(m, text)
 		}
+
 		return pgtypes.NewText(text), nil
 	}
 }
@@ -143,10 +153,12 @@ func castJSONB(typ pgtypes.OID) scalar.MeteredFunc {
 		case typ == pgtypes.Bool || n.Kind != jsontree.Number:
 			return Value{}, invalidJSON("cannot cast jsonb %s to type %s", names[n.Kind], pgtypes.Format(typ))
 		}
+
 		v, err := pgtypes.ParseText(pgtypes.Numeric, n.Text)
 		if err != nil || typ == pgtypes.Numeric {
 			return v, err
 		}
+
 		return scalar.Functions["numeric_"+pgName(typ)]([]Value{v})
 	}
 }

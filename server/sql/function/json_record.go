@@ -23,6 +23,7 @@ func init() {
 			}
 			return populate(s, c, n, Value{})
 		}})
+
 		registerAnySizeSets(map[string]SetFunc{kind + "_to_recordset": func(s Session, c *Call, a []Value) (Set, error) {
 			n, err := recordTree(s.Meter(), c, a)
 			if err != nil || n == nil {
@@ -38,6 +39,7 @@ func PopulateRecord(s Session, c *Call, base, document Value) (Value, error) {
 	if document.IsNull() {
 		return base, nil
 	}
+
 	n, err := tree(s.Meter(), document)
 	if err != nil {
 		return Value{}, err
@@ -45,6 +47,7 @@ func PopulateRecord(s Session, c *Call, base, document Value) (Value, error) {
 	if n.Kind != jsontree.Object {
 		return Value{}, invalidJSON("cannot call populate_composite on %s", notObject(n))
 	}
+
 	return populate(s, c, n, base)
 }
 
@@ -65,6 +68,7 @@ func recordTree(m *meter.Meter, c *Call, a []Value) (*jsontree.Node, error) {
 	if a[0].IsNull() {
 		return nil, nil // json_to_recordset is not strict
 	}
+
 	return tree(m, a[0])
 }
 
@@ -84,6 +88,7 @@ func recordSet(s Session, c *Call, n *jsontree.Node, jsonb bool, base Value) (Se
 	case n.Kind != jsontree.Array:
 		return nil, invalidJSON("cannot call %s on a non-array", c.Fn.Name)
 	}
+
 	var rows []Value
 	for _, item := range n.Items {
 		if item.Kind != jsontree.Object {
@@ -95,6 +100,7 @@ func recordSet(s Session, c *Call, n *jsontree.Node, jsonb bool, base Value) (Se
 		}
 		rows = appendRow(s.Meter(), rows, row)
 	}
+
 	return fromNewList(s, rows)
 }
 
@@ -105,6 +111,7 @@ func populate(s Session, c *Call, n *jsontree.Node, base Value) (Value, error) {
 	if r := base.Record(); r != nil {
 		copy(row, r.Fields)
 	}
+
 	for i := range c.Record {
 		var err error
 		if item := n.Field(s.Meter(), c.Out[i].Name); item != nil {
@@ -112,6 +119,7 @@ func populate(s Session, c *Call, n *jsontree.Node, base Value) (Value, error) {
 		} else if !base.IsNull() {
 			continue // The values of base are not checked again.
 		}
+
 		if check := c.Record[i].Check; check != nil && err == nil {
 			row[i], err = check(s, row[i])
 		}
@@ -119,6 +127,7 @@ func populate(s Session, c *Call, n *jsontree.Node, base Value) (Value, error) {
 			return Value{}, err
 		}
 	}
+
 	return RecordOf(c.Out, row), nil
 }
 
@@ -128,10 +137,12 @@ func (c *RecordColumn) read(s Session, text string) (Value, error) {
 	if err != nil || v.IsNull() {
 		return v, err
 	}
+
 	v, err = c.fitted(s, v)
 	if v.Size() > len(text) {
 		s.Meter().Grow(v.Size())
 	}
+
 	return v, err
 }
 
@@ -160,6 +171,7 @@ func (c *RecordColumn) populate(s Session, n *jsontree.Node, key string) (Value,
 	case n.Kind != jsontree.Array:
 		return Value{}, sqlstate.New(sqlstate.InvalidTextRepresentation, "expected JSON array").WithHint(`See the value of key "%s".`, key)
 	}
+
 	b := arrayBuilder{s: s, key: key, of: &RecordColumn{Type: elem}, out: &pgtypes.Array{Elem: elem}}
 	if err := b.level(n, ""); err != nil {
 		return Value{}, err
@@ -167,6 +179,7 @@ func (c *RecordColumn) populate(s Session, n *jsontree.Node, key string) (Value,
 	if len(b.out.Elems) == 0 {
 		b.out.Dims = nil
 	}
+
 	return c.fitted(s, pgtypes.NewArray(b.out))
 }
 
@@ -187,6 +200,7 @@ func (b *arrayBuilder) level(n *jsontree.Node, path string) error {
 			depth++
 		}
 	}
+
 	switch {
 	case depth < len(b.out.Dims):
 		if int(b.out.Dims[depth].Len) != len(n.Items) {
@@ -196,6 +210,7 @@ func (b *arrayBuilder) level(n *jsontree.Node, path string) error {
 	default:
 		b.out.Dims = append(b.out.Dims, pgtypes.Dim{Len: int32(len(n.Items)), Lower: 1})
 	}
+
 	for i, item := range n.Items {
 		b.s.Meter().Tick(meter.Step + len(path))
 		at := path + "[" + strconv.Itoa(i) + "]"
@@ -205,17 +220,21 @@ func (b *arrayBuilder) level(n *jsontree.Node, path string) error {
 			}
 			continue
 		}
+
 		if !b.deep {
 			b.deep = true
 		} else if depth+1 < len(b.out.Dims) {
 			return b.expected(at)
 		}
+
 		v, err := b.of.populate(b.s, item, b.key)
 		if err != nil {
 			return err
 		}
+
 		b.out.Elems = meter.Append(b.s.Meter(), b.out.Elems, v)
 	}
+
 	return nil
 }
 

@@ -42,6 +42,7 @@ func init() {
 			return setPath(m, []Value{a[0], a[1], {}}, false, false, false)
 		},
 	})
+
 	for name, holds := range scalar.Tests {
 		registerMetered(map[string]scalar.MeteredFunc{"jsonb_" + name: scalar.MeteredComparison(pgtypes.JSONB, holds)})
 	}
@@ -59,12 +60,14 @@ func concatJSONB(m *meter.Meter, a []Value) (Value, error) {
 		return pgtypes.NewJSONB(m, &jsontree.Node{Kind: jsontree.Object,
 			Keys: meter.Concat(m, x.Keys, y.Keys), Items: meter.Concat(m, x.Items, y.Items)})
 	}
+
 	list := func(n *jsontree.Node) []*jsontree.Node {
 		if n.Kind == jsontree.Array {
 			return n.Items
 		}
 		return []*jsontree.Node{n}
 	}
+
 	return pgtypes.NewJSONB(m, &jsontree.Node{Kind: jsontree.Array, Items: meter.Concat(m, list(x), list(y))})
 }
 
@@ -74,6 +77,7 @@ func deleteKeys(keysOf func([]Value) []Value) scalar.MeteredFunc {
 		if isScalar(n) {
 			return Value{}, invalidJSON("cannot delete from scalar")
 		}
+
 		out := &jsontree.Node{Kind: n.Kind}
 		for i, item := range n.Items {
 			m.Tick(meter.Step)
@@ -85,11 +89,13 @@ func deleteKeys(keysOf func([]Value) []Value) scalar.MeteredFunc {
 			if gone {
 				continue
 			}
+
 			out.Items = append(out.Items, item)
 			if n.Kind == jsontree.Object {
 				out.Keys = append(out.Keys, n.Keys[i])
 			}
 		}
+
 		return pgtypes.NewJSONB(m, out)
 	}
 }
@@ -102,12 +108,14 @@ func deleteIndex(m *meter.Meter, a []Value) (Value, error) {
 	case n.Kind == jsontree.Object:
 		return Value{}, invalidJSON("cannot delete from object using integer index")
 	}
+
 	if i < 0 {
 		i += int64(len(n.Items))
 	}
 	if i >= 0 && i < int64(len(n.Items)) {
 		n.Items = slices.Delete(n.Items, int(i), int(i)+1)
 	}
+
 	return pgtypes.NewJSONB(m, n)
 }
 
@@ -120,6 +128,7 @@ func containsJSON(m *meter.Meter, n, what *jsontree.Node, top bool) bool {
 	if n.Kind != what.Kind {
 		return false
 	}
+
 	switch n.Kind {
 	case jsontree.Object:
 		for i, k := range what.Keys {
@@ -128,6 +137,7 @@ func containsJSON(m *meter.Meter, n, what *jsontree.Node, top bool) bool {
 			}
 		}
 		return true
+
 	case jsontree.Array:
 		for _, w := range what.Items {
 			if !slices.ContainsFunc(n.Items, func(x *jsontree.Node) bool { return containsJSON(m, x, w, false) }) {
@@ -136,6 +146,7 @@ func containsJSON(m *meter.Meter, n, what *jsontree.Node, top bool) bool {
 		}
 		return true
 	}
+
 	return pgtypes.EqualJSON(m, n, what)
 }
 
@@ -149,6 +160,7 @@ func hasKey(m *meter.Meter, n *jsontree.Node, key Value) bool {
 	case n.Kind == jsontree.Array:
 		return slices.ContainsFunc(n.Items, func(x *jsontree.Node) bool { return x.Kind == jsontree.String && x.Text == key.Text() })
 	}
+
 	return n.Kind == jsontree.String && n.Text == key.Text()
 }
 
@@ -165,6 +177,7 @@ func setPath(m *meter.Meter, a []Value, create, insert, after bool) (Value, erro
 	case len(path.Elems) == 0 || (len(n.Items) == 0 && !create):
 		return a[0], nil
 	}
+
 	s := pathSetter{path: path.Elems, create: create, insert: insert, after: after}
 	if !a[2].IsNull() {
 		s.new = treeB(m, a[2])
@@ -172,6 +185,7 @@ func setPath(m *meter.Meter, a []Value, create, insert, after bool) (Value, erro
 	if err := s.set(n, 0); err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewJSONB(m, n)
 }
 
@@ -186,6 +200,7 @@ func (s *pathSetter) set(n *jsontree.Node, depth int) error {
 	if step.IsNull() {
 		return sqlstate.Errorf(sqlstate.NullValueNotAllowed, "path element at position %d is null", depth+1)
 	}
+
 	last := depth == len(s.path)-1
 	switch n.Kind {
 	case jsontree.Object:
@@ -193,6 +208,7 @@ func (s *pathSetter) set(n *jsontree.Node, depth int) error {
 	case jsontree.Array:
 		return s.inArray(n, step.Text(), depth, last)
 	}
+
 	return nil
 }
 
@@ -212,6 +228,7 @@ func (s *pathSetter) inObject(n *jsontree.Node, key string, depth int, last bool
 	default:
 		n.Items[i] = s.new
 	}
+
 	return nil
 }
 
@@ -220,11 +237,13 @@ func (s *pathSetter) inArray(n *jsontree.Node, step string, depth int, last bool
 	if err != nil {
 		return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `path element at position %d is not an integer: "%s"`, depth+1, meter.Excerpt(step))
 	}
+
 	size := int64(len(n.Items))
 	i := at
 	if i < 0 {
 		i += size
 	}
+
 	inside := i >= 0 && i < size
 	switch {
 	case !inside && last && s.create && s.new != nil:
@@ -245,5 +264,6 @@ func (s *pathSetter) inArray(n *jsontree.Node, step string, depth int, last bool
 	default:
 		n.Items[i] = s.new
 	}
+
 	return nil
 }

@@ -25,10 +25,12 @@ func nextKeyed(s Session, _ *Call, a []Value) (Value, error) {
 	if len(a) == 3 {
 		requests = []string{a[2].Text()}
 	}
+
 	values, err := s.NextKeyed(engine.OID(a[0].OID()), []string{a[1].Text()}, requests)
 	if err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewInt(values[0]), nil
 }
 
@@ -45,10 +47,12 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 				WithHint("Pass one key for each request ID. To repeat a key, use array_fill(key, ARRAY[n]).")
 		}
 	}
+
 	if len(elems) > engine.MaxAllocate {
 		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "too many keys in one call: %d, the limit is %d", len(elems), engine.MaxAllocate).
 			WithHint("Split the array into several calls.")
 	}
+
 	isNull := func(i int) bool { return elems[i].IsNull() || (len(ids) > 0 && ids[i].IsNull()) }
 	keys, requests := make([]string, 0, len(elems)), make([]string, 0, len(ids))
 	for i, key := range elems {
@@ -60,16 +64,19 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 			requests = append(requests, ids[i].Text())
 		}
 	}
+
 	values, err := s.NextKeyed(engine.OID(a[0].OID()), keys, requests)
 	if err != nil {
 		return Value{}, err
 	}
+
 	result := make([]Value, len(elems))
 	for i := range result {
 		if !isNull(i) {
 			result[i], values = pgtypes.NewInt(values[0]), values[1:]
 		}
 	}
+
 	return pgtypes.List(pgtypes.Int8, result), nil
 }
 
@@ -88,6 +95,7 @@ func removeKeyOffset(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil || set.Offset() == 0 {
 		return pgtypes.NewBool(false), err
 	}
+
 	return pgtypes.NewBool(true), s.ClearKeyOffset(seq)
 }
 
@@ -113,23 +121,29 @@ func changeKeptKeys(s Session, function string, seq *engine.Sequence, change fun
 // offset, or is suspended. The sizes depend on the same privileges as the columns of seqd.stat_sequences.
 func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 	defer s.IgnoreReads()()
+
 	var reader keyext.Reader
 	db, all := s.Database(), sees(s, engine.PgReadAllStats)
+
 	sequences, err := reader.Sequences(s)
 	if err != nil {
 		return nil, err
 	}
+
 	return func() (Value, bool, error) {
 		if len(sequences) == 0 {
 			return Value{}, false, nil
 		}
+
 		seq := sequences[0]
 		sequences = sequences[1:]
 		defer s.IgnoreReads()()
+
 		set, err := reader.Counters(s, seq.OID)
 		if err != nil {
 			return Value{}, false, err
 		}
+
 		keys := engine.SummaryOf(set).Merge(db.KeptKeys(seq.OID))
 		row := []Value{s.Regclass(seq.OID), {}, pgtypes.NewText(seq.Name), {}, {}, {},
 			pgtypes.NewBool(keys.Suspended || db.Suspension(seq) != ""), {}}
@@ -140,6 +154,7 @@ func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 			row[3], row[4], row[5] = pgtypes.NewInt(u.Keys), pgtypes.NewInt(u.Requests), pgtypes.NewInt(u.Bytes)
 			row[7] = pgtypes.NewInt(int64(min(keys.Offset, math.MaxInt64)))
 		}
+
 		return RecordOf(c.Out, row), true, nil
 	}, nil
 }

@@ -19,11 +19,13 @@ func locks(s Session, c *Call, _ []Value) (Set, error) {
 			row[1] = pgtypes.NewInt(int64(l.Database))
 			row[7], row[8], row[9] = pgtypes.NewInt(int64(l.Class)), pgtypes.NewInt(int64(l.Object)), pgtypes.NewInt(int64(l.Sub))
 		}
+
 		rows = append(rows, row)
 		if l.Type == "virtualxid" && l.PID == s.BackendPID() {
 			rows = append(rows, readersLock(s, l))
 		}
 	}
+
 	return table(c, rows)
 }
 
@@ -75,6 +77,7 @@ func blockers(s Session, pid int32) (pids []int32) {
 		if w.Blockers != nil {
 			return w.Blockers
 		}
+
 		for _, l := range list {
 			if !seen[l.PID] && l.Stops(w) {
 				seen[l.PID] = true
@@ -82,6 +85,7 @@ func blockers(s Session, pid int32) (pids []int32) {
 			}
 		}
 	}
+
 	return pids
 }
 

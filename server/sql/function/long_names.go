@@ -41,6 +41,7 @@ func ShortenNames(m *meter.Meter, v Value) Value {
 		case (c >= '0' && c <= '9') || c == '_' || c >= utf8.RuneSelf || (c|0x20 >= 'a' && c|0x20 <= 'z'):
 			next = word
 		}
+
 		if next != class {
 			class, length = next, 0
 		}
@@ -50,10 +51,12 @@ func ShortenNames(m *meter.Meter, v Value) Value {
 		if length > longestRun && (class == space || class == word) {
 			continue
 		}
+
 		out = meter.Append(m, out, c)
 		if len(out) > meter.MaxUnmetered {
 			return v
 		}
 	}
+
 	return pgtypes.NewText(meter.String(out))
 }

@@ -9,6 +9,7 @@ func init() {
 			return pgtypes.NewFloat(s.Host().NotificationQueueUsage()), nil
 		},
 	})
+
 	registerSets(map[string]SetFunc{
 		"pg_listening_channels": func(s Session, _ *Call, _ []Value) (Set, error) {
 			names := s.ListeningChannels()
@@ -29,5 +30,6 @@ func notify(s Session, _ *Call, a []Value) (Value, error) {
 		}
 		return v.Text()
 	}
+
 	return pgtypes.NewText(""), s.Notify(text(a[0]), text(a[1]))
 }

@@ -39,6 +39,7 @@ func objectText(s Session, class, oid uint32, part int64) string {
 		}
 		return ""
 	}
+
 	switch class {
 	case 1259:
 		return relationText(s, engine.OID(oid), part)
@@ -92,6 +93,7 @@ func objectText(s Session, class, oid uint32, part int64) string {
 			return "rule " + row[r.ColumnAt("rulename")].Text() + " on " + relationText(s, engine.OID(row[r.ColumnAt("ev_class")].OID()), 0)
 		}
 	}
+
 	return ""
 }
 
@@ -120,6 +122,7 @@ func relationKind(s Session, oid engine.OID) string {
 	} else if r, ok := builtin.RelationByOID(uint32(oid)); ok {
 		return map[byte]string{'r': "table", 'v': "view", 'i': "index", 't': "toast table"}[r.Kind]
 	}
+
 	return ""
 }
 
@@ -129,6 +132,7 @@ func relationText(s Session, oid engine.OID, column int64) string {
 	if kind == "" {
 		return ""
 	}
+
 	text := kind + " " + namespace.RelationName(s, oid)
 	if t, ok := s.Database().TableByOID(oid); ok && t.ColumnAt(int16(column)) != nil {
 		return "column " + parser.QuoteIdent(t.ColumnAt(int16(column)).Name) + " of " + text
@@ -136,6 +140,7 @@ func relationText(s Session, oid engine.OID, column int64) string {
 	if names := columnNames(s, oid); column > 0 && int(column) <= len(names) {
 		return "column " + parser.QuoteIdent(names[column-1]) + " of " + text
 	}
+
 	return text
 }
 
@@ -149,6 +154,7 @@ func defaultOwner(s Session, oid engine.OID) (text string) {
 		}
 		return text == ""
 	})
+
 	return text
 }
 
@@ -180,6 +186,7 @@ func availableExtensions(_ Session, c *Call, _ []Value) (Set, error) {
 			rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewText(x.Name), pgtypes.NewText(x.Version), pgtypes.NewText(x.Comment)}))
 		}
 	}
+
 	return fromList(rows, nil)
 }
 
@@ -189,14 +196,17 @@ func availableVersions(_ Session, c *Call, _ []Value) (Set, error) {
 		if !x.Supported() {
 			continue
 		}
+
 		var schema Value
 		if x.Schema != "" {
 			schema = pgtypes.NewText(x.Schema)
 		}
+
 		for _, version := range x.Versions {
 			rows = append(rows, RecordOf(c.Out, []Value{pgtypes.NewText(x.Name), pgtypes.NewText(version), pgtypes.NewBool(x.Superuser),
 				pgtypes.NewBool(x.Trusted), pgtypes.NewBool(x.Relocatable), schema, {}, pgtypes.NewText(x.Comment)}))
 		}
 	}
+
 	return fromList(rows, nil)
 }

@@ -26,6 +26,7 @@ func Mode(m *meter.Meter, typ pgtypes.OID, _, values []Value) (Value, error) {
 			best, most = values[i-run+1], run
 		}
 	}
+
 	return best, nil
 }
 
@@ -41,6 +42,7 @@ func PercentileCont(_ *meter.Meter, typ pgtypes.OID, direct, values []Value) (Va
 	return percentiles(typ, direct[0], values, func(p float64) (Value, error) {
 		at := p * float64(len(values)-1)
 		low, high := values[int(math.Floor(at))], values[int(math.Ceil(at))]
+
 		part := at - math.Floor(at)
 		if part == 0 {
 			return low, nil
@@ -48,6 +50,7 @@ func PercentileCont(_ *meter.Meter, typ pgtypes.OID, direct, values []Value) (Va
 		if typ == pgtypes.Interval {
 			return scalar.BetweenIntervals(low, high, part)
 		}
+
 		return pgtypes.NewFloat(low.Float() + float64(part*(high.Float()-low.Float()))), nil
 	})
 }
@@ -64,8 +67,10 @@ func percentiles(typ pgtypes.OID, p Value, values []Value, of func(p float64) (V
 		if len(values) == 0 {
 			return Value{}, nil
 		}
+
 		return of(p.Float())
 	}
+
 	a := p.Array()
 	if a == nil {
 		return one(p)
@@ -73,6 +78,7 @@ func percentiles(typ pgtypes.OID, p Value, values []Value, of func(p float64) (V
 	if len(values) == 0 {
 		return Value{}, nil
 	}
+
 	out := &pgtypes.Array{Elem: typ, Dims: a.Dims}
 	for _, e := range a.Elems {
 		v, err := one(e)
@@ -81,5 +87,6 @@ func percentiles(typ pgtypes.OID, p Value, values []Value, of func(p float64) (V
 		}
 		out.Elems = append(out.Elems, v)
 	}
+
 	return pgtypes.NewArray(out), nil
 }

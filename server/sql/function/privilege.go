@@ -86,14 +86,17 @@ func init() {
 			forms["has_"+k.name+"_privilege_"+form] = k.function(form)
 		}
 	}
+
 	for _, form := range []string{"name_name", "name_id", "id_name", "id_id", "name", "id"} {
 		forms["pg_has_role_"+form] = hasRole(form)
 	}
+
 	for _, user := range []string{"name_", "id_", ""} {
 		for _, form := range []string{"name_name", "name_attnum", "id_name", "id_attnum"} {
 			forms["has_column_privilege_"+user+form] = columnPrivilege(user + form)
 		}
 	}
+
 	forms["has_parameter_privilege_name"] = parameterPrivilege
 	forms["has_parameter_privilege_name_name"] = parameterPrivilege
 	forms["has_parameter_privilege_id_name"] = parameterPrivilege
@@ -114,10 +117,12 @@ func userArgument(s Session, byName bool, v Value) (engine.OID, error) {
 	if v.Text() == "public" {
 		return acl.Public, nil
 	}
+
 	oid, ok := namespace.Role(s, v.Text())
 	if !ok {
 		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `role "%s" does not exist`, v.Text())
 	}
+
 	return oid, nil
 }
 
@@ -133,6 +138,7 @@ func (k *privilegeKind) function(form string) Func {
 			}
 			rest, args = second, args[1:]
 		}
+
 		oid := engine.OID(args[0].OID())
 		if rest == "name" {
 			var err error
@@ -140,22 +146,27 @@ func (k *privilegeKind) function(form string) Func {
 				return Value{}, err
 			}
 		}
+
 		want, err := parsePrivileges(args[1].Text(), kind.all)
 		if err != nil {
 			return Value{}, err
 		}
+
 		o := kind.of(s, oid)
 		if !o.ok {
 			return Value{}, nil
 		}
+
 		if kind.kind == acl.Sequence {
 			if _, ok := s.Database().SequenceByOID(oid); !ok {
 				return Value{}, notSequence(s, oid)
 			}
 		}
+
 		if kind.name == anyColumnKind {
 			return pgtypes.NewBool(anyColumn(s, user, oid, o, want)), nil
 		}
+
 		return pgtypes.NewBool(hasOne(s, user, kind.kind, o, want)), nil
 	}
 }
@@ -179,8 +190,10 @@ func parsePrivileges(text string, all acl.Privileges) ([]wanted, error) {
 		if !ok || p&^all != 0 {
 			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized privilege type: "%s"`, part)
 		}
+
 		out = append(out, wanted{p, option})
 	}
+
 	return out, nil
 }
 
@@ -194,10 +207,12 @@ func hasOne(s Session, user engine.OID, kind acl.Kind, o object, want []wanted) 
 			}
 			continue
 		}
+
 		if (access.Superuser(user) && w.privilege != 0) || o.list.Or(kind, o.owner).Options(access, o.owner, user, w.privilege) != 0 {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -235,6 +250,7 @@ func relationObject(s Session, oid engine.OID) object {
 			}
 		}
 	}
+
 	return recordedObject("pg_class", "relacl")(s, oid)
 }
 
@@ -253,6 +269,7 @@ func sequenceByName(s Session, name string) (engine.OID, error) {
 	if _, ok := s.Database().SequenceByOID(oid); !ok {
 		return 0, notSequence(s, oid)
 	}
+
 	return oid, nil
 }
 
@@ -280,6 +297,7 @@ func recordedObject(catalog, column string) func(Session, engine.OID) object {
 			fn, ok := namespace.FunctionByOID(s, uint32(oid))
 			return object{owner: engine.BootstrapSuperuser, ok: ok && catalog == "pg_proc" && fn.Extension != ""}
 		}
+
 		o := object{owner: engine.BootstrapSuperuser, ok: true}
 		if v := row[r.ColumnAt(column)]; !v.IsNull() {
 			o.list = acl.ACL{}
@@ -289,6 +307,7 @@ func recordedObject(catalog, column string) func(Session, engine.OID) object {
 				}
 			}
 		}
+
 		return o
 	}
 }
@@ -304,10 +323,12 @@ func hasRole(form string) Func {
 			}
 			rest, args = second, args[1:]
 		}
+
 		role, err := userArgument(s, rest == "name", args[0])
 		if err != nil {
 			return Value{}, err
 		}
+
 		access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
 		for _, part := range strings.Split(args[1].Text(), ",") {
 			part = strings.TrimSpace(part)
@@ -333,6 +354,7 @@ func hasRole(form string) Func {
 				return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized privilege type: "%s"`, part)
 			}
 		}
+
 		return pgtypes.NewBool(false), nil
 	}
 }
@@ -349,16 +371,19 @@ func columnPrivilege(form string) Func {
 			}
 			parts, args = parts[1:], args[1:]
 		}
+
 		oid := engine.OID(args[0].OID())
 		if parts[0] == "name" {
 			if oid, err = namespace.Relation(s, args[0].Text()); err != nil {
 				return Value{}, err
 			}
 		}
+
 		o := relationObject(s, oid)
 		if !o.ok {
 			return Value{}, nil
 		}
+
 		column, known := columnObject(s, oid, o.owner, args[1], parts[1] == "name")
 		if !known {
 			if parts[1] != "name" || droppedColumn(s, oid, args[1].Text()) {
@@ -367,10 +392,12 @@ func columnPrivilege(form string) Func {
 			_, name, _ := namespace.RelationByOID(s, oid)
 			return Value{}, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`, args[1].Text(), name)
 		}
+
 		want, err := parsePrivileges(args[2].Text(), acl.All(acl.Column))
 		if err != nil {
 			return Value{}, err
 		}
+
 		ok := hasOne(s, user, acl.Relation, o, want) || (column.list != nil && hasOne(s, user, acl.Column, column, want))
 		return pgtypes.NewBool(ok), nil
 	}
@@ -389,6 +416,7 @@ func columnObject(s Session, relation, owner engine.OID, v Value, byName bool) (
 	}) {
 		return object{owner: owner, ok: true}, true
 	}
+
 	t, ok := s.Database().TableByOID(relation)
 	if !ok {
 		names := columnNames(s, relation)
@@ -397,6 +425,7 @@ func columnObject(s Session, relation, owner engine.OID, v Value, byName bool) (
 		}
 		return object{owner: owner, ok: true}, v.Int() >= 1 && v.Int() <= int64(len(names))
 	}
+
 	c := t.ColumnAt(int16(v.Int()))
 	if byName {
 		c, _ = t.Column(v.Text())
@@ -404,6 +433,7 @@ func columnObject(s Session, relation, owner engine.OID, v Value, byName bool) (
 	if c == nil || c.Dropped {
 		return object{}, false
 	}
+
 	return object{owner, c.ACL, true}, true
 }
 
@@ -413,11 +443,13 @@ func columnNames(s Session, relation engine.OID) []string {
 	if _, ok := s.Database().SequenceByOID(relation); ok {
 		return []string{"last_value", "log_cnt", "is_called"}
 	}
+
 	if r, ok := builtin.RelationByOID(uint32(relation)); ok {
 		for _, c := range r.Columns {
 			out = append(out, c.Name)
 		}
 	}
+
 	return out
 }
 
@@ -432,9 +464,11 @@ func parameterPrivilege(s Session, c *Call, args []Value) (Value, error) {
 		}
 		args = args[1:]
 	}
+
 	if _, err := parsePrivileges(args[1].Text(), acl.All(acl.Param)); err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewBool(engine.Access{Catalog: s.Catalog()}.Superuser(user)), nil
 }
 
@@ -443,6 +477,7 @@ func anyColumn(s Session, user engine.OID, oid engine.OID, o object, want []want
 	if hasOne(s, user, acl.Relation, o, want) {
 		return true
 	}
+
 	t, ok := s.Database().TableByOID(oid)
 	return ok && slices.ContainsFunc(t.Columns, func(c engine.Column) bool {
 		return c.ACL != nil && !c.Dropped && hasOne(s, user, acl.Column, object{o.owner, c.ACL, true}, want)

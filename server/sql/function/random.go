@@ -36,6 +36,7 @@ func (r *Random) Seed(seed float64) {
 		z = (z ^ z>>27) * 0x94d049bb133111eb
 		return z ^ z>>31
 	}
+
 	r.a = splitMix64()
 	r.b = splitMix64()
 }
@@ -79,6 +80,7 @@ func setSeed(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "setseed parameter %s is out of allowed range [-1,1]",
 			pgtypes.TextOf(pgtypes.Float8, a[0]))
 	}
+
 	s.Random().Seed(seed)
 	return pgtypes.NewText(""), nil
 }
@@ -105,12 +107,14 @@ func randomNumeric(s Session, _ *Call, a []Value) (Value, error) {
 			return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "%s bound cannot be infinity", bound)
 		}
 	}
+
 	scale := max(pgtypes.NumericScale(a[0].Numeric()), pgtypes.NumericScale(a[1].Numeric()))
 	low := pgtypes.NumericBig(pgtypes.NumericRound(a[0].Numeric(), scale))
 	span := new(big.Int).Sub(pgtypes.NumericBig(pgtypes.NumericRound(a[1].Numeric(), scale)), low)
 	if span.Sign() < 0 {
 		return Value{}, errRandomBounds()
 	}
+
 	n := s.Random().upToBig(span)
 	return pgtypes.NewNumeric(pgtypes.NumericFromBig(n.Add(n, low), scale)), nil
 }

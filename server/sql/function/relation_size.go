@@ -26,6 +26,7 @@ func sizeOf(s Session, oid uint32, fork string) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "invalid fork name").
 			WithHint(`Valid fork names are "main", "fsm", "vm", and "init".`)
 	}
+
 	found, ok := s.Database().RelationByOID(engine.OID(oid))
 	if !ok {
 		if _, _, known := namespace.RelationByOID(s, engine.OID(oid)); !known {
@@ -33,6 +34,7 @@ func sizeOf(s Session, oid uint32, fork string) (Value, error) {
 		}
 		return pgtypes.NewInt(0), nil
 	}
+
 	main, initial := int64(0), int64(0)
 	switch r := found.(type) {
 	case *engine.Table:
@@ -49,6 +51,7 @@ func sizeOf(s Session, oid uint32, fork string) (Value, error) {
 			initial = initialSize(t.Persistence, pageSize)
 		}
 	}
+
 	size := int64(0)
 	if fork == "" || fork == "main" {
 		size += main
@@ -56,6 +59,7 @@ func sizeOf(s Session, oid uint32, fork string) (Value, error) {
 	if fork == "" || fork == "init" {
 		size += initial
 	}
+
 	return pgtypes.NewInt(size), nil
 }
 
@@ -80,6 +84,7 @@ func tableSize(s Session, oid uint32, indexes bool) (Value, error) {
 		}
 		size = pgtypes.NewInt(n)
 	}
+
 	return size, err
 }
 
@@ -90,6 +95,7 @@ func indexesSize(s Session, oid uint32) (n int64) {
 		}
 		return true
 	})
+
 	return n
 }
 
@@ -105,12 +111,14 @@ func needsToast(t *engine.Table) bool {
 		if c.Dropped || !ok {
 			continue
 		}
+
 		align := map[byte]int64{'c': 1, 's': 2, 'i': 4, 'd': 8}[typ.Align]
 		size = (size + align - 1) / align * align
 		if typ.Len > 0 {
 			size += int64(typ.Len)
 			continue
 		}
+
 		longest := longestValue(pgtypes.OID(c.Type), c.Typmod)
 		if typ.Storage != 'p' {
 			toastable = true
@@ -118,8 +126,10 @@ func needsToast(t *engine.Table) bool {
 				return true
 			}
 		}
+
 		size += max(longest, 0)
 	}
+
 	header := int64(23 + (len(t.Columns)+7)/8)
 	return toastable && (header+7)/8*8+(size+7)/8*8 > toastThreshold
 }
@@ -129,6 +139,7 @@ func longestValue(typ pgtypes.OID, typmod int32) int64 {
 	if typmod < 0 {
 		return -1
 	}
+
 	const header = 4
 	switch typ {
 	case pgtypes.BPChar, pgtypes.Varchar: // The limit is in characters, of up to four bytes each.
@@ -139,5 +150,6 @@ func longestValue(typ pgtypes.OID, typmod int32) int64 {
 	case pgtypes.Bit, pgtypes.Varbit:
 		return int64(typmod+7)/8 + 2*header
 	}
+
 	return -1
 }

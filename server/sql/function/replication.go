@@ -28,6 +28,7 @@ func init() {
 		"pg_control_recovery":           controlRecovery,
 		"pg_control_init":               controlInit,
 	})
+
 	registerSets(map[string]SetFunc{"pg_stat_get_wal_senders": walSenders})
 }
 
@@ -61,6 +62,7 @@ func replicaRows(s Session) [][]Value {
 		}
 		rows = append(rows, row)
 	}
+
 	return rows
 }
 
@@ -74,14 +76,17 @@ func walSenders(s Session, c *Call, _ []Value) (Set, error) {
 		if r.Applied != 0 {
 			applied = lsn(r.Applied)
 		}
+
 		priority, sync := pgtypes.NewInt(0), "async"
 		if r.Voter {
 			priority, sync = pgtypes.NewInt(1), "quorum"
 		}
+
 		stored := lsn(r.Stored)
 		rows = append(rows, []Value{replicaPID(i), pgtypes.NewText("streaming"), stored, stored, stored, applied, n, n, n,
 			priority, pgtypes.NewText(sync), timeOf(r.Heard)})
 	}
+
 	return table(c, rows)
 }
 
@@ -91,6 +96,7 @@ func walReceiver(s Session, c *Call, _ []Value) (Value, error) {
 	if !ok {
 		return Value{}, nil
 	}
+
 	n, log := Value{}, s.Host().Log()
 	last, term, heard := lsn(log.Last), pgtypes.NewInt(int64(log.Term)), timeOf(up.Heard)
 	return RecordOf(c.Out, []Value{replicaPID(0), pgtypes.NewText("streaming"), n, n, last, last, term, n, heard, last, heard, n,
@@ -106,14 +112,17 @@ func controlCheckpoint(s Session, c *Call, _ []Value) (Value, error) {
 	for i := range row {
 		row[i] = pgtypes.NewInt(0)
 	}
+
 	row[0], row[1], row[2] = lsn(log.Snapshot), lsn(log.Snapshot), pgtypes.NewText(log.File.Name)
 	row[3], row[4] = pgtypes.NewInt(int64(log.Term)), pgtypes.NewInt(int64(log.Term))
 	row[6] = pgtypes.NewText(fmt.Sprintf("%d:%d", xids.Max>>32, uint32(xids.Max)))
 	row[10], row[12] = xidOrNull(xids.Min), xidOrNull(xids.Min)
+
 	at := log.SnapshotTime
 	if at == 0 {
 		at = s.Host().StartTime()
 	}
+
 	row[len(row)-1] = timeOf(at)
 	return RecordOf(c.Out, row), nil
 }

@@ -44,6 +44,7 @@ func nextvalRange(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewRecord(&pgtypes.RecordValue{
 		Fields: []Value{pgtypes.NewInt(first), pgtypes.NewInt(last)}, Types: []pgtypes.OID{pgtypes.Int8, pgtypes.Int8},
 	}), nil
@@ -60,10 +61,12 @@ func sequenceLastValue(s Session, _ *Call, a []Value) (Value, error) {
 	if err := s.Allow(engine.OID(a[0].OID()), acl.Usage|acl.Select); err != nil {
 		return Value{}, err
 	}
+
 	st, err := s.SequenceState(engine.OID(a[0].OID()))
 	if err != nil || !st.IsCalled {
 		return Value{}, err
 	}
+
 	return pgtypes.NewInt(st.LastValue), nil
 }
 
@@ -79,6 +82,7 @@ func sequenceData(s Session, c *Call, a []Value) (Value, error) {
 		}
 		row[0], row[1] = pgtypes.NewInt(st.LastValue), pgtypes.NewBool(st.IsCalled)
 	}
+
 	return RecordOf(c.Fn.Out, row), nil
 }
 
@@ -90,6 +94,7 @@ func sequenceParameters(s Session, c *Call, a []Value) (Value, error) {
 	if err := s.Allow(seq.OID, acl.Usage|acl.Select|acl.Update); err != nil {
 		return Value{}, err
 	}
+
 	p := seq.Params
 	typ := map[sequence.Type]pgtypes.OID{sequence.SmallInt: pgtypes.Int2, sequence.Integer: pgtypes.Int4, sequence.BigInt: pgtypes.Int8}[p.Type]
 	r := &pgtypes.RecordValue{Fields: []Value{
@@ -99,5 +104,6 @@ func sequenceParameters(s Session, c *Call, a []Value) (Value, error) {
 	for _, o := range c.Fn.Out {
 		r.Types = append(r.Types, o.Type)
 	}
+
 	return pgtypes.NewRecord(r), nil
 }

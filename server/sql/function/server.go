@@ -40,6 +40,7 @@ func init() {
 		"pg_isolation_test_session_is_blocked": sessionIsBlocked,
 		"pg_safe_snapshot_blocking_pids":       func(Session, *Call, []Value) (Value, error) { return pgtypes.List(pgtypes.Int4, nil), nil },
 	})
+
 	registerSets(map[string]SetFunc{
 		"show_all_settings":      allSettings,
 		"pg_hba_file_rules":      hbaFileRules,
@@ -118,6 +119,7 @@ func signal(s Session, pid int32, terminate bool) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if t != nil {
 		if err := maySignal(s, t, terminate); err != nil {
 			return nil, err
@@ -126,6 +128,7 @@ func signal(s Session, pid int32, terminate bool) (*Target, error) {
 			return t, err
 		}
 	}
+
 	s.Notice(sqlstate.Warningf(sqlstate.Warning, "PID %d is not a PostgreSQL backend process", pid))
 	return nil, nil
 }
@@ -143,16 +146,19 @@ func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
 	if timeout < 0 {
 		return Value{}, sqlstate.New(sqlstate.NumericValueOutOfRange, `"timeout" must not be negative`)
 	}
+
 	t, err := signal(s, pid, true)
 	if err != nil || t == nil || timeout == 0 {
 		return pgtypes.NewBool(t != nil), err
 	}
+
 	const longestPause = 100 // In milliseconds, as in PostgreSQL.
 	began := time.Now()
 	for left, pause := timeout, int64(1); left > 0; left, pause = timeout-time.Since(began).Milliseconds(), min(2*pause, longestPause) {
 		if err := s.Sleep(float64(min(pause, left)) / 1000); err != nil {
 			return Value{}, err
 		}
+
 		switch now, err := s.Host().Find(pid); {
 		case sqlstate.CodeOf(err) == sqlstate.CannotConnectNow:
 			return Value{}, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "could not confirm that the backend with PID %d has terminated", pid).
@@ -164,10 +170,12 @@ func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
 			return pgtypes.NewBool(true), nil
 		}
 	}
+
 	unit := "milliseconds"
 	if timeout == 1 {
 		unit = "millisecond"
 	}
+
 	s.Notice(sqlstate.Warningf(sqlstate.Warning, "backend with PID %d did not terminate within %d %s", pid, timeout, unit))
 	return pgtypes.NewBool(false), nil
 }
@@ -179,6 +187,7 @@ func maySignal(s Session, t *Target, terminate bool) error {
 	if terminate {
 		superuser, member = "terminate superuser process", "process is being terminated"
 	}
+
 	access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
 	switch mine := CurrentRole(s); {
 	case (t.Superuser || access.Superuser(t.Role)) && !access.Superuser(mine):
@@ -186,6 +195,7 @@ func maySignal(s Session, t *Target, terminate bool) error {
 	case !access.Inherits(mine, t.Role) && !access.Inherits(mine, engine.PgSignalBackend):
 		return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "must be a member of the role whose %s or member of pg_signal_backend", member)
 	}
+
 	return nil
 }
 
@@ -227,6 +237,7 @@ func activity(s Session, c *Call, args []Value) (Set, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var rows [][]Value
 	for _, a := range list {
 		if args[0].IsNull() || int32(args[0].Int()) == a.PID {
@@ -237,9 +248,11 @@ func activity(s Session, c *Call, args []Value) (Set, error) {
 			rows = append(rows, row)
 		}
 	}
+
 	if args[0].IsNull() {
 		rows = append(rows, replicaRows(s)...)
 	}
+
 	return table(c, rows)
 }
 
@@ -270,17 +283,21 @@ func activityRow(a Activity) []Value {
 	if a.Address == "" {
 		port = pgtypes.NewInt(-1)
 	}
+
 	row := []Value{
 		oidOrNull(a.Database), pgtypes.NewInt(int64(a.PID)), oidOrNull(a.Role), pgtypes.NewText(a.Application), state,
 		pgtypes.NewText(a.Text), textOrNull(a.WaitType), textOrNull(a.Wait), timeOf(a.Transaction), timeOf(a.Query),
 		timeOf(a.Start), timeOf(a.Change), textOrNull(a.Address), n, port, xidOrNull(a.TransactionID), n, pgtypes.NewText("client backend"),
 	}
+
 	tls := []Value{pgtypes.NewBool(false), n, n, n, n, n, n}
 	if t := a.TLS; t != nil {
 		tls = []Value{pgtypes.NewBool(true), pgtypes.NewText(t.Version), pgtypes.NewText(t.Cipher), pgtypes.NewInt(int64(t.Bits)),
 			textOrNull(t.ClientDN), numericOrNull(t.Serial), textOrNull(t.Issuer)}
 	}
+
 	row = append(row, tls...)
+
 	// gss_auth, gss_princ, gss_enc, leader_pid, query_id
 	return append(row, pgtypes.NewBool(false), n, pgtypes.NewBool(false), n, n)
 }
@@ -295,6 +312,7 @@ func preparedStatements(s Session, c *Call, _ []Value) (Set, error) {
 		rows = append(rows, []Value{pgtypes.NewText(p.Name), pgtypes.NewText(p.Text), timeOf(p.Time), pgtypes.List(pgtypes.Regtype, types),
 			pgtypes.NewBool(p.FromSQL), pgtypes.NewInt(0), pgtypes.NewInt(0)})
 	}
+
 	return table(c, rows)
 }
 

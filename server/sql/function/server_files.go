@@ -24,6 +24,7 @@ func init() {
 		"pg_current_logfile_1arg":     noText,
 		"pg_notification_queue_usage": func(Session, *Call, []Value) (Value, error) { return pgtypes.NewFloat(0), nil },
 	})
+
 	registerSets(map[string]SetFunc{
 		"pg_ls_dir_1arg":          listDir,
 		"pg_ls_dir":               listDir,
@@ -49,6 +50,7 @@ func missingFile(what string, before int) Func {
 	if what == "open file" {
 		why = " for reading"
 	}
+
 	return func(_ Session, _ *Call, a []Value) (Value, error) {
 		switch {
 		case before == 3 && a[2].Int() < 0:
@@ -79,6 +81,7 @@ func listDir(s Session, c *Call, a []Value) (Set, error) {
 	case emptyDirs[name], len(a) > 1 && a[1].Bool():
 		return noSet(s, c, a)
 	}
+
 	return nil, noSuchFile("open directory", a[0].Text(), "")
 }
 

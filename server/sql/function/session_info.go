@@ -72,6 +72,7 @@ func init() {
 			return namespace.RegValue(s, pgtypes.Regclass, uint32(oid)), nil
 		},
 	})
+
 	registerAnySize(map[string]Func{
 		"pg_typeof": func(s Session, c *Call, _ []Value) (Value, error) {
 			return namespace.RegValue(s, pgtypes.Regtype, c.Args[0]), nil
@@ -111,11 +112,13 @@ func currentSchema(s Session) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	for _, oid := range path {
 		if sch, ok := s.Database().SchemaByOID(oid); ok {
 			return pgtypes.NewText(sch.Name), nil
 		}
 	}
+
 	return Value{}, nil
 }
 
@@ -133,6 +136,7 @@ func namedPath(s Session) (path []engine.OID, err error) {
 			path = append(path, oid)
 		}
 	}
+
 	return path, err
 }
 
@@ -142,16 +146,19 @@ func currentSchemas(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].Bool() {
 		find = Session.FetchSearchPath
 	}
+
 	path, err := find(s)
 	if err != nil {
 		return Value{}, err
 	}
+
 	var names []Value
 	for _, oid := range path {
 		if sch, ok := s.Database().SchemaByOID(oid); ok {
 			names = append(names, pgtypes.NewText(sch.Name))
 		}
 	}
+
 	return pgtypes.List(pgtypes.Name, names), nil
 }
 
@@ -163,6 +170,7 @@ func setting(s Session, name string, missingOK bool) (Value, error) {
 	case err != nil:
 		return Value{}, err
 	}
+
 	return pgtypes.NewText(v), nil
 }
 
@@ -173,6 +181,7 @@ func setConfig(s Session, _ *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "SET requires parameter name")
 	}
+
 	name, local := a[0].Text(), !a[2].IsNull() && a[2].Bool()
 	var v string
 	var err error
@@ -181,9 +190,11 @@ func setConfig(s Session, _ *Call, a []Value) (Value, error) {
 	} else {
 		v, err = s.SetSetting(name, a[1].Text(), local)
 	}
+
 	if err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewText(v), nil
 }
 
@@ -204,6 +215,7 @@ func formatType(s Session, _ *Call, a []Value) (Value, error) {
 	if a[1].IsNull() {
 		return pgtypes.NewText(namespace.NameTypes(s, pgtypes.Format(a[0].OID()))), nil
 	}
+
 	return pgtypes.NewText(namespace.NameTypes(s, pgtypes.FormatTypmod(a[0].OID(), int32(a[1].Int())))), nil
 }
 
@@ -212,13 +224,16 @@ func roundMicros(us int64, precision int32) int64 {
 	if precision < 0 || precision >= 6 {
 		return us
 	}
+
 	unit := int64(1)
 	for range 6 - precision {
 		unit *= 10
 	}
+
 	if us >= 0 {
 		return (us + unit/2) / unit * unit
 	}
+
 	return -((-us + unit/2) / unit * unit)
 }
 
@@ -240,6 +255,7 @@ func SQLValue(s Session, name string, precision int32) (Value, error) {
 	case "current_schema":
 		return currentSchema(s)
 	}
+
 	us := roundMicros(pgtypes.FromUnixMicros(s.TransactionTime()).Int(), precision)
 	local := s.Style().ToLocal(us)
 	days, clock := pgtypes.SplitTimestamp(local)
@@ -253,5 +269,6 @@ func SQLValue(s Session, name string, precision int32) (Value, error) {
 	case "localtimestamp":
 		return pgtypes.NewInt(local), nil
 	}
+
 	return pgtypes.NewInt(us), nil
 }

@@ -47,16 +47,19 @@ func series(a []Value, bits int) (Set, error) {
 			return nil, sqlstate.New(sqlstate.InvalidParameterValue, "step size cannot equal zero")
 		}
 	}
+
 	done := false
 	return func() (Value, bool, error) {
 		if done || (step > 0 && at > end) || (step < 0 && at < end) {
 			return Value{}, false, nil
 		}
+
 		v := at
 		at += step
 		if (at > v) != (step > 0) || (bits == 32 && at != int64(int32(at))) {
 			done = true
 		}
+
 		return pgtypes.NewInt(v), true, nil
 	}, nil
 }
@@ -66,11 +69,13 @@ func numericSeries(s Session, _ *Call, a []Value) (Set, error) {
 	if len(a) > 2 {
 		step = a[2].Numeric()
 	}
+
 	for i, what := range []string{"start", "stop", "step size"} {
 		d := step
 		if i < 2 {
 			d = a[i].Numeric()
 		}
+
 		if d.Form != apd.Finite {
 			kind := "infinity"
 			if d.Form == apd.NaN {
@@ -82,9 +87,11 @@ func numericSeries(s Session, _ *Call, a []Value) (Set, error) {
 			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "%s cannot be %s", what, kind)
 		}
 	}
+
 	if step.IsZero() {
 		return nil, sqlstate.New(sqlstate.InvalidParameterValue, "step size cannot equal zero")
 	}
+
 	at, end := a[0].Numeric(), a[1].Numeric()
 	scale := max(pgtypes.NumericScale(at), pgtypes.NumericScale(step))
 	inc := pgtypes.NumericBig(pgtypes.NumericRound(step, scale))
@@ -92,10 +99,12 @@ func numericSeries(s Session, _ *Call, a []Value) (Set, error) {
 		if err := s.Meter().Check(pgtypes.NewNumeric(at).Size() + pgtypes.NewNumeric(end).Size()); err != nil {
 			return Value{}, false, err
 		}
+
 		c := at.Cmp(end)
 		if (!step.Negative && c > 0) || (step.Negative && c < 0) {
 			return Value{}, false, nil
 		}
+
 		v := at
 		at = pgtypes.NumericFromBig(new(big.Int).Add(pgtypes.NumericBig(pgtypes.NumericRound(at, scale)), inc), scale)
 		return pgtypes.NewNumeric(v), true, nil
@@ -110,6 +119,7 @@ func fromList(elems []Value, err error) (Set, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func() (Value, bool, error) {
 		if len(elems) == 0 {
 			return Value{}, false, nil
@@ -146,11 +156,13 @@ func subscripts(_ Session, _ *Call, a []Value) (Set, error) {
 	if dim < 1 || dim > int64(len(arr.Dims)) {
 		return func() (Value, bool, error) { return Value{}, false, nil }, nil
 	}
+
 	d := arr.Dims[dim-1]
 	lo, hi, step := int64(d.Lower), int64(d.Lower)+int64(d.Len)-1, int64(1)
 	if len(a) > 2 && a[2].Bool() {
 		lo, hi, step = hi, lo, -1
 	}
+
 	return series([]Value{pgtypes.NewInt(lo), pgtypes.NewInt(hi), pgtypes.NewInt(step)}, 64)
 }
 

@@ -21,6 +21,7 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 		_, err := s.SequenceState(oid) // This call reports why the OID is not a sequence.
 		return Value{}, err
 	}
+
 	role, known := s.Catalog().Role(s.CurrentUser())
 	switch {
 	case !known || !seq.SecretVisibleTo(engine.Access{Catalog: s.Catalog(), Database: s.Database()}, role.OID):
@@ -33,6 +34,7 @@ func positionOf(s Session, _ *Call, a []Value) (Value, error) {
 			value, seq.Name, seq.Params.Min, seq.Params.Max).
 			WithHint("Pass a value between the sequence's current MINVALUE and MAXVALUE. Other values have no position in its shuffled order.")
 	}
+
 	return pgtypes.NewInt(permutationOf(seq).Position(value)), nil
 }
 
@@ -47,6 +49,7 @@ func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	return integerOr(s.Skip("seqd.advance_shuffled", owned.OID, func(seq *engine.Sequence, at sequence.State) (uint64, error) {
 		if seq.Values() != engine.ShuffledValues {
 			return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not shuffled", seq.Name).
@@ -55,10 +58,12 @@ func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
 		if err := checkHasSecret(s, seq); err != nil {
 			return 0, err
 		}
+
 		to, err := positionPast(s, seq, at, a[1].Array().Elems)
 		if err != nil {
 			return 0, err
 		}
+
 		return sequence.Skipped(seq.Params, at, to), checkValuesLeft(s, seq, at, to, a[2].Bool())
 	}, false))
 }
@@ -70,6 +75,7 @@ func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Valu
 		if err := s.Meter().Check(1); err != nil {
 			return at, err
 		}
+
 		switch {
 		case id.IsNull() || id.Int() < seq.Params.Min:
 		case id.Int() > seq.Params.Max:
@@ -80,10 +86,12 @@ func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Valu
 			}
 		}
 	}
+
 	if above { // Ranges only move up, so IDs below the range are normal.
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "ignoring IDs above the range of sequence \"%s\"", seq.Name).
 			WithHint("If a lost change gave the sequence a new range, repeat that change, and then this call."))
 	}
+
 	return at, nil
 }
 
@@ -97,11 +105,13 @@ func checkValuesLeft(s Session, seq *engine.Sequence, from, to sequence.State, f
 	if !far && !low {
 		return nil
 	}
+
 	e := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "advancing past these IDs leaves sequence \"%s\" only %d of its remaining %d values", seq.Name, after, before).
 		WithDetail("Some of the IDs may come from another secret, range or generator.")
 	if far && low && !force {
 		return e.WithHint("Create the sequence again with its old secret and range, or give it a new range above its MAXVALUE. To advance it anyway, pass force => true.")
 	}
+
 	s.Notice(sqlstate.Warningf(sqlstate.Warning, "%s", e.Message).WithDetail("%s", e.Detail).
 		WithHint("If you need more values, give the sequence a new range above its MAXVALUE."))
 	return nil

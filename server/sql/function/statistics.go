@@ -42,6 +42,7 @@ func init() {
 		"pg_stat_get_db_deadlocks":             databaseStatistic(func(d DatabaseStatistics) int64 { return d.Deadlocks }),
 		"pg_stat_get_bgwriter_stat_reset_time": func(s Session, _ *Call, _ []Value) (Value, error) { return timeOf(s.Host().StartTime()), nil },
 	})
+
 	registerSets(map[string]SetFunc{"pg_stat_get_backend_idset": backendNumbers})
 	for _, name := range []string{"pg_get_shmem_allocations", "pg_get_backend_memory_contexts", "pg_config", "show_all_file_settings",
 		"pg_prepared_xact",
@@ -60,12 +61,14 @@ func statistic(fn *builtin.Function) *Implementation {
 	if strings.Contains(fn.Source, "_function_") {
 		return &Implementation{Set: noSet, Func: noText} // seqd keeps no statistics on functions.
 	}
+
 	switch fn.Result {
 	case pgtypes.Int8, pgtypes.Int4:
 		zero = pgtypes.NewInt(0)
 	case pgtypes.Float8:
 		zero = pgtypes.NewFloat(0)
 	}
+
 	impl := &Implementation{Set: noSet, Func: func(Session, *Call, []Value) (Value, error) { return zero, nil }}
 	if out := fn.Out; !fn.Set && len(out) > 1 {
 		impl.Func = func(s Session, c *Call, _ []Value) (Value, error) {
@@ -79,6 +82,7 @@ func statistic(fn *builtin.Function) *Implementation {
 			return RecordOf(c.Out, row), nil
 		}
 	}
+
 	return impl
 }
 
@@ -89,6 +93,7 @@ func databaseSize(s Session, c *Call, a []Value) (Value, error) {
 	if c.Fn.Args[0] == pgtypes.Name {
 		find = func() (*engine.Database, bool) { return s.Catalog().Database(a[0].Text()) }
 	}
+
 	db, ok := find()
 	if !ok {
 		if strings.HasPrefix(c.Fn.Source, "pg_tablespace") {
@@ -99,6 +104,7 @@ func databaseSize(s Session, c *Call, a []Value) (Value, error) {
 		}
 		return Value{}, nil
 	}
+
 	return pgtypes.NewInt(int64(db.SequenceCount()+1) * pageSize), nil
 }
 
@@ -122,5 +128,6 @@ func backendCount(s Session, _ *Call, a []Value) (Value, error) {
 			n++
 		}
 	}
+
 	return pgtypes.NewInt(n), nil
 }

@@ -51,6 +51,7 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	skip := a[1].Int()
 	if skip < 0 {
 		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "skip must not be negative: %d", skip)
@@ -58,6 +59,7 @@ func newResumption(s Session, a []Value) (*resumption, error) {
 	if err := checkHasSecret(s, seq); err != nil {
 		return nil, err
 	}
+
 	cause, err := new(keyext.Reader).Suspension(s, seq)
 	return &resumption{s: s, seq: seq, skip: uint64(skip), cause: cause}, err
 }
@@ -82,8 +84,10 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 	if err := r.warnIfUnchecked(true); err != nil {
 		return Value{}, err
 	}
+
 	held := r.cause == engine.Held
 	r.ordinary = !r.cause.OfKeys() || s.Catalog().OnHold()
+
 	// Nodes can fill their caches during a hold, with values below the position that the operator has checked.
 	if (r.skip > 0 && r.ordinary) || (held && r.seq.Order == engine.OrderNode) {
 		if err := s.LockKeysAndSequence(r.seq.OID); err != nil {
@@ -94,14 +98,17 @@ func resume(s Session, _ *Call, a []Value) (Value, error) {
 		}
 		r.skipped = r.skip > 0
 	}
+
 	resumed, err := r.finish()
 	if err != nil || !held {
 		return pgtypes.NewBool(resumed), err
 	}
+
 	tx, err := s.CatalogChanges("seqd.resume")
 	if err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewBool(true), tx.ResumeHeld(r.seq.OID)
 }
 
@@ -121,6 +128,7 @@ func resumeOnlyKeys(s Session, _ *Call, a []Value) (Value, error) {
 		_, name := schemaAndName(s.Database(), r.seq)
 		s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "sequence \"%s\" is still held", r.seq.Name).WithHint("%s", r.cause.Hint(name)))
 	}
+
 	resumed, err := r.finish()
 	return pgtypes.NewBool(resumed), err
 }
@@ -140,6 +148,7 @@ func (r *resumption) warnIfUnchecked(endsHold bool) error {
 	if err := r.s.CatchUp(); err != nil {
 		return err
 	}
+
 	keys, err := r.s.Counters(r.seq.OID)
 	if err != nil {
 		return err
@@ -158,6 +167,7 @@ func (r *resumption) warnIfUnchecked(endsHold bool) error {
 			WithDetail("If its IDs are in use anywhere, it can return them again.").
 			WithHint(remedy + "pass the IDs in use to seqd.advance or seqd.advance_shuffled."))
 	}
+
 	return nil
 }
 
@@ -177,6 +187,7 @@ func (r *resumption) finish() (bool, error) {
 			WithDetail("A skip applies even if there is nothing to resume, so repeating it leaves another gap.").
 			WithHint("To skip values only once, resume only the sequences in seqd.suspended_sequences."))
 	}
+
 	return resumed, err
 }
 
@@ -196,8 +207,10 @@ func (r *resumption) resumeKeys() (bool, error) {
 	if (r.cause == "" && r.skip == 0) || r.checkKeyed() != nil {
 		return false, nil
 	}
+
 	resumed, skipped, err := r.s.ResumeKeys(r.seq, r.skip)
 	r.skipped = r.skipped || skipped
+
 	if err == nil && r.skip > 0 {
 		notice := sqlstate.Noticef(sqlstate.SuccessfulCompletion, "new keys of sequence \"%s\" also skip %d values", r.seq.Name, r.skip).
 			WithHint("When all keys that were lost exist again, call seqd.remove_key_offset.")
@@ -206,6 +219,7 @@ func (r *resumption) resumeKeys() (bool, error) {
 		}
 		r.s.Notice(notice)
 	}
+
 	return resumed, err
 }
 
@@ -223,16 +237,19 @@ func endHold(s Session, _ *Call, _ []Value) (Value, error) {
 	if !(engine.Access{Catalog: s.Catalog(), Database: s.Database()}).Superuser(CurrentRole(s)) {
 		return Value{}, namespace.Denied("must be superuser to end the hold")
 	}
+
 	tx, err := s.CatalogChanges("seqd.end_hold")
 	if err != nil || !tx.Catalog().OnHold() {
 		return pgtypes.NewBool(false), err
 	}
+
 	return pgtypes.NewBool(true), tx.EndHold()
 }
 
 // suspendedSequences implements seqd.suspended_sequences.
 func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 	defer s.IgnoreReads()()
+
 	var reader keyext.Reader
 	var sequences []*engine.Sequence
 	var causes []engine.Cause
@@ -246,6 +263,7 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 			sequences, causes = append(sequences, seq), append(causes, cause)
 		}
 	}
+
 	return func() (Value, bool, error) {
 		if len(sequences) == 0 {
 			return Value{}, false, nil

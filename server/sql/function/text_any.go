@@ -79,6 +79,7 @@ func castText(s Session, c *Call, a []Value, i int) string {
 	case pgtypes.Inet:
 		return pgtypes.NewInet(pgtypes.Cidr, a[i].Inet()).Text()
 	}
+
 	return argText(s, c, a, i)
 }
 
@@ -102,10 +103,12 @@ func anyTexts(s Session, c *Call, a []Value, i int) []anyText {
 		}
 		return out
 	}
+
 	for ; i < len(a); i++ {
 		// Booleans appear as t and f here, unlike in a cast to text.
 		out = append(out, anyText{argText(s, c, a, i), a[i].IsNull(), c.Args[i]})
 	}
+
 	return out
 }
 
@@ -122,6 +125,7 @@ func concatWith(m *meter.Meter, sep string, parts []anyText) (Value, error) {
 		first = false
 		b = m.Write(b, p.text)
 	}
+
 	return pgtypes.NewText(meter.String(b)), nil
 }
 
@@ -139,12 +143,14 @@ func countNulls(c *Call, a []Value, nulls bool) Value {
 	if c.Variadic {
 		a = a[0].Array().Elems
 	}
+
 	n := int64(0)
 	for _, v := range a {
 		if v.IsNull() == nulls {
 			n++
 		}
 	}
+
 	return pgtypes.NewInt(n)
 }
 
@@ -162,22 +168,26 @@ func textFormat(s Session, c *Call, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return Value{}, nil
 	}
+
 	f := &formatter{spec: a[0].Text(), m: s.Meter()}
 	if len(a) > 1 {
 		f.args = anyTexts(s, c, a, 1)
 	}
+
 	for f.at < len(f.spec) {
 		i := f.m.Index(f.spec[f.at:], "%")
 		if i < 0 {
 			f.out = f.m.Write(f.out, f.spec[f.at:])
 			break
 		}
+
 		f.out = f.m.Write(f.out, f.spec[f.at:f.at+i])
 		f.at += i + 1
 		if err := f.directive(); err != nil {
 			return Value{}, err
 		}
 	}
+
 	return pgtypes.NewText(meter.String(f.out)), nil
 }
 
@@ -189,11 +199,13 @@ func (f *formatter) directive() error {
 	if f.at >= len(f.spec) {
 		return unterminated
 	}
+
 	if f.spec[f.at] == '%' {
 		f.out = f.m.Write(f.out, "%")
 		f.at++
 		return nil
 	}
+
 	arg, left, width := -1, false, 0
 	start := f.at
 	if n, ok, err := f.number(); err != nil {
@@ -207,16 +219,19 @@ func (f *formatter) directive() error {
 	} else {
 		f.at = start
 	}
+
 	for f.peek() == '-' {
 		left = true
 		f.at++
 	}
+
 	if f.peek() == '*' {
 		f.at++
 		w, err := f.starWidth()
 		if err != nil {
 			return err
 		}
+
 		width = w
 		if w < 0 {
 			left, width = true, -w
@@ -226,19 +241,23 @@ func (f *formatter) directive() error {
 	} else if ok {
 		width = n
 	}
+
 	if f.at >= len(f.spec) {
 		return unterminated
 	}
+
 	kind, size := utf8.DecodeRuneInString(f.spec[f.at:])
 	f.at += size
 	if kind != 's' && kind != 'I' && kind != 'L' {
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `unrecognized format() type specifier "%c"`, kind).
 			WithHint(`For a single "%%" use "%%%%".`)
 	}
+
 	v, err := f.argument(arg)
 	if err != nil {
 		return err
 	}
+
 	return f.render(kind, v, width, left)
 }
 
@@ -259,6 +278,7 @@ func (f *formatter) number() (int, bool, error) {
 		}
 		f.at++
 	}
+
 	return n, f.at > start, nil
 }
 
@@ -274,10 +294,12 @@ func (f *formatter) starWidth() (int, error) {
 		f.at++
 		arg = n - 1
 	}
+
 	v, err := f.argument(arg)
 	if err != nil || v.null {
 		return 0, err
 	}
+
 	f.m.Tick(len(v.text))
 	n, err := pgtypes.ParseText(pgtypes.Int4, v.text)
 	return int(n.Int()), err
@@ -287,10 +309,12 @@ func (f *formatter) argument(i int) (anyText, error) {
 	if i < 0 {
 		i = f.next
 	}
+
 	f.next = i + 1
 	if i >= len(f.args) {
 		return anyText{}, sqlstate.New(sqlstate.InvalidParameterValue, "too few arguments for format()")
 	}
+
 	return f.args[i], nil
 }
 
@@ -308,6 +332,7 @@ func (f *formatter) render(kind rune, v anyText, width int, left bool) error {
 	case kind == 'L':
 		s = scalar.QuoteLiteral(f.m, s)
 	}
+
 	pad := width - f.m.RuneCount(s)
 	if pad > 1<<28 {
 		return sqlstate.New(sqlstate.ProgramLimitExceeded, "requested length too large")
@@ -315,9 +340,11 @@ func (f *formatter) render(kind rune, v anyText, width int, left bool) error {
 	if pad > 0 && !left {
 		f.out = f.m.Repeat(f.out, " ", pad)
 	}
+
 	f.out = f.m.Write(f.out, s)
 	if pad > 0 && left {
 		f.out = f.m.Repeat(f.out, " ", pad)
 	}
+
 	return nil
 }

@@ -22,10 +22,12 @@ func timeOfValue(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	millis := layout.Time(a[1].Int()) + unixEpochMillis
 	if millis > math.MaxInt64/1000 || millis < math.MinInt64/1000 || !pgtypes.TimestampInRange(millis*1000) {
 		return Value{}, sqlstate.New(sqlstate.DatetimeFieldOverflow, "timestamp out of range")
 	}
+
 	return pgtypes.NewInt(millis * 1000), nil
 }
 
@@ -36,6 +38,7 @@ func valueAt(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	micros := a[1].Int()
 	switch micros {
 	case pgtypes.TimestampInfinity:
@@ -43,10 +46,12 @@ func valueAt(s Session, _ *Call, a []Value) (Value, error) {
 	case pgtypes.TimestampNegInfinity:
 		return pgtypes.NewInt(math.MinInt64), nil
 	}
+
 	millis := micros / 1000
 	if micros%1000 < 0 {
 		millis--
 	}
+
 	floor, _ := layout.Floor(millis - unixEpochMillis)
 	return pgtypes.NewInt(floor), nil
 }
@@ -61,17 +66,21 @@ func layoutOf(s Session, oid engine.OID) (timeorder.Layout, error) {
 		}
 		return timeorder.Layout{}, namespace.NoRelationOID(oid)
 	}
+
 	if err := s.Allow(oid, acl.Usage|acl.Select); err != nil {
 		return timeorder.Layout{}, err
 	}
+
 	layout, timed := seq.TimeOrder()
 	if timed {
 		return layout, nil
 	}
+
 	err := sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "sequence \"%s\" is not time-ordered", seq.Name)
 	if seq.Values() == engine.ShuffledValues {
 		return layout, err.WithHint("The values of a shuffled sequence do not encode a time.")
 	}
+
 	return layout, err.WithHint("If the sequence was time-ordered before, set values=time together with its former \"epoch\" and \"shift\". "+
 		"Otherwise, to make future values encode their time, run: %s", setStatement(db, seq, "values = time"))
 }

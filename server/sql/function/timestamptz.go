@@ -55,6 +55,7 @@ func init() {
 		},
 		"timeofday": func(s Session, _ *Call, _ []Value) (Value, error) { return timeOfDay(s) },
 	})
+
 	registerAnySize(map[string]Func{
 		"timestamptz_to_char": func(s Session, _ *Call, a []Value) (Value, error) {
 			if scalar.Infinite(a[0]) {
@@ -66,12 +67,14 @@ func init() {
 		},
 		"to_timestamp": readZoned,
 	})
+
 	for name, holds := range scalar.Tests {
 		mixed := func(left, right pgtypes.OID) Func {
 			return func(s Session, _ *Call, a []Value) (Value, error) {
 				return boolValue(holds(compareMixed(s, left, right, a)))
 			}
 		}
+
 		register(map[string]Func{
 			"date_" + name + "_timestamptz":      mixed(pgtypes.Date, pgtypes.Timestamptz),
 			"timestamptz_" + name + "_date":      mixed(pgtypes.Timestamptz, pgtypes.Date),
@@ -95,6 +98,7 @@ func compareMixed(s Session, left, right pgtypes.OID, a []Value) int {
 		}
 		return pgtypes.NewInt(s.Style().FromLocal(v.Int()))
 	}
+
 	return pgtypes.Compare(pgtypes.Timestamptz, zoned(left, a[0]), zoned(right, a[1]))
 }
 
@@ -160,10 +164,12 @@ func zonedPart(name string) Func {
 			v, err := fn(a)
 			return v, scalar.NamesType(err, pgtypes.Timestamp, pgtypes.Timestamptz)
 		}
+
 		local := s.Style().ToLocal(a[1].Int())
 		if v, ok := scalar.OffsetPart(a[0].Text(), (local-a[1].Int())/pgtypes.MicrosPerSecond, exact); ok {
 			return v, nil
 		}
+
 		v, err := fn([]Value{a[0], pgtypes.NewInt(local)})
 		return v, scalar.NamesType(err, pgtypes.Timestamp, pgtypes.Timestamptz)
 	}
@@ -174,15 +180,18 @@ func truncateZoned(st *pgtypes.Style, unit, t Value) (Value, error) {
 	if scalar.Infinite(t) {
 		return t, nil
 	}
+
 	local := st.ToLocal(t.Int())
 	v, err := scalar.Functions["timestamp_trunc"]([]Value{unit, pgtypes.NewInt(local)})
 	if err != nil {
 		return v, scalar.NamesType(err, pgtypes.Timestamp, pgtypes.Timestamptz)
 	}
+
 	switch strings.TrimSuffix(strings.ToLower(unit.Text()), "s") {
 	case "microsecond", "usec", "millisecond", "msec", "second", "minute", "hour":
 		return pgtypes.NewInt(v.Int() - (local - t.Int())), nil
 	}
+
 	return scalar.Zoned(st, v)
 }
 
@@ -192,15 +201,18 @@ func readZoned(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	v, err := t.Timestamp()
 	if err == nil && t.Zoned {
 		v, err = scalar.InRange(pgtypes.NewInt(v.Int() - t.East*pgtypes.MicrosPerSecond))
 	} else if err == nil {
 		v, err = fromLocal(s, v)
 	}
+
 	if err != nil || t.Precision == 0 {
 		return v, err
 	}
+
 	return pgtypes.NewInt(roundMicros(v.Int(), t.Precision)), nil
 }
 
@@ -220,10 +232,12 @@ func noZone(name string) error {
 func atTimeZone(s Session, c *Call, a []Value) (Value, error) {
 	name := a[0].Text()
 	abbreviation, short := timezone.FindAbbreviation(name)
+
 	zone, ok := timezone.Lookup(name)
 	if !ok && !short {
 		return Value{}, noZone(name)
 	}
+
 	east := func(unix int64) int64 {
 		if short {
 			e, _ := abbreviation.At(unix)
@@ -232,6 +246,7 @@ func atTimeZone(s Session, c *Call, a []Value) (Value, error) {
 		e, _, _ := timezone.Offset(zone, unix)
 		return e
 	}
+
 	switch c.Fn.Source {
 	case "timetz_zone":
 		now := s.TransactionTime() / pgtypes.MicrosPerSecond
@@ -242,9 +257,11 @@ func atTimeZone(s Session, c *Call, a []Value) (Value, error) {
 		}
 		return scalar.InRange(pgtypes.NewInt(a[1].Int() + east(scalar.UnixSeconds(a[1]))*pgtypes.MicrosPerSecond))
 	}
+
 	if scalar.Infinite(a[1]) {
 		return a[1], nil
 	}
+
 	local := scalar.UnixSeconds(a[1])
 	e := int64(0)
 	if short {
@@ -252,6 +269,7 @@ func atTimeZone(s Session, c *Call, a []Value) (Value, error) {
 	} else {
 		e = timezone.LocalOffset(zone, local)
 	}
+
 	return scalar.InRange(pgtypes.NewInt(a[1].Int() - e*pgtypes.MicrosPerSecond))
 }
 
@@ -262,6 +280,7 @@ func atOffset(s Session, c *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, `interval time zone "%s" must not include months or days`,
 			s.Style().TextOf(pgtypes.Interval, a[0]))
 	}
+
 	east := i.Micros / pgtypes.MicrosPerSecond
 	switch {
 	case c.Fn.Source == "timetz_izone":
@@ -271,6 +290,7 @@ func atOffset(s Session, c *Call, a []Value) (Value, error) {
 	case c.Fn.Source == "timestamp_izone":
 		east = -east
 	}
+
 	return scalar.InRange(pgtypes.NewInt(a[1].Int() + east*pgtypes.MicrosPerSecond))
 }
 
@@ -286,6 +306,7 @@ func timeOfDay(s Session) (Value, error) {
 	st := *s.Style()
 	st.Dates, st.Order = "Postgres", pgtypes.MDY
 	now := pgtypes.FromUnixMicros(s.ClockTime())
+
 	// The fraction must have all six digits, including trailing zeros. So format the time with the fraction 999999, and
 	// then replace those digits.
 	whole := pgtypes.NewInt(now.Int()/pgtypes.MicrosPerSecond*pgtypes.MicrosPerSecond + 999_999)

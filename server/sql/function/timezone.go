@@ -14,6 +14,7 @@ func init() {
 		"pg_timezone_names":           zoneNames,
 		"pg_timezone_abbrevs":         zoneAbbreviations,
 	})
+
 	register(map[string]Func{
 		"make_timestamptz": func(s Session, _ *Call, a []Value) (Value, error) {
 			v, err := scalar.MakeTimestamp(a)
@@ -30,14 +31,17 @@ func init() {
 func timeSeries(st *pgtypes.Style, a []Value) (Set, error) {
 	step := a[2].Interval()
 	at, end := a[0], a[1]
+
 	sign := pgtypes.Compare(pgtypes.Interval, a[2], pgtypes.NewInterval(pgtypes.IntervalValue{}))
 	if sign == 0 {
 		return nil, sqlstate.New(sqlstate.InvalidParameterValue, "step size cannot equal zero")
 	}
+
 	zoneless := st == nil
 	if zoneless {
 		st = pgtypes.Default
 	}
+
 	return func() (Value, bool, error) {
 		if (at.Int() > end.Int()) == (sign > 0) && at.Int() != end.Int() {
 			return Value{}, false, nil
@@ -55,6 +59,7 @@ func makeZoned(s Session, _ *Call, a []Value) (Value, error) {
 	if err != nil || scalar.Infinite(v) {
 		return v, err
 	}
+
 	name, local := a[6].Text(), scalar.UnixSeconds(v)
 	var east int64
 	if z, ok := timezone.Lookup(name); ok && !isOffset(name) {
@@ -69,6 +74,7 @@ func makeZoned(s Session, _ *Call, a []Value) (Value, error) {
 	} else {
 		return Value{}, noZone(name)
 	}
+
 	return scalar.InRange(pgtypes.NewInt(v.Int() - east*pgtypes.MicrosPerSecond))
 }
 
@@ -94,6 +100,7 @@ func zoneNames(s Session, c *Call, _ []Value) (Set, error) {
 			pgtypes.NewText(name), pgtypes.NewText(abbreviation), secondsInterval(east), pgtypes.NewBool(dst),
 		})
 	}
+
 	return table(c, rows)
 }
 
@@ -104,5 +111,6 @@ func zoneAbbreviations(s Session, c *Call, _ []Value) (Set, error) {
 		east, dst := a.At(now)
 		rows = append(rows, []Value{pgtypes.NewText(a.Name), secondsInterval(east), pgtypes.NewBool(dst)})
 	}
+
 	return table(c, rows)
 }

@@ -28,6 +28,7 @@ func init() {
 			return pgtypes.NewBool(snapshotOf(a[1]).Visible(uint64(a[0].Int()))), nil
 		},
 	})
+
 	registerSets(map[string]SetFunc{"pg_snapshot_xip": snapshotRunning})
 }
 

@@ -18,14 +18,17 @@ func init() {
 // pg_stat_activity.
 func statSequences(s Session, c *Call, _ []Value) (Set, error) {
 	defer s.IgnoreReads()()
+
 	list, err := s.SequenceUses()
 	if err != nil {
 		return nil, err
 	}
+
 	uses := make(map[engine.OID]engine.SequenceUse, len(list))
 	for _, u := range list {
 		uses[u.ID.Sequence] = u
 	}
+
 	db := s.Database()
 	var oids []engine.OID
 	var reader keyext.Reader
@@ -40,24 +43,30 @@ func statSequences(s Session, c *Call, _ []Value) (Set, error) {
 			}
 			used = set.Len() > 0
 		}
+
 		if used {
 			oids = append(oids, seq.OID)
 		}
 	}
+
 	all := sees(s, engine.PgReadAllStats)
 	return func() (Value, bool, error) {
 		if len(oids) == 0 {
 			return Value{}, false, nil
 		}
+
 		seq, _ := db.SequenceByOID(oids[0])
 		oids = oids[1:]
+
 		u, used := uses[seq.OID]
 		if !used {
 			u.Position = s.Replicated(seq.OID)
 		}
+
 		row := make([]Value, len(c.Out))
 		schema, _ := db.SchemaByOID(seq.Schema)
 		row[0], row[1] = pgtypes.NewText(schema.Name), pgtypes.NewText(seq.Name)
+
 		if all || s.Allow(seq.OID, acl.Usage|acl.Select) == nil {
 			roomOf(s, db, seq, &u, row[2:7])
 			if archived, err := s.PositionArchived(seq.OID, u.Position.Epoch); err != nil {
@@ -65,10 +74,12 @@ func statSequences(s Session, c *Call, _ []Value) (Set, error) {
 			} else if !archived {
 				clear(row[2:7]) // These columns would confirm a setval that a restore loses.
 			}
+
 			if used {
 				useOf(s, &u, row[7:])
 			}
 		}
+
 		return RecordOf(c.Out, row), true, nil
 	}, nil
 }
@@ -80,9 +91,11 @@ func roomOf(s Session, db *engine.Database, seq *engine.Sequence, u *engine.Sequ
 	if u.Position.State.IsCalled {
 		row[0] = pgtypes.NewInt(u.Position.State.LastValue)
 	}
+
 	row[1] = pgtypes.NewFloat(math.Round(room.Used*10_000) / 100)
 	row[2] = pgtypes.NewInt(int64(min(room.Left, math.MaxInt64)))
 	row[3] = pgtypes.NewText(room.By(db, seq))
+
 	switch {
 	case room.ByClock:
 		row[4] = timeOf((now/1000 + int64(math.Round(room.Seconds*1000))) * 1000)
@@ -100,12 +113,15 @@ func useOf(s Session, u *engine.SequenceUse, row []Value) {
 		total = engine.AddCounts(total, n)
 		row[4+why] = pgtypes.NewInt(n)
 	}
+
 	row[3] = pgtypes.NewInt(total)
 	row = row[4+len(u.Skipped):]
 	row[0] = timeOf(u.Last)
+
 	if role, ok := s.Catalog().Role(u.By.Role); ok && sees(s, role.OID) {
 		row[1], row[2], row[3] = pgtypes.NewText(u.By.Role), textOrNull(u.By.Application), textOrNull(u.By.Address)
 	}
+
 	row[4], row[5] = timeOf(u.Since), pgtypes.NewBool(!u.Estimated)
 }
 
@@ -114,9 +130,11 @@ func short(x float64) float64 {
 	if x < 1e-9 {
 		return 0
 	}
+
 	unit := math.Pow(10, math.Floor(math.Log10(x))-2)
 	if unit < 1 {
 		return math.Round(x/unit) / math.Round(1/unit)
 	}
+
 	return math.Round(x/unit) * unit
 }

@@ -16,6 +16,7 @@ func init() {
 		"pg_random_uuid":  randomUUID, // From the extension pgcrypto.
 		"uuidv7":          timeOrderedUUID,
 	})
+
 	registerPure(map[string]Pure{
 		"uuid_extract_version":   func(a []Value) (Value, error) { return uuidVersion(a[0].Text()), nil },
 		"uuid_extract_timestamp": uuidTimestamp,
@@ -66,17 +67,21 @@ func timeOrderedUUID(s Session, _ *Call, a []Value) (Value, error) {
 		if err != nil {
 			return Value{}, err
 		}
+
 		epoch := pgtypes.FromUnixMicros(0).Int()
 		if shifted.Int() < epoch || shifted.Int() >= epoch+(uuidMaxMillis+1)*1000 {
 			return Value{}, sqlstate.New("22008", "timestamp out of range for UUID version 7").
 				WithDetail("UUID version 7 supports timestamps from 1970-01-01 to approximately year 10889.")
 		}
+
 		micros = shifted.Int() - epoch
 	}
+
 	fraction := (micros%1000*1000 + nanos%1000) * uuidFractions / 1_000_000
 	var b [16]byte
 	binary.BigEndian.PutUint64(b[:], uint64(micros/1000)<<16|uint64(fraction))
 	rand.Read(b[8:])
+
 	return newUUID(b, 7), nil
 }
 
@@ -100,5 +105,6 @@ func uuidTimestamp(a []Value) (Value, error) {
 	case 7:
 		return pgtypes.FromUnixMicros(int64(head>>16) * 1000), nil
 	}
+
 	return Value{}, nil
 }

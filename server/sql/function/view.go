@@ -38,12 +38,14 @@ func relationUpdatable(s Session, _ *Call, a []Value) (Value, error) {
 		rows, columns = s.Updatable(t)
 		values = len(columns) > 0
 	}
+
 	switch {
 	case values:
 		return pgtypes.NewInt(updates | inserts | deletes), nil
 	case rows:
 		return pgtypes.NewInt(deletes), nil
 	}
+
 	return pgtypes.NewInt(0), nil
 }
 

@@ -62,11 +62,13 @@ func typeIsVisible(s Session, oid uint32) (is, exists bool) {
 	if made, ok := s.Database().TypeByOID(engine.OID(oid)); ok {
 		return namespace.TypeVisible(s, pgtypes.OID(made.OID)), true
 	}
+
 	t, ok := pgtypes.TypeByOID(oid)
 	if ok && t.Extension != "" {
 		_, ok = s.Database().Extension(t.Extension)
 		return namespace.ExtensionTypeVisible(s, t.Name), ok
 	}
+
 	return ok && inPath(s, t.Schema), ok
 }
 
@@ -83,12 +85,14 @@ func inPath(s Session, schema string) bool {
 	if schema == "pg_catalog" {
 		return true
 	}
+
 	oid, ok := namespace.Schema(s, schema)
 	for _, in := range s.SearchPath() {
 		if ok && in == oid {
 			return true
 		}
 	}
+
 	return false
 }
 

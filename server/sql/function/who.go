@@ -29,6 +29,7 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 	if _, err := s.SequenceState(oid); err != nil {
 		return nil, err
 	}
+
 	seq, ok := s.Database().SequenceByOID(oid)
 	if !ok {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "temporary sequences are not audited")
@@ -40,19 +41,23 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "auditing is not enabled for sequence \"%s\"", seq.Name).
 			WithHint("To audit future allocations, run: %s", setStatement(s.Database(), seq, "audit = blocks"))
 	}
+
 	// The audit records of a shuffled sequence contain positions. Only those of its current range can be converted.
 	shuffled, position := seq.Values() == engine.ShuffledValues, value
 	if shuffled && seq.Params.InBounds(value) {
 		position = permutationOf(seq).Position(value)
 	}
+
 	runs, stored, err := s.SequenceRuns(oid, position)
 	if err != nil {
 		return nil, err
 	}
+
 	at, err := s.SequenceState(oid)
 	if err != nil {
 		return nil, err
 	}
+
 	var rows [][]Value
 	for _, r := range engine.History(runs) {
 		if shuffled {
@@ -63,12 +68,14 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 		}
 		rows = append(rows, runRow(&r))
 	}
+
 	if len(rows) == 0 {
 		row := make([]Value, len(c.Out))
 		row[0] = pgtypes.NewText(unknownFate(seq, at, stored, position))
 		row[3] = timeOf(stored.From * 1000)
 		rows = append(rows, row)
 	}
+
 	return table(c, rows)
 }
 
@@ -86,6 +93,7 @@ func runRow(r *engine.AllocationRecord) []Value {
 	if r.Taker.PID != 0 {
 		pid = pgtypes.NewInt(int64(r.Taker.PID))
 	}
+
 	return []Value{pgtypes.NewText(fates[r.Fate]), pgtypes.NewInt(r.Block.First), pgtypes.NewInt(r.Block.Last),
 		timeOf(r.From * 1000), timeOf(r.Until * 1000), textOrNull(r.Taker.Role), textOrNull(r.Taker.Application),
 		textOrNull(r.Taker.Address), textOrNull(r.Taker.Node), pid}
@@ -97,11 +105,13 @@ func unknownFate(seq *engine.Sequence, at sequence.State, stored engine.PageHead
 	if seq.Params.Increment < 0 {
 		ahead, passed = value < at.LastValue, value >= stored.Least
 	}
+
 	passed = passed && stored != engine.PageHead{} // before the sequence was set back, or in an earlier cycle
 	first := seq.Params.Min                        // first value of a cycle
 	if seq.Params.Increment < 0 {
 		first = seq.Params.Max
 	}
+
 	step := func(from int64) bool { return sequence.Apart(from, value, seq.Params.Increment) }
 	switch {
 	case !seq.Params.InBounds(value), !step(seq.Params.Start) && !step(at.LastValue) && !(seq.Params.Cycle && step(first)):
@@ -113,5 +123,6 @@ func unknownFate(seq *engine.Sequence, at sequence.State, stored engine.PageHead
 	case seq.Order == engine.OrderNode:
 		return "not known: a node may have taken it ahead without giving it, or what is kept lacks it"
 	}
+
 	return "not known: what is kept begins later, or lacks it"
 }

@@ -24,10 +24,12 @@ func leaseWorkerID(s Session, c *Call, a []Value) (Value, error) {
 	if micros < leaseLeast*1000 || micros > leaseMost*1000 {
 		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "lease duration must be between 1 second and 30 days")
 	}
+
 	ids, err := s.Workers(engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: a[0].Text(), Millis: int64(micros / 1000)}})
 	if err != nil {
 		return Value{}, err
 	}
+
 	return RecordOf(c.Out, []Value{pgtypes.NewInt(ids[0].Number), pgtypes.NewInt(ids[0].Token)}), nil
 }
 
@@ -77,12 +79,15 @@ func listWorkerIDs(s Session, c *Call, list engine.WorkerAction) (Set, error) {
 		} else if !all {
 			x.Holder.Address = ""
 		}
+
 		rows[i] = []Value{pgtypes.NewText(x.Pool), pgtypes.NewInt(x.Number), token,
 			pgtypes.NewInterval(pgtypes.IntervalValue{Micros: x.Millis * 1000}), pgtypes.NewInterval(pgtypes.IntervalValue{Micros: x.Remaining * 1000}),
 			pgtypes.NewText(x.Holder.Role), textOrNull(x.Holder.Application), textOrNull(x.Holder.Address)}
+
 		if list == engine.WorkerListEnded {
 			rows[i] = append(rows[i], pgtypes.NewBool(x.Ended))
 		}
 	}
+
 	return table(c, rows)
 }

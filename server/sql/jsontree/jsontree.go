@@ -44,12 +44,14 @@ func (n *Node) Field(m *meter.Meter, key string) *Node {
 	if n.Kind != Object {
 		return nil
 	}
+
 	for i := len(n.Keys) - 1; i >= 0; i-- {
 		m.Tick(1 + min(len(key), len(n.Keys[i])))
 		if n.Keys[i] == key {
 			return n.Items[i]
 		}
 	}
+
 	return nil
 }
 
@@ -64,6 +66,7 @@ func (n *Node) Element(i int64) *Node {
 	if i < 0 || i >= int64(len(n.Items)) {
 		return nil
 	}
+
 	return n.Items[i]
 }
 
@@ -77,6 +80,7 @@ func AppendString(m *meter.Meter, dst []byte, s string) []byte {
 			dst = append(dst, c)
 			continue
 		}
+
 		dst = meter.Reserve(m, dst, len(s)-i+len(`\u0000`))
 		if at := strings.IndexByte("\"\\\b\f\n\r\t", c); at >= 0 {
 			dst = append(dst, '\\', `"\bfnrt`[at])
@@ -84,6 +88,7 @@ func AppendString(m *meter.Meter, dst []byte, s string) []byte {
 			dst = append(dst, '\\', 'u', '0', '0', "0123456789abcdef"[c>>4], "0123456789abcdef"[c&15])
 		}
 	}
+
 	return append(dst, '"')
 }
 
@@ -100,6 +105,7 @@ func (n *Node) AppendCompact(m *meter.Meter, dst []byte, omitNulls bool) []byte 
 			dst = item.AppendCompact(m, dst, omitNulls)
 		}
 		return m.Write(dst, "]")
+
 	case Object:
 		dst = m.Write(dst, "{")
 		first := true
@@ -110,14 +116,18 @@ func (n *Node) AppendCompact(m *meter.Meter, dst []byte, omitNulls bool) []byte 
 			if !first {
 				dst = m.Write(dst, ",")
 			}
+
 			first = false
 			dst = m.Write(AppendString(m, dst, n.Keys[i]), ":")
 			dst = item.AppendCompact(m, dst, omitNulls)
 		}
+
 		return m.Write(dst, "}")
+
 	case String:
 		return AppendString(m, dst, n.Text)
 	}
+
 	return m.Write(dst, n.Raw)
 }
 
@@ -126,6 +136,7 @@ func (n *Node) AppendPretty(m *meter.Meter, dst []byte, depth int) []byte {
 	if n.Kind != Array && n.Kind != Object {
 		return n.AppendCompact(m, dst, false)
 	}
+
 	brackets := map[Kind]string{Array: "[]", Object: "{}"}[n.Kind]
 	dst = meter.Append(m, dst, brackets[0])
 	for i, item := range n.Items {
@@ -138,6 +149,7 @@ func (n *Node) AppendPretty(m *meter.Meter, dst []byte, depth int) []byte {
 		}
 		dst = item.AppendPretty(m, dst, depth+1)
 	}
+
 	dst = m.Repeat(m.Write(dst, "\n"), "    ", depth)
 	return meter.Append(m, dst, brackets[1])
 }

@@ -56,6 +56,7 @@ func (p *parser) document() (*Node, error) {
 	if err := p.next(); err != nil {
 		return nil, err
 	}
+
 	n, err := p.value()
 	if err != nil {
 		return nil, err
@@ -63,6 +64,7 @@ func (p *parser) document() (*Node, error) {
 	if p.kind != endToken {
 		return nil, p.expected("end of input")
 	}
+
 	return n, nil
 }
 
@@ -75,15 +77,18 @@ func (p *parser) value() (*Node, error) {
 			WithHint("JSON values can be nested at most %d levels deep, whatever max_stack_depth says.", maxDepth)
 	}
 	defer func() { p.depth-- }()
+
 	kind, ok := p.valueKind()
 	if !ok {
 		return nil, p.expected("JSON value")
 	}
+
 	var n *Node
 	if !p.discard {
 		p.m.Grow(nodeSize)
 		n = &Node{Kind: kind, Text: p.tokenText()}
 	}
+
 	start := p.start
 	var err error
 	switch kind {
@@ -94,12 +99,14 @@ func (p *parser) value() (*Node, error) {
 	default:
 		err = p.out.scalar(kind, p.tokenText())
 	}
+
 	if err != nil {
 		return nil, err
 	}
 	if n != nil {
 		n.Raw = p.src[start:p.end]
 	}
+
 	return n, p.next()
 }
 
@@ -120,6 +127,7 @@ func (p *parser) valueKind() (kind Kind, ok bool) {
 	case p.kind == trueToken, p.kind == falseToken:
 		return Bool, true
 	}
+
 	return Null, p.kind == nullToken
 }
 
@@ -136,15 +144,18 @@ func (p *parser) array(n *Node) error {
 	if err := p.next(); err != nil {
 		return err
 	}
+
 	p.out.write("[")
 	if p.is(']') {
 		p.out.write("]")
 		return nil
 	}
+
 	for first := true; ; first = false {
 		if p.kind == punctuation && !p.is('[') && !p.is('{') && first {
 			return p.expected(`array element or "]"`)
 		}
+
 		item, err := p.value()
 		if err != nil {
 			return err
@@ -156,6 +167,7 @@ func (p *parser) array(n *Node) error {
 			p.out.write("]")
 			return nil
 		}
+
 		p.out.write(", ")
 		if !p.is(',') {
 			return p.expected(`"," or "]"`)
@@ -174,6 +186,7 @@ func (p *parser) object(n *Node) error {
 		p.out.write("{}")
 		return nil
 	}
+
 	base := p.out.beginObject()
 	for first := true; ; first = false {
 		if p.kind != stringToken {
@@ -182,6 +195,7 @@ func (p *parser) object(n *Node) error {
 			}
 			return p.expected("string")
 		}
+
 		key := p.text
 		p.out.key(key)
 		if err := p.next(); err != nil {
@@ -193,6 +207,7 @@ func (p *parser) object(n *Node) error {
 		if err := p.next(); err != nil {
 			return err
 		}
+
 		item, err := p.value()
 		if err != nil {
 			return err
@@ -204,6 +219,7 @@ func (p *parser) object(n *Node) error {
 			p.out.endObject(base)
 			return nil
 		}
+
 		p.out.write(", ")
 		if !p.is(',') {
 			return p.expected(`"," or "}"`)
@@ -222,11 +238,13 @@ func (p *parser) next() error {
 		p.m.Tick(1)
 		i++
 	}
+
 	p.start, p.end = i, i
 	if i == len(p.src) {
 		p.kind = endToken
 		return nil
 	}
+
 	switch c := p.src[i]; {
 	case strings.IndexByte("{}[],:", c) >= 0:
 		p.kind, p.end = punctuation, i+1
@@ -252,6 +270,7 @@ func (p *parser) word() error {
 		p.m.Tick(1)
 		p.end++
 	}
+
 	switch p.src[p.start:p.end] {
 	case "true":
 		p.kind = trueToken
@@ -265,6 +284,7 @@ func (p *parser) word() error {
 	default:
 		return p.invalidToken()
 	}
+
 	return nil
 }
 
@@ -282,14 +302,17 @@ func (p *parser) number() error {
 	if p.src[i] == '-' {
 		i++
 	}
+
 	if i < len(p.src) && p.src[i] == '0' {
 		i++
 	} else {
 		i, ok = p.digits(i)
 	}
+
 	if ok && i < len(p.src) && p.src[i] == '.' {
 		i, ok = p.digits(i + 1)
 	}
+
 	if ok && i < len(p.src) && (p.src[i] == 'e' || p.src[i] == 'E') {
 		i++
 		if i < len(p.src) && (p.src[i] == '+' || p.src[i] == '-') {
@@ -297,13 +320,16 @@ func (p *parser) number() error {
 		}
 		i, ok = p.digits(i)
 	}
+
 	for p.end = i; p.end < len(p.src) && inWord(p.src[p.end]); p.end++ {
 		p.m.Tick(1)
 		ok = false
 	}
+
 	if !ok {
 		return p.invalidToken()
 	}
+
 	return nil
 }
 
@@ -317,9 +343,11 @@ func (p *parser) string() error {
 			return nil
 		}
 	}
+
 	if p.discard {
 		defer p.m.Release(p.m.Mark())
 	}
+
 	return p.escapedString(p.m.Write(nil, p.src[p.start+1:i]), i)
 }
 
@@ -333,11 +361,13 @@ func (p *parser) escapedString(b []byte, i int) error {
 			p.end = i
 			return p.invalidToken()
 		}
+
 		c := p.src[i]
 		if high != 0 && c != '\\' {
 			p.end = i + 1
 			return p.wrong("Unicode low surrogate must follow a high surrogate.")
 		}
+
 		switch {
 		case c == '"':
 			p.end, p.text = i+1, meter.String(b)
@@ -350,40 +380,48 @@ func (p *parser) escapedString(b []byte, i int) error {
 			i++
 			continue
 		}
+
 		i++
 		if i >= len(p.src) {
 			p.end = i
 			return p.invalidToken()
 		}
+
 		if p.src[i] != 'u' {
 			if high != 0 {
 				p.end = i
 				return p.wrong("Unicode low surrogate must follow a high surrogate.")
 			}
+
 			at := strings.IndexByte(`"\/bfnrt`, p.src[i])
 			if at < 0 {
 				_, size := utf8.DecodeRuneInString(p.src[i:])
 				p.end = i + size
 				return p.wrong(`Escape sequence "\` + p.src[i:p.end] + `" is invalid.`)
 			}
+
 			b = append(b, "\"\\/\b\f\n\r\t"[at])
 			i++
 			continue
 		}
+
 		var r rune
 		for k := 1; k <= 4; k++ {
 			if i+k >= len(p.src) {
 				p.end = len(p.src)
 				return p.invalidToken()
 			}
+
 			d := strings.IndexByte("0123456789abcdef", p.src[i+k]|0x20)
 			if d < 0 || p.src[i+k] < '0' {
 				_, size := utf8.DecodeRuneInString(p.src[i+k:])
 				p.end = i + k + size
 				return p.wrong(`"\u" must be followed by four hexadecimal digits.`)
 			}
+
 			r = r<<4 | rune(d)
 		}
+
 		i += 5
 		if err := p.codePoint(&b, r, &high, i); err != nil {
 			return err
@@ -398,7 +436,9 @@ func (p *parser) codePoint(b *[]byte, r rune, high *rune, at int) error {
 		*b = utf8.AppendRune(*b, r)
 		return nil
 	}
+
 	p.end = at
+
 	switch {
 	case r >= 0xd800 && r < 0xdc00:
 		if *high != 0 {
@@ -420,6 +460,7 @@ func (p *parser) codePoint(b *[]byte, r rune, high *rune, at int) error {
 		e.Code, e.Message = sqlstate.UntranslatableCharacter, "unsupported Unicode escape sequence"
 		return e
 	}
+
 	*b = utf8.AppendRune(*b, r)
 	return nil
 }
@@ -442,13 +483,16 @@ func (p *parser) wrong(detail string) *sqlstate.Error {
 	end := min(p.end, len(p.src))
 	line := strings.Count(p.src[:end], "\n") + 1
 	lineStart := strings.LastIndexByte(p.src[:end], '\n') + 1
+
 	start := max(lineStart, end-49)
 	for start < end && !utf8.RuneStart(p.src[start]) {
 		start++
 	}
+
 	if start-lineStart <= 3 {
 		start = lineStart
 	}
+
 	prefix, suffix := "", ""
 	if start > lineStart {
 		prefix = "..."
@@ -456,6 +500,7 @@ func (p *parser) wrong(detail string) *sqlstate.Error {
 	if p.kind != endToken && end < len(p.src) && p.src[end] != '\n' && p.src[end] != '\r' {
 		suffix = "..."
 	}
+
 	e.Where = fmt.Sprintf("JSON data, line %d: %s%s%s", line, prefix, p.src[start:end], suffix)
 	return e
 }

@@ -10,6 +10,7 @@ func FuzzParse(f *testing.F) {
 	for _, s := range []string{`{"a": [1, 2.5e3, "x\u00e9\n", null, true]}`, `[`, `"\ud800"`, `{"a":1,"a":2}`, "tru", `"\`, "[1,]", "-"} {
 		f.Add(s, true)
 	}
+
 	f.Fuzz(func(t *testing.T, s string, decode bool) {
 		n, err := Parse(nil, s, decode)
 		if err != nil || !decode {

@@ -43,6 +43,7 @@ func (o *normalizer) scalar(kind Kind, text string) (err error) {
 	if o == nil {
 		return nil
 	}
+
 	switch kind {
 	case String:
 		o.dst = AppendString(o.m, o.dst, text)
@@ -50,6 +51,7 @@ func (o *normalizer) scalar(kind Kind, text string) (err error) {
 	case Number:
 		text, err = o.number(text)
 	}
+
 	o.write(text)
 	return err
 }
@@ -80,13 +82,16 @@ func (o *normalizer) endObject(base int) {
 	if o == nil {
 		return
 	}
+
 	members, sorted := o.members[base:], true
 	o.members = o.members[:base]
 	members[len(members)-1].end = len(o.dst)
+
 	for i := 1; i < len(members); i++ {
 		members[i-1].end = members[i].start - len(", ")
 		sorted = sorted && o.compare(members[i-1], members[i]) < 0
 	}
+
 	if !sorted {
 		start, mark := members[0].start, o.m.Mark()
 		written := o.m.Join(meter.String(o.dst[start:]))
@@ -101,8 +106,10 @@ func (o *normalizer) endObject(base int) {
 			}
 			o.write(written[x.start-start : x.end-start])
 		}
+
 		o.m.Release(mark)
 	}
+
 	o.write("}")
 }
 
@@ -134,10 +141,12 @@ func NewScanner(m *meter.Meter, src string) Scanner {
 				counts[open[depth]]++
 			}
 		}
+
 		if kind == Array || kind == Object {
 			open, counts = append(open, len(counts)), meter.Append(m, counts, 0)
 		}
 	}
+
 	return Scanner{p: parser{m: m, src: src, discard: true}, counts: counts}
 }
 
@@ -153,5 +162,6 @@ func (s *Scanner) Next() (t Token, ok bool) {
 			return Token{Kind: kind, Text: s.p.tokenText()}, true
 		}
 	}
+
 	return Token{}, false
 }

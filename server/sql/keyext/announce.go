@@ -29,6 +29,7 @@ func CutAnnouncement(text string) (comment string, keys engine.DumpedKeys) {
 	if keys, ok := engine.ParseDumpedKeys(words); ok {
 		return text[:max(last, 0)], keys
 	}
+
 	return text, engine.DumpedKeys{}
 }
 

@@ -29,6 +29,7 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 			}
 			return CheckNotReserved(key)
 		}
+
 		// A dump's stronger lock comes first. It could deadlock with RaiseOffset if it waited while holding LoadLock.
 		if err := s.KeyLoaded(t, seq, key, value); err != nil {
 			return err
@@ -39,6 +40,7 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 		if t == Requests {
 			return s.Changes().LoadRequest(seq, key, row[RequestColumn].Text(), value, !s.RestoringDump())
 		}
+
 		return s.Changes().LoadKey(seq, key, value)
 	})
 }
@@ -48,15 +50,18 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error {
 	what, text := "key", row[KeyColumn].Text()
 	effect := "A call without that character uses another key, which can return values that are in use."
+
 	found := invisible.Describe(text)
 	if found == "" && t == Requests {
 		what, text = "request ID", row[RequestColumn].Text()
 		effect = "A retry without that character counts as a new request, and gets another value."
 		found = invisible.Describe(text)
 	}
+
 	if found == "" || s.LoadsPgDump() {
 		return nil
 	}
+
 	return sqlstate.Warningf(sqlstate.Warning, "%s %q %s", what, text, found).
 		WithDetail("The character is stored as part of the %s. %s Later rows of this statement are not checked.", what, effect).
 		WithHint("Unless the character is intended, remove it from the data, and load the rows again.")
@@ -84,6 +89,7 @@ func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence
 	if err := record(seq, row[KeyColumn].Text(), row[len(row)-1].Int()); err != nil {
 		return err
 	}
+
 	// The keys of a sequence count as one table of the sequence's owner.
 	if err := s.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0); err != nil {
 		return sqlstate.New(sqlstate.OutOfMemory, "out of memory for uncommitted changes to keys and requests").
@@ -91,5 +97,6 @@ func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence
 			WithHint("Change fewer keys in one transaction, or increase --table-memory. " +
 				"To restore a dump of any size, use COPY instead of INSERT, and omit --single-transaction.")
 	}
+
 	return nil
 }

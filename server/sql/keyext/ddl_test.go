@@ -73,6 +73,7 @@ func TestDropExtensionLosesNoConcurrentSkip(t *testing.T) {
 
 	a, b := start(t)
 	a.expect(setUp, "")
+
 	for range 2 { // In the first round, there is no offset yet.
 		a.expect("BEGIN; DROP EXTENSION seqd_keys", "")
 		b.expect(skip, "")
@@ -103,6 +104,7 @@ func TestSuspensionSurvivesDropExtension(t *testing.T) {
 			c.expect("SELECT nextval('s', 'lost')", "55000")
 			c.expect(resume, "[[t]]")
 		}
+
 		c.expect("SELECT nextval('s', 'lost')", "[[51]]")
 	}
 }

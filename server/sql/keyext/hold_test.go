@@ -24,6 +24,7 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 	c, _ := startHeld(t, setUp+"; CREATE SEQUENCE timed WITH (values = time); CREATE SEQUENCE mixed "+shuffled+
 		"; CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)")
 	c.expect("CREATE SEQUENCE later", "")
+
 	calls := []string{"SELECT nextval('s')", nextKey, "SELECT nextval('s', 'k', 'r')", "SELECT nextvals('s', '{k}')",
 		"SELECT seqd.nextval_range('s', 5)", "SELECT nextval('timed')", "SELECT nextval('mixed')", "INSERT INTO t DEFAULT VALUES",
 		"SELECT nextval('later')", "SELECT nextval('later', 'k')", "ALTER SEQUENCE s RESTART; SELECT nextval('s')",
@@ -31,6 +32,7 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 	for _, call := range calls {
 		c.expect(call, isHeld)
 	}
+
 	c.expect("CREATE TABLE filled AS SELECT 1; ALTER TABLE filled ADD id serial", "in a separate statement")
 	c.expect("SELECT count(last_value) FROM pg_sequences", "[[0]]") // Clients that retry use up nothing.
 	c.expect("CREATE TEMP SEQUENCE scratch; SELECT nextval('scratch')", "[[1]]")
@@ -42,9 +44,11 @@ func TestHoldStopsEveryAllocation(t *testing.T) {
 	c.expect("SELECT bool_and(seqd.resume(sequence)) FROM seqd.suspended_sequences", "[[t]]")
 	c.expect("CREATE TABLE migrated (id serial); SELECT seqd.resume('migrated_id_seq'); INSERT INTO migrated DEFAULT VALUES", "")
 	c.expect("SELECT seqd.end_hold(), seqd.end_hold()", "[[t f]]")
+
 	for _, call := range calls {
 		c.expect(call, "")
 	}
+
 	c.expect("SHOW seqd.restored", "[[off]]")
 }
 
@@ -55,6 +59,7 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 	dump.expect(loadKey, "")
 	c.expect("SELECT seqd.resume('mixed')", "its secret is missing")
 	c.expect("SELECT seqd.advance_shuffled('mixed', '{1}')", "its secret is missing")
+
 	for _, sql := range []string{"ALTER SEQUENCE mixed SET (" + secret + ")", "SELECT seqd.advance_shuffled('mixed', '{}')",
 		"ALTER SEQUENCE mixed MINVALUE 2000000 MAXVALUE 4000000 START 2000000 RESTART", "SELECT seqd.advance('s', 40)",
 		"SELECT seqd.resume_keys('s')", "BEGIN; SELECT seqd.resume('s'), seqd.resume('mixed'); ROLLBACK"} {
@@ -63,6 +68,7 @@ func TestOnlyResumeReleasesAHeldSequence(t *testing.T) {
 			c.expect(call, isHeld)
 		}
 	}
+
 	c.expect("SET TRANSACTION READ ONLY; SELECT seqd.resume('mixed')", "25006")
 	c.expect("SELECT seqd.resume('s'), seqd.resume('s')", "[[t f]]")
 	c.expect("SELECT nextval('s'), nextval('s', 'k')", "[[41 8]]")
@@ -117,11 +123,13 @@ func TestSkipPrecedesLaterStatements(t *testing.T) {
 func TestAdvanceShuffled(t *testing.T) {
 	c, other := start(t)
 	c.expect("CREATE SEQUENCE plain; CREATE SEQUENCE old "+shuffled+"; CREATE SEQUENCE s CACHE 50 "+shuffled, "")
+
 	// advance passes the ID at a position of the lost sequence, among others that must be ignored.
 	advance := func(position int, options string) string {
 		c.expect(fmt.Sprintf("ALTER SEQUENCE old RESTART %d", 1000000+position), "")
 		return "SELECT seqd.advance_shuffled('s', ARRAY[7, NULL, nextval('old')]" + options + ") - 1000000"
 	}
+
 	const next = "SELECT seqd.position_of('s', nextval('s')) - 1000000"
 	c.expect("SELECT seqd.advance_shuffled('plain', '{1}')", "seqd.advance.")
 	c.expect("SELECT seqd.advance_shuffled('s', NULL), seqd.advance_shuffled('s', '{}')", "")
@@ -148,9 +156,11 @@ func TestLoadedRequestsHaveDistinctValues(t *testing.T) {
 	c, other := start(t)
 	c.expect(setUp+"; CREATE SEQUENCE down INCREMENT -1; CREATE SEQUENCE ring MAXVALUE 2 CYCLE", "")
 	c.expect("SELECT nextvals('s', '{k,k}', '{a,b}'), nextvals('down', '{k,k}', '{a,b}')", "")
+
 	for _, rows := range []string{"('s', 'k', 'x', 1)", "('s', 'k', 'x', 2)", "('down', 'k', 'x', -1)", "('s', 'new', 'x', 9), ('s', 'new', 'y', 9)"} {
 		c.expect(load+rows, "23505 "+shared)
 	}
+
 	c.expect("INSERT INTO sequence_requests SELECT 's', 'many', g, g % 2000 FROM generate_series(0, 2000) g", shared)
 	c.expect("BEGIN; "+load+"('s', 'k', 'x', 3)", "")
 	other.expect("SELECT nextval('s', 'k', 'c')", "[[3]]")
@@ -178,11 +188,13 @@ func TestSkipWithoutSuspensionWarns(t *testing.T) {
 			t.Errorf("%s\n got notices: %q\nwant %d warnings", sql, got, want)
 		}
 	}
+
 	warns("SELECT seqd.resume_keys('s', 10)", 0)
 	warns("SELECT seqd.resume('s', 10), seqd.resume('mixed', 10)", 0)
 	warns("SELECT seqd.resume('s', 10), seqd.resume('mixed', 10)", 2)
 	warns("SELECT seqd.end_hold(), seqd.resume('s'), seqd.resume_keys('s', 0)", 0)
 	warns("SELECT seqd.resume_keys('s', 10) FROM generate_series(1, 3)", 1) // Only the first call skips.
+
 	for _, call := range []string{"seqd.resume('lost', 10)", "seqd.resume_keys('lost', 10) FROM generate_series(1, 3)"} {
 		c.expect("CREATE SEQUENCE lost", "")
 		dump.expect(dumpHeader, "")
@@ -192,6 +204,7 @@ func TestSkipWithoutSuspensionWarns(t *testing.T) {
 		warns("SELECT "+call, 1)
 		c.expect("DROP SEQUENCE lost", "")
 	}
+
 	warns("DROP EXTENSION seqd_keys CASCADE; SELECT seqd.resume('s', 10)", 1)
 }
 
@@ -236,6 +249,7 @@ func TestResumingWithoutACheckWarns(t *testing.T) {
 			if x.before != "" {
 				other.expect(x.before, "")
 			}
+
 			c.expectNotice(x.call, x.want)
 		})
 	}

@@ -29,9 +29,11 @@ func TestInvisibleCharactersWarnOnce(t *testing.T) {
 		} else if _, err := c.conn.CopyFrom(t.Context(), strings.NewReader(x.rows), x.sql); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := strings.TrimSpace(c.notices.String()); got != x.want {
 			t.Errorf("%s %q\n got notices: %s\nwant: %s", x.sql, x.rows, got, x.want)
 		}
 	}
+
 	c.expect("SELECT public.nextval('public.s', ' d'), public.nextval('public.s', 'd')", "[[6 1]]")
 }

@@ -71,12 +71,14 @@ func Tables(db *engine.Database, x *engine.Extension) (list []*engine.Table) {
 	if x.Name != Name {
 		return nil
 	}
+
 	for _, name := range []Table{Keys, Requests} {
 		r, _ := db.Relation(x.Schema, string(name))
 		if t, ok := r.(*engine.Table); ok {
 			list = append(list, t)
 		}
 	}
+
 	return list
 }
 

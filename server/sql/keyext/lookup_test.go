@@ -11,6 +11,7 @@ func TestLookupsDoNotScan(t *testing.T) {
 	c, _ := start(t)
 	c.expect(setUp+`; INSERT INTO sequence_keys SELECT 's', n, n FROM generate_series(10001, 30000) n;
 		INSERT INTO sequence_requests SELECT 's', 'one', n, n FROM generate_series(10001, 30000) n`, "")
+
 	for sql, want := range map[string]string{
 		"SELECT last_value FROM sequence_keys WHERE sequence = 's'::regclass AND key = '10007'":                                 "[[10007]]",
 		"SELECT count(*) FROM sequence_keys WHERE sequence = 's'::regclass AND key IN ('10007', '10008')":                       "[[2]]",

@@ -42,6 +42,7 @@ func Lock(s Transaction, seq engine.OID, mode engine.LockModes) error {
 	if err != nil {
 		return err
 	}
+
 	tx.NoteKeyOffset(seq, set.Offset())
 
 	definition, exists := s.Database().SequenceByOID(seq)
@@ -55,6 +56,7 @@ func Lock(s Transaction, seq engine.OID, mode engine.LockModes) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -76,6 +78,7 @@ func applyOffset(s Transaction, seq *engine.Sequence, key string, value int64) e
 			return err
 		}
 	}
+
 	return skipOffset(s, seq.OID, key, value)
 }
 
@@ -101,6 +104,7 @@ func skipOffset(s Transaction, oid engine.OID, key string, value int64) error {
 	if _, exists := set.Get(key); err != nil || exists {
 		return err
 	}
+
 	return s.Changes().LoadKey(seq, key, skipped)
 }
 
@@ -131,6 +135,7 @@ func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
 			}
 		}
 	}
+
 	return s.Changes().RaiseKeyOffset(seq, offset)
 }
 
@@ -152,5 +157,6 @@ func RestoreKept(s Transaction, seq *engine.Sequence, kept engine.DumpedKeys) er
 	if kept.Suspended {
 		return tx.SuspendKeys(seq)
 	}
+
 	return nil
 }

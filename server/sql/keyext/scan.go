@@ -63,12 +63,14 @@ func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 	if set, ok := r.sets[seq]; ok {
 		return set, nil
 	}
+
 	if !r.caughtUp {
 		if err := s.CatchUp(); err != nil {
 			return nil, err
 		}
 		r.caughtUp = true
 	}
+
 	set, err := s.Counters(seq)
 	if err == nil && !set.IsZero() {
 		if r.sets == nil {
@@ -76,6 +78,7 @@ func (r *Reader) Counters(s Session, seq engine.OID) (*counters.Set, error) {
 		}
 		r.sets[seq] = set
 	}
+
 	return set, err
 }
 
@@ -96,6 +99,7 @@ func (r *Reader) Suspension(s Session, seq *engine.Sequence) (engine.Cause, erro
 	if set, err := r.Counters(s, seq.OID); err != nil || !set.Suspended() {
 		return "", err
 	}
+
 	return engine.LostAllocations, nil
 }
 
@@ -108,6 +112,7 @@ func (r *Reader) DumpedKeys(s Session, seq *engine.Sequence) (k engine.DumpedKey
 	if !db.HasKeysExtension() || engine.CheckKeyed(seq) != nil {
 		return k.Merge(db.KeptKeys(seq.OID)), nil
 	}
+
 	set, err := r.Counters(s, seq.OID)
 	return k.Merge(engine.SummaryOf(set)), err
 }
@@ -118,17 +123,20 @@ func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 	if r.inUse != nil {
 		return r.inUse, nil
 	}
+
 	list := []*engine.Sequence{}
 	for seq := range db.Sequences {
 		if engine.CheckKeyed(seq) != nil {
 			continue
 		}
+
 		if !db.HasKeysExtension() {
 			if db.KeptKeys(seq.OID) != (engine.DumpedKeys{}) {
 				list = append(list, seq)
 			}
 			continue
 		}
+
 		set, err := r.Counters(s, seq.OID)
 		if err != nil {
 			return nil, err
@@ -137,6 +145,7 @@ func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 			list = append(list, seq)
 		}
 	}
+
 	r.inUse = list
 	return list, nil
 }
@@ -176,11 +185,13 @@ func (r *Reader) Scan(s Session, table Table, filter Filter, tick func() error) 
 		sc.sequences, err = r.Sequences(s)
 		return sc, err
 	}
+
 	for _, v := range filter[SequenceColumn] {
 		if seq, ok := s.Database().SequenceByOID(engine.OID(v.OID())); ok && engine.CheckKeyed(seq) == nil {
 			sc.sequences = append(sc.sequences, seq)
 		}
 	}
+
 	return sc, nil
 }
 
@@ -193,6 +204,7 @@ func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 		if !ok && sc.announcement != nil {
 			entry, ok, sc.announcement, sc.next = *sc.announcement, true, nil, exhausted
 		}
+
 		switch {
 		case ok && sc.accepts(entry.ID):
 			row[SequenceColumn], row[KeyColumn] = sc.sequence, pgtypes.NewText(entry.Key)
@@ -211,6 +223,7 @@ func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 				return false, err
 			}
 		}
+
 		if err := sc.tick(); err != nil {
 			return false, err
 		}
@@ -235,9 +248,11 @@ func (sc *Scan) startSequence() (err error) {
 	seq := sc.sequences[0]
 	oid := seq.OID
 	sc.sequences, sc.next = sc.sequences[1:], exhausted
+
 	if sc.s.Allow(oid, acl.Select) != nil {
 		return nil
 	}
+
 	if sc.forDump {
 		keys, err := sc.r.DumpedKeys(sc.s, seq)
 		if err != nil {
@@ -247,9 +262,11 @@ func (sc *Scan) startSequence() (err error) {
 			sc.announcement = &counters.Request{Key: Announce("", keys), Value: seq.Params.Start}
 		}
 	}
+
 	if sc.set, err = sc.r.Counters(sc.s, oid); err != nil || (sc.set.Len() == 0 && sc.announcement == nil) {
 		return err
 	}
+
 	sc.sequence = sc.s.Regclass(oid)
 	sc.keys = sc.filter[KeyColumn]
 	switch {
@@ -259,6 +276,7 @@ func (sc *Scan) startSequence() (err error) {
 	default:
 		sc.next = sc.set.RequestCursor().Next
 	}
+
 	return nil
 }
 
@@ -274,6 +292,7 @@ func (sc *Scan) lookUp(key string) func() (counters.Request, bool) {
 	default:
 		return sc.set.RequestCursorOf(key).Next
 	}
+
 	return func() (counters.Request, bool) {
 		ok := found
 		found = false

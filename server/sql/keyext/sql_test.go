@@ -30,19 +30,24 @@ func start(t *testing.T) (a, b client) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = server.Close() })
+
 	connect := func() client {
 		config, err := pgconn.ParseConfig("postgres://postgres@" + server.Addr() + "/postgres?sslmode=disable")
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		notices := new(strings.Builder)
 		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices.WriteString(n.Message + "\n") }
+
 		conn, err := pgconn.ConnectConfig(t.Context(), config)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return client{t, conn, server, notices}
 	}
+
 	return connect(), connect()
 }
 
@@ -59,6 +64,7 @@ func (c client) expect(sql, want string) {
 	} else {
 		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
 	}
+
 	if !strings.Contains(got, want) || (want == "" && err != nil) {
 		c.t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
 	}
@@ -104,6 +110,7 @@ func TestUnsupportedStatements(t *testing.T) {
 	c, _ := start(t)
 	c.expect(setUp+"; CREATE VIEW v AS TABLE sequence_keys", "")
 	c.expect("SELECT nextval('s', 'a', 'r')", "[[1]]")
+
 	for _, sql := range []string{
 		"UPDATE v SET last_value = 0",
 		"UPDATE sequence_requests SET value = 0",
@@ -129,6 +136,7 @@ func TestUnsupportedStatements(t *testing.T) {
 	} {
 		c.expect(sql, "0A000")
 	}
+
 	c.expect("DROP VIEW v; ALTER TABLE sequence_keys DISABLE TRIGGER ALL; VACUUM", "25001")
 	c.expect("DROP VIEW v; ALTER TABLE sequence_keys DISABLE TRIGGER ALL; ANALYZE; REINDEX TABLE sequence_keys; LOCK sequence_keys", "")
 	c.expect("DROP EXTENSION seqd_keys", "2BP01 cannot drop extension seqd_keys because other objects depend on it HINT Use DROP ... CASCADE")
@@ -184,6 +192,7 @@ func TestRestoreNeverSkipsKeys(t *testing.T) {
 			t.Errorf("COPY: %v, want %s", err, want)
 		}
 	}
+
 	c.expect("SET check_function_bodies = off", "")
 	copyRow(`"public.sequence_keys" does not exist`)
 	c.expect("INSERT INTO public.sequence_keys VALUES ('s', 'a', 1)", "42P01")
@@ -202,22 +211,27 @@ func TestFailedRestoreSuspendsKeys(t *testing.T) {
 	var warnings []string
 	config, _ := pgconn.ParseConfig("postgres://postgres@" + c.conn.Conn().RemoteAddr().String() + "/postgres?sslmode=disable")
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings = append(warnings, n.Hint) }
+
 	var err error
 	if c.conn, err = pgconn.ConnectConfig(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
+
 	check := func(want string) {
 		t.Helper()
+
 		other.expect(suspended, "[["+want+"]]")
 		other.expect("SELECT nextval('s', 'a')", "55000")
 		if len(warnings) != 1 || !strings.Contains(warnings[0], "seqd.resume_keys") {
 			t.Fatalf("the warnings have the hints %q", warnings)
 		}
+
 		_, resume, _ := strings.Cut(warnings[0], "Then run: ")
 		other.expect(resume, "[t]")
 		other.expect("SELECT nextval('s', 'a', 'r')", "[[2]]")
 		warnings = nil
 	}
+
 	c.expect(setUp+"; CREATE SEQUENCE u; CREATE ROLE app; GRANT UPDATE ON s TO app; INSERT INTO sequence_requests VALUES ('s', 'a', 'r', 2)", "")
 	c.expect("INSERT INTO sequence_keys VALUES ('s', 'b', NULL)", "23502")
 	c.expect("SET check_function_bodies = off", "")
@@ -227,6 +241,7 @@ func TestFailedRestoreSuspendsKeys(t *testing.T) {
 	if _, err := c.conn.CopyFrom(t.Context(), strings.NewReader("s\tb\t1\nmissing\ta\t1\n"), "COPY sequence_keys FROM stdin"); err == nil {
 		t.Error("COPY has succeeded")
 	}
+
 	check("s,u")
 	c.expect("INSERT INTO sequence_requests VALUES ('s', 'a', 'r', 3)", "23505") // This statement fails at its commit.
 	check("s,u")
@@ -242,6 +257,7 @@ func TestLabelErrorsHideOnlySecrets(t *testing.T) {
 	const number, secret = "99999999999999999999", "12345678901234567890123456789012"
 	c, _ := start(t)
 	c.expect(setUp, "")
+
 	for label, want := range map[string]string{
 		"epoch=" + number:                  `"epoch": "` + number + `"`,
 		"shift=-" + number:                 `"shift": "-` + number + `"`,

@@ -30,15 +30,18 @@ func TestJobsInAnyOrder(t *testing.T) {
 			a.expect(cause, "none")
 			a.expect(dumpHeader, "")
 			b.expect(dumpHeader, "")
+
 			if keysFirst {
 				b.expect(loadKey, "")
 			}
+
 			a.expect(setval+", setval('public.keyless', 5)", "")
 			if !keysFirst {
 				a.expect(cause, want.between)
 				a.expect(nextKey, "55000")
 				b.expect(loadKey, "")
 			}
+
 			a.expect(cause, want.after)
 			a.expect(nextKey, want.next)
 			a.expect("SELECT public.nextval('public.keyless', 'k')", "[[1]]")
@@ -61,9 +64,11 @@ func TestPositionOutsideRestoreMode(t *testing.T) {
 	const position = "SELECT pg_catalog.setval('public.s', 5, true);"
 	c, _ := start(t)
 	c.expect(setUp+"; COMMENT ON SEQUENCE s IS 'seqd_keys: keys=present'", "")
+
 	for _, ordinary := range []string{setval, strings.TrimSuffix(position, ";"), "SET LOCAL search_path = ''; " + setval} {
 		c.expectNotice(ordinary, "") // The schema was loaded without data.
 	}
+
 	c.expectNotice(position, "are suspended")
 	c.expect("DROP SEQUENCE s; CREATE SEQUENCE s", "")
 	c.expectNotice(position, "loaded without its keys")
@@ -113,9 +118,11 @@ func TestMissingSecret(t *testing.T) {
 	c.expect(cause, "none") // The source has returned nothing.
 	loader.expect(position+"; SELECT nextval('public.s')", "55000")
 	loader.expect(position, "")
+
 	for _, sql := range []string{"SELECT nextval('s')", "SELECT nextval('s')", "SELECT seqd.resume('s', 1000)", "ALTER SEQUENCE s CACHE 2; SELECT nextval('s')"} {
 		c.expect(sql, "55000 sequence \"s\" is suspended because its secret is missing")
 	}
+
 	c.expect("ALTER SEQUENCE s SET (audit = blocks)", "")
 	c.expect("SELECT label FROM pg_seclabels", "secret=hidden")
 	c.expect("ALTER SEQUENCE s SET (secret = '100102030405060708090a0b0c0d0e0f')", "") // A typing error.
@@ -204,9 +211,11 @@ func TestKeysWithoutExtension(t *testing.T) {
 	loader.expect(setval, "")
 	c.expect("CREATE EXTENSION seqd_keys", "")
 	c.expect(nextKey, "55000")
+
 	for _, sql := range []string{dumpHeader, loadKey, setval} {
 		loader.expect(sql, "")
 	}
+
 	c.expect(nextKey, "[[8]]")
 }
 

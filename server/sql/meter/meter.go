@@ -78,6 +78,7 @@ func (m *Meter) Check(units int) error {
 			return m.pause()
 		}
 	}
+
 	return nil
 }
 
@@ -110,6 +111,7 @@ func (m *Meter) take() {
 	if s.account == nil {
 		s.account = m.host.Account()
 	}
+
 	more := s.used - s.taken
 	s.taken = s.used
 	if err := s.account.Take(more); err != nil {
@@ -130,6 +132,7 @@ func (m *Meter) Release(mark int) {
 	if m == nil {
 		return
 	}
+
 	s := &m.now
 	s.used = mark
 	if s.taken > mark {

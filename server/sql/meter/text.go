@@ -33,10 +33,12 @@ func enlarge[T any](m *Meter, s []T, n int) []T {
 		Throw(sqlstate.New(sqlstate.ProgramLimitExceeded, "out of memory").
 			WithDetail("Cannot enlarge string buffer containing %d bytes by %d more bytes.", len(s), n))
 	}
+
 	capacity := max(len(s)+n, cap(s)+cap(s)/2+16/size)
 	if cap(s)*size < ChunkSize {
 		capacity = max(capacity, 2*cap(s))
 	}
+
 	m.Grow((capacity - cap(s)) * size)
 	return appendChunks(m, make([]T, 0, capacity), s)
 }
@@ -62,10 +64,12 @@ func Concat[T any](m *Meter, parts ...[]T) []T {
 	for _, p := range parts {
 		n += len(p)
 	}
+
 	out := Reserve[T](m, nil, n)
 	for _, p := range parts {
 		out = appendChunks(m, out, p)
 	}
+
 	return out
 }
 
@@ -79,11 +83,13 @@ func (m *Meter) Repeat(dst []byte, s string, n int) []byte {
 	if n <= 0 || s == "" {
 		return dst
 	}
+
 	start, end := len(dst), len(dst)+len(s)*n
 	dst = m.Write(Reserve(m, dst, len(s)*n), s)
 	for len(dst) < end {
 		dst = appendChunks(m, dst, dst[start:start+min(len(dst)-start, end-len(dst))])
 	}
+
 	return dst
 }
 
@@ -93,10 +99,12 @@ func (m *Meter) Join(parts ...string) string {
 	for _, p := range parts {
 		n += len(p)
 	}
+
 	out := Reserve[byte](m, nil, n)
 	for _, p := range parts {
 		out = appendChunks(m, out, Bytes(p))
 	}
+
 	return String(out)
 }
 
@@ -120,10 +128,12 @@ func (m *Meter) Chunks(s string) iter.Seq[string] {
 			for n < len(rest) && n < ChunkSize+utf8.UTFMax && !utf8.RuneStart(rest[n]) {
 				n++
 			}
+
 			m.Tick(n)
 			if !yield(rest[:n]) {
 				return
 			}
+
 			rest = rest[n:]
 		}
 	}
@@ -135,10 +145,12 @@ func (m *Meter) Map(s string, f func(chunk string) string) string {
 		m.Tick(len(s))
 		return f(s)
 	}
+
 	out := Reserve[byte](m, nil, len(s))
 	for chunk := range m.Chunks(s) {
 		out = m.Write(out, f(chunk))
 	}
+
 	return String(out)
 }
 
@@ -148,9 +160,11 @@ func (m *Meter) RuneCount(s string) (n int) {
 		m.Tick(len(s))
 		return utf8.RuneCountInString(s)
 	}
+
 	for chunk := range m.Chunks(s) {
 		n += utf8.RuneCountInString(chunk)
 	}
+
 	return n
 }
 
@@ -163,6 +177,7 @@ func (m *Meter) Index(s, sub string) int {
 			m.Tick(i + len(sub) + 1)
 			return at + i
 		}
+
 		m.Tick(end - at)
 		if end == len(s) {
 			return -1
@@ -181,6 +196,7 @@ func (m *Meter) Split(s, separator string) iter.Seq[string] {
 			}
 			rest = rest[i+len(separator):]
 		}
+
 		yield(rest)
 	}
 }
@@ -216,6 +232,7 @@ func (r *reader) ReadRune() (c rune, size int, err error) {
 	if r.rest == "" {
 		return 0, 0, io.EOF
 	}
+
 	r.m.Tick(r.units)
 	c, size = utf8.DecodeRuneInString(r.rest)
 	r.rest = r.rest[size:]

@@ -28,6 +28,7 @@ func ParseACLItem(s Session, text string) (item acl.Item, err error) {
 	if err != nil {
 		return item, err
 	}
+
 	if rest == "" || rest[0] != '=' { // The first word was a keyword.
 		if grantee != "group" && grantee != "user" {
 			return item, badACLItem(`unrecognized key word: "%s"`, grantee).WithHint(`ACL key word must be "group" or "user".`)
@@ -39,23 +40,27 @@ func ParseACLItem(s Session, text string) (item acl.Item, err error) {
 			return item, badACLItem("missing name").WithHint(`A name must follow the "group" or "user" key word.`)
 		}
 	}
+
 	if rest == "" || rest[0] != '=' {
 		return item, badACLItem(`missing "=" sign`)
 	}
 	if rest, err = aclModes(rest[1:], &item); err != nil {
 		return item, err
 	}
+
 	if grantee != "" {
 		if item.Grantee, err = aclRole(s, grantee); err != nil {
 			return item, err
 		}
 	}
+
 	if rest, err = aclGrantor(s, rest, &item); err != nil {
 		return item, err
 	}
 	if strings.TrimLeft(rest, aclSpace) != "" {
 		return item, badACLItem("extra garbage at the end of the ACL specification")
 	}
+
 	return item, nil
 }
 
@@ -67,6 +72,7 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 			item.Option |= last
 			continue
 		}
+
 		p, ok := acl.ParseLetter(s[0])
 		if s[0] == 'R' {
 			p, ok = acl.None, true // RULE is an obsolete privilege.
@@ -74,8 +80,10 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 		if !ok {
 			return s, badACLItem(`invalid mode character: must be one of "%s"`, "arwdDxtXUCTcsA")
 		}
+
 		item.Granted, last = item.Granted|p, p
 	}
+
 	return s, nil
 }
 
@@ -86,6 +94,7 @@ func aclGrantor(s Session, text string, item *acl.Item) (rest string, err error)
 		s.Notice(sqlstate.Warningf(sqlstate.InvalidGrantor, "defaulting grantor to user ID %d", engine.BootstrapSuperuser))
 		return text, nil
 	}
+
 	name, rest, err := aclName(text[1:])
 	if err != nil {
 		return rest, err
@@ -93,6 +102,7 @@ func aclGrantor(s Session, text string, item *acl.Item) (rest string, err error)
 	if name == "" {
 		return rest, badACLItem(`a name must follow the "/" sign`)
 	}
+
 	item.Grantor, err = aclRole(s, name)
 	return rest, err
 }
@@ -117,11 +127,14 @@ func aclName(s string) (name, rest string, err error) {
 		case !quoted && !(c == '_' || (c >= '0' && c <= '9') || (c|0x20 >= 'a' && c|0x20 <= 'z') || c >= 0x80):
 			return b.String(), strings.TrimLeft(s[i:], aclSpace), nil
 		}
+
 		if b.Len() >= 63 {
 			return "", "", sqlstate.New(sqlstate.NameTooLong, "identifier too long").WithDetail("Identifier must be less than 64 characters.")
 		}
+
 		b.WriteByte(c)
 	}
+
 	return b.String(), "", nil
 }
 
@@ -132,6 +145,7 @@ func aclRole(s Session, name string) (engine.OID, error) {
 	if v, err := pgtypes.ParseText(pgtypes.Oid, name); err == nil { // A dropped role appears as its OID.
 		return engine.OID(v.OID()), nil
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `role "%s" does not exist`, name)
 }
 

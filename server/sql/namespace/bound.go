@@ -88,6 +88,7 @@ func (b *Bindings) useType(typ pgtypes.OID) {
 		b.Use(engine.Ref{Class: engine.ClassType, OID: engine.OID(typ) &^ engine.ArrayTypes}, 0)
 		return
 	}
+
 	b.Use(engine.Ref{Class: engine.ClassType, OID: engine.DefinedType(engine.OID(typ))}, 0)
 }
 
@@ -101,12 +102,14 @@ func (b *Bindings) lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, err
 			return typ, nil
 		}
 	}
+
 	typ, err := lookupType(unbound{s}, t)
 	if err == nil {
 		x.OID = engine.OID(typ.OID)
 		b.Add(x)
 		b.useType(typ.OID)
 	}
+
 	return typ, err
 }
 
@@ -140,14 +143,17 @@ func (b *Bindings) input(s Session, typ pgtypes.OID, text string) (value, error)
 		}
 		return RegValue(unbound{s}, typ, uint32(oid)), err
 	}
+
 	v, err := InputText(unbound{s}, typ, text)
 	if err != nil {
 		return v, err
 	}
+
 	x.Value = pgtypes.TextOf(typ, v)
 	if named {
 		x.Value = strconv.FormatUint(uint64(v.OID()), 10)
 	}
+
 	b.Add(x)
 	b.useType(typ)
 	if r, ok := s.Database().RelationByOID(engine.OID(v.OID())); ok && typ == pgtypes.Regclass {
@@ -156,5 +162,6 @@ func (b *Bindings) input(s Session, typ pgtypes.OID, text string) (value, error)
 	if _, ok := s.Database().TypeByOID(engine.OID(v.OID())); ok && typ == pgtypes.Regtype {
 		b.useType(v.OID())
 	}
+
 	return v, nil
 }

@@ -27,6 +27,7 @@ func NoCollation(names []string) *sqlstate.Error {
 	if len(names) > 2 || (len(names) == 2 && names[0] != "pg_catalog") || !postgresCollation.MatchString(name) {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(names, "."))
 	}
+
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support the collation "%s"`, name).
 		WithHint("Omit COLLATE to sort by code point. For Unicode case conversion, create the database with LOCALE 'C.UTF-8'.")
 	err.Cause = ErrUndeclared
@@ -39,6 +40,7 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 	if err := checkSchema(s, names); err != nil {
 		return 0, sqlstate.From(err)
 	}
+
 	own := syscat.TypeCollation(typ)
 	name := names[len(names)-1]
 	oid, ok := builtin.ObjectByName("pg_collation", name)
@@ -50,6 +52,7 @@ func ResolveCollation(names []string, typ pgtypes.OID, s Session) (engine.OID, *
 	case engine.OID(oid) == own:
 		return 0, nil
 	}
+
 	return engine.OID(oid), nil
 }
 
@@ -65,10 +68,12 @@ func ResolveOpClass(s Session, names []string, method string, typ pgtypes.OID) (
 	if !c.IsFor(typ) && !builtin.BinaryCoercible(typ, c.Takes) {
 		return "", false, sqlstate.Errorf(sqlstate.DatatypeMismatch, `operator class "%s" does not accept data type %s`, c.Name, pgtypes.Format(typ))
 	}
+
 	stored = parser.QuoteIdent(c.Name)
 	if c.Extension != "" {
 		stored = pgtypes.Mark(c.OID)
 	}
+
 	return stored, builtin.DefaultOpClass(am, typ).OID == c.OID, nil
 }
 
@@ -82,6 +87,7 @@ func installedOpClass(s Session, oid uint32) *builtin.OpClass {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -101,5 +107,6 @@ func DescribeOpClass(s Session, oid uint32) string {
 	if oid == c.Family {
 		kind = "family "
 	}
+
 	return "operator " + kind + NameTypes(s, pgtypes.Mark(c.OID)) + " for access method " + builtin.ObjectName("pg_am", c.Method)
 }

@@ -22,6 +22,7 @@ func definedIn(s Session, schema engine.OID, name string) (*pgtypes.Type, bool) 
 			oid = t.OID | engine.ArrayTypes
 		}
 	}
+
 	if oid == engine.InvalidOID {
 		base, array := strings.CutPrefix(name, "_")
 		oid = ExtensionTypeIn(s.Database(), schema, base)
@@ -29,9 +30,11 @@ func definedIn(s Session, schema engine.OID, name string) (*pgtypes.Type, bool) 
 			oid |= engine.ArrayTypes
 		}
 	}
+
 	if oid == engine.InvalidOID {
 		return nil, false
 	}
+
 	return pgtypes.TypeByOID(pgtypes.OID(oid))
 }
 
@@ -41,10 +44,12 @@ func typeName(s Session, oid pgtypes.OID) string {
 	if !ok {
 		return "???"
 	}
+
 	name := parser.QuoteIdent(t.Name)
 	if TypeVisible(s, oid) {
 		return name
 	}
+
 	schema, _ := SchemaName(s, t.Schema)
 	return parser.QuoteIdent(schema) + "." + name
 }
@@ -55,6 +60,7 @@ func TypeVisible(s Session, oid pgtypes.OID) bool {
 	if !ok {
 		return false
 	}
+
 	for _, in := range s.SearchPath() {
 		if found, ok := s.Database().Type(in, t.Name); ok {
 			return found.OID == t.OID
@@ -63,6 +69,7 @@ func TypeVisible(s Session, oid pgtypes.OID) bool {
 			return false
 		}
 	}
+
 	return false
 }
 
@@ -99,6 +106,7 @@ func inputEnum(s Session, typ pgtypes.OID, text string) (value, error) {
 			}
 		}
 	}
+
 	return value{}, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"", pgtypes.Format(typ), text)
 }
 

@@ -20,6 +20,7 @@ func NoRelation(schema, name string) *sqlstate.Error {
 	if schema != "" {
 		name = schema + "." + name
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedTable, `relation "%s" does not exist`, name)
 }
 

@@ -25,11 +25,13 @@ func memberVisible(s Session, names []string, oid uint32) bool {
 	if b := bindingsOf(s); b != nil {
 		return b.memberVisible(s, names, oid)
 	}
+
 	m, _ := builtin.ExtensionMemberByOID(oid)
 	x, ok := s.Database().Extension(m.Extension)
 	if !ok || len(names) == 1 {
 		return ok && slices.Contains(s.SearchPath(), x.Schema)
 	}
+
 	schema, ok := Schema(s, names[len(names)-2])
 	return ok && schema == x.Schema
 }
@@ -77,15 +79,18 @@ func memberName(s Session, m builtin.ExtensionMember, oid uint32) string {
 	if !m.Operator {
 		name = parser.QuoteIdent(name)
 	}
+
 	x, ok := s.Database().Extension(m.Extension)
 	if !ok || (slices.Contains(s.SearchPath(), x.Schema) && (!engine.IsExtensionType(engine.OID(oid)) || ExtensionTypeVisible(s, m.Name))) {
 		return name
 	}
+
 	schema, _ := SchemaName(s, x.Schema)
 	name = parser.QuoteIdent(schema) + "." + name
 	if m.Operator {
 		return "OPERATOR(" + name + ")"
 	}
+
 	return name
 }
 
@@ -95,10 +100,12 @@ func FunctionByOID(s Session, oid uint32) (*builtin.Function, bool) {
 	if !ok {
 		return builtin.FunctionByOID(oid)
 	}
+
 	x, ok := s.Database().Extension(fn.Extension)
 	if !ok {
 		return nil, false
 	}
+
 	placed := *fn
 	placed.Schema, _ = SchemaName(s, x.Schema)
 	return &placed, true

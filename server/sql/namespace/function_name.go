@@ -21,11 +21,13 @@ func DeclaredType(s Session, t *parser.TypeName) (engine.OID, error) {
 	if t.PercentType {
 		return columnType(s, t)
 	}
+
 	if table := tableAsType(s, t.Names); table != nil && t.ArrayDims > 0 {
 		return engine.RowArrayType(table.OID), nil
 	} else if table != nil {
 		return engine.RowType(table.OID), nil
 	}
+
 	d, err := Resolve(s, t)
 	return engine.OID(cmp.Or(d.Domain, d.Type)), err
 }
@@ -36,6 +38,7 @@ func tableAsType(s Session, names []string) *engine.Table {
 	if err != nil {
 		return nil
 	}
+
 	name := names[len(names)-1]
 	for _, schema := range schemas {
 		if _, ok := pgtypes.TypeIn("pg_catalog", name); ok && schema == engine.PgCatalogNamespace {
@@ -44,11 +47,13 @@ func tableAsType(s Session, names []string) *engine.Table {
 		if _, ok := definedIn(s, schema, name); ok {
 			return nil
 		}
+
 		found, _ := s.Database().Relation(schema, name)
 		if table, ok := found.(*engine.Table); ok {
 			return table
 		}
 	}
+
 	return nil
 }
 
@@ -58,14 +63,17 @@ func columnType(s Session, t *parser.TypeName) (engine.OID, error) {
 	if last > 3 {
 		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "improper %%TYPE reference (too many dotted names): %s", written)
 	}
+
 	quoted := make([]string, last)
 	for i := range quoted {
 		quoted[i] = parser.QuoteIdent(t.Names[i])
 	}
+
 	relation, err := Relation(s, strings.Join(quoted, "."))
 	if err != nil {
 		return 0, err
 	}
+
 	typ := engine.InvalidOID
 	if table, ok := s.Database().TableByOID(relation); ok {
 		if c, _ := table.Column(t.Names[last]); c != nil {
@@ -78,9 +86,11 @@ func columnType(s Session, t *parser.TypeName) (engine.OID, error) {
 			}
 		}
 	}
+
 	if typ == engine.InvalidOID {
 		return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" of relation "%s" does not exist`, t.Names[last], t.Names[last-1])
 	}
+
 	s.Notice(sqlstate.Noticef(sqlstate.SuccessfulCompletion, "type reference %s%%TYPE converted to %s", written, DeclaredTypeName(s, typ)))
 	return typ, nil
 }
@@ -112,6 +122,7 @@ func schemasOfName(s Session, names []string) ([]engine.OID, error) {
 	case len(names) == 3 && names[0] != s.Database().Name:
 		return nil, ErrOtherDatabase(strings.Join(names, "."))
 	}
+
 	name := names[len(names)-2]
 	schema, ok := Schema(s, name)
 	switch {
@@ -120,6 +131,7 @@ func schemasOfName(s Session, names []string) ([]engine.OID, error) {
 	case !engine.IsTemporary(schema) && !s.MayUse(schema):
 		return nil, DeniedSchema(name)
 	}
+
 	return []engine.OID{schema}, nil
 }
 
@@ -136,6 +148,7 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 		if len(names) == 1 && engine.IsTemporary(schema) {
 			continue
 		}
+
 		earlier := list
 		for _, f := range s.Database().FunctionsNamed(schema, name) {
 			inputs := f.InputTypes()
@@ -145,6 +158,7 @@ func FunctionsByName(s Session, names []string) (list []*engine.Function, err er
 			}
 		}
 	}
+
 	return list, err
 }
 

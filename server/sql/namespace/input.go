@@ -35,11 +35,13 @@ func InputText(s Session, typ pgtypes.OID, text string) (value, error) {
 	if pgtypes.IsTableRow(typ) {
 		return inputRow(s, typ, text)
 	}
+
 	if typ == pgtypes.AclItem {
 		return inputACLItem(s, text)
 	}
 	if e := pgtypes.ElemOf(typ); e != 0 && typ != pgtypes.Int2Vector && typ != pgtypes.OidVector {
 		return s.Style().ParseArray(e, text, func(t string) (value, error) { return InputText(s, e, t) })
 	}
+
 	return s.Style().ParseText(typ, text)
 }

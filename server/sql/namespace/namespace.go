@@ -51,5 +51,6 @@ func WithRetry[T any](s CatalogSource, find func() (T, error)) (T, error) {
 	if again, err := s.LookAgain(seen, err); !again {
 		return v, err
 	}
+
 	return find()
 }

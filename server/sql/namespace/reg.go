@@ -14,6 +14,7 @@ func InputReg(s Session, typ pgtypes.OID, text string) (value, error) {
 	if text == "-" {
 		return pgtypes.NewReg(0, ""), nil
 	}
+
 	if pgtypes.IsRegNumber(text) {
 		v, err := pgtypes.ParseReg(typ, text)
 		if err != nil {
@@ -21,6 +22,7 @@ func InputReg(s Session, typ pgtypes.OID, text string) (value, error) {
 		}
 		return RegValue(s, typ, v.OID()), nil
 	}
+
 	var oid uint32
 	var err error
 	switch typ {
@@ -45,9 +47,11 @@ func InputReg(s Session, typ pgtypes.OID, text string) (value, error) {
 	default:
 		err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "input of type %s is not supported", pgtypes.Format(typ))
 	}
+
 	if err != nil {
 		return value{}, err
 	}
+
 	return RegValue(s, typ, oid), nil
 }
 
@@ -90,6 +94,7 @@ func RegValue(s Session, typ pgtypes.OID, oid uint32) value {
 	case pgtypes.Regconfig, pgtypes.Regdictionary, pgtypes.Regcollation:
 		name = builtin.ObjectName(regCatalogs[typ], oid)
 	}
+
 	return pgtypes.NewReg(oid, name)
 }
 
@@ -103,14 +108,17 @@ func ProcedureName(s Session, f *builtin.Function) string {
 	if m, ok := builtin.ExtensionMemberByOID(f.OID); ok {
 		return memberName(s, m, f.OID) + m.Args
 	}
+
 	args := make([]string, len(f.Args))
 	for i, t := range f.Args {
 		args[i] = pgtypes.Format(t)
 	}
+
 	name := parser.QuoteIdent(f.Name)
 	if f.Schema != "pg_catalog" {
 		name = f.Schema + "." + name
 	}
+
 	return name + "(" + strings.Join(args, ",") + ")"
 }
 
@@ -121,9 +129,11 @@ func OperatorName(typ pgtypes.OID, o *builtin.Operator) string {
 		}
 		return o.Name
 	}
+
 	left := "NONE"
 	if o.Left != 0 {
 		left = pgtypes.Format(o.Left)
 	}
+
 	return o.Name + "(" + left + "," + pgtypes.Format(o.Right) + ")"
 }

@@ -15,6 +15,7 @@ func resolveProc(s Session, text string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	defined, err := FunctionsByName(s, names)
 	if err != nil {
 		return 0, err
@@ -22,6 +23,7 @@ func resolveProc(s Session, text string) (uint32, error) {
 	if len(defined) == 1 && len(BuiltinsByName(s, names, defined)) == 0 {
 		return uint32(defined[0].OID), nil
 	}
+
 	switch list := builtin.WithoutLaterOverloads(functionsNamed(names)); {
 	case len(defined) > 0: // The name is ambiguous.
 	case len(list) == 0:
@@ -29,6 +31,7 @@ func resolveProc(s Session, text string) (uint32, error) {
 	case len(list) == 1:
 		return list[0].OID, nil
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.AmbiguousFunction, `more than one function named "%s"`, text)
 }
 
@@ -40,6 +43,7 @@ func functionsNamed(names []string) []*builtin.Function {
 	case 2:
 		return builtin.FunctionsIn(names[0], names[1])
 	}
+
 	return nil
 }
 
@@ -49,20 +53,24 @@ func ResolveProcedure(s Session, text string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	defined, err := FunctionsByName(s, names)
 	if err != nil {
 		return 0, err
 	}
+
 	for _, f := range defined {
 		if HasArguments(&builtin.Function{Args: args}, f.InputTypes()) {
 			return uint32(f.OID), nil
 		}
 	}
+
 	for _, f := range slices.Concat(functionsNamed(names), listedFunctions(s, names)) {
 		if slices.Equal(f.Args, args) {
 			return f.OID, nil
 		}
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, `function "%s" does not exist`, text)
 }
 
@@ -71,6 +79,7 @@ func resolveOperator(s Session, typ pgtypes.OID, text string) (uint32, error) {
 	if typ == pgtypes.Regoperator {
 		return resolveOperatorWithArgs(s, text)
 	}
+
 	names, err := parser.ParseNameList(text)
 	if err != nil {
 		return 0, err
@@ -78,12 +87,14 @@ func resolveOperator(s Session, typ pgtypes.OID, text string) (uint32, error) {
 	if err := checkSchema(s, names); err != nil {
 		return 0, err
 	}
+
 	switch list := operatorsNamed(names); len(list) {
 	case 0:
 		return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator does not exist: %s", text)
 	case 1:
 		return list[0].OID, nil
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.AmbiguousFunction, "more than one operator named %s", text)
 }
 
@@ -92,6 +103,7 @@ func resolveOperatorWithArgs(s Session, text string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	switch len(args) {
 	case 2:
 	case 1:
@@ -101,11 +113,13 @@ func resolveOperatorWithArgs(s Session, text string) (uint32, error) {
 		return 0, sqlstate.New(sqlstate.TooManyArguments, "too many arguments").
 			WithHint("Provide two argument types for operator.")
 	}
+
 	for _, o := range operatorsNamed(names) {
 		if o.Left == args[0] && o.Right == args[1] {
 			return o.OID, nil
 		}
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator does not exist: %s", text)
 }
 
@@ -126,16 +140,19 @@ func resolveSimple(s Session, typ pgtypes.OID, text string) (uint32, error) {
 	if err := checkSchema(s, names); err != nil {
 		return 0, err
 	}
+
 	if len(names) == 1 || (len(names) == 2 && names[0] == "pg_catalog") {
 		if oid, ok := builtin.ObjectByName(regCatalogs[typ], names[len(names)-1]); ok {
 			return oid, nil
 		}
 	}
+
 	switch typ {
 	case pgtypes.Regconfig:
 		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `text search configuration "%s" does not exist`, strings.Join(names, "."))
 	case pgtypes.Regdictionary:
 		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `text search dictionary "%s" does not exist`, strings.Join(names, "."))
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `collation "%s" for encoding "UTF8" does not exist`, strings.Join(names, "."))
 }

@@ -24,10 +24,12 @@ func parseSignature(s Session, text string, none bool) (names []string, args []p
 	if names, err = parser.ParseNameList(text[:open]); err != nil {
 		return nil, nil, err
 	}
+
 	list, ok := strings.CutSuffix(strings.TrimRight(text[open+1:], signatureSpace), ")")
 	if !ok {
 		return nil, nil, sqlstate.New(sqlstate.InvalidTextRepresentation, "expected a right parenthesis")
 	}
+
 	for comma := false; ; {
 		list = strings.TrimLeft(list, signatureSpace)
 		if list == "" {
@@ -36,19 +38,23 @@ func parseSignature(s Session, text string, none bool) (names []string, args []p
 			}
 			return names, args, err
 		}
+
 		var name string
 		if name, list, comma, err = cutTypeName(list); err != nil {
 			return nil, nil, err
 		}
+
 		var oid pgtypes.OID
 		if !none || !strings.EqualFold(name, "none") {
 			if oid, err = parseDeclaredType(s, name); err != nil {
 				return nil, nil, err
 			}
 		}
+
 		if len(args) == signatureArgs {
 			return nil, nil, sqlstate.New(sqlstate.TooManyArguments, "too many arguments")
 		}
+
 		args = append(args, oid)
 	}
 }
@@ -71,9 +77,11 @@ scan:
 			depth--
 		}
 	}
+
 	if quoted || depth != 0 {
 		return "", "", false, sqlstate.New(sqlstate.InvalidTextRepresentation, "improper type name")
 	}
+
 	comma = end < len(list)
 	return strings.TrimRight(list[:end], signatureSpace), strings.TrimPrefix(list[end:], ","), comma, nil
 }
@@ -89,5 +97,6 @@ func indexUnquoted(text, char string) int {
 			return i
 		}
 	}
+
 	return -1
 }

@@ -18,10 +18,12 @@ func RelationName(s Session, oid engine.OID) string {
 	if RelationVisible(s, oid, schema, name) {
 		return parser.QuoteIdent(name)
 	}
+
 	in, ok := SchemaName(s, schema)
 	if !ok {
 		return parser.QuoteIdent(name)
 	}
+
 	return parser.QuoteIdent(in) + "." + parser.QuoteIdent(name)
 }
 
@@ -34,6 +36,7 @@ func RelationByOID(s Session, oid engine.OID) (schema engine.OID, name string, o
 	if r, ok := builtin.RelationByOID(uint32(oid)); ok {
 		return engine.OID(r.SchemaOID), r.Name, true
 	}
+
 	return 0, "", false
 }
 
@@ -42,14 +45,17 @@ func RelationIn(s Session, schema engine.OID, name string) (engine.OID, bool) {
 	if r, ok := s.Database().Relation(schema, name); ok {
 		return r.Key().OID, true
 	}
+
 	in, ok := builtin.SchemaName(uint32(schema))
 	if !ok {
 		return 0, false
 	}
+
 	r, ok := builtin.FindRelation(in, name)
 	if !ok {
 		return 0, false
 	}
+
 	return engine.OID(r.OID), true
 }
 
@@ -77,6 +83,7 @@ func SequenceNamed(s Session, name string) (engine.OID, bool) {
 			return oid, isSequence
 		}
 	}
+
 	return 0, false
 }
 
@@ -85,10 +92,12 @@ func classByName(s Session, text string) (engine.OID, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	schema, name, err := splitRelationName(s, names)
 	if err != nil {
 		return 0, err
 	}
+
 	path := s.SearchPath()
 	if schema != "" {
 		in, ok := Schema(s, schema)
@@ -100,11 +109,13 @@ func classByName(s Session, text string) (engine.OID, error) {
 		}
 		path = []engine.OID{in}
 	}
+
 	for _, in := range path {
 		if oid, ok := RelationIn(s, in, name); ok {
 			return oid, nil
 		}
 	}
+
 	return 0, NoRelation(schema, name)
 }
 
@@ -118,6 +129,7 @@ func splitRelationName(s Session, names []string) (schema, name string, err erro
 	if len(names) == 3 && r.Catalog != s.Database().Name {
 		return "", "", ErrOtherDatabase(`"` + strings.Join(names, ".") + `"`)
 	}
+
 	return ownTemp(s, r.Schema), r.Name, nil
 }
 
@@ -131,5 +143,6 @@ func KindName(k engine.RelationKind) string {
 	case engine.KindIndex:
 		return "index"
 	}
+
 	return "sequence"
 }

@@ -32,9 +32,11 @@ func resolveRole(s Session, text string) (uint32, error) {
 	if len(names) != 1 {
 		return 0, sqlstate.New(sqlstate.InvalidName, "invalid name syntax")
 	}
+
 	oid, ok := Role(s, names[0])
 	if !ok {
 		return 0, sqlstate.Errorf(sqlstate.UndefinedObject, `role "%s" does not exist`, names[0])
 	}
+
 	return uint32(oid), nil
 }

@@ -15,10 +15,12 @@ func rowTypeIn(s Session, schema engine.OID, name string) (*pgtypes.Type, bool) 
 	if t, ok := found.(*engine.Table); ok {
 		return pgtypes.TypeByOID(pgtypes.OID(engine.RowType(t.OID)))
 	}
+
 	found, _ = s.Database().Relation(schema, strings.TrimPrefix(name, "_"))
 	if t, ok := found.(*engine.Table); ok {
 		return pgtypes.TypeByOID(pgtypes.OID(engine.RowArrayType(t.OID)))
 	}
+
 	return nil, false
 }
 
@@ -38,6 +40,7 @@ func RejectRowType(s Session, typ pgtypes.OID) *sqlstate.Error {
 	if !ok {
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, `seqd does not support using the row type of "%s"`, t.Name).
 		WithHint("Use the individual columns, or convert the row to jsonb.")
 }
@@ -49,16 +52,19 @@ func inputRow(s Session, typ pgtypes.OID, text string) (value, error) {
 	if !ok {
 		return value{}, sqlstate.Errorf(sqlstate.UndefinedObject, "type with OID %d does not exist", typ)
 	}
+
 	row := &pgtypes.RecordValue{}
 	for i := range t.Columns {
 		if c := &t.Columns[i]; !c.Dropped {
 			row.Names, row.Types = append(row.Names, c.Name), append(row.Types, pgtypes.OID(c.Type))
 		}
 	}
+
 	var err error
 	if row.Fields, err = pgtypes.ParseRow(text, len(row.Types)); err != nil {
 		return value{}, err
 	}
+
 	for i, field := range row.Fields {
 		if field.IsNull() {
 			continue
@@ -67,6 +73,7 @@ func inputRow(s Session, typ pgtypes.OID, text string) (value, error) {
 			return value{}, err
 		}
 	}
+
 	return pgtypes.NewRecord(row), nil
 }
 
@@ -78,6 +85,7 @@ func markedName(s Session, oid engine.OID) string {
 		}
 		return ""
 	}
+
 	f, ok := s.Database().FunctionByOID(oid)
 	switch {
 	case !ok:
@@ -85,5 +93,6 @@ func markedName(s Session, oid engine.OID) string {
 	case FunctionVisible(s, f):
 		return parser.QuoteIdent(f.Name)
 	}
+
 	return QualifiedFunctionName(s, f)
 }

@@ -24,11 +24,13 @@ func ownTemp(s Session, name string) string {
 	if name != TempSchema {
 		return name
 	}
+
 	for _, oid := range s.SearchPath() {
 		if sch, ok := s.Database().SchemaByOID(oid); ok && engine.IsTemporary(oid) {
 			return sch.Name
 		}
 	}
+
 	return name
 }
 
@@ -49,6 +51,7 @@ func checkSchema(s Session, names []string) error {
 	if _, ok := s.Database().Schema(ownTemp(s, names[0])); !ok {
 		return NoSchema(names[0])
 	}
+
 	return nil
 }
 
@@ -60,9 +63,11 @@ func resolveNamespace(s Session, text string) (uint32, error) {
 	if len(names) != 1 {
 		return 0, sqlstate.New(sqlstate.InvalidName, "invalid name syntax")
 	}
+
 	oid, ok := Schema(s, names[0])
 	if !ok {
 		return 0, NoSchema(names[0])
 	}
+
 	return uint32(oid), nil
 }

@@ -43,6 +43,7 @@ func ResolveAny(s Session, t *parser.TypeName) (Declared, error) {
 	if err != nil {
 		return none, err
 	}
+
 	d := ResolveOID(s, typ.OID)
 	oid := d.Type
 	mod, err := typmodOf(t, oid)
@@ -52,6 +53,7 @@ func ResolveAny(s Session, t *parser.TypeName) (Declared, error) {
 	if mod < 0 {
 		mod = d.Typmod
 	}
+
 	if t.ArrayDims > 0 && !typ.IsArray {
 		arr := pgtypes.ArrayOf(oid)
 		switch {
@@ -62,8 +64,10 @@ func ResolveAny(s Session, t *parser.TypeName) (Declared, error) {
 		case d.Domain != 0:
 			d.Domain = pgtypes.ArrayOf(d.Domain)
 		}
+
 		oid = arr
 	}
+
 	d.Type, d.Typmod = oid, mod
 	return d, nil
 }
@@ -75,10 +79,12 @@ func ResolveOID(s Session, typ pgtypes.OID) Declared {
 	if !ok || made.Domain == nil {
 		return Declared{Type: oid, Typmod: mod}
 	}
+
 	d := Declared{Type: pgtypes.OID(made.Domain.Type), Typmod: made.Domain.Typmod, Domain: oid}
 	if pgtypes.ElemOf(oid) != 0 {
 		d.Type = pgtypes.ArrayOf(d.Type)
 	}
+
 	return d
 }
 
@@ -99,6 +105,7 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 	if b := bindingsOf(s); b != nil {
 		return b.lookupType(s, t)
 	}
+
 	names := t.Names
 	if len(names) == 3 {
 		if names[0] != s.Database().Name {
@@ -106,9 +113,11 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 		}
 		names = names[1:]
 	}
+
 	if len(names) > 2 {
 		return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(names, ".")).At(int(t.Pos))
 	}
+
 	schema := "pg_catalog"
 	if len(names) == 2 {
 		schema = names[0]
@@ -118,11 +127,13 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 			}
 		}
 	}
+
 	name := names[len(names)-1]
 	if len(names) == 2 {
 		if typ, ok := pgtypes.TypeIn(schema, name); ok {
 			return typ, nil
 		}
+
 		in, _ := Schema(s, schema)
 		typ, ok := userTypeIn(s, in, name)
 		switch {
@@ -131,8 +142,10 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 		case !s.MayUse(in):
 			return nil, DeniedSchema(schema).At(int(t.Pos))
 		}
+
 		return typ, nil
 	}
+
 	for _, in := range s.SearchPath() {
 		if in == engine.PgCatalogNamespace {
 			if typ, ok := pgtypes.TypeIn(schema, name); ok {
@@ -142,6 +155,7 @@ func lookupType(s Session, t *parser.TypeName) (*pgtypes.Type, error) {
 			return typ, nil
 		}
 	}
+
 	return nil, noType(t)
 }
 
@@ -159,19 +173,23 @@ func typmodOf(t *parser.TypeName, oid pgtypes.OID) (int32, error) {
 	if len(t.Typmods) == 0 {
 		return -1, nil
 	}
+
 	mods := make([]int, len(t.Typmods))
 	for i, m := range t.Typmods {
 		c, ok := m.(*parser.Const)
 		if !ok || c.Kind == parser.ConstNull {
 			return -1, sqlstate.New(sqlstate.SyntaxError, "type modifiers must be simple constants or identifiers").At(int(t.Pos))
 		}
+
 		n, err := strconv.ParseInt(c.Text, 10, 32)
 		if err != nil {
 			_, err := pgtypes.ParseText(pgtypes.Int4, c.Text)
 			return -1, sqlstate.CopyAt(err, int(t.Pos))
 		}
+
 		mods[i] = int(n)
 	}
+
 	mod, err := typmodIn(oid, mods)
 	if err != nil {
 		return -1, sqlstate.CopyAt(err, int(t.Pos))
@@ -179,6 +197,7 @@ func typmodOf(t *parser.TypeName, oid pgtypes.OID) (int32, error) {
 	if mod == -2 {
 		return -1, sqlstate.Errorf(sqlstate.SyntaxError, `type modifier is not allowed for type "%s"`, strings.Join(lastName(t.Names), ".")).At(int(t.Pos))
 	}
+
 	return mod, nil
 }
 
@@ -204,6 +223,7 @@ func typmodIn(oid pgtypes.OID, m []int) (int32, error) {
 		if oid == pgtypes.BPChar {
 			name = "char"
 		}
+
 		switch {
 		case len(m) != 1:
 			return -1, invalidModifier("invalid type modifier")
@@ -212,9 +232,12 @@ func typmodIn(oid pgtypes.OID, m []int) (int32, error) {
 		case m[0] > 10485760:
 			return -1, invalidModifier("length for type %s cannot exceed %d", name, 10485760)
 		}
+
 		return int32(m[0]) + 4, nil
+
 	case pgtypes.Numeric:
 		return numericTypmod(m)
+
 	case pgtypes.Time, pgtypes.Timetz, pgtypes.Timestamp, pgtypes.Timestamptz:
 		name := strings.ToUpper(strings.Fields(pgtypes.Format(oid))[0])
 		tz := ""
@@ -227,7 +250,9 @@ func typmodIn(oid pgtypes.OID, m []int) (int32, error) {
 		if m[0] < 0 {
 			return -1, invalidModifier("%s(%d)%s precision must not be negative", name, m[0], tz)
 		}
+
 		return int32(min(m[0], 6)), nil
+
 	case pgtypes.Interval:
 		// As in INTERVAL_TYPMOD, the upper 16 bits hold the range of fields and the lower 16 bits hold the precision.
 		if len(m) > 0 {
@@ -235,6 +260,7 @@ func typmodIn(oid pgtypes.OID, m []int) (int32, error) {
 				return -1, invalidModifier("invalid INTERVAL type modifier")
 			}
 		}
+
 		switch {
 		case len(m) == 1 && m[0] == pgtypes.IntervalFullRange:
 			return -1, nil
@@ -245,11 +271,14 @@ func typmodIn(oid pgtypes.OID, m []int) (int32, error) {
 		case len(m) == 2:
 			return int32(m[0])<<16 | int32(min(m[1], 6)), nil
 		}
+
 		return -1, invalidModifier("invalid INTERVAL type modifier")
+
 	case pgtypes.Bit, pgtypes.Varbit:
 		if len(m) != 1 {
 			return -1, invalidModifier("invalid type modifier")
 		}
+
 		name := map[pgtypes.OID]string{pgtypes.Bit: "bit", pgtypes.Varbit: "varbit"}[oid]
 		if m[0] < 1 {
 			return -1, invalidModifier("length for type %s must be at least 1", name)
@@ -257,8 +286,10 @@ func typmodIn(oid pgtypes.OID, m []int) (int32, error) {
 		if m[0] > maxBitLength {
 			return -1, invalidModifier("length for type %s cannot exceed %d", name, maxBitLength)
 		}
+
 		return int32(m[0]), nil
 	}
+
 	return -2, nil
 }
 
@@ -269,6 +300,7 @@ func numericTypmod(m []int) (int32, error) {
 	if m[0] < 1 || m[0] > 1000 {
 		return -1, invalidModifier("NUMERIC precision %d must be between 1 and %d", m[0], 1000)
 	}
+
 	scale := 0
 	if len(m) == 2 {
 		scale = m[1]
@@ -276,6 +308,7 @@ func numericTypmod(m []int) (int32, error) {
 			return -1, invalidModifier("NUMERIC scale %d must be between %d and %d", scale, -1000, 1000)
 		}
 	}
+
 	return pgtypes.MakeNumericTypmod(m[0], scale), nil
 }
 
@@ -285,10 +318,12 @@ func ParseType(s Session, text string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	d, err := ResolveAny(s, &t)
 	if err != nil {
 		return 0, sqlstate.CopyAt(err, 0)
 	}
+
 	// Resolve replaces a domain of information_schema with its base type.
 	if named, err := lookupType(s, &t); err == nil && named.Base != 0 {
 		if t.ArrayDims > 0 {
@@ -296,6 +331,7 @@ func ParseType(s Session, text string) (uint32, error) {
 		}
 		return named.OID, nil
 	}
+
 	return cmp.Or(d.Domain, d.Type), nil
 }
 

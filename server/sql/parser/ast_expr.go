@@ -313,10 +313,12 @@ func leftmost(a, b Pos, arg Expr) Pos {
 	if best == 0 || (b != 0 && b < best) {
 		best = b
 	}
+
 	if arg != nil {
 		if p := arg.Location(); p != 0 && (best == 0 || p < best) {
 			best = p
 		}
 	}
+
 	return best
 }

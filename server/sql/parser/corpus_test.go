@@ -39,10 +39,12 @@ type syntaxCase struct {
 
 func readCorpus(t testing.TB, path string) []syntaxCase {
 	t.Helper()
+
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var cases []syntaxCase
 	line := 1
 	for _, block := range strings.Split(strings.TrimRight(string(data), "\n"), "\n\n") {
@@ -60,18 +62,22 @@ func readCorpus(t testing.TB, path string) []syntaxCase {
 				sql = append(sql, l)
 			}
 		}
+
 		line += strings.Count(block, "\n") + 2
 		if sql == nil {
 			cases = append(cases, c)
 			continue
 		}
+
 		c.sql = strings.Join(sql, "\n")
 		if text, err := strconv.Unquote(c.sql); err == nil && c.sql[0] == '"' {
 			c.sql, c.quoted = text, true
 		}
+
 		c.want = strings.TrimPrefix(strings.Join(want, "\n"), "=> ")
 		cases = append(cases, c)
 	}
+
 	return cases
 }
 
@@ -84,9 +90,11 @@ func outcome(err *sqlstate.Error, notices []string) string {
 			s += "\nHINT " + err.Hint
 		}
 	}
+
 	for _, n := range notices {
 		s += "\nNOTICE " + n
 	}
+
 	return s
 }
 
@@ -102,6 +110,7 @@ func visible(s string) string {
 		}
 		s = s[n:]
 	}
+
 	return b.String()
 }
 
@@ -111,9 +120,11 @@ func ourOutcome(sql string) string {
 	for _, n := range r.Notices {
 		notices = append(notices, fmt.Sprintf("%s %s", n.Code, n.Message))
 	}
+
 	if err == nil {
 		return outcome(nil, notices)
 	}
+
 	return outcome(sqlstate.From(err), notices)
 }
 
@@ -122,16 +133,19 @@ func TestSyntaxCorpus(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatal("no corpus")
 	}
+
 	n := 0
 	for _, f := range files {
 		cases := readCorpus(t, f)
 		if *rewrite {
 			recordCorpus(t, f, cases)
 		}
+
 		for _, c := range cases {
 			if c.sql == "" {
 				continue
 			}
+
 			n++
 			want := c.want
 			if c.differs != "" {
@@ -142,6 +156,7 @@ func TestSyntaxCorpus(t *testing.T) {
 			}
 		}
 	}
+
 	if n < 500 {
 		t.Errorf("only %d cases: is the corpus whole?", n)
 	}
@@ -150,28 +165,34 @@ func TestSyntaxCorpus(t *testing.T) {
 // recordCorpus runs the cases on PostgreSQL and rewrites the file with the results.
 func recordCorpus(t *testing.T, path string, cases []syntaxCase) {
 	t.Helper()
+
 	pg := newOracle(t)
 	var b strings.Builder
 	for i, c := range cases {
 		if i > 0 {
 			b.WriteString("\n")
 		}
+
 		for _, l := range c.comment {
 			b.WriteString(l + "\n")
 		}
+
 		if c.sql == "" {
 			continue
 		}
+
 		cases[i].want = pg.outcome(t, c.sql)
 		sql := c.sql
 		if c.quoted {
 			sql = strconv.Quote(sql)
 		}
+
 		b.WriteString(sql + "\n=> " + cases[i].want + "\n")
 		if c.differs != "" {
 			b.WriteString("!! " + c.differs + "\n")
 		}
 	}
+
 	if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -185,21 +206,26 @@ type oracle struct {
 
 func newOracle(t *testing.T) *oracle {
 	t.Helper()
+
 	config, err := pgconn.ParseConfig(os.Getenv("SEQD_PG_DSN"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o := &oracle{}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		o.notices = append(o.notices, fmt.Sprintf("%s %s", n.Code, n.Message))
 	}
+
 	if o.conn, err = pgconn.ConnectConfig(context.Background(), config); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { o.conn.Close(context.Background()) })
+
 	if v := o.conn.ParameterStatus("server_version"); !strings.HasPrefix(v, "15.") {
 		t.Fatalf("the server is %s, not PostgreSQL 15", v)
 	}
+
 	return o
 }
 
@@ -209,8 +235,10 @@ const twoMore = "SELECT 1;SELECT 2;"
 
 func (o *oracle) outcome(t *testing.T, sql string) string {
 	t.Helper()
+
 	o.notices = nil
 	_, err := o.conn.Prepare(context.Background(), "", twoMore+sql, nil)
+
 	var e *pgconn.PgError
 	if !errors.As(err, &e) {
 		t.Fatalf("%s: %v, want an error", sql, err)
@@ -218,9 +246,11 @@ func (o *oracle) outcome(t *testing.T, sql string) string {
 	if e.Message == "cannot insert multiple commands into a prepared statement" {
 		return outcome(nil, o.notices)
 	}
+
 	pos := int(e.Position)
 	if pos > 0 {
 		pos -= utf8.RuneCountInString(twoMore)
 	}
+
 	return outcome(&sqlstate.Error{Code: sqlstate.Code(e.Code), Message: e.Message, Hint: e.Hint, Position: pos}, o.notices)
 }

@@ -26,7 +26,9 @@ func dumpValue(b *strings.Builder, v reflect.Value) {
 			b.WriteString(dumpExpr(e))
 			return
 		}
+
 		dumpValue(b, v.Elem())
+
 	case reflect.Slice:
 		b.WriteByte('[')
 		for i := range v.Len() {
@@ -36,14 +38,17 @@ func dumpValue(b *strings.Builder, v reflect.Value) {
 			dumpValue(b, v.Index(i))
 		}
 		b.WriteByte(']')
+
 	case reflect.Struct:
 		if t, ok := v.Interface().(TypeName); ok {
 			b.WriteString(dumpType(t))
 			return
 		}
 		dumpStruct(b, v)
+
 	case reflect.String:
 		b.WriteString(v.String())
+
 	default:
 		fmt.Fprint(b, v.Interface())
 	}
@@ -61,6 +66,7 @@ func dumpStruct(b *strings.Builder, v reflect.Value) {
 		if !first {
 			b.WriteByte(' ')
 		}
+
 		first = false
 		b.WriteString(f.Name)
 		if f.Type.Kind() != reflect.Bool {
@@ -68,6 +74,7 @@ func dumpStruct(b *strings.Builder, v reflect.Value) {
 			dumpValue(b, v.Field(i))
 		}
 	}
+
 	b.WriteByte('}')
 }
 
@@ -80,6 +87,7 @@ func dumpNames(names []string) string {
 			quoted[i] = QuoteIdent(n)
 		}
 	}
+
 	return strings.Join(quoted, ".")
 }
 
@@ -99,6 +107,7 @@ func dumpType(t TypeName) string {
 	if t.SetOf {
 		s = "SETOF " + s
 	}
+
 	return s + strings.Repeat("[]", t.ArrayDims)
 }
 
@@ -115,6 +124,7 @@ func dumpConst(c *Const) string {
 	case ConstFloat:
 		return c.Text + "f" // The suffix distinguishes it from an integer.
 	}
+
 	return c.Text
 }
 
@@ -153,6 +163,7 @@ func dumpExpr(e Expr) string {
 	case *SetToDefault:
 		return "DEFAULT"
 	}
+
 	return dumpConstruct(e)
 }
 
@@ -163,29 +174,39 @@ func dumpConstruct(e Expr) string {
 		if e.Arg != nil {
 			s += " " + dumpExpr(e.Arg)
 		}
+
 		for _, w := range e.Whens {
 			s += " WHEN " + dumpExpr(w.Cond) + " THEN " + dumpExpr(w.Result)
 		}
+
 		if e.Else != nil {
 			s += " ELSE " + dumpExpr(e.Else)
 		}
+
 		return s + " END"
+
 	case *CoalesceExpr:
 		return "COALESCE(" + dumpList(e.Args) + ")"
+
 	case *MinMaxExpr:
 		return map[bool]string{true: "LEAST(", false: "GREATEST("}[e.Least] + dumpList(e.Args) + ")"
+
 	case *SQLValueFunction:
 		if e.Typmod >= 0 {
 			return fmt.Sprintf("%s(%d)", e.Name, e.Typmod)
 		}
 		return e.Name
+
 	case *ArrayExpr:
 		return "ARRAY[" + dumpList(e.Elements) + "]"
+
 	case *RowExpr:
 		return map[bool]string{true: "ROW(", false: "("}[e.Explicit] + dumpList(e.Args) + ")"
+
 	case *GroupingSet:
 		return e.Kind + "(" + dumpList(e.Items) + ")"
 	}
+
 	panic(fmt.Sprintf("dump: no case for %T", e))
 }
 
@@ -200,10 +221,12 @@ func dumpBool(e *BoolExpr) string {
 	if e.Op == BoolNot {
 		return "(NOT " + dumpExpr(e.Args[0]) + ")"
 	}
+
 	parts := make([]string, len(e.Args))
 	for i, a := range e.Args {
 		parts[i] = dumpExpr(a)
 	}
+
 	return "(" + strings.Join(parts, map[BoolOp]string{BoolAnd: " AND ", BoolOr: " OR "}[e.Op]) + ")"
 }
 
@@ -220,6 +243,7 @@ func dumpAExpr(e *AExpr) string {
 	if e.Left == nil {
 		return op + " " + right
 	}
+
 	switch e.Kind {
 	case AExprOpAny:
 		op, right = op+" ANY", "("+right+")"
@@ -239,6 +263,7 @@ func dumpAExpr(e *AExpr) string {
 	case AExprLike, AExprILike, AExprSimilar:
 		op = "{like}" + op
 	}
+
 	return dumpExpr(e.Left) + " " + op + " " + right
 }
 
@@ -250,9 +275,11 @@ func dumpCall(e *FuncCall) string {
 			args[i] = e.ArgNames[i] + " => " + args[i]
 		}
 	}
+
 	if e.Variadic {
 		args[len(args)-1] = "VARIADIC " + args[len(args)-1]
 	}
+
 	s := dumpNames(e.Name) + "(" + map[bool]string{true: "DISTINCT "}[e.Distinct] +
 		map[bool]string{true: "*"}[e.Star] + strings.Join(args, ", ")
 	if e.WithinGroup {
@@ -261,6 +288,7 @@ func dumpCall(e *FuncCall) string {
 	if e.OrderBy != nil {
 		s += " ORDER BY " + dump(e.OrderBy)
 	}
+
 	s += ")"
 	if e.Filter != nil {
 		s += " FILTER " + dumpExpr(e.Filter)
@@ -268,6 +296,7 @@ func dumpCall(e *FuncCall) string {
 	if e.Over != nil {
 		s += " OVER " + dump(*e.Over)
 	}
+
 	return s
 }
 
@@ -286,6 +315,7 @@ func dumpSubLink(e *SubLink) string {
 	case SubLinkAll:
 		return "(" + dumpExpr(e.Test) + " " + dumpOp(e.Op) + " ALL " + q + ")"
 	}
+
 	return q
 }
 
@@ -303,6 +333,7 @@ func dumpSteps(steps []IndirectionStep) string {
 			s += "[" + dumpExpr(st.Index) + "]"
 		}
 	}
+
 	return s
 }
 

@@ -46,6 +46,7 @@ func (p *parser) exprPrec(min int, mode exprMode) Expr {
 	outer := p.down()
 	left := p.prefix(mode)
 	left = p.operators(left, min, mode)
+
 	// The nodes created here have already counted their levels of the tree, so undo down without calling up, which
 	// would count another.
 	p.depth--
@@ -85,7 +86,9 @@ func (p *parser) prefix(mode exprMode) Expr {
 				return c
 			}
 		}
+
 		return p.unary(op, arg, pos)
+
 	case tokOp, kwOperator:
 		if p.tok.kind == kwOperator && p.peek() != '(' {
 			break
@@ -94,6 +97,7 @@ func (p *parser) prefix(mode exprMode) Expr {
 		arg := p.operand(precOp, mode)
 		p.grow()
 		return &AExpr{Op: op, Right: arg, Pos: pos}
+
 	case kwNot, tokNotLA:
 		if mode == modeRestrict {
 			p.unexpected()
@@ -102,10 +106,12 @@ func (p *parser) prefix(mode exprMode) Expr {
 		arg := p.operand(precNot-1, mode) // right-associative
 		p.grow()
 		return &BoolExpr{Op: BoolNot, Args: []Expr{arg}, Pos: pos}
+
 	case kwUnique:
 		if mode != modeRestrict {
 			p.uniquePredicate()
 		}
+
 	case kwDefault:
 		if mode == modeRestrict {
 			p.unexpected()
@@ -113,6 +119,7 @@ func (p *parser) prefix(mode exprMode) Expr {
 		p.advance()
 		return &SetToDefault{Pos: pos}
 	}
+
 	return p.primary(mode)
 }
 
@@ -123,6 +130,7 @@ func (p *parser) uniquePredicate() {
 		p.got(kwNot)
 		p.want(kwDistinct)
 	}
+
 	p.selectWithParens()
 	p.fail(sqlstate.FeatureNotSupported, pos, "UNIQUE predicate is not yet implemented")
 }
@@ -169,6 +177,7 @@ func (p *parser) precedence() int {
 	case tokTypecast:
 		return precTypecast
 	}
+
 	return precNone
 }
 
@@ -188,6 +197,7 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 		if p.endsHere(mode) {
 			return left
 		}
+
 		closed = precNone
 		pos := p.tok.pos
 		switch prec {
@@ -216,6 +226,7 @@ func (p *parser) operators(left Expr, min int, mode exprMode) Expr {
 		default:
 			left, closed = p.binary(left, prec, mode)
 		}
+
 		p.grow()
 	}
 }
@@ -228,6 +239,7 @@ func (p *parser) inRestricted(prec int) bool {
 	case precComparison, precOp, precAdd, precMul, precPower, precTypecast:
 		return true
 	}
+
 	return false
 }
 
@@ -240,6 +252,7 @@ func (p *parser) endsHere(mode exprMode) bool {
 	case mode == modeSubstr && k == kwSimilar:
 		return p.peek() != kwTo
 	}
+
 	return false
 }
 
@@ -260,6 +273,7 @@ func (p *parser) boolean(left Expr, prec int, mode exprMode) Expr {
 	if prec == precOr {
 		op = BoolOr
 	}
+
 	p.advance()
 	if b, ok := left.(*BoolExpr); ok && b.Op == op {
 		inner := p.mark()
@@ -269,6 +283,7 @@ func (p *parser) boolean(left Expr, prec int, mode exprMode) Expr {
 		b.Args = append(b.Args, right)
 		return b
 	}
+
 	right := p.operand(prec, mode)
 	p.grow()
 	return &BoolExpr{Op: op, Args: []Expr{left, right}, Pos: pos}
@@ -284,14 +299,17 @@ func (p *parser) binary(left Expr, prec int, mode exprMode) (Expr, int) {
 		op = []string{p.tok.text}
 		p.advance()
 	}
+
 	if p.isQuantifier() && mode != modeRestrict {
 		return p.quantified(left, op, pos), precNone
 	}
+
 	right := p.operand(prec, mode)
 	closed := precNone
 	if prec == precComparison {
 		closed = precComparison
 	}
+
 	return &AExpr{Op: op, Left: left, Right: right, Pos: pos}, closed
 }
 
@@ -300,6 +318,7 @@ func (p *parser) qualOp() []string {
 	if p.tok.kind != kwOperator {
 		return []string{p.take(p.tok.kind == tokOp)}
 	}
+
 	p.advance()
 	p.want('(')
 	var op []string
@@ -307,6 +326,7 @@ func (p *parser) qualOp() []string {
 		op = append(op, p.colID())
 		p.want('.')
 	}
+
 	op = append(op, p.take(p.tok.kind.isOperator()))
 	p.want(')')
 	return op
@@ -331,14 +351,17 @@ func (p *parser) quantified(left Expr, op []string, pos Pos) Expr {
 	if p.tok.kind == kwAll {
 		kind, link = AExprOpAll, SubLinkAll
 	}
+
 	p.advance()
 	if p.tok.kind != '(' {
 		p.unexpected()
 	}
+
 	query, arg := p.parenthesized(parensOne)
 	if query != nil {
 		return &SubLink{Kind: link, Test: left, Op: op, Query: query, Pos: pos}
 	}
+
 	return &AExpr{Kind: kind, Op: op, Left: left, Right: arg[0], Pos: pos}
 }
 

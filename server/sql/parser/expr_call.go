@@ -16,6 +16,7 @@ func (p *parser) call(name []string, pos Pos) Expr {
 	if f.OrderBy != nil {
 		p.fail(sqlstate.SyntaxError, named.sort, "type modifier cannot have ORDER BY")
 	}
+
 	return &TypeCast{Arg: p.stringConst(), Type: TypeName{Names: name, Typmods: f.Args, Pos: pos}, Pos: pos}
 }
 
@@ -28,14 +29,18 @@ func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, p
 	if p.startsSQLJSON(name) {
 		return p.sqlJSONCall(name[0], pos), at, false
 	}
+
 	f = &FuncCall{Name: name, Pos: pos}
 	outer := p.down()
 	p.want('(')
+
 	switch p.tok.kind {
 	case ')':
+
 	case '*':
 		p.advance()
 		f.Star = true
+
 	default:
 		switch {
 		case p.got(kwDistinct):
@@ -44,16 +49,20 @@ func (p *parser) application(name []string, pos Pos) (f *FuncCall, at callPos, p
 		default:
 			plain = true
 		}
+
 		at.arg = p.args(f, plain)
 		plain = plain && !f.Variadic
 		at.sort = p.tok.pos
+
 		if p.tok.kind == kwOrder {
 			f.OrderBy = p.sortClause()
 		}
 	}
+
 	if k := p.tok.kind; k != ')' && k != ';' && k != tokEOF && len(name) == 1 && sqlJSONFunctions[name[0]] {
 		p.rejectSQLJSON(upper(name[0]), pos)
 	}
+
 	p.want(')')
 	p.up(outer)
 	return f, at, plain
@@ -66,6 +75,7 @@ func (p *parser) args(f *FuncCall, variadic bool) (named Pos) {
 		if variadic && p.got(kwVariadic) {
 			f.Variadic = true
 		}
+
 		name := ""
 		if p.startsNamedArg() {
 			name = p.tok.text
@@ -75,9 +85,11 @@ func (p *parser) args(f *FuncCall, variadic bool) (named Pos) {
 			p.advance()
 			p.advance()
 		}
+
 		if name != "" && f.ArgNames == nil {
 			f.ArgNames = make([]string, len(f.Args), len(f.Args)+1)
 		}
+
 		f.Args = append(f.Args, p.expr())
 		if f.ArgNames != nil {
 			f.ArgNames = append(f.ArgNames, name)
@@ -98,6 +110,7 @@ func (p *parser) callSuffix(f *FuncCall) {
 		order := p.sortClause()
 		p.want(')')
 		p.up(outer)
+
 		switch {
 		case f.OrderBy != nil:
 			p.fail(sqlstate.SyntaxError, pos, "cannot use multiple ORDER BY clauses with WITHIN GROUP")
@@ -106,8 +119,10 @@ func (p *parser) callSuffix(f *FuncCall) {
 		case f.Variadic:
 			p.fail(sqlstate.SyntaxError, pos, "cannot use VARIADIC with WITHIN GROUP")
 		}
+
 		f.WithinGroup, f.OrderBy = true, order
 	}
+
 	if p.tok.kind == kwFilter {
 		p.advance()
 		outer := p.down()
@@ -117,6 +132,7 @@ func (p *parser) callSuffix(f *FuncCall) {
 		p.want(')')
 		p.up(outer)
 	}
+
 	if p.got(kwOver) {
 		f.Over = p.over()
 	}
@@ -131,6 +147,7 @@ func (p *parser) plainCall(name string, pos Pos, first Expr) Expr {
 			return f
 		}
 	}
+
 	p.args(f, false)
 	return f
 }
@@ -153,19 +170,23 @@ func (p *parser) overlay() (e Expr) {
 			e = p.plainCall("overlay", word, nil)
 			return
 		}
+
 		first := p.expr()
 		if !p.got(kwPlacing) {
 			e = p.plainCall("overlay", word, first)
 			return
 		}
+
 		args := []Expr{first, p.expr()}
 		p.want(kwFrom)
 		args = append(args, p.expr())
 		if p.got(kwFor) {
 			args = append(args, p.expr())
 		}
+
 		e = systemCall("overlay", word, args...)
 	})
+
 	return e
 }
 
@@ -181,6 +202,7 @@ func (p *parser) substring() (e Expr) {
 			e = p.plainCall("substring", word, nil)
 			return
 		}
+
 		first := p.exprPrec(precNone, modeSubstr)
 		if args := p.substringArgs(first); args != nil {
 			e = systemCall("substring", word, args...)
@@ -188,6 +210,7 @@ func (p *parser) substring() (e Expr) {
 			e = p.plainCall("substring", word, first)
 		}
 	})
+
 	return e
 }
 
@@ -213,5 +236,6 @@ func (p *parser) substringArgs(first Expr) []Expr {
 		p.want(kwEscape)
 		return []Expr{first, pattern, p.expr()}
 	}
+
 	return nil
 }

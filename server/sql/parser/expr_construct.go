@@ -10,6 +10,7 @@ func init() { // Initialized here to avoid a cycle: the functions refer to the m
 	plain := func(f func(*parser) Expr) func(*parser, exprMode) Expr {
 		return func(p *parser, _ exprMode) Expr { return f(p) }
 	}
+
 	constructs = map[kind]func(*parser, exprMode) Expr{
 		kwRow:       func(p *parser, mode exprMode) Expr { return p.overlaps(p.explicitRow(), mode) },
 		kwExists:    plain((*parser).exists),
@@ -38,6 +39,7 @@ func init() { // Initialized here to avoid a cycle: the functions refer to the m
 		kwUser:             plain((*parser).valueFunction),
 		kwCurrentCatalog:   plain((*parser).valueFunction),
 	}
+
 	for _, k := range []kind{kwXmlconcat, kwXmlelement, kwXmlexists, kwXmlforest, kwXmlparse, kwXmlpi, kwXmlroot, kwXmlserialize} {
 		constructs[k] = plain((*parser).xml)
 	}
@@ -53,6 +55,7 @@ func (p *parser) inParens(f func()) Pos {
 	f()
 	p.want(')')
 	p.up(outer)
+
 	return pos
 }
 
@@ -68,6 +71,7 @@ func (p *parser) caseExpr() Expr {
 	if p.tok.kind != kwWhen {
 		c.Arg = p.expr()
 	}
+
 	for {
 		w := CaseWhen{Pos: p.want(kwWhen)}
 		w.Cond = p.expr()
@@ -78,9 +82,11 @@ func (p *parser) caseExpr() Expr {
 			break
 		}
 	}
+
 	if p.got(kwElse) {
 		c.Else = p.expr()
 	}
+
 	p.want(kwEnd)
 	p.up(outer)
 	return c
@@ -92,6 +98,7 @@ func (p *parser) array() Expr {
 	if p.tok.kind == '(' {
 		return &SubLink{Kind: SubLinkArray, Query: p.selectWithParens(), Pos: pos}
 	}
+
 	a := p.arrayElements()
 	a.Pos = pos
 	return a
@@ -108,6 +115,7 @@ func (p *parser) arrayElements() *ArrayExpr {
 	default:
 		a.Elements = p.exprList()
 	}
+
 	p.want(']')
 	p.up(outer)
 	return a
@@ -120,6 +128,7 @@ func (p *parser) explicitRow() *RowExpr {
 			row.Args = p.exprList()
 		}
 	})
+
 	return row
 }
 
@@ -135,6 +144,7 @@ func (p *parser) cast() Expr {
 		p.want(kwAs)
 		c.Type = p.typeName()
 	})
+
 	return c
 }
 
@@ -147,6 +157,7 @@ func (p *parser) treat() Expr {
 		p.want(kwAs)
 		t = p.typeName()
 	})
+
 	return systemCall(t.Names[len(t.Names)-1], pos, arg)
 }
 
@@ -168,6 +179,7 @@ func (p *parser) nullIf() Expr {
 		p.want(',')
 		e.Right = p.expr()
 	})
+
 	return e
 }
 
@@ -189,6 +201,7 @@ func (p *parser) valueFunction() Expr {
 	k := p.tok.kind
 	f := &SQLValueFunction{Name: p.tok.text, Typmod: -1, Pos: p.tok.pos}
 	p.advance()
+
 	switch k {
 	case kwCurrentTime, kwCurrentTimestamp, kwLocaltime, kwLocaltimestamp:
 		if p.got('(') {
@@ -197,6 +210,7 @@ func (p *parser) valueFunction() Expr {
 			p.want(')')
 		}
 	}
+
 	return f
 }
 
@@ -217,9 +231,11 @@ func (p *parser) extract() Expr {
 		default:
 			p.unexpected()
 		}
+
 		p.want(kwFrom)
 		arg = p.expr()
 	})
+
 	return systemCall("extract", pos, field, arg)
 }
 
@@ -238,6 +254,7 @@ func (p *parser) normalize() Expr {
 			args = append(args, form)
 		}
 	})
+
 	return systemCall("normalize", pos, args...)
 }
 
@@ -249,6 +266,7 @@ func (p *parser) position() Expr {
 		p.want(kwIn)
 		hay = p.restricted()
 	})
+
 	return systemCall("position", pos, hay, needle)
 }
 
@@ -266,10 +284,12 @@ func (p *parser) trim() Expr {
 		case kwBoth:
 			p.advance()
 		}
+
 		if p.got(kwFrom) {
 			args = p.exprList()
 			return
 		}
+
 		first := p.expr()
 		switch {
 		case p.got(kwFrom):
@@ -280,5 +300,6 @@ func (p *parser) trim() Expr {
 			args = []Expr{first}
 		}
 	})
+
 	return systemCall(name, pos, args...)
 }

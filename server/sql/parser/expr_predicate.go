@@ -9,20 +9,25 @@ func (p *parser) is(left Expr, mode exprMode) (Expr, int) {
 		p.advance()
 		return &NullTest{Arg: left, Not: not, Pos: pos}, precNone
 	}
+
 	p.advance()
 	not := p.got(kwNot)
+
 	k := p.tok.kind
 	if mode == modeRestrict && k != kwDistinct && k != kwDocument {
 		p.unexpected()
 	}
+
 	switch k {
 	case kwNull:
 		p.advance()
 		return &NullTest{Arg: left, Not: not, Pos: pos}, precNone
+
 	case kwTrue, kwFalse, kwUnknown:
 		test := booleanTests[k]
 		p.advance()
 		return &BooleanTest{Arg: left, Test: test, Not: not, Pos: pos}, precNone
+
 	case kwDistinct:
 		p.advance()
 		p.want(kwFrom)
@@ -32,9 +37,11 @@ func (p *parser) is(left Expr, mode exprMode) (Expr, int) {
 		}
 		right := p.operand(precIs, mode)
 		return &AExpr{Kind: kind, Op: []string{"="}, Left: left, Right: right, Pos: pos}, precIs
+
 	case kwDocument:
 		p.advance()
 		return p.negateIf(not, systemCall("xml_is_document", pos, left), pos), precNone
+
 	case kwNormalized, kwNfc, kwNfd, kwNfkc, kwNfkd:
 		args := []Expr{left}
 		if k != kwNormalized {
@@ -44,9 +51,11 @@ func (p *parser) is(left Expr, mode exprMode) (Expr, int) {
 		p.want(kwNormalized)
 		return p.negateIf(not, systemCall("is_normalized", pos, args...), pos), precNone
 	}
+
 	if p.tok.text == "json" && k != tokString {
 		p.rejectSQLJSON("IS JSON", pos)
 	}
+
 	p.unexpected()
 	return nil, precNone
 }
@@ -61,6 +70,7 @@ func upper(s string) string {
 			b[i] = c - 'a' + 'A'
 		}
 	}
+
 	return string(b)
 }
 
@@ -79,11 +89,14 @@ func (p *parser) likeFamily(left Expr) (Expr, int) {
 	not := p.got(tokNotLA)
 	k := p.tok.kind
 	p.advance()
+
 	switch k {
 	case kwBetween:
 		return p.between(left, not, pos), precLike
+
 	case kwIn:
 		return p.in(left, not, pos), precNone
+
 	case kwSimilar:
 		p.want(kwTo)
 		pattern := p.operand(precLike, modeExpr)
@@ -91,14 +104,17 @@ func (p *parser) likeFamily(left Expr) (Expr, int) {
 		if p.got(kwEscape) {
 			args = append(args, p.operand(precLike, modeExpr))
 		}
+
 		p.grow() // for the call
 		pattern = systemCall("similar_to_escape", pos, args...)
 		op := []string{"~"}
 		if not {
 			op[0] = "!~"
 		}
+
 		return &AExpr{Kind: AExprSimilar, Op: op, Left: left, Right: pattern, Pos: pos}, precLike
 	}
+
 	op, kind := "~~", AExprLike
 	if k == kwIlike {
 		op, kind = "~~*", AExprILike
@@ -109,12 +125,14 @@ func (p *parser) likeFamily(left Expr) (Expr, int) {
 	if p.isQuantifier() {
 		return p.quantified(left, []string{op}, pos), precNone
 	}
+
 	pattern := p.operand(precLike, modeExpr)
 	if p.got(kwEscape) {
 		escape := p.operand(precLike, modeExpr)
 		p.grow()
 		pattern = systemCall("like_escape", pos, pattern, escape)
 	}
+
 	return &AExpr{Kind: kind, Op: []string{op}, Left: left, Right: pattern, Pos: pos}, precLike
 }
 
@@ -124,6 +142,7 @@ func (p *parser) between(left Expr, not bool, pos Pos) Expr {
 	if not {
 		kind, op = AExprNotBetween, "NOT BETWEEN"
 	}
+
 	if p.got(kwSymmetric) {
 		op += " SYMMETRIC"
 		if kind == AExprBetween {
@@ -134,11 +153,13 @@ func (p *parser) between(left Expr, not bool, pos Pos) Expr {
 	} else {
 		p.got(kwAsymmetric)
 	}
+
 	listPos := p.tok.pos
 	low := p.restricted()
 	p.want(kwAnd)
 	high := p.operand(precLike, modeExpr)
 	p.grow() // for the list
+
 	return &AExpr{Kind: kind, Op: []string{op}, Left: left,
 		Right: &ExprList{Items: []Expr{low, high}, Pos: listPos}, Pos: pos}
 }
@@ -148,15 +169,18 @@ func (p *parser) in(left Expr, not bool, pos Pos) Expr {
 	if p.tok.kind != '(' {
 		p.unexpected()
 	}
+
 	listPos := p.tok.pos
 	query, list := p.parenthesized(parensAny)
 	if query != nil {
 		return p.negateIf(not, &SubLink{Kind: SubLinkAny, Test: left, Query: query, Pos: pos}, pos)
 	}
+
 	op := "="
 	if not {
 		op = "<>"
 	}
+
 	p.grow() // for the list
 	return &AExpr{Kind: AExprIn, Op: []string{op}, Left: left,
 		Right: &ExprList{Items: list, Pos: listPos}, Pos: pos}

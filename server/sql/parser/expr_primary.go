@@ -30,9 +30,11 @@ func (p *parser) primary(mode exprMode) Expr {
 	case kwArray:
 		return p.array()
 	}
+
 	if k.isKeyword() {
 		return p.keywordExpr(k, mode)
 	}
+
 	p.unexpected()
 	return nil
 }
@@ -56,6 +58,7 @@ func (p *parser) literal(k kind) Expr {
 	case tokBit:
 		c.Kind = ConstBit
 	}
+
 	p.advance()
 	return c
 }
@@ -77,12 +80,14 @@ func (p *parser) keywordExpr(k kind, mode exprMode) Expr {
 	if f := constructs[k]; f != nil && (k.isReserved() || p.peek() == '(') {
 		return f(p, mode)
 	}
+
 	switch {
 	case k == kwCollation && p.peek() == kwFor:
 		return p.collationFor()
 	case k == kwCurrentSchema && p.peek() != '(' && p.peek() != tokString:
 		return p.valueFunction()
 	}
+
 	return p.nameExpr()
 }
 
@@ -103,6 +108,7 @@ func (p *parser) startsTypedConst(k kind) bool {
 	case kwDouble:
 		return p.peek() == kwPrecision
 	}
+
 	return false
 }
 
@@ -112,10 +118,12 @@ func (p *parser) typedConst() Expr {
 	if len(t.Typmods) == 1 && t.Typmods[0].Location() == 0 {
 		t.Typmods = nil // The default length of char and bit does not apply to constants.
 	}
+
 	c := p.stringConst()
 	if t.Names[1] == "interval" && t.Typmods == nil {
 		t.Typmods = p.intervalFields()
 	}
+
 	p.grow()
 	p.join(outer)
 	return &TypeCast{Arg: c, Type: t, Pos: t.Pos}
@@ -133,6 +141,7 @@ func (p *parser) nameExpr() Expr {
 	if !first.kind.isNonReserved() {
 		p.unexpected()
 	}
+
 	p.advance()
 	names := []string{first.text}
 	var rest []IndirectionStep
@@ -144,6 +153,7 @@ func (p *parser) nameExpr() Expr {
 			names, rest = append(names, rest[0].Field), rest[1:]
 		}
 	}
+
 	callable := len(rest) == 0 && (len(names) > 1 || first.kind.isTypeFunctionName())
 	switch {
 	case p.tok.kind == '(' && callable:
@@ -153,6 +163,7 @@ func (p *parser) nameExpr() Expr {
 	case !first.kind.isColID():
 		p.unexpected()
 	}
+
 	return p.columnRef(names, rest, first.pos)
 }
 
@@ -167,6 +178,7 @@ func (p *parser) columnRef(names []string, rest []IndirectionStep, pos Pos) Expr
 		ref.Star = true
 		return ref
 	}
+
 	return p.indirectedBy(ref, rest, pos)
 }
 
@@ -189,6 +201,7 @@ func (p *parser) indirection() (steps []IndirectionStep) {
 		default:
 			return steps
 		}
+
 		if len(steps) > MaxDepth {
 			p.tooDeep()
 		}
@@ -200,6 +213,7 @@ func (p *parser) subscript() (s IndirectionStep) {
 	if p.tok.kind != ':' {
 		s.Index = p.expr()
 	}
+
 	if p.tok.kind == ':' {
 		s.Slice = true
 		p.advance()
@@ -207,6 +221,7 @@ func (p *parser) subscript() (s IndirectionStep) {
 			s.Upper = p.expr()
 		}
 	}
+
 	p.want(']')
 	return s
 }
@@ -223,11 +238,13 @@ func (p *parser) indirectedBy(e Expr, steps []IndirectionStep, pos Pos) Expr {
 	if len(steps) == 0 {
 		return e
 	}
+
 	for _, s := range steps[:len(steps)-1] {
 		if s.Star {
 			p.misplacedStar()
 		}
 	}
+
 	p.grow()
 	return &Indirection{Arg: e, Path: steps, Pos: pos}
 }
@@ -258,6 +275,7 @@ func (p *parser) insideParens(what parens) (*SelectStmt, []Expr) {
 	switch {
 	case what != parensRow && p.startsSelect():
 		return p.selectNoParens(), nil
+
 	case p.tok.kind == '(':
 		pos := p.tok.pos
 		query, list := p.parenthesized(parensAny)
@@ -269,17 +287,22 @@ func (p *parser) insideParens(what parens) (*SelectStmt, []Expr) {
 				return p.selectRest(query), nil
 			}
 		}
+
 		first = p.operators(p.afterParens(query, list, pos, modeExpr), precNone, modeExpr)
+
 	default:
 		first = p.expr()
 	}
+
 	if what == parensRow && p.tok.kind != ',' {
 		p.unexpected()
 	}
+
 	list := []Expr{first}
 	for what != parensOne && p.got(',') {
 		list = append(list, p.expr())
 	}
+
 	return nil, list
 }
 
@@ -291,6 +314,7 @@ func (p *parser) afterParens(query *SelectStmt, list []Expr, pos Pos, mode exprM
 	case len(list) == 1:
 		return p.indirected(list[0], pos)
 	}
+
 	return p.overlaps(&RowExpr{Args: list, Pos: pos}, mode)
 }
 
@@ -299,6 +323,7 @@ func (p *parser) overlaps(left *RowExpr, mode exprMode) Expr {
 	if p.tok.kind != kwOverlaps || mode == modeRestrict {
 		return left
 	}
+
 	pos := p.tok.pos
 	p.advance()
 	var right *RowExpr
@@ -312,12 +337,14 @@ func (p *parser) overlaps(left *RowExpr, mode exprMode) Expr {
 	default:
 		p.unexpected()
 	}
+
 	if len(left.Args) != 2 {
 		p.fail(sqlstate.SyntaxError, left.Pos, "wrong number of parameters on left side of OVERLAPS expression")
 	}
 	if len(right.Args) != 2 {
 		p.fail(sqlstate.SyntaxError, right.Pos, "wrong number of parameters on right side of OVERLAPS expression")
 	}
+
 	p.grow()
 	return systemCall("overlaps", pos, left.Args[0], left.Args[1], right.Args[0], right.Args[1])
 }

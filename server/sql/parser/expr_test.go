@@ -162,6 +162,7 @@ func TestLocations(t *testing.T) {
 			t.Errorf("%s: %v", c.sql, err)
 			continue
 		}
+
 		e := r.Stmts[0].Stmt.(*SelectStmt).Targets[0].Expr
 		if got := ownPos(e); got != c.pos {
 			t.Errorf("%s: Pos %d, want %d", c.sql, got, c.pos)
@@ -187,5 +188,6 @@ func ownPos(e Expr) Pos {
 	case *CollateClause:
 		return e.Pos
 	}
+
 	return e.Location()
 }

@@ -36,9 +36,11 @@ func (p *parser) joins(left TableRef) TableRef {
 			j.Right = p.tableRef()
 			p.joinQual(j)
 		}
+
 		p.grow()
 		left = j
 	}
+
 	return left
 }
 
@@ -57,6 +59,7 @@ func (p *parser) joinType() JoinType {
 	default:
 		return t
 	}
+
 	p.advance()
 	p.got(kwOuter)
 	return t
@@ -70,6 +73,7 @@ func (p *parser) joinQual(j *JoinExpr) {
 		}
 		return
 	}
+
 	p.want(kwOn)
 	j.On = p.expr()
 }
@@ -85,6 +89,7 @@ func (p *parser) tablePrimary() TableRef {
 		}
 		joined.Alias = p.alias()
 		return joined
+
 	case k == kwLateral:
 		p.advance()
 		if p.tok.kind == '(' {
@@ -94,16 +99,22 @@ func (p *parser) tablePrimary() TableRef {
 		if p.tok.kind == kwXmltable && p.peek() == '(' {
 			p.xml()
 		}
+
 		return p.funcTable(true, pos)
+
 	case k == kwOnly:
 		return p.aliased(p.relationExpr())
+
 	case k == kwRows && p.peek() == kwFrom:
 		return p.funcTable(false, pos)
+
 	case k == kwXmltable && p.peek() == '(':
 		p.xml()
+
 	case k.isKeyword() && p.isCommonSubexpr(k):
 		return p.funcTable(false, pos)
 	}
+
 	return p.relationOrFunction(pos)
 }
 
@@ -118,6 +129,7 @@ func (p *parser) isCommonSubexpr(k kind) bool {
 	case kwCollation:
 		return p.peek() == kwFor
 	}
+
 	return constructs[k] != nil && (k.isReserved() || p.peek() == '(')
 }
 
@@ -130,6 +142,7 @@ func (p *parser) relationOrFunction(pos Pos) TableRef {
 		}
 		return p.funcTable(false, pos)
 	}
+
 	first := p.tok
 	names, plain := []string{p.take(true)}, true
 	if p.tok.kind == '.' || p.tok.kind == '[' {
@@ -138,6 +151,7 @@ func (p *parser) relationOrFunction(pos Pos) TableRef {
 			plain = plain && step.Field != ""
 		}
 	}
+
 	if !plain {
 		p.unexpected()
 	}
@@ -145,6 +159,7 @@ func (p *parser) relationOrFunction(pos Pos) TableRef {
 		f, _, _ := p.application(names, pos)
 		return p.functionItem(f, false, pos)
 	}
+
 	rv := p.checkedRangeVar(names, first.pos)
 	p.got('*')
 	return p.aliased(rv)
@@ -157,11 +172,13 @@ func (p *parser) relationExpr() RangeVar {
 		p.got('*')
 		return rv
 	}
+
 	parens := p.got('(')
 	rv := p.qualifiedName()
 	if parens {
 		p.want(')')
 	}
+
 	rv.Only = true
 	return rv
 }
@@ -180,23 +197,28 @@ func (p *parser) tableSample() bool {
 	if name := p.tok.kind; !name.isColID() && !name.isTypeFunctionName() {
 		p.unexpected()
 	}
+
 	single := p.tok.kind.isTypeFunctionName()
 	p.advance()
 	for p.got('.') {
 		p.colLabel()
 		single = true
 	}
+
 	if !single {
 		p.unexpected()
 	}
+
 	p.want('(')
 	p.exprList()
 	p.want(')')
+
 	if p.got(kwRepeatable) {
 		p.want('(')
 		p.expr()
 		p.want(')')
 	}
+
 	return true
 }
 
@@ -205,10 +227,12 @@ func (p *parser) alias() *Alias {
 	if !p.got(kwAs) && !p.tok.kind.isColID() {
 		return nil
 	}
+
 	a := &Alias{Name: p.colID()}
 	if p.tok.kind == '(' {
 		a.Columns = p.parenNameList()
 	}
+
 	return a
 }
 
@@ -233,6 +257,7 @@ func (p *parser) insideTableParens() (*SelectStmt, *JoinExpr) {
 	switch {
 	case p.startsSelect():
 		return p.selectNoParens(), nil
+
 	case p.tok.kind == '(':
 		query, joined := p.parenTable()
 		if query != nil {
@@ -245,19 +270,25 @@ func (p *parser) insideTableParens() (*SelectStmt, *JoinExpr) {
 			if !p.startsJoin() && p.tok.kind != kwAs && !p.tok.kind.isColID() {
 				p.unexpected()
 			}
+
 			left = p.subselect(query, false, pos)
 			break
 		}
+
 		if p.tok.kind == ')' {
 			return nil, joined
 		}
+
 		joined.Alias = p.alias()
 		left = joined
+
 	default:
 		left = p.tablePrimary()
 	}
+
 	if !p.startsJoin() {
 		p.unexpected()
 	}
+
 	return nil, p.joins(left).(*JoinExpr)
 }

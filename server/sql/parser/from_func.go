@@ -5,8 +5,10 @@ func (p *parser) funcTable(lateral bool, pos Pos) TableRef {
 	if p.tok.kind != kwRows || p.peek() != kwFrom {
 		return p.functionItem(p.windowlessCall(), lateral, pos)
 	}
+
 	f := &RangeFunction{Lateral: lateral, RowsFrom: true, Pos: pos}
 	p.advance()
+
 	p.inParens(func() {
 		p.list(func() {
 			f.Functions = append(f.Functions, p.windowlessCall())
@@ -19,6 +21,7 @@ func (p *parser) funcTable(lateral bool, pos Pos) TableRef {
 			f.ItemColumnDefs = append(f.ItemColumnDefs, defs)
 		})
 	})
+
 	p.functionRest(f)
 	return f
 }
@@ -30,10 +33,12 @@ func (p *parser) windowlessCall() Expr {
 	if k.isKeyword() && p.isCommonSubexpr(k) {
 		return p.keywordExpr(k, modeRestrict)
 	}
+
 	single := k.isTypeFunctionName()
 	if !single && !k.isColID() {
 		p.unexpected()
 	}
+
 	names := []string{p.take(true)}
 	if k.isColID() {
 		for _, step := range p.indirection() {
@@ -44,9 +49,11 @@ func (p *parser) windowlessCall() Expr {
 			}
 		}
 	}
+
 	if !single || p.tok.kind != '(' {
 		p.unexpected()
 	}
+
 	f, _, _ := p.application(names, pos)
 	return f
 }
@@ -63,6 +70,7 @@ func (p *parser) functionRest(f *RangeFunction) {
 		p.want(kwOrdinality)
 		f.Ordinality = true
 	}
+
 	as := p.got(kwAs)
 	switch {
 	case as && p.tok.kind == '(':
@@ -73,10 +81,12 @@ func (p *parser) functionRest(f *RangeFunction) {
 	case !as && !p.tok.kind.isColID():
 		return
 	}
+
 	f.Alias = &Alias{Name: p.colID()}
 	if !p.got('(') {
 		return
 	}
+
 	at := p.tok.pos
 	name := p.colID()
 	if p.tok.kind == ',' || p.tok.kind == ')' {
@@ -87,6 +97,7 @@ func (p *parser) functionRest(f *RangeFunction) {
 	} else {
 		f.ColumnDefs = p.columnDefs(&ColumnDef{Name: name, Pos: at})
 	}
+
 	p.want(')')
 }
 
@@ -100,10 +111,12 @@ func (p *parser) columnDefs(first *ColumnDef) (defs []ColumnDef) {
 			d.Pos = p.tok.pos
 			d.Name = p.colID()
 		}
+
 		d.Type = p.typeName()
 		if p.got(kwCollate) {
 			d.Collation = p.anyName()
 		}
+
 		defs = append(defs, d)
 		if !p.got(',') {
 			return defs

@@ -13,6 +13,7 @@ import (
 // seedCorpus gives a fuzzer every statement of the syntax corpus.
 func seedCorpus(f *testing.F) {
 	f.Helper()
+
 	files, _ := filepath.Glob("testdata/syntax*.txt")
 	for _, file := range files {
 		for _, c := range readCorpus(f, file) {
@@ -24,6 +25,7 @@ func seedCorpus(f *testing.F) {
 // FuzzLexer checks that tokens are in order and within the text, and that their positions are counted in characters.
 func FuzzLexer(f *testing.F) {
 	seedCorpus(f)
+
 	f.Fuzz(func(t *testing.T, sql string) {
 		l, err := newLexer(nil, sql)
 		if err != nil {
@@ -32,6 +34,7 @@ func FuzzLexer(f *testing.F) {
 			}
 			return
 		}
+
 		last := 0
 		for n := 0; ; n++ {
 			var tok token
@@ -49,9 +52,11 @@ func FuzzLexer(f *testing.F) {
 			if tok.kind == tokEOF {
 				return
 			}
+
 			if tok.end == tok.start {
 				t.Fatalf("empty token at %d", tok.start)
 			}
+
 			last = tok.end
 		}
 	})
@@ -61,12 +66,14 @@ func FuzzLexer(f *testing.F) {
 // statement parses as one statement with the same tree. It also checks that trees do not keep the text alive.
 func FuzzParse(f *testing.F) {
 	seedCorpus(f)
+
 	f.Fuzz(func(t *testing.T, sql string) {
 		r, err := Parse(sql)
 		again, errAgain := Parse(sql)
 		if !reflect.DeepEqual(r, again) || !reflect.DeepEqual(err, errAgain) {
 			t.Fatal("two outcomes")
 		}
+
 		if err != nil {
 			if len(r.Stmts) > 0 {
 				t.Fatal("statements beside an error")
@@ -74,6 +81,7 @@ func FuzzParse(f *testing.F) {
 			checkError(t, sql, sqlstate.From(err))
 			return
 		}
+
 		for _, s := range r.Stmts {
 			if s.Pos < 1 || int(s.Pos) > utf8.RuneCountInString(sql) {
 				t.Fatalf("statement at %d", s.Pos)
@@ -81,6 +89,7 @@ func FuzzParse(f *testing.F) {
 			if p, _ := newParser(nil, s.Text); p.run(func() {}) == nil && !sharesLiterals(p.tok.kind) {
 				checkDetached(t, sql, reflect.ValueOf(s.Stmt))
 			}
+
 			one, err := Parse(s.Text)
 			if err != nil || len(one.Stmts) != 1 {
 				t.Fatalf("%q alone: %d statements, %v", s.Text, len(one.Stmts), err)
@@ -121,16 +130,19 @@ func checkDetached(t *testing.T, sql string, v reflect.Value) {
 func FuzzNames(f *testing.F) {
 	f.Add(`a."B".c`)
 	f.Add("select")
+
 	f.Fuzz(func(t *testing.T, s string) {
 		ParseNameList(s)
 		SplitIdentifierList(s)
 		ParseTypeName(s)
+
 		if s == "" || len(s) > maxNameLen || !utf8.ValidString(s) || checkUTF8(nil, s) != nil {
 			return
 		}
 		if names, err := ParseNameList(QuoteIdent(s)); err != nil || len(names) != 1 || names[0] != s {
 			t.Fatalf("QuoteIdent(%q) reads back as %q, %v", s, names, err)
 		}
+
 		r, err := Parse("SAVEPOINT " + QuoteIdent(s))
 		if err != nil || r.Stmts[0].Stmt.(*TransactionStmt).Savepoint != s {
 			t.Fatalf("SAVEPOINT %s: %v", QuoteIdent(s), err)
@@ -140,6 +152,7 @@ func FuzzNames(f *testing.F) {
 
 func checkError(t *testing.T, sql string, err *sqlstate.Error) {
 	t.Helper()
+
 	if err.Code == sqlstate.InternalError || err.Message == "" {
 		t.Fatalf("%+v", err)
 	}

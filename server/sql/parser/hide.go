@@ -32,6 +32,7 @@ func HidePasswordsMetered(m *meter.Meter, src string) string {
 		_, end := firstSecretWord(m, src)
 		return m.Join(src[:end], " ", hidden)
 	}
+
 	return shown
 }
 
@@ -71,6 +72,7 @@ func firstSecretWord(m *meter.Meter, src string) (start, end int) {
 			start, end = at, at+len(word)
 		}
 	}
+
 	return start, end
 }
 
@@ -101,6 +103,7 @@ func hidePasswords(m *meter.Meter, src string, literals Strings, labels bool) st
 	if b == nil {
 		return src
 	}
+
 	return meter.String(m.Write(b, src[kept:]))
 }
 
@@ -112,6 +115,7 @@ func findSecrets(m *meter.Meter, src string, literals Strings, labels bool, foun
 		found(token{end: len(src)})
 		return
 	}
+
 	l.strings = literals
 
 	f := secretFinder{meter: m, src: src, labels: labels}
@@ -232,6 +236,7 @@ func HoldsPassword(m *meter.Meter, value string) bool {
 	if len(value) > maxLabel {
 		return code || has("password=") || has("postgres://") || has("postgresql://")
 	}
+
 	return (code && embeddedPassword.MatchString(value)) || connectionString.MatchString(value)
 }
 
@@ -243,5 +248,6 @@ func indexFold(m *meter.Meter, s, word string) int {
 			return i
 		}
 	}
+
 	return -1
 }

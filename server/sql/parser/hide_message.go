@@ -28,6 +28,7 @@ func HideInMessage(message string, statements ...string) string {
 		b.WriteString(cutAtSecret(message[start:at[0]], labels))
 		start = at[0]
 	}
+
 	b.WriteString(cutAtSecret(message[start:], labels))
 
 	return b.String()
@@ -61,6 +62,7 @@ func cutAtSecret(text string, labels bool) string {
 	if connectionString.MatchString(text) {
 		text = connstring.Hide(text)
 	}
+
 	return text
 }
 
@@ -124,5 +126,6 @@ func hideToken(message string, statements []string) string {
 			return message[:at[2]] + "***" + message[at[3]:]
 		}
 	}
+
 	return message
 }

@@ -71,6 +71,7 @@ func TestHidePasswords(t *testing.T) {
 func FuzzHide(f *testing.F) {
 	f.Add(`syntax error at or near "x"`, "ALTER ROLE a PASSWORD x /*")
 	f.Add("SQL statement \"create role a password 'x'\"\nSQL function f", "DO $$ alter sequence s set (secret = 'a') $$ -- a://b:c@d")
+
 	f.Fuzz(func(t *testing.T, message, src string) {
 		shown, shownMessage := HidePasswords(src), HideInMessage(message, src)
 

@@ -13,11 +13,14 @@ func (p *parser) describe(s *UnsupportedStmt) {
 	if s.Tag != "CREATE FOREIGN TABLE" && s.Tag != "CREATE MATERIALIZED VIEW" {
 		return
 	}
+
 	saved := *p
 	defer func() { *p = saved }()
+
 	if p.tok.kind == kwIf && p.peek() == kwNot {
 		p.wants(kwIf, kwNot, kwExists)
 	}
+
 	link := Inheritance{Child: p.qualifiedName()}
 	s.Creates, s.RunsQuery = link.Child.Name, s.Tag == "CREATE MATERIALIZED VIEW"
 	for depth := 0; p.tok.kind != tokEOF && p.tok.kind != ';' && depth >= 0; {
@@ -39,6 +42,7 @@ func (p *parser) describe(s *UnsupportedStmt) {
 			s.Inherits = &link
 			return
 		}
+
 		p.advance()
 	}
 }

@@ -98,11 +98,13 @@ func buildKeywords() []keyword {
 			all = append(all, keyword{name: w, class: class, bare: true})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b keyword) int { return strings.Compare(a.name, b.name) })
 	for _, w := range strings.Fields(asLabelWords) {
 		i, _ := slices.BinarySearchFunc(all, w, func(k keyword, w string) int { return strings.Compare(k.name, w) })
 		all[i].bare = false
 	}
+
 	return all
 }
 

@@ -17,6 +17,7 @@ func TestKeywordConstants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var names []string
 	ast.Inspect(f, func(n ast.Node) bool {
 		if v, ok := n.(*ast.ValueSpec); ok && v.Names[0].Name != "_" {
@@ -24,9 +25,11 @@ func TestKeywordConstants(t *testing.T) {
 		}
 		return true
 	})
+
 	if len(names) != len(keywordTable) {
 		t.Fatalf("%d constants, %d key words", len(names), len(keywordTable))
 	}
+
 	for i, k := range keywordTable {
 		if got := strings.ToLower(strings.TrimPrefix(names[i], "kw")); got != strings.ReplaceAll(k.name, "_", "") {
 			t.Errorf("constant %d is %s, key word %s", i, names[i], k.name)
@@ -48,6 +51,7 @@ func TestKeywordsAreTheServers(t *testing.T) {
 			t.Errorf("%s is longer than maxKeywordLen", k.name)
 		}
 	}
+
 	if got := fmt.Sprintf("%x", md5.Sum([]byte(strings.Join(lines, "\n")))); got != keywordsMD5 {
 		t.Errorf("the %d key words have MD5 %s, the server's %s", len(lines), got, keywordsMD5)
 	}

@@ -29,6 +29,7 @@ func (p *parser) attempt(read func()) (ok bool) {
 			*p = saved
 		}
 	}()
+
 	read()
 	return true
 }
@@ -42,6 +43,7 @@ func (p *parser) skipUntil(stop func(kind) bool) string {
 		if depth == 0 && (k == ')' || stop(k)) {
 			break
 		}
+
 		switch k {
 		case '(', '[':
 			depth++
@@ -49,6 +51,7 @@ func (p *parser) skipUntil(stop func(kind) bool) string {
 			depth--
 		}
 	}
+
 	return strings.ToUpper(p.textFrom(min(start, p.prevEnd)))
 }
 
@@ -60,6 +63,7 @@ func usesSQLJSON(text string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -94,6 +98,7 @@ func (p *parser) lenientExpr(read func() Expr) (e Expr) {
 	if p.attempt(func() { e = read() }) {
 		return e
 	}
+
 	saved := *p
 	if usesSQLJSON(p.skipUntil(func(k kind) bool {
 		return k == ',' || k == kwNot || k == kwConstraint || k == kwCollate || k == kwCheck || k == kwPrimary ||
@@ -101,6 +106,7 @@ func (p *parser) lenientExpr(read func() Expr) (e Expr) {
 	})) {
 		return &UnsupportedExpr{Pos: saved.tok.pos}
 	}
+
 	*p = saved
 	return read() // Report the syntax error.
 }
@@ -119,6 +125,7 @@ func (p *parser) lenientStmt() (s Statement) {
 	if u := p.lenientTrigger(); u != nil {
 		return u
 	}
+
 	saved, commas := *p, 0
 	text := p.skipUntil(func(k kind) bool {
 		if k == ',' {
@@ -126,6 +133,7 @@ func (p *parser) lenientStmt() (s Statement) {
 		}
 		return false
 	})
+
 	has := func(words string) bool { return strings.Contains(text, words) }
 	feature := ""
 	switch {
@@ -139,6 +147,7 @@ func (p *parser) lenientStmt() (s Statement) {
 		*p = saved
 		return p.stmt() // Report the syntax error.
 	}
+
 	return &UnsupportedStmt{Tag: feature, Pos: saved.tok.pos}
 }
 
@@ -159,10 +168,12 @@ func (p *parser) lenientFunction() *UnsupportedStmt {
 // LoadTargets returns an error only if m stops it. The caller can then use MayLoad.
 func LoadTargets(m *meter.Meter, sql string, literals Strings, found func(RangeVar)) (stopped error) {
 	defer meter.Catch(&stopped)
+
 	p, err := newParser(m, sql)
 	if err != nil {
 		return nil
 	}
+
 	p.strings = literals
 	_ = p.run(func() { // The caller already has an error for this text.
 		for p.tok.kind != tokEOF {
@@ -172,6 +183,7 @@ func LoadTargets(m *meter.Meter, sql string, literals Strings, found func(RangeV
 			}
 		}
 	})
+
 	return nil
 }
 
@@ -184,11 +196,13 @@ func MayLoad(sql string) (first, later bool) {
 		return (len(s) > mostSpaces && len(word) < len("insert")) ||
 			slices.ContainsFunc([]string{"insert", "copy", "with", "--", "/*"}, func(w string) bool { return strings.HasPrefix(word, w) })
 	}
+
 	rest, more := sql, true
 	for n := 0; more && !later; n++ {
 		_, rest, more = strings.Cut(rest, ";")
 		later = n == mostStatements || starts(rest)
 	}
+
 	return starts(sql), later
 }
 
@@ -197,6 +211,7 @@ func (p *parser) loadTarget(found func(RangeVar)) {
 	if p.tok.kind == kwWith {
 		p.skipUntil(func(k kind) bool { return k == kwInsert })
 	}
+
 	switch {
 	case p.gotWords(kwInsert, kwInto):
 		found(p.qualifiedName())

@@ -34,11 +34,13 @@ func newLexer(m *meter.Meter, src string) (lexer, *sqlstate.Error) {
 			break
 		}
 	}
+
 	if !ascii {
 		if err := checkUTF8(m, src); err != nil {
 			return lexer{}, err
 		}
 	}
+
 	return lexer{meter: m, src: src, ascii: ascii}, nil
 }
 
@@ -62,6 +64,7 @@ func checkUTF8(m *meter.Meter, s string) *sqlstate.Error {
 		}
 		i += n
 	}
+
 	return nil
 }
 
@@ -76,6 +79,7 @@ func invalidByteSequence(s string) *sqlstate.Error {
 	case c&0xf8 == 0xf0:
 		n = 4
 	}
+
 	var b strings.Builder
 	for i := 0; i < min(n, len(s)); i++ {
 		if i > 0 {
@@ -86,6 +90,7 @@ func invalidByteSequence(s string) *sqlstate.Error {
 		b.WriteByte(digits[s[i]>>4])
 		b.WriteByte(digits[s[i]&15])
 	}
+
 	return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire,
 		`invalid byte sequence for encoding "UTF8": %s`, b.String())
 }
@@ -96,11 +101,13 @@ func (l *lexer) posAt(off int) Pos {
 	if l.ascii {
 		return Pos(off + 1)
 	}
+
 	if off >= l.charOff {
 		l.charPos += Pos(l.meter.RuneCount(l.src[l.charOff:off]))
 	} else {
 		l.charPos -= Pos(utf8.RuneCountInString(l.src[off:l.charOff]))
 	}
+
 	l.charOff = off
 	return l.charPos + 1
 }
@@ -114,6 +121,7 @@ func (l *lexer) errorAt(message string, start, end int) *sqlstate.Error {
 	} else {
 		e = sqlstate.Errorf(sqlstate.SyntaxError, `%s at or near "%s"`, message, meter.Excerpt(l.src[start:end]))
 	}
+
 	return e.At(int(l.posAt(start)))
 }
 
@@ -137,6 +145,7 @@ func (l *lexer) skipSpace() *sqlstate.Error {
 			return nil
 		}
 	}
+
 	return nil
 }
 
@@ -166,6 +175,7 @@ func commentEnd(m *meter.Meter, s string, off int) int {
 			}
 		}
 	}
+
 	return -1
 }
 
@@ -177,16 +187,19 @@ func (l *lexer) next(t *token) *sqlstate.Error {
 		*t = token{}
 		return err
 	}
+
 	start := l.off
 	*t = token{start: start, end: start, pos: l.posAt(start)}
 	if start >= len(l.src) {
 		return nil // tokEOF
 	}
+
 	l.tokens++
 	if l.tokens > maxTokens {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded,
 			"query string has more than %d tokens", maxTokens).WithHint("Send fewer or shorter statements at a time.")
 	}
+
 	var err *sqlstate.Error
 	c := l.src[start]
 	switch {
@@ -205,9 +218,11 @@ func (l *lexer) next(t *token) *sqlstate.Error {
 	default:
 		err = l.punctuation(t)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	l.off = t.end
 	return nil
 }
@@ -227,10 +242,12 @@ func (l *lexer) word(t *token) *sqlstate.Error {
 			return err
 		}
 	}
+
 	end := t.start + 1
 	for end < len(l.src) && isIdentCont(l.src[end]) {
 		end++
 	}
+
 	t.end = end
 	raw := l.src[t.start:end]
 	if len(raw) <= maxKeywordLen {
@@ -239,11 +256,13 @@ func (l *lexer) word(t *token) *sqlstate.Error {
 		for i := range folded {
 			folded[i] = lower(raw[i])
 		}
+
 		if k, ok := keywordKinds[string(folded)]; ok {
 			t.kind, t.text = k, k.word().name
 			return nil
 		}
 	}
+
 	t.kind = tokIdent
 	t.text = l.truncate(fold(raw))
 	return nil
@@ -257,14 +276,17 @@ func (l *lexer) prefixed(t *token, next byte) (bool, *sqlstate.Error) {
 		if first != 'u' {
 			return false, nil
 		}
+
 		switch l.at(t.start + 2) {
 		case '\'':
 			return true, l.unicodeToken(t, false)
 		case '"':
 			return true, l.unicodeToken(t, true)
 		}
+
 		return false, nil
 	}
+
 	switch first {
 	case 'b', 'x':
 		return true, l.bitString(t, first)
@@ -274,6 +296,7 @@ func (l *lexer) prefixed(t *token, next byte) (bool, *sqlstate.Error) {
 		t.kind, t.text, t.end = kwNchar, "nchar", t.start+1
 		return true, nil
 	}
+
 	return false, nil
 }
 
@@ -297,21 +320,25 @@ func (l *lexer) dollar(t *token) *sqlstate.Error {
 		t.kind, t.end, t.text = tokParam, end, l.src[t.start+1:end]
 		return nil
 	}
+
 	if isIdentStart(l.at(end)) {
 		for end++; isIdentCont(l.at(end)) && l.at(end) != '$'; {
 			end++
 		}
 	}
+
 	if l.at(end) != '$' {
 		t.kind, t.end, t.text = '$', t.start+1, "$"
 		return nil
 	}
+
 	tag := l.src[t.start : end+1]
 	body := l.src[end+1:]
 	i := strings.Index(body, tag)
 	if i < 0 {
 		return l.errorAt("unterminated dollar-quoted string", t.start, len(l.src))
 	}
+
 	t.kind, t.text, t.end = tokString, body[:i], end+1+i+len(tag)
 	return nil
 }

@@ -37,6 +37,7 @@ func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 			}
 			return l.errorAt("unterminated quoted string", t.start, len(l.src))
 		}
+
 		c := l.src[i]
 		switch {
 		case c == '\\':
@@ -47,13 +48,17 @@ func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 			if n == 0 { // The message ends with a backslash.
 				return l.errorAt("unterminated quoted string", t.start, len(l.src))
 			}
+
 			i += n
 			continue
+
 		case e.first != 0:
 			_, n := utf8.DecodeRuneInString(l.src[i:])
 			return l.errorAt("invalid Unicode surrogate pair", i, i+n)
+
 		case c == '\'' && l.at(i+1) == '\'':
 			i++
+
 		case c == '\'':
 			t.end = i + 1
 			more := l.continuation(t.end)
@@ -63,6 +68,7 @@ func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 			i = more
 			continue
 		}
+
 		e.out = append(e.out, c)
 		i++
 	}
@@ -92,6 +98,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 		return 0, sqlstate.New(sqlstate.NonstandardUseOfEscape, `unsafe use of \' in a string literal`).
 			WithHint(`Use '' to write quotes in strings. \' is insecure in client-only encodings.`).At(int(e.pos))
 	}
+
 	e.warnOf(c)
 	n := 2
 	switch {
@@ -101,6 +108,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 			v = v<<3 | int(e.at(i+n)-'0')
 		}
 		e.byte(byte(v))
+
 	case c == 'x' && isHex(e.at(i+2)):
 		v := hexValue(e.at(i + 2))
 		n = 3
@@ -108,6 +116,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 			v, n = v<<4|hexValue(e.at(i+3)), 4
 		}
 		e.byte(v)
+
 	default:
 		e.out = append(e.out, plainEscape(c))
 		if c >= utf8.RuneSelf { // Copy the rest of a multibyte character.
@@ -116,6 +125,7 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 			n = 1 + size
 		}
 	}
+
 	return n, nil
 }
 
@@ -124,6 +134,7 @@ func (e *escapes) warnOf(c byte) {
 	if !e.warn {
 		return
 	}
+
 	e.warn = false
 	what, hint := "escape", `Use the escape string syntax for escapes, e.g., E'\r\n'.`
 	switch c {
@@ -132,6 +143,7 @@ func (e *escapes) warnOf(c byte) {
 	case '\\':
 		what, hint = `\\`, `Use the escape string syntax for backslashes, e.g., E'\\'.`
 	}
+
 	e.notices = append(e.notices, sqlstate.Warningf(sqlstate.NonstandardUseOfEscape, "nonstandard use of %s in a string literal", what).
 		WithHint("%s", hint).At(int(e.pos)))
 }
@@ -158,6 +170,7 @@ func plainEscape(c byte) byte {
 	case 't':
 		return '\t'
 	}
+
 	return c
 }
 
@@ -167,6 +180,7 @@ func (e *escapes) unicode(i int, letter byte) (int, *sqlstate.Error) {
 	if letter == 'U' {
 		digits = 8
 	}
+
 	var v uint32
 	for k := 0; k < digits; k++ {
 		c := e.at(i + 2 + k)
@@ -176,6 +190,7 @@ func (e *escapes) unicode(i int, letter byte) (int, *sqlstate.Error) {
 		}
 		v = v<<4 | uint32(hexValue(c))
 	}
+
 	e.warnOf(letter)
 	n := 2 + digits
 	c := rune(v & 0x7fffffff)
@@ -192,6 +207,7 @@ func (e *escapes) unicode(i int, letter byte) (int, *sqlstate.Error) {
 	case v == 0 || v > utf8.MaxRune:
 		return 0, e.errorAt("invalid Unicode escape value", i, i+n)
 	}
+
 	e.out = utf8.AppendRune(e.out, c)
 	return n, nil
 }

@@ -17,6 +17,7 @@ func (f *filter) token(t *token) (err *sqlstate.Error) {
 	} else if err = f.lexer.next(t); err != nil {
 		return err
 	}
+
 	switch t.kind {
 	case kwNot, kwNulls, kwWith:
 		if err = f.look(); err == nil {
@@ -27,6 +28,7 @@ func (f *filter) token(t *token) (err *sqlstate.Error) {
 			err = f.finishUnicode(t)
 		}
 	}
+
 	return err
 }
 
@@ -54,6 +56,7 @@ func lookaheadKind(k, next kind) kind {
 			return tokWithLA
 		}
 	}
+
 	return k
 }
 
@@ -62,6 +65,7 @@ func (f *filter) finishUnicode(t *token) *sqlstate.Error {
 	if err := f.look(); err != nil {
 		return err
 	}
+
 	escape := byte('\\')
 	if f.ahead.kind == kwUescape {
 		f.hasAhead = false
@@ -75,9 +79,11 @@ func (f *filter) finishUnicode(t *token) *sqlstate.Error {
 		if len(s.text) != 1 || !isEscapeChar(s.text[0]) {
 			return f.errorAt("invalid Unicode escape character", s.start, s.end)
 		}
+
 		escape = s.text[0]
 		t.end = s.end
 	}
+
 	return f.resolveUnicode(t, escape)
 }
 

@@ -25,25 +25,30 @@ func (l *lexer) number(t *token) *sqlstate.Error {
 			return l.prefixedInteger(t, 2, "binary")
 		}
 	}
+
 	end, integer := l.decimalEnd(t.start), true
 	if l.at(end) == '.' && (end == t.start || l.at(end+1) != '.') {
 		end, integer = l.decimalEnd(end+1), false
 	}
+
 	if lower(l.at(end)) == 'e' {
 		exp := end + 1
 		signed := l.at(exp) == '+' || l.at(exp) == '-'
 		if signed {
 			exp++
 		}
+
 		if isDigit(l.at(exp)) {
 			end, integer = l.decimalEnd(exp), false
 		} else if signed {
 			return l.errorAt("trailing junk after numeric literal", t.start, exp)
 		}
 	}
+
 	if isIdentStart(l.at(end)) {
 		return l.errorAt("trailing junk after numeric literal", t.start, l.identEnd(end))
 	}
+
 	t.setNumber(strings.ReplaceAll(l.src[t.start:end], "_", ""), end, integer)
 	return nil
 }
@@ -57,6 +62,7 @@ func (l *lexer) prefixedInteger(t *token, base int, name string) *sqlstate.Error
 	} else if word > end {
 		return l.errorAt("trailing junk after numeric literal", t.start, word)
 	}
+
 	var n big.Int
 	digits := strings.TrimLeft(strings.ReplaceAll(l.src[first:end], "_", ""), "0")
 	if len(digits) <= maxLiteralBits {
@@ -65,6 +71,7 @@ func (l *lexer) prefixedInteger(t *token, base int, name string) *sqlstate.Error
 	if len(digits) > maxLiteralBits || n.BitLen() > maxLiteralBits {
 		return sqlstate.New(sqlstate.NumericValueOutOfRange, "value overflows numeric format").At(int(t.pos))
 	}
+
 	t.setNumber(n.String(), end, true)
 	return nil
 }
@@ -88,6 +95,7 @@ func (l *lexer) digitsEnd(off, base int) int {
 		if strings.IndexByte("0123456789abcdef"[:base], lower(l.at(next))) < 0 {
 			return off
 		}
+
 		off = next + 1
 	}
 }
@@ -98,6 +106,7 @@ func (t *token) setNumber(text string, end int, integer bool) {
 	if !integer {
 		return
 	}
+
 	if n, err := strconv.ParseInt(text, 10, 32); err == nil {
 		t.kind = tokInt
 		if text[0] == '0' && len(text) > 1 {

@@ -28,6 +28,7 @@ func (l *lexer) punctuation(t *token) *sqlstate.Error {
 	case isOpChar(c):
 		return l.operator(t)
 	}
+
 	return l.fixed(t, kind(c), 1)
 }
 
@@ -41,16 +42,20 @@ func (l *lexer) operator(t *token) *sqlstate.Error {
 	if t.start >= l.run.end {
 		l.scanRun(t.start)
 	}
+
 	end := l.run.end
+
 	// An operator may end in + or - only if it contains a character that no SQL-standard operator has. Otherwise "a=-1"
 	// would be parsed with the operator "=-".
 	if c := l.src[end-1]; (c == '+' || c == '-') && l.run.lastSpecial < t.start {
 		end = max(t.start+1, l.run.lastOther+1)
 	}
+
 	n := end - t.start
 	if n == 1 && isSelfChar(l.src[t.start]) {
 		return l.fixed(t, kind(l.src[t.start]), 1)
 	}
+
 	if n == 2 {
 		switch l.src[t.start:end] {
 		case "=>":
@@ -65,9 +70,11 @@ func (l *lexer) operator(t *token) *sqlstate.Error {
 			return nil
 		}
 	}
+
 	if n > maxOperatorLen {
 		return l.errorAt("operator too long", t.start, end)
 	}
+
 	return l.fixed(t, tokOp, n)
 }
 
@@ -81,6 +88,7 @@ func (l *lexer) scanRun(start int) {
 		if next := l.at(i + 1); i > start && ((c == '/' && next == '*') || (c == '-' && next == '-')) {
 			break
 		}
+
 		switch c {
 		case '+', '-':
 		case '~', '!', '@', '#', '^', '&', '|', '`', '?', '%':
@@ -89,6 +97,7 @@ func (l *lexer) scanRun(start int) {
 			r.lastOther = i
 		}
 	}
+
 	r.end = i
 	l.run = r
 }

@@ -17,6 +17,7 @@ func (l *lexer) quoted(from int, quote byte) (string, int) {
 		if n < 0 {
 			return "", -1
 		}
+
 		n += i
 		if l.at(n+1) == quote {
 			joined = append(joined, l.src[from:n+1]...)
@@ -24,9 +25,11 @@ func (l *lexer) quoted(from int, quote byte) (string, int) {
 			from = i
 			continue
 		}
+
 		if joined == nil {
 			return l.src[from:n], n + 1
 		}
+
 		return string(append(joined, l.src[from:n]...)), n + 1
 	}
 }
@@ -38,6 +41,7 @@ func (l *lexer) continuation(end int) int {
 	newline := false
 	for i := end; i < len(l.src); {
 		l.meter.Tick(2)
+
 		switch c := l.src[i]; {
 		case c == '\'' && newline:
 			return i + 1
@@ -52,6 +56,7 @@ func (l *lexer) continuation(end int) int {
 			return -1
 		}
 	}
+
 	return -1
 }
 
@@ -65,8 +70,10 @@ func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 			t.text, t.end = text, end
 			return nil
 		}
+
 		var b strings.Builder // Join the parts in one buffer.
 		b.WriteString(text)
+
 		for more >= 0 {
 			l.meter.Tick(2)
 			text, end = l.quoted(more, '\'')
@@ -76,8 +83,10 @@ func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 			b.WriteString(text)
 			more = l.continuation(end)
 		}
+
 		text = b.String()
 	}
+
 	return l.errorAt("unterminated "+what, t.start, len(l.src))
 }
 
@@ -93,8 +102,10 @@ func (l *lexer) bitString(t *token, prefix byte) *sqlstate.Error {
 	if prefix == 'x' {
 		what = "hexadecimal string literal"
 	}
+
 	var b strings.Builder
 	b.WriteByte(prefix)
+
 	for from := t.start + 2; from >= 0; {
 		l.meter.Tick(2)
 		n := strings.IndexByte(l.src[from:], '\'')
@@ -105,6 +116,7 @@ func (l *lexer) bitString(t *token, prefix byte) *sqlstate.Error {
 		t.end = from + n + 1
 		from = l.continuation(t.end)
 	}
+
 	t.kind, t.text = tokBit, b.String()
 	return nil
 }
@@ -118,6 +130,7 @@ func (l *lexer) quotedIdent(t *token, from int) (string, *sqlstate.Error) {
 	if text == "" {
 		return "", l.errorAt("zero-length delimited identifier", t.start, end)
 	}
+
 	t.kind, t.end = tokIdent, end
 	return l.truncate(text), nil
 }
@@ -133,6 +146,7 @@ func (l *lexer) unicodeToken(t *token, ident bool) *sqlstate.Error {
 	if !ident {
 		return l.plainString(t, t.start+3)
 	}
+
 	text, end := l.quoted(t.start+3, '"')
 	if end < 0 {
 		return l.errorAt("unterminated quoted identifier", t.start, len(l.src))
@@ -140,6 +154,7 @@ func (l *lexer) unicodeToken(t *token, ident bool) *sqlstate.Error {
 	if text == "" {
 		return l.errorAt("zero-length delimited identifier", t.start, end)
 	}
+
 	t.kind, t.text, t.end = tokIdent, text, end
 	return nil
 }
@@ -149,6 +164,7 @@ func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 	s := t.text
 	var b strings.Builder
 	var first rune // A high surrogate that a low surrogate must follow.
+
 	fail := func(message string, at int) *sqlstate.Error {
 		return sqlstate.New(sqlstate.SyntaxError, message).At(int(l.posAt(t.start + 3 + at)))
 	}
@@ -158,17 +174,21 @@ func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 			if first != 0 {
 				return fail("invalid Unicode surrogate pair", i)
 			}
+
 			b.WriteByte(s[i])
 			if s[i] == escape {
 				i++
 			}
+
 			i++
 			continue
 		}
+
 		c, n := hexRune(s[i+1:], 4), 5
 		if c < 0 && i+1 < len(s) && s[i+1] == '+' {
 			c, n = hexRune(s[i+2:], 6), 8
 		}
+
 		switch {
 		case c < 0:
 			return fail("invalid Unicode escape", i).WithHint(`Unicode escapes must be \XXXX or \+XXXXXX.`)
@@ -184,15 +204,19 @@ func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 		default:
 			b.WriteRune(c)
 		}
+
 		i += n
 	}
+
 	if first != 0 {
 		return fail("invalid Unicode surrogate pair", len(s))
 	}
+
 	t.text = b.String()
 	if t.kind == tokIdent {
 		t.text = l.truncate(t.text)
 	}
+
 	return nil
 }
 
@@ -201,6 +225,7 @@ func hexRune(s string, n int) rune {
 	if len(s) < n {
 		return -1
 	}
+
 	var v rune
 	for i := 0; i < n; i++ {
 		if !isHex(s[i]) {
@@ -208,6 +233,7 @@ func hexRune(s string, n int) rune {
 		}
 		v = v<<4 | rune(hexValue(s[i]))
 	}
+
 	return v
 }
 
@@ -218,6 +244,7 @@ func hexValue(c byte) byte {
 	case c >= 'A':
 		return c - 'A' + 10
 	}
+
 	return c - '0'
 }
 

@@ -60,10 +60,12 @@ func TestDepth(t *testing.T) {
 			sql := func(n int) string {
 				return d.before + strings.Repeat(d.open, n) + d.inner + strings.Repeat(d.close, n) + d.after
 			}
+
 			r, err := Parse(sql(500))
 			if err != nil {
 				t.Fatalf("500 levels: %v", err)
 			}
+
 			dump(r.Stmts[0].Stmt)
 			if isDepthOK(t, sql(MaxDepth+1)) {
 				t.Fatal("more than MaxDepth levels are accepted")
@@ -71,10 +73,12 @@ func TestDepth(t *testing.T) {
 			if short {
 				return
 			}
+
 			_, err = Parse(sql(100_000))
 			if sqlstate.CodeOf(err) != sqlstate.StatementTooComplex {
 				t.Fatalf("100,000 levels: %v", err)
 			}
+
 			low, high := 500, 100_000
 			for high-low > 1 {
 				if mid := (low + high) / 2; isDepthOK(t, sql(mid)) {
@@ -83,6 +87,7 @@ func TestDepth(t *testing.T) {
 					high = mid
 				}
 			}
+
 			t.Logf("%d levels", low)
 			if low > MaxDepth {
 				t.Errorf("%d levels are more than MaxDepth", low)
@@ -117,6 +122,7 @@ func TestDepthAddsUp(t *testing.T) {
 	if _, err := Parse(sql); sqlstate.CodeOf(err) != sqlstate.StatementTooComplex {
 		t.Errorf("ten sums of 1,000 inside each other: %v", err)
 	}
+
 	// The depths of siblings do not add up.
 	for _, sql := range []string{
 		"SELECT " + strings.Repeat("1+1, ", 20_000) + "1",
@@ -137,6 +143,7 @@ func TestDepthAddsUp(t *testing.T) {
 // algorithm that takes quadratic time would exceed the timeout of go test.
 func TestLongInput(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	const size = 3 << 20
 	repeat := func(before, part, after string) string {
 		return before + strings.Repeat(part, size/len(part)) + after
@@ -179,13 +186,16 @@ func TestLongInput(t *testing.T) {
 			_, err := Parse(sql)
 			took := time.Since(start)
 			runtime.ReadMemStats(&after)
+
 			if used := after.TotalAlloc - before.TotalAlloc; used > 64*uint64(len(sql)) {
 				t.Errorf("allocated %d MB", used>>20)
 			}
+
 			var e *sqlstate.Error
 			if err != nil && !errors.As(err, &e) {
 				t.Errorf("error is a %T", err)
 			}
+
 			t.Logf("%v, %d MB: %.80v", took.Round(time.Millisecond), (after.TotalAlloc-before.TotalAlloc)>>20, err)
 		})
 	}

@@ -76,6 +76,7 @@ func (p *parser) qualifiedName() RangeVar {
 	if p.tok.kind != '.' && p.tok.kind != '[' {
 		return rv
 	}
+
 	names, plain := []string{rv.Name}, true
 	for _, step := range p.indirection() {
 		if step.Field == "" {
@@ -83,9 +84,11 @@ func (p *parser) qualifiedName() RangeVar {
 		}
 		names = append(names, step.Field)
 	}
+
 	if !plain {
 		p.unexpected()
 	}
+
 	return p.checkedRangeVar(names, pos)
 }
 
@@ -128,6 +131,7 @@ func (p *parser) anyNameRelation() RangeVar {
 	if len(names) > 3 {
 		p.fail(sqlstate.SyntaxError, 0, "improper relation name (too many dotted names): %s", strings.Join(names, "."))
 	}
+
 	rv := rangeVarOf(names)
 	rv.Pos = pos
 	return rv
@@ -151,6 +155,7 @@ func (p *parser) roleSpec() RoleSpec {
 		p.advance()
 		return RoleSpec{Keyword: word, Pos: pos}
 	}
+
 	name := p.take(p.tok.kind.isNonReserved())
 	switch name {
 	case "public":
@@ -158,6 +163,7 @@ func (p *parser) roleSpec() RoleSpec {
 	case "none":
 		p.fail(sqlstate.ReservedName, pos, `role name "%s" is reserved`, name)
 	}
+
 	return RoleSpec{Name: name, Pos: pos}
 }
 
@@ -167,11 +173,13 @@ func (p *parser) signedNumber() (text string, k kind) {
 	if !minus {
 		p.got('+')
 	}
+
 	k = p.tok.kind
 	text = p.take(k == tokInt || k == tokFloat)
 	if minus {
 		text = negate(text)
 	}
+
 	return text, k
 }
 
@@ -183,5 +191,6 @@ func negate(text string) string {
 	if text == "0" {
 		return text
 	}
+
 	return "-" + text
 }

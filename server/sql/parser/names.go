@@ -29,6 +29,7 @@ func fold(s string) string {
 			return string(b)
 		}
 	}
+
 	return s
 }
 
@@ -37,10 +38,12 @@ func clip(s string) string {
 	if len(s) <= maxNameLen {
 		return s
 	}
+
 	n := maxNameLen
 	for n > 0 && !utf8.RuneStart(s[n]) {
 		n--
 	}
+
 	return s[:n]
 }
 
@@ -63,14 +66,17 @@ func QuoteIdent(s string) string {
 		c := s[i]
 		safe = (c >= 'a' && c <= 'z') || c == '_' || isDigit(c)
 	}
+
 	if safe {
 		if k, ok := keywordKinds[s]; ok {
 			safe = k.word().class == unreserved
 		}
 	}
+
 	if safe {
 		return s
 	}
+
 	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
 }
 
@@ -102,10 +108,12 @@ func splitNames(s string, separator byte) ([]string, bool) {
 	if len(s) > meter.MaxUnmetered {
 		return nil, false
 	}
+
 	s = strings.TrimLeft(s, " \t\n\r\f")
 	if s == "" {
 		return nil, true
 	}
+
 	var names []string
 	for {
 		var name string
@@ -126,6 +134,7 @@ func splitNames(s string, separator byte) ([]string, bool) {
 			}
 			name, s = fold(s[:n]), s[n:]
 		}
+
 		names = append(names, clip(name))
 		s = strings.TrimLeft(s, " \t\n\r\f")
 		if s == "" {
@@ -134,6 +143,7 @@ func splitNames(s string, separator byte) ([]string, bool) {
 		if s[0] != separator {
 			return nil, false
 		}
+
 		s = strings.TrimLeft(s[1:], " \t\n\r\f")
 	}
 }

@@ -62,6 +62,7 @@ func TestNameLists(t *testing.T) {
 		if err != nil && (sqlstate.CodeOf(err) != sqlstate.InvalidName || sqlstate.From(err).Message != "invalid name syntax") {
 			t.Errorf("ParseNameList(%q): %v", c.in, err)
 		}
+
 		names, err = SplitIdentifierList(c.in)
 		if !slices.Equal(names, c.commas) || (err == nil) != (c.commas != nil) {
 			t.Errorf("SplitIdentifierList(%q) = %q, %v", c.in, names, err)
@@ -80,6 +81,7 @@ func TestParseTypeName(t *testing.T) { // The expected results are those of a ca
 			t.Errorf("%q: %s, %v, want %s", in, dumpType(got), err, want)
 		}
 	}
+
 	for in, want := range map[string]string{
 		"":           `invalid type name ""`,
 		" ":          `invalid type name " "`,

@@ -59,16 +59,19 @@ func ParseMetered(m *meter.Meter, sql string, strings Strings) (Result, error) {
 
 func parse(m *meter.Meter, sql string, strings Strings, json *translation) (r Result, stopped error) {
 	defer meter.Catch(&stopped)
+
 	p, err := newParser(m, sql)
 	if err == nil {
 		p.strings, p.json = strings, json
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
 		r.Notices = p.notices
 	}
+
 	if err != nil {
 		r.Stmts = nil
 		return r, err
 	}
+
 	return r, nil
 }
 
@@ -82,6 +85,7 @@ func ParseTypeName(s string) (TypeName, error) {
 			if p.tok.kind == tokEOF {
 				p.fail(sqlstate.SyntaxError, 0, `invalid type name "%s"`, s)
 			}
+
 			t = p.typeName()
 			if p.tok.kind != tokEOF {
 				p.unexpected()
@@ -91,9 +95,11 @@ func ParseTypeName(s string) (TypeName, error) {
 			}
 		})
 	}
+
 	if err != nil {
 		return TypeName{}, err.At(0)
 	}
+
 	return t, nil
 }
 
@@ -136,6 +142,7 @@ func (p *parser) run(f func()) (err *sqlstate.Error) {
 			err = b.err
 		}
 	}()
+
 	p.advance()
 	f()
 	return nil
@@ -169,6 +176,7 @@ func (p *parser) advance() {
 	} else if err := p.token(&p.tok); err != nil {
 		p.throw(err)
 	}
+
 	if p.json != nil {
 		p.tok.pos = p.json.original(p.tok.pos)
 	}
@@ -189,6 +197,7 @@ func (p *parser) peek() kind {
 			p.buf.kind = tokEOF
 		}
 	}
+
 	return p.buf.kind
 }
 

@@ -28,10 +28,12 @@ type Token struct {
 // error, the last token has the class TokenEnd.
 func Scan(m *meter.Meter, text string, strings Strings, yield func(Token) error) (stopped error) {
 	defer meter.Catch(&stopped)
+
 	l, err := newLexer(m, text)
 	if err != nil {
 		return err
 	}
+
 	l.strings = strings
 	f := filter{lexer: l}
 	for {
@@ -40,6 +42,7 @@ func Scan(m *meter.Meter, text string, strings Strings, yield func(Token) error)
 		if err != nil {
 			return err
 		}
+
 		token := Token{Text: t.text, Start: t.start, End: t.end, Class: classOf(t, text)}
 		if token.Class >= TokenInteger {
 			token.Text = text[t.start:t.end]
@@ -65,5 +68,6 @@ func classOf(t token, text string) TokenClass {
 	case t.kind == tokParam:
 		return TokenParam
 	}
+
 	return TokenOther
 }

@@ -9,6 +9,7 @@ func (p *parser) startsSelect() bool {
 	case kwValues:
 		return p.peek() == '('
 	}
+
 	return false
 }
 
@@ -26,10 +27,12 @@ func (p *parser) selectStmt() *SelectStmt {
 	if p.tok.kind != '(' {
 		return p.selectNoParens()
 	}
+
 	q := p.selectWithParens()
 	if p.continuesSelect() {
 		return p.selectRest(q)
 	}
+
 	return q
 }
 
@@ -82,14 +85,17 @@ func (p *parser) setOperations(left *SelectStmt, min int) *SelectStmt {
 		default:
 			return left
 		}
+
 		if prec <= min {
 			return left
 		}
+
 		q := &SelectStmt{Op: op, Left: left, Pos: left.Pos}
 		p.advance()
 		if !p.got(kwDistinct) {
 			q.All = p.got(kwAll)
 		}
+
 		outer := p.down()
 		q.Right = p.setOperations(p.selectClause(), prec)
 		p.up(outer)
@@ -110,6 +116,7 @@ func (p *parser) selectClause() *SelectStmt {
 	case '(':
 		return p.selectWithParens()
 	}
+
 	p.unexpected()
 	return nil
 }
@@ -131,6 +138,7 @@ func (p *parser) simpleSelect() *SelectStmt {
 	default:
 		q.Targets = p.optTargetList()
 	}
+
 	if p.got(kwInto) {
 		into, persistence := p.intoTarget()
 		q.Into, q.IntoPersistence = &into, persistence
@@ -141,18 +149,21 @@ func (p *parser) simpleSelect() *SelectStmt {
 	if p.got(kwWhere) {
 		q.Where = p.expr()
 	}
+
 	if p.gotWords(kwGroup, kwBy) {
 		if !p.got(kwAll) {
 			q.GroupByAll = p.got(kwDistinct)
 		}
 		q.GroupBy = p.groupByList()
 	}
+
 	if p.got(kwHaving) {
 		q.Having = p.expr()
 	}
 	if p.got(kwWindow) {
 		p.list(func() { q.Window = append(q.Window, p.windowDefinition()) })
 	}
+
 	return q
 }
 
@@ -165,6 +176,7 @@ func (p *parser) optTargetList() []ResTarget {
 			return nil
 		}
 	}
+
 	return p.targetList()
 }
 
@@ -183,6 +195,7 @@ func (p *parser) target() ResTarget {
 		t.Expr = &ColumnRef{Star: true, Pos: t.Pos}
 		return t
 	}
+
 	t.Expr = p.exprPrec(precNone, modeTarget)
 	if p.got(kwAs) {
 		t.Name = p.colLabel()
@@ -191,6 +204,7 @@ func (p *parser) target() ResTarget {
 	} else if p.json != nil {
 		p.keepSQLJSONName(t.Expr)
 	}
+
 	return t
 }
 
@@ -208,6 +222,7 @@ func (p *parser) intoTarget() (RangeVar, Persistence) {
 			p.got(kwTable)
 			persistence = Temporary
 		}
+
 	case kwTemp, kwTemporary, kwUnlogged:
 		// These words can also be a table's name. They are keywords only if TABLE or a name follows.
 		if next := p.peek(); next == kwTable || next.isColID() {
@@ -218,9 +233,11 @@ func (p *parser) intoTarget() (RangeVar, Persistence) {
 			p.advance()
 			p.got(kwTable)
 		}
+
 	case kwTable:
 		p.advance()
 	}
+
 	return p.qualifiedName(), persistence
 }
 
@@ -232,6 +249,7 @@ func (p *parser) valuesClause() *SelectStmt {
 		q.Values = append(q.Values, p.exprList())
 		p.want(')')
 	})
+
 	return q
 }
 
@@ -276,12 +294,14 @@ func (p *parser) groupByItem() Expr {
 		p.inParens(func() { set.Items = p.groupByList() })
 		return set
 	}
+
 	return p.expr()
 }
 
 // sortClause parses ORDER BY.
 func (p *parser) sortClause() (list []SortBy) {
 	p.wants(kwOrder, kwBy)
+
 	p.list(func() {
 		s := SortBy{Pos: p.tok.pos, Expr: p.expr()}
 		switch {
@@ -291,6 +311,7 @@ func (p *parser) sortClause() (list []SortBy) {
 		case p.got(kwDesc):
 			s.Desc = true
 		}
+
 		if p.got(tokNullsLA) {
 			s.Nulls = NullsFirst
 			if !p.got(kwFirst) {
@@ -298,8 +319,10 @@ func (p *parser) sortClause() (list []SortBy) {
 				s.Nulls = NullsLast
 			}
 		}
+
 		list = append(list, s)
 	})
+
 	return list
 }
 
@@ -316,12 +339,14 @@ func (p *parser) withClause() *WithClause {
 	if p.tok.kind != kwWith && p.tok.kind != tokWithLA {
 		return nil
 	}
+
 	w := &WithClause{Pos: p.tok.pos}
 	p.advance()
 	if p.tok.kind == kwRecursive && p.peek().isColID() { // Otherwise RECURSIVE is a name.
 		w.Recursive = true
 		p.advance()
 	}
+
 	p.list(func() { w.CTEs = append(w.CTEs, p.commonTableExpr()) })
 	return w
 }
@@ -332,6 +357,7 @@ func (p *parser) commonTableExpr() CommonTableExpr {
 	if p.tok.kind == '(' {
 		c.Columns = p.parenNameList()
 	}
+
 	p.want(kwAs)
 	materialized := true
 	switch {
@@ -341,12 +367,14 @@ func (p *parser) commonTableExpr() CommonTableExpr {
 		materialized = false
 		c.Materialized = &materialized
 	}
+
 	outer := p.down()
 	p.want('(')
 	c.Query = p.preparableStmt()
 	p.want(')')
 	p.up(outer)
 	p.searchAndCycle(&c)
+
 	return c
 }
 
@@ -362,15 +390,18 @@ func (p *parser) searchAndCycle(c *CommonTableExpr) {
 		p.want(kwSet)
 		c.Search.Sequence = p.colID()
 	}
+
 	if at := p.tok.pos; p.got(kwCycle) {
 		c.Cycle = &CycleClause{Columns: p.nameList(), Value: &Const{Kind: ConstBool, Text: "t"}, Default: &Const{Kind: ConstBool, Text: "f"}, Pos: at}
 		p.want(kwSet)
 		c.Cycle.Mark = p.colID()
+
 		if p.got(kwTo) {
 			c.Cycle.Value = p.constant()
 			p.want(kwDefault)
 			c.Cycle.Default = p.constant()
 		}
+
 		p.want(kwUsing)
 		c.Cycle.Path = p.colID()
 	}
@@ -381,11 +412,13 @@ func (p *parser) constant() Expr {
 	if k := p.tok.kind; (constructs[k] != nil && k.isReserved()) || k == kwCase || k == kwArray {
 		p.unexpected()
 	}
+
 	e := p.primary(modeRestrict)
 	switch e.(type) {
 	case *Const, *TypeCast:
 	default:
 		p.unexpected()
 	}
+
 	return e
 }

@@ -10,12 +10,15 @@ func (p *parser) selectOptions(q *SelectStmt, with *WithClause) {
 	if p.tok.kind == kwOrder {
 		opts.OrderBy = p.sortClause()
 	}
+
 	var limit limitClause
 	opts.Locking = p.locking()
+
 	limited := p.limit(&limit)
 	if limited && opts.Locking == nil {
 		opts.Locking = p.locking()
 	}
+
 	p.insertOptions(q, opts, limited, limit, with)
 }
 
@@ -43,6 +46,7 @@ func (p *parser) limit(l *limitClause) bool {
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -53,14 +57,17 @@ func (p *parser) limitCount(l *limitClause) {
 		p.fetchCount(l)
 		return
 	}
+
 	pos := p.want(kwLimit)
 	l.limitPos = p.tok.pos
+
 	if p.tok.kind == kwAll {
 		l.limit = &Const{Kind: ConstNull, Pos: p.tok.pos}
 		p.advance()
 	} else {
 		l.limit = p.expr()
 	}
+
 	if p.got(',') {
 		p.expr()
 		p.throw(sqlstate.New(sqlstate.SyntaxError, "LIMIT #,# syntax is not supported").
@@ -73,6 +80,7 @@ func (p *parser) fetchCount(l *limitClause) {
 	if !p.got(kwFirst) {
 		p.want(kwNext)
 	}
+
 	switch p.tok.kind {
 	case kwRow, kwRows:
 		l.limit = intConst(1)
@@ -81,12 +89,14 @@ func (p *parser) fetchCount(l *limitClause) {
 	default:
 		l.limit = p.primary(modeRestrict)
 	}
+
 	if !p.got(kwRow) {
 		p.want(kwRows)
 	}
 	if p.got(kwOnly) {
 		return
 	}
+
 	l.tiesPos = p.tok.pos
 	p.wants(kwWith, kwTies)
 	l.withTies = true
@@ -97,13 +107,16 @@ func (p *parser) signedConst() Expr {
 	pos := p.tok.pos
 	minus := p.tok.kind == '-'
 	p.advance()
+
 	if p.tok.kind != tokInt && p.tok.kind != tokFloat {
 		p.unexpected()
 	}
+
 	c := p.literal(p.tok.kind)
 	if minus {
 		return negated(c, pos)
 	}
+
 	return p.unary("+", c, pos)
 }
 
@@ -119,6 +132,7 @@ func (p *parser) offset(l *limitClause) {
 	case kwOperator:
 		simple = p.peek() != '('
 	}
+
 	sign := p.tok.kind == '+' || p.tok.kind == '-'
 	left := p.prefix(modeExpr)
 	if sign {
@@ -128,11 +142,13 @@ func (p *parser) offset(l *limitClause) {
 		}
 		_, simple = arg.(*Const)
 	}
+
 	if simple && (p.got(kwRow) || p.got(kwRows)) {
 		l.offset = left
 	} else {
 		l.offset = p.operators(left, precNone, modeExpr)
 	}
+
 	p.join(outer)
 }
 
@@ -147,12 +163,15 @@ func (p *parser) insertOptions(q *SelectStmt, opts SelectStmt, limited bool, l l
 		once(true, q.OrderBy != nil, opts.OrderBy[0].Expr.Location(), "ORDER BY clauses")
 		q.OrderBy = opts.OrderBy
 	}
+
 	q.Locking = append(q.Locking, opts.Locking...)
+
 	if limited {
 		if l.offset != nil {
 			once(true, q.Offset != nil, l.offset.Location(), "OFFSET clauses")
 			q.Offset, q.OffsetPos = l.offset, l.offsetPos
 		}
+
 		if l.limit != nil {
 			once(true, q.Limit != nil, l.limit.Location(), "LIMIT clauses")
 			if l.withTies && q.OrderBy == nil {
@@ -162,6 +181,7 @@ func (p *parser) insertOptions(q *SelectStmt, opts SelectStmt, limited bool, l l
 			p.noSkippedTies(q)
 		}
 	}
+
 	if with != nil {
 		once(true, q.With != nil, with.Pos, "WITH clauses")
 		q.With = with
@@ -184,9 +204,11 @@ func (p *parser) locking() (list []LockingClause) {
 		p.wants(kwRead, kwOnly)
 		return nil
 	}
+
 	for p.tok.kind == kwFor {
 		c := LockingClause{Pos: p.tok.pos}
 		p.advance()
+
 		switch {
 		case p.got(kwUpdate):
 			c.Strength = "UPDATE"
@@ -198,15 +220,19 @@ func (p *parser) locking() (list []LockingClause) {
 			p.wants(kwKey, kwShare)
 			c.Strength = "KEY SHARE"
 		}
+
 		if p.got(kwOf) {
 			p.list(func() { c.Of = append(c.Of, p.qualifiedName()) })
 		}
+
 		if p.got(kwNowait) {
 			c.NoWait = true
 		} else if p.gotWords(kwSkip, kwLocked) {
 			c.Skip = true
 		}
+
 		list = append(list, c)
 	}
+
 	return list
 }

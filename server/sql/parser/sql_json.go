@@ -44,6 +44,7 @@ func ParseSQLJSON(m *meter.Meter, sql string, literals Strings) (Result, error) 
 	if r, err := parse(m, sql, literals, t); err != nil {
 		return r, err
 	}
+
 	var out strings.Builder
 	done, second, last := 0, &translation{}, move{to: 1, next: 1}
 	length := func(s string) Pos { return Pos(utf8.RuneCountInString(s)) }
@@ -55,6 +56,7 @@ func ParseSQLJSON(m *meter.Meter, sql string, literals Strings) (Result, error) 
 		done, last = e.end, move{from, from + length(e.text), was, was + length(sql[start:e.end])}
 		second.moves = append(second.moves, last)
 	}
+
 	out.WriteString(sql[done:])
 	return parse(m, out.String(), literals, second)
 }
@@ -65,10 +67,12 @@ func (t *translation) original(pos Pos) Pos {
 	if i == 0 {
 		return pos
 	}
+
 	m := t.moves[i-1]
 	if pos < m.to {
 		return m.was
 	}
+
 	return pos - m.to + m.next
 }
 
@@ -85,11 +89,13 @@ func (p *parser) startsSQLJSON(name []string) bool {
 func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 	f = &FuncCall{Name: []string{name}, Pos: pos}
 	object, function, nameEnd := name == "json_object", "pg_catalog.jsonb_build"+strings.TrimPrefix(name, "json"), p.prevEnd
+
 	require := func(ok bool) {
 		if !ok {
 			p.rejectSQLJSON(upper(name), pos)
 		}
 	}
+
 	outer := p.down()
 	p.want('(')
 	require(p.tok.kind != kwSelect && p.tok.kind != kwWith && p.tok.kind != kwTable)
@@ -101,15 +107,18 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 			if args == 1 {
 				pairs = p.tok.kind == kwValue
 			}
+
 			if pairs {
 				edits[p.tok.start] = edit{p.tok.end, ","}
 				require(p.got(kwValue))
 				args++
 			}
 		}
+
 		if !object || pairs {
 			p.sqlJSONValue(edits)
 		}
+
 		more = p.tok.kind == ','
 		if more {
 			if args%maxCallArgs == 0 {
@@ -118,6 +127,7 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 			p.advance()
 		}
 	}
+
 	if tail := p.tok.start; p.tok.kind == ')' && !pairs {
 		p.advance()
 	} else {
@@ -127,10 +137,12 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 		if args > maxCallArgs {
 			begin, end = "("+begin, "))"
 		}
+
 		edits[nameEnd-len(name)], edits[tail] = edit{nameEnd, begin}, edit{p.prevEnd, end}
 		maps.Copy(p.json.edits, edits)
 		p.json.names[f] = true
 	}
+
 	p.up(outer)
 	return f
 }

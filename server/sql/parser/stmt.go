@@ -5,13 +5,16 @@ func (p *parser) stmtMulti() (list []RawStmt) {
 	for {
 		for p.got(';') {
 		}
+
 		if p.tok.kind == tokEOF {
 			return list
 		}
+
 		start, pos := p.tok.start, p.tok.pos
 		p.copiesAll = !sharesLiterals(p.tok.kind)
 		stmt := p.lenientStmt()
 		list = append(list, RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos})
+
 		if p.tok.kind != ';' && p.tok.kind != tokEOF {
 			p.unexpected()
 		}
@@ -96,6 +99,7 @@ func (p *parser) stmt() Statement {
 	case kwCopy:
 		return p.copyStmt()
 	}
+
 	return p.unsupported()
 }
 
@@ -107,6 +111,7 @@ func (p *parser) channelStmt() Statement {
 	case kwNotify:
 		return p.notifyStmt()
 	}
+
 	p.want(kwListen)
 	return &ListenStmt{Channel: p.colID()}
 }
@@ -121,6 +126,7 @@ func (p *parser) withStmt() Statement {
 		p.up(outer)
 		return s
 	}
+
 	q := p.setOperations(p.selectClause(), setOpNone)
 	p.selectOptions(q, with)
 	p.up(outer)
@@ -135,5 +141,6 @@ func (p *parser) preparableStmt() Statement {
 	case kwWith, tokWithLA:
 		return p.withStmt()
 	}
+
 	return p.selectStmt()
 }

@@ -12,6 +12,7 @@ var alterObjects = map[kind]ObjectType{
 func (p *parser) alterStmt() Statement {
 	u := p.startUnsupported()
 	p.advance()
+
 	object, ok := alterObjects[p.tok.kind]
 	if !ok {
 		if p.tok.kind == kwType {
@@ -22,11 +23,13 @@ func (p *parser) alterStmt() Statement {
 		}
 		return u.finish(p)
 	}
+
 	if object == ObjectTable || object == ObjectIndex {
 		if p.peek() == kwAll { // ALL IN TABLESPACE
 			return u.finish(p)
 		}
 	}
+
 	tag := "ALTER " + strings.ToUpper(string(object))
 	u.step(p)
 	ifExists := p.ifExists()
@@ -36,14 +39,17 @@ func (p *parser) alterStmt() Statement {
 	} else {
 		name = p.qualifiedName()
 	}
+
 	if s := p.alterRelation(object, ifExists, name); s != nil {
 		return s
 	}
+
 	if object == ObjectSequence {
 		if s := p.alterSequence(ifExists, name); s != nil {
 			return s
 		}
 	}
+
 	switch k := p.tok.kind; {
 	case k == kwAttach && object == ObjectTable:
 		p.wants(kwAttach, kwPartition)
@@ -54,6 +60,7 @@ func (p *parser) alterStmt() Statement {
 		(k == kwDepends || (k == kwNo && p.peek() == kwDepends)) && object == ObjectIndex:
 		return p.alterRest(tag, u.pos)
 	}
+
 	return p.alterTable(object, ifExists, name)
 }
 
@@ -69,6 +76,7 @@ func (p *parser) alterSequence(ifExists bool, name RangeVar) Statement {
 		})
 		return s
 	}
+
 	for {
 		opt, ok := p.seqOption()
 		if !ok {
@@ -76,9 +84,11 @@ func (p *parser) alterSequence(ifExists bool, name RangeVar) Statement {
 		}
 		s.Options = append(s.Options, opt)
 	}
+
 	if s.Options == nil {
 		return nil
 	}
+
 	return s
 }
 
@@ -108,6 +118,7 @@ func (p *parser) alterNamed() Statement {
 	case kwDefault:
 		return p.alterDefaultPrivileges()
 	}
+
 	return nil
 }
 
@@ -118,6 +129,7 @@ func (p *parser) alterRelation(object ObjectType, ifExists bool, name RangeVar) 
 		p.advance()
 		p.want(kwTo)
 		return &RenameStmt{Object: object, IfExists: ifExists, Name: name, NewName: p.colID()}
+
 	case p.tok.kind == kwOwner:
 		p.advance()
 		p.want(kwTo)
@@ -126,10 +138,12 @@ func (p *parser) alterRelation(object ObjectType, ifExists bool, name RangeVar) 
 			return &AlterOwnerStmt{Object: object, IfExists: ifExists, Name: name, Owner: owner}
 		}
 		return p.alterFurther(object, ifExists, name, AlterTableCmd{Kind: AlterOwner, Owner: owner})
+
 	case p.tok.kind == kwSet && p.peek() == kwSchema && object != ObjectIndex:
 		p.advance()
 		p.advance()
 		return &AlterObjectSchemaStmt{Object: object, IfExists: ifExists, Name: name, NewSchema: p.colID()}
+
 	case p.tok.kind == kwSet && (p.peek() == kwLogged || p.peek() == kwUnlogged):
 		p.advance()
 		s := &AlterPersistenceStmt{Object: object, IfExists: ifExists, Name: name, Persistence: Permanent}
@@ -138,14 +152,18 @@ func (p *parser) alterRelation(object ObjectType, ifExists bool, name RangeVar) 
 			s.Persistence = Unlogged
 			first.Kind = AlterUnlogged
 		}
+
 		p.advance()
 		if p.tok.kind != ',' {
 			return s
 		}
+
 		return p.alterFurther(object, ifExists, name, first)
+
 	case p.tok.kind == kwRename:
 		return p.renamePart(object, ifExists, name)
 	}
+
 	return nil
 }
 
@@ -155,11 +173,13 @@ func (p *parser) alterRest(tag string, pos Pos) Statement {
 	if p.got(kwNo) || p.tok.kind == kwDepends {
 		want = kwOn
 	}
+
 	p.advance()
 	p.want(want)
 	if p.tok.kind == tokEOF || p.tok.kind == ';' {
 		p.unexpected()
 	}
+
 	p.skipStatement(false)
 	return &UnsupportedStmt{Tag: tag, Pos: pos}
 }

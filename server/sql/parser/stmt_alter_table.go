@@ -26,6 +26,7 @@ func (p *parser) renamePart(object ObjectType, ifExists bool, name RangeVar) Sta
 	case p.tok.kind == kwColumn:
 		p.advance()
 	}
+
 	s.Name = p.colID()
 	p.want(kwTo)
 	s.NewName = p.colID()
@@ -56,6 +57,7 @@ func (p *parser) alterTableCmd() (c AlterTableCmd) {
 		p.wants(kwCluster, kwOn)
 		p.colID()
 		return AlterTableCmd{Kind: AlterIgnored, Action: "CLUSTER ON"}
+
 	case kwReplica:
 		p.wants(kwReplica, kwIdentity)
 		if p.gotWords(kwUsing, kwIndex) {
@@ -65,8 +67,10 @@ func (p *parser) alterTableCmd() (c AlterTableCmd) {
 		} else {
 			p.unexpected()
 		}
+
 		return AlterTableCmd{Kind: AlterIgnored, Action: "REPLICA IDENTITY"}
 	}
+
 	return p.alterOther()
 }
 
@@ -79,11 +83,13 @@ func (p *parser) alterAdd() AlterTableCmd {
 			return AlterTableCmd{Kind: AlterAddConstraint, Constraint: p.tableConstraint()}
 		}
 	}
+
 	c := AlterTableCmd{Kind: AlterAddColumn}
 	c.IfExists = p.tok.kind == kwIf && p.peek() == kwNot
 	if c.IfExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
+
 	c.Column = p.columnDef()
 	c.Name = c.Column.Name
 	return c
@@ -99,6 +105,7 @@ func (p *parser) tableElementStart() bool {
 	case kwExclude:
 		return p.peek() == kwUsing || p.peek() == '('
 	}
+
 	return false
 }
 
@@ -111,6 +118,7 @@ func (p *parser) alterDrop() AlterTableCmd {
 	} else {
 		p.got(kwColumn)
 	}
+
 	c.IfExists = p.ifExists()
 	c.Name = p.colID()
 	c.Behavior = p.dropBehavior()
@@ -126,6 +134,7 @@ func (p *parser) alterColumn() AlterTableCmd {
 		p.attributes(c.Constraint, "FOREIGN KEY", attributesOf{deferrable: true, enforced: true})
 		return c
 	}
+
 	p.got(kwColumn)
 	if p.tok.kind == tokInt {
 		p.advance()
@@ -133,6 +142,7 @@ func (p *parser) alterColumn() AlterTableCmd {
 		p.statisticsTarget()
 		return AlterTableCmd{Kind: AlterIgnored, Action: "ALTER COLUMN ... SET STATISTICS"}
 	}
+
 	c := AlterTableCmd{Name: p.colID()}
 	switch p.tok.kind {
 	case kwSet:
@@ -159,6 +169,7 @@ func (p *parser) alterColumn() AlterTableCmd {
 	default:
 		p.unexpected()
 	}
+
 	return c
 }
 
@@ -214,14 +225,17 @@ var unsupportedHere = map[SeqOptionKind]string{SeqAs: "as", SeqRestart: "restart
 // alterIdentity parses alter_identity_column_option_list.
 func (p *parser) alterIdentity(c *AlterTableCmd) {
 	c.Kind = AlterSetIdentity
+
 	for {
 		pos := p.tok.pos
 		switch p.tok.kind {
 		case kwRestart:
 			o, _ := p.seqOption()
 			c.Options = append(c.Options, o)
+
 		case kwSet:
 			p.advance()
+
 			if at := p.tok.pos; p.got(kwGenerated) {
 				if c.Generated != "" {
 					c.GeneratedAgain = pos
@@ -240,6 +254,7 @@ func (p *parser) alterIdentity(c *AlterTableCmd) {
 				}
 				c.Options = append(c.Options, o)
 			}
+
 		default:
 			return
 		}
@@ -249,6 +264,7 @@ func (p *parser) alterIdentity(c *AlterTableCmd) {
 // alterColumnDrop parses ALTER COLUMN name DROP ….
 func (p *parser) alterColumnDrop(c *AlterTableCmd) {
 	p.want(kwDrop)
+
 	switch p.tok.kind {
 	case kwDefault:
 		p.advance()
@@ -286,6 +302,7 @@ func (p *parser) alterType(c *AlterTableCmd) {
 func (p *parser) alterSet() AlterTableCmd {
 	c := AlterTableCmd{Kind: AlterIgnored, Action: "SET"}
 	p.want(kwSet)
+
 	switch p.tok.kind {
 	case kwLogged:
 		p.advance()
@@ -311,6 +328,7 @@ func (p *parser) alterSet() AlterTableCmd {
 	default:
 		c.RelOptions = p.relOptions()
 	}
+
 	return c
 }
 
@@ -324,6 +342,7 @@ func (p *parser) alterOther() AlterTableCmd {
 	default:
 		p.unexpected()
 	}
+
 	switch k {
 	case kwInherit:
 		parent := p.qualifiedName()
@@ -352,5 +371,6 @@ func (p *parser) alterOther() AlterTableCmd {
 		}
 		p.skipStatement(false)
 	}
+
 	return c
 }

@@ -11,10 +11,12 @@ func (p *parser) commentStmt() Statement {
 		p.advance()
 		s.Object = alterObjects[k]
 		s.Name = p.anyName()
+
 	case kwColumn:
 		p.advance()
 		s.Object = ObjectColumn
 		s.Name = p.anyName()
+
 	case kwType, kwDomain:
 		p.advance()
 		s.Object = ObjectOfType
@@ -22,40 +24,49 @@ func (p *parser) commentStmt() Statement {
 			s.Object = ObjectDomain
 		}
 		s.Name = p.anyName()
+
 	case kwSchema, kwDatabase, kwRole, kwTablespace, kwExtension:
 		p.advance()
 		s.Object = namedComments[k]
 		s.Name = []string{p.colID()}
+
 	case kwFunction, kwProcedure, kwRoutine:
 		p.advance()
 		name := p.functionName()
 		s.Object, s.Function = functionObjects[k], &name
+
 	case kwTrigger:
 		p.advance()
 		s.Object, s.Name = ObjectTrigger, []string{p.colID()}
 		p.want(kwOn)
 		s.On = p.anyName()
+
 	case kwConstraint:
 		p.advance()
 		s.Object = ObjectConstraint
 		s.Name = []string{p.colID()}
 		p.want(kwOn)
+
 		if p.tok.kind == kwDomain && p.peek() != kwIs && p.peek() != '.' {
 			p.advance()
 			s.OfDomain = true
 		}
+
 		s.On = p.anyName()
+
 	default:
 		if !otherComments[k] {
 			p.unexpected()
 		}
 		return p.otherComment(pos)
 	}
+
 	p.want(kwIs)
 	if !p.got(kwNull) {
 		text := p.sconst()
 		s.Comment = &text
 	}
+
 	return s
 }
 

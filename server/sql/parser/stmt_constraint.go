@@ -11,6 +11,7 @@ func (p *parser) columnConstraint() (c Constraint, ok bool) {
 	if named {
 		c.Name = p.colID()
 	}
+
 	switch p.tok.kind {
 	case kwNot:
 		p.advance()
@@ -49,6 +50,7 @@ func (p *parser) columnConstraint() (c Constraint, ok bool) {
 		}
 		return c, p.constraintAttribute(&c)
 	}
+
 	return c, true
 }
 
@@ -69,6 +71,7 @@ func (p *parser) constraintAttribute(c *Constraint) bool {
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -87,12 +90,14 @@ func (p *parser) setEnforcement(list []Constraint, clause *Constraint) {
 	for i >= 0 && list[i].Kind >= ConstraintDeferrable { // Skip other attributes.
 		i--
 	}
+
 	switch {
 	case i < 0 || (list[i].Kind != ConstraintCheck && list[i].Kind != ConstraintForeignKey):
 		p.fail(syntaxError, clause.Pos, "misplaced %s clause", enforcementWords(clause))
 	case list[i].HasEnforcement:
 		p.fail(syntaxError, clause.Pos, "multiple ENFORCED/NOT ENFORCED clauses not allowed")
 	}
+
 	list[i].HasEnforcement, list[i].NotEnforced = true, clause.NotEnforced
 }
 
@@ -117,6 +122,7 @@ func (p *parser) keyConstraint(c *Constraint) {
 		c.NullsNotDistinct = p.nullsNotDistinct()
 		return
 	}
+
 	p.wants(kwPrimary, kwKey)
 	c.Kind = ConstraintPrimaryKey
 }
@@ -154,15 +160,18 @@ func (p *parser) generatedConstraint(c *Constraint) {
 	when := p.tok.pos
 	c.Always = p.generatedWhen()
 	p.want(kwAs)
+
 	if p.got(kwIdentity) {
 		c.Kind = ConstraintIdentity
 		c.Options = p.parenSeqOptions()
 		return
 	}
+
 	c.Kind = ConstraintGenerated
 	p.want('(')
 	c.Expr, c.Text = p.textOf(p.expr)
 	p.want(')')
+
 	c.Virtual = !p.got(kwStored)
 	if c.Virtual {
 		p.gotLaterKeyword("virtual")
@@ -185,6 +194,7 @@ func (p *parser) parenSeqOptions() (list []SeqOption) {
 	if !p.got('(') {
 		return nil
 	}
+
 	for {
 		o, ok := p.seqOption()
 		if !ok {
@@ -192,9 +202,11 @@ func (p *parser) parenSeqOptions() (list []SeqOption) {
 		}
 		list = append(list, o)
 	}
+
 	if list == nil {
 		p.unexpected()
 	}
+
 	p.want(')')
 	return list
 }
@@ -206,6 +218,7 @@ func (p *parser) references(c *Constraint) {
 	if p.tok.kind == '(' {
 		c.RefColumns = p.parenNameList()
 	}
+
 	if pos := p.tok.pos; p.got(kwMatch) {
 		switch p.tok.kind {
 		case kwFull, kwSimple:
@@ -215,17 +228,21 @@ func (p *parser) references(c *Constraint) {
 		default:
 			p.unexpected()
 		}
+
 		p.advance()
 	}
+
 	c.OnUpdate, c.OnDelete = ActionNone, ActionNone
 	seen := map[kind]bool{}
 	for p.tok.kind == kwOn {
 		pos := p.tok.pos
 		p.advance()
+
 		k := p.tok.kind
 		if seen[k] || (k != kwUpdate && k != kwDelete) {
 			p.unexpected()
 		}
+
 		seen[k] = true
 		p.advance()
 		action, columns := p.referentialAction()
@@ -237,6 +254,7 @@ func (p *parser) references(c *Constraint) {
 			name := map[ReferentialAction]string{ActionSetNull: "SET NULL", ActionSetDefault: "SET DEFAULT"}[action]
 			p.fail(sqlstate.FeatureNotSupported, pos, "a column list with %s is only supported for ON DELETE actions", name)
 		}
+
 		c.OnUpdate = action
 	}
 }
@@ -251,6 +269,7 @@ func (p *parser) referentialAction() (action ReferentialAction, columns []string
 	case p.got(kwCascade):
 		return ActionCascade, nil
 	}
+
 	p.want(kwSet)
 	action = ActionSetNull
 	if !p.got(kwNull) {
@@ -260,6 +279,7 @@ func (p *parser) referentialAction() (action ReferentialAction, columns []string
 	if p.tok.kind == '(' {
 		columns = p.parenNameList()
 	}
+
 	return action, columns
 }
 
@@ -281,15 +301,18 @@ func (p *parser) tableConstraintBody(c *Constraint) *Constraint {
 	case kwCheck:
 		p.checkConstraint(c)
 		p.attributes(c, "CHECK", attributesOf{notValid: true, noInherit: true, enforced: true})
+
 	case kwNot:
 		p.wants(kwNot, kwNull)
 		c.Kind, c.Columns = ConstraintNotNull, []string{p.colID()}
 		p.attributes(c, "NOT NULL", attributesOf{notValid: true, noInherit: true})
+
 	case kwUnique, kwPrimary:
 		what := "UNIQUE"
 		if p.tok.kind == kwPrimary {
 			what = "PRIMARY KEY"
 		}
+
 		p.keyConstraint(c)
 		if p.tok.kind == kwUsing && !c.NullsNotDistinct {
 			p.wants(kwUsing, kwIndex)
@@ -301,20 +324,25 @@ func (p *parser) tableConstraintBody(c *Constraint) *Constraint {
 			}
 			p.indexClauses()
 		}
+
 		p.attributes(c, what, attributesOf{deferrable: true})
+
 	case kwForeign:
 		p.wants(kwForeign, kwKey)
 		c.Kind = ConstraintForeignKey
 		c.Columns = p.parenNameList()
 		p.references(c)
 		p.attributes(c, "FOREIGN KEY", attributesOf{deferrable: true, notValid: true, enforced: true})
+
 	case kwExclude:
 		p.advance()
 		c.Kind = ConstraintExclude
 		p.skipElement()
+
 	default:
 		p.unexpected()
 	}
+
 	return c
 }
 
@@ -340,6 +368,7 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 	var not, deferrable, immediate, deferred, enforced bool
 	for {
 		pos := p.tok.pos
+
 		switch {
 		case p.tok.kind == kwNot:
 			p.advance()
@@ -351,8 +380,10 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 				p.want(kwDeferrable)
 				not = true
 			}
+
 		case p.got(kwDeferrable):
 			deferrable = true
+
 		case p.tok.kind == kwInitially:
 			p.advance()
 			if p.got(kwDeferred) {
@@ -361,16 +392,20 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 				p.want(kwImmediate)
 				immediate = true
 			}
+
 		case p.gotWords(kwNo, kwInherit):
 			c.NoInherit = true
+
 		case p.gotLaterKeyword("enforced"):
 			enforced = true
+
 		default:
 			c.HasEnforcement, c.HasTiming = enforced || c.NotEnforced, not || deferrable || immediate || deferred
 			c.Deferrable, c.Deferred = deferrable || deferred, deferred
 			p.checkAttributes(c, what, may)
 			return
 		}
+
 		switch {
 		case not && deferred:
 			p.fail(syntaxError, pos, "constraint declared INITIALLY DEFERRED must be DEFERRABLE")

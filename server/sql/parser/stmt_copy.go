@@ -16,29 +16,35 @@ func (p *parser) copyStmt() Statement {
 		p.copyOptions(s)
 		return s
 	}
+
 	if p.tok.kind == kwBinary && p.peek() != kwFrom && p.peek() != kwTo && p.peek() != '.' && p.peek() != '(' {
 		s.option("format", p.tok.pos).Text = "binary"
 		p.advance()
 	}
+
 	name := p.qualifiedName()
 	s.Relation = &name
 	if p.tok.kind == '(' {
 		s.Columns = p.parenNameList()
 	}
+
 	s.From = p.got(kwFrom)
 	if !s.From {
 		p.want(kwTo)
 	}
+
 	p.copyFile(s, 0)
 	p.copyDelimiter(s)
 	p.gotWith()
 	p.copyOptions(s)
+
 	if where := p.tok.pos; p.got(kwWhere) {
 		s.Where = p.expr()
 		if !s.From {
 			p.fail(sqlstate.SyntaxError, where, "WHERE clause not allowed with COPY TO")
 		}
 	}
+
 	return s
 }
 
@@ -53,6 +59,7 @@ func (p *parser) copyFile(s *CopyStmt, pos Pos) {
 		p.advance()
 		return
 	}
+
 	name := p.sconst()
 	s.File = &name
 }
@@ -64,6 +71,7 @@ func (p *parser) copyDelimiter(s *CopyStmt) {
 			p.unexpected()
 		}
 	}
+
 	if p.tok.kind == kwDelimiters {
 		o := s.option("delimiter", p.tok.pos)
 		p.advance()
@@ -83,6 +91,7 @@ func (p *parser) copyOptions(s *CopyStmt) {
 		p.want(')')
 		return
 	}
+
 	for p.oldCopyOption(s) {
 	}
 }
@@ -91,6 +100,7 @@ func (p *parser) copyOptions(s *CopyStmt) {
 func (p *parser) copyOption() (o CopyOption) {
 	o.Pos = p.tok.pos
 	o.Name = p.colLabel()
+
 	switch k := p.tok.kind; {
 	case k == ',' || k == ')':
 		return o
@@ -106,6 +116,7 @@ func (p *parser) copyOption() (o CopyOption) {
 	default:
 		o.Text = p.booleanOrString()
 	}
+
 	o.Given = true
 	return o
 }
@@ -135,6 +146,7 @@ func (p *parser) oldCopyOption(s *CopyStmt) bool {
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -148,6 +160,7 @@ func (p *parser) forceOption(s *CopyStmt, pos Pos) {
 		}
 		p.want(kwNull)
 	}
+
 	o := s.option(name, pos)
 	o.Star = p.got('*')
 	if !o.Star {

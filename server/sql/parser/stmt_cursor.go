@@ -22,6 +22,7 @@ func (p *parser) declareStmt() Statement {
 			o.NoScroll = true
 		}
 	}
+
 	p.want(kwCursor)
 	switch {
 	case p.tok.kind == kwWith, p.tok.kind == tokWithLA:
@@ -31,10 +32,12 @@ func (p *parser) declareStmt() Statement {
 	case p.got(kwWithout):
 		p.want(kwHold)
 	}
+
 	p.want(kwFor)
 	start := p.tok.start
 	s.Query = p.selectStmt()
 	s.Text = p.textFrom(start)
+
 	return s
 }
 
@@ -52,8 +55,10 @@ func (p *parser) fetchArgs(s *FetchStmt) {
 	if next := p.peek(); p.tok.kind.isColID() && (next == tokEOF || next == ';') {
 		return
 	}
+
 	switch k := p.tok.kind; {
 	case k == kwFrom, k == kwIn:
+
 	case k == kwNext, k == kwPrior, k == kwFirst, k == kwLast:
 		p.advance()
 		switch k {
@@ -64,6 +69,7 @@ func (p *parser) fetchArgs(s *FetchStmt) {
 		case kwLast:
 			s.Direction, s.Count = FetchAbsolute, -1
 		}
+
 	case k == kwAbsolute, k == kwRelative:
 		p.advance()
 		s.Direction = FetchRelative
@@ -71,22 +77,27 @@ func (p *parser) fetchArgs(s *FetchStmt) {
 			s.Direction = FetchAbsolute
 		}
 		s.Count = p.signedIconst()
+
 	case k == kwForward, k == kwBackward:
 		p.advance()
 		if k == kwBackward {
 			s.Direction = FetchBackward
 		}
+
 		if p.got(kwAll) {
 			s.Count = FetchAll
 		} else if p.startsNumber() {
 			s.Count = p.signedIconst()
 		}
+
 	case k == kwAll:
 		p.advance()
 		s.Count = FetchAll
+
 	case p.startsNumber():
 		s.Count = p.signedIconst()
 	}
+
 	if p.tok.kind == kwFrom || p.tok.kind == kwIn {
 		p.advance()
 	}
@@ -98,14 +109,17 @@ func (p *parser) signedIconst() int64 {
 	if !minus {
 		p.got('+')
 	}
+
 	n, err := strconv.ParseInt(p.tok.text, 10, 32)
 	if p.tok.kind != tokInt || err != nil {
 		p.unexpected()
 	}
+
 	p.advance()
 	if minus {
 		n = -n
 	}
+
 	return n
 }
 
@@ -130,10 +144,12 @@ func (p *parser) lockStmt() Statement {
 	p.got(kwTable)
 	s := &LockStmt{Mode: "ACCESS EXCLUSIVE"}
 	p.list(func() { s.Relations = append(s.Relations, p.relationExpr()) })
+
 	if p.got(kwIn) {
 		s.Mode = p.lockMode()
 		p.want(kwMode)
 	}
+
 	s.NoWait = p.got(kwNowait)
 	return s
 }
@@ -152,15 +168,18 @@ func (p *parser) lockMode() string {
 				done = true
 			}
 		}
+
 		if len(left) == 0 {
 			if !done {
 				p.unexpected()
 			}
 			return words
 		}
+
 		if words != "" {
 			words += " "
 		}
+
 		words += upper(p.tok.text)
 		modes = left
 		p.advance()

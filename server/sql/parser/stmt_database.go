@@ -24,6 +24,7 @@ func (p *parser) databaseOptions() (list []DatabaseOption) {
 		default:
 			return list
 		}
+
 		p.got('=')
 		switch {
 		case p.got(kwDefault):
@@ -34,6 +35,7 @@ func (p *parser) databaseOptions() (list []DatabaseOption) {
 		default:
 			o.Value = p.booleanOrString()
 		}
+
 		list = append(list, o)
 	}
 }
@@ -46,6 +48,7 @@ func (p *parser) booleanOrString() string {
 		p.advance()
 		return word
 	}
+
 	return p.nonReservedWordOrString()
 }
 
@@ -75,6 +78,7 @@ func (p *parser) alterDatabase() Statement {
 		}
 		return &AlterDatabaseSetStmt{Name: name, Set: p.setClause()}
 	}
+
 	p.gotWith()
 	return &AlterDatabaseStmt{Name: name, Options: p.databaseOptions()}
 }
@@ -91,11 +95,13 @@ func (p *parser) dropDatabase() Statement {
 	p.want(kwDatabase)
 	s := &DropDatabaseStmt{IfExists: p.ifExists()}
 	s.Name = p.colID()
+
 	if with := p.gotWith(); with || p.tok.kind == '(' {
 		p.want('(')
 		p.list(func() { p.want(kwForce) })
 		p.want(')')
 		s.Force = true
 	}
+
 	return s
 }

@@ -15,6 +15,7 @@ var dropObjects = map[kind]ObjectType{
 func (p *parser) dropStmt() Statement {
 	u := p.startUnsupported()
 	p.advance()
+
 	switch p.tok.kind {
 	case kwDatabase:
 		return p.dropDatabase()
@@ -29,6 +30,7 @@ func (p *parser) dropStmt() Statement {
 	case kwOwned:
 		return p.dropOwned()
 	}
+
 	object, ok := dropObjects[p.tok.kind]
 	switch {
 	case ok:
@@ -44,13 +46,16 @@ func (p *parser) dropStmt() Statement {
 		}
 		return u.finish(p)
 	}
+
 	s := &DropStmt{Object: object, Concurrently: object == ObjectIndex && p.got(kwConcurrently)}
 	s.IfExists = p.ifExists()
+
 	if object == ObjectSchema {
 		s.Names = plainNames(p.nameList())
 	} else {
 		p.list(func() { s.Names = append(s.Names, p.anyNameRelation()) })
 	}
+
 	s.Behavior = p.dropBehavior()
 	return s
 }
@@ -117,13 +122,16 @@ func (p *parser) dropOther() Statement {
 			return p.dropRest(k.name, k.form)
 		}
 	}
+
 	if !p.gotWords(kwText, kwSearch) {
 		return nil
 	}
+
 	name, ok := searchObjects[p.tok.kind]
 	if !ok {
 		p.unexpected()
 	}
+
 	p.advance()
 	return p.dropRest(name, dropAnyName)
 }
@@ -133,6 +141,7 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 	one := func(item func() DropTarget) func() {
 		return func() { s.Targets = append(s.Targets, item()) }
 	}
+
 	if form == dropTransform {
 		s.IfExists = p.ifExists()
 		p.want(kwFor)
@@ -143,6 +152,7 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 		s.Behavior = p.dropBehavior()
 		return s
 	}
+
 	s.IfExists = p.ifExists()
 	plain := func() DropTarget { return DropTarget{Names: []string{p.colID()}} }
 	switch form {
@@ -176,9 +186,11 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 		s.Targets = []DropTarget{{Types: []TypeName{from, p.typeName()}}}
 		p.want(')')
 	}
+
 	if form != dropOne || name == "subscription" {
 		s.Behavior = p.dropBehavior()
 	}
+
 	return s
 }
 
@@ -186,6 +198,7 @@ func (p *parser) dropRest(name string, form dropForm) Statement {
 func (p *parser) dropAggregate() DropTarget {
 	t := DropTarget{Pos: p.tok.pos, Names: p.anyName(), Args: true}
 	p.want('(')
+
 	t.Star = p.got('*')
 	if !t.Star {
 		p.list(func() {
@@ -194,6 +207,7 @@ func (p *parser) dropAggregate() DropTarget {
 			}
 		})
 	}
+
 	p.want(')')
 	return t
 }
@@ -205,8 +219,10 @@ func (p *parser) dropOperator() DropTarget {
 		t.Names = append(t.Names, p.colID())
 		p.want('.')
 	}
+
 	t.Names = append(t.Names, p.take(p.tok.kind.isOperator()))
 	p.want('(')
+
 	p.list(func() {
 		if p.got(kwNone) {
 			t.Types = append(t.Types, TypeName{})
@@ -214,9 +230,11 @@ func (p *parser) dropOperator() DropTarget {
 		}
 		t.Types = append(t.Types, p.typeName())
 	})
+
 	if len(t.Types) != 2 || (t.Types[0].Names == nil && t.Types[1].Names == nil) {
 		p.fail(sqlstate.SyntaxError, p.tok.pos, "missing argument")
 	}
+
 	p.want(')')
 	return t
 }

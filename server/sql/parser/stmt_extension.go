@@ -10,8 +10,10 @@ func (p *parser) createExtension() Statement {
 	if s.IfNotExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
+
 	s.Name = p.colID()
 	p.gotWith()
+
 	for {
 		o := ExtensionOption{Pos: p.tok.pos}
 		switch p.tok.kind {
@@ -31,6 +33,7 @@ func (p *parser) createExtension() Statement {
 		default:
 			return s
 		}
+
 		s.Options = append(s.Options, o)
 	}
 }
@@ -52,6 +55,7 @@ func (p *parser) alterExtension() Statement {
 		p.skipStatement(false)
 		return &UnsupportedStmt{Tag: "ALTER EXTENSION", Pos: pos}
 	}
+
 	p.want(kwUpdate)
 	s := &AlterExtensionStmt{Name: name}
 	for p.tok.kind == kwTo {
@@ -60,5 +64,6 @@ func (p *parser) alterExtension() Statement {
 		o.Value = p.nonReservedWordOrString()
 		s.Options = append(s.Options, o)
 	}
+
 	return s
 }

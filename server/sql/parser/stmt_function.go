@@ -21,16 +21,19 @@ func (p *parser) doStmt() Statement {
 		} else {
 			s.Body, s.BodyPos, repeated, hasBody = p.sconst(), pos, hasBody, true
 		}
+
 		if repeated && s.Err == "" {
 			s.Err, s.ErrPos = "conflicting or redundant options", pos
 		}
 	}
+
 	if !hasBody {
 		s.Err = cmp.Or(s.Err, "no inline code specified")
 	}
 	if !hasLanguage {
 		s.Language = "plpgsql"
 	}
+
 	return s
 }
 
@@ -39,9 +42,11 @@ func (p *parser) callStmt() Statement {
 	p.want(kwCall)
 	pos := p.tok.pos
 	name := p.funcName()
+
 	if p.tok.kind != '(' {
 		p.unexpected()
 	}
+
 	f, _, _ := p.application(name, pos)
 	return &CallStmt{Call: f}
 }
@@ -55,6 +60,7 @@ func (p *parser) funcName() []string {
 		p.advance()
 		p.unexpected()
 	}
+
 	return []string{p.take(p.tok.kind.isTypeFunctionName())}
 }
 
@@ -63,6 +69,7 @@ func (p *parser) functionName() (f FunctionName) {
 	if k := p.tok.kind; k.isColID() && !k.isTypeFunctionName() && p.peek() != '.' {
 		return FunctionName{Names: []string{p.colID()}}
 	}
+
 	f.Names = p.funcName()
 	f.HasParams = p.got('(')
 	if f.HasParams {
@@ -71,6 +78,7 @@ func (p *parser) functionName() (f FunctionName) {
 		}
 		p.want(')')
 	}
+
 	return f
 }
 
@@ -89,6 +97,7 @@ func (p *parser) paramMode() byte {
 	case p.got(kwVariadic):
 		return 'v'
 	}
+
 	return 0
 }
 
@@ -105,6 +114,7 @@ func (p *parser) functionParam() (param FunctionParam) {
 			}
 		}
 	}
+
 	param.Type = p.functionType()
 	return param
 }
@@ -134,6 +144,7 @@ func (p *parser) createFunction() Statement {
 	p.advance()
 	s.Names = p.funcName()
 	p.want('(')
+
 	if p.tok.kind != ')' {
 		p.list(func() {
 			param := p.functionParam()
@@ -145,11 +156,13 @@ func (p *parser) createFunction() Statement {
 			s.Params = append(s.Params, param)
 		})
 	}
+
 	p.want(')')
 	if !s.Procedure && p.tok.kind == kwReturns && p.peek() != kwNull {
 		p.advance()
 		p.returns(s)
 	}
+
 	for {
 		o, ok := p.createFunctionOption()
 		if !ok {
@@ -157,11 +170,13 @@ func (p *parser) createFunction() Statement {
 		}
 		s.Options = append(s.Options, o)
 	}
+
 	start := p.tok.start
 	p.standardBody(s)
 	if s.Standard {
 		s.BodyText, s.Escapes = p.textFrom(start), p.strings.Escapes
 	}
+
 	return s
 }
 
@@ -173,11 +188,14 @@ func (p *parser) returns(s *CreateFunctionStmt) {
 		s.Returns = &t
 		return
 	}
+
 	hasOutput := slices.ContainsFunc(s.Params, func(x FunctionParam) bool { return x.Mode == 'o' || x.Mode == 'b' })
 	p.want('(')
+
 	p.list(func() {
 		s.Params = append(s.Params, FunctionParam{Mode: 't', Name: p.take(p.tok.kind.isTypeFunctionName()), Type: p.functionType()})
 	})
+
 	p.want(')')
 	if hasOutput {
 		p.fail(sqlstate.SyntaxError, 0, "OUT and INOUT arguments aren't allowed in TABLE functions")
@@ -190,10 +208,12 @@ func (p *parser) standardBody(s *CreateFunctionStmt) {
 		s.Standard, s.Body = true, []RawStmt{p.routineStmt()}
 		return
 	}
+
 	s.Standard = p.gotWords(kwBegin, kwAtomic)
 	if !s.Standard {
 		return
 	}
+
 	outer := p.down()
 	for !p.got(kwEnd) {
 		if p.tok.kind != ';' {
@@ -201,6 +221,7 @@ func (p *parser) standardBody(s *CreateFunctionStmt) {
 		}
 		p.want(';')
 	}
+
 	p.up(outer)
 }
 
@@ -211,6 +232,7 @@ func (p *parser) routineStmt() RawStmt {
 		stmt := p.stmt()
 		return RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos}
 	}
+
 	stmt := &SelectStmt{Targets: []ResTarget{{Expr: p.expr()}}}
 	return RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos}
 }
@@ -237,6 +259,7 @@ func (p *parser) createFunctionOption() (FunctionOption, bool) {
 	default:
 		return p.functionOption()
 	}
+
 	return o, true
 }
 
@@ -274,6 +297,7 @@ func (p *parser) functionOption() (FunctionOption, bool) {
 	default:
 		return o, false
 	}
+
 	return o, true
 }
 
@@ -283,6 +307,7 @@ func (p *parser) alterFunction() Statement {
 	s := &AlterFunctionStmt{Object: functionObjects[p.tok.kind]}
 	p.advance()
 	s.Function = p.functionName()
+
 	switch {
 	case p.gotWords(kwRename, kwTo):
 		s.NewName = p.colID()
@@ -304,6 +329,7 @@ func (p *parser) alterFunction() Statement {
 		}
 		p.got(kwRestrict)
 	}
+
 	return s
 }
 

@@ -12,6 +12,7 @@ func (p *parser) grantStmt() Statement {
 		s.GrantedBy = p.grantedBy()
 		return s
 	}
+
 	s := &GrantStmt{Privileges: list}
 	p.want(kwOn)
 	p.grantTarget(s)
@@ -19,6 +20,7 @@ func (p *parser) grantStmt() Statement {
 	s.Grantees = p.grantees()
 	s.GrantOption = p.gotGrantOption()
 	s.GrantedBy = p.grantedBy()
+
 	return s
 }
 
@@ -26,10 +28,12 @@ func (p *parser) grantStmt() Statement {
 func (p *parser) memberOption() MemberOption {
 	o := MemberOption{Pos: p.tok.pos}
 	o.Name = p.colID()
+
 	o.Value = p.got(kwOption) || p.got(kwTrue)
 	if !o.Value {
 		p.want(kwFalse)
 	}
+
 	return o
 }
 
@@ -37,16 +41,19 @@ func (p *parser) memberOption() MemberOption {
 func (p *parser) revokeStmt() Statement {
 	p.want(kwRevoke)
 	var options []MemberOption
+
 	grant := p.got(kwGrant)
 	if pos := p.tok.pos; !grant && p.tok.kind.isColID() && p.peek() == kwOption {
 		options = []MemberOption{{Name: p.colID(), Pos: pos}}
 	}
+
 	if options != nil || grant {
 		p.wants(kwOption, kwFor)
 		if options != nil && p.tok.kind == kwAll {
 			p.unexpected()
 		}
 	}
+
 	list, all := p.privileges()
 	if !all && !grant && p.got(kwFrom) {
 		return &GrantRoleStmt{Revoke: true, Options: options, Granted: list, Grantees: p.roleList(),
@@ -55,6 +62,7 @@ func (p *parser) revokeStmt() Statement {
 	if options != nil {
 		p.unexpected()
 	}
+
 	s := &GrantStmt{Revoke: true, GrantOption: grant, Privileges: list}
 	p.want(kwOn)
 	p.grantTarget(s)
@@ -62,6 +70,7 @@ func (p *parser) revokeStmt() Statement {
 	s.Grantees = p.grantees()
 	s.GrantedBy = p.grantedBy()
 	s.Behavior = p.dropBehavior()
+
 	return s
 }
 
@@ -74,6 +83,7 @@ func (p *parser) privileges() (list []Privilege, all bool) {
 		}
 		return list, true
 	}
+
 	p.list(func() {
 		v := Privilege{Pos: p.tok.pos}
 		switch k := p.tok.kind; {
@@ -88,11 +98,14 @@ func (p *parser) privileges() (list []Privilege, all bool) {
 		default:
 			v.Name = p.colID()
 		}
+
 		if p.tok.kind == '(' {
 			v.Columns = p.parenNameList()
 		}
+
 		list = append(list, v)
 	})
+
 	return list, false
 }
 
@@ -116,6 +129,7 @@ func (p *parser) grantTarget(s *GrantStmt) {
 	case kwTo, kwFrom, ',', '.':
 		k = tokIdent // the word is a table's name
 	}
+
 	switch {
 	case k == kwTable, k == kwSequence:
 		p.advance()
@@ -124,26 +138,32 @@ func (p *parser) grantTarget(s *GrantStmt) {
 			s.Object = ObjectSequence
 		}
 		p.list(func() { s.Objects = append(s.Objects, p.qualifiedName()) })
+
 	case namesWithoutSchema[k] != "":
 		p.advance()
 		s.Object = namesWithoutSchema[k]
 		s.Objects = plainNames(p.nameList())
+
 	case k == kwAll:
 		p.advance()
 		s.Object = allInSchema[p.tok.kind]
 		if s.Object == "" {
 			p.unexpected()
 		}
+
 		p.advance()
 		p.wants(kwIn, kwSchema)
 		s.Target = GrantAllInSchema
 		s.Objects = plainNames(p.nameList())
+
 	case functionObjects[k] != "":
 		p.advance()
 		s.Object = functionObjects[k]
 		p.list(func() { s.Functions = append(s.Functions, p.functionName()) })
+
 	case k == kwForeign, k == kwDomain, k == kwType, k == kwLarge, k == kwParameter:
 		p.otherTarget(s)
+
 	default:
 		s.Object = ObjectTable
 		p.list(func() { s.Objects = append(s.Objects, p.qualifiedName()) })
@@ -154,6 +174,7 @@ func (p *parser) grantTarget(s *GrantStmt) {
 func (p *parser) otherTarget(s *GrantStmt) {
 	k := p.tok.kind
 	p.advance()
+
 	switch k {
 	case kwForeign:
 		s.Object = ObjectServer
@@ -162,12 +183,15 @@ func (p *parser) otherTarget(s *GrantStmt) {
 			p.wants(kwData, kwWrapper)
 		}
 		s.Objects = plainNames(p.nameList())
+
 	case kwDomain:
 		s.Object = ObjectDomain
 		p.list(func() { s.Objects = append(s.Objects, rangeVarOf(p.anyName())) })
+
 	case kwType:
 		s.Object = ObjectOfType
 		p.list(func() { s.Objects = append(s.Objects, rangeVarOf(p.anyName())) })
+
 	case kwLarge:
 		p.want(kwObject)
 		s.Object = ObjectLarge
@@ -175,6 +199,7 @@ func (p *parser) otherTarget(s *GrantStmt) {
 			number, _ := p.signedNumber()
 			s.Objects = append(s.Objects, RangeVar{Name: number})
 		})
+
 	case kwParameter:
 		s.Object = ObjectParameter
 		p.list(func() { s.Objects = append(s.Objects, RangeVar{Name: p.varName()}) })
@@ -197,6 +222,7 @@ func (p *parser) grantees() (list []RoleSpec) {
 		}
 		list = append(list, p.roleSpec())
 	})
+
 	return list
 }
 
@@ -234,8 +260,10 @@ func (p *parser) alterDefaultPrivileges() Statement {
 			}
 			o.Roles = p.roleList()
 		}
+
 		s.Options = append(s.Options, o)
 	}
+
 	s.Action = p.defaultsAction()
 	return s
 }
@@ -255,12 +283,15 @@ func (p *parser) defaultsAction() *GrantStmt {
 		p.advance()
 		s.GrantOption = p.gotWords(kwGrant, kwOption, kwFor)
 	}
+
 	s.Privileges, _ = p.privileges()
 	p.want(kwOn)
+
 	s.Object = defaultObjects[p.tok.kind]
 	if s.Object == "" {
 		p.unexpected()
 	}
+
 	p.advance()
 	if s.Revoke {
 		p.want(kwFrom)
@@ -268,6 +299,7 @@ func (p *parser) defaultsAction() *GrantStmt {
 		s.Behavior = p.dropBehavior()
 		return s
 	}
+
 	p.want(kwTo)
 	s.Grantees = p.grantees()
 	s.GrantOption = p.gotGrantOption()

@@ -12,17 +12,21 @@ func (p *parser) createIndex(unique bool) Statement {
 	case p.tok.kind != kwOn:
 		s.Name = p.colID()
 	}
+
 	p.want(kwOn)
 	s.Table = p.relationExpr()
 	if p.got(kwUsing) {
 		s.Method = p.colID()
 	}
+
 	p.want('(')
 	p.list(func() { s.Elements = append(s.Elements, p.indexElem()) })
 	p.want(')')
+
 	if p.got(kwInclude) {
 		s.Include = p.parenNameList()
 	}
+
 	s.NullsNotDistinct = p.nullsNotDistinct()
 	if p.gotWith() {
 		p.relOptions()
@@ -33,6 +37,7 @@ func (p *parser) createIndex(unique bool) Statement {
 	if p.got(kwWhere) {
 		s.Where, s.WhereText = p.textOf(p.expr)
 	}
+
 	return s
 }
 
@@ -51,19 +56,23 @@ func (p *parser) indexElem() (e IndexElem) {
 			p.unexpected()
 		}
 	}
+
 	e.Text = p.textFrom(start)
 	if p.got(kwCollate) {
 		e.Collation = p.anyName()
 	}
+
 	if p.tok.kind.isColID() && p.tok.kind != tokNullsLA {
 		e.OpClass = p.anyName()
 		if p.tok.kind == '(' {
 			e.OpClassOptions = p.relOptions()
 		}
 	}
+
 	if !p.got(kwAsc) {
 		e.Desc = p.got(kwDesc)
 	}
+
 	e.NullsFirst = e.Desc
 	if p.tok.kind == tokNullsLA {
 		p.advance()
@@ -72,5 +81,6 @@ func (p *parser) indexElem() (e IndexElem) {
 			p.want(kwLast)
 		}
 	}
+
 	return e
 }

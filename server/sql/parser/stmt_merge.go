@@ -41,9 +41,11 @@ func (p *parser) mergeStmt(with *WithClause) Statement {
 	s.Source = p.tableRef()
 	p.want(kwOn)
 	s.On = p.expr()
+
 	for len(s.When) == 0 || p.tok.kind == kwWhen {
 		s.When = append(s.When, p.mergeWhen())
 	}
+
 	s.Returning = p.returning()
 	return s
 }
@@ -55,6 +57,7 @@ func (p *parser) mergeWhen() (c MergeWhenClause) {
 	if p.got(kwAnd) {
 		c.Condition = p.expr()
 	}
+
 	p.want(kwThen)
 	switch {
 	case p.got(kwDo):
@@ -67,6 +70,7 @@ func (p *parser) mergeWhen() (c MergeWhenClause) {
 		p.wants(kwUpdate, kwSet)
 		c.Set = p.setClauses()
 	}
+
 	return c
 }
 
@@ -76,6 +80,7 @@ func (p *parser) mergeMatch() MergeMatch {
 	if p.got(kwMatched) {
 		return Matched
 	}
+
 	p.wants(kwNot, kwMatched)
 	if !p.got(kwBy) {
 		return NotMatchedByTarget
@@ -83,6 +88,7 @@ func (p *parser) mergeMatch() MergeMatch {
 	if p.take(p.tok.kind == tokIdent && (p.tok.text == "source" || p.tok.text == "target")) == "source" {
 		return NotMatchedBySource
 	}
+
 	return NotMatchedByTarget
 }
 
@@ -97,10 +103,12 @@ func (p *parser) mergeInsert() *InsertStmt {
 		p.list(func() { s.Columns = append(s.Columns, p.assignTarget()) })
 		p.want(')')
 	}
+
 	s.Overriding = p.overriding()
 	s.Source = &SelectStmt{Pos: p.want(kwValues), Values: make([][]Expr, 1)}
 	p.want('(')
 	p.list(func() { s.Source.Values[0] = append(s.Source.Values[0], p.expr()) })
 	p.want(')')
+
 	return s
 }

@@ -4,6 +4,7 @@ package parser
 func (p *parser) modifyStmt(with *WithClause) Statement {
 	outer := p.down()
 	defer func() { p.up(outer) }()
+
 	switch p.tok.kind {
 	case kwInsert:
 		return p.insertStmt(with)
@@ -12,6 +13,7 @@ func (p *parser) modifyStmt(with *WithClause) Statement {
 	case kwMerge:
 		return p.mergeStmt(with)
 	}
+
 	return p.deleteStmt(with)
 }
 
@@ -27,11 +29,13 @@ func (p *parser) insertStmt(with *WithClause) Statement {
 		p.insertEnd(s)
 		return s
 	}
+
 	if p.tok.kind == '(' && p.startsInsertColumns() {
 		p.advance()
 		p.list(func() { s.Columns = append(s.Columns, p.assignTarget()) })
 		p.want(')')
 	}
+
 	s.Overriding = p.overriding()
 	s.Source = p.selectStmt()
 	p.insertEnd(s)
@@ -48,6 +52,7 @@ func (p *parser) overriding() (whose string) {
 		}
 		p.want(kwValue)
 	}
+
 	return whose
 }
 
@@ -62,6 +67,7 @@ func (p *parser) startsInsertColumns() bool {
 		p.advance()
 		return p.peek() != '('
 	}
+
 	return true
 }
 
@@ -76,6 +82,7 @@ func (p *parser) insertEnd(s *InsertStmt) {
 func (p *parser) onConflict() *OnConflictClause {
 	c := &OnConflictClause{Pos: p.want(kwOn)}
 	p.want(kwConflict)
+
 	switch {
 	case p.gotWords(kwOn, kwConstraint):
 		c.Constraint = p.colID()
@@ -87,15 +94,18 @@ func (p *parser) onConflict() *OnConflictClause {
 			c.Where = p.expr()
 		}
 	}
+
 	p.want(kwDo)
 	if p.got(kwNothing) {
 		return c
 	}
+
 	p.wants(kwUpdate, kwSet)
 	c.Update, c.Set = true, p.setClauses()
 	if p.got(kwWhere) {
 		c.Condition = p.expr()
 	}
+
 	return c
 }
 
@@ -105,9 +115,11 @@ func (p *parser) updateStmt(with *WithClause) Statement {
 	s.Relation = p.modifiedRelation()
 	p.want(kwSet)
 	s.Set = p.setClauses()
+
 	if p.got(kwFrom) {
 		p.list(func() { s.From = append(s.From, p.tableRef()) })
 	}
+
 	s.Where, s.Cursor = p.whereOrCurrent()
 	s.Returning = p.returning()
 	return s
@@ -118,9 +130,11 @@ func (p *parser) deleteStmt(with *WithClause) Statement {
 	s := &DeleteStmt{With: with, Pos: p.want(kwDelete)}
 	p.want(kwFrom)
 	s.Relation = p.modifiedRelation()
+
 	if p.got(kwUsing) {
 		p.list(func() { s.Using = append(s.Using, p.tableRef()) })
 	}
+
 	s.Where, s.Cursor = p.whereOrCurrent()
 	s.Returning = p.returning()
 	return s
@@ -146,10 +160,12 @@ func (p *parser) setClauses() (list []SetClause) {
 		} else {
 			c.Targets = []AssignTarget{p.assignTarget()}
 		}
+
 		p.want('=')
 		c.Expr = p.expr()
 		list = append(list, c)
 	})
+
 	return list
 }
 
@@ -170,6 +186,7 @@ func (p *parser) whereOrCurrent() (where Expr, cursor string) {
 		p.wants(kwCurrent, kwOf)
 		return nil, p.colID()
 	}
+
 	return p.expr(), ""
 }
 
@@ -178,6 +195,7 @@ func (p *parser) returning() *ReturningClause {
 	if !p.got(kwReturning) {
 		return nil
 	}
+
 	c := &ReturningClause{}
 	if p.got(kwWith) {
 		p.want('(')
@@ -191,8 +209,10 @@ func (p *parser) returning() *ReturningClause {
 			a.Name = p.colID()
 			c.Aliases = append(c.Aliases, a)
 		})
+
 		p.want(')')
 	}
+
 	c.Targets = p.targetList()
 	return c
 }

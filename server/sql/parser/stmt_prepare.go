@@ -7,11 +7,13 @@ func (p *parser) prepareStmt() Statement {
 		p.advance()
 		return &TransactionStmt{Kind: TxPrepare, GID: p.sconst()}
 	}
+
 	s := &PrepareStmt{Name: p.colID()}
 	if p.got('(') {
 		p.list(func() { s.Types = append(s.Types, p.typeName()) })
 		p.want(')')
 	}
+
 	p.want(kwAs)
 	s.Query = p.preparableStmt()
 	return s
@@ -25,6 +27,7 @@ func (p *parser) executeStmt() Statement {
 		s.Args = p.exprList()
 		p.want(')')
 	}
+
 	return s
 }
 
@@ -37,6 +40,7 @@ func (p *parser) deallocateStmt() Statement {
 	if p.got(kwAll) {
 		return &DeallocateStmt{}
 	}
+
 	return &DeallocateStmt{Name: p.colID()}
 }
 
@@ -54,6 +58,7 @@ func (p *parser) explainStmt() Statement {
 	} else {
 		s.Options = p.explainWords()
 	}
+
 	s.Query = p.explainable()
 	return s
 }
@@ -78,6 +83,7 @@ func (p *parser) explainWords() (list []ExplainOption) {
 		list = append(list, ExplainOption{Name: "verbose", Pos: p.tok.pos})
 		p.advance()
 	}
+
 	return list
 }
 
@@ -89,9 +95,11 @@ func (p *parser) explainOption() ExplainOption {
 	default:
 		o.Name = p.take(p.tok.kind.isNonReserved())
 	}
+
 	if p.tok.kind != ',' && p.tok.kind != ')' {
 		o.Value = p.varValue().(*Const).Text
 	}
+
 	return o
 }
 
@@ -105,5 +113,6 @@ func (p *parser) explainable() Statement {
 	case kwExecute:
 		return p.executeStmt()
 	}
+
 	return p.preparableStmt()
 }

@@ -43,6 +43,7 @@ func (p *parser) maintenanceStmt() Statement {
 		p.advance()
 		return &LoadStmt{File: p.sconst()}
 	}
+
 	return p.vacuumStmt()
 }
 
@@ -54,18 +55,22 @@ func (p *parser) reindexStmt() Statement {
 		p.list(func() { s.Options = append(s.Options, p.explainOption()) })
 		p.want(')')
 	}
+
 	object := p.tok.kind
 	s.Kind = map[kind]string{kwIndex: "index", kwTable: "table", kwSchema: "schema", kwSystem: "system", kwDatabase: "database"}[object]
 	if s.Kind == "" {
 		p.unexpected()
 	}
+
 	p.advance()
 	s.Concurrently = p.got(kwConcurrently)
+
 	if object == kwIndex || object == kwTable {
 		s.Name = p.qualifiedName()
 	} else if object == kwSchema || (p.tok.kind != tokEOF && p.tok.kind != ';') {
 		s.Name.Name = p.colID()
 	}
+
 	return s
 }
 
@@ -82,8 +87,10 @@ func (p *parser) clusterStmt() Statement {
 			return s
 		}
 	}
+
 	name := p.qualifiedName()
 	s.Relation = &name
+
 	switch {
 	case p.got(kwUsing):
 		s.Index = p.colID()
@@ -92,6 +99,7 @@ func (p *parser) clusterStmt() Statement {
 		s.Index = name.Name
 		name = p.qualifiedName()
 	}
+
 	return s
 }
 
@@ -100,9 +108,11 @@ func (p *parser) refreshStmt() Statement {
 	p.wants(kwRefresh, kwMaterialized, kwView)
 	s := &RefreshMatViewStmt{Concurrently: p.got(kwConcurrently)}
 	s.Name = p.qualifiedName()
+
 	if p.gotWith() {
 		s.NoData = p.got(kwNo)
 		p.want(kwData)
 	}
+
 	return s
 }

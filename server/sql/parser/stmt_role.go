@@ -21,6 +21,7 @@ func (p *parser) roleID() string {
 	case r.Keyword != "":
 		p.fail(sqlstate.ReservedName, r.Pos, "%s cannot be used as a role name here", upper(r.Keyword))
 	}
+
 	return r.Name
 }
 
@@ -84,6 +85,7 @@ func (p *parser) roleOption(create bool) (o RoleOption, ok bool) {
 			return o, false
 		}
 	}
+
 	o.Pos = pos
 	return o, true
 }
@@ -107,6 +109,7 @@ func (p *parser) creationOption() (RoleOption, bool) {
 		}
 		return RoleOption{Name: "addroleto", Roles: p.roleList()}, true
 	}
+
 	return RoleOption{}, false
 }
 
@@ -128,6 +131,7 @@ func (p *parser) passwordOption() RoleOption {
 			return o
 		}
 	}
+
 	o.Value = p.sconst()
 	return o
 }
@@ -140,6 +144,7 @@ func (p *parser) signedInteger() string {
 	} else {
 		p.got('+')
 	}
+
 	return sign + p.take(p.tok.kind == tokInt)
 }
 
@@ -149,6 +154,7 @@ func (p *parser) alterRole() Statement {
 	if p.got(kwAll) {
 		return p.alterRoleSet(nil)
 	}
+
 	role := p.roleSpec()
 	switch p.tok.kind {
 	case kwRename:
@@ -156,6 +162,7 @@ func (p *parser) alterRole() Statement {
 	case kwIn, kwSet, kwReset:
 		return p.alterRoleSet(&role)
 	}
+
 	p.gotWith()
 	return &AlterRoleStmt{Role: role, Options: p.roleOptions(false)}
 }
@@ -167,6 +174,7 @@ func (p *parser) renameRole(role RoleSpec) Statement {
 	} else if role.Keyword != "" {
 		p.fail(sqlstate.ReservedName, role.Pos, "%s cannot be used as a role name here", upper(role.Keyword))
 	}
+
 	p.wants(kwRename, kwTo)
 	return &RenameStmt{Object: ObjectRole, Name: RangeVar{Name: role.Name, Pos: role.Pos}, NewName: p.roleID()}
 }
@@ -180,6 +188,7 @@ func (p *parser) alterRoleSet(role *RoleSpec) Statement {
 		s.Set = p.resetStmt().(*VariableSetStmt)
 		return s
 	}
+
 	p.want(kwSet)
 	s.Set = p.setClause()
 	return s
@@ -192,10 +201,12 @@ func (p *parser) alterGroup() Statement {
 	if p.tok.kind == kwRename {
 		return p.renameRole(role)
 	}
+
 	s := &AlterRoleStmt{Role: role, Drop: p.got(kwDrop)}
 	if !s.Drop {
 		p.want(kwAdd)
 	}
+
 	p.want(kwUser)
 	pos := p.tok.pos
 	s.Options = []RoleOption{{Name: "rolemembers", Roles: p.roleList(), Pos: pos}}

@@ -17,11 +17,13 @@ func (p *parser) createSchema() Statement {
 		role := p.roleSpec()
 		s.Authorization = &role
 	}
+
 	first := p.tok.pos
 	s.Elements = p.schemaElements()
 	if s.IfNotExists && s.Elements != nil {
 		p.fail(sqlstate.FeatureNotSupported, first, "CREATE SCHEMA IF NOT EXISTS cannot include schema elements")
 	}
+
 	return s
 }
 
@@ -37,6 +39,7 @@ func (p *parser) schemaElements() (list []RawStmt) {
 		stmt := p.stmt()
 		list = append(list, RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos})
 	}
+
 	return list
 }
 
@@ -53,6 +56,7 @@ func (p *parser) alterSchema() Statement {
 	if p.gotWords(kwRename, kwTo) {
 		return &RenameStmt{Object: ObjectSchema, Name: name, NewName: p.colID()}
 	}
+
 	p.wants(kwOwner, kwTo)
 	return &AlterOwnerStmt{Object: ObjectSchema, Name: name, Owner: p.roleSpec()}
 }

@@ -9,6 +9,7 @@ func (p *parser) createSequence(s *CreateSequenceStmt) Statement {
 	if s.IfNotExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
+
 	s.Name = p.qualifiedName()
 	for {
 		if p.tok.kind == kwWith && s.Parameters == nil && p.peek() == '(' {
@@ -30,8 +31,10 @@ func (p *parser) seqOption() (SeqOption, bool) {
 	if !ok {
 		return o, false
 	}
+
 	o.Kind = kind
 	p.advance()
+
 	switch k {
 	case kwAs:
 		outer := p.down()
@@ -66,6 +69,7 @@ func (p *parser) seqOption() (SeqOption, bool) {
 		p.want(kwName)
 		o.Name = p.anyName()
 	}
+
 	return o, true
 }
 
@@ -94,6 +98,7 @@ func (p *parser) createStmt() Statement {
 	s := &CreateSequenceStmt{Persistence: Permanent}
 	u := p.startUnsupported()
 	p.advance()
+
 	if p.startsFunction() {
 		return p.createFunction()
 	}
@@ -103,15 +108,18 @@ func (p *parser) createStmt() Statement {
 	if p.startsView() {
 		return p.createView()
 	}
+
 	switch p.tok.kind {
 	case kwTemp, kwTemporary:
 		s.Persistence = Temporary
+
 	case kwLocal, kwGlobal:
 		s.Persistence = Temporary
 		s.Global = p.tok.kind == kwGlobal
 		if s.Global {
 			s.GlobalPos = p.tok.pos
 		}
+
 		u.step(p)
 		if p.tok.kind != kwTemp && p.tok.kind != kwTemporary {
 			p.unexpected()
@@ -119,6 +127,7 @@ func (p *parser) createStmt() Statement {
 		if s.Global {
 			p.warnGlobal(s.GlobalPos)
 		}
+
 	case kwUnlogged:
 		s.Persistence = Unlogged
 	case kwSequence:
@@ -150,6 +159,7 @@ func (p *parser) createStmt() Statement {
 	default:
 		return u.finish(p)
 	}
+
 	u.step(p)
 	switch p.tok.kind {
 	case kwSequence:
@@ -157,6 +167,7 @@ func (p *parser) createStmt() Statement {
 	case kwTable:
 		return p.createTable(s.Persistence)
 	}
+
 	return u.finish(p)
 }
 
@@ -173,21 +184,26 @@ func (p *parser) secLabelStmt() Statement {
 	if p.tok.kind != kwLabel {
 		p.unexpected()
 	}
+
 	u.step(p)
 	s := &SecLabelStmt{}
 	if p.got(kwFor) {
 		s.Provider = p.nonReservedWordOrString()
 	}
+
 	p.want(kwOn)
 	if p.tok.kind != kwSequence {
 		return u.finish(p)
 	}
+
 	p.advance()
 	s.Name = p.anyNameRelation()
 	p.want(kwIs)
+
 	if !p.got(kwNull) {
 		label := p.sconst()
 		s.Label = &label
 	}
+
 	return s
 }

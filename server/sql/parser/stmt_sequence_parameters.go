@@ -21,9 +21,11 @@ func (p *parser) startsSeqParameters() bool {
 // seqParameters parses WITH, SET or RESET and the list that follows it.
 func (p *parser) seqParameters() (list []SeqParameter) {
 	defer hideSecretInError()
+
 	reset := p.tok.kind == kwReset
 	p.advance()
 	p.want('(')
+
 	p.list(func() {
 		o := SeqParameter{Name: p.colLabel(), Reset: reset}
 		if !reset && p.tok.kind == '=' {
@@ -31,6 +33,7 @@ func (p *parser) seqParameters() (list []SeqParameter) {
 		}
 		list = append(list, o)
 	})
+
 	p.want(')')
 	return list
 }
@@ -51,6 +54,7 @@ func (p *parser) seqParameterValue() string {
 		p.advance()
 		return strings.Clone(strings.TrimSpace(value))
 	}
+
 	p.advance()
 	switch {
 	case p.tok.kind == tokString:
@@ -59,6 +63,7 @@ func (p *parser) seqParameterValue() string {
 		value, _ := p.signedNumber()
 		return value
 	}
+
 	return p.colLabel()
 }
 

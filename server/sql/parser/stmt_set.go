@@ -10,6 +10,7 @@ import (
 func (p *parser) setStmt() Statement {
 	s := &VariableSetStmt{}
 	p.want(kwSet)
+
 	scoped := (p.tok.kind == kwLocal || p.tok.kind == kwSession) && !p.namesVariable()
 	if scoped {
 		s.Local = p.tok.kind == kwLocal
@@ -20,10 +21,12 @@ func (p *parser) setStmt() Statement {
 			return s
 		}
 	}
+
 	s.Pos = p.tok.pos
 	if p.tok.kind == kwConstraints && !scoped && !p.namesVariable() {
 		return p.setConstraints()
 	}
+
 	p.setRest(s)
 	return s
 }
@@ -86,10 +89,12 @@ func (p *parser) setConstraints() Statement {
 	if !p.got(kwAll) {
 		p.list(func() { s.Constraints = append(s.Constraints, p.qualifiedName()) })
 	}
+
 	s.Deferred = p.got(kwDeferred)
 	if !s.Deferred {
 		p.want(kwImmediate)
 	}
+
 	return s
 }
 
@@ -99,10 +104,12 @@ func (p *parser) namesVariable() bool {
 	if !p.tok.kind.isColID() {
 		return false
 	}
+
 	switch p.peek() {
 	case kwTo, '=', '.', kwFrom:
 		return true
 	}
+
 	return false
 }
 
@@ -129,6 +136,7 @@ func (p *parser) setGeneric(s *VariableSetStmt) {
 		s.Default = true
 		return
 	}
+
 	p.list(func() { s.Values = append(s.Values, p.varValue()) })
 }
 
@@ -148,6 +156,7 @@ func (p *parser) varValue() Expr {
 		p.advance()
 		return c
 	}
+
 	return p.wordConst()
 }
 
@@ -166,6 +175,7 @@ func (p *parser) setTransaction(s *VariableSetStmt) {
 		s.Values = []Expr{p.stringConst()}
 		return
 	}
+
 	s.Name = "TRANSACTION"
 	s.Modes = p.transactionModes(true)
 }
@@ -183,12 +193,14 @@ func (p *parser) setSession(s *VariableSetStmt) {
 		s.Modes = p.transactionModes(true)
 		return
 	}
+
 	p.want(kwAuthorization)
 	s.Name = "session_authorization"
 	if p.got(kwDefault) {
 		s.Default = true
 		return
 	}
+
 	s.Values = []Expr{p.wordConst()}
 }
 
@@ -216,6 +228,7 @@ func (p *parser) zoneValue(s *VariableSetStmt) {
 func (p *parser) zoneInterval(pos Pos) Expr {
 	t, _ := p.keywordType()
 	c := p.stringConst()
+
 	if t.Typmods == nil {
 		fieldPos := p.tok.pos
 		t.Typmods = p.intervalFields()
@@ -226,6 +239,7 @@ func (p *parser) zoneInterval(pos Pos) Expr {
 			}
 		}
 	}
+
 	return &TypeCast{Arg: c, Type: t, Pos: pos}
 }
 
@@ -237,6 +251,7 @@ func (p *parser) resetStmt() Statement {
 		s.All = true
 		return s
 	}
+
 	s.Default = true
 	s.Name = p.settingName()
 	return s
@@ -267,6 +282,7 @@ func (p *parser) settingName() string {
 		p.advance()
 		return "session_authorization"
 	}
+
 	return p.varName()
 }
 
@@ -286,6 +302,7 @@ func (p *parser) discardStmt() Statement {
 	default:
 		p.unexpected()
 	}
+
 	p.advance()
 	return s
 }

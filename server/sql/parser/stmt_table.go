@@ -10,7 +10,9 @@ func (p *parser) createTable(persistence Persistence) Statement {
 	if s.IfNotExists {
 		p.wants(kwIf, kwNot, kwExists)
 	}
+
 	s.Name = p.qualifiedName()
+
 	switch p.tok.kind {
 	case kwOf:
 		p.advance()
@@ -26,10 +28,12 @@ func (p *parser) createTable(persistence Persistence) Statement {
 	default:
 		return p.createTableAs(s)
 	}
+
 	p.advance()
 	if p.tok.kind != ')' {
 		p.list(func() { s.Elements = append(s.Elements, p.tableElement()) })
 	}
+
 	p.want(')')
 	if p.got(kwInherits) {
 		s.Unsupported = "INHERITS"
@@ -37,9 +41,11 @@ func (p *parser) createTable(persistence Persistence) Statement {
 		p.list(func() { s.Parents = append(s.Parents, p.qualifiedName()) })
 		p.want(')')
 	}
+
 	if p.got(kwPartition) {
 		return p.otherTable(s, "PARTITION BY")
 	}
+
 	p.tableOptions(s)
 	return s
 }
@@ -50,10 +56,12 @@ func (p *parser) createTable(persistence Persistence) Statement {
 func (p *parser) isNameList() bool {
 	saved := *p
 	defer func() { *p = saved }()
+
 	p.advance()
 	if !p.tok.kind.isColID() {
 		return false
 	}
+
 	next := p.peek()
 	return p.peekErr == nil && (next == ',' || next == ')')
 }
@@ -74,18 +82,22 @@ func (p *parser) createTableAs(t *CreateTableStmt) Statement {
 	if p.tok.kind == '(' {
 		s.Columns = p.parenNameList()
 	}
+
 	p.tableOptions(t)
 	s.OnCommit = t.OnCommit
 	p.want(kwAs)
+
 	if p.tok.kind == kwExecute {
 		s.Query = p.executeStmt()
 	} else {
 		s.Query = p.selectStmt()
 	}
+
 	if p.gotWith() {
 		s.NoData = p.got(kwNo)
 		p.want(kwData)
 	}
+
 	return s
 }
 
@@ -94,11 +106,13 @@ func (p *parser) tableOptions(s *CreateTableStmt) {
 	if p.got(kwUsing) {
 		p.colID()
 	}
+
 	if p.gotWith() {
 		p.relOptions()
 	} else {
 		p.gotWords(kwWithout, kwOids)
 	}
+
 	if p.gotWords(kwOn, kwCommit) {
 		switch p.tok.kind {
 		case kwDrop:
@@ -112,6 +126,7 @@ func (p *parser) tableOptions(s *CreateTableStmt) {
 			s.OnCommit = OnCommitPreserve
 		}
 	}
+
 	if p.got(kwTablespace) {
 		s.Tablespace = p.colID()
 	}
@@ -120,12 +135,14 @@ func (p *parser) tableOptions(s *CreateTableStmt) {
 // relOptions parses reloptions: a parenthesized list of options, such as storage parameters.
 func (p *parser) relOptions() (list []RelOption) {
 	p.want('(')
+
 	p.list(func() {
 		o := RelOption{Name: p.colLabel()}
 		if p.got('.') {
 			o.Namespace = o.Name
 			o.Name = p.colLabel()
 		}
+
 		o.Given = p.got('=')
 		if o.Given {
 			first := p.tok
@@ -135,8 +152,10 @@ func (p *parser) relOptions() (list []RelOption) {
 				o.Value = first.text
 			}
 		}
+
 		list = append(list, o)
 	})
+
 	p.want(')')
 	return list
 }
@@ -175,6 +194,7 @@ func (p *parser) tableElement() TableElement {
 			return TableElement{Constraint: p.tableConstraint()}
 		}
 	}
+
 	return TableElement{Column: p.columnDef()}
 }
 
@@ -201,8 +221,10 @@ func (p *parser) tableLike() *TableLike {
 		default:
 			p.unexpected()
 		}
+
 		p.advance()
 	}
+
 	return l
 }
 
@@ -211,12 +233,14 @@ func (p *parser) columnDef() *TableColumn {
 	c := &TableColumn{Pos: p.tok.pos}
 	c.Name = p.colID()
 	c.Type = p.typeName()
+
 	if p.got(kwStorage) {
 		p.storageMode()
 	}
 	if p.got(kwCompression) {
 		c.Compression = p.nameOrDefault()
 	}
+
 	for {
 		if pos := p.tok.pos; p.got(kwCollate) {
 			if c.Collation != nil {
@@ -225,10 +249,12 @@ func (p *parser) columnDef() *TableColumn {
 			c.Collation, c.CollatePos = p.anyName(), pos
 			continue
 		}
+
 		q, ok := p.columnConstraint()
 		if !ok {
 			return c
 		}
+
 		if q.Kind == ConstraintEnforcement {
 			p.setEnforcement(c.Constraints, &q)
 		} else {
@@ -259,11 +285,13 @@ func (p *parser) truncateStmt() Statement {
 	p.got(kwTable)
 	s := &TruncateStmt{}
 	p.list(func() { s.Tables = append(s.Tables, p.relationExpr()) })
+
 	s.RestartIdentity = p.tok.kind == kwRestart
 	if s.RestartIdentity || p.tok.kind == kwContinue {
 		p.advance()
 		p.want(kwIdentity)
 	}
+
 	s.Behavior = p.dropBehavior()
 	return s
 }

@@ -120,6 +120,7 @@ func TestQueries(t *testing.T) {
 
 func checkStatement(t *testing.T, sql, want string) {
 	t.Helper()
+
 	r, err := Parse(sql)
 	if err != nil {
 		t.Errorf("%s: %v", sql, err)
@@ -138,6 +139,7 @@ func TestRawStatements(t *testing.T) {
 	if len(r.Stmts) != 2 {
 		t.Fatalf("%d statements", len(r.Stmts))
 	}
+
 	for i, want := range []RawStmt{{Text: "SELECT 'é'", Pos: 12}, {Text: "SHOW é", Pos: 32}} {
 		if got := r.Stmts[i]; got.Text != want.Text || got.Pos != want.Pos {
 			t.Errorf("%d: %q at %d, want %q at %d", i, got.Text, got.Pos, want.Text, want.Pos)

@@ -5,6 +5,7 @@ func (p *parser) transactionStmt() Statement {
 	s := &TransactionStmt{}
 	k := p.tok.kind
 	p.advance()
+
 	switch k {
 	case kwBegin:
 		s.Kind = TxBegin
@@ -23,6 +24,7 @@ func (p *parser) transactionStmt() Statement {
 	default:
 		p.endTransaction(s, k)
 	}
+
 	return s
 }
 
@@ -32,6 +34,7 @@ func (p *parser) endTransaction(s *TransactionStmt, k kind) {
 	if k == kwCommit || k == kwEnd {
 		s.Kind = TxCommit
 	}
+
 	if p.tok.kind == kwPrepared && (k == kwCommit || k == kwRollback) {
 		p.advance()
 		s.GID = p.sconst()
@@ -42,12 +45,14 @@ func (p *parser) endTransaction(s *TransactionStmt, k kind) {
 		}
 		return
 	}
+
 	p.optTransaction()
 	if k == kwRollback && p.got(kwTo) {
 		s.Kind = TxRollbackTo
 		p.savepointName(s)
 		return
 	}
+
 	if p.got(kwAnd) {
 		s.Chain = !p.got(kwNo)
 		p.want(kwChain)
@@ -103,6 +108,7 @@ func (p *parser) transactionMode() TransactionMode {
 		p.wants(kwNot, kwDeferrable)
 		m.Deferrable = &no
 	}
+
 	return m
 }
 
@@ -113,10 +119,12 @@ func (p *parser) isoLevel() string {
 	case p.gotWords(kwRepeatable, kwRead):
 		return "repeatable read"
 	}
+
 	p.want(kwRead)
 	if p.got(kwCommitted) {
 		return "read committed"
 	}
+
 	p.want(kwUncommitted)
 	return "read uncommitted"
 }

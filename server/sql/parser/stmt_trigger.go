@@ -47,13 +47,16 @@ func (p *parser) createTrigger() Statement {
 	s := &CreateTriggerStmt{Replace: p.gotWords(kwOr, kwReplace)}
 	p.want(kwTrigger)
 	s.Name = p.colID()
+
 	s.Timing = p.oneOf(kwBefore, kwAfter, kwInstead)
 	if s.Timing == "instead" {
 		p.want(kwOf)
 	}
+
 	for more := true; more; more = p.got(kwOr) {
 		p.triggerEvent(s)
 	}
+
 	p.want(kwOn)
 	s.Table = p.qualifiedName()
 	s.Referencing = p.got(kwReferencing)
@@ -63,25 +66,30 @@ func (p *parser) createTrigger() Statement {
 		p.got(kwAs)
 		p.colID()
 	}
+
 	if p.got(kwFor) {
 		p.got(kwEach)
 		s.Row = p.oneOf(kwRow, kwStatement) == "row"
 	}
+
 	if p.got(kwWhen) {
 		p.want('(')
 		s.When, s.WhenText = p.textOf(p.expr)
 		p.want(')')
 	}
+
 	p.want(kwExecute)
 	p.oneOf(kwFunction, kwProcedure)
 	s.Function = p.funcName()
 	p.want('(')
+
 	if p.tok.kind != ')' {
 		p.list(func() {
 			k := p.tok.kind
 			s.Args = append(s.Args, p.take(k == tokInt || k == tokFloat || k == tokString || k.isColLabel()))
 		})
 	}
+
 	p.want(')')
 	return s
 }
@@ -100,9 +108,11 @@ func (p *parser) triggerEvent(s *CreateTriggerStmt) {
 			last = p.tok
 		}
 	}
+
 	if slices.Contains(s.Events, event) { // PostgreSQL reports the last token that it has read.
 		p.fail(sqlstate.SyntaxError, last.pos, "duplicate trigger events specified at or near \"%s\"", p.src[last.start:last.end])
 	}
+
 	s.Events = append(s.Events, event)
 }
 
@@ -112,11 +122,13 @@ func (p *parser) alterTrigger() Statement {
 	s := &RenameTriggerStmt{Name: p.colID()}
 	p.want(kwOn)
 	s.Table = p.qualifiedName()
+
 	if p.got(kwNo) || p.tok.kind == kwDepends {
 		p.wants(kwDepends, kwOn, kwExtension)
 		p.colID()
 		return &UnsupportedStmt{Tag: "ALTER TRIGGER DEPENDS ON EXTENSION", Pos: pos}
 	}
+
 	p.wants(kwRename, kwTo)
 	s.NewName = p.colID()
 	return s
@@ -131,6 +143,7 @@ func (p *parser) enabled(c *AlterTableCmd, k kind) {
 		}
 		return
 	}
+
 	state := byte('O')
 	if k == kwDisable {
 		state = 'D'
@@ -138,18 +151,21 @@ func (p *parser) enabled(c *AlterTableCmd, k kind) {
 		mode := upper(p.take(true))
 		c.Action, state = c.Action+" "+mode, mode[0]
 	}
+
 	if !p.got(kwTrigger) {
 		p.want(kwRule)
 		p.colID()
 		c.Action += " RULE"
 		return
 	}
+
 	c.Kind, c.Action, c.Name, c.Enabled = AlterTriggers, c.Action+" TRIGGER", "", state
 	if (state == 'O' || state == 'D') && (p.tok.kind == kwAll || p.tok.kind == kwUser) {
 		c.Internal = p.tok.kind == kwAll
 		c.Action += " " + upper(p.take(true))
 		return
 	}
+
 	c.Name = p.colID()
 }
 

@@ -4,6 +4,7 @@ package parser
 func (p *parser) createType(u *unsupportedWords) Statement {
 	p.want(kwType)
 	name := p.anyNameRelation()
+
 	if p.tok.kind != kwAs || p.peek() != kwEnum {
 		feature := "user-defined base types"
 		switch {
@@ -14,14 +15,17 @@ func (p *parser) createType(u *unsupportedWords) Statement {
 		case p.tok.kind != '(' && p.tok.kind != ';' && p.tok.kind != tokEOF:
 			p.unexpected()
 		}
+
 		p.skipStatement(false)
 		return &UnsupportedStmt{Tag: feature, Pos: u.pos}
 	}
+
 	p.wants(kwAs, kwEnum, '(')
 	s := &CreateEnumStmt{Name: name, Labels: []string{}}
 	if p.tok.kind != ')' {
 		p.list(func() { s.Labels = append(s.Labels, p.sconst()) })
 	}
+
 	p.want(')')
 	return s
 }
@@ -32,15 +36,18 @@ func (p *parser) createDomain() Statement {
 	s := &CreateDomainStmt{Name: p.anyNameRelation()}
 	p.got(kwAs)
 	s.Type = p.typeName()
+
 	for {
 		if pos := p.tok.pos; p.got(kwCollate) {
 			s.Collation, s.CollatePos = p.anyName(), pos
 			continue
 		}
+
 		c, ok := p.columnConstraint()
 		if !ok {
 			return s
 		}
+
 		s.Constraints = append(s.Constraints, c)
 	}
 }
@@ -57,12 +64,15 @@ func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 		if s.IfNotExists {
 			p.want(kwExists)
 		}
+
 		s.Label = p.sconst()
 		s.Before = p.got(kwBefore)
 		if s.Before || p.got(kwAfter) {
 			s.Neighbor = p.sconst()
 		}
+
 		return s
+
 	case p.tok.kind == kwRename && p.peek() == kwValue:
 		p.wants(kwRename, kwValue)
 		s := &AlterEnumStmt{Name: name, Rename: true, OldLabel: p.sconst()}
@@ -70,14 +80,17 @@ func (p *parser) alterDefinedType(u *unsupportedWords) Statement {
 		s.Label = p.sconst()
 		return s
 	}
+
 	if s := p.alterTypeName(ObjectOfType, name); s != nil {
 		return s
 	}
+
 	switch p.tok.kind {
 	case kwAdd, kwDrop, kwAlter, kwRename, kwSet: // These forms apply to composite and base types.
 	default:
 		p.unexpected()
 	}
+
 	p.advance()
 	p.skipStatement(false)
 	return &UnsupportedStmt{Tag: "ALTER TYPE", Pos: u.pos}
@@ -96,6 +109,7 @@ func (p *parser) alterTypeName(object ObjectType, name RangeVar) Statement {
 		p.wants(kwSet, kwSchema)
 		return &AlterObjectSchemaStmt{Object: object, Name: name, NewSchema: p.colID()}
 	}
+
 	return nil
 }
 
@@ -106,6 +120,7 @@ func (p *parser) addDomainConstraint(s *AlterDomainStmt) {
 		s.Kind = DomainSetNotNull
 		return
 	}
+
 	s.Kind, s.Constraint = DomainAddConstraint, p.tableConstraintBody(c)
 	if c.Kind == ConstraintCheck && c.HasEnforcement {
 		p.checkAttributes(c, "CHECK", attributesOf{notValid: true, noInherit: true})
@@ -119,6 +134,7 @@ func (p *parser) alterDomain() Statement {
 	if s := p.alterTypeName(ObjectDomain, name); s != nil {
 		return s
 	}
+
 	s := &AlterDomainStmt{Name: name}
 	switch p.tok.kind {
 	case kwRename:
@@ -126,6 +142,7 @@ func (p *parser) alterDomain() Statement {
 		s.Kind, s.Old = DomainRenameConstraint, p.colID()
 		p.want(kwTo)
 		s.New = p.colID()
+
 	case kwSet:
 		p.advance()
 		s.Kind = DomainSetDefault
@@ -135,6 +152,7 @@ func (p *parser) alterDomain() Statement {
 		}
 		p.wants(kwNot, kwNull)
 		s.Kind = DomainSetNotNull
+
 	case kwDrop:
 		p.advance()
 		switch {
@@ -147,12 +165,15 @@ func (p *parser) alterDomain() Statement {
 			s.Kind, s.IfExists = DomainDropConstraint, p.ifExists()
 			s.Old, s.Behavior = p.colID(), p.dropBehavior()
 		}
+
 	case kwAdd:
 		p.advance()
 		p.addDomainConstraint(s)
+
 	default:
 		p.wants(kwValidate, kwConstraint)
 		s.Kind, s.Old = DomainValidateConstraint, p.colID()
 	}
+
 	return s
 }

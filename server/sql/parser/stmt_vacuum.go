@@ -19,6 +19,7 @@ func (*VacuumStmt) statement() {}
 func (p *parser) vacuumStmt() Statement {
 	s := &VacuumStmt{Analyze: p.tok.kind != kwVacuum}
 	p.advance()
+
 	if p.got('(') {
 		p.list(func() { s.Options = append(s.Options, p.explainOption()) })
 		p.want(')')
@@ -27,6 +28,7 @@ func (p *parser) vacuumStmt() Statement {
 		if s.Analyze {
 			words = []kind{kwVerbose}
 		}
+
 		for _, k := range words {
 			if o := (ExplainOption{Name: p.tok.text, Pos: p.tok.pos}); p.got(k) {
 				if k == kwAnalyse {
@@ -36,9 +38,11 @@ func (p *parser) vacuumStmt() Statement {
 			}
 		}
 	}
+
 	if p.tok.kind == tokEOF || p.tok.kind == ';' {
 		return s
 	}
+
 	p.list(func() {
 		r := VacuumRelation{Name: p.relationExpr()}
 		if p.got('(') {
@@ -47,5 +51,6 @@ func (p *parser) vacuumStmt() Statement {
 		}
 		s.Relations = append(s.Relations, r)
 	})
+
 	return s
 }

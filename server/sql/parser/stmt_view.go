@@ -47,12 +47,14 @@ func (p *parser) viewPersistence() Persistence {
 		}
 		p.advance()
 	}
+
 	switch {
 	case p.got(kwTemp) || p.got(kwTemporary):
 		return Temporary
 	case p.got(kwUnlogged):
 		return Unlogged
 	}
+
 	return Permanent
 }
 
@@ -62,34 +64,42 @@ func (p *parser) createView() Statement {
 	recursive := p.got(kwRecursive)
 	p.want(kwView)
 	s.Name = p.qualifiedName()
+
 	if recursive || p.tok.kind == '(' {
 		s.Columns = p.parenNameList()
 	}
 	if p.gotWith() {
 		s.Options = p.relOptions()
 	}
+
 	p.want(kwAs)
 	if p.skipViews {
 		p.skipStatement(false)
 		return s
 	}
+
 	start := p.tok.start
 	s.Query = p.selectStmt()
 	s.Text = p.textFrom(start)
+
 	if pos := p.tok.pos; p.gotWith() {
 		check := RelOption{Name: "check_option", Value: "cascaded", Given: true}
 		if !p.got(kwCascaded) && p.got(kwLocal) {
 			check.Value = "local"
 		}
+
 		p.wants(kwCheck, kwOption)
 		if recursive {
 			p.fail(sqlstate.FeatureNotSupported, pos, "WITH CHECK OPTION not supported on recursive views")
 		}
+
 		s.Options = append(s.Options, check)
 	}
+
 	if recursive {
 		s.makeRecursive()
 	}
+
 	return s
 }
 
@@ -101,6 +111,7 @@ func (s *ViewStmt) makeRecursive() {
 		s.Query.Targets = append(s.Query.Targets, ResTarget{Expr: &ColumnRef{Fields: []string{name}}})
 		quoted = append(quoted, QuoteIdent(name))
 	}
+
 	s.Text = fmt.Sprintf("WITH RECURSIVE %s(%s) AS (%s) SELECT %[2]s FROM %[1]s", QuoteIdent(item.Name), strings.Join(quoted, ", "), s.Text)
 }
 
@@ -109,10 +120,12 @@ func (s *ViewStmt) makeRecursive() {
 // the newer syntax that lenient.go describes. It returns an error only if m stops it.
 func ParseWithoutViews(m *meter.Meter, sql string, literals Strings) (r Result, ok bool, stopped error) {
 	defer meter.Catch(&stopped)
+
 	p, err := newParser(m, sql)
 	if err == nil {
 		p.strings, p.skipViews = literals, true
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
 	}
+
 	return r, err == nil, nil
 }

@@ -29,6 +29,7 @@ func (p *parser) typeName() TypeName {
 	setOf := p.got(kwSetof)
 	t := p.simpleTypeName()
 	t.SetOf = setOf
+
 	if p.got(kwArray) {
 		t.ArrayDims = 1
 		if p.got('[') {
@@ -42,6 +43,7 @@ func (p *parser) typeName() TypeName {
 			t.ArrayDims++
 		}
 	}
+
 	p.up(outer)
 	return t
 }
@@ -54,11 +56,13 @@ func (p *parser) simpleTypeName() TypeName {
 		}
 		return t
 	}
+
 	t := TypeName{Pos: p.tok.pos}
 	t.Names = append(t.Names, p.take(p.tok.kind.isTypeFunctionName()))
 	for p.got('.') {
 		t.Names = append(t.Names, p.colLabel())
 	}
+
 	t.Typmods = p.typeModifiers()
 	return t
 }
@@ -116,6 +120,7 @@ func (p *parser) keywordType() (TypeName, bool) {
 	default:
 		return t, false
 	}
+
 	return t, true
 }
 
@@ -135,9 +140,11 @@ func (p *parser) floatPrecision() string {
 	if !p.got('(') {
 		return "float8"
 	}
+
 	pos := p.tok.pos
 	n, _ := strconv.Atoi(p.tok.text)
 	p.want(tokInt)
+
 	switch {
 	case p.tok.kind != ')':
 		p.unexpected()
@@ -146,10 +153,12 @@ func (p *parser) floatPrecision() string {
 	case n > 53:
 		p.fail(sqlstate.InvalidParameterValue, pos, "precision for type float must be less than 54 bits")
 	}
+
 	p.advance()
 	if n <= 24 {
 		return "float4"
 	}
+
 	return "float8"
 }
 
@@ -158,6 +167,7 @@ func (p *parser) bitType(t *TypeName) {
 	if p.got(kwVarying) {
 		name = "varbit"
 	}
+
 	t.Names = systemName(name)
 	t.Typmods = p.typeModifiers()
 	if t.Typmods == nil && name == "bit" {
@@ -170,14 +180,17 @@ func (p *parser) characterType(t *TypeName) {
 	if p.got(kwNational) && p.tok.kind != kwCharacter && p.tok.kind != kwChar {
 		p.unexpected()
 	}
+
 	p.advance()
 	if !varying {
 		varying = p.got(kwVarying)
 	}
+
 	name := "bpchar"
 	if varying {
 		name = "varchar"
 	}
+
 	t.Names = systemName(name)
 	if p.got('(') {
 		t.Typmods = []Expr{p.iconst()}
@@ -192,10 +205,12 @@ func (p *parser) datetimeType(t *TypeName, k kind) {
 		t.Typmods = []Expr{p.iconst()}
 		p.want(')')
 	}
+
 	name := "timestamp"
 	if k == kwTime {
 		name = "time"
 	}
+
 	switch {
 	case p.got(tokWithLA):
 		p.wants(kwTime, kwZone)
@@ -203,6 +218,7 @@ func (p *parser) datetimeType(t *TypeName, k kind) {
 	case p.got(kwWithout):
 		p.wants(kwTime, kwZone)
 	}
+
 	t.Names = systemName(name)
 }
 
@@ -212,6 +228,7 @@ func (p *parser) intervalFields() []Expr {
 	field := func(mask int) []Expr {
 		return []Expr{&Const{Kind: ConstInt, Text: strconv.Itoa(mask), Pos: pos}}
 	}
+
 	k := p.tok.kind
 	switch k {
 	case kwSecond:
@@ -221,10 +238,12 @@ func (p *parser) intervalFields() []Expr {
 	default:
 		return nil
 	}
+
 	mask := intervalBits[k]
 	if k == kwMonth || !p.got(kwTo) {
 		return field(mask)
 	}
+
 	// The second field must be a smaller unit. The mask includes every field from the first to the second.
 	last := p.tok.kind
 	switch k {
@@ -245,9 +264,11 @@ func (p *parser) intervalFields() []Expr {
 			return field(mask)
 		}
 	}
+
 	if p.tok.kind != kwSecond {
 		p.unexpected()
 	}
+
 	return p.intervalSecond(mask | intervalSecond)
 }
 
@@ -263,5 +284,6 @@ func (p *parser) intervalSecond(mask int) []Expr {
 		mods = append(mods, p.iconst())
 		p.want(')')
 	}
+
 	return mods
 }

@@ -73,6 +73,7 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 		ph.tag, ph.more = tag, more
 		return
 	}
+
 	choices := words[0]
 	if inner, ok := strings.CutPrefix(choices, "["); ok {
 		// An optional part of several words is split by Fields: find its end.
@@ -80,6 +81,7 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 		for !strings.HasSuffix(words[n], "]") {
 			n++
 		}
+
 		ph.add(words[n+1:], soFar, tag, more)
 		if n > 0 {
 			part := append([]string{inner}, words[1:n]...)
@@ -87,8 +89,10 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 			ph.add(append(part, words[n+1:]...), soFar, tag, more)
 			return
 		}
+
 		choices = strings.TrimSuffix(inner, "]")
 	}
+
 	for _, w := range strings.Split(choices, "|") {
 		k := keywordKinds[strings.ToLower(w)]
 		child := ph.next[k]
@@ -99,6 +103,7 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 			}
 			ph.next[k] = child
 		}
+
 		child.add(words[1:], soFar+" "+w, tag, more)
 	}
 }
@@ -129,13 +134,16 @@ func (u *unsupportedWords) finish(p *parser) *UnsupportedStmt {
 	if u.at == nil {
 		p.unexpected()
 	}
+
 	for next := u.at.next[p.tok.kind]; next != nil; next = u.at.next[p.tok.kind] {
 		u.at = next
 		p.advance()
 	}
+
 	if u.at.tag == "" || (u.at.more && (p.tok.kind == tokEOF || p.tok.kind == ';' || p.tok.kind == ')')) {
 		p.unexpected()
 	}
+
 	s := &UnsupportedStmt{Tag: u.at.tag, Pos: u.pos}
 	p.describe(s)
 	p.skipStatement(u.at.tag == "CREATE RULE")
@@ -194,6 +202,7 @@ func (p *parser) skipStatement(rule bool) {
 				p.unexpected() // a character that means nothing in SQL
 			}
 		}
+
 		p.advance()
 	}
 }

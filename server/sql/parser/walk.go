@@ -26,6 +26,7 @@ func NodesIn[T any](x any) (list []T) {
 			}
 		}
 	}
+
 	walk(reflect.ValueOf(x))
 	return list
 }

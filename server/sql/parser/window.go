@@ -8,6 +8,7 @@ func (p *parser) over() *WindowDef {
 		w := p.windowSpecification()
 		return &w
 	}
+
 	w := &WindowDef{Pos: p.tok.pos}
 	w.Name = p.colID()
 	return w
@@ -20,6 +21,7 @@ func (p *parser) windowDefinition() WindowDef {
 	if p.tok.kind != '(' {
 		p.unexpected()
 	}
+
 	w := p.windowSpecification()
 	w.Name = name
 	return w
@@ -36,16 +38,19 @@ func (p *parser) windowSpecification() WindowDef {
 			w.RefName = p.colID()
 		}
 	}
+
 	if p.gotWords(kwPartition, kwBy) {
 		w.PartitionBy = p.exprList()
 	}
 	if p.tok.kind == kwOrder {
 		w.OrderBy = p.sortClause()
 	}
+
 	switch p.tok.kind {
 	case kwRange, kwRows, kwGroups:
 		w.Frame = p.frame()
 	}
+
 	p.want(')')
 	p.up(outer)
 	return w
@@ -71,15 +76,19 @@ func (p *parser) frame() *WindowFrame {
 	case kwGroups:
 		f.Mode = "GROUPS"
 	}
+
 	p.advance()
 	var start, end boundKind
 	var startPos, endPos Pos
+
 	between := p.got(kwBetween)
 	if between && p.tok.kind == kwBetween {
 		p.unexpected() // BETWEEN could be a column name in either place, but gram.y rejects both readings.
 	}
+
 	startPos = p.tok.pos
 	start, f.Start = p.frameBound()
+
 	if between {
 		p.want(kwAnd)
 		endPos = p.tok.pos
@@ -88,6 +97,7 @@ func (p *parser) frame() *WindowFrame {
 		end, endPos = currentRow, startPos
 		f.End.Current = true
 	}
+
 	p.checkFrame(start, end, startPos, endPos, between)
 	if p.got(kwExclude) {
 		switch {
@@ -101,6 +111,7 @@ func (p *parser) frame() *WindowFrame {
 			p.wants(kwNo, kwOthers)
 		}
 	}
+
 	return f
 }
 
@@ -135,10 +146,12 @@ func (p *parser) frameBound() (boundKind, FrameBound) {
 		p.advance()
 		return currentRow, FrameBound{Current: true}
 	}
+
 	offset := p.expr()
 	if p.got(kwPreceding) {
 		return offsetPreceding, FrameBound{Offset: offset}
 	}
+
 	p.want(kwFollowing)
 	return offsetFollowing, FrameBound{Offset: offset, Following: true}
 }

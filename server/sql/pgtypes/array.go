@@ -23,6 +23,7 @@ func appendVector(m *meter.Meter, dst []byte, a *Array) []byte {
 		m.Tick(meter.Step)
 		dst = strconv.AppendInt(meter.Reserve(m, dst, scalarText), e.num, 10)
 	}
+
 	return dst
 }
 
@@ -35,6 +36,7 @@ func parseVector(elem OID, s string) (Value, error) {
 		}
 		a.Elems = append(a.Elems, v)
 	}
+
 	a.Dims = []Dim{{Len: int32(len(a.Elems)), Lower: 0}} // One dimension, even if there are no elements.
 	return NewArray(a), nil
 }
@@ -44,6 +46,7 @@ func (s *Style) appendArray(m *meter.Meter, dst []byte, a *Array) []byte {
 	if len(a.Dims) == 0 {
 		return m.Write(dst, "{}")
 	}
+
 	for _, d := range a.Dims {
 		if d.Lower != 1 {
 			for _, d := range a.Dims {
@@ -53,10 +56,12 @@ func (s *Style) appendArray(m *meter.Meter, dst []byte, a *Array) []byte {
 				dst = strconv.AppendInt(dst, int64(d.Lower)+int64(d.Len)-1, 10)
 				dst = append(dst, ']')
 			}
+
 			dst = append(dst, '=')
 			break
 		}
 	}
+
 	at := 0
 	return s.appendDim(m, dst, a, a.Dims, &at)
 }
@@ -71,22 +76,26 @@ func (s *Style) appendDim(m *meter.Meter, dst []byte, a *Array, dims []Dim, at *
 			dst = s.appendDim(m, dst, a, dims[1:], at)
 			continue
 		}
+
 		v := a.Elems[*at]
 		*at++
 		if v.IsNull() {
 			dst = m.Write(dst, "NULL")
 			continue
 		}
+
 		if a.Elem == Int2 || a.Elem == Int4 || a.Elem == Int8 { // An integer never needs quotes.
 			m.Tick(meter.Step)
 			dst = strconv.AppendInt(meter.Reserve(m, dst, len("-9223372036854775808}")), v.num, 10)
 			continue
 		}
+
 		start := len(dst)
 		dst = s.appendPart(m, dst, a.Elem, v)
 		null := len(dst)-start == 4 && bytes.EqualFold(dst[start:], []byte("null"))
 		dst = quote(m, dst, start, null, [3]byte{'{', '}', delimiter(a.Elem)}, false)
 	}
+
 	return meter.Append(m, dst, '}')
 }
 
@@ -110,18 +119,22 @@ func quote(m *meter.Meter, dst []byte, start int, force bool, special [3]byte, d
 			force = true
 		}
 	}
+
 	if !force && escapes == 0 && len(dst) > start {
 		return dst
 	}
+
 	end := len(dst)
 	dst = meter.Reserve(m, dst, escapes+2)[:end+escapes+2]
 	to := len(dst) - 1
 	dst[to] = '"'
+
 	for from := end - 1; from >= start; from-- {
 		m.Tick(1)
 		c := dst[from]
 		to--
 		dst[to] = c
+
 		if c == '"' || c == '\\' {
 			to--
 			dst[to] = '\\'
@@ -130,6 +143,7 @@ func quote(m *meter.Meter, dst []byte, start int, force bool, special [3]byte, d
 			}
 		}
 	}
+
 	dst[start] = '"'
 	return dst
 }
@@ -147,6 +161,7 @@ func (s *Style) appendRecord(m *meter.Meter, dst []byte, r *RecordValue) []byte 
 		start := len(dst)
 		dst = quote(m, s.appendPart(m, dst, r.Types[i], v), start, false, [3]byte{'(', ')', ','}, true)
 	}
+
 	return meter.Append(m, dst, ')')
 }
 
@@ -172,6 +187,7 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 	m := st.meter()
 	defer m.Release(m.Mark())
 	defer meter.Catch(&err)
+
 	r := &arrayReader{m: m, src: s, elem: elem, parse: parse}
 	lowers, err := r.bounds()
 	if err != nil {
@@ -183,10 +199,12 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 	if err := r.level(0); err != nil {
 		return Null(), err
 	}
+
 	r.space()
 	if r.off < len(r.src) {
 		return Null(), r.malformed("Junk after closing right brace.")
 	}
+
 	a := &Array{Elem: elem, Elems: r.elems}
 	if len(r.elems) == 0 {
 		if len(r.lens) > 1 {
@@ -194,9 +212,11 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 		}
 		return NewArray(a), nil
 	}
+
 	if lowers != nil && len(lowers) != len(r.lens) {
 		return Null(), r.malformed("Specified array dimensions do not match array contents.")
 	}
+
 	for i, n := range r.lens {
 		d := Dim{Len: n, Lower: 1}
 		if lowers != nil {
@@ -207,6 +227,7 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 		}
 		a.Dims = append(a.Dims, d)
 	}
+
 	return NewArray(a), nil
 }
 
@@ -225,6 +246,7 @@ func countElements(m *meter.Meter, s string, delimiter byte) int {
 			}
 		}
 	}
+
 	return count
 }
 
@@ -259,18 +281,22 @@ func (r *arrayReader) bounds() ([]Dim, error) {
 		}
 		return nil, nil
 	}
+
 	var dims []Dim
 	for r.peek() == '[' {
 		end := strings.IndexByte(r.src[r.off:], ']')
 		if end < 0 {
 			return nil, r.malformed(`Missing "]" after array dimensions.`)
 		}
+
 		spec := meter.Excerpt(r.src[r.off+1 : r.off+end])
 		r.off += end + 1
+
 		lo, hi, ok := strings.Cut(spec, ":")
 		if !ok {
 			lo, hi = "1", spec
 		}
+
 		l, err1 := strconv.ParseInt(lo, 10, 32)
 		h, err2 := strconv.ParseInt(hi, 10, 32)
 		if err1 != nil || err2 != nil {
@@ -279,20 +305,25 @@ func (r *arrayReader) bounds() ([]Dim, error) {
 		if h < l {
 			return nil, sqlstate.New(sqlstate.ArraySubscriptError, "upper bound cannot be less than lower bound")
 		}
+
 		dims = append(dims, Dim{Len: int32(h - l + 1), Lower: int32(l)})
 		if len(dims) > MaxDims {
 			return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", len(dims), MaxDims)
 		}
+
 		r.space()
 	}
+
 	if r.peek() != '=' {
 		return nil, r.malformed(`Missing "=" after array dimensions.`)
 	}
+
 	r.off++
 	r.space()
 	if r.peek() != '{' {
 		return nil, r.malformed(`Array contents must start with "{".`)
 	}
+
 	return dims, nil
 }
 
@@ -301,17 +332,20 @@ func (r *arrayReader) level(depth int) error {
 	if depth >= MaxDims {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", depth+1, MaxDims)
 	}
+
 	if depth == len(r.lens) {
 		if len(r.elems) > 0 {
 			return r.ragged()
 		}
 		r.lens = append(r.lens, -1)
 	}
+
 	r.off++
 	count := int32(0)
 	for {
 		r.m.Tick(meter.Step)
 		r.space()
+
 		switch c := r.peek(); {
 		case c == 0 && r.off >= len(r.src):
 			return r.malformed("Unexpected end of input.")
@@ -330,8 +364,10 @@ func (r *arrayReader) level(depth int) error {
 				return err
 			}
 		}
+
 		count++
 		r.space()
+
 		switch r.peek() {
 		case delimiter(r.elem):
 			r.off++
@@ -375,12 +411,15 @@ func (r *arrayReader) item() error {
 			if quoted || len(r.buf) > 0 {
 				return r.malformed("Unexpected array element.")
 			}
+
 			quoted = true
 			if err := r.quotedItem(); err != nil {
 				return err
 			}
+
 			end = len(r.buf)
 			continue
+
 		case c == '\\':
 			if r.off+1 >= len(r.src) {
 				return r.malformed("Unexpected end of input.")
@@ -389,14 +428,18 @@ func (r *arrayReader) item() error {
 			r.off += 2
 			end = len(r.buf)
 			continue
+
 		case c == '{':
 			return r.malformed(`Unexpected "{" character.`)
+
 		case c == delimiter(r.elem) || c == '}':
 			return r.store(r.buf[:end], quoted)
+
 		case strings.IndexByte(spaces, c) >= 0:
 			if !quoted {
 				r.buf = meter.Append(r.m, r.buf, c)
 			}
+
 		default:
 			if quoted {
 				return r.malformed("Unexpected array element.")
@@ -404,8 +447,10 @@ func (r *arrayReader) item() error {
 			r.buf = meter.Append(r.m, r.buf, c)
 			end = len(r.buf)
 		}
+
 		r.off++
 	}
+
 	return r.malformed("Unexpected end of input.")
 }
 
@@ -425,31 +470,37 @@ func (r *arrayReader) quotedItem() error {
 			r.buf = meter.Append(r.m, r.buf, c)
 		}
 	}
+
 	return r.malformed("Unexpected end of input.")
 }
 
 func (r *arrayReader) store(text []byte, quoted bool) error {
 	mark := r.m.Mark()
 	r.m.Grow(len(text))
+
 	s := string(text)
 	if !quoted && strings.EqualFold(s, "null") {
 		r.m.Release(mark)
 		r.elems = meter.Append(r.m, r.elems, Null())
 		return nil
 	}
+
 	if !quoted && s == "" {
 		return r.malformed(`Unexpected "` + string(r.peek()) + `" character.`)
 	}
+
 	v, err := r.parse(s)
 	if err != nil {
 		return err
 	}
+
 	r.m.Tick(v.Size())
 	if kept := heapSize(v); kept < len(s) && v.Text() == "" { // The element does not point into s.
 		r.m.Release(mark + kept)
 	} else {
 		r.m.Grow(max(0, kept-len(s)))
 	}
+
 	r.elems = meter.Append(r.m, r.elems, v)
 	return nil
 }

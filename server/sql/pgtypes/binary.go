@@ -26,9 +26,11 @@ func (s *Style) AppendBinary(enc *charset.Encoding, dst []byte, typ OID, v Value
 	if v.Size() < meter.ChunkSize {
 		return appendBinary(nil, enc, dst, typ, v)
 	}
+
 	m := s.meter()
 	defer m.Release(m.Mark())
 	defer meter.Catch(&err)
+
 	m.Grow(cap(dst))
 	return appendBinary(m, enc, dst, typ, v)
 }
@@ -78,6 +80,7 @@ func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v 
 	case Void:
 		return dst, nil
 	}
+
 	if r := v.Record(); r != nil {
 		return appendRecordBinary(m, enc, dst, r)
 	}
@@ -93,6 +96,7 @@ func appendBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ OID, v 
 	if IsOpaque(typ) {
 		return appendOpaqueBinary(m, enc, dst, typ, v.Text())
 	}
+
 	return appendEncoded(m, enc, dst, v.Text())
 }
 
@@ -100,6 +104,7 @@ func appendEncoded(m *meter.Meter, enc *charset.Encoding, dst []byte, text strin
 	if enc == nil || charset.IsASCII(text) {
 		return m.Write(dst, text), nil
 	}
+
 	for chunk := range m.Chunks(text) {
 		encoded, err := enc.Encode(nil, meter.Bytes(chunk))
 		if err != nil {
@@ -107,6 +112,7 @@ func appendEncoded(m *meter.Meter, enc *charset.Encoding, dst []byte, text strin
 		}
 		dst = m.Write(dst, meter.String(encoded))
 	}
+
 	return dst, nil
 }
 
@@ -130,11 +136,13 @@ func appendSized(dst []byte, typ OID, v Value, encode encoder) ([]byte, error) {
 	if v.IsNull() {
 		return binary.BigEndian.AppendUint32(dst, math.MaxUint32), nil
 	}
+
 	at := len(dst)
 	dst, err := encode(append(dst, 0, 0, 0, 0), typ, v)
 	if err != nil {
 		return nil, err
 	}
+
 	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	return dst, nil
 }
@@ -148,6 +156,7 @@ func appendArrayBinary(dst []byte, a *Array, encode encoder) ([]byte, error) {
 			break
 		}
 	}
+
 	dst = be.AppendUint32(dst, uint32(len(a.Dims)))
 	dst = be.AppendUint32(dst, hasNull)
 	dst = be.AppendUint32(dst, a.Elem)
@@ -155,12 +164,14 @@ func appendArrayBinary(dst []byte, a *Array, encode encoder) ([]byte, error) {
 		dst = be.AppendUint32(dst, uint32(d.Len))
 		dst = be.AppendUint32(dst, uint32(d.Lower))
 	}
+
 	var err error
 	for _, e := range a.Elems {
 		if dst, err = appendSized(dst, a.Elem, e, encode); err != nil {
 			return nil, err
 		}
 	}
+
 	return dst, nil
 }
 
@@ -177,6 +188,7 @@ func appendRecordBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, r *Re
 			return nil, err
 		}
 	}
+
 	return dst, nil
 }
 
@@ -203,6 +215,7 @@ func (s *Style) ParseBinary(enc *charset.Encoding, typ OID, b []byte) (_ Value, 
 	if fixedSize(typ) > 0 {
 		return parseBinary(nil, enc, typ, b)
 	}
+
 	m := s.meter()
 	defer m.Release(m.Mark())
 	defer meter.Catch(&err)
@@ -219,6 +232,7 @@ func parseBinary(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Valu
 			return Null(), ErrBinaryLength
 		}
 	}
+
 	switch typ {
 	case Int8, XID8, PgLSN, Float8:
 		return NewInt(int64(be.Uint64(b))), nil
@@ -264,6 +278,7 @@ func parseBinary(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (Valu
 	case Numeric:
 		return parseNumericBinary(b)
 	}
+
 	return parseBinaryRest(m, enc, typ, b)
 }
 
@@ -281,7 +296,9 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 		if typ == JSON {
 			return parseJSON(m, s)
 		}
+
 		return NewText(s), nil
+
 	case JSONB, jsonpath:
 		return parseVersionedBinary(m, enc, typ, b)
 	case PgSnapshot, TxidSnapshot:
@@ -300,6 +317,7 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 	case Record:
 		return Null(), sqlstate.New(sqlstate.FeatureNotSupported, "input of anonymous composite types is not implemented")
 	}
+
 	if IsReg(typ) {
 		return NewReg(binary.BigEndian.Uint32(b), ""), nil
 	}
@@ -316,10 +334,12 @@ func parseBinaryRest(m *meter.Meter, enc *charset.Encoding, typ OID, b []byte) (
 	if IsOpaque(typ) {
 		return Null(), errBinaryFormat(typ)
 	}
+
 	if IsTableRow(typ) {
 		return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support binary input for the row type %s", Format(typ)).
 			WithHint("Send the parameter in text format.")
 	}
+
 	return Null(), sqlstate.Errorf(sqlstate.UndefinedFunction, "no binary input function available for type %s", Format(typ))
 }
 
@@ -341,9 +361,11 @@ func fixedSize(typ OID) int {
 	case TID:
 		return 6
 	}
+
 	if IsReg(typ) {
 		return 4
 	}
+
 	return 0
 }
 
@@ -355,6 +377,7 @@ func validText(m *meter.Meter, enc *charset.Encoding, b []byte) (string, error) 
 		text, err := enc.Decode(nil, b)
 		return string(text), err
 	}
+
 	return string(b), charset.InvalidUTF8(b)
 }
 
@@ -364,8 +387,10 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 	if len(b) < 12 {
 		return Null(), tooShort()
 	}
+
 	ndim, flags, sent := int32(be.Uint32(b)), be.Uint32(b[4:]), be.Uint32(b[8:])
 	b = b[12:]
+
 	switch {
 	case ndim < 0:
 		return Null(), sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, "invalid number of dimensions: %d", ndim)
@@ -378,21 +403,26 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 		return Null(), sqlstate.Errorf(sqlstate.DatatypeMismatch, "binary data has array element type %d (%s) instead of expected %d (%s)",
 			sent, Format(sent), elem, Format(elem))
 	}
+
 	a := &Array{Elem: elem}
 	count := int64(1)
 	for range ndim {
 		if len(b) < 8 {
 			return Null(), tooShort()
 		}
+
 		d := Dim{Len: int32(be.Uint32(b)), Lower: int32(be.Uint32(b[4:]))}
 		b = b[8:]
+
 		count *= int64(d.Len)
 		// An element takes at least four bytes, so the remaining input limits the number of elements.
 		if d.Len < 0 || count > int64(len(b)) {
 			return Null(), tooShort()
 		}
+
 		a.Dims = append(a.Dims, d)
 	}
+
 	if ndim == 0 || count == 0 {
 		a.Dims = nil
 		if len(b) > 0 {
@@ -400,6 +430,7 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 		}
 		return NewArray(a), nil
 	}
+
 	a.Elems = meter.Reserve(m, a.Elems, min(int(count), len(b)/4))
 	for range count {
 		mark := m.Mark()
@@ -407,14 +438,17 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 		if err != nil {
 			return Null(), err
 		}
+
 		m.Release(mark)
 		m.Grow(heapSize(v))
 		m.Tick(meter.Step + v.Size())
 		a.Elems, b = append(a.Elems, v), rest
 	}
+
 	if len(b) > 0 {
 		return Null(), ErrBinaryLength
 	}
+
 	return NewArray(a), nil
 }
 
@@ -422,6 +456,7 @@ func parseSized(elem OID, b []byte, decode decoder) (Value, []byte, error) {
 	if len(b) < 4 {
 		return Null(), nil, tooShort()
 	}
+
 	n := int32(binary.BigEndian.Uint32(b))
 	b = b[4:]
 	if n == -1 {
@@ -430,6 +465,7 @@ func parseSized(elem OID, b []byte, decode decoder) (Value, []byte, error) {
 	if n < 0 || int(n) > len(b) {
 		return Null(), nil, tooShort()
 	}
+
 	v, err := decode(elem, b[:n])
 	return v, b[n:], err
 }

@@ -24,6 +24,7 @@ func parseBits(m *meter.Meter, s string) (Value, error) {
 			s = s[1:]
 		}
 	}
+
 	out := meter.Reserve[byte](m, nil, len(s))
 	for i := 0; i < len(s); i++ {
 		d, size, what := digit(s[i]), 1, "binary"
@@ -34,9 +35,11 @@ func parseBits(m *meter.Meter, s string) (Value, error) {
 			r, n := utf8.DecodeRuneInString(s[i:])
 			return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `"%s" is not a valid %s digit`, string(r)[:n], what)
 		}
+
 		m.Tick(4)
 		out = appendBits(meter.Reserve(m, out, size), d, size)
 	}
+
 	return NewText(meter.String(out)), nil
 }
 
@@ -58,8 +61,10 @@ func appendBitsBinary(m *meter.Meter, dst []byte, s string) []byte {
 				b |= s[i] & 1
 			}
 		}
+
 		dst = append(dst, b)
 	}
+
 	return dst
 }
 
@@ -68,6 +73,7 @@ func parseBitsBinary(m *meter.Meter, b []byte) (Value, error) {
 	if len(b) < 4 {
 		return Null(), tooShort()
 	}
+
 	n := int64(int32(binary.BigEndian.Uint32(b)))
 	b = b[4:]
 	switch size := (n + 7) / 8; {
@@ -78,10 +84,12 @@ func parseBitsBinary(m *meter.Meter, b []byte) (Value, error) {
 	case int64(len(b)) > size:
 		return Null(), ErrBinaryLength
 	}
+
 	out := make([]byte, 0, 8*len(b))
 	for _, x := range b {
 		m.Tick(8)
 		out = appendBits(out, uint64(x), 8)
 	}
+
 	return NewText(meter.String(out[:n])), nil
 }

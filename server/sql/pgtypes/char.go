@@ -14,6 +14,7 @@ func NewChar(c byte) Value {
 	case c >= utf8.RuneSelf:
 		return NewText(fmt.Sprintf(`\%03o`, c))
 	}
+
 	return NewText(string(rune(c)))
 }
 

@@ -42,10 +42,12 @@ func DaysFromCivil(y, m, d int64) int64 {
 		y--
 		m += 12
 	}
+
 	era := floorDiv(y, 400)
 	yoe := y - era*400
 	doy := (153*(m-3)+2)/5 + d - 1
 	doe := yoe*365 + yoe/4 - yoe/100 + doy
+
 	return era*146097 + doe - 719468 + UnixEpochDays
 }
 
@@ -58,12 +60,14 @@ func CivilFromDays(days int64) (y, m, d int64) {
 	doy := doe - (365*yoe + yoe/4 - yoe/100)
 	mp := (5*doy + 2) / 153
 	d = doy - (153*mp+2)/5 + 1
+
 	m = mp + 3
 	y = yoe + era*400
 	if m > 12 {
 		m -= 12
 		y++
 	}
+
 	return y, m, d
 }
 

@@ -51,6 +51,7 @@ func CompareMetered(m *meter.Meter, typ OID, a, b Value) int {
 	case JSONB:
 		return compareJSONB(m, a.Text(), b.Text())
 	}
+
 	if IsReg(typ) || IsEnum(typ) || typ == AnyEnum {
 		return cmp.Compare(a.num, b.num)
 	}
@@ -60,6 +61,7 @@ func CompareMetered(m *meter.Meter, typ OID, a, b Value) int {
 	if x, y := a.Record(), b.Record(); x != nil && y != nil {
 		return compareRecord(m, x, y)
 	}
+
 	mustBeComparable(typ)
 	m.Tick(min(len(a.Text()), len(b.Text())))
 	return strings.Compare(a.Text(), b.Text())
@@ -79,6 +81,7 @@ func compareFloat(a, b float64) int {
 	case a > b:
 		return 1
 	}
+
 	return 0
 }
 
@@ -93,6 +96,7 @@ func CompareNumeric(a, b *apd.Decimal) int {
 	case bn:
 		return -1
 	}
+
 	return a.Cmp(b)
 }
 
@@ -122,6 +126,7 @@ func compareNullable(m *meter.Meter, typ OID, a, b Value) int {
 	case b.IsNull():
 		return -1
 	}
+
 	return CompareMetered(m, typ, a, b)
 }
 
@@ -131,12 +136,14 @@ func compareArray(m *meter.Meter, a, b *Array) int {
 			return c
 		}
 	}
+
 	if c := cmp.Compare(len(a.Elems), len(b.Elems)); c != 0 {
 		return c
 	}
 	if c := cmp.Compare(len(a.Dims), len(b.Dims)); c != 0 {
 		return c
 	}
+
 	for i := range a.Dims {
 		if c := cmp.Compare(a.Dims[i].Len, b.Dims[i].Len); c != 0 {
 			return c
@@ -145,6 +152,7 @@ func compareArray(m *meter.Meter, a, b *Array) int {
 			return c
 		}
 	}
+
 	return 0
 }
 
@@ -161,6 +169,7 @@ func compareRecord(m *meter.Meter, a, b *RecordValue) int {
 			return c
 		}
 	}
+
 	return cmp.Compare(len(a.Fields), len(b.Fields))
 }
 
@@ -174,12 +183,14 @@ func representation(typ OID) OID {
 	case Varchar, BPChar, Name, Unknown:
 		return Text
 	}
+
 	if elem := ElemOf(typ); elem != 0 {
 		return cmp.Or(ArrayOf(representation(elem)), typ)
 	}
 	if t, ok := TypeByOID(typ); ok && t.Kind == 'c' {
 		return Record
 	}
+
 	return typ
 }
 
@@ -207,9 +218,11 @@ func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 		m.Tick(size)
 		dst = meter.Reserve(m, dst, size)
 	}
+
 	if v.IsNull() {
 		return append(dst, 0)
 	}
+
 	at := len(dst)
 	dst = append(dst, 1, 0, 0, 0, 0)
 	switch {
@@ -253,6 +266,7 @@ func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 		mustBeComparable(typ)
 		dst = AppendText(dst, typ, v)
 	}
+
 	n := len(dst) - at - 5
 	dst[at+1], dst[at+2], dst[at+3], dst[at+4] = byte(n>>24), byte(n>>16), byte(n>>8), byte(n)
 	return dst
@@ -271,6 +285,7 @@ func compareCitext(m *meter.Meter, typ OID, a, b string) int {
 	for a != "" && b != "" {
 		m.Tick(4)
 		x, i := utf8.DecodeRuneInString(a)
+
 		y, k := utf8.DecodeRuneInString(b)
 		if x != y {
 			if typ == CitextUnicode || (x < utf8.RuneSelf && y < utf8.RuneSelf) {
@@ -280,7 +295,9 @@ func compareCitext(m *meter.Meter, typ OID, a, b string) int {
 				return cmp.Compare(x, y)
 			}
 		}
+
 		a, b = a[i:], b[k:]
 	}
+
 	return cmp.Compare(len(a), len(b))
 }

@@ -72,6 +72,7 @@ func (d *dateDecoder) run() dateProblem {
 		}
 		d.seen |= got
 	}
+
 	return noProblem
 }
 
@@ -83,6 +84,7 @@ func (d *dateDecoder) token(i int) (fieldSet, dateProblem) {
 			return d.dateInTime(i)
 		}
 		return d.dateText(t.text)
+
 	case timeToken:
 		if d.unit != 0 && d.unit != 't' && !d.timeOnly {
 			return 0, badFormat
@@ -96,9 +98,12 @@ func (d *dateDecoder) token(i int) (fieldSet, dateProblem) {
 		if !d.timeOnly && d.timeOverflows() {
 			return 0, fieldOverflow
 		}
+
 		return timeFields, noProblem
+
 	case zoneToken:
 		return zoneField, d.offset(t.text)
+
 	case numberToken:
 		if d.unit != 0 {
 			return d.labelled(t.text)
@@ -108,6 +113,7 @@ func (d *dateDecoder) token(i int) (fieldSet, dateProblem) {
 		}
 		return d.number(t.text)
 	}
+
 	return d.word(i)
 }
 
@@ -123,9 +129,11 @@ func (d *dateDecoder) dateText(s string) (fieldSet, dateProblem) {
 		d.unit = 0
 		return dateFields | timeFields | zoneField, d.offset(rest)
 	}
+
 	if d.unit == 0 && d.seen&(monthField|dayField) != monthField|dayField {
 		return d.date(s)
 	}
+
 	if isDigit(s[0]) || d.unit != 0 {
 		if (d.unit != 0 && d.unit != 't') || d.seen&timeFields == timeFields {
 			return 0, badFormat
@@ -133,6 +141,7 @@ func (d *dateDecoder) dateText(s string) (fieldSet, dateProblem) {
 		d.unit = 0
 		return d.timeAndOffset(s)
 	}
+
 	return zoneField, d.namedZone(s)
 }
 
@@ -150,6 +159,7 @@ func (d *dateDecoder) dateInTime(i int) (fieldSet, dateProblem) {
 	if d.seen&timeFields == timeFields {
 		return 0, badFormat
 	}
+
 	return d.timeAndOffset(s)
 }
 
@@ -161,6 +171,7 @@ func (d *dateDecoder) timeAndOffset(s string) (fieldSet, dateProblem) {
 	if p := d.offset(s[at:]); p != noProblem {
 		return 0, p
 	}
+
 	got, p := d.runTogether(s[:at])
 	return got | zoneField, p
 }
@@ -171,6 +182,7 @@ func (d *dateDecoder) namedZone(s string) dateProblem {
 		d.unknownZone = s
 		return badFormat
 	}
+
 	d.zone = z
 	return noProblem
 }
@@ -181,21 +193,26 @@ func (d *dateDecoder) date(s string) (got fieldSet, p dateProblem) {
 	if parts == nil {
 		return 0, badFormat
 	}
+
 	before := d.seen
 	defer func() { d.seen = before }() // The caller adds got to d.seen.
+
 	add := func(f fieldSet) bool {
 		again := d.seen&f != 0
 		d.seen |= f
 		got |= f
 		return !again
 	}
+
 	textMonth := false
 	for i, part := range parts {
 		if !isAlpha(part[0]) {
 			continue
 		}
+
 		w, ok := dateWord(part)
 		parts[i] = ""
+
 		switch {
 		case ok && w.kind == ignoredWord:
 		case ok && w.kind == monthWord:
@@ -207,10 +224,12 @@ func (d *dateDecoder) date(s string) (got fieldSet, p dateProblem) {
 			return 0, badFormat
 		}
 	}
+
 	for _, part := range parts {
 		if part == "" {
 			continue
 		}
+
 		f, p := d.dateNumber(part, textMonth, d.seen)
 		if p != noProblem {
 			return 0, p
@@ -219,9 +238,11 @@ func (d *dateDecoder) date(s string) (got fieldSet, p dateProblem) {
 			return 0, badFormat
 		}
 	}
+
 	if d.seen&^(yeardayField|zoneField) != dateFields {
 		return 0, badFormat
 	}
+
 	return got, noProblem
 }
 
@@ -232,23 +253,28 @@ func splitDate(s string) []string {
 		for s != "" && !isDigit(s[0]) && !isAlpha(s[0]) {
 			s = s[1:]
 		}
+
 		if s == "" {
 			return nil
 		}
+
 		is := isDigit
 		if isAlpha(s[0]) {
 			is = isAlpha
 		}
+
 		n := 0
 		for n < len(s) && is(s[n]) {
 			n++
 		}
+
 		parts = append(parts, s[:n])
 		s = s[n:] // Skip one separator of any kind.
 		if s != "" {
 			s = s[1:]
 		}
 	}
+
 	return parts
 }
 
@@ -261,6 +287,7 @@ func (d *dateDecoder) number(s string) (fieldSet, dateProblem) {
 	case point > 2, point < 0 && len(s) >= 6 && (d.seen&dateFields == 0 || d.seen&timeFields == 0):
 		return d.runTogether(s)
 	}
+
 	return d.dateNumber(s, d.textMonth, d.seen)
 }
 
@@ -277,6 +304,7 @@ func (d *dateDecoder) numberInTime(i int) (fieldSet, dateProblem) {
 	case point >= 0:
 		return 0, badFormat
 	}
+
 	return d.dateNumber(s, false, d.have())
 }
 
@@ -297,11 +325,13 @@ func (d *dateDecoder) dateNumber(s string, textMonth bool, have fieldSet) (got f
 			return 0, p
 		}
 	}
+
 	have &= dateFields
 	if len(s) == 3 && have == yearField && n >= 1 && n <= 366 {
 		d.yearday = n
 		return yeardayField | monthField | dayField, noProblem
 	}
+
 	yearFirst := len(s) >= 3 || d.st.Order == YMD
 	switch {
 	case have == 0 && yearFirst, have == monthField && textMonth && yearFirst, have == monthField|dayField:
@@ -318,6 +348,7 @@ func (d *dateDecoder) dateNumber(s string, textMonth bool, have fieldSet) (got f
 	default:
 		return 0, badFormat
 	}
+
 	return got, noProblem
 }
 
@@ -335,9 +366,11 @@ func (d *dateDecoder) runTogether(s string) (fieldSet, dateProblem) {
 		d.twoDigits = d.twoDigits || n == 6
 		return dateFields, noProblem
 	}
+
 	if d.seen&timeFields == timeFields {
 		return 0, badFormat
 	}
+
 	switch len(s) {
 	case 6:
 		d.hour, d.minute, d.second = atoi64(s[:2]), atoi64(s[2:4]), atoi64(s[4:])
@@ -346,6 +379,7 @@ func (d *dateDecoder) runTogether(s string) (fieldSet, dateProblem) {
 	default:
 		return 0, badFormat
 	}
+
 	return timeFields, noProblem
 }
 
@@ -359,11 +393,14 @@ func (d *dateDecoder) labelled(s string) (fieldSet, dateProblem) {
 	case rest != "" && (rest[0] != '.' || !strings.ContainsRune("jts", rune(unit))):
 		return 0, badFormat
 	}
+
 	d.unit = 0
+
 	switch unit {
 	case 'y':
 		d.year = n
 		return yearField, noProblem
+
 	case 'm':
 		if d.seen&monthField != 0 && d.seen&hourField != 0 {
 			d.minute = n
@@ -371,15 +408,19 @@ func (d *dateDecoder) labelled(s string) (fieldSet, dateProblem) {
 		}
 		d.month = n
 		return monthField, noProblem
+
 	case 'd':
 		d.day = n
 		return dayField, noProblem
+
 	case 'h':
 		d.hour = n
 		return hourField, noProblem
+
 	case 'n':
 		d.minute = n
 		return minuteField, noProblem
+
 	case 's':
 		d.second = n
 		p := noProblem
@@ -387,8 +428,10 @@ func (d *dateDecoder) labelled(s string) (fieldSet, dateProblem) {
 			d.micros, p = fraction(rest)
 		}
 		return secondField, p
+
 	case 'j':
 		return d.julianNumber(n, rest)
+
 	case 't':
 		before := d.timeOnly
 		d.timeOnly = true // Treat the date fields as already read.
@@ -399,6 +442,7 @@ func (d *dateDecoder) labelled(s string) (fieldSet, dateProblem) {
 		}
 		return got, p
 	}
+
 	return 0, badFormat
 }
 
@@ -406,14 +450,17 @@ func (d *dateDecoder) julianNumber(n int64, rest string) (fieldSet, dateProblem)
 	if n < 0 {
 		return 0, fieldOverflow
 	}
+
 	d.setJulian(n)
 	if rest == "" {
 		return dateFields, noProblem
 	}
+
 	f, err := strconv.ParseFloat("0"+rest, 64)
 	if err != nil {
 		return 0, badFormat
 	}
+
 	us := int64(f * MicrosPerDay)
 	d.hour, d.minute, d.second, d.micros = us/MicrosPerHour, us/MicrosPerMinute%60, us/MicrosPerSecond%60, us%MicrosPerSecond
 	return dateFields | timeFields, noProblem

@@ -27,6 +27,7 @@ func (p dateProblem) err(typ OID, s string) error {
 	case zoneOverflow:
 		return sqlstate.Errorf(sqlstate.InvalidTimeZoneDisplacement, `time zone displacement out of range: "%s"`, s)
 	}
+
 	name := strings.TrimSuffix(Format(typ), " without time zone")
 	return sqlstate.Errorf(sqlstate.InvalidDatetimeFormat, `invalid input syntax for type %s: "%s"`, name, s)
 }
@@ -36,10 +37,12 @@ func (st *Style) parseDateTime(typ OID, s string) (Value, error) {
 	if typ == Interval {
 		return st.ParseInterval(s, -1)
 	}
+
 	list, ok := tokens(s)
 	if !ok {
 		return Null(), badFormat.err(typ, s)
 	}
+
 	d := &dateDecoder{st: st, tokens: list, timeOnly: typ == Time || typ == Timetz}
 	p := d.run()
 	if d.unknownZone != "" {
@@ -51,6 +54,7 @@ func (st *Style) parseDateTime(typ OID, s string) (Value, error) {
 	if p != noProblem {
 		return Null(), p.err(typ, s)
 	}
+
 	v, ok := d.value(typ)
 	if !ok {
 		kind := "timestamp"
@@ -59,6 +63,7 @@ func (st *Style) parseDateTime(typ OID, s string) (Value, error) {
 		}
 		return Null(), sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `%s out of range: "%s"`, kind, s)
 	}
+
 	return v, nil
 }
 
@@ -71,15 +76,18 @@ func (d *dateDecoder) value(typ OID) (Value, bool) {
 	case Timetz:
 		return NewTimetz(TimetzValue{Micros: us, Zone: int32(-d.east)}), true
 	}
+
 	if v, ok := infinite(typ, d.special); ok {
 		return v, true
 	}
+
 	if d.special == "epoch" {
 		if typ == Date {
 			return NewInt(UnixEpochDays), true
 		}
 		return FromUnixMicros(0), true
 	}
+
 	days := DaysFromCivil(d.year, d.month, d.day)
 	if typ == Date {
 		return NewInt(days), DateInRange(days)
@@ -87,10 +95,12 @@ func (d *dateDecoder) value(typ OID) (Value, bool) {
 	if days < minDate || days*MicrosPerDay/MicrosPerDay != days {
 		return Null(), false
 	}
+
 	us += days * MicrosPerDay
 	if typ == Timestamptz {
 		us -= d.east * MicrosPerSecond
 	}
+
 	return NewInt(us), TimestampInRange(us)
 }
 
@@ -105,6 +115,7 @@ func infinite(typ OID, word string) (Value, bool) {
 	case word == "-infinity":
 		return NewInt(TimestampNegInfinity), true
 	}
+
 	return Null(), false
 }
 

@@ -30,17 +30,22 @@ func clockFields(s string, unit byte) (h, m, sec, us int64, p dateProblem) {
 				over = true
 			}
 		}
+
 		if over {
 			return 0, 0, 0, 0, fieldOverflow
 		}
+
 		parts[n] = v
 		n++
+
 		s = rest
 		if s == "" || s[0] != ':' || n == 3 {
 			break
 		}
+
 		s = s[1:]
 	}
+
 	switch {
 	case n == 1, s != "" && s[0] != '.':
 		return 0, 0, 0, 0, badFormat
@@ -50,6 +55,7 @@ func clockFields(s string, unit byte) (h, m, sec, us int64, p dateProblem) {
 			return 0, 0, 0, 0, p
 		}
 	}
+
 	h, m, sec = parts[0], parts[1], parts[2]
 	if n == 2 && (s != "" || unit == 's') {
 		if h > math.MaxInt32 {
@@ -57,9 +63,11 @@ func clockFields(s string, unit byte) (h, m, sec, us int64, p dateProblem) {
 		}
 		h, m, sec = 0, h, m
 	}
+
 	if m > 59 || sec > 60 || us > MicrosPerSecond {
 		return 0, 0, 0, 0, fieldOverflow
 	}
+
 	return h, m, sec, us, noProblem
 }
 
@@ -68,6 +76,7 @@ func (d *dateDecoder) offset(s string) dateProblem {
 	if s == "" || (s[0] != '+' && s[0] != '-') {
 		return badFormat
 	}
+
 	var m, sec int64
 	h, rest, over := leadingInt(s[1:])
 	over1, over2 := false, false
@@ -82,9 +91,11 @@ func (d *dateDecoder) offset(s string) dateProblem {
 	case rest == "" && len(s) > 3:
 		h, m = h/100, h%100
 	}
+
 	if over1 || over2 || h > 15 || m > 59 || sec > 59 {
 		return zoneOverflow
 	}
+
 	d.east = (h*60+m)*60 + sec
 	if s[0] == '-' {
 		d.east = -d.east
@@ -92,6 +103,7 @@ func (d *dateDecoder) offset(s string) dateProblem {
 	if rest != "" {
 		return badFormat
 	}
+
 	return noProblem
 }
 
@@ -119,14 +131,17 @@ func fraction(s string) (int64, dateProblem) {
 	if s == "." {
 		return 0, noProblem
 	}
+
 	for i := 1; i < len(s); i++ {
 		if !isDigit(s[i]) {
 			return 0, badFormat
 		}
 	}
+
 	f, err := strconv.ParseFloat("0"+s, 64)
 	if err != nil {
 		return 0, badFormat
 	}
+
 	return int64(math.RoundToEven(f * MicrosPerSecond)), noProblem
 }

@@ -32,17 +32,20 @@ func (s *Style) appendDateTime(dst []byte, typ OID, v Value) []byte {
 	case Interval:
 		return s.appendInterval(dst, v.Interval())
 	}
+
 	switch v.num {
 	case TimestampInfinity:
 		return append(dst, "infinity"...)
 	case TimestampNegInfinity:
 		return append(dst, "-infinity"...)
 	}
+
 	us, east, zone := v.num, int64(0), ""
 	if typ == Timestamptz {
 		east, zone = s.zoneAt(us)
 		us += east * MicrosPerSecond
 	}
+
 	days, us := SplitTimestamp(us)
 	var bc bool
 	if s.Dates == "Postgres" {
@@ -51,6 +54,7 @@ func (s *Style) appendDateTime(dst []byte, typ OID, v Value) []byte {
 		dst, bc = s.appendCivil(dst, days, '/')
 		dst = appendClock(append(dst, ' '), us)
 	}
+
 	switch {
 	case typ != Timestamptz:
 	case s.Dates == "ISO":
@@ -58,6 +62,7 @@ func (s *Style) appendDateTime(dst []byte, typ OID, v Value) []byte {
 	default:
 		dst = append(append(dst, ' '), zone[:min(len(zone), maxZoneName)]...)
 	}
+
 	return appendBC(dst, bc)
 }
 
@@ -94,6 +99,7 @@ func (s *Style) appendCivil(dst []byte, days int64, sep byte) ([]byte, bool) {
 	if bc {
 		y = 1 - y
 	}
+
 	first, second := m, d
 	switch s.Dates {
 	case "ISO":
@@ -110,6 +116,7 @@ func (s *Style) appendCivil(dst []byte, days int64, sep byte) ([]byte, bool) {
 			first, second = d, m
 		}
 	}
+
 	dst = appendPadded(dst, first, 2)
 	dst = appendPadded(append(dst, sep), second, 2)
 	return appendPadded(append(dst, sep), y, 4), bc
@@ -122,6 +129,7 @@ func (s *Style) appendTraditional(dst []byte, days, us int64) ([]byte, bool) {
 	if bc {
 		y = 1 - y
 	}
+
 	weekday := days + 6 - floorDiv(days+6, 7)*7
 	dst = append(append(dst, dayNames[weekday]...), ' ')
 	if s.Order == DMY {
@@ -129,6 +137,7 @@ func (s *Style) appendTraditional(dst []byte, days, us int64) ([]byte, bool) {
 	} else {
 		dst = appendPadded(append(append(dst, monthNames[m-1]...), ' '), d, 2)
 	}
+
 	dst = appendClock(append(dst, ' '), us)
 	return appendPadded(append(dst, ' '), y, 4), bc
 }
@@ -151,10 +160,12 @@ func appendFraction(dst []byte, us int64) []byte {
 	if us == 0 {
 		return dst
 	}
+
 	dst = appendPadded(append(dst, '.'), us, 6)
 	for dst[len(dst)-1] == '0' {
 		dst = dst[:len(dst)-1]
 	}
+
 	return dst
 }
 
@@ -164,6 +175,7 @@ func appendZone(dst []byte, east int32) []byte {
 	if east < 0 {
 		sign, east = '-', -east
 	}
+
 	dst = appendPadded(append(dst, sign), int64(east/3600), 2)
 	if east%3600 != 0 {
 		dst = appendPadded(append(dst, ':'), int64(east/60%60), 2)
@@ -171,6 +183,7 @@ func appendZone(dst []byte, east int32) []byte {
 			dst = appendPadded(append(dst, ':'), int64(east%60), 2)
 		}
 	}
+
 	return dst
 }
 

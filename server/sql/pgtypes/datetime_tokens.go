@@ -58,6 +58,7 @@ func tokens(s string) ([]token, bool) {
 		}
 		return r
 	}, s)}
+
 	out := make([]token, 0, 4) // Enough for a timestamp in ISO 8601.
 	size := 0
 	for {
@@ -65,21 +66,26 @@ func tokens(s string) ([]token, bool) {
 		if l.at == len(l.s) {
 			return out, true
 		}
+
 		start, c := l.at, l.peek()
 		var t token
 		switch {
 		case isDigit(c):
 			t.kind = l.digits()
+
 		case c == '.':
 			l.at++
 			l.skip(isDigit)
 			t.kind = numberToken
+
 		case isAlpha(c):
 			t.kind = l.word()
+
 		case c == '+' || c == '-':
 			l.at++
 			l.skip(isSpace)
 			body := l.at
+
 			switch {
 			case isDigit(l.peek()):
 				t.kind = zoneToken
@@ -90,20 +96,26 @@ func tokens(s string) ([]token, bool) {
 			default:
 				return nil, false
 			}
+
 			t.text = string(c) + l.s[body:l.at]
+
 		case c > ' ' && c < 0x7f: // Other punctuation separates tokens.
 			l.at++
 			continue
+
 		default:
 			return nil, false
 		}
+
 		if t.text == "" {
 			t.text = l.s[start:l.at]
 		}
+
 		size += len(t.text) + 1
 		if len(out) == maxTokens || size > maxDateText {
 			return nil, false
 		}
+
 		out = append(out, t)
 	}
 }
@@ -120,11 +132,13 @@ func (l *lexer) digits() tokenKind {
 	default:
 		return numberToken
 	}
+
 	l.at++
 	if !isDigit(l.peek()) { // a month's name
 		l.skip(func(x byte) bool { return isDigit(x) || isAlpha(x) || x == c })
 		return dateToken
 	}
+
 	l.skip(isDigit)
 	if l.peek() == c {
 		l.skip(func(x byte) bool { return isDigit(x) || x == c })
@@ -133,6 +147,7 @@ func (l *lexer) digits() tokenKind {
 	if c == '.' {
 		return numberToken
 	}
+
 	return dateToken
 }
 
@@ -141,6 +156,7 @@ func (l *lexer) digits() tokenKind {
 func (l *lexer) word() tokenKind {
 	start := l.at
 	l.skip(isAlpha)
+
 	switch c := l.peek(); {
 	case c == '-' || c == '/' || c == '.':
 	case c == '+' || isDigit(c):
@@ -150,6 +166,7 @@ func (l *lexer) word() tokenKind {
 	default:
 		return wordToken
 	}
+
 	l.skip(func(c byte) bool { return isDigit(c) || isAlpha(c) || strings.IndexByte("+-/_.:", c) >= 0 })
 	return dateToken
 }
@@ -184,15 +201,19 @@ var dateWords = func() map[string]dateKeyword {
 	for i, name := range strings.Fields("january february march april may june july august september october november december") {
 		m[name], m[name[:3]] = dateKeyword{monthWord, int64(i + 1)}, dateKeyword{monthWord, int64(i + 1)}
 	}
+
 	for i, name := range strings.Fields("sunday monday tuesday wednesday thursday friday saturday") {
 		m[name], m[name[:3]] = dateKeyword{weekdayWord, int64(i)}, dateKeyword{weekdayWord, int64(i)}
 	}
+
 	for _, name := range strings.Fields("now today tomorrow yesterday epoch infinity -infinity +infinity allballs") {
 		m[name] = dateKeyword{kind: reservedWord}
 	}
+
 	for name, unit := range map[string]int64{"d": 'd', "h": 'h', "j": 'j', "jd": 'j', "julian": 'j', "m": 'm', "mm": 'n', "s": 's', "y": 'y', "dow": '?', "doy": '?', "isodow": '?', "isoyear": '?'} {
 		m[name] = dateKeyword{unitWord, unit}
 	}
+
 	return m
 }()
 

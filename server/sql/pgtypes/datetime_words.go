@@ -8,6 +8,7 @@ func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 	if a, ok := timezone.FindAbbreviation(s); ok {
 		return d.abbreviated(i, a)
 	}
+
 	w, ok := dateWord(s)
 	if !ok {
 		z, found := timezone.Lookup(s)
@@ -17,33 +18,43 @@ func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 		d.zone = z
 		return zoneField, noProblem
 	}
+
 	switch w.kind {
 	case reservedWord:
 		return d.reserved(s)
+
 	case monthWord:
 		if d.timeOnly {
 			return 0, badFormat
 		}
+
 		got := monthField
+
 		// An earlier number that was read as the month may actually be the day.
 		if d.seen&monthField != 0 && !d.textMonth && d.seen&dayField == 0 && d.month >= 1 && d.month <= 31 {
 			d.day, got = d.month, dayField
 		}
+
 		d.textMonth, d.month = true, w.value
 		return got, noProblem
+
 	case weekdayWord:
 		if d.timeOnly {
 			return 0, badFormat
 		}
 		return weekdayField, noProblem
+
 	case eraWord:
 		d.bc = w.value == 1
 		return eraField, noProblem
+
 	case halfWord:
 		d.half = w.value
 		return halfField, noProblem
+
 	case unitWord:
 		d.unit = byte(w.value)
+
 	case isoTimeWord:
 		next := i + 1
 		if (!d.timeOnly && d.seen&dateFields != dateFields) || next >= len(d.tokens) {
@@ -53,10 +64,12 @@ func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 			return 0, badFormat
 		}
 		d.unit = 't'
+
 	case summerWord:
 		d.east += w.value
 		return modifierField | summerField, noProblem
 	}
+
 	return 0, noProblem
 }
 
@@ -64,6 +77,7 @@ func (d *dateDecoder) abbreviated(i int, a timezone.Abbreviated) (fieldSet, date
 	if d.timeOnly {
 		d.tokens[i].kind = zoneToken
 	}
+
 	switch {
 	case a.Zone != nil:
 		d.abbreviation = &a
@@ -72,6 +86,7 @@ func (d *dateDecoder) abbreviated(i int, a timezone.Abbreviated) (fieldSet, date
 		d.east = a.East
 		return zoneField | summerField, noProblem
 	}
+
 	d.east = a.East
 	return zoneField, noProblem
 }
@@ -90,13 +105,16 @@ func (d *dateDecoder) reserved(s string) (fieldSet, dateProblem) {
 		d.special = s
 		return reservedField, noProblem
 	}
+
 	if d.st.Now == nil {
 		return 0, badFormat
 	}
+
 	now := d.st.Now()
 	east, _ := d.st.zoneAt(now)
 	days, us := SplitTimestamp(now + east*MicrosPerSecond)
 	shift := map[string]int64{"today": 0, "tomorrow": 1, "yesterday": -1}
+
 	if s == "now" {
 		d.setClock(us)
 		if d.timeOnly {
@@ -106,10 +124,12 @@ func (d *dateDecoder) reserved(s string) (fieldSet, dateProblem) {
 		d.east = east
 		return dateFields | timeFields | zoneField, noProblem
 	}
+
 	n, ok := shift[s]
 	if !ok || d.timeOnly {
 		return 0, badFormat
 	}
+
 	d.year, d.month, d.day = CivilFromDays(days + n)
 	return dateFields, noProblem
 }
@@ -134,6 +154,7 @@ func (d *dateDecoder) finish() dateProblem {
 	if p := d.validDate(); p != noProblem {
 		return p
 	}
+
 	switch {
 	case d.half >= 0 && d.hour > 12:
 		return fieldOverflow
@@ -142,6 +163,7 @@ func (d *dateDecoder) finish() dateProblem {
 	case d.half == 1 && d.hour != 12:
 		d.hour += 12
 	}
+
 	given := d.seen&dateFields == dateFields
 	if d.timeOnly {
 		if d.timeOverflows() {
@@ -153,12 +175,14 @@ func (d *dateDecoder) finish() dateProblem {
 	} else if !given {
 		return badFormat
 	}
+
 	if d.zone == nil && d.abbreviation == nil && d.seen&zoneField != 0 {
 		return noProblem
 	}
 	if d.seen&modifierField != 0 {
 		return badFormat
 	}
+
 	return d.findOffset(given)
 }
 
@@ -169,6 +193,7 @@ func (d *dateDecoder) findOffset(given bool) dateProblem {
 	if zone == nil && d.abbreviation == nil {
 		zone = d.st.Zone
 	}
+
 	if !given {
 		if d.zone != nil {
 			east, ok := timezone.Fixed(d.zone)
@@ -178,22 +203,27 @@ func (d *dateDecoder) findOffset(given bool) dateProblem {
 			d.east = east
 			return noProblem
 		}
+
 		if d.seen&dateFields != 0 {
 			return badFormat
 		}
+
 		var now int64
 		if d.st.Now != nil {
 			now = d.st.ToLocal(d.st.Now())
 		}
+
 		days, _ := SplitTimestamp(now)
 		d.year, d.month, d.day = CivilFromDays(days)
 	}
+
 	local := (DaysFromCivil(d.year, d.month, d.day)-UnixEpochDays)*86400 + (d.hour*60+d.minute)*60 + d.second
 	if d.abbreviation != nil {
 		d.east = d.abbreviation.LocalAt(local)
 	} else {
 		d.east = timezone.LocalOffset(zone, local)
 	}
+
 	return noProblem
 }
 
@@ -213,14 +243,17 @@ func (d *dateDecoder) validDate() dateProblem {
 			return fieldOverflow
 		}
 	}
+
 	if d.seen&yeardayField != 0 {
 		d.year, d.month, d.day = CivilFromDays(DaysFromCivil(d.year, 1, 1) + d.yearday - 1)
 	}
+
 	switch {
 	case d.seen&monthField != 0 && (d.month < 1 || d.month > 12), d.seen&dayField != 0 && (d.day < 1 || d.day > 31):
 		return monthDayOverflow
 	case d.seen&dateFields == dateFields && d.day > DaysInMonth(d.year, d.month):
 		return fieldOverflow
 	}
+
 	return noProblem
 }

@@ -38,6 +38,7 @@ func defined(oid OID) *Type {
 	if base >= domainTypes {
 		t.Kind, t.Category = 'd', 'U'
 	}
+
 	if oid != base {
 		t.Kind, t.Category, t.Len, t.ByVal, t.Storage = 'b', 'A', -1, false, 'x'
 		t.Elem, t.IsArray = base, true
@@ -45,6 +46,7 @@ func defined(oid OID) *Type {
 	} else {
 		t.Array = oid | arrayTypes
 	}
+
 	t.Name = t.Format
 	return t
 }
@@ -62,6 +64,7 @@ func ReplaceMarks(text string, name func(OID) string) string {
 	if !strings.Contains(text, typeMark) {
 		return text
 	}
+
 	var b strings.Builder
 	for {
 		before, after, found := strings.Cut(text, typeMark)
@@ -69,6 +72,7 @@ func ReplaceMarks(text string, name func(OID) string) string {
 		if !found {
 			return b.String()
 		}
+
 		number, rest, closed := strings.Cut(after, typeMark)
 		if oid, err := strconv.ParseUint(number, 10, 32); closed && err == nil {
 			b.WriteString(name(OID(oid)))

@@ -21,12 +21,14 @@ func FoldCitext(typ OID, s string) string {
 	if typ == CitextUnicode {
 		return strings.ToLower(s)
 	}
+
 	b := []byte(s)
 	for i, c := range b {
 		if 'A' <= c && c <= 'Z' {
 			b[i] += 'a' - 'A'
 		}
 	}
+
 	return string(b)
 }
 

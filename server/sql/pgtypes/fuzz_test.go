@@ -13,15 +13,19 @@ func FuzzParseText(f *testing.F) {
 			f.Add(typ, s)
 		}
 	}
+
 	f.Add(Money, "0") // An opaque type.
+
 	f.Fuzz(func(t *testing.T, typ OID, s string) {
 		if len(s) > 500 {
 			return
 		}
+
 		v, err := ParseText(typ, s)
 		if err != nil || v.IsNull() {
 			return
 		}
+
 		text := TextOf(typ, v)
 		again, err := ParseText(typ, text)
 		if err != nil {
@@ -30,10 +34,12 @@ func FuzzParseText(f *testing.F) {
 		if back := TextOf(typ, again); back != text {
 			t.Fatalf("%s: %q came out as %q, then as %q", Format(typ), s, text, back)
 		}
+
 		ordered := IncomparableIn(typ, v) == 0
 		if ordered && (Compare(typ, v, v) != 0 || !bytes.Equal(AppendKey(nil, typ, v), AppendKey(nil, typ, again))) {
 			t.Fatalf("%s: %q is not equal to itself", Format(typ), s)
 		}
+
 		if b, err := AppendBinary(nil, typ, v); err == nil {
 			if _, err := ParseBinary(typ, b); err != nil && bytes.IndexByte([]byte(s), 0) < 0 && isUTF8Type(typ, s) {
 				t.Fatalf("%s: %q in binary is %x, which is not read: %v", Format(typ), s, b, err)
@@ -59,11 +65,13 @@ func FuzzParseBinary(f *testing.F) {
 			}
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, typ OID, b []byte) {
 		v, err := ParseBinary(typ, b)
 		if err != nil || v.IsNull() {
 			return
 		}
+
 		_ = TextOf(typ, v)
 		if _, err := AppendBinary(nil, typ, v); err != nil {
 			t.Fatalf("%s: %x is read and not written: %v", Format(typ), b, err)
@@ -80,6 +88,7 @@ func TestIntegersAllocateNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() { buf = AppendText(buf[:0], Int8, v) }); n != 0 {
 		t.Errorf("%v allocations for the text of an integer", n)
 	}
+
 	if n := testing.AllocsPerRun(100, func() {
 		if _, err := ParseText(Int8, "-1234567890123"); err != nil {
 			t.Fatal(err)

@@ -26,6 +26,7 @@ func newHstore(m *meter.Meter, pairs []hstorePair) Value {
 		m.Tick(meter.Step + min(len(a.key), len(b.key)))
 		return cmp.Or(cmp.Compare(len(a.key), len(b.key)), strings.Compare(a.key, b.key))
 	})
+
 	var out []byte
 	quoted := func(s string) {
 		out = m.Write(out, `"`)
@@ -34,10 +35,12 @@ func newHstore(m *meter.Meter, pairs []hstorePair) Value {
 		}
 		out = m.Write(out, `"`)
 	}
+
 	for i, p := range slices.CompactFunc(pairs, func(a, b hstorePair) bool { return a.key == b.key }) {
 		if i > 0 {
 			out = m.Write(out, ", ")
 		}
+
 		quoted(p.key)
 		out = m.Write(out, "=>")
 		if p.value.IsNull() {
@@ -46,6 +49,7 @@ func newHstore(m *meter.Meter, pairs []hstorePair) Value {
 			quoted(p.value.Text())
 		}
 	}
+
 	return NewText(meter.String(out))
 }
 
@@ -57,10 +61,12 @@ func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 		}
 		return sqlstate.Errorf(sqlstate.SyntaxError, `syntax error in hstore, near "%.1s" at position %d`, rest, len(s)-len(rest))
 	}
+
 	for rest := skipSpaces(m, s); rest != ""; rest = skipSpaces(m, rest) {
 		if rest[0] == '=' {
 			return nil, fail(rest)
 		}
+
 		var key, value string
 		var ok bool
 		if key, rest, ok = cutHstoreString(m, rest, '='); !ok {
@@ -69,6 +75,7 @@ func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 		if rest, ok = strings.CutPrefix(rest, "=>"); !ok {
 			return nil, fail(strings.TrimPrefix(rest, "="))
 		}
+
 		rest = skipSpaces(m, rest)
 		quoted := strings.HasPrefix(rest, `"`)
 		if value, rest, ok = cutHstoreString(m, rest, ','); !ok {
@@ -77,12 +84,15 @@ func hstorePairs(m *meter.Meter, s string) (pairs []hstorePair, err error) {
 		if rest, ok = strings.CutPrefix(rest, ","); !ok && rest != "" {
 			return nil, fail(rest)
 		}
+
 		pair := hstorePair{key, NewText(value)}
 		if !quoted && strings.EqualFold(value, "null") {
 			pair.value = Null()
 		}
+
 		pairs = meter.Append(m, pairs, pair)
 	}
+
 	return pairs, nil
 }
 
@@ -103,8 +113,10 @@ func cutHstoreString(m *meter.Meter, s string, delimiter byte) (text, rest strin
 		case !quoted && i > 0 && (c == delimiter || strings.IndexByte(spaces, c) >= 0):
 			return meter.String(out), skipSpaces(m, s[i:]), true
 		}
+
 		out = meter.Append(m, out, s[i])
 	}
+
 	return meter.String(out), "", !quoted && s != ""
 }
 
@@ -122,6 +134,7 @@ func appendHstoreBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, s str
 	if err != nil {
 		return nil, err
 	}
+
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(pairs)))
 	encode := encoderFor(m, enc)
 	for _, p := range pairs {
@@ -131,6 +144,7 @@ func appendHstoreBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, s str
 			}
 		}
 	}
+
 	return dst, nil
 }
 
@@ -138,6 +152,7 @@ func parseHstoreBinary(m *meter.Meter, enc *charset.Encoding, b []byte) (Value, 
 	if len(b) < 4 {
 		return Null(), tooShort()
 	}
+
 	count, b := binary.BigEndian.Uint32(b), b[4:]
 	decode := func(typ OID, b []byte) (Value, error) { return parseBinary(m, enc, typ, b) }
 	var pairs []hstorePair
@@ -149,15 +164,19 @@ func parseHstoreBinary(m *meter.Meter, enc *charset.Encoding, b []byte) (Value, 
 		if key.IsNull() {
 			return Null(), sqlstate.New(sqlstate.NullValueNotAllowed, "null value not allowed for hstore key")
 		}
+
 		pair := hstorePair{key: key.Text()}
 		if pair.value, b, err = parseSized(Text, rest, decode); err != nil {
 			return Null(), err
 		}
+
 		pairs = meter.Append(m, pairs, pair)
 	}
+
 	if len(b) > 0 {
 		return Null(), ErrBinaryLength
 	}
+
 	return newHstore(m, pairs), nil
 }
 
@@ -170,5 +189,6 @@ func HstoreOf(m *meter.Meter, items []Value) (Value, error) {
 		}
 		pairs = append(pairs, hstorePair{item[0].Text(), item[1]})
 	}
+
 	return newHstore(m, pairs), nil
 }

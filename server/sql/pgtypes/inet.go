@@ -41,6 +41,7 @@ func parseInet(typ OID, s string) (Value, error) {
 		return Null(), sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid cidr value: "%s"`, s).
 			WithDetail("Value has bits set to right of mask.")
 	}
+
 	return NewInet(typ, i), nil
 }
 
@@ -57,6 +58,7 @@ func (i InetValue) Masked(network bool) []byte {
 		}
 		out[at] = b & mask
 	}
+
 	return out
 }
 
@@ -70,6 +72,7 @@ func parseInetText(s string, cidr bool) (InetValue, bool) {
 		}
 		size = n
 	}
+
 	i := InetValue{Bits: size}
 	if strings.Contains(s, ":") {
 		i.Addr = parseIPv6(text)
@@ -78,10 +81,12 @@ func parseInetText(s string, cidr bool) (InetValue, bool) {
 		}
 		return i, i.Addr != nil
 	}
+
 	octets, ok := parseOctets(text)
 	if !ok || size > 32 {
 		return i, false
 	}
+
 	switch {
 	case size >= 0 && !cidr && size/8 > len(octets), size < 0 && !cidr && len(octets) != 4:
 		return i, false
@@ -90,6 +95,7 @@ func parseInetText(s string, cidr bool) (InetValue, bool) {
 	case size < 0:
 		i.Bits = 32
 	}
+
 	i.Addr = append(octets, make([]byte, 4-len(octets))...)
 	return i, true
 }
@@ -111,6 +117,7 @@ func classBits(octets []byte) int {
 	case first >= 128:
 		n = 16
 	}
+
 	return max(n, 8*len(octets))
 }
 
@@ -126,6 +133,7 @@ func shortNumber(s string, limit int) (int, bool) {
 			return 0, false
 		}
 	}
+
 	return n, s != ""
 }
 
@@ -139,6 +147,7 @@ func parseOctets(s string) ([]byte, bool) {
 		}
 		out = append(out, byte(n))
 	}
+
 	return out, true
 }
 
@@ -147,10 +156,12 @@ func parseIPv6(s string) []byte {
 	head, tail, short := strings.Cut(s, "::")
 	front, ok1 := parseGroups(head)
 	back, ok2 := parseGroups(tail)
+
 	gap := 16 - len(front) - len(back)
 	if !ok1 || !ok2 || (short && gap < 2) || (!short && gap != 0) {
 		return nil
 	}
+
 	return append(append(front, make([]byte, gap)...), back...)
 }
 
@@ -159,6 +170,7 @@ func parseGroups(s string) ([]byte, bool) {
 	if s == "" {
 		return nil, true
 	}
+
 	var out []byte
 	parts := strings.Split(s, ":")
 	for i, p := range parts {
@@ -166,12 +178,15 @@ func parseGroups(s string) ([]byte, bool) {
 			v4, ok := parseOctets(p)
 			return append(out, v4...), ok && len(v4) == 4
 		}
+
 		n, err := strconv.ParseUint(p, 16, 16)
 		if err != nil || len(p) > 4 {
 			return nil, false
 		}
+
 		out = append(out, byte(n>>8), byte(n))
 	}
+
 	return out, len(out) <= 16
 }
 
@@ -181,6 +196,7 @@ func (i InetValue) Host() string {
 	if len(i.Addr) == 4 {
 		return octetText(i.Addr)
 	}
+
 	start, length := -1, 1 // A single zero group is not abbreviated.
 	for at := 0; at < 8; at++ {
 		run := 0
@@ -192,6 +208,7 @@ func (i InetValue) Host() string {
 		}
 		at += run
 	}
+
 	var b strings.Builder
 	for at := 0; at < 8; at++ {
 		if at == start {
@@ -202,6 +219,7 @@ func (i InetValue) Host() string {
 				break
 			}
 		}
+
 		if at > 0 {
 			b.WriteString(":")
 		}
@@ -209,8 +227,10 @@ func (i InetValue) Host() string {
 			b.WriteString(octetText(i.Addr[12:]))
 			break
 		}
+
 		b.WriteString(strconv.FormatUint(uint64(i.group(at)), 16))
 	}
+
 	return b.String()
 }
 
@@ -239,11 +259,13 @@ func compareInet(a, b InetValue) int {
 	if c := cmp.Compare(len(a.Addr), len(b.Addr)); c != 0 {
 		return c
 	}
+
 	if n := min(a.Bits, b.Bits); a.Prefix(b, n) == n {
 		if c := cmp.Compare(a.Bits, b.Bits); c != 0 {
 			return c
 		}
 	}
+
 	return bytes.Compare(a.Addr, b.Addr)
 }
 
@@ -271,9 +293,11 @@ func parseInetBinary(typ OID, b []byte) (Value, error) {
 	if len(b) < 4 {
 		return Null(), noByteLeft()
 	}
+
 	invalid := func(what string) error {
 		return sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, `invalid %s in external "%s" value`, what, Format(typ))
 	}
+
 	size := map[byte]int{2: 4, 3: 16}[b[0]]
 	switch {
 	case size == 0:
@@ -287,10 +311,12 @@ func parseInetBinary(typ OID, b []byte) (Value, error) {
 	case len(b) > 4+size:
 		return Null(), ErrBinaryLength
 	}
+
 	i := InetValue{Addr: bytes.Clone(b[4:]), Bits: int(b[1])}
 	if typ == Cidr && !i.isNetwork() {
 		return Null(), sqlstate.New(sqlstate.InvalidBinaryRepresentation, `invalid external "cidr" value`).
 			WithDetail("Value has bits set to right of mask.")
 	}
+
 	return NewInet(typ, i), nil
 }

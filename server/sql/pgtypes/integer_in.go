@@ -15,6 +15,7 @@ func parseInt(s string, bits int, name string) (Value, error) {
 	if n, err := strconv.ParseInt(t, 10, bits); err == nil {
 		return NewInt(n), nil
 	}
+
 	digits, base, rest := scanInteger(t)
 	n, err := strconv.ParseInt(digits, base, bits)
 	switch {
@@ -23,6 +24,7 @@ func parseInt(s string, bits int, name string) (Value, error) {
 	case err != nil || rest != "":
 		return Null(), invalidSyntax(name, s)
 	}
+
 	return NewInt(n), nil
 }
 
@@ -33,12 +35,14 @@ func scanInteger(s string) (digits string, base int, rest string) {
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		out, s = append(out, s[0]), s[1:]
 	}
+
 	base = 10
 	if len(s) > 1 && s[0] == '0' {
 		if i := strings.IndexByte("xXoObB", s[1]); i >= 0 {
 			base, s = [...]int{16, 8, 2}[i/2], s[2:]
 		}
 	}
+
 	for afterDigit := base != 10; s != ""; afterDigit = true {
 		next := s
 		if afterDigit {
@@ -49,6 +53,7 @@ func scanInteger(s string) (digits string, base int, rest string) {
 		}
 		out, s = append(out, next[0]), next[1:]
 	}
+
 	return string(out), base, s
 }
 
@@ -58,6 +63,7 @@ func parseNonDecimal(digits string, base int) (d *apd.Decimal, syntax, overflow 
 	if len(strings.TrimLeft(digits, "+-0")) > maxBits {
 		return nil, true, true
 	}
+
 	n, ok := new(big.Int).SetString(digits, base)
 	if !ok {
 		return nil, false, false
@@ -65,6 +71,7 @@ func parseNonDecimal(digits string, base int) (d *apd.Decimal, syntax, overflow 
 	if n.BitLen() > maxBits {
 		return nil, true, true
 	}
+
 	d, err := NumericCheck(NumericFromBig(n, 0))
 	return d, true, err != nil
 }
@@ -74,11 +81,13 @@ func withoutSeparators(s string) string {
 	if !strings.Contains(s, "_") {
 		return s
 	}
+
 	out := make([]byte, 0, len(s))
 	for i := range len(s) {
 		if s[i] != '_' || i == 0 || i == len(s)-1 || digit(s[i-1]) > 9 || digit(s[i+1]) > 9 {
 			out = append(out, s[i])
 		}
 	}
+
 	return string(out)
 }

@@ -20,6 +20,7 @@ var intervalUnits = func() map[string]intervalUnit {
 			m[n] = u
 		}
 	}
+
 	add(intervalUnit{micros: 1}, "us usec usecs useconds microsecond microseconds microsecon")
 	add(intervalUnit{micros: 1000}, "ms msec msecs mseconds millisecond milliseconds millisecon")
 	add(intervalUnit{micros: MicrosPerSecond}, "s sec secs second seconds")
@@ -32,6 +33,7 @@ var intervalUnits = func() map[string]intervalUnit {
 	add(intervalUnit{years: 10}, "dec decs decade decades")
 	add(intervalUnit{years: 100}, "c cent century centuries")
 	add(intervalUnit{years: 1000}, "mil mils millennium millennia")
+
 	return m
 }()
 
@@ -79,6 +81,7 @@ func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 	if typmod >= 0 {
 		rng = typmod >> 16 & fullRange
 	}
+
 	var sum intervalSum
 	p := badFormat
 	if list, ok := tokens(s); ok {
@@ -88,6 +91,7 @@ func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 		sum = intervalSum{}
 		p = sum.iso(s)
 	}
+
 	switch {
 	case p == fieldOverflow || p == monthDayOverflow:
 		return Null(), sqlstate.Errorf(sqlstate.IntervalFieldOverflow, `interval field value out of range: "%s"`, s)
@@ -97,10 +101,12 @@ func (st *Style) ParseInterval(s string, typmod int32) (Value, error) {
 	case p != noProblem:
 		return Null(), p.err(Interval, s)
 	}
+
 	months := sum.years*12 + sum.months
 	if months != int64(int32(months)) {
 		return Null(), sqlstate.New(sqlstate.DatetimeFieldOverflow, "interval out of range")
 	}
+
 	return FitInterval(NewInterval(IntervalValue{Micros: sum.micros, Days: int32(sum.days), Months: int32(months)}), typmod)
 }
 
@@ -128,10 +134,12 @@ func addMul(to *int64, n, by int64) bool {
 	if n != 0 && (m/n != by || (n == -1 && by == math.MinInt64)) {
 		return false
 	}
+
 	sum := *to + m
 	if (sum > *to) != (m > 0) && m != 0 {
 		return false
 	}
+
 	*to = sum
 	return true
 }
@@ -141,6 +149,7 @@ func (a *intervalSum) addMicros(f float64, unit int64) bool {
 	if f == 0 {
 		return true
 	}
+
 	f *= float64(unit)
 	whole := int64(f)
 	if rest := f - float64(whole); rest > 0.5 {
@@ -148,6 +157,7 @@ func (a *intervalSum) addMicros(f float64, unit int64) bool {
 	} else if rest < -0.5 {
 		whole--
 	}
+
 	return addMul(&a.micros, whole, 1)
 }
 
@@ -162,6 +172,7 @@ func (a *intervalSum) add(n int64, f float64, u intervalUnit) bool {
 	if u.micros == 0 && n != int64(int32(n)) {
 		return false
 	}
+
 	switch {
 	case u.years > 0:
 		return add32(&a.years, n*u.years) && add32(&a.months, int64(math.RoundToEven(f*float64(u.years)*12)))
@@ -172,6 +183,7 @@ func (a *intervalSum) add(n int64, f float64, u intervalUnit) bool {
 	case u.days > 0:
 		return add32(&a.days, n*u.days) && a.addDays(f, u.days)
 	}
+
 	return addMul(&a.micros, n, u.micros) && a.addMicros(f, u.micros)
 }
 
@@ -189,6 +201,7 @@ func lowest(rng int32) intervalUnit {
 	case rng&monthRange != 0:
 		return intervalUnits["month"]
 	}
+
 	return intervalUnits["year"]
 }
 
@@ -199,6 +212,7 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 	for i := 1; negate && i < len(list); i++ {
 		negate = list[i].text[0] != '-' && list[i].text[0] != '+'
 	}
+
 	var unit *intervalUnit
 	var seen, got uint32
 	ago := false
@@ -210,11 +224,13 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 			got = clockBits
 			day := intervalUnits["day"]
 			unit = &day
+
 		case t.kind == wordToken || t.kind == specialToken:
 			if t.text == "ago" {
 				ago = true
 				continue
 			}
+
 			u, ok := intervalUnits[t.text]
 			if !ok && len(t.text) > maxWord {
 				u, ok = intervalUnits[t.text[:maxWord]]
@@ -222,8 +238,10 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 			if !ok {
 				return badFormat
 			}
+
 			unit = &u
 			continue
+
 		default:
 			if unit == nil {
 				u := lowest(rng)
@@ -231,23 +249,28 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 			}
 			got, p = a.number(t.text, unit, negate)
 		}
+
 		if p != noProblem {
 			return p
 		}
 		if seen&got != 0 {
 			return badFormat
 		}
+
 		seen |= got
 	}
+
 	if seen == 0 {
 		return badFormat
 	}
+
 	if ago {
 		if a.micros == math.MinInt64 || a.days == math.MinInt32 || a.months == math.MinInt32 || a.years == math.MinInt32 {
 			return fieldOverflow
 		}
 		a.years, a.months, a.days, a.micros = -a.years, -a.months, -a.days, -a.micros
 	}
+
 	return noProblem
 }
 
@@ -273,6 +296,7 @@ func unitBit(u intervalUnit, fraction bool) uint32 {
 	case MicrosPerHour:
 		return 1 << 4
 	}
+
 	switch u {
 	case intervalUnit{days: 1}:
 		return 1 << 5
@@ -281,6 +305,7 @@ func unitBit(u intervalUnit, fraction bool) uint32 {
 	case intervalUnit{months: 1}:
 		return 1 << 7
 	}
+
 	return 1 << (8 + uint(math.Log10(float64(u.years))))
 }
 
@@ -292,13 +317,16 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 	for digits < len(body) && isDigit(body[digits]) {
 		digits++
 	}
+
 	n, err := strconv.ParseInt("0"+body[:digits], 10, 64)
 	if err != nil {
 		return 0, fieldOverflow
 	}
+
 	rest, f := body[digits:], 0.0
 	switch {
 	case rest == "":
+
 	case rest[0] == '-':
 		m, tail, over := leadingInt(rest[1:])
 		switch {
@@ -307,11 +335,14 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 		case tail != "":
 			return 0, badFormat
 		}
+
 		*unit = intervalUnits["month"]
 		if n > math.MaxInt64/12-1 {
 			return 0, fieldOverflow
 		}
+
 		n = n*12 + m
+
 	case rest[0] == '.':
 		if rest != "." {
 			if strings.Trim(rest[1:], "0123456789") != "" {
@@ -321,12 +352,15 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 				return 0, badFormat
 			}
 		}
+
 	default:
 		return 0, badFormat
 	}
+
 	if minus || negate {
 		n, f = -n, -f
 	}
+
 	u := *unit
 	if !a.add(n, f, u) {
 		return 0, fieldOverflow
@@ -334,6 +368,7 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 	if u.micros == MicrosPerHour { // A number to the left of the hours is a number of days.
 		*unit = intervalUnits["day"]
 	}
+
 	return unitBit(u, f != 0), noProblem
 }
 
@@ -344,10 +379,12 @@ func (a *intervalSum) clock(s string, rng int32, negate bool) dateProblem {
 	if rng == minuteRange|secondRange {
 		unit = 's'
 	}
+
 	h, m, sec, us, p := clockFields(strings.TrimPrefix(body, "+"), unit)
 	if p != noProblem {
 		return p
 	}
+
 	a.micros = us
 	if !addMul(&a.micros, h, MicrosPerHour) || !addMul(&a.micros, m, MicrosPerMinute) || !addMul(&a.micros, sec, MicrosPerSecond) {
 		return fieldOverflow
@@ -355,6 +392,7 @@ func (a *intervalSum) clock(s string, rng int32, negate bool) dateProblem {
 	if minus || (negate && a.micros > 0) {
 		a.micros = -a.micros
 	}
+
 	return noProblem
 }
 
@@ -363,6 +401,7 @@ func FitInterval(v Value, typmod int32) (Value, error) {
 	if typmod < 0 {
 		return v, nil
 	}
+
 	i := v.Interval()
 	rng, precision := typmod>>16&fullRange, typmod&fullPrecision
 	down := func(n int64) { i.Micros = i.Micros / n * n }
@@ -379,17 +418,21 @@ func FitInterval(v Value, typmod int32) (Value, error) {
 	default:
 		i.Micros, i.Days, i.Months = 0, 0, i.Months/12*12
 	}
+
 	if precision < 6 {
 		unit := int64(1)
 		for range 6 - precision {
 			unit *= 10
 		}
+
 		half := unit / 2
 		if i.Micros < 0 {
 			half = -half
 		}
+
 		i.Micros += half
 		down(unit)
 	}
+
 	return NewInterval(i), nil
 }

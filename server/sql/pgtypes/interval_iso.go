@@ -18,6 +18,7 @@ func (a *intervalSum) iso(s string) dateProblem {
 	if len(s) < 2 || s[0] != 'P' {
 		return badFormat
 	}
+
 	s = s[1:]
 	clock, fields := false, false
 	for s != "" {
@@ -25,16 +26,19 @@ func (a *intervalSum) iso(s string) dateProblem {
 			clock, fields, s = true, false, s[1:]
 			continue
 		}
+
 		start := s
 		n, f, rest, p := isoNumber(s)
 		if p != noProblem {
 			return p
 		}
+
 		unit := byte(0)
 		s = rest
 		if s != "" {
 			unit, s = s[0], s[1:]
 		}
+
 		if name, ok := isoUnits[clock][unit]; ok {
 			if !a.add(n, f, intervalUnits[name]) {
 				return fieldOverflow
@@ -42,6 +46,7 @@ func (a *intervalSum) iso(s string) dateProblem {
 			fields = true
 			continue
 		}
+
 		if !fields && (unit == 0 || (unit == 'T' && !clock)) && isoWidth(start) == map[bool]int{false: 8, true: 6}[clock] {
 			if !a.isoPacked(n, f, clock) {
 				return fieldOverflow
@@ -49,11 +54,14 @@ func (a *intervalSum) iso(s string) dateProblem {
 		} else if p := a.isoExtended(n, f, unit, &s, clock, fields, &unit); p != noProblem {
 			return p
 		}
+
 		if unit == 0 {
 			return noProblem
 		}
+
 		clock, fields = true, false // unit is T
 	}
+
 	return noProblem
 }
 
@@ -77,16 +85,19 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 	if fields || (unit != 0 && unit != sep && (unit != 'T' || clock)) {
 		return badFormat
 	}
+
 	for i, name := range names {
 		if !a.add(n, f, intervalUnits[name]) {
 			return fieldOverflow
 		}
+
 		if i > 0 {
 			unit = 0
 			if *s != "" {
 				unit, *s = (*s)[0], (*s)[1:]
 			}
 		}
+
 		*end = unit
 		if unit == 0 || (unit == 'T' && !clock) {
 			return noProblem
@@ -94,12 +105,14 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 		if unit != sep || i == 2 {
 			return badFormat
 		}
+
 		var p dateProblem
 		n, f, *s, p = isoNumber(*s)
 		if p != noProblem {
 			return p
 		}
 	}
+
 	return noProblem
 }
 
@@ -108,13 +121,16 @@ func isoNumber(s string) (n int64, f float64, rest string, p dateProblem) {
 	if s == "" || (!isDigit(s[0]) && s[0] != '-' && s[0] != '.') {
 		return 0, 0, s, badFormat
 	}
+
 	i := 0
 	if s[0] == '-' {
 		i++
 	}
+
 	for i < len(s) && (isDigit(s[i]) || s[i] == '.') {
 		i++
 	}
+
 	if i < len(s) && (s[i] == 'e' || s[i] == 'E') {
 		j := i + 1
 		if j < len(s) && (s[j] == '+' || s[j] == '-') {
@@ -124,6 +140,7 @@ func isoNumber(s string) (n int64, f float64, rest string, p dateProblem) {
 			i = max(start, j) + 1
 		}
 	}
+
 	v, err := strconv.ParseFloat(s[:i], 64)
 	switch {
 	case err != nil && math.IsInf(v, 0), math.Abs(v) > 1e15:
@@ -131,6 +148,7 @@ func isoNumber(s string) (n int64, f float64, rest string, p dateProblem) {
 	case err != nil:
 		return 0, 0, s, badFormat
 	}
+
 	whole := math.Trunc(v)
 	return int64(whole), v - whole, s[i:], noProblem
 }

@@ -26,6 +26,7 @@ func (s *Style) appendInterval(dst []byte, i IntervalValue) []byte {
 	case "postgres_verbose":
 		return appendVerbose(dst, fieldsOf(i))
 	}
+
 	return appendPostgres(dst, i)
 }
 
@@ -33,20 +34,25 @@ func appendISO(dst []byte, f span) []byte {
 	if f == (span{}) {
 		return append(dst, "PT0S"...)
 	}
+
 	field := func(n int64, unit byte) {
 		if n != 0 {
 			dst = append(strconv.AppendInt(dst, n, 10), unit)
 		}
 	}
+
 	dst = append(dst, 'P')
 	field(f.years, 'Y')
 	field(f.months, 'M')
 	field(f.days, 'D')
+
 	if f.hours != 0 || f.minutes != 0 || f.seconds != 0 || f.micros != 0 {
 		dst = append(dst, 'T')
 	}
+
 	field(f.hours, 'H')
 	field(f.minutes, 'M')
+
 	if f.seconds != 0 || f.micros != 0 {
 		if f.seconds < 0 || f.micros < 0 {
 			dst = append(dst, '-')
@@ -54,6 +60,7 @@ func appendISO(dst []byte, f span) []byte {
 		dst = strconv.AppendInt(dst, abs(f.seconds), 10)
 		dst = append(appendFraction(dst, abs(f.micros)), 'S')
 	}
+
 	return dst
 }
 
@@ -64,13 +71,16 @@ func appendSQL(dst []byte, f span) []byte {
 	for _, n := range f.all() {
 		negative, positive = negative || *n < 0, positive || *n > 0
 	}
+
 	yearMonth := f.years != 0 || f.months != 0
 	dayTime := f.days != 0 || f.hours != 0 || f.minutes != 0 || f.seconds != 0 || f.micros != 0
+
 	clock := func() {
 		dst = strconv.AppendInt(dst, abs(f.hours), 10)
 		dst = appendPadded(append(dst, ':'), abs(f.minutes), 2)
 		dst = appendFraction(appendPadded(append(dst, ':'), abs(f.seconds), 2), abs(f.micros))
 	}
+
 	sign := func(minus bool) {
 		dst = append(dst, map[bool]byte{true: '-', false: '+'}[minus])
 	}
@@ -87,6 +97,7 @@ func appendSQL(dst []byte, f span) []byte {
 		clock()
 		return dst
 	}
+
 	if negative {
 		dst = append(dst, '-')
 	}
@@ -97,6 +108,7 @@ func appendSQL(dst []byte, f span) []byte {
 	if f.days != 0 {
 		dst = append(strconv.AppendInt(dst, abs(f.days), 10), ' ')
 	}
+
 	clock()
 	return dst
 }
@@ -115,6 +127,7 @@ func appendVerbose(dst []byte, f span) []byte {
 		case ago:
 			n = -n
 		}
+
 		zero = false
 		dst = strconv.AppendInt(append(dst, ' '), n, 10)
 		dst = append(append(dst, ' '), unit...)
@@ -122,11 +135,13 @@ func appendVerbose(dst []byte, f span) []byte {
 			dst = append(dst, 's')
 		}
 	}
+
 	field(f.years, "year")
 	field(f.months, "mon")
 	field(f.days, "day")
 	field(f.hours, "hour")
 	field(f.minutes, "min")
+
 	if f.seconds != 0 || f.micros != 0 {
 		dst = append(dst, ' ')
 		switch minus := f.seconds < 0 || (f.seconds == 0 && f.micros < 0); {
@@ -135,19 +150,23 @@ func appendVerbose(dst []byte, f span) []byte {
 		case minus && !ago, !minus && ago:
 			dst = append(dst, '-')
 		}
+
 		dst = appendFraction(strconv.AppendInt(dst, abs(f.seconds), 10), abs(f.micros))
 		dst = append(dst, " sec"...)
 		if abs(f.seconds) != 1 || f.micros != 0 {
 			dst = append(dst, 's')
 		}
+
 		zero = false
 	}
+
 	if zero {
 		dst = append(dst, " 0"...)
 	}
 	if ago {
 		dst = append(dst, " ago"...)
 	}
+
 	return dst
 }
 
@@ -172,22 +191,27 @@ func appendPostgres(dst []byte, i IntervalValue) []byte {
 		if negative && n > 0 {
 			dst = append(dst, '+')
 		}
+
 		dst = strconv.AppendInt(dst, n, 10)
 		dst = append(append(dst, ' '), unit...)
 		if n != 1 {
 			dst = append(dst, 's')
 		}
+
 		negative = n < 0
 	}
+
 	field(int64(i.Months/12), "year")
 	field(int64(i.Months%12), "mon")
 	field(int64(i.Days), "day")
+
 	if i.Micros == 0 && len(dst) > start {
 		return dst
 	}
 	if len(dst) > start {
 		dst = append(dst, ' ')
 	}
+
 	us := uint64(i.Micros)
 	if i.Micros < 0 {
 		dst = append(dst, '-')
@@ -195,9 +219,11 @@ func appendPostgres(dst []byte, i IntervalValue) []byte {
 	} else if negative {
 		dst = append(dst, '+')
 	}
+
 	dst = appendPadded(dst, int64(us/MicrosPerHour), 2)
 	rest := int64(us % MicrosPerHour)
 	dst = appendPadded(append(dst, ':'), rest/MicrosPerMinute, 2)
 	dst = appendPadded(append(dst, ':'), rest/MicrosPerSecond%60, 2)
+
 	return appendFraction(dst, rest%MicrosPerSecond)
 }

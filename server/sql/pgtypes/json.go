@@ -30,6 +30,7 @@ func ParseJSONB(m *meter.Meter, s string) (Value, error) {
 	if err != nil {
 		return Null(), err
 	}
+
 	return NewText(meter.String(text)), nil
 }
 
@@ -48,12 +49,14 @@ func parseVersionedBinary(m *meter.Meter, enc *charset.Encoding, typ OID, raw []
 	if len(raw) == 0 {
 		return Null(), ErrBinaryLength
 	}
+
 	if raw[0] != 1 {
 		if typ == jsonpath {
 			return Null(), sqlstate.Errorf(sqlstate.InternalError, "unsupported jsonpath version number: %d", raw[0])
 		}
 		return Null(), sqlstate.Errorf(sqlstate.InternalError, "unsupported jsonb version number %d", raw[0])
 	}
+
 	text, err := validText(m, enc, raw[1:])
 	if err != nil {
 		return Null(), err
@@ -61,6 +64,7 @@ func parseVersionedBinary(m *meter.Meter, enc *charset.Encoding, typ OID, raw []
 	if typ == jsonpath {
 		return parseOpaque(m, typ, text)
 	}
+
 	return ParseJSONB(m, text)
 }
 
@@ -83,6 +87,7 @@ func compareJSONB(m *meter.Meter, a, b string) int {
 		return 0
 	}
 	defer m.Release(m.Mark())
+
 	left, right := jsontree.NewScanner(m, a), jsontree.NewScanner(m, b)
 	x, more := left.Next()
 	y, _ := right.Next()
@@ -92,6 +97,7 @@ func compareJSONB(m *meter.Meter, a, b string) int {
 	case y.Kind == jsontree.Array && y.Items == 0 && x.Kind < jsontree.Array:
 		return 1
 	}
+
 	for more {
 		if c := compareTokens(m, x, y); c != 0 {
 			return c
@@ -99,6 +105,7 @@ func compareJSONB(m *meter.Meter, a, b string) int {
 		x, more = left.Next()
 		y, _ = right.Next()
 	}
+
 	return 0
 }
 
@@ -109,6 +116,7 @@ func compareTokens(m *meter.Meter, a, b jsontree.Token) int {
 		y, _, _ := parseNumeric(b.Text)
 		return CompareNumeric(x, y)
 	}
+
 	return cmp.Or(cmp.Compare(jsonRank[a.Kind], jsonRank[b.Kind]), cmp.Compare(a.Items, b.Items), strings.Compare(a.Text, b.Text))
 }
 

@@ -9,10 +9,12 @@ import (
 func parseLSN(s string) (Value, error) {
 	high, low, _ := strings.Cut(s, "/")
 	h, ok1 := lsnHalf(high)
+
 	l, ok2 := lsnHalf(low)
 	if !ok1 || !ok2 {
 		return Null(), invalidSyntax("pg_lsn", s)
 	}
+
 	return NewInt(int64(h<<32 | l)), nil
 }
 
@@ -22,6 +24,7 @@ func lsnHalf(s string) (uint64, bool) {
 			return 0, false
 		}
 	}
+
 	n, err := strconv.ParseUint(s, 16, 32)
 	return n, err == nil && len(s) <= 8
 }

@@ -15,6 +15,7 @@ func macaddrBytes(s string) []byte {
 	if b, err := hex.DecodeString(strings.Join(groups, "")); err == nil && len(b) >= len(groups) {
 		return b
 	}
+
 	// If each byte is a separate group, it may have a prefix or lack its leading zero.
 	var b []byte
 	for _, group := range groups {
@@ -25,6 +26,7 @@ func macaddrBytes(s string) []byte {
 		}
 		b = append(b, byte(n))
 	}
+
 	return b
 }
 
@@ -37,6 +39,7 @@ func fitMacaddr(typ OID, b []byte) ([]byte, bool) {
 	if len(b) == 6 {
 		b = slices.Concat(b[:3], []byte{0xff, 0xfe}, b[3:])
 	}
+
 	return b, len(b) == 8
 }
 
@@ -58,9 +61,11 @@ func parseMacaddrBinary(typ OID, b []byte) (Value, error) {
 	default:
 		return Null(), sqlstate.New(sqlstate.ProtocolViolation, "no data left in message")
 	}
+
 	var text []byte
 	for i := range b {
 		text = hex.AppendEncode(append(text, ':'), b[i:i+1])
 	}
+
 	return NewText(string(text[1:])), nil
 }

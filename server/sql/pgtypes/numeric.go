@@ -71,6 +71,7 @@ func numericTo(d *apd.Decimal, scale int, round bool) *apd.Decimal {
 	if d.Form != apd.Finite {
 		return d
 	}
+
 	have := NumericScale(d)
 	if scale == have {
 		return d
@@ -82,11 +83,13 @@ func numericTo(d *apd.Decimal, scale int, round bool) *apd.Decimal {
 		// All digits are cut off, and rounding cannot carry.
 		return NumericFromBig(new(big.Int), max(scale, 0))
 	}
+
 	q := divRound(NumericBig(d), Pow10(have-scale), round)
 	if scale < 0 {
 		q.Mul(q, Pow10(-scale))
 		scale = 0
 	}
+
 	return NumericFromBig(q, scale)
 }
 
@@ -121,6 +124,7 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 	case "-infinity", "-inf":
 		return NumericInf(true), true, false
 	}
+
 	if strings.ContainsAny(t, "xXoObB") {
 		digits, base, rest := scanInteger(t)
 		if rest != "" {
@@ -128,12 +132,14 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 		}
 		return parseNonDecimal(digits, base)
 	}
+
 	t = withoutSeparators(t)
 	i, negative := 0, false
 	if i < len(t) && (t[i] == '+' || t[i] == '-') {
 		negative = t[i] == '-'
 		i++
 	}
+
 	digits := make([]byte, 0, len(t))
 	scale, point, seen := 0, false, false
 	for ; i < len(t); i++ {
@@ -148,16 +154,20 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 			point = true
 			continue
 		}
+
 		break
 	}
+
 	if !seen {
 		return nil, false, false
 	}
+
 	exp := 0
 	if i < len(t) {
 		if t[i] != 'e' && t[i] != 'E' {
 			return nil, false, false
 		}
+
 		n, err := strconv.ParseInt(t[i+1:], 10, 64)
 		if err != nil && !isRange(err) {
 			return nil, false, false
@@ -165,8 +175,10 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 		if n >= math.MaxInt32/2 || n <= -math.MaxInt32/2 {
 			return nil, true, true
 		}
+
 		exp = int(n)
 	}
+
 	return assembleNumeric(digits, scale-exp, negative)
 }
 
@@ -174,6 +186,7 @@ func assembleNumeric(digits []byte, scale int, negative bool) (*apd.Decimal, boo
 	for len(digits) > 1 && digits[0] == '0' {
 		digits = digits[1:]
 	}
+
 	zero := len(digits) == 1 && digits[0] == '0'
 	if (!zero && len(digits)-scale > maxNumericWeight) || max(scale, 0) > maxNumericScale {
 		return nil, true, true
@@ -181,6 +194,7 @@ func assembleNumeric(digits []byte, scale int, negative bool) (*apd.Decimal, boo
 	if zero && scale < 0 {
 		scale = 0
 	}
+
 	coeff := parseDigits(digits)
 	if scale < 0 {
 		coeff.Mul(coeff, Pow10(-scale))
@@ -189,6 +203,7 @@ func assembleNumeric(digits []byte, scale int, negative bool) (*apd.Decimal, boo
 	if negative {
 		coeff.Neg(coeff)
 	}
+
 	return NumericFromBig(coeff, scale), true, false
 }
 
@@ -198,6 +213,7 @@ func parseDigits(digits []byte) *big.Int {
 		n, _ := new(big.Int).SetString(string(digits), 10)
 		return n
 	}
+
 	half := len(digits) / 2
 	n := parseDigits(digits[:half])
 	return n.Add(n.Mul(n, Pow10(len(digits)-half)), parseDigits(digits[half:]))
@@ -214,15 +230,19 @@ func appendNumeric(dst []byte, d *apd.Decimal) []byte {
 		}
 		return append(dst, "Infinity"...)
 	}
+
 	if d.Negative && !d.IsZero() {
 		dst = append(dst, '-')
 	}
+
 	start := len(dst)
 	dst = d.Coeff.Append(dst, 10)
+
 	scale := NumericScale(d)
 	if scale == 0 {
 		return dst
 	}
+
 	if n := len(dst) - start; n <= scale { // 0.00x: put zeros in front
 		pad := scale - n + 1
 		dst = append(dst, make([]byte, pad)...)
@@ -231,10 +251,12 @@ func appendNumeric(dst []byte, d *apd.Decimal) []byte {
 			dst[i] = '0'
 		}
 	}
+
 	dst = append(dst, 0)
 	at := len(dst) - 1 - scale
 	copy(dst[at+1:], dst[at:len(dst)-1])
 	dst[at] = '.'
+
 	return dst
 }
 
@@ -256,10 +278,12 @@ func ApplyNumericTypmod(d *apd.Decimal, typmod int32) (*apd.Decimal, error) {
 	if typmod < 4 || d.Form == apd.NaN {
 		return d, nil
 	}
+
 	p, s := NumericTypmod(typmod)
 	if d.Form == apd.Infinite {
 		return nil, numericFieldOverflow(p, s, "A field with precision %d, scale %d cannot hold an infinite value.", p, s)
 	}
+
 	r := NumericRound(d, s)
 	if !r.IsZero() && r.NumDigits()+int64(r.Exponent) > int64(p-s) {
 		limit := "10^" + strconv.Itoa(p-s)
@@ -268,6 +292,7 @@ func ApplyNumericTypmod(d *apd.Decimal, typmod int32) (*apd.Decimal, error) {
 		}
 		return nil, numericFieldOverflow(p, s, "A field with precision %d, scale %d must round to an absolute value less than %s.", p, s, limit)
 	}
+
 	return r, nil
 }
 

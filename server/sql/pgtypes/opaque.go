@@ -22,6 +22,7 @@ func IsOpaque(typ OID) bool {
 		macaddr, macaddr8, Money, XML, Hstore:
 		return true
 	}
+
 	return false
 }
 
@@ -42,6 +43,7 @@ func parseOpaque(m *meter.Meter, typ OID, s string) (Value, error) {
 	if typ == Hstore {
 		return parseHstore(m, s)
 	}
+
 	t, _ := TypeByOID(typ)
 	matches := func(family string) bool {
 		return opaqueShapes()[family].MatchReader(m.Reader(trimSpaces(m, s), meter.Step))
@@ -50,6 +52,7 @@ func parseOpaque(m *meter.Meter, typ OID, s string) (Value, error) {
 	case t.Category == 'G' && !matches("geometry"), strings.HasPrefix(t.Name, "macaddr") && !matches("macaddr"):
 		return Null(), invalidSyntax(t.Name, s)
 	}
+
 	return NewText(s), nil
 }
 
@@ -61,6 +64,7 @@ func OpaqueIn(typ OID) OID {
 	if elem := ElemOf(typ); IsOpaque(elem) {
 		return elem
 	}
+
 	return 0
 }
 
@@ -84,6 +88,7 @@ func appendOpaqueBinary(m *meter.Meter, enc *charset.Encoding, dst []byte, typ O
 	case macaddr, macaddr8:
 		return appendMacaddrBinary(dst, typ, s)
 	}
+
 	return nil, errBinaryFormat(typ)
 }
 
@@ -102,6 +107,7 @@ func IncomparableIn(typ OID, v Value) OID {
 	} else if !v.IsNull() && incomparable(typ) {
 		return typ
 	}
+
 	return 0
 }
 

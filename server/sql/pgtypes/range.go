@@ -34,6 +34,7 @@ func rangeTypeOf(typ OID) rangeType {
 	case 3912, 4535:
 		return rangeType{Date, typ == 4535}
 	}
+
 	return rangeType{}
 }
 
@@ -66,6 +67,7 @@ func (t rangeType) canonical(r bounds) ([]bounds, error) {
 	case isEmpty(order):
 		return nil, nil
 	}
+
 	for i := range r {
 		b := &r[i]
 		if b.value.IsNull() {
@@ -77,9 +79,11 @@ func (t rangeType) canonical(r bounds) ([]bounds, error) {
 			*b = bound{NewInt(b.value.num + 1), i == lower}
 		}
 	}
+
 	if isEmpty(t.gap(r[upper], r[lower])) {
 		return nil, nil
 	}
+
 	return []bounds{r}, nil
 }
 
@@ -94,6 +98,7 @@ func (t rangeType) checkSuccessor(v Value) error {
 	case t.subtype == Date && TextOf(Date, v) == "5874897-12-31":
 		return sqlstate.New(sqlstate.DatetimeFieldOverflow, "date out of range")
 	}
+
 	return nil
 }
 
@@ -130,8 +135,10 @@ func (t rangeType) value(ranges []bounds) Value {
 				continue
 			}
 		}
+
 		merged = append(merged, r)
 	}
+
 	return NewBytes(t.appendText(Default, nil, merged))
 }
 
@@ -153,6 +160,7 @@ func (t rangeType) appendBinary(dst []byte, stored string) ([]byte, error) {
 	case len(ranges) == 0:
 		return append(dst, rangeEmpty), nil
 	}
+
 	for _, r := range ranges {
 		data := []byte{0}
 		for i, b := range r {
@@ -165,11 +173,14 @@ func (t rangeType) appendBinary(dst []byte, stored string) ([]byte, error) {
 				return nil, err
 			}
 		}
+
 		if t.multi {
 			dst = binary.BigEndian.AppendUint32(dst, uint32(len(data)))
 		}
+
 		dst = append(dst, data...)
 	}
+
 	return dst, nil
 }
 
@@ -181,6 +192,7 @@ func (t rangeType) parseBinary(b []byte) (Value, error) {
 	if len(b) < 4 {
 		return Null(), tooShort()
 	}
+
 	count, b := binary.BigEndian.Uint32(b), b[4:]
 	var ranges []bounds
 	for range count {
@@ -194,6 +206,7 @@ func (t rangeType) parseBinary(b []byte) (Value, error) {
 			return Null(), err
 		}
 	}
+
 	return t.value(ranges), checkMessageEnd(b)
 }
 
@@ -201,10 +214,12 @@ func (t rangeType) parseOneBinary(b []byte) (ranges []bounds, err error) {
 	if len(b) == 0 {
 		return nil, sqlstate.New(sqlstate.ProtocolViolation, "no data left in message")
 	}
+
 	flags, b := b[0], b[1:]
 	if flags&rangeEmpty != 0 {
 		return nil, checkMessageEnd(b)
 	}
+
 	var r bounds
 	for i := range r {
 		r[i].inclusive = flags&(lowerInclusive<<i) != 0
@@ -214,9 +229,11 @@ func (t rangeType) parseOneBinary(b []byte) (ranges []bounds, err error) {
 			}
 		}
 	}
+
 	if err := checkMessageEnd(b); err != nil {
 		return nil, err
 	}
+
 	return t.canonical(r)
 }
 

@@ -17,16 +17,19 @@ func (t rangeType) parse(st *Style, s string) ([]bounds, error) {
 	if !t.multi {
 		return t.parseOne(st, s)
 	}
+
 	fail := func(rest, detail string) ([]bounds, error) {
 		if rest == "" {
 			detail = "Unexpected end of input."
 		}
 		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed multirange literal: "%s"`, s).WithDetail("%s", detail)
 	}
+
 	rest, ok := cutToken(s, "{")
 	if !ok {
 		return fail("{", "Missing left brace.")
 	}
+
 	var ranges []bounds
 	for more := !strings.HasPrefix(rest, "}"); more; rest, more = cutToken(rest, ",") {
 		if rest, ok = cutToken(rest, "empty"); ok {
@@ -35,22 +38,27 @@ func (t rangeType) parse(st *Style, s string) ([]bounds, error) {
 		if strings.IndexAny(rest, "[(") != 0 {
 			return fail(rest, "Expected range start.")
 		}
+
 		_, after, ok := cutQuoted(rest, "])")
 		if !ok {
 			return fail("", "")
 		}
+
 		one, err := t.parseOne(st, rest[:len(rest)-len(after)+1])
 		if err != nil {
 			return nil, err
 		}
+
 		ranges, rest = append(ranges, one...), after[1:]
 	}
+
 	if rest, ok = cutToken(rest, "}"); !ok {
 		return fail(rest, "Expected comma or end of multirange.")
 	}
 	if rest != "" {
 		return fail(rest, "Junk after closing right brace.")
 	}
+
 	return ranges, nil
 }
 
@@ -58,6 +66,7 @@ func (t rangeType) parseOne(st *Style, s string) ([]bounds, error) {
 	fail := func(detail string) ([]bounds, error) {
 		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `malformed range literal: "%s"`, s).WithDetail("%s", detail)
 	}
+
 	rest, empty := cutToken(s, "empty")
 	switch {
 	case empty && rest == "":
@@ -67,6 +76,7 @@ func (t rangeType) parseOne(st *Style, s string) ([]bounds, error) {
 	case strings.IndexAny(rest, "[(") != 0:
 		return fail("Missing left parenthesis or bracket.")
 	}
+
 	r := bounds{lower: {inclusive: rest[0] == '['}}
 	for i := range r {
 		text, after, ok := cutQuoted(rest[1:], ",])")
@@ -80,12 +90,15 @@ func (t rangeType) parseOne(st *Style, s string) ([]bounds, error) {
 		case len(after) < len(rest)-1:
 			r[i].value = NewText(text)
 		}
+
 		rest = after
 	}
+
 	r[upper].inclusive = rest[0] == ']'
 	if strings.TrimLeft(rest[1:], spaces) != "" {
 		return fail("Junk after right parenthesis or bracket.")
 	}
+
 	for i, b := range r {
 		if !b.value.IsNull() {
 			var err error
@@ -94,6 +107,7 @@ func (t rangeType) parseOne(st *Style, s string) ([]bounds, error) {
 			}
 		}
 	}
+
 	return t.canonical(r)
 }
 
@@ -124,6 +138,7 @@ func cutQuoted(s, delimiters string) (text, rest string, found bool) {
 			out = append(out, c)
 		}
 	}
+
 	return "", "", false
 }
 
@@ -142,6 +157,7 @@ func (t rangeType) appendText(st *Style, dst []byte, ranges []bounds) []byte {
 	} else if len(ranges) == 0 {
 		return append(dst, "empty"...)
 	}
+
 	appendBound := func(b bound) {
 		// The text of a number, a date or a timestamp has no other characters that need quotes.
 		if text := st.TextOf(t.subtype, b.value); strings.Contains(text, " ") {
@@ -150,6 +166,7 @@ func (t rangeType) appendText(st *Style, dst []byte, ranges []bounds) []byte {
 			dst = append(dst, text...)
 		}
 	}
+
 	for i, r := range ranges {
 		if i > 0 {
 			dst = append(dst, ',')
@@ -160,8 +177,10 @@ func (t rangeType) appendText(st *Style, dst []byte, ranges []bounds) []byte {
 		appendBound(r[upper])
 		dst = append(dst, ")]"[NewBool(r[upper].inclusive).num])
 	}
+
 	if t.multi {
 		dst = append(dst, '}')
 	}
+
 	return dst
 }

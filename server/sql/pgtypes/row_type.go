@@ -24,6 +24,7 @@ func rowArrayOffset(oid OID) OID {
 	case oid >= temporaryRowTypes && oid < temporaryRowTypes+2*arrayTypes:
 		return arrayTypes
 	}
+
 	return 0
 }
 
@@ -42,6 +43,7 @@ func tableRow(oid OID) *Type {
 		t.Kind, t.Category, t.Elem, t.IsArray, t.Array = 'b', 'A', row, true, 0
 		t.Format += "[]"
 	}
+
 	t.Name = t.Format
 	return t
 }
@@ -51,14 +53,17 @@ func ParseRow(text string, n int) ([]Value, error) {
 	if len(text) > meter.MaxUnmetered {
 		return nil, meter.TooLong("record literal", len(text))
 	}
+
 	malformed := func(detail string) ([]Value, error) {
 		return nil, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "malformed record literal: \"%s\"", text).WithDetail("%s", detail)
 	}
+
 	const spaces = " \t\n\r\v\f"
 	rest, ok := strings.CutPrefix(strings.TrimLeft(text, spaces), "(")
 	if !ok {
 		return malformed("Missing left parenthesis.")
 	}
+
 	fields := make([]Value, n)
 	for i := range fields {
 		if i > 0 {
@@ -66,17 +71,20 @@ func ParseRow(text string, n int) ([]Value, error) {
 				return malformed("Too few columns.")
 			}
 		}
+
 		fields[i], rest = cutRowField(rest)
 		if rest == "" {
 			return malformed("Unexpected end of input.")
 		}
 	}
+
 	if rest, ok = strings.CutPrefix(rest, ")"); !ok {
 		return malformed("Too many columns.")
 	}
 	if strings.Trim(rest, spaces) != "" {
 		return malformed("Junk after right parenthesis.")
 	}
+
 	return fields, nil
 }
 
@@ -100,5 +108,6 @@ func cutRowField(text string) (field Value, rest string) {
 			b = append(b, c)
 		}
 	}
+
 	return field, ""
 }

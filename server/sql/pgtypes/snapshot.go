@@ -30,20 +30,25 @@ func (s Snapshot) String() string {
 func ParseSnapshot(typ, text string) (Snapshot, error) {
 	var s Snapshot
 	bad := invalidSyntax(typ, text)
+
 	edges := strings.SplitN(text, ":", 3)
 	if len(edges) != 3 {
 		return s, bad
 	}
+
 	var okMin, okMax bool
 	s.Min, okMin = snapshotID(edges[0])
+
 	s.Max, okMax = snapshotID(edges[1])
 	if !okMin || !okMax || s.Min == 0 || s.Max < s.Min {
 		return s, bad
 	}
+
 	list := strings.TrimSuffix(edges[2], ",")
 	if edges[2] == "" {
 		return s, nil
 	}
+
 	last := uint64(0)
 	for _, one := range strings.Split(list, ",") {
 		id, ok := snapshotID(one)
@@ -55,6 +60,7 @@ func ParseSnapshot(typ, text string) (Snapshot, error) {
 		}
 		last = id
 	}
+
 	return s, nil
 }
 
@@ -72,11 +78,13 @@ func (s Snapshot) Visible(id uint64) bool {
 	if id >= s.Max {
 		return false
 	}
+
 	for _, r := range s.Running {
 		if r == id {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -95,6 +103,7 @@ func parseSnapshotBinary(b []byte) (Value, error) {
 	if len(b) < 4 {
 		return Null(), tooShort()
 	}
+
 	bad := sqlstate.New(sqlstate.InvalidBinaryRepresentation, "invalid external pg_snapshot data")
 	running := int64(int32(binary.BigEndian.Uint32(b)))
 	switch size := 20 + 8*running; {
@@ -105,14 +114,17 @@ func parseSnapshotBinary(b []byte) (Value, error) {
 	case int64(len(b)) > size:
 		return Null(), ErrBinaryLength
 	}
+
 	var ids []uint64
 	for b = b[4:]; len(b) > 0; b = b[8:] {
 		ids = append(ids, binary.BigEndian.Uint64(b))
 	}
+
 	// The text parser checks the order of the IDs and removes duplicates.
 	s, err := ParseSnapshot("pg_snapshot", Snapshot{Min: ids[0], Max: ids[1], Running: ids[2:]}.String())
 	if err != nil {
 		return Null(), bad
 	}
+
 	return NewText(s.String()), nil
 }

@@ -36,12 +36,14 @@ func AppendStored(m *meter.Meter, dst []byte, typ OID, v Value) ([]byte, error) 
 	if storedAsText(typ) {
 		return m.Write(dst, v.Text()), nil
 	}
+
 	if a := v.Array(); a != nil {
 		return appendArrayBinary(dst, a, func(dst []byte, typ OID, v Value) ([]byte, error) {
 			m.Tick(meter.Step + v.Size())
 			return AppendStored(m, meter.Reserve(m, dst, fixedSize(typ)), typ, v)
 		})
 	}
+
 	return appendBinary(m, nil, dst, typ, v)
 }
 
@@ -62,6 +64,7 @@ func ParseStored(m *meter.Meter, typ OID, b []byte) (Value, error) {
 			return ParseStored(m, typ, b)
 		})
 	}
+
 	return ParseBinary(typ, b)
 }
 
@@ -78,6 +81,7 @@ func ParsedSize(typ OID, b []byte) int {
 		}
 		data -= length * elements
 	}
+
 	switch {
 	case elem == Bit || elem == Varbit:
 		data *= 8
@@ -88,6 +92,7 @@ func ParsedSize(typ OID, b []byte) int {
 	case fixedSize(elem) > 0 && elem != UUID && elem != Char:
 		data = 0
 	}
+
 	return elements*valueSize + data
 }
 
@@ -98,6 +103,7 @@ func StoredSize(v Value) int {
 	if a == nil {
 		return fixed + v.Size()
 	}
+
 	size, n := fixed+8*len(a.Dims), len(a.Elems)
 	if width := fixedSize(a.Elem); width > 0 && a.Elem != TID {
 		return size + n*(length+width)
@@ -105,5 +111,6 @@ func StoredSize(v Value) int {
 	if a.Elem == Numeric {
 		size += 10 * n // The header, and a partly used digit.
 	}
+
 	return size + v.Size() - n*(valueSize-length)
 }

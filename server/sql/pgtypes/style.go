@@ -56,6 +56,7 @@ func ParseDateStyle(s string) (dates string, order DateOrder) {
 	case "YMD":
 		order = YMD
 	}
+
 	return dates, order
 }
 
@@ -72,14 +73,17 @@ func ParseText(typ OID, s string) (Value, error) { return Default.ParseText(typ,
 func (s *Style) XMLSchema(typ OID, v Value) string {
 	iso := *s
 	iso.Dates = "ISO"
+
 	text := iso.TextOf(typ, v)
 	if typ == Date || len(text) < 11 || text[len(text)-1] == 'y' { // infinity
 		return text
 	}
+
 	text = strings.Replace(text, " ", "T", 1)
 	if typ != Timestamptz {
 		return text
 	}
+
 	body, era, bc := strings.Cut(text, " ")
 	if body[len(body)-3] == '+' || body[len(body)-3] == '-' {
 		body += ":00"
@@ -87,5 +91,6 @@ func (s *Style) XMLSchema(typ OID, v Value) string {
 	if bc {
 		body += " " + era
 	}
+
 	return body
 }

@@ -22,6 +22,7 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 	if len(s) > meter.MaxUnmetered && !hasLargeValues(typ) {
 		return Null(), meter.TooLong("input for type "+Format(typ), len(s))
 	}
+
 	switch typ {
 	case Int8:
 		return parseInt(s, 64, "bigint")
@@ -65,6 +66,7 @@ func (st *Style) ParseText(typ OID, s string) (Value, error) {
 	case Date, Time, Timetz, Timestamp, Timestamptz, Interval:
 		return st.parseDateTime(typ, s)
 	}
+
 	return st.parseOther(typ, s)
 }
 
@@ -77,6 +79,7 @@ func hasLargeValues(typ OID) bool {
 	case Int2Vector, OidVector:
 		return false
 	}
+
 	return ElemOf(typ) != 0 || (IsOpaque(typ) && rangeTypeOf(typ).subtype == 0)
 }
 
@@ -85,6 +88,7 @@ func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
 	m := st.meter()
 	defer m.Release(m.Mark())
 	defer meter.Catch(&err)
+
 	switch typ {
 	case Bytea:
 		return ParseBytea(m, s)
@@ -109,6 +113,7 @@ func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
 	case OidVector:
 		return parseVector(Oid, s)
 	}
+
 	if t := rangeTypeOf(typ); t.subtype != 0 {
 		return t.parseText(st, s)
 	}
@@ -124,6 +129,7 @@ func (st *Style) parseOther(typ OID, s string) (_ Value, err error) {
 	if t, ok := TypeByOID(typ); ok && t.Kind == 'p' {
 		return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot accept a value of type %s", t.Name)
 	}
+
 	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "input of type %s is not supported", Format(typ))
 }
 
@@ -144,18 +150,22 @@ func parseOID(typ OID, s string) (Value, error) {
 	if typ == XID || typ == CID {
 		return NewInt(int64(uint32(strtoul(s)))), nil
 	}
+
 	body, negative := t, false
 	if body != "" && (body[0] == '-' || body[0] == '+') {
 		negative = body[0] == '-'
 		body = body[1:]
 	}
+
 	n := 0
 	for n < len(body) && body[n] >= '0' && body[n] <= '9' {
 		n++
 	}
+
 	if n == 0 {
 		return Null(), invalidSyntax(name, s)
 	}
+
 	v, err := strconv.ParseUint(body[:n], 10, 64)
 	if isRange(err) {
 		return Null(), outOfRange(name, s)
@@ -166,10 +176,12 @@ func parseOID(typ OID, s string) (Value, error) {
 	if negative {
 		v = -v
 	}
+
 	// Accept both an unsigned 32-bit number and a sign-extended negative one.
 	if v != uint64(uint32(v)) && int64(v) != int64(int32(v)) {
 		return Null(), outOfRange(name, s)
 	}
+
 	return NewInt(int64(uint32(v))), nil
 }
 
@@ -185,6 +197,7 @@ func strtoul(s string) uint64 {
 	if negative || strings.HasPrefix(t, "+") {
 		t = t[1:]
 	}
+
 	base := uint64(10)
 	switch {
 	case len(t) > 2 && t[0] == '0' && t[1]|0x20 == 'x' && digit(t[2]) < 16:
@@ -192,6 +205,7 @@ func strtoul(s string) uint64 {
 	case strings.HasPrefix(t, "0"):
 		base = 8
 	}
+
 	var v uint64
 	for i := 0; i < len(t) && digit(t[i]) < base; i++ {
 		high, low := bits.Mul64(v, base)
@@ -201,9 +215,11 @@ func strtoul(s string) uint64 {
 		}
 		v = sum
 	}
+
 	if negative {
 		return -v
 	}
+
 	return v
 }
 
@@ -215,6 +231,7 @@ func digit(c byte) uint64 {
 	case c|0x20 >= 'a' && c|0x20 <= 'f':
 		return uint64(c|0x20-'a') + 10
 	}
+
 	return 99
 }
 
@@ -223,6 +240,7 @@ func ParseReg(typ OID, s string) (Value, error) {
 	if s == "-" {
 		return NewReg(0, ""), nil
 	}
+
 	if IsRegNumber(s) {
 		v, err := parseOID(Oid, s)
 		if err != nil {
@@ -230,6 +248,7 @@ func ParseReg(typ OID, s string) (Value, error) {
 		}
 		return NewReg(v.OID(), ""), nil
 	}
+
 	return Null(), sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot convert a name to type %s without access to the catalog", Format(typ))
 }
 
@@ -250,12 +269,14 @@ func ParseBoolText(s string) (value, ok bool) {
 	if t == "" {
 		return false, false
 	}
+
 	switch {
 	case strings.HasPrefix("true", t), strings.HasPrefix("yes", t), t == "on", t == "1":
 		return true, true
 	case strings.HasPrefix("false", t), strings.HasPrefix("no", t), t == "of", t == "off", t == "0":
 		return false, true
 	}
+
 	return false, false
 }
 
@@ -277,14 +298,17 @@ func parseFloat(s string, bits int, name string) (Value, error) {
 	case "-infinity", "-inf":
 		return NewFloat(math.Inf(-1)), nil
 	}
+
 	// Go also takes underscores (in base prefixes only) and hexadecimal, as C does.
 	if t == "" || strings.ContainsAny(t, "_iInN") {
 		return Null(), invalidSyntax(name, s)
 	}
+
 	// C accepts hexadecimal without an exponent, but Go does not.
 	if h := strings.ToLower(strings.TrimLeft(t, "+-")); strings.HasPrefix(h, "0x") && !strings.Contains(h, "p") {
 		t += "p0"
 	}
+
 	f, err := strconv.ParseFloat(t, bits)
 	switch {
 	case isRange(err), err == nil && f == 0 && strings.ContainsAny(mantissa(t), "123456789"):
@@ -292,6 +316,7 @@ func parseFloat(s string, bits int, name string) (Value, error) {
 	case err != nil:
 		return Null(), invalidSyntax(name, s)
 	}
+
 	return NewFloat(f), nil
 }
 
@@ -307,10 +332,12 @@ func ClipName(s string) string {
 	if len(s) <= 63 {
 		return s
 	}
+
 	n := 63
 	for n > 0 && !utf8.RuneStart(s[n]) {
 		n--
 	}
+
 	return s[:n]
 }
 
@@ -319,6 +346,7 @@ func ParseBytea(m *meter.Meter, s string) (Value, error) {
 	if strings.HasPrefix(s, `\x`) {
 		return ParseHex(m, s[2:])
 	}
+
 	out := meter.Reserve[byte](m, nil, len(s))
 	for i := 0; i < len(s); i++ {
 		m.Tick(1)
@@ -335,6 +363,7 @@ func ParseBytea(m *meter.Meter, s string) (Value, error) {
 			return Null(), sqlstate.New(sqlstate.InvalidTextRepresentation, "invalid input syntax for type bytea")
 		}
 	}
+
 	return NewText(meter.String(out)), nil
 }
 
@@ -357,9 +386,11 @@ func ParseHex(m *meter.Meter, s string) (Value, error) {
 			out, half = append(out, byte(digit(c))<<4), true
 		}
 	}
+
 	if half {
 		return Null(), sqlstate.New(sqlstate.InvalidParameterValue, "invalid hexadecimal data: odd number of digits")
 	}
+
 	return NewText(meter.String(out)), nil
 }
 
@@ -395,6 +426,7 @@ func parseUUID(s string) (Value, error) {
 		}
 		t = t[1 : len(t)-1]
 	}
+
 	var raw [16]byte
 	n := 0
 	for i := 0; i < len(t); {
@@ -404,13 +436,16 @@ func parseUUID(s string) (Value, error) {
 		if _, err := hex.Decode(raw[n:n+1], []byte(t[i:i+2])); err != nil {
 			return Null(), invalidSyntax("uuid", s)
 		}
+
 		n, i = n+1, i+2
 		if i < len(t) && t[i] == '-' && n%2 == 0 && n < 16 {
 			i++
 		}
 	}
+
 	if n != 16 {
 		return Null(), invalidSyntax("uuid", s)
 	}
+
 	return NewBytes(raw[:]), nil
 }

@@ -17,6 +17,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	if v.IsNull() {
 		return dst
 	}
+
 	switch typ {
 	case Int8, Int4, Int2, Oid, XID, CID:
 		return strconv.AppendInt(dst, v.num, 10)
@@ -45,6 +46,7 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 	case Date, Time, Timetz, Timestamp, Timestamptz, Interval:
 		return s.appendDateTime(dst, typ, v)
 	}
+
 	if IsReg(typ) {
 		if v.Text() != "" {
 			return append(dst, v.Text()...)
@@ -54,12 +56,14 @@ func (s *Style) AppendText(dst []byte, typ OID, v Value) []byte {
 		}
 		return strconv.AppendInt(dst, v.num, 10)
 	}
+
 	if v.Depth() > 0 {
 		return s.appendLarge(dst, typ, v)
 	}
 	if isDateTimeRange(typ) {
 		return rangeTypeOf(typ).appendInStyle(s, dst, v.Text())
 	}
+
 	return append(dst, v.Text()...)
 }
 
@@ -107,6 +111,7 @@ func (s *Style) appendPart(m *meter.Meter, dst []byte, typ OID, v Value) []byte 
 		}
 		return dst
 	}
+
 	m.Tick(meter.Step + v.Size())
 	return s.AppendText(meter.Reserve(m, dst, scalarText+v.Size()), typ, v)
 }
@@ -126,6 +131,7 @@ func appendEscaped(dst []byte, raw string) []byte {
 			dst = append(dst, c)
 		}
 	}
+
 	return dst
 }
 
@@ -134,10 +140,12 @@ func (s *Style) appendFloat(dst []byte, f float64, bits int) []byte {
 	if s.FloatDigits > 0 || math.IsNaN(f) || math.IsInf(f, 0) || f == 0 {
 		return appendFloat(dst, f, bits)
 	}
+
 	digits := 15
 	if bits == 32 {
 		digits = 6
 	}
+
 	return appendG(dst, f, max(1, digits+s.FloatDigits))
 }
 
@@ -152,10 +160,12 @@ func appendG(dst []byte, f float64, digits int) []byte {
 		}
 		return append(append(append(dst, mantissa...), 'e'), power...)
 	}
+
 	plain := strconv.FormatFloat(f, 'f', digits-1-exp, 64)
 	if strings.Contains(plain, ".") {
 		plain = strings.TrimRight(strings.TrimRight(plain, "0"), ".")
 	}
+
 	return append(dst, plain...)
 }
 
@@ -176,10 +186,12 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 		}
 		return append(dst, '0')
 	}
+
 	limit := 15
 	if bits == 32 {
 		limit = 6
 	}
+
 	var buf [32]byte
 	e := shortest(buf[:0], f, bits)
 	exp := 0
@@ -189,9 +201,11 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 			break
 		}
 	}
+
 	if exp < -4 || exp >= limit {
 		return append(dst, e...)
 	}
+
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
 }
 
@@ -206,10 +220,12 @@ func shortest(buf []byte, f float64, bits int) []byte {
 	if size := math.Abs(f); size < float64(integers) || size > 1e40 {
 		return e
 	}
+
 	point := bytes.IndexByte(e, '.')
 	for digits := bytes.IndexByte(e, 'e') - max(point, 0); halfway(string(e), f, bits); digits++ {
 		e = strconv.AppendFloat(buf, f, 'e', digits, bits)
 	}
+
 	return e
 }
 
@@ -220,6 +236,7 @@ func halfway(text string, f float64, bits int) bool {
 	if err != nil {
 		return false
 	}
+
 	up := math.Inf(x.Cmp(big.NewFloat(f)))
 	next := math.Nextafter(f, up)
 	if bits == 32 {
@@ -228,6 +245,7 @@ func halfway(text string, f float64, bits int) bool {
 	if math.IsInf(next, 0) {
 		return false
 	}
+
 	sum := new(big.Float).SetPrec(exact).Add(big.NewFloat(f), big.NewFloat(next))
 	return x.Add(x, x).Cmp(sum) == 0
 }
@@ -239,5 +257,6 @@ func appendUUID(dst []byte, raw string) []byte {
 		}
 		dst = append(dst, "0123456789abcdef"[raw[i]>>4], "0123456789abcdef"[raw[i]&15])
 	}
+
 	return dst
 }

@@ -16,9 +16,11 @@ func parseTID(s string) (Value, error) {
 	inside, _, closed := strings.Cut(inside, ")")
 	first, second, _ := strings.Cut(inside, ",")
 	page, noPage := strconv.ParseUint(strings.TrimLeft(first, " "), 10, 32)
+
 	line, noLine := strconv.ParseUint(strings.TrimLeft(second, " "), 10, 16)
 	if !closed || noPage != nil || noLine != nil {
 		return Null(), invalidSyntax("tid", s)
 	}
+
 	return NewTID(uint32(page), uint16(line)), nil
 }

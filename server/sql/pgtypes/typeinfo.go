@@ -55,9 +55,11 @@ var typesOnce = sync.OnceValue(func() *typeTable {
 			Align: f[10][0], Storage: f[11][0], IsArray: f[12] == "t", Format: f[13],
 			Schema: f[14], Base: atoi(f[15]), BaseTypmod: int32(atoi(f[16])), Relation: atoi(f[17]),
 		}
+
 		t.byOID[typ.OID], t.byName[typ.Schema+"."+typ.Name] = typ, typ
 		t.all = append(t.all, typ)
 	}
+
 	t.addExtensionType(Hstore, "hstore", 'U')
 	t.addExtensionType(Citext, "citext", 'S')
 	t.addExtensionType(CitextUnicode, "citext", 'S')
@@ -82,6 +84,7 @@ func TypeByOID(oid OID) (*Type, bool) {
 	if rowArrayOffset(oid) != 0 {
 		return tableRow(oid), true
 	}
+
 	t, ok := typesOnce().byOID[oid]
 	return t, ok
 }
@@ -120,6 +123,7 @@ func Format(oid OID) string {
 	if t, ok := TypeByOID(oid); ok {
 		return t.Format
 	}
+
 	return "???"
 }
 
@@ -131,9 +135,11 @@ func ElemOf(oid OID) OID {
 		}
 		return oid &^ arrayTypes
 	}
+
 	if t, ok := TypeByOID(oid); ok && t.IsArray {
 		return t.Elem
 	}
+
 	return 0
 }
 
@@ -179,6 +185,7 @@ func FormatTypmod(oid OID, typmod int32) string {
 	if e := ElemOf(oid); e != 0 && oid != Int2Vector && oid != OidVector {
 		base, suffix = e, "[]"
 	}
+
 	name := Format(base)
 	if typmod < 0 {
 		// In SQL, these types default to length 1, so use the alternative names that imply no length.
@@ -190,6 +197,7 @@ func FormatTypmod(oid OID, typmod int32) string {
 		}
 		return name + suffix
 	}
+
 	mod := int(typmod)
 	switch base {
 	case Varchar, BPChar:
@@ -199,13 +207,17 @@ func FormatTypmod(oid OID, typmod int32) string {
 		if base == BPChar && mod < 4 {
 			name = "bpchar"
 		}
+
 	case Numeric:
 		p, s := NumericTypmod(typmod)
 		name += "(" + strconv.Itoa(p) + "," + strconv.Itoa(s) + ")"
+
 	case Time, Timestamp:
 		name = strings.Replace(name, " without", "("+strconv.Itoa(mod)+") without", 1)
+
 	case Timetz, Timestamptz:
 		name = strings.Replace(name, " with", "("+strconv.Itoa(mod)+") with", 1)
+
 	case Interval:
 		if fields, _ := IntervalRange(typmod >> 16 & fullRange); fields != "" {
 			name += " " + fields
@@ -213,8 +225,10 @@ func FormatTypmod(oid OID, typmod int32) string {
 		if precision := typmod & fullPrecision; precision != fullPrecision {
 			name += "(" + strconv.Itoa(int(precision)) + ")"
 		}
+
 	case Bit, Varbit:
 		name += "(" + strconv.Itoa(mod) + ")"
 	}
+
 	return name + suffix
 }

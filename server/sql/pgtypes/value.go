@@ -78,6 +78,7 @@ func (v Value) Clone() Value {
 		}
 		return values
 	}
+
 	switch v.kind() {
 	case kindScalar:
 		return newScalar(v.num, strings.Clone(v.Text()))
@@ -90,6 +91,7 @@ func (v Value) Clone() Value {
 		r.Fields = cloneAll(r.Fields)
 		return newReference(kindRecord, v.num, &r)
 	}
+
 	return v
 }
 
@@ -131,6 +133,7 @@ func (r *RecordValue) SetDomain(i int, domain OID) {
 	if r.Domains == nil {
 		r.Domains = make([]OID, len(r.Types))
 	}
+
 	r.Domains[i] = domain
 }
 
@@ -264,6 +267,7 @@ func (v Value) Same(w Value) bool {
 	if !v.Refers() || v.ptr == w.ptr {
 		return true
 	}
+
 	a, b := v.Array(), w.Array()
 	return a != nil && b != nil && a.Elem == b.Elem && slices.Equal(a.Dims, b.Dims) && slices.EqualFunc(a.Elems, b.Elems, Value.Same)
 }

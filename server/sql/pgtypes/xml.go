@@ -20,10 +20,12 @@ func xmlOutput(s string) string {
 	if !strings.HasPrefix(s, "<?xml") {
 		return s
 	}
+
 	match := xmlDeclaration().FindStringSubmatch(s[:min(len(s), meter.ChunkSize)])
 	if match == nil {
 		return s
 	}
+
 	version, standalone, content := strings.Trim(match[1], `"'`), strings.Trim(match[2], `"'`), s[len(match[0]):]
 	switch {
 	case standalone != "":
@@ -31,5 +33,6 @@ func xmlOutput(s string) string {
 	case version != "1.0":
 		return `<?xml version="` + version + `"?>` + content
 	}
+
 	return strings.TrimPrefix(content, "\n")
 }

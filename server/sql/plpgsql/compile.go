@@ -49,6 +49,7 @@ func compile(s spi.Session, call *spi.Call, signature string, validating bool) (
 	var account budget.Account
 	account.Reset(s.Budget())
 	defer account.Close()
+
 	err := parser.Scan(s.Meter(), fn.Body, s.Strings(), func(t parser.Token) error {
 		c.append(t)
 		return account.Take(bytesPerToken)
@@ -60,10 +61,12 @@ func compile(s spi.Session, call *spi.Call, signature string, validating bool) (
 	if err == nil {
 		return c.program, nil
 	}
+
 	e := spi.InQuery(err, fn.Body, 0)
 	if validating && spi.InDefinition(e, fn.Body, s.QueryText()) {
 		return nil, e
 	}
+
 	return nil, spi.WithContext(e, fmt.Sprintf(`compilation of PL/pgSQL function "%s" near line %d`, fn.Name, c.lastLine()))
 }
 
@@ -78,6 +81,7 @@ func (c *compiler) function(call *spi.Call) (err error) {
 			err = thrown.err
 		}
 	}()
+
 	p := c.program
 	c.enter(p.function.Name, false)
 	c.parameters(call)
@@ -85,9 +89,11 @@ func (c *compiler) function(call *spi.Call) (err error) {
 	c.options()
 	p.body = c.block(c.label())
 	c.accept(";")
+
 	if !c.atEnd() {
 		c.unexpected()
 	}
+
 	return nil
 }
 
@@ -120,10 +126,12 @@ func (c *compiler) parameters(call *spi.Call) {
 	case isPseudoType(p.result.OID) && !p.returnsVoid():
 		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot return type %s", c.s.TypeName(p.result)))
 	}
+
 	for i, param := range fn.Params {
 		if isPseudoType(call.Params[i].OID) {
 			throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, "PL/pgSQL functions cannot accept type %s", c.s.TypeName(call.Params[i])))
 		}
+
 		v := c.declare("$"+strconv.Itoa(i+1), call.Params[i])
 		if param.Name != "" {
 			if _, taken := c.visible.scope.names[param.Name]; taken {
@@ -132,6 +140,7 @@ func (c *compiler) parameters(call *spi.Call) {
 			v.name = param.Name
 			c.alias(param.Name, v)
 		}
+
 		if param.IsInput() {
 			p.inputs = append(p.inputs, v)
 		}
@@ -139,6 +148,7 @@ func (c *compiler) parameters(call *spi.Call) {
 			p.outputs = append(p.outputs, v)
 		}
 	}
+
 	if pgtypes.IsPolymorphic(pgtypes.OID(fn.Result)) && len(p.outputs) == 0 {
 		c.declare("$0", p.result)
 	}

@@ -23,6 +23,7 @@ func (c *compiler) endLabel(label string) {
 	if !c.peek().isName() {
 		return
 	}
+
 	switch end := c.next(); {
 	case label == "":
 		throw(c.errorAt(end, sqlstate.SyntaxError, `end label "%s" specified for unlabeled block`, end.Text))
@@ -35,6 +36,7 @@ func (c *compiler) endLabel(label string) {
 func (c *compiler) block(label string) *block {
 	b := &block{scope: c.enter(label, false)}
 	defer c.leave()
+
 	if c.accept("declare") {
 		for !c.sees("begin") {
 			if c.sees("<<") {
@@ -45,9 +47,11 @@ func (c *compiler) block(label string) *block {
 			}
 		}
 	}
+
 	b.source = source{c.peek().line, "statement block"}
 	c.expect("begin")
 	b.body = c.statements()
+
 	if c.accept("exception") {
 		b.sqlState, b.sqlErrM = c.declare("sqlstate", textType), c.declare("sqlerrm", textType)
 		b.sqlState.constant, b.sqlErrM.constant = true, true
@@ -55,6 +59,7 @@ func (c *compiler) block(label string) *block {
 			b.handlers = append(b.handlers, c.handler())
 		}
 	}
+
 	c.expect("end")
 	c.endLabel(label)
 	return b
@@ -73,6 +78,7 @@ func (c *compiler) handler() (h handler) {
 			h.conditions = append(h.conditions, must(conditionCodes(name))...)
 		}
 	}
+
 	c.expect("then")
 	h.body = c.statements()
 	return h
@@ -86,6 +92,7 @@ func (c *compiler) sqlState() sqlstate.Code {
 	if !isSQLState(c.peek().Text) {
 		c.syntaxError("invalid SQLSTATE code")
 	}
+
 	return sqlstate.Code(c.next().Text)
 }
 
@@ -95,8 +102,10 @@ func (c *compiler) declaration(b *block) {
 	if _, taken := b.scope.names[name.Text]; taken && name.isName() {
 		c.syntaxError("duplicate declaration")
 	}
+
 	c.name()
 	c.checkShadowing(name)
+
 	switch {
 	case c.sees("cursor", "scroll"), c.sees("no") && c.ahead(1).is("scroll"):
 		c.rejectCursor()
@@ -106,6 +115,7 @@ func (c *compiler) declaration(b *block) {
 		c.expect(";")
 		return
 	}
+
 	constant, typ := c.accept("constant"), c.dataType()
 	if isPseudoType(typ.OID) {
 		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, `variable "%s" has pseudo-type %s`, name.Text, c.s.TypeName(typ)))
@@ -113,16 +123,19 @@ func (c *compiler) declaration(b *block) {
 	if c.sees("collate") {
 		c.unsupported("COLLATE is not supported in a declaration", "Put the COLLATE clause in the expressions that use the variable.")
 	}
+
 	not := c.peek()
 	if c.accept("not") {
 		c.expect("null")
 	}
+
 	var initial *query
 	if c.accept(":=", "=", "default") {
 		initial = c.expression(";")
 	} else if not.is("not") {
 		throw(c.errorAt(not, sqlstate.NullValueNotAllowed, `variable "%s" must have a default value, since it's declared NOT NULL`, name.Text))
 	}
+
 	c.expect(";")
 	v := c.declare(name.Text, typ)
 	v.line, v.constant, v.notNull, v.initial = name.line, constant, not.is("not"), initial
@@ -135,15 +148,18 @@ func (c *compiler) checkShadowing(name token) {
 	if c.program.signature != "" || c.visible.lookup([]string{name.Text}).variable == nil {
 		return
 	}
+
 	severity, _ := extraCheck(c.s, "shadowed_variables")
 	if severity == "" {
 		return
 	}
+
 	e := c.errorAt(name, sqlstate.DuplicateAlias, `variable "%s" shadows a previously defined variable`, name.Text)
 	e.Severity = severity
 	if severity == sqlstate.SeverityError {
 		throw(e)
 	}
+
 	e = spi.InQuery(e, c.text, 0)
 	spi.InDefinition(e, c.text, c.s.QueryText())
 	c.s.Notice(e)
@@ -155,10 +171,12 @@ func (c *compiler) aliased() *variable {
 	if names == nil {
 		c.unexpected()
 	}
+
 	r := c.visible.lookup(names)
 	if r.variable == nil || r.field != "" {
 		throw(c.errorAt(c.peek(), sqlstate.UndefinedObject, `variable "%s" does not exist`, dotted(names)))
 	}
+
 	c.at += length
 	return r.variable
 }
@@ -177,6 +195,7 @@ func (c *compiler) dataType() spi.Type {
 			}
 		}
 	}
+
 	first := c.at
 	for depth := 0; !c.sees("collate", "not", "=", ":=", "default", ";") && (depth > 0 || !c.sees(",", ")")); {
 		if c.atEnd() {
@@ -184,17 +203,21 @@ func (c *compiler) dataType() spi.Type {
 		}
 		depth += nestingOf(c.next())
 	}
+
 	if first == c.at {
 		c.syntaxError("missing data type declaration")
 	}
+
 	name, err := parser.ParseTypeName(c.textFrom(first))
 	if err != nil {
 		throw(spi.WithContext(sqlstate.CopyAt(err, c.position(c.list[first])), `invalid type name "`+sqlstate.Clip(c.textFrom(first))+`"`))
 	}
+
 	typ, err := c.s.ResolveType(&name)
 	if err != nil {
 		throw(sqlstate.CopyAt(err, c.position(c.list[first])))
 	}
+
 	return typ
 }
 
@@ -203,17 +226,21 @@ func (c *compiler) typeOf(names []string) (spi.Type, bool) {
 	if r := c.visible.lookup(names); r.variable != nil && r.field == "" {
 		return r.variable.typ, true
 	}
+
 	last := len(names) - 1
 	if last == 0 {
 		return spi.Type{}, false
 	}
+
 	row, err := c.s.RowType(must(parser.MakeRangeVar(names[:last])))
 	if err != nil && sqlstate.CodeOf(err) != sqlstate.UndefinedTable {
 		throw(err)
 	}
+
 	i := slices.IndexFunc(row.Fields, func(f spi.Field) bool { return f.Name == names[last] })
 	if i < 0 {
 		return spi.Type{}, false
 	}
+
 	return row.Fields[i].Type, true
 }

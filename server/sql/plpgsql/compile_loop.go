@@ -12,9 +12,11 @@ func (c *compiler) loopBody(at source, label, counter string) (l loop, v *variab
 	c.expect("loop")
 	l = loop{source: at, scope: c.enter(label, true)}
 	defer c.leave()
+
 	if counter != "" {
 		v = c.declare(counter, intType)
 	}
+
 	l.body = c.statements()
 	c.expect("end", "loop")
 	c.endLabel(label)
@@ -38,25 +40,30 @@ func (c *compiler) forLoop(at source, label string) statement {
 	c.skipTo("expression", "loop", "..")
 	counts := c.sees("..")
 	c.at = first
+
 	if counts {
 		return c.integerLoop(at, label)
 	}
 	if source := c.list[in+1]; source.is("reverse") && !c.list[in+2].is("(") {
 		throw(c.errorAt(source, sqlstate.SyntaxError, "cannot specify REVERSE in query FOR loop"))
 	}
+
 	c.at = in + 1
 	if c.namesCursor() {
 		c.rejectCursor()
 	}
+
 	c.at = first
 	s := &queryLoop{target: c.loopTarget("loop variable of loop over rows must be a record variable or list of scalar variables")}
 	c.expect("in")
+
 	s.rows = c.command("loop")
 	if s.rows.dynamic {
 		at.kind = "FOR over EXECUTE statement"
 	} else {
 		at.kind = "FOR over SELECT rows"
 	}
+
 	s.loop, _ = c.loopBody(at, label, "")
 	return s
 }
@@ -81,13 +88,16 @@ func (c *compiler) integerLoop(at source, label string) statement {
 	if c.sees(",") {
 		throw(c.errorAt(counter, sqlstate.SyntaxError, "integer FOR loop must have only one target variable"))
 	}
+
 	c.expect("in")
 	s := &integerLoop{reverse: c.accept("reverse"), from: c.expression("..")}
 	c.expect("..")
 	s.to = c.expression("loop", "by")
+
 	if c.accept("by") {
 		s.by = c.expression("loop")
 	}
+
 	at.kind = "FOR with integer loop variable"
 	s.loop, s.counter = c.loopBody(at, label, counter.Text)
 	return s
@@ -102,10 +112,12 @@ func (c *compiler) arrayLoop(at source, label string) statement {
 		}
 		s.slice = must(strconv.Atoi(c.next().Text))
 	}
+
 	c.expect("in", "array")
 	s.array = c.expression("loop")
 	at.kind = "FOREACH over array"
 	s.loop, _ = c.loopBody(at, label, "")
+
 	return s
 }
 
@@ -116,6 +128,7 @@ func (c *compiler) jump(at source) statement {
 	if keyword.is("continue") {
 		s.flow = flowContinue
 	}
+
 	switch label := c.peek(); {
 	case label.isName():
 		c.next()
@@ -132,8 +145,10 @@ func (c *compiler) jump(at source) statement {
 	default:
 		throw(c.errorAt(keyword, sqlstate.SyntaxError, "CONTINUE cannot be used outside a loop"))
 	}
+
 	if c.accept("when") {
 		s.condition = c.expression(";")
 	}
+
 	return s
 }

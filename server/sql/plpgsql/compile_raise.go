@@ -23,6 +23,7 @@ func (c *compiler) raise(at source) statement {
 		s.severity = severity
 		c.next()
 	}
+
 	switch {
 	case c.peek().Class == parser.TokenString:
 		s.format = splitFormat(c.next().Text)
@@ -36,11 +37,13 @@ func (c *compiler) raise(at source) statement {
 		s.condition = c.name()
 		s.code = must(conditionCodes(s.condition))[0]
 	}
+
 	if c.accept("using") {
 		for more := true; more; more = c.accept(",") {
 			s.options = append(s.options, c.raiseOption())
 		}
 	}
+
 	switch placeholders := max(len(s.format)-1, 0); {
 	case !c.sees(";"):
 		c.unexpected()
@@ -49,6 +52,7 @@ func (c *compiler) raise(at source) statement {
 	case placeholders < len(s.arguments):
 		throw(sqlstate.New(sqlstate.SyntaxError, "too many parameters specified for RAISE"))
 	}
+
 	return s
 }
 
@@ -67,6 +71,7 @@ func splitFormat(format string) (parts []string) {
 			part.Reset()
 		}
 	}
+
 	return append(parts, part.String())
 }
 
@@ -74,10 +79,12 @@ func (c *compiler) raiseOption() raiseOption {
 	if !c.sees("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema") {
 		c.syntaxError("unrecognized RAISE statement option")
 	}
+
 	name := c.next().Text
 	if !c.accept("=", ":=") {
 		c.syntaxError(`syntax error, expected "="`)
 	}
+
 	return raiseOption{name, c.expression(";", ",")}
 }
 
@@ -99,7 +106,9 @@ func (c *compiler) diagnostics(at source) statement {
 	} else {
 		c.accept("current")
 	}
+
 	c.expect("diagnostics")
+
 	for more := true; more; more = c.accept(",") {
 		t := c.peek()
 		target := c.assignable()
@@ -109,6 +118,7 @@ func (c *compiler) diagnostics(at source) statement {
 		if !c.accept("=", ":=") {
 			c.unexpected()
 		}
+
 		name := c.peek().Text
 		_, stacked := stackedItems[name]
 		if !stacked && !c.sees("row_count", "pg_context") {
@@ -117,8 +127,10 @@ func (c *compiler) diagnostics(at source) statement {
 		if stacked != s.stacked && name != "pg_context" {
 			throw(c.errorAt(get, sqlstate.SyntaxError, "diagnostics item %s is not allowed in GET %s DIAGNOSTICS", strings.ToUpper(name), area))
 		}
+
 		c.next()
 		s.items = append(s.items, diagnosticsItem{target, name})
 	}
+
 	return s
 }

@@ -20,6 +20,7 @@ func nestingOf(t token) int {
 	case t.is(")"), t.is("]"):
 		return -1
 	}
+
 	return 0
 }
 
@@ -70,6 +71,7 @@ func (c *compiler) newQuery(form form, text string, first int) *query {
 			throw(err)
 		}
 	}
+
 	return q
 }
 
@@ -90,6 +92,7 @@ func (c *compiler) sqlStatement(at source) statement {
 		if c.atEnd() {
 			c.syntaxError("unexpected end of function definition")
 		}
+
 		t := c.next()
 		switch previous := c.list[max(c.at-2, first)]; {
 		case definesRoutine && (t.is("begin") || t.is("case")):
@@ -106,11 +109,13 @@ func (c *compiler) sqlStatement(at source) statement {
 			depth = max(depth+nestingOf(t), 0)
 		}
 	}
+
 	text := c.textFrom(first)
 	if s.into != nil { // Spaces replace the clause, so that the positions of errors stay correct.
 		blank := strings.Repeat(" ", utf8.RuneCountInString(c.text[intoStart:intoEnd]))
 		text = strings.TrimRight(c.text[c.list[first].Start:intoStart]+blank+c.text[intoEnd:c.list[c.at-1].End], " \t\r\n")
 	}
+
 	s.query = c.newQuery(asStatement, text, first)
 	return s
 }
@@ -132,6 +137,7 @@ func (c *compiler) into() *into {
 	if target.row != nil && c.sees(",") {
 		throw(c.errorAt(c.peek(), sqlstate.SyntaxError, "record variable cannot be part of multiple-item INTO list"))
 	}
+
 	target.strict = strict
 	return &target
 }
@@ -147,8 +153,10 @@ func (c *compiler) targets() (target into) {
 			}
 			return into{row: r.variable}
 		}
+
 		target.list = append(target.list, r)
 	}
+
 	return target
 }
 
@@ -158,6 +166,7 @@ func (c *compiler) assignable() reference {
 	if names == nil {
 		c.unexpected()
 	}
+
 	r := c.visible.lookup(names)
 	if r.variable == nil {
 		throw(c.errorAt(c.peek(), sqlstate.SyntaxError, `"%s" is not a known variable`, dotted(names)))
@@ -165,6 +174,7 @@ func (c *compiler) assignable() reference {
 	if r.variable.constant {
 		throw(errConstant(r.variable).At(c.position(c.peek())))
 	}
+
 	c.at += length
 	return r
 }
@@ -204,10 +214,12 @@ func (c *compiler) command(terminator string) command {
 		c.skipTo("statement", terminator)
 		return command{query: c.statementFrom(first)}
 	}
+
 	dynamic := command{query: c.expression(terminator, "using"), dynamic: true}
 	if c.accept("using") {
 		dynamic.using = c.expressions(terminator)
 	}
+
 	return dynamic
 }
 
@@ -232,6 +244,7 @@ func (c *compiler) perform(at source) statement {
 func (c *compiler) call(at source) statement {
 	s := &callStatement{source: at}
 	first := c.at
+
 	if c.sees("call") {
 		c.skipTo("statement", ";", "(")
 		for c.accept("(", ",") && !c.sees(")") {
@@ -239,6 +252,7 @@ func (c *compiler) call(at source) statement {
 		}
 		c.accept(")")
 	}
+
 	c.skipTo("statement", ";")
 	s.query = c.statementFrom(first)
 	return s
@@ -252,6 +266,7 @@ func (c *compiler) argument() (a argument) {
 	if names, length := c.dottedName(); names != nil && (c.ahead(length).is(",") || c.ahead(length).is(")")) {
 		a.target = c.visible.lookup(names)
 	}
+
 	c.skipTo("statement", ")", ",")
 	return a
 }

@@ -13,6 +13,7 @@ func (c *compiler) statements() (list []statement) {
 	if c.nesting > maxNesting {
 		throw(c.errorAt(c.peek(), sqlstate.StatementTooComplex, "PL/pgSQL statements are nested more than %d levels deep", maxNesting))
 	}
+
 	c.program.depth = max(c.program.depth, c.nesting)
 	for c.startsAssignment() || !c.sees("end", "exception", "when", "else", "elsif", "elseif") {
 		if !c.accept("null") {
@@ -20,6 +21,7 @@ func (c *compiler) statements() (list []statement) {
 		}
 		c.expect(";")
 	}
+
 	c.nesting--
 	return list
 }
@@ -75,6 +77,7 @@ func (c *compiler) statement() statement {
 	case c.peek().isName():
 		return c.sqlStatement(source{at.line, "SQL statement"})
 	}
+
 	c.unexpected()
 	return nil
 }
@@ -88,6 +91,7 @@ func (c *compiler) assignment(at source) statement {
 		if !c.sees(":") {
 			sub.upper = c.expression("]", ":")
 		}
+
 		sub.slice = c.accept(":")
 		if sub.slice {
 			sub.lower, sub.upper = sub.upper, nil
@@ -95,15 +99,18 @@ func (c *compiler) assignment(at source) statement {
 				sub.upper = c.expression("]")
 			}
 		}
+
 		c.expect("]")
 		s.subscripts = append(s.subscripts, sub)
 	}
+
 	if c.sees(".") {
 		c.unsupported("assignment to a field of an array element is not supported", "Assign the whole element.")
 	}
 	if !c.accept(":=", "=") {
 		c.unexpected()
 	}
+
 	s.value = c.expression(";")
 	s.value.form, s.value.shown = asAssignment, c.textFrom(first)
 	return s
@@ -114,9 +121,11 @@ func (c *compiler) ifStatement(at source) statement {
 	for more := true; more; more = c.accept("elsif", "elseif") {
 		s.branches = append(s.branches, c.branch(c.expression("then")))
 	}
+
 	if c.accept("else") {
 		s.otherwise = c.statements()
 	}
+
 	c.expect("end", "if")
 	return s
 }
@@ -133,6 +142,7 @@ func (c *compiler) caseStatement(at source) statement {
 		s.operand = c.expression("when")
 		s.hidden = c.declare(fmt.Sprintf("__Case__Variable_%d__", len(c.program.variables)), intType)
 	}
+
 	for c.accept("when") {
 		condition := c.expression("then")
 		if s.hidden != nil {
@@ -141,10 +151,12 @@ func (c *compiler) caseStatement(at source) statement {
 		}
 		s.branches = append(s.branches, c.branch(condition))
 	}
+
 	s.mustMatch = !c.accept("else")
 	if !s.mustMatch {
 		s.otherwise = c.statements()
 	}
+
 	c.expect("end", "case")
 	return s
 }
@@ -155,6 +167,7 @@ func (c *compiler) returnStatement(at source) statement {
 	if c.sees("next", "query") {
 		return c.returnRows(at, keyword)
 	}
+
 	reject := func(code sqlstate.Code, message string) *sqlstate.Error {
 		return c.errorAt(c.peek(), code, "%s", message)
 	}
@@ -171,6 +184,7 @@ func (c *compiler) returnStatement(at source) statement {
 	default:
 		throw(reject(sqlstate.DatatypeMismatch, "RETURN cannot have a parameter in function returning void"))
 	}
+
 	return &returnStatement{source: at}
 }
 
@@ -188,5 +202,6 @@ func (c *compiler) returnRows(at source, keyword token) statement {
 	if !c.sees(";") {
 		throw(c.errorAt(c.peek(), sqlstate.DatatypeMismatch, "RETURN NEXT cannot have a parameter in function with OUT parameters"))
 	}
+
 	return &returnNext{source: at}
 }

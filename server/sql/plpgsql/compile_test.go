@@ -23,6 +23,7 @@ func (typesOnly) QueryText() string                        { return "" }
 func (typesOnly) Interrupted() error                       { return nil }
 func (typesOnly) Setting(string) (string, error)           { return "", nil }
 func (typesOnly) TypeByOID(o engine.OID) (spi.Type, error) { return scalar(pgtypes.OID(o)), nil }
+
 func (typesOnly) RowType(parser.RangeVar) (spi.Type, error) {
 	return *rowOf([]spi.Field{{Name: "id", Type: intType}}), nil
 }
@@ -71,6 +72,7 @@ func FuzzCompile(f *testing.F) {
 	f.Add("DECLARE n t.id%TYPE; BEGIN SELECT 'é' INTO STRICT n; PERFORM 1; CALL p(x => n); RETURN QUERY TABLE t; END;")
 	f.Add("BEGIN FOR i IN REVERSE 2..1 BY 1 LOOP CASE i WHEN 1 THEN RETURN NEXT i; ELSE ASSERT i, 1; END CASE; END LOOP; END")
 	f.Add("DECLARE n int; BEGIN RAISE '%', 1 USING HINT = ''; EXCEPTION WHEN SQLSTATE '22000' OR others THEN GET DIAGNOSTICS n = row_count; END")
+
 	f.Fuzz(func(t *testing.T, body string) {
 		if e := sqlstate.From(validate(body)); e != nil {
 			if (e.Code == sqlstate.InternalError && !strings.Contains(e.Message, "print_strict_params")) || e.InternalPosition > len(body)+1 {

@@ -105,6 +105,7 @@ func (ts *tokens) dottedName() (names []string, length int) {
 	if !ts.peek().isName() {
 		return nil, 0
 	}
+
 	names, length = []string{ts.peek().Text}, 1
 	for ts.ahead(length).is(".") {
 		part := ts.ahead(length + 1)
@@ -113,6 +114,7 @@ func (ts *tokens) dottedName() (names []string, length int) {
 		}
 		names, length = append(names, part.Text), length+2
 	}
+
 	return names, length
 }
 

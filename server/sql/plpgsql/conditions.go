@@ -61,5 +61,6 @@ func (h *handler) catches(code sqlstate.Code) bool {
 			return true
 		}
 	}
+
 	return false
 }

@@ -43,12 +43,15 @@ func TestHandlerConditions(t *testing.T) {
 
 func codeNamed(t *testing.T, name string) sqlstate.Code {
 	t.Helper()
+
 	if name == "others" {
 		return conditionOthers
 	}
+
 	code, err := codeOf(name)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return code
 }

@@ -14,14 +14,17 @@ func (b *block) exec(f *frame) (flow flow, err error) {
 	if err := b.initialize(f); err != nil {
 		return flowNext, err
 	}
+
 	if b.handlers == nil {
 		flow, err = f.statements(b.body)
 	} else {
 		flow, err = b.try(f)
 	}
+
 	if flow == flowExit && f.jump == b.scope {
 		flow = flowNext
 	}
+
 	return flow, err
 }
 
@@ -35,10 +38,12 @@ func (b *block) initialize(f *frame) (err error) {
 				return err
 			}
 		}
+
 		if err := f.assign(reference{variable: v}, initial); err != nil {
 			return err
 		}
 	}
+
 	f.line, f.activity = b.line, b.kind
 	return nil
 }
@@ -53,19 +58,23 @@ func (b *block) try(f *frame) (flow flow, err error) {
 	if failure == nil {
 		return flow, nil
 	}
+
 	i := slices.IndexFunc(b.handlers, func(h handler) bool { return h.catches(failure.Code) })
 	if i < 0 || !catchable {
 		f.reported = failure
 		return flowNext, failure
 	}
+
 	f.cells[b.sqlState.index].value = pgtypes.NewText(string(failure.Code))
 	if err := f.store(b.sqlErrM, typed{pgtypes.NewText(failure.Message), &textType}); err != nil {
 		return flowNext, err
 	}
+
 	outer := f.caught
 	f.caught = failure
 	flow, err = f.statements(b.handlers[i].body)
 	f.caught = outer
+
 	return flow, err
 }
 
@@ -74,6 +83,7 @@ func (s *assignment) exec(f *frame) (flow, error) {
 		f.running = s.value // PostgreSQL finds a missing field while it analyzes the assignment.
 		return flowNext, err
 	}
+
 	v, err := f.eval(s.value)
 	if err == nil && s.subscripts != nil {
 		v, err = s.replacePart(f, v)
@@ -81,6 +91,7 @@ func (s *assignment) exec(f *frame) (flow, error) {
 	if err != nil {
 		return flowNext, err
 	}
+
 	return flowNext, f.assign(s.target, v)
 }
 
@@ -90,6 +101,7 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 	if err != nil {
 		return typed{}, err
 	}
+
 	partType := spi.Type{OID: pgtypes.ElemOf(array.typ.OID), Typmod: array.typ.Typmod, Domain: pgtypes.ElemOf(array.typ.Domain)}
 	if array.typ.OID == pgtypes.JSONB {
 		return typed{}, sqlstate.New(sqlstate.FeatureNotSupported, "assignment to a subscript of jsonb is not supported").
@@ -99,11 +111,13 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 		return typed{}, sqlstate.Errorf(sqlstate.DatatypeMismatch,
 			"cannot subscript type %s because it does not support subscripting", f.s.TypeName(*array.typ))
 	}
+
 	// The assignment checks a domain over an array again. In an array of a domain, only the new part needs a check.
 	base := &spi.Type{OID: array.typ.OID, Typmod: array.typ.Typmod}
 	if partType.Domain != 0 {
 		base = array.typ
 	}
+
 	subscripts := make([]spi.Subscript, len(s.subscripts))
 	for i, sub := range s.subscripts {
 		subscripts[i].Slice = sub.slice
@@ -117,9 +131,11 @@ func (s *assignment) replacePart(f *frame, part typed) (typed, error) {
 			return typed{}, err
 		}
 	}
+
 	if part.value, err = f.cast(part, &partType); err != nil {
 		return typed{}, err
 	}
+
 	value, err := f.s.Store(array.value, *base, subscripts, part.value)
 	return typed{value, base}, err
 }
@@ -152,6 +168,7 @@ func (s *choice) exec(f *frame) (flow, error) {
 			return flowNext, err
 		}
 	}
+
 	for _, b := range s.branches {
 		if chosen, err := f.test(b.condition); err != nil {
 			return flowNext, err
@@ -159,9 +176,11 @@ func (s *choice) exec(f *frame) (flow, error) {
 			return f.statements(b.body)
 		}
 	}
+
 	if s.mustMatch {
 		return flowNext, sqlstate.New(caseNotFound, "case not found").WithHint("CASE statement is missing ELSE part.")
 	}
+
 	return f.statements(s.otherwise)
 }
 
@@ -171,6 +190,7 @@ func (s *jump) exec(f *frame) (flow, error) {
 			return flowNext, err
 		}
 	}
+
 	f.jump = s.target
 	return s.flow, nil
 }
@@ -184,6 +204,7 @@ func (l *loop) repeat(f *frame, advance func() (bool, error)) (ran bool, _ flow,
 		if more, err := advance(); !more || err != nil {
 			return ran, flowNext, err
 		}
+
 		ran = true
 		switch flow, err := f.statements(l.body); {
 		case err != nil:
@@ -213,6 +234,7 @@ func (s *whileLoop) exec(f *frame) (flow, error) {
 		}
 		return f.test(s.condition)
 	})
+
 	return flow, err
 }
 
@@ -221,6 +243,7 @@ func (s *integerLoop) exec(f *frame) (flow, error) {
 	if err != nil {
 		return flowNext, err
 	}
+
 	last, err := f.integer(s.to, "upper bound of FOR loop cannot be null")
 	step := int64(1)
 	if err == nil && s.by != nil {
@@ -228,13 +251,16 @@ func (s *integerLoop) exec(f *frame) (flow, error) {
 			err = sqlstate.New(sqlstate.InvalidParameterValue, "BY value of FOR loop must be greater than zero")
 		}
 	}
+
 	if err != nil {
 		return flowNext, err
 	}
+
 	low, high := int64(math.MinInt32), last
 	if s.reverse {
 		low, high, step = last, math.MaxInt32, -step
 	}
+
 	return s.iterate(f, func() (bool, error) {
 		current := next
 		next += step
@@ -249,6 +275,7 @@ func (s *queryLoop) exec(f *frame) (flow, error) {
 		return flowNext, err
 	}
 	defer r.close()
+
 	typ, first := rowOf(r.Columns()), true
 	return s.iterate(f, func() (bool, error) {
 		row, err := r.Next() // PostgreSQL reads these rows from a cursor, which adds no line to the context.
@@ -268,24 +295,29 @@ func (s *arrayLoop) exec(f *frame) (flow, error) {
 	if err != nil {
 		return flowNext, err
 	}
+
 	array := v.value.Array()
 	rest, dims, step := array.Elems, array.Dims[len(array.Dims)-s.slice:], 1
 	for _, d := range dims {
 		step *= int(d.Len)
 	}
+
 	elementType := &spi.Type{OID: pgtypes.ElemOf(v.typ.OID), Typmod: v.typ.Typmod, Domain: pgtypes.ElemOf(v.typ.Domain)}
 	var declared spi.Type
 	if pgtypes.IsTableRow(elementType.OID) {
 		declared, _ = f.s.TypeByOID(engine.OID(elementType.OID)) // If the table is gone, the rows describe themselves.
 	}
+
 	return s.iterate(f, func() (bool, error) {
 		if len(rest) == 0 {
 			return false, nil
 		}
+
 		item := typed{rest[0], elementShape(rest[0], elementType, &declared)}
 		if s.slice > 0 {
 			item = typed{pgtypes.NewArray(&pgtypes.Array{Elem: array.Elem, Dims: dims, Elems: rest[:step:step]}), v.typ}
 		}
+
 		rest = rest[step:]
 		switch {
 		case s.target.row != nil:
@@ -295,6 +327,7 @@ func (s *arrayLoop) exec(f *frame) (flow, error) {
 		case !isRow(item.typ):
 			return true, sqlstate.New(sqlstate.DatatypeMismatch, "cannot assign non-composite value to a row variable")
 		}
+
 		return true, f.assignRow(&s.target, item.typ, fieldsOf(item))
 	})
 }
@@ -310,6 +343,7 @@ func (s *arrayLoop) check(f *frame, v typed) error {
 	if dims := len(v.value.Array().Dims); s.slice > dims {
 		return sqlstate.Errorf(sqlstate.ArraySubscriptError, "slice dimension (%d) is out of the valid range 0..%d", s.slice, dims)
 	}
+
 	intoArray := false
 	if len(s.target.list) == 1 {
 		target, err := f.read(s.target.list[0])
@@ -318,11 +352,13 @@ func (s *arrayLoop) check(f *frame, v typed) error {
 		}
 		intoArray = pgtypes.ElemOf(target.typ.OID) != 0
 	}
+
 	switch {
 	case s.slice > 0 && !intoArray:
 		return sqlstate.New(sqlstate.DatatypeMismatch, "FOREACH ... SLICE loop variable must be of an array type")
 	case s.slice == 0 && intoArray:
 		return sqlstate.New(sqlstate.DatatypeMismatch, "FOREACH loop variable must not be of an array type")
 	}
+
 	return nil
 }

@@ -24,31 +24,37 @@ func (s *raise) exec(f *frame) (flow, error) {
 		f.reported = f.caught // The error keeps the context of its origin.
 		return flowNext, f.caught
 	}
+
 	values, err := s.values(f)
 	if err != nil {
 		return flowNext, err
 	}
+
 	e := &sqlstate.Error{
 		Severity: s.severity, Code: s.code, Detail: values["detail"], Hint: values["hint"], Schema: values["schema"],
 		Table: values["table"], Column: values["column"], DataType: values["datatype"], Constraint: values["constraint"],
 	}
+
 	condition, hasCondition := values["errcode"]
 	if hasCondition {
 		if e.Code, err = codeOf(condition); err != nil {
 			return flowNext, err
 		}
 	}
+
 	if e.Code == "" || e.Code == sqlstate.SuccessfulCompletion {
 		e.Code = cmp.Or(defaultCodes[s.severity], sqlstate.SuccessfulCompletion)
 	}
 	if e.Code != sqlstate.InternalError { // The server logs an internal error that has a cause.
 		e.Cause = ErrRaised
 	}
+
 	var hasMessage bool
 	e.Message, hasMessage = values["message"]
 	if !hasMessage {
 		e.Message = cmp.Or(condition, string(e.Code))
 	}
+
 	return flowNext, f.send(e)
 }
 
@@ -57,10 +63,12 @@ func codeOf(condition string) (sqlstate.Code, error) {
 	if isSQLState(condition) {
 		return sqlstate.Code(condition), nil
 	}
+
 	codes, err := conditionCodes(condition)
 	if err != nil {
 		return "", err
 	}
+
 	return codes[0], nil
 }
 
@@ -70,6 +78,7 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 	if s.condition != "" {
 		values["errcode"] = s.condition
 	}
+
 	if s.format != nil {
 		message, err := s.message(f)
 		if err != nil {
@@ -77,6 +86,7 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 		}
 		values["message"] = message
 	}
+
 	for _, option := range s.options {
 		text, isNull, err := f.evalText(option.value)
 		if err != nil {
@@ -88,8 +98,10 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 		if _, repeated := values[option.name]; repeated {
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "RAISE option already specified: %s", strings.ToUpper(option.name))
 		}
+
 		values[option.name] = sqlstate.Clip(text)
 	}
+
 	return values, nil
 }
 
@@ -97,6 +109,7 @@ func (s *raise) values(f *frame) (map[string]string, error) {
 func (s *raise) message(f *frame) (string, error) {
 	var message strings.Builder
 	message.WriteString(s.format[0])
+
 	for i, argument := range s.arguments {
 		text, isNull, err := f.evalText(argument)
 		if err != nil {
@@ -109,6 +122,7 @@ func (s *raise) message(f *frame) (string, error) {
 			message.WriteString(sqlstate.Clip(text) + s.format[i+1])
 		}
 	}
+
 	return sqlstate.Clip(message.String()), nil
 }
 
@@ -119,6 +133,7 @@ func (s *assert) exec(f *frame) (flow, error) {
 	if holds, err := f.test(s.condition); holds || err != nil {
 		return flowNext, err
 	}
+
 	if s.message != nil {
 		if message, isNull, err := f.evalText(s.message); err != nil {
 			return flowNext, err
@@ -126,6 +141,7 @@ func (s *assert) exec(f *frame) (flow, error) {
 			return flowNext, sqlstate.New(assertFailure, message)
 		}
 	}
+
 	return flowNext, sqlstate.New(assertFailure, "assertion failed")
 }
 
@@ -151,6 +167,7 @@ func (s *diagnostics) exec(f *frame) (flow, error) {
 		}
 		caught = spi.WithContext(f.caught, f.s.Stack().Context(1)) // The error has not passed through the callers.
 	}
+
 	for _, item := range s.items {
 		v := typed{typ: &textType}
 		switch item.name {
@@ -161,9 +178,11 @@ func (s *diagnostics) exec(f *frame) (flow, error) {
 		default:
 			v.value = pgtypes.NewText(stackedItems[item.name](caught))
 		}
+
 		if err := f.assign(item.target, v); err != nil {
 			return flowNext, err
 		}
 	}
+
 	return flowNext, nil
 }

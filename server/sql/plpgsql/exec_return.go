@@ -19,6 +19,7 @@ func (s *returnStatement) exec(f *frame) (_ flow, err error) {
 	if p := f.program; (p.isTrigger() || isRow(&p.result)) && !f.result.value.IsNull() && !isRow(f.result.typ) {
 		return flowNext, sqlstate.New(sqlstate.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
 	}
+
 	return flowReturn, nil
 }
 
@@ -42,10 +43,12 @@ func (f *frame) returned(explicit bool) (pgtypes.Value, error) {
 		f.activity = exiting
 		return f.conform(f.result, &f.call.Trigger.Row, "returned row structure does not match the structure of the triggering table")
 	}
+
 	f.activity = casting
 	if isRow(&p.result) {
 		return f.conform(f.result, &f.call.Result, "returned record type does not match expected record type")
 	}
+
 	return f.cast(f.result, &f.call.Result)
 }
 
@@ -55,10 +58,12 @@ func (f *frame) outputs() pgtypes.Value {
 	if len(p.outputs) == 1 && !p.function.Procedure {
 		return f.cells[p.outputs[0].index].value
 	}
+
 	values := make([]pgtypes.Value, len(p.outputs))
 	for i, v := range p.outputs {
 		values[i] = f.cells[v.index].value
 	}
+
 	return newRow(&f.call.Result, values)
 }
 
@@ -70,6 +75,7 @@ func (f *frame) conform(row typed, want *spi.Type, mismatch string) (pgtypes.Val
 	if err := f.checkFields(row.typ.Fields, want.Fields, mismatch); err != nil {
 		return pgtypes.Null(), err
 	}
+
 	return newRow(want, row.value.Record().Fields), nil
 }
 
@@ -82,10 +88,12 @@ func (f *frame) checkFields(got, want []spi.Field, mismatch string) error {
 				WithDetail("Returned type %s does not match expected type %s in column %d.", f.typeName(g), f.typeName(w), i+1)
 		}
 	}
+
 	if len(got) != len(want) {
 		return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
 			WithDetail("Number of returned columns (%d) does not match expected column count (%d).", len(got), len(want))
 	}
+
 	return nil
 }
 
@@ -101,10 +109,12 @@ func (s *returnNext) exec(f *frame) (flow, error) {
 	if s.value == nil {
 		return flowNext, f.call.Emit(f.outputs())
 	}
+
 	v, err := f.eval(s.value)
 	if err != nil {
 		return flowNext, err
 	}
+
 	switch want := &f.call.Result; {
 	case !isRow(want):
 		v.value, err = f.cast(v, want)
@@ -115,9 +125,11 @@ func (s *returnNext) exec(f *frame) (flow, error) {
 	default:
 		v.value, err = f.conform(v, want, "wrong record type supplied in RETURN NEXT")
 	}
+
 	if err != nil {
 		return flowNext, err
 	}
+
 	return flowNext, f.call.Emit(v.value)
 }
 
@@ -127,6 +139,7 @@ func (s *returnQuery) exec(f *frame) (flow, error) {
 		return flowNext, err
 	}
 	defer r.close()
+
 	want, fields := &f.call.Result, f.call.Result.Fields
 	switch {
 	case !isRow(want):
@@ -134,6 +147,7 @@ func (s *returnQuery) exec(f *frame) (flow, error) {
 	case fields == nil:
 		want, fields = rowOf(r.Columns()), r.Columns()
 	}
+
 	f.running = r.query
 	if r.Columns() == nil {
 		return flowNext, sqlstate.Errorf(sqlstate.SyntaxError, "%s query does not return tuples", r.Tag())
@@ -141,6 +155,7 @@ func (s *returnQuery) exec(f *frame) (flow, error) {
 	if err := f.checkFields(r.Columns(), fields, "structure of query does not match function result type"); err != nil {
 		return flowNext, err
 	}
+
 	for f.rowCount = 0; ; f.rowCount++ {
 		row, err := r.next()
 		switch {
@@ -153,6 +168,7 @@ func (s *returnQuery) exec(f *frame) (flow, error) {
 		default:
 			err = f.call.Emit(row[0])
 		}
+
 		if err != nil {
 			return flowNext, err
 		}

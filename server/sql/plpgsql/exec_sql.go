@@ -22,6 +22,7 @@ func (s *sqlStatement) exec(f *frame) (flow, error) {
 		return flowNext, err
 	}
 	defer r.close()
+
 	returnsRows := r.Columns() != nil
 	switch {
 	case s.into != nil && !returnsRows:
@@ -33,13 +34,16 @@ func (s *sqlStatement) exec(f *frame) (flow, error) {
 			err = errNoDestination(r.Tag())
 		}
 	}
+
 	if err != nil {
 		return flowNext, err
 	}
+
 	f.rowCount = r.Count()
 	if !s.dynamic && (modifiesRows(r.Tag()) || (returnsRows && r.Tag() == "SELECT")) {
 		f.setFound(f.rowCount > 0)
 	}
+
 	return flowNext, nil
 }
 
@@ -61,6 +65,7 @@ func (s *sqlStatement) assignInto(f *frame, r *rows) error {
 	if row == nil && s.into.strict {
 		return r.withParameters(sqlstate.New(noDataFound, "query returned no rows"))
 	}
+
 	row = slices.Clone(row)
 	onlyOne := s.into.strict || (!s.dynamic && modifiesRows(r.Tag()))
 	if extra, _ := extraCheck(f.s, "too_many_rows"); row != nil && (onlyOne || (extra != "" && !s.dynamic)) {
@@ -68,11 +73,13 @@ func (s *sqlStatement) assignInto(f *frame, r *rows) error {
 			return err
 		}
 	}
+
 	if s.dynamic {
 		if err := r.drain(); err != nil {
 			return err
 		}
 	}
+
 	return f.assignRow(s.into, rowOf(r.Columns()), row)
 }
 
@@ -80,6 +87,7 @@ func (s *sqlStatement) checkNoSecondRow(f *frame, r *rows, isError bool) error {
 	if row, err := r.next(); row == nil || err != nil {
 		return err
 	}
+
 	e := r.withParameters(sqlstate.New(tooManyRows, "query returned more than one row"))
 	if !s.dynamic {
 		e.Hint = "Make sure the query returns a single row, or use LIMIT 1."
@@ -87,6 +95,7 @@ func (s *sqlStatement) checkNoSecondRow(f *frame, r *rows, isError bool) error {
 	if isError {
 		return e
 	}
+
 	return f.checkExtra("too_many_rows", e, false)
 }
 
@@ -96,6 +105,7 @@ func (r *rows) withParameters(e *sqlstate.Error) *sqlstate.Error {
 	if !f.program.printStrictParams {
 		return e
 	}
+
 	var list []string
 	add := func(name string, v typed) {
 		text := "NULL"
@@ -105,18 +115,22 @@ func (r *rows) withParameters(e *sqlstate.Error) *sqlstate.Error {
 		}
 		list = append(list, name+" = "+text)
 	}
+
 	for i, v := range r.using {
 		add("$"+strconv.Itoa(i+1), v)
 	}
+
 	byDeclaration := func(a, b slot) int { return cmp.Compare(a.variable.index, b.variable.index) }
 	for _, s := range slices.SortedStableFunc(slices.Values(r.plan.slots), byDeclaration) {
 		if v, err := f.read(s.reference); err == nil {
 			add(cmp.Or(s.field, s.variable.name), v)
 		}
 	}
+
 	if list != nil {
 		e = e.WithDetail("parameters: %s", strings.Join(list, ", "))
 	}
+
 	return e
 }
 
@@ -126,9 +140,11 @@ func (s *perform) exec(f *frame) (flow, error) {
 		return flowNext, err
 	}
 	defer r.close()
+
 	if err := r.drain(); err != nil {
 		return flowNext, err
 	}
+
 	f.rowCount = r.Count()
 	f.setFound(f.rowCount > 0)
 	return flowNext, nil
@@ -150,17 +166,21 @@ func (s *callStatement) exec(f *frame) (flow, error) {
 		return flowNext, err
 	}
 	defer r.close()
+
 	if r.Columns() == nil {
 		return flowNext, nil
 	}
+
 	targets, err := s.outputs(r.Procedure())
 	if err != nil {
 		return flowNext, err
 	}
+
 	var row []pgtypes.Value
 	if row, err = r.next(); err != nil {
 		return flowNext, err
 	}
+
 	return flowNext, f.assignRow(&into{list: targets}, rowOf(r.Columns()), row)
 }
 
@@ -170,12 +190,14 @@ func (s *callStatement) outputs(procedure *engine.Function) (targets []reference
 		if !param.IsOutput() {
 			continue
 		}
+
 		var target reference
 		for j, a := range s.arguments {
 			if (a.name == "" && j == i) || (a.name != "" && a.name == param.Name) {
 				target = a.target
 			}
 		}
+
 		if target.variable == nil {
 			name := strconv.Itoa(i + 1)
 			if param.Name != "" {
@@ -183,10 +205,13 @@ func (s *callStatement) outputs(procedure *engine.Function) (targets []reference
 			}
 			return nil, sqlstate.Errorf(sqlstate.SyntaxError, "procedure parameter %s is an output parameter but corresponding argument is not writable", name)
 		}
+
 		if target.variable.constant {
 			return nil, errConstant(target.variable)
 		}
+
 		targets = append(targets, target)
 	}
+
 	return targets, nil
 }

@@ -53,15 +53,19 @@ func (p *Program) Run(s spi.Session, call *spi.Call) (pgtypes.Value, error) {
 	if p.isTrigger() && call.Trigger == nil {
 		return pgtypes.Null(), errNotTrigger()
 	}
+
 	f := &frame{s: s, program: p, call: call, activity: entering}
 	f.memory.Reset(s.Budget())
 	defer f.memory.Close()
+
 	s.Stack().Push(f)
 	defer s.Stack().Pop()
+
 	result, err := f.run()
 	if err != nil {
 		return pgtypes.Null(), f.report(err)
 	}
+
 	return result, nil
 }
 
@@ -69,10 +73,12 @@ func (f *frame) run() (pgtypes.Value, error) {
 	if err := f.begin(); err != nil {
 		return pgtypes.Null(), err
 	}
+
 	flow, err := f.statement(f.program.body)
 	if err != nil {
 		return pgtypes.Null(), err
 	}
+
 	f.line, f.activity = 0, ""
 	return f.returned(flow == flowReturn)
 }
@@ -83,19 +89,23 @@ func (f *frame) begin() error {
 	if err := f.memory.Take(bytesPerCell*len(p.variables) + bytesPerLevel*p.depth); err != nil {
 		return err
 	}
+
 	f.cells = make([]cell, len(p.variables))
 	for i, v := range p.variables {
 		f.cells[i].typ = &v.typ
 	}
+
 	for i, v := range p.inputs {
 		if err := f.store(v, typed{f.call.Args[i], shapeOf(f.call.Args[i], &v.typ)}); err != nil {
 			return err
 		}
 	}
+
 	f.setFound(false)
 	if p.isTrigger() {
 		f.setTrigger(f.call.Trigger)
 	}
+
 	return nil
 }
 
@@ -113,6 +123,7 @@ func (f *frame) setTrigger(t *spi.TriggerData) {
 	if t.Trigger.Type&engine.TriggerRow != 0 {
 		level = "ROW"
 	}
+
 	text := pgtypes.NewText
 	if n := len(t.Trigger.Args); n > 0 { // The subscripts of TG_ARGV start at 0.
 		list := &pgtypes.Array{Elem: pgtypes.Text, Dims: []pgtypes.Dim{{Len: int32(n)}}}
@@ -121,6 +132,7 @@ func (f *frame) setTrigger(t *spi.TriggerData) {
 		}
 		arguments = pgtypes.NewArray(list)
 	}
+
 	for i, value := range [...]pgtypes.Value{
 		t.New, t.Old, text(t.Trigger.Name), text(when), text(level), text(triggerEvents[t.Event]), pgtypes.NewInt(int64(t.Table.OID)),
 		text(t.Table.Name), text(t.Table.Name), text(t.Schema), pgtypes.NewInt(int64(len(t.Trigger.Args))), arguments,
@@ -154,6 +166,7 @@ func (f *frame) statement(s statement) (flow flow, err error) {
 	if err != nil {
 		err = f.report(err)
 	}
+
 	f.line, f.activity = line, activity
 	return flow, err
 }
@@ -186,8 +199,10 @@ func (f *frame) Context() string {
 	case f.activity != "":
 		context += " " + f.activity
 	}
+
 	if f.running != nil {
 		context = f.running.context() + "\n" + context
 	}
+
 	return context
 }

@@ -55,9 +55,11 @@ func Validate(s spi.Session, fn *engine.Function) error {
 			return err
 		}
 	}
+
 	if call.Result, err = s.TypeByOID(exampleOf(fn.Result)); err != nil {
 		return err
 	}
+
 	_, err = compile(s, call, "", true)
 	return err
 }
@@ -67,10 +69,12 @@ func exampleOf(declared engine.OID) engine.OID {
 	if !pgtypes.IsPolymorphic(pgtypes.OID(declared)) {
 		return declared
 	}
+
 	switch t, _ := pgtypes.TypeByOID(pgtypes.OID(declared)); t.Name {
 	case "anyarray", "anycompatiblearray":
 		return engine.OID(pgtypes.ArrayOf(pgtypes.Int4))
 	}
+
 	return engine.OID(pgtypes.Int4)
 }
 
@@ -80,16 +84,20 @@ func RunBlock(s spi.Session, body string) error {
 		Function: &engine.Function{Name: blockName, Body: body, Volatility: 'v', Result: engine.OID(pgtypes.Void)},
 		Result:   scalar(pgtypes.Void),
 	}
+
 	p, err := compile(s, call, blockName, true)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
+
 	account := s.Budget().Open()
 	defer account.Close()
+
 	if err := account.Take(p.size); err != nil {
 		return err
 	}
+
 	_, err = p.Run(s, call)
 	return err
 }

@@ -82,14 +82,17 @@ func (p *plan) Named(names []string) (spi.Variable, bool, error) {
 	if r.variable == nil {
 		return spi.Variable{}, false, nil
 	}
+
 	current, err := p.frame.read(r)
 	if err != nil {
 		return spi.Variable{}, false, err
 	}
+
 	i := slices.IndexFunc(p.slots, func(s slot) bool { return s.reference == r })
 	if i < 0 {
 		i, p.slots = len(p.slots), append(p.slots, slot{r, *current.typ})
 	}
+
 	return spi.Variable{Slot: i, Type: p.slots[i].typ}, true, nil
 }
 
@@ -122,6 +125,7 @@ func (p *plan) arguments(f *frame) ([]pgtypes.Value, error) {
 		}
 		values[i] = current.value
 	}
+
 	return values, nil
 }
 
@@ -140,6 +144,7 @@ func (f *frame) open(q *query) (rows, error) {
 	if q.plan != nil && !q.plan.fits(f) {
 		q.discard()
 	}
+
 	if q.plan == nil {
 		p := &plan{query: q, conflict: f.program.conflict, users: 1}
 		var err error
@@ -148,16 +153,19 @@ func (f *frame) open(q *query) (rows, error) {
 		}
 		q.plan = p
 	}
+
 	p := q.plan
 	outer := p.frame
 	p.frame = f
 	p.users++
 	result, err := p.statement.Run(func() ([]pgtypes.Value, error) { return p.arguments(f) }, f.readOnly())
 	p.frame = outer
+
 	if err != nil {
 		p.release()
 		return rows{}, f.failed(q, err)
 	}
+
 	f.running = nil
 	return rows{Result: result, frame: f, query: q, plan: p}, nil
 }
@@ -181,6 +189,7 @@ func (f *frame) failed(q *query, err error) error {
 	default:
 		return err
 	}
+
 	f.running = nil
 	return err
 }
@@ -190,10 +199,12 @@ func (r *rows) next() ([]pgtypes.Value, error) {
 	if !r.query.simple {
 		r.frame.running = r.query
 	}
+
 	row, err := r.Next()
 	if err == nil {
 		r.frame.running = nil
 	}
+
 	return row, err
 }
 
@@ -230,6 +241,7 @@ func (f *frame) start(c *command) (rows, error) {
 	if !c.dynamic {
 		return f.open(c.query)
 	}
+
 	text, isNull, err := f.evalText(c.query)
 	if err != nil {
 		return rows{}, err
@@ -237,6 +249,7 @@ func (f *frame) start(c *command) (rows, error) {
 	if isNull {
 		return rows{}, sqlstate.New(sqlstate.NullValueNotAllowed, "query string argument of EXECUTE is null")
 	}
+
 	using, values := make(parameters, len(c.using)), make([]pgtypes.Value, len(c.using))
 	for i, q := range c.using {
 		if using[i], err = f.eval(q); err != nil {
@@ -244,16 +257,19 @@ func (f *frame) start(c *command) (rows, error) {
 		}
 		values[i] = using[i].value
 	}
+
 	q, p := &query{text: text, shown: text}, &plan{users: 1}
 	f.running = q
 	if p.statement, err = f.s.Prepare(text, using); err != nil {
 		return rows{}, f.failed(q, err)
 	}
+
 	result, err := p.statement.Run(func() ([]pgtypes.Value, error) { return values, nil }, f.readOnly())
 	if err != nil {
 		p.release()
 		return rows{}, f.failed(q, err)
 	}
+
 	f.running = nil
 	return rows{Result: result, frame: f, query: q, plan: p, using: using}, nil
 }
@@ -265,6 +281,7 @@ func (f *frame) eval(q *query) (typed, error) {
 		return typed{}, err
 	}
 	defer r.close()
+
 	columns := r.Columns()
 	if len(columns) != 1 {
 		if q.form == asAssignment {
@@ -273,17 +290,21 @@ func (f *frame) eval(q *query) (typed, error) {
 		}
 		return typed{}, spi.WithContext(sqlstate.Errorf(sqlstate.SyntaxError, "query returned %d columns", len(columns)), "query: "+q.shown)
 	}
+
 	result := typed{typ: &columns[0].Type}
 	row, err := r.next()
 	if row == nil || err != nil {
 		return result, err
 	}
+
 	result.value = row[0]
 	result.typ = shapeOf(result.value, result.typ)
+
 	row, err = r.next()
 	if row != nil {
 		err = spi.WithContext(sqlstate.New(sqlstate.CardinalityViolation, "query returned more than one row"), "query: "+q.shown)
 	}
+
 	return result, err
 }
 

@@ -35,6 +35,7 @@ func (v visible) lookup(names []string) reference {
 			}
 		}
 	}
+
 	return reference{}
 }
 
@@ -47,6 +48,7 @@ func (v visible) lookupIn(s *scope, names []string) reference {
 	case len(names) == 2 && d.variable.isRow():
 		return reference{variable: d.variable, field: names[1]}
 	}
+
 	return reference{}
 }
 

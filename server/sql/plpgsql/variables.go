@@ -20,6 +20,7 @@ func shapeOf(v pgtypes.Value, typ *spi.Type) *spi.Type {
 	if row == nil || typ.Fields != nil {
 		return typ
 	}
+
 	fields := make([]spi.Field, len(row.Fields))
 	for i := range fields {
 		fields[i] = spi.Field{Name: "f" + strconv.Itoa(i+1), Type: scalar(row.Types[i])}
@@ -28,6 +29,7 @@ func shapeOf(v pgtypes.Value, typ *spi.Type) *spi.Type {
 			fields[i].Name = row.Names[i]
 		}
 	}
+
 	return rowOf(fields)
 }
 
@@ -71,11 +73,13 @@ func (f *frame) fieldIndex(r reference) (int, error) {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, `record "%s" is not assigned yet`, r.variable.name).
 			WithDetail("The tuple structure of a not-yet-assigned record is indeterminate.")
 	}
+
 	for i := range fields {
 		if fields[i].Name == r.field {
 			return i, nil
 		}
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, `record "%s" has no field "%s"`, r.variable.name, r.field)
 }
 
@@ -85,14 +89,17 @@ func (f *frame) read(r reference) (typed, error) {
 	if r.field == "" {
 		return whole, nil
 	}
+
 	i, err := f.fieldIndex(r)
 	if err != nil {
 		return typed{}, err
 	}
+
 	field := typed{typ: &whole.typ.Fields[i].Type}
 	if !whole.value.IsNull() {
 		field.value = whole.value.Record().Fields[i]
 	}
+
 	return field, nil
 }
 
@@ -105,6 +112,7 @@ func (f *frame) store(v *variable, to typed) error {
 		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("Rows and arrays can be nested at most %d levels deep.", parser.MaxDepth)
 	}
+
 	c := &f.cells[v.index]
 	bytes := budget.Bytes([]pgtypes.Value{to.value})
 	if bytes <= c.bytes {
@@ -113,6 +121,7 @@ func (f *frame) store(v *variable, to typed) error {
 		f.memory.Release(bytes - c.bytes) // A handler can catch the error, and the variable keeps its value.
 		return err
 	}
+
 	*c = cell{to, bytes}
 	return nil
 }
@@ -137,10 +146,12 @@ func (f *frame) assign(r reference, v typed) error {
 	case target.isRecord():
 		return sqlstate.New(sqlstate.DatatypeMismatch, "cannot assign non-composite value to a record variable")
 	}
+
 	value, err := f.cast(v, &r.variable.typ)
 	if err != nil {
 		return err
 	}
+
 	return f.store(r.variable, typed{value, &r.variable.typ})
 }
 
@@ -149,11 +160,13 @@ func (f *frame) assignField(r reference, v typed) error {
 	if err != nil {
 		return err
 	}
+
 	whole := f.cells[r.variable.index].typed
 	values := slices.Clone(fieldsOf(whole))
 	if values[i], err = f.cast(v, &whole.typ.Fields[i].Type); err != nil {
 		return err
 	}
+
 	return f.store(r.variable, typed{newRow(whole.typ, values), whole.typ})
 }
 
@@ -165,10 +178,12 @@ func (f *frame) assignRow(target *into, typ *spi.Type, values []pgtypes.Value) (
 		copy(copied, values)
 		return f.store(target.row, typed{newRow(typ, copied), typ})
 	}
+
 	count := len(target.list)
 	if target.row != nil {
 		count = len(target.row.typ.Fields)
 	}
+
 	if values != nil && count != len(values) {
 		err := sqlstate.New(sqlstate.DatatypeMismatch, "number of source and target fields in assignment does not match").
 			WithHint("Make sure the query returns the exact list of columns.")
@@ -176,24 +191,29 @@ func (f *frame) assignRow(target *into, typ *spi.Type, values []pgtypes.Value) (
 			return err
 		}
 	}
+
 	converted := make([]pgtypes.Value, count)
 	if values == nil && target.row != nil { // As in PostgreSQL, the domains of the fields do not check these NULLs.
 		return f.store(target.row, typed{newRow(&target.row.typ, converted), &target.row.typ})
 	}
+
 	for i := 0; i < count && err == nil; i++ {
 		v := typed{typ: &textType}
 		if i < len(values) {
 			v = typed{values[i], &typ.Fields[i].Type}
 		}
+
 		if target.row == nil {
 			err = f.assign(target.list[i], v)
 		} else {
 			converted[i], err = f.cast(v, &target.row.typ.Fields[i].Type)
 		}
 	}
+
 	if target.row == nil || err != nil {
 		return err
 	}
+
 	return f.store(target.row, typed{newRow(&target.row.typ, converted), &target.row.typ})
 }
 
@@ -212,6 +232,7 @@ func extraCheck(s spi.Session, check string) (severity sqlstate.Severity, settin
 			}
 		}
 	}
+
 	return "", ""
 }
 
@@ -222,10 +243,12 @@ func (f *frame) checkExtra(check string, e *sqlstate.Error, explain bool) error 
 	if severity == "" {
 		return nil
 	}
+
 	e.Severity = severity
 	if explain {
 		e.Detail = check + " check of " + setting + " is active."
 	}
+
 	return f.send(e)
 }
 

@@ -23,17 +23,20 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 	if err := s.a.grow(querySize); err != nil {
 		return nil, err
 	}
+
 	if stmt.Into != nil {
 		if q.side {
 			return nil, sqlstate.New(sqlstate.SyntaxError, "INTO is only allowed on first SELECT of UNION/INTERSECT/EXCEPT").At(int(stmt.Into.Pos))
 		}
 		return nil, sqlstate.New(sqlstate.SyntaxError, "SELECT ... INTO is not allowed here").At(int(stmt.Into.Pos))
 	}
+
 	if stmt.With != nil {
 		if err := s.withClause(stmt.With); err != nil {
 			return nil, err
 		}
 	}
+
 	var err error
 	switch {
 	case stmt.Op != parser.SetOpNone:
@@ -43,14 +46,17 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 	default:
 		err = s.selectQuery(stmt, q)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	q.ctes = l.ctes
 	q.slots = l.slots
 	if err := s.locking(stmt, q); err != nil {
 		return nil, err
 	}
+
 	q.reaches, q.near = l.reaches, l.near
 	q.volatile = q.computeVolatile()
 	leaveLevel(l, s.a.reusable[outside:])
@@ -71,22 +77,26 @@ func (s *scope) selectQuery(stmt *parser.SelectStmt, q *query) error {
 	if q.from, err = s.from(stmt.From); err != nil {
 		return err
 	}
+
 	s.windowDefs = stmt.Window
 	targets, err := s.targetList(stmt.Targets)
 	if err != nil {
 		return err
 	}
+
 	if stmt.Where != nil {
 		if q.where, err = s.condition(stmt.Where, kindWhere, "WHERE"); err != nil {
 			return err
 		}
 	}
+
 	var having expr
 	if stmt.Having != nil {
 		if having, err = s.condition(stmt.Having, kindHaving, "HAVING"); err != nil {
 			return err
 		}
 	}
+
 	return s.result(stmt, q, targets, having)
 }
 
@@ -95,6 +105,7 @@ func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, h
 	if err := s.orderBy(stmt.OrderBy, targets, q); err != nil {
 		return err
 	}
+
 	groups, err := s.groupBy(stmt, targets)
 	if err != nil {
 		return err
@@ -105,39 +116,47 @@ func (s *scope) result(stmt *parser.SelectStmt, q *query, targets *targetList, h
 	if err := s.limits(stmt, q); err != nil {
 		return err
 	}
+
 	named, err := s.windowClause()
 	if err != nil {
 		return err
 	}
+
 	if stmt != s.a.inserted && !q.side {
 		if err := s.a.resolveTargets(targets); err != nil {
 			return err
 		}
 	}
+
 	targets.finish(s.a, q)
 	q.shapes = s.shapesOf(q.targets)
 	if len(q.targets) > maxTargets {
 		return errTooManyTargets()
 	}
+
 	q.windows = s.wins
 	if err := s.a.orderWindows(q, groups.keys, named); err != nil {
 		return err
 	}
+
 	if len(stmt.GroupBy) > 0 || len(s.aggs) > 0 || len(s.groupings) > 0 || having != nil {
 		if err := s.grouping(q, groups, having, named); err != nil {
 			return err
 		}
 	}
+
 	q.noteNullExtended(q.targets)
 	q.srfs = s.srfs
 	if q.srfs != nil {
 		q.stageSets()
 	}
+
 	q.setSortTypes()
 	if stmt.OrderBy != nil {
 		q.deferTargets()
 		s.reserveSortKeys(q)
 	}
+
 	return nil
 }
 
@@ -177,20 +196,24 @@ func (q *query) deferTargets() {
 	for i, e := range q.targets {
 		setsWait = setsWait && !(returnsSet(e) && early(i))
 	}
+
 	// PostgreSQL does not see the volatile calls in a subquery. It defers a subquery only for its cost, and only if
 	// there is a LIMIT or another reason to defer targets.
 	volatileCall := func(e expr) bool {
 		c, ok := e.(*callExpr)
 		return ok && c.Fn.Volatility == 'v'
 	}
+
 	late, worthwhile := make([]bool, len(q.targets)), false
 	for i, e := range q.targets {
 		late[i] = !early(i) && (isVolatile(e) || (setsWait && returnsSet(e)))
 		worthwhile = worthwhile || (late[i] && (q.limit != nil || returnsSet(e) || anyExpr(e, volatileCall)))
 	}
+
 	if worthwhile {
 		q.late = late
 	}
+
 	for _, set := range q.sets {
 		if setsWait && set.stage == beforeSort {
 			set.stage = afterSort
@@ -223,16 +246,19 @@ func (q *query) computeVolatile() bool {
 	if q.left != nil && (q.left.volatile || q.right.volatile) {
 		return true
 	}
+
 	for _, c := range q.ctes {
 		if c.refs > 0 && c.q.volatile {
 			return true
 		}
 	}
+
 	v := false
 	q.exprs(func(e *expr) { v = v || isVolatile(*e) })
 	if q.from != nil && !v {
 		q.from.walk(func(e *expr) { v = v || isVolatile(*e) }, func(sub *query) { v = v || sub.volatile })
 	}
+
 	return v
 }
 
@@ -242,11 +268,13 @@ func (q *query) exprs(visit func(*expr)) {
 	for _, row := range q.values {
 		visitAll(row, visit)
 	}
+
 	for _, e := range []*expr{&q.where, &q.limit, &q.offset} {
 		if *e != nil {
 			visit(e)
 		}
 	}
+
 	if q.group != nil {
 		visitAll(q.group.keys, visit)
 		if q.group.having != nil {
@@ -264,6 +292,7 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 	if err != nil {
 		return err
 	}
+
 	base := s.newSlots(len(types))
 	r := &namespaceItem{name: "*VALUES*", relVisible: true, colVisible: true}
 	t := &targetList{}
@@ -275,6 +304,7 @@ func (s *scope) valuesQuery(stmt *parser.SelectStmt, q *query) error {
 		r.columns = append(r.columns, relColumn{name: "column" + itoa(i+1), typ: types[i], typmod: mods[i], domain: domain, slot: base + i})
 		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, 0)})
 	}
+
 	s.names = []*namespaceItem{r}
 	q.from = &valuesSource{rows: rows, slot: base}
 	return s.result(stmt, q, t, nil)
@@ -293,23 +323,29 @@ func (s *scope) valuesLists(lists [][]parser.Expr) (rows [][]expr, types []pgtyp
 		}
 		rows = append(rows, row)
 	}
+
 	for c := range rows[0] {
 		if err := s.a.grow(nodeSize); err != nil {
 			return nil, nil, nil, err
 		}
+
 		column := make([]expr, len(rows))
 		for r := range rows {
 			column[r] = rows[r][c]
 		}
+
 		t, mod, err := s.a.allToCommon(column, "VALUES")
 		if err != nil {
 			return nil, nil, nil, err
 		}
+
 		for r := range rows {
 			rows[r][c] = column[r]
 		}
+
 		types, mods = append(types, t), append(mods, mod)
 	}
+
 	return rows, types, mods, nil
 }
 
@@ -319,6 +355,7 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 		if x == nil {
 			return nil, nil
 		}
+
 		e, err := s.inClause(kind).expr(x)
 		if err != nil {
 			return nil, err
@@ -326,8 +363,10 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 		if e, err = s.a.toType(e, pgtypes.Int8, name); err != nil {
 			return nil, err
 		}
+
 		return e, noVariables(e, name)
 	}
+
 	var err error
 	if q.offset, err = one(stmt.Offset, kindOffset, "OFFSET"); err != nil {
 		return err
@@ -335,9 +374,11 @@ func (s *scope) limits(stmt *parser.SelectStmt, q *query) error {
 	if q.limit, err = one(stmt.Limit, kindLimit, "LIMIT"); err != nil {
 		return err
 	}
+
 	q.withTies = stmt.WithTies
 	if q.withTies && isNullConst(stmt.Limit) {
 		return sqlstate.New(sqlstate.InvalidRowCountInLimit, "row count cannot be null in FETCH FIRST ... WITH TIES clause")
 	}
+
 	return nil
 }

@@ -17,11 +17,13 @@ func (a *analyzer) bind(c *callExpr) error {
 	if err := a.checkIsolated(c.Fn); err != nil {
 		return err
 	}
+
 	if c.Fn.Source == "array_sort" && len(c.Args) > 0 && !ordered(c.Args[0]) {
 		c.impl = alwaysFailing(sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not identify a comparison function for type %s",
 			pgtypes.Format(pgtypes.ElemOf(c.Args[0]))))
 		return nil
 	}
+
 	a.readsDefinitions = a.readsDefinitions || (!a.lax && readsDefinition(c.Fn.Name))
 	c.impl = function.Find(c.Fn)
 	if c.impl != nil {
@@ -30,6 +32,7 @@ func (a *analyzer) bind(c *callExpr) error {
 		}
 		return nil
 	}
+
 	if strings.Contains(c.Fn.Source, "_populate_record") && pgtypes.IsTableRow(c.t) {
 		a.bindPopulate(c)
 		return nil
@@ -37,6 +40,7 @@ func (a *analyzer) bind(c *callExpr) error {
 	if c.Fn.Body != "" {
 		return a.sqlBody(c)
 	}
+
 	what := "function " + signature([]string{c.Fn.Name}, nil, c.Fn.Args)
 	if c.op != "" {
 		what = "operator " + c.op
@@ -44,12 +48,14 @@ func (a *analyzer) bind(c *callExpr) error {
 			return pgtypes.OpaqueError(what, typ)
 		}
 	}
+
 	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not supported", what).
 		WithHint("This server implements a subset of PostgreSQL's built-in functions and operators.")
 	if a.lax {
 		c.impl = alwaysFailing(err)
 		return nil
 	}
+
 	return err
 }
 
@@ -71,6 +77,7 @@ func (a *analyzer) inheritsCollationC(e expr) (found bool) {
 				((isCollatedString(t) || category(t) == 'A') && a.inheritsCollationC(x))
 		}
 	})
+
 	return found
 }
 

@@ -21,10 +21,12 @@ func (s *scope) functionsNamed(names []string) []*builtin.Function {
 	if n := len(names); n > 1 {
 		schema = names[n-2]
 	}
+
 	list := builtin.FunctionsIn(schema, names[len(names)-1])
 	if more := namespace.ExtensionFunctions(s.a.s, names); more != nil {
 		return slices.Concat(list, more)
 	}
+
 	return list
 }
 
@@ -45,6 +47,7 @@ func functionCandidates(named []*builtin.Function, nargs int, expandVariadic boo
 			out = append(out, candidate{fn: fn, args: fn.Args, defaults: len(fn.Args) - nargs})
 		}
 	}
+
 	return out
 }
 
@@ -63,8 +66,10 @@ next:
 			}
 			continue next
 		}
+
 		out = append(out, c)
 	}
+
 	return out
 }
 
@@ -88,6 +93,7 @@ func nearFunction(list []candidate, inputs []pgtypes.OID) (c candidate, ok bool,
 	case 1:
 		return list[0], true, 1
 	}
+
 	c, ok = choose(list, inputs)
 	return c, ok, len(list)
 }
@@ -101,6 +107,7 @@ func signature(name []string, argNames []string, inputs []pgtypes.OID) string {
 		}
 		parts[i] += pgtypes.Format(t)
 	}
+
 	return strings.Join(name, ".") + "(" + strings.Join(parts, ", ") + ")"
 }
 
@@ -112,6 +119,7 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 	if len(c.Name) == 1 && c.Name[0] == "merge_action" && len(c.Args) == 0 && !c.Star && c.Over == nil && c.Filter == nil {
 		return s.mergeActionCall(c)
 	}
+
 	args, filter, err := s.callArguments(c)
 	if err != nil {
 		return nil, err
@@ -120,12 +128,14 @@ func (s *scope) call(c *parser.FuncCall) (expr, error) {
 		return nil, sqlstate.New(sqlstate.SyntaxError, "positional argument cannot follow named argument").
 			At(int(c.OrderBy[0].Expr.Location()))
 	}
+
 	switch m, err := s.resolveUserCall(c, args); {
 	case err != nil:
 		return nil, err
 	case m != nil && m.user != nil:
 		return s.userCall(c, m, args, filter)
 	}
+
 	return s.builtinCall(c, args, filter)
 }
 
@@ -135,17 +145,20 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 	if err := s.checkFunctionName(c, given); err != nil {
 		return nil, err
 	}
+
 	if c.WithinGroup {
 		if args, err = s.withinGroup(c, args); err != nil {
 			return nil, err
 		}
 		given = typesOf(args)
 	}
+
 	if c.ArgNames != nil {
 		if args, err = s.reorderNamed(c, args); err != nil {
 			return nil, err
 		}
 	}
+
 	inputs := typesOf(args)
 	list := dedupe(functionCandidates(s.functionsNamed(c.Name), len(args), !c.Variadic), len(args))
 	found, ok := exactFunction(list, inputs)
@@ -154,6 +167,7 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 			return e, err
 		}
 	}
+
 	if !ok {
 		var n int
 		found, ok, n = nearFunction(list, inputs)
@@ -164,10 +178,12 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 			return nil, s.noFunction(c, given)
 		}
 	}
+
 	if !ok {
 		return nil, sqlstate.Errorf(sqlstate.AmbiguousFunction, "function %s is not unique", signature(c.Name, c.ArgNames, given)).
 			WithHint("Could not choose a best candidate function. You might need to add explicit type casts.").At(int(c.Pos))
 	}
+
 	return s.buildCall(c, found, args, filter)
 }
 
@@ -179,6 +195,7 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 	if err := checkArgumentNames(c); err != nil {
 		return nil, nil, err
 	}
+
 	inner := s
 	switch {
 	case c.Over != nil:
@@ -187,6 +204,7 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 	case isAggregateName(c) && !s.takesOnlyUserOverloads(c):
 		inner = s.inClause(kindAggregate)
 	}
+
 	for _, x := range c.Args {
 		e, err := inner.expr(x)
 		if err != nil {
@@ -197,11 +215,13 @@ func (s *scope) callArguments(c *parser.FuncCall) (args []expr, filter expr, err
 		}
 		args = append(args, e)
 	}
+
 	if c.Filter != nil {
 		if filter, err = s.inClause(kindFilter).expr(c.Filter); err == nil {
 			filter, err = s.a.toBoolean(filter, "FILTER")
 		}
 	}
+
 	return args, filter, err
 }
 
@@ -230,10 +250,12 @@ func (s *scope) noFunction(c *parser.FuncCall, inputs []pgtypes.OID) error {
 			return err
 		}
 	}
+
 	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "function %s does not exist", signature(c.Name, c.ArgNames, inputs)).At(int(c.Pos))
 	if len(c.OrderBy) > 1 && !c.WithinGroup {
 		return e.WithHint("No aggregate function matches the given name and argument types. Perhaps you misplaced ORDER BY; ORDER BY must appear after all regular arguments of the aggregate.")
 	}
+
 	return e.WithHint("%s", cmp.Or(s.keysHint(c, inputs), s.ownFunctionHint(c.Name), noFunctionHint))
 }
 
@@ -247,11 +269,13 @@ func (s *scope) ownFunctionHint(names []string) string {
 	if defined, _ := namespace.FunctionsByName(s.a.s, names); len(defined) > 0 {
 		return "" // A user's function has this name, and only the arguments are wrong.
 	}
+
 	distance := func(own string) int { return editDistance(name, own, maxFuzzyDistance) }
 	nearest := slices.MinFunc(builtin.OwnFunctionNames(), func(a, b string) int { return distance(a) - distance(b) })
 	if distance(nearest) <= min(maxFuzzyDistance, len(name)/2) {
 		return "Perhaps you meant to call the function \"" + builtin.OwnSchema + "." + nearest + "\"."
 	}
+
 	return `To list seqd's own functions, run \df seqd.* in psql.`
 }
 
@@ -260,6 +284,7 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 	switch len(c.Name) {
 	case 1:
 		return nil
+
 	case 2:
 		if c.Name[0] == "pg_catalog" || len(s.functionsNamed(c.Name)) > 0 {
 			return nil
@@ -268,6 +293,7 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 			return namespace.NoSchema(c.Name[0]).At(int(c.Pos))
 		}
 		return s.noFunction(c, inputs)
+
 	case 3:
 		if c.Name[0] != s.a.s.Database().Name {
 			return namespace.ErrOtherDatabase(strings.Join(c.Name, ".")).At(int(c.Pos))
@@ -276,6 +302,7 @@ func (s *scope) checkFunctionName(c *parser.FuncCall, inputs []pgtypes.OID) erro
 		d.Name = c.Name[1:]
 		return s.checkFunctionName(&d, inputs)
 	}
+
 	return sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(c.Name, ".")).At(int(c.Pos))
 }
 
@@ -287,6 +314,7 @@ next:
 		if len(fn.ArgNames) < len(fn.Args) || len(fn.Args) < len(args) {
 			continue
 		}
+
 		out := make([]expr, len(fn.Args))
 		for i, a := range args {
 			to := i
@@ -298,23 +326,28 @@ next:
 			}
 			out[to] = a
 		}
+
 		first := len(out) - fn.Defaults
 		for i, e := range out {
 			if e == nil && i < first {
 				continue next
 			}
 		}
+
 		defaults, err := s.defaults(fn)
 		if err != nil {
 			return nil, err
 		}
+
 		for i, e := range out {
 			if e == nil {
 				out[i] = defaults[i-first]
 			}
 		}
+
 		return out, nil
 	}
+
 	return nil, s.noFunction(c, typesOf(args))
 }
 
@@ -323,14 +356,17 @@ func (s *scope) defaults(fn *builtin.Function) ([]expr, error) {
 	if fn.Defaults == 0 {
 		return nil, nil
 	}
+
 	res, err := parser.Parse("SELECT " + fn.DefaultText)
 	if err != nil {
 		return nil, err
 	}
+
 	sel, ok := res.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok || len(sel.Targets) != fn.Defaults {
 		return nil, sqlstate.New(sqlstate.InternalError, "could not parse the default arguments of the function")
 	}
+
 	out := make([]expr, len(sel.Targets))
 	for i, t := range sel.Targets {
 		e, err := s.expr(t.Expr)
@@ -342,6 +378,7 @@ func (s *scope) defaults(fn *builtin.Function) ([]expr, error) {
 			return nil, err
 		}
 	}
+
 	return out, nil
 }
 
@@ -356,6 +393,7 @@ func (s *scope) callAsCast(names []string, arg expr, at parser.Pos) (expr, error
 	if !ok || t.Kind == 'p' {
 		return nil, nil
 	}
+
 	source := arg.typ()
 	take := source == pgtypes.Unknown
 	if !take {
@@ -366,9 +404,11 @@ func (s *scope) callAsCast(names []string, arg expr, at parser.Pos) (expr, error
 			take = !isRow(source) || category(t.OID) != 'S'
 		}
 	}
+
 	if !take {
 		return nil, nil
 	}
+
 	return s.a.coerce(arg, t.OID, -1, coerceExplicit, at)
 }
 
@@ -381,11 +421,13 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	if err := checkWithinGroup(c, fn, args); err != nil {
 		return nil, err
 	}
+
 	inputs := typesOf(args)
 	actual, result, err := bindPolymorphic(inputs, found.args[:len(args)], fn.Result)
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range args {
 		if args[i], err = s.a.coerce(args[i], actual[i], -1, coerceImplicit, 0); err != nil {
 			return nil, err
@@ -395,9 +437,11 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 			continue
 		}
 	}
+
 	if n := len(args) - 1; c.Variadic && fn.Variadic == pgtypes.Any && pgtypes.ElemOf(inputs[n]) == 0 {
 		return nil, sqlstate.New(sqlstate.DatatypeMismatch, "VARIADIC argument must be an array").At(int(args[n].pos()))
 	}
+
 	s.a.noteFunction(fn)
 	switch {
 	case c.Over != nil:
@@ -405,22 +449,26 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	case fn.Kind == 'a':
 		return s.aggregateCall(c, fn, args, filter, result)
 	}
+
 	call := &callExpr{info: typed(result, c.Pos), Call: function.Call{Fn: fn, Variadic: c.Variadic}, args: args}
 	if len(args) > 0 {
 		_, call.Column = args[0].(*columnExpr)
 	}
+
 	for _, o := range fn.Out {
 		if _, o.Type, err = bindPolymorphic(inputs, found.args[:len(args)], o.Type); err != nil {
 			return nil, err
 		}
 		call.Out = append(call.Out, o)
 	}
+
 	if found.variadic && fn.Variadic != pgtypes.Any {
 		n := len(fn.Args) - 1
 		elem := actual[n]
 		arr := &arrayExpr{info: typed(pgtypes.ArrayOf(elem), args[n].pos()), elem: elem, args: args[n:]}
 		call.args = append(append([]expr(nil), args[:n]...), arr)
 	}
+
 	if found.defaults > 0 {
 		list, err := s.defaults(fn)
 		if err != nil {
@@ -428,6 +476,7 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 		}
 		call.args = append(call.args, list[len(list)-found.defaults:]...)
 	}
+
 	if err := s.a.bind(call); err != nil {
 		return nil, sqlstate.CopyAt(err, int(c.Pos))
 	}
@@ -437,6 +486,7 @@ func (s *scope) buildCall(c *parser.FuncCall, found candidate, args []expr, filt
 	if fn.Set {
 		return s.setReturning(call)
 	}
+
 	return call, nil
 }
 
@@ -464,5 +514,6 @@ func checkCallForm(c *parser.FuncCall, fn *builtin.Function, filter bool) error 
 	case fn.Kind == 'a' && len(c.Args) == 0 && !c.Star && !c.WithinGroup:
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "%s(*) must be used to call a parameterless aggregate function", name).At(at)
 	}
+
 	return nil
 }

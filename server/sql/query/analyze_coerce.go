@@ -37,6 +37,7 @@ func allowed(c *builtin.Cast, ctx coercion) bool {
 	case 'a':
 		return ctx >= coerceAssignment
 	}
+
 	return ctx == coerceExplicit
 }
 
@@ -46,21 +47,26 @@ func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Func
 	if source == target {
 		return pathRelabel, nil
 	}
+
 	if c, ok := builtin.FindCast(source, target); ok {
 		if !allowed(c, ctx) {
 			return pathNone, nil
 		}
+
 		switch c.Method {
 		case 'f':
 			return pathFunc, c.Func
 		case 'i':
 			return pathIO, nil
 		}
+
 		return pathRelabel, nil
 	}
+
 	if target == pgtypes.Record && isRow(source) {
 		return pathRelabel, nil
 	}
+
 	te, se := pgtypes.ElemOf(target), pgtypes.ElemOf(source)
 	// oidvector and int2vector are excluded as targets, because they would capture casts meant for real array types.
 	if te != 0 && se != 0 && target != pgtypes.OidVector && target != pgtypes.Int2Vector {
@@ -72,10 +78,12 @@ func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Func
 			return pathArray, nil
 		}
 	}
+
 	// Conversion through text needs at least an assignment to reach a string type, and an explicit cast to leave one.
 	if (ctx >= coerceAssignment && category(target) == 'S') || (ctx == coerceExplicit && category(source) == 'S') {
 		return pathIO, nil
 	}
+
 	return pathNone, nil
 }
 
@@ -111,6 +119,7 @@ func canCoerce(inputs, targets []pgtypes.OID, ctx coercion) bool {
 			}
 		}
 	}
+
 	return !generic || genericConsistent(inputs, targets)
 }
 
@@ -120,10 +129,12 @@ func (a *analyzer) coerceTo(e expr, target pgtypes.OID, typmod int32, ctx coerci
 	if !canCoerce([]pgtypes.OID{e.typ()}, []pgtypes.OID{target}, ctx) {
 		return nil, nil
 	}
+
 	r, err := a.coerce(e, target, typmod, ctx, at)
 	if err != nil {
 		return nil, err
 	}
+
 	return a.applyTypmod(r, target, typmod, ctx, at, r != e)
 }
 
@@ -140,6 +151,7 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 			return e, nil
 		}
 	}
+
 	if source == pgtypes.Unknown {
 		switch n := e.(type) {
 		case *constExpr:
@@ -156,12 +168,14 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 			return a.checkRowInput(e), nil
 		}
 	}
+
 	switch {
 	case target == pgtypes.Record && isRow(source):
 		return e, nil
 	case source == pgtypes.Record && isComposite(target):
 		return a.recordToComposite(e, target, ctx, at)
 	}
+
 	p, fn := coercionPath(target, source, ctx)
 	inf := typed(target, leftmost(at, e.pos()))
 	switch p {
@@ -182,6 +196,7 @@ func (a *analyzer) coerce(e expr, target pgtypes.OID, typmod int32, ctx coercion
 		inf.mod = typmod
 		return &arrayCastExpr{info: inf, arg: e, elem: conv, cell: cell}, err
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.InternalError, "failed to find conversion function from %s to %s",
 		pgtypes.Format(source), pgtypes.Format(target))
 }
@@ -205,9 +220,11 @@ func (a *analyzer) castCall(fn *builtin.Function, e expr, target pgtypes.OID, ct
 	if err := a.bind(c); err != nil {
 		return nil, err
 	}
+
 	if fn.Result != target {
 		return &relabelExpr{info: inf, arg: c, implicit: c.implicit}, nil
 	}
+
 	return c, nil
 }
 
@@ -217,27 +234,33 @@ func (a *analyzer) applyTypmod(e expr, target pgtypes.OID, typmod int32, ctx coe
 	if typmod < 0 || typmod == e.typmod() {
 		return e, nil
 	}
+
 	elem := pgtypes.ElemOf(target)
 	if elem != 0 {
 		if _, ok := e.(*arrayCastExpr); ok && e.typmod() == typmod {
 			return e, nil
 		}
 	}
+
 	c, ok := builtin.FindCast(target, target)
 	if !ok || c.Func == nil {
 		if elem == 0 {
 			return e, nil
 		}
+
 		cell := &cellExpr{info: typed(elem, 0), slot: a.newCell()}
 		conv, err := a.applyTypmod(cell, elem, typmod, ctx, at, changed)
 		if err != nil || conv == cell {
 			return e, err
 		}
+
 		return &arrayCastExpr{info: info{t: target, mod: typmod, at: leftmost(at, e.pos())}, arg: e, elem: conv, cell: cell}, nil
 	}
+
 	if changed {
 		hideCast(e)
 	}
+
 	return a.castCall(c.Func, e, target, ctx, typmod, info{t: target, mod: typmod, at: leftmost(at, e.pos())})
 }
 
@@ -267,22 +290,26 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 		// This happens only for a polymorphic array or range type that no argument has resolved.
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot accept a value of type %s", typeName(target)).At(int(c.at))
 	}
+
 	mod := int32(-1)
 	if target == pgtypes.Interval {
 		mod = typmod
 	}
+
 	v, err := value{}, error(nil)
 	if target == pgtypes.Interval && len(c.v.Text()) <= meter.MaxUnmetered {
 		v, err = a.s.Style().ParseInterval(c.v.Text(), typmod)
 	} else {
 		v, err = namespace.InputText(a.s, target, c.v.Text())
 	}
+
 	if growth := v.Size() - c.v.Size(); err == nil && growth > 0 { // An array is much larger than its text.
 		err = a.grow(growth)
 	}
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, int(c.at))
 	}
+
 	a.noteConstant(target, v)
 	out.v, out.mod = v, mod
 	return out, nil
@@ -315,11 +342,14 @@ func (a *analyzer) toBoolean(e expr, construct string) (expr, error) {
 			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must be type %s, not type %s",
 				construct, "boolean", pgtypes.Format(e.typ())).At(int(e.pos()))
 		}
+
 		e = r
 	}
+
 	if returnsSet(e) {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must not return a set", construct).At(int(e.pos()))
 	}
+
 	return e, nil
 }
 
@@ -335,11 +365,14 @@ func (a *analyzer) toType(e expr, target pgtypes.OID, construct string) (expr, e
 			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must be type %s, not type %s",
 				construct, pgtypes.Format(target), pgtypes.Format(e.typ())).At(int(e.pos()))
 		}
+
 		e = r
 	}
+
 	if returnsSet(e) {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "argument of %s must not return a set", construct).At(int(e.pos()))
 	}
+
 	return e, nil
 }
 
@@ -352,9 +385,11 @@ func commonType(list []expr, context string) (pgtypes.OID, error) {
 	for _, e := range list[1:] {
 		same = same && e.typ() == first
 	}
+
 	if same && first != pgtypes.Unknown {
 		return first, nil
 	}
+
 	t := first
 	for _, e := range list[1:] {
 		n := e.typ()
@@ -372,9 +407,11 @@ func commonType(list []expr, context string) (pgtypes.OID, error) {
 			t = n
 		}
 	}
+
 	if t == pgtypes.Unknown {
 		t = pgtypes.Text
 	}
+
 	return t, nil
 }
 
@@ -390,6 +427,7 @@ func (a *analyzer) toCommon(e expr, target pgtypes.OID, context string) (expr, e
 	if canCoerceOne(e.typ(), target) {
 		return a.coerce(e, target, -1, coerceImplicit, 0)
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.CannotCoerce, "%s could not convert type %s to %s",
 		context, pgtypes.Format(e.typ()), pgtypes.Format(target)).At(int(e.pos()))
 }
@@ -400,11 +438,13 @@ func (a *analyzer) allToCommon(list []expr, context string) (pgtypes.OID, int32,
 	if err != nil {
 		return 0, -1, err
 	}
+
 	for i := range list {
 		if list[i], err = a.toCommon(list[i], t, context); err != nil {
 			return 0, -1, err
 		}
 	}
+
 	return t, commonTypmod(list), nil
 }
 
@@ -415,6 +455,7 @@ func commonTypmod(list []expr) int32 {
 			return -1
 		}
 	}
+
 	return mod
 }
 
@@ -436,5 +477,6 @@ func (p *params) decide(e *paramExpr, target pgtypes.OID) (expr, error) {
 		return nil, sqlstate.Errorf(sqlstate.AmbiguousParameter, "inconsistent types deduced for parameter $%d", e.n+1).
 			WithDetail("%s versus %s", pgtypes.Format(known), pgtypes.Format(target)).At(int(e.at))
 	}
+
 	return &paramExpr{info: typed(target, e.at), n: e.n}, nil
 }

@@ -23,6 +23,7 @@ func (s *scope) noColumn(rel, name string, at parser.Pos) error {
 	if rel != "" {
 		e = sqlstate.Errorf(sqlstate.UndefinedColumn, "column %s.%s does not exist", rel, name).At(int(at))
 	}
+
 	m := s.searchColumn(rel, name)
 	switch {
 	case m.first == nil:
@@ -35,6 +36,7 @@ func (s *scope) noColumn(rel, name string, at parser.Pos) error {
 		return e.WithHint(`There is a column named "%s" in table "%s", but it cannot be referenced from this part of the query.`,
 			name, m.first.name)
 	}
+
 	return e
 }
 
@@ -50,20 +52,24 @@ func (s *scope) searchColumn(rel, name string) fuzzyMatch {
 			if s.a.growBy(len(r.columns), 0) != nil { // The statement fails in any case, so only the hint is lost.
 				return fuzzyMatch{}
 			}
+
 			penalty := 0
 			if rel != "" {
 				penalty = editDistance(rel, r.name, maxFuzzyDistance+1)
 			}
+
 			found := false
 			for _, c := range r.columns {
 				found = found || c.name == name
 				m.consider(r, c.name, name, penalty)
 			}
+
 			if found && penalty == 0 {
 				return fuzzyMatch{first: r}
 			}
 		}
 	}
+
 	return m
 }
 
@@ -72,10 +78,12 @@ func (m *fuzzyMatch) consider(r *namespaceItem, column, name string, penalty int
 	if penalty > m.distance || column == "" {
 		return
 	}
+
 	d := editDistance(column, name, m.distance+1-penalty)
 	if d > len(name)/2 {
 		return
 	}
+
 	d += penalty
 	switch {
 	case d < m.distance:
@@ -95,13 +103,16 @@ func editDistance(a, b string, limit int) int {
 	if len(x) > 255 || len(y) > 255 || len(x)-len(y) > limit || len(y)-len(x) > limit {
 		return limit + 1
 	}
+
 	row := make([]int, len(y)+1)
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range x {
 		diagonal := row[0]
 		row[0] = i + 1
+
 		for j := range y {
 			cost := diagonal
 			if x[i] != y[j] {
@@ -111,5 +122,6 @@ func editDistance(a, b string, limit int) int {
 			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
 		}
 	}
+
 	return min(row[len(y)], limit+1)
 }

@@ -40,16 +40,19 @@ func (s *scope) withClause(w *parser.WithClause) error {
 		}
 		items[i].CommonTableExpr, names[c.Name] = &w.CTEs[i], true
 	}
+
 	if w.Recursive {
 		if err := s.a.orderItems(items, names); err != nil {
 			return err
 		}
 	}
+
 	for i := range items {
 		if err := s.withItem(&items[i]); err != nil {
 			return hintAtLater(err, items[i:])
 		}
 	}
+
 	return nil
 }
 
@@ -63,6 +66,7 @@ func hintAtLater(err error, later []withItem) error {
 				WithHint("Use WITH RECURSIVE, or re-order the WITH items to remove forward references.")
 		}
 	}
+
 	return err
 }
 
@@ -71,10 +75,12 @@ func (s *scope) withItem(c *withItem) (err error) {
 	if item.trail, err = s.newTrail(c); err != nil {
 		return err
 	}
+
 	stmt, ok := c.Query.(*parser.SelectStmt)
 	if !ok {
 		return s.changingItem(c.CommonTableExpr)
 	}
+
 	l := &level{parent: s.level}
 	if c.self == nil {
 		if item.q, err = s.a.queryIn(stmt, l); err != nil {
@@ -84,18 +90,22 @@ func (s *scope) withItem(c *withItem) (err error) {
 		s.ctes = append(s.ctes, item)
 		return item.setColumns(columnsOf(item.q, 0))
 	}
+
 	if s.a.recursing == nil {
 		s.a.recursing = map[*parser.SelectStmt]*cte{}
 	}
+
 	s.a.recursing[stmt], s.ctes = item, append(s.ctes, item)
 	if item.q, err = s.a.queryIn(stmt, l); err != nil {
 		return err
 	}
+
 	s.a.reuseItem(item, l)
 	item.q.recursive = item
 	if item.trail != nil {
 		return item.trail.attach(item)
 	}
+
 	return nil
 }
 
@@ -104,11 +114,13 @@ func (s *scope) changingItem(c *parser.CommonTableExpr) error {
 	if s.parent != nil {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(int(c.Pos))
 	}
+
 	item := &cte{name: c.Name, columns: c.Columns, index: len(s.ctes), pos: c.Pos, refs: 1, shared: true}
 	m, err := s.a.modify(c.Query, s.level)
 	if err != nil {
 		return err
 	}
+
 	item.change, item.q = m, m.q
 	s.ctes = append(s.ctes, item)
 	return item.setColumns(columnsOf(m.q, 0))
@@ -120,10 +132,12 @@ func (c *cte) setColumns(cols []relColumn) error {
 		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `WITH query "%s" has %d columns available but %d columns specified`,
 			c.name, len(cols), len(c.columns)).At(int(c.pos))
 	}
+
 	c.cols = cols
 	for i, name := range c.columns {
 		cols[i].name = name
 	}
+
 	return nil
 }
 
@@ -136,10 +150,12 @@ func (c *cte) startRecursion(left *query) error {
 			cols[i].typ = pgtypes.Text
 		}
 	}
+
 	err := c.setColumns(cols)
 	if c.trail != nil {
 		c.cols = append(c.cols, c.trail.cols...)
 	}
+
 	return err
 }
 
@@ -172,6 +188,7 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 		if err := s.a.growBy(len(l.ctes)/64, 0); err != nil {
 			return nil, nil, err
 		}
+
 		for i := len(l.ctes) - 1; i >= 0; i-- {
 			c := l.ctes[i]
 			if c.name != n.Name {
@@ -183,19 +200,23 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 			if c.q != nil { // A recursive self-reference does not count as a reader.
 				c.refs++
 			}
+
 			c.shared = c.shared || c.refs > 1 || lvl > 0
 			s.referCTE(lvl)
+
 			switch {
 			case c.q == nil: // The working table changes within the item's query, which is one level below the WITH.
 				s.dependOn(lvl - 1)
 			case c.reuse.depends > 0:
 				s.dependOn(lvl + c.reuse.depends)
 			}
+
 			src := &cteSource{cte: c, level: lvl, slot: s.newSlots(len(c.cols)), alias: n.Name, work: c.q == nil}
 			r := &namespaceItem{name: n.Name, columns: slices.Clone(c.cols), there: &src.there}
 			for i := range r.columns {
 				r.columns[i].slot = src.slot + i
 			}
+
 			if err := s.alias(r, n.Alias, n.Pos); err != nil {
 				return nil, nil, err
 			}
@@ -203,11 +224,14 @@ func (s *scope) cteRef(n *parser.RangeVar) (source, *namespaceItem, error) {
 				n := len(c.cols) - len(c.trail.cols)
 				r.columns, r.system = r.columns[:n], r.columns[n:]
 			}
+
 			src.alias = r.name
 			return src, r, nil
 		}
+
 		lvl++
 	}
+
 	return nil, nil, nil
 }
 
@@ -225,23 +249,28 @@ func (st *cteState) row(f *frame, i int, width int) ([]value, error) {
 		if st.done {
 			return nil, nil
 		}
+
 		row, err := st.it.next()
 		if err != nil {
 			return nil, err
 		}
+
 		if row == nil {
 			st.done = true
 			st.it.close()
 			return nil, nil
 		}
+
 		if row, err = keep(&st.share, row[:width]); err != nil {
 			return nil, err
 		}
+
 		st.rows = append(st.rows, row)
 		if err := f.tick(); err != nil {
 			return nil, err
 		}
 	}
+
 	return st.rows[i], nil
 }
 
@@ -270,21 +299,25 @@ func (src *cteSource) open(f *frame) (tableIterator, error) {
 		it.state = &cteState{rows: def.working[src.cte.index], done: true}
 		return it, nil
 	}
+
 	if src.cte.change != nil {
 		var err error
 		it.state, err = f.changes.item(src.cte, def)
 		return it, err
 	}
+
 	if !src.cte.shared && src.cte.reuse.holder == 0 {
 		var err error
 		it.it, err = src.cte.q.open(f.execution, def, nil)
 		return it, err
 	}
+
 	if f.changes != nil && slices.Contains(f.changes.with, src.cte) {
 		var err error
 		it.state, err = f.changes.shared(src.cte, def)
 		return it, err
 	}
+
 	var err error
 	it.state, err = src.cte.reuse.stored(def, func() (rowIterator, error) { return src.cte.q.open(f.execution, def, nil) })
 	return it, err
@@ -299,9 +332,11 @@ func (it *cteIterator) next() (bool, error) {
 		row, err = it.state.row(it.f, it.at, len(it.src.cte.cols))
 		it.at++
 	}
+
 	if row == nil || err != nil {
 		return false, err
 	}
+
 	copy(it.f.row[it.src.slot:], row[:len(it.src.cte.cols)])
 	it.src.there.note(it.f.row)
 	return true, nil

@@ -36,24 +36,30 @@ func (a *analyzer) orderItems(items []withItem, names map[string]bool) error {
 				c.needs[m.Name] = true
 			}
 		}}
+
 		search.node(c.Query)
 	}
+
 	for i := range items {
 		if err := a.growBy(1+(len(items)-i)/16, 0); err != nil {
 			return err
 		}
+
 		ready := slices.IndexFunc(items[i:], func(c withItem) bool { return len(c.needs) == 0 })
 		if ready < 0 {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "mutual recursion between WITH items is not implemented").At(int(items[i].Pos))
 		}
+
 		items[i], items[i+ready] = items[i+ready], items[i]
 		for _, c := range items[i:] {
 			delete(c.needs, items[i].Name)
 		}
+
 		if err := items[i].checkForm(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -62,6 +68,7 @@ func (c *withItem) checkForm() error {
 	invalid := func(at parser.Pos, format string) error {
 		return sqlstate.Errorf(sqlstate.InvalidRecursion, format, c.Name).At(int(at))
 	}
+
 	lacking := func(at parser.Pos, clause string) error {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s in a recursive query is not implemented", clause).At(int(at))
 	}
@@ -81,6 +88,7 @@ func (c *withItem) checkForm() error {
 	case stmt.Locking != nil:
 		return lacking(0, "FOR UPDATE/SHARE")
 	}
+
 	for i, m := range c.self {
 		switch {
 		case m.within != "":
@@ -89,6 +97,7 @@ func (c *withItem) checkForm() error {
 			return invalid(m.Pos, `recursive reference to query "%s" must not appear more than once`)
 		}
 	}
+
 	return nil
 }
 
@@ -124,6 +133,7 @@ func (s mentionSearch) node(x any) {
 		s.in(n.Type == parser.JoinRight || n.Type == parser.JoinFull, "an outer join").node(n.Left)
 		s.in(n.Type == parser.JoinLeft || n.Type == parser.JoinFull, "an outer join").node(n.Right)
 		s.node(n.On)
+
 	case *parser.SelectStmt:
 		s.hidden = s.in(x == s.root, "a subquery").with(n.With).hidden
 		rest := *n
@@ -133,7 +143,9 @@ func (s mentionSearch) node(x any) {
 			s.in(counts || n.Op == parser.SetOpExcept, setOpName(n.Op)).node(n.Right)
 			rest.Left, rest.Right = nil, nil
 		}
+
 		s.parts(reflect.ValueOf(rest))
+
 	case *parser.InsertStmt:
 		s.with(n.With).parts(reflect.ValueOf(*n))
 	case *parser.UpdateStmt:
@@ -150,11 +162,13 @@ func (s mentionSearch) with(w *parser.WithClause) mentionSearch {
 	if w == nil {
 		return s
 	}
+
 	around := len(s.hidden)
 	s.hidden = slices.Clip(s.hidden)
 	for _, c := range w.CTEs {
 		s.hidden = append(s.hidden, c.Name)
 	}
+
 	for i, c := range w.CTEs {
 		inner := s
 		if !w.Recursive {
@@ -162,6 +176,7 @@ func (s mentionSearch) with(w *parser.WithClause) mentionSearch {
 		}
 		inner.node(c.Query)
 	}
+
 	return s
 }
 
@@ -192,5 +207,6 @@ func lastRound(src source) *cteSource {
 	case *joinSource:
 		return cmp.Or(lastRound(n.left), lastRound(n.right))
 	}
+
 	return nil
 }

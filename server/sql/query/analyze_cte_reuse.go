@@ -57,6 +57,7 @@ func (a *analyzer) reuseFunction(fn *fromFunction) {
 		}
 		return false
 	}
+
 	if isVolatile(fn.e) && !anyExpr(fn.e, readsRow) {
 		fn.reuse = &reuse{}
 		a.reusable = append(a.reusable, fn.reuse)
@@ -70,6 +71,7 @@ func (r *reuse) stored(f *frame, open func() (rowIterator, error)) (*cteState, e
 	if st := holder.stored[r]; st != nil {
 		return st, nil
 	}
+
 	it, err := open()
 	if err != nil {
 		return nil, err
@@ -77,6 +79,7 @@ func (r *reuse) stored(f *frame, open func() (rowIterator, error)) (*cteState, e
 	if holder.stored == nil {
 		holder.stored = map[*reuse]*cteState{}
 	}
+
 	holder.stored[r] = &cteState{it: it, share: f.memory.Share()}
 	return holder.stored[r], nil
 }
@@ -86,10 +89,12 @@ func (fn *fromFunction) open(f *frame) (function.Set, error) {
 	if fn.reuse == nil || fn.reuse.holder == 0 {
 		return fn.run(f)
 	}
+
 	st, err := fn.reuse.stored(f, func() (rowIterator, error) {
 		set, err := fn.run(f)
 		return &functionRows{set: set}, err
 	})
+
 	at := 0
 	return func() (value, bool, error) {
 		row, err := st.row(f, at, 1)

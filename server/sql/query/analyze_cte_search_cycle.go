@@ -31,6 +31,7 @@ func (s *scope) newTrail(c *withItem) (*trail, error) {
 	if c.self == nil {
 		return nil, sqlstate.New(sqlstate.SyntaxError, "WITH query is not recursive").At(int(c.Pos))
 	}
+
 	t := &trail{search: c.Search, cycle: c.Cycle}
 	if c.Search != nil {
 		t.cols = []relColumn{{name: c.Search.Sequence, typ: pgtypes.ArrayOf(pgtypes.Record), typmod: -1}}
@@ -38,17 +39,21 @@ func (s *scope) newTrail(c *withItem) (*trail, error) {
 			t.cols[0].typ = pgtypes.Record
 		}
 	}
+
 	if c.Cycle == nil {
 		return t, nil
 	}
+
 	marks, err := s.exprs([]parser.Expr{c.Cycle.Value, c.Cycle.Default})
 	if err != nil {
 		return nil, err
 	}
+
 	typ, typmod, err := s.a.allToCommon(marks, "CYCLE")
 	if err != nil {
 		return nil, err
 	}
+
 	t.marks = [2]expr(marks)
 	t.cols = append(t.cols, relColumn{name: c.Cycle.Mark, typ: typ, typmod: typmod},
 		relColumn{name: c.Cycle.Path, typ: pgtypes.ArrayOf(pgtypes.Record), typmod: -1})
@@ -65,14 +70,17 @@ func (t *trail) attach(c *cte) error {
 	case q.right.op != parser.SetOpNone:
 		return sqlstate.New(sqlstate.SyntaxError, "with a SEARCH or CYCLE clause, the right side of the UNION must be a SELECT")
 	}
+
 	if err := t.resolve(c.cols[:n]); err != nil {
 		return err
 	}
+
 	parent := lastRound(q.right.from)
 	if parent == nil || parent.cte != c {
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported,
 			`with a SEARCH or CYCLE clause, the recursive reference to WITH query "%s" must be at the top level of its right-hand SELECT`, c.name)
 	}
+
 	for i, col := range t.cols {
 		of := info{t: col.typ, mod: col.typmod}
 		q.cols = append(q.cols, Column{Name: col.name, Type: col.typ, Typmod: col.typmod})
@@ -83,10 +91,12 @@ func (t *trail) attach(c *cte) error {
 			q.right.late = append(q.right.late, false)
 		}
 	}
+
 	goesOn := &goesOnExpr{info: typed(pgtypes.Bool, 0)}
 	if t.cycle != nil {
 		goesOn.marks = []expr{q.right.targets[len(q.right.targets)-2], t.marks[0]}
 	}
+
 	q.right.where = conjunction(append(conjuncts(q.right.where), goesOn))
 	return nil
 }
@@ -105,6 +115,7 @@ func (e *goesOnExpr) eval(f *frame) (_ value, err error) {
 			return value{}, err
 		}
 	}
+
 	return pgtypes.NewBool(e.marks == nil || pgtypes.Compare(e.marks[0].typ(), v[0], v[1]) != 0), nil
 }
 
@@ -114,6 +125,7 @@ func (t *trail) resolve(own []relColumn) (err error) {
 		role, name string
 		at         parser.Pos
 	}
+
 	var list []added
 	if c := t.search; c != nil {
 		list = append(list, added{"search sequence", c.Sequence, c.Pos})
@@ -126,6 +138,7 @@ func (t *trail) resolve(own []relColumn) (err error) {
 	if err != nil {
 		return err
 	}
+
 	for i, a := range list {
 		if slices.ContainsFunc(own, func(c relColumn) bool { return c.name == a.name }) {
 			return sqlstate.Errorf(sqlstate.SyntaxError, `%s column name "%s" already used in WITH query column list`, a.role, a.name).At(int(a.at))
@@ -136,6 +149,7 @@ func (t *trail) resolve(own []relColumn) (err error) {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -150,6 +164,7 @@ func columnsNamed(own []relColumn, names []string, clause string, at parser.Pos)
 		}
 		out = append(out, own[found])
 	}
+
 	return out, nil
 }
 
@@ -160,6 +175,7 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 	if hasParent {
 		copy(parent[:], row[len(row)-len(t.cols):])
 	}
+
 	switch {
 	case t.search == nil:
 	case t.search.BreadthFirst:
@@ -172,14 +188,17 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 	default:
 		out = append(out, pgtypes.List(pgtypes.Record, append(stepsOf(parent[0]), withFields(pgtypes.RecordValue{}, t.searchBy, row))))
 	}
+
 	if t.cycle == nil {
 		return out, nil
 	}
+
 	steps, step := stepsOf(parent[len(t.cols)-1]), withFields(pgtypes.RecordValue{}, t.cycleBy, row)
 	which := t.marks[1]
 	if slices.ContainsFunc(steps, func(v value) bool { return pgtypes.CompareMetered(f.Meter(), pgtypes.Record, v, step) == 0 }) {
 		which = t.marks[0]
 	}
+
 	mark, err := which.eval(f)
 	return append(out, mark, pgtypes.List(pgtypes.Record, append(steps, step))), err
 }

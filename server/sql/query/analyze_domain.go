@@ -36,8 +36,10 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 	if v.IsNull() && e.notNull {
 		return value{}, e.annotate(sqlstate.Errorf(sqlstate.NotNullViolation, "domain %s does not allow null values", pgtypes.Format(e.domain)))
 	}
+
 	old := f.setCell(e.cell.slot, v)
 	defer f.setCell(e.cell.slot, old)
+
 	for _, c := range e.checks {
 		ok, err := c.e.eval(f)
 		if err == nil && !ok.IsNull() && !ok.Bool() {
@@ -45,10 +47,12 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 			violation.Constraint = c.name
 			err = e.annotate(violation)
 		}
+
 		if err != nil && !f.omits(Part{Kind: PartDomainCheck, OID: c.domain}, c.e, err) {
 			return value{}, err
 		}
 	}
+
 	return v, nil
 }
 
@@ -67,10 +71,12 @@ func (a *analyzer) toDomain(e expr, domain pgtypes.OID, asked bool) (expr, error
 	if had := a.domainOf(e); had == domain || a.arrayDomain(had) == domain {
 		return e, nil
 	}
+
 	t, ok := a.s.Database().TypeByOID(engine.OID(domain))
 	if !ok || t.Domain == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "type with OID %d does not exist", domain)
 	}
+
 	cell := &cellExpr{info: info{t: e.typ(), mod: e.typmod()}, slot: a.newCell()}
 	inf := info{t: e.typ(), mod: e.typmod(), at: e.pos(), dom: domain}
 	if elem := pgtypes.ElemOf(domain); elem != 0 {
@@ -78,10 +84,12 @@ func (a *analyzer) toDomain(e expr, domain pgtypes.OID, asked bool) (expr, error
 		one, err := a.toDomain(cell, elem, asked)
 		return &arrayCastExpr{info: inf, arg: e, elem: one, cell: cell}, err
 	}
+
 	d := &domainExpr{info: inf, arg: e, domain: domain, name: t.Name, cell: cell, asked: asked}
 	if schema, ok := a.s.Database().SchemaByOID(t.Schema); ok {
 		d.schema = schema.Name
 	}
+
 	return d, a.domainChecks(d, t)
 }
 
@@ -103,10 +111,12 @@ func (a *analyzer) checkDomainParam(p *paramExpr) (expr, error) {
 	if pgtypes.IsDomain(d.Type) {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "type with OID %d does not exist", d.Type)
 	}
+
 	e, err := a.coerceTo(p, d.Type, d.Typmod, coerceAssignment, 0)
 	if err != nil {
 		return nil, err
 	}
+
 	return a.toDomain(e, d.Domain, false)
 }
 
@@ -122,11 +132,14 @@ func (a *analyzer) domainChecks(d *domainExpr, t *engine.Type) error {
 	case ok:
 		err = a.domainChecks(d, below)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	d.notNull = d.notNull || t.Domain.NotNull
 	own := len(d.checks)
+
 	for i := range t.Domain.Checks {
 		c := &t.Domain.Checks[i]
 		e, err := a.ofValue(c.Check, d.cell)
@@ -135,6 +148,7 @@ func (a *analyzer) domainChecks(d *domainExpr, t *engine.Type) error {
 		}
 		d.checks = append(d.checks, rowCheck{name: c.Name, e: e, domain: t.OID})
 	}
+
 	slices.SortFunc(d.checks[own:], func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
 	return nil
 }
@@ -145,12 +159,15 @@ func (a *analyzer) ofValue(text string, value *cellExpr) (e expr, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	outer := a.value
 	defer func() { a.value = outer }()
+
 	a.value = value
 	if e, err = a.nestedDefinition(x); err != nil {
 		return nil, err
 	}
+
 	f := constFolder{a: a}
 	f.expr(&e)
 	return e, f.err
@@ -161,6 +178,7 @@ func (a *analyzer) ofValue(text string, value *cellExpr) (e expr, err error) {
 func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typmod int32) (string, error) {
 	a := &analyzer{s: s}
 	a.value = &cellExpr{info: info{t: typ, mod: typmod}, slot: a.newCell()}
+
 	e, err := (&scope{level: &level{}, a: a, kind: kindCheck}).expr(x)
 	if err == nil {
 		e, err = a.toBoolean(e, "CHECK")
@@ -174,11 +192,13 @@ func DomainCheck(s Session, x parser.Expr, written string, typ pgtypes.OID, typm
 	if err := rejectOpaqueComparison(e); err != nil {
 		return "", err
 	}
+
 	d := &deparser{s: s, cells: map[int]expr{a.value.slot: &columnExpr{name: domainValue}}, stored: true}
 	d.expr(e, false)
 	if d.unknown || a.needsCollate() || usesSQLSyntax(reflect.ValueOf(x)) {
 		return a.markFunctions(written, nil), nil
 	}
+
 	return d.b.String(), nil
 }
 
@@ -189,13 +209,16 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 	rel := newHeapRelation(s.Database(), table)
 	at := rel.place(column)
 	c := rel.columns[at]
+
 	d := &domainExpr{arg: &columnExpr{info: info{t: c.Type, mod: c.Typmod}, slot: at}, domain: pgtypes.OID(t.OID),
 		cell: &cellExpr{info: info{t: c.Type, mod: c.Typmod}, slot: a.newCell()}}
 	if err := a.domainChecks(d, t); err != nil {
 		return err
 	}
+
 	r := newExecution(s)
 	defer r.memory.Close()
+
 	r.cells = make([]value, a.cells)
 	f := &frame{execution: r, row: make([]value, len(rel.columns))}
 	scan := &heapScan{s: s, r: rel, rows: s.Rows(table.OID)}
@@ -204,6 +227,7 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 		if !ok || err != nil {
 			return err
 		}
+
 		_, err = d.eval(f)
 		what := map[sqlstate.Code]string{sqlstate.NotNullViolation: "null values", sqlstate.CheckViolation: "values that violate the new constraint"}[sqlstate.CodeOf(err)]
 		if what != "" {
@@ -211,6 +235,7 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 			err.Column = c.Name
 			return (&guard{rel: rel}).of(s, err)
 		}
+
 		if err == nil {
 			err = r.tick()
 		}
@@ -229,6 +254,7 @@ func domainDefault(db *engine.Database, t *engine.Type) string {
 		}
 		t = below
 	}
+
 	return t.Domain.Default
 }
 
@@ -237,6 +263,7 @@ func (r *execution) CheckInput(text string, typ namespace.Declared) error {
 	if r.castDepth >= maxDefinitionDepth {
 		return errDefinitionDepth
 	}
+
 	a := &analyzer{s: r.Session}
 	e, err := a.coerceTo(&constExpr{info: typed(pgtypes.Unknown, 0), v: pgtypes.NewText(text)}, typ.Type, typ.Typmod, coerceAssignment, 0)
 	if e == nil || err != nil {
@@ -245,6 +272,7 @@ func (r *execution) CheckInput(text string, typ namespace.Declared) error {
 	if e, err = a.toDomain(e, typ.Domain, false); err != nil {
 		return err
 	}
+
 	_, err = e.eval(&frame{execution: &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice,
 		castDepth: r.castDepth + 1}})
 	return err

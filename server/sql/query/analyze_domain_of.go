@@ -24,6 +24,7 @@ func (a *analyzer) domainOf(e expr) pgtypes.OID {
 	} else if domain != 0 {
 		return domain
 	}
+
 	switch n := e.(type) {
 	case *coalesceExpr:
 		return a.commonDomain(n.args...)
@@ -66,6 +67,7 @@ func (a *analyzer) domainOf(e expr) pgtypes.OID {
 		}
 		return a.polymorphicDomain(n.Fn.Result, n.Fn.Args, n.args)
 	}
+
 	return 0
 }
 
@@ -79,6 +81,7 @@ func (a *analyzer) domainsOf(list []expr) (domains []pgtypes.OID) {
 			domains[i] = domain
 		}
 	}
+
 	return domains
 }
 
@@ -91,6 +94,7 @@ func (a *analyzer) commonDomain(list ...expr) (domain pgtypes.OID) {
 		}
 		domain = own
 	}
+
 	return domain
 }
 
@@ -104,6 +108,7 @@ func arrayOfDomain(domain, typ pgtypes.OID, nested bool) pgtypes.OID {
 	case !nested && pgtypes.ElemOf(typ) == 0:
 		return pgtypes.ArrayOf(domain)
 	}
+
 	return 0
 }
 
@@ -116,6 +121,7 @@ func (a *analyzer) arrayDomain(domain pgtypes.OID) pgtypes.OID {
 		}
 		domain = pgtypes.OID(t.Domain.Over)
 	}
+
 	return domain
 }
 
@@ -126,12 +132,14 @@ func (a *analyzer) polymorphicDomain(want pgtypes.OID, params []pgtypes.OID, arg
 	if family == 0 || len(params) != len(args) {
 		return 0
 	}
+
 	var typ pgtypes.OID
 	for i, param := range params {
 		of, isArray := domainFamily(param)
 		if of != family {
 			continue
 		}
+
 		own := a.domainOf(args[i])
 		typ = args[i].typ()
 		if isArray {
@@ -140,11 +148,14 @@ func (a *analyzer) polymorphicDomain(want pgtypes.OID, params []pgtypes.OID, arg
 		if own == 0 || (domain != 0 && own != domain) {
 			return 0
 		}
+
 		domain = own
 	}
+
 	if wantArray {
 		return arrayOfDomain(domain, typ, false)
 	}
+
 	return domain
 }
 
@@ -157,6 +168,7 @@ func domainFamily(typ pgtypes.OID) (family pgtypes.OID, isArray bool) {
 	case pgtypes.AnyCompatible, pgtypes.AnyCompatibleNonArray, pgtypes.AnyCompatibleArray:
 		return pgtypes.AnyCompatible, typ == pgtypes.AnyCompatibleArray
 	}
+
 	return 0, false
 }
 
@@ -171,6 +183,7 @@ func (a *analyzer) changeDomain(source, e expr, domain pgtypes.OID, asked bool) 
 	default:
 		return a.toDomain(e, domain, asked)
 	}
+
 	return e, nil
 }
 
@@ -190,6 +203,7 @@ func (c *callExpr) outputDomain(i int) pgtypes.OID {
 	case i < len(c.Record) && strings.HasPrefix(c.Fn.Name, "json"): // Other functions ignore RecordColumn.Check.
 		return c.Record[i].Domain
 	}
+
 	return 0
 }
 
@@ -202,6 +216,7 @@ func (e *sublinkExpr) resultDomain() pgtypes.OID {
 	case e.kind == parser.SubLinkArray:
 		return arrayOfDomain(e.q.cols[0].Domain, e.q.cols[0].Type, false)
 	}
+
 	return 0
 }
 
@@ -211,9 +226,11 @@ func (a *analyzer) castElements(e expr, domain pgtypes.OID) (err error) {
 	if !ok || domain == 0 || array.nested || !slices.ContainsFunc(array.args, func(e expr) bool { return a.domainOf(e) == domain }) {
 		return nil
 	}
+
 	for i := 0; i < len(array.args) && err == nil; i++ {
 		array.args[i], err = a.toDomain(array.args[i], domain, true)
 	}
+
 	return err
 }
 

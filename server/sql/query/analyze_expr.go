@@ -16,6 +16,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	if err := s.a.grow(nodeSize); err != nil {
 		return nil, err
 	}
+
 	switch n := x.(type) {
 	case *parser.Const:
 		return s.literalOrParam(n)
@@ -71,6 +72,7 @@ func (s *scope) expr(x parser.Expr) (expr, error) {
 	case *parser.ExprList:
 		return nil, sqlstate.New(sqlstate.SyntaxError, "a list of expressions is not allowed here").At(int(n.Pos))
 	}
+
 	return nil, unsupported("this expression", x.Location())
 }
 
@@ -92,14 +94,17 @@ func (s *scope) expressionList(list []parser.Expr) ([]expr, error) {
 				out.items = append(out.items, target{e: e})
 			}
 		}
+
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	fields := make([]expr, len(out.items))
 	for i := range fields {
 		fields[i] = out.items[i].e
 	}
+
 	return fields, nil
 }
 
@@ -112,6 +117,7 @@ func (s *scope) exprs(list []parser.Expr) ([]expr, error) {
 		}
 		out[i] = e
 	}
+
 	return out, nil
 }
 
@@ -126,6 +132,7 @@ func (s *scope) resolveUnknowns(list []expr) error {
 			list[i] = r
 		}
 	}
+
 	return nil
 }
 
@@ -135,6 +142,7 @@ func (s *scope) rowConstructor(n *parser.RowExpr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	row := &rowExpr{info: typed(pgtypes.Record, n.Pos), args: args}
 	for i, arg := range args {
 		if arg.typ() == pgtypes.Unknown {
@@ -146,6 +154,7 @@ func (s *scope) rowConstructor(n *parser.RowExpr) (expr, error) {
 		_, literal := arg.(*constExpr)
 		row.untyped = append(row.untyped, literal && arg.typ() == pgtypes.Unknown)
 	}
+
 	row.domains = s.a.domainsOf(args)
 	return row, s.resolveUnknowns(row.args)
 }
@@ -174,10 +183,12 @@ func constant(c *parser.Const) (expr, error) {
 	default:
 		t = pgtypes.Bit
 	}
+
 	v, err := pgtypes.ParseText(t, c.Text)
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, int(c.Pos))
 	}
+
 	return &constExpr{info: typed(t, c.Pos), v: v}, nil
 }
 
@@ -190,6 +201,7 @@ func (s *scope) param(n *parser.ParamRef) (expr, error) {
 	if s.a.seesVariables() {
 		return s.a.numberedVariable(n)
 	}
+
 	p := s.a.params
 	if n.Number < 1 || p == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedParameter, "there is no parameter $%d", n.Number).At(int(n.Pos))
@@ -198,12 +210,15 @@ func (s *scope) param(n *parser.ParamRef) (expr, error) {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement can have at most %d parameters", maxParams).
 			WithHint("Split the statement, or pass the values in an array.").At(int(n.Pos))
 	}
+
 	for len(p.types) < n.Number {
 		p.types = append(p.types, 0)
 	}
+
 	for len(p.seen) < len(p.types) {
 		p.seen = append(p.seen, 0)
 	}
+
 	i := n.Number - 1
 	if p.seen[i] == 0 {
 		p.seen[i] = n.Pos
@@ -211,6 +226,7 @@ func (s *scope) param(n *parser.ParamRef) (expr, error) {
 	if p.types[i] == 0 {
 		p.types[i] = pgtypes.Unknown
 	}
+
 	return s.a.checkDomainParam(&paramExpr{info: typed(p.types[i], n.Pos), n: i})
 }
 
@@ -226,10 +242,12 @@ func (s *scope) boolean(n *parser.BoolExpr) (expr, error) {
 			return nil, err
 		}
 	}
+
 	inf := typed(pgtypes.Bool, leftmost(n.Pos, args[0].pos()))
 	if n.Op == parser.BoolNot {
 		return &notExpr{info: inf, arg: args[0]}, nil
 	}
+
 	return &boolExpr{info: inf, or: n.Op == parser.BoolOr, args: args}, nil
 }
 
@@ -238,6 +256,7 @@ func (s *scope) booleanTest(n *parser.BooleanTest) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name := "IS "
 	if n.Not {
 		name += "NOT "
@@ -245,6 +264,7 @@ func (s *scope) booleanTest(n *parser.BooleanTest) (expr, error) {
 	if arg, err = s.a.toBoolean(arg, name+n.Test); err != nil {
 		return nil, err
 	}
+
 	return &booleanTestExpr{info: typed(pgtypes.Bool, leftmost(n.Pos, arg.pos())), arg: arg, test: n.Test, not: n.Not}, nil
 }
 
@@ -254,6 +274,7 @@ func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	target, mod := declared.Type, declared.Typmod
 	s.a.noteType(target)
 	var arg expr
@@ -262,13 +283,16 @@ func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
 	} else {
 		arg, err = s.expr(n.Arg)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	at := n.Pos
 	if at == 0 {
 		at = n.Type.Pos
 	}
+
 	r, err := s.a.coerceTo(arg, target, mod, coerceExplicit, at)
 	if err != nil {
 		return nil, err
@@ -277,11 +301,13 @@ func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
 		return nil, sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type %s to %s",
 			pgtypes.Format(arg.typ()), pgtypes.Format(target)).At(int(at))
 	}
+
 	if _, written := n.Arg.(*parser.ArrayExpr); written {
 		if err := s.a.castElements(r, pgtypes.ElemOf(declared.Domain)); err != nil {
 			return nil, err
 		}
 	}
+
 	return s.a.changeDomain(arg, r, declared.Domain, true)
 }
 
@@ -293,6 +319,7 @@ func (s *scope) collate(n *parser.CollateClause) (expr, error) {
 	if t := arg.typ(); t != pgtypes.Unknown && category(t) != 'S' {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "collations are not supported by type %s", pgtypes.Format(t)).At(int(n.Pos))
 	}
+
 	switch n.Collation[len(n.Collation)-1] {
 	case "C", "POSIX", "ucs_basic":
 		s.a.noteCollatedC(arg)
@@ -309,6 +336,7 @@ func (s *scope) coalesce(n *parser.CoalesceExpr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t, mod, err := s.a.allToCommon(args, "COALESCE")
 	if err != nil {
 		return nil, err
@@ -316,6 +344,7 @@ func (s *scope) coalesce(n *parser.CoalesceExpr) (expr, error) {
 	if err := noSets(args, "COALESCE"); err != nil {
 		return nil, err
 	}
+
 	return &coalesceExpr{info: info{t: t, mod: mod, at: n.Pos}, args: args}, nil
 }
 
@@ -326,6 +355,7 @@ func noSets(args []expr, construct string) error {
 				WithHint("You might be able to move the set-returning function into a LATERAL FROM item.").At(int(set.pos()))
 		}
 	}
+
 	return nil
 }
 
@@ -334,10 +364,12 @@ func (s *scope) minMax(n *parser.MinMaxExpr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name := "GREATEST"
 	if n.Least {
 		name = "LEAST"
 	}
+
 	t, mod, err := s.a.allToCommon(args, name)
 	if err != nil {
 		return nil, err
@@ -345,6 +377,7 @@ func (s *scope) minMax(n *parser.MinMaxExpr) (expr, error) {
 	if !ordered(t) {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify a comparison function for type %s", pgtypes.Format(t)).At(int(n.Pos))
 	}
+
 	return &minMaxExpr{info: info{t: t, mod: mod, at: n.Pos}, least: n.Least, args: args}, nil
 }
 
@@ -356,20 +389,24 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		// As in PostgreSQL, a test value of unknown type is treated as text.
 		list := []expr{arg}
 		if err := s.resolveUnknowns(list); err != nil {
 			return nil, err
 		}
+
 		c.arg = list[0]
 		c.cell = &cellExpr{info: info{t: c.arg.typ(), mod: c.arg.typmod(), at: c.arg.pos()}, slot: s.a.newCell()}
 	}
+
 	results := make([]expr, 0, len(n.Whens)+1)
 	for _, w := range n.Whens {
 		cond, err := s.expr(w.Cond)
 		if err != nil {
 			return nil, err
 		}
+
 		if c.cell != nil {
 			eq, err := s.operator([]string{"="}, c.cell, cond, w.Pos)
 			if err != nil {
@@ -377,16 +414,20 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 			}
 			cond = eq
 		}
+
 		if cond, err = s.a.toBoolean(cond, "CASE/WHEN"); err != nil {
 			return nil, err
 		}
+
 		r, err := s.expr(w.Result)
 		if err != nil {
 			return nil, err
 		}
+
 		c.whens = append(c.whens, caseWhen{cond: cond})
 		results = append(results, r)
 	}
+
 	els := expr(&constExpr{info: typed(pgtypes.Unknown, 0)})
 	if n.Else != nil {
 		var err error
@@ -394,12 +435,14 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 			return nil, err
 		}
 	}
+
 	// The ELSE result is considered first when the common type is chosen.
 	results = append([]expr{els}, results...)
 	t, err := commonType(results, "CASE")
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range results {
 		construct := "CASE/WHEN"
 		if i == 0 {
@@ -409,11 +452,13 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 			return nil, err
 		}
 	}
+
 	mod := commonTypmod(results)
 	c.t, c.mod, c.els = t, mod, results[0]
 	for i := range c.whens {
 		c.whens[i].result = results[i+1]
 	}
+
 	return c, noSets(append(results, whenConditions(c)...), "CASE")
 }
 
@@ -442,8 +487,10 @@ func valueFunction(n *parser.SQLValueFunction) (expr, error) {
 	default:
 		e.t, e.mod = pgtypes.Name, -1
 	}
+
 	if e.mod > 6 {
 		e.mod = 6
 	}
+
 	return e, nil
 }

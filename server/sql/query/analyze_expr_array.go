@@ -19,11 +19,14 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 		} else if e, err = s.expr(x); err == nil && pgtypes.ElemOf(e.typ()) != 0 {
 			out.nested = true
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		args = append(args, e)
 	}
+
 	elemType := pgtypes.OID(0)
 	switch {
 	case want != 0:
@@ -32,6 +35,7 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 		if out.nested {
 			elemType = want
 		}
+
 		for i := range args {
 			r, err := s.a.coerceTo(args[i], elemType, mod, coerceExplicit, 0)
 			if err != nil {
@@ -41,25 +45,31 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 				return nil, sqlstate.Errorf(sqlstate.CannotCoerce, "cannot cast type %s to %s",
 					pgtypes.Format(args[i].typ()), pgtypes.Format(elemType)).At(int(args[i].pos()))
 			}
+
 			args[i], out.mod = r, mod
 		}
+
 	case len(args) == 0:
 		return nil, sqlstate.New(sqlstate.IndeterminateDatatype, "cannot determine type of empty array").
 			WithHint("Explicitly cast to the desired type, for example ARRAY[]::integer[].").At(int(n.Pos))
+
 	default:
 		t, _, err := s.a.allToCommon(args, "ARRAY")
 		if err != nil {
 			return nil, err
 		}
+
 		if out.nested {
 			out.t, out.elem = t, pgtypes.ElemOf(t)
 		} else {
 			out.t, out.elem = pgtypes.ArrayOf(t), t
 		}
+
 		if out.t == 0 || out.elem == 0 {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s", pgtypes.Format(t)).At(int(n.Pos))
 		}
 	}
+
 	out.args = args
 	return out, nil
 }
@@ -70,11 +80,13 @@ func (s *scope) indirection(n *parser.Indirection) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i := 0; i < len(n.Path); {
 		step := n.Path[i]
 		if step.Star {
 			return nil, sqlstate.New(sqlstate.SyntaxError, `row expansion via "*" is not supported here`).At(int(n.Pos))
 		}
+
 		if step.Field != "" {
 			if e, err = s.field(e, step.Field, n); err != nil {
 				return nil, err
@@ -82,20 +94,25 @@ func (s *scope) indirection(n *parser.Indirection) (expr, error) {
 			i++
 			continue
 		}
+
 		j := i
 		for j < len(n.Path) && n.Path[j].Field == "" && !n.Path[j].Star {
 			j++
 		}
+
 		if e.typ() == pgtypes.JSONB {
 			e, err = s.jsonbSubscripts(e, n.Path[i:j])
 		} else {
 			e, err = s.subscripts(e, n.Path[i:j])
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		i = j
 	}
+
 	return e, nil
 }
 
@@ -110,14 +127,17 @@ func (s *scope) jsonbSubscripts(e expr, steps []parser.IndirectionStep) (expr, e
 			}
 			return nil, sqlstate.New(sqlstate.DatatypeMismatch, "jsonb subscript does not support slices").At(int(at))
 		}
+
 		key, err := s.expr(st.Index)
 		if err != nil {
 			return nil, err
 		}
+
 		how := coerceImplicit
 		if key.typ() == pgtypes.Int4 || key.typ() == pgtypes.Int2 {
 			how = coerceExplicit
 		}
+
 		text, err := s.a.coerceTo(key, pgtypes.Text, -1, how, 0)
 		if err != nil {
 			return nil, err
@@ -126,8 +146,10 @@ func (s *scope) jsonbSubscripts(e expr, steps []parser.IndirectionStep) (expr, e
 			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "subscript type %s is not supported", pgtypes.Format(key.typ())).
 				WithHint("jsonb subscript must be coercible to either integer or text.").At(int(key.pos()))
 		}
+
 		path.args = append(path.args, text)
 	}
+
 	return s.operator([]string{"#>"}, e, path, e.pos())
 }
 
@@ -140,45 +162,57 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting",
 			pgtypes.Format(e.typ())).At(int(e.pos()))
 	}
+
 	out := &subscriptExpr{info: info{t: t.Elem, mod: e.typmod(), at: e.pos()}, arg: e}
 	for _, st := range steps {
 		out.slice = out.slice || st.Slice
 	}
+
 	if out.slice {
 		out.t = e.typ()
 	}
+
 	bound := func(x parser.Expr) (expr, error) {
 		if x == nil {
 			return nil, nil
 		}
+
 		b, err := s.expr(x)
 		if err != nil {
 			return nil, err
 		}
+
 		r, err := s.a.coerceTo(b, pgtypes.Int4, -1, coerceAssignment, 0)
 		if err == nil && r == nil {
 			err = sqlstate.New(sqlstate.DatatypeMismatch, "array subscript must have type integer").At(int(b.pos()))
 		}
+
 		return r, err
 	}
+
 	for _, st := range steps {
 		lower, upper := st.Index, st.Upper
 		if out.slice && !st.Slice { // If any subscript is a slice, [n] means [1:n].
 			lower, upper = &parser.Const{Kind: parser.ConstInt, Text: "1"}, st.Index
 		}
+
 		lo, err := bound(lower)
 		if err != nil {
 			return nil, err
 		}
+
 		hi, err := bound(upper)
 		if err != nil {
 			return nil, err
 		}
+
 		out.index = append(out.index, lo)
 		out.upper = append(out.upper, hi)
 	}
+
 	if n := len(steps); n > pgtypes.MaxDims {
 		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, pgtypes.MaxDims)
 	}
+
 	return out, nil
 }

@@ -15,18 +15,22 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 	switch n.Kind {
 	case parser.AExprIn:
 		return s.in(n)
+
 	case parser.AExprBetween, parser.AExprNotBetween, parser.AExprBetweenSym, parser.AExprNotBetweenSym:
 		return s.between(n)
+
 	case parser.AExprOp:
 		lr, ok1 := n.Left.(*parser.RowExpr)
 		rr, ok2 := n.Right.(*parser.RowExpr)
 		if ok1 && ok2 {
 			return s.rowCompare(n.Op, lr, rr, n.Pos)
 		}
+
 		// (a, b) = (SELECT …) compares with the subquery's row.
 		if sub, ok := n.Right.(*parser.SubLink); ok && ok1 && sub.Kind == parser.SubLinkExpr {
 			return s.sublink(&parser.SubLink{Kind: parser.SubLinkExpr, Test: lr, Op: n.Op, Query: sub.Query, Pos: n.Pos})
 		}
+
 	case parser.AExprDistinct, parser.AExprNotDistinct:
 		lr, ok1 := n.Left.(*parser.RowExpr)
 		rr, ok2 := n.Right.(*parser.RowExpr)
@@ -34,6 +38,7 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 			return s.rowDistinct(n, lr, rr)
 		}
 	}
+
 	var left expr
 	var err error
 	if n.Left != nil {
@@ -41,10 +46,12 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 			return nil, err
 		}
 	}
+
 	right, err := s.expr(n.Right)
 	if err != nil {
 		return nil, err
 	}
+
 	switch n.Kind {
 	case parser.AExprOpAny, parser.AExprOpAll:
 		return s.arrayOperator(n.Op, n.Kind == parser.AExprOpAll, left, right, n.Pos)
@@ -53,10 +60,12 @@ func (s *scope) aexpr(n *parser.AExpr) (expr, error) {
 	case parser.AExprNullIf:
 		return s.nullIf(n, left, right)
 	}
+
 	c, err := s.operator(n.Op, left, right, n.Pos)
 	if err != nil {
 		return nil, err
 	}
+
 	return c, nil
 }
 
@@ -70,6 +79,7 @@ func (s *scope) distinctFrom(n *parser.AExpr, left, right expr) (expr, error) {
 	if isNullConst(n.Left) {
 		return &nullTestExpr{info: inf(right), arg: right, not: !not}, nil
 	}
+
 	eq, err := s.operator(n.Op, left, right, n.Pos)
 	if err != nil {
 		return nil, err
@@ -77,6 +87,7 @@ func (s *scope) distinctFrom(n *parser.AExpr, left, right expr) (expr, error) {
 	if eq.t != pgtypes.Bool {
 		return nil, sqlstate.New(sqlstate.DatatypeMismatch, "IS DISTINCT FROM requires = operator to yield boolean").At(int(n.Pos))
 	}
+
 	return &distinctExpr{info: typed(pgtypes.Bool, eq.at), eq: eq, not: not}, nil
 }
 
@@ -100,6 +111,7 @@ func (s *scope) in(n *parser.AExpr) (expr, error) {
 	if !ok {
 		return nil, unsupported("this form of IN", n.Pos)
 	}
+
 	out := &boolExpr{info: typed(pgtypes.Bool, leftmost(n.Pos, n.Left.Location())), or: n.Op[len(n.Op)-1] == "="}
 	if row, ok := n.Left.(*parser.RowExpr); ok {
 		if err := s.rowIn(n, row, list, out); err != nil {
@@ -108,9 +120,11 @@ func (s *scope) in(n *parser.AExpr) (expr, error) {
 	} else if err := s.scalarIn(n, list, out); err != nil {
 		return nil, err
 	}
+
 	if len(out.args) == 1 {
 		return out.args[0], nil
 	}
+
 	return out, nil
 }
 
@@ -122,6 +136,7 @@ func (s *scope) rowIn(n *parser.AExpr, row *parser.RowExpr, list *parser.ExprLis
 		}
 		out.args = append(out.args, c)
 	}
+
 	return nil
 }
 
@@ -131,10 +146,12 @@ func (s *scope) rowAgainst(op []string, row *parser.RowExpr, x parser.Expr, at p
 	if other, ok := x.(*parser.RowExpr); ok {
 		return s.rowCompare(op, row, other, at)
 	}
+
 	both, err := s.exprs([]parser.Expr{row, x})
 	if err != nil {
 		return nil, err
 	}
+
 	return s.operator(op, both[0], both[1], at)
 }
 
@@ -143,18 +160,21 @@ func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) 
 	if err != nil {
 		return err
 	}
+
 	var constants, others []expr
 	for _, x := range list.Items {
 		e, err := s.expr(x)
 		if err != nil {
 			return err
 		}
+
 		if anyExpr(e, func(e expr) bool { _, ok := e.(*columnExpr); return ok }) {
 			others = append(others, e)
 		} else {
 			constants = append(constants, e)
 		}
 	}
+
 	if len(constants) > 1 {
 		t, _ := commonType(append([]expr{left}, constants...), "")
 		if t != 0 && allReach(append([]expr{left}, constants...), t) && t != pgtypes.Record && pgtypes.ArrayOf(t) != 0 && pgtypes.ElemOf(t) == 0 {
@@ -165,24 +185,30 @@ func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) 
 				}
 				arr.args = append(arr.args, e)
 			}
+
 			c, err := s.arrayOperator(n.Op, !out.or, left, arr, n.Pos)
 			if err != nil {
 				return err
 			}
+
 			out.args, constants = append(out.args, c), nil
 		}
 	}
+
 	for _, e := range append(constants, others...) {
 		c, err := s.operator(n.Op, left, e, n.Pos)
 		if err != nil {
 			return err
 		}
+
 		b, err := s.a.toBoolean(c, "IN")
 		if err != nil {
 			return err
 		}
+
 		out.args = append(out.args, b)
 	}
+
 	return nil
 }
 
@@ -207,46 +233,57 @@ func (s *scope) between(n *parser.AExpr) (expr, error) {
 	if !ok || len(b.Items) != 2 {
 		return nil, unsupported("this form of BETWEEN", n.Pos)
 	}
+
 	once, err := s.operand(n.Left)
 	if err != nil {
 		return nil, err
 	}
 	defer once.done()
+
 	cmp := func(op string, x parser.Expr) (expr, error) {
 		if row, ok := n.Left.(*parser.RowExpr); ok {
 			return s.rowAgainst([]string{op}, row, x, n.Pos)
 		}
+
 		left, err := once.get()
 		if err != nil {
 			return nil, err
 		}
+
 		right, err := s.expr(x)
 		if err != nil {
 			return nil, err
 		}
+
 		return s.operator([]string{op}, left, right, n.Pos)
 	}
+
 	pair := func(or bool, op1 string, x1 parser.Expr, op2 string, x2 parser.Expr) (expr, error) {
 		c1, err := cmp(op1, x1)
 		if err != nil {
 			return nil, err
 		}
+
 		c2, err := cmp(op2, x2)
 		if err != nil {
 			return nil, err
 		}
+
 		return &boolExpr{info: typed(pgtypes.Bool, leftmost(n.Pos, c1.pos())), or: or, args: []expr{c1, c2}}, nil
 	}
+
 	lo, hi := b.Items[0], b.Items[1]
 	not := n.Kind == parser.AExprNotBetween || n.Kind == parser.AExprNotBetweenSym
 	op1, op2 := ">=", "<="
 	if not {
 		op1, op2 = "<", ">"
 	}
+
 	out, err := pair(not, op1, lo, op2, hi)
 	if err != nil {
 		return nil, err
 	}
+
 	if n.Kind == parser.AExprBetweenSym || n.Kind == parser.AExprNotBetweenSym {
 		swapped, err := pair(not, op1, hi, op2, lo)
 		if err != nil {
@@ -254,6 +291,7 @@ func (s *scope) between(n *parser.AExpr) (expr, error) {
 		}
 		out = &boolExpr{info: typed(pgtypes.Bool, out.pos()), or: !not, args: []expr{out, swapped}}
 	}
+
 	return once.wrap(out), nil
 }
 
@@ -272,21 +310,25 @@ func (s *scope) operand(x parser.Expr) (*operand, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o.first = e
 	switch e.(type) {
 	case *constExpr, *paramExpr, *columnExpr:
 		return o, nil
 	}
+
 	if _, row := x.(*parser.RowExpr); !row && !isVolatile(e) && e.typ() != pgtypes.Unknown {
 		o.cell = &cellExpr{info: info{t: e.typ(), mod: e.typmod(), at: e.pos()}, slot: s.a.newCell()}
 		return o, nil
 	}
+
 	o.repeat = true
 	s.a.repeats++
 	if s.a.repeats > maxRepeats {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("BETWEEN expressions with volatile operands are nested too deeply.")
 	}
+
 	return o, nil
 }
 
@@ -304,6 +346,7 @@ func (o *operand) get() (expr, error) {
 		o.first = nil
 		return e, nil
 	}
+
 	return o.s.expr(o.source)
 }
 
@@ -322,6 +365,7 @@ func (s *scope) rowPair(l, r *parser.RowExpr, at parser.Pos) (left, right []expr
 	if err == nil && len(left) != len(right) {
 		err = sqlstate.New(sqlstate.SyntaxError, "unequal number of entries in row expressions").At(int(at))
 	}
+
 	return left, right, err
 }
 
@@ -334,11 +378,13 @@ func (s *scope) rowDistinct(n *parser.AExpr, l, r *parser.RowExpr) (expr, error)
 	if len(left) == 0 {
 		return &constExpr{info: typed(pgtypes.Bool, l.Pos), v: pgtypes.NewBool(n.Kind == parser.AExprNotDistinct)}, nil
 	}
+
 	for i := range left {
 		if left[i], err = s.distinctFrom(n, left[i], right[i]); err != nil {
 			return nil, err
 		}
 	}
+
 	return &boolExpr{info: typed(pgtypes.Bool, l.Pos), or: n.Kind == parser.AExprDistinct, args: left}, nil
 }
 
@@ -351,6 +397,7 @@ func (s *scope) rowCompare(op []string, l, r *parser.RowExpr, at parser.Pos) (ex
 	if len(left) == 0 {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "cannot compare rows of zero length").At(int(at))
 	}
+
 	return s.rowOperator(op, left, right, at)
 }
 
@@ -365,20 +412,25 @@ func (s *scope) rowOperator(op []string, left, right []expr, at parser.Pos) (exp
 			}
 			out[i] = c
 		}
+
 		return out, nil
 	}
+
 	if name != "=" && name != "<>" && name != "<" && name != "<=" && name != ">" && name != ">=" {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "could not determine interpretation of row comparison operator %s", name).
 			WithHint("Row comparison operators must be associated with btree operator families.").At(int(at))
 	}
+
 	first := name
 	if name == "<=" || name == ">=" {
 		first = name[:1]
 	}
+
 	cmp, err := each(first)
 	if err != nil {
 		return nil, err
 	}
+
 	inf := typed(pgtypes.Bool, leftmost(at, left[0].pos()))
 	if name == "=" || name == "<>" {
 		b := &boolExpr{info: inf, or: name == "<>"}
@@ -390,13 +442,16 @@ func (s *scope) rowOperator(op []string, left, right []expr, at parser.Pos) (exp
 		}
 		return b, nil
 	}
+
 	if len(left) == 1 {
 		return s.operator(op, left[0], right[0], at)
 	}
+
 	equal, err := each("=")
 	if err != nil {
 		return nil, err
 	}
+
 	return &rowCompareExpr{info: inf, less: cmp, equal: equal, orEqual: first != name}, nil
 }
 

@@ -21,11 +21,13 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 		if err := s.checkNames(names); err != nil {
 			return nil, err
 		}
+
 		// Within FROM, only LATERAL items can refer to the items on their left, and no item can refer to the table that
 		// the statement modifies.
 		for _, r := range names {
 			r.lateralOnly, r.lateralOK = true, ref != parser.TableRef(s.a.target)
 		}
+
 		s.names = append(s.names, names...)
 		if src == nil {
 			src = item
@@ -33,9 +35,11 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 			src = &joinSource{left: src, right: item, kind: parser.JoinCross}
 		}
 	}
+
 	for _, r := range s.names {
 		r.lateralOnly = false
 	}
+
 	return src, nil
 }
 
@@ -45,10 +49,12 @@ func (s *scope) hintAtTarget(err error) error {
 	if len(s.names) == 0 || s.names[0].lateralOK {
 		return err
 	}
+
 	e, target := sqlstate.From(err), s.names[0]
 	if rejection := checkLateral(target, 0); rejection == nil || sqlstate.From(rejection).Message != e.Message {
 		return err
 	}
+
 	return e.WithDetail("").WithHint(`There is an entry for table "%s", but it cannot be referenced from this part of the query.`, target.name)
 }
 
@@ -64,6 +70,7 @@ func (s *scope) checkNames(names []*namespaceItem) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -75,6 +82,7 @@ func (s *scope) fromItem(ref parser.TableRef) (source, []*namespaceItem, error) 
 	if err := s.a.growBy(1+len(s.rels)/16, 0); err != nil { // The item's name is compared with all others.
 		return nil, nil, err
 	}
+
 	switch n := ref.(type) {
 	case *parser.RangeVar:
 		return s.rangeVar(n)
@@ -85,6 +93,7 @@ func (s *scope) fromItem(ref parser.TableRef) (source, []*namespaceItem, error) 
 	case *parser.JoinExpr:
 		return s.join(n)
 	}
+
 	return nil, nil, sqlstate.New(sqlstate.FeatureNotSupported, "this FROM item is not supported")
 }
 
@@ -98,6 +107,7 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 	if a == nil {
 		return nil
 	}
+
 	r.name, r.schema = a.Name, 0
 	if len(a.Columns) > len(r.columns) {
 		what := "table"
@@ -107,9 +117,11 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 		return sqlstate.Errorf(sqlstate.InvalidColumnReference, `%s "%s" has %d columns available but %d columns specified`,
 			what, r.name, len(r.columns), len(a.Columns))
 	}
+
 	for i, name := range a.Columns {
 		r.columns[i].name = name
 	}
+
 	return nil
 }
 
@@ -119,10 +131,12 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 	r := &namespaceItem{there: &src.there}
 	in := s.inClause(kindFromFunction)
 	functions, itemOf := unnested(n)
+
 	lists, err := definitionLists(n, functions)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for i, x := range functions {
 		e, err := in.expr(x)
 		if err != nil {
@@ -131,30 +145,38 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 		if err := checkFromFunction(e); err != nil {
 			return nil, nil, err
 		}
+
 		list := []expr{e}
 		if err := s.resolveUnknowns(list); err != nil {
 			return nil, nil, err
 		}
+
 		if at := itemOf[i]; at < len(lists) && len(lists[at]) > 0 {
 			if err := s.define(list[0], lists[at]); err != nil {
 				return nil, nil, err
 			}
 		}
+
 		f, err := s.functionColumns(list[0], x, r)
 		if err != nil {
 			return nil, nil, err
 		}
+
 		s.a.reuseFunction(&f)
 		if f.set && f.call.user != nil && len(functions) == 1 && !n.Ordinality {
 			f.call.user.lazy = isInlined(f.call)
 		}
+
 		src.funcs = append(src.funcs, f)
 	}
+
 	if n.Ordinality {
 		src.ordSlot = s.newSlots(1)
 		r.columns = append(r.columns, relColumn{name: "ordinality", typ: pgtypes.Int8, typmod: -1, slot: src.ordSlot})
 	}
+
 	r.name = s.figureName(n.Functions[0])
+
 	// If the function returns one unnamed column, the table alias also names that column.
 	if n.Alias != nil && len(src.funcs) == 1 && len(src.funcs[0].out) == 0 && len(n.Alias.Columns) == 0 && src.funcs[0].outName() == "" {
 		r.columns[0].name = n.Alias.Name
@@ -165,10 +187,12 @@ func (s *scope) rangeFunction(n *parser.RangeFunction) (source, []*namespaceItem
 	if typ := src.funcs[0].e.typ(); !n.Ordinality && len(src.funcs) == 1 && isComposite(typ) {
 		r.rowType = typ
 	}
+
 	src.name, src.alias = r.name, r.name
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+
 	src.alias = r.name
 	return src, []*namespaceItem{r}, nil
 }
@@ -184,12 +208,14 @@ func unnested(n *parser.RangeFunction) (list []parser.Expr, itemOf []int) {
 			list, itemOf = append(list, x), append(itemOf, i)
 			continue
 		}
+
 		for _, arg := range c.Args {
 			one := *c
 			one.Args = []parser.Expr{arg}
 			list, itemOf = append(list, &one), append(itemOf, i)
 		}
 	}
+
 	return list, itemOf
 }
 
@@ -199,19 +225,23 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 	if c, ok := e.(*callExpr); ok {
 		f.call = c
 		f.set = c.Fn.Set
+
 		for i, o := range c.Out {
 			f.out = append(f.out, rowField{name: o.Name, typ: o.Type, typmod: -1, domain: c.outputDomain(i)})
 			if c.Record != nil {
 				f.out[i].typmod = c.Record[i].Typmod
 			}
 		}
+
 		if len(c.Fn.Out) == 1 && c.Record == nil && (c.Fn.Result != pgtypes.Record || c.user != nil) {
 			f.out = nil
 		}
 	}
+
 	if isComposite(e.typ()) {
 		f.out = s.a.compositeFields(e.typ())
 	}
+
 	if len(f.out) > 0 {
 		f.slot = s.newSlots(len(f.out))
 		for i, o := range f.out {
@@ -219,13 +249,16 @@ func (s *scope) functionColumns(e expr, x parser.Expr, r *namespaceItem) (fromFu
 		}
 		return f, nil
 	}
+
 	if e.typ() == pgtypes.Record {
 		return f, sqlstate.New(sqlstate.SyntaxError, `a column definition list is required for functions returning "record"`).At(int(x.Location()))
 	}
+
 	name := s.figureName(x)
 	if out := f.outName(); out != "" {
 		name = out
 	}
+
 	f.slot = s.newSlots(1)
 	r.columns = append(r.columns, relColumn{name: name, typ: e.typ(), typmod: e.typmod(), domain: s.a.domainOf(e), slot: f.slot})
 	return f, nil
@@ -243,15 +276,18 @@ func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceIt
 		s.names = nil
 		defer func() { s.names = append(hidden, s.names...) }()
 	}
+
 	q, err := s.subquery(n.Query, kindFromSubselect)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	src := &subquerySource{q: q, slot: s.newSlots(len(q.cols))}
 	r := &namespaceItem{name: unnamedSubquery, columns: columnsOf(q, src.slot), there: &src.there}
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+
 	src.alias, r.relVisible = r.name, n.Alias != nil
 	s.a.requireIf(n.Alias == nil, engine.OptionsFormat)
 	return src, []*namespaceItem{r}, nil
@@ -263,24 +299,30 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	outer := s.names
 	lateralOK := n.Type == parser.JoinInner || n.Type == parser.JoinLeft || n.Type == parser.JoinCross
 	for _, r := range lnames {
 		r.lateralOnly, r.lateralOK = true, lateralOK
 	}
+
 	s.names = append(append([]*namespaceItem(nil), outer...), lnames...)
 	right, rnames, err := s.fromItem(n.Right)
 	s.names = outer
+
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, r := range lnames {
 		r.lateralOnly = false
 	}
+
 	both := &scope{level: &level{names: lnames}, a: s.a}
 	if err := both.checkNames(rnames); err != nil {
 		return nil, nil, err
 	}
+
 	names := append(append([]*namespaceItem(nil), lnames...), rnames...)
 	j := &joinSource{left: left, right: right, kind: n.Type}
 	using := n.Using
@@ -289,12 +331,14 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 			return nil, nil, err
 		}
 	}
+
 	var merged *namespaceItem
 	switch {
 	case len(using) > 0:
 		if merged, err = s.using(j, using, lnames, rnames); err != nil {
 			return nil, nil, err
 		}
+
 		names = append([]*namespaceItem{merged}, names...)
 		if n.UsingAlias != "" {
 			alias := &namespaceItem{name: n.UsingAlias, relVisible: true, join: true, columns: slices.Clone(merged.columns), pos: n.Pos}
@@ -303,6 +347,7 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 			}
 			names = append(names, alias)
 		}
+
 	case n.On != nil:
 		s.names = names
 		j.on, err = s.condition(n.On, kindJoinOn, "JOIN/ON")
@@ -311,6 +356,7 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 			return nil, nil, err
 		}
 	}
+
 	if n.Type == parser.JoinRight || n.Type == parser.JoinFull {
 		mayMiss(lnames)
 	}
@@ -320,6 +366,7 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 	if n.Alias != nil {
 		return s.joinAlias(n, j, names)
 	}
+
 	return j, names, nil
 }
 
@@ -337,17 +384,21 @@ func (s *scope) joinAlias(n *parser.JoinExpr, j *joinSource, names []*namespaceI
 			r.relVisible = false // The item is the alias from USING … AS.
 			continue
 		}
+
 		for _, c := range r.columns {
 			if !c.hidden {
 				c.nullExtended = isNullExtended(r, &c)
 				all.columns = append(all.columns, c)
 			}
 		}
+
 		r.relVisible, r.colVisible = false, false
 	}
+
 	if err := s.alias(all, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+
 	return j, []*namespaceItem{all}, nil
 }
 
@@ -363,6 +414,7 @@ func (s *scope) naturalColumns(left, right []*namespaceItem) (names []string, er
 			}
 		}
 	}
+
 	return names, nil
 }
 
@@ -377,6 +429,7 @@ func visibleColumn(list []*namespaceItem, name string) *relColumn {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -389,6 +442,7 @@ func countVisible(list []*namespaceItem, name string) int {
 			}
 		}
 	}
+
 	return n
 }
 
@@ -403,6 +457,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		if slices.Contains(names[:i], name) {
 			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" appears more than once in USING clause`, name)
 		}
+
 		l, r := visibleColumn(left, name), visibleColumn(right, name)
 		if countVisible(left, name) > 1 || (l != nil && countVisible(right, name) > 1) {
 			side := "left"
@@ -411,6 +466,7 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			}
 			return nil, sqlstate.Errorf(sqlstate.AmbiguousColumn, `common column name "%s" appears more than once in %s table`, name, side)
 		}
+
 		if l == nil || r == nil {
 			side := "left"
 			if l != nil {
@@ -418,16 +474,19 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 			}
 			return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" specified in USING clause does not exist in %s table`, name, side)
 		}
+
 		pair := []expr{columnNode(l, nil, 0, 0), columnNode(r, nil, 0, 0)}
 		eq, err := s.operator([]string{"="}, pair[0], pair[1], 0)
 		if err != nil {
 			return nil, err
 		}
+
 		on.args = append(on.args, eq)
 		t, mod, err := s.a.allToCommon(pair, "JOIN/USING")
 		if err != nil {
 			return nil, err
 		}
+
 		col := relColumn{name: name, typ: t, typmod: mod, domain: s.a.commonDomain(pair...)}
 		e := pair[0]
 		switch {
@@ -436,20 +495,24 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		case j.kind == parser.JoinRight, j.kind == parser.JoinInner && t != l.typ && t == r.typ:
 			e = pair[1]
 		}
+
 		c, isColumn := e.(*columnExpr)
 		if isColumn {
 			col.tableOID, col.attnum = c.tableOID, c.attnum
 			col.nullExtended = (e == pair[0] && nullExtendedIn(left, l)) || (e == pair[1] && nullExtendedIn(right, r))
 		}
+
 		if isColumn && (e == pair[0] || j.kind == parser.JoinRight) {
 			col.slot = c.slot
 		} else {
 			col.slot = s.newSlots(1)
 			j.merged = append(j.merged, usingColumn{slot: col.slot, left: pair[0], right: pair[1], e: e})
 		}
+
 		merged.columns = append(merged.columns, col)
 		l.hidden, r.hidden = true, true
 	}
+
 	j.on = on
 	return merged, nil
 }
@@ -460,11 +523,13 @@ func mergedColumn(src source, slot int) expr {
 	if !ok {
 		return nil
 	}
+
 	for _, m := range j.merged {
 		if m.slot == slot {
 			return m.e
 		}
 	}
+
 	return cmp.Or(mergedColumn(j.left, slot), mergedColumn(j.right, slot))
 }
 
@@ -477,5 +542,6 @@ func (l *level) origin(c *columnExpr) *columnExpr {
 			}
 		}
 	}
+
 	return c
 }

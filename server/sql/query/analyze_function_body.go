@@ -35,11 +35,13 @@ func (a *analyzer) analyzeBound(stmt parser.Statement, f *engine.Function) (*Pla
 			"%s \"%s\" depends on an object that has been dropped or changed", f.Noun(), f.Name).
 			WithHint("Drop the %s and create it again.", f.Noun())
 	}
+
 	a.s = bodySession(a.s, f, stmt, namespace.NewBindings(f.Standard))
 	plan, err := a.statementPlan(stmt)
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, 0)
 	}
+
 	return plan, nil
 }
 
@@ -64,6 +66,7 @@ func DefineBody(s Session, f *engine.Function, body []parser.RawStmt) error {
 	bound := namespace.NewBindings(f.Standard)
 	bound.Recording = true
 	bound.Add(engine.Binding{Kind: engine.BindOwnName, Value: f.Name})
+
 	for _, raw := range body {
 		if err := bodySession(s, f, raw.Stmt, bound).check(raw.Stmt); err != nil {
 			return err
@@ -72,6 +75,7 @@ func DefineBody(s Session, f *engine.Function, body []parser.RawStmt) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -86,11 +90,13 @@ func (v *viewSession) bodyAnalyzer() *analyzer {
 func (v *viewSession) check(stmt parser.Statement) (err error) {
 	a := v.bodyAnalyzer()
 	defer a.memory.Close()
+
 	if sel, ok := stmt.(*parser.SelectStmt); ok {
 		_, err = a.query(sel, nil)
 	} else {
 		_, err = a.modify(stmt, nil)
 	}
+
 	return err
 }
 
@@ -105,12 +111,14 @@ func (v *viewSession) recordUses(raw parser.RawStmt) error {
 	if w.regrole { // Nothing would prevent the role from being dropped.
 		return sqlstate.New(sqlstate.FeatureNotSupported, "constant of the type regrole cannot be used here")
 	}
+
 	for _, r := range reads {
 		// A data-modifying WITH item also reads the relations below an updatable view.
 		if r.when == nil && r.use != nil && v.relationBinding(r.relation) != nil {
 			v.dependOn(r)
 		}
 	}
+
 	return nil
 }
 
@@ -161,18 +169,22 @@ func (s *scope) bodyParameter(v *viewSession, c *parser.ColumnRef) expr {
 	if v.bound.Find(&own) && len(names) > 1 && names[0] == own.Value && slices.Contains(inputs, names[1]) {
 		names = names[1:]
 	}
+
 	i := slices.Index(inputs, names[0])
 	if i < 0 || len(names) > 2 {
 		return nil
 	}
+
 	var x parser.Expr = &parser.ParamRef{Number: i + 1, Pos: c.Pos}
 	if len(names) == 2 {
 		x = &parser.Indirection{Arg: x, Path: []parser.IndirectionStep{{Field: names[1]}}, Pos: c.Pos}
 	}
+
 	e, err := s.expr(x)
 	if err != nil || (c.Star && !isRow(e.typ())) {
 		return nil
 	}
+
 	return e
 }
 
@@ -183,12 +195,14 @@ func (a *analyzer) currentTarget(table *engine.Table, t *parser.AssignTarget) *p
 	if v == nil {
 		return t
 	}
+
 	renamed := *t
 	if x := v.relationBinding(table.OID); x != nil {
 		if i := slices.Index(x.Columns, t.Name); i >= 0 {
 			renamed.Name = table.Columns[i].Name
 		}
 	}
+
 	return &renamed
 }
 
@@ -218,15 +232,18 @@ func (a *analyzer) namedConstraint(t *engine.Table, name string) *engine.Constra
 	if v == nil {
 		return t.Constraint(name)
 	}
+
 	x := engine.Binding{Kind: engine.BindConstraint, Written: namespace.Written(itoa(int(t.OID)), name)}
 	if v.bound.Find(&x) {
 		return t.ConstraintByOID(x.OID)
 	}
+
 	c := t.Constraint(name)
 	if c != nil {
 		x.OID = c.OID
 		v.bound.Add(x)
 		v.bound.Use(engine.ConstraintRef(t.OID, c.OID), 0)
 	}
+
 	return c
 }

@@ -33,11 +33,13 @@ func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []e
 	if impl == nil && !c.WithinGroup {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).At(int(c.Pos))
 	}
+
 	if c.Distinct { // DISTINCT compares the arguments, so a literal passed as "any" needs a type.
 		if err := s.resolveUnknowns(args); err != nil {
 			return nil, err
 		}
 	}
+
 	agg := &aggExpr{info: typed(result, c.Pos), fn: fn, slot: len(s.aggs), args: args, star: c.Star, distinct: c.Distinct, filter: filter, impl: impl}
 	agg.call = function.Call{Fn: fn, Result: result, Args: typesOf(args)}
 	order := s.aggregateOrder
@@ -47,11 +49,13 @@ func (s *scope) aggregateCall(c *parser.FuncCall, fn *builtin.Function, args []e
 	if err := order(c, agg); err != nil {
 		return nil, err
 	}
+
 	var parts []expr
 	visitChildren(agg, func(e *expr) { parts = append(parts, *e) })
 	if level := innermost(parts[len(agg.direct):]); level > 0 {
 		return s.outerAggregate(c, level, agg)
 	}
+
 	s.aggs = append(s.aggs, agg)
 	return agg, s.mayAggregate(aggregateFunctions, c.Pos)
 }
@@ -63,23 +67,28 @@ func (s *scope) aggregateOrder(c *parser.FuncCall, agg *aggExpr) error {
 		if err != nil {
 			return err
 		}
+
 		if i := slices.IndexFunc(agg.args, func(arg expr) bool { return writtenAs(arg, e) }); i >= 0 {
 			e = agg.args[i]
 		} else if c.Distinct {
 			return sqlstate.New(sqlstate.InvalidColumnReference,
 				"in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(int(e.pos()))
 		}
+
 		k, err := s.sortKey(sb, e)
 		if err != nil {
 			return err
 		}
+
 		agg.orderBy = append(agg.orderBy, k)
 	}
+
 	for _, arg := range agg.args {
 		if err := needEquality(arg.typ(), arg.pos()); c.Distinct && err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -104,27 +113,33 @@ func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windo
 	for key, i := range g.targets {
 		q.targets[i] = g.read(key, q.targets[i].pos())
 	}
+
 	rewrite := func(e *expr) {
 		if err == nil && *e != nil {
 			err = g.rewrite(e)
 		}
 	}
+
 	visitAll(q.targets, rewrite)
 	for _, w := range named {
 		w.exprs(rewrite)
 	}
+
 	rewrite(&g.having)
 	if err != nil {
 		return err
 	}
+
 	for _, e := range s.groupings {
 		if err := g.bindGrouping(e); err != nil {
 			return err
 		}
 	}
+
 	if len(g.aggs) > 0 && lastRound(q.from) != nil {
 		return sqlstate.New(sqlstate.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(int(g.aggs[0].at))
 	}
+
 	return nil
 }
 
@@ -147,6 +162,7 @@ func (g *grouper) rewrite(e *expr) error {
 		}
 		return g.bindGrouping(n)
 	}
+
 	for i, k := range g.keys {
 		if same, err := g.s.a.same(k, *e); err != nil {
 			return err
@@ -155,11 +171,13 @@ func (g *grouper) rewrite(e *expr) error {
 			return nil
 		}
 	}
+
 	if c, ok := (*e).(*columnExpr); ok && c.level == 0 {
 		if merged := mergedColumn(g.from, c.slot); merged != nil {
 			*e = copyExpr(merged, func(expr) expr { return nil })
 			return g.rewrite(e)
 		}
+
 		c = g.s.origin(c)
 		if g.determines(c) {
 			// The column has a single value within each group, so it can be added as a key.
@@ -168,23 +186,29 @@ func (g *grouper) rewrite(e *expr) error {
 			if err := g.s.a.grow(setKeySize * len(g.sets)); err != nil {
 				return err
 			}
+
 			for i := range g.sets {
 				g.sets[i] = append(g.sets[i], len(g.keys)-1)
 			}
+
 			return g.rewrite(e)
 		}
+
 		return sqlstate.Errorf(sqlstate.GroupingError,
 			`column "%s" must appear in the GROUP BY clause or be used in an aggregate function`, c.fullName()).At(int(c.at))
 	}
+
 	var err error
 	if sub, ok := (*e).(*sublinkExpr); ok && sub.correlated {
 		err = g.rewriteSubquery(sub)
 	}
+
 	visitChildren(*e, func(c *expr) {
 		if err == nil {
 			err = g.rewrite(c)
 		}
 	})
+
 	return err
 }
 
@@ -195,6 +219,7 @@ func (g *grouper) determines(c *columnExpr) bool {
 	if c.rel == nil || c.rel.there != nil || c.tableOID == 0 || c.attnum <= 0 {
 		return false
 	}
+
 	key := primaryKey(g.s.a.s, c.tableOID)
 	for _, n := range key {
 		at := slices.IndexFunc(g.keys, func(k expr) bool {
@@ -205,6 +230,7 @@ func (g *grouper) determines(c *columnExpr) bool {
 			return false
 		}
 	}
+
 	return len(key) > 0
 }
 
@@ -224,14 +250,17 @@ func (g *grouper) rewriteSubquery(n *sublinkExpr) (err error) {
 		if !ok || level != 0 || err != nil {
 			return
 		}
+
 		here := *g.s.origin(c)
 		here.level = 0
 		read := expr(&here)
+
 		err = g.rewrite(&read)
 		if sqlstate.CodeOf(err) == sqlstate.GroupingError {
 			err = sqlstate.Errorf(sqlstate.GroupingError, `subquery uses ungrouped column "%s" from outer query`, here.fullName()).At(int(c.at))
 		}
 	})
+
 	return err
 }
 
@@ -245,10 +274,12 @@ func primaryKey(s Session, table uint32) []int16 {
 		}
 		return nil
 	}
+
 	r, ok := builtin.FindRelation("", "pg_constraint")
 	if !ok {
 		return nil
 	}
+
 	kind, rel, key := r.ColumnAt("contype"), r.ColumnAt("conrelid"), r.ColumnAt("conkey")
 	for _, row := range r.Rows() {
 		if row[kind].Text() == "p" && row[rel].OID() == table {
@@ -259,5 +290,6 @@ func primaryKey(s Session, table uint32) []int16 {
 			return columns
 		}
 	}
+
 	return nil
 }

@@ -27,10 +27,12 @@ func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, erro
 		if err != nil {
 			return nil, err
 		}
+
 		// The grouping sets of successive items combine as a cross product.
 		if len(g.sets)*len(sets) > maxGroupingSets {
 			return nil, errTooManySets()
 		}
+
 		var product [][]int
 		for _, a := range g.sets {
 			for i, b := range sets {
@@ -44,11 +46,14 @@ func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, erro
 				product = append(product, set)
 			}
 		}
+
 		g.sets = product
 	}
+
 	if stmt.GroupByAll {
 		return g, s.a.distinctSets(g)
 	}
+
 	return g, nil
 }
 
@@ -69,12 +74,14 @@ func (a *analyzer) addKeys(set, keys []int) ([]int, error) {
 	for _, k := range set {
 		have.add(k)
 	}
+
 	before := len(set)
 	for _, k := range keys {
 		if have.add(k) {
 			set = append(set, k)
 		}
 	}
+
 	return set, a.grow(setKeySize * (len(set) - before))
 }
 
@@ -91,6 +98,7 @@ func (a *analyzer) distinctSets(g *grouping) (err error) {
 		seen[keys] = true
 		return duplicate
 	})
+
 	return err
 }
 
@@ -101,9 +109,11 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 		k, err := s.groupingKeys(g, x, t)
 		return [][]int{k}, err
 	}
+
 	switch set.Kind {
 	case "EMPTY":
 		return [][]int{{}}, nil
+
 	case "SETS":
 		var out [][]int
 		for _, item := range set.Items {
@@ -116,8 +126,10 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 				return nil, errTooManySets()
 			}
 		}
+
 		return out, nil
 	}
+
 	var parts [][]int
 	for _, item := range set.Items {
 		k, err := s.groupingKeys(g, item, t)
@@ -126,12 +138,14 @@ func (s *scope) groupingSets(g *grouping, x parser.Expr, t *targetList) ([][]int
 		}
 		parts = append(parts, k)
 	}
+
 	if set.Kind == "CUBE" {
 		if len(parts) > 12 {
 			return nil, sqlstate.New(sqlstate.TooManyColumns, "CUBE is limited to 12 elements").At(int(set.Pos))
 		}
 		return s.a.cube(parts)
 	}
+
 	return s.a.rollup(parts)
 }
 
@@ -140,6 +154,7 @@ func (a *analyzer) rollup(parts [][]int) (out [][]int, err error) {
 	if len(parts) >= maxGroupingSets {
 		return nil, errTooManySets()
 	}
+
 	var all []int
 	out = append(out, all)
 	for _, p := range parts {
@@ -148,6 +163,7 @@ func (a *analyzer) rollup(parts [][]int) (out [][]int, err error) {
 		}
 		out = append(out, slices.Clip(all))
 	}
+
 	slices.Reverse(out)
 	return out, nil
 }
@@ -164,8 +180,10 @@ func (a *analyzer) cube(parts [][]int) (out [][]int, err error) {
 				return nil, err
 			}
 		}
+
 		out = append(out, all)
 	}
+
 	return out, nil
 }
 
@@ -183,12 +201,15 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 				return nil, err
 			}
 		}
+
 		return out, nil
 	}
+
 	i, err := s.findTarget(x, t, kindGroupBy, false)
 	if err != nil {
 		return nil, err
 	}
+
 	e := t.items[i].e
 	if err := noAggregates(e, "GROUP BY"); err != nil {
 		return nil, err
@@ -202,6 +223,7 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 	if k := slices.Index(g.targets, i); k >= 0 {
 		return []int{k}, nil
 	}
+
 	g.keys, g.targets = append(g.keys, e), append(g.targets, i)
 	return []int{len(g.keys) - 1}, nil
 }
@@ -225,6 +247,7 @@ func (e *groupingExpr) eval(f *frame) (value, error) {
 			bits |= 1
 		}
 	}
+
 	return pgtypes.NewInt(bits), nil
 }
 
@@ -237,15 +260,18 @@ func (s *scope) groupingCall(n *parser.FuncCall) (expr, error) {
 	if len(n.Args) > groupingMax {
 		return nil, sqlstate.Errorf(sqlstate.TooManyArguments, "GROUPING must have fewer than %d arguments", groupingMax+1).At(int(n.Pos))
 	}
+
 	args, err := s.exprs(n.Args)
 	if err != nil {
 		return nil, err
 	}
+
 	e := &groupingExpr{info: typed(pgtypes.Int4, n.Pos), args: args, level: innermost(args)}
 	of := s.out(e.level)
 	if err := of.mayAggregate(groupingOperations, n.Pos); err != nil {
 		return nil, err
 	}
+
 	of.groupings = append(of.groupings, e)
 	s.refer(e.level)
 	return e, nil
@@ -256,6 +282,7 @@ func (g *grouping) bindGrouping(e *groupingExpr) error {
 	if e.g != nil {
 		return nil
 	}
+
 	for _, a := range e.args {
 		at := slices.IndexFunc(g.keys, func(key expr) bool { return (&sameness{deeper: e.level}).same(key, a) })
 		if at < 0 {
@@ -263,6 +290,7 @@ func (g *grouping) bindGrouping(e *groupingExpr) error {
 		}
 		e.keys = append(e.keys, at)
 	}
+
 	e.g = g
 	return nil
 }

@@ -34,12 +34,15 @@ func (a *analyzer) nestedDefinition(x parser.Expr) (e expr, err error) {
 	if a.definitionDepth >= maxDefinitionDepth {
 		return nil, errDefinitionDepth
 	}
+
 	a.definitionDepth++
 	defer func() { a.definitionDepth-- }()
+
 	err = a.asCatalog(func() (err error) {
 		e, err = (&scope{level: &level{}, a: a}).expr(x)
 		return err
 	})
+
 	return e, err
 }
 
@@ -52,6 +55,7 @@ func (a *analyzer) grow(bytes int) error {
 			return err
 		}
 	}
+
 	a.grown += bytes
 	return a.memory.Take(bytes)
 }

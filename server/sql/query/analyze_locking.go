@@ -47,11 +47,13 @@ func (s *scope) locking(stmt *parser.SelectStmt, q *query) error {
 		if stmt.Values != nil {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "FOR %s cannot be applied to VALUES", clause.Strength)
 		}
+
 		m := &marker{a: s.a, clause: clause, found: map[string]bool{}}
 		marks, err := m.query(q, clause.Of)
 		if err != nil {
 			return err
 		}
+
 		for _, of := range clause.Of {
 			switch {
 			case of.Schema != "":
@@ -63,8 +65,10 @@ func (s *scope) locking(stmt *parser.SelectStmt, q *query) error {
 				return sqlstate.Errorf(sqlstate.UndefinedTable, "relation \"%s\" in FOR %s clause not found in FROM clause", of.Name, clause.Strength).At(int(of.Pos))
 			}
 		}
+
 		q.mark(marks)
 	}
+
 	return nil
 }
 
@@ -106,6 +110,7 @@ func (q *query) unlockable() string {
 	case len(q.srfs) > 0:
 		return "set-returning functions in the target list"
 	}
+
 	return ""
 }
 
@@ -118,6 +123,7 @@ func (m *marker) item(q *query, src source, names []parser.RangeVar, nullable bo
 		}
 		return at >= 0
 	}
+
 	switch n := src.(type) {
 	case *joinSource:
 		if marks, err = m.item(q, n.left, names, nullable || n.kind == parser.JoinRight || n.kind == parser.JoinFull); err != nil {
@@ -142,9 +148,11 @@ func (m *marker) item(q *query, src source, names []parser.RangeVar, nullable bo
 			err = m.reject("a WITH query").At(int(names[at].Pos))
 		}
 	}
+
 	if nullable && len(marks) > 0 {
 		err = m.reject("the nullable side of an outer join")
 	}
+
 	return marks, err
 }
 
@@ -162,6 +170,7 @@ func (m *marker) relation(q *query, src *relationSource) ([]rowMark, error) {
 		q.slots++
 		src.number = q.slots
 	}
+
 	m.a.locks = append(m.a.locks, lockedTable{src.rel.OID(), m.clause.Strength})
 	m.needsUpdate(src)
 	l := rowLock{modes: lockStrengths[m.clause.Strength]}
@@ -171,6 +180,7 @@ func (m *marker) relation(q *query, src *relationSource) ([]rowMark, error) {
 	case m.clause.Skip:
 		l.wait = skipLocked
 	}
+
 	return []rowMark{{src: src, rowLock: l}}, nil
 }
 
@@ -196,14 +206,17 @@ func (m *marker) subquery(q *query, src *subquerySource) ([]rowMark, error) {
 		src.q.mark(marks)
 		return nil, nil
 	}
+
 	if src.carried == 0 {
 		src.q.keepFrame()
 		src.carried = q.slots + 1
 		q.slots += src.q.slots
 	}
+
 	for i := range marks {
 		marks[i].base += src.carried - 1
 	}
+
 	return marks, nil
 }
 
@@ -242,10 +255,12 @@ func (it *lockRows) next() ([]value, error) {
 		if it.own != nil {
 			it.f.row, it.own = it.own, nil
 		}
+
 		row, err := it.in.next()
 		if row == nil || err != nil {
 			return nil, err
 		}
+
 		ok, err := it.lock()
 		if ok && it.own != nil {
 			ok, err = it.q.recheck(it.f)
@@ -253,6 +268,7 @@ func (it *lockRows) next() ([]value, error) {
 				err = it.q.project(it.f, row, false)
 			}
 		}
+
 		if err == nil {
 			err = it.f.tick()
 		}
@@ -285,6 +301,7 @@ func (it *lockRows) lock() (bool, error) {
 			return false, err
 		}
 	}
+
 	return true, nil
 }
 

@@ -36,6 +36,7 @@ func (q *query) noteNullExtended(targets []expr) {
 		if key, ok := e.(*groupExpr); ok {
 			e, omitted = key.orig, slices.ContainsFunc(q.group.sets, func(set []int) bool { return !slices.Contains(set, key.slot) })
 		}
+
 		c, ok := e.(*columnExpr)
 		if !ok || (!omitted && !c.nullExtended && (c.rel == nil || !c.rel.nullable)) {
 			continue
@@ -43,6 +44,7 @@ func (q *query) noteNullExtended(targets []expr) {
 		if !known {
 			required, known = append(requiredColumns(q.where), requiredByJoins(q.from)...), true
 		}
+
 		// An outer join makes all columns of an item NULL at once, so one column that is not NULL rules it out.
 		present := slices.ContainsFunc(required, func(r *columnExpr) bool {
 			return r.level == c.level && (r.slot == c.slot || (r.rel == c.rel && !c.nullExtended))
@@ -86,6 +88,7 @@ func requiredColumns(condition expr) (list []*columnExpr) {
 			}
 		}
 	}
+
 	for _, e := range conjuncts(condition) {
 		if test, ok := e.(*nullTestExpr); ok && test.not && !test.row {
 			e = test.arg
@@ -94,5 +97,6 @@ func requiredColumns(condition expr) (list []*columnExpr) {
 		}
 		notNull(e)
 	}
+
 	return list
 }

@@ -23,15 +23,18 @@ func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builti
 	} else if left != 0 && right == pgtypes.Unknown {
 		exactRight = left
 	}
+
 	for _, op := range named {
 		if op.Left == exactLeft && op.Right == exactRight {
 			return op, 1
 		}
 	}
+
 	inputs := []pgtypes.OID{left, right}
 	if left == 0 {
 		inputs = inputs[1:]
 	}
+
 	var list []candidate
 	for _, op := range named {
 		if (op.Left == 0) != (left == 0) {
@@ -43,6 +46,7 @@ func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builti
 		}
 		list = append(list, candidate{op: op, args: args})
 	}
+
 	list = matching(list, inputs)
 	switch len(list) {
 	case 0:
@@ -50,10 +54,12 @@ func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builti
 	case 1:
 		return list[0].op, 1
 	}
+
 	c, ok := choose(list, inputs)
 	if !ok {
 		return nil, len(list)
 	}
+
 	return c.op, 1
 }
 
@@ -67,10 +73,12 @@ func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos
 	} else if _, ok := s.a.s.Database().Schema(op[0]); !ok && len(op) == 2 {
 		return nil, sqlstate.Errorf(sqlstate.InvalidSchemaName, `schema "%s" does not exist`, op[0]).At(int(at))
 	}
+
 	// The operators of hstore are not declared, and || must not resolve to string concatenation.
 	if (left == pgtypes.Hstore || right == pgtypes.Hstore) && (name != "||" || !concatenates(left, right)) {
 		return nil, pgtypes.OpaqueError("operator "+name, pgtypes.Hstore).At(int(at))
 	}
+
 	switch citext := pgtypes.IsCitext(left) || pgtypes.IsCitext(right); {
 	case citext && len(op) == 1 && (s.a.stored || s.a.value != nil):
 		// A constraint must mean the same for every search path, but NULLIF, CASE and IS DISTINCT FROM have no
@@ -79,19 +87,23 @@ func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos
 	case citext || named == nil:
 		named = slices.Concat(named, namespace.ExtensionOperators(s.a.s, op))
 	}
+
 	found, n := lookupOperator(named, left, right)
 	if found == nil {
 		if typ := rangeAmong(left, right); typ != 0 && slices.ContainsFunc(named, func(o *builtin.Operator) bool { return takesRange(o.Func) }) {
 			return nil, pgtypes.OpaqueError("operator "+name, typ).At(int(at))
 		}
+
 		if s.isTrigramOperator(op, left, right) {
 			err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support the operator %s of extension \"pg_trgm\"", name).
 				WithHint("Use the function similarity.").At(int(at))
 			err.Cause = namespace.ErrUndeclared
 			return nil, err
 		}
+
 		return nil, noOperator(op, left, right, n, at)
 	}
+
 	return found, nil
 }
 
@@ -118,6 +130,7 @@ func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExp
 	if left != nil {
 		lt = left.typ()
 	}
+
 	found, err := s.findOperator(op, lt, right.typ(), at)
 	if err != nil {
 		return nil, err
@@ -125,6 +138,7 @@ func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExp
 	if found.Func == nil {
 		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "operator is only a shell: %s", operatorSignature(op, lt, right.typ())).At(int(at))
 	}
+
 	return s.a.operatorCall(found, left, right, at)
 }
 
@@ -134,10 +148,12 @@ func (a *analyzer) operatorCall(op *builtin.Operator, left, right expr, at parse
 	if left != nil {
 		args, declared = []expr{left, right}, []pgtypes.OID{op.Left, op.Right}
 	}
+
 	actual, result, err := bindPolymorphic(typesOf(args), declared, op.Result)
 	if err != nil {
 		return nil, err
 	}
+
 	loc := at
 	for i := range args {
 		loc = leftmost(loc, args[i].pos())
@@ -145,10 +161,12 @@ func (a *analyzer) operatorCall(op *builtin.Operator, left, right expr, at parse
 			return nil, err
 		}
 	}
+
 	c := &callExpr{info: typed(result, loc), Call: function.Call{Fn: op.Func}, args: args, op: op.Name}
 	if err := a.bind(c); err != nil {
 		return nil, sqlstate.CopyAt(err, int(at))
 	}
+
 	return c, nil
 }
 
@@ -166,10 +184,12 @@ func noOperator(op []string, left, right pgtypes.OID, candidates int, at parser.
 		return sqlstate.Errorf(sqlstate.AmbiguousFunction, "operator is not unique: %s", sig).
 			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.").At(int(at))
 	}
+
 	e := sqlstate.Errorf(sqlstate.UndefinedFunction, "operator does not exist: %s", sig).At(int(at))
 	if left == 0 {
 		return e.WithHint("No operator matches the given name and argument type. You might need to add an explicit type cast.")
 	}
+
 	return e.WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 }
 
@@ -183,6 +203,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 			return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(int(at))
 		}
 	}
+
 	found, err := s.findOperator(op, left.typ(), elem, at)
 	if err != nil {
 		return nil, err
@@ -190,6 +211,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	if found.Result != pgtypes.Bool {
 		return nil, sqlstate.New(sqlstate.WrongObjectType, "op ANY/ALL (array) requires operator to yield boolean").At(int(at))
 	}
+
 	actual, _, err := bindPolymorphic([]pgtypes.OID{left.typ(), elem}, []pgtypes.OID{found.Left, found.Right}, found.Result)
 	if err != nil {
 		return nil, err
@@ -197,6 +219,7 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	if left, err = s.a.coerce(left, actual[0], -1, coerceImplicit, 0); err != nil {
 		return nil, err
 	}
+
 	// The operator takes an element, so derive the array type from the resolved element type.
 	want := pgtypes.ArrayOf(actual[1])
 	if want == 0 {
@@ -205,10 +228,12 @@ func (s *scope) arrayOperator(op []string, all bool, left, right expr, at parser
 	if right, err = s.a.coerce(right, want, -1, coerceImplicit, 0); err != nil {
 		return nil, err
 	}
+
 	cell := &cellExpr{info: typed(actual[1], right.pos()), slot: s.a.newCell()}
 	c := &callExpr{info: typed(pgtypes.Bool, at), Call: function.Call{Fn: found.Func}, args: []expr{left, cell}, op: found.Name}
 	if err := s.a.bind(c); err != nil {
 		return nil, sqlstate.CopyAt(err, int(at))
 	}
+
 	return &arrayOpExpr{info: typed(pgtypes.Bool, leftmost(at, left.pos())), call: c, cell: cell, arr: right, all: all}, nil
 }

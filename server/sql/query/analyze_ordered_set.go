@@ -36,9 +36,11 @@ func (s *scope) withinGroup(c *parser.FuncCall, args []expr) ([]expr, error) {
 		}
 		args = append(args, e)
 	}
+
 	if name := c.Name[len(c.Name)-1]; orderedSets[name].hypothetical && len(args) == 2*len(c.OrderBy) {
 		return args, s.matchHypothetical(args)
 	}
+
 	return args, nil
 }
 
@@ -51,12 +53,14 @@ func (s *scope) matchHypothetical(args []expr) error {
 		if err != nil {
 			return err
 		}
+
 		for _, at := range []int{i, n + i} {
 			if args[at], err = s.a.coerce(args[at], typ, -1, coerceImplicit, 0); err != nil {
 				return err
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -79,6 +83,7 @@ func checkWithinGroup(c *parser.FuncCall, fn *builtin.Function, args []expr) err
 			WithHint("To use the hypothetical-set aggregate %s, the number of hypothetical direct arguments (here %d) must match the number of ordering columns (here %d).",
 				name, len(args)-len(c.OrderBy), len(c.OrderBy)).At(at)
 	}
+
 	return nil
 }
 
@@ -94,6 +99,7 @@ func (s *scope) orderedSetCall(c *parser.FuncCall, agg *aggExpr) error {
 		}
 		agg.orderBy = append(agg.orderBy, k)
 	}
+
 	return nil
 }
 
@@ -108,6 +114,7 @@ func (g *grouper) checkDirect(agg *aggExpr) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -131,6 +138,7 @@ func (e *aggExpr) newOrderedSet(f *frame, share *budget.Share) function.Accumula
 		}
 		acc.direct = append(acc.direct, v)
 	}
+
 	return acc
 }
 
@@ -157,6 +165,7 @@ func (s *orderedSetAcc) Result() (value, error) {
 	if s.err != nil {
 		return value{}, s.err
 	}
+
 	set := orderedSets[s.agg.fn.Name]
 	if set.hypothetical {
 		return s.place()
@@ -164,10 +173,12 @@ func (s *orderedSetAcc) Result() (value, error) {
 	if err := sortKept(s.f.execution, s.rows, s.compare); err != nil {
 		return value{}, err
 	}
+
 	column := make([]value, len(s.rows))
 	for i, row := range s.rows {
 		column[i] = row[0]
 	}
+
 	return set.result(s.f.Meter(), s.agg.args[0].typ(), s.direct, column)
 }
 
@@ -180,6 +191,7 @@ func (s *orderedSetAcc) place() (value, error) {
 		if err := s.f.tick(); err != nil {
 			return value{}, err
 		}
+
 		switch c := s.compare(row, s.direct); {
 		case c < 0:
 			before = append(before, row)
@@ -187,6 +199,7 @@ func (s *orderedSetAcc) place() (value, error) {
 			peers++
 		}
 	}
+
 	n := float64(len(s.rows))
 	switch s.agg.fn.Name {
 	case "percent_rank":
@@ -194,19 +207,24 @@ func (s *orderedSetAcc) place() (value, error) {
 			return pgtypes.NewFloat(0), nil
 		}
 		return pgtypes.NewFloat(float64(len(before)) / n), nil
+
 	case "cume_dist":
 		return pgtypes.NewFloat(float64(len(before)+peers+1) / (n + 1)), nil
+
 	case "dense_rank":
 		if err := sortKept(s.f.execution, before, s.compare); err != nil {
 			return value{}, err
 		}
+
 		different := 0
 		for i, row := range before {
 			if i == 0 || s.compare(before[i-1], row) != 0 {
 				different++
 			}
 		}
+
 		return pgtypes.NewInt(int64(different + 1)), nil
 	}
+
 	return pgtypes.NewInt(int64(len(before) + 1)), nil
 }

@@ -22,18 +22,22 @@ func (s *scope) outerAggregate(c *parser.FuncCall, level int, here *aggExpr) (ex
 	if e := firstReference(here, func(e expr, l int) bool { return l == level && !isColumn(e) }); e != nil {
 		return nil, s.inClause(kindAggregate).mayAggregate(aggregateFunctions, e.pos())
 	}
+
 	for _, d := range here.direct {
 		if e := firstReference(d, func(_ expr, l int) bool { return l < level }); e != nil {
 			return nil, sqlstate.New(sqlstate.GroupingError, "outer-level aggregate cannot contain a lower-level variable in its direct arguments").At(int(e.pos()))
 		}
 	}
+
 	if err := s.noInnerItems(c, level); err != nil {
 		return nil, err
 	}
+
 	agg, err := s.out(level).call(c)
 	if err != nil {
 		return nil, err
 	}
+
 	return &outerAggExpr{info: typed(agg.typ(), c.Pos), level: level, agg: agg}, nil
 }
 
@@ -48,6 +52,7 @@ func (s *scope) noInnerItems(c *parser.FuncCall, level int) (err error) {
 			}
 		}
 	}}.node(c)
+
 	return err
 }
 
@@ -71,6 +76,7 @@ func (s *scope) mayAggregate(what string, at parser.Pos) error {
 	if kind == kindWindowArgs {
 		kind = s.outerKind
 	}
+
 	switch kind {
 	case kindTarget, kindHaving, kindOrderBy, kindDistinctOn, kindWindow:
 		return nil
@@ -79,6 +85,7 @@ func (s *scope) mayAggregate(what string, at parser.Pos) error {
 	case kindFromSubselect:
 		return misplaced(what, "FROM clause of their own query level", at)
 	}
+
 	return misplaced(what, kind.clause(), at)
 }
 
@@ -117,6 +124,7 @@ func innermost(list []expr) int {
 			}
 		})
 	}
+
 	return max(low, 0)
 }
 
@@ -149,9 +157,11 @@ func references(e expr, depth int, visit func(e expr, level int)) {
 	case *sublinkExpr:
 		n.q.references(depth+1, visit)
 	}
+
 	if level >= depth {
 		visit(e, level-depth)
 	}
+
 	visitChildren(e, func(c *expr) { references(*c, depth, visit) })
 }
 
@@ -166,11 +176,13 @@ func (q *query) walkAll(depth int, visit func(depth int) func(*expr)) {
 	if q.from != nil {
 		q.from.walk(visit(depth), func(sub *query) { sub.walkAll(depth+1, visit) })
 	}
+
 	for _, side := range []*query{q.left, q.right} {
 		if side != nil {
 			side.walkAll(depth+1, visit)
 		}
 	}
+
 	for _, c := range q.ctes {
 		c.q.walkAll(depth+1, visit)
 	}

@@ -30,6 +30,7 @@ func matching(list []candidate, inputs []pgtypes.OID) []candidate {
 			out = append(out, c)
 		}
 	}
+
 	return out
 }
 
@@ -42,6 +43,7 @@ func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 			unknowns++
 		}
 	}
+
 	// Keep the candidates with the most exact matches on known types.
 	list = best(list, func(c candidate) int {
 		n := 0
@@ -55,6 +57,7 @@ func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	if len(list) == 1 {
 		return list[0], true
 	}
+
 	// Keep the candidates with the most exact matches, counting a conversion to a preferred type as a match.
 	list = best(list, func(c candidate) int {
 		n := 0
@@ -71,12 +74,14 @@ func choose(list []candidate, inputs []pgtypes.OID) (candidate, bool) {
 	if unknowns == 0 {
 		return candidate{}, false
 	}
+
 	if narrowed, ok := byCategory(list, inputs); ok {
 		list = narrowed
 		if len(list) == 1 {
 			return list[0], true
 		}
 	}
+
 	return byKnownType(list, inputs, unknowns)
 }
 
@@ -95,6 +100,7 @@ func best(list []candidate, score func(candidate) int) []candidate {
 			out = append(out, c)
 		}
 	}
+
 	return out
 }
 
@@ -107,6 +113,7 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 		if t != pgtypes.Unknown {
 			continue
 		}
+
 		cat, conflict, pref := byte(0), false, false
 		for j, c := range list {
 			k, p := category(c.args[i]), preferred(c.args[i])
@@ -121,11 +128,14 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 				conflict = true
 			}
 		}
+
 		if conflict && cat != 'S' {
 			return nil, false
 		}
+
 		cats[i], wantPreferred[i] = cat, pref
 	}
+
 	var out []candidate
 	for _, c := range list {
 		keep := true
@@ -138,10 +148,12 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 				break
 			}
 		}
+
 		if keep {
 			out = append(out, c)
 		}
 	}
+
 	return out, len(out) > 0
 }
 
@@ -151,6 +163,7 @@ func byKnownType(list []candidate, inputs []pgtypes.OID, unknowns int) (candidat
 	if unknowns == len(inputs) {
 		return candidate{}, false
 	}
+
 	known := pgtypes.OID(pgtypes.Unknown)
 	for _, t := range inputs {
 		if t == pgtypes.Unknown {
@@ -162,18 +175,22 @@ func byKnownType(list []candidate, inputs []pgtypes.OID, unknowns int) (candidat
 			return candidate{}, false
 		}
 	}
+
 	supposed := make([]pgtypes.OID, len(inputs))
 	for i := range supposed {
 		supposed[i] = known
 	}
+
 	var found []candidate
 	for _, c := range list {
 		if canCoerce(supposed, c.args[:len(inputs)], coerceImplicit) {
 			found = append(found, c)
 		}
 	}
+
 	if len(found) == 1 {
 		return found[0], true
 	}
+
 	return candidate{}, false
 }

@@ -35,6 +35,7 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 			default:
 				b.elem = in
 			}
+
 		case pgtypes.AnyElement, pgtypes.AnyNonArray:
 			b.nonArray = b.nonArray || target == pgtypes.AnyNonArray
 			if in == pgtypes.Unknown {
@@ -44,7 +45,9 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 			if b.elem != 0 && b.elem != in {
 				return `arguments declared "anyelement" are not all alike`, pgtypes.Format(b.elem) + " versus " + pgtypes.Format(in)
 			}
+
 			b.elem = in
+
 		case pgtypes.AnyArray:
 			if in == pgtypes.Unknown {
 				b.unknown = true
@@ -54,6 +57,7 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 				return `arguments declared "anyarray" are not all alike`, pgtypes.Format(b.array) + " versus " + pgtypes.Format(in)
 			}
 			b.array = in
+
 		case pgtypes.AnyCompatible, pgtypes.AnyCompatibleNonArray:
 			b.nonArrayCompat = b.nonArrayCompat || target == pgtypes.AnyCompatibleNonArray
 			if in == pgtypes.Unknown {
@@ -61,17 +65,21 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 				continue
 			}
 			b.compat = append(b.compat, in)
+
 		case pgtypes.AnyCompatibleArray:
 			if in == pgtypes.Unknown {
 				b.unknownCompat = true
 				continue
 			}
+
 			e := pgtypes.ElemOf(in)
 			if e == 0 {
 				return "argument declared anycompatiblearray is not an array but type " + pgtypes.Format(in), ""
 			}
+
 			b.compatArray = in
 			b.compat = append(b.compat, e)
+
 		case pgtypes.AnyRange, pgtypes.AnyMultirange, pgtypes.AnyCompatibleRange, pgtypes.AnyCompatibleMultirange:
 			if in != pgtypes.Unknown {
 				return "argument declared " + typeName(target) + " is not a range type but type " + pgtypes.Format(in), ""
@@ -79,6 +87,7 @@ func (b *binding) collect(inputs, targets []pgtypes.OID) (problem, detail string
 			b.unknown = true
 		}
 	}
+
 	return b.unite()
 }
 
@@ -89,6 +98,7 @@ func (b *binding) unite() (problem, detail string) {
 		if b.array == pgtypes.AnyArray {
 			e = pgtypes.AnyElement
 		}
+
 		switch {
 		case e == 0:
 			return "argument declared anyarray is not an array but type " + pgtypes.Format(b.array), ""
@@ -99,9 +109,11 @@ func (b *binding) unite() (problem, detail string) {
 				pgtypes.Format(b.array) + " versus " + pgtypes.Format(b.elem)
 		}
 	}
+
 	if b.nonArray && b.elem != 0 && pgtypes.ElemOf(b.elem) != 0 {
 		return "type matched to anynonarray is an array type: " + pgtypes.Format(b.elem), ""
 	}
+
 	return "", ""
 }
 
@@ -110,19 +122,23 @@ func (b *binding) compatType() (pgtypes.OID, bool) {
 	if len(b.compat) == 0 {
 		return 0, true
 	}
+
 	list := make([]expr, len(b.compat))
 	for i, t := range b.compat {
 		list[i] = &constExpr{info: typed(t, 0)}
 	}
+
 	t, _ := commonType(list, "")
 	if t == 0 {
 		return 0, false
 	}
+
 	for _, in := range b.compat {
 		if !canCoerceOne(in, t) {
 			return 0, false
 		}
 	}
+
 	return t, !b.nonArrayCompat || pgtypes.ElemOf(t) == 0
 }
 
@@ -133,10 +149,12 @@ func genericConsistent(inputs, targets []pgtypes.OID) bool {
 	if problem, _ := b.collect(inputs, targets); problem != "" {
 		return false
 	}
+
 	t, ok := b.compatType()
 	if !ok {
 		return false
 	}
+
 	return b.compatArray == 0 || t == 0 || pgtypes.ArrayOf(t) != 0
 }
 
@@ -149,23 +167,28 @@ func bindPolymorphic(inputs, declared []pgtypes.OID, result pgtypes.OID) (actual
 		e.Detail = detail
 		return nil, 0, e
 	}
+
 	if b.elem == 0 && b.array == 0 && b.unknown {
 		return nil, 0, sqlstate.Errorf(sqlstate.DatatypeMismatch,
 			"could not determine polymorphic type because input has type %s", "unknown")
 	}
+
 	compat, _ := b.compatType()
 	if compat == 0 && b.unknownCompat {
 		compat = pgtypes.Text
 	}
+
 	actual = make([]pgtypes.OID, len(declared))
 	for i, d := range declared {
 		actual[i] = b.resolve(d, compat, inputs[i])
 	}
+
 	out = b.resolve(result, compat, result)
 	if out == 0 {
 		return nil, 0, sqlstate.Errorf(sqlstate.UndefinedObject, "could not find array type for data type %s",
 			pgtypes.Format(max(b.elem, compat)))
 	}
+
 	return actual, out, nil
 }
 
@@ -197,5 +220,6 @@ func (b *binding) resolve(declared, compat, otherwise pgtypes.OID) pgtypes.OID {
 		}
 		return otherwise
 	}
+
 	return declared
 }

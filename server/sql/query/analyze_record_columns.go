@@ -14,6 +14,7 @@ func definitionLists(n *parser.RangeFunction, functions []parser.Expr) ([][]pars
 	if len(n.ColumnDefs) == 0 {
 		return n.ItemColumnDefs, nil
 	}
+
 	at := int(n.ColumnDefs[0].Pos)
 	refuse := func(message, hint string) error {
 		e := sqlstate.New(sqlstate.SyntaxError, message).At(at)
@@ -22,6 +23,7 @@ func definitionLists(n *parser.RangeFunction, functions []parser.Expr) ([][]pars
 		}
 		return e
 	}
+
 	switch {
 	case len(n.ItemColumnDefs) == 1 && len(n.ItemColumnDefs[0]) > 0:
 		return nil, refuse("multiple column definition lists are not allowed for the same function", "")
@@ -35,6 +37,7 @@ func definitionLists(n *parser.RangeFunction, functions []parser.Expr) ([][]pars
 		return nil, refuse("WITH ORDINALITY cannot be used with a column definition list",
 			"Put the column definition list inside ROWS FROM().")
 	}
+
 	return [][]parser.ColumnDef{n.ColumnDefs}, nil
 }
 
@@ -50,16 +53,19 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 	case !ok || e.typ() != pgtypes.Record:
 		return sqlstate.New(sqlstate.SyntaxError, `a column definition list is only allowed for functions returning "record"`).At(at)
 	}
+
 	seen := map[string]bool{}
 	for i := range defs {
 		d := &defs[i]
 		if d.Type.SetOf {
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" cannot be declared SETOF`, d.Name).At(int(d.Pos))
 		}
+
 		declared, err := namespace.ResolveAny(s.a.s, &d.Type)
 		if err != nil {
 			return err
 		}
+
 		typ, mod := declared.Type, declared.Typmod
 		if c.user != nil {
 			c.user.defineResult(s.a.s, d.Name, declared)
@@ -67,21 +73,26 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 		if seen[d.Name] {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, `column name "%s" specified more than once`, d.Name)
 		}
+
 		seen[d.Name] = true
 		if pgtypes.IsPseudo(typ) && typ != pgtypes.Record {
 			return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `column "%s" has pseudo-type %s`, d.Name, pgtypes.Format(typ))
 		}
+
 		column, err := s.a.recordColumn(typ, mod)
 		if err != nil {
 			return err
 		}
+
 		column.Domain = declared.Domain
 		if column.Domain != 0 {
 			column.Check = checkAs(describeType(s.a.s, declared))
 		}
+
 		c.Record = append(c.Record, column)
 		c.Out = append(c.Out, builtin.OutArg{Name: d.Name, Type: typ})
 	}
+
 	return nil
 }
 
@@ -94,11 +105,13 @@ func (a *analyzer) recordColumn(typ pgtypes.OID, typmod int32) (function.RecordC
 	if err != nil || fit == expr(cell) {
 		return column, err
 	}
+
 	column.Typmod = fit.typmod()
 	column.Fit = func(s function.Session, v value) (value, error) {
 		f := &frame{execution: s.(*execution)}
 		f.setCell(cell.slot, v)
 		return fit.eval(f)
 	}
+
 	return column, nil
 }

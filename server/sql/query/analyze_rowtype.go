@@ -30,6 +30,7 @@ func (s *scope) rowFields(e expr) []rowField {
 		if n.cast {
 			break
 		}
+
 		out := make([]rowField, len(n.args))
 		for i, a := range n.args {
 			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod(), s.a.domainOf(a), nil}
@@ -37,28 +38,36 @@ func (s *scope) rowFields(e expr) []rowField {
 				out[i].name, out[i].origin = n.names[i], &n.names[i]
 			}
 		}
+
 		return out
+
 	case *columnExpr:
 		if n.shape != nil && n.t == pgtypes.Record {
 			return n.shape
 		}
+
 	case *paramExpr:
 		if n.shape != nil {
 			return n.shape
 		}
+
 	case *groupExpr:
 		return s.rowFields(n.orig)
+
 	case *srfExpr:
 		return s.rowFields(n.call)
+
 	case *callExpr:
 		if len(n.Out) > 1 {
 			return n.outShape()
 		}
+
 	case *sublinkExpr:
 		if len(n.q.shapes) > 0 && e.typ() == pgtypes.Record {
 			return n.q.shapes[0]
 		}
 	}
+
 	return s.a.compositeFields(e.typ())
 }
 
@@ -107,9 +116,11 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 			return &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i}, nil
 		}
 	}
+
 	if call, err := s.rowFunction(name, func() (expr, error) { return e, nil }, n.Pos); call != nil || err != nil {
 		return call, err
 	}
+
 	at := int(n.Arg.Location())
 	switch {
 	case e.typ() == pgtypes.Record:
@@ -117,6 +128,7 @@ func (s *scope) field(e expr, name string, n *parser.Indirection) (expr, error) 
 	case fields != nil:
 		return nil, sqlstate.Errorf(sqlstate.UndefinedColumn, `column "%s" not found in data type %s`, name, pgtypes.Format(e.typ())).At(at)
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.WrongObjectType, `column notation .%s applied to type %s, which is not a composite type`,
 		name, pgtypes.Format(e.typ())).At(at)
 }
@@ -127,11 +139,13 @@ func (s *scope) rowStar(ind *parser.Indirection, out *targetList) error {
 	if len(ind.Path) == 1 {
 		inner = ind.Arg
 	}
+
 	before := s.a.grown
 	e, err := s.expr(inner)
 	if err != nil {
 		return err
 	}
+
 	return s.spreadFields(e, s.a.grown-before, ind.Pos, out)
 }
 
@@ -143,6 +157,7 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 		}
 		return nil
 	}
+
 	fields := s.rowFields(e)
 	if fields == nil && e.typ() == pgtypes.Record {
 		return sqlstate.New(sqlstate.WrongObjectType, "record type has not been registered")
@@ -150,13 +165,16 @@ func (s *scope) spreadFields(e expr, size int, at parser.Pos, out *targetList) e
 	if fields == nil {
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "type %s is not composite", pgtypes.Format(e.typ())).At(int(at))
 	}
+
 	// The fields share e, but every later pass over the tree visits it once for each of them.
 	if err := s.a.growBy(len(fields), size); err != nil {
 		return err
 	}
+
 	for i, f := range fields {
 		out.items = append(out.items, target{name: f.name, e: &fieldExpr{info: info{t: f.typ, mod: f.typmod, at: e.pos(), dom: f.domain}, arg: e, index: i}})
 	}
+
 	return nil
 }
 
@@ -188,6 +206,7 @@ func isStar(x parser.Expr) bool {
 	case *parser.Indirection:
 		return n.Path[len(n.Path)-1].Star
 	}
+
 	return false
 }
 
@@ -197,6 +216,7 @@ func (s *scope) expandStars(row []parser.Expr) (out []parser.Expr) {
 			out = append(out, x)
 			continue
 		}
+
 		fields, err := s.expressionList([]parser.Expr{x})
 		if err == nil && len(fields) == 0 {
 			err = unsupported("expanding a row without columns in VALUES", x.Location())
@@ -204,10 +224,12 @@ func (s *scope) expandStars(row []parser.Expr) (out []parser.Expr) {
 		if err != nil {
 			out = append(out, &expandedField{Expr: x, err: err})
 		}
+
 		for _, e := range fields {
 			out = append(out, &expandedField{Expr: x, e: e})
 		}
 	}
+
 	return out
 }
 
@@ -224,6 +246,7 @@ func (s *scope) shapesOf(targets []expr) [][]rowField {
 		}
 		out[i] = s.rowFields(e)
 	}
+
 	return out
 }
 
@@ -236,8 +259,10 @@ func columnsOf(q *query, slot int) []relColumn {
 			out[i].shape = q.shapes[i]
 		}
 	}
+
 	for _, i := range q.nullExtended {
 		out[i].nullExtended = true
 	}
+
 	return out
 }

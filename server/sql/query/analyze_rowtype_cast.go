@@ -22,6 +22,7 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 	if !ok {
 		return nil, mismatch
 	}
+
 	typ, err := declaredType(a.s, target)
 	switch {
 	case err != nil:
@@ -31,6 +32,7 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 	case len(row.args) > len(typ.Fields):
 		return nil, mismatch.WithDetail("Input has too many columns.")
 	}
+
 	a.useColumns(typ.Table)
 	out := &rowExpr{info: typed(target, leftmost(at, e.pos())), there: row.there, cast: true}
 	for i, f := range typ.Fields {
@@ -38,6 +40,7 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 		if i < len(row.written) && row.written[i] != nil {
 			arg = row.written[i]
 		}
+
 		field, err := a.coerceTo(arg, valueType(f.Type), f.Type.Typmod, ctx, 0)
 		if field == nil && err == nil {
 			mismatch.Position = int(cmp.Or(at, arg.pos()))
@@ -49,8 +52,10 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 		if err != nil {
 			return nil, err
 		}
+
 		out.args, out.labels = append(out.args, field), append(out.labels, f.Name)
 	}
+
 	out.domains = a.domainsOf(out.args)
 	return out, nil
 }
@@ -83,10 +88,12 @@ func (e *rowInputExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	from := spi.Type{OID: pgtypes.Record}
 	if v.Array() == nil {
 		return f.types().Cast(v, from, e.to)
 	}
+
 	rows := *v.Array()
 	rows.Elems = make([]value, len(rows.Elems))
 	for i, row := range v.Array().Elems {
@@ -94,6 +101,7 @@ func (e *rowInputExpr) eval(f *frame) (value, error) {
 			return value{}, err
 		}
 	}
+
 	return f.made(pgtypes.NewArray(&rows), nil)
 }
 
@@ -105,6 +113,7 @@ func (a *analyzer) bindPopulate(c *callExpr) {
 	for _, f := range to.Fields {
 		shape.Record = append(shape.Record, function.RecordColumn{Type: f.Type.OID, Typmod: -1, Check: checkAs(f.Type)})
 	}
+
 	c.impl = &function.Implementation{AnySize: true}
 	c.impl.Func = func(s function.Session, _ *function.Call, args []value) (value, error) {
 		row, err := s.(*execution).conform(args[0], &to)
@@ -113,6 +122,7 @@ func (a *analyzer) bindPopulate(c *callExpr) {
 		}
 		return function.PopulateRecord(s, shape, row, args[1])
 	}
+
 	c.impl.Set = func(s function.Session, _ *function.Call, args []value) (function.Set, error) {
 		base, err := s.(*execution).conform(args[0], &to)
 		if err != nil {
@@ -143,6 +153,7 @@ func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
 	if !ok {
 		return nil
 	}
+
 	x := engine.Binding{Kind: engine.BindType, Written: namespace.Written("", "row", itoa(int(table))), OID: engine.RowType(table)}
 	if !v.bound.Find(&x) {
 		for i := range t.Columns {
@@ -153,10 +164,12 @@ func (v *viewSession) fieldsThen(table engine.OID) (fields []rowField) {
 		}
 		v.bound.Add(x)
 	}
+
 	for i, name := range x.Columns {
 		if c := &t.Columns[i]; !c.Dropped {
 			fields = append(fields, rowField{name: name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, domain: pgtypes.OID(c.Domain)})
 		}
 	}
+
 	return fields
 }

@@ -167,6 +167,7 @@ func (k exprKind) clause() string {
 	case kindGenerated:
 		return "column generation expressions"
 	}
+
 	return "this context"
 }
 
@@ -291,11 +292,13 @@ func (r *namespaceItem) column(name string) *relColumn {
 			return &r.columns[i]
 		}
 	}
+
 	for i := range r.system {
 		if r.system[i].name == name {
 			return &r.system[i]
 		}
 	}
+
 	return nil
 }
 
@@ -317,6 +320,7 @@ func (r *namespaceItem) ambiguous(name string) bool {
 			n++
 		}
 	}
+
 	return n > 1
 }
 
@@ -341,14 +345,18 @@ func (s *scope) columnByName(name string, at parser.Pos) (expr, error) {
 			if err := checkLateral(r, at); err != nil {
 				return nil, err
 			}
+
 			found = r
 		}
+
 		if found != nil {
 			s.refer(lvl)
 			return columnNode(found.bare(name), found, lvl, at), nil
 		}
+
 		lvl++
 	}
+
 	return nil, nil
 }
 
@@ -374,6 +382,7 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 		}
 		schemaOID = oid
 	}
+
 	lvl := 0
 	for l := s.level; l != nil; l = l.parent {
 		var found *namespaceItem
@@ -387,19 +396,24 @@ func (s *scope) relationByName(schema, name string, at parser.Pos) (*namespaceIt
 			if err := checkLateral(r, at); err != nil {
 				return nil, 0, err
 			}
+
 			found = r
 		}
+
 		if found == nil && schema == "" && l.inReturning != nil {
 			var err error
 			if found, err = l.inReturning.relation(name); err != nil {
 				return nil, 0, err
 			}
 		}
+
 		if found != nil {
 			return found, lvl, nil
 		}
+
 		lvl++
 	}
+
 	return nil, 0, nil
 }
 
@@ -411,10 +425,12 @@ func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 		if s.a.value != nil && fields[0] == "value" {
 			return s.a.value, nil
 		}
+
 		e, err := s.columnByName(fields[0], c.Pos)
 		if e != nil || err != nil {
 			return e, err
 		}
+
 		r, lvl, err := s.relationByName("", fields[0], c.Pos)
 		if err != nil {
 			return nil, err
@@ -428,17 +444,22 @@ func (s *scope) column(c *parser.ColumnRef) (expr, error) {
 		if fields[0] == "system_user" { // The word is not reserved, so that a column can still have this name.
 			return &valueFuncExpr{info: typed(pgtypes.Text, c.Pos), name: fields[0]}, nil
 		}
+
 		return nil, s.noColumn("", fields[0], c.Pos)
+
 	case 2:
 		return s.qualified("", fields[0], fields[1], c.Pos)
+
 	case 3:
 		return s.qualified(fields[0], fields[1], fields[2], c.Pos)
+
 	case 4:
 		if v := s.a.viewing(); fields[0] != s.a.s.Database().Name && (v == nil || v.bound.Recording) {
 			return nil, namespace.ErrOtherDatabase(strings.Join(fields, ".")).At(int(c.Pos))
 		}
 		return s.qualified(fields[1], fields[2], fields[3], c.Pos)
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(fields, ".")).At(int(c.Pos))
 }
 
@@ -453,6 +474,7 @@ func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error)
 	if r.ambiguous(name) {
 		return nil, sqlstate.Errorf(sqlstate.AmbiguousColumn, `column reference "%s" is ambiguous`, name).At(int(at))
 	}
+
 	c := r.column(name)
 	if c == nil {
 		if r.noRow { // The name could be a function of the whole row, which a sequence does not have.
@@ -463,6 +485,7 @@ func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error)
 		}
 		return nil, s.noColumn(rel, name, at)
 	}
+
 	s.refer(lvl)
 	return columnNode(c, r, lvl, at), nil
 }
@@ -482,5 +505,6 @@ func (s *scope) noRelation(schema, rel string, at parser.Pos) error {
 			}
 		}
 	}
+
 	return sqlstate.Errorf(sqlstate.UndefinedTable, `missing FROM-clause entry for table "%s"`, rel).At(int(at))
 }

@@ -38,9 +38,11 @@ func (s *scope) setReturning(c *callExpr) (expr, error) {
 		s.a.refusedSet = s.a.refusedSet || s.kind == kindValues
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in %s", s.kind.clause()).At(int(c.at))
 	}
+
 	if c.user != nil {
 		c.user.lazy = true
 	}
+
 	s.srfs = append(s.srfs, c)
 	return &srfExpr{info: typed(c.t, c.at), slot: len(s.srfs) - 1, place: s.newSlots(1), call: c}, nil
 }
@@ -52,9 +54,11 @@ func (q *query) stageSets() {
 			q.addSets(key, beforeGroups)
 		}
 	}
+
 	for _, w := range q.windows {
 		w.spec.exprs(func(e *expr) { q.addSets(*e, beforeWindows) })
 	}
+
 	bare, wrapped := 0, 0
 	for _, e := range q.targets {
 		depth := q.addSets(e, beforeSort)
@@ -64,6 +68,7 @@ func (q *query) stageSets() {
 			wrapped = max(wrapped, depth)
 		}
 	}
+
 	q.besideSets = bare > wrapped
 	slices.SortStableFunc(q.sets, func(a, b *srfExpr) int { return cmp.Or(cmp.Compare(a.stage, b.stage), cmp.Compare(a.depth, b.depth)) })
 }
@@ -80,6 +85,7 @@ func (q *query) addSets(e expr, stage setStage) (depth int) {
 			return 0
 		}
 	}
+
 	visitChildren(e, func(c *expr) { depth = max(depth, q.addSets(*c, stage)) })
 	if !ok {
 		return depth
@@ -88,6 +94,7 @@ func (q *query) addSets(e expr, stage setStage) (depth int) {
 		set.stage, set.depth = stage, depth
 		q.sets = append(q.sets, set)
 	}
+
 	return depth + 1
 }
 
@@ -105,14 +112,17 @@ func (q *query) withSets(in tableIterator, f *frame, stage setStage) tableIterat
 		}
 		last.calls = append(last.calls, set)
 	}
+
 	if last == nil || stage < beforeSort || !q.besideSets {
 		return in
 	}
+
 	for i, e := range q.targets {
 		if late := q.late != nil && q.late[i]; late == (stage == afterSort) && isVolatile(e) && !returnsSet(e) {
 			last.beside = append(last.beside, e)
 		}
 	}
+
 	return in
 }
 
@@ -135,6 +145,7 @@ func (it *projectSet) next() (bool, error) {
 			if !ok || err != nil {
 				return false, err
 			}
+
 			it.sets = it.sets[:0]
 			for _, c := range it.calls {
 				set, err := openSet(it.f, c.call)
@@ -143,18 +154,22 @@ func (it *projectSet) next() (bool, error) {
 				}
 				it.sets = append(it.sets, set)
 			}
+
 			it.on = true
 		}
+
 		any := false
 		for i, set := range it.sets {
 			it.f.row[it.calls[i].place] = value{}
 			if set == nil {
 				continue
 			}
+
 			v, ok, err := set()
 			if err != nil {
 				return false, err
 			}
+
 			if ok {
 				any = true
 				it.f.row[it.calls[i].place] = v
@@ -162,9 +177,11 @@ func (it *projectSet) next() (bool, error) {
 				it.sets[i] = nil
 			}
 		}
+
 		if any {
 			return true, it.f.tick()
 		}
+
 		it.on = false
 		for _, e := range it.beside {
 			if _, err := e.eval(it.f); err != nil {

@@ -13,6 +13,7 @@ func setOpName(op parser.SetOp) string {
 	case parser.SetOpExcept:
 		return "EXCEPT"
 	}
+
 	return "UNION"
 }
 
@@ -23,21 +24,25 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 	if q.left, err = s.side(stmt.Left); err != nil {
 		return err
 	}
+
 	item := s.a.recursing[stmt]
 	if item != nil {
 		if err := item.startRecursion(q.left); err != nil {
 			return err
 		}
 	}
+
 	for again := true; again; again = item != nil && item.dropDomains(q.right) {
 		if q.right, err = s.side(stmt.Right); err != nil {
 			return err
 		}
 	}
+
 	name := setOpName(stmt.Op)
 	if len(q.left.cols) != len(q.right.cols) {
 		return sqlstate.Errorf(sqlstate.SyntaxError, "each %s query must have the same number of columns", name).At(int(firstTarget(stmt.Right)))
 	}
+
 	t := &targetList{}
 	r := &namespaceItem{colVisible: true}
 	base := s.newSlots(len(q.left.cols))
@@ -45,41 +50,50 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 		if err := s.a.grow(slotSize); err != nil {
 			return err
 		}
+
 		domain := s.a.commonDomain(q.left.targets[i], q.right.targets[i])
 		typ, mod, err := s.setColumn(q, i, name)
 		if err != nil {
 			return err
 		}
+
 		if item != nil {
 			if err := item.checkRecursion(i, q.left.targets[i], typ, mod); err != nil {
 				return err
 			}
 			domain = item.cols[i].domain
 		}
+
 		if err := needEquality(typ, q.left.targets[i].pos()); err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
 			return err
 		}
+
 		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, domain: domain, slot: base + i})
 		q.left.cols[i].Type, q.right.cols[i].Type = typ, typ
 		q.left.cols[i].Typmod, q.right.cols[i].Typmod = mod, mod
 	}
+
 	for i := range r.columns {
 		t.items = append(t.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, 0, q.left.targets[i].pos())})
 	}
+
 	n := len(t.items)
 	s.names = []*namespaceItem{r}
 	if err := s.orderBy(stmt.OrderBy, t, q); err != nil {
 		return err
 	}
+
 	if len(t.items) > n {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").
 			WithDetail("Only result column names can be used, not expressions or functions.").
 			WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.").At(int(t.items[n].e.pos()))
 	}
+
 	s.names = nil
 	if err := s.limits(stmt, q); err != nil {
 		return err
 	}
+
 	t.finish(s.a, q)
 	q.setSortTypes()
 	return nil
@@ -108,12 +122,14 @@ func firstTarget(stmt *parser.SelectStmt) parser.Pos {
 	for stmt.Op != parser.SetOpNone {
 		stmt = stmt.Left
 	}
+
 	if len(stmt.Targets) > 0 {
 		return stmt.Targets[0].Expr.Location()
 	}
 	if len(stmt.Values) > 0 {
 		return stmt.Values[0][0].Location()
 	}
+
 	return stmt.Pos
 }
 
@@ -124,12 +140,14 @@ func (s *scope) setColumn(q *query, i int, name string) (pgtypes.OID, int32, err
 	if err != nil {
 		return 0, -1, err
 	}
+
 	mods := [2]int32{}
 	for k, side := range []*query{q.left, q.right} {
 		e, err := s.a.toCommon(pair[k], t, name)
 		if err != nil {
 			return 0, -1, err
 		}
+
 		mods[k] = e.typmod()
 		if e != pair[k] || side.targets[i].typ() != t {
 			if err := side.setTarget(s.a, i, e, t); err != nil {
@@ -137,9 +155,11 @@ func (s *scope) setColumn(q *query, i int, name string) (pgtypes.OID, int32, err
 			}
 		}
 	}
+
 	if mods[0] != mods[1] {
 		mods[0] = -1
 	}
+
 	return t, mods[0], nil
 }
 
@@ -153,11 +173,13 @@ func (q *query) setTarget(a *analyzer, i int, e expr, t pgtypes.OID) error {
 	if q.convert == nil {
 		q.convert = make([]expr, len(q.cols))
 	}
+
 	cell := &cellExpr{info: info{t: q.targets[i].typ(), mod: q.targets[i].typmod(), at: q.targets[i].pos()}, slot: a.newCell()}
 	conv, err := a.toCommon(cell, t, "UNION")
 	if err != nil {
 		return err
 	}
+
 	q.convert[i] = conv
 	q.convertFrom = append(q.convertFrom, convertColumn{i, cell.slot})
 	return nil

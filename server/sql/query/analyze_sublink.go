@@ -13,10 +13,12 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 	if place, ok := withoutSubquery[s.kind]; ok {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, noSubquery+place).At(int(n.Pos))
 	}
+
 	q, err := s.subquery(n.Query, s.kind)
 	if err != nil {
 		return nil, err
 	}
+
 	var test []expr // Analyzed after the subquery, so that errors are reported in that order.
 	if n.Test != nil {
 		tests := []parser.Expr{n.Test}
@@ -27,11 +29,13 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 			return nil, err
 		}
 	}
+
 	e := &sublinkExpr{info: typed(pgtypes.Bool, n.Location()), kind: n.Kind, syntax: n, q: q, correlated: q.near, id: s.a.kept}
 	s.a.kept++
 	if n.Test != nil {
 		return s.quantified(e, n, test)
 	}
+
 	switch n.Kind {
 	case parser.SubLinkExpr, parser.SubLinkArray:
 		if len(q.cols) != 1 {
@@ -40,6 +44,7 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 		if s.a.subNames == nil {
 			s.a.subNames = map[*parser.SubLink]string{}
 		}
+
 		s.a.subNames[n] = q.cols[0].Name
 		e.t, e.mod, e.at = q.cols[0].Type, q.cols[0].Typmod, n.Pos
 		if n.Kind == parser.SubLinkArray {
@@ -52,11 +57,13 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 				}
 			}
 		}
+
 	case parser.SubLinkExists:
 		if q.offset == nil && q.srfs == nil { // Otherwise PostgreSQL evaluates the targets too.
 			q.skipTargets(func(int) bool { return true })
 		}
 	}
+
 	return e, nil
 }
 
@@ -65,6 +72,7 @@ func (s *scope) subquery(stmt *parser.SelectStmt, clause exprKind) (*query, erro
 	if clause == kindWindowArgs {
 		clause = s.outerKind
 	}
+
 	around := s.clause
 	s.clause = clause
 	defer func() { s.clause = around }()
@@ -80,16 +88,19 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 	if len(left) > len(e.q.cols) {
 		return nil, sqlstate.New(sqlstate.SyntaxError, "subquery has too few columns").At(int(n.Pos))
 	}
+
 	right := make([]expr, len(left))
 	for i, c := range e.q.cols {
 		cell := &cellExpr{info: info{t: c.Type, mod: c.Typmod, at: n.Pos}, slot: s.a.newCell()}
 		e.cells = append(e.cells, cell)
 		right[i] = cell
 	}
+
 	op := n.Op
 	if op == nil {
 		op = []string{"="}
 	}
+
 	if len(left) == 1 {
 		c, err := s.operator(op, left[0], right[0], n.Pos)
 		if err != nil {
@@ -99,17 +110,21 @@ func (s *scope) quantified(e *sublinkExpr, n *parser.SubLink, left []expr) (expr
 			return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "row comparison operator must yield type boolean, not type %s",
 				pgtypes.Format(c.t)).At(int(n.Pos))
 		}
+
 		// The left side is the same for every row: compute it once.
 		cell := &cellExpr{info: typed(c.args[0].typ(), c.args[0].pos()), slot: s.a.newCell()}
 		let := &letExpr{info: typed(pgtypes.Bool, e.at), cell: cell, arg: c.args[0], body: e}
 		c.args[0] = cell
 		e.compare = c
+
 		return let, nil
 	}
+
 	cmp, err := s.rowOperator(op, left, right, n.Pos)
 	if err != nil {
 		return nil, err
 	}
+
 	e.compare = cmp
 	return e, nil
 }
@@ -134,6 +149,7 @@ func (e *sublinkExpr) results(f *frame, limit int) (*keptResult, error) {
 		if k, ok := (*where)[e.id]; ok {
 			return k, nil
 		}
+
 		k, err := e.run(f, limit)
 		if err != nil {
 			return nil, err
@@ -141,9 +157,11 @@ func (e *sublinkExpr) results(f *frame, limit int) (*keptResult, error) {
 		if *where == nil {
 			*where = map[int]*keptResult{}
 		}
+
 		(*where)[e.id] = k
 		return k, nil
 	}
+
 	return e.run(f, limit)
 }
 
@@ -153,6 +171,7 @@ func (e *sublinkExpr) run(f *frame, limit int) (*keptResult, error) {
 		return nil, err
 	}
 	defer it.close()
+
 	k := &keptResult{share: f.memory.Share()}
 	for limit == 0 || len(k.rows) < limit {
 		row, err := it.next()
@@ -165,11 +184,13 @@ func (e *sublinkExpr) run(f *frame, limit int) (*keptResult, error) {
 		if row, err = keep(&k.share, row[:len(e.q.cols)]); err != nil {
 			return nil, err
 		}
+
 		k.rows = append(k.rows, row)
 		if err := f.tick(); err != nil {
 			return nil, err
 		}
 	}
+
 	return k, nil
 }
 
@@ -181,6 +202,7 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 	case parser.SubLinkExpr:
 		limit = 2
 	}
+
 	k, err := e.results(f, limit)
 	if err != nil {
 		return value{}, err
@@ -188,9 +210,11 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 	if e.correlated {
 		defer k.share.Free()
 	}
+
 	switch e.kind {
 	case parser.SubLinkExists:
 		return pgtypes.NewBool(len(k.rows) > 0), nil
+
 	case parser.SubLinkExpr:
 		if len(k.rows) > 1 {
 			return value{}, sqlstate.New(sqlstate.CardinalityViolation, "more than one row returned by a subquery used as an expression")
@@ -201,7 +225,9 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 		if e.compare != nil {
 			return e.quantify(f, k)
 		}
+
 		return k.rows[0][0], nil
+
 	case parser.SubLinkArray:
 		elems := make([]value, len(k.rows))
 		for i, r := range k.rows {
@@ -212,6 +238,7 @@ func (e *sublinkExpr) eval(f *frame) (value, error) {
 		}
 		return f.made(pgtypes.List(e.q.cols[0].Type, elems), nil)
 	}
+
 	return e.quantify(f, k)
 }
 
@@ -224,11 +251,13 @@ func (e *sublinkExpr) quantify(f *frame, k *keptResult) (value, error) {
 		e.show(f, k.rows[row])
 		return e.compare.eval(f)
 	}
+
 	if !e.correlated && len(k.rows) > hashFrom {
 		if keys := e.hashKeys(); keys != nil {
 			return e.lookUp(f, k, keys, compare)
 		}
 	}
+
 	return quantify(e.all, len(k.rows), compare)
 }
 
@@ -247,6 +276,7 @@ func (e *sublinkExpr) hashKeys() []joinKey {
 	if e.all {
 		return nil
 	}
+
 	var keys []joinKey
 	for _, c := range conjuncts(e.compare) {
 		call, ok := c.(*callExpr)
@@ -255,6 +285,7 @@ func (e *sublinkExpr) hashKeys() []joinKey {
 		}
 		keys = append(keys, joinKey{left: call.args[0], right: call.args[1], typ: equalityType(call)})
 	}
+
 	return keys
 }
 
@@ -269,14 +300,17 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 			null = null || v.IsNull()
 			key = f.appendHashKey(key, j.typ, v)
 		}
+
 		return key, null, nil
 	}
+
 	if k.byKey == nil {
 		k.byKey = make(map[string]struct{}, len(k.rows))
 		for i, row := range k.rows {
 			if err := f.tick(); err != nil {
 				return value{}, err
 			}
+
 			e.show(f, row)
 			key, null, err := keyOf(func(j joinKey) expr { return j.right })
 			if err != nil {
@@ -285,6 +319,7 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 			if err := k.share.Take(keySize + len(key)); err != nil {
 				return value{}, err
 			}
+
 			if null {
 				k.nulls = append(k.nulls, i)
 			} else {
@@ -292,6 +327,7 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 			}
 		}
 	}
+
 	key, null, err := keyOf(func(j joinKey) expr { return j.left })
 	if err != nil {
 		return value{}, err
@@ -302,5 +338,6 @@ func (e *sublinkExpr) lookUp(f *frame, k *keptResult, keys []joinKey, compare fu
 	if _, ok := k.byKey[string(key)]; ok {
 		return pgtypes.NewBool(true), nil
 	}
+
 	return quantify(false, len(k.nulls), func(i int) (value, error) { return compare(k.nulls[i]) })
 }

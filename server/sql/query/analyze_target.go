@@ -27,9 +27,11 @@ func (t *targetList) add(a *analyzer, e expr) (int, error) {
 			return i, err
 		}
 	}
+
 	if len(t.items) >= maxTargets {
 		return 0, errTooManyTargets()
 	}
+
 	t.items = append(t.items, target{e: e, junk: true})
 	return len(t.items) - 1, nil
 }
@@ -42,10 +44,12 @@ func (t *targetList) finish(a *analyzer, q *query) {
 		if item.junk {
 			continue
 		}
+
 		c := Column{Name: item.name, Type: item.e.typ(), Typmod: item.e.typmod(), Domain: a.domainOf(item.e)}
 		if v, ok := item.e.(*columnExpr); ok {
 			c.TableOID, c.Attnum = engine.OID(v.tableOID), v.attnum
 		}
+
 		q.cols = append(q.cols, c)
 	}
 }
@@ -57,6 +61,7 @@ func (s *scope) targetList(list []parser.ResTarget) (*targetList, error) {
 	if s.kind == kindReturning {
 		in.kind = s.kind
 	}
+
 	for _, rt := range list {
 		if c, ok := rt.Expr.(*parser.ColumnRef); ok && c.Star {
 			if err := in.starOrVariable(c, out); err != nil {
@@ -64,22 +69,27 @@ func (s *scope) targetList(list []parser.ResTarget) (*targetList, error) {
 			}
 			continue
 		}
+
 		if ind, ok := rt.Expr.(*parser.Indirection); ok && ind.Path[len(ind.Path)-1].Star {
 			if err := in.rowStar(ind, out); err != nil {
 				return nil, err
 			}
 			continue
 		}
+
 		e, err := in.expr(rt.Expr)
 		if err != nil {
 			return nil, err
 		}
+
 		name := rt.Name
 		if name == "" {
 			name = s.figureName(rt.Expr)
 		}
+
 		out.items = append(out.items, target{name: name, e: e, orig: rt.Expr})
 	}
+
 	return out, nil
 }
 
@@ -96,15 +106,19 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 				return err
 			}
 		}
+
 		if !found {
 			return sqlstate.New(sqlstate.SyntaxError, "SELECT * with no tables specified is not valid").At(int(c.Pos))
 		}
+
 		return nil
 	}
+
 	schema, name := "", c.Fields[len(c.Fields)-1]
 	if len(c.Fields) > 1 {
 		schema = c.Fields[len(c.Fields)-2]
 	}
+
 	r, lvl, err := s.relationByName(schema, name, c.Pos)
 	if err != nil {
 		return err
@@ -112,6 +126,7 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 	if r == nil {
 		return s.noRelation(schema, name, c.Pos)
 	}
+
 	s.refer(lvl)
 	return s.spread(r, lvl, c.Pos, out, true)
 }
@@ -122,6 +137,7 @@ func (s *scope) starRow(c *parser.ColumnRef) (expr, error) {
 	if len(c.Fields) > 1 {
 		schema = c.Fields[len(c.Fields)-2]
 	}
+
 	r, lvl, err := s.relationByName(schema, name, c.Pos)
 	if err != nil {
 		return nil, err
@@ -129,6 +145,7 @@ func (s *scope) starRow(c *parser.ColumnRef) (expr, error) {
 	if r == nil {
 		return nil, s.noRelation(schema, name, c.Pos)
 	}
+
 	return s.wholeRow(r, lvl, c.Pos)
 }
 
@@ -136,12 +153,14 @@ func (s *scope) spread(r *namespaceItem, lvl int, at parser.Pos, out *targetList
 	if err := s.a.growBy(len(r.columns), 2*nodeSize); err != nil {
 		return err
 	}
+
 	for i := range r.columns {
 		if r.columns[i].hidden && !all {
 			continue
 		}
 		out.items = append(out.items, target{name: r.columns[i].name, e: columnNode(&r.columns[i], r, lvl, at)})
 	}
+
 	return nil
 }
 
@@ -206,6 +225,7 @@ func (s *scope) figure(x parser.Expr) (string, int) {
 	case *parser.SubLink:
 		return s.figureSubLink(n)
 	}
+
 	return "", 0
 }
 
@@ -220,6 +240,7 @@ func (s *scope) figureSubLink(n *parser.SubLink) (string, int) {
 			return name, 2
 		}
 	}
+
 	return "", 0
 }
 
@@ -230,13 +251,16 @@ func (s *scope) orderBy(list []parser.SortBy, t *targetList, q *query) error {
 		if err != nil {
 			return err
 		}
+
 		k, err := s.sortKey(sb, t.items[i].e)
 		if err != nil {
 			return err
 		}
+
 		k.target = i
 		q.sort = append(q.sort, k)
 	}
+
 	return nil
 }
 
@@ -252,16 +276,19 @@ func (s *scope) sortKey(sb parser.SortBy, e expr) (sortKey, error) {
 				WithHint(`Ordering operators must be "<" or ">" members of btree operator families.`).At(int(sb.Pos))
 		}
 	}
+
 	if !ordered(e.typ()) && e.typ() != pgtypes.Unknown {
 		return k, sqlstate.Errorf(sqlstate.UndefinedFunction, "could not identify an ordering operator for type %s", pgtypes.Format(e.typ())).
 			WithHint("Use an explicit ordering operator or modify the query.").At(int(sb.Expr.Location()))
 	}
+
 	switch sb.Nulls {
 	case parser.NullsFirst:
 		k.nullsFirst = true
 	case parser.NullsDefault:
 		k.nullsFirst = k.desc
 	}
+
 	return k, nil
 }
 
@@ -276,10 +303,12 @@ func (s *scope) findTarget(x parser.Expr, t *targetList, kind exprKind, outputFi
 	if err := s.a.grow(nodeSize); err != nil {
 		return 0, err
 	}
+
 	i, err := s.matchTarget(x, t, kind, outputFirst)
 	if err != nil {
 		return 0, err
 	}
+
 	return i, s.a.resolveTarget(&t.items[i])
 }
 
@@ -296,6 +325,7 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 				useName = false
 			}
 		}
+
 		if useName {
 			i, err := t.byName(s.a, c, clause)
 			if i >= 0 || err != nil {
@@ -303,10 +333,12 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 			}
 		}
 	}
+
 	if c, ok := x.(*parser.Const); ok {
 		if c.Kind != parser.ConstInt {
 			return 0, sqlstate.Errorf(sqlstate.SyntaxError, "non-integer constant in %s", clause).At(int(c.Pos))
 		}
+
 		v, err := pgtypes.ParseText(pgtypes.Int4, c.Text)
 		n := 0
 		for i := range t.items {
@@ -315,16 +347,20 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 			}
 			n = i + 1
 		}
+
 		if err != nil || v.Int() < 1 || int(v.Int()) > n {
 			return 0, sqlstate.Errorf(sqlstate.InvalidColumnReference, "%s position %s is not in select list", clause, c.Text).At(int(c.Pos))
 		}
+
 		return int(v.Int()) - 1, nil
 	}
+
 	targets, aggs, wins := len(t.items), len(s.aggs), len(s.wins)
 	e, err := s.inClause(kind).key(x)
 	if err != nil {
 		return 0, err
 	}
+
 	i, err := t.add(s.a, e)
 	if err != nil {
 		return 0, err
@@ -332,6 +368,7 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 	if i < targets { // An existing target matches, so drop the duplicate aggregate and window calls.
 		s.aggs, s.wins = s.aggs[:aggs], s.wins[:wins]
 	}
+
 	return i, nil
 }
 
@@ -359,6 +396,7 @@ func (t *targetList) byName(a *analyzer, c *parser.ColumnRef, clause string) (in
 		if t.items[i].junk || t.items[i].name != c.Fields[0] {
 			continue
 		}
+
 		if found < 0 {
 			found = i
 		} else if same, err := a.same(t.items[found].e, t.items[i].e); err != nil {
@@ -367,6 +405,7 @@ func (t *targetList) byName(a *analyzer, c *parser.ColumnRef, clause string) (in
 			return 0, sqlstate.Errorf(sqlstate.AmbiguousColumn, `%s "%s" is ambiguous`, clause, c.Fields[0]).At(int(c.Pos))
 		}
 	}
+
 	return found, nil
 }
 
@@ -375,7 +414,9 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 	if !stmt.Distinct {
 		return nil
 	}
+
 	q.distinct = true
+
 	if stmt.DistinctOn == nil {
 		for _, k := range q.sort {
 			if t.items[k.target].junk {
@@ -383,16 +424,20 @@ func (s *scope) distinct(stmt *parser.SelectStmt, t *targetList, q *query) error
 					At(int(t.items[k.target].e.pos()))
 			}
 		}
+
 		if err := s.a.resolveTargets(t); err != nil {
 			return err
 		}
+
 		for _, item := range t.items {
 			if err := needEquality(item.e.typ(), item.e.pos()); err != nil {
 				return err
 			}
 		}
+
 		return nil
 	}
+
 	return s.distinctOn(stmt.DistinctOn, t, q)
 }
 
@@ -402,6 +447,7 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 	for _, k := range q.sort {
 		sorted[k.target] = true
 	}
+
 	for _, x := range list {
 		i, err := s.findTarget(x, t, kindDistinctOn, true)
 		if err == nil {
@@ -410,23 +456,28 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 		if err != nil {
 			return err
 		}
+
 		q.on = append(q.on, i)
 		if !sorted[i] {
 			q.sort, sorted[i] = append(q.sort, sortKey{target: i}), true
 		}
 	}
+
 	other, seen := false, map[int]bool{}
 	for _, k := range q.sort {
 		if seen[k.target] {
 			continue
 		}
+
 		seen[k.target] = true
 		at := slices.Index(q.on, k.target)
 		if at >= 0 && other {
 			return sqlstate.New(sqlstate.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
 				At(int(list[at].Location()))
 		}
+
 		other = at < 0
 	}
+
 	return nil
 }

@@ -50,6 +50,7 @@ func (s *scope) userCall(c *parser.FuncCall, m *match, args []expr, filter expr)
 	if err := checkCallForm(c, m.fn, filter != nil); err != nil {
 		return nil, err
 	}
+
 	call, err := s.buildUserCall(c, m, args)
 	if err != nil {
 		return nil, err
@@ -57,6 +58,7 @@ func (s *scope) userCall(c *parser.FuncCall, m *match, args []expr, filter expr)
 	if m.fn.Set {
 		return s.setReturning(call)
 	}
+
 	return call, nil
 }
 
@@ -66,9 +68,11 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 	if c.Variadic && c.ArgNames != nil && m.fn.Variadic != 0 && m.places[len(args)-1] != len(m.declared)-1 {
 		return nil, s.noFunction(c, typesOf(args))
 	}
+
 	_, implied := a.s.(catalogSession)
 	u := &userCall{fn: m.user, implied: implied}
 	call := &callExpr{Call: function.Call{Fn: m.fn}, impl: userImplementation, user: u}
+
 	for i, place := range m.places {
 		if w := (writtenArg{place: place}); i == 0 || place != m.places[i-1] {
 			if i < len(c.ArgNames) {
@@ -78,11 +82,13 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 			u.written = append(u.written, w)
 		}
 	}
+
 	given := len(args)
 	args, err := a.addDefaults(m, args)
 	if err != nil {
 		return nil, err
 	}
+
 	inputs, wanted := typesOf(args), a.baseTypes(m.wanted)
 	actual := func(declared engine.OID) (spi.Type, error) {
 		_, typ, err := bindPolymorphic(inputs, wanted, pgtypes.OID(declared))
@@ -91,16 +97,19 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 		}
 		return declaredType(a.s, cmp.Or(a.polymorphicDomain(pgtypes.OID(declared), wanted, args), typ))
 	}
+
 	if err := u.resolveTypes(actual); err != nil {
 		return nil, err
 	}
 	if call.args, err = a.userArguments(m, args, given, actual); err != nil {
 		return nil, err
 	}
+
 	call.info = info{t: valueType(u.result), mod: u.result.Typmod, at: c.Pos}
 	call.Result, call.Args = call.t, typesOf(call.args)
 	call.Out = outArgs(u.outputs())
 	a.userCalls = append(a.userCalls, call)
+
 	return call, a.growBy(1+len(u.params)+len(u.result.Fields), nodeSize)
 }
 
@@ -131,20 +140,25 @@ func (a *analyzer) addDefaults(m *match, args []expr) ([]expr, error) {
 		if !p.IsInput() && len(m.declared) < len(m.user.Params) {
 			continue
 		}
+
 		place++
 		if slices.Contains(m.places, place) {
 			continue
 		}
+
 		x, err := parseExpression(a.s, p.Default)
 		if err != nil {
 			return nil, err
 		}
+
 		e, err := a.nestedDefinition(x)
 		if err != nil {
 			return nil, sqlstate.CopyAt(err, 0)
 		}
+
 		args, m.places, m.wanted = append(args, e), append(m.places, place), append(m.wanted, m.declared[place])
 	}
+
 	return args, nil
 }
 
@@ -156,12 +170,14 @@ func (u *userCall) resolveTypes(actual func(engine.OID) (spi.Type, error)) (err 
 			return err
 		}
 	}
+
 	if u.result, err = actual(u.fn.Result); err != nil {
 		return err
 	}
 	if out := u.outputs(); len(out) > 1 || (len(out) == 1 && u.fn.Procedure) {
 		u.result = spi.Type{OID: pgtypes.Record, Typmod: -1, Fields: out}
 	}
+
 	return nil
 }
 
@@ -172,11 +188,13 @@ func (u *userCall) outputs() (out []spi.Field) {
 			out = append(out, spi.Field{Name: p.Name, Type: u.params[i]})
 		}
 	}
+
 	for i := range out {
 		if out[i].Name == "" && (len(out) > 1 || u.fn.Procedure) {
 			out[i].Name = "column" + itoa(i+1)
 		}
 	}
+
 	return out
 }
 
@@ -191,10 +209,12 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 		if err != nil {
 			return nil, err
 		}
+
 		ctx := coerceImplicit
 		if i >= given {
 			ctx = coerceAssignment
 		}
+
 		e, err := a.coerceTo(arg, valueType(typ), typ.Typmod, ctx, 0)
 		if e == nil && err == nil {
 			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot pass type %s to a parameter of type %s", pgtypes.Format(arg.typ()),
@@ -206,11 +226,13 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 		if err != nil {
 			return nil, err
 		}
+
 		out[m.places[i]] = e
 		if m.variadic && m.places[i] == last {
 			elements = append(elements, e)
 		}
 	}
+
 	if elements != nil {
 		elem := elements[0].typ()
 		if pgtypes.ArrayOf(elem) == 0 {
@@ -219,6 +241,7 @@ func (a *analyzer) userArguments(m *match, args []expr, given int, actual func(e
 		}
 		out[last] = &arrayExpr{info: typed(pgtypes.ArrayOf(elem), elements[0].pos()), elem: elem, args: elements}
 	}
+
 	return out, nil
 }
 
@@ -230,15 +253,18 @@ func (s *scope) rowFunction(name string, row func() (expr, error), at parser.Pos
 	if withoutSubquery[s.kind] != "" || s.kind == kindGenerated {
 		return nil, nil // The stored text could not bind the function.
 	}
+
 	arg, err := row()
 	if err != nil {
 		return nil, err
 	}
+
 	c := &parser.FuncCall{Name: []string{name}, Pos: at}
 	m, err := s.resolveUserCall(c, []expr{arg})
 	if m == nil || m.user == nil {
 		return nil, err
 	}
+
 	return s.userCall(c, m, []expr{arg}, nil)
 }
 
@@ -256,6 +282,7 @@ func (a *analyzer) callPlan(stmt *parser.CallStmt) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := fromFunction{e: call, call: call, out: shapeOf(call.user.result.Fields)}
 	q := &query{volatile: true}
 	for i, out := range call.user.result.Fields {
@@ -263,6 +290,7 @@ func (a *analyzer) callPlan(stmt *parser.CallStmt) (*Plan, error) {
 		q.targets = append(q.targets, &columnExpr{info: typed(typ, 0), slot: i, name: out.Name})
 		q.cols = append(q.cols, Column{Name: out.Name, Type: typ, Typmod: -1, Domain: out.Type.Domain})
 	}
+
 	q.from, q.slots = &functionSource{funcs: []fromFunction{f}}, f.width()
 	plan := &Plan{Columns: q.cols, root: q, procedure: call.user.fn}
 	return plan, a.finish(plan, q)
@@ -274,10 +302,12 @@ func (s *scope) procedureCall(c *parser.FuncCall) (*callExpr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	overloads, err := s.userOverloads(c, true)
 	if err != nil {
 		return nil, err
 	}
+
 	m, err := s.bestMatch(c, append(s.builtinOverloads(c.Name), overloads...), args, "procedure")
 	written := signature(c.Name, c.ArgNames, typesOf(args))
 	switch {
@@ -293,20 +323,24 @@ func (s *scope) procedureCall(c *parser.FuncCall) (*callExpr, error) {
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "%s is not a procedure", written).
 			WithHint("To call a function, use SELECT.").At(int(c.Pos))
 	}
+
 	m.fn.Kind = 'f'
 	if err := checkCallForm(c, m.fn, filter != nil); err != nil {
 		return nil, err
 	}
+
 	call, err := s.buildUserCall(c, m, args)
 	if err != nil {
 		return nil, err
 	}
+
 	var inputs []expr
 	for i, arg := range call.args {
 		if m.user.Params[i].IsInput() {
 			inputs = append(inputs, arg)
 		}
 	}
+
 	call.args, call.user.written = inputs, nil
 	return call, nil
 }

@@ -44,6 +44,7 @@ func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overlo
 	if db.FunctionsNamed(engine.InvalidOID, name) == nil || len(c.Name) > 3 || (len(c.Name) == 3 && c.Name[0] != db.Name) {
 		return nil, nil
 	}
+
 	path := s.a.s.SearchPath()
 	if len(c.Name) > 1 {
 		written := c.Name[len(c.Name)-2]
@@ -54,8 +55,10 @@ func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overlo
 		if !engine.IsTemporary(schema) && !s.a.s.MayUse(schema) {
 			return nil, namespace.DeniedSchema(written).At(int(c.Pos))
 		}
+
 		path = []engine.OID{schema}
 	}
+
 	for i, schema := range path {
 		if len(c.Name) == 1 && engine.IsTemporary(schema) {
 			continue // As in PostgreSQL, a temporary function cannot capture an unqualified call.
@@ -66,6 +69,7 @@ func (s *scope) userOverloads(c *parser.FuncCall, procedure bool) (list []overlo
 			}
 		}
 	}
+
 	return list, nil
 }
 
@@ -89,6 +93,7 @@ func checkArgumentNames(c *parser.FuncCall) error {
 			return sqlstate.Errorf(sqlstate.SyntaxError, `argument name "%s" used more than once`, name).At(at)
 		}
 	}
+
 	return nil
 }
 
@@ -98,9 +103,11 @@ func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) ov
 	fn := &builtin.Function{OID: uint32(f.OID), Name: f.Name, Kind: 'f', Volatility: f.Volatility, Strict: f.Strict, Set: f.ReturnsSet,
 		Result: base(f.Result)}
 	o := overload{fn: fn, user: f, path: path}
+
 	if f.Procedure {
 		fn.Kind = 'p'
 	}
+
 	for i := range f.Params {
 		p := &f.Params[i]
 		if p.IsOutput() {
@@ -109,6 +116,7 @@ func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) ov
 		if !p.IsInput() && !withOutputs {
 			continue
 		}
+
 		fn.Args, fn.ArgNames, o.declared = append(fn.Args, base(p.Type)), append(fn.ArgNames, p.Name), append(o.declared, pgtypes.OID(p.Type))
 		if p.Default != "" {
 			fn.Defaults++
@@ -117,6 +125,7 @@ func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) ov
 			fn.Variadic = variadicElement(base(p.Type))
 		}
 	}
+
 	return o
 }
 
@@ -128,6 +137,7 @@ func variadicElement(array pgtypes.OID) pgtypes.OID {
 	case pgtypes.AnyCompatibleArray:
 		return pgtypes.AnyCompatible
 	}
+
 	return cmp.Or(pgtypes.ElemOf(array), array)
 }
 
@@ -138,6 +148,7 @@ func (s *scope) builtinOverloads(names []string) (list []overload) {
 		if x, ok := s.a.s.Database().Extension(fn.Extension); ok {
 			schema = x.Schema
 		}
+
 		o := overload{fn: fn, declared: fn.Args}
 		switch {
 		case fn.YieldsToUsers():
@@ -145,8 +156,10 @@ func (s *scope) builtinOverloads(names []string) (list []overload) {
 		case len(names) == 1:
 			o.path = slices.Index(s.a.s.SearchPath(), schema)
 		}
+
 		list = append(list, o)
 	}
+
 	return list
 }
 
@@ -157,6 +170,7 @@ func (o overload) fit(c *parser.FuncCall, n int) (m match, ok bool) {
 	if (n > params && !m.variadic) || (c.ArgNames != nil && o.fn.Variadic != 0 && !c.Variadic) {
 		return m, false
 	}
+
 	for i := range n {
 		place := min(i, params-1)
 		if i < len(c.ArgNames) && c.ArgNames[i] != "" {
@@ -165,17 +179,21 @@ func (o overload) fit(c *parser.FuncCall, n int) (m match, ok bool) {
 				return m, false
 			}
 		}
+
 		wanted := o.declared[place]
 		if m.variadic && place == params-1 {
 			wanted = variadicElement(wanted)
 		}
+
 		m.places, m.wanted = append(m.places, place), append(m.wanted, wanted)
 	}
+
 	for place := range params - o.fn.Defaults {
 		if !slices.Contains(m.places, place) {
 			return m, false
 		}
 	}
+
 	return m, true
 }
 
@@ -191,6 +209,7 @@ func addMatch(list []match, m match) []match {
 	case m.path == list[i].path && list[i].variadic == m.variadic:
 		list[i].ambiguous = true
 	}
+
 	return list
 }
 
@@ -205,26 +224,32 @@ func (s *scope) bestMatch(c *parser.FuncCall, overloads []overload, args []expr,
 			list = addMatch(list, m)
 		}
 	}
+
 	declared := s.a.declaredTypes(args)
 	i := slices.IndexFunc(list, func(m match) bool { return slices.Equal(m.wanted, declared) })
 	if i < 0 {
 		i = slices.IndexFunc(list, func(m match) bool { return slices.Equal(m.wanted, typesOf(args)) })
 	}
+
 	if i < 0 {
 		candidates := make([]candidate, len(list))
 		for k, m := range list {
 			candidates[k] = candidate{fn: m.fn, args: s.a.baseTypes(m.wanted)}
 		}
+
 		found, _, n := nearFunction(candidates, typesOf(args))
 		if n == 0 {
 			return nil, nil
 		}
+
 		i = slices.IndexFunc(list, func(m match) bool { return m.fn == found.fn })
 	}
+
 	if i < 0 || list[i].ambiguous {
 		return nil, sqlstate.Errorf(sqlstate.AmbiguousFunction, "%s %s is not unique", noun, signature(c.Name, c.ArgNames, declared)).
 			WithHint("Could not choose a best candidate %s. You might need to add explicit type casts.", noun).At(int(c.Pos))
 	}
+
 	return &list[i], nil
 }
 
@@ -261,6 +286,7 @@ func (s *scope) resolveUserCall(c *parser.FuncCall, args []expr) (*match, error)
 	if _, stored := s.a.s.(catalogSession); stored {
 		return nil, nil // A later overload must not capture a stored call of an extension's function.
 	}
+
 	view := s.a.viewing()
 	var x engine.Binding
 	if view != nil {
@@ -273,16 +299,19 @@ func (s *scope) resolveUserCall(c *parser.FuncCall, args []expr) (*match, error)
 			return nil, nil
 		}
 	}
+
 	overloads, err := s.userOverloads(c, false)
 	if overloads == nil || err != nil {
 		return nil, err
 	}
+
 	m, err := s.bestMatch(c, append(s.builtinOverloads(c.Name), overloads...), args, "function")
 	if view != nil && m != nil && m.user != nil {
 		x.OID = m.user.OID
 		view.bound.Add(x)
 		view.bound.Use(engine.FunctionRef(x.OID), 0)
 	}
+
 	return m, err
 }
 

@@ -17,12 +17,14 @@ import (
 func AnalyzeWith(stmt parser.Statement, s Session, vars spi.Variables) (*Plan, error) {
 	a := newAnalyzer(s, nil)
 	defer a.memory.Close()
+
 	if vars != nil {
 		a.variables, a.params = vars, &params{}
 	}
 	if p, ok := vars.(FunctionParameters); ok && p.Function().Standard != nil {
 		return a.analyzeBound(stmt, p.Function())
 	}
+
 	return a.statementPlan(stmt)
 }
 
@@ -33,6 +35,7 @@ func (a *analyzer) statementPlan(stmt parser.Statement) (*Plan, error) {
 	case *parser.CallStmt:
 		return a.callPlan(stmt)
 	}
+
 	return a.changePlan(stmt)
 }
 
@@ -42,12 +45,14 @@ func (a *analyzer) seesVariables() bool {
 	if a.variables == nil || a.stored {
 		return false
 	}
+
 	switch s := a.s.(type) {
 	case *viewSession:
 		return s.function != nil
 	case catalogSession:
 		return false
 	}
+
 	return true
 }
 
@@ -57,13 +62,16 @@ func (a *analyzer) variable(v spi.Variable, at parser.Pos) expr {
 	if typ == pgtypes.Unknown {
 		typ = pgtypes.Text
 	}
+
 	for len(a.params.types) <= v.Slot {
 		a.params.types = append(a.params.types, pgtypes.Text) // The plan never reads a slot that it skips.
 	}
+
 	a.params.types[v.Slot] = typ
 	if a.viewing() != nil && pgtypes.IsTableRow(typ) {
 		v.Type.Fields = nil // The names of the fields are bound (see fieldsThen).
 	}
+
 	return &paramExpr{info: info{t: typ, mod: v.Type.Typmod, at: at, dom: v.Type.Domain}, n: v.Slot, shape: shapeOf(v.Type.Fields)}
 }
 
@@ -90,6 +98,7 @@ func (s *scope) columnOrVariable(c *parser.ColumnRef) (expr, error) {
 	if variable != nil {
 		return variable, nil
 	}
+
 	return column, err
 }
 
@@ -108,12 +117,14 @@ func (s *scope) unlessVariable(c *parser.ColumnRef, asColumn func() error) (expr
 	if !s.a.seesVariables() || len(c.Fields) == 0 {
 		return nil, asColumn()
 	}
+
 	rule := s.a.variables.Conflict()
 	if rule == spi.UseVariable {
 		if e, _ := s.namedVariable(c); e != nil {
 			return e, nil
 		}
 	}
+
 	columnErr := asColumn()
 	if columnErr == nil && rule != spi.Ambiguous {
 		return nil, nil
@@ -121,6 +132,7 @@ func (s *scope) unlessVariable(c *parser.ColumnRef, asColumn func() error) (expr
 	if code := sqlstate.CodeOf(columnErr); columnErr != nil && code != sqlstate.UndefinedColumn && code != sqlstate.UndefinedTable {
 		return nil, columnErr
 	}
+
 	e, err := s.namedVariable(c)
 	switch {
 	case e != nil && columnErr == nil:
@@ -135,6 +147,7 @@ func (s *scope) unlessVariable(c *parser.ColumnRef, asColumn func() error) (expr
 	case err != nil && columnErr != nil:
 		return nil, err
 	}
+
 	return nil, columnErr
 }
 
@@ -143,9 +156,11 @@ func (s *scope) namedVariable(c *parser.ColumnRef) (expr, error) {
 	if body := s.a.viewing(); body != nil {
 		return s.bodyParameter(body, c), nil
 	}
+
 	v, found, err := s.a.variables.Named(c.Fields)
 	if !found || err != nil || (c.Star && !isRow(v.Type.OID)) {
 		return nil, err
 	}
+
 	return s.a.variable(v, c.Pos), nil
 }

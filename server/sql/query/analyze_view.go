@@ -43,9 +43,11 @@ func (v *viewSession) Style() *pgtypes.Style {
 	style := *v.Session.Style()
 	x := engine.Binding{Kind: engine.BindSetting, Written: "IntervalStyle", Value: style.Intervals}
 	v.bound.Add(x)
+
 	if v.bound.Find(&x) {
 		style.Intervals = x.Value
 	}
+
 	return &style
 }
 
@@ -59,6 +61,7 @@ func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, err
 		s = o.Session
 		depth++
 	}
+
 	if depth > maxViewDepth {
 		return nil, sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("Views can be nested at most %d levels deep.", maxViewDepth)
@@ -66,10 +69,12 @@ func openView(s Session, t *engine.Table, outer *viewSession) (*viewSession, err
 	if !s.Database().HasAll(t.View) {
 		return nil, errBrokenView(t)
 	}
+
 	parsed, err := parser.ParseWith(t.View.Query, parser.Strings{Escapes: t.View.Escapes})
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, 0)
 	}
+
 	return &viewSession{Session: s, t: t, stmt: parsed.Stmts[0].Stmt.(*parser.SelectStmt), bound: namespace.NewBindings(t.View), outer: outer}, nil
 }
 
@@ -135,22 +140,26 @@ func (v *viewSession) relation(n *parser.RangeVar) (Relation, *builtin.Relation,
 		rel, system := relationIn(v, schema, name)
 		return rel, system, nil
 	}
+
 	rel, system, err := relationOnPath(v.Session, n)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if system != nil {
 		x.OID, x.Value = engine.OID(system.OID), system.Schema
 	} else {
 		x.OID = rel.OID()
 		x.Value, _ = namespace.SchemaName(v, rel.Schema())
 	}
+
 	if heap, ok := rel.(*heapRelation); ok {
 		x.Columns = make([]string, len(heap.t.Columns))
 		for _, c := range heap.columns {
 			x.Columns[c.Attnum-1] = c.Name
 		}
 	}
+
 	v.bound.Add(x)
 	return rel, system, nil
 }
@@ -174,12 +183,15 @@ func (s *scope) asBound(n *parser.RangeVar, r *namespaceItem) {
 	if v.items != nil {
 		v.items[n] = r
 	}
+
 	x, _ := v.binding(n)
 	r.schema, _ = v.schemaThen(x.Value)
 	r.current = slices.Clone(r.columns)
+
 	if x.OID < engine.FirstNormalObjectID || r.noRow {
 		return
 	}
+
 	r.columns = nil
 	rest := r.current
 	for i, name := range x.Columns {
@@ -202,12 +214,14 @@ func (s *scope) wholeColumns(r *namespaceItem) []relColumn {
 	if v == nil || r.current == nil || selectsFields(v.stmt) {
 		return r.columns
 	}
+
 	list := slices.Clone(r.current)
 	for i := range list {
 		if use := list[i].use; use != nil {
 			use.whole, list[i].use = true, nil
 		}
 	}
+
 	return list
 }
 
@@ -249,10 +263,12 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 	if err := s.a.grow(len(t.View.Query) + slotSize*len(t.Columns)); err != nil {
 		return nil, nil, err
 	}
+
 	v, err := openView(s.a.s, t, s.a.viewing())
 	if err != nil {
 		return nil, nil, err
 	}
+
 	use, src := &columnUse{}, &subquerySource{}
 	s.a.reads = append(s.a.reads, readRelation{relation: t.OID, view: src, as: v.outer.reader(), use: use})
 	var q *query
@@ -266,6 +282,7 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		// Conditions are never pushed below an OFFSET, so they cannot see rows that the view hides.
 		q.offset = &constExpr{info: typed(pgtypes.Int8, 0), v: pgtypes.NewInt(0)}
 	}
+
 	src.q, src.slot = q, s.newSlots(len(q.cols))
 	r := &namespaceItem{name: n.Name, relName: n.Name, schema: t.Schema, columns: columnsOf(q, src.slot), there: &src.there,
 		rowType: pgtypes.OID(engine.RowType(t.OID))}
@@ -273,10 +290,12 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		c := &r.columns[i]
 		c.name, c.tableOID, c.attnum, c.use = t.Columns[i].Name, uint32(t.OID), int16(i+1), use
 	}
+
 	s.asBound(n, r)
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+
 	src.alias = r.name
 	return src, []*namespaceItem{r}, nil
 }
@@ -296,8 +315,10 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 	if stmt.Into != nil {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "views must not contain SELECT INTO")
 	}
+
 	v := &viewSession{Session: s, t: &engine.Table{View: view}, stmt: stmt, bound: namespace.NewBindings(view), untypedRows: untypedRows}
 	v.bound.Recording = true
+
 	q, a, err := v.inspect()
 	if err == nil {
 		err = a.checkFormat()
@@ -308,9 +329,11 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 	if len(a.modifications) > 0 {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
 	}
+
 	for _, r := range a.reads {
 		v.dependOn(r)
 	}
+
 	// Deparsing the query proves that it can be dumped, and records the primary keys and extensions that it needs.
 	w := newViewWriter(v, false, 0)
 	if err := w.write(q, heading{}); err != nil {
@@ -319,6 +342,7 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 	if w.regrole { // Nothing would prevent the role from being dropped.
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "constant of the type regrole cannot be used here")
 	}
+
 	columns := make([]engine.Column, len(q.cols))
 	for i, c := range q.cols {
 		columns[i] = c.Definition(s)
@@ -326,11 +350,13 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 		if t, ok := s.Database().TableByOID(c.TableOID); ok && t.ColumnAt(c.Attnum) != nil {
 			columns[i].Collation = cmp.Or(syscat.ColumnCollation(s, t.ColumnAt(c.Attnum)), columns[i].Collation)
 		}
+
 		if len(stmt.Targets) == len(q.cols) {
 			if x, ok := stmt.Targets[i].Expr.(*parser.CollateClause); ok {
 				columns[i].Collation = engine.OID(syscat.CollationNamed(x.Collation[len(x.Collation)-1]))
 			}
 		}
+
 		if e, ok := q.targets[i].(*rowExpr); ok && e.names != nil && (c.Type == pgtypes.Record || pgtypes.IsTableRow(c.Type)) {
 			return nil, unsupported("a whole-row reference as a view column", e.at)
 		}
@@ -338,6 +364,7 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 			return nil, err
 		}
 	}
+
 	return columns, nil
 }
 
@@ -349,6 +376,7 @@ func (v *viewSession) dependOn(r readRelation) {
 		v.bound.Use(engine.TableRef(r.relation, 0), 0)
 		return
 	}
+
 	for _, number := range slices.Sorted(slices.Values(r.use.columns)) {
 		typ := engine.InvalidOID
 		if c := t.ColumnAt(number); c != nil {

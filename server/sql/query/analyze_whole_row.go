@@ -20,18 +20,22 @@ func (s *scope) wholeRow(r *namespaceItem, lvl int, at parser.Pos) (expr, error)
 	if err := s.a.growBy(len(r.columns), nodeSize); err != nil {
 		return nil, err
 	}
+
 	row := &rowExpr{info: typed(pgtypes.Record, at)}
 	if r.rowType != 0 && s.a.typesWholeRow(r.rowType) {
 		row.t = r.rowType
 	}
+
 	for _, c := range s.wholeColumns(r) {
 		row.args = append(row.args, columnNode(&c, r, lvl, at))
 		row.names = append(row.names, c.name)
 	}
+
 	row.domains = s.a.domainsOf(row.args)
 	if c := s.thereColumn(r, lvl); c != nil {
 		row.there = columnNode(c, r, lvl, at)
 	}
+
 	return row, nil
 }
 
@@ -42,10 +46,12 @@ func (a *analyzer) typesWholeRow(typ pgtypes.OID) bool {
 	if v == nil || !pgtypes.IsTableRow(typ) {
 		return true
 	}
+
 	x := engine.Binding{Kind: engine.BindSetting, Written: "row types"}
 	if !v.untypedRows {
 		v.bound.Add(x)
 	}
+
 	return v.bound.Find(&x)
 }
 
@@ -60,6 +66,7 @@ func (s *scope) thereColumn(r *namespaceItem, lvl int) *relColumn {
 	case r.there == nil:
 		return nil
 	}
+
 	if *r.there == 0 {
 		l := s.level
 		for range lvl {
@@ -67,6 +74,7 @@ func (s *scope) thereColumn(r *namespaceItem, lvl int) *relColumn {
 		}
 		*r.there = presence(l.newSlots(1) + 1)
 	}
+
 	return &relColumn{name: r.name, typ: pgtypes.Bool, typmod: -1, slot: int(*r.there) - 1}
 }
 

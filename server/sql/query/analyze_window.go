@@ -44,6 +44,7 @@ func (w *windowSpec) exprs(visit func(*expr)) {
 	for i := range w.order {
 		visit(&w.order[i].e)
 	}
+
 	for _, b := range []*windowBound{&w.start, &w.end} {
 		if b.offset != nil {
 			visit(&b.offset)
@@ -56,16 +57,19 @@ func (w *windowSpec) sameOrder(o *windowSpec) bool {
 	if len(w.partition) != len(o.partition) || len(w.order) != len(o.order) {
 		return false
 	}
+
 	for i := range w.partition {
 		if !sameExpr(w.partition[i], o.partition[i]) {
 			return false
 		}
 	}
+
 	for i, k := range w.order {
 		if p := o.order[i]; !sameExpr(k.e, p.e) || k.desc != p.desc || k.nullsFirst != p.nullsFirst {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -88,6 +92,7 @@ func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []
 	default:
 		return nil, sqlstate.Errorf(sqlstate.WindowingError, "window functions are not allowed in %s", s.kind.clause()).At(at)
 	}
+
 	call := &windowCall{fn: fn, args: args, filter: filter, slot: len(s.wins)}
 	switch {
 	case c.Distinct:
@@ -106,10 +111,12 @@ func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []
 	case windowFunctions[fn.Source] == nil:
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "window function %s is not supported", fn.Name).At(at)
 	}
+
 	var err error
 	if call.spec, err = s.windowSpec(c.Over); err != nil {
 		return nil, err
 	}
+
 	s.wins = append(s.wins, call)
 	return &windowExpr{info: typed(result, c.Pos), call: call}, nil
 }
@@ -119,10 +126,12 @@ func (s *scope) windowSpec(d *parser.WindowDef) (*windowSpec, error) {
 	if d.Name == "" {
 		return s.defineWindow(d, s.windowDefs)
 	}
+
 	i, err := namedWindow(s.windowDefs, d.Name, d.Pos)
 	if err != nil {
 		return nil, err
 	}
+
 	return s.defineWindow(&s.windowDefs[i], s.windowDefs[:i])
 }
 
@@ -142,12 +151,15 @@ func (s *scope) windowClause() (named []*windowSpec, err error) {
 		if first, _ := namedWindow(s.windowDefs, d.Name, d.Pos); first < i {
 			return nil, sqlstate.Errorf(sqlstate.WindowingError, `window "%s" is already defined`, d.Name).At(int(d.Pos))
 		}
+
 		w, err := s.defineWindow(&d, s.windowDefs[:i])
 		if err != nil {
 			return nil, err
 		}
+
 		named = append(named, w)
 	}
+
 	return named, nil
 }
 
@@ -159,10 +171,12 @@ func (s *scope) baseWindow(d *parser.WindowDef, before []parser.WindowDef) (*win
 	if d.RefName == "" {
 		return &windowSpec{mode: "RANGE", start: windowBound{unbounded: true}}, nil
 	}
+
 	i, err := namedWindow(before, d.RefName, d.Pos)
 	if err != nil {
 		return nil, err
 	}
+
 	w, err := s.defineWindow(&before[i], before[:i])
 	refuse := func(format string) *sqlstate.Error {
 		return sqlstate.Errorf(sqlstate.WindowingError, format, d.RefName).At(int(d.Pos))
@@ -181,6 +195,7 @@ func (s *scope) baseWindow(d *parser.WindowDef, before []parser.WindowDef) (*win
 		}
 		return nil, e
 	}
+
 	return w, nil
 }
 
@@ -190,18 +205,22 @@ func (s *scope) defineWindow(d *parser.WindowDef, before []parser.WindowDef) (*w
 	if err != nil {
 		return nil, err
 	}
+
 	in := s.inClause(kindWindow)
 	for _, sb := range d.OrderBy {
 		e, err := in.key(sb.Expr)
 		if err != nil {
 			return nil, err
 		}
+
 		k, err := in.sortKey(sb, e)
 		if err != nil {
 			return nil, err
 		}
+
 		w.order = append(w.order, k)
 	}
+
 	for _, x := range d.PartitionBy {
 		e, err := in.key(x)
 		if err == nil {
@@ -212,6 +231,7 @@ func (s *scope) defineWindow(d *parser.WindowDef, before []parser.WindowDef) (*w
 		}
 		w.partition = append(w.partition, e)
 	}
+
 	return w, in.windowFrame(w, d)
 }
 
@@ -226,10 +246,12 @@ func (s *scope) windowFrame(w *windowSpec, d *parser.WindowDef) (err error) {
 	case f.Mode == "RANGE" && len(w.order) != 1 && (f.Start.Offset != nil || f.End.Offset != nil):
 		return sqlstate.New(sqlstate.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Pos))
 	}
+
 	w.mode, w.exclude = f.Mode, f.Exclude
 	if w.start, err = s.frameBound(w, f.Start); err == nil {
 		w.end, err = s.frameBound(w, f.End)
 	}
+
 	return err
 }
 
@@ -239,6 +261,7 @@ func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, err
 	if b.Offset == nil {
 		return out, nil
 	}
+
 	e, err := s.expr(b.Offset)
 	if err == nil {
 		err = noAggregates(e, "window "+w.mode)
@@ -249,6 +272,7 @@ func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, err
 	if set := lastSet(e); set != nil {
 		return out, sqlstate.New(sqlstate.FeatureNotSupported, "set-returning functions are not allowed in window definitions").At(int(set.pos()))
 	}
+
 	typ := pgtypes.Int8
 	if w.mode == "RANGE" {
 		if out.inRange, err = inRangeFor(w.order[0].typ, e); err != nil {
@@ -256,9 +280,11 @@ func (s *scope) frameBound(w *windowSpec, b parser.FrameBound) (windowBound, err
 		}
 		typ = out.inRange.Fn.Args[2]
 	}
+
 	if out.offset, err = s.a.toType(e, typ, w.mode); err != nil {
 		return out, err
 	}
+
 	return out, noVariables(e, w.mode)
 }
 
@@ -268,6 +294,7 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	if preferred == pgtypes.Unknown {
 		preferred = column
 	}
+
 	var found *builtin.Function
 	known := false
 	for _, fn := range builtin.Functions("in_range") {
@@ -279,6 +306,7 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 			found = fn
 		}
 	}
+
 	const refusal = "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s"
 	switch {
 	case found != nil:
@@ -289,6 +317,7 @@ func inRangeFor(column pgtypes.OID, offset expr) (*callExpr, error) {
 	case column == pgtypes.Varchar: // varchar is sorted as text.
 		column = pgtypes.Text
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, refusal, pgtypes.Format(column)).At(int(offset.pos()))
 }
 
@@ -300,26 +329,31 @@ func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec)
 	if len(q.windows) < 2 {
 		return nil
 	}
+
 	var seen targetList
 	for _, k := range q.sort {
 		if _, err := seen.add(a, q.targets[k.target]); err != nil {
 			return err
 		}
 	}
+
 	for _, e := range groupKeys {
 		if _, err := seen.add(a, e); err != nil {
 			return err
 		}
 	}
+
 	for _, c := range q.windows {
 		named = append(named, c.spec)
 	}
+
 	ranks := map[*windowSpec][]int{}
 	for _, w := range named {
 		keys := slices.Clone(w.order)
 		for _, e := range w.partition {
 			keys = append(keys, sortKey{e: e})
 		}
+
 		rank := make([]int, len(keys))
 		for i, k := range keys {
 			at, err := seen.add(a, k.e)
@@ -331,8 +365,10 @@ func (a *analyzer) orderWindows(q *query, groupKeys []expr, named []*windowSpec)
 				rank[i]++
 			}
 		}
+
 		ranks[w] = slices.Concat(rank[len(w.order):], rank[:len(w.order)])
 	}
+
 	slices.SortStableFunc(q.windows, func(a, b *windowCall) int { return slices.Compare(ranks[b.spec], ranks[a.spec]) })
 	return nil
 }

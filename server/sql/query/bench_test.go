@@ -12,6 +12,7 @@ func BenchmarkAnalyzeNextval(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := Analyze(stmt, f, nil); err != nil {
@@ -26,16 +27,20 @@ func benchmarkExecute(b *testing.B, sql string, args ...pgtypes.Value) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	plan, err := Analyze(stmt, f, []pgtypes.OID{})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	b.ReportAllocs()
+
 	for b.Loop() {
 		rows, err := plan.Open(f, args)
 		if err != nil {
 			b.Fatal(err)
 		}
+
 		for {
 			row, err := rows.Next()
 			if err != nil {
@@ -45,6 +50,7 @@ func benchmarkExecute(b *testing.B, sql string, args ...pgtypes.Value) {
 				break
 			}
 		}
+
 		rows.Close()
 	}
 }

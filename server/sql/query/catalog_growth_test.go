@@ -21,10 +21,12 @@ func tableOID(i int) engine.OID { return engine.OID(20000 + 10*i) }
 func sessionWithTables(t *testing.T, count int) *fakeSession {
 	f := newFakeSession()
 	tx := engine.Begin(f.catalog, engine.PostgresDatabase, nil)
+
 	definition, err := engine.CreateOptions(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range count {
 		oid, parent, name := tableOID(i), tableOID(max(i-1, 0)), fmt.Sprint("t", i)
 		integer := engine.OID(pgtypes.Int4)
@@ -39,15 +41,18 @@ func sessionWithTables(t *testing.T, count int) *fakeSession {
 				{OID: oid + 5, Name: name + "_fkey", Kind: engine.ConstraintForeign, Columns: []int16{2}, Index: parent + 6,
 					References: parent, ReferencedColumns: []int16{1}, OnUpdate: 'a', OnDelete: 'a', Match: 's'},
 			}}
+
 		index := &engine.Index{OID: oid + 6, Schema: engine.PublicNamespace, Name: name + "_pkey", Table: oid, Unique: true, Primary: true,
 			Method: "btree", Columns: []engine.IndexColumn{{Number: 1}}}
 		seq := engine.NewSequence{OID: oid + 1, Schema: engine.PublicNamespace, Name: name + "_id_seq", Owner: engine.BootstrapSuperuser,
 			Persistence: engine.Permanent, Definition: definition}
 		seq.OwnedBy.Table, seq.OwnedBy.Column = oid, 1
+
 		if err := errors.Join(tx.Put(table), tx.Put(index), tx.CreateSequence(seq)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	f.catalog, f.db = tx.Catalog(), tx.Database()
 	return f
 }
@@ -64,13 +69,16 @@ func allocations(run func()) int {
 // visitedBy runs a plan to its end, and returns the number of rows that its scans and joins have examined.
 func visitedBy(t *testing.T, f *fakeSession, p *Plan) int {
 	t.Helper()
+
 	result, err := p.Open(f, nil)
 	for row := []value{}; err == nil && row != nil; {
 		row, err = result.Next()
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return result.(*rows).execution.joins.visited
 }
 
@@ -78,11 +86,13 @@ func visitedBy(t *testing.T, f *fakeSession, p *Plan) int {
 // work in proportion to their number. A query about one table must do about the same work in both schemas.
 func TestCatalogQueryGrowth(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	const small, factor = 60, 5
 	data, err := os.ReadFile("testdata/catalog_queries.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sessions := map[int]*fakeSession{small: sessionWithTables(t, small), factor * small: sessionWithTables(t, factor*small)}
 	work := func(t *testing.T, tables int, sql string) int {
 		oids := make([]string, tables)
@@ -93,10 +103,12 @@ func TestCatalogQueryGrowth(t *testing.T) {
 		p := analyze(t, f, strings.NewReplacer(":table", oids[7], ":oids", strings.Join(oids, ",")).Replace(sql))
 		return allocations(func() { visited = visitedBy(t, f, p) }) + visited
 	}
+
 	for line := range strings.Lines(string(data)) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
+
 		q := strings.SplitN(line, " | ", 4)
 		t.Run(q[0]+" "+q[1], func(t *testing.T) {
 			work(t, small, q[3]) // The first run loads the built-in rows.

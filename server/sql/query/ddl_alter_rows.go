@@ -66,6 +66,7 @@ func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 		cast, ok := builtin.FindCast(from, to)
 		return ok && cast.Method == 'b' && now.Typmod < 0
 	}
+
 	const scale = 1<<16 - 1 // The part of a numeric type's modifier that holds the scale.
 	return now.Typmod < 0 || now.Typmod == old.Typmod ||
 		(old.Typmod >= 0 && now.Typmod > old.Typmod && to != pgtypes.BPChar && (to != pgtypes.Numeric || now.Typmod&scale == old.Typmod&scale))
@@ -107,10 +108,12 @@ func AlterRows(s Session, change TableChange) error {
 	if err != nil {
 		return err
 	}
+
 	tx.Recast(was.OID)
 	a := &alteration{TableChange: &change, s: s, tx: tx, old: newHeapRelation(s.Database(), was), execution: newExecution(s),
 		moved: change.Moved}
 	defer a.execution.memory.Close()
+
 	a.guard = &guard{rel: newHeapRelation(s.Database(), change.New)}
 	rows, _ := tx.Rows(was.OID)
 	if rows.Len() == 0 {
@@ -122,11 +125,13 @@ func AlterRows(s Session, change TableChange) error {
 	if a.guard, err = newGuard(s, a.guard.rel); err != nil {
 		return sqlstate.CopyAt(err, 0) // PostgreSQL reports no error position at this stage.
 	}
+
 	a.chooseChecks()
 	a.execution.cells = make([]value, a.cells+a.guard.cells)
 	if a.rewrite {
 		defer s.Running().convert(was.OID)()
 	}
+
 	return a.all()
 }
 
@@ -142,6 +147,7 @@ func (a *alteration) empty() (err error) {
 	if err == nil || (sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported && a.s.Running().writes == writes) {
 		return nil
 	}
+
 	return sqlstate.CopyAt(err, 0)
 }
 
@@ -171,10 +177,12 @@ func (a *alteration) columns(empty bool) error {
 		switch {
 		case now.t.ColumnAt(c.Attnum).Generated && a.generates(c.Attnum):
 			e, a.moved = &constExpr{}, true
+
 		case a.Old.ColumnAt(c.Attnum) == nil:
 			if e, err = an.defaultOf(added, i); err != nil {
 				return err
 			}
+
 			if isVolatile(e) || isConstrained(a.s.Database(), now.t.ColumnAt(c.Attnum).Domain) {
 				a.moved = true
 			} else if !empty || anyExpr(e, isUserCall) {
@@ -185,20 +193,24 @@ func (a *alteration) columns(empty bool) error {
 				}
 				once[i], a.rewrite = &constExpr{v: v}, a.rewrite || !v.IsNull()
 			}
+
 		case a.Converts(c.Attnum):
 			if e, err = an.converted(a.old, now, i, a.Using[c.Attnum]); err != nil {
 				return err
 			}
 			a.rewrite, a.moved = true, a.moved || !a.relabels(c.Attnum, e, a.s.Style().Zone)
 		}
+
 		a.sources = append(a.sources, e)
 	}
+
 	a.rewrite = a.rewrite || a.moved
 	if !a.moved {
 		for i, e := range once { // All rows share the value of a default that is not volatile.
 			a.sources[i] = e
 		}
 	}
+
 	a.cells = an.cells
 	return nil
 }
@@ -210,6 +222,7 @@ func (a *alteration) chooseChecks() {
 		made := a.New.Constraint(c.name)
 		return made.NotValid || (Validated(a.Old, made.OID) && !readsColumn(g.rel, c.e, a.redefines))
 	})
+
 	slices.SortFunc(g.checks, func(x, y rowCheck) int {
 		return cmp.Compare(a.New.Constraint(x.name).OID, a.New.Constraint(y.name).OID)
 	})
@@ -222,10 +235,12 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 	if x == nil {
 		x = &parser.ColumnRef{Fields: []string{c.Name}}
 	}
+
 	e, err := a.overRow(old, x)
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := a.coerceTo(e, c.Type, c.Typmod, coerceAssignment, 0)
 	if err != nil {
 		return nil, err
@@ -237,6 +252,7 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "result of USING clause for column \"%s\" cannot be cast automatically to type %s",
 			c.Name, pgtypes.Format(c.Type)).WithHint("You might need to add an explicit cast.")
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" cannot be cast automatically to type %s", c.Name, pgtypes.Format(c.Type)).
 		WithHint("You might need to specify \"USING %s::%s\".", parser.QuoteIdent(c.Name), pgtypes.FormatTypmod(c.Type, c.Typmod))
 }
@@ -245,20 +261,24 @@ func (a *analyzer) converted(old, now *heapRelation, column int, using parser.Ex
 func (a *alteration) all() error {
 	from := &frame{execution: a.execution, row: make([]value, len(a.old.columns))}
 	to := &frame{execution: a.execution, row: make([]value, len(a.guard.rel.columns))}
+
 	if !a.rewrite {
 		if err := a.buildIndexes(); err != nil {
 			return err
 		}
 	}
+
 	rows, _ := a.tx.Rows(a.Old.OID)
 	for row := range rows.All {
 		if err := a.one(row, from, to); err != nil {
 			return err
 		}
 	}
+
 	if a.rewrite {
 		return a.buildIndexes()
 	}
+
 	return nil
 }
 
@@ -273,6 +293,7 @@ func (a *alteration) buildIndexes() error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -280,6 +301,7 @@ func (a *alteration) one(row engine.Row, from, to *frame) error {
 	if err := a.old.decodeFor(a.s, row, from.row); err != nil {
 		return err
 	}
+
 	for i, e := range a.sources {
 		if e == nil {
 			to.row[i] = from.row[a.old.place(a.guard.rel.columns[i].Attnum)]
@@ -290,14 +312,17 @@ func (a *alteration) one(row engine.Row, from, to *frame) error {
 			return err
 		}
 	}
+
 	if a.rewrite {
 		if err := a.guard.compute(to, func(column int) bool { return a.generates(a.guard.rel.columns[column].Attnum) }); err != nil {
 			return err
 		}
 	}
+
 	if err := a.fits(to); err != nil {
 		return err
 	}
+
 	if a.rewrite {
 		text, err := a.guard.rel.encode(a.s, to.row)
 		if err != nil {
@@ -307,6 +332,7 @@ func (a *alteration) one(row engine.Row, from, to *frame) error {
 			return err
 		}
 	}
+
 	return a.execution.tick()
 }
 
@@ -320,17 +346,20 @@ func (a *alteration) fits(f *frame) error {
 			return a.guard.of(a.s, err)
 		}
 	}
+
 	for _, c := range a.guard.checks {
 		v, err := c.e.eval(f)
 		if err != nil {
 			return err
 		}
+
 		if !v.IsNull() && !v.Bool() {
 			err := sqlstate.Errorf(sqlstate.CheckViolation, "check constraint \"%s\" of relation \"%s\" is violated by some row", c.name, t.Name)
 			err.Constraint = c.name
 			return a.guard.of(a.s, err)
 		}
 	}
+
 	return nil
 }
 
@@ -345,14 +374,17 @@ func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) erro
 	c := newChanges(newExecution(s), s)
 	c.validating = true
 	defer c.memory.Close()
+
 	x, err := c.table(t, nil)
 	if err != nil {
 		return err
 	}
+
 	for row := range x.rows().All {
 		if err := c.tick(); err != nil {
 			return err
 		}
+
 		for _, k := range x.out {
 			if !slices.Contains(constraints, k.OID) {
 				continue
@@ -362,5 +394,6 @@ func CheckForeignKeys(s Session, t *engine.Table, constraints []engine.OID) erro
 			}
 		}
 	}
+
 	return nil
 }

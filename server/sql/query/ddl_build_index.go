@@ -15,22 +15,26 @@ func BuildIndexes(s Session, t *engine.Table, indexes ...*engine.Index) error {
 	if err != nil {
 		return err
 	}
+
 	tx.Recast(t.OID) // The committed rows do not have the new keys.
 	if rows, _ := tx.Rows(t.OID); rows.Len() == 0 {
 		return nil
 	}
+
 	rel := newHeapRelation(s.Database(), t)
 	for _, i := range indexes {
 		k, err := analyzeKey(s, rel, i)
 		if err != nil && i.Unique {
 			return sqlstate.CopyAt(err, 0) // PostgreSQL reports no error position at this stage.
 		}
+
 		if err == nil {
 			if err := k.build(s, tx); err != nil {
 				return err
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -40,15 +44,18 @@ func (k *indexKey) build(s Session, tx *engine.Tx) error {
 	if k.functions == nil {
 		return k.buildRows(s, tx, false)
 	}
+
 	mode, err := keyMode(s, k.rel.t, Restricted)
 	if err != nil || (mode == Isolated && !k.index.Unique) {
 		return err
 	}
+
 	leave, err := s.RunAsOwner(k.rel.t.Owner, mode)
 	if err != nil {
 		return err
 	}
 	defer leave()
+
 	return k.buildRows(s, tx, k.isStored() && mode != Isolated)
 }
 
@@ -56,6 +63,7 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 	seen := keySet{hashes: map[[2]uint64]struct{}{}, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
 		memory: reservation{cache: s.Indexes()}}
 	defer seen.memory.release()
+
 	rows, _ := tx.Rows(k.rel.t.OID)
 	limited := k.hasLimits()
 	return k.eachRow(s, rows, func(f *frame, row engine.Row) error {
@@ -67,6 +75,7 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 			columns, keys := tuple.Split(row.Values)
 			err = rewriteRow(s, tx, k.rel.t, row, columns+string(keys.With(uint32(k.index.OID), key.bytes)))
 		}
+
 		if err == nil && key.bytes != nil {
 			err = seen.add(f, key)
 			if sqlstate.CodeOf(err) == sqlstate.UniqueViolation && k.hasIdenticalRow(f, rows) {
@@ -75,6 +84,7 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 				return &marked
 			}
 		}
+
 		return err
 	})
 }
@@ -83,6 +93,7 @@ func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
 func (k *indexKey) eachRow(s Session, rows *engine.Rows, visit func(*frame, engine.Row) error) error {
 	f := &frame{execution: newExecution(s), row: make([]value, len(k.rel.columns))}
 	defer f.memory.Close()
+
 	f.cells = make([]value, k.cells)
 
 	for row := range rows.All {
@@ -96,6 +107,7 @@ func (k *indexKey) eachRow(s Session, rows *engine.Rows, visit func(*frame, engi
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -124,6 +136,7 @@ func (x *keySet) add(f *frame, key rowKey) error {
 	if err := x.memory.cache.admit(key.indexKey, x.indexBytes); err != nil {
 		return err
 	}
+
 	hash := [2]uint64{maphash.Bytes(x.seeds[0], key.bytes), maphash.Bytes(x.seeds[1], key.bytes)}
 	if _, duplicate := x.hashes[hash]; duplicate {
 		err := sqlstate.Errorf(sqlstate.UniqueViolation, "could not create unique index \"%s\"", key.index.Name).
@@ -131,6 +144,7 @@ func (x *keySet) add(f *frame, key rowKey) error {
 		err.Constraint = key.index.Name
 		return (&guard{rel: key.rel}).of(f.Session, err)
 	}
+
 	x.hashes[hash] = struct{}{}
 	return x.memory.cover(f.Session, key.indexKey, int64(hashSize*len(x.hashes)))
 }

@@ -19,15 +19,18 @@ func CheckDefault(x parser.Expr, s Session, column string, want pgtypes.OID, typ
 		}
 		return false, err
 	}
+
 	r, err := a.coerceTo(e, want, typmod, coerceAssignment, 0)
 	if err != nil {
 		return false, err
 	}
+
 	if r == nil {
 		return false, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but default expression is of type %s",
 			column, pgtypes.Format(want), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.")
 	}
+
 	c, ok := r.(*constExpr)
 	return ok && c.v.IsNull(), a.checkFormat()
 }

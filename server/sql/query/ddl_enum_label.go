@@ -17,17 +17,20 @@ func RenamedLabel(text string, enum pgtypes.OID, old, name string) string {
 	if !strings.Contains(text, mark) {
 		return text
 	}
+
 	renamed := func(label string) string {
 		if label == old {
 			return name
 		}
 		return label
 	}
+
 	return labelLiteral.ReplaceAllStringFunc(text, func(found string) string {
 		part := labelLiteral.FindStringSubmatch(found)
 		if part[2] != mark {
 			return found
 		}
+
 		literal := strings.ReplaceAll(part[1], "''", "'")
 		if part[3] == "" {
 			literal = renamed(literal)
@@ -40,6 +43,7 @@ func RenamedLabel(text string, enum pgtypes.OID, old, name string) string {
 			}
 			literal = pgtypes.Default.TextOf(pgtypes.TextArray, labels)
 		}
+
 		return "'" + strings.ReplaceAll(literal, "'", "''") + "'::" + mark + part[3]
 	})
 }

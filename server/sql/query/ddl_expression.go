@@ -52,6 +52,7 @@ func storable(x parser.Expr, s Session, t *engine.Table, strict bool, kind exprK
 			return a.checkFormat()
 		}
 	}
+
 	if _, unparsed := x.(*parser.UnsupportedExpr); unparsed {
 		return err // The text cannot be stored, because it could not be parsed again.
 	}
@@ -59,6 +60,7 @@ func storable(x parser.Expr, s Session, t *engine.Table, strict bool, kind exprK
 		!strings.HasPrefix(sqlstate.From(err).Message, noSubquery) {
 		return nil
 	}
+
 	return err
 }
 
@@ -75,10 +77,12 @@ func rejectOpaqueComparison(e expr) error {
 				typ = pgtypes.OpaqueIn(pgtypes.ElemOf(n.args[0].typ()))
 			}
 		}
+
 		return typ != 0
 	}) {
 		return nil
 	}
+
 	return pgtypes.OpaqueError("comparison", typ)
 }
 
@@ -111,6 +115,7 @@ func isMutable(e expr) bool {
 		}
 		return n.Fn.Volatility != 'i'
 	}
+
 	return false
 }
 
@@ -131,10 +136,12 @@ func dependsOnSettings(t pgtypes.OID, direction string) bool {
 	if known.IsArray || strings.IndexByte("cemr", known.Kind) >= 0 {
 		return true
 	}
+
 	for _, name := range []string{known.Name + direction, known.Name + "_" + direction} {
 		for _, fn := range builtin.FunctionsIn("pg_catalog", name) {
 			return fn.Volatility != 'i'
 		}
 	}
+
 	return false
 }

@@ -48,14 +48,17 @@ func (s catalogEnv) ViewOrigins(t *engine.Table) []syscat.Origin {
 	if err != nil {
 		return nil
 	}
+
 	q, _, err := v.inspect()
 	if err != nil {
 		return nil
 	}
+
 	origins := make([]syscat.Origin, len(q.cols))
 	for i, c := range q.cols {
 		origins[i] = syscat.Origin{Relation: c.TableOID, Column: c.Attnum}
 	}
+
 	return origins
 }
 
@@ -65,15 +68,18 @@ func (s catalogEnv) AnalyzeKey(t *engine.Table, expression string) (syscat.Key, 
 	if err != nil {
 		return syscat.Key{}, false
 	}
+
 	sc := &scope{level: rowLevel(newHeapRelation(s.Database(), t)), a: &analyzer{s: s.Session, stored: true}}
 	var e expr
 	if sc.a.asCatalog(func() (err error) { e, err = sc.expr(x); return err }) != nil {
 		return syscat.Key{}, false
 	}
+
 	k := syscat.Key{Name: IndexColumnName(s.Session, x), Type: e.typ(), Typmod: e.typmod()}
 	if call, ok := e.(*callExpr); ok && call.op == "" && !call.cast {
 		k.Name = call.Fn.Name // The text can have a placeholder instead.
 	}
+
 	if syscat.TypeCollation(k.Type) != 0 {
 		anyExpr(e, func(e expr) bool {
 			if c, ok := e.(*columnExpr); ok && t.ColumnAt(c.attnum) != nil {
@@ -82,6 +88,7 @@ func (s catalogEnv) AnalyzeKey(t *engine.Table, expression string) (syscat.Key, 
 			return k.Collation != 0
 		})
 	}
+
 	return k, true
 }
 
@@ -118,8 +125,10 @@ func ColumnHasValueBetween(s Session, table *engine.Table, column int16, low, hi
 	if err != nil {
 		return false, err
 	}
+
 	r := newExecution(s)
 	defer r.memory.Close()
+
 	rel := newHeapRelation(s.Database(), table)
 	scan, row, at := &heapScan{s: s, r: rel, rows: seen.Rows}, make([]value, len(rel.columns)), rel.place(column)
 	for {

@@ -36,10 +36,12 @@ func (a *analyzer) checkImmutable(e expr, rejection error) error {
 	if !anyExpr(e, isMutable) {
 		return nil
 	}
+
 	x, err := (&inliner{a: a}).expr(e, nil)
 	if err == nil && x.mutable {
 		return rejection
 	}
+
 	return err
 }
 
@@ -53,9 +55,11 @@ func (in *inliner) expr(e expr, params []inlinedExpr) (x inlinedExpr, err error)
 			args = append(args, arg)
 		}
 	})
+
 	if err != nil {
 		return x, err
 	}
+
 	switch n := e.(type) {
 	case *paramExpr:
 		return params[n.n], nil
@@ -73,13 +77,16 @@ func (in *inliner) expr(e expr, params []inlinedExpr) (x inlinedExpr, err error)
 		}
 		x.cost = float64(n.user.fn.Cost)
 	}
+
 	x.mutable = isMutable(e)
 	for _, arg := range args {
 		x.mutable, x.varies, x.cost = x.mutable || arg.mutable, x.varies || arg.varies, x.cost+arg.cost
 	}
+
 	if !x.mutable && !x.varies {
 		x.cost = 0 // The expression is folded to a constant.
 	}
+
 	return x, nil
 }
 
@@ -90,6 +97,7 @@ func (in *inliner) call(c *callExpr, args []inlinedExpr) (x inlinedExpr, ok bool
 		pgtypes.OID(fn.Result) == pgtypes.Record || slices.Contains(in.active, fn.OID) || mayCall(&execution{Session: in.a.s}, fn) != nil {
 		return x, false, nil
 	}
+
 	body, err := in.body(c)
 	if err != nil && fn.Volatility == 'i' && !dependsOnLoad(err) {
 		return x, false, nil // The declaration is sufficient.
@@ -100,6 +108,7 @@ func (in *inliner) call(c *callExpr, args []inlinedExpr) (x inlinedExpr, ok bool
 	if body == nil || !keepsMeaning(fn, body, args) {
 		return x, false, nil
 	}
+
 	in.active = append(in.active, fn.OID)
 	x, err = in.expr(body, args)
 	in.active = in.active[:len(in.active)-1]
@@ -116,22 +125,27 @@ func (in *inliner) body(c *callExpr) (expr, error) {
 	if err := in.a.grow(0); err != nil {
 		return nil, err
 	}
+
 	parsed, err := parse(s.TimeSlice().Meter(), text, literals)
 	if err != nil || len(parsed.Stmts) != 1 {
 		return nil, err
 	}
+
 	stmt, ok := parsed.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok || stmt.From != nil || stmt.Into != nil {
 		return nil, nil
 	}
+
 	if fn.Standard != nil {
 		if !s.Database().HasAll(fn.Standard) {
 			return nil, nil
 		}
 		s = bodySession(s, fn, stmt, namespace.NewBindings(fn.Standard))
 	}
+
 	a := newAnalyzer(s, nil)
 	defer a.memory.Close()
+
 	a.variables, a.params = callParameters{c.user}, &params{}
 	q, err := a.query(stmt, nil)
 	if err != nil || !q.isSingle() || len(q.targets) != 1 {
@@ -140,6 +154,7 @@ func (in *inliner) body(c *callExpr) (expr, error) {
 	if anyExpr(q.targets[0], func(e expr) bool { _, is := e.(*sublinkExpr); return is }) {
 		return nil, nil
 	}
+
 	return a.coerceTo(q.targets[0], c.t, -1, coerceAssignment, 0)
 }
 
@@ -148,6 +163,7 @@ func keepsMeaning(fn *engine.Function, body expr, args []inlinedExpr) bool {
 	if (fn.Volatility == 'i' && anyExpr(body, isMutable)) || (fn.Volatility == 's' && isVolatile(body)) || (fn.Strict && anyExpr(body, isNonStrict)) {
 		return false
 	}
+
 	uses := make([]int, len(args))
 	anyExpr(body, func(e expr) bool {
 		if p, ok := e.(*paramExpr); ok {
@@ -155,11 +171,13 @@ func keepsMeaning(fn *engine.Function, body expr, args []inlinedExpr) bool {
 		}
 		return false
 	})
+
 	for i, n := range uses {
 		if (n == 0 && fn.Strict) || (n > 1 && args[i].cost > maxRepeatedCost) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -172,6 +190,7 @@ func isNonStrict(e expr) bool {
 		*arrayExpr, *rowExpr, *rowCompareExpr:
 		return true
 	}
+
 	return false
 }
 
@@ -193,6 +212,7 @@ func (p callParameters) Numbered(n int) (spi.Variable, bool) {
 			}
 		}
 	}
+
 	return spi.Variable{}, false
 }
 
@@ -202,13 +222,16 @@ func (p callParameters) Named(names []string) (spi.Variable, bool, error) {
 	if len(names) > 1 && names[0] == p.call.fn.Name && slices.Contains(inputs, names[1]) {
 		names = names[1:]
 	}
+
 	v, ok := p.Numbered(slices.Index(inputs, names[0]) + 1)
 	if !ok || len(names) == 1 {
 		return v, ok, nil
 	}
+
 	i := slices.IndexFunc(v.Type.Fields, func(f spi.Field) bool { return f.Name == names[1] })
 	if i < 0 || len(names) > 2 {
 		return v, false, nil
 	}
+
 	return spi.Variable{Slot: v.Slot, Type: v.Type.Fields[i].Type}, true, nil
 }

@@ -24,11 +24,13 @@ func CanonicalText(x parser.Expr, s Session, t *engine.Table, want pgtypes.OID, 
 	if err != nil {
 		return "", false
 	}
+
 	if want != 0 {
 		if e, err = a.coerceTo(e, want, typmod, coerceAssignment, 0); err != nil || e == nil {
 			return "", false
 		}
 	}
+
 	return deparseStored(e, s)
 }
 
@@ -42,6 +44,7 @@ func CanonicalDefault(x parser.Expr, s Session, want pgtypes.OID, typmod int32) 
 	if e, err = a.coerceTo(e, want, typmod, coerceAssignment, 0); err != nil || e == nil {
 		return nil, nil, false
 	}
+
 	d := &deparser{s: s, cells: map[int]expr{}, sequences: &sequences}
 	d.expr(e, false)
 	return strings.Split(d.b.String(), sequenceMark), sequences, !d.unknown
@@ -58,10 +61,12 @@ func TypeOf(s Session, t *engine.Table, text string) pgtypes.OID {
 	if err != nil {
 		return 0
 	}
+
 	e, _, err := analyzeOver(x, s, t)
 	if err != nil {
 		return 0
 	}
+
 	return e.typ()
 }
 
@@ -70,6 +75,7 @@ func analyzeOver(x parser.Expr, s Session, t *engine.Table) (expr, *analyzer, er
 	if usesSQLSyntax(reflect.ValueOf(x)) {
 		return nil, nil, unsupported("a function call in SQL-standard syntax", x.Location())
 	}
+
 	a := &analyzer{s: s}
 	sc := &scope{level: &level{}, a: a, kind: kindExecute}
 	if t != nil {
@@ -81,12 +87,15 @@ func analyzeOver(x parser.Expr, s Session, t *engine.Table) (expr, *analyzer, er
 					tableOID: uint32(t.OID), attnum: int16(i + 1)})
 			}
 		}
+
 		sc.names = []*namespaceItem{r}
 	}
+
 	e, err := sc.expr(x)
 	if err == nil && a.needsCollate() {
 		err = unsupported("COLLATE in a deparsed expression", x.Location())
 	}
+
 	return e, a, err
 }
 
@@ -114,6 +123,7 @@ func usesSQLSyntax(v reflect.Value) bool {
 			}
 		}
 	}
+
 	return false
 }
 
@@ -165,6 +175,7 @@ func (d *deparser) wrapped(write func()) {
 	if !d.pretty {
 		d.put("(")
 	}
+
 	write()
 	if !d.pretty {
 		d.put(")")
@@ -179,6 +190,7 @@ func (d *deparser) operand(e expr, implicit bool, parent expr) {
 		d.put(")")
 		return
 	}
+
 	d.expr(e, implicit)
 }
 
@@ -194,6 +206,7 @@ func (d *deparser) expr(e expr, implicit bool) {
 	if d.inTrigger && d.rowReference(e) {
 		return
 	}
+
 	switch n := e.(type) {
 	case *constExpr:
 		d.constant(n, true)
@@ -252,6 +265,7 @@ func (d *deparser) function(e expr) {
 		if len(n.args) == 0 {
 			d.put("::", pgtypes.Format(n.t))
 		}
+
 	case *distinctExpr:
 		write := func() {
 			d.wrapped(func() {
@@ -260,6 +274,7 @@ func (d *deparser) function(e expr) {
 				d.operand(n.eq.args[1], true, n)
 			})
 		}
+
 		d.unknown = d.unknown || (n.not && d.pretty)
 		if n.not {
 			d.put("(NOT ")
@@ -267,7 +282,9 @@ func (d *deparser) function(e expr) {
 			d.put(")")
 			return
 		}
+
 		write()
+
 	case *arrayOpExpr:
 		d.wrapped(func() {
 			d.operand(n.call.args[0], true, n)
@@ -309,6 +326,7 @@ func (d *deparser) choice(n *caseExpr) {
 	if n.arg != nil {
 		d.list(" ", []expr{n.arg}, "")
 	}
+
 	for _, w := range n.whens {
 		d.line("WHEN ")
 		if equal, ok := w.cond.(*callExpr); ok && n.arg != nil {
@@ -318,12 +336,14 @@ func (d *deparser) choice(n *caseExpr) {
 		d.put(" THEN ")
 		d.expr(w.result, true)
 	}
+
 	d.line("ELSE ")
 	if n.els != nil {
 		d.expr(n.els, true)
 	} else {
 		d.put("NULL::", pgtypes.FormatTypmod(n.t, n.mod))
 	}
+
 	d.indent -= 4
 	d.line("END")
 }
@@ -334,12 +354,14 @@ func (d *deparser) line(word string) {
 		d.continueLine(word)
 		return
 	}
+
 	// Deep indentation uses smaller steps and wraps around, so that the text does not grow quadratically.
 	const far = 40
 	spaces := max(d.indent, 0)
 	if spaces >= far {
 		spaces = (spaces - far) / 4 % far
 	}
+
 	d.trim()
 	d.put("\n", strings.Repeat(" ", spaces), word)
 }
@@ -354,6 +376,7 @@ func (d *deparser) list(before string, args []expr, after string) {
 		}
 		d.expr(a, true)
 	}
+
 	d.put(after)
 }
 
@@ -406,6 +429,7 @@ func functionName(fn *builtin.Function) string {
 	} else if fn.Schema != "pg_catalog" {
 		name = fn.Schema + "." + name
 	}
+
 	return name
 }
 
@@ -415,11 +439,13 @@ func (d *deparser) cast(arg, e expr, unasked, show bool) {
 		d.operand(arg, false, e)
 		return
 	}
+
 	if c, ok := arg.(*constExpr); ok && c.t == e.typ() && c.mod == -1 {
 		d.constant(c, false)
 	} else {
 		d.wrapped(func() { d.operand(arg, false, e) })
 	}
+
 	d.put("::", pgtypes.FormatTypmod(e.typ(), e.typmod()))
 }
 
@@ -433,19 +459,23 @@ func (d *deparser) constant(c *constExpr, label bool) {
 		}
 		return
 	}
+
 	if (d.sequences != nil || d.stored || d.markSequences) && label && c.t == pgtypes.Regclass {
 		if seq, ok := d.s.Database().SequenceByOID(engine.OID(c.v.OID())); ok {
 			d.sequence(seq.OID)
 			return
 		}
 	}
+
 	if d.view != nil && c.t == pgtypes.Regrole {
 		d.view.regrole = true
 	}
+
 	s := d.s
 	if d.sequences != nil || d.stored {
 		s = portableSession{s} // Other sessions will parse the text.
 	}
+
 	text := s.Style().TextOf(c.t, c.v)
 	plain := false
 	switch c.t {
@@ -456,9 +486,11 @@ func (d *deparser) constant(c *constExpr, label bool) {
 	case pgtypes.Bool:
 		plain, text = true, map[string]string{"t": "true", "f": "false"}[text]
 	}
+
 	if !plain {
 		text = "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
+
 	d.put(text)
 	if label && ((!plain && c.t != pgtypes.Unknown) || (c.t == pgtypes.Numeric && c.mod >= 0)) {
 		d.put("::", pgtypes.FormatTypmod(c.t, c.mod))

@@ -24,6 +24,7 @@ type changeWriter struct {
 func (w *viewWriter) change(stmt parser.Statement, parent *level, h heading) {
 	c := &changeWriter{viewWriter: w, scope: &scope{level: &level{parent: parent}, a: w.a}}
 	defer w.enter(&writtenLevel{stmt: &parser.SelectStmt{}, q: &query{}})()
+
 	switch n := stmt.(type) {
 	case *parser.InsertStmt:
 		if c.begin("INSERT INTO ", n.With, &n.Relation, nil) {
@@ -56,10 +57,12 @@ func (w *viewWriter) withItem(with *parser.WithClause, i int, q *query, item *ct
 		w.query(sel, item.q, heading{})
 		return
 	}
+
 	visible := q.ctes
 	if !with.Recursive {
 		visible = visible[:slices.Index(visible, item)]
 	}
+
 	w.change(with.CTEs[i].Query, &level{ctes: visible}, heading{})
 }
 
@@ -75,6 +78,7 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 	if with != nil && !c.ok(s.withClause(with)) {
 		return false
 	}
+
 	found, _, err := s.lookupRelation(table)
 	c.rel, _ = found.(*heapRelation)
 	if err == nil && c.rel == nil {
@@ -83,23 +87,28 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 	if !c.ok(err) {
 		return false
 	}
+
 	s.a.target, l.stmt.From, l.q.ctes = table, append([]parser.TableRef{table}, others...), s.ctes
 	l.q.from, err = s.from(l.stmt.From)
 	if !c.ok(err) {
 		return false
 	}
+
 	c.nameFrom(l)
 	c.target = l.from[0]
+
 	// The target cannot have column aliases.
 	c.unknown = c.unknown || slices.ContainsFunc(c.target.columns, func(x *writtenColumn) bool { return x.name != x.own })
 	if with != nil {
 		c.with(with, l.q)
 	}
+
 	c.indent += queryIndent
 	c.keyword(verb)
 	if own := c.relation(c.target); table.Alias != nil || c.target.name != own {
 		c.put(" AS ", parser.QuoteIdent(c.target.name))
 	}
+
 	return c.err == nil
 }
 
@@ -128,6 +137,7 @@ func (c *changeWriter) returning(r *parser.ReturningClause, h heading) {
 	if r == nil {
 		return
 	}
+
 	c.unknown = c.unknown || r.Aliases != nil
 	targets, err := c.scope.inClause(kindReturning).targetList(r.Targets)
 	if err != nil && !dependsOnLoad(err) { // The normal analysis has succeeded, so the list uses OLD or NEW.
@@ -145,9 +155,11 @@ func (c *changeWriter) assignee(column insertColumn) {
 	own := c.rel.columns[column.at]
 	c.v.bound.Use(engine.TableRef(c.rel.t.OID, own.Attnum), c.rel.t.ColumnAt(own.Attnum).Type)
 	c.put(parser.QuoteIdent(own.Name))
+
 	if !column.isPart() {
 		return
 	}
+
 	whole := &constExpr{info: info{t: own.Type, mod: own.Typmod}}
 	if part, err := c.scope.inClause(kindUpdateSource).subscripts(whole, column.name.Indirection); c.ok(err) {
 		c.subscripts(part)
@@ -169,6 +181,7 @@ func (c *changeWriter) value(column insertColumn, from updateSource) (e expr) {
 	if _, ok := from.syntax.(*parser.SetToDefault); ok {
 		return nil
 	}
+
 	var err error
 	e = from.e
 	if e == nil {
@@ -180,6 +193,7 @@ func (c *changeWriter) value(column insertColumn, from updateSource) (e expr) {
 	if !c.ok(err) {
 		return nil
 	}
+
 	return e
 }
 
@@ -193,6 +207,7 @@ func (c *changeWriter) valueOrDefault(e expr) {
 
 func (c *changeWriter) set(list []parser.SetClause) {
 	c.put(" SET ")
+
 	c.commas(len(list), func(i int) {
 		columns := c.columns(list[i].Targets)
 		if sub, ok := list[i].Expr.(*parser.SubLink); ok && list[i].Row && sub.Kind == parser.SubLinkExpr {
@@ -205,6 +220,7 @@ func (c *changeWriter) set(list []parser.SetClause) {
 			}
 			return
 		}
+
 		if sources, _, err := c.scope.inClause(kindUpdateSource).sources(&list[i]); c.ok(err) {
 			c.commas(len(columns), func(k int) {
 				c.assignee(columns[k])
@@ -221,6 +237,7 @@ func (c *changeWriter) insert(n *parser.InsertStmt) {
 	s.names = nil
 	c.put(" ")
 	c.newRows(n)
+
 	s.names = table
 	if n.OnConflict != nil && c.err == nil {
 		c.onConflict(n)
@@ -235,12 +252,14 @@ func (c *changeWriter) newRows(n *parser.InsertStmt) {
 		c.put("DEFAULT VALUES")
 		return
 	}
+
 	columns := c.columns(n.Columns)
 	if n.Columns == nil {
 		for i := range c.rel.columns {
 			columns = append(columns, insertColumn{at: i})
 		}
 	}
+
 	if src.Values == nil || src.OrderBy != nil || src.Limit != nil || src.Offset != nil || src.With != nil {
 		if q, err := c.scope.insertQuery(c.rel, columns, src, func(int, parser.Pos) error { return nil }); c.ok(err) {
 			c.columnList(columns[:len(q.cols)], n.Overriding)
@@ -248,6 +267,7 @@ func (c *changeWriter) newRows(n *parser.InsertStmt) {
 		}
 		return
 	}
+
 	var rows [][]expr
 	for list := range c.scope.expandedRows(src.Values) {
 		row := make([]expr, len(list))
@@ -256,12 +276,14 @@ func (c *changeWriter) newRows(n *parser.InsertStmt) {
 		}
 		rows = append(rows, row)
 	}
+
 	c.columnList(columns[:len(rows[0])], n.Overriding)
 	separator := ","
 	if len(rows) == 1 {
 		separator = ", "
 		c.clause("  ")
 	}
+
 	c.put("VALUES ")
 	c.commas(len(rows), func(i int) {
 		c.put("(")
@@ -285,22 +307,27 @@ func (c *changeWriter) columnList(columns []insertColumn, overriding string) {
 func (c *changeWriter) onConflict(n *parser.InsertStmt) {
 	on, s := n.OnConflict, c.scope
 	c.put(" ON CONFLICT")
+
 	if on.Constraint != "" {
 		c.put(" ON CONSTRAINT ", parser.QuoteIdent(c.a.namedConstraint(c.rel.t, on.Constraint).Name))
 	} else if on.Elements != nil {
 		c.conflictTarget(on)
 	}
+
 	if !on.Update {
 		c.put(" DO NOTHING")
 		return
 	}
+
 	excluded := n.Relation
 	excluded.Alias, s.a.target = &parser.Alias{Name: "excluded"}, &excluded
 	s.names = slices.Clone(s.names)
+
 	src, err := s.from([]parser.TableRef{&excluded})
 	if !c.ok(err) {
 		return
 	}
+
 	c.unknown = c.nameItem(&excluded, src).name != "excluded" || c.unknown
 	c.a.useColumns(c.rel.t.OID) // As in PostgreSQL, EXCLUDED depends on all columns.
 	c.put(" DO UPDATE")
@@ -311,25 +338,31 @@ func (c *changeWriter) onConflict(n *parser.InsertStmt) {
 // conflictTarget writes the index columns and the index predicate of ON CONFLICT, whose names are not qualified.
 func (c *changeWriter) conflictTarget(on *parser.OnConflictClause) {
 	defer func(name string) { c.target.name = name }(c.target.name)
+
 	c.target.name = ""
 	c.put("(")
+
 	c.commas(len(on.Elements), func(i int) {
 		x := on.Elements[i].Expr
 		if name := on.Elements[i].Column; name != "" {
 			x = &parser.ColumnRef{Fields: []string{name}, Pos: on.ElementsPos}
 		}
+
 		e, err := c.scope.inClause(kindIndex).expr(x)
 		if !c.ok(err) {
 			return
 		}
+
 		_, bare := e.(*columnExpr)
 		if call, ok := e.(*callExpr); ok {
 			bare = call.op == "" && !call.cast
 		}
+
 		c.putIf(!bare, "(")
 		c.expr(e, false)
 		c.putIf(!bare, ")")
 	})
+
 	c.put(")")
 	c.condition("  WHERE ", on.Where)
 }
@@ -339,6 +372,7 @@ func (c *changeWriter) merge(n *parser.MergeStmt) {
 	both := s.names
 	c.others("   USING ")
 	c.condition("   ON ", n.On)
+
 	for _, when := range n.When {
 		words := map[parser.MergeMatch]string{parser.NotMatchedByTarget: "NOT MATCHED", parser.NotMatchedBySource: "NOT MATCHED BY SOURCE"}
 		visible := map[parser.MergeMatch][]*namespaceItem{parser.Matched: both, parser.NotMatchedByTarget: both[1:], parser.NotMatchedBySource: both[:1]}
@@ -346,6 +380,7 @@ func (c *changeWriter) merge(n *parser.MergeStmt) {
 		c.clause("   WHEN " + cmp.Or(words[when.Match], "MATCHED"))
 		c.condition("    AND ", when.Condition)
 		c.clause("    THEN ")
+
 		switch {
 		case when.Delete:
 			c.put("DELETE")
@@ -361,5 +396,6 @@ func (c *changeWriter) merge(n *parser.MergeStmt) {
 			c.put("DO NOTHING")
 		}
 	}
+
 	c.unknown = c.unknown || n.Returning != nil
 }

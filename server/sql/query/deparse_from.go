@@ -46,11 +46,13 @@ func (w *viewWriter) nameFrom(l *writtenLevel) {
 			sources[i], src = j.right, j.left
 		}
 	}
+
 	var all []*writtenColumn
 	for i, ref := range l.stmt.From {
 		l.from = append(l.from, w.nameItem(ref, sources[i]))
 		all = append(all, l.from[i].columns...)
 	}
+
 	for _, c := range all {
 		if c.of.name == "" { // A column merged by FULL JOIN cannot be qualified, so its name must be unique.
 			reserve(all, c, c.name)
@@ -85,10 +87,12 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 			return item
 		}
 	}
+
 	if item.alias != nil {
 		item.then, item.name = item.alias.Name, item.alias.Name
 		item.aliasColumns(item.alias.Columns)
 	}
+
 	l := w.here()
 	item.name = unusedName(item.name, w.relationNamed)
 	l.relations = append(l.relations, item)
@@ -102,6 +106,7 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 			}
 		}
 	}
+
 	return item
 }
 
@@ -138,6 +143,7 @@ func unusedName(name string, taken func(string) bool) string {
 		suffix := "_" + itoa(i)
 		next = strings.ToValidUTF8(name[:min(len(name), longest-len(suffix))], "") + suffix
 	}
+
 	return next
 }
 
@@ -146,6 +152,7 @@ func (c *writtenColumn) rename(name string) {
 	if c.name == name {
 		return
 	}
+
 	c.name = name
 	for _, other := range c.joined {
 		other.rename(name)
@@ -170,6 +177,7 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 	x, _ := w.v.binding(n)
 	item.relation = x.OID
 	_, item.name, _ = namespace.RelationByOID(w.s, x.OID)
+
 	now := r.current
 	for _, then := range r.columns {
 		name := ""
@@ -178,9 +186,11 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 		}
 		item.add(then.slot, name).then = then.name
 	}
+
 	for _, c := range now {
 		item.add(c.slot, c.name).then = ""
 	}
+
 	for _, c := range r.system {
 		w.here().columns[c.slot] = &writtenColumn{of: item, name: c.name}
 	}
@@ -204,6 +214,7 @@ func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 			item.add(f.slot, (&scope{a: &analyzer{}}).figureName(written[i]))
 		}
 	}
+
 	if src.ordinality {
 		item.add(src.ordSlot, "ordinality")
 	}
@@ -228,17 +239,20 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 			using = append(using, c.then)
 		}
 	}
+
 	for _, name := range using {
 		left, right := item.left.known(name), item.right.known(name)
 		if left == nil || right == nil {
 			w.unknown = true
 			continue
 		}
+
 		reserve(item.left.columns, left, name)
 		reserve(item.right.columns, right, name)
 		left.joined, right.joined = append(left.joined, right), append(right.joined, left)
 		item.using = append(item.using, w.merged(j, left, right))
 	}
+
 	columns := append(item.left.columns, item.right.columns...) // A chain of joins shares one array.
 	if using != nil {
 		others := slices.DeleteFunc(slices.Clone(columns), func(c *writtenColumn) bool {
@@ -247,10 +261,12 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 		})
 		columns = slices.Concat(item.using, others)
 	}
+
 	if n.Alias == nil {
 		item.columns = columns
 		return
 	}
+
 	for _, c := range columns {
 		outer := item.add(c.slot, c.name)
 		outer.then, outer.below = c.then, c
@@ -274,9 +290,11 @@ func (w *viewWriter) merged(j *joinSource, left, right *writtenColumn) *writtenC
 			return both
 		}
 	}
+
 	if j.kind == parser.JoinRight {
 		return right
 	}
+
 	return left
 }
 
@@ -298,6 +316,7 @@ func (w *viewWriter) fromItem(item *writtenItem) {
 			names, renamed = append(names, c.name), renamed || c.name != c.own
 		}
 	}
+
 	own := ""
 	switch n := item.syntax.(type) {
 	case *parser.RangeVar:
@@ -316,6 +335,7 @@ func (w *viewWriter) fromItem(item *writtenItem) {
 			return
 		}
 	}
+
 	w.putIf(renamed || item.alias != nil || item.name != own, " ", parser.QuoteIdent(item.name))
 	w.putIf(renamed, "(", quotedNames(names), ")")
 }
@@ -326,10 +346,12 @@ func (w *viewWriter) relation(item *writtenItem) string {
 		w.put(parser.QuoteIdent(c.cte.name))
 		return c.cte.name
 	}
+
 	schema, name, _ := namespace.RelationByOID(w.s, item.relation)
 	hidden := slices.ContainsFunc(w.levels, func(l *writtenLevel) bool {
 		return slices.ContainsFunc(l.q.ctes, func(c *cte) bool { return c.name == name })
 	})
+
 	in, _ := namespace.SchemaName(w.s, schema)
 	w.putIf(hidden || !namespace.RelationVisible(w.s, item.relation, schema, name), parser.QuoteIdent(in), ".")
 	w.put(parser.QuoteIdent(name))
@@ -340,6 +362,7 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 	src := item.src.(*functionSource)
 	w.putIf(n.Lateral || slices.ContainsFunc(src.funcs, func(f fromFunction) bool { return !slotsOf(f.e).empty() }), "LATERAL ")
 	defined := func(f *fromFunction) bool { return f.call != nil && f.call.Record != nil }
+
 	definitions := func(f *fromFunction) {
 		w.put("(")
 		w.commas(len(f.out), func(i int) {
@@ -347,18 +370,22 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 		})
 		w.put(")")
 	}
+
 	switch first := &src.funcs[0]; {
 	case len(src.funcs) == 1 && !defined(first):
 		w.tableFunction(first.e)
+
 	case len(src.funcs) == 1 && slices.EqualFunc(names, first.call.Out, func(name string, o builtin.OutArg) bool { return name == o.Name }):
 		w.expr(first.e, true)
 		w.put(" ", parser.QuoteIdent(item.name))
 		definitions(first)
 		return
+
 	case len(src.funcs) > 1 && len(n.Functions) == 1:
 		w.put("UNNEST(")
 		w.commas(len(src.funcs), func(i int) { w.expr(src.funcs[i].call.args[0], true) })
 		w.put(")")
+
 	default:
 		w.put("ROWS FROM(")
 		w.commas(len(src.funcs), func(i int) {
@@ -368,8 +395,10 @@ func (w *viewWriter) functions(item *writtenItem, n *parser.RangeFunction, names
 				definitions(&src.funcs[i])
 			}
 		})
+
 		w.put(")")
 	}
+
 	w.putIf(src.ordinality, " WITH ORDINALITY")
 	w.put(" ", parser.QuoteIdent(item.name), "(", quotedNames(names), ")")
 }
@@ -383,6 +412,7 @@ func (w *viewWriter) tableFunction(e expr) {
 	case *coalesceExpr, *minMaxExpr, *nullIfExpr, *valueFuncExpr:
 		call = true
 	}
+
 	w.putIf(!call, "CAST(")
 	w.expr(e, call)
 	w.putIf(!call, " AS ", pgtypes.FormatTypmod(e.typ(), e.typmod()), ")")
@@ -394,17 +424,20 @@ func (w *viewWriter) join(item *writtenItem, n *parser.JoinExpr) {
 		for _, c := range item.columns {
 			columns[c.slot] = c.below
 		}
+
 		defer func() {
 			for _, c := range item.columns {
 				columns[c.slot] = c
 			}
 		}()
 	}
+
 	on := item.src.(*joinSource).on
 	kind, outer := map[parser.JoinType]string{parser.JoinLeft: "LEFT ", parser.JoinRight: "RIGHT ", parser.JoinFull: "FULL "}[n.Type]
 	if !outer && on == nil {
 		kind = "CROSS "
 	}
+
 	enclosed, nested := !w.pretty || n.Alias != nil, w.pretty && item.right.name == ""
 	w.putIf(enclosed, "(")
 	w.fromItem(item.left)
@@ -412,6 +445,7 @@ func (w *viewWriter) join(item *writtenItem, n *parser.JoinExpr) {
 	w.putIf(nested, "(")
 	w.fromItem(item.right)
 	w.putIf(nested, ")")
+
 	switch {
 	case item.using != nil:
 		w.put(" USING (")
@@ -424,5 +458,6 @@ func (w *viewWriter) join(item *writtenItem, n *parser.JoinExpr) {
 	case outer:
 		w.put(" ON TRUE")
 	}
+
 	w.putIf(enclosed, ")")
 }

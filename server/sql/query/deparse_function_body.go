@@ -16,10 +16,12 @@ func (r *execution) BodyText(f *engine.Function) (string, error) {
 	if !r.Database().HasAll(f.Standard) { // Such a function is temporary, so no dump contains it.
 		return f.Standard.Query, nil
 	}
+
 	text, err := bodyText(r.Session, f, true)
 	if err != nil { // A collation marker is not valid in every position.
 		text, err = bodyText(r.Session, f, false)
 	}
+
 	return text, err
 }
 
@@ -28,6 +30,7 @@ func bodyText(s Session, f *engine.Function, collations bool) (string, error) {
 	if err != nil {
 		return "", sqlstate.CopyAt(err, 0)
 	}
+
 	bound, single := namespace.NewBindings(f.Standard), parser.IsReturn(f.Standard.Query)
 	var b strings.Builder
 	for _, raw := range parsed.Stmts {
@@ -45,11 +48,13 @@ func bodyText(s Session, f *engine.Function, collations bool) (string, error) {
 		if single {
 			return namespace.NameTypes(s, w.b.String()), nil
 		}
+
 		b.WriteString(w.b.String() + ";\n")
 		if b.Len() > longestText {
 			return "", errBodyTooLong()
 		}
 	}
+
 	return "BEGIN ATOMIC\n" + namespace.NameTypes(s, b.String()) + "END", nil
 }
 
@@ -63,6 +68,7 @@ func (w *viewWriter) bodyStatement(raw parser.RawStmt) (reads []readRelation, er
 	w.a = w.v.bodyAnalyzer()
 	defer w.a.memory.Close()
 	defer catchAbandoned(&err)
+
 	write := func() { w.change(raw.Stmt, nil, heading{unseen: true}) }
 	if sel, ok := raw.Stmt.(*parser.SelectStmt); ok {
 		q, err := w.a.query(sel, nil)
@@ -74,12 +80,14 @@ func (w *viewWriter) bodyStatement(raw parser.RawStmt) (reads []readRelation, er
 			write = func() { w.returnStatement(sel, q) }
 		}
 	}
+
 	write()
 	if w.early && w.err == nil {
 		w.b.Reset()
 		w.early = false
 		write()
 	}
+
 	switch {
 	case w.err != nil:
 		return nil, w.err
@@ -89,6 +97,7 @@ func (w *viewWriter) bodyStatement(raw parser.RawStmt) (reads []readRelation, er
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support this statement in an unquoted SQL function body").
 			WithHint("Write the body as a string: AS $$ ... $$.")
 	}
+
 	return w.a.reads, nil
 }
 
@@ -98,6 +107,7 @@ func (w *viewWriter) returnStatement(stmt *parser.SelectStmt, q *query) {
 		return
 	}
 	defer w.enter(&writtenLevel{stmt: stmt, q: q})()
+
 	w.indent += queryIndent
 	w.keyword("RETURN ")
 	w.single(q.targets[0], true)
@@ -133,13 +143,16 @@ func (d *deparser) continueLine(word string) {
 func (w *viewWriter) parameter(n *paramExpr) {
 	f := w.v.function
 	name := inputNames(f)[n.n]
+
 	// PostgreSQL does not find a parameter by name if an OUT parameter precedes it.
 	if name == "" || f.Params[n.n].Name != name || w.relationNamed(f.Name) {
 		w.put("$", itoa(n.n+1))
 		return
 	}
+
 	w.putIf(slices.ContainsFunc(w.levels, func(l *writtenLevel) bool {
 		return len(l.relations) > 0 || l.stmt.Values != nil || l.stmt.Op != parser.SetOpNone
 	}), parser.QuoteIdent(f.Name), ".")
+
 	w.put(parser.QuoteIdent(name))
 }

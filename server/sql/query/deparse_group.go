@@ -16,7 +16,9 @@ func (w *viewWriter) groupBy(stmt *parser.SelectStmt, g *grouping) {
 		_, ok := x.(*parser.GroupingSet)
 		return ok
 	})
+
 	w.putIf(stmt.GroupByAll, "DISTINCT ")
+
 	switch {
 	case plain:
 		w.commas(len(g.targets), func(i int) { w.key(g.keys[i]) })
@@ -54,10 +56,12 @@ func (w *viewWriter) needKeyFor(e *columnExpr) {
 	l, table := w.levels[len(w.levels)-1-e.level], engine.OID(e.tableOID)
 	own := *e
 	own.level = 0
+
 	t, ok := w.s.Database().TableByOID(table)
 	if !ok || l.q.group == nil || l.perRow > 0 || l.groupsBy(&own) {
 		return
 	}
+
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Kind == engine.ConstraintPrimary {
 			w.v.bound.Use(engine.ConstraintRef(table, c.OID), 0)
@@ -73,6 +77,7 @@ func groupParts(x parser.Expr) (words string, parts []parser.Expr, ok bool) {
 	case *parser.RowExpr:
 		return "", n.Args, !n.Explicit
 	}
+
 	return "", nil, false
 }
 
@@ -87,6 +92,7 @@ func groupLeaves(list, items []parser.Expr) []parser.Expr {
 			list = append(list, x)
 		}
 	}
+
 	return list
 }
 
@@ -110,6 +116,7 @@ func (w *viewWriter) groupItems(items []parser.Expr, sets bool, key func(parser.
 
 func (w *viewWriter) aggregate(n *aggExpr) {
 	defer w.here().overRows()()
+
 	w.put(functionName(n.fn), "(")
 	if c := w.calls[writtenCall{n.at, n.fn.Name}]; c != nil && c.WithinGroup {
 		w.list("", n.direct, ") WITHIN GROUP (")
@@ -119,9 +126,11 @@ func (w *viewWriter) aggregate(n *aggExpr) {
 		w.list("", n.args, "")
 		w.putIf(len(n.orderBy) > 0, " ")
 	}
+
 	if len(n.orderBy) > 0 {
 		w.order(n.orderBy)
 	}
+
 	w.filter(n.filter)
 }
 
@@ -140,6 +149,7 @@ func (w *viewWriter) windowCall(n *windowExpr) {
 	w.putIf(c.Star, "*")
 	w.filter(n.call.filter)
 	w.put(" OVER ")
+
 	switch named := slices.IndexFunc(l.stmt.Window, func(d parser.WindowDef) bool { return d.Name == c.Over.Name }); {
 	case named < 0:
 		w.window(n.call.spec, c.Over.Frame)
@@ -159,10 +169,12 @@ func (w *viewWriter) window(spec *windowSpec, frame *parser.WindowFrame) {
 		w.commas(len(spec.partition), func(i int) { w.key(spec.partition[i]) })
 		w.put(" ")
 	}
+
 	if len(spec.order) > 0 {
 		w.order(spec.order)
 		w.put(" ")
 	}
+
 	if frame != nil {
 		w.put(frame.Mode, " BETWEEN ")
 		w.bound(frame.Start, spec.start.offset)
@@ -170,6 +182,7 @@ func (w *viewWriter) window(spec *windowSpec, frame *parser.WindowFrame) {
 		w.bound(frame.End, spec.end.offset)
 		w.putIf(frame.Exclude != "", " EXCLUDE ", frame.Exclude)
 	}
+
 	w.trim()
 	w.put(")")
 }
@@ -184,6 +197,7 @@ func (w *viewWriter) bound(b parser.FrameBound, offset expr) {
 		w.put("CURRENT ROW")
 		return
 	}
+
 	w.putIf(b.Following, " FOLLOWING")
 	w.putIf(!b.Following, " PRECEDING")
 }

@@ -7,6 +7,7 @@ func (d *deparser) simple(e, parent expr) bool {
 	if d.view != nil {
 		e = d.view.meant(e)
 	}
+
 	switch n := e.(type) {
 	case *aggExpr, *outerAggExpr, *windowExpr, *groupingExpr, *rowExpr, *subscriptExpr, *fieldExpr:
 		return true
@@ -43,6 +44,7 @@ func (d *deparser) simple(e, parent expr) bool {
 	case *notExpr:
 		return separates(parent)
 	}
+
 	return false
 }
 
@@ -59,6 +61,7 @@ func separates(parent expr) bool {
 	case *boolExpr, *arrayExpr, *coalesceExpr, *minMaxExpr, *nullIfExpr, *caseExpr:
 		return true
 	}
+
 	return false
 }
 
@@ -74,8 +77,10 @@ func bindsTighter(n, parent *callExpr) bool {
 		case strings.Contains("*/%", c.op):
 			return 2
 		}
+
 		return 0
 	}
+
 	own, above := priority(n), priority(parent)
 	switch {
 	case own == 0 || above == 0, own < above:
@@ -83,5 +88,6 @@ func bindsTighter(n, parent *callExpr) bool {
 	case own > above:
 		return true
 	}
+
 	return parent.args[0] == expr(n)
 }

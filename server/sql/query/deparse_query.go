@@ -59,11 +59,13 @@ const queryIndent = 8
 func newViewWriter(v *viewSession, pretty bool, width int) *viewWriter {
 	w := &viewWriter{v: v, width: width, calls: map[writtenCall]*parser.FuncCall{}, fields: map[*string]string{}}
 	w.deparser = deparser{s: v.Session, pretty: pretty, cells: map[int]expr{}, view: w}
+
 	eachSyntax(reflect.ValueOf(v.stmt), func(x parser.Expr) {
 		if c, ok := x.(*parser.FuncCall); ok {
 			w.calls[writtenCall{c.Pos, c.Name[len(c.Name)-1]}] = c
 		}
 	})
+
 	return w
 }
 
@@ -80,25 +82,31 @@ func viewText(s Session, t *engine.Table, pretty bool, width int, collations boo
 	if !s.Database().HasAll(t.View) { // Such a view is temporary, so no dump contains it.
 		return " " + t.View.Query + ";", nil
 	}
+
 	v, err := openView(s, t, nil)
 	if err != nil {
 		return "", err
 	}
+
 	w := newViewWriter(v, pretty, width)
 	if collations {
 		w.markCollations()
 	}
+
 	q, _, err := v.inspect()
 	if err != nil {
 		return "", sqlstate.CopyAt(err, 0)
 	}
+
 	var h heading
 	for i := range t.Columns {
 		h.names = append(h.names, t.Columns[i].Name)
 	}
+
 	if err := w.write(q, h); err != nil {
 		return "", err
 	}
+
 	return namespace.NameTypes(s, w.b.String()) + ";", nil
 }
 
@@ -106,18 +114,21 @@ func viewText(s Session, t *engine.Table, pretty bool, width int, collations boo
 // now refer to different objects.
 func (w *viewWriter) write(q *query, h heading) (err error) {
 	defer catchAbandoned(&err)
+
 	w.query(w.v.stmt, q, h)
 	if w.early {
 		w.b.Reset()
 		w.early = false
 		w.query(w.v.stmt, q, h)
 	}
+
 	switch {
 	case w.b.Len() > longestText:
 		return sqlstate.New(sqlstate.ProgramLimitExceeded, "view definition is too long")
 	case w.unknown || w.early:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support this query in a view definition")
 	}
+
 	return nil
 }
 
@@ -166,6 +177,7 @@ func (w *viewWriter) lines(n int, write func(i int)) {
 		write(i)
 		text := string(w.b.Bytes()[start:])
 		w.b.Truncate(start - 1)
+
 		used := w.b.Len() - 1 - bytes.LastIndexByte(w.b.Bytes(), '\n')
 		switch {
 		case w.width < 0:
@@ -174,6 +186,7 @@ func (w *viewWriter) lines(n int, write func(i int)) {
 		case i > 0 && (tall || used+len(text) > w.width):
 			w.clause("    ")
 		}
+
 		tall = strings.Contains(strings.TrimPrefix(text, "\n"), "\n")
 		w.put(text)
 	})
@@ -182,10 +195,12 @@ func (w *viewWriter) lines(n int, write func(i int)) {
 func (w *viewWriter) query(stmt *parser.SelectStmt, q *query, h heading) {
 	l := &writtenLevel{stmt: stmt, q: q}
 	defer w.enter(l)()
+
 	w.nameFrom(l)
 	if stmt.With != nil {
 		w.with(stmt.With, q)
 	}
+
 	switch {
 	case stmt.Op != parser.SetOpNone:
 		w.setOperation(stmt, q, h)
@@ -194,6 +209,7 @@ func (w *viewWriter) query(stmt *parser.SelectStmt, q *query, h heading) {
 	default:
 		w.plainSelect(stmt, q, h)
 	}
+
 	if len(stmt.OrderBy) > 0 {
 		w.clause("  ORDER BY ")
 		w.commas(len(stmt.OrderBy), func(i int) {
@@ -205,6 +221,7 @@ func (w *viewWriter) query(stmt *parser.SelectStmt, q *query, h heading) {
 			w.direction(q.sort[i])
 		})
 	}
+
 	w.limits(q)
 	w.locking(l)
 }
@@ -213,24 +230,29 @@ func (w *viewWriter) with(with *parser.WithClause, q *query) {
 	w.indent += queryIndent
 	w.keyword("WITH ")
 	w.putIf(with.Recursive, "RECURSIVE ")
+
 	w.commas(len(with.CTEs), func(i int) {
 		c := &with.CTEs[i]
 		w.put(parser.QuoteIdent(c.Name))
 		w.putIf(c.Columns != nil, "(", quotedNames(c.Columns), ")")
 		w.put(" AS ")
+
 		if c.Materialized != nil {
 			w.putIf(!*c.Materialized, "NOT ")
 			w.put("MATERIALIZED ")
 		}
+
 		w.put("(")
 		w.line("")
 		item := q.ctes[slices.IndexFunc(q.ctes, func(item *cte) bool { return item.name == c.Name })]
 		w.withItem(with, i, q, item)
 		w.line(")")
+
 		if item.trail != nil {
 			w.trail(item.trail)
 		}
 	})
+
 	w.indent -= queryIndent
 	w.line("")
 }
@@ -241,11 +263,14 @@ func (w *viewWriter) trail(t *trail) {
 		first := map[bool]string{false: "DEPTH", true: "BREADTH"}[c.BreadthFirst]
 		w.put(" SEARCH ", first, " FIRST BY ", quotedNames(c.Columns), " SET ", parser.QuoteIdent(c.Sequence))
 	}
+
 	c := t.cycle
 	if c == nil {
 		return
 	}
+
 	w.put(" CYCLE ", quotedNames(c.Columns), " SET ", parser.QuoteIdent(c.Mark))
+
 	if mark, ok := t.marks[0].(*constExpr); !ok || mark.t != pgtypes.Bool || !mark.v.Bool() {
 		for i, word := range []string{" TO ", " DEFAULT "} {
 			w.put(word)
@@ -259,6 +284,7 @@ func (w *viewWriter) trail(t *trail) {
 			})
 		}
 	}
+
 	w.put(" USING ", parser.QuoteIdent(c.Path))
 }
 
@@ -288,9 +314,11 @@ func (w *viewWriter) setOperation(stmt *parser.SelectStmt, q *query, h heading) 
 		w.side(left, q.left, h)
 		w.line("")
 	}
+
 	w.put(setOpName(stmt.Op), " ")
 	w.putIf(stmt.All, "ALL ")
 	h.unseen = true
+
 	if isBareSetOp(stmt.Right) {
 		w.nestedSide(stmt.Right, q.right, h)
 	} else {
@@ -329,17 +357,21 @@ func (w *viewWriter) values(q *query, h heading) {
 	src := q.from.(*valuesSource)
 	item := &writtenItem{}
 	renamed := h.names != nil && !slices.EqualFunc(h.names, q.cols, func(name string, c Column) bool { return name == c.Name })
+
 	for i, c := range q.cols {
 		w.here().columns[src.slot+i] = &writtenColumn{of: item, name: c.Name}
 	}
+
 	w.indent += queryIndent
 	w.put(" ")
+
 	if renamed {
 		item.name = "*VALUES*"
 		w.put("SELECT")
 		w.targets(q, h)
 		w.clause("   FROM (")
 	}
+
 	w.put("VALUES ")
 	w.commas(len(src.rows), func(i int) {
 		w.put("(")
@@ -349,6 +381,7 @@ func (w *viewWriter) values(q *query, h heading) {
 		}
 		w.put(")")
 	})
+
 	w.putIf(renamed, `) "*VALUES*"`)
 }
 
@@ -357,11 +390,13 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 	w.indent += queryIndent
 	w.keyword("SELECT")
 	w.putIf(stmt.Distinct, " DISTINCT")
+
 	if stmt.DistinctOn != nil {
 		w.put(" ON (")
 		w.commas(len(q.on), func(i int) { w.key(q.targets[q.on[i]]) })
 		w.put(")")
 	}
+
 	w.targets(q, h)
 	done := l.overRows()
 	if len(l.from) > 0 {
@@ -376,11 +411,13 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 		w.clause("  GROUP BY ")
 		w.groupBy(stmt, q.group)
 	}
+
 	done()
 	if stmt.Having != nil {
 		w.clause(" HAVING ")
 		w.expr(q.group.having, false)
 	}
+
 	used := slices.DeleteFunc(slices.Clone(stmt.Window), func(d parser.WindowDef) bool { return l.windows[d.Name] == nil })
 	if len(used) > 0 {
 		w.clause("  WINDOW ")
@@ -389,11 +426,13 @@ func (w *viewWriter) plainSelect(stmt *parser.SelectStmt, q *query, h heading) {
 			w.window(l.windows[used[i].Name], used[i].Frame)
 		})
 	}
+
 	l.windows = nil
 }
 
 func (w *viewWriter) targets(q *query, h heading) {
 	w.putIf(len(q.cols) > 0, " ")
+
 	w.lines(len(q.cols), func(i int) {
 		e, name, implied := w.meant(q.targets[i]), q.cols[i].Name, ""
 		if w.here().groupsBy(q.targets[i]) {
@@ -405,11 +444,13 @@ func (w *viewWriter) targets(q *query, h heading) {
 		if arg, implicit := castOf(e); h.side && implicit {
 			e = w.meant(arg)
 		}
+
 		if c, ok := e.(*columnExpr); ok {
 			implied = w.column(c).name
 		} else if h.unseen {
 			implied = "?column?"
 		}
+
 		w.single(e, true)
 		w.putIf(name != implied, " AS ", parser.QuoteIdent(name))
 	})
@@ -430,6 +471,7 @@ func (w *viewWriter) key(e expr) {
 	case *aggExpr, *windowExpr:
 		enclose = true
 	}
+
 	w.putIf(enclose, "(")
 	w.expr(e, true)
 	w.putIf(enclose, ")")
@@ -454,6 +496,7 @@ func (w *viewWriter) limits(q *query) {
 		w.clause(" OFFSET ")
 		w.expr(q.offset, false)
 	}
+
 	switch c, constant := q.limit.(*constExpr); {
 	case q.limit == nil:
 	case q.withTies:

@@ -36,6 +36,7 @@ func (r *execution) ShownKey(text string, t *engine.Table, pretty bool) string {
 			return shown
 		}
 	}
+
 	return "(" + shown + ")"
 }
 
@@ -82,6 +83,7 @@ func needsQuery(e expr) bool {
 	case *rowExpr:
 		return n.names != nil
 	}
+
 	return false
 }
 
@@ -92,10 +94,12 @@ func (w *viewWriter) show(a *analyzer, text string, t *engine.Table) (string, ex
 	if w.inTrigger {
 		levelOf = conditionLevel
 	}
+
 	x, e, err := a.unfolded(text, t, levelOf)
 	if err != nil {
 		return text, nil
 	}
+
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
 		switch n := x.(type) {
 		case *parser.FuncCall:
@@ -104,11 +108,13 @@ func (w *viewWriter) show(a *analyzer, text string, t *engine.Table) (string, ex
 			w.unknown = true
 		}
 	})
+
 	w.markSequences = true
 	w.expr(e, false)
 	if w.unknown || w.early {
 		return text, nil
 	}
+
 	return w.b.String(), e
 }
 
@@ -118,19 +124,23 @@ func (a *analyzer) unfolded(text string, t *engine.Table, levelOf func(*heapRela
 	if x, err = parseExpression(a.s, text); err != nil {
 		return nil, nil, err
 	}
+
 	l, readsColumns := &level{}, false
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
 		_, is := x.(*parser.ColumnRef)
 		readsColumns = readsColumns || is
 	})
+
 	if readsColumns && t != nil { // Otherwise showing all defaults of a table would take quadratic time.
 		l = levelOf(newHeapRelation(a.s.Database(), t))
 	}
+
 	a.stored = true
 	err = a.asCatalog(func() (err error) {
 		e, err = (&scope{level: l, a: a, kind: kindCheck}).expr(x)
 		return err
 	})
+
 	return x, e, err
 }
 
@@ -141,14 +151,17 @@ func WithColumnName(s Session, text string, t *engine.Table, number int16, name 
 	if err != nil {
 		return text
 	}
+
 	anyExpr(e, func(e expr) bool {
 		if c, ok := e.(*columnExpr); ok && c.attnum == number {
 			c.name = name
 		}
 		return false
 	})
+
 	if renamed, ok := deparseStored(e, s); ok && !a.needsCollate() && !usesSQLSyntax(reflect.ValueOf(x)) {
 		return renamed
 	}
+
 	return renamedAsWritten(s, text, e, number, name)
 }

@@ -21,6 +21,7 @@ import (
 // userCall writes the call of a user-defined function, without the arguments that it leaves to their defaults.
 func (d *deparser) userCall(n *callExpr) {
 	d.put(engine.FunctionMark(n.user.fn.OID), "(")
+
 	for i, w := range n.user.written {
 		if i > 0 {
 			d.put(", ")
@@ -31,6 +32,7 @@ func (d *deparser) userCall(n *callExpr) {
 		if w.name != "" {
 			d.put(parser.QuoteIdent(w.name), " => ")
 		}
+
 		arg := n.args[w.place]
 		if domain, ok := arg.(*domainExpr); ok {
 			shown := *domain
@@ -38,8 +40,10 @@ func (d *deparser) userCall(n *callExpr) {
 		} else if *arg.noted() == baseOnly { // With the cast, the call stays valid if the type of a column changes.
 			arg = &relabelExpr{info: info{t: arg.typ(), mod: -1}, arg: arg}
 		}
+
 		d.expr(arg, true)
 	}
+
 	d.put(")")
 }
 
@@ -61,6 +65,7 @@ func bindFunctions(s Session, x parser.Expr) {
 		if !ok || len(c.Name) != 1 {
 			return
 		}
+
 		for _, oid := range engine.FunctionsIn(c.Name[0]) {
 			if fn, ok := s.Database().FunctionByOID(oid); ok && c.Name[0] == engine.FunctionMark(oid) {
 				c.Name = []string{boundPrefix + strconv.FormatUint(uint64(oid), 10), fn.Name}
@@ -88,11 +93,13 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 	if err != nil {
 		return written
 	}
+
 	sc := &scope{level: l, a: &analyzer{s: a.s, value: a.value, cells: a.cells, lax: true}}
 	e, err := sc.expr(x)
 	if err != nil {
 		return written
 	}
+
 	names := portableLiterals(a.s, e, written)
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
 		if c, ok := x.(*parser.TypeCast); ok {
@@ -102,6 +109,7 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 				names[c.Type.Pos] = pgtypes.Mark(typ)
 			}
 		}
+
 		// A column loses its qualifier, because the table can be renamed. A trigger's level has OLD and NEW instead.
 		if c, ok := x.(*parser.ColumnRef); ok && !c.Star && len(c.Fields) > 1 && len(l.names) == 1 {
 			name := c.Fields[len(c.Fields)-1]
@@ -110,11 +118,13 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 			}
 		}
 	})
+
 	for _, call := range sc.a.userCalls {
 		if !call.user.implied {
 			names[call.at] = engine.FunctionMark(call.user.fn.OID)
 		}
 	}
+
 	return replaceNames(written, names)
 }
 
@@ -127,12 +137,15 @@ func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
 		if !ok || c.v.IsNull() || c.at < 1 || int(c.at) > len(runes) || runes[c.at-1] != '\'' {
 			return false
 		}
+
 		switch cmp.Or(pgtypes.ElemOf(c.t), c.t) {
 		case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:
 			literals[c.at] = "'" + portableSession{s}.Style().TextOf(c.t, c.v) + "'"
 		}
+
 		return false
 	})
+
 	return literals
 }
 
@@ -146,6 +159,7 @@ func replaceNames(text string, names map[parser.Pos]string) string {
 	for at := range names {
 		places = append(places, at)
 	}
+
 	slices.SortFunc(places, cmp.Compare)
 	runes := []rune(text)
 	var b strings.Builder
@@ -155,12 +169,14 @@ func replaceNames(text string, names map[parser.Pos]string) string {
 		if at < done || at >= len(runes) {
 			continue
 		}
+
 		const longestName = 1024
 		if old := replaceable.FindString(string(runes[at:min(at+longestName, len(runes))])); old != "" {
 			b.WriteString(string(runes[done:at]) + names[place])
 			done = at + len([]rune(old))
 		}
 	}
+
 	return b.String() + string(runes[done:])
 }
 
@@ -176,5 +192,6 @@ func parseTarget(text string) (parser.Expr, error) {
 	if sel, ok := res.Stmts[0].Stmt.(*parser.SelectStmt); ok && len(res.Stmts) == 1 && len(sel.Targets) == 1 {
 		return sel.Targets[0].Expr, nil
 	}
+
 	return nil, sqlstate.New(sqlstate.SyntaxError, "stored text is not a single expression")
 }

@@ -22,10 +22,12 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 			defer w.here().overRows()()
 		}
 	}
+
 	if meant := w.meant(e); meant != e {
 		w.expr(meant, implicit)
 		return true
 	}
+
 	switch n := e.(type) {
 	case *columnExpr:
 		w.needKeyFor(n)
@@ -72,6 +74,7 @@ func (w *viewWriter) node(e expr, implicit bool) bool {
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -98,6 +101,7 @@ func (w *viewWriter) meant(e expr) expr {
 			return &notExpr{info: n.info, arg: &distinctExpr{info: n.info, eq: n.eq}}
 		}
 	}
+
 	return e
 }
 
@@ -116,6 +120,7 @@ func castOf(e expr) (arg expr, implicit bool) {
 		_, implicit = castOf(n.elem)
 		return n.arg, implicit
 	}
+
 	return nil, false
 }
 
@@ -126,6 +131,7 @@ func (d *deparser) arrayCast(n *arrayCastExpr, show bool) {
 		d.expr(&domainExpr{info: n.info, arg: n.arg, domain: n.dom, asked: check.asked}, show)
 		return
 	}
+
 	_, unasked := castOf(n)
 	list, changes := n.arg.(*arrayExpr)
 	changes = changes && (show || !unasked)
@@ -134,11 +140,13 @@ func (d *deparser) arrayCast(n *arrayCastExpr, show bool) {
 		d.cast(n.arg, n, unasked, show)
 		return
 	}
+
 	d.put("ARRAY[")
 	d.view.commas(len(list.args), func(i int) {
 		d.cells[n.cell.slot] = list.args[i]
 		d.expr(n.elem, true)
 	})
+
 	d.put("]")
 }
 
@@ -157,6 +165,7 @@ func (w *viewWriter) field(n *fieldExpr) {
 		f.name = w.fields[f.origin]
 		w.early = w.early || f.name == ""
 	}
+
 	w.put(parser.QuoteIdent(f.name))
 }
 
@@ -170,6 +179,7 @@ func (w *viewWriter) wholeOf(e expr) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -187,10 +197,12 @@ func (w *viewWriter) row(n *rowExpr) {
 			w.fields[&n.names[i]] = w.column(c).name
 		}
 	}
+
 	if name != "" {
 		w.put(parser.QuoteIdent(name), ".*")
 		return
 	}
+
 	w.put("ROW(")
 	w.commas(len(n.args), func(i int) { w.single(n.args[i], true) })
 	w.put(")")
@@ -204,6 +216,7 @@ func (w *viewWriter) subscript(n *subscriptExpr) {
 	default:
 		w.list("(", []expr{n.arg}, ")")
 	}
+
 	w.subscripts(n)
 }
 
@@ -213,10 +226,12 @@ func (w *viewWriter) subscripts(n *subscriptExpr) {
 		if index != nil {
 			w.expr(index, false)
 		}
+
 		w.putIf(n.slice, ":")
 		if n.upper[i] != nil {
 			w.expr(n.upper[i], false)
 		}
+
 		w.put("]")
 	}
 }
@@ -225,9 +240,11 @@ func (w *viewWriter) sublink(n *sublinkExpr) {
 	w.putIf(n.kind == parser.SubLinkArray, "ARRAY")
 	w.put("(")
 	w.putIf(n.kind == parser.SubLinkExists, "EXISTS (")
+
 	if n.compare != nil {
 		w.comparison(n)
 	}
+
 	w.query(n.syntax.Query, n.q, heading{unseen: true})
 	w.putIf(n.kind == parser.SubLinkExists || n.compare != nil, ")")
 	w.put(")")
@@ -256,10 +273,12 @@ func (w *viewWriter) comparison(n *sublinkExpr) {
 		w.commas(len(c.args), func(i int) { w.expr(c.args[i].(*callExpr).args[0], true) })
 		w.put(")")
 	}
+
 	if op == "=" && n.kind == parser.SubLinkAny {
 		w.put(" IN (")
 		return
 	}
+
 	w.put(" ", op, map[parser.SubLinkKind]string{parser.SubLinkAny: " ANY", parser.SubLinkAll: " ALL"}[n.kind], " (")
 }
 
@@ -274,6 +293,7 @@ func (w *viewWriter) callAsWritten(n *callExpr, implicit bool) bool {
 		}
 		return both
 	}
+
 	c := w.calls[writtenCall{n.at, n.Fn.Name}]
 	if n.op != "" || c == nil || n.user != nil {
 		return false
@@ -284,6 +304,7 @@ func (w *viewWriter) callAsWritten(n *callExpr, implicit bool) bool {
 	if c.SQLSyntax && w.withKeyWords(n) {
 		return true
 	}
+
 	w.put(functionName(n.Fn), "(")
 	w.commas(min(len(c.Args), len(n.args)), func(i int) {
 		w.putIf(isVariadic(n) && i == len(n.args)-1, "VARIADIC ")
@@ -293,6 +314,7 @@ func (w *viewWriter) callAsWritten(n *callExpr, implicit bool) bool {
 		}
 		w.expr(n.args[i], true)
 	})
+
 	w.put(")")
 	return true
 }
@@ -321,6 +343,7 @@ func (w *viewWriter) withKeyWords(n *callExpr) bool {
 	case n.Fn.Name == "substring" && n.args[1].typ() == pgtypes.Text:
 		form = map[int]string{3: "SUBSTRING(0 SIMILAR 1 ESCAPE 2)"}[len(n.args)]
 	}
+
 	for _, c := range form {
 		switch {
 		case c < '0' || c > '9':
@@ -331,6 +354,7 @@ func (w *viewWriter) withKeyWords(n *callExpr) bool {
 			w.expr(n.args[c-'0'], false)
 		}
 	}
+
 	return form != ""
 }
 

@@ -79,11 +79,13 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	case *parser.DeleteStmt:
 		with = stmt.With
 	}
+
 	if with != nil {
 		if err := s.withClause(with); err != nil {
 			return nil, err
 		}
 	}
+
 	m := &modification{q: &query{}}
 	var err error
 	switch stmt := stmt.(type) {
@@ -96,6 +98,7 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	case *parser.DeleteStmt:
 		err = s.delete(m, stmt)
 	}
+
 	if err == nil && m.keyTable != "" {
 		err = m.finishKeyChange()
 	}
@@ -105,6 +108,7 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 	if err != nil {
 		return nil, err
 	}
+
 	m.q.ctes, m.q.slots = s.ctes, s.slots
 	m.q.volatile = true
 	a.modifications = append(a.modifications, m)
@@ -121,6 +125,7 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 	if view != nil {
 		return nil, errNotUpdatable(v, n.Name, notSingle)
 	}
+
 	switch r := found.(type) {
 	case *heapRelation:
 		if r.t.View != nil {
@@ -128,18 +133,22 @@ func (s *scope) target(m *modification, v verb, n *parser.RangeVar) (*heapRelati
 				return nil, err
 			}
 		}
+
 		if err := m.setKeyTable(s.a.s.Database(), r.t); err != nil {
 			return nil, err
 		}
 		if m.guard, err = guardOf(s.a.unbound(), r.t); err != nil {
 			return nil, err
 		}
+
 		s.a.changes = append(s.a.changes, rowAccess{table: r.t.OID, privilege: v.privilege()})
 		s.a.tables = append(s.a.tables, r.t.OID)
 		return r, nil
+
 	case *sequenceRelation:
 		return nil, sqlstate.Errorf(sqlstate.WrongObjectType, "cannot change sequence \"%s\"", r.name)
 	}
+
 	return s.catalogTarget(m, found, n.Name)
 }
 
@@ -160,11 +169,13 @@ func (s *scope) assign(rel *heapRelation, column int, e expr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if r == nil {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "column \"%s\" is of type %s but expression is of type %s",
 			s.through.nameOf(c), pgtypes.Format(c.Type), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.").At(int(e.pos())).WithRoutine(sqlstate.TransformAssignedExpr)
 	}
+
 	return s.a.changeDomain(e, r, domainAt(rel, c.Attnum), false)
 }
 
@@ -173,17 +184,20 @@ func (s *scope) assigned(rel *heapRelation, t *parser.AssignTarget, update bool)
 	if s.through != nil {
 		return s.through.place(s.a.currentTarget(s.through.stack[0].t, t))
 	}
+
 	t = s.a.currentTarget(rel.t, t)
 	for i := range rel.columns {
 		if rel.columns[i].Name == t.Name {
 			return i, nil
 		}
 	}
+
 	for _, c := range systemNames {
 		if c == t.Name && update {
 			return 0, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot assign to system column \"%s\"", t.Name).At(int(t.Pos))
 		}
 	}
+
 	return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", t.Name, rel.t.Name).At(int(t.Pos))
 }
 
@@ -211,12 +225,14 @@ func defaultText(db *engine.Database, t *engine.Table, number int16) string {
 	case c.Default != nil:
 		return storedText(c.Default)
 	}
+
 	switch d, ok := db.TypeByOID(c.Domain); {
 	case !ok:
 		return ""
 	case c.Domain == d.OID:
 		return domainDefault(db, d)
 	}
+
 	return "NULL"
 }
 
@@ -227,10 +243,12 @@ func (a *analyzer) analyzeDefault(rel *heapRelation, column int) (e expr, err er
 	if text == "" {
 		return &constExpr{info: typed(c.Type, 0)}, nil
 	}
+
 	x, err := parseExpression(a.s, text)
 	if err != nil {
 		return nil, err
 	}
+
 	err = a.asCatalog(func() (err error) {
 		s := &scope{level: &level{}, a: a}
 		if e, err = s.expr(x); err == nil {
@@ -241,6 +259,7 @@ func (a *analyzer) analyzeDefault(rel *heapRelation, column int) (e expr, err er
 	if err != nil {
 		return nil, err
 	}
+
 	eachCertainNextval(e, func(call *callExpr) {
 		if rel.t.ColumnAt(c.Attnum).Identity != 0 {
 			call.impl = function.IdentityValue
@@ -250,6 +269,7 @@ func (a *analyzer) analyzeDefault(rel *heapRelation, column int) (e expr, err er
 			call.args[0] = &constExpr{info: typed(pgtypes.Regclass, 0), v: pgtypes.NewReg(oid.v.OID(), "")}
 		}
 	})
+
 	return e, nil
 }
 
@@ -260,6 +280,7 @@ func defaultValue(r *execution, rel *heapRelation, column int) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	own := &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice, changes: r.changes}
 	return e.eval(&frame{execution: own})
 }

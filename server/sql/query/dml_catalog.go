@@ -40,15 +40,18 @@ func (s *scope) catalogTarget(m *modification, r Relation, name string) (*heapRe
 	if err := requireSuperuser(s.a.s, name); err != nil {
 		return nil, err
 	}
+
 	m.catalog = updatableCatalogs[engine.Class(r.OID())]
 	if m.catalog == nil || m.verb != verbUpdate {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support %s on system catalog \"%s\"", m.verb.tag(), name).
 			WithHint("Use CREATE, ALTER or DROP to change the object.")
 	}
+
 	t := &engine.Table{OID: r.OID(), Schema: r.Schema(), Name: name}
 	for _, c := range r.Columns() {
 		t.Columns = append(t.Columns, engine.Column{Name: c.Name, Type: engine.OID(c.Type), Typmod: c.Typmod})
 	}
+
 	m.guard = &guard{rel: &heapRelation{t: t, columns: r.Columns()}}
 	s.a.changes = append(s.a.changes, rowAccess{table: t.OID, catalog: name, privilege: m.verb.privilege()})
 	return m.guard.rel, nil
@@ -75,6 +78,7 @@ func (m *modification) finishCatalogUpdate(list []parser.SetClause) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -86,27 +90,33 @@ func (c *changer) updateCatalog() error {
 	if c.touched[oid] {
 		return nil // A join has returned the same object again.
 	}
+
 	c.touched[oid] = true
 	c.t.f.row = slices.Clone(old)
 	if err := c.assign(c.set); err != nil {
 		return err
 	}
+
 	row := catalogRow{engine.OID(oid), map[string]value{}}
 	for _, a := range c.set {
 		if a.column == inCell {
 			continue
 		}
+
 		name, v := rel.columns[a.column].Name, c.t.f.row[a.column]
 		if v.IsNull() {
 			return sqlstate.Errorf(sqlstate.NotNullViolation,
 				"null value in column \"%s\" of relation \"%s\" violates not-null constraint", name, rel.t.Name)
 		}
+
 		row.set[name] = v
 	}
+
 	if found, err := c.modification.catalog.store(c.live, row); !found || err != nil {
 		return err
 	}
 	defer copy(old, slices.Clone(old)) // A join can still need the old values after RETURNING has seen the new ones.
+
 	c.setReturned(c.oldRow, old, 0)
 	return c.done(verbUpdate, 0)
 }
@@ -117,6 +127,7 @@ func storeDatabase(s Session, row catalogRow) (bool, error) {
 	if !ok {
 		return false, nil
 	}
+
 	info := db.DatabaseInfo
 	if v, ok := row.set["datistemplate"]; ok {
 		info.IsTemplate = v.Bool()
@@ -131,6 +142,7 @@ func storeDatabase(s Session, row catalogRow) (bool, error) {
 		return false, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid connection limit: %d", info.ConnectionLimit).
 			WithHint("Use -1 for no limit.")
 	}
+
 	return true, tx.Put(&info)
 }
 
@@ -140,6 +152,7 @@ func storeConstraint(s Session, row catalogRow) (bool, error) {
 		return false, sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support updating the built-in constraints in pg_constraint").
 			WithHint("Add a WHERE clause that selects only user-defined constraints.")
 	}
+
 	notValid := !row.set["convalidated"].Bool()
 	isTarget := func(c engine.Constraint) bool { return c.OID == row.oid }
 	for t := range s.Database().TablesNaming(row.oid) {
@@ -147,6 +160,7 @@ func storeConstraint(s Session, row catalogRow) (bool, error) {
 			return storeTableConstraint(s, t, isTarget, notValid)
 		}
 	}
+
 	for t := range s.Database().DomainsNaming(row.oid) {
 		if i := slices.IndexFunc(t.Domain.Checks, isTarget); i >= 0 {
 			next := t.Clone()
@@ -154,6 +168,7 @@ func storeConstraint(s Session, row catalogRow) (bool, error) {
 			return true, s.Changes().Put(next)
 		}
 	}
+
 	return false, nil
 }
 
@@ -165,18 +180,22 @@ func storeTableConstraint(s Session, t *engine.Table, isTarget func(engine.Const
 	if _, err := s.LockTable(t.OID, engine.AccessExclusive); err != nil {
 		return false, err
 	}
+
 	t, ok := s.Database().TableByOID(t.OID) // The previous holder of the lock may have changed the table.
 	if !ok {
 		return false, nil
 	}
+
 	i := slices.IndexFunc(t.Constraints, isTarget)
 	if i < 0 || t.Constraints[i].NotValid == notValid {
 		return i >= 0, nil
 	}
+
 	next := t.Clone()
 	if next.Constraints[i].NotEnforced {
 		return false, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "cannot validate NOT ENFORCED constraint")
 	}
+
 	next.Constraints[i].NotValid = notValid
 	return true, s.Changes().Put(next)
 }

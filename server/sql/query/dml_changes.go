@@ -66,10 +66,12 @@ func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 	if x := c.tables[t.OID]; x != nil {
 		return x, nil
 	}
+
 	tx, err := c.live.LockTable(t.OID, engine.RowExclusive)
 	if err != nil {
 		return nil, err
 	}
+
 	if g == nil {
 		if now, ok := c.Database().TableByOID(t.OID); ok {
 			t = now // The previous lock holder may have altered the table.
@@ -78,13 +80,16 @@ func (c *changes) table(t *engine.Table, g *guard) (*changedTable, error) {
 			return nil, err
 		}
 	}
+
 	x := &changedTable{guard: g, tx: tx}
 	own := &execution{Session: c.Session, cells: make([]value, g.cells), memory: c.memory, timeSlice: c.timeSlice, changes: c}
 	x.f = &frame{execution: own, row: make([]value, len(g.rel.columns))}
 	x.out, x.in = foreignKeysOf(c.live, t)
+
 	if c.tables == nil {
 		c.tables = map[engine.OID]*changedTable{}
 	}
+
 	c.tables[t.OID] = x
 	return x, nil
 }
@@ -113,11 +118,13 @@ func (c *changes) insert(t *changedTable) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	first := len(c.events)
 	c.refer(t, number, nil, true)
 	if err := c.afterRow(t, engine.TriggerInsert, nil, nil, t.f.row, first); err != nil {
 		return 0, err
 	}
+
 	return number, c.tick()
 }
 
@@ -128,24 +135,30 @@ func (c *changes) write(t *changedTable, replaced engine.Row, old []value) (uint
 	if err != nil {
 		return 0, err
 	}
+
 	text, err := t.rel.encode(c.live, t.f.row)
 	if err != nil {
 		return 0, err
 	}
+
 	text += string(keys.stored)
 	if err := c.live.Grow(t.rel.t, engine.RowSize(text)); err != nil {
 		return 0, err
 	}
+
 	row, err := c.Add(t.rel.t.OID, engine.Row{Values: text, Origin: replaced.ID()})
 	if err != nil {
 		return 0, err
 	}
+
 	for _, key := range keys.list {
 		t.batch.add(key.indexKey, key.bytes)
 	}
+
 	for _, k := range keys.later {
 		c.unique = append(c.unique, duplicate{t, k, row.Number})
 	}
+
 	return row.Number, nil
 }
 
@@ -159,10 +172,12 @@ func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine
 	case !there:
 		return row, false, errTriggered("updated")
 	}
+
 	made = t.tx.Made(t.rel.t.OID, row)
 	if !made || l.modes&engine.ForUpdate != 0 {
 		_, err = t.rel.lock(c, row, l)
 	}
+
 	t.tx.Delete(t.rel.t.OID, number)
 	return row, made, err
 }
@@ -173,10 +188,12 @@ func (c *changes) remove(t *changedTable, number uint32) error {
 	if _, _, err := c.takeOut(t, number, deleting); err != nil {
 		return err
 	}
+
 	c.unrefer(t, old, 0)
 	if err := c.afterRow(t, engine.TriggerDelete, nil, old, nil, first); err != nil {
 		return err
 	}
+
 	return c.tick()
 }
 
@@ -186,20 +203,25 @@ func (c *changes) replace(t *changedTable, number uint32, set []assignment, old 
 	if err := t.checkUpdate(t.f, set, old); err != nil {
 		return 0, err
 	}
+
 	row, made, err := c.takeOut(t, number, t.rel.updating(old, t.f.row))
 	if err != nil {
 		return 0, err
 	}
+
 	next, err := c.write(t, row, old)
 	if err != nil {
 		return 0, err
 	}
+
 	first := len(c.events)
 	c.unrefer(t, old, next)
 	c.refer(t, next, old, made)
+
 	if err := c.afterRow(t, engine.TriggerUpdate, set, old, t.f.row, first); err != nil {
 		return 0, err
 	}
+
 	return next, c.tick()
 }
 
@@ -214,10 +236,12 @@ func (c *changes) finish(p *Plan) error {
 			return err
 		}
 	}
+
 	err := c.runEvents()
 	for _, t := range c.tables {
 		t.batch, t.statements, t.f.changes = keyBatch{}, nil, nil // A deferred check can keep t until the transaction ends.
 	}
+
 	return err
 }
 
@@ -231,6 +255,7 @@ func (c *changes) runEvents() error {
 		if i == len(c.events) {
 			break
 		}
+
 		e, err := c.events[i], c.tick()
 		switch {
 		case err != nil:
@@ -239,10 +264,12 @@ func (c *changes) runEvents() error {
 		case !e.call.canceled:
 			_, err = c.fire(e.t, e.call)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	c.memory.Release(c.queued)
 	c.events, c.queued = nil, 0
 	return nil
@@ -254,6 +281,7 @@ func (c *changes) recheckUnique() error {
 		if err := c.tick(); err != nil {
 			return err
 		}
+
 		d := c.unique[i]
 		constraint := d.t.rel.t.ConstraintOf(d.k.index.OID)
 		if c.live.Deferred(constraint) {
@@ -264,6 +292,7 @@ func (c *changes) recheckUnique() error {
 			return err
 		}
 	}
+
 	c.unique = nil
 	return nil
 }

@@ -43,11 +43,13 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 		if err := g.generate(a); err != nil {
 			return err
 		}
+
 		for i := range rel.t.Constraints {
 			c := &rel.t.Constraints[i]
 			if c.Kind != engine.ConstraintCheck {
 				continue
 			}
+
 			e, err := a.ofRow(rel, c.Check)
 			if err != nil {
 				return err
@@ -56,17 +58,21 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 				g.checks = append(g.checks, rowCheck{name: c.Name, e: e})
 			}
 		}
+
 		var err error
 		if g.triggers, err = a.analyzeTriggers(rel); err != nil {
 			return err
 		}
+
 		return g.analyzeIndexes(a)
 	})
+
 	slices.SortFunc(g.checks, func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
 	g.cells, g.exprBytes = a.cells, a.grown
 	for _, k := range slices.Concat(g.indexes, g.limited) {
 		k.cells = a.cells
 	}
+
 	return g, err
 }
 
@@ -77,6 +83,7 @@ func (g *guard) analyzeIndexes(a *analyzer) error {
 		all = append(all, i)
 		return true
 	})
+
 	withFunctions := slices.ContainsFunc(all, CallsFunction)
 	for _, i := range all {
 		k, err := a.keyOf(g.rel, i)
@@ -86,6 +93,7 @@ func (g *guard) analyzeIndexes(a *analyzer) error {
 			}
 			continue // A dump can contain an index with an expression that seqd does not support.
 		}
+
 		if k.hasLimits() {
 			g.limited = append(g.limited, k)
 		}
@@ -95,12 +103,14 @@ func (g *guard) analyzeIndexes(a *analyzer) error {
 		if i.Unique || k.functions != nil {
 			g.indexes = append(g.indexes, k)
 		}
+
 		for at, c := range g.rel.columns {
 			if withFunctions && k.reads(func(n int16) bool { return n == c.Attnum }) {
 				g.indexed = append(g.indexed, at)
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -135,6 +145,7 @@ func (a *analyzer) ofRow(rel *heapRelation, text string) (expr, error) {
 		return nil, err
 	}
 	defer func(before bool) { a.stored = before }(a.stored)
+
 	a.stored = true
 	return a.overRow(rel, x)
 }
@@ -145,6 +156,7 @@ func (a *analyzer) overRow(rel *heapRelation, x parser.Expr) (expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := constFolder{a: a}
 	f.expr(&e)
 	return e, f.err
@@ -159,6 +171,7 @@ func rowLevel(rel *heapRelation) *level {
 		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(rel, c.Attnum), slot: base + i,
 			tableOID: uint32(rel.t.OID), attnum: c.Attnum})
 	}
+
 	l.names = []*namespaceItem{r}
 	return l
 }
@@ -185,16 +198,20 @@ func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) 
 				return nil, err
 			}
 		}
+
 		k.exprs, k.types = append(k.exprs, e), append(k.types, e.typ())
 	}
+
 	if i.Predicate != "" {
 		var err error
 		if k.where, err = a.ofRow(rel, i.Predicate); err != nil {
 			return nil, err
 		}
 	}
+
 	k.bindToIndex(a.s.Database(), a.userCalls[calls:])
 	k.styled = k.functions == nil && (slices.ContainsFunc(k.exprs, usesStyle) || (k.where != nil && usesStyle(k.where)))
+
 	// Writes compute the keys of unique indexes, and reject a row for which that fails.
 	k.mayFail = !i.Unique && (slices.ContainsFunc(k.exprs, mayFail) || (k.where != nil && mayFail(k.where)))
 	return k, nil
@@ -214,9 +231,11 @@ func (g *guard) checkUpdate(f *frame, set []assignment, old []value) error {
 	for _, c := range g.generated {
 		f.row[c.column] = old[c.column]
 	}
+
 	if err := g.compute(f, func(column int) bool { return g.regenerates(set, g.rel.columns[column].Attnum) }); err != nil {
 		return err
 	}
+
 	return g.satisfied(f)
 }
 
@@ -233,6 +252,7 @@ func (g *guard) satisfied(f *frame) error {
 			return g.about(f, err)
 		}
 	}
+
 	for _, c := range g.checks {
 		v, err := c.e.eval(f)
 		if err == nil && !v.IsNull() && !v.Bool() {
@@ -240,10 +260,12 @@ func (g *guard) satisfied(f *frame) error {
 			violation.Constraint = c.name
 			err = g.about(f, violation)
 		}
+
 		if err != nil && !f.omits(Part{Kind: PartCheck, OID: t.OID}, c.e, err) {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -279,12 +301,14 @@ func describeRow(f *frame, rel *heapRelation) string {
 		}
 		names, values = append(names, c.Name), append(values, shown(f.Style(), c.Type, f.row[i]))
 	}
+
 	switch {
 	case len(names) == 0:
 		return ""
 	case all:
 		return "(" + strings.Join(values, ", ") + ")"
 	}
+
 	return "(" + strings.Join(names, ", ") + ") = (" + strings.Join(values, ", ") + ")"
 }
 
@@ -292,14 +316,17 @@ func shown(style *pgtypes.Style, t pgtypes.OID, v value) string {
 	if v.IsNull() {
 		return "null"
 	}
+
 	text := style.Describe(t, v)
 	if len(text) <= longestShown {
 		return text
 	}
+
 	end := longestShown
 	for end > 0 && text[end]&0xc0 == 0x80 { // Do not split a UTF-8 character.
 		end--
 	}
+
 	return text[:end] + "..."
 }
 
@@ -316,11 +343,13 @@ func (k rowKey) describe(f *frame) string {
 			}
 			names = append(names, namespace.NameTypes(f.Session, text))
 		}
+
 		if v.IsNull() {
 			values = append(values, "null")
 		} else {
 			values = append(values, sqlstate.Clip(f.Style().Describe(k.types[i], v)))
 		}
 	}
+
 	return "(" + strings.Join(names, ", ") + ")=(" + strings.Join(values, ", ") + ")"
 }

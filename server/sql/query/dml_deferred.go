@@ -59,10 +59,12 @@ func (d *DeferredChecks) add(target checkTarget, number uint32, old []value) {
 			break
 		}
 	}
+
 	if c.checkTarget == nil {
 		c.checkTarget = new(target)
 		bytes += targetSize + targetColumnSize*len(target.table.rel.columns)
 	}
+
 	if len(old) > 0 {
 		c.old = d.lastOld()
 		if c.old == nil || &(*c.old)[0] != &old[0] { // Several keys can refer to one row.
@@ -70,6 +72,7 @@ func (d *DeferredChecks) add(target checkTarget, number uint32, old []value) {
 			bytes += budget.RowBytes(old)
 		}
 	}
+
 	c.bytes = uint32(bytes)
 	d.push(c)
 }
@@ -111,6 +114,7 @@ func (d *DeferredChecks) Run(s Session, keep func(*engine.Constraint) bool) erro
 			return err
 		}
 	}
+
 	*d = left
 	return nil
 }
@@ -118,6 +122,7 @@ func (d *DeferredChecks) Run(s Session, keep func(*engine.Constraint) bool) erro
 func (d deferredCheck) run(s Session) error {
 	c := newChanges(newExecution(s), s)
 	defer c.memory.Close()
+
 	if f := d.table.f; f.changes != nil { // SET CONSTRAINTS is nested in the statement that owns the frame.
 		defer copy(f.row, slices.Clone(f.row))
 	}
@@ -127,9 +132,11 @@ func (d deferredCheck) run(s Session) error {
 	if d.foreign == nil {
 		return c.again(duplicate{d.table, d.unique, d.number})
 	}
+
 	e := event{key: d.foreign, t: d.table, number: d.number}
 	if d.old != nil {
 		e.old = *d.old
 	}
+
 	return c.follow(e)
 }

@@ -22,10 +22,12 @@ func (a *analyzer) changePlan(stmt parser.Statement) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	plan := &Plan{change: m}
 	if m.returns {
 		plan.Columns = m.q.cols
 	}
+
 	return plan, a.finish(plan, m.q)
 }
 
@@ -42,6 +44,7 @@ func (p *Plan) Tag() string {
 	case p.change.verb == verbInsert:
 		return "INSERT 0"
 	}
+
 	return p.change.verb.tag()
 }
 
@@ -56,6 +59,7 @@ func (p *Plan) Change(s Session, args []pgtypes.Value) (int, Rows, error) {
 		out.Close()
 		return 0, nil, err
 	}
+
 	return out.count, out, nil
 }
 
@@ -70,6 +74,7 @@ func (p *Plan) topLevel() *query {
 // complete runs a statement that begin has started, and collects its result in out.
 func (p *Plan) complete(r *execution, out *returned) (err error) {
 	defer r.closeSets()
+
 	r.changes.with = p.topLevel().ctes
 	if p.change != nil {
 		var c *changer
@@ -79,9 +84,11 @@ func (p *Plan) complete(r *execution, out *returned) (err error) {
 	} else {
 		err = out.all(p.root, r)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return r.changes.finish(p)
 }
 
@@ -90,18 +97,22 @@ func (p *Plan) begin(s Session, args []pgtypes.Value) (*execution, *returned, er
 	if p.err != nil {
 		return nil, nil, sqlstate.CopyAt(p.err, 0)
 	}
+
 	seen, err := p.freeze(s)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	out := &returned{width: len(p.Columns)}
 	out.memory.Reset(s.Budget())
 	r := &execution{Session: seen, args: p.arguments(s, args), timeSlice: s.TimeSlice(), memory: &out.memory, cells: make([]value, p.cells)}
 	s.Running().writes++
 	newChanges(r, s).manyParts = len(p.modifications) > 1
+
 	if err = p.mayStart(r); err != nil {
 		out.Close()
 	}
+
 	return r, out, err
 }
 
@@ -119,6 +130,7 @@ func (r *returned) Next() ([]pgtypes.Value, error) {
 		r.Close()
 		return nil, nil
 	}
+
 	row := r.rows[0]
 	r.rows = r.rows[1:]
 	return row[:r.width], nil
@@ -131,6 +143,7 @@ func (r *returned) all(q *query, run *execution) error {
 		return err
 	}
 	defer it.close()
+
 	for {
 		row, err := it.next()
 		if row == nil || err != nil {
@@ -139,6 +152,7 @@ func (r *returned) all(q *query, run *execution) error {
 		if err := r.memory.Take(budget.RowBytes(row)); err != nil {
 			return err
 		}
+
 		r.rows = append(r.rows, slices.Clone(row))
 		r.count++
 	}
@@ -175,11 +189,13 @@ func (c *changes) changer(m *modification, outer *frame, out *returned) (*change
 	} else if t, err = c.table(m.guard.rel.t, m.guard); err != nil {
 		return nil, err
 	}
+
 	f := &frame{execution: c.execution, outer: outer, row: make([]value, m.q.slots)}
 	x := &changer{modification: m, changes: c, t: t, f: f, out: out, touched: map[uint32]bool{}}
 	if c.manyParts {
 		c.changers = append(c.changers, x)
 	}
+
 	return x, x.beginStatement()
 }
 
@@ -189,16 +205,19 @@ func (c *changes) item(x *cte, def *frame) (*cteState, error) {
 	if done := c.items[x]; done != nil {
 		return done, nil
 	}
+
 	out := &returned{width: len(x.q.cols)}
 	state := &cteState{done: true, share: c.memory.Share()}
 	if c.items == nil {
 		c.items = map[*cte]*cteState{}
 	}
+
 	c.items[x] = state
 	changer, err := c.changer(x.change, def, out)
 	if err == nil {
 		err = changer.all()
 	}
+
 	state.rows = out.rows
 	return state, err
 }
@@ -216,12 +235,14 @@ func (c *changes) shared(x *cte, def *frame) (*cteState, error) {
 		}
 		c.items[x] = &cteState{it: rows, share: c.memory.Share()}
 	}
+
 	return c.items[x], nil
 }
 
 // all applies the modification to each row of its query.
 func (c *changer) all() error {
 	defer c.f.release()
+
 	shuffled, _ := c.Shuffled()
 	var in tableIterator = &singleRow{}
 	if c.q.from != nil {
@@ -230,10 +251,12 @@ func (c *changer) all() error {
 			return err
 		}
 	}
+
 	if c.q.where != nil {
 		in = &filterRows{in: in, f: c.f, cond: c.q.where}
 	}
 	defer in.close()
+
 	for {
 		ok, err := in.next()
 		if err != nil {
@@ -253,18 +276,21 @@ func (c *changer) one() error {
 	if c.modification.catalog != nil {
 		return c.updateCatalog()
 	}
+
 	switch c.verb {
 	case verbInsert:
 		return c.insertOne(c.set)
 	case verbMerge:
 		return c.mergeOne()
 	}
+
 	if c.keyTable != "" {
 		return c.deleteKey()
 	}
 	if c.touched[uint32(c.f.row[c.number].Int())] {
 		return nil // A join has returned the same row again.
 	}
+
 	_, err := c.existing(func() (*action, error) { return &action{c.verb, c.modification.set}, nil })
 	return err
 }
@@ -281,12 +307,14 @@ type action struct {
 func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 	number, own := uint32(c.f.row[c.number].Int()), c.f.row
 	defer func() { c.f.row = own }()
+
 	v := c.versionsOf(c.t.rel)
 	row, _ := v.seen.Rows.Get(number)
 	a, old, l, err := c.prepare(row, decide)
 	if a == nil || err != nil {
 		return rowSame, err
 	}
+
 	row, fate, err := v.lock(c, number, l)
 	if fate == rowSelfModified && err == nil && c.changedByNested(number) {
 		err = errTriggered(c.lostAction(a))
@@ -294,6 +322,7 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 	if fate >= rowGone || err != nil {
 		return fate, err
 	}
+
 	if fate == rowUpdated {
 		c.f.row = slices.Clone(own)
 		if err := c.modification.table.show(c.live, c.f.row, row); err != nil {
@@ -306,16 +335,19 @@ func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
 			return fate, err
 		}
 	}
+
 	if a.verb == verbUpdate {
 		return fate, c.updateOne(number, row.Number, a.set, old)
 	}
 	if proceed, err := c.beforeChange(row.Number, engine.TriggerDelete, nil, c.t.f.row); !proceed {
 		return fate, err
 	}
+
 	c.touched[number] = true
 	if err := c.remove(c.t, row.Number); err != nil {
 		return fate, err
 	}
+
 	return fate, c.done(verbDelete, row.Number)
 }
 
@@ -335,6 +367,7 @@ func (c *changer) lostAction(a *action) string {
 	if a.verb == verbDelete {
 		event = engine.TriggerDelete
 	}
+
 	switch {
 	case c.t.triggers.has(beforeRow | event):
 	case c.verb == verbMerge:
@@ -342,6 +375,7 @@ func (c *changer) lostAction(a *action) string {
 	case c.verb == verbDelete:
 		return "deleted"
 	}
+
 	return "updated"
 }
 
@@ -364,6 +398,7 @@ func (c *changer) prepare(row engine.Row, decide func() (*action, error)) (a *ac
 	if err = c.t.rel.decodeFor(c.live, row, c.t.f.row); err != nil || a.verb == verbDelete {
 		return a, nil, deleting, err
 	}
+
 	old = slices.Clone(c.t.f.row)
 	err = c.assign(a.set)
 	return a, old, c.t.rel.updating(old, c.t.f.row), err
@@ -375,11 +410,13 @@ func (c *changer) updateOne(seen, number uint32, set []assignment, old []value) 
 	if proceed, err := c.beforeChange(number, engine.TriggerUpdate, set, old); !proceed {
 		return err
 	}
+
 	c.touched[seen] = true
 	next, err := c.replace(c.t, number, set, old)
 	if err != nil {
 		return err
 	}
+
 	c.touched[next] = true
 	c.setReturned(c.oldRow, old, number)
 	return c.done(verbUpdate, next)
@@ -398,6 +435,7 @@ func (c *changer) assign(set []assignment) error {
 		if a.old != nil && a.column != inCell {
 			c.setCell(a.old.slot, c.t.f.row[a.column])
 		}
+
 		v, err := c.q.targets[a.target].eval(c.f)
 		if err != nil {
 			return err
@@ -406,8 +444,10 @@ func (c *changer) assign(set []assignment) error {
 			c.setCell(a.old.slot, v)
 			continue
 		}
+
 		c.t.f.row[a.column] = v
 	}
+
 	return nil
 }
 
@@ -422,11 +462,13 @@ func (c *changer) insertRow() error {
 	if err := c.t.check(c.t.f); err != nil {
 		return err
 	}
+
 	if c.onConflict != nil {
 		if met, err := c.meets(); met || err != nil {
 			return err
 		}
 	}
+
 	number, err := c.insert(c.t)
 	if err != nil {
 		return err
@@ -434,6 +476,7 @@ func (c *changer) insertRow() error {
 	if c.onConflict != nil {
 		c.touched[number] = true
 	}
+
 	return c.done(verbInsert, number)
 }
 
@@ -448,9 +491,11 @@ func (c *changer) done(v verb, number uint32) error {
 	if err := c.checkViews(number); err != nil {
 		return err
 	}
+
 	c.out.count++
 	if !c.returns {
 		return nil
 	}
+
 	return c.addReturned(v, number)
 }

@@ -32,9 +32,11 @@ func foreignKeys(d *engine.Database, t *engine.Table) (out, in []*foreignKey) {
 			}
 		}
 	}
+
 	each(t, func(c *engine.Constraint, parent *engine.Table) {
 		out = append(out, &foreignKey{Constraint: c, child: t, parent: parent})
 	})
+
 	d.Referencing(t.OID, func(child *engine.Table) bool {
 		each(child, func(c *engine.Constraint, parent *engine.Table) {
 			if parent.OID == t.OID {
@@ -43,6 +45,7 @@ func foreignKeys(d *engine.Database, t *engine.Table) (out, in []*foreignKey) {
 		})
 		return true
 	})
+
 	byOID := func(a, b *foreignKey) int { return cmp.Compare(a.OID, b.OID) }
 	slices.SortFunc(out, byOID)
 	slices.SortFunc(in, byOID)
@@ -108,6 +111,7 @@ func sameColumns(rel *heapRelation, numbers []int16, a, b []value) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -141,13 +145,16 @@ func (c *changes) follow(e event) error {
 			return nil // A later or nested statement has dropped the constraint.
 		}
 	}
+
 	if e.old == nil {
 		return c.present(e)
 	}
+
 	values, null := e.key.values(e.t.rel, e.key.ReferencedColumns, e.old)
 	if null {
 		return nil // No row can reference a key with a NULL.
 	}
+
 	switch e.action() {
 	case 'c', 'n', 'd':
 		return c.act(e, values)
@@ -157,6 +164,7 @@ func (c *changes) follow(e event) error {
 			return err
 		}
 	}
+
 	return c.unreferred(e.key, values)
 }
 
@@ -187,6 +195,7 @@ func (k *foreignKey) side(s Session, referenced bool) *indexKey {
 	if referenced {
 		return k.parentKey
 	}
+
 	return k.childKey
 }
 
@@ -198,21 +207,26 @@ func (k *foreignKey) newSide(s Session, referenced bool) *indexKey {
 	if now, ok := s.Database().TableByOID(t.OID); ok {
 		t = now
 	}
+
 	i := &engine.Index{OID: k.OID, Table: t.OID}
 	for _, n := range numbers {
 		i.Columns = append(i.Columns, engine.IndexColumn{Number: n})
 	}
+
 	key := relationOf(s, t).plainKey(i)
 	key.referenced = referenced
+
 	for i, typ := range key.types {
 		// The referenced column determines the comparison, so citext is case-sensitive if it references text.
 		if pgtypes.IsCitext(typ) && !referenced && k.parent.ColumnAt(k.ReferencedColumns[i]).Type != engine.OID(typ) {
 			key.types[i] = pgtypes.Text
 		}
 	}
+
 	if at := slices.IndexFunc(key.rel.indexes, key.same); at >= 0 {
 		return key.rel.indexes[at] // The table has an index on these columns, so a second one is not needed.
 	}
+
 	return key
 }
 
@@ -230,6 +244,7 @@ func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *in
 			return nil, nil, err
 		}
 	}
+
 	return key, text, nil
 }
 
@@ -242,6 +257,7 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 		if err != nil {
 			return nil, err
 		}
+
 		now, found, err := c.having(index, key)
 		if len(found) == 0 || err != nil {
 			return nil, err
@@ -252,22 +268,26 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 		if rows == engine.ForKeyShare {
 			found = found[:1]
 		}
+
 		list, waited = nil, false
 		for _, number := range found {
 			if err := c.tick(); err != nil {
 				return nil, err
 			}
+
 			row, _ := now.Rows.Get(number)
 			list = append(list, row)
 			if locked[row.ID()] {
 				continue
 			}
+
 			locked[row.ID()], waited = true, true
 			if _, err := index.rel.lock(c, row, rowLock{modes: rows}); err != nil {
 				return nil, err
 			}
 		}
 	}
+
 	return list, nil
 }
 
@@ -280,6 +300,7 @@ func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
 	if _, err := c.LockTable(k.parent.OID, mode); err != nil {
 		return false, err
 	}
+
 	index, key, err := c.keyIn(k, true, values)
 	if err != nil {
 		return false, err
@@ -288,15 +309,18 @@ func (c *changes) referred(k *foreignKey, values []value) (bool, error) {
 		_, found, err := c.having(index, key)
 		return len(found) > 0, err
 	}
+
 	for {
 		seen, err := c.Visible(k.parent.OID)
 		if err != nil {
 			return false, err
 		}
+
 		found, err := c.live.Indexes().find(c.live, index, seen.Rows, key)
 		if len(found) == 0 || err != nil {
 			return false, err
 		}
+
 		v := versions{rel: index.rel, seen: seen}
 		if _, fate, err := v.lock(c, found[0], rowLock{modes: engine.ForKeyShare}); fate == rowSame || err != nil {
 			return err == nil, err
@@ -310,6 +334,7 @@ func (c *changes) present(e event) error {
 	if there, err := e.t.get(e.number); !there || err != nil {
 		return err // The row has since been updated or deleted.
 	}
+
 	values, null := k.values(e.t.rel, k.Columns, e.t.f.row)
 	if null {
 		if k.Match != 'f' || !slices.ContainsFunc(values, func(v value) bool { return !v.IsNull() }) {
@@ -318,10 +343,12 @@ func (c *changes) present(e event) error {
 		return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"", k.child.Name, k.Name).
 			WithDetail("MATCH FULL does not allow mixing of null and nonnull key values."))
 	}
+
 	found, err := c.referred(k, values)
 	if found || err != nil {
 		return err
 	}
+
 	return e.t.of(c.Session, k.violated("insert or update on table \"%s\" violates foreign key constraint \"%s\"", k.child.Name, k.Name).
 		WithDetail("Key%s is not present in table \"%s\".", c.describe(k, false, values), k.parent.Name))
 }
@@ -344,11 +371,13 @@ func (c *changes) describe(k *foreignKey, referenced bool, values []value) strin
 	if !key.readable(c.execution) {
 		return ""
 	}
+
 	var names, texts []string
 	for i, v := range values {
 		names = append(names, key.rel.columns[key.rel.place(key.index.Columns[i].Number)].Name)
 		texts = append(texts, sqlstate.Clip(c.Style().Describe(key.types[i], v)))
 	}
+
 	return " (" + strings.Join(names, ", ") + ")=(" + strings.Join(texts, ", ") + ")"
 }
 
@@ -361,6 +390,7 @@ func (c *changes) act(e event, values []value) error {
 	if err := c.actOnRows(e, child, values); err != nil || e.action() != 'd' {
 		return err
 	}
+
 	return c.unreferred(e.key, values) // The default can be the key that was removed.
 }
 
@@ -371,28 +401,34 @@ func (c *changes) actOnRows(e event, child *engine.Table, values []value) error 
 		return err
 	}
 	defer leave()
+
 	kind, modes := engine.TriggerUpdate, engine.ForNoKeyUpdate|engine.Writing
 	if e.number == 0 && e.key.OnDelete == 'c' {
 		kind, modes = engine.TriggerDelete, deleting.modes
 	}
+
 	var t *changedTable
 	var set []assignment
 	open := func() error {
 		if t, err = c.table(child, nil); err != nil {
 			return err
 		}
+
 		if kind == engine.TriggerUpdate {
 			for _, n := range e.assigned() {
 				set = append(set, assignment{column: t.rel.place(n)})
 			}
 		}
+
 		return c.beforeStatement(t, kind, set)
 	}
+
 	if len(child.Triggers) > 0 { // Statement-level triggers fire even if no row refers to the key.
 		if err := open(); err != nil {
 			return err
 		}
 	}
+
 	children, err := c.referring(e.key, values, engine.RowExclusive, modes)
 	if err != nil || (t == nil && len(children) == 0) {
 		return err
@@ -400,16 +436,19 @@ func (c *changes) actOnRows(e event, child *engine.Table, values []value) error 
 	if err := c.mustSee(child.OID, children...); err != nil {
 		return err
 	}
+
 	if t == nil {
 		if err := open(); err != nil {
 			return err
 		}
 	}
+
 	for _, row := range children {
 		if err := c.actOnRow(e, t, row.Number, kind, set); err != nil {
 			return err
 		}
 	}
+
 	return c.afterStatement(t, kind, set)
 }
 
@@ -422,21 +461,25 @@ func (c *changes) actOnRow(e event, t *changedTable, number uint32, kind engine.
 	if !there {
 		return errTriggered("updated")
 	}
+
 	if kind == engine.TriggerDelete {
 		if proceed, err := c.beforeRow(t, kind, nil, t.f.row); !proceed {
 			return err
 		}
 		return c.remove(t, number)
 	}
+
 	old := slices.Clone(t.f.row)
 	for i, a := range set {
 		if t.f.row[a.column], err = c.actionValue(e, t.rel, i, a.column); err != nil {
 			return err
 		}
 	}
+
 	if proceed, err := c.beforeRow(t, kind, set, old); !proceed {
 		return err
 	}
+
 	_, err = c.replace(t, number, set, old)
 	return err
 }
@@ -447,11 +490,13 @@ func (c *changes) actionValue(e event, rel *heapRelation, i, column int) (v valu
 	from := spi.Type{OID: own.Type, Typmod: own.Typmod}
 	to := from
 	to.Domain = pgtypes.OID(rel.t.ColumnAt(own.Attnum).Domain)
+
 	switch e.action() {
 	case 'd':
 		return defaultValue(c.execution, rel, column)
 	case 'c':
 		v, from.Domain = (*e.next)[i], pgtypes.OID(e.key.parent.ColumnAt(e.key.ReferencedColumns[i]).Domain)
 	}
+
 	return c.types().Cast(v, from, to)
 }

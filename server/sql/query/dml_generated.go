@@ -26,6 +26,7 @@ func (g *guard) generate(a *analyzer) error {
 		if !c.Generated {
 			continue
 		}
+
 		e, err := a.ofRow(g.rel, storedText(c.Default))
 		if err == nil {
 			e, err = (&scope{level: &level{}, a: a}).assign(g.rel, i, e)
@@ -33,8 +34,10 @@ func (g *guard) generate(a *analyzer) error {
 		if err != nil {
 			return err
 		}
+
 		g.generated = append(g.generated, generatedColumn{i, e})
 	}
+
 	return nil
 }
 
@@ -45,6 +48,7 @@ func (g *guard) compute(f *frame, needed func(column int) bool) error {
 		if !needed(c.column) && !g.rel.t.ColumnAt(g.rel.columns[c.column].Attnum).Virtual {
 			continue
 		}
+
 		v, err := c.e.eval(f)
 		if err != nil {
 			if !f.omits(g.generatedPart(c.column), c.e, err) {
@@ -52,8 +56,10 @@ func (g *guard) compute(f *frame, needed func(column int) bool) error {
 			}
 			v = value{}
 		}
+
 		f.row[c.column] = v
 	}
+
 	return nil
 }
 
@@ -100,10 +106,12 @@ func aboutGenerated(err *sqlstate.Error, c *engine.Column, insert bool) error {
 	if c.Generated {
 		return err.WithDetail("Column \"%s\" is a generated column.", c.Name)
 	}
+
 	err = err.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name)
 	if insert {
 		err = err.WithHint("Use OVERRIDING SYSTEM VALUE to override.")
 	}
+
 	return err
 }
 
@@ -114,6 +122,7 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	rel := newHeapRelation(s.Database(), t)
 	l := rowLevel(rel)
 	l.names[0].system, _ = (&scope{level: l}).systemColumns(rel)
+
 	e, err := (&scope{level: l, a: a, kind: kindGenerated}).expr(x)
 	if err != nil {
 		return "", nil, err
@@ -121,6 +130,7 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if len(l.aggs) > 0 {
 		return "", nil, sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in column generation expressions")
 	}
+
 	typ := pgtypes.OID(column.Type)
 	fits, err := a.coerceTo(e, typ, column.Typmod, coerceAssignment, 0)
 	if err != nil {
@@ -136,12 +146,14 @@ func Generation(s Session, x parser.Expr, written string, t *engine.Table, colum
 	if err := a.checkImmutable(fits, errNotImmutable); err != nil {
 		return "", nil, err
 	}
+
 	if err := a.checkFormat(); err != nil {
 		return "", nil, err
 	}
 	if text, ok := deparseStored(fits, s); ok && !a.needsCollate() && !usesSQLSyntax(reflect.ValueOf(x)) {
 		return text, from, nil
 	}
+
 	return a.markFunctions(strings.TrimSpace(written), t), from, nil
 }
 
@@ -170,8 +182,10 @@ func generationColumns(e expr, t *engine.Table) (from []int16, err error) {
 		case *sublinkExpr:
 			err = sqlstate.New(sqlstate.FeatureNotSupported, "cannot use subquery in column generation expression").At(int(n.at))
 		}
+
 		return err != nil
 	})
+
 	return from, err
 }
 
@@ -189,6 +203,7 @@ func renamedAsWritten(s Session, text string, e expr, number int16, name string)
 		}
 		return false
 	})
+
 	return replaceStoredNames(s, text, names)
 }
 
@@ -204,8 +219,10 @@ func replaceStoredNames(s Session, text string, names map[parser.Pos]string) str
 		if reference.FindString(name) == name {
 			names[parser.Pos(at)] = mark
 		}
+
 		rest, at = after, at+utf8.RuneCountInString(name)
 		return ""
 	})
+
 	return replaceNames(storedSQL(s, text), names)
 }

@@ -50,6 +50,7 @@ func (t *changedTable) checkIndexRows(old []value) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -73,6 +74,7 @@ func (k *indexKey) checkRow(f *frame) error {
 		at := k.rel.place(n)
 		values, types = append(values, f.row[at]), append(types, k.rel.columns[at].Type)
 	}
+
 	if indexRowSize(values, types, func(text string) int { return len(text) }) <= maxBtreeRow {
 		return nil
 	}
@@ -107,6 +109,7 @@ func CheckIndexRows(s Session, t *engine.Table, index *engine.Index) error {
 	if err != nil {
 		return err
 	}
+
 	return k.eachRow(s, now.Rows, func(f *frame, _ engine.Row) error { return k.checkRow(f) })
 }
 
@@ -132,6 +135,7 @@ func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) 
 			size += int(t.Len)
 		}
 	}
+
 	return alignUp(size, 8)
 }
 
@@ -178,5 +182,6 @@ func repetitions(text string) (literals, runs int) {
 			literals++
 		}
 	}
+
 	return literals, runs
 }

@@ -16,37 +16,44 @@ func (s *scope) insert(m *modification, stmt *parser.InsertStmt) error {
 	if err != nil {
 		return err
 	}
+
 	hidden := &namespaceItem{name: stmt.Relation.Name, relName: stmt.Relation.Name}
 	if stmt.Relation.Alias != nil {
 		hidden.name = stmt.Relation.Alias.Name
 	}
+
 	s.rels = append(s.rels, hidden) // Used for the error hint if VALUES refers to the table.
 	if m.set, err = s.insertAssignments(m, rel, stmt); err != nil {
 		return err
 	}
+
 	if stmt.Defaults {
 		if err := s.loaderDefaults(m, rel); err != nil {
 			return err
 		}
 	}
+
 	// RETURNING and ON CONFLICT see the table, and nothing else of the statement.
 	s.names = nil
 	item := s.row(m, rel, &stmt.Relation)
 	if err := s.asTarget(&stmt.Relation, item); err != nil {
 		return err
 	}
+
 	s.rels[len(s.rels)-1] = item
 	if stmt.OnConflict != nil {
 		if err := s.conflictClause(m, rel, item, stmt); err != nil {
 			return err
 		}
 	}
+
 	s.names = []*namespaceItem{item}
 	if stmt.Where != nil {
 		if m.q.where, err = s.condition(stmt.Where, kindWhere, "WHERE"); err != nil {
 			return err
 		}
 	}
+
 	return s.returning(m, stmt.Returning)
 }
 
@@ -56,10 +63,12 @@ func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *pars
 	if err != nil {
 		return nil, err
 	}
+
 	given, err := s.insertSource(m, rel, columns, stmt)
 	if err != nil {
 		return nil, err
 	}
+
 	set, m.q.targets = make([]assignment, 0, len(rel.columns)), slices.Grow(m.q.targets, len(rel.columns)+1)
 	for i := range rel.columns {
 		e := given[i]
@@ -71,6 +80,7 @@ func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *pars
 		set = append(set, assignment{column: i, target: len(m.q.targets)})
 		m.q.targets = append(m.q.targets, e)
 	}
+
 	return set, nil
 }
 
@@ -80,20 +90,24 @@ func (s *scope) row(m *modification, rel *heapRelation, n *parser.RangeVar) *nam
 	if n.Alias != nil {
 		item.name, item.schema = n.Alias.Name, 0
 	}
+
 	base := s.newSlots(len(rel.columns))
 	item.columns = make([]relColumn, 0, len(rel.columns))
 	for i, c := range rel.columns {
 		item.columns = append(item.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(rel, c.Attnum), slot: base + i,
 			tableOID: uint32(rel.t.OID), attnum: c.Attnum})
 	}
+
 	src := &relationSource{rel: rel, slot: base, width: len(rel.columns), name: n.Name, alias: item.name}
 	item.system, src.system = s.systemColumns(rel)
+
 	if m.table == nil {
 		m.table = src
 		if s.through == nil {
 			s.a.reads = append(s.a.reads, readRelation{relation: rel.t.OID, source: src, changed: true})
 		}
 	}
+
 	return item
 }
 
@@ -112,24 +126,29 @@ func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (colum
 	if stmt.Columns == nil && s.through != nil {
 		return make([]insertColumn, len(s.through.stack[0].columns)), nil // see viewTarget.fill
 	}
+
 	if stmt.Columns == nil {
 		for i, c := range rel.columns {
 			columns, access.columns = append(columns, insertColumn{at: i}), append(access.columns, c.Attnum)
 		}
 		return columns, nil
 	}
+
 	for i := range stmt.Columns {
 		t := &stmt.Columns[i]
 		at, err := s.assigned(rel, t, false)
 		if err != nil {
 			return nil, err
 		}
+
 		c := insertColumn{at, t}
 		if slices.ContainsFunc(columns, func(o insertColumn) bool { return o.at == at && !(o.isPart() && c.isPart()) }) {
 			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", t.Name).At(int(t.Pos))
 		}
+
 		columns, access.columns = append(columns, c), append(access.columns, rel.columns[at].Attnum)
 	}
+
 	return columns, nil
 }
 
@@ -139,6 +158,7 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 	if stmt.Source == nil {
 		return make([]expr, len(rel.columns)), nil
 	}
+
 	check := func(n int, at parser.Pos) error {
 		if n <= len(columns) && stmt.Columns == nil && s.through != nil {
 			return s.through.fill(columns[:n])
@@ -149,8 +169,10 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 		if n > len(columns) {
 			return sqlstate.New(sqlstate.SyntaxError, "INSERT has more expressions than target columns").At(int(at))
 		}
+
 		return sqlstate.New(sqlstate.SyntaxError, "INSERT has more target columns than expressions").At(int(stmt.Columns[n].Pos))
 	}
+
 	src := stmt.Source
 	var values []expr
 	if src.Values != nil && src.OrderBy == nil && src.Limit == nil && src.Offset == nil && src.With == nil {
@@ -162,6 +184,7 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 		if err != nil {
 			return nil, err
 		}
+
 		values = rows[0]
 		if len(rows) > 1 { // A single row needs no valuesSource.
 			slot := s.newSlots(len(values))
@@ -171,8 +194,10 @@ func (s *scope) insertSource(m *modification, rel *heapRelation, columns []inser
 				values[i] = &columnExpr{info: info{t: e.typ(), mod: e.typmod()}, slot: slot + i, name: rel.columns[columns[i].at].Name}
 			}
 		}
+
 		return s.given(rel, columns, values, stmt.Overriding)
 	}
+
 	return s.insertSelected(m, rel, columns, src, check, stmt.Overriding)
 }
 
@@ -183,14 +208,17 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 	if err != nil {
 		return nil, err
 	}
+
 	values := make([]expr, len(q.cols))
 	slot := s.newSlots(len(values))
 	m.q.from = &subquerySource{q: q, slot: slot, alias: "*SELECT*"}
+
 	for i := range values {
 		at := src.Pos
 		if len(src.Targets) == len(values) { // The target list contains no *.
 			at = src.Targets[i].Expr.Location()
 		}
+
 		c := &columnExpr{info: info{t: q.cols[i].Type, mod: q.cols[i].Typmod, at: at, dom: q.cols[i].Domain}, slot: slot + i, name: q.cols[i].Name}
 		if values[i], err = s.assignPart(rel, columns[i].at, columns[i].name, c); err != nil {
 			return nil, err
@@ -199,6 +227,7 @@ func (s *scope) insertSelected(m *modification, rel *heapRelation, columns []ins
 			return nil, err
 		}
 	}
+
 	return s.given(rel, columns, values, overriding)
 }
 
@@ -216,8 +245,10 @@ func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, 
 				return nil, err
 			}
 		}
+
 		given[c.at] = e
 	}
+
 	for i, c := range rel.columns {
 		if overriding == "user" && rel.t.Columns[c.Attnum-1].Identity != 0 {
 			given[i] = nil // identity columns get their own values
@@ -226,6 +257,7 @@ func (s *scope) given(rel *heapRelation, columns []insertColumn, values []expr, 
 			return nil, err
 		}
 	}
+
 	return given, nil
 }
 
@@ -239,6 +271,7 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 		if err := check(len(list), list[min(len(columns), len(list)-1)].Location()); err != nil {
 			return nil, err
 		}
+
 		row, added := make([]expr, len(list)), len(list) // added counts the nodes that in.expr does not charge for.
 		for i, x := range list {
 			column := columns[i].at
@@ -246,16 +279,20 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 				if columns[i].isPart() {
 					return nil, errPartDefault(columns[i].name)
 				}
+
 				if overriding == "user" && rel.t.Columns[rel.columns[column].Attnum-1].Identity != 0 {
 					row[i] = &constExpr{info: typed(rel.columns[column].Type, 0)} // See scope.given.
 				} else if row[i], err = s.insertDefault(rel, column); err != nil {
 					return nil, err
 				}
+
 				continue
 			}
+
 			if err := rejectValue(rel, column, overriding); err != nil {
 				return nil, err
 			}
+
 			e, err := in.expr(x)
 			if err != nil {
 				return nil, err
@@ -267,11 +304,14 @@ func (s *scope) insertValues(rel *heapRelation, columns []insertColumn, src *par
 				added--
 			}
 		}
+
 		if err := s.a.grow(nodeSize * added); err != nil {
 			return nil, err
 		}
+
 		rows = append(rows, row)
 	}
+
 	return rows, nil
 }
 
@@ -285,17 +325,21 @@ func (s *scope) insertQuery(rel *heapRelation, columns []insertColumn, src *pars
 	if err := check(len(q.cols), src.Pos); err != nil {
 		return nil, err
 	}
+
 	for i := range q.cols {
 		if q.cols[i].Type != pgtypes.Unknown {
 			continue
 		}
+
 		e, err := s.assignPart(rel, columns[i].at, columns[i].name, q.targets[i])
 		if err != nil {
 			return nil, err
 		}
+
 		q.targets[i] = e
 		q.cols[i].Type, q.cols[i].Typmod, q.cols[i].Domain = e.typ(), e.typmod(), s.a.domainOf(e)
 	}
+
 	return q, nil
 }
 
@@ -313,10 +357,12 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 	c := stmt.OnConflict
 	on := &onConflict{update: c.Update, where: -1}
 	m.onConflict = on
+
 	if c.Update && c.Constraint == "" && c.Elements == nil {
 		return sqlstate.New(sqlstate.SyntaxError, "ON CONFLICT DO UPDATE requires inference specification or constraint name").
 			WithHint("For example, ON CONFLICT (column_name).").At(int(c.Pos))
 	}
+
 	var excluded *namespaceItem
 	if c.Update {
 		excluded = s.row(m, rel, &parser.RangeVar{Name: "excluded"})
@@ -327,17 +373,21 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 		excluded.system = nil
 		s.rels = append(s.rels, excluded)
 	}
+
 	s.names = []*namespaceItem{item}
 	var err error
 	if on.keys, err = s.arbiters(m, rel, c); err != nil || !c.Update {
 		return err
 	}
+
 	s.viewPrivileges()
 	s.a.changes = append(s.a.changes, rowAccess{table: rel.t.OID, privilege: verbUpdate.privilege(), columns: []int16{}})
 	s.names = []*namespaceItem{item, excluded}
+
 	if on.set, err = s.setClauses(m, rel, c.Set); err != nil {
 		return err
 	}
+
 	if c.Condition != nil {
 		e, err := s.condition(c.Condition, kindWhere, "WHERE")
 		if err != nil {
@@ -346,6 +396,7 @@ func (s *scope) conflictClause(m *modification, rel *heapRelation, item *namespa
 		on.where = len(m.q.targets)
 		m.q.targets = append(m.q.targets, e)
 	}
+
 	return nil
 }
 
@@ -356,24 +407,30 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 		if s.through != nil {
 			named = s.through.stack[0].t
 		}
+
 		constraint := s.a.namedConstraint(named, c.Constraint)
 		if constraint == nil {
 			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, named.Name)
 		}
+
 		for _, k := range m.guard.keys {
 			if k.index.OID == constraint.Index && constraint.Kind != engine.ConstraintForeign {
 				return []*indexKey{k}, nil
 			}
 		}
+
 		return nil, sqlstate.New(sqlstate.WrongObjectType, "constraint in ON CONFLICT clause has no associated index")
 	}
+
 	if c.Elements == nil {
 		return nil, nil
 	}
+
 	want, err := s.inference(m, rel, c)
 	if err != nil {
 		return nil, err
 	}
+
 	s.useIndexNames()
 	var found []*indexKey
 	for _, k := range m.guard.keys {
@@ -385,9 +442,11 @@ func (s *scope) arbiters(m *modification, rel *heapRelation, c *parser.OnConflic
 			found = append(found, k)
 		}
 	}
+
 	if found == nil && !s.a.definingBody() {
 		return nil, sqlstate.New(sqlstate.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 	}
+
 	return found, nil
 }
 
@@ -405,16 +464,19 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 		if e.Column != "" {
 			x = &parser.ColumnRef{Fields: []string{e.Column}, Pos: c.ElementsPos}
 		}
+
 		got, err := s.inClause(kindIndex).expr(x)
 		if err != nil {
 			return want, err
 		}
+
 		if column, ok := got.(*columnExpr); ok && column.slot < m.table.slot+m.table.width {
 			want.columns = append(want.columns, rel.columns[column.slot-m.table.slot].Attnum)
 		} else {
 			want.exprs = append(want.exprs, got)
 		}
 	}
+
 	if c.Where != nil {
 		where, err := s.condition(c.Where, kindIndexWhere, "WHERE")
 		if err != nil {
@@ -422,6 +484,7 @@ func (s *scope) inference(m *modification, rel *heapRelation, c *parser.OnConfli
 		}
 		want.where = conjuncts(where)
 	}
+
 	return want, cmp.Or(s.computeColumns(&query{targets: want.exprs}), s.computeColumns(&query{targets: want.where}))
 }
 
@@ -435,28 +498,34 @@ func (s *scope) infers(k *indexKey, want inference) (bool, error) {
 			columns = append(columns, column.Number)
 			continue
 		}
+
 		e, err := s.stored(column.Expression)
 		if err != nil {
 			return false, err
 		}
+
 		exprs = append(exprs, e)
 	}
+
 	for _, n := range want.columns {
 		if !slices.Contains(columns, n) {
 			return false, nil
 		}
 	}
+
 	for _, n := range columns {
 		if !slices.Contains(want.columns, n) {
 			return false, nil
 		}
 	}
+
 	if !s.covers(exprs, want.exprs) || !s.covers(want.exprs, exprs) {
 		return false, nil
 	}
 	if k.index.Predicate == "" {
 		return true, nil
 	}
+
 	predicate, err := s.stored(k.index.Predicate)
 	return err == nil && s.covers(want.where, conjuncts(predicate)), err
 }
@@ -467,10 +536,12 @@ func (s *scope) stored(text string) (e expr, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = s.a.asCatalog(func() error {
 		e, err = s.inClause(kindIndex).expr(x)
 		return err
 	})
+
 	return e, err
 }
 
@@ -485,5 +556,6 @@ func (s *scope) covers(list, some []expr) bool {
 			return false
 		}
 	}
+
 	return true
 }

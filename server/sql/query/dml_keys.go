@@ -45,15 +45,18 @@ func (c *changer) insertKey() error {
 	if err := c.keyTable.Insert(c.live, c.t.f.row); err != nil {
 		return err
 	}
+
 	if !c.warnedOfKey {
 		if warning := c.keyTable.InvisibleWarning(c.live, c.t.f.row); warning != nil {
 			c.live.Notice(warning)
 			c.warnedOfKey = true
 		}
 	}
+
 	if err := c.tick(); err != nil {
 		return err
 	}
+
 	return c.done(verbInsert, 0)
 }
 
@@ -70,6 +73,7 @@ const deletedKeySize = 80
 func (c *changer) deleteKey() error {
 	row := c.t.f.row
 	copy(row, c.f.row[c.modification.table.slot:])
+
 	if c.q.from != source(c.modification.table) { // A join can return the same key again.
 		id := deletedKey{sequence: row[keyext.SequenceColumn].OID(), key: strings.Clone(row[keyext.KeyColumn].Text())}
 		if c.keyTable == keyext.Requests {
@@ -84,10 +88,13 @@ func (c *changer) deleteKey() error {
 		if c.deletedKeys == nil {
 			c.deletedKeys = map[deletedKey]bool{}
 		}
+
 		c.deletedKeys[id] = true
 	}
+
 	if err := c.keyTable.Delete(c.live, row); err != nil {
 		return err
 	}
+
 	return c.done(verbDelete, 0)
 }

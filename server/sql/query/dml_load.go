@@ -22,11 +22,13 @@ func (p *Plan) Load(s Session, columns []string) (*Loader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := r.changes.changer(p.change, nil, out)
 	if err != nil {
 		out.Close()
 		return nil, err
 	}
+
 	c.args = make([]value, len(columns))
 	l := &Loader{c: c, p: p, loaded: make([]assignment, len(columns))}
 	for _, a := range p.change.set {
@@ -36,6 +38,7 @@ func (p *Plan) Load(s Session, columns []string) (*Loader, error) {
 			l.omitted = append(l.omitted, a)
 		}
 	}
+
 	return l, nil
 }
 
@@ -49,13 +52,16 @@ func (s *scope) loaderDefaults(m *modification, rel *heapRelation) error {
 		if c.Identity == 0 && c.Default == nil && (!ok || domainDefault(db, domain) == "NULL") {
 			continue
 		}
+
 		e, err := s.insertDefault(rel, i)
 		if err != nil {
 			return err
 		}
+
 		m.defaults[i] = len(m.q.targets)
 		m.q.targets = append(m.q.targets, e)
 	}
+
 	return nil
 }
 
@@ -91,6 +97,7 @@ func (l *Loader) InsertRow() error {
 			return err
 		}
 	}
+
 	return l.c.insertRow()
 }
 

@@ -22,28 +22,34 @@ func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 	if err := s.checkMerge(stmt); err != nil {
 		return err
 	}
+
 	rel, err := s.changed(m, verbMerge, &stmt.Relation, nil, "")
 	if err != nil {
 		return err
 	}
+
 	s.a.changes = s.a.changes[:len(s.a.changes)-1] // each action needs its own privilege
 	table := s.names[0]
 	s.names = nil
+
 	from, err := s.from([]parser.TableRef{stmt.Source})
 	if err != nil {
 		return err
 	}
+
 	source := slices.Clip(s.names)
 	if slices.ContainsFunc(source, func(r *namespaceItem) bool { return r.relVisible && r.name == table.name }) {
 		return sqlstate.Errorf(sqlstate.DuplicateAlias, "name \"%s\" specified more than once", table.name).
 			WithDetail("The name is used both as MERGE target table and data source.")
 	}
+
 	both := append(source, table)
 	s.names = both
 	join := &joinSource{left: from, right: m.table, kind: parser.JoinInner}
 	if join.on, err = s.condition(stmt.On, kindJoinOn, "JOIN/ON"); err != nil {
 		return err
 	}
+
 	visible := map[parser.MergeMatch][]*namespaceItem{parser.Matched: both, parser.NotMatchedByTarget: source, parser.NotMatchedBySource: {table}}
 	for i := range stmt.When {
 		s.names = visible[stmt.When[i].Match]
@@ -51,14 +57,17 @@ func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 			return err
 		}
 	}
+
 	s.keepUnmatched(m, join)
 	if m.sourceMarker != nil {
 		mayMiss(source)
 	}
+
 	m.q.from, s.names = join, both
 	if stmt.Returning != nil {
 		m.actionColumn = &relColumn{name: "merge_action", typ: pgtypes.Text, typmod: -1, slot: s.newSlots(1)}
 	}
+
 	return s.returning(m, stmt.Returning)
 }
 
@@ -73,10 +82,12 @@ func (s *scope) keepUnmatched(m *modification, join *joinSource) {
 	if !has(parser.NotMatchedBySource) {
 		return
 	}
+
 	join.kind = parser.JoinRight
 	if has(parser.NotMatchedByTarget) {
 		join.kind = parser.JoinFull
 	}
+
 	// All columns of a source row can be NULL, so an extra column shows whether there is a source row.
 	m.sourceMarker = &relColumn{typ: pgtypes.Bool, typmod: -1, slot: s.newSlots(1)}
 	marker := &valuesSource{rows: [][]expr{{&constExpr{info: typed(pgtypes.Bool, 0), v: pgtypes.NewBool(true)}}}, slot: m.sourceMarker.slot}
@@ -88,6 +99,7 @@ func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 	if stmt.With != nil && stmt.With.Recursive {
 		return sqlstate.New(sqlstate.SyntaxError, "WITH RECURSIVE is not supported for MERGE statement")
 	}
+
 	ended := map[parser.MergeMatch]bool{}
 	for _, w := range stmt.When {
 		if ended[w.Match] {
@@ -95,6 +107,7 @@ func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 		}
 		ended[w.Match] = w.Condition == nil
 	}
+
 	found, view, err := s.lookupRelation(&stmt.Relation)
 	heap, _ := found.(*heapRelation)
 	kind := "views"
@@ -103,6 +116,7 @@ func (s *scope) checkMerge(stmt *parser.MergeStmt) error {
 	} else if view == nil && (heap == nil || heap.t.View == nil) {
 		return err
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", stmt.Relation.Name).
 		WithDetail("This operation is not supported for %s.", kind)
 }
@@ -117,9 +131,11 @@ func (s *scope) mergeWhen(m *modification, rel *heapRelation, c *parser.MergeWhe
 		if column := systemColumnIn(e); column != nil {
 			return sqlstate.Errorf(sqlstate.InvalidColumnReference, "cannot use system column \"%s\" in MERGE WHEN condition", column.name).At(int(column.at))
 		}
+
 		w.condition = len(m.q.targets)
 		m.q.targets = append(m.q.targets, e)
 	}
+
 	begin := func(v verb) {
 		w.action = &action{verb: v}
 		s.a.changes = append(s.a.changes, rowAccess{table: rel.t.OID, privilege: v.privilege()})
@@ -136,6 +152,7 @@ func (s *scope) mergeWhen(m *modification, rel *heapRelation, c *parser.MergeWhe
 	default:
 		s.a.changes = append(s.a.changes, rowAccess{table: rel.t.OID, privilege: acl.Select, anyColumn: true})
 	}
+
 	m.when = append(m.when, w)
 	return err
 }
@@ -148,6 +165,7 @@ func systemColumnIn(e expr) (found *columnExpr) {
 		}
 		return found != nil
 	})
+
 	return found
 }
 
@@ -158,6 +176,7 @@ func (c *changer) mergeOne() error {
 		c.f.row = slices.Clone(joined)
 		defer func() { c.f.row = joined }()
 	}
+
 	if !c.f.row[c.number].IsNull() {
 		c.unmatched = false
 		fate, err := c.existing(func() (*action, error) { return c.mergeAction(c.targetMatch()) })
@@ -169,10 +188,12 @@ func (c *changer) mergeOne() error {
 			return err
 		}
 	}
+
 	a, err := c.mergeAction(parser.NotMatchedByTarget)
 	if a == nil || err != nil {
 		return err
 	}
+
 	return c.insertOne(a.set)
 }
 
@@ -190,6 +211,7 @@ func (c *changer) rematch() error {
 	if c.targetMatch() == parser.NotMatchedBySource {
 		return nil
 	}
+
 	updated := slices.Clone(c.f.row)
 	still, err := c.q.recheck(c.f)
 	c.unmatched = !still || c.f.row[c.number].IsNull() || c.targetMatch() != parser.Matched
@@ -197,6 +219,7 @@ func (c *changer) rematch() error {
 		c.f.row = updated
 		c.f.row[c.sourceMarker.slot] = value{}
 	}
+
 	return err
 }
 
@@ -213,5 +236,6 @@ func (c *changer) mergeAction(match parser.MergeMatch) (*action, error) {
 			return w.action, err
 		}
 	}
+
 	return nil, nil
 }

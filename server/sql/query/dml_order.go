@@ -22,17 +22,21 @@ func (m *modification) inColumnOrder(set []assignment) []assignment {
 		if sub, ok := m.q.targets[a.target].(*sublinkExpr); !ok || sub.correlated {
 			continue
 		}
+
 		first := maxTargets
 		for _, reader := range set {
 			if reader.column != inCell && anyExpr(m.q.targets[reader.target], func(e expr) bool { return e == expr(a.old) }) {
 				first = min(first, reader.column)
 			}
 		}
+
 		ranks[a.target] = 2 * first
 	}
+
 	slices.SortFunc(set, func(a, b assignment) int {
 		return cmp.Or(cmp.Compare(ranks[a.target], ranks[b.target]), cmp.Compare(a.target, b.target))
 	})
+
 	return set
 }
 
@@ -45,10 +49,12 @@ func selectOfValues(columns []insertColumn, src *parser.SelectStmt) (named []ins
 			order = append(order, i)
 		}
 	}
+
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(columns[a].at, columns[b].at) })
 	sel = &parser.SelectStmt{Pos: src.Pos}
 	for _, i := range order {
 		named, sel.Targets = append(named, columns[i]), append(sel.Targets, parser.ResTarget{Expr: src.Values[0][i]})
 	}
+
 	return named, sel
 }

@@ -46,10 +46,12 @@ func (f *frame) omits(p Part, e expr, err error) bool {
 	if load == nil {
 		return false
 	}
+
 	locale := NoLocaleEffect
 	if p.Kind != PartTriggerCondition {
 		locale = f.localeEffect(e)
 	}
+
 	return (locale != NoLocaleEffect || anyExpr(e, isUserCall)) && load.Omit(p, err, locale)
 }
 
@@ -70,6 +72,7 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 		if e == nil {
 			continue
 		}
+
 		anyExpr(e, func(e expr) bool {
 			if c, ok := e.(*columnExpr); ok {
 				read = append(read, c)
@@ -77,6 +80,7 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 			return false
 		})
 	}
+
 	other, matches := make([]value, len(f.row)), 0
 	differs := func(c *columnExpr) bool {
 		a, b := f.row[c.slot], other[c.slot]
@@ -86,6 +90,7 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 		if f.tick() != nil || k.rel.decodeFor(f.Session, row, other) != nil {
 			return false
 		}
+
 		if !slices.ContainsFunc(read, differs) {
 			matches++
 			if matches == 2 {
@@ -93,6 +98,7 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 			}
 		}
 	}
+
 	return false
 }
 
@@ -106,9 +112,11 @@ func (t *changedTable) keyOf(k *indexKey) (rowKey, error) {
 	if !k.index.Unique || load.Omitted(part) {
 		return rowKey{indexKey: k}, nil
 	}
+
 	key, err := t.computeKey(k)
 	if err != nil && load.Omit(part, err, NoLocaleEffect) {
 		return rowKey{indexKey: k}, nil
 	}
+
 	return key, err
 }

@@ -28,15 +28,18 @@ func (s *scope) returning(m *modification, c *parser.ReturningClause) error {
 	if err := s.viewConditions(m); err != nil {
 		return err
 	}
+
 	m.from = len(m.q.targets)
 	if c == nil {
 		return nil
 	}
+
 	m.returns = true
 	s.inReturning = &returningScope{s: s, m: m}
 	if err := s.inReturning.setNames(c.Aliases); err != nil {
 		return err
 	}
+
 	targets, err := s.inClause(kindReturning).targetList(c.Targets)
 	if err != nil {
 		return err
@@ -47,11 +50,13 @@ func (s *scope) returning(m *modification, c *parser.ReturningClause) error {
 	if len(s.aggs) > 0 {
 		return sqlstate.New(sqlstate.GroupingError, "aggregate functions are not allowed in RETURNING")
 	}
+
 	targets.finish(s.a, m.q)
 	m.q.noteNullExtended(m.q.targets[m.from:])
 	if m.q.cols == nil {
 		m.q.cols = []Column{}
 	}
+
 	return nil
 }
 
@@ -69,14 +74,17 @@ func (r *returningScope) setNames(aliases []parser.ReturningAlias) error {
 			slices.ContainsFunc(r.s.names, func(n *namespaceItem) bool { return n.relVisible && n.name == a.Name }) {
 			return sqlstate.Errorf(sqlstate.DuplicateAlias, `table name "%s" specified more than once`, a.Name).At(int(a.Pos))
 		}
+
 		*name = a.Name
 	}
+
 	if r.oldName == "" && r.newName != "old" {
 		r.oldName = "old"
 	}
 	if r.newName == "" && r.oldName != "new" {
 		r.newName = "new"
 	}
+
 	return nil
 }
 
@@ -89,23 +97,28 @@ func (r *returningScope) relation(name string) (*namespaceItem, error) {
 	} else if name != r.oldName {
 		return nil, nil
 	}
+
 	if *row != nil {
 		return (*row).item, nil
 	}
+
 	s, rel := r.s, r.m.guard.rel
 	item := s.row(r.m, rel, &parser.RangeVar{Name: name})
 	*row = &returnedRow{item: item, slot: item.system[0].slot - len(item.columns), system: item.system[0].slot}
 	exists := presence((*row).system + 1) // The first system column, tableoid, is never NULL in a row that exists.
 	item.nullable, item.there = true, &exists
+
 	if s.through == nil {
 		use := &columnUse{}
 		use.watch(item)
 		s.a.reads = append(s.a.reads, readRelation{relation: rel.t.OID, use: use, when: use})
 		return item, nil
 	}
+
 	if err := s.asView(item); err != nil {
 		return nil, err
 	}
+
 	s.through.read.watch(item)
 	for slot, c := range s.through.computed {
 		if slot > (*row).system {
@@ -113,6 +126,7 @@ func (r *returningScope) relation(name string) (*namespaceItem, error) {
 			s.through.computed[slot] = c
 		}
 	}
+
 	return item, nil
 }
 
@@ -126,6 +140,7 @@ func (s *scope) mergeActionCall(c *parser.FuncCall) (expr, error) {
 		}
 		depth++
 	}
+
 	return nil, sqlstate.New(sqlstate.SyntaxError, "MERGE_ACTION() can only be used in the RETURNING list of a MERGE command").At(int(c.Pos))
 }
 
@@ -162,6 +177,7 @@ func (c *changer) addReturned(v verb, number uint32) error {
 		c.setReturned(c.oldRow, c.t.f.row, number)
 		c.setReturned(c.newRow, nil, 0)
 	}
+
 	if c.met { // Applications use RETURNING xmax = 0 to distinguish inserted rows from updated rows.
 		system := c.f.row[c.modification.table.system:]
 		system[2] = system[4]
@@ -169,9 +185,11 @@ func (c *changer) addReturned(v verb, number uint32) error {
 			c.f.row[c.newRow.system+2] = system[2]
 		}
 	}
+
 	if c.actionColumn != nil {
 		c.f.row[c.actionColumn.slot] = pgtypes.NewText(v.tag())
 	}
+
 	row := make([]value, len(c.q.targets)-c.from)
 	for i, e := range c.q.targets[c.from:] {
 		var err error
@@ -179,9 +197,11 @@ func (c *changer) addReturned(v verb, number uint32) error {
 			return err
 		}
 	}
+
 	if err := c.memory.Take(budget.RowBytes(row)); err != nil {
 		return err
 	}
+
 	c.out.rows = append(c.out.rows, row)
 	return nil
 }

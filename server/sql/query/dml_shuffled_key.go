@@ -47,12 +47,15 @@ func (c *changer) warnShuffledKey(before uint64) {
 	if !ok || c.verb != verbInsert || len(src.q.sort) == 0 || src.q.limit != nil || src.q.offset != nil || len(src.q.on) > 0 {
 		return
 	}
+
 	count, last := c.Shuffled()
 	seq, ok := c.Database().SequenceByOID(last)
 	if !ok || count == before {
 		return
 	}
+
 	rel := c.guard.rel
+
 	// A client that omits the primary key from RETURNING identifies its rows by another column.
 	returnsKey := slices.ContainsFunc(c.set, func(a assignment) bool {
 		return slices.Contains(PrimaryKey(rel.t), rel.columns[a.column].Attnum) && c.returnedAt(a.column) >= 0

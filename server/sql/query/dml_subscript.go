@@ -30,16 +30,20 @@ func (a *analyzer) partType(rel *heapRelation, column int, t *parser.AssignTarge
 				"cannot assign to field \"%s\" of column \"%s\" because its type %s is not a composite type",
 				step.Field, t.Name, pgtypes.Format(typ)).At(int(t.Pos))
 		}
+
 		slice = slice || step.Slice
 	}
+
 	elem := pgtypes.ElemOf(typ)
 	if elem == 0 && (typ == pgtypes.Name || typ == pgtypes.JSONB) {
 		return 0, 0, unsupported("subscripted assignment to a value of type "+pgtypes.Format(typ), t.Pos)
 	}
+
 	domain = a.arrayDomain(domain) // A domain over an array applies to the whole value (see wholeDomain).
 	if slice {
 		return typ, domain, nil
 	}
+
 	return elem, pgtypes.ElemOf(domain), nil
 }
 
@@ -48,19 +52,23 @@ func (s *scope) assignPart(rel *heapRelation, column int, t *parser.AssignTarget
 	if t == nil || len(t.Indirection) == 0 {
 		return s.assign(rel, column, e)
 	}
+
 	typ, domain, err := s.a.partType(rel, column, t)
 	if err != nil || typ == 0 { // If the type has no parts, storePart reports the error.
 		return e, err
 	}
+
 	r, err := s.a.coerceTo(e, typ, rel.columns[column].Typmod, coerceAssignment, 0)
 	if err != nil {
 		return nil, err
 	}
+
 	if r == nil {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "subscripted assignment to \"%s\" requires type %s but expression is of type %s",
 			t.Name, pgtypes.Format(typ), pgtypes.Format(e.typ())).
 			WithHint("You will need to rewrite or cast the expression.").At(int(t.Pos))
 	}
+
 	return s.a.changeDomain(e, r, domain, false)
 }
 
@@ -103,10 +111,12 @@ func (e *storeExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	in := &pgtypes.Array{Elem: pgtypes.ElemOf(e.t)}
 	if !v.IsNull() {
 		in = v.Array()
 	}
+
 	lower, null, err := bounds(f, e.to.index)
 	upper := lower
 	if err == nil && !null && e.to.slice {
@@ -118,10 +128,12 @@ func (e *storeExpr) eval(f *frame) (value, error) {
 	if null {
 		return value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "array subscript in assignment must not be null")
 	}
+
 	part, err := e.part.eval(f)
 	if err != nil {
 		return value{}, err
 	}
+
 	from := []value{part}
 	switch {
 	case !e.to.slice && len(in.Dims) > 0 && len(in.Dims) != len(lower):
@@ -131,6 +143,7 @@ func (e *storeExpr) eval(f *frame) (value, error) {
 	case e.to.slice:
 		from = part.Array().Elems
 	}
+
 	return f.made(storeSlice(f, in, lower, upper, from))
 }
 
@@ -149,6 +162,7 @@ func storeSlice(f *frame, in *pgtypes.Array, lower, upper []*int64, from []value
 	if len(in.Dims) < len(lower) {
 		return value{}, errSubscripts
 	}
+
 	out := &pgtypes.Array{Elem: in.Elem, Dims: slices.Clone(in.Dims)}
 	spans := make([]span, len(in.Dims))
 	total := 1
@@ -161,6 +175,7 @@ func storeSlice(f *frame, in *pgtypes.Array, lower, upper []*int64, from []value
 		if i < len(lower) && upper[i] != nil {
 			hi = *upper[i]
 		}
+
 		switch {
 		case lo > hi:
 			return value{}, sqlstate.New(sqlstate.ArraySubscriptError, "upper bound cannot be less than lower bound")
@@ -173,12 +188,15 @@ func storeSlice(f *frame, in *pgtypes.Array, lower, upper []*int64, from []value
 		case lo < first || hi > last:
 			return value{}, sqlstate.New(sqlstate.ArraySubscriptError, "array subscript out of range")
 		}
+
 		spans[i] = span{lo - first, hi - lo + 1}
 		total *= int(hi - lo + 1)
 	}
+
 	if total > len(from) {
 		return value{}, errSourceSize
 	}
+
 	if len(in.Dims) > 1 {
 		out.Elems = slices.Clone(in.Elems)
 	} else {
@@ -189,11 +207,13 @@ func storeSlice(f *frame, in *pgtypes.Array, lower, upper []*int64, from []value
 		out.Elems = make([]value, size)
 		copy(out.Elems[in.Dims[0].Lower-out.Dims[0].Lower:], in.Elems)
 	}
+
 	next := 0
 	eachIn(out.Dims, spans, func(at int64) {
 		out.Elems[at] = from[next]
 		next++
 	})
+
 	return pgtypes.NewArray(out), nil
 }
 
@@ -206,6 +226,7 @@ func newSlice(elem pgtypes.OID, lower, upper []*int64, from []value) (value, err
 			return value{}, sqlstate.New(sqlstate.ArraySubscriptError, "array slice subscript must provide both boundaries").
 				WithDetail("When assigning to a slice of an empty array value, slice boundaries must be fully specified.")
 		}
+
 		n := *upper[i] - *lower[i] + 1
 		total *= n
 		if n < 0 || n > pgtypes.MaxArraySize || total > pgtypes.MaxArraySize {
@@ -214,14 +235,17 @@ func newSlice(elem pgtypes.OID, lower, upper []*int64, from []value) (value, err
 		if *upper[i] == math.MaxInt32 {
 			return value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "array lower bound is too large: %d", *lower[i])
 		}
+
 		out.Dims = append(out.Dims, pgtypes.Dim{Lower: int32(*lower[i]), Len: int32(n)})
 	}
+
 	if total > int64(len(from)) {
 		return value{}, errSourceSize
 	}
 	if total == 0 {
 		out.Dims = nil
 	}
+
 	out.Elems = slices.Clone(from[:total])
 	return pgtypes.NewArray(out), nil
 }

@@ -59,22 +59,27 @@ func (a *analyzer) analyzeTriggers(rel *heapRelation) (*tableTriggers, error) {
 		if x.Enabled == 'D' {
 			continue
 		}
+
 		if x.When != "" {
 			var err error
 			if x.when, err = a.storedCondition(rel, x.When); err != nil {
 				return nil, sqlstate.CopyAt(err, 0)
 			}
 		}
+
 		list = append(list, x)
 	}
+
 	if list == nil {
 		return nil, nil
 	}
+
 	slices.SortFunc(list, func(a, b trigger) int { return cmp.Compare(a.Name, b.Name) })
 	all := &tableTriggers{list: list, row: TableType(rel.t), names: []string{}}
 	for _, f := range all.row.Fields {
 		all.names, all.types = append(all.names, f.Name), append(all.types, f.Type.OID)
 	}
+
 	return all, nil
 }
 
@@ -108,10 +113,12 @@ func (c *changes) applies(t *changedTable, x *trigger, kind engine.TriggerType, 
 	if x.when == nil {
 		return true, nil
 	}
+
 	fires, err := holds(&frame{execution: t.f.execution, row: conditionRow(t.rel, old, next)}, x.when)
 	if err != nil && t.f.omits(Part{Kind: PartTriggerCondition, OID: t.rel.t.OID}, x.when, err) {
 		return false, nil
 	}
+
 	return fires, err
 }
 
@@ -127,10 +134,12 @@ func (c *changes) beforeRow(t *changedTable, event engine.TriggerType, set []ass
 	if !t.triggers.has(kind) {
 		return true, nil
 	}
+
 	next := t.f.row
 	if event == engine.TriggerDelete {
 		next = nil
 	}
+
 	for i := range t.triggers.list {
 		x := &t.triggers.list[i]
 		if fires, err := c.applies(t, x, kind, set, old, next); err != nil {
@@ -138,21 +147,25 @@ func (c *changes) beforeRow(t *changedTable, event engine.TriggerType, set []ass
 		} else if !fires {
 			continue
 		}
+
 		if next != nil {
 			for _, g := range t.generated {
 				next[g.column] = value{} // Generated columns are computed after the triggers.
 			}
 		}
+
 		result, err := c.fire(t, &triggerCall{trigger: x, event: event, old: t.triggers.record(old), new: t.triggers.record(next)})
 		if result.IsNull() || err != nil {
 			return false, err
 		}
+
 		if next != nil {
 			if err := t.adopt(result); err != nil {
 				return false, err
 			}
 		}
 	}
+
 	return true, nil
 }
 
@@ -173,6 +186,7 @@ func (c *changes) afterRow(t *changedTable, event engine.TriggerType, set []assi
 	if t.triggers == nil {
 		return nil
 	}
+
 	var rows triggerCall // All calls share the rows.
 	for i := range t.triggers.list {
 		x := &t.triggers.list[i]
@@ -181,20 +195,24 @@ func (c *changes) afterRow(t *changedTable, event engine.TriggerType, set []assi
 		} else if !fires {
 			continue
 		}
+
 		size := 0
 		if rows.event == 0 {
 			rows = triggerCall{event: event, old: t.triggers.record(old), new: t.triggers.record(next)}
 			size = budget.RowBytes(old) + budget.RowBytes(next)
 		}
+
 		at := len(c.events)
 		if x.Name < foreignKeyTriggers {
 			at, first = first, first+1
 		}
+
 		rows.trigger = x
 		if err := c.enqueue(t, new(rows), at, size); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -212,6 +230,7 @@ func (t *changedTable) statementState(event engine.TriggerType) *statementTrigge
 	if t.statements[event] == nil {
 		t.statements[event] = &statementTriggers{}
 	}
+
 	return t.statements[event]
 }
 
@@ -220,6 +239,7 @@ func (c *changes) beforeStatement(t *changedTable, event engine.TriggerType, set
 	if !t.triggers.has(engine.TriggerBefore|event) || t.statementState(event).begun {
 		return nil
 	}
+
 	t.statementState(event).begun = true
 	for i := range t.triggers.list {
 		x := &t.triggers.list[i]
@@ -231,6 +251,7 @@ func (c *changes) beforeStatement(t *changedTable, event engine.TriggerType, set
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -240,10 +261,12 @@ func (c *changes) afterStatement(t *changedTable, event engine.TriggerType, set 
 	if !t.triggers.has(event) {
 		return nil
 	}
+
 	state := t.statementState(event)
 	for _, call := range state.after {
 		call.canceled = true
 	}
+
 	state.after = nil
 	for i := range t.triggers.list {
 		x := &t.triggers.list[i]
@@ -253,10 +276,12 @@ func (c *changes) afterStatement(t *changedTable, event engine.TriggerType, set 
 			state.after = append(state.after, call)
 			err = c.enqueue(t, call, len(c.events), 0)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -271,6 +296,7 @@ func (m *modification) statementEvents() (events []engine.TriggerType, set []ass
 	if m.onConflict != nil && m.onConflict.update {
 		verbs[verbUpdate], set = true, m.onConflict.set
 	}
+
 	for _, w := range m.when {
 		if w.action == nil {
 			continue
@@ -280,11 +306,13 @@ func (m *modification) statementEvents() (events []engine.TriggerType, set []ass
 			set = append(set, w.action.set...)
 		}
 	}
+
 	for v, event := range [...]engine.TriggerType{verbInsert: engine.TriggerInsert, verbUpdate: engine.TriggerUpdate, verbDelete: engine.TriggerDelete} {
 		if verbs[v] {
 			events = append(events, event)
 		}
 	}
+
 	return events, set
 }
 
@@ -293,12 +321,14 @@ func (c *changer) beginStatement() error {
 	if c.t.triggers == nil {
 		return nil
 	}
+
 	events, set := c.statementEvents()
 	for _, event := range events {
 		if err := c.beforeStatement(c.t, event, set); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -307,12 +337,14 @@ func (c *changer) endStatement() error {
 	if c.t.triggers == nil {
 		return nil
 	}
+
 	events, set := c.statementEvents()
 	for _, event := range slices.Backward(events) {
 		if err := c.afterStatement(c.t, event, set); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -324,20 +356,25 @@ func (c *changes) fire(t *changedTable, call *triggerCall) (result value, err er
 	if call.Function == SuppressRedundantUpdates {
 		return c.suppressRedundant(t, call)
 	}
+
 	unchanged := call.new
 	if call.event == engine.TriggerDelete {
 		unchanged = call.old
 	}
+
 	db := c.Database()
 	table, _ := db.TableByOID(t.rel.t.OID)
+
 	fn, ok := db.FunctionByOID(call.Function)
 	if !ok || table == nil || table.TriggerByOID(call.OID) == nil {
 		return unchanged, nil // A nested statement has dropped the trigger.
 	}
+
 	data := &spi.TriggerData{Trigger: call.Trigger, Table: t.rel.t, Event: call.event, Row: t.triggers.row, Old: call.old, New: call.new}
 	if schema, ok := db.SchemaByOID(table.Schema); ok {
 		data.Schema = schema.Name
 	}
+
 	omitted, err := c.live.RunTrigger(table, func() (err error) {
 		c.running.triggers++
 		defer func() { c.running.triggers-- }()
@@ -347,6 +384,7 @@ func (c *changes) fire(t *changedTable, call *triggerCall) (result value, err er
 	if omitted {
 		return unchanged, nil
 	}
+
 	return result, err
 }
 
@@ -361,9 +399,11 @@ func (c *changes) suppressRedundant(t *changedTable, call *triggerCall) (value, 
 	case call.Type&engine.TriggerRow == 0:
 		wrong = "for each row"
 	}
+
 	if wrong != "" {
 		return value{}, sqlstate.Errorf(sqlstate.TriggerProtocolViolated, "suppress_redundant_updates_trigger: must be called %s", wrong)
 	}
+
 	old, err := t.rel.encode(c.live, call.old.Record().Fields)
 	if err != nil {
 		return value{}, err
@@ -371,6 +411,7 @@ func (c *changes) suppressRedundant(t *changedTable, call *triggerCall) (value, 
 	if next, err := t.rel.encode(c.live, call.new.Record().Fields); next == old || err != nil {
 		return value{}, err
 	}
+
 	return call.new, nil
 }
 
@@ -379,8 +420,10 @@ func Truncate(s Session, tables []*engine.Table, truncate func() error) error {
 	if !slices.ContainsFunc(tables, func(t *engine.Table) bool { return len(t.Triggers) > 0 }) {
 		return truncate()
 	}
+
 	c := newChanges(newExecution(s), s)
 	defer c.memory.Close()
+
 	var list []*changedTable
 	for _, table := range tables {
 		t, err := c.table(table, nil)
@@ -391,18 +434,22 @@ func Truncate(s Session, tables []*engine.Table, truncate func() error) error {
 			list = append(list, t)
 		}
 	}
+
 	for _, t := range list {
 		if err := c.beforeStatement(t, engine.TriggerTruncate, nil); err != nil {
 			return err
 		}
 	}
+
 	if err := truncate(); err != nil {
 		return err
 	}
+
 	for _, t := range list {
 		if err := c.afterStatement(t, engine.TriggerTruncate, nil); err != nil {
 			return err
 		}
 	}
+
 	return c.runEvents()
 }

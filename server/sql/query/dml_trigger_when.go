@@ -24,6 +24,7 @@ func conditionLevel(rel *heapRelation) *level {
 		item.system, _ = s.systemColumns(rel)
 		s.names = append(s.names, item)
 	}
+
 	return s.level
 }
 
@@ -37,6 +38,7 @@ func conditionRow(rel *heapRelation, old, next []value) []value {
 		copy(system, systemValues[:])
 		system[0] = pgtypes.NewInt(int64(rel.t.OID))
 	}
+
 	return row
 }
 
@@ -51,11 +53,13 @@ func (a *analyzer) storedCondition(rel *heapRelation, text string) (e expr, err 
 		return nil, err
 	}
 	defer func(before bool) { a.stored = before }(a.stored)
+
 	a.stored = true
 	err = a.asCatalog(func() error {
 		e, err = a.triggerCondition(rel, x)
 		return err
 	})
+
 	return e, err
 }
 
@@ -66,6 +70,7 @@ func SetTriggerCondition(s Session, t *engine.Table, trigger *engine.Trigger, x 
 	if err != nil {
 		return err
 	}
+
 	eachRowReference(e, func(c *columnExpr, whole bool) {
 		if err == nil {
 			err = checkRowReference(t, trigger.Type, c, whole)
@@ -74,16 +79,19 @@ func SetTriggerCondition(s Session, t *engine.Table, trigger *engine.Trigger, x 
 			trigger.WhenColumns = append(trigger.WhenColumns, c.attnum)
 		}
 	})
+
 	if err != nil {
 		return err
 	}
 	if err := a.checkFormat(); err != nil {
 		return err
 	}
+
 	text, ok := deparseCondition(e, &deparser{s: s, stored: true})
 	if !ok || a.collatedC != nil { // The deparsed text would lack COLLATE.
 		text = a.markFunctionsIn(strings.TrimSpace(written), conditionLevel(rel))
 	}
+
 	trigger.When = text
 	return nil
 }
@@ -100,6 +108,7 @@ func eachRowReference(e expr, visit func(c *columnExpr, whole bool)) {
 		} else if c, ok := e.(*columnExpr); ok && c.rel != nil && !inWholeRow[e] {
 			visit(c, false)
 		}
+
 		return false
 	})
 }
@@ -113,6 +122,7 @@ func firstOfWholeRow(e expr) *columnExpr {
 	if first, ok := row.args[0].(*columnExpr); ok && first.rel != nil && first.at == row.at {
 		return first
 	}
+
 	return nil
 }
 
@@ -121,6 +131,7 @@ func checkRowReference(t *engine.Table, typ engine.TriggerType, c *columnExpr, w
 	invalid := func(message string) *sqlstate.Error {
 		return sqlstate.New(sqlstate.InvalidObjectDefinition, message).At(int(c.at))
 	}
+
 	const generated = "BEFORE trigger's WHEN condition cannot reference NEW generated columns"
 	switch isNew := c.rel.name == "new"; {
 	case typ&engine.TriggerRow == 0:
@@ -137,9 +148,11 @@ func checkRowReference(t *engine.Table, typ engine.TriggerType, c *columnExpr, w
 	case !whole && t.ColumnAt(c.attnum).Generated:
 		return invalid(generated).WithDetail("Column \"%s\" is a generated column.", c.name)
 	}
+
 	if c.attnum < 0 && c.name != "tableoid" {
 		return unsupported("the system column "+c.name+" in a trigger's WHEN condition", c.at)
 	}
+
 	return nil
 }
 
@@ -155,11 +168,13 @@ func (d *deparser) rowReference(e expr) bool {
 		d.put(first.rel.name, ".*")
 		return true
 	}
+
 	c, ok := e.(*columnExpr)
 	ok = ok && c.rel != nil
 	if ok {
 		d.put(c.rel.name, ".", parser.QuoteIdent(c.name))
 	}
+
 	return ok
 }
 
@@ -169,14 +184,17 @@ func RenamedInCondition(s Session, text string, t *engine.Table, number int16, n
 	if err != nil {
 		return text
 	}
+
 	eachRowReference(e, func(c *columnExpr, whole bool) {
 		if !whole && c.attnum == number {
 			c.name = name
 		}
 	})
+
 	if renamed, ok := deparseCondition(e, &deparser{s: s, stored: true}); ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
 		return renamed
 	}
+
 	x, _ := parseExpression(s, text) // The analysis has already parsed the text.
 	names := map[parser.Pos]string{}
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
@@ -184,5 +202,6 @@ func RenamedInCondition(s Session, text string, t *engine.Table, number int16, n
 			names[c.Pos] = c.Fields[0] + "." + parser.QuoteIdent(name)
 		}
 	})
+
 	return replaceStoredNames(s, text, names)
 }

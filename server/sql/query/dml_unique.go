@@ -33,11 +33,13 @@ func (c *changes) admit(t *changedTable, key rowKey, replaced engine.Row, old []
 	if key.bytes == nil {
 		return false, nil
 	}
+
 	k := key.indexKey
 	had, err := t.previousKey(k, replaced, old)
 	if err != nil {
 		return false, err
 	}
+
 	kept := bytes.Equal(key.bytes, had) // If so, the row lock already protects the key.
 	if t.deferrable(k) {
 		if !kept {
@@ -45,18 +47,22 @@ func (c *changes) admit(t *changedTable, key rowKey, replaced engine.Row, old []
 				return false, err
 			}
 		}
+
 		// An unchanged key needs a check only if this transaction wrote the previous version, which may have had a
 		// pending check.
 		now, found, err := c.havingUnique(t, k, key.bytes)
 		return len(found) > 0 && !(kept && now.Committed.Has(replaced)), err
 	}
+
 	if kept {
 		return false, nil
 	}
+
 	_, taken, err := c.claim(t, key, engine.AwaitingWriter)
 	if taken {
 		err = c.violated(t, key)
 	}
+
 	return false, err
 }
 
@@ -66,14 +72,17 @@ func (c *changes) lockKey(k rowKey) error {
 	if err != nil {
 		return err
 	}
+
 	h := fnv.New64a() // All nodes must compute the same hash.
 	h.Write(binary.BigEndian.AppendUint32(nil, uint32(k.index.OID)))
+
 	for chunk := range slices.Chunk(key, meter.ChunkSize) {
 		if err := c.Meter().Check(len(chunk)); err != nil {
 			return err
 		}
 		h.Write(chunk)
 	}
+
 	_, err = c.RowLocks().LockWithin(k.rel.t.OID, engine.LockUnique, h.Sum64(), engine.Exclusive, false)
 	return err
 }
@@ -87,6 +96,7 @@ func (c *changes) having(k *indexKey, key []byte) (Seen, []uint32, error) {
 	if t := c.tables[k.rel.t.OID]; t != nil {
 		t.batch.start(now, c.running.writes)
 	}
+
 	found, err := c.live.Indexes().find(c.live, k, now.Rows, key)
 	return now, found, err
 }
@@ -101,6 +111,7 @@ func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row 
 		if err != nil || (len(found) == 0 && hasKey) {
 			return row, false, err
 		}
+
 		if len(found) == 0 {
 			c.RowLocks().UnlockTo(before)
 			hasKey, hasRow, err = true, 0, c.lockKey(k)
@@ -116,6 +127,7 @@ func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row 
 			hasKey, hasRow = false, row.ID()
 			_, err = k.rel.lock(c, row, rowLock{modes: modes})
 		}
+
 		if err != nil {
 			return row, false, err
 		}
@@ -137,10 +149,12 @@ func (c *changes) violated(t *changedTable, k rowKey) error {
 		if err != nil {
 			return err
 		}
+
 		now, found, err := c.having(k.indexKey, k.bytes)
 		if err != nil {
 			return err
 		}
+
 		for _, number := range found {
 			if row, _ := now.Rows.Get(number); !then.Rows.Has(row) {
 				if err := reads.Check(c.live, table, then.Committed, now.Committed); err != nil {
@@ -148,12 +162,15 @@ func (c *changes) violated(t *changedTable, k rowKey) error {
 				}
 			}
 		}
+
 		reads.note(table, k.indexKey, k.bytes)
 	}
+
 	err := sqlstate.Errorf(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"%s\"", k.index.Name)
 	if k.readable(t.f.execution) {
 		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
 	}
+
 	err.Constraint, err.Routine = k.index.Name, sqlstate.CheckUnique
 	return t.of(t.f.Session, err)
 }
@@ -163,22 +180,26 @@ func (c *changes) again(d duplicate) error {
 	if there, err := d.t.get(d.number); !there || err != nil {
 		return err
 	}
+
 	key, err := d.t.keyOf(d.k)
 	if key.bytes == nil || err != nil {
 		return err
 	}
+
 	now, found, err := c.having(d.k, key.bytes)
 	for _, number := range found {
 		if row, _ := now.Rows.Get(number); err == nil && now.Committed.Has(row) {
 			_, err = d.t.rel.lock(c, row, rowLock{modes: engine.AwaitingWriter})
 		}
 	}
+
 	if err == nil {
 		_, found, err = c.having(d.k, key.bytes)
 	}
 	if err == nil && len(found) > 1 {
 		err = c.violated(d.t, key)
 	}
+
 	return err
 }
 
@@ -188,9 +209,11 @@ func (c *changes) mustSee(table engine.OID, rows ...engine.Row) error {
 	if repeatable, _ := c.Repeatable(); !repeatable {
 		return nil
 	}
+
 	seen, err := c.Visible(table)
 	if err == nil && slices.ContainsFunc(rows, func(row engine.Row) bool { return !seen.Rows.Has(row) }) {
 		err = errConcurrent("update")
 	}
+
 	return err
 }

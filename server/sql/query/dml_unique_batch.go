@@ -40,6 +40,7 @@ func (b *keyBatch) add(k *indexKey, key []byte) {
 	if !b.started || key == nil {
 		return
 	}
+
 	b.written, b.bytes = append(b.written, batchHash(k, key)), b.bytes+len(key)
 	if len(b.written) >= batchKeys || b.bytes >= batchBytes {
 		*b = keyBatch{written: b.written[:0]}
@@ -53,14 +54,17 @@ func (c *changes) havingUnique(t *changedTable, k *indexKey, key []byte) (Seen, 
 	if !b.started || b.writes != c.running.writes || slices.Contains(b.written, batchHash(k, key)) {
 		return c.having(k, key)
 	}
+
 	now, err := c.Peek(t.rel.t.OID)
 	if err != nil || now.Committed != b.base.Committed {
 		return c.having(k, key)
 	}
+
 	found, err := c.live.Indexes().find(c.live, k, b.base.Rows, key)
 	if slices.ContainsFunc(found, func(number uint32) bool { return exists(now.Rows, number) }) {
 		return c.having(k, key)
 	}
+
 	return Seen{Committed: now.Committed}, nil, err
 }
 

@@ -32,13 +32,16 @@ func (k *indexKey) ofRow(f *frame) (rowKey, error) {
 		defer func() { running.IndexPath = false }()
 		return k.ofRow(f)
 	}
+
 	if out || err != nil || !k.index.Unique {
 		return key, err
 	}
+
 	bytes, null, _, err := k.encode(f.execution, values)
 	if !null {
 		key.values, key.bytes = values, bytes
 	}
+
 	return key, err
 }
 
@@ -65,15 +68,18 @@ func (t *changedTable) computeKey(k *indexKey) (key rowKey, err error) {
 	if !k.isStored() {
 		return k.ofRow(t.f)
 	}
+
 	if !t.hasKeyMode {
 		if t.keyMode, err = keyMode(t.f.Session, t.rel.t, 0); err != nil {
 			return key, err
 		}
 		t.hasKeyMode = true
 	}
+
 	if t.keyMode != Isolated {
 		return k.ofRow(t.f)
 	}
+
 	return t.isolatedKey(k)
 }
 
@@ -84,6 +90,7 @@ func (t *changedTable) isolatedKey(k *indexKey) (key rowKey, err error) {
 		return key, err
 	}
 	defer leave()
+
 	key, err = k.ofRow(t.f)
 	return key, k.explainIsolated(err)
 }
@@ -98,20 +105,24 @@ func (c *changes) keylessTwin(t *changedTable, k *indexKey) (none rowKey, err er
 	if has, err := c.hasKeylessRows(t, k); !has || err != nil {
 		return none, err
 	}
+
 	key, err := t.isolatedKey(k)
 	if key.bytes == nil || err != nil {
 		return none, err
 	}
+
 	now, found, err := c.havingUnique(t, k, key.bytes)
 	if err != nil {
 		return none, err
 	}
+
 	for _, number := range found {
 		row, _ := now.Rows.Get(number)
 		if _, stored := k.storedIn(row); !stored {
 			return key, nil
 		}
 	}
+
 	return none, nil
 }
 
@@ -120,10 +131,12 @@ func (c *changes) hasKeylessRows(t *changedTable, k *indexKey) (bool, error) {
 	if has, known := t.keyless[k]; known {
 		return has, nil
 	}
+
 	now, err := c.Newest(t.rel.t.OID)
 	if err != nil {
 		return false, err
 	}
+
 	index, err := c.live.Indexes().borrow(c.live, k, now.Rows)
 	if err != nil {
 		return false, err
@@ -131,6 +144,7 @@ func (c *changes) hasKeylessRows(t *changedTable, k *indexKey) (bool, error) {
 	if t.keyless == nil {
 		t.keyless = map[*indexKey]bool{}
 	}
+
 	t.keyless[k] = index.hasComputedKeys()
 	return t.keyless[k], nil
 }
@@ -145,6 +159,7 @@ func (t *changedTable) previousKey(k *indexKey, replaced engine.Row, old []value
 		key, _ := k.storedIn(replaced)
 		return key, nil
 	}
+
 	key, err := k.ofRow(&frame{execution: t.f.execution, row: old})
 	return key.bytes, err
 }
@@ -189,20 +204,24 @@ func (c *changes) admitAll(t *changedTable, replaced engine.Row, old []value) (k
 				return keys, err
 			}
 		}
+
 		keys.list = append(keys.list, key)
 		if err := c.admitOne(t, &keys, key, replaced, old); err != nil {
 			return keys, err
 		}
 	}
+
 	if err := t.checkIndexRows(old); err != nil || c.running.writes == writes {
 		return keys, err
 	}
+
 	keys.later = nil // A function has changed rows, so the earlier checks may be out of date.
 	for _, key := range keys.list {
 		if err := c.admitOne(t, &keys, key, engine.Row{}, nil); err != nil {
 			return keys, err
 		}
 	}
+
 	return keys, nil
 }
 

@@ -17,16 +17,19 @@ func (s *scope) update(m *modification, stmt *parser.UpdateStmt) error {
 	if m.set, err = s.setClauses(m, rel, stmt.Set); err != nil {
 		return err
 	}
+
 	if m.catalog != nil {
 		if err := m.finishCatalogUpdate(stmt.Set); err != nil {
 			return err
 		}
 	}
+
 	if stmt.Where != nil {
 		if m.q.where, err = s.condition(stmt.Where, kindWhere, "WHERE"); err != nil {
 			return err
 		}
 	}
+
 	return s.returning(m, stmt.Returning)
 }
 
@@ -36,11 +39,13 @@ func (s *scope) delete(m *modification, stmt *parser.DeleteStmt) error {
 	if err != nil {
 		return err
 	}
+
 	if stmt.Where != nil {
 		if m.q.where, err = s.condition(stmt.Where, kindWhere, "WHERE"); err != nil {
 			return err
 		}
 	}
+
 	return s.returning(m, stmt.Returning)
 }
 
@@ -49,14 +54,17 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 	if cursor != "" {
 		return nil, unsupported("WHERE CURRENT OF", n.Pos)
 	}
+
 	rel, err := s.target(m, v, n)
 	if err != nil {
 		return nil, err
 	}
+
 	s.a.target = n
 	if m.q.from, err = s.from(append([]parser.TableRef{n}, others...)); err != nil {
 		return nil, err
 	}
+
 	src := m.q.from
 	for {
 		j, ok := src.(*joinSource)
@@ -65,6 +73,7 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 		}
 		src = j.left
 	}
+
 	m.table = src.(*relationSource)
 	if m.keyTable != "" {
 		m.readAllColumns()
@@ -72,11 +81,13 @@ func (s *scope) changed(m *modification, v verb, n *parser.RangeVar, others []pa
 		m.number = s.newSlots(1)
 		m.table.number = m.number + 1
 	}
+
 	for i := range s.a.reads {
 		if s.a.reads[i].source == m.table {
 			s.a.reads[i].changed = true
 		}
 	}
+
 	return rel, nil
 }
 
@@ -94,32 +105,38 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 			set = append([]assignment{{column: inCell, target: len(m.q.targets), old: row.cell}}, set...)
 			m.q.targets = append(m.q.targets, row.e)
 		}
+
 		for k := range list[i].Targets {
 			t := &list[i].Targets[k]
 			column, err := s.assigned(rel, t, true)
 			if err != nil {
 				return nil, err
 			}
+
 			part := len(t.Indirection) > 0
 			at := slices.IndexFunc(set, func(have assignment) bool { return have.column == column })
 			if at >= 0 && (!part || set[at].old == nil) {
 				return nil, sqlstate.Errorf(sqlstate.SyntaxError, "multiple assignments to same column \"%s\"", t.Name)
 			}
+
 			e, err := s.updateValue(in, rel, column, t, sources[k])
 			if err != nil {
 				return nil, err
 			}
+
 			if at < 0 {
 				access.columns = append(access.columns, rel.columns[column].Attnum)
 				at = len(set)
 				set = append(set, assignment{column: column, target: len(m.q.targets)})
 				m.q.targets = append(m.q.targets, e)
+
 				if part {
 					c := rel.columns[column]
 					set[at].old = &cellExpr{info: info{t: c.Type, mod: c.Typmod, at: t.Pos}, slot: s.a.newCell()}
 					m.q.targets[set[at].target] = set[at].old
 				}
 			}
+
 			if part {
 				whole := &m.q.targets[set[at].target]
 				if *whole, err = in.storePart(rel, column, t, *whole, e); err != nil {
@@ -128,6 +145,7 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 			}
 		}
 	}
+
 	for _, have := range set {
 		if have.column == inCell {
 			continue
@@ -137,6 +155,7 @@ func (s *scope) setClauses(m *modification, rel *heapRelation, list []parser.Set
 			return nil, err
 		}
 	}
+
 	return m.inColumnOrder(set), nil
 }
 
@@ -148,9 +167,11 @@ func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.
 		}
 		return s.updateDefault(rel, column)
 	}
+
 	if err := rejectUpdate(rel, column); err != nil {
 		return nil, err
 	}
+
 	e := from.e
 	if e == nil {
 		var err error
@@ -158,6 +179,7 @@ func (s *scope) updateValue(in *scope, rel *heapRelation, column int, t *parser.
 			return nil, err
 		}
 	}
+
 	return s.assignPart(rel, column, t, e)
 }
 
@@ -178,6 +200,7 @@ func (s *scope) sources(c *parser.SetClause) (list []updateSource, row *sourceRo
 	if !c.Row {
 		return []updateSource{{syntax: c.Expr}}, nil, nil
 	}
+
 	switch x := c.Expr.(type) {
 	case *parser.RowExpr:
 		list, err = s.fieldsOfRow(x)
@@ -186,9 +209,11 @@ func (s *scope) sources(c *parser.SetClause) (list []updateSource, row *sourceRo
 			list, row, err = s.columnsOfQuery(x)
 		}
 	}
+
 	if list == nil && err == nil && len(c.Targets) == 1 {
 		list = []updateSource{{syntax: c.Expr}}
 	}
+
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -198,6 +223,7 @@ func (s *scope) sources(c *parser.SetClause) (list []updateSource, row *sourceRo
 	case len(list) != len(c.Targets):
 		return nil, nil, sqlstate.New(sqlstate.SyntaxError, "number of columns does not match number of values").At(int(c.Expr.Location()))
 	}
+
 	return list, row, nil
 }
 
@@ -208,14 +234,17 @@ func (s *scope) fieldsOfRow(x *parser.RowExpr) (list []updateSource, err error) 
 			list = append(list, updateSource{syntax: a})
 			continue
 		}
+
 		e, err := s.expr(&parser.RowExpr{Args: []parser.Expr{a}, Pos: x.Pos})
 		if err != nil {
 			return nil, err
 		}
+
 		for _, field := range e.(*rowExpr).args {
 			list = append(list, updateSource{e: field})
 		}
 	}
+
 	return list, nil
 }
 
@@ -227,14 +256,17 @@ func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sou
 	whole.Query = &parser.SelectStmt{Pos: x.Query.Pos,
 		Targets: []parser.ResTarget{{Expr: &parser.ColumnRef{Fields: []string{name}, Pos: x.Pos}}},
 		From:    []parser.TableRef{&parser.RangeSubselect{Query: x.Query, Alias: &parser.Alias{Name: name}, Pos: x.Pos}}}
+
 	e, err := s.expr(&whole)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	row = &sourceRow{e, &cellExpr{info: typed(pgtypes.Record, x.Pos), slot: s.a.newCell()}}
 	for i, c := range e.(*sublinkExpr).q.targets[0].(*rowExpr).args {
 		list = append(list, updateSource{e: &fieldExpr{info: info{t: c.typ(), mod: c.typmod(), at: x.Pos, dom: s.a.domainOf(c)}, arg: row.cell, index: i}})
 	}
+
 	return list, row, nil
 }
 

@@ -49,11 +49,13 @@ func (s *scope) targetView(t *engine.Table, v verb) (*heapRelation, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	through := &viewTarget{stack: stack, verb: v, rel: newHeapRelation(s.a.s.Database(), table), computed: map[int]computedColumn{}, assigned: map[int16]int16{}}
 	s.a.reads = append(s.a.reads, readRelation{relation: t.OID, use: &through.read, when: &through.read})
 	for _, l := range stack {
 		s.a.reads = append(s.a.reads, readRelation{relation: l.below, as: l.reader(), use: l.read, when: &through.read})
 	}
+
 	s.through = through
 	return through.rel, nil
 }
@@ -73,6 +75,7 @@ func (s *scope) asView(r *namespaceItem) error {
 	if through == nil {
 		return nil
 	}
+
 	table := *r
 	seen := make([]*namespaceItem, len(through.stack))
 	for i, l := range slices.Backward(through.stack) {
@@ -89,21 +92,25 @@ func (s *scope) asView(r *namespaceItem) error {
 			return err
 		}
 	}
+
 	if through.table == nil { // A second call is for EXCLUDED, which needs no privilege.
 		through.table, through.seen = &table, seen
 		through.read.watch(r)
 	}
+
 	return nil
 }
 
 // layerColumns returns the columns of a view in terms of the single row that is in scope.
 func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err error) {
 	defer func(n int) { s.a.reads = s.a.reads[:n] }(len(s.a.reads)) // a subquery needs privileges only if it is used
+
 	for _, target := range l.stmt.Targets {
 		list, err := in.targetList([]parser.ResTarget{target})
 		if err != nil {
 			return nil, err
 		}
+
 		for field, item := range list.items {
 			own := &l.t.Columns[len(columns)]
 			c := relColumn{name: own.Name, typ: pgtypes.OID(own.Type), typmod: own.Typmod, domain: s.a.domainOf(item.e),
@@ -114,9 +121,11 @@ func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err 
 				c.slot = s.newSlots(1)
 				s.through.computed[c.slot] = computedColumn{layer: l, from: in.names[0], target: target, field: field}
 			}
+
 			columns = append(columns, c)
 		}
 	}
+
 	return columns, nil
 }
 
@@ -127,6 +136,7 @@ func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 	if own == 0 {
 		return 0, sqlstate.Errorf(sqlstate.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", t.Name, view.Name).At(int(t.Pos))
 	}
+
 	number, err := through.stack.column(own, through.verb)
 	if err != nil {
 		return 0, err
@@ -134,6 +144,7 @@ func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 	if before := through.assigned[number]; before != 0 && before != own {
 		return 0, sqlstate.Errorf(sqlstate.SyntaxError, "multiple assignments to same column \"%s\"", through.rel.t.Columns[number-1].Name)
 	}
+
 	through.assigned[number] = own
 	return through.rel.place(number), nil
 }
@@ -162,11 +173,13 @@ func (s *scope) insertDefault(rel *heapRelation, column int) (expr, error) {
 	if s.through == nil {
 		return s.a.defaultOf(rel, column)
 	}
+
 	for i, l := range s.through.stack {
 		for k := range l.t.Columns {
 			if l.t.Columns[k].Default == nil {
 				continue
 			}
+
 			number, err := s.through.stack[i:].column(int16(k+1), verbInsert)
 			if err != nil {
 				return nil, err
@@ -177,9 +190,11 @@ func (s *scope) insertDefault(rel *heapRelation, column int) (expr, error) {
 			if err := rejectValue(rel, column, ""); err != nil {
 				return nil, err
 			}
+
 			return s.a.defaultOf(newHeapRelation(s.a.s.Database(), l.t), k)
 		}
 	}
+
 	return s.a.defaultOf(rel, column)
 }
 
@@ -191,6 +206,7 @@ func (s *scope) updateDefault(rel *heapRelation, column int) (expr, error) {
 	if err := rejectUpdate(rel, column); err != nil {
 		return nil, err
 	}
+
 	own := s.through.assigned[rel.columns[column].Attnum]
 	return s.a.defaultOf(newHeapRelation(s.a.s.Database(), s.through.stack[0].t), int(own-1))
 }
@@ -203,6 +219,7 @@ func (s *scope) viewPrivileges() {
 	if through == nil {
 		return
 	}
+
 	last := &s.a.changes[len(s.a.changes)-1]
 	last.table, last.columns = through.stack[0].t.OID, slices.Collect(maps.Values(through.assigned))
 	above := *last
@@ -213,6 +230,7 @@ func (s *scope) viewPrivileges() {
 		}
 		s.a.changes, above = append(s.a.changes, below), below
 	}
+
 	clear(through.assigned)
 }
 
@@ -221,6 +239,7 @@ func (s *scope) viewConditions(m *modification) error {
 	if s.through == nil {
 		return nil
 	}
+
 	s.viewPrivileges()
 	cascaded := false
 	for i, l := range s.through.stack {
@@ -229,6 +248,7 @@ func (s *scope) viewConditions(m *modification) error {
 		if l.stmt.Where == nil {
 			continue
 		}
+
 		err := s.a.over(l, s.through.seen[i], 0, func(in *scope) error {
 			if m.verb != verbDelete && (cascaded || option != "") {
 				check, err := in.condition(l.stmt.Where, kindWhere, "WHERE")
@@ -238,19 +258,23 @@ func (s *scope) viewConditions(m *modification) error {
 				m.viewChecks = append(m.viewChecks, viewCheck{l.t.Name, len(m.q.targets)})
 				m.q.targets = append(m.q.targets, check)
 			}
+
 			if m.verb == verbInsert {
 				return nil
 			}
+
 			shown, err := in.condition(l.stmt.Where, kindWhere, "WHERE")
 			if err == nil {
 				m.q.where = s.through.restrict(shown, m.q.where, l.is("security_barrier"))
 			}
+
 			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -265,10 +289,12 @@ func (through *viewTarget) restrict(shown, above expr, barrier bool) expr {
 			free = append(free, c)
 		}
 	}
+
 	if guarded != nil {
 		boolean := typed(pgtypes.Bool, 0)
 		shown = &caseExpr{info: boolean, whens: []caseWhen{{shown, conjunction(guarded)}}, els: &constExpr{info: boolean, v: pgtypes.NewBool(false)}}
 	}
+
 	return conjunction(append(conjuncts(shown), free...))
 }
 
@@ -282,6 +308,7 @@ func (through *viewTarget) mayLeak(e expr) bool {
 	case *callExpr:
 		return equalityType(n) == 0
 	}
+
 	return true
 }
 
@@ -290,12 +317,14 @@ func (s *scope) computeColumns(q *query) (err error) {
 	if s.through == nil || len(s.through.computed) == 0 {
 		return nil
 	}
+
 	var visit func(depth int) func(*expr)
 	visit = func(depth int) func(*expr) {
 		return func(e *expr) {
 			if *e == nil || err != nil {
 				return
 			}
+
 			switch n := (*e).(type) {
 			case *columnExpr:
 				if c, ok := s.through.computed[n.slot]; ok && n.level == depth {
@@ -308,9 +337,11 @@ func (s *scope) computeColumns(q *query) (err error) {
 			case *sublinkExpr:
 				n.q.walkAll(depth+1, visit)
 			}
+
 			visitChildren(*e, visit(depth))
 		}
 	}
+
 	q.walkAll(0, visit)
 	return err
 }
@@ -329,6 +360,7 @@ func (c *computedColumn) analyse(a *analyzer, depth int) (e expr, err error) {
 		result := info{t: e.typ(), mod: e.typmod(), at: e.pos()}
 		e = &caseExpr{info: result, whens: []caseWhen{{exists, e}}, els: &constExpr{info: result}}
 	}
+
 	return e, err
 }
 
@@ -344,11 +376,14 @@ func (c *changer) checkViews(number uint32) error {
 		if shown.Bool() {
 			continue
 		}
+
 		refused := sqlstate.Errorf(sqlstate.WithCheckOptionViolation, "new row violates check option for view \"%s\"", check.view)
 		if row := describeRow(c.t.f, c.t.rel); row != "" {
 			refused = refused.WithDetail("Failing row contains %s.", row)
 		}
+
 		return refused
 	}
+
 	return nil
 }

@@ -37,15 +37,18 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 	if err != nil {
 		return nil, err
 	}
+
 	q, a, err := v.inspect()
 	if err != nil {
 		return nil, sqlstate.CopyAt(err, 0)
 	}
+
 	l := &viewLayer{viewSession: v, obstacle: v.obstacleIn(q)}
 	v.items = nil
 	if l.obstacle != "" {
 		return l, nil
 	}
+
 	l.from, l.below, l.read = v.stmt.From[0].(*parser.RangeVar), a.reads[0].relation, a.reads[0].use
 	for _, e := range q.targets[:len(q.cols)] {
 		switch c, ok := e.(*columnExpr); {
@@ -57,6 +60,7 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 			l.columns = append(l.columns, viewColumn{number: c.attnum})
 		}
 	}
+
 	return l, nil
 }
 
@@ -84,9 +88,11 @@ func (v *viewSession) obstacleIn(q *query) string {
 	case len(stmt.From) != 1:
 		return notSingle
 	}
+
 	if n, ok := v.stmt.From[0].(*parser.RangeVar); !ok || v.items[n].noRow {
 		return notSingle
 	}
+
 	return ""
 }
 
@@ -113,10 +119,12 @@ func CheckViewOption(s Session, t *engine.Table) error {
 	if t.View.Option("check_option") == "" {
 		return nil
 	}
+
 	l, err := layerOf(s, t, nil)
 	if err != nil || l.obstacleTo(verbUpdate) == "" {
 		return err
 	}
+
 	return sqlstate.New(sqlstate.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views").
 		WithHint("%s", l.obstacleTo(verbUpdate))
 }
@@ -135,6 +143,7 @@ func stackOf(s Session, t *engine.Table, v verb) (stack viewStack, table *engine
 		if obstacle := l.obstacleTo(v); obstacle != "" {
 			return nil, nil, errNotUpdatable(v, t.Name, obstacle)
 		}
+
 		stack, outer = append(stack, l), l.viewSession
 		var ok bool
 		if t, ok = s.Database().TableByOID(l.below); !ok {
@@ -142,6 +151,7 @@ func stackOf(s Session, t *engine.Table, v verb) (stack viewStack, table *engine
 			return nil, nil, sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", name)
 		}
 	}
+
 	return stack, t, nil
 }
 
@@ -155,6 +165,7 @@ func (stack viewStack) column(number int16, v verb) (int16, error) {
 		}
 		number = c.number
 	}
+
 	return number, nil
 }
 
@@ -164,10 +175,12 @@ func (r *execution) Updatable(view *engine.Table) (deletes bool, columns []int16
 	if err != nil {
 		return false, nil
 	}
+
 	for i := range view.Columns {
 		if _, err := stack.column(int16(i+1), verbUpdate); err == nil {
 			columns = append(columns, int16(i+1))
 		}
 	}
+
 	return true, columns
 }

@@ -27,6 +27,7 @@ func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 	if buf == nil || cap(buf) < len(q.targets) {
 		buf = make([]value, len(q.targets)) // Never nil, even without columns: a nil row marks the end.
 	}
+
 	buf = buf[:len(q.targets)]
 	skip, count, err := q.bounds(f)
 	if err != nil {
@@ -35,6 +36,7 @@ func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 	if count == 0 && !q.withTies {
 		return emptyRows{}, nil
 	}
+
 	it, err := q.produce(f, buf)
 	if err != nil {
 		return nil, err
@@ -51,6 +53,7 @@ func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 	if q.marks != nil {
 		it = &lockRows{in: it, q: q, f: f}
 	}
+
 	if q.late != nil {
 		it = newLateRows(it, q, f)
 	}
@@ -60,17 +63,20 @@ func (q *query) openIn(f *frame, buf []value) (rowIterator, error) {
 	if q.convert != nil {
 		it = &convertRows{in: it, q: q, f: f}
 	}
+
 	return it, nil
 }
 
 // bounds evaluates LIMIT and OFFSET. count is -1 without a limit.
 func (q *query) bounds(f *frame) (skip, count int64, err error) {
 	count = -1
+
 	if q.offset != nil {
 		v, err := q.offset.eval(f)
 		if err != nil {
 			return 0, 0, err
 		}
+
 		skip = v.Int()
 		if v.IsNull() {
 			skip = 0
@@ -79,11 +85,13 @@ func (q *query) bounds(f *frame) (skip, count int64, err error) {
 			return 0, 0, sqlstate.New(sqlstate.InvalidRowCountInOffset, "OFFSET must not be negative")
 		}
 	}
+
 	if q.limit != nil {
 		v, err := q.limit.eval(f)
 		if err != nil {
 			return 0, 0, err
 		}
+
 		switch {
 		case !v.IsNull() && v.Int() < 0:
 			return 0, 0, sqlstate.New(sqlstate.InvalidRowCountInLimit, "LIMIT must not be negative")
@@ -91,6 +99,7 @@ func (q *query) bounds(f *frame) (skip, count int64, err error) {
 			count = v.Int()
 		}
 	}
+
 	return skip, count, nil
 }
 
@@ -102,6 +111,7 @@ func topN(skip, count int64, q *query) int {
 	if count < 0 || q.withTies || q.marks != nil || len(q.on) > 0 || skip+count < 0 || skip+count > 1<<16 {
 		return 0
 	}
+
 	return int(skip + count)
 }
 
@@ -114,9 +124,11 @@ func (q *query) produce(f *frame, buf []value) (rowIterator, error) {
 		}
 		return &projectRows{q: q, f: f, in: set, buf: buf}, nil
 	}
+
 	if q.from == nil && q.where == nil && q.group == nil && q.srfs == nil && q.windows == nil {
 		return &oneRow{q: q, f: f, buf: buf}, nil
 	}
+
 	in, err := q.openFrom(f)
 	if err != nil {
 		return nil, err
@@ -130,6 +142,7 @@ func (q *query) produce(f *frame, buf []value) (rowIterator, error) {
 	if len(q.windows) > 0 {
 		in = &windowRows{in: q.withSets(in, f, beforeWindows), q: q, f: f, share: f.memory.Share()}
 	}
+
 	in = q.withSets(in, f, beforeSort)
 	return &projectRows{q: q, f: f, in: in, buf: buf}, nil
 }
@@ -145,6 +158,7 @@ func (q *query) openFrom(f *frame) (tableIterator, error) {
 	if ok, err := passes(f, q.gate); !ok || err != nil {
 		return &singleRow{done: true}, err
 	}
+
 	return q.from.open(f)
 }
 
@@ -160,6 +174,7 @@ func (q *query) project(f *frame, buf []value, late bool) error {
 		}
 		buf[i] = v
 	}
+
 	return nil
 }
 
@@ -180,10 +195,12 @@ func (it *oneRow) next() ([]value, error) {
 	if it.done {
 		return nil, nil
 	}
+
 	it.done = true
 	if err := it.q.project(it.f, it.buf, false); err != nil {
 		return nil, err
 	}
+
 	return it.buf, nil
 }
 
@@ -237,6 +254,7 @@ func (it *projectRows) next() ([]value, error) {
 	if err := it.q.project(it.f, it.buf, false); err != nil {
 		return nil, err
 	}
+
 	return it.buf, nil
 }
 
@@ -259,6 +277,7 @@ func (it *limitRows) next() ([]value, error) {
 	if !it.all && it.left <= 0 && !it.q.withTies {
 		return nil, nil
 	}
+
 	for ; it.skip > 0; it.skip-- {
 		if row, err := it.in.next(); row == nil || err != nil {
 			it.skip = 0
@@ -266,6 +285,7 @@ func (it *limitRows) next() ([]value, error) {
 			return nil, err
 		}
 	}
+
 	row, err := it.in.next()
 	if row == nil || err != nil {
 		return nil, err
@@ -273,6 +293,7 @@ func (it *limitRows) next() ([]value, error) {
 	if it.all {
 		return row, nil
 	}
+
 	if it.left <= 0 {
 		if it.last == nil || !it.ties(row) {
 			it.last = nil
@@ -280,10 +301,12 @@ func (it *limitRows) next() ([]value, error) {
 		}
 		return row, nil
 	}
+
 	it.left--
 	if it.left == 0 && it.q.withTies {
 		it.last = append([]value(nil), row...)
 	}
+
 	return row, nil
 }
 
@@ -325,9 +348,11 @@ func (it *currentRow) next() (ok bool, err error) {
 	if it.row, err = it.rowIterator.next(); it.row == nil || err != nil {
 		return false, err
 	}
+
 	for _, key := range it.shared {
 		it.f.row[key.slot] = it.row[key.target]
 	}
+
 	return true, nil
 }
 
@@ -353,12 +378,14 @@ func (it *convertRows) next() ([]value, error) {
 	if row == nil || err != nil {
 		return nil, err
 	}
+
 	for _, c := range it.q.convertFrom {
 		it.f.setCell(c.cell, row[c.column])
 		if row[c.column], err = it.q.convert[c.column].eval(it.f); err != nil {
 			return nil, err
 		}
 	}
+
 	return row, nil
 }
 

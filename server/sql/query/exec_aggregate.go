@@ -11,10 +11,12 @@ func (e *aggExpr) newAccumulator(f *frame, share *budget.Share) function.Accumul
 	if e.impl == nil {
 		return e.newOrderedSet(f, share)
 	}
+
 	acc := e.impl(f.execution, &e.call, share)
 	if e.distinct || len(e.orderBy) > 0 {
 		return &sortedAcc{in: acc, agg: e, f: f, share: share}
 	}
+
 	return acc
 }
 
@@ -22,6 +24,7 @@ func (e *aggExpr) newAccumulator(f *frame, share *budget.Share) function.Accumul
 func (e *aggExpr) feed(f *frame, acc function.Accumulator) error {
 	base := len(f.stack)
 	defer func() { f.stack = f.stack[:base] }()
+
 	for _, a := range e.args {
 		v, err := a.eval(f)
 		if err == nil {
@@ -32,6 +35,7 @@ func (e *aggExpr) feed(f *frame, acc function.Accumulator) error {
 		}
 		f.stack = append(f.stack, v)
 	}
+
 	if s, ok := acc.(*sortedAcc); ok {
 		for i := range e.orderBy {
 			v, err := e.orderBy[i].e.eval(f)
@@ -40,10 +44,12 @@ func (e *aggExpr) feed(f *frame, acc function.Accumulator) error {
 			}
 			f.stack = append(f.stack, v)
 		}
+
 		row, err := keep(s.share, f.stack[base:])
 		s.rows = append(s.rows, row)
 		return err
 	}
+
 	return acc.Add(f.stack[base:])
 }
 
@@ -66,11 +72,13 @@ func (s *sortedAcc) Result() (value, error) {
 	for i := range keys {
 		at[i] = n + i
 	}
+
 	if s.agg.distinct { // Sort by all arguments, after the ORDER BY keys.
 		for i, a := range s.agg.args {
 			keys, at = append(keys, sortKey{typ: a.typ()}), append(at, i)
 		}
 	}
+
 	compare := func(a, b []value) int {
 		for i := range keys {
 			if c := keys[i].compareMetered(s.f.Meter(), a[at[i]], b[at[i]]); c != 0 {
@@ -79,9 +87,11 @@ func (s *sortedAcc) Result() (value, error) {
 		}
 		return 0
 	}
+
 	if err := sortKept(s.f.execution, s.rows, compare); err != nil {
 		return value{}, err
 	}
+
 	for i, row := range s.rows {
 		if s.agg.distinct && i > 0 && compare(s.rows[i-1], row) == 0 {
 			continue
@@ -93,5 +103,6 @@ func (s *sortedAcc) Result() (value, error) {
 			return value{}, err
 		}
 	}
+
 	return s.in.Result()
 }

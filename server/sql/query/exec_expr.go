@@ -17,6 +17,7 @@ func (e *cellExpr) eval(f *frame) (value, error)  { return f.cell(e.slot), nil }
 func (e *aggExpr) eval(f *frame) (value, error)   { return f.aggs[e.slot], nil }
 func (e *groupExpr) eval(f *frame) (value, error) { return f.groups[e.slot], nil }
 func (e *srfExpr) eval(f *frame) (value, error)   { return f.row[e.place], nil }
+
 func (e *windowExpr) eval(f *frame) (value, error) {
 	return f.windows[e.call.slot], nil
 }
@@ -38,6 +39,7 @@ func (e *callExpr) eval(f *frame) (value, error) {
 		}
 		f.stack = append(f.stack, v)
 	}
+
 	args := f.stack[base:len(f.stack):len(f.stack)]
 	v, err := e.apply(f, args)
 	f.stack = f.stack[:base]
@@ -53,11 +55,13 @@ func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 		}
 		size += args[i].Size()
 	}
+
 	if size >= budget.Long {
 		if _, err = e.admit(f, args); err != nil {
 			return value{}, err
 		}
 	}
+
 	switch {
 	case e.impl.Pure != nil:
 		v, err = e.impl.Pure(args)
@@ -68,11 +72,13 @@ func (e *callExpr) apply(f *frame, args []value) (v value, err error) {
 	default:
 		v, err = e.impl.Func(f.execution, &e.Call, args)
 	}
+
 	if result := v.Size(); result >= budget.Long && !isAny(v, args) {
 		return f.made(v, err)
 	} else if size+result > 0 && err == nil {
 		err = f.Meter().Check(meter.Step + size + result)
 	}
+
 	return v, err
 }
 
@@ -90,6 +96,7 @@ func (e *relabelExpr) eval(f *frame) (value, error) {
 	if err != nil || v.IsNull() {
 		return v, err
 	}
+
 	// A value of a reg* type carries its object's name, so a cast must keep only the number.
 	if from := e.arg.typ(); from != e.t {
 		switch {
@@ -105,6 +112,7 @@ func (e *relabelExpr) eval(f *frame) (value, error) {
 			return pgtypes.NewArray(&a), nil
 		}
 	}
+
 	return v, nil
 }
 
@@ -132,6 +140,7 @@ func (e *boolExpr) eval(f *frame) (value, error) {
 		if err != nil {
 			return value{}, err
 		}
+
 		switch {
 		case v.IsNull():
 			unknown = true
@@ -139,9 +148,11 @@ func (e *boolExpr) eval(f *frame) (value, error) {
 			return v, nil
 		}
 	}
+
 	if unknown {
 		return value{}, nil
 	}
+
 	return pgtypes.NewBool(!e.or), nil
 }
 
@@ -158,6 +169,7 @@ func (e *nullTestExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	if e.row && !v.IsNull() {
 		for _, x := range v.Record().Fields {
 			if x.IsNull() == e.not {
@@ -166,6 +178,7 @@ func (e *nullTestExpr) eval(f *frame) (value, error) {
 		}
 		return pgtypes.NewBool(true), nil
 	}
+
 	return pgtypes.NewBool(v.IsNull() != e.not), nil
 }
 
@@ -174,6 +187,7 @@ func (e *booleanTestExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	var is bool
 	switch e.test {
 	case "TRUE":
@@ -183,6 +197,7 @@ func (e *booleanTestExpr) eval(f *frame) (value, error) {
 	default:
 		is = v.IsNull()
 	}
+
 	return pgtypes.NewBool(is != e.not), nil
 }
 
@@ -195,6 +210,7 @@ func (e *caseExpr) eval(f *frame) (value, error) {
 		old := f.setCell(e.cell.slot, v)
 		defer f.setCell(e.cell.slot, old)
 	}
+
 	for i := range e.whens {
 		c, err := e.whens[i].cond.eval(f)
 		if err != nil {
@@ -204,9 +220,11 @@ func (e *caseExpr) eval(f *frame) (value, error) {
 			return e.whens[i].result.eval(f)
 		}
 	}
+
 	if e.els == nil {
 		return value{}, nil
 	}
+
 	return e.els.eval(f)
 }
 
@@ -229,12 +247,14 @@ func (e *minMaxExpr) eval(f *frame) (value, error) {
 		if v.IsNull() {
 			continue
 		}
+
 		if best.IsNull() {
 			best = v
 		} else if c := pgtypes.CompareMetered(f.Meter(), e.t, v, best); c != 0 && (c < 0) == e.least {
 			best = v
 		}
 	}
+
 	return best, nil
 }
 
@@ -243,14 +263,17 @@ func (e *nullIfExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	b, err := e.eq.args[1].eval(f)
 	if err != nil || a.IsNull() || b.IsNull() {
 		return a, err
 	}
+
 	same, err := e.eq.compare(f, a, b)
 	if err != nil || same.Bool() {
 		return value{}, err
 	}
+
 	return a, nil
 }
 
@@ -259,10 +282,12 @@ func (e *distinctExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	b, err := e.eq.args[1].eval(f)
 	if err != nil {
 		return value{}, err
 	}
+
 	distinct := a.IsNull() != b.IsNull()
 	if !a.IsNull() && !b.IsNull() {
 		same, err := e.eq.compare(f, a, b)
@@ -271,6 +296,7 @@ func (e *distinctExpr) eval(f *frame) (value, error) {
 		}
 		distinct = !same.Bool()
 	}
+
 	return pgtypes.NewBool(distinct != e.not), nil
 }
 
@@ -280,11 +306,13 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 			return value{}, err
 		}
 	}
+
 	r := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(e.args)), Fields: make([]value, len(e.args)), Names: e.names, Untyped: e.untyped,
 		Domains: e.domains}
 	if e.cast {
 		r.Names = e.labels
 	}
+
 	for i, a := range e.args {
 		v, err := a.eval(f)
 		if err != nil {
@@ -292,6 +320,7 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 		}
 		r.Types[i], r.Fields[i] = a.typ(), v
 	}
+
 	return f.made(pgtypes.NewRecord(r), nil)
 }
 
@@ -301,10 +330,12 @@ func (e *rowCompareExpr) eval(f *frame) (value, error) {
 		if err != nil {
 			return value{}, err
 		}
+
 		b, err := less.args[1].eval(f)
 		if err != nil || a.IsNull() || b.IsNull() {
 			return value{}, err
 		}
+
 		same, err := e.equal[i].compare(f, a, b)
 		if err != nil {
 			return value{}, err
@@ -313,6 +344,7 @@ func (e *rowCompareExpr) eval(f *frame) (value, error) {
 			return less.compare(f, a, b)
 		}
 	}
+
 	return pgtypes.NewBool(e.orEqual), nil
 }
 
@@ -333,6 +365,7 @@ func fieldOf(row value, index int, typ pgtypes.OID) (value, error) {
 	case index < len(r.Fields) && (r.Fields[index].IsNull() || sameValues(r.Types[index], typ)):
 		return r.Fields[index], nil
 	}
+
 	return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "attribute %d of type record has wrong type", index+1)
 }
 

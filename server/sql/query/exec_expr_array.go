@@ -13,18 +13,23 @@ func (e *arrayCastExpr) eval(f *frame) (value, error) {
 	if err != nil || v.IsNull() {
 		return v, err
 	}
+
 	in := v.Array()
 	if err := f.memory.Room(int64(len(in.Elems) * budget.ValueSize)); err != nil {
 		return value{}, err
 	}
+
 	out := &pgtypes.Array{Elem: pgtypes.ElemOf(e.t), Dims: in.Dims, Elems: make([]value, len(in.Elems))}
 	if len(in.Elems) == 0 {
 		out.Dims = nil // an empty oidvector has bounds, from 0
 	}
+
 	old := f.cell(e.cell.slot)
 	defer f.setCell(e.cell.slot, old)
+
 	share := f.memory.Share()
 	defer share.Free()
+
 	for i, x := range in.Elems {
 		f.setCell(e.cell.slot, x)
 		if out.Elems[i], err = e.elem.eval(f); err == nil {
@@ -34,6 +39,7 @@ func (e *arrayCastExpr) eval(f *frame) (value, error) {
 			return value{}, err
 		}
 	}
+
 	share.Free()
 	return f.made(pgtypes.NewArray(out), nil)
 }
@@ -47,15 +53,18 @@ func quantify(all bool, n int, compare func(i int) (value, error)) (value, error
 		if err != nil {
 			return value{}, err
 		}
+
 		if v.IsNull() {
 			unknown = true
 		} else if v.Bool() != all {
 			return v, nil
 		}
 	}
+
 	if unknown {
 		return value{}, nil
 	}
+
 	return pgtypes.NewBool(all), nil
 }
 
@@ -65,6 +74,7 @@ func searchShort(compared pgtypes.OID, x value, list []value) (result value, ok 
 	if compared != pgtypes.Int8 && compared != pgtypes.Char {
 		return value{}, false
 	}
+
 	result = pgtypes.NewBool(false)
 	for i := range list {
 		if list[i].IsNull() {
@@ -73,6 +83,7 @@ func searchShort(compared pgtypes.OID, x value, list []value) (result value, ok 
 			return pgtypes.NewBool(true), true
 		}
 	}
+
 	return result, true
 }
 
@@ -83,10 +94,12 @@ func (e *arrayOpExpr) eval(f *frame) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
+
 	arr, set, err := e.array(f)
 	if err != nil || arr.IsNull() {
 		return value{}, err
 	}
+
 	a := arr.Array()
 	if len(a.Elems) == 0 {
 		return pgtypes.NewBool(e.all), nil
@@ -94,16 +107,19 @@ func (e *arrayOpExpr) eval(f *frame) (value, error) {
 	if x.IsNull() {
 		return value{}, nil
 	}
+
 	if set == nil && !e.all {
 		if v, ok := searchShort(equalityType(e.call), x, a.Elems); ok {
 			return v, nil
 		}
 	}
+
 	if set != nil {
 		if v, ok, err := set.search(f, e, x); ok || err != nil {
 			return v, err
 		}
 	}
+
 	return quantify(e.all, len(a.Elems), func(i int) (value, error) {
 		if err := f.tick(); err != nil {
 			return value{}, err
@@ -119,6 +135,7 @@ func (e *arrayExpr) eval(f *frame) (value, error) {
 	elems := make([]value, len(e.args))
 	share := f.memory.Share()
 	defer share.Free()
+
 	for i, a := range e.args {
 		v, err := a.eval(f)
 		if err == nil {
@@ -129,9 +146,11 @@ func (e *arrayExpr) eval(f *frame) (value, error) {
 		}
 		elems[i] = v
 	}
+
 	if !e.nested {
 		return f.made(pgtypes.List(e.elem, elems), nil)
 	}
+
 	return f.stacked(function.StackArrays, e.elem, elems)
 }
 
@@ -140,6 +159,7 @@ func (e *subscriptExpr) eval(f *frame) (value, error) {
 	if err != nil || v.IsNull() {
 		return value{}, err
 	}
+
 	lower, null, err := bounds(f, e.index)
 	if err != nil || null {
 		return value{}, err
@@ -150,10 +170,12 @@ func (e *subscriptExpr) eval(f *frame) (value, error) {
 	if !e.slice {
 		return subscript(v.Array(), lower), nil
 	}
+
 	upper, null, err := bounds(f, e.upper)
 	if err != nil || null {
 		return value{}, err
 	}
+
 	return f.made(slice(v.Array(), lower, upper), nil)
 }
 
@@ -164,13 +186,16 @@ func bounds(f *frame, list []expr) (out []*int64, null bool, err error) {
 		if x == nil {
 			continue
 		}
+
 		n, err := x.eval(f)
 		if n.IsNull() || err != nil {
 			return nil, true, err
 		}
+
 		k := n.Int()
 		out[i] = &k
 	}
+
 	return out, false, nil
 }
 
@@ -183,6 +208,7 @@ func nameByte(name string, index []*int64, slice bool) value {
 	if int(*index[0]) >= len(name) {
 		return pgtypes.NewText("")
 	}
+
 	return pgtypes.NewText(name[*index[0] : *index[0]+1])
 }
 
@@ -191,6 +217,7 @@ func subscript(a *pgtypes.Array, index []*int64) value {
 	if len(index) != len(a.Dims) {
 		return value{}
 	}
+
 	at := int64(0)
 	for i, d := range a.Dims {
 		k := *index[i] - int64(d.Lower)
@@ -199,6 +226,7 @@ func subscript(a *pgtypes.Array, index []*int64) value {
 		}
 		at = at*int64(d.Len) + k
 	}
+
 	return a.Elems[at]
 }
 
@@ -208,6 +236,7 @@ func slice(a *pgtypes.Array, lower, upper []*int64) value {
 	if len(lower) > len(a.Dims) || len(a.Dims) == 0 {
 		return pgtypes.NewArray(out)
 	}
+
 	spans := make([]span, len(a.Dims))
 	for i, d := range a.Dims {
 		lo, hi := int64(d.Lower), int64(d.Lower)+int64(d.Len)-1
@@ -219,12 +248,15 @@ func slice(a *pgtypes.Array, lower, upper []*int64) value {
 				hi = min(hi, *upper[i])
 			}
 		}
+
 		if hi < lo {
 			return pgtypes.NewArray(out)
 		}
+
 		spans[i] = span{lo - int64(d.Lower), hi - lo + 1}
 		out.Dims = append(out.Dims, pgtypes.Dim{Len: int32(hi - lo + 1), Lower: 1})
 	}
+
 	eachIn(a.Dims, spans, func(at int64) { out.Elems = append(out.Elems, a.Elems[at]) })
 	return pgtypes.NewArray(out)
 }
@@ -244,5 +276,6 @@ func eachIn(dims []pgtypes.Dim, spans []span, visit func(at int64)) {
 			walk(dim+1, at*int64(dims[dim].Len)+spans[dim].from+k)
 		}
 	}
+
 	walk(0, 0)
 }

@@ -27,10 +27,12 @@ func (e *arrayOpExpr) array(f *frame) (value, *arraySet, error) {
 	if set != nil && set.constant {
 		return set.array, set, nil
 	}
+
 	v, err := e.arr.eval(f)
 	if err != nil || v.IsNull() || len(v.Array().Elems) <= hashFrom {
 		return v, nil, err
 	}
+
 	if set == nil {
 		if f.sets == nil {
 			f.sets = map[*arrayOpExpr]*arraySet{}
@@ -42,6 +44,7 @@ func (e *arrayOpExpr) array(f *frame) (value, *arraySet, error) {
 		set.share.Free()
 		set.searches, set.keys = 0, nil
 	}
+
 	set.array = v
 	return v, set, nil
 }
@@ -64,6 +67,7 @@ func isRunConstant(e expr) bool {
 	default:
 		return false
 	}
+
 	constant := true
 	visitChildren(e, func(c *expr) { constant = constant && isRunConstant(*c) })
 	return constant
@@ -78,16 +82,19 @@ func (set *arraySet) search(f *frame, e *arrayOpExpr, x value) (result value, ok
 			return value{}, false, err
 		}
 	}
+
 	if set.keys == nil {
 		return value{}, false, nil
 	}
 	if set.key, err = f.appendKey(set.key[:0], comparisonFamily(e.call), x, appendKeyValue); err != nil {
 		return value{}, false, err
 	}
+
 	_, found := set.keys[string(set.key)]
 	if !found && set.hasNull {
 		return value{}, true, nil
 	}
+
 	return pgtypes.NewBool(found != e.all), true, nil
 }
 
@@ -95,11 +102,13 @@ func (set *arraySet) build(f *frame, family pgtypes.OID) error {
 	if family == 0 {
 		return nil
 	}
+
 	elems := set.array.Array().Elems
 	taken := keySize * len(elems)
 	if err := set.share.Take(taken); err != nil {
 		return err
 	}
+
 	keys := make(map[string]struct{}, len(elems))
 	set.hasNull = false
 	for _, v := range elems {
@@ -107,6 +116,7 @@ func (set *arraySet) build(f *frame, family pgtypes.OID) error {
 			set.hasNull = true
 			continue
 		}
+
 		var err error
 		if set.key, err = f.appendKey(set.key[:0], family, v, appendKeyValue); err == nil {
 			err = set.share.Take(len(set.key))
@@ -115,12 +125,14 @@ func (set *arraySet) build(f *frame, family pgtypes.OID) error {
 			set.share.Release(taken)
 			return err
 		}
+
 		taken += len(set.key)
 		keys[string(set.key)] = struct{}{}
 		if err := f.tick(); err != nil {
 			return err
 		}
 	}
+
 	set.keys = keys
 	return nil
 }

@@ -106,6 +106,7 @@ func sortBy[T any](r *execution, sort func([]T, func(a, b T) int), rows []T, com
 		}
 		return compare(a, b)
 	})
+
 	return stopped
 }
 

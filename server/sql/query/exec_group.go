@@ -41,12 +41,14 @@ func (it *groupRows) next() (bool, error) {
 			return false, err
 		}
 	}
+
 	for it.at < len(it.groups) {
 		g := it.groups[it.at]
 		it.groups[it.at] = nil
 		it.at++
 		copy(it.f.row, g.slots)
 		it.f.groups, it.f.aggs = g.keys, g.aggs
+
 		if it.q.group.having != nil {
 			v, err := it.q.group.having.eval(it.f)
 			if err != nil {
@@ -56,8 +58,10 @@ func (it *groupRows) next() (bool, error) {
 				continue
 			}
 		}
+
 		return true, nil
 	}
+
 	return false, nil
 }
 
@@ -75,6 +79,7 @@ func (it *groupRows) fill() error {
 			it.groups = append(it.groups, g)
 		}
 	}
+
 	for {
 		ok, err := it.in.next()
 		if err != nil {
@@ -83,12 +88,14 @@ func (it *groupRows) fill() error {
 		if !ok {
 			break
 		}
+
 		keys := make([]value, len(gr.keys))
 		for i, k := range gr.keys {
 			if keys[i], err = k.eval(it.f); err != nil {
 				return err
 			}
 		}
+
 		for i := range gr.sets {
 			g, err := it.groupFor(i, keys)
 			if err == nil {
@@ -98,10 +105,12 @@ func (it *groupRows) fill() error {
 				return err
 			}
 		}
+
 		if err := it.f.tick(); err != nil {
 			return err
 		}
 	}
+
 	it.in.close()
 	return it.finish()
 }
@@ -115,6 +124,7 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 			it.key = it.f.appendHashKey(it.key, gr.keys[k].typ(), all[k])
 		}
 	}
+
 	g := it.byKey[string(it.key)]
 	if g == nil {
 		keys := all
@@ -124,18 +134,22 @@ func (it *groupRows) groupFor(set int, all []value) (*group, error) {
 				keys[k] = all[k]
 			}
 		}
+
 		var err error
 		if g, err = it.newGroup(set, keys); err != nil {
 			return nil, err
 		}
+
 		if len(it.key) >= budget.Long { // Only the keys of small values are included in the size of a group.
 			if err := it.share.Take(len(it.key)); err != nil {
 				return nil, err
 			}
 		}
+
 		it.byKey[string(it.key)] = g
 		it.groups = append(it.groups, g)
 	}
+
 	return g, nil
 }
 
@@ -146,19 +160,23 @@ func (it *groupRows) newGroup(set int, keys []value) (*group, error) {
 	if g.slots, err = keep(&it.share, it.f.row); err != nil {
 		return nil, err
 	}
+
 	// Subqueries and direct arguments read grouped columns from the row, so keys outside the grouping set must be NULL
 	// there too.
 	row := it.f.row
 	defer func() { it.f.row = row }()
+
 	it.f.row = g.slots
 	for i, k := range slices.Backward(it.q.group.keys) {
 		if c, ok := k.(*columnExpr); ok && c.level == 0 {
 			g.slots[c.slot] = keys[i]
 		}
 	}
+
 	for _, a := range it.q.group.aggs {
 		g.accs = append(g.accs, a.newAccumulator(it.f, &it.share))
 	}
+
 	return g, it.share.Take(groupSize + accumulatorSize*len(g.accs) + 2*budget.Bytes(g.keys))
 }
 
@@ -180,10 +198,12 @@ func (it *groupRows) accumulate(g *group) error {
 				continue
 			}
 		}
+
 		if err := a.feed(it.f, g.accs[i]); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -194,6 +214,7 @@ func (it *groupRows) finish() error {
 		if err := it.f.tick(); err != nil {
 			return err
 		}
+
 		g.aggs = make([]value, len(g.accs))
 		for i, acc := range g.accs {
 			v, err := it.f.result(acc)
@@ -202,19 +223,23 @@ func (it *groupRows) finish() error {
 			}
 			g.aggs[i] = v
 		}
+
 		g.accs = nil
 	}
+
 	keys := it.q.group.keys
 	return sortKept(it.f.execution, it.groups, func(a, b *group) int {
 		if a.set != b.set {
 			return a.set - b.set
 		}
+
 		for i, e := range keys {
 			k := sortKey{typ: e.typ()}
 			if c := k.compareMetered(it.f.Meter(), a.keys[i], b.keys[i]); c != 0 {
 				return c
 			}
 		}
+
 		return 0
 	})
 }

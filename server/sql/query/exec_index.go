@@ -49,6 +49,7 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 		if !sc.key.mayFail {
 			continue
 		}
+
 		index, err := f.Indexes().of(f.Session, sc.key, it.heap.rows)
 		if err != nil {
 			return nil, err
@@ -57,10 +58,12 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 			return src.withoutKey(src.filter).open(f)
 		}
 	}
+
 	it.relationIterator = relationIterator{src: src, f: f, scan: &it.heap, whole: src.scratchRow(f)}
 	if err := it.restart(); err != nil {
 		return nil, err
 	}
+
 	return it, nil
 }
 
@@ -74,10 +77,12 @@ func (it *indexIterator) restart() error {
 	if a.limited == nil {
 		return nil
 	}
+
 	skip, count, err := a.limited.bounds(it.f)
 	if count >= 0 && skip+count > 0 {
 		it.wanted = skip + count
 	}
+
 	return err
 }
 
@@ -87,6 +92,7 @@ func (it *indexIterator) next() (bool, error) {
 			return false, err
 		}
 	}
+
 	for {
 		ok, err := it.advance()
 		if !ok || err != nil {
@@ -95,6 +101,7 @@ func (it *indexIterator) next() (bool, error) {
 		if it.seen[it.heap.number] {
 			continue
 		}
+
 		it.f.joins.visited++
 		if _, err := it.read(); err != nil {
 			return false, err
@@ -102,6 +109,7 @@ func (it *indexIterator) next() (bool, error) {
 		if ok, err = passes(it.f, it.current.filter); err != nil {
 			return false, err
 		}
+
 		switch {
 		case !ok:
 			continue
@@ -113,6 +121,7 @@ func (it *indexIterator) next() (bool, error) {
 		case it.access.limited != nil:
 			return it.withinLimit()
 		}
+
 		return err == nil, err
 	}
 }
@@ -129,6 +138,7 @@ func (it *indexIterator) readAllAhead() error {
 		if !ok {
 			break
 		}
+
 		all = append(all, it.heap.number)
 		if len(all)%batch == 0 {
 			if err := it.share.Take(batch * bytesPerRow); err != nil {
@@ -136,11 +146,13 @@ func (it *indexIterator) readAllAhead() error {
 			}
 		}
 	}
+
 	err := sortBy(it.f.execution, slices.SortFunc[[]uint32], all, cmp.Compare[uint32])
 	it.current, it.ahead, it.seen = it.access.scans[0], slices.Compact(all), nil
 	if len(it.access.scans) > 1 { // It is no longer known which scan has found a row.
 		it.current = &indexScan{filter: it.src.filter}
 	}
+
 	return err
 }
 
@@ -151,6 +163,7 @@ func (it *indexIterator) withinLimit() (bool, error) {
 	if it.wanted > 0 {
 		return true, nil
 	}
+
 	q := it.access.limited
 	for i := range it.current.sorted {
 		v, err := q.targets[q.sort[i].target].eval(it.f)
@@ -164,6 +177,7 @@ func (it *indexIterator) withinLimit() (bool, error) {
 			return false, nil
 		}
 	}
+
 	return true, nil
 }
 
@@ -173,6 +187,7 @@ func (it *indexIterator) advance() (bool, error) {
 		if err := it.f.tick(); err != nil {
 			return false, err
 		}
+
 		if it.current == nil {
 			if len(it.pending) == 0 {
 				return false, nil
@@ -181,15 +196,18 @@ func (it *indexIterator) advance() (bool, error) {
 				return false, err
 			}
 		}
+
 		if len(it.ahead) > 0 {
 			it.heap.number, it.ahead = it.ahead[0], it.ahead[1:]
 			return true, nil
 		}
+
 		number, err := it.cursor.next(it.f.execution)
 		it.heap.number = number
 		if number != 0 || err != nil {
 			return err == nil, err
 		}
+
 		it.current = nil
 	}
 }
@@ -199,6 +217,7 @@ func (it *indexIterator) start() (err error) {
 	f, sc := it.f, it.pending[0]
 	it.current, it.pending, it.ahead = sc, it.pending[1:], it.aheadBuf[:0]
 	it.cursor = indexCursor{backward: sc.backward}
+
 	c := &it.cursor
 	if c.prefixes, err = it.prefixes(sc); len(c.prefixes) == 0 || err != nil {
 		return err
@@ -207,6 +226,7 @@ func (it *indexIterator) start() (err error) {
 		c.prefixes = nil
 		return err
 	}
+
 	sc.noteReads(f, c.prefixes)
 	if it.indexOf != sc.key {
 		if it.index, err = f.Indexes().of(f.Session, sc.key, it.heap.rows); err != nil {
@@ -214,9 +234,11 @@ func (it *indexIterator) start() (err error) {
 		}
 		it.indexOf = sc.key
 	}
+
 	if sc.sorted == 0 && len(c.prefixes) == 1 && it.readFew() {
 		return nil
 	}
+
 	c.entries = new(it.index.tree.Iter())
 	for sc.sorted == 0 && len(it.ahead) <= heapOrderRows {
 		number, err := c.next(f.execution)
@@ -226,6 +248,7 @@ func (it *indexIterator) start() (err error) {
 		}
 		it.ahead = append(it.ahead, number)
 	}
+
 	return nil
 }
 
@@ -242,9 +265,11 @@ func (it *indexIterator) readFew() bool {
 		}
 		return ok && len(found) <= heapOrderRows
 	})
+
 	if len(found) > heapOrderRows {
 		return false
 	}
+
 	slices.Sort(found)
 	it.ahead, c.prefixes = found, nil
 	return true
@@ -258,11 +283,13 @@ func (sc *indexScan) noteReads(f *frame, prefixes []string) {
 	if reads == nil {
 		return
 	}
+
 	table := sc.key.rel.t.OID
 	if !sc.complete() {
 		reads.note(table, nil, nil)
 		return
 	}
+
 	for _, key := range prefixes {
 		reads.note(table, sc.key, []byte(key))
 	}
@@ -282,28 +309,34 @@ func (it *indexIterator) prefixes(sc *indexScan) ([]string, error) {
 				return nil, err
 			}
 		}
+
 		if t.list {
 			list, listColumn, listAt = v.Array().Elems, i, len(key)
 			continue
 		}
+
 		var err error
 		if key, err = f.appendIndexColumn(key, sc.key, i, v); err != nil {
 			return nil, err
 		}
 	}
+
 	if listColumn < 0 {
 		return append(it.prefixBuf[:0], meter.String(key)), nil
 	}
+
 	var prefixes []string
 	var prefix []byte
 	for _, v := range list {
 		if v.IsNull() {
 			continue
 		}
+
 		head, err := f.appendIndexColumn(append(prefix[:0], key[:listAt]...), sc.key, listColumn, v)
 		if err != nil {
 			return nil, err
 		}
+
 		prefix = append(head, key[listAt:]...)
 		if err := share.Take(2*stringSize + len(prefix)); err != nil {
 			return nil, err
@@ -311,8 +344,10 @@ func (it *indexIterator) prefixes(sc *indexScan) ([]string, error) {
 		if err := f.tick(); err != nil {
 			return nil, err
 		}
+
 		prefixes = append(prefixes, string(prefix))
 	}
+
 	err := sortBy(f.execution, slices.SortFunc[[]string], prefixes, strings.Compare)
 	return slices.Compact(prefixes), err
 }
@@ -325,12 +360,14 @@ func (sc *indexScan) span(f *frame) (from, to string, err error) {
 	if len(sc.bounds) == 0 {
 		return "", afterPrefix, nil
 	}
+
 	from, to = tagValue, tagNullLast
 	column := len(sc.equal)
 	for _, t := range sc.bounds {
 		if t.op == opNotNull {
 			continue
 		}
+
 		key, inclusive, err := sc.bound(f, t)
 		switch {
 		case strings.HasPrefix(string(sqlstate.CodeOf(err)), "22"):
@@ -339,6 +376,7 @@ func (sc *indexScan) span(f *frame) (from, to string, err error) {
 		case key == "" || err != nil:
 			return "", "", err
 		}
+
 		ends := t.isUpper() != sc.key.index.Columns[column].Desc
 		if ends == inclusive {
 			key += afterPrefix
@@ -346,12 +384,14 @@ func (sc *indexScan) span(f *frame) (from, to string, err error) {
 				return "", "", err
 			}
 		}
+
 		if ends {
 			to = min(to, key)
 		} else {
 			from = max(from, key)
 		}
 	}
+
 	return from, to, nil
 }
 
@@ -366,6 +406,7 @@ func (sc *indexScan) bound(f *frame, t *indexTerm) (key string, inclusive bool, 
 		if v.IsNull() {
 			break // In a row comparison, the earlier fields still limit the range.
 		}
+
 		switch {
 		case t.margin == 0:
 		case t.isUpper():
@@ -373,11 +414,14 @@ func (sc *indexScan) bound(f *frame, t *indexTerm) (key string, inclusive bool, 
 		default:
 			v = pgtypes.NewInt(max(v.Int(), math.MinInt64+t.margin) - t.margin)
 		}
+
 		if b, err = f.appendIndexColumn(b, sc.key, column, v); err != nil {
 			return "", false, err
 		}
+
 		inclusive = strings.HasSuffix(t.op, "=")
 	}
+
 	return meter.String(b), inclusive, nil
 }
 
@@ -398,17 +442,20 @@ func (c *indexCursor) next(r *execution) (uint32, error) {
 		if c.backward {
 			prefix, others = c.prefixes[len(others)], c.prefixes[:len(others)]
 		}
+
 		if c.step(prefix) {
 			if rest, ok := strings.CutPrefix(c.entries.Key(), prefix); ok && c.from <= rest && rest < c.to {
 				c.within = true
 				return numberOf(rest), nil
 			}
 		}
+
 		c.prefixes, c.within = others, false
 		if err := r.tick(); err != nil {
 			return 0, err
 		}
 	}
+
 	return 0, nil
 }
 
@@ -423,5 +470,6 @@ func (c *indexCursor) step(prefix string) bool {
 	case c.entries.Seek(prefix + c.to):
 		return c.entries.Prev()
 	}
+
 	return c.entries.Last()
 }

@@ -48,10 +48,12 @@ func (src *joinSource) walk(visit func(*expr), sub func(*query)) {
 	if src.on != nil {
 		visit(&src.on)
 	}
+
 	for i := range src.keys {
 		visit(&src.keys[i].left)
 		visit(&src.keys[i].right)
 	}
+
 	for i := range src.merged {
 		visit(&src.merged[i].e)
 	}
@@ -79,10 +81,12 @@ func (s spans) save(row []value) []value {
 	for _, p := range s {
 		n += p.n
 	}
+
 	out := make([]value, 0, n)
 	for _, p := range s {
 		out = append(out, row[p.slot:p.slot+p.n]...)
 	}
+
 	return out
 }
 
@@ -134,10 +138,12 @@ func (src *joinSource) open(f *frame) (tableIterator, error) {
 	if src.keys != nil {
 		it.resume()
 	}
+
 	var err error
 	if it.left, err = src.left.open(f); err != nil {
 		return nil, err
 	}
+
 	return it, nil
 }
 
@@ -154,10 +160,12 @@ func (src *joinSource) streams() bool {
 	if src.keys != nil || src.kind == parser.JoinRight || src.kind == parser.JoinFull {
 		return false
 	}
+
 	fn, ok := src.right.(*functionSource)
 	if !ok || len(fn.funcs) != 1 || !isSeries(fn.funcs[0].call) {
 		return false
 	}
+
 	return !slices.ContainsFunc(fn.funcs[0].call.args, func(e expr) bool { return !isConst(e) })
 }
 
@@ -174,10 +182,12 @@ func (it *joinIterator) next() (bool, error) {
 				break
 			}
 		}
+
 		ok, err := it.nextRight()
 		if err != nil {
 			return false, err
 		}
+
 		if !ok {
 			it.onLeft = false
 			if outerLeft && !it.matched {
@@ -186,6 +196,7 @@ func (it *joinIterator) next() (bool, error) {
 			}
 			continue
 		}
+
 		if it.src.on != nil {
 			if ok, err := holds(it.f, it.src.on); err != nil {
 				return false, err
@@ -193,10 +204,12 @@ func (it *joinIterator) next() (bool, error) {
 				continue
 			}
 		}
+
 		it.matched = true
 		it.markHit()
 		return true, it.merge()
 	}
+
 	return it.unmatched()
 }
 
@@ -206,18 +219,21 @@ func (it *joinIterator) nextLeft() (bool, error) {
 	if !ok || err != nil {
 		return false, err
 	}
+
 	it.onLeft, it.matched, it.at = true, false, 0
 	if it.src.probes && it.again {
 		if err := it.hashIfCheaper(); err != nil {
 			return false, err
 		}
 	}
+
 	switch {
 	case it.again:
 		err = it.reopenRight()
 	case it.src.keys != nil:
 		err = it.probe()
 	}
+
 	return true, err
 }
 
@@ -243,14 +259,17 @@ func (it *joinIterator) probe() error {
 	if err := it.keepAll(); err != nil {
 		return err
 	}
+
 	it.partners = nil
 	if len(it.kept.rows) == 0 {
 		return nil
 	}
+
 	key, ok, err := it.key(func(k *joinKey) expr { return k.left })
 	if err == nil && ok {
 		it.partners = it.kept.byKey[string(key)]
 	}
+
 	return err
 }
 
@@ -265,6 +284,7 @@ func (it *joinIterator) key(side func(*joinKey) expr) ([]byte, bool, error) {
 		}
 		it.buf = it.f.appendHashKey(it.buf, k.typ, v)
 	}
+
 	return it.buf, true, nil
 }
 
@@ -276,10 +296,12 @@ func (it *joinIterator) nextRight() (bool, error) {
 	if it.again && it.src.probes {
 		return it.state.lookups.next(&it.f.joins, it.right)
 	}
+
 	it.f.joins.visited++
 	if it.again {
 		return it.right.next()
 	}
+
 	if it.src.keys != nil {
 		if it.at == len(it.partners) {
 			return false, nil
@@ -288,15 +310,18 @@ func (it *joinIterator) nextRight() (bool, error) {
 		it.at++
 		return true, nil
 	}
+
 	if it.at < len(it.kept.rows) {
 		it.rightSlots().restore(it.f.row, it.kept.rows[it.at])
 		it.at++
 		return true, nil
 	}
+
 	ok, err := it.keepNext()
 	if ok {
 		it.at++
 	}
+
 	return ok, err
 }
 
@@ -306,12 +331,14 @@ func (it *joinIterator) keepNext() (bool, error) {
 	if k.all {
 		return false, nil
 	}
+
 	if k.in == nil {
 		var err error
 		if k.in, err = it.src.right.open(it.f); err != nil {
 			return false, err
 		}
 	}
+
 	ok, err := k.in.next()
 	if err != nil {
 		return false, err
@@ -320,14 +347,17 @@ func (it *joinIterator) keepNext() (bool, error) {
 		k.all = true
 		return false, nil
 	}
+
 	row := it.rightSlots().save(it.f.row)
 	if err := k.share.Row(row); err != nil {
 		return false, err
 	}
+
 	k.rows = append(k.rows, row)
 	if it.src.kind == parser.JoinRight || it.src.kind == parser.JoinFull {
 		k.hit = append(k.hit, false)
 	}
+
 	return true, it.f.tick()
 }
 
@@ -340,6 +370,7 @@ func (it *joinIterator) keepAll() error {
 	if it.src.keys != nil {
 		k.byKey = map[string][]int32{}
 	}
+
 	for {
 		ok, err := it.keepNext()
 		if err != nil {
@@ -352,6 +383,7 @@ func (it *joinIterator) keepAll() error {
 		if it.src.keys == nil {
 			continue
 		}
+
 		key, ok, err := it.key(func(k *joinKey) expr { return k.right })
 		if err != nil {
 			return err
@@ -362,6 +394,7 @@ func (it *joinIterator) keepAll() error {
 		if err := k.share.Take(keySize + len(key)); err != nil {
 			return err
 		}
+
 		k.byKey[string(key)] = append(k.byKey[string(key)], int32(len(k.rows)-1))
 	}
 }
@@ -388,6 +421,7 @@ func (it *joinIterator) unmatched() (bool, error) {
 	if it.leftS == nil {
 		it.leftS = spansOf(it.src.left)
 	}
+
 	for it.unmatchedAt < len(it.kept.rows) {
 		i := it.unmatchedAt
 		it.unmatchedAt++
@@ -397,6 +431,7 @@ func (it *joinIterator) unmatched() (bool, error) {
 			return true, it.merge()
 		}
 	}
+
 	return false, nil
 }
 
@@ -409,6 +444,7 @@ func (it *joinIterator) merge() error {
 		}
 		it.f.row[m.slot] = v
 	}
+
 	return nil
 }
 
@@ -419,5 +455,6 @@ func (it *joinIterator) close() {
 			in.close()
 		}
 	}
+
 	it.own.share.Free()
 }

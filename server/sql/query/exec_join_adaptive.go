@@ -89,6 +89,7 @@ func (c *lookupCost) exceedsRead(s Session, src source) bool {
 	if c.size == 0 {
 		c.size = max(1, readCost(s, src))
 	}
+
 	// A probe of a hash table is faster than an index lookup, but that does not justify a large hash table.
 	return c.wasted >= c.size || (c.size <= maxHashed && c.count > c.size)
 }
@@ -101,6 +102,7 @@ func (c *lookupCost) next(w *joinWork, lookup tableIterator) (bool, error) {
 	if ok {
 		wasted--
 	}
+
 	c.wasted += max(wasted, 0)
 	return ok, err
 }
@@ -119,6 +121,7 @@ func readCost(s Session, src source) int {
 	case *subquerySource:
 		return n.q.readCost(s)
 	}
+
 	return 1
 }
 
@@ -136,6 +139,7 @@ func (it *joinIterator) resume() {
 		it.state = &joinState{}
 		return
 	}
+
 	it.state = w.states[src]
 	if it.state == nil {
 		if w.states == nil {
@@ -144,11 +148,13 @@ func (it *joinIterator) resume() {
 		it.state = &joinState{}
 		w.states[src] = it.state
 	}
+
 	st := it.state
 	st.runs++
 	if st.runs == 2 {
 		st.reusable = src.rightIsConstant()
 	}
+
 	if st.table != nil {
 		it.kept, it.again = st.table, false
 	} else if !st.reusable {
@@ -161,6 +167,7 @@ func (it *joinIterator) retain() {
 	if it.state == nil || !it.state.reusable || it.state.table != nil {
 		return
 	}
+
 	it.own.in.close()
 	table := it.own
 	table.in, it.own = nil, keptRows{}
@@ -173,11 +180,13 @@ func (it *joinIterator) hashIfCheaper() error {
 	if !it.state.lookups.exceedsRead(it.f.Session, it.src.right) {
 		return nil
 	}
+
 	it.closeRight()
 	w := &it.f.joins
 	w.building = append(w.building, it.src)
 	err := it.keepAll()
 	w.building = w.building[:len(w.building)-1]
+
 	if sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
 		it.again = false
 		return err
@@ -185,6 +194,7 @@ func (it *joinIterator) hashIfCheaper() error {
 	if it.own.in != nil {
 		it.own.in.close()
 	}
+
 	it.own.share.Free()
 	it.own, it.state.lookups.noMemory = keptRows{}, true
 	return nil
@@ -236,6 +246,7 @@ func (c *constancy) source(src source, depth int) {
 	default:
 		c.constant = false
 	}
+
 	src.walk(func(e *expr) { c.expr(*e, depth) }, func(q *query) { c.query(q, depth+1) })
 }
 
@@ -244,6 +255,7 @@ func (c *constancy) query(q *query, depth int) {
 	if !c.constant {
 		return
 	}
+
 	q.exprs(func(e *expr) { c.expr(*e, depth) })
 	if q.from != nil {
 		c.source(q.from, depth)
@@ -273,5 +285,6 @@ func (c *constancy) expr(e expr, depth int) {
 	case *groupExpr, *srfExpr, *windowExpr:
 		c.constant = c.constant && depth > 0
 	}
+
 	visitChildren(e, func(child *expr) { c.expr(*child, depth) })
 }

@@ -52,17 +52,21 @@ func callsOf(fn *builtin.Function) (calls []function.Call) {
 			}
 			return typ
 		}
+
 		c := function.Call{Fn: fn, Result: resolve(fn.Result), Out: fn.Out}
 		for _, typ := range fn.Args {
 			c.Args = append(c.Args, resolve(typ))
 		}
+
 		if fn.Result == pgtypes.Record && fn.Out == nil {
 			c.Out, c.Record = []builtin.OutArg{{Name: "x", Type: pgtypes.TextArray}}, []function.RecordColumn{{Type: pgtypes.TextArray}}
 		}
+
 		calls = append(calls, c)
 		if slices.Equal(c.Args, fn.Args) {
 			break
 		}
+
 		if typeName(fn.Variadic) == "any" {
 			c.Args, c.Variadic = slices.Clone(c.Args), true
 			t, _ := pgtypes.TypeByOID(elem)
@@ -70,6 +74,7 @@ func callsOf(fn *builtin.Function) (calls []function.Call) {
 			calls = append(calls, c)
 		}
 	}
+
 	return calls
 }
 
@@ -87,8 +92,10 @@ func combinations(s *shapes, types []pgtypes.OID, samples int, random *rand.Rand
 			}
 			name, args = name+" "+strconv.Quote(arg.name), append(args, arg.v)
 		}
+
 		all[name] = args
 	}
+
 	return all
 }
 
@@ -106,6 +113,7 @@ func (p *probe) call(e *callExpr, args []value) (err error) {
 			err = errNeedsServer
 		}
 	}()
+
 	f := &frame{execution: r}
 	switch {
 	case e.Fn.Kind == 'a':
@@ -114,13 +122,16 @@ func (p *probe) call(e *callExpr, args []value) (err error) {
 		for _, v := range args {
 			agg.args = append(agg.args, &constExpr{v: v})
 		}
+
 		acc := agg.newAccumulator(f, &share)
 		for i := 0; i < 6 && err == nil; i++ {
 			err = agg.feed(f, acc)
 		}
+
 		if err == nil {
 			_, err = r.result(acc)
 		}
+
 	case e.Fn.Set:
 		var set function.Set
 		set, err = e.open(f, args)
@@ -129,9 +140,11 @@ func (p *probe) call(e *callExpr, args []value) (err error) {
 				err = r.tick()
 			}
 		}
+
 	default:
 		_, err = e.apply(f, args)
 	}
+
 	return err
 }
 
@@ -141,9 +154,11 @@ func bindProbe(p *probe, c function.Call) *callExpr {
 	for _, typ := range c.Args {
 		e.args = append(e.args, &constExpr{info: typed(typ, 0)})
 	}
+
 	if (c.Fn.Kind == 'a' && function.FindAggregate(c.Fn) != nil) || (c.Fn.Kind == 'f' && (&analyzer{s: p}).bind(e) == nil) {
 		return e
 	}
+
 	return nil
 }
 
@@ -160,6 +175,7 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 			combinations(large, c.Args, 0, nil) // Allocate the arrays before the baseline is measured.
 		}
 	}
+
 	p, tested := newProbe(t, sc), 0
 	for _, fn := range functions {
 		for _, c := range callsOf(fn) {
@@ -167,11 +183,13 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 			if e == nil {
 				continue
 			}
+
 			tested++
 			s, anySize := medium, e.impl == nil || e.impl.AnySize
 			if anySize {
 				s = large
 			}
+
 			for name, args := range combinations(s, c.Args, sc.samples, rand.New(rand.NewPCG(uint64(fn.OID), 0))) {
 				name = signature([]string{fn.Name}, nil, c.Args) + name
 				err := p.check(t, name, func() error { return p.call(e, args) })
@@ -181,6 +199,7 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 			}
 		}
 	}
+
 	if tested < testskip.Size(t, 1000/functionStep, 1500) {
 		t.Errorf("only %d functions were found", tested)
 	}
@@ -199,6 +218,7 @@ func TestEveryFunctionChargesBeforeItAllocates(t *testing.T) {
 			if e == nil || e.impl == nil || !e.impl.AnySize || internal(fn) {
 				continue
 			}
+
 			for name, args := range combinations(large, c.Args, 0, nil) {
 				step := sc.argument
 				for try := 0; try < 3 && step >= sc.argument; try++ { // The first call may load tables.
@@ -231,10 +251,12 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 	text, types := pgtypes.NewText(strings.Repeat("a\x00", 1<<18)), []pgtypes.OID{pgtypes.Int4Array}
 	p := newProbe(t, testScale(t))
 	p.pauses = 1 << 30
+
 	stored, err := tuple.Encode(p, types, []value{array})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	key := func(typ pgtypes.OID, v value, encode keyEncoder) func() error {
 		return func() error {
 			r := newExecution(p)
@@ -243,6 +265,7 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 			return err
 		}
 	}
+
 	for name, work := range map[string]func() error{
 		"encoding": func() error {
 			_, err := tuple.Encode(p, types, []value{array})
@@ -270,6 +293,7 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 	p, long := newProbe(t, testScale(t)), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
 	p.pauses = 1 << 30 // Shortening a name is metered.
+
 	for _, fn := range sample(t, functionStep, allFunctions()) {
 		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
 			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))
@@ -283,6 +307,7 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 // TestEveryTypeIsBounded checks the input of every type, and the output, comparison and hashing of large values.
 func TestEveryTypeIsBounded(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	sc := testScale(t)
 	types := []pgtypes.OID{pgtypes.Citext, pgtypes.CitextUnicode, pgtypes.Hstore}
 	for typ := range pgtypes.OID(10000) {
@@ -290,6 +315,7 @@ func TestEveryTypeIsBounded(t *testing.T) {
 			types = append(types, typ)
 		}
 	}
+
 	var inputs []string
 	for _, size := range []int{sc.argument, sc.unmetered - 16} {
 		for _, f := range [][3]string{{"", "1", ""}, {"", " ", "1"}, {"", "1 ", ""}, {"{", "1,", "1}"}, {"[", "1,", "1]"}, {"{", "1e9999,", "1}"},
@@ -297,16 +323,19 @@ func TestEveryTypeIsBounded(t *testing.T) {
 			inputs = append(inputs, f[0]+strings.Repeat(f[1], size/len(f[1]))+f[2])
 		}
 	}
+
 	large := newShapes(sc.argument, sc.digits)
 	for _, elem := range elementTypes {
 		array, _ := pgtypes.TypeByOID(elem)
 		large.of(array.Array)
 	}
+
 	p := newProbe(t, sc)
 	for _, typ := range types {
 		if elem := pgtypes.ElemOf(typ); elem != 0 && large.byType[elem] == nil && typ != pgtypes.OidVector {
 			continue // All arrays use the same code.
 		}
+
 		for _, text := range inputs {
 			p.check(t, fmt.Sprintf("%.12q of %d bytes as %s", text, len(text), typeName(typ)), func() error {
 				_, err := namespace.InputText(p, typ, text)
@@ -314,6 +343,7 @@ func TestEveryTypeIsBounded(t *testing.T) {
 			})
 		}
 	}
+
 	for typ, list := range large.byType {
 		for _, x := range list {
 			name, binary := typeName(typ)+" "+x.name, []byte(nil)
@@ -321,18 +351,22 @@ func TestEveryTypeIsBounded(t *testing.T) {
 				p.style.TextOf(typ, x.v)
 				return nil
 			})
+
 			p.check(t, "key of "+name, func() error {
 				pgtypes.AppendKeyMetered(p.Meter(), nil, typ, x.v)
 				return nil
 			})
+
 			p.check(t, "order of "+name, func() error {
 				pgtypes.CompareMetered(p.Meter(), typ, x.v, list[0].v)
 				return nil
 			})
+
 			p.check(t, "binary output of "+name, func() (err error) {
 				binary, err = p.style.AppendBinary(nil, nil, typ, x.v)
 				return err
 			})
+
 			p.check(t, "binary input of "+name, func() error {
 				_, err := p.style.ParseBinary(nil, typ, binary)
 				return err
@@ -383,17 +417,21 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 			if err != nil {
 				return err
 			}
+
 			plan, err := Analyze(stmt, p, nil)
 			if err != nil {
 				return err
 			}
+
 			rows, err := plan.Open(p, nil)
 			if err == nil {
 				defer rows.Close()
 				_, err = rows.Next()
 			}
+
 			return err
 		})
+
 		stopped := []sqlstate.Code{sqlstate.QueryCanceled, sqlstate.OutOfMemory, sqlstate.StatementTooComplex, sqlstate.InvalidRegularExpression}
 		if !slices.Contains(stopped, sqlstate.CodeOf(err)) {
 			t.Errorf("%.200s: got %v, want one of %v", sql, err, stopped)
@@ -404,6 +442,7 @@ func TestExpensiveStatementsAreStopped(t *testing.T) {
 func TestParsingCanBeCanceled(t *testing.T) {
 	p := newProbe(t, testScale(t))
 	p.pauses = 12 // More than the check of the encoding needs.
+
 	for _, part := range []string{"1,", " ", "/**/", "'a'\n"} {
 		p.slice.Begin()
 		sql := "SELECT " + strings.Repeat(part, 256<<10/len(part)) + ",1"

@@ -50,6 +50,7 @@ func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFat
 	if l.modes&engine.ForUpdate == 0 && !v.seen.Committed.Has(row) {
 		return row, rowSame, nil // The transaction wrote this row, which implies a lock at least as strong.
 	}
+
 	if l.modes == engine.ForKeyShare && l.wait == waitForRow {
 		// After waiting for a row, continue with its newest version even if the key is unchanged.
 		got, err := v.rel.lock(s, row, rowLock{modes: l.modes, wait: skipLocked})
@@ -60,6 +61,7 @@ func (v *versions) lock(s Session, number uint32, l rowLock) (engine.Row, rowFat
 			return v.take(s, row, l, engine.ForShare)
 		}
 	}
+
 	return v.take(s, row, l, l.modes)
 }
 
@@ -69,10 +71,12 @@ func (v *versions) take(s Session, row engine.Row, l rowLock, modes engine.LockM
 	if got, err := v.rel.lock(s, row, l); !got || err != nil {
 		return row, rowGone, err
 	}
+
 	newest, fate, err := v.fate(s, row, modes)
 	if fate == rowGone {
 		s.RowLocks().UnlockTo(before) // Do not make other transactions wait for a row that is gone.
 	}
+
 	return newest, fate, err
 }
 
@@ -90,6 +94,7 @@ func (r *heapRelation) lock(s Session, row engine.Row, l rowLock) (bool, error) 
 	case !got && l.wait == noWait:
 		return false, sqlstate.Errorf(sqlstate.LockNotAvailable, "could not obtain lock on row in relation \"%s\"", r.t.Name)
 	}
+
 	return got, nil
 }
 
@@ -103,12 +108,14 @@ func (v *versions) fate(s Session, row engine.Row, modes engine.LockModes) (engi
 	case now.Committed.Has(row) || !v.seen.Committed.Has(row):
 		return row, rowSelfModified, nil
 	}
+
 	newest, there := v.successor(row, now.Committed)
 	if there && modes == engine.ForKeyShare {
 		if same, err := v.rel.sameKeys(s, row, newest); same || err != nil {
 			return row, rowSame, err
 		}
 	}
+
 	switch repeatable, _ := s.Repeatable(); {
 	case repeatable && !there && modes&engine.Writing != 0:
 		return row, rowGone, errConcurrent("delete")
@@ -119,6 +126,7 @@ func (v *versions) fate(s Session, row engine.Row, modes engine.LockModes) (engi
 	case !now.Rows.Has(newest):
 		return row, rowSelfModified, nil
 	}
+
 	return newest, rowUpdated, nil
 }
 
@@ -131,11 +139,13 @@ func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool
 	if v.newer == nil {
 		v.newer, v.followed = map[uint64]engine.Row{}, v.seen.Committed
 	}
+
 	v.followed.Changes(now, func(gone engine.Row) {
 		if v.newer[gone.ID()] == gone {
 			delete(v.newer, gone.ID())
 		}
 	}, func(added engine.Row) { v.newer[added.ID()] = added })
+
 	v.followed = now
 	newest, there := v.newer[row.ID()]
 	return newest, there

@@ -29,9 +29,11 @@ func (r *execution) made(v value, err error) (value, error) {
 			err = r.checkExpanded(v)
 		}
 	}
+
 	if err != nil {
 		return value{}, err
 	}
+
 	return v, nil
 }
 
@@ -43,12 +45,14 @@ func (r *execution) checkExpanded(v value) error {
 		return sqlstate.New(sqlstate.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("Rows and arrays can be nested at most %d levels deep.", parser.MaxDepth)
 	}
+
 	if v.Depth() > 0 && size >= budget.Long {
 		// The parts may already be charged, so only the excess needs room.
 		if err := r.memory.Room(max(0, int64(size)-r.memory.Charged())); err != nil {
 			return err
 		}
 	}
+
 	return r.Meter().Check(size)
 }
 
@@ -79,6 +83,7 @@ func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
 			return 0, err
 		}
 	}
+
 	bounded := 0 // Size of the numeric arguments, which their type limits.
 	for i := range args {
 		size += args[i].Size()
@@ -86,6 +91,7 @@ func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
 			bounded += args[i].Size()
 		}
 	}
+
 	switch n := size - bounded; {
 	case e.impl.AnySize:
 	case n > meter.MaxUnmetered:
@@ -93,9 +99,11 @@ func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
 	case n >= budget.Long:
 		err = f.memory.Room(int64(unmeteredGrowth * n))
 	}
+
 	if err != nil {
 		return size, err
 	}
+
 	return size, f.Meter().Check(meter.Step + size)
 }
 
@@ -103,11 +111,13 @@ func (e *callExpr) admit(f *frame, args []value) (size int, err error) {
 func (e *callExpr) shortenNames(f *frame, args []value) (err error) {
 	m := f.Meter()
 	defer m.Finish(m.Enter(f.memory), &err)
+
 	for i := range args {
 		if args[i].Size() >= budget.Long {
 			args[i] = function.ShortenNames(m, args[i])
 		}
 	}
+
 	return nil
 }
 
@@ -129,6 +139,7 @@ func (e *callExpr) open(f *frame, args []value) (set function.Set, err error) {
 	if e.user != nil {
 		return e.user.open(f, args)
 	}
+
 	m := f.Meter()
 	defer m.Finish(m.Enter(f.memory), &err)
 	return e.impl.Set(f.execution, &e.Call, args)
@@ -159,23 +170,27 @@ func (f *frame) converted(to, from pgtypes.OID, v value) (value, error) {
 	if v.Depth() == 0 && v.Size() == 0 { // A value of fixed size has a short text.
 		return namespace.InputText(f.Session, to, f.Style().TextOf(from, v))
 	}
+
 	v, err := f.convert(to, from, v)
 	if a := v.Array(); a != nil && v.Size() >= budget.Long {
 		for i := 0; i < len(a.Elems) && err == nil; i++ {
 			err = f.memory.Made(a.Elems[i]) // Large elements are new too, and are charged separately.
 		}
 	}
+
 	return f.made(v, err)
 }
 
 func (f *frame) convert(to, from pgtypes.OID, v value) (_ value, err error) {
 	m := f.Meter()
 	defer m.Finish(m.Enter(f.memory), &err)
+
 	text := f.Style().TextOf(from, v)
 	m.Tick(meter.Step + len(text))
 	if len(text) != len(v.Text()) {
 		m.Grow(len(text))
 	}
+
 	return namespace.InputText(f.Session, to, text)
 }
 

@@ -71,15 +71,18 @@ func runAll(s *fakeSession, sql string) error {
 	if err != nil {
 		return err
 	}
+
 	plan, err := Analyze(stmt, s, []pgtypes.OID{})
 	if err != nil {
 		return err
 	}
+
 	rows, err := plan.Open(s, nil)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
+
 	for {
 		if row, err := rows.Next(); row == nil || err != nil {
 			return err
@@ -97,16 +100,19 @@ func TestMemoryIsBounded(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		err := runAll(s, sql)
 		runtime.ReadMemStats(&after)
+
 		if sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
 			t.Errorf("%s: %v", sql, err)
 		} else if sqlstate.From(err).Hint == "" {
 			t.Errorf("%s: no hint", sql)
 		}
+
 		// Measure the memory obtained from the OS, including garbage.
 		if grown := int64(after.HeapSys) - int64(before.HeapSys); grown > 20*limit {
 			t.Errorf("%s: the heap has grown by %s", sql, budget.Size(grown))
 		}
 	}
+
 	runtime.GC()
 	if left := node.Used(); left != 0 {
 		t.Errorf("%s are not given back", budget.Size(left))
@@ -133,18 +139,22 @@ func TestSmallStatementsRunWhenMemoryIsFull(t *testing.T) {
 		held = append(held, a)
 		err = a.Take(2 << 20)
 	}
+
 	s := newFakeSession()
 	s.budget = node
 	if err := runAll(s, "SELECT a FROM generate_series(1, 1000) a ORDER BY a DESC"); err != nil {
 		t.Error(err)
 	}
+
 	const large = "SELECT array_agg(a) FROM generate_series(1, 100000) a"
 	if err := runAll(s, large); sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
 		t.Errorf("a large one: %v", err)
 	}
+
 	for _, a := range held {
 		a.Close()
 	}
+
 	if err := runAll(s, large); err != nil {
 		t.Errorf("when the others are gone: %v", err)
 	}
@@ -168,11 +178,13 @@ func TestPackedRows(t *testing.T) {
 		case 3:
 			row[4] = pgtypes.NewText(long)
 		}
+
 		want = append(want, row)
 		if err := p.add(row); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	got := make([]value, p.width)
 	for i, at := range p.rows {
 		p.get(at, got)

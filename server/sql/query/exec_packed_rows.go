@@ -48,6 +48,7 @@ func (p *packedRows) add(row []value) error {
 	if err := p.room(row); err != nil {
 		return err
 	}
+
 	part := &p.parts[len(p.parts)-1]
 	start := len(part.data)
 	data := append(part.data, make([]byte, (len(row)+7)/8)...)
@@ -61,12 +62,14 @@ func (p *packedRows) add(row []value) error {
 			return err
 		}
 	}
+
 	part.data = data
 	if len(p.rows) == cap(p.rows) {
 		if err := p.share.Take(int(unsafe.Sizeof(place{})) * max(8, len(p.rows))); err != nil {
 			return err
 		}
 	}
+
 	p.rows = append(p.rows, place{uint32(len(p.parts) - 1), uint32(start)})
 	return nil
 }
@@ -77,6 +80,7 @@ func (p *packedRows) room(row []value) error {
 	for i := range row {
 		most += min(len(row[i].Text()), longText)
 	}
+
 	size := leastPart
 	if n := len(p.parts); n > 0 {
 		last := p.parts[n-1].data
@@ -85,10 +89,12 @@ func (p *packedRows) room(row []value) error {
 		}
 		size = min(2*cap(last), mostPart)
 	}
+
 	size = max(size, most)
 	if err := p.share.Take(size + budget.RowBytes(row)); err != nil {
 		return err
 	}
+
 	p.parts = append(p.parts, packedPart{append(make([]value, 0, len(row)), row...), make([]byte, 0, size)})
 	return nil
 }
@@ -112,6 +118,7 @@ func (p *packedRows) pack(to []byte, v value) ([]byte, error) {
 		to = binary.AppendVarint(append(to, packedNamed), v.Int())
 		to = binary.AppendUvarint(to, uint64(len(text)))
 	}
+
 	return append(to, text...), nil
 }
 
@@ -133,8 +140,10 @@ func (p *packedRows) unpack(from []byte) (value, []byte) {
 			return pgtypes.NewInt(number), from
 		}
 	}
+
 	size, n := binary.Uvarint(from)
 	from = from[n:]
+
 	// Packed data is never overwritten, so the string can point into it.
 	text := unsafe.String(unsafe.SliceData(from), int(size))
 	return pgtypes.NewInt(number).WithText(text), from[size:]
@@ -153,6 +162,7 @@ func (p *packedRows) find(at place) (first []value, differs, rest []byte) {
 func (p *packedRows) get(at place, row []value) {
 	first, differs, rest := p.find(at)
 	copy(row, first)
+
 	for i := range first {
 		if differs[i/8]&(1<<(i%8)) != 0 {
 			row[i], rest = p.unpack(rest)
@@ -166,12 +176,14 @@ func (p *packedRows) column(at place, column int) value {
 	if differs[column/8]&(1<<(column%8)) == 0 {
 		return first[column]
 	}
+
 	var v value
 	for i := range column + 1 {
 		if differs[i/8]&(1<<(i%8)) != 0 {
 			v, rest = p.unpack(rest)
 		}
 	}
+
 	return v
 }
 

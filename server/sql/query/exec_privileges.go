@@ -77,6 +77,7 @@ func mayUseViews(s function.Session, reads []readRelation) error {
 		if r.source != nil {
 			continue
 		}
+
 		if t, ok := s.Database().TableByOID(r.relation); ok && t.View != nil {
 			if kinds, _ := s.Setting("restrict_nonsystem_relation_kind"); !strings.Contains(strings.ToLower(kinds), "view") {
 				return nil
@@ -84,6 +85,7 @@ func mayUseViews(s function.Session, reads []readRelation) error {
 			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "access to non-system view \"%s\" is restricted", t.Name)
 		}
 	}
+
 	return nil
 }
 
@@ -98,6 +100,7 @@ func mayRead(s function.Session, reads []readRelation) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -111,14 +114,17 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 	if r.relation == pgSubscription && r.use == nil && r.source.unusedSystem {
 		return !slices.ContainsFunc(r.source.used, func(c int) bool { return r.source.rel.Columns()[c].Name == "subconninfo" })
 	}
+
 	t, ok := s.Database().TableByOID(r.relation)
 	if !ok || (r.use == nil && (r.source.used == nil || !r.source.unusedSystem)) {
 		return false
 	}
+
 	access, user := engine.Access{Catalog: s.Catalog(), Database: s.Database()}, cmp.Or(r.as, function.CurrentRole(s))
 	may := func(c *engine.Column) bool {
 		return c != nil && c.ACL != nil && access.Has(user, acl.Column, t.Owner, c.ACL, acl.Select) != 0
 	}
+
 	use := r.use
 	if use == nil {
 		use = &columnUse{}
@@ -126,10 +132,12 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 			use.note(r.source.rel.Columns()[c].Attnum)
 		}
 	}
+
 	if slices.ContainsFunc(use.columns, func(n int16) bool { return !may(t.ColumnAt(n)) }) ||
 		(use.whole && slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && !may(&c) })) {
 		return false
 	}
+
 	return len(use.columns) > 0 || slices.ContainsFunc(t.Columns, func(c engine.Column) bool { return !c.Dropped && may(&c) })
 }
 
@@ -153,22 +161,27 @@ func mayChange(s function.Session, changes []rowAccess) error {
 			}
 			continue
 		}
+
 		refused := allowAs(s, c.as, c.table, c.privilege)
 		if refused == nil {
 			continue
 		}
+
 		t, ok := s.Database().TableByOID(c.table)
 		if !ok {
 			return refused
 		}
+
 		may := func(column engine.Column) bool {
 			return !column.Dropped && column.ACL != nil && access.Has(cmp.Or(c.as, user), acl.Column, t.Owner, column.ACL, c.privilege) != 0
 		}
+
 		lacks := func(n int16) bool { return t.ColumnAt(n) == nil || !may(*t.ColumnAt(n)) }
 		if (len(c.columns) == 0 && !(c.anyColumn && slices.ContainsFunc(t.Columns, may))) || slices.ContainsFunc(c.columns, lacks) {
 			return refused
 		}
 	}
+
 	return nil
 }
 
@@ -183,5 +196,6 @@ func mayExecute(s function.Session, functions []uint32) error {
 			return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for function %s", f.Name)
 		}
 	}
+
 	return nil
 }

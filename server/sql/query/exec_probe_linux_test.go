@@ -72,12 +72,14 @@ type probe struct {
 func newProbe(t *testing.T, sc scale) *probe {
 	runtime.LockOSThread()
 	t.Cleanup(runtime.UnlockOSThread)
+
 	p := &probe{fakeSession: newFakeSession(), scale: sc, style: *pgtypes.Default}
 	p.style.Limits = p
 	p.slice = (*budget.Node)(nil).NewTimeSlice(func() <-chan struct{} { return nil })
 	p.slice.Watch(p, &p.raised)
 	runtime.GC()
 	p.baseline = readMetric("/gc/heap/live:bytes")
+
 	return p
 }
 
@@ -95,6 +97,7 @@ func (p *probe) Interrupted() error {
 	if p.checks <= p.pauses {
 		return nil
 	}
+
 	p.raised.Store(true)
 	return sqlstate.New(sqlstate.QueryCanceled, "canceling statement due to user request")
 }
@@ -103,6 +106,7 @@ func (p *probe) measure() {
 	if !p.raised.Load() { // After the cancellation, all remaining work counts as one gap.
 		defer func() { p.last = threadTime() }()
 	}
+
 	p.gap = max(p.gap, threadTime()-p.last)
 	total := readMetric("/gc/heap/allocs:bytes")
 	p.step = max(p.step, total-p.allocated)
@@ -122,6 +126,7 @@ func (p *probe) run(statement func() error) error {
 	p.checks, p.gap, p.used, p.collected, p.last = 0, 0, 0, p.allocated, threadTime()
 	p.step = 0
 	defer p.measure()
+
 	return catchOpaque(statement)
 }
 
@@ -129,23 +134,28 @@ func (p *probe) run(statement func() error) error {
 // statement is repeated if it exceeds a limit, because first uses load tables, and page faults count as CPU time.
 func (p *probe) check(t *testing.T, name string, statement func() error) (err error) {
 	t.Helper()
+
 	for range 3 {
 		err = p.run(statement)
 		if held := p.Meter().Mark(); err == nil && held != 0 { // A statement with many rows would accumulate these bytes.
 			t.Errorf("%s: the Meter still counts %d bytes", name, held)
 		}
+
 		if p.gap <= maxGap && p.used <= memoryFactor*p.memory+libraryMemory {
 			if p.gap > maxGap/4 {
 				t.Logf("%s: ran for %v without checking for cancellation", name, p.gap.Round(time.Millisecond))
 			}
 			return err
 		}
+
 		if p.gap > 10*maxGap {
 			break
 		}
+
 		runtime.GC()
 		p.baseline = readMetric("/gc/heap/live:bytes")
 	}
+
 	t.Errorf("%s: ran for %v without checking for cancellation, and used %s with a limit of %s", name,
 		p.gap.Round(time.Millisecond), budget.Size(int64(p.used)), budget.Size(int64(p.memory)))
 	return err
@@ -183,6 +193,7 @@ func newShapes(size, digits int) *shapes {
 	fill := func(before, unit, after string) shape {
 		return shape{before + unit + "…" + after, pgtypes.NewText(before + strings.Repeat(unit, size/len(unit)) + after)}
 	}
+
 	parse := func(typ pgtypes.OID, texts ...string) (list []shape) {
 		for _, text := range texts {
 			v, err := pgtypes.ParseText(typ, text)
@@ -193,20 +204,24 @@ func newShapes(size, digits int) *shapes {
 		}
 		return list
 	}
+
 	texts := []shape{fill("", "x", ""), fill("", " ", ""), fill("", `é\&'",`, ""), fill("", "%1$s", ""), fill("", "9", ""), fill("", "ab ", "")}
 	s.byType[pgtypes.Text] = append(texts, parse(pgtypes.Text, "x", "", "g", ".", "hex", "base64", "UTF8", "SJIS", "md5")...)
 	for _, typ := range []pgtypes.OID{pgtypes.Varchar, pgtypes.BPChar, pgtypes.Bytea, pgtypes.Citext, pgtypes.CitextUnicode} {
 		s.byType[typ] = s.byType[pgtypes.Text]
 	}
+
 	depth := min(4000, size/2)
 	s.byType[pgtypes.JSONB] = append([]shape{fill("[", "1, ", "1]"), fill(`"`, `a\n`, `"`), fill("[", `{"a": [1.5, "x"]}, `, "{}]")},
 		parse(pgtypes.JSONB, strings.Repeat("[", depth)+strings.Repeat("]", depth), `{"x": 1}`, manyKeys(size))...)
 	s.byType[pgtypes.JSON] = s.byType[pgtypes.JSONB]
 	s.byType[pgtypes.Bit] = append([]shape{fill("", "0", "1")}, parse(pgtypes.Bit, "1")...)
 	s.byType[pgtypes.Varbit] = s.byType[pgtypes.Bit]
+
 	power := func(base int64) string {
 		return new(big.Int).Exp(big.NewInt(base), big.NewInt(int64(digits)), nil).String()
 	}
+
 	s.byType[pgtypes.Numeric] = parse(pgtypes.Numeric, power(9), power(7), "1."+strings.Repeat("123", digits/25), "0.5", "5000")
 	s.byType[pgtypes.Int4] = parse(pgtypes.Int4, "80000000", "1", "-1", "30000", "2147483647")
 	s.byType[pgtypes.Int8], s.byType[pgtypes.Bool] = s.byType[pgtypes.Int4], parse(pgtypes.Bool, "t", "f")
@@ -214,10 +229,12 @@ func newShapes(size, digits int) *shapes {
 	s.byType[pgtypes.Interval], s.byType[pgtypes.Timetz] = parse(pgtypes.Interval, "1 day"), parse(pgtypes.Timetz, "12:00+01")
 	s.byType[pgtypes.Inet], s.byType[pgtypes.UUID] = parse(pgtypes.Inet, "::1"), parse(pgtypes.UUID, strings.Repeat("0", 32))
 	s.byType[pgtypes.Cidr] = s.byType[pgtypes.Inet]
+
 	row := shape{"row", pgtypes.NewText(`"`)}
 	for typ := pgtypes.Text; row.v.Size() < size/2; typ = pgtypes.Record {
 		row.v = pgtypes.NewRecord(&pgtypes.RecordValue{Types: []pgtypes.OID{typ, typ}, Fields: []value{row.v, row.v}})
 	}
+
 	s.byType[pgtypes.Record] = []shape{row}
 	return s
 }
@@ -235,6 +252,7 @@ func (s *shapes) of(typ pgtypes.OID) []shape {
 	if list, ok := s.byType[typ]; ok {
 		return list
 	}
+
 	list := []shape{{"1", pgtypes.NewInt(1)}}
 	if elem := pgtypes.ElemOf(typ); elem != 0 {
 		items := s.of(elem)
@@ -249,8 +267,10 @@ func (s *shapes) of(typ pgtypes.OID) []shape {
 				many[i] = pgtypes.NewText(strconv.Itoa(len(many) - i))
 			}
 		}
+
 		list = []shape{{"many", pgtypes.List(elem, many)}, {"one", pgtypes.List(elem, []value{first})}}
 	}
+
 	s.byType[typ] = list
 	return list
 }

@@ -19,6 +19,7 @@ func (q *query) recheck(f *frame) (bool, error) {
 		in = &filterRows{in: in, f: f, cond: q.where}
 	}
 	defer in.close()
+
 	return in.next()
 }
 
@@ -43,6 +44,7 @@ func pinned(src source, row []value) source {
 	case *subquerySource:
 		conds = n.pushed
 	}
+
 	return &filterSource{in: &pinnedSource{src, row}, conds: conds}
 }
 
@@ -66,20 +68,25 @@ func (it *pinnedIterator) next() (bool, error) {
 	if first, _ := it.singleRow.next(); !first {
 		return false, nil
 	}
+
 	row := it.f.row
 	it.src.span(func(slot, n int) { copy(row[slot:slot+n], it.src.row[slot:]) })
+
 	sub, ok := it.src.source.(*subquerySource)
 	if !ok || sub.carried == 0 {
 		return true, nil
 	}
+
 	inner := &frame{execution: it.f.execution, outer: it.f, row: row[sub.carried-1:][:sub.q.slots]}
 	defer inner.release()
+
 	still, err := sub.q.recheck(inner)
 	for i := 0; i < len(sub.q.cols) && still && err == nil; i++ {
 		if !sub.q.unread[i] {
 			row[sub.slot+i], err = sub.q.targets[i].eval(inner)
 		}
 	}
+
 	return still && err == nil, err
 }
 

@@ -44,8 +44,10 @@ func (it *valuesIterator) next() (bool, error) {
 	if it.at == len(it.src.rows) {
 		return false, nil
 	}
+
 	row := it.src.rows[it.at]
 	it.at++
+
 	for i, e := range row {
 		v, err := e.eval(it.f)
 		if err != nil {
@@ -53,6 +55,7 @@ func (it *valuesIterator) next() (bool, error) {
 		}
 		it.f.row[it.src.slot+i] = v
 	}
+
 	return true, it.f.tick()
 }
 
@@ -63,6 +66,7 @@ func (src *valuesSource) walk(visit func(*expr), _ func(*query)) {
 		visitAll(row, visit)
 	}
 }
+
 func (src *valuesSource) span(add func(slot, n int)) { add(src.slot, len(src.rows[0])) }
 
 // subquerySource yields a subquery's rows.
@@ -115,11 +119,13 @@ func (it *subqueryIterator) next() (bool, error) {
 	if row == nil || err != nil {
 		return false, err
 	}
+
 	copy(it.f.row[it.src.slot:], row[:len(it.src.q.cols)])
 	it.src.there.note(it.f.row)
 	if it.src.carried > 0 {
 		copy(it.f.row[it.src.carried-1:], it.inner.row)
 	}
+
 	return true, nil
 }
 
@@ -180,6 +186,7 @@ func (src *functionSource) open(f *frame) (tableIterator, error) {
 		}
 		it.sets[i] = set
 	}
+
 	return it, nil
 }
 
@@ -209,6 +216,7 @@ func openSet(f *frame, c *callExpr) (function.Set, error) {
 		}
 		args[i] = v
 	}
+
 	return c.open(f, args)
 }
 
@@ -222,16 +230,19 @@ func (it *functionIterator) next() (bool, error) {
 			if err != nil {
 				return false, err
 			}
+
 			if ok {
 				any, v = true, got
 			} else {
 				it.sets[i] = nil
 			}
 		}
+
 		if len(fn.out) == 0 {
 			it.f.row[fn.slot] = v
 			continue
 		}
+
 		for k := range fn.out {
 			var err error
 			if it.f.row[fn.slot+k], err = fieldOf(v, k, fn.out[k].typ); err != nil {
@@ -239,14 +250,17 @@ func (it *functionIterator) next() (bool, error) {
 			}
 		}
 	}
+
 	if !any {
 		return false, nil
 	}
+
 	it.row++
 	it.src.there.note(it.f.row)
 	if it.src.ordinality {
 		it.f.row[it.src.ordSlot] = pgtypes.NewInt(it.row)
 	}
+
 	return true, it.f.tick()
 }
 
@@ -265,6 +279,7 @@ func (src *functionSource) span(add func(slot, n int)) {
 	for i := range src.funcs {
 		add(src.funcs[i].slot, src.funcs[i].width())
 	}
+
 	src.there.span(add)
 	if src.ordinality {
 		add(src.ordSlot, 1)
@@ -286,11 +301,13 @@ func lastSet(e expr) (last expr) {
 			return n
 		}
 	}
+
 	visitChildren(e, func(c *expr) {
 		if set := lastSet(*c); set != nil {
 			last = set
 		}
 	})
+
 	return last
 }
 
@@ -300,10 +317,12 @@ func checkFromFunction(e expr) error {
 	if c, ok := e.(*callExpr); ok {
 		list = c.args
 	}
+
 	for _, x := range slices.Backward(list) {
 		if inner := lastSet(x); inner != nil {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "set-returning functions must appear at top level of FROM").At(int(inner.pos()))
 		}
 	}
+
 	return nil
 }

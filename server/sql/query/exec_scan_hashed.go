@@ -31,15 +31,18 @@ func hashed(src *relationSource) source {
 	if (!table && !catalog) || src.number > 0 || len(src.filter) == 0 || src.index.ordered() {
 		return src
 	}
+
 	by := correlations(src, src.filter)
 	if by == nil {
 		return src
 	}
+
 	h := &hashedSource{relationSource: src, by: by, conds: src.filter}
 	if src.key != nil {
 		h.by = append(by, correlations(src, conjuncts(src.key.cond))...)
 		h.conds = append(conjuncts(src.key.cond), src.filter...)
 	}
+
 	return h
 }
 
@@ -51,6 +54,7 @@ func correlations(src source, conds []expr) (keys []joinKey) {
 		if !ok || equalityType(eq) == 0 {
 			continue
 		}
+
 		for i, wanted := range eq.args {
 			_, probe := wanted.(*probeExpr)
 			column, ok := bareColumn(eq.args[1-i])
@@ -59,6 +63,7 @@ func correlations(src source, conds []expr) (keys []joinKey) {
 			}
 		}
 	}
+
 	return keys
 }
 
@@ -73,11 +78,13 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 	if f.hashed == nil {
 		f.hashed = map[*hashedSource]*hashedRows{}
 	}
+
 	h := f.hashed[src]
 	if h == nil {
 		h = &hashedRows{}
 		f.hashed[src] = h
 	}
+
 	if h.byKey == nil && h.cost.exceedsRead(f.Session, src) {
 		share := f.memory.Share()
 		if err := src.fill(f, h, &share); sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
@@ -87,9 +94,11 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 			return nil, err
 		}
 	}
+
 	if h.byKey == nil {
 		return src.search(f, h)
 	}
+
 	var key []byte
 	for _, k := range src.by {
 		v, err := k.left.eval(f)
@@ -98,6 +107,7 @@ func (src *hashedSource) open(f *frame) (tableIterator, error) {
 		}
 		key = f.appendHashKey(key, k.typ, v)
 	}
+
 	return &filterIterator{tableIterator: &savedRows{f: f, slots: h.slots, rows: h.byKey[string(key)]}, f: f, conds: src.conds}, nil
 }
 
@@ -125,12 +135,14 @@ func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) erro
 		return err
 	}
 	defer it.close()
+
 	h.slots, h.byKey = spansOf(src), map[string][][]value{}
 	var key []byte
 	for {
 		if ok, err := it.next(); !ok || err != nil {
 			return err
 		}
+
 		key = key[:0]
 		null := false
 		for _, k := range src.by {
@@ -140,13 +152,16 @@ func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) erro
 			}
 			key, null = f.appendHashKey(key, k.typ, v), null || v.IsNull()
 		}
+
 		if null {
 			continue
 		}
+
 		row := h.slots.save(f.row)
 		if err := share.Take(keySize + len(key) + budget.RowBytes(row)); err != nil {
 			return err
 		}
+
 		h.byKey[string(key)] = append(h.byKey[string(key)], row)
 	}
 }

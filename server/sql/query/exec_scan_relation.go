@@ -52,10 +52,12 @@ func (src *relationSource) open(f *frame) (tableIterator, error) {
 	case src.index != nil:
 		return src.index.open(src, f)
 	}
+
 	it := &relationIterator{src: src, f: f, whole: src.scratchRow(f)}
 	if err := it.restart(); err != nil {
 		return nil, err
 	}
+
 	return it, nil
 }
 
@@ -77,6 +79,7 @@ func (it *relationIterator) restart() (err error) {
 		it.scan, err = it.src.rel.Scan(it.f.Session)
 		return err
 	}
+
 	switch v, err := key.e.eval(it.f); {
 	case err != nil || v.IsNull():
 		return err
@@ -85,6 +88,7 @@ func (it *relationIterator) restart() (err error) {
 	default:
 		it.keys = append(it.keys, v)
 	}
+
 	return nil
 }
 
@@ -98,6 +102,7 @@ func distinctKeys(array pgtypes.OID, list []value) []value {
 			out = append(out, v)
 		}
 	}
+
 	return out
 }
 
@@ -111,12 +116,14 @@ func (it *relationIterator) next() (bool, error) {
 			if err := it.lookUp(it.keys[0]); err != nil {
 				return false, err
 			}
+
 			if len(it.keys) > 1 {
 				it.keys = it.keys[1:]
 			} else {
 				it.keys = it.keys[:0] // The next pass reuses the buffer.
 			}
 		}
+
 		ok, err := it.read()
 		if err != nil {
 			return false, err
@@ -125,6 +132,7 @@ func (it *relationIterator) next() (bool, error) {
 			it.scan = nil
 			continue
 		}
+
 		it.f.joins.visited++
 		if err := it.f.tick(); err != nil {
 			return false, err
@@ -142,6 +150,7 @@ func (it *relationIterator) lookUp(v value) (err error) {
 		it.scan, err = keys.lookUpAll(it.f, it.src, v)
 		return err
 	}
+
 	if c, ok := it.src.rel.(catalogRelation); ok {
 		it.f.joins.visited += c.t.LookupOverhead(s, key.column, v)
 		if key.choices != nil {
@@ -149,6 +158,7 @@ func (it *relationIterator) lookUp(v value) (err error) {
 			return nil
 		}
 	}
+
 	it.scan, err = it.src.rel.Lookup(s, key.column, v)
 	return err
 }
@@ -160,15 +170,18 @@ func (it *relationIterator) read() (bool, error) {
 	if it.whole != nil {
 		into = it.whole
 	}
+
 	ok, err := it.scan.Next(into)
 	if !ok || err != nil {
 		return false, err
 	}
+
 	if it.whole != nil {
 		for _, c := range src.used {
 			row[src.slot+c] = into[c]
 		}
 	}
+
 	if !src.unusedSystem {
 		row[src.system] = pgtypes.NewInt(int64(src.rel.OID()))
 		copy(row[src.system+1:], systemValues[1:])
@@ -176,9 +189,11 @@ func (it *relationIterator) read() (bool, error) {
 			placed(row[src.system:], heap.number)
 		}
 	}
+
 	if src.number > 0 {
 		row[src.number-1] = pgtypes.NewInt(int64(it.scan.(*heapScan).number))
 	}
+
 	return true, nil
 }
 
@@ -192,6 +207,7 @@ func passes(f *frame, conds []expr) (bool, error) {
 			return false, err
 		}
 	}
+
 	return true, nil
 }
 
@@ -208,9 +224,11 @@ func (src *relationSource) span(add func(slot, n int)) {
 	if src.used == nil {
 		add(src.slot, src.width)
 	}
+
 	for _, c := range src.used {
 		add(src.slot+c, 1)
 	}
+
 	if !src.unusedSystem {
 		add(src.system, len(systemValues))
 	}
@@ -244,6 +262,7 @@ func (it *filterIterator) next() (bool, error) {
 		if ok, err := it.tableIterator.next(); !ok || err != nil {
 			return false, err
 		}
+
 		it.f.joins.visited++
 		if ok, err := passes(it.f, it.conds); ok || err != nil {
 			return ok, err

@@ -34,6 +34,7 @@ func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
 	if r == nil || engine.IsTemporary(table) {
 		return
 	}
+
 	t := r.tables[table]
 	if t == nil {
 		if r.tables == nil {
@@ -42,15 +43,18 @@ func (r *Reads) note(table engine.OID, k *indexKey, key []byte) {
 		t = &tableReads{keys: map[engine.OID]*keyReads{}}
 		r.tables[table] = t
 	}
+
 	t.all = t.all || k == nil || r.bytes > readsMax
 	if t.all {
 		return
 	}
+
 	x := t.keys[k.index.OID]
 	if x == nil {
 		x = &keyReads{k, map[string]bool{}}
 		t.keys[k.index.OID] = x
 	}
+
 	t.all = !x.index.same(k)
 	if !x.keys[string(key)] {
 		x.keys[string(key)] = true
@@ -67,8 +71,10 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 	if r == nil || r.tables[table] == nil {
 		return nil
 	}
+
 	t, exec := r.tables[table], newExecution(s)
 	defer exec.memory.Close()
+
 	var hit bool
 	var failed error
 	look := func(row engine.Row) {
@@ -76,18 +82,22 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 		if hit || failed != nil {
 			return
 		}
+
 		for _, x := range t.keys {
 			hit, failed = x.has(exec, row)
 			if hit || failed != nil {
 				return
 			}
 		}
+
 		failed = exec.tick()
 	}
+
 	then.Changes(now, look, look)
 	if !hit {
 		return failed
 	}
+
 	return sqlstate.New(sqlstate.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").
 		WithDetail("Reason code: Canceled on identification as a pivot, during commit attempt.").
 		WithHint("The transaction might succeed if retried.")
@@ -96,6 +106,7 @@ func (r *Reads) Check(s Session, table engine.OID, then, now *engine.Rows) error
 // has reports whether a row may have one of the keys. It fails if the statement is canceled or runs out of memory.
 func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	rel := x.index.rel
+
 	// Two private versions differ only by the transaction's own changes, which other transactions' rows do not have.
 	t, ok := r.Database().TableByOID(rel.t.OID)
 	if !ok || (t.Version != rel.t.Version && !(engine.IsPrivate(t.Version) && engine.IsPrivate(rel.t.Version))) {
@@ -105,9 +116,11 @@ func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 		key, stored := x.index.storedIn(row)
 		return !stored || x.keys[string(key)], nil
 	}
+
 	r.cells = make([]value, x.index.cells)
 	f := &frame{execution: r, row: make([]value, len(rel.columns))}
 	var key []byte
+
 	err := catchOpaque(func() (err error) {
 		if err = rel.decodeFor(r, row, f.row); err == nil {
 			key, _, _, err = x.index.of(f)
@@ -117,5 +130,6 @@ func (x *keyReads) has(r *execution, row engine.Row) (bool, error) {
 	if err != nil && dependsOnLoad(err) {
 		return false, err
 	}
+
 	return err != nil || x.keys[string(key)], nil
 }

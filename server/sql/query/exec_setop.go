@@ -26,11 +26,13 @@ func (q *query) openSetOp(f *frame) (tableIterator, error) {
 	if q.recursive != nil {
 		return &recursiveRows{setOpRows: setOpRows{q: q, f: f, cols: q.ownCols(), left: left, right: emptyRows{}, counts: map[string]int{}, share: f.memory.Share()}, rounds: f.memory.Share()}, nil
 	}
+
 	right, err := q.right.open(f.execution, f, nil)
 	if err != nil {
 		left.close()
 		return nil, err
 	}
+
 	return &setOpRows{q: q, f: f, cols: q.ownCols(), left: left, right: right, share: f.memory.Share()}, nil
 }
 
@@ -58,6 +60,7 @@ func (it *setOpRows) next() (bool, error) {
 	if it.q.op == parser.SetOpUnion {
 		return it.union()
 	}
+
 	if it.counts == nil {
 		it.counts = map[string]int{}
 		for {
@@ -68,6 +71,7 @@ func (it *setOpRows) next() (bool, error) {
 			if row == nil {
 				break
 			}
+
 			k := it.keyOf(row)
 			if err := it.count(k, it.counts[k]+1); err != nil {
 				return false, err
@@ -77,12 +81,14 @@ func (it *setOpRows) next() (bool, error) {
 			}
 		}
 	}
+
 	intersect := it.q.op == parser.SetOpIntersect
 	for {
 		row, err := it.left.next()
 		if row == nil || err != nil {
 			return false, err
 		}
+
 		k := it.keyOf(row)
 		n := it.counts[k]
 		switch {
@@ -93,6 +99,7 @@ func (it *setOpRows) next() (bool, error) {
 		case n == 0 && !it.q.all && !intersect:
 			err = it.count(k, 1) // once only
 		}
+
 		if err != nil {
 			return false, err
 		}
@@ -109,15 +116,18 @@ func (it *setOpRows) union() (bool, error) {
 	if it.counts == nil {
 		it.counts = map[string]int{}
 	}
+
 	for {
 		in := it.left
 		if it.onRight {
 			in = it.right
 		}
+
 		row, err := in.next()
 		if err != nil {
 			return false, err
 		}
+
 		if row == nil {
 			if it.onRight {
 				return false, nil
@@ -125,6 +135,7 @@ func (it *setOpRows) union() (bool, error) {
 			it.onRight = true
 			continue
 		}
+
 		if !it.q.all {
 			if again, err := it.seen(row); err != nil {
 				return false, err
@@ -132,6 +143,7 @@ func (it *setOpRows) union() (bool, error) {
 				continue
 			}
 		}
+
 		return it.emit(row)
 	}
 }
@@ -141,10 +153,12 @@ func (it *setOpRows) seen(row []value) (bool, error) {
 	if err := it.f.tick(); err != nil {
 		return false, err
 	}
+
 	k := it.keyOf(row)
 	if it.counts[k] > 0 {
 		return true, nil
 	}
+
 	return false, it.count(k, 1)
 }
 
@@ -169,21 +183,25 @@ func (it *recursiveRows) next() (bool, error) {
 		if it.onRight {
 			in = it.right
 		}
+
 		row, err := in.next()
 		if err != nil {
 			return false, err
 		}
+
 		if row == nil {
 			if more, err := it.nextRound(); !more || err != nil {
 				return false, err
 			}
 			continue
 		}
+
 		if t := it.q.recursive.trail; t != nil {
 			if row, err = t.extend(it.f, row, len(it.q.left.cols), it.onRight); err != nil {
 				return false, err
 			}
 		}
+
 		if !it.q.all {
 			if again, err := it.seen(row); err != nil {
 				return false, err
@@ -191,10 +209,12 @@ func (it *recursiveRows) next() (bool, error) {
 				continue
 			}
 		}
+
 		kept, err := keep(&it.rounds, row[:len(it.cols)])
 		if err != nil {
 			return false, err
 		}
+
 		it.round = append(it.round, kept)
 		return it.emit(row)
 	}
@@ -205,22 +225,27 @@ func (it *recursiveRows) nextRound() (bool, error) {
 	if len(it.round) == 0 {
 		return false, nil
 	}
+
 	def := it.f.outer // The level that defines the WITH item.
 	if def.working == nil {
 		def.working = map[int][][]value{}
 	}
+
 	it.rounds.Release(it.taken)
 	it.taken = 0
 	for _, row := range it.round {
 		it.taken += budget.RowBytes(row)
 	}
+
 	def.working[it.q.recursive.index] = it.round
 	it.round, it.onRight = nil, true
 	it.right.close()
+
 	right, err := it.q.right.open(it.f.execution, it.f, nil)
 	if err != nil {
 		return false, err
 	}
+
 	it.right = right
 	return true, nil
 }

@@ -43,6 +43,7 @@ func (r *execution) versionsOf(rel *heapRelation) *versions {
 		v = &versions{rel: rel, seen: s.seen[rel.t.OID]}
 		s.versions[rel.t.OID] = v
 	}
+
 	return v
 }
 
@@ -54,9 +55,11 @@ func (p *Plan) freeze(s Session) (Session, error) {
 			return nil, err
 		}
 	}
+
 	if len(p.tables) == 0 {
 		return s, nil
 	}
+
 	for _, m := range p.modifications {
 		if m.catalog != nil {
 			continue
@@ -65,22 +68,27 @@ func (p *Plan) freeze(s Session) (Session, error) {
 			return nil, err
 		}
 	}
+
 	for _, l := range p.locks {
 		if _, err := s.LockTable(l.table, engine.RowShare); err != nil {
 			return nil, err
 		}
 	}
+
 	finished, err := s.Transactions()
 	if err != nil {
 		return nil, err
 	}
+
 	seen, err := s.Snapshot(p.catalog, p.tables)
 	if err != nil {
 		return nil, err
 	}
+
 	indexes := s.Indexes()
 	if p.Changes() {
 		indexes = indexes.below(ofStatement)
 	}
+
 	return &snapshot{Session: s, seen: seen, indexes: indexes, finished: finished}, nil
 }

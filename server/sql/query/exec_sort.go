@@ -28,10 +28,12 @@ func (k *sortKey) compareMetered(m *meter.Meter, a, b value) int {
 		}
 		return -1
 	}
+
 	c := pgtypes.CompareMetered(m, k.typ, a, b)
 	if k.desc {
 		return -c
 	}
+
 	return c
 }
 
@@ -59,18 +61,22 @@ func (it *sortRows) next() ([]value, error) {
 			return nil, err
 		}
 	}
+
 	if it.at == len(it.kept.rows) {
 		return nil, nil
 	}
+
 	it.kept.get(it.kept.rows[it.at], it.row)
 	it.at++
 	if it.q.late == nil {
 		return it.row, nil
 	}
+
 	n := len(it.q.targets)
 	copy(it.f.row, it.row[n:])
 	g := it.groups[it.row[n+len(it.f.row)].Int()]
 	it.f.aggs, it.f.groups = g.aggs, g.keys
+
 	return it.row[:n], nil
 }
 
@@ -89,16 +95,19 @@ func (it *sortRows) fill() error {
 		if err := it.kept.add(row); err != nil {
 			return err
 		}
+
 		// For a top-N sort, discard rows once there are about twice as many as needed.
 		if it.limit > 0 && len(it.kept.rows) >= 2*it.limit+64 {
 			if err := it.cut(); err != nil {
 				return err
 			}
 		}
+
 		if err := it.f.tick(); err != nil {
 			return err
 		}
 	}
+
 	it.in.close()
 	it.row = make([]value, it.kept.width)
 	return it.order()
@@ -124,6 +133,7 @@ func (it *sortRows) cut() error {
 	if err := it.order(); err != nil {
 		return err
 	}
+
 	all := it.kept
 	it.kept = packedRows{share: it.f.memory.Share()}
 	row := make([]value, all.width)
@@ -133,6 +143,7 @@ func (it *sortRows) cut() error {
 			return err
 		}
 	}
+
 	all.free()
 	return nil
 }
@@ -173,6 +184,7 @@ func (it *distinctRows) next() ([]value, error) {
 		if row == nil || err != nil {
 			return nil, err
 		}
+
 		it.key = it.f.rowKey(it.key[:0], it.q.ownCols(), row)
 		if err := it.f.tick(); err != nil {
 			return nil, err
@@ -183,6 +195,7 @@ func (it *distinctRows) next() ([]value, error) {
 		if err := it.share.Take(keySize + len(it.key)); err != nil {
 			return nil, err
 		}
+
 		it.seen[string(it.key)] = struct{}{}
 		return row, nil
 	}
@@ -198,10 +211,12 @@ func (q *query) ownCols() []Column {
 	if q.convert == nil {
 		return q.cols
 	}
+
 	cols := slices.Clone(q.cols)
 	for i := range cols {
 		cols[i].Type = q.targets[i].typ()
 	}
+
 	return cols
 }
 
@@ -219,6 +234,7 @@ func (it *distinctOnRows) next() ([]value, error) {
 		if row == nil || err != nil {
 			return nil, err
 		}
+
 		same := it.last != nil
 		for i, t := range it.q.on {
 			if same {
@@ -226,13 +242,16 @@ func (it *distinctOnRows) next() ([]value, error) {
 				same = k.compareMetered(it.meter, row[t], it.last[i]) == 0
 			}
 		}
+
 		if same {
 			continue
 		}
+
 		it.last = it.last[:0]
 		for _, t := range it.q.on {
 			it.last = append(it.last, row[t])
 		}
+
 		return row, nil
 	}
 }

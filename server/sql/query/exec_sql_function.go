@@ -38,6 +38,7 @@ func (a *analyzer) sqlBody(c *callExpr) error {
 		}
 		known, _ = sqlFunctions.LoadOrStore(key, fn)
 	}
+
 	fn := known.(*sqlFunction)
 	c.impl = &function.Implementation{Func: fn.call, Set: fn.open, AnySize: true}
 	return nil
@@ -49,26 +50,31 @@ func (a *analyzer) compile(c *callExpr, inputs []pgtypes.OID) (*sqlFunction, err
 	if err != nil {
 		return nil, err
 	}
+
 	s := a.s
 	if _, ok := s.(catalogSession); !ok {
 		s = catalogSession{s}
 	}
+
 	in := &analyzer{s: s, lax: true, params: &params{types: inputs}, argNames: c.Fn.ArgNames}
 	fn := &sqlFunction{}
 	if fn.q, err = in.query(stmt, nil); err != nil {
 		return nil, err
 	}
+
 	if len(fn.q.cols) == 1 && fn.q.cols[0].Type != c.t && len(c.Out) < 2 {
 		fn.cell = &cellExpr{info: info{t: fn.q.cols[0].Type, mod: -1}, slot: in.newCell()}
 		if fn.convert, err = in.coerceTo(fn.cell, c.t, -1, coerceAssignment, 0); err != nil {
 			return nil, err
 		}
 	}
+
 	f := constFolder{a: in}
 	f.query(fn.q)
 	if f.err == nil {
 		(&planner{s: s}).query(fn.q)
 	}
+
 	fn.cells = in.cells
 	return fn, f.err
 }
@@ -82,15 +88,18 @@ func parseBody(fn *builtin.Function) (*parser.SelectStmt, error) {
 	} else if q, ok := strings.CutPrefix(body, "BEGIN ATOMIC"); ok {
 		body = strings.TrimSuffix(q, "END")
 	}
+
 	res, err := parser.Parse(body)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(res.Stmts) == 1 {
 		if stmt, ok := res.Stmts[0].Stmt.(*parser.SelectStmt); ok {
 			return stmt, nil
 		}
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.InternalError, "body of %s is not a single query", fn.Name)
 }
 
@@ -110,10 +119,12 @@ func (fn *sqlFunction) call(s function.Session, _ *function.Call, args []value) 
 		return value{}, err
 	}
 	defer it.close()
+
 	row, err := it.next()
 	if row == nil || err != nil {
 		return value{}, err
 	}
+
 	return fn.result(in, row)
 }
 
@@ -131,6 +142,7 @@ func (fn *sqlFunction) open(s function.Session, c *function.Call, args []value) 
 	if err != nil {
 		return nil, err
 	}
+
 	return func() (value, bool, error) {
 		row, err := it.next()
 		if row == nil || err != nil {
@@ -141,6 +153,7 @@ func (fn *sqlFunction) open(s function.Session, c *function.Call, args []value) 
 			v, err := fn.result(in, row)
 			return v, err == nil, err
 		}
+
 		return function.RecordOf(c.Out, row), true, nil
 	}, nil
 }

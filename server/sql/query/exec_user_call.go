@@ -45,6 +45,7 @@ func (u *userCall) state(r *execution) (*callState, error) {
 	if st := calls[u]; st != nil {
 		return st, nil
 	}
+
 	fn, ok := r.Database().FunctionByOID(u.fn.OID)
 	if !ok {
 		return nil, errDroppedFunction(u.fn.OID)
@@ -52,6 +53,7 @@ func (u *userCall) state(r *execution) (*callState, error) {
 	if err := mayCall(r, fn); err != nil {
 		return nil, err
 	}
+
 	calls[u] = &callState{fn: fn, rows: r.memory.Share()}
 	return calls[u], nil
 }
@@ -77,9 +79,11 @@ func (u *userCall) invoke(f *frame, st *callState, args []value, emit func(value
 			next++
 		}
 	}
+
 	if err := f.tick(); err != nil {
 		return value{}, err
 	}
+
 	return st.run(f, &spi.Call{Function: st.fn, Args: args, Params: u.params, Result: u.result, Emit: emit, IndexKey: u.index})
 }
 
@@ -100,6 +104,7 @@ func (u *userCall) call(f *frame, args []value) (value, error) {
 	if st.known {
 		return st.value, nil
 	}
+
 	v, err := u.invoke(f, st, args, nil)
 	if err == nil {
 		v, err = f.conform(v, &u.result)
@@ -111,6 +116,7 @@ func (u *userCall) call(f *frame, args []value) (value, error) {
 		st.known, st.value = true, v
 		err = st.rows.Take(v.Size())
 	}
+
 	return v, err
 }
 
@@ -120,9 +126,11 @@ func (u *userCall) open(f *frame, args []value) (function.Set, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	st.rows.Free() // The previous set of this call site was abandoned, or has been read.
 	st.restart(u.lazy)
 	var rows []value
+
 	_, err = u.invoke(f, st, args, func(v value) (err error) {
 		if v, err = f.conform(v, &u.result); err != nil {
 			return err
@@ -130,17 +138,20 @@ func (u *userCall) open(f *frame, args []value) (function.Set, error) {
 		rows = append(rows, v)
 		return st.rows.Take(2*budget.ValueSize + v.Size()) // The slice can have twice the capacity that it needs.
 	})
+
 	return func() (v value, ok bool, err error) {
 		if len(rows) == 0 {
 			if err := st.fetch(f); err != nil {
 				return value{}, false, err
 			}
 		}
+
 		if len(rows) == 0 {
 			rows = nil
 			st.rows.Free()
 			return value{}, false, nil
 		}
+
 		v, rows = rows[0], rows[1:]
 		return v, true, nil
 	}, err

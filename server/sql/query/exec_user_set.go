@@ -22,6 +22,7 @@ func (s *lazySet) restart(lazy bool) {
 	if s.cursor != nil && s.cursor.Close != nil {
 		s.cursor.Close()
 	}
+
 	*s = (lazySet{})
 	if lazy {
 		s.cursor = new(spi.Cursor)

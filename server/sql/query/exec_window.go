@@ -41,19 +41,23 @@ func (it *windowRows) next() (bool, error) {
 			return false, err
 		}
 	}
+
 	if it.at == len(it.rows) {
 		return false, nil
 	}
+
 	for _, p := range it.waiting {
 		if err := p.compute(it.at); err != nil {
 			return false, err
 		}
 	}
+
 	it.show(it.rows[it.at])
 	it.f.windows = it.rows[it.at].out
 	if it.waiting == nil {
 		it.rows[it.at] = nil
 	}
+
 	it.at++
 	return true, nil
 }
@@ -75,6 +79,7 @@ func (it *windowRows) fill() error {
 	if it.q.from != nil && it.q.srfs == nil {
 		it.filled = spansOf(it.q.from)
 	}
+
 	for {
 		ok, err := it.in.next()
 		if err != nil {
@@ -83,6 +88,7 @@ func (it *windowRows) fill() error {
 		if !ok {
 			break
 		}
+
 		slots := it.filled.save(it.f.row)
 		if err = it.share.Row(slots); err == nil {
 			// Charge for the results, the keys and the per-row state of compute.
@@ -91,11 +97,13 @@ func (it *windowRows) fill() error {
 		if err != nil {
 			return err
 		}
+
 		it.rows = append(it.rows, &windowRow{slots: slots, aggs: it.f.aggs, groups: it.f.groups, out: make([]value, len(it.q.windows))})
 		if err := it.f.tick(); err != nil {
 			return err
 		}
 	}
+
 	it.in.close()
 	return it.passes()
 }
@@ -110,15 +118,18 @@ func (it *windowRows) passes() error {
 		if err := it.computeAll(it.waiting...); err != nil {
 			return err
 		}
+
 		it.waiting = nil
 		if err := it.order(w.spec); err != nil {
 			return err
 		}
+
 		for k := i; k < len(it.q.windows); k++ {
 			o := it.q.windows[k]
 			if done[k] || !o.spec.sameOrder(w.spec) {
 				continue
 			}
+
 			done[k] = true
 			if p := (&windowPartition{it: it, call: o, volatile: o.volatile()}); p.volatile {
 				it.waiting = append(it.waiting, p)
@@ -127,6 +138,7 @@ func (it *windowRows) passes() error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -148,6 +160,7 @@ func (it *windowRows) width() int {
 			n++ // The peers of all waiting calls exist at the same time.
 		}
 	}
+
 	return (n + widest) * budget.ValueSize
 }
 
@@ -157,6 +170,7 @@ func (it *windowRows) order(w *windowSpec) error {
 		if err := it.f.tick(); err != nil {
 			return err
 		}
+
 		it.show(r)
 		r.partition, r.order = make([]value, len(w.partition)), make([]value, len(w.order))
 		var err error
@@ -165,12 +179,14 @@ func (it *windowRows) order(w *windowSpec) error {
 				return err
 			}
 		}
+
 		for i, k := range w.order {
 			if r.order[i], err = k.e.eval(it.f); err != nil {
 				return err
 			}
 		}
 	}
+
 	return sortKept(it.f.execution, it.rows, func(a, b *windowRow) int {
 		if c := w.comparePartition(it.f.Meter(), a, b); c != 0 {
 			return c
@@ -186,6 +202,7 @@ func (w *windowSpec) comparePartition(m *meter.Meter, a, b *windowRow) int {
 			return c
 		}
 	}
+
 	return 0
 }
 
@@ -207,6 +224,7 @@ func (it *windowRows) computeAll(calls ...*windowPartition) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -223,18 +241,22 @@ func (p *windowPartition) compute(at int) (err error) {
 			return err
 		}
 	}
+
 	i := at - p.first
 	if err := p.findFrame(i); err != nil {
 		return err
 	}
+
 	if call.agg != nil {
 		p.rows[i].out[call.slot], err = p.aggregate(i)
 	} else {
 		p.rows[i].out[call.slot], err = windowFunctions[call.fn.Source](p, i)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return it.f.tick()
 }
 
@@ -269,17 +291,20 @@ func (p *windowPartition) prepare() error {
 	if !p.volatile {
 		p.args, p.skip = make([][]value, n), make([]bool, n)
 	}
+
 	p.peerFrom, p.peerTo, p.group = make([]int, n), make([]int, n), make([]int, n)
 	for i, r := range p.rows {
 		if err := p.it.f.tick(); err != nil {
 			return err
 		}
+
 		if !p.volatile {
 			var err error
 			if p.args[i], p.skip[i], err = p.evaluate(i); err != nil {
 				return err
 			}
 		}
+
 		if i > 0 && w.compareOrder(p.it.f.Meter(), p.rows[i-1], r) == 0 {
 			p.peerFrom[i], p.group[i] = p.peerFrom[i-1], p.group[i-1]
 		} else {
@@ -289,12 +314,14 @@ func (p *windowPartition) prepare() error {
 			}
 		}
 	}
+
 	for i := n - 1; i >= 0; i-- {
 		p.peerTo[i] = i + 1
 		if i+1 < n && p.peerFrom[i+1] == p.peerFrom[i] {
 			p.peerTo[i] = p.peerTo[i+1]
 		}
 	}
+
 	return p.offsets()
 }
 
@@ -309,6 +336,7 @@ func (p *windowPartition) offsets() error {
 		if b.bound.offset == nil {
 			continue
 		}
+
 		v, err := b.bound.offset.eval(p.it.f)
 		if err != nil {
 			return err
@@ -319,8 +347,10 @@ func (p *windowPartition) offsets() error {
 		if w.mode != "RANGE" && v.Int() < 0 {
 			return sqlstate.Errorf(sqlstate.InvalidPrecedingOrFollowing, "frame %s offset must not be negative", b.name)
 		}
+
 		*b.to = v
 	}
+
 	return nil
 }
 
@@ -331,6 +361,7 @@ func (p *windowPartition) findFrame(i int) error {
 	if err != nil {
 		return err
 	}
+
 	to, err := p.edge(i, &w.end, p.endBy, true)
 	p.from = min(max(from, 0), n)
 	p.to = max(min(to, n), p.from)
@@ -350,6 +381,7 @@ func (p *windowPartition) edge(i int, b *windowBound, offset value, past bool) (
 	case !p.rows[i].order[0].IsNull(): // The range around a NULL contains only its peers.
 		return p.rangeEdge(i, b, offset, past)
 	}
+
 	if !b.following {
 		by = -by
 	}
@@ -359,6 +391,7 @@ func (p *windowPartition) edge(i int, b *windowBound, offset value, past bool) (
 	if p.call.spec.mode == "ROWS" {
 		return i + by, nil
 	}
+
 	return sort.SearchInts(p.group, p.group[i]+by), nil
 }
 
@@ -375,6 +408,7 @@ func (p *windowPartition) rangeEdge(i int, b *windowBound, offset value, past bo
 		inside, err = b.inRange.apply(p.it.f, args)
 		return inside.Bool() != past
 	})
+
 	return at, err
 }
 
@@ -385,6 +419,7 @@ func (p *windowPartition) nth(i int, which func(n int) int) int {
 	for _, r := range seen {
 		n += r.to - r.from
 	}
+
 	k := which(n)
 	for _, r := range seen {
 		if k >= 0 && r.from+k < r.to {
@@ -392,6 +427,7 @@ func (p *windowPartition) nth(i int, which func(n int) int) int {
 		}
 		k -= r.to - r.from
 	}
+
 	return -1
 }
 
@@ -412,6 +448,7 @@ func (p *windowPartition) seen(i int) [3]rowRange {
 	case "TIES":
 		return [3]rowRange{within(0, p.peerFrom[i]), within(i, i+1), within(p.peerTo[i], p.to)}
 	}
+
 	return [3]rowRange{{p.from, p.to}}
 }
 
@@ -425,6 +462,7 @@ func (p *windowPartition) aggregate(i int) (_ value, err error) {
 	case p.to == p.accTo:
 		return p.result, nil
 	}
+
 	p.accFrom, p.accTo = p.from, p.to
 	for _, r := range more {
 		for k := r.from; k < r.to; k++ {
@@ -436,6 +474,7 @@ func (p *windowPartition) aggregate(i int) (_ value, err error) {
 			}
 		}
 	}
+
 	p.result, err = p.it.f.result(p.acc)
 	return p.result, err
 }

@@ -52,12 +52,14 @@ func (p *windowPartition) evaluate(i int) (args []value, skip bool, err error) {
 			return nil, true, err
 		}
 	}
+
 	args = make([]value, len(p.call.args))
 	for k, a := range p.call.args {
 		if args[k], err = a.eval(p.it.f); err != nil {
 			return nil, true, err
 		}
 	}
+
 	return args, false, nil
 }
 
@@ -79,9 +81,11 @@ func (p *windowPartition) accumulate(i int) (err error) {
 	} else {
 		args, skip = p.args[i], p.skip[i]
 	}
+
 	if skip {
 		return err
 	}
+
 	return p.acc.Add(args)
 }
 
@@ -103,12 +107,14 @@ func (p *windowPartition) neighbour(i, sign int) (value, error) {
 		}
 		by = int(offset.Int())
 	}
+
 	if k := i + sign*by; k >= 0 && k < len(p.rows) {
 		return p.arg(k, 0)
 	}
 	if len(p.call.args) > 2 {
 		return p.arg(i, 2)
 	}
+
 	return value{}, nil
 }
 
@@ -120,15 +126,18 @@ func ntile(p *windowPartition, i int) (_ value, err error) {
 	if err != nil || p.buckets.IsNull() {
 		return value{}, err
 	}
+
 	n, rows := p.buckets.Int(), int64(len(p.rows))
 	if n <= 0 {
 		return value{}, sqlstate.New(sqlstate.InvalidArgumentForNtile, "argument of ntile must be greater than zero")
 	}
+
 	size, larger := rows/n, rows%n
 	if at := int64(i); at < larger*(size+1) {
 		return pgtypes.NewInt(at/(size+1) + 1), nil
 	} else if size > 0 {
 		return pgtypes.NewInt(larger + (at-larger*(size+1))/size + 1), nil
 	}
+
 	return pgtypes.NewInt(int64(i) + 1), nil
 }

@@ -19,9 +19,11 @@ func (*fakeSession) NextKeyed(_ engine.OID, keys, _ []string) ([]int64, error) {
 
 func (*fakeSession) CatchUp() error                             { return nil }
 func (*fakeSession) Counters(engine.OID) (*counters.Set, error) { return nil, nil }
+
 func (*fakeSession) ResumeKeys(*engine.Sequence, uint64) (bool, bool, error) {
 	return false, false, nil
 }
+
 func (*fakeSession) LoadsPgDump() bool                                             { return false }
 func (*fakeSession) LockKeys(engine.OID, engine.LockModes) error                   { return nil }
 func (*fakeSession) LockKeysAndSequence(engine.OID) error                          { return nil }

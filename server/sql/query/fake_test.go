@@ -53,12 +53,14 @@ func newFakeSession() *fakeSession {
 	f := &fakeSession{timeSlice: (*budget.Node)(nil).NewTimeSlice(func() <-chan struct{} { return nil }), states: map[engine.OID]*sequence.State{}, cur: map[engine.OID]int64{}, settings: map[string]string{
 		"server_version": "15.0", "search_path": `"$user", public`, "timezone": "UTC", "seqd.x": "y",
 	}}
+
 	tx := engine.Begin(engine.NewCatalog(), engine.PostgresDatabase, nil)
 	for oid, name := range map[engine.OID]string{seqS: "s", seqWeird: "Weird Name", seqSmall: "small"} {
 		var opts []engine.Option
 		if name == "small" {
 			opts = append(opts, engine.Option{Kind: engine.OptionMaxValue, Value: "3"})
 		}
+
 		d, err := engine.CreateOptions(opts)
 		if err != nil {
 			panic(err)
@@ -67,9 +69,11 @@ func newFakeSession() *fakeSession {
 			Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Definition: d}); err != nil {
 			panic(err)
 		}
+
 		st := d.State
 		f.states[oid] = &st
 	}
+
 	f.catalog, f.db = tx.Catalog(), tx.Database()
 	return f
 }
@@ -98,10 +102,12 @@ func (f *fakeSession) NextVal(oid engine.OID) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	fetch, err := sequence.Next(seq.Params, *st, sequence.LogVals, false)
 	if err != nil {
 		return 0, engine.LimitReached(seq, err)
 	}
+
 	*st = fetch.State
 	f.last, f.cur[oid] = oid, st.LastValue
 	return st.LastValue, nil
@@ -112,10 +118,12 @@ func (f *fakeSession) CurrVal(oid engine.OID) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	v, ok := f.cur[oid]
 	if !ok {
 		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, `currval of sequence "%s" is not yet defined in this session`, seq.Name)
 	}
+
 	return v, nil
 }
 
@@ -132,6 +140,7 @@ func (*fakeSession) IgnoreReads() func()                               { return 
 func (*fakeSession) Replicated(engine.OID) engine.Position { return engine.Position{} }
 
 func (*fakeSession) Workers(engine.WorkerRequest) ([]engine.LeasedID, error) { return nil, nil }
+
 func (f *fakeSession) NextValRange(oid engine.OID, n int64) (first, last int64, err error) {
 	for i := range n {
 		last, err = f.NextVal(oid)
@@ -139,6 +148,7 @@ func (f *fakeSession) NextValRange(oid engine.OID, n int64) (first, last int64, 
 			first = last
 		}
 	}
+
 	return first, last, err
 }
 
@@ -157,10 +167,12 @@ func (f *fakeSession) SetVal(oid engine.OID, v int64, called bool) (int64, error
 	if err := engine.CheckSetVal(seq, v); err != nil {
 		return 0, err
 	}
+
 	*st = sequence.State{LastValue: v, IsCalled: called}
 	if called {
 		f.cur[oid] = v
 	}
+
 	return v, nil
 }
 
@@ -182,6 +194,7 @@ func (f *fakeSession) Setting(name string) (string, error) {
 	}
 	return v, nil
 }
+
 func (f *fakeSession) AdvisoryLocks() AdvisoryLocks                               { return f }
 func (f *fakeSession) LockAdvisory(engine.LockTag, AdvisoryRequest) (bool, error) { return true, nil }
 func (f *fakeSession) UnlockAdvisory(engine.LockTag, bool) bool                   { return true }
@@ -189,18 +202,23 @@ func (f *fakeSession) Notify(string, string) error                              
 func (f *fakeSession) ListeningChannels() []string                                { return nil }
 func (f *fakeSession) UnlockAllAdvisory()                                         {}
 func (f *fakeSession) AllSettings() [][]pgtypes.Value                             { return nil }
+
 func (f *fakeSession) ResetSetting(name string, _ bool) (string, error) {
 	delete(f.settings, name)
 	return "", nil
 }
+
 func (f *fakeSession) SetSetting(name, v string, _ bool) (string, error) {
 	f.settings[name] = v
 	return v, nil
 }
+
 func (f *fakeSession) TransactionID(bool) (uint64, error) { return 3, nil }
+
 func (f *fakeSession) Transactions() (*pgtypes.Snapshot, error) {
 	return &pgtypes.Snapshot{Min: 3, Max: 3}, nil
 }
+
 func (f *fakeSession) ShowTransactions(s *pgtypes.Snapshot) pgtypes.Snapshot { return *s }
 func (f *fakeSession) Host() Host                                            { return fakeHost{} }
 func (f *fakeSession) ExportSnapshot() (string, error)                       { return "", nil }
@@ -214,6 +232,7 @@ type fakeHost struct{}
 func (fakeHost) Activity() []Activity {
 	return []Activity{{PID: 4711, Database: 5, Role: 10, State: "active"}}
 }
+
 func (h fakeHost) ClusterActivity() ([]Activity, error)   { return h.Activity(), nil }
 func (fakeHost) Find(int32) (*Target, error)              { return nil, nil }
 func (fakeHost) Locks() []Lock                            { return nil }
@@ -230,6 +249,7 @@ func (fakeHost) Log() LogStatistics {
 func (fakeHost) DatabaseStatistics(engine.OID) DatabaseStatistics {
 	return DatabaseStatistics{Commits: 5}
 }
+
 func (fakeHost) Replicas(bool) []Replica    { return nil }
 func (fakeHost) Upstream() (Upstream, bool) { return Upstream{}, false }
 
@@ -266,15 +286,18 @@ func (f *fakeSession) run(sql string, maxRows int) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	plan, err := Analyze(stmt, f, nil)
 	if err != nil {
 		return "", err
 	}
+
 	rows, err := plan.Open(f, make([]pgtypes.Value, len(plan.Params)))
 	if err != nil {
 		return "", err
 	}
 	defer rows.Close()
+
 	var b strings.Builder
 	for i, c := range plan.Columns {
 		if i > 0 {
@@ -285,6 +308,7 @@ func (f *fakeSession) run(sql string, maxRows int) (string, error) {
 			fmt.Fprintf(&b, "/%d", c.Typmod)
 		}
 	}
+
 	for n := 0; n < maxRows; n++ {
 		row, err := rows.Next()
 		if err != nil {
@@ -293,6 +317,7 @@ func (f *fakeSession) run(sql string, maxRows int) (string, error) {
 		if row == nil {
 			break
 		}
+
 		b.WriteString("\n")
 		for i, c := range plan.Columns {
 			if i > 0 {
@@ -305,6 +330,7 @@ func (f *fakeSession) run(sql string, maxRows int) (string, error) {
 			}
 		}
 	}
+
 	return b.String(), nil
 }
 
@@ -316,27 +342,34 @@ func parseSelect(sql string) (*parser.SelectStmt, error) {
 	if len(r.Stmts) != 1 {
 		return nil, fmt.Errorf("%d statements", len(r.Stmts))
 	}
+
 	s, ok := r.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok {
 		return nil, fmt.Errorf("no SELECT")
 	}
+
 	return s, nil
 }
 
 // Tables have no rows here.
 func (f *fakeSession) Rows(engine.OID) *engine.Rows { return nil }
+
 func (f *fakeSession) Snapshot(*engine.Catalog, []engine.OID) (map[engine.OID]Seen, error) {
 	return nil, nil
 }
+
 func (f *fakeSession) Changes() *engine.Tx { return nil }
 
 func (f *fakeSession) LockTable(engine.OID, engine.LockModes) (*engine.Tx, error) {
 	return nil, sqlstate.New(sqlstate.FeatureNotSupported, "no rows")
 }
+
 func (f *fakeSession) RowLocks() RowLocks { return f }
+
 func (f *fakeSession) LockWithin(engine.OID, engine.LockClass, uint64, engine.LockModes, bool) (bool, error) {
 	return true, nil
 }
+
 func (f *fakeSession) Visible(engine.OID) (Seen, error)                   { return Seen{}, nil }
 func (f *fakeSession) Newest(engine.OID) (Seen, error)                    { return Seen{}, nil }
 func (f *fakeSession) Repeatable() (bool, *Reads)                         { return false, nil }
@@ -350,8 +383,10 @@ func (f *fakeSession) PinIndex(*IndexPin)                                 {}
 func (f *fakeSession) Indexes() *Indexes                                  { return NewIndexes() }
 func (f *fakeSession) Deferred(*engine.Constraint) bool                   { return false }
 func (f *fakeSession) Running() *Running                                  { return new(Running) }
+
 func (f *fakeSession) RunTrigger(_ *engine.Table, run func() error) (bool, error) {
 	return false, run()
 }
+
 func (f *fakeSession) Definitions() *Definitions       { return new(Definitions) }
 func (f *fakeSession) DeferredChecks() *DeferredChecks { return new(DeferredChecks) }

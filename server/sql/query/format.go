@@ -61,6 +61,7 @@ func HasExtendedValues(c *engine.Contents) bool {
 		table *engine.Table
 		rows  *engine.Rows
 	}
+
 	seen := map[version]bool{} // A database shares its unchanged tables with its template.
 	for db := range c.Catalog.Databases {
 		for t := range db.Tables {
@@ -68,6 +69,7 @@ func HasExtendedValues(c *engine.Contents) bool {
 			if v.rows.Len() == 0 || seen[v] {
 				continue
 			}
+
 			seen[v] = true
 			types := make([]uint32, len(t.Columns))
 			for i, column := range t.Columns {
@@ -75,11 +77,13 @@ func HasExtendedValues(c *engine.Contents) bool {
 					types[i] = uint32(column.Type)
 				}
 			}
+
 			values := func(yield func(string) bool) { v.rows.All(func(r engine.Row) bool { return yield(r.Values) }) }
 			if tuple.HasExtendedValues(types, values) {
 				return true
 			}
 		}
 	}
+
 	return false
 }

@@ -27,6 +27,7 @@ func TestHasExtendedValues(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if got := HasExtendedValues(store.Contents()); got != c.want {
 			t.Errorf("type %d, row %q: got %v, want %v", c.typ, c.values, got, c.want)
 		}

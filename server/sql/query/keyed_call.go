@@ -26,14 +26,17 @@ func (p *Plan) KeyedCall() (call KeyedCall, ok bool) {
 	if q == nil || p.change != nil || p.err != nil || len(p.calls) > 0 || len(q.targets) != 1 || !q.isSingle() {
 		return call, false
 	}
+
 	c, ok := q.targets[0].(*callExpr)
 	if !ok || (c.Fn.Source != engine.KeysExtension+".nextval" && c.Fn.Source != engine.KeysExtension+".nextval_request") {
 		return call, false
 	}
+
 	for i, arg := range c.args {
 		if r, ok := arg.(*relabelExpr); ok && i > 0 { // JDBC declares strings as varchar.
 			arg = r.arg
 		}
+
 		switch arg := arg.(type) {
 		case *constExpr:
 			call.Args[i], ok = KeyedArg{Param: -1, Value: arg.v}, !arg.v.IsNull()
@@ -42,10 +45,12 @@ func (p *Plan) KeyedCall() (call KeyedCall, ok bool) {
 		default:
 			ok = false
 		}
+
 		if !ok {
 			return KeyedCall{}, false
 		}
 	}
+
 	call.Arity = len(c.args)
 	return call, true
 }

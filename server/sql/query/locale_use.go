@@ -51,8 +51,10 @@ func localeUse(e expr, f *frame) (use LocaleUse) {
 				use = LocaleAny
 			}
 		}
+
 		return use == LocaleAny
 	})
+
 	return use
 }
 
@@ -68,6 +70,7 @@ func (e *callExpr) localeUse() LocaleUse {
 	case slices.Contains([]string{"lower", "upper", "initcap", "casefold"}, e.Fn.Name), e.Fn.Extension == "citext":
 		return LocaleCase
 	}
+
 	return LocaleUnused
 }
 
@@ -94,13 +97,16 @@ func knownString(e expr, f *frame) (text string, ok bool) {
 	case *columnExpr, *cellExpr:
 		ok = f != nil
 	}
+
 	if !ok || !isCollatedString(e.typ()) {
 		return "", false
 	}
+
 	v, err := e.eval(f)
 	if err != nil || v.IsNull() {
 		return "", false
 	}
+
 	return v.Text(), true
 }
 
@@ -126,19 +132,23 @@ func (f *frame) localeEffect(e expr) LocaleEffect {
 		if !holdsStrings(e) || (use != LocaleAny && !isCollatedString(e.typ())) || anyExpr(e, isUserCall) || isVolatile(e) {
 			return false
 		}
+
 		v, err := e.eval(f)
 		if err != nil || v.IsNull() {
 			return false
 		}
+
 		text := f.Style().Describe(e.typ(), v)
 		return utf8.RuneCountInString(text) < len(text)
 	}
+
 	switch {
 	case use != LocaleUnused && anyExpr(e, nonASCII):
 		return CharactersEffect
 	case use == LocaleAny:
 		return OrderEffect
 	}
+
 	return NoLocaleEffect
 }
 

@@ -135,10 +135,12 @@ func (a *analyzer) selectPlan(stmt *parser.SelectStmt) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	plan := &Plan{Columns: root.cols, root: root}
 	if root.targets != nil || root.values != nil {
 		plan.nextvals = nextvalsOf(root)
 	}
+
 	return plan, a.finish(plan, root)
 }
 
@@ -148,6 +150,7 @@ func newAnalyzer(s Session, declared []pgtypes.OID) *analyzer {
 	if declared != nil {
 		a.params = &params{}
 	}
+
 	for i, t := range declared {
 		switch {
 		case t == 0:
@@ -157,6 +160,7 @@ func newAnalyzer(s Session, declared []pgtypes.OID) *analyzer {
 		}
 		a.params.types = append(a.params.types, t)
 	}
+
 	return a
 }
 
@@ -169,11 +173,13 @@ func (a *analyzer) finish(plan *Plan, q *query) error {
 		}
 		plan.Params = a.params.types
 	}
+
 	f := constFolder{a: a}
 	f.query(q)
 	if f.err != nil && (dependsOnLoad(f.err) || a.s.Interrupted() != nil) {
 		return f.err // A prepared statement must not keep a cancellation or a lack of memory as its result.
 	}
+
 	plan.err = f.err
 	if plan.err == nil {
 		if plan.change == nil {
@@ -184,13 +190,16 @@ func (a *analyzer) finish(plan *Plan, q *query) error {
 		}
 		planExpected(q)
 	}
+
 	a.requireExecute()
 	plan.modifications, plan.locks, plan.sources = a.modifications, a.locks, a.sources
 	plan.reads, plan.calls, plan.tables, plan.changes = a.reads, a.calls, a.tables, a.changes
 	plan.readsDefinitions, plan.derived = a.readsDefinitions, a.derived
+
 	if len(a.tables) > 0 {
 		plan.catalog = a.s.Catalog()
 	}
+
 	plan.cells, plan.callsFunctions = a.cells, len(a.userCalls) > 0
 	plan.size = a.memory.Charged()
 	return nil
@@ -237,6 +246,7 @@ func nextvalsOf(q *query) (calls []Nextval) {
 	if q.from != nil || !q.plain() {
 		return nil
 	}
+
 	for _, target := range q.targets {
 		call, ok := nextvalOf(target)
 		if !ok {
@@ -244,6 +254,7 @@ func nextvalsOf(q *query) (calls []Nextval) {
 		}
 		calls = append(calls, call)
 	}
+
 	return calls
 }
 
@@ -258,12 +269,14 @@ func nextvalOf(e expr) (Nextval, bool) {
 	if !ok || c.Fn.Source != "nextval_oid" {
 		return Nextval{}, false
 	}
+
 	switch arg := c.args[0].(type) {
 	case *constExpr:
 		return Nextval{Sequence: engine.OID(arg.v.OID()), Param: -1}, !arg.v.IsNull()
 	case *paramExpr:
 		return Nextval{Param: arg.n}, true
 	}
+
 	return Nextval{}, false
 }
 
@@ -275,27 +288,32 @@ func (p *Plan) Open(s Session, args []pgtypes.Value) (Rows, error) {
 	if len(args) < len(p.Params) {
 		return nil, sqlstate.Errorf(sqlstate.InternalError, "%d parameters were supplied, but the statement requires %d", len(args), len(p.Params))
 	}
+
 	args = p.arguments(s, args)
 	s, err := p.freeze(s)
 	if err != nil {
 		return nil, err
 	}
+
 	r := &rows{execution: execution{Session: s, args: args, timeSlice: s.TimeSlice()}, width: len(p.Columns)}
 	r.memory.Reset(s.Budget())
 	r.execution.memory = &r.memory
 	r.execution.stack = r.stack[:0]
+
 	if err := p.mayStart(&r.execution); err != nil {
 		return nil, err
 	}
 	if p.cells > 0 {
 		r.execution.cells = make([]value, p.cells)
 	}
+
 	if p.root.isSingle() && len(p.root.targets) <= len(r.first) {
 		r.frame.execution = &r.execution
 		r.one = oneRow{q: p.root, f: &r.frame, buf: r.first[:len(p.root.targets)]}
 		r.it = &r.one
 		return r, nil
 	}
+
 	r.it = &unopened{q: p.root, r: r}
 	return r, nil
 }
@@ -306,6 +324,7 @@ func (p *Plan) arguments(s Session, args []pgtypes.Value) []pgtypes.Value {
 	if p.bound != nil {
 		return p.bound
 	}
+
 	for i, t := range p.Params {
 		if pgtypes.IsReg(t) && !args[i].IsNull() && args[i].Text() == "" {
 			if v := namespace.RegValue(s, t, args[i].OID()); v.Text() != "" {
@@ -314,6 +333,7 @@ func (p *Plan) arguments(s Session, args []pgtypes.Value) []pgtypes.Value {
 			}
 		}
 	}
+
 	return args
 }
 
@@ -329,19 +349,23 @@ func (p *Plan) mayStart(r *execution) error {
 	if err := mayExecute(r, p.calls); err != nil {
 		return err
 	}
+
 	for i := range p.reads {
 		if err := r.AwaitRelation(p.reads[i].relation); err != nil {
 			return err
 		}
 	}
+
 	for _, table := range p.tables {
 		if err := r.AwaitRelation(table); err != nil {
 			return err
 		}
 	}
+
 	if p.readsDefinitions {
 		return r.AwaitRelation(engine.OID(engine.ClassRelation)) // This counts as a query of pg_class.
 	}
+
 	return nil
 }
 
@@ -387,6 +411,7 @@ func (r *rows) Next() ([]pgtypes.Value, error) {
 	if err := r.execution.tick(); err != nil {
 		return nil, err
 	}
+
 	var row []value
 	err := catchOpaque(func() (err error) {
 		row, err = r.it.next()
@@ -399,6 +424,7 @@ func (r *rows) Next() ([]pgtypes.Value, error) {
 	if len(row) > r.width {
 		row = row[:r.width] // Drop hidden columns, such as those that only ORDER BY needs.
 	}
+
 	return row, nil
 }
 
@@ -420,18 +446,22 @@ func EvalConst(x parser.Expr, s Session, want pgtypes.OID) (pgtypes.Value, error
 	if err != nil {
 		return value{}, err
 	}
+
 	if want != 0 {
 		r, err := a.coerceTo(e, want, -1, coerceAssignment, 0)
 		if err != nil {
 			return value{}, err
 		}
+
 		if r == nil {
 			return value{}, sqlstate.Errorf(sqlstate.DatatypeMismatch, "parameter of type %s cannot be coerced to the expected type %s",
 				pgtypes.Format(e.typ()), pgtypes.Format(want)).
 				WithHint("You will need to rewrite or cast the expression.").At(int(e.pos()))
 		}
+
 		e = r
 	}
+
 	r := &execution{Session: s, cells: make([]value, a.cells), memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
 	return e.eval(&frame{execution: r})

@@ -21,6 +21,7 @@ func (q *query) scansBackward() bool {
 	case q.group != nil, q.srfs != nil, len(q.windows) > 0, q.from == nil:
 		return false
 	}
+
 	switch n := q.from.(type) {
 	case *joinSource:
 		return false
@@ -29,5 +30,6 @@ func (q *query) scansBackward() bool {
 	case *valuesSource:
 		return len(n.rows) > 1
 	}
+
 	return true
 }

@@ -17,14 +17,17 @@ func (pool *joinPool) restrictCatalogs() {
 		if !ok || it.outer {
 			continue
 		}
+
 		rel, ok := src.rel.(catalogRelation)
 		if !ok {
 			continue
 		}
+
 		for _, c := range pool.conds {
 			pool.p.step()
 			rel.restrict(c, src.slot)
 		}
+
 		src.rel = rel
 		if rel.prefix != "" || rel.ofExtensions {
 			it.size = min(it.size, fewValues)
@@ -39,6 +42,7 @@ func (r *catalogRelation) restrict(c expr, slot int) {
 	if len(values) == 0 || column.level != 0 || column.slot < slot || column.slot >= slot+len(catalog.Columns) {
 		return
 	}
+
 	switch name := catalog.Columns[column.slot-slot].Name; {
 	case catalog.Name == "pg_class" && name == "relkind" && function == "chareq":
 		r.kinds = ""
@@ -66,11 +70,13 @@ func comparedWithConstants(c expr) (function string, column *columnExpr, values 
 	} else if call != nil && len(call.args) == 2 && isConst(call.args[1]) {
 		values = []value{call.args[1].(*constExpr).v}
 	}
+
 	if len(values) > 0 {
 		if column, ok := bareColumn(call.args[0]); ok {
 			return call.Fn.Source, column, values
 		}
 	}
+
 	return "", nil, nil
 }
 
@@ -89,7 +95,9 @@ func patternPrefix(function, pattern string) (prefix string, exact bool) {
 			}
 			literal = append(literal, pattern[i])
 		}
+
 		return string(literal), true
+
 	case "nameregexeq", "textregexeq":
 		body, anchored := strings.CutPrefix(pattern, "^(")
 		body, wildcard := strings.CutSuffix(body, ".*)$")
@@ -97,6 +105,7 @@ func patternPrefix(function, pattern string) (prefix string, exact bool) {
 			return body, false
 		}
 	}
+
 	return "", false
 }
 
@@ -107,6 +116,7 @@ func (src *relationSource) indexedChoices(e expr) (columns []int) {
 	if _, catalog := src.rel.(catalogRelation); !ok || !catalog || choice.els == nil || e.typ() != pgtypes.Oid {
 		return nil
 	}
+
 	for _, when := range append(slices.Clip(choice.whens), caseWhen{result: choice.els}) {
 		column, ok := src.indexedColumn(when.result)
 		if !ok {
@@ -116,6 +126,7 @@ func (src *relationSource) indexedChoices(e expr) (columns []int) {
 			columns = append(columns, column)
 		}
 	}
+
 	return columns
 }
 
@@ -129,11 +140,13 @@ func lookUpSubqueryResult(planned source) source {
 	if _, catalog := src.rel.(catalogRelation); !catalog {
 		return planned
 	}
+
 	for i, c := range src.filter {
 		let, ok := c.(*letExpr)
 		if !ok {
 			continue
 		}
+
 		in, ok := let.body.(*sublinkExpr)
 		column, indexed := src.indexedColumn(let.arg)
 		if ok && indexed && in.listsOIDs() {
@@ -144,6 +157,7 @@ func lookUpSubqueryResult(planned source) source {
 			break
 		}
 	}
+
 	return src
 }
 

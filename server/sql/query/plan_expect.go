@@ -48,22 +48,26 @@ func planExpected(q *query) {
 			}
 		})
 	}
+
 	visitAll(q.targets, collect)
 	if q.group != nil {
 		for _, agg := range q.group.aggs {
 			visitChildren(agg, collect)
 		}
 	}
+
 	if values, ok := q.from.(*valuesSource); ok {
 		values.walk(collect, nil)
 	} else if q.from != nil {
 		q.from.walk(func(*expr) {}, planExpected)
 	}
+
 	for _, c := range q.ctes {
 		if c.q != nil {
 			planExpected(c.q)
 		}
 	}
+
 	announceTogether(constant)
 }
 
@@ -89,6 +93,7 @@ func eachCertainNextval(e expr, visit func(*callExpr)) {
 	default:
 		return
 	}
+
 	visitChildren(e, func(c *expr) { eachCertainNextval(*c, visit) })
 }
 
@@ -109,10 +114,12 @@ func announceTogether(calls []*callExpr) {
 	if len(calls) < MinExpected {
 		return
 	}
+
 	type expected struct {
 		seq      engine.OID
 		identity bool
 	}
+
 	var list []expected
 	var first []*callExpr
 	seen := map[engine.OID]bool{}
@@ -121,6 +128,7 @@ func announceTogether(calls []*callExpr) {
 		if arg.IsNull() {
 			continue
 		}
+
 		seq := engine.OID(arg.OID())
 		if !seen[seq] {
 			seen[seq], list = true, append(list, expected{seq, call.impl == function.IdentityValue})
@@ -129,12 +137,14 @@ func announceTogether(calls []*callExpr) {
 			first = append(first, call)
 		}
 	}
+
 	if len(list) < MinExpected {
 		return
 	}
 	if len(first)*len(list) > 2*len(calls) {
 		first = first[:1] // The rows use different sequences. Repeated announcements would cost more than the calls.
 	}
+
 	announce := func(r *execution) {
 		if to := r.expecter(); to != nil {
 			for _, x := range list {
@@ -142,6 +152,7 @@ func announceTogether(calls []*callExpr) {
 			}
 		}
 	}
+
 	for _, call := range first {
 		call.before(announce)
 	}
@@ -165,6 +176,7 @@ func planScout(q *query, call *callExpr) {
 		q.srfs != nil || q.windows != nil || q.offset != nil || !repeatableRows(q) {
 		return
 	}
+
 	limit := -1
 	if q.limit != nil && q.group == nil {
 		n, ok := q.limit.(*constExpr)
@@ -175,15 +187,18 @@ func planScout(q *query, call *callExpr) {
 			limit = int(n.v.Int())
 		}
 	}
+
 	call.before(func(r *execution) {
 		if r.scouts == nil {
 			r.scouts = map[*callExpr]*scout{}
 		}
+
 		s := r.scouts[call]
 		if s == nil {
 			s = &scout{}
 			r.scouts[call] = s
 		}
+
 		// A query that makes a single call needs no scout.
 		s.calls++
 		if s.calls > max(s.rows, 1) && !s.done {
@@ -202,6 +217,7 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 		if s.done {
 			return nil
 		}
+
 		if s.in == nil {
 			own := &execution{Session: r.Session, args: r.args, cells: make([]value, len(r.cells)), memory: r.memory, timeSlice: r.timeSlice}
 			s.f = frame{execution: own, row: make([]value, q.slots)}
@@ -213,15 +229,18 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 				s.in = &filterRows{in: s.in, f: &s.f, cond: q.where}
 			}
 		}
+
 		for range scoutRows {
 			ok := s.rows != limit
 			if ok {
 				ok, err = s.in.next()
 			}
+
 			s.done = !ok
 			if s.done || err != nil {
 				return err
 			}
+
 			s.rows++
 			v, err := arg.eval(&s.f)
 			if err != nil {
@@ -232,8 +251,10 @@ func (s *scout) advance(r *execution, q *query, arg expr, limit int) {
 				to.Expect(seq, false)
 			}
 		}
+
 		return nil
 	})
+
 	// If the rows mostly repeat their sequences, further announcements would not pay for the second scan.
 	s.done = s.done || err != nil || len(seen) < scoutRows/2
 	if s.done && s.in != nil {
@@ -262,6 +283,7 @@ func repeatableSource(src source) bool {
 	default:
 		return false
 	}
+
 	src.walk(func(e *expr) { ok = ok && repeatableExpr(*e) }, func(*query) {})
 	return ok
 }

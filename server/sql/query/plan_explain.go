@@ -40,6 +40,7 @@ func (p *Plan) Explain(s Session) *PlanNode {
 	if p.change != nil {
 		return p.change.explain().nameSchemas(s)
 	}
+
 	n := explainQuery(p.root).nameSchemas(s)
 	if len(n.Children) == 0 && p.root.op == parser.SetOpNone {
 		for _, e := range p.root.targets {
@@ -51,6 +52,7 @@ func (p *Plan) Explain(s Session) *PlanNode {
 			n.Output = append(n.Output, namespace.NameObjects(s, text))
 		}
 	}
+
 	return n
 }
 
@@ -66,27 +68,33 @@ func (p *Plan) ShowNullExtension(root *PlanNode) *PlanNode {
 	if q.nullExtended == nil {
 		return root
 	}
+
 	if left := [2]string{"Join Type", "Left"}; !slices.Contains(root.About, left) {
 		root = over(root, "Nested Loop", "Nested Loop Left Join")
 		root.About = [][2]string{left}
 		root.Children = append(root.Children, &PlanNode{Type: "Result", Text: "Result", Rows: 1, Relationship: "Inner"})
 	}
+
 	seen := map[string]int{}
 	for i, column := range q.cols {
 		text := column.Name
 		if c, ok := q.targets[first+i].(*columnExpr); ok {
 			text = c.fullName()
 		}
+
 		for name := text; seen[text] > 0; seen[name]++ {
 			text = name + "_" + itoa(seen[name])
 		}
+
 		seen[text]++
 		root.Output = append(root.Output, text)
 	}
+
 	inner := root.Children[1]
 	for _, i := range q.nullExtended {
 		inner.Output = append(inner.Output, root.Output[i])
 	}
+
 	return root
 }
 
@@ -95,9 +103,11 @@ func (n *PlanNode) nameSchemas(s Session) *PlanNode {
 	if schema, ok := s.Database().SchemaByOID(n.schemaOID); ok {
 		n.Schema = schema.Name
 	}
+
 	for _, child := range n.Children {
 		child.nameSchemas(s)
 	}
+
 	return n
 }
 
@@ -108,6 +118,7 @@ func (m *modification) explain() *PlanNode {
 	if child.Width == 0 {
 		child.Width = m.width()
 	}
+
 	n := over(child, "ModifyTable", "", [2]string{"Operation", verb})
 	table := scanNode(verb, "Relation Name", m.guard.rel.t.Name, m.table.alias)
 	n.Text, n.About = table.Text, table.About
@@ -115,11 +126,13 @@ func (m *modification) explain() *PlanNode {
 	if m.returns {
 		n.Rows, n.Width = child.Rows, m.q.width()
 	}
+
 	if on := m.onConflict; on != nil {
 		n.Details = []Detail{{Key: "Conflict Resolution", Text: "NOTHING"}}
 		if on.update {
 			n.Details[0].Text = "UPDATE"
 		}
+
 		if on.keys != nil {
 			names := make([]string, len(on.keys))
 			for i, k := range on.keys {
@@ -128,6 +141,7 @@ func (m *modification) explain() *PlanNode {
 			n.Details = append(n.Details, Detail{Key: "Conflict Arbiter Indexes", List: names})
 		}
 	}
+
 	return n
 }
 
@@ -139,9 +153,11 @@ func (m *modification) width() int {
 			w += typeWidth(Column{Type: m.guard.rel.columns[a.column].Type})
 		}
 	}
+
 	if m.verb != verbInsert {
 		w += int(pgtypes.Size(pgtypes.TID))
 	}
+
 	return w
 }
 
@@ -156,23 +172,28 @@ func over(child *PlanNode, typ, text string, strategy ...[2]string) *PlanNode {
 func explainQuery(q *query) *PlanNode {
 	n := explainBase(q)
 	n.Width = q.width()
+
 	if q.group != nil {
 		text, strategy := "Aggregate", "Plain"
 		if len(q.group.keys) > 0 {
 			text, strategy = "HashAggregate", "Hashed"
 		}
+
 		n = over(n, "Aggregate", text, [2]string{"Strategy", strategy}, [2]string{"Partial Mode", "Simple"})
 		n.Start = n.Total + n.Rows*callCost
 		n.Total = n.Start + 0.01
+
 		if len(q.group.keys) == 0 {
 			n.Rows = 1
 		}
 	}
+
 	if len(q.srfs) > 0 {
 		n = over(n, "ProjectSet", "ProjectSet")
 		n.Rows *= 1000
 		n.Total += n.Rows * 0.005
 	}
+
 	if q.distinct && len(q.sort) == 0 {
 		n = over(n, "Aggregate", "HashAggregate", [2]string{"Strategy", "Hashed"}, [2]string{"Partial Mode", "Simple"})
 	}
@@ -187,6 +208,7 @@ func explainQuery(q *query) *PlanNode {
 		n = over(n, "Limit", "Limit")
 		q.limitCost(n)
 	}
+
 	return n
 }
 
@@ -199,6 +221,7 @@ func (q *query) limitCost(c *PlanNode) {
 	if c.Rows > 0 {
 		c.Total = c.Start + (c.Total-c.Start)*n/c.Rows
 	}
+
 	c.Rows = n
 }
 
@@ -232,6 +255,7 @@ func explainBase(q *query) *PlanNode {
 	case q.from == nil:
 		return &PlanNode{Type: "Result", Text: "Result", Total: 0.01, Rows: 1}
 	}
+
 	return explainSource(q.from, q)
 }
 
@@ -248,6 +272,7 @@ func (q *query) calls() float64 {
 			return false
 		})
 	}
+
 	return n
 }
 
@@ -260,10 +285,12 @@ func scanNode(typ, key, name, alias string) *PlanNode {
 	if alias != name {
 		text += " " + parser.QuoteIdent(alias)
 	}
+
 	n := &PlanNode{Type: typ, Text: text}
 	if key != "" {
 		n.About = append(n.About, [2]string{key, name})
 	}
+
 	n.About = append(n.About, [2]string{"Alias", alias})
 	return n
 }
@@ -274,9 +301,11 @@ func explainSource(src source, q *query) *PlanNode {
 	switch n := src.(type) {
 	case *hashedSource:
 		return explainSource(n.relationSource, q)
+
 	case *relationSource:
 		c = scanNode("Seq Scan", "Relation Name", n.name, n.alias)
 		c.Total, c.Rows = 1.01, 1
+
 	case *functionSource:
 		c = scanNode("Function Scan", "Function Name", n.name, n.alias)
 		c.Start, c.Rows, c.schemaOID = callCost, 1, engine.PgCatalogNamespace
@@ -286,25 +315,33 @@ func explainSource(src source, q *query) *PlanNode {
 		if n.funcs[0].set {
 			c.Rows = setRows(&n.funcs[0])
 		}
+
 		c.Total = callCost + 0.01*max(1, c.Rows)
+
 	case *valuesSource:
 		c = scanNode("Values Scan", "", "*VALUES*", "")
 		c.Rows = float64(len(n.rows))
 		c.Total = c.Rows * 0.0125
+
 	case *cteSource:
 		c = scanNode("CTE Scan", "CTE Name", n.cte.name, n.alias)
 		c.Total, c.Rows = 0.02, 1
+
 	case *subquerySource:
 		return explainQuery(n.q)
+
 	case *joinSource:
 		return explainJoin(n, q)
+
 	default:
 		c = &PlanNode{Type: "Result", Text: "Result", Total: 0.01, Rows: 1}
 	}
+
 	c.Width = q.width()
 	if q.group == nil && q.srfs == nil {
 		c.Total += c.Rows * q.calls() * callCost
 	}
+
 	return c
 }
 
@@ -315,10 +352,12 @@ func explainJoin(j *joinSource, q *query) *PlanNode {
 	if kind := joinTypes[j.kind]; kind != "" {
 		n.Text, n.About[0][1] = "Nested Loop "+kind+" Join", kind
 	}
+
 	l, r := explainSource(j.left, q), explainSource(j.right, q)
 	l.Relationship, r.Relationship = "Outer", "Inner"
 	n.Start, n.Total, n.Rows, n.Width = l.Start+r.Start, l.Total+l.Rows*r.Total, l.Rows*r.Rows, l.Width+r.Width
 	n.Children = []*PlanNode{l, r}
+
 	return n
 }
 
@@ -331,5 +370,6 @@ func setRows(f *fromFunction) float64 {
 			return float64(hi.v.Int()-lo.v.Int()) + 1
 		}
 	}
+
 	return 1000
 }

@@ -27,10 +27,12 @@ func (f *constFolder) query(q *query) {
 			f.query(c.q)
 		}
 	}
+
 	if q.left != nil {
 		f.query(q.left)
 		f.query(q.right)
 	}
+
 	q.exprs(func(e *expr) {
 		for i, unread := range q.unread {
 			if unread && e == &q.targets[i] {
@@ -39,11 +41,13 @@ func (f *constFolder) query(q *query) {
 		}
 		f.expr(e)
 	})
+
 	for i := range q.convert {
 		if q.convert[i] != nil {
 			f.expr(&q.convert[i])
 		}
 	}
+
 	if q.from != nil {
 		q.from.walk(f.expr, f.query)
 	}
@@ -60,6 +64,7 @@ func (f *constFolder) expr(e *expr) {
 	if f.err = f.a.grow(0); f.err != nil {
 		return
 	}
+
 	switch n := (*e).(type) {
 	case *caseExpr:
 		f.caseExpr(e, n)
@@ -75,6 +80,7 @@ func (f *constFolder) expr(e *expr) {
 	case *aggExpr: // its parts are folded with the grouping
 		return
 	}
+
 	visitChildren(*e, f.expr)
 	if f.err == nil && f.foldable(*e) {
 		f.replace(e)
@@ -97,6 +103,7 @@ func (f *constFolder) foldable(e expr) bool {
 			n.user.constant = constOr(n.args, isConstantCall)
 			return false
 		}
+
 		// A strict function returns NULL if any argument is NULL.
 		if n.Fn.Strict {
 			for _, a := range n.args {
@@ -105,23 +112,29 @@ func (f *constFolder) foldable(e expr) bool {
 				}
 			}
 		}
+
 	case *ioCastExpr:
 		if !immutableIO(n.t) || !immutableIO(n.arg.typ()) {
 			return false
 		}
+
 	case *relabelExpr:
 		if pgtypes.IsReg(n.t) {
 			return false
 		}
+
 	case *notExpr, *nullTestExpr, *booleanTestExpr, *minMaxExpr, *nullIfExpr, *distinctExpr, *arrayExpr, *subscriptExpr:
+
 	case *arrayOpExpr:
 		if n.call.Fn.Volatility != 'i' {
 			return false
 		}
 		return isConst(n.call.args[0]) && isConst(n.arr)
+
 	default:
 		return false
 	}
+
 	all := true
 	visitChildren(e, func(c *expr) { all = all && (isConst(*c) || f.a.isLiteralParam(*c)) })
 	return all
@@ -154,12 +167,15 @@ func (f *constFolder) replace(e *expr) {
 	if f.frame == nil {
 		f.frame = &frame{execution: new(execution)}
 	}
+
 	r := f.frame.execution
 	if len(r.cells) < f.a.cells {
 		r.cells = make([]value, f.a.cells)
 	}
+
 	*r = execution{Session: f.a.s, cells: r.cells, stack: r.stack[:0], memory: foldMemory.Open(), timeSlice: f.a.s.TimeSlice()}
 	defer r.memory.Close()
+
 	var v value
 	err := catchOpaque(func() (err error) {
 		v, err = (*e).eval(f.frame)
@@ -168,6 +184,7 @@ func (f *constFolder) replace(e *expr) {
 	if sqlstate.CodeOf(err) == sqlstate.OutOfMemory {
 		return // The value is too large to store in a plan, so compute it at run time.
 	}
+
 	if err == nil && v.Size() > nodeSize {
 		growth := v.Size() // The result replaces its inputs in the plan.
 		visitChildren(*e, func(input *expr) {
@@ -177,10 +194,12 @@ func (f *constFolder) replace(e *expr) {
 		})
 		err = f.a.grow(max(0, growth))
 	}
+
 	if err != nil {
 		f.err = err
 		return
 	}
+
 	*e = &constExpr{info: info{t: (*e).typ(), mod: (*e).typmod(), at: (*e).pos()}, v: v}
 }
 
@@ -192,6 +211,7 @@ func (f *constFolder) caseExpr(e *expr, n *caseExpr) {
 	if n.arg != nil && isConst(n.arg) {
 		f.bindCell(n)
 	}
+
 	var whens []caseWhen
 	decided := false
 	for _, w := range n.whens {
@@ -204,15 +224,18 @@ func (f *constFolder) caseExpr(e *expr, n *caseExpr) {
 			n.els, decided = w.result, true
 			break
 		}
+
 		f.expr(&w.result)
 		whens = append(whens, w)
 	}
+
 	if !decided && n.els != nil {
 		f.expr(&n.els)
 	}
 	if f.err != nil {
 		return
 	}
+
 	n.whens = whens
 	if len(whens) == 0 {
 		if n.els == nil {
@@ -245,6 +268,7 @@ func (f *constFolder) coalesce(e *expr, n *coalesceExpr) {
 		if f.err != nil {
 			return
 		}
+
 		if c, ok := a.(*constExpr); ok {
 			if c.v.IsNull() {
 				continue
@@ -252,8 +276,10 @@ func (f *constFolder) coalesce(e *expr, n *coalesceExpr) {
 			args = append(args, a)
 			break
 		}
+
 		args = append(args, a)
 	}
+
 	switch {
 	case len(args) == 0:
 		*e = &constExpr{info: info{t: n.t, mod: n.mod, at: n.at}}
@@ -273,6 +299,7 @@ func (f *constFolder) boolean(e *expr, n *boolExpr) {
 		if f.err != nil {
 			return
 		}
+
 		if c, ok := a.(*constExpr); ok {
 			switch {
 			case c.v.IsNull():
@@ -283,8 +310,10 @@ func (f *constFolder) boolean(e *expr, n *boolExpr) {
 			}
 			continue
 		}
+
 		args = append(args, a)
 	}
+
 	switch {
 	case null && len(args) > 0:
 		args = append(args, &constExpr{info: typed(pgtypes.Bool, n.at)})

@@ -89,14 +89,17 @@ func (c *indexChooser) best(order []sortKey, accept func(*indexScan) bool) (best
 		if i == len(c.rel.indexes) {
 			break
 		}
+
 		sc := c.scan(c.rel.indexes[i], order)
 		if sc != nil && sc.score > 0 && (best == nil || sc.score > best.score) && (accept == nil || accept(sc)) {
 			best = sc
 		}
 	}
+
 	if best != nil {
 		best.filter = slices.DeleteFunc(slices.Clone(c.conds), best.uses)
 	}
+
 	return best
 }
 
@@ -123,6 +126,7 @@ func (src *relationSource) isColumn(k *indexKey, i int, e expr) bool {
 		other, ok := e.(*columnExpr)
 		return ok && other.level == 0 && other.slot == src.slot+column.slot
 	}
+
 	return equivalent(src.inQuery(want), e)
 }
 
@@ -139,6 +143,7 @@ func (c *indexChooser) scan(k *indexKey, order []sortKey) *indexScan {
 			sc.score += scoreEqual
 		}
 	}
+
 	for !sc.complete() {
 		t := c.equality(sc)
 		if t == nil {
@@ -146,6 +151,7 @@ func (c *indexChooser) scan(k *indexKey, order []sortKey) *indexScan {
 		}
 		sc.equal, sc.score = append(sc.equal, t), sc.score+t.score()
 	}
+
 	switch {
 	case sc.unique():
 		sc.score += scoreUnique
@@ -154,10 +160,12 @@ func (c *indexChooser) scan(k *indexKey, order []sortKey) *indexScan {
 	default:
 		c.addBounds(sc)
 	}
+
 	c.addOrder(sc, order)
 	if sc.sorted > 0 {
 		sc.score += scoreSorted + sc.sorted/len(order)
 	}
+
 	return sc
 }
 
@@ -172,9 +180,11 @@ func (t *indexTerm) score() int {
 	case t.list:
 		score -= 2
 	}
+
 	if t.varies() {
 		score += scoreVaries
 	}
+
 	return score
 }
 
@@ -187,6 +197,7 @@ func (c *indexChooser) equality(sc *indexScan) (best *indexTerm) {
 			best = t
 		}
 	}
+
 	return best
 }
 
@@ -197,6 +208,7 @@ func (c *indexChooser) addBounds(sc *indexScan) {
 		if (!t.isBound() && t.op != opNotNull) || !c.src.isColumn(sc.key, len(sc.equal), t.key) {
 			continue
 		}
+
 		sc.bounds = append(sc.bounds, c.leadingFields(sc.key, len(sc.equal), t))
 		if t.isUpper() {
 			upper = max(upper, t.score())
@@ -204,6 +216,7 @@ func (c *indexChooser) addBounds(sc *indexScan) {
 			lower = max(lower, t.score())
 		}
 	}
+
 	sc.score += lower + upper
 	if lower > 0 && upper > 0 {
 		sc.score++ // A closed range is better than the order alone.
@@ -215,11 +228,13 @@ func (c *indexChooser) leadingFields(k *indexKey, i int, t *indexTerm) *indexTer
 	if t.next == nil {
 		return t
 	}
+
 	short, columns := *t, k.index.Columns
 	short.next = nil
 	if i+1 < len(columns) && columns[i+1].Desc == columns[i].Desc && c.src.isColumn(k, i+1, t.next.key) {
 		short.next = c.leadingFields(k, i+1, t.next)
 	}
+
 	return &short
 }
 
@@ -231,6 +246,7 @@ func (c *indexChooser) union() (scans []*indexScan) {
 		if !ok || !or.or {
 			continue
 		}
+
 		scans = nil
 		for _, arm := range or.args {
 			sc := newIndexChooser(c.s, c.src, conjuncts(arm)).best(nil, selective)
@@ -241,10 +257,12 @@ func (c *indexChooser) union() (scans []*indexScan) {
 			sc.filter = slices.Concat(sc.filter, slices.DeleteFunc(slices.Clone(c.conds), func(e expr) bool { return e == cond }))
 			scans = append(scans, sc)
 		}
+
 		if len(scans) == len(or.args) {
 			return scans
 		}
 	}
+
 	return nil
 }
 
@@ -275,18 +293,21 @@ func (c *indexChooser) access(q *query) *indexAccess {
 	if hashed(c.src) != source(c.src) { // A hash table on the correlated column is better than an unrelated index.
 		accept = func(sc *indexScan) bool { return sc.unique() || slices.ContainsFunc(sc.equal, (*indexTerm).varies) }
 	}
+
 	best := c.best(c.usefulOrder(q), accept)
 	if best == nil || best.score < scoreEqual-2 {
 		if scans := c.union(); scans != nil {
 			return &indexAccess{scans: scans}
 		}
 	}
+
 	if scans := c.extremes(q, best, accept); scans != nil {
 		return &indexAccess{scans: scans, extremes: true}
 	}
 	if best == nil {
 		return nil
 	}
+
 	a := &indexAccess{scans: []*indexScan{best}}
 	a.useOrder(q)
 	return a

@@ -12,6 +12,7 @@ func (src *relationSource) tableKeyOf(rel *heapRelation, c expr, own slotSet) *l
 	if len(rel.indexes) == 0 {
 		return nil
 	}
+
 	for _, t := range termsOf(nil, own, c) {
 		for _, k := range rel.indexes {
 			if t.op == "=" && k.where == nil && src.isColumn(k, 0, t.key) && (len(k.exprs) == 1 || t.varies()) {
@@ -19,6 +20,7 @@ func (src *relationSource) tableKeyOf(rel *heapRelation, c expr, own slotSet) *l
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -28,6 +30,7 @@ func (p *planner) analyzeJoinedIndexes(src source) {
 	if !ok {
 		return
 	}
+
 	for _, side := range [...]source{j.left, j.right} {
 		if n, ok := side.(*relationSource); ok {
 			if rel, ok := n.rel.(*heapRelation); ok {
@@ -48,6 +51,7 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 	if j.lateral || (j.kind != parser.JoinInner && j.kind != parser.JoinLeft) || (j.on != nil && isVolatile(j.on)) {
 		return
 	}
+
 	sc, conds := p.probe(j, j.right, j.left)
 	if sc == nil && j.kind == parser.JoinInner && j.merged == nil && len(j.keys) == 0 && p.sizeOf(j.left) > heapOrderRows {
 		sc, conds = p.probe(j, j.left, j.right)
@@ -55,10 +59,13 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 			j.left, j.right = j.right, j.left
 		}
 	}
+
 	if sc == nil {
 		return
 	}
+
 	right, rows := j.right.(*relationSource), p.sizeOf(j.left)
+
 	// A hash table is better than the scan if it evaluates an equality that the scan does not.
 	unused := slices.ContainsFunc(j.origin, func(c expr) bool { return !sc.uses(c) })
 	switch {
@@ -66,6 +73,7 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 	case j.probes, unused && !sc.unique() && rows > fewProbes, !lookupPays(right, p.sizeOf(right), rows):
 		return
 	}
+
 	j.on = conjunction(slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return slices.Contains(conds, c) }))
 	right.filter, j.keys, j.origin, j.lateral, j.probes = conds, nil, nil, true, false
 }
@@ -77,16 +85,20 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 	if !ok {
 		return nil, nil
 	}
+
 	own, other := ownSlots(src), ownSlots(outer)
 	ownProbes := joinWork{building: []*joinSource{j}} // j.origin has the same conditions without probes.
 	conds := slices.Concat(slices.DeleteFunc(slices.Clone(src.filter), ownProbes.suspends), j.origin,
 		slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return !slotsOf(c).meets(own) }))
+
 	c := newIndexChooser(p.s, src, conds)
 	if c == nil {
 		return nil, nil
 	}
+
 	joins := func(t *indexTerm) bool { return t.value != nil && slotsOf(t.value).meets(other) }
 	sc := c.best(nil, nil)
+
 	// Ranges can overlap. A correlated subquery in the filter would then run many times for the same row.
 	if sc != nil && (slices.ContainsFunc(sc.equal, joins) || (slices.ContainsFunc(sc.bounds, joins) && !slices.ContainsFunc(src.filter, runsSubquery))) {
 		return sc, conds
@@ -97,6 +109,7 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 	if scans := c.union(); len(scans) > 0 && len(j.keys) == 0 && slices.ContainsFunc(scans[0].equal, joins) {
 		return scans[0], conds
 	}
+
 	return nil, nil
 }
 

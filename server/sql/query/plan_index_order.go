@@ -12,10 +12,12 @@ func (q *query) limitedOrder() []sortKey {
 	if q == nil || q.limit == nil || len(q.on) > 0 || q.unlockable() != "" {
 		return nil
 	}
+
 	order := slices.Clone(q.sort)
 	for i := range order {
 		order[i].e = q.targets[order[i].target]
 	}
+
 	return order
 }
 
@@ -27,14 +29,17 @@ func (c *indexChooser) usefulOrder(q *query) []sortKey {
 	if len(order) == 0 || (q.where == nil && !slices.ContainsFunc(order, func(k sortKey) bool { return isVolatile(k.e) })) {
 		return order
 	}
+
 	e, ok := bareColumn(order[0].e)
 	if !ok || len(order) > 1 || !slotsOf(e).meets(c.own) || e.slot < c.src.slot || e.slot >= c.src.slot+c.src.width {
 		return nil
 	}
+
 	column := c.rel.columns[e.slot-c.src.slot]
 	if c.rel.t.ColumnAt(column.Attnum).NotNull && (isInteger(column.Type) || column.Type == pgtypes.Timestamp || column.Type == pgtypes.Timestamptz) {
 		return order
 	}
+
 	return nil
 }
 
@@ -47,21 +52,26 @@ func (c *indexChooser) addOrder(sc *indexScan, order []sortKey) {
 			sc.sorted = n + 1 // All rows have the same value.
 			continue
 		}
+
 		for fixed(column) {
 			column++
 		}
+
 		if column == len(sc.key.exprs) || !c.src.isColumn(sc.key, column, key.e) {
 			break
 		}
+
 		family, options := keyFamily(sc.key.types[column]), sc.key.index.Columns[column]
 		backward := key.desc != options.Desc
 		if !keepsOrder(family) || keyFamily(key.typ) != family || (directed && backward != sc.backward) ||
 			(key.nullsFirst != (options.NullsFirst != backward) && c.mayBeNull(sc, column)) {
 			break
 		}
+
 		sc.sorted, sc.backward, directed = n+1, backward, true
 		column++
 	}
+
 	if !directed && sc.sorted < len(order) {
 		sc.sorted = 0
 	}
@@ -93,20 +103,25 @@ func (c *indexChooser) extremes(q *query, rival *indexScan, accept func(*indexSc
 	if q == nil || q.group == nil || len(q.group.keys) > 0 || q.where != nil || q.srfs != nil {
 		return nil
 	}
+
 	for _, agg := range q.group.aggs {
 		if (agg.fn.Name != "min" && agg.fn.Name != "max") || agg.filter != nil || len(agg.orderBy) > 0 || isVolatile(agg.args[0]) {
 			return nil
 		}
+
 		arg := agg.args[0]
 		notNull := &nullTestExpr{info: typed(pgtypes.Bool, 0), arg: arg, not: true}
 		order := []sortKey{{e: arg, typ: arg.typ(), desc: agg.fn.Name == "max"}}
+
 		sc := newIndexChooser(c.s, c.src, append(slices.Clip(c.conds), notNull)).best(order, func(sc *indexScan) bool {
 			return sc.sorted > 0 && (accept == nil || accept(sc))
 		})
 		if sc == nil || (rival != nil && rival.score > sc.score) {
 			return nil
 		}
+
 		scans = append(scans, sc)
 	}
+
 	return scans
 }

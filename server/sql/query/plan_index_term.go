@@ -47,6 +47,7 @@ func operandFamily(c *callExpr, i int) pgtypes.OID {
 	case c.Fn.Args[i] == pgtypes.AnyEnum:
 		return keyFamily(c.args[i].typ())
 	}
+
 	return keyFamily(c.Fn.Args[i])
 }
 
@@ -76,6 +77,7 @@ func equivalent(a, b expr) bool {
 		y, ok := b.(*columnExpr)
 		return ok && x.level == y.level && x.slot == y.slot
 	}
+
 	implementations := func(e expr) (list []uintptr) {
 		anyExpr(e, func(e expr) bool {
 			if c, ok := e.(*callExpr); ok && c.impl != nil {
@@ -85,6 +87,7 @@ func equivalent(a, b expr) bool {
 		})
 		return list
 	}
+
 	return sameExpr(a, b) && slices.Equal(implementations(a), implementations(b))
 }
 
@@ -102,6 +105,7 @@ func termsOf(s Session, own slotSet, conds ...expr) []*indexTerm {
 			f.add(c)
 		}
 	}
+
 	return f.terms
 }
 
@@ -115,12 +119,14 @@ func (f *termFinder) add(c expr) {
 			return
 		}
 		f.comparison(n)
+
 	case *arrayOpExpr:
 		if family := comparisonFamily(n.call); family != 0 && n.call.op == "=" && !n.all {
 			if t := f.term(n.call.args[0], "=", n.arr, family); f.keep(t) {
 				t.list, t.cond = true, c
 			}
 		}
+
 	case *nullTestExpr:
 		op := opIsNull
 		if n.not {
@@ -129,8 +135,10 @@ func (f *termFinder) add(c expr) {
 		if !n.row {
 			f.keep(f.term(n.arg, op, nil, keyFamily(n.arg.typ())))
 		}
+
 	case *rowCompareExpr:
 		f.rowComparison(n)
+
 	case *letExpr: // BETWEEN computes its left operand only once.
 		if body, ok := n.body.(*boolExpr); ok && !body.or {
 			for _, part := range body.args {
@@ -157,10 +165,12 @@ func (f *termFinder) term(key expr, op string, value expr, family pgtypes.OID) *
 	if family == 0 || keyFamily(key.typ()) != family || !slotsOf(key).meets(f.own) || (value != nil && slotsOf(value).meets(f.own)) {
 		return nil
 	}
+
 	t := &indexTerm{key: bareKey(key), op: op, value: value}
 	if op == "<>" || (t.isBound() && !keepsOrder(family)) {
 		return nil
 	}
+
 	return t
 }
 
@@ -168,6 +178,7 @@ func (f *termFinder) comparison(c *callExpr) {
 	if operandFamily(c, 0) == 0 {
 		return
 	}
+
 	for i, op := range [...]string{c.op, commuted[c.op]} {
 		t := f.term(c.args[i], op, c.args[1-i], operandFamily(c, i))
 		switch {
@@ -188,10 +199,12 @@ func (f *termFinder) mixedDates(t *indexTerm) {
 	if f.s == nil || !slices.Contains(dates, to) || !slices.Contains(dates, from) {
 		return
 	}
+
 	value, err := (&analyzer{s: f.s}).coerceTo(t.value, to, -1, coerceAssignment, 0)
 	if value == nil || err != nil {
 		return
 	}
+
 	// The operator converts the key instead if the value's type is wider. That conversion can reorder values, by
 	// up to a day, where a time zone changes its offset.
 	var margin int64
@@ -201,6 +214,7 @@ func (f *termFinder) mixedDates(t *indexTerm) {
 	case from == pgtypes.Timestamptz:
 		margin = 2 * pgtypes.MicrosPerDay
 	}
+
 	for _, op := range [...]string{"<=", ">="} {
 		if t.op == "=" || t.op[0] == op[0] {
 			f.keep(&indexTerm{key: t.key, op: op, value: value, margin: margin})
@@ -220,11 +234,13 @@ func (f *termFinder) rowComparison(n *rowCompareExpr) {
 			if field == len(n.less)-1 && !n.orEqual {
 				t.op = op
 			}
+
 			if last == nil {
 				f.keep(t)
 			} else {
 				last.next = t
 			}
+
 			last = t
 		}
 	}
@@ -235,14 +251,17 @@ func constantLikePrefix(c *callExpr) string {
 	if (c.Fn.Source != "textlike" && c.Fn.Source != "text_starts_with") || c.Fn.Args[0] != pgtypes.Text {
 		return ""
 	}
+
 	pattern, ok := c.args[1].(*constExpr)
 	if !ok || pattern.v.IsNull() {
 		return ""
 	}
+
 	text := pattern.v.Text()
 	if end := strings.IndexAny(text, `%_\`); end >= 0 {
 		return text[:end]
 	}
+
 	return text
 }
 
@@ -252,6 +271,7 @@ func implies(conds []expr, terms []*indexTerm, own slotSet, predicate expr) bool
 	if slices.ContainsFunc(conds, func(c expr) bool { return equivalent(c, predicate) }) {
 		return true
 	}
+
 	if b, ok := predicate.(*boolExpr); ok {
 		fails := func(part expr) bool { return !implies(conds, terms, own, part) }
 		if b.or {
@@ -259,6 +279,7 @@ func implies(conds []expr, terms []*indexTerm, own slotSet, predicate expr) bool
 		}
 		return !slices.ContainsFunc(b.args, fails)
 	}
+
 	switch n := predicate.(type) {
 	case *nullTestExpr, *arrayOpExpr:
 	case *callExpr:
@@ -268,6 +289,7 @@ func implies(conds []expr, terms []*indexTerm, own slotSet, predicate expr) bool
 	default:
 		return false // The terms of other predicates are weaker than the predicate.
 	}
+
 	wanted := termsOf(nil, own, predicate)
 	return len(wanted) == 1 && slices.ContainsFunc(terms, func(t *indexTerm) bool { return t.implies(wanted[0]) })
 }
@@ -279,11 +301,13 @@ func (t *indexTerm) implies(wanted *indexTerm) bool {
 	if wanted.op == opNotNull {
 		return t.op != opIsNull
 	}
+
 	have, ok := t.value.(*constExpr)
 	limit, constant := wanted.value.(*constExpr)
 	if !ok || !constant || t.list || have.v.IsNull() || limit.v.IsNull() {
 		return false
 	}
+
 	order := func(v value) int { return pgtypes.Compare(keyFamily(t.key.typ()), have.v, v) }
 	switch {
 	case wanted.list:
@@ -293,5 +317,6 @@ func (t *indexTerm) implies(wanted *indexTerm) bool {
 	case order(limit.v) == 0:
 		return strings.HasSuffix(wanted.op, "=") || t.op == wanted.op
 	}
+
 	return wanted.isBound() && wanted.isUpper() == (order(limit.v) < 0)
 }

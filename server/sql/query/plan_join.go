@@ -47,12 +47,14 @@ func (pool *joinPool) flatten(src source) {
 		pool.add(&joinItem{src: src})
 		return
 	}
+
 	pool.flatten(j.left)
 	if j.kind != parser.JoinLeft {
 		pool.flatten(j.right)
 		pool.conds = append(pool.conds, conjuncts(j.on)...)
 		return
 	}
+
 	pool.add(&joinItem{src: j.right, outer: true, on: conjuncts(j.on)})
 }
 
@@ -64,6 +66,7 @@ func (pool *joinPool) add(it *joinItem) {
 	for _, c := range it.on {
 		it.needs = it.needs.with(slotsOf(c).without(it.own))
 	}
+
 	it.needs = it.needs.without(pool.avail)
 	it.size = pool.p.sizeOf(it.src)
 	pool.items = append(pool.items, it)
@@ -91,6 +94,7 @@ func (p *planner) sizeOf(src source) float64 {
 	case *subquerySource:
 		return p.sizeOfQuery(n.q)
 	}
+
 	return 100
 }
 
@@ -101,12 +105,14 @@ func (p *planner) sizeOfQuery(q *query) float64 {
 	case q.from == nil || (q.group != nil && len(q.group.keys) == 0):
 		return 1
 	}
+
 	for _, c := range conjuncts(q.where) {
 		p.step()
 		if comparesWithValue(c) && p.usesIndex(q.from, c) {
 			return rowsByKey
 		}
 	}
+
 	return p.sizeOf(q.from)
 }
 
@@ -125,6 +131,7 @@ func (pool *joinPool) arrange() source {
 	if len(pool.items) == 1 {
 		return lookUpSubqueryResult(pool.join(joined{}, pool.items[0], pool.conds))
 	}
+
 	graph := pool.graph()
 	order := graph.order()
 	ready := graph.schedule(order)
@@ -137,6 +144,7 @@ func (pool *joinPool) arrange() source {
 			out.size = min(pool.p.sizeOf(out.src), it.size)
 		}
 	}
+
 	return out.src
 }
 
@@ -153,6 +161,7 @@ func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 	if left.src == nil {
 		return joinWithOuterRow(p.leafOrTree(it.src, ready, pool.avail))
 	}
+
 	j := &joinSource{left: left.src, right: it.src, kind: parser.JoinInner}
 	j.planned = j
 	matching, above := ready, []expr(nil)
@@ -160,6 +169,7 @@ func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 		// Conditions above a left join must also see its NULL-extended rows.
 		j.kind, matching, above = parser.JoinLeft, it.on, ready
 	}
+
 	var into, across, on []expr
 	alone := it.own.with(pool.avail)
 	for _, c := range matching {
@@ -173,13 +183,16 @@ func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 			across = append(across, c)
 		}
 	}
+
 	j.lateral = outsideSlots(it.src).meets(left.own)
 	moved, stay := p.chooseMethod(j, it, across, left.size)
 	j.right = p.leafOrTree(it.src, append(into, moved...), pool.avail.with(left.own))
 	j.on = conjunction(append(on, stay...))
+
 	if len(above) == 0 {
 		return j
 	}
+
 	return &filterSource{in: j, conds: above}
 }
 
@@ -189,6 +202,7 @@ func (p *planner) chooseMethod(j *joinSource, it *joinItem, conds []expr, leftRo
 	if j.lateral {
 		return conds, nil
 	}
+
 	keyIndexed, otherIndexed := false, false
 	for _, c := range conds {
 		p.checkpoint()
@@ -198,6 +212,7 @@ func (p *planner) chooseMethod(j *joinSource, it *joinItem, conds []expr, leftRo
 			stay, otherIndexed = append(stay, c), otherIndexed || p.usesIndex(it.src, c)
 		}
 	}
+
 	switch {
 	case !repeatable(it.src):
 	case keyIndexed && (!isTable(it.src) || lookupPays(it.src, it.size, leftRows)):
@@ -207,6 +222,7 @@ func (p *planner) chooseMethod(j *joinSource, it *joinItem, conds []expr, leftRo
 		j.lateral, j.keys, j.origin = true, nil, nil
 		return conds, nil
 	}
+
 	return nil, stay
 }
 
@@ -218,6 +234,7 @@ func (j *joinSource) probeConditions() []expr {
 		c.args[slices.Index(c.args, k.left)] = &probeExpr{info: info{t: k.left.typ(), mod: k.left.typmod(), at: k.left.pos()}, arg: k.left, join: j}
 		conds[i] = c
 	}
+
 	return conds
 }
 
@@ -228,11 +245,13 @@ func joinWithOuterRow(planned source) source {
 	if !ok {
 		return planned
 	}
+
 	switch filter.in.(type) {
 	case *cteSource, *subquerySource:
 	default:
 		return planned
 	}
+
 	j := &joinSource{left: &valuesSource{rows: [][]expr{{}}}, kind: parser.JoinInner, probes: true}
 	var others []expr
 	for _, c := range filter.conds {
@@ -243,9 +262,11 @@ func joinWithOuterRow(planned source) source {
 			others = append(others, c)
 		}
 	}
+
 	if j.keys == nil || !repeatable(filter.in) {
 		return planned
 	}
+
 	j.planned, j.right = j, &filterSource{in: filter.in, conds: append(j.probeConditions(), others...)}
 	return j
 }
@@ -280,6 +301,7 @@ func (p *planner) leafOrTree(src source, conds []expr, avail slotSet) source {
 		}
 		return &filterSource{in: src, conds: conds}
 	}
+
 	return p.leaf(src, conds, avail)
 }
 
@@ -301,6 +323,7 @@ func lookupPays(src source, size, rows float64) bool {
 // usesIndex reports whether a condition would become the key of an index lookup.
 func (p *planner) usesIndex(src source, c expr) bool {
 	p.step()
+
 	switch n := src.(type) {
 	case *relationSource:
 		return n.keyOf(c, ownSlots(n)) != nil
@@ -319,6 +342,7 @@ func (p *planner) usesIndex(src source, c expr) bool {
 		inner := n.inner(c)
 		return inner != nil && p.queryUsesIndex(n.q, inner)
 	}
+
 	return false
 }
 

@@ -47,11 +47,13 @@ func (pool *joinPool) graph() *joinGraph {
 			it.anchor = with.work
 		}
 	}
+
 	for i := 0; i < len(pool.conds); i++ { // reduceOuterJoin appends conditions.
 		pool.p.checkpoint()
 		g.reads = append(g.reads, g.itemsOf(slotsOf(pool.conds[i])))
 		g.reduceOuterJoin(pool.conds[i])
 	}
+
 	for i, c := range pool.conds {
 		for _, item := range g.reads[i] {
 			if !pool.items[item].outer {
@@ -59,6 +61,7 @@ func (pool *joinPool) graph() *joinGraph {
 			}
 		}
 	}
+
 	for i, it := range pool.items {
 		it.after = g.itemsOf(it.needs)
 		for _, c := range it.on {
@@ -67,6 +70,7 @@ func (pool *joinPool) graph() *joinGraph {
 			}
 		}
 	}
+
 	g.estimateHashCosts()
 	return g
 }
@@ -102,6 +106,7 @@ func (g *joinGraph) itemsOf(slots slotSet) (items []int) {
 			items = append(items, i)
 		}
 	})
+
 	slices.Sort(items)
 	return slices.Compact(items)
 }
@@ -113,11 +118,13 @@ func (g *joinGraph) reduceOuterJoin(c expr) {
 	if !ok || equalityType(eq) == 0 {
 		return
 	}
+
 	for _, arg := range eq.args {
 		column, ok := bareColumn(arg)
 		if !ok || column.level != 0 {
 			continue
 		}
+
 		if i, ok := g.itemOf[column.slot]; ok && g.items[i].outer {
 			it := g.items[i]
 			g.conds = append(g.conds, it.on...)
@@ -132,9 +139,11 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 	if len(reads) > maxLinked {
 		return
 	}
+
 	g.p.checkpoint()
 	it := g.items[item]
 	indexed := g.p.usesIndex(it.src, c) && !comparesWithNoOID(c)
+
 	eq, _ := c.(*callExpr)
 	equality := eq != nil && equalityType(eq) != 0
 	if len(reads) == 1 {
@@ -143,13 +152,16 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 		} else if equality {
 			it.rows = max(1, it.rows*0.2)
 		}
+
 		it.correlated = it.correlated || slotsOf(c).meets(g.avail) ||
 			firstReference(c, func(_ expr, level int) bool { return level > 0 }) != nil
 		if equality && slices.ContainsFunc(eq.args, g.comesFromOutside) {
 			it.searched, it.anchor = true, it.anchor || indexed || !isTable(it.src)
 		}
+
 		return
 	}
+
 	l := joinLink{others: slices.DeleteFunc(slices.Clone(reads), func(i int) bool { return i == item }), indexed: indexed}
 	if equality { // Assume that the smaller item has each key once.
 		l.distinct = min(it.size, g.items[l.others[0]].size)
@@ -157,6 +169,7 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 			l.distinct = min(l.distinct, fewValues)
 		}
 	}
+
 	it.links = append(it.links, l)
 }
 
@@ -185,21 +198,25 @@ func (g *joinGraph) order() []int {
 			starts = append(starts, i)
 		}
 	}
+
 	// A query that runs repeatedly pays for its first item in every run, but builds most hash tables only once.
 	if slices.ContainsFunc(starts, func(i int) bool { return g.items[i].anchor }) {
 		starts = slices.DeleteFunc(starts, func(i int) bool { return !g.items[i].anchor && !g.items[i].byKey })
 	}
+
 	if len(starts) > maxStarts {
 		slices.SortStableFunc(starts, func(a, b int) int { return cmp.Compare(g.items[a].scanCost, g.items[b].scanCost) })
 		starts = starts[:max(1, min(maxStarts, 1000/len(g.items)))]
 		slices.Sort(starts)
 	}
+
 	best, bestCost := written, math.Inf(1)
 	for _, first := range starts {
 		if order, cost := g.sequel(first); order != nil && cost < bestCost*0.99 {
 			best, bestCost = order, cost
 		}
 	}
+
 	return best
 }
 
@@ -221,12 +238,15 @@ func (g *joinGraph) sequel(first int) (order []int, cost float64) {
 				next, best = i, s
 			}
 		}
+
 		if next < 0 {
 			return nil, 0
 		}
+
 		placed[next], order = true, append(order, next)
 		rows, cost = min(best.rows, maxRows), cost+best.cost
 	}
+
 	return order, cost
 }
 
@@ -256,6 +276,7 @@ func (it *joinItem) step(placed []bool, rows float64) joinStep {
 			indexed, distinct = indexed || l.indexed, max(distinct, l.distinct)
 		}
 	}
+
 	switch {
 	case indexed && lookupPays(it.src, it.size, rows):
 		return joinStep{rows: rows, cost: rows, keyed: true}
@@ -263,6 +284,7 @@ func (it *joinItem) step(placed []bool, rows float64) joinStep {
 		after := rows * max(1, it.rows/distinct)
 		return joinStep{rows: after, cost: after - rows/2 + it.hashCost, keyed: true}
 	}
+
 	return joinStep{rows: rows * it.rows, cost: it.scanCost + rows*it.rows}
 }
 
@@ -272,6 +294,7 @@ func (g *joinGraph) schedule(order []int) [][]expr {
 	for at, item := range order {
 		position[item] = at
 	}
+
 	ready := make([][]expr, len(order))
 	for i, c := range g.conds {
 		at := 0
@@ -280,5 +303,6 @@ func (g *joinGraph) schedule(order []int) [][]expr {
 		}
 		ready[at] = append(ready[at], c)
 	}
+
 	return ready
 }

@@ -44,11 +44,13 @@ func yieldOrAbandon(s Session) {
 // plan plans an analyzed statement. It fails if the statement is canceled or exceeds a memory limit.
 func (a *analyzer) plan(q *query) (err error) {
 	defer catchAbandoned(&err)
+
 	p := &planner{s: a.s, planLimits: planLimits{memory: &a.memory, large: a.memory.Charged() > largePlan}}
 	p.query(q)
 	for _, m := range a.modifications {
 		p.mark(m.table, m.q)
 	}
+
 	return nil
 }
 

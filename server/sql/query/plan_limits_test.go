@@ -56,6 +56,7 @@ func TestPlanningGrowth(t *testing.T) {
 			sql := statement(n)
 			return allocations(func() { analyze(t, f, sql) })
 		}
+
 		work(1)
 		if few, many := work(50), work(200); many > 6*few {
 			t.Errorf("%s: %d allocations for 50 parts, %d for 200", name, few, many)
@@ -68,12 +69,14 @@ func TestPlanningCanBeCanceled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := newFakeSession()
 	a := newAnalyzer(f, nil)
 	q, err := a.query(stmt, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f.stop = true
 	if err := a.plan(q); sqlstate.CodeOf(err) != sqlstate.QueryCanceled {
 		t.Errorf("got %v, want a cancellation", err)
@@ -83,6 +86,7 @@ func TestPlanningCanBeCanceled(t *testing.T) {
 // TestAnalysisIsBounded checks that short statements which expand to huge trees are rejected.
 func TestAnalysisIsBounded(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	cube := "CUBE (x, x, x, x, x, x, x, x, x, x, x, x)"
 	for _, c := range []struct {
 		sql  string

@@ -20,15 +20,18 @@ func nextvalSeriesOf(q *query) *NextvalSeries {
 	if !ok || len(from.funcs) != 1 || from.ordinality || len(q.targets) != 1 || !q.plain() {
 		return nil
 	}
+
 	next, ok := nextvalOf(q.targets[0])
 	call := from.funcs[0].call
 	if !ok || next.Param >= 0 || call == nil {
 		return nil
 	}
+
 	s := &NextvalSeries{Sequence: next.Sequence, bounds: call.args}
 	if !isSeries(call) {
 		return nil
 	}
+
 	for _, e := range call.args {
 		switch e.(type) {
 		case *constExpr, *paramExpr:
@@ -36,6 +39,7 @@ func nextvalSeriesOf(q *query) *NextvalSeries {
 			return nil
 		}
 	}
+
 	return s
 }
 
@@ -44,10 +48,12 @@ func isSeries(call *callExpr) bool {
 	if call == nil {
 		return false
 	}
+
 	switch call.Fn.Source {
 	case "generate_series_int4", "generate_series_step_int4", "generate_series_int8", "generate_series_step_int8":
 		return true
 	}
+
 	return false
 }
 
@@ -63,11 +69,14 @@ func (n *NextvalSeries) Count(args []pgtypes.Value) (count uint64, ok bool) {
 		case *paramExpr:
 			v = args[e.n]
 		}
+
 		if v.IsNull() {
 			return 0, true
 		}
+
 		bounds[i] = v.Int()
 	}
+
 	from, to, step := bounds[0], bounds[1], bounds[2]
 	switch {
 	case step == 0:
@@ -79,5 +88,6 @@ func (n *NextvalSeries) Count(args []pgtypes.Value) (count uint64, ok bool) {
 	default:
 		count = (uint64(from)-uint64(to))/-uint64(step) + 1
 	}
+
 	return count, count != 0 // The count overflows to 0 for 2^64 rows.
 }

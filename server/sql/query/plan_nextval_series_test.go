@@ -41,15 +41,18 @@ func TestNextvalSeries(t *testing.T) {
 		if series == nil {
 			continue
 		}
+
 		args := make([]pgtypes.Value, len(p.Params))
 		for i := range args {
 			args[i] = pgtypes.NewInt(17)
 		}
+
 		count, ok := series.Count(args)
 		rows, err := p.Open(f, args)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		n := uint64(0)
 		for ; ; n++ {
 			var row []pgtypes.Value
@@ -58,6 +61,7 @@ func TestNextvalSeries(t *testing.T) {
 				break
 			}
 		}
+
 		if ok != (err == nil) || n != count {
 			t.Errorf("%s: counted %d %v; %d rows, %v", sql, count, ok, n, err)
 		}

@@ -15,14 +15,17 @@ func (p *planner) pushDown(src *subquerySource, conds []expr) []expr {
 		if p.copied > copiesMax {
 			return false
 		}
+
 		inner := src.inner(c)
 		if inner == nil {
 			return false
 		}
+
 		p.copy(arms * (nodeCount(c) + src.growth(c)))
 		moved, src.pushed = append(moved, inner), append(src.pushed, c)
 		return true
 	})
+
 	p.addConditions(src.q, moved)
 	return conds
 }
@@ -53,6 +56,7 @@ func (src *subquerySource) inner(c expr) expr {
 	if !src.q.takesConditions() || anyExpr(c, there) || nodeCount(c)*src.q.arms() > copiesMax || src.growth(c) > growthMax {
 		return nil
 	}
+
 	return translate(c, src.q.movable, func(n *columnExpr) (int, bool) {
 		i := n.slot - src.slot
 		return i, n.level == 0 && i >= 0 && i < len(src.q.cols)
@@ -71,6 +75,7 @@ func (src *subquerySource) growth(c expr) (more int) {
 		}
 		return more > growthMax
 	})
+
 	return more
 }
 
@@ -82,6 +87,7 @@ func (q *query) nodesOf(column int) int {
 	if e := q.movable(column); e != nil {
 		return nodeCount(e)
 	}
+
 	return 0
 }
 
@@ -98,21 +104,27 @@ func translate(c expr, targetOf func(column int) expr, column func(*columnExpr) 
 				further.level++
 				return &further
 			}
+
 			any = true
 			target := targetOf(i)
 			if target == nil {
 				ok = false
 				return e
 			}
+
 			return target
+
 		case *sublinkExpr, *aggExpr, *outerAggExpr, *groupExpr, *groupingExpr, *srfExpr, *windowExpr:
 			ok = false
 		}
+
 		return nil
 	})
+
 	if !ok || !any {
 		return nil
 	}
+
 	return out
 }
 
@@ -126,6 +138,7 @@ func (q *query) takesConditions() bool {
 	case q.op != parser.SetOpNone:
 		return q.left.takesConditions() && q.right.takesConditions()
 	}
+
 	return true
 }
 
@@ -135,15 +148,18 @@ func (q *query) movable(i int) expr {
 	if q.convert != nil && q.convert[i] != nil {
 		return nil
 	}
+
 	if q.op != parser.SetOpNone {
 		if q.left.movable(i) == nil || q.right.movable(i) == nil {
 			return nil
 		}
 		return q.targets[i]
 	}
+
 	if isVolatile(q.targets[i]) || (q.late != nil && q.late[i]) {
 		return nil
 	}
+
 	ok := true
 	out := copyExpr(q.targets[i], func(e expr) expr {
 		switch n := e.(type) {
@@ -154,9 +170,11 @@ func (q *query) movable(i int) expr {
 		}
 		return nil
 	})
+
 	if !ok {
 		return nil
 	}
+
 	return out
 }
 
@@ -169,6 +187,7 @@ func (p *planner) addConditions(q *query, conds []expr) {
 		q.where = conjunction(append(conjuncts(q.where), conds...))
 		return
 	}
+
 	for _, side := range []*query{q.left, q.right} {
 		inner := make([]expr, len(conds))
 		for i, c := range conds {

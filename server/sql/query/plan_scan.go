@@ -21,18 +21,22 @@ type planner struct {
 // query plans a query and its nested queries, from the top down.
 func (p *planner) query(q *query) {
 	defer p.setTableOrder(p.setTableOrder((p.tableOrder || q.volatile) && q.limit == nil))
+
 	if q.from != nil && q.op == parser.SetOpNone {
 		q.gate = slices.DeleteFunc(conjuncts(q.where), func(c expr) bool { return isVolatile(c) || !slotsOf(c).empty() })
 		var rest []expr
 		p.analyzeJoinedIndexes(q.from)
+
 		if isTable(q.from) {
 			rest = q.from.(*relationSource).filterBy(conjuncts(q.where))
 		} else {
 			q.from, rest = p.place(q.from, conjuncts(q.where), nil)
 		}
+
 		q.where = conjunction(rest)
 		p.useIndexes(q.from, q)
 	}
+
 	p.inside(q)
 	if q.from != nil {
 		p.checkpoint()
@@ -53,10 +57,12 @@ func (p *planner) inside(q *query) {
 			c.queries(p.query)
 		}
 	}
+
 	if q.left != nil {
 		p.query(q.left)
 		p.query(q.right)
 	}
+
 	sublinks := func(e *expr) {
 		anyExpr(*e, func(e expr) bool {
 			if n, ok := e.(*sublinkExpr); ok && !n.planned {
@@ -68,6 +74,7 @@ func (p *planner) inside(q *query) {
 			return false
 		})
 	}
+
 	q.exprs(sublinks)
 	if q.from != nil {
 		q.from.walk(sublinks, p.query)
@@ -79,6 +86,7 @@ func conjuncts(e expr) []expr {
 	if e == nil {
 		return nil
 	}
+
 	if b, ok := e.(*boolExpr); ok && !b.or {
 		var out []expr
 		for _, a := range b.args {
@@ -86,6 +94,7 @@ func conjuncts(e expr) []expr {
 		}
 		return out
 	}
+
 	return []expr{e}
 }
 
@@ -96,6 +105,7 @@ func conjunction(list []expr) expr {
 	case 1:
 		return list[0]
 	}
+
 	return &boolExpr{info: typed(pgtypes.Bool, list[0].pos()), args: list}
 }
 
@@ -126,6 +136,7 @@ func splitVolatile(conds []expr) (stable, volatile []expr) {
 			stable = append(stable, c)
 		}
 	}
+
 	return stable, volatile
 }
 
@@ -141,6 +152,7 @@ func effort(c expr) int {
 	if anyExpr(c, func(e expr) bool { n, ok := e.(*callExpr); return ok && n.user != nil }) {
 		return 1
 	}
+
 	return 0
 }
 
@@ -155,9 +167,11 @@ func (p *planner) leaf(src source, conds []expr, avail slotSet) source {
 	case *joinSource:
 		return p.opaqueJoin(n, conds, avail)
 	}
+
 	if len(conds) == 0 {
 		return src
 	}
+
 	return &filterSource{in: src, conds: conds}
 }
 
@@ -172,9 +186,11 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 		}
 		n.key, k.cond, best = k, c, i
 	}
+
 	if _, table := n.rel.(*heapRelation); table {
 		best = -1 // The key of a table is only an estimate, so useIndexes needs all conditions.
 	}
+
 	for i, c := range conds {
 		if i != best || n.key.choices != nil {
 			n.filter = append(n.filter, c)
@@ -188,6 +204,7 @@ func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
 	if rel, ok := src.rel.(*heapRelation); ok {
 		return src.tableKeyOf(rel, c, own)
 	}
+
 	switch n := c.(type) {
 	case *callExpr:
 		if name := nameInPattern(n); name != nil {
@@ -195,9 +212,11 @@ func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
 				return &lookupKey{column: column, e: name}
 			}
 		}
+
 		if equalityType(n) == 0 {
 			return nil
 		}
+
 		for i := range 2 {
 			column, ok := src.indexedColumn(n.args[i])
 			if ok && !slotsOf(n.args[1-i]).meets(own) {
@@ -207,6 +226,7 @@ func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
 				return &lookupKey{column: choices[0], choices: choices, e: n.args[1-i]}
 			}
 		}
+
 	case *arrayOpExpr:
 		if n.all || equalityType(n.call) == 0 {
 			return nil
@@ -216,6 +236,7 @@ func (src *relationSource) keyOf(c expr, own slotSet) *lookupKey {
 			return &lookupKey{column: column, e: n.arr, any: true}
 		}
 	}
+
 	return nil
 }
 
@@ -237,6 +258,7 @@ func bareColumn(e expr) (*columnExpr, bool) {
 		}
 		e = r.arg
 	}
+
 	c, ok := e.(*columnExpr)
 	return c, ok
 }
@@ -266,6 +288,7 @@ func equalityType(c *callExpr) pgtypes.OID {
 	case "booleq":
 		return pgtypes.Bool
 	}
+
 	return 0
 }
 
@@ -284,18 +307,21 @@ func (p *planner) opaqueJoin(j *joinSource, conds []expr, avail slotSet) source 
 			above = append(above, c)
 		}
 	}
+
 	var on []expr
 	for _, c := range conjuncts(j.on) {
 		if !p.hashKey(j, c) {
 			on = append(on, c)
 		}
 	}
+
 	j.on = conjunction(on)
 	var rest []expr
 	j.left, rest = p.place(j.left, left, avail)
 	above = append(above, rest...)
 	j.right, rest = p.place(j.right, right, avail)
 	above = append(above, rest...)
+
 	j.lateral = outsideSlots(j.right).meets(ownSlots(j.left))
 	if j.lateral {
 		j.keysToOn()
@@ -303,6 +329,7 @@ func (p *planner) opaqueJoin(j *joinSource, conds []expr, avail slotSet) source 
 	if len(above) == 0 {
 		return j
 	}
+
 	return &filterSource{in: j, conds: above}
 }
 
@@ -312,10 +339,12 @@ func (p *planner) hashKey(j *joinSource, c expr) bool {
 	if !ok || isVolatile(c) {
 		return false
 	}
+
 	t := equalityType(n)
 	if t == 0 {
 		return false
 	}
+
 	l, r := ownSlots(j.left), ownSlots(j.right)
 	for i := range 2 {
 		a, b := slotsOf(n.args[i]), slotsOf(n.args[1-i])
@@ -325,6 +354,7 @@ func (p *planner) hashKey(j *joinSource, c expr) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -339,6 +369,7 @@ func (p *planner) prune(q *query) {
 	var used slotSet
 	querySlots(q, 0, used.add)
 	var visit func(*source)
+
 	visit = func(src *source) {
 		switch n := (*src).(type) {
 		case *filterSource:
@@ -356,6 +387,7 @@ func (p *planner) prune(q *query) {
 			n.q.skipTargets(func(i int) bool { return !used.has(n.slot+i) && !isVolatile(n.q.targets[i]) })
 		}
 	}
+
 	visit(&q.from)
 }
 
@@ -384,6 +416,7 @@ func (src *relationSource) mark(used *slotSet) {
 			src.used = append(src.used, c)
 		}
 	}
+
 	src.unusedSystem = true
 	for i := range systemValues {
 		src.unusedSystem = src.unusedSystem && !used.has(src.system+i)
@@ -400,13 +433,16 @@ func nameInPattern(c *callExpr) expr {
 	if c.Fn.Source != "nameregexeq" && c.Fn.Source != "textregexeq" {
 		return nil
 	}
+
 	pattern, ok := c.args[1].(*constExpr)
 	if !ok || pattern.v.IsNull() {
 		return nil
 	}
+
 	m := oneName.FindStringSubmatch(pattern.v.Text())
 	if m == nil {
 		return nil
 	}
+
 	return &constExpr{info: typed(pgtypes.Text, pattern.at), v: pgtypes.NewText(m[1])}
 }

@@ -16,6 +16,7 @@ func (p *Plan) SequenceCalls() (nextvals []Nextval, others bool) {
 	case p.root == nil || p.Changes():
 		return nil, false
 	}
+
 	var visitor func(int) func(*expr)
 	visit := func(e expr) bool {
 		switch n := e.(type) {
@@ -27,8 +28,10 @@ func (p *Plan) SequenceCalls() (nextvals []Nextval, others bool) {
 			}
 			others = others || changesSequence(n.Fn.Source)
 		}
+
 		return false
 	}
+
 	visitor = func(int) func(*expr) { return func(e *expr) { anyExpr(*e, visit) } }
 	p.root.walkAll(0, visitor)
 	return nextvals, others

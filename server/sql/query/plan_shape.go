@@ -56,14 +56,17 @@ func ShapeOf(stmt parser.Statement, sql string) *Shape {
 			h.addCondition(stmt.Where)
 		}
 	}
+
 	if h.table == nil || len(h.literals) == 0 {
 		return nil
 	}
+
 	// A statement with a parameter of its own must fail.
 	h.cut(sql)
 	if len(h.literals) == 0 || strings.Contains(h.Key, "$") {
 		return nil
 	}
+
 	return h
 }
 
@@ -85,15 +88,18 @@ func (h *Shape) addCondition(x parser.Expr) {
 		for _, arg := range n.Args {
 			h.addCondition(arg)
 		}
+
 	case *parser.AExpr:
 		if _, ok := n.Left.(*parser.ColumnRef); !ok || n.Op == nil || n.Op[0] != "=" {
 			return
 		}
+
 		if list, ok := n.Right.(*parser.ExprList); ok && n.Kind == parser.AExprIn {
 			h.add(list.Items...)
 		} else if n.Kind == parser.AExprOp {
 			h.add(n.Right)
 		}
+
 		h.searches = true
 	}
 }
@@ -104,15 +110,18 @@ func (h *Shape) cut(sql string) {
 	var key strings.Builder
 	key.Grow(len(sql))
 	done, offset, pos := 0, 0, parser.Pos(1)
+
 	h.literals = slices.DeleteFunc(h.literals, func(c *parser.Const) bool {
 		for ; pos < c.Pos; pos++ {
 			_, size := utf8.DecodeRuneInString(sql[offset:])
 			offset += size
 		}
+
 		quote := ""
 		if c.Kind == parser.ConstString {
 			quote = "'"
 		}
+
 		rest := sql[offset:]
 		for _, part := range [...]string{quote, c.Text, quote} {
 			var found bool
@@ -120,14 +129,17 @@ func (h *Shape) cut(sql string) {
 				return true
 			}
 		}
+
 		if pos != c.Pos || offset < done || strings.ContainsAny(c.Text, `'\`) {
 			return true
 		}
+
 		key.WriteString(sql[done:offset])
 		key.Write([]byte{0, byte(c.Kind)})
 		done = len(sql) - len(rest)
 		return false
 	})
+
 	key.WriteString(sql[done:])
 	h.Key = key.String()
 }
@@ -142,6 +154,7 @@ func AnalyzeShape(stmt parser.Statement, h *Shape, s Session) (*Plan, error) {
 	case err != nil, plan == nil, plan.err != nil, slices.ContainsFunc(plan.Params, hasSpecialLiterals):
 		return nil, nil
 	}
+
 	return plan, nil
 }
 
@@ -151,6 +164,7 @@ func analyzeShape(stmt parser.Statement, h *Shape, s Session) (*Plan, error) {
 	if rel, ok := found.(*heapRelation); !ok || rel.t.View != nil || (h.searches && rel.unanalyzed != nil) {
 		return nil, err
 	}
+
 	types := make([]pgtypes.OID, len(h.literals))
 	for i, c := range h.literals {
 		e, err := constant(c)
@@ -159,12 +173,15 @@ func analyzeShape(stmt parser.Statement, h *Shape, s Session) (*Plan, error) {
 		}
 		types[i] = e.typ()
 	}
+
 	a := newAnalyzer(s, types)
 	defer a.memory.Close()
+
 	a.literals = h.literals
 	if query, ok := stmt.(*parser.SelectStmt); ok {
 		return a.selectPlan(query)
 	}
+
 	return a.changePlan(stmt)
 }
 
@@ -203,6 +220,7 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 	r := &execution{Session: s, args: make([]value, 0, len(h.literals)+len(p.derived)), cells: make([]value, p.cells), memory: foldMemory.Open(),
 		timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
+
 	for i, c := range h.literals {
 		v, ok := literalValue(s, c, p.Params[i])
 		if !ok {
@@ -210,6 +228,7 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 		}
 		r.args = append(r.args, v)
 	}
+
 	f, bytes := &frame{execution: r}, budget.RowBytes(r.args)
 	for _, e := range p.derived {
 		var v value
@@ -217,12 +236,15 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 			v, err = e.eval(f)
 			return err
 		})
+
 		bytes += v.Size()
 		if err != nil || bytes > maxBoundBytes {
 			return nil
 		}
+
 		r.args = append(r.args, v)
 	}
+
 	bound := *p
 	bound.Params, bound.bound, bound.size = nil, r.args, p.size+int64(bytes)
 	return &bound
@@ -234,9 +256,11 @@ func literalValue(s Session, c *parser.Const, typ pgtypes.OID) (v value, ok bool
 		v, err := namespace.InputText(s, typ, c.Text)
 		return v, err == nil
 	}
+
 	e, err := constant(c)
 	if err != nil || e.typ() != typ {
 		return value{}, false
 	}
+
 	return e.(*constExpr).v, true
 }

@@ -30,6 +30,7 @@ func (s slotSet) without(t slotSet) slotSet {
 			out[i] = w &^ t[i]
 		}
 	}
+
 	return out
 }
 
@@ -43,6 +44,7 @@ func (s slotSet) within(t slotSet) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -85,6 +87,7 @@ func exprSlots(e expr, depth int, add func(int)) {
 	case *aggExpr: // its query visits its parts; twice at each level would take exponential time
 		return
 	}
+
 	visitChildren(e, func(c *expr) { exprSlots(*c, depth, add) })
 }
 
@@ -93,11 +96,13 @@ func querySlots(q *query, depth int, add func(int)) {
 	if q.from != nil {
 		sourceSlots(q.from, depth, add)
 	}
+
 	for _, side := range []*query{q.left, q.right} {
 		if side != nil {
 			querySlots(side, depth+1, add)
 		}
 	}
+
 	for _, c := range q.ctes {
 		c.queries(func(q *query) { querySlots(q, depth+1, add) })
 	}
@@ -116,6 +121,7 @@ func ownSlots(src source) slotSet {
 			s[slot/64] |= (1<<min(end-slot, 64) - 1) << (slot % 64)
 		}
 	})
+
 	return s
 }
 

@@ -9,6 +9,7 @@ func (s *scope) reserveSortKeys(q *query) {
 	if q.late == nil {
 		return
 	}
+
 	subquery := func(e expr) bool {
 		_, ok := e.(*sublinkExpr)
 		return ok
@@ -26,11 +27,13 @@ func (a *analyzer) shareSortKeys(q *query) (err error) {
 	if q.shared == nil {
 		return nil
 	}
+
 	var replace func(e *expr)
 	replace = func(e *expr) {
 		if _, aggregate := (*e).(*aggExpr); aggregate || *e == nil || err != nil { // Aggregates run before the sort.
 			return
 		}
+
 		for _, key := range q.shared {
 			var same bool
 			if same, err = a.same(q.targets[key.target], *e); err != nil {
@@ -40,12 +43,15 @@ func (a *analyzer) shareSortKeys(q *query) (err error) {
 				return
 			}
 		}
+
 		visitChildren(*e, replace)
 	}
+
 	for i, late := range q.late {
 		if late {
 			replace(&q.targets[i])
 		}
 	}
+
 	return err
 }

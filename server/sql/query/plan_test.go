@@ -15,14 +15,17 @@ import (
 
 func analyze(t *testing.T, f *fakeSession, sql string, declared ...pgtypes.OID) *Plan {
 	t.Helper()
+
 	stmt, err := parseSelect(sql)
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
+
 	p, err := Analyze(stmt, f, append([]pgtypes.OID{}, declared...)) // not nil: parameters may be inferred
 	if err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
+
 	return p
 }
 
@@ -116,6 +119,7 @@ func TestStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer rows.Close()
+
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	n := 0
@@ -127,11 +131,13 @@ func TestStreams(t *testing.T) {
 		if row == nil {
 			break
 		}
+
 		n++
 		if row[0].Int() != int64(n) {
 			t.Fatalf("row %d is %d", n, row[0].Int())
 		}
 	}
+
 	runtime.ReadMemStats(&after)
 	if n != 1_000_000 || f.calls != n {
 		t.Errorf("%d rows, %d calls", n, f.calls)
@@ -171,10 +177,12 @@ func TestPlanIsReusable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b, err := p.Open(f, []pgtypes.Value{pgtypes.NewInt(5)})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for x := int64(1); x <= 3; x++ {
 		for i, rows := range []Rows{a, b} {
 			row, err := rows.Next()
@@ -220,6 +228,7 @@ func TestEvalConst(t *testing.T) {
 		}
 		return stmt.Targets[0].Expr
 	}
+
 	v, err := EvalConst(arg("'s'"), f, pgtypes.Regclass)
 	if err != nil || v.OID() != uint32(seqS) {
 		t.Errorf("regclass: %v %v", v, err)
@@ -227,10 +236,12 @@ func TestEvalConst(t *testing.T) {
 	if v, err = EvalConst(arg("1.5 + 1"), f, pgtypes.Int4); err != nil || v.Int() != 3 {
 		t.Errorf("int4: %v %v", v, err)
 	}
+
 	_, err = EvalConst(arg("true"), f, pgtypes.Int4)
 	if sqlstate.CodeOf(err) != sqlstate.DatatypeMismatch {
 		t.Errorf("mismatch: %v", err)
 	}
+
 	_, err = EvalConst(arg("$1"), f, pgtypes.Int4)
 	if sqlstate.CodeOf(err) != sqlstate.UndefinedParameter {
 		t.Errorf("parameter: %v", err)
@@ -249,16 +260,20 @@ func FuzzRun(f *testing.F) {
 	} {
 		f.Add(s)
 	}
+
 	f.Fuzz(func(t *testing.T, sql string) {
 		if len(sql) > 2000 {
 			return
 		}
+
 		stmt, err := parseSelect(sql)
 		if err != nil {
 			return
 		}
+
 		s := newFakeSession()
 		s.limit = 100
+
 		plan, err := Analyze(stmt, s, []pgtypes.OID{})
 		if err != nil {
 			if !isSQLError(err) {
@@ -266,6 +281,7 @@ func FuzzRun(f *testing.F) {
 			}
 			return
 		}
+
 		plan.Explain(s)
 		rows, err := plan.Open(s, make([]pgtypes.Value, len(plan.Params)))
 		for n := 0; err == nil && n < 20; n++ {
@@ -277,6 +293,7 @@ func FuzzRun(f *testing.F) {
 			if len(row) < len(plan.Columns) {
 				t.Fatalf("%q: %d values for %d columns", sql, len(row), len(plan.Columns))
 			}
+
 			for i, c := range plan.Columns {
 				pgtypes.AppendText(nil, c.Type, row[i])
 				if !row[i].IsNull() {
@@ -284,6 +301,7 @@ func FuzzRun(f *testing.F) {
 				}
 			}
 		}
+
 		if err != nil && !isSQLError(err) {
 			t.Fatalf("%q: %v", sql, err)
 		}
@@ -313,6 +331,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant\n%s", sql, got, want)
 		}
 	}
+
 	if f.calls != 0 {
 		t.Error("EXPLAIN called nextval (N9)")
 	}

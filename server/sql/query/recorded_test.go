@@ -25,6 +25,7 @@ func TestRecorded(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no recorded files: %v", err)
 	}
+
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			entries := readRecorded(t, file)
@@ -32,6 +33,7 @@ func TestRecorded(t *testing.T) {
 				record(t, file, entries)
 				return
 			}
+
 			f := newFakeSession()
 			for _, e := range entries {
 				want := e.want
@@ -66,6 +68,7 @@ func renderError(code string, position int, message, detail, hint string) string
 	if hint != "" {
 		s += "\nHINT: " + hint
 	}
+
 	return s
 }
 
@@ -82,10 +85,12 @@ type recordedEntry struct {
 // readRecorded parses a file: a statement starts at the margin, results are indented.
 func readRecorded(t *testing.T, file string) []recordedEntry {
 	t.Helper()
+
 	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var list []recordedEntry
 	var next recordedEntry
 	own := false
@@ -93,14 +98,17 @@ func readRecorded(t *testing.T, file string) []recordedEntry {
 		switch {
 		case line == "":
 			next.blanksBefore = true
+
 		case strings.HasPrefix(line, "#"):
 			if d, ok := strings.CutPrefix(line, "# differs: "); ok {
 				next.differs = d
 			} else {
 				next.comments = append(next.comments, line)
 			}
+
 		case line == "seqd:":
 			own = true
+
 		case strings.HasPrefix(line, "  "):
 			e := &list[len(list)-1]
 			to := &e.want
@@ -110,13 +118,16 @@ func readRecorded(t *testing.T, file string) []recordedEntry {
 			if *to != "" {
 				*to += "\n"
 			}
+
 			*to += strings.TrimPrefix(line, "  ")
+
 		default:
 			next.line, next.sql = i+1, line
 			list = append(list, next)
 			next, own = recordedEntry{}, false
 		}
 	}
+
 	return list
 }
 
@@ -126,12 +137,14 @@ func record(t *testing.T, file string, entries []recordedEntry) {
 	if dsn == "" {
 		t.Fatal("-rewrite needs SEQD_PG_DSN")
 	}
+
 	ctx := context.Background()
 	c, err := pgconn.Connect(ctx, dsn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close(ctx)
+
 	for _, s := range []string{
 		"DROP SEQUENCE IF EXISTS s", `DROP SEQUENCE IF EXISTS "Weird Name"`, "DROP SEQUENCE IF EXISTS small",
 		"CREATE SEQUENCE s", `CREATE SEQUENCE "Weird Name"`, "CREATE SEQUENCE small MAXVALUE 3", "SET timezone = 'UTC'", "SET seqd.x = 'y'",
@@ -140,22 +153,27 @@ func record(t *testing.T, file string, entries []recordedEntry) {
 			t.Fatal(err)
 		}
 	}
+
 	var b strings.Builder
 	for _, e := range entries {
 		if e.blanksBefore {
 			b.WriteByte('\n')
 		}
+
 		for _, c := range e.comments {
 			b.WriteString(c + "\n")
 		}
+
 		if e.differs != "" {
 			b.WriteString("# differs: " + e.differs + "\n")
 		}
+
 		b.WriteString(e.sql + "\n  " + strings.ReplaceAll(serverOutcome(ctx, c, e.sql), "\n", "\n  ") + "\n")
 		if e.seqd != "" {
 			b.WriteString("seqd:\n  " + strings.ReplaceAll(e.seqd, "\n", "\n  ") + "\n")
 		}
 	}
+
 	if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -175,6 +193,7 @@ func serverOutcome(ctx context.Context, c *pgconn.PgConn, sql string) string {
 		}
 		rows = append(rows, row)
 	}
+
 	fields = append(fields, reader.FieldDescriptions()...)
 	if _, err := reader.Close(); err != nil {
 		var e *pgconn.PgError
@@ -183,6 +202,7 @@ func serverOutcome(ctx context.Context, c *pgconn.PgConn, sql string) string {
 		}
 		return renderError(e.Code, int(e.Position), e.Message, e.Detail, e.Hint)
 	}
+
 	var b strings.Builder
 	for i, f := range fields {
 		if i > 0 {
@@ -193,6 +213,7 @@ func serverOutcome(ctx context.Context, c *pgconn.PgConn, sql string) string {
 			fmt.Fprintf(&b, "/%d", f.TypeModifier)
 		}
 	}
+
 	for _, row := range rows {
 		b.WriteString("\n")
 		for i, v := range row {
@@ -206,5 +227,6 @@ func serverOutcome(ctx context.Context, c *pgconn.PgConn, sql string) string {
 			}
 		}
 	}
+
 	return b.String()
 }

@@ -48,6 +48,7 @@ type unindexed struct{}
 func (unindexed) RowType() pgtypes.OID { return 0 }
 func (unindexed) Size(Session) int     { return 1 }
 func (unindexed) Indexed(int) bool     { return false }
+
 func (unindexed) Lookup(Session, int, pgtypes.Value) (Scan, error) {
 	return nil, sqlstate.New(sqlstate.InternalError, "relation has no index")
 }
@@ -78,6 +79,7 @@ func (sc *sequenceScan) Next(row []pgtypes.Value) (bool, error) {
 	if sc.done {
 		return false, nil
 	}
+
 	sc.done = true
 	st, err := sc.s.SequenceState(sc.r.oid)
 	if err == nil {
@@ -86,6 +88,7 @@ func (sc *sequenceScan) Next(row []pgtypes.Value) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	row[0], row[1], row[2] = pgtypes.NewInt(st.LastValue), pgtypes.NewInt(st.LogCount), pgtypes.NewBool(st.IsCalled)
 	return true, nil
 }
@@ -125,6 +128,7 @@ func (r catalogRelation) Scan(s Session) (Scan, error) {
 	if r.ofExtensions {
 		return rowsScan(r.t.ScanExtensionMembers(s)), nil
 	}
+
 	return rowsScan(r.t.Scan(catalogEnv{s})), nil
 }
 
@@ -148,6 +152,7 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 			return src, []*namespaceItem{r}, err
 		}
 	}
+
 	v, view, err := s.lookupRelation(n)
 	if err != nil && builtin.IsOwnView(n.Schema, n.Name) && n.Catalog == "" && !n.Sample && n != s.a.target && s.a.viewing() == nil {
 		call := &parser.FuncCall{Name: []string{n.Schema, n.Name}, Pos: n.Pos}
@@ -159,6 +164,7 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	if n.Sample {
 		return nil, nil, unsupported("TABLESAMPLE", n.Pos)
 	}
+
 	// The user needs privileges only on the view. The relations that the view reads are not checked.
 	if view != nil {
 		if !s.a.lax {
@@ -166,6 +172,7 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 		}
 		return s.view(n, view)
 	}
+
 	if heap, ok := v.(*heapRelation); ok && heap.t.View != nil {
 		if n == s.a.target && s.through != nil {
 			v = s.through.rel
@@ -173,6 +180,7 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 			return s.userView(n, heap.t)
 		}
 	}
+
 	v = s.a.virtualRelation(v)
 	r := &namespaceItem{name: n.Name, relName: n.Name, schema: v.Schema(), rowType: v.RowType()}
 	_, r.noRow = v.(*sequenceRelation)
@@ -180,18 +188,22 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	if err := s.a.grow(slotSize * len(cols)); err != nil {
 		return nil, nil, err
 	}
+
 	base := s.newSlots(len(cols))
 	r.columns = make([]relColumn, 0, len(cols))
 	for i, c := range cols {
 		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(v, c.Attnum), slot: base + i,
 			tableOID: uint32(v.OID()), attnum: c.Attnum})
 	}
+
 	src := &relationSource{rel: v, slot: base, width: len(cols), name: n.Name}
 	if heap, ok := v.(*heapRelation); ok {
 		s.a.tables = append(s.a.tables, heap.t.OID)
 		s.a.sources = append(s.a.sources, Source{heap.t.OID, n.Only})
 	}
+
 	r.system, src.system = s.systemColumns(v)
+
 	switch in := s.a.viewing(); {
 	case n == s.a.target && s.through != nil:
 		if err := s.asTarget(n, r); err != nil {
@@ -205,9 +217,11 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	case !s.a.lax:
 		s.a.reads = append(s.a.reads, readRelation{relation: v.OID(), source: src})
 	}
+
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+
 	src.alias = r.name
 	return src, []*namespaceItem{r}, nil
 }
@@ -218,10 +232,12 @@ func (s *scope) systemColumns(v Relation) ([]relColumn, int) {
 	if heap, ok := v.(*heapRelation); ok && heap.t.View != nil {
 		return nil, base
 	}
+
 	out := make([]relColumn, 0, len(syscat.SystemColumns))
 	for i, c := range syscat.SystemColumns {
 		out = append(out, relColumn{name: c.Name, typ: c.Type, typmod: -1, slot: base + i, tableOID: uint32(v.OID()), attnum: c.Number, hidden: true})
 	}
+
 	return out, base
 }
 
@@ -241,6 +257,7 @@ func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation
 	if n.Catalog != "" && n.Catalog != se.Database().Name {
 		return nil, nil, namespace.ErrOtherDatabase(`"` + n.Catalog + "." + n.Schema + "." + n.Name + `"`).At(int(n.Pos))
 	}
+
 	path := se.SearchPath()
 	if n.Schema != "" {
 		oid, ok := namespace.Schema(se, n.Schema)
@@ -252,10 +269,12 @@ func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation
 		}
 		path = []engine.OID{oid}
 	}
+
 	cache := se.Definitions()
 	if rel := cache.tableOnPath(path, n.Name); rel != nil {
 		return rel, nil, nil
 	}
+
 	for _, schema := range path {
 		if rel, view := relationIn(se, schema, n.Name); rel != nil || view != nil {
 			if view != nil && view.Kind != 'v' {
@@ -265,10 +284,12 @@ func relationOnPath(se Session, n *parser.RangeVar) (Relation, *builtin.Relation
 				}
 				return nil, nil, sqlstate.Errorf(sqlstate.WrongObjectType, `"%s" is %s`, n.Name, what).At(int(n.Pos))
 			}
+
 			cache.noteFound(path, rel)
 			return rel, view, nil
 		}
 	}
+
 	return nil, nil, namespace.NoRelation(n.Schema, n.Name).At(int(n.Pos))
 }
 
@@ -283,6 +304,7 @@ func relationIn(s Session, schema engine.OID, name string) (Relation, *builtin.R
 		}
 		return nil, &builtin.Relation{Kind: byte(r.Kind()), Name: name}
 	}
+
 	for _, known := range []string{"pg_catalog", "information_schema", "pg_toast"} {
 		r, ok := builtin.FindRelation(known, name)
 		if !ok || engine.OID(r.SchemaOID) != schema {
@@ -293,6 +315,7 @@ func relationIn(s Session, schema engine.OID, name string) (Relation, *builtin.R
 		}
 		return nil, r
 	}
+
 	return nil, nil
 }
 
@@ -303,14 +326,17 @@ func viewQuery(v *builtin.Relation) (*parser.SelectStmt, error) {
 	if q, ok := viewQueries.Load(v); ok {
 		return q.(*parser.SelectStmt), nil
 	}
+
 	res, err := parser.Parse(v.Definition)
 	if err != nil {
 		return nil, sqlstate.Errorf(sqlstate.InternalError, "definition of %s: %v", v.Name, err)
 	}
+
 	stmt, ok := res.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok {
 		return nil, sqlstate.Errorf(sqlstate.InternalError, "definition of %s is not a query", v.Name)
 	}
+
 	viewQueries.Store(v, stmt)
 	return stmt, nil
 }
@@ -328,6 +354,7 @@ func (a *analyzer) asCatalog(f func() error) error {
 	if _, ok := outer.(catalogSession); !ok {
 		a.s = catalogSession{outer}
 	}
+
 	a.lax = true
 	defer func() { a.s, a.lax = outer, lax }()
 	return f()
@@ -339,19 +366,23 @@ func (s *scope) view(n *parser.RangeVar, v *builtin.Relation) (source, []*namesp
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var q *query
 	if err := s.a.asCatalog(func() (err error) { q, err = s.a.query(stmt, nil); return err }); err != nil {
 		return nil, nil, err
 	}
+
 	src := &subquerySource{q: q, slot: s.newSlots(len(q.cols)), alias: n.Name}
 	r := &namespaceItem{name: n.Name, relName: n.Name, schema: engine.OID(v.SchemaOID), rowType: v.RowType}
 	r.columns = columnsOf(q, src.slot)
 	for i := range r.columns {
 		r.columns[i].tableOID, r.columns[i].attnum = v.OID, int16(i+1)
 	}
+
 	s.asBound(n, r)
 	if err := s.alias(r, n.Alias, n.Pos); err != nil {
 		return nil, nil, err
 	}
+
 	return src, []*namespaceItem{r}, nil
 }

@@ -46,6 +46,7 @@ func (c *Definitions) of(s Session, t *engine.Table) *definition {
 	if d := c.tables[t]; d != nil {
 		return d
 	}
+
 	db := s.Database()
 	d := &definition{rel: newHeapRelation(db, t)}
 	if current, _ := db.TableByOID(t.OID); current != t {
@@ -54,6 +55,7 @@ func (c *Definitions) of(s Session, t *engine.Table) *definition {
 	if c.tables == nil || c.bytes > maxDefinitionBytes {
 		*c = Definitions{tables: map[*engine.Table]*definition{}, named: map[string]*definition{}}
 	}
+
 	c.tables[t] = d
 	c.bytes += int64(definitionSize+tableColSize*len(t.Columns)) + keyBytes(d.rel.indexes)
 	return d
@@ -109,6 +111,7 @@ func guardOf(s Session, t *engine.Table) (*guard, error) {
 		d.guard = g
 		c.bytes += definitionSize + int64(g.exprBytes) + keyBytes(g.indexes) + keyBytes(g.limited)
 	}
+
 	return d.guard, nil
 }
 
@@ -123,6 +126,7 @@ func foreignKeysOf(s Session, t *engine.Table) (out, in []*foreignKey) {
 			c.bytes += int64(foreignKeySize + 2*keyColumnSize*len(k.Columns))
 		}
 	}
+
 	return d.out, d.in
 }
 
@@ -140,23 +144,28 @@ func (a *analyzer) defaultOf(rel *heapRelation, column int) (expr, error) {
 	if d.defaults == nil {
 		d.defaults = make([]*cachedDefault, len(rel.columns))
 	}
+
 	if d.defaults[column] == nil {
 		own := analyzer{s: a.unbound()}
 		e, err := own.analyzeDefault(rel, column)
 		if err != nil {
 			return nil, err
 		}
+
 		x := &cachedDefault{bytes: nodeSize + own.grown}
 		if own.recordedNothing() {
 			x.e = e
 		}
+
 		d.defaults[column] = x
 		c.bytes += int64(x.bytes)
 	}
+
 	x := d.defaults[column]
 	if x.e == nil {
 		return a.analyzeDefault(rel, column)
 	}
+
 	return copyExpr(x.e, copyLeaf), a.grow(x.bytes)
 }
 
@@ -176,5 +185,6 @@ func copyLeaf(e expr) expr {
 	case *valueFuncExpr:
 		return new(*n)
 	}
+
 	return nil
 }

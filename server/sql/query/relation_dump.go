@@ -42,6 +42,7 @@ func (p *DumpProgress) noteColumns(db *engine.Database) {
 	if p == nil || p.keys || p.searched == p.Statement {
 		return
 	}
+
 	p.searched = p.Statement
 	if x, ok := db.Extension(keyext.Name); ok {
 		numbers := strings.FieldsFunc(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) })
@@ -58,6 +59,7 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 	if progress == nil {
 		return nil, nil
 	}
+
 	progress.positions.note(s.Database(), name, progress.Statement)
 	switch name {
 	case "pg_attribute":
@@ -71,9 +73,11 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 		progress.schema = true
 		warnOfMaintain(s)
 	}
+
 	if name != "pg_description" && name != "pg_seclabel" {
 		return nil, nil
 	}
+
 	announced := map[engine.OID]engine.DumpedKeys{}
 	if name == "pg_description" || !progress.comments {
 		var reader keyext.Reader
@@ -87,10 +91,12 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 			}
 		}
 	}
+
 	if name == "pg_description" {
 		progress.comments = true
 		return rowsScan(r.t.ScanCommentsForDump(s, announced)), nil
 	}
+
 	progress.labels = true
 	return rowsScan(syscat.ScanLabelsForDump(s, announced)), nil
 }
@@ -103,6 +109,7 @@ func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) err
 	if dump == nil || !dump.schema {
 		return nil
 	}
+
 	dump.positions.read = append(dump.positions.read, oid)
 	seq, ok := s.Database().SequenceByOID(oid)
 	switch {
@@ -127,6 +134,7 @@ func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) err
 			WithDetail("The sequence has keys, which the dump omits. Only a comment or a label can show that they are missing.").
 			WithHint("Omit --no-comments or --no-security-labels, or dump the whole database.")
 	}
+
 	return nil
 }
 
@@ -154,6 +162,7 @@ func warnOfMembership(s Session, m *engine.Membership) {
 	if !ok || !exists || (!m.NoSet && m.Inherits(member) == member.Inherit) {
 		return
 	}
+
 	s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"", member.Name, role.Name).
 		WithHint("After you restore the dump, grant the role again WITH INHERIT %t, SET %t.", m.Inherits(member), !m.NoSet))
 }
@@ -168,9 +177,11 @@ func grantsMaintain(d *engine.Database) bool {
 		case *engine.DefaultACL:
 			list = o.ACL
 		}
+
 		if slices.ContainsFunc(list, func(i acl.Item) bool { return i.Granted&acl.Maintain != 0 }) {
 			return true
 		}
 	}
+
 	return false
 }

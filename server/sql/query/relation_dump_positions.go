@@ -49,6 +49,7 @@ func (p *dumpedPositions) note(db *engine.Database, catalog, statement string) {
 			}
 		}
 	}
+
 	p.statement = statement
 }
 
@@ -66,8 +67,10 @@ func (p *DumpProgress) OmittedPositions(db *engine.Database) (omitted []*engine.
 	if !was.data && len(was.read) == 0 { // --binary-upgrade and --sequence-data add positions to a schema-only dump.
 		return nil
 	}
+
 	slices.Sort(was.listed)
 	slices.Sort(was.read)
+
 	for _, oid := range slices.Compact(was.listed) {
 		if _, read := slices.BinarySearch(was.read, oid); !read {
 			if seq, ok := db.SequenceByOID(oid); ok {
@@ -75,6 +78,7 @@ func (p *DumpProgress) OmittedPositions(db *engine.Database) (omitted []*engine.
 			}
 		}
 	}
+
 	return omitted
 }
 

@@ -31,20 +31,24 @@ func newHeapRelation(d *engine.Database, t *engine.Table) *heapRelation {
 			r.columns = append(r.columns, RelationColumn{c.Name, pgtypes.OID(c.Type), c.Typmod, int16(i + 1)})
 		}
 	}
+
 	d.IndexesOf(t.OID, func(i *engine.Index) bool {
 		// An index may be on a column that ALTER TABLE adds, and that this definition does not have yet.
 		if i.Predicate != "" || slices.ContainsFunc(i.Columns, func(c engine.IndexColumn) bool { return r.place(c.Number) < 0 }) {
 			r.unanalyzed = append(r.unanalyzed, i)
 			return true
 		}
+
 		r.addIndex(r.plainKey(i))
 		if i.Unique {
 			for _, c := range i.Columns {
 				r.keyColumns = append(r.keyColumns, c.Number)
 			}
 		}
+
 		return true
 	})
+
 	return r
 }
 
@@ -67,11 +71,13 @@ func (r *heapRelation) analyzeIndexes(s Session) {
 	if r.unanalyzed == nil {
 		return // Such a relation can be shared (see definition.relation).
 	}
+
 	for _, i := range r.unanalyzed {
 		if k, err := analyzeKey(s, r, i); err == nil {
 			r.addIndex(k)
 		}
 	}
+
 	r.unanalyzed = nil
 }
 
@@ -110,13 +116,16 @@ func (r *heapRelation) decodeFor(s Session, row engine.Row, into []value) error 
 	if len(r.columns) == len(r.types) {
 		return r.decodeValues(s, row, into)
 	}
+
 	whole := make([]value, len(r.types))
 	if err := r.decodeValues(s, row, whole); err != nil {
 		return err
 	}
+
 	for i := range r.columns {
 		into[i] = whole[r.columns[i].Attnum-1]
 	}
+
 	return nil
 }
 
@@ -128,10 +137,12 @@ func (r *heapRelation) encode(s Session, row []value) (string, error) {
 	if len(r.columns) == len(r.types) {
 		return r.encodeValues(s, row)
 	}
+
 	whole := make([]value, len(r.types))
 	for i := range r.columns {
 		whole[r.columns[i].Attnum-1] = row[i]
 	}
+
 	return r.encodeValues(s, whole)
 }
 
@@ -153,6 +164,7 @@ func (sc *heapScan) Next(row []value) (bool, error) {
 		x, _ := sc.rows.Get(sc.number)
 		return true, sc.r.decodeFor(sc.s, x, row)
 	}
+
 	if len(sc.batch) == 0 {
 		sc.batch = sc.rows.Batch(sc.next)
 		if len(sc.batch) == 0 {
@@ -160,6 +172,7 @@ func (sc *heapScan) Next(row []value) (bool, error) {
 		}
 		sc.next = sc.batch[len(sc.batch)-1].Number + 1
 	}
+
 	x := sc.batch[0]
 	sc.batch, sc.number = sc.batch[1:], x.Number
 	return true, sc.r.decodeFor(sc.s, x, row)

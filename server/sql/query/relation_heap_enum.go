@@ -18,6 +18,7 @@ func (r *heapRelation) stored(d *engine.Database, column int, typ pgtypes.OID) p
 	if pgtypes.ElemOf(typ) != 0 {
 		in = pgtypes.OidArray
 	}
+
 	t, ok := d.TypeByOID(engine.OID(typ))
 	if !ok {
 		return typ
@@ -25,6 +26,7 @@ func (r *heapRelation) stored(d *engine.Database, column int, typ pgtypes.OID) p
 	if r.enums == nil {
 		r.enums = map[int]*engine.Type{}
 	}
+
 	r.enums[column] = t
 	return in
 }
@@ -40,6 +42,7 @@ func (r *heapRelation) showEnums(m *meter.Meter, row []value) error {
 			}
 			continue
 		}
+
 		for k, v := range a.Elems {
 			if err := m.Check(meter.Step + len(t.Labels)); err != nil {
 				return err
@@ -48,9 +51,11 @@ func (r *heapRelation) showEnums(m *meter.Meter, row []value) error {
 				a.Elems[k] = namespace.StoredEnum(t, v.OID())
 			}
 		}
+
 		a.Elem = pgtypes.OID(t.OID)
 		row[i] = pgtypes.NewArray(a)
 	}
+
 	return nil
 }
 
@@ -68,5 +73,6 @@ func (r *heapRelation) storeEnums(row []value) []value {
 		}
 		row[i] = pgtypes.NewArray(&pgtypes.Array{Elem: pgtypes.Oid, Dims: a.Dims, Elems: a.Elems})
 	}
+
 	return row
 }

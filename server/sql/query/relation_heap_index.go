@@ -42,6 +42,7 @@ func mayFail(e expr) bool {
 		case *arrayOpExpr:
 			return comparisonFamily(n.call) == 0
 		}
+
 		return true
 	})
 }
@@ -63,6 +64,7 @@ func (r *heapRelation) plainKey(i *engine.Index) *indexKey {
 		t := r.columns[at].Type
 		k.exprs, k.types = append(k.exprs, &columnExpr{info: typed(t, 0), slot: at}), append(k.types, t)
 	}
+
 	return k
 }
 
@@ -85,11 +87,13 @@ func (k *indexKey) evaluate(f *frame, values []value) (_ []value, out bool, err 
 		defer func(own Session) { f.Session = own }(f.Session)
 		f.Session = portableSession{f.Session}
 	}
+
 	if k.where != nil {
 		if v, err := k.where.eval(f); err != nil || !v.Bool() {
 			return nil, true, err
 		}
 	}
+
 	for _, e := range k.exprs {
 		v, err := e.eval(f)
 		if err != nil {
@@ -97,6 +101,7 @@ func (k *indexKey) evaluate(f *frame, values []value) (_ []value, out bool, err 
 		}
 		values = append(values, v)
 	}
+
 	return values, false, nil
 }
 
@@ -111,6 +116,7 @@ func (k *indexKey) encode(r *execution, values []value) (key []byte, null, out b
 			out = true // No lookup can search for this value.
 			continue
 		}
+
 		null = null || v.IsNull()
 		if k.isStored() {
 			continue
@@ -119,9 +125,11 @@ func (k *indexKey) encode(r *execution, values []value) (key []byte, null, out b
 			return nil, false, false, err
 		}
 	}
+
 	if k.isStored() {
 		key, err = k.digest(r, values)
 	}
+
 	return key, null && !k.index.NullsNotDistinct, out, err
 }
 
@@ -130,11 +138,13 @@ func (k *indexKey) same(x *indexKey) bool {
 	if k == x {
 		return true
 	}
+
 	for i := range min(len(k.rel.types), len(x.rel.types)) {
 		if a, b := k.rel.types[i], x.rel.types[i]; a != b && a != 0 && b != 0 {
 			return false
 		}
 	}
+
 	return slices.Equal(k.functions, x.functions) && k.database == x.database && slices.Equal(k.types, x.types) && slices.Equal(k.index.Columns, x.index.Columns) &&
 		k.index.Predicate == x.index.Predicate && k.index.NullsNotDistinct == x.index.NullsNotDistinct
 }
@@ -173,6 +183,7 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 	if rows.Len() < t.rows.Len()/4 {
 		t = &tableIndex{level: x.level} // Building the index again is faster than deleting most entries.
 	}
+
 	next := new(*t)
 	next.key, next.rows, next.private = k, rows, x.level == ofTransaction
 	if !t.private {
@@ -181,10 +192,13 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 	if t.level != x.level {
 		next.level, next.own, next.deleted, next.family, next.base = x.level, 0, 0, nil, t.family
 	}
+
 	growth := reservation{cache: x, start: next.own}
 	defer growth.release()
+
 	r := &execution{Session: s, cells: make([]value, k.cells), memory: s.Budget().Open(), timeSlice: s.TimeSlice()}
 	defer r.memory.Close()
+
 	f := &frame{execution: r, row: make([]value, len(k.rel.columns))}
 	var entries rowEntries = computedKeys{next, f}
 	if k.isStored() {
@@ -192,6 +206,7 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 		defer stored.close()
 		entries = stored
 	}
+
 	var failed error
 	each := func(change func(engine.Row) error) func(engine.Row) {
 		return func(row engine.Row) {
@@ -203,6 +218,7 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 			}
 		}
 	}
+
 	t.rows.Changes(rows, each(func(row engine.Row) error {
 		return entries.remove(row, x.level == ofTransaction && t.rows.Committed().Has(row))
 	}), each(func(row engine.Row) error {
@@ -211,9 +227,11 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 		}
 		return growth.cover(s, k, next.own)
 	}))
+
 	if failed == nil && next.bytes > t.bytes {
 		failed = x.admit(k, next.bytes)
 	}
+
 	next.joinFamily()
 	return next, failed
 }
@@ -260,6 +278,7 @@ func (t *tableIndex) delete(entry string, inherited bool) {
 		t.own -= entrySize(entry)
 		t.deleted += entrySize(entry)
 	}
+
 	t.own = min(max(t.own, 0), t.bytes)
 }
 
@@ -272,7 +291,9 @@ func (k *indexKey) computed(f *frame, row engine.Row) (key []byte, err error) {
 	if err := k.rel.decodeFor(f.Session, row, f.row); err != nil {
 		return nil, err
 	}
+
 	var out bool
+
 	// A panic must not reach borrow, which has to discard a partly updated tree.
 	err = catchOpaque(func() error {
 		key, _, out, err = k.of(f)
@@ -284,6 +305,7 @@ func (k *indexKey) computed(f *frame, row engine.Row) (key []byte, err error) {
 	if out || err != nil {
 		return nil, err
 	}
+
 	return key, nil
 }
 
@@ -316,6 +338,7 @@ func (t *tableIndex) find(key []byte) (numbers []uint32) {
 		numbers = append(numbers, numberOf(entry))
 		return true
 	})
+
 	return numbers
 }
 

@@ -88,12 +88,14 @@ func (x *Indexes) above(s Session, k *indexKey, rows *engine.Rows) (*tableIndex,
 	if x.parent == nil || (x.level == ofSession && engine.IsTemporary(k.rel.t.OID)) {
 		return nil, nil
 	}
+
 	if x.level == ofTransaction {
 		rows = rows.Committed()
 		if rows == nil {
 			return nil, nil
 		}
 	}
+
 	return x.parent.of(s, k, rows)
 }
 
@@ -101,11 +103,13 @@ func (x *Indexes) above(s Session, k *indexKey, rows *engine.Rows) (*tableIndex,
 func (x *Indexes) known(id indexID, k *indexKey) *tableIndex {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if c := x.list[id]; c != nil && c.key.same(k) {
 		x.clock++
 		c.used = x.clock
 		return c.tableIndex
 	}
+
 	return nil
 }
 
@@ -115,8 +119,10 @@ func (x *Indexes) keep(s Session, id indexID, t *tableIndex) {
 	if x.level == ofServer {
 		database = s.Database().OID
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	c := x.list[id]
 	if c == nil {
 		if x.list == nil {
@@ -130,6 +136,7 @@ func (x *Indexes) keep(s Session, id indexID, t *tableIndex) {
 	} else if c.family != t.family {
 		x.markEvicted(c.tableIndex, c.own)
 	}
+
 	x.markEvicted(t, 0)
 	x.clock++
 	c.tableIndex, c.database, c.used, c.stale = t, database, x.clock, 0
@@ -149,6 +156,7 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 	if t.family != nil && t.level == x.level {
 		s.PinIndex(t.family.pin)
 	}
+
 	return t, nil
 }
 
@@ -157,6 +165,7 @@ func (x *Indexes) of(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, er
 func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex, error) {
 	id := indexID{k.rel.t.OID, k.index.OID, k.referenced}
 	have := x.known(id, k)
+
 	// User code must not run under the semaphore, because it can take any time and can need an index itself.
 	if x.level == ofServer && have.farBehind(rows) && k.functions == nil {
 		s.TimeSlice().Leave() // The session that is building an index may need this slot.
@@ -166,6 +175,7 @@ func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex
 		defer func() { <-x.server.making }()
 		have = x.known(id, k)
 	}
+
 	if have == nil || (x.level == ofStatement && have.rows != rows) { // A statement builds no index of its own.
 		var err error
 		if have, err = x.above(s, k, rows); err != nil {
@@ -176,12 +186,14 @@ func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex
 			x.keep(s, id, have)
 		}
 	}
+
 	if have == nil {
 		have = &tableIndex{key: k, level: x.level}
 	}
 	if have.rows == rows {
 		return have, nil
 	}
+
 	next, err := x.follow(s, have, k, rows)
 	if err != nil {
 		// A private tree is now only partly updated. A session that is out of memory needs room for a retry.
@@ -190,6 +202,7 @@ func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex
 		}
 		return nil, err
 	}
+
 	x.keep(s, id, next)
 	return next, nil
 }

@@ -105,6 +105,7 @@ func (x *Indexes) errFull(k *indexKey) error {
 	if k.index.Name != "" {
 		what = "index \"" + k.index.Name + "\""
 	}
+
 	return sqlstate.Errorf(sqlstate.OutOfMemory, "out of index memory: %s on table \"%s\" does not fit", what, k.rel.t.Name).
 		WithDetail("The limit for all indexes together is %s.", budget.Size(x.server.limit)).
 		WithHint("Drop the index, index a shorter value such as an MD5 hash, or give the server more memory.")
@@ -126,16 +127,20 @@ func (r *reservation) cover(s Session, k *indexKey, bytes int64) error {
 	if err := x.admit(k, bytes); err != nil {
 		return err
 	}
+
 	r.taken += more
 	x.bytes.Add(more)
 	if x.level != ofServer {
 		return s.Interrupted() // Charges the session for its footprint.
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	if !x.makeRoom() {
 		return x.errFull(k)
 	}
+
 	return nil
 }
 
@@ -169,6 +174,7 @@ func (t *tableIndex) joinFamily() {
 	if t.family != nil && t.deleted <= t.own/2 {
 		return
 	}
+
 	t.family, t.deleted = nil, 0
 	if t.own >= leastTracked {
 		t.family = &indexFamily{pin: &IndexPin{}}
@@ -190,6 +196,7 @@ func (x *Indexes) SweepPaced() {
 		return
 	}
 	defer x.server.sweeping.Store(false)
+
 	began := time.Now()
 	x.Sweep(x.server.contents())
 	time.Sleep(min(100*time.Millisecond+20*time.Since(began), 2*time.Second))
@@ -202,11 +209,13 @@ func (x *Indexes) Sweep(c *engine.Contents) {
 		if rows := c.Rows(database, table); rows != nil {
 			return rows
 		}
+
 		for d := range c.Catalog.Databases {
 			if rows := c.Rows(d.OID, table); rows != nil {
 				return rows
 			}
 		}
+
 		return nil
 	})
 }
@@ -232,17 +241,20 @@ func (x *Indexes) sweep(current func(database, table engine.OID) *engine.Rows) {
 		}
 	}
 	x.mu.Unlock()
+
 	measured := map[*engine.Rows]int64{}
 	for id, was := range before {
 		now := current(was.database, id.table)
 		if now == was.rows && was.stale == 0 {
 			continue
 		}
+
 		stale, shared := measured[was.rows]
 		if !shared && now != nil {
 			was.rows.Changes(now, func(row engine.Row) { stale += int64(engine.RowSize(row.Values)) }, func(engine.Row) {})
 			measured[was.rows] = stale
 		}
+
 		x.mu.Lock()
 		switch c := x.list[id]; {
 		case c == nil || c.tableIndex != was.tableIndex: // The index has been updated in the meantime.
@@ -257,6 +269,7 @@ func (x *Indexes) sweep(current func(database, table engine.OID) *engine.Rows) {
 		}
 		x.mu.Unlock()
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.makeRoom()

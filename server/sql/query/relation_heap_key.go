@@ -42,12 +42,14 @@ func keyFamily(t pgtypes.OID) pgtypes.OID {
 		pgtypes.BPChar, pgtypes.Bytea, pgtypes.UUID, pgtypes.Char, pgtypes.Interval, pgtypes.Inet, pgtypes.JSONB:
 		return t
 	}
+
 	switch {
 	case pgtypes.IsReg(t):
 		return pgtypes.Oid
 	case pgtypes.IsCitext(t), pgtypes.IsEnum(t):
 		return t
 	}
+
 	return 0
 }
 
@@ -70,6 +72,7 @@ func columnEncoder(c *engine.IndexColumn, v value) keyEncoder {
 	case c.Desc:
 		return appendDescending
 	}
+
 	return appendAscending
 }
 
@@ -84,6 +87,7 @@ func appendDescending(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte
 		m.Tick(len(chunk))
 		invert(chunk)
 	}
+
 	return key
 }
 
@@ -112,6 +116,7 @@ func appendKeyValue(m *meter.Meter, key []byte, t pgtypes.OID, v value) []byte {
 	case pgtypes.Numeric:
 		return appendNumericKey(key, v.Numeric())
 	}
+
 	return pgtypes.AppendKeyMetered(m, key, t, v)
 }
 
@@ -149,6 +154,7 @@ func appendFloatKey(key []byte, f float64) []byte {
 	case f < 0:
 		return appendIntKey(key, -int64(math.Float64bits(-f)))
 	}
+
 	return appendIntKey(key, int64(math.Float64bits(math.Abs(f)))) // -0 equals 0.
 }
 
@@ -165,6 +171,7 @@ func appendNumericKey(key []byte, d *apd.Decimal) []byte {
 	case d.IsZero():
 		return append(key, zero)
 	}
+
 	start, digits := len(key), d.Coeff.Append(nil, 10)
 	key = binary.BigEndian.AppendUint32(append(key, positive), uint32(int32(len(digits))+d.Exponent)^1<<31)
 	key = append(append(key, bytes.TrimRight(digits, "0")...), 0)
@@ -172,6 +179,7 @@ func appendNumericKey(key []byte, d *apd.Decimal) []byte {
 		invert(key[start:])
 		key[start] = negative
 	}
+
 	return key
 }
 

@@ -56,20 +56,24 @@ func (r *execution) growKey(key []byte, typ pgtypes.OID, v value) ([]byte, error
 	if size+len(key) < budget.Long {
 		return key, nil
 	}
+
 	if typ == pgtypes.Bytea { // Zero bytes are escaped, and a lock key is in hexadecimal.
 		size *= 2
 	} else if a := v.Array(); a != nil { // The key has the text of each element.
 		size += len(a.Elems) * budget.ValueSize / 2
 	}
+
 	const framing = 128 // Room for tags, lengths, terminators and the row's number.
 	size += framing
 	if size <= cap(key)-len(key) {
 		return key, nil
 	}
+
 	r.timeSlice.BeforeCopy(len(key) + size)
 	if err := r.Meter().Check(len(key) + size); err != nil {
 		return nil, err
 	}
+
 	return r.memory.Grow(key, max(size, len(key)/2)) // A key with many columns must not be copied for each one.
 }
 

@@ -37,10 +37,12 @@ func keyMode(s Session, t *engine.Table, ifStored OwnerMode) (OwnerMode, error) 
 	if engine.IsTemporary(t.OID) {
 		return ifStored, nil
 	}
+
 	err := s.RequireFormat(engine.SuspensionFormat)
 	if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 		return Isolated, nil
 	}
+
 	return ifStored, err
 }
 
@@ -60,6 +62,7 @@ func (k *indexKey) digest(r *execution, values []value) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := sha256.New()
 	for chunk := range slices.Chunk(form, meter.ChunkSize) {
 		if err := r.Meter().Check(len(chunk)); err != nil {
@@ -67,6 +70,7 @@ func (k *indexKey) digest(r *execution, values []value) ([]byte, error) {
 		}
 		h.Write(chunk)
 	}
+
 	return h.Sum(nil), nil
 }
 
@@ -113,13 +117,16 @@ func (x *storedKeys) add(row engine.Row) error {
 			return x.key.explainIsolated(err)
 		}
 	}
+
 	if key == nil {
 		return nil
 	}
+
 	x.insert(entryOf(key, row.Number))
 	if !stored {
 		x.insert(computedPrefix(row.Number) + string(key))
 	}
+
 	return nil
 }
 
@@ -130,14 +137,17 @@ func (x *storedKeys) compute(row engine.Row) (_ []byte, err error) {
 			return nil, err
 		}
 	}
+
 	if err := x.key.rel.decodeFor(x.f.Session, row, x.f.row); err != nil {
 		return nil, err
 	}
+
 	var key rowKey
 	err = catchOpaque(func() (err error) {
 		key, err = x.key.ofRow(x.f)
 		return err
 	})
+
 	return key.bytes, err
 }
 
@@ -149,14 +159,17 @@ func (x *storedKeys) remove(row engine.Row, inherited bool) error {
 			extra = entry
 			return false
 		})
+
 		if text, ok := strings.CutPrefix(extra, prefix); ok {
 			key = []byte(text)
 			x.delete(extra, inherited)
 		}
 	}
+
 	if key != nil {
 		x.delete(entryOf(key, row.Number), inherited)
 	}
+
 	return nil
 }
 
@@ -185,6 +198,7 @@ func HasStoredKeys(c *engine.Contents) bool {
 			if seen[rows] {
 				continue
 			}
+
 			seen[rows] = true
 			for row := range rows.All {
 				if tuple.KeysOf(row.Values) != "" {
@@ -193,5 +207,6 @@ func HasStoredKeys(c *engine.Contents) bool {
 			}
 		}
 	}
+
 	return false
 }

@@ -24,6 +24,7 @@ func (a *analyzer) virtualRelation(r Relation) Relation {
 			return &keysRelation{heap, table}
 		}
 	}
+
 	return r
 }
 
@@ -53,10 +54,12 @@ func (r *keysRelation) scan(s Session, filter keyext.Filter, tick func() error) 
 	if statement, ok := s.(*snapshot); ok {
 		reader = &statement.keys
 	}
+
 	scan, err := reader.Scan(s, r.table, filter, tick)
 	if err == nil && s.DumpProgress() != nil {
 		scan.ForDump()
 	}
+
 	return scan, err
 }
 
@@ -71,6 +74,7 @@ func (r *keysRelation) lookUpAll(f *frame, src *relationSource, key value) (Scan
 		if k == nil || filter[k.column] != nil || f.joins.suspends(c) || isVolatile(c) {
 			continue
 		}
+
 		v, err := k.e.eval(f)
 		switch {
 		case err != nil:
@@ -83,6 +87,7 @@ func (r *keysRelation) lookUpAll(f *frame, src *relationSource, key value) (Scan
 			filter[k.column] = []value{v}
 		}
 	}
+
 	return r.scan(f.Session, filter, f.tick)
 }
 
@@ -94,6 +99,7 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 	if at < 0 {
 		return ""
 	}
+
 	db, fn := s.a.s.Database(), builtin.KeysFunctions()[at]
 	x, installed := db.Extension(keyext.Name)
 	switch {
@@ -111,5 +117,6 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 	case name == "nextvals":
 		return "The keys must be an array of type text[]. Add an explicit cast, as in ARRAY[1, 2]::text[]."
 	}
+
 	return "Keys and request IDs have type text. Add an explicit cast, as in tenant_id::text."
 }

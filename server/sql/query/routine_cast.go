@@ -37,10 +37,12 @@ func (t *Types) Cast(v pgtypes.Value, from, to spi.Type) (pgtypes.Value, error) 
 	case isRow(to.OID):
 		return t.castRow(v, from, to)
 	}
+
 	c, err := t.compile(castKey{valueType(from), to.OID, from.Domain, to.Domain, to.Typmod})
 	if err != nil {
 		return value{}, err
 	}
+
 	return t.evaluate(c.e, c.cells, v)
 }
 
@@ -52,6 +54,7 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 	if c := t.casts[key]; c != nil && (c.database == nil || c.database == t.s.Database()) {
 		return c, nil
 	}
+
 	c, typmod := &compiledCast{}, key.typmod
 	if key.domain != 0 {
 		c.database = t.s.Database()
@@ -59,6 +62,7 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 			typmod = namespace.ResolveOID(t.s, key.domain).Typmod
 		}
 	}
+
 	a := &analyzer{s: t.s}
 	input := &paramExpr{info: info{t: key.from, mod: -1, dom: key.had}}
 	e, err := a.coerceTo(input, key.to, typmod, coerceAssignment, 0)
@@ -71,10 +75,12 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.e, c.cells = e, a.cells
 	if t.casts == nil || len(t.casts) >= maxCompiledCasts {
 		t.casts = map[castKey]*compiledCast{}
 	}
+
 	t.casts[key] = c
 	return c, nil
 }
@@ -84,22 +90,27 @@ func (t *Types) evaluate(e expr, cells int, arg value) (v value, err error) {
 	if t.depth >= maxDefinitionDepth {
 		return value{}, errDefinitionDepth
 	}
+
 	var room struct { // One allocation serves the whole evaluation.
 		execution execution
 		frame     frame
 		memory    budget.Account
 		values    [4]value
 	}
+
 	room.memory.Reset(t.s.Budget())
 	defer room.memory.Close()
+
 	room.values[0] = arg
 	room.execution = execution{Session: t.s, args: room.values[:1:1], stack: room.values[1:1], cells: make([]value, cells),
 		memory: &room.memory, timeSlice: t.s.TimeSlice(), castDepth: t.depth + 1}
 	room.frame.execution = &room.execution
+
 	err = catchOpaque(func() (err error) {
 		v, err = e.eval(&room.frame)
 		return err
 	})
+
 	return v, err
 }
 
@@ -108,14 +119,17 @@ func (t *Types) castRow(v value, from, to spi.Type) (_ value, err error) {
 	if to.OID != pgtypes.Record {
 		to = describeType(t.s, namespace.Declared{Type: to.OID, Typmod: -1})
 	}
+
 	r := v.Record()
 	if r == nil {
 		return t.evaluate(&rowInputExpr{arg: &ioCastExpr{info: typed(valueType(to), 0), arg: &paramExpr{info: typed(from.OID, 0)}}, to: to}, 0, v)
 	}
+
 	sameLimits := func(a, b spi.Field) bool { return a.Type.Typmod == b.Type.Typmod && a.Type.Domain == b.Type.Domain }
 	if to.Fields == nil || (hasFields(r, to.Fields) && slices.EqualFunc(from.Fields, to.Fields, sameLimits)) {
 		return v, nil
 	}
+
 	n := len(to.Fields)
 	out := &pgtypes.RecordValue{Types: make([]pgtypes.OID, n), Fields: make([]value, n), Names: make([]string, n)}
 	for i, f := range to.Fields {
@@ -126,12 +140,14 @@ func (t *Types) castRow(v value, from, to spi.Type) (_ value, err error) {
 		if i < len(from.Fields) && from.Fields[i].Type.OID == typ.OID {
 			typ = from.Fields[i].Type
 		}
+
 		out.Names[i], out.Types[i] = f.Name, valueType(f.Type)
 		out.SetDomain(i, f.Type.Domain)
 		if out.Fields[i], err = t.Cast(field, typ, f.Type); err != nil {
 			return value{}, err
 		}
 	}
+
 	return pgtypes.NewRecord(out), nil
 }
 
@@ -152,12 +168,14 @@ func (t *Types) Store(array pgtypes.Value, typ spi.Type, subscripts []spi.Subscr
 	if n := len(subscripts); n > pgtypes.MaxDims {
 		return value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, pgtypes.MaxDims)
 	}
+
 	bound := func(n *int64) expr {
 		if n == nil {
 			return nil
 		}
 		return &constExpr{info: typed(pgtypes.Int4, 0), v: pgtypes.NewInt(*n)}
 	}
+
 	to := &subscriptExpr{arg: &paramExpr{}, slice: slices.ContainsFunc(subscripts, func(s spi.Subscript) bool { return s.Slice })}
 	for _, s := range subscripts {
 		switch {
@@ -168,5 +186,6 @@ func (t *Types) Store(array pgtypes.Value, typ spi.Type, subscripts []spi.Subscr
 		}
 		to.index, to.upper = append(to.index, bound(s.Lower)), append(to.upper, bound(s.Upper))
 	}
+
 	return t.evaluate(&storeExpr{info: typed(typ.OID, 0), to: to, part: &constExpr{v: part}}, 0, array)
 }

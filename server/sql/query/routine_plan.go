@@ -22,12 +22,14 @@ func (e *Evaluation) Open(p *Plan, s Session, args []pgtypes.Value) error {
 	r := &e.rows
 	r.execution = execution{Session: s, args: p.arguments(s, args), timeSlice: s.TimeSlice(), memory: &r.memory, stack: r.stack[:0]}
 	r.memory.Reset(s.Budget())
+
 	if err := p.mayStart(&r.execution); err != nil {
 		return err
 	}
 	if p.cells > 0 {
 		r.execution.cells = make([]value, p.cells)
 	}
+
 	r.frame.execution = &r.execution
 	r.one = oneRow{q: p.root, f: &r.frame, buf: r.first[:1]}
 	r.it, r.width = &r.one, 1

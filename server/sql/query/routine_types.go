@@ -51,6 +51,7 @@ func (t *Types) RowType(name parser.RangeVar) (spi.Type, error) {
 		case rel.RowType() == 0:
 			return spi.Type{}, noRowType(&namespaceItem{relName: name.Name})
 		}
+
 		return declaredType(t.s, rel.RowType())
 	})
 }
@@ -68,6 +69,7 @@ func (t *Types) Fields(p *Plan) []spi.Field {
 	if p.Columns == nil && (p.change != nil || p.procedure != nil) {
 		return nil
 	}
+
 	fields := make([]spi.Field, len(p.Columns))
 	for i, c := range p.Columns {
 		typ := t.describe(c.Type, c.Typmod, c.Domain)
@@ -78,6 +80,7 @@ func (t *Types) Fields(p *Plan) []spi.Field {
 		}
 		fields[i] = spi.Field{Name: c.Name, Type: typ}
 	}
+
 	return fields
 }
 
@@ -104,6 +107,7 @@ func describeType(s Session, d namespace.Declared) spi.Type {
 	if !isComposite(d.Type) {
 		return typ
 	}
+
 	typ.OID = pgtypes.Record
 	typ.Table, _ = engine.TypedTable(engine.OID(d.Type))
 	if typ.Table != engine.InvalidOID {
@@ -112,13 +116,16 @@ func describeType(s Session, d namespace.Declared) spi.Type {
 		}
 		return typ
 	}
+
 	known, _ := pgtypes.TypeByOID(d.Type)
 	typ.Table = engine.OID(known.Relation)
+
 	if r, ok := builtin.RelationByOID(known.Relation); ok {
 		for _, c := range r.Columns {
 			typ.Fields = append(typ.Fields, spi.Field{Name: c.Name, Type: spi.Type{OID: c.Type, Typmod: c.Typmod}})
 		}
 	}
+
 	return typ
 }
 
@@ -130,6 +137,7 @@ func TableType(t *engine.Table) spi.Type {
 			fields = append(fields, spi.Field{Name: c.Name, Type: spi.Type{OID: pgtypes.OID(c.Type), Typmod: c.Typmod, Domain: pgtypes.OID(c.Domain)}})
 		}
 	}
+
 	return spi.Type{OID: pgtypes.Record, Typmod: -1, Table: t.OID, Fields: fields}
 }
 
@@ -142,6 +150,7 @@ func valueType(typ spi.Type) pgtypes.OID {
 	if r, ok := builtin.RelationByOID(uint32(typ.Table)); ok {
 		return r.RowType
 	}
+
 	return cmp.Or(pgtypes.OID(engine.RowType(typ.Table)), pgtypes.Record)
 }
 
@@ -150,10 +159,12 @@ func shapeOf(fields []spi.Field) []rowField {
 	if fields == nil {
 		return nil
 	}
+
 	shape := make([]rowField, len(fields))
 	for i, f := range fields {
 		shape[i] = rowField{name: f.Name, typ: valueType(f.Type), typmod: f.Type.Typmod, domain: f.Type.Domain}
 	}
+
 	return shape
 }
 

@@ -8,10 +8,12 @@ func copyExpr(e expr, replace func(expr) expr) expr {
 	if r := replace(e); r != nil {
 		return r
 	}
+
 	out := shallowCopy(e)
 	if out == e { // The node and its children are shared.
 		return e
 	}
+
 	visitChildren(out, func(c *expr) { *c = copyExpr(*c, replace) })
 	return out
 }
@@ -75,6 +77,7 @@ func shallowCopy(e expr) expr {
 		c.args = slices.Clone(n.args)
 		return &c
 	}
+
 	return copyRare(e)
 }
 
@@ -109,6 +112,7 @@ func copyRare(e expr) expr {
 		c := *n
 		return &c
 	}
+
 	return e // The node has no children, or is never modified.
 }
 

@@ -33,6 +33,7 @@ func (s *sameness) same(a, b expr) bool {
 	if reflect.TypeOf(a) != reflect.TypeOf(b) || a.typ() != b.typ() || a.typmod() != b.typmod() {
 		return false
 	}
+
 	if x, ok := a.(*cellExpr); ok {
 		y := b.(*cellExpr)
 		if s.cells == nil {
@@ -41,9 +42,11 @@ func (s *sameness) same(a, b expr) bool {
 		if seen, ok := s.cells[x.slot]; ok {
 			return seen == y.slot
 		}
+
 		s.cells[x.slot] = y.slot
 		return true
 	}
+
 	if x, ok := a.(*sublinkExpr); ok {
 		// Identical subqueries at the same level have the same meaning.
 		return sameSyntax(reflect.ValueOf(x.syntax), reflect.ValueOf(b.(*sublinkExpr).syntax))
@@ -60,29 +63,36 @@ func (s *sameness) same(a, b expr) bool {
 		y := b.(*outerAggExpr)
 		return x.level+s.deeper == y.level && sameExpr(x.agg, y.agg)
 	}
+
 	if x, ok := a.(*callExpr); ok {
 		y := b.(*callExpr)
 		return x.Fn.OID == y.Fn.OID && x.Variadic == y.Variadic && slices.EqualFunc(x.args, y.args, s.same)
 	}
+
 	if x, ok := a.(*constExpr); ok {
 		v, w := x.v, b.(*constExpr).v
 		return v.IsNull() == w.IsNull() && (v.IsNull() || (v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
 			(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w)))))
 	}
+
 	if properties(a) != properties(b) {
 		return false
 	}
+
 	var left, right []expr
 	visitChildren(a, func(c *expr) { left = append(left, *c) })
 	visitChildren(b, func(c *expr) { right = append(right, *c) })
+
 	if len(left) != len(right) {
 		return false
 	}
+
 	for i := range left {
 		if !s.same(left[i], right[i]) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -93,11 +103,14 @@ func sameSyntax(a, b reflect.Value) bool {
 	if a.IsValid() != b.IsValid() || (a.IsValid() && a.Type() != b.Type()) {
 		return false
 	}
+
 	switch {
 	case !a.IsValid() || a.Type() == posType:
 		return true
+
 	case a.Kind() == reflect.Pointer, a.Kind() == reflect.Interface:
 		return a.IsNil() == b.IsNil() && (a.IsNil() || sameSyntax(a.Elem(), b.Elem()))
+
 	case a.Kind() == reflect.Struct:
 		for i := range a.NumField() {
 			if !sameSyntax(a.Field(i), b.Field(i)) {
@@ -105,17 +118,21 @@ func sameSyntax(a, b reflect.Value) bool {
 			}
 		}
 		return true
+
 	case a.Kind() == reflect.Slice:
 		if a.Len() != b.Len() {
 			return false
 		}
+
 		for i := range a.Len() {
 			if !sameSyntax(a.Index(i), b.Index(i)) {
 				return false
 			}
 		}
+
 		return true
 	}
+
 	return a.Equal(b)
 }
 
@@ -165,6 +182,7 @@ func properties(e expr) string {
 	case *fieldExpr:
 		fmt.Fprintf(w, " %d", n.index)
 	}
+
 	return w.String()
 }
 
@@ -175,8 +193,10 @@ func (c *windowCall) properties() string {
 	for _, k := range w.order {
 		text += fmt.Sprintln(k.desc, k.nullsFirst)
 	}
+
 	for _, b := range []windowBound{w.start, w.end} {
 		text += fmt.Sprintln(b.unbounded, b.following, b.offset != nil)
 	}
+
 	return text
 }

@@ -122,11 +122,13 @@ func anyExpr(e expr, is func(expr) bool) bool {
 	if is(e) {
 		return true
 	}
+
 	found := false
 	visitChildren(e, func(c *expr) {
 		if !found && *c != nil {
 			found = anyExpr(*c, is)
 		}
 	})
+
 	return found
 }

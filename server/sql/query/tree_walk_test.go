@@ -16,6 +16,7 @@ func TestWalkKnowsAllNodes(t *testing.T) {
 		}
 		return string(text)
 	}
+
 	walk, method, nodes := read("tree_walk.go"), regexp.MustCompile(`(?m)^func \(\w* ?\*?(\w+)\) eval\(\w* ?\*frame\)`), 0
 	files, _ := filepath.Glob("*.go")
 	for _, file := range files {
@@ -26,6 +27,7 @@ func TestWalkKnowsAllNodes(t *testing.T) {
 			}
 		}
 	}
+
 	if nodes == 0 {
 		t.Error("no nodes were found")
 	}

@@ -34,17 +34,20 @@ func TestUnsupportedFunctions(t *testing.T) {
 		group := groupOf(fn)
 		groups[group] = append(groups[group], fn.Name)
 	}
+
 	if n > unsupportedFunctions {
 		t.Errorf("%d functions are unsupported, want at most %d", n, unsupportedFunctions)
 	}
 	if n < unsupportedFunctions-slack {
 		t.Errorf("only %d functions are unsupported: lower the bound of %d", n, unsupportedFunctions)
 	}
+
 	var lines []string
 	for group, names := range groups {
 		slices.Sort(names)
 		lines = append(lines, fmt.Sprintf("%4d %s: %s", len(names), group, strings.Join(slices.Compact(names), " ")))
 	}
+
 	slices.Sort(lines)
 	t.Log("unsupported:\n" + strings.Join(lines, "\n"))
 }
@@ -98,14 +101,17 @@ func groupOf(fn *builtin.Function) string {
 		case "xml", "money", "bytea", "bit", "bit varying":
 			return name
 		}
+
 		if strings.Contains(pgtypes.Format(typ), "range") {
 			return "ranges"
 		}
 	}
+
 	for _, prefix := range []string{"pg_", "lo_", "binary_upgrade", "hash", "bt", "brin", "gin", "gist", "spg", "be_lo"} {
 		if strings.HasPrefix(fn.Name, prefix) {
 			return prefix + "*"
 		}
 	}
+
 	return "others"
 }

@@ -14,10 +14,12 @@ func (m *Maker) concrete(t pgtypes.OID) pgtypes.OID {
 	if !ok || info.Kind != 'p' {
 		return t
 	}
+
 	simple := pick(m, []pgtypes.OID{pgtypes.Int4, pgtypes.Text, pgtypes.Numeric, pgtypes.Float8, pgtypes.Bool, pgtypes.Timestamptz, pgtypes.Interval, pgtypes.Int8})
 	if strings.Contains(info.Name, "array") || m.oneIn(6) {
 		return pgtypes.ArrayOf(simple)
 	}
+
 	return simple
 }
 
@@ -41,6 +43,7 @@ func (m *Maker) expr(t pgtypes.OID, depth int) string {
 		}
 		return m.literal(t)
 	}
+
 	depth--
 	elem := pgtypes.ElemOf(t)
 	switch n := m.IntN(14); {
@@ -66,6 +69,7 @@ func (m *Maker) expr(t pgtypes.OID, depth int) string {
 	case n < 12 && elem != 0:
 		return m.array(elem, depth)
 	}
+
 	return m.construct(t, depth)
 }
 
@@ -79,6 +83,7 @@ func (m *Maker) array(elem pgtypes.OID, depth int) string {
 	case 2:
 		return "ARRAY[]::" + pgtypes.Format(elem) + "[]"
 	}
+
 	return "ARRAY[" + list() + "]"
 }
 
@@ -102,6 +107,7 @@ func (m *Maker) construct(t pgtypes.OID, depth int) string {
 	case 6:
 		return "(" + m.query(depth) + ")"
 	}
+
 	return pick(m, []string{"current_date", "localtime(0)", "current_timestamp(9)", "user", "current_catalog", "$1", "$2"}) + "::text::" + pgtypes.Format(t)
 }
 
@@ -128,6 +134,7 @@ func (m *Maker) compared(t pgtypes.OID, depth int) string {
 	case 8:
 		return "EXISTS (" + m.query(depth) + ")"
 	}
+
 	return "(" + e() + " AT TIME ZONE " + e() + ")"
 }
 
@@ -152,6 +159,7 @@ func (m *Maker) call(f *builtin.Function, depth int) string {
 		}
 		args = append(args, arg)
 	}
+
 	if n := len(args); n > 0 {
 		switch {
 		case f.Variadic != 0 && m.oneIn(2), m.mistake():
@@ -162,10 +170,12 @@ func (m *Maker) call(f *builtin.Function, depth int) string {
 			args = args[:n-1]
 		}
 	}
+
 	name := parser.QuoteIdent(f.Name)
 	if f.Schema != "pg_catalog" || m.oneIn(20) {
 		name = f.Schema + "." + name
 	}
+
 	return name + "(" + m.distinct(f) + strings.Join(args, ", ") + m.ordered(f) + ")" + m.behind(f)
 }
 
@@ -192,6 +202,7 @@ func (m *Maker) behind(f *builtin.Function) string {
 	if f.Kind == 'w' || (f.Kind == 'a' && m.oneIn(4)) || m.mistake() {
 		out += " OVER (" + m.window() + ")"
 	}
+
 	return out
 }
 
@@ -203,6 +214,7 @@ func (m *Maker) window() string {
 	if m.oneIn(2) {
 		out += " ORDER BY " + m.expr(pgtypes.Int4, 1)
 	}
+
 	if m.oneIn(3) {
 		bound := func() string {
 			return pick(m, []string{"UNBOUNDED PRECEDING", "CURRENT ROW", "UNBOUNDED FOLLOWING", m.expr(pgtypes.Int8, 0) + " PRECEDING", m.expr(pgtypes.Int8, 0) + " FOLLOWING"})
@@ -210,5 +222,6 @@ func (m *Maker) window() string {
 		out += pick(m, []string{" ROWS", " RANGE", " GROUPS"}) + " BETWEEN " + bound() + " AND " + bound() +
 			pick(m, []string{"", " EXCLUDE TIES", " EXCLUDE GROUP", " EXCLUDE CURRENT ROW"})
 	}
+
 	return out
 }

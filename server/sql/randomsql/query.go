@@ -11,6 +11,7 @@ import (
 func (m *Maker) query(depth int) string {
 	around := m.column
 	defer func() { m.column = around }()
+
 	switch {
 	case depth <= 0:
 		return "SELECT " + m.expr(m.anyType(), 0)
@@ -22,6 +23,7 @@ func (m *Maker) query(depth int) string {
 		name := m.name()
 		return "WITH " + pick(m, []string{"", "RECURSIVE "}) + name + " AS (" + m.query(depth-1) + ") SELECT " + m.targets(depth) + " FROM " + name + m.tail(depth)
 	}
+
 	from := m.from(depth)
 	out := "SELECT " + pick(m, []string{"", "", "", "DISTINCT ", "DISTINCT ON (1) "}) + m.targets(depth) + from
 	if m.oneIn(3) {
@@ -33,6 +35,7 @@ func (m *Maker) query(depth int) string {
 	if m.oneIn(20) {
 		out += " HAVING " + m.expr(pgtypes.Bool, depth-1)
 	}
+
 	return out + m.tail(depth)
 }
 
@@ -44,6 +47,7 @@ func (m *Maker) targets(depth int) string {
 	if len(m.column) > 0 && m.oneIn(6) {
 		return "*"
 	}
+
 	return m.many(1, 3, ", ", func() string {
 		e := m.expr(m.anyType(), depth)
 		if m.oneIn(4) {
@@ -58,6 +62,7 @@ func (m *Maker) values(depth int) string {
 	for i := range types {
 		types[i] = m.anyType()
 	}
+
 	row := func() string {
 		list := make([]string, len(types))
 		for i, t := range types {
@@ -65,6 +70,7 @@ func (m *Maker) values(depth int) string {
 		}
 		return "(" + strings.Join(list, ", ") + ")"
 	}
+
 	return "VALUES " + m.many(1, 3, ", ", row)
 }
 
@@ -77,9 +83,11 @@ func (m *Maker) tail(depth int) string {
 		}
 		out += " ORDER BY " + m.many(1, 2, ", ", key)
 	}
+
 	if m.oneIn(4) {
 		out += pick(m, []string{" LIMIT 2", " OFFSET 1", " FETCH NEXT ROW ONLY", " LIMIT " + m.expr(pgtypes.Int8, 1), " OFFSET " + m.expr(pgtypes.Int8, 0), " FOR UPDATE"})
 	}
+
 	return out
 }
 
@@ -97,6 +105,7 @@ func (m *Maker) from(depth int) string {
 	if m.oneIn(4) {
 		return ""
 	}
+
 	out := " FROM " + m.fromItem(depth)
 	for m.oneIn(3) {
 		switch m.IntN(4) {
@@ -109,6 +118,7 @@ func (m *Maker) from(depth int) string {
 			out += pick(m, []string{" ON true", " USING (" + m.name() + ")", " ON " + m.expr(pgtypes.Bool, depth-1)})
 		}
 	}
+
 	return out
 }
 
@@ -133,9 +143,11 @@ func (m *Maker) fromItem(depth int) string {
 		}
 		item += pick(m, []string{"", " WITH ORDINALITY"})
 	}
+
 	m.column = append(m.column[:len(m.column):len(m.column)], column, alias+"."+column, alias)
 	if strings.HasPrefix(item, "json") && m.oneIn(2) {
 		return item + " AS " + alias + "(" + column + " " + pgtypes.Format(m.anyType()) + ")"
 	}
+
 	return item + " AS " + alias + pick(m, []string{"(" + column + ")", "(" + column + ")", "(" + column + ")", "(" + column + ")", "(" + column + ", " + m.name() + ")"})
 }

@@ -44,6 +44,7 @@ func (m *Maker) Statement() string {
 	case m.oneIn(3):
 		return "SELECT " + m.call(m.function(), 1)
 	}
+
 	return m.query(2)
 }
 
@@ -92,11 +93,13 @@ var lists = sync.OnceValue(func() *catalog {
 	slices.SortFunc(c.all, func(a, b *builtin.Function) int { return cmp.Compare(a.OID, b.OID) })
 	c.all = slices.DeleteFunc(c.all, func(f *builtin.Function) bool { return slices.Contains(leftOut, f.Name) })
 	names := map[string]bool{}
+
 	for _, f := range c.all {
 		if f.Set {
 			c.sets = append(c.sets, f)
 		}
 	}
+
 	for oid := range uint32(10_000) {
 		if o, ok := builtin.OperatorByOID(oid); ok {
 			c.operators = append(c.operators, o)
@@ -106,24 +109,29 @@ var lists = sync.OnceValue(func() *catalog {
 			c.relations = append(c.relations, r.Name)
 		}
 	}
+
 	c.types = slices.Clone(pgtypes.Types())
 	slices.SortFunc(c.types, func(a, b *pgtypes.Type) int { return cmp.Compare(a.OID, b.OID) })
+
 	for _, t := range c.types {
 		if odd[t.Name] != nil && t.Name != "char" {
 			c.known = append(c.known, t.OID)
 		}
 	}
+
 	for _, f := range c.all {
 		if !slices.ContainsFunc(append([]pgtypes.OID{f.Result}, f.Args...), c.unusual) {
 			c.usual = append(c.usual, f)
 			c.giving[f.Result] = append(c.giving[f.Result], f)
 		}
 	}
+
 	for _, o := range c.operators {
 		if !c.unusual(o.Right) && (o.Left == 0 || !c.unusual(o.Left)) {
 			c.yielding[o.Result] = append(c.yielding[o.Result], o)
 		}
 	}
+
 	return c
 })
 

@@ -16,11 +16,13 @@ func (m *Maker) spliced() string {
 		if len(out) == 0 {
 			break
 		}
+
 		at := m.IntN(len(out))
 		other := pick(m, m.pieces)
 		if len(other) == 0 {
 			continue
 		}
+
 		from := m.IntN(len(other))
 		to := min(len(other), from+1+m.IntN(4))
 		switch m.IntN(12) {
@@ -43,6 +45,7 @@ func (m *Maker) spliced() string {
 			}
 		}
 	}
+
 	return strings.Join(out, " ")
 }
 
@@ -54,5 +57,6 @@ func sort(token string) int {
 	case c == '"' || c == '_' || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c >= 0x80:
 		return 2
 	}
+
 	return 3
 }

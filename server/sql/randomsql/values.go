@@ -58,6 +58,7 @@ func (m *Maker) literal(t pgtypes.OID) string {
 	if m.Large > 0 && m.oneIn(3) {
 		return m.large(info)
 	}
+
 	text := m.text(info)
 	text = quoted(text)
 	if m.oneIn(8) {
@@ -66,6 +67,7 @@ func (m *Maker) literal(t pgtypes.OID) string {
 	if info.Kind == 'p' || m.oneIn(8) {
 		return text
 	}
+
 	return text + "::" + info.Format
 }
 
@@ -73,16 +75,19 @@ func (m *Maker) text(info *pgtypes.Type) string {
 	if list := odd[info.Name]; list != nil {
 		return pick(m, list)
 	}
+
 	elem, ok := pgtypes.TypeByOID(pgtypes.ElemOf(info.OID))
 	if !ok {
 		return pick(m, odd["text"])
 	}
+
 	element := func() string {
 		if m.oneIn(5) {
 			return "NULL"
 		}
 		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(m.text(elem)) + `"`
 	}
+
 	one := "{" + m.many(0, 3, ",", element) + "}"
 	switch m.IntN(8) {
 	case 0:
@@ -92,6 +97,7 @@ func (m *Maker) text(info *pgtypes.Type) string {
 	case 2:
 		return "[2:3][0:0]={{" + element() + "},{" + element() + "}}"
 	}
+
 	return one
 }
 
@@ -104,6 +110,7 @@ func (m *Maker) large(info *pgtypes.Type) string {
 	if elem, ok := pgtypes.TypeByOID(pgtypes.ElemOf(info.OID)); ok {
 		return fmt.Sprintf("array_fill(%s::%s, ARRAY[%d])", quoted(m.text(elem)), elem.Format, 1+n/16)
 	}
+
 	repeated := func(text string) string { return fmt.Sprintf("repeat(%s, %d)", quoted(text), 1+n/max(1, len(text))) }
 	switch info.Name {
 	case "int4", "int8":
@@ -115,5 +122,6 @@ func (m *Maker) large(info *pgtypes.Type) string {
 	case "text", "varchar", "bytea":
 		return repeated(pick(m, []string{"x", "a,b ", "%s", m.text(info)})) + "::" + info.Format
 	}
+
 	return quoted(m.text(info)) + "::" + info.Format
 }

@@ -44,6 +44,7 @@ func InDefinition(err error) error {
 		e.Code != sqlstate.ObjectNotInPrerequisiteState) { // A view is not updatable if its INSTEAD OF triggers were skipped.
 		return err
 	}
+
 	e.Cause = errInDefinition
 	return &e
 }
@@ -65,6 +66,7 @@ func (c Causes) Code(err error) bool {
 	if errors.Is(err, plpgsql.ErrRaised) {
 		return false
 	}
+
 	e := sqlstate.From(err)
 	switch e.Code {
 	case sqlstate.FeatureNotSupported:
@@ -76,6 +78,7 @@ func (c Causes) Code(err error) bool {
 	case sqlstate.UndefinedTable:
 		return c.wasSkipped(e) || c.inExtension(e)
 	}
+
 	return slices.Contains(consequences, e.Code) && !IsMissingRole(err) && c.has(ADefinition)
 }
 
@@ -91,10 +94,12 @@ func (c Causes) inExtension(e *sqlstate.Error) bool {
 	if !c.PgDump || len(names) == 0 || !c.has(AnExtension) {
 		return false
 	}
+
 	schema, _, qualified := strings.Cut(names[0], ".")
 	if !qualified {
 		return true
 	}
+
 	_, exists := c.DB.Schema(schema)
 	return !exists || c.has(extensionIn(schema))
 }
@@ -110,6 +115,7 @@ func (c Causes) IsMisspelled(err error) bool {
 	if !c.Qualified || len(names) != 1 || (!strings.HasPrefix(e.Message, `type "`) && !strings.HasPrefix(e.Message, `relation "`)) {
 		return false
 	}
+
 	name := strings.TrimSuffix(names[0], "[]")
 	return !strings.HasPrefix(name, "pg_") && !slices.Contains(removedTypes, name) && !query.Recorded("pg_type", name)
 }
@@ -126,16 +132,19 @@ func (c Causes) IsHidden(err error) bool {
 	if !c.Qualified || errors.Is(err, plpgsql.ErrRaised) {
 		return false
 	}
+
 	e := sqlstate.From(err)
 	if e.Code == sqlstate.UndefinedFunction {
 		_, call, _ := strings.Cut(e.Message, " ")
 		name, _, _ := strings.Cut(call, "(")
 		return len(c.DB.FunctionsNamed(engine.InvalidOID, name)) > 0 || len(builtin.ExtensionFunctions(name)) > 0
 	}
+
 	names := missingNames(e)
 	if len(names) != 1 || (e.Code != sqlstate.UndefinedTable && e.Code != sqlstate.UndefinedObject) {
 		return false
 	}
+
 	name := strings.TrimSuffix(names[0], "[]")
 	for schema := range c.DB.Schemas {
 		_, isRelation := c.DB.Relation(schema.OID, name)
@@ -143,6 +152,7 @@ func (c Causes) IsHidden(err error) bool {
 			return true
 		}
 	}
+
 	return c.DB.ExtensionType(name) != engine.InvalidOID
 }
 
@@ -159,6 +169,7 @@ func (c Causes) Definition(err error) bool {
 	case slices.Contains(consequences, code), slices.Contains(rejections, code), errors.Is(err, errInDefinition):
 		return c.PgDump || c.has(ADefinition) || (c.has(APart) && (code == sqlstate.UndefinedObject || code == sqlstate.InvalidForeignKey))
 	}
+
 	return false
 }
 
@@ -168,12 +179,14 @@ func (c Causes) isImplicitColumn(e *sqlstate.Error) bool {
 	if strings.HasPrefix(e.Message, `column "oid" `) {
 		return true
 	}
+
 	names := missingNames(e)
 	for t := range c.DB.Tables {
 		if slices.Contains(names, t.Name) {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -184,6 +197,7 @@ func (c Causes) Statement(stmt parser.Statement, err error) bool {
 	switch stmt := stmt.(type) {
 	case *parser.TruncateStmt:
 		return IsMissingRelation(err) && c.Code(err)
+
 	case *parser.AlterTableStmt:
 		if e.Code[:2] == "23" {
 			return c.newConstraint(stmt, e)
@@ -191,27 +205,33 @@ func (c Causes) Statement(stmt parser.Statement, err error) bool {
 		if e.Code == sqlstate.UndefinedColumn && stmt.Object == parser.ObjectTable && subjects(stmt) == nil {
 			return c.PgDump || c.Code(err) // pg_dump --clean can run on an older version of the table.
 		}
+
 		extends = slices.ContainsFunc(stmt.Commands, func(cmd parser.AlterTableCmd) bool { return cmd.Constraint != nil })
 		if extends && c.IsMisspelled(err) {
 			return c.wasSkipped(e)
 		}
+
 	case *parser.CreateIndexStmt:
 		if e.Code == sqlstate.UniqueViolation {
 			return c.newIndex(stmt, e)
 		}
 		extends = true
+
 	case *parser.CreateTriggerStmt:
 		extends = true
+
 	case *parser.GrantStmt:
 		if e.Code == sqlstate.UndefinedColumn && len(stmt.Objects) == 1 && stmt.Objects[0].Schema == "pg_catalog" {
 			return c.PgDump // The catalog of another PostgreSQL version can have other columns.
 		}
 	}
+
 	if e.Code == sqlstate.UndefinedTable && slices.ContainsFunc(subjects(stmt), func(name parser.RangeVar) bool {
 		return name.Schema != "pg_catalog" && slices.Contains(missingNames(e), name.Name)
 	}) {
 		return c.wasSkipped(e) || (!extends && c.inExtension(e))
 	}
+
 	return c.Definition(err)
 }
 
@@ -234,6 +254,7 @@ func subjects(stmt parser.Statement) []parser.RangeVar {
 			return stmt.Objects
 		}
 	}
+
 	return nil
 }
 
@@ -242,6 +263,7 @@ func (c Causes) Rows(stmt parser.Statement, target *engine.Table, err error) boo
 	if errors.Is(err, plpgsql.ErrRaised) {
 		return false
 	}
+
 	e := sqlstate.From(err)
 	switch e.Code {
 	case sqlstate.ForeignKeyViolation, sqlstate.CheckViolation:
@@ -253,6 +275,7 @@ func (c Causes) Rows(stmt parser.Statement, target *engine.Table, err error) boo
 	case sqlstate.SyntaxError:
 		return false
 	}
+
 	return isTableMemory(err) || c.Code(err)
 }
 
@@ -264,6 +287,7 @@ func namesColumn(stmt parser.Statement, name string) bool {
 	case *parser.InsertStmt:
 		return slices.ContainsFunc(stmt.Columns, func(c parser.AssignTarget) bool { return c.Name == name })
 	}
+
 	return false
 }
 

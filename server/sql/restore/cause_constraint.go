@@ -29,6 +29,7 @@ func (c Causes) newConstraint(stmt *parser.AlterTableStmt, e *sqlstate.Error) bo
 	if t == nil {
 		return false
 	}
+
 	return c.hasNullColumn(t) || (e.Code == sqlstate.ForeignKeyViolation && c.foreignKey(t, e)) ||
 		slices.ContainsFunc(stmt.Commands, func(cmd parser.AlterTableCmd) bool {
 			k := cmd.Constraint
@@ -42,6 +43,7 @@ func (c Causes) newConstraint(stmt *parser.AlterTableStmt, e *sqlstate.Error) bo
 			case e.Code == sqlstate.CheckViolation && k.Expr != nil:
 				return c.readsChanged(t, columnsOf(t, k.Expr)) || c.localeMatters(t, k.Expr, nil)
 			}
+
 			return e.Code == sqlstate.UniqueViolation && c.localeChangesKey(t, columnNumbers(t, k.Columns...), e)
 		})
 }
@@ -54,6 +56,7 @@ func (c Causes) newIndex(stmt *parser.CreateIndexStmt, e *sqlstate.Error) bool {
 	differs := func(x parser.Expr, e *sqlstate.Error) bool {
 		return x != nil && (c.readsChanged(t, columnsOf(t, x)) || c.localeMatters(t, x, e))
 	}
+
 	return t != nil && (differs(stmt.Where, nil) || slices.ContainsFunc(stmt.Elements, func(key parser.IndexElem) bool {
 		if key.Expr != nil && errors.Is(e, query.ErrIdenticalRows) {
 			return c.generatedDiffers(t, columnsOf(t, key.Expr), nil) || c.hasNullColumn(t)
@@ -73,6 +76,7 @@ func (c Causes) violation(e *sqlstate.Error) bool {
 	case e.Code == sqlstate.NotNullViolation:
 		return c.generatedDiffers(t, columnNumbers(t, e.Column), nil)
 	}
+
 	k := t.Constraint(e.Constraint)
 	return k != nil && c.readsChanged(t, k.Columns)
 }
@@ -113,11 +117,13 @@ func (c Causes) redefined(t *engine.Table, column *engine.Column) bool {
 	if !slices.Contains([]pgtypes.OID{pgtypes.Text, pgtypes.TextArray, pgtypes.Varchar, pgtypes.BPChar}, pgtypes.OID(column.Type)) {
 		return false
 	}
+
 	for d, ok := c.DB.TypeByOID(column.Domain); ok && d.Domain != nil; d, ok = c.DB.TypeByOID(d.Domain.Over) {
 		if c.has(Columns(d.Name)) {
 			return true
 		}
 	}
+
 	return c.has(Columns(t.Name)) || slices.ContainsFunc(c.ancestors(t.OID, false), func(oid engine.OID) bool {
 		parent, ok := c.DB.TableByOID(oid)
 		return ok && c.has(Columns(parent.Name))
@@ -156,11 +162,13 @@ func columnNumbers(t *engine.Table, names ...string) (numbers []int16) {
 	if t == nil {
 		return nil
 	}
+
 	for _, name := range names {
 		if column, n := t.Column(name); column != nil {
 			numbers = append(numbers, n)
 		}
 	}
+
 	return numbers
 }
 

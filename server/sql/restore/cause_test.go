@@ -44,6 +44,7 @@ func TestOtherErrorsAreReported(t *testing.T) {
 		CREATE TABLE checked (a int CHECK (known(a)), b int CHECK (positive(b)))
 		INSERT INTO checked VALUES (2, 1) => 23514
 		INSERT INTO checked VALUES (1, 0) => 23514`
+
 	runScript(t, pgDump+script)
 	runScript(t, "SET client_min_messages = warning"+script+`
 		CREATE TABLE u (a typo) => 42704
@@ -68,6 +69,7 @@ func TestSkipsExplainErrors(t *testing.T) {
 		CREATE TABLE computed (a int, g int GENERATED ALWAYS AS (skipped(a)) STORED); ALTER TABLE computed ADD PRIMARY KEY (a, g)
 		COPY parent FROM STDIN <= 1	infinity => COPY 0
 		`
+
 	const data = `
 		TRUNCATE TABLE ONLY public.typed => SKIPPED
 		TRUNCATE typo => 42P01
@@ -83,7 +85,9 @@ func TestSkipsExplainErrors(t *testing.T) {
 		INSERT INTO ordered VALUES ('(9,0)', '(10,0)', 1)
 		INSERT INTO ordered VALUES ('(1,0)', '(2,0)', 0) => 23514
 		SELECT count(*) FROM pg_description WHERE description = 'skipped' => 0`
+
 	runScript(t, schema+data)
+
 	// The jobs of pg_restore connect after the session that has created the schema has closed.
 	runScript(t, pgDump+schema+reconnect+pgDump+data+reconnect+`
 		INSERT INTO typed VALUES (1, 2) => 42P01
@@ -119,6 +123,7 @@ func TestTriggersWithHiddenNames(t *testing.T) {
 		CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN EXECUTE NEW.v; RETURN NEW; END$$
 		CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()
 		CREATE TRIGGER y AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()`
+
 	runScript(t, schema+reconnect+pgDump+`
 		SELECT set_config('search_path', '', false)
 		COPY public.t (id, v) FROM STDIN <= 1	INSERT INTO log VALUES (1)/2	SELECT nextval('s')/3	SELECT helper()/4	CALL p() => COPY 4
@@ -170,6 +175,7 @@ func TestConstraintsThatDependOnTheSource(t *testing.T) {
 		CREATE TABLE s (v text, e text, w text GENERATED ALWAYS AS (regexp_replace(v, '\W', '')) STORED)
 		CREATE TABLE k (p pair UNIQUE, c text COLLATE nocase UNIQUE); CREATE TABLE m (d wrapped UNIQUE, i citext UNIQUE, v text UNIQUE)
 		CREATE TABLE r (p pair, c text, d wrapped, i citext); CREATE TABLE plain (v text, i citext); CREATE TABLE early (p pair REFERENCES k (p))`
+
 	runScript(t, pgDump+schema+reconnect+pgDump+`
 		COPY t (f, r, d, u, j) FROM STDIN <= José	José	José	É	{"a": "é"} => COPY 1
 		INSERT INTO o VALUES ('a', 'B') => INSERT 0 1

@@ -25,6 +25,7 @@ func CheckSetting(name string) error {
 	if !ok {
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd cannot evaluate the column default %s", original).
 		WithDetail("The default came from a dump, and needs a function, type or other object that seqd does not have.").
 		WithHint("Give the column a value, or replace the default with ALTER TABLE ... ALTER COLUMN ... SET DEFAULT.")

@@ -19,5 +19,6 @@ func (h *Header) Set(name string) bool {
 	default:
 		*h = 0
 	}
+
 	return false
 }

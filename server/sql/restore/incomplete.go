@@ -40,6 +40,7 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 	if ts.DB.HasMarker(engine.NullColumnMarker(table)) {
 		return "one of its generated columns was loaded as NULL, because seqd cannot evaluate the column's expression"
 	}
+
 	relative := ts.ancestorWithRows(table)
 	if relative != nil {
 		return fmt.Sprintf("it was a partition of table \"%s\", and seqd does not route that table's rows to partitions", relative.Name)
@@ -47,15 +48,18 @@ func (ts Tables) WhyIncomplete(table engine.OID, only bool) string {
 	if only || !ts.DB.HasMarker(engine.HasChildrenMarker(table)) {
 		return ""
 	}
+
 	ts.DB.Tables(func(t *engine.Table) bool {
 		if slices.Contains(ts.ancestors(t.OID, false), table) && ts.holdsRows(t.OID) {
 			relative = t
 		}
 		return relative == nil
 	})
+
 	if relative != nil {
 		return fmt.Sprintf("table \"%s\" was its partition or child table, and seqd does not include a child's rows in the parent table", relative.Name)
 	}
+
 	return ""
 }
 
@@ -92,9 +96,11 @@ func (ts Tables) ancestors(table engine.OID, partitioned bool) (list []engine.OI
 				}
 			}
 		}
+
 		if next == len(list) {
 			return list
 		}
+
 		table = list[next]
 	}
 }

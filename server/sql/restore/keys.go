@@ -24,6 +24,7 @@ func MissingKeysWarning(suspended bool) *sqlstate.Error {
 			WithHint("Load both tables from the dump again before you call nextval with a key. " +
 				"Otherwise a missing key starts again at the sequence's START value and can return duplicates.")
 	}
+
 	return sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "keys are suspended, because sequence_keys or sequence_requests failed to load from the dump").
 		WithDetail("A key that was not loaded could return duplicates, so nextval calls that pass a key fail until you resume the keys. " +
 			"A sequence that already has keys keeps serving unless a row was ahead of them.").

@@ -68,17 +68,21 @@ func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, epoch uint64
 	if !ok {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	t := r.tallies[keyOf(id, epoch)]
 	if !t.isFor(p, epoch) {
 		t = tally{epoch: epoch, start: p.Start, increment: p.Increment}
 	}
+
 	for _, table := range tables {
 		if !slices.Contains(t.holders, table) {
 			t.holders = append(slices.Clip(t.holders), table)
 		}
 	}
+
 	t.count, t.last = t.count+1, max(t.last, ordinal)
 	r.put(id, t)
 }
@@ -88,10 +92,12 @@ func (r *Reclaimable) put(id engine.SequenceID, t tally) {
 	if len(t.holders) > maxHolders {
 		return
 	}
+
 	key := keyOf(id, t.epoch)
 	if _, known := r.tallies[key]; !known && (r.tallies == nil || len(r.tallies) >= maxReclaimable) {
 		r.tallies = map[tallyKey]tally{}
 	}
+
 	r.tallies[key] = t
 }
 
@@ -103,8 +109,10 @@ func (r *Reclaimable) All(id engine.SequenceID, p sequence.Params, epoch uint64,
 	if !ok || n == 0 {
 		return nil, now == sequence.State{LastValue: p.Start, LogCount: now.LogCount}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	t, ok := r.tallies[keyOf(id, epoch)]
 	return t.holders, ok && t.isFor(p, epoch) && t.last <= n && t.count+cached == n
 }
@@ -124,8 +132,10 @@ func (r *Reclaimable) Carry(previous map[engine.SequenceID]uint64, effects []eng
 	if previous == nil {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, e := range effects {
 		epoch, altered := previous[e.ID]
 		if t, ok := r.tallies[keyOf(e.ID, epoch)]; ok && altered && t.epoch == epoch && e.Kind == engine.EffectReset {
@@ -141,6 +151,7 @@ func (r *Reclaimable) CopyDatabase(template, database engine.OID) {
 	r.ForgetDatabase(database)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for id, t := range r.tallies {
 		if id.Database == template && len(r.tallies) < maxReclaimable {
 			id.Database = database

@@ -15,6 +15,7 @@ func TestReclaimingProtectsOtherValues(t *testing.T) {
 		rolledBack = "\nBEGIN; INSERT INTO t (n) VALUES (1), (2); ROLLBACK\n"
 		reset      = "\nSELECT setval('t_id_seq', coalesce(max(id), 1), false) FROM t"
 	)
+
 	script := "RESET check_function_bodies\n"
 	for _, use := range []string{
 		"SELECT nextval('t_id_seq')",
@@ -35,6 +36,7 @@ func TestReclaimingProtectsOtherValues(t *testing.T) {
 			use + rolledBack + reset + " /* " + use + " */ => 55000\n" +
 			"ALTER SEQUENCE t_id_seq RESTART" + rolledBack + reset + " => 1\n"
 	}
+
 	runScript(t, script)
 }
 
@@ -54,6 +56,7 @@ func TestHintEndsRejections(t *testing.T) {
 			"ALTER TABLE t RESET (seqd.incomplete)" + reset + " => 1\n" +
 			cause + "\nTRUNCATE t" + reset + " => 1\n"
 	}
+
 	runScript(t, script)
 }
 

@@ -17,11 +17,13 @@ import (
 // outcome, the statement must succeed. The rows of a COPY follow " <= ", separated by "/".
 func runScript(t *testing.T, script string) {
 	t.Helper()
+
 	server, err := sessiontest.Start(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer server.Close()
+
 	for session := range strings.SplitSeq(script, reconnect) {
 		runSession(t, server.Addr(), session)
 	}
@@ -38,16 +40,19 @@ const (
 
 func runSession(t *testing.T, addr, script string) {
 	t.Helper()
+
 	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+addr+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
+
 	for line := range strings.Lines("SET check_function_bodies = off\n" + strings.TrimSpace(script)) {
 		sql, want, expected := strings.Cut(strings.TrimSpace(line), " => ")
 		if sql == "" {
 			continue
 		}
+
 		got, err := outcome(t, conn, sql)
 		if e, ok := err.(*pgconn.PgError); ok {
 			got = e.Code
@@ -63,18 +68,22 @@ func outcome(t *testing.T, conn *pgconn.PgConn, sql string) (string, error) {
 		tag, err := conn.CopyFrom(t.Context(), strings.NewReader(strings.ReplaceAll(rows, "/", "\n")+"\n"), sql)
 		return tag.String(), err
 	}
+
 	results, err := conn.Exec(t.Context(), sql).ReadAll()
 	if err != nil {
 		return "", err
 	}
+
 	last := results[len(results)-1]
 	if len(last.Rows) == 0 {
 		return last.CommandTag.String(), nil
 	}
+
 	var values []string
 	for _, v := range last.Rows[0] {
 		values = append(values, string(v))
 	}
+
 	return strings.Join(values, "|"), nil
 }
 

@@ -51,6 +51,7 @@ func CanSkipDDL(stmt parser.Statement) bool {
 			return false
 		})
 	}
+
 	return true
 }
 
@@ -67,6 +68,7 @@ func CanSkipChange(db *engine.Database, stmt parser.Statement, target *engine.Ta
 	if name := Target(stmt); name != nil && target == nil && keyext.IsTableName(name.Name) {
 		return false // A key that is not restored would return duplicates.
 	}
+
 	switch stmt := stmt.(type) {
 	case *parser.CopyStmt:
 		return stmt.Where == nil && SuppliesKeys(db, stmt, target)
@@ -82,6 +84,7 @@ func CanSkipChange(db *engine.Database, stmt parser.Statement, target *engine.Ta
 		return stmt.Relation.Schema == "pg_catalog" && (stmt.Relation.Name == "pg_database" || stmt.Relation.Name == "pg_class") &&
 			stmt.With == nil && stmt.Returning == nil && !callsSequence(db, stmt, true)
 	}
+
 	return false
 }
 
@@ -108,6 +111,7 @@ func Target(stmt parser.Statement) *parser.RangeVar {
 			return stmt.Relation
 		}
 	}
+
 	return nil
 }
 
@@ -124,6 +128,7 @@ func SuppliesKeys(db *engine.Database, stmt parser.Statement, t *engine.Table) b
 	if keyext.TableOf(db, t) != "" {
 		return false
 	}
+
 	return supplies(stmt, t, func(c *engine.Column) bool { return defaultCallsSequence(db, c) })
 }
 
@@ -138,10 +143,12 @@ func supplies(stmt parser.Statement, t *engine.Table, needed func(*engine.Column
 	switch stmt := stmt.(type) {
 	case *parser.CopyStmt:
 		names = stmt.Columns
+
 	case *parser.InsertStmt:
 		for _, c := range stmt.Columns {
 			names = append(names, c.Name)
 		}
+
 		switch source := stmt.Source; {
 		case source == nil || stmt.Overriding == "user":
 			rows = [][]parser.Expr{nil}
@@ -151,12 +158,14 @@ func supplies(stmt parser.Statement, t *engine.Table, needed func(*engine.Column
 			rows = [][]parser.Expr{make([]parser.Expr, len(source.Targets))}
 		}
 	}
+
 	position := -1
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if c.Dropped {
 			continue
 		}
+
 		position++
 		if names != nil {
 			position = slices.Index(names, c.Name)
@@ -165,6 +174,7 @@ func supplies(stmt parser.Statement, t *engine.Table, needed func(*engine.Column
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -189,12 +199,14 @@ func defaultCallsSequence(db *engine.Database, c *engine.Column) bool {
 	if c.Generated {
 		return false // The expression is immutable.
 	}
+
 	text := ""
 	if c.Default != nil {
 		text = strings.Join(c.Default.Pieces, "")
 	} else if t, ok := db.TypeByOID(c.Domain); ok && t.Domain != nil {
 		text = t.Domain.Default
 	}
+
 	return c.Identity != 0 || strings.Contains(text, "nextval") || strings.Contains(text, "setval") || strings.Contains(text, skippedDefault) ||
 		len(engine.FunctionsIn(text)) > 0 ||
 		slices.ContainsFunc(builtin.KeysFunctions(), func(fn *builtin.Function) bool { return strings.Contains(text, pgtypes.Mark(fn.OID)) })
@@ -215,11 +227,13 @@ func SkippedCall(stmt *parser.SelectStmt) string {
 	if len(calls) != 1 || len(stmt.Targets) != 1 || stmt.With != nil {
 		return ""
 	}
+
 	for _, table := range parser.NodesIn[*parser.RangeVar](stmt) {
 		if !strings.HasPrefix(table.Name, "pg_largeobject") {
 			return "" // A view could call nextval.
 		}
 	}
+
 	return featureOf(calls[0])
 }
 

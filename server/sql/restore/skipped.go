@@ -86,33 +86,43 @@ func SkipsOf(stmt parser.Statement) (stored, local []Skip) {
 		if slices.Contains(withoutRelations, stmt.Name) {
 			return []Skip{ADefinition}, nil
 		}
+
 		schema := "public"
 		for _, o := range stmt.Options {
 			if o.Name == "schema" {
 				schema = o.Value
 			}
 		}
+
 		return []Skip{AnExtension, extensionIn(schema), ADefinition}, nil
+
 	case *parser.CreateFunctionStmt, *parser.CreateDomainStmt:
 		return []Skip{ADefinition}, nil
+
 	case *parser.CreateTableStmt:
 		return []Skip{Relation(stmt.Name.Name)}, nil
+
 	case *parser.ViewStmt:
 		return []Skip{Relation(stmt.Name.Name)}, nil
+
 	case *parser.CreateIndexStmt:
 		return nil, []Skip{APart, Relation(stmt.Name)}
+
 	case *parser.CreateTriggerStmt:
 		return nil, []Skip{APart}
+
 	case *parser.AlterTableStmt:
 		for _, c := range stmt.Commands {
 			if c.Constraint != nil {
 				local = append(local, APart, Relation(c.Constraint.Name))
 			}
 		}
+
 	case *parser.UnsupportedStmt:
 		if stmt.Inherits != nil {
 			local = []Skip{SomeRows}
 		}
+
 		switch {
 		case stmt.Creates != "":
 			stored = []Skip{Relation(stmt.Creates)}
@@ -120,5 +130,6 @@ func SkipsOf(stmt parser.Statement) (stored, local []Skip) {
 			stored = []Skip{ADefinition}
 		}
 	}
+
 	return stored, local
 }

@@ -53,23 +53,28 @@ func (r *Runner) compiled(call *spi.Call) (*entry, error) {
 	if call.Trigger != nil {
 		key.table = call.Trigger.Table.OID
 	}
+
 	db := r.session.Database()
 	if db != c.database {
 		r.DropCache()
 	}
+
 	for _, e := range c.entries[key] {
 		if e.fits(call) {
 			e.users++
 			return e, nil
 		}
 	}
+
 	if c.count >= maxBodies || r.bytes > maxCacheBytes {
 		r.DropCache()
 	}
+
 	b, err := r.compile(call)
 	if err != nil {
 		return nil, err
 	}
+
 	e := &entry{body: b, call: spi.Call{Function: call.Function, Params: call.Params, Result: call.Result}, users: 1}
 	r.bytes += int64(b.Size())
 	if err := r.host.Reserve(); err != nil {
@@ -79,6 +84,7 @@ func (r *Runner) compiled(call *spi.Call) (*entry, error) {
 	if c.entries == nil {
 		c.entries = map[cacheKey][]*entry{}
 	}
+
 	c.database, c.entries[key] = db, append(c.entries[key], e)
 	c.count++
 	e.users++
@@ -98,10 +104,12 @@ func (r *Runner) DropCache() {
 	if r == nil {
 		return
 	}
+
 	for _, list := range r.cache.entries {
 		for _, e := range list {
 			r.release(e)
 		}
 	}
+
 	r.cache = cache{}
 }

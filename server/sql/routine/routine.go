@@ -83,11 +83,13 @@ func (r *Runner) Call(call *spi.Call) (pgtypes.Value, error) {
 	if c := call.Cursor; c != nil && c.Fetch != nil {
 		return pgtypes.Null(), c.Fetch()
 	}
+
 	e, err := r.compiled(call)
 	if err != nil {
 		return pgtypes.Null(), err
 	}
 	defer r.release(e)
+
 	return e.body.Run(r, call)
 }
 
@@ -112,6 +114,7 @@ func (r *Runner) Validate(fn *engine.Function) error {
 	case engine.LanguageSQL:
 		return r.validateSQL(fn)
 	}
+
 	return nil
 }
 
@@ -128,6 +131,7 @@ func (r *Runner) Do(stmt *parser.DoStmt, superuser bool) error {
 	case name != engine.LanguageSQL && !superuser:
 		return sqlstate.Errorf(sqlstate.InsufficientPrivilege, "permission denied for language %s", name)
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "language \"%s\" does not support inline code execution", stmt.Language)
 }
 

@@ -54,6 +54,7 @@ func (p *parameters) Named(names []string) (spi.Variable, bool, error) {
 			return v, true, nil
 		}
 	}
+
 	v, ok := p.find(func(_ int, name string) bool { return name == names[0] }, names[1:])
 	return v, ok, nil
 }
@@ -65,10 +66,12 @@ func (p *parameters) find(matches func(argument int, name string) bool, fields [
 		if !param.IsInput() {
 			continue
 		}
+
 		argument++
 		if !matches(argument, param.Name) {
 			continue
 		}
+
 		s, typ := slot{argument, -1}, p.call.Params[i]
 		if len(fields) > 0 {
 			s.field = slices.IndexFunc(typ.Fields, func(f spi.Field) bool { return f.Name == fields[0] })
@@ -77,11 +80,14 @@ func (p *parameters) find(matches func(argument int, name string) bool, fields [
 			}
 			typ = typ.Fields[s.field].Type
 		}
+
 		if !slices.Contains(p.slots, s) {
 			p.slots = append(p.slots, s)
 		}
+
 		return spi.Variable{Slot: slices.Index(p.slots, s), Type: typ}, true
 	}
+
 	return spi.Variable{}, false
 }
 
@@ -95,6 +101,7 @@ func (p *parameters) values(args []pgtypes.Value) []pgtypes.Value {
 			values[i] = row.Fields[s.field]
 		}
 	}
+
 	return values
 }
 
@@ -106,6 +113,7 @@ func (r *Runner) parseSQL(call *spi.Call) (b *sqlBody, err error) {
 	} else {
 		b.script, err = r.prepare(call.Function.Body, &b.params)
 	}
+
 	return b, err
 }
 
@@ -128,9 +136,11 @@ func (r *Runner) validateSQL(fn *engine.Function) error {
 			return err
 		}
 	}
+
 	if call.Result, err = r.TypeByOID(fn.Result); err != nil {
 		return err
 	}
+
 	if pgtypes.OID(fn.Result) == pgtypes.Record {
 		for i, p := range fn.Params {
 			if p.IsOutput() {
@@ -138,6 +148,7 @@ func (r *Runner) validateSQL(fn *engine.Function) error {
 			}
 		}
 	}
+
 	b, err := r.parseSQL(call)
 	if err == nil {
 		defer b.Close()
@@ -145,13 +156,16 @@ func (r *Runner) validateSQL(fn *engine.Function) error {
 			err = b.check()
 		}
 	}
+
 	if err == nil {
 		return nil
 	}
+
 	e := spi.InQuery(err, fn.Body, 0)
 	if e.InternalPosition == 0 {
 		return spi.WithContext(e, `SQL function "`+fn.Name+`"`)
 	}
+
 	spi.InDefinition(e, fn.Body, r.QueryText())
 	return e
 }
@@ -170,6 +184,7 @@ func (b *sqlBody) check() error {
 			}
 		}
 	}
+
 	_, err := b.checkResult()
 	return err
 }
@@ -189,10 +204,12 @@ func (b *sqlBody) Run(_ spi.Session, call *spi.Call) (pgtypes.Value, error) {
 	f := &sqlFrame{fn: call.Function}
 	b.r.stack.Push(f)
 	defer b.r.stack.Pop()
+
 	v, err := b.run(f, call)
 	if err != nil {
 		return pgtypes.Null(), f.report(err)
 	}
+
 	return v, nil
 }
 
@@ -202,26 +219,31 @@ func (b *sqlBody) run(f *sqlFrame, call *spi.Call) (pgtypes.Value, error) {
 		_, err := b.checkResult()
 		return pgtypes.Null(), err
 	}
+
 	for i := range statements {
 		s, last := &statements[i], i == len(statements)-1
 		f.statement = 0
 		if err := b.r.Interrupted(); err != nil {
 			return pgtypes.Null(), err
 		}
+
 		wholeRow := false
 		res, err := s.run(func() (_ []pgtypes.Value, err error) {
 			if s.plan != nil && s.plan.Procedure() != nil && s.columns != nil {
 				return nil, errCallWithOutput()
 			}
+
 			if last {
 				if wholeRow, err = b.checkResult(); err != nil {
 					return nil, err
 				}
 			}
+
 			f.statement = i + 1
 			f.inlined = len(statements) == 1 && s.expression && !fn.SecurityDefiner && !fn.ReturnsSet && !fn.Procedure && len(fn.Settings) == 0
 			return b.params.values(call.Args), nil
 		}, fn.Volatility != 'v')
+
 		switch {
 		case errors.Is(err, spi.ErrTransaction):
 			err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not allowed in an SQL function", s.commandName())
@@ -237,10 +259,12 @@ func (b *sqlBody) run(f *sqlFrame, call *spi.Call) (pgtypes.Value, error) {
 		default:
 			err = res.drain()
 		}
+
 		if err != nil {
 			return pgtypes.Null(), err
 		}
 	}
+
 	return pgtypes.Null(), nil
 }
 
@@ -260,6 +284,7 @@ func (f *sqlFrame) Context() string {
 	case f.statement == 0:
 		return `SQL function "` + f.fn.Name + `" during startup`
 	}
+
 	return `SQL function "` + f.fn.Name + `" statement ` + strconv.Itoa(f.statement)
 }
 

@@ -14,14 +14,17 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 	if want.OID == pgtypes.Void {
 		return false, nil
 	}
+
 	mismatch := func(detail string, args ...any) (bool, error) {
 		return false, sqlstate.Errorf(sqlstate.InvalidFunctionDefinition, "return type mismatch in function declared to return %s",
 			b.r.TypeName(want)).WithDetail(detail, args...)
 	}
+
 	var columns []spi.Field
 	if n := len(b.script.statements); n > 0 {
 		columns = b.script.statements[n-1].columns
 	}
+
 	fits := func(from, to spi.Type) bool {
 		return (from.OID == to.OID && to.OID != pgtypes.Record) || query.CanAssign(from, to)
 	}
@@ -37,6 +40,7 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 	case want.Fields == nil:
 		return true, nil
 	}
+
 	for i, c := range columns {
 		if i >= len(want.Fields) {
 			return mismatch("Final statement returns too many columns.")
@@ -45,9 +49,11 @@ func (b *sqlBody) checkResult() (wholeRow bool, err error) {
 			return mismatch("Final statement returns %s instead of %s at column %d.", b.r.TypeName(c.Type), b.r.TypeName(to), i+1)
 		}
 	}
+
 	if len(columns) < len(want.Fields) {
 		return mismatch("Final statement returns too few columns.")
 	}
+
 	return true, nil
 }
 
@@ -74,12 +80,14 @@ func (b *sqlBody) checkRow(row *pgtypes.RecordValue, want spi.Type) error {
 	case len(row.Fields) != len(want.Fields):
 		return mismatch("Returned row contains %d attributes, but query expects %d.", len(row.Fields), len(want.Fields))
 	}
+
 	for i, f := range want.Fields {
 		if got := row.Types[i]; got != f.Type.OID && f.Type.OID != pgtypes.Record && !(isText(got) && isText(f.Type.OID)) {
 			return mismatch("Returned type %s at ordinal position %d, but query expects %s.",
 				b.r.TypeName(spi.Type{OID: got}), i+1, b.r.TypeName(f.Type))
 		}
 	}
+
 	return nil
 }
 
@@ -88,6 +96,7 @@ func isText(typ pgtypes.OID) bool { return typ == pgtypes.Text || typ == pgtypes
 // returnRows returns the first row of the final statement, or emits all rows of a set. It closes res.
 func (b *sqlBody) returnRows(res *result, call *spi.Call, wholeRow bool) (pgtypes.Value, error) {
 	defer res.Close()
+
 	for next := b.reader(res, call, wholeRow); ; {
 		v, ok, err := next()
 		if !ok || !call.Function.ReturnsSet {
@@ -103,9 +112,11 @@ func (b *sqlBody) returnRows(res *result, call *spi.Call, wholeRow bool) (pgtype
 func (b *sqlBody) suspend(f *sqlFrame, res *result, call *spi.Call, wholeRow bool) {
 	next := b.reader(res, call, wholeRow)
 	call.Cursor.Close = res.Close
+
 	call.Cursor.Fetch = func() error {
 		b.r.stack.Push(f)
 		defer b.r.stack.Pop()
+
 		v, ok, err := next()
 		if ok {
 			err = call.Emit(v)
@@ -113,6 +124,7 @@ func (b *sqlBody) suspend(f *sqlFrame, res *result, call *spi.Call, wholeRow boo
 		if err != nil {
 			return f.report(err)
 		}
+
 		return nil
 	}
 }
@@ -129,11 +141,13 @@ func (b *sqlBody) reader(res *result, call *spi.Call, wholeRow bool) func() (v p
 	} else {
 		from = res.columns[0].Type
 	}
+
 	return func() (v pgtypes.Value, ok bool, err error) {
 		row, err := res.Next()
 		if row == nil || err != nil {
 			return pgtypes.Null(), false, err
 		}
+
 		if wholeRow {
 			v = pgtypes.NewRecord(&pgtypes.RecordValue{Names: shape.Names, Types: shape.Types, Domains: shape.Domains,
 				Fields: append([]pgtypes.Value{}, row...)})
@@ -143,6 +157,7 @@ func (b *sqlBody) reader(res *result, call *spi.Call, wholeRow bool) func() (v p
 				return pgtypes.Null(), false, err
 			}
 		}
+
 		v, err = b.r.Cast(v, from, call.Result)
 		return v, err == nil, err
 	}

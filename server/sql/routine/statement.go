@@ -58,9 +58,11 @@ func (r *Runner) prepareWith(parse func(*meter.Meter, string, parser.Strings) (p
 	if err = r.host.Reserve(); err == nil {
 		parsed, err = parse(r.Meter(), text, literals)
 	}
+
 	for _, n := range parsed.Notices {
 		r.Notice(spi.InQuery(n, text, 0))
 	}
+
 	if err != nil {
 		s.Close()
 		return nil, r.host.ClientError(err)
@@ -68,11 +70,13 @@ func (r *Runner) prepareWith(parse func(*meter.Meter, string, parser.Strings) (p
 	if vars == nil {
 		vars = &parameters{call: &spi.Call{Function: &engine.Function{}}}
 	}
+
 	s.statements = make([]statement, len(parsed.Stmts))
 	for i := range parsed.Stmts {
 		raw := &parsed.Stmts[i]
 		s.statements[i] = statement{r: r, raw: raw, command: r.host.Prepare(raw, vars)}
 	}
+
 	return s, nil
 }
 
@@ -99,6 +103,7 @@ func (s *script) Run(args func() ([]pgtypes.Value, error), readOnly bool) (spi.R
 			return nil, err
 		}
 	}
+
 	return &result{r: s.r}, nil
 }
 
@@ -111,10 +116,12 @@ func (s *statement) analyze() error {
 	if plan == s.plan && s.bytes > 0 {
 		return nil
 	}
+
 	s.setPlan(plan)
 	size := s.command.Size() + resultSize
 	s.r.bytes += size - s.bytes
 	s.bytes = size
+
 	return s.r.host.Reserve()
 }
 
@@ -131,17 +138,20 @@ func (s *statement) run(args func() ([]pgtypes.Value, error), readOnly bool) (_ 
 	r.running++
 	defer func() { r.running-- }()
 	defer pgtypes.CatchOpaque(&err)
+
 	if err := s.checkSupported(); err != nil {
 		return nil, err
 	}
 	if err := s.analyze(); err != nil {
 		return nil, err
 	}
+
 	if readOnly && !s.expression {
 		if err := s.checkReadOnly(); err != nil {
 			return nil, err
 		}
 	}
+
 	values, err := args()
 	if err != nil {
 		return nil, err
@@ -149,10 +159,12 @@ func (s *statement) run(args func() ([]pgtypes.Value, error), readOnly bool) (_ 
 	if s.expression {
 		return s.evaluate(values)
 	}
+
 	out, err := s.command.Start(values)
 	if err != nil {
 		return nil, r.host.ClientError(err)
 	}
+
 	return s.resultOf(out), nil
 }
 
@@ -166,6 +178,7 @@ func (s *statement) evaluate(args []pgtypes.Value) (*result, error) {
 	if err := res.evaluation.Open(s.plan, s.command.Evaluator(), args); err != nil {
 		return nil, s.r.host.ClientError(err)
 	}
+
 	res.rows, res.plan, res.columns, res.count, res.home = res.evaluation, s.plan, s.columns, 0, s
 	return res, nil
 }
@@ -185,12 +198,14 @@ func (s *statement) resultOf(out Output) *result {
 			res.columns[i] = spi.Field{Name: c.Name, Type: spi.Type{OID: c.Type, Typmod: c.Typmod, Domain: c.Domain}}
 		}
 	}
+
 	if n, ok := out.Rows.(interface{ Count() int }); ok { // RETURNING
 		res.count, res.counted = uint64(n.Count()), true
 	}
 	if res.streams() {
 		s.r.open = append(s.r.open, res)
 	}
+
 	return res
 }
 
@@ -207,6 +222,7 @@ func (s *statement) checkSupported() error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support cursors inside functions").
 			WithHint("Use a FOR loop over the query instead.")
 	}
+
 	return nil
 }
 
@@ -223,6 +239,7 @@ func (s *statement) checkReadOnly() error {
 	default:
 		return nil
 	}
+
 	return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s is not allowed in a non-volatile function", what)
 }
 
@@ -234,8 +251,10 @@ func (s *statement) commandName() string {
 	if _, ok := s.raw.Stmt.(*parser.CreateTableAsStmt); ok {
 		return "CREATE TABLE AS"
 	}
+
 	var words []string
 	complete := errors.New("complete")
+
 	// The text has been parsed, so the only possible error is complete.
 	_ = parser.Scan(nil, s.raw.Text, s.r.Strings(), func(t parser.Token) error {
 		switch word := strings.ToUpper(t.Text); {
@@ -248,8 +267,10 @@ func (s *statement) commandName() string {
 			words = append(words, word)
 			return complete
 		}
+
 		return nil
 	})
+
 	return strings.Join(words, " ")
 }
 
@@ -295,6 +316,7 @@ func (res *result) Next() ([]pgtypes.Value, error) {
 	if res.rows == nil {
 		return nil, nil
 	}
+
 	row, err := res.rows.Next()
 	if err != nil {
 		return nil, res.r.host.ClientError(err)
@@ -305,6 +327,7 @@ func (res *result) Next() ([]pgtypes.Value, error) {
 	if !res.counted {
 		res.count++
 	}
+
 	return row, nil
 }
 
@@ -331,6 +354,7 @@ func (res *result) Close() {
 	if r := res.r; res.streams() {
 		r.open = slices.DeleteFunc(r.open, func(other *result) bool { return other == res })
 	}
+
 	res.rows.Close()
 	res.rows = nil
 	if res.home != nil {

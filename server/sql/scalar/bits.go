@@ -39,6 +39,7 @@ func init() {
 		"bitfromint4": func(m *meter.Meter, a []Value) (Value, error) { return text(bitsOf(m, a[0].Int(), a[1].Int())) },
 		"bitfromint8": func(m *meter.Meter, a []Value) (Value, error) { return text(bitsOf(m, a[0].Int(), a[1].Int())) },
 	})
+
 	addAnySize(map[string]Func{
 		"bitlength":        func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
 		"bitoctetlength":   func(a []Value) (Value, error) { return integer((len(a[0].Text()) + 7) / 8) },
@@ -95,6 +96,7 @@ func setBit(m *meter.Meter, a []Value) (Value, error) {
 	if bit != 0 && bit != 1 {
 		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "new bit must be 0 or 1")
 	}
+
 	return text(m.Join(s[:at], "01"[bit:bit+1], s[at+1:]))
 }
 
@@ -109,6 +111,7 @@ func fitBits(m *meter.Meter, s string, n int64, explicit bool) (Value, error) {
 	if n < int64(len(s)) {
 		return text(s[:n])
 	}
+
 	return text(meter.String(m.Repeat(m.Write(nil, s), "0", int(n)-len(s))))
 }
 
@@ -120,6 +123,7 @@ func cutBits(s string, n int64, explicit bool) (Value, error) {
 	if !explicit {
 		return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation, "bit string too long for type bit varying(%d)", n)
 	}
+
 	return text(s[:n])
 }
 
@@ -139,13 +143,16 @@ func bitsToInt(bits int) Func {
 		if len(s) > bits {
 			return Value{}, outOfRange(typeOfBits(bits))
 		}
+
 		n := int64(0)
 		for i := range len(s) {
 			n = n<<1 | int64(s[i]&1)
 		}
+
 		if bits == 32 {
 			n = int64(int32(n))
 		}
+
 		return pgtypes.NewInt(n), nil
 	}
 }

@@ -19,6 +19,7 @@ func init() {
 		},
 		"bytea_substr_no_len": func(a []Value) (Value, error) { return byteSubstr(a[0].Text(), a[1].Int(), 0, false) },
 	})
+
 	addMetered(map[string]MeteredFunc{
 		"binary_encode": encode,
 		"binary_decode": decode,
@@ -39,10 +40,12 @@ func overlayBytes(m *meter.Meter, s, with string, start, n int64) (Value, error)
 	if err != nil {
 		return before, err
 	}
+
 	end := start + n
 	if end != int64(int32(end)) {
 		return Value{}, outOfRange("integer")
 	}
+
 	return text(m.Join(before.Text(), with, s[min(max(end-1, 0), int64(len(s))):]))
 }
 
@@ -66,6 +69,7 @@ func encode(m *meter.Meter, a []Value) (Value, error) {
 	case "escape":
 		return text(m.Map(s, escapeBytes))
 	}
+
 	return Value{}, unknownEncoding(a[1].Text())
 }
 
@@ -81,6 +85,7 @@ func escapeBytes(s string) string {
 			out = append(out, c)
 		}
 	}
+
 	return meter.String(out)
 }
 
@@ -98,6 +103,7 @@ func decode(m *meter.Meter, a []Value) (Value, error) {
 	case "escape":
 		return pgtypes.ParseBytea(m, s)
 	}
+
 	return Value{}, unknownEncoding(a[1].Text())
 }
 
@@ -110,12 +116,14 @@ func decodeBase64(m *meter.Meter, s string) (Value, error) {
 		m.Tick(len(chunk))
 		var err error
 		out, err = base64.StdEncoding.AppendDecode(out, meter.Bytes(chunk))
+
 		s = s[len(chunk):]
 		if err != nil || (s != "" && strings.HasSuffix(chunk, "=")) {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "invalid base64 end sequence").
 				WithHint("Input data is missing padding, is truncated, or is otherwise corrupted.")
 		}
 	}
+
 	return text(meter.String(out))
 }
 
@@ -127,10 +135,12 @@ func byteSubstr(s string, start, n int64, limited bool) (Value, error) {
 		}
 		end = min(end, start+n)
 	}
+
 	start = max(start, 1)
 	if end <= start || start > int64(len(s)) {
 		return text("")
 	}
+
 	return text(s[start-1 : end-1])
 }
 
@@ -165,6 +175,7 @@ func setBits(width int64) MeteredFunc {
 		if width == 1 && a[2].Int()&^1 != 0 {
 			return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "new bit must be 0 or 1")
 		}
+
 		b := m.Write(nil, a[0].Text())
 		b[at] = b[at]&^mask | byte(a[2].Int())<<shift
 		return text(meter.String(b))

@@ -47,6 +47,7 @@ func init() {
 			}
 		}
 	}
+
 	for name, test := range Tests {
 		addMetered(map[string]MeteredFunc{"record_" + name: recordComparison(test), "array_" + name: arrayComparison(test)})
 		addAnySize(map[string]Func{
@@ -57,6 +58,7 @@ func init() {
 			"timestamp_" + name + "_date": mixed(test, false, true),
 		})
 	}
+
 	add(map[string]Func{"xideqint4": comparison(pgtypes.Int8, Tests["eq"]), "xidneqint4": comparison(pgtypes.Int8, Tests["ne"]), "xidneq": comparison(pgtypes.Oid, Tests["ne"]),
 		"xid8toxid": func(a []Value) (Value, error) { return pgtypes.NewInt(int64(uint32(a[0].Int()))), nil },
 	})
@@ -98,6 +100,7 @@ func arrayComparison(test func(int) bool) MeteredFunc {
 				return pgtypes.NewBool(test(order)), err
 			}
 		}
+
 		return boolean(test(pgtypes.CompareMetered(m, pgtypes.AnyArray, a[0], a[1])))
 	}
 }
@@ -105,6 +108,7 @@ func arrayComparison(test func(int) bool) MeteredFunc {
 func compareFields(m *meter.Meter, x, y *pgtypes.RecordValue) (order int, err error) {
 	for i := range min(len(x.Fields), len(y.Fields)) {
 		m.Tick(meter.Step)
+
 		switch a, b := x.Fields[i], y.Fields[i]; {
 		case x.Types[i] != y.Types[i]:
 			err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "cannot compare dissimilar column types %s and %s at record column %d",
@@ -119,13 +123,16 @@ func compareFields(m *meter.Meter, x, y *pgtypes.RecordValue) (order int, err er
 		default:
 			order = pgtypes.CompareMetered(m, x.Types[i], a, b)
 		}
+
 		if order != 0 || err != nil {
 			return order, err
 		}
 	}
+
 	if len(x.Fields) != len(y.Fields) {
 		err = sqlstate.New(sqlstate.DatatypeMismatch, "cannot compare record types with different numbers of columns")
 	}
+
 	return 0, err
 }
 

@@ -37,17 +37,21 @@ func convert(m *meter.Meter, bytes Value, source, destination string) (Value, er
 	case !from.Plain() && !to.Plain() && from != to:
 		return Value{}, charset.NoConversion(from, to)
 	}
+
 	if from == to && from != charset.UTF8 && from.Plain() {
 		return bytes, nil // SQL_ASCII has no invalid bytes
 	}
+
 	target := to
 	if from == to {
 		target = charset.UTF8 // The text is only validated.
 	}
+
 	text, err := recode(m, bytes.Text(), from, target)
 	if err != nil || from == to {
 		return bytes, err
 	}
+
 	return pgtypes.NewText(text), nil
 }
 
@@ -62,6 +66,7 @@ func recode(m *meter.Meter, s string, from, to *charset.Encoding) (string, error
 			}
 			n = min(n, len(rest))
 		}
+
 		m.Tick(4 * n)
 		chunk, err := from.Decode(nil, rest[:n])
 		if err == nil {
@@ -70,8 +75,10 @@ func recode(m *meter.Meter, s string, from, to *charset.Encoding) (string, error
 		if err != nil {
 			return "", err
 		}
+
 		out, rest = m.Write(out, meter.String(chunk)), rest[n:]
 	}
+
 	return meter.String(out), nil
 }
 

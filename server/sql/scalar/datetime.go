@@ -18,10 +18,12 @@ func init() {
 	plus := func(sign int64, from func(Value) Value) Func {
 		return func(a []Value) (Value, error) { return shift(from(a[0]), a[1].Interval(), sign) }
 	}
+
 	self := func(v Value) Value { return v }
 	swap := func(f Func) Func {
 		return func(a []Value) (Value, error) { return f([]Value{a[1], a[0]}) }
 	}
+
 	add(map[string]Func{
 		"date_pli":                    func(a []Value) (Value, error) { return shiftDate(a[0], a[1].Int()) },
 		"date_mii":                    func(a []Value) (Value, error) { return shiftDate(a[0], -a[1].Int()) },
@@ -103,6 +105,7 @@ func shiftDate(d Value, by int64) (Value, error) {
 	if n := d.Int() + by; pgtypes.DateInRange(n) {
 		return pgtypes.NewInt(n), nil
 	}
+
 	return Value{}, dateOutOfRange
 }
 
@@ -128,6 +131,7 @@ func Zoned(st *pgtypes.Style, v Value) (Value, error) {
 	if _, err := InRange(v); err != nil {
 		return v, err
 	}
+
 	return InRange(pgtypes.NewInt(st.FromLocal(v.Int())))
 }
 
@@ -136,6 +140,7 @@ func ShiftZoned(st *pgtypes.Style, t Value, i pgtypes.IntervalValue, sign int64)
 	if Infinite(t) {
 		return t, nil
 	}
+
 	if i.Months != 0 || i.Days != 0 {
 		local, err := shift(pgtypes.NewInt(st.ToLocal(t.Int())), pgtypes.IntervalValue{Months: i.Months, Days: i.Days}, sign)
 		if err != nil {
@@ -143,6 +148,7 @@ func ShiftZoned(st *pgtypes.Style, t Value, i pgtypes.IntervalValue, sign int64)
 		}
 		t = pgtypes.NewInt(st.FromLocal(local.Int()))
 	}
+
 	return shift(t, pgtypes.IntervalValue{Micros: i.Micros}, sign)
 }
 
@@ -152,22 +158,27 @@ func shift(t Value, i pgtypes.IntervalValue, sign int64) (Value, error) {
 	if Infinite(t) {
 		return t, nil
 	}
+
 	days, us := pgtypes.SplitTimestamp(t.Int())
 	if i.Months != 0 {
 		y, m, d := pgtypes.CivilFromDays(days)
 		m += sign * int64(i.Months)
 		y += (m - 1) / 12
+
 		m = (m-1)%12 + 1
 		if m < 1 {
 			m += 12
 			y--
 		}
+
 		days = pgtypes.DaysFromCivil(y, m, min(d, pgtypes.DaysInMonth(y, m)))
 	}
+
 	days += sign * int64(i.Days)
 	if days > 1e8 || days < -1e8 {
 		return Value{}, timestampOutOfRange
 	}
+
 	base, ok := addInt(days*pgtypes.MicrosPerDay, us)
 	if ok {
 		if sign > 0 {
@@ -176,9 +187,11 @@ func shift(t Value, i pgtypes.IntervalValue, sign int64) (Value, error) {
 			base, ok = subInt(base, i.Micros)
 		}
 	}
+
 	if !ok || !pgtypes.TimestampInRange(base) {
 		return Value{}, timestampOutOfRange
 	}
+
 	return pgtypes.NewInt(base), nil
 }
 
@@ -191,10 +204,12 @@ func timestampDiff(a []Value) (Value, error) {
 	if Infinite(a[0]) || Infinite(a[1]) {
 		return Value{}, sqlstate.New(sqlstate.DatetimeFieldOverflow, "cannot subtract infinite timestamps")
 	}
+
 	us, ok := subInt(a[0].Int(), a[1].Int())
 	if !ok {
 		return Value{}, intervalOutOfRange
 	}
+
 	days := us / pgtypes.MicrosPerDay
 	return pgtypes.NewInterval(pgtypes.IntervalValue{Days: int32(days), Micros: us - days*pgtypes.MicrosPerDay}), nil
 }
@@ -208,10 +223,12 @@ func intervals(sign int64) Func {
 			}
 			y = pgtypes.IntervalValue{Micros: -y.Micros, Days: -y.Days, Months: -y.Months}
 		}
+
 		sum, err := addInterval(x, y)
 		if err != nil {
 			return Value{}, err
 		}
+
 		return pgtypes.NewInterval(sum), nil
 	}
 }
@@ -228,6 +245,7 @@ func toDate(a []Value) (Value, error) {
 	case pgtypes.TimestampNegInfinity:
 		return pgtypes.NewInt(pgtypes.DateNegInfinity), nil
 	}
+
 	days, _ := pgtypes.SplitTimestamp(a[0].Int())
 	return pgtypes.NewInt(days), nil
 }
@@ -246,11 +264,13 @@ func rounding(a []Value) (Value, error) {
 	if p < 0 || p >= 6 || Infinite(a[0]) {
 		return a[0], nil
 	}
+
 	unit := int64(math.Pow10(int(6 - p)))
 	us := a[0].Int()
 	if us >= 0 {
 		return pgtypes.NewInt((us + unit/2) / unit * unit), nil
 	}
+
 	return pgtypes.NewInt(-((-us + unit/2) / unit * unit)), nil
 }
 
@@ -259,14 +279,17 @@ func age(a []Value) (Value, error) {
 	if Infinite(a[0]) || Infinite(a[1]) {
 		return Value{}, timestampOutOfRange
 	}
+
 	later, earlier, sign := a[0].Int(), a[1].Int(), int64(1)
 	if later < earlier {
 		later, earlier, sign = earlier, later, -1
 	}
+
 	ld, lu := pgtypes.SplitTimestamp(later)
 	ed, eu := pgtypes.SplitTimestamp(earlier)
 	ly, lm, lday := pgtypes.CivilFromDays(ld)
 	ey, em, eday := pgtypes.CivilFromDays(ed)
+
 	us, days, months := lu-eu, lday-eday, (ly-ey)*12+lm-em
 	if us < 0 {
 		us += pgtypes.MicrosPerDay
@@ -276,6 +299,7 @@ func age(a []Value) (Value, error) {
 		days += pgtypes.DaysInMonth(ey, em)
 		months--
 	}
+
 	return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: sign * us, Days: int32(sign * days), Months: int32(sign * months)}), nil
 }
 
@@ -286,8 +310,10 @@ func makeDate(a []Value) (Value, error) {
 	} else if y == 0 {
 		m = 0
 	}
+
 	if m < 1 || m > 12 || d < 1 || d > pgtypes.DaysInMonth(y, m) {
 		return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "date field value out of range: %d-%02d-%02d", a[0].Int(), a[1].Int(), a[2].Int())
 	}
+
 	return pgtypes.NewInt(pgtypes.DaysFromCivil(y, m, d)), nil
 }

@@ -35,6 +35,7 @@ func init() {
 		"overlaps_time":      overlaps(pgtypes.Time),
 		"overlaps_timetz":    overlaps(pgtypes.Timetz),
 	})
+
 	for _, c := range compared {
 		addMetered(map[string]MeteredFunc{
 			c.prefix + "larger": extreme(c.typ, 1), c.prefix + "smaller": extreme(c.typ, -1), c.prefix + "cmp": order(c.typ),
@@ -72,10 +73,12 @@ func timetzPart(exact bool) Func {
 		if v, ok := OffsetPart(a[0].Text(), -int64(t.Zone), exact); ok {
 			return v, nil
 		}
+
 		us := t.Micros
 		if a[0].Text() == "epoch" {
 			us += int64(t.Zone) * pgtypes.MicrosPerSecond
 		}
+
 		v, err := inner([]Value{a[0], pgtypes.NewInt(us)})
 		return v, NamesType(err, pgtypes.Time, pgtypes.Timetz)
 	}
@@ -105,15 +108,18 @@ func MakeTimestamp(a []Value) (Value, error) {
 	if err != nil {
 		return d, err
 	}
+
 	t, err := makeTime(a[3].Int(), a[4].Int(), a[5].Float())
 	if err != nil {
 		return t, err
 	}
+
 	v, err := InRange(pgtypes.NewInt(Midnight(d).Int() + t.Int()))
 	if err != nil {
 		return v, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "timestamp out of range: %d-%02d-%02d %d:%02d:%s",
 			a[0].Int(), a[1].Int(), a[2].Int(), a[3].Int(), a[4].Int(), seconds(a[5].Float()))
 	}
+
 	return v, nil
 }
 
@@ -123,15 +129,18 @@ func makeInterval(a []Value) (Value, error) {
 	if math.IsNaN(sec) || math.IsInf(sec, 0) {
 		return Value{}, intervalOutOfRange
 	}
+
 	months, days := n(0)*12+n(1), n(2)*7+n(3)
 	us := math.RoundToEven(sec * pgtypes.MicrosPerSecond)
 	if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(us) >= math.MaxInt64 {
 		return Value{}, intervalOutOfRange
 	}
+
 	total, ok := addInt(n(4)*pgtypes.MicrosPerHour+n(5)*pgtypes.MicrosPerMinute, int64(us))
 	if !ok {
 		return Value{}, intervalOutOfRange
 	}
+
 	return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: total, Days: int32(days), Months: int32(months)}), nil
 }
 
@@ -145,6 +154,7 @@ func justify(days, hours bool) Func {
 			d += us / pgtypes.MicrosPerDay
 			us %= pgtypes.MicrosPerDay
 		}
+
 		if days {
 			m += d / 30
 			d %= 30
@@ -156,6 +166,7 @@ func justify(days, hours bool) Func {
 				m++
 			}
 		}
+
 		if hours {
 			if d > 0 && us < 0 {
 				us += pgtypes.MicrosPerDay
@@ -165,9 +176,11 @@ func justify(days, hours bool) Func {
 				d++
 			}
 		}
+
 		if m != int64(int32(m)) || d != int64(int32(d)) {
 			return Value{}, intervalOutOfRange
 		}
+
 		return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: us, Days: int32(d), Months: int32(m)}), nil
 	}
 }
@@ -180,10 +193,12 @@ func bin(a []Value) (Value, error) {
 	if Infinite(a[2]) {
 		return Value{}, sqlstate.New(sqlstate.DatetimeFieldOverflow, "origin out of range")
 	}
+
 	i := a[0].Interval()
 	if i.Months != 0 {
 		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "timestamps cannot be binned into intervals containing months or years")
 	}
+
 	stride, ok := addInt(int64(i.Days)*pgtypes.MicrosPerDay, i.Micros)
 	if !ok {
 		return Value{}, intervalOutOfRange
@@ -191,10 +206,12 @@ func bin(a []Value) (Value, error) {
 	if stride <= 0 {
 		return Value{}, sqlstate.New(sqlstate.DatetimeFieldOverflow, "stride must be greater than zero")
 	}
+
 	diff, ok := subInt(a[1].Int(), a[2].Int())
 	if !ok {
 		return Value{}, intervalOutOfRange
 	}
+
 	return pgtypes.NewInt(a[2].Int() + floorDiv(diff, stride)*stride), nil
 }
 
@@ -209,10 +226,12 @@ func fromEpoch(a []Value) (Value, error) {
 	case math.IsInf(f, -1):
 		return pgtypes.NewInt(pgtypes.TimestampNegInfinity), nil
 	}
+
 	us := math.RoundToEven((f + pgtypes.UnixEpochDays*86400) * pgtypes.MicrosPerSecond)
 	if math.Abs(us) < math.MaxInt64 && pgtypes.TimestampInRange(int64(us)) {
 		return pgtypes.NewInt(int64(us)), nil
 	}
+
 	return Value{}, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, `timestamp out of range: "%s"`, formatG(f, 6))
 }
 
@@ -241,10 +260,12 @@ func overlaps(typ pgtypes.OID) Func {
 				*p[0], *p[1] = *p[1], *p[0]
 			}
 		}
+
 		c := pgtypes.Compare(typ, s1, s2)
 		if c < 0 { // Make s1 the later start.
 			s1, e1, s2, e2 = s2, e2, s1, e1
 		}
+
 		switch {
 		case c == 0 && (e1.IsNull() || e2.IsNull()):
 			return Value{}, nil
@@ -257,6 +278,7 @@ func overlaps(typ pgtypes.OID) Func {
 		case e1.IsNull():
 			return Value{}, nil
 		}
+
 		return boolean(false)
 	}
 }

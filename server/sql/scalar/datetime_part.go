@@ -43,9 +43,11 @@ func split(typ pgtypes.OID, v Value) fields {
 	default:
 		f.days, us = pgtypes.SplitTimestamp(us)
 	}
+
 	if typ != pgtypes.Interval && typ != pgtypes.Time {
 		f.y, f.m, f.d = pgtypes.CivilFromDays(f.days)
 	}
+
 	f.h, f.min = us/pgtypes.MicrosPerHour, us/pgtypes.MicrosPerMinute%60
 	f.s, f.us = us/pgtypes.MicrosPerSecond%60, us%pgtypes.MicrosPerSecond
 	return f
@@ -66,6 +68,7 @@ func part(typ pgtypes.OID, exact bool) Func {
 		if typ != pgtypes.Interval && typ != pgtypes.Time && ((typ == pgtypes.Date && (a[1].Int() == pgtypes.DateInfinity || a[1].Int() == pgtypes.DateNegInfinity)) || (typ != pgtypes.Date && Infinite(a[1]))) {
 			return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "extract from an infinite value is not supported")
 		}
+
 		n, scale, err := unitOf(strings.TrimSuffix(unit, "s"), unit, typ, a[1])
 		if err != nil {
 			return Value{}, err
@@ -73,6 +76,7 @@ func part(typ pgtypes.OID, exact bool) Func {
 		if exact {
 			return pgtypes.NewNumeric(pgtypes.NumericFromBig(n, scale)), nil
 		}
+
 		f, _ := new(big.Float).SetInt(n).Float64()
 		return pgtypes.NewFloat(f / math.Pow10(scale)), nil
 	}
@@ -83,27 +87,32 @@ func unitOf(unit, given string, typ pgtypes.OID, v Value) (*big.Int, int, error)
 	f := split(typ, v)
 	hasTime, hasDate := typ != pgtypes.Date, typ != pgtypes.Time
 	calendar := hasDate && typ != pgtypes.Interval
+
 	if unit == "epoch" {
 		return epoch(typ, v, f)
 	}
+
 	if n, scale, ok := f.clock(unit); ok {
 		if !hasTime {
 			return nil, 0, notSupported(given, typ)
 		}
 		return big.NewInt(n), scale, nil
 	}
+
 	if n, ok := f.date(unit, typ); ok {
 		if !hasDate {
 			return nil, 0, notSupported(given, typ)
 		}
 		return big.NewInt(n), 0, nil
 	}
+
 	if n, ok := f.calendar(unit); ok {
 		if !calendar {
 			return nil, 0, notSupported(given, typ)
 		}
 		return big.NewInt(n), 0, nil
 	}
+
 	return nil, 0, unrecognized(given, typ)
 }
 
@@ -119,9 +128,11 @@ func OffsetPart(unit string, east int64, exact bool) (Value, bool) {
 	default:
 		return Value{}, false
 	}
+
 	if exact {
 		return pgtypes.NewNumeric(pgtypes.NumericFromInt(east)), true
 	}
+
 	return pgtypes.NewFloat(float64(east)), true
 }
 
@@ -150,6 +161,7 @@ func (f *fields) clock(unit string) (n int64, scale int, ok bool) {
 	case "microsecond", "usec":
 		return us, 0, true
 	}
+
 	return 0, 0, false
 }
 
@@ -165,6 +177,7 @@ func (f *fields) date(unit string, typ pgtypes.OID) (int64, bool) {
 		}
 		return -((n - 1 - (f.y - 1)) / n)
 	}
+
 	switch unit {
 	case "year":
 		if !interval && f.y <= 0 {
@@ -187,6 +200,7 @@ func (f *fields) date(unit string, typ pgtypes.OID) (int64, bool) {
 		}
 		return (f.m-1)/3 + 1, true
 	}
+
 	return 0, false
 }
 
@@ -206,6 +220,7 @@ func (f *fields) calendar(unit string) (int64, bool) {
 		y, _ := isoWeek(*f)
 		return y, true
 	}
+
 	return 0, false
 }
 
@@ -222,6 +237,7 @@ func epoch(typ pgtypes.OID, v Value, f fields) (*big.Int, int, error) {
 		n.Mul(big.NewInt(secs), big.NewInt(pgtypes.MicrosPerSecond))
 		return n.Add(n, big.NewInt(i.Micros)), 6, nil
 	}
+
 	n.Sub(big.NewInt(v.Int()), big.NewInt(pgtypes.UnixEpochDays*pgtypes.MicrosPerDay))
 	return n, 6, nil
 }
@@ -249,9 +265,11 @@ func truncate(typ pgtypes.OID) Func {
 		if Infinite(a[1]) {
 			return a[1], nil
 		}
+
 		f := split(typ, a[1])
 		us := a[1].Int()
 		down := func(n int64) (Value, error) { return pgtypes.NewInt(floorDiv(us, n) * n), nil }
+
 		date := func(y, m, d int64) (Value, error) {
 			return pgtypes.NewInt(pgtypes.DaysFromCivil(y, m, d) * pgtypes.MicrosPerDay), nil
 		}
@@ -283,6 +301,7 @@ func truncate(typ pgtypes.OID) Func {
 		case "millennium":
 			return date(floorDiv(f.y-1, 1000)*1000+1, 1, 1)
 		}
+
 		return Value{}, unrecognized(strings.ToLower(a[0].Text()), typ)
 	}
 }
@@ -293,6 +312,7 @@ func truncateInterval(a []Value) (Value, error) {
 	months := func(n int32) (Value, error) {
 		return pgtypes.NewInterval(pgtypes.IntervalValue{Months: i.Months / n * n}), nil
 	}
+
 	time := func(n int64) (Value, error) {
 		i.Micros = i.Micros / n * n
 		return pgtypes.NewInterval(i), nil
@@ -324,5 +344,6 @@ func truncateInterval(a []Value) (Value, error) {
 	case "millennium":
 		return months(12000)
 	}
+
 	return Value{}, unrecognized(strings.ToLower(a[0].Text()), pgtypes.Interval)
 }

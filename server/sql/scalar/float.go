@@ -26,6 +26,7 @@ func init() {
 				return checked(v, err, a, single)
 			}
 		}
+
 		add(map[string]Func{
 			"float" + t.name + "pl":  op(func(x, y float64) (float64, error) { return x + y, nil }),
 			"float" + t.name + "mi":  op(func(x, y float64) (float64, error) { return x - y, nil }),
@@ -42,6 +43,7 @@ func init() {
 	unary := func(f func(float64) float64) Func {
 		return func(a []Value) (Value, error) { return pgtypes.NewFloat(f(a[0].Float())), nil }
 	}
+
 	add(map[string]Func{
 		"dround": unary(math.RoundToEven),
 		"dceil":  unary(math.Ceil),
@@ -83,6 +85,7 @@ func init() {
 			if v == 0 && x != 0 {
 				return Value{}, underflow
 			}
+
 			return pgtypes.NewFloat(v), nil
 		},
 		"dtoi2": floatToInt(16), "dtoi4": floatToInt(32), "dtoi8": floatToInt(64),
@@ -100,6 +103,7 @@ func checked(v float64, err error, args []Value, single bool) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	if math.IsInf(v, 0) {
 		for _, a := range args {
 			if math.IsInf(a.Float(), 0) {
@@ -108,6 +112,7 @@ func checked(v float64, err error, args []Value, single bool) (Value, error) {
 		}
 		return Value{}, overflow
 	}
+
 	return pgtypes.NewFloat(v), nil
 }
 
@@ -144,6 +149,7 @@ func dpow(a []Value) (Value, error) {
 	case x < 0 && math.Floor(y) != y:
 		return Value{}, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "a negative number raised to a non-integer power yields a complex result")
 	}
+
 	v := precise(math.Pow(x, y), func(c *apd.Context, r *apd.Decimal) bool {
 		a, b := decimalOf(x), decimalOf(y)
 		if a == nil || b == nil || x <= 0 {
@@ -155,6 +161,7 @@ func dpow(a []Value) (Value, error) {
 	if v == 0 && x != 0 && !math.IsInf(x, 0) && !math.IsInf(y, 0) {
 		return Value{}, underflow
 	}
+
 	return checked(v, nil, a, false)
 }
 
@@ -164,16 +171,20 @@ func precise(approx float64, f func(*apd.Context, *apd.Decimal) bool) float64 {
 	if m := math.Abs(approx); !(m > 1e-200 && m < 1e200) {
 		return approx
 	}
+
 	c := apd.BaseContext.WithPrecision(34)
 	c.Traps = 0
+
 	var r apd.Decimal
 	if !f(c, &r) {
 		return approx
 	}
+
 	v, err := r.Float64()
 	if err != nil || math.Abs(v-approx) > math.Abs(approx)*1e-12 {
 		return approx
 	}
+
 	return v
 }
 
@@ -194,10 +205,12 @@ func decimalOf(x float64) *apd.Decimal {
 	if m := math.Abs(x); !(m <= 1e30) || (m < 1e-30 && m != 0) {
 		return nil
 	}
+
 	d, _, err := apd.NewFromString(new(big.Float).SetFloat64(x).Text('g', 60))
 	if err != nil {
 		return nil
 	}
+
 	return d
 }
 

@@ -31,6 +31,7 @@ func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.
 					return
 				}
 			}
+
 			if n.key == "" {
 				if s[0] == '"' {
 					s, quoted = s[1:], !quoted
@@ -39,9 +40,11 @@ func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.
 				if s[0] == '\\' && len(s) > 1 && (quoted || s[1] == '"') {
 					s = s[1:]
 				}
+
 				_, size := utf8.DecodeRuneInString(s)
 				n, s = formatNode{text: s[:size], quoted: quoted}, s[size:]
 			}
+
 			if !yield(n) {
 				return
 			}
@@ -58,15 +61,18 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 		case "TM", "tm":
 			s, n.local = s[2:], true
 		}
+
 		if s == "" {
 			return n, s
 		}
 	}
+
 	for _, k := range keys {
 		if k[0] == s[0] && strings.HasPrefix(s, k) && len(k) > len(n.key) {
 			n.key = k
 		}
 	}
+
 	s = s[len(n.key):]
 	if dates && n.key != "" {
 		switch suffix := s[:min(2, len(s))]; suffix {
@@ -76,6 +82,7 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 			s = s[2:]
 		}
 	}
+
 	return n, s
 }
 
@@ -92,9 +99,11 @@ func ordinal(digits string, upper bool) string {
 			th = "rd"
 		}
 	}
+
 	if upper {
 		return strings.ToUpper(th)
 	}
+
 	return th
 }
 
@@ -103,6 +112,7 @@ func roman(n int64) string {
 	if n < 1 || n > 3999 {
 		return strings.Repeat("#", 15)
 	}
+
 	var b strings.Builder
 	for _, r := range []struct {
 		n int64
@@ -115,5 +125,6 @@ func roman(n int64) string {
 			b.WriteString(r.s)
 		}
 	}
+
 	return b.String()
 }

@@ -46,6 +46,7 @@ func FormatTime(m *meter.Meter, v Value, format string, east int64, zone string,
 	if format == "" || Infinite(v) {
 		return Value{}, nil
 	}
+
 	p := &dateParts{fields: split(pgtypes.Timestamp, v), zoned: zoned, east: east, zone: zone}
 	p.weekday = floorMod(p.days+6, 7)
 	p.yearday = p.days - pgtypes.DaysFromCivil(p.y, 1, 1) + 1
@@ -68,15 +69,18 @@ func (p *dateParts) format(m *meter.Meter, format string) (Value, error) {
 			b = m.Write(b, n.text)
 			continue
 		}
+
 		text, number, err := p.part(n)
 		if err != nil {
 			return Value{}, err
 		}
+
 		b = m.Write(b, text)
 		if number && n.suffix != "" {
 			b = m.Write(b, ordinal(text, n.suffix == "TH"))
 		}
 	}
+
 	return pgtypes.NewText(meter.String(b)), nil
 }
 
@@ -92,6 +96,7 @@ func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 		}
 		return text, false, nil
 	}
+
 	if p.interval {
 		switch upper {
 		case "D", "ID", "TZ", "TZH", "TZM", "OF":
@@ -105,6 +110,7 @@ func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 			}
 		}
 	}
+
 	switch upper {
 	case "TZ", "TZH", "TZM", "OF":
 		return p.zonePart(n, upper), false, nil
@@ -116,6 +122,7 @@ func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 		y := p.shownYear()
 		return fmt.Sprintf("%d,%03d", y/1000, y%1000), true, nil
 	}
+
 	v, width := p.number(upper)
 	fraction := upper == "MS" || upper == "US" || upper[0] == 'F'
 	if n.fill && !fraction {
@@ -123,6 +130,7 @@ func (p *dateParts) part(n formatNode) (text string, number bool, err error) {
 	} else if p.padsSign(upper, v) {
 		width++
 	}
+
 	return fmt.Sprintf("%0*d", width, v), true, nil
 }
 
@@ -136,6 +144,7 @@ func (p *dateParts) padsSign(upper string, v int64) bool {
 	case "HH24", "MI", "SS", "MM", "CC":
 		return v < 0
 	}
+
 	return false
 }
 
@@ -151,6 +160,7 @@ func (p *dateParts) word(n formatNode, upper string) (string, bool) {
 		}
 		return s, true
 	}
+
 	name := func(full string, width int) (string, bool) {
 		switch n.key {
 		case upper:
@@ -158,11 +168,14 @@ func (p *dateParts) word(n formatNode, upper string) (string, bool) {
 		case strings.ToLower(n.key):
 			full = strings.ToLower(full)
 		}
+
 		if n.fill || n.local {
 			width = 0
 		}
+
 		return fmt.Sprintf("%-*s", width, full), true
 	}
+
 	half := p.h%24 >= 12
 	switch upper {
 	case "A.M.", "P.M.", "AM", "PM":
@@ -179,6 +192,7 @@ func (p *dateParts) word(n formatNode, upper string) (string, bool) {
 			return "", true
 		}
 	}
+
 	switch upper {
 	case "MONTH":
 		return name(monthsFull[p.m-1], 9)
@@ -189,6 +203,7 @@ func (p *dateParts) word(n formatNode, upper string) (string, bool) {
 	case "DY":
 		return name(daysFull[p.weekday][:3], 0)
 	}
+
 	return "", false
 }
 
@@ -199,10 +214,12 @@ func (p *dateParts) zonePart(n formatNode, upper string) string {
 			return ""
 		}
 	}
+
 	sign := byte('+')
 	if p.east < 0 {
 		sign = '-'
 	}
+
 	east := max(p.east, -p.east)
 	switch upper {
 	case "TZ":
@@ -215,6 +232,7 @@ func (p *dateParts) zonePart(n formatNode, upper string) string {
 	case "TZM":
 		return fmt.Sprintf("%02d", east%3600/60)
 	}
+
 	s := fmt.Sprintf("%c%02d", sign, east/3600)
 	if n.fill {
 		s = fmt.Sprintf("%c%d", sign, east/3600)
@@ -222,6 +240,7 @@ func (p *dateParts) zonePart(n formatNode, upper string) string {
 	if east%3600 != 0 {
 		s += fmt.Sprintf(":%02d", east%3600/60)
 	}
+
 	return s
 }
 
@@ -229,6 +248,7 @@ func (p *dateParts) romanMonth(n formatNode) string {
 	if p.m == 0 && !p.interval {
 		return ""
 	}
+
 	m := p.m
 	if m == 0 {
 		if p.y == 0 {
@@ -241,6 +261,7 @@ func (p *dateParts) romanMonth(n formatNode) string {
 	} else if m < 0 { // A negative month counts from the end of the year.
 		m += 13
 	}
+
 	s := roman(m)
 	if n.key == "rm" {
 		s = strings.ToLower(s)
@@ -248,6 +269,7 @@ func (p *dateParts) romanMonth(n formatNode) string {
 	if !n.fill {
 		s = fmt.Sprintf("%-4s", s)
 	}
+
 	return s
 }
 
@@ -270,6 +292,7 @@ func (p *dateParts) number(upper string) (n int64, width int) {
 		}
 		upper = strings.Repeat("Y", len(upper))
 	}
+
 	switch upper {
 	case "YYYY":
 		return year, 4
@@ -297,6 +320,7 @@ func (p *dateParts) number(upper string) (n int64, width int) {
 	case "SSSS", "SSSSS":
 		return p.h*3600 + p.min*60 + p.s, 0
 	}
+
 	if strings.HasPrefix(upper, "FF") {
 		digits := int(upper[2] - '0')
 		n = p.us
@@ -305,6 +329,7 @@ func (p *dateParts) number(upper string) (n int64, width int) {
 		}
 		return n, digits
 	}
+
 	return p.dayNumber(upper)
 }
 
@@ -341,6 +366,7 @@ func (p *dateParts) dayNumber(upper string) (n int64, width int) {
 	case "CC":
 		return p.century(), 2
 	}
+
 	return 0, 0
 }
 
@@ -350,10 +376,12 @@ func (p *dateParts) julianDay() int64 {
 	if !p.interval {
 		return p.days + 2451545
 	}
+
 	y, m := int32(p.y)+4799, int32(p.m)+13
 	if p.m > 2 {
 		y, m = y+1, m-12
 	}
+
 	return int64(y*365 - 32167 + y/4 - y/100 + y/400 + 7834*m/256 + int32(p.d))
 }
 
@@ -364,5 +392,6 @@ func (p *dateParts) century() int64 {
 	case p.y > 0:
 		return (p.y-1)/100 + 1
 	}
+
 	return p.y/100 - 1
 }

@@ -18,9 +18,11 @@ func init() {
 	number := func(bits int) MeteredFunc {
 		return func(m *meter.Meter, a []Value) (Value, error) { return formatInteger(m, a[0].Int(), a[1].Text(), bits) }
 	}
+
 	float := func(bits int) MeteredFunc {
 		return func(m *meter.Meter, a []Value) (Value, error) { return formatFloat(m, a[0].Float(), a[1].Text(), bits) }
 	}
+
 	addMetered(map[string]MeteredFunc{
 		"int4_to_char": number(32), "int8_to_char": number(64),
 		"numeric_to_char": func(m *meter.Meter, a []Value) (Value, error) {
@@ -71,9 +73,11 @@ func parseNumberFormat(m *meter.Meter, s string) (*numberFormat, error) {
 			return nil, err
 		}
 	}
+
 	if digits := f.post + f.multi; digits > meter.MaxUnmetered { // Rounding to that many digits cannot be interrupted.
 		return nil, meter.TooLong("fractional part of the number format", digits)
 	}
+
 	return f, nil
 }
 
@@ -133,6 +137,7 @@ func (f *numberFormat) take(key string) error {
 		}
 		f.eeee = true
 	}
+
 	return nil
 }
 
@@ -147,14 +152,17 @@ func (f *numberFormat) digit(key string) error {
 	if key == "0" && !f.zero && !f.decimal {
 		f.zero, f.zeroStart = true, f.pre+1
 	}
+
 	if f.decimal {
 		f.post++
 	} else {
 		f.pre++
 	}
+
 	if key == "0" {
 		f.zeroEnd = f.pre + f.post
 	}
+
 	return nil
 }
 
@@ -167,6 +175,7 @@ func formatInteger(m *meter.Meter, n int64, format string, bits int) (Value, err
 	if f.eeee && bits == 32 { // PostgreSQL rounds an integer like a float, and a bigint like a numeric.
 		return formatFloat(m, float64(n), format, 64)
 	}
+
 	if f.multi > 0 && !f.roman {
 		factor := pgtypes.Pow10(min(f.multi, 20))
 		product := new(big.Int).Mul(big.NewInt(n), factor)
@@ -174,6 +183,7 @@ func formatInteger(m *meter.Meter, n int64, format string, bits int) (Value, err
 			return Value{}, outOfRange(map[int]string{32: "integer", 64: "bigint"}[bits])
 		}
 	}
+
 	return formatNumber(m, pgtypes.NumericFromInt(n), format, nil)
 }
 
@@ -186,6 +196,7 @@ func formatFloat(m *meter.Meter, x float64, format string, bits int) (Value, err
 	if bits == 32 {
 		limit = 6
 	}
+
 	return formatNumber(m, nil, format, func(f *numberFormat) string {
 		x := x
 		if f.isMulti {
@@ -194,6 +205,7 @@ func formatFloat(m *meter.Meter, x float64, format string, bits int) (Value, err
 		if bits == 32 {
 			x = float64(float32(x))
 		}
+
 		special := math.IsNaN(x) || math.IsInf(x, 0)
 		switch {
 		case f.eeee && special:
@@ -202,15 +214,18 @@ func formatFloat(m *meter.Meter, x float64, format string, bits int) (Value, err
 			places := min(f.post, maxFloatPlaces)
 			return strings.Replace(strconv.FormatFloat(x, 'e', places, 64), "e", strings.Repeat("0", f.post-places)+"e", 1)
 		}
+
 		write := func(x float64, places int) string {
 			return strings.Replace(strings.TrimPrefix(strconv.FormatFloat(x, 'f', places, 64), "+"), "Inf", "Infinity", 1)
 		}
+
 		whole := len(write(math.Abs(x), 0))
 		if whole >= limit {
 			f.post = 0
 		} else if whole+f.post > limit {
 			f.post = limit - whole
 		}
+
 		return write(x, f.post)
 	})
 }
@@ -221,6 +236,7 @@ func formatNumber(m *meter.Meter, d *apd.Decimal, format string, text func(*numb
 	if err != nil {
 		return Value{}, err
 	}
+
 	var digits string
 	special := d != nil && d.Form != apd.Finite
 	switch {
@@ -250,10 +266,12 @@ func formatNumber(m *meter.Meter, d *apd.Decimal, format string, text func(*numb
 		}
 		digits = pgtypes.TextOf(pgtypes.Numeric, pgtypes.NewNumeric(pgtypes.NumericRound(d, f.post)))
 	}
+
 	sign := byte('+')
 	if digits[0] == '-' {
 		sign, digits = '-', digits[1:]
 	}
+
 	whole, _, _ := strings.Cut(digits, ".")
 	spaces := 0
 	if len(whole) < f.pre {
@@ -261,6 +279,7 @@ func formatNumber(m *meter.Meter, d *apd.Decimal, format string, text func(*numb
 	} else if len(whole) > f.pre {
 		digits = f.overflow("", f.post)
 	}
+
 	return pgtypes.NewText(f.write(digits, spaces, sign)), nil
 }
 
@@ -275,10 +294,12 @@ func romanValue(d *apd.Decimal, text func(*numberFormat) string) (int64, error) 
 	case d.Form != apd.Finite:
 		return 0, sqlstate.New(sqlstate.FeatureNotSupported, "cannot convert NaN to integer")
 	}
+
 	n := pgtypes.NumericBig(pgtypes.NumericRound(d, 0))
 	if !n.IsInt64() || n.Int64() != int64(int32(n.Int64())) {
 		return 0, outOfRange("integer")
 	}
+
 	return n.Int64(), nil
 }
 
@@ -302,8 +323,10 @@ func (f *numberFormat) scientific(d *apd.Decimal, text func(*numberFormat) strin
 		significand := pgtypes.NumericRound(pgtypes.NumericFromBig(pgtypes.NumericBig(d), scale), f.post)
 		s = fmt.Sprintf("%se%+03d", significand.Text('f'), scale-pgtypes.NumericScale(d))
 	}
+
 	if s[0] != '-' && s[0] != ' ' {
 		s = " " + s
 	}
+
 	return s
 }

@@ -33,6 +33,7 @@ func (f *numberFormat) write(number string, spaces int, sign byte) string {
 		*f = numberFormat{m: f.m, text: f.text, roman: true, fill: f.fill}
 		w.sign = 0
 	}
+
 	w.prepareSign()
 	w.count = f.post + f.pre - 1
 	if f.fill && f.decimal {
@@ -41,14 +42,17 @@ func (f *numberFormat) write(number string, spaces int, sign byte) string {
 	if !w.signDone && spaces == 0 {
 		w.count++
 	}
+
 	for n := range f.nodes {
 		w.node(n)
 	}
+
 	// PostgreSQL writes a zero byte for a digit or a sign that the number lacks, and the result ends there.
 	out := meter.String(w.out)
 	if end := f.m.Index(out, "\x00"); end >= 0 {
 		return out[:end]
 	}
+
 	return out
 }
 
@@ -66,6 +70,7 @@ func (w *numberWriter) prepareSign() {
 	if w.sign != '-' && f.bracket && f.fill {
 		f.bracket = false
 	}
+
 	w.signDone = w.sign == '+' && f.fill && f.lsign == 0
 	if f.lsign < 0 && f.pre == f.preSign {
 		f.lsign = 1
@@ -79,12 +84,14 @@ func (w *numberWriter) findLast() {
 	if point < 0 {
 		return
 	}
+
 	w.last = point
 	for i := point + 1; i < len(w.number); i++ {
 		if w.number[i] != '0' {
 			w.last = i
 		}
 	}
+
 	if w.f.zeroEnd > w.spaces {
 		w.last = max(w.last, min(len(w.number)-1, w.f.zeroEnd-w.spaces))
 	}
@@ -95,8 +102,10 @@ func (w *numberWriter) node(n formatNode) {
 	switch n.key {
 	case "":
 		w.writeString(n.text)
+
 	case "9", "0", ".", "D":
 		w.digit(n.key)
+
 	case ",", "G":
 		switch {
 		case w.inNumber:
@@ -104,8 +113,10 @@ func (w *numberWriter) node(n formatNode) {
 		case !f.fill:
 			w.writeByte(' ')
 		}
+
 	case "L":
 		w.writeByte(' ')
+
 	case "RN", "rn":
 		s := w.number
 		if n.key == "rn" {
@@ -115,6 +126,7 @@ func (w *numberWriter) node(n formatNode) {
 			s = fmt.Sprintf("%15s", s)
 		}
 		w.writeString(s)
+
 	case "TH", "th":
 		if !f.roman && w.number[0] != '#' && w.sign != '-' && !f.decimal {
 			if last := w.number[len(w.number)-1]; last < '0' || last > '9' {
@@ -122,10 +134,13 @@ func (w *numberWriter) node(n formatNode) {
 			}
 			w.writeString(ordinal(w.number, n.key == "TH"))
 		}
+
 	case "MI":
 		w.signAt(w.sign == '-', '-')
+
 	case "PL":
 		w.signAt(w.sign == '+', '+')
+
 	case "SG":
 		w.writeByte(w.sign)
 	}
@@ -166,6 +181,7 @@ func (w *numberWriter) writeSign() {
 	default:
 		w.writeByte('-')
 	}
+
 	w.signDone = true
 }
 
@@ -175,10 +191,12 @@ func (w *numberWriter) digit(key string) {
 	if f.roman {
 		return
 	}
+
 	w.inNumber = false
 	if !w.signDone && (w.current >= w.spaces || (f.zero && w.zeroStart == w.current)) && (!w.leadingZero() || w.lastIsPoint()) {
 		w.writeSign()
 	}
+
 	switch {
 	case w.current < w.spaces && (w.zeroStart > w.current || !f.zero):
 		if !f.fill {
@@ -190,6 +208,7 @@ func (w *numberWriter) digit(key string) {
 	default:
 		w.digitOfNumber(key)
 	}
+
 	end := w.count
 	if w.spaces > 0 {
 		end++
@@ -200,6 +219,7 @@ func (w *numberWriter) digit(key string) {
 	if w.last >= 0 && w.last == w.at {
 		end = w.current
 	}
+
 	if w.current+1 == end {
 		if w.signDone && f.bracket {
 			w.writeByte(map[bool]byte{true: ' ', false: '>'}[w.sign == '+'])
@@ -207,6 +227,7 @@ func (w *numberWriter) digit(key string) {
 			w.writeByte(w.sign)
 		}
 	}
+
 	w.current++
 }
 
@@ -215,6 +236,7 @@ func (w *numberWriter) digitOfNumber(key string) {
 	if w.at < len(w.number) {
 		c = w.number[w.at]
 	}
+
 	switch {
 	case c == '.':
 		if !w.lastIsPoint() || w.f.fill {
@@ -231,5 +253,6 @@ func (w *numberWriter) digitOfNumber(key string) {
 		w.writeByte(c)
 		w.inNumber = true
 	}
+
 	w.at = min(w.at+1, len(w.number))
 }

@@ -46,7 +46,9 @@ func init() {
 		plain := strings.TrimSuffix(strings.TrimSuffix(name, "extended"), "_")
 		list[plain] = func(a []Value) (Value, error) { return pgtypes.NewInt(int64(int32(hash(a[0], 0)))), nil }
 	}
+
 	add(list)
+
 	for _, name := range []string{"hashname", "hashtext", "hashbpchar", "uuid_hash_"} {
 		hash := func(m *meter.Meter, s string, seed uint64) uint64 {
 			if name == "hashbpchar" { // The padding is ignored in comparisons.
@@ -54,6 +56,7 @@ func init() {
 			}
 			return hashBytes(m, s, seed)
 		}
+
 		addMetered(map[string]MeteredFunc{
 			name + "extended": func(m *meter.Meter, a []Value) (Value, error) {
 				return pgtypes.NewInt(int64(hash(m, a[0].Text(), uint64(a[1].Int())))), nil
@@ -115,11 +118,13 @@ func hashNumeric(v Value, seed uint64) uint64 {
 	if d.IsZero() {
 		return seed - 1
 	}
+
 	digits, weight := pgtypes.NumericDigits(d)
 	var b []byte
 	for _, digit := range digits {
 		b = binary.LittleEndian.AppendUint16(b, digit)
 	}
+
 	return hashBytes(nil, string(b), seed) ^ uint64(weight)
 }
 
@@ -135,6 +140,7 @@ func newHash(size int, seed uint64) *hashState {
 		h.b += uint32(seed)
 		h.mix()
 	}
+
 	return h
 }
 
@@ -152,11 +158,13 @@ func hashBytes(m *meter.Meter, s string, seed uint64) uint64 {
 		h.add([]byte(s[:12]))
 		h.mix()
 	}
+
 	var last [12]byte
 	copy(last[:8], s)
 	if len(s) > 8 {
 		copy(last[9:], s[8:])
 	}
+
 	h.add(last[:])
 	return h.sum()
 }
@@ -188,5 +196,6 @@ func (h *hashState) sum() uint64 {
 	a = (a ^ c) - bits.RotateLeft32(c, 4)
 	b = (b ^ a) - bits.RotateLeft32(a, 14)
 	c = (c ^ b) - bits.RotateLeft32(b, 24)
+
 	return uint64(b)<<32 | uint64(c)
 }

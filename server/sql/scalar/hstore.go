@@ -32,6 +32,7 @@ func hstoreFromArray(m *meter.Meter, a []Value) (Value, error) {
 	case len(dims) > 2:
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts")
 	}
+
 	return pgtypes.HstoreOf(m, array.Elems)
 }
 
@@ -40,6 +41,7 @@ func hstoreFromArrays(m *meter.Meter, a []Value) (Value, error) {
 	if a[0].IsNull() {
 		return pgtypes.Null(), nil
 	}
+
 	keys, values := a[0].Array(), a[1].Array()
 	switch {
 	case len(keys.Dims) > 1 || (values != nil && len(values.Dims) > 1):
@@ -47,6 +49,7 @@ func hstoreFromArrays(m *meter.Meter, a []Value) (Value, error) {
 	case values != nil && !slices.Equal(keys.Dims, values.Dims):
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "arrays must have same bounds")
 	}
+
 	items := meter.Reserve[Value](m, nil, 2*len(keys.Elems))
 	for i, key := range keys.Elems {
 		value := pgtypes.Null()
@@ -55,5 +58,6 @@ func hstoreFromArrays(m *meter.Meter, a []Value) (Value, error) {
 		}
 		items = append(items, key, value)
 	}
+
 	return pgtypes.HstoreOf(m, items)
 }

@@ -57,6 +57,7 @@ func inRangeInteger(a []Value) (Value, error) {
 	if overflows := (base+by < base) != (by < 0); overflows { // the bound lies beyond all values
 		return onSide(a, cmp.Compare(0, by))
 	}
+
 	return onSide(a, cmp.Compare(a[0].Int(), base+by))
 }
 
@@ -68,12 +69,14 @@ func inRangeFloat(a []Value) (Value, error) {
 	if a[3].Bool() {
 		by = -by
 	}
+
 	switch {
 	case math.IsNaN(a[0].Float()) || math.IsNaN(base):
 		return onSide(a, pgtypes.Compare(pgtypes.Float8, a[0], a[1]))
 	case math.IsNaN(base + by): // Infinity minus infinity: every value is in range.
 		return boolean(true)
 	}
+
 	return onSide(a, cmp.Compare(a[0].Float(), base+by))
 }
 
@@ -85,6 +88,7 @@ func inRangeNumeric(a []Value) (Value, error) {
 	case v.Form == apd.NaN || base.Form == apd.NaN:
 		return onSide(a, pgtypes.CompareNumeric(v, base))
 	}
+
 	bound, err := addNumeric(base, by, a[3].Bool())
 	if err != nil {
 		return Value{}, err
@@ -92,6 +96,7 @@ func inRangeNumeric(a []Value) (Value, error) {
 	if bound.Form == apd.NaN { // as with floats
 		return boolean(true)
 	}
+
 	return onSide(a, pgtypes.CompareNumeric(v, bound))
 }
 
@@ -104,14 +109,17 @@ func InRangeByInterval(a []Value, typ pgtypes.OID, sum, difference Func) (Value,
 	if pgtypes.Compare(pgtypes.Interval, a[2], pgtypes.NewInterval(pgtypes.IntervalValue{})) < 0 {
 		return badOffset()
 	}
+
 	shift := sum
 	if a[3].Bool() {
 		shift = difference
 	}
+
 	bound, err := shift(a[1:3])
 	if err != nil {
 		return Value{}, err
 	}
+
 	return onSide(a, pgtypes.Compare(typ, a[0], bound))
 }
 
@@ -124,6 +132,7 @@ func inRangeTimetz(a []Value) (Value, error) {
 	if a[3].Bool() {
 		by = -by
 	}
+
 	bound.Micros += by
 	return onSide(a, pgtypes.Compare(pgtypes.Timetz, a[0], pgtypes.NewTimetz(bound)))
 }

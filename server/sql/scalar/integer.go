@@ -25,6 +25,7 @@ func init() {
 			"int" + t.name + "div": func(a []Value) (Value, error) { return divInt(a[0].Int(), a[1].Int(), n) },
 		})
 	}
+
 	for _, t := range []struct {
 		name string
 		bits int
@@ -45,6 +46,7 @@ func init() {
 			"int" + t.name + "lcm": func(a []Value) (Value, error) { return lcmInt(a[0].Int(), a[1].Int(), n) },
 		})
 	}
+
 	add(map[string]Func{
 		"int28": same, "int48": same, "i2toi4": same, "oidtoi8": same,
 		"int82": narrow(16), "int84": narrow(32), "i4toi2": narrow(16),
@@ -83,6 +85,7 @@ func typeOfBits(n int) string {
 	case 32:
 		return "integer"
 	}
+
 	return "bigint"
 }
 
@@ -125,6 +128,7 @@ func divInt(a, b int64, n int) (Value, error) {
 	if b == -1 { // Negating the minimum value overflows.
 		return fit(subInt(0, a))(n)
 	}
+
 	return pgtypes.NewInt(a / b), nil
 }
 
@@ -135,6 +139,7 @@ func modInt(a, b int64) (Value, error) {
 	case -1:
 		return pgtypes.NewInt(0), nil
 	}
+
 	return pgtypes.NewInt(a % b), nil
 }
 
@@ -154,6 +159,7 @@ func shiftLeft(a, by int64, n int) int64 {
 	case 32:
 		return int64(int32(a) << (uint(by) & 31))
 	}
+
 	return a << (uint(by) & 63)
 }
 

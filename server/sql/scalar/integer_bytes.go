@@ -16,6 +16,7 @@ func init() {
 		"int2_bytea": integerToBytes(2), "int4_bytea": integerToBytes(4), "int8_bytea": integerToBytes(8),
 		"bytea_int2": bytesToInteger(2, "smallint"), "bytea_int4": bytesToInteger(4, "integer"), "bytea_int8": bytesToInteger(8, "bigint"),
 	})
+
 	addMetered(map[string]MeteredFunc{
 		"crc32_bytea": checksum(crc32.IEEE), "crc32c_bytea": checksum(crc32.Castagnoli),
 		"bytea_reverse": func(m *meter.Meter, a []Value) (Value, error) {
@@ -46,10 +47,12 @@ func bytesToInteger(size int, typ string) Func {
 		if len(in) > size {
 			return Value{}, outOfRange(typ)
 		}
+
 		var n int64
 		for i := range len(in) {
 			n = n<<8 | int64(in[i])
 		}
+
 		unused := 64 - 8*size
 		return pgtypes.NewInt(n << unused >> unused), nil
 	}

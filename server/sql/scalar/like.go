@@ -15,19 +15,23 @@ func init() {
 			if fold {
 				s, p = m.Map(s, lowerASCII), m.Map(p, lowerASCII)
 			}
+
 			ok, err := like(m, s, p)
 			if err != nil {
 				return Value{}, err
 			}
+
 			return boolean(ok == want)
 		}
 	}
+
 	for _, t := range []string{"text", "name", "bytea"} {
 		addMetered(map[string]MeteredFunc{
 			t + "like": match(false, true), t + "nlike": match(false, false),
 			t + "iclike": match(true, true), t + "icnlike": match(true, false),
 		})
 	}
+
 	addMetered(map[string]MeteredFunc{"like_escape": func(m *meter.Meter, a []Value) (Value, error) {
 		p, err := likeEscape(m, a[0].Text(), a[1].Text())
 		if err != nil {
@@ -46,6 +50,7 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 		if steps%1024 == 0 {
 			m.Tick(1024)
 		}
+
 		if j < len(p) {
 			switch p[j] {
 			case '%':
@@ -55,6 +60,7 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 					return true, nil
 				}
 				continue
+
 			case '_':
 				if i < len(s) {
 					_, n := utf8.DecodeRuneInString(s[i:])
@@ -62,6 +68,7 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 					j++
 					continue
 				}
+
 			case '\\':
 				if j+1 >= len(p) {
 					if i >= len(s) && star < 0 {
@@ -69,11 +76,13 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 					}
 					return false, sqlstate.New(sqlstate.InvalidEscapeSequence, "LIKE pattern must not end with escape character")
 				}
+
 				if i < len(s) && s[i] == p[j+1] {
 					i++
 					j += 2
 					continue
 				}
+
 			default:
 				if i < len(s) && s[i] == p[j] {
 					i++
@@ -84,9 +93,11 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 		} else if i == len(s) {
 			return true, nil
 		}
+
 		if star < 0 || starText >= len(s) {
 			return false, nil
 		}
+
 		_, n := utf8.DecodeRuneInString(s[starText:])
 		starText += n
 		if c := p[star+1]; c != '_' && c != '\\' { // Skip to the next place where the literal can match.
@@ -97,6 +108,7 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 			m.Tick(skip)
 			starText += skip
 		}
+
 		i, j = starText, star+1
 	}
 }
@@ -110,6 +122,7 @@ func likeEscape(m *meter.Meter, p, esc string) (string, error) {
 	if esc == `\` {
 		return p, nil
 	}
+
 	b, escaped := meter.Reserve[byte](m, nil, len(p)), false
 	for p != "" {
 		_, size := utf8.DecodeRuneInString(p)
@@ -123,11 +136,14 @@ func likeEscape(m *meter.Meter, p, esc string) (string, error) {
 		default:
 			b = m.Write(b, c)
 		}
+
 		m.Tick(4)
 		p = p[size:]
 	}
+
 	if escaped {
 		b = m.Write(b, `\`)
 	}
+
 	return meter.String(b), nil
 }

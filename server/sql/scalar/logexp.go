@@ -34,14 +34,17 @@ func lnFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	mantissa := newFloat(bits)
 	exp := x.MantExp(mantissa)
 	mantissa.SetPrec(bits)
+
 	if mantissa.Cmp(big.NewFloat(math.Sqrt2/2)) < 0 { // Bring the mantissa between 0.7 and 1.4.
 		mantissa.SetMantExp(mantissa, 1)
 		exp--
 	}
+
 	for range n {
 		m.Tick(int(bits))
 		mantissa.Sqrt(mantissa)
 	}
+
 	one := newFloat(bits).SetInt64(1)
 	z := newFloat(bits).Quo(newFloat(bits).Sub(mantissa, one), newFloat(bits).Add(mantissa, one))
 	sum := newFloat(bits).Set(z) // The sum of z^k/k for odd k is half the logarithm.
@@ -55,6 +58,7 @@ func lnFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 		}
 		sum.Add(sum, term)
 	}
+
 	sum.SetMantExp(sum, n+1)
 	return sum.Add(sum, newFloat(bits).Mul(ln2(m, bits), newFloat(bits).SetInt64(int64(exp))))
 }
@@ -72,6 +76,7 @@ func ln2(m *meter.Meter, bits uint) *big.Float {
 			power.Quo(power, square)
 		}
 	}
+
 	x := newFloat(bits + guardBits).SetInt(sum)
 	return x.SetMantExp(x, -int(bits+guardBits))
 }
@@ -85,6 +90,7 @@ func expFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	twos := math.Round(quotient)
 	r := newFloat(bits).Sub(x, newFloat(bits).Mul(log, big.NewFloat(twos)))
 	r.SetMantExp(r, -n)
+
 	sum, term := newFloat(bits).SetInt64(1), newFloat(bits).SetInt64(1)
 	for k := int64(1); ; k++ {
 		m.Tick(int(bits))
@@ -95,10 +101,12 @@ func expFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 		}
 		sum.Add(sum, term)
 	}
+
 	for range n {
 		m.Tick(int(bits))
 		sum.Mul(sum, sum)
 	}
+
 	return sum.SetMantExp(sum, int(twos))
 }
 

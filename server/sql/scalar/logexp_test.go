@@ -19,6 +19,7 @@ func TestLogarithmsAgree(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		x := floatOf(d, 400)
 		for _, c := range []struct {
 			name string
@@ -29,13 +30,16 @@ func TestLogarithmsAgree(t *testing.T) {
 			if _, err := c.want(ctx, &want, d); err != nil {
 				continue // beyond what apd computes
 			}
+
 			got, _, err := apd.NewFromString(c.got.Text('e', 80))
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			short := apd.BaseContext.WithPrecision(digits)
 			_, _ = short.Round(got, got)
 			_, _ = short.Round(&want, &want)
+
 			if got.Cmp(&want) != 0 {
 				t.Errorf("%s(%s): %s, want %s", c.name, text, got, &want)
 			}

@@ -41,10 +41,12 @@ func moveLSN(at Value, by *apd.Decimal, back bool) (Value, error) {
 		}
 		return Value{}, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot %s pg_lsn", how)
 	}
+
 	sum, err := addNumeric(pgtypes.NumericFromBig(lsnBig(at), 0), by, back)
 	if err != nil {
 		return Value{}, err
 	}
+
 	return toLSN(sum)
 }
 
@@ -53,10 +55,12 @@ func toLSN(d *apd.Decimal) (Value, error) {
 	if isInf(d) {
 		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, "cannot convert infinity to pg_lsn")
 	}
+
 	n := pgtypes.NumericBig(pgtypes.NumericRound(d, 0))
 	if !n.IsUint64() {
 		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "pg_lsn out of range")
 	}
+
 	return pgtypes.NewInt(int64(n.Uint64())), nil
 }
 

@@ -66,10 +66,12 @@ func init() {
 			if len(x.Addr) != len(y.Addr) {
 				return Value{}, differentSizes("subtract")
 			}
+
 			n := new(big.Int).Sub(new(big.Int).SetBytes(x.Addr), new(big.Int).SetBytes(y.Addr))
 			if !n.IsInt64() {
 				return Value{}, inetRange
 			}
+
 			return pgtypes.NewInt(n.Int64()), nil
 		},
 	})
@@ -142,10 +144,12 @@ func setMask(typ pgtypes.OID) Func {
 		if bits < 0 || bits > 8*len(i.Addr) {
 			return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid mask length: %d", a[1].Int())
 		}
+
 		i.Bits = bits
 		if typ == pgtypes.Cidr {
 			i.Addr = i.Masked(true)
 		}
+
 		return pgtypes.NewInet(typ, i), nil
 	}
 }

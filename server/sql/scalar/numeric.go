@@ -20,9 +20,11 @@ func init() {
 	binary := func(f func(a, b *apd.Decimal) (*apd.Decimal, error)) Func {
 		return func(a []Value) (Value, error) { return numeric(f(a[0].Numeric(), a[1].Numeric())) }
 	}
+
 	unary := func(f func(a *apd.Decimal) (*apd.Decimal, error)) Func {
 		return func(a []Value) (Value, error) { return numeric(f(a[0].Numeric())) }
 	}
+
 	add(map[string]Func{
 		"numeric_add":       binary(func(a, b *apd.Decimal) (*apd.Decimal, error) { return addNumeric(a, b, false) }),
 		"numeric_sub":       binary(func(a, b *apd.Decimal) (*apd.Decimal, error) { return addNumeric(a, b, true) }),
@@ -78,6 +80,7 @@ func numeric(d *apd.Decimal, err error) (Value, error) {
 	if d, err = pgtypes.NumericCheck(d); err != nil {
 		return Value{}, err
 	}
+
 	return pgtypes.NewNumeric(d), nil
 }
 
@@ -90,6 +93,7 @@ func negNumeric(a *apd.Decimal) *apd.Decimal {
 	if isNaN(a) || (a.IsZero() && a.Form == apd.Finite) {
 		return a
 	}
+
 	var r apd.Decimal
 	r.Set(a)
 	r.Negative = !a.Negative
@@ -100,6 +104,7 @@ func addNumeric(a, b *apd.Decimal, subtract bool) (*apd.Decimal, error) {
 	if subtract {
 		b = negNumeric(b)
 	}
+
 	switch {
 	case isNaN(a) || isNaN(b):
 		return pgtypes.NumericNaN(), nil
@@ -113,6 +118,7 @@ func addNumeric(a, b *apd.Decimal, subtract bool) (*apd.Decimal, error) {
 	case isInf(b):
 		return b, nil
 	}
+
 	scale := max(pgtypes.NumericScale(a), pgtypes.NumericScale(b))
 	sum := new(big.Int).Add(scaled(a, scale), scaled(b, scale))
 	return pgtypes.NumericFromBig(sum, scale), nil
@@ -137,6 +143,7 @@ func mulNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 		}
 		return pgtypes.NumericInf(a.Negative != b.Negative), nil
 	}
+
 	scale := pgtypes.NumericScale(a) + pgtypes.NumericScale(b)
 	d := pgtypes.NumericFromBig(new(big.Int).Mul(pgtypes.NumericBig(a), pgtypes.NumericBig(b)), scale)
 	return pgtypes.NumericRound(d, min(scale, 16383)), nil
@@ -155,6 +162,7 @@ func divNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 	case isInf(b):
 		return pgtypes.NumericFromInt(0), nil
 	}
+
 	scale := divScale(a, b)
 	return quotient(a, b, scale, true), nil
 }
@@ -167,6 +175,7 @@ func quotient(a, b *apd.Decimal, scale int, round bool) *apd.Decimal {
 	} else {
 		y.Mul(y, pgtypes.Pow10(-up))
 	}
+
 	q, r := new(big.Int).QuoRem(x, y, new(big.Int))
 	if round && r.Sign() != 0 {
 		r.Abs(r).Lsh(r, 1)
@@ -174,6 +183,7 @@ func quotient(a, b *apd.Decimal, scale int, round bool) *apd.Decimal {
 			q.Add(q, big.NewInt(int64(x.Sign()*y.Sign())))
 		}
 	}
+
 	return pgtypes.NumericFromBig(q, scale)
 }
 
@@ -182,16 +192,19 @@ func quotient(a, b *apd.Decimal, scale int, round bool) *apd.Decimal {
 func divScale(a, b *apd.Decimal) int {
 	da, wa := pgtypes.NumericDigits(a)
 	db, wb := pgtypes.NumericDigits(b)
+
 	first := func(d []uint16) uint16 {
 		if len(d) > 0 {
 			return d[0]
 		}
 		return 0
 	}
+
 	weight := wa - wb
 	if first(da) <= first(db) {
 		weight--
 	}
+
 	scale := minSigDigits - weight*decDigits
 	scale = max(scale, pgtypes.NumericScale(a), pgtypes.NumericScale(b), 0)
 	return min(scale, maxScale)
@@ -208,6 +221,7 @@ func modNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 	case isInf(b):
 		return a, nil
 	}
+
 	scale := max(pgtypes.NumericScale(a), pgtypes.NumericScale(b))
 	return pgtypes.NumericFromBig(new(big.Int).Rem(scaled(a, scale), scaled(b, scale)), scale), nil
 }
@@ -219,6 +233,7 @@ func divTruncNumeric(a, b *apd.Decimal) (*apd.Decimal, error) {
 	if b.IsZero() {
 		return nil, divisionByZero
 	}
+
 	return quotient(a, b, 0, false), nil
 }
 
@@ -240,6 +255,7 @@ func signNumeric(a *apd.Decimal) (*apd.Decimal, error) {
 	case a.Negative:
 		return pgtypes.NumericFromInt(-1), nil
 	}
+
 	return pgtypes.NumericFromInt(1), nil
 }
 
@@ -248,10 +264,12 @@ func floorNumeric(a *apd.Decimal, direction int) *apd.Decimal {
 	if a.Form != apd.Finite {
 		return a
 	}
+
 	t := pgtypes.NumericTrunc(a, 0)
 	if c := a.Cmp(t); c == direction {
 		return pgtypes.NumericFromBig(new(big.Int).Add(pgtypes.NumericBig(t), big.NewInt(int64(direction))), 0)
 	}
+
 	return t
 }
 
@@ -264,6 +282,7 @@ func sqrtNumeric(a *apd.Decimal) (*apd.Decimal, error) {
 	case isInf(a):
 		return a, nil
 	}
+
 	_, weight := pgtypes.NumericDigits(a)
 	var sweight int
 	if weight >= 0 {
@@ -271,6 +290,7 @@ func sqrtNumeric(a *apd.Decimal) (*apd.Decimal, error) {
 	} else {
 		sweight = 1 - (1-weight*decDigits)/2
 	}
+
 	scale := max(minSigDigits-sweight, pgtypes.NumericScale(a), 0)
 	return sqrtTo(a, min(scale, maxScale)), nil
 }
@@ -286,6 +306,7 @@ func sqrtTo(a *apd.Decimal, scale int) *apd.Decimal {
 	} else {
 		c.Quo(c, pgtypes.Pow10(-up))
 	}
+
 	return pgtypes.NumericRound(pgtypes.NumericFromBig(c.Sqrt(c), scale+1), scale)
 }
 
@@ -304,10 +325,12 @@ func toInt(bits int) Func {
 			}
 			return Value{}, sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot convert %s to %s", what, name)
 		}
+
 		b := pgtypes.NumericBig(pgtypes.NumericRound(d, 0))
 		if !b.IsInt64() {
 			return Value{}, outOfRange(name)
 		}
+
 		return fit(b.Int64(), true)(bits)
 	}
 }

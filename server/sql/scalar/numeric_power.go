@@ -16,6 +16,7 @@ func init() {
 	one := func(f func(*meter.Meter, *apd.Decimal) (*apd.Decimal, error)) MeteredFunc {
 		return func(m *meter.Meter, a []Value) (Value, error) { return numeric(f(m, a[0].Numeric())) }
 	}
+
 	addMetered(map[string]MeteredFunc{
 		"numeric_power": func(m *meter.Meter, a []Value) (Value, error) {
 			return numeric(powerNumeric(m, a[0].Numeric(), a[1].Numeric()))
@@ -29,6 +30,7 @@ func init() {
 			return logNumericTo(m, pgtypes.NumericFromInt(10), d)
 		}),
 	})
+
 	add(map[string]Func{
 		"numeric_fac": factorial,
 	})
@@ -51,11 +53,13 @@ func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 		}
 		return pgtypes.NumericNaN(), nil
 	}
+
 	whole, integral := b, true
 	if b.Form == apd.Finite {
 		whole = pgtypes.NumericTrunc(b, 0)
 		integral = whole.Cmp(b) == 0
 	}
+
 	switch {
 	case a.IsZero() && b.Negative:
 		return nil, sqlstate.New(sqlstate.InvalidArgumentForPowerFunc, "zero raised to a negative power is undefined")
@@ -64,12 +68,14 @@ func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 	case a.Form != apd.Finite || b.Form != apd.Finite:
 		return powerInfinite(a, b), nil
 	}
+
 	if n := pgtypes.NumericBig(whole); integral && n.IsInt64() && n.Int64() == int64(int32(n.Int64())) {
 		return powerInt(m, a, n.Int64())
 	}
 	if a.IsZero() {
 		return pgtypes.NumericFromBig(new(big.Int), minSigDigits), nil
 	}
+
 	negative := a.Negative && pgtypes.NumericBig(whole).Bit(0) == 1
 	a = new(apd.Decimal).Abs(a)
 	weight := powerWeight(m, a, b)
@@ -79,6 +85,7 @@ func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 	case weight*math.Ln10 <= -maxExponent:
 		return pgtypes.NumericFromBig(new(big.Int), maxScale), nil
 	}
+
 	scale := min(max(minSigDigits-int(weight), pgtypes.NumericScale(a), pgtypes.NumericScale(b), 0), maxScale)
 	return compute(scale, weight, func(bits uint) *big.Float {
 		x := powFloat(m, a, b, bits)
@@ -96,6 +103,7 @@ func powerWeight(m *meter.Meter, a, b *apd.Decimal) float64 {
 	if math.Abs(approxLog10(a)) < 1 { // Only near 1 does the logarithm depend on the last digits.
 		bits += uint(a.NumDigits()) * 4
 	}
+
 	x := lnFloat(m, floatOf(a, bits), bits)
 	exponent, _ := x.Mul(x, floatOf(b, bits)).Float64()
 	return exponent * math.Log10E
@@ -116,12 +124,14 @@ func powerInfinite(a, b *apd.Decimal) *apd.Decimal {
 		}
 		grows = grows == (abs.Form == apd.Infinite || abs.Cmp(one) > 0)
 	}
+
 	switch {
 	case isOne(a) || b.IsZero():
 		return one
 	case a.IsZero() || !grows:
 		return pgtypes.NumericFromInt(0)
 	}
+
 	odd := b.Form == apd.Finite && pgtypes.NumericBig(pgtypes.NumericTrunc(b, 0)).Bit(0) == 1
 	return pgtypes.NumericInf(a.Negative && odd)
 }
@@ -134,6 +144,7 @@ func approxLog10(a *apd.Decimal) float64 {
 	for _, c := range lead {
 		v = v*10 + float64(c-'0')
 	}
+
 	return math.Log10(v) + float64(len(text)-len(lead)) - float64(pgtypes.NumericScale(a))
 }
 
@@ -143,16 +154,19 @@ func compute(scale int, weight float64, f func(bits uint) *big.Float) (*apd.Deci
 	if digits > maxWork {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "numeric results with this many digits are not supported")
 	}
+
 	bits := uint(float64(digits)*math.Log2(10)) + 1
 	x := f(bits)
 	if x.IsInf() {
 		return nil, numericOverflow
 	}
+
 	x = newFloat(x.Prec()+64).Mul(x, newFloat(x.Prec()+64).SetInt(pgtypes.Pow10(scale)))
 	half := big.NewFloat(0.5)
 	if x.Signbit() {
 		half.Neg(half)
 	}
+
 	rounded, _ := x.Add(x, half).Int(nil)
 	return pgtypes.NumericFromBig(rounded, scale), nil
 }
@@ -165,6 +179,7 @@ func powerInt(m *meter.Meter, a *apd.Decimal, n int64) (*apd.Decimal, error) {
 	case a.IsZero():
 		return pgtypes.NumericFromBig(new(big.Int), scale), nil
 	}
+
 	weight := approxLog10(a) * float64(n)
 	if weight > 131072 {
 		return nil, numericOverflow
@@ -172,6 +187,7 @@ func powerInt(m *meter.Meter, a *apd.Decimal, n int64) (*apd.Decimal, error) {
 	if weight+float64(scale) < -1 {
 		return pgtypes.NumericFromBig(new(big.Int), scale), nil
 	}
+
 	abs := max(n, -n)
 	if float64(abs)*float64(a.NumDigits()) > 200_000 {
 		// The exact result has too many digits, so round the intermediate results.
@@ -183,11 +199,13 @@ func powerInt(m *meter.Meter, a *apd.Decimal, n int64) (*apd.Decimal, error) {
 			return x
 		})
 	}
+
 	c := new(big.Int).Exp(pgtypes.NumericBig(a), big.NewInt(abs), nil)
 	exact := pgtypes.NumericFromBig(c, pgtypes.NumericScale(a)*int(abs))
 	if n < 0 {
 		return quotient(pgtypes.NumericFromInt(1), exact, scale, true), nil
 	}
+
 	return pgtypes.NumericRound(exact, scale), nil
 }
 
@@ -198,15 +216,18 @@ func expNumeric(m *meter.Meter, a *apd.Decimal) (*apd.Decimal, error) {
 	case a.Form != apd.Finite:
 		return a, nil
 	}
+
 	x, _ := floatOf(a, 64).Float64()
 	if x >= maxExponent {
 		return nil, numericOverflow
 	}
+
 	weight := x * math.Log10E
 	scale := min(max(minSigDigits-int(max(weight, -maxScale)), pgtypes.NumericScale(a), 0), maxScale)
 	if x <= -maxExponent {
 		return pgtypes.NumericFromBig(new(big.Int), scale), nil
 	}
+
 	return compute(scale, weight, func(bits uint) *big.Float { return expFloat(m, floatOf(a, bits+guardBits), bits) })
 }
 
@@ -218,6 +239,7 @@ func checkLog(d *apd.Decimal) error {
 	case d.Form != apd.NaN && d.Negative:
 		return sqlstate.New(sqlstate.InvalidArgumentForLogarithm, "cannot take logarithm of a negative number")
 	}
+
 	return nil
 }
 
@@ -229,6 +251,7 @@ func lnNumeric(m *meter.Meter, a *apd.Decimal) (*apd.Decimal, error) {
 	if a.Form != apd.Finite {
 		return a, nil
 	}
+
 	scale := min(max(minSigDigits-logWeight(a), pgtypes.NumericScale(a), 0), maxScale)
 	return compute(scale, 8, func(bits uint) *big.Float { return lnFloat(m, floatOf(a, bits+guardBits), bits) })
 }
@@ -241,6 +264,7 @@ func logNumericTo(m *meter.Meter, base, a *apd.Decimal) (*apd.Decimal, error) {
 	if err := cmp.Or(checkLog(base), checkLog(a)); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case base.Form == apd.Infinite && a.Form == apd.Infinite:
 		return pgtypes.NumericNaN(), nil
@@ -251,6 +275,7 @@ func logNumericTo(m *meter.Meter, base, a *apd.Decimal) (*apd.Decimal, error) {
 	case isOne(base):
 		return nil, divisionByZero
 	}
+
 	weight := logWeight(a) - logWeight(base)
 	scale := min(max(minSigDigits-weight, pgtypes.NumericScale(base), pgtypes.NumericScale(a), 0), maxScale)
 	return compute(scale, math.Abs(float64(weight))+8, func(bits uint) *big.Float {
@@ -271,6 +296,7 @@ func logWeight(a *apd.Decimal) int {
 		digits, weight := pgtypes.NumericDigits(x)
 		return weight*decDigits + int(math.Log10(float64(digits[0])))
 	}
+
 	return int(math.Log10(math.Abs(approxLog10(a) * math.Ln10)))
 }
 
@@ -282,5 +308,6 @@ func factorial(a []Value) (Value, error) {
 	if n > 32177 {
 		return Value{}, numericOverflow
 	}
+
 	return numeric(pgtypes.NumericFromBig(new(big.Int).MulRange(1, max(n, 1)), 0), nil)
 }

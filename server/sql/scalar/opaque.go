@@ -10,6 +10,7 @@ import (
 func init() {
 	fromInteger := func(a []Value) (Value, error) { return money(pgtypes.TextOf(pgtypes.Int8, a[0]) + ".00") }
 	addAnySize(map[string]Func{"texttoxml": same})
+
 	add(map[string]Func{
 		"int4_cash": fromInteger,
 		"int8_cash": fromInteger,
@@ -28,12 +29,15 @@ func money(number string) (Value, error) {
 	if _, err := pgtypes.ParseText(pgtypes.Int8, strings.Replace(number, ".", "", 1)); err != nil {
 		return Value{}, outOfRange("bigint")
 	}
+
 	digits, negative := strings.CutPrefix(number, "-")
 	for i := len(digits) - len("000.00"); i > 0; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]
 	}
+
 	if negative {
 		return text("-$" + digits)
 	}
+
 	return text("$" + digits)
 }

@@ -21,6 +21,7 @@ func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 		}
 		return Value{}, e
 	}
+
 	rest := skipIdentSpace(m, a[0].Text())
 	for afterDot := false; ; afterDot = true {
 		var name string
@@ -33,6 +34,7 @@ func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 			if name == "" {
 				return bad("Quoted identifier must not be empty.")
 			}
+
 		default:
 			n := identLen(m, rest)
 			name, rest = m.Map(rest[:n], asciiLower), rest[n:]
@@ -46,9 +48,11 @@ func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 				return bad("")
 			}
 		}
+
 		m.Tick(meter.Step)
 		m.Grow(min(len(name), meter.ChunkSize)) // Map does not count a short result.
 		names = meter.Append(m, names, pgtypes.NewText(name))
+
 		rest = skipIdentSpace(m, rest)
 		if !strings.HasPrefix(rest, ".") {
 			if rest != "" && a[1].Bool() {
@@ -56,6 +60,7 @@ func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 			}
 			return pgtypes.List(pgtypes.Text, names), nil
 		}
+
 		rest = skipIdentSpace(m, rest[1:])
 	}
 }
@@ -93,6 +98,7 @@ func identLen(m *meter.Meter, s string) int {
 			return i
 		}
 	}
+
 	return len(s)
 }
 
@@ -103,5 +109,6 @@ func asciiLower(s string) string {
 			b[i] = c + 'a' - 'A'
 		}
 	}
+
 	return string(b)
 }

@@ -39,6 +39,7 @@ func init() {
 		"pg_gen_salt":        func(a []Value) (Value, error) { return newSalt(a[0].Text(), 0) },
 		"pg_gen_salt_rounds": func(a []Value) (Value, error) { return newSalt(a[0].Text(), a[1].Int()) },
 	})
+
 	addMetered(map[string]MeteredFunc{
 		"pg_digest": func(m *meter.Meter, a []Value) (Value, error) {
 			h, err := digestNamed(a[1].Text())
@@ -64,6 +65,7 @@ func init() {
 			return pgtypes.NewBytes(digest(m, digests[name](), a[0].Text())), nil
 		}
 	}
+
 	md5Hex := func(m *meter.Meter, a []Value) (Value, error) {
 		if s := a[0].Text(); len(s) <= meter.ChunkSize {
 			sum := md5.Sum(meter.Bytes(s))
@@ -71,6 +73,7 @@ func init() {
 		}
 		return text(hex.EncodeToString(digest(m, md5.New(), a[0].Text())))
 	}
+
 	addMetered(map[string]MeteredFunc{"md5_text": md5Hex, "md5_bytea": md5Hex})
 }
 
@@ -101,6 +104,7 @@ func digestNamed(name string) (func() hash.Hash, error) {
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "seqd does not support hash algorithm \"%s\"", name).
 			WithHint("The supported algorithms are md5, sha1, sha224 to sha512, and sha3-224 to sha3-512.")
 	}
+
 	return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "Cannot use \"%s\": No such hash algorithm", name)
 }
 
@@ -122,25 +126,32 @@ func newSalt(kind string, rounds int64) (Value, error) {
 		if rounds < 4 || rounds > 31 {
 			return Value{}, badRounds
 		}
+
 		salt, err := bcrypt.NewSalt()
 		if err != nil {
 			return Value{}, err
 		}
+
 		cost := strconv.FormatInt(100+rounds, 10)[1:]
 		return text("$2a$" + cost + "$" + string(bcrypt.Base64Encode(salt)[:bcryptSalt]))
+
 	case "md5":
 		if rounds != 0 && rounds != 1000 {
 			return Value{}, badRounds
 		}
+
 		b := make([]byte, 8)
 		rand.Read(b)
 		for i := range b {
 			b[i] = saltLetters[b[i]%64]
 		}
+
 		return text("$1$" + string(b))
+
 	case "des", "xdes":
 		return Value{}, noDES()
 	}
+
 	return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "gen_salt: Unknown salt algorithm")
 }
 
@@ -166,33 +177,40 @@ func cryptPassword(m *meter.Meter, password, setting string) (Value, error) {
 	case !strings.HasPrefix(setting, "$2a$"):
 		return Value{}, noDES()
 	}
+
 	if len(setting) < 7+bcryptSalt || setting[6] != '$' {
 		return Value{}, invalid
 	}
+
 	cost, err := strconv.Atoi(setting[4:6])
 	if err != nil || cost < 4 || cost > 31 {
 		return Value{}, invalid
 	}
+
 	salt, err := bcrypt.Base64Decode([]byte(setting[7 : 7+bcryptSalt]))
 	if err != nil {
 		return Value{}, invalid
 	}
+
 	// The library's bcrypt cannot be interrupted, and runs for hours at a high cost.
 	key := append([]byte(password[:min(len(password), 72)]), 0)
 	cipher, err := blowfish.NewSaltedCipher(key, salt)
 	if err != nil {
 		return Value{}, invalid
 	}
+
 	for range int64(1) << cost {
 		m.Tick(meter.ChunkSize)
 		blowfish.ExpandKey(key, cipher)
 		blowfish.ExpandKey(salt, cipher)
 	}
+
 	sum := []byte("OrpheanBeholderScryDoubt")
 	for block := range slices.Chunk(sum, blowfish.BlockSize) {
 		for range 64 {
 			cipher.Encrypt(block, block)
 		}
 	}
+
 	return text(setting[:7] + string(bcrypt.Base64Encode(salt)) + string(bcrypt.Base64Encode(sum[:23])))
 }

@@ -19,12 +19,14 @@ func init() {
 			return boolean(re.matches(m, a[0].Text()) == want)
 		}
 	}
+
 	for _, t := range []string{"text", "name"} {
 		addMetered(map[string]MeteredFunc{
 			t + "regexeq": match(false, true), t + "regexne": match(false, false),
 			t + "icregexeq": match(true, true), t + "icregexne": match(true, false),
 		})
 	}
+
 	addMetered(map[string]MeteredFunc{
 		"textregexsubstr":                regexSubstr,
 		"textregexreplace_noopt":         func(m *meter.Meter, a []Value) (Value, error) { return regexReplace(m, a, "") },
@@ -34,6 +36,7 @@ func init() {
 		"regexp_split_to_array_no_flags": func(m *meter.Meter, a []Value) (Value, error) { return regexSplit(m, a, "") },
 		"regexp_split_to_array":          func(m *meter.Meter, a []Value) (Value, error) { return regexSplit(m, a, a[2].Text()) },
 	})
+
 	add(map[string]Func{
 		"similar_to_escape_1": func(a []Value) (Value, error) { return similarPattern(a[0].Text(), `\`) },
 		"similar_to_escape_2": func(a []Value) (Value, error) { return similarPattern(a[0].Text(), a[1].Text()) },
@@ -64,6 +67,7 @@ func regexSubstr(m *meter.Meter, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	match := re.first(m, a[0].Text())
 	if match == nil {
 		return Value{}, nil
@@ -74,6 +78,7 @@ func regexSubstr(m *meter.Meter, a []Value) (Value, error) {
 	if match[0] < 0 {
 		return Value{}, nil
 	}
+
 	return text(a[0].Text()[match[0]:match[1]])
 }
 
@@ -85,6 +90,7 @@ func regexFlags(flags string) (global bool, o regexOptions, err error) {
 			return false, o, sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid regular expression option: "%c"`, f)
 		}
 	}
+
 	return global, o, nil
 }
 
@@ -97,14 +103,17 @@ func regexReplace(m *meter.Meter, a []Value, flags string) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	re, err := compile(m, a[1].Text(), options)
 	if err != nil {
 		return Value{}, err
 	}
+
 	n := int64(1)
 	if global {
 		n = 0
 	}
+
 	return text(re.replace(m, a[0].Text(), 0, a[2].Text(), n))
 }
 
@@ -115,6 +124,7 @@ func expand(m *meter.Meter, b []byte, with, s string, match []int) []byte {
 		if i < 0 || i+1 == len(with) {
 			return m.Write(b, with)
 		}
+
 		b = m.Write(b, with[:i])
 		switch c := with[i+1]; {
 		case c >= '1' && c <= '9':
@@ -128,6 +138,7 @@ func expand(m *meter.Meter, b []byte, with, s string, match []int) []byte {
 		default:
 			b = m.Write(b, with[i:i+2])
 		}
+
 		with = with[i+2:]
 	}
 }
@@ -137,6 +148,7 @@ func groups(s string, match []int) Value {
 	if len(match) > 2 {
 		match = match[2:]
 	}
+
 	elems := make([]Value, 0, len(match)/2)
 	for i := 0; i < len(match); i += 2 {
 		if match[i] < 0 {
@@ -145,6 +157,7 @@ func groups(s string, match []int) Value {
 			elems = append(elems, pgtypes.NewText(s[match[i]:match[i+1]]))
 		}
 	}
+
 	return pgtypes.List(pgtypes.Text, elems)
 }
 
@@ -156,14 +169,17 @@ func regexMatch(m *meter.Meter, a []Value, flags string) (Value, error) {
 	if global {
 		return Value{}, errGlobal("regexp_match()").WithHint("Use the regexp_matches function instead.")
 	}
+
 	re, err := compile(m, a[1].Text(), options)
 	if err != nil {
 		return Value{}, err
 	}
+
 	match := re.first(m, a[0].Text())
 	if match == nil {
 		return Value{}, nil
 	}
+
 	return groups(a[0].Text(), match), nil
 }
 
@@ -177,10 +193,12 @@ func RegexMatches(m *meter.Meter, s, pattern, flags string) ([]Value, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	re, err := compile(m, pattern, options)
 	if err != nil {
 		return nil, err
 	}
+
 	var out []Value
 	for match := range re.all(m, s, 0, true) {
 		m.Grow(matchSize + matchSize*len(match)/4)
@@ -189,6 +207,7 @@ func RegexMatches(m *meter.Meter, s, pattern, flags string) ([]Value, error) {
 			break
 		}
 	}
+
 	return out, nil
 }
 
@@ -197,10 +216,12 @@ func regexSplit(m *meter.Meter, a []Value, flags string) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	re, err := compile(m, a[1].Text(), options)
 	if err != nil {
 		return Value{}, err
 	}
+
 	var elems []Value
 	s, begin := a[0].Text(), 0
 	for match := range re.all(m, s, 0, false) {
@@ -208,6 +229,7 @@ func regexSplit(m *meter.Meter, a []Value, flags string) (Value, error) {
 			elems, begin = meter.Append(m, elems, pgtypes.NewText(s[begin:match[0]])), match[1]
 		}
 	}
+
 	elems = meter.Append(m, elems, pgtypes.NewText(s[begin:]))
 	return pgtypes.List(pgtypes.Text, elems), nil
 }
@@ -222,8 +244,10 @@ func similarPattern(p, esc string) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.InvalidEscapeSequence, "invalid escape string").
 			WithHint("Escape string must be empty or one character.")
 	}
+
 	var b strings.Builder
 	b.WriteString("^(?:")
+
 	// depth is the nesting of brackets. members counts the characters of the bracket expression, except for a leading ^.
 	escaped, separators, depth, members, negatable := false, 0, 0, 0, false
 	for _, r := range p {
@@ -242,20 +266,25 @@ func similarPattern(p, esc string) (Value, error) {
 			escaped, members = false, members+1
 		case esc != "" && string(r) == esc:
 			escaped = true
+
 		case depth > 0:
 			if r == '\\' {
 				b.WriteByte('\\')
 			}
+
 			b.WriteRune(r)
 			if r == '[' {
 				depth++
 			} else if r == ']' && members > 0 {
 				depth--
 			}
+
 			if r != '^' || !negatable {
 				members++
 			}
+
 			negatable = false
+
 		case r == '[':
 			depth, members, negatable = 1, 0, true
 			b.WriteRune(r)
@@ -272,6 +301,7 @@ func similarPattern(p, esc string) (Value, error) {
 			b.WriteRune(r)
 		}
 	}
+
 	b.WriteString(")$")
 	return text(b.String())
 }

@@ -64,31 +64,39 @@ func compile(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
 	if len(pattern) > maxPattern {
 		return nil, errTooComplex()
 	}
+
 	cache.Lock()
 	re, ok := cache.patterns[regexKey{pattern, o}]
 	cache.Unlock()
+
 	if ok {
 		return re, nil
 	}
+
 	re, err := newRegex(m, pattern, o)
 	if err != nil {
 		return nil, err
 	}
+
 	cache.Lock()
 	defer cache.Unlock()
+
 	cache.size += re.size
 	if cache.patterns == nil || cache.size > cacheSize {
 		cache.patterns, cache.size = map[regexKey]*regex{}, re.size
 	}
+
 	cache.patterns[regexKey{strings.Clone(pattern), o}] = re // The pattern may be part of a large value.
 	return re, nil
 }
 
 func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err error) {
 	defer meter.Catch(&err)
+
 	re := &regex{program: make([]instruction, 1), unicode: o.unicode, size: 1<<10 + patternByteSize*len(pattern)}
 	m.Grow(re.size)
 	p := &regexParser{regexOptions: o, m: m, rest: pattern}
+
 	re.tree, err = p.parse()
 	if isRejected(err) && !o.expanded {
 		rejection := err
@@ -100,15 +108,19 @@ func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err err
 			err = rejection
 		}
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	c := &regexCompiler{regex: re, m: m}
 	c.node(re.tree, 0, true)
 	re.groups, re.size = p.groups, re.size+instructionSize*len(re.program)+classRangeSize*p.classRanges
+
 	if len(re.program) <= maxStates {
 		re.tabulate(m, c.exits)
 	}
+
 	return re, nil
 }
 
@@ -139,6 +151,7 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 	if len(c.program) > maxInstructions || c.nodes > 8*maxInstructions {
 		meter.Throw(errTooComplex())
 	}
+
 	inner := record && n.traits&captures != 0
 	switch n.op {
 	case opCapture:
@@ -158,6 +171,7 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 	default:
 		entry = c.add(instruction{node: n, next: exit})
 	}
+
 	if c.ordered {
 		n.noteSolid()
 	}
@@ -165,6 +179,7 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 		n.entry, n.exit = entry, exit
 		c.exits |= 1 << exit
 	}
+
 	return entry
 }
 
@@ -184,6 +199,7 @@ func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int
 		}
 		return instruction{next: body, other: exit}
 	}
+
 	if n.max < 0 {
 		loop := c.add(instruction{})
 		body := c.node(atom, loop, record)
@@ -194,11 +210,14 @@ func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int
 			entry = c.add(optional(body))
 		}
 	}
+
 	for range n.max - n.min {
 		entry = c.add(optional(c.node(atom, entry, record)))
 	}
+
 	for range required {
 		entry = c.node(atom, entry, record)
 	}
+
 	return entry
 }

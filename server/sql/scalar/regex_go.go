@@ -44,6 +44,7 @@ func (p *regexParser) gotGo(token *regexp.Regexp) (groups []string) {
 			p.rest = p.rest[len(groups[0]):]
 		}
 	}
+
 	return groups
 }
 
@@ -66,6 +67,7 @@ func (p *regexParser) gotGoFlags(token *regexp.Regexp) bool {
 	if groups == nil {
 		return false
 	}
+
 	for _, flag := range groups[1] {
 		switch flag {
 		case '-':
@@ -80,6 +82,7 @@ func (p *regexParser) gotGoFlags(token *regexp.Regexp) bool {
 			p.ungreedy = on
 		}
 	}
+
 	return true
 }
 
@@ -92,6 +95,7 @@ func (p *regexParser) gotProperty(set *charSet) bool {
 	if p.fold {
 		flags |= syntax.FoldCase
 	}
+
 	// With two more characters, the result is always a list of ranges. Surrogates cannot occur in a text.
 	class, err := syntax.Parse(`[\`+groups[0]+`\x{d800}\x{d802}]`, flags)
 	if err != nil {
@@ -100,15 +104,18 @@ func (p *regexParser) gotProperty(set *charSet) bool {
 	if class.Op == syntax.OpAnyChar {
 		class.Rune = []rune{0, utf8.MaxRune}
 	}
+
 	p.classRanges += len(class.Rune) / 2
 	if p.classRanges > maxClassRanges {
 		meter.Throw(errTooComplex())
 	}
+
 	p.m.Grow(classRangeSize * len(class.Rune) / 2)
 	p.m.Tick(meter.Step * len(class.Rune))
 	for bounds := range slices.Chunk(class.Rune, 2) {
 		set.ranges = append(set.ranges, [2]rune(bounds))
 	}
+
 	return true
 }
 
@@ -117,10 +124,12 @@ func (p *regexParser) goHex() rune {
 	if !p.got("{") {
 		return p.code(16, 2, 2)
 	}
+
 	c := p.code(16, 1, 255)
 	if !p.got("}") || c > utf8.MaxRune {
 		failRegex(badEscape)
 	}
+
 	return c
 }
 
@@ -146,9 +155,11 @@ type path struct {
 // package regexp: among the paths to the same instruction, the one that has taken the earlier branch wins.
 func (x *matcher) searchInOrder(from int) bool {
 	defer x.m.Release(x.m.Mark())
+
 	x.m.Grow(2 * len(x.program) * (matcherSize + 8*len(x.match)))
 	x.restart()
 	var now, next []path
+
 	var best []int
 	end := -1
 	for position := from; ; {
@@ -159,17 +170,21 @@ func (x *matcher) searchInOrder(from int) bool {
 					break
 				}
 			}
+
 			offsets := slices.Repeat([]int{-1}, len(x.match))
 			offsets[0] = position
 			next = x.extend(next, path{x.tree.entry, offsets}, position)
 		}
+
 		c, size := utf8.DecodeRuneInString(x.text[position:])
 		now, next, x.step = next, now[:0], x.step+1
 		x.m.Tick(8 + 8*len(now))
+
 		for _, p := range now {
 			if best != nil && p.offsets[0] > best[0] {
 				break
 			}
+
 			if i := &x.program[p.at]; p.at == 0 {
 				best, end = p.offsets, position
 				if x.firstWins {
@@ -179,11 +194,13 @@ func (x *matcher) searchInOrder(from int) bool {
 				next = x.extend(next, path{i.next, p.offsets}, position+size)
 			}
 		}
+
 		position += size
 		if size == 0 || (best != nil && len(next) == 0) {
 			break
 		}
 	}
+
 	copy(x.match, best)
 	x.match[1] = end
 	return best != nil
@@ -197,8 +214,10 @@ func (x *matcher) extend(paths []path, p path, position int) []path {
 		if x.visited[p.at] == x.step {
 			continue
 		}
+
 		x.visited[p.at] = x.step
 		x.m.Tick(8 + len(p.offsets))
+
 		switch i := &x.program[p.at]; {
 		case p.at == 0 || (i.node != nil && i.node.op != opAssert):
 			paths = append(paths, p)
@@ -212,5 +231,6 @@ func (x *matcher) extend(paths []path, p path, position int) []path {
 			x.paths = append(x.paths, path{i.next, p.offsets})
 		}
 	}
+
 	return paths
 }

@@ -89,6 +89,7 @@ func (o *regexOptions) set(letter rune) bool {
 	default:
 		return false
 	}
+
 	return true
 }
 
@@ -127,10 +128,12 @@ var everySyntax = regexp.MustCompile(`^\^?(([^\\^$*+?|(){}[]|\\[\\^$*+?|.[\]/-]|
 // parse parses the whole pattern.
 func (p *regexParser) parse() (_ *regexNode, err error) {
 	defer meter.Catch(&err)
+
 	p.prefixes()
 	if p.posix && (p.expanded || p.goSyntax || !everySyntax.MatchString(p.rest)) {
 		meter.Throw(unsupportedRegex("the option b or e"))
 	}
+
 	if p.literal {
 		n := &regexNode{op: opConcat}
 		for p.rest != "" {
@@ -138,10 +141,12 @@ func (p *regexParser) parse() (_ *regexNode, err error) {
 		}
 		return n, nil
 	}
+
 	n := p.alternatives()
 	if p.rest != "" {
 		failRegex("parentheses () not balanced")
 	}
+
 	return n, nil
 }
 
@@ -160,10 +165,12 @@ func (p *regexParser) prefixes() {
 	case p.got("***:"):
 		p.posix = false
 	}
+
 	letter := func(s string) bool { return s != "" && 'a' <= s[0]|0x20 && s[0]|0x20 <= 'z' }
 	if p.posix || p.goSyntax || !strings.HasPrefix(p.rest, "(?") || !letter(p.rest[2:]) {
 		return
 	}
+
 	for p.got("(?"); !p.got(")"); {
 		if !p.set(p.next()) {
 			failRegex("invalid embedded option")
@@ -192,6 +199,7 @@ func (p *regexParser) skip() {
 		p.skipGo()
 		return
 	}
+
 	for p.skipSpace(); p.got("(?#"); p.skipSpace() {
 		_, p.rest, _ = strings.Cut(p.rest, ")")
 	}
@@ -203,9 +211,11 @@ func (p *regexParser) alternatives() *regexNode {
 		branch := p.branch()
 		n.parts, n.traits = append(n.parts, branch), n.traits.then(branch.traits)
 	}
+
 	if len(n.parts) == 1 {
 		return n.parts[0]
 	}
+
 	return n
 }
 
@@ -220,6 +230,7 @@ func (p *regexParser) branch() *regexNode {
 		if piece == nil {
 			continue
 		}
+
 		n.traits = n.traits.then(piece.traits)
 		if piece.traits&(conflicting|captures) != 0 || (run != nil && run.traits.then(piece.traits)&conflicting != 0) {
 			n.parts, run = append(n.parts, piece), nil
@@ -229,8 +240,10 @@ func (p *regexParser) branch() *regexNode {
 			run = &regexNode{op: opConcat}
 			n.parts = append(n.parts, run)
 		}
+
 		run.parts, run.traits = append(run.parts, piece), run.traits.then(piece.traits)
 	}
+
 	return n
 }
 
@@ -239,10 +252,12 @@ func (p *regexParser) piece() *regexNode {
 	if _, ok := p.quantifier(); ok {
 		failRegex(badQuantifier)
 	}
+
 	atom := p.atom()
 	if atom.op == opAssert && !p.goSyntax {
 		return atom
 	}
+
 	p.skip()
 	n, ok := p.quantifier()
 	switch {
@@ -251,10 +266,12 @@ func (p *regexParser) piece() *regexNode {
 	case n.max == 0:
 		return nil
 	}
+
 	n.traits, n.parts = n.traits.then(atom.traits), []*regexNode{atom}
 	if n.min == 0 || atom.traits&captures == 0 || p.ordered {
 		return n
 	}
+
 	// Only the last repetition captures.
 	before := &regexNode{op: opRepeat, traits: n.traits & preference, min: n.min - 1, max: max(n.max-1, -1), parts: n.parts}
 	return &regexNode{op: opConcat, traits: n.traits, parts: []*regexNode{before, atom}}
@@ -265,36 +282,44 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 	low, high, prefers := 0, -1, true
 	switch start := p.rest; {
 	case p.got("*"):
+
 	case p.got("+"):
 		low = 1
+
 	case p.got("?"):
 		high = 1
+
 	case (!p.goSyntax || goBounds.MatchString(p.rest)) && p.got("{"):
 		if low, ok = p.count(); !ok {
 			p.rest = start // An ordinary character.
 			return nil, false
 		}
+
 		prefers = p.got(",")
 		if !prefers {
 			high = low
 		} else if limit, ok := p.count(); ok {
 			high = limit
 		}
+
 		if p.rest == "" {
 			failRegex("braces {} not balanced")
 		}
 		if !p.got("}") || (high >= 0 && low > high) {
 			failRegex(badCount)
 		}
+
 	default:
 		return nil, false
 	}
+
 	n = &regexNode{op: opRepeat, min: low, max: high}
 	if lazy := p.got("?") != p.ungreedy; prefers && lazy {
 		n.traits = shorter
 	} else if prefers {
 		n.traits = longer
 	}
+
 	return n, true
 }
 
@@ -306,6 +331,7 @@ func (p *regexParser) count() (n int, ok bool) {
 			failRegex(badCount)
 		}
 	}
+
 	return n, ok
 }
 
@@ -345,10 +371,12 @@ func (p *regexParser) atom() *regexNode {
 	case p.goSyntax && p.got("z"):
 		return assert('Z')
 	}
+
 	set := &charSet{}
 	if c, ok := p.escape(set); ok {
 		return p.character(c)
 	}
+
 	return p.setNode(set)
 }
 
@@ -365,10 +393,12 @@ func (p *regexParser) parenthesized() *regexNode {
 		p.groups++
 		group = p.groups
 	}
+
 	p.depth++
 	if p.depth > maxNesting {
 		meter.Throw(errTooComplex())
 	}
+
 	n := p.alternatives()
 	p.depth, p.regexOptions = p.depth-1, outer
 	if !p.got(")") {
@@ -377,6 +407,7 @@ func (p *regexParser) parenthesized() *regexNode {
 	if group == 0 {
 		return n
 	}
+
 	return &regexNode{op: opCapture, traits: n.traits | captures, group: group, parts: []*regexNode{n}}
 }
 

@@ -16,6 +16,7 @@ func init() {
 			"regexp_substr" + suffix: regexSubstrOf,
 		})
 	}
+
 	for _, suffix := range []string{"", "_no_flags", "_no_n"} {
 		addMetered(map[string]MeteredFunc{"textregexreplace_extended" + suffix: regexReplaceOf})
 	}
@@ -26,10 +27,12 @@ func intArg(a []Value, i int, name string, otherwise, least int64) (int64, error
 	if i >= len(a) {
 		return otherwise, nil
 	}
+
 	n := a[i].Int()
 	if n < least || (name == "endoption" && n > 1) {
 		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid value for parameter "%s": %d`, name, n)
 	}
+
 	return n, nil
 }
 
@@ -39,6 +42,7 @@ func compileFor(m *meter.Meter, function string, a []Value, flagsAt int) (*regex
 	if flagsAt < len(a) {
 		flags = a[flagsAt].Text()
 	}
+
 	global, options, err := regexFlags(flags)
 	if err != nil {
 		return nil, err
@@ -46,6 +50,7 @@ func compileFor(m *meter.Meter, function string, a []Value, flagsAt int) (*regex
 	if global {
 		return nil, errGlobal(function)
 	}
+
 	return compile(m, a[1].Text(), options)
 }
 
@@ -57,12 +62,14 @@ func nthMatch(m *meter.Meter, re *regex, s string, start, n int64, withGroups bo
 	if start > int64(m.RuneCount(s))+1 {
 		return nil
 	}
+
 	for match := range re.all(m, s, from, withGroups) {
 		n--
 		if n == 0 {
 			return match
 		}
 	}
+
 	return nil
 }
 
@@ -71,18 +78,22 @@ func regexCount(m *meter.Meter, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	re, err := compileFor(m, "regexp_count()", a, 3)
 	if err != nil {
 		return Value{}, err
 	}
+
 	s := a[0].Text()
 	if start > int64(m.RuneCount(s))+1 {
 		return pgtypes.NewInt(0), nil
 	}
+
 	n := 0
 	for range re.all(m, s, offset(m, s, start-1), false) {
 		n++
 	}
+
 	return integer(n)
 }
 
@@ -102,6 +113,7 @@ func regexInstr(m *meter.Meter, a []Value) (Value, error) {
 	if group == nil {
 		return pgtypes.NewInt(0), nil
 	}
+
 	return pgtypes.NewInt(position(m, a[0].Text(), group[end])), nil
 }
 
@@ -120,19 +132,23 @@ func groupOf(m *meter.Meter, function string, a []Value, flagsAt int) (group []i
 	if err != nil {
 		return nil, 0, err
 	}
+
 	n, err := intArg(a, 3, "n", 1, 1)
 	if err != nil {
 		return nil, 0, err
 	}
+
 	if flagsAt > 4 {
 		if end, err = intArg(a, 4, "endoption", 0, 0); err != nil {
 			return nil, 0, err
 		}
 	}
+
 	sub, err := intArg(a, flagsAt+1, "subexpr", 0, 0)
 	if err != nil {
 		return nil, 0, err
 	}
+
 	re, err := compileFor(m, function, a, flagsAt)
 	if err != nil {
 		return nil, 0, err
@@ -140,10 +156,12 @@ func groupOf(m *meter.Meter, function string, a []Value, flagsAt int) (group []i
 	if sub == 1 && re.groups == 0 {
 		sub = 0 // The whole match counts as the only group.
 	}
+
 	match := nthMatch(m, re, a[0].Text(), start, n, sub > 0)
 	if match == nil || int(sub)*2 >= len(match) || match[sub*2] < 0 {
 		return nil, end, nil
 	}
+
 	return match[sub*2 : sub*2+2], end, nil
 }
 
@@ -153,14 +171,17 @@ func regexReplaceOf(m *meter.Meter, a []Value) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	n, err := intArg(a, 4, "n", 1, 0)
 	if err != nil {
 		return Value{}, err
 	}
+
 	flags := ""
 	if len(a) > 5 {
 		flags = a[5].Text()
 	}
+
 	global, options, err := regexFlags(flags)
 	if err != nil {
 		return Value{}, err
@@ -168,13 +189,16 @@ func regexReplaceOf(m *meter.Meter, a []Value) (Value, error) {
 	if global && len(a) < 5 {
 		n = 0
 	}
+
 	re, err := compile(m, a[1].Text(), options)
 	if err != nil {
 		return Value{}, err
 	}
+
 	s, with := a[0].Text(), a[2].Text()
 	if start > int64(m.RuneCount(s))+1 {
 		return a[0], nil
 	}
+
 	return text(re.replace(m, s, offset(m, s, start-1), with, n))
 }

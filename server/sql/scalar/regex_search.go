@@ -38,6 +38,7 @@ func (x *matcher) restart() {
 		threads := make([]thread, 2*n)
 		x.visited, x.now, x.next = make([]int, n), threads[:0:n], threads[n:n]
 	}
+
 	x.next = x.next[:0]
 	x.step++
 }
@@ -62,6 +63,7 @@ func (x *matcher) follow(t thread, exit int32, position int) (done bool) {
 		if x.visited[at] == x.step {
 			continue
 		}
+
 		x.visited[at] = x.step
 		switch i := &x.program[at]; {
 		case at == exit:
@@ -74,6 +76,7 @@ func (x *matcher) follow(t thread, exit int32, position int) (done bool) {
 			x.stack = append(x.stack, i.next)
 		}
 	}
+
 	x.m.Tick(8 * work)
 	return done
 }
@@ -86,6 +89,7 @@ func (x *matcher) holds(assertion rune, position int) bool {
 	case 'Z', atLineEnd:
 		return position == len(x.text) || (assertion == atLineEnd && x.text[position] == '\n')
 	}
+
 	previous, _ := utf8.DecodeLastRuneInString(x.text[:position])
 	following, _ := utf8.DecodeRuneInString(x.text[position:])
 	before, after := classWord.has(previous, x.unicode), classWord.has(following, x.unicode)
@@ -95,6 +99,7 @@ func (x *matcher) holds(assertion rune, position int) bool {
 	case 'M':
 		return before && !after
 	}
+
 	return (before != after) == (assertion == 'y')
 }
 
@@ -105,12 +110,14 @@ func (x *matcher) advance(exit int32, position int) (next, start int) {
 	x.now, x.next, start = x.next, x.now[:0], -1
 	x.step++
 	x.m.Tick(8 + 8*len(x.now))
+
 	for _, t := range x.now {
 		i := &x.program[t.at]
 		if i.node.accepts(x.m, c) && x.follow(thread{i.next, t.start}, exit, position+size) {
 			start = t.start
 		}
 	}
+
 	return position + size, start
 }
 
@@ -140,6 +147,7 @@ func (x *matcher) skip(position int) int {
 		}
 		return -1
 	}
+
 	return position
 }
 
@@ -149,22 +157,26 @@ func (x *matcher) search(from int, any bool) (start, end int) {
 	if x.table == nil {
 		return x.searchByThreads(from, any)
 	}
+
 	// The table tries only the first possible start, because trying every start would take quadratic time.
 	start, end = x.skip(from), -1
 	if start < 0 {
 		return -1, 0
 	}
+
 	longest := !any && x.tree.traits&shorter == 0
 	x.endsByTable(x.tree.entry, 0, start, len(x.text), func(e int) bool {
 		end = e
 		return longest
 	})
+
 	switch {
 	case end >= 0:
 		return start, end
 	case x.anchored():
 		return -1, 0
 	}
+
 	return x.searchByThreads(start, any)
 }
 
@@ -172,6 +184,7 @@ func (x *matcher) search(from int, any bool) (start, end int) {
 func (x *matcher) searchByThreads(from int, any bool) (start, end int) {
 	start = -1
 	x.restart()
+
 	for position, found := from, -1; ; position, found = x.advance(0, position) {
 		if found < 0 && start < 0 && len(x.next) == 0 {
 			position = x.skip(position)
@@ -179,9 +192,11 @@ func (x *matcher) searchByThreads(from int, any bool) (start, end int) {
 				return -1, 0
 			}
 		}
+
 		if found < 0 && start < 0 && x.follow(thread{x.tree.entry, position}, 0, position) {
 			found = position
 		}
+
 		if found >= 0 {
 			// Only an earlier start, or a longer match that the pattern prefers, can replace this match.
 			start, end = found, position
@@ -189,6 +204,7 @@ func (x *matcher) searchByThreads(from int, any bool) (start, end int) {
 				return any || t.start > start || (t.start == start && x.tree.traits&shorter != 0)
 			})
 		}
+
 		if position == len(x.text) || (start >= 0 && len(x.next) == 0) {
 			return start, end
 		}
@@ -202,6 +218,7 @@ func (x *matcher) ends(entry, exit int32, from, limit int, yield func(end int) b
 		x.endsByTable(entry, exit, from, limit, yield)
 		return
 	}
+
 	x.restart()
 	for position, found := from, x.follow(thread{entry, from}, exit, from); (!found || yield(position)) && position < limit && len(x.next) > 0; {
 		var start int
@@ -224,6 +241,7 @@ func (x *matcher) dissect(n *regexNode, from, to int) {
 	if n.traits&captures == 0 {
 		return
 	}
+
 	switch n.op {
 	case opCapture:
 		x.match[2*n.group], x.match[2*n.group+1] = from, to
@@ -251,20 +269,24 @@ func (x *matcher) dissect(n *regexNode, from, to int) {
 // split returns the end that a part of a concatenation prefers, among those from which the other parts reach to.
 func (x *matcher) split(part *regexNode, exit int32, from, to int) int {
 	defer x.m.Release(x.m.Mark())
+
 	ends := make([]int, 0, 32)
 	x.ends(part.entry, part.exit, from, to, func(end int) bool {
 		ends = meter.Append(x.m, ends, end)
 		return true
 	})
+
 	if part.traits&shorter == 0 {
 		slices.Reverse(ends)
 	}
+
 	last := len(ends) - 1
 	for _, end := range ends[:last] {
 		if x.spans(part.exit, exit, end, to) {
 			return end
 		}
 	}
+
 	return ends[last] // The concatenation matches, so the only remaining end needs no test.
 }
 
@@ -275,6 +297,7 @@ func (x *matcher) lastRepetition(n *regexNode, from, to int) int {
 		return from
 	}
 	defer x.m.Release(x.m.Mark())
+
 	atom, lazy := n.parts[0], n.parts[0].traits&shorter != 0
 	failed := map[int]int{} // The smallest number of repetitions with which each position has led nowhere.
 	starts, tried := []int{from}, -1
@@ -288,6 +311,7 @@ func (x *matcher) lastRepetition(n *regexNode, from, to int) int {
 			}
 			return !lazy || end < 0
 		})
+
 		switch {
 		case end == to:
 			return start
@@ -321,18 +345,22 @@ func (x *matcher) find(from int) bool {
 	if x.ordered {
 		return x.searchInOrder(from)
 	}
+
 	start, end := x.search(from, false)
 	if start < 0 {
 		return false
 	}
+
 	x.m.Tick(len(x.match))
 	for i := range x.match {
 		x.match[i] = -1
 	}
+
 	x.match[0], x.match[1] = start, end
 	if len(x.match) > 2 {
 		x.dissect(x.tree, start, end)
 	}
+
 	return true
 }
 
@@ -346,12 +374,14 @@ func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.S
 		if withGroups {
 			size += 2 * re.groups
 		}
+
 		x.match = make([]int, size)
 		for previous := -1; from <= len(s) && x.find(from); {
 			start, end := x.match[0], x.match[1]
 			if (end != previous || !re.ordered) && !yield(x.match) {
 				return
 			}
+
 			from, previous = end, end
 			if start == end {
 				_, size := utf8.DecodeRuneInString(s[end:])
@@ -374,5 +404,6 @@ func (re *regex) replace(m *meter.Meter, s string, from int, with string, n int6
 			break
 		}
 	}
+
 	return meter.String(m.Write(b, s[at:]))
 }

@@ -77,6 +77,7 @@ func (set charClass) test(c rune) bool {
 	case classAlnum:
 		return classAlpha.test(c) || classDigit.test(c)
 	}
+
 	return c < utf8.RuneSelf
 }
 
@@ -102,6 +103,7 @@ func (s *charSet) finish(o regexOptions) {
 	if s.negated && o.lineStop {
 		s.ranges = append(s.ranges, [2]rune{'\n', '\n'})
 	}
+
 	for c := range rune(utf8.RuneSelf) {
 		if s.test(c) {
 			s.ascii[c/64] |= 1 << (c % 64)
@@ -123,12 +125,14 @@ func (s *charSet) test(c rune) bool {
 	for rest := s.outside; rest != 0 && !found; rest &= rest - 1 {
 		found = !(rest & -rest).has(c, all)
 	}
+
 	all = all || s.options.goSyntax
 	if s.options.fold && (all || c < utf8.RuneSelf) {
 		for other := unicode.SimpleFold(c); other != c && !found; other = unicode.SimpleFold(other) {
 			found = (all || other < utf8.RuneSelf) && (unicode.ToLower(other) == c || unicode.ToUpper(other) == c) && s.lists(other)
 		}
 	}
+
 	return found != s.negated
 }
 
@@ -150,10 +154,12 @@ func (p *regexParser) bracket() *charSet {
 		if !first && dash() && !p.goSyntax {
 			failRegex(badRange)
 		}
+
 		low, ok := p.member(set)
 		if !ok {
 			continue
 		}
+
 		high := low
 		if dash() {
 			p.next()
@@ -161,8 +167,10 @@ func (p *regexParser) bracket() *charSet {
 				failRegex(badRange)
 			}
 		}
+
 		set.ranges = append(set.ranges, [2]rune{low, high})
 	}
+
 	return set
 }
 
@@ -175,15 +183,18 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 	if p.got(`\`) {
 		return p.escape(set)
 	}
+
 	c = p.next()
 	if c != '[' || p.rest == "" || strings.IndexByte(":.=", p.rest[0]) < 0 || (p.goSyntax && !goElement.MatchString(p.rest)) {
 		return c, true
 	}
+
 	kind := p.next()
 	var name string
 	if name, p.rest, ok = strings.Cut(p.rest, string(kind)+"]"); !ok {
 		failRegex(badBracket)
 	}
+
 	c, size := utf8.DecodeRuneInString(name)
 	switch {
 	case kind == ':' && p.goSyntax && c == '^' && classNames[name[1:]] != 0:
@@ -199,6 +210,7 @@ func (p *regexParser) member(set *charSet) (c rune, ok bool) {
 	case kind == '=':
 		set.ranges = append(set.ranges, [2]rune{c, c})
 	}
+
 	return c, kind == '.'
 }
 
@@ -215,6 +227,7 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 	if p.gotProperty(set) {
 		return 0, false
 	}
+
 	start := p.rest
 	c = p.next()
 	switch {
@@ -236,19 +249,24 @@ func (p *regexParser) escape(set *charSet) (c rune, ok bool) {
 		return p.goHex(), true
 	case c == 'x':
 		return p.code(16, 1, 255), true
+
 	case classDigit.test(c):
 		digits := len(start) - len(strings.TrimLeft(start, "0123456789"))
 		if n, err := strconv.Atoi(start[:digits]); c != '0' && (digits == 1 || (err == nil && n <= p.groups)) {
 			meter.Throw(unsupportedRegex("a back reference"))
 		}
+
 		p.rest = start
 		if c > '3' { // Three digits would not fit in a byte.
 			return p.code(8, 1, 2), true
 		}
+
 		return p.code(8, 1, 3), true
+
 	default:
 		failRegex(badEscape)
 	}
+
 	return 0, false
 }
 
@@ -258,10 +276,12 @@ func (p *regexParser) code(base, least, most int) rune {
 	for n < min(most, len(p.rest)) && classXdigit.test(rune(p.rest[n])) && (base == 16 || p.rest[n] < '8') {
 		n++
 	}
+
 	c, err := strconv.ParseInt(p.rest[:n], base, 32)
 	if n < least || err != nil {
 		failRegex(badEscape)
 	}
+
 	p.rest = p.rest[n:]
 	return rune(c)
 }

@@ -33,6 +33,7 @@ func (re *regex) tabulate(m *meter.Meter, exits stateSet) {
 	size := 8 * (utf8.RuneSelf + n*(3+bits.OnesCount64(uint64(exits))))
 	m.Grow(size)
 	m.Tick(n * size / 8)
+
 	t := &regexTable{reach: make([][]stateSet, n)}
 	for at, i := range re.program {
 		switch {
@@ -47,6 +48,7 @@ func (re *regex) tabulate(m *meter.Meter, exits stateSet) {
 			}
 		}
 	}
+
 	for ; exits != 0; exits &= exits - 1 {
 		row := make([]stateSet, n)
 		for at := range row {
@@ -54,9 +56,11 @@ func (re *regex) tabulate(m *meter.Meter, exits stateSet) {
 		}
 		t.reach[exits.lowest()] = row
 	}
+
 	if first := t.reach[0][re.tree.entry]; first&(t.assertions|1) == 0 {
 		t.first = first
 	}
+
 	re.table, re.size = t, re.size+size
 }
 
@@ -82,9 +86,11 @@ func (x *matcher) endsByTable(entry, exit int32, position, limit int, yield func
 				states |= reach[program[at].next]
 			}
 		}
+
 		if (states&done != 0 && !yield(position)) || position >= limit {
 			return
 		}
+
 		accepting := states &^ done
 		if c := x.text[position]; c < utf8.RuneSelf {
 			accepting, position = accepting&t.ascii[c], position+1
@@ -92,10 +98,12 @@ func (x *matcher) endsByTable(entry, exit int32, position, limit int, yield func
 			c, size := utf8.DecodeRuneInString(x.text[position:])
 			accepting, position = x.accepting(accepting, c), position+size
 		}
+
 		for states = 0; accepting != 0; accepting &= accepting - 1 {
 			states |= reach[program[accepting.lowest()].next]
 			work++
 		}
+
 		x.m.Tick(work)
 	}
 }
@@ -108,5 +116,6 @@ func (x *matcher) accepting(states stateSet, c rune) (found stateSet) {
 			found |= 1 << at
 		}
 	}
+
 	return found
 }

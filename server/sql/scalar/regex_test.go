@@ -40,6 +40,7 @@ func FuzzRegex(f *testing.F) {
 	for _, c := range ordinaryPatterns {
 		f.Add(c.pattern, c.text)
 	}
+
 	for _, pattern := range []string{
 		`(a|ab)(c|bcd)*(d*)`, `\D*.*?(\d+)`, `(?in)^(É+?)|\m(\w){2,3}\M$`, `(?x) ( a | ) * # c`, `***=a(`, `((a*)+|b){0,2}?`,
 		`[^[:alpha:][.-.][=a=]\S]\x41\u00e9\101\cA`, `(?#c)[[:<:]](\y|\Y)*`, `(a)\1`, `(?=a)`, `a{3,2}`, `[b-a`, `(a?){40}b`,
@@ -47,6 +48,7 @@ func FuzzRegex(f *testing.F) {
 	} {
 		f.Add(pattern, "abcd éÉ\naab-42")
 	}
+
 	f.Fuzz(func(t *testing.T, pattern, text string) {
 		if len(pattern) <= 100 && len(text) <= 100 && utf8.ValidString(pattern) && utf8.ValidString(text) {
 			checkRegex(t, pattern, text)
@@ -74,10 +76,12 @@ func TestGoSyntax(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", pattern, err)
 		}
+
 		other := regexp.MustCompile("(?s)" + pattern)
 		if !re.firstWins {
 			other.Longest()
 		}
+
 		got, want := allMatches(re, text), other.FindAllStringSubmatchIndex(text, -1)
 		if !slices.EqualFunc(got, want, slices.Equal) || re.matches(nil, text) != (want != nil) {
 			t.Errorf("%q in %q: got %v, but package regexp finds %v", pattern, text, got, want)
@@ -90,6 +94,7 @@ func randomRegexes(assertions, groups, atoms []string) iter.Seq2[string, string]
 	r := rand.New(rand.NewPCG(1, 2))
 	pick := func(list ...string) string { return list[r.IntN(len(list))] }
 	var branch func(depth int) string
+
 	branch = func(depth int) (s string) {
 		for range r.IntN(4) {
 			quantifier := pick("", "", "", "*", "+", "?", "*?", "+?", "{2}", "{0,2}")
@@ -102,8 +107,10 @@ func randomRegexes(assertions, groups, atoms []string) iter.Seq2[string, string]
 				s += pick(atoms...) + quantifier
 			}
 		}
+
 		return s
 	}
+
 	return func(yield func(pattern, text string) bool) {
 		for range 3000 {
 			var text string
@@ -136,20 +143,25 @@ func checkRegex(t *testing.T, pattern, text string) {
 		}
 		return
 	}
+
 	if len(re.program) > 8*maxStates {
 		return // Without a Meter, nothing would end a slow search.
 	}
+
 	threads := *re
 	threads.table = nil
+
 	got, want := allMatches(re, text), allMatches(&threads, text)
 	if !slices.EqualFunc(got, want, slices.Equal) || re.matches(nil, text) != (want != nil) {
 		t.Fatalf("%q in %q: the table finds %v, and the threads find %v", pattern, text, got, want)
 	}
+
 	for _, special := range []string{"*?", "+?", "??", "}?", "(?", "***"} {
 		if strings.Contains(pattern, special) {
 			return
 		}
 	}
+
 	if other, err := regexp.Compile("(?s)" + pattern); err == nil && sharedSyntax.MatchString(pattern) {
 		other.Longest()
 		if want := other.FindStringIndex(text); (want == nil) != (got == nil) || (want != nil && !slices.Equal(got[0][:2], want)) {

@@ -40,14 +40,17 @@ func prettySize(size *big.Int, fraction string) string {
 			}
 			return n.String() + fraction + " " + u.name
 		}
+
 		next := sizeUnits[i+1]
 		bits := next.bits - u.bits
 		if next.round && !u.round {
 			bits--
 		}
+
 		// Division truncates toward zero, where a shift would not.
 		n.Quo(n, new(big.Int).Lsh(big.NewInt(1), bits))
 	}
+
 	return ""
 }
 
@@ -64,11 +67,13 @@ func sizePrettyNumeric(a []Value) (Value, error) {
 	if d.Form != apd.Finite {
 		return text(pgtypes.TextOf(pgtypes.Numeric, a[0]) + " bytes")
 	}
+
 	whole := pgtypes.NumericBig(pgtypes.NumericTrunc(d, 0))
 	fraction := ""
 	if _, f, ok := strings.Cut(pgtypes.TextOf(pgtypes.Numeric, a[0]), "."); ok {
 		fraction = "." + f
 	}
+
 	return text(prettySize(whole, fraction))
 }
 
@@ -82,11 +87,13 @@ func sizeBytes(a []Value) (Value, error) {
 		}
 		i++
 	}
+
 	invalid := sqlstate.Errorf(sqlstate.InvalidParameterValue, `invalid size: "%s"`, a[0].Text())
 	n, ok := new(big.Rat).SetString(s[:i])
 	if !ok {
 		return Value{}, invalid
 	}
+
 	unit := strings.TrimSpace(s[i:])
 	for _, u := range sizeUnits {
 		if (unit == "" && u.bits == 0) || strings.EqualFold(unit, u.name) || (u.bits == 0 && strings.EqualFold(unit, "b")) {
@@ -99,5 +106,6 @@ func sizeBytes(a []Value) (Value, error) {
 			return pgtypes.NewInt(v), nil
 		}
 	}
+
 	return Value{}, invalid.WithDetail(`Invalid size unit: "%s".`, unit).WithHint(`Valid units are "bytes", "B", "kB", "MB", "GB", "TB", and "PB".`)
 }

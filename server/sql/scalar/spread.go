@@ -24,6 +24,7 @@ func (v *Variance) Add(typ pgtypes.OID, x Value) {
 	if typ != pgtypes.Numeric {
 		d = pgtypes.NumericFromInt(x.Int())
 	}
+
 	v.n++
 	if d.Form != apd.Finite {
 		v.odd = true
@@ -32,11 +33,13 @@ func (v *Variance) Add(typ pgtypes.OID, x Value) {
 	if v.sum == nil {
 		v.sum, v.power = new(big.Int), new(big.Int)
 	}
+
 	if more := pgtypes.NumericScale(d) - v.sumScale; more > 0 {
 		v.sum.Mul(v.sum, pgtypes.Pow10(more))
 		v.power.Mul(v.power, pgtypes.Pow10(2*more))
 		v.sumScale += more
 	}
+
 	n := scaled(d, v.sumScale)
 	v.sum.Add(v.sum, n)
 	v.power.Add(v.power, new(big.Int).Mul(n, n))
@@ -51,22 +54,27 @@ func (v *Variance) Result(sample, root bool) (Value, error) {
 	if v.odd {
 		return pgtypes.NewNumeric(pgtypes.NumericNaN()), nil
 	}
+
 	n := big.NewInt(v.n)
 	above := new(big.Int).Mul(n, v.power)
 	above.Sub(above, new(big.Int).Mul(v.sum, v.sum))
+
 	if above.Sign() <= 0 {
 		return pgtypes.NewNumeric(pgtypes.NumericFromInt(0)), nil
 	}
+
 	below := new(big.Int).Mul(n, n)
 	if sample {
 		below.Sub(below, n)
 	}
+
 	a, b := pgtypes.NumericFromBig(above, 2*v.sumScale), pgtypes.NumericFromBig(below, 0)
 	scale := divScale(a, b)
 	q := quotient(a, b, scale, true)
 	if root {
 		q = sqrtTo(q, scale)
 	}
+
 	return numeric(q, nil)
 }
 
@@ -80,6 +88,7 @@ func (m *Moments) Add(x, y float64) error {
 	m.N++
 	m.X += x
 	m.Y += y
+
 	if was.N == 0 {
 		if odd(x) {
 			m.XX, m.XY = math.NaN(), math.NaN()
@@ -89,11 +98,13 @@ func (m *Moments) Add(x, y float64) error {
 		}
 		return nil
 	}
+
 	dx, dy := float64(x*m.N)-m.X, float64(y*m.N)-m.Y
 	scale := 1 / float64(m.N*was.N)
 	m.XX += float64(float64(dx*dx) * scale)
 	m.YY += float64(float64(dy*dy) * scale)
 	m.XY += float64(float64(dx*dy) * scale)
+
 	return m.checkOverflow(&was, x, y)
 }
 
@@ -103,12 +114,14 @@ func (m *Moments) AddOne(x float64) error {
 	was := *m
 	m.N++
 	m.X += x
+
 	if was.N == 0 {
 		if odd(x) {
 			m.XX = math.NaN()
 		}
 		return nil
 	}
+
 	d := float64(x*m.N) - m.X
 	m.XX += float64(d*d) / float64(m.N*was.N)
 	return m.checkOverflow(&was, x, 0)
@@ -120,14 +133,17 @@ func odd(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }
 func (m *Moments) checkOverflow(was *Moments, x, y float64) error {
 	inf := func(v float64) bool { return math.IsInf(v, 0) }
 	badX, badY := inf(m.X) || inf(m.XX), inf(m.Y) || inf(m.YY)
+
 	givenX, givenY := inf(was.X) || inf(x), inf(was.Y) || inf(y)
 	if (badX && !givenX) || (badY && !givenY) || (inf(m.XY) && !givenX && !givenY) {
 		return overflow
 	}
+
 	for _, sum := range []*float64{&m.XX, &m.YY, &m.XY} {
 		if inf(*sum) {
 			*sum = math.NaN()
 		}
 	}
+
 	return nil
 }

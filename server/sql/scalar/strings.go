@@ -62,6 +62,7 @@ func init() {
 		"repeat":     repeat,
 		"split_part": splitPart,
 	})
+
 	addAnySize(map[string]Func{
 		"textoctetlen":  func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
 		"byteaoctetlen": func(a []Value) (Value, error) { return integer(len(a[0].Text())) },
@@ -80,6 +81,7 @@ func init() {
 		"bpchar_name": func(a []Value) (Value, error) { return text(strings.TrimRight(pgtypes.ClipName(a[0].Text()), " ")) },
 		"text_char":   func(a []Value) (Value, error) { return pgtypes.ParseText(pgtypes.Char, a[0].Text()) },
 	})
+
 	add(map[string]Func{
 		"chr":           chr,
 		"nameconcatoid": nameConcatOID,
@@ -129,6 +131,7 @@ func trim(m *meter.Meter, s, cutset string, start, end bool) string {
 		}
 		s = s[n:]
 	}
+
 	for end && s != "" {
 		_, n := utf8.DecodeLastRuneInString(s)
 		if m.Index(cutset, s[len(s)-n:]) < 0 {
@@ -136,6 +139,7 @@ func trim(m *meter.Meter, s, cutset string, start, end bool) string {
 		}
 		s = s[:len(s)-n]
 	}
+
 	return s
 }
 
@@ -152,6 +156,7 @@ func asciiMap(s string, from, to byte, by int) string {
 			return string(b)
 		}
 	}
+
 	return s
 }
 
@@ -160,6 +165,7 @@ func initcap(m *meter.Meter, s string) string {
 	word := false
 	for i, c := range b {
 		m.Tick(1)
+
 		switch {
 		case c >= 'a' && c <= 'z':
 			if !word {
@@ -175,6 +181,7 @@ func initcap(m *meter.Meter, s string) string {
 			word = c >= '0' && c <= '9'
 		}
 	}
+
 	return meter.String(b)
 }
 
@@ -192,10 +199,12 @@ func substr(m *meter.Meter, s string, start, n int64, limited bool) (Value, erro
 	} else {
 		end = int64(len(s)) + 2
 	}
+
 	start = max(start, 1)
 	if end <= start {
 		return text("")
 	}
+
 	return text(cut(m, s, start-1, end-1))
 }
 
@@ -210,6 +219,7 @@ func offset(m *meter.Meter, s string, n int64) int {
 	if n >= int64(len(s)) {
 		return len(s)
 	}
+
 	for i := range s {
 		if n <= 0 {
 			return i
@@ -219,6 +229,7 @@ func offset(m *meter.Meter, s string, n int64) int {
 			m.Tick(1024)
 		}
 	}
+
 	return len(s)
 }
 
@@ -227,17 +238,21 @@ func replaceText(m *meter.Meter, a []Value) (Value, error) {
 	if old == "" || s == "" {
 		return a[0], nil
 	}
+
 	size := len(s) - (len(with) - len(old)) // Split yields one more part than there are matches.
 	for range m.Split(s, old) {
 		size += len(with) - len(old)
 	}
+
 	if size > maxText {
 		return Value{}, tooLong
 	}
+
 	out, between := meter.Reserve[byte](m, nil, size), ""
 	for part := range m.Split(s, old) {
 		out, between = m.Write(m.Write(out, between), part), with
 	}
+
 	return text(meter.String(out))
 }
 
@@ -251,6 +266,7 @@ func reverse(m *meter.Meter, s string) string {
 		copy(out[at:], s[i:i+n])
 		i += n
 	}
+
 	return meter.String(out)
 }
 
@@ -269,6 +285,7 @@ func left(m *meter.Meter, s string, n int64) string {
 	if n <= 0 {
 		return ""
 	}
+
 	return cut(m, s, 0, n)
 }
 
@@ -284,6 +301,7 @@ func right(m *meter.Meter, s string, n int64) string {
 	if skip >= length {
 		return ""
 	}
+
 	return cut(m, s, skip, length)
 }
 
@@ -296,16 +314,19 @@ func pad(m *meter.Meter, s string, n int64, fill string, before bool) (Value, er
 	if n*int64(utf8.UTFMax) > maxText {
 		return Value{}, tooLong
 	}
+
 	whole, part := (n-length)/int64(m.RuneCount(fill)), (n-length)%int64(m.RuneCount(fill))
 	padding := cut(m, fill, 0, part)
 	b := meter.Reserve[byte](m, nil, len(s)+len(fill)*int(whole)+len(padding))
 	if !before {
 		b = m.Write(b, s)
 	}
+
 	b = m.Write(m.Repeat(b, fill, int(whole)), padding)
 	if before {
 		b = m.Write(b, s)
 	}
+
 	return text(meter.String(b))
 }
 
@@ -325,24 +346,28 @@ func splitPart(m *meter.Meter, a []Value) (Value, error) {
 	if s == "" {
 		return text("")
 	}
+
 	if sep == "" {
 		if n == 1 || n == -1 {
 			return a[0], nil
 		}
 		return text("")
 	}
+
 	if n < 0 {
 		for range m.Split(s, sep) {
 			n++
 		}
 		n++
 	}
+
 	for part := range m.Split(s, sep) {
 		n--
 		if n == 0 {
 			return text(part)
 		}
 	}
+
 	return text("")
 }
 
@@ -358,6 +383,7 @@ func chr(a []Value) (Value, error) {
 	case n >= 0xD800 && n < 0xE000:
 		return Value{}, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "requested character not valid for encoding: %d", n)
 	}
+
 	return text(string(rune(n)))
 }
 
@@ -368,6 +394,7 @@ func translate(m *meter.Meter, s, from, to string) string {
 		m.Tick(meter.Step)
 		with, size := utf8.DecodeRuneInString(to)
 		to = to[size:]
+
 		if size == 0 {
 			with = deleted
 		}
@@ -376,6 +403,7 @@ func translate(m *meter.Meter, s, from, to string) string {
 			replacements[r] = with
 		}
 	}
+
 	return m.Map(s, func(chunk string) string {
 		return strings.Map(func(r rune) rune {
 			if with, ok := replacements[r]; ok {
@@ -390,18 +418,22 @@ func overlay(m *meter.Meter, s, with string, start, n int64) (Value, error) {
 	if start <= 0 {
 		return Value{}, sqlstate.New(sqlstate.SubstringError, "negative substring length not allowed")
 	}
+
 	end := start + n
 	if end != int64(int32(end)) {
 		return Value{}, outOfRange("integer")
 	}
+
 	before, err := substr(m, s, 1, start-1, true)
 	if err != nil {
 		return before, err
 	}
+
 	after, err := substr(m, s, end, 0, false)
 	if err != nil {
 		return after, err
 	}
+
 	return text(m.Join(before.Text(), with, after.Text()))
 }
 
@@ -411,6 +443,7 @@ func QuoteLiteral(m *meter.Meter, s string) string {
 	if m.Index(s, `\`) >= 0 {
 		open = "E'"
 	}
+
 	return m.Join(open, m.Map(s, func(chunk string) string {
 		return strings.ReplaceAll(strings.ReplaceAll(chunk, "'", "''"), `\`, `\\`)
 	}), "'")
@@ -421,11 +454,13 @@ func QuoteIdent(m *meter.Meter, s string) string {
 	if len(s) <= meter.ChunkSize {
 		return parser.QuoteIdent(s)
 	}
+
 	for chunk := range m.Chunks(s) {
 		if (s[0] >= '0' && s[0] <= '9') || strings.Trim(chunk, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
 			return m.Join(`"`, m.Map(s, func(chunk string) string { return strings.ReplaceAll(chunk, `"`, `""`) }), `"`)
 		}
 	}
+
 	return s
 }
 
@@ -436,6 +471,7 @@ func lengthCoercion(m *meter.Meter, a []Value, blankPadded bool) (Value, error) 
 	if n < 0 {
 		return a[0], nil
 	}
+
 	length := int64(m.RuneCount(s))
 	if length > n {
 		rest := cut(m, s, n, length)
@@ -446,11 +482,14 @@ func lengthCoercion(m *meter.Meter, a []Value, blankPadded bool) (Value, error) 
 			}
 			return Value{}, sqlstate.Errorf(sqlstate.StringDataRightTruncation, "value too long for type %s(%d)", name, n)
 		}
+
 		return text(cut(m, s, 0, n))
 	}
+
 	if blankPadded {
 		return text(meter.String(m.Repeat(m.Write(nil, s), " ", int(n-length))))
 	}
+
 	return a[0], nil
 }
 

@@ -31,8 +31,10 @@ func (s *Sum) Add(typ pgtypes.OID, v Value) error {
 			s.big = big.NewInt(s.n)
 		}
 		s.big.Add(s.big, big.NewInt(v.Int()))
+
 	case pgtypes.Float4, pgtypes.Float8:
 		return s.addFloat(v.Float())
+
 	case pgtypes.Numeric:
 		if s.dec == nil {
 			s.dec = v.Numeric()
@@ -41,13 +43,16 @@ func (s *Sum) Add(typ pgtypes.OID, v Value) error {
 		d, err := addNumeric(s.dec, v.Numeric(), false)
 		s.dec = d
 		return err
+
 	case pgtypes.Interval:
 		i, err := addInterval(s.inter, v.Interval())
 		s.inter = i
 		return err
+
 	default:
 		return pgtypes.OpaqueError("function sum", typ)
 	}
+
 	return nil
 }
 
@@ -56,9 +61,11 @@ func (s *Sum) addFloat(x float64) error {
 	was := s.f
 	s.f += x
 	s.f4 += float32(x)
+
 	if math.IsInf(s.f, 0) && !math.IsInf(was, 0) && !math.IsInf(x, 0) {
 		return overflow
 	}
+
 	return nil
 }
 
@@ -80,6 +87,7 @@ func (s *Sum) Result(typ pgtypes.OID) (Value, error) {
 	case pgtypes.Interval:
 		return pgtypes.NewInterval(s.inter), nil
 	}
+
 	return numeric(s.dec, nil)
 }
 
@@ -100,6 +108,7 @@ func (s *Sum) Average(typ pgtypes.OID, n int64) (Value, error) {
 	case pgtypes.Interval:
 		return divInterval(s.inter, float64(n))
 	}
+
 	return numeric(divNumeric(s.dec, pgtypes.NumericFromInt(n)))
 }
 
@@ -127,6 +136,7 @@ func scaleInterval(i pgtypes.IntervalValue, scale func(float64) float64) (Value,
 	if !(math.Abs(months) <= math.MaxInt32 && math.Abs(days) <= math.MaxInt32) {
 		return Value{}, intervalOutOfRange
 	}
+
 	monthDays := toMicros((scale(float64(i.Months)) - months) * 30)
 	seconds := toMicros((scale(float64(i.Days)) - days + monthDays - math.Trunc(monthDays)) * secondsPerDay)
 	if math.Abs(seconds) >= secondsPerDay {
@@ -134,11 +144,13 @@ func scaleInterval(i pgtypes.IntervalValue, scale func(float64) float64) (Value,
 		days += whole
 		seconds -= whole * secondsPerDay
 	}
+
 	days += math.Trunc(monthDays)
 	us := math.RoundToEven(scale(float64(i.Micros)) + seconds*pgtypes.MicrosPerSecond)
 	if !(math.Abs(us) < math.MaxInt64) || math.Abs(days) > math.MaxInt32 {
 		return Value{}, intervalOutOfRange
 	}
+
 	return pgtypes.NewInterval(pgtypes.IntervalValue{Micros: int64(us), Days: int32(days), Months: int32(months)}), nil
 }
 
@@ -153,10 +165,12 @@ func BetweenIntervals(from, to Value, part float64) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	step, err := scaleInterval(way, func(x float64) float64 { return x * part })
 	if err != nil {
 		return Value{}, err
 	}
+
 	sum, err := addInterval(a, step.Interval())
 	return pgtypes.NewInterval(sum), err
 }

@@ -127,6 +127,7 @@ func ReadTime(m *meter.Meter, text, format string) (ReadResult, error) {
 	for n := range parseFormat(m, format, dateKeys, true) {
 		nodes = meter.Append(m, nodes, n)
 	}
+
 	for i := 0; i < len(nodes) && r.at < len(text); i++ {
 		start := r.at
 		if err := r.node(nodes, i); err != nil {
@@ -134,6 +135,7 @@ func ReadTime(m *meter.Meter, text, format string) (ReadResult, error) {
 		}
 		m.Tick(meter.Step + r.at - start)
 	}
+
 	r.text = meter.Excerpt(text) // Errors quote the text.
 	return r.result()
 }
@@ -178,14 +180,17 @@ func (r *timeReader) node(nodes []formatNode, i int) error {
 		r.between(n)
 		return nil
 	}
+
 	if upper == "FX" {
 		r.exact = true
 	} else if err := r.field(nodes, i, upper); err != nil {
 		return err
 	}
+
 	if !r.exact {
 		r.extra = r.skipSpaces()
 	}
+
 	return nil
 }
 
@@ -218,9 +223,11 @@ func (r *timeReader) field(nodes []formatNode, i int, upper string) error {
 	case "Y,YYY":
 		return r.longYear(n)
 	}
+
 	if f, ok := numberFields[upper]; ok {
 		return r.digits(nodes, i, upper, f)
 	}
+
 	return r.word(n, upper)
 }
 
@@ -248,11 +255,13 @@ func (r *timeReader) digits(nodes []formatNode, i int, upper string, f numberFie
 	if err := r.follow(f.convention); err != nil {
 		return err
 	}
+
 	to := f.to(&r.readFields)
 	length, err := r.integer(nodes, i, f.width, to)
 	if err != nil {
 		return err
 	}
+
 	switch upper {
 	case "HH", "HH12":
 		r.twelve = true
@@ -276,6 +285,7 @@ func (r *timeReader) digits(nodes []formatNode, i int, upper string, f numberFie
 			*to = fullYear(*to)
 		}
 	}
+
 	r.ordinal(n)
 	return nil
 }
@@ -295,6 +305,7 @@ func fullYear(y int64) int64 {
 	case y < 1000:
 		return y + 1000
 	}
+
 	return y
 }
 
@@ -311,10 +322,12 @@ func endsNumber(nodes []formatNode, i int) bool {
 	if nodes[i].fill || nodes[i].suffix != "" || i+1 == len(nodes) {
 		return true
 	}
+
 	next := nodes[i+1]
 	if next.key == "" {
 		return next.text[0] < '0' || next.text[0] > '9'
 	}
+
 	upper := strings.ToUpper(next.key)
 	_, number := numberFields[upper]
 	return !number && upper != "Y,YYY" && upper != "TZM"
@@ -327,6 +340,7 @@ func (r *timeReader) integer(nodes []formatNode, i, width int, to *int64) (int, 
 	r.skipSpaces()
 	field := r.rest()
 	shown := field[:min(width, len(field))]
+
 	free := endsNumber(nodes, i)
 	if !free {
 		if len(field) < width {
@@ -335,6 +349,7 @@ func (r *timeReader) integer(nodes []formatNode, i, width int, to *int64) (int, 
 		}
 		field = shown
 	}
+
 	used := leadingInteger(field)
 	switch {
 	case free && used == 0:
@@ -343,10 +358,12 @@ func (r *timeReader) integer(nodes []formatNode, i, width int, to *int64) (int, 
 		return 0, invalidTime(`invalid value "%s" for "%s"`, shown, n.key).
 			WithDetail("Field requires %d characters, but only %d could be parsed.", width, used).WithHint(useFM)
 	}
+
 	r.at += used
 	if r.at == start {
 		return 0, invalidTime(`invalid value "%s" for "%s"`, shown, n.key).WithDetail("Value must be an integer.")
 	}
+
 	v := int64(0)
 	if used > 0 {
 		var err error
@@ -355,6 +372,7 @@ func (r *timeReader) integer(nodes []formatNode, i, width int, to *int64) (int, 
 				WithDetail("Value must be in the range %d to %d.", math.MinInt32, math.MaxInt32)
 		}
 	}
+
 	return r.at - start, r.set(n, to, v)
 }
 
@@ -366,13 +384,16 @@ func leadingInteger(s string) int {
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		sign = 1
 	}
+
 	end := sign
 	for end < len(s) && s[end] >= '0' && s[end] <= '9' {
 		end++
 	}
+
 	if end == sign {
 		return 0
 	}
+
 	return end
 }
 
@@ -381,18 +402,22 @@ func (r *timeReader) longYear(n formatNode) error {
 	if err := r.follow(gregorian); err != nil {
 		return err
 	}
+
 	bad := invalidTime(`invalid input string for "Y,YYY"`)
 	r.skipSpaces()
+
 	thousands, rest, ok := strings.Cut(r.rest(), ",")
 	if !ok || thousands == "" || leadingInteger(thousands) != len(thousands) {
 		return bad
 	}
+
 	blanks := len(rest) - len(strings.TrimLeft(rest, " \t\n\v\f\r"))
 	rest = rest[blanks:]
 	used := leadingInteger(rest[:min(3, len(rest))])
 	if used == 0 {
 		return bad
 	}
+
 	high, err := strconv.ParseInt(thousands, 10, 32)
 	low, _ := strconv.ParseInt(rest[:used], 10, 32)
 	year := high*1000 + low
@@ -402,6 +427,7 @@ func (r *timeReader) longYear(n formatNode) error {
 	if err := r.set(n, &r.year, year); err != nil {
 		return err
 	}
+
 	r.yearDigits = 4
 	r.at += len(thousands) + 1 + blanks + used
 	r.ordinal(n)
@@ -417,6 +443,7 @@ func (r *timeReader) zone(nodes []formatNode, i int, upper string) error {
 		_, err := r.integer(nodes, i, 2, &r.zoneMinute)
 		return err
 	}
+
 	r.sign = 1
 	switch c := cmp.Or(r.rest(), "\x00")[0]; {
 	case c == '+' || c == '-' || c == ' ':
@@ -427,6 +454,7 @@ func (r *timeReader) zone(nodes []formatNode, i int, upper string) error {
 	case r.extra > 0 && r.text[r.at-1] == '-':
 		r.sign = -1
 	}
+
 	_, err := r.integer(nodes, i, 2, &r.zoneHour)
 	return err
 }
@@ -461,13 +489,16 @@ func (r *timeReader) word(n formatNode, upper string) error {
 	case "DY":
 		words, to, first = daysShort, &r.weekday, 0
 	}
+
 	if err := r.follow(convention); err != nil {
 		return err
 	}
+
 	for i, w := range words {
 		if rest := r.rest(); len(rest) < len(w) || !strings.EqualFold(rest[:len(w)], w) {
 			continue
 		}
+
 		v := first + int64(i)
 		switch upper {
 		case "RM":
@@ -475,19 +506,23 @@ func (r *timeReader) word(n formatNode, upper string) error {
 		case "AM", "PM", "A.M.", "P.M.":
 			r.twelve = true
 		}
+
 		r.at += len(w)
 		err := r.set(n, to, v)
 		if to == &r.weekday {
 			*to++
 		}
+
 		return err
 	}
+
 	shown, _, _ := strings.Cut(strings.Map(func(c rune) rune {
 		if c < utf8.RuneSelf && isSpace(byte(c)) {
 			return ' '
 		}
 		return c
 	}, r.rest()), " ")
+
 	return invalidTime(`invalid value "%s" for "%s"`, shown, n.key).
 		WithDetail("The given value did not match any of the allowed values for this field.")
 }

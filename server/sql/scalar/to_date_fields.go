@@ -46,11 +46,13 @@ func (r *timeReader) result() (ReadResult, error) {
 	if err != nil {
 		return ReadResult{}, err
 	}
+
 	c := calendar{month: 1, day: 1}
 	r.setYear(&c)
 	if err := r.setDay(&c); err != nil {
 		return ReadResult{}, err
 	}
+
 	micros := r.milli*1000 + r.micro
 	if !c.valid() || clock.h < 0 || clock.h > 23 || clock.min < 0 || clock.min > 59 || clock.s < 0 || clock.s > 59 ||
 		micros < 0 || micros >= pgtypes.MicrosPerSecond {
@@ -59,6 +61,7 @@ func (r *timeReader) result() (ReadResult, error) {
 	if r.sign != 0 && (r.zoneHour < 0 || r.zoneHour > 15 || r.zoneMinute < 0 || r.zoneMinute > 59) {
 		return ReadResult{}, sqlstate.Errorf(sqlstate.InvalidTimeZoneDisplacement, `time zone displacement out of range: "%s"`, r.text)
 	}
+
 	return ReadResult{
 		Days:      pgtypes.DaysFromCivil(c.year, c.month, c.day),
 		Micros:    ((clock.h*60+clock.min)*60+clock.s)*pgtypes.MicrosPerSecond + micros,
@@ -83,10 +86,12 @@ func (r *timeReader) clock() (fields, error) {
 	if !r.twelve {
 		return f, nil
 	}
+
 	if f.h < 1 || f.h > 12 {
 		return f, invalidTime(`hour "%d" is invalid for the 12-hour clock`, f.h).
 			WithHint("Use the 24-hour clock, or give an hour between 1 and 12.")
 	}
+
 	f.h = f.h%12 + 12*r.pm
 	return f, nil
 }
@@ -98,6 +103,7 @@ func (r *timeReader) setYear(c *calendar) {
 	if r.bc != 0 {
 		century = -century
 	}
+
 	switch {
 	case r.year == 0 && century == 0:
 		return
@@ -122,6 +128,7 @@ func (r *timeReader) setYear(c *calendar) {
 	default:
 		c.year = (century+1)*100 - r.year%100 + 1
 	}
+
 	c.hasYear = true
 }
 
@@ -130,6 +137,7 @@ func (r *timeReader) setDay(c *calendar) error {
 	if r.julian != 0 {
 		c.set(r.julian - julianEpoch)
 	}
+
 	yearday := r.yearday
 	if r.week != 0 && r.convention == weekDate {
 		day := int64(0) // Monday, unless the input specifies a weekday.
@@ -140,6 +148,7 @@ func (r *timeReader) setDay(c *calendar) error {
 	} else if r.week != 0 {
 		yearday = (r.week-1)*7 + 1
 	}
+
 	if r.weekOfMonth != 0 {
 		r.day = (r.weekOfMonth-1)*7 + 1
 	}
@@ -155,10 +164,12 @@ func (r *timeReader) setDay(c *calendar) error {
 	if c.year == 0 && r.bc == 0 {
 		return invalidTime("cannot calculate day of year without year information")
 	}
+
 	if r.convention == weekDate {
 		c.set(isoYearStart(c.year) + yearday - 1)
 		return nil
 	}
+
 	r.setYearday(c, yearday)
 	return nil
 }
@@ -169,12 +180,14 @@ func (r *timeReader) setYearday(c *calendar, yearday int64) {
 	for ; month <= 12 && yearday > before+pgtypes.DaysInMonth(c.year, month); month++ {
 		before += pgtypes.DaysInMonth(c.year, month)
 	}
+
 	if c.month <= 1 {
 		c.month = month
 	}
 	if c.day <= 1 {
 		c.day = yearday - before
 	}
+
 	c.hasMonth, c.hasDay = true, true
 }
 

@@ -16,31 +16,38 @@ func toNumber(m *meter.Meter, a []Value) (Value, error) {
 	if a[1].Text() == "" {
 		return Value{}, nil
 	}
+
 	f, err := parseNumberFormat(m, a[1].Text())
 	if err != nil {
 		return Value{}, err
 	}
+
 	switch {
 	case f.eeee:
 		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, `"EEEE" not supported for input`)
 	case f.roman:
 		return Value{}, sqlstate.New(sqlstate.FeatureNotSupported, `"RN" not supported for input`)
 	}
+
 	r := numberReader{numberFormat: f, in: a[0].Text(), sign: ' '}
 	r.read()
+
 	v, err := pgtypes.ParseText(pgtypes.Numeric, m.Join(string(r.sign), strings.TrimSuffix(meter.String(r.out), ".")))
 	if err != nil {
 		return Value{}, err
 	}
+
 	typmod := pgtypes.MakeNumericTypmod(f.pre+f.multi+r.post, r.post)
 	d, err := pgtypes.ApplyNumericTypmod(v.Numeric(), typmod)
 	if err != nil || !f.isMulti {
 		return numeric(d, err)
 	}
+
 	by, err := powerNumeric(m, pgtypes.NumericFromInt(10), pgtypes.NumericFromInt(int64(-f.multi)))
 	if err != nil {
 		return Value{}, err
 	}
+
 	return numeric(mulNumeric(d, by))
 }
 
@@ -59,6 +66,7 @@ func (r *numberReader) read() {
 		if r.in == "" {
 			return
 		}
+
 		switch n.key {
 		case "": // Literal text skips one input character of any kind.
 			_, size := utf8.DecodeRuneInString(r.in)
@@ -118,23 +126,28 @@ func (r *numberReader) part(digit bool) {
 	if r.in == "" {
 		return
 	}
+
 	taken := false
 	switch c := r.in[0]; {
 	case c >= '0' && c <= '9':
 		if r.point && r.post == r.numberFormat.post {
 			return
 		}
+
 		r.out = meter.Append(r.m, r.out, c)
 		if r.point {
 			r.post++
 		} else {
 			r.pre++
 		}
+
 		taken = true
+
 	case r.decimal && !r.point && c == '.':
 		r.out = append(r.out, '.')
 		r.point, taken = true, true
 	}
+
 	if r.sign == ' ' && r.pre+r.post > 0 {
 		r.signBehind(taken)
 	}
@@ -154,6 +167,7 @@ func (r *numberReader) signBefore() {
 	default:
 		return
 	}
+
 	r.skip(1)
 }
 

@@ -54,6 +54,7 @@ func newTrigram(chars [3]rune) trigram {
 		}
 		b[0], b[1], b[2] = ^byte(crc), ^byte(crc>>8), ^byte(crc>>16)
 	}
+
 	return (trigram(b[0])<<16 | trigram(b[1])<<8 | trigram(b[2])) ^ trigramSigns
 }
 
@@ -79,12 +80,14 @@ func trigrams(m *meter.Meter, s string, all bool) map[trigram]bool {
 		}
 		last = [2]rune{last[1], c}
 	}
+
 	endWord := func() {
 		if last[1] != ' ' {
 			add(' ')
 			last[0] = ' '
 		}
 	}
+
 	for _, c := range s {
 		m.Tick(8)
 		if classAlnum.has(c, all) {
@@ -93,6 +96,7 @@ func trigrams(m *meter.Meter, s string, all bool) map[trigram]bool {
 			endWord()
 		}
 	}
+
 	endWord()
 	return set
 }
@@ -103,11 +107,13 @@ func similarity(m *meter.Meter, a, b string, all bool) float32 {
 	if len(x) == 0 || len(y) == 0 {
 		return 0
 	}
+
 	both := 0
 	for t := range x {
 		if y[t] {
 			both++
 		}
 	}
+
 	return float32(both) / float32(len(x)+len(y)-both)
 }

@@ -27,6 +27,7 @@ func unicodeInitcap(m *meter.Meter, a []Value) (Value, error) {
 		inWord = classAlnum.test(r)
 		return convert(r)
 	}
+
 	return text(m.Map(a[0].Text(), func(chunk string) string { return strings.Map(letter, chunk) }))
 }
 

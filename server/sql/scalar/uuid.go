@@ -21,6 +21,7 @@ func init() {
 			return pgtypes.NewBytes(u[:]), err
 		}
 	}
+
 	add(map[string]Func{
 		"uuid_nil": constant(uuid.Nil), "uuid_ns_dns": constant(uuid.NameSpaceDNS), "uuid_ns_url": constant(uuid.NameSpaceURL),
 		"uuid_ns_oid": constant(uuid.NameSpaceOID), "uuid_ns_x500": constant(uuid.NameSpaceX500),
@@ -28,6 +29,7 @@ func init() {
 		"uuid_generate_v1mc": random(multicastUUID),
 		"uuid_generate_v4":   random(uuid.NewRandom),
 	})
+
 	addMetered(map[string]MeteredFunc{"uuid_generate_v3": namedUUID(md5.New, 3), "uuid_generate_v5": namedUUID(sha1.New, 5)})
 }
 

@@ -27,6 +27,7 @@ func checkBuckets(count int64, nan, infinite, empty bool) error {
 	case empty:
 		return noBucket("lower bound cannot equal upper bound")
 	}
+
 	return nil
 }
 
@@ -38,6 +39,7 @@ func outside(before bool, count int64) (Value, error) {
 	if count == math.MaxInt32 {
 		return Value{}, outOfRange("integer")
 	}
+
 	return pgtypes.NewInt(count + 1), nil
 }
 
@@ -49,22 +51,27 @@ func bucketNumeric(a []Value) (Value, error) {
 	if err := checkBuckets(count, isNaN(x) || isNaN(from) || isNaN(to), isInf(from) || isInf(to), order == 0); err != nil {
 		return Value{}, err
 	}
+
 	before := pgtypes.Compare(pgtypes.Numeric, a[0], a[1]) == order
 	if before || pgtypes.Compare(pgtypes.Numeric, a[0], a[2]) != order {
 		return outside(before, count)
 	}
+
 	// None of these fails: the numbers are finite, and the width is not 0.
 	part, _ := addNumeric(x, from, true)
 	width, _ := addNumeric(to, from, true)
 	part, _ = mulNumeric(part, pgtypes.NumericFromInt(count))
+
 	part, err := divNumeric(part, width)
 	if err != nil {
 		return Value{}, err
 	}
+
 	bucket := pgtypes.NumericBig(floorNumeric(part, -1)).Int64() + 1
 	if bucket > math.MaxInt32 {
 		return Value{}, outOfRange("integer")
 	}
+
 	return pgtypes.NewInt(bucket), nil
 }
 
@@ -81,9 +88,11 @@ func bucketFloat(a []Value) (Value, error) {
 	if x < from || x >= to {
 		return outside(x < from, count)
 	}
+
 	bucket := float64(count)*(x-from)/(to-from) + 1
 	if !(bucket <= math.MaxInt32) { // PostgreSQL 15 gets this result when the conversion to int4 overflows.
 		return pgtypes.NewInt(math.MinInt32), nil
 	}
+
 	return pgtypes.NewInt(int64(bucket)), nil
 }

@@ -44,6 +44,7 @@ func (s *Stack) Context(skip int) string {
 			size += len(context)
 		}
 	}
+
 	return strings.Join(lines, "\n")
 }
 
@@ -57,6 +58,7 @@ func WithContext(err error, lines string) *sqlstate.Error {
 	case lines != "" && len(e.Where) <= sqlstate.MaxQuoted:
 		e.Where += "\n" + lines
 	}
+
 	return &e
 }
 
@@ -76,6 +78,7 @@ func InDefinition(e *sqlstate.Error, body, query string) bool {
 	if e.InternalPosition == 0 {
 		return false
 	}
+
 	before, count := body, 0
 	for offset := range body {
 		count++
@@ -84,14 +87,17 @@ func InDefinition(e *sqlstate.Error, body, query string) bool {
 			break
 		}
 	}
+
 	literal := "$" + body + "$"
 	if !strings.Contains(query, literal) {
 		literal, before = "'"+strings.ReplaceAll(body, "'", "''")+"'", strings.ReplaceAll(before, "'", "''")
 	}
+
 	start := strings.Index(query, literal)
 	if start < 0 || strings.Contains(query[start+1:], literal) {
 		return false
 	}
+
 	e.Position = utf8.RuneCountInString(query[:start+1+len(before)]) + 1
 	e.InternalQuery, e.InternalPosition = "", 0
 	return true

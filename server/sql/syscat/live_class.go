@@ -20,10 +20,12 @@ func relationsOfKinds(env Env, kinds string) (list []engine.Relation) {
 	if kinds == "" {
 		list = make([]engine.Relation, 0, relationCount(env))
 	}
+
 	add := func(r engine.Relation) bool {
 		list = append(list, r)
 		return true
 	}
+
 	db := env.Database()
 	if kinds == "" || strings.Contains(kinds, "S") {
 		db.Sequences(func(s *engine.Sequence) bool { return add(s) })
@@ -34,6 +36,7 @@ func relationsOfKinds(env Env, kinds string) (list []engine.Relation) {
 	if kinds == "" || strings.Contains(kinds, "i") {
 		db.Indexes(func(i *engine.Index) bool { return add(i) })
 	}
+
 	return list
 }
 
@@ -107,6 +110,7 @@ func (c *class) fill(row []value) {
 	if c.kind == 'v' {
 		file = 0
 	}
+
 	copy(row, []value{
 		oid(c.oid), text(c.name), oid(c.schema), oid(c.rowType), num(0), oid(c.owner), num(c.am), oid(file), num(0), // … reltablespace
 		num(c.pages), float(c.tuples), num(0), num(0), flag(c.hasIndex), no, char(byte(c.persistence)), char(c.kind), num(int64(c.columns)),
@@ -130,12 +134,14 @@ func tableClass(env Env, row []value, t *engine.Table) {
 		c.hasIndex = true
 		return false
 	})
+
 	c.hasTriggers = hasTriggers(env.Database(), t)
 	for i := range t.Constraints {
 		if t.Constraints[i].Kind == engine.ConstraintCheck {
 			c.checks++
 		}
 	}
+
 	c.fill(row)
 }
 
@@ -221,6 +227,7 @@ func attributes(env Env, list []engine.Relation) Rows {
 			of, at = appendColumns(of[:0], env, list[0]), 0
 			list = list[1:]
 		}
+
 		of[at].fill(row)
 		at++
 		return true
@@ -241,6 +248,7 @@ func appendColumns(list []attribute, env Env, r engine.Relation) []attribute {
 	case *engine.Index:
 		return indexColumns(list, env, r)
 	}
+
 	return nil
 }
 
@@ -249,14 +257,17 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 	if t.View == nil {
 		list = append(list, systemAttributes...)
 	}
+
 	for i := range list {
 		list[i].typmod, list[i].notNull = -1, true
 	}
+
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		a := attribute{name: c.Name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, num: int16(i + 1), target: -1, dims: c.Dims,
 			notNull: c.NotNull, hasDef: c.Default != nil, identity: c.Identity, dropped: c.Dropped, computed: c.Generated, coll: ColumnCollation(env, c),
 			acl: ACL(env.Catalog(), c.ACL)}
+
 		a.domain = pgtypes.OID(c.Domain)
 		if a.domain != 0 {
 			a.typmod = -1 // The type modifier belongs to the domain.
@@ -264,11 +275,14 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 		if c.Dropped {
 			a.target = 0
 		}
+
 		list = append(list, a)
 	}
+
 	for i := range list {
 		list[i].relation = t.OID
 	}
+
 	return list
 }
 
@@ -277,22 +291,27 @@ func (a *attribute) fill(row []value) {
 	if !ok {
 		t = &pgtypes.Type{Len: -1, Align: 'i', Storage: 'x'}
 	}
+
 	identity := text("")
 	if a.identity != 0 {
 		identity = char(a.identity)
 	}
+
 	generated := text("")
 	if a.computed {
 		generated = char('s')
 	}
+
 	coll := a.coll
 	if coll == 0 && !a.ofIndex {
 		coll = TypeCollation(a.typ)
 	}
+
 	typ := cmp.Or(a.domain, a.typ)
 	if a.dropped {
 		typ = 0
 	}
+
 	copy(row, []value{
 		oid(a.relation), text(a.name), num(int64(typ)), num(a.target), num(int64(t.Len)), num(int64(a.num)), num(int64(a.dims)), num(-1),
 		num(int64(a.typmod)), flag(t.ByVal), char(t.Align), char(t.Storage), text(""), flag(a.notNull), flag(a.hasDef), flag(false),
@@ -310,9 +329,11 @@ var collations = sync.OnceValue(func() map[pgtypes.OID]engine.OID {
 			out[row[0].OID()] = engine.OID(c)
 		}
 	}
+
 	for _, typ := range []pgtypes.OID{pgtypes.Citext, pgtypes.CitextUnicode} {
 		out[typ], out[pgtypes.ArrayOf(typ)] = out[pgtypes.Text], out[pgtypes.Text]
 	}
+
 	return out
 })
 
@@ -324,6 +345,7 @@ func ColumnCollation(env Env, c *engine.Column) engine.OID {
 	if t, ok := env.Database().TypeByOID(engine.DefinedType(c.Domain)); ok && t.Domain != nil {
 		return t.Domain.Collation
 	}
+
 	return 0
 }
 
@@ -343,5 +365,6 @@ func SequenceType(t sequence.Type) pgtypes.OID {
 	case sequence.Integer:
 		return pgtypes.Int4
 	}
+
 	return pgtypes.Int8
 }

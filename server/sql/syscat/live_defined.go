@@ -38,13 +38,16 @@ func definedTypes(env Env, t *engine.Type) [][]value {
 	array := t.OID | engine.ArrayTypes
 	own := map[string]value{"oid": oid(t.OID), "typname": text(t.Name), "typnamespace": oid(t.Schema), "typowner": oid(t.Owner),
 		"typarray": oid(array), "typacl": ACL(env.Catalog(), t.ACL)}
+
 	row := enumRow()
 	if t.Domain != nil {
 		row = domainRow(env, t.Domain)
 	}
+
 	list := changed(recordedTypes()["_int4"], map[string]value{"oid": oid(array), "typname": text(pgtypes.ClipName("_" + t.Name)),
 		"typnamespace": oid(t.Schema), "typowner": oid(t.Owner), "typelem": oid(t.OID), "typalign": row[r.ColumnAt("typalign")],
 		"typcollation": row[r.ColumnAt("typcollation")]})
+
 	return [][]value{changed(row, own), list}
 }
 
@@ -57,22 +60,26 @@ func domainRow(env Env, d *engine.Domain) []value {
 	} else if engine.DefinedType(d.Type) != d.Type {
 		row = recordedTypes()["_int4"]
 	}
+
 	over := d.Over
 	if over == engine.InvalidOID {
 		over = d.Type
 	}
+
 	with := map[string]value{
 		"typtype": char('d'), "typispreferred": flag(false), "typinput": pgtypes.NewReg(2597, "domain_in"),
 		"typreceive": pgtypes.NewReg(2598, "domain_recv"), "typmodin": pgtypes.NewReg(0, ""), "typmodout": pgtypes.NewReg(0, ""),
 		"typsubscript": pgtypes.NewReg(0, ""), "typelem": oid(0), "typnotnull": flag(d.NotNull), "typbasetype": oid(over),
 		"typtypmod": num(int64(d.Typmod)), "typndims": num(int64(d.Dims)),
 	}
+
 	if d.Collation != 0 {
 		with["typcollation"] = oid(d.Collation)
 	}
 	if d.Default != "" {
 		with["typdefaultbin"], with["typdefault"] = text(d.Default), text(withNames(env, d.Default))
 	}
+
 	return changed(row, with)
 }
 
@@ -84,27 +91,33 @@ func withNames(env Env, expression string) string {
 		if !ok {
 			return engine.SequenceText(oid)
 		}
+
 		in, name := r.Where()
 		name = parser.QuoteIdent(name)
 		if schema, ok := env.Database().SchemaByOID(in); ok && in != engine.PublicNamespace {
 			name = parser.QuoteIdent(schema.Name) + "." + name
 		}
+
 		return "'" + strings.ReplaceAll(name, "'", "''") + "'::regclass"
 	})
+
 	return pgtypes.ReplaceMarks(expression, func(oid pgtypes.OID) string {
 		if m, ok := builtin.ExtensionMemberByOID(oid); ok {
 			return m.Name
 		}
+
 		if f, ok := env.Database().FunctionByOID(engine.OID(oid)); ok {
 			if schema, ok := env.Database().SchemaByOID(f.Schema); ok && f.Schema != engine.PublicNamespace {
 				return parser.QuoteIdent(schema.Name) + "." + parser.QuoteIdent(f.Name)
 			}
 			return parser.QuoteIdent(f.Name)
 		}
+
 		t, ok := env.Database().TypeByOID(engine.OID(oid))
 		if !ok {
 			return "???"
 		}
+
 		schema, _ := env.Database().SchemaByOID(t.Schema)
 		return schema.Name + "." + t.Name
 	})
@@ -118,6 +131,7 @@ func typeByOID(typ pgtypes.OID) []value {
 	if t.Extension != "" {
 		return extensionTypeRow(t)
 	}
+
 	return recordedTypes()[t.Name]
 }
 
@@ -160,6 +174,7 @@ func domainConstraints(env Env, t *engine.Type) [][]value {
 	if t.Domain == nil {
 		return nil
 	}
+
 	r, _ := builtin.FindRelation("", "pg_constraint")
 	var rows [][]value
 	for _, c := range t.Domain.Checks {
@@ -171,6 +186,7 @@ func domainConstraints(env Env, t *engine.Type) [][]value {
 		row[r.ColumnAt("contypid")], row[r.ColumnAt("conkey")], row[r.ColumnAt("connoinherit")] = oid(t.OID), null, flag(false)
 		rows = append(rows, row)
 	}
+
 	return rows
 }
 
@@ -183,18 +199,22 @@ func definedDependencies(t *engine.Type) []dependency {
 	if t.Domain == nil {
 		return list
 	}
+
 	for _, typ := range []engine.OID{t.Domain.Type, t.Domain.Over} {
 		if droppableType(typ) {
 			list = append(list, dependency{class: typeCatalog, object: t.OID, refClass: typeCatalog, ref: typ, kind: 'n'})
 		}
 	}
+
 	for _, seq := range engine.SequencesIn(t.Domain.Default) {
 		list = append(list, dependency{class: typeCatalog, object: t.OID, refClass: classCatalog, ref: seq, kind: 'n'})
 	}
+
 	for _, c := range t.Domain.Checks {
 		list = append(list, dependency{class: constraintCatalog, object: c.OID, refClass: typeCatalog, ref: t.OID, kind: 'a'})
 		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
 	}
+
 	return append(list, callDependencies(typeCatalog, t.OID, t.Domain.Default)...)
 }
 

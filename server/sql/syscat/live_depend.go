@@ -34,12 +34,16 @@ func dependencies(env Env, r engine.Relation) []dependency {
 			}
 			list = append(list, dependency{class: classCatalog, object: r.OID, refClass: classCatalog, ref: o.Table, refColumn: o.Column, kind: kind})
 		}
+
 		return list
+
 	case *engine.Table:
 		return slices.Concat(tableDependencies(r), ruleDependencies(r), userTriggerDependencies(r))
+
 	case *engine.Index:
 		return indexDependencies(env, r)
 	}
+
 	return nil
 }
 
@@ -53,19 +57,23 @@ func tableDependencies(t *engine.Table) []dependency {
 		if typ := max(t.Columns[i].Type, t.Columns[i].Domain); droppableType(typ) && !t.Columns[i].Dropped {
 			list = append(list, dependency{class: classCatalog, object: t.OID, column: int16(i + 1), refClass: typeCatalog, ref: typ, kind: 'n'})
 		}
+
 		d := t.Columns[i].Default
 		if d == nil {
 			continue
 		}
+
 		on := dependency{class: attrdefCatalog, object: d.OID, refClass: classCatalog, ref: t.OID, refColumn: int16(i + 1), kind: 'a'}
 		if t.Columns[i].Generated {
 			on.kind = 'i'
 		}
+
 		list = append(append(list, on), callDependencies(attrdefCatalog, d.OID, d.Pieces...)...)
 		for _, n := range t.Columns[i].From {
 			on.refColumn, on.kind = n, 'n'
 			list = append(list, on)
 		}
+
 		for i, seq := range d.Sequences {
 			if slices.Contains(d.Sequences[:i], seq) {
 				continue
@@ -73,6 +81,7 @@ func tableDependencies(t *engine.Table) []dependency {
 			list = append(list, dependency{class: attrdefCatalog, object: d.OID, refClass: classCatalog, ref: seq, kind: 'n'})
 		}
 	}
+
 	for i := range t.Constraints {
 		c := &t.Constraints[i]
 		part := dependency{class: constraintCatalog, object: c.OID, refClass: classCatalog}
@@ -85,21 +94,26 @@ func tableDependencies(t *engine.Table) []dependency {
 				list = append(list, d)
 			}
 		}
+
 		for _, seq := range engine.SequencesIn(c.Check) {
 			list = append(list, dependency{class: constraintCatalog, object: c.OID, refClass: classCatalog, ref: seq, kind: 'n'})
 		}
+
 		list = append(list, callDependencies(constraintCatalog, c.OID, c.Check)...)
 		if c.Kind != engine.ConstraintForeign {
 			continue
 		}
+
 		for _, n := range c.ReferencedColumns {
 			d := part
 			d.ref, d.refColumn, d.kind = c.References, n, 'n'
 			list = append(list, d)
 		}
+
 		part.ref, part.kind = c.Index, 'n'
 		list = append(list, part)
 	}
+
 	return list
 }
 
@@ -109,17 +123,20 @@ func indexDependencies(env Env, ix *engine.Index) []dependency {
 	if !ok {
 		return nil
 	}
+
 	for i := range t.Constraints {
 		if c := &t.Constraints[i]; c.Index == ix.OID && c.Kind != engine.ConstraintForeign {
 			return []dependency{{class: classCatalog, object: ix.OID, refClass: constraintCatalog, ref: c.OID, kind: 'i'}}
 		}
 	}
+
 	var list []dependency
 	texts := []string{ix.Predicate}
 	for _, c := range ix.Columns {
 		texts = append(texts, c.Expression)
 		list = append(list, dependency{class: classCatalog, object: ix.OID, refClass: classCatalog, ref: ix.Table, refColumn: c.Number, kind: 'a'})
 	}
+
 	return append(list, callDependencies(classCatalog, ix.OID, texts...)...)
 }
 
@@ -140,12 +157,14 @@ func dependsOf(env Env, key value) Rows {
 	if f, ok := db.FunctionByOID(object); ok {
 		return each(functionDependencies(f), dependRow)
 	}
+
 	if r, ok := db.RelationByOID(object); ok {
 		if t, _ := r.(*engine.Table); keyext.TableOf(db, t) != "" {
 			return depends(env, []engine.Relation{r}, nil, own)
 		}
 		return dependsWhere(env, []engine.Relation{r}, own)
 	}
+
 	list := found(db.RelationByOID(typedTable(object)))
 	types := found(db.TypeByOID(object))
 	if !droppableType(object) { // A constraint, default or rule belongs to the object that contains it.
@@ -154,6 +173,7 @@ func dependsOf(env Env, key value) Rows {
 		}
 		types = append(types, collect(db.DomainsNaming(object))...)
 	}
+
 	return depends(env, list, types, own)
 }
 
@@ -162,12 +182,14 @@ func dependants(env Env, key value) Rows {
 	db, ref := env.Database(), keyOID(key)
 	var list []engine.Relation
 	seen := map[engine.Relation]bool{}
+
 	add := func(r engine.Relation) bool {
 		if !seen[r] {
 			seen[r], list = true, append(list, r)
 		}
 		return true
 	}
+
 	addTable := func(t *engine.Table) bool { return add(t) }
 	addIndex := func(i *engine.Index) bool { return add(i) }
 	types := append(found(db.TypeByOID(ref)), collect(db.DomainsNaming(ref))...)
@@ -191,12 +213,14 @@ func dependants(env Env, key value) Rows {
 		db.DefaultUsers(ref, addTable)
 		db.Referencing(ref, addTable)
 	}
+
 	for t := range db.TablesNaming(ref) {
 		add(t)
 		if t.ConstraintByOID(ref) != nil {
 			db.IndexesOf(t.OID, addIndex)
 		}
 	}
+
 	db.ViewsOn(ref, addTable)
 	want := func(d *dependency) bool { return d.ref == ref }
 	return withFunctions(depends(env, list, types, want), functionsOn(db, ref), want)
@@ -214,9 +238,11 @@ func dependsWhere(env Env, list []engine.Relation, want func(*dependency) bool) 
 					return true
 				}
 			}
+
 			if len(list) == 0 {
 				return false
 			}
+
 			of = dependencies(env, list[0])
 			list = list[1:]
 		}

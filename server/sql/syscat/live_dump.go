@@ -29,9 +29,11 @@ func (t *Table) ScanCommentsForDump(env Env, keys map[engine.OID]engine.DumpedKe
 		}
 		return keyed
 	})
+
 	for _, seq := range slices.Sorted(maps.Keys(keys)) {
 		list = append(list, &engine.Comment{Class: engine.ClassRelation, OID: seq, Text: keyext.Announce(own[seq], keys[seq])})
 	}
+
 	builtIn := recorded(t.rel.Rows(), len(t.rel.Rows()), func(i int) int { return i })
 	return chain(builtIn, func() Rows { return each(list, commentRow) })
 }

@@ -15,6 +15,7 @@ func extensionTypeRow(t *pgtypes.Type) []value {
 	if t.IsArray {
 		like = "_text"
 	}
+
 	return changed(recordedTypes()[like], map[string]value{
 		"oid": oid(engine.OID(t.OID)), "typname": text(t.Name), "typcategory": char(t.Category), "typispreferred": flag(false),
 		"typelem": oid(engine.OID(t.Elem)), "typarray": oid(engine.OID(t.Array)), "typcollation": oid(TypeCollation(t.OID)),
@@ -28,12 +29,14 @@ func extensionTypes(env Env) (rows [][]value) {
 		if !ok {
 			continue
 		}
+
 		base := env.Database().ExtensionType(name)
 		for _, typ := range []engine.OID{base, base | engine.ArrayTypes} {
 			t, _ := pgtypes.TypeByOID(pgtypes.OID(typ))
 			rows = append(rows, changed(extensionTypeRow(t), map[string]value{"typnamespace": oid(x.Schema), "typowner": oid(x.Owner)}))
 		}
 	}
+
 	return rows
 }
 
@@ -46,6 +49,7 @@ func extensionDependencies(db *engine.Database, x *engine.Extension) []dependenc
 			dependency{class: typeCatalog, object: typ, refClass: namespaceCatalog, ref: x.Schema, kind: 'n'},
 			dependency{class: typeCatalog, object: typ | engine.ArrayTypes, refClass: typeCatalog, ref: typ, kind: 'i'})
 	}
+
 	return slices.Concat(list, opClassDependencies(x), keysDependencies(db, x))
 }
 

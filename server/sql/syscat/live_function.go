@@ -34,6 +34,7 @@ func languageRows(env Env) Rows {
 			}
 		}
 	}
+
 	return each(names, func(row []value, name string) {
 		language, _ := languageOID(name)
 		copy(row, []value{oid(language), text(name), oid(engine.BootstrapSuperuser), flag(false), flag(false), oid(0), oid(0), oid(0), null})
@@ -77,6 +78,7 @@ func VariadicElement(typ engine.OID) engine.OID {
 	if table, array := engine.TypedTable(typ); array {
 		return engine.RowType(table)
 	}
+
 	switch pgtypes.OID(typ) {
 	case pgtypes.Any:
 		return typ
@@ -85,6 +87,7 @@ func VariadicElement(typ engine.OID) engine.OID {
 	case pgtypes.AnyCompatibleArray:
 		return engine.OID(pgtypes.AnyCompatible)
 	}
+
 	return engine.OID(pgtypes.ElemOf(pgtypes.OID(typ)))
 }
 
@@ -103,9 +106,11 @@ func definedFunctions(env Env, list []*engine.Function) Rows {
 				variadic = VariadicElement(p.Type)
 			}
 		}
+
 		for _, p := range f.Settings {
 			settings = append(settings, text(p.Name+"="+p.Value))
 		}
+
 		hasModes := slices.ContainsFunc(f.Params, func(p engine.FunctionParam) bool { return p.Mode != 'i' })
 		language, _ := languageOID(f.Language)
 		copy(row, []value{
@@ -159,15 +164,18 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 			list = append(list, d)
 		}
 	}
+
 	add(namespaceCatalog, f.Schema)
 	if language, _ := languageOID(f.Language); f.Language == engine.LanguagePLpgSQL {
 		add(languageCatalog, language)
 	}
+
 	for _, typ := range f.Types() {
 		if droppableType(typ) || typedTable(typ) != engine.InvalidOID {
 			add(typeCatalog, typ)
 		}
 	}
+
 	for _, p := range f.Params {
 		pgtypes.ReplaceMarks(p.Default, func(mark pgtypes.OID) string {
 			if ref := engine.OID(mark); engine.IsFunctionOID(ref) {
@@ -177,10 +185,12 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 			}
 			return ""
 		})
+
 		for _, sequence := range engine.SequencesIn(p.Default) {
 			add(classCatalog, sequence)
 		}
 	}
+
 	for _, u := range f.BodyUses() {
 		if u.Sub == 0 {
 			add(engine.OID(u.Class), u.OID)
@@ -188,6 +198,7 @@ func functionDependencies(f *engine.Function) (list []dependency) {
 			list = append(list, dependency{class: procCatalog, object: f.OID, refClass: classCatalog, ref: u.OID, refColumn: int16(u.Sub), kind: 'n'})
 		}
 	}
+
 	return list
 }
 
@@ -211,6 +222,7 @@ func functionsOn(db *engine.Database, ref engine.OID) []*engine.Function {
 	case droppableType(ref):
 		ref &^= engine.ArrayTypes
 	}
+
 	return db.FunctionsUsing(ref)
 }
 
@@ -222,11 +234,14 @@ func userTriggerDependencies(t *engine.Table) (list []dependency) {
 		if x.Function >= engine.FirstNormalObjectID {
 			list = append(list, dependency{class: class, object: x.OID, refClass: procCatalog, ref: x.Function, kind: 'n'})
 		}
+
 		list = append(list, dependency{class: class, object: x.OID, refClass: classCatalog, ref: t.OID, kind: 'a'})
 		for _, n := range slices.Concat(x.Columns, x.WhenColumns) {
 			list = append(list, dependency{class: class, object: x.OID, refClass: classCatalog, ref: t.OID, refColumn: n, kind: 'n'})
 		}
+
 		list = append(list, callDependencies(class, x.OID, x.When)...)
 	}
+
 	return list
 }

@@ -42,9 +42,11 @@ func KeyOf(env Env, t *engine.Table, c *engine.IndexColumn) Key {
 			k = analyzed
 		}
 	}
+
 	if c.Collation != "" {
 		k.Collation = engine.OID(CollationNamed(c.Collation))
 	}
+
 	return k
 }
 
@@ -54,10 +56,12 @@ func OpClassOf(ix *engine.Index, c *engine.IndexColumn, typ pgtypes.OID) builtin
 	if name == "" {
 		return builtin.DefaultOpClass(indexMethod(ix), typ)
 	}
+
 	class, _ := builtin.FindOpClass(indexMethod(ix), pgtypes.ReplaceMarks(name, func(oid pgtypes.OID) string {
 		m, _ := builtin.ExtensionMemberByOID(oid)
 		return m.Name
 	}))
+
 	return class
 }
 
@@ -67,10 +71,12 @@ func opClassOptions(c *engine.IndexColumn) value {
 	if !ok {
 		return null
 	}
+
 	var options []value
 	for option := range strings.SplitSeq(list, ", ") {
 		options = append(options, text(strings.ReplaceAll(option, "'", "")))
 	}
+
 	return pgtypes.List(pgtypes.Text, options)
 }
 
@@ -80,10 +86,12 @@ func indexColumns(list []attribute, env Env, ix *engine.Index) []attribute {
 	if !ok {
 		return nil
 	}
+
 	columns := slices.Clone(ix.Columns)
 	for _, n := range ix.Include {
 		columns = append(columns, engine.IndexColumn{Number: n})
 	}
+
 	for i := range columns {
 		c := &columns[i]
 		k := KeyOf(env, t, c)
@@ -92,20 +100,24 @@ func indexColumns(list []attribute, env Env, ix *engine.Index) []attribute {
 		for n := 1; slices.ContainsFunc(list, func(other attribute) bool { return other.name == a.name }); n++ {
 			a.name = k.Name + strconv.Itoa(n)
 		}
+
 		if column := t.ColumnAt(c.Number); column != nil {
 			a.dims = column.Dims
 		}
 		if a.domain != 0 {
 			a.typmod = -1
 		}
+
 		if i < len(ix.Columns) {
 			a.coll = cmp.Or(k.Collation, TypeCollation(k.Type))
 			if stored := storedType(ix, OpClassOf(ix, c, k.Type), k.Type); stored != k.Type {
 				a.typ, a.domain, a.typmod = stored, 0, -1
 			}
 		}
+
 		list = append(list, a)
 	}
+
 	return list
 }
 
@@ -117,6 +129,7 @@ func storedType(ix *engine.Index, class builtin.OpClass, typ pgtypes.OID) pgtype
 	case class.Stores == pgtypes.AnyElement:
 		return pgtypes.ElemOf(typ)
 	}
+
 	return cmp.Or(class.Stores, typ)
 }
 
@@ -132,8 +145,10 @@ func extensionClassRows(row func(*engine.Database, *engine.Extension, *builtin.O
 				}
 			}
 		}
+
 		return each(list, fillRow)
 	}
+
 	return live{
 		rows: func(env Env) Rows { return rows(env, func(*builtin.OpClass) bool { return true }) },
 		by: finder{"oid": func(env Env, key value) Rows {

@@ -28,6 +28,7 @@ var keysFunctions = sync.OnceValue(func() (rows [][]value) {
 		for _, p := range fn.Params {
 			types, names = append(types, oid(engine.OID(p.Type))), append(names, text(p.Name))
 		}
+
 		vector := *nextval[r.ColumnAt("proargtypes")].Array()
 		vector.Elems, vector.Dims = types, []pgtypes.Dim{{Len: int32(len(types))}}
 		row := slices.Clone(nextval)
@@ -37,8 +38,10 @@ var keysFunctions = sync.OnceValue(func() (rows [][]value) {
 		} {
 			row[r.ColumnAt(column)] = v
 		}
+
 		rows = append(rows, row)
 	}
+
 	return rows
 })
 
@@ -47,10 +50,12 @@ func functionRows(env Env, want func(row []value) bool) Rows {
 	if !slices.ContainsFunc(keysFunctions(), want) {
 		return noRows
 	}
+
 	x, ok := env.Database().Extension(keyext.Name)
 	if !ok {
 		return noRows
 	}
+
 	list := slices.DeleteFunc(slices.Clone(keysFunctions()), func(row []value) bool { return !want(row) })
 	return each(list, func(row, values []value) {
 		copy(row, values)
@@ -84,6 +89,7 @@ func initialPrivileges(env Env) Rows {
 	if !ok {
 		return noRows
 	}
+
 	const owner = engine.BootstrapSuperuser
 	list := append(slices.Clone(acl.Default(acl.Relation, owner)), acl.Item{Grantor: owner, Granted: keyext.PublicPrivileges})
 	return each(keyext.Tables(env.Database(), x), func(row []value, t *engine.Table) {
@@ -96,14 +102,17 @@ func keysDependencies(db *engine.Database, x *engine.Extension) (list []dependen
 	if x.Name != keyext.Name {
 		return nil
 	}
+
 	for _, t := range keyext.Tables(db, x) {
 		list = append(list, dependency{class: classCatalog, object: t.OID, refClass: extensionCatalog, ref: x.OID, kind: 'e'})
 	}
+
 	for _, fn := range builtin.KeysFunctions() {
 		list = append(list,
 			dependency{class: procCatalog, object: engine.OID(fn.OID), refClass: extensionCatalog, ref: x.OID, kind: 'e'},
 			dependency{class: procCatalog, object: engine.OID(fn.OID), refClass: namespaceCatalog, ref: x.Schema, kind: 'n'})
 	}
+
 	return list
 }
 
@@ -113,8 +122,10 @@ func configurationTables(db *engine.Database, x *engine.Extension) (tables, cond
 	for _, t := range keyext.Tables(db, x) {
 		oids, texts = append(oids, oid(t.OID)), append(texts, text(""))
 	}
+
 	if oids == nil {
 		return null, null
 	}
+
 	return pgtypes.List(pgtypes.Oid, oids), pgtypes.List(pgtypes.Text, texts)
 }

@@ -15,6 +15,7 @@ func ACL(c *engine.Catalog, list acl.ACL) value {
 	if list == nil {
 		return null
 	}
+
 	elems := make([]value, len(list))
 	for i, item := range list {
 		elems[i] = text(item.Format(func(role engine.OID) string {
@@ -24,9 +25,11 @@ func ACL(c *engine.Catalog, list acl.ACL) value {
 			return pgtypes.TextOf(pgtypes.Oid, oid(role))
 		}))
 	}
+
 	if len(elems) == 0 { // PostgreSQL's empty ACL has one dimension, and psql 18 checks for that.
 		return pgtypes.NewArray(&pgtypes.Array{Elem: pgtypes.AclItem, Dims: []pgtypes.Dim{{Lower: 1}}})
 	}
+
 	return pgtypes.List(pgtypes.AclItem, elems)
 }
 
@@ -53,14 +56,18 @@ func inInitdbOrder[T any](list []T, role func(T) engine.OID) []T {
 		case i >= 0:
 			return len(firstRoles) + 1 + i
 		}
+
 		if i := slices.Index(firstRoles, oid); i >= 0 {
 			return i
 		}
+
 		return len(firstRoles)
 	}
+
 	slices.SortStableFunc(list, func(a, b T) int {
 		return cmp.Or(cmp.Compare(rank(role(a)), rank(role(b))), cmp.Compare(role(a), role(b)))
 	})
+
 	return list
 }
 
@@ -71,6 +78,7 @@ func roleRow(row []value, r *engine.Role) {
 	if r.Password != "" {
 		password = text(r.Password)
 	}
+
 	copy(row, []value{
 		oid(r.OID), text(r.Name), flag(r.Superuser), flag(r.Inherit), flag(r.CreateRole), flag(r.CreateDB), flag(r.CanLogin),
 		flag(r.Replication), flag(r.BypassRLS), num(int64(r.ConnectionLimit)), password, timeValue(r.ValidUntil),
@@ -134,6 +142,7 @@ func commentsOf(env Env, key value) Rows {
 			return true
 		})
 	}
+
 	return each(list, commentRow)
 }
 
@@ -152,6 +161,7 @@ func securityLabels(env Env) []*engine.SecurityLabel {
 		}
 		return l.Internal()
 	})
+
 	for seq := range env.Database().Sequences {
 		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq) &&
 			slices.Contains([]engine.Cause{"", engine.SecretInUse}, env.Database().Suspension(seq))
@@ -159,6 +169,7 @@ func securityLabels(env Env) []*engine.SecurityLabel {
 			list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq.OID, Provider: "seqd", Label: text})
 		}
 	}
+
 	return list
 }
 
@@ -190,6 +201,7 @@ func sharedDependRows(env Env) Rows {
 				rows = append(rows, []value{oid(database), oid(class), oid(object), num(0), num(authidCatalog), oid(role), char(kind)})
 			}
 		}
+
 		entry(owner, 'o')
 		seen := map[engine.OID]bool{owner: true}
 		list.Roles(func(role engine.OID) bool {
@@ -200,38 +212,47 @@ func sharedDependRows(env Env) Rows {
 			return true
 		})
 	}
+
 	db := env.Database()
 	db.Schemas(func(s *engine.Schema) bool {
 		add(db.OID, namespaceCatalog, s.OID, s.Owner, s.ACL)
 		return true
 	})
+
 	db.Sequences(func(s *engine.Sequence) bool {
 		add(db.OID, classCatalog, s.OID, s.Owner, s.ACL)
 		return true
 	})
+
 	db.Tables(func(t *engine.Table) bool {
 		add(db.OID, classCatalog, t.OID, t.Owner, t.ACL)
 		return true
 	})
+
 	db.Types(func(t *engine.Type) bool {
 		add(db.OID, typeCatalog, t.OID, t.Owner, t.ACL)
 		return true
 	})
+
 	db.Functions(func(f *engine.Function) bool {
 		add(db.OID, procCatalog, f.OID, f.Owner, f.ACL)
 		return true
 	})
+
 	db.DefaultACLs(func(d *engine.DefaultACL) bool {
 		add(db.OID, engine.OID(engine.ClassDefaultACL), d.OID, d.Role, d.ACL)
 		return true
 	})
+
 	db.Extensions(func(x *engine.Extension) bool {
 		add(db.OID, extensionCatalog, x.OID, x.Owner, nil)
 		return true
 	})
+
 	env.Catalog().Databases(func(d *engine.Database) bool {
 		add(0, databaseCatalog, d.OID, d.Owner, d.ACL)
 		return true
 	})
+
 	return each(rows, fillRow)
 }

@@ -45,12 +45,15 @@ func TreeText(tree string, name func(engine.OID) string) string {
 			out = append(out, tree[i])
 			continue
 		}
+
 		n := engine.OID(0)
 		for i++; i < len(tree) && tree[i] != treeMark[0]; i++ {
 			n = n*10 + engine.OID(tree[i]-'0')
 		}
+
 		out = append(out, name(n)...)
 	}
+
 	return string(out)
 }
 
@@ -63,6 +66,7 @@ func constraintRows(env Env, tables []*engine.Table, domains []*engine.Type) Row
 	if len(domains) == 0 {
 		return rows
 	}
+
 	return chain(rows, func() Rows { return domainConstraintRows(env, domains) })
 }
 
@@ -99,6 +103,7 @@ func constraintRow(env Env, row []value, t *engine.Table, c *engine.Constraint) 
 		}
 		return char(b)
 	}
+
 	confkey, conbin := null, null
 	mixed, key, foreign := null, null, null
 	if c.Kind == engine.ConstraintForeign {
@@ -108,6 +113,7 @@ func constraintRow(env Env, row []value, t *engine.Table, c *engine.Constraint) 
 	if c.Kind == engine.ConstraintCheck {
 		conbin = text(c.Check)
 	}
+
 	noInherit := c.NoInherit || c.Kind != engine.ConstraintCheck
 	copy(row, []value{
 		oid(c.OID), text(c.Name), oid(t.Schema), char(byte(c.Kind)), flag(c.Deferrable), flag(c.Deferred), flag(!c.NotValid),
@@ -121,10 +127,12 @@ func numbers(list []int16) value {
 	if len(list) == 0 {
 		return null
 	}
+
 	var elems []value
 	for _, n := range list {
 		elems = append(elems, num(int64(n)))
 	}
+
 	return pgtypes.List(pgtypes.Int2, elems)
 }
 
@@ -134,6 +142,7 @@ func equalities(env Env, t *engine.Table, c *engine.Constraint) (mixed, key, for
 	if !ok {
 		return null, null, null
 	}
+
 	var lists [3][]value
 	for i, n := range c.Columns {
 		k := builtin.FindKeyOperators(pgtypes.OID(parent.Columns[c.ReferencedColumns[i]-1].Type), pgtypes.OID(t.Columns[n-1].Type))
@@ -141,6 +150,7 @@ func equalities(env Env, t *engine.Table, c *engine.Constraint) (mixed, key, for
 			lists[at] = append(lists[at], num(int64(op)))
 		}
 	}
+
 	return pgtypes.List(pgtypes.Oid, lists[0]), pgtypes.List(pgtypes.Oid, lists[1]), pgtypes.List(pgtypes.Oid, lists[2])
 }
 
@@ -155,6 +165,7 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 	if !ok {
 		t = &engine.Table{}
 	}
+
 	var keys, colls, classes, options []value
 	immediate := true
 	for i := range t.Constraints {
@@ -162,6 +173,7 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 			immediate = !t.Constraints[i].Deferrable
 		}
 	}
+
 	var expressions []string
 	for _, c := range ix.Columns {
 		if inner, ok := strings.CutPrefix(c.Expression, "("); ok { // These parentheses belong to the syntax of an index.
@@ -169,6 +181,7 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 		} else if c.Expression != "" {
 			expressions = append(expressions, c.Expression)
 		}
+
 		k := KeyOf(env, t, &c)
 		coll, class := cmp.Or(k.Collation, TypeCollation(k.Type)), OpClassOf(ix, &c, k.Type).OID
 		option := int64(0)
@@ -178,12 +191,15 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 		if c.NullsFirst {
 			option |= 2
 		}
+
 		keys, colls = append(keys, num(int64(c.Number))), append(colls, oid(coll))
 		classes, options = append(classes, num(int64(class))), append(options, num(option))
 	}
+
 	for _, n := range ix.Include {
 		keys = append(keys, num(int64(n)))
 	}
+
 	predicate, exprs := null, null
 	if len(expressions) > 0 {
 		exprs = text(strings.Join(expressions, listMark))
@@ -191,6 +207,7 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 	if ix.Predicate != "" {
 		predicate = text(ix.Predicate)
 	}
+
 	no, yes := flag(false), flag(true)
 	copy(row, []value{
 		oid(ix.OID), oid(ix.Table), num(int64(len(keys))), num(int64(len(ix.Columns))), flag(ix.Unique), flag(ix.NullsNotDistinct),

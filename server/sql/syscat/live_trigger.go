@@ -58,6 +58,7 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 		x.Deferrable = x.Deferrable && c.Deferrable
 		list = append(list, x)
 	}
+
 	const action, check = "RI_ConstraintTrigger_a_", "RI_ConstraintTrigger_c_"
 	db.Referencing(t.OID, func(child *engine.Table) bool {
 		for i := range child.Constraints {
@@ -68,6 +69,7 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 		}
 		return true
 	})
+
 	for i := range t.Constraints {
 		switch c := &t.Constraints[i]; {
 		case c.Kind == engine.ConstraintForeign && !c.NotEnforced:
@@ -79,6 +81,7 @@ func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger
 			add(c, 0, Trigger{prefix: "Unique_ConstraintTrigger_", Events: OnInsert | OnUpdate, Function: recheckFunction, Deferrable: true})
 		}
 	}
+
 	slices.SortFunc(list, func(a, b Trigger) int { return cmp.Compare(a.OID, b.OID) })
 	return list
 }
@@ -95,6 +98,7 @@ func hasTriggers(db *engine.Database, t *engine.Table) bool {
 			return !has
 		})
 	}
+
 	return has
 }
 
@@ -105,11 +109,13 @@ func triggerByOID(env Env, key value) Rows {
 	if constraint == 0 { // pg_dump looks up the parent of every trigger, which is always 0.
 		return noRows
 	}
+
 	for t := range db.TablesNaming(keyOID(key)) {
 		if t.TriggerByOID(keyOID(key)) != nil {
 			return withOID(triggerRows(env, []*engine.Table{t}), 0, keyOID(key))
 		}
 	}
+
 	var tables []*engine.Table
 	for t := range db.TablesNaming(constraint) {
 		tables = append(tables, t)
@@ -117,6 +123,7 @@ func triggerByOID(env Env, key value) Rows {
 			tables = append(tables, found(db.TableByOID(c.References))...)
 		}
 	}
+
 	return withOID(triggerRows(env, tables), 0, keyOID(key))
 }
 
@@ -126,6 +133,7 @@ func triggerRows(env Env, tables []*engine.Table) Rows {
 	var table *engine.Table
 	var defined []engine.Trigger
 	at := 0
+
 	return func(row []value) bool {
 		for at == len(list) && len(defined) == 0 {
 			if len(tables) == 0 {
@@ -134,11 +142,13 @@ func triggerRows(env Env, tables []*engine.Table) Rows {
 			table, tables = tables[0], tables[1:]
 			list, defined, at = triggersInto(list, env.Database(), table), table.Triggers, 0
 		}
+
 		if at == len(list) {
 			fillUserTrigger(env, row, table, &defined[0])
 			defined = defined[1:]
 			return true
 		}
+
 		list[at].fill(row)
 		at++
 		return true
@@ -152,14 +162,17 @@ func fillUserTrigger(env Env, row []value, t *engine.Table, x *engine.Trigger) {
 	for _, n := range x.Columns {
 		columns = append(columns, num(int64(n)))
 	}
+
 	var args []byte
 	for _, arg := range x.Args {
 		args = append(append(args, arg...), 0)
 	}
+
 	condition := null
 	if x.When != "" {
 		condition = text(withNames(env, x.When))
 	}
+
 	copy(row, []value{
 		oid(x.OID), oid(t.OID), num(0), text(x.Name), oid(x.Function), num(int64(x.Type)), char(x.Enabled), flag(false),
 		num(0), num(0), num(0), flag(false), flag(false), num(int64(len(x.Args))),
@@ -173,6 +186,7 @@ func (t *Trigger) fill(row []value) {
 	if slices.Contains(t.Table.DisabledTriggers, c.OID) {
 		enabled = 'D'
 	}
+
 	copy(row, []value{
 		oid(t.OID), oid(t.Table.OID), num(0), text(t.Name()), oid(t.Function), num(t.Events | forEachRow), char(enabled), flag(true),
 		oid(t.Other), oid(c.Index), oid(c.OID), flag(t.Deferrable), flag(t.Deferrable && c.Deferred), num(0),

@@ -32,6 +32,7 @@ func typeRows(tables []*engine.Table) Rows {
 	if len(tables) == 0 {
 		return noRows
 	}
+
 	const typeOID, name, schema, owner = 0, 1, 2, 3
 	relid, elem, array := typeColumn("typrelid"), typeColumn("typelem"), typeColumn("typarray")
 	models := [][]value{recordedTypes()["pg_class"], recordedTypes()["_pg_class"]}
@@ -40,13 +41,16 @@ func typeRows(tables []*engine.Table) Rows {
 		if rowType == 0 {
 			return false
 		}
+
 		copy(row, models[i])
 		row[schema], row[owner] = oid(t.Schema), oid(t.Owner)
+
 		if i == 0 {
 			row[typeOID], row[name], row[relid], row[array] = oid(rowType), text(t.Name), oid(t.OID), oid(engine.RowArrayType(t.OID))
 		} else {
 			row[typeOID], row[name], row[elem] = oid(engine.RowArrayType(t.OID)), text(pgtypes.ClipName("_"+t.Name)), oid(rowType)
 		}
+
 		return true
 	})
 }
@@ -86,6 +90,7 @@ func typesNamed(env Env, key value) Rows {
 	} else if isArray {
 		tables, types = append(tables, tablesNamed(env, element)...), append(types, definedTypesNamed(env, element)...)
 	}
+
 	return withText(someTypes(env, tables, types), typeColumn("typname"), name)
 }
 
@@ -115,6 +120,7 @@ func tablesNamed(env Env, name string) (list []*engine.Table) {
 		}
 		return true
 	})
+
 	return list
 }
 
@@ -125,6 +131,7 @@ func typeDependencies(t *engine.Table) []dependency {
 	if row == 0 {
 		return nil
 	}
+
 	return []dependency{
 		{class: typeCatalog, object: row, refClass: classCatalog, ref: t.OID, kind: 'i'},
 		{class: typeCatalog, object: engine.RowArrayType(t.OID), refClass: typeCatalog, ref: row, kind: 'i'},

@@ -17,9 +17,11 @@ func viewClass(env Env, row []value, t *engine.Table) {
 	for _, o := range t.View.Options {
 		options = append(options, text(o.Name+"="+o.Value))
 	}
+
 	if options != nil {
 		c.options = pgtypes.List(pgtypes.Text, options)
 	}
+
 	c.fill(row)
 }
 
@@ -41,10 +43,12 @@ func ruleRows(env Env, tables []*engine.Table) Rows {
 		if t.View == nil {
 			return false
 		}
+
 		var origins []Origin
 		if a, ok := env.(ViewAnalyzer); ok {
 			origins = a.ViewOrigins(t)
 		}
+
 		copy(row, []value{oid(t.View.Rule), text("_RETURN"), oid(t.OID), char('1'), char('O'), flag(true), text("<>"), text(ruleAction(origins))})
 		return true
 	})
@@ -61,6 +65,7 @@ func ruleAction(origins []Origin) string {
 		}
 		list = "(" + strings.Join(entries, " ") + ")"
 	}
+
 	return "({QUERY :commandType 1 :targetList " + list + "})"
 }
 
@@ -69,12 +74,15 @@ func ruleDependencies(t *engine.Table) []dependency {
 	if t.View == nil {
 		return nil
 	}
+
 	on := func(r engine.Ref, kind byte) dependency {
 		return dependency{class: rewriteCatalog, object: t.View.Rule, refClass: engine.OID(r.Class), ref: r.OID, refColumn: int16(r.Sub), kind: kind}
 	}
+
 	list := []dependency{on(engine.TableRef(t.OID, 0), 'i'), on(engine.TableRef(t.OID, 0), 'n')}
 	for _, u := range t.View.Uses {
 		list = append(list, on(u.Ref, 'n'))
 	}
+
 	return list
 }

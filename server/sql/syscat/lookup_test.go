@@ -31,11 +31,13 @@ func TestLookupsMatchScans(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
+
 	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
+
 	run := func(sql string) [][][]byte {
 		results, err := conn.Exec(t.Context(), sql).ReadAll()
 		if err != nil {
@@ -43,21 +45,26 @@ func TestLookupsMatchScans(t *testing.T) {
 		}
 		return results[0].Rows
 	}
+
 	run(schema)
+
 	for r := range builtin.Relations() {
 		table, ok := syscat.ByOID(engine.OID(r.OID))
 		if !ok {
 			continue
 		}
+
 		var indexed []string
 		for i, c := range r.Columns {
 			if table.Indexed(i) {
 				indexed = append(indexed, c.Name)
 			}
 		}
+
 		if len(indexed) == len(r.Columns) { // The catalog has only built-in rows.
 			continue
 		}
+
 		for _, column := range indexed {
 			for _, row := range run(fmt.Sprintf(`SELECT * FROM (SELECT key, n, (SELECT count(*) FROM %[1]s WHERE %[2]s = key) AS found
 				FROM (SELECT %[2]s AS key, count(*) AS n FROM %[1]s GROUP BY 1) g) c WHERE n <> found`, r.Name, column)) {
@@ -65,12 +72,14 @@ func TestLookupsMatchScans(t *testing.T) {
 			}
 		}
 	}
+
 	for _, test := range []string{"= 'S'", "= 'i'", "IN ('v', 'p')", "IN ('r', 'i', '')", "<> ALL ('{r,S}')", "<> 'r'"} {
 		row := run(fmt.Sprintf(`SELECT count(*), (SELECT count(*) FROM pg_class WHERE (SELECT relkind) %[1]s) FROM pg_class WHERE relkind %[1]s`, test))[0]
 		if string(row[0]) != string(row[1]) {
 			t.Errorf("relkind %s: got %s rows, want %s", test, row[0], row[1])
 		}
 	}
+
 	for _, pattern := range []string{"LIKE 'parent'", "LIKE 'par_nt%'", `LIKE 'pg\_a%'`, "~ '^(p.*)$'", "~ '^(v|p.*)$'", "~ '^(px?a.*)$'"} {
 		row := run(fmt.Sprintf(`SELECT count(*), (SELECT count(*) FROM pg_class WHERE relname || '' %[1]s) FROM pg_class WHERE relname %[1]s`, pattern))[0]
 		if string(row[0]) != string(row[1]) {

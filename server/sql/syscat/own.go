@@ -15,10 +15,12 @@ func (t *Table) ownRows(env Env) [][]value {
 	if !t.hasOwn {
 		return nil
 	}
+
 	statement, ok := env.(interface{ StatementText() string })
 	if !ok || !listsOwnFunctions(statement.StatementText()) {
 		return nil
 	}
+
 	return builtin.OwnRows(t.rel)
 }
 

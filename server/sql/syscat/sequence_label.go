@@ -22,6 +22,7 @@ func SequenceLabel(s *engine.Sequence, audited, showSecret bool) string {
 	if audited {
 		words = append(words, "audit=blocks")
 	}
+
 	switch o := s.Options; s.Values() {
 	case engine.TimeValues:
 		words = append(words, "values=time", "epoch="+formatEpoch(o.TimeEpoch), "shift="+strconv.Itoa(int(o.Shift)))
@@ -32,9 +33,11 @@ func SequenceLabel(s *engine.Sequence, audited, showSecret bool) string {
 		}
 		words = append(words, "values=shuffled", "secret="+secret)
 	}
+
 	if s.Retain() != engine.DefaultRetain {
 		words = append(words, "retain="+engine.FormatRetain(s.Retain()))
 	}
+
 	return strings.Join(words, " ")
 }
 

@@ -80,18 +80,21 @@ func newTable(r *builtin.Relation) *Table {
 	if ok && r.Schema == "pg_catalog" {
 		t.live = &l
 	}
+
 	for i, c := range r.Columns {
 		x := &t.columns[i]
 		x.keyType = c.Type
 		if pgtypes.IsReg(c.Type) {
 			x.keyType = pgtypes.Oid
 		}
+
 		if t.live != nil {
 			x.live = l.by[c.Name]
 			x.optional = c.Type == pgtypes.Oid && optionalReferences[c.Name]
 			x.searchesSchemas = c.Type == pgtypes.Name && searchesSchemas[c.Name]
 		}
 	}
+
 	return t
 }
 
@@ -127,6 +130,7 @@ func (t *Table) Scan(env Env) Rows {
 	if t.live == nil {
 		return rows
 	}
+
 	return chain(rows, func() Rows { return t.live.rows(env) })
 }
 
@@ -140,6 +144,7 @@ func (t *Table) ScanClasses(env Env, prefix, kinds string) Rows {
 			places = append(places, i)
 		}
 	}
+
 	return chain(recorded(t.rel.Rows(), len(places), func(i int) int { return places[i] }),
 		func() Rows {
 			if prefix != "" {
@@ -165,6 +170,7 @@ func (t *Table) LookupOverhead(env Env, column int, key pgtypes.Value) int {
 	case t.columns[column].searchesSchemas:
 		return env.Database().SchemaCount()
 	}
+
 	return 0
 }
 
@@ -179,10 +185,12 @@ func (t *Table) Lookup(env Env, column int, key pgtypes.Value) Rows {
 	if len(places) == 0 && own == nil {
 		return t.lookupLive(env, column, key)
 	}
+
 	rows := t.recordedAt(places)
 	if own != nil {
 		rows = chain(rows, func() Rows { return each(t.matching(own, column, key), fillRow) })
 	}
+
 	return chain(rows, func() Rows { return t.lookupLive(env, column, key) })
 }
 
@@ -194,6 +202,7 @@ func (t *Table) lookupLive(env Env, column int, key value) Rows {
 	case t.needsScan(column, key):
 		return withOID(t.live.rows(env), column, 0)
 	}
+
 	return t.columns[column].live(env, key)
 }
 
@@ -203,6 +212,7 @@ func (t *Table) LookupAny(env Env, columns []int, key pgtypes.Value) Rows {
 	if len(columns) == 1 {
 		return first
 	}
+
 	return chain(first, func() Rows {
 		others := t.LookupAny(env, columns[1:], key)
 		return func(row []value) bool {
@@ -223,6 +233,7 @@ func (t *Table) findRecorded(column int, key value) []int32 {
 	if x.keyType == pgtypes.Oid && (key.OID() < x.minOID || key.OID() > x.maxOID) {
 		return nil
 	}
+
 	var buf [80]byte
 	return x.recorded[string(pgtypes.AppendKey(buf[:0], x.keyType, key))]
 }
@@ -302,6 +313,7 @@ func each[T any](list []T, fill func(row []value, item T)) Rows {
 	if len(list) == 0 {
 		return noRows
 	}
+
 	at := 0
 	return func(row []value) bool {
 		if at == len(list) {
@@ -321,6 +333,7 @@ func eachPart[T any](list []T, count func(T) int, fill func(row []value, item T,
 	if len(list) == 0 {
 		return noRows
 	}
+
 	part := 0
 	return func(row []value) bool {
 		for len(list) > 0 {
@@ -333,6 +346,7 @@ func eachPart[T any](list []T, count func(T) int, fill func(row []value, item T,
 				}
 			}
 		}
+
 		return false
 	}
 }

@@ -28,6 +28,7 @@ func LocalOffset(z *time.Location, local int64) int64 {
 	if z == time.UTC {
 		return 0
 	}
+
 	t := time.Unix(local-day, 0).In(z)
 	_, e := t.Zone()
 	_, end := t.ZoneBounds()
@@ -35,6 +36,7 @@ func LocalOffset(z *time.Location, local int64) int64 {
 	if end.IsZero() {
 		return before
 	}
+
 	_, e = end.Zone()
 	after, change := int64(e), end.Unix()
 	asBefore, asAfter := local-before, local-after
@@ -46,6 +48,7 @@ func LocalOffset(z *time.Location, local int64) int64 {
 	case asBefore > asAfter:
 		return before
 	}
+
 	return after
 }
 
@@ -86,8 +89,10 @@ var Abbreviations = sync.OnceValue(func() []Abbreviated {
 				continue
 			}
 		}
+
 		list = append(list, a)
 	}
+
 	return list
 })
 
@@ -112,23 +117,28 @@ func (a Abbreviated) At(unix int64) (east int64, dst bool) {
 	if a.Zone == nil {
 		return a.East, a.DST
 	}
+
 	t := time.Unix(unix, 0).In(a.Zone)
 	for at := t; ; {
 		name, e := at.Zone()
 		if name == a.Name {
 			return int64(e), at.IsDST()
 		}
+
 		start, _ := at.ZoneBounds()
 		if start.IsZero() {
 			break
 		}
+
 		at = start.Add(-time.Second)
 	}
+
 	for at := t; at.Year() < 2100; {
 		name, e := at.Zone()
 		if name == a.Name {
 			return int64(e), at.IsDST()
 		}
+
 		_, end := at.ZoneBounds()
 		if end.IsZero() {
 			break
@@ -136,8 +146,10 @@ func (a Abbreviated) At(unix int64) (east int64, dst bool) {
 		if !end.After(at) { // ZoneBounds returns such an end at the end of some years.
 			end = at.AddDate(0, 0, 1)
 		}
+
 		at = end
 	}
+
 	_, e := t.Zone()
 	return int64(e), t.IsDST()
 }

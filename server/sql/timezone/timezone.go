@@ -46,6 +46,7 @@ func Find(spec string) (*time.Location, bool) {
 		seconds := int(hours * 3600)
 		return time.FixedZone(offsetName(seconds), seconds), true
 	}
+
 	return Lookup(spec)
 }
 
@@ -62,6 +63,7 @@ func Lookup(spec string) (*time.Location, bool) {
 		}
 		return nil, false
 	}
+
 	return posix(strings.ToUpper(spec))
 }
 
@@ -72,6 +74,7 @@ func offsetName(seconds int) string {
 	if seconds < 0 {
 		sign, opposite, seconds = '-', '+', -seconds
 	}
+
 	digits := fmt.Sprintf("%02d", seconds/3600)
 	if rest := seconds % 3600; rest != 0 {
 		digits += fmt.Sprintf(":%02d", rest/60)
@@ -79,6 +82,7 @@ func offsetName(seconds int) string {
 			digits += fmt.Sprintf(":%02d", rest%60)
 		}
 	}
+
 	return fmt.Sprintf("<%c%s>%c%s", sign, digits, opposite, digits)
 }
 
@@ -109,6 +113,7 @@ func posix(spec string) (*time.Location, bool) {
 	if m == nil || len(spec) > maxSpec {
 		return nil, false
 	}
+
 	west, ok := seconds(m[2])
 	switch {
 	case !ok:
@@ -116,6 +121,7 @@ func posix(spec string) (*time.Location, bool) {
 	case m[3] == "":
 		return time.FixedZone(spec, -west), true
 	}
+
 	return rules(spec)
 }
 
@@ -126,12 +132,14 @@ func seconds(offset string) (int, bool) {
 	if strings.HasPrefix(offset, "-") {
 		sign = -1
 	}
+
 	total, unit := 0, 3600
 	for _, part := range strings.Split(strings.TrimLeft(offset, "+-"), ":") {
 		n, _ := strconv.Atoi(part)
 		total += n * unit
 		unit /= 60
 	}
+
 	return sign * total, total < 168*3600 && total%60 == 0
 }
 
@@ -145,13 +153,16 @@ func rules(spec string) (*time.Location, bool) {
 		}
 		return b
 	}
+
 	const never = "?" // Name of the file's only local time type, which the rules override.
 	file := append(header(0, 0), header(1, uint32(len(never)+1))...)
 	file = append(append(file, make([]byte, 6)...), never+"\x00\n"+spec+"\n"...)
+
 	z, err := time.LoadLocationFromTZData(spec, file)
 	if err != nil {
 		return nil, false
 	}
+
 	name, _ := time.Date(2020, time.January, 1, 0, 0, 0, 0, z).Zone()
 	return z, name != never
 }

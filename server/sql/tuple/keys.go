@@ -50,6 +50,7 @@ func (k Keys) find(index uint32) (start, end int) {
 			return start, end
 		}
 	}
+
 	return len(k), len(k)
 }
 

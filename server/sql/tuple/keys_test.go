@@ -13,14 +13,17 @@ func TestStoredKeys(t *testing.T) {
 	if want := Keys("\x80\x00" + "\x00\x00\x00\x07\x01k" + "\x01\x00\x00\x00\x00"); keys != want {
 		t.Fatalf("the keys are encoded as %q, want %q", keys, want)
 	}
+
 	for index, want := range map[uint32]string{7: "k", 1 << 24: ""} {
 		if key, ok := keys.Get(index); !ok || key != want {
 			t.Errorf("index %d has the key %q (%v), want %q", index, key, ok, want)
 		}
 	}
+
 	if key, ok := keys.Get(8); ok {
 		t.Errorf("an unknown index has the key %q", key)
 	}
+
 	// The length of the second value starts with the same byte as the mark, and the third value contains the mark.
 	for _, value := range []string{"", strings.Repeat("x", 127), keysMark} {
 		columns, err := Encode(nil, []pgtypes.OID{pgtypes.Bytea}, []pgtypes.Value{pgtypes.NewText(value)})
@@ -30,6 +33,7 @@ func TestStoredKeys(t *testing.T) {
 		if c, k := Split(columns + string(keys)); c != columns || k != keys || KeysOf(columns) != "" {
 			t.Errorf("the row with %q splits into %q and %q", value, c, k)
 		}
+
 		row := make([]pgtypes.Value, 3) // Two columns were added later.
 		err = Decode(nil, columns+string(keys), []pgtypes.OID{pgtypes.Bytea, pgtypes.Text, pgtypes.Text}, row)
 		if err != nil || row[0].Text() != value || !row[1].IsNull() || !row[2].IsNull() {

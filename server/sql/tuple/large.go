@@ -24,12 +24,14 @@ func decodeLarge(s Session, text string, types []pgtypes.OID, row []pgtypes.Valu
 	m, account := s.TimeSlice().Meter(), s.Budget().Open()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
+
 	budget.ShareRow(text)
 	for i, typ := range types {
 		value, rest, null, err := next(text)
 		if err != nil {
 			return err
 		}
+
 		text = rest
 		if null || typ == 0 {
 			row[i] = pgtypes.Null()
@@ -37,6 +39,7 @@ func decodeLarge(s Session, text string, types []pgtypes.OID, row []pgtypes.Valu
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -49,12 +52,14 @@ func decodeValue(m *meter.Meter, account *budget.Account, typ pgtypes.OID, store
 	case storedVerbatim(typ):
 		return pgtypes.NewText(stored), nil
 	}
+
 	if refused := account.Parse(pgtypes.ParsedSize(typ, meter.Bytes(stored)), func() pgtypes.Value {
 		v, err = pgtypes.ParseStored(m, typ, meter.Bytes(stored))
 		return v
 	}); refused != nil {
 		return v, refused
 	}
+
 	return v, err
 }
 
@@ -73,10 +78,12 @@ func encodeLarge(s Session, size int, types []pgtypes.OID, row []pgtypes.Value) 
 	m, account := s.TimeSlice().Meter(), s.Budget().Open()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
+
 	m.Grow(size)
 	b, err := appendRow(m, make([]byte, 0, size), types, row)
 	if cap(b)-len(b) > len(b)/64 { // The table would keep the unused part of the buffer alive.
 		b = meter.Concat(m, b)
 	}
+
 	return meter.String(b), err
 }

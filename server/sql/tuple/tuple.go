@@ -31,9 +31,11 @@ func Encode(s Session, types []pgtypes.OID, row []pgtypes.Value) (string, error)
 	for i := range row {
 		size += pgtypes.StoredSize(row[i])
 	}
+
 	if size >= budget.Long {
 		return encodeLarge(s, size, types, row)
 	}
+
 	b, err := appendRow(nil, nil, types, row)
 	return string(b), err
 }
@@ -45,26 +47,32 @@ func appendRow(m *meter.Meter, b []byte, types []pgtypes.OID, row []pgtypes.Valu
 			nulls++
 			continue
 		}
+
 		for ; nulls > 0; nulls-- {
 			b = append(b, 0)
 		}
+
 		start := len(b)
 		b = append(b, 0) // The length usually fits in one byte.
+
 		var err error
 		if b, err = pgtypes.AppendStored(m, b, types[i], v); err != nil {
 			return nil, err
 		}
+
 		length := uint64(len(b)-start-1) + 1
 		if length < 1<<7 {
 			b[start] = byte(length)
 			continue
 		}
+
 		var head [binary.MaxVarintLen64]byte
 		n := binary.PutUvarint(head[:], length)
 		b = append(b, head[:n-1]...)
 		copy(b[start+n:], b[start+1:len(b)-n+1])
 		copy(b[start:], head[:n])
 	}
+
 	return b, nil
 }
 
@@ -83,6 +91,7 @@ func decodeColumns(text string, types []pgtypes.OID, used []bool, row []pgtypes.
 		if err != nil {
 			return err
 		}
+
 		text = rest
 		if null || types[i] == 0 || (used != nil && !used[i]) {
 			row[i] = pgtypes.Null()
@@ -92,6 +101,7 @@ func decodeColumns(text string, types []pgtypes.OID, used []bool, row []pgtypes.
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -102,9 +112,11 @@ func HasExtendedValues(types []pgtypes.OID, rows iter.Seq[string]) bool {
 	for i, typ := range types {
 		used[i] = pgtypes.HasExtendedValues(typ)
 	}
+
 	if !slices.Contains(used, true) {
 		return false
 	}
+
 	row := make([]pgtypes.Value, len(types))
 	for text := range rows {
 		if decodeColumns(text, types, used, row) != nil {
@@ -116,6 +128,7 @@ func HasExtendedValues(types []pgtypes.OID, rows iter.Seq[string]) bool {
 			}
 		}
 	}
+
 	return false
 }
 
@@ -125,11 +138,13 @@ func next(text string) (value, rest string, null bool, err error) {
 	if text == "" {
 		return "", "", true, nil
 	}
+
 	length, n := uint64(text[0]), 1
 	if length >= 1<<7 {
 		head := []byte(text[:min(len(text), binary.MaxVarintLen64)])
 		length, n = binary.Uvarint(head)
 	}
+
 	switch {
 	case n <= 0 || length > uint64(len(text)-n)+1:
 		return "", "", false, ErrDamaged
@@ -138,6 +153,7 @@ func next(text string) (value, rest string, null bool, err error) {
 	case length == 0:
 		return "", text[n:], true, nil
 	}
+
 	end := n + int(length-1)
 	return text[n:end], text[end:], false, nil
 }

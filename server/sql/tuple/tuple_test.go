@@ -13,6 +13,7 @@ var types = []pgtypes.OID{pgtypes.Int4, 0, pgtypes.Text, pgtypes.Numeric, pgtype
 
 func parse(t *testing.T, texts ...string) []pgtypes.Value {
 	t.Helper()
+
 	row := make([]pgtypes.Value, len(types))
 	for i, text := range texts {
 		if text == "NULL" || types[i] == 0 {
@@ -24,6 +25,7 @@ func parse(t *testing.T, texts ...string) []pgtypes.Value {
 		}
 		row[i] = v
 	}
+
 	return row
 }
 
@@ -50,15 +52,18 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		back := make([]pgtypes.Value, len(types))
 		if err := Decode(unlimited{}, text, types, back); err != nil {
 			t.Fatalf("%.60q: %v", texts, err)
 		}
+
 		for i, typ := range types {
 			if typ != 0 && (row[i].IsNull() != back[i].IsNull() || (!row[i].IsNull() && pgtypes.TextOf(typ, row[i]) != pgtypes.TextOf(typ, back[i]))) {
 				t.Errorf("%.60q: column %d is %.60q", texts, i, pgtypes.TextOf(typ, back[i]))
 			}
 		}
+
 		if err := decodeColumns(text, types, make([]bool, len(types)), back); err != nil || !back[0].IsNull() {
 			t.Errorf("%.60q: %v, a column that nobody reads", texts, err)
 		}
@@ -77,6 +82,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add("\x05\x00\x00\x00\x01\x00\x03\xc3\xa9\x00\x02\x01")
 	f.Add("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff")
 	f.Add("\x80")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		row := make([]pgtypes.Value, len(types))
 		if err := Decode(unlimited{}, text, types, row); err != nil {

@@ -45,6 +45,7 @@ listen postgres
 func ForTest(tb testing.TB, server int) *Proxy {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsProgram)
+
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		testskip.Missing(tb, testskip.Clients, err)
 	}
@@ -75,6 +76,7 @@ func (p *Proxy) Move(server int) error {
 	if _, err := fmt.Fprintf(c, "set server postgres/primary addr 127.0.0.1 port %d\n", server); err != nil {
 		return err
 	}
+
 	reply, err := io.ReadAll(c)
 	if err != nil {
 		return err
@@ -83,5 +85,6 @@ func (p *Proxy) Move(server int) error {
 	if text := string(reply); !strings.Contains(text, "port changed") && !strings.Contains(text, "no need to change the port") {
 		return fmt.Errorf("HAProxy has not moved: %s", text)
 	}
+
 	return nil
 }

@@ -22,6 +22,7 @@ func RunScenarios(t *testing.T, packages string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	leaks, before := new(sessiontest.Leaks), liveHeap()
 	t.Cleanup(func() { // Runs after the parallel subtests.
 		if err := leaks.Await(); err != nil {
@@ -33,13 +34,16 @@ func RunScenarios(t *testing.T, packages string) {
 			t.Logf("the live heap has grown by %d bytes", grown)
 		}
 	})
+
 	for _, path := range paths {
 		t.Run(scenario.Name(path), func(t *testing.T) {
 			t.Parallel()
+
 			file, err := scenario.ParseFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, c := range file.Cases {
 				if !c.InProcess() {
 					t.Logf("case %s needs a seqd process and runs in cmd/e2e", c.ID)
@@ -68,6 +72,7 @@ func runCase(t *testing.T, leaks *sessiontest.Leaks, file *scenario.File, c *sce
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	outputs, err := scenario.Run(c, env{server}, scenario.Mode{Seqd: true})
 	if report := scenario.Compare(c, outputs, true, err); report != "" {
 		t.Errorf("seqd differs from %s:%d, case %s\n%s", file.Path, c.Line, c.Title, report)

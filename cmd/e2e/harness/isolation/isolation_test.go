@@ -20,6 +20,7 @@ func TestResult(t *testing.T) {
 	for _, got := range []string{"a\n1\n", "b\n20\n", "c\n30\n", "d\n4\n" + hangs} {
 		r.add(s, got)
 	}
+
 	if want := "  2 equal of   5; by an alternative output: 1; hung: 1; not played after that: 1"; r.String() != want {
 		t.Fatalf("got %q, want %q", r, want)
 	}

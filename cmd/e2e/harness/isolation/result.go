@@ -31,9 +31,11 @@ func (r *Result) add(s *Spec, got string) {
 		}
 		return
 	}
+
 	if strings.HasSuffix(got, hangs) {
 		r.Hung++
 	}
+
 	lines := scenario.Diff(strings.Split(s.expected[0][i], "\n")[1:], strings.Split(got, "\n")[1:])
 	r.Different = append(r.Different, fmt.Sprintf("permutation %d: %s (- expected, + got)\n%s", i+1, stepsOf(got), strings.Join(lines, "\n")))
 }
@@ -46,9 +48,11 @@ func (r *Result) String() string {
 			line += fmt.Sprintf("; %s: %d", what, n)
 		}
 	}
+
 	remark(r.Alternative, "by an alternative output")
 	remark(r.Hung, "hung")
 	remark(r.All-r.played(), "not played after that")
 	remark(len(r.Refused), "statements of the setup not supported")
+
 	return line
 }

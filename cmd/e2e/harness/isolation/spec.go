@@ -29,12 +29,14 @@ func Read(dir, name string) (*Spec, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := parse(name, string(text))
 	base := filepath.Join(dir, "expected", name)
 	alternatives, err := filepath.Glob(base + "_[0-9].out")
 	if err != nil {
 		return nil, err
 	}
+
 	for _, path := range append([]string{base + ".out"}, alternatives...) {
 		out, err := os.ReadFile(path)
 		if err != nil {
@@ -42,14 +44,17 @@ func Read(dir, name string) (*Spec, error) {
 		}
 		s.expected = append(s.expected, byPermutation(string(out)))
 	}
+
 	if s.permutations == nil { // A spec that lists no permutations runs all possible ones.
 		for _, out := range s.expected[0] {
 			s.permutations = append(s.permutations, `permutation "`+strings.ReplaceAll(stepsOf(out), " ", `" "`)+`"`)
 		}
 	}
+
 	if n := len(s.expected[0]); n == 0 || n != len(s.permutations) {
 		return nil, fmt.Errorf("%s has %d permutations, and its expected output %d", name, len(s.permutations), n)
 	}
+
 	return s, nil
 }
 
@@ -74,6 +79,7 @@ func parse(name, text string) *Spec {
 			s.teardown = t[1 : len(t)-1]
 		}
 	}
+
 	starts = append(starts, len(text))
 	for i, end := range starts[1:] {
 		if part := text[starts[i]:end]; i == 0 {
@@ -82,6 +88,7 @@ func parse(name, text string) *Spec {
 			s.permutations = append(s.permutations, part)
 		}
 	}
+
 	return s
 }
 
@@ -96,6 +103,7 @@ func (s *Spec) from(first int) string {
 	for _, sql := range s.setups {
 		block("setup", sql)
 	}
+
 	block("teardown", s.teardown)
 	return b.String() + s.sessions + "\n" + strings.Join(s.permutations[first:], "\n") + "\n"
 }

@@ -13,6 +13,7 @@ import (
 // Path returns the path of a file, given its path relative to the root of the repository.
 func Path(t testing.TB, file string) string {
 	t.Helper()
+
 	root := "."
 	for _, err := os.Stat(filepath.Join(root, "go.mod")); err != nil; _, err = os.Stat(filepath.Join(root, "go.mod")) {
 		root = filepath.Join(root, "..")
@@ -20,6 +21,7 @@ func Path(t testing.TB, file string) string {
 			t.Fatal("no go.mod above this directory")
 		}
 	}
+
 	return filepath.Join(root, file)
 }
 
@@ -37,14 +39,17 @@ func Example(t testing.TB, name string) string {
 // the repository.
 func Section(t testing.TB, page, heading string) string {
 	t.Helper()
+
 	text, err := os.ReadFile(Path(t, page))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	at := regexp.MustCompile(`\n(##+) ` + regexp.QuoteMeta(heading) + `\n`).FindSubmatchIndex(text)
 	if at == nil {
 		t.Fatalf("%s has no %q", page, heading)
 	}
+
 	level := at[3] - at[2]
 	return regexp.MustCompile(fmt.Sprintf(`\n#{2,%d} `, level)).Split(string(text[at[1]:]), 2)[0]
 }
@@ -54,12 +59,15 @@ var fenced = regexp.MustCompile("(?s)```\\w+\n(.*?)```")
 // Code returns the fenced code blocks under a heading of a page. There must be at least one.
 func Code(t testing.TB, page, heading string) (code []string) {
 	t.Helper()
+
 	for _, m := range fenced.FindAllStringSubmatch(Section(t, page, heading), -1) {
 		code = append(code, m[1])
 	}
+
 	if code == nil {
 		t.Fatalf("%s has no code block under the heading %q", page, heading)
 	}
+
 	return code
 }
 
@@ -82,10 +90,12 @@ func Blocks(text string) (blocks []Block) {
 		if indented && !open {
 			blocks, prompted = append(blocks, Block{}), false
 		}
+
 		open = indented
 		if !open {
 			continue
 		}
+
 		last := &blocks[len(blocks)-1]
 		where, isWhere := strings.CutPrefix(strings.TrimSpace(code), "# On ")
 		command, hasPrompt := strings.CutPrefix(strings.TrimSpace(code), "$ ")
@@ -101,5 +111,6 @@ func Blocks(text string) (blocks []Block) {
 			last.Commands, last.Shown = append(last.Commands, code), append(last.Shown, "")
 		}
 	}
+
 	return blocks
 }

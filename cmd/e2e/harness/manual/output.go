@@ -18,10 +18,12 @@ func Matches(shown, output string) bool {
 		text = dashes.ReplaceAllString(spaces.ReplaceAllString(strings.TrimSpace(text), " "), "--")
 		return margins.ReplaceAllString(text, "\n")
 	}
+
 	parts := strings.Split(plain(shown), "…")
 	for i, part := range parts {
 		parts[i] = regexp.QuoteMeta(strings.TrimSpace(part))
 	}
+
 	return regexp.MustCompile(`(?s)^` + strings.Join(parts, ".*") + `$`).MatchString(plain(output))
 }
 
@@ -38,5 +40,6 @@ func CheckOutput(command, shown, output string) error {
 	if shown != "" && !Matches(wording(shown), wording(output)) {
 		return fmt.Errorf("%s\nprinted\n%s\nbut the page shows\n%s", command, output, shown)
 	}
+
 	return nil
 }

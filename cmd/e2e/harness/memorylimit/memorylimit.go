@@ -33,6 +33,7 @@ func Start(limit int64, opts seqdserver.Options) (*Server, error) {
 	if _, err := residentSize(os.Getpid()); err != nil {
 		return nil, errors.Join(errors.ErrUnsupported, err)
 	}
+
 	s := new(Server)
 	s.cgroup, s.NoCgroup = newCgroup(limit)
 	if s.NoCgroup == nil {
@@ -41,10 +42,12 @@ func Start(limit int64, opts seqdserver.Options) (*Server, error) {
 		// seqd derives the same limits from this setting as from a cgroup.
 		opts.Prefix = []string{"env", fmt.Sprintf("GOMEMLIMIT=%d", limit/10*9)}
 	}
+
 	var err error
 	if s.Server, err = seqdserver.Start(opts); err != nil {
 		return nil, errors.Join(err, s.removeCgroup())
 	}
+
 	go s.watch(limit)
 	return s, nil
 }
@@ -55,6 +58,7 @@ func newCgroup(limit int64) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	parent, file := "", ""
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
@@ -66,13 +70,16 @@ func newCgroup(limit int64) (string, error) {
 			parent, file = filepath.Join("/sys/fs/cgroup", path), "memory.max"
 		}
 	}
+
 	if parent == "" {
 		return "", errors.New("the process is in no memory cgroup")
 	}
+
 	dir, err := os.MkdirTemp(parent, "seqd-test-")
 	if err != nil {
 		return "", err
 	}
+
 	// Do not create the file. It is missing if the parent does not delegate the memory controller.
 	f, err := os.OpenFile(filepath.Join(dir, file), os.O_WRONLY, 0)
 	if err == nil {
@@ -82,6 +89,7 @@ func newCgroup(limit int64) (string, error) {
 	if err != nil {
 		return "", errors.Join(err, os.Remove(dir))
 	}
+
 	return dir, nil
 }
 
@@ -94,6 +102,7 @@ func (s *Server) watch(limit int64) {
 			return
 		case <-time.After(sampleInterval):
 		}
+
 		size, _ := residentSize(s.PID()) // The process may just have exited.
 		s.peak.Store(max(s.peak.Load(), size))
 		if size > limit {
@@ -108,6 +117,7 @@ func residentSize(pid int) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	_, rest, _ := strings.Cut(string(status), "RssAnon:")
 	number, _, _ := strings.Cut(rest, "kB")
 	kib, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)

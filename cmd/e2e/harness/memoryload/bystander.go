@@ -39,11 +39,13 @@ func init() {
 	if addr == "" {
 		return
 	}
+
 	var over atomic.Bool
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin) // The parent closes the pipe when the run is over, or when it exits.
 		over.Store(true)
 	}()
+
 	latencies, err := callNextval(addr, &over)
 	r := report{Latencies: latencies}
 	if err != nil {
@@ -52,6 +54,7 @@ func init() {
 	if json.NewEncoder(os.Stdout).Encode(r) != nil {
 		os.Exit(1)
 	}
+
 	os.Exit(0)
 }
 
@@ -62,17 +65,20 @@ func callNextval(addr string, over *atomic.Bool) (latencies []time.Duration, err
 		if err != nil {
 			return latencies, fmt.Errorf("log in: %w", err)
 		}
+
 		for i := 0; i < callsPerLogin && err == nil; i++ {
 			start := time.Now()
 			err = c.query("SELECT nextval('bystander_ids')")
 			latencies = append(latencies, time.Since(start))
 			time.Sleep(callInterval)
 		}
+
 		c.close()
 		if err != nil {
 			return latencies, fmt.Errorf("nextval: %w", err)
 		}
 	}
+
 	return latencies, nil
 }
 
@@ -82,9 +88,11 @@ func runBystander(ctx context.Context, addr string, over func() bool) ([]time.Du
 	if err != nil {
 		return nil, err
 	}
+
 	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, program)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), bystanderVariable+"="+addr), &output, os.Stderr
+
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -92,17 +100,21 @@ func runBystander(ctx context.Context, addr string, over func() bool) ([]time.Du
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start the bystander: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	go func() {
 		for ctx.Err() == nil && !over() {
 			time.Sleep(pollInterval)
 		}
 		_ = input.Close() // Fails only if the process has already exited.
 	}()
+
 	if err := cmd.Wait(); err != nil {
 		return nil, errors.Join(fmt.Errorf("run the bystander: %w", err), ctx.Err())
 	}
+
 	var r report
 	if err := json.Unmarshal(output.Bytes(), &r); err != nil {
 		return nil, fmt.Errorf("read the bystander's report: %w", err)
@@ -110,5 +122,6 @@ func runBystander(ctx context.Context, addr string, over func() bool) ([]time.Du
 	if r.Err != "" {
 		return r.Latencies, errors.New(r.Err)
 	}
+
 	return r.Latencies, nil
 }

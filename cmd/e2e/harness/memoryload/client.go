@@ -27,8 +27,10 @@ func connect(ctx context.Context, addr, user string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &client{conn: conn, frontend: pgproto3.NewFrontend(conn, conn)}
 	c.stop = context.AfterFunc(ctx, func() { _ = conn.Close() })
+
 	err = c.exchange(&pgproto3.StartupMessage{
 		ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": user, "database": "postgres"},
 	})
@@ -36,6 +38,7 @@ func connect(ctx context.Context, addr, user string) (*client, error) {
 		c.close()
 		return nil, err
 	}
+
 	return c, nil
 }
 
@@ -51,6 +54,7 @@ func (c *client) exchange(messages ...pgproto3.FrontendMessage) error {
 	for _, m := range messages {
 		c.frontend.Send(m)
 	}
+
 	// If the write fails, the server has closed the connection, but its FATAL error may still be readable.
 	_ = c.frontend.Flush()
 	var first error
@@ -59,6 +63,7 @@ func (c *client) exchange(messages ...pgproto3.FrontendMessage) error {
 		if err != nil {
 			return err
 		}
+
 		switch m := m.(type) {
 		case *pgproto3.ErrorResponse:
 			e := &serverError{m.Severity, m.Code, m.Message}

@@ -124,6 +124,7 @@ func prepareStatements(w *worker, n int) error {
 		sql := fmt.Sprintf("SELECT %s '%s' FROM load.parent WHERE id = $1 -- %s", strings.Repeat("id + 1, ", 50), megabyte[:20_000], name)
 		messages = append(messages, &pgproto3.Parse{Name: name, Query: sql})
 	}
+
 	return w.exchange(append(messages, &pgproto3.Sync{})...)
 }
 
@@ -131,11 +132,13 @@ func prepareStatements(w *worker, n int) error {
 func sendLargeMessage(w *worker, _ int) error {
 	const megabytes, head, tail = 16, "SELECT 1 --", "\x00"
 	length := uint32(4 + len(head) + megabytes*len(megabyte) + len(tail))
+
 	// A failed write means that the server has closed the connection, which exchange reports.
 	_, _ = w.conn.Write(append(binary.BigEndian.AppendUint32([]byte{'Q'}, length), head...))
 	for range megabytes {
 		_, _ = w.conn.Write(megabyte)
 	}
+
 	time.Sleep(200 * time.Millisecond)
 	_, _ = w.conn.Write([]byte(tail))
 	return w.exchange()

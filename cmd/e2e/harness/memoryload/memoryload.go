@@ -66,31 +66,38 @@ type run struct {
 func Run(parent context.Context, opts Options) (Result, error) {
 	ctx, cancel := context.WithTimeout(parent, opts.Duration+3*time.Minute) // A busy machine needs longer for MinShortages.
 	defer cancel()
+
 	admin, err := connect(ctx, opts.Addr, "postgres")
 	if err != nil {
 		return Result{}, err
 	}
 	defer admin.close()
+
 	if err := admin.query(setup); err != nil {
 		return Result{}, fmt.Errorf("set up the load: %w", err)
 	}
+
 	r := &run{Options: opts, result: Result{Steps: map[string]map[string]int{}}}
 	var sessions sync.WaitGroup
 	for id := range opts.Connections {
 		sessions.Go(func() { r.work(ctx, id) })
 	}
+
 	began := time.Now()
 	latencies, err := runBystander(ctx, r.Addr, func() bool {
 		return time.Since(began) >= r.Duration && r.shortages() >= r.MinShortages
 	})
+
 	cancel()
 	sessions.Wait()
 	r.result.RecoveryErr = awaitRecovery(parent, r.Addr)
 	r.result.BystanderErr, r.result.Calls = err, len(latencies)
 	slices.Sort(latencies)
+
 	if len(latencies) > 0 {
 		r.result.P99, r.result.Max = latencies[len(latencies)*99/100], latencies[len(latencies)-1]
 	}
+
 	return r.result, nil
 }
 
@@ -98,16 +105,19 @@ func Run(parent context.Context, opts Options) (Result, error) {
 func awaitRecovery(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
+
 	c, err := connect(ctx, addr, "bystander")
 	if err != nil {
 		return err
 	}
 	defer c.close()
+
 	for {
 		err := c.query("SELECT length(repeat('x', 12 << 20))")
 		if e, ok := errors.AsType[*serverError](err); !ok || e.code != "53200" {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return err
@@ -134,6 +144,7 @@ func (r *run) work(ctx context.Context, id int) {
 	k := kinds[id%len(kinds)]
 	w := &worker{id: id, random: randomsql.New(r.Seed<<16+uint64(id), nil)}
 	w.random.Large = largestArgument
+
 	for n := 0; ctx.Err() == nil; n++ {
 		var err error
 		if w.client == nil {
@@ -144,6 +155,7 @@ func (r *run) work(ctx context.Context, id int) {
 				return
 			}
 		}
+
 		if k.begin != "" && w.status != 'T' {
 			err = w.query("ROLLBACK; " + k.begin)
 		}
@@ -168,22 +180,27 @@ func (r *run) count(kind string, err error) (open bool) {
 	if answered && kind != randomSQL && (e.code == "XX000" || e.code == "40003") {
 		r.unexpected(kind, err)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.result.Steps[kind] == nil {
 		r.result.Steps[kind] = map[string]int{}
 	}
+
 	if err == nil {
 		r.result.Steps[kind]["00000"]++
 	} else if answered && (kind != randomSQL || e.code == "53200") {
 		r.result.Steps[kind][e.code]++
 	}
+
 	switch {
 	case answered && e.code == "53200" && e.severity == "FATAL":
 		r.result.Terminated++
 	case answered && e.code == "53200":
 		r.result.Rejected++
 	}
+
 	return err == nil || (answered && e.severity != "FATAL")
 }
 

@@ -36,6 +36,7 @@ func (a *Authority) Flags(name string, addrs ...string) ([]string, error) {
 	for _, addr := range addrs {
 		template.IPAddresses = append(template.IPAddresses, net.ParseIP(addr))
 	}
+
 	return []string{"--cluster-cert", a.file(name + ".pem"), "--cluster-key", a.file(name + ".key"), "--cluster-ca", a.file("ca.pem")},
 		a.make(name, template)
 }
@@ -49,19 +50,23 @@ func (a *Authority) make(name string, template *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
+
 	template.SerialNumber = big.NewInt(time.Now().UnixNano())
 	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
 	if a.cert == nil {
 		a.cert, a.key = template, key
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {
 		return err
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		os.WriteFile(a.file(name+".pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600),
 		os.WriteFile(a.file(name+".key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))

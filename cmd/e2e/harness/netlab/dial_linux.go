@@ -29,6 +29,7 @@ func inNamespace[T any](path string, open func() (T, error)) (socket T, err erro
 		return socket, err
 	}
 	defer ns.Close()
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -37,6 +38,7 @@ func inNamespace[T any](path string, open func() (T, error)) (socket T, err erro
 			socket, err = open()
 		}
 	}()
+
 	<-done
 	return socket, err
 }

@@ -34,6 +34,7 @@ func (d *Distance) Forward(l net.Listener, addr string) {
 	d.mu.Lock()
 	d.ends = append(d.ends, l)
 	d.mu.Unlock()
+
 	go func() {
 		for {
 			near, err := l.Accept()
@@ -52,9 +53,11 @@ func (d *Distance) pass(near net.Conn, addr string) {
 		_ = near.Close()
 		return
 	}
+
 	d.mu.Lock()
 	d.conns = append(d.conns, near, far)
 	d.mu.Unlock()
+
 	go d.carry(near, far)
 	go d.carry(far, near)
 }
@@ -69,6 +72,7 @@ func (d *Distance) carry(from, to net.Conn) {
 	way := make(chan piece, 1<<12)
 	go func() {
 		defer close(way)
+
 		for {
 			b := make([]byte, 32<<10)
 			n, err := from.Read(b)
@@ -78,12 +82,14 @@ func (d *Distance) carry(from, to net.Conn) {
 			}
 		}
 	}()
+
 	for p := range way {
 		time.Sleep(time.Until(p.due))
 		if _, err := to.Write(p.bytes); err != nil {
 			_ = from.Close()
 		}
 	}
+
 	_ = to.Close()
 }
 
@@ -91,9 +97,11 @@ func (d *Distance) carry(from, to net.Conn) {
 func (d *Distance) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, l := range d.ends {
 		_ = l.Close()
 	}
+
 	for _, c := range d.conns {
 		_ = c.Close()
 	}

@@ -31,11 +31,13 @@ type Lab struct {
 func ForTest(tb testing.TB, nodes int) *Lab {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsRoot)
+
 	l, err := New(nodes)
 	if err != nil {
 		testskip.Missing(tb, testskip.Root, err)
 	}
 	tb.Cleanup(func() { must.OK(tb, l.Close()) })
+
 	return l
 }
 
@@ -50,6 +52,7 @@ func New(nodes int) (*Lab, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("network namespaces need root")
 	}
+
 	l := &Lab{nodes: nodes, refusing: map[int]bool{}}
 	var err error
 	for range subnets { // The bridge is named after the subnet, so creating it fails if another lab has that subnet.
@@ -58,15 +61,18 @@ func New(nodes int) (*Lab, error) {
 			break
 		}
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	l.name = fmt.Sprintf("sq%sx%d", strconv.FormatInt(int64(os.Getpid()), 36), l.net)
 	err = errors.Join(l.run("ip", "addr", "add", l.ClientAddr()+"/24", "dev", l.bridge()), l.run("ip", "link", "set", l.bridge(), "up"))
 	for i := range nodes {
 		if err != nil {
 			break
 		}
+
 		ns := l.namespace(i)
 		err = errors.Join(
 			l.run("ip", "netns", "add", ns),
@@ -76,12 +82,14 @@ func New(nodes int) (*Lab, error) {
 			l.run("ip", "-n", ns, "link", "set", "e0", "up"),
 			l.run("ip", "-n", ns, "link", "set", "lo", "up"))
 	}
+
 	if err == nil {
 		err = l.nft("add table bridge %s", "add chain bridge %s fw { type filter hook forward priority 0; }")
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
+
 	return l, nil
 }
 
@@ -156,6 +164,7 @@ func (l *Lab) Narrow(mbit int) error {
 			return err
 		}
 	}
+
 	return nil
 }
 

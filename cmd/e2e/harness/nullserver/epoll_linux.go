@@ -17,20 +17,24 @@ func serveEpoll(l *net.TCPListener) error {
 		return err
 	}
 	defer f.Close() // Keeps f alive. Otherwise the first garbage collection would close the descriptor.
+
 	listener := int(f.Fd())
 	if err := unix.SetNonblock(listener, true); err != nil { // A client can disconnect before it is accepted.
 		return err
 	}
+
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return err
 	}
+
 	watch := func(fd int) error {
 		return unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
 	}
 	if err := watch(listener); err != nil {
 		return err
 	}
+
 	runtime.LockOSThread()
 	clients := map[int]*epollClient{}
 	events := make([]unix.EpollEvent, 128)
@@ -49,6 +53,7 @@ func serveEpoll(l *net.TCPListener) error {
 				}
 				continue
 			}
+
 			if !clients[fd].serve(in, out) {
 				delete(clients, fd)
 				_ = unix.Close(fd)
@@ -73,10 +78,12 @@ func (c *epollClient) serve(in, out []byte) bool {
 	if errno != 0 || n == 0 {
 		return false
 	}
+
 	rest := in[:held+n]
 	if !c.greeted {
 		rest, out = c.greet(rest, out)
 	}
+
 	for c.greeted && len(rest) >= 5 {
 		size := 1 + int(binary.BigEndian.Uint32(rest[1:]))
 		if len(rest) < size {
@@ -85,9 +92,11 @@ func (c *epollClient) serve(in, out []byte) bool {
 		if rest[0] == 'X' {
 			return false
 		}
+
 		out = answer(out, rest[0], rest[5:size])
 		rest = rest[size:]
 	}
+
 	c.part = append(c.part[:0], rest...)
 	for len(out) > 0 {
 		n, errno := once(unix.SYS_WRITE, c.fd, out)
@@ -96,6 +105,7 @@ func (c *epollClient) serve(in, out []byte) bool {
 		}
 		out = out[n:]
 	}
+
 	return len(c.part) < len(in)
 }
 
@@ -106,13 +116,16 @@ func (c *epollClient) greet(in, out []byte) (rest, answers []byte) {
 		if size < 8 || len(in) < size {
 			break
 		}
+
 		if asksForEncryption(binary.BigEndian.Uint32(in[4:])) {
 			out = append(out, 'N')
 		} else {
 			out, c.greeted = append(out, canned.hello...), true
 		}
+
 		in = in[size:]
 	}
+
 	return in, out
 }
 

@@ -35,21 +35,25 @@ func RunIfAsked() {
 	if kind == "" {
 		return
 	}
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)
 	}
+
 	fmt.Println("listening on", l.Addr())
 	if kind == Epoll {
 		fmt.Println(serveEpoll(l.(*net.TCPListener)))
 		os.Exit(1)
 	}
+
 	for {
 		conn, err := l.Accept()
 		if err != nil {
 			os.Exit(1)
 		}
+
 		if kind == Raw {
 			go serveRaw(conn)
 		} else {
@@ -68,6 +72,7 @@ type Server struct {
 func Start(kind Kind) (*Server, error) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), env+"="+string(kind))
+
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -75,6 +80,7 @@ func Start(kind Kind) (*Server, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	line := make([]byte, 256)
 	n, err := out.Read(line)
 	addr, ok := strings.CutPrefix(strings.TrimSpace(string(line[:n])), "listening on ")
@@ -82,6 +88,7 @@ func Start(kind Kind) (*Server, error) {
 		_ = cmd.Process.Kill()
 		return nil, fmt.Errorf("null server says %q: %v", line[:n], err)
 	}
+
 	return &Server{cmd: cmd, addr: addr}, nil
 }
 
@@ -110,15 +117,18 @@ var canned = func() (a struct{ hello, parse, bind, describe, columns, execute, s
 			}
 		}
 	}
+
 	columns := &pgproto3.RowDescription{Fields: []pgproto3.FieldDescription{
 		{Name: []byte("nextval"), DataTypeOID: 20, DataTypeSize: 8, TypeModifier: -1}}}
 	row := &pgproto3.DataRow{Values: [][]byte{[]byte("1234567")}}
 	ready := &pgproto3.ReadyForQuery{TxStatus: 'I'}
+
 	add(&a.hello, &pgproto3.AuthenticationOk{},
 		&pgproto3.ParameterStatus{Name: "server_version", Value: "15.0"},
 		&pgproto3.ParameterStatus{Name: "client_encoding", Value: "UTF8"},
 		&pgproto3.ParameterStatus{Name: "standard_conforming_strings", Value: "on"},
 		&pgproto3.BackendKeyData{ProcessID: 1, SecretKey: []byte{1, 2, 3, 4}}, ready)
+
 	add(&a.parse, &pgproto3.ParseComplete{})
 	add(&a.bind, &pgproto3.BindComplete{})
 	add(&a.describe, &pgproto3.ParameterDescription{}, columns)
@@ -127,9 +137,11 @@ var canned = func() (a struct{ hello, parse, bind, describe, columns, execute, s
 	add(&a.sync, ready)
 	add(&a.query, columns, row, &pgproto3.CommandComplete{CommandTag: []byte("SELECT 1")}, ready)
 	add(&a.series, columns)
+
 	for range seriesRows {
 		add(&a.series, row)
 	}
+
 	add(&a.series, &pgproto3.CommandComplete{CommandTag: []byte("SELECT 1000")}, ready)
 	add(&a.done, &pgproto3.CloseComplete{})
 	return a

@@ -19,9 +19,11 @@ var (
 // serveProto is like serveRaw, but uses pgproto3 to decode and encode messages.
 func serveProto(conn net.Conn) {
 	defer conn.Close()
+
 	if !greet(conn, make([]byte, 16<<10)) {
 		return
 	}
+
 	b := pgproto3.NewBackend(conn, conn)
 	for {
 		msg, err := b.Receive()
@@ -55,20 +57,25 @@ func protoAnswer(b *pgproto3.Backend, msg pgproto3.FrontendMessage) bool {
 	case *pgproto3.Sync:
 		b.Send(ready)
 		return b.Flush() == nil
+
 	case *pgproto3.Query:
 		rows, done := 1, protoOne
 		if strings.Contains(msg.String, "generate_series") {
 			rows, done = seriesRows, protoMany
 		}
+
 		b.Send(protoColumns)
 		for range rows {
 			b.Send(protoRow)
 		}
+
 		b.Send(done)
 		b.Send(ready)
 		return b.Flush() == nil
+
 	case *pgproto3.Flush:
 		return b.Flush() == nil
 	}
+
 	return true
 }

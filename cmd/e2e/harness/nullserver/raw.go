@@ -11,17 +11,20 @@ import (
 // exceed 48 KiB.
 func serveRaw(conn net.Conn) {
 	defer conn.Close()
+
 	in := make([]byte, 16<<10)
 	out := make([]byte, 0, 64<<10)
 	if !greet(conn, in) {
 		return
 	}
+
 	r, w := 0, 0
 	for {
 		n, err := conn.Read(in[w:])
 		if err != nil {
 			return
 		}
+
 		w += n
 		out = out[:0]
 		for w-r >= 5 {
@@ -32,8 +35,10 @@ func serveRaw(conn net.Conn) {
 			if in[r] == 'X' {
 				return
 			}
+
 			out = answer(out, in[r], in[r+5:r+size])
 			r += size
+
 			if len(out) > 48<<10 {
 				if _, err := conn.Write(out); err != nil {
 					return
@@ -41,15 +46,18 @@ func serveRaw(conn net.Conn) {
 				out = out[:0]
 			}
 		}
+
 		if r == w {
 			r, w = 0, 0
 		} else if r > 0 {
 			w = copy(in, in[r:w])
 			r = 0
 		}
+
 		if w == len(in) {
 			in = append(in, make([]byte, len(in))...)
 		}
+
 		if len(out) > 0 {
 			if _, err := conn.Write(out); err != nil {
 				return
@@ -64,6 +72,7 @@ func greet(conn net.Conn, in []byte) bool {
 		if _, err := io.ReadFull(conn, in[:8]); err != nil {
 			return false
 		}
+
 		size, code := int(binary.BigEndian.Uint32(in)), binary.BigEndian.Uint32(in[4:])
 		if size < 8 || size > len(in) {
 			return false
@@ -71,12 +80,14 @@ func greet(conn net.Conn, in []byte) bool {
 		if _, err := io.ReadFull(conn, in[8:size]); err != nil {
 			return false
 		}
+
 		if asksForEncryption(code) {
 			if _, err := conn.Write([]byte{'N'}); err != nil {
 				return false
 			}
 			continue
 		}
+
 		_, err := conn.Write(canned.hello)
 		return err == nil
 	}
@@ -110,5 +121,6 @@ func answer(out []byte, typ byte, body []byte) []byte {
 		}
 		return append(out, canned.query...)
 	}
+
 	return out
 }

@@ -13,6 +13,7 @@ const supported = true
 // become sets this thread's file system UID, so that the files and sockets that it opens belong to u.
 func become(tb testing.TB, u loopback.User) {
 	tb.Helper()
+
 	if _, err := unix.SetfsuidRetUid(int(u)); err != nil {
 		tb.Fatal(err)
 	}

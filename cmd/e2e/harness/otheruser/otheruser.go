@@ -18,11 +18,14 @@ const Nobody loopback.User = 65534
 // skips the test if the process cannot switch users.
 func Do(tb testing.TB, f func()) {
 	tb.Helper()
+
 	if os.Getuid() != 0 || !supported {
 		testskip.Missing(tb, testskip.Root, errors.New("switching to another user requires root on Linux"))
 	}
+
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	become(tb, Nobody)
 	defer become(tb, loopback.Root)
 	f()

@@ -23,6 +23,7 @@ func (s *Server) InstallKeysExtension() error {
 	if err != nil {
 		return err
 	}
+
 	var share string
 	var supported bool
 	err = conn.QueryRow(ctx, `SELECT setting, current_setting('extension_destdir', true) IS NOT NULL FROM pg_config WHERE name = 'SHAREDIR'`).
@@ -33,18 +34,22 @@ func (s *Server) InstallKeysExtension() error {
 	if !supported {
 		return ErrNoExtensionDir
 	}
+
 	source, err := findInRepository(keysSource)
 	if err != nil {
 		return err
 	}
+
 	root := s.Path("extensions")
 	if err := os.CopyFS(filepath.Join(root, share, "extension"), os.DirFS(source)); err != nil {
 		return err
 	}
+
 	s.extensions = root
 	if err := s.Shutdown(); err != nil {
 		return err
 	}
+
 	return s.Restart()
 }
 
@@ -63,5 +68,6 @@ func findInRepository(path string) (string, error) {
 			dir, err = parent, nil
 		}
 	}
+
 	return "", err
 }

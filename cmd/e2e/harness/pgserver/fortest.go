@@ -21,10 +21,12 @@ import (
 func Require(tb testing.TB) (bin string) {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsPostgres)
+
 	bin, _, err := Find()
 	if errors.Is(err, ErrNotFound) {
 		Missing(tb)
 	}
+
 	must.OK(tb, err)
 	return bin
 }
@@ -60,6 +62,7 @@ func Missing(tb testing.TB) {
 // server, because the one on Debian's PATH is a wrapper that is slow to start.
 func Program(tb testing.TB, name string) string {
 	tb.Helper()
+
 	path, err := exec.LookPath(filepath.Join(Require(tb), name))
 	if err != nil {
 		path, err = exec.LookPath(name)
@@ -67,18 +70,22 @@ func Program(tb testing.TB, name string) string {
 	if err != nil {
 		testskip.Missing(tb, testskip.Postgres, err)
 	}
+
 	return path
 }
 
 // Run runs a client program with the given input, and returns its output and error output. An error includes them too.
 func Run(tb testing.TB, input, program string, args ...string) (string, error) {
 	tb.Helper()
+
 	cmd := exec.CommandContext(tb.Context(), Program(tb, program), args...)
 	cmd.Stdin = strings.NewReader(input)
+
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", program, err, out)
 	}
+
 	return string(out), err
 }
 
@@ -96,9 +103,11 @@ func Dump(tb testing.TB, args ...string) string {
 func ForTest(tb testing.TB, opts Options) *Server {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsPostgres)
+
 	if opts.Bin == "" {
 		opts.Bin = Require(tb)
 	}
+
 	s, err := Start(opts)
 	must.OK(tb, err)
 	tb.Cleanup(func() { _ = s.Close() })

@@ -26,6 +26,7 @@ func (s *Server) createData() error {
 	if s.opts.RunInitdb {
 		return s.initdb()
 	}
+
 	key := fmt.Sprint(s.bin, s.Build, program.ModTime().Unix(), initdbFlags, localeScript)
 	template, err := seqdserver.Cached("initdb-"+s.Version, key, func(dir string) error {
 		if err := s.initdb(); err != nil {
@@ -39,6 +40,7 @@ func (s *Server) createData() error {
 	if err := errors.Join(os.CopyFS(s.dataDir(), os.DirFS(template)), os.Chmod(s.dataDir(), 0o700)); err != nil {
 		return err
 	}
+
 	return filepath.WalkDir(s.dataDir(), func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, giveToServer(path)) })
 }
 
@@ -50,10 +52,12 @@ func (s *Server) initdb() error {
 	if err := os.WriteFile(s.Path("locale"), []byte(localeScript), 0o755); err != nil {
 		return err
 	}
+
 	cmd.Env = append(cmd.Env, "PATH="+s.dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w\n%s", err, out)
 	}
+
 	return nil
 }
 

@@ -31,6 +31,7 @@ func Others(root string) map[string]string {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -48,5 +49,6 @@ func Find18(root string) (string, error) {
 			return others[version], nil
 		}
 	}
+
 	return "", Err18NotFound
 }

@@ -22,10 +22,12 @@ var ownOptions = regexp.MustCompile(`\{pg_\w+=[^{}/]*\}`)
 func AsRelease(text, from, to string) string {
 	text = ownOptions.ReplaceAllString(text, "")
 	major, old, ok := strings.Cut(from, ".")
+
 	_, minor, okTo := strings.Cut(to, ".")
 	if !ok || !okTo || old == minor {
 		return text
 	}
+
 	// Drivers format the version in several ways: 15.20, (15, 20), "major=15, minor=0, micro=20".
 	parts := regexp.MustCompile(fmt.Sprintf(`\b(%s(?:\.|, |, minor=|, minor=0, micro=))%s\b`, major, old))
 	text = parts.ReplaceAllString(text, "${1}"+minor)
@@ -91,19 +93,23 @@ func WarnIfNotRecorded(tb testing.TB, build string) {
 // note. More than that indicates a fault in seqd.
 func Report(tb testing.TB, differences []string, answers int) {
 	tb.Helper()
+
 	if len(differences) == 0 {
 		return
 	}
+
 	if bin, _, err := Find(); err == nil && len(differences) <= 1+answers/20 {
 		if build, err := buildIn(bin); err == nil {
 			ReportRecording(tb, build, strings.Join(differences, "\n"))
 			return
 		}
 	}
+
 	const most = 20
 	for _, d := range differences[:min(most, len(differences))] {
 		tb.Error(d)
 	}
+
 	if len(differences) > most {
 		tb.Errorf("… %d differences in %d answers", len(differences), answers)
 	}
@@ -112,6 +118,7 @@ func Report(tb testing.TB, differences []string, answers int) {
 // ReportLines reports the lines that differ between PostgreSQL's output and seqd's output.
 func ReportLines(tb testing.TB, postgres, seqd string) {
 	tb.Helper()
+
 	p, s := strings.Split(postgres, "\n"), strings.Split(seqd, "\n")
 	line := func(lines []string, i int) string {
 		if i < len(lines) {
@@ -119,24 +126,29 @@ func ReportLines(tb testing.TB, postgres, seqd string) {
 		}
 		return "(nothing)"
 	}
+
 	var differences []string
 	for i := range max(len(p), len(s)) {
 		if line(p, i) != line(s, i) {
 			differences = append(differences, fmt.Sprintf("line %d\n  PostgreSQL: %s\n  seqd:       %s", i+1, line(p, i), line(s, i)))
 		}
 	}
+
 	Report(tb, differences, len(p))
 }
 
 // VersionOf returns the version that the server at addr reports, as in "15.20".
 func VersionOf(tb testing.TB, addr string) string {
 	tb.Helper()
+
 	ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)
 	defer cancel()
+
 	c, err := pgconn.Connect(ctx, "postgres://postgres@"+addr+"/postgres?sslmode=disable")
 	if err != nil {
 		tb.Fatal(err)
 	}
 	defer c.Close(context.Background())
+
 	return versionOf(c.ParameterStatus("server_version"))
 }

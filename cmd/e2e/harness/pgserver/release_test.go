@@ -36,6 +36,7 @@ func (f *failures) Errorf(string, ...any) { f.failed = true }
 func TestDifferenceFromRecording(t *testing.T) {
 	stderr := os.Stderr
 	defer func() { os.Stderr = stderr }()
+
 	for _, c := range []struct {
 		build, strict string
 		fails         bool
@@ -52,9 +53,11 @@ func TestDifferenceFromRecording(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		os.Stderr = output
 		f := &failures{TB: t}
 		ReportRecording(f, c.build, "the difference")
+
 		printed, err := os.ReadFile(output.Name())
 		if err := errors.Join(err, output.Close()); err != nil {
 			t.Fatal(err)

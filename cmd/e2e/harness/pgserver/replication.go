@@ -14,11 +14,13 @@ func (s *Server) Follow(primary *Server) error {
 	if err := os.RemoveAll(s.dataDir()); err != nil {
 		return err
 	}
+
 	err := s.run("pg_basebackup", "-h", primary.Host(), "-p", strconv.Itoa(primary.Port), "-U", "postgres", "-D", s.dataDir(),
 		"--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--no-manifest")
 	if err != nil {
 		return err
 	}
+
 	return s.Restart()
 }
 
@@ -42,6 +44,7 @@ func (s *Server) Upgrade() error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -53,5 +56,6 @@ func (s *Server) run(program string, args ...string) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", program, err, out)
 	}
+
 	return nil
 }

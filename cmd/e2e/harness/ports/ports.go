@@ -37,6 +37,7 @@ func Reserve() (int, error) { return ReserveRange(1) }
 func ReserveRange(n int) (int, error) {
 	reserved.Lock()
 	defer reserved.Unlock()
+
 	first, found := 0, 0
 	for range 2 * blockSize {
 		if reserved.next == len(reserved.ports) && !claimBlock() {
@@ -45,6 +46,7 @@ func ReserveRange(n int) (int, error) {
 		if len(reserved.ports) == 0 {
 			break
 		}
+
 		port := reserved.ports[reserved.next]
 		reserved.next++
 		if !isFree(port) {
@@ -53,11 +55,13 @@ func ReserveRange(n int) (int, error) {
 		if port != first+found {
 			first, found = port, 0
 		}
+
 		found++
 		if found == n {
 			return first, nil
 		}
 	}
+
 	return 0, fmt.Errorf("no free port between %d and %d", firstPort, lastPort)
 }
 
@@ -92,6 +96,7 @@ func claimBlock() bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -100,11 +105,13 @@ func claimBlock() bool {
 func isFree(port int) bool {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
+
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return false
 	}
 	defer syscall.Close(fd)
+
 	return syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) == nil &&
 		syscall.Bind(fd, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}) == nil
 }

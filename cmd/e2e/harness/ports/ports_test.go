@@ -21,6 +21,7 @@ func TestConcurrentReservationsDiffer(t *testing.T) {
 			}
 		})
 	}
+
 	all.Wait()
 }
 
@@ -30,6 +31,7 @@ func TestPortWithListenerIsNotFree(t *testing.T) {
 	l, err := net.Listen("tcp", loopback(port))
 	must.OK(t, err)
 	defer l.Close()
+
 	if isFree(port) {
 		t.Errorf("port %d counts as free", port)
 	}
@@ -43,6 +45,7 @@ func TestRangeSkipsPortsInUse(t *testing.T) {
 	l, err := net.Listen("tcp", loopback(port+1))
 	must.OK(t, err)
 	defer l.Close()
+
 	for range blockSize / n { // One range would reach into the next block.
 		first, err := ReserveRange(n)
 		must.OK(t, err)

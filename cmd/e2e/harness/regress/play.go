@@ -31,6 +31,7 @@ func (r Report) String() string {
 		total += len(r.By[v])
 		parts = append(parts, fmt.Sprintf("%4d %s", len(r.By[v]), v))
 	}
+
 	return fmt.Sprintf("%4d statements: %s", total, strings.Join(parts, ","))
 }
 
@@ -57,10 +58,12 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 			return r, fmt.Errorf("seqd goes on refusing other statements after %d passes", pass)
 		}
 	}
+
 	wanted, err := s.play(c, postgres, false, expected)
 	if err != nil {
 		return r, fmt.Errorf("PostgreSQL: %w", err)
 	}
+
 	for i, step := range c.Steps {
 		if why := broken(wanted[i], answers[i], expected[step], took[step]); why != "" {
 			r.Broken = append(r.Broken, fmt.Sprintf("line %d: %s: %s", step.Line, why, step.SQL))
@@ -68,6 +71,7 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 		if step.Kind == scenario.Action {
 			continue
 		}
+
 		verdict, text := NotServed, fmt.Sprintf("line %d: %s", step.Line, step.SQL)
 		if step.Runs(true) {
 			verdict = s.judge(step.SQL, wanted[i], answers[i])
@@ -75,8 +79,10 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 		if verdict == Different {
 			text += fmt.Sprintf("\n  PostgreSQL:\n    %s\n  seqd:\n    %s\n", strings.Join(wanted[i], "\n    "), strings.Join(answers[i], "\n    "))
 		}
+
 		r.By[verdict] = append(r.By[verdict], text)
 	}
+
 	return r, nil
 }
 
@@ -88,6 +94,7 @@ func toCase(statements []Statement) *scenario.Case {
 		action := fmt.Sprintf("connect user=%s statement_timeout=%d", user, timeLimit.Milliseconds())
 		c.Steps = append(c.Steps, &scenario.Step{Session: "A", Kind: scenario.Action, SQL: action, Line: line})
 	}
+
 	connect(1)
 	for _, s := range statements {
 		if s.Connect != "" {
@@ -98,8 +105,10 @@ func toCase(statements []Statement) *scenario.Case {
 			connect(s.Line)
 			continue
 		}
+
 		c.Steps = append(c.Steps, toStep(s))
 	}
+
 	return c
 }
 
@@ -112,6 +121,7 @@ func toStep(s Statement) *scenario.Step {
 		rows, _ := json.Marshal(pgproto3.CopyData{Data: []byte(s.Rows)})
 		step.Kind, step.SQL = scenario.Wire, fmt.Sprintf("Query %s\nCopyData %s\nCopyDone", query, rows)
 	}
+
 	return step
 }
 
@@ -123,6 +133,7 @@ func withErrorLine(answer []string) []string {
 			return append(answer, e.Severity+": "+e.Code+": "+e.Message)
 		}
 	}
+
 	return answer
 }
 
@@ -143,9 +154,11 @@ func broken(wanted, got []string, expected, took time.Duration) string {
 			return mark
 		}
 	}
+
 	if took > patience && took > 10*expected {
 		return fmt.Sprintf("took %.1f s, PostgreSQL %.1f", took.Seconds(), expected.Seconds())
 	}
+
 	return ""
 }
 
@@ -157,13 +170,16 @@ func (s *Script) play(c *scenario.Case, on target.Target, isSeqd bool, took map[
 	if err := s.prepare(env.Addr(), isSeqd); err != nil {
 		return nil, errors.Join(err, env.Close())
 	}
+
 	answers, err := scenario.Run(c, env, scenario.Mode{Seqd: isSeqd, Record: true, Took: func(s *scenario.Step, d time.Duration) { took[s] = d }})
 	for i := range answers {
 		answers[i] = withErrorLine(answers[i])
 	}
+
 	if closing := env.Close(); err == nil {
 		err = closing
 	}
+
 	return answers, err
 }
 
@@ -176,6 +192,7 @@ func leaveOutRefused(c *scenario.Case, answers [][]string) (found bool) {
 			found = true
 		}
 	}
+
 	return found
 }
 

@@ -30,19 +30,23 @@ func Load(dir, name string) (*Script, error) {
 		failed = errors.Join(failed, err)
 		return string(b)
 	}
+
 	text := read("sql/" + name + ".sql")
 	s := &Script{Statements: Split(text), expected: read("expected/" + name + ".out")}
 	if name == "test_setup" {
 		return s, failed
 	}
+
 	common := Split(copyFile.ReplaceAllStringFunc(read("sql/test_setup.sql"), func(lines string) string {
 		m := copyFile.FindStringSubmatch(lines)
 		return m[2] + " stdin;\n" + read(m[1]) + "\\.\n"
 	}))
+
 	var indexes []Statement
 	if name != "create_index" {
 		indexes = Split(read("sql/create_index.sql"))
 	}
+
 	s.setup = setupFor(text, common, indexes)
 	return s, failed
 }
@@ -70,8 +74,10 @@ func setupFor(script string, common, indexes []Statement) (setup []Statement) {
 		default:
 			continue
 		}
+
 		setup = append(setup, s)
 	}
+
 	slices.Reverse(setup)
 	for _, s := range indexes {
 		// The indexes that later scripts rely on are named after their tables.
@@ -79,6 +85,7 @@ func setupFor(script string, common, indexes []Statement) (setup []Statement) {
 			setup = append(setup, s)
 		}
 	}
+
 	return setup
 }
 
@@ -91,6 +98,7 @@ func (s *Script) prepare(addr string, isSeqd bool) error {
 		return err
 	}
 	defer conn.Close(ctx)
+
 	var played []Statement
 	for _, st := range s.setup {
 		if st.Rows != "" {
@@ -98,6 +106,7 @@ func (s *Script) prepare(addr string, isSeqd bool) error {
 		} else {
 			err = conn.Exec(ctx, st.SQL).Close()
 		}
+
 		var refusal *pgconn.PgError
 		switch {
 		case err == nil:
@@ -107,6 +116,7 @@ func (s *Script) prepare(addr string, isSeqd bool) error {
 			return fmt.Errorf("%s: %w", st.SQL, err)
 		}
 	}
+
 	s.setup = played
 	return nil
 }

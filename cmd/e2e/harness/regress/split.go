@@ -76,6 +76,7 @@ func (s *splitter) take(n int) {
 		}
 		s.begun = s.line - strings.Count(text, "\n")
 	}
+
 	s.current.WriteString(text)
 }
 
@@ -90,9 +91,11 @@ func (s *splitter) end() {
 	sql := strings.TrimSpace(s.current.String())
 	s.current.Reset()
 	s.depth = 0
+
 	if sql == "" {
 		return
 	}
+
 	s.out = append(s.out, Statement{SQL: sql, Line: s.begun})
 	if copyStdin.MatchString(sql) {
 		s.skip(until(s.rest, "\n", 0))
@@ -108,6 +111,7 @@ func (s *splitter) command(text string) {
 		s.end()
 		return
 	}
+
 	if m := connect.FindStringSubmatch(strings.TrimRight(text, "\n")); m != nil {
 		user := m[2]
 		if user == "" {
@@ -130,6 +134,7 @@ func (s *splitter) quoted(quote byte) int {
 			return i + 1
 		}
 	}
+
 	return len(s.rest)
 }
 
@@ -161,5 +166,6 @@ func comment(text string) int {
 			}
 		}
 	}
+
 	return len(text)
 }

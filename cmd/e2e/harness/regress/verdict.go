@@ -41,6 +41,7 @@ func (s *Script) judge(sql string, wanted, got []string) Verdict {
 	case message == "" && !ordersRows(sql) && slices.Equal(slices.Sorted(slices.Values(wanted)), slices.Sorted(slices.Values(got))):
 		return Unordered
 	}
+
 	return Different
 }
 

@@ -19,24 +19,29 @@ func (p *player) extended(s *Step, sess *session) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var msgs []pgproto3.FrontendMessage
 	if s.SQL != "" || o.name == "" {
 		msgs = append(msgs, &pgproto3.Parse{Name: o.name, Query: s.SQL, ParameterOIDs: o.types},
 			&pgproto3.Describe{ObjectType: 'S', Name: o.name})
 	}
+
 	bind := &pgproto3.Bind{PreparedStatement: o.name, Parameters: o.values, ParameterFormatCodes: o.formats}
 	if o.binary {
 		bind.ResultFormatCodes = []int16{pgproto3.BinaryFormat}
 	}
+
 	msgs = append(msgs, bind, &pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{MaxRows: o.rows})
 	if o.rows == 0 {
 		msgs = append(msgs, &pgproto3.Sync{})
 	} else {
 		msgs = append(msgs, &pgproto3.Flush{})
 	}
+
 	if err := sess.conn.Send(msgs...); err != nil {
 		return nil, err
 	}
+
 	return p.collectExtended(s.Session, sess, o)
 }
 
@@ -52,6 +57,7 @@ func (p *player) collectExtended(name string, sess *session, o options) ([]strin
 		if err != nil {
 			return out, err
 		}
+
 		lines := sess.render.message(m)
 		switch m.(type) {
 		case *pgproto3.ParameterDescription:
@@ -73,6 +79,7 @@ func (p *player) collectExtended(name string, sess *session, o options) ([]strin
 				err = sess.conn.Send(&pgproto3.Sync{})
 			}
 		}
+
 		out = append(out, lines...)
 		if err != nil {
 			return out, err
@@ -122,6 +129,7 @@ func parseOptions(lines []string) (o options, err error) {
 			return o, fmt.Errorf("unknown option %q", line)
 		}
 	}
+
 	return o, nil
 }
 
@@ -142,6 +150,7 @@ func (o *options) addValue(v string) error {
 	default:
 		return fmt.Errorf("value %q: want 'text', x'hex' or NULL", v)
 	}
+
 	o.formats = append(o.formats, format)
 	return nil
 }

@@ -124,12 +124,15 @@ func (s *Step) Input() []string {
 	if lines[0] != strings.TrimRight(lines[0], " ") {
 		out[0] = mark + " " + lines[0]
 	}
+
 	for _, l := range lines[1:] {
 		out = append(out, ".> "+l)
 	}
+
 	for _, o := range s.Options {
 		out = append(out, ".. "+o)
 	}
+
 	return out
 }
 
@@ -168,6 +171,7 @@ func Parse(path, text string) (*File, error) {
 			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
 		}
 	}
+
 	p.file.trail = p.lead
 	return p.file, nil
 }
@@ -207,11 +211,13 @@ func (p *parser) line(line string) error {
 	case strings.HasPrefix(line, ".. "):
 		return p.option(line)
 	}
+
 	if sessionMark.MatchString(line) {
 		if m := inputLine.FindStringSubmatch(line); m != nil {
 			return p.startStep(m[1], Kind(m[2]), m[3])
 		}
 	}
+
 	return p.output(line)
 }
 
@@ -220,10 +226,12 @@ func (p *parser) startCase(title string) error {
 	if id == "" || p.ids[id] {
 		return fmt.Errorf("case %q: the first word must be there and differ from other cases' in this file", title)
 	}
+
 	p.ids[id] = true
 	p.cur = &Case{ID: id, Title: title, Line: p.lineNum, lead: p.lead}
 	p.file.Cases = append(p.file.Cases, p.cur)
 	p.lead, p.step, p.block = nil, nil, ""
+
 	return nil
 }
 
@@ -234,6 +242,7 @@ func (p *parser) startStep(session string, kind Kind, text string) error {
 	if session == "" && kind != Action {
 		return fmt.Errorf("a statement needs a session")
 	}
+
 	p.step = &Step{Session: session, Kind: kind, SQL: text, Line: p.lineNum, lead: p.lead}
 	p.cur.Steps = append(p.cur.Steps, p.step)
 	p.lead, p.block = nil, ""
@@ -247,6 +256,7 @@ func (p *parser) startBlock(name string) error {
 	if name == "SEQD" {
 		p.step.Seqd = []string{}
 	}
+
 	p.block = name
 	return nil
 }
@@ -283,6 +293,7 @@ func (p *parser) output(line string) error {
 	default:
 		p.step.Postgres = append(p.step.Postgres, line)
 	}
+
 	return nil
 }
 
@@ -302,12 +313,14 @@ func (f *File) String() string {
 				}
 				continue
 			}
+
 			out = append(out, "# differs: "+s.Differs, "PG:")
 			out = append(out, s.Postgres...)
 			out = append(out, "SEQD:")
 			out = append(out, s.Seqd...)
 		}
 	}
+
 	out = append(out, f.trail...)
 	return strings.Join(out, "\n") + "\n"
 }

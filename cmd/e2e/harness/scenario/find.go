@@ -35,14 +35,17 @@ func Find(root string, packages ...string) ([]string, error) {
 		if len(found) == 0 {
 			return nil, fmt.Errorf("no scenario files match %s", pattern)
 		}
+
 		paths = append(paths, found...)
 	}
+
 	slices.SortFunc(paths, func(a, b string) int { return strings.Compare(Name(a), Name(b)) })
 	for i := 1; i < len(paths); i++ {
 		if Name(paths[i-1]) == Name(paths[i]) {
 			return nil, fmt.Errorf("%s and %s have the same name", paths[i-1], paths[i])
 		}
 	}
+
 	return paths, nil
 }
 
@@ -59,6 +62,7 @@ func (c *Case) Sessions() int {
 			names[s.Session] = true
 		}
 	}
+
 	return len(names)
 }
 

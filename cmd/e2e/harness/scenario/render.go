@@ -69,6 +69,7 @@ func (r *renderer) message(m pgproto3.BackendMessage) []string {
 	case *pgproto3.ParseComplete, *pgproto3.BindComplete, *pgproto3.CloseComplete, *pgproto3.NoData, *pgproto3.CopyDone:
 		return nil
 	}
+
 	return []string{fmt.Sprintf("(unexpected message %T)", m)}
 }
 
@@ -76,10 +77,12 @@ func (r *renderer) header() string {
 	if len(r.fields) == 0 {
 		return "(no columns)"
 	}
+
 	cols := make([]string, len(r.fields))
 	for i, f := range r.fields {
 		cols[i] = quoteIfAmbiguous(string(f.Name)) + ":" + typeName(f.DataTypeOID, f.TypeModifier)
 	}
+
 	return strings.Join(cols, " | ")
 }
 
@@ -87,6 +90,7 @@ func (r *renderer) row(values [][]byte) string {
 	if len(values) == 0 {
 		return "(empty row)"
 	}
+
 	cells := make([]string, len(values))
 	for i, v := range values {
 		switch {
@@ -98,6 +102,7 @@ func (r *renderer) row(values [][]byte) string {
 			cells[i] = quoteIfAmbiguous(string(v))
 		}
 	}
+
 	return strings.Join(cells, " | ")
 }
 
@@ -108,12 +113,14 @@ func problem(e *pgproto3.ErrorResponse) []string {
 	if e.SeverityUnlocalized != e.Severity {
 		severity += "/" + e.SeverityUnlocalized
 	}
+
 	lines := []string{fmt.Sprintf("%s: %s: %s", severity, e.Code, oneLine(e.Message))}
 	add := func(name, value string) {
 		if value != "" {
 			lines = append(lines, name+": "+oneLine(value))
 		}
 	}
+
 	add("DETAIL", e.Detail)
 	add("HINT", e.Hint)
 	if e.Position != 0 {
@@ -122,6 +129,7 @@ func problem(e *pgproto3.ErrorResponse) []string {
 	if e.InternalPosition != 0 {
 		add("INTERNAL POSITION", strconv.Itoa(int(e.InternalPosition)))
 	}
+
 	add("INTERNAL QUERY", e.InternalQuery)
 	add("CONTEXT", withoutExtensionFrames(e.Where))
 	add("SCHEMA NAME", e.SchemaName)
@@ -129,6 +137,7 @@ func problem(e *pgproto3.ErrorResponse) []string {
 	add("COLUMN NAME", e.ColumnName)
 	add("DATATYPE NAME", e.DataTypeName)
 	add("CONSTRAINT NAME", e.ConstraintName)
+
 	return lines
 }
 
@@ -158,5 +167,6 @@ func withoutExtensionFrames(context string) string {
 	if at := strings.LastIndex(context, "\nCOPY "); at >= 0 {
 		return context[at+1:]
 	}
+
 	return ""
 }

@@ -15,9 +15,11 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 		for _, l := range s.Input() {
 			fmt.Fprintf(&b, "    %s\n", l)
 		}
+
 		if i >= len(outs) {
 			break
 		}
+
 		want, got := s.Want(seqd), outs[i]
 		if seqd && s.NotYet != "" {
 			want = []string{"(refused with 0A000: " + s.NotYet + ")"}
@@ -25,20 +27,24 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 				continue
 			}
 		}
+
 		if slices.Equal(want, got) {
 			continue
 		}
+
 		bad = true
 		for _, l := range Diff(want, got) {
 			fmt.Fprintf(&b, "      %s\n", l)
 		}
 	}
+
 	if !bad {
 		return ""
 	}
 	if playErr != nil {
 		fmt.Fprintf(&b, "    %v\n", playErr)
 	}
+
 	return b.String()
 }
 
@@ -57,6 +63,7 @@ func Diff(want, got []string) []string {
 	for i := range lcs {
 		lcs[i] = make([]int, m+1)
 	}
+
 	for i := n - 1; i >= 0; i-- {
 		for j := m - 1; j >= 0; j-- {
 			if want[i] == got[j] {
@@ -66,6 +73,7 @@ func Diff(want, got []string) []string {
 			}
 		}
 	}
+
 	var out []string
 	i, j := 0, 0
 	for i < n || j < m {
@@ -81,6 +89,7 @@ func Diff(want, got []string) []string {
 			j++
 		}
 	}
+
 	return out
 }
 

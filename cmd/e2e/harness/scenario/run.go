@@ -55,6 +55,7 @@ func (m *Mode) arrived() error {
 func Run(c *Case, env Env, mode Mode) ([][]string, error) {
 	p := &player{env: env, mode: mode, sessions: map[string]*session{}}
 	defer p.closeAll()
+
 	var outs [][]string
 	var last string
 	for _, s := range c.Steps {
@@ -62,22 +63,26 @@ func Run(c *Case, env Env, mode Mode) ([][]string, error) {
 			outs = append(outs, []string{NotRun})
 			continue
 		}
+
 		if mode.Switch != nil && s.Session != last {
 			last = s.Session
 			if err := mode.Switch(); err != nil {
 				return outs, fmt.Errorf("line %d: %w", s.Line, err)
 			}
 		}
+
 		begun := time.Now()
 		out, err := p.step(s)
 		if mode.Took != nil {
 			mode.Took(s, time.Since(begun))
 		}
+
 		outs = append(outs, out)
 		if err != nil {
 			return outs, fmt.Errorf("line %d: %s: %w", s.Line, s.Input()[0], err)
 		}
 	}
+
 	return outs, nil
 }
 
@@ -119,10 +124,12 @@ func (p *player) step(s *Step) ([]string, error) {
 	if s.Kind == Action {
 		return p.action(s)
 	}
+
 	sess, out, err := p.session(s.Session, nil)
 	if err != nil || sess == nil {
 		return out, err
 	}
+
 	switch s.Kind {
 	case Query:
 		err = sess.conn.Send(&pgproto3.Query{String: s.SQL})
@@ -139,9 +146,11 @@ func (p *player) step(s *Step) ([]string, error) {
 	case Wire:
 		return p.wire(s, sess)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return p.collect(s.Session, sess, cmp.Or(p.mode.Timeout, wireclient.Timeout))
 }
 
@@ -151,10 +160,12 @@ func (p *player) session(name string, params map[string]string) (sess *session, 
 	if s := p.sessions[name]; s != nil {
 		return s, nil, nil
 	}
+
 	startup := map[string]string{"user": "postgres", "database": "postgres"}
 	for k, v := range params {
 		startup[k] = v
 	}
+
 	conn, msgs, err := wireclient.Connect(p.env.Addr(), startup)
 	if errors.Is(err, wireclient.ErrClosed) && conn != nil {
 		r := &renderer{status: 'I'}
@@ -165,9 +176,11 @@ func (p *player) session(name string, params map[string]string) (sess *session, 
 		}
 		return nil, append(out, "(connection closed)"), conn.Close()
 	}
+
 	if err != nil {
 		return nil, nil, err
 	}
+
 	return p.add(name, conn), nil, nil
 }
 
@@ -204,6 +217,7 @@ func (p *player) collect(name string, sess *session, patience time.Duration) ([]
 		case err != nil:
 			return out, err
 		}
+
 		out = append(out, sess.render.message(m)...)
 		switch m.(type) {
 		case *pgproto3.ReadyForQuery:
@@ -228,6 +242,7 @@ func (p *player) hear(s *Step, sess *session) (out []string, err error) {
 		case err != nil:
 			return out, err
 		}
+
 		out = append(out, sess.render.message(m)...)
 	}
 }
@@ -237,6 +252,7 @@ func (p *player) action(s *Step) ([]string, error) {
 	if s.Session == "" {
 		return nil, p.serverAction(s.SQL)
 	}
+
 	if verb == "open" || verb == "connect" {
 		if p.sessions[s.Session] != nil {
 			return nil, fmt.Errorf("session %s is connected", s.Session)
@@ -244,18 +260,22 @@ func (p *player) action(s *Step) ([]string, error) {
 		if verb == "open" {
 			return nil, p.open(s.Session)
 		}
+
 		params := map[string]string{}
 		for _, kv := range strings.Fields(rest) {
 			k, v, _ := strings.Cut(kv, "=")
 			params[k] = v
 		}
+
 		_, out, err := p.session(s.Session, params)
 		return out, err
 	}
+
 	sess := p.sessions[s.Session]
 	if sess == nil {
 		return nil, fmt.Errorf("session %s is not connected", s.Session)
 	}
+
 	switch verb {
 	case "disconnect":
 		sess.conn.Terminate()
@@ -266,6 +286,7 @@ func (p *player) action(s *Step) ([]string, error) {
 	case "cancel":
 		return nil, wireclient.Cancel(p.env.Addr(), sess.conn.PID, sess.conn.SecretKey)
 	}
+
 	return nil, fmt.Errorf("no such action")
 }
 
@@ -283,5 +304,6 @@ func (p *player) serverAction(verb string) error {
 		p.closeAll()
 		return p.env.Restart()
 	}
+
 	return fmt.Errorf("no such action")
 }

@@ -57,6 +57,7 @@ func TestParseAndString(t *testing.T) {
 	if got := f.String(); got != text {
 		t.Errorf("String gives\n%s\nfor\n%s", got, text)
 	}
+
 	steps := f.Cases[0].Steps
 	if len(f.Cases) != 2 || len(steps) != 8 {
 		t.Fatalf("%d cases, %d steps in the first", len(f.Cases), len(steps))
@@ -116,6 +117,7 @@ func TestRender(t *testing.T) {
 	} {
 		got = append(got, r.message(m)...)
 	}
+
 	want := []string{
 		`n:int8 | a b:text | "":varchar(typmod 9) | b:int4`,
 		`-1 | ∅ | "" | 0x00000007`,
@@ -136,6 +138,7 @@ func TestCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := f.Cases[0]
 	if r := Compare(c, [][]string{{"1", "2"}, {"3"}}, false, nil); r != "" {
 		t.Errorf("equal outputs reported:\n%s", r)
@@ -149,6 +152,7 @@ func TestCompare(t *testing.T) {
 	if r := Compare(c, [][]string{{"2", "2"}}, false, nil); !strings.Contains(r, "- 1") {
 		t.Errorf("a wrong line: %q", r)
 	}
+
 	c.Steps[1].Differs, c.Steps[1].Seqd, c.Steps[1].NotYet = "", nil, "three"
 	if r := Compare(c, [][]string{{"1", "2"}, {"ERROR: 0A000: no"}}, true, nil); r != "" {
 		t.Errorf("a refusal of what is not supported yet: %q", r)

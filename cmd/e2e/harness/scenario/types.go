@@ -40,5 +40,6 @@ func typeName(oid uint32, typmod int32) string {
 	if typmod != -1 {
 		return fmt.Sprintf("%s(typmod %d)", name, typmod)
 	}
+
 	return name
 }

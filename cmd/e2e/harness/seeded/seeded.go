@@ -13,12 +13,14 @@ import (
 // New returns a generator that is safe for concurrent use. If the test fails, it logs the seed.
 func New(tb testing.TB) *rand.Rand {
 	tb.Helper()
+
 	seed := testskip.Seed(tb)
 	tb.Cleanup(func() {
 		if tb.Failed() {
 			tb.Logf("to repeat the random choices, set SEQD_SEED=%d", seed)
 		}
 	})
+
 	return rand.New(&lockedSource{source: rand.NewPCG(seed, 0)})
 }
 

@@ -20,27 +20,32 @@ func Cached(name, key string, fill func(dir string) error) (string, error) {
 		root = filepath.Join(root, "seqd-tests")
 		err = os.MkdirAll(root, 0o700)
 	}
+
 	if err != nil { // Without a cache directory, the result lasts only for this run.
 		if root, err = os.MkdirTemp("", "seqd-cache-"); err != nil {
 			return "", err
 		}
 		AtExit(func() { _ = os.RemoveAll(root) })
 	}
+
 	dir := filepath.Join(root, fmt.Sprintf("%s-%.8x", name, sha256.Sum256([]byte(key))))
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
+
 	part, err := os.MkdirTemp(root, "incomplete-")
 	if err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(part)
+
 	if err := fill(part); err != nil {
 		return "", err
 	}
 	if err := os.Rename(part, dir); err != nil && !os.IsExist(err) { // Another test may have been faster.
 		return "", err
 	}
+
 	return dir, nil
 }
 
@@ -49,6 +54,7 @@ func Cached(name, key string, fill func(dir string) error) (string, error) {
 // PostgreSQL and the answer that is expected.
 func UnlessPassed(tb testing.TB, name, key string, check func() (passed bool)) {
 	tb.Helper()
+
 	notPassed := errors.New("not passed")
 	_, err := Cached(name, key, func(string) error {
 		if !check() {
@@ -69,6 +75,7 @@ func ReadSources(patterns ...string) (string, error) {
 		if len(paths) == 0 {
 			return "", fmt.Errorf("no file matches %s", pattern)
 		}
+
 		for _, path := range paths {
 			text, err := os.ReadFile(path)
 			if err != nil {
@@ -77,6 +84,7 @@ func ReadSources(patterns ...string) (string, error) {
 			all = append(all, text...)
 		}
 	}
+
 	return string(all), nil
 }
 

@@ -50,11 +50,13 @@ func (o *ClusterOptions) PlaceIn(lab *netlab.Lab, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	o.Args = append(o.Args, "--allow-unauthenticated")
 	var addrs []string
 	for i := range o.size() {
 		addrs = append(addrs, lab.Addr(i))
 	}
+
 	for i := range o.size() {
 		flags, err := ca.Flags(NodeID(i), addrs...)
 		if err != nil {
@@ -62,6 +64,7 @@ func (o *ClusterOptions) PlaceIn(lab *netlab.Lab, dir string) error {
 		}
 		o.Hosts = append(o.Hosts, Host{Addr: lab.Addr(i), Prefix: lab.Prefix(i), Args: flags})
 	}
+
 	o.CommandArgs, err = ca.Flags("admin", "127.0.0.1")
 	return err
 }
@@ -88,6 +91,7 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 	for _, h := range o.Hosts {
 		c.sql, c.peer = append(c.sql, h.Addr+":5433"), append(c.peer, h.Addr+":5533")
 	}
+
 	for len(c.sql) < o.Nodes {
 		sql, errSQL := ports.Addr()
 		peer, errPeer := ports.Addr()
@@ -96,6 +100,7 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 		}
 		c.sql, c.peer = append(c.sql, sql), append(c.peer, peer)
 	}
+
 	for i := 0; o.Advertise != nil && i < o.Nodes; i++ {
 		addr, err := o.Advertise(c.peer[i])
 		if err != nil {
@@ -103,9 +108,11 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 		}
 		c.advertise = append(c.advertise, addr)
 	}
+
 	for i := range o.Nodes {
 		c.Nodes = append(c.Nodes, &Server{opts: c.optionsOf(i)})
 	}
+
 	err := c.Nodes[0].Restart()
 	if err == nil && !o.FounderOnly {
 		err = c.each(1, func(s *Server) error { return s.Restart() })
@@ -113,11 +120,13 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+
 	for i, s := range c.Nodes {
 		if s.opts.DataDir != "" {
 			s.opts.Args = c.argsOf(i) // A node that has data restarts without --join.
 		}
 	}
+
 	return c, nil
 }
 
@@ -130,6 +139,7 @@ func StartVoters(o ClusterOptions) (*Cluster, error) {
 	if err := c.AwaitVoters(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+
 	return c, nil
 }
 
@@ -147,6 +157,7 @@ func (c *Cluster) optionsOf(i int) Options {
 	if c.options.Logs != nil {
 		o.Log = c.options.Logs[i]
 	}
+
 	return o
 }
 
@@ -158,6 +169,7 @@ func (c *Cluster) argsOf(i int) []string {
 	if c.advertise != nil {
 		args = append(args, "--cluster-advertise", c.advertise[i])
 	}
+
 	return args
 }
 
@@ -171,6 +183,7 @@ func (c *Cluster) each(first int, f func(*Server) error) error {
 	for i := first; i < len(c.Nodes); i++ {
 		wg.Go(func() { errs[i] = f(c.Nodes[i]) })
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }
@@ -253,11 +266,13 @@ func (c *Cluster) Resume(i int) error {
 func (c *Cluster) Command(i int, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), StartTimeout)
 	defer cancel()
+
 	args = slices.Concat([]string{"cluster", "--node", c.peer[i]}, c.options.CommandArgs, args)
 	out, err := Cmd(ctx, args...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("seqd %s: %w\n%s", strings.Join(args, " "), err, out)
 	}
+
 	return string(out), err
 }
 
@@ -266,17 +281,20 @@ func (c *Cluster) Command(i int, args ...string) (string, error) {
 func (c *Cluster) AwaitApplied() error {
 	ctx, cancel := context.WithTimeout(context.Background(), StartTimeout)
 	defer cancel()
+
 	for i := range c.Nodes {
 		conn, err := pgconn.Connect(ctx, c.DSN(i))
 		if err != nil {
 			return fmt.Errorf("%s: %w", NodeID(i), err)
 		}
+
 		_, err = conn.Exec(ctx, "DROP SEQUENCE IF EXISTS there_is_none").ReadAll()
 		Disconnect(conn)
 		if err != nil {
 			return fmt.Errorf("%s: %w", NodeID(i), err)
 		}
 	}
+
 	return nil
 }
 
@@ -288,6 +306,7 @@ func (c *Cluster) Tail() string {
 			fmt.Fprintf(&b, "--- %s ---\n%s\n", NodeID(i), s.Tail())
 		}
 	}
+
 	return b.String()
 }
 

@@ -49,6 +49,7 @@ func Shared[T io.Closer](start func() (T, error)) func(testing.TB) T {
 		}
 		return x, err
 	})
+
 	return func(tb testing.TB) T {
 		tb.Helper()
 		x, err := get()
@@ -105,10 +106,12 @@ func RunForTest(tb testing.TB, args ...string) string {
 // ends with what.
 func Eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Helper()
+
 	for range Attempts() {
 		if holds() {
 			return
 		}
 	}
+
 	tb.Fatalf("timed out waiting until %s", what)
 }

@@ -21,11 +21,13 @@ func Pause(p *proc.Process) error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
+
 	for deadline := time.Now().Add(StopTimeout); hasRunningThread(p.PID()); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("process %d is still running %v after SIGSTOP", p.PID(), StopTimeout)
 		}
 	}
+
 	return nil
 }
 
@@ -40,11 +42,13 @@ func hasRunningThread(pid int) bool {
 		if err != nil {
 			continue // the thread has exited
 		}
+
 		// The state is the first field after the command name, which is in parentheses.
 		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 		if len(fields) > 0 && !bytes.ContainsAny(fields[0], "TtZX") {
 			return true
 		}
 	}
+
 	return false
 }

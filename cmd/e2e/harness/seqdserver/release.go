@@ -25,25 +25,31 @@ func buildRelease(commit, bin string) error {
 	if err != nil {
 		return fmt.Errorf("%w: git: %w", ErrNoHistory, err)
 	}
+
 	sources, err := exec.Command("git", "-C", strings.TrimSpace(string(top)), "archive", commit).Output()
 	if err != nil {
 		return fmt.Errorf("%w: commit %s: %w", ErrNoHistory, commit, err)
 	}
+
 	dir, err := os.MkdirTemp("", "seqd-release-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+
 	unpack := exec.Command("tar", "-x", "-C", dir)
 	unpack.Stdin = bytes.NewReader(sources)
 	if out, err := unpack.CombinedOutput(); err != nil {
 		return fmt.Errorf("tar: %w\n%s", err, out)
 	}
+
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", bin, "./cmd/seqd")
 	build.Dir = dir
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build of %s: %w\n%s", commit, err, out)
 	}
+
 	return nil
 }

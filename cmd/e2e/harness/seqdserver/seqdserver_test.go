@@ -31,6 +31,7 @@ func TestStatusMatchesCommand(t *testing.T) {
 func TestOnlyCompleteResultsAreCached(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("HOME", t.TempDir())
+
 	for _, c := range []struct {
 		key, writes string
 		err         error

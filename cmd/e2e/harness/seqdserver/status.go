@@ -22,6 +22,7 @@ func (c *Cluster) Status(i int) (*status.View, error) {
 		return nil, err
 	}
 	defer t.Close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()
 	return status.Collect(ctx, t, c.peer[i])
@@ -38,8 +39,10 @@ func (c *Cluster) Watch(nodes []int, done func([]OwnView) bool) error {
 		return err
 	}
 	defer t.Close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), StartTimeout)
 	defer cancel()
+
 	for views := make([]OwnView, len(nodes)); ctx.Err() == nil; time.Sleep(500 * time.Microsecond) {
 		for i, node := range nodes {
 			views[i], _ = t.Admin(c.peer[node]).StatusBrief(ctx)
@@ -48,6 +51,7 @@ func (c *Cluster) Watch(nodes []int, done func([]OwnView) bool) error {
 			return nil
 		}
 	}
+
 	return ctx.Err()
 }
 
@@ -68,11 +72,13 @@ func clusterTLS(flags []string) (*tls.Config, error) {
 	if !slices.Contains(flags, "--cluster-cert") {
 		return nil, nil
 	}
+
 	value := func(flag string) string { return flags[slices.Index(flags, flag)+1] }
 	own, err := tls.LoadX509KeyPair(value("--cluster-cert"), value("--cluster-key"))
 	if err != nil {
 		return nil, err
 	}
+
 	ca, err := os.ReadFile(value("--cluster-ca"))
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
@@ -124,6 +130,7 @@ func (c *Cluster) AwaitVoters() error {
 		}
 		return voters == len(c.Nodes)
 	})
+
 	return err
 }
 
@@ -132,10 +139,12 @@ func (c *Cluster) awaitLeader(problem string, ok func(*status.View) bool) (int, 
 	var last strings.Builder
 	for range Attempts() {
 		last.Reset()
+
 		for i := range c.Nodes {
 			if c.isSilent(i) {
 				continue
 			}
+
 			v, err := c.Status(i)
 			if err != nil {
 				fmt.Fprintf(&last, "%s: %v\n", NodeID(i), err)
@@ -149,5 +158,6 @@ func (c *Cluster) awaitLeader(problem string, ok func(*status.View) bool) (int, 
 			}
 		}
 	}
+
 	return 0, fmt.Errorf("%s after %v:\n%s%s", problem, StartTimeout, &last, c.Tail())
 }

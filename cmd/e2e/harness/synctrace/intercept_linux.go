@@ -32,6 +32,7 @@ type (
 // intercept runs an operation, and calls onSync in place of each of its syncs.
 func intercept(t *testing.T, operation func() error, onSync func(path string) syscall.Errno) error {
 	t.Helper()
+
 	var listener int
 	ready, done := make(chan error), make(chan error, 1)
 	go func() {
@@ -44,18 +45,22 @@ func intercept(t *testing.T, operation func() error, onSync func(path string) sy
 			done <- operation()
 		}
 	}()
+
 	if err := <-ready; err != nil {
 		testskip.Missing(t, testskip.Seccomp, fmt.Errorf("cannot intercept syncs with seccomp: %w", err))
 	}
 	defer unix.Close(listener)
+
 	for deadline := time.Now().Add(time.Minute); len(done) == 0; {
 		if time.Now().After(deadline) {
 			t.Fatal("the operation has not returned within a minute")
 		}
+
 		fds := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}
 		if _, err := unix.Poll(fds, 10); err != nil || fds[0].Revents&unix.POLLIN == 0 {
 			continue
 		}
+
 		var n notification
 		must.OK(t, ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)))
 		path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", n.args[0]))
@@ -63,6 +68,7 @@ func intercept(t *testing.T, operation func() error, onSync func(path string) sy
 		r := response{id: n.id, errno: -int32(onSync(path))}
 		must.OK(t, ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&r)))
 	}
+
 	return <-done
 }
 
@@ -77,6 +83,7 @@ func filterThread() (listener int, err error) {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return 0, err
 	}
+
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // Load the number of the system call.
 		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: unix.SYS_FSYNC, Jt: 2},
@@ -84,11 +91,13 @@ func filterThread() (listener int, err error) {
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_USER_NOTIF},
 	}
+
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, uintptr(unsafe.Pointer(&program)))
 	if errno != 0 {
 		return 0, errno
 	}
+
 	return int(fd), nil
 }
 

@@ -30,8 +30,10 @@ import (
 // fail, and expects the operation to return the error. Before each run, it calls prepare with a new directory.
 func Check(t *testing.T, want string, prepare func(dir string) (operation func() error)) {
 	t.Helper()
+
 	dir := t.TempDir()
 	Expect(t, dir, want, prepare(dir))
+
 	for n := 1; n <= strings.Count(want, "sync "); n++ {
 		dir := t.TempDir()
 		// Some libraries keep only the text of an error.
@@ -44,8 +46,10 @@ func Check(t *testing.T, want string, prepare func(dir string) (operation func()
 // Expect runs an operation, which must succeed and have the given trace. Indentation is ignored.
 func Expect(t *testing.T, dir, want string, operation func() error) {
 	t.Helper()
+
 	got, err := Run(t, dir, 0, operation)
 	must.OK(t, err)
+
 	want = strings.TrimSpace(strings.ReplaceAll(want, "\t", ""))
 	if got != want {
 		t.Fatalf("the syncs differ; got:\n%s\nwant:\n%s", got, want)
@@ -58,27 +62,33 @@ var number = regexp.MustCompile(`\b\d+\b`)
 // Syncs above the parent of dir are ignored. The operation runs on another goroutine, so it must not call t.Fatal.
 func Run(t *testing.T, dir string, fail int, operation func() error) (trace string, err error) {
 	t.Helper()
+
 	dir, err = filepath.EvalSymlinks(dir)
 	must.OK(t, err)
 	var lines []string
 	before := scan(t, dir)
+
 	record := func(words ...string) {
 		after := scan(t, dir)
 		lines = append(lines, strings.Join(append(changes(before, after), words...), " "))
 		before = after
 	}
+
 	err = intercept(t, operation, func(path string) syscall.Errno {
 		name, err := filepath.Rel(dir, path)
 		must.OK(t, err)
 		if strings.HasPrefix(name, "../") {
 			return 0
 		}
+
 		record("sync", name)
 		if len(lines) == fail {
 			return syscall.EIO
 		}
+
 		return 0
 	})
+
 	record()
 	return number.ReplaceAllString(strings.TrimSpace(strings.Join(lines, "\n")), "N"), err
 }
@@ -94,6 +104,7 @@ func scan(t *testing.T, dir string) map[string]uint32 {
 		sums[name] = crc32.ChecksumIEEE(content)
 		return err
 	}))
+
 	return sums
 }
 
@@ -101,6 +112,7 @@ func scan(t *testing.T, dir string) map[string]uint32 {
 func changes(before, after map[string]uint32) (list []string) {
 	all := maps.Clone(before)
 	maps.Copy(all, after)
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		_, existed := before[name]
 		_, exists := after[name]
@@ -115,5 +127,6 @@ func changes(before, after map[string]uint32) (list []string) {
 			list = append(list, "~"+name)
 		}
 	}
+
 	return list
 }

@@ -59,6 +59,7 @@ func (p *pool) get(start func() (*instance, error)) (*instance, error) {
 			return nil, err
 		}
 	}
+
 	x, err := start()
 	if err != nil {
 		return nil, err
@@ -66,6 +67,7 @@ func (p *pool) get(start func() (*instance, error)) (*instance, error) {
 	if x.looks, err = x.renew(); err != nil {
 		return nil, errors.Join(err, x.close())
 	}
+
 	return x, nil
 }
 
@@ -75,8 +77,10 @@ func (p *pool) release(x *instance, reuse bool) error {
 	if died := x.each((*seqdserver.Server).CheckRunning); died != nil || !reuse {
 		return errors.Join(died, x.close())
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.idle = append(p.idle, x)
 	return nil
 }

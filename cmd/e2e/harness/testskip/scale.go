@@ -42,10 +42,12 @@ func parseScale() (factor float64, set bool, err error) {
 	if text == "" || text == "full" || text == sample {
 		return 1, false, nil
 	}
+
 	factor, err = strconv.ParseFloat(text, 64)
 	if err != nil || !(factor >= 0 && factor <= maxScale) {
 		return 0, false, fmt.Errorf("%s is %q, but must be sample, full, or a factor from 0 to %.0f, such as 10 or 0.5", ScaleEnv, text, maxScale)
 	}
+
 	return factor, true, nil
 }
 
@@ -62,6 +64,7 @@ func Seed(tb testing.TB) uint64 {
 // Seeds returns n consecutive seeds that begin with Seed.
 func Seeds(tb testing.TB, n int) iter.Seq[uint64] {
 	tb.Helper()
+
 	first := Seed(tb)
 	return func(yield func(uint64) bool) {
 		for i := range uint64(n) {
@@ -96,6 +99,7 @@ func Scaled[N amount](tb testing.TB, n N) N {
 // make check runs the test again in its full form, but a sample does so only if the test has another reason.
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
+
 	why := MoreCases
 	if Sampling() {
 		why = NotSampled
@@ -103,6 +107,7 @@ func Size[T any](tb testing.TB, short, full T) T {
 	if Shortened(tb, why) {
 		return short
 	}
+
 	return full
 }
 
@@ -116,13 +121,16 @@ func Count[N amount](tb testing.TB, short, full N) N {
 // mean of short and full.
 func Rounds[N amount](tb testing.TB, short, full N) N {
 	tb.Helper()
+
 	if Shortened(tb, MoreCases) {
 		return Scaled(tb, short)
 	}
+
 	mean := N(math.Round(math.Sqrt(float64(short) * float64(full))))
 	if mean < full && Sampled(tb, fmt.Sprintf("runs %v of %v rounds", mean, full)) {
 		return mean
 	}
+
 	return Scaled(tb, full)
 }
 

@@ -53,15 +53,18 @@ func Slow(tb testing.TB, why Reason) {
 // in its full form.
 func Shortened(tb testing.TB, why Reason) bool {
 	tb.Helper()
+
 	if !testing.Short() {
 		return false
 	}
+
 	if list := os.Getenv(DeferredEnv); list != "" {
 		test, _, _ := strings.Cut(tb.Name(), "/")
 		if err := appendLine(list, fmt.Sprintf("%s\t%s\t%s\n", packageDir, test, why)); err != nil {
 			tb.Fatalf("cannot defer the test to make check: %v", err)
 		}
 	}
+
 	return true
 }
 
@@ -110,6 +113,7 @@ func appendLine(path, line string) error {
 		_ = f.Close()
 		return err
 	}
+
 	return f.Close()
 }
 
@@ -129,9 +133,11 @@ const (
 // dependency.
 func Missing(tb testing.TB, variable string, why error) {
 	tb.Helper()
+
 	if os.Getenv(variable) == "1" {
 		tb.Fatal(why)
 	}
+
 	Shortened(tb, unavailable) // make test hides the output of packages that pass.
 	fmt.Fprintf(os.Stderr, "\n*** %s SKIPPED: %v; set %s=1 to make this a failure ***\n\n", tb.Name(), why, variable)
 	tb.Skip(why)

@@ -20,9 +20,11 @@ func run(t *testing.T, short bool, scale string) string {
 	value := flag.Lookup("test.short").Value
 	old := value.String()
 	t.Cleanup(func() { _ = value.Set(old) })
+
 	if err := value.Set(strconv.FormatBool(short)); err != nil {
 		t.Fatal(err)
 	}
+
 	return list
 }
 
@@ -56,6 +58,7 @@ func TestAmounts(t *testing.T) {
 			t.Errorf("got size %d, count %d and rounds %d, want %+v", size, count, rounds, c)
 		}
 	}
+
 	run(t, false, "0.5")
 	if got := Scaled(t, time.Minute); got != 30*time.Second {
 		t.Errorf("half a minute is %v", got)
@@ -67,14 +70,17 @@ func TestSampleRepeatsOnlyRounds(t *testing.T) {
 		list := run(t, true, scale)
 		Count(t, 1, 2)
 		Rounds(t, 1, 2)
+
 		text, err := os.ReadFile(list)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var got []Reason
 		for line := range strings.Lines(string(text)) {
 			got = append(got, Reason(strings.TrimSpace(strings.Split(line, "\t")[2])))
 		}
+
 		if !slices.Equal(got, want) {
 			t.Errorf("scale %q: deferred because they %q, want %q", scale, got, want)
 		}

@@ -38,6 +38,7 @@ type Database struct {
 // NewDatabase creates a database on the server at port, and runs setup in it.
 func NewDatabase(t testing.TB, port int, setup string) *Database {
 	t.Helper()
+
 	db := &Database{T: t, Port: port, Name: "postgres"}
 	db.Conn = pgserver.Connect(t, db.DSN())
 	db.Name = fmt.Sprint("db", databases.Add(1))
@@ -45,6 +46,7 @@ func NewDatabase(t testing.TB, port int, setup string) *Database {
 	_ = db.Conn.Close(t.Context())
 	db.Conn = pgserver.Connect(t, db.DSN())
 	db.Exec(setup)
+
 	return db
 }
 
@@ -95,11 +97,13 @@ func (db *Database) WantNext(want map[string]int64) {
 // Seqd runs the binary, checks its exit status, and returns what it printed.
 func Seqd(t testing.TB, wantExit int, args ...string) string {
 	t.Helper()
+
 	cmd := seqdserver.Cmd(context.Background(), args...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantExit {
 		t.Fatalf("seqd %q: %v, want exit status %d:\n%s", args, err, wantExit, out)
 	}
+
 	return string(out)
 }
 
@@ -112,6 +116,7 @@ func Sync(from, to *Database, wantExit int, flags ...string) string {
 // WantLine checks that one line of out contains all of the parts.
 func WantLine(t testing.TB, out string, parts ...string) {
 	t.Helper()
+
 	for line := range strings.Lines(out) {
 		found := true
 		for _, part := range parts {
@@ -121,6 +126,7 @@ func WantLine(t testing.TB, out string, parts ...string) {
 			return
 		}
 	}
+
 	t.Errorf("no line contains %q:\n%s", parts, out)
 }
 
@@ -129,6 +135,7 @@ func (db *Database) Write(sql string) (stop func()) {
 	conn := pgserver.Connect(db.T, db.DSN())
 	var stopped atomic.Bool
 	var done sync.WaitGroup
+
 	done.Go(func() {
 		for first := true; first || !stopped.Load(); first = false {
 			if _, err := conn.Exec(context.Background(), sql); err != nil {
@@ -137,10 +144,12 @@ func (db *Database) Write(sql string) (stop func()) {
 			}
 		}
 	})
+
 	stop = func() {
 		stopped.Store(true)
 		done.Wait()
 	}
+
 	db.T.Cleanup(stop)
 	return stop
 }
@@ -168,16 +177,20 @@ func On(t *testing.T, s *seqdserver.Server, name string) *Database {
 // Shell runs commands of the manual in dir, and returns their output. All of them must succeed.
 func Shell(t *testing.T, dir string, commands []string) string {
 	t.Helper()
+
 	bin, err := filepath.Abs(seqdserver.BinaryForTest(t))
 	must.OK(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
+
 	script := `seqd() { "$BIN" "$@"; }; psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Join(commands, "\n")
 	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
 	cmd.Dir, cmd.Env = dir, append(proc.Environment(), "BIN="+bin, "PSQL="+pgserver.Program(t, "psql"))
+
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s\n%v\n%s", script, err, out)
 	}
+
 	return string(out)
 }

@@ -52,17 +52,20 @@ func Connect(addr string, params map[string]string) (*Conn, []pgproto3.BackendMe
 	if err != nil {
 		return nil, nil, err
 	}
+
 	startup := &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: params}
 	if err := c.Send(startup); err != nil {
 		c.Close()
 		return nil, nil, err
 	}
+
 	var all []pgproto3.BackendMessage
 	for {
 		m, err := c.Receive(Timeout)
 		if err != nil {
 			return c, all, err
 		}
+
 		all = append(all, m)
 		if k, ok := m.(*pgproto3.BackendKeyData); ok {
 			c.PID, c.SecretKey = k.ProcessID, k.SecretKey
@@ -81,12 +84,14 @@ func Cancel(addr string, pid uint32, key []byte) error {
 		return err
 	}
 	defer c.Close()
+
 	if err := c.Send(&pgproto3.CancelRequest{ProcessID: pid, SecretKey: key}); err != nil {
 		return err
 	}
 	if b, err := c.ReceiveByte(); !errors.Is(err, ErrClosed) {
 		return fmt.Errorf("answer to a CancelRequest: %q, %v", b, err)
 	}
+
 	return nil
 }
 
@@ -99,6 +104,7 @@ func (c *Conn) Send(msgs ...pgproto3.FrontendMessage) error {
 			return err
 		}
 	}
+
 	return c.SendRaw(buf)
 }
 
@@ -121,10 +127,12 @@ func (c *Conn) ReceiveByte() (byte, error) {
 		return 0, err
 	}
 	defer c.nc.SetReadDeadline(time.Time{})
+
 	var b [1]byte
 	if _, err := io.ReadFull(c.nc, b[:]); err != nil {
 		return 0, closedOr(err)
 	}
+
 	return b[0], nil
 }
 
@@ -135,8 +143,10 @@ func (c *Conn) Receive(d time.Duration) (pgproto3.BackendMessage, error) {
 		c.incoming = make(chan pgproto3.BackendMessage, 1024)
 		go c.read()
 	}
+
 	timer := time.NewTimer(d)
 	defer timer.Stop()
+
 	select {
 	case m, ok := <-c.incoming:
 		if !ok {
@@ -152,6 +162,7 @@ func (c *Conn) Receive(d time.Duration) (pgproto3.BackendMessage, error) {
 // statement without a socket deadline, which could expire in the middle of a message.
 func (c *Conn) read() {
 	defer close(c.incoming)
+
 	for {
 		m, err := c.frontend.Receive()
 		if err != nil {
@@ -182,6 +193,7 @@ func (c *Conn) Terminate() {
 			}
 		}
 	}
+
 	_ = c.Close()
 }
 
@@ -195,10 +207,12 @@ func clone(m pgproto3.BackendMessage) pgproto3.BackendMessage {
 	if int(binary.BigEndian.Uint32(b[1:])) != len(b)-1 {
 		panic(fmt.Sprintf("%T: not one message", m))
 	}
+
 	c := reflect.New(reflect.TypeOf(m).Elem()).Interface().(pgproto3.BackendMessage)
 	if err := c.Decode(b[header:]); err != nil {
 		panic(fmt.Sprintf("decode %T: %v", m, err))
 	}
+
 	return c
 }
 

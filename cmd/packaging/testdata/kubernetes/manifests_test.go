@@ -19,22 +19,26 @@ func TestManifestsAreStrict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	kinds := map[string]func() any{
 		"v1 ConfigMap":                  func() any { return new(corev1.ConfigMap) },
 		"v1 Service":                    func() any { return new(corev1.Service) },
 		"policy/v1 PodDisruptionBudget": func() any { return new(policyv1.PodDisruptionBudget) },
 		"apps/v1 StatefulSet":           func() any { return new(appsv1.StatefulSet) },
 	}
+
 	seen := map[string]int{}
 	for _, document := range bytes.Split(text, []byte("\n---\n")) {
 		var head struct{ APIVersion, Kind string }
 		if err := yaml.Unmarshal(document, &head); err != nil {
 			t.Fatal(err)
 		}
+
 		kind := head.APIVersion + " " + head.Kind
 		if kinds[kind] == nil {
 			t.Fatalf("an object of the kind %q", kind)
 		}
+
 		seen[kind]++
 		object := kinds[kind]()
 		if err := yaml.UnmarshalStrict(document, object); err != nil {
@@ -44,6 +48,7 @@ func TestManifestsAreStrict(t *testing.T) {
 			checkReferences(t, set)
 		}
 	}
+
 	if len(seen) != len(kinds) || seen["v1 Service"] != 2 {
 		t.Errorf("objects: %v", seen)
 	}
@@ -52,27 +57,33 @@ func TestManifestsAreStrict(t *testing.T) {
 // checkReferences checks that names of volumes and ports refer to ones that exist, which decoding cannot detect.
 func checkReferences(t *testing.T, set *appsv1.StatefulSet) {
 	t.Helper()
+
 	volumes, ports := map[string]bool{}, map[string]bool{}
 	for _, v := range set.Spec.Template.Spec.Volumes {
 		volumes[v.Name] = true
 	}
+
 	for _, v := range set.Spec.VolumeClaimTemplates {
 		volumes[v.Name] = true
 	}
+
 	container := set.Spec.Template.Spec.Containers[0]
 	for _, m := range container.VolumeMounts {
 		if !volumes[m.Name] {
 			t.Errorf("no volume %s", m.Name)
 		}
 	}
+
 	for _, p := range container.Ports {
 		ports[p.Name] = true
 	}
+
 	for _, probe := range []*corev1.Probe{container.StartupProbe, container.LivenessProbe, container.ReadinessProbe} {
 		if probe == nil || !ports[probe.HTTPGet.Port.StrVal] {
 			t.Errorf("a probe without a port: %v", probe)
 		}
 	}
+
 	for name, value := range set.Spec.Selector.MatchLabels {
 		if set.Spec.Template.Labels[name] != value {
 			t.Errorf("the pods lack the label %s", name)

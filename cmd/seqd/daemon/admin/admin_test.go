@@ -24,26 +24,33 @@ func TestServer(t *testing.T) {
 		Errors: map[string]uint64{"42": 5}, Leader: "a", TableBytes: 12,
 		DiskFree: 5, DiskSize: 9, Followers: []Follower{{Node: "b", Answers: true, Behind: 4}},
 		Certificates: []Certificate{{For: "clients", Ends: time.Unix(77, 0)}}}
+
 	s := New(Config{Version: "1", State: func() State { return state }, Logger: slog.New(slog.DiscardHandler)})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
+
 	get := func(path string) (int, string) {
 		t.Helper()
+
 		r, err := http.Get("http://" + l.Addr().String() + path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer r.Body.Close()
+
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return r.StatusCode, string(body)
 	}
+
 	s.LogWritten(3 * time.Millisecond)
 	_, body := get("/metrics")
 	for _, want := range []string{"seqd_raft_term 3\n", "seqd_raft_apply_lag 2\n", "seqd_raft_leader 1\n", "seqd_sessions 2\n", "seqd_values_total 41\n",
@@ -55,22 +62,26 @@ func TestServer(t *testing.T) {
 			t.Errorf("no %q in the metrics", want)
 		}
 	}
+
 	for host, want := range map[string]int{"127.0.0.1:9433": 200, "[::1]:9433": 200, "localhost": 200, "": 200,
 		"rebound.example.org:9433": 403} {
 		r, err := http.NewRequest("GET", "http://"+l.Addr().String()+"/debug/pprof/cmdline", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r.Host = host
 		answer, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_ = answer.Body.Close()
 		if answer.StatusCode != want {
 			t.Errorf("profiles of %q: %d, want %d", host, answer.StatusCode, want)
 		}
 	}
+
 	for _, tt := range []struct {
 		path string
 		set  func()
@@ -89,6 +100,7 @@ func TestServer(t *testing.T) {
 			t.Errorf("%s: %d %q, want %d %q", tt.path, code, text, tt.code, tt.text)
 		}
 	}
+
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
@@ -103,10 +115,12 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 	var away []string
 	s := New(Config{State: func() State { return State{Leads: true} }, Logger: slog.New(slog.DiscardHandler),
 		TurnedAway: func(from string, _ error) { away = append(away, from) }})
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	defer func() {
@@ -114,12 +128,14 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 			t.Error(err)
 		}
 	}()
+
 	var conn net.Conn
 	otheruser.Do(t, func() { conn, err = net.Dial("tcp", l.Addr().String()) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+
 	answers := bufio.NewReader(conn)
 	for _, tt := range []struct {
 		path string
@@ -129,19 +145,24 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 		if _, err := io.WriteString(conn, "GET "+tt.path+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
+
 		r, err := http.ReadResponse(answers, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		body, err := io.ReadAll(r.Body)
 		if r.StatusCode != tt.code || err != nil || (tt.code == 403 && !strings.Contains(string(body), "not for user "+otheruser.Nobody.String())) {
 			t.Errorf("%s: %d %q, want %d", tt.path, r.StatusCode, body, tt.code)
 		}
 	}
+
 	if len(away) != 6 || away[0] != conn.LocalAddr().String() {
 		t.Errorf("rejected connections: %q, want 6, starting with this client's", away)
 	}
+
 	w := httptest.NewRecorder()
+
 	// The request appears to come from another machine.
 	s.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/debug/pprof/cmdline", nil))
 	if w.Code != 403 {
@@ -159,6 +180,7 @@ func TestSignalsFollowHealth(t *testing.T) {
 		if code, body := request(state, "/readyz"); code != wantCode || body != wantBody {
 			t.Errorf("%q: /readyz is %d %q, want %d %q", reason, code, body, wantCode, wantBody)
 		}
+
 		_, body := request(state, "/metrics")
 		for _, r := range peer.Reasons {
 			if want := fmt.Sprintf("seqd_unavailable{reason=%q} %v\n", r, boolValue(r == reason)); !strings.Contains(body, want) {
@@ -185,6 +207,7 @@ func TestReadinessLeavesSequencesAlone(t *testing.T) {
 		asked++
 		return nil, 0
 	}}
+
 	s := New(Config{State: func() State { return state }, Logger: slog.New(slog.DiscardHandler)})
 	for want, path := range []string{"/readyz", "/metrics"} {
 		w := httptest.NewRecorder()

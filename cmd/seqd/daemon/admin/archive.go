@@ -34,9 +34,11 @@ func (a *Archive) collect(emit func(d *prometheus.Desc, value float64, labels ..
 	if a == nil {
 		return
 	}
+
 	attached := a.State == peer.ArchiveAttached
 	emit(archiveAttachedDesc, boolValue(attached))
 	emit(archiveProblemDesc, boolValue(a.Problem != ""))
+
 	if attached {
 		emit(archiveUnavailableDesc, boolValue(a.Unavailable))
 		emit(archiveAgeDesc, a.Age.Seconds())

@@ -124,9 +124,11 @@ func (collector) Describe(to chan<- *prometheus.Desc) {
 	for _, m := range metrics {
 		to <- m.desc
 	}
+
 	for _, d := range []*prometheus.Desc{reasonDesc, errorsDesc, answersDesc, behindDesc, freeDesc, sizeDesc, expiryDesc, usedDesc, leftDesc, rateDesc, lastsDesc, endingDesc, aheadDesc, keyUsedDesc, keyLeftDesc, keyNearDesc, suspendedDesc, latencyDesc, addressDesc, infoDesc} {
 		to <- d
 	}
+
 	for _, d := range slices.Concat(offlineDescs, archiveDescs) {
 		to <- d
 	}
@@ -141,9 +143,11 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		keys, suspended = s.KeyStates()
 		s.suspended = collectSuspended(to, suspended)
 	}
+
 	if s.Sequences != nil {
 		sequences, s.ending = s.Sequences()
 	}
+
 	for _, m := range metrics {
 		kind := prometheus.GaugeValue
 		if m.counter {
@@ -151,36 +155,44 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		}
 		to <- prometheus.MustNewConstMetric(m.desc, kind, m.of(&s))
 	}
+
 	for class, n := range s.Errors {
 		to <- prometheus.MustNewConstMetric(errorsDesc, prometheus.CounterValue, float64(n), class)
 	}
+
 	if c.NextvalLatency != nil {
 		count, seconds, buckets := c.NextvalLatency()
 		to <- prometheus.MustNewConstHistogram(latencyDesc, count, seconds, buckets)
 	}
+
 	emit := func(d *prometheus.Desc, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	for _, reason := range peer.Reasons {
 		emit(reasonDesc, boolValue(reason == s.Health.Reason), string(reason))
 	}
+
 	for _, f := range s.Followers {
 		emit(answersDesc, boolValue(f.Answers), f.Node)
 		emit(behindDesc, float64(f.Behind), f.Node)
 		emit(addressDesc, 1, f.Node, f.Address)
 	}
+
 	if s.DiskSize > 0 {
 		emit(freeDesc, float64(s.DiskFree))
 		emit(sizeDesc, float64(s.DiskSize))
 	}
+
 	for _, x := range s.Certificates {
 		emit(expiryDesc, float64(x.Ends.Unix()), x.For)
 	}
+
 	for _, x := range sequences {
 		emit(usedDesc, x.Used, x.Database, x.Schema, x.Name)
 		emit(leftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
 		emit(rateDesc, x.PerSecond, x.Database, x.Schema, x.Name)
 		emit(endingDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
+
 		if x.TimeOrdered {
 			emit(aheadDesc, x.Ahead, x.Database, x.Schema, x.Name)
 		}
@@ -188,11 +200,13 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 			emit(lastsDesc, x.Lasts.Seconds(), x.Database, x.Schema, x.Name)
 		}
 	}
+
 	for _, x := range keys {
 		emit(keyUsedDesc, x.Used, x.Database, x.Schema, x.Name)
 		emit(keyLeftDesc, float64(x.Left), x.Database, x.Schema, x.Name)
 		emit(keyNearDesc, boolValue(x.Ending), x.Database, x.Schema, x.Name)
 	}
+
 	if s.Offline != nil {
 		offline := s.Offline()
 		offline.collect(emit)
@@ -200,6 +214,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if s.Archive != nil {
 		s.Archive().collect(emit)
 	}
+
 	emit(infoDesc, 1, c.Version, s.Leader)
 }
 
@@ -221,5 +236,6 @@ func collectSuspended(to chan<- prometheus.Metric, list []Suspended) (keys int) 
 			keys += x.Count
 		}
 	}
+
 	return keys
 }

@@ -62,11 +62,13 @@ func (o *Offline) shown() []*OfflineSequence {
 	for i := range list {
 		list[i] = &o.Sequences[i]
 	}
+
 	slices.SortFunc(list, func(a, b *OfflineSequence) int {
 		return cmp.Or(cmp.Compare(boolValue(a.Serves()), boolValue(b.Serves())),
 			cmp.Compare(boolValue(b.TooSmall()), boolValue(a.TooSmall())),
 			cmp.Compare(a.Database, b.Database), cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name, b.Name))
 	})
+
 	return list[:min(len(list), maxOfflineShown)]
 }
 
@@ -92,13 +94,16 @@ func (o *Offline) collect(emit func(d *prometheus.Desc, value float64, labels ..
 	if len(o.Sequences) == 0 {
 		return
 	}
+
 	var tooSmall float64
 	for i := range o.Sequences {
 		tooSmall += boolValue(o.Sequences[i].TooSmall())
 	}
+
 	emit(offlineCountDesc, float64(len(o.Sequences)))
 	emit(offlineLeastDesc, o.remaining().Seconds())
 	emit(offlineSmallDesc, tooSmall)
+
 	for _, s := range o.shown() {
 		emit(offlineRemainingDesc, s.Remaining().Seconds(), s.Database, s.Schema, s.Name)
 		emit(offlinePeriodDesc, s.Period.Seconds(), s.Database, s.Schema, s.Name)
@@ -114,10 +119,12 @@ func offlineReadiness(s State) (status int, text string) {
 	if status == http.StatusOK || s.Health.Reason == peer.ReasonStopping || s.CatchingUp || s.Offline == nil {
 		return status, text
 	}
+
 	o := s.Offline()
 	if len(o.Sequences) == 0 {
 		return status, text
 	}
+
 	for _, x := range o.Sequences {
 		if !x.Serves() {
 			problem := "has no cached values"
@@ -127,5 +134,6 @@ func offlineReadiness(s State) (status int, text string) {
 			return status, fmt.Sprintf("%s; sequence %q in database %q %s", text, x.Schema+"."+x.Name, x.Database, problem)
 		}
 	}
+
 	return http.StatusOK, fmt.Sprintf("ok: can serve offline sequences for %v; %s", o.remaining().Round(100*time.Millisecond), text)
 }

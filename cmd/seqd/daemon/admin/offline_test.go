@@ -83,6 +83,7 @@ func TestOfflineMetrics(t *testing.T) {
 	if got := offlineSamples(withOffline(State{}, 1)); !slices.Equal(got, []string{"seqd_offline_unconfirmed_changes 1"}) {
 		t.Errorf("after the last offline sequence was dropped: %q", got)
 	}
+
 	small, enough := offlineSequence("small", 29, 4), offlineSequence("enough", 29, 31)
 	small.Limited, enough.Limited = true, true
 	state := withOffline(State{}, 2, small, enough, offlineSequence("refilling", 29, 9))
@@ -99,6 +100,7 @@ func TestOfflineMetrics(t *testing.T) {
 			t.Errorf("no %q in %q", want, got)
 		}
 	}
+
 	if problems, err := testutil.CollectAndLint(collector{Config{State: func() State { return state }}}); err != nil || len(problems) > 0 {
 		t.Error(problems, err)
 	}
@@ -113,12 +115,14 @@ func TestOfflineCardinality(t *testing.T) {
 		for i := range 10_000 {
 			all = append(all, offlineSequence(fmt.Sprint("s", i), 29, time.Duration(20+(i+round)%17)))
 		}
+
 		all[9998].Cached = 0
 		all[9999].Limited, all[9999].Lasts = true, time.Second
 		for _, sample := range offlineSamples(withOffline(State{}, 0, all...)) {
 			scrapes[round] = append(scrapes[round], strings.Fields(sample)[0])
 		}
 	}
+
 	series := strings.Join(scrapes[0], " ")
 	if len(scrapes[0]) != 4+4*maxOfflineShown || !strings.Contains(series, "s9998") || !strings.Contains(series, "s9999") {
 		t.Errorf("%d time series: %s", len(scrapes[0]), series)

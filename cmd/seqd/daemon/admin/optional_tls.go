@@ -32,11 +32,13 @@ func (e *optionalTLSConn) Read(b []byte) (n int, err error) {
 		if n == 0 {
 			return
 		}
+
 		e.first = first
 		if first[0] == handshake {
 			e.secure.Store(tls.Server(&prefixedConn{e.Conn, first}, e.config()))
 		}
 	})
+
 	if err != nil {
 		return 0, err
 	}
@@ -47,6 +49,7 @@ func (e *optionalTLSConn) Read(b []byte) (n int, err error) {
 		n, e.first = copy(b, e.first), nil
 		return n, nil
 	}
+
 	return e.Conn.Read(b)
 }
 

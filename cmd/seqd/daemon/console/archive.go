@@ -30,10 +30,12 @@ func (a *Archive) figures() []figure {
 	case !a.Attached:
 		return []figure{{"Archive", a.State, ""}}
 	}
+
 	margin := figure{"Archive margin", "unused", ""}
 	if a.Sequence != "" {
 		margin.Value, margin.Unit = long(a.Lasts), "of an outage for "+visible(a.Sequence)
 	}
+
 	return []figure{{"Archive age", span(a.Age), ""}, margin}
 }
 
@@ -45,6 +47,7 @@ func (a *Archive) problems() (all []problem) {
 			all = append(all, problem{warn, "The archive needs attention", more})
 			continue
 		}
+
 		all = append(all, problem{bad, "The archive is unavailable", more})
 		switch name := "Sequence " + visible(a.Sequence) + " in database " + visible(a.Database); {
 		case a.Sequence == "":
@@ -54,5 +57,6 @@ func (a *Archive) problems() (all []problem) {
 			all = append(all, problem{warn, name + " will use up its margin first, in " + long(a.Lasts) + " at the current rate", ""})
 		}
 	}
+
 	return all
 }

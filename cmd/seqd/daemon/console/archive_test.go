@@ -11,6 +11,7 @@ func TestArchiveSummary(t *testing.T) {
 	attached := func(sequence string, lasts float64, problems ...ArchiveProblem) Archive {
 		return Archive{State: "attached", Attached: true, Age: 7 * time.Second, Database: "d", Sequence: sequence, Lasts: lasts, Problems: problems}
 	}
+
 	outage := ArchiveProblem{Text: "it is down", Remedy: "Start it.", Outage: true}
 	for _, c := range []struct {
 		archive          Archive

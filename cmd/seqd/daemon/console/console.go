@@ -53,6 +53,7 @@ const fetchTimeout = 5 * time.Second
 // whether a request arrived over TLS.
 func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, encrypted func(*http.Request) bool) {
 	mux.Handle("GET /{$}", http.RedirectHandler("/console", http.StatusFound))
+
 	mux.HandleFunc("GET /console", func(w http.ResponseWriter, r *http.Request) {
 		protect(w)
 		var login *Login
@@ -64,8 +65,10 @@ func (c *Console) Register(mux *http.ServeMux, own func(*http.Request) error, en
 			}
 			login = &Login{user, password}
 		}
+
 		c.serve(w, r, login)
 	})
+
 	for _, name := range []string{"console.css", "console.js", "icon.svg"} {
 		mux.HandleFunc("GET /console/"+name, func(w http.ResponseWriter, r *http.Request) {
 			protect(w)
@@ -93,10 +96,12 @@ func protect(w http.ResponseWriter) {
 func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 	ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
 	defer cancel()
+
 	var from net.Addr = &net.TCPAddr{}
 	if at, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		from = net.TCPAddrFromAddrPort(at)
 	}
+
 	data, err := c.Fetch(ctx, from, login)
 	if err == nil && c.counted.none(data.Now) {
 		// A rate is computed from two readings of the counters, but there is no recent earlier reading. Record this
@@ -105,6 +110,7 @@ func (c *Console) serve(w http.ResponseWriter, r *http.Request, login *Login) {
 		time.Sleep(firstPause)
 		data, err = c.Fetch(ctx, from, login)
 	}
+
 	var denied *Denied
 	switch {
 	case errors.As(err, &denied):
@@ -123,6 +129,7 @@ func (c *Console) refuse(w http.ResponseWriter, r *http.Request, why *Denied) {
 		status = http.StatusUnauthorized
 		w.Header().Set("WWW-Authenticate", `Basic realm="seqd", charset="UTF-8"`)
 	}
+
 	data := struct {
 		Why, Login string
 		TLS        bool
@@ -130,6 +137,7 @@ func (c *Console) refuse(w http.ResponseWriter, r *http.Request, why *Denied) {
 	if c.TLS && !why.Again {
 		data.Login = "https://" + r.Host + "/console"
 	}
+
 	render(w, status, "denied.html", data)
 }
 
@@ -139,6 +147,7 @@ func render(w http.ResponseWriter, status int, name string, data any) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = w.Write(b.Bytes()) // An error means that the client has disconnected.
@@ -175,10 +184,12 @@ func (s *samples) none(now time.Time) bool {
 func (s *samples) add(d *Data) (r rates) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := sample{d.Now, d.Values, d.Statements, d.Errors}
 	for len(s.list) > 0 && now.at.Sub(s.list[0].at) > ratesOver {
 		s.list = s.list[1:]
 	}
+
 	if len(s.list) > 0 {
 		if first := s.list[0]; now.at.Sub(first.at) >= firstPause/2 {
 			seconds := now.at.Sub(first.at).Seconds()
@@ -187,8 +198,10 @@ func (s *samples) add(d *Data) (r rates) {
 			r.errors = per(now.errors, first.errors)
 		}
 	}
+
 	if n := len(s.list); n == 0 || now.at.Sub(s.list[n-1].at) >= firstPause/2 {
 		s.list = append(s.list, now)
 	}
+
 	return r
 }

@@ -83,9 +83,11 @@ func describe(message string, fields []field) (text, details string) {
 		rest = slices.Delete(rest, i, i+1)
 		return value
 	})
+
 	if !complete {
 		text, rest = "", fields
 	}
+
 	var more []string
 	for _, f := range rest {
 		phrase, known := phrases[f.key]
@@ -96,6 +98,7 @@ func describe(message string, fields []field) (text, details string) {
 			more = append(more, sentence(strings.Replace(phrase, "{}", f.value, 1)))
 		}
 	}
+
 	return sentence(cmp.Or(text, message)), strings.Join(more, " ")
 }
 
@@ -104,9 +107,11 @@ func sentence(words string) string {
 	if words == "" {
 		return ""
 	}
+
 	first, n := utf8.DecodeRuneInString(words)
 	if !strings.HasPrefix(words, "seqd") { // The program's name is always lowercase.
 		first = unicode.ToUpper(first)
 	}
+
 	return string(first) + strings.TrimSuffix(words[n:], ".") + "."
 }

@@ -44,6 +44,7 @@ func TestHeadlinesMatchTheLog(t *testing.T) {
 			}
 		}
 	}
+
 	for message := range headlines {
 		if !strings.Contains(source.String(), "("+strconv.Quote(message)) {
 			t.Errorf("nothing logs %q", message)
@@ -74,6 +75,7 @@ func TestRingForgetsANormalStart(t *testing.T) {
 	for _, e := range r.Events() {
 		got = append(got, e.Text)
 	}
+
 	if want := []string{"node is reachable again3", "cluster available again", "cluster unavailable", "node is unreachable3"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

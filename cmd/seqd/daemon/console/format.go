@@ -20,6 +20,7 @@ func count(n float64) string {
 			return digits(n/unit.size) + " " + unit.name
 		}
 	}
+
 	return grouped(strconv.FormatFloat(math.Floor(n), 'f', 0, 64))
 }
 
@@ -50,6 +51,7 @@ func rate(perSecond float64) string {
 	case perSecond < 9.95:
 		return digits(perSecond)
 	}
+
 	return count(math.Round(perSecond))
 }
 
@@ -63,6 +65,7 @@ func size(n float64) string {
 			return digits(n/unit.size) + " " + unit.name
 		}
 	}
+
 	return count(n) + " B"
 }
 
@@ -91,6 +94,7 @@ func long(seconds float64) string {
 	case seconds < 1000*year:
 		return fmt.Sprintf("%.0f years", math.Floor(seconds/year))
 	}
+
 	return "over 1,000 years"
 }
 
@@ -105,9 +109,11 @@ func visible(name string) string {
 			fmt.Fprintf(&b, `\u%04X`, r)
 		}
 	}
+
 	if s := b.String(); strings.TrimSpace(s) == s {
 		return s
 	}
+
 	return `"` + b.String() + `"`
 }
 
@@ -117,8 +123,10 @@ func shorten(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}
+
 	for limit > 0 && !utf8.RuneStart(s[limit]) {
 		limit--
 	}
+
 	return s[:limit] + "…"
 }

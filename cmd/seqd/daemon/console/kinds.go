@@ -29,6 +29,7 @@ func (s *Sequence) kindName() string {
 	case s.Keys > 0:
 		return "per key"
 	}
+
 	return "plain"
 }
 
@@ -63,6 +64,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 	default:
 		v.Last = "last value " + grouped(s.Last)
 	}
+
 	if s.Keys > 0 {
 		parts := []string{counted(s.Keys, "key")}
 		if s.Requests > 0 {
@@ -70,6 +72,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 		}
 		v.Keys = strings.Join(append(parts, size(float64(s.KeyBytes))), " · ")
 	}
+
 	switch {
 	case s.Suspended != "":
 		v.Notice, v.NoticeState = "Suspended: nextval calls "+s.failingCalls()+"fail. "+s.Suspended, warn
@@ -126,6 +129,7 @@ func keyProblems(d *Data) (all []problem) {
 			low.add(s)
 		}
 	}
+
 	find := func(g group) string {
 		return "To find the key, query sequence_keys in database " + visible(g.first.Database) + "."
 	}
@@ -135,6 +139,7 @@ func keyProblems(d *Data) (all []problem) {
 	if low.size > 0 {
 		all = append(all, problem{warn, low.says("has", "have") + " a key that is running low", find(low)})
 	}
+
 	return all
 }
 
@@ -144,10 +149,12 @@ func kindProblems(d *Data) (all []problem) {
 		stopsClients bool
 		reason       string
 	}
+
 	if d.Hold {
 		all = append(all, problem{warn, "The cluster is on hold after a restore or a recovery",
 			"New sequences are held too. To serve again, " + hold.Remedy + "."})
 	}
+
 	var ahead group
 	suspended := map[suspension]*group{}
 	for i := range d.Sequences {
@@ -162,6 +169,7 @@ func kindProblems(d *Data) (all []problem) {
 			ahead.add(s)
 		}
 	}
+
 	groups := slices.SortedFunc(maps.Values(suspended), func(a, b *group) int {
 		return cmp.Or(cmp.Compare(b.first.concern(), a.first.concern()), byName(a.first, b.first))
 	})
@@ -173,9 +181,11 @@ func kindProblems(d *Data) (all []problem) {
 			all = append(all, problem{warn, g.are() + " suspended without keys", "Calls of nextval without a key work. " + why})
 		}
 	}
+
 	if ahead.size > 0 {
 		all = append(all, problem{warn, ahead.are() + " ahead of the clock",
 			"Values are still unique, but encode a time up to " + long(ahead.first.Ahead) + " in the future. Check the clocks and recent setval calls."})
 	}
+
 	return all
 }

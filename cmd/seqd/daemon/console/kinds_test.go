@@ -14,6 +14,7 @@ import (
 func kinds() *Data {
 	d := busy()
 	d.Nodes, d.Waits, d.Events, d.KeyBytes, d.KeyLimit = d.Nodes[:2], nil, nil, 310<<20, 1<<30
+
 	d.Sequences = []Sequence{
 		{Database: "shop", Name: "users", Last: "1234", Left: 9e18, PerSecond: 3},
 		{Database: "shop", Name: "events", Kind: TimeOrdered, Last: "262283421412098049", Left: 9e18, Used: 0.03, PerSecond: 950,
@@ -24,6 +25,7 @@ func kinds() *Data {
 		{Database: "shop", Name: "mixed", Last: "7", Left: 1000, PerSecond: 500, Ends: now.Add(400 * day), Keys: 1, KeyBytes: 200},
 		{Database: evil, Name: evil, Left: 9e18, Keys: 1200, Requests: 98_765, KeyBytes: 10 << 20, Suspended: "Why."},
 	}
+
 	return d
 }
 
@@ -46,6 +48,7 @@ func TestRowsOfEachKind(t *testing.T) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
 		}
 	}
+
 	if names["script"] != 1 || names["img"] != 0 {
 		t.Errorf("elements: %v", names)
 	}
@@ -72,6 +75,7 @@ func TestKindsAmongManySequences(t *testing.T) {
 		if !c.s.Ending {
 			c.s.Left = 1e18
 		}
+
 		v := newPage(&Data{Now: now, Leader: "a", Node: "a", Sequences: append(slices.Repeat([]Sequence{c.other}, 99), c.s)}, rates{})
 		listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" })
 		if v.State != c.state || v.Headline != c.headline || !listed || len(v.Sequences) > 3*SequencesMax || len(v.Details) > 3 {
@@ -91,6 +95,7 @@ func TestKeyMemoryWarning(t *testing.T) {
 // checkKindsFit checks that the rows of each kind fit desktop and mobile screens.
 func checkKindsFit(t *testing.T, b *browser.Browser) {
 	t.Helper()
+
 	s := served(t, kinds)
 	for theme, width := range map[string]int64{"light": 1280, "dark": 360} {
 		b.Open(s.URL, theme, width)

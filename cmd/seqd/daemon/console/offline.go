@@ -23,6 +23,7 @@ func timeLeft(d time.Duration) string {
 	if d <= 0 {
 		return "0 s"
 	}
+
 	return span(d)
 }
 
@@ -31,6 +32,7 @@ func (v *sequenceRow) describeOffline(o Offline) {
 	if o.Period == 0 {
 		return
 	}
+
 	v.Offline = "offline time " + timeLeft(o.Remaining) + " of " + span(o.Period)
 	if o.TooSmall && v.Notice == "" {
 		v.Notice, v.NoticeState = "This node's cached values last only "+timeLeft(o.Lasts), warn
@@ -51,6 +53,7 @@ func summarizeOffline(d *Data) (o offlineSummary) {
 		if s.Offline.Period == 0 {
 			continue
 		}
+
 		o.total++
 		if s.Offline.Remaining > 0 {
 			o.served++
@@ -62,6 +65,7 @@ func summarizeOffline(d *Data) (o offlineSummary) {
 			o.tooSmall.add(s)
 		}
 	}
+
 	return o
 }
 
@@ -73,6 +77,7 @@ func (o *offlineSummary) duringOutage() []problem {
 	case o.served == o.total:
 		return []problem{{warn, "This node can serve its offline sequences for another " + timeLeft(o.least.Offline.Remaining), ""}}
 	}
+
 	return []problem{{warn, "This node can no longer serve " + count(float64(o.total-o.served)) + " of " + counted(o.total, "offline sequence"),
 		"For sequence " + visible(o.least.Name) + ", this node has no cached values, or its permission to use them without a leader (the offline lease) has expired."}}
 }
@@ -82,6 +87,7 @@ func (o *offlineSummary) problems() []problem {
 	if o.tooSmall.size == 0 {
 		return nil
 	}
+
 	s := o.tooSmall.first
 	return []problem{{warn, o.tooSmall.are() + " short of values for the offline period",
 		"Without a leader, this node's cached values of " + visible(s.Name) + " would last " + timeLeft(s.Offline.Lasts) + " instead of " + span(s.Offline.Period) +

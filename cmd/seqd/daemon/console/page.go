@@ -80,6 +80,7 @@ func valuesFigure(d *Data, r rates) figure {
 	if r.values == 0 && lastMinute > 0 {
 		return figure{"Values", rate(lastMinute), "per second, last minute"}
 	}
+
 	return figure{"Values", rate(r.values), "per second"}
 }
 
@@ -89,24 +90,30 @@ func newPage(d *Data, r rates) *page {
 	for _, n := range d.Nodes {
 		v.Nodes = append(v.Nodes, newNodeRow(d, n))
 	}
+
 	slices.SortStableFunc(v.Nodes, func(a, b nodeRow) int {
 		return cmp.Or(severity(b.State)-severity(a.State), cmp.Compare(a.ID, b.ID))
 	})
+
 	for _, s := range selectSequences(d.Sequences, d.Now) {
 		v.Sequences = append(v.Sequences, newSequenceRow(s, d.Now))
 	}
+
 	for _, w := range d.Waits {
 		v.Waits = append(v.Waits, newWaitRow(w))
 	}
+
 	for _, e := range d.Events {
 		v.Events = append(v.Events, newEventRow(e, d.Now))
 	}
+
 	v.Figures = []figure{
 		valuesFigure(d, r),
 		{"Statements", rate(r.statements), "per second"},
 		{"Errors", rate(r.errors * 60), "per minute"},
 		{"Sessions", count(float64(d.Sessions)), "connected"},
 	}
+
 	if d.TableBytes > 0 && d.TableLimit > 0 {
 		v.Figures = append(v.Figures, figure{"Table memory", size(float64(d.TableBytes)),
 			"of " + size(float64(d.TableLimit))})
@@ -114,15 +121,18 @@ func newPage(d *Data, r rates) *page {
 	if d.KeyBytes > 0 && d.KeyLimit > 0 {
 		v.Figures = append(v.Figures, figure{"Key memory", size(float64(d.KeyBytes)), "of " + size(float64(d.KeyLimit))})
 	}
+
 	v.offline = summarizeOffline(d)
 	if v.offline.total > 0 {
 		v.Figures = append(v.Figures, figure{"Offline time", timeLeft(v.offline.least.Offline.Remaining), "on this node"})
 	}
+
 	v.Figures = append(v.Figures, d.Archive.figures()...)
 	if d.Defined > 0 {
 		v.Defined = count(float64(d.Defined))
 		v.Partial = len(v.Sequences) < d.Defined
 	}
+
 	v.summarize(d)
 	return v
 }
@@ -137,6 +147,7 @@ func newNodeRow(d *Data, n Node) nodeRow {
 	case d.Leader == "":
 		v.Role = ""
 	}
+
 	switch {
 	case n.Away:
 		v.State, v.Says = bad, "is unreachable"
@@ -150,6 +161,7 @@ func newNodeRow(d *Data, n Node) nodeRow {
 	case d.Leader == "":
 		v.State, v.Says = warn, "is waiting for a leader"
 	}
+
 	var about []string
 	if n.Release != "" {
 		about = append(about, n.Release)
@@ -157,6 +169,7 @@ func newNodeRow(d *Data, n Node) nodeRow {
 	if !n.Started.IsZero() {
 		about = append(about, "up "+span(d.Now.Sub(n.Started)))
 	}
+
 	v.About = strings.Join(about, ", ")
 	return v
 }
@@ -167,22 +180,26 @@ func selectSequences(all []Sequence, now time.Time) []Sequence {
 	for i := range all {
 		order[i] = &all[i]
 	}
+
 	urgent := func(a, b *Sequence) int {
 		return cmp.Or(b.concern()-a.concern(), cmp.Compare(a.horizon(now), b.horizon(now)), cmp.Compare(b.Used, a.Used),
 			byName(a, b))
 	}
+
 	slices.SortFunc(order, func(a, b *Sequence) int { return cmp.Compare(b.PerSecond, a.PerSecond) })
 	busy := slices.Clone(order[:min(len(order), SequencesMax)])
 	large := slices.DeleteFunc(slices.Clone(order), func(s *Sequence) bool { return s.Keys == 0 })
 	slices.SortFunc(large, func(a, b *Sequence) int { return cmp.Or(cmp.Compare(b.KeyBytes, a.KeyBytes), byName(a, b)) })
 	large = large[:min(len(large), SequencesMax)]
 	slices.SortFunc(order, urgent)
+
 	var list []Sequence
 	for i, s := range order {
 		if i < SequencesMax || (s.PerSecond > 0 && slices.Contains(busy, s)) || slices.Contains(large, s) {
 			list = append(list, *s)
 		}
 	}
+
 	return list
 }
 
@@ -199,6 +216,7 @@ func (s *Sequence) state(now time.Time) string {
 	case s.Ending:
 		return warn
 	}
+
 	return good
 }
 
@@ -215,6 +233,7 @@ func (s *Sequence) concern() int {
 	case s.Cycle || s.keysOnly():
 		return -1
 	}
+
 	return 0
 }
 
@@ -245,6 +264,7 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 	case s.PerSecond > 0 && s.Keys == 0:
 		return s.Left / s.PerSecond, " at this rate"
 	}
+
 	return s.Ends.Sub(now).Seconds(), " at the average rate of the last day"
 }
 
@@ -253,19 +273,23 @@ func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 		Rate: rate(s.PerSecond), PercentLeft: fmt.Sprintf("%.1f", 100*(1-s.Used))}
 	v.describeKind(&s)
 	v.describeOffline(s.Offline)
+
 	seconds, at := s.lasts(now)
 	if !math.IsInf(seconds, 1) {
 		v.End = long(seconds) + at
 	}
+
 	switch {
 	case s.Cycle:
 		v.End = "then wraps around"
 	case s.exhausted():
 		v.Ended, v.Left, v.End = true, "none", "exhausted"
 	}
+
 	if v.State != good && strings.Contains(s.LimitedBy, ".") {
 		v.Column = visible(s.LimitedBy)
 	}
+
 	return v
 }
 
@@ -284,9 +308,11 @@ func newWaitRow(w Wait) waitRow {
 		HolderPID: w.HolderPID, Holder: who(w.HolderApplication, w.HolderElsewhere),
 		HolderElsewhere: w.HolderElsewhere, HolderQuery: shorten(w.HolderQuery, queryMax),
 	}
+
 	if w.HolderState != "" {
 		v.HolderState = w.HolderState + ", transaction open for " + span(w.HolderSince)
 	}
+
 	return v
 }
 
@@ -296,14 +322,17 @@ func newEventRow(e Event, now time.Time) eventRow {
 	if now.Sub(e.Time) > day/2 {
 		v.Time = e.Time.UTC().Format("Jan 2 15:04")
 	}
+
 	switch {
 	case e.Level >= slog.LevelError:
 		v.State = bad
 	case e.Level >= slog.LevelWarn:
 		v.State = warn
 	}
+
 	if e.Times > 1 {
 		v.Times = fmt.Sprintf("×%d", e.Times)
 	}
+
 	return v
 }

@@ -68,6 +68,7 @@ func (r *Ring) forgetStartProblem(resolution Event) bool {
 		atStart := r.ready.IsZero() || e.Time.Sub(r.ready) < startWindow
 		return e.message == problem && e.node == resolution.node && atStart && resolution.Time.Sub(e.Time) < startPatience
 	})
+
 	return len(r.events) < before
 }
 
@@ -93,6 +94,7 @@ func (r *Ring) Events() []Event {
 func (r *Ring) add(e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.forgetStartProblem(e) {
 		return
 	}
@@ -107,6 +109,7 @@ func (r *Ring) add(e Event) {
 			r.events = slices.Delete(r.events, 0, 1)
 		}
 	}
+
 	r.events = append(r.events, e)
 }
 
@@ -133,9 +136,11 @@ func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 		}
 		t.ring.add(e)
 	}
+
 	if !t.Handler.Enabled(ctx, r.Level) {
 		return nil
 	}
+
 	return t.Handler.Handle(ctx, r)
 }
 
@@ -164,9 +169,11 @@ func (t *tap) fields(r slog.Record) (all []field) {
 		}
 		return true
 	}
+
 	for _, a := range t.attrs {
 		add(a)
 	}
+
 	r.Attrs(add)
 	return all
 }

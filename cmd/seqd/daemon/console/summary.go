@@ -48,6 +48,7 @@ func (v *page) summarize(d *Data) {
 			v.Details = append(v.Details, strings.TrimSpace(p.says+". "+p.more))
 		}
 	}
+
 	switch {
 	case d.Leader == "":
 	case len(d.Nodes) > 1:
@@ -70,10 +71,12 @@ func problems(d *Data, v *page) (all []problem) {
 		}
 		return all
 	}
+
 	switch {
 	case d.UnavailableReason != "":
 		add(bad, "This node cannot serve clients", sentence(d.UnavailableReason))
 		return append(all, v.offline.duringOutage()...)
+
 	case d.Leader == "": // The node still expects an election to succeed.
 		more := "Sequences return no values until a majority of the voters can reach each other."
 		if v.offline.served > 0 {
@@ -82,14 +85,17 @@ func problems(d *Data, v *page) (all []problem) {
 		if d.Silence < year*time.Second {
 			more = "The last contact with a leader was " + span(d.Silence) + " ago. " + more
 		}
+
 		add(warn, "There is no leader", more)
 		return append(all, v.offline.duringOutage()...)
 	}
+
 	for _, n := range v.Nodes {
 		if n.State != good {
 			add(n.State, d.name(n.ID)+" "+n.Says, "")
 		}
 	}
+
 	for _, s := range v.Sequences[:min(len(v.Sequences), namedMax)] {
 		if s.Ended {
 			add(bad, "Sequence "+s.Name+" is exhausted", strings.TrimSuffix("No values are left for "+s.Column, " for ")+".")
@@ -100,15 +106,18 @@ func problems(d *Data, v *page) (all []problem) {
 			add(s.State, "Sequence "+s.Name+says, strings.TrimSuffix("Values left: "+s.Left+", "+s.End, ", ")+".")
 		}
 	}
+
 	low := 0
 	for i := range d.Sequences {
 		if d.Sequences[i].state(d.Now) != good {
 			low++
 		}
 	}
+
 	if low > namedMax {
 		add(warn, "In total, "+count(float64(low))+" sequences are running low or exhausted", "Query seqd.stat_sequences() for the full list.")
 	}
+
 	return slices.Concat(all, d.Archive.problems(), keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
 }
 
@@ -123,6 +132,7 @@ func shortages(d *Data) (all []problem) {
 	if d.KeyLimit > 0 && float64(d.KeyBytes) > keysUsed*float64(d.KeyLimit) {
 		all = append(all, problem{warn, "Key memory is nearly full", "Key memory (--key-memory) holds the per-key counters of sequences. When it is full, nextval calls with a new key or a new request ID fail."})
 	}
+
 	for _, c := range d.Certificates {
 		left := c.Ends.Sub(d.Now)
 		switch {
@@ -132,5 +142,6 @@ func shortages(d *Data) (all []problem) {
 			all = append(all, problem{warn, "The certificate for " + c.For + " or its CA expires in " + span(left), ""})
 		}
 	}
+
 	return all
 }

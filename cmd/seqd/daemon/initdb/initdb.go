@@ -33,6 +33,7 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 	if err != nil {
 		return err
 	}
+
 	i := &initializer{dial: dial, logger: logger}
 	user, database := cfg.SuperuserName(), cmp.Or(cfg.Database, defaultName)
 	if user != defaultName {
@@ -41,6 +42,7 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 		if user == helper {
 			helper += "_2"
 		}
+
 		err := i.exec(ctx, defaultName, "CREATE ROLE "+helper+" SUPERUSER LOGIN")
 		if err == nil {
 			err = i.exec(ctx, helper, "ALTER ROLE postgres RENAME TO "+sqlscript.QuoteIdentifier(user))
@@ -52,6 +54,7 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 			return fmt.Errorf("--superuser %q: %w", user, err)
 		}
 	}
+
 	if cfg.Password != "" {
 		// Send a verifier, so that the password cannot appear in an error message or in the server log.
 		sql := fmt.Sprintf("ALTER ROLE CURRENT_USER PASSWORD '%s'", scram.NewVerifier(cfg.Password))
@@ -59,16 +62,19 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 			return fmt.Errorf("cannot set the password: %w", err)
 		}
 	}
+
 	if database != defaultName && database != "template1" {
 		if err := i.exec(ctx, user, "CREATE DATABASE "+sqlscript.QuoteIdentifier(database)); err != nil {
 			return fmt.Errorf("--database %q: %w", database, err)
 		}
 	}
+
 	for _, path := range scripts {
 		if err := i.runScript(ctx, user, database, path); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -96,10 +102,12 @@ func (i *initializer) runScript(ctx context.Context, user, database, path string
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	defer s.Close(ctx)
+
 	err := s.RunFile(ctx, path)
 	if err == nil && s.InTransaction() {
 		err = fmt.Errorf("%s: the script ends inside a transaction block; add COMMIT or ROLLBACK", path)
 	}
+
 	return err
 }
 
@@ -122,18 +130,23 @@ func (i *initializer) session(logger *slog.Logger, parameters map[string]string)
 			}
 			logger.Log(ctx, level, "message from initialization script", "message", strings.TrimSpace(n.Message+" "+n.Detail), "hint", n.Hint)
 		})
+
 		conn, err := pgconn.ConnectConfig(ctx, &c.Config)
 		if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 			return nil, refused // Omit the placeholder address from the message.
 		}
+
 		return conn, err
 	}
+
 	s.Warn = func(line int, warning error) {
 		logger.Warn("initialization script contains an invisible character", "line", line, "hint", warning)
 	}
+
 	s.Failed = func(err error) {
 		logger.Warn("initialization script continues after an error, because it turned ON_ERROR_STOP off", "error", err)
 	}
+
 	return s
 }
 
@@ -147,12 +160,14 @@ func findScripts(paths []string, logger *slog.Logger) (scripts []string, err err
 		if err != nil {
 			return nil, fmt.Errorf("--init: %w", err)
 		}
+
 		files := []string{path}
 		if info.IsDir() {
 			if files, err = visibleFiles(path); err != nil {
 				return nil, fmt.Errorf("--init: %w", err)
 			}
 		}
+
 		for _, file := range files {
 			ends := func(suffix string) bool { return strings.HasSuffix(file, suffix) }
 			switch {
@@ -165,6 +180,7 @@ func findScripts(paths []string, logger *slog.Logger) (scripts []string, err err
 			}
 		}
 	}
+
 	return scripts, nil
 }
 
@@ -177,5 +193,6 @@ func visibleFiles(dir string) (files []string, err error) {
 			files = append(files, filepath.Join(dir, e.Name()))
 		}
 	}
+
 	return files, err
 }

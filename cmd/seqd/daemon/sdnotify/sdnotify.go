@@ -32,6 +32,7 @@ func Send(assignments ...string) error {
 	if path == "" {
 		return nil
 	}
+
 	// A leading @ in NOTIFY_SOCKET means an abstract socket. Package net uses the same convention, so no conversion
 	// is needed.
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})

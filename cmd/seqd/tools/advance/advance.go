@@ -90,6 +90,7 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 			r.jobs = append(r.jobs, newKeysJob(r, s))
 		}
 	}
+
 	for _, e := range f.rows {
 		r.jobs = append(r.jobs, newRowsJob(r, e))
 	}
@@ -98,6 +99,7 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 	if ctx.Err() != nil {
 		r.report.Error = "interrupted"
 	}
+
 	return r.report
 }
 
@@ -131,6 +133,7 @@ func (r *run) execute(ctx context.Context) {
 	if !r.DryRun {
 		r.change(ctx)
 	}
+
 	resumes := r.Resume && ctx.Err() == nil && !slices.ContainsFunc(r.report.Results, (*Result).failed)
 
 	for _, j := range r.jobs {
@@ -138,6 +141,7 @@ func (r *run) execute(ctx context.Context) {
 			ordinary.preview(resumes)
 		}
 	}
+
 	if resumes {
 		if err := r.resume(ctx); err != nil {
 			r.report.Error = explain(err)
@@ -201,10 +205,12 @@ func (r *run) check(j job, ctx context.Context) error {
 	if changed, _ := result.sequence.refresh(ctx); !changed { // After an error, the first result stands.
 		return err
 	}
+
 	result.Findings = Findings{}
 	if err := j.validate(ctx); err != nil {
 		return err
 	}
+
 	return j.read(ctx)
 }
 
@@ -245,10 +251,12 @@ func (r *run) close() {
 			s.conn.Close()
 		}
 	}
+
 	for _, t := range r.targets {
 		if t.conn != nil {
 			t.conn.Close()
 		}
 	}
+
 	r.spool.close()
 }

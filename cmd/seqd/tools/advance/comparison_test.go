@@ -34,10 +34,12 @@ func (m *keyModel) nextval(request string) int64 {
 	if value, known := m.requests[request]; known {
 		return value
 	}
+
 	value := m.params.Start
 	if last, exists := m.last["k"]; exists {
 		value = last + m.params.Increment
 	}
+
 	m.load(record{Request: request, Number: value})
 	return value
 }
@@ -60,6 +62,7 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 			return nil
 		}
 	}
+
 	for _, r := range slices.SortedFunc(slices.Values(records), keyedQueries{params: m.params}.compare) {
 		err = errors.Join(err, c.startKey(r, m.last))
 		if allocated, known := m.requests[r.Request]; r.Request != "" {
@@ -68,11 +71,13 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 			err = errors.Join(err, c.addCounter(r))
 		}
 	}
+
 	for _, doubt := range c.doubts {
 		if strings.Contains(doubt, "has passed it") {
 			err = errors.Join(err, errors.New(doubt))
 		}
 	}
+
 	return loads, c.Ahead, errors.Join(err, c.contradictions.first)
 }
 
@@ -91,11 +96,13 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 					d.Number, d.Numbered = number, true
 				}
 			}
+
 			documents[i] = d
 			if i < backupAfter {
 				restored = live.clone()
 			}
 		}
+
 		for run := range 4 {
 			loads, _, err := restored.plan(documents, false)
 			if err != nil || (run == 3 && loads != nil) {
@@ -104,10 +111,12 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 			if run < 2 {
 				loads = loads[:r.IntN(len(loads)+1)]
 			}
+
 			for _, load := range loads {
 				restored.load(load)
 			}
 		}
+
 		steps := map[int64]bool{}
 		for _, d := range documents {
 			number := restored.nextval(d.Request)
@@ -129,10 +138,12 @@ func TestCountersPassEveryNumber(t *testing.T) {
 		for range r.IntN(3) * r.IntN(10) {
 			m.nextval("")
 		}
+
 		stored := make([]record, 1+r.IntN(3))
 		for i := range stored {
 			stored[i] = record{Key: "k", Number: m.params.Start + r.Int64N(61) - 30, Numbered: true}
 		}
+
 		var want int64
 		repeats, future := false, m.clone()
 		for passed := false; !passed; {
@@ -140,13 +151,16 @@ func TestCountersPassEveryNumber(t *testing.T) {
 			repeats = repeats || slices.ContainsFunc(stored, func(s record) bool { return s.Number == want })
 			passed = !slices.ContainsFunc(stored, func(s record) bool { return s.Number == want || (s.Number > want) == (m.params.Increment > 0) })
 		}
+
 		if _, ahead, err := m.plan(stored, true); err != nil || (ahead > 0) != repeats {
 			t.Fatalf("seed %d: the check reports %d, %v for %+v and %v", seed, ahead, err, m, stored)
 		}
+
 		loads, _, err := m.plan(stored, false)
 		for _, load := range loads {
 			m.load(load)
 		}
+
 		if got := m.nextval(""); err != nil || got != want {
 			t.Fatalf("seed %d: got %d, %v; want %d after %v", seed, got, err, want, stored)
 		}
@@ -157,6 +171,7 @@ func TestChangesKeepTheirOrder(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var s spool
 	defer s.close()
+
 	jobs := []*changes{{spool: &s}, {spool: &s}}
 	for n := range int64(2*batchSize + 7) {
 		for i, c := range jobs {
@@ -165,10 +180,12 @@ func TestChangesKeepTheirOrder(t *testing.T) {
 			}
 		}
 	}
+
 	for i, c := range jobs {
 		if err := c.flush(); err != nil {
 			t.Fatal(err)
 		}
+
 		var next int64
 		err := c.each(func(batch []record) error {
 			for _, r := range batch {
@@ -191,6 +208,7 @@ func TestContradictedRequestsAreListedTogether(t *testing.T) {
 	for _, request := range []string{"a", "x", "y's", "z"} {
 		m.nextval(request)
 	}
+
 	documents := []record{{"k", "x", 0, false}, {"k", "z", 0, false}, {"k", "a", 1, true}, {"k", "b", 2, true}, {"k", "c", 3, true}, {"k", "y's", 5, true}}
 
 	c := &comparison{Findings: &Findings{}, params: m.params}
@@ -200,6 +218,7 @@ func TestContradictedRequestsAreListedTogether(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	const want = "DELETE FROM t WHERE sequence = s AND (key, request) IN (VALUES ('k', 'x'), ('k', 'y''s'));"
 	if err := c.contradictions.err("t", "s"); err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Fatalf("got %v", err)

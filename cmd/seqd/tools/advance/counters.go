@@ -65,10 +65,12 @@ func (c *comparison) addBatch(batch []record, last map[string]int64, requests ma
 		} else {
 			err = c.addCounter(r)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -91,6 +93,7 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 	} else {
 		c.initial = sequence.Skip(c.params, sequence.State{LastValue: c.params.Start}, c.offset)
 	}
+
 	c.at = c.initial
 	return nil
 }
@@ -109,6 +112,7 @@ func (c *comparison) endKey(isLast bool) error {
 			return err
 		}
 	}
+
 	c.noteMove()
 
 	if c.generated == nil || !isAhead(c.params, c.at, *c.generated) {
@@ -152,6 +156,7 @@ func (c *comparison) addCounter(r record) error {
 	if err := checkRange(p, r.Number); err != nil {
 		return stillAhead("key %s: %v", quoteKey(r.Key), err)
 	}
+
 	from := c.at
 	if !isAhead(p, from, r.Number) {
 		if c.load == nil || !c.needsCreating(r.Number) {
@@ -159,6 +164,7 @@ func (c *comparison) addCounter(r record) error {
 		}
 		from = sequence.State{LastValue: p.Start}
 	}
+
 	// seqd does not round a loaded value. Load the key's own last value up to the number, after which it returns a later one.
 	own := sequence.Past(p, from, r.Number).LastValue
 	if isAhead(p, after(r.Number), own) {
@@ -167,6 +173,7 @@ func (c *comparison) addCounter(r record) error {
 	if !isAhead(p, from, own) {
 		return nil
 	}
+
 	return c.change(record{Key: r.Key, Number: own}, r.Number)
 }
 
@@ -181,9 +188,11 @@ func (c *comparison) change(r record, stored int64) error {
 			}
 			c.Detail = fmt.Sprintf("key %s has the stored number %d, but seqd has %s", quoteKey(r.Key), stored, has)
 		}
+
 		if !c.exists {
 			c.growth += counters.KeyBytes(r.Key)
 		}
+
 		c.counted = true
 	}
 
@@ -196,6 +205,7 @@ func (c *comparison) change(r record, stored int64) error {
 	if c.load == nil {
 		return nil
 	}
+
 	return c.load(r)
 }
 

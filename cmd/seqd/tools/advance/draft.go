@@ -42,8 +42,10 @@ func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings 
 	if f.database, err = pgclient.DatabaseOf(dsn); err != nil {
 		return "", nil, err
 	}
+
 	r := newRun(f, Options{Waits: waits})
 	defer r.close()
+
 	home, err := r.target(ctx, f.database)
 	if err != nil {
 		return "", nil, errors.New(strings.TrimPrefix(explain(err), "seqd: "))
@@ -51,8 +53,10 @@ func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings 
 	if connstring.HasPassword(dsn) {
 		r.report.warn("the draft hides the password. Remove it from the line \"seqd\", and put it in ~/.pgpass")
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, draftHead, scalar(connstring.Hide(dsn)))
+
 	err = r.eachDatabase(ctx, home, func(t *target) error {
 		for _, d := range t.sequences {
 			at, err := d.position(ctx)
@@ -63,6 +67,7 @@ func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings 
 	if err != nil {
 		return "", nil, errors.New(explain(err))
 	}
+
 	return b.String() + draftTail, r.report.Warnings, nil
 }
 
@@ -79,14 +84,17 @@ func draftEntry(f *File, d *definition, called bool) string {
 	case d.values == "" && d.target.keysSchema != "" && (!called || d.isSuspended()): // Its first key may be still to come, or lost.
 		keys = "# none, counters or gapless"
 	}
+
 	if d.Cycle {
 		queries = " # Write none, because stored IDs do not show the position of a sequence with CYCLE."
 	}
+
 	if d.keys > 0 && called {
 		queries += "\n    queries-without-key: # Write none if the application always passes a key."
 	} else if d.keys > 0 || (d.retain != "" && !called) {
 		queries += "\n    queries-without-key: none"
 	}
+
 	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", scalar(f.spell(d.objectName)), cmp.Or(d.values, "plain"), keys, queries)
 }
 
@@ -101,5 +109,6 @@ func scalar(text string) string {
 	case pgsql.Printable(text) == text:
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
+
 	return strconv.Quote(text)
 }

@@ -100,6 +100,7 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 	if !isNarrow {
 		kind = pginspect.BigInt
 	}
+
 	e.widest = max(e.widest, kind)
 
 	if limitClause.MatchString(q.sql.String()) && !orderClause.MatchString(q.sql.String()) {
@@ -117,6 +118,7 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 		}
 		return e.addColumns(ctx, s, q, t.found)
 	})
+
 	e.untraced = e.untraced || len(e.columns) == known
 }
 
@@ -212,6 +214,7 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 				if s.tables[t.OID] || tried[other.String()] || time.Now().After(deadline) {
 					continue
 				}
+
 				tried[other.String()] = true
 
 				id, err := other.findBetween(ctx, s.conn, p, from, end(p))
@@ -220,6 +223,7 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 					deadline = time.Time{}
 				}
 			}
+
 			return nil
 		})
 	}
@@ -230,6 +234,7 @@ func (c *column) findBetween(ctx context.Context, conn *pgclient.Conn, p sequenc
 	if !isAhead(p, from, to) {
 		return nil, nil
 	}
+
 	first := sequence.Skip(p, from, 1).LastValue
 
 	query := pgclient.Query{
@@ -237,10 +242,12 @@ func (c *column) findBetween(ctx context.Context, conn *pgclient.Conn, p sequenc
 			pgsql.Identifier(c.column), c.tableSQL(), min(first, to), max(first, to)),
 		Reads: &pgclient.Relation{OID: c.oid, Schema: c.schema, Name: c.table, Columns: []string{c.column}},
 	}
+
 	err = conn.Batch(ctx, time.Second, []pgclient.Query{query}, func(_ int, row pgclient.Row) error { return row.Scan(&id) })
 	if errors.Is(err, pgclient.ErrNoRows) {
 		return nil, nil
 	}
+
 	return id, err
 }
 

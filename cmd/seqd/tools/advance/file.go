@@ -80,6 +80,7 @@ func Parse(text []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := &File{databases: map[string]string{}}
 	if !json.Valid(text) {
 		f.yaml = string(text)
@@ -90,6 +91,7 @@ func Parse(text []byte) (*File, error) {
 	if f.seqd, f.database, err = connectionString(top["seqd"]); err != nil {
 		return nil, err
 	}
+
 	err = eachPair(top["databases"], func(key, value *yaml.Node) (err error) {
 		if strings.ContainsAny(key.Value, ",=/") {
 			return yamlfile.ErrorAt(key, `expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
@@ -106,6 +108,7 @@ func Parse(text []byte) (*File, error) {
 	if err == nil {
 		err = f.checkEntries()
 	}
+
 	return f, err
 }
 
@@ -113,20 +116,24 @@ func (f *File) checkEntries() error {
 	if len(f.sequences)+len(f.rows) == 0 {
 		return errors.New(`the file has no entry under "sequences" or "rows"`)
 	}
+
 	seen := map[string]bool{}
 	var labels []string
 	for _, s := range f.sequences {
 		labels = append(labels, f.label(s.objectName))
 	}
+
 	for _, r := range f.rows {
 		labels = append(labels, f.label(r.objectName)+", column "+pgsql.Identifier(r.column).String()+",")
 	}
+
 	for _, label := range labels {
 		if seen[label] {
 			return fmt.Errorf("%s is listed twice; put all its queries in one entry", label)
 		}
 		seen[label] = true
 	}
+
 	return nil
 }
 
@@ -135,10 +142,12 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 	if err != nil {
 		return err
 	}
+
 	field, err := fields(value, "keys", "queries", "queries-without-key")
 	if err != nil {
 		return err
 	}
+
 	s := sequenceEntry{objectName: name}
 	if field["keys"] != nil {
 		s.keys = field["keys"].Value
@@ -146,6 +155,7 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 	if !slices.Contains([]string{noKeys, counterKeys, gaplessKeys}, s.keys) {
 		return yamlfile.ErrorAt(key, `%s needs "keys: none", "keys: counters" or "keys: gapless"`, f.label(name))
 	}
+
 	queries, err := f.parseQueries(key, field["queries"])
 	without := field["queries-without-key"]
 	switch {
@@ -160,6 +170,7 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 		s.withKey = queries
 		s.ordinary, err = f.parseQueries(key, without)
 	}
+
 	f.sequences = append(f.sequences, s)
 	return err
 }
@@ -169,6 +180,7 @@ func (f *File) addRows(key, value *yaml.Node) error {
 	if err != nil {
 		return err
 	}
+
 	field, err := fields(value, "key", "queries")
 	if err != nil {
 		return err
@@ -176,6 +188,7 @@ func (f *File) addRows(key, value *yaml.Node) error {
 	if field["key"] == nil {
 		return yamlfile.ErrorAt(key, `the entry needs the columns that identify a row, as in "key: name" or "key: [tenant, year]". For a table with one row, write "key: []"`)
 	}
+
 	r := rowEntry{objectName: name, column: column}
 	for _, node := range yamlfile.Elements(field["key"]) {
 		parts, err := parser.ParseNameList(node.Value)
@@ -184,6 +197,7 @@ func (f *File) addRows(key, value *yaml.Node) error {
 		}
 		r.key = append(r.key, parts[0])
 	}
+
 	r.queries, err = f.parseQueries(key, field["queries"])
 	f.rows = append(f.rows, r)
 	return err
@@ -199,9 +213,11 @@ func (f *File) parseName(node *yaml.Node, withColumn bool) (name objectName, col
 			parts, column = parts[:len(parts)-1], parts[len(parts)-1]
 		}
 	}
+
 	if err != nil || len(parts) < 1 || len(parts) > 3 {
 		return name, "", yamlfile.ErrorAt(node, "expected a name in the form %s", expected)
 	}
+
 	full := append([]string{f.database, "public"}[:3-len(parts)], parts...)
 	return objectName{full[0], full[1], full[2]}, column, nil
 }
@@ -216,6 +232,7 @@ func (f *File) spell(name objectName) string {
 	default:
 		parts = parts[2:]
 	}
+
 	return strings.Join(parts, ".")
 }
 
@@ -249,6 +266,7 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 	if node != nil && node.Kind == yaml.ScalarNode && node.Value == "none" {
 		return nil, nil
 	}
+
 	err = eachPair(node, func(key, value *yaml.Node) error {
 		for database := range strings.SplitSeq(key.Value, ",") {
 			database = strings.TrimSpace(database)
@@ -258,6 +276,7 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 			if len(yamlfile.Elements(value)) == 0 {
 				return yamlfile.ErrorAt(key, "expected a query after the colon")
 			}
+
 			for _, sql := range yamlfile.Elements(value) {
 				if err := f.checkQuery(sql); err != nil {
 					return err
@@ -265,12 +284,14 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 				queries = append(queries, query{database: database, sql: pgsql.Written(sql.Value), line: sql.Line})
 			}
 		}
+
 		return nil
 	})
 	if err == nil && len(queries) == 0 {
 		err = yamlfile.ErrorAt(entry, `%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
 			pgsql.Printable(entry.Value))
 	}
+
 	return queries, err
 }
 
@@ -281,6 +302,7 @@ func connectionString(node *yaml.Node) (dsn, database string, err error) {
 	if database, err = pgclient.DatabaseOf(node.Value); err != nil {
 		return "", "", yamlfile.ErrorAt(node, "%v", err)
 	}
+
 	return node.Value, database, nil
 }
 
@@ -318,5 +340,6 @@ func eachPair(node *yaml.Node, visit func(key, value *yaml.Node) error) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -35,6 +35,7 @@ func TestParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	orders, odd, row := f.sequences[0], f.sequences[1], f.rows[0]
 	if orders.objectName != (objectName{"ids", "public", "orders"}) || len(orders.ordinary) != 2 || orders.ordinary[1] != (query{database: "b", sql: "SELECT id FROM orders\n", line: 9}) {
 		t.Errorf("got %+v", orders)
@@ -114,6 +115,7 @@ func FuzzParse(f *testing.F) {
 	for text := range invalidFiles {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		if _, err := Parse([]byte(text)); err != nil && pgsql.Printable(err.Error()) != err.Error() {
 			t.Errorf("%q: the error %q is not printable", text, err)
@@ -127,17 +129,20 @@ func FuzzDraft(f *testing.F) {
 		f.Add("ids", "public", name)
 		f.Add(name, name, name)
 	}
+
 	f.Fuzz(func(t *testing.T, database, schema, name string) {
 		for _, part := range []string{database, schema, name} {
 			if part == "" || len(part) > 63 || !utf8.ValidString(part) || strings.Contains(part, "\x00") {
 				return
 			}
 		}
+
 		d := &definition{objectName: objectName{database, schema, name}, target: &target{}}
 		entry := draftEntry(&File{database: "ids"}, d, false)
 		if _, err := Parse([]byte(head + "sequences:\n" + entry)); err == nil {
 			t.Errorf("an entry without queries is accepted:\n%s", entry)
 		}
+
 		file, err := Parse([]byte(head + "sequences:\n" + entry + "      a: SELECT 1"))
 		if err != nil || file.sequences[0].objectName != d.objectName {
 			t.Errorf("got %+v, %v for:\n%s", file, err, entry)

@@ -97,6 +97,7 @@ func (c *comparison) addDocument(r record, allocated int64, known bool) error {
 		}
 		return c.change(r, r.Number)
 	}
+
 	return nil
 }
 
@@ -152,6 +153,7 @@ func (s *series) addWaiting(request string, allocated int64, known bool) {
 	if s.allocated == nil {
 		s.allocated = map[int64]string{}
 	}
+
 	switch {
 	case known && len(s.allocated) < maxWaiting:
 		s.allocated[allocated] = request
@@ -185,6 +187,7 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	if !sequence.Apart(stored, c.at.LastValue, p.Increment) {
 		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE", stored)
 	}
+
 	gaps := sequence.Skipped(p, c.at, after(stored)) - 1
 	if gaps == 0 {
 		return nil
@@ -208,11 +211,13 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 		c.doubt(c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
 			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment).Error())
 	}
+
 	for range gaps {
 		gap := sequence.Skip(p, c.at, 1).LastValue
 		assigned := record{Key: c.key, Request: s.waiting[0], Number: gap, Numbered: true}
 		s.waiting = s.waiting[1:]
 		c.Assigned++
+
 		if c.listAll || len(c.Assignments) < maxAssignments {
 			c.Assignments = append(c.Assignments, Assignment{assigned.Key, assigned.Request, gap})
 		}
@@ -220,6 +225,7 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 			return err
 		}
 	}
+
 	return nil
 }
 

@@ -35,6 +35,7 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 				if seen[found.Sequence] {
 					continue
 				}
+
 				seen[found.Sequence] = true
 
 				last, used, err := found.ReadLast(ctx, s.conn)
@@ -54,9 +55,11 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 					all = append(all, g)
 				}
 			}
+
 			return nil
 		})
 	}
+
 	return all
 }
 
@@ -79,6 +82,7 @@ func (e *evidence) furthestGenerator(ctx context.Context, p sequence.Params, rea
 			furthest = g
 		}
 	}
+
 	return furthest
 }
 
@@ -91,6 +95,7 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*int64, e
 	if len(all) == 0 {
 		return nil, nil
 	}
+
 	e.warnIfInUse(all)
 
 	for _, q := range k.queries {
@@ -108,6 +113,7 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*int64, e
 	if g := e.furthestGenerator(ctx, p, reached, all); g != nil {
 		return &g.last, nil
 	}
+
 	return nil, nil
 }
 
@@ -144,6 +150,7 @@ func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached se
 	case e.excludesIDs(ctx, p, reached, g):
 		return "the queries exclude later IDs of " + g.column.String() + override
 	}
+
 	return ""
 }
 
@@ -157,6 +164,7 @@ func (e *evidence) excludesIDs(ctx context.Context, p sequence.Params, reached s
 			return nil
 		})
 	}
+
 	return id != nil
 }
 
@@ -174,9 +182,11 @@ func (e *evidence) warnIfInUse(all []*generator) {
 		} else if c.Domain != "" {
 			action = "SET DEFAULT NULL"
 		}
+
 		if !g.Direct {
 			condition = ", and if that table shares this numbering"
 		}
+
 		e.warn("inserts can still take IDs from %s, and seqd would return them again. After a successful run%s, run there: ALTER TABLE %s ALTER %s %s;",
 			g, condition, c.Table.SQL(), pgsql.Identifier(c.Name), action)
 	}

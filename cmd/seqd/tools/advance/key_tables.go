@@ -24,6 +24,7 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 			keys = append(keys, r.Key)
 		}
 	}
+
 	d := j.sequence
 	last, requests = map[string]int64{}, map[int]int64{}
 	err = d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
@@ -34,6 +35,7 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 		if err != nil || !withRequests {
 			return err
 		}
+
 		var index int
 		var indexes []int
 		var known []record
@@ -42,10 +44,12 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 				indexes, known = append(indexes, i), append(known, r)
 			}
 		}
+
 		keys, ids, _ := columnsOf(known)
 		return tx.Each(ctx, pgsql.Format(`SELECT i, value FROM unnest($1::text[], $2::text[], $3::int4[]) u (k, r, i)
 JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.RequestsTable), d.regclass()), []any{&index, &value}, func() { requests[index] = value }, keys, ids, indexes)
 	})
+
 	return last, requests, err
 }
 
@@ -88,6 +92,7 @@ func (j *keysJob) loadBatch(ctx context.Context, tx pgclient.Tx, batch []record)
 			return err
 		}
 	}
+
 	return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, v"+rows+"= ''", d.keyTable(pginspect.KeysTable), d.regclass()), keys, requests, numbers)
 }
 

@@ -29,10 +29,12 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 	if j.sequence, err = j.run.find(ctx, j.entry); err != nil {
 		return err
 	}
+
 	j.before, err = j.sequence.position(ctx)
 	if err != nil { // Without the SELECT privilege, the keys would seem to be missing.
 		return err
 	}
+
 	want := shape{[]string{"key", "number"}, uselessAggregates(j.sequence)}
 	if j.entry.keys == gaplessKeys {
 		want = shape{[]string{"key", "request ID", "number"}, []string{"max", "min"}}
@@ -89,6 +91,7 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	if err := j.compare(ctx, c); err != nil {
 		return err
 	}
+
 	j.reportDoubts(c)
 
 	if writer != "" && j.Assigned > 0 {
@@ -101,6 +104,7 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	if !hasForgotten && d.keys == 0 && c.generated == nil {
 		e.warnAboutUnknownGenerator()
 	}
+
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
 	return j.changes.flush()
 }
@@ -109,6 +113,7 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 	d, k := j.sequence, j.queries()
 	k.documents = c.gapless
+
 	if c.gapless && c.gaps != KeepGaps {
 		if err := j.checkRequestIDs(ctx, k); err != nil {
 			return err
@@ -129,6 +134,7 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 	if err == nil {
 		err = c.endKey(true)
 	}
+
 	if err == nil && len(c.backfilled) > 0 {
 		err = j.findRivals(ctx, c)
 	}
@@ -140,6 +146,7 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 	if k.documents {
 		c.Found += ", " + count(records, "document")
 	}
+
 	return err
 }
 
@@ -177,6 +184,7 @@ func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 	if c.gapless && c.gaps != KeepGaps {
 		advice = ", or pass --gaps keep, which loads only the last number of each key and suits a move to seqd"
 	}
+
 	return j.run.reserveKeyMemory(ctx, j.sequence.target, j.label, c.growth, advice)
 }
 
@@ -187,6 +195,7 @@ func (j *keysJob) verify(ctx context.Context) error {
 	if err := j.compare(ctx, c); err != nil || c.Status == OK {
 		return err
 	}
+
 	return stillWritten(c.Detail)
 }
 
@@ -205,6 +214,7 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 			}
 			previous = r
 		}
+
 		j.run.progress(": request IDs")
 		return nil
 	})
@@ -224,5 +234,6 @@ func (j *keysJob) advance(ctx context.Context) error {
 			j.Detail += ", " + count(j.Assigned, "number") + " assigned"
 		}
 	}
+
 	return err
 }

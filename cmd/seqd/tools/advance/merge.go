@@ -44,6 +44,7 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 	for i := range k.keyColumns {
 		key = append(key, pgsql.Format("pg_catalog.convert_to(k%d::pg_catalog.text, 'UTF8')", i))
 	}
+
 	request := pgsql.Text("''::pg_catalog.bytea")
 	if k.keyColumns == 0 {
 		key = append(key, request)
@@ -51,15 +52,18 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 	if k.documents {
 		request = "pg_catalog.convert_to(r::pg_catalog.text, 'UTF8')"
 	}
+
 	var branches []pgsql.Text
 	for _, q := range queries {
 		branches = append(branches, pgsql.Format("SELECT %s, %s, v::pg_catalog.int8 FROM %s",
 			pgsql.Join(key, " || pg_catalog.decode('00', 'hex') || "), request, k.from(q)))
 	}
+
 	all, order := "("+pgsql.Join(branches, " UNION ALL ")+") u (k, r, v)", pgsql.Text("ASC")
 	if k.params.Increment < 0 {
 		order = "DESC"
 	}
+
 	// A document without a key cannot have been given a number.
 	documents := pgsql.Format("SELECT k, r, v FROM %s WHERE k IS NOT NULL OR v IS NOT NULL ORDER BY 1, ", all)
 	if k.byRequest {
@@ -67,10 +71,12 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 	} else if k.documents {
 		return documents + "3 " + order + " NULLS FIRST, 2"
 	}
+
 	group := pgsql.Text("k")
 	if isInterleaved(k.params) { // Keep the furthest number of each generator.
 		group = pgsql.Format("k, v %% (%d)", k.params.Increment)
 	}
+
 	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s", furthest(k.params), all, group, order)
 }
 
@@ -80,9 +86,11 @@ func (k keyedQueries) from(q query) pgsql.Text {
 	for i := range k.keyColumns {
 		names = append(names, pgsql.Format("k%d", i))
 	}
+
 	if k.requests {
 		names = append(names, "r")
 	}
+
 	return pgsql.Format("(%s) q (%s)", q.sql, pgsql.Join(append(names, "v"), ", "))
 }
 
@@ -109,6 +117,7 @@ func (k keyedQueries) compare(a, b record) int {
 	case k.params.Increment < 0:
 		numbers = -numbers
 	}
+
 	return cmp.Or(strings.Compare(a.Key, b.Key), numbers, strings.Compare(a.Request, b.Request))
 }
 
@@ -131,10 +140,12 @@ func (c *cursor) next() error {
 	case values[0] == nil:
 		return refuse("%v", c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE")))
 	}
+
 	c.head = (record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil})
 	if c.head.Numbered {
 		c.head.Number = bigint(values[2])
 	}
+
 	return nil
 }
 
@@ -146,24 +157,29 @@ func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record
 	for _, q := range k.queries {
 		byDatabase[q.database] = append(byDatabase[q.database], q)
 	}
+
 	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
 		q := byDatabase[database][0]
 		conn, err := r.source(ctx, q.database)
 		if err != nil {
 			return err
 		}
+
 		stream, err := conn.Stream(ctx, k.sql(byDatabase[database]))
 		if err != nil {
 			return q.wrap(err)
 		}
 		defer stream.Close()
+
 		cursors = append(cursors, &cursor{query: q, stream: stream})
 	}
+
 	for _, c := range cursors {
 		if err := c.next(); err != nil {
 			return err
 		}
 	}
+
 	var batch []record
 	for {
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.done })
@@ -173,9 +189,11 @@ func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record
 			}
 			batch = batch[:0]
 		}
+
 		if len(cursors) == 0 {
 			return nil
 		}
+
 		first := slices.MinFunc(cursors, func(a, b *cursor) int { return k.compare(a.head, b.head) })
 		batch = append(batch, first.head)
 		if err := first.next(); err != nil {

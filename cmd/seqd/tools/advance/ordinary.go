@@ -49,6 +49,7 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	j.before, j.goal, j.Count = stored.seqd, stored.furthest, stored.count
 	j.Status, j.Found, j.Detail = OK, "no IDs", describePosition(d, j.before)
 
@@ -65,6 +66,7 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 	} else {
 		err = j.passGenerators(ctx, generators)
 	}
+
 	if err != nil {
 		return err
 	}
@@ -115,6 +117,7 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 	if j.run.Check {
 		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.interleaved })
 	}
+
 	g := e.furthestGenerator(ctx, p, reached, all)
 
 	if j.goal != nil && !j.run.Check {
@@ -135,6 +138,7 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 		j.goal, j.Status = &furthestID{g.last, g.last}, Ahead
 		j.Found += fmt.Sprintf(", sequence at %d", g.last)
 	}
+
 	return nil
 }
 
@@ -150,10 +154,12 @@ func (j *ordinaryJob) checkShuffled(m *move, generators []*generator) error {
 	if j.goal == nil || j.run.Check || !m.isFar(j.goal.position) {
 		return nil
 	}
+
 	m.earlier = true // A shuffled sequence never starts late.
 	if m.findStrays() == nil && !m.isScattered(j.goal.position) {
 		return nil
 	}
+
 	return m.refusal(j.goal.position, fmt.Sprintf("IDs such as %d seem not to come from this sequence's secret, and a range above all old IDs would avoid them", j.goal.id))
 }
 
@@ -175,6 +181,7 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	if !j.before.IsCalled && !hasGenerator && d.values == "" {
 		e.warnAboutUnknownGenerator()
 	}
+
 	if d.values == "shuffled" {
 		e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Min})
 	} else {
@@ -194,6 +201,7 @@ func (j *ordinaryJob) looksUsed() bool {
 	if (d.isSuspended() && used <= unusedSkips[0]) || slices.Contains(unusedSkips, used) || slices.Contains(unusedSkips, used-j.run.Margin) {
 		return false
 	}
+
 	return j.before.IsCalled && d.values != "time"
 }
 
@@ -244,6 +252,7 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 	case isAhead(d.Params, sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd)), late.position):
 		return stillWritten(fmt.Sprintf("the ID %d is new", late.id))
 	}
+
 	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster", late.id)
 	return nil
 }
@@ -281,5 +290,6 @@ func describePosition(d *definition, at sequence.State) string {
 	if !at.IsCalled {
 		return fmt.Sprintf("starts at %s%d", unit, at.LastValue)
 	}
+
 	return fmt.Sprintf("at %s%d", unit, at.LastValue)
 }

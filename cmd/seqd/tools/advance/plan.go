@@ -88,6 +88,7 @@ func (t *tracer) trace(n *planNode, index int) {
 	if t.seen[nodeOutput{n, index}] {
 		return
 	}
+
 	t.seen[nodeOutput{n, index}] = true
 
 	if len(n.Output) == 0 {
@@ -96,6 +97,7 @@ func (t *tracer) trace(n *planNode, index int) {
 		}
 		return
 	}
+
 	if index >= len(n.Output) {
 		return
 	}
@@ -115,6 +117,7 @@ func (t *tracer) trace(n *planNode, index int) {
 		t.traceScan(n, expression)
 		return
 	}
+
 	for _, input := range n.inputs() {
 		for i, output := range input.outputs() {
 			if strings.Trim(output, "()") == strings.Trim(expression, "()") || sharesReference(expression, output) {
@@ -137,6 +140,7 @@ func (t *tracer) traceScan(n *planNode, expression string) {
 		if ref.alias != n.Alias {
 			continue
 		}
+
 		if n.Relation == "" {
 			t.lost = t.lost || (n.Schema != "" && n.Schema != "pg_catalog") // It is the result of a user's function.
 			for _, subquery := range subqueries {
@@ -165,6 +169,7 @@ func (t *tracer) traceSubquery(n *planNode, column string) {
 	if named == nil && len(used) == 1 {
 		named = used
 	}
+
 	t.lost = t.lost || (named == nil && used != nil)
 	for _, i := range named {
 		t.trace(n, i)
@@ -191,6 +196,7 @@ func references(expression string) []reference {
 			all = append(all, reference{parts[0], parts[1]})
 		}
 	}
+
 	return all
 }
 
@@ -202,6 +208,7 @@ func sharesReference(a, b string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 

@@ -84,6 +84,7 @@ func (r *run) newResult(name objectName, column, kind string) *Result {
 		suffix := "." + pgsql.Identifier(column).String()
 		result.Name, result.label = result.Name+suffix, result.label+suffix
 	}
+
 	r.report.Results = append(r.report.Results, result)
 	return result
 }
@@ -133,6 +134,7 @@ func (r *Report) Print(out io.Writer) error {
 	var table, b strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tKIND\tSTORED\tRESULT\tDETAIL")
+
 	for _, result := range r.Results {
 		status := string(result.Status)
 		if result.Resumed {
@@ -140,14 +142,17 @@ func (r *Report) Print(out io.Writer) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", result.label, cmp.Or(result.Kind, "-"), cmp.Or(result.Found, "-"), status, pgsql.Printable(result.Detail))
 	}
+
 	_ = w.Flush() // Writing to a strings.Builder cannot fail.
 	for line := range strings.Lines(table.String()) {
 		b.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
+
 	b.WriteString("\n")
 	for _, line := range append(r.notes(), r.conclusion()) {
 		b.WriteString(line + "\n")
 	}
+
 	_, err := io.WriteString(out, b.String())
 	return err
 }
@@ -167,12 +172,15 @@ func (r *Report) notes() (lines []string) {
 	for _, warning := range r.Warnings {
 		lines = append(lines, "warning: "+warning)
 	}
+
 	for _, failure := range failures {
 		lines = append(lines, fmt.Sprintf("error: %s: %s", strings.Join(slices.Compact(labels[failure]), ", "), failure))
 	}
+
 	if r.Error != "" {
 		lines = append(lines, "error: "+r.Error)
 	}
+
 	return lines
 }
 
@@ -189,9 +197,11 @@ func (r *Report) assignments(result *Result) (lines []string) {
 	for _, a := range result.Assignments {
 		lines = append(lines, fmt.Sprintf("%s: key %s: number %d %s assigned to document %s", result.label, quoteKey(a.Key), a.Number, verb, quoteKey(a.Request)))
 	}
+
 	if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
 		lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, humanize.Comma(more)))
 	}
+
 	return lines
 }
 
@@ -216,6 +226,7 @@ func (r *Report) conclusion() string {
 	case !r.check && !r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
 		return "seqd is past all stored IDs. To resume the suspended sequences, run the command with --resume."
 	}
+
 	return "seqd is past all stored IDs."
 }
 
@@ -232,6 +243,7 @@ func (r *Report) unfinished() string {
 	if r.Error == "" && slices.ContainsFunc(r.Results, func(result *Result) bool { return !result.failed() }) {
 		text += " It has advanced the entries that have no error."
 	}
+
 	return text + " It is safe to run it again."
 }
 
@@ -249,6 +261,7 @@ func (r *Report) prediction() string {
 	case r.resume && slices.ContainsFunc(r.Results, (*Result).isSuspended):
 		return "A run would pass all stored IDs, and resume the suspended sequences."
 	}
+
 	return "A run would pass all stored IDs."
 }
 
@@ -266,6 +279,7 @@ func (r *Report) WriteJSON(out io.Writer) error {
 	if whole.Results == nil {
 		whole.Results = []*Result{}
 	}
+
 	encoder := json.NewEncoder(out)
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(whole)
@@ -283,11 +297,13 @@ func (r *Report) Prometheus(now time.Time) string {
 	m, number := promtext.Samples{}, map[bool]float64{true: 1}
 	m.Add("up", number[r.Complete()])
 	m.Add("timestamp_seconds", float64(now.Unix()))
+
 	for _, result := range r.Results {
 		if result.isBehind() || result.Status == OK {
 			m.Add("ahead", number[result.isBehind()], "database", result.Database, "name", result.Name, "kind", result.Kind)
 		}
 	}
+
 	return m.Text("seqd_advance_", Gauges)
 }
 

@@ -23,6 +23,7 @@ func (r *run) resume(ctx context.Context) error {
 
 	r.step = "resuming"
 	r.progress("")
+
 	for _, j := range r.jobs {
 		if ordinary, ok := j.(*ordinaryJob); ok && ordinary.isSuspended() {
 			if err := ordinary.skipMargin(ctx); err != nil {
@@ -36,13 +37,16 @@ func (r *run) resume(ctx context.Context) error {
 		if !d.isSuspended() {
 			continue
 		}
+
 		if !d.resumed { // A sequence can have two jobs, and skipMargin resumes a shuffled one.
 			if err := d.target.change(ctx, "SELECT seqd.resume("+d.regclass()+")"); err != nil {
 				return fmt.Errorf("cannot resume %s: %s", result.label, explain(err))
 			}
 		}
+
 		d.resumed, result.Resumed = true, true
 	}
+
 	return r.endHold(ctx)
 }
 
@@ -73,6 +77,7 @@ func (j *ordinaryJob) skipMargin(ctx context.Context) error {
 	if err := d.target.change(ctx, sql); err != nil {
 		return err
 	}
+
 	d.resumed = d.values == "shuffled"
 	j.Resumed = d.resumed
 	return j.describeMove(ctx)
@@ -111,6 +116,7 @@ func (r *run) previewEndOfHold(ctx context.Context) error {
 	if err == nil && !superuser {
 		return errHoldNeedsSuperuser
 	}
+
 	return err
 }
 
@@ -137,6 +143,7 @@ func (r *run) endHold(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("the sequences are resumed, but the hold did not end: %s", explain(err))
 	}
+
 	r.report.HoldEnded = ended
 	return nil
 }
@@ -156,10 +163,12 @@ func (r *run) eachDatabase(ctx context.Context, home *target, visit func(*target
 		} else {
 			err = visit(t)
 		}
+
 		if !inUse && t.conn != nil { // A server can have more databases than connections.
 			t.conn.Close()
 			delete(r.targets, names[i])
 		}
 	}
+
 	return err
 }

@@ -40,6 +40,7 @@ func (j *rowsJob) validate(ctx context.Context) (err error) {
 	if j.target, err = j.run.target(ctx, e.database); err != nil {
 		return err
 	}
+
 	types := map[string]pgsql.Text{}
 	var column, schema, name string
 	err = j.target.ask(ctx, func(ctx context.Context) error {
@@ -50,6 +51,7 @@ WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&co
 	if err != nil {
 		return err
 	}
+
 	for _, column := range append(slices.Clone(e.key), e.column) {
 		if len(types) == 0 {
 			return missing("seqd has no such table. Create it, or correct the file")
@@ -57,6 +59,7 @@ WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&co
 			return missing("the table has no column %s. Add it, or correct the file", pgsql.Identifier(column))
 		}
 	}
+
 	var arrays, names []pgsql.Text
 	var want []string
 	j.matches = "true"
@@ -66,6 +69,7 @@ WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&co
 		j.matches += pgsql.Format(" AND t.%s = %s", pgsql.Identifier(column), j.keys[i])
 		want = append(want, "key "+pgsql.Identifier(column).String())
 	}
+
 	j.input = pgsql.Format("unnest(%s) WITH ORDINALITY u (%s)",
 		pgsql.Join(append(arrays, pgsql.Format("$%d::int8[]", len(e.key)+1)), ", "), pgsql.Join(append(names, "v", "i"), ", "))
 
@@ -81,9 +85,11 @@ func (j *rowsJob) arguments(batch []record) (args []any) {
 			columns[i] = append(columns[i], part)
 		}
 	}
+
 	for _, column := range columns {
 		args = append(args, column)
 	}
+
 	_, _, numbers := columnsOf(batch)
 	return append(args, numbers)
 }
@@ -100,6 +106,7 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 
 	j.evidence.awaitWriters(ctx)
 	c.load = j.changes.add
+
 	c.generated, err = j.evidence.lastGenerated(ctx, j.queries())
 	if err != nil {
 		return err
@@ -111,6 +118,7 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 	for _, doubt := range c.doubts {
 		j.evidence.warn("%s", doubt)
 	}
+
 	j.evidence.warnAboutRelatives(ctx, rowParams, after(0))
 	return j.changes.flush()
 }
@@ -122,6 +130,7 @@ func (j *rowsJob) verify(ctx context.Context) error {
 	if err := j.compare(ctx, c); err != nil || c.Status == OK {
 		return err
 	}
+
 	return stillWritten(c.Detail)
 }
 
@@ -140,6 +149,7 @@ func (j *rowsJob) compare(ctx context.Context, c *comparison) error {
 			time.Sleep(pollInterval)
 			last, err = j.lookUp(ctx, batch)
 		}
+
 		if err != nil {
 			return err
 		}
@@ -173,9 +183,11 @@ func (j *rowsJob) lookUp(ctx context.Context, batch []record) (map[string]int64,
 			}
 		}, j.arguments(batch)...)
 	}
+
 	err := j.target.ask(ctx, func(ctx context.Context) error {
 		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return read(ctx, tx) })
 	})
+
 	return last, cmp.Or(refuseIfDenied(err), ambiguous)
 }
 
@@ -186,12 +198,14 @@ func (j *rowsJob) advance(ctx context.Context) error {
 	for i, column := range e.key {
 		columns, names = append(columns, pgsql.Identifier(column)), append(names, pgsql.Format("k%d", i))
 	}
+
 	// Several records can belong to one row, so combine them.
 	wanted := pgsql.Format("(SELECT %s FROM %s GROUP BY %s) u (%s)", pgsql.Join(append(slices.Clone(j.keys), "max(v)"), ", "), j.input,
 		pgsql.Join(append(slices.Clone(j.keys), "v IS NULL"), ", "), pgsql.Join(append(names, "v"), ", "))
 	update := pgsql.Format("UPDATE %s t SET %s = u.v FROM %s WHERE %s AND (t.%[2]s IS NULL OR t.%[2]s < u.v)", table, counter, wanted, j.matches)
 	insert := pgsql.Format("INSERT INTO %s (%s) SELECT * FROM %s WHERE NOT EXISTS (SELECT FROM %[1]s t WHERE %[4]s)",
 		table, pgsql.Join(append(columns, counter), ", "), wanted, j.matches)
+
 	err := j.changes.each(func(batch []record) error {
 		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
 			tx.UseNamed(e.schema, e.name)
@@ -205,5 +219,6 @@ func (j *rowsJob) advance(ctx context.Context) error {
 	if err == nil && j.Status == Ahead {
 		j.Status, j.Detail = Advanced, count(j.Ahead, "row")
 	}
+
 	return err
 }

@@ -25,6 +25,7 @@ type lab struct {
 
 func newLab(t *testing.T, sequences string) *lab {
 	t.Parallel()
+
 	start := func() (*sessiontest.Server, string) {
 		s, err := sessiontest.Start(slog.New(slog.DiscardHandler))
 		must.OK(t, err)
@@ -36,6 +37,7 @@ func newLab(t *testing.T, sequences string) *lab {
 	l.seqd, l.ids = start()
 	_, l.shop = start()
 	l.sql(l.ids, "CREATE EXTENSION seqd_keys; "+sequences)
+
 	return l
 }
 
@@ -53,6 +55,7 @@ func (l *lab) sql(dsn, sql string) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	return fmt.Sprintf("%s", results[len(results)-1].Rows)
 }
 
@@ -66,6 +69,7 @@ func (l *lab) want(sql, want string) {
 // run runs the command with the given entries, and checks that its output has each of the parts.
 func (l *lab) run(o Options, entries string, parts ...string) *Report {
 	l.Helper()
+
 	f, err := Parse(fmt.Appendf(nil, "seqd: %s\ndatabases: {a: %q}\nsequences:\n%s", l.ids, l.shop, entries))
 	must.OK(l, err)
 	if o.Waits.Timeout == 0 {
@@ -75,11 +79,13 @@ func (l *lab) run(o Options, entries string, parts ...string) *Report {
 	report := Run(l.Context(), f, o)
 	var out strings.Builder
 	must.OK(l, report.Print(&out))
+
 	for _, part := range parts {
 		if !strings.Contains(out.String(), part) {
 			l.Errorf("the output lacks %q:\n%s", part, &out)
 		}
 	}
+
 	return report
 }
 
@@ -124,10 +130,12 @@ func TestFailureKeepsTheHold(t *testing.T) {
 					l.sql(l.shop, c.inShop+"; SELECT")
 				}
 			}
+
 			report := l.run(Options{Resume: true, Progress: interfere}, c.entry+plain("good", "SELECT 5"), c.message, "has resumed nothing")
 			if report.Complete() {
 				t.Error("the run has succeeded")
 			}
+
 			l.want("SELECT last_value, (SELECT count(*) FROM seqd.suspended_sequences) FROM good", "[[5 2]]")
 		})
 	}
@@ -143,6 +151,7 @@ func TestMarginCoversALateID(t *testing.T) {
 			l.sql(l.shop, "INSERT INTO t VALUES (15)")
 		}
 	}
+
 	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"), "The margin covers it", "The hold has ended")
 	l.want("SELECT nextval('s')", "[[16]]")
 }
@@ -177,6 +186,7 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 				l.run(o, entry, "--gaps keep", "--gaps fill", "Nothing was changed.")
 				return
 			}
+
 			l.run(o, entry, "seqd is past all stored IDs.")
 			l.want("SELECT nextval('s', 'k', 'w')", c.want)
 		})
@@ -214,6 +224,7 @@ func TestDryRunPredictsTheRun(t *testing.T) {
 	if len(assignments) != 198 {
 		t.Fatalf("the dry run lists %d assignments", len(assignments))
 	}
+
 	for _, a := range []Assignment{assignments[0], assignments[197]} {
 		l.want(fmt.Sprintf("SELECT nextval('s', 'k', '%s')", a.Request), fmt.Sprintf("[[%d]]", a.Number))
 	}
@@ -224,6 +235,7 @@ func TestCheckNoticesSilence(t *testing.T) {
 	l := newLab(t, "CREATE SEQUENCE s; CREATE SEQUENCE u")
 	answering, freeze := context.WithCancel(t.Context())
 	defer freeze()
+
 	l.ids = dsnOf(relay(t, answering, l.seqd.Addr()))
 
 	o := Options{Check: true, Waits: Waits{Timeout: time.Second}, Progress: func(int, int, string) { freeze() }}
@@ -245,6 +257,7 @@ func relay(t *testing.T, ctx context.Context, address string) string {
 
 	forward := func(to, from net.Conn) {
 		defer to.Close()
+
 		buffer := make([]byte, 4096)
 		for {
 			n, err := from.Read(buffer)
@@ -256,6 +269,7 @@ func relay(t *testing.T, ctx context.Context, address string) string {
 			}
 		}
 	}
+
 	go func() {
 		client, err := listener.Accept()
 		_ = listener.Close() // A cancel request must not wait for an answer either.
@@ -264,6 +278,7 @@ func relay(t *testing.T, ctx context.Context, address string) string {
 			forward(client, server)
 		}
 	}()
+
 	return listener.Addr().String()
 }
 

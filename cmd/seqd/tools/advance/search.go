@@ -89,6 +89,7 @@ func (s *search) findShuffled(ctx context.Context, q query) error {
 		if len(batch) < shuffledBatch {
 			return nil
 		}
+
 		err := s.locate(ctx, batch)
 		batch = batch[:0]
 		return err
@@ -96,6 +97,7 @@ func (s *search) findShuffled(ctx context.Context, q query) error {
 	if err != nil {
 		return err
 	}
+
 	return s.locate(ctx, batch)
 }
 

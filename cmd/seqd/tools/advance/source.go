@@ -40,6 +40,7 @@ func (r *run) source(ctx context.Context, name string) (*pgclient.Conn, error) {
 	if s.err != nil {
 		return nil, fmt.Errorf("database %s: %s", pgsql.Printable(name), explain(s.err))
 	}
+
 	return s.conn, nil
 }
 
@@ -49,6 +50,7 @@ func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 	if r.Check {
 		connect = pgclient.Connect
 	}
+
 	s.conn, err = connect(ctx, r.file.databases[name])
 	if err != nil {
 		return err
@@ -58,6 +60,7 @@ func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 	if err != nil {
 		return err
 	}
+
 	var superuser, standby bool
 	err = s.conn.QueryRow(ctx, "SELECT "+pgclient.IsSuperuserSQL()+", pg_is_in_recovery()").Scan(&superuser, &standby)
 	if err != nil {
@@ -68,12 +71,14 @@ func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 		r.report.warn("database %s is read as a superuser, and a query can run the code of a table's owner. "+
 			"Connect as a role that has only pg_read_all_data", pgsql.Printable(name))
 	}
+
 	if standby && !r.Check {
 		r.report.warn("database %s is a standby, which may lack the latest IDs. Connect to the primary", pgsql.Printable(name))
 		if !s.isSeqd {
 			return r.awaitReplay(ctx, s.conn)
 		}
 	}
+
 	return nil
 }
 
@@ -109,8 +114,10 @@ func (r *run) describe(ctx context.Context, label string, queries []query, want 
 		if err != nil {
 			return nil, q.wrap(err)
 		}
+
 		e.add(ctx, q, columns)
 	}
+
 	return e, nil
 }
 
@@ -135,6 +142,7 @@ func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 		if cast == "bigint" && aggregate.MatchString(sql.String()) {
 			advice = textAdvice
 		}
+
 		return fmt.Errorf("column %d (%s) is the %s, and must have the type %s. %s", i+1, pgsql.Identifier(c.Name), s.columns[i], cast, advice)
 	}
 
@@ -144,11 +152,13 @@ func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 			used = append(used, strings.ToLower(calls[len(calls)-1][1]))
 		}
 	}
+
 	for _, name := range s.useless {
 		if slices.Contains(used, name) {
 			return fmt.Errorf("the result of %s() does not show how far this sequence was used. Select all IDs, and the command finds the furthest one", name)
 		}
 	}
+
 	return nil
 }
 
@@ -161,6 +171,7 @@ func (q query) wrap(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
+
 	return fmt.Errorf("line %d, database %s: %s", q.line, pgsql.Printable(q.database), text)
 }
 
@@ -170,11 +181,13 @@ func (r *run) eachNumber(ctx context.Context, q query, sql pgsql.Text, visit fun
 	if err != nil {
 		return err
 	}
+
 	stream, err := conn.Stream(ctx, sql)
 	if err != nil {
 		return q.wrap(err)
 	}
 	defer stream.Close()
+
 	for {
 		values, err := stream.Next()
 		switch {

@@ -34,10 +34,12 @@ func (c *changes) flush() error {
 	if len(c.pending) == 0 {
 		return nil
 	}
+
 	offset, err := c.spool.write(c.pending)
 	if err != nil {
 		return fmt.Errorf("cannot write a temporary file; set TMPDIR to a directory with enough space: %w", err)
 	}
+
 	c.offsets, c.pending = append(c.offsets, offset), nil
 	return nil
 }
@@ -53,6 +55,7 @@ func (c *changes) each(visit func([]record) error) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -63,10 +66,12 @@ func (s *spool) write(batch []record) (offset int64, err error) {
 		}
 		_ = os.Remove(s.file.Name()) // Leave no file after a kill. If an open file cannot be removed, close tries again.
 	}
+
 	var encoded bytes.Buffer
 	if err := gob.NewEncoder(&encoded).Encode(batch); err != nil {
 		return 0, err
 	}
+
 	n, err := s.file.WriteAt(encoded.Bytes(), s.size)
 	offset, s.size = s.size, s.size+int64(n)
 	return offset, err

@@ -52,6 +52,7 @@ func newMove(p sequence.Params, from sequence.State, to, limit int64, maxGap *ui
 		m.maxGap = new(max(*maxGap, step))
 		m.width = max(*m.maxGap, sequence.Distance(from.LastValue, to)/maxSpans)
 	}
+
 	return m
 }
 
@@ -85,6 +86,7 @@ func (m *move) add(value int64) {
 	if !exists {
 		s.first = d
 	}
+
 	m.spans[d/m.width] = span{min(s.first, d), max(s.last, d), s.count + 1}
 	m.count++
 }
@@ -101,11 +103,13 @@ func (m *move) findStrays() *int64 {
 		if i > 0 {
 			gap -= m.spans[order[i-1]].last
 		}
+
 		count += s.count
 
 		if m.maxGap != nil && gap > *m.maxGap {
 			return new(m.valueAt(s.first))
 		}
+
 		isFew := count <= fewIDs || m.exhausts(m.spans[order[len(order)-1]].last)
 		if m.maxGap == nil && isFew && gap > m.width {
 			wasted += gap
@@ -116,6 +120,7 @@ func (m *move) findStrays() *int64 {
 	if wasted <= m.room/2 || m.isLateStart(order) {
 		return nil
 	}
+
 	return found
 }
 
@@ -146,6 +151,7 @@ func (m *move) refusal(to int64, problem string) error {
 	if m.maxGap != nil {
 		effect = "cross a gap that exceeds --max-gap"
 	}
+
 	return refuse("%s. Advancing would %s, and cannot be undone. If such IDs are placeholders or have another origin, exclude them with WHERE. "+
 		"Otherwise pass --max-gap %d", problem, effect, d)
 }
@@ -161,6 +167,7 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 	if p.Increment < 0 {
 		notLater, order = ">=", "ASC"
 	}
+
 	condition := pgsql.Format("v %s (%d)", notLater, to) // A later ID was stored a moment ago.
 	if m.maxGap == nil && !m.exhausts(sequence.Distance(from.LastValue, to)) {
 		condition += pgsql.Format(" ORDER BY v %s LIMIT %d", order, fewIDs+1)
@@ -184,6 +191,7 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 	case *first == to:
 		return m.refusal(to, fmt.Sprintf("the ID %d follows a large gap", to))
 	}
+
 	return m.refusal(to, fmt.Sprintf("the IDs from %d to %d follow a large gap", *first, to))
 }
 
@@ -206,5 +214,6 @@ func (e *evidence) unaggregated(queries []query) []query {
 			all = append(all, q)
 		}
 	}
+
 	return all
 }

@@ -23,6 +23,7 @@ func TestStraysAfterRandomTables(t *testing.T) {
 			last += 1 + r.Int64N(step)
 			m.add(sign * last)
 		}
+
 		if first := m.findStrays(); first != nil {
 			t.Fatalf("seed %d: false alarm about %d", seed, *first)
 		}

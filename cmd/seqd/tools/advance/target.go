@@ -55,6 +55,7 @@ func (r *run) target(ctx context.Context, database string) (*target, error) {
 		r.targets[database] = t
 		t.err = t.ask(ctx, t.open)
 	}
+
 	return t, t.err
 }
 
@@ -67,12 +68,14 @@ func (t *target) ask(ctx context.Context, f func(context.Context) error) error {
 
 	limited, cancel := context.WithTimeout(ctx, r.Waits.Timeout)
 	defer cancel()
+
 	err := f(limited)
 
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		r.silent = fmt.Errorf("seqd has not answered for %v. Run seqd health", r.Waits.Timeout)
 		return r.silent
 	}
+
 	return err
 }
 
@@ -90,9 +93,11 @@ func (t *target) open(ctx context.Context) (err error) {
 	} else if !isSeqd {
 		return fmt.Errorf("%s is not a seqd server; check the host and the port", pgclient.Where(t.conn))
 	}
+
 	if t.keysSchema, err = pginspect.KeysSchema(ctx, t.conn); err != nil {
 		return err
 	}
+
 	byOID := map[uint32]*definition{}
 	err = t.eachDefinition(ctx, "true", func(d definition) {
 		t.sequences, t.byName[d.objectName], byOID[d.oid] = append(t.sequences, &d), &d, &d
@@ -100,6 +105,7 @@ func (t *target) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	var row definition
 	err = t.conn.Each(ctx, "SELECT sequence::oid, coalesce(keys, 0), coalesce(requests, 0), coalesce(key_offset, 0) FROM seqd.stat_keys()",
 		[]any{&row.oid, &row.keys, &row.requests, &row.keyOffset}, func() {
@@ -110,6 +116,7 @@ func (t *target) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return t.eachSuspended(ctx, func(name objectName, s suspension) {
 		if d := t.byName[name]; d != nil {
 			d.suspension = s
@@ -144,6 +151,7 @@ func (r *run) find(ctx context.Context, e sequenceEntry) (*definition, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := t.byName[e.objectName]
 	switch {
 	case d == nil:
@@ -177,6 +185,7 @@ func (d *definition) refresh(ctx context.Context) (changed bool, err error) {
 			d.Params, d.values = now.Params, now.values
 		})
 	})
+
 	return changed, err
 }
 
@@ -191,6 +200,7 @@ func (d *definition) position(ctx context.Context) (at sequence.State, err error
 			return row.Scan(&at.LastValue, &at.IsCalled)
 		})
 	})
+
 	return at, refuseIfDenied(err)
 }
 
@@ -215,6 +225,7 @@ func checkRange(p sequence.Params, value int64) error {
 		return stillAhead("the stored ID %d is beyond the sequence's %s (%d). If a change of its range was lost, repeat it. "+
 			"If such IDs have another origin, exclude them with WHERE", value, name, limit)
 	}
+
 	return nil
 }
 
@@ -245,5 +256,6 @@ func uselessAggregates(d *definition) []string {
 	case d.Increment < 0:
 		return []string{"max"}
 	}
+
 	return []string{"min"}
 }

@@ -33,6 +33,7 @@ func (e *evidence) awaitWriters(ctx context.Context) (open string) {
 			return err
 		})
 	}
+
 	return open
 }
 
@@ -68,6 +69,7 @@ func (s *source) awaitWriters(ctx context.Context, tables []uint32, limit time.D
 	for _, w := range left {
 		s.openWriters[w.id] = true
 	}
+
 	return left, err
 }
 
@@ -97,6 +99,7 @@ func (r *run) awaitReplay(ctx context.Context, conn *pgclient.Conn) error {
 		if goal == 0 {
 			goal = received
 		}
+
 		switch {
 		case replayed >= goal:
 			return nil

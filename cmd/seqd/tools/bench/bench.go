@@ -55,17 +55,20 @@ func Run(ctx context.Context, c Config, run *result.Run) error {
 	run.Points = c.Points
 	r.open(ctx)
 	r.measure(ctx)
+
 	run.Interrupted = ctx.Err() != nil
 	for i, t := range c.Targets {
 		if !r.dead[i] && !run.Interrupted {
 			t.ReadRole(ctx)
 		}
 	}
+
 	err := r.close(ctx)
 	run.Targets = nil
 	for _, t := range c.Targets {
 		run.Targets = append(run.Targets, t.Info)
 	}
+
 	return err
 }
 
@@ -80,7 +83,9 @@ func (r *runner) measure(ctx context.Context) {
 		if !ok || (r.Plan.TimeLimit > 0 && time.Since(began) >= r.Plan.TimeLimit) {
 			return
 		}
+
 		r.run.Settings.Rounds = max(r.run.Settings.Rounds, round)
+
 		for _, i := range rand.Perm(len(s.families[family])) {
 			point := s.families[family][i]
 			if r.Plan.Rounds == 0 { // The progress is in seconds, because the number of measurements is unknown.
@@ -89,11 +94,13 @@ func (r *runner) measure(ctx context.Context) {
 			} else {
 				r.Progress(done, r.Plan.Rounds*len(r.Points), r.where(round, point))
 			}
+
 			done++
 			for _, group := range r.groups() {
 				r.sample(ctx, round, point, slices.DeleteFunc(group, func(target int) bool { return !s.needed(target, point) }))
 			}
 		}
+
 		s.completed(family, r.run, failed)
 	}
 }
@@ -125,10 +132,12 @@ func (r *runner) open(ctx context.Context) {
 		t.Info.Name = unusedName(t.Info.Name, func(name string) bool { // Open may have renamed it.
 			return slices.ContainsFunc(r.Targets, func(other *target.Target) bool { return other != t && other.Info.Name == name })
 		})
+
 		if err != nil {
 			r.markDead(i, "setup failed: "+err.Error())
 			continue
 		}
+
 		for j, earlier := range r.Targets[:i] {
 			r.related = r.related || (!r.dead[j] && t.Related(ctx, earlier))
 		}
@@ -143,12 +152,14 @@ func prepares(p result.Point) bool {
 func (r *runner) close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
+
 	var errs []error
 	for _, t := range r.Targets {
 		if err := t.Close(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", t.Info.Name, err))
 		}
 	}
+
 	return errors.Join(errs...)
 }
 

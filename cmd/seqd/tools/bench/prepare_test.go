@@ -43,6 +43,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("%v: %s, want %s", tt.targets, got, tt.want)
 		}
 	}
+
 	if _, err := Prepare(options("own", "seqd="+b)); err == nil || !strings.Contains(err.Error(), "duplicate target name") {
 		t.Error(err)
 	}
@@ -55,6 +56,7 @@ func TestCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got := p.Command([]string{"bench", "--rounds", "3", "own", dsn, "host=127.0.0.1 user=me dbname=d port=2 password=secret"})
 	want := []string{"--rounds", "3", "own", "pg=postgres://me@127.0.0.1:1/d", "postgres://me@127.0.0.1:2/d"}
 	if !slices.Equal(got, want) {

@@ -37,6 +37,7 @@ func (s *schedule) next() (family, round int, ok bool) {
 	if len(s.families) == 0 {
 		return 0, 0, false
 	}
+
 	fewest := slices.Min(s.rounds)
 	family = slices.Index(s.rounds, fewest)
 	switch {
@@ -45,6 +46,7 @@ func (s *schedule) next() (family, round int, ok bool) {
 	case s.main >= 0 && slices.Contains(s.finished, false) && (s.rounds[s.main] == fewest || fewest >= grid.SurveyRounds):
 		return s.main, s.rounds[s.main] + 1, true
 	}
+
 	return family, fewest + 1, fewest < decide.FirstCheckpoint
 }
 
@@ -58,12 +60,15 @@ func (s *schedule) completed(family int, run *result.Run, failed func(target int
 	if s.fixed > 0 || family != s.main || !decide.IsCheckpoint(s.rounds[family]) {
 		return
 	}
+
 	for target := range s.finished {
 		if s.finished[target] {
 			continue
 		}
+
 		r := decide.Cache(run.Rates(target, s.families[family]))
 		s.finished[target] = r.Choice != decide.Inconclusive || failed(target) || s.rounds[family] == decide.LastCheckpoint
+
 		for i, point := range s.families[family] {
 			// The smallest size stays, because the report states the gain over it.
 			if s.finished[target] || (i > 0 && r.TooSmall[i]) {

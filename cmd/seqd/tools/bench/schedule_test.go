@@ -17,6 +17,7 @@ func TestSchedule(t *testing.T) {
 			points = append(points, result.Point{Cache: cache, Clients: clients})
 		}
 	}
+
 	random := rand.New(rand.NewPCG(1, 2))
 	targets := []func(cache int64) int64{
 		func(int64) int64 { return 1000 + random.Int64N(10) }, // clear at once
@@ -28,6 +29,7 @@ func TestSchedule(t *testing.T) {
 		},
 		func(int64) int64 { return 0 }, // failed
 	}
+
 	const first, last = decide.FirstCheckpoint, decide.LastCheckpoint
 	all := func(n int) []int { return slices.Repeat([]int{n}, len(points)) }
 	for _, tt := range []struct {
@@ -46,6 +48,7 @@ func TestSchedule(t *testing.T) {
 			if !ok {
 				break
 			}
+
 			for _, point := range s.families[family] {
 				for target, values := range targets {
 					if s.needed(target, point) {
@@ -54,8 +57,10 @@ func TestSchedule(t *testing.T) {
 					}
 				}
 			}
+
 			s.completed(family, run, func(target int) bool { return target == 2 })
 		}
+
 		if !slices.EqualFunc(got[:], tt.want[:], slices.Equal) {
 			t.Errorf("%s: got %v rounds, want %v", tt.name, got, tt.want)
 		}

@@ -39,8 +39,10 @@ func checkFilled(s *pginspect.Sequence, found []Finding) []Finding {
 		f.imminent = true
 		f.Text = fmt.Sprintf("%s has few or no unused values left, because %s contains IDs up to or near the limit, %d", s.SQL(), behind.Column, limit)
 		f.extend(s, by, limit)
+
 		return []Finding{f}
 	}
+
 	return nil
 }
 
@@ -55,11 +57,13 @@ func (e *examiner) foresee(ctx context.Context, found []Finding, mayAdvance bool
 			redefined.db.Sequences, owners[f.after] = append(redefined.db.Sequences, f.after), f
 		}
 	}
+
 	if len(owners) > 0 {
 		if err := redefined.readCollisions(ctx); err != nil {
 			return err
 		}
 	}
+
 	for _, b := range redefined.collisions {
 		owners[b.Sequence].passHiddenRows(b, mayAdvance)
 	}
@@ -68,11 +72,13 @@ func (e *examiner) foresee(ctx context.Context, found []Finding, mayAdvance bool
 	for _, f := range owners {
 		extended[f.sequence] = extended[f.sequence] || f.Kind == Ends
 	}
+
 	for i := range found {
 		if f := &found[i]; f.after != nil && f.SQL != nil && !strings.Contains(f.Text, stillFails) {
 			f.addRemainingFault(e.acceptance, extended[f.sequence])
 		}
 	}
+
 	return nil
 }
 

@@ -19,12 +19,15 @@ func checkIgnored(fed *pginspect.Sequence) (found []Finding) {
 				f.Level = Warning
 			}
 		}
+
 		f.Text, f.imminent = text, true // Nothing is known about the inserts into this column.
 		found = append(found, f)
 	}
+
 	for _, a := range s.SetAside() {
 		add(a.Column, s.Limit(a.Column), a.String())
 	}
+
 	for _, c := range s.Columns {
 		if c.UsesSequence() && !c.HoldsValues() {
 			limit := s.Limit(nil)
@@ -34,6 +37,7 @@ func checkIgnored(fed *pginspect.Sequence) (found []Finding) {
 			add(c, limit, fmt.Sprintf("%s (%s is at %d) was not checked for duplicates or overflow, because %s", c, s, s.Last, c.WhyNotSearchable()))
 		}
 	}
+
 	return found
 }
 
@@ -45,10 +49,12 @@ func (f *Finding) distrust() {
 	if i < 0 || f.Kind == Ignored {
 		return
 	}
+
 	owner := s.Columns[i].Table.Owner
 	if f.Level == Critical && s.Columns[i].Scratch {
 		f.Level = Warning
 	}
+
 	switch {
 	case f.Kind == Denied && f.Risk == "":
 		f.Risk = fmt.Sprintf("the fix would let the role advance the sequence. Any role can name a sequence in a default, and the table's owner %s has no privilege on this one.", owner)

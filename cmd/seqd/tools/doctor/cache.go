@@ -50,10 +50,12 @@ func (e *examiner) readWaste(ctx context.Context, soon time.Duration) error {
 	if err != nil || len(cached) == 0 {
 		return err
 	}
+
 	var sessions int
 	if err := e.conn.QueryRow(ctx, "SELECT count(*) - 1 FROM pg_stat_activity WHERE datname = current_database()").Scan(&sessions); err != nil {
 		return err
 	}
+
 	newest, err := e.sampleEnds(ctx, cached, wasteRows, func(s *pginspect.Sequence) (from, to int64) {
 		from, to = origin(s.Unfed(), s.Last), last[s].values[0]
 		if caches := int64(sessions + wasteCaches); sequence.Distance(from, to)/step(s)/uint64(s.Cache) > uint64(caches) {
@@ -61,6 +63,7 @@ func (e *examiner) readWaste(ctx context.Context, soon time.Duration) error {
 		}
 		return from, to
 	})
+
 	e.waste = map[*pginspect.Sequence]waste{}
 	for s, rows := range newest {
 		w := wasteOf(s, rows.values, sessions)
@@ -71,6 +74,7 @@ func (e *examiner) readWaste(ctx context.Context, soon time.Duration) error {
 		}
 		e.waste[s] = w
 	}
+
 	return err
 }
 
@@ -101,6 +105,7 @@ func valuesPerInsert(s *pginspect.Sequence, newest []int64, inserts int64) float
 	oldest, tenth := len(newest)-1, max(len(newest)/10, 1)
 	earlier := float64(inserts-int64(len(newest))) * between(newest[oldest], newest[oldest-tenth]) / float64(tenth)
 	used := min(between(newest[oldest], s.Last)+earlier, between(origin(s.Unfed(), s.Last), s.Last))
+
 	return used / float64(inserts)
 }
 
@@ -115,6 +120,7 @@ func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 			length++
 			continue
 		}
+
 		if taken := sequence.Distance(values[i], values[start]) / step(s); runs > 0 && taken%uint64(s.Cache) == 0 { // A long session takes several caches.
 			if taken == uint64(s.Cache) {
 				caches++
@@ -122,11 +128,14 @@ func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 			w.taken += float64(taken)
 			w.stored += float64(sequence.Distance(values[start], values[start-length+1])/step(s) + 1)
 		}
+
 		runs, start, length = runs+1, i, 1
 	}
+
 	if caches < runs/2 || caches < sessions+minClosedSessions || w.stored >= w.taken/2 {
 		return waste{}
 	}
+
 	return w
 }
 
@@ -135,13 +144,16 @@ func checkCache(s *pginspect.Sequence, w waste) []Finding {
 	if w == (waste{}) {
 		return nil
 	}
+
 	f := newFinding(Cache, Note, s, s.Columns[0])
 	f.advise()
 	limit, _ := s.Unfed().Capacity()
 	_, f.used = usage(s.Unfed(), limit)
+
 	f.Text = fmt.Sprintf("%s has CACHE %d, but recent sessions stored only %s values of each cache on average, so the IDs jump and the sequence is used up %.0f times as fast as necessary. "+
 		"Each session has a cache of its own, and loses the rest of it when it closes or runs DISCARD ALL",
 		s.SQL(), s.Cache, humanize.FtoaWithDigits(float64(s.Cache)/w.valuesPerRow(), 1), w.valuesPerRow())
+
 	f.SQL = []pgsql.Text{pgsql.Format("ALTER SEQUENCE %s CACHE 1", s.SQL())}
 	f.Risk = "the fix would make nextval slower for long sessions that call it often; seqd bench measures by how much. It does not recover the lost values."
 	return []Finding{f}

@@ -11,14 +11,17 @@ import (
 func deniedFinding(d pginspect.Denied) Finding {
 	f := newFinding(Denied, Critical, d.Sequence, d.Column)
 	f.imminent = true
+
 	into := d.Into
 	if into != d.Column.Table.String() {
 		into += " (a view of " + d.Column.Table.String() + ")"
 	}
+
 	whose := "its inserts"
 	if len(d.Members) > 0 {
 		whose = "inserts by members of that role (" + list(d.Members, ", ") + ")"
 	}
+
 	if d.Schema != "" {
 		f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on schema %s: %s fail (permission denied for schema)",
 			d.Role, into, d.Schema, whose)
@@ -26,6 +29,7 @@ func deniedFinding(d pginspect.Denied) Finding {
 		f.Risk = "if the role has privileges on other objects in the schema, the fix would also let it use those objects. Access to the schema may have been denied on purpose."
 		return f
 	}
+
 	f.Text = fmt.Sprintf("%s has INSERT on %s but lacks USAGE on sequence %s: %s fail (permission denied for sequence)",
 		d.Role, into, d.Sequence.SQL(), whose)
 	f.SQL = []pgsql.Text{pgsql.Format("GRANT USAGE ON SEQUENCE %s TO %s", d.Sequence.SQL(), d.Role)}

@@ -29,6 +29,7 @@ func groups(found []Finding) (all []*group) {
 		ending, risk string
 		guarded      bool
 	}
+
 	keys, shared := make([][]key, len(found)), map[key]int{}
 	for i, f := range found {
 		for _, at := range append(separator.FindAllStringIndex(f.Text, -1), []int{len(f.Text)}) {
@@ -37,6 +38,7 @@ func groups(found []Finding) (all []*group) {
 			shared[k]++
 		}
 	}
+
 	byKey := map[key]*group{}
 	for i, f := range found {
 		k := keys[i][slices.IndexFunc(keys[i], func(k key) bool { return shared[k] >= minGroup || k.ending == "" })]
@@ -46,6 +48,7 @@ func groups(found []Finding) (all []*group) {
 		}
 		byKey[k].findings = append(byKey[k].findings, f)
 	}
+
 	return all
 }
 
@@ -58,14 +61,17 @@ func (p *printer) group(g *group, all bool) {
 		}
 		return
 	}
+
 	p.line("")
 	if g.ending != "" {
 		p.comment("For each of the next %d findings: %s", len(g.findings), strings.TrimLeft(g.ending, ":. "))
 	}
+
 	p.cautions(g.findings[0])
 	if slices.ContainsFunc(g.findings, func(f Finding) bool { return len(f.Steps) > 0 }) {
 		p.comment("To print a script that changes the columns to bigint online, add --widen and the name of the sequence.")
 	}
+
 	for i, f := range g.findings {
 		if i == groupShown && !all {
 			p.comment("and %d more. To list them with their SQL, add --notes.", len(g.findings)-i)

@@ -36,6 +36,7 @@ func (e *examiner) userCode(ctx context.Context, found []Finding) (code string, 
 			opened, written, sql = append(opened, f.opened()...), append(written, f.exclusive...), append(sql, f.SQL...)
 		}
 	}
+
 	if len(sql) == 0 {
 		return "", nil
 	}
@@ -45,6 +46,7 @@ func (e *examiner) userCode(ctx context.Context, found []Finding) (code string, 
 	if code, err = e.conn.UserCode(ctx, pgclient.Write, written...); code != "" || err != nil {
 		return code, err
 	}
+
 	return e.conn.EventTriggerCode(ctx, pgsql.Join(sql, "; "))
 }
 
@@ -62,11 +64,13 @@ func (f *Finding) refuseSuperuser(code string) {
 	if len(f.SQL) == 0 {
 		return
 	}
+
 	body := pgsql.Format("BEGIN IF %s THEN RAISE 'do not run this SQL as a superuser, because it could run %%. Connect as the owner', %s; END IF;",
 		pgclient.IsSuperuserSQL().Replace("\n ", ""), code)
 	for _, statement := range f.SQL {
 		body += pgsql.Format(" EXECUTE %s;", statement.String())
 	}
+
 	f.unguarded, f.SQL = f.SQL, []pgsql.Text{"DO " + pgsql.DollarQuote(body+" END")}
 }
 

@@ -52,9 +52,11 @@ func checkPool(p pool) Finding {
 	next, _ := s.Next()
 	f := newFinding(Pooled, Warning, s, p.Column)
 	f.imminent = imminent(s, callsUntil(s, p.Nearest))
+
 	if !p.Pooled || p.Collides || s.Note != nil {
 		f.advise()
 	}
+
 	past, risk := &pginspect.Row{Value: next}, "the fix would skip as many IDs as the sequence's INCREMENT. "+
 		"No fix is needed if the application treats each result of nextval as the first ID of a range, as Hibernate's pooled-lo optimizer and EF Core's HiLo do. In that case, pass --skip pooled."
 	if s.Later(next, p.Furthest) {
@@ -68,11 +70,13 @@ func checkPool(p pool) Finding {
 			"it will generate IDs that already exist, and the inserts then fail",
 			s.SQL(), next, s.Increment, p.Column.SQL(), p.Nearest, p.Furthest)
 	}
+
 	if past != nil && s.Note == nil {
 		f.moveTo(past.Value)
 	}
 	if f.SQL != nil && f.Risk == "" {
 		f.Risk = risk
 	}
+
 	return f
 }

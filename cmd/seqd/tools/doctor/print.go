@@ -51,6 +51,7 @@ func (p *printer) wrap(first, rest, text string) {
 		}
 		line += w
 	}
+
 	p.WriteString(line + "\n")
 }
 
@@ -81,9 +82,11 @@ func (r *Report) Print(out io.Writer, all bool) error {
 	} else {
 		p.line("%s: %s, %s", r.Database, plural.Count(r.Sequences, "sequence"), r.Summary())
 	}
+
 	if r.Standby && len(r.Findings) > 0 {
 		p.line("This server is a read-only standby. Run the SQL on its primary.")
 	}
+
 	var notes []string
 	listed := false
 	for rest := r.Findings; len(rest) > 0; {
@@ -91,6 +94,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		for n < len(rest) && rest[n].Level == f.Level && rest[n].Kind == f.Kind && rest[n].Advisory == f.Advisory {
 			n++
 		}
+
 		switch {
 		case !all && f.Level == Note && f.Kind != Ends && !f.Advisory:
 			notes = append(notes, fmt.Sprintf("%d %s", n, f.Kind))
@@ -105,20 +109,24 @@ func (r *Report) Print(out io.Writer, all bool) error {
 				p.group(g, all)
 			}
 		}
+
 		rest = rest[n:]
 	}
+
 	if len(notes) > 0 {
 		if listed {
 			p.line("")
 		}
 		p.line("Notes: %s. To list them, add --notes.", strings.Join(notes, ", "))
 	}
+
 	if names := list(r.Uncompared, ", "); names != "" {
 		if all {
 			names = strings.Join(r.Uncompared, ", ")
 		}
 		p.wrap("", indent, "Not checked for duplicates, because seqd cannot find their values in the tables: "+names)
 	}
+
 	p.unread(r.Unread, r.advice)
 	_, err := io.WriteString(out, p.String())
 	return err
@@ -133,6 +141,7 @@ func (r *Report) Summary() string {
 	default:
 		return "no findings"
 	}
+
 	byLevel, advisory := map[Level]int{}, 0
 	for _, f := range r.Findings {
 		if f.Advisory {
@@ -141,6 +150,7 @@ func (r *Report) Summary() string {
 			byLevel[f.Level]++
 		}
 	}
+
 	var parts []string
 	for _, level := range Levels {
 		if n := byLevel[level]; n > 0 && level == Critical {
@@ -149,9 +159,11 @@ func (r *Report) Summary() string {
 			parts = append(parts, plural.Count(n, string(level)))
 		}
 	}
+
 	if advisory > 0 {
 		parts = append(parts, plural.Count(advisory, "advisory note"))
 	}
+
 	return fmt.Sprintf("%s (%s)", plural.Count(len(r.Findings), "finding"), strings.Join(parts, ", "))
 }
 
@@ -212,6 +224,7 @@ func (p *printer) fix(f Finding, all bool) {
 	if f.Risk != "" {
 		comment = "-- "
 	}
+
 	if n := len(f.statements()); n > shortFix && !all {
 		p.comment("The fix has %d statements. To print them, add --notes.", n)
 	} else if len(f.SQL) > 0 {
@@ -219,6 +232,7 @@ func (p *printer) fix(f Finding, all bool) {
 			p.line("%s%s%s;", indent, comment, sql)
 		}
 	}
+
 	if len(f.Steps) == 0 && len(f.Obstacles) > 0 {
 		p.comment("seqd doctor cannot generate a script that changes the columns to bigint online: %s", f.Obstacles[0])
 	}
@@ -232,19 +246,23 @@ func (p *printer) unread(unread []string, advice string) {
 	if len(unread) == 0 {
 		return
 	}
+
 	p.line("")
 	p.line("Not checked:")
 	for _, u := range unread[:min(len(unread), unreadShown)] {
 		p.wrap(indent, indent+"  ", strings.TrimSuffix(u, ". "+advice))
 	}
+
 	if more := len(unread) - unreadShown; more > 0 {
 		p.line("%sand %d more (use --json to list all)", indent, more)
 	}
+
 	if advice != "" {
 		sentence, command, _ := strings.Cut(advice, " run: ")
 		p.wrap("", "", sentence+" run:")
 		p.line("  %s", command)
 	}
+
 	if slices.ContainsFunc(unread, func(u string) bool { return strings.HasSuffix(u, "(SQLSTATE 42501)") }) {
 		p.line("To print the SQL that grants the privileges for all checks, run: seqd doctor --print-grants ROLE")
 	}

@@ -21,6 +21,7 @@ func (e *examiner) readAcceptance(ctx context.Context) (err error) {
 	if e.constraints, err = new(pginspect.Database).ReadConstraints(ctx, e.conn, e.db.Sequences); err != nil {
 		return err
 	}
+
 	e.rerouted, e.unfinished = map[uint32]bool{}, map[uint32]bool{}
 	var table uint32
 	if err := e.conn.Each(ctx, `
@@ -30,6 +31,7 @@ UNION SELECT i.inhparent FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhpare
 		[]any{&table}, func() { e.rerouted[table] = true }); err != nil {
 		return err
 	}
+
 	return e.conn.Each(ctx, `
 SELECT p.partrelid FROM pg_partitioned_table p LEFT JOIN pg_inherits i ON i.inhparent = p.partrelid LEFT JOIN pg_class c ON c.oid = i.inhrelid
 GROUP BY p.partrelid, p.partstrat HAVING count(c.oid) = 0 OR p.partstrat = 'h'
@@ -56,9 +58,11 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 		if !s.Read || !c.HoldsValues() || !c.InUse() {
 			continue
 		}
+
 		r := nextRejected(s, c, a.constraints[c])
 		f := newFinding(Rejected, Critical, s, c)
 		f.imminent = true
+
 		switch {
 		case r.by != "":
 			when := "next"
@@ -75,6 +79,7 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 
 		failsNow := r.by != "" && r.inserts == 0 && !a.rerouted[c.Table.OID]
 		mayBeClosed := r.full || len(s.Columns) > 1
+
 		inUse := c.UsesSequence() && (s.Generated || s.Last != s.Start)
 		if !failsNow || mayBeClosed || !inUse {
 			f.advise()
@@ -82,8 +87,10 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 		if !inUse && r.by != "" {
 			f.Text += ". No change is needed if the inserts supply their own IDs"
 		}
+
 		found = append(found, f)
 	}
+
 	return found
 }
 
@@ -108,13 +115,16 @@ func firstRejected(s pginspect.Sequence, c *pginspect.Column, constraints []pgin
 		if !c.Fits(value) {
 			return rejection{value: value, inserts: inserts, by: "its type"}
 		}
+
 		for _, k := range constraints {
 			if !k.Allows(value) {
 				return rejection{value: value, inserts: inserts, by: k.Name, full: !k.Partitions && !k.AllowsAfter(&s, value)}
 			}
 		}
+
 		skipped := min(uint64(stride), s.Left(s.Limit(nil))) - 1
 		s.Last, s.Called = value+int64(skipped)*s.Increment, true
 	}
+
 	return rejection{}
 }

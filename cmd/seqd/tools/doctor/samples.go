@@ -23,18 +23,22 @@ func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequen
 		if !s.Read || len(s.Copies)+len(s.Unverified()) > 0 || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return c.WhyNotSearchable() != "" }) {
 			continue
 		}
+
 		from, to := between(s)
 		toward := *s
 		toward.Increment = int64(cmp.Or(cmp.Compare(to, from), 1))
+
 		for _, c := range s.Columns {
 			q := &pginspect.NewestSearch{Sequence: &toward, Column: c, From: from, To: to, Limit: size}
 			all, searches[s] = append(all, q), append(searches[s], q)
 		}
 	}
+
 	var db pginspect.Database
 	if err := db.ReadNewest(ctx, e.conn, all, e.scan); err != nil {
 		return nil, err
 	}
+
 	samples := map[*pginspect.Sequence]sample{}
 	for s, columns := range searches {
 		unread := func(u pginspect.Unread) bool {
@@ -44,6 +48,7 @@ func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequen
 			samples[s] = merge(columns)
 		}
 	}
+
 	return samples, nil
 }
 
@@ -55,11 +60,14 @@ func merge(searches []*pginspect.NewestSearch) sample {
 			values = append(values, r.Value)
 		}
 	}
+
 	slices.Sort(values)
 	if searches[0].Sequence.Ascending() {
 		slices.Reverse(values)
 	}
+
 	size := searches[0].Limit
+
 	// Beyond that many values, a column whose search was cut off may have values that are missing here.
 	return sample{complete: len(values) < size, values: slices.Compact(values[:min(len(values), size)])}
 }

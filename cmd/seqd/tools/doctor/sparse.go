@@ -43,14 +43,17 @@ func (e *examiner) readVacancies(ctx context.Context, soon time.Duration) error 
 		found := checkExhaustion(s, e.waste[s], soon)
 		return len(found) == 0 || found[0].used < noteUsed || s.Note != nil || s.Cycle
 	})
+
 	newest, err := e.sampleEnds(ctx, exhausted, vacancyRows, usedRange)
 	if err != nil {
 		return err
 	}
+
 	oldest, err := e.sampleEnds(ctx, exhausted, vacancyRows, func(s *pginspect.Sequence) (from, to int64) {
 		to, from = usedRange(s)
 		return from, to
 	})
+
 	e.vacancies = map[*pginspect.Sequence]vacancy{}
 	for s, last := range newest {
 		var constraints []pginspect.Constraint
@@ -61,6 +64,7 @@ func (e *examiner) readVacancies(ctx context.Context, soon time.Duration) error 
 			e.vacancies[s] = vacancyOf(s, first, last, constraints)
 		}
 	}
+
 	return err
 }
 
@@ -75,28 +79,34 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 				calls, before = sequence.Distance(restart, rejected)/step(s), nil
 			}
 		}
+
 		if calls > v.calls {
 			v.restart, v.calls, v.next = restart, calls, before
 		}
 	}
+
 	// The range between the two samples is unknown, unless they are complete.
 	var previous *int64
 	for i := range oldest.values {
 		consider(previous, &oldest.values[i])
 		previous = &oldest.values[i]
 	}
+
 	var following *int64
 	for i := range newest.values {
 		consider(&newest.values[i], following)
 		following = &newest.values[i]
 	}
+
 	if len(oldest.values)+len(newest.values) == 0 {
 		consider(nil, nil)
 	}
+
 	total, fit := float64(sequence.Distance(from, limit)/step(s))+1, 0.0 // fit is the number of rows that could fit in the tables.
 	for _, c := range s.Columns {
 		fit += float64(c.Table.Bytes / minRowBytes)
 	}
+
 	switch {
 	case len(newest.values) == 0:
 		v.rows = "none"
@@ -109,9 +119,11 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 	default:
 		return vacancy{}
 	}
+
 	if float64(v.calls) < restartShare*total || v.calls/2 <= s.Left(limit) {
 		v.calls = 0
 	}
+
 	return v
 }
 
@@ -127,6 +139,7 @@ func unusedBetween(s *pginspect.Sequence, after, before *int64) (first int64, ca
 	if before != nil {
 		last, reserved = *before, 1
 	}
+
 	offset := sequence.Distance(first, s.Last) % step(s)
 	if s.Later(first, s.Last) && offset > 0 {
 		offset = step(s) - offset
@@ -137,10 +150,12 @@ func unusedBetween(s *pginspect.Sequence, after, before *int64) (first int64, ca
 	if s.Later(first, last) || sequence.Distance(first, last) < offset {
 		return 0, 0
 	}
+
 	calls = (sequence.Distance(first, last)-offset)/step(s) + 1 - reserved
 	if s.Ascending() {
 		return first + int64(offset), calls
 	}
+
 	return first - int64(offset), calls
 }
 
@@ -150,22 +165,27 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 	if v.rows == "" {
 		return nil
 	}
+
 	f := newFinding(Sparse, Note, s, s.Columns[0])
 	f.advise()
 	var columns []string
 	for _, c := range s.Columns {
 		columns = append(columns, c.String())
 	}
+
 	f.Text = fmt.Sprintf("%s has used most of its values, but seqd found %s of them in %s. Deleted rows, failed inserts and INSERT … ON CONFLICT all use up values. ",
 		s.SQL(), v.rows, list(columns, " and "))
 	f.Risk = "a restart reuses IDs, to which logs, caches and other systems may still refer, and new rows then sort before old ones. seqd doctor never runs it."
+
 	if v.calls == 0 {
 		f.Text += "A restart would gain little, because seqd found no large range of unused IDs that the table accepts. You would first have to renumber the rows, or change the constraints or partitions"
 		return []Finding{f}
 	}
+
 	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, plural.Count(v.calls, "value"))
 	if v.next != nil {
 		f.Text += fmt.Sprintf(". Inserts will fail when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
 	}
+
 	return []Finding{f}
 }

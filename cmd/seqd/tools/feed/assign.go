@@ -43,10 +43,12 @@ func assign(ctx context.Context, src *source, j job, wait time.Duration) (done [
 			}
 		}
 	}
+
 	blocks, err := src.allocate(ctx, j)
 	if err != nil {
 		return nil, err
 	}
+
 	for i, m := range slices.Backward(j) {
 		var a assignment
 		if err := m.locked(ctx, wait, func(ctx context.Context, tx pgclient.Tx) (err error) {
@@ -60,8 +62,10 @@ func assign(ctx context.Context, src *source, j job, wait time.Duration) (done [
 		}); err != nil {
 			return done, err
 		}
+
 		done = append(done, a)
 	}
+
 	return done, nil
 }
 
@@ -72,6 +76,7 @@ var errTrial = errors.New("trial succeeded")
 func (m *member) locked(ctx context.Context, wait time.Duration, f func(context.Context, pgclient.Tx) error) error {
 	ctx, cancel := m.db.whileAlive(ctx, wait+readTimeout)
 	defer cancel()
+
 	err := m.db.target.use(ctx, func(conn *pgclient.Conn) error {
 		return conn.Transact(ctx, wait, func(tx pgclient.Tx) error {
 			if err := m.lock(ctx, tx); err != nil {
@@ -83,6 +88,7 @@ func (m *member) locked(ctx context.Context, wait time.Duration, f func(context.
 	if err != nil {
 		return &databaseError{m.db.name, err}
 	}
+
 	return nil
 }
 
@@ -95,6 +101,7 @@ func (m *member) unapplied(recorded span) span {
 		}
 		recorded.first = max(recorded.first, last+1)
 	}
+
 	return recorded
 }
 
@@ -125,10 +132,12 @@ func (m *member) moveTo(block span, after int64) (assignment, error) {
 	if a.extended {
 		return a, nil
 	}
+
 	next, fits := firstValue(m.s, span{max(block.first, after+1), block.last})
 	if !fits || block.first == block.last { // PostgreSQL requires MINVALUE to be less than MAXVALUE.
 		return a, fmt.Errorf("the remaining values (%s) are too few for seqd feed to assign a new range to the sequence", m.direction().format(block))
 	}
+
 	a.next = next
 	return a, nil
 }
@@ -158,6 +167,7 @@ func (a assignment) sql() pgsql.Text {
 	if !a.extended {
 		alter += pgsql.Format(" START %d RESTART", d.convert(a.next))
 	}
+
 	text, _, _ := pginspect.SplitComment(s.Comment) // member.decide has already rejected a comment that cannot be parsed.
 	return alter + ";\n" + pginspect.CommentSQL(s, text, a.note())
 }
@@ -170,10 +180,12 @@ func (a assignment) note() *pginspect.Note {
 		Block: d.block(a.block), Start: original.Start, Min: original.Min, Max: original.Max,
 		Ends: d.convert(*cmp.Or(m.outerLimit, &m.limit)), Server: m.db.server, Key: m.key, Type: m.s.Type.String(),
 	}
+
 	since := a.next
 	if before := used(m); !before.empty() || a.extended {
 		since = before.first
 	}
+
 	n.Since = new(d.convert(since))
 	if floor := m.floor(); floor != nowhere {
 		n.Floor = new(d.convert(floor))
@@ -181,6 +193,7 @@ func (a assignment) note() *pginspect.Note {
 	if m.s.Note != nil {
 		n.Previous = &m.s.Note.Block
 	}
+
 	return n
 }
 
@@ -193,23 +206,28 @@ func preview(jobs []job) (all []assignment) {
 		if !ok {
 			at = g.reached
 		}
+
 		at = max(at, j.after())
 		for _, m := range j {
 			block := span{at + 1, at + int64(min(widthOf(m.s, m.size), distance(at, m.limit)))}
 			if m.suffices(m.reserved, j.after()) {
 				block = m.reserved
 			}
+
 			at = max(at, block.last)
 			if own := bounds(m.s); m.need == needMore && block.first-1 == own.last {
 				block.first = own.first
 			}
+
 			a, err := m.moveTo(block, j.after())
 			m.problem = err
 			if err == nil {
 				all = append(all, a)
 			}
 		}
+
 		reached[g] = at
 	}
+
 	return all
 }

@@ -32,10 +32,12 @@ func inspect(ctx context.Context, members []*member, scan int64) *inspection {
 	for _, m := range members {
 		notes[m.s.OID] = m.s.Note
 	}
+
 	in.query(ctx, func(ctx context.Context, conn *pgclient.Conn) (err error) {
 		if in.db, err = pginspect.Read(ctx, conn); err != nil {
 			return err
 		}
+
 		var wanted []*pginspect.Sequence
 		for _, s := range in.db.Sequences {
 			if note, ok := notes[s.OID]; ok {
@@ -44,8 +46,10 @@ func inspect(ctx context.Context, members []*member, scan int64) *inspection {
 				wanted = append(wanted, in.sequences[s.OID])
 			}
 		}
+
 		return in.db.ReadRetired(ctx, conn, wanted, scan)
 	})
+
 	return in
 }
 
@@ -70,15 +74,18 @@ func (in *inspection) unread(m *member) error {
 	if in.err != nil {
 		return fmt.Errorf("cannot inspect the database: %s", pgclient.Reason(in.err))
 	}
+
 	s := in.sequences[m.s.OID]
 	if s == nil {
 		return errChanged
 	}
+
 	for _, u := range in.db.Unread {
 		if u.What == s.String() || slices.ContainsFunc(s.Columns, func(c *pginspect.Column) bool { return u.What == c.String() }) {
 			return fmt.Errorf("cannot check %s", u)
 		}
 	}
+
 	return nil
 }
 
@@ -95,23 +102,28 @@ func (f *Feeder) check(ctx context.Context, members []*member, failed bool) []jo
 			f.checkColumns(m, in)
 		}
 	}
+
 	holdBackFirstRun(members, failed)
 	checkRows(ctx, inspections, members)
 	for db, candidates := range candidatesByDatabase(members) {
 		inspections[db].readConstraints(ctx, candidates)
 	}
+
 	for _, m := range members {
 		if m.pending() && m.need == needFirst { // A sequence that is already managed must get more values even if its table cannot be read.
 			m.problem = cmp.Or(inspections[m.db].unread(m), m.untrustedInReach())
 		}
 	}
+
 	holdBackFirstRun(members, failed)
 	for _, j := range formJobs(members) {
 		f.checkRoom(j)
 	}
+
 	for _, j := range formJobs(members) {
 		j.checkConstraints()
 	}
+
 	jobs := formJobs(members)
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a[0].timeLeft(), b[0].timeLeft()) })
 	return jobs
@@ -124,6 +136,7 @@ func candidatesByDatabase(members []*member) map[*database][]*member {
 			candidates[m.db] = append(candidates[m.db], m)
 		}
 	}
+
 	return candidates
 }
 
@@ -138,6 +151,7 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 		if m.need == needFirst && !f.selects(m) {
 			m.leftAlone = m.damageFromJump(s)
 		}
+
 		for _, u := range s.Unverified() {
 			m.asides = append(m.asides, u.String())
 			if u.Risky && !f.selects(m) {
@@ -145,6 +159,7 @@ func (f *Feeder) checkColumns(m *member, in *inspection) {
 			}
 		}
 	}
+
 	switch {
 	case m.leftAlone != "":
 	case !m.s.Alterable:
@@ -167,6 +182,7 @@ func (f *Feeder) fitToColumns(m *member, s *pginspect.Sequence) {
 	m.limit = d.convert(limit)
 	m.size = f.blockSize(m)
 	m.setAside(s.SetAside())
+
 	at := max(position(m.s), m.group.reached)
 	if ceiling := d.convert(s.Ceiling()); m.need != needFirst && ceiling > m.limit && distance(at, m.limit) < widthOf(m.s, m.size) {
 		m.asides = append(m.asides, fmt.Sprintf("%s cannot store values beyond %d, so inserts into its table will fail. Widen the column", narrowest, limit))
@@ -182,6 +198,7 @@ func (m *member) damageFromJump(s *pginspect.Sequence) string {
 	if s.InExtension {
 		return "the sequence belongs to an extension" + override
 	}
+
 	smallKey := func(c *pginspect.Column) bool { return c.HoldsValues() && c.InUse() && c.Type == pginspect.SmallInt }
 	if s.Type == pginspect.SmallInt || slices.ContainsFunc(s.Columns, smallKey) {
 		return "the sequence or one of its columns is a smallint, so the large ranges that seqd feed assigns would soon exhaust it" + override
@@ -190,11 +207,13 @@ func (m *member) damageFromJump(s *pginspect.Sequence) string {
 		return fmt.Sprintf("with CACHE %d and max_connections %d, each block needs %d values, which would soon exhaust the sequence; lower its CACHE%s",
 			s.Cache, m.db.connections, reserve, override)
 	}
+
 	for _, c := range s.References {
 		if c.InUse() && directionOf(s).convert(s.Limit(c)) < m.limit {
 			return fmt.Sprintf("the foreign key column %s (%s) is narrower than the key that it references, so values assigned by seqd feed may not fit in it%s", c.SQL(), c.Type, override)
 		}
 	}
+
 	return ""
 }
 
@@ -207,11 +226,13 @@ func (f *Feeder) checkRoom(j job) {
 		if m.suffices(m.reserved, j.after()) {
 			continue
 		}
+
 		room, width, d := distance(at, m.limit), widthOf(m.s, m.size), m.direction()
 		usable := uint64(0) // Size of the unused rest of the current block, which a move discards.
 		if m.need == needMore && !m.extendable() {
 			usable = distance(position(m.s), bounds(m.s).last)
 		}
+
 		switch {
 		case m.need == needFirst && room < width:
 			reason := fmt.Sprintf("a block of %d values does not fit between the last allocated value %d and the limit of %d in database %s", m.size, d.convert(at), d.convert(m.limit), m.db.name)
@@ -223,11 +244,14 @@ func (f *Feeder) checkRoom(j job) {
 			m.problem = fmt.Errorf("too few values are left to assign to the sequence: values up to %d are allocated, and the limit of the sequence and its columns is %d; "+
 				"change the sequence and its columns to bigint, or raise MAXVALUE", d.convert(at), d.convert(m.limit))
 		}
+
 		at += int64(min(room, width))
 	}
+
 	if j[0].need != needFirst {
 		return
 	}
+
 	// A newly added database must not use up the values that the already managed databases need.
 	for _, other := range j[0].group.members {
 		if other.s.Note != nil && distance(at, other.limit) < widthOf(other.s, other.size) {

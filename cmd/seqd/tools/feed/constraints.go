@@ -21,6 +21,7 @@ func (in *inspection) readConstraints(ctx context.Context, members []*member) {
 			sequences, byOID[s.OID] = append(sequences, s), m
 		}
 	}
+
 	in.query(ctx, func(ctx context.Context, conn *pgclient.Conn) error {
 		found, err := in.db.ReadConstraints(ctx, conn, sequences)
 		for _, s := range sequences {
@@ -39,6 +40,7 @@ func (j job) checkConstraints() {
 	if j[0].need != needFirst {
 		return
 	}
+
 	for _, a := range preview([]job{j.snapshot()}) {
 		m := a.member
 		next := max(position(m.s), m.rows) + 1
@@ -59,10 +61,12 @@ func (a assignment) rejection(k pginspect.Constraint) string {
 	if a.extended {
 		unused.first = position(a.member.s) + 1
 	}
+
 	value, rejected := k.FirstRejected(d.block(unused))
 	if !rejected {
 		return ""
 	}
+
 	return fmt.Sprintf("the block of values %s does not fit column %s, because %d is outside %s", d.format(a.block), k.Column, value, k.Name)
 }
 

@@ -36,10 +36,12 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	if err != nil {
 		return nil, err
 	}
+
 	schema, sequence, err := pgsql.ParseName(c.name)
 	if err != nil {
 		return nil, err
 	}
+
 	c.schema, c.sql = pgsql.Identifier(schema), pgsql.Name(schema, sequence)
 	if !c.exists {
 		return c, nil
@@ -47,6 +49,7 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	if err := tx.UseSequence(ctx, schema, sequence); err != nil {
 		return nil, err
 	}
+
 	var s pginspect.Sequence
 	if err := tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
 		" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.sql+", pg_sequence WHERE seqrelid = $1::text::regclass",
@@ -59,6 +62,7 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	if directionOf(&s) != d {
 		return nil, fmt.Errorf("the sequence %s in seqd counts in the opposite direction from the database's sequence", c.name)
 	}
+
 	c.stride, c.at, c.end = stride(&s), position(&s), bounds(&s).last
 	return c, nil
 }
@@ -70,11 +74,13 @@ func (c *counter) advance(ctx context.Context, to int64) error {
 	if !c.exists {
 		return c.create(ctx, to)
 	}
+
 	for c.at < to {
 		if _, err := c.take(ctx, min(distance(c.at, to), math.MaxInt64)); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -92,7 +98,9 @@ func (c *counter) take(ctx context.Context, width uint64) (span, error) {
 		c.name, int64((width-1)/c.stride+1)).Scan(&b.First, &b.Last); err != nil {
 		return span{}, err
 	}
+
 	s := c.direction.span(b)
+
 	// The range also includes the integers that the counter skipped before its first value. With INCREMENT 10, for
 	// example, the value 30 stands for 21 to 30.
 	s.first -= int64(min(c.stride-1, distance(c.at, s.first)-1))
@@ -108,12 +116,14 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 	if err != nil {
 		return span{}, err
 	}
+
 	own := bounds(m.s)
 	if m.ownsBlock() && block.last <= own.last { // The record of the current block is about to be replaced.
 		if err := c.record(ctx, m.holder()+previousSuffix, own, floor); err != nil {
 			return span{}, err
 		}
 	}
+
 	// An earlier attempt may have recorded a block in seqd and then failed to apply it. That block is reused, so
 	// that repeated failures do not use up the sequence's values.
 	block = m.unapplied(block)
@@ -126,9 +136,11 @@ func (c *counter) blockFor(ctx context.Context, m *member, after int64) (span, e
 		}
 		block.last = min(block.last, m.limit)
 	}
+
 	if m.need == needMore && block.first-1 == own.last {
 		block.first = own.first
 	}
+
 	return block, c.record(ctx, m.holder(), block, max(floor, m.floor()))
 }
 
@@ -141,6 +153,7 @@ func (c *counter) recorded(ctx context.Context, holder string) (block span, floo
 	if errors.Is(err, pgclient.ErrNoRows) {
 		return noBlock, nowhere, nil
 	}
+
 	return c.direction.span(b), c.direction.convert(floor), err
 }
 
@@ -175,6 +188,7 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 	if !c.frozen() {
 		return nil
 	}
+
 	var shards int
 	if err := c.tx.QueryRow(ctx, "SELECT count(*) FROM seqd_feed.shards WHERE sequence = $1", c.name).Scan(&shards); err != nil {
 		return err
@@ -185,6 +199,7 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 	if err := c.tx.Exec(ctx, "DELETE FROM seqd_feed.shards WHERE sequence = $1", c.name); err != nil {
 		return err
 	}
+
 	c.stride = 1
 	return c.setEnd(ctx, math.MaxInt64, c.direction.unit())
 }
@@ -200,6 +215,7 @@ func (c *counter) claim(ctx context.Context, shard Shard, database string) error
 	case !errors.Is(err, pgclient.ErrNoRows):
 		return err
 	}
+
 	return c.tx.Exec(ctx, "INSERT INTO seqd_feed.shards VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", c.name, shard.Number, shard.Of, database)
 }
 
@@ -210,6 +226,7 @@ func (c *counter) setEnd(ctx context.Context, end, increment int64) error {
 	if c.direction == descending {
 		bound = "MINVALUE"
 	}
+
 	err := c.tx.Exec(ctx, pgsql.Format("ALTER SEQUENCE %s AS bigint INCREMENT %d %s %d", c.sql, increment, bound, c.direction.convert(end)))
 	c.end = end
 	return err

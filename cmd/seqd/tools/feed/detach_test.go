@@ -15,6 +15,7 @@ func TestShards(t *testing.T) {
 				if (v-after)/increment < 1 || (v-after)/increment > 3 {
 					t.Errorf("shard %d begins with %d after %d", number, v, after)
 				}
+
 				for range 100 {
 					if other, ok := owner[v]; ok && other != number {
 						t.Fatalf("INCREMENT %d: %d belongs to %d and %d", increment, v, other, number)

@@ -40,6 +40,7 @@ func linkNames(members []*member, src *sourceState) (links []link) {
 			if managed != (m.s.Note != nil) {
 				continue
 			}
+
 			for i, name := range m.names {
 				l := link{member: m, from: src.resolve(name), into: src.resolve(m.key), direction: m.direction()}
 				l.column = i > 0 && l.from == name
@@ -49,6 +50,7 @@ func linkNames(members []*member, src *sourceState) (links []link) {
 				if l.from == l.into || (!l.column && !l.possible(members, src)) {
 					continue
 				}
+
 				src.merge(l)
 				if managed || src.counters[l.from] != nil {
 					links = append(links, l)
@@ -56,11 +58,13 @@ func linkNames(members []*member, src *sourceState) (links []link) {
 			}
 		}
 	}
+
 	for _, m := range members {
 		if m.s.Note == nil {
 			m.key = src.resolve(m.key)
 		}
 	}
+
 	return links
 }
 
@@ -70,11 +74,13 @@ func (k *sourceState) merge(l link) {
 	if l.column {
 		return
 	}
+
 	for name, counter := range k.aliases {
 		if counter == l.from {
 			k.aliases[name] = l.into
 		}
 	}
+
 	if from, into := k.counters[l.from], k.counters[l.into]; from != nil && into != nil {
 		k.merged[l.into] = min(position(from), position(into))
 	}
@@ -93,6 +99,7 @@ func (l link) possible(members []*member, src *sourceState) bool {
 			furthest = max(furthest, position(c))
 		}
 	}
+
 	return !slices.ContainsFunc(members, func(m *member) bool {
 		counter := src.resolve(m.key)
 		return (counter == l.from || counter == l.into) && (m.direction() != l.direction || m.notedLimit() <= furthest)
@@ -116,6 +123,7 @@ func formGroups(members []*member, src *sourceState) []*group {
 			}
 			byCounter[name], groups = g, append(groups, g)
 		}
+
 		m.group, g.members = g, append(g.members, m)
 		if n := m.s.Note; n != nil && m.direction() == g.direction {
 			g.reached = max(g.reached, g.direction.span(n.Block).last)
@@ -124,6 +132,7 @@ func formGroups(members []*member, src *sourceState) []*group {
 			}
 		}
 	}
+
 	for _, r := range src.records {
 		if g := byCounter[src.resolve(r.counter)]; g != nil {
 			g.records = append(g.records, r)
@@ -131,11 +140,13 @@ func formGroups(members []*member, src *sourceState) []*group {
 			g.floor = max(g.floor, g.direction.convert(r.floor))
 		}
 	}
+
 	for _, m := range members {
 		m.recreated = m.ownsBlock() && m.wasRecreated(src)
 		if r, ok := src.byHolder[m.holder()]; ok && r.counter == m.group.counter {
 			m.reserved = m.unapplied(m.direction().span(r.block))
 		}
+
 		// If m was copied from another sequence, skip all values that were allocated for that sequence. The same
 		// copy may exist in another database and still be using those values.
 		for _, key := range m.copyOf {
@@ -144,6 +155,7 @@ func formGroups(members []*member, src *sourceState) []*group {
 			}
 		}
 	}
+
 	return groups
 }
 
@@ -157,10 +169,12 @@ func (g *group) duplicates(m *member) (found []string) {
 			mine.first = min(g.direction.span(n.Block).last, mine.last) + 1
 		}
 	}
+
 	for _, other := range g.members {
 		if other.db == m.db || (!m.sharesName(other) && other.key != m.key) || other.direction() != m.direction() {
 			continue
 		}
+
 		theirs := used(other)
 		switch n := other.s.Note; {
 		case m.ownsBlock() && other.ownsBlock():
@@ -172,10 +186,12 @@ func (g *group) duplicates(m *member) (found []string) {
 		case n.Floor != nil: // Old IDs are expected to overlap, so check only the values that seqd feed assigned.
 			theirs.first = max(theirs.first, g.direction.convert(*n.Floor)+1)
 		}
+
 		if both := mine.intersect(theirs); !both.empty() {
 			found = append(found, fmt.Sprintf("%s and %s may both have returned the values %s", m, other, g.direction.format(both)))
 		}
 	}
+
 	return found
 }
 
@@ -190,6 +206,7 @@ func (g *group) blocksElsewhere(m *member) (found []span) {
 			found = append(found, both)
 		}
 	}
+
 	return found
 }
 

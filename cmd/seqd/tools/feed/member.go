@@ -145,6 +145,7 @@ func (m *member) wasRecreated(src *sourceState) bool {
 	if r, ok := src.byHolder[m.holder()]; ok && covers(r) {
 		return false
 	}
+
 	return slices.ContainsFunc(m.group.records, func(r record) bool {
 		return r.belongsTo(m.db) && r.holder != m.db.server && covers(r) // In version 1 of the format, a holder has no OID.
 	})
@@ -164,6 +165,7 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	for _, s := range db.sequences {
 		names[s.String()] = true
 	}
+
 	// This index finds the original of a copied sequence by its bounds. It includes each sequence's previous block
 	// of values, because the original may have moved on since it was copied.
 	byBlock := map[pginspect.Block][]*member{}
@@ -171,6 +173,7 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere, reserved: noBlock, unchecked: db.unchecked}
 		m.rate, m.names = m.history.rate, append([]string{m.key}, db.columns[s.OID]...)
 		members[i] = m
+
 		if n := s.Note; n != nil {
 			m.key = keyOf(s, src, names)
 			byBlock[n.Block] = append(byBlock[n.Block], m)
@@ -179,6 +182,7 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 			}
 		}
 	}
+
 	for _, m := range members {
 		if m.s.Note == nil && !m.recoverNote(src) && db.identity[m.s.OID] {
 			m.inheritNote(byBlock[m.direction().block(bounds(m.s))], src)
@@ -187,6 +191,7 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 			m.history.note, m.history.detached = m.s.Note, false
 		}
 	}
+
 	return members
 }
 
@@ -201,6 +206,7 @@ func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) strin
 	if r, ok := src.byHolder[holderOf(n.Server, s)]; ok {
 		return r.counter
 	}
+
 	var renamed []string
 	for _, r := range src.byBlock[n.Block] {
 		switch {
@@ -211,9 +217,11 @@ func keyOf(s *pginspect.Sequence, src *sourceState, names map[string]bool) strin
 			renamed = append(renamed, r.counter)
 		}
 	}
+
 	if len(renamed) == 1 {
 		return renamed[0]
 	}
+
 	return counterName(s)
 }
 
@@ -229,12 +237,14 @@ func (m *member) recoverNote(src *sourceState) bool {
 		}
 		m.history.detached = true
 	}
+
 	for _, r := range src.byBlock[block] {
 		if r.holder == m.holder() || r.holder == m.holder()+previousSuffix || src.resolve(r.counter) == src.resolve(counterName(m.s)) {
 			m.adopt(defaultNote(m.s), r.counter)
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -251,6 +261,7 @@ func (m *member) inheritNote(originals []*member, src *sourceState) {
 	for _, o := range originals {
 		keys = append(keys, o.key)
 	}
+
 	if len(originals) > 0 {
 		first := originals[0].s.Note
 		if !slices.ContainsFunc(originals, func(o *member) bool {
@@ -259,11 +270,13 @@ func (m *member) inheritNote(originals []*member, src *sourceState) {
 			note = *first
 		}
 	}
+
 	for _, r := range src.byBlock[m.direction().block(bounds(m.s))] {
 		if len(originals) == 0 && (m.db.fed || r.belongsTo(m.db)) {
 			keys = append(keys, r.counter)
 		}
 	}
+
 	slices.Sort(keys)
 	note.Since, note.Floor = &m.s.Start, nil
 	keys = slices.Compact(keys)
@@ -283,6 +296,7 @@ func (m *member) adopt(n pginspect.Note, key string) {
 	if key != "" {
 		m.key = key
 	}
+
 	n.Block, n.Server, n.Key, n.Previous = m.direction().block(bounds(m.s)), "", m.key, nil
 	s := *m.s
 	s.Note = &n
@@ -297,6 +311,7 @@ func defaultNote(s *pginspect.Sequence) pginspect.Note {
 		start := min(1, s.Min)
 		return pginspect.Note{Start: start, Min: start, Max: highest, Ends: highest, Type: s.Type.String()}
 	}
+
 	start := max(-1, s.Max)
 	return pginspect.Note{Start: start, Min: lowest, Max: start, Ends: lowest, Type: s.Type.String()}
 }

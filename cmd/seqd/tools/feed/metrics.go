@@ -28,6 +28,7 @@ func newMetrics() *metrics {
 		registry.MustRegister(g)
 		return g
 	}
+
 	m := &metrics{
 		seconds: gauges("block_lasts_seconds", "Estimated time until the range of values (block) assigned to the sequence is used up at the current rate, in seconds.", "database", "sequence"),
 		values:  gauges("block_left_values", "Number of values left in the range (block) that seqd feed has assigned to the sequence.", "database", "sequence"),
@@ -43,6 +44,7 @@ func newMetrics() *metrics {
 			Help: "Number of times that seqd feed found that two databases may have generated the same values."}),
 		registry: registry,
 	}
+
 	registry.MustRegister(m.duplicates)
 	return m
 }
@@ -64,9 +66,11 @@ func (f *Feeder) Metrics() http.Handler {
 func (m *metrics) set(p *poll, lines []Line, short bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, g := range []*prometheus.GaugeVec{m.seconds, m.values, m.failing, m.skipped, m.databaseUp} {
 		g.Reset()
 	}
+
 	for _, l := range lines {
 		m.seconds.WithLabelValues(l.Database, l.Sequence).Set(l.Lasts.Seconds())
 		m.values.WithLabelValues(l.Database, l.Sequence).Set(float64(l.Left))
@@ -75,9 +79,11 @@ func (m *metrics) set(p *poll, lines []Line, short bool) {
 			m.skipped.WithLabelValues(l.Database, l.Sequence).Set(1)
 		}
 	}
+
 	for _, t := range p.targets {
 		m.databaseUp.WithLabelValues(t.name).Set(oneIf(t.latest != nil))
 	}
+
 	m.sourceUp.Set(oneIf(p.sourceErr == nil))
 	m.healthy.Set(oneIf(p.failure() == nil && !short))
 	m.polled.SetToCurrentTime()

@@ -22,6 +22,7 @@ func findNamesakes(members []*member) {
 			byName[name] = append(byName[name], m)
 		}
 	}
+
 	for _, m := range members {
 		for _, name := range m.names {
 			m.namesakes = append(m.namesakes, byName[name])
@@ -54,14 +55,17 @@ func (m *member) findOverlap() *overlap {
 	if m.direction() != g.direction || !m.s.Read {
 		return nil
 	}
+
 	describe := func(cause string, other any, both span) *overlap {
 		return &overlap{detail: fmt.Sprintf("%s and %s could both return the values %s, because %s", m, other, g.direction.format(both), cause)}
 	}
+
 	wasFed := m.db.fed || slices.ContainsFunc(g.records, func(r record) bool { return r.belongsTo(m.db) })
 	for _, other := range g.members {
 		if other.db == m.db || other.s.Note == nil || other.direction() != g.direction {
 			continue
 		}
+
 		var o *overlap
 		switch both := own.intersect(g.direction.span(other.s.Note.Block)); {
 		case n == nil:
@@ -81,10 +85,12 @@ func (m *member) findOverlap() *overlap {
 		case g.merged && position(m.s) < g.floor && m.sharesName(other) && m.key != other.key:
 			o = describe("they took their blocks from different counters", other, own.intersect(span{nowhere, g.floor}))
 		}
+
 		if o != nil {
 			return o
 		}
 	}
+
 	for _, r := range g.records { // These include the databases that are down, or that another feeder manages.
 		if both := own.intersect(g.direction.span(r.block)); m.ownsBlock() && !r.belongsTo(m.db) && !both.empty() {
 			o := describe("seqd has recorded an overlapping block", "another database", both)
@@ -92,9 +98,11 @@ func (m *member) findOverlap() *overlap {
 			return o
 		}
 	}
+
 	if g.merged && m.incomplete && n != nil && position(m.s) < g.floor {
 		return describe("two counters have allocated them", "a database that is unavailable", own.intersect(span{nowhere, g.floor}))
 	}
+
 	return nil
 }
 
@@ -116,6 +124,7 @@ func (m *member) conflict(other *member) span {
 		}
 		return noBlock
 	}
+
 	since := max(other.notedFloor(), max(used(other).first, nowhere+1)-1)
 	return values(m, position(m.s)).intersect(values(other, min(since, position(other.s))))
 }
@@ -126,10 +135,12 @@ func (m *member) refuseIfInseparable() {
 	if !m.passed() {
 		return
 	}
+
 	for peer := range m.peers() {
 		if peer.group == m.group || peer.s.Note == nil {
 			continue
 		}
+
 		if both := m.conflict(peer); !both.empty() {
 			m.overlap = &overlap{detail: fmt.Sprintf("%s and %s have the same name or fill the same column, and could both return the values %s", m, peer, ascending.format(both))}
 			m.problem = fmt.Errorf("%s. They cannot get separate ranges, because their limits or directions differ, so the first gets no new block; "+
@@ -151,5 +162,6 @@ func (m *member) unmanagedOverlap() error {
 				ascending.format(both), peer, m.leftAlone)
 		}
 	}
+
 	return nil
 }

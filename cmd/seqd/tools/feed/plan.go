@@ -29,12 +29,15 @@ func (o *Options) decideAll(members []*member, src *sourceState) []link {
 	findNamesakes(members)
 	links := linkNames(members, src)
 	formGroups(members, src)
+
 	for _, m := range members {
 		m.decide(o)
 	}
+
 	for _, m := range members {
 		m.refuseIfInseparable()
 	}
+
 	return links
 }
 
@@ -53,6 +56,7 @@ func (m *member) decide(o *Options) {
 	s, g := m.s, m.group
 	m.limit = m.notedLimit()
 	m.size = o.blockSize(m)
+
 	m.overlap = m.findOverlap()
 	_, _, damaged := pginspect.SplitComment(s.Comment)
 	switch {
@@ -99,6 +103,7 @@ func (o *Options) exclusion(m *member) string {
 	case m.history.detached:
 		return "the sequence was detached from seqd feed while this process was running; restart seqd feed to manage the sequence again"
 	}
+
 	return ""
 }
 
@@ -155,6 +160,7 @@ func (o *Options) sizeByRate(m *member) uint64 {
 	if width <= math.MaxUint16 {
 		share *= 50 // A smallint range is so small that one batch of inserts could otherwise use up a block.
 	}
+
 	byRate := m.rate.perSecond * o.Ahead.Seconds()
 	switch {
 	case o.Block != 0:
@@ -162,6 +168,7 @@ func (o *Options) sizeByRate(m *member) uint64 {
 	case width > math.MaxUint32:
 		return uint64(max(min(max(byRate, minBlockBigInt), share), 10))
 	}
+
 	return uint64(max(min(max(byRate, minBlockInteger), share), 10))
 }
 
@@ -176,6 +183,7 @@ func formJobs(members []*member) (jobs []job) {
 		if !m.pending() {
 			continue
 		}
+
 		if m.need == needFirst {
 			if i, ok := firstByGroup[m.group]; ok {
 				jobs[i] = append(jobs[i], m)
@@ -183,8 +191,10 @@ func formJobs(members []*member) (jobs []job) {
 			}
 			firstByGroup[m.group] = len(jobs)
 		}
+
 		jobs = append(jobs, job{m})
 	}
+
 	return jobs
 }
 
@@ -215,6 +225,7 @@ func shareVerdicts(members []*member) {
 			}
 		}
 	}
+
 	for _, m := range members {
 		for _, name := range m.names {
 			switch c := causes[name]; {
@@ -239,10 +250,12 @@ func holdBackFirstRun(members []*member, failed bool) {
 	for _, m := range members {
 		failed = failed || (!m.db.fed && m.problem != nil)
 	}
+
 	for _, m := range members {
 		if failed && !m.db.fed && m.need == needFirst && m.passed() {
 			m.problem = errHeldBack
 		}
 	}
+
 	shareVerdicts(members)
 }

@@ -34,11 +34,14 @@ func planned(src *sourceState, change func(*database), databases ...[]*pginspect
 		for _, s := range sequences {
 			histories[s.OID], db.fed = &history{}, db.fed || s.Note != nil
 		}
+
 		if change != nil {
 			change(db)
 		}
+
 		members = append(members, recognize(db, src, histories)...)
 	}
+
 	(&Options{Ahead: time.Hour}).decideAll(members, src)
 	return members
 }
@@ -51,6 +54,7 @@ func TestDecide(t *testing.T) {
 	widened.Max = math.MaxInt32
 	joined := other()
 	joined.Note.Floor = new(int64(500))
+
 	dumping := func(db *database) { db.dumping = true }
 	for _, c := range []struct {
 		name   string
@@ -91,6 +95,7 @@ func TestRenameDoesNotExhaustANarrowSequence(t *testing.T) {
 	src.counters["public.big"] = serial(9, "big", 5e9)
 	renamed := fed(serial(1, "small", 5), "a", 1, 20_000)
 	renamed.Name = "big"
+
 	m := planned(src, nil, one(renamed), one(fed(serial(1, "big", 5e9), "b", 4e9, 5e9)))
 	if m[0].group == m[1].group || m[0].problem == nil {
 		t.Errorf("the counters are %s and %s, and the problem is %v", m[0].group.counter, m[1].group.counter, m[0].problem)
@@ -103,10 +108,12 @@ func TestBoundsOfABlockWithoutANote(t *testing.T) {
 		s.Max = 20_000
 		return s
 	}
+
 	original := func(oid uint32, name string) *pginspect.Sequence { return fed(serial(oid, name, 5), "a", 1, 20_000) }
 	identity := func(db *database) { db.identity[2] = true }
 	recorded := newSourceState()
 	recorded.add(record{counter: "public.before", holder: "a/2", block: pginspect.Block{First: 1, Last: 20_000}})
+
 	for _, c := range []struct {
 		name      string
 		src       *sourceState
@@ -132,6 +139,7 @@ func TestDuplicatesOfANewTable(t *testing.T) {
 	if got := strings.Join(m[0].group.duplicates(m[0]), "\n"); !strings.HasSuffix(got, "the values 1 to 300") {
 		t.Errorf("fed databases: %q", got)
 	}
+
 	m = planned(newSourceState(), nil, one(serial(2, "s", 500)), one(serial(2, "s", 300)))
 	if got := m[0].group.duplicates(m[0]); got != nil {
 		t.Errorf("databases that were never fed: %q", got)
@@ -170,11 +178,13 @@ func TestFirstValue(t *testing.T) {
 		first := position(s) + 1 + random.Int64N(200)
 		block := span{first, first + int64(widthOf(s, values)) - 1}
 		next, fits := firstValue(s, block)
+
 		value := directionOf(s).convert(next)
 		if !fits || next-step+1 < block.first || (value-s.Last)%step != 0 || uint64((block.last-next)/step+1) < values {
 			t.Fatalf("%+v in %v: first value %d, %v", s, block, value, fits)
 		}
 	}
+
 	nearEnd := &pginspect.Sequence{Increment: 50, Last: math.MaxInt64 - 30, Called: true}
 	if next, fits := firstValue(nearEnd, span{math.MaxInt64 - 29, math.MaxInt64}); fits {
 		t.Errorf("a block narrower than the increment has the value %d", next)
@@ -187,9 +197,11 @@ func TestMoveToABlockIsNotUsage(t *testing.T) {
 	rate.measure(now, s)
 	s.Start, s.Last = 51, 51
 	rate.measure(now.Add(time.Second), s)
+
 	if rate.perSecond != 0 {
 		t.Errorf("the rate is %v after a move", rate.perSecond)
 	}
+
 	s.Last = 61
 	rate.measure(now.Add(2*time.Second), s)
 	if rate.perSecond != 10 {
@@ -203,6 +215,7 @@ func TestBlockAllowsForCache(t *testing.T) {
 	if m := planned(newSourceState(), nil, one(s))[0]; m.size != 500_000 || m.damageFromJump(s) != "" {
 		t.Errorf("CACHE 1000 and 100 connections: the size is %d, and the objection is %q", m.size, m.damageFromJump(s))
 	}
+
 	s.Cache = 1_000_000
 	if m := planned(newSourceState(), nil, one(s))[0]; !strings.Contains(m.damageFromJump(s), "lower its CACHE") {
 		t.Errorf("an integer sequence with CACHE %d would get blocks of %d values", s.Cache, m.size)

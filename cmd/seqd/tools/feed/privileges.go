@@ -15,10 +15,12 @@ func TargetPrivileges(ctx context.Context, conn *pgclient.Conn, r *pginspect.Rol
 	if err != nil {
 		return nil, nil, err
 	}
+
 	change, notes, err := r.GrantsToAlter(ctx, conn)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	return append(read, change...), notes, nil
 }
 
@@ -30,12 +32,14 @@ func SourcePrivileges(ctx context.Context, conn *pgclient.Conn, r *pginspect.Rol
 	if err := conn.QueryRow(ctx, "SELECT current_database()").Scan(&name); err != nil {
 		return nil, nil, err
 	}
+
 	sql = append(sql, pgsql.Format("GRANT CREATE ON DATABASE %s TO %s", pgsql.Identifier(name), r.Name))
 	if err := conn.Each(ctx, "SELECT nspname FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname NOT IN ('information_schema', 'seqd') ORDER BY 1", []any{&name}, func() {
 		sql = append(sql, pgsql.Format("GRANT USAGE, CREATE ON SCHEMA %s TO %s", pgsql.Identifier(name), r.Name))
 	}); err != nil {
 		return nil, nil, err
 	}
+
 	var hasBlocks bool
 	if err := conn.Each(ctx, `SELECT relname FROM pg_class
 WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases'), to_regclass('seqd_feed.shards')) ORDER BY 1`, []any{&name}, func() {
@@ -44,6 +48,7 @@ WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases'),
 	}); err != nil || !hasBlocks {
 		return sql, nil, err
 	}
+
 	err = conn.ReadOwnTables(ctx, sourceTimeout, "seqd_feed", []string{"blocks"}, func(tx pgclient.Tx) error {
 		return tx.Each(ctx, "SELECT DISTINCT sequence FROM seqd_feed.blocks ORDER BY 1", []any{&name}, func() {
 			if schema, sequence, err := pgsql.ParseName(name); err != nil {
@@ -53,5 +58,6 @@ WHERE oid IN (to_regclass('seqd_feed.blocks'), to_regclass('seqd_feed.aliases'),
 			}
 		})
 	})
+
 	return sql, notes, err
 }

@@ -26,6 +26,7 @@ func (p *usageRate) measure(now time.Time, s *pginspect.Sequence) {
 			p.perSecond = max(rate, p.perSecond+(rate-p.perSecond)*min(seconds/600, 1))
 		}
 	}
+
 	p.at, p.last, p.start = now, s.Last, s.Start
 }
 

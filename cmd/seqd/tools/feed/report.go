@@ -37,6 +37,7 @@ func (m *member) line() Line {
 	if err := m.failure(); err != nil {
 		l.Problem = err.Error()
 	}
+
 	l.Lasts = m.rate.lasts(l.Left)
 	return l
 }
@@ -49,6 +50,7 @@ func (m *member) failure() error {
 	case m.leftAlone != "":
 		return m.unmanagedOverlap()
 	}
+
 	return m.unchecked
 }
 
@@ -61,6 +63,7 @@ func (p *poll) failure() error {
 			unavailable++
 		}
 	}
+
 	for _, m := range p.members {
 		if m.failure() != nil {
 			failed++
@@ -69,6 +72,7 @@ func (p *poll) failure() error {
 			fed++
 		}
 	}
+
 	if unavailable > 0 {
 		errs = append(errs, fmt.Errorf("%d of %d databases could not be read; see the messages above", unavailable, len(p.targets)))
 	}
@@ -78,6 +82,7 @@ func (p *poll) failure() error {
 	if err := errors.Join(errs...); err != nil || fed > 0 || slices.ContainsFunc(p.members, (*member).pending) || len(p.members) == 0 {
 		return err
 	}
+
 	return errors.New("seqd feed manages no sequence, because it skipped all of them; see the messages above")
 }
 
@@ -90,6 +95,7 @@ func (f *Feeder) announce(done []assignment) {
 		if distance(a.block.first, a.block.last) < widthOf(m.s, m.size)-1 {
 			f.Log.Warn("assigned fewer values than wanted, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
 		}
+
 		a.logRejections(f.Log)
 		if u := m.untrusted; u != nil && m.direction().convert(u.Value) >= a.block.first && m.direction().convert(u.Value) <= a.block.last {
 			f.collisions.Add(1)
@@ -98,6 +104,7 @@ func (f *Feeder) announce(done []assignment) {
 		if !m.foreign {
 			continue
 		}
+
 		for _, text := range m.group.duplicates(m) {
 			f.overlaps.Add(1)
 			f.metrics.duplicates.Inc()
@@ -105,6 +112,7 @@ func (f *Feeder) announce(done []assignment) {
 			f.Log.Error("possible duplicate values", "detail", text,
 				"hint", "Compare the rows that have these IDs in both databases, and renumber any duplicates.")
 		}
+
 		for _, both := range m.group.blocksElsewhere(m) {
 			f.metrics.overlapped.SetToCurrentTime()
 			f.Log.Warn("possible duplicate IDs: sequence has used values that are assigned to a database not listed in --to", "database", m.db.name, "sequence", m.s.SQL(),
@@ -125,6 +133,7 @@ func (f *Feeder) report(p *poll) {
 			f.metrics.overlapped.SetToCurrentTime()
 		}
 	}
+
 	f.metrics.set(p, lines, short)
 	if f.Show != nil {
 		slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.Lasts, b.Lasts) })
@@ -141,6 +150,7 @@ func (f *Feeder) endsTooSoon(m *member, l Line) bool {
 			"values_left", l.Left, "time_left", formatTimeLeft(l.Lasts), "ahead", f.Ahead,
 			"hint", "By default, a block holds at most a thousandth of the sequence's range. Change the sequence and its columns to bigint, raise --block, or lower --ahead.")
 	}
+
 	m.history.short = short
 	return short
 }
@@ -153,6 +163,7 @@ func (f *Feeder) reportOverlaps(p *poll) {
 			text = withoutDigits(o.detail)
 			f.metrics.overlapped.SetToCurrentTime()
 		}
+
 		switch {
 		case o == nil || text == m.history.overlap:
 		case o.unused:
@@ -162,6 +173,7 @@ func (f *Feeder) reportOverlaps(p *poll) {
 			f.Log.Error("overlapping ranges", "detail", o.detail,
 				"hint", "seqd feed moves the sequences to separate ranges if it can. If both databases were written to meanwhile, compare their rows and renumber any duplicates.")
 		}
+
 		m.history.overlap = text
 	}
 }
@@ -181,6 +193,7 @@ func (f *Feeder) reportServers(p *poll) {
 		if err != nil {
 			text = err.Error()
 		}
+
 		switch {
 		case f.logged[about] == withoutDigits(text):
 		case err != nil:
@@ -188,11 +201,14 @@ func (f *Feeder) reportServers(p *poll) {
 		default:
 			f.Log.Info(recovered)
 		}
+
 		f.logged[about] = withoutDigits(text)
 	}
+
 	for i, t := range p.targets {
 		logChange(fmt.Sprint(i), t.err, "skipping database", "database is available again")
 	}
+
 	if f.running { // Once and DryRun return these errors instead of logging them.
 		logChange("source", p.sourceErr, "seqd is unavailable; databases continue with their current blocks of values", "seqd is available again")
 		logChange("patterns", p.unmatched, "pattern matches no sequence", "all patterns match")
@@ -204,11 +220,14 @@ func (f *Feeder) reportServers(p *poll) {
 func (f *Feeder) logVerdict(m *member, l Line) {
 	h := m.history
 	text := withoutDigits(l.Problem + l.LeftAlone)
+
 	due := l.Problem != "" && time.Since(h.loggedAt) > min(max(l.Lasts/10, time.Minute), 24*time.Hour)
 	if text == h.logged && !due {
 		return
 	}
+
 	h.logged, h.loggedAt = text, time.Now()
+
 	switch {
 	case errors.Is(m.problem, errHeldBack):
 		f.Log.Info("sequence is unchanged", "database", l.Database, "sequence", l.Sequence, "reason", l.Problem)

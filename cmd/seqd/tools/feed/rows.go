@@ -25,6 +25,7 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 			searches, searched = append(searches, q), append(searched, m)
 		}
 	}
+
 	found := map[*member]pginspect.Rows{}
 	var steps []pginspect.RowSearch
 	var leaping []*member
@@ -34,18 +35,21 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 		if rows.Near == nil {
 			continue
 		}
+
 		m.rows = max(m.rows, m.direction().convert(rows.Near.Value))
 		if q.Leap && distance(m.direction().convert(q.From), m.rows) > q.MaxGap {
 			q.To, q.Leap = rows.Near.Value, false
 			steps, leaping = append(steps, q), append(leaping, m)
 		}
 	}
+
 	for i, rows := range in.search(ctx, steps) {
 		if m := leaping[i]; rows.Gap > 0 {
 			m.setAside([]pginspect.Aside{{Column: rows.Far.Column, Why: fmt.Sprintf("contains %d after a gap of %d values. "+
 				"The sequence skips the gap and continues after %d", rows.Far.Value, rows.Gap, steps[i].To)}})
 		}
 	}
+
 	return found
 }
 
@@ -57,6 +61,7 @@ func (in *inspection) search(ctx context.Context, searches []pginspect.RowSearch
 			return err
 		})
 	}
+
 	return results
 }
 
@@ -73,26 +78,32 @@ func checkRows(ctx context.Context, inspections map[*database]*inspection, membe
 			maps.Copy(found, inspections[db].readRows(ctx, candidates, after))
 		}
 	}
+
 	read(members, func(m *member) (int64, bool) {
 		if m.need == needFirst || m.need == needBounds {
 			return position(m.s), true
 		}
 		return max(position(m.s), m.group.reached), false
 	})
+
 	for n := 1; ; n++ {
 		resume := map[*member]int64{}
 		for _, j := range formJobs(members) {
 			j.planSearches(found, resume)
 		}
+
 		if len(resume) == 0 || n == rowSearches {
 			break
 		}
+
 		maps.DeleteFunc(found, func(m *member, _ pginspect.Rows) bool {
 			_, again := resume[m]
 			return again
 		})
+
 		read(slices.Collect(maps.Keys(resume)), func(m *member) (int64, bool) { return resume[m], false })
 	}
+
 	for m, rows := range found {
 		m.untrusted = rows.Untrusted
 		if rows.Far != nil {
@@ -102,6 +113,7 @@ func checkRows(ctx context.Context, inspections map[*database]*inspection, membe
 			}
 			m.limit = min(m.limit, far-1)
 		}
+
 		m.setAside(rows.SetAside())
 	}
 }
@@ -114,9 +126,11 @@ func (j job) planSearches(found map[*member]pginspect.Rows, resume map[*member]i
 	for _, m := range j {
 		reach += int64(min(widthOf(m.s, m.size), distance(reach, m.limit)))
 	}
+
 	for _, m := range j {
 		rows, d := found[m], m.direction()
 		m.reach = reach
+
 		if rows.Untrusted != nil && d.convert(rows.Untrusted.Value) <= at {
 			resume[m] = at
 		} else if rows.Far != nil {
@@ -149,6 +163,7 @@ func (in *inspection) passNearPlaceholders(ctx context.Context, found map[*membe
 			if !rows.Placeholder {
 				continue
 			}
+
 			d := m.direction()
 			limit, _ := in.sequences[m.s.OID].OwnCapacity()
 			if far := d.convert(rows.Far.Value); distance(position(m.s), far) < distance(far, d.convert(limit))/100 {
@@ -156,6 +171,7 @@ func (in *inspection) passNearPlaceholders(ctx context.Context, found map[*membe
 				m.setAside([]pginspect.Aside{{Column: rows.Far.Column, Why: fmt.Sprintf("contains %d after a large gap. The sequence continues after it", rows.Far.Value)}})
 			}
 		}
+
 		maps.Copy(found, in.readRows(ctx, slices.Collect(maps.Keys(resume)), func(m *member) (int64, bool) { return resume[m], false }))
 	}
 }

@@ -32,6 +32,7 @@ func (j job) maxWait() time.Duration {
 	case m.need != needMore || m.urgent():
 		return 3 * time.Second
 	}
+
 	return time.Second
 }
 
@@ -46,6 +47,7 @@ type background struct {
 func (b *background) has(j job) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for _, running := range b.jobs {
 		for _, r := range running {
 			if slices.ContainsFunc(j, func(m *member) bool { return m.holder() == r.holder() }) {
@@ -53,6 +55,7 @@ func (b *background) has(j job) bool {
 			}
 		}
 	}
+
 	return false
 }
 
@@ -60,18 +63,21 @@ func (b *background) has(j job) bool {
 func (b *background) add(j job) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	n := 0
 	for first := range b.jobs {
 		if first.db.target == j[0].db.target {
 			n++
 		}
 	}
+
 	if n == maxBackgroundJobs {
 		return false
 	}
 	if b.jobs == nil {
 		b.jobs = map[*member]job{}
 	}
+
 	b.jobs[j[0]] = j
 	return true
 }
@@ -111,12 +117,14 @@ func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err err
 		if _, read := b[t]; !read {
 			b[t] = m.db.readBlockers(ctx)
 		}
+
 		for _, blocker := range b[t][m.s.OID] {
 			if blocker.Age >= age {
 				age, err = blocker.Age, fmt.Errorf("the sequence is locked in %s by %s", m.db.name, blocker)
 			}
 		}
 	}
+
 	return age, err
 }
 
@@ -131,6 +139,7 @@ func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool) {
 			progress, err = f.runJob(ctx, j, known)
 			again = again || progress
 		}
+
 		for _, m := range j {
 			m.attempted = true
 			if m.assigned == nil {
@@ -138,6 +147,7 @@ func (f *Feeder) runJobs(ctx context.Context, jobs []job) (again bool) {
 			}
 		}
 	}
+
 	return again
 }
 
@@ -146,21 +156,26 @@ func (f *Feeder) runJob(ctx context.Context, j job, known blockers) (progress bo
 	if f.background.has(j) || age > j.maxWait() {
 		return false, blocked
 	}
+
 	if age <= quickWait {
 		done, err := assign(ctx, &f.source, j, quickWait)
 		f.announce(done)
 		for i, a := range done {
 			j[len(j)-1-i].assigned = &a
 		}
+
 		if len(done) > 0 || !pgclient.IsLockTimeout(err) {
 			return len(done) > 0 || errors.Is(err, errChanged), err
 		}
+
 		clear(known)
 		_, blocked = known.oldest(ctx, j)
 	}
+
 	if private := j.snapshot(); f.background.add(private) {
 		f.start(func() { f.background.remove(private, f.assignInBackground(ctx, private)) })
 	}
+
 	return false, blocked
 }
 
@@ -182,5 +197,6 @@ func (f *Feeder) assignInBackground(ctx context.Context, j job) (again bool) {
 		f.Log.Warn("could not assign block of values to locked sequence", "database", j[0].db.name, "sequence", j[0].s.SQL(),
 			"error", pgclient.Reason(err))
 	}
+
 	return len(done) > 0 || !f.running
 }

@@ -14,6 +14,7 @@ func Table(lines []Line, rows int) string {
 	b := strings.Builder{}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "database\tsequence\tblock\tvalues left\ttime left\t")
+
 	for _, l := range lines[:min(rows, len(lines))] {
 		if !l.Fed {
 			fmt.Fprintf(w, "%s\t%s\tnot managed\t\t\t%s\n", l.Database, l.Sequence, l.Problem+l.LeftAlone)
@@ -21,10 +22,12 @@ func Table(lines []Line, rows int) string {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d to %d\t%d\t%s\t%s\n", l.Database, l.Sequence, l.Block.First, l.Block.Last, l.Left, formatTimeLeft(l.Lasts), l.Problem)
 	}
+
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if more := len(lines) - rows; more > 0 {
 		fmt.Fprintf(&b, "and %d more sequences, whose blocks of values will last longer than those listed above\n", more)
 	}
+
 	return b.String()
 }
 
@@ -35,6 +38,7 @@ func formatTimeLeft(d time.Duration) string {
 	case d > 48*time.Hour:
 		return fmt.Sprintf("%d days", d/(24*time.Hour))
 	}
+
 	return d.Round(time.Second).String()
 }
 
@@ -52,10 +56,12 @@ func planTable(members []*member) string {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", m.db.name, m.s.SQL(), m.action())
 	}
+
 	_ = w.Flush() // writing to a strings.Builder cannot fail
 	if heldBack > 0 {
 		fmt.Fprintf(&b, "Sequences that passed their checks: %d. They would not be changed, because the first run of seqd feed changes a database only if all checks pass.\n", heldBack)
 	}
+
 	return b.String()
 }
 
@@ -72,9 +78,11 @@ func (m *member) action() string {
 	case a.extended:
 		return "extend the block of values to the range " + d.format(a.block)
 	}
+
 	text := "assign the block of values " + d.format(a.block)
 	if next, more := m.s.Next(); more && next != d.convert(a.next) {
 		text += fmt.Sprintf("; the next value jumps from %d to %d", next, d.convert(a.next))
 	}
+
 	return text
 }

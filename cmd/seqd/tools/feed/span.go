@@ -105,6 +105,7 @@ func widthOf(s *pginspect.Sequence, values uint64) uint64 {
 	if values+1 > math.MaxInt64/step {
 		return math.MaxInt64
 	}
+
 	return (values + 1) * step
 }
 
@@ -120,15 +121,18 @@ func firstValue(s *pginspect.Sequence, b span) (int64, bool) {
 	if offset > distance(b.first, b.last) {
 		return 0, false
 	}
+
 	earliest := b.first + int64(offset)
 	if earliest < current {
 		return 0, false
 	}
+
 	if rest := distance(current, earliest) % step; rest != 0 {
 		if step-rest > distance(earliest, b.last) {
 			return 0, false
 		}
 		earliest += int64(step - rest)
 	}
+
 	return earliest, true
 }

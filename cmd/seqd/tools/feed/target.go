@@ -60,14 +60,17 @@ func (t *target) connect(ctx context.Context) (*pgclient.Conn, error) {
 	if err != nil || !t.running {
 		return conn, err
 	}
+
 	direct, err := conn.IsDirect(ctx)
 	if err == nil && !direct {
 		return conn, nil
 	}
+
 	conn.Close()
 	if err != nil {
 		return nil, err
 	}
+
 	return pgclient.ConnectAs(ctx, t.dsn, runningName)
 }
 
@@ -77,20 +80,25 @@ func (t *target) use(ctx context.Context, f func(*pgclient.Conn) error) (err err
 	conn := t.idle
 	t.idle = nil
 	t.mu.Unlock()
+
 	if conn == nil {
 		if conn, err = t.connect(ctx); err != nil {
 			return err
 		}
 	}
+
 	err = f(conn)
+
 	t.mu.Lock()
 	if t.idle == nil && !conn.IsClosed() {
 		t.idle, conn = conn, nil
 	}
 	t.mu.Unlock()
+
 	if conn != nil {
 		conn.Close()
 	}
+
 	return err
 }
 
@@ -105,6 +113,7 @@ func (t *target) close() {
 func (t *target) read(ctx context.Context, before *database) (*database, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
+
 	db := &database{target: t}
 	return db, t.use(ctx, func(conn *pgclient.Conn) error {
 		db.name = pgclient.Where(conn)
@@ -117,12 +126,14 @@ func (t *target) read(ctx context.Context, before *database) (*database, error) 
 		if err := db.readLayout(ctx, conn); err != nil { // The sequences must get their blocks even so.
 			db.unchecked = fmt.Errorf("cannot check which columns use the sequence: %s", pgclient.Reason(err))
 		}
+
 		return nil
 	})
 }
 
 func (db *database) readSequences(ctx context.Context, conn *pgclient.Conn) error {
 	var standby bool
+
 	// The identity is read in every poll, because the server behind a pooler can change without a new connection.
 	err := conn.QueryRow(ctx, "SELECT pg_is_in_recovery(), current_setting('max_connections')::int8, "+identityQuery+
 		", EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_dump')").
@@ -134,10 +145,12 @@ func (db *database) readSequences(ctx context.Context, conn *pgclient.Conn) erro
 		conn.Close() // The next connection may reach another host in the connection string.
 		return errors.New("the server is a read-only standby; connect to the primary")
 	}
+
 	read, err := pginspect.ReadSequences(ctx, conn)
 	if err != nil {
 		return err
 	}
+
 	db.sequences, db.readAt = read.Sequences, time.Now()
 	db.fed = slices.ContainsFunc(db.sequences, func(s *pginspect.Sequence) bool { return s.Note != nil })
 	return nil
@@ -171,10 +184,12 @@ func (db *database) readLayout(ctx context.Context, conn *pgclient.Conn) error {
 	if err := conn.QueryRow(ctx, layoutVersion).Scan(&l.version); err != nil || l.version == db.version {
 		return err
 	}
+
 	full, err := pginspect.Read(ctx, conn)
 	if err != nil {
 		return err
 	}
+
 	for _, s := range full.Sequences {
 		for _, c := range s.Columns {
 			l.identity[s.OID] = l.identity[s.OID] || c.Identity
@@ -183,6 +198,7 @@ func (db *database) readLayout(ctx context.Context, conn *pgclient.Conn) error {
 			}
 		}
 	}
+
 	db.layout = l
 	return nil
 }
@@ -200,6 +216,7 @@ func (t *target) remember(db *database) {
 		}
 		histories[s.OID] = h
 	}
+
 	t.histories = histories
 }
 
@@ -209,13 +226,16 @@ func (t *target) remember(db *database) {
 func (db *database) readBlockers(ctx context.Context) (all map[uint32][]pgclient.Blocker) {
 	ctx, cancel := db.whileAlive(ctx, readTimeout)
 	defer cancel()
+
 	t := db.target
 	_ = t.use(ctx, func(conn *pgclient.Conn) (err error) {
 		all, err = conn.Blockers(ctx)
 		return err
 	})
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	seen := map[string]time.Time{}
 	for _, blockers := range all {
 		for i, b := range blockers {
@@ -227,6 +247,7 @@ func (db *database) readBlockers(ctx context.Context) (all map[uint32][]pgclient
 			blockers[i].Age = max(b.Age, time.Since(first))
 		}
 	}
+
 	t.blockerSeen = seen
 	return all
 }
@@ -246,6 +267,7 @@ func (m *member) lock(ctx context.Context, tx pgclient.Tx) error {
 		}
 		return err
 	}
+
 	now, server := *m.s, ""
 	err := tx.QueryRow(ctx, `
 SELECT seqrelid, seqmin, seqmax, seqincrement, coalesce(obj_description(seqrelid, 'pg_class'), ''), last_value, is_called, `+identityQuery+`
@@ -258,6 +280,7 @@ FROM pg_sequence, `+m.s.SQL()+` WHERE seqrelid = `+m.s.Literal()+`::regclass`).
 		now.Increment != s.Increment || now.Comment != s.Comment {
 		return errChanged
 	}
+
 	m.s = &now
 	return nil
 }

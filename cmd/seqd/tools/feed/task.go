@@ -26,6 +26,7 @@ func (f *Feeder) start(work func()) <-chan struct{} {
 		default:
 		}
 	})
+
 	return done
 }
 
@@ -74,6 +75,7 @@ func (f *Feeder) startReadings(ctx context.Context) (started []<-chan struct{}) 
 		if t.alive == nil || t.alive.Err() != nil {
 			t.alive, t.giveUp = context.WithCancel(ctx)
 		}
+
 		r, first, before := &reading{began: time.Now()}, t.histories == nil, t.latest
 		r.done = f.start(func() {
 			if r.db, r.err = t.read(ctx, before); r.err == nil && first {
@@ -84,10 +86,13 @@ func (f *Feeder) startReadings(ctx context.Context) (started []<-chan struct{}) 
 				r.earlier = r.db
 				r.db, r.err = t.read(ctx, r.earlier)
 			}
+
 			r.took = time.Since(r.began)
 		})
+
 		t.reading, started = r, append(started, r.done)
 	}
+
 	return started
 }
 
@@ -106,10 +111,12 @@ func (f *Feeder) collectReadings() (databases []*database) {
 			t.latest, t.err = nil, fmt.Errorf("%s: the server has not answered for %v", t.name, time.Since(r.began).Round(time.Second))
 			t.giveUp()
 		}
+
 		if db := t.latest; db != nil && !slices.ContainsFunc(databases, func(other *database) bool { return other.server == db.server }) {
 			databases = append(databases, db)
 		}
 	}
+
 	return databases
 }
 
@@ -126,6 +133,7 @@ func (t *target) accept(r *reading) {
 	if r.earlier != nil {
 		t.remember(r.earlier)
 	}
+
 	t.remember(r.db)
 	t.latest, t.fresh, t.readTime, r.db.alive = r.db, true, r.took, t.alive
 }
@@ -156,6 +164,7 @@ func (f *Feeder) startTasks(ctx context.Context, p *poll) (started []<-chan stru
 		started = append(started, t.done)
 		return t
 	}
+
 	var unmanaged []*member
 	managed := map[*target][]*member{}
 	for _, m := range p.members {
@@ -165,6 +174,7 @@ func (f *Feeder) startTasks(ctx context.Context, p *poll) (started []<-chan stru
 			managed[m.db.target] = append(managed[m.db.target], m)
 		}
 	}
+
 	fresh := false
 	for _, t := range f.targets {
 		fresh = fresh || t.fresh
@@ -173,9 +183,11 @@ func (f *Feeder) startTasks(ctx context.Context, p *poll) (started []<-chan stru
 		}
 		t.fresh = false
 	}
+
 	if f.admission == nil && slices.ContainsFunc(unmanaged, func(m *member) bool { return f.needsCheck(m, fresh) }) {
 		f.admission = start(unmanaged)
 	}
+
 	return started
 }
 
@@ -191,6 +203,7 @@ func (f *Feeder) needsCheck(m *member, fresh bool) bool {
 	case !fresh || m.db.readAt.Before(h.checked):
 		return false
 	}
+
 	return h.verdict.passed() || h.retry || time.Since(h.checked) > min(6*f.Every, time.Minute)
 }
 
@@ -201,11 +214,13 @@ func (f *Feeder) collectTasks() (again bool) {
 		if t == nil || !isClosed(t.done) {
 			return t
 		}
+
 		for i, c := range t.copies {
 			m, h := t.members[i], c.history
 			if !m.pending() {
 				continue
 			}
+
 			m.verdict, m.assigned = c.verdict, c.assigned
 			h.verdict, h.checked, h.unverified, h.retry = c.verdict, time.Now(), c.incomplete, c.attempted
 			if text := withoutDigits(fmt.Sprint(c.asides)); text != h.asides {
@@ -213,12 +228,15 @@ func (f *Feeder) collectTasks() (again bool) {
 				logAsides(f.Log, c)
 			}
 		}
+
 		again = again || t.again
 		return nil
 	}
+
 	f.admission = collect(f.admission)
 	for _, t := range f.targets {
 		t.task = collect(t.task)
 	}
+
 	return f.background.collect() || again
 }

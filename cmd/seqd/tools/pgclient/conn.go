@@ -80,12 +80,14 @@ func (c *Conn) send(ctx context.Context, batch *pgx.Batch, read func(pgx.BatchRe
 	if err == nil {
 		err = read(results)
 	}
+
 	err = cmp.Or(err, results.Close())
 	if !c.IsClosed() && c.conn.PgConn().TxStatus() != 'I' { // After an error, the server skips the rest of the batch.
 		if _, failure := c.conn.Exec(ctx, "ROLLBACK"); failure != nil {
 			c.Close()
 		}
 	}
+
 	return err
 }
 
@@ -114,6 +116,7 @@ func each(rows pgx.Rows, err error, into []any, row func()) error {
 			return nil
 		})
 	}
+
 	return err
 }
 
@@ -185,6 +188,7 @@ func (c *Conn) Transact(ctx context.Context, lockTimeout time.Duration, f func(T
 	if err != nil {
 		return err
 	}
+
 	idle := pgsql.Format(", pg_catalog.set_config('idle_in_transaction_session_timeout', '%d', true)", idleTimeout.Milliseconds())
 	if _, err := tx.Exec(ctx, string(localSettings(lockTimeout)+idle)); err != nil {
 		return errors.Join(err, tx.Rollback(ctx))
@@ -193,6 +197,7 @@ func (c *Conn) Transact(ctx context.Context, lockTimeout time.Duration, f func(T
 		_ = tx.Rollback(ctx) // if this fails, pgx closes the connection
 		return err
 	}
+
 	return tx.Commit(ctx)
 }
 

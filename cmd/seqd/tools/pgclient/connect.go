@@ -81,6 +81,7 @@ func connectPreferring(ctx context.Context, p *conninfo.Params, adjust adjustmen
 	if err != nil && rejected && orAny {
 		return connect(ctx, p, defaultApplication, adjust)
 	}
+
 	return conn, err
 }
 
@@ -116,6 +117,7 @@ func connect(ctx context.Context, p *conninfo.Params, application string, adjust
 		}
 		return nil, errors.New(text)
 	}
+
 	return &Conn{conn: conn}, nil
 }
 
@@ -179,6 +181,7 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", place, pg.Severity, shown.Hide(pg.Message), pg.Code)
 	}
+
 	text := shown.Hide(err.Error())
 	switch {
 	case pgconn.Timeout(err):
@@ -186,12 +189,14 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 	case strings.Contains(text, "invalid body length"):
 		return fmt.Errorf("%s: the server does not speak the PostgreSQL protocol; check the host and port", place)
 	}
+
 	// pgx lists every address that it tried; keep the last reason.
 	for _, before := range []string{"`: ", "\n", "dial error: ", "): "} {
 		if i := strings.LastIndex(text, before); i >= 0 {
 			text = text[i+len(before):]
 		}
 	}
+
 	return fmt.Errorf("%s: %s", place, strings.TrimSpace(text))
 }
 

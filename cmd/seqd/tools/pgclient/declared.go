@@ -56,9 +56,11 @@ func scan(sql pgsql.Text) (m mentions) {
 				m.opener = token
 			}
 		}
+
 		if tokens[i+2] != "." || tokens[i+1] == "pg_catalog" {
 			continue
 		}
+
 		name, isCall := tokens[i+1]+"."+tokens[i+3], tokens[i+4] == "(" && token != "INTO"
 		if precedesRelation && !isCall {
 			m.relations = append(m.relations, name)
@@ -66,6 +68,7 @@ func scan(sql pgsql.Text) (m mentions) {
 			m.altered = append(m.altered, name)
 		}
 	}
+
 	return m
 }
 
@@ -78,8 +81,10 @@ func checkDeclared(sql pgsql.Text, mayOpen bool, guarded ...string) error {
 			return fmt.Errorf("internal error: a statement uses %s without a guard", name)
 		}
 	}
+
 	if m.opener != "" && !mayOpen {
 		return fmt.Errorf("internal error: a statement calls %s without a guard", m.opener)
 	}
+
 	return nil
 }

@@ -26,6 +26,7 @@ func parseDSN(dsn string) (*conninfo.Params, error) {
 	if err != nil {
 		return nil, errors.New("invalid connection string: " + pgsql.Printable(err.Error()))
 	}
+
 	return p, nil
 }
 
@@ -51,6 +52,7 @@ func ParseConnectionString(dsn string) (*conninfo.Params, error) {
 			return nil, fmt.Errorf("unknown parameter %q; check the spelling (server settings are accepted only if the connection string also names a host)", key)
 		}
 	}
+
 	return p, nil
 }
 
@@ -63,5 +65,6 @@ func expandBareWord(dsn string) (string, error) {
 	if strings.ContainsAny(dsn, ":/@") || (strings.Count(dsn, ".") == 3 && strings.Trim(dsn, "0123456789.") == "") {
 		return "", errors.New("write an address as postgres://user@host:port/database; if this is a database name, write dbname='NAME'")
 	}
+
 	return "dbname=" + conninfo.Quote(dsn), nil
 }

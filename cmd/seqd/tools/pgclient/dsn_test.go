@@ -16,6 +16,7 @@ func TestParseDSN(t *testing.T) {
 			t.Errorf("%q: %v", dsn, err)
 		}
 	}
+
 	for _, dsn := range []string{
 		"127.0.0.1", "127.0.0.1:5432", "me:secret@127.0.0.1/shop", "postgres:/me:secret@127.0.0.1/shop",
 		"postgress://me:secret@127.0.0.1/shop?sslmode=disable", "jdbc:postgresql://127.0.0.1/shop?password=secret",

@@ -30,6 +30,7 @@ func Reason(err error) string {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return "the server closed the connection"
 	}
+
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		reason := fmt.Sprintf("%s (SQLSTATE %s)", pgsql.Printable(connstring.Hide(pg.Message)), pgsql.Printable(pg.Code))
 		if pg.Code == "40003" && pg.Detail != "" { // seqd uses the detail to say whether the change is committed.
@@ -37,6 +38,7 @@ func Reason(err error) string {
 		}
 		return reason
 	}
+
 	return pgsql.Printable(err.Error())
 }
 
@@ -51,6 +53,7 @@ func Explain(err error) string {
 			}
 		}
 	}
+
 	return text
 }
 

@@ -28,6 +28,7 @@ func (b Blocker) String() string {
 			name = "prepared transaction " + pgsql.Literal(b.Prepared).String()
 		}
 	}
+
 	var details []string
 	if b.Role != "" {
 		details = append(details, "role "+pgsql.Identifier(b.Role).String())
@@ -41,6 +42,7 @@ func (b Blocker) String() string {
 	if len(details) == 0 {
 		return name
 	}
+
 	return name + " (" + strings.Join(details, ", ") + ")"
 }
 
@@ -67,6 +69,7 @@ func (c *Conn) holders(ctx context.Context, condition pgsql.Text) (map[uint32][]
 	var relation uint32
 	var b Blocker
 	var seconds float64
+
 	err := c.Each(ctx, `
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted),
 prepared AS (
@@ -84,5 +87,6 @@ ORDER BY age DESC, 2`, []any{&relation, &b.PID, &b.Transaction, &b.Role, &b.Appl
 		b.Age = max(time.Duration(seconds*float64(time.Second)), 0)
 		blockers[relation] = append(blockers[relation], b)
 	})
+
 	return blockers, err
 }

@@ -54,6 +54,7 @@ func connectNode(ctx context.Context, p *conninfo.Params, avoid []string) (*Conn
 	if conn, err := connectWritable(ctx, p, quick, false); err == nil {
 		return conn, nil
 	}
+
 	return connectWritable(ctx, p, unchanged, true)
 }
 

@@ -35,6 +35,7 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 		names = append(names, pgsql.Name(schema, table))
 		quoted = append(quoted, pgsql.Name(schema, table).String())
 	}
+
 	isSeqd, err := tx.conn.serverIsSeqd(ctx, tx)
 	if err == nil {
 		err = tx.exec(ctx, pgsql.Format("LOCK TABLE %s IN %s MODE; SET LOCAL row_security = on", pgsql.Join(names, ", "), mode))
@@ -42,10 +43,12 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 	if err != nil {
 		return err
 	}
+
 	untrusted, why := "NOT "+isPrivileged("c.relowner"), "is not a table that belongs to a superuser"
 	if isSeqd {
 		untrusted, why = addedCodeSQL, "is not a plain table, or has a trigger, constraint, default, domain or index that could run a user's code. Remove that object"
 	}
+
 	var oids []uint32
 	var oid uint32
 	var name, culprit string
@@ -59,9 +62,11 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 		}, quoted); err != nil {
 		return err
 	}
+
 	if culprit != "" {
 		return fmt.Errorf("%s %s", pgsql.Name(schema, culprit), why)
 	}
+
 	if !isSeqd && mode != toRead { // The privilege TRIGGER is enough to add code that a write runs.
 		if culprit, err = userCode(ctx, tx, Write, oids); err != nil {
 			return err
@@ -69,6 +74,7 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 			return fmt.Errorf("writing to %s could run %s. Remove the trigger or constraint that uses it", pgsql.Join(names, " or "), culprit)
 		}
 	}
+
 	*tx.guarded = append(*tx.guarded, quoted...)
 	return nil
 }

@@ -64,6 +64,7 @@ func (c *Conn) serverIsSeqd(ctx context.Context, q querier) (bool, error) {
 		}
 		c.isSeqd = new(pgsql.IsSeqd(version))
 	}
+
 	return *c.isSeqd, nil
 }
 
@@ -123,12 +124,14 @@ func examine(ctx context.Context, q querier, subjects []*subject, ignoreChecks b
 	if len(subjects) == 0 {
 		return nil
 	}
+
 	var tables []uint32
 	var levels []int32
 	var columns []string
 	for _, s := range subjects {
 		tables, levels, columns = append(tables, s.table), append(levels, int32(s.access)), append(columns, arrayText(s.columns))
 	}
+
 	roots := make([][]reference, len(subjects))
 	var n int
 	var table uint32
@@ -141,10 +144,12 @@ func examine(ctx context.Context, q querier, subjects []*subject, ignoreChecks b
 	}, tables, levels, columns, ignoreChecks); err != nil {
 		return err
 	}
+
 	g, err := readGraph(ctx, q, slices.Concat(roots...))
 	for i, s := range subjects {
 		s.culprit = g.culprit(roots[i])
 	}
+
 	return err
 }
 
@@ -184,6 +189,7 @@ func references(text string) (all []reference) {
 			all = append(all, r)
 		}
 	}
+
 	return all
 }
 
@@ -251,10 +257,12 @@ func readGraph(ctx context.Context, q querier, next []reference) (graph, error) 
 				g[r], kinds, oids = &object{}, append(kinds, r.kind), append(oids, r.oid)
 			}
 		}
+
 		next = nil
 		if len(oids) == 0 {
 			return g, nil
 		}
+
 		var r reference
 		var untrusted, text string
 		if err := q.Each(ctx, kindsSQL+objectsQuery, []any{&r.kind, &r.oid, &untrusted, &text}, func() {
@@ -279,6 +287,7 @@ func (g graph) culprit(queue []reference) string {
 			seen[queue[0]], queue = true, append(queue, o.uses...)
 		}
 	}
+
 	return ""
 }
 
@@ -304,11 +313,13 @@ func userCode(ctx context.Context, q querier, access Access, tables []uint32) (s
 	for _, table := range tables {
 		subjects = append(subjects, &subject{table: table, access: access})
 	}
+
 	err := examine(ctx, q, subjects, false)
 	for _, s := range subjects {
 		if s.culprit != "" {
 			return s.culprit, err
 		}
 	}
+
 	return "", err
 }

@@ -27,13 +27,16 @@ type Column struct {
 // Describe returns the columns of a written query without running it.
 func (c *Conn) Describe(ctx context.Context, sql pgsql.Text) (columns []Column, err error) {
 	defer c.endWritten(ctx)
+
 	if _, err := c.conn.Exec(ctx, beginWritten); err != nil {
 		return nil, err
 	}
+
 	statement, err := c.conn.PgConn().Prepare(ctx, "", string(sql), nil)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, field := range statement.Fields {
 		column := Column{Name: field.Name}
 		if t, ok := c.conn.TypeMap().TypeForOID(field.DataTypeOID); ok {
@@ -41,6 +44,7 @@ func (c *Conn) Describe(ctx context.Context, sql pgsql.Text) (columns []Column, 
 		}
 		columns = append(columns, column)
 	}
+
 	return columns, nil
 }
 
@@ -65,6 +69,7 @@ func (c *Conn) Stream(ctx context.Context, sql pgsql.Text) (*Stream, error) {
 		c.endWritten(ctx)
 		return nil, err
 	}
+
 	s := &Stream{conn: c}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	s.result = c.conn.PgConn().ExecParams(s.ctx, string(sql), nil, nil, nil, []int16{pgtype.BinaryFormatCode})
@@ -87,6 +92,7 @@ func (s *Stream) Close() {
 	if s.finished {
 		s.conn.endWritten(s.ctx)
 	}
+
 	s.cancel()
 	if !s.finished {
 		_, _ = s.result.Close() // The cancellation is the expected error.

@@ -83,6 +83,7 @@ func runTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -105,12 +106,14 @@ func attemptTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 		if pgclient.IsLockTimeout(batch[done].err) {
 			batch[done].err, locked = errLocked, lockedRelations(ctx, c)
 		}
+
 		// The server has skipped the rest of the batch, so put those tasks back in the queue. Halve the batch size,
 		// so that less work is repeated if more tasks fail.
 		skipped := batch[done+1:]
 		queue, limit = queue[taken-len(skipped):], max(limit/2, 1)
 		copy(queue, skipped)
 	}
+
 	return nil
 }
 
@@ -124,12 +127,15 @@ func nextBatch(tasks []*task, locked map[uint32]bool, limit int) (batch []*task,
 			t.err = errLocked
 			continue
 		}
+
 		locks, bytes = locks+max(len(t.relations)+t.indexes, 1), bytes+t.bytes
 		if len(batch) > 0 && (locks > limit || bytes > batchBytes) {
 			return batch, i
 		}
+
 		batch = append(batch, t)
 	}
+
 	return batch, len(tasks)
 }
 
@@ -139,10 +145,12 @@ func runBatch(ctx context.Context, c *pgclient.Conn, tasks []*task) (done int) {
 	if len(tasks) == 0 {
 		return 0
 	}
+
 	queries := make([]pgclient.Query, len(tasks))
 	for i, t := range tasks {
 		queries[i] = t.query()
 	}
+
 	err := c.Batch(ctx, batchLockTimeout, queries, func(i int, row pgclient.Row) error {
 		var oid uint32
 		t, into := tasks[i], tasks[i].into
@@ -152,15 +160,19 @@ func runBatch(ctx context.Context, c *pgclient.Conn, tasks []*task) (done int) {
 		if t.err = row.Scan(into...); t.err != nil && !isRefusal(t.err) {
 			return t.err
 		}
+
 		done++
 		if t.err == nil && t.named != nil && oid != t.named.oid {
 			t.err = errRenamed
 		}
+
 		return nil
 	})
+
 	if done < len(tasks) {
 		tasks[done].err = err
 	}
+
 	return done
 }
 
@@ -173,10 +185,12 @@ func tasksToRetry(ctx context.Context, c *pgclient.Conn, tasks []*task) (retry [
 			oids = append(oids, t.named.oid)
 		}
 	}
+
 	names, err := currentNames(ctx, c, oids)
 	if err != nil {
 		return nil, err
 	}
+
 	renamed := map[uint32]bool{}
 	for _, t := range tasks {
 		if t.err == errLocked {
@@ -185,6 +199,7 @@ func tasksToRetry(ctx context.Context, c *pgclient.Conn, tasks []*task) (retry [
 		if t.err == nil || t.err == errLocked || t.named == nil {
 			continue
 		}
+
 		n := t.named
 		name, exists := names[n.oid]
 		if !exists {
@@ -198,6 +213,7 @@ func tasksToRetry(ctx context.Context, c *pgclient.Conn, tasks []*task) (retry [
 			t.err, retry = errRenamed, append(retry, t)
 		}
 	}
+
 	return retry, nil
 }
 
@@ -206,6 +222,7 @@ func currentNames(ctx context.Context, c *pgclient.Conn, oids []uint32) (map[uin
 	if len(oids) == 0 {
 		return nil, nil
 	}
+
 	names := map[uint32][2]string{}
 	var oid uint32
 	var name [2]string
@@ -220,10 +237,12 @@ JOIN pg_class c ON c.oid = o.oid JOIN pg_namespace n ON n.oid = c.relnamespace`,
 func lockedRelations(ctx context.Context, c *pgclient.Conn) map[uint32]bool {
 	locked := map[uint32]bool{}
 	var oid uint32
+
 	// An error can be ignored. The caller's own queries will then hit a lock timeout or report the same error.
 	_ = c.Each(ctx, `
 SELECT coalesce(i.indrelid, l.relation) FROM pg_locks l LEFT JOIN pg_index i ON i.indexrelid = l.relation
 WHERE l.mode = 'AccessExclusiveLock' AND l.locktype = 'relation'
 AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`, []any{&oid}, func() { locked[oid] = true })
+
 	return locked
 }

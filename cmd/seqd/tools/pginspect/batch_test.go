@@ -11,11 +11,13 @@ func TestNextBatch(t *testing.T) {
 		{relations: []uint32{1}, indexes: 5}, {relations: []uint32{2, 9}}, {relations: []uint32{3}, indexes: 3},
 		{relations: []uint32{4}}, {bytes: batchBytes + 1}, {}, {indexes: 20},
 	}
+
 	var sizes []int
 	for rest := tasks; len(rest) > 0; {
 		batch, taken := nextBatch(rest, map[uint32]bool{9: true}, 10)
 		sizes, rest = append(sizes, len(batch)), rest[taken:]
 	}
+
 	if !slices.Equal(sizes, []int{2, 1, 1, 1, 1}) || tasks[1].err != errLocked {
 		t.Errorf("batch sizes %v, error of the locked task: %v", sizes, tasks[1].err)
 	}

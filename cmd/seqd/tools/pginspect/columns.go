@@ -69,11 +69,13 @@ func (r *reader) readColumns(ctx context.Context) error {
 	if len(byName) > 0 {
 		query += "\nUNION ALL SELECT * FROM (VALUES " + pgsql.Join(byName, ", ") + ") AS by_name"
 	}
+
 	uses, err := r.readUses(ctx, query)
 	listed := map[useKey]bool{}
 	for _, u := range uses {
 		listed[useKey{u.sequence.OID, columnKey{u.column.Table.OID, u.column.Name}}] = true
 	}
+
 	columns := map[useKey]*Column{}
 	for _, u := range uses {
 		key := useKey{u.sequence.OID, columnKey{u.column.Table.OID, u.column.Name}}
@@ -81,17 +83,21 @@ func (r *reader) readColumns(ctx context.Context) error {
 		for p := u.column.Table.relation.parent; p != nil && !inherited; p = p.parent {
 			inherited = listed[useKey{key.sequence, columnKey{p.oid, key.name}}]
 		}
+
 		if inherited {
 			continue
 		}
+
 		if columns[key] == nil {
 			columns[key] = &u.column
 			u.sequence.Columns = append(u.sequence.Columns, &u.column)
 			r.tables[key.table] = u.column.Table
 		}
+
 		u.wrapper = wrappers[columnNumber{key.table, u.column.Number}]
 		u.addTo(columns[key])
 	}
+
 	return err
 }
 
@@ -101,6 +107,7 @@ func (u *use) addTo(c *Column) {
 	switch u.how {
 	case "i":
 		c.Identity, c.Owner, c.Formula = true, true, &Formula{Factor: 1}
+
 	case "a":
 		c.Owner = true
 		if !u.filled && c.Type != Other { // the application presumably calls nextval itself
@@ -109,8 +116,10 @@ func (u *use) addTo(c *Column) {
 		if w != nil && len(w.sequences) == 0 && w.allocates { // the function presumably computes the sequence's name
 			u.addWrapper(c)
 		}
+
 	case "f":
 		u.addWrapper(c)
+
 	default:
 		c.Default, c.Domain, c.ByName = u.column.Default, u.column.Domain, u.how == "n"
 		if w != nil && w.allocates {
@@ -133,6 +142,7 @@ func (u *use) derive(c *Column, expression string) {
 	if c.Type == Other && !u.text {
 		return
 	}
+
 	c.cast = castRange(expression)
 	c.Formula = formulaOf(expression)
 	if c.Formula != nil && u.text {
@@ -157,6 +167,7 @@ func (r *reader) usesByName(ctx context.Context) (uses []pgsql.Text, wrappers ma
 	var expressions []string
 	var c columnNumber
 	var expression string
+
 	// The name of a user's function contains a dot, because search_path is empty.
 	err = r.conn.Each(ctx, `
 SELECT * FROM (
@@ -171,16 +182,19 @@ WHERE expression LIKE '%nextval((%' OR expression LIKE '%.%(%'`, []any{&c.table,
 	if err != nil || len(columns) == 0 {
 		return nil, nil, err
 	}
+
 	all, err := r.readFunctions(ctx, expressions)
 	names, wrappers := sequenceNames{}, map[columnNumber]*wrapper{}
 	for _, s := range r.db.Sequences {
 		names[[2]string{s.Schema, s.Name}] = s
 	}
+
 	for i, c := range columns {
 		schema := "public" // for a view
 		if table := r.relations[c.table]; table != nil {
 			schema = table.schema
 		}
+
 		add := func(s *Sequence, how string) {
 			uses = append(uses, pgsql.Format("(%d::oid, %d::oid, %d, %s)", s.OID, c.table, c.number, how))
 		}
@@ -189,6 +203,7 @@ WHERE expression LIKE '%nextval((%' OR expression LIKE '%.%(%'`, []any{&c.table,
 				add(s, "n")
 			}
 		}
+
 		wrappers[c] = all.analyze(expressions[i], schema, names)
 		if wrappers[c] != nil {
 			for _, s := range wrappers[c].sequences {
@@ -196,6 +211,7 @@ WHERE expression LIKE '%nextval((%' OR expression LIKE '%.%(%'`, []any{&c.table,
 			}
 		}
 	}
+
 	return uses, wrappers, err
 }
 
@@ -206,6 +222,7 @@ func (r *reader) readUses(ctx context.Context, query pgsql.Text) (uses []*use, e
 	var modifier int32
 	var own bool // whether the column has a default of its own
 	var u use
+
 	err = r.conn.Each(ctx, `
 WITH uses (seq, tab, col, how) AS (`+query+`)
 SELECT u.seq, u.how, u.tab, a.attnum, a.attname, a.atttypid, a.atttypmod, t.typcategory = 'S',
@@ -226,16 +243,20 @@ ORDER BY n.nspname, c.relname, a.attnum, u.how`,
 				}
 				return // a view, a temporary table, or an object that was created a moment ago
 			}
+
 			found.column.Table = r.relations[table].asTable()
 			found.column.Type, found.column.Capacity = r.columnType(kind, modifier, u.text)
 			for oid := kind; r.domains[oid].base != 0; oid = r.domains[oid].base {
 				found.column.domains = append(found.column.domains, oid)
 			}
+
 			if u.filled && !own && u.how != "i" {
 				found.column.Domain = r.domains[kind].name
 			}
+
 			uses = append(uses, &found)
 		})
+
 	return uses, err
 }
 
@@ -267,6 +288,7 @@ func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capa
 	for d, ok := r.domains[oid]; ok; d, ok = r.domains[oid] { // Domains can be nested.
 		oid, modifier = d.base, max(modifier, d.modifier)
 	}
+
 	t = builtinTypes[oid]
 	if t == Numeric && modifier >= 4 && (modifier-4)<<21 < 0 { // A negative scale rounds the values; see typmodCapacity.
 		return Other, 0
@@ -274,6 +296,7 @@ func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capa
 	if t == Numeric || text {
 		capacity = typmodCapacity(modifier, text)
 	}
+
 	return t, capacity
 }
 
@@ -287,5 +310,6 @@ func typmodCapacity(modifier int32, text bool) int {
 	case text:
 		return int(modifier)
 	}
+
 	return int(modifier>>16) - int(modifier<<21>>21) // precision minus scale; the scale is signed
 }

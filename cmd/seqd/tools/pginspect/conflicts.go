@@ -59,6 +59,7 @@ func (c Conflict) PastFurthest() int64 { return c.Sequence.roundUp(c.Furthest) }
 func (db *Database) ReadValuesAhead(ctx context.Context, conn *pgclient.Conn, unindexed int64) ([]Conflict, error) {
 	checks := db.planChecks(unindexed)
 	all := slices.Clone(checks)
+
 	checks, err := findFurthest(ctx, conn, checks)
 	if err != nil {
 		return nil, err
@@ -72,11 +73,13 @@ func (db *Database) ReadValuesAhead(ctx context.Context, conn *pgclient.Conn, un
 	if err := findFirst(ctx, conn, checks); err != nil {
 		return nil, err
 	}
+
 	db.recordUnread(all)
 	var found []Conflict
 	for _, c := range checks {
 		found = append(found, c.Conflict)
 	}
+
 	return found, nil
 }
 
@@ -95,6 +98,7 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 		if _, more := s.Next(); !s.Read || !more || s.Cycle {
 			continue
 		}
+
 		for _, column := range s.Columns {
 			if !column.HoldsValues() || (!column.Formula.Plain() && !column.Table.Unique(column.Number) && !db.SearchNonUnique) {
 				continue // A non-unique column can contain values that look like results of its default but are not.
@@ -104,6 +108,7 @@ func (db *Database) planChecks(unindexed int64) (checks []*check) {
 			checks = append(checks, c)
 		}
 	}
+
 	return checks
 }
 
@@ -122,6 +127,7 @@ func (c *check) from() int64 {
 	case s.Ascending():
 		return max(next, math.MinInt64+s.Increment-1) - (s.Increment - 1)
 	}
+
 	return min(next, math.MaxInt64+(s.Increment+1)) - (s.Increment + 1)
 }
 
@@ -132,6 +138,7 @@ func findFurthest(ctx context.Context, conn *pgclient.Conn, checks []*check) ([]
 		searches = append(searches, c.searches(c.from(), !c.skips(), true)...)
 		c.parts = nil
 	}
+
 	err := runSearches(ctx, conn, searches, func(s *search, value int64) {
 		c := s.check
 		if len(c.parts) == 0 || c.Sequence.Later(value, c.Furthest) {
@@ -139,6 +146,7 @@ func findFurthest(ctx context.Context, conn *pgclient.Conn, checks []*check) ([]
 		}
 		c.parts = append(c.parts, s.part)
 	})
+
 	return slices.DeleteFunc(checks, func(c *check) bool { return len(c.parts) == 0 }), err
 }
 
@@ -160,6 +168,7 @@ func examineSkipped(ctx context.Context, conn *pgclient.Conn, checks []*check) e
 			samples = append(samples, c.sample())
 		}
 	}
+
 	if err := runSearches(ctx, conn, searches, func(s *search, value int64) {
 		if c := s.check; c.exact == nil || c.Sequence.Later(value, *c.exact) {
 			c.exact = &value
@@ -167,16 +176,19 @@ func examineSkipped(ctx context.Context, conn *pgclient.Conn, checks []*check) e
 	}); err != nil {
 		return err
 	}
+
 	tasks := make([]*task, len(samples))
 	for i, s := range samples {
 		tasks[i] = &s.task
 	}
+
 	err := runTasks(ctx, conn, tasks)
 	for _, s := range samples {
 		if c := s.check; c.succeeded(c.furthest, s.err) {
 			c.Pooled = LooksPooled(c.Sequence.step(), s.values, s.offsets, c.exact != nil)
 		}
 	}
+
 	return err
 }
 
@@ -210,9 +222,11 @@ func (db *Database) confirm(ctx context.Context, conn *pgclient.Conn, checks []*
 			sequences = append(sequences, c.Sequence)
 		}
 	}
+
 	if _, err := db.readPositions(ctx, conn, sequences); err != nil {
 		return nil, err
 	}
+
 	return slices.DeleteFunc(checks, func(c *check) bool { return !c.decide() }), nil
 }
 
@@ -229,6 +243,7 @@ func (c *check) decide() bool {
 	case c.exact != nil && !s.Later(next, *c.exact):
 		c.Collides, c.Last = true, *c.exact
 	}
+
 	c.First, c.Nearest = c.Last, c.Furthest // until findFirst finds earlier ones
 	return true
 }
@@ -244,10 +259,12 @@ func findFirst(ctx context.Context, conn *pgclient.Conn, checks []*check) error 
 			skipped = append(skipped, c.searches(c.from(), false, false)...)
 		}
 	}
+
 	nearer := func(s *search, value int64) { s.check.Nearest = s.check.Sequence.earlier(s.check.Nearest, value) }
 	if err := runSearches(ctx, conn, skipped, nearer); err != nil {
 		return err
 	}
+
 	return runSearches(ctx, conn, colliding, func(s *search, value int64) {
 		nearer(s, value)
 		s.check.First = s.check.Sequence.earlier(s.check.First, s.check.Sequence.roundUp(value))
@@ -263,6 +280,7 @@ func (c *check) succeeded(p tablePart, err error) bool {
 			c.unread = fmt.Sprintf("partition %s: %s", pgsql.Name(p.schema, p.name), c.unread)
 		}
 	}
+
 	return err == nil
 }
 
@@ -284,6 +302,7 @@ func (s *Sequence) roundUp(value int64) int64 {
 	if !s.Later(value, next) {
 		return next
 	}
+
 	steps := min((sequence.Distance(value, next)-1)/s.step()+1, s.Left(s.Limit(nil))-1)
 	return next + int64(steps)*s.Increment // overflows cancel out, because the result is within the bounds
 }

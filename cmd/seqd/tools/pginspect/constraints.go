@@ -66,6 +66,7 @@ func newConstraint(c *Column, name string, stored ...interval) Constraint {
 		}
 		k.allowed = append(k.allowed, i)
 	}
+
 	return k
 }
 
@@ -79,6 +80,7 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 			if !c.HoldsValues() || c.Formula.Text || !c.InUse() || c.Untrusted {
 				continue
 			}
+
 			all = append(all, c)
 			for _, r := range c.Table.relation.family() {
 				if key := (columnKey{r.oid, c.Name}); r == c.Table.relation || (r.partition && !r.foreign) {
@@ -87,33 +89,40 @@ func (db *Database) ReadConstraints(ctx context.Context, conn *pgclient.Conn, se
 			}
 		}
 	}
+
 	partitions, err := readPartitionRanges(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
+
 	checks, err := readChecks(ctx, conn, columns)
 	if err != nil {
 		return nil, err
 	}
+
 	found := map[*Column][]Constraint{}
 	for _, k := range checks {
 		if k.err != nil {
 			db.Unread = append(db.Unread, Unread{columns[k.column][0].String(), explain("the table", k.err)})
 			continue
 		}
+
 		allowed := checkRange(k.expression, k.column.name)
 		partitions[k.column] = append(partitions[k.column], allowed)
+
 		for _, c := range columns[k.column] {
 			if c.Table.OID == k.column.table {
 				found[c] = append(found[c], newConstraint(c, "CHECK constraint "+pgsql.Identifier(k.name).String(), allowed))
 			}
 		}
 	}
+
 	for _, c := range all {
 		k := newConstraint(c, "the partition bounds or a partition's CHECK constraint", partitions.union(c.Table.relation, c.Name)...)
 		k.Partitions = true
 		found[c] = append(found[c], k)
 	}
+
 	return found, readDomainChecks(ctx, conn, all, found)
 }
 
@@ -125,9 +134,11 @@ func readDomainChecks(ctx context.Context, conn *pgclient.Conn, columns []*Colum
 			users[oid] = append(users[oid], c)
 		}
 	}
+
 	if len(users) == 0 {
 		return nil
 	}
+
 	var oid uint32
 	var name, expression string
 	return conn.Each(ctx, pgsql.Format(`
@@ -150,6 +161,7 @@ func (p partitionRanges) union(r *relation, column string) (all []interval) {
 		if !child.partition {
 			continue
 		}
+
 		for _, i := range p.union(child, column) {
 			for _, limit := range p[columnKey{child.oid, column}] {
 				i = interval{max(i.lowest, limit.lowest), min(i.highest, limit.highest)}
@@ -157,9 +169,11 @@ func (p partitionRanges) union(r *relation, column string) (all []interval) {
 			all = append(all, i)
 		}
 	}
+
 	if all == nil {
 		return []interval{anyValue}
 	}
+
 	return all
 }
 
@@ -175,6 +189,7 @@ func readChecks(ctx context.Context, conn *pgclient.Conn, columns map[columnKey]
 	var tasks []*task
 	var oid uint32
 	var name string
+
 	var local bool
 	var key columnKey
 	if err := conn.Each(ctx, `
@@ -192,6 +207,7 @@ WHERE k.contype = 'c' ORDER BY k.oid, a.attnum`,
 		}); err != nil {
 		return nil, err
 	}
+
 	return all, runTasks(ctx, conn, tasks)
 }
 
@@ -215,10 +231,12 @@ func (i interval) where(condition parser.Expr, name string) interval {
 			i = i.where(each, name)
 		}
 	}
+
 	e, ok := condition.(*parser.AExpr)
 	if !ok || e.Kind != parser.AExprOp || len(e.Op) != 1 {
 		return i
 	}
+
 	op, column, constant := e.Op[0], e.Left, partOf(e.Right)
 	if constant == nil {
 		op, column, constant = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], e.Right, partOf(e.Left)
@@ -229,6 +247,7 @@ func (i interval) where(condition parser.Expr, name string) interval {
 	if ref, ok := column.(*parser.ColumnRef); !ok || !slices.Equal(ref.Fields, []string{name}) || constant == nil || constant.number == nil {
 		return i
 	}
+
 	switch n := *constant.number; op {
 	case "<":
 		i.highest = min(i.highest, max(n, math.MinInt64+1)-1)
@@ -239,6 +258,7 @@ func (i interval) where(condition parser.Expr, name string) interval {
 	case ">=":
 		i.lowest = max(i.lowest, n)
 	}
+
 	return i
 }
 
@@ -269,6 +289,7 @@ WHERE p.partstrat = 'r' AND c.relpartbound IS NOT NULL`, []any{&key.table, &key.
 					i.lowest++
 				}
 			}
+
 			if n, err := strconv.ParseInt(m[3], 10, 64); err == nil {
 				i.highest = n
 				if !strings.HasPrefix(m[4], ", MAXVALUE") && n > math.MinInt64 {
@@ -276,6 +297,7 @@ WHERE p.partstrat = 'r' AND c.relpartbound IS NOT NULL`, []any{&key.table, &key.
 				}
 			}
 		}
+
 		ranges[key] = append(ranges[key], i)
 	})
 }

@@ -37,6 +37,7 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 			}
 		}
 	}
+
 	views, err := readViews(ctx, conn, tables)
 	if err != nil {
 		return nil, err
@@ -44,10 +45,12 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 	if len(feeds) == 0 {
 		return nil, nil
 	}
+
 	into := map[uint32][]uint32{} // the views of each table
 	for view, table := range views {
 		into[table] = append(into[table], view)
 	}
+
 	var byName []string
 	var seqs, tabs, rels []uint32 // Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
 	for u, c := range feeds {
@@ -56,6 +59,7 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 			rels, byName = append(rels, relation), append(byName, fmt.Sprint(c.ByName))
 		}
 	}
+
 	var found []Denied
 	var u tableUse
 	var role, schema, relation, closed string
@@ -63,6 +67,7 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 	var members []string
 	reported := map[[2]string]bool{}
 	columns := []any{&u.sequence, &u.table, &schema, &relation, &role, &public, &closed, &members}
+
 	err = conn.Each(ctx, pgsql.Format(deniedQuery, seqs, tabs, rels, "{"+strings.Join(byName, ",")+"}"), columns, func() {
 		d := Denied{Role: pgsql.Identifier(role), Into: pgsql.Name(schema, relation).String(), Sequence: sequences[u.sequence], Column: feeds[u]}
 		if public {
@@ -74,12 +79,15 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 		if reported[[2]string{role, closed}] {
 			return
 		}
+
 		reported[[2]string{role, closed}] = closed != ""
 		for _, m := range members {
 			d.Members = append(d.Members, pgsql.Identifier(m).String())
 		}
+
 		found = append(found, d)
 	})
+
 	return found, err
 }
 

@@ -43,6 +43,7 @@ func formulaOf(expression string) *Formula {
 	if p := parseDefault(expression); p != nil {
 		return &p.Formula
 	}
+
 	return nil
 }
 
@@ -55,6 +56,7 @@ func castRange(expression string) *interval {
 	if p := parseDefault(expression); p != nil {
 		return p.fits
 	}
+
 	return nil
 }
 
@@ -67,14 +69,17 @@ func parseDefault(expression string) *part {
 	if err != nil || len(parsed.Stmts) != 1 || strings.Count(strings.ToLower(expression), "nextval(") > 1 {
 		return nil
 	}
+
 	query, ok := parsed.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok || len(query.Targets) != 1 || query.From != nil {
 		return nil
 	}
+
 	p := partOf(query.Targets[0].Expr)
 	if p == nil || !p.hasNextval || p.Factor <= 0 {
 		return nil
 	}
+
 	return p
 }
 
@@ -101,10 +106,12 @@ func (p *part) setType(t Type) {
 	if !p.hasNextval || p.Factor <= 0 || p.Prefix+p.Suffix != "" || (t != SmallInt && t != Integer) {
 		return
 	}
+
 	lowest, highest := p.valueRange(t.Bounds())
 	if p.fits != nil {
 		lowest, highest = max(lowest, p.fits.lowest), min(highest, p.fits.highest)
 	}
+
 	p.fits = &interval{lowest, highest}
 }
 
@@ -116,16 +123,20 @@ func partOf(e parser.Expr) *part {
 	switch e := e.(type) {
 	case *parser.Const:
 		return constant(e)
+
 	case *parser.SQLValueFunction:
 		if sql, ok := pgsql.OneOf(e.Name, "current_date", "current_timestamp", "localtimestamp"); ok {
 			return &part{sql: sql, Formula: Formula{Length: -1}}
 		}
+
 	case *parser.TypeCast:
 		return cast(partOf(e.Arg), e.Type)
+
 	case *parser.AExpr:
 		if e.Kind != parser.AExprOp || len(e.Op) != 1 || e.Left == nil {
 			return nil
 		}
+
 		left, right := partOf(e.Left), partOf(e.Right)
 		if left == nil || right == nil {
 			return nil
@@ -133,14 +144,18 @@ func partOf(e parser.Expr) *part {
 		if e.Op[0] == "||" {
 			return joined(left, right)
 		}
+
 		return calculated(e.Op[0], left, right)
+
 	case *parser.CoalesceExpr: // The other arguments supply explicit values, as an INSERT can.
 		if last := partOf(e.Args[len(e.Args)-1]); last != nil && last.hasNextval {
 			return last
 		}
+
 	case *parser.FuncCall:
 		return called(e)
 	}
+
 	return nil
 }
 
@@ -157,6 +172,7 @@ func constant(c *parser.Const) *part {
 	default:
 		return nil
 	}
+
 	return p
 }
 
@@ -167,6 +183,7 @@ func cast(p *part, to parser.TypeName) *part {
 		(len(to.Names) == 2 && to.Names[0] != "pg_catalog") {
 		return nil
 	}
+
 	switch name := to.Names[len(to.Names)-1]; name {
 	case "text", "varchar":
 		if p.hasNextval {
@@ -187,6 +204,7 @@ func cast(p *part, to parser.TypeName) *part {
 	default:
 		return nil
 	}
+
 	return p
 }
 
@@ -203,6 +221,7 @@ func joined(left, right *part) *part {
 		right.Length = bothLengths(left.Length, right.Length)
 		return right
 	}
+
 	return &part{sql: concatSQL(left.asText(), right.asText()), Formula: Formula{Length: bothLengths(left.Length, right.Length)}}
 }
 
@@ -214,6 +233,7 @@ func (p *part) asText() pgsql.Text {
 	case p.Length > 0:
 		return p.sql
 	}
+
 	return "(" + p.sql + ")::text"
 }
 
@@ -225,6 +245,7 @@ func concatSQL(a, b pgsql.Text) pgsql.Text {
 	case b == "":
 		return a
 	}
+
 	return a + " || " + b
 }
 
@@ -245,6 +266,7 @@ func calculated(op string, left, right *part) *part {
 		operand.Factor > math.MaxInt32 || max(operand.Add, -operand.Add) > math.MaxInt32 {
 		return nil
 	}
+
 	switch {
 	case op == "*":
 		operand.Factor, operand.Add = operand.Factor**n, operand.Add**n
@@ -255,6 +277,7 @@ func calculated(op string, left, right *part) *part {
 	default:
 		return nil
 	}
+
 	operand.setType(max(left.numberType, right.numberType))
 	return operand
 }
@@ -266,10 +289,12 @@ func called(f *parser.FuncCall) *part {
 		f.Over != nil || f.Distinct || f.Variadic || f.OrderBy != nil || f.Filter != nil {
 		return nil
 	}
+
 	name := f.Name[len(f.Name)-1]
 	if name == "nextval" && len(f.Args) == 1 {
 		return &part{hasNextval: true, Formula: plain, numberType: BigInt}
 	}
+
 	var args []*part
 	for _, a := range f.Args {
 		p := partOf(a)
@@ -278,6 +303,7 @@ func called(f *parser.FuncCall) *part {
 		}
 		args = append(args, p)
 	}
+
 	switch {
 	case name == "concat" && len(args) > 0:
 		all := args[0]
@@ -287,19 +313,24 @@ func called(f *parser.FuncCall) *part {
 				return nil
 			}
 		}
+
 		all.Text = true
 		return all
+
 	case name == "lpad" && len(args) == 3 && args[0].hasNextval && args[0].Prefix == "" && args[0].Suffix == "" &&
 		args[1].number != nil && args[2].text == "0":
 		args[0].Text, args[0].PadWidth, args[0].MaxDigits = true, int(*args[1].number), int(*args[1].number) // lpad truncates longer strings
 		return args[0]
+
 	case name == "to_char" && len(args) == 2 && args[0].hasNextval && !args[0].Text:
 		return formatted(args[0], args[1].text)
+
 	case name == "format" && len(args) == 2 && args[1].hasNextval && strings.Count(args[0].text, "%") == 1:
 		if before, after, ok := strings.Cut(args[0].text, "%s"); ok {
 			return joined(joined(text(before), args[1]), text(after))
 		}
 	}
+
 	return timeCall(name, args)
 }
 
@@ -316,10 +347,12 @@ func formatted(p *part, format string) *part {
 	if m == nil || m[3]+m[4] == "" {
 		return nil
 	}
+
 	p.MaxDigits = len(m[3] + m[4])
 	if m[3] != "" { // A leading 0 in the format pads to the full width.
 		p.PadWidth = p.MaxDigits
 	}
+
 	return joined(joined(text(m[1]+m[2]), p), text(m[5]))
 }
 
@@ -332,6 +365,7 @@ func timeCall(name string, args []*part) *part {
 		}
 		sql = append(sql, a.sql)
 	}
+
 	switch name {
 	case "extract":
 		name = "date_part" // PostgreSQL 12 has no function named extract
@@ -339,6 +373,7 @@ func timeCall(name string, args []*part) *part {
 	default:
 		return nil
 	}
+
 	return &part{sql: pgsql.Name("pg_catalog", name) + "(" + pgsql.Join(sql, ", ") + ")", Formula: Formula{Length: -1}}
 }
 
@@ -347,12 +382,14 @@ func timeCall(name string, args []*part) *part {
 func (f *Formula) apply(value int64) int64 {
 	n := big.NewInt(value)
 	n.Add(n.Mul(n, big.NewInt(f.Factor)), big.NewInt(f.Add))
+
 	switch {
 	case n.IsInt64():
 		return n.Int64()
 	case n.Sign() < 0:
 		return math.MinInt64
 	}
+
 	return math.MaxInt64
 }
 
@@ -372,14 +409,17 @@ func (f *Formula) valueRange(lowest, highest int64) (first, last int64) {
 		if up && rest.Sign() > 0 {
 			q.Add(q, big.NewInt(1))
 		}
+
 		switch {
 		case q.IsInt64():
 			return q.Int64()
 		case q.Sign() < 0:
 			return math.MinInt64
 		}
+
 		return math.MaxInt64
 	}
+
 	return quotient(lowest, true), quotient(highest, false)
 }
 
@@ -389,6 +429,7 @@ func (f *Formula) numberSQL(column pgsql.Text) pgsql.Text {
 	if !f.Text {
 		return column
 	}
+
 	column = "(" + column + ")::text"
 	digits, conditions := column, []pgsql.Text{}
 	if f.Prefix != "" {
@@ -399,10 +440,12 @@ func (f *Formula) numberSQL(column pgsql.Text) pgsql.Text {
 		conditions = append(conditions, pgsql.Format("right(%s, length(%[2]s)) = %[2]s", column, f.Suffix))
 		digits = "left(" + digits + ", -length(" + f.Suffix + "))"
 	}
+
 	pattern := "^(0|-?[1-9][0-9]{0,18})$"
 	if f.PadWidth > 0 {
 		pattern = "^[0-9]{" + strconv.Itoa(f.PadWidth) + "}$"
 	}
+
 	conditions = append(conditions, digits+" ~ "+pgsql.Literal(pattern))
 	return "CASE WHEN " + pgsql.Join(conditions, " AND ") + " THEN (" + digits + ")::numeric END"
 }

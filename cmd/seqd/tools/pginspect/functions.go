@@ -86,14 +86,17 @@ func (f *function) expression() string {
 	if m := onlyQuery.FindStringSubmatch(f.body); m != nil {
 		return m[1]
 	}
+
 	returns := returnStatement.FindAllStringSubmatch(f.body, 2)
 	if len(returns) != 1 {
 		return ""
 	}
+
 	result := strings.TrimSpace(returns[0][1])
 	if !variableName.MatchString(result) {
 		return result
 	}
+
 	// The alternatives are an assignment or an initializer, SELECT INTO, and any other statement with INTO.
 	assignment := regexp.MustCompile(strings.ReplaceAll(`(?i)\b(?:NAME(?:\s+\w+)?\s*(?::?=|\sdefault\b)([^;]+)|`+
 		`select\b([^;]+?)\sinto\s+NAME\s*;|into\b[^;]*\bNAME\b)`, "NAME", result))
@@ -101,9 +104,11 @@ func (f *function) expression() string {
 	for _, m := range assignment.FindAllStringSubmatch(f.body, 2) {
 		found = append(found, m[1]+m[2])
 	}
+
 	if len(found) != 1 {
 		return ""
 	}
+
 	return found[0]
 }
 
@@ -117,6 +122,7 @@ func (all functions) inline(expression string) string {
 			if len(found) != 1 || size > maxInlined {
 				return call
 			}
+
 			body := found[0].expression()
 			size += len(body)
 			if body == "" {
@@ -125,9 +131,11 @@ func (all functions) inline(expression string) string {
 			if t := builtinTypes[found[0].result]; t != Other {
 				return "((" + body + ")::" + t.String() + ")"
 			}
+
 			return "(" + body + ")"
 		})
 	}
+
 	return expression
 }
 
@@ -148,6 +156,7 @@ WHERE l.lanname IN ('sql', 'plpgsql') AND n.nspname NOT IN ('pg_catalog', 'infor
 		r.db.Unread = append(r.db.Unread, Unread{"functions in column defaults", pgclient.Reason(err)})
 		return all, nil
 	}
+
 	for err == nil && len(expressions) > 0 {
 		var called []*function
 		for _, code := range expressions {
@@ -155,6 +164,7 @@ WHERE l.lanname IN ('sql', 'plpgsql') AND n.nspname NOT IN ('pg_catalog', 'infor
 		}
 		expressions, err = r.readBodies(ctx, called)
 	}
+
 	return all, err
 }
 
@@ -166,30 +176,37 @@ func (r *reader) readBodies(ctx context.Context, called []*function) (bodies []s
 		if f.requested {
 			continue
 		}
+
 		source, opens := pgsql.Text("prosrc"), []uint32(nil)
 		f.requested = true
 		if f.parsed {
 			source, opens = "pg_get_function_sqlbody(oid)", append([]uint32{}, f.uses...)
 		}
+
 		read, tasks = append(read, f), append(tasks, &task{into: []any{&f.body}, opens: opens, relations: opens, sql: func() pgsql.Text {
 			return pgsql.Format("SELECT coalesce((SELECT %s FROM pg_proc WHERE oid = %d::oid), '')", source, f.oid)
 		}})
 	}
+
 	if err := runTasks(ctx, r.conn, tasks); err != nil {
 		return nil, err
 	}
+
 	for i, f := range read {
 		if err := tasks[i].err; err != nil {
 			r.db.Unread = append(r.db.Unread, Unread{"function " + pgsql.Name(f.schema, f.name).String(), explain("a table that it uses", err)})
 		}
+
 		f.body = quotedOrComment.ReplaceAllStringFunc(f.body, func(token string) string {
 			if token[0] == '\'' || token[0] == '"' {
 				return token
 			}
 			return " "
 		})
+
 		bodies = append(bodies, f.body)
 	}
+
 	return bodies, nil
 }
 
@@ -200,6 +217,7 @@ func (all functions) analyze(expression, schema string, names sequenceNames) *wr
 	if len(reached) == 0 {
 		return nil
 	}
+
 	w := &wrapper{function: pgsql.Name(reached[0].schema, reached[0].name).String(), inlined: all.inline(expression)}
 	named := names.in(expression, schema, reached[0].schema)
 	for seen := map[*function]bool{}; len(reached) > 0; reached = reached[1:] {
@@ -209,11 +227,13 @@ func (all functions) analyze(expression, schema string, names sequenceNames) *wr
 			named = append(named, names.in(f.body, f.schema, schema)...)
 		}
 	}
+
 	for _, s := range named {
 		if w.allocates && !slices.Contains(w.sequences, s) {
 			w.sequences = append(w.sequences, s)
 		}
 	}
+
 	return w
 }
 
@@ -227,15 +247,18 @@ func (all sequenceNames) resolve(literal string, schemas ...string) *Sequence {
 	if err != nil || len(name) == 0 {
 		return nil
 	}
+
 	schemas = append(schemas, "public")
 	if len(name) > 1 {
 		schemas = name[len(name)-2 : len(name)-1]
 	}
+
 	for _, schema := range schemas {
 		if s := all[[2]string{schema, name[len(name)-1]}]; s != nil {
 			return s
 		}
 	}
+
 	return nil
 }
 
@@ -249,5 +272,6 @@ func (all sequenceNames) in(code string, schemas ...string) (named []*Sequence) 
 			named = append(named, s)
 		}
 	}
+
 	return named
 }

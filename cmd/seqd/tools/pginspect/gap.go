@@ -52,16 +52,20 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 			walks = append(walks, &walk{check: c, part: p})
 		}
 	}
+
 	gap := valueGap{Before: q.From}
+
 	// One column or partition can fill a gap in another, so all are searched repeatedly until no search advances.
 	for active := slices.Clone(walks); len(active) > 0; {
 		tasks := make([]*task, len(active))
 		for i, w := range active {
 			tasks[i] = w.startAt(gap.Before, q)
 		}
+
 		if err := runTasks(ctx, conn, tasks); err != nil {
 			return gap, err
 		}
+
 		for _, w := range active {
 			if !w.check.succeeded(w.part, w.err) {
 				w.after = nil
@@ -69,11 +73,13 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 				gap.Before = value
 			}
 		}
+
 		active, gap.Column = nil, nil
 		for _, w := range walks {
 			if w.after == nil {
 				continue
 			}
+
 			value := w.check.Column.Formula.invert(*w.after)
 			if !s.Later(value, gap.Before) || sequence.Distance(value, gap.Before) <= q.MaxGap {
 				active = append(active, w)
@@ -82,6 +88,7 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 			}
 		}
 	}
+
 	db.recordUnread(checks)
 	return gap, nil
 }
@@ -95,16 +102,19 @@ func (w *walk) startAt(first int64, q gapSearch) *task {
 	if !s.Ascending() {
 		further, within, sign, nearer, forward, backward = "<", ">=", "-", "greatest", "DESC", "ASC"
 	}
+
 	w.task = w.part.task(c, c.Formula.Factor > 1, func(from, column pgsql.Text) pgsql.Text {
 		values := pgsql.Format("SELECT %s AS v FROM %s WHERE %[1]s %[3]s %d AND %[1]s %[5]s %d", column, from, further, begin, within, end)
 		if c.Formula.Factor > 1 || c.Type == Numeric {
 			values += pgsql.Format(" AND (%s::numeric - (%d)) %% %d = 0", column, begin, c.Formula.Factor)
 		}
+
 		if q.Scan || slices.ContainsFunc(w.part.members, func(r *relation) bool { return r.stored && c.needsScan(r) }) {
 			return pgsql.Format(`SELECT v, following FROM (
   SELECT v, lead(v) OVER (ORDER BY v %s) AS following FROM (SELECT (%d)::int8 AS v UNION ALL SELECT v::int8 FROM (%s) AS t) AS t) AS t
 WHERE following IS NULL OR abs(following::numeric - v) > %s ORDER BY v %[1]s LIMIT 1`, forward, begin, values, gap)
 		}
+
 		// Each step is one index lookup that advances by up to q.MaxGap.
 		return pgsql.Format(`WITH RECURSIVE walk (reached, steps) AS (SELECT (%d)::int8, 0 UNION ALL
   SELECT (SELECT t.v::int8 FROM (%s) AS t WHERE t.v %s reached AND t.v %s %s(reached::numeric %s %s, %d)::int8 ORDER BY t.v %s LIMIT 1), steps + 1
@@ -113,5 +123,6 @@ SELECT reached, (SELECT t.v::int8 FROM (%[2]s) AS t WHERE t.v %[3]s reached ORDE
 FROM (SELECT reached FROM walk WHERE reached IS NOT NULL ORDER BY steps DESC LIMIT 1) AS furthest`,
 			begin, values, further, within, nearer, sign, gap, end, backward, walkSteps, forward)
 	}, &w.before, &w.after)
+
 	return &w.task
 }

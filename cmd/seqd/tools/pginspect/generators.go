@@ -32,6 +32,7 @@ func ReadLayout(ctx context.Context, conn *pgclient.Conn) (*Layout, error) {
 	for _, table := range r.relations {
 		l.tables[[2]string{table.schema, table.name}] = table
 	}
+
 	return l, nil
 }
 
@@ -53,6 +54,7 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 	for r := l.tables[[2]string{schema, table}]; r != nil; r = r.parent {
 		lineage = append(lineage, r)
 	}
+
 	isColumn := func(c *Column) bool { return c.Name == column && slices.Contains(lineage, c.Table.relation) }
 
 	var all []Generator
@@ -67,6 +69,7 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 		if i := slices.IndexFunc(s.Columns, (*Column).UsesSequence); i >= 0 {
 			g.Filled, g.Direct = s.Columns[i], isReferenced
 		}
+
 		if own >= 0 {
 			c := s.Columns[own]
 			g.formula = cmp.Or(c.Formula, &plain)
@@ -74,8 +77,10 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 				g.Filled, g.Direct = c, true
 			}
 		}
+
 		all = append(all, g)
 	}
+
 	return all
 }
 
@@ -97,6 +102,7 @@ func (g Generator) ReadLast(ctx context.Context, conn *pgclient.Conn) (last int6
 	if err == nil && !used && s.Later(last, s.Start) { // RESTART or setval has named the next value.
 		return s.forward(last, math.MaxUint64), true, nil // One value backward.
 	}
+
 	return last, used, err
 }
 
@@ -122,6 +128,7 @@ func (l *Layout) Relatives(t *Table) []*Table {
 			all = append(all, namesake.family()...)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *relation) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.oid, b.oid)) })
 
 	var tables []*Table
@@ -130,5 +137,6 @@ func (l *Layout) Relatives(t *Table) []*Table {
 			tables = append(tables, r.asTable())
 		}
 	}
+
 	return tables
 }

@@ -27,6 +27,7 @@ func CommonFields(a, b []Field) (common []Field) {
 			}
 		}
 	}
+
 	return common
 }
 
@@ -39,11 +40,13 @@ func (f Field) text() pgsql.Text {
 	if f.kind == timestamptzOID {
 		value = "timezone('UTC', " + value + ")"
 	}
+
 	if f.kind == numericOID {
 		value = pgsql.Format("round(%s, %d)", value, f.scale)
 	} else if f.IsTimestamp() {
 		value = "to_char(" + value + ", 'YYYYMMDDHH24MISS.US')"
 	}
+
 	return "coalesce(left(" + value + "::text, 64), '')"
 }
 
@@ -54,6 +57,7 @@ func ReadFields(ctx context.Context, conn *pgclient.Conn, tables []uint32) (map[
 	var table uint32
 	var f Field
 	var modifier int32
+
 	return fields, conn.Each(ctx, pgsql.Format(`
 SELECT attrelid, attname, atttypid, atttypmod FROM pg_attribute
 WHERE attrelid IN (SELECT unnest(%s)) AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
@@ -68,6 +72,7 @@ AND atttypid::int8 IN (16, 21, 23, 20, 1700, 25, 1042, 1043, 2950, 3802, 1114, 1
 			case f.IsTimestamp():
 				f.scale = int32(min(uint32(modifier), 6)) // The modifier -1 means six digits.
 			}
+
 			fields[table] = append(fields[table], f)
 		})
 }
@@ -83,6 +88,7 @@ func ReadChanges(ctx context.Context, conn *pgclient.Conn, tables []*Table) (map
 	var c Changes
 	err := conn.Each(ctx, "SELECT relid, coalesce(n_tup_upd, 0), coalesce(n_tup_del, 0) FROM pg_stat_all_tables",
 		[]any{&oid, &c.Updated, &c.Deleted}, func() { byOID[oid] = c })
+
 	for _, t := range tables {
 		var sum Changes
 		for _, r := range t.relation.family() {
@@ -90,6 +96,7 @@ func ReadChanges(ctx context.Context, conn *pgclient.Conn, tables []*Table) (map
 		}
 		sums[t] = sum
 	}
+
 	return sums, err
 }
 
@@ -120,6 +127,7 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 		numbers []int64
 		texts   []string // the fields of all rows
 	}
+
 	var reads []*read
 	var tasks []*task
 	var checks []*check
@@ -127,9 +135,11 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 		c := &check{Conflict: Conflict{Sequence: q.Sequence, Column: q.Column}}
 		c.parts, c.unread = q.Column.parts(unindexed)
 		q.Found, checks = nil, append(checks, c)
+
 		if q.Column.Formula.Text {
 			q.Fields = nil
 		}
+
 		for _, p := range c.parts {
 			r := &read{search: q, check: c, part: p}
 			r.task = p.task(q.Column, false, q.sql, &r.numbers, &r.texts)
@@ -139,9 +149,11 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 			reads, tasks = append(reads, r), append(tasks, &r.task)
 		}
 	}
+
 	if err := runTasks(ctx, conn, tasks); err != nil {
 		return err
 	}
+
 	for _, r := range reads {
 		if q, width := r.search, len(r.search.Fields); r.check.succeeded(r.part, r.err) {
 			for i, number := range r.numbers {
@@ -149,6 +161,7 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 			}
 		}
 	}
+
 	for _, q := range searches {
 		slices.SortStableFunc(q.Found, func(a, b Record) int {
 			if q.Sequence.Later(a.Value, b.Value) {
@@ -158,8 +171,10 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 			}
 			return 1
 		})
+
 		q.Found = q.Found[:min(len(q.Found), q.Limit)]
 	}
+
 	db.recordUnread(checks)
 	return nil
 }
@@ -171,6 +186,7 @@ func (q *NewestSearch) sql(from, column pgsql.Text) pgsql.Text {
 	if q.Sequence.Ascending() {
 		order = "DESC"
 	}
+
 	if len(q.Fields) > 0 {
 		var all []pgsql.Text
 		for _, f := range q.Fields {
@@ -179,6 +195,7 @@ func (q *NewestSearch) sql(from, column pgsql.Text) pgsql.Text {
 		fields = ", ARRAY[" + pgsql.Join(all, ", ") + "] AS fields"
 		texts = "ARRAY(SELECT f FROM newest, unnest(fields) WITH ORDINALITY AS u (f, i) ORDER BY v, i)"
 	}
+
 	return pgsql.Format(`WITH newest AS MATERIALIZED (
   SELECT t.%[1]s::int8 AS v%[2]s FROM (SELECT %[9]s FROM %[3]s) AS t WHERE t.%[1]s BETWEEN %[4]d AND %[5]d ORDER BY t.%[1]s %[6]s LIMIT %[7]d)
 SELECT ARRAY(SELECT v FROM newest ORDER BY v) AS numbers, %[8]s AS texts`,

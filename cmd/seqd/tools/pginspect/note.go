@@ -57,11 +57,13 @@ func SplitComment(comment string) (text string, n *Note, err error) {
 	if i < 0 {
 		return comment, nil, nil
 	}
+
 	rest := comment[i+len(noteMark)-1:]
 	d := json.NewDecoder(strings.NewReader(rest))
 	if err := d.Decode(&n); err != nil {
 		return comment, nil, errors.New("cannot parse the state that seqd feed stores in the sequence's comment")
 	}
+
 	return strings.TrimSuffix(comment[:i], "\n") + rest[d.InputOffset():], n, nil
 }
 
@@ -76,9 +78,11 @@ func CommentSQL(s *Sequence, text string, n *Note) pgsql.Text {
 		// A sequence name can contain noteMark. Escape it, so that it is not mistaken for the start of the Note.
 		text += noteMark + strings.ReplaceAll(string(encoded[1:]), noteMark, `seqd feed: \u007b`)
 	}
+
 	if text == "" {
 		return "COMMENT ON SEQUENCE " + s.SQL() + " IS NULL"
 	}
+
 	return "COMMENT ON SEQUENCE " + s.SQL() + " IS " + pgsql.Literal(text)
 }
 
@@ -93,6 +97,7 @@ func (s *Sequence) Unfed() *Sequence {
 	if n == nil {
 		return s
 	}
+
 	u := *s
 	lowest, highest := s.Type.Bounds()
 	u.Min, u.Max = max(min(n.Min, s.Min), lowest), min(max(n.Max, s.Max), highest)
@@ -100,6 +105,7 @@ func (s *Sequence) Unfed() *Sequence {
 		if n.Type != "" && n.Type != t.String() {
 			continue
 		}
+
 		oldLowest, oldHighest := t.Bounds()
 		if n.Min == oldLowest && u.Min == oldLowest {
 			u.Min = lowest
@@ -108,6 +114,7 @@ func (s *Sequence) Unfed() *Sequence {
 			u.Max = highest
 		}
 	}
+
 	u.Start, u.Note = min(max(n.Start, u.Min), u.Max), nil
 	return &u
 }

@@ -11,6 +11,7 @@ func TestNoteSurvivesInAComment(t *testing.T) {
 	note := &Note{Block: Block{First: 1, Last: 9}, Key: `public."seqd feed: {"`, Previous: &Block{First: -5, Last: 0}}
 	_, literal, _ := strings.Cut(CommentSQL(s, "order numbers", note).String(), " IS E'")
 	comment := strings.NewReplacer(`\\`, `\`, `\u000a`, "\n", `\n`, "\n", `\x0a`, "\n").Replace(strings.TrimSuffix(literal, "'"))
+
 	text, got, err := SplitComment(comment + " (appended later)")
 	if err != nil || text != "order numbers (appended later)" || got.Key != note.Key || got.Block != note.Block || *got.Previous != *note.Previous {
 		t.Errorf("%q has the text %q and the note %+v: %v", comment, text, got, err)

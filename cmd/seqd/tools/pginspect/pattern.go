@@ -31,12 +31,14 @@ func matchPattern(pattern string, s *Sequence) bool {
 	if pattern == s.String() { // This also covers names that are printed with escapes, as U&"…".
 		return true
 	}
+
 	switch parts := splitPattern(pattern); len(parts) {
 	case 1:
 		return parts[0].match(s.Name)
 	case 2:
 		return parts[0].match(s.Schema) && parts[1].match(s.Name)
 	}
+
 	return false
 }
 
@@ -62,6 +64,7 @@ func splitPattern(pattern string) []glob {
 			(*part)[len(*part)-1] += pattern[i : i+1]
 		}
 	}
+
 	return parts
 }
 
@@ -70,8 +73,10 @@ func (g glob) match(name string) bool {
 	if len(g) == 1 {
 		return ok && rest == ""
 	}
+
 	for i := 1; ok && i < len(g)-1; i++ {
 		_, rest, ok = strings.Cut(rest, g[i])
 	}
+
 	return ok && strings.HasSuffix(rest, g[len(g)-1])
 }

@@ -29,6 +29,7 @@ func TestPatterns(t *testing.T) {
 			t.Errorf("pattern %s on %q.%q: got %v, want %v", c.pattern, c.schema, c.name, got, c.want)
 		}
 	}
+
 	got := Patterns{"a*", "b"}.Unmatched([]*Sequence{{Schema: "public", Name: "ab"}})
 	if !slices.Equal(got, Patterns{"b"}) {
 		t.Errorf("unmatched patterns: got %q, want b", got)

@@ -172,6 +172,7 @@ func (t Type) Bounds() (lowest, highest int64) {
 	case Integer:
 		return math.MinInt32, math.MaxInt32
 	}
+
 	return math.MinInt64, math.MaxInt64
 }
 
@@ -210,6 +211,7 @@ func (c *Column) bounds() (lowest, highest int64) {
 	if f == nil {
 		return math.MinInt64, math.MaxInt64
 	}
+
 	lowest, highest = math.MinInt64, math.MaxInt64
 	digits := c.Capacity
 	if f.Text {
@@ -220,14 +222,17 @@ func (c *Column) bounds() (lowest, highest int64) {
 	} else {
 		lowest, highest = c.Type.Bounds()
 	}
+
 	if digits > 0 && digits < 19 {
 		highest = int64(math.Pow10(digits)) - 1
 		lowest = max(lowest, -highest)
 	}
+
 	lowest, highest = f.valueRange(lowest, highest)
 	if c.cast != nil {
 		return max(lowest, c.cast.lowest), min(highest, c.cast.highest)
 	}
+
 	return lowest, highest
 }
 
@@ -270,6 +275,7 @@ func (c *Column) WhyNotSearchable() string {
 	case slices.ContainsFunc(c.Table.relation.family(), func(r *relation) bool { return r.foreign }):
 		return "a foreign table stores its rows on another server"
 	}
+
 	return ""
 }
 
@@ -291,6 +297,7 @@ func (s *Sequence) Next() (int64, bool) {
 	case s.Ascending():
 		return s.Min, true
 	}
+
 	return s.Max, true
 }
 
@@ -304,6 +311,7 @@ func (s *Sequence) Limit(c *Column) int64 {
 	if s.Ascending() {
 		return min(s.Max, highest)
 	}
+
 	return max(s.Min, lowest)
 }
 
@@ -316,6 +324,7 @@ func (s *Sequence) Left(limit int64) uint64 {
 	case s.Ascending():
 		return (uint64(limit)-uint64(next))/uint64(s.Increment) + 1
 	}
+
 	return (uint64(next)-uint64(limit))/-uint64(s.Increment) + 1
 }
 
@@ -328,6 +337,7 @@ func (t *Table) Unique(column int16) bool {
 			}
 		}
 	}
+
 	return false
 }
 

@@ -23,14 +23,17 @@ func placeholdersAround(value int64) (interval, bool) {
 		for power <= size && power <= math.MaxUint64/base {
 			power *= base
 		}
+
 		if power <= DefaultMaxGap || power <= size || power-size > placeholderRange {
 			continue
 		}
 		if value < 0 {
 			return interval{-int64(power - 1), -int64(power - placeholderRange)}, true
 		}
+
 		return interval{int64(power - placeholderRange), int64(power - 1)}, true
 	}
+
 	return interval{}, false
 }
 
@@ -44,6 +47,7 @@ func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, al
 		if !ok || !s.Later(edge, all.from) {
 			break
 		}
+
 		before, among := *all, *all
 		before.to, among.from = s.forward(edge, math.MaxUint64), edge // One value backward.
 		if err := db.searchSpans(ctx, conn, []*span{&before}, unindexed, true); err != nil {
@@ -52,6 +56,7 @@ func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, al
 		if err := db.searchSpans(ctx, conn, []*span{&among}, unindexed, false); err != nil {
 			return r, err
 		}
+
 		previous := all.from
 		if before.found != nil {
 			previous = before.found.Value
@@ -59,7 +64,9 @@ func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, al
 		if among.found == nil || sequence.Distance(previous, among.found.Value) <= maxGap {
 			break
 		}
+
 		*all, r = before, Rows{Far: among.found, Gap: sequence.Distance(previous, among.found.Value), Placeholder: true}
 	}
+
 	return r, nil
 }

@@ -21,6 +21,7 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgclient.Conn, sequ
 			db.Unread = append(db.Unread, Unread{s.String(), explain("the sequence", errDropped)})
 		}
 	}
+
 	return err
 }
 
@@ -36,29 +37,35 @@ func (r *reader) readAllPositions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		db.Sequences = slices.DeleteFunc(db.Sequences, func(s *Sequence) bool { return dropped[s] })
 		later := newReader(r.conn)
 		if err := later.readSequences(ctx); err != nil {
 			return err
 		}
+
 		pending = slices.DeleteFunc(pending, func(s *Sequence) bool {
 			now := later.sequences[s.OID]
 			if !s.Read || now == nil {
 				return true
 			}
+
 			if now.Start != s.Start || now.Min != s.Min || now.Max != s.Max {
 				s.Type, s.Start, s.Increment, s.Min, s.Max, s.Cycle = now.Type, now.Start, now.Increment, now.Min, now.Max, now.Cycle
 				s.Comment, s.Note, s.commentErr, altered[s] = now.Comment, now.Note, now.commentErr, true
 				return false
 			}
+
 			return s.Min <= s.Last && s.Last <= s.Max // A commit shows its bounds slightly before its position.
 		})
 	}
+
 	for _, s := range pending {
 		if altered[s] {
 			s.Read, db.Unread = false, append(db.Unread, Unread{s.String(), explain("the sequence", errRenamed)})
 		}
 	}
+
 	return nil
 }
 
@@ -68,6 +75,7 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 		last, logged int64
 		called       bool
 	}
+
 	positions, tasks := make([]position, len(sequences)), make([]*task, len(sequences))
 	for i, s := range sequences {
 		s.Read = false
@@ -77,9 +85,11 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 			relations: []uint32{s.OID},
 		}
 	}
+
 	if err := runTasks(ctx, conn, tasks); err != nil {
 		return nil, err
 	}
+
 	dropped = map[*Sequence]bool{}
 	for i, s := range sequences {
 		switch err := tasks[i].err; {
@@ -94,6 +104,7 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 			db.Unread = append(db.Unread, Unread{s.String(), explain("the sequence", err)})
 		}
 	}
+
 	return dropped, nil
 }
 
@@ -105,5 +116,6 @@ func explain(subject string, err error) string {
 	case errors.Is(err, errDropped), errors.Is(err, errRenamed):
 		return subject + " was " + err.Error()
 	}
+
 	return pgclient.Reason(err)
 }

@@ -32,6 +32,7 @@ FROM (SELECT $1::text AS name) AS asked LEFT JOIN pg_roles r ON r.rolname = aske
 	if err == nil {
 		_, err = fmt.Sscan(version, &r.version)
 	}
+
 	return r, err
 }
 
@@ -44,6 +45,7 @@ func (r *Role) SetupSQL() (sql []pgsql.Text) {
 	if !r.inherit {
 		sql = append(sql, pgsql.Format("ALTER ROLE %s INHERIT", r.Name))
 	}
+
 	return sql
 }
 
@@ -56,12 +58,14 @@ func (r *Role) GrantsToRead(ctx context.Context, conn *pgclient.Conn) (sql []pgs
 			return nil, err
 		}
 	}
+
 	used := slices.Collect(maps.Keys(in.sequences))
 	for _, t := range in.tables {
 		for _, member := range t.relation.family() {
 			used = append(used, member.oid)
 		}
 	}
+
 	var schemas []string
 	var hasPolicies bool
 	if err := conn.QueryRow(ctx, pgsql.Format(`
@@ -71,6 +75,7 @@ SELECT coalesce(array_agg(DISTINCT n.nspname::text ORDER BY n.nspname::text), '{
 FROM used JOIN pg_namespace n ON n.oid = relnamespace`, used)).Scan(&schemas, &hasPolicies); err != nil {
 		return nil, err
 	}
+
 	if r.version >= 140000 {
 		sql = append(sql, pgsql.Format("GRANT pg_read_all_data TO %s", r.Name))
 	} else if len(schemas) > 0 {
@@ -78,15 +83,18 @@ FROM used JOIN pg_namespace n ON n.oid = relnamespace`, used)).Scan(&schemas, &h
 		for _, s := range schemas {
 			quoted = append(quoted, pgsql.Identifier(s))
 		}
+
 		all := pgsql.Join(quoted, ", ")
 		sql = append(sql,
 			pgsql.Format("GRANT USAGE ON SCHEMA %s TO %s", all, r.Name),
 			pgsql.Format("GRANT SELECT ON ALL TABLES IN SCHEMA %s TO %s", all, r.Name),
 			pgsql.Format("GRANT SELECT ON ALL SEQUENCES IN SCHEMA %s TO %s", all, r.Name))
 	}
+
 	if hasPolicies && !r.bypassRLS {
 		sql = append(sql, pgsql.Format("ALTER ROLE %s BYPASSRLS", r.Name)) // rows hidden by a policy can conflict, too
 	}
+
 	return sql, nil
 }
 
@@ -130,5 +138,6 @@ func (r *Role) GrantsToAlter(ctx context.Context, conn *pgclient.Conn) (sql []pg
 				fmt.Sprintf("Alternatively, if you trust %s as you would a superuser, run: %s", r.Name, grant))
 		}
 	})
+
 	return sql, notes, err
 }

@@ -50,6 +50,7 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 		Scan(&r.db.Name, &r.db.Version, &r.db.Standby, &product); err != nil {
 		return nil, err
 	}
+
 	r.db.Version, r.db.IsSeqd = pgsql.Printable(r.db.Version), pgsql.IsSeqd(product)
 	if err := r.readSequences(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the sequences: %w", err)
@@ -57,11 +58,13 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	if err := r.readValueKinds(ctx); err != nil {
 		return nil, fmt.Errorf("cannot read the labels of the sequences: %w", err)
 	}
+
 	for _, read := range []func(context.Context) error{r.readRelations, r.readDomains, r.readColumns, r.readViewColumns, r.readTrust, r.readReferences, r.readIndexes, r.readSizes} {
 		if err := read(ctx); err != nil { // These are required: a sequence cannot be checked without its columns.
 			return nil, fmt.Errorf("cannot read the columns that use the sequences: %w", err)
 		}
 	}
+
 	for _, part := range []struct {
 		what string
 		read func(context.Context) error
@@ -76,9 +79,11 @@ func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 			r.db.Unread = append(r.db.Unread, Unread{part.what, pgclient.Reason(err)})
 		}
 	}
+
 	if err := r.readAllPositions(ctx); err != nil {
 		return nil, err
 	}
+
 	return r.db, nil
 }
 
@@ -99,6 +104,7 @@ func (r *reader) readSequences(ctx context.Context) error {
 	if !pgclient.HasCode(err, "22P05") { // untranslatable_character
 		return err
 	}
+
 	// A comment contains a character that cannot be converted to UTF-8, as can happen in WIN1252. Read the
 	// sequences without comments, and then each comment separately, so that only the affected ones fail.
 	r.db.Sequences = nil
@@ -106,17 +112,20 @@ func (r *reader) readSequences(ctx context.Context) error {
 	if err := r.readDefinitions(ctx, "''"); err != nil {
 		return err
 	}
+
 	tasks := make([]*task, len(r.db.Sequences))
 	for i, s := range r.db.Sequences {
 		tasks[i] = &task{into: []any{&s.Comment}, sql: func() pgsql.Text {
 			return pgsql.Format("SELECT coalesce(obj_description(%d::oid, 'pg_class'), '')", s.OID)
 		}}
 	}
+
 	err = runTasks(ctx, r.conn, tasks)
 	for i, s := range r.db.Sequences {
 		_, s.Note, _ = SplitComment(s.Comment)
 		s.commentErr = tasks[i].err
 	}
+
 	return err
 }
 
@@ -136,6 +145,7 @@ func (r *reader) readValueKinds(ctx context.Context) error {
 	if pgclient.HasCode(err, "42501") { // insufficient_privilege: only PostgreSQL allows revoking access to a system catalog.
 		return nil
 	}
+
 	return err
 }
 
@@ -164,6 +174,7 @@ func (r *reader) readOwners(ctx context.Context) error {
 	var owner string
 	var foreign bool
 	var users []string
+
 	return r.conn.Each(ctx, `
 SELECT c.oid, pg_get_userbyid(c.relowner), c.relkind = 'S' AND c.oid IN (
   SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e'), ARRAY(
@@ -173,6 +184,7 @@ FROM pg_class c WHERE c.relkind IN ('S', 'r', 'p', 'f')`, []any{&relation, &owne
 		if t := r.tables[relation]; t != nil {
 			t.Owner = pgsql.Identifier(owner)
 		}
+
 		if s := r.sequences[relation]; s != nil {
 			s.Owner, s.InExtension = pgsql.Identifier(owner), foreign
 			for _, u := range users {
@@ -196,6 +208,7 @@ WHERE datname = current_database()`).Scan(&seconds)
 	if err != nil || seconds < minStatsAge.Seconds() {
 		return err
 	}
+
 	var table uint32
 	var inserts int64
 	return r.conn.Each(ctx, "SELECT relid, coalesce(n_tup_ins, 0) FROM pg_stat_all_tables", []any{&table, &inserts}, func() {

@@ -14,6 +14,7 @@ func (r *reader) readForeignKeys(ctx context.Context) (map[columnKey][]Column, e
 	var modifier int32
 	var text bool
 	var c Column
+
 	err := r.conn.Each(ctx, `
 WITH pairs AS (
   SELECT coalesce(CASE WHEN c.relispartition THEN pg_partition_root(c.oid)::oid END, c.oid) AS root,
@@ -34,6 +35,7 @@ ORDER BY n.nspname, c.relname, a.attnum`,
 			key := columnKey{r.relations[to].partitionRoot().oid, referenced}
 			keys[key] = append(keys[key], c)
 		})
+
 	return keys, err
 }
 
@@ -43,6 +45,7 @@ func (r *reader) readReferences(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	keyOf := func(c *Column) columnKey { return columnKey{c.Table.relation.partitionRoot().oid, c.Name} }
 	for _, s := range r.db.Sequences {
 		queue := slices.DeleteFunc(slices.Clone(s.Columns), func(c *Column) bool { return !c.HoldsValues() })
@@ -50,6 +53,7 @@ func (r *reader) readReferences(ctx context.Context) error {
 		for _, c := range queue {
 			seen[keyOf(c)] = true
 		}
+
 		for ; len(queue) > 0; queue = queue[1:] {
 			for _, c := range keys[keyOf(queue[0])] {
 				if seen[keyOf(&c)] {
@@ -61,5 +65,6 @@ func (r *reader) readReferences(ctx context.Context) error {
 			}
 		}
 	}
+
 	return nil
 }

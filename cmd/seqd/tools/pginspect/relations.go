@@ -53,6 +53,7 @@ func (r *relation) family() []*relation {
 			}
 		}
 	}
+
 	return all
 }
 
@@ -70,6 +71,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN
 		}); err != nil {
 		return err
 	}
+
 	var childOID, parentOID uint32
 	return r.conn.Each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
 		[]any{&childOID, &parentOID}, func() {
@@ -87,6 +89,7 @@ func (r *reader) readIndexes(ctx context.Context) error {
 	var valid bool
 	var first, expressions string
 	var i Index
+
 	return r.conn.Each(ctx, `
 SELECT i.indrelid, i.indisvalid, i.indkey::int2[], coalesce(a.attname::text, ''), i.indisunique, i.indisexclusion,
   i.indpred IS NOT NULL, m.amname = 'btree', coalesce(i.indexprs::text, '')
@@ -97,10 +100,12 @@ LEFT JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]`,
 			if rel == nil {
 				return
 			}
+
 			rel.indexes++
 			if valid && i.Ordered && !i.Partial {
 				rel.ordered = append(rel.ordered, first)
 			}
+
 			if t := r.tables[table]; t != nil && valid && len(i.Columns) > 0 {
 				index := i
 				index.Columns = slices.Clone(i.Columns)
@@ -129,9 +134,11 @@ func (r *reader) readSizes(ctx context.Context) error {
 			}
 		}
 	}
+
 	if err := runTasks(ctx, r.conn, tasks); err != nil {
 		return err
 	}
+
 	for _, t := range tasks {
 		switch rel := r.relations[t.relations[0]]; t.err {
 		case nil:
@@ -141,6 +148,7 @@ func (r *reader) readSizes(ctx context.Context) error {
 			return t.err
 		}
 	}
+
 	for _, t := range r.tables {
 		for _, rel := range t.relation.family() {
 			if rel.stored {
@@ -148,5 +156,6 @@ func (r *reader) readSizes(ctx context.Context) error {
 			}
 		}
 	}
+
 	return nil
 }

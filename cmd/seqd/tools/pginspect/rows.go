@@ -87,10 +87,12 @@ func (r Rows) SetAside() (all []Aside) {
 		all = append(all, Aside{far.Column, fmt.Sprintf("contains %d after a large gap, so the sequence is not advanced past it. "+
 			"It may be a placeholder or another server's ID; the sequence must not reach it", far.Value)})
 	}
+
 	if u := r.Untrusted; u != nil {
 		all = append(all, Aside{u.Column, fmt.Sprintf("contains %d, but the sequence is not advanced past it, because the table's owner %s has no privilege on the sequence. "+
 			"If the table is in use, grant that role USAGE on the sequence; otherwise drop the column's default", u.Value, u.Column.Table.Owner)})
 	}
+
 	return all
 }
 
@@ -108,9 +110,11 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 			spans[i].to = -1
 		}
 	}
+
 	if err := db.searchSpans(ctx, conn, spans, unindexed, true); err != nil {
 		return nil, err
 	}
+
 	var firsts []*span // searches for the first value that is set aside
 	var into []**Row
 	for i, q := range searches {
@@ -119,6 +123,7 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 		if *r, err = db.splitAtGap(ctx, conn, q, spans[i], unindexed); err != nil {
 			return nil, err
 		}
+
 		if q.belowZero() && r.Far == nil {
 			q.From = 0
 			if r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
@@ -132,18 +137,22 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 				}
 			}
 		}
+
 		untrusted := searches[i].span(true)
 		if r.Near != nil && r.Near.Value == q.To {
 			continue
 		} else if r.Near != nil {
 			untrusted.from = s.forward(r.Near.Value, 1)
 		}
+
 		firsts, into = append(firsts, untrusted), append(into, &r.Untrusted)
 	}
+
 	err := db.searchSpans(ctx, conn, firsts, unindexed, false)
 	for i, p := range firsts {
 		*into[i] = p.found
 	}
+
 	return results, err
 }
 
@@ -161,27 +170,33 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	if all.found == nil {
 		return Rows{}, nil
 	}
+
 	s, maxGap := q.Sequence, q.MaxGap
 	capacity, _ := s.Unfed().OwnCapacity()
 	if s.Later(q.From, capacity) {
 		capacity = s.Unfed().Ceiling()
 	}
+
 	half := sequence.Distance(q.From, s.earlier(capacity, all.to)) / 2
 	if maxGap == s.MaxGap(DefaultMaxGap) { // If few values remain, even a small gap can lead to a placeholder.
 		maxGap = min(maxGap, s.MaxGap(sequence.Distance(q.From, capacity)/2))
 	}
+
 	reach := maxGap
 	if q.Leap && !s.Later(q.From, capacity) {
 		reach = max(reach, half)
 	}
+
 	r, err := db.cutPlaceholders(ctx, conn, all, maxGap, unindexed)
 	if r.Placeholder {
 		r.Gap = max(r.Gap, q.MaxGap+1)
 	}
+
 	r.Near = all.found
 	if err != nil || r.Near == nil || sequence.Distance(q.From, r.Near.Value) <= reach {
 		return r, err
 	}
+
 	near, start := *all, q.From
 	if reach > maxGap {
 		near.to = s.forward(q.From, reach)
@@ -191,20 +206,25 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 			start = near.found.Value
 		}
 	}
+
 	var seqd bool
 	if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_settings WHERE name = 'seqd.max_staleness')").Scan(&seqd); err != nil {
 		return Rows{}, err
 	}
+
 	gap, err := db.readGap(ctx, conn, gapSearch{Sequence: all.dense(), From: start, MaxGap: maxGap, Unindexed: unindexed, Scan: seqd})
 	if err != nil {
 		return Rows{}, err
 	}
+
 	near.to = gap.Before
 	err = db.searchSpans(ctx, conn, []*span{&near}, unindexed, true)
 	r.Near = near.found
+
 	if gap.Column != nil {
 		r.Far, r.Gap, r.Placeholder = &Row{gap.After, gap.Column}, max(sequence.Distance(gap.Before, gap.After), q.MaxGap+1), false
 	}
+
 	return r, err
 }
 
@@ -221,11 +241,13 @@ type span struct {
 func (p *span) dense() *Sequence {
 	s := *p.sequence
 	s.Columns, s.Note, s.Last, s.Called, s.Read = p.columns, nil, p.from, false, true
+
 	if s.Ascending() {
 		s.Increment, s.Min, s.Max = 1, p.from, p.to
 	} else {
 		s.Increment, s.Min, s.Max = -1, p.to, p.from
 	}
+
 	return &s
 }
 
@@ -239,21 +261,25 @@ func (db *Database) searchSpans(ctx context.Context, conn *pgclient.Conn, spans 
 			view.Sequences, spanOf[s] = append(view.Sequences, s), p
 		}
 	}
+
 	checks := view.planChecks(unindexed)
 	var searches []*search
 	for _, c := range checks {
 		searches = append(searches, c.searches(c.Sequence.Last, false, last)...)
 	}
+
 	err := runSearches(ctx, conn, searches, func(s *search, value int64) {
 		if p := spanOf[s.check.Sequence]; p.found == nil || (value != p.found.Value && p.sequence.Later(value, p.found.Value) == last) {
 			p.found = &Row{value, s.check.Column}
 		}
 	})
+
 	for _, c := range checks {
 		if c.unread != "" {
 			spanOf[c.Sequence].complete = false
 		}
 	}
+
 	db.recordUnread(checks)
 	return err
 }
@@ -264,6 +290,7 @@ func (db *Database) recordUnread(checks []*check) {
 	for _, u := range db.Unread {
 		known[u] = true
 	}
+
 	for _, c := range checks {
 		if u := (Unread{What: c.Column.String(), Why: c.unread}); c.unread != "" && !known[u] {
 			db.Unread, known[u] = append(db.Unread, u), true

@@ -36,12 +36,14 @@ func (s *Sequence) SetAside() (all []Aside) {
 		all = append(all, Aside{c, fmt.Sprintf("is treated as a copy and was not checked, because its owner %s has no privilege on %s. "+
 			"If the table is in use, grant that role USAGE on the sequence; otherwise drop the column's default", c.Table.Owner, s)})
 	}
+
 	for _, c := range s.Columns {
 		if c.Retired {
 			all = append(all, Aside{c, fmt.Sprintf("cannot store values of %s beyond %d, but seems to be unused, so it does not limit the sequence. "+
 				"If the table is in use, widen the column; otherwise drop its default", s, s.Unfed().Limit(c))})
 		}
 	}
+
 	return all
 }
 
@@ -61,6 +63,7 @@ func (s *Sequence) narrowest(columns []*Column) (limit int64, by *Column) {
 			limit, by = l, c
 		}
 	}
+
 	return limit, by
 }
 
@@ -87,6 +90,7 @@ func (s *Sequence) Ceiling() int64 {
 			limit = s.earlier(limit, s.Limit(c))
 		}
 	}
+
 	return s.earlier(limit, s.Limit(widest))
 }
 
@@ -107,6 +111,7 @@ func (r *reader) readTrust(ctx context.Context) error {
 		[]any{&relation, &owner}, func() { owners[relation] = owner }); err != nil {
 		return err
 	}
+
 	var all []*access
 	var tasks []*task
 	for _, s := range r.db.Sequences {
@@ -114,6 +119,7 @@ func (r *reader) readTrust(ctx context.Context) error {
 			if owners[s.OID] == owners[c.Table.OID] {
 				continue
 			}
+
 			a := &access{sequence: s, column: c}
 			a.task = task{into: []any{&a.trusted, &a.usable}, sql: func() pgsql.Text {
 				return pgsql.Format(`
@@ -122,18 +128,22 @@ SELECT coalesce(has_sequence_privilege(%[3]d::oid, %[1]d::oid, 'USAGE, UPDATE') 
     AND has_sequence_privilege(r.oid, %[1]d::oid, 'USAGE, UPDATE') AND has_any_column_privilege(r.oid, %[2]d::oid, 'INSERT'))`,
 					s.OID, c.Table.OID, owners[c.Table.OID], owners[s.OID])
 			}}
+
 			all, tasks = append(all, a), append(tasks, &a.task)
 		}
 	}
+
 	if err := runTasks(ctx, r.conn, tasks); err != nil {
 		return err
 	}
+
 	for _, a := range all {
 		if a.err != nil {
 			return a.err
 		}
 		a.column.Untrusted = !a.trusted
 	}
+
 	return r.findCopies(ctx, slices.DeleteFunc(all, func(a *access) bool { return a.trusted || a.usable || a.column.definer }))
 }
 
@@ -149,9 +159,11 @@ func (r *reader) findCopies(ctx context.Context, unusable []*access) error {
 				originals = append(originals, other.Table.OID)
 			}
 		}
+
 		if len(originals) == 0 {
 			continue
 		}
+
 		var copied bool
 		if err := r.conn.QueryRow(ctx, pgsql.Format(`
 SELECT EXISTS (SELECT FROM unnest(%s) AS original (oid) WHERE NOT EXISTS (
@@ -159,12 +171,14 @@ SELECT EXISTS (SELECT FROM unnest(%s) AS original (oid) WHERE NOT EXISTS (
   EXCEPT SELECT attname FROM pg_attribute WHERE attrelid = %d::oid))`, originals, c.Table.OID)).Scan(&copied); err != nil {
 			return err
 		}
+
 		if copied {
 			s.Columns, s.Copies = slices.DeleteFunc(s.Columns, func(other *Column) bool { return other == c }), append(s.Copies, c)
 		} else {
 			c.Scratch, c.Retired = true, c.HoldsValues() && s.Later(s.Unfed().Ceiling(), s.Unfed().Limit(c))
 		}
 	}
+
 	return nil
 }
 
@@ -183,6 +197,7 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 		if !s.Read || !slices.ContainsFunc(s.Columns, func(c *Column) bool { return s.outgrows(c, ceiling) }) {
 			continue
 		}
+
 		for _, c := range s.Columns {
 			if c.HoldsValues() {
 				p := &span{sequence: s, columns: []*Column{c}, from: s.firstBound(), to: s.Last}
@@ -190,10 +205,12 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 			}
 		}
 	}
+
 	// The rows only serve as evidence, so a table that cannot be read is not recorded in db.Unread.
 	if err := (&Database{SearchNonUnique: true}).searchSpans(ctx, conn, spans, unindexed, true); err != nil {
 		return err
 	}
+
 	for s, columns := range latest {
 		ceiling := s.Ceiling()
 		for _, p := range columns {
@@ -202,6 +219,7 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 			c.Retired = c.Retired || (idle && s.outgrows(c, ceiling) && slices.ContainsFunc(columns, p.replacedBy))
 		}
 	}
+
 	return nil
 }
 

@@ -28,6 +28,7 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 		if !r.stored || (r.measured && r.bytes == 0) {
 			continue
 		}
+
 		if c.needsScan(r) {
 			if !r.measured { // the size is unknown, so a scan could exceed the limit
 				unread = explain("the table", errLocked)
@@ -35,8 +36,10 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 			}
 			scanned += r.bytes
 		}
+
 		parts, readable = append(parts, tablePart{r, []*relation{r}}), readable && r.readable
 	}
+
 	switch {
 	case scanned > unindexed:
 		why := "no index starts with this column"
@@ -50,6 +53,7 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 		// privilege only on the parent.
 		return []tablePart{{root, family}}, ""
 	}
+
 	return parts, unread
 }
 
@@ -69,9 +73,11 @@ func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.
 			t.bytes += r.bytes
 		}
 	}
+
 	for r := p.parent; r != nil; r = r.parent { // Planning a query on a partition can lock its ancestors.
 		t.relations = append(t.relations, r.oid)
 	}
+
 	t.sql = func() pgsql.Text {
 		from, column := pgsql.Name(p.schema, p.name), pgsql.Identifier(c.Name)
 		if len(p.members) == 1 {
@@ -80,10 +86,12 @@ func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.
 		if c.Formula.Text {
 			from, column = pgsql.Format("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from), "number"
 		}
+
 		// The server resolves the regclass after it has locked the table, so the OID is that of the table that was
 		// read.
 		return pgsql.Format("SELECT found.*, %s::regclass::oid FROM (%s) AS found", pgsql.Regclass(p.schema, p.name), query(from, column))
 	}
+
 	return t
 }
 
@@ -105,10 +113,12 @@ func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 	if s.Ascending() == last {
 		function = "max"
 	}
+
 	increment := uint64(1)
 	if exact {
 		increment = s.step()
 	}
+
 	filtered := increment > 1 || f.Factor > 1
 	query := func(from, column pgsql.Text) pgsql.Text {
 		where := pgsql.Format("%s BETWEEN %d AND %d", column, min(begin, end), max(begin, end))
@@ -117,11 +127,13 @@ func (c *check) searches(first int64, exact, last bool) (searches []*search) {
 		}
 		return pgsql.Format("SELECT %s(%s)::int8 FROM %s WHERE %s", function, column, from, where)
 	}
+
 	for _, p := range c.parts {
 		found := &search{check: c, part: p}
 		found.task = p.task(c.Column, filtered, query, &found.number)
 		searches = append(searches, found)
 	}
+
 	return searches
 }
 
@@ -131,9 +143,11 @@ func runSearches(ctx context.Context, conn *pgclient.Conn, searches []*search, f
 	for i, s := range searches {
 		tasks[i] = &s.task
 	}
+
 	if err := runTasks(ctx, conn, tasks); err != nil {
 		return err
 	}
+
 	for _, s := range searches {
 		t := s.check.Column.Table
 		t.Schema, t.Name = t.relation.schema, t.relation.name // in case it was renamed
@@ -141,6 +155,7 @@ func runSearches(ctx context.Context, conn *pgclient.Conn, searches []*search, f
 			found(s, s.check.Column.Formula.invert(*s.number))
 		}
 	}
+
 	return nil
 }
 
@@ -157,11 +172,13 @@ func (c *check) sample() *sample {
 	if !c.Sequence.Ascending() {
 		comparison, order = ">=", "ASC"
 	}
+
 	s := &sample{check: c}
 	s.task = c.furthest.task(c.Column, false, func(from, column pgsql.Text) pgsql.Text {
 		return pgsql.Format(`SELECT count(DISTINCT v) AS numbers, count(DISTINCT (v - (%[3]d)) %% %[6]d) AS offsets
 FROM (SELECT %[1]s::numeric AS v FROM %[2]s AS t WHERE %[1]s %[4]s %[3]d ORDER BY t.%[1]s %[5]s LIMIT %[7]d) AS furthest`,
 			column, from, c.Furthest, comparison, order, c.Sequence.step(), sampleSize)
 	}, &s.values, &s.offsets)
+
 	return s
 }

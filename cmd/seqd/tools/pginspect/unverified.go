@@ -28,11 +28,13 @@ func (s *Sequence) Unverified() (all []Unverified) {
 			all = append(all, Unverified{c.String(), c.WhyNotSearchable(), c.mayBeUnique() && !c.Table.isEmpty()})
 		}
 	}
+
 	for _, v := range s.views {
 		if !slices.ContainsFunc(s.Columns, func(c *Column) bool { return v.reads[c.Table.OID] }) {
 			all = append(all, Unverified{v.column, fmt.Sprintf("it belongs to a view (ALTER SEQUENCE %s OWNED BY TABLE.COLUMN names the column that stores its values)", s), true})
 		}
 	}
+
 	return all
 }
 
@@ -72,9 +74,11 @@ func (r *reader) readViewColumns(ctx context.Context) error {
 	if len(r.viewColumns) == 0 {
 		return nil
 	}
+
 	names, uses := map[uint32]string{}, map[uint32][]uint32{}
 	var view, used uint32
 	var schema, name string
+
 	err := r.conn.Each(ctx, `
 SELECT DISTINCT c.oid, n.nspname, c.relname, d.refobjid
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_rewrite w ON w.ev_class = c.oid
@@ -82,17 +86,21 @@ JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = w.oid AND d
 WHERE c.relkind = 'v' AND c.relpersistence <> 't'`, []any{&view, &schema, &name, &used}, func() {
 		names[view], uses[view] = pgsql.Name(schema, name).String(), append(uses[view], used)
 	})
+
 	for _, v := range r.viewColumns {
 		if names[v.view] == "" {
 			continue
 		}
+
 		v.column, v.reads = names[v.view]+"."+v.column, map[uint32]bool{}
 		for queue := []uint32{v.view}; len(queue) > 0; queue = queue[1:] {
 			if !v.reads[queue[0]] {
 				v.reads[queue[0]], queue = true, append(queue, uses[queue[0]]...)
 			}
 		}
+
 		v.sequence.views = append(v.sequence.views, v)
 	}
+
 	return err
 }

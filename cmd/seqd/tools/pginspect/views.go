@@ -17,11 +17,13 @@ func readViews(ctx context.Context, conn *pgclient.Conn, tables map[string]uint3
 	if err != nil {
 		return nil, err
 	}
+
 	// Each round reads the views that depend on the relations that the previous round found.
 	found, level := map[uint32]uint32{}, map[string]viewBase{}
 	for name, oid := range tables {
 		level[name] = viewBase{oid: oid, table: oid, locks: []uint32{oid}}
 	}
+
 	for len(level) > 0 {
 		views, tasks := map[*view]*task{}, []*task{}
 		for _, base := range level {
@@ -32,9 +34,11 @@ func readViews(ctx context.Context, conn *pgclient.Conn, tables map[string]uint3
 				}
 			}
 		}
+
 		if err := runTasks(ctx, conn, tasks); err != nil {
 			return nil, err
 		}
+
 		next := map[string]viewBase{}
 		for v, t := range views {
 			if t.err != nil && t.err != errLocked && !isRefusal(t.err) && !pgclient.HasCode(t.err, concurrentDrop...) {
@@ -44,8 +48,10 @@ func readViews(ctx context.Context, conn *pgclient.Conn, tables map[string]uint3
 				found[v.oid], next[v.name] = base.table, viewBase{v.oid, base.table, t.relations}
 			}
 		}
+
 		level = next
 	}
+
 	return found, nil
 }
 
@@ -78,6 +84,7 @@ func readSimpleViews(ctx context.Context, conn *pgclient.Conn) (map[uint32][]*vi
 	var oid uint32
 	var schema, name string
 	var uses []uint32
+
 	return dependents, conn.Each(ctx, `
 SELECT c.oid, n.nspname, c.relname, array_agg(DISTINCT d.refobjid)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_rewrite w ON w.ev_class = c.oid
@@ -104,13 +111,16 @@ func selectsFrom(definition string) string {
 	if err != nil || len(parsed.Stmts) != 1 {
 		return ""
 	}
+
 	query, ok := parsed.Stmts[0].Stmt.(*parser.SelectStmt)
 	if !ok || len(query.From) != 1 {
 		return ""
 	}
+
 	from, ok := query.From[0].(*parser.RangeVar)
 	if !ok {
 		return ""
 	}
+
 	return pgsql.Name(from.Schema, from.Name).String()
 }

@@ -31,6 +31,7 @@ func Rename(sql string, renamed map[string]string) Text {
 		}
 		return tokens[i]
 	}
+
 	b := strings.Builder{}
 	previous := "" // the last token other than white space
 	for i, t := range tokens {
@@ -58,11 +59,13 @@ func Rename(sql string, renamed map[string]string) Text {
 		default:
 			t = identifier(cmp.Or(renamed[name], name))
 		}
+
 		b.WriteString(t)
 		if t != ")" || !isOperator(previous) { // An operand follows OPERATOR(schema.+).
 			previous = tokens[i]
 		}
 	}
+
 	return Text(b.String())
 }
 
@@ -87,6 +90,7 @@ func IndexMethod(definition string) (method Text, rest string) {
 			return Deparsed(tokens[i+2]), strings.Join(tokens[i+3:], "")
 		}
 	}
+
 	return "", ""
 }
 

@@ -55,12 +55,14 @@ func argument(arg any) any {
 	case []uint32:
 		return "'{" + strings.ReplaceAll(strings.Trim(fmt.Sprint(arg), "[]"), " ", ",") + "}'::pg_catalog.oid[]"
 	}
+
 	switch v := reflect.ValueOf(arg); {
 	case v.CanInt():
 		return v.Int()
 	case v.CanUint():
 		return v.Uint()
 	}
+
 	return Literal(fmt.Sprint(arg))
 }
 

@@ -70,6 +70,7 @@ func Printable(text string) string {
 	if isPrintable(text) {
 		return text
 	}
+
 	return escape(text, func(r rune) string {
 		if i := strings.IndexRune("\n\r\t", r); i >= 0 {
 			return `\` + "nrt"[i:i+1]
@@ -98,8 +99,10 @@ func escape(text string, character func(rune) string, invalid func(byte) string)
 		default:
 			b.WriteString(text[:size])
 		}
+
 		text = text[size:]
 	}
+
 	return b.String()
 }
 
@@ -129,6 +132,7 @@ func UnescapeNonASCII(text Text) string {
 	if !strings.Contains(sql, `\`) {
 		return sql
 	}
+
 	unescape := func(escape string) string {
 		code, _ := strconv.ParseUint(strings.TrimLeft(escape, `\u`), 16, 16) // 0 for a doubled backslash
 		switch {
@@ -139,6 +143,7 @@ func UnescapeNonASCII(text Text) string {
 		}
 		return string(rune(code))
 	}
+
 	return quotedToken.ReplaceAllStringFunc(sql, func(token string) string {
 		switch token[0] {
 		case 'E':

@@ -18,12 +18,14 @@ func StartListening(cmd *exec.Cmd, port int) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for timeout := time.After(listenTimeout); ; {
 		c, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err == nil {
 			_ = c.Close()
 			return p, nil
 		}
+
 		select {
 		case <-p.Done():
 			return nil, fmt.Errorf("%s exited during startup\n%s", cmd.Path, p.Tail())

@@ -39,6 +39,7 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 	if cmd.Stderr != nil {
 		output = io.MultiWriter(pw, cmd.Stderr)
 	}
+
 	cmd.Stdout, cmd.Stderr = output, output
 	DiesWithParent(cmd, orphan)
 
@@ -47,44 +48,53 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 		defer close(lines)
 		p.collect(pr)
 	}()
+
 	started := make(chan error)
 	go func() {
 		// Keep this OS thread alive until the child has exited. The kernel sends the parent-death signal when the
 		// thread that forked the child exits, even if the process keeps running.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
+
 		err := cmd.Start()
 		started <- err
 		if err != nil {
 			pw.Close()
 			return
 		}
+
 		p.err = cmd.Wait()
 		pw.Close()
 		<-lines
 		close(p.done)
 	}()
+
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
+
 	return p, nil
 }
 
 func (p *Process) collect(r io.Reader) {
 	sc := bufio.NewScanner(r)
 	sc.Buffer(make([]byte, 64<<10), 16<<20)
+
 	for sc.Scan() {
 		line := sc.Text()
 		p.mu.Lock()
 		if len(p.tail) == tailLines {
 			p.tail = p.tail[1:]
 		}
+
 		p.tail = append(p.tail, line)
 		p.mu.Unlock()
+
 		if p.onLine != nil {
 			p.onLine(line)
 		}
 	}
+
 	// The scanner stops at an overlong line. Discard the remaining output so that the child does not block.
 	_, _ = io.Copy(io.Discard, r)
 }
@@ -122,14 +132,17 @@ func (p *Process) Stop(sig syscall.Signal, d time.Duration) error {
 		return nil
 	default:
 	}
+
 	if err := p.Signal(sig); err != nil {
 		return err
 	}
+
 	err := p.Wait(d)
 	if err != nil {
 		_ = p.Signal(syscall.SIGKILL)
 		<-p.done
 	}
+
 	return err
 }
 

@@ -36,6 +36,7 @@ func StartSeqd(cmd *exec.Cmd) (p *Process, ready <-chan string, err error) {
 			}
 		}
 	})
+
 	return p, addr, err
 }
 

@@ -19,10 +19,12 @@ func (m Samples) Add(name string, value float64, labels ...string) {
 		escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(pgsql.Printable(labels[i+1]))
 		pairs = append(pairs, labels[i]+`="`+escaped+`"`)
 	}
+
 	sample := " " + strconv.FormatFloat(value, 'g', -1, 64)
 	if len(pairs) > 0 {
 		sample = "{" + strings.Join(pairs, ",") + "}" + sample
 	}
+
 	m[name] = append(m[name], sample)
 }
 
@@ -37,5 +39,6 @@ func (m Samples) Text(prefix string, gauges [][2]string) string {
 			b.WriteString(prefix + g[0] + sample + "\n")
 		}
 	}
+
 	return b.String()
 }

@@ -66,6 +66,7 @@ func (p *pair) base() point {
 	if !p.replaces() || t.Note != nil || s.Ascending() != t.Ascending() {
 		return next(t)
 	}
+
 	repaired := t.Called && !t.Generated && offsetFrom(next(t), pointOf(t, t.Start), step(t)) == 0
 	if !isUnused(t) && !repaired {
 		return next(t)
@@ -76,6 +77,7 @@ func (p *pair) base() point {
 	if t.Start == s.Start {
 		return next(t).plus(offsetFrom(next(t), pointOf(s, s.Last), step(s)))
 	}
+
 	return next(t)
 }
 
@@ -86,6 +88,7 @@ func (p *pair) firstPoint() point {
 	if p.target.Ascending() {
 		backward.Increment = -1
 	}
+
 	first, _ := backward.OwnCapacity()
 	return pointOf(p.target, first)
 }
@@ -150,6 +153,7 @@ func (p *pair) hazard() string {
 		if side.all.Gap > 0 && p.at(side.all.Far) >= goal && !p.ignoresFar(side.all) {
 			return describeGap(side.all, t, side.name)
 		}
+
 		for _, row := range []*pginspect.Row{side.obstacles.Far, side.obstacles.Untrusted, side.obstacles.Near} {
 			if row != nil && p.at(row) >= goal {
 				return fmt.Sprintf("%s, which the sequence would reach within %d values. That ID may not belong to this sequence, so it is not advanced past it; "+
@@ -157,10 +161,12 @@ func (p *pair) hazard() string {
 			}
 		}
 	}
+
 	shortage := p.shortage()
 	if p.inheritsShortage() {
 		shortage = ""
 	}
+
 	return cmp.Or(p.overlap, shortage, p.blockShortage(), p.rejected)
 }
 
@@ -181,10 +187,12 @@ func (p *pair) inheritsShortage() bool {
 	if !p.takesOver() || p.source.Cycle || p.target.Cycle {
 		return false
 	}
+
 	s, t := p.source.Unfed(), p.target.Unfed()
 	before, _ := s.Capacity()
 	after, _ := t.Capacity()
 	left, _ := p.left()
+
 	return s.Left(before) < reserve && !t.Later(before, after) && (left > 0 || s.Left(before) == 0)
 }
 
@@ -193,14 +201,17 @@ func (p *pair) shortage() string {
 	if !p.takesOver() {
 		return ""
 	}
+
 	s, t := p.source.Unfed(), p.target.Unfed()
 	goal, _ := p.goal()
 	left, by := p.left()
+
 	sourceLimit, _ := s.OwnCapacity()
 	if p.replaces() && s.Negative() && goal.value(t) >= 0 && left < s.Left(min(sourceLimit, 0))/2 {
 		return fmt.Sprintf("the source counts through the negative values (it is at %d), but the target continues at %d and has only %d values left; "+
 			"give the target the source's MINVALUE and position with ALTER SEQUENCE, or widen it", s.Last, goal.value(t), left)
 	}
+
 	switch remedy := "; extend its range with ALTER SEQUENCE"; {
 	case left >= reserve, by == nil && p.wraps():
 		return ""
@@ -222,6 +233,7 @@ func describeGap(r pginspect.Rows, t *pginspect.Sequence, side string) string {
 	if !t.Ascending() {
 		bound = "a MINVALUE above"
 	}
+
 	return fmt.Sprintf("%s after a gap of %d values. Another database may have generated that ID, so the sequence is not advanced past it. "+
 		"If this sequence generated the ID, raise --max-gap to at least %[2]d. If another database generated it, give the %[3]s's sequence %[4]s %[5]d",
 		describeRow(r.Far, side), r.Gap, side, bound, r.Far.Value)
@@ -237,9 +249,11 @@ func (p *pair) position(goal point) (last int64, called bool) {
 	if p.overlap != "" && goal < pointOf(t, t.Limit(nil)) {
 		return goal.value(t), true
 	}
+
 	previous := goal.minus(step(t))
 	if goal > pointOf(t, t.Limit(nil)) || (s != nil && s.Called && previous == pointOf(s, s.Last) && previous >= p.firstPoint()) {
 		return previous.value(t), true
 	}
+
 	return goal.value(t), false
 }

@@ -17,6 +17,7 @@ func with(s *pginspect.Sequence, changes ...func(*pginspect.Sequence)) *pginspec
 }
 
 func start(n int64) func(*pginspect.Sequence) { return func(s *pginspect.Sequence) { s.Start = n } }
+
 func restart(n int64) func(*pginspect.Sequence) {
 	return func(s *pginspect.Sequence) { s.Last, s.Called = n, false }
 }
@@ -80,6 +81,7 @@ func TestDecision(t *testing.T) {
 		p := &c.pair
 		p.checkDefinitions()
 		p.checkLimit()
+
 		problem := p.failure
 		if problem == "" {
 			problem = p.hazard()
@@ -104,6 +106,7 @@ func TestSwapEvidence(t *testing.T) {
 	continued := &pair{source: with(at(50, 1), big), target: at(100, 1)}
 	behind := &pair{source: at(50, 1), target: unused(1, 1)}
 	equal := &pair{source: at(50, 1), target: at(50, 1)}
+
 	onlyTarget := &pair{source: unused(1, 1), target: at(50, 1)}
 	synced := &pair{source: unused(1, 1), target: with(unused(1, 1), restart(101)), copiedRows: pginspect.Rows{Near: row(100)}}
 	for _, c := range []struct {

@@ -22,26 +22,31 @@ func checkInserts(ctx context.Context, source, target *database, pairs []*pair) 
 	if err := checkPrivileges(ctx, source, target, pairs); err != nil {
 		return err
 	}
+
 	var sources, targets []*pginspect.Sequence
 	for _, p := range pairs {
 		sources, targets = append(sources, p.source), append(targets, p.target)
 	}
+
 	constraints, err := target.ReadConstraints(ctx, target.conn, targets)
 	if err != nil {
 		return target.wrap(err)
 	}
+
 	before, err := source.samples.ReadConstraints(ctx, source.conn, sources)
 	for _, p := range pairs {
 		var old []pginspect.Constraint
 		for _, c := range p.source.Columns {
 			old = append(old, before[c]...)
 		}
+
 		for _, c := range p.target.Columns {
 			for _, k := range constraints[c] {
 				p.checkConstraint(k, old)
 			}
 		}
 	}
+
 	return source.wrap(err)
 }
 
@@ -57,6 +62,7 @@ func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constrain
 		if at > pointOf(t, t.Limit(nil)) {
 			return
 		}
+
 		if !k.Allows(at.value(t)) {
 			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range", k.Column, plural.Count(n, "more value"), at.value(t), k.Name)
 			onSourceToo := sourceRejects(at) && (n > 0 || sourceRejects(next(p.source)))
@@ -85,32 +91,39 @@ func checkPrivileges(ctx context.Context, source, target *database, pairs []*pai
 	if err != nil || len(denied) == 0 {
 		return target.wrap(err)
 	}
+
 	before, err := source.ReadDenied(ctx, source.conn)
 	if err != nil {
 		return source.wrap(err)
 	}
+
 	for _, p := range pairs {
 		for _, d := range denied {
 			if d.Sequence != p.target {
 				continue
 			}
+
 			object := "SEQUENCE " + d.Sequence.SQL()
 			if d.Schema != "" {
 				object = "SCHEMA " + d.Schema
 			}
+
 			text := fmt.Sprintf("on the target, %s has INSERT on %s, but its inserts fail for lack of a privilege; to fix that, run GRANT USAGE ON %s TO %[1]s", d.Role, d.Into, object)
 			old := slices.ContainsFunc(before, func(b pginspect.Denied) bool {
 				return b.Role == d.Role && b.Schema == d.Schema && (d.Schema != "" || b.Into == d.Into)
 			})
+
 			old = old || d.Column.Scratch
 			if !old {
 				if old, err = source.lacksInsert(ctx, p.source, d); err != nil {
 					return source.wrap(err)
 				}
 			}
+
 			p.reject(text, old)
 		}
 	}
+
 	return nil
 }
 
@@ -121,9 +134,11 @@ func (db *database) lacksInsert(ctx context.Context, s *pginspect.Sequence, d pg
 	if i < 0 || d.Role == "PUBLIC" || d.Role == d.Column.Table.Owner {
 		return false, nil
 	}
+
 	var role string
 	lacks := true
 	err := db.conn.Each(ctx, pgsql.Format("SELECT rolname FROM pg_roles WHERE has_any_column_privilege(oid, %d::oid, 'INSERT')", s.Columns[i].Table.OID),
 		[]any{&role}, func() { lacks = lacks && pgsql.Identifier(role) != d.Role })
+
 	return lacks, err
 }

@@ -36,10 +36,12 @@ func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration)
 	if len(pairs) == 0 {
 		return nil
 	}
+
 	blockers, err := db.conn.Blockers(ctx)
 	if err != nil {
 		return db.wrap(err)
 	}
+
 	var idle, busy []*pair
 	for _, p := range pairs {
 		if len(blockers[p.target.OID]) > 0 {
@@ -48,6 +50,7 @@ func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration)
 			idle = append(idle, p)
 		}
 	}
+
 	for batch := range slices.Chunk(idle, batchSize) {
 		if err := db.moveBatch(ctx, batch, batchLockTimeout); db.isFatal(ctx, err) {
 			return db.wrap(err)
@@ -55,6 +58,7 @@ func (db *database) move(ctx context.Context, pairs []*pair, wait time.Duration)
 			busy = append(busy, batch...)
 		}
 	}
+
 	return db.wrap(db.retry(ctx, busy, time.Now().Add(wait)))
 }
 
@@ -70,11 +74,13 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 		}
 		return max(b.Age, time.Since(firstSeen[b.Transaction])) > maxLockTimeout
 	}
+
 	for round := 0; len(pairs) > 0; round++ {
 		blockers, err := db.conn.Blockers(ctx)
 		if err != nil {
 			return err
 		}
+
 		late := func() bool { return round > 0 && time.Now().After(deadline) }
 		if late() {
 			for _, p := range pairs {
@@ -82,12 +88,14 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 			}
 			break
 		}
+
 		var locked []*pair
 		for _, p := range pairs {
 			if late() || slices.ContainsFunc(blockers[p.target.OID], isLong) {
 				locked = append(locked, p)
 				continue
 			}
+
 			switch err := db.moveBatch(ctx, []*pair{p}, min(minLockTimeout<<min(round, 8), maxLockTimeout)); {
 			case db.isFatal(ctx, err):
 				return err
@@ -97,11 +105,13 @@ func (db *database) retry(ctx context.Context, pairs []*pair, deadline time.Time
 				p.failure = "cannot move the sequence: " + pgclient.Reason(err)
 			}
 		}
+
 		pairs = locked
 		if len(pairs) > 0 {
 			time.Sleep(retryPause)
 		}
 	}
+
 	return nil
 }
 
@@ -120,6 +130,7 @@ func (p *pair) lockFailure(blockers []pgclient.Blocker) string {
 	if len(blockers) > 0 {
 		holder = blockers[0].String()
 	}
+
 	return fmt.Sprintf("cannot %s, because %s holds a lock on the sequence; end that transaction or raise --wait, and run the command again", action, holder)
 }
 
@@ -133,6 +144,7 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 	for _, p := range batch {
 		locks = append(locks, pgsql.Format("ALTER SEQUENCE %s CACHE %d", p.target.SQL(), p.target.Cache))
 	}
+
 	furthest := map[*pginspect.Sequence]*pair{} // Several pairs can have the same target.
 	err := db.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
 		if err := tx.DDL(ctx, pgsql.Join(locks, ";\n")); err != nil {
@@ -141,25 +153,30 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 		if err := readLocked(ctx, tx, batch); err != nil {
 			return err
 		}
+
 		for _, p := range batch {
 			p.checkDefinitions() // The target may no longer be unused.
 			if p.behind() && (furthest[p.target] == nil || p.plannedGoal() > furthest[p.target].plannedGoal()) {
 				furthest[p.target] = p
 			}
 		}
+
 		var calls []pgsql.Text
 		for t, p := range furthest {
 			last, called := p.position(p.plannedGoal())
 			calls = append(calls, pgsql.Format("SELECT pg_catalog.setval(%s, %d, %t)", t.Literal(), last, called))
 		}
+
 		if len(calls) == 0 {
 			return nil
 		}
+
 		return tx.Exec(ctx, pgsql.Join(calls, ";\n"))
 	})
 	if err != nil {
 		return err
 	}
+
 	for _, p := range batch {
 		p.flushed = true
 		if p.behind() {
@@ -169,9 +186,11 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 			p.movedTo, p.cause = p.goal()
 		}
 	}
+
 	for t, p := range furthest {
 		t.Last, t.Called = p.position(p.movedTo)
 	}
+
 	return nil
 }
 
@@ -189,6 +208,7 @@ func readLocked(ctx context.Context, tx pgclient.Tx, batch []*pair) error {
 		queries = append(queries, pgsql.Format(`SELECT %d, last_value, is_called, seqincrement, seqmin, seqmax
 FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`, i, p.target.SQL(), p.target.Literal(), p.target.OID))
 	}
+
 	var i, unchanged int
 	var now pginspect.Sequence
 	err := tx.Each(ctx, pgsql.Join(queries, "\nUNION ALL "), []any{&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max}, func() {
@@ -200,5 +220,6 @@ FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`
 	if err == nil && unchanged < len(batch) {
 		return errAltered
 	}
+
 	return err
 }

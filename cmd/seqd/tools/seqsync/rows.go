@@ -43,10 +43,12 @@ func (db *database) searchRows(ctx context.Context, searches []search, scan int6
 		plain.Cycle = false // See pair.cycles.
 		queries[i] = pginspect.RowSearch{Sequence: &plain, From: s.from.value(&plain), To: s.to.value(&plain), MaxGap: s.maxGap}
 	}
+
 	results, err := db.ReadRows(ctx, db.conn, queries, scan)
 	if err != nil {
 		return db.wrap(err)
 	}
+
 	var found []*pginspect.Sequence
 	for i, s := range searches {
 		*s.result = results[i]
@@ -54,6 +56,7 @@ func (db *database) searchRows(ctx context.Context, searches []search, scan int6
 			found = append(found, s.sequence)
 		}
 	}
+
 	return db.wrap(db.ReadPositions(ctx, db.conn, found))
 }
 
@@ -91,6 +94,7 @@ func readPooled(ctx context.Context, source *database, pairs []*pair, o Options)
 			}
 		}
 	}
+
 	err := source.readNewest(ctx, searches, o.Scan)
 	for i, q := range searches {
 		offsets := map[uint64]bool{}
@@ -99,6 +103,7 @@ func readPooled(ctx context.Context, source *database, pairs []*pair, o Options)
 		}
 		owners[i].pooled = owners[i].pooled || pginspect.LooksPooled(step(q.Sequence), int64(len(q.Found)), int64(len(offsets)), true)
 	}
+
 	return err
 }
 
@@ -111,6 +116,7 @@ func readSourceRows(ctx context.Context, source *database, pairs []*pair, o Opti
 			searches = append(searches, search{p.source, p.sourceRowsStart(), p.sourceEnd(), p.target.MaxGap(o.MaxGap), &p.sourceRows})
 		}
 	}
+
 	return source.searchRows(ctx, searches, o.Scan)
 }
 
@@ -122,9 +128,11 @@ func readTargetRows(ctx context.Context, target *database, pairs []*pair, o Opti
 			searches = append(searches, search{p.target, p.targetRowsStart(), p.ceiling(), p.target.MaxGap(o.MaxGap), &p.targetRows})
 		}
 	}
+
 	if err := target.searchRows(ctx, searches, o.Scan); err != nil {
 		return err
 	}
+
 	var moved []*pginspect.Sequence // The copies share their columns with the targets.
 	for _, p := range pairs {
 		goal, _ := p.goal()
@@ -132,10 +140,12 @@ func readTargetRows(ctx context.Context, target *database, pairs []*pair, o Opti
 		atGoal.Last = min(goal, p.lastPoint()).value(p.target)
 		moved = append(moved, &atGoal)
 	}
+
 	err := target.ReadRetired(ctx, target.conn, moved, o.Scan)
 	for _, p := range pairs {
 		p.checkLimit()
 	}
+
 	return target.wrap(err)
 }
 
@@ -148,11 +158,13 @@ func readObstacles(ctx context.Context, source, target *database, pairs []*pair,
 		if p.failure != "" || p.cycles() {
 			continue
 		}
+
 		from, _ := p.goal()
 		to := min(from.plus(steps(p.target, reserve-1)), p.ceiling())
 		if p.source != nil && (p.sourceRows.HasAside() || p.sourceEnd() < to) {
 			inSource = append(inSource, search{p.source, from, to, anyGap, &p.sourceObstacles})
 		}
+
 		if p.targetRows.HasAside() {
 			inTarget = append(inTarget, search{p.target, from, to, anyGap, &p.targetObstacles})
 			if p.source != nil && (o.DryRun || o.Check) {
@@ -160,12 +172,14 @@ func readObstacles(ctx context.Context, source, target *database, pairs []*pair,
 			}
 		}
 	}
+
 	if err := source.searchRows(ctx, inSource, o.Scan); err != nil {
 		return err
 	}
 	if err := target.searchRows(ctx, inTarget, o.Scan); err != nil {
 		return err
 	}
+
 	// Replication may have delivered those IDs after the source's positions were read. In a real run, apply reads them.
 	return source.wrap(source.ReadPositions(ctx, source.conn, sources))
 }

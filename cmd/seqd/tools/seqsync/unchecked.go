@@ -52,11 +52,13 @@ func checkExcept(target *database, selected int, except pginspect.Patterns) erro
 	if !target.restored || selected > 0 {
 		return nil
 	}
+
 	for _, pattern := range except {
 		if strings.Contains(pattern, "*") && len(target.matching(pattern)) > 0 {
 			return fmt.Errorf("--except %q leaves no sequence of the restored target to check; if other steps cover them all, list their names without *", pattern)
 		}
 	}
+
 	return nil
 }
 
@@ -100,11 +102,13 @@ func (p *pair) whyUnchecked(source, target *database) string {
 	case hasExplicitLimit(s) && pointOf(s, s.Limit(nil)) < next(t):
 		return fmt.Sprintf("IDs beyond %d were not read, because the source's sequence ends there. Extend that sequence's range, or %s", s.Limit(nil), advanceManually)
 	}
+
 	for _, c := range s.Columns {
 		if why := c.WhyNotSearchable(); why != "" {
 			return fmt.Sprintf("column %s on the source was not checked, because %s. Instead, %s", c.SQL(), why, advanceManually)
 		}
 	}
+
 	return ""
 }
 

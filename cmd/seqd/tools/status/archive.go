@@ -23,11 +23,13 @@ func (v *View) archiveReports() (all []archiveReport) {
 			all = append(all, archiveReport{node, a})
 		}
 	}
+
 	add(v.Node, v.Archive)
 	add(v.Contacted, v.ownArchive)
 	for _, n := range v.Nodes {
 		add(n.ID, n.Archive)
 	}
+
 	return all
 }
 
@@ -51,13 +53,16 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 			problems = append(problems, ArchiveProblem{Text: first.Problem, Remedy: first.Remedy, Outage: first.Unavailable})
 		}
 	}
+
 	nodes := map[string][]string{}
 	for _, r := range reports {
 		nodes[r.Problem] = append(nodes[r.Problem], v.name(r.node))
 	}
+
 	for _, r := range reports {
 		p, names := ArchiveProblem{Text: r.Problem, Remedy: r.Remedy}, nodes[r.Problem]
 		delete(nodes, r.Problem)
+
 		switch {
 		case r.Problem == "" || len(names) == 0:
 			continue
@@ -67,8 +72,10 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 		default:
 			p.Text = "nodes " + strings.Join(names, ", ") + ": " + p.Text
 		}
+
 		problems = append(problems, p)
 	}
+
 	return problems
 }
 
@@ -88,6 +95,7 @@ func (v *View) archiveBlock() string {
 			return h.Detail
 		}
 	}
+
 	return ""
 }
 
@@ -124,11 +132,13 @@ func (v *View) describeArchive() *archive {
 	if len(reports) == 0 {
 		return nil
 	}
+
 	r := reports[0]
 	a := &archive{State: r.State, Target: cmp.Or(r.Target, r.Option), pending: r.Pending}
 	if r.State == peer.ArchiveAttached {
 		a.Margin, a.Age = &r.Margin, new(r.Age.Round(time.Millisecond).Seconds())
 	}
+
 	return a
 }
 
@@ -140,5 +150,6 @@ func (a *archive) String() string {
 	case a.Age == nil:
 		return fmt.Sprintf("%s, %s", a.State, a.Target)
 	}
+
 	return fmt.Sprintf("%s, %s, margin %d, age %.1fs", a.State, a.Target, *a.Margin, *a.Age)
 }

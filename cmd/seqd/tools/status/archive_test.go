@@ -19,6 +19,7 @@ func archived(problems ...string) *View {
 		}
 		v.Nodes[i].Archive = a
 	}
+
 	v.Own, v.Archive, v.ownArchive = &peer.Health{}, v.Nodes[0].Archive, v.Nodes[1].Archive
 	return v
 }
@@ -28,14 +29,17 @@ func TestArchiveHealth(t *testing.T) {
 	outage.Archive.Unavailable, outage.Nodes[2].Archive.Option = true, ""
 	fenced := archived("fenced", "fenced", "fenced")
 	fenced.Archive.State, *fenced.Own = peer.ArchiveFenced, peer.Health{Reason: peer.ReasonFenced, Detail: "fenced"}
+
 	for i := range fenced.Nodes {
 		fenced.Nodes[i].Health = fenced.Own
 	}
+
 	waiting := archived("unconfirmed", "cannot read")
 	waiting.Nodes[0].Health = &peer.Health{Reason: peer.ReasonArchive, Detail: "unconfirmed. Fix it"}
 	waiting.Own, waiting.Nodes[2].Lag = &peer.Health{Reason: peer.ReasonStarting, Detail: "catching up"}, nil
 	oldLeader := threeNodes()
 	oldLeader.Own, oldLeader.ownArchive = &peer.Health{}, &peer.ArchiveStatus{Problem: "denied"}
+
 	for want, v := range map[string]*View{
 		`healthy: all 3 nodes are up; the leader is "a" at h1:1`:           archived(),
 		`degraded: node "c" at h3:1: denied. Fix it`:                       archived("", "", "denied"),
@@ -60,6 +64,7 @@ func TestPrintArchive(t *testing.T) {
 		}
 		return oneLine(out.String())
 	}
+
 	got := output(archived("", "", "denied"))
 	for _, want := range []string{`archive: attached, pg, margin 500, age 0.3s problem: node "c" at h3:1: denied`,
 		`"archive": { "state": "attached", "target": "pg", "margin": 500, "age_seconds": 0.3 }`} {
@@ -67,6 +72,7 @@ func TestPrintArchive(t *testing.T) {
 			t.Errorf("want %s in: %s", want, got)
 		}
 	}
+
 	if got := output(threeNodes()); strings.Contains(got, "archive") {
 		t.Errorf("without an archive: %s", got)
 	}

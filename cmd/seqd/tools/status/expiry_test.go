@@ -26,6 +26,7 @@ func clusterTLS(t *testing.T) *tls.Config {
 	must.OK(t, err)
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
+
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, ClientCAs: pool}
 }
 

@@ -42,6 +42,7 @@ func (h Health) String() string {
 	if h.unknown {
 		return "unknown: " + oneLine(text)
 	}
+
 	return h.Level.String() + ": " + oneLine(text)
 }
 
@@ -76,6 +77,7 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 	default:
 		h.add(Unavailable, "could not get the status of the node at %s: %v", addr, err)
 	}
+
 	return h
 }
 
@@ -83,6 +85,7 @@ func Check(ctx context.Context, t *peer.Transport, addr string) (h Health) {
 func (v *View) Health(ctx context.Context, t *peer.Transport) Health {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
+
 	var reason string
 	if v.Own != nil {
 		reason = v.Own.Detail
@@ -90,6 +93,7 @@ func (v *View) Health(ctx context.Context, t *peer.Transport) Health {
 		// Ignore the error, because the earliest releases do not support this request.
 		reason, _ = t.Admin(v.Address).UnavailableReason(ctx)
 	}
+
 	var confirmation error
 	if reason == "" && v.fromLeader() && v.hasQuorum() {
 		addr := v.LeaderAddr
@@ -98,6 +102,7 @@ func (v *View) Health(ctx context.Context, t *peer.Transport) Health {
 		}
 		_, confirmation = t.Admin(addr).Index(ctx)
 	}
+
 	return v.evaluate(reason, confirmation)
 }
 
@@ -111,6 +116,7 @@ func (v *View) voters() (up, all int) {
 			}
 		}
 	}
+
 	return up, all
 }
 
@@ -129,6 +135,7 @@ func (v *View) Problem(n peer.NodeStatus) (text string, serves bool) {
 	case text == "":
 		return dataAtRisk(n), serves
 	}
+
 	return text + ", and " + dataAtRisk(n), serves
 }
 
@@ -157,6 +164,7 @@ func (v *View) fault(n peer.NodeStatus) (text string, serves bool) {
 	case *n.Lag > maxLag:
 		return fmt.Sprintf("is %d entries behind", *n.Lag), true
 	}
+
 	return "", true
 }
 
@@ -179,6 +187,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	if v.Own != nil && v.Own.OK() {
 		symptom = Degraded
 	}
+
 	// A missing leader is described from the view, which also shows whether there is a quorum.
 	specific := v.Own != nil && !v.Own.OK() && v.Own.Reason != peer.ReasonNoLeader
 	up, all := v.voters()
@@ -204,6 +213,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	case confirmation != nil:
 		h.add(symptom, "the leader %s is not serving: %v", v.name(v.Leader), confirmation)
 	}
+
 	// The report alone makes no node unavailable, because it does not say which side is wrong, and outlasts the repair.
 	if found := v.differences(); len(found) > 0 {
 		h.add(Degraded, "replicas differ (%s): %s", strings.Join(found, ", "), peer.DifferenceRemedy)
@@ -211,6 +221,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	if v.Hold {
 		h.add(Degraded, "on hold after a restore or a recovery, so %s: %s", hold.Effect, hold.Remedy)
 	}
+
 	for _, n := range v.Nodes {
 		if n.DataAtRisk != "" { // No other problem may hide this one, because its remedy could be a restart.
 			h.add(Degraded, "node %s %s", v.name(n.ID), dataAtRisk(n))
@@ -226,14 +237,17 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 			h.add(Degraded, "node %s %s", v.name(n.ID), problem)
 		}
 	}
+
 	h.addArchiveProblems(v.ArchiveProblems())
 	atRisk := slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.DataAtRisk != "" })
 	if lostQuorum && !atRisk { // The procedure begins by stopping all nodes.
 		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Procedure(hold.FromSurvivor))
 	}
+
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))
 	if len(v.Nodes) == 1 {
 		h.summary = fmt.Sprintf("node %s is running as a single node", v.name(v.Leader))
 	}
+
 	return h
 }

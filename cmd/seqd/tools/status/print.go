@@ -19,11 +19,13 @@ func (v *View) Print(out io.Writer) error {
 	if v.LeaseHolder != "" {
 		lease = fmt.Sprintf("%s, %s left", peer.NameOf(v.LeaseHolder), v.LeaseLeft.Round(10*time.Millisecond))
 	}
+
 	committed, applied, format := fmt.Sprint(v.Commit), fmt.Sprint(v.Applied), fmt.Sprint(max(1, v.Format))
 	if v.ClusterID != "" && v.Commit == 0 {
 		// After a restart, a node replays its Raft log only when a leader has told it which entries are committed.
 		committed, applied, format = "unknown until this node hears from a leader", "unknown", "unknown"
 	}
+
 	for _, row := range [][2]string{
 		{"cluster", cmp.Or(v.ClusterID, "none yet")}, {"leader", cmp.Or(peer.NameOf(v.Leader), "none")}, {"term", fmt.Sprint(v.Term)},
 		{"committed", committed}, {"applied", applied}, {"lease", lease},
@@ -31,18 +33,22 @@ func (v *View) Print(out io.Writer) error {
 	} {
 		fmt.Fprintf(w, "%s:\t%s\n", row[0], row[1])
 	}
+
 	if a := v.describeArchive(); a != nil {
 		fmt.Fprintf(w, "archive:\t%s\n", a)
 	}
+
 	for _, p := range v.ArchiveProblems() {
 		if !strings.Contains(v.archiveBlock(), p.Text) {
 			fmt.Fprintf(w, "problem:\t%s\n", oneLine(p.withRemedy(p.Text)))
 		}
 	}
+
 	members := v.Nodes
 	if len(members) == 0 { // A node that is starting knows no members.
 		members = []peer.NodeStatus{{ID: v.Contacted}}
 	}
+
 	for _, member := range members {
 		if health := v.healthOf(member); health != nil && !health.OK() {
 			fmt.Fprintf(w, "unavailable:\t%s (%s): %s\n", peer.NameOf(member.ID), health.Reason, oneLine(health.Detail))
@@ -52,10 +58,13 @@ func (v *View) Print(out io.Writer) error {
 			fmt.Fprintf(w, "problem:\tnode %s %s\n", v.name(member.ID), oneLine(problem))
 		}
 	}
+
 	if err := w.Flush(); err != nil || len(v.Nodes) == 0 {
 		return err
 	}
+
 	fmt.Fprint(w, "\nNODE\tADDRESS\tROLE\tLAG\tFORMAT\tRELEASE\tSTATE\n")
+
 	for _, member := range v.Nodes {
 		n, lag := v.describe(member), "unknown"
 		if n.DiskFull {
@@ -64,12 +73,15 @@ func (v *View) Print(out io.Writer) error {
 		if n.Lag != nil {
 			lag = fmt.Sprint(*n.Lag)
 		}
+
 		maxFormat := "unknown"
 		if n.MaxFormat > 0 {
 			maxFormat = fmt.Sprint(n.MaxFormat)
 		}
+
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.Address, n.Role, lag, maxFormat, cmp.Or(member.Release, "unknown"), n.State)
 	}
+
 	return w.Flush()
 }
 
@@ -121,6 +133,7 @@ func (v *View) describe(member peer.NodeStatus) node {
 	case !member.Voter:
 		n.Role = "non-voter"
 	}
+
 	if member.Lag == nil {
 		n.State = "down"
 	}
@@ -130,6 +143,7 @@ func (v *View) describe(member peer.NodeStatus) node {
 	if v.fromLeader() {
 		n.Lag = member.Lag
 	}
+
 	return n
 }
 
@@ -149,6 +163,7 @@ func (v *View) PrintJSON(out io.Writer, h Health) error {
 	for _, member := range v.Nodes {
 		r.Nodes = append(r.Nodes, v.describe(member))
 	}
+
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
 	return e.Encode(r)

@@ -108,6 +108,7 @@ func (a address) redirect(value string) (redirected string, old []string) {
 			old = append(old, urlDatabase(m[2], query))
 			return a.url(m[1], query.kept())
 		})
+
 		if old != nil {
 			return redirected, old
 		}
@@ -116,6 +117,7 @@ func (a address) redirect(value string) (redirected string, old []string) {
 	if redirected, all := a.redirectKeywords(value); all != nil {
 		return redirected, []string{all.database()}
 	}
+
 	return value, nil
 }
 
@@ -129,6 +131,7 @@ func urlDatabase(place string, query parameters) string {
 	if decoded, err := url.PathUnescape(name); err == nil {
 		return decoded
 	}
+
 	return name
 }
 
@@ -164,6 +167,7 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 	} else if !all.nameDatabase(value) {
 		return "", nil
 	}
+
 	place := []string{"host=" + host, "port=" + a.port, "dbname=" + conninfo.Quote(a.database), "user=" + conninfo.Quote(a.user)}
 	return prefix + strings.Join(append(place, all.kept()...), " "), all
 }
@@ -177,5 +181,6 @@ func (all parameters) nameDatabase(value string) bool {
 	case all.count("service") == 1 && strings.Count(value, "=") == 1:
 		return true
 	}
+
 	return all.count("host", "hostaddr", "server", "port", "dbname", "database", "service", "user", "username", "userid", "sslmode") > 1
 }

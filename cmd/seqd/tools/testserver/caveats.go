@@ -64,6 +64,7 @@ func (s *skips) caveat() string {
 	case len(s.causes) > 1:
 		example = fmt.Sprintf(" (%s, and %d more)", s.causes[0], len(s.causes)-1)
 	}
+
 	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, replace the command with false"
 }
 
@@ -97,6 +98,7 @@ func unusedServer(a address) string {
 
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
+
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return ""
@@ -108,5 +110,6 @@ func unusedServer(a address) string {
 	if err != nil || sessions > 1 {
 		return ""
 	}
+
 	return "no client connected to the temporary server, so the command may have used another database; make it connect to DATABASE_URL"
 }

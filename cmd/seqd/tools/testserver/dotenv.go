@@ -35,5 +35,6 @@ func readDotenv(dir string) (variables []variable) {
 	if variables != nil || err == nil || filepath.Dir(dir) == dir {
 		return variables
 	}
+
 	return readDotenv(filepath.Dir(dir))
 }

@@ -70,6 +70,7 @@ func (s sources) environment(a address, serviceFile string) (list []string) {
 				set[name] = aliased.part(word)
 			}
 		}
+
 		if s.defines(prefix + "SSLMODE") {
 			set[prefix+"SSLMODE"] = "disable"
 		}
@@ -89,6 +90,7 @@ func (s sources) environment(a address, serviceFile string) (list []string) {
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		list = append(list, name+"="+set[name])
 	}
+
 	return list
 }
 
@@ -110,6 +112,7 @@ func (s sources) prefixes() (prefixes []string) {
 		prefix, _ := v.part()
 		prefixes = append(prefixes, prefix, strings.ReplaceAll(prefix, "TEST_", ""))
 	}
+
 	if slices.ContainsFunc(all, variable.namesDatabase) && !slices.ContainsFunc(all, is(append(hostWords, "PORT")...)) {
 		prefixes = append(prefixes, commonPrefixes...) // The application has defaults, for variables whose names are unknown.
 	}
@@ -131,6 +134,7 @@ func (a address) part(word string) string {
 	case word == "PORT":
 		return a.port
 	}
+
 	return a.database
 }
 
@@ -157,6 +161,7 @@ func (s sources) mayKeepServer() bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -179,6 +184,7 @@ func (s sources) merged() (names []string) {
 	if len(databases) < 2 {
 		return nil
 	}
+
 	slices.Sort(names)
 	return slices.Compact(names)
 }

@@ -18,11 +18,13 @@ func TestEnvironment(t *testing.T) {
 		keywords = "host=127.0.0.1 port=7 dbname='app' user='me'"
 		kept     = "(kept)"
 	)
+
 	to := address{port: "7", user: "me", database: "app"}
 	always := sources{}.environment(to, "")
 	if want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"; strings.Join(always, " ") != want {
 		t.Errorf("got %q, want %s", always, want)
 	}
+
 	for inherited, want := range map[string]string{
 		"PGHOST=/tmp": "", "PGHOSTADDR=127.0.0.2": "", "PGSERVICE=live": "", "PGSERVICEFILE=f": "", "PGCLUSTER=15/main": "",
 		"PGPASSWORD=x": "", "PGSSLMODE=require": "", "PGSSLROOTCERT=system": "", "PGTARGETSESSIONATTRS=standby": "", "PGUSERNAME=u": "",
@@ -99,6 +101,7 @@ func parts(environment []string, names string) string {
 		}
 		values = append(values, value)
 	}
+
 	return strings.Join(values, " ")
 }
 

@@ -36,6 +36,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 	if len(words) == 0 {
 		words = []string{"psql"}
 	}
+
 	command := exec.Command(words[0], words[1:]...)
 	if errors.Is(command.Err, exec.ErrDot) { // Like a shell, trust the user's PATH.
 		command.Err = nil
@@ -43,12 +44,14 @@ func Run(c *config.Run, errOut io.Writer) int {
 	if command.Err != nil {
 		return cannotRun(words[0], command.Err, errOut)
 	}
+
 	signals := catchSignals()
 	defer signals.close()
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
 	sources := newSources(os.Environ(), readDotenv(cmp.Or(dir, ".")))
 	to := address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, "postgres")}
+
 	server, err := startServer(c.ServerFlags)
 	if err != nil {
 		fmt.Fprintf(errOut, "seqd: cannot start the temporary server: %v\n", err)
@@ -84,6 +87,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 	if err != nil {
 		return cannotRun(words[0], err, errOut)
 	}
+
 	return report(server, to, status, []string{skipped, mergedDatabases(sources.merged())}, errOut)
 }
 
@@ -103,6 +107,7 @@ func cannotRun(name string, err error, errOut io.Writer) int {
 		fmt.Fprintf(errOut, "seqd: cannot run %q: %v\n", name, cmp.Or(errors.Unwrap(err), err))
 		return exitCannotRun
 	}
+
 	fmt.Fprintf(errOut, "seqd: command not found: %q\n", name)
 	switch {
 	case name == "psql":
@@ -110,6 +115,7 @@ func cannotRun(name string, err error, errOut io.Writer) int {
 	case strings.ContainsAny(name, " ="):
 		fmt.Fprintln(errOut, `To use the syntax of a shell, run "seqd run -- sh -c 'COMMAND'".`)
 	}
+
 	return exitNotFound
 }
 
@@ -118,22 +124,26 @@ func runCommand(command *exec.Cmd, signals *relay) (int, error) {
 	// If this process is killed, the command loses its server. The kernel sends that signal when the thread exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	proc.DiesWithParent(command, syscall.SIGKILL)
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := command.Start(); err != nil {
 		return 0, err
 	}
+
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
 		_ = command.Wait() // ProcessState has the result.
 	}()
+
 	signals.forward(command.Process, exited)
 	status := command.ProcessState.Sys().(syscall.WaitStatus)
 	if status.Signaled() {
 		signals.interrupted = status.Signal() == syscall.SIGINT
 		return exitSignaled + int(status.Signal()), nil
 	}
+
 	return status.ExitStatus(), nil
 }
 
@@ -162,5 +172,6 @@ func report(s *server, at address, status int, caveats []string, errOut io.Write
 			fmt.Fprintf(errOut, "seqd: warning: %s\n", caveat)
 		}
 	}
+
 	return status
 }

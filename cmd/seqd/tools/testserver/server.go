@@ -32,16 +32,19 @@ func startServer(flags []string) (*server, error) {
 
 	cmd := exec.Command(self, slices.Concat([]string{"serve", "--ephemeral", "--listen=" + host + ":0", "--cluster-listen=off",
 		"--socket-dir=off", "--log-level=warn"}, flags)...)
+
 	// The flags are the server's whole configuration, and NOTIFY_SOCKET belongs to the command.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		return strings.HasPrefix(strings.ToUpper(entry), "SEQD_") || strings.HasPrefix(entry, "PG") || strings.HasPrefix(entry, "NOTIFY_SOCKET=")
 	})
+
 	cmd.Stdin = os.Stdin // for --init /dev/stdin
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 
 	s := &server{ready: make(chan started, 1)}
 	var skipped skips
 	isReady := false
+
 	s.Process, err = proc.Start(cmd, syscall.SIGKILL, func(line string) {
 		switch address := proc.ReadyAddress(line); {
 		case isReady:
@@ -52,6 +55,7 @@ func startServer(flags []string) (*server, error) {
 			skipped.read(line)
 		}
 	})
+
 	return s, err
 }
 

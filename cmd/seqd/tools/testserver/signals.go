@@ -35,6 +35,7 @@ func catchSignals() *relay {
 func (r *relay) forward(command *os.Process, exited <-chan struct{}) {
 	current := startWitness() // It is younger than the command, so it has received no signal that the command has missed.
 	defer func() { current.stop() }()
+
 	for {
 		select {
 		case <-exited:
@@ -68,10 +69,12 @@ type witness struct {
 func startWitness() *witness {
 	cmd := exec.Command("/bin/sh", "-c", "ulimit -c 0; exec cat") // SIGQUIT must not leave a core file.
 	cmd.Env = []string{"PATH=/usr/bin:/bin"}
+
 	input, err := cmd.StdinPipe()
 	if err != nil || cmd.Start() != nil {
 		return nil
 	}
+
 	return &witness{cmd, input}
 }
 
@@ -80,11 +83,14 @@ func (w *witness) stop() os.Signal {
 	if w == nil {
 		return nil
 	}
+
 	_ = w.input.Close()
 	_ = w.cmd.Process.Signal(syscall.SIGCONT) // After Ctrl-Z, the user may have resumed only this process.
 	_ = w.cmd.Wait()                          // ProcessState has the result.
+
 	if status := w.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
 		return status.Signal()
 	}
+
 	return nil
 }

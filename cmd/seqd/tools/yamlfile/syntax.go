@@ -45,12 +45,15 @@ func Explain(text []byte, err error, mistakes []Mistake) error {
 		if found := invisible.Describe(strings.Trim(lines[i], " \t\r\n")); found != "" {
 			return fmt.Errorf("line %d: the line %s; remove that character, or replace it with an ordinary space", i+1, found)
 		}
+
 		for _, mistake := range slices.Concat(commonMistakes, mistakes) {
 			if mistake.Line.MatchString(strings.TrimRight(lines[i], "\r\n")) {
 				return fmt.Errorf("line %d: %s", i+1, mistake.Advice)
 			}
 		}
+
 		break
 	}
+
 	return err
 }

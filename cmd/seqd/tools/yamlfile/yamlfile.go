@@ -87,6 +87,7 @@ func (m *merger) add(mapping *yaml.Node) error {
 	if m.visited[mapping] {
 		return nil
 	}
+
 	m.visited[mapping] = true
 
 	var inherited []*yaml.Node
@@ -99,6 +100,7 @@ func (m *merger) add(mapping *yaml.Node) error {
 		if first := own[key.Value]; first != nil {
 			return &DuplicateError{first, key}
 		}
+
 		own[key.Value] = key
 
 		if key.Tag == "!!merge" {
@@ -117,6 +119,7 @@ func (m *merger) add(mapping *yaml.Node) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -130,6 +133,7 @@ func Elements(node *yaml.Node) []*yaml.Node {
 	for _, element := range node.Content {
 		list = append(list, resolve(element))
 	}
+
 	return list
 }
 

@@ -19,6 +19,7 @@ func entriesOfX(text string) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	pairs, err := Pairs(top[len(top)-1].Value)
 	if err != nil {
 		return err.Error()
@@ -28,6 +29,7 @@ func entriesOfX(text string) string {
 	for _, p := range pairs {
 		entries = append(entries, p.Key.Value+"="+p.Value.Value)
 	}
+
 	return strings.Join(entries, " ")
 }
 

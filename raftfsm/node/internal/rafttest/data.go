@@ -52,6 +52,7 @@ func (*sink) Cancel() error { return nil }
 // StateOf returns the entire state of a state machine, encoded as a snapshot.
 func StateOf(t testing.TB, fsm raft.FSM) []byte {
 	t.Helper()
+
 	var out sink
 	s, err := fsm.Snapshot()
 	if err == nil {
@@ -60,5 +61,6 @@ func StateOf(t testing.TB, fsm raft.FSM) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return out.Bytes()
 }

@@ -38,6 +38,7 @@ func (x *Network) Boot(addr string) *Host {
 func (x *Network) Cut(rule DialRule, from string, to ...string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	for _, name := range to {
 		r := route{from, name}
 		x.rules[r] = rule
@@ -110,10 +111,12 @@ func (h *Host) Accept() (net.Conn, error) {
 func (h *Host) DialContext(ctx context.Context, to string) (net.Conn, error) {
 	near, far := net.Pipe()
 	r := route{h.name, to}
+
 	h.x.mu.Lock()
 	rule, other := h.x.rules[r], h.x.hosts[cmp.Or(h.x.leads[r], to)]
 	h.x.conns[r] = append(h.x.conns[r], near)
 	h.x.mu.Unlock()
+
 	switch {
 	case rule == DialHangs:
 		<-ctx.Done()
@@ -125,5 +128,6 @@ func (h *Host) DialContext(ctx context.Context, to string) (net.Conn, error) {
 		case <-other.closed:
 		}
 	}
+
 	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 }

@@ -75,6 +75,7 @@ func (f *Firewall) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *raf
 	if err != nil {
 		return err
 	}
+
 	return f.NetworkTransport.AppendEntries(id, to, a, r)
 }
 

@@ -63,26 +63,31 @@ func (l *Log) checkpointIf(needed bool) error {
 	if err := l.collect(true); err != nil {
 		return err
 	}
+
 	// The header may be only one generation ahead of the body, so a checkpoint that may have written it must finish first.
 	if c := l.checkpoint; c != nil && (c.step == storeGeneration || (c.step == writeHeader && l.sealed)) {
 		if err := l.finish(); err != nil || !c.header.continues() {
 			return err
 		}
 	}
+
 	if len(l.pending) > 0 {
 		if err := l.Log.StoreLogs(l.pending); err != nil {
 			return err
 		}
 	}
+
 	l.sealed = true
 	last, err := l.Log.LastIndex()
 	if err != nil {
 		return err
 	}
+
 	h := header{generation: rand.Uint64() | 1, previous: l.header.generation, last: last}
 	if l.divided {
 		h.start = 1
 	}
+
 	l.checkpoint = &checkpoint{header: h, entries: l.pending, step: writeHeader}
 	return l.finish()
 }
@@ -95,6 +100,7 @@ func (l *Log) changeRegion() error {
 	if err := l.finish(); err != nil {
 		return err
 	}
+
 	l.active = l.header.regions(l.limits.blocks)[1]
 	l.end = l.active.start
 	l.beginCheckpoint(l.pending, l.base+uint64(len(l.pending)))
@@ -139,6 +145,7 @@ func (l *Log) runStep(c *checkpoint) error {
 	case writeHeader:
 		return l.writeTimed(c.headerBlock())
 	}
+
 	return l.Set([]byte(Key), le.AppendUint64(nil, c.header.generation))
 }
 
@@ -148,6 +155,7 @@ func (l *Log) collect(wait bool) error {
 	if c == nil || c.result == nil || (!wait && !c.ended.Load()) {
 		return nil
 	}
+
 	err := c.result()
 	c.result = nil
 	return l.endStep(err)
@@ -179,5 +187,6 @@ func (l *Log) endStep(err error) error {
 		l.end = l.active.start
 		l.rebase(c.header.last, nil)
 	}
+
 	return err
 }

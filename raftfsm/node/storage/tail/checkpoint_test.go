@@ -25,9 +25,11 @@ func TestAppendsDoNotWaitForCheckpoints(t *testing.T) {
 		}
 		runBackground()
 	}
+
 	d.losePower()
 	l, err := d.open()
 	must.OK(t, err)
+
 	if !sameEntries(readAll(t, l), want) {
 		t.Error("the log is wrong after a power loss")
 	}
@@ -57,6 +59,7 @@ func TestFailedCheckpointIsReported(t *testing.T) {
 	if err := l.StoreLog(want[5]); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("the append returned %v", err)
 	}
+
 	must.OK(t, l.StoreLog(want[5]))
 	if !sameEntries(readAll(t, l), want) {
 		t.Error("the log is wrong after the retry")
@@ -70,6 +73,7 @@ func TestDamageAndMismatchOfHalves(t *testing.T) {
 		fill(file[3*BlockSize:][:lost], 3, stamp{}, nil)
 		wantRejected(t, "a lost end of the first half", d, file, ErrDamaged)
 	}
+
 	oldBody, oldFile := d.body(), bytes.Clone(d.cache)
 	runBackground()
 	storedBody := d.body()
@@ -77,9 +81,11 @@ func TestDamageAndMismatchOfHalves(t *testing.T) {
 	wantRejected(t, "a body from before step 1", oldBody, d.cache, ErrMismatch)
 	runBackground()
 	wantRejected(t, "a file from before step 2", d, oldFile, ErrMismatch)
+
 	for i := uint64(7); i < 10; i++ {
 		must.OK(t, l.StoreLog(entry(i, 1, 1)))
 	}
+
 	wantRejected(t, "a body from before step 3, after the half was reused", storedBody, d.cache, ErrMismatch)
 }
 
@@ -98,13 +104,16 @@ func TestStoredDividedExample(t *testing.T) {
 	file, entries := dividedExample()
 	stored, err := os.ReadFile("testdata/version3.tail")
 	must.OK(t, err)
+
 	if !bytes.Equal(file, stored) {
 		t.Error("the encoding has changed")
 	}
+
 	d := newDisk()
 	d.entries[7], d.keys["TailGeneration"] = *entry(7, 1, 1), []byte{9, 7, 6, 5, 4, 3, 2, 1}
 	l, err := open(d, stored, limits{blocks: 4})
 	must.OK(t, err)
+
 	if !sameEntries(l.Pending(), entries) {
 		t.Error("the stored entries were misread")
 	}

@@ -40,6 +40,7 @@ func readAll(t testing.TB, l *Log) (all []*raft.Log) {
 			t.Fatal(err)
 		}
 	}
+
 	return all
 }
 
@@ -59,9 +60,11 @@ func (p *process) retry(f func() error) bool {
 	for errors.Is(err, syscall.ENOSPC) {
 		err = f()
 	}
+
 	if err != nil && !errors.Is(err, errCrashed) {
 		p.t.Fatalf("%s: %v", p.name, err)
 	}
+
 	return err == nil
 }
 
@@ -71,6 +74,7 @@ func (p *process) do(after []*raft.Log, op func() error) {
 		p.restart(after)
 		return
 	}
+
 	p.want = after
 	if !sameEntries(readAll(p.t, p.log), after) {
 		p.t.Fatalf("%s: the running log is wrong after step %d", p.name, p.disk.steps)
@@ -85,16 +89,19 @@ func (p *process) restart(alternative []*raft.Log) {
 		if err != nil {
 			p.t.Fatalf("%s: the log was rejected after step %d: %v", p.name, p.disk.steps, err)
 		}
+
 		got := readAll(p.t, p.log)
 		if !sameEntries(got, p.want) && !sameEntries(got, alternative) {
 			p.t.Fatalf("%s: after step %d, the log has %d entries that match neither the %d before the operation nor the %d after it",
 				p.name, p.disk.steps, len(got), len(p.want), len(alternative))
 		}
+
 		running = p.disk.keys[Key] == nil || p.retry(func() error { return p.log.Resume(p.disk) })
 		if running {
 			p.want = got
 		}
 	}
+
 	if p.rng.IntN(2) == 0 { // A node skips this checkpoint if the disk is full.
 		p.do(p.want, p.log.Checkpoint)
 	}
@@ -105,6 +112,7 @@ func (p *process) operate(term uint64) {
 	if n > 0 {
 		next = p.want[n-1].Index + 1
 	}
+
 	switch kind := p.rng.IntN(20); {
 	case kind == 0 && n > 0: // A new leader overwrites entries.
 		keep := max(0, n-1-p.rng.IntN(4))
@@ -139,8 +147,10 @@ func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
 	for step := range faults {
 		seed += uint64(step) << 32
 	}
+
 	p.disk.rng, p.disk.faults = rand.New(rand.NewPCG(seed, 3)), faults
 	p.restart(nil)
+
 	for i := range uint64(30) {
 		if i >= 2 {
 			p.do(p.want, func() error { return p.log.Start(p.disk.create) })
@@ -151,8 +161,10 @@ func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
 		if p.rng.IntN(3) > 0 {
 			runBackground()
 		}
+
 		p.operate(i + 1)
 	}
+
 	p.disk.losePower()
 	p.restart(p.want)
 	return p.disk.steps
@@ -162,6 +174,7 @@ func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
 // kind of fault. Two more faults follow closely, so that they hit the recovery or the first writes after it.
 func TestFaultAtEveryStep(t *testing.T) {
 	testskip.Sequential(t)
+
 	for seed := range testskip.Seeds(t, testskip.Count(t, 2, 20)) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		for step := range simulate(t, seed, nil) {
@@ -181,22 +194,27 @@ func TestTornRecordsDoNotMix(t *testing.T) {
 		if i >= 2 {
 			d, l, want = startedDivided(t, 3) // The records begin the second half.
 		}
+
 		next := uint64(len(want) + 1)
 		torn := &tearingFile{disk: d, from: 0, to: half}
 		l.file = torn
+
 		if l.StoreLog(entry(next, 1, 3000)) == nil {
 			t.Fatal("a torn append succeeded")
 		}
+
 		if restart {
 			var err error
 			l, err = d.open()
 			must.OK(t, errors.Join(err, l.Resume(d)))
 			l.file = torn
 		}
+
 		torn.from, torn.to = half, BlockSize
 		if l.StoreLog(entry(next, 2, 3000)) == nil {
 			t.Fatal("a torn append succeeded")
 		}
+
 		l, err := d.open()
 		must.OK(t, err)
 		if !sameEntries(readAll(t, l), want) {

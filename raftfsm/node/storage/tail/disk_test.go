@@ -49,14 +49,17 @@ func (d *disk) step(do func(happens func() bool)) error {
 	if d.crashed {
 		return errCrashed
 	}
+
 	d.steps++
 	f, faulty := d.faults[d.steps]
 	if !faulty {
 		do(func() bool { return true })
 		return nil
 	}
+
 	share := []float64{0, 0.5, 0.9, 1}[d.rng.IntN(4)]
 	do(func() bool { return d.rng.Float64() < share })
+
 	switch f {
 	case noSpace:
 		return syscall.ENOSPC
@@ -65,6 +68,7 @@ func (d *disk) step(do func(happens func() bool)) error {
 	case powerLoss:
 		d.losePower()
 	}
+
 	d.crashed = true
 	return errCrashed
 }
@@ -76,6 +80,7 @@ func (d *disk) losePower() {
 			copy(d.durable[i*sectorSize:], versions[d.rng.IntN(len(versions))])
 		}
 	}
+
 	clear(d.unsynced)
 	copy(d.cache, d.durable)
 }
@@ -89,6 +94,7 @@ func (d *disk) WriteAt(b []byte, offset int64) (int, error) {
 	if len(b)%BlockSize != 0 || offset%BlockSize != 0 {
 		return 0, fmt.Errorf("unaligned write of %d bytes at offset %d", len(b), offset)
 	}
+
 	return len(b), d.step(func(happens func() bool) {
 		at := int(offset)
 		for sector := range slices.Chunk(bytes.Clone(b), sectorSize) {
@@ -192,6 +198,7 @@ func (d *disk) open() (*Log, error) {
 	if d.keys[Key] != nil {
 		return open(d, bytes.Clone(d.cache), small)
 	}
+
 	l := New(d)
 	l.limits = small
 	return l, nil

@@ -19,6 +19,7 @@ func (l *Log) written() (written, bool) {
 	if l.checkpoint == nil {
 		w.header = l.header.generation
 	}
+
 	return w, l.file != nil && !l.sealed
 }
 
@@ -35,10 +36,12 @@ func (l *Log) Overwritten(file io.ReaderAt) bool {
 		_, err := file.ReadAt(head[:], int64(block*BlockSize))
 		return err == io.EOF || (err == nil && stampOf(head[:]).generation != generation)
 	}
+
 	found := before.header != 0 && differs(0, before.header)
 	for block := before.active.start; block < before.active.limit && !found; block++ {
 		found = differs(block, before.active.generation)
 	}
+
 	if !found {
 		return false
 	}

@@ -26,20 +26,24 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 			}
 			return block == r.limit
 		}
+
 		regions := headerOf(file).regions(limits.blocks)
 		next := regions[len(regions)-1]
 		complete = unused(l.active, l.end) && (next == l.active || unused(next, next.start))
 		return l, complete, nil
 	}
+
 	stored, err := body.Get([]byte(Key))
 	if err != nil {
 		return nil, false, err
 	}
+
 	l = New(body)
 	l.base, err = body.LastIndex()
 	if err != nil || len(stored) != 8 {
 		return l, false, err
 	}
+
 	// The header may be damaged or belong to another log, so the body's generation selects the records, in every layout.
 	// The body already has some of their entries after step 1 of a checkpoint.
 	l.header.generation = le.Uint64(stored)
@@ -54,6 +58,7 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 			}
 		}
 	}
+
 	return l, false, nil
 }
 
@@ -62,6 +67,7 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 func blankDamage(damaged []byte, blocks int) (file []byte, intact []bool) {
 	file, intact = make([]byte, blocks*BlockSize), make([]bool, blocks*sectorsPerBlock)
 	fill(file, 0, stamp{}, nil)
+
 	for n := range min(len(intact), len(damaged)/sectorSize) {
 		sector := damaged[n*sectorSize:][:sectorSize]
 		intact[n] = le.Uint32(sector[checksumAt:]) == checksum(sector, n)
@@ -69,5 +75,6 @@ func blankDamage(damaged []byte, blocks int) (file []byte, intact []bool) {
 			copy(file[n*sectorSize:], sector)
 		}
 	}
+
 	return file, intact
 }

@@ -13,6 +13,7 @@ import (
 // TestSalvageYieldsPrefix crashes random appends and checkpoints at every step, and then damages every sector.
 func TestSalvageYieldsPrefix(t *testing.T) {
 	testskip.Sequential(t)
+
 	for seed := range uint64(160) {
 		d, l, _ := start(t, 0, seed >= 80)
 		d.rng, d.faults[d.steps+1+int(seed%40)] = rand.New(rand.NewPCG(seed, 5)), powerLoss
@@ -23,6 +24,7 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 			}
 			runBackground()
 		}
+
 		l, err := d.open()
 		must.OK(t, err)
 		want := readAll(t, l)
@@ -30,6 +32,7 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 			flipped, zeroed := bytes.Clone(d.cache), bytes.Clone(d.cache)
 			flipped[at+rng.IntN(sectorSize)] ^= 1
 			clear(zeroed[at:min(at+BlockSize, len(zeroed))])
+
 			for kind, file := range [][]byte{flipped, zeroed, d.cache[:at+7]} {
 				s, complete, err := salvage(d, file, small)
 				must.OK(t, err)
@@ -48,6 +51,7 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 // TestSalvageIsExact checks that a damaged sector loses no earlier record, and that an unused one causes no doubt.
 func TestSalvageIsExact(t *testing.T) {
 	testskip.Sequential(t)
+
 	for i := range 2 * small.blocks {
 		records := i % small.blocks
 		d, _, entries := start(t, uint64(records), i >= small.blocks)
@@ -57,6 +61,7 @@ func TestSalvageIsExact(t *testing.T) {
 			if block := at / BlockSize; 1 <= block && block <= records {
 				want = entries[:block]
 			}
+
 			l, complete, err := salvage(d, file, small)
 			must.OK(t, err)
 			if got := readAll(t, l); !sameEntries(got, want) || complete != (at > 0 && len(want) == len(entries)) {
@@ -74,6 +79,7 @@ func TestSalvageIgnoresUnrelatedRecords(t *testing.T) {
 			t.Errorf("%s: got %d entries; complete is %v", what, len(l.Pending()), complete)
 		}
 	}
+
 	d, l, _ := started(t, 2)
 	other, _, _ := started(t, 2)
 	ignored("another log's file", d, other.cache)

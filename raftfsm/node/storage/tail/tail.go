@@ -108,20 +108,25 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	if want := limits.blocks * BlockSize; len(file) != want {
 		return nil, fmt.Errorf("%w: it has %d bytes, expected %d", ErrDamaged, len(file), want)
 	}
+
 	p, err := parse(file)
 	if err != nil {
 		return nil, err
 	}
+
 	stored, err := body.Get([]byte(Key))
 	if err != nil {
 		return nil, err
 	}
+
 	last, err := body.LastIndex()
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Log{Log: body, limits: limits, divided: p.start != 0, active: p.active, end: p.end, base: last, pending: p.entries,
 		repairs: p.repairs(file)}
+
 	// A crash between steps 2 and 3 leaves one of these states.
 	emptied := len(p.entries) == 0 && !p.torn && last == p.last
 	continued := p.continues() && p.active.generation == p.generation && last >= p.last
@@ -141,12 +146,14 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	default:
 		return nil, fmt.Errorf("%w: the two are from different data directories or different times", ErrMismatch)
 	}
+
 	if n := len(p.entries); n > 0 {
 		l.base = p.entries[0].Index - 1
 		if last < l.base || last > p.entries[n-1].Index {
 			return nil, fmt.Errorf("%w: it has entries %d to %d, but the rest ends at entry %d", ErrMismatch, l.base+1, p.entries[n-1].Index, last)
 		}
 	}
+
 	return l, nil
 }
 
@@ -168,9 +175,11 @@ func blank(file []byte, r region) extent {
 func (l *Log) Resume(file File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+
 	if err := write(file, l.repairs...); err != nil {
 		return err
 	}
+
 	l.attach(file)
 	return nil
 }
@@ -208,6 +217,7 @@ func (l *Log) Divide() {
 func (l *Log) Start(create func(contents []byte) (File, error)) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+
 	if l.file == nil {
 		contents := make([]byte, l.limits.blocks*BlockSize)
 		fill(contents, 0, stamp{}, nil)
@@ -218,6 +228,7 @@ func (l *Log) Start(create func(contents []byte) (File, error)) error {
 		l.attach(file)
 		l.sealed = true
 	}
+
 	return l.checkpointIf(l.sealed)
 }
 
@@ -228,6 +239,7 @@ func (l *Log) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+
 	blocks := blocksFor(entries)
 	suitable := l.file != nil && blocks <= l.limits.record && len(entries) <= l.limits.entries
 	if suitable {
@@ -238,25 +250,32 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 			return err
 		}
 	}
+
 	if !suitable || !l.continuedBy(entries) {
 		return l.changeBody(func() error { return l.Log.StoreLogs(entries) })
 	}
+
 	if l.end+blocks > l.active.limit || len(l.pending)-l.checkpoint.size()+len(entries) > l.limits.entries {
 		if err := l.changeRegion(); err != nil {
 			return err
 		}
 	}
+
 	record := l.buffer[:blocks*BlockSize]
 	l.payload = appendEntries(l.payload[:0], entries)
 	fill(record, l.end, stamp{l.active.generation, l.end, blocks}, l.payload)
+
 	if err := l.writeRecord(extent{l.end, record}); err != nil {
 		l.sealed = true
 		return err
 	}
+
 	l.end += blocks
+
 	l.mu.Lock()
 	l.pending = append(l.pending, entries...)
 	l.mu.Unlock()
+
 	l.continueInBackground()
 	return nil
 }
@@ -269,6 +288,7 @@ func (l *Log) continuedBy(entries []*raft.Log) bool {
 			return false
 		}
 	}
+
 	return last > 0 && len(entries) > 0
 }
 
@@ -278,11 +298,13 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	l.mu.RLock()
 	old := last < l.base
 	l.mu.RUnlock()
+
 	if old {
 		defer l.changing.Unlock()
 		return l.Log.DeleteRange(first, last)
 	}
 	l.changing.Unlock()
+
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	return l.changeBody(func() error { return l.Log.DeleteRange(first, last) })
@@ -296,13 +318,16 @@ func (l *Log) changeBody(change func() error) error {
 	if err := l.checkpointIf(l.file != nil && (l.sealed || len(l.pending) > 0)); err != nil {
 		return err
 	}
+
 	l.changing.Lock()
 	defer l.changing.Unlock()
+
 	failed := change()
 	last, err := l.Log.LastIndex()
 	l.rebase(last, nil)
 	err = errors.Join(failed, err)
 	l.sealed = err != nil // The change may be visible without being durable, so no record may build on it yet.
+
 	return err
 }
 
@@ -326,7 +351,9 @@ func (l *Log) GetLog(index uint64, e *raft.Log) error {
 	if len(p) == 0 || index < p[0].Index || index > p[len(p)-1].Index {
 		return l.Log.GetLog(index, e)
 	}
+
 	*e = *p[index-p[0].Index]
+
 	// The caller may pass e to the body next, which decodes into the slices that it finds there.
 	e.Data, e.Extensions = bytes.Clone(e.Data), bytes.Clone(e.Extensions)
 	return nil
@@ -344,9 +371,11 @@ func (l *Log) LastIndex() (uint64, error) {
 func (l *Log) Close() (err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
+
 	_ = l.collect(true) // No entry depends on a checkpoint.
 	if l.file != nil {
 		err, l.file = l.file.Close(), nil
 	}
+
 	return errors.Join(err, l.Log.Close())
 }

@@ -25,17 +25,21 @@ func startedDivided(t testing.TB, records uint64) (d *disk, l *Log, entries []*r
 
 func start(t testing.TB, records uint64, divided bool) (d *disk, l *Log, entries []*raft.Log) {
 	t.Helper()
+
 	d = newDisk()
 	l, err := d.open()
 	l.divided = divided
 	must.OK(t, errors.Join(err, l.Start(d.create)))
+
 	for i := range records + 1 {
 		entries = append(entries, entry(i+1, 1, 700))
 		must.OK(t, l.StoreLog(entries[i]))
 	}
+
 	if len(l.Pending()) != int(records) {
 		t.Fatalf("the file has %d entries, want %d", len(l.Pending()), records)
 	}
+
 	return d, l, entries
 }
 
@@ -61,9 +65,11 @@ func TestDamageIsRejected(t *testing.T) {
 			wantRejected(t, what, d, file, ErrDamaged)
 		}
 	}
+
 	for _, size := range []int{0, BlockSize, len(d.cache) - 1} {
 		wantRejected(t, "a short file", d, d.cache[:size], ErrDamaged)
 	}
+
 	for _, b := range []byte{0, 0xff} {
 		sector := bytes.Repeat([]byte{b}, sectorSize)
 		for number := range standard.blocks * sectorsPerBlock {
@@ -81,10 +87,12 @@ func TestLostSector(t *testing.T) {
 		blank, file := make([]byte, len(d.cache)), bytes.Clone(d.cache)
 		fill(blank, 0, stamp{}, nil)
 		copy(file[at:at+sectorSize], blank[at:])
+
 		if at < 3*BlockSize {
 			wantRejected(t, "a lost sector", d, file, ErrDamaged)
 			continue
 		}
+
 		l, err := open(d, file, small)
 		must.OK(t, err)
 		if !sameEntries(readAll(t, l), entries[:3]) {
@@ -126,6 +134,7 @@ func TestCheckpointIsBounded(t *testing.T) {
 			must.OK(t, l.StoreLogs(entries))
 			got = max(got, len(l.Pending()))
 		}
+
 		if got != most {
 			t.Errorf("in batches of %d, the file had up to %d entries, want %d", batch, got, most)
 		}
@@ -151,6 +160,7 @@ func TestCompactionDoesNotBlockAppends(t *testing.T) {
 		l.Log = body
 		go func() { done <- l.DeleteRange(1, 2) }()
 		synctest.Wait()
+
 		if l.writing.TryLock() {
 			l.writing.Unlock()
 			entries = append(entries, entry(4, 1, 1))
@@ -158,10 +168,12 @@ func TestCompactionDoesNotBlockAppends(t *testing.T) {
 		} else {
 			t.Error("an append would wait for the deletion")
 		}
+
 		close(body.proceed)
 		must.OK(t, <-done)
 		l, err := d.open()
 		must.OK(t, err)
+
 		if !sameEntries(readAll(t, l), entries[2:]) {
 			t.Error("the log is wrong after a restart")
 		}
@@ -177,6 +189,7 @@ func example() (file []byte, entries []*raft.Log) {
 	fill(file[BlockSize:][:BlockSize], 1, stamp{0x0102030405060709, 1, 1}, appendEntries(nil, entries[:2]))
 	fill(file[2*BlockSize:][:2*BlockSize], 2, stamp{0x0102030405060709, 2, 2}, appendEntries(nil, entries[2:]))
 	fill(file[4*BlockSize:][:sectorSize], 4, stamp{0x0102030405060709, 4, 1}, appendEntries(nil, []*raft.Log{entry(11, 3, 1)}))
+
 	return file, entries
 }
 
@@ -184,16 +197,19 @@ func example() (file []byte, entries []*raft.Log) {
 func TestStoredExample(t *testing.T) {
 	stored, err := os.ReadFile("testdata/version2.tail")
 	must.OK(t, err)
+
 	file, entries := example()
 	if !bytes.Equal(file, stored) {
 		t.Error("the encoding has changed")
 	}
+
 	stored = append(stored, make([]byte, 1<<20-len(stored))...)
 	fill(stored[len(file):], len(file)/BlockSize, stamp{}, nil)
 	d := newDisk()
 	d.entries[7], d.keys["TailGeneration"] = *entry(7, 1, 1), []byte{9, 7, 6, 5, 4, 3, 2, 1}
 	l, err := Open(d, stored)
 	must.OK(t, err)
+
 	if !sameEntries(l.Pending(), entries) {
 		t.Error("the stored entries were misread")
 	}
@@ -206,6 +222,7 @@ func FuzzParse(f *testing.F) {
 	for _, at := range []uint16{0, 1, payloadAt + 16, payloadAt + 17, BlockSize + 8, BlockSize + 10, BlockSize + payloadAt, BlockSize + payloadAt + countSize + 25} {
 		f.Add(at, []byte{0xff, 0xff, 0xff, 0xff})
 	}
+
 	f.Fuzz(func(t *testing.T, at uint16, change []byte) {
 		file := bytes.Clone([][]byte{undivided, divided}[at%2])
 		copy(file[int(at)%len(file):], change)
@@ -214,6 +231,7 @@ func FuzzParse(f *testing.F) {
 			le.PutUint32(sector[checksumAt:], checksum(sector, number))
 			number++
 		}
+
 		p, err := parse(file)
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) {
@@ -221,11 +239,13 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
+
 		for i, e := range p.entries {
 			if e.Index == 0 || e.Index != p.entries[0].Index+uint64(i) {
 				t.Errorf("entry %d of the file has index %d", i, e.Index)
 			}
 		}
+
 		if p.newest > p.end || p.end*BlockSize > len(file) {
 			t.Errorf("the last record is at blocks %d to %d", p.newest, p.end)
 		}

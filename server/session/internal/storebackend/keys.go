@@ -17,6 +17,7 @@ func (b *Backend) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyC
 	if wake != nil {
 		wake()
 	}
+
 	return finishedKeys(r.Keys), nil
 }
 

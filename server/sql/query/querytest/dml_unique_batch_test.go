@@ -21,6 +21,7 @@ func TestBulkWritesFindDuplicates(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, `CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE, d int UNIQUE DEFERRABLE);
 		INSERT INTO t SELECT g, g, g FROM generate_series(1, 200) g`)
+
 	for _, at := range []int{3, 43, 44, 45, 64, 65, 66, 128, 129, 130, 200} {
 		for _, sql := range []string{
 			"UPDATE t SET id = CASE id WHEN %d THEN -2 ELSE -id END",
@@ -36,6 +37,7 @@ func TestBulkWritesFindDuplicates(t *testing.T) {
 			}
 		}
 	}
+
 	runSQL(t, conn, "UPDATE t SET id = id - 1, u = u - 1, d = d + 1") // Each row takes keys that have just become free.
 	const upsert = "INSERT INTO t SELECT 190 + g % 150 FROM generate_series(0, 400) g ON CONFLICT (id) DO NOTHING; SELECT count(*) FROM t"
 	if got := runSQL(t, conn, upsert); got[0] != "340" {
@@ -51,22 +53,27 @@ func TestBulkWriteSeesConcurrentKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer second.Conn().Close()
+
 	runSQL(t, first, "CREATE TABLE t (id int PRIMARY KEY, n serial)")
 	input, writer := io.Pipe()
 	defer writer.Close()
+
 	done := make(chan error, 1)
 	go func() {
 		_, err := second.CopyFrom(t.Context(), input, "COPY t (id) FROM STDIN")
 		input.Close()
 		done <- err
 	}()
+
 	fmt.Fprint(writer, "1\n2\n3\n4\n")
 	for len(done) == 0 && runSQL(t, first, "SELECT last_value >= 3 FROM t_n_seq")[0] != "t" {
 		time.Sleep(time.Millisecond)
 	}
+
 	runSQL(t, first, "INSERT INTO t VALUES (5, 0)")
 	fmt.Fprint(writer, "5\n")
 	writer.Close()
+
 	if err := <-done; !isUniqueViolation(err) {
 		t.Errorf("got %v, want a unique violation", err)
 	}
@@ -77,6 +84,7 @@ func TestBulkWritesDoNotCopyTheTablePerRow(t *testing.T) {
 	const rows, limit = 2000, 1000
 	conn := connectInProcess(t)
 	runSQL(t, conn, fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, %d)", rows))
+
 	for _, sql := range []string{"UPDATE t SET id = -id", "UPDATE t SET v = 1", "INSERT INTO t SELECT -id FROM t", "DELETE FROM t"} {
 		var before, after runtime.MemStats
 		runSQL(t, conn, "BEGIN; LOCK t; SELECT FROM t WHERE id = 1")
@@ -84,6 +92,7 @@ func TestBulkWritesDoNotCopyTheTablePerRow(t *testing.T) {
 		runSQL(t, conn, sql)
 		runtime.ReadMemStats(&after)
 		runSQL(t, conn, "ROLLBACK")
+
 		if perRow := (after.TotalAlloc - before.TotalAlloc) / rows; perRow > limit {
 			t.Errorf("%s: %d bytes allocated per row, want at most %d", sql, perRow, limit)
 		}

@@ -20,11 +20,13 @@ func TestJoinMethodsAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
+
 	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close(t.Context())
+
 	run := func(sql string) [][][]byte {
 		results, err := conn.Exec(t.Context(), sql).ReadAll()
 		if err != nil {
@@ -32,9 +34,11 @@ func TestJoinMethodsAgree(t *testing.T) {
 		}
 		return results[0].Rows
 	}
+
 	run(`CREATE TABLE a AS SELECT i AS id, nullif(i % 5, 4) AS k, nullif(i % 7, 6) AS j FROM generate_series(1, 40) i;
 		CREATE TABLE b AS SELECT i AS id, nullif(i % 4, 3) AS k, nullif(i % 9, 2) AS j FROM generate_series(1, 60) i;
 		CREATE INDEX ON b (k); CREATE INDEX ON b (id)`)
+
 	equality := regexp.MustCompile(`\{(.*?)\}`)
 	for _, sql := range []string{
 		`SELECT a.id, b.id FROM a JOIN b ON {b.k = a.k} AND {a.j = b.j}`,

@@ -10,9 +10,11 @@ func TestWorkPerLookup(t *testing.T) {
 	const lookups = 400
 	conn := connectInProcess(t)
 	runSQL(t, conn, `CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT g, g FROM generate_series(1, 5000) g`)
+
 	for i := range lookups / 4 { // A foreign key has four triggers.
 		runSQL(t, conn, fmt.Sprintf("CREATE TABLE r%d (id int PRIMARY KEY, parent int REFERENCES r%[1]d)", i))
 	}
+
 	for _, test := range []struct {
 		name, sql string
 		limit     float64
@@ -36,6 +38,7 @@ func TestCorrelatedJoinStartsWithSearchedTable(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, fmt.Sprintf(`CREATE TABLE t AS SELECT g AS id, g + 1 AS k, 'row' || g AS s FROM generate_series(1, %d) g;
 		CREATE INDEX ON t (k); CREATE TABLE half AS SELECT * FROM t WHERE id %% 2 = 0`, rows))
+
 	for _, from := range []string{
 		"half b JOIN t c ON c.k = b.k AND b.s || '.' <> ''",
 		"t c JOIN half b ON c.k = b.k AND b.s || '.' <> ''",

@@ -87,6 +87,7 @@ func (g *indexGenerator) condition() string {
 	case 7, 8:
 		return k.text + " = " + g.value(k)
 	}
+
 	return k.text + " " + op + " " + g.value(k)
 }
 
@@ -134,6 +135,7 @@ func (g *indexGenerator) statement(id int) (sql string, ordered bool) {
 	case 6:
 		return g.pick("UPDATE $T SET a = (id % 4), s = c, z = t, n = -n WHERE ", "DELETE FROM $T WHERE id % 9 = 0 AND ") + g.where("") + " RETURNING id;" + g.row(id), false
 	}
+
 	return "SELECT id FROM $T WHERE " + g.where(""), false
 }
 
@@ -144,19 +146,23 @@ func (g *indexGenerator) schema() string {
 	add := func(text, values, others string) {
 		g.keys = append(g.keys, indexedKey{text, strings.Split(values+";"+others, ";"), strings.Split(values, ";")})
 	}
+
 	add("@id", "1;7;30;59", "100")
 	add("lower(@s)", "'a';'ab';'b'", "'A'")
 	add("(@a % 2)", "0;1", "-1")
+
 	for _, c := range indexedColumns {
 		columns += ", " + c.name + " " + c.typ
 		add("@"+c.name, c.values, c.others)
 	}
+
 	g.Shuffle(len(g.keys), func(i, j int) { g.keys[i], g.keys[j] = g.keys[j], g.keys[i] })
 	g.keys = g.keys[:3]
 	g.predicates = []string{"@s LIKE 'a%'"}
 	for range 2 {
 		g.predicates = append(g.predicates, g.condition())
 	}
+
 	sql := fmt.Sprintf("CREATE TABLE plain (%s); CREATE TABLE indexed (%[1]s); CREATE UNIQUE INDEX ON indexed (id);", columns)
 	for range 4 {
 		sql += "CREATE INDEX ON indexed (" + g.repeat(3, ", ", func() string { return g.key().text + g.direction() }) + ")"
@@ -166,6 +172,7 @@ func (g *indexGenerator) schema() string {
 		}
 		sql += ";"
 	}
+
 	return qualified(sql, "")
 }
 
@@ -173,22 +180,28 @@ func (g *indexGenerator) schema() string {
 func TestIndexesDoNotChangeResults(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, "CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); SET timezone = 'America/New_York'")
+
 	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 12)) {
 		g := &indexGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}
 		schema := g.schema()
 		runSQL(t, conn, schema)
+
 		both := func(sql string) (plain, indexed []string) {
 			return runSQL(t, conn, strings.ReplaceAll(sql, "$T", "plain")), runSQL(t, conn, strings.ReplaceAll(sql, "$T", "indexed"))
 		}
+
 		var rows strings.Builder
 		for id := range 70 {
 			rows.WriteString(g.row(id))
 		}
+
 		both(rows.String())
+
 		for i := range 60 {
 			if control, ok := map[int]string{20: "BEGIN", 30: "SAVEPOINT s", 40: "ROLLBACK TO s", 50: "COMMIT"}[i]; ok {
 				runSQL(t, conn, control)
 			}
+
 			sql, ordered := g.statement(100 + i)
 			plain, indexed := both(sql)
 			if !ordered {
@@ -199,6 +212,7 @@ func TestIndexesDoNotChangeResults(t *testing.T) {
 				t.Fatalf("seed %d: %s\n%s\nwithout indexes: %v\nwith indexes:    %v", seed, schema, sql, plain, indexed)
 			}
 		}
+
 		runSQL(t, conn, "DROP TABLE plain, indexed")
 	}
 }

@@ -17,26 +17,31 @@ import (
 // connectInProcess starts an in-process server and returns a connection to it.
 func connectInProcess(t *testing.T) *pgconn.PgConn {
 	t.Helper()
+
 	server, err := sessiontest.Start(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { server.Close() })
+
 	conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Conn().Close() })
+
 	return conn
 }
 
 // runSQL executes statements and returns one line for each of their rows.
 func runSQL(t *testing.T, conn *pgconn.PgConn, sql string) (lines []string) {
 	t.Helper()
+
 	results, err := conn.Exec(t.Context(), sql).ReadAll()
 	if err != nil {
 		t.Fatalf("%.1000s: %v", sql, err)
 	}
+
 	for _, result := range results {
 		for _, row := range result.Rows {
 			for i := range row {
@@ -47,6 +52,7 @@ func runSQL(t *testing.T, conn *pgconn.PgConn, sql string) (lines []string) {
 			lines = append(lines, string(bytes.Join(row, []byte("|"))))
 		}
 	}
+
 	return lines
 }
 
@@ -54,12 +60,14 @@ func runSQL(t *testing.T, conn *pgconn.PgConn, sql string) (lines []string) {
 // test table allocates its strings, so the count grows with the number of rows visited.
 func allocationsOf(t *testing.T, conn *pgconn.PgConn, sql string) float64 {
 	t.Helper()
+
 	sql = "BEGIN; " + sql + "; ROLLBACK"
 	runSQL(t, conn, sql) // The first run builds the indexes.
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	runSQL(t, conn, sql)
 	runtime.ReadMemStats(&after)
+
 	return float64(after.Mallocs - before.Mallocs)
 }
 
@@ -112,12 +120,14 @@ var linearWork = []string{
 
 func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	const small, factor = 200, 4
 	var conns []*pgconn.PgConn
 	for _, rows := range []int{small, factor * small} {
 		conns = append(conns, connectInProcess(t))
 		runSQL(t, conns[len(conns)-1], strings.ReplaceAll(growthSchema, "$N", strconv.Itoa(rows)))
 	}
+
 	check := func(list []string, limit float64) {
 		for _, sql := range list {
 			if a, b := allocationsOf(t, conns[0], sql), allocationsOf(t, conns[1], sql); b > limit*a {
@@ -125,6 +135,7 @@ func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
 			}
 		}
 	}
+
 	check(constantWork, 1.5)
 	check(linearWork, 1.5*factor)
 }
@@ -133,6 +144,7 @@ func TestIndexedWorkGrowsWithTheResult(t *testing.T) {
 func TestFailingIndexKeyFallsBackToScan(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, "CREATE TABLE t (x int); CREATE INDEX ON t ((12 / x)); INSERT INTO t VALUES (3), (0), (6), (2)")
+
 	for _, test := range [][2]string{
 		{"SELECT x FROM t WHERE x <> 0 AND 12 / x = 4", "3"},
 		{"SELECT x FROM t WHERE x <> 0 ORDER BY 12 / x LIMIT 2", "6 3"},
@@ -150,17 +162,21 @@ func TestDDLDoesNotScanTheCatalog(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE uses (x e DEFAULT 'a'); CREATE ROLE r; GRANT SELECT ON uses TO r")
 	tables := 0
+
 	work := func(size int) (counts []float64) {
 		var sql strings.Builder
 		for ; tables < size; tables++ {
 			sql.WriteString("CREATE TABLE t" + strconv.Itoa(tables) + " (x int DEFAULT 1 CHECK (x > 0));")
 		}
+
 		runSQL(t, conn, sql.String())
 		for _, sql := range catalogStatements {
 			counts = append(counts, allocationsOf(t, conn, sql))
 		}
+
 		return counts
 	}
+
 	small, large := work(100), work(800)
 	for i, sql := range catalogStatements {
 		if large[i] > 1.5*small[i] {

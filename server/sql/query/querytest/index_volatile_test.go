@@ -12,6 +12,7 @@ func TestIndexesKeepVolatileCalls(t *testing.T) {
 	runSQL(t, conn, `CREATE SEQUENCE s; CREATE TABLE copy (id int8 DEFAULT nextval('s'), source int);
 		CREATE TABLE t (id int, k int, v int, n int8);
 		INSERT INTO t SELECT g, g % 20, g * 7919 % 300 FROM generate_series(1, 300) g`)
+
 	for _, sql := range []string{
 		`SELECT id, nextval('s') FROM t WHERE v > 10`,
 		`SELECT id, nextval('s') FROM (SELECT * FROM t) q WHERE k IN (7, 3, 5)`,

@@ -23,11 +23,13 @@ func (n explained) nullableOutputs() (list []string) {
 	if n.Join == "Full" || n.Side == "Inner" {
 		list = slices.Clone(n.Output)
 	}
+
 	if n.Join == "Left" || n.Join == "Right" {
 		for _, child := range n.Plans {
 			list = append(list, child.nullableOutputs()...)
 		}
 	}
+
 	return list
 }
 
@@ -38,20 +40,24 @@ func inferNullable(t *testing.T, conn *pgconn.PgConn, s *pgconn.StatementDescrip
 			f.TableOID, f.TableAttributeNumber))
 		nullable = append(nullable, !slices.Contains(notNull, "t"))
 	}
+
 	sql := "EXPLAIN (VERBOSE, FORMAT JSON) EXECUTE " + s.Name
 	if len(s.ParamOIDs) > 0 {
 		sql += "(NULL)"
 	}
+
 	var plans []struct{ Plan explained }
 	if err := json.Unmarshal([]byte(runSQL(t, conn, sql)[0]), &plans); err != nil {
 		t.Fatal(err)
 	}
+
 	root := plans[0].Plan
 	for _, output := range root.nullableOutputs() {
 		if i := slices.Index(root.Output, output); i >= 0 && i < len(nullable) {
 			nullable[i] = true
 		}
 	}
+
 	return nullable
 }
 
@@ -111,17 +117,20 @@ var nullableQueries = []string{
 func TestSQLxInfersNullability(t *testing.T) {
 	conn := connectInProcess(t)
 	runSQL(t, conn, nullableTables)
+
 	for i, sql := range nullableQueries {
 		s, err := conn.Prepare(t.Context(), fmt.Sprint("s", i), sql, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
+
 		want := make([]bool, len(s.Fields))
 		for _, row := range runSQL(t, conn, "BEGIN; "+strings.ReplaceAll(sql, "$1", "1")+"; ROLLBACK") {
 			for column, v := range strings.Split(row, "|") {
 				want[column] = want[column] || v == "NULL"
 			}
 		}
+
 		if got := inferNullable(t, conn, s); !slices.Equal(got, want) {
 			t.Errorf("%s: got nullable columns %v, want %v", sql, got, want)
 		}

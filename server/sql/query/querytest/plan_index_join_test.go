@@ -10,6 +10,7 @@ func TestRangeJoinRunsSubqueryOncePerRow(t *testing.T) {
 	const sql = `SELECT count(*) FROM t a LEFT JOIN t b ON b.id < a.id AND (SELECT max(name) FROM t c WHERE c.id + b.id > 3) > ''`
 	without := allocationsOf(t, conn, sql)
 	runSQL(t, conn, `CREATE INDEX ON t (id)`)
+
 	if with := allocationsOf(t, conn, sql); with > 3*without {
 		t.Errorf("%.0f allocations with the index, %.0f without it", with, without)
 	}

@@ -16,6 +16,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	var adding sync.WaitGroup
 	for range 3 {
 		adding.Go(func() {
@@ -33,9 +34,11 @@ func main() {
 			}
 		})
 	}
+
 	adding.Wait()
 
 	fmt.Println("done")
+
 	for {
 		var item, sequence string
 		if _, err := fmt.Scan(&item, &sequence); err != nil {
@@ -44,14 +47,17 @@ func main() {
 		if orders.Name != sequence {
 			orders = &Sequence{Name: sequence}
 		}
+
 		if item == "pgx" {
 			err = addOrder(ctx, shop, item)
 		} else {
 			err = addDirectly(ctx, shop, sequence, item)
 		}
+
 		if err != nil {
 			fmt.Println(err)
 		}
+
 		fmt.Println("done")
 	}
 }

@@ -79,6 +79,7 @@ func Cache(rates [][]float64) Result {
 	if n < 2 {
 		return Result{Choice: Inconclusive, TooSmall: make([]bool, n)}
 	}
+
 	alpha := (1 - Confidence) / float64((len(checkpoints)+1)*n*(n-1)/2)
 	known := map[[2]int]Interval{}
 	ratio := func(larger, smaller int) Interval {
@@ -89,12 +90,14 @@ func Cache(rates [][]float64) Result {
 		}
 		return v
 	}
+
 	r := apply(n, ratio)
 	rounds := 0
 	for i := range rates {
 		r.Gains = append(r.Gains, ratio(i, 0))
 		rounds = max(rounds, r.Gains[i].Rounds)
 	}
+
 	switch {
 	case r.Choice != Inconclusive:
 	case signedRank(rounds, alpha) == 0:
@@ -102,6 +105,7 @@ func Cache(rates [][]float64) Result {
 	default:
 		r.RoundsNeeded = rounds * factorNeeded(n, ratio)
 	}
+
 	return r
 }
 
@@ -113,6 +117,7 @@ func apply(n int, ratio func(larger, smaller int) Interval) Result {
 			r.TooSmall[i] = ratio(j, i).Low > 1+MinGain
 		}
 	}
+
 	headroom := func(i int) (most float64) {
 		for j := i + 1; j < n; j++ {
 			if !r.TooSmall[j] {
@@ -121,22 +126,26 @@ func apply(n int, ratio func(larger, smaller int) Interval) Result {
 		}
 		return most
 	}
+
 	worthwhile := func(i int) bool { return ratio(i, 0).Low > 1+MinGain }
 	pointless := func(i int) bool { return i > 0 && !worthwhile(i) && ratio(i, 0).High <= 1+MaxGain }
 	first := 0
 	for first < n-1 && (r.TooSmall[first] || pointless(first)) {
 		first++
 	}
+
 	for _, i := range []int{0, first} {
 		if headroom(i) <= 1+MaxGain && (i == 0 || worthwhile(i)) {
 			r.Choice, r.Headroom = i, headroom(i)
 			return r
 		}
 	}
+
 	r.AtLeast, r.AtMost = first, min(first+1, n-1)
 	for r.TooSmall[r.AtMost] || headroom(r.AtMost) > 1+MaxGain { // The largest size always ends the loop.
 		r.AtMost++
 	}
+
 	return r
 }
 
@@ -156,5 +165,6 @@ func factorNeeded(n int, ratio func(larger, smaller int) Interval) int {
 			return factor
 		}
 	}
+
 	return 0
 }

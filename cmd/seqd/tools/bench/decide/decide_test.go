@@ -34,6 +34,7 @@ func steady(rounds int, truth ...float64) [][]float64 {
 			rates[i] = append(rates[i], rate*(1+0.002*math.Sin(float64(round*(i+2)))))
 		}
 	}
+
 	return rates
 }
 
@@ -65,6 +66,7 @@ func TestRule(t *testing.T) {
 			t.Errorf("%s: got %+v, want choice %d", tt.name, got, tt.want)
 		}
 	}
+
 	if got := Cache(steady(5, 100, 200)).RoundsNeeded; got != FirstCheckpoint {
 		t.Errorf("after 5 rounds, %d are said to be needed", got)
 	}
@@ -93,8 +95,10 @@ func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) 
 			if i > 0 && r.TooSmall[i] {
 				continue
 			}
+
 			speed += s.drift
 			rate := s.truth[i] * math.Exp(speed+s.noise*random.NormFloat64())
+
 			busy = busy != (random.Float64() < s.bursts)
 			if busy {
 				rate /= 2
@@ -102,8 +106,10 @@ func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) 
 			if random.Float64() < s.outliers {
 				rate /= 2 + 18*random.Float64()
 			}
+
 			rates[i] = append(rates[i], rate)
 		}
+
 		if IsCheckpoint(rounds) || rounds == limit {
 			r = Cache(rates)
 			if r.Choice != Inconclusive || rounds == limit {
@@ -164,6 +170,7 @@ func TestSimulations(t *testing.T) {
 			if s.missed(r) {
 				missed++
 			}
+
 			if r.Choice != Inconclusive {
 				decided++
 				if s.wrong(r.Choice) {
@@ -171,6 +178,7 @@ func TestSimulations(t *testing.T) {
 				}
 			}
 		}
+
 		n := float64(runs)
 		t.Logf("%-30s decided %5.1f%%, wrong %.2f%%, interval missed %.2f%%, %.0f rounds", s.name, 100*decided/n, 100*wrong/n, 100*missed/n, rounds/n)
 		if wrong/n > 0.02 || missed/n > 1-Confidence || decided/n < s.decidedMin || decided/n > s.decidedMax {
@@ -199,8 +207,10 @@ func TestKnownGains(t *testing.T) {
 						tooSlow++
 					}
 				}
+
 				same := max(choices[0], choices[1], choices[2])
 				t.Logf("throughputs %.2f, %s: choices %v, %d too slow", s.truth, machine.name, choices, tooSlow)
+
 				// Between the thresholds and close to them, the answer may vary or take more rounds.
 				clear := gain <= 0.1 || gain >= 0.3
 				if 20*tooSlow >= runs || (clear && float64(same) < machine.answers*float64(runs)) {

@@ -31,22 +31,27 @@ func Paired(above, below []float64, alpha float64) Interval {
 			logs = append(logs, math.Log(above[i]/below[i]))
 		}
 	}
+
 	v := Interval{Ratio: math.NaN(), High: math.Inf(1), Rounds: len(logs)}
 	if len(logs) == 0 {
 		return v
 	}
+
 	means := make([]float64, 0, len(logs)*(len(logs)+1)/2)
 	for i, a := range logs {
 		for _, b := range logs[i:] {
 			means = append(means, (a+b)/2)
 		}
 	}
+
 	slices.Sort(means)
 	n := len(means)
 	v.Ratio = math.Exp((means[(n-1)/2] + means[n/2]) / 2)
+
 	if k := signedRank(len(logs), alpha); k > 0 {
 		v.Low, v.High = math.Exp(means[k-1]), math.Exp(means[n-k])
 	}
+
 	return v
 }
 
@@ -60,14 +65,17 @@ func signedRank(n int, alpha float64) int {
 		z := math.Sqrt2 * math.Erfinv(1-alpha)
 		return max(0, int(float64(total)/2-z*math.Sqrt(float64(total)*float64(2*n+1)/12)))
 	}
+
 	// ways[t] is the number of subsets of the ranks whose sum is t.
 	ways := make([]float64, total/2+1)
 	ways[0] = 1
+
 	for rank := 1; rank <= n; rank++ {
 		for t := len(ways) - 1; t >= rank; t-- {
 			ways[t] += ways[t-rank]
 		}
 	}
+
 	k, below := 0, 0.0
 	for t := range ways {
 		below += ways[t]
@@ -76,5 +84,6 @@ func signedRank(n int, alpha float64) int {
 		}
 		k = t + 1
 	}
+
 	return k
 }

@@ -34,6 +34,7 @@ const (
 func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	// Capture the reader that pgconn wraps around the connection, and use it for all later reads. If a write during
 	// authentication is slow, pgconn starts a goroutine that reads ahead into that reader's buffer. Reading
 	// directly from the connection could miss those bytes.
@@ -43,14 +44,17 @@ func dial(ctx context.Context, server *pgconn.Config) (*conn, error) {
 		in = r
 		return pgproto3.NewFrontend(r, w)
 	}
+
 	pg, err := pgconn.ConnectConfig(ctx, server)
 	if err != nil {
 		return nil, err
 	}
+
 	h, err := pg.Hijack()
 	if err != nil {
 		return nil, err
 	}
+
 	return &conn{net: h.Conn, in: in, buf: make([]byte, bufferMin)}, h.Conn.SetDeadline(time.Time{})
 }
 
@@ -81,13 +85,16 @@ func (c *conn) roundTrip(message []byte, deadline time.Time) (answer result.Erro
 	if _, err := c.net.Write(message); err != nil {
 		return answer, c.writeError(err)
 	}
+
 	var r received
 	for !r.ready && err == nil {
 		err = c.receive(&r, false)
 	}
+
 	if r.failed != nil {
 		answer = *r.failed
 	}
+
 	return answer, err
 }
 
@@ -113,10 +120,12 @@ func (c *conn) receive(r *received, binaryValues bool) error {
 		c.w = copy(c.buf, c.buf[c.r:c.w])
 		c.r = 0
 	}
+
 	n, err := c.in.Read(c.buf[c.w:])
 	if err != nil {
 		return c.readError(r, err)
 	}
+
 	c.w += n
 	return c.messages(r, binaryValues)
 }
@@ -129,13 +138,16 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 		if size < 5 || size > messageMax {
 			return fmt.Errorf("invalid PostgreSQL protocol message: type %q, %d bytes", typ, size)
 		}
+
 		if len(in)-at < size {
 			c.r += at
 			c.fit(size)
 			return nil
 		}
+
 		body := in[at+5 : at+size]
 		at += size
+
 		switch typ {
 		case '1', '2', 'T': // Ignore ParseComplete, BindComplete and RowDescription.
 		case 'D':
@@ -152,6 +164,7 @@ func (c *conn) messages(r *received, binaryValues bool) error {
 			return errors.New("unexpected COPY response from the server")
 		}
 	}
+
 	c.r += at
 	return nil
 }
@@ -178,6 +191,7 @@ func (c *conn) readError(r *received, err error) error {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return errNoAnswer
 	}
+
 	return err
 }
 
@@ -186,11 +200,13 @@ func (c *conn) readError(r *received, err error) error {
 func (c *conn) writeError(err error) error {
 	var r received
 	_ = c.net.SetReadDeadline(time.Now().Add(time.Second))
+
 	for !r.ready {
 		if reading := c.receive(&r, false); reading != nil {
 			break
 		}
 	}
+
 	return c.readError(&r, err)
 }
 
@@ -205,11 +221,13 @@ func (r *received) row(body []byte, binaryValues bool) error {
 			return err
 		}
 	}
+
 	r.values++
 	r.top = max(r.top, v)
 	if v <= r.floor {
 		r.below++
 	}
+
 	return nil
 }
 
@@ -226,6 +244,7 @@ func value(row []byte, isBinary bool) (int64, error) {
 			}
 		}
 	}
+
 	return 0, fmt.Errorf("expected a sequence value, got row %q", row)
 }
 
@@ -237,15 +256,18 @@ func decimal(text []byte) (v int64, ok bool) {
 	if len(digits) == 0 || len(digits) > 19 {
 		return 0, false
 	}
+
 	for _, c := range digits {
 		if c < '0' || c > '9' {
 			return 0, false
 		}
 		v = v*10 + int64(c-'0')
 	}
+
 	if text[0] == '-' {
 		v = -v
 	}
+
 	return v, true
 }
 
@@ -257,13 +279,16 @@ func serverError(body []byte) *result.Error {
 		if !ok {
 			break
 		}
+
 		switch body[0] {
 		case 'C':
 			e.SQLState = text
 		case 'M':
 			e.Message = text
 		}
+
 		body = []byte(rest)
 	}
+
 	return e
 }

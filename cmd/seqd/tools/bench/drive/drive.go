@@ -56,6 +56,7 @@ func (l *Load) check() error {
 	case (l.Every < 1) != (l.Session == result.Long):
 		return fmt.Errorf("session style %q: %d is not a valid number of statements between reconnects or discards", l.Session, l.Every)
 	}
+
 	return nil
 }
 
@@ -96,21 +97,25 @@ func Open(ctx context.Context, load Load) (*Fleet, error) {
 	if err := load.check(); err != nil {
 		return nil, err
 	}
+
 	f := &Fleet{load: load}
 	messages := makeMessages(load)
 	for i := range load.Clients {
 		f.clients = append(f.clients, &client{fleet: f, server: load.Servers[i%len(load.Servers)], messages: messages, tally: Tally{Latency: result.NewLatency()}})
 	}
+
 	errs := make([]error, len(f.clients))
 	var wg sync.WaitGroup
 	for i, c := range f.clients {
 		wg.Go(func() { errs[i] = c.connect(ctx) })
 	}
+
 	wg.Wait()
 	if err := first(errs); err != nil {
 		f.Close()
 		return nil, err
 	}
+
 	return f, nil
 }
 
@@ -138,11 +143,13 @@ func (f *Fleet) Drive(ctx context.Context, d time.Duration) error {
 	for _, c := range f.clients {
 		wg.Go(func() { c.run(ctx, began.Add(d)) })
 	}
+
 	wg.Wait()
 	f.elapsed += time.Since(began)
 	if i := slices.IndexFunc(f.clients, func(c *client) bool { return c.tally.Failure != nil }); i >= 0 {
 		return f.clients[i].tally.Failure
 	}
+
 	return nil
 }
 
@@ -163,6 +170,7 @@ func (f *Fleet) Take() *Tally {
 		c.tally.Latency.Reset()
 		c.tally = Tally{Latency: c.tally.Latency}
 	}
+
 	return all
 }
 
@@ -179,6 +187,7 @@ func (f *Fleet) Close() (ends, discards int64) {
 			d.Add(c.tally.Discards)
 		})
 	}
+
 	wg.Wait()
 	return e.Load(), d.Load()
 }
@@ -194,25 +203,30 @@ func join(clients []*client) *Tally {
 		all.SessionEnds += t.SessionEnds
 		all.Discards += t.Discards
 		all.Latency.Merge(t.Latency.Histogram)
+
 		if all.Failure == nil {
 			all.Failure = t.Failure
 		}
+
 		for _, e := range t.Errors {
 			n := e.Count
 			e.Count = 0
 			kinds[e] += n
 		}
 	}
+
 	for e, n := range maps.All(kinds) {
 		e.Count = n
 		all.Errors = append(all.Errors, e)
 	}
+
 	slices.SortFunc(all.Errors, func(a, b result.Error) int {
 		if a.Count != b.Count {
 			return int(b.Count - a.Count)
 		}
 		return strings.Compare(a.SQLState+a.Message, b.SQLState+b.Message)
 	})
+
 	return all
 }
 
@@ -248,10 +262,12 @@ func (c *client) prepare(deadline time.Time) error {
 	if c.parse == nil {
 		return nil
 	}
+
 	answer, err := c.conn.roundTrip(c.parse, deadline)
 	if err == nil && answer.SQLState != "" {
 		err = fmt.Errorf("%s (SQLSTATE %s)", answer.Message, answer.SQLState)
 	}
+
 	return err
 }
 
@@ -264,8 +280,10 @@ func (c *client) run(ctx context.Context, until time.Time) {
 		c.fail(errors.New("the session is already closed"))
 		return
 	}
+
 	// Stop waiting for responses when ctx is canceled.
 	defer context.AfterFunc(ctx, func() { c.open.Load().cancel() })()
+
 	err := c.conn.net.SetDeadline(until.Add(answerTimeout))
 	for now := time.Now(); err == nil && now.Before(until) && ctx.Err() == nil && !c.fleet.Full(); {
 		if c.renewAt > 0 && c.since >= c.renewAt {
@@ -275,6 +293,7 @@ func (c *client) run(ctx context.Context, until time.Time) {
 			now, err = c.round(now)
 		}
 	}
+
 	if err != nil {
 		c.fail(err)
 	}
@@ -296,6 +315,7 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 	if _, err := c.conn.net.Write(c.request); err != nil {
 		return sent, c.conn.writeError(err)
 	}
+
 	r := received{floor: floor, top: floor}
 	for !r.ready {
 		before := r.statements
@@ -308,23 +328,28 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 			break
 		}
 	}
+
 	load := &c.fleet.load
 	if load.Table != "" { // A failed insert counts too, because its rows take space until they are vacuumed.
 		c.fleet.rows.Add(int64(load.Depth * load.Batch))
 	}
+
 	c.since += load.Depth
 	c.gotValue = c.gotValue || r.values > 0
 	c.tally.Values += r.values
 	c.tally.Statements += r.statements
 	c.tally.OutOfOrder += r.below
+
 	for top := highest.Load(); r.top > top; top = highest.Load() {
 		if highest.CompareAndSwap(top, r.top) {
 			break
 		}
 	}
+
 	if r.failed != nil {
 		c.count(*r.failed)
 	}
+
 	return now, err
 }
 
@@ -352,10 +377,12 @@ func (c *client) renew(ctx context.Context, until time.Time) error {
 		}
 		return c.prepare(until.Add(answerTimeout))
 	}
+
 	c.end(time.Now())
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
+
 	return c.conn.net.SetDeadline(until.Add(answerTimeout))
 }
 
@@ -370,6 +397,7 @@ func (c *client) discard(deadline time.Time) error {
 	if c.gotValue {
 		c.tally.Discards++
 	}
+
 	c.gotValue = false
 	return nil
 }
@@ -380,6 +408,7 @@ func (c *client) end(now time.Time) {
 	if c.conn == nil {
 		return
 	}
+
 	deadline := now.Add(closeTimeout)
 	if c.fleet.load.Session == result.Discard && c.gotValue {
 		_ = c.discard(deadline) // if DISCARD ALL fails, the session counts as a disconnect instead
@@ -387,6 +416,7 @@ func (c *client) end(now time.Time) {
 	if c.gotValue {
 		c.tally.SessionEnds++
 	}
+
 	c.conn.close(deadline)
 	c.conn, c.gotValue = nil, false
 }

@@ -61,10 +61,12 @@ func Preset(name string, given Axes) (Axes, error) {
 	if !ok {
 		return a, fmt.Errorf("unknown preset %q: must be one of %s", name, strings.Join(Presets(), ", "))
 	}
+
 	a.Depth, a.Batch, a.Insert = []int{50}, []int{1}, given.Insert
 	if len(a.Nodes) == 0 {
 		a.Nodes = []int{1}
 	}
+
 	override(&a.Cache, given.Cache)
 	override(&a.Clients, given.Clients)
 	override(&a.Protocol, given.Protocol)
@@ -73,6 +75,7 @@ func Preset(name string, given Axes) (Axes, error) {
 	override(&a.Session, given.Session)
 	override(&a.Prelog, given.Prelog)
 	override(&a.Nodes, given.Nodes)
+
 	return a, nil
 }
 
@@ -102,12 +105,14 @@ func (a Axes) Points() ([]result.Point, error) {
 	if err := a.check(); err != nil {
 		return nil, err
 	}
+
 	var list []result.Point
 	for _, protocol := range a.Protocol {
 		depths := []int{1}
 		if protocol == result.Pipelined {
 			depths = a.Depth
 		}
+
 		for _, depth := range depths {
 			for _, batch := range a.Batch {
 				for _, clients := range a.Clients {
@@ -124,14 +129,17 @@ func (a Axes) Points() ([]result.Point, error) {
 			}
 		}
 	}
+
 	if len(list) > pointsMax {
 		return nil, fmt.Errorf("the workload flags produce %d combinations, but the limit is %d", len(list), pointsMax)
 	}
+
 	for _, p := range list {
 		if rows := int64(p.Clients) * int64(p.Depth) * int64(p.Batch); p.Insert && rows > RowsMax {
 			return nil, fmt.Errorf("--workload insert: the clients would insert %d rows at once, but the limit is %d; lower --clients, --depth or --batch", rows, RowsMax)
 		}
 	}
+
 	return list, nil
 }
 
@@ -141,6 +149,7 @@ func (a Axes) check() error {
 			return fmt.Errorf("--cache %d: must be at least 1", c)
 		}
 	}
+
 	for _, axis := range []struct {
 		flag     string
 		values   []int
@@ -157,15 +166,18 @@ func (a Axes) check() error {
 			return fmt.Errorf("%s: duplicate value", axis.flag)
 		}
 	}
+
 	protocols := []string{result.Simple, result.Extended, result.Prepared, result.Pipelined}
 	for _, p := range a.Protocol {
 		if !slices.Contains(protocols, p) {
 			return fmt.Errorf("--protocol %q: must be one of %s", p, strings.Join(protocols, ", "))
 		}
 	}
+
 	if repeated(a.Cache) || repeated(a.Protocol) || repeated(a.Session) || repeated(a.Prelog) {
 		return fmt.Errorf("duplicate value in --cache, --protocol, --session or --prelog")
 	}
+
 	return nil
 }
 
@@ -177,6 +189,7 @@ func repeated[T comparable](list []T) bool {
 		}
 		seen[v] = true
 	}
+
 	return false
 }
 
@@ -190,6 +203,7 @@ func parseSession(text string) (style string, every int, err error) {
 			return style, every, nil
 		}
 	}
+
 	return "", 0, fmt.Errorf("--session %q: must be \"long\", \"reconnect:N\" or \"discard:N\", where N is the average number of statements between reconnects or discards", text)
 }
 
@@ -220,6 +234,7 @@ func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Durat
 		if !p.Kill {
 			continue
 		}
+
 		for _, nodes := range own {
 			sum += killOverhead
 			if nodes > 1 {
@@ -227,6 +242,7 @@ func (p Plan) Estimate(points []result.Point, targets int, own []int) time.Durat
 			}
 		}
 	}
+
 	return sum * time.Duration(p.Rounds)
 }
 
@@ -259,11 +275,13 @@ const (
 func (p Plan) fitOpenEnded(points []result.Point, targets int, own []int) Plan {
 	p.Duration = cmp.Or(p.Duration, shortDuration)
 	p.Warmup = max(p.Duration/10, shortWarmup)
+
 	families, main := result.Families(points)
 	if main < 0 { // There is no CACHE to choose, so there is no result to wait for.
 		p.Rounds = decide.FirstCheckpoint
 		return p
 	}
+
 	if p.TimeLimit == 0 {
 		one := p
 		one.Rounds = 1
@@ -271,6 +289,7 @@ func (p Plan) fitOpenEnded(points []result.Point, targets int, own []int) Plan {
 		family := one.Estimate(points[families[main][0]:][:1], targets, own) * time.Duration(len(families[main]))
 		p.TimeLimit = max(timeLimitMin, allRounds*all, SurveyRounds*all+(mainRounds-SurveyRounds)*family).Round(time.Second)
 	}
+
 	return p
 }
 
@@ -280,11 +299,13 @@ func (p Plan) Fit(points []result.Point, targets int, own []int) Plan {
 	if p.Rounds == 0 {
 		return p.fitOpenEnded(points, targets, own)
 	}
+
 	if p.Duration == 0 {
 		overhead := p.Estimate(points, targets, own)
 		samples := time.Duration(max(1, len(points)*targets*p.Rounds))
 		p.Duration = min(max((fitTime-overhead)/samples*10/11, durationMin), durationMax).Round(10 * time.Millisecond)
 	}
+
 	p.Warmup = p.Duration / 10
 	return p
 }

@@ -34,6 +34,7 @@ func (d decision) fastest() int {
 			best = i
 		}
 	}
+
 	return best
 }
 
@@ -47,6 +48,7 @@ func (v *page) decideAll() (list []decision) {
 			}
 		}
 	}
+
 	return list
 }
 
@@ -72,6 +74,7 @@ func (v *page) workload(d decision) string {
 	if p.Insert {
 		list = append(list, workloadAxis)
 	}
+
 	list = append(list, clientsAxis)
 	if p.Batch > 1 || v.axes.varies(batchAxis) {
 		list = append(list, batchAxis)
@@ -79,6 +82,7 @@ func (v *page) workload(d decision) string {
 	if p.Protocol != result.Prepared || v.axes.varies(protocolAxis) {
 		list = append(list, protocolAxis)
 	}
+
 	return describe(p, append(list, sessionAxis))
 }
 
@@ -127,8 +131,10 @@ func (v *page) advice() []advice {
 			d := main[i]
 			a.Facts = slices.Concat([]fact{{"Reason", v.describeDoubt(d)}, {"Next step", v.nextStep(d)}}, v.exceptions(d))
 		}
+
 		list = append(list, a)
 	}
+
 	return list
 }
 
@@ -167,6 +173,7 @@ func (v *page) describeGain(d decision) string {
 		return fmt.Sprintf("The choice matters little: the fastest larger size, %s, measured %s. A larger CACHE gains at most %.0f%% %s, so that is the most that %s can cost you.",
 			v.cache(d, best), change(d.Gains[best].Ratio, math.Round), most, measured, v.cache(d, 0))
 	}
+
 	g := d.Gains[d.Choice]
 	text := fmt.Sprintf("%s throughput over %s %s. ", change(g.Ratio, math.Round), v.cache(d, 0), withInterval(g))
 	switch {
@@ -175,6 +182,7 @@ func (v *page) describeGain(d decision) string {
 	case most <= 0:
 		return text + "A larger CACHE gains nothing more."
 	}
+
 	return text + fmt.Sprintf("A larger CACHE gains at most another %.0f%%.", most)
 }
 
@@ -188,11 +196,13 @@ func (v *page) saving(d decision, i int) []fact {
 	if p.Insert || base == nil || !(base.rate.median > 0) || !d.Gains[i].Bounded() {
 		return nil
 	}
+
 	each := 1e6 * float64(p.Clients) / base.rate.median // microseconds
 	saved := "no time"
 	if ratio := d.Gains[i].Ratio; ratio > 1 {
 		saved = "about " + digits(each-each/ratio) + " µs"
 	}
+
 	return []fact{{"Inserts", fmt.Sprintf("With %s, a client waits %s µs for each value, and %s saves it %s. "+
 		"An insert spends most of its time on other work, so inserts gain less. To measure them, add --workload insert.",
 		v.cache(d, 0), digits(each), v.cache(d, i), saved)}}
@@ -208,6 +218,7 @@ func (v *page) bounds(d decision) string {
 	case hasMost:
 		return "at most " + v.cache(d, d.AtMost)
 	}
+
 	return ""
 }
 
@@ -217,6 +228,7 @@ func (v *page) describeBounds(d decision) []fact {
 	if d.AtMost < len(d.points)-1 {
 		text += fmt.Sprintf(" A size above %s gains at most another %.0f%%.", v.cache(d, d.AtMost), 100*decide.MaxGain)
 	}
+
 	facts := []fact{{"Gain", text}}
 	if d.AtLeast > 0 && v.at(d.target, d.points[d.AtLeast]) != nil {
 		for _, f := range v.costs(d, d.AtLeast) {
@@ -224,6 +236,7 @@ func (v *page) describeBounds(d decision) []fact {
 			facts = append(facts, fact{f.Name, "With " + v.cache(d, d.AtLeast) + ", " + string(unicode.ToLower(first)) + f.Value[size:]})
 		}
 	}
+
 	return facts
 }
 
@@ -234,6 +247,7 @@ func (v *page) costs(d decision, i int) []fact {
 	if p.Cache > 1 {
 		lost = "Up to " + whole(float64(p.Cache-1)) + " each time a session closes or runs DISCARD ALL."
 	}
+
 	// Long sessions lose few values, so the loss is quoted from the workload that loses the most.
 	var worst *cell
 	for j := range v.cells {
@@ -242,12 +256,14 @@ func (v *page) costs(d decision, i int) []fact {
 			worst = o
 		}
 	}
+
 	if worst != nil {
 		lost += fmt.Sprintf(" With %s, %s of the sequence's values were lost.", sessionPhrase(v.Points[worst.point]), percent(worst.lost/(1000+worst.lost)))
 	}
 	if known(c.perKill) {
 		lost += " A crash lost " + pluralOf(c.perKill, "value") + " on average."
 	}
+
 	order := "No value was returned out of order."
 	switch {
 	case c.outOfOrder > 0:
@@ -258,6 +274,7 @@ func (v *page) costs(d decision, i int) []fact {
 	case p.Cache > 1:
 		order += " With several concurrent sessions, expect values out of order."
 	}
+
 	return []fact{{"Lost values", lost}, {"Ordering", order}}
 }
 
@@ -272,9 +289,11 @@ func (v *page) exceptions(main decision) []fact {
 			list = append(list, fmt.Sprintf("With %s, use %s.", v.workload(d), v.cache(d, d.Choice)))
 		}
 	}
+
 	if len(list) == 0 {
 		return nil
 	}
+
 	return []fact{{"Other loads", strings.Join(list, " ")}}
 }
 
@@ -284,15 +303,18 @@ func (v *page) describeDoubt(d decision) string {
 	for _, g := range d.Gains[1:] {
 		rounds = max(rounds, g.Rounds)
 	}
+
 	g := d.Gains[best]
 	if !g.Bounded() {
 		return "Too few rounds for a confidence interval: " + whole(float64(rounds)) + " completed."
 	}
+
 	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", plural(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
 		change(g.Ratio, math.Round), withInterval(g))
 	if d.TooSmall[0] {
 		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower or gains little, but the measurements are too noisy to choose among the others."
 	}
+
 	return text + "The measurements are too noisy to show whether a larger CACHE is worthwhile, so keep " + v.cache(d, 0) + " for now."
 }
 
@@ -303,11 +325,13 @@ func (v *page) nextStep(d decision) string {
 	case d.RoundsNeeded == 0 || d.RoundsNeeded > decide.LastCheckpoint:
 		return "Stop other work on the client and server machines, or pass a longer --duration. More rounds alone will probably not help."
 	}
+
 	needed := v.Finished.Sub(v.Started).Minutes() * float64(d.RoundsNeeded) / float64(max(d.Gains[0].Rounds, 1))
 	how := fmt.Sprintf("Pass --time-limit %.0fm, or stop other work on the machine.", max(1, math.Ceil(needed)))
 	if slices.ContainsFunc(v.Command, func(arg string) bool { return strings.HasPrefix(arg, "--rounds") }) {
 		how = "Omit --rounds, so that the benchmark measures until the answer is clear."
 	}
+
 	return fmt.Sprintf("About %s may be enough. %s", plural(int64(d.RoundsNeeded), "round"), how)
 }
 
@@ -318,6 +342,7 @@ const evidenceNote = "Each rate is the median over all rounds. Each gain compare
 // evidence returns a table of the results on which the recommendations are based.
 func (v *page) evidence() (header []string, rows [][]string) {
 	header = []string{"target", "CACHE", v.unit() + "/s", "gain", fmt.Sprintf("%.0f%% interval", 100*decide.Confidence), "unordered", "rounds"}
+
 	for _, d := range v.mainDecisions() {
 		name := v.shortName(d.target)
 		for i, point := range d.points {
@@ -325,14 +350,17 @@ func (v *page) evidence() (header []string, rows [][]string) {
 			if c == nil {
 				continue
 			}
+
 			gain, interval := "", ""
 			if i > 0 {
 				gain, interval = change(d.Gains[i].Ratio, math.Round), span(d.Gains[i])
 			}
+
 			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median), gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})
 			name = ""
 		}
 	}
+
 	return header, rows
 }
 
@@ -346,13 +374,16 @@ func (v *page) gainFigure() []figure {
 	if len(main) == 0 {
 		return nil
 	}
+
 	fig := figure{id: gainSection, title: "Gain from a larger CACHE", subtitle: v.mainWorkload(), threshold: decide.MaxGain,
 		x: v.cacheScale(family{points: main[0].points}),
 		y: scale{label: "throughput gain over " + v.cache(main[0], 0), form: gains, show: gainLabel}}
+
 	main = slices.DeleteFunc(main, func(d decision) bool { return !slices.ContainsFunc(d.Gains[1:], plottable) })
 	width := fig.x.ticks[len(fig.x.ticks)-1].at / fig.x.ticks[0].at
 	for n, d := range main {
 		s := series{target: d.target, name: v.Targets[d.target].Name}
+
 		// Shift the targets sideways, so that their error bars do not cover each other.
 		shift := math.Pow(width, 0.025*(float64(n)-float64(len(main)-1)/2))
 		for i, g := range d.Gains {
@@ -365,11 +396,14 @@ func (v *page) gainFigure() []figure {
 			}
 			s.marks = append(s.marks, mark{x: fig.x.ticks[i].at * shift, y: g.Ratio - 1, low: g.Low - 1, high: g.High - 1, tip: tip, chosen: i == d.Choice})
 		}
+
 		fig.series = append(fig.series, s)
 	}
+
 	if len(fig.series) == 0 {
 		return nil
 	}
+
 	return []figure{fig}
 }
 

@@ -64,6 +64,7 @@ func TestTargetsAreDescribed(t *testing.T) {
 			t.Errorf("want %q in:\n%s", want, text)
 		}
 	}
+
 	for _, write := range []func(io.Writer, *result.Run) error{CSV, Benchstat} {
 		if file := shownBy(t, func(w io.Writer) error { return write(w, r) }); strings.Contains(file, "follower") {
 			t.Errorf("a file for programs has changed:\n%.500s", file)
@@ -74,6 +75,7 @@ func TestTargetsAreDescribed(t *testing.T) {
 // TestAdvice checks the recommendation for the second target, in the terminal and on the page.
 func TestAdvice(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
+
 	for _, tt := range []struct {
 		name    string
 		change  func(*result.Run)
@@ -115,6 +117,7 @@ func TestAdvice(t *testing.T) {
 		r.Targets = r.Targets[:2]
 		keep(func(s result.Sample) bool { return s.Target < 2 })(r)
 		tt.change(r)
+
 		text := shownBy(t, func(w io.Writer) error { return Summary(w, r, 1000) })
 		_, last, found := strings.Cut(text, "\npostgres: "+tt.verdict+"\n")
 		for _, want := range tt.want {
@@ -122,6 +125,7 @@ func TestAdvice(t *testing.T) {
 				t.Errorf("%s: want %q and %q in:\n%s", tt.name, tt.verdict, want, text)
 			}
 		}
+
 		top, _, _ := strings.Cut(shownBy(t, func(w io.Writer) error { return HTML(w, r) }), "<details")
 		if !strings.Contains(top, "postgres</span> "+tt.verdict+"</h2>") || strings.Count(top, "<figure") > 1 {
 			t.Errorf("%s: the page does not start with %q and at most one plot", tt.name, tt.verdict)
@@ -135,6 +139,7 @@ func TestInsertReport(t *testing.T) {
 	for i := range r.Points {
 		r.Points[i].Insert = true
 	}
+
 	for want, write := range map[string]func(io.Writer) error{
 		"Recommendation for inserts, 8 clients": func(w io.Writer) error { return Summary(w, r, 80) },
 		",insert\n":                             func(w io.Writer) error { return CSV(w, r) },
@@ -170,6 +175,7 @@ func TestControlCharacters(t *testing.T) {
 	const control = "\x1b\u009b\u202e\r"
 	r := syntheticRun()
 	appendToStrings(reflect.ValueOf(r).Elem(), control)
+
 	for name, write := range map[string]func(io.Writer, *result.Run) error{
 		"table":   func(w io.Writer, r *result.Run) error { return Table(w, r, 80) },
 		"summary": func(w io.Writer, r *result.Run) error { return Summary(w, r, 80) },
@@ -180,6 +186,7 @@ func TestControlCharacters(t *testing.T) {
 			t.Errorf("%s does not escape control characters", name)
 		}
 	}
+
 	if r.Targets[0].Name != "seqd"+control {
 		t.Errorf("a report changed the run: %q", r.Targets[0].Name)
 	}
@@ -189,10 +196,12 @@ func TestCSVFormulas(t *testing.T) {
 	for text, want := range map[string]string{"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@a": "'@a", " =1": "' =1", "\t=1": `\t=1`, "a=1": "a=1"} {
 		r := syntheticRounds(1)
 		r.Targets[0].Name, r.Targets[0].Kind, r.Targets[0].Version, r.Points[0].Protocol, r.Points[0].Session = text, text, text, text, text
+
 		rows, err := csv.NewReader(strings.NewReader(shownBy(t, func(w io.Writer) error { return CSV(w, r) }))).ReadAll()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, column := range []string{"target", "kind", "version", "protocol", "session"} {
 			if got := rows[1][slices.Index(rows[0], column)]; got != want {
 				t.Errorf("%s: got %q, want %q", column, got, want)

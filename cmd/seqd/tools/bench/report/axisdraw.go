@@ -11,6 +11,7 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 	if s.form == logarithmic && low <= 0 { // A log scale cannot show zero, which occurs if a round received no values.
 		s.form = logarithmic1p
 	}
+
 	switch s.form {
 	case linear:
 		a.Min, a.Max = 0, high*1.06
@@ -18,8 +19,10 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 			a.Max = 1
 		}
 		a.Tick.Marker = relabeled{s.show}
+
 	case gains:
 		s.applyGain(a, low, high)
+
 	case logarithmic:
 		a.Scale = plot.LogScale{}
 		a.Min, a.Max = low, high
@@ -27,13 +30,16 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 			a.Min, a.Max = low/1.15, high*1.15
 			a.Tick.Marker = plot.ConstantTicks(decades(a.Min, a.Max, s.show))
 		}
+
 	case logarithmic1p:
 		a.Scale = log1pScale{}
 		a.Min, a.Max = 0, max(high*1.15, 1)
 		ticks := append([]plot.Tick{{Value: 0, Label: s.show(0)}}, decades(1, a.Max, s.show)...)
 		a.Tick.Marker = plot.ConstantTicks(ticks)
+
 	case categorical:
 		a.Min, a.Max = -0.5, float64(len(s.ticks))-0.5
+
 	case percentiles:
 		a.Min, a.Max = nine(0.5), max(high, nine(0.99))
 		var ticks []plot.Tick
@@ -44,6 +50,7 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 		}
 		a.Tick.Marker = plot.ConstantTicks(ticks)
 	}
+
 	if s.ticks != nil {
 		var ticks []plot.Tick
 		every := (len(s.ticks) + 9) / 10 // show at most ten labels
@@ -54,6 +61,7 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 			}
 			ticks = append(ticks, plot.Tick{Value: t.at, Label: label})
 		}
+
 		a.Tick.Marker = plot.ConstantTicks(ticks)
 	}
 }
@@ -64,6 +72,7 @@ func (s scale) applyGain(a *plot.Axis, low, high float64) {
 	margin := math.Pow((1+high)/(1+low), 0.06)
 	a.Scale, a.Min, a.Max = log1pScale{}, (1+low)/margin-1, (1+high)*margin-1
 	a.Tick.Marker = relabeled{s.show}
+
 	if (1+high)/(1+low) > 4 {
 		ticks := decades(1+a.Min, 1+a.Max, func(ratio float64) string { return s.show(ratio - 1) })
 		for i := range ticks {
@@ -92,6 +101,7 @@ func (r relabeled) Ticks(min, max float64) []plot.Tick {
 			kept = append(kept, t)
 		}
 	}
+
 	return kept
 }
 
@@ -107,9 +117,11 @@ func decades(low, high float64, show func(float64) string) []plot.Tick {
 				}
 			}
 		}
+
 		if len(ticks) >= 3 || len(steps) == 10 {
 			return ticks
 		}
 	}
+
 	return nil
 }

@@ -64,6 +64,7 @@ func TestPageInBrowser(t *testing.T) {
 	if err := os.WriteFile(file, doc.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	b := browser.Start(t)
 	views := 0
 	for _, theme := range []string{"light", "dark"} {
@@ -74,10 +75,12 @@ func TestPageInBrowser(t *testing.T) {
 			got := browser.Evaluate[seen](b, examine)
 			picture := b.Picture(name)
 			check(t, name, got)
+
 			lit := brightness(t, picture)
 			if (theme == "light") != (lit > 0.85) || (theme == "dark") != (lit < 0.25) {
 				t.Errorf("%s: mean brightness of the screenshot is %.2f", name, lit)
 			}
+
 			want := hues[0].light
 			if theme == "dark" {
 				want = hues[0].dark
@@ -87,6 +90,7 @@ func TestPageInBrowser(t *testing.T) {
 			}
 		}
 	}
+
 	if complaints := b.Complaints(); len(complaints) > 0 {
 		t.Errorf("the browser reported errors: %q", complaints)
 	}
@@ -97,6 +101,7 @@ func TestPageInBrowser(t *testing.T) {
 
 func check(t *testing.T, name string, got seen) {
 	t.Helper()
+
 	if got.Overflow > 0 {
 		t.Errorf("%s: the page is %.0f pixels too wide", name, got.Overflow)
 	}
@@ -117,10 +122,12 @@ func check(t *testing.T, name string, got seen) {
 // brightness returns the mean brightness of a PNG image, from 0 to 1.
 func brightness(t *testing.T, picture []byte) float64 {
 	t.Helper()
+
 	img, err := png.Decode(bytes.NewReader(picture))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var sum, n float64
 	for y := img.Bounds().Min.Y; y < img.Bounds().Max.Y; y += 3 {
 		for x := img.Bounds().Min.X; x < img.Bounds().Max.X; x += 3 {
@@ -129,5 +136,6 @@ func brightness(t *testing.T, picture []byte) float64 {
 			n++
 		}
 	}
+
 	return sum / n
 }

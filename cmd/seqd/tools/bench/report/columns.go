@@ -57,16 +57,19 @@ func (v *page) groups() []group {
 	if targets > 1 {
 		rate = append(rate, ratioColumn("throughput relative to "+first+", compared round by round, with its margin of error (95% confidence), or ? if there were too few rounds to trust it", func(c *cell) relative { return c.ratio }))
 	}
+
 	cost := []column{
 		numeric("CPU s/M", "server CPU seconds per million "+v.unit(), digits, func(c *cell) float64 { return c.cpu }),
 	}
 	if targets > 1 {
 		cost = append(cost, ratioColumn("CPU time relative to "+first, func(c *cell) relative { return c.cpuRatio }))
 	}
+
 	cost = append(cost,
 		numeric("log/1k", "log records (Raft entries in seqd, WAL records in PostgreSQL) per 1000 "+v.unit(), digits, func(c *cell) float64 { return c.records }),
 		numeric("sync/1k", "log flushes (fsync) per 1000 "+v.unit(), digits, func(c *cell) float64 { return c.syncs }),
 	)
+
 	return []group{
 		{"Throughput", rate},
 		{"Server cost", cost},
@@ -95,9 +98,11 @@ func shown(list []group, cells []cell) []group {
 				}
 			}
 		}
+
 		if len(columns) > 0 {
 			out = append(out, group{g.title, columns})
 		}
 	}
+
 	return out
 }

@@ -80,6 +80,7 @@ func CSV(w io.Writer, r *result.Run) error {
 	for i, c := range csvColumns {
 		row[i] = c.name
 	}
+
 	_ = out.Write(row) // write errors are returned by out.Error below
 	for i := range r.Samples {
 		for j, c := range csvColumns {
@@ -87,6 +88,7 @@ func CSV(w io.Writer, r *result.Run) error {
 		}
 		_ = out.Write(row)
 	}
+
 	out.Flush()
 	return out.Error()
 }

@@ -63,6 +63,7 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 		}
 		c.Max.Y -= 4
 	}
+
 	c.Max.Y -= drawLegend(c, f)
 	c.FillText(small, vg.Point{X: c.Min.X, Y: c.Max.Y - 9}, f.y.label)
 	c.Max.Y -= 17
@@ -76,6 +77,7 @@ func drawFigure(c draw.Canvas, f figure, headed bool) []spot {
 		c.FillText(below, vg.Point{X: plotted.Center().X, Y: c.Min.Y + 2}, f.x.label)
 		c.Min.Y += 15
 	}
+
 	p.Draw(c)
 	return spots(p.DataCanvas(c), p, f)
 }
@@ -93,6 +95,7 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 		c.FillText(plainInk, vg.Point{X: x + sample + 5, Y: y}, name)
 		x += width + gap
 	}
+
 	for _, s := range f.series {
 		k := styleOf(s.target)
 		put(s.name, func(from, to, y vg.Length) {
@@ -102,12 +105,14 @@ func drawLegend(c draw.Canvas, f figure) vg.Length {
 			c.DrawGlyph(k.marker(), vg.Point{X: (from + to) / 2, Y: y})
 		})
 	}
+
 	if f.threshold != 0 {
 		put(percent(f.threshold)+" gain", func(from, to, y vg.Length) { c.StrokeLine2(thresholdLine, from, y, to, y) })
 	}
 	if slices.ContainsFunc(f.series, func(s series) bool { return slices.ContainsFunc(s.marks, func(m mark) bool { return m.chosen }) }) {
 		put("recommended", func(from, to, y vg.Length) { ring(&c, vg.Point{X: (from + to) / 2, Y: y}) })
 	}
+
 	return c.Max.Y - 9 - y + row + 4
 }
 
@@ -125,28 +130,34 @@ func newPlot(f figure) *plot.Plot {
 	p := plot.New()
 	p.BackgroundColor = nil
 	p.Title.Text = ""
+
 	for _, a := range []*plot.Axis{&p.X, &p.Y} {
 		a.Color, a.Width, a.Padding = gridLines.light, 1, 0
 		a.Tick.Length = 4
 		a.Tick.Color, a.Tick.Width = gridLines.light, 1
 		a.Tick.Label.Color, a.Tick.Label.Font = muted.light, font.From(typeface, 11.5)
 	}
+
 	p.Y.Tick.Length, p.Y.Width, p.Y.Tick.Width, p.Y.Padding = 3, 0, 0, 7
 	grid := plotter.NewGrid()
 	grid.Vertical.Width = 0
 	grid.Horizontal.Color, grid.Horizontal.Width = gridLines.light, 0.8
 	p.Add(grid)
+
 	xlow, xhigh, ylow, yhigh := f.extent()
 	if f.threshold != 0 {
 		p.Add(&plotter.Line{XYs: plotter.XYs{{X: xlow, Y: f.threshold}, {X: xhigh, Y: f.threshold}}, LineStyle: thresholdLine})
 		yhigh = max(yhigh, f.threshold)
 	}
+
 	for _, s := range f.series {
 		p.Add(plottersOf(f, s)...)
 	}
+
 	for _, s := range f.series {
 		p.Add(rings(s.marks))
 	}
+
 	p.Add(tags(f.series))
 	f.x.apply(&p.X, xlow, xhigh)
 	f.y.apply(&p.Y, ylow, yhigh)
@@ -162,9 +173,11 @@ func (f figure) extent() (xlow, xhigh, ylow, yhigh float64) {
 			ylow, yhigh = min(ylow, m.y, m.low), max(yhigh, m.y, m.high)
 		}
 	}
+
 	for _, t := range f.x.ticks {
 		xlow, xhigh = min(xlow, t.at), max(xhigh, t.at)
 	}
+
 	return xlow, xhigh, ylow, yhigh
 }
 
@@ -177,9 +190,11 @@ func plottersOf(f figure, s series) []plot.Plotter {
 	for _, m := range s.marks {
 		points = append(points, plotter.XY{X: m.x, Y: m.y})
 	}
+
 	if f.x.form != categorical && len(points) > 1 {
 		list = append(list, &plotter.Line{XYs: points, LineStyle: k.line()})
 	}
+
 	return append(list, &plotter.Scatter{XYs: points, GlyphStyle: k.marker()})
 }
 
@@ -221,5 +236,6 @@ func spots(c draw.Canvas, p *plot.Plot, f figure) []spot {
 			}
 		}
 	}
+
 	return list
 }

@@ -16,19 +16,24 @@ func printable(r *result.Run) *result.Run {
 			*text = pgsql.Printable(*text)
 		}
 	}
+
 	c := *r
 	c.Command, c.Targets, c.Points, c.Samples = slices.Clone(c.Command), slices.Clone(c.Targets), slices.Clone(c.Points), slices.Clone(c.Samples)
 	escape(&c.Seqd, &c.Settings.Preset, &c.Machine.Model, &c.Machine.Kernel, &c.Machine.OS, &c.Machine.Go)
+
 	for i := range c.Command {
 		escape(&c.Command[i])
 	}
+
 	for i := range c.Targets {
 		t := &c.Targets[i]
 		escape(&t.Name, &t.DSN, &t.Kind, &t.Version, &t.Role, &t.CPUUnknown, &t.LogUnknown, &t.Problem)
 	}
+
 	for i := range c.Points {
 		escape(&c.Points[i].Protocol, &c.Points[i].Session)
 	}
+
 	for i := range c.Samples {
 		s := &c.Samples[i]
 		s.Errors = slices.Clone(s.Errors)
@@ -36,6 +41,7 @@ func printable(r *result.Run) *result.Run {
 			escape(&s.Errors[j].SQLState, &s.Errors[j].Message)
 		}
 	}
+
 	return &c
 }
 

@@ -77,17 +77,21 @@ func (v *page) sections() []section {
 			"When a session disconnects or runs DISCARD ALL, its unused cached values are lost and leave a gap in the sequence.",
 			append(v.alongCache(v.lossAlongCache), v.alongCache(v.killsAlongCache)...)},
 	}
+
 	for _, x := range []axis{clientsAxis, batchAxis, protocolAxis, sessionAxis} {
 		list = append(list, section{x.id, "Throughput by " + axisNames[x.id],
 			"Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.", v.along(x, v.throughputAlong(x))})
 	}
+
 	if len(v.axes.varying) == 0 && len(v.cells) > 0 {
 		list = append(list, section{"targets", "Throughput", "Each marker is the median over all rounds. Error bars extend from the slowest round to the fastest.", v.throughputByTarget()})
 	}
+
 	list = append(list,
 		section{"latency", "Latency",
 			"Statement latency by percentile, over all rounds. A percentile above the median is shown only if at least ten statements were slower than that percentile.", v.latencies()},
 		section{"cpu", "Server CPU time", "User and system CPU time of all server processes.", v.alongCache(v.cpuAlongCache)})
+
 	return slices.DeleteFunc(list, func(s section) bool { return len(s.figures) == 0 })
 }
 
@@ -100,23 +104,28 @@ func (v *page) along(x axis, f func(family) figure) []figure {
 	if !v.axes.varies(x) {
 		return nil
 	}
+
 	var list []figure
 	for _, fam := range v.families(x) {
 		if len(fam.points) < 2 {
 			continue
 		}
+
 		fig := f(fam)
 		fig.series = slices.DeleteFunc(fig.series, func(s series) bool { return len(s.marks) == 0 })
 		if len(fig.series) == 0 {
 			continue
 		}
+
 		fig.subtitle = describe(v.Points[fam.points[0]], fam.rest)
 		for _, r := range fam.rest {
 			fig.id += "-" + r.id + "-" + r.label(v.Points[fam.points[0]])
 		}
+
 		fig.id = slug(fig.id)
 		list = append(list, fig)
 	}
+
 	return list
 }
 
@@ -146,8 +155,10 @@ func (v *page) eachTarget(f family, of func(i int, c *cell) (mark, bool)) []seri
 				}
 			}
 		}
+
 		list = append(list, s)
 	}
+
 	return list
 }
 
@@ -172,10 +183,12 @@ func (v *page) rates(list []series) scale {
 			lowest, highest = min(lowest, m.y), max(highest, m.y)
 		}
 	}
+
 	y := scale{label: v.unit() + " per second", show: short}
 	if lowest > 0 && highest > 30*lowest {
 		y.form = logarithmic
 	}
+
 	return y
 }
 
@@ -195,6 +208,7 @@ func (v *page) throughputAlongCache(f family) figure {
 		m.chosen = v.recommended(c)
 		return m, true
 	})
+
 	fig.y = v.rates(fig.series)
 	return fig
 }
@@ -211,6 +225,7 @@ func (v *page) tradeOff(f family) figure {
 		}
 		return m, true
 	})
+
 	fig.y = v.rates(fig.series)
 	fig.y.label += " (marker labels show CACHE)"
 	return fig
@@ -250,12 +265,14 @@ func (v *page) throughputAlong(x axis) func(family) figure {
 		if x.number != nil {
 			fig.x.form = logarithmic
 		}
+
 		for i, p := range f.points {
 			fig.x.ticks = append(fig.x.ticks, tick{float64(i), x.label(v.Points[p])})
 			if x.number != nil {
 				fig.x.ticks[i].at = x.number(v.Points[p])
 			}
 		}
+
 		fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) { return v.rateMark(c, fig.x.ticks[i].at), true })
 		fig.y = v.rates(fig.series)
 		return fig
@@ -271,6 +288,7 @@ func (v *page) throughputByTarget() []figure {
 		fig.x.ticks = append(fig.x.ticks, tick{float64(i), v.Targets[c.target].Name})
 		fig.series = append(fig.series, series{c.target, v.Targets[c.target].Name, []mark{v.rateMark(c, float64(i))}})
 	}
+
 	fig.y = v.rates(fig.series)
 	return []figure{fig}
 }
@@ -288,6 +306,7 @@ func (v *page) latencies() []figure {
 			points = append(points, last)
 		}
 	}
+
 	var list []figure
 	for _, p := range points {
 		fig := figure{id: "latency", title: "Statement latency", subtitle: describe(v.Points[p], v.axes.varying),
@@ -296,16 +315,19 @@ func (v *page) latencies() []figure {
 		for _, x := range v.axes.varying {
 			fig.id += "-" + x.id + "-" + x.label(v.Points[p])
 		}
+
 		fig.id = slug(fig.id)
 		for t, target := range v.Targets {
 			if c := v.at(t, p); c != nil && c.latency.TotalCount() > 0 {
 				fig.series = append(fig.series, series{t, target.Name, latencyMarks(target.Name, c.latency)})
 			}
 		}
+
 		if len(fig.series) > 0 {
 			list = append(list, fig)
 		}
 	}
+
 	return list
 }
 
@@ -319,6 +341,7 @@ func latencyMarks(name string, l *result.Latency) []mark {
 		list = append(list, mark{x: nine(q), y: y, low: y, high: y,
 			tip: fmt.Sprintf("%s: %s of statements took at most %s", name, formatQuantile(q), formatSeconds(y))})
 	}
+
 	return list
 }
 

@@ -28,12 +28,14 @@ func TestSections(t *testing.T) {
 			ids[f.id] = true
 		}
 	}
+
 	want := map[string]int{"throughput": 2, "trade": 2, "loss": 4, "clients": 6, "latency": 4, "cpu": 2}
 	for id, n := range want {
 		if count[id] != n {
 			t.Errorf("%s: %d figures, want %d", id, count[id], n)
 		}
 	}
+
 	if len(count) != len(want) {
 		t.Errorf("sections: %v", count)
 	}
@@ -48,6 +50,7 @@ func TestTradeOff(t *testing.T) {
 	if len(fig.series) != 4 || len(fig.series[1].marks) != 6 || len(fig.series[2].marks) != 3 || len(fig.series[3].marks) != 0 {
 		t.Fatalf("%+v", fig.series)
 	}
+
 	var labels, chosen []string
 	for _, m := range fig.series[1].marks {
 		labels = append(labels, m.label)
@@ -55,9 +58,11 @@ func TestTradeOff(t *testing.T) {
 			chosen = append(chosen, m.label)
 		}
 	}
+
 	if !slices.Equal(labels, []string{"1", "", "16", "", "", "1,024"}) || !slices.Equal(chosen, []string{"16"}) {
 		t.Errorf("labels %q, chosen %q", labels, chosen)
 	}
+
 	c := v.at(1, f.points[3])
 	if m := fig.series[1].marks[3]; m.x != c.perLoss || m.y != c.rate.median || m.low > m.y || m.high < m.y ||
 		m.tip != "postgres, 8 clients, CACHE 64: 99,409 values/s (±3.8%), loses 27.9 values" {
@@ -149,6 +154,7 @@ func TestAnyShape(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := syntheticRun()
 			tt.change(r)
+
 			doc := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
 			if !strings.Contains(doc, tt.want) {
 				t.Errorf("no %s", tt.want)
@@ -172,25 +178,31 @@ func TestPageEscapes(t *testing.T) {
 		target.Name += evil
 		target.Version, target.Problem, target.CPUUnknown = evil, evil, evil
 	}
+
 	r.Machine.Model = evil
 	for i := range r.Points {
 		r.Points[i].Session = evil
 	}
+
 	r.Command = []string{evil, "password='x y'"}
 	r.Samples[0].Errors = []result.Error{{SQLState: "XX000", Message: evil, Count: 1}}
+
 	doc := shownBy(t, func(w io.Writer) error { return HTML(w, r) })
 	if strings.Contains(doc, "<script") {
 		t.Error("the page contains an unescaped script tag")
 	}
+
 	for _, banned := range []string{"http://", "https://", "url(", "@import", "src="} {
 		if rest := strings.ReplaceAll(doc, "http://www.w3.org/2000/svg", ""); strings.Contains(rest, banned) {
 			t.Errorf("the page has %q", banned)
 		}
 	}
+
 	images, err := Images(r, SVG)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, i := range images {
 		if strings.Contains(string(i.Bytes), "<script") {
 			t.Errorf("%s contains an unescaped script tag", i.Name)
@@ -211,14 +223,17 @@ func TestImages(t *testing.T) {
 	if err != nil || len(images) != 20 {
 		t.Fatalf("%d images: %v", len(images), err)
 	}
+
 	for _, i := range images {
 		d := xml.NewDecoder(bytes.NewReader(i.Bytes))
 		for err == nil {
 			_, err = d.Token()
 		}
+
 		if !errors.Is(err, io.EOF) {
 			t.Errorf("%s: %v", i.Name, err)
 		}
+
 		err = nil
 		for _, p := range hues[:1] {
 			if s := string(i.Bytes); strings.Contains(s, ":"+hexOf(p.light)+`"`) || !strings.Contains(s, "var("+p.variable) || !strings.Contains(s, p.variable+":"+hexOf(p.dark)) {
@@ -226,27 +241,33 @@ func TestImages(t *testing.T) {
 			}
 		}
 	}
+
 	r.Points = r.Points[:2] // rendering PNG is slow
 	r.Samples = slices.DeleteFunc(r.Samples, func(s result.Sample) bool { return s.Point > 1 })
+
 	images, err = Images(r, PNG)
 	if err != nil || len(images) != 7 {
 		t.Fatalf("%d images: %v", len(images), err)
 	}
+
 	for _, i := range images {
 		img, err := png.Decode(bytes.NewReader(i.Bytes))
 		if err != nil || img.Bounds().Dx() < 1000 || !strings.HasSuffix(i.Name, ".png") {
 			t.Errorf("%s: %v", i.Name, err)
 		}
+
 		found := false
 		for y := 0; y < img.Bounds().Dy() && !found; y++ {
 			for x := 0; x < img.Bounds().Dx() && !found; x++ {
 				found = color.RGBAModel.Convert(img.At(x, y)) == hues[0].light
 			}
 		}
+
 		if !found {
 			t.Errorf("%s: no element has the first target's color", i.Name)
 		}
 	}
+
 	if _, err := Images(r, "gif"); err == nil || !strings.Contains(err.Error(), "must be png or svg") {
 		t.Error(err)
 	}
@@ -258,6 +279,7 @@ func TestContrast(t *testing.T) {
 		linear := linearOf(c)
 		return 0.2126*linear[0] + 0.7152*linear[1] + 0.0722*linear[2]
 	}
+
 	contrast := func(a, b color.RGBA) float64 {
 		x, y := luminance(a), luminance(b)
 		return (max(x, y) + 0.05) / (min(x, y) + 0.05)
@@ -267,6 +289,7 @@ func TestContrast(t *testing.T) {
 			t.Errorf("%s: %.2f in light, %.2f in dark", p.variable, l, d)
 		}
 	}
+
 	for _, p := range []paint{foreground, muted, hues[0]} { // The first hue is also the color of links.
 		if l, d := contrast(p.light, background.light), contrast(p.dark, background.dark); l < 4.5 || d < 4.5 {
 			t.Errorf("%s: %.2f in light, %.2f in dark", p.variable, l, d)
@@ -284,6 +307,7 @@ func linearOf(c color.RGBA) [3]float64 {
 			out[i] = math.Pow((f+0.055)/1.055, 2.4)
 		}
 	}
+
 	return out
 }
 
@@ -313,17 +337,20 @@ func labDistance(seen [9]float64, a, b color.RGBA) float64 {
 		for i := range 3 {
 			s[i] = min(max(seen[3*i]*l[0]+seen[3*i+1]*l[1]+seen[3*i+2]*l[2], 0), 1)
 		}
+
 		f := func(t float64) float64 {
 			if t > 216.0/24389 {
 				return math.Cbrt(t)
 			}
 			return (24389.0/27*t + 16) / 116
 		}
+
 		x := f((0.4124*s[0] + 0.3576*s[1] + 0.1805*s[2]) / 0.9505)
 		y := f(0.2126*s[0] + 0.7152*s[1] + 0.0722*s[2])
 		z := f((0.0193*s[0] + 0.1192*s[1] + 0.9505*s[2]) / 1.089)
 		return [3]float64{116*y - 16, 500 * (x - y), 200 * (y - z)}
 	}
+
 	p, q := lab(a), lab(b)
 	return math.Hypot(math.Hypot(p[0]-q[0], p[1]-q[1]), p[2]-q[2])
 }

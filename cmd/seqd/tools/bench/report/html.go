@@ -95,19 +95,23 @@ func HTML(w io.Writer, r *result.Run) error {
 		Table:    v.pageTable(),
 		Command:  command(v.Command),
 	}
+
 	p.EvidenceHeader, p.Evidence = v.evidence()
 	p.EvidenceNote = evidenceNote
+
 	for _, s := range v.sections() {
 		section := pageSection{ID: s.id, Title: s.title, About: s.about}
 		for _, f := range s.figures {
 			section.Figures = append(section.Figures, pageFigure{f.id, f.title, f.subtitle, template.HTML(f.svg(false))})
 		}
+
 		if s.id == gainSection {
 			p.Plot = &section.Figures[0]
 		} else {
 			p.Sections = append(p.Sections, section)
 		}
 	}
+
 	return pageTemplate.Execute(w, p)
 }
 
@@ -121,11 +125,13 @@ func (v *page) how() []fact {
 	if s.Kill {
 		measured += "; servers started by seqd bench were killed (kill -9) under load after each measurement"
 	}
+
 	list = append(list, fact{"Method", measured})
 	if len(v.Points) > 0 {
 		if len(v.axes.fixed) > 0 {
 			list = append(list, fact{"Fixed parameters", describe(v.Points[0], v.axes.fixed)})
 		}
+
 		if len(v.axes.varying) > 0 {
 			var names []string
 			for _, x := range v.axes.varying {
@@ -134,6 +140,7 @@ func (v *page) how() []fact {
 			list = append(list, fact{"Varied parameters", fmt.Sprintf("%s (%s)", strings.Join(names, ", "), plural(int64(len(v.Points)), "workload"))})
 		}
 	}
+
 	return append(list, fact{"Load generator", fmt.Sprintf("seqd %s, built with %s", v.Seqd, m.Go)})
 }
 
@@ -151,12 +158,14 @@ func (v *page) pageTable() pageTable {
 	for _, x := range v.axes.varying {
 		t.Axes = append(t.Axes, x.header)
 	}
+
 	for _, g := range list {
 		t.Groups = append(t.Groups, fact{g.title, fmt.Sprint(len(g.columns))})
 		for _, c := range g.columns {
 			t.Columns = append(t.Columns, fact{c.header, c.about})
 		}
 	}
+
 	last := -1
 	for i := range v.cells {
 		c := &v.cells[i]
@@ -164,14 +173,17 @@ func (v *page) pageTable() pageTable {
 		for _, x := range v.axes.varying {
 			row.Axes = append(row.Axes, x.label(v.Points[c.point]))
 		}
+
 		last = c.point
 		for _, g := range list {
 			for _, col := range g.columns {
 				row.Cells = append(row.Cells, col.text(c))
 			}
 		}
+
 		t.Rows = append(t.Rows, row)
 	}
+
 	return t
 }
 
@@ -187,5 +199,6 @@ func command(args []string) string {
 		}
 		line += " " + quoted
 	}
+
 	return line
 }

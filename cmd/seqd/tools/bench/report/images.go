@@ -40,6 +40,7 @@ func Images(r *result.Run, format string) ([]Image, error) {
 			if f.subtitle != "" {
 				i.Title += ", " + f.subtitle
 			}
+
 			switch format {
 			case SVG:
 				i.Bytes = []byte(f.svg(true))
@@ -52,9 +53,11 @@ func Images(r *result.Run, format string) ([]Image, error) {
 			default:
 				return nil, fmt.Errorf("unknown image format %q: must be png or svg", format)
 			}
+
 			list = append(list, i)
 		}
 	}
+
 	return list, nil
 }
 
@@ -73,21 +76,25 @@ func (f figure) svg(alone bool) string {
 	if alone {
 		height += 40
 	}
+
 	canvas := vgsvg.New(figureWidth, height)
 	spots := drawFigure(draw.New(canvas), f, alone)
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %g %g" role="img" aria-labelledby="%s-title %s-desc" font-family="%s">`,
 		figureWidth.Points(), height.Points(), f.id, f.id, fonts)
 	fmt.Fprintf(&b, `<title id="%s-title">%s</title><desc id="%s-desc">%s</desc>`, f.id, html.EscapeString(f.fullTitle()), f.id, html.EscapeString(f.altText()))
+
 	if alone {
 		fmt.Fprintf(&b, `<style>svg{%s}@media (prefers-color-scheme:dark){svg{%s}}</style>`, variables(false), variables(true))
 		fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="var(%s)"/>`, background.variable)
 	}
+
 	b.WriteString(stripFonts.Replace(themed(bodyOf(canvas))))
 	for _, s := range spots {
 		fmt.Fprintf(&b, `<circle cx="%.1f" cy="%.1f" r="9" fill="transparent"><title>%s</title></circle>`,
 			s.X.Points(), (height - s.Y).Points(), html.EscapeString(s.tip))
 	}
+
 	b.WriteString("</svg>\n")
 	return b.String()
 }
@@ -100,6 +107,7 @@ func sampleSVG(target int) string {
 	k := styleOf(target)
 	c.StrokeLine2(k.line(), 0, height/2, width, height/2)
 	c.DrawGlyph(k.marker(), vg.Point{X: width / 2, Y: height / 2})
+
 	return fmt.Sprintf(`<svg viewBox="0 0 %d %d" aria-hidden="true">%s</svg>`, width, height, themed(bodyOf(canvas)))
 }
 
@@ -110,10 +118,12 @@ func bodyOf(canvas *vgsvg.Canvas) string {
 	if _, err := canvas.WriteTo(&drawn); err != nil {
 		panic(err) // writing to a bytes.Buffer cannot fail
 	}
+
 	_, body, ok := strings.Cut(drawn.String(), `xmlns:xlink="http://www.w3.org/1999/xlink">`)
 	if !ok {
 		panic("unexpected SVG header from gonum/plot")
 	}
+
 	return strings.TrimSuffix(strings.TrimSpace(body), "</svg>")
 }
 
@@ -138,6 +148,7 @@ func (f figure) altText() string {
 	if f.x.label != "" {
 		fmt.Fprintf(&b, "X axis: %s. ", f.x.label)
 	}
+
 	fmt.Fprintf(&b, "Y axis: %s.", f.y.label)
 	for _, s := range f.series {
 		for _, m := range s.marks {
@@ -148,5 +159,6 @@ func (f figure) altText() string {
 			b.WriteString(".")
 		}
 	}
+
 	return b.String()
 }

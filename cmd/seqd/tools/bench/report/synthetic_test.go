@@ -30,12 +30,14 @@ func syntheticRounds(rounds int) *result.Run {
 			{Name: "far", DSN: "host=127.0.0.9 port=1", Problem: "connect to 127.0.0.9:1: connection refused"},
 		},
 	}
+
 	for _, clients := range []int{1, 8} {
 		for _, cache := range []int64{1, 4, 16, 64, 256, 1024} {
 			r.Points = append(r.Points, result.Point{Cache: cache, Clients: clients, Protocol: result.Prepared, Depth: 1, Batch: 1,
 				Session: result.Discard, Every: 100})
 		}
 	}
+
 	for round := 1; round <= r.Settings.Rounds; round++ {
 		for p := range r.Points {
 			for t := range r.Targets[:3] {
@@ -46,6 +48,7 @@ func syntheticRounds(rounds int) *result.Run {
 			}
 		}
 	}
+
 	return r
 }
 
@@ -58,9 +61,11 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	case 2:
 		own, fetch = 60, 45
 	}
+
 	noise := 1 + 0.03*math.Sin(float64(7*round+3*point+target))
 	each := (own + fetch/float64(at.Cache)) * noise
 	rate := 1e6 / each * math.Pow(float64(at.Clients), 0.5)
+
 	s := result.Sample{Target: target, Point: point, Round: round, Seconds: 1, Values: int64(rate), Drawn: int64(rate * 1.2), Statements: int64(rate),
 		Latency: result.NewLatency(), DriverCPUSeconds: 0.9, SessionEnds: int64(at.Clients), Discards: int64(rate) / int64(at.Every)}
 	middle := each * math.Sqrt(float64(at.Clients))
@@ -69,6 +74,7 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 		z := math.Sqrt2 * math.Erfinv(2*(float64(i)+0.5)/2000-1)
 		s.Latency.Record(time.Duration(middle*math.Exp(0.4*z+0.05*max(z, 0)*z*z)*1e3), 1)
 	}
+
 	if target != 2 {
 		s.ServerCPUSeconds = pointer(rate * each * 0.6e-6)
 	}
@@ -76,13 +82,16 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 		s.LogRecords, s.LogSyncs = pointer(int64(12)), pointer(int64(9))
 		s.Lost.Kill = pointer(int64(rate / 4))
 	}
+
 	left := max(at.Cache-int64(at.Every)%max(at.Cache, 2), 0) % max(at.Cache, 1)
 	s.Lost.SessionEnd = pointer(left * s.SessionEnds / 2)
 	s.Lost.Discard = pointer(left * s.Discards)
 	s.OutOfOrder = int64(float64(s.Values) * min(float64(at.Clients-1)*float64(at.Cache-1)/4e4, 0.5))
+
 	if target == 2 && round == 3 && point == 8 {
 		s.Errors = []result.Error{{SQLState: "57P01", Message: "terminating connection due to administrator command", Count: 7},
 			{Message: "unexpected EOF", Count: 1}}
 	}
+
 	return s
 }

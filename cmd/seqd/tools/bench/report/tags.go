@@ -28,6 +28,7 @@ func (t tags) Plot(c draw.Canvas, p *plot.Plot) {
 				if m.label == "" || m.chosen != chosenNow {
 					continue
 				}
+
 				aside := sty.Width(m.label)/2 + 3*markerRadius
 				for _, d := range []vg.Point{{Y: tagDistance}, {Y: -tagDistance}, {X: aside}, {X: -aside}} {
 					at := vg.Point{X: x(m.x), Y: y(m.y)}.Add(d)
@@ -60,6 +61,7 @@ func (t tags) marked(x, y func(float64) vg.Length) []vg.Rectangle {
 			list = append(list, vg.Rectangle{Min: at.Sub(vg.Point{X: r, Y: r}), Max: at.Add(vg.Point{X: r, Y: r})})
 		}
 	}
+
 	return list
 }
 
@@ -83,5 +85,6 @@ func (t tags) GlyphBoxes(p *plot.Plot) []plot.GlyphBox {
 			}
 		}
 	}
+
 	return list
 }

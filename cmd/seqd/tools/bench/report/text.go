@@ -28,13 +28,16 @@ func (v *page) about() []string {
 	if s.Preset != "" {
 		how += ", preset " + s.Preset
 	}
+
 	lines := []string{how + ".", "Machine: " + v.machine() + "."}
 	for _, t := range v.Targets {
 		lines = append(lines, "Target "+t.Name+": "+describeTarget(t)+".")
 	}
+
 	if len(v.Points) > 0 && len(v.axes.fixed) > 0 {
 		lines = append(lines, "Fixed parameters: "+describe(v.Points[0], v.axes.fixed)+".")
 	}
+
 	return lines
 }
 
@@ -56,10 +59,12 @@ func (v *page) machine() string {
 	if m.MemoryBytes > 0 {
 		parts = append(parts, humanize.IBytes(uint64(m.MemoryBytes))+" of memory")
 	}
+
 	parts = append(parts, m.OS)
 	if m.Kernel != "" {
 		parts = append(parts, "kernel "+m.Kernel)
 	}
+
 	return strings.Join(parts, ", ")
 }
 
@@ -79,6 +84,7 @@ func (v *page) shortName(target int) string {
 			return address
 		}
 	}
+
 	return what
 }
 
@@ -94,6 +100,7 @@ func describeTarget(t result.Target) string {
 	if t.Kind == "" {
 		return "unreachable at " + t.DSN
 	}
+
 	what := strings.TrimSpace(t.Kind + " " + t.Version)
 	if strings.Contains(t.Version, t.Kind) {
 		what = t.Version // the version string already contains the product name
@@ -101,6 +108,7 @@ func describeTarget(t result.Target) string {
 	if t.Kind == "seqd" {
 		what = t.Kind // Its version is that of the PostgreSQL whose behavior it has.
 	}
+
 	what = strings.TrimSpace(what + " " + t.Role)
 	switch {
 	case t.Own:
@@ -113,12 +121,14 @@ func describeTarget(t result.Target) string {
 	default:
 		what += ", on another machine"
 	}
+
 	if t.PrelogMax != nil {
 		what += ", pre-logs at most " + plural(int64(min(*t.PrelogMax, 1<<62)), "value")
 	}
 	if shown, _, ok := strings.Cut(t.Name, " at "); ok {
 		return strings.TrimPrefix(what, shown+", ") // The name already says that much.
 	}
+
 	return what
 }
 
@@ -137,11 +147,13 @@ func (v *page) notes() []string {
 	} else if n := v.unmeasuredWorkloads(); n > 0 {
 		list = append(list, fmt.Sprintf("The run ended before %s could be measured.", plural(int64(n), "workload")))
 	}
+
 	for t, target := range v.Targets {
 		if target.Problem != "" {
 			list = append(list, fmt.Sprintf("%s failed: %s. %s", target.Name, strings.TrimSuffix(target.Problem, "."), v.describeKept(t)))
 		}
 	}
+
 	for _, target := range v.Targets {
 		if target.Kind == "" {
 			continue // the server was unreachable, and the previous loop has already reported that
@@ -153,6 +165,7 @@ func (v *page) notes() []string {
 			list = append(list, fmt.Sprintf("%s: log records and flushes not measured (%s).", target.Name, target.LogUnknown))
 		}
 	}
+
 	for i := range v.cells {
 		c := &v.cells[i]
 		where := v.Targets[c.target].Name
@@ -163,6 +176,7 @@ func (v *page) notes() []string {
 			list = append(list, fmt.Sprintf("%s: %s: %s", where, plural(e.Count, "error"), strings.TrimSpace(e.SQLState+" "+e.Message)))
 		}
 	}
+
 	return list
 }
 
@@ -183,8 +197,10 @@ func (v *page) describeKept(target int) string {
 			have++
 		}
 	}
+
 	if have == 0 {
 		return "Nothing was measured."
 	}
+
 	return fmt.Sprintf("The report includes the %s that completed.", plural(int64(have), "measurement"))
 }

@@ -80,6 +80,7 @@ type polygon struct {
 
 func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
 	c.SetColor(sty.Color)
+
 	// enlarge the polygon, so that it looks about as large as a circle marker
 	radius := float64(sty.Radius) * (1 + 1/float64(g.corners))
 	var p vg.Path
@@ -92,6 +93,7 @@ func (g polygon) DrawGlyph(c *draw.Canvas, sty draw.GlyphStyle, at vg.Point) {
 			p.Line(corner)
 		}
 	}
+
 	p.Close()
 	c.Fill(p)
 }
@@ -106,6 +108,7 @@ func variables(dark bool) string {
 		}
 		fmt.Fprintf(&b, "%s:%s;", p.variable, hexOf(c))
 	}
+
 	return b.String()
 }
 

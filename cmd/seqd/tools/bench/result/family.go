@@ -20,6 +20,7 @@ func Families(points []Point) (families [][]int, main int) {
 		}
 		families[index[p]] = append(families[index[p]], i)
 	}
+
 	main = -1
 	for i, f := range families {
 		slices.SortStableFunc(f, func(a, b int) int { return cmp.Compare(points[a].Cache, points[b].Cache) })
@@ -27,6 +28,7 @@ func Families(points []Point) (families [][]int, main int) {
 			main = i
 		}
 	}
+
 	return families, main
 }
 
@@ -46,5 +48,6 @@ func (r *Run) Rates(target int, family []int) [][]float64 {
 			rates[i][column[s.Round]] = s.ValuesPerSecond()
 		}
 	}
+
 	return rates
 }

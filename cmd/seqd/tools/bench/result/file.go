@@ -28,6 +28,7 @@ func Write(w io.Writer, r *Run) error {
 	if err := r.check(); err != nil {
 		return fmt.Errorf("cannot save an invalid run: %w", err)
 	}
+
 	e := json.NewEncoder(w)
 	e.SetIndent("", " ")
 	e.SetEscapeHTML(false)
@@ -41,10 +42,12 @@ func Load(name string) (*Run, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	r, err := Read(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+
 	return r, nil
 }
 
@@ -58,6 +61,7 @@ func Read(in io.Reader) (*Run, error) {
 	if len(text) > maxFile {
 		return nil, fmt.Errorf("not a seqd bench result file: larger than %d bytes", maxFile)
 	}
+
 	var head struct {
 		Format *int `json:"format"`
 	}
@@ -69,15 +73,18 @@ func Read(in io.Reader) (*Run, error) {
 	case *head.Format > Format:
 		return nil, fmt.Errorf("%w: the file has format version %d, but this release supports only versions up to %d", ErrNewer, *head.Format, Format)
 	}
+
 	r := &Run{}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields() // reject unknown fields, because adding a field requires a new format number
+
 	if err := d.Decode(r); err != nil {
 		return nil, fmt.Errorf("corrupt seqd bench result file: %w", err)
 	}
 	if err := r.check(); err != nil {
 		return nil, fmt.Errorf("corrupt seqd bench result file: %w", err)
 	}
+
 	return r, nil
 }
 
@@ -90,11 +97,13 @@ func (r *Run) check() error {
 		}
 		names[t.Name] = true
 	}
+
 	for i, p := range r.Points {
 		if p.Cache < 1 || p.Clients < 1 || p.Depth < 1 || p.Batch < 1 || p.Protocol == "" || p.Session == "" {
 			return fmt.Errorf("workload %d is invalid: %#v", i, p)
 		}
 	}
+
 	type cell struct{ target, point, round int }
 	seen := map[cell]bool{}
 	for i, s := range r.Samples {
@@ -109,7 +118,9 @@ func (r *Run) check() error {
 		case s.Values < 0 || s.Drawn < s.Values || s.Statements < 0 || !(s.Seconds >= 0):
 			return fmt.Errorf("measurement %d has invalid counts", i)
 		}
+
 		seen[c] = true
 	}
+
 	return nil
 }

@@ -54,10 +54,12 @@ func (l *Latency) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &text); err != nil {
 		return err
 	}
+
 	h, err := hdr.Decode([]byte(text))
 	if err != nil {
 		return fmt.Errorf("latency histogram: %w", err)
 	}
+
 	l.Histogram = h
 	return nil
 }

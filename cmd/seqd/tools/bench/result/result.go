@@ -189,6 +189,7 @@ func (p Point) String() string {
 	if p.Insert {
 		text += ", inserts"
 	}
+
 	return text
 }
 
@@ -201,5 +202,6 @@ func (r *Run) At(target, point int) []*Sample {
 			list = append(list, s)
 		}
 	}
+
 	return list
 }

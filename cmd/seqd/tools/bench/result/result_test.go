@@ -19,6 +19,7 @@ func full() *Run {
 	l.Record(3*time.Microsecond, 10)
 	l.Record(20*time.Millisecond, 1)
 	at := time.Date(2026, 3, 4, 5, 6, 7, 8, time.UTC)
+
 	return &Run{
 		Format: Format, Seqd: "0.1.0", Started: at, Finished: at.Add(time.Minute), Command: []string{"pg=host=127.0.0.1"},
 		Settings:    Settings{Preset: "cache", Rounds: 3, SecondsPerCell: 1, WarmupSeconds: 0.1, Kill: true},
@@ -54,20 +55,24 @@ func TestEveryFieldRoundTrips(t *testing.T) {
 			}
 		}
 	}
+
 	unset("Run", reflect.ValueOf(*want))
 	var written bytes.Buffer
 	name := filepath.Join(t.TempDir(), "run.json")
 	if err := errors.Join(Write(&written, want), os.WriteFile(name, written.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := Load(name)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	a, b := want.Samples[0].Latency, got.Samples[0].Latency
 	if !a.Equals(b.Histogram) || b.TotalCount() != 11 || b.Quantile(0.5) < 3*time.Microsecond || b.Slowest() < 20*time.Millisecond {
 		t.Errorf("latency: %v %v", b.Quantile(0.5), b.Slowest())
 	}
+
 	got.Samples[0].Latency = a
 	if !reflect.DeepEqual(want, got) {
 		t.Errorf("got %+v\nwant %+v", got, want)
@@ -86,6 +91,7 @@ func TestOldestFormatIsWritten(t *testing.T) {
 		if err := Write(&written, r); err != nil {
 			t.Fatal(err)
 		}
+
 		text := written.String()
 		if r.Format != format || strings.Contains(text, `"role"`) != (tt.role != "") || strings.Contains(text, `"insert"`) != tt.insert {
 			t.Errorf("%+v: want format %d in:\n%s", tt, format, text)
@@ -98,12 +104,14 @@ func TestCorruptFiles(t *testing.T) {
 	if err := Write(&whole, full()); err != nil {
 		t.Fatal(err)
 	}
+
 	change := func(old, new string) string {
 		if !strings.Contains(whole.String(), old) {
 			t.Fatalf("no %q in the file", old)
 		}
 		return strings.Replace(whole.String(), old, new, 1)
 	}
+
 	for _, tt := range []struct{ name, text, want string }{
 		{"empty", "", "not a complete seqd bench result file"},
 		{"cut off", whole.String()[:whole.Len()/2], "not a complete seqd bench result file"},
@@ -125,6 +133,7 @@ func TestCorruptFiles(t *testing.T) {
 			t.Errorf("%s: %v", tt.name, err)
 		}
 	}
+
 	without := full()
 	without.Samples[0].Latency = nil
 	if err := Write(&whole, without); err == nil || !strings.Contains(err.Error(), "no latency histogram") {
@@ -141,6 +150,7 @@ func TestBitFlips(t *testing.T) {
 	if err := Write(&whole, full()); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range whole.Len() {
 		text := bytes.Clone(whole.Bytes())
 		text[i] ^= 1 << (i % 7)
@@ -157,6 +167,7 @@ func TestRecordBounds(t *testing.T) {
 	l.Record(0, 1)
 	l.Record(time.Hour, 1)
 	l.Record(-time.Second, 1)
+
 	if l.TotalCount() != 3 || l.Slowest() < 59*time.Second {
 		t.Errorf("%d %v", l.TotalCount(), l.Slowest())
 	}

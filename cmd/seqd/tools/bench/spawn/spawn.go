@@ -54,6 +54,7 @@ func Start(ctx context.Context, o Options) (*Servers, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Servers{options: o, dir: dir}
 	for i := range o.Nodes {
 		n := &node{name: fmt.Sprintf("node%d", i+1)}
@@ -63,14 +64,17 @@ func Start(ctx context.Context, o Options) (*Servers, error) {
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
+
 		s.nodes = append(s.nodes, n)
 		if err := s.start(ctx, n); err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
 	}
+
 	if err := s.awaitVoters(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+
 	return s, nil
 }
 
@@ -82,15 +86,19 @@ func (s *Servers) awaitVoters(ctx context.Context) error {
 	if len(s.nodes) == 1 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+
 	for {
 		cmd := exec.CommandContext(ctx, s.options.Program, "cluster", "status", "--node", s.nodes[0].peer)
 		cmd.Env = proc.Environment()
+
 		status, err := cmd.CombinedOutput()
 		if err == nil && len(voterLine.FindAll(status, -1)) == len(s.nodes) {
 			return nil
 		}
+
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
@@ -118,6 +126,7 @@ func freePort(chosen string) (addr string, err error) {
 			return addr, l.Close()
 		}
 	}
+
 	return "", err
 }
 
@@ -131,18 +140,23 @@ func (s *Servers) start(ctx context.Context, n *node) error {
 			args = append(args, "--join", s.nodes[0].peer)
 		}
 	}
+
 	if s.options.Prelog != nil {
 		args = append(args, "--prelog-max", strconv.FormatUint(*s.options.Prelog, 10))
 	}
+
 	cmd := exec.Command(s.options.Program, args...)
+
 	// Use a separate process group, so that Ctrl-C reaches only the benchmark.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var ready <-chan string
 	var err error
+
 	n.process, ready, err = proc.StartSeqd(cmd)
 	if err != nil {
 		return err
 	}
+
 	select {
 	case n.sql = <-ready:
 		return nil
@@ -183,6 +197,7 @@ func (s *Servers) Exited() string {
 		default:
 		}
 	}
+
 	return ""
 }
 
@@ -211,6 +226,7 @@ func (s *Servers) each(f func(*node) error) error {
 	for i, n := range s.nodes {
 		wg.Go(func() { errs[i] = f(n) })
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }

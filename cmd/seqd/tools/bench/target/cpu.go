@@ -63,10 +63,12 @@ func (t *Target) findProcesses() (*cpuReader, error) {
 		}
 		m.roots = []int{pid}
 	}
+
 	_, err := m.read()
 	if err != nil {
 		return nil, errNoProc
 	}
+
 	return m, nil
 }
 
@@ -76,11 +78,13 @@ func (m *cpuReader) read() (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	var sum time.Duration
 	todo := slices.Clone(m.roots)
 	for len(todo) > 0 {
 		pid := todo[0]
 		todo = todo[1:]
+
 		p, ok := all[pid]
 		if !ok {
 			if slices.Contains(m.roots, pid) {
@@ -88,9 +92,11 @@ func (m *cpuReader) read() (time.Duration, error) {
 			}
 			continue
 		}
+
 		if used, err := m.clock(pid); err == nil {
 			p.own = used
 		}
+
 		sum += p.own + p.children
 		for child, c := range all {
 			if c.parent == pid {
@@ -98,6 +104,7 @@ func (m *cpuReader) read() (time.Duration, error) {
 			}
 		}
 	}
+
 	return sum, nil
 }
 
@@ -112,12 +119,14 @@ func (m *cpuReader) processes() (map[int]process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := map[int]process{}
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
 			continue
 		}
+
 		text, err := os.ReadFile(filepath.Join(m.proc, e.Name(), "stat"))
 		if err != nil {
 			continue // the process has exited
@@ -126,6 +135,7 @@ func (m *cpuReader) processes() (map[int]process, error) {
 			all[pid] = p
 		}
 	}
+
 	return all, nil
 }
 
@@ -139,17 +149,20 @@ func parseStat(text []byte) (p process, err error) {
 	if p.parent, err = strconv.Atoi(string(fields[1])); err != nil {
 		return p, err
 	}
+
 	for i, field := range fields[11:15] { // utime, stime, cutime, cstime
 		n, err := strconv.ParseInt(string(field), 10, 64)
 		if err != nil {
 			return p, err
 		}
+
 		if used := time.Duration(n) * time.Second / ticksPerSecond; i < 2 {
 			p.own += used
 		} else {
 			p.children += used
 		}
 	}
+
 	return p, nil
 }
 
@@ -171,11 +184,13 @@ func (m *cpuReader) listener(host string, port int) (int, error) {
 				inodes[f[9]] = true
 			}
 		}
+
 		m.table("tcp", listens)
 		if ip := net.ParseIP(host); ip == nil || ip.To4() == nil || len(inodes) == 0 {
 			m.table("tcp6", listens) // an IPv6 socket can also accept IPv4 connections
 		}
 	}
+
 	var holders []int
 	links, _ := filepath.Glob(filepath.Join(m.proc, "[0-9]*", "fd", "*"))
 	for _, link := range links {
@@ -185,9 +200,11 @@ func (m *cpuReader) listener(host string, port int) (int, error) {
 			holders = append(holders, pid)
 		}
 	}
+
 	if len(holders) == 0 {
 		return 0, fmt.Errorf("cannot find the process listening on port %d; it may belong to another user or run in a container", port)
 	}
+
 	return m.commonAncestor(holders)
 }
 
@@ -198,6 +215,7 @@ func (m *cpuReader) commonAncestor(pids []int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	root := 0
 	for _, pid := range pids {
 		if pid == root || descends(all, pid, pids) {
@@ -208,6 +226,7 @@ func (m *cpuReader) commonAncestor(pids []int) (int, error) {
 		}
 		root = pid
 	}
+
 	return root, nil
 }
 
@@ -219,6 +238,7 @@ func descends(all map[int]process, pid int, others []int) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -228,6 +248,7 @@ func (m *cpuReader) table(kind string, f func(fields []string)) {
 	if err != nil {
 		return
 	}
+
 	for line := range strings.Lines(string(text)) {
 		f(strings.Fields(line))
 	}

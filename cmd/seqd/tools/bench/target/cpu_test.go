@@ -13,6 +13,7 @@ import (
 // of which share its listening socket. Process 20 is unrelated.
 func fakeProc(t *testing.T) *cpuReader {
 	t.Helper()
+
 	dir := t.TempDir()
 	write := func(name, text string) {
 		path := filepath.Join(dir, name)
@@ -23,27 +24,32 @@ func fakeProc(t *testing.T) *cpuReader {
 			t.Fatal(err)
 		}
 	}
+
 	for _, p := range []struct{ pid, parent, utime, socket int }{{10, 1, 100, 555}, {11, 10, 200, 555}, {12, 10, 300, 0}, {13, 12, 400, 555}, {20, 1, 5000, 777}} {
 		pid := strconv.Itoa(p.pid)
 		write(pid+"/stat", pid+" (a b) c) S "+strconv.Itoa(p.parent)+" 0 0 0 0 0 0 0 0 0 "+strconv.Itoa(p.utime)+" 10 20 30 20 0")
 		if err := os.MkdirAll(filepath.Join(dir, pid, "fd"), 0o700); err != nil {
 			t.Fatal(err)
 		}
+
 		if p.socket > 0 {
 			if err := os.Symlink("socket:["+strconv.Itoa(p.socket)+"]", filepath.Join(dir, pid, "fd", "3")); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
+
 	write("net/tcp", "head\n 0: 0100007F:1538 00000000:0000 0A 0:0 00:0 0 0 0 555 1\n 1: 0100007F:1538 0100007F:9999 01 0:0 00:0 0 0 0 556 1\n")
 	write("net/tcp6", "head\n 0: 00000000000000000000000001000000:1539 0:0 0A 0:0 00:0 0 0 0 777 1\n")
 	write("net/unix", "Num RefCount Protocol Flags Type St Inode Path\n0: 2 0 10000 1 1 555 /run/pg/.s.PGSQL.5432\n")
+
 	clock := func(pid int) (time.Duration, error) {
 		if pid == 12 { // Without a CPU clock, the reader falls back to ticks.
 			return 0, os.ErrInvalid
 		}
 		return time.Duration(pid) * time.Millisecond, nil
 	}
+
 	return &cpuReader{proc: dir, clock: clock}
 }
 
@@ -53,6 +59,7 @@ func TestCPUOfProcessTree(t *testing.T) {
 	if got, err := m.read(); err != nil || got != (10+11+13)*time.Millisecond+3100*time.Millisecond+4*500*time.Millisecond {
 		t.Errorf("%v, %v", got, err)
 	}
+
 	m.roots = []int{99}
 	if _, err := m.read(); err == nil {
 		t.Error("reading the CPU time of an exited process succeeded, want an error")
@@ -79,18 +86,22 @@ func TestListenerOfThisProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	m := newCPUReader()
 	pid, err := m.listener("127.0.0.1", l.Addr().(*net.TCPAddr).Port)
 	if err != nil || pid != os.Getpid() {
 		t.Errorf("got process %d, %v; want this process, %d", pid, err, os.Getpid())
 	}
+
 	m.roots = []int{pid}
 	before, err := m.read()
 	if err != nil || before <= 0 {
 		t.Error(before, err)
 	}
+
 	for began := time.Now(); time.Since(began) < 3*time.Millisecond; { // Use CPU for less than one tick.
 	}
+
 	if after, err := m.read(); err != nil || after <= before || after%(time.Second/ticksPerSecond) == 0 {
 		t.Errorf("CPU time was %v before some work and %v after it, want a precise increase: %v", before, after, err)
 	}

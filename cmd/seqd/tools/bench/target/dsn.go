@@ -31,12 +31,14 @@ func ParseDSN(text string) (DSN, error) {
 	if name, rest, ok := strings.Cut(text, "="); ok && isName(name, rest) {
 		d.Name, dsn = name, strings.TrimSpace(rest)
 	}
+
 	var err error
 	if strings.TrimSpace(dsn) == "" {
 		err = errors.New("the string is empty")
 	} else {
 		d.Params, err = pgclient.ParseConnectionString(dsn)
 	}
+
 	if err != nil {
 		shown := pgsql.Printable(d.Name)
 		if shown == "" {
@@ -44,6 +46,7 @@ func ParseDSN(text string) (DSN, error) {
 		}
 		return d, fmt.Errorf("%s: invalid connection string (expected postgres://user@host:port/database or \"host=… port=… user=…\"): %s", shown, pgsql.Printable(err.Error()))
 	}
+
 	d.Shown = d.Params.Show(d.Params.Hosts[0])
 	d.Params.Settings["application_name"] = cmp.Or(connstring.Name(d.Params.Settings["application_name"]), "seqd bench")
 	return d, nil
@@ -75,11 +78,13 @@ func redacted(s connstring.Shown) string {
 	if s.User != "" {
 		u.User = url.User(s.User)
 	}
+
 	if conninfo.IsSocket(s.Host) {
 		u.RawQuery = url.Values{"host": {s.Host}, "port": {s.Port}}.Encode()
 	} else {
 		u.Host = net.JoinHostPort(s.Host, s.Port)
 	}
+
 	return u.String()
 }
 

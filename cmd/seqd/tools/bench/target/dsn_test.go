@@ -7,6 +7,7 @@ import (
 
 func TestParseDSN(t *testing.T) {
 	t.Setenv("PGPASSWORD", "hidden")
+
 	for _, tt := range []struct{ text, name, redacted, place, remote string }{
 		{"postgres://me:hidden@127.0.0.1:5433/db", "", "postgres://me@127.0.0.1:5433/db", "127.0.0.1:5433", ""},
 		{"seqd=postgres://me:hidden@localhost:1/db?sslmode=disable", "seqd", "postgres://me@localhost:1/db", "localhost:1", ""},

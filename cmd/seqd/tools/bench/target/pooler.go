@@ -31,6 +31,7 @@ func (t *Target) CheckPreparedStatements(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	shared, err := t.sharesSessions(ctx)
 	if !shared || err != nil {
 		return readable(err, t.shown)
@@ -40,6 +41,7 @@ func (t *Target) CheckPreparedStatements(ctx context.Context) error {
 	if managed || err != nil {
 		return readable(err, t.shown)
 	}
+
 	return errors.New("the pooler is in transaction mode and does not support prepared statements; " +
 		"pass --protocol extended or --protocol simple, or connect to the server directly")
 }
@@ -66,6 +68,7 @@ func (t *Target) sharesSessions(ctx context.Context) (bool, error) {
 			return true, nil
 		}
 	}
+
 	return false, nil
 }
 
@@ -91,5 +94,6 @@ func (t *Target) managesStatements(ctx context.Context) (bool, error) {
 			renamed, err = len(found.Rows) == 0, found.Err
 		}
 	}
+
 	return renamed, errors.Join(err, pipeline.Close())
 }

@@ -20,6 +20,7 @@ func TestReadableConnectionError(t *testing.T) {
 	if err == nil {
 		t.Fatal("the connection succeeded, want an error")
 	}
+
 	got := readable(err, connstring.Shown{}).Error()
 	if !strings.HasPrefix(got, "cannot connect: dial tcp 127.0.0.1:") || strings.Count(got, "dial") != 1 || strings.Contains(got, "secret") {
 		t.Error(got)
@@ -32,6 +33,7 @@ func TestReadableTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	_, err = pgconn.Connect(context.Background(), "host=127.0.0.1 user=u connect_timeout=1 port="+strconv.Itoa(l.Addr().(*net.TCPAddr).Port))
 	if err == nil {
 		t.Fatal("the connection succeeded, want a timeout")

@@ -29,9 +29,11 @@ func (t *Target) CheckUnpublished(ctx context.Context) error {
 	if exists, err := t.query(ctx, "SELECT pg_catalog.to_regclass('pg_catalog.pg_publication')"); err != nil || exists == "" {
 		return err
 	}
+
 	found, err := t.query(ctx, "SELECT 1 FROM pg_catalog.pg_publication WHERE puballtables AND (pubinsert OR pubtruncate)")
 	if found != "" {
 		return errors.New("the database has a publication FOR ALL TABLES, whose subscribers would fail on the benchmark's table; use --workload insert in another database of this server")
 	}
+
 	return err
 }

@@ -77,6 +77,7 @@ func (p *Plan) Script() []string {
 	if len(p.Unsupported) > 0 {
 		return nil
 	}
+
 	w := &script{}
 	w.add("-- Save this script and try it on a copy of the database. Run it with psql as the owner of the tables, without a statement_timeout.")
 	w.add("-- If a step fails, correct the cause. Then rerun the failed transaction or statement, and continue. The SQL that undoes steps 1 to 3 is at the end.")
@@ -85,32 +86,40 @@ func (p *Plan) Script() []string {
 	w.add("-- The changed columns become the last columns of their tables, which changes the order of SELECT *.")
 	w.add("-- Make sure that every INSERT and COPY has a column list. Without a column list, the statement would store its values in the wrong columns.")
 	w.add("-- After step 4, a prepared statement that returns a changed column fails until the client prepares it again.")
+
 	for _, caution := range p.cautions {
 		w.comment(caution)
 	}
+
 	w.add(`\set ON_ERROR_STOP on`)
 	if p.userCode != "" {
 		w.add("DO %s;", pgsql.DollarQuote(pgsql.Format(`BEGIN IF %s
 THEN RAISE 'do not run this script as a superuser, because it could run %%. Connect as the owner of the tables', %s; END IF; END`, pgclient.IsSuperuserSQL(), p.userCode)))
 	}
+
 	for _, obstacle := range p.Obstacles {
 		w.comment("Obstacle: " + obstacle)
 	}
+
 	if len(p.Obstacles) > 0 {
 		w.add("DO $$ BEGIN RAISE 'edit the script to handle the obstacles that it lists, then delete this statement'; END $$;")
 	}
+
 	p.addColumns(w)
 	p.backfill(w)
 	p.buildIndexes(w)
 	p.swap(w)
+
 	if slices.ContainsFunc(p.constraints, func(k constraint) bool { return k.valid }) {
 		w.add("-- Step 5: Validate the constraints that were re-created in step 4. This does not block reads or writes.")
 	}
+
 	for _, k := range p.constraints {
 		if k.valid {
 			w.add("ALTER TABLE %s VALIDATE CONSTRAINT %s;", k.table, pgsql.Identifier(k.name))
 		}
 	}
+
 	p.undo(w)
 	return *w
 }
@@ -123,6 +132,7 @@ func begin(w *script, tables []pgsql.Text, also pgsql.Text) {
 	list := pgsql.Join(tables, ", ")
 	w.add("BEGIN;\nSET LOCAL search_path = %s; SET LOCAL quote_all_identifiers = off;\nSET LOCAL lock_timeout = '1min';\nLOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;", pgsql.SearchPath, list)
 	w.add("SET LOCAL lock_timeout = '%dms';", max(lockMilliseconds/(len(tables)+1), 1))
+
 	w.add("DO %s;", pgsql.DollarQuote(pgsql.Format(`BEGIN FOR attempt IN 1..60 LOOP
   BEGIN LOCK TABLE %s IN ACCESS EXCLUSIVE MODE; %sRETURN;
   EXCEPTION WHEN lock_not_available THEN PERFORM pg_catalog.pg_sleep(1); END;
@@ -139,6 +149,7 @@ func (p *Plan) tableNames() (names []pgsql.Text) {
 func (p *Plan) addColumns(w *script) {
 	w.add("-- Step 1: Add the bigint columns, and triggers that keep them up to date. This briefly blocks reads and writes.")
 	begin(w, p.tableNames(), "")
+
 	for _, t := range p.tables {
 		var names []string
 		for _, c := range t.columns {
@@ -149,11 +160,13 @@ func (p *Plan) addColumns(w *script) {
 			}
 			w.add("ALTER TABLE %s ADD COLUMN %s bigint, ADD CONSTRAINT %s CHECK (%s) NOT VALID;", t.SQL(), c.new(), c.check(), equal)
 		}
+
 		w.add("CREATE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql AS %s;", t.function(),
 			pgsql.Procedure("BEGIN "+pgsql.Template("NEW.%s := NEW.%s; ").Repeat(len(t.columns))+"RETURN NEW; END", names...))
 		w.add("CREATE TRIGGER %s BEFORE INSERT OR UPDATE ON %s FOR EACH ROW EXECUTE FUNCTION %s();", t.trigger, t.SQL(), t.function())
 		w.add("ALTER TABLE %s ENABLE ALWAYS TRIGGER %s;", t.SQL(), t.trigger)
 	}
+
 	w.add("COMMIT;")
 }
 
@@ -171,11 +184,13 @@ func (p *Plan) addColumns(w *script) {
 // therefore qualified. So is every column, which could have the name of a variable.
 func (p *Plan) backfill(w *script) {
 	w.add("-- Step 2: Copy the existing values, in transactions of %d pages. Rows that are locked are retried.", batchPages)
+
 	for _, t := range p.tables {
 		pending := func(rows pgsql.Text) pgsql.Text {
 			return pgsql.Format("FROM %s seqd_t WHERE %s AND (%s)", t.SQL(), among(rows),
 				t.join("NOT coalesce(seqd_t.%s OPERATOR(pg_catalog.=) seqd_t.%s, seqd_t.%[1]s IS NULL AND seqd_t.%[2]s IS NULL)", " OR "))
 		}
+
 		w.add("DO %s;", pgsql.DollarQuote(pgsql.Format(`#variable_conflict use_variable
 DECLARE seqd_size int := pg_catalog.current_setting('block_size'); seqd_last bigint := pg_catalog.pg_relation_size(%[1]s) OPERATOR(pg_catalog./) seqd_size;
   seqd_rows pg_catalog.tid[]; seqd_locked pg_catalog.tid[]; seqd_done boolean;
@@ -210,6 +225,7 @@ func (p *Plan) undo(w *script) {
 		sql.add("DROP TRIGGER %s ON %s;\nDROP FUNCTION %s();", t.trigger, t.SQL(), t.function())
 		sql.add("ALTER TABLE %s %s;", t.SQL(), t.join("DROP COLUMN %[1]s", ", "))
 	}
+
 	sql.add("COMMIT;")
 	w.add("-- If step 4 has not committed, you can undo steps 1 to 3. Run the following SQL without the leading dashes:")
 	for _, line := range *sql {
@@ -223,6 +239,7 @@ func verifyAttached(w *script, c *column) {
 	for _, name := range c.attached {
 		known = append(known, pgsql.Literal(name))
 	}
+
 	w.add("DO %s;", pgsql.DollarQuote(pgsql.Format(`DECLARE seqd_new pg_catalog.text[] := ARRAY(%s
     EXCEPT SELECT pg_catalog.unnest(ARRAY[%s]::pg_catalog.text[]));
 BEGIN IF pg_catalog.cardinality(seqd_new) OPERATOR(pg_catalog.>) 0 THEN
@@ -233,17 +250,20 @@ END IF; END`, attachedQuery(c), pgsql.Join(known, ", "), pgsql.Literal(c.String(
 
 func (p *Plan) buildIndexes(w *script) {
 	w.add("-- Step 3: Verify the copied values and build the indexes of the new columns. This does not block reads or writes. If CREATE INDEX fails, drop that index before you retry.")
+
 	for _, t := range p.tables {
 		renamed := map[string]string{}
 		for _, c := range t.columns {
 			renamed[c.Name] = c.newName()
 			w.add("ALTER TABLE %s VALIDATE CONSTRAINT %s;", t.SQL(), c.check())
 		}
+
 		for _, i := range p.indexes {
 			if i.table == t.OID {
 				w.add("SET search_path = %s; %s; RESET search_path;", pgsql.SearchPath, i.createSQL(t, renamed))
 			}
 		}
+
 		w.add("ANALYZE %s (%s);", t.SQL(), t.join("%[1]s", ", "))
 	}
 }
@@ -255,6 +275,7 @@ func (i index) createSQL(t *table, renamed map[string]string) pgsql.Text {
 	if i.unique {
 		sql = "CREATE UNIQUE INDEX"
 	}
+
 	sql += pgsql.Format(" CONCURRENTLY %s ON %s USING %s%s", pgsql.Identifier(i.newName()), t.SQL(), method, pgsql.Rename(columns, renamed))
 	if i.tablespace != "" {
 		sql += " TABLESPACE " + pgsql.Identifier(i.tablespace)
@@ -262,6 +283,7 @@ func (i index) createSQL(t *table, renamed map[string]string) pgsql.Text {
 	if i.predicate != "" {
 		sql += " WHERE " + pgsql.Rename(i.predicate, renamed)
 	}
+
 	return sql
 }
 
@@ -275,31 +297,37 @@ func (p *Plan) swap(w *script) {
 			}
 		}
 	}
+
 	begin(w, tables, p.lockSequenceSQL()+"; ")
 	for _, t := range p.tables {
 		for _, c := range t.columns {
 			verifyAttached(w, c)
 		}
 	}
+
 	for _, k := range p.constraints {
 		w.add("ALTER TABLE %s DROP CONSTRAINT %s;", k.table, pgsql.Identifier(k.name))
 	}
+
 	for _, t := range p.tables {
 		w.add("DROP TRIGGER %s ON %s;\nDROP FUNCTION %s();", t.trigger, t.SQL(), t.function())
 		for _, c := range t.columns {
 			p.swapColumn(w, c)
 		}
+
 		for _, i := range p.indexes {
 			if i.table == t.OID {
 				i.attach(w, t)
 			}
 		}
 	}
+
 	for _, k := range p.constraints {
 		name := pgsql.Identifier(k.name)
 		w.add("ALTER TABLE %s ADD CONSTRAINT %s %s NOT VALID;", k.table, name, pgsql.Deparsed(strings.TrimSuffix(k.definition, " NOT VALID")))
 		comment(w, "CONSTRAINT "+name+" ON "+k.table, k.comment)
 	}
+
 	w.add("COMMIT;")
 }
 
@@ -320,12 +348,14 @@ func (p *Plan) lockSequenceSQL() pgsql.Text {
 	case s.Note != nil: // seqd feed has set the bounds, so they must not change.
 		return pgsql.Format("ALTER SEQUENCE %s AS bigint", s.SQL())
 	}
+
 	sql := pgsql.Format("ALTER SEQUENCE %s AS bigint", s.SQL())
 	if lowest, highest := widenedBounds(s); lowest != s.Min {
 		sql += " NO MINVALUE"
 	} else if highest != s.Max {
 		sql += " NO MAXVALUE"
 	}
+
 	return sql
 }
 
@@ -338,6 +368,7 @@ func widenedBounds(s *pginspect.Sequence) (lowest, highest int64) {
 	case !s.Ascending() && (s.Min == math.MinInt16 || s.Min == math.MinInt32):
 		return math.MinInt64, s.Max
 	}
+
 	return s.Min, s.Max
 }
 
@@ -348,24 +379,29 @@ func (p *Plan) swapColumn(w *script, c *column) {
 	} else if c.notNull {
 		w.add("%s ALTER COLUMN %s SET NOT NULL;", alter, c.new())
 	}
+
 	if c.HasNarrowingCast() {
 		w.add("%s ALTER COLUMN %s SET DEFAULT pg_catalog.nextval(%s::pg_catalog.regclass);", alter, c.new(), s.Literal())
 	} else if c.expression != "" {
 		w.add("%s ALTER COLUMN %s SET DEFAULT %s;", alter, c.new(), pgsql.Deparsed(pgsql.WithoutIntegerCast(c.expression)))
 	}
+
 	if c.Identity {
 		lowest, highest := widenedBounds(s)
 		cycle := map[bool]pgsql.Text{true: " CYCLE"}[s.Cycle]
 		w.add("%s ALTER COLUMN %s ADD GENERATED %s AS IDENTITY (SEQUENCE NAME %s START %d INCREMENT %d MINVALUE %d MAXVALUE %d CACHE %d%s);",
 			alter, c.new(), c.identity, s.SQL(), s.Start, s.Increment, lowest, highest, s.Cache, cycle)
 		w.add("SELECT pg_catalog.setval(%s, last_value, is_called) FROM %s;", s.Literal(), pgsql.Name(s.Schema, p.oldSequence().String()))
+
 		for _, grant := range p.grants {
 			w.add("%s;", grant)
 		}
+
 		comment(w, "SEQUENCE "+s.SQL(), s.Comment)
 	} else if c.Owner {
 		w.add("ALTER SEQUENCE %s OWNED BY %s.%s;", s.SQL(), c.Table.SQL(), c.new())
 	}
+
 	w.add("%s DROP COLUMN %s;\n%[1]s RENAME COLUMN %[3]s TO %[2]s;", alter, c.old(), c.new())
 	comment(w, "COLUMN "+c.SQL(), c.comment)
 }
@@ -385,6 +421,7 @@ func (i index) attach(w *script, t *table) {
 	if i.clusters {
 		w.add("ALTER TABLE %s CLUSTER ON %s;", t.SQL(), name)
 	}
+
 	comment(w, "INDEX "+pgsql.Name(t.Schema, i.name), i.comment)
 }
 

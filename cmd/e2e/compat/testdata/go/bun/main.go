@@ -48,9 +48,11 @@ func rows(ctx context.Context, db *bun.DB) {
 	report.Must(err)
 	books = nil
 	report.Must(db.NewSelect().Model(&books).Relation("Author").Order("book.id").Scan(ctx))
+
 	for _, b := range books {
 		fmt.Println(b.ID, b.Author.Name, b.Tags, b.Extra)
 	}
+
 	changed, err := db.NewUpdate().Model((*Book)(nil)).Set("tags = tags || ?", pgdialect.Array([]string{"c"})).Where("? = ANY (tags)", "a").Exec(ctx)
 	report.Must(err)
 	fmt.Println(changed.RowsAffected())
@@ -61,6 +63,7 @@ func rows(ctx context.Context, db *bun.DB) {
 	failure("unique", err)
 	_, err = db.NewInsert().Model(&Book{AuthorID: 99}).Exec(ctx)
 	failure("foreign key", err)
+
 	failure("rolled back", db.RunInTx(ctx, nil, func(ctx context.Context, tx bun.Tx) error {
 		_, err := tx.NewDelete().Model((*Book)(nil)).Where("true").Exec(ctx)
 		report.Must(err)
@@ -68,6 +71,7 @@ func rows(ctx context.Context, db *bun.DB) {
 		report.Must(err)
 		return fmt.Errorf("back, %d", left)
 	}))
+
 	left, err := db.NewSelect().Model((*Book)(nil)).Count(ctx)
 	fmt.Println(left, err)
 }
@@ -79,6 +83,7 @@ func main() {
 	pool.SetMaxOpenConns(1)
 	db := bun.NewDB(pool, pgdialect.New())
 	defer db.Close()
+
 	report.Section("sequences")
 	_, err := db.ExecContext(ctx, "CREATE SEQUENCE s START 10 INCREMENT 5 CACHE 2")
 	report.Must(err)
@@ -87,22 +92,26 @@ func main() {
 		report.Must(db.NewSelect().ColumnExpr("nextval(?)", "s").Scan(ctx, &n))
 		fmt.Println(n)
 	}
+
 	report.Must(db.QueryRowContext(ctx, "SELECT setval('s', ?, ?), currval('s')", 100, false).Scan(&n, &m))
 	var row map[string]any
 	report.Must(db.NewSelect().TableExpr("s").Scan(ctx, &row))
 	fmt.Println(n, m, row)
 	st, err := db.PrepareContext(ctx, "SELECT nextval($1)")
 	report.Must(err)
+
 	for range 2 {
 		report.Must(st.QueryRowContext(ctx, "s").Scan(&n))
 		fmt.Println(n)
 	}
+
 	report.Must(st.Close())
 	report.Section("errors and transactions")
 	_, err = db.ExecContext(ctx, "SELECT nextval('nosuch')")
 	failure("unknown", err)
 	_, err = db.ExecContext(ctx, "CREATE SEQUENCE s")
 	failure("exists", err)
+
 	err = db.RunInTx(ctx, &sql.TxOptions{Isolation: sql.LevelSerializable}, func(ctx context.Context, tx bun.Tx) error {
 		_, err := tx.ExecContext(ctx, "CREATE SEQUENCE gone")
 		report.Must(err)
@@ -113,16 +122,19 @@ func main() {
 		report.Must(tx.QueryRowContext(ctx, "SELECT nextval('gone')").Scan(&n))
 		return fmt.Errorf("back")
 	})
+
 	fmt.Println(err, n)
 	_, err = db.ExecContext(ctx, "SELECT nextval('gone')")
 	failure("gone", err)
 	report.Section("tables")
+
 	for range 2 {
 		for _, model := range []any{(*Author)(nil), (*Book)(nil)} {
 			_, err := db.NewCreateTable().Model(model).IfNotExists().WithForeignKeys().Exec(ctx)
 			failure("create", err)
 		}
 	}
+
 	_, err = db.NewCreateIndex().Model((*Book)(nil)).Index("book_author").Column("author_id").Exec(ctx)
 	report.Must(err)
 	var books []Book
@@ -135,6 +147,7 @@ func main() {
 	fmt.Println(len(books), count, exists, n)
 	rows(ctx, db)
 	report.Section("drop")
+
 	for _, model := range []any{(*Book)(nil), (*Author)(nil)} {
 		_, err := db.NewDropTable().Model(model).IfExists().Cascade().Exec(ctx)
 		report.Must(err)

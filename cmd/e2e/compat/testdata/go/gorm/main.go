@@ -48,9 +48,11 @@ func rows(db *gorm.DB) {
 	report.Must(db.Create([]Author{{Name: "Bob"}, {Name: "Cid"}}).Error)
 	var authors []Author
 	report.Must(db.Preload("Books", func(db *gorm.DB) *gorm.DB { return db.Order("id") }).Order("id").Find(&authors).Error)
+
 	for _, a := range authors {
 		fmt.Println(a.ID, a.Name, len(a.Books))
 	}
+
 	changed := db.Model(&Book{}).Where("title = ?", "Life").Updates(map[string]any{"price": gorm.Expr("price * ?", 2), "sold": true})
 	fmt.Println(changed.RowsAffected, changed.Error)
 	var book Book
@@ -63,12 +65,14 @@ func rows(db *gorm.DB) {
 	report.Failure("unique", db.Create(&Author{Name: "Ann"}).Error)
 	report.Failure("foreign key", db.Create(&Book{AuthorID: 99, Key: key}).Error)
 	report.Failure("too long", db.Create(&Author{Name: strings.Repeat("x", 31)}).Error)
+
 	fmt.Println(db.Transaction(func(tx *gorm.DB) error {
 		report.Must(tx.Unscoped().Where("true").Delete(&Author{}).Error)
 		var left int64
 		report.Must(tx.Unscoped().Model(&Book{}).Count(&left).Error)
 		return fmt.Errorf("back, %d", left)
 	}))
+
 	var left int64
 	report.Must(db.Unscoped().Model(&Book{}).Count(&left).Error)
 	fmt.Println(left)
@@ -82,12 +86,14 @@ func run(simple bool) {
 	report.Must(err)
 	pool.SetMaxOpenConns(1)
 	defer pool.Close()
+
 	report.Must(db.Exec("CREATE SEQUENCE s START 10 INCREMENT 5 CACHE 2").Error)
 	var n int64
 	for range 3 {
 		report.Must(db.Raw("SELECT nextval(?)", "s").Scan(&n).Error)
 		fmt.Println(n)
 	}
+
 	report.Must(db.Raw("SELECT setval('s', ?, ?)", 100, false).Scan(&n).Error)
 	var row map[string]any
 	report.Must(db.Table("s").Take(&row).Error)
@@ -95,12 +101,14 @@ func run(simple bool) {
 	report.Section("errors and transactions")
 	report.Failure("unknown", db.Exec("SELECT nextval('nosuch')").Error)
 	report.Failure("exists", db.Exec("CREATE SEQUENCE s").Error)
+
 	err = db.Transaction(func(tx *gorm.DB) error {
 		report.Must(tx.Exec("CREATE SEQUENCE gone").Error)
 		report.Failure("savepoint", tx.Transaction(func(tx *gorm.DB) error { return tx.Exec("SELECT nextval('nosuch')").Error }))
 		report.Must(tx.Raw("SELECT nextval('gone')").Scan(&n).Error)
 		return fmt.Errorf("back")
 	})
+
 	fmt.Println(err, n)
 	report.Failure("gone", db.Exec("SELECT nextval('gone')").Error)
 	report.Section("AutoMigrate and Migrator")
@@ -112,9 +120,11 @@ func run(simple bool) {
 	report.Must(err)
 	sort.Strings(tables)
 	fmt.Println(tables)
+
 	for _, t := range []any{&Author{}, &Book{}} {
 		columns, err := m.ColumnTypes(t)
 		report.Must(err)
+
 		for _, c := range columns {
 			length, _ := c.Length()
 			precision, scale, _ := c.DecimalSize()
@@ -127,6 +137,7 @@ func run(simple bool) {
 			whole, _ := c.ColumnType()
 			fmt.Println(c.Name(), c.DatabaseTypeName(), whole, length, precision, scale, null, key, auto, unique, value, some, comment)
 		}
+
 		indexes, err := m.GetIndexes(t)
 		report.Must(err)
 		var lines []string
@@ -135,9 +146,11 @@ func run(simple bool) {
 			key, _ := i.PrimaryKey()
 			lines = append(lines, fmt.Sprint(i.Name(), i.Columns(), unique, key))
 		}
+
 		sort.Strings(lines)
 		fmt.Println(lines)
 	}
+
 	report.Section("models")
 	var authors []Author
 	report.Must(db.Preload("Books").Where("name LIKE ?", "x%").Order("id DESC").Limit(3).Find(&authors).Error)

@@ -42,20 +42,24 @@ func rows(db *sql.DB, query string) (out [][]any) {
 	r, err := db.Query(query)
 	report.Must(err)
 	defer r.Close()
+
 	columns, _ := r.Columns()
 	for r.Next() {
 		row, at := make([]any, len(columns)), make([]any, len(columns))
 		for i := range row {
 			at[i] = &row[i]
 		}
+
 		report.Must(r.Scan(at...))
 		for i, c := range columns {
 			if c == "tstamp" {
 				row[i] = "now"
 			}
 		}
+
 		out = append(out, row)
 	}
+
 	report.Must(r.Err())
 	return out
 }
@@ -66,19 +70,24 @@ func withGoose(db *sql.DB) {
 	report.Must(err)
 	p, err := goose.NewProvider(goose.DialectPostgres, db, dir)
 	report.Must(err)
+
 	show := func(results []*goose.MigrationResult, err error) {
 		var partial *goose.PartialError
 		if errors.As(err, &partial) {
 			results = append(partial.Applied, partial.Failed)
 		}
+
 		for _, r := range results {
 			fmt.Println(r.Source.Version, r.Direction, r.Empty)
 		}
+
 		if err != nil {
 			report.Failure("failed", err)
 		}
+
 		state(db)
 	}
+
 	report.Section("goose: up")
 	show(p.UpTo(ctx, 1))
 	show(p.UpTo(ctx, 3))
@@ -92,9 +101,11 @@ func withGoose(db *sql.DB) {
 	show(p.DownTo(ctx, 0))
 	status, err := p.Status(ctx)
 	report.Must(err)
+
 	for _, s := range status {
 		fmt.Println(s.Source.Version, s.State)
 	}
+
 	_, err = db.Exec("DROP TABLE goose_db_version")
 	report.Must(err)
 }
@@ -107,6 +118,7 @@ func withMigrate(db *sql.DB) {
 	report.Must(err)
 	m, err := migrate.NewWithInstance("iofs", source, "pgx5", driver)
 	report.Must(err)
+
 	step := func(what string, err error) {
 		version, dirty, none := m.Version()
 		fmt.Println(what, version, dirty, none)
@@ -115,6 +127,7 @@ func withMigrate(db *sql.DB) {
 		}
 		state(db)
 	}
+
 	step("to 1", m.Migrate(1))
 	step("2 more", m.Steps(2))
 	report.Section("golang-migrate: a migration that fails")

@@ -32,6 +32,7 @@ func connect(mode pgx.QueryExecMode) *pgx.Conn {
 func values(conn *pgx.Conn, sql string, args ...any) {
 	rows, err := conn.Query(context.Background(), sql, args...)
 	report.Must(err)
+
 	list, err := pgx.CollectRows(rows, func(r pgx.CollectableRow) (string, error) {
 		v, err := r.Values()
 		return fmt.Sprint(v), err
@@ -40,10 +41,12 @@ func values(conn *pgx.Conn, sql string, args ...any) {
 		report.Failure(sql, err)
 		return
 	}
+
 	var names []string
 	for _, f := range rows.FieldDescriptions() {
 		names = append(names, fmt.Sprint(f.Name, " ", f.DataTypeOID, " ", f.DataTypeSize, " ", f.TypeModifier, " ", f.Format))
 	}
+
 	fmt.Println(strings.Join(names, ", "), list, rows.CommandTag())
 }
 
@@ -51,14 +54,17 @@ func session(mode pgx.QueryExecMode, s string) {
 	ctx := context.Background()
 	conn := connect(mode)
 	defer conn.Close(ctx)
+
 	tag, err := conn.Exec(ctx, "CREATE SEQUENCE "+s+" START 10 INCREMENT 5 CACHE 2")
 	report.Must(err)
 	fmt.Println(tag, conn.Ping(ctx))
+
 	for range 2 {
 		values(conn, "SELECT nextval($1), currval($1), lastval()", s)
 		values(conn, "SELECT * FROM "+s)
 		values(conn, "SELECT setval($1, $2, $3)", s, 100, false)
 	}
+
 	_, err = conn.Exec(ctx, "SELECT nextval('nosuch')")
 	report.Failure("unknown", err)
 	_, err = conn.Exec(ctx, "SELECT nextval($1)", "nosuch")
@@ -69,6 +75,7 @@ func session(mode pgx.QueryExecMode, s string) {
 	report.Failure("exists", err)
 	_, err = conn.Exec(ctx, "SELECT setval($1, $2)", s, 0)
 	report.Failure("bounds", err)
+
 	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.Serializable}, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, "CREATE SEQUENCE gone")
 		report.Must(err)
@@ -79,6 +86,7 @@ func session(mode pgx.QueryExecMode, s string) {
 		values(tx.Conn(), "SELECT nextval('gone')")
 		return fmt.Errorf("back")
 	})
+
 	fmt.Println(err)
 	_, err = conn.Exec(ctx, "SELECT nextval('gone')")
 	report.Failure("gone", err)
@@ -90,6 +98,7 @@ func rest() {
 	ctx := context.Background()
 	conn := connect(pgx.QueryExecModeCacheStatement)
 	defer conn.Close(ctx)
+
 	report.Section("batches")
 	batch := &pgx.Batch{}
 	for range 3 {
@@ -100,18 +109,22 @@ func rest() {
 			return err
 		})
 	}
+
 	report.Failure("batch", conn.SendBatch(ctx, batch).Close())
 	batch = &pgx.Batch{}
 	for _, s := range []string{"s0", "nosuch", "s0"} {
 		batch.Queue("SELECT nextval($1::text)", s)
 	}
+
 	report.Failure("batch with an error", conn.SendBatch(ctx, batch).Close())
 	report.Section("types")
 	types, err := conn.LoadTypes(ctx, []string{"_int8", "name"})
 	report.Failure("load types", err)
+
 	for _, t := range types {
 		fmt.Println(t.Name, t.OID)
 	}
+
 	report.Section("rows")
 	_, err = conn.Exec(ctx, "CREATE TABLE t (id serial PRIMARY KEY, name text)")
 	report.Must(err)

@@ -20,14 +20,17 @@ func rows(q interface {
 		return
 	}
 	defer r.Close()
+
 	for {
 		types, err := r.ColumnTypes()
 		report.Must(err)
+
 		for r.Next() {
 			row := make([]any, len(types))
 			for i := range row {
 				row[i] = new(any)
 			}
+
 			report.Must(r.Scan(row...))
 			for i, t := range types {
 				length, variable := t.Length()
@@ -37,8 +40,10 @@ func rows(q interface {
 				}
 				fmt.Printf("%s %s %d %t %v|", t.Name(), t.DatabaseTypeName(), length, variable, v)
 			}
+
 			fmt.Println()
 		}
+
 		report.Failure("rows", r.Err())
 		if !r.NextResultSet() {
 			return
@@ -66,11 +71,13 @@ func main() {
 		rows(db, "SELECT nextval('"+s+"'); SELECT 1 AS a, NULL AS b")
 		st, err := db.PrepareContext(ctx, "SELECT nextval($1)")
 		report.Must(err)
+
 		for range 3 {
 			var n int64
 			report.Must(st.QueryRowContext(ctx, s).Scan(&n))
 			fmt.Println(n)
 		}
+
 		report.Must(st.Close())
 		rows(db, "SELECT nextval('nosuch')")
 		rows(db, "SELECT nextval($1)", "nosuch")

@@ -19,6 +19,7 @@ func connect(name string) *pgx.Conn {
 	if os.Getenv("PROXY") == "session" {
 		config.DefaultQueryExecMode = pgx.QueryExecModeCacheStatement
 	}
+
 	conn, err := pgx.ConnectConfig(context.Background(), config)
 	report.Must(err)
 	return conn
@@ -41,9 +42,11 @@ func main() {
 	a := connect("a")
 	_, err := a.Exec(ctx, "CREATE SEQUENCE s START 10 INCREMENT 5 CACHE 2")
 	report.Must(err)
+
 	for range 3 {
 		one(a, "nextval", "SELECT nextval($1)", "s")
 	}
+
 	one(a, "setval", "SELECT setval('s', $1, $2)", 100, false)
 	one(a, "application_name", "SHOW application_name")
 	report.Section("errors and transactions")
@@ -58,10 +61,12 @@ func main() {
 	fmt.Println(tx.Rollback(ctx))
 	one(a, "gone", "SELECT nextval('gone')")
 	report.Section("two clients")
+
 	b := a
 	if os.Getenv("PROXY") != "session" {
 		b = connect("b")
 	}
+
 	for i := range 3 {
 		for _, c := range []*pgx.Conn{a, b} {
 			tx, err := c.Begin(ctx)
@@ -72,15 +77,18 @@ func main() {
 			report.Must(tx.Commit(ctx))
 		}
 	}
+
 	report.Must(a.Close(ctx))
 	if b != a {
 		report.Must(b.Close(ctx))
 	}
+
 	report.Section("after a client has left")
 	c := connect("c")
 	if os.Getenv("PROXY") == "session" {
 		one(c, "currval", "SELECT currval('s')")
 	}
+
 	one(c, "settings", "SHOW statement_timeout")
 	_, err = c.Exec(ctx, "SET statement_timeout = '1min'")
 	report.Must(err)
