@@ -40,9 +40,9 @@ func ParseValueKind(name string) (ValueKind, bool) {
 	return ValueKind(max(i, 0)), i >= 0
 }
 
-// LabelOptions holds the options of a sequence's security label that few sequences use. It is never modified once a
-// Sequence points to it.
-type LabelOptions struct {
+// ValueOptions holds the label options that determine which values a sequence returns. A change to any of them starts
+// an epoch, and a shuffled sequence that is in use rejects it.
+type ValueOptions struct {
 	Values ValueKind
 	// Shift is the number of low-order bits that count within one millisecond. It is used with TimeValues.
 	Shift uint8
@@ -50,6 +50,13 @@ type LabelOptions struct {
 	TimeEpoch int64
 	// Secret selects the permutation. It is used with ShuffledValues.
 	Secret [16]byte
+}
+
+// LabelOptions holds the options of a sequence's security label that few sequences use. It is never modified once a
+// Sequence points to it.
+type LabelOptions struct {
+	ValueOptions
+
 	// Retain is the minimum time for which idempotent requests are stored, in minutes. 0 means DefaultRetain.
 	Retain uint32
 	// Offline is the period for which a node may return cached values without a leader, in seconds. It is between
@@ -57,12 +64,12 @@ type LabelOptions struct {
 	Offline uint32
 }
 
-// ofValues returns the options that determine which values a sequence returns. o may be nil.
-func (o *LabelOptions) ofValues() LabelOptions {
-	if o == nil {
-		return LabelOptions{}
+// ValueOptions returns the options that determine which values the sequence returns.
+func (s *Sequence) ValueOptions() ValueOptions {
+	if s.Options == nil {
+		return ValueOptions{}
 	}
-	return LabelOptions{Values: o.Values, Shift: o.Shift, TimeEpoch: o.TimeEpoch, Secret: o.Secret}
+	return s.Options.ValueOptions
 }
 
 // Special values of LabelOptions.Retain.

@@ -48,7 +48,7 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 // allocatesLike reports whether two definitions of a sequence agree in everything that can affect a reservation, or
 // what the state machine records about it.
 func allocatesLike(a, b *Sequence) bool {
-	return a.Params == b.Params && a.Offline() == b.Offline() && a.Options.ofValues() == b.Options.ofValues()
+	return a.Params == b.Params && a.Offline() == b.Offline() && a.ValueOptions() == b.ValueOptions()
 }
 
 // ReplacesPosition reports whether a write drops an existing sequence, or stores a position for it.

@@ -150,7 +150,7 @@ func CheckBounds(function string, seq *Sequence, v int64) *sqlstate.Error {
 
 // needsEpoch reports whether a change of definition makes the reserved and cached values of a sequence invalid.
 func needsEpoch(old, next *Sequence) bool {
-	return old.Params != next.Params || old.Options.ofValues() != next.Options.ofValues()
+	return old.Params != next.Params || old.ValueOptions() != next.ValueOptions()
 }
 
 // SameCounting reports whether two definitions have the same successor for each position, and the same value for it.

@@ -236,7 +236,7 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 
 // The error of a setval is stored for retries, so it must have the name that the sequence has in log order.
 func TestRejectedSetvalFollowsRename(t *testing.T) {
-	for name, options := range map[string]*engine.LabelOptions{"out of bounds": nil, "shuffled": {Values: engine.ShuffledValues}} {
+	for name, options := range map[string]*engine.LabelOptions{"out of bounds": nil, "shuffled": {ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues}}} {
 		seq := engine.Sequence{OID: 20000, Schema: engine.PublicNamespace, Name: "before", Owner: engine.BootstrapSuperuser, Options: options,
 			Persistence: engine.Permanent, Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}}
 

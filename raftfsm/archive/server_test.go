@@ -140,7 +140,7 @@ func (s *server) populate() *server {
 
 	_, err := s.Commit(s.t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{
 		&engine.Put{Object: logtest.KeysExtension()}, put(plain, "plain", nil), put(keyed, "keyed", nil),
-		put(timed, "timed", &engine.LabelOptions{Values: engine.TimeValues, Shift: shift})}})
+		put(timed, "timed", &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: shift}})}})
 
 	s.must(err)
 	time.Sleep(1500 * time.Millisecond) // Continue between two heartbeats.

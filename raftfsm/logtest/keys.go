@@ -31,8 +31,13 @@ func (g *Generator) keyCommand() engine.Command {
 		}
 	case x < 8:
 		seq := *known[g.rng.IntN(len(known))]
-		seq.Options = []*engine.LabelOptions{{Retain: 1}, {Retain: 3}, {Retain: engine.RetainForever},
-			{Values: engine.TimeValues, Shift: 22, TimeEpoch: -5}, {Values: engine.ShuffledValues, Secret: g.seed()}}[g.rng.IntN(5)]
+		seq.Options = []*engine.LabelOptions{
+			{Retain: 1},
+			{Retain: 3},
+			{Retain: engine.RetainForever},
+			{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: 22, TimeEpoch: -5}},
+			{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: g.seed()}},
+		}[g.rng.IntN(5)]
 		return &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.PutSequence{Sequence: seq, Expect: seq.Version}}}
 	case x < 18:
 		return &engine.Tick{}

@@ -317,10 +317,10 @@ func (s *session) make(ctx context.Context, q *seq) error {
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
 		Definition: engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}}})
 	if err == nil && q.timed {
-		err = label(tx, oid, engine.LabelOptions{Values: engine.TimeValues, TimeEpoch: simLayout.Epoch, Shift: simLayout.Shift})
+		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, TimeEpoch: simLayout.Epoch, Shift: simLayout.Shift}})
 	}
 	if err == nil && q.shuffled {
-		err = label(tx, oid, engine.LabelOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}})
+		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues, Secret: [16]byte{1}}})
 	}
 	if err == nil && (q.offline != 0 || q.perNode) {
 		err = labelOffline(tx, oid, q.offline)

@@ -56,7 +56,7 @@ func (s *executor) securityLabel(l *parser.SecLabelStmt) (string, error) {
 func (s *executor) setParameters(seq *engine.Sequence, pos engine.Position, list []parser.SeqParameter) error {
 	old := optionsOf(seq)
 	label := sequenceLabel{order: seq.Order, audited: s.Database().Audited(seq.OID),
-		options: engine.LabelOptions{Values: old.Values, Retain: old.Retain, Offline: old.Offline}}
+		options: engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: old.Values}, Retain: old.Retain, Offline: old.Offline}}
 	if err := label.parseParameters(list); err != nil {
 		return err
 	}
@@ -146,14 +146,6 @@ func optionsOf(seq *engine.Sequence) engine.LabelOptions {
 	return *seq.Options
 }
 
-// sameValues reports whether two definitions of a sequence have the same label options, apart from the options that
-// do not affect which values it returns.
-func sameValues(a, b *engine.Sequence) bool {
-	x, y := optionsOf(a), optionsOf(b)
-	x.Retain, x.Offline = y.Retain, y.Offline
-	return x == y
-}
-
 // resolve returns the options that seq has after the label is applied. An option that the label omits returns to
 // its default, except for the options that determine the meaning of existing values. A shuffled sequence keeps
 // "values" and "secret", and a sequence that remains time-ordered keeps "epoch" and "shift".
@@ -195,7 +187,7 @@ func (l sequenceLabel) resolve(seq *engine.Sequence) (engine.LabelOptions, error
 
 // defaultOptions returns the options of a sequence whose label specifies only the kind of values.
 func defaultOptions(kind engine.ValueKind, seq *engine.Sequence) engine.LabelOptions {
-	o := engine.LabelOptions{Values: kind}
+	o := engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: kind}}
 	switch kind {
 	case engine.TimeValues:
 		o.TimeEpoch, o.Shift = timeorder.DefaultEpoch, timeorder.DefaultShift(seq.Params.Max)

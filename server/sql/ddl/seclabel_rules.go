@@ -43,7 +43,7 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) (err error) {
 	awaitsSecret := next.Values() == engine.ShuffledValues && s.Database().SecretReplaceable(old, d.State)
 	switch {
-	case old.Values() == engine.ShuffledValues && !sameValues(old, next) && !awaitsSecret:
+	case old.Values() == engine.ShuffledValues && old.ValueOptions() != next.ValueOptions() && !awaitsSecret:
 		return errShuffleFixed(old, next)
 	case next.Values() == engine.ShuffledValues:
 		err = s.checkShuffled(old, next, d)
@@ -100,7 +100,7 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 	}
 
 	layout, _ := next.TimeOrder()
-	if s.RestoringDump() || (sameValues(old, next) && next.Params.Max >= old.Params.Max) {
+	if s.RestoringDump() || (old.ValueOptions() == next.ValueOptions() && next.Params.Max >= old.Params.Max) {
 		return layout.CheckParams(next.Params)
 	}
 

@@ -103,7 +103,7 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 // may just have read it. It counts only in a dump, or as the answer to a suspension.
 func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l sequenceLabel) error {
 	cause := s.Database().Suspension(old)
-	suspended, same := cause.OfSecret(), sameValues(old, next)
+	suspended, same := cause.OfSecret(), old.ValueOptions() == next.ValueOptions()
 	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) || engine.IsTemporary(old.OID) || (same && !suspended && !s.RestoringDump()) {
 		return nil
 	}

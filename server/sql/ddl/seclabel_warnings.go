@@ -19,7 +19,7 @@ const maxMillisAhead = 5000
 // warnAboutLabel sends the warnings for a valid label that changes the values of a sequence.
 func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) error {
 	switch {
-	case s.RestoringDump() || sameValues(old, next) || old.Values() == engine.ShuffledValues:
+	case s.RestoringDump() || old.ValueOptions() == next.ValueOptions() || old.Values() == engine.ShuffledValues:
 	case next.Values() == engine.TimeValues:
 		s.warnAheadOfClock(next, lastValue)
 	case next.Values() == engine.ShuffledValues:
