@@ -9,7 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/server/sql/syscat"
+	"seqd/server/sql/seqlabel"
 )
 
 // commit compares the catalog with the writes of a transaction that has committed, or has none. All other properties
@@ -138,7 +138,7 @@ func describe(catalog *engine.Catalog, db *engine.Database, seq *engine.Sequence
 		p["owned by"] = table.Name
 	}
 
-	for word := range strings.FieldsSeq(syscat.SequenceLabel(seq, db.Audited(seq.OID), true)) {
+	for word := range strings.FieldsSeq(seqlabel.Of(seq, db.Audited(seq.OID)).Text(true)) {
 		option, value, _ := strings.Cut(word, "=")
 		p[option] = value
 	}

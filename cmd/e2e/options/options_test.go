@@ -2,6 +2,7 @@ package options
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/server/sql/seqlabel"
 )
 
 func TestOptionsAreSetOneAtATime(t *testing.T) {
@@ -156,6 +158,33 @@ func TestErrorsOfOptionsHideTheSecret(t *testing.T) {
 		var pg *pgconn.PgError
 		if !errors.As(err, &pg) || strings.Contains(pg.Message+pg.Detail+pg.Hint, vectorSecret) {
 			t.Errorf("%s: %v", list, err)
+		}
+	}
+}
+
+// TestEveryOptionIsKept checks that each option survives a SET of every other one, and that the label which pg_dump
+// reads restores it.
+func TestEveryOptionIsKept(t *testing.T) {
+	labels := []string{
+		"order=node offline=90s audit=blocks retain=2d",
+		"audit=blocks values=time epoch=2020-01-01 shift=20",
+		"order=node offline=90s values=shuffled secret=$SECRET",
+	}
+	for _, option := range seqlabel.Options {
+		if !strings.Contains(strings.Join(labels, " "), option.Name+"=") {
+			t.Errorf("no label has the option %s", option.Name)
+		}
+	}
+
+	db := newDatabase(t, "")
+	for i, label := range labels {
+		name := fmt.Sprint("s", i)
+		check := fmt.Sprintf("\nLABELOF %s => %s", name, label)
+		db.script(fmt.Sprintf("CREATE SEQUENCE %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%s'", name, label) + check)
+
+		for word := range strings.FieldsSeq(label) {
+			option, value, _ := strings.Cut(word, "=")
+			db.script(fmt.Sprintf("ALTER SEQUENCE %s SET (%s = '%s')", name, option, value) + check)
 		}
 	}
 }

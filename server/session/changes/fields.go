@@ -12,6 +12,7 @@ import (
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/seqlabel"
 )
 
 // field is one property of an object.
@@ -175,20 +176,11 @@ func (n names) sequenceFields(s *engine.Sequence) []field {
 	fields := []field{quoted("name", s.Name), {name: "schema", value: n.schema(s.Schema)}, n.owner(s.Owner), n.acl(s.ACL),
 		{name: "type", value: p.Type.String()}, number("increment", p.Increment), number("minvalue", p.Min), number("maxvalue", p.Max),
 		number("start", p.Start), number("cache", p.Cache), yesNo("cycle", p.Cycle),
-		{name: "persistence", value: string(s.Persistence)}, {name: "owned_by", value: n.column(s.OwnedBy)}, {name: "order", value: s.Order.String()}}
+		{name: "persistence", value: string(s.Persistence)}, {name: "owned_by", value: n.column(s.OwnedBy)}}
 
-	// The secret of a shuffled sequence is never logged. The fields are omitted if they have their defaults.
-	if s.Values() != engine.PlainValues {
-		fields = append(fields, field{name: "values", value: s.Values().String()})
-	}
-	if s.Values() == engine.TimeValues {
-		fields = append(fields, number("epoch", s.Options.TimeEpoch), number("shift", int64(s.Options.Shift)))
-	}
-	if s.Offline() != 0 {
-		fields = append(fields, field{name: "offline", value: engine.FormatOffline(s.Offline())})
-	}
-	if s.Retain() != engine.DefaultRetain {
-		fields = append(fields, field{name: "retain", value: engine.FormatRetain(s.Retain())})
+	// The option "audit" is an object of its own, and a change to it is logged separately.
+	for name, value := range seqlabel.Of(s, false).Logged {
+		fields = append(fields, field{name: name, value: value})
 	}
 
 	return fields

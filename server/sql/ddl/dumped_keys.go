@@ -5,6 +5,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/keyext"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/seqlabel"
 )
 
 // A dump announces the keys of a sequence in the sequence's comment, or in a label if it has no comments. See
@@ -33,7 +34,7 @@ func (s *executor) labelDumpedKeys(l *parser.SecLabelStmt) error {
 
 	keys, ok := engine.ParseDumpedKeys(text)
 	if !ok {
-		return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", maskSecrets(text)).
+		return sqlstate.Errorf(sqlstate.InvalidName, "\"%s\" is not a valid security label", seqlabel.MaskSecrets(text)).
 			WithHint("Only pg_dump writes labels for the provider %s. To set options, use the provider %s.", keyext.Name, labelProvider)
 	}
 

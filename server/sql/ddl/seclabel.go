@@ -8,10 +8,11 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/keyext"
 	"seqd/server/sql/parser"
+	"seqd/server/sql/seqlabel"
 )
 
-// labelProvider is the security label provider for options. The sequence options that PostgreSQL does not
-// have appear as a label, because pg_dump writes labels by default. WITH, SET and RESET change the same options.
+// labelProvider is the security label provider for the options of package seqlabel. WITH, SET and RESET change the
+// same options.
 const labelProvider = "seqd"
 
 // securityLabel executes SECURITY LABEL. It performs its checks in the same order as PostgreSQL's ExecSecLabelStmt.
@@ -44,7 +45,7 @@ func (s *executor) securityLabel(l *parser.SecLabelStmt) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if label.options.Values == engine.ShuffledValues && s.DumpedRanges() != nil && !s.CreatedByDump(seq.OID) {
+	if label.Values == engine.ShuffledValues && s.DumpedRanges() != nil && !s.CreatedByDump(seq.OID) {
 		return tag, s.labelExisting(seq, pos, label)
 	}
 
@@ -54,9 +55,7 @@ func (s *executor) securityLabel(l *parser.SecLabelStmt) (string, error) {
 // setParameters executes WITH (…), SET (…) and RESET (…) on a locked sequence. Options that the list does not name
 // keep their values.
 func (s *executor) setParameters(seq *engine.Sequence, pos engine.Position, list []parser.SeqParameter) error {
-	old := optionsOf(seq)
-	label := sequenceLabel{order: seq.Order, audited: s.Database().Audited(seq.OID),
-		options: engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: old.Values}, Retain: old.Retain, Offline: old.Offline}}
+	label := sequenceLabel{Label: s.labelOf(seq)}
 	if err := label.parseParameters(list); err != nil {
 		return err
 	}
@@ -66,7 +65,7 @@ func (s *executor) setParameters(seq *engine.Sequence, pos engine.Position, list
 
 // applyLabel validates a complete set of options, and gives it to a locked sequence.
 func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label sequenceLabel) (err error) {
-	if label.options.Values != engine.PlainValues {
+	if label.Values != engine.PlainValues {
 		if seq, pos, err = s.dropOffset(seq, pos); err != nil {
 			return err
 		}
@@ -80,12 +79,13 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 	if err != nil {
 		return err
 	}
-	if err := s.checkOffline(seq, label.order, options); err != nil {
+	if err := s.checkOffline(seq, label.Order, options); err != nil {
 		return err
 	}
 
 	next := *seq
-	next.Order, next.Options = label.order, nil
+	next.Order = label.Order
+	next.Options = nil
 	if options != (engine.LabelOptions{}) {
 		next.Options = &options
 	}
@@ -93,7 +93,7 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 	// A missing secret starts an epoch even if it is the current one. Nodes fill their caches during the suspension, and
 	// engine.Database.SecretReplaceable would not notice the use of those values.
 	supplied := label.specified["secret"] && s.Database().Suspension(seq) == engine.SecretNotLoaded
-	if seq.Order != next.Order || options != optionsOf(seq) || supplied {
+	if seq.Order != next.Order || options != s.labelOf(seq).LabelOptions || supplied {
 		if err := s.setOptions(seq, &next, pos); err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (s *executor) applyLabel(seq *engine.Sequence, pos engine.Position, label s
 	}
 
 	s.warnDroppedOptions(seq, &next, label)
-	return s.setAudited(seq.OID, label.audited)
+	return s.setAudited(seq.OID, label.Audited)
 }
 
 // setOptions replaces the definition of a locked sequence with one that has other label options.
@@ -138,51 +138,47 @@ func (s *executor) setOptions(old, next *engine.Sequence, pos engine.Position) (
 	return s.warnAboutLabel(old, next, pos.State.LastValue)
 }
 
-// optionsOf returns the label options of a sequence, which are zero if it has none.
-func optionsOf(seq *engine.Sequence) engine.LabelOptions {
-	if seq.Options == nil {
-		return engine.LabelOptions{}
-	}
-	return *seq.Options
+// labelOf returns the current options of a sequence.
+func (s *executor) labelOf(seq *engine.Sequence) seqlabel.Label {
+	return seqlabel.Of(seq, s.Database().Audited(seq.OID))
 }
 
 // resolve returns the options that seq has after the label is applied. An option that the label omits returns to
 // its default, except for the options that determine the meaning of existing values. A shuffled sequence keeps
 // "values" and "secret", and a sequence that remains time-ordered keeps "epoch" and "shift".
 func (l sequenceLabel) resolve(seq *engine.Sequence) (engine.LabelOptions, error) {
-	old, o := optionsOf(seq), l.options
+	old := seqlabel.Of(seq, l.Audited)
+	next := l.Label
 	if old.Values == engine.ShuffledValues && !l.names("values") {
-		o.Values = old.Values
+		next.Values = old.Values
 	}
 
-	for _, d := range []struct {
-		name string
-		kind engine.ValueKind
-	}{{"epoch", engine.TimeValues}, {"shift", engine.TimeValues}, {"secret", engine.ShuffledValues}} {
-		if l.specified[d.name] && o.Values != d.kind {
-			return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"%s\" requires values=%s", d.name, d.kind).
-				WithHint("Also specify values=%s, or omit the option \"%s\".", d.kind, d.name)
-		}
-	}
-
-	if (l.specified["retain"] || o.Retain != 0) && o.Values != engine.PlainValues {
-		return o, sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"retain\" cannot be used with values=%s", o.Values).
-			WithHint("Omit or RESET the option \"retain\". It applies to nextval calls that pass a request ID, and those calls require values=plain.")
-	}
-
-	defaults := defaultOptions(o.Values, seq)
-	source := func(name string) *engine.LabelOptions {
+	defaults := seqlabel.Label{LabelOptions: defaultOptions(next.Values, seq)}
+	for _, option := range seqlabel.Options {
+		name, kind := option.Name, option.Requires
 		switch {
+		case kind == engine.PlainValues: // The option does not depend on the kind of values.
+		case l.specified[name] && next.Values != kind:
+			return engine.LabelOptions{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+				"label option \"%s\" requires values=%s", name, kind).
+				WithHint("Also specify values=%s, or omit the option \"%s\".", kind, name)
 		case l.specified[name]:
-			return &l.options
-		case l.reset[name] || o.Values != old.Values:
-			return &defaults
+		case l.reset[name] || next.Values != old.Values:
+			option.Copy(&next, &defaults)
+		default:
+			option.Copy(&next, &old)
 		}
-		return &old
 	}
 
-	o.TimeEpoch, o.Shift, o.Secret = source("epoch").TimeEpoch, source("shift").Shift, source("secret").Secret
-	return o, nil
+	hasRetain := l.specified["retain"] || next.Retain != 0
+	if hasRetain && next.Values != engine.PlainValues {
+		return engine.LabelOptions{}, sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"label option \"retain\" cannot be used with values=%s", next.Values).
+			WithHint("Omit or RESET the option \"retain\". It applies to nextval calls that pass a request ID, " +
+				"and those calls require values=plain.")
+	}
+
+	return next.LabelOptions, nil
 }
 
 // defaultOptions returns the options of a sequence whose label specifies only the kind of values.

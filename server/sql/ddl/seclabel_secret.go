@@ -49,7 +49,7 @@ func (s *executor) labelExisting(seq *engine.Sequence, pos engine.Position, l se
 		s.Notice(sqlstate.Warningf(sqlstate.ObjectNotInPrerequisiteState, "skipping the label of sequence \"%s\", which has another range or cannot be shuffled", seq.Name).
 			WithHint("Drop the sequence and load the dump again."))
 		return s.Changes().SetComment(engine.LabelSkippedMarker(seq.OID))
-	case !known && l.specified["secret"] && l.options.Secret != optionsOf(seq).Secret:
+	case !known && l.specified["secret"] && l.Secret != seq.ValueOptions().Secret:
 		l.hiddenSecret = true
 	}
 
@@ -79,11 +79,11 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 			WithHint("Read the label as the sequence's owner, a superuser or a member of pg_read_all_data.")
 	case l.hiddenSecret:
 	case shuffled && l.reset["secret"] && cause.OfSecret():
-		l.specified["secret"], l.options.Secret = true, seq.Options.Secret // The owner stops waiting for another secret.
+		l.specified["secret"], l.Secret = true, seq.Options.Secret // The owner stops waiting for another secret.
 		return nil
 	case shuffled && l.reset["secret"]:
 		return errShuffleFixed(seq, seq)
-	case shuffled && cause != engine.SecretNotLoaded && s.RestoringDump() && l.specified["secret"] && l.options.Secret != seq.Options.Secret:
+	case shuffled && cause != engine.SecretNotLoaded && s.RestoringDump() && l.specified["secret"] && l.Secret != seq.Options.Secret:
 		if inUse, err := SecretInUse(s.Session, seq, at); err != nil {
 			return err
 		} else if inUse {

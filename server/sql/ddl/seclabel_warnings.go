@@ -10,7 +10,7 @@ import (
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/query"
-	"seqd/server/sql/syscat"
+	"seqd/server/sql/seqlabel"
 )
 
 // maxMillisAhead is the time by which a new label can put a sequence ahead of the clock without a warning.
@@ -34,9 +34,9 @@ func (s *executor) warnAboutLabel(old, next *engine.Sequence, lastValue int64) e
 
 // warnDroppedOptions warns about the options that a statement removes without naming them.
 func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequenceLabel) {
-	kept := " " + syscat.SequenceLabel(next, label.audited, false)
+	kept := " " + seqlabel.Of(next, label.Audited).Text(false)
 	var dropped, restore []string
-	for word := range strings.FieldsSeq(syscat.SequenceLabel(old, s.Database().Audited(old.OID), false)) {
+	for word := range strings.FieldsSeq(s.labelOf(old).Text(false)) {
 		name, value, _ := strings.Cut(word, "=")
 		if !strings.Contains(kept, " "+name+"=") && !label.names(name) {
 			dropped = append(dropped, word)

@@ -7,6 +7,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/server/sql/pgtypes"
+	"seqd/server/sql/seqlabel"
 )
 
 // ACL converts an access control list to an aclitem[] value. A nil list, which means the default privileges,
@@ -165,7 +166,7 @@ func securityLabels(env Env) []*engine.SecurityLabel {
 	for seq := range env.Database().Sequences {
 		showSecret := seq.Values() == engine.ShuffledValues && seesSecret(env, seq) &&
 			slices.Contains([]engine.Cause{"", engine.SecretInUse}, env.Database().Suspension(seq))
-		if text := SequenceLabel(seq, len(audited) > 0 && audited[seq.OID], showSecret); text != "" {
+		if text := seqlabel.Of(seq, audited[seq.OID]).Text(showSecret); text != "" {
 			list = append(list, &engine.SecurityLabel{Class: engine.ClassRelation, OID: seq.OID, Provider: "seqd", Label: text})
 		}
 	}

@@ -1,4 +1,4 @@
-package syscat
+package seqlabel
 
 import "testing"
 
