@@ -15,8 +15,12 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// administer runs any subcommand of "seqd cluster" except "recover".
-func administer(command string, c *config.Cluster, out io.Writer) error {
+// runCluster runs a subcommand of "seqd cluster". All except "recover" connect to a node.
+func runCluster(c *config.Cluster, out io.Writer) error {
+	if _, ok := c.Subcommand.(*config.Recover); ok {
+		return recoverCluster(c, out)
+	}
+
 	t, _, err := dialer(c.TLS())
 	if err != nil {
 		return err
@@ -27,38 +31,38 @@ func administer(command string, c *config.Cluster, out io.Writer) error {
 	defer cancel()
 
 	node := t.Admin(c.Node)
-	switch command {
-	case "cluster status":
+	switch command := c.Subcommand.(type) {
+	case *config.Status:
 		view, err := status.Collect(ctx, t, c.Node)
 		switch {
 		case err != nil:
 			return err
-		case c.Status.JSON:
+		case command.JSON:
 			return view.PrintJSON(out, view.Health(ctx, t))
 		}
 		return view.Print(out)
-	case "cluster snapshot":
+	case *config.Snapshot:
 		if err = node.Snapshot(ctx); err == nil {
 			_, err = fmt.Fprintln(out, "snapshot written")
 		}
-	case "cluster detach":
+	case *config.Detach:
 		var reply peer.DetachReply
 		if reply, err = node.Detach(ctx); err == nil {
 			err = printDetached(reply, out, os.Stderr)
 		}
-	case "cluster remove <id>":
-		err = remove(ctx, node, c.Remove.ID, out)
-	case "cluster transfer", "cluster transfer <to>":
-		err = transfer(ctx, node, c.Transfer.To, out)
-	case "cluster join <address>":
-		err = join(ctx, node, &c.Join, out)
-	case "cluster skip", "cluster skip <steps>":
+	case *config.Remove:
+		err = remove(ctx, node, command.ID, out)
+	case *config.Transfer:
+		err = transfer(ctx, node, command.To, out)
+	case *config.Join:
+		err = join(ctx, node, command, out)
+	case *config.Skip:
 		var reply peer.SkipReply
-		if reply, err = node.Skip(ctx, peer.SkipRequest{Steps: c.Skip.Steps, Timeout: c.Timeout}); err == nil {
+		if reply, err = node.Skip(ctx, peer.SkipRequest{Steps: command.Steps, Timeout: c.Timeout}); err == nil {
 			err = printSkipped(out, reply)
 		}
 	default:
-		return fmt.Errorf("unknown command %q", command)
+		return errNotImplemented(command)
 	}
 
 	if errors.Is(err, peer.ErrLost) {

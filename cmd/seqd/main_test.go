@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"seqd/cmd/seqd/config"
 )
 
 func TestNormalizeArgs(t *testing.T) {
@@ -21,6 +23,18 @@ func TestNormalizeArgs(t *testing.T) {
 	} {
 		if got := normalizeArgs(strings.Fields(c.typed)); !slices.Equal(got, strings.Fields(c.read)) {
 			t.Errorf("seqd %s is read as %q", c.typed, got)
+		}
+	}
+}
+
+// A command that was added to config.CLI, but not to dispatch, must not start a server or report success.
+func TestCommandWithoutCaseFails(t *testing.T) {
+	type forgotten struct{}
+	for _, command := range []any{&forgotten{}, &config.Cluster{Subcommand: &forgotten{}}} {
+		var stderr strings.Builder
+		status := dispatch(command, nil, nil, &stderr)
+		if status != exitFailed || !strings.Contains(stderr.String(), "*main.forgotten is not implemented") {
+			t.Errorf("%T: status %d, message %q", command, status, &stderr)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func TestArchiveSettings(t *testing.T) {
 			case err != nil:
 			case len(cli.Warnings) > 0:
 				got = fmt.Sprint(cli.Warnings)
-			case command != "serve":
+			case command != &cli.Serve:
 				got = "backup [" + cli.Backup.Archive + "]"
 			case cli.Serve.ArchiveMargin == nil:
 				got = fmt.Sprintf("serve %s||%s", cli.Serve.Archive, cli.Serve.ArchiveRestore)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -95,16 +96,21 @@ func TestClusterCommands(t *testing.T) {
 		args          []string
 		command, node string
 	}{
-		{[]string{"cluster", "status"}, "cluster status", "127.0.0.1:5533"},
-		{[]string{"cluster", "status", "--node", "h:1"}, "cluster status", "h:1"},
-		{[]string{"cluster", "remove", "n1"}, "cluster remove <id>", "127.0.0.1:5533"},
-		{[]string{"cluster", "--node", "h:1", "transfer"}, "cluster transfer", "h:1"},
-		{[]string{"cluster", "transfer", "n2"}, "cluster transfer <to>", "127.0.0.1:5533"},
-		{[]string{"cluster", "snapshot"}, "cluster snapshot", "127.0.0.1:5533"},
+		{[]string{"cluster", "status"}, "*config.Status", "127.0.0.1:5533"},
+		{[]string{"cluster", "status", "--node", "h:1"}, "*config.Status", "h:1"},
+		{[]string{"cluster", "remove", "n1"}, "*config.Remove", "127.0.0.1:5533"},
+		{[]string{"cluster", "--node", "h:1", "transfer"}, "*config.Transfer", "h:1"},
+		{[]string{"cluster", "transfer", "n2"}, "*config.Transfer", "127.0.0.1:5533"},
+		{[]string{"cluster", "snapshot"}, "*config.Snapshot", "127.0.0.1:5533"},
 	} {
 		cli, command, err := parse(t, c.args...)
-		if err != nil || command != c.command || cli.Cluster.Node != c.node {
-			t.Errorf("%v: command %q, node %q, error %v", c.args, command, cli.Cluster.Node, err)
+		if err != nil {
+			t.Fatalf("%v: %v", c.args, err)
+		}
+
+		subcommand := fmt.Sprintf("%T", cli.Cluster.Subcommand)
+		if command != &cli.Cluster || subcommand != c.command || cli.Cluster.Node != c.node {
+			t.Errorf("%v: command %T, subcommand %s, node %q", c.args, command, subcommand, cli.Cluster.Node)
 		}
 	}
 }

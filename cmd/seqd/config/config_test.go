@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-func parse(t *testing.T, args ...string) (*CLI, string, error) {
+func parse(t *testing.T, args ...string) (*CLI, any, error) {
 	t.Helper()
 	return Parse(args, io.Discard, io.Discard, func(int) {})
 }
 
 func TestDefaults(t *testing.T) {
 	cli, command, err := parse(t)
-	if err != nil || command != "serve" {
+	if err != nil || command != &cli.Serve {
 		t.Fatal(command, err)
 	}
 	if s := cli.Serve; !slices.Equal(s.Listen, []string{"127.0.0.1:5433"}) || s.DataDir != "./seqd-data" || s.Ephemeral {

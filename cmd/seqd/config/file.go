@@ -120,7 +120,7 @@ func (f *file) Validate(app *kong.Application) error {
 	for _, n := range append([]*kong.Node{app.Node}, app.Children...) {
 		// Skip the flags of "seqd trial". That command has a --port flag, but the server does not, so the key
 		// "port" must be rejected.
-		if n.Name == "trial" {
+		if _, isTrial := structOf(n).(*Trial); isTrial {
 			continue
 		}
 		for _, flag := range n.Flags {

@@ -33,7 +33,7 @@ func helpPrinter(all bool) kong.HelpPrinter {
 		h := &helpText{}
 		switch node := ctx.Selected(); {
 		case node != nil:
-			h.command(node, node.Name == "serve" && !all)
+			h.command(node, is[*Serve](ctx) && !all)
 		case all:
 			h.overview(ctx.Model.Node)
 			h.WriteString("\n")

@@ -16,11 +16,12 @@ import (
 // Earlier releases always connected to the default address. If another server listens there, the commands of those
 // releases keep using it: a script may rely on that, for example to remove the stopped node that the file describes.
 func deriveNode(ctx *kong.Context, f *file) {
-	d, health := serviceDefaults{ctx}, ctx.Command() == "health"
+	d := serviceDefaults{ctx}
 	n := d.anyNode()
+	health := is[*Health](ctx)
 
 	described := len(f.values) > 0 || (health && variableSet(variableOf("cluster-listen")))
-	if n == nil || !described || d.given("node") || ctx.Command() == "cluster recover" {
+	if n == nil || !described || d.given("node") || is[*Recover](ctx) {
 		return
 	}
 

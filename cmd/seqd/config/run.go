@@ -59,7 +59,8 @@ func (v *verbatim) Decode(ctx *kong.DecodeContext) error {
 	return nil
 }
 
-func (r *Run) validate(ctx *kong.Context) error {
+// collectArguments prepares the arguments of the command and of the server.
+func (r *Run) collectArguments(ctx *kong.Context) {
 	if len(r.Command) > 0 && r.Command[0] == "--" {
 		r.Command = r.Command[1:]
 	}
@@ -73,7 +74,9 @@ func (r *Run) validate(ctx *kong.Context) error {
 			r.ServerFlags = append(r.ServerFlags, "--"+flag.Name+"="+value)
 		}
 	}
+}
 
+func (r *Run) validate() error {
 	return cmp.Or(r.TestFlags.validate(), r.MemoryFlags.validate())
 }
 
@@ -84,4 +87,7 @@ func isRunWithCommand(args []string) bool {
 }
 
 // readsConfigFile reports whether a command has the flag --config. That file describes the user's real server.
-func readsConfigFile(command *kong.Node) bool { return command.Name != "run" }
+func readsConfigFile(command *kong.Node) bool {
+	_, isRun := structOf(command).(*Run)
+	return !isRun
+}

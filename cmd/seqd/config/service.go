@@ -20,19 +20,20 @@ import (
 // settings of administrative commands from ServiceFile. Flags and environment variables take precedence.
 func (c *CLI) AfterApply(ctx *kong.Context) error {
 	d := serviceDefaults{ctx}
-	command, node := ctx.Command(), d.anyNode()
+	node := d.anyNode()
+
 	var err error
 	switch {
-	case strings.HasPrefix(command, "backup ") && c.Backup.Archive != "":
+	case is[*Backup](ctx) && c.Backup.Archive != "":
 		return nil // The command connects to no node.
-	case strings.HasPrefix(command, "cert"):
+	case is[*Cert](ctx):
 		if err = c.Cert.validateBundles(); err == nil && c.Config == "" {
 			d.forCert(&c.Cert)
 		}
 	case c.Config != "":
-	case command == "cluster recover":
+	case is[*Recover](ctx):
 		err = d.forRecover(&c.Cluster)
-	case strings.HasPrefix(command, "restore "):
+	case is[*Restore](ctx):
 		err = d.forRestore(&c.Restore)
 	case node != nil:
 		err = d.forNode(node)
@@ -70,10 +71,8 @@ func (c *AnyNode) nodeFlags() *AnyNode { return c }
 
 // anyNode returns the connection flags of the selected command, or nil if it does not connect to a cluster port.
 func (d serviceDefaults) anyNode() *AnyNode {
-	for node := d.ctx.Selected(); node != nil && node.Parent != nil; node = node.Parent {
-		if command, ok := node.Target.Addr().Interface().(interface{ nodeFlags() *AnyNode }); ok {
-			return command.nodeFlags()
-		}
+	if command, ok := selected[interface{ nodeFlags() *AnyNode }](d.ctx); ok {
+		return command.nodeFlags()
 	}
 	return nil
 }

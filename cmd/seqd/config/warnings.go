@@ -29,10 +29,10 @@ type Warning struct {
 func (w Warning) String() string { return fmt.Sprintf("%s: %q; %s", w.Message, w.Setting, w.Hint) }
 
 // Warn writes the warnings to w. For the server, they have the format of the server log.
-func (c *CLI) Warn(command string, w io.Writer) {
+func (c *CLI) Warn(command any, w io.Writer) {
 	for _, warning := range c.Warnings {
-		if command == "serve" {
-			slog.New(c.Serve.LogHandler(w)).Warn(warning.Message, "setting", warning.Setting, "hint", warning.Hint)
+		if serve, ok := command.(*Serve); ok {
+			slog.New(serve.LogHandler(w)).Warn(warning.Message, "setting", warning.Setting, "hint", warning.Hint)
 		} else {
 			fmt.Fprintf(w, "seqd: warning: %s\n", warning)
 		}
@@ -45,14 +45,14 @@ func (c *CLI) Warn(command string, w io.Writer) {
 // environment or with the server's configuration file, so they warn only about a misspelling of their own variables.
 func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	own, all := flagsOf(ctx.Flags()), allFlags(ctx.Model)
-	serving := ctx.Command() == "serve"
+	serving := is[*Serve](ctx)
 	settable := own.names
 	if serving {
 		settable = append(slices.Clone(settable), "password") // PasswordVariable has no flag.
 	}
 
 	list := append(sharedSettingWarnings(ctx, f), invisibleValues(ctx)...)
-	if ctx.Selected().Name == "run" {
+	if is[*Run](ctx) {
 		// The command promises to ignore the user's server. Only the variables of TestFlags are probably meant for it.
 		list = slices.DeleteFunc(list, func(w Warning) bool {
 			return w.Message != invisibleValue && w.Setting != "SEQD_IDS" && w.Setting != "SEQD_POSTGRESQL_VERSION"
