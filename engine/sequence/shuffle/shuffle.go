@@ -54,13 +54,18 @@ func For(k Key) *Permutation {
 		}
 	}
 
-	seed := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k.Secret[:], uint64(k.Min)), uint64(k.Max))
+	seed := binary.BigEndian.AppendUint64(k.Secret[:], uint64(k.Min))
+	seed = binary.BigEndian.AppendUint64(seed, uint64(k.Max))
 	digest := sha256.Sum256(seed)
+
 	p := &Permutation{min: k.Min, last: uint64(k.Max) - uint64(k.Min)}
 	p.cipher, _ = aes.NewCipher(digest[:16]) // The only possible error is an invalid key length.
+
 	width := bits.Len64(p.last)
-	p.lowBits = width - width/2
-	p.mask = [2]uint64{1<<(width/2) - 1, 1<<p.lowBits - 1}
+	highBits := width / 2
+	p.lowBits = width - highBits
+	p.mask = [2]uint64{1<<highBits - 1, 1<<p.lowBits - 1}
+
 	ref := weak.Make(p)
 	inUse.Store(k, ref)
 	runtime.AddCleanup(p, func(k Key) { inUse.CompareAndDelete(k, ref) }, k)
@@ -71,11 +76,12 @@ func For(k Key) *Permutation {
 // Position returns the position that has the given value. The value must be within the permutation's range.
 func (p *Permutation) Position(value int64) int64 {
 	block := make([]byte, aes.BlockSize)
-	for x := uint64(value) - uint64(p.min); ; {
+	x := uint64(value) - uint64(p.min)
+	for {
 		half := p.split(x)
 		for r := rounds - 1; r >= 0; r-- {
 			binary.BigEndian.PutUint64(block, uint64(r))
-			binary.BigEndian.PutUint64(block[8:], half[1-r&1])
+			binary.BigEndian.PutUint64(block[8:], half[1-(r&1)])
 			p.cipher.Encrypt(block, block)
 			half[r&1] ^= binary.BigEndian.Uint64(block) & p.mask[r&1]
 		}
@@ -88,7 +94,7 @@ func (p *Permutation) Position(value int64) int64 {
 }
 
 func (p *Permutation) split(x uint64) [2]uint64   { return [2]uint64{x >> p.lowBits, x & p.mask[1]} }
-func (p *Permutation) join(half [2]uint64) uint64 { return half[0]<<p.lowBits | half[1] }
+func (p *Permutation) join(half [2]uint64) uint64 { return (half[0] << p.lowBits) | half[1] }
 
 // lanes is the number of values that a Cursor computes at once. The rounds of one value depend on each other, so the
 // CPU can overlap the AES instructions only if they belong to different values.
@@ -111,25 +117,31 @@ func (c *Cursor) Value(p *Permutation, position int64, upcoming uint64) int64 {
 		return c.values[i]
 	}
 
-	c.of, c.first, c.count = p, position, min(max(upcoming, 1), lanes)
+	c.of = p
+	c.first = position
+	c.count = min(max(upcoming, 1), lanes)
+
 	var halves [lanes][2]uint64
 	var slots [lanes]uint8 // for each element of halves, its index in c.values
 	for i := range c.count {
-		halves[i], slots[i] = p.split(uint64(position)-uint64(p.min)+i), uint8(i)
+		halves[i] = p.split(uint64(position) - uint64(p.min) + i)
+		slots[i] = uint8(i)
 	}
 
-	for walking := halves[:c.count]; len(walking) > 0; {
+	walking := halves[:c.count]
+	for len(walking) > 0 {
 		c.encrypt(walking)
+
 		left := 0
 		for i, half := range walking {
 			if x := p.join(half); x <= p.last {
 				c.values[slots[i]] = int64(x + uint64(p.min))
 			} else { // Cycle walking: a result outside the range passes through the network again.
-				walking[left], slots[left] = half, slots[i]
+				walking[left] = half
+				slots[left] = slots[i]
 				left++
 			}
 		}
-
 		walking = walking[:left]
 	}
 
@@ -138,11 +150,12 @@ func (c *Cursor) Value(p *Permutation, position int64, upcoming uint64) int64 {
 
 // encrypt passes numbers through the Feistel network, in place.
 func (c *Cursor) encrypt(halves [][2]uint64) {
-	p, blocks := c.of, c.blocks[:len(halves)]
+	p := c.of
+	blocks := c.blocks[:len(halves)]
 	for r := range rounds {
 		for i := range blocks {
 			binary.BigEndian.PutUint64(blocks[i][:], uint64(r))
-			binary.BigEndian.PutUint64(blocks[i][8:], halves[i][1-r&1])
+			binary.BigEndian.PutUint64(blocks[i][8:], halves[i][1-(r&1)])
 		}
 
 		for i := range blocks {
