@@ -38,14 +38,16 @@ type Layout struct {
 // DefaultShift returns the shift with which a sequence with the given MAXVALUE lasts about 69 years. The result is
 // at least MinShift, so Check rejects a MAXVALUE that is much too small because of its lifetime.
 func DefaultShift(maxValue int64) uint8 {
-	return uint8(max(bits.Len64(uint64(max(maxValue, 0)))-timeBits, MinShift))
+	width := bits.Len64(uint64(max(maxValue, 0)))
+	return uint8(max(width-timeBits, MinShift))
 }
 
 // Floor returns the smallest value that encodes the given time, in milliseconds since 1970. If that value is outside
 // the range of int64, Floor returns the nearest bound and false.
 func (l Layout) Floor(millis int64) (int64, bool) {
 	since := millis - l.Epoch
-	switch overflow := (since < millis) != (l.Epoch > 0); {
+	overflow := (since < millis) != (l.Epoch > 0)
+	switch {
 	case millis > l.Epoch && (overflow || since > math.MaxInt64>>l.Shift):
 		return math.MaxInt64, false
 	case millis < l.Epoch && (overflow || since < math.MinInt64>>l.Shift):
@@ -57,13 +59,14 @@ func (l Layout) Floor(millis int64) (int64, bool) {
 
 // Time returns the time that a value encodes, in milliseconds since 1970. It cannot overflow for a Layout that
 // passes CheckParams.
-func (l Layout) Time(value int64) int64 { return l.Epoch + value>>l.Shift }
+func (l Layout) Time(value int64) int64 { return l.Epoch + (value >> l.Shift) }
 
 // multiplier returns the number of increments in a stride. It is the largest power of two, up to maxMultiplier, for
 // which the stride is at most a quarter of the values of one millisecond. It is at least 1.
 func (l Layout) multiplier(increment int64) uint64 {
-	fit := min(uint64(1)<<l.Shift/4/uint64(increment), maxMultiplier)
-	return 1 << (bits.Len64(fit|1) - 1)
+	perMillisecond := uint64(1) << l.Shift
+	fit := min(perMillisecond/4/uint64(increment), maxMultiplier)
+	return 1 << (bits.Len64(fit|1) - 1) // The highest bit of fit, or 1 if fit is 0.
 }
 
 // Gap returns the number of values that an ascending sequence at position s must skip before its next value encodes
@@ -78,16 +81,17 @@ func (l Layout) Gap(p sequence.Params, s sequence.State, nowMillis int64) uint64
 		return 0
 	}
 
-	steps := (uint64(floor)-uint64(s.LastValue)-1)/uint64(p.Increment) + 1
+	distance := uint64(floor) - uint64(s.LastValue)
+	steps := (distance-1)/uint64(p.Increment) + 1 // This rounds up.
 	if s.IsCalled {
 		steps-- // nextval itself takes one step
 	}
 
+	// Round up to a whole number of strides.
 	mask := l.multiplier(p.Increment) - 1
 	if steps > math.MaxUint64-mask {
 		return math.MaxUint64
 	}
-
 	return (steps + mask) &^ mask
 }
 
@@ -98,10 +102,10 @@ func (l Layout) CatchUp(p sequence.Params, s sequence.State, nowMillis int64) se
 	if gap == 0 || p.Cycle {
 		return s
 	}
+
 	if gap == math.MaxUint64 {
 		s.IsCalled = true // the sequence can have one more value than Gap can count
 	}
-
 	return sequence.Skip(p, s, gap)
 }
 
