@@ -16,8 +16,8 @@ import (
 //
 // Invariant: Store.Apply checks only fields of ChecksFormat. An older entry must have the same result on every release.
 
-// outdated reports whether storing a position would move a sequence back on the strength of an outdated read. Values
-// may have been reserved and returned since then.
+// outdated reports whether storing the position "to" would move a sequence backward because of an outdated read. The
+// argument seen is the Serial that was read. If that has changed, values may have been reserved and returned since.
 func outdated(seq *Sequence, now Position, to sequence.State, seen uint64) bool {
 	return seen != 0 && seen != now.Serial && sequence.MovesBackward(to, now.State, seq.Params.Increment)
 }
@@ -34,7 +34,8 @@ func (s *Store) Check(c Command) *sqlstate.Error {
 	switch c := c.(type) {
 	case *SetVal:
 		pos, _ := s.Position(c.ID)
-		if seq, ok := s.sequence(c.ID); ok && outdated(seq, pos, c.State, c.Seen) {
+		seq, ok := s.sequence(c.ID)
+		if ok && outdated(seq, pos, c.State, c.Seen) {
 			return errUnsafe("The sequence was used after its position had been read.")
 		}
 
@@ -50,13 +51,16 @@ func (s *Store) Check(c Command) *sqlstate.Error {
 				continue
 			}
 
-			if old, ok := db.SequenceByOID(put.Sequence.OID); ok && old.Version == put.Expect {
-				if why := s.unsafeChange(c, db, old, put); why != "" {
-					return errUnsafe("Sequence \"%s\" %s.", old.Name, why)
-				}
-				if err := s.checkOffsetKept(c, old, &put.Sequence); err != nil {
-					return err
-				}
+			old, ok := db.SequenceByOID(put.Sequence.OID)
+			if !ok || old.Version != put.Expect {
+				continue
+			}
+
+			if why := s.unsafeChange(c, db, old, put); why != "" {
+				return errUnsafe("Sequence \"%s\" %s.", old.Name, why)
+			}
+			if err := s.checkOffsetKept(c, old, &put.Sequence); err != nil {
+				return err
 			}
 		}
 
@@ -70,23 +74,26 @@ func (s *Store) Check(c Command) *sqlstate.Error {
 
 // unsafeChange says why a write of an existing sequence is unsafe, or returns "".
 func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSequence) string {
-	next, changed := &put.Sequence, needsEpoch(old, &put.Sequence)
-	if !changed && put.Seen == 0 {
+	next := &put.Sequence
+	if !needsEpoch(old, next) && put.Seen == 0 {
 		return ""
 	}
 
 	pos, _ := s.Position(SequenceID{c.Database, old.OID})
 	was, is := old.Permutation(), next.Permutation()
 	newRange := old.Values() == ShuffledValues && (was.Min != is.Min || was.Max != is.Max)
+	shuffledAboveOldRange := next.Values() == ShuffledValues && is.Min > was.Max
+	newSecret := was != is && !newRange
 	reversed := (old.Params.Increment > 0) != (next.Params.Increment > 0) // The client has asked to go back.
+
 	switch {
 	case put.Move == MoveSeen && put.Position == nil:
 		return "would keep its reserved and cached values with another definition"
 	case put.Move == MoveTo && !reversed && outdated(old, pos, *put.Position, put.Seen):
 		return "was used after its position had been read"
-	case newRange && (next.Values() != ShuffledValues || is.Min <= was.Max):
+	case newRange && !shuffledAboveOldRange:
 		return "would use the range of its shuffled values again"
-	case was != is && !newRange && put.Move != MoveTo:
+	case newSecret && put.Move != MoveTo:
 		if at := s.exact(c, old.OID); at.IsCalled && !db.SecretReplaceable(old, at) {
 			return "would get another secret or become shuffled after it was used"
 		}
@@ -99,16 +106,27 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 // earlier releases do. A retry would fail again.
 func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error {
 	set, _ := s.set(SequenceID{c.Database, old.OID})
-	dropsExtension := func(w Write) bool {
-		k, o, _ := write(w)
-		return k == keysExtensionKey && o == nil
+	offset := set.Offset()
+	if offset == 0 || c.ClearKeys {
+		return nil
 	}
-	if set.Offset() == 0 || c.ClearKeys || keepsOffset(c.Keys, old, next, set.Offset()) || slices.ContainsFunc(c.Writes, dropsExtension) {
+	if keepsOffset(c.Keys, old, next, offset) {
+		return nil
+	}
+	if slices.ContainsFunc(c.Writes, dropsKeysExtension) {
 		return nil
 	}
 
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "new keys of sequence \"%s\" would start within the key offset", old.Name).
-		WithHint("Change START and INCREMENT with one statement, on an upgraded node. If no key is lost, you can instead call seqd.remove_key_offset.")
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"new keys of sequence \"%s\" would start within the key offset", old.Name).
+		WithHint("Change START and INCREMENT with one statement, on an upgraded node. " +
+			"If no key is lost, you can instead call seqd.remove_key_offset.")
+}
+
+// dropsKeysExtension reports whether w drops the extension KeysExtension.
+func dropsKeysExtension(w Write) bool {
+	key, object, _ := write(w)
+	return key == keysExtensionKey && object == nil
 }
 
 // checkKeysKept returns an error if a commit that drops KeysExtension would discard anything that prevents duplicates.
@@ -116,26 +134,31 @@ func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 	after := map[OID]*Sequence{} // nil if the sequence is dropped
 	kept := map[OID]DumpedKeys{}
 	for _, w := range c.Writes {
-		switch k, o, _ := write(w); {
-		case IsKeptKeysMarker(o):
-			marker := o.(*Comment)
+		key, object, _ := write(w)
+		switch {
+		case IsKeptKeysMarker(object):
+			marker := object.(*Comment)
 			kept[marker.OID], _ = ParseDumpedKeys(marker.Text)
-		case k.Class == ClassRelation:
-			after[k.OID], _ = o.(*Sequence)
+		case key.Class == ClassRelation:
+			after[key.OID], _ = object.(*Sequence)
 		}
 	}
 
+	// check sets err for one sequence, and reports whether the iteration should continue.
 	check := func(oid OID, seq *Sequence) bool {
 		if next, written := after[oid]; written {
 			seq = next
 		}
-		if set, _ := s.set(SequenceID{db.OID, oid}); seq != nil {
+
+		set, _ := s.set(SequenceID{db.OID, oid})
+		if seq != nil {
 			err = CheckKeysKept(seq, seq.Name, SummaryOf(set), kept[oid])
 		}
 		return err == nil
 	}
 
-	if keys, _ := denseGet(s.keys, db.OID); keys.suspendedBelow != 0 {
+	keys, _ := denseGet(s.keys, db.OID)
+	if keys.suspendedBelow != 0 { // A sequence without a set can be suspended too.
 		denseAll(db.sequences, check)
 	} else {
 		denseAll(keys.sets, func(oid OID, _ *ownedSet) bool {
@@ -187,13 +210,17 @@ func WithoutChecks(c Command, current func(ReleaseItem) bool) Command {
 
 	case *Commit:
 		next := *c
-		next.Exact, next.KeepKeys, next.Checked, next.Writes = items(c.Exact), false, false, bigslice.Clone(c.Writes)
+		next.Exact = items(c.Exact)
+		next.KeepKeys = false
+		next.Checked = false
 		next.TransactionID = 0
 
+		next.Writes = bigslice.Clone(c.Writes)
 		for i, w := range c.Writes {
 			if put, ok := w.(*PutSequence); ok && put.Seen != 0 {
 				plain := *put
-				plain.Seen, next.Writes[i] = 0, &plain
+				plain.Seen = 0
+				next.Writes[i] = &plain
 			}
 		}
 

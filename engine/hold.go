@@ -34,14 +34,14 @@ func (c *Comment) MarksHold() bool { return c.Column == columnHold }
 // MarksResumed reports whether c is the marker that exempts a sequence from a hold.
 func (c *Comment) MarksResumed() bool { return c.Column == columnResumed }
 
-// resumedText returns the text of the marker of a resumed sequence. It counts neither in a later hold, nor in a database
-// that has copied the marker from its template.
+// resumedText returns the text of the marker of a resumed sequence. It counts neither in a later hold, nor in a
+// database that has copied the marker from its template.
 func resumedText(hold string, database OID) string {
 	return hold + " " + strconv.FormatUint(uint64(database), 10)
 }
 
-// Hold begins a hold. The ID must differ from those of all earlier holds. The change is not replicated, so use Hold only
-// to prepare the initial state of a new cluster, whose log index is given.
+// Hold begins a hold. The ID must differ from those of all earlier holds. The change is not replicated, so use Hold
+// only to prepare the initial state of a new cluster, whose log index is given.
 func (s *Store) Hold(index uint64, id string) {
 	s.catalog = s.catalog.fork()
 	s.catalog.notes.add(holdMarker(id).at(index))
@@ -62,6 +62,8 @@ func (c *Catalog) OnHold() bool { return c.holdID() != "" }
 // Holds reports whether a sequence of the database is held.
 func (c *Catalog) Holds(db *Database, seq OID) bool { return db.heldBy(c.holdID(), seq) }
 
+// heldBy reports whether the hold with the given ID suspends a sequence. A permanent sequence is exempt only if it was
+// resumed in this hold and in this database. The ID is "" if there is no hold.
 func (d *Database) heldBy(hold string, seq OID) bool {
 	if hold == "" || IsTemporary(seq) {
 		return false
@@ -96,7 +98,7 @@ func (c *Catalog) eachHeld(hold string, visit func(*Database, *Sequence)) {
 }
 
 // AdvancedInHold reports whether a statement has set or confirmed the position of a held sequence since the hold began.
-// The argument is its committed position. seqd.advance counts even if the sequence was far enough already.
+// The argument at is its committed position. seqd.advance counts even if the sequence was far enough already.
 func (t *Tx) AdvancedInHold(seq *Sequence, at Position) bool {
 	if i, written := t.at[seq.Key()]; written {
 		if put, ok := t.writes[i].(*PutSequence); ok && !put.definesOnly() {
@@ -104,14 +106,17 @@ func (t *Tx) AdvancedInHold(seq *Sequence, at Position) bool {
 		}
 	}
 
-	began := t.view.notes.find(holdMarker("").Key()).version()
-	onlyCreated := at.State == sequence.State{LastValue: seq.Params.Start} && at.Epoch <= seq.Version
+	marker := t.view.notes.find(holdMarker("").Key())
+	began := marker.version()
+	unused := at.State == sequence.State{LastValue: seq.Params.Start}
+	onlyCreated := unused && at.Epoch <= seq.Version
 	return at.Epoch > began && !onlyCreated
 }
 
 // ResumeHeld exempts a sequence from the hold.
 func (t *Tx) ResumeHeld(seq OID) error {
-	return t.SetMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnResumed, Text: resumedText(t.view.holdID(), t.database)})
+	text := resumedText(t.view.holdID(), t.database)
+	return t.SetMarker(&Comment{Class: ClassRelation, OID: seq, Column: columnResumed, Text: text})
 }
 
 // EndHold ends the hold. It fails if a sequence is still held.
@@ -122,26 +127,25 @@ func (t *Tx) EndHold() error {
 	return t.SetMarker(holdMarker(""))
 }
 
-// checkAllResumed returns the error for ending a hold too early.
+// checkAllResumed returns an error if the given hold still suspends a sequence, and therefore must not end.
 func (c *Catalog) checkAllResumed(hold string) *sqlstate.Error {
 	const shown = 5
+
 	var names []string
 	count := 0
-
 	c.eachHeld(hold, func(db *Database, seq *Sequence) {
 		count++
 		if count <= shown {
 			names = append(names, fmt.Sprintf("\"%s\" in database \"%s\"", seq.Name, db.Name))
 		}
 	})
-
 	if count == 0 {
 		return nil
 	}
+
 	if count > shown {
 		names = append(names, fmt.Sprintf("and %d more", count-shown))
 	}
-
 	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "cannot end the hold before every sequence is resumed").
 		WithDetail("Still held: %s.", strings.Join(names, ", ")).
 		WithHint("In each of these databases, follow the hints in seqd.suspended_sequences.")

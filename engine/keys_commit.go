@@ -15,13 +15,21 @@ type keyDraft struct {
 	order []OID // the keys of sets, in the order of their first use
 }
 
-// draftKeys validates the effects of a Commit on keys and computes the new sets. It does not modify s.
+// draftKeys validates the effects of a Commit on keys and computes the new sets. It does not modify s. The draft is nil
+// if the database has no keys and the Commit changes none.
 func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) {
 	if _, has := denseGet(s.keys, c.Database); !has && len(c.Keys) == 0 {
 		return nil, nil
 	}
 
-	d := &keyDraft{store: s, c: c, db: db, clear: c.ClearKeys || !db.HasKeysExtension(), sets: map[OID]*counters.Set{}}
+	d := &keyDraft{
+		store: s,
+		c:     c,
+		db:    db,
+		clear: c.ClearKeys || !db.HasKeysExtension(),
+		sets:  map[OID]*counters.Set{},
+	}
+
 	for i := range c.Keys {
 		if err := d.delete(&c.Keys[i]); err != nil {
 			return nil, err
@@ -39,7 +47,11 @@ func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) 
 	}
 
 	for _, w := range c.Writes {
-		if put, ok := w.(*PutSequence); ok && put.Sequence.Values() != PlainValues && d.current(put.Sequence.OID).Len() > 0 {
+		put, ok := w.(*PutSequence)
+		if !ok || put.Sequence.Values() == PlainValues {
+			continue
+		}
+		if d.current(put.Sequence.OID).Len() > 0 {
 			return nil, ErrHasKeys(&put.Sequence)
 		}
 	}
@@ -48,7 +60,6 @@ func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) 
 	for _, oid := range d.order {
 		growth += d.sets[oid].Bytes() - d.committed(oid).Bytes()
 	}
-
 	if d.clear {
 		growth -= s.DatabaseKeyUsage(c.Database).Bytes
 	}
@@ -68,6 +79,7 @@ func (d *keyDraft) committed(oid OID) *counters.Set {
 	return set
 }
 
+// current returns the set of a sequence with the draft's changes so far.
 func (d *keyDraft) current(oid OID) *counters.Set {
 	if set := d.sets[oid]; set != nil {
 		return set
@@ -79,11 +91,14 @@ func (d *keyDraft) current(oid OID) *counters.Set {
 // the draft exists.
 func (d *keyDraft) writable(oid OID) *counters.Set {
 	if d.sets[oid] == nil {
-		d.sets[oid], d.order = d.committed(oid).Fork(), append(d.order, oid)
+		d.sets[oid] = d.committed(oid).Fork()
+		d.order = append(d.order, oid)
 	}
 	return d.sets[oid]
 }
 
+// delete executes the deletions of a change. It fails if a key or a request exists with a value other than the one that
+// the transaction read, because deleting it would discard an allocation that the transaction has not seen.
 func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 	seq, ok := d.db.SequenceByOID(change.Sequence)
 	if !ok || !d.db.HasKeysExtension() {
@@ -92,19 +107,28 @@ func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 
 	set := d.writable(seq.OID)
 	for _, k := range change.Delete {
-		if v, exists := set.Get(k.Key); exists && v != k.Value {
-			return errConcurrentUpdate().WithDetail("Key \"%s\" of sequence \"%s\" has advanced since the transaction read it.", k.Key, seq.Name)
-		} else if exists {
-			set.Delete(k.Key)
+		v, exists := set.Get(k.Key)
+		if !exists {
+			continue
 		}
+		if v != k.Value {
+			return errConcurrentUpdate().
+				WithDetail("Key \"%s\" of sequence \"%s\" has advanced since the transaction read it.", k.Key, seq.Name)
+		}
+		set.Delete(k.Key)
 	}
 
 	for _, q := range change.DeleteRequests {
-		if v, exists := set.Request(q.Key, q.ID); exists && v != q.Value {
-			return errConcurrentUpdate().WithDetail("Request \"%s\" for key \"%s\" of sequence \"%s\" has got another value since the transaction read it.", q.ID, q.Key, seq.Name)
-		} else if exists {
-			set.DeleteRequest(q.Key, q.ID)
+		v, exists := set.Request(q.Key, q.ID)
+		if !exists {
+			continue
 		}
+		if v != q.Value {
+			return errConcurrentUpdate().
+				WithDetail("Request \"%s\" for key \"%s\" of sequence \"%s\" has got another value "+
+					"since the transaction read it.", q.ID, q.Key, seq.Name)
+		}
+		set.DeleteRequest(q.Key, q.ID)
 	}
 
 	return nil
@@ -137,15 +161,21 @@ func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys)
 		return nil
 	}
 
-	q, other, found := set.SharedValue(seq.Params.Increment > 0, func(yield func(counters.Request) bool) {
+	requests := func(yield func(counters.Request) bool) {
 		for _, c := range changes {
-			for i := 0; c.Sequence == seq.OID && i < len(c.Requests); i++ {
-				if !yield(c.Requests[i]) {
+			if c.Sequence != seq.OID {
+				continue
+			}
+			for _, q := range c.Requests {
+				if !yield(q) {
 					return
 				}
 			}
 		}
-	})
+	}
+
+	ascending := seq.Params.Increment > 0
+	q, other, found := set.SharedValue(ascending, requests)
 	if !found {
 		return nil
 	}
@@ -155,17 +185,23 @@ func CheckUniqueRequests(seq *Sequence, set *counters.Set, changes []ChangeKeys)
 
 // ErrSharedValue returns the error for two requests that have the same key and value.
 func ErrSharedValue(seq *Sequence, key string, value int64) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.UniqueViolation, "two requests for key \"%s\" of sequence \"%s\" have the value %d", key, seq.Name, value).
-		WithHint("Check the application's data for duplicates. To replace a request, delete it from sequence_requests in the same transaction.")
+	return sqlstate.Errorf(sqlstate.UniqueViolation,
+		"two requests for key \"%s\" of sequence \"%s\" have the value %d", key, seq.Name, value).
+		WithHint("Check the application's data for duplicates. " +
+			"To replace a request, delete it from sequence_requests in the same transaction.")
 }
 
+// load executes everything in a change except its deletions, in the order of the fields of ChangeKeys. The method
+// delete must have accepted the change, so its sequence exists.
 func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 	seq, _ := d.db.SequenceByOID(change.Sequence)
-	if err := CheckKeyed(seq); err != nil && len(change.Load)+len(change.Requests) > 0 {
+	addsKeys := len(change.Load)+len(change.Requests) > 0
+	if err := CheckKeyed(seq); err != nil && addsKeys {
 		return err
 	}
 
-	set, rules := d.writable(seq.OID), counters.Rules{Params: seq.Params, Seed: d.c.KeySeed}
+	set := d.writable(seq.OID)
+	rules := counters.Rules{Params: seq.Params, Seed: d.c.KeySeed}
 	for _, k := range change.Load {
 		set.Load(rules, k.Key, k.Value)
 	}
@@ -173,24 +209,28 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 	for _, q := range change.Requests {
 		if !set.LoadRequest(rules, q) {
 			stored, _ := set.Request(q.Key, q.ID)
-			return sqlstate.Errorf(sqlstate.UniqueViolation, "request \"%s\" for key \"%s\" of sequence \"%s\" already has the value %d",
-				q.ID, q.Key, seq.Name, stored).WithHint("To replace a request, delete it from sequence_requests in the same transaction.")
+			return sqlstate.Errorf(sqlstate.UniqueViolation,
+				"request \"%s\" for key \"%s\" of sequence \"%s\" already has the value %d",
+				q.ID, q.Key, seq.Name, stored).
+				WithHint("To replace a request, delete it from sequence_requests in the same transaction.")
 		}
 	}
 
 	if change.ClearOffset {
 		set.SetOffset(0)
 	}
-
 	set.SetOffset(max(set.Offset(), change.MinOffset))
+
 	if change.Resume {
 		set.Resume(seq.Params, change.Skip)
 	}
 
-	if change.Suspend && d.store.catalog.OnHold() {
-		set.SuspendRestored()
-	} else if change.Suspend {
-		set.Suspend()
+	if change.Suspend {
+		if d.store.catalog.OnHold() {
+			set.SuspendRestored()
+		} else {
+			set.Suspend()
+		}
 	}
 
 	return nil
@@ -201,6 +241,7 @@ func (d *keyDraft) commit() {
 	if d == nil {
 		return
 	}
+
 	if d.clear {
 		d.store.putDatabaseKeys(d.c.Database, databaseKeys{})
 	}
@@ -210,6 +251,7 @@ func (d *keyDraft) commit() {
 			d.store.putSet(SequenceID{d.c.Database, oid}, set, old.Usage())
 		}
 	}
+
 	for _, oid := range d.order {
 		replace(oid, d.sets[oid])
 	}

@@ -24,7 +24,8 @@ func (k *KeyScope) OnlyKeys() bool { return k.onlyKeys }
 
 func (k *KeyScope) add(id SequenceID) {
 	if !k.sequences[id] {
-		k.sequences[id], k.list = true, append(k.list, id)
+		k.sequences[id] = true
+		k.list = append(k.list, id)
 	}
 }
 
@@ -34,8 +35,9 @@ func KeyScopeOf(c Command, writes map[OID]Write) KeyScope {
 	k := KeyScope{sequences: map[SequenceID]bool{}}
 	switch c := c.(type) {
 	case *Commit:
-		k.writes, k.database = writes, c.Database
-		k.onlyKeys = len(c.Writes)+len(c.Rows)+len(c.Notifications) == 0 && !c.ClearKeys && c.TransactionID == 0
+		k.writes = writes
+		k.database = c.Database
+		k.onlyKeys = changesOnlyKeys(c)
 		for i := range c.Keys {
 			k.add(SequenceID{c.Database, c.Keys[i].Sequence})
 		}
@@ -58,6 +60,13 @@ func KeyScopeOf(c Command, writes map[OID]Write) KeyScope {
 	return k
 }
 
+// changesOnlyKeys reports whether c changes nothing but the keys and requests of the sequences that c.Keys lists.
+func changesOnlyKeys(c *Commit) bool {
+	otherChanges := len(c.Writes) + len(c.Rows) + len(c.Notifications)
+	return otherChanges == 0 && !c.ClearKeys && c.TransactionID == 0
+}
+
+// changesKeysExtension reports whether c writes the extension KeysExtension, or discards all keys of its database.
 func changesKeysExtension(c *Commit) bool {
 	for _, w := range c.Writes {
 		if _, sequence := w.(*PutSequence); !sequence && w.key() == keysExtensionKey {
@@ -69,8 +78,13 @@ func changesKeysExtension(c *Commit) bool {
 
 // Covers reports whether the keyed calls on a sequence must be applied after the command that k describes.
 func (k *KeyScope) Covers(id SequenceID) bool {
-	return k.all || k.sequences[id] || id.Database == k.databases[0] || id.Database == k.databases[1] ||
-		(id.Database == k.database && k.writes[id.Sequence] != nil)
+	if k.all || k.sequences[id] {
+		return true
+	}
+	if id.Database == k.databases[0] || id.Database == k.databases[1] {
+		return true
+	}
+	return id.Database == k.database && k.writes[id.Sequence] != nil
 }
 
 // Overlaps reports whether c must be applied after the command that k describes.
@@ -120,12 +134,15 @@ func (s *Store) requestsToRead(c *Commit) (count int) {
 		name     string
 	}
 
-	read, deletes := map[key]bool{}, slices.ContainsFunc(c.Keys, func(c ChangeKeys) bool { return len(c.Delete)+len(c.DeleteRequests) > 0 })
+	read := map[key]bool{}
+	deletes := slices.ContainsFunc(c.Keys, func(change ChangeKeys) bool {
+		return len(change.Delete)+len(change.DeleteRequests) > 0
+	})
+
 	for i := range c.Keys {
 		change := &c.Keys[i]
 		id := SequenceID{c.Database, change.Sequence}
 		seq, exists := s.sequence(id)
-
 		set, _ := s.set(id)
 		if !exists || set.Usage().Requests == 0 {
 			continue
@@ -135,9 +152,16 @@ func (s *Store) requestsToRead(c *Commit) (count int) {
 			count += set.RequestsNear(k.Key)
 		}
 
-		for _, q := range change.Requests { // A deletion drops the index that MayHaveValue uses.
-			if k := (key{seq.OID, q.Key}); change.Unique && !read[k] && (deletes || set.MayHaveValue(seq.Params.Increment > 0, q)) {
-				read[k], count = true, count+set.RequestsNear(q.Key)
+		for _, q := range change.Requests {
+			k := key{seq.OID, q.Key}
+			if !change.Unique || read[k] {
+				continue
+			}
+
+			// A deletion drops the index that MayHaveValue uses.
+			if deletes || set.MayHaveValue(seq.Params.Increment > 0, q) {
+				read[k] = true
+				count += set.RequestsNear(q.Key)
 			}
 		}
 	}
@@ -163,6 +187,7 @@ func (s *Store) MergeKeys(start, next *Store, k *KeyScope) {
 	}
 }
 
+// storedSet returns the set that is stored for a sequence, or nil. Unlike Store.set, it ignores suspendedBelow.
 func (s *Store) storedSet(id SequenceID) *ownedSet {
 	d, _ := denseGet(s.keys, id.Database)
 	o, _ := denseGet(d.sets, id.Sequence)
@@ -173,10 +198,12 @@ func (s *Store) storedSet(id SequenceID) *ownedSet {
 // commands have changed in s since start. An Allocate never removes a set.
 func (s *Store) mergeKeys(start, next *Store) {
 	own := denseFork(s.keys)
-	s.keys, s.keyUsage = denseFork(next.keys), next.keyUsage
+	s.keys = denseFork(next.keys)
+	s.keyUsage = next.keyUsage
 
 	denseAll(own, func(database OID, now databaseKeys) bool {
-		if was, _ := denseGet(start.keys, database); now.sets.root != nil {
+		was, _ := denseGet(start.keys, database)
+		if now.sets.root != nil {
 			changed(was.sets.root, now.sets.root, func(oid OID, o *ownedSet) {
 				id := SequenceID{database, oid}
 				old, _ := s.set(id)

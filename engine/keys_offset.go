@@ -13,16 +13,18 @@ import (
 // Sessions change the offset, and the parameters that it counts in, only under the same lock.
 
 // ConvertOffset returns the least offset that skips as far with the parameters "to" as the given one does with "from".
-// The result is at least 1, which still protects the values before START. If the direction changes, it keeps the distance
-// from START.
+// Unless the given offset is 0, the result is at least 1, which still protects the values before START. If the
+// direction changes, it keeps the distance from START.
 func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	if offset == 0 {
 		return offset
 	}
 
 	distance := new(big.Int).SetUint64(offset)
-	distance.Abs(distance.Mul(distance, big.NewInt(from.Increment)))
+	distance.Mul(distance, big.NewInt(from.Increment))
+	distance.Abs(distance)
 
+	// In the same direction, measure the distance from the new START.
 	if (from.Increment > 0) == (to.Increment > 0) {
 		back := new(big.Int).Sub(big.NewInt(from.Start), big.NewInt(to.Start))
 		if to.Increment < 0 {
@@ -31,8 +33,12 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 		distance.Add(distance, back)
 	}
 
+	// Divide by the new increment, rounding up.
 	step := new(big.Int).Abs(big.NewInt(to.Increment))
-	steps := distance.Div(distance.Add(distance, step).Sub(distance, big.NewInt(1)), step) // This rounds up.
+	distance.Add(distance, step)
+	distance.Sub(distance, big.NewInt(1))
+	steps := distance.Div(distance, step)
+
 	switch {
 	case steps.Sign() <= 0:
 		return 1
@@ -42,6 +48,9 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 
 	return steps.Uint64()
 }
+
+// saturatingAdd returns a + b, or math.MaxUint64 if the sum overflows.
+func saturatingAdd(a, b uint64) uint64 { return a + min(b, math.MaxUint64-a) }
 
 // offsetChange summarizes what a list of changes does to the offset and the keys of one sequence.
 type offsetChange struct {
@@ -53,13 +62,15 @@ type offsetChange struct {
 // add extends the summary by one change.
 func (r *offsetChange) add(c *ChangeKeys) {
 	if c.ClearOffset {
-		r.offset, r.cleared = 0, true
+		r.offset = 0
+		r.cleared = true
 	}
 	r.offset = max(r.offset, c.MinOffset)
-	r.offset += min(c.Skip, math.MaxUint64-r.offset)
-	r.skip += min(c.Skip, math.MaxUint64-r.skip)
+	r.offset = saturatingAdd(r.offset, c.Skip)
+	r.skip = saturatingAdd(r.skip, c.Skip)
 }
 
+// changeOffset summarizes the changes of one sequence, starting from the given offset.
 func changeOffset(offset uint64, changes []ChangeKeys, seq OID) offsetChange {
 	r := offsetChange{offset: offset}
 	for i := range changes {
@@ -82,8 +93,8 @@ func keepsOffset(changes []ChangeKeys, old, next *Sequence, offset uint64) bool 
 }
 
 // ConvertKeyOffset preserves the invariant when a sequence gets other parameters. The last argument is its committed
-// offset. The method also converts the transaction's own skips, because the commit applies them with the new parameters.
-// It returns the new offset, or 0 if the offset is unchanged.
+// offset. The method also converts the transaction's own skips, because the commit applies them with the new
+// parameters. It returns the new offset, or 0 if the offset is unchanged.
 func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint64) uint64 {
 	if t.keys.cascade {
 		committed = 0
@@ -95,25 +106,33 @@ func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint6
 
 	// The transaction's own skip never shrinks, and new keys skip at least as many values.
 	skip := max(now.skip, ConvertOffset(now.skip, from, sameStart))
-	offset, more := max(skip, ConvertOffset(now.offset, from, to)), skip-now.skip
-	if offset == now.offset && more == 0 {
+	offset := max(skip, ConvertOffset(now.offset, from, to))
+	extraSkip := skip - now.skip
+	if offset == now.offset && extraSkip == 0 {
 		return 0
 	}
 
 	delete(t.openKeys, seq)
-	if more > 0 {
+	if extraSkip > 0 {
 		c := t.openChange(seq)
-		c.Resume, c.Skip = true, more
+		c.Resume = true
+		c.Skip = extraSkip
 		delete(t.openKeys, seq)
 	}
 
 	c := t.openChange(seq)
-	c.ClearOffset, c.MinOffset = offset < now.offset || more > 0, offset
+	c.ClearOffset = offset < now.offset || extraSkip > 0
+	c.MinOffset = offset
 	delete(t.openKeys, seq) // later changes must be executed after this one
-	r, _ := denseGet(t.keys.resumed, seq)
-	r.skip += more
-	r.known, r.committed = true, offset-min(offset, r.skip)
-	densePut(&t.keys.resumed, seq, r)
+
+	resumed, _ := denseGet(t.keys.resumed, seq)
+	resumed.skip += extraSkip
+	resumed.known = true
+	resumed.committed = 0
+	if offset > resumed.skip {
+		resumed.committed = offset - resumed.skip
+	}
+	densePut(&t.keys.resumed, seq, resumed)
 
 	return offset
 }

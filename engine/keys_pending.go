@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"math"
 	"slices"
 
 	"seqd/engine/counters"
@@ -22,7 +21,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	}
 
 	resumed := t.ResumesKeys(seq.OID)
-	if pending.offset == 0 && !resumed && !slices.ContainsFunc(call.Keys, func(key string) bool { _, ok := pending.loaded[key]; return ok }) {
+	if pending.offset == 0 && !resumed && !pending.loadsAny(call.Keys) {
 		return nil
 	}
 
@@ -37,10 +36,8 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	// Try the call on a copy. Other sessions can only make it return later values.
 	tried := allocate(set.Fork(), seq, counters.Rules{Params: seq.Params, Room: UnlimitedRoom}, call)
 	for i, value := range tried.Values {
-		key, request := call.Keys[i], call.Request
-		if len(call.Requests) > 0 {
-			request = call.Requests[i]
-		}
+		key := call.Keys[i]
+		request := call.requestID(i)
 		if _, repeated := set.Request(key, request); repeated && request != "" {
 			continue
 		}
@@ -48,7 +45,11 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		last, loaded := pending.loaded[key]
 		current, exists := set.Get(key)
 		moved := loaded && (!exists || pending.after(last, current))
-		if pending.requests[[2]string{key, request}] || (!exists && pending.offset > set.Offset()) || (moved && !pending.after(value, last)) {
+
+		requestLoaded := pending.requests[[2]string{key, request}]
+		withinOffset := !exists && pending.offset > set.Offset()
+		withinLoad := moved && !pending.after(value, last)
+		if requestLoaded || withinOffset || withinLoad {
 			return errKeysPending(seq)
 		}
 	}
@@ -65,14 +66,15 @@ func (t *Tx) ChangedKeys() map[OID]bool {
 	return changed
 }
 
-// LoadedKeys returns the furthest value that the transaction has loaded for each key. The caller must not modify the map.
+// LoadedKeys returns the furthest value that the transaction has loaded for each key. The caller must not modify the
+// map.
 func (t *Tx) LoadedKeys(seq *Sequence) map[string]int64 { return t.pendingKeys(seq).loaded }
 
 // WithPendingKeys adds the transaction's loads, skips and suspensions to the committed state of a sequence's keys. It
 // ignores the changes that remove any of these.
 func (t *Tx) WithPendingKeys(seq *Sequence, committed DumpedKeys) DumpedKeys {
 	p := t.pendingKeys(seq)
-	committed.Offset += min(p.skip, math.MaxUint64-committed.Offset)
+	committed.Offset = saturatingAdd(committed.Offset, p.skip)
 	return committed.Merge(DumpedKeys{Present: len(p.loaded) > 0, Suspended: p.suspends, Offset: p.offset})
 }
 
@@ -86,9 +88,18 @@ type pendingKeys struct {
 	read      int // the number of elements of Tx.KeyChanges that the summary covers
 }
 
-// after reports whether the sequence returns a later than b.
+// after reports whether the value a comes after the value b, in the direction of the sequence.
 func (p *pendingKeys) after(a, b int64) bool { return a != b && (a > b) == p.ascending }
 
+// loadsAny reports whether the transaction has loaded any of the keys.
+func (p *pendingKeys) loadsAny(keys []string) bool {
+	return slices.ContainsFunc(keys, func(key string) bool {
+		_, ok := p.loaded[key]
+		return ok
+	})
+}
+
+// load records a loaded value, unless a further one is already recorded for the key.
 func (p *pendingKeys) load(key string, value int64) {
 	if last, ok := p.loaded[key]; !ok || p.after(value, last) {
 		p.loaded[key] = value
@@ -98,7 +109,8 @@ func (p *pendingKeys) load(key string, value int64) {
 // pendingKeys returns the summary for a sequence. It reads each change only once, so that calls stay cheap after a
 // large load.
 func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
-	p, ascending := t.keySummaries[seq.OID], seq.Params.Increment > 0
+	p := t.keySummaries[seq.OID]
+	ascending := seq.Params.Increment > 0
 	if p == nil || p.ascending != ascending {
 		if t.keySummaries == nil {
 			t.keySummaries = map[OID]*pendingKeys{}
@@ -109,14 +121,18 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 
 	delete(t.openKeys, seq.OID) // An element must not grow after it has been read.
 
-	for changes := t.KeyChanges(); p.read < len(changes); p.read++ {
+	changes := t.KeyChanges()
+	for ; p.read < len(changes); p.read++ {
 		c := &changes[p.read]
 		if c.Sequence != seq.OID {
 			continue
 		}
 
 		p.add(c)
-		p.suspends = p.suspends || c.Suspend
+		if c.Suspend {
+			p.suspends = true
+		}
+
 		for _, k := range c.Load {
 			p.load(k.Key, k.Value)
 		}
@@ -131,7 +147,9 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 }
 
 func errKeysPending(seq *Sequence) *sqlstate.Error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot use a key of sequence \"%s\" that this transaction has changed", seq.Name).
-		WithDetail("Loading, resuming, skipping or dropping keys takes effect at COMMIT, so the call could return a duplicate.").
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"cannot use a key of sequence \"%s\" that this transaction has changed", seq.Name).
+		WithDetail("Loading, resuming, skipping or dropping keys takes effect at COMMIT, " +
+			"so the call could return a duplicate.").
 		WithHint("Commit the transaction first.")
 }

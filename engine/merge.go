@@ -30,7 +30,11 @@ func Conflicts(earlier Command, writes map[OID]Write, c *Catalog, id SequenceID)
 		}
 
 		old, ok := d.SequenceByOID(id.Sequence)
-		return !ok || !allocatesLike(old, &put.Sequence) || !put.definesOnly()
+		if !ok {
+			return true
+		}
+
+		return !allocatesLike(old, &put.Sequence) || !put.definesOnly()
 
 	case *CreateDatabase:
 		return id.Database == earlier.Template || id.Database == earlier.Database.OID
@@ -66,7 +70,8 @@ func ReplacesPosition(w Write) bool {
 // definesOnly reports whether w changes the definition of an existing sequence without affecting its position.
 func (w *PutSequence) definesOnly() bool {
 	rest := *w
-	rest.Sequence, rest.Expect = Sequence{}, 0
+	rest.Sequence = Sequence{}
+	rest.Expect = 0
 	return w.Expect != 0 && reflect.ValueOf(rest).IsZero()
 }
 
@@ -76,40 +81,42 @@ func (w *PutSequence) definesOnly() bool {
 // Invariant: since the copy was made, nothing but sequence positions and keys has changed in s. Conflicts returned
 // false for each of those positions, and KeyScope.Overlaps for each Allocate.
 func (s *Store) Merge(start, next *Store) {
-	s.catalog, s.rows, s.contents = next.catalog, denseFork(next.rows), nil
+	s.catalog = next.catalog
+	s.rows = denseFork(next.rows)
+	s.contents = nil
 	s.lastTransaction = next.lastTransaction
+
+	// Start from the positions of the copy, and add the positions that have changed in s.
 	positions := tableFork(next.positions)
 	s.owner = &owner{}
-
-	tableAll(s.positions, func(db OID, now dense[packed]) bool {
-		was, _ := tableGet(start.positions, db)
-		then, there := tableGet(next.positions, db)
-		if now.root == was.root || !there {
+	tableAll(s.positions, func(db OID, own dense[packed]) bool {
+		base, _ := tableGet(start.positions, db)
+		merged, exists := tableGet(next.positions, db)
+		if own.root == base.root || !exists {
 			return true
 		}
-		if then.root == was.root {
-			tablePut(&positions, db, now)
+		if merged.root == base.root { // Only s has changed positions of this database.
+			tablePut(&positions, db, own)
 			return true
 		}
 
-		then.owner = s.owner
-		changed(was.root, now.root, func(oid OID, p packed) { densePut(&then, oid, p) })
-		tablePut(&positions, db, then)
+		merged.owner = s.owner
+		changed(base.root, own.root, func(oid OID, p packed) { densePut(&merged, oid, p) })
+		tablePut(&positions, db, merged)
 		return true
 	})
-
 	s.positions = positions
+
 	s.mergeKeys(start, next)
 }
 
-// The function "changed" compares two versions of a radix tree. It yields the entries that were added or modified in
+// changed compares two versions of a radix tree. It yields the entries that were added or modified in
 // the newer version. The newer version must still contain every OID of the older one.
 func changed[V comparable](was, now *node[V], yield func(OID, V)) {
 	if was == now {
 		return
 	}
 
-	before := dense[V]{root: was}
 	for _, c := range now.children {
 		changed(within(was, c), c, yield)
 	}
@@ -118,6 +125,7 @@ func changed[V comparable](was, now *node[V], yield func(OID, V)) {
 		return
 	}
 
+	before := dense[V]{root: was}
 	nodeAll(now, func(oid OID, p V) bool {
 		if old, ok := denseGet(before, oid); !ok || old != p {
 			yield(oid, p)

@@ -17,13 +17,13 @@ type Aspect uint8
 
 // These are the aspects, with the fields of a Subject that they use.
 const (
-	// Redefined (OID): the object is new, or has changed in more than its owner and privileges. New sequences are omitted,
-	// because their epoch says the same. For ClassSetting, Database and OID select the database and the role.
+	// Redefined (OID): the object is new, or has changed in more than its owner and privileges. New sequences are
+	// omitted, because their epoch says the same. For ClassSetting, Database and OID select the database and the role.
 	Redefined Aspect = iota
 	// Renamed (OID): a table or one of its columns has another name, by which pg_get_serial_sequence finds a sequence.
 	Renamed
-	// Vacated (Schema, Name): no object has that name any more, so a search path may lead to another. For ClassSchema, only
-	// Schema is set.
+	// Vacated (Schema, Name): no object has that name any more, so a search path may lead to another. For ClassSchema,
+	// only Schema is set.
 	Vacated
 	// Regranted (OID): other roles can use a schema, and search paths skip one that they cannot use. For ClassRole, the
 	// role's memberships or attributes have changed, which can affect any schema.
@@ -40,8 +40,14 @@ type Subject struct {
 }
 
 func compareSubjects(a, b Subject) int {
-	return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.OID, b.OID), cmp.Compare(a.Class, b.Class), cmp.Compare(a.Aspect, b.Aspect),
-		strings.Compare(a.Schema, b.Schema), strings.Compare(a.Name, b.Name))
+	return cmp.Or(
+		cmp.Compare(a.Database, b.Database),
+		cmp.Compare(a.OID, b.OID),
+		cmp.Compare(a.Class, b.Class),
+		cmp.Compare(a.Aspect, b.Aspect),
+		strings.Compare(a.Schema, b.Schema),
+		strings.Compare(a.Name, b.Name),
+	)
 }
 
 // Redefinition lists what one log entry has changed.
@@ -80,8 +86,8 @@ func (r Redefinitions) Last(s Subject) uint64 {
 	return 0
 }
 
-// Defined returns an index from which an object with the given version has had its definition, or 0 if that is archived.
-// It includes the creation and the name of the database, whose objects have the versions of its template.
+// Defined returns an index from which an object with the given version has had its definition, or 0 if that is
+// archived. It includes the creation and the name of the database, whose objects have the versions of its template.
 func (r Redefinitions) Defined(db *Database, class Class, oid OID, version uint64) uint64 {
 	unlisted := func(version uint64) uint64 {
 		if version > r.Unlisted {
@@ -90,8 +96,9 @@ func (r Redefinitions) Defined(db *Database, class Class, oid OID, version uint6
 		return version
 	}
 
-	return max(unlisted(db.Version), unlisted(version),
-		r.Last(Subject{Class: ClassDatabase, OID: db.OID}), r.Last(Subject{Database: db.OID, Class: class, OID: oid}))
+	database := Subject{Class: ClassDatabase, OID: db.OID}
+	object := Subject{Database: db.OID, Class: class, OID: oid}
+	return max(unlisted(db.Version), unlisted(version), r.Last(database), r.Last(object))
 }
 
 // SubjectsOf returns what a command has changed, given the catalogs before and after it.
@@ -104,12 +111,17 @@ func SubjectsOf(c Command, before, after *Catalog) (subjects []Subject) {
 	case *CreateDatabase:
 		return []Subject{{Class: ClassDatabase, OID: c.Database.OID}}
 	case *Commit:
-		old, _ := before.DatabaseByOID(c.Database)
-		now, _ := after.DatabaseByOID(c.Database)
+		oldDB, _ := before.DatabaseByOID(c.Database)
+		newDB, _ := after.DatabaseByOID(c.Database)
 		for _, w := range c.Writes {
-			if k := KeyOf(w); !k.Bookkeeping() {
-				subjects = appendSubjects(subjects, old, k, (&draft{before, old}).get(k), (&draft{after, now}).get(k))
+			k := KeyOf(w)
+			if k.Bookkeeping() {
+				continue
 			}
+
+			was := (&draft{before, oldDB}).get(k)
+			is := (&draft{after, newDB}).get(k)
+			subjects = appendSubjects(subjects, oldDB, k, was, is)
 		}
 	}
 
@@ -117,7 +129,8 @@ func SubjectsOf(c Command, before, after *Catalog) (subjects []Subject) {
 	return slices.Clip(slices.Compact(subjects))
 }
 
-// appendSubjects adds the change of one object. Either of its versions can be nil. The database is the one before the change.
+// appendSubjects adds the change of one object. Either of its versions can be nil. The database is the one before the
+// change.
 func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subject {
 	self := Subject{Database: db.OID, Class: k.Class, OID: k.OID}
 	switch k.Class {
@@ -135,7 +148,8 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 		return list
 	}
 
-	if _, sequence := is.(*Sequence); is != nil && (was != nil || !sequence) && !reflect.DeepEqual(definitionOf(was), definitionOf(is)) {
+	newSequence := was == nil && isSequence(is)
+	if is != nil && !newSequence && !reflect.DeepEqual(definitionOf(was), definitionOf(is)) {
 		list = append(list, self)
 	}
 	if was == nil {
@@ -146,7 +160,13 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 	newSchema, newName := placeOf(is)
 	moved := oldSchema != newSchema || oldName != newName
 	if schema, ok := db.SchemaByOID(oldSchema); ok && moved {
-		list = append(list, Subject{Aspect: Vacated, Database: db.OID, Class: k.Class, Schema: schema.Name, Name: oldName})
+		list = append(list, Subject{
+			Aspect:   Vacated,
+			Database: db.OID,
+			Class:    k.Class,
+			Schema:   schema.Name,
+			Name:     oldName,
+		})
 	}
 
 	switch is := is.(type) {
@@ -163,7 +183,8 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 			list = append(list, Subject{Aspect: Regranted, Database: db.OID, Class: k.Class, OID: k.OID})
 		}
 	case *Role:
-		if old := was.(*Role); is.Superuser != old.Superuser || is.Inherit != old.Inherit {
+		old := was.(*Role)
+		if is.Superuser != old.Superuser || is.Inherit != old.Inherit {
 			list = append(list, Subject{Aspect: Regranted, Class: ClassRole, OID: k.OID})
 		}
 	}
@@ -182,22 +203,30 @@ func definitionOf(o Object) any {
 		return o.Name
 	case *Sequence:
 		x := *o
-		x.Owner, x.ACL, x.Version = 0, nil, 0
+		x.Owner = 0
+		x.ACL = nil
+		x.Version = 0
 		return x
 	case *Type:
 		x := *o
-		x.Owner, x.ACL, x.Version = 0, nil, 0
+		x.Owner = 0
+		x.ACL = nil
+		x.Version = 0
 		return x
 	case *Function:
 		x := *o
-		x.ACL, x.Version = nil, 0
+		x.ACL = nil
+		x.Version = 0
 		if !x.SecurityDefiner {
 			x.Owner = 0
 		}
 		return x
 	case *Table:
 		x := *o
-		x.Owner, x.ACL, x.Version, x.Columns = 0, nil, 0, slices.Clone(x.Columns)
+		x.Owner = 0
+		x.ACL = nil
+		x.Version = 0
+		x.Columns = slices.Clone(x.Columns)
 		for i := range x.Columns {
 			x.Columns[i].ACL = nil
 		}
@@ -221,6 +250,7 @@ func placeOf(o Object) (schema OID, name string) {
 	return InvalidOID, ""
 }
 
+// renamesColumn reports whether a column that exists in both versions of a table has a new name.
 func renamesColumn(was, is *Table) bool {
 	for i := range min(len(was.Columns), len(is.Columns)) {
 		if !is.Columns[i].Dropped && was.Columns[i].Name != is.Columns[i].Name {
@@ -230,12 +260,13 @@ func renamesColumn(was, is *Table) bool {
 	return false
 }
 
-// redirectingSettings returns the parameters of a Setting, which may be nil, by which a session can find a sequence. They
-// include an application's own parameters.
+// redirectingSettings returns the parameters of a Setting, which may be nil, by which a session can find a sequence.
+// They include an application's own parameters.
 func redirectingSettings(o Object) (list []Parameter) {
 	if s, ok := o.(*Setting); ok {
 		for _, p := range s.Config {
-			if p.Name == "search_path" || p.Name == "role" || (strings.Contains(p.Name, ".") && !strings.HasPrefix(p.Name, "seqd.")) {
+			custom := strings.Contains(p.Name, ".") && !strings.HasPrefix(p.Name, "seqd.")
+			if p.Name == "search_path" || p.Name == "role" || custom {
 				list = append(list, p)
 			}
 		}

@@ -34,31 +34,45 @@ type undoStep struct {
 
 // Savepoint returns a savepoint for the current state.
 func (t *Tx) Savepoint() *Savepoint {
-	t.undo.on, t.openKeys, t.keys.resumed = true, nil, denseFork(t.keys.resumed)
+	t.undo.on = true
+	t.openKeys = nil
+	t.keys.resumed = denseFork(t.keys.resumed)
+
 	return &Savepoint{
-		base: t.base, view: t.view, writes: len(t.writes), undone: len(t.undo.steps), rows: t.savedRows(), keys: t.keys, usage: t.usage,
+		base:   t.base,
+		view:   t.view,
+		writes: len(t.writes),
+		undone: len(t.undo.steps),
+		rows:   t.savedRows(),
+		keys:   t.keys,
+		usage:  t.usage,
 	}
 }
 
 // RollbackTo undoes all changes made since s. The savepoint s remains valid, but later savepoints become invalid.
 func (t *Tx) RollbackTo(s *Savepoint) {
-	t.base, t.view = s.base, s.view
+	t.base = s.base
+	t.view = s.view
 	t.RollbackRows(s)
 
+	// Discard the writes that were added since the savepoint.
 	for i := len(t.writes) - 1; i >= s.writes; i-- {
 		if t.writes[i] != nil {
 			t.remove(i)
 		}
 	}
 
+	// Restore the private positions and the earlier writes that were replaced since then.
 	for i := len(t.undo.steps) - 1; i >= s.undone; i-- {
-		switch step := t.undo.steps[i]; {
+		step := t.undo.steps[i]
+		switch {
 		case step.write == nil && step.private == nil:
 			delete(t.private, step.oid)
 		case step.write == nil:
 			t.private[step.oid] = step.private
 		case step.at < s.writes:
-			t.writes[step.at], t.at[step.write.key()] = step.write, step.at
+			t.writes[step.at] = step.write
+			t.at[step.write.key()] = step.at
 			t.live++
 		}
 	}
@@ -78,7 +92,10 @@ func (t *Tx) add(w Write) {
 		}
 	}
 
-	t.shared = t.shared || k.Class.Shared()
+	if k.Class.Shared() {
+		t.shared = true
+	}
+
 	t.at[k] = len(t.writes)
 	t.writes = bigslice.Append(t.writes, w)
 	t.live++

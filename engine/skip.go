@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"math"
 	"slices"
 
 	"seqd/engine/sequence"
@@ -30,7 +29,9 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 	var skip func(db *Database, p *node[packed]) *node[packed]
 	skip = func(db *Database, p *node[packed]) *node[packed] {
 		next := *p
-		next.owner, next.children, next.items = nil, make([]*node[packed], len(p.children)), make([]packed, 0, len(p.items))
+		next.owner = nil
+		next.children = make([]*node[packed], len(p.children))
+		next.items = make([]packed, 0, len(p.items))
 		for i, c := range p.children {
 			next.children[i] = skip(db, c)
 		}
@@ -39,17 +40,19 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 			nodeAll(p, func(oid OID, pos packed) bool {
 				if seq, ok := db.SequenceByOID(oid); ok {
 					at := pos.unpack().State
-					pos = pack(Position{State: sequence.Skip(seq.Params, at, steps(db, seq, at)), Epoch: index, Serial: index})
+					state := sequence.Skip(seq.Params, at, steps(db, seq, at))
+					pos = pack(Position{State: state, Epoch: index, Serial: index})
 				}
 				next.items = append(next.items, pos)
 				return true
 			})
 		}
 
-		if same := latest[p]; same == nil || !slices.Equal(same.items, next.items) || !slices.Equal(same.children, next.children) {
+		last := latest[p]
+		reusable := last != nil && slices.Equal(last.items, next.items) && slices.Equal(last.children, next.children)
+		if !reusable {
 			latest[p] = &next
 		}
-
 		return latest[p]
 	}
 
@@ -60,22 +63,24 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 	}
 }
 
-// applySkipAll advances every sequence. It rebuilds the radix trees that hold the sequence positions node by node,
-// which is much faster than setting each position separately. A tree node that several databases share is processed
-// only once.
+// applySkipAll advances every sequence and starts a new epoch for it. It rebuilds the radix trees that hold the
+// sequence positions node by node, which is much faster than setting each position separately. A tree node that several
+// databases share is processed only once.
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
-	done := skipper{index: index, steps: c.Steps, offlineCache: c.OfflineCache, nodes: map[skipKey]*node[packed]{}}
+	k := skipper{index: index, steps: c.Steps, offlineCache: c.OfflineCache, nodes: map[skipKey]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {
 		old, _ := tableGet(s.positions, db.OID)
 		if old.root != nil {
-			tablePut(&s.positions, db.OID, dense[packed]{root: done.skip(old.root, db.sequences.root)})
+			tablePut(&s.positions, db.OID, dense[packed]{root: k.skip(old.root, db.sequences.root)})
 		}
 		return true
 	})
 }
 
+// skipper holds the arguments of one SkipAll, and the results for the tree nodes that it has processed.
 type skipper struct {
-	index, steps uint64
+	index        uint64 // Raft log index of the command, which becomes the new epoch
+	steps        uint64
 	offlineCache uint64
 	nodes        map[skipKey]*node[packed]
 }
@@ -88,7 +93,9 @@ type skipKey struct {
 	sequences *node[*Sequence]
 }
 
+// skip returns a copy of the subtree p in which every sequence has advanced. The subtree s holds their definitions.
 func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
+	// Descend to the definitions that belong to p.
 	for s != nil && s.level > p.level {
 		i, _, found := slotOf(s, p.first)
 		if !found || !covers(s, p.first) {
@@ -104,7 +111,8 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 
 	next := *p
 	next.owner = nil
-	next.children, next.items = make([]*node[packed], len(p.children)), make([]packed, 0, len(p.items))
+	next.children = make([]*node[packed], len(p.children))
+	next.items = make([]packed, 0, len(p.items))
 	for i, c := range p.children {
 		next.children[i] = k.skip(c, s)
 	}
@@ -114,8 +122,8 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 		nodeAll(p, func(oid OID, pos packed) bool {
 			if seq, ok := denseGet(table, oid); ok {
 				at := pos.unpack().State
-				extra := min(seq.OfflineSkip(at, k.offlineCache), math.MaxUint64-k.steps)
-				state := sequence.Skip(seq.Params, at, k.steps+extra)
+				steps := saturatingAdd(k.steps, seq.OfflineSkip(at, k.offlineCache))
+				state := sequence.Skip(seq.Params, at, steps)
 				pos = pack(Position{State: state, Epoch: k.index, Serial: k.index})
 			}
 			next.items = append(next.items, pos)

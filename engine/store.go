@@ -42,8 +42,8 @@ func NewStore() *Store {
 	return &Store{catalog: NewCatalog()}
 }
 
-// NewStoreWithLocale is like NewStore, but gives the initial databases a locale, in the form of DatabaseInfo. Every node
-// starts its Raft log from NewStore, so a cluster can begin with this state only from a snapshot.
+// NewStoreWithLocale is like NewStore, but gives the initial databases a locale, in the form of DatabaseInfo. Every
+// node starts its Raft log from NewStore, so a cluster can begin with this state only from a snapshot.
 func NewStoreWithLocale(collate, ctype string) *Store {
 	return &Store{catalog: newCatalog(collate, ctype)}
 }
@@ -68,9 +68,16 @@ func (s *Store) Position(id SequenceID) (Position, bool) {
 // modifies s, so it requires the same exclusive access as Apply.
 func (s *Store) Snapshot() *Store {
 	c := &Store{catalog: s.catalog, keyUsage: s.keyUsage, lastTransaction: s.lastTransaction}
-	c.positions, c.rows, c.keys = tableFork(s.positions), denseFork(s.rows), denseFork(s.keys)
+	c.positions = tableFork(s.positions)
+	c.rows = denseFork(s.rows)
+	c.keys = denseFork(s.keys)
+
 	// The Store now shares its nodes with the copy and must no longer modify them in place.
-	s.positions, s.rows, s.keys, s.owner = tableFork(c.positions), denseFork(c.rows), denseFork(c.keys), nil
+	s.positions = tableFork(c.positions)
+	s.rows = denseFork(c.rows)
+	s.keys = denseFork(c.keys)
+	s.owner = nil
+
 	return c
 }
 
@@ -131,7 +138,7 @@ func (s *Store) writable(database OID) dense[packed] {
 	return t
 }
 
-// The method "at" looks up a sequence and its replicated position. It returns false if the sequence does not exist
+// at looks up a sequence and its replicated position. It returns false if the sequence does not exist
 // or is not in the given epoch.
 func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
 	seq, ok := s.sequence(id)
@@ -142,6 +149,8 @@ func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
 	return seq, pos, ok && pos.Epoch == epoch
 }
 
+// applyReserve advances the position of each item's sequence over the reserved block. It rejects an item of another
+// epoch, so a reservation never crosses a setval or a RESTART.
 func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
 	for i, item := range c.Items {
@@ -153,18 +162,20 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 
 		block, state, err := sequence.Reserve(seq.Params, pos.State, item.Count)
 		if err != nil {
-			// the sequence is exhausted; no error is needed, because the leader's allocator detects exhaustion
-			// itself
+			// The sequence is exhausted. No error is needed, because the leader's allocator detects that itself.
 			continue
 		}
 
 		s.setPosition(item.ID, Position{State: state, Epoch: pos.Epoch, Serial: index})
-		r.Effects[i].Kind, r.Effects[i].Block = EffectReserved, block
+		r.Effects[i].Kind = EffectReserved
+		r.Effects[i].Block = block
 	}
 
 	return r
 }
 
+// applyRelease stores the position of each item that is still current, and rejects the others. The epoch stays the
+// same.
 func (s *Store) applyRelease(index uint64, c *Release) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
 	for i, item := range c.Items {
@@ -172,22 +183,31 @@ func (s *Store) applyRelease(index uint64, c *Release) Result {
 		if !s.Current(item) {
 			continue
 		}
+
 		s.setPosition(item.ID, Position{State: item.State, Epoch: item.Epoch, Serial: index})
-		r.Effects[i].Kind, r.Effects[i].State = EffectReset, item.State
+		r.Effects[i].Kind = EffectReset
+		r.Effects[i].State = item.State
 	}
 
 	return r
 }
 
+// applySetVal stores a position and starts a new epoch. It rejects a shuffled sequence, a value outside the bounds, and
+// a position that would move the sequence backward because of an outdated read.
 func (s *Store) applySetVal(index uint64, c *SetVal) Result {
 	seq, ok := s.sequence(c.ID)
 	if !ok {
-		return Result{Err: sqlstate.Errorf(sqlstate.UndefinedTable, "could not open relation with OID %d", c.ID.Sequence)}
+		err := sqlstate.Errorf(sqlstate.UndefinedTable, "could not open relation with OID %d", c.ID.Sequence)
+		return Result{Err: err}
 	}
+
 	if seq.Values() == ShuffledValues { // The label may have been committed after the session checked the catalog.
 		return Result{Err: ErrSetShuffled("setval", seq)}
 	}
-	if err := cmp.Or(CheckSetVal(seq, c.State.LastValue), s.Check(c)); err != nil {
+	if err := CheckSetVal(seq, c.State.LastValue); err != nil {
+		return Result{Err: err}
+	}
+	if err := s.Check(c); err != nil {
 		return Result{Err: err}
 	}
 
@@ -208,6 +228,8 @@ func LimitReached(seq *Sequence, err error) *sqlstate.Error {
 		"nextval: reached %s value of sequence \"%s\" (%d)", limit.Which(), seq.Name, limit.Limit)
 }
 
+// applyCommit applies a transaction atomically. It validates all changes on a draft first, so a commit that fails
+// leaves the Store unchanged.
 func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	v := open(s.catalog, c.Database)
 	if v == nil {
@@ -231,26 +253,33 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	}
 
 	before, err := v.apply(index, c.Writes...)
-	if err == nil {
-		err = v.checkReferences(c.Writes, before)
+	if err != nil {
+		return Result{Err: err}
 	}
-	if err == nil {
-		err = v.checkTables(c)
+	if err := v.checkReferences(c.Writes, before); err != nil {
+		return Result{Err: err}
 	}
-	if err == nil && !v.c.OnHold() {
-		err = v.c.checkAllResumed(s.catalog.holdID())
+	if err := v.checkTables(c); err != nil {
+		return Result{Err: err}
 	}
 
-	var keys *keyDraft
-	if err == nil {
-		keys, err = s.draftKeys(c, v.d)
+	// A commit can end a hold only if no sequence is still held.
+	if !v.c.OnHold() {
+		if err := v.c.checkAllResumed(s.catalog.holdID()); err != nil {
+			return Result{Err: err}
+		}
 	}
+
+	keys, err := s.draftKeys(c, v.d)
 	if err != nil {
 		return Result{Err: err}
 	}
 
-	effects := s.commitPositions(index, c) // This needs the old definitions.
-	if len(c.Writes) > 0 {                 // Without catalog changes, keep the old pointer so that cached plans stay valid.
+	// The commit is valid. The positions come first, because they need the old definitions.
+	effects := s.commitPositions(index, c)
+
+	// Without catalog changes, keep the old pointer so that cached plans stay valid.
+	if len(c.Writes) > 0 {
 		s.catalog = v.c
 	}
 
@@ -260,7 +289,8 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 	return Result{Effects: effects}
 }
 
-// check rejects a write if its object has changed since the transaction read it.
+// check rejects a write if its object has changed since the transaction read it, or if it depends on a position that
+// the sequence has left (see moved).
 func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 	if !v.expects(w) {
 		return errConcurrentUpdate()
@@ -274,14 +304,17 @@ func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 }
 
 // moved returns the position that a sequence will have after the given write, or nil if its position and epoch stay
-// unchanged.
+// unchanged. It returns an error if other sessions have moved the sequence in a way that conflicts with the write.
 func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.Error) {
-	if put.Move == MoveTo || put.Expect == 0 || (put.Move == MoveSeen && put.Position == nil) {
+	created := put.Expect == 0
+	keepsEpoch := put.Move == MoveSeen && put.Position == nil
+	if put.Move == MoveTo || created || keepsEpoch {
 		return put.Position, nil
 	}
 
 	if put.Move == MoveSeen {
-		if pos, _ := s.Position(SequenceID{c.Database, put.Sequence.OID}); pos.Serial != put.ExpectSerial {
+		pos, _ := s.Position(SequenceID{c.Database, put.Sequence.OID})
+		if pos.Serial != put.ExpectSerial {
 			return nil, errConcurrentUpdate()
 		}
 		return put.Position, nil
@@ -311,15 +344,24 @@ func (s *Store) exact(c *Commit, oid OID) sequence.State {
 	id := SequenceID{c.Database, oid}
 	pos, _ := s.Position(id)
 
-	i, ok := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int { return cmp.Compare(x.ID.Sequence, oid) })
-	if !ok || c.Exact[i].Epoch != pos.Epoch || c.Exact[i].ID != id {
-		return pos.State
-	}
-	if seq, _ := s.sequence(id); outdated(seq, pos, c.Exact[i].State, c.Exact[i].Seen) {
+	i, found := slices.BinarySearchFunc(c.Exact, oid, func(x ReleaseItem, oid OID) int {
+		return cmp.Compare(x.ID.Sequence, oid)
+	})
+	if !found {
 		return pos.State
 	}
 
-	return c.Exact[i].State
+	item := c.Exact[i]
+	if item.Epoch != pos.Epoch || item.ID != id {
+		return pos.State
+	}
+
+	seq, _ := s.sequence(id)
+	if outdated(seq, pos, item.State, item.Seen) {
+		return pos.State
+	}
+
+	return item.State
 }
 
 // commitPositions stores the sequence positions set by a validated Commit and returns its effects.
@@ -372,12 +414,12 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	db.DatabaseInfo = info
 	densePut(&v.c.databases, info.OID, db)
 	v.put(&info)
-
 	if err := v.checkObject(&info); err != nil {
 		return Result{Err: err}
 	}
 
 	s.catalog = v.c
+
 	shared, _ := tableGet(s.positions, c.Template)
 	tablePut(&s.positions, info.OID, shared)
 	s.owner = nil // the nodes are now shared and must not be modified in place
@@ -389,15 +431,18 @@ func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	keys, _ := denseGet(s.keys, c.Template)
 	s.putDatabaseKeys(info.OID, keys)
 
+	// The copy continues from the template's exact positions, if they are still current.
 	for _, item := range c.Exact {
 		if item.ID.Database == c.Template && s.Current(item) {
-			s.setPosition(SequenceID{info.OID, item.ID.Sequence}, Position{State: item.State, Epoch: item.Epoch, Serial: index})
+			id := SequenceID{info.OID, item.ID.Sequence}
+			s.setPosition(id, Position{State: item.State, Epoch: item.Epoch, Serial: index})
 		}
 	}
 
 	return Result{}
 }
 
+// applyDropDatabase removes a database with its positions, rows and keys, unless it has changed since it was read.
 func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	v := open(s.catalog, c.OID)
 	if v == nil || v.d.Version != c.Expect {
@@ -409,6 +454,7 @@ func (s *Store) applyDropDatabase(c *DropDatabase) Result {
 	v.detach(info.Key())
 	denseDelete(&v.c.databases, c.OID)
 	s.catalog = v.c
+
 	tableDelete(&s.positions, c.OID)
 	denseDelete(&s.rows, c.OID)
 	s.putDatabaseKeys(c.OID, databaseKeys{})

@@ -14,6 +14,7 @@ func (t *Tx) SetOptions(next *Sequence, at Position) error {
 	if old, ok := t.Get(next.Key()).(*Sequence); ok && !old.SameCounting(next) {
 		return t.AlterSequence(next, Definition{Params: next.Params, State: at.State}, at)
 	}
+
 	if err := t.putLocked(next, at); err != nil {
 		return err
 	}
@@ -41,14 +42,22 @@ func (t *Tx) PendingEpoch(oid OID) uint64 {
 }
 
 // SkipAtCommit is like SetOptions without a change of the options, but the commit also skips n values, which must not
-// pass the sequence's limit. One commit can thus move many sequences. It fails if the position is no longer at.
+// pass the sequence's limit. One commit can thus move many sequences. The commit fails if the sequence has left the
+// position "at".
 //
 // Invariant: before the transaction uses the shared position again, it allocates the values and calls SkipDone.
 func (t *Tx) SkipAtCommit(seq *Sequence, at Position, n uint64) error {
 	if err := t.putLocked(seq, at); err != nil {
 		return err
 	}
-	t.rewrite(seq.OID, &PrivatePosition{State: sequence.Skip(seq.Params, at.State, n), move: MoveOn, from: at.State, seen: at.Serial, shared: true})
+
+	t.rewrite(seq.OID, &PrivatePosition{
+		State:  sequence.Skip(seq.Params, at.State, n),
+		move:   MoveOn,
+		from:   at.State,
+		seen:   at.Serial,
+		shared: true,
+	})
 	return nil
 }
 
@@ -68,7 +77,9 @@ func (t *Tx) PendingSkip(oid OID) (from, to sequence.State, ok bool) {
 // SkipDone records that the values of a pending skip have been allocated. No rollback undoes that.
 func (t *Tx) SkipDone(oid OID) {
 	p := t.private[oid]
-	p.move, p.from, p.seen = MoveNone, sequence.State{}, 0
+	p.move = MoveNone
+	p.from = sequence.State{}
+	p.seen = 0
 }
 
 // BaseSequence returns the definition of a sequence without the transaction's changes.

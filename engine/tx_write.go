@@ -9,8 +9,9 @@ import "seqd/protocol/sqlstate"
 // Each write gives the object a new private Version, so a copy is also outdated by the transaction's own changes.
 
 // Put replaces the object that o was copied from, or creates an object if the Version of o is 0. It fails with 40001
-// (serialization_failure) if another transaction has changed that object since, with 55006 if this one has, and with PostgreSQL's error if the name is in use.
-// References to other objects are checked only when the Commit is applied.
+// (serialization_failure) if another transaction has changed that object since, with 55006 (object_in_use) if this one
+// has, and with PostgreSQL's error if the name is in use. References to other objects are checked only when the Commit
+// is applied.
 //
 // Put cannot create a sequence or change which values it returns. See CreateSequence, AlterSequence and SetOptions.
 func (t *Tx) Put(o Object) error { return t.PutAll([]Object{o}) }
@@ -20,7 +21,8 @@ func (t *Tx) PutAll(objects []Object) error {
 	writes := make([]Write, len(objects))
 	for i, o := range objects {
 		if seq, ok := o.(*Sequence); ok {
-			if old, _ := t.Get(o.Key()).(*Sequence); old == nil || needsEpoch(old, seq) {
+			old, _ := t.Get(o.Key()).(*Sequence)
+			if old == nil || needsEpoch(old, seq) {
 				return t.errOutdatedCopy(o.Key())
 			}
 		}
@@ -57,9 +59,11 @@ func (t *Tx) Drop(o Object) error {
 }
 
 // SetComment stores a comment or a marker, or removes it if its text is empty. The text is the whole object, so the
-// caller needs no copy. A marker whose text depends on its earlier text has a method that reads it too, such as AddParent.
+// caller needs no copy. A marker whose text depends on its earlier text has a method that reads it too, such as
+// AddParent.
 func (t *Tx) SetComment(c *Comment) error {
-	switch old := t.Get(c.Key()); {
+	old := t.Get(c.Key())
+	switch {
 	case c.Text == "" && old == nil:
 		return nil
 	case c.Text == "":
@@ -102,7 +106,7 @@ func (t *Tx) putLocked(seq *Sequence, at Position) error {
 }
 
 // put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must
-// be for a different object.
+// be for a different object. If any write expects another version than the view has, put fails and changes nothing.
 func (t *Tx) put(writes ...Write) error {
 	if t.Interrupted != nil {
 		if err := t.Interrupted(); err != nil {
@@ -139,7 +143,8 @@ func (t *Tx) errOutdatedCopy(k Key) *sqlstate.Error {
 		return sqlstate.New(sqlstate.ObjectInUse, "an object was changed by the statement that is changing it").
 			WithHint("Check whether the statement calls a function that runs DDL, and run that DDL separately.")
 	}
-	return errConcurrentUpdate().WithDetail("An object was changed or dropped after this statement had read it.").
+	return errConcurrentUpdate().
+		WithDetail("An object was changed or dropped after this statement had read it.").
 		WithHint("Retry the transaction.")
 }
 
@@ -161,28 +166,30 @@ func (t *Tx) record(w Write) {
 // so that the commit is checked against the version that the transaction first saw. The result is nil if the
 // transaction created the object and then dropped it.
 func fold(earlier, next Write) Write {
-	_, before, expect := write(earlier)
+	_, object, expect := write(earlier)
 	switch next := next.(type) {
 	case *PutSequence:
 		joined := *next
 		joined.Expect = expect
 		// If the earlier write depended on the sequence's position (ExpectSerial is not 0), keep that condition.
-		if before, ok := earlier.(*PutSequence); ok && before.ExpectSerial != 0 {
-			joined.ExpectSerial = before.ExpectSerial
+		if put, ok := earlier.(*PutSequence); ok && put.ExpectSerial != 0 {
+			joined.ExpectSerial = put.ExpectSerial
 		}
 		return &joined
 	case *Put:
 		return &Put{Object: next.Object, Expect: expect}
 	}
 
-	if before != nil && expect == 0 {
+	// The later write is a drop.
+	if object != nil && expect == 0 {
 		return nil // created and dropped before any other transaction could see it
 	}
-	if k := next.key(); isSequence(before) {
+
+	k := next.key()
+	if isSequence(object) {
 		return &DropSequence{OID: k.OID, Expect: expect}
 	}
-
-	return &Drop{Key: next.key(), Expect: expect}
+	return &Drop{Key: k, Expect: expect}
 }
 
 func isSequence(o Object) bool {
