@@ -25,20 +25,22 @@ type History struct {
 func (h History) Add(l *raft.Log) History {
 	h.Index = l.Index
 	if h.Started && len(l.Data) >= 4 {
-		h.Hash += mix(mix(mix(l.Index)^l.Term) ^ uint64(binary.LittleEndian.Uint32(l.Data[len(l.Data)-4:])))
+		checksum := binary.LittleEndian.Uint32(l.Data[len(l.Data)-4:])
+		place := mix(mix(l.Index) ^ l.Term)
+		h.Hash += mix(place ^ uint64(checksum))
 	}
 	return h
 }
 
 // mix is the finalizer of SplitMix64. Snapshots store the hash, so this function must never change.
 func mix(x uint64) uint64 {
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
+	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
+	x = (x ^ (x >> 27)) * 0x94d049bb133111eb
+	return x ^ (x >> 31)
 }
 
-// recentHistories holds the histories before the latest commands. A follower is often slightly ahead of the entry that a
-// leader asks about.
+// recentHistories holds the histories before the latest commands. A follower is often slightly ahead of the entry that
+// a leader asks about.
 type recentHistories struct {
 	ring  [1024]History
 	count int // Number of commands since the start or the last snapshot from the leader.
@@ -54,13 +56,14 @@ func (f *FSM) history() History {
 	return History{Index: f.index, Hash: f.state.Hash, Started: f.state.Format >= engine.ChecksFormat}
 }
 
-// History returns the history of the commands that have been received, up to the given index. The second result is false
-// if too many later ones have followed.
+// History returns the history of the commands that have been received, up to the given index. The second result is
+// false if too many later ones have followed.
 func (f *FSM) History(index uint64) (History, bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 
-	h, r := f.history(), &f.recent
+	h := f.history()
+	r := &f.recent
 	for back := 1; h.Index > index; back++ {
 		if back > min(r.count, len(r.ring)) {
 			return History{}, false
@@ -81,7 +84,7 @@ type Configuration struct {
 // is a membership change.
 func (f *FSM) StoreConfiguration(index uint64, c raft.Configuration) {
 	f.mu.Lock()
-	f.configuration = Configuration{index, c.Servers}
+	f.configuration = Configuration{Index: index, Servers: c.Servers}
 	f.mu.Unlock()
 	f.advance(index)
 }

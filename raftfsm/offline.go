@@ -39,7 +39,7 @@ func (f *FSM) OfflineSequences() []engine.SequenceID { return f.offline.Load().s
 // publishOffline makes the current records and the given list of offline sequences visible to readers. The caller
 // must hold f.mu.
 func (f *FSM) publishOffline(sequences []engine.SequenceID) {
-	f.offline.Store(&offlineView{f.state.Offline, sequences})
+	f.offline.Store(&offlineView{state: f.state.Offline, sequences: sequences})
 }
 
 func listOffline(c *engine.Catalog) (ids []engine.SequenceID) {
@@ -66,7 +66,8 @@ type invalidation struct {
 
 // offlineEffectOf compares the catalogs before and after a command. The parameter "records" holds the unconfirmed
 // changes before the command, and "format" is the cluster's format at the command's place in the log.
-func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChange, format, index uint64, c engine.Command, r engine.Result) offlineEffect {
+func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChange,
+	format, index uint64, c engine.Command, r engine.Result) offlineEffect {
 	e := offlineEffect{index: index, keepsNames: format >= engine.SuspensionFormat}
 	if r.Err != nil {
 		return e
@@ -81,7 +82,8 @@ func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChang
 		e.listChanged = !before.SameOfflineSequences(after, c.Database)
 	case *engine.CreateDatabase:
 		for _, record := range records {
-			if _, exists := before.DatabaseByOID(record.ID.Database); !exists && slices.Contains(record.Names, c.Database.Name) {
+			_, exists := before.DatabaseByOID(record.ID.Database)
+			if !exists && slices.Contains(record.Names, c.Database.Name) {
 				e.add(record.ID, invalidation{})
 			}
 		}
@@ -98,6 +100,7 @@ func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChang
 	return e
 }
 
+// add notes that the command invalidates a sequence. Repeated calls keep the longest period and the first lost name.
 func (e *offlineEffect) add(id engine.SequenceID, v invalidation) {
 	if e.invalidated == nil {
 		e.invalidated = map[engine.SequenceID]invalidation{}
@@ -108,21 +111,23 @@ func (e *offlineEffect) add(id engine.SequenceID, v invalidation) {
 		e.order = append(e.order, id)
 	}
 
-	e.invalidated[id] = invalidation{max(old.seconds, v.seconds), cmp.Or(old.lostName, v.lostName)}
+	e.invalidated[id] = invalidation{seconds: max(old.seconds, v.seconds), lostName: cmp.Or(old.lostName, v.lostName)}
 }
 
 // addAll adds the offline sequences and the sequences with a record that belong to the selected databases.
-func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineChange, lostName string, selected func(database engine.OID) bool) {
+func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineChange,
+	lostName string, selected func(database engine.OID) bool) {
 	for _, c := range records {
 		if c.Node == "" && selected(c.ID.Database) {
-			e.add(c.ID, invalidation{0, lostName})
+			e.add(c.ID, invalidation{lostName: lostName})
 		}
 	}
 
 	for db := range before.Databases {
 		if selected(db.OID) {
 			for seq := range db.OfflineSequences {
-				e.add(engine.SequenceID{Database: db.OID, Sequence: seq.OID}, invalidation{seq.Offline(), lostName})
+				id := engine.SequenceID{Database: db.OID, Sequence: seq.OID}
+				e.add(id, invalidation{seconds: seq.Offline(), lostName: lostName})
 			}
 		}
 	}
@@ -130,7 +135,8 @@ func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineCh
 
 // addEffects adds the sequences of one database that the effects invalidate, if they are offline sequences or have a
 // record.
-func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []codec.OfflineChange, database engine.OID, effects []engine.Effect) {
+func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []codec.OfflineChange,
+	database engine.OID, effects []engine.Effect) {
 	if len(effects) == 0 {
 		return
 	}
@@ -149,14 +155,17 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 	for i := range effects {
 		id := effects[i].ID
 		was, existed := oldDB.SequenceByOID(id.Sequence)
-		if !existed || (was.Offline() == 0 && !recorded[id]) {
+		if !existed {
+			continue
+		}
+		if was.Offline() == 0 && !recorded[id] {
 			continue
 		}
 
 		is, exists := newDB.SequenceByOID(id.Sequence)
 		switch {
 		case !exists || !sameName(was, is):
-			e.add(id, invalidation{was.Offline(), was.Name})
+			e.add(id, invalidation{seconds: was.Offline(), lostName: was.Name})
 		case effects[i].EndsEpoch(e.index) || is.Offline() < was.Offline():
 			e.add(id, invalidation{seconds: was.Offline()})
 		}
@@ -188,7 +197,8 @@ func (e *offlineEffect) addReusedNames(before *engine.Catalog, records []codec.O
 			continue
 		}
 
-		if was, existed := db.SequenceByOID(put.Sequence.OID); !existed || !sameName(was, &put.Sequence) {
+		was, existed := db.SequenceByOID(put.Sequence.OID)
+		if !existed || !sameName(was, &put.Sequence) {
 			for _, id := range losers[put.Sequence.Name] {
 				e.add(id, invalidation{})
 			}
@@ -197,6 +207,7 @@ func (e *offlineEffect) addReusedNames(before *engine.Catalog, records []codec.O
 }
 
 // record adds or replaces the records of the invalidated sequences, and returns the wait that the command requires.
+// A record that replaces another keeps the higher index, the longer period and all lost names.
 func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 	if len(e.invalidated) == 0 {
 		return wait
@@ -205,19 +216,25 @@ func (e *offlineEffect) record(s *codec.OfflineState) (wait codec.OfflineWait) {
 	old := map[engine.SequenceID]codec.OfflineChange{}
 	list := make([]codec.OfflineChange, 0, len(s.Unconfirmed)+len(e.invalidated))
 	for _, c := range s.Unconfirmed {
-		if _, replaced := e.invalidated[c.ID]; !replaced {
-			list = append(list, c)
-		} else {
+		if _, replaced := e.invalidated[c.ID]; replaced {
 			old[c.ID] = c
+		} else {
+			list = append(list, c)
 		}
 	}
 
 	for _, id := range e.order {
 		v := e.invalidated[id]
-		c := codec.OfflineChange{Index: max(e.index, old[id].Index), ID: id, Seconds: max(v.seconds, old[id].Seconds), Names: old[id].Names}
+		c := codec.OfflineChange{
+			Index:   max(e.index, old[id].Index),
+			ID:      id,
+			Seconds: max(v.seconds, old[id].Seconds),
+			Names:   old[id].Names,
+		}
 		if e.keepsNames && v.lostName != "" && !slices.Contains(c.Names, v.lostName) {
 			c.Names = append(slices.Clip(c.Names), v.lostName)
 		}
+
 		list = append(list, c)
 		wait = codec.OfflineWait{Index: e.index, Seconds: max(wait.Seconds, c.Seconds)}
 	}
@@ -244,11 +261,17 @@ func (f *FSM) applyOffline(e *offlineEffect) codec.OfflineWait {
 // recordRemoval records that the entry at the given index removes a member, which may still hold an offline lease. It
 // must be called before the member is removed. The caller must hold f.mu, which is released while waiting.
 func (f *FSM) recordRemoval(index uint64, node string) {
-	if f.state.Format < engine.OfflineFormat || !slices.ContainsFunc(f.state.Members, func(m codec.Member) bool { return m.ID == node }) {
+	if f.state.Format < engine.OfflineFormat {
+		return
+	}
+
+	isMember := slices.ContainsFunc(f.state.Members, func(m codec.Member) bool { return m.ID == node })
+	if !isMember {
 		return
 	}
 
 	f.await() // A queued command may change the longest period.
+
 	removal := codec.OfflineChange{Index: index, Node: node}
 	for _, seq := range f.store.Catalog().OfflineSequences {
 		removal.Seconds = max(removal.Seconds, seq.Offline())
@@ -295,9 +318,14 @@ func (f *FSM) confirmationConflicts(indexes []uint64) bool {
 	if len(f.tasks.list) == 0 {
 		return false
 	}
+
 	confirmed, _ := splitRecords(f.state.Offline.Unconfirmed, indexes)
-	return slices.ContainsFunc(confirmed, f.tasks.mayReplace) ||
-		slices.ContainsFunc(f.tasks.list, func(t *task) bool { return slices.Contains(indexes, t.index) })
+	if slices.ContainsFunc(confirmed, f.tasks.mayReplace) {
+		return true
+	}
+
+	// A queued command adds its records under its own index.
+	return slices.ContainsFunc(f.tasks.list, func(t *task) bool { return slices.Contains(indexes, t.index) })
 }
 
 // mayReplace reports whether any queued command can replace a record.
