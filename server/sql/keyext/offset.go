@@ -26,8 +26,8 @@ const (
 	OffsetLock = engine.ShareRowExclusive
 )
 
-// Lock locks the keys of a sequence until the transaction ends. The first call also reads the key offset, and applies it
-// to the keys that the transaction has loaded so far.
+// Lock locks the keys of a sequence until the transaction ends. The first call also reads the key offset, and applies
+// it to the keys that the transaction has loaded so far.
 func Lock(s Transaction, seq engine.OID, mode engine.LockModes) error {
 	if err := s.LockKeys(seq, mode); err != nil {
 		return err
@@ -72,27 +72,33 @@ func applyOffset(s Transaction, seq *engine.Sequence, key string, value int64) e
 		}
 
 		suspended := set.Suspended() || s.Catalog().Suspension(s.Database(), seq) != ""
-		if !suspended && !s.RestoringDump() { // A dump can commit its rows in batches.
+		if suspended || s.RestoringDump() { // A dump can commit its rows in batches.
+			if err := Lock(s, seq.OID, LoadLock); err != nil {
+				return err
+			}
+		} else {
 			tx.DeferKeyOffset(seq.OID)
-		} else if err := Lock(s, seq.OID, LoadLock); err != nil {
-			return err
 		}
 	}
 
 	return skipOffset(s, seq.OID, key, value)
 }
 
-// skipOffset makes an absent key skip to the end of the offset, if it is loaded with a value before that. It does nothing
-// until Lock has been called.
+// skipOffset makes an absent key skip to the end of the offset, if it is loaded with a value before that. It does
+// nothing until Lock has been called.
 func skipOffset(s Transaction, oid engine.OID, key string, value int64) error {
 	offset, locked := s.Changes().KeyOffset(oid)
 	if !locked || offset == 0 {
 		return nil
 	}
 
-	seq, err := s.Sequence(oid) // The offset counts in the definition that the previous holder of the lock has left.
-	if err != nil || seq.Params.Cycle {
+	// The offset counts in the definition that the previous holder of the lock has left.
+	seq, err := s.Sequence(oid)
+	if err != nil {
 		return err
+	}
+	if seq.Params.Cycle {
+		return nil
 	}
 
 	skipped, within := withinOffset(seq.Params, offset, value)
@@ -101,8 +107,11 @@ func skipOffset(s Transaction, oid engine.OID, key string, value int64) error {
 	}
 
 	set, err := s.Counters(oid)
-	if _, exists := set.Get(key); err != nil || exists {
+	if err != nil {
 		return err
+	}
+	if _, exists := set.Get(key); exists {
+		return nil
 	}
 
 	return s.Changes().LoadKey(seq, key, skipped)
@@ -111,7 +120,10 @@ func skipOffset(s Transaction, oid engine.OID, key string, value int64) error {
 // withinOffset returns the last value that an offset skips, and reports whether a key's value comes before it.
 func withinOffset(p sequence.Params, offset uint64, value int64) (skipped int64, within bool) {
 	skipped = sequence.Skip(p, sequence.State{LastValue: p.Start}, offset).LastValue
-	return skipped, value != skipped && (value < skipped) == (p.Increment > 0)
+	if p.Increment > 0 {
+		return skipped, value < skipped
+	}
+	return skipped, value > skipped
 }
 
 // RaiseOffset applies the offset from a dump. It also moves the existing keys past the offset, because they may be
@@ -128,10 +140,12 @@ func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
 
 	if set.Len() > 0 && set.Offset() < offset && !seq.Params.Cycle {
 		for key, value := range set.All {
-			if skipped, within := withinOffset(seq.Params, offset, value); within {
-				if err := s.Changes().LoadKey(seq, key, skipped); err != nil {
-					return err
-				}
+			skipped, within := withinOffset(seq.Params, offset, value)
+			if !within {
+				continue
+			}
+			if err := s.Changes().LoadKey(seq, key, skipped); err != nil {
+				return err
 			}
 		}
 	}
