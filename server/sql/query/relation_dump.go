@@ -17,15 +17,16 @@ import (
 type DumpProgress struct {
 	Statement string // The text of the running statement.
 
-	comments, labels bool
-	schema           bool   // It has read pg_default_acl, as pg_dump does with any options.
-	keys             bool   // It has asked for the columns of sequence_keys, as pg_dump does only if it dumps the rows.
-	searched         string // The last statement that noteColumns has searched.
-	positions        dumpedPositions
+	comments  bool   // It has read pg_description.
+	labels    bool   // It has read pg_seclabel.
+	schema    bool   // It has read pg_default_acl, as pg_dump does with any options.
+	keys      bool   // It has asked for the columns of sequence_keys, as pg_dump does only if it dumps the rows.
+	searched  string // The last statement that noteColumns has searched.
+	positions dumpedPositions
 }
 
 // noteLookup is called when the running statement reads a system catalog through an index. Most lookups are by OID
-// and in a loop, and it does not ask for those whether the client is pg_dump.
+// and in a loop, so for those it skips the check whether the client is pg_dump.
 func noteLookup(s Session, catalog string, byName bool) {
 	if catalog == "pg_attribute" {
 		s.DumpProgress().noteColumns(s.Database())
@@ -46,7 +47,8 @@ func (p *DumpProgress) noteColumns(db *engine.Database) {
 	p.searched = p.Statement
 	if x, ok := db.Extension(keyext.Name); ok {
 		numbers := strings.FieldsFunc(p.Statement, func(r rune) bool { return !unicode.IsDigit(r) })
-		p.keys = slices.Contains(numbers, fmt.Sprint(uint32(keyext.Tables(db, x)[0].OID)))
+		keysTable := keyext.Tables(db, x)[0]
+		p.keys = slices.Contains(numbers, fmt.Sprint(uint32(keysTable.OID)))
 	}
 }
 
@@ -55,7 +57,8 @@ func (p *DumpProgress) noteColumns(db *engine.Database) {
 // part of the sequence's comment. pg_dump reads the comments before the labels, so if it has not read them, it will not
 // write them, and the announcement becomes a label.
 func (r catalogRelation) scanForDump(s Session) (Scan, error) {
-	name, progress := r.t.Relation().Name, s.DumpProgress()
+	name := r.t.Relation().Name
+	progress := s.DumpProgress()
 	if progress == nil {
 		return nil, nil
 	}
@@ -112,36 +115,63 @@ func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) err
 
 	dump.positions.read = append(dump.positions.read, oid)
 	seq, ok := s.Database().SequenceByOID(oid)
-	switch {
-	case !ok:
-	case s.Catalog().Holds(s.Database(), oid):
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump suspended sequence \"%s\"", seq.Name).
-			WithDetail("%s", engine.Held.Reason()).WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
-	case s.Database().Suspension(seq) == engine.DefinitionDiffers: // An error would let any owner block the database's dumps.
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "suspended sequence \"%s\" is dumped as exhausted", seq.Name).WithDetail("%s", engine.DefinitionDiffers.Reason()))
-		*position, *called = seq.Params.Max, true
+	if !ok {
+		return nil
+	}
+
+	if s.Catalog().Holds(s.Database(), oid) {
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"cannot dump suspended sequence \"%s\"", seq.Name).
+			WithDetail("%s", engine.Held.Reason()).
+			WithHint("Follow the hint in seqd.suspended_sequences, or exclude the sequence.")
+	}
+
+	if s.Database().Suspension(seq) == engine.DefinitionDiffers {
+		// An error would let any owner block the database's dumps.
+		s.Notice(sqlstate.Warningf(sqlstate.Warning, "suspended sequence \"%s\" is dumped as exhausted", seq.Name).
+			WithDetail("%s", engine.DefinitionDiffers.Reason()))
+
+		*position = seq.Params.Max
 		if seq.Params.Increment < 0 {
 			*position = seq.Params.Min
 		}
-	case dump.labels:
-	case seq.Values() == engine.ShuffledValues && (*called || *position != seq.Params.Start):
-		return errDumpWithoutLabel(seq)
-	case !dump.comments && !dump.keys:
-		if keys, err := new(keyext.Reader).DumpedKeys(s, seq); err != nil || keys == (engine.DumpedKeys{}) {
-			return err
-		}
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump sequence \"%s\" without comments and security labels", seq.Name).
-			WithDetail("The sequence has keys, which the dump omits. Only a comment or a label can show that they are missing.").
-			WithHint("Omit --no-comments or --no-security-labels, or dump the whole database.")
+		*called = true
+		return nil
 	}
 
-	return nil
+	// The remaining checks concern a dump without security labels.
+	if dump.labels {
+		return nil
+	}
+	if seq.Values() == engine.ShuffledValues && (*called || *position != seq.Params.Start) {
+		return errDumpWithoutLabel(seq)
+	}
+	if dump.comments || dump.keys { // The dump announces the keys, or contains them.
+		return nil
+	}
+
+	var reader keyext.Reader
+	keys, err := reader.DumpedKeys(s, seq)
+	if err != nil {
+		return err
+	}
+	if keys == (engine.DumpedKeys{}) {
+		return nil
+	}
+
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"cannot dump sequence \"%s\" without comments and security labels", seq.Name).
+		WithDetail("The sequence has keys, which the dump omits. " +
+			"Only a comment or a label can show that they are missing.").
+		WithHint("Omit --no-comments or --no-security-labels, or dump the whole database.")
 }
 
 func errDumpWithoutLabel(seq *engine.Sequence) error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot dump shuffled sequence \"%s\" without its security label", seq.Name).
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"cannot dump shuffled sequence \"%s\" without its security label", seq.Name).
 		WithDetail("The copy would count through values that are already in use.").
-		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, first give it a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART.")
+		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, " +
+			"first give it a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART.")
 }
 
 // pg_dump and pg_dumpall omit some privileges, because they treat seqd as PostgreSQL 15. pg_dumpall always prints the
@@ -157,14 +187,22 @@ func warnOfMaintain(s Session) {
 
 // warnOfMembership sends a warning if a GRANT without INHERIT and SET options would have another effect than m.
 func warnOfMembership(s Session, m *engine.Membership) {
-	role, ok := s.Catalog().RoleByOID(m.Role)
-	member, exists := s.Catalog().RoleByOID(m.Member)
-	if !ok || !exists || (!m.NoSet && m.Inherits(member) == member.Inherit) {
+	role, roleExists := s.Catalog().RoleByOID(m.Role)
+	member, memberExists := s.Catalog().RoleByOID(m.Member)
+	if !roleExists || !memberExists {
 		return
 	}
 
-	s.Notice(sqlstate.Warningf(sqlstate.Warning, "the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"", member.Name, role.Name).
-		WithHint("After you restore the dump, grant the role again WITH INHERIT %t, SET %t.", m.Inherits(member), !m.NoSet))
+	hasDefaultOptions := !m.NoSet && m.Inherits(member) == member.Inherit
+	if hasDefaultOptions {
+		return
+	}
+
+	s.Notice(sqlstate.Warningf(sqlstate.Warning,
+		"the dump omits the INHERIT and SET options for the membership of role \"%s\" in role \"%s\"",
+		member.Name, role.Name).
+		WithHint("After you restore the dump, grant the role again WITH INHERIT %t, SET %t.",
+			m.Inherits(member), !m.NoSet))
 }
 
 // grantsMaintain reports whether a table's privileges or the default privileges of a database include MAINTAIN.
