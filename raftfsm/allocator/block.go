@@ -8,10 +8,17 @@ import (
 
 // This file takes values from a sequence's reserved ranges. Nothing in it waits or reserves.
 
+const (
+	// defaultSize is the size of a fetch that takes as many values as the sequence's CACHE setting.
+	defaultSize = 0
+	// notPlanned is the planned time of a request for which no reservation has been made; see Sequence.catchUp.
+	notPlanned = 0
+)
+
 // takeBlock allocates CACHE values at a time until it has at least n values, and returns them as one block. It
 // stops early if the next CACHE values are not all reserved, or do not directly follow the previous values.
 func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) {
-	run, ok, err = s.takeFirst(0, 0)
+	run, ok, err = s.takeFirst(defaultSize, notPlanned)
 	if !ok || err != nil || n <= 1 {
 		return run, ok, err
 	}
@@ -20,13 +27,16 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 	fetches := (n - 1) / size // Number of additional groups of CACHE values that are needed to reach n.
 	for fetches > 0 && s.continuesAfter(run.Last) {
 		if taken := s.repeat(fetches); taken > 0 {
-			run.Last, fetches = s.state.LastValue, fetches-taken
+			run.Last = s.state.LastValue
+			fetches -= taken
 			continue
 		}
-		if _, more, err := s.take(0); !more || err != nil {
+
+		if _, more, err := s.take(defaultSize); !more || err != nil {
 			break // Nothing was allocated. Any error is left for the next request.
 		}
-		run.Last, fetches = s.state.LastValue, fetches-1
+		run.Last = s.state.LastValue
+		fetches--
 	}
 
 	return run, true, nil
@@ -52,7 +62,8 @@ func (s *Sequence) takeFirst(size uint64, planned int64) (block sequence.Block, 
 // The caller must hold s.mu, and must have confirmed that this node is still the leader (see lease.go).
 func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) {
 	checkpoint := s.a.checkpoints.Load()
-	f, err := s.next(size, s.state, s.checkpoint != checkpoint)
+	afterCheckpoint := s.checkpoint != checkpoint
+	fetch, err := s.next(size, s.state, afterCheckpoint)
 	if err != nil {
 		return block, false, engine.LimitReached(s.def, err)
 	}
@@ -61,23 +72,25 @@ func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) 
 	}
 
 	first := &s.ranges[0]
-	if first.First != f.Block.First {
+	if first.First != fetch.Block.First {
 		return block, false, sqlstate.Errorf(sqlstate.InternalError,
-			"inconsistent state of sequence \"%s\": its next value (%d) differs from the first value that is reserved for it (%d)", s.def.Name, f.Block.First, first.First)
+			"inconsistent state of sequence \"%s\": its next value (%d) differs from "+
+				"the first value that is reserved for it (%d)",
+			s.def.Name, fetch.Block.First, first.First)
 	}
 
 	switch {
-	case f.Block.Last == first.Last:
+	case fetch.Block.Last == first.Last: // The fetch uses up the range.
 		s.ranges = s.ranges[:copy(s.ranges, s.ranges[1:])]
-	case (f.Block.Last < first.Last) == (first.Increment > 0):
-		first.First = f.Block.Last + first.Increment
-	default:
+	case (fetch.Block.Last < first.Last) == (first.Increment > 0): // The fetch ends inside the range.
+		first.First = fetch.Block.Last + first.Increment
+	default: // The fetch ends after the range.
 		return block, false, nil
 	}
 
 	n := uint64(1)
-	if f.Block.First != f.Block.Last {
-		n = f.Block.Count()
+	if fetch.Block.First != fetch.Block.Last {
+		n = fetch.Block.Count()
 	}
 
 	s.left -= n
@@ -88,12 +101,12 @@ func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) 
 		s.activity.note(s.a.now())
 	}
 
-	s.state = f.State
-	if f.Covered > 0 {
+	s.state = fetch.State
+	if fetch.Covered > 0 {
 		s.checkpoint = checkpoint
 	}
 
-	return f.Block, true, nil
+	return fetch.Block, true, nil
 }
 
 // next computes the result of one nextval call from the given position, without changing the sequence. A nonzero
@@ -123,9 +136,10 @@ func (s *Sequence) repeat(n uint64) uint64 {
 		return 0 // The next allocation must reset log_cnt, and only Sequence.take implements that.
 	}
 
-	p, first := s.def.Params, &s.ranges[0]
-	reserved := first.Count()
-	block, state, fetches := sequence.Repeat(p, s.state, s.a.logVals, min(n, reserved/uint64(p.Cache)))
+	p := s.def.Params
+	first := &s.ranges[0]
+	reservedFetches := first.Count() / uint64(p.Cache)
+	block, state, fetches := sequence.Repeat(p, s.state, s.a.logVals, min(n, reservedFetches))
 	if fetches == 0 {
 		return 0
 	}

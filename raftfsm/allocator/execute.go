@@ -71,7 +71,7 @@ func scopeOf(c engine.Command) (scope, bool) {
 			sequences[engine.KeyOf(w).OID] = true
 		}
 
-		return scope{c.Database, sequences}, sequences != nil
+		return scope{database: c.Database, sequences: sequences}, sequences != nil
 	}
 
 	return scope{}, false

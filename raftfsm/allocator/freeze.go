@@ -49,7 +49,8 @@ func (a *Allocator) freeze(ctx context.Context, c scope) (*freeze, error) {
 
 	// Every waiter must be finished, even after an error. The causes of an error end the other waits too.
 	for _, w := range waiters {
-		switch failure := w.seq.wait(ctx, w); {
+		failure := w.seq.wait(ctx, w)
+		switch {
 		case failure == nil:
 			f.held = append(f.held, w.seq)
 		case !isDropped(failure):
@@ -80,10 +81,14 @@ func (a *Allocator) enterQueues(ctx context.Context, f *freeze) (waiters []*wait
 		if len(s.queue) == 0 && s.settled() {
 			s.freezes++
 			f.held = append(f.held, s)
-		} else if w, failure := s.enqueue(ctx, wantFreeze, 0, 0); failure == nil {
-			waiters = append(waiters, w)
-		} else if !isDropped(failure) {
-			err = failure
+		} else {
+			w, failure := s.enqueue(ctx, wantFreeze, noOwner, defaultSize)
+			switch {
+			case failure == nil:
+				waiters = append(waiters, w)
+			case !isDropped(failure):
+				err = failure
+			}
 		}
 		s.mu.Unlock()
 	}
@@ -103,7 +108,8 @@ func (a *Allocator) register(f *freeze) (handles []*Sequence) {
 	}
 
 	for oid := range f.sequences {
-		if s := a.sequences[engine.SequenceID{Database: f.database, Sequence: oid}]; s != nil {
+		id := engine.SequenceID{Database: f.database, Sequence: oid}
+		if s := a.sequences[id]; s != nil {
 			handles = append(handles, s)
 		}
 	}

@@ -33,17 +33,22 @@ type boundary struct {
 	after bool
 }
 
-func boundaryOf(s sequence.State) boundary { return boundary{s.LastValue, s.IsCalled} }
+// boundaryOf returns the boundary between the used and the unused values at a position.
+func boundaryOf(s sequence.State) boundary { return boundary{value: s.LastValue, after: s.IsCalled} }
 
-func (l *ledger) received() boundary     { return boundary{l.last, l.called} }
+// received returns the boundary up to which clients may have received values.
+func (l *ledger) received() boundary { return boundary{value: l.last, after: l.called} }
+
 func (l *ledger) setReceived(b boundary) { l.last, l.called = b.value, b.after }
 
 // startOf returns the boundary after the value that precedes b, or the one before b if no bigint precedes it.
 func startOf(b sequence.Block) boundary {
-	if previous := b.First - b.Increment; (previous < b.First) == (b.Increment > 0) {
-		return boundary{previous, true}
+	previous := b.First - b.Increment
+	overflowed := (previous < b.First) != (b.Increment > 0)
+	if overflowed {
+		return boundary{value: b.First, after: false}
 	}
-	return boundary{b.First, false}
+	return boundary{value: previous, after: true}
 }
 
 // String implements fmt.Stringer.
@@ -61,6 +66,7 @@ func (l *ledger) precedes(a, b boundary) bool {
 	return (a.value < b.value) == (l.direction > 0)
 }
 
+// directionOf returns the value of ledger.direction for a sequence with the given parameters.
 func directionOf(p sequence.Params) int8 {
 	switch {
 	case p.Cycle:
@@ -87,21 +93,29 @@ func (l *ledger) redefined(p sequence.Params) {
 // reserved notes a reservation. The first one can start before the position at which the ledger was opened, if an entry
 // of the previous leadership was still being applied then. The Raft log is right in that case.
 func (l *ledger) reserved(b sequence.Block) {
-	if start := startOf(b); !l.issued && l.precedes(start, l.received()) {
+	start := startOf(b)
+	if !l.issued && l.precedes(start, l.received()) {
 		l.setReceived(start)
 	}
 }
 
-// checkIssued checks and records a block that a request is about to receive. s.mu must be held.
+// checkIssued checks and records a block that a request is about to receive. The block must end within the reservation
+// and within the archive's margin, and must follow all values that clients have received. s.mu must be held.
 func (s *Sequence) checkIssued(b sequence.Block) {
-	l, start, end := &s.ledger, boundary{b.First, false}, boundary{b.Last, true}
+	l := &s.ledger
+	start := boundary{value: b.First, after: false}
+	end := boundary{value: b.Last, after: true}
+
 	switch {
 	case l.precedes(boundaryOf(s.replicated), end):
-		s.breached(invariant.WithinReservation, "allocated %d to %d, but the reservation ends at %v", b.First, b.Last, boundaryOf(s.replicated))
+		s.breached(invariant.WithinReservation, "allocated %d to %d, but the reservation ends at %v",
+			b.First, b.Last, boundaryOf(s.replicated))
 	case s.margin != nil && l.precedes(s.margin.reach, end):
-		s.breached(invariant.WithinMargin, "allocated %d to %d, but a restore could continue from %v", b.First, b.Last, s.margin.reach)
+		s.breached(invariant.WithinMargin, "allocated %d to %d, but a restore could continue from %v",
+			b.First, b.Last, s.margin.reach)
 	case l.precedes(start, l.received()), l.precedes(end, start):
-		s.breached(invariant.NeverBack, "allocated %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
+		s.breached(invariant.NeverBack, "allocated %d to %d, but clients have received values up to %v",
+			b.First, b.Last, l.received())
 	}
 
 	l.setReceived(end)
@@ -111,8 +125,10 @@ func (s *Sequence) checkIssued(b sequence.Block) {
 // checkTakenBack checks and records that a node's unused values will be allocated again. s.mu must be held.
 func (s *Sequence) checkTakenBack(b sequence.Block) {
 	l := &s.ledger
-	if l.precedes(boundary{b.Last, true}, l.received()) {
-		s.breached(invariant.NeverBack, "took back %d to %d, but clients have received values up to %v", b.First, b.Last, l.received())
+	end := boundary{value: b.Last, after: true}
+	if l.precedes(end, l.received()) {
+		s.breached(invariant.NeverBack, "took back %d to %d, but clients have received values up to %v",
+			b.First, b.Last, l.received())
 	}
 	l.setReceived(startOf(b))
 }
@@ -120,8 +136,10 @@ func (s *Sequence) checkTakenBack(b sequence.Block) {
 // checkPosition checks a position from which the sequence may continue: one for the Raft log, or one that a session
 // reads. s.mu must be held.
 func (s *Sequence) checkPosition(at sequence.State) {
-	if l := &s.ledger; l.precedes(boundaryOf(at), l.received()) {
-		s.breached(invariant.NeverBack, "the position is %v, but clients have received values up to %v", boundaryOf(at), l.received())
+	l := &s.ledger
+	if l.precedes(boundaryOf(at), l.received()) {
+		s.breached(invariant.NeverBack, "the position is %v, but clients have received values up to %v",
+			boundaryOf(at), l.received())
 	}
 }
 
@@ -130,8 +148,11 @@ func (s *Sequence) checkPosition(at sequence.State) {
 func (s *Sequence) checkRelease(item engine.ReleaseItem) {
 	s.checkPosition(item.State)
 	for _, b := range s.ranges {
-		if s.ledger.precedes(boundaryOf(item.State), boundary{b.Last, true}) {
-			s.breached(invariant.WithinReservation, "the reservation would end at %v, but values up to %d remain in use", boundaryOf(item.State), b.Last)
+		end := boundary{value: b.Last, after: true}
+		if s.ledger.precedes(boundaryOf(item.State), end) {
+			s.breached(invariant.WithinReservation,
+				"the reservation would end at %v, but values up to %d remain in use",
+				boundaryOf(item.State), b.Last)
 		}
 	}
 }
@@ -144,8 +165,9 @@ type breach struct {
 
 // breached records the first breach. s.mu must be held.
 func (s *Sequence) breached(rule invariant.Rule, format string, args ...any) {
-	s.a.breach.CompareAndSwap(nil, &breach{rule, fmt.Sprintf("sequence %q (OID %d in database %d, epoch %d): %s",
-		s.def.Name, s.id.Sequence, s.id.Database, s.epoch.Load(), fmt.Sprintf(format, args...))})
+	details := fmt.Sprintf("sequence %q (OID %d in database %d, epoch %d): %s",
+		s.def.Name, s.id.Sequence, s.id.Database, s.epoch.Load(), fmt.Sprintf(format, args...))
+	s.a.breach.CompareAndSwap(nil, &breach{rule: rule, details: details})
 }
 
 // assertIntact stops the node if a check has failed, for any sequence. It must not be called under Applied.

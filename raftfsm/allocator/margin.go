@@ -36,6 +36,7 @@ type margin struct {
 	reach  boundary // No restore continues before this boundary. Only checkIssued reads it.
 }
 
+// hasUncovered reports whether any reserved values are waiting for the archive. s.mu must be held.
 func (s *Sequence) hasUncovered() bool { return s.margin != nil && len(s.margin.blocks) > 0 }
 
 // accept adds a newly reserved block to the usable or to the uncovered values. s.mu must be held.
@@ -56,18 +57,21 @@ func (s *Sequence) accept(b sequence.Block) {
 	s.installCovered()
 }
 
-// installCovered makes those uncovered values usable that the archive covers. s.mu must be held, and s.hold must be set.
+// installCovered makes those uncovered values usable that the archive covers. s.mu must be held, and s.margin must be
+// set.
 func (s *Sequence) installCovered() {
 	s.a.uncovered.Store(s, nil) // This precedes the check, so that a concurrent call of Archived finds the sequence.
-	h := s.margin
-	switch c, attached := s.a.archive.Cover(s.id); {
+
+	m := s.margin
+	cover, attached := s.a.archive.Cover(s.id)
+	switch {
 	case !attached:
 		s.installAllBut(0)
 		s.margin = nil
-	case c.Epoch == s.epoch.Load() && c.Excess != attachment.Unbounded:
-		s.installAllBut(c.Excess)
-		if reach := boundaryOf(c.Reach); s.ledger.precedes(h.reach, reach) {
-			h.reach = reach
+	case cover.Epoch == s.epoch.Load() && cover.Excess != attachment.Unbounded:
+		s.installAllBut(cover.Excess)
+		if reach := boundaryOf(cover.Reach); s.ledger.precedes(m.reach, reach) {
+			m.reach = reach
 		}
 	}
 
@@ -78,36 +82,45 @@ func (s *Sequence) installCovered() {
 
 // installAllBut makes the uncovered values usable, except for the given number at their end.
 func (s *Sequence) installAllBut(excess uint64) {
-	h, total := s.margin, uint64(0)
-	for _, b := range h.blocks {
+	m := s.margin
+	var total uint64
+	for _, b := range m.blocks {
 		total = addSaturated(total, b.Count())
 	}
+	if total <= excess {
+		return
+	}
 
-	for n := total - min(total, excess); n > 0; {
-		head, rest, more := h.blocks[0].Cut(min(n, h.blocks[0].Count()))
+	for n := total - excess; n > 0; {
+		first := m.blocks[0]
+		head, rest, more := first.Cut(min(n, first.Count()))
 		s.install(head)
 		n -= head.Count()
+
 		if more {
-			h.blocks[0] = rest
+			m.blocks[0] = rest
 		} else {
-			h.blocks = h.blocks[1:]
+			m.blocks = m.blocks[1:]
 		}
 	}
 }
 
-// checkArchiveFor delays a range that exceeds the rest of the margin until the archive has shown that it works. Otherwise the
-// range would be reserved and then refused, and a crash before its release would leave the sequence without any margin.
+// checkArchiveFor delays a range that exceeds the rest of the margin until the archive has shown that it works.
+// Otherwise the range would be reserved and then refused, and a crash before its release would leave the sequence
+// without any margin.
 func (s *Sequence) checkArchiveFor(ctx context.Context, n uint64) error {
 	if n <= sequence.LogVals {
 		return nil
 	}
 
 	s.mu.Lock()
-	c, attached := s.a.archive.Cover(s.id)
-	exceeds := attached && c.Left > sequence.LogVals && n > addSaturated(c.Left, s.left) && (s.def == nil || s.def.Values() != engine.TimeValues)
+	cover, attached := s.a.archive.Cover(s.id)
+	hasMargin := attached && cover.Left > sequence.LogVals
+	exceedsMargin := hasMargin && n > addSaturated(cover.Left, s.left)
+	mustWait := exceedsMargin && (s.def == nil || s.def.Values() != engine.TimeValues)
 	s.mu.Unlock()
 
-	if !exceeds {
+	if !mustWait {
 		return nil
 	}
 
@@ -118,8 +131,8 @@ func (s *Sequence) checkArchiveFor(ctx context.Context, n uint64) error {
 // take the whole margin from the others. s.mu must be held.
 func (s *Sequence) cacheLimit() uint64 {
 	if s.a.archive.Overdue() != nil {
-		if c, attached := s.a.archive.Cover(s.id); attached {
-			return min(s.a.prelog, max(1, c.Margin/aheadDivisor))
+		if cover, attached := s.a.archive.Cover(s.id); attached {
+			return min(s.a.prelog, max(1, cover.Margin/aheadDivisor))
 		}
 	}
 	return s.a.prelog
@@ -131,7 +144,7 @@ func (a *Allocator) Archived() {
 	for key := range a.uncovered.Range {
 		s := key.(*Sequence)
 		s.mu.Lock()
-		if s.hasUncovered() && s.dropped == nil && s.term != 0 && s.term == a.term.Load() {
+		if s.hasUncovered() && s.dropped == nil && s.loadedInCurrentTerm() {
 			s.installCovered()
 			s.serveQueue()
 		} else {

@@ -42,8 +42,10 @@ type reclaims struct {
 	until       time.Duration // Clock reading after which locks from the previous leader can no longer be reacquired.
 	predecessor uint64        // Log index at which the previous leader began to serve.
 
-	grace   chan struct{}       // Closed when advisory locks may be granted to new holders again; nil outside the grace period.
-	awaited map[string]struct{} // IDs of the nodes that have not yet reacquired their advisory locks after the leader change.
+	// grace is closed when advisory locks may be granted to new holders again. It is nil outside the grace period.
+	grace chan struct{}
+	// awaited holds the IDs of the nodes that have not yet reacquired their advisory locks after the leader change.
+	awaited map[string]struct{}
 }
 
 // openReclaims starts the period in which sessions may reacquire the locks that they held under the previous
@@ -51,13 +53,15 @@ type reclaims struct {
 func (l *locks) openReclaims(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reclaims.granted, l.reclaims.until = map[engine.LockTag]engine.LockModes{}, now+LockLease
+	l.reclaims.granted = map[engine.LockTag]engine.LockModes{}
+	l.reclaims.until = now + LockLease
 }
 
 // note records a lock that was granted to a new holder at the given time.
 func (r *reclaims) note(tag engine.LockTag, modes engine.LockModes, now time.Duration) {
 	switch {
 	case r.granted == nil:
+		// The reclaim window has already closed.
 	case now >= r.until || len(r.granted) >= maxGranted:
 		r.granted = nil
 	default:
@@ -65,7 +69,8 @@ func (r *reclaims) note(tag engine.LockTag, modes engine.LockModes, now time.Dur
 	}
 }
 
-// allow reports whether a session may reacquire a lock that it held under the previous leader.
+// allow reports whether a session may reacquire a lock that it held under the previous leader. The reclaim window
+// must still be open, and this leader must not have granted the lock in a conflicting mode.
 func (r *reclaims) allow(tag engine.LockTag, modes engine.LockModes, now time.Duration) bool {
 	return r.granted != nil && now < r.until && r.granted[tag]&modes.Conflicts() == 0
 }
@@ -86,12 +91,15 @@ func (a *Allocator) SetPredecessor(index uint64) {
 // The period ends when LocksReclaimed has been called for each of the given nodes, or after LockLease at the latest.
 // By that time, a node that cannot reach the leader has terminated all of its sessions that held advisory locks.
 func (a *Allocator) StartGracePeriod(nodes []string) {
-	l, over := &a.locks, make(chan struct{})
+	over := make(chan struct{})
+
+	l := &a.locks
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	l.reclaims.endGrace()
-	l.reclaims.grace, l.reclaims.awaited = over, map[string]struct{}{}
+	l.reclaims.grace = over
+	l.reclaims.awaited = map[string]struct{}{}
 	for _, node := range nodes {
 		l.reclaims.awaited[node] = struct{}{}
 	}
@@ -123,9 +131,11 @@ func (a *Allocator) LocksReclaimed(node string) error {
 	return nil
 }
 
+// endGrace ends the grace period, if there is one.
 func (r *reclaims) endGrace() {
 	if r.grace != nil {
 		close(r.grace)
 	}
-	r.grace, r.awaited = nil, nil
+	r.grace = nil
+	r.awaited = nil
 }

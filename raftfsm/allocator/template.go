@@ -12,8 +12,8 @@ import (
 // forwarded request.
 const templateWait = 2 * time.Second
 
-// AwaitTemplate must precede the execution of an engine.CreateDatabase. It waits for the transactions that have locked a
-// sequence of the template, because they can have returned values that are not committed. A node notices only its own
+// AwaitTemplate must precede the execution of an engine.CreateDatabase. It waits for the transactions that have locked
+// a sequence of the template, because they can have returned values that are not committed. A node notices only its own
 // sessions in the template.
 func (a *Allocator) AwaitTemplate(owner uint64, template engine.OID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), templateWait)
@@ -24,7 +24,8 @@ func (a *Allocator) AwaitTemplate(owner uint64, template engine.OID) error {
 			continue
 		}
 
-		switch err := a.AwaitUnlock(ctx, owner, s.id); {
+		err := a.AwaitUnlock(ctx, owner, s.id)
+		switch {
 		case err != nil && ctx.Err() != nil:
 			return sqlstate.New(sqlstate.ObjectInUse, "source database is being accessed by other users").
 				WithDetail("A transaction on another node has locked one of its sequences.").
