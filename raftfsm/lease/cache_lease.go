@@ -47,7 +47,8 @@ type CacheLeases struct {
 	disabled bool
 	unknown  time.Duration           // Time until which cache leases from earlier leaders may be in use.
 	nodes    map[uint64]*leaseholder // Keyed by the random ID of each node's server process (the gateway ID).
-	changed  chan struct{}           // Closed to wake the Wait method when a node reports that it has applied more of the Raft log.
+	// changed is closed to wake the Wait method when a node reports that it has applied more of the Raft log.
+	changed chan struct{}
 }
 
 // leaseholder is a node that may hold a cache lease.
@@ -98,20 +99,20 @@ func (g *CacheLeases) Register(node, applied uint64, d time.Duration) bool {
 	}
 
 	now := g.now()
-	x := g.nodes[node]
-	if x == nil {
+	holder := g.nodes[node]
+	if holder == nil {
 		for id, old := range g.nodes {
 			if old.until <= now {
 				delete(g.nodes, id) // The process has exited or stopped renewing.
 			}
 		}
-		x = &leaseholder{}
-		g.nodes[node] = x
+		holder = &leaseholder{}
+		g.nodes[node] = holder
 	}
 
-	x.until = max(x.until, now+d)
-	if applied > x.applied {
-		x.applied = applied
+	holder.until = max(holder.until, now+d)
+	if applied > holder.applied {
+		holder.applied = applied
 		close(g.changed)
 		g.changed = make(chan struct{})
 	}
@@ -126,22 +127,25 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 	pending, unknown := g.lagging(index)
 	for {
 		g.mu.Lock()
-		now, changed := g.now(), g.changed
-		next := unknown
+		now := g.now()
+		changed := g.changed
+		deadline := unknown // Time at which the last lease that still matters expires.
 		for id, until := range pending {
-			if x := g.nodes[id]; until <= now || (x != nil && x.applied >= index) {
+			holder := g.nodes[id]
+			caughtUp := holder != nil && holder.applied >= index
+			if until <= now || caughtUp {
 				delete(pending, id)
 				continue
 			}
-			next = max(next, until)
+			deadline = max(deadline, until)
 		}
 		g.mu.Unlock()
 
-		if next <= now {
+		if deadline <= now {
 			return true
 		}
 
-		timer := time.NewTimer(next - now)
+		timer := time.NewTimer(deadline - now)
 		select {
 		case <-timer.C:
 		case <-changed:
@@ -149,7 +153,6 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 			timer.Stop()
 			return false
 		}
-
 		timer.Stop()
 	}
 }
@@ -162,9 +165,9 @@ func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, u
 	defer g.mu.Unlock()
 
 	pending = map[uint64]time.Duration{}
-	for id, x := range g.nodes {
-		if x.applied < index {
-			pending[id] = x.until
+	for id, holder := range g.nodes {
+		if holder.applied < index {
+			pending[id] = holder.until
 		}
 	}
 
@@ -177,8 +180,8 @@ func (g *CacheLeases) Left() time.Duration {
 	defer g.mu.Unlock()
 
 	end := g.unknown
-	for _, x := range g.nodes {
-		end = max(end, x.until)
+	for _, holder := range g.nodes {
+		end = max(end, holder.until)
 	}
 
 	return max(0, end-g.now())

@@ -36,10 +36,11 @@ const tolerance = time.Millisecond
 // NewClock returns a Clock that follows BootClock.
 func NewClock() *Clock {
 	start := time.Now()
-	return &Clock{boot: BootClock, read: func() instant {
+	read := func() instant {
 		now := time.Now()
-		return instant{now.Sub(start), time.Duration(now.UnixNano())}
-	}}
+		return instant{monotonic: now.Sub(start), wall: time.Duration(now.UnixNano())}
+	}
+	return &Clock{boot: BootClock, read: read}
 }
 
 // Now returns the time since the machine booted, including time spent suspended.
@@ -54,7 +55,9 @@ func (c *Clock) Now() time.Duration {
 // inStep reports whether the wall clock and the monotonic clock have advanced by the same amount between two
 // instants.
 func inStep(from, to instant) bool {
-	return (to.wall - from.wall - (to.monotonic - from.monotonic)).Abs() < tolerance
+	wall := to.wall - from.wall
+	monotonic := to.monotonic - from.monotonic
+	return (wall - monotonic).Abs() < tolerance
 }
 
 // calibrate reads the boot clock, and stores the reading as the base from which Clock extrapolates. It retries if
@@ -64,15 +67,19 @@ func (c *Clock) calibrate() time.Duration {
 	defer c.mu.Unlock()
 
 	for {
-		before, boot, after := c.read(), c.boot(), c.read()
+		before := c.read()
+		boot := c.boot()
+		after := c.read()
 		if after.monotonic-before.monotonic >= tolerance || !inStep(before, after) {
 			continue
 		}
+
+		// The clock must never go back, so the new base is at least what the old one would yield.
 		if old := c.base.Load(); old != nil {
 			boot = max(boot, old.boot+after.monotonic-old.at.monotonic)
 		}
 
-		c.base.Store(&calibration{after, boot})
+		c.base.Store(&calibration{at: after, boot: boot})
 		return boot
 	}
 }

@@ -74,7 +74,7 @@ type Holder struct {
 	now    func() time.Duration
 	exempt atomic.Bool
 	until  atomic.Int64 // Clock reading at which the lease expires; 0 if there is no lease.
-	used   atomic.Bool  // The lease has been used since the Due method was last called.
+	used   atomic.Bool  // The lease has been used since the InUse method was last called.
 
 	mu       sync.Mutex
 	term     uint64        // Current term as leader; 0 if not the leader.
@@ -97,7 +97,10 @@ func NewHolder(now func() time.Duration) *Holder { return &Holder{now: now} }
 func (h *Holder) Open(term uint64, exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.term, h.asked, h.lastUsed = term, 0, h.now()
+
+	h.term = term
+	h.asked = 0
+	h.lastUsed = h.now()
 	h.until.Store(0)
 	h.exempt.Store(exempt)
 }
@@ -136,15 +139,18 @@ func (h *Holder) Applied(r Record, asked time.Duration) bool {
 	}
 
 	h.asked = max(h.asked, asked)
-	h.until.Store(max(h.until.Load(), int64(asked+UsableFor(r.Duration()))))
+	expiry := asked + UsableFor(r.Duration())
+	h.until.Store(max(h.until.Load(), int64(expiry)))
 	h.duration = r.Duration()
 
+	// Record the commit latency for NextDuration.
 	now := h.now()
 	if now-h.windowBegan >= latencyWindow {
-		h.slowest, h.windowBegan = [2]time.Duration{0, h.slowest[0]}, now
+		h.slowest = [2]time.Duration{0, h.slowest[0]}
+		h.windowBegan = now
 	}
-
 	h.slowest[0] = max(h.slowest[0], now-asked)
+
 	return true
 }
 
@@ -155,7 +161,10 @@ func (h *Holder) Applied(r Record, asked time.Duration) bool {
 func (h *Holder) NextDuration(longest time.Duration) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return min(max(commitsPerLease*max(h.slowest[0], h.slowest[1]), longest/2), longest)
+
+	latency := max(h.slowest[0], h.slowest[1])
+	shortest := longest / 2
+	return min(max(commitsPerLease*latency, shortest), longest)
 }
 
 // LastDuration returns the duration of the last lease that this node obtained, or 0 if there was none.
@@ -198,5 +207,6 @@ func (h *Holder) InUse() bool {
 		h.lastUsed = now
 	}
 
-	return h.term != 0 && !h.exempt.Load() && now-h.lastUsed < WarmFor
+	needsLease := h.term != 0 && !h.exempt.Load()
+	return needsLease && now-h.lastUsed < WarmFor
 }

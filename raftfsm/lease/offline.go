@@ -86,7 +86,8 @@ func (t *OfflineLeases) Open(term uint64, ended time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.ticket, t.ended = term<<ticketBits, max(t.ended, ended)
+	t.ticket = term << ticketBits
+	t.ended = max(t.ended, ended)
 	for _, h := range t.nodes {
 		t.ended = max(t.ended, h.start) // A cluster's only voter issues leases without holding a leader lease.
 	}
@@ -108,16 +109,20 @@ func (t *OfflineLeases) Request(node string, ticket, applied uint64, admit func(
 	h := t.nodes[node]
 	switch {
 	case ticket == 0 || ticket != h.ticket:
+		// The request may come from an earlier process, so it only receives a new ticket.
 	case admit():
-		// The report can decrease here, because the lease may go to a restarted process.
-		granted, h.start, h.applied = true, t.now(), applied
+		granted = true
+		h.start = t.now()
+		h.applied = applied // The report can decrease here, because the lease may go to a restarted process.
 	default:
 		h.applied = max(h.applied, applied)
 	}
 
 	t.ticket++
-	h.ticket, h.granted = t.ticket, granted
+	h.ticket = t.ticket
+	h.granted = granted
 	t.put(node, h)
+
 	return h.ticket, granted
 }
 
@@ -139,6 +144,7 @@ func (t *OfflineLeases) put(node string, h offlineHolder) {
 	t.nodes[node] = h
 }
 
+// notify closes the channel that Lagging has returned. t.mu must be held.
 func (t *OfflineLeases) notify() {
 	if t.changed != nil {
 		close(t.changed)
@@ -151,15 +157,19 @@ func (t *OfflineLeases) notify() {
 // channel that is closed when a report changes, a lease is released or a term starts.
 //
 // This node must already have applied the index. The index math.MaxUint64 selects every node that may hold a lease.
-func (t *OfflineLeases) Lagging(nodes []string, index uint64, period time.Duration) (lagging []string, left time.Duration, changed <-chan struct{}) {
+func (t *OfflineLeases) Lagging(nodes []string, index uint64,
+	period time.Duration) (lagging []string, left time.Duration, changed <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	now := t.now()
 	for _, node := range nodes {
 		h := t.nodes[node]
-		if rest := max(h.start, t.ended) + WithMargin(period) - now; h.applied < index && rest > 0 {
-			lagging, left = append(lagging, node), max(left, rest)
+		expiry := max(h.start, t.ended) + WithMargin(period)
+		rest := expiry - now
+		if h.applied < index && rest > 0 {
+			lagging = append(lagging, node)
+			left = max(left, rest)
 		}
 	}
 

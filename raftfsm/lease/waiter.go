@@ -8,8 +8,9 @@ import (
 // Waiter computes how long a new leader must wait for the previous leader's lease to expire. Every node has a
 // Waiter and notifies it of every applied lease entry, including during replay of the Raft log.
 type Waiter struct {
-	now        func() time.Duration
-	node, boot string
+	now  func() time.Duration
+	node string
+	boot string
 
 	mu     sync.Mutex
 	record Record
@@ -48,7 +49,8 @@ func (w *Waiter) add(r Record, until time.Duration) {
 		until = max(until, w.until)
 	}
 
-	w.record, w.until = r, until
+	w.record = r
+	w.until = until
 }
 
 // Wait returns how much longer a new leader must wait before it may serve.
@@ -62,8 +64,7 @@ func (w *Waiter) Wait() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	own := w.record.Holder == w.node && w.record.Boot == w.boot
-	if w.record.Millis == 0 || own {
+	if w.releasedOrOwn() {
 		return 0
 	}
 
@@ -78,12 +79,18 @@ func (w *Waiter) Ended() time.Duration {
 	defer w.mu.Unlock()
 
 	now := w.now()
-	own := w.record.Holder == w.node && w.record.Boot == w.boot
-	if w.record.Millis == 0 || own {
+	if w.releasedOrOwn() {
 		return now
 	}
 
 	return min(w.until, now)
+}
+
+// releasedOrOwn reports whether the last lease was released, or was taken by this node since the machine last booted.
+// w.mu must be held.
+func (w *Waiter) releasedOrOwn() bool {
+	own := w.record.Holder == w.node && w.record.Boot == w.boot
+	return w.record.Millis == 0 || own
 }
 
 // Record returns the last applied lease entry.
