@@ -66,7 +66,7 @@ func (l *Leader) Open(term uint64) { l.leases.Open(term, l.now()) }
 func (l *Leader) Request(q Request) (r Reply) {
 	// A new node can join with the ID of a removed member that is still running. Its reports must not count for that
 	// member.
-	if slices.ContainsFunc(l.state.Offline().Unconfirmed, func(c codec.OfflineChange) bool { return c.Node == q.Node }) {
+	if l.hasUnconfirmedRemoval(q.Node) {
 		return r
 	}
 	if q.Release {
@@ -77,15 +77,21 @@ func (l *Leader) Request(q Request) (r Reply) {
 		return r
 	}
 
-	r.Ticket, r.Granted = l.leases.Request(q.Node, q.Ticket, q.Applied, func() bool {
-		return l.isMember(q.Node) && q.Applied >= l.state.Offline().Latest
-	})
+	// The table calls admit under its lock. The node may have been removed by then, so admit checks the members again.
+	admit := func() bool { return l.isMember(q.Node) && q.Applied >= l.state.Offline().Latest }
+	r.Ticket, r.Granted = l.leases.Request(q.Node, q.Ticket, q.Applied, admit)
 
 	if q.Window > 0 {
 		r.Rates = l.rates.report(q, l.now())
 	}
 
 	return r
+}
+
+// hasUnconfirmedRemoval reports whether a member with the given ID was removed, and may still hold a lease.
+func (l *Leader) hasUnconfirmedRemoval(node string) bool {
+	changes := l.state.Offline().Unconfirmed
+	return slices.ContainsFunc(changes, func(c codec.OfflineChange) bool { return c.Node == node })
 }
 
 func (l *Leader) isMember(node string) bool {
@@ -129,15 +135,21 @@ func (l *Leader) Confirmable() (indexes []uint64) {
 	for len(changes) > 0 {
 		// The records of one log entry are adjacent, and are deleted together.
 		c := changes[0]
-		for ; len(changes) > 0 && changes[0].Index == c.Index; changes = changes[1:] {
+		for len(changes) > 0 && changes[0].Index == c.Index {
 			c.Seconds = max(c.Seconds, changes[0].Seconds)
+			changes = changes[1:]
 		}
 
-		holders, index := nodes, c.Index
+		holders := nodes
+		index := c.Index
 		if c.Node != "" {
-			holders, index = []string{c.Node}, math.MaxUint64
+			// A removal waits only for the removed member, until it can no longer hold a lease.
+			holders = []string{c.Node}
+			index = math.MaxUint64
 		}
-		if lagging, _, _ := l.leases.Lagging(holders, index, Period(c.Seconds)); len(lagging) == 0 {
+
+		lagging, _, _ := l.leases.Lagging(holders, index, Period(c.Seconds))
+		if len(lagging) == 0 {
 			indexes = append(indexes, c.Index)
 		}
 	}
