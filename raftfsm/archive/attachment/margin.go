@@ -8,9 +8,9 @@ import (
 	"seqd/engine/sequence"
 )
 
-// A restore can start from any index at or after the archived one, and advances each sequence by Steps. A later position
-// never gives an earlier result. The leader may therefore return the values that Steps reaches from the earliest position
-// which the sequence has had since the archived index.
+// A restore can start from any index at or after the archived one, and advances each sequence by Steps. A later
+// position never gives an earlier result. The leader may therefore return the values that Steps reaches from the
+// earliest position which the sequence has had since the archived index.
 
 // Window is how long time-ordered sequences follow the clock, and worker leases are renewed, without the archive.
 const Window = 5 * time.Minute
@@ -20,16 +20,21 @@ const Window = 5 * time.Minute
 func Steps(seq *engine.Sequence, at sequence.State, margin uint64, millis int64) uint64 {
 	p := seq.Params
 	if p.Cycle {
-		return min(margin, max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))/engine.ReserveDivisor)
+		cycle := max(p.StepsLeft(p.Min), p.StepsLeft(p.Max))
+		return min(margin, cycle/engine.ReserveDivisor)
 	}
 
+	// A time-ordered sequence first skips to the end of the window.
 	var gap uint64
-	if layout, timed := seq.TimeOrder(); timed && margin > 0 && millis != 0 {
+	layout, timed := seq.TimeOrder()
+	if timed && margin > 0 && millis != 0 {
 		limit, _ := layout.Floor(millis + Window.Milliseconds())
 		gap = sequence.Skipped(p, at, sequence.State{LastValue: limit})
 	}
 
-	return gap + min(margin, p.StepsLeft(sequence.Skip(p, at, gap).LastValue)/engine.ReserveDivisor)
+	afterGap := sequence.Skip(p, at, gap)
+	left := p.StepsLeft(afterGap.LastValue)
+	return gap + min(margin, left/engine.ReserveDivisor)
 }
 
 // Clock bounds the time that a restore can find. The latest time is no such bound, because a clock can be set back.
@@ -40,11 +45,14 @@ type Clock struct {
 	NextIndex uint64
 }
 
+// tick records the time of the heartbeat at the given index.
 func (c *Clock) tick(index, archived uint64, millis int64) {
 	if c.NextIndex <= archived {
 		*c = Clock{Earliest: c.Next, Next: millis, NextIndex: index}
 	}
-	c.Earliest, c.Next = min(c.Earliest, millis), min(c.Next, millis)
+
+	c.Earliest = min(c.Earliest, millis)
+	c.Next = min(c.Next, millis)
 }
 
 // Debt summarizes reservations of one sequence that may not be archived. The zero value has none.
@@ -54,11 +62,16 @@ type Debt struct {
 	Count uint64 // Their total number of values.
 }
 
+// plus returns the sum of two debts. Its First is the earlier value in the direction of the increment, and its Count
+// saturates.
 func (d Debt) plus(later Debt, increment int64) Debt {
 	if later.Index == 0 {
 		return d
 	}
-	if d.Index != 0 && (d.First < later.First) == (increment > 0) {
+
+	ascending := increment > 0
+	startsEarlier := (d.First < later.First) == ascending
+	if d.Index != 0 && startsEarlier {
 		later.First = d.First
 	}
 
@@ -84,8 +97,10 @@ func (d Debts) after(archived uint64) Debts {
 
 // owe records a reservation. It forgets those of earlier epochs, because no value is used until its epoch is archived.
 func (s *State) owe(index uint64, e *engine.Effect) {
-	id, b := e.ID, e.Block
-	d, debt := s.Debts[id].after(max(s.Archived, e.Epoch)), Debt{index, b.First, b.Count()}
+	id := e.ID
+	b := e.Block
+	d := s.Debts[id].after(max(s.Archived, e.Epoch))
+	debt := Debt{Index: index, First: b.First, Count: b.Count()}
 	if d.Older.Index == 0 {
 		d.Older = debt
 	} else {
@@ -95,7 +110,6 @@ func (s *State) owe(index uint64, e *engine.Effect) {
 	if s.Debts == nil {
 		s.Debts = map[engine.SequenceID]Debts{}
 	}
-
 	s.Debts[id] = d
 }
 
@@ -116,12 +130,16 @@ const Unbounded = math.MaxUint64
 // Cover returns the cover of a sequence at its replicated position, if the log is archived up to the given index. The
 // parameter "defined" is the result of engine.Redefinitions.Defined.
 func (s *State) Cover(id engine.SequenceID, seq *engine.Sequence, pos engine.Position, defined, archived uint64) Cover {
-	p, debts := seq.Params, s.Debts[id].after(archived)
+	p := seq.Params
+	debts := s.Debts[id].after(archived)
 	debt := debts.Older.plus(debts.Newer, p.Increment)
 	c := Cover{Epoch: pos.Epoch, Reach: pos.State, Margin: Steps(seq, pos.State, s.Margin, 0)}
+
+	// A restore can find the sequence as it is only if the attachment, the definition and the epoch are all archived.
 	if max(s.Since, defined, pos.Epoch) > archived {
 		if debt.Index != 0 {
-			c.Excess, c.Reach = Unbounded, sequence.State{}
+			c.Excess = Unbounded
+			c.Reach = sequence.State{}
 		}
 		return c
 	}
@@ -132,11 +150,14 @@ func (s *State) Cover(id engine.SequenceID, seq *engine.Sequence, pos engine.Pos
 
 	steps := Steps(seq, c.Reach, s.Margin, s.Clock.Earliest)
 	if p.Cycle { // Positions have no order.
-		c.Excess, c.Left = debt.Count-min(debt.Count, steps), steps-min(debt.Count, steps)
+		covered := min(debt.Count, steps)
+		c.Excess = debt.Count - covered
+		c.Left = steps - covered
 		return c
 	}
 
 	c.Reach = sequence.Skip(p, c.Reach, steps)
-	c.Excess, c.Left = sequence.Skipped(p, c.Reach, pos.State), min(c.Margin, sequence.Skipped(p, pos.State, c.Reach))
+	c.Excess = sequence.Skipped(p, c.Reach, pos.State)
+	c.Left = min(c.Margin, sequence.Skipped(p, pos.State, c.Reach))
 	return c
 }

@@ -12,7 +12,10 @@ type Origin struct {
 // Differs reports whether two origins are known to be different.
 func (o Origin) Differs(other Origin) bool {
 	differ := func(a, b uint64) bool { return a != 0 && b != 0 && a != b }
-	return differ(o.System, other.System) || differ(o.Timeline, other.Timeline) || differ(o.Database, other.Database) || differ(o.Table, other.Table)
+	return differ(o.System, other.System) ||
+		differ(o.Timeline, other.Timeline) ||
+		differ(o.Database, other.Database) ||
+		differ(o.Table, other.Table)
 }
 
 // After reports whether o is a later timeline of the same system. The timelines of different systems have no order.
@@ -22,5 +25,6 @@ func (o Origin) After(other Origin) bool {
 
 // SameSystem reports whether one server could be a standby of the other.
 func (o Origin) SameSystem(other Origin) bool {
-	return !Origin{System: o.System}.Differs(Origin{System: other.System})
+	unknown := o.System == 0 || other.System == 0
+	return unknown || o.System == other.System
 }

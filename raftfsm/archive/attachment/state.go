@@ -23,8 +23,8 @@ const (
 	Superseded // The archive has entries that this detached cluster lacks. Only the operator can overrule that.
 )
 
-// Mark identifies the entries of one leadership. A Raft term cannot do that, because a copy of a data directory uses the
-// same terms as its original.
+// Mark identifies the entries of one leadership. A Raft term cannot do that, because a copy of a data directory uses
+// the same terms as its original.
 type Mark struct {
 	ID   string // 128 random bits.
 	Term uint64
@@ -48,13 +48,14 @@ type State struct {
 	Doubted  bool   // That restore began with a hold.
 	Archived uint64 // Highest index that a leader has reported as archived.
 	// Changed is the index of the last change, and CatalogChanged that of the last one that wrote the catalog.
-	Changed, CatalogChanged uint64
+	Changed        uint64
+	CatalogChanged uint64
 
 	Heartbeat Heartbeat // The latest heartbeat.
 	Clock     Clock
 	Debts     map[engine.SequenceID]Debts
-	// Redefinitions is maintained from engine.ChecksFormat on. Commands that are applied in the background are added late,
-	// so its archived entries can differ between nodes, and only the result of Unarchived may be stored.
+	// Redefinitions is maintained from engine.ChecksFormat on. Commands that are applied in the background are added
+	// late, so its archived entries can differ between nodes, and only the result of Unarchived may be stored.
 	Redefinitions engine.Redefinitions
 }
 
@@ -127,7 +128,8 @@ func (s State) Contains(mark string, index uint64) bool {
 
 // Fork returns a copy that later entries do not affect.
 func (s State) Fork() State {
-	s.Debts, s.Earlier = maps.Clone(s.Debts), slices.Clip(s.Earlier)
+	s.Debts = maps.Clone(s.Debts)
+	s.Earlier = slices.Clip(s.Earlier)
 	return s
 }
 
@@ -146,24 +148,39 @@ func (s *State) Logged(index, term, archived uint64) {
 
 // Apply executes a note. A note that another has overtaken, such as a heartbeat after a detach, has no effect.
 func (s *State) Apply(index, term uint64, n *Note) {
-	switch mark := (Mark{n.Mark, term, index}); {
+	mark := Mark{ID: n.Mark, Term: term, End: index}
+	switch {
 	case n.Kind == NoteSupersede && s.Phase == Detached:
 		s.Phase = Superseded
 	case n.Kind == NoteOverrule && s.Phase == Superseded:
 		s.Phase = Detached
 	case n.Kind == NoteBegin && !s.Attached() && s.Phase != Superseded:
-		*s = State{Phase: Attaching, ID: n.Mark, Target: n.Target, Margin: n.Margin, Current: mark, Restored: s.Restored}
-	case !s.Copying():
+		*s = State{
+			Phase:    Attaching,
+			ID:       n.Mark,
+			Target:   n.Target,
+			Margin:   n.Margin,
+			Current:  mark,
+			Restored: s.Restored,
+		}
+	case !s.Copying(): // The remaining notes apply only in the phases Attaching and Attached.
 	case n.Kind == NoteMark:
-		s.Earlier, s.Current = append(s.Earlier, s.Current), mark
+		s.Earlier = append(s.Earlier, s.Current)
+		s.Current = mark
 	case n.Kind == NoteAttach && s.Phase == Attaching:
-		s.Phase, s.Since, s.Changed, s.CatalogChanged = Attached, index, index, index
+		s.Phase = Attached
+		s.Since = index
+		s.Changed = index
+		s.CatalogChanged = index
 	case n.Kind == NoteHeartbeat:
-		s.Heartbeat, s.Target, s.Origin = n.Heartbeat, cmp.Or(n.Target, s.Target), cmp.Or(n.Origin, s.Origin)
+		s.Heartbeat = n.Heartbeat
+		s.Target = cmp.Or(n.Target, s.Target)
+		s.Origin = cmp.Or(n.Origin, s.Origin)
 		s.Clock.tick(index, s.Archived, n.Heartbeat.Time)
 		maps.DeleteFunc(s.Debts, func(_ engine.SequenceID, d Debts) bool { return d.after(s.Archived) == Debts{} })
 	case n.Kind == NoteDetach:
-		s.Phase, s.Debts = Detached, nil
+		s.Phase = Detached
+		s.Debts = nil
 	case n.Kind == NoteFence:
 		s.Phase = Fenced
 	}
@@ -181,16 +198,25 @@ func IsChange(c engine.Command) bool {
 	return true
 }
 
-// onlyAudits reports whether a commit only stores allocation records. No client waits for such a commit, and the records
-// would be lost if it had to wait during an outage.
+// onlyAudits reports whether a commit only stores allocation records. No client waits for such a commit, and the
+// records would be lost if it had to wait during an outage.
 func onlyAudits(c *engine.Commit) bool {
 	for _, w := range c.Writes {
-		if k := engine.KeyOf(w); !k.Bookkeeping() || engine.Class(k.Second) == engine.ClassWorkerID || k == engine.AuditLabel(k.OID).Key() {
+		k := engine.KeyOf(w)
+		if !k.Bookkeeping() {
+			return false
+		}
+		if engine.Class(k.Second) == engine.ClassWorkerID || k == engine.AuditLabel(k.OID).Key() {
 			return false
 		}
 	}
-	return len(c.Writes) > 0 && len(c.Rows)+len(c.Keys)+len(c.Notifications) == 0
+
+	onlyWrites := len(c.Rows) == 0 && len(c.Keys) == 0 && len(c.Notifications) == 0
+	return len(c.Writes) > 0 && onlyWrites
 }
+
+// writesCatalog reports whether a write changes more than bookkeeping.
+func writesCatalog(w engine.Write) bool { return !engine.KeyOf(w).Bookkeeping() }
 
 // Executed records a command in log order. Only a reservation, which is never applied in the background, needs its
 // result. The parameter "chunked" is true if c is only the last part of a commit.
@@ -210,7 +236,7 @@ func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.
 			}
 		}
 	case *engine.Commit:
-		if chunked || slices.ContainsFunc(c.Writes, func(w engine.Write) bool { return !engine.KeyOf(w).Bookkeeping() }) {
+		if chunked || slices.ContainsFunc(c.Writes, writesCatalog) {
 			s.CatalogChanged = index
 		}
 	case *engine.CreateDatabase, *engine.DropDatabase:
@@ -221,7 +247,8 @@ func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.
 // Redefined records the DDL of a command.
 func (s *State) Redefined(index uint64, subjects []engine.Subject) {
 	if s.Attached() && len(subjects) > 0 {
-		s.Redefinitions.List = append(slices.Clip(s.Redefinitions.List), engine.Redefinition{Index: index, Subjects: subjects})
+		redefinition := engine.Redefinition{Index: index, Subjects: subjects}
+		s.Redefinitions.List = append(slices.Clip(s.Redefinitions.List), redefinition)
 	}
 }
 
