@@ -30,7 +30,8 @@ func (g Group) Survey(ctx context.Context, patience time.Duration) (all archive.
 		cancel()
 
 		if err != nil {
-			all.Silent, all.Failure = append(all.Silent, f.Target()), errors.Join(all.Failure, err)
+			all.Silent = append(all.Silent, f.Target())
+			all.Failure = errors.Join(all.Failure, err)
 		}
 		if errors.Is(err, ErrRejected) {
 			all.Rejected = append(all.Rejected, f.Target())
@@ -47,7 +48,8 @@ func (g Group) Survey(ctx context.Context, patience time.Duration) (all archive.
 }
 
 func (g Group) at(p archive.Place) *Faulty {
-	return g[slices.IndexFunc(g, func(f *Faulty) bool { return f.Target() == p.Server })]
+	i := slices.IndexFunc(g, func(f *Faulty) bool { return f.Target() == p.Server })
+	return g[i]
 }
 
 // Append implements archive.Store.

@@ -46,7 +46,10 @@ func (s *Store) Become(change func(*attachment.Origin)) *Store {
 
 // Promote starts a new timeline, and returns s.
 func (s *Store) Promote() *Store {
-	return s.Become(func(o *attachment.Origin) { o.Timeline, s.standby = o.Timeline+1, false })
+	return s.Become(func(o *attachment.Origin) {
+		o.Timeline++
+		s.standby = false
+	})
 }
 
 // Demote makes the server a standby, and returns s.
@@ -75,7 +78,8 @@ func (s *Store) Rows() []archive.Row {
 func (s *Store) SetRows(rows []archive.Row) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rows, s.written = slices.Clone(rows), time.Now()
+	s.rows = slices.Clone(rows)
+	s.written = time.Now()
 }
 
 // Target implements archive.Store.
@@ -98,10 +102,17 @@ func (s *Store) Survey(context.Context, time.Duration) (archive.Survey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	c := archive.Copy{Place: archive.Place{Server: s.target, Origin: s.origin}, Host: s.target,
-		Tip: s.tip(), Age: time.Since(s.written), Restarted: s.started.After(s.written)}
+	c := archive.Copy{
+		Place:     archive.Place{Server: s.target, Origin: s.origin},
+		Host:      s.target,
+		Tip:       s.tip(),
+		Age:       time.Since(s.written),
+		Restarted: s.started.After(s.written),
+	}
 	if s.standby {
-		c.Standby, c.Unwritable, c.Origin.Timeline = true, errStandby, 0
+		c.Standby = true
+		c.Unwritable = errStandby
+		c.Origin.Timeline = 0
 	}
 
 	return archive.Survey{Copies: []archive.Copy{c}}, nil
@@ -119,7 +130,8 @@ func (s *Store) Append(_ context.Context, at archive.Place, previous archive.Lin
 		return archive.ErrConflict
 	}
 
-	s.rows, s.written = append(s.rows, row), time.Now()
+	s.rows = append(s.rows, row)
+	s.written = time.Now()
 	return nil
 }
 
