@@ -35,10 +35,13 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 }
 
 // append first relies on what the connection knows about the table. If that stores nothing, it finds out why.
-func (c *conn) append(ctx context.Context, origin attachment.Origin, previous archive.Link, row archive.Row) (stored bool, err error) {
+func (c *conn) append(
+	ctx context.Context, origin attachment.Origin, previous archive.Link, row archive.Row,
+) (stored bool, err error) {
 	for {
 		tried := c.table
-		if tried.exists() && tried.unwritable() == nil && !tried.origin.Differs(origin) {
+		writable := tried.exists() && tried.unwritable() == nil
+		if writable && !tried.origin.Differs(origin) {
 			stored, err = c.insert(ctx, previous, row)
 			if stored || err != nil {
 				return stored, err
@@ -48,8 +51,11 @@ func (c *conn) append(ctx context.Context, origin attachment.Origin, previous ar
 		if err := c.locate(ctx); err != nil {
 			return false, err
 		}
-		if err := c.table.unwritable(); err != nil || c.table.origin.Differs(origin) {
+		if err := c.table.unwritable(); err != nil {
 			return false, err
+		}
+		if c.table.origin.Differs(origin) {
+			return false, nil
 		}
 
 		if !c.table.exists() && previous == (archive.Link{}) {
@@ -72,15 +78,23 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 		origin = c.origin
 	}
 
-	durable := `current_setting('fsync') = 'on' AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND $6::text = ` + origin
+	durable := `current_setting('fsync') = 'on' ` +
+		`AND pg_relation_filenode($4::text::regclass)::int8 = $5 AND $6::text = ` + origin
 	name := c.table.name
 	if row.Data == nil {
 		row.Data = []byte{}
 	}
 
 	insert := statement{
-		sql:      `INSERT INTO ` + name + ` (number, checksum, written, data) SELECT $1, $2, now(), $3`,
-		args:     [][]byte{encodeInt(row.Number), row.Checksum[:], row.Data, []byte(name), encodeInt(c.table.fileNode), []byte(c.table.history)},
+		sql: `INSERT INTO ` + name + ` (number, checksum, written, data) SELECT $1, $2, now(), $3`,
+		args: [][]byte{
+			encodeInt(row.Number),       // $1
+			row.Checksum[:],             // $2
+			row.Data,                    // $3
+			[]byte(name),                // $4
+			encodeInt(c.table.fileNode), // $5
+			[]byte(c.table.history),     // $6
+		},
 		affected: &stored,
 	}
 
@@ -96,7 +110,8 @@ func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Ro
 		err = c.transact(ctx, appendSettings, insert)
 	}
 
-	switch code := sqlstate.CodeOf(err); {
+	code := sqlstate.CodeOf(err)
+	switch {
 	case code == sqlstate.UniqueViolation || code == sqlstate.UndefinedTable:
 		return false, nil
 	case errors.Is(err, context.DeadlineExceeded):

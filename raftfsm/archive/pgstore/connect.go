@@ -107,6 +107,7 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 	}
 
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{e.address}, nil }
+
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(config.ConnectTimeout, connectTimeout))
 	defer cancel()
 
@@ -126,8 +127,8 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, err error) {
 	c := &conn{path: s.path, pathGiven: s.path != nil}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
-		// If the wait for a synchronous standby is canceled, COMMIT succeeds with a warning, which has no SQLSTATE of its
-		// own. Other warnings, such as that of transaction ID wraparound, do not affect durability.
+		// If the wait for a synchronous standby is canceled, COMMIT succeeds with a warning, which has no SQLSTATE of
+		// its own. Other warnings, such as that of transaction ID wraparound, do not affect durability.
 		if n.SeverityUnlocalized == "WARNING" && (n.File == "syncrep.c" || n.File == "") {
 			c.unsynced = n.Message
 		}
@@ -137,7 +138,8 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	if err != nil {
 		e := sqlstate.From(explain(err))
 		if e.Code == sqlstate.InvalidPassword && config.Password == "" {
-			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, and that one of its lines matches."
+			e.Hint = "No password was found. Check that the password file exists, that seqd can read it, " +
+				"and that one of its lines matches."
 		}
 		return nil, e
 	}
@@ -146,7 +148,8 @@ func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, e
 	err = c.query(ctx, statement{
 		sql: `SELECT version(), current_user, current_setting('search_path'), pg_backend_pid()::int8`,
 		each: func(v [][]byte) error {
-			isSeqd, c.user = strings.Contains(string(v[0]), "(seqd)"), string(v[1])
+			isSeqd = strings.Contains(string(v[0]), "(seqd)")
+			c.user = string(v[1])
 			if decodeInt(v[3]) == uint64(c.pg.PID()) { // A pooler announces a process ID of its own.
 				c.prepared = map[string]*pgconn.StatementDescription{}
 			}
@@ -183,7 +186,8 @@ const (
 func (c *conn) chooseOrigin(ctx context.Context) error {
 	for _, parts := range [][2]string{{systemSQL, timelineSQL}, {"0", timelineSQL}, {systemSQL, "0"}} {
 		c.origin = "concat(" + parts[0] + ", ' ', " + parts[1] + ")"
-		if err := c.query(ctx, statement{sql: "SELECT " + c.origin}); err == nil || c.pg.IsClosed() {
+		err := c.query(ctx, statement{sql: "SELECT " + c.origin})
+		if err == nil || c.pg.IsClosed() {
 			return err
 		}
 	}

@@ -17,14 +17,18 @@ import (
 
 // hints holds the advice for errors of the server.
 var hints = map[sqlstate.Code]string{
-	sqlstate.InvalidPassword:        "Check the role, and the password in the URL, PGPASSWORD or the password file.",
-	sqlstate.InvalidAuthorization:   "Check the role and sslmode in the URL, and the server's pg_hba.conf.",
-	sqlstate.InvalidCatalogName:     "Check the database in the URL.",
-	sqlstate.ReadOnlySQLTransaction: "If another server has taken over, add it to the URL. Otherwise turn default_transaction_read_only off for the role.",
-	sqlstate.LockNotAvailable:       "Look in pg_locks for the session that has locked seqd_archive. It may be waiting for a synchronous standby.",
+	sqlstate.InvalidPassword:      "Check the role, and the password in the URL, PGPASSWORD or the password file.",
+	sqlstate.InvalidAuthorization: "Check the role and sslmode in the URL, and the server's pg_hba.conf.",
+	sqlstate.InvalidCatalogName:   "Check the database in the URL.",
+	sqlstate.ReadOnlySQLTransaction: "If another server has taken over, add it to the URL. " +
+		"Otherwise turn default_transaction_read_only off for the role.",
+	sqlstate.LockNotAvailable: "Look in pg_locks for the session that has locked seqd_archive. " +
+		"It may be waiting for a synchronous standby.",
 	// PgBouncer has this code for every error.
-	sqlstate.ProtocolViolation: "Look for the cause in the pooler's log. Check that PostgreSQL is running, and that seqd, the pooler and PostgreSQL have the same password.",
-	sqlstate.InsufficientPrivilege: "The role needs CONNECT on the database, and CREATE on the schema to create seqd_archive. " +
+	sqlstate.ProtocolViolation: "Look for the cause in the pooler's log. " +
+		"Check that PostgreSQL is running, and that seqd, the pooler and PostgreSQL have the same password.",
+	sqlstate.InsufficientPrivilege: "The role needs CONNECT on the database, " +
+		"and CREATE on the schema to create seqd_archive. " +
 		"On an existing table it needs SELECT to read, and INSERT, UPDATE and DELETE to write, without row security.",
 }
 
@@ -37,7 +41,8 @@ var errRejected = errors.New("the server has rejected the request")
 // rejected returns an error with the cause errRejected.
 func rejected(code sqlstate.Code, message string) *sqlstate.Error {
 	e := sqlstate.New(code, message)
-	e.Hint, e.Cause = hints[code], errRejected
+	e.Hint = hints[code]
+	e.Cause = errRejected
 	return e
 }
 
@@ -58,7 +63,8 @@ func explain(err error) error {
 	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
 		e := rejected(sqlstate.Code(pg.Code), pg.Message)
 		e.Hint = cmp.Or(e.Hint, pg.Hint)
-		if e.Code == sqlstate.CannotConnectNow { // The server is starting or stopping, which pg_isready also counts as down.
+		if e.Code == sqlstate.CannotConnectNow {
+			// The server is starting or stopping, which pg_isready also counts as down.
 			e.Cause = nil
 		}
 		return e
@@ -68,16 +74,20 @@ func explain(err error) error {
 		WithHint("Check that PostgreSQL is running, and the host, port and TLS settings in the URL.")
 	switch {
 	case errors.Is(err, context.Canceled):
-		e.Message, e.Hint, e.Cause = "the request to PostgreSQL was canceled", "", context.Canceled
+		e.Message = "the request to PostgreSQL was canceled"
+		e.Hint = ""
+		e.Cause = context.Canceled
 
 	case pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded):
-		e.Message, e.Cause = "PostgreSQL did not answer in time", context.DeadlineExceeded
+		e.Message = "PostgreSQL did not answer in time"
+		e.Cause = context.DeadlineExceeded
 
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed):
 		e.Message = "the server closed the connection unexpectedly"
 
 	case strings.Contains(e.Message, "invalid body length"):
-		e.Message, e.Cause = "the server does not speak the PostgreSQL protocol", errRejected
+		e.Message = "the server does not speak the PostgreSQL protocol"
+		e.Cause = errRejected
 
 	default:
 		if tlsRejected.MatchString(e.Message) {
@@ -97,8 +107,11 @@ func explain(err error) error {
 
 // combine joins the errors of several connection attempts in one line.
 func combine(failures []error) error {
-	if len(failures) < 2 {
-		return cmp.Or(failures...)
+	switch len(failures) {
+	case 0:
+		return nil
+	case 1:
+		return failures[0]
 	}
 
 	var messages, advice []string
@@ -113,7 +126,8 @@ func combine(failures []error) error {
 	}
 
 	e := sqlstate.New(sqlstate.ConnectionFailure, strings.Join(messages, "; "))
-	e.Hint, e.Cause = strings.Join(advice, " "), errors.Join(failures...)
+	e.Hint = strings.Join(advice, " ")
+	e.Cause = errors.Join(failures...)
 	return e
 }
 
@@ -123,6 +137,7 @@ func unsuitable(format string, args ...any) *sqlstate.Error {
 }
 
 func standbyError() error {
-	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the server is a standby, so its copy of the archive may be stale").
+	return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+		"the server is a standby, so its copy of the archive may be stale").
 		WithHint("Name the primary in the URL, or list all servers, separated by commas.")
 }

@@ -3,7 +3,8 @@ package pgstore
 import "sync"
 
 // pool holds at most one idle connection for each server. It passes a survey's connection to the call that acts on the
-// result, which thus reaches the same server, and keeps a leader's connection between its appends. The zero value is empty.
+// result, which thus reaches the same server, and keeps a leader's connection between its appends. The zero value is
+// empty.
 type pool struct {
 	mu    sync.Mutex
 	conns map[string]*conn
@@ -30,11 +31,12 @@ func (p *pool) takeForAppend(server string) *conn {
 
 	c := p.conns[server]
 	delete(p.conns, server)
+
 	for _, other := range p.conns {
 		go other.close()
 	}
-
 	clear(p.conns)
+
 	return c
 }
 
@@ -57,10 +59,10 @@ func (p *pool) exchange(server string, c *conn) *conn {
 	if old != nil && !c.appends {
 		return c
 	}
+
 	if p.conns == nil {
 		p.conns = map[string]*conn{}
 	}
-
 	p.conns[server] = c
 	return old
 }

@@ -25,6 +25,7 @@ func takePath(params map[string]string) (path []string) {
 	if params["options"] == "" {
 		delete(params, "options")
 	}
+
 	if value, ok := params["search_path"]; ok {
 		path = splitPath(value)
 		delete(params, "search_path")

@@ -54,17 +54,18 @@ func parseSource(text string) (*source, error) {
 		}
 	}
 
-	var hosts, schemas []string
+	var hosts []string
 	for _, h := range s.hosts {
 		hosts = append(hosts, h.String())
 	}
-
 	slices.Sort(hosts)
-	s.target = "postgres://" + strings.Join(slices.Compact(hosts), ",") + "/" + conninfo.Escape(s.database)
+	hosts = slices.Compact(hosts)
+	s.target = "postgres://" + strings.Join(hosts, ",") + "/" + conninfo.Escape(s.database)
+
+	var schemas []string
 	for _, name := range s.path {
 		schemas = append(schemas, conninfo.Escape(quote(name)))
 	}
-
 	if schemas != nil {
 		s.target += "?search_path=" + strings.Join(schemas, ",")
 	}

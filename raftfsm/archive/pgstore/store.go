@@ -41,14 +41,17 @@ func (s *Store) Warning() string {
 	if s.source.differs == "" {
 		return ""
 	}
-	return s.source.differs + "; write the values that you want into the archive's URL, and remove conflicting PG variables and repeated services"
+	return s.source.differs + "; write the values that you want into the archive's URL, " +
+		"and remove conflicting PG variables and repeated services"
 }
 
 // Disconnect implements archive.Store.
 func (s *Store) Disconnect() { s.idle.closeAll() }
 
 // Read implements archive.Store. It holds one row in memory at a time.
-func (s *Store) Read(ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error) (err error) {
+func (s *Store) Read(
+	ctx context.Context, at archive.Place, first, last uint64, each func(archive.Row) error,
+) (err error) {
 	c := s.idle.takeSpare(at.Server)
 	if c == nil {
 		c, err = s.source.open(ctx, at.Server)

@@ -19,7 +19,8 @@ type answer struct {
 func (a answer) succeeded() bool { return a.err == nil }
 func (a answer) rejected() bool  { return errors.Is(a.err, errRejected) }
 
-// Survey implements archive.Store. It asks all addresses of all hosts at once. Ages are measured by the servers' clocks.
+// Survey implements archive.Store. It asks all addresses of all hosts at once. Ages are measured by the servers'
+// clocks.
 func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Survey, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -27,13 +28,14 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 	impatient := time.AfterFunc(time.Hour, func() { cancel(context.DeadlineExceeded) })
 	defer impatient.Stop()
 
+	// The patience runs from the moment at which the first writable copy is found.
 	found := sync.OnceFunc(func() { impatient.Reset(patience) })
+
 	answers := make([][]answer, len(s.source.hosts))
 	var asking sync.WaitGroup
 	for i, h := range s.source.hosts {
 		asking.Go(func() { answers[i] = s.keepAsking(ctx, h, found) })
 	}
-
 	asking.Wait()
 
 	var all archive.Survey
@@ -68,7 +70,7 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 		}
 	}
 
-	if len(standbys) == len(all.Copies) {
+	if len(standbys) == len(all.Copies) { // No primary has answered.
 		return archive.Survey{}, combine(slices.Concat(failures, standbys))
 	}
 
@@ -90,7 +92,6 @@ func (s *Store) keepAsking(ctx context.Context, h host, found func()) []answer {
 
 	results := make(chan []answer, 2)
 	asking.Go(func() { results <- s.askHost(ctx, h, found) })
-
 	asking.Go(func() {
 		if answers := s.askAgain(ctx, h, found); answers != nil {
 			results <- answers
@@ -103,7 +104,8 @@ func (s *Store) keepAsking(ctx context.Context, h host, found func()) []answer {
 // askAgain asks a host at intervals, until all of its addresses answer or fail in time, and one of them has a copy. It
 // returns nil if ctx is done first.
 func (s *Store) askAgain(ctx context.Context, h host, found func()) []answer {
-	for due := time.Tick(askAgainAfter); ; {
+	due := time.Tick(askAgainAfter)
+	for {
 		select {
 		case <-due:
 		case <-ctx.Done():
@@ -151,8 +153,10 @@ func (s *Store) askHost(ctx context.Context, h host, found func()) []answer {
 
 // publicationsQuery lists the publications that include the table with a given OID. A missing table has the OID 0.
 const publicationsQuery = `SELECT pubname FROM pg_publication
-	WHERE CASE WHEN puballtables THEN true ELSE $1::int8 IN (SELECT relid::int8 FROM pg_get_publication_tables(pubname)) END ORDER BY 1`
+	WHERE CASE WHEN puballtables THEN true ` +
+	`ELSE $1::int8 IN (SELECT relid::int8 FROM pg_get_publication_tables(pubname)) END ORDER BY 1`
 
+// readCopy reads the tip on one server through a new connection, which it then offers to the pool.
 func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, error) {
 	if outdated := s.idle.takeSpare(server); outdated != nil {
 		outdated.close()
@@ -164,13 +168,21 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 	}
 
 	t := c.table
-	x := archive.Copy{Place: archive.Place{Server: server, Origin: t.origin}, Standby: t.standby, Unwritable: t.unwritable()}
+	result := archive.Copy{
+		Place:      archive.Place{Server: server, Origin: t.origin},
+		Standby:    t.standby,
+		Unwritable: t.unwritable(),
+	}
+
 	err = c.ifTableExists(ctx, statement{
-		sql: `SELECT number, checksum, data, (extract(epoch FROM clock_timestamp() - written) * 1000000)::int8, pg_postmaster_start_time() > written
+		sql: `SELECT number, checksum, data, (extract(epoch FROM clock_timestamp() - written) * 1000000)::int8, ` +
+			`pg_postmaster_start_time() > written
 			FROM ` + t.name + ` ORDER BY number DESC LIMIT 1`,
 		each: func(values [][]byte) (err error) {
-			x.Age, x.Restarted = max(0, time.Duration(decodeInt(values[3]))*time.Microsecond), decodeBool(values[4])
-			x.Tip, err = decodeRow(values)
+			age := time.Duration(decodeInt(values[3])) * time.Microsecond
+			result.Age = max(0, age)
+			result.Restarted = decodeBool(values[4])
+			result.Tip, err = decodeRow(values)
 			return err
 		},
 	})
@@ -179,22 +191,26 @@ func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, erro
 		return archive.Copy{}, onServer(server, err)
 	}
 
-	if x.Unwritable != nil && c.pooled() {
+	if result.Unwritable != nil && c.pooled() {
 		c.discard(ctx)
-		return x, nil
+		return result, nil
 	}
 
-	if x.Unwritable == nil { // The result only causes a warning, so a server that hides its publications is no failure.
-		err = c.query(ctx, statement{sql: publicationsQuery, args: [][]byte{encodeInt(t.origin.Table)}, each: func(values [][]byte) error {
-			x.Publications = append(x.Publications, string(values[0]))
-			return nil
-		}})
+	// Publications only cause a warning, so a server that hides them is no failure.
+	if result.Unwritable == nil {
+		err = c.query(ctx, statement{
+			sql:  publicationsQuery,
+			args: [][]byte{encodeInt(t.origin.Table)},
+			each: func(values [][]byte) error {
+				result.Publications = append(result.Publications, string(values[0]))
+				return nil
+			},
+		})
 	}
-
 	if !c.pg.IsClosed() {
 		err = nil
 	}
 
 	s.idle.put(server, c, err)
-	return x, nil
+	return result, nil
 }

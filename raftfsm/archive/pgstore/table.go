@@ -19,8 +19,10 @@ type table struct {
 	history  string // The system identifier and the hexadecimal timeline, separated by a space.
 	origin   attachment.Origin
 
-	standby, readOnly, fsync bool // The server's state.
-	mayWrite                 bool // The role has the privileges to append to the table, or to create it.
+	standby  bool // The server is in recovery.
+	readOnly bool // The role's transactions are read-only.
+	fsync    bool // The server runs with fsync=on.
+	mayWrite bool // The role has the privileges to append to the table, or to create it.
 }
 
 // unwritable returns the reason why an append would fail, or nil.
@@ -31,11 +33,13 @@ func (t table) unwritable() error {
 	case t.readOnly:
 		return rejected(sqlstate.ReadOnlySQLTransaction, "the server is read-only for this role")
 	case !t.fsync:
-		return unsuitable("PostgreSQL runs with fsync=off, so a crash could lose the archive").WithHint("Set fsync=on, or use another server.")
+		return unsuitable("PostgreSQL runs with fsync=off, so a crash could lose the archive").
+			WithHint("Set fsync=on, or use another server.")
 	case !t.mayWrite && t.exists():
 		return rejected(sqlstate.InsufficientPrivilege, "permission denied for table "+t.name)
 	case !t.mayWrite:
-		return rejected(sqlstate.InsufficientPrivilege, "permission denied for schema "+strings.TrimSuffix(t.name, ".seqd_archive"))
+		schemaName := strings.TrimSuffix(t.name, ".seqd_archive")
+		return rejected(sqlstate.InsufficientPrivilege, "permission denied for schema "+schemaName)
 	}
 
 	return nil
@@ -64,10 +68,39 @@ const schemasQuery = `SELECT n.nspname, quote_ident(n.nspname), pg_relation_file
 		WHEN 'written' THEN atttypid = 'timestamptz'::regtype
 		WHEN 'data' THEN atttypid = 'bytea'::regtype END),
 	pg_is_in_recovery(), current_setting('transaction_read_only') = 'on',
-	coalesce(has_any_column_privilege(c.oid, 'INSERT') AND has_any_column_privilege(c.oid, 'UPDATE'), has_schema_privilege(n.oid, 'CREATE')),
+	coalesce(has_any_column_privilege(c.oid, 'INSERT') AND has_any_column_privilege(c.oid, 'UPDATE'), ` +
+	`has_schema_privilege(n.oid, 'CREATE')),
 	%s, (SELECT oid::int8 FROM pg_database WHERE datname = current_database()), c.oid::int8
 	FROM pg_namespace n LEFT JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = 'seqd_archive'
 	WHERE c.relpersistence <> 't' OR n.nspname IN (SELECT json_array_elements_text($1)) ORDER BY 1`
+
+// decodeSchema decodes a row of schemasQuery.
+func decodeSchema(v [][]byte) (schema, error) {
+	t := table{
+		name:     string(v[1]) + ".seqd_archive",
+		fileNode: decodeInt(v[2]),
+		fsync:    decodeBool(v[3]),
+		standby:  decodeBool(v[8]),
+		readOnly: decodeBool(v[9]),
+		mayWrite: decodeBool(v[10]),
+		history:  string(v[11]),
+	}
+
+	var system int64
+	_, err := fmt.Sscanf(t.history, "%d %x", &system, &t.origin.Timeline)
+	t.origin.System = uint64(system)
+	t.origin.Database = decodeInt(v[12])
+	t.origin.Table = decodeInt(v[13])
+
+	return schema{
+		name:     string(v[0]),
+		table:    t,
+		usable:   decodeBool(v[4]),
+		occupied: decodeBool(v[5]),
+		logged:   decodeBool(v[6]),
+		matches:  decodeBool(v[7]),
+	}, err
+}
 
 // locate sets c.table. It reports a table as missing only if the role would have seen it.
 func (c *conn) locate(ctx context.Context) error {
@@ -77,20 +110,15 @@ func (c *conn) locate(ctx context.Context) error {
 	}
 
 	var schemas []schema
-	err = c.transact(ctx, otherSettings, statement{sql: fmt.Sprintf(schemasQuery, c.origin), args: [][]byte{names}, each: func(v [][]byte) error {
-		t := table{name: string(v[1]) + ".seqd_archive", fileNode: decodeInt(v[2]), fsync: decodeBool(v[3]),
-			standby: decodeBool(v[8]), readOnly: decodeBool(v[9]), mayWrite: decodeBool(v[10]), history: string(v[11])}
-		var system int64
-		_, err := fmt.Sscanf(t.history, "%d %x", &system, &t.origin.Timeline)
-		t.origin.System, t.origin.Database, t.origin.Table = uint64(system), decodeInt(v[12]), decodeInt(v[13])
-
-		schemas = append(schemas, schema{
-			name: string(v[0]), table: t,
-			usable: decodeBool(v[4]), occupied: decodeBool(v[5]), logged: decodeBool(v[6]), matches: decodeBool(v[7]),
-		})
-
-		return err
-	}})
+	err = c.transact(ctx, otherSettings, statement{
+		sql:  fmt.Sprintf(schemasQuery, c.origin),
+		args: [][]byte{names},
+		each: func(values [][]byte) error {
+			s, err := decodeSchema(values)
+			schemas = append(schemas, s)
+			return err
+		},
+	})
 	if err != nil {
 		return err
 	}
@@ -104,7 +132,8 @@ func (c *conn) locate(ctx context.Context) error {
 			WithHint("Run: GRANT USAGE ON SCHEMA %s TO %s", quote(s.name), quote(c.user))
 	case s.occupied && !s.matches:
 		return unsuitable("%s does not have the columns and the primary key of a seqd archive", s.table.name).
-			WithHint("If a dump is being loaded, wait for it. Otherwise select another schema with search_path=NAME in the URL.")
+			WithHint("If a dump is being loaded, wait for it. " +
+				"Otherwise select another schema with search_path=NAME in the URL.")
 	case s.occupied && !s.logged:
 		return unsuitable("table %s is unlogged, so a crash would empty it", s.table.name).
 			WithHint("Run: ALTER TABLE %s SET LOGGED", s.table.name)
@@ -147,8 +176,10 @@ func (c *conn) choose(schemas []schema) (schema, error) {
 
 	// A role that merely defaults to public may have been meant to use the archive of another role.
 	other := slices.IndexFunc(schemas, func(s schema) bool { return s.matches })
-	if other >= 0 && !c.pathGiven && first.name == "public" {
-		return schema{}, unsuitable("the archive %s is not in the search path of role %s", schemas[other].table.name, quote(c.user)).
+	defaultsToPublic := !c.pathGiven && first.name == "public"
+	if other >= 0 && defaultsToPublic {
+		return schema{}, unsuitable("the archive %s is not in the search path of role %s",
+			schemas[other].table.name, quote(c.user)).
 			WithHint("Add search_path=%s to the URL to use it, or search_path=public for a separate archive.",
 				conninfo.Escape(quote(schemas[other].name)))
 	}

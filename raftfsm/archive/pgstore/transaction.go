@@ -32,7 +32,8 @@ const (
 		set_config('enable_bitmapscan', 'off', true), set_config('jit', 'off', true),
 		set_config('synchronous_commit', 'local', true),
 		set_config('statement_timeout', '0', true),
-		CASE WHEN current_setting('transaction_timeout', true) <> '0' THEN set_config('transaction_timeout', '0', true) END`
+		CASE WHEN current_setting('transaction_timeout', true) <> '0' ` +
+		`THEN set_config('transaction_timeout', '0', true) END`
 )
 
 // statement is an SQL statement whose arguments and results have the binary format.
@@ -71,11 +72,18 @@ func transaction(body ...statement) []statement {
 	return slices.Concat([]statement{{sql: beginSQL}}, body, []statement{{sql: `COMMIT`}})
 }
 
+// runOrRollBack runs the statements of a transaction. After an error, it rolls back, or closes the connection if that
+// fails too.
 func (c *conn) runOrRollBack(ctx context.Context, statements []statement) error {
 	err := c.run(ctx, statements...)
-	if err != nil && !c.pg.IsClosed() && c.run(ctx, statement{sql: `ROLLBACK`}) != nil {
+	if err == nil || c.pg.IsClosed() {
+		return err
+	}
+
+	if rollbackErr := c.run(ctx, statement{sql: `ROLLBACK`}); rollbackErr != nil {
 		c.close()
 	}
+
 	return err
 }
 
