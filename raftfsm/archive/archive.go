@@ -1,9 +1,10 @@
 // Package archive copies the Raft log to a Store outside the cluster, and restores a cluster from it.
 //
-// Invariant: a restore continues after every value returned, and contains every change acknowledged. Four rules keep it:
+// Invariant: a restore continues after every value returned, and contains every change acknowledged. Four rules keep
+// it:
 //
-//  1. No client learns of a change until it is archived (Archiver.Await). Only the leader's own successful append counts,
-//     because a row that can be read need not be durable.
+//  1. No client learns of a change until it is archived (Archiver.Await). Only the leader's own successful append
+//     counts, because a row that can be read need not be durable.
 //  2. A sequence may be ahead of the archive, but only by the margin that a restore skips (package attachment).
 //  3. Each append names its predecessor, and a leader continues only a record that its own history contains. Otherwise
 //     the cluster is a copy, or has been replaced, and it is fenced (attempt.go).
@@ -121,13 +122,19 @@ type Options struct {
 
 	// PartBytes limits the entries and the part of a snapshot in one record. SnapshotAfter is the least growth between
 	// two snapshots, in bytes. Only tests set them.
-	PartBytes, SnapshotAfter int
+	PartBytes     int
+	SnapshotAfter int
 }
 
 func (o Options) partBytes() int        { return cmp.Or(o.PartBytes, 256<<10) }
 func (o Options) snapshotAfter() uint64 { return uint64(cmp.Or(o.SnapshotAfter, 4<<20)) }
 
-func (o Options) marginOr(fallback uint64) uint64 { return *cmp.Or(o.Margin, &fallback) }
+func (o Options) marginOr(fallback uint64) uint64 {
+	if o.Margin == nil {
+		return fallback
+	}
+	return *o.Margin
+}
 
 func (o Options) target() string {
 	if o.Store == nil {
@@ -163,7 +170,8 @@ type Config struct {
 	// voters have responded to tell, known is false.
 	RevertedVoter func(context.Context) (name string, known bool)
 	// Advanced is called when Cover or Overdue may have changed, and Decided when MayServe may have. Neither may block.
-	Advanced, Decided func()
+	Advanced func()
+	Decided  func()
 }
 
 // QuorumClock is implemented by wallclock.Clock.
@@ -217,6 +225,8 @@ func (a *Archiver) Stop() {
 	a.probing.Wait()
 }
 
+// noted is called when the state machine has applied a note. A leader wakes everything that depends on the state. A
+// follower takes the time of the last append from the heartbeat.
 func (a *Archiver) noted() {
 	if w := a.writer.Load(); w != nil {
 		w.update(func(*progress) {})
@@ -225,14 +235,22 @@ func (a *Archiver) noted() {
 		return
 	}
 
-	a.written.Store(int64(a.Now() - time.Duration(a.FSM.Archive().Heartbeat.Age)*time.Millisecond))
+	now := a.Now()
+	age := time.Duration(a.FSM.Archive().Heartbeat.Age) * time.Millisecond
+	a.written.Store(int64(now - age))
 }
 
 // history returns what the replicated state says about the archive.
 func (a *Archiver) history() history {
 	s := a.FSM.Archive()
-	return history{State: s, cluster: a.Cluster, wrote: s.Heartbeat.Written(), paused: *a.paused.Load(),
-		followed: a.Followed(), named: s.Target == a.target()}
+	return history{
+		State:    s,
+		cluster:  a.Cluster,
+		wrote:    s.Heartbeat.Written(),
+		paused:   *a.paused.Load(),
+		followed: a.Followed(),
+		named:    s.Target == a.target(),
+	}
 }
 
 // warnOnce logs a warning, unless this process has logged one with the same key.
@@ -242,6 +260,7 @@ func (a *Archiver) warnOnce(key, message string, args ...any) {
 	}
 }
 
+// age returns the time since the last successful append of any leader began.
 func (a *Archiver) age() time.Duration { return a.Now() - time.Duration(a.written.Load()) }
 
 func (a *Archiver) attached() bool { return a.FSM.Archived() != math.MaxUint64 }
@@ -286,7 +305,8 @@ func (a *Archiver) Admit(ctx context.Context) error {
 	}
 
 	// While a snapshot catches up, the archive is not overdue, and each of its parts repeats this check.
-	began, admitted := time.Now(), false
+	began := time.Now()
+	admitted := false
 	err := a.await(ctx, func(p *progress) bool {
 		admitted = p.current || !a.attached()
 		return admitted || time.Since(began) >= Timeout
@@ -298,6 +318,8 @@ func (a *Archiver) Admit(ctx context.Context) error {
 	return err
 }
 
+// await waits until done accepts the writer's progress. It fails if the archive is overdue, the leadership ends, or ctx
+// is done.
 func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {
 	w := a.writer.Load()
 	if w == nil {
@@ -325,9 +347,11 @@ func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {
 func (a *Archiver) Flush() {
 	ctx, cancel := context.WithTimeout(context.Background(), firstContact)
 	defer cancel()
+
 	index := a.FSM.LastIndex()
 	a.Wake()
-	_ = a.await(ctx, func(p *progress) bool { return !p.current || index <= a.Archived() }) // The margin covers the rest.
+	// If the wait fails, the margin covers the rest.
+	_ = a.await(ctx, func(p *progress) bool { return !p.current || index <= a.Archived() })
 }
 
 // Cover implements allocator.Archive.
@@ -346,7 +370,8 @@ func (a *Archiver) Overdue() *sqlstate.Error {
 	return nil
 }
 
-// MayRenew returns an error if another cluster may have replaced this one so long ago that it could reassign a worker ID.
+// MayRenew returns an error if another cluster may have replaced this one so long ago that it could reassign a worker
+// ID.
 func (a *Archiver) MayRenew() error {
 	if a.attached() && a.age() > attachment.Window {
 		return errUnavailable
@@ -354,7 +379,8 @@ func (a *Archiver) MayRenew() error {
 	return nil
 }
 
-// Inherited implements workers.Archive. It exceeds the limit of MayRenew by a quarter, because each clock may drift by 10%.
+// Inherited implements workers.Archive. It exceeds the limit of MayRenew by a quarter, because each clock may drift by
+// 10%.
 func (a *Archiver) Inherited(index uint64) time.Duration {
 	if index >= a.FSM.Archive().Restored {
 		return 0
@@ -374,10 +400,16 @@ type sequenceClock struct {
 func (c sequenceClock) Now() (millis int64, known bool) {
 	const reserved = 2 * time.Second // More than a sequence reserves ahead of the clock.
 	millis, known = c.WallClock.Now()
-	if w := c.a.writer.Load(); c.a.attached() && w != nil && !w.progress.Load().current {
-		if s := c.a.FSM.Archive(); s.Margin > 0 && s.Clock.Earliest != 0 {
-			millis = min(millis, s.Clock.Earliest+(attachment.Window-reserved).Milliseconds())
-		}
+
+	w := c.a.writer.Load()
+	lagging := c.a.attached() && w != nil && !w.progress.Load().current
+	if !lagging {
+		return millis, known
+	}
+
+	if s := c.a.FSM.Archive(); s.Margin > 0 && s.Clock.Earliest != 0 {
+		limit := s.Clock.Earliest + (attachment.Window - reserved).Milliseconds()
+		millis = min(millis, limit)
 	}
 
 	return millis, known

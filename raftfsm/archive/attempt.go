@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"crypto/rand"
+	"time"
 
 	"seqd/engine"
 	"seqd/raftfsm/archive/attachment"
@@ -20,6 +21,7 @@ const (
 	supersedes                // It has records that the detached cluster lacks.
 )
 
+// judge returns what a copy means for the cluster. The first matching case decides.
 func (h history) judge(c candidate) finding {
 	switch {
 	case h.superseded(c):
@@ -41,15 +43,16 @@ func (h history) judge(c candidate) finding {
 func (w *writer) history() history {
 	h := w.a.history()
 	if p := w.progress.Load(); p.tip.Number != 0 && p.tip.archive == h.ID {
-		h.Origin, h.wrote = p.at.Origin, w.a.Wall().Add(-w.a.age()).UnixMilli()
+		h.Origin = p.at.Origin
+		h.wrote = w.a.Wall().Add(-w.a.age()).UnixMilli()
 	}
 	h.writing = h.followed && w.a.age() < Timeout
 	return h
 }
 
 // choose surveys the servers, and chooses a copy. The view is zero if the survey has failed.
-func (w *writer) choose(ctx context.Context, hurried bool) (v view, h history, c candidate, err error) {
-	v, err = survey(ctx, w.Store, patience(hurried), w.a.Wall)
+func (w *writer) choose(ctx context.Context, patience time.Duration) (v view, h history, c candidate, err error) {
+	v, err = survey(ctx, w.Store, patience, w.a.Wall)
 	h = w.history() // This follows the survey, so that it includes everything that this cluster has written.
 	if err == nil {
 		c, err = h.choose(v)
@@ -61,12 +64,15 @@ func (w *writer) choose(ctx context.Context, hurried bool) (v view, h history, c
 func (w *writer) read() (view, history, candidate, error) {
 	a := w.a
 	hurried := a.Followed() && !w.patient
-	v, h, c, err := w.choose(w.ctx, hurried)
+	v, h, c, err := w.choose(w.ctx, patience(hurried))
 
-	mayBeSlow := v.missed(w.used) || (w.used.Server == "" && len(v.silent) > 0) // This is about the cluster's own server.
-	if hurried && err == nil && mayBeSlow && c.Origin.Differs(h.Origin) {
-		v, h, c, err = w.choose(w.ctx, false)
+	// A hurried survey must not move the cluster to another copy if the cluster's own server may only be slow.
+	mayBeSlow := v.missed(w.used) || (w.used.Server == "" && len(v.silent) > 0)
+	wouldMove := err == nil && c.Origin.Differs(h.Origin)
+	if hurried && mayBeSlow && wouldMove {
+		v, h, c, err = w.choose(w.ctx, thoroughly)
 	}
+
 	if v.copies != nil {
 		w.patient = err != nil
 		w.warnOfServers(h, v, c)
@@ -76,9 +82,11 @@ func (w *writer) read() (view, history, candidate, error) {
 	}
 
 	w.update(func(p *progress) {
-		p.unreadable, p.unusable = err != nil, err != nil || h.judge(c) == notOurs
+		p.unreadable = err != nil
+		p.unusable = err != nil || h.judge(c) == notOurs
 		if err == nil {
-			p.foreign, p.superseded = c.Number != 0 && !h.owns(c), h.superseded(c)
+			p.foreign = c.Number != 0 && !h.owns(c)
+			p.superseded = h.superseded(c)
 		}
 	})
 
@@ -130,14 +138,19 @@ func (w *writer) attempt() error {
 
 // begin logs the mark that this leader's records will carry. It starts a new attachment if the cluster has none.
 func (w *writer) begin(h history, c candidate) error {
-	a, note := w.a, attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
+	a := w.a
+	note := attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
 	if !h.Attached() {
 		w.update(func(p *progress) { p.verified = true })
 		if err := a.CheckVoters(w.ctx, a.target()); err != nil {
 			return pending{err, votersAdvice}
 		}
-		if h.Phase != attachment.Attaching || (!h.owns(c) && !h.named) {
-			note.Kind, note.Target, note.Margin = attachment.NoteBegin, a.target(), a.marginOr(DefaultMargin)
+
+		resumes := h.Phase == attachment.Attaching && (h.owns(c) || h.named)
+		if !resumes {
+			note.Kind = attachment.NoteBegin
+			note.Target = a.target()
+			note.Margin = a.marginOr(DefaultMargin)
 		}
 	}
 
@@ -151,9 +164,10 @@ func (w *writer) begin(h history, c candidate) error {
 
 // arrive sets the stamp of the records that follow the tip of c.
 func (w *writer) arrive(h history, c candidate) {
-	a, now := w.a, w.a.Wall().UnixMilli()
+	a := w.a
+	now := a.Wall().UnixMilli()
 	if !h.writing && h.wrote != 0 { // A server that is silent now may show later what has happened meanwhile.
-		a.paused.Store(&period{h.wrote, now})
+		a.paused.Store(&period{from: h.wrote, until: now})
 	}
 
 	w.used = c
@@ -162,10 +176,11 @@ func (w *writer) arrive(h history, c candidate) {
 		w.stamp = stamp{}
 	}
 
-	switch args := []any{"server", c.Server, "timeline", c.Origin.Timeline, "previous_timeline", h.Origin.Timeline}; {
+	args := []any{"server", c.Server, "timeline", c.Origin.Timeline, "previous_timeline", h.Origin.Timeline}
+	switch {
 	case h.abandoned(c):
-		a.Logger.Warn("returning to an earlier server of the archive, because the later one is gone", append(args,
-			"remedy", "unless that was a drill or a rollback, stop this server: it is an old primary")...)
+		args = append(args, "remedy", "unless that was a drill or a rollback, stop this server: it is an old primary")
+		a.Logger.Warn("returning to an earlier server of the archive, because the later one is gone", args...)
 	case h.Attached() && c.Origin.Differs(h.Origin):
 		a.Logger.Info("the archive continues on another server or timeline", args...)
 	}
@@ -175,10 +190,13 @@ func (w *writer) arrive(h history, c candidate) {
 // log up to the index "last", because a new leader does not know exactly how far its predecessor had archived.
 func (h history) stampFor(c candidate, now int64, archived, last uint64) stamp {
 	s := stamp{origin: c.Origin, arrived: c.arrived}
-	if c.arrived == 0 || !c.native() || c.Origin.Differs(h.Origin) {
+	moved := !c.native() || c.Origin.Differs(h.Origin)
+	if c.arrived == 0 || moved {
 		s.arrived = uint64(max(now, 1))
 	}
-	if h.Attached() && (c.owed != 0 || !c.native() || c.Origin.Differs(h.Origin) || c.index < archived) {
+
+	mayLackRecords := moved || c.owed != 0 || c.index < archived
+	if h.Attached() && mayLackRecords {
 		s.owed = last
 	}
 

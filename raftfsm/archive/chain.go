@@ -24,15 +24,16 @@ type chain struct {
 func (c *chain) resume(from candidate) {
 	tip := from.header
 	switch {
-	case tip == c.tip:
-	case tip == c.sent.header && tip.Number != 0:
+	case tip == c.tip: // The tip has not changed.
+	case tip == c.sent.header && tip.Number != 0: // The last append took effect, but its reply was lost.
 		c.stored()
 	default:
 		c.endUpload()
 		c.sent = record{}
 	}
 
-	c.at, c.tip = from.Place, tip
+	c.at = from.Place
+	c.tip = tip
 }
 
 // append stores r, whose header must derive from the tip, together with the part that the upload has ready.
@@ -42,9 +43,14 @@ func (c *chain) append(ctx context.Context, r record) error {
 			defer c.endUpload()
 			return u.ready.err
 		}
-		r.snapshot, r.part = u.number, u.ready.data
+
+		r.snapshot = u.number
+		r.part = u.ready.data
 		if h := u.ready.completes; h != nil {
-			r.base, r.baseSize, r.cluster, r.index = u.number, u.ready.end, h.Cluster, max(r.index, h.Index)
+			r.base = u.number
+			r.baseSize = u.ready.end
+			r.cluster = h.Cluster
+			r.index = max(r.index, h.Index)
 		}
 	}
 
@@ -60,6 +66,7 @@ func (c *chain) append(ctx context.Context, r record) error {
 
 	row := r.seal(c.tip.Link)
 	c.sent = r
+
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
@@ -100,15 +107,18 @@ type part struct {
 // beginUpload starts a snapshot of a state that is not older than the tip.
 func (c *chain) beginUpload(state raftfsm.Captured) {
 	u := &upload{number: c.tip.Number + 1, parts: make(chan *part, 1), ended: make(chan struct{})}
-	c.upload, c.sent = u, record{}
+	c.upload = u
+	c.sent = record{}
 	out := &splitter{upload: u, size: c.partBytes()}
 
 	go func() {
 		oneproc.Hold()
 		defer oneproc.Release()
+
 		h, store, cluster := state()
 		err := codec.WriteSnapshot(out, h, store, cluster)
-		out.next.completes, out.next.err = &h, err
+		out.next.completes = &h
+		out.next.err = err
 		out.send()
 	}()
 }
@@ -129,16 +139,22 @@ type splitter struct {
 
 func (s *splitter) Write(b []byte) (int, error) {
 	for rest := b; len(rest) > 0; {
-		if len(s.next.data) == s.size && !s.send() {
-			return 0, errors.New("the upload was abandoned")
+		if len(s.next.data) == s.size {
+			if !s.send() {
+				return 0, errors.New("the upload was abandoned")
+			}
 		}
+
 		n := min(len(rest), s.size-len(s.next.data))
-		s.next.data, s.next.end, rest = append(s.next.data, rest[:n]...), s.next.end+uint64(n), rest[n:]
+		s.next.data = append(s.next.data, rest[:n]...)
+		s.next.end += uint64(n)
+		rest = rest[n:]
 	}
 
 	return len(b), nil
 }
 
+// send passes the next part to the upload. It returns false if the upload has ended.
 func (s *splitter) send() bool {
 	p := s.next
 	s.next.data = nil

@@ -10,7 +10,8 @@ import (
 // This file chooses the copy of the archive that a cluster uses. There are three rules:
 //
 //  1. A copy with records that the cluster lacks stops the cluster, unless it is a rival.
-//  2. Otherwise the leader writes to a writable primary that continues the archive, unless the cluster has abandoned it.
+//  2. Otherwise the leader writes to a writable primary that continues the archive, unless the cluster has abandoned
+//     it.
 //  3. If there are two, it stays where it has written last, and reports the other (servers.go).
 //
 // Each exception states the counterexample that makes it necessary, and names the mistake in TestModelFindsMistakes, or
@@ -40,13 +41,12 @@ func (h history) choose(v view) (candidate, error) {
 		return slices.MaxFunc(evidence, compareRecency), nil
 	}
 
-	// A cluster that is not attached needs only an answer in order to serve, so a read-only primary will do.
-	writable := v.where(func(c candidate) bool { return h.continues(c) && (c.writable() || (c.primary() && !h.Attached())) })
-	if len(writable) == 0 {
+	eligible := v.where(h.eligible)
+	if len(eligible) == 0 {
 		return h.withoutWritable(v)
 	}
 
-	c := slices.MaxFunc(writable, h.compare)
+	c := slices.MaxFunc(eligible, h.compare)
 	if h.abandoned(c) && !h.mayReturn(v) {
 		return candidate{}, errAbandoned(c, h.Origin, v)
 	}
@@ -54,12 +54,23 @@ func (h history) choose(v view) (candidate, error) {
 	return c, nil
 }
 
+// eligible reports whether a copy continues the archive on a writable primary. A cluster that is not attached needs
+// only an answer in order to serve, so a read-only primary will do for it.
+func (h history) eligible(c candidate) bool {
+	if !h.continues(c) {
+		return false
+	}
+	return c.writable() || (c.primary() && !h.Attached())
+}
+
 // withoutWritable is the result of choose if the cluster cannot write to any copy.
 func (h history) withoutWritable(v view) (candidate, error) {
 	if readOnly := v.where(h.continues); len(readOnly) > 0 {
 		return candidate{}, v.unwritable(readOnly)
 	}
-	if rivals := v.where(func(c candidate) bool { return h.related(c) && h.rival(c, v) }); len(rivals) > 0 {
+
+	rivals := v.where(func(c candidate) bool { return h.related(c) && h.rival(c, v) })
+	if len(rivals) > 0 {
 		return candidate{}, errOnlyRival(rivals[0], v)
 	}
 
@@ -73,7 +84,8 @@ func (h history) compare(a, b candidate) int {
 		compareBools(a.writable(), b.writable()),
 		compareBools(h.judge(a) == usable, h.judge(b) == usable), // For a detached cluster, that is an empty copy.
 		compareBools(!h.abandoned(a), !h.abandoned(b)),
-		compareProgress(a, b))
+		compareProgress(a, b),
+	)
 }
 
 // owns reports whether a copy belongs to the cluster's current or last attachment.
@@ -88,10 +100,12 @@ func (h history) continues(c candidate) bool { return !h.ahead(c) && (h.owns(c) 
 // ahead reports whether a copy has records that the cluster lacks.
 func (h history) ahead(c candidate) bool {
 	switch {
-	case c.Number == 0:
+	case c.Number == 0: // The copy is empty.
 		return false
-	case !h.owns(c):
-		return c.cluster != h.cluster || !precedes(c.header, h.State)
+	case !h.related(c): // It is the archive of another cluster.
+		return true
+	case !h.owns(c): // It belongs to another attachment of this cluster.
+		return !precedes(c.header, h.State)
 	case c.stage == closed && h.Detached(): // The closing record has no mark.
 		return c.index > h.Current.End
 	}
@@ -105,20 +119,30 @@ func (h history) superseded(c candidate) bool { return h.Detached() && h.related
 
 // precedes reports whether another archive of the same cluster ended before the cluster's last attachment.
 func precedes(tip header, s attachment.State) bool {
-	return tip.index <= cmp.Or(s.Since, s.Current.End)
+	attachedAt := s.Since
+	if attachedAt == 0 { // The last attachment has not reached the phase Attached.
+		attachedAt = s.Current.End
+	}
+	return tip.index <= attachedAt
 }
 
-// rival reports whether a copy that is ahead proves nothing, because it is another branch of the archive, and this cluster
-// has outlived the start of that branch. A rival is reported, and never used.
+// rival reports whether a copy that is ahead proves nothing, because it is another branch of the archive, and this
+// cluster has outlived the start of that branch. A rival is reported, and never used.
 //
 // It is not enough that the cluster's own copy accepts an append. If a site with A and the cluster is lost, and returns
 // after a restore on B, then A accepts everything ("any append is proof").
 func (h history) rival(c candidate, v view) bool {
-	// Two standbys can be promoted to the same timeline. An equal origin is therefore another branch too, if the cluster's
-	// own records are in sight (TestDrillWithTheSameTimelineFencesNothing).
+	if !h.ahead(c) {
+		return false
+	}
+
+	// A copy with another origin is another branch. Two standbys can be promoted to the same timeline, so another
+	// cluster's copy with an equal origin is one too, if the survey has also found this cluster's own copy
+	// (TestDrillWithTheSameTimelineFencesNothing).
 	own := v.where(h.current)
-	elsewhere := cmp.Or(c.origin, c.Origin).Differs(h.Origin) || (len(own) > 0 && c.cluster != h.cluster)
-	if !h.ahead(c) || !elsewhere {
+	otherOrigin := c.writtenTo().Differs(h.Origin)
+	besideOwnCopy := len(own) > 0 && c.cluster != h.cluster
+	if !otherOrigin && !besideOwnCopy {
 		return false
 	}
 
@@ -139,7 +163,8 @@ func (h history) rival(c candidate, v view) bool {
 		return true
 	}
 
-	// The cluster restarts after that drill, and only the times tell it from the site that returns ("no clock is read").
+	// The cluster restarts after that drill, and only the times tell it from the site that returns
+	// ("no clock is read").
 	wrote := h.wrote
 	if wrote == 0 && len(own) > 0 { // The log has no heartbeat yet.
 		wrote = own[0].written
@@ -150,22 +175,38 @@ func (h history) rival(c candidate, v view) bool {
 
 // current reports whether a copy is the one to which the cluster has written last, and has nothing else.
 func (h history) current(c candidate) bool {
-	return h.owns(c) && c.cluster == h.cluster && !h.ahead(c) && c.native() && !c.Origin.Differs(h.Origin)
+	ownRecordsOnly := h.owns(c) && c.cluster == h.cluster && !h.ahead(c)
+	sameOrigin := c.native() && !c.Origin.Differs(h.Origin)
+	return ownRecordsOnly && sameOrigin
 }
 
-// abandoned reports whether the cluster has moved from a copy to another one. After a failover to B, only B can show that
-// the cluster's disks were reverted. If B is down and A boots, the outdated disks must not pass by an append to A ("any
-// primary will do").
+// abandoned reports whether the cluster has moved from a copy to another one. After a failover to B, only B can show
+// that the cluster's disks were reverted. If B is down and A boots, the outdated disks must not pass by an append to A
+// ("any primary will do").
 func (h history) abandoned(c candidate) bool {
-	return h.Attached() && c.native() && c.Origin.Differs(h.Origin) && !c.Origin.After(h.Origin) && c.index <= h.Archived
+	if !h.Attached() || !c.native() {
+		return false
+	}
+
+	otherOrigin := c.Origin.Differs(h.Origin)
+	mayBeNewer := c.Origin.After(h.Origin) || c.index > h.Archived
+	return otherOrigin && !mayBeNewer
 }
 
-// mayReturn reports whether the cluster may use an abandoned copy again. It must if it has moved to B during a drill, and
-// B is then discarded (TestWayBackFromDrill).
+// mayReturn reports whether the cluster may use an abandoned copy again. It must if it has moved to B during a drill,
+// and B is then discarded (TestWayBackFromDrill).
 //
 // The missing copy could have shown that the disks were reverted, or that a restore has replaced the cluster. A running
 // leader rules out the first, and a recent append the second. If the operator has removed the server from --archive, no
 // restore uses it.
 func (h history) mayReturn(v view) bool {
-	return h.writing || (len(v.silent) == 0 && (h.followed || !h.named))
+	switch {
+	case h.writing: // The leader is running, and has appended recently.
+		return true
+	case len(v.silent) > 0: // The missing copy may be on a server that is still listed.
+		return false
+	}
+
+	// Every listed server has answered. Either the node has served or followed, or the operator has changed --archive.
+	return h.followed || !h.named
 }

@@ -20,11 +20,13 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 
 	s := a.FSM.Archive()
 	if s.Phase == attachment.None {
-		return peer.DetachReply{}, problem("the cluster is not attached to an archive").WithHint("To keep it so, start its nodes without --archive.")
+		return peer.DetachReply{}, problem("the cluster is not attached to an archive").
+			WithHint("To keep it so, start its nodes without --archive.")
 	}
 	if s.Phase == attachment.Superseded {
 		return peer.DetachReply{}, a.MayServe()
 	}
+
 	if err := a.Commit(ctx, w.term, attachment.Note{Kind: attachment.NoteDetach}); err != nil {
 		return peer.DetachReply{}, err
 	}
@@ -34,6 +36,7 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 
 	a.Logger.Warn("detached from the archive", "archive", s.Target, "effect", "the cluster depends on its disks alone")
 	signal(w.retry)
+
 	reply := peer.DetachReply{Target: s.Target}
 	if a.Store == nil {
 		reply.NotClosed = "the leader has no --archive"
@@ -61,6 +64,7 @@ func (w *writer) close(ctx context.Context) (unused bool, err error) {
 	}
 }
 
+// closeOnce is one attempt of close. It returns ErrConflict if a copy has changed since the survey.
 func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	a := w.a
 	v, err := survey(ctx, a.Store, briefly, a.Wall)
@@ -82,12 +86,18 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	}
 
 	for _, c := range v.copies {
-		if !h.open(c) || (!c.writable() && c.Server != chosen.Server) {
+		if !h.open(c) {
 			continue
 		}
-		x, r := chain{Options: a.Options, at: c.Place, tip: c.header, stamp: c.stamp}, record{header: c.header}
-		r.stage, r.mark = closed, "" // No history has this mark, so a data directory from before the detach is fenced.
-		if err := x.append(ctx, r); err != nil {
+		if !c.writable() && c.Server != chosen.Server { // For the chosen copy, the append reports what is wrong.
+			continue
+		}
+
+		r := record{header: c.header}
+		r.stage = closed
+		r.mark = "" // No history has this mark, so a data directory from before the detach is fenced.
+		closing := chain{Options: a.Options, at: c.Place, tip: c.header, stamp: c.stamp}
+		if err := closing.append(ctx, r); err != nil {
 			return false, err
 		}
 	}

@@ -23,7 +23,8 @@ func IsUnavailable(err error) bool { return errors.Is(err, errUnavailable) }
 func Unarchived(cause error) error {
 	e := sqlstate.UnknownOutcome(cause)
 	if IsUnavailable(cause) {
-		return e.WithHint("A restore could still lose the change. Once the archive is available, check whether it took effect before you retry.")
+		return e.WithHint("A restore could still lose the change. " +
+			"Once the archive is available, check whether it took effect before you retry.")
 	}
 	return e
 }
@@ -40,7 +41,8 @@ func problem(format string, args ...any) *sqlstate.Error {
 const (
 	votersAdvice    = "Run all voters with the same --archive."
 	leftOverAdvice  = "To attach again, drop the table seqd_archive. Otherwise change or remove --archive."
-	elsewhereAdvice = "To start an unrelated cluster, name another database or schema in --archive, or drop the table seqd_archive."
+	elsewhereAdvice = "To start an unrelated cluster, name another database or schema in --archive, " +
+		"or drop the table seqd_archive."
 )
 
 var (
@@ -54,13 +56,21 @@ func couldNot(action string, err error) error {
 	if err == nil || sqlstate.CodeOf(err) == sqlstate.DataCorrupted {
 		return err
 	}
+
 	e := sqlstate.From(err)
-	return &sqlstate.Error{Severity: e.Severity, Code: sqlstate.IOError, Message: "could not " + action + " the archive: " + e.Message, Hint: e.Hint, Cause: err}
+	return &sqlstate.Error{
+		Severity: e.Severity,
+		Code:     sqlstate.IOError,
+		Message:  "could not " + action + " the archive: " + e.Message,
+		Hint:     e.Hint,
+		Cause:    err,
+	}
 }
 
 func errDamaged(format string, args ...any) error {
 	return sqlstate.Errorf(sqlstate.DataCorrupted, "the archive is damaged: %s", fmt.Sprintf(format, args...)).
-		WithHint("A running cluster replaces missing records within about a minute. If the damage remains and the cluster has its latest data, "+
+		WithHint("A running cluster replaces missing records within about a minute. "+
+			"If the damage remains and the cluster has its latest data, "+
 			"drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", backupAdvice)
 }
 
@@ -71,7 +81,8 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 		return problem("the archive at %s is empty, so there is nothing to restore", target).
 			WithHint("Check the host, database and schema in --archive.")
 	case tip.stage == incomplete:
-		return problem("the archive at %s is incomplete, because cluster %s has not finished attaching to it", target, tip.cluster).
+		return problem("the archive at %s is incomplete, because cluster %s has not finished attaching to it",
+			target, tip.cluster).
 			WithHint("%s %s", backupAdvice, elsewhereAdvice)
 	case tip.stage == closed:
 		return problem("the archive at %s is closed, because cluster %s was detached from it", target, tip.cluster).
@@ -84,60 +95,76 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 // errUsed tells the operator how to restore an archive. No other message names the ID for that, because the operator
 // must see when the archive was last written.
 func errUsed(target string, v view, tip candidate, restore string, d hold.Decision) error {
-	written := time.UnixMilli(tip.written).UTC().Format(time.RFC3339) // An age would be outdated when clients see the error.
+	// An age would be outdated when clients see the error.
+	written := time.UnixMilli(tip.written).UTC().Format(time.RFC3339)
 	e := problem("the archive at %s belongs to cluster %s, and was last written at %s", target, tip.cluster, written)
 	if len(v.silent) > 0 {
-		e.Message += fmt.Sprintf(" on %s; %s cannot be read, and has later records if it has been the primary since", tip.Server, strings.Join(v.silent, ", "))
+		e.Message += fmt.Sprintf(" on %s; %s cannot be read, and has later records if it has been the primary since",
+			tip.Server, strings.Join(v.silent, ", "))
 	}
 	if restore != "" {
 		e.Message += "; --archive-restore names another cluster"
 	}
 
-	e.Hint = "If that cluster is lost, " + hold.Procedure("start all nodes with empty data directories and --archive-restore "+tip.cluster) + ". "
+	restart := "start all nodes with empty data directories and --archive-restore " + tip.cluster
+	e.Hint = "If that cluster is lost, " + hold.Procedure(restart) + ". "
+
 	newer, hasNewer := v.newerThan(tip)
 	switch {
 	case hasNewer:
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. To avoid that, make %s the primary first. ", d.Reason, newer.Server)
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
+			"To avoid that, make %s the primary first. ", d.Reason, newer.Server)
 	case d.Hold:
-		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. If you know that %s has every commit up to the loss of the cluster, "+
-			"also pass --archive-complete %s. ", d.Reason, tip.Server, tip.cluster)
+		e.Hint += fmt.Sprintf("The new cluster will start on hold, because %s. "+
+			"If you know that %s has every commit up to the loss of the cluster, also pass --archive-complete %s. ",
+			d.Reason, tip.Server, tip.cluster)
 	case d.Proven:
-		e.Hint += "The new cluster will be on hold only if the lost one was. If the last write was before the loss, see that section about an outdated archive instead. "
+		e.Hint += "The new cluster will be on hold only if the lost one was. " +
+			"If the last write was before the loss, see that section about an outdated archive instead. "
 	default:
-		e.Hint += fmt.Sprintf("Warning: the restore will add no hold, although %s. Unless you know that it is complete, "+
-			"see that section about an outdated archive instead. ", d.Reason)
+		e.Hint += fmt.Sprintf("Warning: the restore will add no hold, although %s. "+
+			"Unless you know that it is complete, see that section about an outdated archive instead. ", d.Reason)
 	}
 
-	e.Hint += "If the cluster still exists, join it with --join. An unrelated cluster needs another database or schema in --archive."
+	e.Hint += "If the cluster still exists, join it with --join. " +
+		"An unrelated cluster needs another database or schema in --archive."
 	return e
 }
 
 func errAlive(target, cluster string) error {
-	return problem("cluster %s is not lost: it was writing to the archive at %s after this node had started", cluster, target).
-		WithHint("To replace that cluster anyway, stop all of its nodes, and then restart this node. To rehearse a restore, use seqd backup --archive.")
+	return problem("cluster %s is not lost: it was writing to the archive at %s after this node had started",
+		cluster, target).
+		WithHint("To replace that cluster anyway, stop all of its nodes, and then restart this node. " +
+			"To rehearse a restore, use seqd backup --archive.")
 }
 
 // errNotOurs describes a store that is empty or holds another archive than the cluster's.
 func errNotOurs(target string, tip header, s attachment.State, cluster string) error {
 	if tip.Number == 0 {
 		return problem("the archive at %s is empty, although this cluster is attached to it", target).
-			WithHint("Check that --archive reaches the right server and schema. If the table is lost and the cluster has its latest data, " +
+			WithHint("Check that --archive reaches the right server and schema. " +
+				"If the table is lost and the cluster has its latest data, " +
 				"run seqd cluster detach, which starts a new archive.")
 	}
 
-	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
 	if tip.cluster == cluster && precedes(tip, s) {
 		return errLeftOver(target).WithHint("Check that --archive reaches the right server. " +
 			"If the newer table is lost, run seqd cluster detach, and drop the table seqd_archive.")
-	} else if tip.cluster == cluster {
+	}
+
+	e := problem("the archive at %s belongs to another cluster, %s", target, tip.cluster)
+	if tip.cluster == cluster {
 		e = problem("the archive at %s is from a later attachment of this cluster", target)
 	}
 
 	if tip.stage == restorable {
-		if tip.cluster != cluster && !s.Attached() { // This case comes first, because restoring an outdated archive repeats values.
-			e.Hint = "If you have restored or recovered this cluster because that archive is outdated or detached, only drop the table seqd_archive. "
+		// This case comes first, because restoring an outdated archive repeats values.
+		if tip.cluster != cluster && !s.Attached() {
+			e.Hint = "If you have restored or recovered this cluster because that archive is outdated or detached, " +
+				"only drop the table seqd_archive. "
 		}
-		e.Hint += "If this cluster's data directories were reverted, or were created by accident after a loss of data, " + restoreAdvice + ". "
+		e.Hint += "If this cluster's data directories were reverted, " +
+			"or were created by accident after a loss of data, " + restoreAdvice + ". "
 	}
 
 	e.Hint += "If this cluster has the latest data or is unrelated, "
@@ -145,38 +172,47 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 		e.Hint += "run seqd cluster detach. Then "
 	}
 
-	e.Hint += "name another database or schema in --archive, or drop the table seqd_archive if no cluster needs it."
+	e.Hint += "name another database or schema in --archive, " +
+		"or drop the table seqd_archive if no cluster needs it."
 	return e
 }
 
 func errLeftOver(target string) *sqlstate.Error {
-	return problem("the archive at %s is left from an earlier attachment of this cluster", target).WithHint(leftOverAdvice)
+	return problem("the archive at %s is left from an earlier attachment of this cluster", target).
+		WithHint(leftOverAdvice)
 }
 
-// errSuperseded does not offer the archive, which lacks all values since the detach, and could be restored without a hold.
+// errSuperseded does not offer the archive, which lacks all values since the detach, and could be restored without a
+// hold.
 func errSuperseded(target string) error {
-	return problem("the archive at %s has data that this detached cluster lacks, so the cluster may return duplicates", target).
-		WithHint("Either the data directories were reverted or copied, or another cluster has used the archive and must stop too. To continue from this cluster's data, %s.",
-			hold.Procedure(hold.FromDetached))
+	return problem("the archive at %s has data that this detached cluster lacks, "+
+		"so the cluster may return duplicates", target).
+		WithHint("Either the data directories were reverted or copied, "+
+			"or another cluster has used the archive and must stop too. "+
+			"To continue from this cluster's data, %s.", hold.Procedure(hold.FromDetached))
 }
 
 // errFenced describes a fenced cluster. The tip is zero if it has not been read.
 func errFenced(target string, tip header, cluster string) error {
 	e := problem("the cluster is fenced: the archive at %s has newer data than the nodes' data directories", target)
-	switch read := tip.Number != 0; {
+	read := tip.Number != 0
+	switch {
 	case read && tip.stage != restorable:
-		return e.WithHint("That archive is closed or incomplete. Restore the cluster's newer archive if it has one. Otherwise %s.", recoverAdvice)
+		return e.WithHint("That archive is closed or incomplete. "+
+			"Restore the cluster's newer archive if it has one. Otherwise %s.", recoverAdvice)
 	case read && tip.cluster != cluster:
 		return problem("the cluster is fenced: cluster %s has replaced it in the archive at %s", tip.cluster, target).
 			WithHint("Send clients to the new cluster. If that is lost too, %s.", restoreAdvice)
 	}
 
-	return e.WithHint("The data directories were reverted or copied. Unless another copy of the cluster is running, %s.", restoreAdvice)
+	return e.WithHint("The data directories were reverted or copied. "+
+		"Unless another copy of the cluster is running, %s.", restoreAdvice)
 }
 
 func errNoOption(target string) error {
 	return problem("the cluster is attached to the archive at %s, but this node has no --archive", target).
-		WithHint("Restart the node with the cluster's --archive. If you are leaving that archive and the data directory is not a copy, run seqd cluster detach.")
+		WithHint("Restart the node with the cluster's --archive. " +
+			"If you are leaving that archive and the data directory is not a copy, run seqd cluster detach.")
 }
 
 var errOtherCluster = errors.New("the archive belongs to another cluster")
@@ -186,8 +222,10 @@ func IsUnrelated(err error) bool { return errors.Is(err, errOtherCluster) }
 
 // errUnrelated explains why an empty node does not join a cluster.
 func errUnrelated(target, cluster string, tip header) error {
-	e := problem("this node does not join cluster %s, because the archive at %s belongs to cluster %s", cluster, target, tip.cluster)
-	e.Hint = fmt.Sprintf("If cluster %s was created by mistake after a loss of data, it returns duplicates: stop it now. ", cluster)
+	e := problem("this node does not join cluster %s, because the archive at %s belongs to cluster %s",
+		cluster, target, tip.cluster)
+	e.Hint = fmt.Sprintf("If cluster %s was created by mistake after a loss of data, "+
+		"it returns duplicates: stop it now. ", cluster)
 	if tip.stage == restorable {
 		e.Hint += "Then give every node the same --archive, and " + restoreAdvice + ". "
 	}
@@ -199,24 +237,30 @@ func errUnrelated(target, cluster string, tip header) error {
 
 // errAbandoned describes a store whose only writable copy is one that the cluster has left.
 func errAbandoned(c candidate, last attachment.Origin, v view) error {
-	e := problem("the archive on %s is outdated: the cluster has since written to another server, on timeline %d", c.Server, last.Timeline)
+	e := problem("the archive on %s is outdated: the cluster has since written to another server, on timeline %d",
+		c.Server, last.Timeline)
 	if c.Origin.System != last.System || c.Origin.Timeline == last.Timeline {
-		e = problem("the archive on %s is outdated: the cluster has since written to another copy of the table", c.Server)
+		e = problem("the archive on %s is outdated: the cluster has since written to another copy of the table",
+			c.Server)
 	}
 
 	if len(v.silent) > 0 {
 		e.Message += "; " + sqlstate.From(v.failure).Message
-		return e.WithHint("Make the current primary reachable. If it is permanently gone, as after a drill, and the data directories are not copies, " +
+		return e.WithHint("Make the current primary reachable. " +
+			"If it is permanently gone, as after a drill, and the data directories are not copies, " +
 			"remove it from --archive, and restart one node at a time.")
 	}
 
-	return e.WithHint("Make --archive lead to the current primary. If that is permanently gone, as after a drill or a rollback, and the data " +
-		"directories are not copies, run seqd cluster detach, and drop the table seqd_archive, which starts a new archive.")
+	return e.WithHint("Make --archive lead to the current primary. " +
+		"If that is permanently gone, as after a drill or a rollback, and the data directories are not copies, " +
+		"run seqd cluster detach, and drop the table seqd_archive, which starts a new archive.")
 }
 
 func errRival(c candidate) *sqlstate.Error {
-	return problem("the copy of the archive on %s has records of cluster %s that this cluster lacks", c.Server, c.cluster).
-		WithHint("If clients have used both, they have received the same values: stop one cluster now, and advance the other past the IDs in use. " +
+	return problem("the copy of the archive on %s has records of cluster %s that this cluster lacks",
+		c.Server, c.cluster).
+		WithHint("If clients have used both, they have received the same values: " +
+			"stop one cluster now, and advance the other past the IDs in use. " +
 			"If that copy belongs to a drill or to a replaced cluster, stop its server, or remove it from --archive.")
 }
 
@@ -230,15 +274,18 @@ func errOnlyRival(c candidate, v view) error {
 }
 
 func errTwoPrimaries(used, other candidate) error {
-	return problem("two servers of the archive are writable: the leader uses %s (timeline %d), and not %s (timeline %d)",
+	return problem("two servers of the archive are writable: "+
+		"the leader uses %s (timeline %d), and not %s (timeline %d)",
 		used.Server, used.Origin.Timeline, other.Server, other.Origin.Timeline).
-		WithHint("Shut the server that is not the real primary down cleanly, or make it a standby. seqd then uses the other.")
+		WithHint("Shut the server that is not the real primary down cleanly, or make it a standby. " +
+			"seqd then uses the other.")
 }
 
 // errUnusableHost describes the failure of some hosts in a survey that has found a primary.
 func errUnusableHost(cause error) error {
 	e := sqlstate.From(cause)
-	return problem("a server in --archive is unusable, so commits would stop after a failover to it: %s", e.Message).
+	return problem("a server in --archive is unusable, "+
+		"so commits would stop after a failover to it: %s", e.Message).
 		WithHint("%s", strings.TrimSpace(e.Hint+" If that server is permanently gone, remove it from --archive."))
 }
 
@@ -248,18 +295,22 @@ func errForeignStandby(server string) error {
 
 func errReconnect(cause error) error {
 	e := sqlstate.From(cause)
-	return problem("commits will stop when the leader's connection to the archive closes, because a new one does not work: %s", e.Message).
+	return problem("commits will stop when the leader's connection to the archive closes, "+
+		"because a new one does not work: %s", e.Message).
 		WithHint("%s", e.Hint)
 }
 
 func errForked(a, b candidate) error {
-	return problem("clusters %s and %s were running at the same time, with archives on %s and %s", a.cluster, b.cluster, a.Server, b.Server).
+	return problem("clusters %s and %s were running at the same time, with archives on %s and %s",
+		a.cluster, b.cluster, a.Server, b.Server).
 		WithHint("In --archive, list only the server of the cluster that had the clients.")
 }
 
 func errOtherCopy(c candidate) error {
-	return problem("this node's --archive leads to an outdated copy of the archive on %s, while the leader writes to another", c.Server).
-		WithHint("Check the hosts and the database in --archive. If PostgreSQL is moving to that server, stop the old one, or make it read-only.")
+	return problem("this node's --archive leads to an outdated copy of the archive on %s, "+
+		"while the leader writes to another", c.Server).
+		WithHint("Check the hosts and the database in --archive. " +
+			"If PostgreSQL is moving to that server, stop the old one, or make it read-only.")
 }
 
 // errUnverified explains why a leader that has just started does not serve.
@@ -281,6 +332,7 @@ func errUnverified(cause error, s attachment.State) error {
 }
 
 func errReverted(node string, cause error) error {
-	return problem("the disk of node %s was reverted, so the leader must confirm that its own data is current: %s", node, sqlstate.From(cause).Message).
+	return problem("the disk of node %s was reverted, so the leader must confirm that its own data is current: %s",
+		node, sqlstate.From(cause).Message).
 		WithHint("Make the archive reachable. If it is permanently lost, %s.", recoverAdvice)
 }

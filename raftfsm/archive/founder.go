@@ -58,13 +58,15 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 
 	moved := f.Restore != "" && c.Origin.Differs(f.at.Origin) // The restore may now need a hold.
 	f.resume(c)
-	if f.state != nil && !moved && (c.Link == f.from || c.mark == f.state.Cluster.Archive.Current.ID) {
+	if !moved && f.hasStateFor(c) {
 		return c, f.state.Decision, nil // An earlier attempt continues.
 	}
 
 	f.state = nil
 	f.endUpload()
-	if used := v.where(func(c candidate) bool { return c.Number != 0 }); c.Number == 0 && len(used) > 0 {
+
+	used := v.where(func(c candidate) bool { return c.Number != 0 })
+	if c.Number == 0 && len(used) > 0 {
 		return c, d, v.unwritable(used)
 	}
 	if c.Number == 0 && f.Restore == "" {
@@ -86,9 +88,18 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 	return c, d, f.alive
 }
 
-// CheckJoin returns an error if the archive shows that the given cluster is not the one to join. If the archive cannot be
-// read, the last answer counts. Without one, the node may join only a cluster that has an archive itself, because any
-// other could have been created in the place of a lost one.
+// hasStateFor reports whether an earlier attempt has prepared a state that is still valid for c. The tip must be the
+// one from which the state was derived, or a record of that attempt.
+func (f *Founder) hasStateFor(c candidate) bool {
+	if f.state == nil {
+		return false
+	}
+	return c.Link == f.from || c.mark == f.state.Cluster.Archive.Current.ID
+}
+
+// CheckJoin returns an error if the archive shows that the given cluster is not the one to join. If the archive cannot
+// be read, the last answer counts. Without one, the node may join only a cluster that has an archive itself, because
+// any other could have been created in the place of a lost one.
 func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool) error {
 	if hasArchive {
 		var cancel context.CancelFunc
@@ -110,7 +121,8 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 	case known.Number != 0 && known.cluster != cluster:
 		return errUnrelated(f.Store.Target(), cluster, known)
 	case err != nil && known.Number == 0 && !hasArchive:
-		return problem("this node does not join cluster %s, which has no archive, before it knows that its own is unused: %s", cluster, sqlstate.From(err).Message).
+		return problem("this node does not join cluster %s, which has no archive, "+
+			"before it knows that its own is unused: %s", cluster, sqlstate.From(err).Message).
 			WithHint("Make the archive reachable, or start this node without --archive.")
 	}
 
@@ -121,7 +133,8 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 // Options.Restore is set, and "initial" otherwise. After an error, Found may be called again.
 //
 // The first record fences the old cluster, and only the last one changes the cluster ID. A restore that is interrupted
-// before then can be repeated with the same options. Afterward, the new cluster is the one to restore, even if it never ran.
+// before then can be repeated with the same options. Afterward, the new cluster is the one to restore, even if it never
+// ran.
 func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	c, d, err := f.check(ctx)
 	if err == nil && f.state == nil {
@@ -143,13 +156,15 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 		}
 
 		r := record{header: f.tip}
-		r.archive, r.mark = s.Cluster.Archive.ID, s.Cluster.Archive.Current.ID
+		r.archive = s.Cluster.Archive.ID
+		r.mark = s.Cluster.Archive.Current.ID
 		if r.Number == 0 {
 			r.cluster = f.cluster
 		}
 		if u.ready.completes != nil {
 			r.stage = restorable
 		}
+
 		if err := f.append(ctx, r); err != nil {
 			return nil, err
 		}
@@ -161,7 +176,13 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 // prepare sets f.state and f.stamp. Its last parameters are the results of check.
 func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Decision) (err error) {
 	mark := rand.Text()
-	a := attachment.State{Phase: attachment.Attached, ID: mark, Target: f.Store.Target(), Margin: f.marginOr(DefaultMargin)}
+	a := attachment.State{
+		Phase:  attachment.Attached,
+		ID:     mark,
+		Target: f.Store.Target(),
+		Margin: f.marginOr(DefaultMargin),
+	}
+
 	if f.Restore != "" {
 		c, d, err = f.awaitQuiet(ctx, c)
 		if err != nil {
@@ -174,13 +195,24 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 		}
 
 		old := s.Cluster.Archive
-		a.Replaced, a.Doubted = f.Restore, d.Hold
-		a.ID, a.Margin, a.Earlier, a.Restored = old.ID, f.marginOr(old.Margin), append(old.Earlier, old.Current), s.Header.Index
+		a.ID = old.ID
+		a.Margin = f.marginOr(old.Margin)
+		a.Earlier = append(old.Earlier, old.Current)
+		a.Restored = s.Header.Index
+		a.Replaced = f.Restore
+		a.Doubted = d.Hold
 	}
 
-	h, cluster := s.Header, *s.Cluster
-	a.Current, a.Since, a.Archived, a.Origin = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}, h.Index, h.Index, c.Origin
-	h.Cluster, cluster.Archive = f.cluster, a
+	h := s.Header
+	h.Cluster = f.cluster
+
+	a.Current = attachment.Mark{ID: mark, Term: h.Term, End: h.Index}
+	a.Since = h.Index
+	a.Archived = h.Index
+	a.Origin = c.Origin
+	cluster := *s.Cluster
+	cluster.Archive = a
+
 	f.stamp = stamp{origin: c.Origin, arrived: uint64(time.Now().UnixMilli())}
 	if d.Hold {
 		s.Store.SuspendKeys()
@@ -188,18 +220,20 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 		f.stamp.owed = h.Index // If this restore is interrupted, the next one needs a hold too.
 	}
 
-	f.state, f.from = &State{h, s.Store, &cluster, c.Age, d}, f.tip.Link
+	f.state = &State{Header: h, Store: s.Store, Cluster: &cluster, Age: c.Age, Decision: d}
+	f.from = f.tip.Link
 	return nil
 }
 
-// awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth, because
-// a lost cluster's last append can arrive late.
+// awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth,
+// because a lost cluster's last append can arrive late.
 func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d hold.Decision, err error) {
 	for range 2 {
 		before := f.tip
 		if !pause(ctx, quietPeriod-c.Age, nil) {
 			return c, d, context.Cause(ctx)
 		}
+
 		c, d, err = f.check(ctx)
 		if err != nil || f.tip == before {
 			return c, d, err

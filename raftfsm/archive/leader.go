@@ -19,7 +19,8 @@ const (
 	heartbeatEvery = time.Second
 )
 
-// Lead starts to archive as the leader of the given term, unless that has happened. All earlier entries must be applied.
+// Lead starts to archive as the leader of the given term, unless that has happened. All earlier entries must be
+// applied.
 func (a *Archiver) Lead(term uint64) {
 	if w := a.writer.Load(); w != nil && w.term == term {
 		return
@@ -27,7 +28,8 @@ func (a *Archiver) Lead(term uint64) {
 
 	a.Follow()
 	s := a.FSM.Archive()
-	if beat := s.Heartbeat; s.Attached() && beat.Time != 0 { // This node may have applied the heartbeat long after it was sent.
+	if beat := s.Heartbeat; s.Attached() && beat.Time != 0 {
+		// This node may have applied the heartbeat long after it was sent.
 		age := max(a.age(), a.Wall().Sub(time.UnixMilli(beat.Written())))
 		a.written.Store(int64(a.Now() - age))
 	}
@@ -51,7 +53,6 @@ func (a *Archiver) Lead(term uint64) {
 	w.tasks.Go(w.maintain)
 	w.tasks.Go(w.sendHeartbeats)
 	w.tasks.Go(w.pollVoters)
-
 	w.tasks.Go(func() {
 		if pause(w.ctx, wait, nil) {
 			w.update(func(p *progress) { p.decided = true })
@@ -67,7 +68,10 @@ func (w *writer) pollVoters() {
 		var reverted string
 		reverted, known = w.a.RevertedVoter(ctx)
 		if known {
-			w.update(func(p *progress) { p.polled, p.reverted = true, reverted })
+			w.update(func(p *progress) {
+				p.polled = true
+				p.reverted = reverted
+			})
 		} else {
 			pause(w.ctx, retryMin, nil)
 		}
@@ -79,22 +83,26 @@ func (w *writer) pollVoters() {
 // overrule lets a superseded cluster start a new history once the operator has removed --archive from every voter. One
 // node is not enough, because every detach is followed by a rolling restart that removes the option.
 func (w *writer) overrule() {
-	a, d := w.a, hold.Decide(hold.Facts{Source: hold.Superseded})
+	a := w.a
+	d := hold.Decide(hold.Facts{Source: hold.Superseded})
 	for wait := time.Duration(0); pause(w.ctx, wait, nil); wait = retryMax {
 		if a.CheckVoters(w.ctx, "") != nil {
 			continue
 		}
 
 		// The hold comes first, so that the cluster never serves without it.
-		if d.Hold && a.Hold(w.ctx, w.term) != nil {
+		if d.Hold {
+			if err := a.Hold(w.ctx, w.term); err != nil {
+				continue
+			}
+		}
+		if err := w.commit(attachment.Note{Kind: attachment.NoteOverrule}); err != nil {
 			continue
 		}
 
-		if w.commit(attachment.Note{Kind: attachment.NoteOverrule}) == nil {
-			a.Logger.Warn("continuing from outdated data, because no voter has --archive any more", "reason", d.Reason,
-				"effect", hold.Effect, "remedy", hold.Remedy)
-			return
-		}
+		a.Logger.Warn("continuing from outdated data, because no voter has --archive any more",
+			"reason", d.Reason, "effect", hold.Effect, "remedy", hold.Remedy)
+		return
 	}
 }
 
@@ -124,14 +132,20 @@ func (a *Archiver) Serving() { signal(a.writer.Load().beat) }
 // Successors returns nil if this leader should stay. Otherwise it returns a function that reports whether a voter with
 // the given status would do better.
 func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
-	s, w := a.FSM.Archive(), a.writer.Load()
+	s := a.FSM.Archive()
+	w := a.writer.Load()
 	if w == nil || s.Phase == attachment.Fenced {
 		return nil
 	}
 
-	p, err := w.progress.Load(), a.MayServe()
-	blocked, cutOff := err != nil && err != ErrUndecided, s.Attached() && p.overdue && p.unusable
-	if (!blocked && !cutOff) || p.superseded || s.Phase == attachment.Superseded {
+	p := w.progress.Load()
+	err := a.MayServe()
+	blocked := err != nil && err != ErrUndecided
+	cutOff := s.Attached() && p.overdue && p.unusable
+	if !blocked && !cutOff {
+		return nil
+	}
+	if p.superseded || s.Phase == attachment.Superseded { // No other leader may serve either.
 		return nil
 	}
 
@@ -142,34 +156,67 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 		case s.Attached() && a.Store == nil:
 			return other.Option != ""
 		}
-		return (blocked && other.CanLead && p.reverted == "") || (cutOff && other.Reaches)
+
+		couldServe := blocked && other.CanLead && p.reverted == ""
+		couldWrite := cutOff && other.Reaches
+		return couldServe || couldWrite
 	}
 }
 
 // sendHeartbeats reports the time and the archive's progress through the log.
 func (w *writer) sendHeartbeats() {
 	// It takes three heartbeats to replace the time that a restore finds. After a long pause, send them at once.
-	const toCatchUp, outdated = 3, time.Minute
-	for a := w.a; pause(w.ctx, heartbeatEvery, w.beat); {
-		for i := 0; i < toCatchUp && a.attached() && a.MayServe() == nil; i++ {
-			millis, known := a.Clock.Await(w.ctx)
-			p := w.progress.Load()
-			if !known || w.commit(w.heartbeat(millis, p)) != nil {
-				break
-			}
-			if !p.current || millis-a.FSM.Archive().Clock.Earliest < outdated.Milliseconds() || a.Await(w.ctx, a.FSM.LastIndex()) != nil {
+	const toCatchUp = 3
+
+	for pause(w.ctx, heartbeatEvery, w.beat) {
+		for range toCatchUp {
+			if again := w.sendHeartbeat(); !again {
 				break
 			}
 		}
 	}
 }
 
+// sendHeartbeat logs one heartbeat if the cluster is attached and the leader may serve. It reports whether another one
+// should follow at once, because a restore would still find an outdated time. The heartbeat is then archived already.
+func (w *writer) sendHeartbeat() (again bool) {
+	const outdated = time.Minute
+
+	a := w.a
+	if !a.attached() || a.MayServe() != nil {
+		return false
+	}
+
+	millis, known := a.Clock.Await(w.ctx)
+	p := w.progress.Load()
+	if !known {
+		return false
+	}
+	if err := w.commit(w.heartbeat(millis, p)); err != nil {
+		return false
+	}
+
+	if !p.current || millis-a.FSM.Archive().Clock.Earliest < outdated.Milliseconds() {
+		return false
+	}
+
+	return a.Await(w.ctx, a.FSM.LastIndex()) == nil
+}
+
 // heartbeat returns a heartbeat, which also says where the leader writes if that has changed.
 func (w *writer) heartbeat(millis int64, p *progress) attachment.Note {
 	a := w.a
-	n := attachment.Note{Kind: attachment.NoteHeartbeat, Heartbeat: attachment.Heartbeat{Time: millis, Age: a.age().Milliseconds(), Unavailable: p.overdue}}
-	if s := a.FSM.Archive(); p.current && a.FSM.Format() >= engine.ChecksFormat && (s.Origin != p.at.Origin || s.Target != a.target()) {
-		n.Origin, n.Target = p.at.Origin, a.target()
+	n := attachment.Note{
+		Kind:      attachment.NoteHeartbeat,
+		Heartbeat: attachment.Heartbeat{Time: millis, Age: a.age().Milliseconds(), Unavailable: p.overdue},
 	}
+
+	s := a.FSM.Archive()
+	mayReportOrigin := p.current && a.FSM.Format() >= engine.ChecksFormat
+	if mayReportOrigin && (s.Origin != p.at.Origin || s.Target != a.target()) {
+		n.Origin = p.at.Origin
+		n.Target = a.target()
+	}
+
 	return n
 }

@@ -57,7 +57,8 @@ func (w *writer) expect() {
 	w.deadline = time.AfterFunc(Timeout, func() {
 		w.update(func(p *progress) {
 			if p.tip.Link == last {
-				p.overdue, p.current = true, false
+				p.overdue = true
+				p.current = false
 			}
 		})
 	})
@@ -73,7 +74,11 @@ func (w *writer) stopExpecting() {
 // succeeded publishes an append that began at the given time. The parameter "behind" is true if entries can be archived
 // only after a snapshot.
 func (w *writer) succeeded(began time.Duration, behind bool) {
-	a, tip, before := w.a, w.tip, w.progress.Load().tip
+	a := w.a
+	tip := w.tip
+	before := w.progress.Load().tip
+
+	// The record counts as archived only if a restore of it would replace this cluster.
 	covers := tip.stage == restorable && tip.cluster == a.Cluster
 	if covers {
 		a.appended.Store(max(a.appended.Load(), tip.index))
@@ -83,8 +88,15 @@ func (w *writer) succeeded(began time.Duration, behind bool) {
 	w.stopExpecting()
 
 	w.update(func(p *progress) {
-		p.at, p.tip, p.verified, p.decided = w.at, tip, true, p.decided || covers
-		p.current, p.overdue, p.err = !behind, false, nil
+		p.at = w.at
+		p.tip = tip
+		p.verified = true
+		if covers {
+			p.decided = true
+		}
+		p.current = !behind
+		p.overdue = false
+		p.err = nil
 	})
 
 	if tip.base != before.base {
@@ -110,9 +122,12 @@ func (w *writer) ended(err error) {
 
 	before := w.progress.Load().err
 	w.update(func(p *progress) {
-		p.decided, p.current, p.err = true, false, err
+		p.decided = true
+		p.current = false
+		p.err = err
+
 		switch {
-		case errors.As(before, new(pending)):
+		case errors.As(before, new(pending)): // The wait has begun earlier, and keeps its deadline.
 		case sqlstate.CodeOf(before) == sqlstate.IOError && a.FSM.Archive().Detached():
 			p.pendingUntil = time.Now() // An outage has ended, and with it the reason for the detach.
 		default:
@@ -121,16 +136,27 @@ func (w *writer) ended(err error) {
 	})
 
 	a.Decided()
-	switch e := sqlstate.From(err); {
+
+	e := sqlstate.From(err)
+	switch {
 	case err == nil:
 	case errors.As(err, new(pending)):
 		if before == nil || before.Error() != err.Error() {
 			a.Logger.Info("waiting to attach to the archive", "archive", a.target(), "reason", e.Message)
 		}
-	case time.Since(w.reported) >= reportEvery || (e.Code != sqlstate.CodeOf(before) && time.Since(w.reported) >= Timeout):
+	case w.reportIsDue(e.Code, before):
 		w.reported = time.Now()
 		a.Logger.Warn("cannot write to the archive", logArgs(a.target(), err)...)
 	}
+}
+
+// reportIsDue reports whether a failure with the given code should be logged. It is due sooner if the previous attempt
+// had another result.
+func (w *writer) reportIsDue(code sqlstate.Code, previous error) bool {
+	if time.Since(w.reported) >= reportEvery {
+		return true
+	}
+	return code != sqlstate.CodeOf(previous) && time.Since(w.reported) >= Timeout
 }
 
 // pending is the reason why the cluster cannot attach yet. It is normal during a rolling restart.

@@ -78,26 +78,32 @@ func (r *record) numbers(version byte) []*uint64 {
 
 func (f *fragment) numbers() []*uint64 { return []*uint64{&f.index, &f.term, &f.offset, &f.rest} }
 
-// seal makes r the successor of the given record, and returns its row. The format is: the version (1 byte), the previous
-// checksum, texts, numbers, the part, and the numbers and data of each fragment. Numbers and lengths are uvarints.
+// seal makes r the successor of the given record, and returns its row. The format is: the version (1 byte), the
+// previous checksum, texts, numbers, the part, and the numbers and data of each fragment. Numbers and lengths are
+// uvarints.
 func (r *record) seal(previous Link) Row {
 	version := byte(Version)
 	if r.stamp == (stamp{}) {
 		version = 1
 	}
 
-	b := append(append(make([]byte, 0, r.size()), version), previous.Checksum[:]...)
+	b := make([]byte, 0, r.size())
+	b = append(b, version)
+	b = append(b, previous.Checksum[:]...)
 	for _, text := range r.texts() {
 		b = appendBytes(b, *text)
 	}
+	b = appendNumbers(b, r.numbers(version))
+	b = appendBytes(b, r.part)
 
-	b = appendBytes(appendNumbers(b, r.numbers(version)), r.part)
 	for _, f := range r.fragments {
-		b = appendBytes(appendNumbers(b, f.numbers()), f.data)
+		b = appendNumbers(b, f.numbers())
+		b = appendBytes(b, f.data)
 	}
 
-	r.previous, r.Link = previous.Checksum, linkOf(previous.Number+1, b)
-	return Row{r.Link, b}
+	r.previous = previous.Checksum
+	r.Link = linkOf(previous.Number+1, b)
+	return Row{Link: r.Link, Data: b}
 }
 
 // These are the approximate sizes in the store of an empty record and an empty fragment, in bytes.
@@ -114,11 +120,12 @@ func (r *record) size() uint64 {
 	return uint64(size)
 }
 
+// linkOf returns the link of a row. The checksum covers both the number and the data.
 func linkOf(number uint64, data []byte) Link {
 	sum := sha256.New()
 	sum.Write(binary.BigEndian.AppendUint64(nil, number))
 	sum.Write(data)
-	return Link{number, [16]byte(sum.Sum(nil))}
+	return Link{Number: number, Checksum: [16]byte(sum.Sum(nil))}
 }
 
 func appendBytes[T string | []byte](b []byte, v T) []byte {
@@ -144,11 +151,11 @@ func decode(row Row) (record, error) {
 		return record{}, &codec.VersionError{What: "the archive", Have: int(version), Know: Version}
 	}
 
-	in := reader{rest: row.Data[1+copy(r.previous[:], row.Data[1:]):]}
+	n := copy(r.previous[:], row.Data[1:])
+	in := reader{rest: row.Data[1+n:]}
 	for _, text := range r.texts() {
 		*text = string(in.bytes())
 	}
-
 	in.numbers(r.numbers(version)...)
 	r.part = in.bytes()
 
@@ -166,6 +173,7 @@ func decode(row Row) (record, error) {
 	return r, nil
 }
 
+// reader decodes the fields of a record. After a malformed field, failed is set and no input remains.
 type reader struct {
 	rest   []byte
 	failed bool
@@ -178,7 +186,8 @@ func (r *reader) numbers(into ...*uint64) {
 			*r = reader{failed: true}
 			return
 		}
-		*p, r.rest = v, r.rest[n:]
+		*p = v
+		r.rest = r.rest[n:]
 	}
 }
 

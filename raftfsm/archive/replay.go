@@ -28,9 +28,11 @@ type State struct {
 
 // Summary describes an archive.
 type Summary struct {
-	Used, Closed, Complete bool
-	Cluster                string // The value for Options.Restore.
-	Age                    time.Duration
+	Used     bool
+	Closed   bool
+	Complete bool
+	Cluster  string // The value for Options.Restore.
+	Age      time.Duration
 }
 
 // readNewest returns the newest copy on any primary. It needs no privilege to write.
@@ -46,17 +48,26 @@ func readNewest(ctx context.Context, store Store) (view, candidate, error) {
 // Inspect describes an archive without verifying it.
 func Inspect(ctx context.Context, store Store) (Summary, error) {
 	_, c, err := readNewest(ctx, store)
-	return Summary{c.Number != 0, c.stage == closed, c.stage == restorable, c.cluster, c.Age}, err
+	return Summary{
+		Used:     c.Number != 0,
+		Closed:   c.stage == closed,
+		Complete: c.stage == restorable,
+		Cluster:  c.cluster,
+		Age:      c.Age,
+	}, err
 }
 
-// Replay returns the state that a restore would produce, but detached and without a hold. It only reads, and the cluster
-// may be running.
+// Replay returns the state that a restore would produce, but detached and without a hold. It only reads, and the
+// cluster may be running.
 func Replay(ctx context.Context, store Store) (*State, error) {
 	v, c, err := readNewest(ctx, store)
 	for err == nil {
 		s, failed := replay(ctx, store, c.Place, c.header)
 		if failed == nil {
-			s.Cluster.Archive, s.Age, s.Decision = attachment.State{}, c.Age, v.decide(c, false)
+			const stated = false // Nobody has stated that the copy has every record.
+			s.Cluster.Archive = attachment.State{}
+			s.Age = c.Age
+			s.Decision = v.decide(c, stated)
 			return s, nil
 		}
 
@@ -73,7 +84,8 @@ func Replay(ctx context.Context, store Store) (*State, error) {
 // readTimeout is how long a replay waits for the next record.
 const readTimeout = time.Minute
 
-// replay returns the state at the given tip, with the margin skipped and without the old cluster's members and requests.
+// replay returns the state at the given tip, with the margin skipped and without the old cluster's members and
+// requests.
 func replay(ctx context.Context, store Store, at Place, tip header) (*State, error) {
 	if err := checkRestorable(store.Target(), tip); err != nil {
 		return nil, err
@@ -120,7 +132,11 @@ func replay(ctx context.Context, store Store, at Place, tip header) (*State, err
 		return attachment.Steps(seq, at, a.Margin, a.Heartbeat.Time)
 	})
 
-	return &State{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: cluster.Largest, Archive: a}}, nil
+	return &State{
+		Header:  h,
+		Store:   s,
+		Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: cluster.Largest, Archive: a},
+	}, nil
 }
 
 // contents collects the newest snapshot and the entries after it. Nothing is applied until all records have been read,
@@ -134,6 +150,7 @@ type contents struct {
 	marks   []attachment.Mark
 }
 
+// add collects the next row. It fails unless the row is intact and continues the previous one.
 func (c *contents) add(row Row) error {
 	if row.Number != c.last.Number+1 {
 		return errDamaged("records %d to %d are missing", c.last.Number+1, row.Number-1)
@@ -148,11 +165,12 @@ func (c *contents) add(row Row) error {
 	}
 
 	c.last = r.Link
+
 	if n := len(c.marks); n == 0 || c.marks[n-1].ID != r.mark {
 		c.marks = append(c.marks, attachment.Mark{ID: r.mark})
 	}
-
 	c.marks[len(c.marks)-1].End = r.index
+
 	if r.snapshot == c.base {
 		c.parts = append(c.parts, bytes.NewReader(r.part))
 	}
@@ -163,7 +181,8 @@ func (c *contents) add(row Row) error {
 		}
 		c.partial = append(c.partial, f.data...)
 		if f.rest == 0 {
-			f.data, c.partial = c.partial, nil
+			f.data = c.partial
+			c.partial = nil
 			c.entries = append(c.entries, f)
 		}
 	}
@@ -171,8 +190,10 @@ func (c *contents) add(row Row) error {
 	return nil
 }
 
+// apply loads the snapshot into a new state machine, and applies the entries that follow it.
 func (c *contents) apply(cluster string) (*raftfsm.FSM, error) {
-	fsm, snapshot := raftfsm.New(cluster), io.MultiReader(c.parts...)
+	fsm := raftfsm.New(cluster)
+	snapshot := io.MultiReader(c.parts...)
 	c.parts = nil // Each part is freed once it has been read.
 	if err := fsm.Restore(io.NopCloser(snapshot)); err != nil {
 		return nil, problem("could not load the archive's snapshot: %w", err)

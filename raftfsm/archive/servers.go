@@ -11,7 +11,8 @@ import (
 // lasting is the number of consecutive surveys after which a failure is more than a restart or a short overload.
 const lasting = 3
 
-// silence is a node's record of the listed hosts that it cannot read. Commits would stop after a failover to one of them.
+// silence is a node's record of the listed hosts that it cannot read. Commits would stop after a failover to one of
+// them.
 //
 // A host that is down is only logged, because nothing fails over to it, and it is normal after a failover. A host is a
 // problem if it rejects the node, or if it has not answered once since the process started with a new URL.
@@ -37,20 +38,23 @@ func (s *silence) note(v view, changed bool) bool {
 	defer s.mu.Unlock()
 
 	if !s.surveyed {
-		s.surveyed, s.never = true, slices.Clone(v.silent)
+		s.surveyed = true
+		s.never = slices.Clone(v.silent)
 	}
-
 	s.never = slices.DeleteFunc(s.never, func(host string) bool { return !slices.Contains(v.silent, host) })
 
-	count := func(n int, again bool) int {
-		if again {
-			return n + 1
-		}
-		return 0
+	if len(v.silent) > 0 {
+		s.surveys++
+	} else {
+		s.surveys = 0
 	}
 
-	s.surveys = count(s.surveys, len(v.silent) > 0)
-	s.suspect = count(s.suspect, len(v.rejected) > 0 || (len(s.never) > 0 && changed))
+	newHostIsSilent := changed && len(s.never) > 0
+	if len(v.rejected) > 0 || newHostIsSilent {
+		s.suspect++
+	} else {
+		s.suspect = 0
+	}
 
 	s.problem = nil
 	if s.suspect >= lasting {
@@ -72,12 +76,16 @@ func (w *writer) warnOfServers(h history, v view, c candidate) {
 	a := w.a
 	if names := strings.Join(c.Publications, ","); names != "" {
 		a.warnOnce(names, "a publication includes the archive's table", "archive", a.target(), "publication", names,
-			"effect", "subscribers that lack the table stop replicating, and the others receive password verifiers and secrets",
-			"remedy", "move the archive to a database of its own (docs/archive.md), or publish a list of tables without seqd_archive")
+			"effect", "subscribers that lack the table stop replicating, "+
+				"and the others receive password verifiers and secrets",
+			"remedy", "move the archive to a database of its own (docs/archive.md), "+
+				"or publish a list of tables without seqd_archive")
 	}
 
-	if c.Server != "" && c.primary() && c.Origin.Timeline == 0 {
-		a.warnOnce(c.Server, "cannot read PostgreSQL's timeline", "server", c.Server, "effect", "every restore from the archive starts on hold",
+	chosePrimary := c.Server != "" && c.primary()
+	if chosePrimary && c.Origin.Timeline == 0 {
+		a.warnOnce(c.Server, "cannot read PostgreSQL's timeline", "server", c.Server,
+			"effect", "every restore from the archive starts on hold",
 			"remedy", "grant the role EXECUTE on pg_current_wal_lsn and pg_walfile_name")
 	}
 
@@ -93,16 +101,20 @@ func (w *writer) warnOfServers(h history, v view, c candidate) {
 
 // secondPrimary describes a writable copy beside the chosen one, as a message for the server log and as an error.
 func (h history) secondPrimary(v view, chosen candidate) (message string, err error) {
+	if chosen.Server == "" {
+		return "", nil
+	}
+
 	for _, other := range v.where(candidate.writable) {
 		// The hold of a restore has already allowed for the records that a failover lost.
 		expected := other.cluster == h.Replaced && h.Doubted && other.written <= chosen.began()
 
 		switch {
-		case chosen.Server == "":
 		case h.related(other) && h.rival(other, v) && !expected:
 			return "another cluster is using a copy of the archive", errRival(other)
 		case other.Origin.Differs(chosen.Origin):
-			message, err = "more than one server of the archive is writable", errTwoPrimaries(chosen, other)
+			message = "more than one server of the archive is writable"
+			err = errTwoPrimaries(chosen, other)
 		}
 	}
 

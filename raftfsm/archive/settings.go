@@ -9,9 +9,9 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-// A node's settings are judged by what the node can do with them, never by their text or by an error code, which a pooler
-// replaces. They are judged only until they have passed once. Whatever happens to PostgreSQL later would affect all nodes
-// alike, so taking them out of service would only add an outage.
+// A node's settings are judged by what the node can do with them, never by their text or by an error code, which a
+// pooler replaces. They are judged only until they have passed once. Whatever happens to PostgreSQL later would affect
+// all nodes alike, so taking them out of service would only add an outage.
 
 // settings holds what a process has learned about its --archive, as leader or as follower.
 type settings struct {
@@ -30,10 +30,13 @@ type check struct {
 
 // objection returns the reason why a node could not use the result of history.choose as leader.
 func (h history) objection(target string, c candidate, err error) error {
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !h.owns(c) && (h.Attached() || (c.Number != 0 && !h.related(c))):
+	}
+
+	foreign := c.Number != 0 && !h.related(c)
+	switch {
+	case foreign || (h.Attached() && !h.owns(c)):
 		return errNotOurs(target, c.header, h.State, h.cluster)
 	case !h.Attached() && !c.writable():
 		return view{}.unwritable([]candidate{c})
@@ -44,25 +47,30 @@ func (h history) objection(target string, c candidate, err error) error {
 
 // checked records the result of reading the store. The candidate is zero if no copy was chosen.
 func (a *Archiver) checked(h history, c candidate, objection error) {
-	x := &a.settings
+	settings := &a.settings
 	if c.Server != "" {
-		if h.related(c) || (c.Number == 0 && !h.Attached()) {
-			x.related.Store(true)
+		free := c.Number == 0 && !h.Attached()
+		if h.related(c) || free {
+			settings.related.Store(true)
 		}
 
 		var unrelated *error
-		if c.Number != 0 && !x.related.Load() {
+		if c.Number != 0 && !settings.related.Load() {
 			unrelated = &objection
 		}
-		if (x.unrelated.Swap(unrelated) == nil) != (unrelated == nil) {
+
+		wasUnrelated := settings.unrelated.Swap(unrelated) != nil
+		isUnrelated := unrelated != nil
+		if isUnrelated != wasUnrelated {
 			a.Decided()
 		}
 	}
 
 	if h.followed || a.writer.Load() != nil {
-		if first := x.last.Swap(&check{objection}) == nil; first {
+		previous := settings.last.Swap(&check{objection})
+		if previous == nil {
 			founded := h.Heartbeat.Time == 0 && h.Restored == 0
-			x.changed.Store(!h.named || founded)
+			settings.changed.Store(!h.named || founded)
 		}
 	}
 
@@ -71,8 +79,8 @@ func (a *Archiver) checked(h history, c candidate, objection error) {
 	}
 }
 
-// Unrelated returns an error if this process has only ever found another cluster's archive. Its own cluster may then have
-// been created by mistake in the place of that one, so the node must neither lead nor forward requests.
+// Unrelated returns an error if this process has only ever found another cluster's archive. Its own cluster may then
+// have been created by mistake in the place of that one, so the node must neither lead nor forward requests.
 func (a *Archiver) Unrelated() error {
 	if err := a.settings.unrelated.Load(); err != nil && !a.NonVoter() {
 		return *err
@@ -83,16 +91,18 @@ func (a *Archiver) Unrelated() error {
 // errChecking is the result of Unready before the store has answered.
 var errChecking = errors.New("the node is checking its --archive")
 
-// Unready returns an error if the cluster would stop once all voters had this node's settings. A rolling restart then ends
-// at the first node. The node must have caught up. Once the result has been nil, it stays so.
+// Unready returns an error if the cluster would stop once all voters had this node's settings. A rolling restart then
+// ends at the first node. The node must have caught up. Once the result has been nil, it stays so.
 func (a *Archiver) Unready() error {
-	x := &a.settings
-	if x.accepted.Load() || a.NonVoter() {
+	settings := &a.settings
+	if settings.accepted.Load() || a.NonVoter() {
 		return nil
 	}
 
+	s := a.FSM.Archive()
+	last := settings.last.Load()
+
 	// If the leader cannot write with the same URL either, the node's failure says nothing about its settings.
-	s, last := a.FSM.Archive(), x.last.Load()
 	outage := s.Target == a.target() && s.Heartbeat.Unavailable
 	needed := s.Attached() && !outage
 
@@ -100,17 +110,19 @@ func (a *Archiver) Unready() error {
 	switch {
 	case a.Store == nil && s.Phase == attachment.Attached:
 		err = a.checkState(s)
-	case a.Store == nil || s.Phase == attachment.Fenced:
-	case last == nil && (needed || (!outage && a.Now()-x.since < Timeout)):
-		err = errChecking
-	case last != nil && needed:
+	case a.Store == nil || s.Phase == attachment.Fenced: // The settings do not matter.
+	case last == nil:
+		if needed || (!outage && a.Now()-settings.since < Timeout) {
+			err = errChecking
+		}
+	case needed:
 		err = cmp.Or(a.Unrelated(), last.err)
-	case last != nil:
+	default:
 		err = a.Unrelated()
 	}
 
 	if err == nil {
-		x.accepted.Store(true)
+		settings.accepted.Store(true)
 	}
 
 	return err

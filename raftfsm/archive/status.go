@@ -36,21 +36,25 @@ func (p *probe) failed() bool { return p.err != nil && !p.tentative }
 // CaughtUp must be called when Config.Followed has become true.
 func (a *Archiver) CaughtUp() { signal(a.recheck) }
 
+// probe checks at intervals that this node could take over the archive, until ctx is done.
 func (a *Archiver) probe(ctx context.Context) {
 	var last time.Time
 	var phase attachment.Phase
 	for wait := time.Duration(0); pause(ctx, wait, a.recheck); wait = probeSoon {
-		h, before := a.history(), a.probed.Load()
+		h := a.history()
+		before := a.probed.Load()
 		a.warnOfUnusedOptions(h.State)
 
-		needed, checked := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed), a.settings.last.Load() != nil
-		if a.NonVoter() || (a.writer.Load() != nil && h.Phase != attachment.Fenced) || (h.Detached() && h.named && checked) {
+		checked := a.settings.last.Load() != nil
+		if a.skipsProbe(h, checked) {
 			a.probed.CompareAndSwap(before, &probe{tip: before.tip})
 			continue
 		}
 
 		suspect, _ := a.silence.state()
-		calm := !needed && checked && before.err == nil && before.successes == 0 && h.Phase == phase
+		needed := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed)
+		lastWasRoutine := checked && before.err == nil && before.successes == 0
+		calm := !needed && lastWasRoutine && h.Phase == phase
 		if calm && !suspect && time.Since(last) < probeEvery {
 			continue
 		}
@@ -59,19 +63,37 @@ func (a *Archiver) probe(ctx context.Context) {
 		if a.writer.Load() == nil || h.Phase == attachment.Fenced || ctx.Err() != nil {
 			a.Store.Disconnect()
 		}
+
 		if p.err == nil && needed {
 			p.successes = before.successes + 1
 		}
-		if p.failed() && !before.failed() && ctx.Err() == nil && a.checkState(h.State) == nil {
+
+		newlyFailed := p.failed() && !before.failed()
+		if newlyFailed && ctx.Err() == nil && a.checkState(h.State) == nil {
 			a.Logger.Warn("cannot read the archive", logArgs(a.target(), p.err)...)
 		}
 
 		a.probed.Store(&p)
-		last, phase = time.Now(), h.Phase
+		last = time.Now()
+		phase = h.Phase
 	}
 }
 
-// probeOnce reads the store. The history precedes the read, so that a current copy has everything that it calls archived.
+// skipsProbe reports whether the node has no reason to probe the store. The parameter "checked" is true if the node's
+// settings have been checked before.
+func (a *Archiver) skipsProbe(h history, checked bool) bool {
+	if a.NonVoter() {
+		return true
+	}
+	if a.writer.Load() != nil && h.Phase != attachment.Fenced { // The writer reads the store itself.
+		return true
+	}
+
+	return h.Detached() && h.named && checked
+}
+
+// probeOnce reads the store. The history precedes the read, so that a current copy has everything that it calls
+// archived.
 func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe {
 	v, err := survey(ctx, a.Store, patience(hurried), a.Wall)
 	var c candidate
@@ -80,8 +102,10 @@ func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe
 		c, err = h.choose(v)
 	}
 
-	if err == nil && h.owns(c) && !c.writable() && h.Phase == attachment.Attached { // The follower's log may lack its mark.
-		if writable := v.where(func(c candidate) bool { return h.owns(c) && c.writable() }); len(writable) == 0 {
+	// The follower's log may lack the mark of a read-only copy, so choose can return one although another is writable.
+	choseReadOnly := err == nil && h.owns(c) && !c.writable()
+	if choseReadOnly && h.Phase == attachment.Attached {
+		if !v.has(func(c candidate) bool { return h.owns(c) && c.writable() }) {
 			err = v.unwritable([]candidate{c})
 		}
 	}
@@ -91,9 +115,11 @@ func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe
 
 	// Only a serving leader logs heartbeats, so they say nothing to a process that has never followed one.
 	leaderWrites := h.Phase == attachment.Attached && h.followed && !now.Heartbeat.Unavailable
-	if err == nil && leaderWrites && !h.named && c.index < h.Archived {
+	outdatedCopy := !h.named && c.index < h.Archived
+	if err == nil && leaderWrites && outdatedCopy {
 		err = errOtherCopy(c)
 	}
+
 	if now.ID != h.ID {
 		return probe{err: err, tentative: true}
 	}
@@ -108,40 +134,54 @@ func (a *Archiver) warnOfUnusedOptions(s attachment.State) {
 	if s.Phase != attachment.Attached || !a.Followed() {
 		return
 	}
+
 	if a.marginOr(s.Margin) != s.Margin {
-		a.warnOnce("", "--archive-margin has no effect, because the margin is fixed when a cluster attaches", "margin", s.Margin,
+		a.warnOnce("", "--archive-margin has no effect, because the margin is fixed when a cluster attaches",
+			"margin", s.Margin,
 			"remedy", "run seqd cluster detach, and drop the table seqd_archive, so that the cluster attaches again")
 	}
 	if a.Restore == a.Cluster {
-		a.warnOnce("", "--archive-restore names this running cluster", "effect", "empty nodes with these options could replace it", "remedy", "remove the option")
+		a.warnOnce("", "--archive-restore names this running cluster",
+			"effect", "empty nodes with these options could replace it", "remedy", "remove the option")
 	}
 }
 
 // Status returns this node's view of the archive, or nil if neither the node nor the cluster has one. It does no I/O.
 func (a *Archiver) Status() *peer.ArchiveStatus {
-	s, probed := a.FSM.Archive(), a.probed.Load()
+	s := a.FSM.Archive()
+	probed := a.probed.Load()
 	if a.Store == nil && !s.Attached() {
 		return nil
 	}
 
 	unfit := cmp.Or(a.checkState(s), a.Unrelated())
 	if a.NonVoter() && s.Phase != attachment.Fenced {
-		unfit, probed = nil, &probe{}
+		unfit = nil
+		probed = &probe{}
 	}
 
-	status := &peer.ArchiveStatus{State: peer.ArchiveAttaching, Target: s.Target, Option: a.target(), Margin: s.Margin,
-		CanLead: unfit == nil && a.Followed(), Reaches: unfit == nil && probed.successes >= reachesAfter,
-		CutOff: s.Attached() && (unfit != nil || probed.failed())}
+	status := &peer.ArchiveStatus{
+		State:   peer.ArchiveAttaching,
+		Target:  s.Target,
+		Option:  a.target(),
+		Margin:  s.Margin,
+		CanLead: unfit == nil && a.Followed(),
+		Reaches: unfit == nil && probed.successes >= reachesAfter,
+		CutOff:  s.Attached() && (unfit != nil || probed.failed()),
+	}
+
 	switch {
 	case s.Phase == attachment.Fenced:
 		status.State = peer.ArchiveFenced
 	case s.Attached():
-		status.Age, status.Unavailable = a.age(), s.Heartbeat.Unavailable
+		status.Age = a.age()
+		status.Unavailable = s.Heartbeat.Unavailable
 		if a.Archived() >= s.Since {
 			status.State = peer.ArchiveAttached
 		}
 	case s.Target != a.target():
-		status.Target, status.Margin = a.target(), a.marginOr(DefaultMargin)
+		status.Target = a.target()
+		status.Margin = a.marginOr(DefaultMargin)
 	case s.Detached():
 		status.State = peer.ArchiveDetached
 	}
@@ -153,11 +193,14 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 	if err == nil && status.Unavailable {
 		err = problem("the leader cannot write to the archive at %s", s.Target)
 	}
-	if err == nil && s.Phase == attachment.Attached && !a.NonVoter() { // Any problem would keep the cluster from attaching.
+	if err == nil && s.Phase == attachment.Attached && !a.NonVoter() {
+		// In an earlier phase, this problem would keep the cluster from attaching.
 		_, err = a.silence.state()
 	}
+
 	if e := sqlstate.From(cmp.Or(unfit, err)); e != nil {
-		status.Problem, status.Remedy = e.Message, e.Hint
+		status.Problem = e.Message
+		status.Remedy = e.Hint
 	}
 
 	return status
@@ -167,10 +210,13 @@ func (a *Archiver) Status() *peer.ArchiveStatus {
 func (w *writer) describe(status *peer.ArchiveStatus, s attachment.State) error {
 	p := w.progress.Load()
 	status.Unavailable = s.Phase == attachment.Attached && p.overdue
-	var waiting pending
-	switch err := w.a.MayServe(); {
-	case err != nil && err != ErrUndecided:
+
+	if err := w.a.MayServe(); err != nil && err != ErrUndecided {
 		return err
+	}
+
+	var waiting pending
+	switch {
 	case errors.As(p.err, &waiting):
 		status.Pending = p.err.Error()
 		if time.Now().Before(p.pendingUntil) {

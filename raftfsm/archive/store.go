@@ -16,13 +16,14 @@ import (
 type Store interface {
 	// Target describes the store's settings, without credentials. It does no I/O.
 	Target() string
-	// Survey reads the newest row of every copy, and writes nothing. It always uses new connections, because an open one
-	// need not lead where its host leads now. Once it has found a writable copy, it waits at most for the given
+	// Survey reads the newest row of every copy, and writes nothing. It always uses new connections, because an open
+	// one need not lead where its host leads now. Once it has found a writable copy, it waits at most for the given
 	// patience. It fails unless a primary has answered.
 	Survey(ctx context.Context, patience time.Duration) (Survey, error)
 	// Append stores the row that follows previous, and returns nil only if that row and all earlier ones are durable.
-	// It returns ErrConflict unless the server still has the given origin, and previous exists and has no successor. The
-	// zero Link requires an empty archive. After any other error, the row may have been stored, or may still be stored.
+	// It returns ErrConflict unless the server still has the given origin, and previous exists and has no successor.
+	// The zero Link requires an empty archive. After any other error, the row may have been stored, or may still be
+	// stored.
 	Append(ctx context.Context, at Place, previous Link, row Row) error
 	// Read passes the rows with numbers from first to last to each, in order, as they were at one moment. The callback
 	// may keep them.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/protocol/sqlstate"
+	"seqd/raftfsm/archive/attachment"
 	"seqd/raftfsm/hold"
 )
 
@@ -61,13 +62,16 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 		if c.Tip.Number != 0 {
 			r, err = decode(c.Tip)
 			if err != nil {
-				v.silent, v.rejected, v.failure = append(v.silent, c.Host), append(v.rejected, c.Host), err
+				v.silent = append(v.silent, c.Host)
+				v.rejected = append(v.rejected, c.Host)
+				v.failure = err
 				continue
 			}
 		}
 
 		if !c.Standby || r.stamp != (stamp{}) { // Without a stamp, it is unknown which primary a standby follows.
-			v.copies = append(v.copies, candidate{c, r.header, wall().Add(-c.Age).UnixMilli()})
+			written := wall().Add(-c.Age).UnixMilli()
+			v.copies = append(v.copies, candidate{Copy: c, header: r.header, written: written})
 		}
 	}
 
@@ -76,8 +80,9 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 	}
 
 	for _, c := range s.Copies {
-		if c.Standby && !v.has(func(p candidate) bool { return p.primary() && p.Origin.SameSystem(c.Origin) }) {
-			v.rejected, v.failure = append(v.rejected, c.Host), cmp.Or(v.failure, errForeignStandby(c.Server))
+		if c.Standby && !v.hasPrimaryFor(c) {
+			v.rejected = append(v.rejected, c.Host)
+			v.failure = cmp.Or(v.failure, errForeignStandby(c.Server))
 		}
 	}
 
@@ -90,6 +95,11 @@ func (v view) where(match func(candidate) bool) []candidate {
 
 func (v view) has(match func(candidate) bool) bool { return slices.ContainsFunc(v.copies, match) }
 
+// hasPrimaryFor reports whether the view has a primary that the given standby could be following.
+func (v view) hasPrimaryFor(standby Copy) bool {
+	return v.has(func(c candidate) bool { return c.primary() && c.Origin.SameSystem(standby.Origin) })
+}
+
 // missed reports whether the survey has tried in vain to reach the server on which an earlier one had found c.
 func (v view) missed(c candidate) bool {
 	return slices.Contains(v.silent, c.Host) || slices.Contains(v.failed, c.Server)
@@ -98,19 +108,29 @@ func (v view) missed(c candidate) bool {
 func (c candidate) primary() bool  { return !c.Standby }
 func (c candidate) writable() bool { return c.Unwritable == nil }
 
-// native reports whether the tip was written to this very copy, or may have been. Otherwise the server has inherited it.
+// native reports whether the tip was written to this very copy, or may have been. Otherwise the server has inherited
+// it.
 func (c candidate) native() bool { return c.primary() && !c.origin.Differs(c.Origin) }
+
+// writtenTo returns the origin to which the tip was appended. Without a stamp, that is taken to be the copy's own.
+func (c candidate) writtenTo() attachment.Origin { return cmp.Or(c.origin, c.Origin) }
 
 // began returns when the tip's cluster began to write to the copy, or a later time if that is unknown.
 func (c candidate) began() int64 { return cmp.Or(int64(c.arrived), c.written) }
 
-// compareProgress orders copies of one history by how much of it they have. If that is the same, the server that wrote the
-// tip comes last, because only there does a restore fence a cluster that is still running.
+// compareProgress orders copies of one history by how much of it they have. If that is the same, the server that wrote
+// the tip comes last, because only there does a restore fence a cluster that is still running.
 func compareProgress(a, b candidate) int {
-	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.Number, b.Number), compareBools(a.writable(), b.writable()),
-		compareBools(a.Number != 0 && a.native(), b.Number != 0 && b.native()), cmp.Compare(a.Origin.Timeline, b.Origin.Timeline))
+	return cmp.Or(
+		cmp.Compare(a.index, b.index),
+		cmp.Compare(a.Number, b.Number),
+		compareBools(a.writable(), b.writable()),
+		compareBools(a.Number != 0 && a.native(), b.Number != 0 && b.native()),
+		cmp.Compare(a.Origin.Timeline, b.Origin.Timeline),
+	)
 }
 
+// compareBools orders false before true.
 func compareBools(a, b bool) int {
 	switch {
 	case a == b:
@@ -136,7 +156,8 @@ func (v view) newest(match func(candidate) bool) (candidate, error) {
 	copies := v.where(match)
 	last := slices.MaxFunc(copies, compareRecency)
 	for _, c := range copies {
-		if c.Number != 0 && c.cluster != last.cluster && c.written > last.began() {
+		otherCluster := c.Number != 0 && c.cluster != last.cluster
+		if otherCluster && c.written > last.began() {
 			return last, errForked(last, c)
 		}
 	}
@@ -156,8 +177,7 @@ func (v view) forRestore() (candidate, error) {
 func (v view) newerThan(c candidate) (candidate, bool) {
 	for _, other := range v.copies {
 		// A standby that is read after its running primary can be slightly ahead.
-		follows := other.Standby && other.origin == c.origin && c.native() && c.Age < quietPeriod
-		if other.Number != 0 && !follows && ((other.cluster == c.cluster && other.index > c.index) || (other.cluster != c.cluster && other.began() > c.written)) {
+		if other.hasRecordsAfter(c) && !other.followsRunning(c) {
 			return other, true
 		}
 	}
@@ -165,20 +185,50 @@ func (v view) newerThan(c candidate) (candidate, bool) {
 	return candidate{}, false
 }
 
+// hasRecordsAfter reports whether c has more recent records than other. If their clusters differ, the indexes have no
+// order, and c is more recent if its cluster began to write after the tip of other was appended.
+func (c candidate) hasRecordsAfter(other candidate) bool {
+	switch {
+	case c.Number == 0:
+		return false
+	case c.cluster == other.cluster:
+		return c.index > other.index
+	}
+
+	return c.began() > other.written
+}
+
+// followsRunning reports whether c is a standby of the given copy, and that copy was written within quietPeriod.
+func (c candidate) followsRunning(primary candidate) bool {
+	follows := c.Standby && c.origin == primary.origin
+	running := primary.native() && primary.Age < quietPeriod
+	return follows && running
+}
+
 // decide says how a restore of c starts. The parameter "stated" is true if the operator knows that c has every record.
 func (v view) decide(c candidate, stated bool) hold.Decision {
 	newer, _ := v.newerThan(c)
 
+	// The witness is the copy to which the tip was written, if the survey has found it.
 	witness := c
-	if writers := v.where(func(other candidate) bool { return other.Link == c.Link && other.native() }); len(writers) > 0 {
+	writers := v.where(func(other candidate) bool { return other.Link == c.Link && other.native() })
+	if len(writers) > 0 {
 		witness = writers[0]
 	}
 
-	return hold.Decide(hold.Facts{Source: hold.Archive, Stated: stated, Record: hold.Record{
-		Server: c.Server, Newer: newer.Server,
-		Stamped: c.stamp != stamp{}, Owed: c.owed != 0,
-		WrittenTo: c.origin, FoundIn: witness.Origin, Restarted: witness.Restarted,
-	}})
+	return hold.Decide(hold.Facts{
+		Source: hold.Archive,
+		Stated: stated,
+		Record: hold.Record{
+			Server:    c.Server,
+			Newer:     newer.Server,
+			Stamped:   c.stamp != stamp{},
+			Owed:      c.owed != 0,
+			WrittenTo: c.origin,
+			FoundIn:   witness.Origin,
+			Restarted: witness.Restarted,
+		},
+	})
 }
 
 // unwritable returns the error for copies that could be continued, but are all read-only.

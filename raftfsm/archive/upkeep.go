@@ -15,11 +15,12 @@ func (w *writer) maintain() {
 
 		base = p.tip.base
 		err := couldNot("prune", w.pruneAndCount(p.at, p.tip))
-		if err != nil && p.upkeep == nil && w.ctx.Err() == nil {
+		newlyFailed := err != nil && p.upkeep == nil
+		if newlyFailed && w.ctx.Err() == nil {
 			w.a.Logger.Warn("cannot prune the archive", logArgs(w.a.target(), err)...)
 		}
-
 		w.update(func(p *progress) { p.upkeep = err })
+
 		wait = maintainEvery
 		if err != nil {
 			wait = Timeout
@@ -27,6 +28,8 @@ func (w *writer) maintain() {
 	}
 }
 
+// pruneAndCount deletes the records before the tip's snapshot, and marks that snapshot as broken if any later record is
+// missing.
 func (w *writer) pruneAndCount(at Place, tip header) error {
 	ctx, cancel := context.WithTimeout(w.ctx, 5*maintainEvery)
 	defer cancel()
@@ -37,10 +40,15 @@ func (w *writer) pruneAndCount(at Place, tip header) error {
 	}
 
 	count, err := w.a.Store.Count(ctx, at, tip.base, tip.Number)
-	if want := tip.Number - tip.base + 1; err == nil && count < want {
-		w.a.Logger.Warn("records are missing from the archive: writing a new snapshot", "archive", w.a.target(), "missing", want-count)
+	if err != nil {
+		return err
+	}
+
+	if want := tip.Number - tip.base + 1; count < want {
+		w.a.Logger.Warn("records are missing from the archive: writing a new snapshot",
+			"archive", w.a.target(), "missing", want-count)
 		w.broken.Store(tip.base)
 	}
 
-	return err
+	return nil
 }

@@ -6,7 +6,8 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-// evidence is the part of a writer's progress on which the decision to serve depends. Every change of it wakes the node.
+// evidence is the part of a writer's progress on which the decision to serve depends. Every change of it wakes the
+// node.
 type evidence struct {
 	decided  bool // The first attempt has ended, or has taken too long.
 	verified bool // The store has shown that the cluster's data is not outdated.
@@ -44,8 +45,12 @@ const (
 	unverified
 )
 
+// verdict decides whether the node may serve. The first matching case applies. "Evidence and verdicts" in the package
+// comment gives the reason for each.
 func (g grounds) verdict() verdict {
 	attached := g.phase == attachment.Attached
+	detachedFromUnreadable := g.phase == attachment.Detached && g.named && g.unreadable
+
 	switch {
 	case g.phase == attachment.Fenced:
 		return fenced
@@ -69,7 +74,7 @@ func (g grounds) verdict() verdict {
 		return revertedVoter
 	case g.followed:
 		return permitted
-	case g.phase == attachment.Detached && g.named && g.unreadable && !g.foreign:
+	case detachedFromUnreadable && !g.foreign:
 		return permitted // The operator has given up this archive, perhaps because it is lost.
 	}
 
@@ -78,14 +83,24 @@ func (g grounds) verdict() verdict {
 
 // MayServe returns nil if the archive permits this leader to serve, and otherwise ErrUndecided or the reason.
 func (a *Archiver) MayServe() error {
-	s, w, p := a.FSM.Archive(), a.writer.Load(), &progress{}
+	s := a.FSM.Archive()
+	w := a.writer.Load()
+	p := &progress{}
 	if w != nil {
 		p = w.progress.Load()
 	}
 
 	other := a.Unrelated()
-	g := grounds{evidence: p.evidence, phase: s.Phase, leads: w != nil, hasStore: a.Store != nil, named: s.Target == a.target(),
-		unrelated: other != nil, followed: a.Followed()}
+	g := grounds{
+		evidence:  p.evidence,
+		phase:     s.Phase,
+		leads:     w != nil,
+		hasStore:  a.Store != nil,
+		named:     s.Target == a.target(),
+		unrelated: other != nil,
+		followed:  a.Followed(),
+	}
+
 	switch g.verdict() {
 	case permitted:
 		return nil

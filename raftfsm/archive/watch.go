@@ -19,7 +19,8 @@ var errEvidence = fmt.Errorf("%w on another server", ErrConflict)
 // copyWatching copies the log to the chosen copy for as long as the URL leads there.
 func (w *writer) copyWatching() error {
 	ctx, cancel := context.WithCancelCause(w.ctx)
-	chosen, earlier := w.used, w.progress.Load().tip.Link
+	chosen := w.used
+	earlier := w.progress.Load().tip.Link
 
 	var watching sync.WaitGroup
 	watching.Go(func() { cancel(w.watch(ctx, chosen, earlier)) })
@@ -40,12 +41,13 @@ func (w *writer) copyWatching() error {
 func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error {
 	defer w.reportReconnect(nil)
 
-	for failures := 0; pause(ctx, watchEvery, nil); {
+	failures := 0
+	for pause(ctx, watchEvery, nil) {
 		if last := w.progress.Load().tip.Link; last != earlier {
 			used.Link = last
 		}
 
-		v, h, c, err := w.choose(ctx, false)
+		v, h, c, err := w.choose(ctx, thoroughly)
 		if ctx.Err() != nil {
 			break
 		}
@@ -79,8 +81,8 @@ func (c candidate) continuedBy(later candidate) bool {
 	return later.writable() && !later.Origin.Differs(c.Origin) && later.Number >= c.Number
 }
 
-// movedFrom reports whether the URL leads to another writable copy of the archive instead of the one in use. Silence is no
-// sign of that, because the server may merely have refused a second connection.
+// movedFrom reports whether the URL leads to another writable copy of the archive instead of the one in use. Silence is
+// no sign of that, because the server may merely have refused a second connection.
 func (h history) movedFrom(used candidate, v view) bool {
 	if v.has(used.continuedBy) || v.missed(used) {
 		return false

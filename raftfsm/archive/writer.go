@@ -31,7 +31,10 @@ type writer struct {
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
-	wake, retry, beat, rebased chan struct{}
+	wake    chan struct{} // Signals that the log may have new entries.
+	retry   chan struct{} // Ends the pause before the next attempt.
+	beat    chan struct{} // Requests a heartbeat.
+	rebased chan struct{} // Signals that a new snapshot is complete.
 
 	mu       sync.Mutex // Serializes the updates of progress.
 	progress atomic.Pointer[progress]
@@ -49,21 +52,32 @@ type writer struct {
 }
 
 func newWriter(a *Archiver, term uint64) *writer {
-	signal := func() chan struct{} { return make(chan struct{}, 1) }
-	w := &writer{a: a, term: term, chain: chain{Options: a.Options}, wake: signal(), retry: signal(), beat: signal(), rebased: signal()}
+	w := &writer{
+		a:       a,
+		term:    term,
+		chain:   chain{Options: a.Options},
+		wake:    make(chan struct{}, 1),
+		retry:   make(chan struct{}, 1),
+		beat:    make(chan struct{}, 1),
+		rebased: make(chan struct{}, 1),
+	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.progress.Store(&progress{outdated: make(chan struct{})})
 	return w
 }
 
+// run repeats attempts, with an exponential backoff, until the leadership ends.
 func (w *writer) run() {
 	defer w.endUpload()
 	defer w.stopExpecting()
 
-	for ; pause(w.ctx, w.backoff, w.retry); w.backoff = min(max(2*w.backoff, retryMin), retryMax) {
-		if err := w.attempt(); w.ctx.Err() == nil {
+	for pause(w.ctx, w.backoff, w.retry) {
+		err := w.attempt()
+		if w.ctx.Err() == nil {
 			w.ended(err)
 		}
+
+		w.backoff = min(max(2*w.backoff, retryMin), retryMax)
 	}
 }
 
@@ -76,15 +90,22 @@ func (w *writer) copy(ctx context.Context) error {
 
 	for {
 		s := a.FSM.Archive()
+
 		// A deposed leader can apply its successor's entries. Under the old mark, they would look like those of a copy.
-		if !s.Copying() || s.Current.ID != w.mark || ctx.Err() != nil || w.readyIndex() > s.Current.End {
+		ownsMark := s.Copying() && s.Current.ID == w.mark
+		if !ownsMark || ctx.Err() != nil {
 			return nil
 		}
+		if w.readyIndex() > s.Current.End { // The snapshot contains such entries.
+			return nil
+		}
+
 		if w.stamp == (stamp{}) && a.FSM.Format() >= engine.ChecksFormat { // The last node was just upgraded.
 			return ErrConflict
 		}
 
-		began, stage := a.Now(), w.tip.stage
+		began := a.Now()
+		stage := w.tip.stage
 		r, gap, err := w.next(s)
 		if err != nil {
 			return err
@@ -101,13 +122,16 @@ func (w *writer) copy(ctx context.Context) error {
 			a.Logger.Info("attached to the archive", "archive", s.Target, "margin", s.Margin)
 		}
 
-		if !behind && w.tip.index >= s.Current.End && s.Phase == attachment.Attaching {
+		caughtUp := !behind && w.tip.index >= s.Current.End
+		if caughtUp && s.Phase == attachment.Attaching {
 			if err := w.attach(); err != nil {
 				return err
 			}
 		}
 
-		w.awaitWork(ctx, w.tip.index < s.Current.End && (!gap || w.upload == nil))
+		awaitsSnapshot := gap && w.upload != nil
+		entriesLeft := w.tip.index < s.Current.End && !awaitsSnapshot
+		w.awaitWork(ctx, entriesLeft)
 	}
 }
 
@@ -127,31 +151,48 @@ func (w *writer) attach() error {
 	return w.commit(attachment.Note{Kind: attachment.NoteAttach})
 }
 
-// next returns the record that follows the tip, and starts a snapshot if one is due. The result "gap" is true if the log
-// lacks the next entry, so that only a snapshot can continue the archive.
+// next returns the record that follows the tip, and starts a snapshot if one is due. The result "gap" is true if the
+// log lacks the next entry, so that only a snapshot can continue the archive.
 func (w *writer) next(s attachment.State) (r record, gap bool, err error) {
 	r.header = w.tip
-	r.archive, r.mark = s.ID, w.mark
+	r.archive = s.ID
+	r.mark = w.mark
 	if r.base == 0 && w.upload == nil { // The first snapshot will cover all entries so far.
-		r.cluster, r.index = w.a.Cluster, s.Current.End
+		r.cluster = w.a.Cluster
+		r.index = s.Current.End
 	}
 
 	if r.cluster != w.a.Cluster { // The store was reverted to a time before the restore.
 		gap = true
-	} else if err := w.addEntries(&r, s.Current.End); errors.Is(err, raft.ErrLogNotFound) {
-		gap = true
-	} else if err != nil {
-		return r, false, err
+	} else {
+		err := w.addEntries(&r, s.Current.End)
+		gap = errors.Is(err, raft.ErrLogNotFound)
+		if err != nil && !gap {
+			return r, false, err
+		}
 	}
 
-	if w.upload == nil && (gap || r.base == 0 || r.base == w.broken.Load() || r.growth > max(r.baseSize, w.snapshotAfter())) {
+	if w.upload == nil && (gap || w.snapshotIsDue(&r)) {
 		w.beginUpload(w.a.FSM.State)
 	}
-	if ready := w.readyIndex(); s.Attached() && (r.base != 0 || ready != 0) && max(r.index, ready) >= s.Since {
+
+	ready := w.readyIndex()
+	hasSnapshot := r.base != 0 || ready != 0
+	reachesAttachment := max(r.index, ready) >= s.Since
+	if s.Attached() && hasSnapshot && reachesAttachment {
 		r.stage = restorable
 	}
 
 	return r, gap, nil
+}
+
+// snapshotIsDue reports whether the archive, as of r, has no snapshot, lacks records after the newest one, or has
+// outgrown it.
+func (w *writer) snapshotIsDue(r *record) bool {
+	if r.base == 0 || r.base == w.broken.Load() {
+		return true
+	}
+	return r.growth > max(r.baseSize, w.snapshotAfter())
 }
 
 // addEntries adds as many of the entries up to end as fit in the record.
@@ -173,12 +214,14 @@ func (w *writer) addEntries(r *record, end uint64) error {
 
 		if len(f.data) > room {
 			w.large = fragment{index: f.index, term: f.term, offset: f.offset + uint64(room), data: f.data[room:]}
-			f.data, f.rest = f.data[:room], uint64(len(w.large.data))
+			f.data = f.data[:room]
+			f.rest = uint64(len(w.large.data))
 			r.fragments = append(r.fragments, f)
 			break
 		}
 
-		r.fragments, room = append(r.fragments, f), room-fragmentOverhead-len(f.data)
+		r.fragments = append(r.fragments, f)
+		room -= fragmentOverhead + len(f.data)
 	}
 
 	return nil
@@ -194,7 +237,8 @@ func (w *writer) awaitWork(ctx context.Context, left bool) {
 		signal(w.wake)
 	}
 
-	for idle := time.After(idleAfter); ; {
+	idle := time.After(idleAfter)
+	for {
 		select {
 		case p := <-parts:
 			w.upload.ready = p
