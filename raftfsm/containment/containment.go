@@ -1,15 +1,15 @@
-// Package containment keeps a replica that has gone wrong from serving, and from spreading its state. It is a second line
-// of defense, for the faults of the consensus layer that nobody has found yet.
+// Package containment keeps a replica that has gone wrong from serving, and from spreading its state. It is a second
+// line of defense, for the faults of the consensus layer that nobody has found yet.
 //
 // Nodes compare fingerprints: the hash of their commands and their list of members, as of one committed entry
 // (fingerprint.go). Four rules build on that, once the cluster has reached engine.ChecksFormat:
 //
 //  1. A new leader serves only after a quorum has the same fingerprint (Guard.Confirm).
 //  2. A confirmed leader regularly sends its fingerprint to all members (Guard.Share). A member that has another one
-//     differs, and so does a new leader against which a quorum agrees. A node that differs neither serves, campaigns nor
-//     confirms, until a confirmed leader finds it equal.
-//  3. A node campaigns only while Raft uses the list of members that is on its disk (Guard.MayCampaign). Even if it never
-//     served, its empty entries would have a later term, and could replace committed ones.
+//     differs, and so does a new leader against which a quorum agrees. A node that differs neither serves, campaigns
+//     nor confirms, until a confirmed leader finds it equal.
+//  3. A node campaigns only while Raft uses the list of members that is on its disk (Guard.MayCampaign). Even if it
+//     never served, its empty entries would have a later term, and could replace committed ones.
 //  4. A leader that is not confirmed holds back snapshots, because their receiver would agree with it
 //     (Guard.AwaitSnapshotPermit).
 //
@@ -18,8 +18,9 @@
 //
 // Invariants:
 //   - A fingerprint is exact or missing. Lag, a failed read and a changing log give no answer, and never a wrong one.
-//   - A node that differs still does after a restart. Its snapshot may have kept the wrong state, and the nodes that could
-//     object may be down. The restart may also have repaired it, so it confirms a leader with which it then agrees.
+//   - A node that differs still does after a restart. Its snapshot may have kept the wrong state, and the
+//     nodes that could object may be down. The restart may also have repaired it, so it confirms a leader
+//     with which it then agrees.
 //
 // A joining node becomes a voter only after a comparison. The hash ignores what commands do, so different builds agree
 // on it.
@@ -90,7 +91,8 @@ type Config struct {
 	// Report is called with each new difference, and Changed when Health may have changed. Neither may block.
 	Report  func(difference string)
 	Changed func()
-	// Record stores why this node differs, or "" once it no longer does. Recorded is what an earlier process has stored.
+	// Record stores why this node differs, or "" once it no longer does. Recorded is what an earlier
+	// process has stored.
 	Record   func(verdict string) error
 	Recorded string
 }
@@ -113,8 +115,10 @@ type Guard struct {
 	// others holds the members whose last fingerprint was not this node's. The value is true if the member knows that.
 	others  map[string]bool
 	matched uint64 // The latest term whose confirmed leader has found this node equal.
-	// These are the latest terms in which this leader began to ask, met an objection, and was confirmed.
-	asked, objected, confirmed uint64
+
+	asked     uint64 // The latest term in which this leader began to ask the voters.
+	objected  uint64 // The latest term in which a voter objected to this leader.
+	confirmed uint64 // The latest term in which this leader was confirmed.
 }
 
 // New returns a Guard. It starts no goroutine.
@@ -122,6 +126,7 @@ func New(c Config) *Guard {
 	return &Guard{config: c, others: map[string]bool{}, differs: c.Recorded, recorded: c.Recorded}
 }
 
+// active reports whether the cluster has reached the format from which the rules apply.
 func (g *Guard) active() bool { return g.config.FSM.Format() >= engine.ChecksFormat }
 
 // Remedy tells an operator what to do about a node that differs, or about a leader that is not confirmed.
@@ -137,8 +142,11 @@ func (g *Guard) Health() peer.Health {
 	case g.differs != "":
 		return peer.Health{Reason: peer.ReasonDiffers, Detail: g.differs + ". " + Remedy}
 	case g.dispute != "":
-		return peer.Health{Reason: peer.ReasonUnconfirmed,
-			Detail: "no quorum has confirmed a leader's data, because " + g.dispute + ". Start the nodes that are down. If that does not help, see docs/runbook.md#replicas-differ"}
+		return peer.Health{
+			Reason: peer.ReasonUnconfirmed,
+			Detail: "no quorum has confirmed a leader's data, because " + g.dispute +
+				". Start the nodes that are down. If that does not help, see docs/runbook.md#replicas-differ",
+		}
 	}
 
 	return peer.Health{}
@@ -148,18 +156,24 @@ func (g *Guard) Health() peer.Health {
 func (g *Guard) Differs(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return (id == g.config.Node && g.differs != "") || g.others[id]
+
+	if id == g.config.Node && g.differs != "" {
+		return true
+	}
+	return g.others[id]
 }
 
 // MayCampaign returns an error if this node must not ask for votes.
 func (g *Guard) MayCampaign() error {
 	if g.Differs(g.config.Node) {
-		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the node's data differs from the cluster's, so it cannot become the leader")
+		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+			"the node's data differs from the cluster's, so it cannot become the leader")
 	}
 
 	// The only voter asks for no votes, so Confirm checks it instead.
 	if g.active() && len(g.otherVoters()) > 0 && g.usesOtherMembers() {
-		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "the node's list of members is not the one on its disk, so it cannot become the leader")
+		return sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+			"the node's list of members is not the one on its disk, so it cannot become the leader")
 	}
 
 	return nil
@@ -174,48 +188,67 @@ func (g *Guard) Answer(ctx context.Context, r peer.CompareRequest) peer.CompareR
 	defer g.answering.Unlock()
 
 	if own, ok := g.followerFingerprint(ctx, EntryID{r.Index, r.Term}); ok {
-		reply.Fingerprint, reply.Differs = &own, g.judge(r, own == r.Fingerprint)
+		reply.Fingerprint = &own
+		reply.Differs = g.judge(r, own == r.Fingerprint)
 	}
 
 	return reply
 }
 
-// judge draws the consequences of a comparison with a leader, and reports whether this node's answer must not count.
+// judge records the result of a comparison with a leader, and reports whether this node's answer must not count. Only a
+// confirmed leader can mark this node as differing, or clear that mark.
 func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
-	difference := g.compared(r.Leader, r.Index, same, false)
+	const leaderKnowsItDiffers = false
+	difference := g.compared(r.Leader, r.Index, same, leaderKnowsItDiffers)
+
 	g.update(func() {
 		switch {
 		case !r.Confirmed:
 			if !same {
 				g.dispute = difference
 			}
+
 		case !same && g.differsAt == 0:
-			g.differs = fmt.Sprintf("this node's data differs from that of the leader %q at Raft log entry %d", peer.NameOf(r.Leader), r.Index)
-			g.differsAt, g.dispute = r.Index, ""
+			g.differs = fmt.Sprintf("this node's data differs from that of the leader %q at Raft log entry %d",
+				peer.NameOf(r.Leader), r.Index)
 			if g.matched == r.Term { // Only that leader has returned values since, and from its own state.
 				g.differs += ". It was equal earlier in that leader's term, so it is safe to replace"
 			}
+			g.differsAt = r.Index
+			g.dispute = ""
+
 		case same && r.Index >= g.differsAt:
-			g.differs, g.differsAt, g.dispute, g.matched = "", 0, "", r.Term
+			g.clearDifferences()
+			g.matched = r.Term
 		}
 
-		abstains = g.differsAt != 0 || (g.differs != "" && !same)
+		// A restart may have repaired a difference that only an earlier process has seen.
+		differsSinceStart := g.differsAt != 0
+		notRepaired := g.differs != "" && !same
+		abstains = differsSinceStart || notRepaired
 	})
 
 	return abstains
+}
+
+// clearDifferences ends any dispute, and marks this node as not differing. The caller must hold g.mu.
+func (g *Guard) clearDifferences() {
+	g.differs = ""
+	g.differsAt = 0
+	g.dispute = ""
 }
 
 // compared records the outcome of a comparison with a member, and reports a difference that is new. It returns the
 // description of a difference, or "" if the member is the same.
 func (g *Guard) compared(id string, index uint64, same, knowsItDiffers bool) (difference string) {
 	servers := g.config.Replica.Servers()
+	isMember := func(node string) bool {
+		return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == node })
+	}
+
 	g.mu.Lock()
 	_, reported := g.others[id]
-
-	maps.DeleteFunc(g.others, func(other string, _ bool) bool {
-		return other == id || !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == other })
-	})
-
+	maps.DeleteFunc(g.others, func(other string, _ bool) bool { return other == id || !isMember(other) })
 	if !same {
 		g.others[id] = knowsItDiffers
 	}
@@ -233,12 +266,13 @@ func (g *Guard) compared(id string, index uint64, same, knowsItDiffers bool) (di
 	return difference
 }
 
-// update changes the guarded fields, and tells the node if that affects its health.
+// update calls change with g.mu held. It then notifies the node if its health is affected, and stores the verdict.
 func (g *Guard) update(change func()) {
 	g.mu.Lock()
-	differs, dispute := g.differs, g.dispute
+	oldDiffers := g.differs
+	oldDispute := g.dispute
 	change()
-	changed := differs != g.differs || dispute != g.dispute
+	changed := g.differs != oldDiffers || g.dispute != oldDispute
 	g.mu.Unlock()
 
 	if changed {
@@ -257,7 +291,10 @@ func (g *Guard) record() {
 	verdict := g.differs
 	g.mu.Unlock()
 
-	if verdict != g.recorded && g.config.Record(verdict) == nil {
+	if verdict == g.recorded {
+		return
+	}
+	if err := g.config.Record(verdict); err == nil {
 		g.recorded = verdict
 	}
 }

@@ -22,6 +22,12 @@ const (
 	shareEvery = 3
 )
 
+// These are the values of the parameter "confirmed" of Guard.ask.
+const (
+	asUnconfirmedLeader = false
+	asConfirmedLeader   = true
+)
+
 // Outvoted is the error of a leader against which a quorum agrees.
 type Outvoted struct {
 	By string // A member of that quorum.
@@ -36,12 +42,14 @@ var (
 	errUnknown = errors.New("a fingerprint is missing")
 )
 
-// deviation says how a member's fingerprint relates to the leader's. It is zero if they are equal. Two members that agree
-// with each other have the same deviation, even if they were asked about different entries.
+// deviation says how a member's fingerprint relates to the leader's. It is zero if they are equal. Two members that
+// agree with each other have the same deviation, even if they were asked about different entries.
 type deviation struct {
 	hash    uint64
 	members string
 }
+
+func (d deviation) isZero() bool { return d == deviation{} }
 
 // opinion is a member's answer to the leader.
 type opinion struct {
@@ -54,8 +62,8 @@ type opinion struct {
 
 func (o opinion) agrees() bool { return o.difference == "" && !o.abstains }
 
-// Confirm waits until a quorum has this leader's fingerprint. The barrier must be an entry of the leader's term that it has
-// applied. The error is an Outvoted, the cause of ctx, or says that the leadership has ended.
+// Confirm waits until a quorum has this leader's fingerprint. The barrier must be an entry of the leader's term that it
+// has applied. The error is an Outvoted, the cause of ctx, or says that the leadership has ended.
 func (g *Guard) Confirm(ctx context.Context, barrier EntryID) error {
 	if g.active() && !g.isConfirmed(barrier.Term) {
 		if err := g.awaitQuorum(ctx, barrier); err != nil {
@@ -63,7 +71,10 @@ func (g *Guard) Confirm(ctx context.Context, barrier EntryID) error {
 		}
 	}
 
-	g.update(func() { g.confirmed, g.differs, g.differsAt, g.dispute = barrier.Term, "", 0, "" })
+	g.update(func() {
+		g.confirmed = barrier.Term
+		g.clearDifferences()
+	})
 	return nil
 }
 
@@ -73,44 +84,42 @@ func (g *Guard) isConfirmed(term uint64) bool {
 	return g.confirmed == term
 }
 
+// awaitQuorum asks the other voters until a quorum has the same fingerprint. It returns nil if that fingerprint is this
+// leader's. Otherwise it marks this node as differing, and returns an Outvoted. It fails earlier if the leadership
+// ends or ctx is done.
 func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	g.update(func() { g.asked = barrier.Term })
-	voters, opinions := g.otherVoters(), make(chan opinion)
-	for _, x := range voters {
-		go g.askUntilSame(ctx, barrier, x, opinions)
+	others := g.otherVoters()
+	opinions := make(chan opinion)
+	for _, voter := range others {
+		go g.askUntilSame(ctx, barrier, voter, opinions)
 	}
 
-	quorum, latest := (len(voters)+1)/2+1, map[string]opinion{}
+	voters := len(others) + 1
+	quorum := voters/2 + 1
+	votes := tally{}
+
 	tick := time.NewTicker(poll)
 	defer tick.Stop()
 
 	for g.config.Replica.Leads(barrier.Term) {
-		votes := map[deviation]int{{}: 1}
-		for _, o := range latest {
-			votes[o.deviation]++
-			if votes[o.deviation] >= quorum && o.deviation != (deviation{}) {
-				g.update(func() {
-					g.differs, g.differsAt, g.dispute = fmt.Sprintf("this node's data differs from that of a quorum at Raft log entry %d", o.index), o.index, ""
-				})
-				return Outvoted{By: o.node}
-			}
+		if o, outvoted := votes.againstLeader(quorum); outvoted {
+			g.markOutvoted(o.index)
+			return Outvoted{By: o.node}
 		}
-
-		// A wrong list of members can make a node take itself for the only voter.
-		if votes[deviation{}] >= quorum && (len(voters) > 0 || (!g.Differs(g.config.Node) && !g.usesOtherMembers())) {
-			return nil
+		if votes.forLeader() >= quorum {
+			if len(others) > 0 || g.mayConfirmItself() {
+				return nil
+			}
 		}
 
 		select {
 		case o := <-opinions:
 			g.hear(barrier.Term, o)
-			latest[o.node] = o
-			if o.abstains {
-				delete(latest, o.node)
-			}
+			votes.add(o)
 		case <-tick.C:
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -120,8 +129,62 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 	return errDeposed
 }
 
-// hear records a voter's opinion of a leader that is not confirmed yet. A voter that knows that it differs cannot object.
-// Otherwise it would keep a healthy leader from sending a snapshot to the node that could confirm it.
+// tally holds the latest opinion of each other voter, by node ID. It omits the voters that abstain.
+type tally map[string]opinion
+
+// add replaces a voter's earlier opinion.
+func (t tally) add(o opinion) {
+	if o.abstains {
+		delete(t, o.node)
+		return
+	}
+	t[o.node] = o
+}
+
+// forLeader returns the number of voters that have the leader's fingerprint, including the leader.
+func (t tally) forLeader() int {
+	count := 1
+	for _, o := range t {
+		if o.deviation.isZero() {
+			count++
+		}
+	}
+	return count
+}
+
+// againstLeader reports whether a quorum shares a fingerprint that is not the leader's. If so, it returns the opinion
+// of one member of that quorum.
+func (t tally) againstLeader(quorum int) (opinion, bool) {
+	counts := map[deviation]int{}
+	for _, o := range t {
+		if o.deviation.isZero() {
+			continue
+		}
+		counts[o.deviation]++
+		if counts[o.deviation] >= quorum {
+			return o, true
+		}
+	}
+	return opinion{}, false
+}
+
+// markOutvoted records that this node differs from a quorum at the given entry.
+func (g *Guard) markOutvoted(index uint64) {
+	g.update(func() {
+		g.differs = fmt.Sprintf("this node's data differs from that of a quorum at Raft log entry %d", index)
+		g.differsAt = index
+		g.dispute = ""
+	})
+}
+
+// mayConfirmItself reports whether a leader that knows no other voter counts as a quorum. A wrong list of members can
+// make a node take itself for the only voter.
+func (g *Guard) mayConfirmItself() bool {
+	return !g.Differs(g.config.Node) && !g.usesOtherMembers()
+}
+
+// hear records a voter's opinion of a leader that is not confirmed yet. A voter that knows that it differs cannot
+// object. Otherwise it would keep a healthy leader from sending a snapshot to the node that could confirm it.
 func (g *Guard) hear(term uint64, o opinion) {
 	g.update(func() {
 		if o.difference != "" {
@@ -129,6 +192,7 @@ func (g *Guard) hear(term uint64, o opinion) {
 		} else if o.abstains {
 			g.dispute = fmt.Sprintf("node %q has had other data than an earlier leader", peer.NameOf(o.node))
 		}
+
 		if o.difference != "" && !o.abstains {
 			g.objected = term
 		}
@@ -136,10 +200,10 @@ func (g *Guard) hear(term uint64, o opinion) {
 }
 
 // askUntilSame asks one voter until it agrees. Its answer can change, for example when it receives a snapshot.
-func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, x raft.Server, opinions chan<- opinion) {
+func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, voter raft.Server, opinions chan<- opinion) {
 	timeout := g.config.Election / 2
 	for pause := askPauseMin; ctx.Err() == nil; pause = min(2*pause, askPauseMax) {
-		o, err := g.ask(ctx, timeout, barrier, x, false)
+		o, err := g.ask(ctx, timeout, barrier, voter, asUnconfirmedLeader)
 		if err == nil {
 			select {
 			case opinions <- o:
@@ -150,7 +214,7 @@ func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, x raft.Server
 			}
 		} else if err == errSilent && ctx.Err() == nil {
 			// Raft has its own connections. This one may date from before the voter's machine restarted.
-			g.config.Disconnect(string(x.Address))
+			g.config.Disconnect(string(voter.Address))
 			timeout *= 2
 		}
 
@@ -162,45 +226,57 @@ func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, x raft.Server
 }
 
 // ask compares this leader with a member, at the last entry that the leader has applied.
-func (g *Guard) ask(ctx context.Context, timeout time.Duration, barrier EntryID, x raft.Server, confirmed bool) (opinion, error) {
-	at := EntryID{max(barrier.Index, g.config.FSM.Latest()), barrier.Term}
+func (g *Guard) ask(
+	ctx context.Context, timeout time.Duration, barrier EntryID, member raft.Server, confirmed bool,
+) (opinion, error) {
+	at := EntryID{Index: max(barrier.Index, g.config.FSM.Latest()), Term: barrier.Term}
 	own, ok := g.leaderFingerprint(at) // It fails after this term, so no successor has written the entry.
 	if !ok {
 		return opinion{}, errUnknown
 	}
 
-	reply, err := g.awaitFingerprint(ctx, timeout, x, peer.CompareRequest{Leader: g.config.Node, Term: at.Term, Index: at.Index, Fingerprint: own, Confirmed: confirmed})
+	request := peer.CompareRequest{
+		Leader:      g.config.Node,
+		Term:        at.Term,
+		Index:       at.Index,
+		Fingerprint: own,
+		Confirmed:   confirmed,
+	}
+	reply, err := g.awaitFingerprint(ctx, timeout, member, request)
 	if err != nil {
 		return opinion{}, err
 	}
 
 	o := opinion{node: reply.Node, index: at.Index, abstains: reply.Differs}
-	o.hash = reply.Fingerprint.Hash - own.Hash
+	o.deviation.hash = reply.Fingerprint.Hash - own.Hash
 	if reply.Fingerprint.Members != own.Members {
-		o.members = "other: " + reply.Fingerprint.Members
+		o.deviation.members = "other: " + reply.Fingerprint.Members
 	}
 
-	o.difference = g.compared(o.node, at.Index, o.deviation == deviation{}, reply.Differs)
+	o.difference = g.compared(o.node, at.Index, o.deviation.isZero(), reply.Differs)
 	return o, nil
 }
 
-// awaitFingerprint repeats a request until the member has the entry. Under load, a member that lags would never have the
-// leader's latest one. The timeout applies to each request, and to the start of the last one.
-func (g *Guard) awaitFingerprint(ctx context.Context, timeout time.Duration, x raft.Server, r peer.CompareRequest) (peer.CompareReply, error) {
-	for pause, end := askPauseMin, time.Now().Add(timeout); ; pause = min(2*pause, timeout/8) {
+// awaitFingerprint repeats a request until the member has the entry. Under load, a member that lags would never have
+// the leader's latest one. The timeout applies to each request, and to the start of the last one.
+func (g *Guard) awaitFingerprint(
+	ctx context.Context, timeout time.Duration, member raft.Server, r peer.CompareRequest,
+) (peer.CompareReply, error) {
+	deadline := time.Now().Add(timeout)
+	for pause := askPauseMin; ; pause = min(2*pause, timeout/8) {
 		call, cancel := context.WithTimeout(ctx, timeout)
-		reply, err := g.config.Ask(call, string(x.Address), r)
+		reply, err := g.config.Ask(call, string(member.Address), r)
 		silent := call.Err() != nil
 		cancel()
 
 		switch {
 		case err != nil && silent:
 			return reply, errSilent
-		case err != nil || reply.Node != string(x.ID):
+		case err != nil || reply.Node != string(member.ID):
 			return reply, errUnknown
 		case reply.Fingerprint != nil:
 			return reply, nil
-		case time.Now().After(end):
+		case time.Now().After(deadline):
 			return reply, errUnknown
 		}
 
@@ -212,13 +288,13 @@ func (g *Guard) awaitFingerprint(ctx context.Context, timeout time.Duration, x r
 	}
 }
 
-// Agrees reports whether a member has this confirmed leader's fingerprint. A wrong node must not become a voter, because
-// the cluster could then need it for a quorum.
+// Agrees reports whether a member has this confirmed leader's fingerprint. A wrong node must not become a voter,
+// because the cluster could then need it for a quorum.
 func (g *Guard) Agrees(ctx context.Context, barrier EntryID, x raft.Server) bool {
 	if !g.active() {
 		return true
 	}
-	o, err := g.ask(ctx, g.config.Election, barrier, x, true)
+	o, err := g.ask(ctx, g.config.Election, barrier, x, asConfirmedLeader)
 	return err == nil && o.agrees()
 }
 
@@ -233,11 +309,13 @@ func (g *Guard) Share(ctx context.Context, barrier EntryID) {
 		var asking sync.WaitGroup
 		for _, x := range g.config.Replica.Servers() {
 			if g.active() && string(x.ID) != g.config.Node {
-				asking.Go(func() { _, _ = g.ask(ctx, interval/2, barrier, x, true) }) // The next round asks again.
+				asking.Go(func() {
+					_, _ = g.ask(ctx, interval/2, barrier, x, asConfirmedLeader) // The next round asks again.
+				})
 			}
 		}
-
 		asking.Wait()
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -245,25 +323,33 @@ func (g *Guard) Share(ctx context.Context, barrier EntryID) {
 	}
 }
 
-// AwaitSnapshotPermit waits until the leader of the given term may send a snapshot, and fails if the leadership ends first.
+// AwaitSnapshotPermit waits until the leader of the given term may send a snapshot, and fails if the
+// leadership ends first.
 //
 // The leader may need the receiver, to commit or to be confirmed. It therefore sends the snapshot anyway once it has
 // spent an election timeout on either without an objection. Time in which it only applies its log does not count.
 func (g *Guard) AwaitSnapshotPermit(term uint64) error {
 	r := g.config.Replica
-	for needed := time.Now(); g.active() && !g.isConfirmed(term); time.Sleep(poll) {
+	neededSince := time.Now()
+
+	for g.active() && !g.isConfirmed(term) {
 		g.mu.Lock()
-		asked, objected := g.asked == term, g.objected == term
+		asked := g.asked == term
+		objected := g.objected == term
 		g.mu.Unlock()
 
 		switch {
 		case !r.Leads(term):
 			return errDeposed
-		case objected || (!asked && r.CommitTerm() == term):
-			needed = time.Now()
-		case time.Since(needed) >= g.config.Election:
+		case objected:
+			neededSince = time.Now()
+		case !asked && r.CommitTerm() == term: // The leader has committed, and is only applying its log.
+			neededSince = time.Now()
+		case time.Since(neededSince) >= g.config.Election:
 			return nil
 		}
+
+		time.Sleep(poll)
 	}
 
 	return nil
