@@ -19,8 +19,8 @@
 //   - seqd cluster detach is the operator's statement that the disks are current. If the archive later refutes it, the
 //     cluster stops, and its hint leads to a Survivor. Superseded is the way out that release 0.7.0 has offered.
 //   - A dump loses no allocation of its target. Sequences that it leaves incomplete are suspended one by one.
-//   - Empty nodes and reverted disks look like a new cluster and a restart. Only an archive or another node can tell, and
-//     it then stops the cluster until the operator starts a new history.
+//   - Empty nodes and reverted disks look like a new cluster and a restart. Only an archive or another node can tell,
+//     and it then stops the cluster until the operator starts a new history.
 package hold
 
 import (
@@ -46,8 +46,8 @@ type Facts struct {
 	Source Source
 	Stated bool // The operator has stated that no hold is needed.
 
-	// Unfinished is set if a backup or a data directory is on hold itself. An archive needs no such fact, because it also
-	// restores the earlier hold, with every sequence that has been resumed.
+	// Unfinished is set if a backup or a data directory is on hold itself. An archive needs no such fact, because it
+	// also restores the earlier hold, with every sequence that has been resumed.
 	Unfinished bool
 	Unmerged   bool // A merge could not continue after some sequence of another data directory.
 	Record     Record
@@ -61,8 +61,8 @@ type Record struct {
 	// Stamped is false for a record of release 0.6.0, to which none of the following fields apply.
 	Stamped bool
 	Owed    bool // Its writer was still replacing records that PostgreSQL may have lost.
-	// WrittenTo identifies the table to which the record was appended. FoundIn identifies the table that has it now, which
-	// is the same one if the writer's server has answered.
+	// WrittenTo identifies the table to which the record was appended. FoundIn identifies the table that has it now,
+	// which is the same one if the writer's server has answered.
 	WrittenTo, FoundIn attachment.Origin
 	Restarted          bool // The server of FoundIn has started since the record was appended.
 }
@@ -101,7 +101,10 @@ func Decide(f Facts) Decision {
 		d = r.decide()
 	}
 
-	d.Hold = d.Hold && !f.Stated
+	if f.Stated {
+		d.Hold = false
+	}
+
 	return d
 }
 
@@ -117,20 +120,25 @@ func (r Record) decide() Decision {
 	case was.Timeline == 0 || is.Timeline == 0:
 		return held("the role could not read PostgreSQL's timeline, which would show a failover")
 	case was.System == 0 || is.System == 0:
-		return held("the role could not read PostgreSQL's system identifier, which would show a move to another server")
+		return held("the role could not read PostgreSQL's system identifier, " +
+			"which would show a move to another server")
 	case was.System != is.System:
-		return held("the table has been moved to another PostgreSQL installation since the last record, as pg_upgrade or a dump does")
+		return held("the table has been moved to another PostgreSQL installation since the last record, " +
+			"as pg_upgrade or a dump does")
 	case was.Timeline != is.Timeline:
-		return held("PostgreSQL has failed over or was recovered since the last record (from timeline %d to %d)", was.Timeline, is.Timeline)
+		return held("PostgreSQL has failed over or was recovered since the last record (from timeline %d to %d)",
+			was.Timeline, is.Timeline)
 	case was.Differs(is):
 		return held("the table has been copied or loaded from a dump since the last record")
 	case r.Restarted:
-		return held("PostgreSQL has restarted since the last record, and may have been set back to a snapshot or replaced by a standby")
+		return held("PostgreSQL has restarted since the last record, " +
+			"and may have been set back to a snapshot or replaced by a standby")
 	}
 
 	return Decision{Proven: true, Reason: "PostgreSQL has been running ever since the last record"}
 }
 
+// held returns the decision to start on hold, with a formatted reason.
 func held(format string, args ...any) Decision {
 	return Decision{Hold: true, Reason: fmt.Sprintf(format, args...)}
 }
