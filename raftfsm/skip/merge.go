@@ -21,8 +21,9 @@ type Replica struct {
 
 // Merged describes how Merge has advanced a replica past other replicas of its cluster.
 type Merged struct {
-	replicas  int
-	moved     map[engine.SequenceID]bool // The sequences that another replica had advanced further, or one of whose keys it had.
+	replicas int
+	// moved holds the sequences that another replica had advanced further, or one of whose keys it had.
+	moved     map[engine.SequenceID]bool
 	unmerged  []unmerged
 	listed    map[string]int // The index in unmerged, by name.
 	conflicts []conflict
@@ -36,13 +37,21 @@ type unmerged struct {
 	last int64
 }
 
-// Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other store.
-// It also adds their requests. Names count and OIDs do not, because replicas that differ can have given one OID to two
-// sequences. Definitions and rows stay those of s. The second argument is stored as the Raft log index of the change.
+// Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other
+// store. It also adds their requests. Names count and OIDs do not, because replicas that differ can have given one OID
+// to two sequences. Definitions and rows stay those of s. The index is stored as the Raft log index of the change.
 //
-// A position does not always show which values have been returned, for example after RESTART. Merge lists such sequences.
+// A position does not always show which values have been returned, for example after RESTART. Merge lists
+// such sequences.
 func Merge(s *engine.Store, index uint64, others []Replica) Merged {
-	m, own := Merged{replicas: len(others), moved: map[engine.SequenceID]bool{}, listed: map[string]int{}, omitted: map[omission]bool{}}, s.Snapshot()
+	m := Merged{
+		replicas: len(others),
+		moved:    map[engine.SequenceID]bool{},
+		listed:   map[string]int{},
+		omitted:  map[omission]bool{},
+	}
+	own := s.Snapshot()
+
 	for _, replica := range others {
 		other := replica.Store
 		positions := map[engine.SequenceID]sequence.State{}
@@ -50,14 +59,17 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 			for theirs := range db.Sequences {
 				from := engine.SequenceID{Database: db.OID, Sequence: theirs.OID}
 				at, _ := other.Position(from)
-				id, ours := namesake(own.Catalog(), db, theirs)
 
-				merged := ours != nil && countsAlike(ours, theirs) && ours.Params.InBounds(at.State.LastValue)
-				if merged {
-					positions[id] = at.State
-					merged = m.mergeKeys(s, index, id, ours, replica, from) && !renamed(own, id, from) && !movedBack(own, id, ours, at)
+				id, ours := namesake(own.Catalog(), db, theirs)
+				compatible := ours != nil && countsAlike(ours, theirs) && ours.Params.InBounds(at.State.LastValue)
+				if !compatible {
+					m.list(unmerged{db, theirs, at.State.LastValue})
+					continue
 				}
-				if !merged {
+
+				positions[id] = at.State
+				keysMerged := m.mergeKeys(s, index, id, ours, replica, from)
+				if !keysMerged || renamed(own, id, from) || movedBack(own, id, ours, at) {
 					m.list(unmerged{db, theirs, at.State.LastValue})
 				}
 			}
@@ -67,7 +79,8 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 		m.mergePositions(s, index, positions)
 	}
 
-	m.conflicts = slices.DeleteFunc(m.conflicts, func(c conflict) bool { // A later replica can have brought a request back.
+	// A later replica can have brought a request back.
+	m.conflicts = slices.DeleteFunc(m.conflicts, func(c conflict) bool {
 		value, kept := s.Counters(c.id).Request(c.request.Key, c.request.ID)
 		return kept && value == c.request.Value
 	})
@@ -80,7 +93,8 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 func (m *Merged) listDropped(own *engine.Store, other *engine.Catalog) {
 	for db := range own.Catalog().Databases {
 		for seq := range db.Sequences {
-			if _, theirs := namesake(other, db, seq); theirs == nil && max(db.OID, seq.OID) < other.NextOID() {
+			_, theirs := namesake(other, db, seq)
+			if theirs == nil && max(db.OID, seq.OID) < other.NextOID() {
 				at, _ := own.Position(engine.SequenceID{Database: db.OID, Sequence: seq.OID})
 				m.list(unmerged{db, seq, at.State.LastValue})
 			}
@@ -91,9 +105,16 @@ func (m *Merged) listDropped(own *engine.Store, other *engine.Catalog) {
 // list records a sequence once, with the furthest position that any replica has for it.
 func (m *Merged) list(x unmerged) {
 	name := Name(x.db, x.seq.Schema, x.seq.Name)
-	if i, known := m.listed[name]; !known {
-		m.listed[name], m.unmerged = len(m.unmerged), append(m.unmerged, x)
-	} else if (x.last > m.unmerged[i].last) == (x.seq.Params.Increment > 0) {
+	i, known := m.listed[name]
+	if !known {
+		m.listed[name] = len(m.unmerged)
+		m.unmerged = append(m.unmerged, x)
+		return
+	}
+
+	higher := x.last > m.unmerged[i].last
+	ascending := x.seq.Params.Increment > 0
+	if higher == ascending {
 		m.unmerged[i] = x
 	}
 }
@@ -106,18 +127,22 @@ func namesake(c *engine.Catalog, db *engine.Database, seq *engine.Sequence) (eng
 		return engine.SequenceID{}, nil
 	}
 
-	if schema, ok := own.Schema(theirs.Name); ok {
-		if found, ok := own.Sequence(schema.OID, seq.Name); ok {
-			return engine.SequenceID{Database: own.OID, Sequence: found.OID}, found
-		}
+	schema, ok := own.Schema(theirs.Name)
+	if !ok {
+		return engine.SequenceID{}, nil
+	}
+	found, ok := own.Sequence(schema.OID, seq.Name)
+	if !ok {
+		return engine.SequenceID{}, nil
 	}
 
-	return engine.SequenceID{}, nil
+	return engine.SequenceID{Database: own.OID, Sequence: found.OID}, found
 }
 
 // countsAlike reports whether a position after that of one sequence avoids all values of the other.
 func countsAlike(a, b *engine.Sequence) bool {
-	return (a.Params.Increment > 0) == (b.Params.Increment > 0) && a.Permutation() == b.Permutation()
+	sameDirection := (a.Params.Increment > 0) == (b.Params.Increment > 0)
+	return sameDirection && a.Permutation() == b.Permutation()
 }
 
 // movedBack reports whether another replica has reset a sequence, later than s, to a position that is not ahead. It may
@@ -133,7 +158,8 @@ func renamed(s *engine.Store, namesake, theirs engine.SequenceID) bool {
 	return exists && namesake != theirs
 }
 
-// mergePositions advances by whole steps, so that a sequence that returns every tenth value keeps its remainder.
+// mergePositions moves the sequences of s forward to the given positions. It advances by whole steps, so that a
+// sequence that returns every tenth value keeps its remainder.
 func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[engine.SequenceID]sequence.State) {
 	before := s.Snapshot()
 
@@ -145,7 +171,10 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 		}
 
 		// The value before an unused one depends on the increment, which may differ.
-		theirs.IsCalled = theirs.IsCalled || theirs.LastValue != at.LastValue
+		if theirs.LastValue != at.LastValue {
+			theirs.IsCalled = true
+		}
+
 		steps := sequence.Skipped(seq.Params, at, theirs)
 		if steps > 0 {
 			m.moved[id] = true
@@ -157,26 +186,36 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 	assertForward(before, s)
 }
 
-// mergeKeys loads the keys that are ahead in the other store and the requests that only it has, and reports whether that has succeeded.
-func (m *Merged) mergeKeys(s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other Replica, from engine.SequenceID) bool {
-	ours, theirs, change := s.Counters(id), other.Store.Counters(from), engine.ChangeKeys{Sequence: id.Sequence, Unique: true}
+// mergeKeys loads the keys that are ahead in the other store and the requests that only it has, and reports whether
+// that has succeeded.
+func (m *Merged) mergeKeys(
+	s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other Replica, from engine.SequenceID,
+) bool {
+	ours := s.Counters(id)
+	theirs := other.Store.Counters(from)
+	change := engine.ChangeKeys{Sequence: id.Sequence, Unique: true}
+
 	for key, last := range theirs.All {
-		if own, exists := ours.Get(key); !exists || (own != last && (last > own) == (seq.Params.Increment > 0)) {
+		if own, exists := ours.Get(key); !exists || isAhead(seq, last, own) {
 			change.Load = append(change.Load, engine.KeyValue{Key: key, Value: last})
 		}
 	}
 
 	db, _ := s.Catalog().DatabaseByOID(id.Database)
 	for _, c := range mergeRequests(&change, seq, ours, theirs, other.Later) {
-		c.id, c.db, c.sequence = id, quote(db.Name), qualified(db, seq.Schema, seq.Name)
+		c.id = id
+		c.db = quote(db.Name)
+		c.sequence = qualified(db, seq.Schema, seq.Name)
 		if !m.omitted[c.omission] { // Two other replicas often have the same requests.
-			m.omitted[c.omission], m.conflicts = true, append(m.conflicts, c)
+			m.omitted[c.omission] = true
+			m.conflicts = append(m.conflicts, c)
 		}
 	}
 
 	if theirs.Offset() > ours.Offset() {
 		change.MinOffset = theirs.Offset()
 	}
+
 	if change.Len() == 0 && change.MinOffset == 0 {
 		return true
 	}
@@ -196,14 +235,16 @@ func (m Merged) String() string {
 		return ""
 	}
 
-	b := &strings.Builder{}
-	fmt.Fprintf(b, "Sequences whose position or keys were further in another data directory, and continue after those: %d\n", len(m.moved))
 	var names []string
 	for _, x := range m.unmerged[:min(len(m.unmerged), shown)] {
 		names = append(names, Name(x.db, x.seq.Schema, x.seq.Name))
 	}
 
-	printList(b, "sequences that could NOT BE MERGED, because a data directory lacks them, or has renamed, reset or redefined them", len(m.unmerged), names)
+	b := &strings.Builder{}
+	fmt.Fprintf(b, "Sequences whose position or keys were further in another data directory, "+
+		"and continue after those: %d\n", len(m.moved))
+	printList(b, "sequences that could NOT BE MERGED, because a data directory lacks them, "+
+		"or has renamed, reset or redefined them", len(m.unmerged), names)
 	printConflicts(b, m.conflicts)
 	return b.String()
 }
@@ -212,11 +253,13 @@ func (m Merged) String() string {
 func (m Merged) WriteChecklist(out io.Writer) error {
 	w := bufio.NewWriter(out)
 	for _, x := range m.unmerged {
-		fmt.Fprintf(w, "not_merged\t%s\t%s\t\t\t%d\n", quote(x.db.Name), qualified(x.db, x.seq.Schema, x.seq.Name), x.last)
+		fmt.Fprintf(w, "not_merged\t%s\t%s\t\t\t%d\n",
+			quote(x.db.Name), qualified(x.db, x.seq.Schema, x.seq.Name), x.last)
 	}
 
 	for _, c := range m.conflicts {
-		fmt.Fprintf(w, "request_omitted\t%s\t%s, key %q, request %q\t\t\t%d\n", c.db, c.sequence, c.request.Key, c.request.ID, c.request.Value)
+		fmt.Fprintf(w, "request_omitted\t%s\t%s, key %q, request %q\t\t\t%d\n",
+			c.db, c.sequence, c.request.Key, c.request.ID, c.request.Value)
 	}
 
 	return w.Flush()

@@ -65,9 +65,13 @@ func (p Plan) age() (age time.Duration, known bool) {
 	return p.Now.Sub(p.Written), true
 }
 
-// Apply advances all sequences in s. The second argument is stored as the Raft log index of the change.
+// Apply advances all sequences in s. The index is stored as the Raft log index of the change.
 func (p Plan) Apply(s *engine.Store, index uint64) *Report {
-	r := &Report{plan: p, before: s.Snapshot(), rates: make(map[engine.SequenceID]engine.SequenceRate, len(p.Rates))}
+	r := &Report{
+		plan:   p,
+		before: s.Snapshot(),
+		rates:  make(map[engine.SequenceID]engine.SequenceRate, len(p.Rates)),
+	}
 	for _, rate := range p.Rates {
 		r.rates[rate.ID] = rate
 	}
@@ -92,15 +96,25 @@ func assertForward(before, after *engine.Store) {
 			next, _ := after.Position(id)
 
 			from, to := old.State, next.State
-			back := (to.LastValue < from.LastValue) == (seq.Params.Increment > 0)
+			back := isAhead(seq, from.LastValue, to.LastValue)
 			if to.LastValue == from.LastValue {
 				back = from.IsCalled && !to.IsCalled
 			}
+
 			if back && !seq.Params.Cycle {
-				invariant.Broken(invariant.NeverBack, "sequence %q in database %q: skipped from %+v to %+v", seq.Name, db.Name, from, to)
+				invariant.Broken(invariant.NeverBack, "sequence %q in database %q: skipped from %+v to %+v",
+					seq.Name, db.Name, from, to)
 			}
 		}
 	}
+}
+
+// isAhead reports whether the value a comes strictly after b, in the direction in which the sequence counts.
+func isAhead(seq *engine.Sequence, a, b int64) bool {
+	if seq.Params.Increment > 0 {
+		return a > b
+	}
+	return a < b
 }
 
 // concern is a reason why the operator must check a sequence. The constants are ordered from most to least urgent.
@@ -127,23 +141,29 @@ type choice struct {
 	concern  concern
 }
 
+// choose decides how far to advance a sequence from the given position, and whether the operator must check it.
 func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.State) choice {
 	c := choice{db: db, seq: seq, concern: noConcern}
+
 	rate, recorded := r.rates[engine.SequenceID{Database: db.OID, Sequence: seq.OID}]
 	if recorded {
 		// Add rate.Burst to allow for periodic jobs. Such a job has a low average rate, but may have run just after
 		// the data was written.
 		age, _ := r.plan.age()
 		values := margin * (float64(rate.PerDay)*float64(age)/float64(day) + float64(rate.Burst))
-		c.estimate = max(minSkip, uint64(min(math.Ceil(values), 1<<63)))
+		rounded := uint64(min(math.Ceil(values), 1<<63))
+		c.estimate = max(minSkip, rounded)
 	} else {
 		// No rate is known, so estimate from the cluster's largest reservation. Cap the estimate by the sequence's
 		// total use so far, because a little-used sequence cannot have made such a large reservation.
 		used := sequence.Skipped(seq.Params, sequence.State{LastValue: seq.Params.Start}, at)
-		c.estimate = min(ByReservation(r.plan.Largest), ByReservation(max(used, usualReservation)))
+		limit := ByReservation(max(used, usualReservation))
+		c.estimate = min(ByReservation(r.plan.Largest), limit)
 	}
 
-	c.estimate += min(seq.OfflineSkip(at, offlineCache(seq, rate)), math.MaxUint64-c.estimate)
+	offline := seq.OfflineSkip(at, offlineCache(seq, rate))
+	c.estimate += min(offline, math.MaxUint64-c.estimate) // The sum saturates instead of overflowing.
+
 	left, ends := room(db, seq, at)
 	switch {
 	case r.plan.Steps != nil:
@@ -153,7 +173,6 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	default:
 		c.steps = min(c.estimate, left/2)
 	}
-
 	c.after = sequence.Skip(seq.Params, at, c.steps)
 
 	switch {
