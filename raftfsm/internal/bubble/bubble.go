@@ -25,9 +25,10 @@ func ignoreRaftLeaks() {
 
 	stacks := make([]byte, 16<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	for _, s := range strings.Split(string(stacks), "\n\n") {
-		if head, _, _ := strings.Cut(s, "\n"); strings.Contains(head, "synctest bubble") && !leakedByRaft(s) {
-			panic(fmt.Sprintf("%v\n%s", p, s))
+	for _, stack := range strings.Split(string(stacks), "\n\n") {
+		header, _, _ := strings.Cut(stack, "\n")
+		if strings.Contains(header, "synctest bubble") && !leakedByRaft(stack) {
+			panic(fmt.Sprintf("%v\n%s", p, stack))
 		}
 	}
 }
