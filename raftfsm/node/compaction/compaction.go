@@ -47,13 +47,14 @@ const (
 	delayMax = 10 * time.Second
 )
 
-// Run takes the snapshots until stop is closed. It also adapts the log's limits to the snapshots that the raft library takes
-// or receives. The interval is the library's shortest one between two of its snapshots.
+// Run takes the snapshots until stop is closed. It also adapts the log's limits to the snapshots that the raft library
+// takes or receives. The interval is the library's shortest one between two of its snapshots.
 func (c *Compactor) Run(log Log, interval time.Duration, stop <-chan struct{}) {
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()
 
-	for delay := time.Duration(0); ; {
+	var delay time.Duration
+	for {
 		select {
 		case <-c.due:
 		case <-tick.C:
@@ -78,9 +79,9 @@ func (c *Compactor) Run(log Log, interval time.Duration, stop <-chan struct{}) {
 // compact takes a snapshot if one is due. It returns false if that did not help.
 func (c *Compactor) compact(log Log) bool {
 	log.AdaptToSnapshot()
+
 	large := log.NeedsSnapshot()
 	changes := c.keyChanges.Load()
-
 	slowToReplay := changes >= max(replayLeast*replayStep, c.config.StoredKeys()/replayShare)
 	if !large && !slowToReplay && !c.config.Lacking() {
 		return true
@@ -94,7 +95,11 @@ func (c *Compactor) compact(log Log) bool {
 
 	log.AdaptToSnapshot()
 	after, _ := log.FirstIndex()
-	return after != before || (!large && err == nil)
+	truncated := after != before
+	if large {
+		return truncated
+	}
+	return truncated || err == nil
 }
 
 // The size of the Raft log does not show how long a restart takes to replay keyed allocations. A compressed entry can
@@ -125,7 +130,9 @@ func (c *Compactor) Applied(command engine.Command) {
 		return
 	}
 
-	if total := c.keyChanges.Add(n); total/replayStep != (total-n)/replayStep {
+	total := c.keyChanges.Add(n)
+	crossedStep := total/replayStep != (total-n)/replayStep
+	if crossedStep {
 		c.Request()
 	}
 }
