@@ -43,7 +43,8 @@ type Config struct {
 type Manager struct {
 	config Config
 
-	transfers, appends atomic.Int32 // The calls of Transfer and of Append that are in progress.
+	transfers atomic.Int32 // Number of calls of Transfer in progress.
+	appends   atomic.Int32 // Number of calls of Append in progress.
 
 	mu        sync.Mutex
 	avoided   []string                    // See Avoid.
@@ -75,51 +76,66 @@ func (m *Manager) avoids(id string) bool {
 	return slices.Contains(m.avoided, id)
 }
 
-// Target returns the voter with the given ID, if it can take over. If the ID is empty, the target is the reachable voter
-// with the longest log, preferably one that is neither slow nor avoided.
+// Target returns the voter with the given ID, if it can take over. If the ID is empty, the target is the reachable
+// voter with the longest log, preferably one that is neither slow nor avoided.
 func (m *Manager) Target(term uint64, to string) (target raft.Server, err error) {
 	err = errors.New("no other voter is reachable")
 	if to != "" {
 		err = fmt.Errorf("node %s is unreachable", m.name(raft.ServerID(to)))
 	}
 
-	var farthest uint64
+	found := false
+	var bestRank uint64
 	for _, x := range m.config.Servers() {
 		id := string(x.ID)
-		if x.Suffrage != raft.Voter || id == m.config.Node || (to != "" && id != to) {
+		isOtherVoter := x.Suffrage == raft.Voter && id != m.config.Node
+		wanted := to == "" || id == to
+		if !isOtherVoter || !wanted {
 			continue
 		}
 
 		if m.config.Differs(id) {
-			if err != nil {
-				err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the data of node %s differs from the leader's", m.name(x.ID))
+			if !found {
+				err = sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+					"the data of node %s differs from the leader's", m.name(x.ID))
 			}
 			continue
 		}
 
-		has := m.config.Progress(term, x.ID).Index
+		rank := m.config.Progress(term, x.ID).Index
 		if m.config.IsSlow(id) || m.avoids(id) {
-			has = 0
+			rank = 0
 		}
-		if m.Stays(term, x.ID) && (err != nil || has > farthest) {
-			target, farthest, err = x, has, nil
+		if !m.Stays(term, x.ID) {
+			continue
+		}
+
+		if !found || rank > bestRank {
+			target = x
+			bestRank = rank
+			found = true
 		}
 	}
 
-	return target, err
+	if !found {
+		return raft.Server{}, err
+	}
+	return target, nil
 }
 
 // AwaitTarget waits briefly until Target succeeds. A recently elected leader may not have heard from all voters yet.
 func (m *Manager) AwaitTarget(term uint64, to string) {
-	for end := time.Now().Add(m.config.Election / 2); m.config.Leads(term) && time.Now().Before(end); time.Sleep(poll) {
+	deadline := time.Now().Add(m.config.Election / 2)
+	for m.config.Leads(term) && time.Now().Before(deadline) {
 		if _, err := m.Target(term, to); err == nil {
 			return
 		}
+		time.Sleep(poll)
 	}
 }
 
-// Append calls a function that appends an entry and waits for it, unless a transfer is in progress. Every entry must pass
-// through it, because the successor would lose its election if another voter had a later one.
+// Append calls a function that appends an entry and waits for it, unless a transfer is in progress. Every entry must
+// pass through it, because the successor would lose its election if another voter had a later one.
 func (m *Manager) Append(appendEntry func() error) error {
 	m.appends.Add(1)
 	defer m.appends.Add(-1)
@@ -138,7 +154,8 @@ func (m *Manager) Transfer(term uint64, to string) error {
 	defer m.transfers.Add(-1)
 
 	// Wait for earlier appends only briefly, because the disk may hang.
-	for end := time.Now().Add(m.config.Election / 10); m.appends.Load() > 0 && time.Now().Before(end); {
+	deadline := time.Now().Add(m.config.Election / 10)
+	for m.appends.Load() > 0 && time.Now().Before(deadline) {
 		time.Sleep(poll)
 	}
 
@@ -159,8 +176,9 @@ func (m *Manager) Transfer(term uint64, to string) error {
 
 // awaitLog waits until the target has this node's entire log, without which it could not win the election.
 func (m *Manager) awaitLog(term uint64, id raft.ServerID) error {
-	for end := time.Now().Add(2 * m.config.Election); m.config.Progress(term, id).Index < m.config.LastIndex(); {
-		if !m.config.Leads(term) || time.Now().After(end) {
+	deadline := time.Now().Add(2 * m.config.Election)
+	for m.config.Progress(term, id).Index < m.config.LastIndex() {
+		if !m.config.Leads(term) || time.Now().After(deadline) {
 			return fmt.Errorf("node %s has not caught up with the leader's Raft log", m.name(id))
 		}
 		time.Sleep(poll)
@@ -174,7 +192,8 @@ func (m *Manager) elect(term uint64, target raft.Server) error {
 	sent := make(chan error, 1)
 	go func() { sent <- m.config.TimeoutNow(target) }()
 
-	for end := time.Now().Add(2 * m.config.Election); m.config.Leads(term); {
+	deadline := time.Now().Add(2 * m.config.Election)
+	for m.config.Leads(term) {
 		select {
 		case err := <-sent:
 			if err != nil {
@@ -185,7 +204,7 @@ func (m *Manager) elect(term uint64, target raft.Server) error {
 			return raft.ErrRaftShutdown
 		}
 
-		if time.Now().After(end) {
+		if time.Now().After(deadline) {
 			return fmt.Errorf("node %s was not elected leader in time", m.name(target.ID))
 		}
 	}
