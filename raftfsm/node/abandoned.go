@@ -7,11 +7,11 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// During a stall, a proposer stops waiting for its entry, which may not even have reached Raft. The allocator and chunked
-// transactions rely on the order of their entries.
+// During a stall, a proposer stops waiting for its entry, which may not even have reached Raft. The allocator and
+// chunked transactions rely on the order of their entries.
 //
-// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. Lease renewals
-// and the last Release of a leadership do not wait, because their order does not matter.
+// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. Lease
+// renewals and the last Release of a leadership do not wait, because their order does not matter.
 
 // abandoned tracks the unfinished proposals that nobody waits for.
 type abandoned struct {
@@ -20,11 +20,12 @@ type abandoned struct {
 	finished chan struct{} // Closed when the count reaches 0; nil while it is 0.
 }
 
-func (a *abandoned) add(n int) {
+// add changes the number of abandoned proposals, and wakes the waiters when none is left.
+func (a *abandoned) add(delta int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	a.count += n
+	a.count += delta
 	switch {
 	case a.count == 0:
 		close(a.finished)
@@ -34,13 +35,15 @@ func (a *abandoned) add(n int) {
 	}
 }
 
-// awaitProposal is like await, for a function that proposes an entry.
+// awaitProposal is like await, for a function that proposes an entry. If a stall ends the wait, the proposal counts as
+// abandoned until the function returns or the node shuts down.
 func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) error {
 	finished := make(chan struct{})
 	err := n.await(func() error {
 		defer close(finished)
 		return propose()
 	}, stalled)
+
 	if err == errStalled {
 		n.stall.abandoned.add(1)
 		go func() {
@@ -58,6 +61,7 @@ func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) erro
 // awaitAbandoned is like stall.state, but first waits for the abandoned proposals unless there is a stall.
 func (s *stall) awaitAbandoned() (stalled <-chan struct{}, why *sqlstate.Error) {
 	stalled, why = s.state()
+
 	s.abandoned.mu.Lock()
 	finished := s.abandoned.finished
 	s.abandoned.mu.Unlock()

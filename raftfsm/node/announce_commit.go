@@ -6,12 +6,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft sends the commit index only with the next entry, or after the delay Timing.Commit. To announce a commit sooner, the
-// leader appends an empty entry. That entry can delay the next command by one write, so it is left out if a request that
-// has already been sent carries the commit index, as it usually does in a busy cluster.
+// Raft sends the commit index only with the next entry, or after the delay Timing.Commit. To announce a commit sooner,
+// the leader appends an empty entry. That entry can delay the next command by one write, so it is left out if a request
+// that has already been sent carries the commit index, as it usually does in a busy cluster.
 
-// AnnounceTo tells a follower promptly that the log is committed up to index. A follower requests this whenever it has to
-// wait for an entry.
+// AnnounceTo tells a follower promptly that the log is committed up to index. A follower requests this whenever it has
+// to wait for an entry.
 func (n *Node) AnnounceTo(node string, index uint64) {
 	if n.isUnaware(raft.ServerID(node), index) {
 		n.appendAnnouncement(index)
@@ -33,16 +33,25 @@ func (n *Node) Announce(index uint64) {
 
 // isUnaware reports whether a follower responds, and has not been sent a commit index that covers the given one.
 func (n *Node) isUnaware(id raft.ServerID, index uint64) bool {
-	x := n.trans.Progress(n.Term(), id)
-	return !x.Since.IsZero() && x.SentCommit < index
+	progress := n.trans.Progress(n.Term(), id)
+	responds := !progress.Since.IsZero()
+	return responds && progress.SentCommit < index
 }
 
 // appendAnnouncement appends an empty entry without waiting for it, unless one already follows the commit of index.
 func (n *Node) appendAnnouncement(index uint64) {
-	for last := n.caches.announced.Load(); index > last; last = n.caches.announced.Load() {
-		if n.caches.announced.CompareAndSwap(last, index) {
-			go n.transfers.Append(func() error { return n.await(n.raft.Barrier(n.timing.Commit).Error, nil) })
+	for {
+		last := n.caches.announced.Load()
+		if index <= last {
 			return
 		}
+		if n.caches.announced.CompareAndSwap(last, index) {
+			break
+		}
 	}
+
+	go n.transfers.Append(func() error {
+		barrier := n.raft.Barrier(n.timing.Commit)
+		return n.await(barrier.Error, nil)
+	})
 }

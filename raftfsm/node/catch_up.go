@@ -17,10 +17,10 @@ import (
 //
 // First, a joining node is admitted when it has the entry that added it. Its ID is new, but it can still be taken for
 // an earlier member whose votes and log are lost:
-//   - Releases up to 0.5.0 do not check which node answers at an address. A candidate or a deposed leader that has missed
-//     the replacement counts this node's answers for the old member.
-//   - Releases up to 0.6.0 reuse the ID. If one of them began the join, the earlier entries may name this node as a voter,
-//     even as the only one.
+//   - Releases up to 0.5.0 do not check which node answers at an address. A candidate or a deposed leader that has
+//     missed the replacement counts this node's answers for the old member.
+//   - Releases up to 0.6.0 reuse the ID. If one of them began the join, the earlier entries may name this node as a
+//     voter, even as the only one.
 //
 // Invariant: until it is admitted, a node neither campaigns, votes nor serves, and no leader promotes it. The cluster
 // therefore never needs it for a quorum, and it can wait for a leader. The data directory records this step.
@@ -40,10 +40,12 @@ const (
 // startup holds what a node finds out while it starts.
 type startup struct {
 	// These fields are set before Raft starts.
-	joining        bool          // The node has joined a cluster, but was not admitted when Raft started.
-	joinTerm       uint64        // The leader's term when this process joined the cluster.
-	foundingFormat uint64        // Newest format that all expected nodes supported when this process created the cluster.
-	seed           *storage.Seed // A new cluster's state, from when it is archived until it is in the data directory.
+	joining  bool   // The node has joined a cluster, but was not admitted when Raft started.
+	joinTerm uint64 // The leader's term when this process joined the cluster.
+	// foundingFormat is the newest format that all expected nodes supported when this process created the cluster.
+	foundingFormat uint64
+	// seed is a new cluster's state, from when it is archived until it is in the data directory.
+	seed *storage.Seed
 
 	// These describe an empty or yielded node to the others, and are nil once Raft starts.
 	archive atomic.Pointer[peer.ArchiveStatus]
@@ -69,6 +71,7 @@ func (u *startup) raise(s standing) {
 	}
 }
 
+// is reports whether the node has reached at least the standing s.
 func (u *startup) is(s standing) bool { return standing(u.standing.Load()) >= s }
 
 func (u *startup) isAdmitted() bool { return u.is(admitted) }
@@ -84,10 +87,12 @@ const catchUpPollMax = 100 * time.Millisecond
 // catchUpAtStart takes the node through both steps. It returns early if the node shuts down.
 func (n *Node) catchUpAtStart() {
 	if n.startup.joining {
-		defer n.beginWait("waiting to receive the cluster's data after joining").end()
+		wait := n.beginWait("waiting to receive the cluster's data after joining")
+		defer wait.end()
 	}
 
-	if n.poll(context.Background(), func() bool { return n.CaughtUp() || n.catchUpRound() }) {
+	catchUp := func() bool { return n.CaughtUp() || n.catchUpRound() }
+	if n.poll(context.Background(), catchUp) {
 		n.startup.raise(caughtUp)
 		n.archiver.CaughtUp()
 		n.life.advance(stageReady)
@@ -107,29 +112,37 @@ func (n *Node) catchUpRound() bool {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-
 	go n.cancelOnNewLeader(ctx, id, cancel)
-	p, ok := n.askPosition(ctx, id, addr)
+
+	target, ok := n.askPosition(ctx, id, addr)
 	if !ok {
 		return false
 	}
 
-	n.startup.target.Store(p.applied)
-	began, near := time.Now(), n.fsm.Applied()+maxPromotionLag >= p.applied
+	n.startup.target.Store(target.applied)
+	began := time.Now()
+	wasNear := n.fsm.Applied()+maxPromotionLag >= target.applied
 
 	// Raft starts with a commit index of 0, and a heartbeat does not raise it. It thus also proves replication.
-	if !n.poll(ctx, func() bool { return n.raft.CommitIndex() >= p.commit && n.hasApplied(p.applied) }) {
+	reached := func() bool { return n.raft.CommitIndex() >= target.commit && n.hasApplied(target.applied) }
+	if !n.poll(ctx, reached) {
 		return false
 	}
+
 	if err := n.admit(); err != nil {
 		n.failed(err)
 		return false
 	}
+	if !n.poll(ctx, n.hasFinalRole) {
+		return false
+	}
 
-	return n.poll(ctx, n.hasFinalRole) && (near || time.Since(began) < n.timing.Election) && n.othersKnowRole(ctx)
+	shortRound := wasNear || time.Since(began) < n.timing.Election
+	return shortRound && n.othersKnowRole(ctx)
 }
 
-// askPosition returns the position of the given leader. It fails unless that node leads and counts this one as a member.
+// askPosition returns the position of the given leader. It fails unless that node leads and counts this one
+// as a member.
 func (n *Node) askPosition(ctx context.Context, id, addr string) (leaderPosition, bool) {
 	leader := n.config.Peer.Admin(addr)
 	applied, err := leader.Index(ctx) // A deposed leader cannot answer this.
@@ -138,7 +151,16 @@ func (n *Node) askPosition(ctx context.Context, id, addr string) (leaderPosition
 	}
 
 	s, err := leader.StatusBrief(ctx)
-	return leaderPosition{applied, max(applied, s.Commit)}, err == nil && s.Node == id && s.Leader == id && s.AddressOf(n.identity.Node) != ""
+	if err != nil {
+		return leaderPosition{}, false
+	}
+
+	leads := s.Node == id && s.Leader == id
+	if !leads || s.AddressOf(n.identity.Node) == "" {
+		return leaderPosition{}, false
+	}
+
+	return leaderPosition{applied: applied, commit: max(applied, s.Commit)}, true
 }
 
 // hasApplied reports whether the state machine has the effect of all entries up to index. Its own index can be lower
@@ -167,13 +189,18 @@ func (n *Node) reportedApplied() uint64 {
 	if n.startup.isAdmitted() {
 		return n.fsm.Applied()
 	}
-	target := n.startup.target.Load()
-	return min(n.fsm.Applied(), target-min(target, maxPromotionLag+1))
+
+	var limit uint64
+	if target := n.startup.target.Load(); target > maxPromotionLag {
+		limit = target - maxPromotionLag - 1
+	}
+	return min(n.fsm.Applied(), limit)
 }
 
 // hasFinalRole reports whether this node is a voter, or has joined as a non-voter.
 func (n *Node) hasFinalRole() bool {
-	return n.isVoter() || slices.ContainsFunc(n.fsm.Members(), func(m codec.Member) bool { return m.ID == n.identity.Node && !m.Voter })
+	selfAsNonVoter := func(m codec.Member) bool { return m.ID == n.identity.Node && !m.Voter }
+	return n.isVoter() || slices.ContainsFunc(n.fsm.Members(), selfAsNonVoter)
 }
 
 // othersKnowRole reports whether all working voters know that this node has become a voter. Until then, they would
@@ -183,11 +210,18 @@ func (n *Node) othersKnowRole(ctx context.Context) bool {
 		return true
 	}
 
+	selfAsVoter := func(x peer.NodeStatus) bool { return x.ID == n.identity.Node && x.Voter }
 	answers, _, _ := n.askVoters(ctx)
-	return !slices.ContainsFunc(answers, func(s peer.Status) bool {
-		knows := slices.ContainsFunc(s.Nodes, func(x peer.NodeStatus) bool { return x.ID == n.identity.Node && x.Voter })
-		return !knows && (s.Health == nil || s.Health.OK())
-	})
+	for _, s := range answers {
+		if slices.ContainsFunc(s.Nodes, selfAsVoter) {
+			continue
+		}
+		if s.Health == nil || s.Health.OK() {
+			return false
+		}
+	}
+
+	return true
 }
 
 // poll waits until done returns true. It returns false if ctx is canceled or the node shuts down first.

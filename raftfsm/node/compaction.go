@@ -26,16 +26,21 @@ func (n *Node) newCompactor() *compaction.Compactor {
 // snapshot takes a snapshot, and waits for it.
 func (n *Node) snapshot() error {
 	err := n.await(func() error { return n.raft.Snapshot().Error() }, nil)
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) || (err != nil && strings.Contains(err.Error(), storage.ErrSuperseded.Error())) {
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
 	}
+	if err != nil && strings.Contains(err.Error(), storage.ErrSuperseded.Error()) {
+		return nil // The raft library keeps only the text of this error.
+	}
+
 	return err
 }
 
 // compact takes a snapshot at shutdown to speed up the next start.
 func (n *Node) compact() {
 	// If the disk is only almost full, the snapshot is still taken, because the remaining space is reserved for it.
-	if _, stalled := n.stall.state(); n.config.Ephemeral || stalled != nil {
+	_, stallErr := n.stall.state()
+	if n.config.Ephemeral || stallErr != nil {
 		return
 	}
 
@@ -44,7 +49,9 @@ func (n *Node) compact() {
 		sequences += db.SequenceCount()
 	}
 
-	if s := n.Status(); !compaction.DueAtShutdown(s.LastIndex-s.Snapshot, sequences, n.fsm.KeyUsage().Bytes) {
+	status := n.Status()
+	entries := status.LastIndex - status.Snapshot
+	if !compaction.DueAtShutdown(entries, sequences, n.fsm.KeyUsage().Bytes) {
 		return
 	}
 

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"strconv"
@@ -55,8 +54,15 @@ type earlyElection struct {
 
 func (n *Node) newEarlyElection() *earlyElection {
 	return &earlyElection{
-		node: n.identity.Node, timeout: n.timing.Election, raft: n.raft.Raft, port: n.config.Peer, life: n.life, logger: n.config.Logger,
-		isVoter: n.isVoter, differs: n.guard.Differs, campaign: n.campaign,
+		node:     n.identity.Node,
+		timeout:  n.timing.Election,
+		raft:     n.raft.Raft,
+		port:     n.config.Peer,
+		life:     n.life,
+		logger:   n.config.Logger,
+		isVoter:  n.isVoter,
+		differs:  n.guard.Differs,
+		campaign: n.campaign,
 	}
 }
 
@@ -78,9 +84,11 @@ func (e *earlyElection) leaderContact() leaderContact {
 // no Raft connection from that leader. It is false on a node that is shutting down. Such a node must not help to
 // elect a leader, which would lose its quorum and skip the values that it has reserved.
 func (e *earlyElection) disconnectedSince(c leaderContact) bool {
-	if c.id == "" || e.raft.State() != raft.Follower || e.life.reached(stageClosing) {
+	followsLeader := c.id != "" && e.raft.State() == raft.Follower
+	if !followsLeader || e.life.reached(stageClosing) {
 		return false
 	}
+
 	connected, _ := e.port.RaftConnected(string(c.id))
 	return !connected && e.leaderContact() == c
 }
@@ -112,7 +120,8 @@ func (e *earlyElection) electEarly(c leaderContact) {
 	}
 
 	e.exited.Store(&c)
-	if !e.retryWhileDisconnected(c, func() bool { return e.isChosen(c) }) {
+	chosen := func() bool { return e.isChosen(c) }
+	if !e.retryWhileDisconnected(c, chosen) {
 		return
 	}
 
@@ -147,7 +156,8 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 	own := e.leaderExit()
 
 	replies := make(chan *peer.LeaderExit, len(servers)) // Receives nil for a voter that does not respond.
-	voters, pending := 0, 0
+	voters := 0
+	pending := 0
 	for _, x := range servers {
 		if x.Suffrage != raft.Voter {
 			continue
@@ -159,7 +169,8 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 		}
 	}
 
-	agreed, quorum := 1, voters/2+1
+	quorum := voters/2 + 1
+	agreed := 1 // This node has observed the exit.
 	for ; pending > 0; pending-- {
 		reply := <-replies
 		if reply == nil {
@@ -189,9 +200,15 @@ func (e *earlyElection) askLeaderExit(ctx context.Context, x raft.Server) *peer.
 	return &reply
 }
 
-// outranks reports whether a is a better candidate than b.
+// outranks reports whether a is a better candidate than b: its log is more up to date, or its node ID breaks a tie.
 func outranks(a, b peer.LeaderExit) bool {
-	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex), cmp.Compare(b.Node, a.Node)) > 0
+	if a.LastTerm != b.LastTerm {
+		return a.LastTerm > b.LastTerm
+	}
+	if a.LastIndex != b.LastIndex {
+		return a.LastIndex > b.LastIndex
+	}
+	return a.Node < b.Node
 }
 
 // LeaderExit tells another voter whether this node has observed the exit of its leader.
@@ -202,6 +219,7 @@ func (a admin) LeaderExit(context.Context) (peer.LeaderExit, error) {
 	return a.n.election.leaderExit(), nil
 }
 
+// leaderExit returns what this node has observed. The term is 0 unless its leader still appears to have exited.
 func (e *earlyElection) leaderExit() peer.LeaderExit {
 	reply := peer.LeaderExit{Node: e.node}
 	if c := e.exited.Load(); c != nil && e.disconnectedSince(*c) {
@@ -217,11 +235,11 @@ func (e *earlyElection) leaderExit() peer.LeaderExit {
 // lastEntry returns the term and the index that the raft library compares when it votes. Only its statistics
 // expose the term.
 func lastEntry(r *raft.Raft) (term, index uint64) {
-	number := raftStats(r.Stats()).number
-	if number("last_snapshot_index") > number("last_log_index") {
-		return number("last_snapshot_term"), number("last_snapshot_index")
+	stats := raftStats(r.Stats())
+	if stats.number("last_snapshot_index") > stats.number("last_log_index") {
+		return stats.number("last_snapshot_term"), stats.number("last_snapshot_index")
 	}
-	return number("last_log_term"), number("last_log_index")
+	return stats.number("last_log_term"), stats.number("last_log_index")
 }
 
 // raftStats is the result of raft.Raft.Stats.

@@ -12,9 +12,9 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// A leader that lacks a committed entry can return that entry's values again. A node that has the entry may hold the only
-// copy. It therefore stops as it does for another cluster's call (see claim.go), and does not start Raft again until a
-// recovery has replaced its data.
+// A leader that lacks a committed entry can return that entry's values again. A node that has the entry may hold the
+// only copy. It therefore stops as it does for another cluster's call (see claim.go), and does not start Raft again
+// until a recovery has replaced its data.
 //
 // The node neither votes nor campaigns in the meantime. If it won, it would overwrite what the others have committed
 // since. It does not stop the others either, because an earlier release may have given it a wrong entry.
@@ -47,6 +47,7 @@ func (n *Node) recordCommits() {
 // stopForLostCommit is called by Raft's transport with the proof that the leader lacks a committed entry.
 func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 	_ = n.trans.Close() // An error leaves no connection usable either.
+
 	text := fmt.Sprintf("node %s has the Raft log entry %d, but the leader %s lacked it in term %d",
 		n.name(n.identity.Node), proof.Index, n.name(string(proof.Leader)), proof.Term)
 	n.config.Claim.lost.Store(&text)
@@ -54,7 +55,8 @@ func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 
 	n.life.advance(stageReady) // A joining node would wait in Open forever.
 	if err != nil && !errors.Is(err, storage.ErrClosed) {
-		n.config.Logger.Error("could not record that commits were lost", "error", err, "remedy", "do not restart this node before you have recovered the cluster")
+		n.config.Logger.Error("could not record that commits were lost", "error", err,
+			"remedy", "do not restart this node before you have recovered the cluster")
 	}
 }
 

@@ -14,14 +14,17 @@ import (
 
 // This file holds the leader's side of adding, promoting and removing members.
 
+// anyPrevIndex makes Raft change the members regardless of the index of the previous change.
+const anyPrevIndex = 0
+
 // memberChanges orders the changes of the members.
 type memberChanges struct {
 	turn   chan struct{} // A semaphore.
 	joined chan struct{} // Tells manageMembership that another node has just joined.
 }
 
-// lock starts a change of the members, and returns false if stop is closed first. Each change checks a node and then acts
-// on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
+// lock starts a change of the members, and returns false if stop is closed first. Each change checks a node and then
+// acts on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
 func (m *memberChanges) lock(stop <-chan struct{}) bool {
 	select {
 	case m.turn <- struct{}{}:
@@ -44,18 +47,19 @@ func (n *Node) manageMembership(l *leadership) {
 	tick := time.NewTicker(n.timing.Election / 4)
 	defer tick.Stop()
 
-	for i := 0; ; {
+	ticks := 0
+	for {
 		select {
 		case <-n.membership.joined:
 			n.promoteSoon(l)
 		case <-tick.C:
 			n.promoteCaughtUp(l)
-			if i%formatEvery == 0 {
+			if ticks%formatEvery == 0 {
 				if err := n.raiseFormat(l.term, l.stop); err != nil {
 					n.config.Logger.Debug("could not upgrade the cluster's data format", "error", err)
 				}
 			}
-			i++
+			ticks++
 		case <-l.stop:
 			return
 		}
@@ -64,7 +68,12 @@ func (n *Node) manageMembership(l *leadership) {
 
 // registerSelf writes the leader's own address and version to the Raft log if they are missing or outdated.
 func (n *Node) registerSelf(l *leadership) {
-	self := codec.Member{ID: n.identity.Node, Address: n.config.Peer.Addr(), Version: uint64(n.config.maxFormat()), Voter: true}
+	self := codec.Member{
+		ID:      n.identity.Node,
+		Address: n.config.Peer.Addr(),
+		Version: uint64(n.config.maxFormat()),
+		Voter:   true,
+	}
 	if !slices.Contains(n.fsm.Members(), self) {
 		// If this fails, the node tries again the next time it becomes the leader.
 		_, _ = n.log(codec.Entry{Term: l.term, Member: &codec.PutMember{Member: self}}, l.stop)
@@ -75,7 +84,7 @@ func (n *Node) registerSelf(l *leadership) {
 		// port, its node ID is stored there in place of an address.
 		if string(x.ID) == self.ID && string(x.Address) != self.Address {
 			_ = n.await(func() error {
-				return n.raft.AddVoter(x.ID, raft.ServerAddress(self.Address), 0, enqueueTimeout).Error()
+				return n.raft.AddVoter(x.ID, raft.ServerAddress(self.Address), anyPrevIndex, enqueueTimeout).Error()
 			}, l.stop)
 		}
 	}
@@ -90,7 +99,11 @@ func (n *Node) awaitsPromotion(x raft.Server) bool {
 // promoteSoon checks the joining nodes at short intervals, because they are not ready until they are voters. It leaves
 // a slow node to the regular checks.
 func (n *Node) promoteSoon(l *leadership) {
-	for pause := joinPoll; pause < n.timing.Election/4 && slices.ContainsFunc(n.servers(), n.awaitsPromotion); pause *= 2 {
+	for pause := joinPoll; pause < n.timing.Election/4; pause *= 2 {
+		if !slices.ContainsFunc(n.servers(), n.awaitsPromotion) {
+			return
+		}
+
 		select {
 		case <-time.After(pause):
 			n.promoteCaughtUp(l)
@@ -108,25 +121,30 @@ func (n *Node) promoteCaughtUp(l *leadership) {
 	defer n.membership.unlock()
 
 	for _, x := range n.servers() {
-		if !n.awaitsPromotion(x) {
-			continue
-		}
-
-		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
-		status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
-		cancel()
-
-		if err != nil || status.Node != string(x.ID) || status.Applied+maxPromotionLag < n.fsm.Applied() || status.Applied == 0 {
+		if !n.awaitsPromotion(x) || !n.reportsCaughtUp(x) {
 			continue
 		}
 		if !n.guard.Agrees(untilClosed(l.stop), l.barrier, x) {
 			continue
 		}
+
 		if err := n.promote(l, x); err != nil {
 			n.config.Logger.Warn("could not promote node to voter", "node", x.ID, "address", x.Address, "error", err)
 			return
 		}
 	}
+}
+
+// reportsCaughtUp asks the node x for its status, and reports whether it is within maxPromotionLag of this leader.
+func (n *Node) reportsCaughtUp(x raft.Server) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	status, err := n.config.Peer.Admin(string(x.Address)).StatusHere(ctx)
+	cancel()
+	if err != nil || status.Node != string(x.ID) {
+		return false
+	}
+
+	return status.Applied+maxPromotionLag >= n.fsm.Applied() && status.Applied != 0
 }
 
 // promote makes the node x a voter. If this leader has been the only voter so far, it has no leader lease. It
@@ -140,7 +158,9 @@ func (n *Node) promote(l *leadership, x raft.Server) error {
 		}
 	}
 
-	return n.await(func() error { return n.raft.AddVoter(x.ID, x.Address, 0, enqueueTimeout).Error() }, l.stop)
+	return n.await(func() error {
+		return n.raft.AddVoter(x.ID, x.Address, anyPrevIndex, enqueueTimeout).Error()
+	}, l.stop)
 }
 
 // Join adds a node to the cluster. The node starts as a non-voter and is promoted only after it has caught up, so
@@ -151,6 +171,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if err != nil {
 		return peer.JoinReply{}, err
 	}
+
 	if n.config.Alone != nil {
 		return peer.JoinReply{}, n.config.Alone
 	}
@@ -158,12 +179,13 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 		return peer.JoinReply{}, errChoosingCluster
 	}
 	if r.ID == "" || r.Addr == "" {
-		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation, "a join request must contain a node ID and an address")
+		return peer.JoinReply{}, sqlstate.New(sqlstate.ProtocolViolation,
+			"a join request must contain a node ID and an address")
 	}
-
-	if f := n.fsm.Format(); uint64(r.Version) < f {
+	if format := n.fsm.Format(); uint64(r.Version) < format {
 		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"node %s supports only data formats up to %d, but the cluster uses format %d", peer.Name(r.ID, r.Addr), r.Version, f).
+			"node %s supports only data formats up to %d, but the cluster uses format %d",
+			peer.Name(r.ID, r.Addr), r.Version, format).
 			WithHint("Upgrade the node to the release that the other nodes run.")
 	}
 
@@ -176,6 +198,7 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	if n.isNew() { // Check this first, because prepareJoin may remove a voter.
 		founded = n.identity.Founded
 	}
+
 	if err := n.prepareJoin(ctx, r); err != nil {
 		return peer.JoinReply{}, err
 	}
@@ -189,10 +212,11 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 	}
 
 	err = n.await(func() error {
-		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), 0, enqueueTimeout).Error()
+		return n.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.Addr), anyPrevIndex, enqueueTimeout).Error()
 	}, n.life.leaving())
 	if err != nil {
-		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w", peer.Name(r.ID, r.Addr), err)
+		return peer.JoinReply{}, sqlstate.Errorf(sqlstate.CannotConnectNow, "could not add node %s: %w",
+			peer.Name(r.ID, r.Addr), err)
 	}
 
 	// A single-node cluster issues no cache leases. Enable them, because the cluster now has another member.
@@ -204,8 +228,8 @@ func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, er
 // prepareJoin returns an error if a node cannot be added to the cluster. It also removes the members that the new node
 // replaces: the member at its address, which has lost its data, and a stopped non-voter with its name.
 //
-// A node of an earlier release rejoins with the ID of the member that it replaces, but has lost the record of its votes.
-// It starts Raft only after that voter's removal is committed, and it votes again only after it has caught up.
+// A node of an earlier release rejoins with the ID of the member that it replaces, but has lost the record of its
+// votes. It starts Raft only after that voter's removal is committed, and it votes again only after it has caught up.
 func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	members := n.nodes()
 	replaced, err := namesakes(members, r, n.answers)
@@ -219,24 +243,32 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 		}
 	}
 
-	if err := n.checkNodeAt(ctx, r.ID, r.Addr, ""); err != nil || len(replaced) == 0 {
+	const anyCluster = ""
+	if err := n.checkNodeAt(ctx, r.ID, r.Addr, anyCluster); err != nil {
 		return err
+	}
+	if len(replaced) == 0 {
+		return nil
 	}
 
 	// The request may be a delayed copy. Only the process at the new address can show that it still wants to join.
 	there, err := n.config.Peer.Identify(r.Addr)
 	if err != nil {
-		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w", peer.NameOf(r.ID), r.Addr, err)
+		return sqlstate.Errorf(sqlstate.CannotConnectNow, "node %q is unreachable at %s: %w",
+			peer.NameOf(r.ID), r.Addr, err)
 	}
 	if there.ClusterID != "" {
 		return sqlstate.Errorf(sqlstate.ObjectInUse, "node %s is already a member", n.name(replaced[0]))
 	}
 
+	joinerAsNonVoter := func(x peer.NodeStatus) bool { return x.ID == r.ID && !x.Voter }
 	for _, id := range replaced {
-		if slices.ContainsFunc(members, func(x peer.NodeStatus) bool { return x.ID == id && x.ID == r.ID && !x.Voter }) {
+		if id == r.ID && slices.ContainsFunc(members, joinerAsNonVoter) {
 			continue // The node repeats its request, or runs an earlier release. Its entry is only updated.
 		}
-		n.config.Logger.Warn("replacing a member that has lost its data", "node", id, "address", r.Addr, "new_node", r.ID)
+
+		n.config.Logger.Warn("replacing a member that has lost its data",
+			"node", id, "address", r.Addr, "new_node", r.ID)
 		if err := n.remove(ctx, id); err != nil {
 			return err
 		}
@@ -271,15 +303,18 @@ func (a admin) Remove(ctx context.Context, name string) error {
 
 	// A leader does not remove itself. It transfers leadership, and then returns an error that tells the caller to
 	// repeat the request on the new leader.
-	if err := n.onLeadershipLoop(ctx, func() error { return n.handOver(ctx, "") }); err != nil {
+	handOverToAny := func() error { return n.handOver(ctx, "") }
+	if err := n.onLeadershipLoop(ctx, handOverToAny); err != nil {
 		return err
 	}
 
 	return n.notServing()
 }
 
+// remove takes another node out of Raft's list of members, and then logs its removal.
 func (n *Node) remove(ctx context.Context, id string) error {
-	if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id }) {
+	isMember := slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id })
+	if !isMember {
 		if term := n.gate.current(); term != 0 && n.hasMemberRecord(id) {
 			return n.logRemoval(term, id) // A leader failed in the middle of this node's join or removal.
 		}
@@ -292,21 +327,23 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		}
 
 		term := n.gate.role.Load().term
-		last := len(n.servers()) == 2
 
 		// Only one node will remain. A single-node cluster assumes that no cache leases exist, so wait until the
 		// departing node's cache lease has expired.
-		if last {
+		if len(n.servers()) == 2 {
 			if err := n.awaitGrants(ctx); err != nil {
 				return err
 			}
 		}
 
-		err := n.await(func() error { return n.raft.RemoveServer(raft.ServerID(id), 0, enqueueTimeout).Error() }, n.life.leaving())
+		err := n.await(func() error {
+			return n.raft.RemoveServer(raft.ServerID(id), anyPrevIndex, enqueueTimeout).Error()
+		}, n.life.leaving())
 		if err != nil {
 			n.caches.leases.SetDisabled(false)
 			return sqlstate.Errorf(sqlstate.CannotConnectNow, "could not remove node %s: %w", n.name(id), err)
 		}
+
 		if n.onlyVoter() {
 			n.lease.holder.Exempt(true)
 		}

@@ -12,8 +12,11 @@ import (
 
 func (n *Node) newDiskTracker() *disks.Tracker {
 	return disks.New(disks.Config{
-		Election: n.timing.Election, Disk: n.store.Disk, OtherVoters: n.otherVoters, Logger: n.config.Logger,
-		Responds: func(id raft.ServerID) bool { return !n.trans.Progress(n.Term(), id).Since.IsZero() },
+		Election:    n.timing.Election,
+		Disk:        n.store.Disk,
+		OtherVoters: n.otherVoters,
+		Logger:      n.config.Logger,
+		Responds:    func(id raft.ServerID) bool { return !n.trans.Progress(n.Term(), id).Since.IsZero() },
 	})
 }
 
@@ -28,7 +31,8 @@ func (n *Node) adaptToDisks(leads bool) {
 	n.disks.Update(leads, n.health.probes.latest().diskDelay)
 
 	if n.onlyVoter() && n.guard.Differs(n.identity.Node) {
-		n.raft.setTimeouts(never, never) // Its list of members is wrong. It would elect itself, without a request that could be withheld.
+		// Its list of members is wrong. It would elect itself, without a request that could be withheld.
+		n.raft.setTimeouts(never, never)
 	} else if n.startup.isAdmitted() {
 		n.raft.setTimeouts(n.timing.Election, n.disks.ElectionTimeout())
 	}

@@ -51,8 +51,8 @@ func (n *Node) mayLead(term uint64) error {
 	return nil
 }
 
-// isStuck reports whether a write to the Raft log of a cluster member is waiting for space, is hanging, or is taking much
-// longer than it would under another leader.
+// isStuck reports whether a write to the Raft log of a cluster member is waiting for space, is hanging, or is taking
+// much longer than it would under another leader.
 func (n *Node) isStuck() bool {
 	return n.config.Peer != nil && (n.stall.isFull() || n.disks.Stuck())
 }
@@ -63,6 +63,8 @@ func (n *Node) quorumHeard(term uint64) time.Time {
 	for _, x := range n.otherVoters() {
 		heard = append(heard, n.trans.Progress(term, x.ID).Asked)
 	}
+
+	// With the latest time first, the elements up to the middle one are a quorum.
 	slices.SortFunc(heard, func(a, b time.Time) int { return b.Compare(a) })
 	return heard[len(heard)/2]
 }

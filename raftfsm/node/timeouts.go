@@ -21,8 +21,10 @@ type tunedRaft struct {
 func (t *tunedRaft) ReloadConfig(c raft.ReloadableConfig) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := t.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = now.HeartbeatTimeout, now.ElectionTimeout
+
+	current := t.ReloadableConfig()
+	c.HeartbeatTimeout = current.HeartbeatTimeout
+	c.ElectionTimeout = current.ElectionTimeout
 	return t.Raft.ReloadConfig(c)
 }
 
@@ -37,9 +39,10 @@ func (t *tunedRaft) setTimeouts(heartbeat, election time.Duration) {
 		return
 	}
 
-	// The library restarts a running timer only when the heartbeat timeout decreases.
-	for _, extra := range []time.Duration{1, 0} {
-		c.HeartbeatTimeout, c.ElectionTimeout = heartbeat+extra, election+extra
+	// The library restarts a running timer only when the heartbeat timeout decreases, so set a longer one first.
+	for _, extra := range []time.Duration{time.Nanosecond, 0} {
+		c.HeartbeatTimeout = heartbeat + extra
+		c.ElectionTimeout = election + extra
 		_ = t.Raft.ReloadConfig(c) // This cannot fail, because the values are valid.
 	}
 }
