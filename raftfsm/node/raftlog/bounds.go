@@ -56,31 +56,39 @@ type logSlot struct {
 // newBoundedLog wraps a log store that may already have entries. The parameter "last" is the index of the store's
 // last entry. The parameter "sizes" holds the sizes of the newest entries in bytes, in log order.
 func newBoundedLog(store raft.LogStore, budget int64, last uint64, sizes []int, onFull func()) *boundedLog {
-	b := &boundedLog{LogStore: store, onFull: onFull, budget: budget, scale: 1, first: last + 1 - uint64(len(sizes))}
+	first := last + 1 - uint64(len(sizes))
+	b := &boundedLog{LogStore: store, onFull: onFull, first: first, budget: budget, scale: 1}
 	for _, size := range sizes {
 		b.add(size, nil)
 	}
 	return b
 }
 
-func (b *boundedLog) add(size int, l *raft.Log) {
+// add appends the slot for an entry of the given size in bytes. The parameter "cached" is the entry, or nil.
+func (b *boundedLog) add(size int, cached *raft.Log) {
 	var start int64
 	if n := len(b.slots); n > 0 {
 		start = b.slots[n-1].end
 	}
-	b.slots = append(b.slots, logSlot{start, start + int64(size), l})
+	b.slots = append(b.slots, logSlot{start: start, end: start + int64(size), cached: cached})
 }
 
 // position converts a log index to an index into b.slots, clamped to the range from 0 to len(b.slots).
 func (b *boundedLog) position(index uint64) int {
-	return int(min(max(index, b.first)-b.first, uint64(len(b.slots))))
+	if index < b.first {
+		return 0
+	}
+	return int(min(index-b.first, uint64(len(b.slots))))
 }
+
+// nextIndex returns the log index that follows the last slot. The caller must hold mu.
+func (b *boundedLog) nextIndex() uint64 { return b.first + uint64(len(b.slots)) }
 
 // lastIndex returns the index of the last entry, or a higher one if the log is empty. It does not wait for the store.
 func (b *boundedLog) lastIndex() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.first + uint64(len(b.slots)) - 1
+	return b.nextIndex() - 1
 }
 
 // The method older returns how many of the oldest log entries must be dropped so that the rest fit in the given
@@ -114,7 +122,7 @@ func (b *boundedLog) changed() {
 		b.reported = n
 		b.onChange(n)
 	}
-	if b.overBudget(b.first + uint64(len(b.slots))) {
+	if b.overBudget(b.nextIndex()) {
 		b.onFull()
 	}
 }
@@ -135,14 +143,16 @@ func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		// The new entry does not follow the previous one, because a snapshot from the leader replaced the entries
 		// in between. Forget the old entries.
-		if l.Index != b.first+uint64(len(b.slots)) {
-			b.first, b.slots = l.Index, nil
+		if l.Index != b.nextIndex() {
+			b.first = l.Index
+			b.slots = nil
 		}
 		b.add(len(l.Data), l)
 	}
 
 	// The cached entries are always the newest ones, so eviction can stop at the first uncached slot.
-	for i := max(b.older(logCacheBytes), len(b.slots)-logCacheEntries) - 1; i >= 0 && b.slots[i].cached != nil; i-- {
+	firstCached := max(b.older(logCacheBytes), len(b.slots)-logCacheEntries)
+	for i := firstCached - 1; i >= 0 && b.slots[i].cached != nil; i-- {
 		b.slots[i].cached = nil
 	}
 
@@ -160,7 +170,8 @@ func (b *boundedLog) GetLog(index uint64, l *raft.Log) error {
 	b.mu.Unlock()
 
 	if cached == nil {
-		*l = raft.Log{} // The store would decode into the buffers of l, which an earlier call may have shared with the cache.
+		// The store would decode into the buffers of l, which an earlier call may have shared with the cache.
+		*l = raft.Log{}
 		return b.LogStore.GetLog(index, l)
 	}
 
@@ -178,10 +189,10 @@ func (b *boundedLog) DeleteRange(first, last uint64) error {
 	} else {
 		to = len(b.slots)
 	}
-
 	b.slots = slices.Delete(b.slots, from, to)
 	b.changed()
 	b.mu.Unlock()
+
 	return b.LogStore.DeleteRange(first, last)
 }
 
@@ -221,7 +232,9 @@ func detached(logs []*raft.Log) []*raft.Log {
 
 // NeedsSnapshot reports whether a snapshot of the state machine would now free more than the budget.
 func (l *Log) NeedsSnapshot() bool {
-	b, applied := l.bounded, l.readAhead.fsm.Applied()
+	b := l.bounded
+	applied := l.readAhead.fsm.Applied()
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.overBudget(applied)
@@ -230,14 +243,17 @@ func (l *Log) NeedsSnapshot() bool {
 // adjustLimits makes the log adjust Raft's limits from now on. Their current values apply to a small state and small
 // entries.
 func (l *Log) adjustLimits(r Raft) {
-	b, config := l.bounded, r.ReloadableConfig()
-	kept, threshold := config.TrailingLogs, config.SnapshotThreshold
+	b := l.bounded
+	config := r.ReloadableConfig()
+	kept := config.TrailingLogs
+	threshold := config.SnapshotThreshold
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	b.onChange = func(trailing uint64) {
-		config.TrailingLogs, config.SnapshotThreshold = kept*b.scale, threshold*b.scale
+		config.SnapshotThreshold = threshold * b.scale
+		config.TrailingLogs = kept * b.scale
 		if trailing > 0 {
 			config.TrailingLogs = min(config.TrailingLogs, trailing)
 		}
@@ -253,6 +269,7 @@ func (l *Log) AdaptToSnapshot() {
 	if list, err := l.snapshots.List(); err == nil && len(list) > 0 {
 		size = list[0].Size
 	}
+
 	l.bounded.setBudget(max(l.leastBudget, size))
 	l.bounded.setScale(scaleOf(size))
 }

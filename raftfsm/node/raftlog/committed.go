@@ -15,8 +15,8 @@ import (
 //
 // A node knows that an entry is committed from Raft's commit index, from its snapshot, or from an earlier process.
 //
-// Reverted nodes can also elect a second leader in a term that has had one. Its entries have the same indexes and terms as
-// the lost ones, so Raft would take them for copies. Their content proves the loss, whatever the commit index.
+// Reverted nodes can also elect a second leader in a term that has had one. Its entries have the same indexes and terms
+// as the lost ones, so Raft would take them for copies. Their content proves the loss, whatever the commit index.
 
 // LostCommit is the proof that a leader lacks an entry of this node that it must have.
 type LostCommit struct {
@@ -30,33 +30,45 @@ func (e *LostCommit) Error() string {
 	return fmt.Sprintf("the leader of term %d lacks the log entry %d", e.Term, e.Index)
 }
 
-// checkCommitted returns the proof that the sender of a request lacks an entry that it must have, or nil. The request must
-// not be from an earlier term than this node's, because a deposed leader may lack later commits.
+// checkCommitted returns the proof that the sender of a request lacks an entry that it must have, or nil. The request
+// must not be from an earlier term than this node's, because a deposed leader may lack later commits.
 func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostCommit {
 	lacks := func(index uint64) *LostCommit {
 		return &LostCommit{Leader: raft.ServerID(a.ID), Term: a.Term, Index: index}
 	}
-	if own := l.nearestCommitted(a.PrevLogEntry, commit); contradicts(entryID{a.PrevLogEntry, a.PrevLogTerm}, own) {
-		return lacks(own.index)
+
+	committed := l.nearestCommitted(a.PrevLogEntry, commit)
+	if contradicts(entryID{a.PrevLogEntry, a.PrevLogTerm}, committed) {
+		return lacks(committed.index)
 	}
 
 	base, _ := l.state()
 	last := max(l.bounded.lastIndex(), base.index)
-	for _, x := range a.Entries {
-		if x.Index > last {
+	for _, theirs := range a.Entries {
+		if theirs.Index > last {
 			break // Terms never decrease, so this entry contradicts nothing unless its predecessor does.
 		}
-		if own := l.nearestCommitted(x.Index, commit); contradicts(entryID{x.Index, x.Term}, own) {
-			return lacks(own.index)
-		}
 
-		var own raft.Log
-		if l.Stored(x.Index, &own) == nil && own.Term == x.Term && (own.Type != x.Type || !bytes.Equal(own.Data, x.Data)) {
-			return lacks(x.Index)
+		committed = l.nearestCommitted(theirs.Index, commit)
+		if contradicts(entryID{theirs.Index, theirs.Term}, committed) {
+			return lacks(committed.index)
+		}
+		if l.storesOtherContent(theirs) {
+			return lacks(theirs.Index)
 		}
 	}
 
 	return nil
+}
+
+// storesOtherContent reports whether the log has an entry with the same index and term as the given one, but with
+// another type or other data.
+func (l *Log) storesOtherContent(theirs *raft.Log) bool {
+	var own raft.Log
+	if l.Stored(theirs.Index, &own) != nil || own.Term != theirs.Term {
+		return false
+	}
+	return own.Type != theirs.Type || !bytes.Equal(own.Data, theirs.Data)
 }
 
 // Committed returns the index and the term of an entry that is known to be committed, normally the last one.
@@ -68,9 +80,10 @@ func (l *Log) Committed() (index, term uint64) {
 // nearestCommitted returns the known committed entry that is closest to the given index.
 func (l *Log) nearestCommitted(index, commit uint64) entryID {
 	base, _ := l.state()
-	var own raft.Log
+	lastCommitted := max(commit, base.index)
+	index = min(index, lastCommitted)
 
-	index = min(index, max(commit, base.index))
+	var own raft.Log
 	if index > 0 && index != base.index && l.Stored(index, &own) == nil {
 		return entryID{own.Index, own.Term}
 	}
@@ -81,5 +94,11 @@ func (l *Log) nearestCommitted(index, commit uint64) entryID {
 // contradicts reports whether no log can contain both entries, because terms never decrease along a log. Term 0 proves
 // nothing, because releases up to 0.6.0 use it for entries that they have deleted.
 func contradicts(theirs, own entryID) bool {
-	return theirs.term != 0 && ((theirs.index <= own.index && theirs.term > own.term) || (theirs.index >= own.index && theirs.term < own.term))
+	if theirs.term == 0 || theirs.term == own.term {
+		return false
+	}
+	if theirs.term > own.term {
+		return theirs.index <= own.index
+	}
+	return theirs.index >= own.index
 }

@@ -45,6 +45,7 @@ func (s *installable) state() (base entryID, discarded bool) {
 	return s.base, s.discarded
 }
 
+// advance raises s.base to the given entry. It never lowers it.
 func (s *installable) advance(to entryID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,10 +72,10 @@ func (s *installable) IsMonotonic() bool {
 
 	end := entryID{list[0].Index, list[0].Term}
 	s.advance(end)
-	first, err := s.FirstIndex()
 
-	last, failed := s.LastIndex()
-	if err != nil || failed != nil || first > end.index {
+	first, firstErr := s.FirstIndex()
+	last, lastErr := s.LastIndex()
+	if firstErr != nil || lastErr != nil || first > end.index {
 		return false
 	}
 
@@ -132,12 +133,15 @@ func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.L
 // old lists of members.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
 	base, discarded := s.state()
-	if first := logs[0].Index; first > base.index {
+	switch first := logs[0].Index; {
+	case first == 0:
+		// This entry comes from forgetRequest, and is not stored.
+	case first <= base.index:
+		return fmt.Errorf("log entry %d precedes the end of the snapshot at index %d", first, base.index)
+	default:
 		if err := s.LogStore.StoreLogs(logs); err != nil {
 			return err
 		}
-	} else if first != 0 {
-		return fmt.Errorf("log entry %d precedes the end of the snapshot at index %d", first, base.index)
 	}
 
 	if discarded {
@@ -155,8 +159,9 @@ func (s *installable) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEn
 		return a
 	}
 
+	covered := min(base.index-a.PrevLogEntry, uint64(len(a.Entries)))
 	rest := *a
 	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
-	rest.Entries = a.Entries[min(base.index-a.PrevLogEntry, uint64(len(a.Entries))):]
+	rest.Entries = a.Entries[covered:]
 	return &rest
 }

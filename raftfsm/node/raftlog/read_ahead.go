@@ -51,9 +51,11 @@ type readAhead struct {
 func (b *boundedLog) reach(after uint64, limit int64) (uint64, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	rest := b.slots[b.position(after+1):]
+
+	from := b.position(after + 1)
+	rest := b.slots[from:]
 	i := sort.Search(len(rest), func(i int) bool { return rest[i].end-rest[0].start > limit })
-	return b.first + uint64(len(b.slots)-len(rest)+i), i < len(rest)
+	return b.first + uint64(from+i), i < len(rest)
 }
 
 // GetLog implements raft.LogStore. On a leader, it waits while the entry is too far ahead of the state machine.
@@ -75,11 +77,13 @@ func (r *readAhead) tooFar(index uint64) (applied uint64, wait bool) {
 	if index <= applied+ReadBatch+ReadBatch/4 { // The margin is for no-op entries.
 		return applied, false
 	}
+
 	last, limited := r.sizes.reach(applied, r.limit)
 	return applied, limited && index > last && r.committedAsLeader(index)
 }
 
-// limitCommit returns the leader's request, or a copy with a lower commit index.
+// limitCommit returns the leader's request, or a copy with a lower commit index if Raft would otherwise read too far
+// ahead. In that case, it keeps the leader's commit index in r.withheld.
 func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if a.LeaderCommitIndex == 0 { // A heartbeat has no commit index.
 		return a
@@ -91,13 +95,16 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 		return a
 	}
 
-	lower, repeat := *a, *a
+	lower := *a
 	lower.LeaderCommitIndex = last
-	if n := len(a.Entries); n > 0 {
-		repeat.Entries, repeat.PrevLogEntry, repeat.PrevLogTerm = nil, a.Entries[n-1].Index, a.Entries[n-1].Term
-	}
 
+	repeat := *a
+	if n := len(a.Entries); n > 0 {
+		repeat.Entries = nil
+		repeat.PrevLogEntry, repeat.PrevLogTerm = a.Entries[n-1].Index, a.Entries[n-1].Term
+	}
 	r.withheld.Store(&repeat)
+
 	return &lower
 }
 

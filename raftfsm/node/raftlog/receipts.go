@@ -35,6 +35,7 @@ func (r *receipts) StoreLog(l *raft.Log) error { return r.StoreLogs([]*raft.Log{
 // StoreLogs implements raft.LogStore. An entry that overwrites another gets a new time of receipt.
 func (r *receipts) StoreLogs(logs []*raft.Log) error {
 	now := r.now()
+
 	r.mu.Lock()
 	for _, l := range logs {
 		r.times[l.Index%receiptsKept] = receipt{l.Index, now}
@@ -55,6 +56,5 @@ func (l *Log) ReceivedAt(index uint64) time.Duration {
 	if x := r.times[index%receiptsKept]; x.index == index {
 		return x.at
 	}
-
 	return r.now()
 }
