@@ -15,8 +15,10 @@ type Events struct {
 	addressOf func(id string) string
 	handsOver func(id string) bool
 	leader    raft.ServerID
-	lost      time.Time                   // When the leader was lost; zero if there is a leader, or there has never been one.
-	silent    map[raft.ServerID]time.Time // When each unreachable follower stopped responding to this leader.
+	// lost is when the leader was lost. It is zero if there is a leader, or there has never been one.
+	lost time.Time
+	// silent records when each unreachable follower stopped responding to this leader.
+	silent map[raft.ServerID]time.Time
 }
 
 // NewEvents returns an Events that writes to log. The function addressOf returns the cluster address of a member, and
@@ -33,33 +35,43 @@ func (e *Events) Observe(o raft.Observation) {
 	case raft.FailedHeartbeatObservation:
 		if _, known := e.silent[x.PeerID]; !known {
 			e.silent[x.PeerID] = time.Now()
-			e.log.Warn("node is unreachable", "node", x.PeerID, "address", e.addressOf(string(x.PeerID)), "last_contact", time.Since(x.LastContact).Round(time.Millisecond))
+			e.log.Warn("node is unreachable",
+				"node", x.PeerID,
+				"address", e.addressOf(string(x.PeerID)),
+				"last_contact", time.Since(x.LastContact).Round(time.Millisecond))
 		}
 	case raft.ResumedHeartbeatObservation:
 		if since, known := e.silent[x.PeerID]; known {
 			delete(e.silent, x.PeerID)
-			e.log.Info("node is reachable again", "node", x.PeerID, "address", e.addressOf(string(x.PeerID)), "after", time.Since(since).Round(time.Millisecond))
+			e.log.Info("node is reachable again",
+				"node", x.PeerID,
+				"address", e.addressOf(string(x.PeerID)),
+				"after", time.Since(since).Round(time.Millisecond))
 		}
 	}
 }
 
+// leads records the current leader, which is "" if there is none. It logs the loss of a leader and the next election.
 func (e *Events) leads(leader raft.ServerID) {
 	switch {
 	case leader == "" && e.leader != "":
 		e.lost = time.Now()
-		if who := []any{"previous_leader", e.leader, "address", e.addressOf(string(e.leader))}; e.handsOver(string(e.leader)) {
+		who := []any{"previous_leader", e.leader, "address", e.addressOf(string(e.leader))}
+		if e.handsOver(string(e.leader)) {
 			e.log.Info("leader handed over", who...)
 		} else {
 			e.log.Warn("leader lost", who...)
 		}
 		clear(e.silent) // The next leader tracks unreachable followers from scratch.
 	case leader != "" && leader != e.leader && !e.lost.IsZero():
-		e.log.Info("leader elected", "node", leader, "address", e.addressOf(string(leader)), "after", time.Since(e.lost).Round(time.Millisecond))
+		e.log.Info("leader elected",
+			"node", leader,
+			"address", e.addressOf(string(leader)),
+			"after", time.Since(e.lost).Round(time.Millisecond))
 	}
 
 	if leader != "" {
 		e.lost = time.Time{}
 	}
-
 	e.leader = leader
 }

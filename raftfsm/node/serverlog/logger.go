@@ -41,13 +41,18 @@ func level(l hclog.Level) slog.Level {
 
 // Log implements hclog.Logger.
 func (l *raftLogger) Log(at hclog.Level, msg string, args ...any) {
-	// A missing log entry is normal when a node joins after compaction. The leader sends a snapshot instead.
-	if onlyForDebugging[msg] || (msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound))) {
+	if onlyForDebugging[msg] || reportsMissingEntry(msg, args) {
 		at = hclog.Debug
 	}
 	if l.enabled(at) {
 		l.out.Log(context.Background(), level(at), msg, args...)
 	}
+}
+
+// reportsMissingEntry reports whether a message is about a missing log entry. That is normal when a node joins after
+// compaction. The leader sends a snapshot instead.
+func reportsMissingEntry(msg string, args []any) bool {
+	return msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound))
 }
 
 func (l *raftLogger) enabled(at hclog.Level) bool {
@@ -89,7 +94,10 @@ func (l *raftLogger) ImpliedArgs() []any { return l.args }
 
 // With implements hclog.Logger.
 func (l *raftLogger) With(args ...any) hclog.Logger {
-	return &raftLogger{out: l.out.With(args...), name: l.name, args: append(append([]any{}, l.args...), args...)}
+	out := l.out.With(args...)
+	implied := append([]any{}, l.args...)
+	implied = append(implied, args...)
+	return &raftLogger{out: out, name: l.name, args: implied}
 }
 
 // Name implements hclog.Logger.
@@ -154,5 +162,7 @@ var onlyForDebugging = map[string]bool{
 	"rejecting pre-vote request since our last index is greater": true,
 	"duplicate requestVote from":                                 true,
 	"not part of stable configuration, aborting election":        true,
-	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election": true,
+
+	"heartbeat timeout reached, not part of a stable configuration or a non-voter, " +
+		"not triggering a leader election": true,
 }
