@@ -2,16 +2,16 @@
 // the file costs one write and one sync, whereas a bolt transaction costs two syncs and rewrites several pages.
 //
 // The file has a fixed size and is overwritten in place. Its records count only if they have the current generation, a
-// number that both the file's header and the body store, or the generation that follows it. Each of the two has one half
-// of the file. A checkpoint ends the current generation in three durable steps:
+// number that both the file's header and the body store, or the generation that follows it. Each of the two has one
+// half of the file. A checkpoint ends the current generation in three durable steps:
 //
 //  1. The body commits the generation's entries.
 //  2. The header gets a new generation.
 //  3. The body commits the new generation.
 //
-// When a half is full, appends continue in the other half while its checkpoint runs in the background. A full checkpoint
-// instead makes appends wait, empties both halves, and chooses the new generation at random. It is the only kind in an
-// undivided file, which is the layout until [Log.Divide] is called.
+// When a half is full, appends continue in the other half while its checkpoint runs in the background. A full
+// checkpoint instead makes appends wait, empties both halves, and chooses the new generation at random. It is the only
+// kind in an undivided file, which is the layout until [Log.Divide] is called.
 //
 // These invariants let [Open] distinguish a crash from damage and from files of different ages:
 //
@@ -45,8 +45,8 @@ const Key = "TailGeneration"
 // FileSize is the size of the file in bytes.
 const FileSize = 256 * BlockSize
 
-// File is the open tail file. Calls do not overlap in time, and all writes consist of whole blocks. After an error, each
-// sector that was written since the last sync may hold the old or the new data.
+// File is the open tail file. Calls do not overlap in time, and all writes consist of whole blocks. After an error,
+// each sector that was written since the last sync may hold the old or the new data.
 type File interface {
 	io.WriterAt
 	io.Closer
@@ -104,6 +104,7 @@ func New(body seams.Log) *Log { return &Log{Log: body, limits: standard} }
 // be read at once, but Resume must be called before the first write.
 func Open(body seams.Log, file []byte) (*Log, error) { return open(body, file, standard) }
 
+// open is like Open, with the given limits. It rejects a file and a body that no crash can have left together.
 func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	if want := limits.blocks * BlockSize; len(file) != want {
 		return nil, fmt.Errorf("%w: it has %d bytes, expected %d", ErrDamaged, len(file), want)
@@ -114,7 +115,7 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 		return nil, err
 	}
 
-	stored, err := body.Get([]byte(Key))
+	bodyGeneration, err := body.Get([]byte(Key))
 	if err != nil {
 		return nil, err
 	}
@@ -124,22 +125,38 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 		return nil, err
 	}
 
-	l := &Log{Log: body, limits: limits, divided: p.start != 0, active: p.active, end: p.end, base: last, pending: p.entries,
-		repairs: p.repairs(file)}
+	l := &Log{
+		Log:     body,
+		limits:  limits,
+		divided: p.start != 0,
+		active:  p.active,
+		end:     p.end,
+		repairs: p.repairs(file),
+		base:    last,
+		pending: p.entries,
+	}
 
-	// A crash between steps 2 and 3 leaves one of these states.
+	bodyIsCurrent := bytes.Equal(bodyGeneration, le.AppendUint64(nil, p.generation))
+	bodyIsPrevious := bytes.Equal(bodyGeneration, le.AppendUint64(nil, p.previous))
+
+	// A crash between steps 2 and 3 leaves one of these states: the first in a full checkpoint, and the second in a
+	// checkpoint in the background.
 	emptied := len(p.entries) == 0 && !p.torn && last == p.last
 	continued := p.continues() && p.active.generation == p.generation && last >= p.last
+
 	switch {
-	case bytes.Equal(stored, le.AppendUint64(nil, p.generation)):
+	case bodyIsCurrent:
 		l.header = p.header
 		if p.active.generation != p.generation {
 			l.beginCheckpoint(p.entries[:p.older], p.entries[p.older].Index-1)
 		} else if l.divided {
-			l.repairs = append(l.repairs, blank(file, p.regions(limits.blocks)[1]))
+			otherHalf := p.regions(limits.blocks)[1]
+			l.repairs = append(l.repairs, blank(file, otherHalf))
 		}
-	case bytes.Equal(stored, le.AppendUint64(nil, p.previous)) && (emptied || continued):
-		l.header.generation, l.checkpoint, l.sealed = p.previous, &checkpoint{header: p.header, step: storeGeneration}, true
+	case bodyIsPrevious && (emptied || continued):
+		l.header.generation = p.previous
+		l.checkpoint = &checkpoint{header: p.header, step: storeGeneration}
+		l.sealed = true
 		if emptied {
 			l.repairs = l.repairs[:1] // The old records count again if the header is lost.
 		}
@@ -147,10 +164,13 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 		return nil, fmt.Errorf("%w: the two are from different data directories or different times", ErrMismatch)
 	}
 
+	// The body must end directly before the file's entries, or at one of them.
 	if n := len(p.entries); n > 0 {
-		l.base = p.entries[0].Index - 1
-		if last < l.base || last > p.entries[n-1].Index {
-			return nil, fmt.Errorf("%w: it has entries %d to %d, but the rest ends at entry %d", ErrMismatch, l.base+1, p.entries[n-1].Index, last)
+		firstInFile, lastInFile := p.entries[0].Index, p.entries[n-1].Index
+		l.base = firstInFile - 1
+		if last < l.base || last > lastInFile {
+			return nil, fmt.Errorf("%w: it has entries %d to %d, but the rest ends at entry %d",
+				ErrMismatch, firstInFile, lastInFile, last)
 		}
 	}
 
@@ -159,15 +179,18 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 
 // repairs returns the header and the last record as they are, and erases the rest of the active region.
 func (p *parsed) repairs(file []byte) []extent {
-	return []extent{{0, file[:BlockSize]}, {p.newest, file[p.newest*BlockSize : p.end*BlockSize]},
-		blank(file, region{start: p.end, limit: p.active.limit})}
+	return []extent{
+		{block: 0, data: file[:BlockSize]},
+		{block: p.newest, data: file[p.newest*BlockSize : p.end*BlockSize]},
+		blank(file, region{start: p.end, limit: p.active.limit}),
+	}
 }
 
 // blank erases a region in the contents of a file.
 func blank(file []byte, r region) extent {
 	b := file[r.start*BlockSize : r.limit*BlockSize]
 	fill(b, r.start, stamp{}, nil)
-	return extent{r.start, b}
+	return extent{block: r.start, data: b}
 }
 
 // Resume makes an opened log writable. It erases a torn record. It also repeats the last writes that it keeps, because
@@ -194,14 +217,16 @@ func write(file File, extents ...extent) error {
 	return file.Sync()
 }
 
-// writeTimed is like write, for the few blocks that an append or a checkpoint waits for. Resume and Start write up to the
-// whole file, so their duration would show the disk's bandwidth and not its latency.
+// writeTimed is like write, for the few blocks that an append or a checkpoint waits for. Resume and Start write up to
+// the whole file, so their duration would show the disk's bandwidth and not its latency.
 func (l *Log) writeTimed(extents ...extent) error {
 	return l.file.Time(func() error { return write(l.file, extents...) })
 }
 
 func (l *Log) attach(file File) {
-	l.file, l.repairs, l.buffer = file, nil, make([]byte, l.limits.record*BlockSize)
+	l.file = file
+	l.repairs = nil
+	l.buffer = make([]byte, l.limits.record*BlockSize)
 }
 
 // Divide makes the next full checkpoint divide the file into halves. A release that knows only undivided files would
@@ -225,6 +250,7 @@ func (l *Log) Start(create func(contents []byte) (File, error)) error {
 		if err != nil {
 			return err
 		}
+
 		l.attach(file)
 		l.sealed = true
 	}
@@ -235,15 +261,17 @@ func (l *Log) Start(create func(contents []byte) (File, error)) error {
 // StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-// StoreLogs implements raft.LogStore. It keeps the entries, so the caller must not change them.
+// StoreLogs implements raft.LogStore. If it succeeds, the entries are durable: in the file if they fit in one record
+// and continue the log, and otherwise in the body. It keeps the entries, so the caller must not change them.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 
 	blocks := blocksFor(entries)
-	suitable := l.file != nil && blocks <= l.limits.record && len(entries) <= l.limits.entries
+	fitsInRecord := blocks <= l.limits.record && len(entries) <= l.limits.entries
+	suitable := l.file != nil && fitsInRecord
 	if suitable {
-		if err := l.collect(false); err != nil {
+		if err := l.collect(false /* wait */); err != nil {
 			return err
 		}
 		if err := l.checkpointIf(l.sealed); err != nil {
@@ -255,7 +283,8 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 		return l.changeBody(func() error { return l.Log.StoreLogs(entries) })
 	}
 
-	if l.end+blocks > l.active.limit || len(l.pending)-l.checkpoint.size()+len(entries) > l.limits.entries {
+	entriesInRegion := len(l.pending) - l.checkpoint.size()
+	if l.end+blocks > l.active.limit || entriesInRegion+len(entries) > l.limits.entries {
 		if err := l.changeRegion(); err != nil {
 			return err
 		}
@@ -263,13 +292,12 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 
 	record := l.buffer[:blocks*BlockSize]
 	l.payload = appendEntries(l.payload[:0], entries)
-	fill(record, l.end, stamp{l.active.generation, l.end, blocks}, l.payload)
+	fill(record, l.end, stamp{generation: l.active.generation, start: l.end, blocks: blocks}, l.payload)
 
-	if err := l.writeRecord(extent{l.end, record}); err != nil {
+	if err := l.writeRecord(extent{block: l.end, data: record}); err != nil {
 		l.sealed = true
 		return err
 	}
-
 	l.end += blocks
 
 	l.mu.Lock()
@@ -315,19 +343,21 @@ func (l *Log) changeBody(change func() error) error {
 	if l.file == nil && l.header.generation != 0 {
 		return errors.New("the tail of the Raft log is not open for writing")
 	}
-	if err := l.checkpointIf(l.file != nil && (l.sealed || len(l.pending) > 0)); err != nil {
+
+	mayHaveRecords := l.file != nil && (l.sealed || len(l.pending) > 0)
+	if err := l.checkpointIf(mayHaveRecords); err != nil {
 		return err
 	}
 
 	l.changing.Lock()
 	defer l.changing.Unlock()
 
-	failed := change()
+	changeErr := change()
 	last, err := l.Log.LastIndex()
 	l.rebase(last, nil)
-	err = errors.Join(failed, err)
-	l.sealed = err != nil // The change may be visible without being durable, so no record may build on it yet.
 
+	err = errors.Join(changeErr, err)
+	l.sealed = err != nil // The change may be visible without being durable, so no record may build on it yet.
 	return err
 }
 
@@ -335,7 +365,8 @@ func (l *Log) changeBody(change func() error) error {
 func (l *Log) rebase(last uint64, pending []*raft.Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.base, l.pending = last, pending
+	l.base = last
+	l.pending = pending
 }
 
 // Pending returns the entries in the file. The body may have some of them too. The caller must not change them.
@@ -372,9 +403,10 @@ func (l *Log) Close() (err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 
-	_ = l.collect(true) // No entry depends on a checkpoint.
+	_ = l.collect(true /* wait */) // No entry depends on a checkpoint.
 	if l.file != nil {
-		err, l.file = l.file.Close(), nil
+		err = l.file.Close()
+		l.file = nil
 	}
 
 	return errors.Join(err, l.Log.Close())
