@@ -31,12 +31,19 @@ const (
 	boltBucket = 0x01 // Flag of a leaf element that holds a bucket.
 
 	boltMaxDepth = 64
+
+	boltFirstTreePage = 2 // Pages 0 and 1 are the meta pages.
+	boltMinPageSize   = 512
+	boltMaxPageSize   = 1 << 20
 )
 
 var errDamagedFile = errors.New("the file is damaged")
 
 type boltMeta struct {
-	pageSize, root, high, tx uint64
+	pageSize uint64 // In bytes.
+	root     uint64 // ID of the root page.
+	high     uint64 // High-water mark: all page IDs are below it.
+	tx       uint64 // ID of the transaction that wrote the meta page.
 }
 
 // boltFile traverses the B+tree of a bolt file.
@@ -93,6 +100,7 @@ func (f *boltFile) readMetas() error {
 	return nil
 }
 
+// readMeta reads and validates the meta page with the given ID. The page size is 0 if it is not yet known.
 func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	b := make([]byte, boltPageHeader+boltMetaSize)
 	if _, err := f.in.ReadAt(b, int64(id*pageSize)); err != nil {
@@ -103,28 +111,37 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	sum := fnv.New64a()
 	sum.Write(b[:56])
 
-	switch order := binary.NativeEndian; {
+	order := binary.NativeEndian
+	switch {
 	case order.Uint32(b) != boltMagic:
 		return m, fmt.Errorf("%w: meta page %d has an invalid magic number", errDamagedFile, id)
 	case order.Uint32(b[4:]) != boltVersion:
 		return m, fmt.Errorf("%w: meta page %d has unsupported version %d", errDamagedFile, id, order.Uint32(b[4:]))
 	case order.Uint64(b[56:]) != sum.Sum64():
 		return m, fmt.Errorf("%w: meta page %d does not match its checksum", errDamagedFile, id)
-	default:
-		m = boltMeta{pageSize: uint64(order.Uint32(b[8:])), root: order.Uint64(b[16:]), high: order.Uint64(b[40:]), tx: order.Uint64(b[48:])}
 	}
 
-	if m.pageSize < 512 || m.pageSize > 1<<20 || (pageSize != 0 && m.pageSize != pageSize) {
+	m = boltMeta{
+		pageSize: uint64(order.Uint32(b[8:])),
+		root:     order.Uint64(b[16:]),
+		high:     order.Uint64(b[40:]),
+		tx:       order.Uint64(b[48:]),
+	}
+
+	outOfRange := m.pageSize < boltMinPageSize || m.pageSize > boltMaxPageSize
+	differsFromFirst := pageSize != 0 && m.pageSize != pageSize
+	if outOfRange || differsFromFirst {
 		return m, fmt.Errorf("%w: meta page %d has invalid page size %d", errDamagedFile, id, m.pageSize)
 	}
 
 	return m, nil
 }
 
-// page validates the subtree whose root is the page with the given ID. Every key in the subtree must satisfy low <=
-// key < below. A nil bound means no limit.
+// page validates the subtree whose root is the page with the given ID. Every key in the subtree must satisfy
+// low <= key < below. A nil bound means no limit.
 func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) error {
-	if id < 2 || id >= f.meta.high || f.seen[id] || depth > boltMaxDepth {
+	outOfRange := id < boltFirstTreePage || id >= f.meta.high
+	if outOfRange || f.seen[id] || depth > boltMaxDepth {
 		return fmt.Errorf("%w: invalid reference to page %d", errDamagedFile, id)
 	}
 
@@ -168,8 +185,12 @@ func (f *boltFile) read(b []byte, id uint64) error {
 // inside the value of a small bucket.
 func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byte) error {
 	order := binary.NativeEndian
-	flags, count := order.Uint16(b[8:]), uint64(order.Uint16(b[10:]))
-	if (flags != boltBranch && flags != boltLeaf) || boltPageHeader+count*boltElement > uint64(len(b)) {
+	flags := order.Uint16(b[8:])
+	count := uint64(order.Uint16(b[10:]))
+
+	knownType := flags == boltBranch || flags == boltLeaf
+	headersEnd := boltPageHeader + count*boltElement
+	if !knownType || headersEnd > uint64(len(b)) {
 		return fmt.Errorf("%w: invalid page with flags %#x and %d elements", errDamagedFile, flags, count)
 	}
 	if flags == boltBranch && count == 0 {
@@ -178,55 +199,68 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 
 	// bolt writes the first key directly after the last element header, and the remaining keys and values without
 	// gaps. Checking this layout detects a page that has lost elements, such as the newest log entries.
-	next := boltPageHeader + count*boltElement
-	if rest := b[boltPageHeader:]; count == 0 && !bytes.Equal(rest[:min(len(rest), boltElement)], make([]byte, min(len(rest), boltElement))) {
-		return fmt.Errorf("%w: a page has data but an element count of 0", errDamagedFile)
+	if count == 0 {
+		rest := b[boltPageHeader:]
+		n := min(len(rest), boltElement)
+		if !bytes.Equal(rest[:n], make([]byte, n)) {
+			return fmt.Errorf("%w: a page has data but an element count of 0", errDamagedFile)
+		}
 	}
 
 	var keys [][]byte
+	next := headersEnd
 	for i := range count {
 		at := boltPageHeader + i*boltElement
-		e := b[at:]
-		pos, size, value := order.Uint32(e[4:]), order.Uint32(e[8:]), order.Uint32(e[12:])
+		element := b[at:]
+
+		var pos, keySize, valueSize uint32
 		if flags == boltBranch {
-			pos, size, value = order.Uint32(e), order.Uint32(e[4:]), 0
+			pos = order.Uint32(element)
+			keySize = order.Uint32(element[4:])
+		} else {
+			pos = order.Uint32(element[4:])
+			keySize = order.Uint32(element[8:])
+			valueSize = order.Uint32(element[12:])
 		}
+
 		if at+uint64(pos) != next {
 			return fmt.Errorf("%w: a page element has an invalid offset", errDamagedFile)
 		}
+		next += uint64(keySize) + uint64(valueSize)
 
-		next += uint64(size) + uint64(value)
-		k, err := part(b, at+uint64(pos), uint64(size))
+		key, err := part(b, at+uint64(pos), uint64(keySize))
 		if err != nil {
 			return err
 		}
-		if (len(keys) > 0 && bytes.Compare(k, keys[len(keys)-1]) <= 0) ||
-			(low != nil && bytes.Compare(k, low) < 0) || (below != nil && bytes.Compare(k, below) >= 0) {
+
+		ascending := len(keys) == 0 || bytes.Compare(key, keys[len(keys)-1]) > 0
+		if !ascending || !keyInRange(key, low, below) {
 			return fmt.Errorf("%w: keys are out of order", errDamagedFile)
 		}
-
-		keys = append(keys, k)
+		keys = append(keys, key)
 	}
 
-	for i, k := range keys {
-		e := b[boltPageHeader+i*boltElement:]
+	for i, key := range keys {
+		element := b[boltPageHeader+i*boltElement:]
 		if flags == boltBranch {
 			end := below
 			if i+1 < len(keys) {
 				end = keys[i+1]
 			}
-			if err := f.page(order.Uint64(e[8:]), bucket, depth+1, k, end); err != nil {
+			child := order.Uint64(element[8:])
+			if err := f.page(child, bucket, depth+1, key, end); err != nil {
 				return err
 			}
 			continue
 		}
 
-		at := uint64(boltPageHeader+i*boltElement) + uint64(order.Uint32(e[4:])) + uint64(len(k))
-		v, err := part(b, at, uint64(order.Uint32(e[12:])))
-		if err == nil {
-			err = f.leaf(order.Uint32(e), bucket, depth, k, v)
-		}
+		keyAt := uint64(boltPageHeader+i*boltElement) + uint64(order.Uint32(element[4:]))
+		valueSize := uint64(order.Uint32(element[12:]))
+		value, err := part(b, keyAt+uint64(len(key)), valueSize)
 		if err != nil {
+			return err
+		}
+		if err := f.leaf(order.Uint32(element), bucket, depth, key, value); err != nil {
 			return err
 		}
 	}
@@ -234,24 +268,36 @@ func (f *boltFile) elements(b []byte, bucket string, depth int, low, below []byt
 	return nil
 }
 
-func (f *boltFile) leaf(flags uint32, bucket string, depth int, k, v []byte) error {
-	switch {
-	case flags == 0:
-		return f.visit(bucket, k, v)
-	case flags != boltBucket || bucket != "" || len(v) < boltBucketSize:
+// keyInRange reports whether low <= key < below. A nil bound means no limit.
+func keyInRange(key, low, below []byte) bool {
+	if low != nil && bytes.Compare(key, low) < 0 {
+		return false
+	}
+	return below == nil || bytes.Compare(key, below) < 0
+}
+
+// leaf visits an element of a leaf page. If the element holds a bucket, leaf validates and visits the bucket's contents
+// instead. Buckets must not be nested.
+func (f *boltFile) leaf(flags uint32, bucket string, depth int, key, value []byte) error {
+	if flags == 0 {
+		return f.visit(bucket, key, value)
+	}
+
+	isTopLevelBucket := flags == boltBucket && bucket == ""
+	if !isTopLevelBucket || len(value) < boltBucketSize {
 		return fmt.Errorf("%w: a page element has invalid flags %#x", errDamagedFile, flags)
 	}
 
-	if root := binary.NativeEndian.Uint64(v); root != 0 {
-		return f.page(root, string(k), depth+1, nil, nil)
+	if root := binary.NativeEndian.Uint64(value); root != 0 {
+		return f.page(root, string(key), depth+1, nil, nil)
 	}
 
-	v = v[boltBucketSize:]
-	if len(v) < boltPageHeader {
+	inlinePage := value[boltBucketSize:]
+	if len(inlinePage) < boltPageHeader {
 		return fmt.Errorf("%w: truncated bucket", errDamagedFile)
 	}
 
-	return f.elements(v, string(k), depth+1, nil, nil)
+	return f.elements(inlinePage, string(key), depth+1, nil, nil)
 }
 
 // part returns b[at:at+n], or an error if that is out of bounds.

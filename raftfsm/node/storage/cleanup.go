@@ -71,7 +71,10 @@ func (c *contents) entrySizes() (last uint64, sizes []int) {
 	if c == nil || c.first == 0 {
 		return 0, nil
 	}
+
 	// Take one size for each entry from c.first to c.last. With a simulated disk, c.sizes is empty, so max keeps
 	// the slice index from becoming negative.
-	return c.last, c.sizes[max(0, len(c.sizes)-int(c.last-c.first+1)):]
+	count := int(c.last - c.first + 1)
+	obsolete := max(0, len(c.sizes)-count)
+	return c.last, c.sizes[obsolete:]
 }

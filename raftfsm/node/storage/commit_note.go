@@ -11,6 +11,7 @@ import (
 // committedFile therefore names a recently committed entry. The file is never synced. If it is missing, outdated or
 // damaged, the node only has less proof.
 
+// commitRecord returns the contents of committedFile for an entry, including their checksum.
 func commitRecord(index, term uint64) string {
 	entry := fmt.Sprintf("%020d %020d", index, term)
 	return fmt.Sprintf("%s %08x\n", entry, crc32.Checksum([]byte(entry), castagnoli))
@@ -47,7 +48,8 @@ func (s *Store) ReadCommitted() (index, term uint64) {
 	}
 
 	b, _ := os.ReadFile(s.Dir.file(committedFile)) // An unreadable file is treated like a missing one.
-	if _, err := fmt.Sscanf(string(b), "%d %d", &index, &term); err != nil || string(b) != commitRecord(index, term) {
+	_, err := fmt.Sscanf(string(b), "%d %d", &index, &term)
+	if err != nil || string(b) != commitRecord(index, term) {
 		return 0, 0
 	}
 

@@ -22,8 +22,8 @@ import (
 // page that points to them.
 const syncsPerCommit = 2
 
-// timedAppendMax is the size in bytes of the largest append whose duration is mostly that of its syncs. A larger one may
-// take as long as its parts would in separate appends.
+// timedAppendMax is the size in bytes of the largest append whose duration is mostly that of its syncs. A larger one
+// may take as long as its parts would in separate appends.
 const timedAppendMax = 1 << 20
 
 // countedLog counts the syncs of a log file. bolt does not expose their duration, so it times whole transactions.
@@ -32,6 +32,7 @@ type countedLog struct {
 	syncs *syncMeter
 }
 
+// count adds the syncs of a transaction unless it has failed, and returns its error.
 func (c countedLog) count(err error) error {
 	if err == nil {
 		c.syncs.count.Add(syncsPerCommit)
@@ -47,22 +48,24 @@ func (c countedLog) StoreLogs(logs []*raft.Log) error {
 	}
 
 	store := func() error { return c.Log.StoreLogs(logs) }
-	if parts := (size + timedAppendMax - 1) / timedAppendMax; parts > 1 {
+	parts := (size + timedAppendMax - 1) / timedAppendMax
+	if parts > 1 {
 		return c.count(c.syncs.timeLarge(parts*syncsPerCommit, store))
 	}
 
 	return c.count(c.syncs.time(syncsPerCommit, store))
 }
 
-// DeleteRange implements seams.Log. It is not timed, because its duration depends on the range. An append that waits for
-// it includes that wait in its own time.
+// DeleteRange implements seams.Log. It is not timed, because its duration depends on the range. An append that waits
+// for it includes that wait in its own time.
 func (c countedLog) DeleteRange(first, last uint64) error {
 	return c.count(c.Log.DeleteRange(first, last))
 }
 
 // Set implements seams.Log.
 func (c countedLog) Set(key, value []byte) error {
-	return c.count(c.syncs.time(syncsPerCommit, func() error { return c.Log.Set(key, value) }))
+	set := func() error { return c.Log.Set(key, value) }
+	return c.count(c.syncs.time(syncsPerCommit, set))
 }
 
 // openLogFile opens the log file of a data directory for writing, and creates it if necessary. Every write to the
@@ -115,8 +118,9 @@ func (s *Store) LogFile() (os.FileInfo, error) {
 }
 
 // recoverAsError converts a panic, or a fault from reading past a memory-mapped file, to an error. The bolt library
-// can cause either if a file is corrupt in a way that the earlier checks missed. Use it as defer
-// recoverAsError(&err)().
+// can cause either if a file is corrupt in a way that the earlier checks missed. Use it as follows:
+//
+//	defer recoverAsError(&err)()
 func recoverAsError(err *error) func() {
 	old := debug.SetPanicOnFault(true)
 	return func() {

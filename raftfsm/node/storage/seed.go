@@ -41,7 +41,9 @@ func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, membe
 // writeSeed writes the files of a one-node cluster to a new directory. The node's ID serves as its address until the
 // node advertises another.
 func (d *Dir) writeSeed(seed Seed) error {
-	d.identity.Restored, d.identity.Held = true, seed.Store.Catalog().OnHold()
+	d.identity.Held = seed.Store.Catalog().OnHold()
+	d.identity.Restored = true
+
 	snapshots, err := openSnapshots(d.path, hclog.NewNullLogger())
 	if err != nil {
 		return err
@@ -54,7 +56,9 @@ func (d *Dir) writeSeed(seed Seed) error {
 
 	log := newLogStore(file, func(error) {}, func(error) {})
 	log.stopWaiting() // Fail instead of waiting if the disk is full.
-	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(d.identity.Node), Address: raft.ServerAddress(d.identity.Node)}}}
+
+	self := raft.Server{ID: raft.ServerID(d.identity.Node), Address: raft.ServerAddress(d.identity.Node)}
+	alone := raft.Configuration{Servers: []raft.Server{self}}
 	return errors.Join(seed.Write(snapshots, log, alone), log.Close())
 }
 
@@ -68,13 +72,15 @@ func Create(path, node string, seed func(Identity) Seed) error {
 	defer d.close()
 
 	if !d.fresh {
-		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory", path, peer.NameOf(d.identity.Node))
+		return fmt.Errorf("data directory %s is not empty: it holds the data of node %q; choose a different directory",
+			path, peer.NameOf(d.identity.Node))
 	}
 
 	d.identity = NewIdentity(node)
-	if err := errors.Join(d.writeSeed(seed(d.identity)), d.RemoveClaim()); err != nil {
+	writeErr := d.writeSeed(seed(d.identity))
+	if err := errors.Join(writeErr, d.RemoveClaim()); err != nil {
 		return fmt.Errorf("data directory %s: %w", path, err)
 	}
 
-	return d.finish(false)
+	return d.finish(false /* joining */)
 }

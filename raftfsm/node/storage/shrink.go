@@ -26,10 +26,15 @@ func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), l
 	}
 
 	info, err := os.Stat(d.file(logFile))
-	if err != nil || info.Size() < shrinkAbove || c.bytes > info.Size()/shrinkShare {
+	if err != nil {
 		return err
 	}
-	if space, _, err := free(); err != nil || space < reserveBytes+2*uint64(c.bytes) {
+	if info.Size() < shrinkAbove || c.bytes > info.Size()/shrinkShare {
+		return nil
+	}
+
+	needed := reserveBytes + 2*uint64(c.bytes)
+	if space, _, err := free(); err != nil || space < needed {
 		return nil
 	}
 
@@ -43,7 +48,10 @@ func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), l
 		return os.RemoveAll(d.file(copiedFile))
 	}
 
-	logger.Info("shrank the Raft log file", "old_bytes", info.Size(), "new_bytes", size, "took", time.Since(began).Round(time.Millisecond).String())
+	logger.Info("shrank the Raft log file",
+		"old_bytes", info.Size(),
+		"new_bytes", size,
+		"took", time.Since(began).Round(time.Millisecond).String())
 	return syncDir(d.path)
 }
 
@@ -59,7 +67,12 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 	defer old.Close()
 
 	// Do not sync after each transaction. A single sync at the end is sufficient.
-	copied, err := bbolt.Open(to, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType})
+	copied, err := bbolt.Open(to, 0o600, &bbolt.Options{
+		NoSync:         true,
+		NoGrowSync:     true,
+		NoFreelistSync: true,
+		FreelistType:   bbolt.FreelistMapType,
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -75,7 +88,8 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 	if again.bytes != c.bytes || again.sum != c.sum {
-		return 0, fmt.Errorf("the compacted copy of the Raft log differs from the original (%d bytes of records in the copy, %d in the original)", again.bytes, c.bytes)
+		return 0, fmt.Errorf("the compacted copy of the Raft log differs from the original "+
+			"(%d bytes of records in the copy, %d in the original)", again.bytes, c.bytes)
 	}
 
 	info, err := os.Stat(to)

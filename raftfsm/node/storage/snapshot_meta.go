@@ -31,7 +31,9 @@ func metaSum(version raft.SnapshotVersion, index, term uint64, members raft.Conf
 		b = binary.BigEndian.AppendUint64(b, x)
 	}
 	b = append(b, raft.EncodeConfiguration(members)...)
-	return hex.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, castagnoli)))
+
+	sum := crc32.Checksum(b, castagnoli)
+	return hex.EncodeToString(binary.BigEndian.AppendUint32(nil, sum))
 }
 
 // writeMetaSum writes the metadata checksum of the snapshot that is being created in dir.
@@ -51,16 +53,22 @@ func checkMeta(dir string, m *raft.SnapshotMeta) error {
 		return err
 	}
 	if state.Size() != m.Size {
-		return fmt.Errorf("%w: the snapshot's metadata specifies %d bytes, but the snapshot has %d", errDamagedFile, m.Size, state.Size())
+		return fmt.Errorf("%w: the snapshot's metadata specifies %d bytes, but the snapshot has %d",
+			errDamagedFile, m.Size, state.Size())
 	}
 
 	sum, err := os.ReadFile(filepath.Join(dir, metaSumFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil && strings.TrimSpace(string(sum)) != metaSum(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex) {
-		err = fmt.Errorf("%w: the snapshot's metadata does not match its checksum", errDamagedFile)
+	if err != nil {
+		return err
 	}
 
-	return err
+	want := metaSum(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex)
+	if strings.TrimSpace(string(sum)) != want {
+		return fmt.Errorf("%w: the snapshot's metadata does not match its checksum", errDamagedFile)
+	}
+
+	return nil
 }

@@ -74,7 +74,8 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 	}
 
 	begun := &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.path, sink.ID()+tmpSuffix)}
-	if err := writeMetaSum(begun.dir, metaSum(version, index, term, members, membersIndex)); err != nil {
+	sum := metaSum(version, index, term, members, membersIndex)
+	if err := writeMetaSum(begun.dir, sum); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 
@@ -173,6 +174,7 @@ func (d *Dir) snapshotDirs() ([]string, error) {
 	return names, nil
 }
 
+// numbers returns the parts of a snapshot's name, which are its term, its index and its time.
 func numbers(name string) []uint64 {
 	var list []uint64
 	for part := range strings.SplitSeq(name, "-") {
@@ -184,7 +186,8 @@ func numbers(name string) []uint64 {
 
 // SnapshotTime returns a snapshot's creation time, which is the last part of its ID, in Unix milliseconds.
 func SnapshotTime(m *raft.SnapshotMeta) time.Time {
-	ms, err := strconv.ParseInt(m.ID[strings.LastIndexByte(m.ID, '-')+1:], 10, 64)
+	lastPart := m.ID[strings.LastIndexByte(m.ID, '-')+1:]
+	ms, err := strconv.ParseInt(lastPart, 10, 64)
 	if err != nil {
 		return time.Time{}
 	}

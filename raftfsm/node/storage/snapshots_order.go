@@ -21,15 +21,19 @@ type orderedSnapshots struct {
 }
 
 func inOrder(s raft.SnapshotStore) orderedSnapshots {
-	return orderedSnapshots{s, make(chan struct{}, 1)}
+	return orderedSnapshots{SnapshotStore: s, finishing: make(chan struct{}, 1)}
 }
 
+// superseded returns ErrSuperseded if the store has a snapshot with a higher index than the given one.
 func (s orderedSnapshots) superseded(index uint64) error {
 	known, err := s.List()
-	if err == nil && len(known) > 0 && known[0].Index > index {
-		err = ErrSuperseded
+	if err != nil {
+		return err
 	}
-	return err
+	if len(known) > 0 && known[0].Index > index {
+		return ErrSuperseded
+	}
+	return nil
 }
 
 // Create implements raft.SnapshotStore.
@@ -44,7 +48,7 @@ func (s orderedSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 		return nil, err
 	}
 
-	return orderedSink{sink, s, index}, nil
+	return orderedSink{SnapshotSink: sink, store: s, index: index}, nil
 }
 
 type orderedSink struct {
@@ -57,6 +61,7 @@ type orderedSink struct {
 func (s orderedSink) Close() error {
 	s.store.finishing <- struct{}{}
 	defer func() { <-s.store.finishing }()
+
 	if err := s.store.superseded(s.index); err != nil {
 		return errors.Join(err, s.Cancel())
 	}

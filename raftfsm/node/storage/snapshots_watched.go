@@ -14,8 +14,8 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// watchedSnapshots is the snapshot store of a running node with a data directory. It remembers what the node has written,
-// for CheckRestart, and keeps the node working if the files are deleted.
+// watchedSnapshots is the snapshot store of a running node with a data directory. It remembers what the node has
+// written, for CheckRestart, and keeps the node working if the files are deleted.
 type watchedSnapshots struct {
 	snapshotStore
 	dir *Dir
@@ -33,8 +33,8 @@ func (w *watchedSnapshots) remembered() *raft.SnapshotMeta {
 	return w.newest
 }
 
-// List implements raft.SnapshotStore. It names the newest snapshot even if that has been deleted. The node reads the base
-// of its log and its members there, and without them it could not be elected, so its data could not be backed up.
+// List implements raft.SnapshotStore. It names the newest snapshot even if that has been deleted. The node reads the
+// base of its log and its members there, and without them it could not be elected, so its data could not be backed up.
 func (w *watchedSnapshots) List() (list []*raft.SnapshotMeta, _ error) {
 	newest := w.remembered()
 	if _, err := os.Stat(w.path); err == nil && w.dir.holdsLog() == nil {
@@ -63,7 +63,14 @@ func (w *watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint
 		return nil, err
 	}
 
-	meta := raft.SnapshotMeta{Version: version, ID: sink.ID(), Index: index, Term: term, Configuration: members, ConfigurationIndex: membersIndex}
+	meta := raft.SnapshotMeta{
+		Version:            version,
+		ID:                 sink.ID(),
+		Index:              index,
+		Term:               term,
+		Configuration:      members,
+		ConfigurationIndex: membersIndex,
+	}
 	return &watchedSink{SnapshotSink: sink, store: w, meta: meta}, nil
 }
 
@@ -97,8 +104,8 @@ func (w *watchedSnapshots) failure() error {
 	return fmt.Errorf("its snapshots keep failing: %w", w.cause)
 }
 
-// LacksSnapshot reports whether the last snapshot has failed, or CheckRestart has found it missing. The node should then
-// take another. Even if a restart would not need it, a follower may.
+// LacksSnapshot reports whether the last snapshot has failed, or CheckRestart has found it missing. The node should
+// then take another. Even if a restart would not need it, a follower may.
 func (s *Store) LacksSnapshot() bool {
 	if s.watched == nil {
 		return false
@@ -142,8 +149,8 @@ func (s *watchedSink) Close() error {
 	return err
 }
 
-// checkSnapshots returns an error if a restart would lack what the newest snapshot holds. That snapshot is not needed while
-// the log still has all entries since an older one, or since the beginning.
+// checkSnapshots returns an error if a restart would lack what the newest snapshot holds. That snapshot is not needed
+// while the log still has all entries since an older one, or since the beginning.
 func (s *Store) checkSnapshots() error {
 	newest := s.watched.remembered()
 	base, err := s.Dir.lastSnapshotIndex()
@@ -157,7 +164,9 @@ func (s *Store) checkSnapshots() error {
 
 	for index := newest.Index; index > base; index-- {
 		var l raft.Log
-		if s.log.GetLog(index, &l) != nil || (index == newest.Index && l.Term != newest.Term) {
+		err := s.log.GetLog(index, &l)
+		contradictsSnapshot := index == newest.Index && l.Term != newest.Term
+		if err != nil || contradictsSnapshot {
 			return fmt.Errorf("the snapshot %s has been deleted or replaced", filepath.Join(s.watched.path, newest.ID))
 		}
 	}
@@ -175,7 +184,8 @@ func (d *Dir) lastSnapshotIndex() (uint64, error) {
 
 	for _, name := range slices.Backward(names) {
 		dir := filepath.Join(d.file(snapshotsDir), name)
-		switch meta, cluster, err := glanceAtSnapshot(dir); {
+		meta, cluster, err := glanceAtSnapshot(dir)
+		switch {
 		case isAccessError(err):
 			return 0, err
 		case err != nil: // A restart would try the next one.

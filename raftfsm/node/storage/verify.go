@@ -46,7 +46,8 @@ func (c *contents) record(bucket string, key, value []byte) error {
 	}
 
 	c.bytes += int64(len(key) + len(value))
-	c.sum = crc32.Update(crc32.Update(c.sum, castagnoli, key), castagnoli, value)
+	c.sum = crc32.Update(c.sum, castagnoli, key)
+	c.sum = crc32.Update(c.sum, castagnoli, value)
 
 	if bucket == "logs" {
 		c.entry(binary.BigEndian.Uint64(key), len(value))
@@ -62,7 +63,8 @@ func (c *contents) entry(index uint64, size int) {
 	if c.last == 0 || index != c.last+1 {
 		c.first = index
 	}
-	c.last, c.sizes = index, append(c.sizes, size)
+	c.last = index
+	c.sizes = append(c.sizes, size)
 }
 
 // base returns the index and term of the last entry that the snapshot covers, or zeros if there is no snapshot.
@@ -79,7 +81,8 @@ func (c *contents) base() (index, term uint64) {
 func verify(d *Dir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("data directory %s has no %s, and without that file the node could return duplicate values. %s", d.path, logFile, replaceAdvice)
+		return nil, fmt.Errorf("data directory %s has no %s, "+
+			"and without that file the node could return duplicate values. %s", d.path, logFile, replaceAdvice)
 	}
 
 	c := &contents{}
@@ -136,7 +139,7 @@ func (c *contents) verifyLog(s *logStore, joining bool) error {
 		return nil // A joining node receives all its data from the leader.
 	}
 
-	current, err := s.GetUint64(keyCurrentTerm)
+	currentTerm, err := s.GetUint64(keyCurrentTerm)
 	if err != nil {
 		return fmt.Errorf("could not read the current Raft term: %w", err)
 	}
@@ -152,17 +155,21 @@ func (c *contents) verifyLog(s *logStore, joining bool) error {
 	}
 
 	base, _ := c.base()
-	if (c.last == 0 && base == 0) || c.first > base+1 {
-		return c.missing(fmt.Errorf("%w: the Raft log begins at entry %d, but the last snapshot ends at entry %d", errDamagedFile, c.first, base))
+	noData := c.last == 0 && base == 0
+	gapAfterSnapshot := c.first > base+1
+	if noData || gapAfterSnapshot {
+		return c.missing(fmt.Errorf("%w: the Raft log begins at entry %d, but the last snapshot ends at entry %d",
+			errDamagedFile, c.first, base))
 	}
-	if err := verifyEntries(s, max(c.first, base+1), c.last, current); err != nil {
+
+	if err := verifyEntries(s, max(c.first, base+1), c.last, currentTerm); err != nil {
 		return err
 	}
 	if err := c.checkLogCoversBroken(s); err != nil {
 		return err
 	}
 
-	return c.verifyOld(s, current)
+	return c.verifyOld(s, currentTerm)
 }
 
 // ignoreStaleLog marks the log as empty if a snapshot from the leader has replaced it. That is the case if the log
@@ -177,11 +184,13 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 	if c.last >= base {
 		var l raft.Log
 		err := s.GetLog(base, &l)
-		if errors.Is(err, codec.ErrDamaged) || (err == nil && l.Term == term) {
-			return nil // If the entry is corrupt, verifyOld reports it.
-		}
-		if err != nil {
+		switch {
+		case errors.Is(err, codec.ErrDamaged):
+			return nil // verifyOld reports the corrupt entry.
+		case err != nil:
 			return fmt.Errorf("log entry %d: %w", base, err)
+		case l.Term == term:
+			return nil
 		}
 	}
 
@@ -192,18 +201,21 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 // verifyOld checks the log entries that the snapshot already covers. Raft keeps these entries only to send them to
 // lagging followers, so corruption in them is not an error. If any of them is corrupt, verifyOld marks them all for
 // deletion.
-func (c *contents) verifyOld(s *logStore, current uint64) error {
+func (c *contents) verifyOld(s *logStore, currentTerm uint64) error {
 	base, _ := c.base()
 	if c.first == 0 || c.first > base {
 		return nil
 	}
 
-	err := verifyEntries(s, c.first, base, current)
-	if err == nil || (!errors.Is(err, codec.ErrDamaged) && !errors.Is(err, errDamagedFile)) {
+	err := verifyEntries(s, c.first, base, currentTerm)
+	damaged := errors.Is(err, codec.ErrDamaged) || errors.Is(err, errDamagedFile)
+	if !damaged {
 		return err
 	}
 
-	c.notes = append(c.notes, fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err))
+	note := fmt.Sprintf("%v; no data is lost, because a snapshot covers the damaged Raft log entry", err)
+	c.notes = append(c.notes, note)
+
 	c.first = base + 1
 	if c.first > c.last {
 		c.first, c.last = 0, 0
@@ -214,35 +226,38 @@ func (c *contents) verifyOld(s *logStore, current uint64) error {
 
 // verifyEntries checks the log entries in the given index range, and returns the error of the first invalid entry.
 // Checking the entries is the slowest step, so it runs on all CPUs.
-func verifyEntries(s *logStore, first, last, current uint64) error {
+func verifyEntries(s *logStore, first, last, currentTerm uint64) error {
 	type failure struct {
 		index uint64
 		err   error
 	}
 
+	workers := runtime.GOMAXPROCS(0)
 	entries := make(chan raft.Log)
-	failures := make(chan failure, runtime.GOMAXPROCS(0))
-	for range cap(failures) {
+	failures := make(chan failure, workers)
+	for range workers {
 		go func() {
-			var worst failure
+			var earliest failure
 			for l := range entries {
-				if err := codec.CheckEntry(l.Data); err != nil && worst.err == nil {
+				if err := codec.CheckEntry(l.Data); err != nil && earliest.err == nil {
 					if !errors.Is(err, codec.ErrDamaged) {
 						// The checksum matches, so the entry is not corrupt. A newer release must have written it.
 						err = fmt.Errorf("%w: %w", errNewer, err)
 					}
-					worst = failure{l.Index, err}
+					earliest = failure{index: l.Index, err: err}
 				}
 			}
 
-			failures <- worst
+			failures <- earliest
 		}()
 	}
 
-	bad := failure{last + 1, readEntries(s, first, last, current, entries)}
-	for range cap(failures) {
-		if f := <-failures; f.err != nil && (f.index < bad.index) {
-			bad = failure{f.index, fmt.Errorf("log entry %d: %w", f.index, f.err)}
+	// The workers receive only the entries before a read error, so their errors take precedence.
+	readErr := readEntries(s, first, last, currentTerm, entries)
+	bad := failure{index: last + 1, err: readErr}
+	for range workers {
+		if f := <-failures; f.err != nil && f.index < bad.index {
+			bad = failure{index: f.index, err: fmt.Errorf("log entry %d: %w", f.index, f.err)}
 		}
 	}
 
@@ -251,7 +266,7 @@ func verifyEntries(s *logStore, first, last, current uint64) error {
 
 // readEntries reads the log entries in the given index range and checks their terms. It sends the entries that
 // contain commands to the channel, and closes the channel when it returns.
-func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.Log) error {
+func readEntries(s *logStore, first, last, currentTerm uint64, commands chan<- raft.Log) error {
 	defer close(commands) // Deferred so that it also runs if bolt panics.
 
 	var term uint64
@@ -260,8 +275,9 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 		if err := s.GetLog(i, &l); err != nil {
 			return fmt.Errorf("log entry %d: %w", i, err)
 		}
-		if l.Term < term || l.Term > current {
-			return fmt.Errorf("%w: log entry %d has term %d, expected a term between %d and %d", errDamagedFile, i, l.Term, term, current)
+		if l.Term < term || l.Term > currentTerm {
+			return fmt.Errorf("%w: log entry %d has term %d, expected a term between %d and %d",
+				errDamagedFile, i, l.Term, term, currentTerm)
 		}
 
 		term = l.Term
@@ -276,18 +292,19 @@ func readEntries(s *logStore, first, last, current uint64, commands chan<- raft.
 // verifySimulated determines which snapshot and log entries of a simulated disk are valid. Like the function verify, it
 // rejects a log that Raft cannot have written.
 func verifySimulated(logs *logStore, snapshots raft.SnapshotStore, joining bool) (*contents, error) {
-	c := &contents{}
 	list, err := snapshots.List()
-	if err == nil && len(list) > 0 {
+	if err != nil {
+		return nil, err
+	}
+
+	c := &contents{}
+	if len(list) > 0 {
 		c.snapshot = list[0]
 	}
-	if err == nil {
-		c.first, err = logs.FirstIndex()
+	if c.first, err = logs.FirstIndex(); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		c.last, err = logs.LastIndex()
-	}
-	if err != nil {
+	if c.last, err = logs.LastIndex(); err != nil {
 		return nil, err
 	}
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,13 +30,13 @@ func (c *contents) findSnapshot(d *Dir) error {
 		return err
 	}
 
-	store, err := raft.NewFileSnapshotStoreWithLogger(d.path, len(names), hclog.NewNullLogger() /* errors are returned, so nothing needs to be logged */)
+	// Errors are returned, so nothing needs to be logged.
+	store, err := raft.NewFileSnapshotStoreWithLogger(d.path, len(names), hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}
 
-	for i := len(names) - 1; i >= 0; i-- {
-		name := names[i]
+	for _, name := range slices.Backward(names) {
 		if c.snapshot != nil {
 			if !complete(d, store, name) {
 				c.orphans = append(c.orphans, name)
@@ -50,8 +51,8 @@ func (c *contents) findSnapshot(d *Dir) error {
 		case errors.Is(err, errNewer) || errors.Is(err, errOtherCluster) || isAccessError(err):
 			return fmt.Errorf("snapshot %s: %w", name, err)
 		default:
-			n := append(numbers(name), 0, 0)
-			c.broken = append(c.broken, brokenSnapshot{name: name, term: n[0], index: n[1], err: err})
+			parts := append(numbers(name), 0, 0) // A malformed name may have too few parts.
+			c.broken = append(c.broken, brokenSnapshot{name: name, term: parts[0], index: parts[1], err: err})
 			c.orphans = append(c.orphans, name)
 		}
 	}
@@ -76,11 +77,14 @@ func openSnapshot(d *Dir, store *raft.FileSnapshotStore, name string) (*raft.Sna
 		// The checksum matches, so the snapshot is not corrupt. A newer release must have written it.
 		return nil, fmt.Errorf("%w: %w", errNewer, err)
 	case meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)):
-		return nil, fmt.Errorf("%w: the snapshot's name does not match its metadata (entry %d, term %d)", errDamagedFile, meta.Index, meta.Term)
+		return nil, fmt.Errorf("%w: the snapshot's name does not match its metadata (entry %d, term %d)",
+			errDamagedFile, meta.Index, meta.Term)
 	case h.Cluster != d.identity.Cluster:
-		return nil, fmt.Errorf("%w: the snapshot has cluster ID %s, but %s has cluster ID %s", errOtherCluster, h.Cluster, identityFile, d.identity.Cluster)
+		return nil, fmt.Errorf("%w: the snapshot has cluster ID %s, but %s has cluster ID %s",
+			errOtherCluster, h.Cluster, identityFile, d.identity.Cluster)
 	case h.Index > meta.Index:
-		return nil, fmt.Errorf("the snapshot's contents end at Raft log entry %d, but its metadata specifies entry %d", h.Index, meta.Index)
+		return nil, fmt.Errorf("the snapshot's contents end at Raft log entry %d, "+
+			"but its metadata specifies entry %d", h.Index, meta.Index)
 	}
 
 	return meta, checkMeta(filepath.Join(d.file(snapshotsDir), name), meta)
@@ -109,13 +113,19 @@ func complete(d *Dir, store *raft.FileSnapshotStore, name string) bool {
 func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {
-			return c.missing(fmt.Errorf("%w: the Raft log ends at entry %d, so the damaged snapshot cannot be rebuilt from it", errDamagedFile, c.last))
+			return c.missing(fmt.Errorf("%w: the Raft log ends at entry %d, "+
+				"so the damaged snapshot cannot be rebuilt from it", errDamagedFile, c.last))
 		}
+
 		var l raft.Log
 		if err := s.GetLog(b.index, &l); err != nil || l.Term != b.term {
-			return c.missing(errors.Join(fmt.Errorf("%w: log entry %d does not match the snapshot", errDamagedFile, b.index), err))
+			mismatch := fmt.Errorf("%w: log entry %d does not match the snapshot", errDamagedFile, b.index)
+			return c.missing(errors.Join(mismatch, err))
 		}
-		c.notes = append(c.notes, fmt.Sprintf("snapshot %s is damaged (%v); no data is lost, because the Raft log still has its entries", b.name, b.err))
+
+		note := fmt.Sprintf("snapshot %s is damaged (%v); no data is lost, because the Raft log still has its entries",
+			b.name, b.err)
+		c.notes = append(c.notes, note)
 	}
 
 	return nil
