@@ -24,8 +24,8 @@ type Progress struct {
 	Commit uint64    // The highest commit index that the follower has acknowledged.
 	// SentCommit is the highest commit index that was sent to the follower since the last failed request.
 	SentCommit uint64
-	// laterTerm is true if the last request was rejected because the follower has a later term. The raft library ignores
-	// that for a heartbeat, so only another kind of request can make the leader step down.
+	// laterTerm is true if the last request was rejected because the follower has a later term. The raft library
+	// ignores that for a heartbeat, so only another kind of request can make the leader step down.
 	laterTerm bool
 }
 
@@ -37,14 +37,15 @@ func (r *followerProgress) sending(id raft.ServerID, a *raft.AppendEntriesReques
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if x, known := r.nodes[id]; known && a.Term == r.term {
-		x.SentCommit = max(x.SentCommit, a.LeaderCommitIndex)
-		r.nodes[id] = x
+	if progress, known := r.nodes[id]; known && a.Term == r.term {
+		progress.SentCommit = max(progress.SentCommit, a.LeaderCommitIndex)
+		r.nodes[id] = progress
 	}
 }
 
 // answered records a follower's response to an AppendEntries request that was sent at the given time.
-func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) {
+func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.AppendEntriesRequest,
+	answer *raft.AppendEntriesResponse) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -52,42 +53,51 @@ func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.Ap
 		return
 	}
 	if a.Term != r.term || r.nodes == nil {
-		r.term, r.nodes = a.Term, map[raft.ServerID]Progress{}
+		r.term = a.Term
+		r.nodes = map[raft.ServerID]Progress{}
 	}
 
-	x := r.nodes[id]
-	x.laterTerm = answer.Term > a.Term
-	if x.laterTerm {
-		r.nodes[id] = x
+	progress := r.nodes[id]
+	progress.laterTerm = answer.Term > a.Term
+	if progress.laterTerm {
+		r.nodes[id] = progress
 		return
 	}
 
-	x.Heard = time.Now()
-	if sent.After(x.Asked) {
-		x.Asked = sent
+	progress.Heard = time.Now()
+	if sent.After(progress.Asked) {
+		progress.Asked = sent
 	}
-	if x.Since.IsZero() {
-		x.Since = x.Heard
+	if progress.Since.IsZero() {
+		progress.Since = progress.Heard
 	}
 
 	if answer.Success { // In a heartbeat, both indexes are 0.
-		x.Index, x.Commit = max(x.Index, a.PrevLogEntry), max(x.Commit, a.LeaderCommitIndex)
+		progress.Commit = max(progress.Commit, a.LeaderCommitIndex)
+		progress.Index = max(progress.Index, a.PrevLogEntry)
 		if n := len(a.Entries); n > 0 {
-			x.Index = max(x.Index, a.Entries[n-1].Index)
+			progress.Index = max(progress.Index, a.Entries[n-1].Index)
 		}
 	}
 
-	r.nodes[id] = x
+	r.nodes[id] = progress
 }
 
-// isRedundant reports whether an AppendEntries request can be skipped: it carries no new entries and no new commit index,
-// and the follower has responded within the given duration, without a later term.
+// isRedundant reports whether an AppendEntries request can be skipped: it carries no new entries and no new commit
+// index, and the follower has responded within the given duration, without a later term.
 func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRequest, window time.Duration) bool {
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false
 	}
-	x := r.of(a.Term, id)
-	return !x.laterTerm && !x.Since.IsZero() && time.Since(x.Heard) < window && x.Index == a.PrevLogEntry && x.Commit == a.LeaderCommitIndex
+
+	progress := r.of(a.Term, id)
+	if progress.laterTerm {
+		return false
+	}
+
+	respondedRecently := !progress.Since.IsZero() && time.Since(progress.Heard) < window
+	upToDate := progress.Index == a.PrevLogEntry && progress.Commit == a.LeaderCommitIndex
+	return respondedRecently && upToDate
 }
 
 // failed records that a request to a follower got no response. It forgets which commit index the follower knows,
@@ -96,13 +106,15 @@ func (r *followerProgress) failed(id raft.ServerID, term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if x, known := r.nodes[id]; known && term == r.term {
-		x.Since, x.laterTerm = time.Time{}, false
-		x.Commit, x.SentCommit = 0, 0
-		r.nodes[id] = x
+	if progress, known := r.nodes[id]; known && term == r.term {
+		progress.Since = time.Time{}
+		progress.laterTerm = false
+		progress.Commit, progress.SentCommit = 0, 0
+		r.nodes[id] = progress
 	}
 }
 
+// of returns a follower's progress in the given term, or the zero value if it is unknown.
 func (r *followerProgress) of(term uint64, id raft.ServerID) Progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,14 +10,14 @@ import (
 // both apply them where they can, because the other side may run a release up to 0.6.0, which does not.
 
 // verifiedCommit returns the highest index that a request may commit. The request shows that the follower's log matches
-// the leader's only up to its own last entry (Figure 2, AppendEntries, step 5). The library commits up to the follower's
-// last entry instead, which may be left over from an earlier leader.
+// the leader's only up to its own last entry (Figure 2, AppendEntries, step 5). The library commits up to the
+// follower's last entry instead, which may be left over from an earlier leader.
 func verifiedCommit(a *raft.AppendEntriesRequest) uint64 {
 	return min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
 }
 
-// errDeposed rejects a request that a leader has built after it was deposed. The library builds requests without a lock,
-// even after it has stepped down, so they can mix its own uncommitted entries with those of its successor.
+// errDeposed rejects a request that a leader has built after it was deposed. The library builds requests without a
+// lock, even after it has stepped down, so they can mix its own uncommitted entries with those of its successor.
 var errDeposed = errors.New("the leader was deposed before it sent the request")
 
 // isDeposed reports whether this node has left the given term. Raft changes the term before it changes the log or
@@ -27,7 +27,8 @@ func (t *Transport) isDeposed(term uint64) bool {
 	return r != nil && r.CurrentTerm() > term
 }
 
-// isMixed reports whether the terms in a request decrease, or exceed the sender's own. Only a deposed leader sends that.
+// isMixed reports whether the terms in a request decrease, or exceed the sender's own.
+// Only a deposed leader sends that.
 func isMixed(a *raft.AppendEntriesRequest) bool {
 	term := a.PrevLogTerm
 	for _, x := range a.Entries {
