@@ -62,13 +62,13 @@ func newFlow(conn net.Conn) flow {
 func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n int, err error) {
 	for len(b) > 0 {
 		if timeout > 0 {
-			_ = f.conn.SetWriteDeadline(time.Now().Add(timeout)) // If this fails, the following Write reports the problem.
+			// If this fails, the following Write reports the problem.
+			_ = f.conn.SetWriteDeadline(time.Now().Add(timeout))
 		}
 
 		written, err := f.conn.Write(b[:min(len(b), writeChunkSize)])
 		n += written
 		moved(written)
-
 		if err != nil {
 			return n, err
 		}
@@ -88,18 +88,22 @@ func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n i
 // awaitWindow waits until the amount of unacknowledged data is within the flow control limit (see the function
 // window).
 func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
-	least, at := -1, time.Now()
+	least := -1 // The fewest bytes in flight so far; -1 before the first measurement.
+	lastProgress := time.Now()
+
 	for {
 		waiting, window, ok := f.inFlight()
 		if !ok || waiting <= window {
 			return nil
 		}
 
-		switch now := time.Now(); {
+		now := time.Now()
+		switch {
 		case least < 0 || waiting < least:
-			least, at = waiting, now
+			least = waiting
+			lastProgress = now
 			moved(0)
-		case timeout > 0 && now.Sub(at) > timeout:
+		case timeout > 0 && now.Sub(lastProgress) > timeout:
 			return os.ErrDeadlineExceeded
 		}
 
@@ -110,6 +114,7 @@ func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
 // window returns the number of bytes that may be in flight on a link with the given rate, in bytes per second, and
 // round-trip time.
 func window(rate uint64, rtt time.Duration) int {
-	span := uint64((rtt + maxQueueDelay) / time.Microsecond)
-	return int(max(minWindow, min(rate, 1<<32)*span/1e6))
+	rate = min(rate, 1<<32) // The product below must not overflow.
+	micros := uint64((rtt + maxQueueDelay) / time.Microsecond)
+	return int(max(minWindow, rate*micros/1e6))
 }

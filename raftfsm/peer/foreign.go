@@ -6,8 +6,8 @@ import "net"
 type ForeignCall struct {
 	From Identity
 	Host string // The caller's IP address.
-	// Leads waits for the caller's first Raft message, and reports whether only a leader sends such a message. It is nil
-	// unless the connection is for Raft. If it is called, the caller sees a broken connection instead of a refusal.
+	// Leads waits for the caller's first Raft message, and reports whether only a leader sends such a message. It is
+	// nil unless the connection is for Raft. If it is called, the caller sees a broken connection instead of a refusal.
 	Leads func() bool
 }
 
@@ -25,7 +25,8 @@ func (t *Transport) HandleForeign(f func(ForeignCall)) { t.foreign.Store(&f) }
 // It reports whether the handshake has been answered as a result.
 func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identity) (answered bool) {
 	report := t.foreign.Load()
-	if report == nil || from.ClusterID == "" || from.ClusterID == own.ClusterID {
+	fromOtherCluster := from.ClusterID != "" && from.ClusterID != own.ClusterID
+	if report == nil || !fromOtherCluster {
 		return false
 	}
 
@@ -38,11 +39,18 @@ func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identit
 		call.Leads = func() bool {
 			answered = true
 			b, err := appendOK(nil, Identity{ClusterID: from.ClusterID, NodeID: own.NodeID})
-			if err == nil {
-				_, err = conn.Write(b)
+			if err != nil {
+				return false
 			}
-			var first [1]byte
-			return err == nil && fill(conn, first[:]) == nil && (first[0] == raftAppendEntries || first[0] == raftInstallSnapshot)
+			if _, err := conn.Write(b); err != nil {
+				return false
+			}
+
+			var messageType [1]byte
+			if err := fill(conn, messageType[:]); err != nil {
+				return false
+			}
+			return messageType[0] == raftAppendEntries || messageType[0] == raftInstallSnapshot
 		}
 	}
 

@@ -17,8 +17,14 @@ import (
 func (t *Transport) RaftLayer() raft.StreamLayer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.raft == nil {
-		t.raft = &raftLayer{t: t, accepted: make(chan net.Conn), closed: make(chan struct{}), conns: map[*raftConn]struct{}{}}
+		t.raft = &raftLayer{
+			t:        t,
+			accepted: make(chan net.Conn),
+			closed:   make(chan struct{}),
+			conns:    map[*raftConn]struct{}{},
+		}
 	}
 	return t.raft
 }
@@ -31,9 +37,10 @@ type raftLayer struct {
 	sending atomic.Int64 // The time that Transport.SendingUntil returns, in Unix nanoseconds.
 	spares  spares
 
-	mu    sync.Mutex
-	done  bool
-	conns map[*raftConn]struct{} // Open connections. The layer's Close method closes them, because hashicorp/raft does not.
+	mu   sync.Mutex
+	done bool
+	// Open connections. The layer's Close method closes them, because hashicorp/raft does not.
+	conns map[*raftConn]struct{}
 	// Closed when an incoming connection closes; nil if Transport.RaftConnected has not been called since.
 	disconnected chan struct{}
 }
@@ -59,7 +66,8 @@ const maxStall = 10 * time.Second
 // of their size. A large message on a slow link would miss that deadline, so raftConn restarts the timeout after
 // each chunk that it writes.
 func (c *raftConn) SetDeadline(t time.Time) error {
-	c.timeout, c.sent = 0, 0
+	c.sent = 0
+	c.timeout = 0
 	if !t.IsZero() {
 		c.timeout = time.Until(t)
 	}
@@ -87,7 +95,8 @@ func (c *raftConn) Write(b []byte) (int, error) {
 func (c *raftConn) moved(bytes int) {
 	c.sent += bytes
 	if c.sent > 2*minWindow {
-		c.layer.sending.Store(time.Now().Add(min(c.timeout, maxStall) + MaxTransitTime(c.sent)).UnixNano())
+		wait := min(c.timeout, maxStall) + MaxTransitTime(c.sent)
+		c.layer.sending.Store(time.Now().Add(wait).UnixNano())
 	}
 }
 
@@ -103,6 +112,7 @@ func (t *Transport) SendingUntil() time.Time {
 	return time.Unix(0, t.raft.sending.Load())
 }
 
+// Close implements net.Conn. For an incoming connection, it wakes the callers of Transport.RaftConnected.
 func (c *raftConn) Close() error {
 	c.layer.mu.Lock()
 	delete(c.layer.conns, c)
@@ -117,9 +127,16 @@ func (c *raftConn) Close() error {
 
 // Read implements net.Conn. If the connection was closed locally, it returns io.EOF. This keeps a normal close out
 // of the server log, because hashicorp/raft logs every error except io.EOF.
+//
+// If the deadline passes, Read extends it by as long as the peer's slow disk may need (see Members.DiskWait).
 func (c *raftConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	for extra := time.Duration(0); n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && extra < c.diskWait(); extra += diskWaitStep {
+	for extra := time.Duration(0); ; extra += diskWaitStep {
+		timedOut := n == 0 && errors.Is(err, os.ErrDeadlineExceeded)
+		if !timedOut || extra >= c.diskWait() {
+			break
+		}
+
 		err = c.Conn.SetReadDeadline(time.Now().Add(diskWaitStep))
 		if err == nil {
 			n, err = c.Conn.Read(b)
@@ -143,8 +160,11 @@ func (c *raftConn) diskWait() time.Duration {
 	return 0
 }
 
+// keep wraps a connection and adds it to the open connections.
+// If the layer is closed, it closes the connection instead.
 func (l *raftLayer) keep(conn net.Conn, from, to string) (net.Conn, error) {
 	c := &raftConn{Conn: conn, layer: l, from: from, to: to, flow: newFlow(conn)}
+
 	l.mu.Lock()
 	if !l.done {
 		l.conns[c] = struct{}{}
@@ -190,22 +210,23 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 	return nil, ErrClosed
 }
 
-// Dial implements raft.StreamLayer. The target must come from RaftTarget.
+// Dial implements raft.StreamLayer. The target must come from RaftTarget. If another node answers, every write to
+// the returned connection fails (see misdirected).
 func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	id, addr := splitTarget(target)
 	if ready := l.spares.take(id, addr); ready != nil {
 		return l.keep(ready, "", id)
 	}
+
 	if timeout <= 0 || timeout > handshakeTimeout {
 		timeout = handshakeTimeout
 	}
-
 	conn, other, err := l.t.handshake(addr, StreamRaft, timeout)
 	if err != nil {
 		return nil, err
 	}
 	if other.NodeID != id {
-		return misdirected{conn, l.t.wrongNode(addr, id, other.NodeID)}, nil
+		return misdirected{Conn: conn, err: l.t.wrongNode(addr, id, other.NodeID)}, nil
 	}
 
 	return l.keep(conn, "", id)

@@ -36,7 +36,10 @@ func RaftTarget(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 // splitTarget reverses RaftTarget. A plain address has an empty ID, which matches no member.
 func splitTarget(target raft.ServerAddress) (id, addr string) {
 	i := strings.LastIndexByte(string(target), '@')
-	return string(target[:max(i, 0)]), string(target[i+1:])
+	if i < 0 {
+		return "", string(target)
+	}
+	return string(target[:i]), string(target[i+1:])
 }
 
 // dialForCalls opens a connection for a Client, unless the wrong member answers. A Client would otherwise keep that
@@ -73,9 +76,14 @@ func (t *Transport) wrongNode(addr, want, got string) error {
 	if NameOf(got) == NameOf(want) {
 		remedy = "the node runs with another data directory than the member, so check its --data-dir and its volume"
 	}
+
 	if t.refusals.Due([2]string{addr, got}, time.Now()) > 0 {
-		t.config.Logger.Warn("another node answers at a member's address", "node", NameOf(want), "address", addr, "answered", NameOf(got),
-			"effect", "the member counts as down", "remedy", remedy)
+		t.config.Logger.Warn("another node answers at a member's address",
+			"node", NameOf(want),
+			"address", addr,
+			"answered", NameOf(got),
+			"effect", "the member counts as down",
+			"remedy", remedy)
 	}
 
 	return &Refused{Reason: fmt.Sprintf("address %s leads to %s", addr, WrongNode(got, want)), answered: got}

@@ -28,7 +28,8 @@ func NewID(name string) string {
 	for {
 		var random [suffixRandom / 2]byte
 		_, _ = rand.Read(random[:]) // It never fails.
-		if id := name + suffixFor(fmt.Sprintf("%x", random)); Slot(id) == Slot(name) {
+		id := name + suffixFor(fmt.Sprintf("%x", random))
+		if Slot(id) == Slot(name) {
 			return id
 		}
 	}
@@ -42,6 +43,7 @@ func Slot(id string) uint8 {
 	return uint8(h.Sum32())
 }
 
+// suffixFor returns the suffix with the given random digits and their check digits.
 func suffixFor(random string) string {
 	return fmt.Sprintf("~%s%04x", random, crc32.ChecksumIEEE([]byte(random))&0xffff)
 }
@@ -51,8 +53,10 @@ func startsWithSuffix(s string) bool {
 	if len(s) < suffixLen || s[0] != '~' {
 		return false
 	}
+
 	random := s[1 : 1+suffixRandom]
-	return strings.Trim(random, "0123456789abcdef") == "" && s[:suffixLen] == suffixFor(random)
+	isHex := strings.Trim(random, "0123456789abcdef") == ""
+	return isHex && s[:suffixLen] == suffixFor(random)
 }
 
 // NameOf returns the name of the node with the given ID.
@@ -103,12 +107,16 @@ func Resolve(name string, ids []string) (string, error) {
 		}
 	}
 
-	if len(found) > 1 {
-		return "", sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the cluster has %d nodes named %q", len(found), name).
-			WithHint("Specify the node by its raft_id, which seqd cluster status --json shows.")
+	switch len(found) {
+	case 0:
+		return name, nil
+	case 1:
+		return found[0], nil
 	}
 
-	return append(found, name)[0], nil
+	return "", sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"the cluster has %d nodes named %q", len(found), name).
+		WithHint("Specify the node by its raft_id, which seqd cluster status --json shows.")
 }
 
 // namedError is like WithNames for the error that another node has returned.
@@ -119,6 +127,8 @@ func namedError(err error) error {
 	}
 
 	e := *remote
-	e.Message, e.Detail, e.Hint = WithNames(e.Message), WithNames(e.Detail), WithNames(e.Hint)
+	e.Message = WithNames(e.Message)
+	e.Detail = WithNames(e.Detail)
+	e.Hint = WithNames(e.Hint)
 	return &e
 }

@@ -42,13 +42,15 @@ func (t *Transport) KeepReady(addrs []string) {
 		}
 
 		for range layer.spares.missing(addr) {
-			if !t.spawn(func() { layer.spares.put(addr, layer.dialSpare(addr)) }) {
+			dial := func() { layer.spares.put(addr, layer.dialSpare(addr)) }
+			if !t.spawn(dial) {
 				layer.spares.put(addr, nil)
 			}
 		}
 	}
 }
 
+// dialSpare opens an idle connection to addr and starts watching it. It returns nil if that fails.
 func (l *raftLayer) dialSpare(addr string) *spare {
 	conn, other, err := l.t.handshake(addr, StreamRaft, handshakeTimeout)
 	if err != nil {
@@ -81,9 +83,11 @@ func (s *spare) awaitClose() {
 
 // take stops watching the idle connection (see awaitClose) and returns it, or nil if it is no longer usable.
 func (s *spare) take() net.Conn {
-	_ = s.conn.SetReadDeadline(time.Unix(1, 0))
+	_ = s.conn.SetReadDeadline(time.Unix(1, 0)) // A deadline in the past interrupts awaitClose.
 	<-s.woken
-	if !errors.Is(s.err, os.ErrDeadlineExceeded) || s.conn.SetReadDeadline(time.Time{}) != nil {
+
+	interrupted := errors.Is(s.err, os.ErrDeadlineExceeded)
+	if !interrupted || s.conn.SetReadDeadline(time.Time{}) != nil {
 		_ = s.conn.Close()
 		return nil
 	}
@@ -132,14 +136,16 @@ func (s *spares) missing(addr string) int {
 	defer s.mu.Unlock()
 
 	n := sparesKept - len(s.ready[addr]) - s.due[addr]
-	if n > 0 {
-		if s.due == nil {
-			s.due, s.ready = map[string]int{}, map[string][]*spare{}
-		}
-		s.due[addr] += n
+	if n <= 0 {
+		return 0
 	}
 
-	return max(0, n)
+	if s.due == nil {
+		s.due = map[string]int{}
+		s.ready = map[string][]*spare{}
+	}
+	s.due[addr] += n
+	return n
 }
 
 // put adds the idle connection x to the pool. It must be called once for each connection that spares.missing asked
@@ -169,7 +175,9 @@ func (s *spares) take(node, addr string) net.Conn {
 
 		if x.node != node {
 			_ = x.conn.Close()
-		} else if conn := x.take(); conn != nil {
+			continue
+		}
+		if conn := x.take(); conn != nil {
 			return conn
 		}
 	}
