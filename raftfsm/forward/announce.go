@@ -11,8 +11,8 @@ import (
 // engine.KeptKeysFormat supports it.
 const kindAnnounce byte = 32
 
-// requestAnnouncement asks the leader to tell this node that the log is committed up to index, and does not wait for the
-// reply. If the request fails or the leader may be too old for it, the node learns of the commit from Raft's timer.
+// requestAnnouncement asks the leader to tell this node that the log is committed up to index, and does not wait for
+// the reply. If the request fails or the leader may be too old for it, the node learns of the commit from Raft's timer.
 func (b *Backend) requestAnnouncement(index uint64) {
 	r := b.route.Load()
 	if r.client == nil || b.node.Format() < engine.KeptKeysFormat {
@@ -23,7 +23,7 @@ func (b *Backend) requestAnnouncement(index uint64) {
 	}
 
 	b.spawn(func() {
-		ctx, cancel := b.callContext(r, false, 0)
+		ctx, cancel := b.callContext(r, false /* waits */, 0 /* size */)
 		defer cancel()
 
 		self, _ := b.node.Membership()

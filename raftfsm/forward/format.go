@@ -13,15 +13,16 @@ func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.route.Load().self {
 		return nil
 	}
+
 	if b.node.Format() < engine.ChecksFormat {
 		c = withoutChecks(c)
 	}
-
 	return b.RequireFormat(ctx, codec.RequiredFormat(codec.Entry{Command: c}))
 }
 
 // withoutChecks returns a command without the checks, which a leader of an earlier release cannot decode. Any other
-// leader needs them, even before the cluster has switched to engine.ChecksFormat, because it then checks the command itself.
+// leader needs them, even before the cluster has switched to engine.ChecksFormat, because it then checks the command
+// itself.
 func withoutChecks(c engine.Command) engine.Command {
 	return engine.WithoutChecks(c, nil) // Only the leader adds release items.
 }
@@ -31,6 +32,7 @@ func (b *Backend) RequireFormat(ctx context.Context, required uint64) error {
 	if required <= max(1, b.node.Format()) {
 		return nil
 	}
+
 	if err := b.CatchUp(ctx); err != nil { // The leader may have just raised the format version.
 		return err
 	}

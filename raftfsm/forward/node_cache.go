@@ -27,8 +27,8 @@ import (
 // a sequence with the option "offline"; see cachePolicy.
 type nodeCache struct {
 	any atomic.Bool // Whether the cache holds any values. It can be read without holding mu.
-	// toppedUp is set once the cache has been refilled for the option "offline". Such refills also run on the leader, and
-	// one can still be in flight after the option has been removed.
+	// toppedUp is set once the cache has been refilled for the option "offline". Such refills also run on the leader,
+	// and one can still be in flight after the option has been removed.
 	toppedUp atomic.Bool
 
 	mu     sync.Mutex
@@ -52,6 +52,9 @@ type cachedBlock struct {
 	granted sequence.Block // The whole refill, as the leader allocated it.
 }
 
+// noSession is the session number that Sequence.Unused takes for the values of a node cache.
+const noSession = 0
+
 // refillPause is how long to wait before retrying after the leader has declined to refill the node cache.
 const refillPause = 100 * time.Millisecond
 
@@ -65,8 +68,8 @@ type cachePolicy interface {
 	portion(cache, n uint64) uint64
 	// used records that a session has taken n values, and starts a refill if few are left. nodeCache.mu must be held.
 	used(owner, n uint64)
-	// awaitRefill waits until the cache is worth another try, for a session that has missed it the given number of times.
-	// It returns false if the session must fetch its n values from the leader directly.
+	// awaitRefill waits until the cache is worth another try, for a session that has missed it the given number of
+	// times. It returns false if the session must fetch its n values from the leader directly.
 	awaitRefill(ctx context.Context, owner, n uint64, misses int) (retry bool, err error)
 }
 
@@ -79,7 +82,9 @@ func (s *Sequence) cachePolicy() cachePolicy {
 
 // nextCached takes values from the node cache for a session that has n nextval calls pending, and waits for a refill if
 // necessary. If ok is false, the caller must fetch values from the leader directly.
-func (s *Sequence) nextCached(ctx context.Context, owner, cache, n uint64) (b sequence.Block, epoch uint64, ok bool, err error) {
+func (s *Sequence) nextCached(
+	ctx context.Context, owner, cache, n uint64,
+) (b sequence.Block, epoch uint64, ok bool, err error) {
 	for misses := 1; ; misses++ {
 		p := s.cachePolicy()
 		want := p.portion(cache, n)
@@ -101,8 +106,8 @@ func (s *Sequence) nextCached(ctx context.Context, owner, cache, n uint64) (b se
 }
 
 // confirmed waits until this node is up to date, unless the offline lease covers the sequence, and until no other
-// session holds the sequence's lock. It returns the sequence's current epoch. Only values that were cached in that epoch
-// may be used.
+// session holds the sequence's lock. It returns the sequence's current epoch. Only values that were cached in that
+// epoch may be used.
 func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) {
 	for {
 		if !s.Offline() {
@@ -111,7 +116,8 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 			}
 		}
 
-		if s.Free(owner) { // This check must follow AwaitCurrent. Before that call, this node might not know of a new lock.
+		// This check must follow AwaitCurrent. Before that call, this node might not know of a new lock.
+		if s.Free(owner) {
 			return s.Epoch(), nil
 		}
 		if err := s.AwaitFree(ctx, owner); err != nil {
@@ -120,8 +126,8 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 	}
 }
 
-// takeCached takes up to n values of the given epoch from the first block of the node cache. Every value leaves the cache
-// for a session here.
+// takeCached takes up to n values of the given epoch from the first block of the node cache. Every value leaves the
+// cache for a session here.
 func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (sequence.Block, bool) {
 	k := &s.cache
 	k.mu.Lock()
@@ -135,29 +141,31 @@ func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (sequence.B
 	n = min(n, first.Count())
 	head, rest, more := first.Cut(n)
 	if !within(head, first.granted) {
-		invariant.Broken(invariant.WithinReservation, "sequence %v: the node cache has the values %+v, but the leader granted %+v",
-			s.id, head, first.granted)
+		invariant.Broken(invariant.WithinReservation,
+			"sequence %v: the node cache has the values %+v, but the leader granted %+v", s.id, head, first.granted)
 	}
 
 	first.Block = rest
 	if !more {
 		k.blocks = slices.Delete(k.blocks, 0, 1)
 	}
-
-	k.left, k.lastOwner = k.left-n, owner
+	k.left -= n
+	k.lastOwner = owner
 	k.any.Store(k.left > 0)
+
 	p.used(owner, n)
 	return head, true
 }
 
 // within reports whether both ends of b lie in the outer block.
 func within(b, outer sequence.Block) bool {
-	return min(b.First, b.Last) >= min(outer.First, outer.Last) && max(b.First, b.Last) <= max(outer.First, outer.Last)
+	lo, hi := min(outer.First, outer.Last), max(outer.First, outer.Last)
+	return lo <= min(b.First, b.Last) && max(b.First, b.Last) <= hi
 }
 
 // finishRefill stores the result of the refill in flight, and wakes the sessions that are waiting for it. The serial is
-// that of the cache when the refill was requested. The result is false if the leader provided no values. s.cache.mu must be
-// held.
+// that of the cache when the refill was requested. The result is false if the leader provided no values. s.cache.mu
+// must be held.
 func (s *Sequence) finishRefill(f allocator.Fetch, serial uint64) (provided bool) {
 	k := &s.cache
 	provided = f.Err == nil && f.Block.Increment != 0
@@ -165,11 +173,12 @@ func (s *Sequence) finishRefill(f allocator.Fetch, serial uint64) (provided bool
 	case !provided:
 		k.notBefore = s.b.node.Now() + refillPause
 	case serial == k.serial:
-		s.skip(k.add(f.Block, f.Epoch), engine.SkippedBySetval)
+		discarded := k.add(f.Block, f.Epoch)
+		s.skip(discarded, engine.SkippedBySetval)
 		s.b.reporter.addCached(s)
 	default:
 		// This node may have returned later values in the meantime, so these would be out of order.
-		s.Unused(0, f.Block, engine.SkippedByNode, true)
+		s.Unused(noSession, f.Block, engine.SkippedByNode, true /* counted */)
 	}
 
 	close(k.refill)
@@ -186,7 +195,8 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 		return b.Count()
 	case epoch > k.epoch:
 		discarded = k.left
-		k.epoch, k.blocks, k.left = epoch, nil, 0
+		k.epoch = epoch
+		k.blocks, k.left = nil, 0
 	}
 
 	k.blocks = append(k.blocks, cachedBlock{Block: b, granted: b})
@@ -205,9 +215,8 @@ func (s *Sequence) invalidateCache() {
 
 	k.serial++
 	for _, left := range k.blocks {
-		s.Unused(0, left.Block, engine.SkippedByNode, true)
+		s.Unused(noSession, left.Block, engine.SkippedByNode, true /* counted */)
 	}
-
 	k.clear()
 }
 

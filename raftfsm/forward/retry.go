@@ -12,11 +12,11 @@ import (
 	"seqd/raftfsm/peer"
 )
 
-// Backend.retry is the one loop that resends a request until a leader answers it. It also decides whether a failed change
-// had no effect or has an unknown outcome.
+// Backend.retry is the one loop that resends a request until a leader answers it. It also decides whether a failed
+// change had no effect or has an unknown outcome.
 //
-// Invariant: once an attempt of a change may have had an effect, no later error hides that. The change either succeeds or
-// fails with 40003 (statement_completion_unknown).
+// Invariant: once an attempt of a change may have had an effect, no later error hides that. The change either succeeds
+// or fails with 40003 (statement_completion_unknown).
 
 // failure classifies an error by whether and how the request can be retried.
 type failure byte
@@ -28,6 +28,7 @@ const (
 	failedBlocked                // The request had no effect, because the sequence is locked.
 )
 
+// kindOf classifies the error of one attempt, which may be nil.
 func kindOf(err error) failure {
 	switch {
 	case err == nil:
@@ -67,8 +68,8 @@ type policy struct {
 	unblock func(ctx context.Context, lost bool) error
 }
 
-// retry calls attempt with the current route until it succeeds, the policy permits no further attempt, ctx is canceled or
-// the Backend is closed. The result "lost" is true if a failed attempt may have had an effect.
+// retry calls attempt with the current route until it succeeds, the policy permits no further attempt, ctx is canceled
+// or the Backend is closed. The result "lost" is true if a failed attempt may have had an effect.
 func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) error) (lost bool, err error) {
 	var failures int    // Number of consecutive failed attempts.
 	var since time.Time // Time of the first of these failures.
@@ -80,10 +81,14 @@ func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) erro
 			return lost, p.outcome(lost, b.errNoLeader(nil))
 		}
 
-		r, began := b.route.Load(), time.Now()
+		r := b.route.Load()
+		began := time.Now()
 		err := attempt(r)
 		kind := kindOf(err)
-		lost = lost || kind == failedLost
+		if kind == failedLost {
+			lost = true
+		}
+
 		if kind == failedBlocked && p.unblock != nil {
 			if err := p.unblock(ctx, lost); err != nil {
 				return lost, p.outcome(lost, err)
@@ -101,7 +106,6 @@ func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) erro
 			// waitLimit, so start counting again.
 			failures = 0
 		}
-
 		failures++
 		if failures == 1 {
 			since = time.Now()
@@ -118,12 +122,14 @@ func (b *Backend) retry(ctx context.Context, p policy, attempt func(*route) erro
 	}
 }
 
-// sendBatches is the sender of a queue, and returns when the queue is empty. It passes batches of at most the given size to
-// attempt. That function completes the tickets that have an outcome, and returns the others with the error of one of them.
-// These are sent again, together with any new tickets, until they have waited for the duration that timeout returns.
-// Between attempts they are in the queue, where their sessions can withdraw them.
-func sendBatches[T any](ctx context.Context, b *Backend, q *gather.Queue[T], size int, timeout func() time.Duration,
-	attempt func(*route, []*gather.Ticket[T]) (failed []*gather.Ticket[T], cause error)) {
+// sendBatches is the sender of a queue, and returns when the queue is empty. It passes batches of at most the given
+// size to attempt. That function completes the tickets that have an outcome, and returns the others with the error of
+// one of them. These are sent again, together with any new tickets, until they have waited for the duration that
+// timeout returns. Between attempts they are in the queue, where their sessions can withdraw them.
+func sendBatches[T any](
+	ctx context.Context, b *Backend, q *gather.Queue[T], size int, timeout func() time.Duration,
+	attempt func(*route, []*gather.Ticket[T]) (failed []*gather.Ticket[T], cause error),
+) {
 	for more := true; more; {
 		_, err := b.retry(ctx, policy{resend: whileQueued}, func(r *route) error {
 			batch := q.Take(size)
@@ -152,10 +158,12 @@ func sendBatches[T any](ctx context.Context, b *Backend, q *gather.Queue[T], siz
 
 // resends reports whether a request is sent again after an attempt has ended with err.
 func (p policy) resends(lost bool, err error) bool {
-	if p.resend == whileInDoubt {
-		return lost && err != nil && !errors.Is(err, errMalformed) && !archive.IsUnavailable(err)
+	if p.resend != whileInDoubt {
+		return retryable(err)
 	}
-	return retryable(err)
+
+	inDoubt := lost && err != nil
+	return inDoubt && !errors.Is(err, errMalformed) && !archive.IsUnavailable(err)
 }
 
 // retryable reports whether an attempt has failed only because no leader has answered it.
@@ -167,7 +175,11 @@ func retryable(err error) bool {
 // outcome returns the error to report for a request whose last attempt ended with err. For a change, it reports an
 // unknown outcome in two cases: an attempt may have taken effect, or the leader's reply could not be decoded.
 func (p policy) outcome(lost bool, err error) error {
-	if err != nil && p.changes && (lost || err == errNotResent || errors.Is(err, errMalformed)) {
+	if err == nil || !p.changes {
+		return err
+	}
+
+	if lost || err == errNotResent || errors.Is(err, errMalformed) {
 		return sqlstate.UnknownOutcome(err)
 	}
 	return err
@@ -184,7 +196,8 @@ const (
 
 // pause sleeps after the given number of failed attempts, with exponential backoff. The last attempt used the route r.
 func (b *Backend) pause(ctx context.Context, r *route, failures int) {
-	wait := time.NewTimer(min(backoffMin<<min(failures-1, 10), backoffMax))
+	doublings := min(failures-1, 10) // The limit keeps the shift from overflowing.
+	wait := time.NewTimer(min(backoffMin<<doublings, backoffMax))
 	defer wait.Stop()
 
 	changed := r.superseded
@@ -201,8 +214,8 @@ func (b *Backend) pause(ctx context.Context, r *route, failures int) {
 }
 
 // A request normally waits for a leader for up to Config.MaxWait, so that a failover causes no errors. On a stranded
-// node, it waits only briefly, because its client may be able to use another node. The limit affects only when a request
-// fails. Whether it fails with 40003 (statement_completion_unknown) depends on its attempts alone.
+// node, it waits only briefly, because its client may be able to use another node. The limit affects only when a
+// request fails. Whether it fails with 40003 (statement_completion_unknown) depends on its attempts alone.
 
 const (
 	// strandedDivisor is the factor by which a stranded node shortens Config.MaxWait.
@@ -230,7 +243,9 @@ func (b *Backend) diskWait() time.Duration { return commitsPerRequest * b.node.D
 
 // awaitLeader waits until a background request to the leader closes the channel. It fails if the wait, which began at
 // the given time, exceeds the limit. The limit can change during the wait.
-func (b *Backend) awaitLeader(ctx context.Context, done <-chan struct{}, began time.Time, limit func() time.Duration) error {
+func (b *Backend) awaitLeader(
+	ctx context.Context, done <-chan struct{}, began time.Time, limit func() time.Duration,
+) error {
 	tick := time.NewTicker(healthPoll)
 	defer tick.Stop()
 
