@@ -6,7 +6,8 @@ import "seqd/engine"
 //
 // Every change to a sequence's definition or position, other than an allocation, starts a new epoch. A commit does so
 // for all sessions. An uncommitted change does so for its own transaction (see engine.PrivatePosition), and a rollback
-// that restores an earlier position restores its epoch. No statement therefore has to discard cached values to keep them unique.
+// that restores an earlier position restores its epoch. No statement therefore has to discard cached values to keep
+// them unique.
 
 // source identifies the definition and the position that values come from.
 type source struct {
@@ -27,7 +28,7 @@ func (s *Caller) sourceIn(epoch uint64, e *entry, p *engine.PrivatePosition) sou
 	if p != nil {
 		return source{private: p.Epoch}
 	}
-	return source{epoch, s.View.Tx.PendingEpoch(e.oid)}
+	return source{committed: epoch, private: s.View.Tx.PendingEpoch(e.oid)}
 }
 
 // usesNodeCache applies the rule to the node cache, including that of an offline sequence. Its values are shared, so
@@ -47,7 +48,8 @@ func (s *Caller) cacheValid(c *Call) (bool, error) {
 	case e.source != s.source(e, c.private):
 		e.discard(s.PID, engine.SkippedBySetval)
 		return false, nil
-	case e.mappedEpoch == noEpoch: // The values come from a private position, and a rollback can have undone a resume.
+	case e.mappedEpoch == noEpoch:
+		// The values come from a private position, and a rollback can have undone a resume.
 		err := s.checkUsable(c)
 		return err == nil, err
 	}
@@ -61,7 +63,8 @@ func (s *Caller) cacheValid(c *Call) (bool, error) {
 // The order of the checks matters. Only a node that is up to date (or has an offline lease) knows about every lock, and
 // only the epoch of an unlocked sequence is final.
 func (s *Caller) awaitFinalEpoch(e *entry) error {
-	for current := s.View.Current; ; current = false {
+	current := s.View.Current
+	for {
 		if !current && !e.handle.Offline() {
 			if err := s.Host.AwaitCurrent(); err != nil {
 				return err
@@ -71,9 +74,11 @@ func (s *Caller) awaitFinalEpoch(e *entry) error {
 		if e.handle.Free(uint64(s.PID)) {
 			return nil
 		}
+
 		if err := s.awaitFree(e); err != nil {
 			return err
 		}
+		current = false
 	}
 }
 
@@ -93,9 +98,16 @@ func (s *Caller) awaitFree(e *entry) error {
 
 // Cached returns the number of values of a sequence that the session has cached and can still return.
 func (s *Caller) Cached(oid engine.OID) uint64 {
-	e, p := s.State.known(oid), s.private(oid)
-	if e == nil || !e.cached || (p == nil && e.handle == nil) || e.source != s.source(e, p) {
+	e := s.State.known(oid)
+	p := s.private(oid)
+	if e == nil || !e.cached {
 		return 0
 	}
+
+	hasPosition := p != nil || e.handle != nil
+	if !hasPosition || e.source != s.source(e, p) {
+		return 0
+	}
+
 	return e.cache.Count()
 }

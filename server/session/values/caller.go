@@ -161,13 +161,17 @@ type Handle interface {
 	// StartBlock requests approximately n values, and at least one. Values are allocated in whole multiples of CACHE,
 	// except at the sequence's limit. They have been reserved in the Raft log, so a crash cannot repeat them.
 	//
-	// StartBlock returns a pending request instead of waiting for the Raft log, the leader or a lock. It may still block
-	// in unusual cases. If pending is nil, the other results are final, and wake is not called. Otherwise the backend
-	// calls wake when the request has finished or needs a retry. That call can come from any goroutine, even before
-	// StartBlock returns, and must not block. If wake is nil, the caller will call Wait at once.
-	StartBlock(ctx context.Context, owner, n uint64, wake func()) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
+	// StartBlock returns a pending request instead of waiting for the Raft log, the leader or a lock. It may still
+	// block in unusual cases. If pending is nil, the other results are final, and wake is not called. Otherwise the
+	// backend calls wake when the request has finished or needs a retry. That call can come from any goroutine, even
+	// before StartBlock returns, and must not block. If wake is nil, the caller will call Wait at once.
+	StartBlock(
+		ctx context.Context, owner, n uint64, wake func(),
+	) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
 	// StartDirect is like StartBlock, but takes the values from the leader's position, and never from a node cache.
-	StartDirect(ctx context.Context, owner, n uint64, wake func()) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
+	StartDirect(
+		ctx context.Context, owner, n uint64, wake func(),
+	) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit. It
 	// blocks until it has the answer. The size n can include the flag engine.NearClock.
 	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)

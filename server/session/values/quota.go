@@ -101,7 +101,7 @@ func (q *Quota) take(ctx context.Context, n uint64, rate int64) error {
 		}
 	}
 
-	q.free += float64(n) - w.needs
+	q.free += float64(n) - w.needs // Refund the part that the request has already received.
 	return ctx.Err()
 }
 
@@ -122,7 +122,8 @@ func (q *Quota) refill(rate int64) {
 		q.free += q.rate * now.Sub(q.at).Seconds()
 	}
 
-	q.rate, q.at = float64(rate), now
+	q.at = now
+	q.rate = float64(rate)
 	q.free = min(q.free, q.rate)
 }
 
@@ -135,7 +136,8 @@ func (q *Quota) distribute() {
 
 		for len(q.queue) > 0 && q.free >= 1 {
 			w := q.queue[0]
-			part := min(w.needs, max(1, float64(int64(q.free)/int64(len(q.queue)))))
+			share := float64(int64(q.free) / int64(len(q.queue)))
+			part := min(w.needs, max(1, share))
 			w.needs -= part
 			q.free -= part
 
@@ -153,9 +155,9 @@ func (q *Quota) distribute() {
 			return
 		}
 
-		pause := time.Duration((1 - q.free) / q.rate * float64(time.Second))
+		untilNextToken := time.Duration((1 - q.free) / q.rate * float64(time.Second))
 		q.mu.Unlock()
-		time.Sleep(min(max(pause, minDistributeInterval), maxDistributeInterval))
+		time.Sleep(min(max(untilNextToken, minDistributeInterval), maxDistributeInterval))
 	}
 }
 
@@ -189,8 +191,10 @@ func (s *Caller) takeQuota(n uint64) error {
 
 	why := *sqlstate.From(s.clientError(err))
 	if n > uint64(s.View.Rate) {
-		why.WithHint("The statement allocates %d values at once, to fill the sequence's CACHE or to return a range of values. "+
-			"The role is limited to %d values per second (seqd.max_values_per_second). Allocate fewer values at once, or raise the limit.", n, s.View.Rate)
+		why.WithHint("The statement allocates %d values at once, "+
+			"to fill the sequence's CACHE or to return a range of values. "+
+			"The role is limited to %d values per second (seqd.max_values_per_second). "+
+			"Allocate fewer values at once, or raise the limit.", n, s.View.Rate)
 	}
 
 	return &why

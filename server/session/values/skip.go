@@ -46,8 +46,10 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount, atCommit bool) (in
 	if err := s.Backend.RequireFormat(s.Interrupt, engine.ChunksFormat); err != nil {
 		return 0, s.clientError(err)
 	}
+
 	if atCommit && n > 0 {
-		return sequence.Skip(seq.Params, pos.State, n).LastValue, s.View.Tx.SkipAtCommit(seq, pos, n)
+		to := sequence.Skip(seq.Params, pos.State, n)
+		return to.LastValue, s.View.Tx.SkipAtCommit(seq, pos, n)
 	}
 
 	last, err := s.skipShared(e, pos.State.LastValue, n)
@@ -66,8 +68,10 @@ func (s *Caller) skipShared(e *entry, last int64, n uint64) (int64, error) {
 		if err != nil {
 			return 0, s.clientError(err)
 		}
-		e.handle.Unused(s.PID, block, engine.SkippedBySetval, true)
-		n, last = n-block.Count(), block.Last
+
+		e.handle.Unused(s.PID, block, engine.SkippedBySetval, true /* counted */)
+		n -= block.Count()
+		last = block.Last
 	}
 
 	return last, nil
@@ -90,10 +94,11 @@ func (s *Caller) finishSkip(oid engine.OID) error {
 		return err
 	}
 
-	_, err = s.skipShared(e, from.LastValue, sequence.Skipped(seq.Params, from, to))
-	if err == nil {
-		s.View.Tx.SkipDone(oid)
+	n := sequence.Skipped(seq.Params, from, to)
+	if _, err := s.skipShared(e, from.LastValue, n); err != nil {
+		return err
 	}
 
-	return err
+	s.View.Tx.SkipDone(oid)
+	return nil
 }

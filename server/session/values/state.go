@@ -43,7 +43,8 @@ type entry struct {
 	privileges privilegeCache
 }
 
-// origin says where cached values came from, which determines how the usage statistics count them if they are discarded.
+// origin says where cached values came from, which determines how the usage statistics count them if they are
+// discarded.
 type origin byte
 
 const (
@@ -83,7 +84,8 @@ func (e *entry) discard(pid uint32, why engine.SkipReason) {
 		if e.handle.Epoch() != e.source.committed {
 			why = engine.SkippedBySetval
 		}
-		e.handle.Unused(pid, e.cache, why, e.origin == fromShared)
+		counted := e.origin == fromShared
+		e.handle.Unused(pid, e.cache, why, counted)
 	}
 }
 
@@ -125,7 +127,8 @@ func (t *State) add(oid engine.OID) *entry {
 
 // returned records that the client receives n more values of a sequence, which end with the value "last".
 func (t *State) returned(e *entry, last, n int64) {
-	e.last, e.defined, t.last = last, true, e
+	e.last, e.defined = last, true
+	t.last = e
 	t.count += uint64(n)
 }
 
@@ -154,9 +157,11 @@ func (t *State) Offline(oid engine.OID) bool {
 func (t *State) GiveBack(pid uint32, oid engine.OID, rest sequence.Block) {
 	e := t.known(oid)
 	if e.handle != nil {
-		e.handle.Unused(pid, rest, engine.SkippedBySession, true)
+		e.handle.Unused(pid, rest, engine.SkippedBySession, true /* counted */)
 	}
-	t.returned(e, rest.First-rest.Increment, -int64(rest.Count()))
+
+	lastDelivered := rest.First - rest.Increment
+	t.returned(e, lastDelivered, -int64(rest.Count()))
 }
 
 // DiscardCache discards the cached values of a sequence. It is called when the session runs an ALTER SEQUENCE with
@@ -173,7 +178,8 @@ func (t *State) Discard(pid uint32) {
 	for e := range t.all() {
 		e.discard(pid, engine.SkippedBySession)
 	}
-	t.entries, t.last = nil, nil
+	t.entries = nil
+	t.last = nil
 }
 
 // ForgetDropped removes the entries of sequences that no longer exist in db. They would accumulate in a session that
@@ -197,7 +203,8 @@ func (t *State) Trim() {
 // ReleaseCatalogs removes all references to versions of the catalog, which would keep dropped objects alive.
 func (t *State) ReleaseCatalogs() {
 	for e := range t.all() {
-		e.seen, e.privileges = nil, privilegeCache{}
+		e.seen = nil
+		e.privileges = privilegeCache{}
 	}
 }
 
@@ -210,13 +217,15 @@ func (t *State) Committed(pid uint32, b Backend, tx *engine.Tx, effects []engine
 		if !ok || effect.Kind != engine.EffectReset {
 			continue
 		}
+
 		if e := t.known(effect.ID.Sequence); e != nil && e.source == (source{private: p.Epoch}) {
-			e.source, e.origin = source{committed: effect.Epoch}, fromAdopted
+			e.source = source{committed: effect.Epoch}
+			e.origin = fromAdopted
 		}
+
 		if len(p.Taken()) == 0 {
 			continue
 		}
-
 		if handle := b.Sequence(effect.ID); handle != nil {
 			for _, block := range p.Taken() {
 				handle.Took(pid, block)
@@ -229,9 +238,13 @@ func (t *State) Committed(pid uint32, b Backend, tx *engine.Tx, effects []engine
 // not an existing sequence.
 func (s *Caller) entryFor(oid engine.OID) (*entry, error) {
 	e := s.State.known(oid)
-	if e != nil && e.seen == s.View.Catalog && (e.handle != nil || s.View.Tx != nil) {
-		return e, nil
+	if e != nil && e.seen == s.View.Catalog {
+		// A sequence without a handle may have been committed since, unless the transaction still has changes.
+		if e.handle != nil || s.View.Tx != nil {
+			return e, nil
+		}
 	}
+
 	if _, err := s.Host.Sequence(oid); err != nil {
 		return nil, err
 	}
@@ -249,7 +262,8 @@ func (s *Caller) entryFor(oid engine.OID) (*entry, error) {
 
 	e.seen = s.View.Catalog
 	e.audited = s.database(e.seen).Audited(oid)
-	e.settled, e.keyable = false, false
+	e.settled = false
+	e.keyable = false
 	return e, nil
 }
 
@@ -262,10 +276,11 @@ func (s *Caller) definition(e *entry) (*engine.Sequence, error) {
 }
 
 // checkPrivilege returns an error unless the current role has at least one of the given privileges on a sequence.
-func (s *Caller) checkPrivilege(e *entry, any acl.Privileges) error {
-	role, catalog := s.View.Role, s.View.Catalog
+func (s *Caller) checkPrivilege(e *entry, anyOf acl.Privileges) error {
+	role := s.View.Role
+	catalog := s.View.Catalog
 	known := e.privileges.role == role && e.privileges.catalog == catalog
-	if known && e.privileges.granted&any != 0 {
+	if known && e.privileges.granted&anyOf != 0 {
 		return nil
 	}
 
@@ -275,8 +290,9 @@ func (s *Caller) checkPrivilege(e *entry, any acl.Privileges) error {
 	}
 
 	access := engine.Access{Catalog: catalog, Database: s.database(catalog)}
-	e.privileges = privilegeCache{role, catalog, access.Has(role.OID, acl.Sequence, seq.Owner, seq.ACL, acl.All(acl.Sequence))}
-	if e.privileges.granted&any != 0 {
+	granted := access.Has(role.OID, acl.Sequence, seq.Owner, seq.ACL, acl.All(acl.Sequence))
+	e.privileges = privilegeCache{role: role, catalog: catalog, granted: granted}
+	if granted&anyOf != 0 {
 		return nil
 	}
 
@@ -304,7 +320,8 @@ func (s *Caller) Currval(oid engine.OID) (int64, error) {
 		return 0, err
 	}
 
-	return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "currval of sequence \"%s\" is not yet defined in this session", seq.Name)
+	return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"currval of sequence \"%s\" is not yet defined in this session", seq.Name)
 }
 
 // Lastval implements lastval, which is undefined after its sequence has been dropped. It also returns that sequence.
@@ -314,5 +331,6 @@ func (s *Caller) Lastval() (int64, engine.OID, error) {
 			return e.last, e.oid, s.checkPrivilege(e, mayRead)
 		}
 	}
-	return 0, engine.InvalidOID, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
+	return 0, engine.InvalidOID, sqlstate.New(sqlstate.ObjectNotInPrerequisiteState,
+		"lastval is not yet defined in this session")
 }
