@@ -61,13 +61,17 @@ func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sq
 			err = result.Err
 		}
 
-		retry := err != nil && ctx.Err() == nil && (attempt < attempts || sqlstate.CodeOf(err) == sqlstate.SerializationFailure)
-		if !retry || b.CatchUp(ctx) != nil {
-			if suspends {
-				return restore.MissingKeysWarning(err == nil)
+		if err != nil && ctx.Err() == nil {
+			conflict := sqlstate.CodeOf(err) == sqlstate.SerializationFailure
+			if (conflict || attempt < attempts) && b.CatchUp(ctx) == nil {
+				continue
 			}
-			return nil
 		}
+
+		if suspends {
+			return restore.MissingKeysWarning(err == nil)
+		}
+		return nil
 	}
 }
 
@@ -76,31 +80,37 @@ func markTables(tx *engine.Tx, pending map[engine.OID]string) {
 	db := tx.Database()
 	for _, oid := range slices.Sorted(maps.Keys(pending)) {
 		marker := engine.RowsMissing(oid, pending[oid])
-		if t, ok := db.TableByOID(oid); ok && keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
+		t, ok := db.TableByOID(oid)
+		if ok && keyext.TableOf(db, t) == "" && !db.HasMarker(marker) {
 			_ = tx.SetComment(marker) // Cannot fail: the table exists.
 		}
 	}
 }
 
-// suspendKeys makes tx suspend the keys of the sequences in notes.keys, except keys in use that no row was ahead of.
-// It returns false if there is nothing to suspend.
+// suspendKeys makes tx suspend the keys of the sequences in ahead (see notes.keys), except keys in use that no row was
+// ahead of. It returns false if there is nothing to suspend.
 //
-// A sequence may already be suspended by a running COPY, so the transaction also touches the keys (see keyload.Batches).
+// A sequence may already be suspended by a running COPY, so the transaction also touches the keys (see
+// keyload.Batches).
 func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine.OID]bool) (suspends bool) {
 	db := tx.Database()
-	current := len(ahead) > 0 && b.CatchUpKeys(ctx) == nil // Otherwise this node may see a suspension that has ended.
+
+	// A node that is not current may see a suspension that has ended.
+	current := len(ahead) > 0 && b.CatchUpKeys(ctx) == nil
+
 	for _, oid := range slices.Sorted(maps.Keys(ahead)) {
 		seq, ok := db.SequenceByOID(oid)
 		if !ok {
 			continue
 		}
 
-		switch set, err := b.Counters(ctx, engine.SequenceID{Database: db.OID, Sequence: oid}); {
+		set, err := b.Counters(ctx, engine.SequenceID{Database: db.OID, Sequence: oid})
+		switch {
 		case !db.HasKeysExtension(): // The marker keeps the keys from restarting after CREATE EXTENSION.
 			if db.Suspension(seq) == "" {
 				_ = tx.SetSuspension(oid, engine.KeysUnknown) // Cannot fail: the sequence exists.
 			}
-		case err == nil && set.Len() > 0 && !set.Suspended() && !ahead[oid]:
+		case err == nil && inUse(set) && !ahead[oid]:
 			continue
 		case err != nil || !current || !set.Suspended():
 			_ = tx.SuspendKeys(seq) // It fails only if the sequence cannot have keys.
@@ -109,5 +119,11 @@ func suspendKeys(ctx context.Context, b Backend, tx *engine.Tx, ahead map[engine
 		suspends = true
 	}
 
-	return suspends && (!db.HasKeysExtension() || tx.TouchKeys() == nil)
+	if suspends && db.HasKeysExtension() {
+		return tx.TouchKeys() == nil
+	}
+	return suspends
 }
+
+// inUse reports whether a sequence has keys that are not suspended.
+func inUse(set *counters.Set) bool { return set.Len() > 0 && !set.Suspended() }
