@@ -10,15 +10,16 @@ import (
 	"seqd/server/sql/keyext"
 )
 
-// The lock on the keys of a sequence is a table lock with the sequence's OID. Unlike the lock on the sequence itself, it
-// does not block nextval. Package keyext says which statements take it.
+// The lock on the keys of a sequence is a table lock with the sequence's OID. Unlike the lock on the sequence itself,
+// it does not block nextval. Package keyext says which statements take it.
 
 // LockKeys implements keyext.Session.
 func (e evaluator) LockKeys(seq engine.OID, mode engine.LockModes) error {
-	_, err := e.s.lockKeys(seq, mode, false)
+	_, err := e.s.lockKeys(seq, mode, false /* try */)
 	return err
 }
 
+// lockKeys locks the keys of a sequence. If try is true, it returns false instead of waiting.
 func (s *state) lockKeys(seq engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	return s.locks.Take(engine.TableTag(s.database, seq), mode, try)
 }
@@ -28,7 +29,8 @@ func (s *state) lockKeys(seq engine.OID, mode engine.LockModes, try bool) (bool,
 // No fixed order of the two locks is right. The holder of the keys may be about to call nextval, and the holder of the
 // sequence may be about to skip its keys. The method therefore holds neither lock while it waits for the other.
 func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
-	s, host := e.s, valuesHost{&e.s.state}
+	s := e.s
+	host := valuesHost{&s.state}
 	if db := s.db(); db == nil || !db.HasKeysExtension() || host.Private(seq) != nil {
 		return nil
 	}
@@ -49,7 +51,7 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 			return err
 		}
 
-		if got, err := s.lockKeys(seq, keyext.IntentLock, true); got || err != nil {
+		if got, err := s.lockKeys(seq, keyext.IntentLock, true /* try */); got || err != nil {
 			return err
 		}
 
@@ -64,7 +66,7 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 func (s *state) awaitKeys(seq engine.OID) error {
 	defer s.locks.UnlockTo(s.locks.RowCount())
 
-	_, err := s.lockKeys(seq, keyext.IntentLock, false)
+	_, err := s.lockKeys(seq, keyext.IntentLock, false /* try */)
 	return err
 }
 
@@ -75,7 +77,7 @@ func (s *Session) lockChangedKeys() error {
 	}
 
 	sequences := slices.Sorted(maps.Keys(s.tx.overlay.ChangedKeys()))
-	if _, err := s.lockAllKeys(sequences, keyext.LoadLock, false); err != nil {
+	if _, err := s.lockAllKeys(sequences, keyext.LoadLock, false /* try */); err != nil {
 		return err
 	}
 
@@ -88,18 +90,20 @@ func (s *Session) lockChangedKeys() error {
 	return nil
 }
 
-// lockOwnKeys stands in for a lock on a table of seqd_keys, if the role must not block the other users of that table. It
-// locks the keys of every sequence that the role can update. It also locks the role, whose sessions then exclude each
-// other even if it has no sequence yet.
+// lockOwnKeys stands in for a lock on a table of seqd_keys, if the role must not block the other users of that table.
+// It locks the keys of every sequence that the role can update. It also locks the role, whose sessions then exclude
+// each other even if it has no sequence yet.
 func (s *state) lockOwnKeys(role engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	db, err := s.loader().RequireDatabase()
 	if err != nil {
 		return false, err
 	}
 
-	objects, access := []engine.OID{role}, s.identity.Authority()
+	objects := []engine.OID{role}
+	access := s.identity.Authority()
 	for seq := range db.Sequences {
-		if engine.CheckKeyed(seq) == nil && access.Has(role, acl.Sequence, seq.Owner, seq.ACL, acl.Update) != 0 {
+		canHaveKeys := engine.CheckKeyed(seq) == nil
+		if canHaveKeys && access.Has(role, acl.Sequence, seq.Owner, seq.ACL, acl.Update) != 0 {
 			objects = append(objects, seq.OID)
 		}
 	}
@@ -115,8 +119,7 @@ func (s *state) lockAllKeys(sequences []engine.OID, mode engine.LockModes, try b
 
 	for next := 0; next < len(sequences); {
 		seq := sequences[next]
-
-		got, err := s.lockKeys(seq, mode, true)
+		got, err := s.lockKeys(seq, mode, true /* try */)
 		if err != nil {
 			return false, err
 		}
@@ -130,10 +133,9 @@ func (s *state) lockAllKeys(sequences []engine.OID, mode engine.LockModes, try b
 			return false, nil
 		}
 
-		if _, err := s.lockKeys(seq, mode, false); err != nil {
+		if _, err := s.lockKeys(seq, mode, false /* try */); err != nil {
 			return false, err
 		}
-
 		next = 0
 	}
 

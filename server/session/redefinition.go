@@ -23,9 +23,10 @@ func (s *state) unarchivedDDL() engine.Redefinitions {
 
 // object identifies a relation or a function of the session's database.
 type object struct {
-	class       engine.Class
-	oid, schema engine.OID
-	name        string
+	class  engine.Class
+	oid    engine.OID
+	schema engine.OID
+	name   string
 }
 
 // hasNamesake reports whether a schema has an object that the same name would find.
@@ -42,25 +43,38 @@ func (s *state) lastRedirection(r engine.Redefinitions, o object) uint64 {
 	own := func(class engine.Class, oid engine.OID) uint64 {
 		return r.Last(engine.Subject{Database: s.database, Class: class, OID: oid})
 	}
-	shared := func(class engine.Class, oid engine.OID) uint64 { return r.Last(engine.Subject{Class: class, OID: oid}) }
-	return max(own(o.class, o.oid), own(engine.ClassSchema, o.schema), shared(engine.ClassDatabase, s.database), s.loginDDL,
-		shared(engine.ClassRole, s.identity.CurrentRole().OID), s.lastPathChange(r, o))
+	shared := func(class engine.Class, oid engine.OID) uint64 {
+		return r.Last(engine.Subject{Class: class, OID: oid})
+	}
+
+	return max(
+		own(o.class, o.oid),
+		own(engine.ClassSchema, o.schema),
+		shared(engine.ClassDatabase, s.database),
+		s.loginDDL,
+		shared(engine.ClassRole, s.identity.CurrentRole().OID),
+		s.lastPathChange(r, o),
+	)
 }
 
 // noteLoginDDL is called after the session has taken its role's and database's settings from the catalog.
 func (s *state) noteLoginDDL() {
-	r, login := s.unarchivedDDL(), s.identity.Login().OID
+	r := s.unarchivedDDL()
+	login := s.identity.Login().OID
+
 	s.loginDDL = r.Last(engine.Subject{Class: engine.ClassRole, OID: login})
 	for _, database := range [...]engine.OID{0, s.database} {
 		for _, role := range [...]engine.OID{0, login} {
-			s.loginDDL = max(s.loginDDL, r.Last(engine.Subject{Database: database, Class: engine.ClassSetting, OID: role}))
+			setting := engine.Subject{Database: database, Class: engine.ClassSetting, OID: role}
+			s.loginDDL = max(s.loginDDL, r.Last(setting))
 		}
 	}
 }
 
 // lastRoleChange returns the index of the last listed change to the privileges that a role inherits, or 0.
 func lastRoleChange(r engine.Redefinitions, catalog *engine.Catalog, role engine.OID) (index uint64) {
-	for roles, i := []engine.OID{role}, 0; i < len(roles); i++ {
+	roles := []engine.OID{role} // The loop appends the roles that these are members of.
+	for i := 0; i < len(roles); i++ {
 		index = max(index, r.Last(engine.Subject{Aspect: engine.Regranted, Class: engine.ClassRole, OID: roles[i]}))
 		catalog.RolesOf(roles[i], func(m *engine.Membership) bool {
 			if !slices.Contains(roles, m.Role) {
@@ -81,12 +95,18 @@ func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) 
 	}
 
 	vacated := func(class engine.Class, schema, name string) uint64 {
-		return r.Last(engine.Subject{Aspect: engine.Vacated, Database: s.database, Class: class, Schema: schema, Name: name})
+		return r.Last(engine.Subject{
+			Aspect:   engine.Vacated,
+			Database: s.database,
+			Class:    class,
+			Schema:   schema,
+			Name:     name,
+		})
 	}
-
 	regranted := func(schema engine.OID) uint64 {
-		return max(lastRoleChange(r, s.catalog(), s.identity.CurrentRole().OID),
-			r.Last(engine.Subject{Aspect: engine.Regranted, Database: s.database, Class: engine.ClassSchema, OID: schema}))
+		roleChange := lastRoleChange(r, s.catalog(), s.identity.CurrentRole().OID)
+		grant := engine.Subject{Aspect: engine.Regranted, Database: s.database, Class: engine.ClassSchema, OID: schema}
+		return max(roleChange, r.Last(grant))
 	}
 
 	own, ok := db.SchemaByOID(o.schema)
@@ -107,7 +127,8 @@ func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) 
 		decisive := own // A schema hides a later one only while the role can use it.
 		other, exists := db.Schema(name)
 		if i < position {
-			index, decisive = max(index, vacated(engine.ClassSchema, name, ""), vacated(o.class, name, o.name)), other
+			index = max(index, vacated(engine.ClassSchema, name, ""), vacated(o.class, name, o.name))
+			decisive = other
 		}
 		if exists && other != own && o.hasNamesake(db, other.OID) {
 			index = max(index, regranted(decisive.OID))
@@ -140,9 +161,11 @@ func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
 	}
 
 	index := s.lastRedirection(r, object{engine.ClassRelation, oid, seq.Schema, seq.Name})
-	if t, ok := s.db().TableByOID(seq.OwnedBy.Table); ok { // The statement may have found it with pg_get_serial_sequence.
-		index = max(index, r.Last(engine.Subject{Aspect: engine.Renamed, Database: s.database, Class: engine.ClassRelation, OID: t.OID}),
-			s.lastPathChange(r, object{engine.ClassRelation, t.OID, t.Schema, t.Name}))
+	if t, ok := s.db().TableByOID(seq.OwnedBy.Table); ok {
+		// The statement may have found the sequence with pg_get_serial_sequence.
+		rename := engine.Subject{Aspect: engine.Renamed, Database: s.database, Class: engine.ClassRelation, OID: t.OID}
+		table := object{engine.ClassRelation, t.OID, t.Schema, t.Name}
+		index = max(index, r.Last(rename), s.lastPathChange(r, table))
 	}
 
 	return false, s.awaitDDL(index)
@@ -150,10 +173,13 @@ func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
 
 // awaitFunction is called before a user-defined function runs.
 func (s *state) awaitFunction(fn *engine.Function) error {
-	if r := s.unarchivedDDL(); len(r.List) > 0 && !engine.IsTemporary(fn.OID) {
-		return s.awaitDDL(s.lastRedirection(r, object{engine.ClassFunction, fn.OID, fn.Schema, fn.Name}))
+	r := s.unarchivedDDL()
+	if len(r.List) == 0 || engine.IsTemporary(fn.OID) {
+		return nil
 	}
-	return nil
+
+	index := s.lastRedirection(r, object{engine.ClassFunction, fn.OID, fn.Schema, fn.Name})
+	return s.awaitDDL(index)
 }
 
 // AwaitRelation implements query.Session.
@@ -170,7 +196,8 @@ func (e evaluator) AwaitRelation(oid engine.OID) error {
 		return s.awaitCatalog()
 	}
 
-	r, db := s.unarchivedDDL(), s.db()
+	r := s.unarchivedDDL()
+	db := s.db()
 	if len(r.List) == 0 || db == nil {
 		return nil
 	}
@@ -181,13 +208,15 @@ func (e evaluator) AwaitRelation(oid engine.OID) error {
 	}
 
 	var index uint64
-	if schema, name := relation.Where(); !engine.IsTemporary(oid) {
+	schema, name := relation.Where()
+	if !engine.IsTemporary(oid) {
 		index = s.lastRedirection(r, object{engine.ClassRelation, oid, schema, name})
 	}
 
 	if t, ok := relation.(*engine.Table); ok {
 		for i := range t.Columns { // A domain can have a default.
-			index = max(index, r.Last(engine.Subject{Database: s.database, Class: engine.ClassType, OID: t.Columns[i].Domain}))
+			domain := engine.Subject{Database: s.database, Class: engine.ClassType, OID: t.Columns[i].Domain}
+			index = max(index, r.Last(domain))
 		}
 	}
 
@@ -206,7 +235,9 @@ func (s *state) awaitCatalog() error {
 	}
 
 	err := s.awaitDDL(last)
-	if code := sqlstate.CodeOf(err); code != sqlstate.IOError && !meansNoLeader(code) {
+	code := sqlstate.CodeOf(err)
+	unavailable := code == sqlstate.IOError || meansNoLeader(code)
+	if !unavailable {
 		return err
 	}
 
