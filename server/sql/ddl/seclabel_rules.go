@@ -39,11 +39,15 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 }
 
 // checkLabeled validates the new definition of a sequence against the rules of the label option "values". The
-// argument d holds the position that the sequence will have.
-func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) (err error) {
+// argument d holds the position that the sequence will have. A shuffled sequence keeps its permutation, unless it is
+// still waiting for its secret.
+func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) error {
+	changesShuffle := old.Values() == engine.ShuffledValues && old.ValueOptions() != next.ValueOptions()
 	awaitsSecret := next.Values() == engine.ShuffledValues && s.Database().SecretReplaceable(old, d.State)
+
+	var err error
 	switch {
-	case old.Values() == engine.ShuffledValues && old.ValueOptions() != next.ValueOptions() && !awaitsSecret:
+	case changesShuffle && !awaitsSecret:
 		return errShuffleFixed(old, next)
 	case next.Values() == engine.ShuffledValues:
 		err = s.checkShuffled(old, next, d)
@@ -52,9 +56,13 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	default:
 		return nil
 	}
-
-	if err != nil || s.RestoringDump() || (old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params)) {
+	if err != nil {
 		return err
+	}
+
+	fitsAsBefore := old.Values() == next.Values() && old.OwnedBy == next.OwnedBy && sameRange(old.Params, next.Params)
+	if fitsAsBefore || s.RestoringDump() {
+		return nil
 	}
 
 	for _, t := range s.tablesUsing(next) {
@@ -72,17 +80,23 @@ func (s *executor) checkOffline(seq *engine.Sequence, order engine.Order, o engi
 	case o.Offline == 0:
 		return nil
 	case seq.Persistence == engine.Temporary:
-		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with temporary sequence \"%s\"", seq.Name).
-			WithDetail("The option relies on values that each node caches in advance. A temporary sequence belongs to one session and has no such cache.").
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue,
+			"label option \"offline\" cannot be used with temporary sequence \"%s\"", seq.Name).
+			WithDetail("The option relies on values that each node caches in advance. " +
+				"A temporary sequence belongs to one session and has no such cache.").
 			WithHint("Omit the option \"offline\", or use a permanent sequence.")
 	case o.Values == engine.TimeValues:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" cannot be used with values=time").
-			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
-			WithHint("Omit or RESET the option \"offline\". To generate time-ordered IDs without a leader, lease a worker ID and generate them in the application.")
+			WithDetail("The option makes each node cache values in advance, and a cached value would encode an " +
+				"outdated time.").
+			WithHint("Omit or RESET the option \"offline\". " +
+				"To generate time-ordered IDs without a leader, lease a worker ID and generate them in the " +
+				"application.")
 	case order != engine.OrderNode:
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"offline\" requires order=node").
 			WithDetail("With order=strict (the default), values cannot be allocated without a leader.").
-			WithHint("Specify both options, as in SET (order = node, offline = '%s'), or remove both with RESET (order, offline).", engine.FormatOffline(o.Offline))
+			WithHint("Specify both options, as in SET (order = node, offline = '%s'), or remove both with RESET "+
+				"(order, offline).", engine.FormatOffline(o.Offline))
 	}
 
 	return s.Evaluator().RequireFormat(engine.OfflineFormat)
@@ -95,12 +109,14 @@ func sameRange(a, b sequence.Params) bool { return a.Min == b.Min && a.Max == b.
 func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 	if next.Order == engine.OrderNode {
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option order=node cannot be used with values=time").
-			WithDetail("The option makes each node cache values in advance, and a cached value would encode an outdated time.").
+			WithDetail("The option makes each node cache values in advance, and a cached value would encode an " +
+				"outdated time.").
 			WithHint("Omit or RESET the option \"order\".")
 	}
 
 	layout, _ := next.TimeOrder()
-	if s.RestoringDump() || (old.ValueOptions() == next.ValueOptions() && next.Params.Max >= old.Params.Max) {
+	keepsLifetime := old.ValueOptions() == next.ValueOptions() && next.Params.Max >= old.Params.Max
+	if keepsLifetime || s.RestoringDump() {
 		return layout.CheckParams(next.Params)
 	}
 
@@ -109,32 +125,48 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 
 // checkShuffled validates a definition with values=shuffled.
 func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition) error {
-	p, added := next.Params, old.Values() != engine.ShuffledValues
+	p := next.Params
+	added := old.Values() != engine.ShuffledValues
+	changesRange := !added && !sameRange(old.Params, p)
+	restartsAbove := p.Min > old.Params.Max && d.Restarted
+
 	invalid := func(format string) *sqlstate.Error {
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, format, next.Name)
 	}
+
 	switch {
 	case p.Increment != 1:
 		return invalid("sequence \"%s\" cannot have both values=shuffled and an INCREMENT other than 1").
-			WithDetail("With a larger INCREMENT, a client typically also uses the numbers that follow each value it receives. A shuffled sequence could return those numbers to other clients.").
+			WithDetail("With a larger INCREMENT, a client typically also uses the numbers that follow each value it " +
+				"receives. A shuffled sequence could return those numbers to other clients.").
 			WithHint("Use INCREMENT 1.")
 	case p.Cycle:
 		return invalid("sequence \"%s\" cannot have both values=shuffled and CYCLE").WithHint("Use NO CYCLE.")
-	case !added && !sameRange(old.Params, p) && (p.Min <= old.Params.Max || !d.Restarted):
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change MINVALUE or MAXVALUE of shuffled sequence \"%s\"", next.Name).
-			WithDetail("The sequence may have returned any value from %d to %d. Changing the range changes the shuffled order, so those values could be returned again.", old.Params.Min, old.Params.Max).
-			WithHint("Choose a range that lies entirely above the current one, and specify MINVALUE, MAXVALUE, START and RESTART in one statement.")
+	case changesRange && !restartsAbove:
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"cannot change MINVALUE or MAXVALUE of shuffled sequence \"%s\"", next.Name).
+			WithDetail("The sequence may have returned any value from %d to %d. "+
+				"Changing the range changes the shuffled order, so those values could be returned again.",
+				old.Params.Min, old.Params.Max).
+			WithHint("Choose a range that lies entirely above the current one, and specify MINVALUE, MAXVALUE, START " +
+				"and RESTART in one statement.")
 	case uint64(p.Max)-uint64(p.Min) < shuffle.MinSize-1:
 		return invalid("sequence \"%s\" must have at least one million values to use values=shuffled").
 			WithHint("Increase MAXVALUE or decrease MINVALUE.")
 	case added && d.State.IsCalled:
-		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot add values=shuffled to sequence \"%s\" because it has already been used", next.Name).
-			WithDetail("A shuffled sequence can return any value from MINVALUE to MAXVALUE, including the values that are already in use.").
-			WithHint("In the same transaction, first move the sequence above all existing IDs with ALTER SEQUENCE ... MINVALUE n START n RESTART.")
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"cannot add values=shuffled to sequence \"%s\" because it has already been used", next.Name).
+			WithDetail("A shuffled sequence can return any value from MINVALUE to MAXVALUE, including the values " +
+				"that are already in use.").
+			WithHint("In the same transaction, first move the sequence above all existing IDs with ALTER SEQUENCE " +
+				"... MINVALUE n START n RESTART.")
 	case added && d.State.LastValue > p.Min && !s.RestoringDump():
-		s.Notice(sqlstate.Warningf(sqlstate.Warning, "shuffled sequence \"%s\" can return values below %d", next.Name, d.State.LastValue).
-			WithDetail("A shuffled sequence can return any value from MINVALUE (%d) to MAXVALUE, regardless of START, RESTART and setval.", p.Min).
-			WithHint("If any values in that range are already in use, recreate the sequence with a MINVALUE above them."))
+		s.Notice(sqlstate.Warningf(sqlstate.Warning,
+			"shuffled sequence \"%s\" can return values below %d", next.Name, d.State.LastValue).
+			WithDetail("A shuffled sequence can return any value from MINVALUE (%d) to MAXVALUE, regardless of "+
+				"START, RESTART and setval.", p.Min).
+			WithHint("If any values in that range are already in use, recreate the sequence with a MINVALUE above " +
+				"them."))
 	}
 
 	return nil
@@ -152,12 +184,14 @@ func (s *executor) excludeNodeCaches(old, next *engine.Sequence, at sequence.Sta
 	}
 
 	first := sequence.State{LastValue: at.LastValue + 1}
-	next.Params.Min, next.Params.Start = first.LastValue, max(next.Params.Start, first.LastValue)
+	next.Params.Min = first.LastValue
+	next.Params.Start = max(next.Params.Start, first.LastValue)
 	if err := s.checkLabeled(old, next, engine.Definition{Params: next.Params, State: first}); err != nil {
 		return at, err
 	}
 
-	s.Notice(sqlstate.Warningf(sqlstate.Warning, "MINVALUE of sequence \"%s\" was raised to %d", old.Name, first.LastValue).
+	s.Notice(sqlstate.Warningf(sqlstate.Warning,
+		"MINVALUE of sequence \"%s\" was raised to %d", old.Name, first.LastValue).
 		WithDetail("The nodes have already cached the lower values, because the sequence has the option \"offline\".").
 		WithHint("To use the whole range, create the sequence with both options."))
 
@@ -167,7 +201,11 @@ func (s *executor) excludeNodeCaches(old, next *engine.Sequence, at sequence.Sta
 // hasReturnedValues reports whether the usage statistics show that a sequence has returned a value.
 func hasReturnedValues(s Session, seq *engine.Sequence) (bool, error) {
 	uses, err := s.Evaluator().SequenceUses()
-	return slices.ContainsFunc(uses, func(u engine.SequenceUse) bool { return u.ID.Sequence == seq.OID && u.Values > 0 }), err
+	used := slices.ContainsFunc(uses, func(u engine.SequenceUse) bool {
+		return u.ID.Sequence == seq.OID && u.Values > 0
+	})
+
+	return used, err
 }
 
 func errShuffleFixed(old, next *engine.Sequence) error {
@@ -176,7 +214,8 @@ func errShuffleFixed(old, next *engine.Sequence) error {
 		option = "values"
 	}
 
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "cannot change label option \"%s\" of shuffled sequence \"%s\"", option, old.Name).
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"cannot change label option \"%s\" of shuffled sequence \"%s\"", option, old.Name).
 		WithDetail("The sequence would return values that are already in use.").
 		WithHint("Omit the option to keep its current value, or create a new sequence with a different range.")
 }
@@ -188,7 +227,9 @@ func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error 
 	if seq.Values() == engine.PlainValues || s.RestoringDump() {
 		return nil
 	}
-	if pair := [2]engine.OID{t.OID, seq.OID}; seq.Values() == engine.ShuffledValues && !slices.Contains(s.shuffled, pair) {
+
+	pair := [2]engine.OID{t.OID, seq.OID} // For warnShuffledKeys.
+	if seq.Values() == engine.ShuffledValues && !slices.Contains(s.shuffled, pair) {
 		s.shuffled = append(s.shuffled, pair)
 	}
 
@@ -198,9 +239,17 @@ func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error 
 			continue
 		}
 
-		if typ, err := sequenceTypeOf(pgtypes.OID(c.Type)); err == nil && (seq.Params.Max > typ.Max() || seq.Params.Min < typ.Min()) {
-			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "column \"%s\" of table \"%s\" is too small for sequence \"%s\" with values=%s", c.Name, t.Name, seq.Name, seq.Values()).
-				WithDetail("The column has type %s, and the sequence returns values from %d to %d.", typ, seq.Params.Min, seq.Params.Max).
+		typ, err := sequenceTypeOf(pgtypes.OID(c.Type))
+		if err != nil {
+			continue // The column is not an integer.
+		}
+
+		if seq.Params.Max > typ.Max() || seq.Params.Min < typ.Min() {
+			return sqlstate.Errorf(sqlstate.InvalidParameterValue,
+				"column \"%s\" of table \"%s\" is too small for sequence \"%s\" with values=%s",
+				c.Name, t.Name, seq.Name, seq.Values()).
+				WithDetail("The column has type %s, and the sequence returns values from %d to %d.",
+					typ, seq.Params.Min, seq.Params.Max).
 				WithHint("Use the type bigint for the column.")
 		}
 	}
@@ -285,11 +334,12 @@ func (s *executor) copyValueKind(from *engine.Sequence, to engine.OID) error {
 		return err
 	}
 
-	options, next := *from.Options, *seq
+	options := *from.Options
 	if options.Values == engine.ShuffledValues {
 		options = defaultOptions(options.Values, seq)
 	}
 
+	next := *seq
 	next.Options = &options
 	return s.redefine(seq, next, engine.Definition{Params: seq.Params, State: pos.State}, pos)
 }
