@@ -62,7 +62,7 @@ const (
 	// the row types of tables.
 	FunctionsFormat = 8
 
-	// OfflineFormat (release ff52352) adds offline sequences. A leader of an older release would not wait for the
+	// OfflineFormat (release 0.4.0) adds offline sequences. A leader of an older release would not wait for the
 	// nodes that return their cached values. The format has:
 	//   - The label option offline, and the additional amount by which SkipAll advances such sequences.
 	//   - Unconfirmed changes, and the log entry that confirms them.

@@ -118,8 +118,9 @@ func (c candidate) writtenTo() attachment.Origin { return cmp.Or(c.origin, c.Ori
 // began returns when the tip's cluster began to write to the copy, or a later time if that is unknown.
 func (c candidate) began() int64 { return cmp.Or(int64(c.arrived), c.written) }
 
-// compareProgress orders copies of one history by how much of it they have. If that is the same, the server that wrote
-// the tip comes last, because only there does a restore fence a cluster that is still running.
+// compareProgress orders copies of one history by how much of it they have. If that is the same, a writable copy is
+// the greater. After that, the copy on the server that wrote the tip is, because only there does a restore fence a
+// cluster that is still running.
 func compareProgress(a, b candidate) int {
 	return cmp.Or(
 		cmp.Compare(a.index, b.index),

@@ -10,7 +10,7 @@ import (
 // A process ID shows which node has the session, so that any node can find a session without a leader. From the highest
 // bit of a positive int4 down, it consists of:
 //
-//   - A bit that is always set. Releases up to ff52352 count up from a number below 2^20, so they set this bit only after
+//   - A bit that is always set. Releases up to 0.4.0 count up from a number below 2^20, so they set this bit only after
 //     a billion connections.
 //   - The node's slot, which is a hash of its ID. It therefore survives restarts and changes of membership.
 //   - A serial number, which has the range of a Linux process ID.

@@ -10,8 +10,9 @@ import (
 // During a stall, a proposer stops waiting for its entry, which may not even have reached Raft. The allocator and
 // chunked transactions rely on the order of their entries.
 //
-// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. Lease
-// renewals and the last Release of a leadership do not wait, because their order does not matter.
+// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. The
+// entries that the leader passes directly to Node.log do not wait, because their order does not matter. Examples are
+// lease renewals, ticks, records of members, and the last Release of a leadership.
 
 // abandoned tracks the unfinished proposals that nobody waits for.
 type abandoned struct {

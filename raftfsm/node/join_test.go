@@ -91,7 +91,7 @@ func TestInterruptedJoinEndsAfterRemoval(t *testing.T) {
 	})
 }
 
-// oldStatus answers like a node of release ff52352 that is starting, and therefore omits its cluster ID.
+// oldStatus answers like a node of release 0.4.0 that is starting, and therefore omits its cluster ID.
 type oldStatus struct{ admin }
 
 func (a oldStatus) Status(ctx context.Context) (peer.Status, error) {

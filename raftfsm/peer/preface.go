@@ -28,7 +28,7 @@ const (
 	// prefaceVersion is the version number that is sent in every handshake. This release ignores the peer's number,
 	// because the compatibility of Raft log formats is checked separately.
 	//
-	// The number matters only to the old builds 95b8e21 (version 2) and da950c7 (version 3). They refuse a peer
+	// The number matters only to release 0.1.0 (version 2) and the build da950c7 (version 3). They refuse a peer
 	// whose version differs from theirs by more than one.
 	prefaceVersion = 3
 )
@@ -205,7 +205,7 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other
 }
 
 // Identify returns the identity that the node at addr presents in a new handshake. It is the reliable way to find
-// out whether a node belongs to a cluster: releases up to ff52352 omit the cluster ID from Status while they start.
+// out whether a node belongs to a cluster: releases up to 0.4.0 omit the cluster ID from Status while they start.
 func (t *Transport) Identify(addr string) (Identity, error) {
 	conn, other, err := t.handshake(addr, StreamAdmin, handshakeTimeout)
 	if conn != nil {

@@ -134,8 +134,8 @@ func (m *Manager) AwaitTarget(term uint64, to string) {
 	}
 }
 
-// Append calls a function that appends an entry and waits for it, unless a transfer is in progress. Every entry must
-// pass through it, because the successor would lose its election if another voter had a later one.
+// Append calls a function that appends an entry and waits for it, unless a transfer is in progress. Every
+// proposal must pass through it, because the successor would lose its election if another voter had a later entry.
 func (m *Manager) Append(appendEntry func() error) error {
 	m.appends.Add(1)
 	defer m.appends.Add(-1)
