@@ -17,12 +17,14 @@ import (
 // Invariant: Store.Apply checks only fields of ChecksFormat. An older entry must have the same result on every release.
 
 // outdated reports whether storing the position "to" would move a sequence backward because of an outdated read. The
-// argument seen is the Serial that was read. If that has changed, values may have been reserved and returned since.
+// argument seen is the Serial that was read, or 0 to skip the check. If the sequence has another Serial now, values may
+// have been reserved and returned since the read.
 func outdated(seq *Sequence, now Position, to sequence.State, seen uint64) bool {
 	return seen != 0 && seen != now.Serial && sequence.MovesBackward(to, now.State, seq.Params.Increment)
 }
 
-// Current reports whether the item still describes its sequence. Store.Apply ignores any other item.
+// Current reports whether the item may be stored: its sequence exists and is in the item's epoch, and its position is
+// within the bounds and not outdated. Store.Apply ignores any other item.
 func (s *Store) Current(item ReleaseItem) bool {
 	seq, pos, ok := s.at(item.ID, item.Epoch)
 	return ok && seq.Params.InBounds(item.State.LastValue) && !outdated(seq, pos, item.State, item.Seen)
@@ -83,7 +85,7 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 	was, is := old.Permutation(), next.Permutation()
 	newRange := old.Values() == ShuffledValues && (was.Min != is.Min || was.Max != is.Max)
 	shuffledAboveOldRange := next.Values() == ShuffledValues && is.Min > was.Max
-	newSecret := was != is && !newRange
+	newShuffle := was != is && !newRange                                  // Another secret, or a first one.
 	reversed := (old.Params.Increment > 0) != (next.Params.Increment > 0) // The client has asked to go back.
 
 	switch {
@@ -93,7 +95,7 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 		return "was used after its position had been read"
 	case newRange && !shuffledAboveOldRange:
 		return "would use the range of its shuffled values again"
-	case newSecret && put.Move != MoveTo:
+	case newShuffle && put.Move != MoveTo:
 		if at := s.exact(c, old.OID); at.IsCalled && !db.SecretReplaceable(old, at) {
 			return "would get another secret or become shuffled after it was used"
 		}
@@ -103,7 +105,8 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 }
 
 // checkOffsetKept returns an error if a commit changes a sequence's parameters without converting its key offset, as
-// earlier releases do. A retry would fail again.
+// earlier releases do. It accepts a commit that removes the offset, discards all keys or drops KeysExtension. The error
+// is not a serialization failure, because a retry would fail again.
 func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error {
 	set, _ := s.set(SequenceID{c.Database, old.OID})
 	offset := set.Offset()
@@ -174,7 +177,8 @@ func errUnsafe(format string, args ...any) *sqlstate.Error {
 	return errConcurrentUpdate().WithDetail(format, args...).WithHint("Retry the transaction.")
 }
 
-// WithChecks returns the command in the form in which Store.Apply checks it. It does not modify c.
+// WithChecks returns a copy of a Commit that has writes, marked so that Store.Apply calls Store.Check for it. It
+// returns any other command unchanged, and never modifies c.
 func WithChecks(c Command) Command {
 	if commit, ok := c.(*Commit); ok && len(commit.Writes) > 0 {
 		checked := *commit

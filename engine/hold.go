@@ -12,11 +12,11 @@ import (
 // A hold suspends every sequence of a restored or recovered cluster, with the cause Held.
 //
 // The catalog has one marker for the hold, and one for each sequence that has been resumed. A sequence is held unless
-// it has that marker, so no way of creating one can escape the hold. The SuspensionMarker is separate, so that a
-// dump or a secret, which remove it, never resume a held sequence.
+// it has the second marker, so a new sequence is held however it was created. Loading a dump or setting a secret can
+// remove the SuspensionMarker. The hold does not use that marker, so neither action resumes a held sequence.
 //
-// Invariant: no session has valid values of a held sequence. A hold begins in the initial state of a cluster, or in one
-// that has stopped serving, and then starts a new epoch for every sequence.
+// Invariant: no session has valid values of a held sequence. A hold begins in the initial state of a cluster, or in a
+// cluster that has stopped serving, and then starts a new epoch for every sequence.
 //
 // Invariant: a hold ends only when no sequence is held. Store.Apply enforces this.
 
@@ -34,8 +34,8 @@ func (c *Comment) MarksHold() bool { return c.Column == columnHold }
 // MarksResumed reports whether c is the marker that exempts a sequence from a hold.
 func (c *Comment) MarksResumed() bool { return c.Column == columnResumed }
 
-// resumedText returns the text of the marker of a resumed sequence. It counts neither in a later hold, nor in a
-// database that has copied the marker from its template.
+// resumedText returns the text of the marker of a resumed sequence. The text names the hold and the database, so the
+// marker has no effect in a later hold, or in a database that has copied it from its template.
 func resumedText(hold string, database OID) string {
 	return hold + " " + strconv.FormatUint(uint64(database), 10)
 }
@@ -72,8 +72,8 @@ func (d *Database) heldBy(hold string, seq OID) bool {
 	return !marked || text != resumedText(hold, d.OID)
 }
 
-// Suspension is like Database.Suspension, but includes the hold. Only a missing secret comes before the hold, because
-// it must be supplied before the sequence can be advanced or resumed.
+// Suspension is like Database.Suspension, but returns Held for a held sequence. Only a missing secret takes precedence
+// over the hold, because the secret must be set before the sequence can be advanced or resumed.
 func (c *Catalog) Suspension(db *Database, seq *Sequence) Cause {
 	cause := db.Suspension(seq)
 	if !cause.OfSecret() && c.Holds(db, seq.OID) {

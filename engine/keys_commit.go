@@ -15,8 +15,9 @@ type keyDraft struct {
 	order []OID // the keys of sets, in the order of their first use
 }
 
-// draftKeys validates the effects of a Commit on keys and computes the new sets. It does not modify s. The draft is nil
-// if the database has no keys and the Commit changes none.
+// draftKeys validates the effects of a Commit on keys, including their growth against c.KeyRoom, and computes the new
+// sets. It does not modify s; the caller stores the sets with keyDraft.commit. The draft is nil if the database has no
+// keys and the Commit changes none.
 func (s *Store) draftKeys(c *Commit, db *Database) (*keyDraft, *sqlstate.Error) {
 	if _, has := denseGet(s.keys, c.Database); !has && len(c.Keys) == 0 {
 		return nil, nil
@@ -98,7 +99,8 @@ func (d *keyDraft) writable(oid OID) *counters.Set {
 }
 
 // delete executes the deletions of a change. It fails if a key or a request exists with a value other than the one that
-// the transaction read, because deleting it would discard an allocation that the transaction has not seen.
+// the transaction read, because deleting it would discard an allocation that the transaction has not seen. It also
+// fails if the sequence or KeysExtension does not exist, even for a change without deletions.
 func (d *keyDraft) delete(change *ChangeKeys) *sqlstate.Error {
 	seq, ok := d.db.SequenceByOID(change.Sequence)
 	if !ok || !d.db.HasKeysExtension() {
@@ -236,7 +238,8 @@ func (d *keyDraft) load(change *ChangeKeys) *sqlstate.Error {
 	return nil
 }
 
-// commit stores the new sets, and removes those of dropped sequences. A nil draft has no changes.
+// commit stores the new sets, and removes those of dropped sequences. If d.clear is set, it first removes all of the
+// database's sets. A nil draft has no changes.
 func (d *keyDraft) commit() {
 	if d == nil {
 		return

@@ -92,7 +92,8 @@ func (k *KeyScope) Overlaps(c *Allocate) bool {
 	return slices.ContainsFunc(c.Calls, func(call KeyCall) bool { return k.Covers(call.ID) })
 }
 
-// MayOvertake reports whether the command that k describes can be applied before an earlier command.
+// MayOvertake reports whether the command that k describes can be applied before an earlier command. That requires that
+// the earlier command changes only keys, and that k covers none of that command's sequences.
 func (k *KeyScope) MayOvertake(earlier *KeyScope) bool {
 	return earlier.onlyKeys && !slices.ContainsFunc(earlier.list, k.Covers)
 }
@@ -169,8 +170,9 @@ func (s *Store) requestsToRead(c *Commit) (count int) {
 	return count
 }
 
-// MergeKeys replaces Merge for a command whose scope has OnlyKeys. Since the copy was made, s can also have applied the
-// commands for which MayOvertake is true.
+// MergeKeys is used instead of Merge for a command whose scope k has OnlyKeys. It copies into s the sets of k's
+// sequences that differ between start and next. Since the copy start was made, s can also have applied the commands for
+// which MayOvertake is true.
 func (s *Store) MergeKeys(start, next *Store, k *KeyScope) {
 	for _, id := range k.list {
 		was, now := start.storedSet(id), next.storedSet(id)

@@ -12,9 +12,9 @@ import (
 // Invariant: while a sequence has an offset, no change of START or INCREMENT lets a new key return such a number.
 // Sessions change the offset, and the parameters that it counts in, only under the same lock.
 
-// ConvertOffset returns the least offset that skips as far with the parameters "to" as the given one does with "from".
-// Unless the given offset is 0, the result is at least 1, which still protects the values before START. If the
-// direction changes, it keeps the distance from START.
+// ConvertOffset returns the least offset that skips as far with the parameters "to" as the given offset does with
+// "from". Unless the given offset is 0, the result is at least 1, so that the values before START remain protected. If
+// the direction changes, the result keeps the distance from START.
 func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	if offset == 0 {
 		return offset
@@ -82,7 +82,9 @@ func changeOffset(offset uint64, changes []ChangeKeys, seq OID) offsetChange {
 	return r
 }
 
-// keepsOffset reports whether the changes of a commit preserve the invariant for a sequence with the given offset.
+// keepsOffset reports whether the changes of a commit preserve the invariant for a sequence with the given offset. They
+// do if the new parameters need no larger offset, or if the changes raise the offset far enough. Changes that remove or
+// replace the offset are always accepted.
 func keepsOffset(changes []ChangeKeys, old, next *Sequence, offset uint64) bool {
 	needed := ConvertOffset(offset, old.Params, next.Params)
 	if needed <= offset {
@@ -92,9 +94,10 @@ func keepsOffset(changes []ChangeKeys, old, next *Sequence, offset uint64) bool 
 	return after.cleared || after.offset >= needed
 }
 
-// ConvertKeyOffset preserves the invariant when a sequence gets other parameters. The last argument is its committed
-// offset. The method also converts the transaction's own skips, because the commit applies them with the new
-// parameters. It returns the new offset, or 0 if the offset is unchanged.
+// ConvertKeyOffset preserves the invariant when a sequence gets other parameters, by adding changes of its keys to the
+// transaction. The last argument is the sequence's committed offset. The method also converts the transaction's own
+// skips, because the commit applies them with the new parameters. It returns the new offset, or 0 if neither the offset
+// nor the skips change.
 func (t *Tx) ConvertKeyOffset(seq OID, from, to sequence.Params, committed uint64) uint64 {
 	if t.keys.cascade {
 		committed = 0

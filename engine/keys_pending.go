@@ -7,9 +7,12 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// CheckKeyCall returns an error if a call could return a value that the transaction has loaded or skipped. The call
-// is committed at once, so the transaction's own changes do not affect it. The function committed returns the keys
-// of the sequence, and is called only if the transaction has changed one that the call uses.
+// CheckKeyCall returns an error if a call could return a value that the transaction has loaded or skipped. The call is
+// committed at once, so the transaction's own changes do not affect it. Every call fails if the transaction has called
+// DiscardKeys, has skipped values of the sequence's keys, or has resumed keys that remain suspended until it commits.
+//
+// The function committed returns the keys of the sequence. It is called only if the transaction has loaded a key that
+// the call uses, set an offset, or resumed the keys. The receiver may be nil.
 func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*counters.Set, error)) error {
 	if t == nil || (!t.keys.cascade && len(t.KeyChanges()) == 0) {
 		return nil
@@ -44,11 +47,11 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 
 		last, loaded := pending.loaded[key]
 		current, exists := set.Get(key)
-		moved := loaded && (!exists || pending.after(last, current))
+		loadMovesKey := loaded && (!exists || pending.after(last, current))
 
 		requestLoaded := pending.requests[[2]string{key, request}]
 		withinOffset := !exists && pending.offset > set.Offset()
-		withinLoad := moved && !pending.after(value, last)
+		withinLoad := loadMovesKey && !pending.after(value, last)
 		if requestLoaded || withinOffset || withinLoad {
 			return errKeysPending(seq)
 		}

@@ -9,8 +9,8 @@ import (
 
 // DDL can change what a call means: after a rename, the same nextval('orders') uses another sequence. If a restore from
 // the archive loses that DDL, the old sequence later repeats those values. Until the DDL is archived, the calls that it
-// can affect must therefore wait. An object's Version cannot tell which they are, because GRANT raises it too, and a
-// dropped object has none.
+// can affect must therefore wait. An object's Version cannot identify those calls, because GRANT raises it too, and a
+// dropped object has no Version.
 
 // Aspect is the way in which DDL has changed a Subject. The numbers are stored.
 type Aspect uint8
@@ -18,7 +18,8 @@ type Aspect uint8
 // These are the aspects, with the fields of a Subject that they use.
 const (
 	// Redefined (OID): the object is new, or has changed in more than its owner and privileges. New sequences are
-	// omitted, because their epoch says the same. For ClassSetting, Database and OID select the database and the role.
+	// omitted, because the epoch of a new sequence already records its creation. For ClassSetting, Database and OID
+	// select the database and the role.
 	Redefined Aspect = iota
 	// Renamed (OID): a table or one of its columns has another name, by which pg_get_serial_sequence finds a sequence.
 	Renamed
@@ -86,8 +87,10 @@ func (r Redefinitions) Last(s Subject) uint64 {
 	return 0
 }
 
-// Defined returns an index from which an object with the given version has had its definition, or 0 if that is
-// archived. It includes the creation and the name of the database, whose objects have the versions of its template.
+// Defined returns a log index from which an object with the given version has had its definition, or 0 if the
+// definition is archived. If the object's DDL may be missing from r.List, its version stands in for that index. The
+// creation and the renaming of the database count too, because a new database's objects keep the versions that they had
+// in the template.
 func (r Redefinitions) Defined(db *Database, class Class, oid OID, version uint64) uint64 {
 	unlisted := func(version uint64) uint64 {
 		if version > r.Unlisted {
@@ -101,7 +104,8 @@ func (r Redefinitions) Defined(db *Database, class Class, oid OID, version uint6
 	return max(unlisted(db.Version), unlisted(version), r.Last(database), r.Last(object))
 }
 
-// SubjectsOf returns what a command has changed, given the catalogs before and after it.
+// SubjectsOf returns the subjects that a command has changed, sorted and without duplicates, given the catalogs before
+// and after the command. Only a Commit or a CreateDatabase has subjects.
 func SubjectsOf(c Command, before, after *Catalog) (subjects []Subject) {
 	if before == after {
 		return nil
@@ -129,8 +133,8 @@ func SubjectsOf(c Command, before, after *Catalog) (subjects []Subject) {
 	return slices.Clip(slices.Compact(subjects))
 }
 
-// appendSubjects adds the change of one object. Either of its versions can be nil. The database is the one before the
-// change.
+// appendSubjects appends the subjects that the change of one object affects, if there are any. The argument was is nil
+// for a new object, and "is" is nil for a dropped one. The database is the one before the change.
 func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subject {
 	self := Subject{Database: db.OID, Class: k.Class, OID: k.OID}
 	switch k.Class {
@@ -158,8 +162,8 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 
 	oldSchema, oldName := placeOf(was)
 	newSchema, newName := placeOf(is)
-	moved := oldSchema != newSchema || oldName != newName
-	if schema, ok := db.SchemaByOID(oldSchema); ok && moved {
+	placeChanged := oldSchema != newSchema || oldName != newName
+	if schema, ok := db.SchemaByOID(oldSchema); ok && placeChanged {
 		list = append(list, Subject{
 			Aspect:   Vacated,
 			Database: db.OID,
@@ -171,7 +175,7 @@ func appendSubjects(list []Subject, db *Database, k Key, was, is Object) []Subje
 
 	switch is := is.(type) {
 	case *Table:
-		if moved || renamesColumn(was.(*Table), is) {
+		if placeChanged || renamesColumn(was.(*Table), is) {
 			list = append(list, Subject{Aspect: Renamed, Database: db.OID, Class: k.Class, OID: k.OID})
 		}
 	case *Schema:

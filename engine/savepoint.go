@@ -49,7 +49,8 @@ func (t *Tx) Savepoint() *Savepoint {
 	}
 }
 
-// RollbackTo undoes all changes made since s. The savepoint s remains valid, but later savepoints become invalid.
+// RollbackTo undoes the changes made since s, except for nextval and setval on a position that existed at s (see
+// Savepoint). The savepoint s remains valid, but later savepoints become invalid.
 func (t *Tx) RollbackTo(s *Savepoint) {
 	t.base = s.base
 	t.view = s.view

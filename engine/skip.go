@@ -19,8 +19,9 @@ type SequenceRate struct {
 // SkipCount decides how many values a locked sequence skips from the given position.
 type SkipCount func(*Sequence, sequence.State) (uint64, error)
 
-// SkipEach advances every sequence. The callback steps() returns the number of values to skip for each one. The
-// change is not replicated, so use SkipEach only to prepare the initial state of a new cluster.
+// SkipEach advances every sequence by the number of values that steps returns for it, and makes index its epoch, even
+// if that number is 0. The change is not replicated, so use SkipEach only to prepare the initial state of a new
+// cluster.
 //
 // A database and its template can share the memory that holds their sequence positions. They keep sharing it where
 // the new positions are equal.
@@ -63,9 +64,9 @@ func (s *Store) SkipEach(index uint64, steps func(*Database, *Sequence, sequence
 	}
 }
 
-// applySkipAll advances every sequence and starts a new epoch for it. It rebuilds the radix trees that hold the
-// sequence positions node by node, which is much faster than setting each position separately. A tree node that several
-// databases share is processed only once.
+// applySkipAll advances every sequence by c.Steps, plus Sequence.OfflineSkip for an offline sequence, and starts a new
+// epoch for it. It rebuilds the radix trees that hold the sequence positions node by node, which is much faster than
+// setting each position separately. A tree node that several databases share is processed only once.
 func (s *Store) applySkipAll(index uint64, c *SkipAll) {
 	k := skipper{index: index, steps: c.Steps, offlineCache: c.OfflineCache, nodes: map[skipKey]*node[packed]{}}
 	s.catalog.Databases(func(db *Database) bool {

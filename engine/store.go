@@ -140,17 +140,18 @@ func (s *Store) writable(database OID) dense[packed] {
 
 // at looks up a sequence and its replicated position. It returns false if the sequence does not exist
 // or is not in the given epoch.
-func (s *Store) at(id SequenceID, epoch uint64) (*Sequence, Position, bool) {
-	seq, ok := s.sequence(id)
+func (s *Store) at(id SequenceID, epoch uint64) (seq *Sequence, pos Position, ok bool) {
+	seq, ok = s.sequence(id)
 	if !ok {
 		return nil, Position{}, false
 	}
-	pos, ok := s.Position(id)
+	pos, ok = s.Position(id)
 	return seq, pos, ok && pos.Epoch == epoch
 }
 
 // applyReserve advances the position of each item's sequence over the reserved block. It rejects an item of another
-// epoch, so a reservation never crosses a setval or a RESTART.
+// epoch, so a reservation never crosses a setval or a RESTART. It also rejects an item whose Count is 0, or whose
+// sequence is missing or exhausted. The result has one effect for each item.
 func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
 	for i, item := range c.Items {
@@ -174,7 +175,7 @@ func (s *Store) applyReserve(index uint64, c *Reserve) Result {
 	return r
 }
 
-// applyRelease stores the position of each item that is still current, and rejects the others. The epoch stays the
+// applyRelease stores the position of each item for which Current is true, and rejects the others. The epoch stays the
 // same.
 func (s *Store) applyRelease(index uint64, c *Release) Result {
 	r := Result{Effects: make([]Effect, len(c.Items))}
@@ -304,7 +305,8 @@ func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 }
 
 // moved returns the position that a sequence will have after the given write, or nil if its position and epoch stay
-// unchanged. It returns an error if other sessions have moved the sequence in a way that conflicts with the write.
+// unchanged. It stores nothing. It returns an error if other sessions have moved the sequence in a way that conflicts
+// with the write.
 func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.Error) {
 	created := put.Expect == 0
 	keepsEpoch := put.Move == MoveSeen && put.Position == nil
@@ -364,7 +366,8 @@ func (s *Store) exact(c *Commit, oid OID) sequence.State {
 	return item.State
 }
 
-// commitPositions stores the sequence positions set by a validated Commit and returns its effects.
+// commitPositions stores the positions that a validated Commit sets, each in a new epoch, and removes the positions of
+// dropped sequences. It returns one effect for each write of a sequence.
 func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 	effects := make([]Effect, 0, len(c.Writes))
 	for _, w := range c.Writes {
@@ -393,8 +396,9 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 	return effects
 }
 
-// applyCreateDatabase creates a database as a copy-on-write copy of its template. The two databases share all
-// objects, positions, rows and keys until one of the databases changes them.
+// applyCreateDatabase creates a database as a copy-on-write copy of its template. The two databases share all objects,
+// positions, rows and keys until one of the databases changes them. The copy starts from the exact position of each
+// item in c.Exact for which Current is true, and otherwise from the template's replicated position.
 func (s *Store) applyCreateDatabase(index uint64, c *CreateDatabase) Result {
 	template, ok := s.catalog.DatabaseByOID(c.Template)
 	if !ok {

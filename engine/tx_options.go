@@ -8,8 +8,9 @@ import "seqd/engine/sequence"
 // Unlike AlterSequence, it leaves the position where it is: either shared with other sessions, or in the
 // PrivatePosition that the sequence already has. A rollback therefore undoes the options, but never an allocation.
 //
-// The exception is a new permutation, which works like AlterSequence. Every shared position stands for a value of the
-// committed permutation.
+// The exception is a change of the permutation or of the parameters, for which SetOptions calls AlterSequence. The
+// position cannot stay shared with a new permutation, because every shared position stands for a value of the committed
+// one.
 func (t *Tx) SetOptions(next *Sequence, at Position) error {
 	if old, ok := t.Get(next.Key()).(*Sequence); ok && !old.SameCounting(next) {
 		return t.AlterSequence(next, Definition{Params: next.Params, State: at.State}, at)
@@ -28,8 +29,9 @@ func (t *Tx) SetOptions(next *Sequence, at Position) error {
 	return nil
 }
 
-// PendingEpoch returns the epoch that SetOptions has started for a sequence whose position is still shared, or 0. The
-// leader allocates the values of such a sequence, and knows only its committed options. A nil Tx has no such epoch.
+// PendingEpoch returns the epoch that SetOptions or SkipAtCommit has started for a sequence whose position is still
+// shared, or 0. The leader allocates the values of such a sequence, and knows only its committed options. A nil Tx has
+// no such epoch.
 func (t *Tx) PendingEpoch(oid OID) uint64 {
 	if t == nil {
 		return 0

@@ -8,10 +8,10 @@ import "seqd/protocol/sqlstate"
 // argument. Tx.put compares it with the transaction's view, and Store.Apply with the committed catalog.
 // Each write gives the object a new private Version, so a copy is also outdated by the transaction's own changes.
 
-// Put replaces the object that o was copied from, or creates an object if the Version of o is 0. It fails with 40001
-// (serialization_failure) if another transaction has changed that object since, with 55006 (object_in_use) if this one
-// has, and with PostgreSQL's error if the name is in use. References to other objects are checked only when the Commit
-// is applied.
+// Put replaces the object that o was copied from, or creates an object if the Version of o is 0. If the object has
+// changed since the copy was made, Put fails: with 40001 (serialization_failure) if another transaction changed it, and
+// with 55006 (object_in_use) if this transaction did. If the name is in use, it returns PostgreSQL's error. References
+// to other objects are checked only when the Commit is applied.
 //
 // Put cannot create a sequence or change which values it returns. See CreateSequence, AlterSequence and SetOptions.
 func (t *Tx) Put(o Object) error { return t.PutAll([]Object{o}) }
@@ -33,7 +33,9 @@ func (t *Tx) PutAll(objects []Object) error {
 }
 
 // Drop removes an object together with the objects attached to it, such as its comments (see the type Drop). Like Put,
-// it fails if the object has changed since the caller read it.
+// it fails if the object has changed since the caller read it. It also discards what the transaction holds for the
+// object: the rows of a table, the private position of a sequence, or the changes to keys if the object is
+// KeysExtension.
 func (t *Tx) Drop(o Object) error {
 	k := o.Key()
 	var w Write = &Drop{Key: k, Expect: o.version()}
@@ -88,7 +90,7 @@ func (t *Tx) DropMarker(m *Comment) error {
 	return t.SetComment(&Comment{Class: m.Class, OID: m.OID, Column: m.Column})
 }
 
-// writeOf returns the write that stores o.
+// writeOf returns the write that stores o under a new private Version, and that expects the Version that o has now.
 func (t *Tx) writeOf(o Object) Write {
 	if seq, ok := o.(*Sequence); ok {
 		w := &PutSequence{Sequence: *seq, Expect: seq.Version}
@@ -105,8 +107,9 @@ func (t *Tx) putLocked(seq *Sequence, at Position) error {
 	return t.put(w)
 }
 
-// put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must
-// be for a different object. If any write expects another version than the view has, put fails and changes nothing.
+// put applies writes to the transaction's view of the catalog and adds them to the pending writes. Each write must be
+// for a different object. If t.Interrupted returns an error, or if any write is invalid or expects another version than
+// the view has, put fails and changes nothing.
 func (t *Tx) put(writes ...Write) error {
 	if t.Interrupted != nil {
 		if err := t.Interrupted(); err != nil {
@@ -137,7 +140,8 @@ func (t *Tx) put(writes ...Write) error {
 	return nil
 }
 
-// errOutdatedCopy returns the error for a write whose object has changed since the statement read it.
+// errOutdatedCopy returns the error for a write whose object has changed since the statement read it. The error is
+// 55006 (object_in_use) if this transaction made the change, and otherwise 40001 (serialization_failure).
 func (t *Tx) errOutdatedCopy(k Key) *sqlstate.Error {
 	if now := t.Get(k); now != nil && IsPrivate(now.version()) { // A retry would fail again.
 		return sqlstate.New(sqlstate.ObjectInUse, "an object was changed by the statement that is changing it").

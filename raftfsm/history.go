@@ -21,11 +21,14 @@ type History struct {
 	Started bool
 }
 
-// Add returns the history after the next command. It reads the command's checksum, which ends every entry.
+// Add returns the history after the next command. Until the history has started, only the index changes. The command's
+// hash is computed from its index, its term and its checksum, which ends every entry.
 func (h History) Add(l *raft.Log) History {
+	const checksumBytes = 4
+
 	h.Index = l.Index
-	if h.Started && len(l.Data) >= 4 {
-		checksum := binary.LittleEndian.Uint32(l.Data[len(l.Data)-4:])
+	if h.Started && len(l.Data) >= checksumBytes {
+		checksum := binary.LittleEndian.Uint32(l.Data[len(l.Data)-checksumBytes:])
 		place := mix(mix(l.Index) ^ l.Term)
 		h.Hash += mix(place ^ uint64(checksum))
 	}
@@ -80,8 +83,8 @@ type Configuration struct {
 	Servers []raft.Server
 }
 
-// StoreConfiguration implements raft.ConfigurationStore. Without it, Raft could not compact a log whose last entry
-// is a membership change.
+// StoreConfiguration implements raft.ConfigurationStore. It records the members, and counts their entry as delivered.
+// Without this method, Raft could not compact a log whose last entry is a membership change.
 func (f *FSM) StoreConfiguration(index uint64, c raft.Configuration) {
 	f.mu.Lock()
 	f.configuration = Configuration{Index: index, Servers: c.Servers}

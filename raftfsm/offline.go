@@ -18,8 +18,9 @@ import (
 // Invariant: the records do not depend on the timing of background apply (see apply_async.go). Three kinds of entries
 // change them outside that queue:
 //   - A setval overtakes only commands that leave the sequence's period unchanged (engine.Conflicts), and that cannot
-//     replace a record that it has, because they would wait for the setval's period. The two commands then commute,
-//     because a record keeps the highest index and the longest period.
+//     replace an existing record of the sequence. A command that replaced the record after the setval would wait for
+//     the setval's period. The setval commutes with the commands that it overtakes, because a record keeps the highest
+//     index and the longest period.
 //   - A confirmation overtakes only commands that cannot affect the records that it deletes.
 //   - The removal of a member overtakes nothing.
 
@@ -64,8 +65,10 @@ type invalidation struct {
 	lostName string // The name that the command took from the sequence or from its database, if any.
 }
 
-// offlineEffectOf compares the catalogs before and after a command. The parameter "records" holds the unconfirmed
-// changes before the command, and "format" is the cluster's format at the command's place in the log.
+// offlineEffectOf returns the effect of a command on offline sequences, given the catalogs before and after it. A
+// command that has failed has none. Nothing is stored until the caller calls offlineEffect.record. The parameter
+// "records" holds the unconfirmed changes before the command, and "format" is the cluster's format at the command's
+// place in the log.
 func offlineEffectOf(before, after *engine.Catalog, records []codec.OfflineChange,
 	format, index uint64, c engine.Command, r engine.Result) offlineEffect {
 	e := offlineEffect{index: index, keepsNames: format >= engine.SuspensionFormat}
@@ -134,7 +137,8 @@ func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineCh
 }
 
 // addEffects adds the sequences of one database that the effects invalidate, if they are offline sequences or have a
-// record.
+// record. A sequence is invalidated if it is dropped, gets another name or schema, starts a new epoch, or gets a
+// shorter period.
 func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []codec.OfflineChange,
 	database engine.OID, effects []engine.Effect) {
 	if len(effects) == 0 {
@@ -174,8 +178,9 @@ func (e *offlineEffect) addEffects(before, after *engine.Catalog, records []code
 
 func sameName(a, b *engine.Sequence) bool { return a.Name == b.Name && a.Schema == b.Schema }
 
-// addReusedNames adds the sequences with a record that have lost a name which the commit gives to a sequence. Schemas
-// are ignored, because a schema can be dropped and created again too.
+// addReusedNames finds the names that a commit gives to new, renamed or moved sequences. If a record lists such a name
+// as lost, addReusedNames adds the sequence of that record. Schemas are ignored when names are compared, because a
+// schema can be dropped and created again too.
 func (e *offlineEffect) addReusedNames(before *engine.Catalog, records []codec.OfflineChange, c *engine.Commit) {
 	losers := map[string][]engine.SequenceID{}
 	for _, record := range records {
@@ -258,8 +263,10 @@ func (f *FSM) applyOffline(e *offlineEffect) codec.OfflineWait {
 	return wait
 }
 
-// recordRemoval records that the entry at the given index removes a member, which may still hold an offline lease. It
-// must be called before the member is removed. The caller must hold f.mu, which is released while waiting.
+// recordRemoval records that the entry at the given index removes a member, which may still hold an offline lease. The
+// record gets the longest period of any offline sequence or other record. The method does nothing before OfflineFormat,
+// or if the node is not a member, so it must be called before the member is removed. The caller must hold f.mu, which
+// is released while waiting.
 func (f *FSM) recordRemoval(index uint64, node string) {
 	if f.state.Format < engine.OfflineFormat {
 		return

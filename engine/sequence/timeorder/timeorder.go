@@ -4,6 +4,9 @@
 //
 // The functions are pure: the caller reads the clock. They give exact results over the whole int64 range.
 //
+// A jump is the skip with which a sequence catches up with the clock. Its unit is the stride, which is the increment
+// times a power of two (see Layout.multiplier).
+//
 // Invariants:
 //   - A jump only moves a sequence forward, by a whole number of increments. The uniqueness and order of values
 //     therefore never depend on a clock.
@@ -35,8 +38,8 @@ type Layout struct {
 	Shift uint8 // number of low-order bits that count within one millisecond
 }
 
-// DefaultShift returns the shift with which a sequence with the given MAXVALUE lasts about 69 years. The result is
-// at least MinShift, so Check rejects a MAXVALUE that is much too small because of its lifetime.
+// DefaultShift returns the shift with which a sequence with the given MAXVALUE lasts about 69 years. The result is at
+// least MinShift. If MAXVALUE is much too small for that shift, the lifetime is short, and Check rejects the sequence.
 func DefaultShift(maxValue int64) uint8 {
 	width := bits.Len64(uint64(max(maxValue, 0)))
 	return uint8(max(width-timeBits, MinShift))
@@ -69,12 +72,12 @@ func (l Layout) multiplier(increment int64) uint64 {
 	return 1 << (bits.Len64(fit|1) - 1) // The highest bit of fit, or 1 if fit is 0.
 }
 
-// Gap returns the number of values that an ascending sequence at position s must skip before its next value encodes
-// the given time or a later one. The result can exceed the number of values that the sequence has left. It is
-// math.MaxUint64 if no int64 encodes the time.
+// Gap returns the number of values that an ascending sequence at position s must skip before its next value encodes the
+// given time or a later one, rounded up to whole strides. The result can exceed the number of values that the sequence
+// has left. It is math.MaxUint64 if the time is too late for an int64 to encode, or if the rounding overflows.
 func (l Layout) Gap(p sequence.Params, s sequence.State, nowMillis int64) uint64 {
-	floor, exact := l.Floor(nowMillis)
-	if !exact && floor > 0 {
+	floor, inRange := l.Floor(nowMillis)
+	if !inRange && floor > 0 {
 		return math.MaxUint64
 	}
 	if s.LastValue >= floor || p.Increment <= 0 {
@@ -96,7 +99,8 @@ func (l Layout) Gap(p sequence.Params, s sequence.State, nowMillis int64) uint64
 }
 
 // CatchUp returns the position from which the next value encodes the given time or a later one. It returns s if the
-// sequence is not behind that time. If the jump passes MAXVALUE, the sequence is exhausted at the returned position.
+// sequence is not behind that time, or has CYCLE. If the jump passes MAXVALUE, the sequence is exhausted at the
+// returned position.
 func (l Layout) CatchUp(p sequence.Params, s sequence.State, nowMillis int64) sequence.State {
 	gap := l.Gap(p, s, nowMillis)
 	if gap == 0 || p.Cycle {

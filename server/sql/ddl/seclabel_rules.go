@@ -14,9 +14,10 @@ import (
 	"seqd/server/sql/pgtypes"
 )
 
-// redefine replaces the definition of a locked sequence and starts a new epoch, which invalidates all cached values.
-// A rollback also undoes the allocations that follow, as for PostgreSQL's ALTER SEQUENCE. The position pos is the one
-// that LockSequence returned.
+// redefine validates and stores a new definition of a locked sequence, and starts a new epoch, which invalidates all
+// cached values. It also converts the key offset, and a restart can end a suspension (see noteRestart). A rollback also
+// undoes the allocations that follow, as for PostgreSQL's ALTER SEQUENCE. The position pos is the one that LockSequence
+// returned.
 func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine.Definition, pos engine.Position) error {
 	next.Params = d.Params
 	if err := s.checkLabeled(old, &next, d); err != nil {
@@ -38,16 +39,19 @@ func (s *executor) redefine(old *engine.Sequence, next engine.Sequence, d engine
 	return s.Changes().AlterSequence(&next, d, pos)
 }
 
-// checkLabeled validates the new definition of a sequence against the rules of the label option "values". The
-// argument d holds the position that the sequence will have. A shuffled sequence keeps its permutation, unless it is
-// still waiting for its secret.
+// checkLabeled validates the new definition of a sequence against the rules of the label option "values". The argument
+// d holds the position that the sequence will have. A shuffled sequence must stay shuffled, and must keep its secret
+// unless Database.SecretReplaceable allows another.
+//
+// If a time-ordered or shuffled sequence gets another kind of values, range or owning column, checkLabeled also checks
+// that its values fit the columns that use it, except during the load of a dump.
 func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition) error {
 	changesShuffle := old.Values() == engine.ShuffledValues && old.ValueOptions() != next.ValueOptions()
-	awaitsSecret := next.Values() == engine.ShuffledValues && s.Database().SecretReplaceable(old, d.State)
+	acceptsNewSecret := next.Values() == engine.ShuffledValues && s.Database().SecretReplaceable(old, d.State)
 
 	var err error
 	switch {
-	case changesShuffle && !awaitsSecret:
+	case changesShuffle && !acceptsNewSecret:
 		return errShuffleFixed(old, next)
 	case next.Values() == engine.ShuffledValues:
 		err = s.checkShuffled(old, next, d)
@@ -74,7 +78,8 @@ func (s *executor) checkLabeled(old, next *engine.Sequence, d engine.Definition)
 	return nil
 }
 
-// checkOffline validates the option "offline" in a new label of seq.
+// checkOffline validates the option "offline" in a new label of seq. If the label has the option, the cluster must also
+// have reached OfflineFormat.
 func (s *executor) checkOffline(seq *engine.Sequence, order engine.Order, o engine.LabelOptions) error {
 	switch {
 	case o.Offline == 0:
@@ -123,7 +128,8 @@ func (s *executor) checkTimeOrdered(old, next *engine.Sequence) error {
 	return layout.Check(next.Params, time.Now().UnixMilli())
 }
 
-// checkShuffled validates a definition with values=shuffled.
+// checkShuffled validates a definition with values=shuffled. If the sequence becomes shuffled at a position above
+// MINVALUE, checkShuffled warns that it can return lower values, except during the load of a dump.
 func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition) error {
 	p := next.Params
 	added := old.Values() != engine.ShuffledValues
@@ -172,9 +178,10 @@ func (s *executor) checkShuffled(old, next *engine.Sequence, d engine.Definition
 	return nil
 }
 
-// excludeNodeCaches prepares an offline sequence that nobody has called for values=shuffled, and returns its new
-// position. The nodes have cached its first values. The statistics cannot prove that none of them was returned, so the
-// function raises MINVALUE above them.
+// excludeNodeCaches prepares an offline sequence for values=shuffled, if its position has moved although the statistics
+// show no returned value. The nodes have then cached its first values. The statistics cannot prove that none of those
+// was returned, so the function raises MINVALUE and START in next above them, sends a warning, and returns the new
+// position. For any other sequence, and for a position at MAXVALUE, it returns at unchanged.
 func (s *executor) excludeNodeCaches(old, next *engine.Sequence, at sequence.State) (sequence.State, error) {
 	if old.Offline() == 0 || !at.IsCalled || at.LastValue == next.Params.Max {
 		return at, nil
@@ -222,7 +229,8 @@ func errShuffleFixed(old, next *engine.Sequence) error {
 
 // checkColumnsFit rejects an integer column of t that is too small for the values of a time-ordered or shuffled
 // sequence. Unlike a plain sequence, such a sequence returns large values from the start. The function checks the
-// column that owns the sequence, and the columns whose default is just a call of nextval on it.
+// column that owns the sequence, and the columns whose default is just a call of nextval on it. It also records a
+// shuffled sequence and its table for warnShuffledKeys. During the load of a dump, it does nothing.
 func (s *executor) checkColumnsFit(seq *engine.Sequence, t *engine.Table) error {
 	if seq.Values() == engine.PlainValues || s.RestoringDump() {
 		return nil

@@ -60,7 +60,9 @@ func Lock(s Transaction, seq engine.OID, mode engine.LockModes) error {
 	return nil
 }
 
-// applyOffset is called before a row loads a key. It applies the key offset, or leaves that to Lock.
+// applyOffset is called before a row loads a key, and applies the key offset if the transaction has locked the keys. If
+// it has not, applyOffset takes LoadLock for a suspended sequence or during the load of a dump. In any other case it
+// leaves the offset to a later call of Lock.
 func applyOffset(s Transaction, seq *engine.Sequence, key string, value int64) error {
 	tx := s.Changes()
 
@@ -84,8 +86,8 @@ func applyOffset(s Transaction, seq *engine.Sequence, key string, value int64) e
 	return skipOffset(s, seq.OID, key, value)
 }
 
-// skipOffset makes an absent key skip to the end of the offset, if it is loaded with a value before that. It does
-// nothing until Lock has been called.
+// skipOffset makes an absent key skip to the end of the offset, if the key is loaded with a value before that end. It
+// does nothing until Lock has been called, and nothing for a sequence with CYCLE.
 func skipOffset(s Transaction, oid engine.OID, key string, value int64) error {
 	offset, locked := s.Changes().KeyOffset(oid)
 	if !locked || offset == 0 {
@@ -126,8 +128,9 @@ func withinOffset(p sequence.Params, offset uint64, value int64) (skipped int64,
 	return skipped, value > skipped
 }
 
-// RaiseOffset applies the offset from a dump. It also moves the existing keys past the offset, because they may be
-// older copies of keys that the source has lost.
+// RaiseOffset takes OffsetLock, and raises the key offset to the offset from a dump. If the committed offset is lower
+// and the sequence has no CYCLE, it also moves the existing keys past the new offset, because they may be older copies
+// of keys that the source has lost.
 func RaiseOffset(s Transaction, seq *engine.Sequence, offset uint64) error {
 	if err := Lock(s, seq.OID, OffsetLock); err != nil {
 		return err

@@ -25,8 +25,9 @@ type DumpProgress struct {
 	positions dumpedPositions
 }
 
-// noteLookup is called when the running statement reads a system catalog through an index. Most lookups are by OID
-// and in a loop, so for those it skips the check whether the client is pg_dump.
+// noteLookup updates the DumpProgress, if the client is pg_dump, when the running statement reads a system catalog
+// through an index. Most lookups are by OID and in a loop. Unless such a lookup reads a catalog that shows what the
+// dump includes, noteLookup therefore returns without checking whether the client is pg_dump.
 func noteLookup(s Session, catalog string, byName bool) {
 	if catalog == "pg_attribute" {
 		s.DumpProgress().noteColumns(s.Database())
@@ -38,7 +39,7 @@ func noteLookup(s Session, catalog string, byName bool) {
 }
 
 // noteColumns is called when the running statement reads pg_attribute. pg_dump lists the OIDs of all its tables in one
-// such statement. p may be nil.
+// such statement, so noteColumns sets p.keys if the text contains the OID of sequence_keys. p may be nil.
 func (p *DumpProgress) noteColumns(db *engine.Database) {
 	if p == nil || p.keys || p.searched == p.Statement {
 		return
@@ -52,10 +53,14 @@ func (p *DumpProgress) noteColumns(db *engine.Database) {
 	}
 }
 
-// scanForDump scans pg_description or pg_seclabel for a dump, and returns nil for any other scan. The dump announces
-// the keys of each sequence, so that the server that loads it can tell whether they are missing. The announcement is
-// part of the sequence's comment. pg_dump reads the comments before the labels, so if it has not read them, it will not
-// write them, and the announcement becomes a label.
+// scanForDump records in the DumpProgress that pg_dump scans a catalog, and warns of privileges that the dump will
+// omit. It returns a scan only for pg_description and pg_seclabel. For any other catalog or client it returns nil, and
+// the caller scans as usual.
+//
+// The returned rows announce the keys of each sequence: they include its engine.DumpedKeys, so that the server that
+// loads the dump can detect missing keys. The announcement is part of the sequence's comment. pg_dump reads the
+// comments before the labels. If it reads the labels without having read the comments, the dump will have no comments,
+// so the announcement becomes a label.
 func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 	name := r.t.Relation().Name
 	progress := s.DumpProgress()
@@ -105,8 +110,12 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 }
 
 // checkDumpable keeps pg_dump from reading a position with which the copy could repeat values, if nothing in the dump
-// would show that. It returns an error or replaces the position, because pg_dump does not print warnings. pg_dump reads
-// all columns, comments and labels before the first position, in one transaction.
+// would show that. A warning would not be enough, because pg_dump does not print warnings. For a sequence that is
+// suspended with DefinitionDiffers, it sets *position and *called to the exhausted position. In the other cases it
+// returns an error. It also records that the dump has read the position.
+//
+// pg_dump reads all columns, comments and labels before the first position, in one transaction, so the DumpProgress
+// already shows which of them the dump omits.
 func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) error {
 	dump := s.DumpProgress()
 	if dump == nil || !dump.schema {
