@@ -16,7 +16,8 @@ const (
 )
 
 // takeBlock allocates CACHE values at a time until it has at least n values, and returns them as one block. It
-// stops early if the next CACHE values are not all reserved, or do not directly follow the previous values.
+// stops early if the next CACHE values are not all reserved, or do not directly follow the previous values. The results
+// ok and err refer only to the first CACHE values (see takeFirst).
 func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) {
 	run, ok, err = s.takeFirst(defaultSize, notPlanned)
 	if !ok || err != nil || n <= 1 {
@@ -42,8 +43,9 @@ func (s *Sequence) takeBlock(n uint64) (run sequence.Block, ok bool, err error) 
 	return run, true, nil
 }
 
-// takeFirst is like take, for the first fetch of a request. A time-ordered sequence jumps only before that fetch, so
-// the values of a request are contiguous. See catchUp for the last parameter.
+// takeFirst is like take, for the first fetch of a request. A time-ordered sequence skips forward to the clock only
+// before that fetch, so the values of a request are contiguous. For such a sequence, ok can also be false because the
+// time is unknown. See catchUp for the parameter "planned".
 func (s *Sequence) takeFirst(size uint64, planned int64) (block sequence.Block, ok bool, err error) {
 	if s.def.Options != nil {
 		ok, err = s.catchUp(size, planned)
@@ -56,8 +58,8 @@ func (s *Sequence) takeFirst(size uint64, planned int64) (block sequence.Block, 
 }
 
 // take allocates the values for one nextval call. It uses only values that are reserved in the Raft log, which
-// guarantees uniqueness after a crash. If too few values are reserved, take allocates nothing and ok is false. A
-// nonzero size overrides the sequence's CACHE setting.
+// guarantees uniqueness after a crash. If too few values are reserved, take allocates nothing and ok is false. If the
+// sequence is exhausted, take also returns an error. A nonzero size overrides the sequence's CACHE setting.
 //
 // The caller must hold s.mu, and must have confirmed that this node is still the leader (see lease.go).
 func (s *Sequence) take(size uint64) (block sequence.Block, ok bool, err error) {
@@ -130,7 +132,8 @@ func (s *Sequence) continuesAfter(last int64) bool {
 }
 
 // repeat allocates up to n groups of CACHE values in one step, and returns the number of groups. The effect is the
-// same as calling Sequence.take once for each group.
+// same as calling Sequence.take once for each group. If repeat returns 0, the caller must fall back to take. s.ranges
+// must not be empty.
 func (s *Sequence) repeat(n uint64) uint64 {
 	if s.def.Persistence == engine.Unlogged || s.checkpoint != s.a.checkpoints.Load() {
 		return 0 // The next allocation must reset log_cnt, and only Sequence.take implements that.

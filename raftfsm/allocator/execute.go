@@ -10,9 +10,10 @@ import (
 
 // Execute proposes a session's command, and freezes the sequences that depend on it meanwhile (see freeze.go).
 //
-// Two commands need exact positions, which only the leader knows, so Execute adds them. A sequence that a commit alters
-// without giving it a new position continues from its last value, even if the transaction has lost its locks. So does
-// each sequence in the copy of a template. The template keeps its reserved values.
+// Two commands need exact positions, which only the leader knows, so Execute adds them. If a Commit alters a sequence
+// without giving it a new position, the sequence continues from its last value, even if the transaction has lost its
+// locks. If the outcome of that Commit is unknown, the sequence skips its reserved values. After a CreateDatabase, each
+// copied sequence continues from the last value of its original, and the template keeps its reserved values.
 //
 // Execute calls propose on the caller's goroutine, so a slow command delays no other sequence. Canceling ctx interrupts
 // the wait for the freeze.
@@ -77,7 +78,8 @@ func scopeOf(c engine.Command) (scope, bool) {
 	return scope{}, false
 }
 
-// exact returns the exact positions of frozen sequences, sorted by OID. It omits those that the Raft log already has.
+// exact returns the exact positions of frozen sequences, sorted by OID. It omits a sequence if the Raft log already has
+// its exact position.
 func (a *Allocator) exact(frozen []*Sequence) (items []engine.ReleaseItem) {
 	for _, s := range frozen {
 		s.mu.Lock()
@@ -93,7 +95,8 @@ func (a *Allocator) exact(frozen []*Sequence) (items []engine.ReleaseItem) {
 	return items
 }
 
-// discardReserved makes sequences skip their reserved values. The next reservation follows the command in the Raft log.
+// discardReserved makes sequences skip their reserved values, because a command with an unknown outcome may yet cancel
+// the reservations. A new reservation is safe, because it follows that command in the Raft log.
 func discardReserved(list []*Sequence) {
 	for _, s := range list {
 		s.mu.Lock()

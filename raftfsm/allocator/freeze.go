@@ -42,12 +42,14 @@ type freeze struct {
 	ended chan struct{}
 }
 
-// freeze freezes the sequences in a scope. Unless it fails, the caller must call thaw.
+// freeze freezes the sequences in a scope. It waits for its turn in the queue of each sequence, and ignores the
+// sequences that are dropped meanwhile. Unless it fails, the caller must call thaw.
 func (a *Allocator) freeze(ctx context.Context, c scope) (*freeze, error) {
 	f := &freeze{scope: c, ended: make(chan struct{})}
 	waiters, err := a.enterQueues(ctx, f)
 
-	// Every waiter must be finished, even after an error. The causes of an error end the other waits too.
+	// Wait for every request, even after an error. The cause of an error, such as Stop or a canceled context, ends the
+	// other waits too.
 	for _, w := range waiters {
 		failure := w.seq.wait(ctx, w)
 		switch {
@@ -71,7 +73,8 @@ func (a *Allocator) freeze(ctx context.Context, c scope) (*freeze, error) {
 	return f, nil
 }
 
-// enterQueues freezes the sequences that are at rest, and returns the requests that it has queued for the others.
+// enterQueues freezes each sequence that has an empty queue and nothing in flight. It queues a request for each other
+// sequence, and returns these requests. Even after an error, the caller must wait for all of them and call thaw.
 func (a *Allocator) enterQueues(ctx context.Context, f *freeze) (waiters []*waiter, err error) {
 	a.freezeOrder.Lock()
 	defer a.freezeOrder.Unlock()

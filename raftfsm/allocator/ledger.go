@@ -90,8 +90,9 @@ func (l *ledger) redefined(p sequence.Params) {
 	}
 }
 
-// reserved notes a reservation. The first one can start before the position at which the ledger was opened, if an entry
-// of the previous leadership was still being applied then. The Raft log is right in that case.
+// reserved notes a reservation. If an entry of the previous leadership was still being applied when the ledger was
+// opened, the first reservation can start before the ledger's position. The Raft log is right in that case, so the
+// ledger moves back, unless this leadership has already returned a value.
 func (l *ledger) reserved(b sequence.Block) {
 	start := startOf(b)
 	if !l.issued && l.precedes(start, l.received()) {
@@ -163,7 +164,8 @@ type breach struct {
 	details string
 }
 
-// breached records the first breach. s.mu must be held.
+// breached records a broken invariant, unless the allocator has already recorded one. It does not stop the node;
+// assertIntact does. s.mu must be held.
 func (s *Sequence) breached(rule invariant.Rule, format string, args ...any) {
 	details := fmt.Sprintf("sequence %q (OID %d in database %d, epoch %d): %s",
 		s.def.Name, s.id.Sequence, s.id.Database, s.epoch.Load(), fmt.Sprintf(format, args...))

@@ -9,14 +9,17 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-// With an archive, a reserved value is uncovered until a restore would not return it again. Most values never are,
-// because a restore skips a margin.
+// With an archive, a reserved value is "uncovered" as long as a cluster that is restored from the archive could return
+// it again. An uncovered value must not be allocated. Most values are covered at once, because a restore skips a number
+// of values, called the margin, after the archived position.
 //
-// Invariant: the uncovered values are the last ones that are reserved. A sequence reserves no more while it has any.
+// Invariant: the uncovered values are the last ones that are reserved. While a sequence has uncovered values, it
+// reserves no further values.
 
 // Archive is implemented by archive.Archiver. Only AwaitWrite may block.
 type Archive interface {
-	// Cover returns false unless the cluster is attached.
+	// Cover describes which values of a sequence are covered. It returns false unless the cluster is attached to an
+	// archive.
 	Cover(engine.SequenceID) (attachment.Cover, bool)
 	// Overdue returns an error if requests should no longer wait for the archive.
 	Overdue() *sqlstate.Error
@@ -39,7 +42,8 @@ type margin struct {
 // hasUncovered reports whether any reserved values are waiting for the archive. s.mu must be held.
 func (s *Sequence) hasUncovered() bool { return s.margin != nil && len(s.margin.blocks) > 0 }
 
-// accept adds a newly reserved block to the usable or to the uncovered values. s.mu must be held.
+// accept adds a newly reserved block to the usable or to the uncovered values. If no other values are reserved, it
+// first moves the exact position to the start of the block (see alignTo). s.mu must be held.
 func (s *Sequence) accept(b sequence.Block) {
 	if len(s.ranges) == 0 && !s.hasUncovered() {
 		s.alignTo(b)
@@ -57,8 +61,8 @@ func (s *Sequence) accept(b sequence.Block) {
 	s.installCovered()
 }
 
-// installCovered makes those uncovered values usable that the archive covers. s.mu must be held, and s.margin must be
-// set.
+// installCovered makes those uncovered values usable that the archive covers. If the cluster is no longer attached to
+// an archive, it makes all of them usable and clears s.margin. s.mu must be held, and s.margin must be set.
 func (s *Sequence) installCovered() {
 	s.a.uncovered.Store(s, nil) // This precedes the check, so that a concurrent call of Archived finds the sequence.
 
@@ -107,7 +111,8 @@ func (s *Sequence) installAllBut(excess uint64) {
 
 // checkArchiveFor delays a range that exceeds the rest of the margin until the archive has shown that it works.
 // Otherwise the range would be reserved and then refused, and a crash before its release would leave the sequence
-// without any margin.
+// without any margin. A range is not delayed if the sequence is time-ordered, or if the range or the rest of the margin
+// has at most sequence.LogVals values.
 func (s *Sequence) checkArchiveFor(ctx context.Context, n uint64) error {
 	if n <= sequence.LogVals {
 		return nil

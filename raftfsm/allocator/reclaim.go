@@ -57,7 +57,8 @@ func (l *locks) openReclaims(now time.Duration) {
 	l.reclaims.until = now + LockLease
 }
 
-// note records a lock that was granted to a new holder at the given time.
+// note records a lock that was granted to a new holder at the given time. If the reclaim window has expired or the map
+// is full, note closes the window instead, so that no lock can be reclaimed.
 func (r *reclaims) note(tag engine.LockTag, modes engine.LockModes, now time.Duration) {
 	switch {
 	case r.granted == nil:

@@ -13,8 +13,9 @@ import (
 const templateWait = 2 * time.Second
 
 // AwaitTemplate must precede the execution of an engine.CreateDatabase. It waits for the transactions that have locked
-// a sequence of the template, because they can have returned values that are not committed. A node notices only its own
-// sessions in the template.
+// a sequence of the template, because these transactions can have returned values that are not committed. The node that
+// runs CREATE DATABASE notices only its own sessions in the template, so the leader must check the locks. After
+// templateWait, AwaitTemplate fails with 55006 (object_in_use).
 func (a *Allocator) AwaitTemplate(owner uint64, template engine.OID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), templateWait)
 	defer cancel()

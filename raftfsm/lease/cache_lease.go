@@ -70,7 +70,8 @@ func (g *CacheLeases) Open(unknown time.Duration) {
 	g.unknown = max(g.unknown, unknown)
 }
 
-// SetDisabled stops or resumes issuing cache leases.
+// SetDisabled stops or resumes issuing cache leases. Leases that were already issued stay valid until they expire (see
+// Left).
 func (g *CacheLeases) SetDisabled(disabled bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -159,7 +160,8 @@ func (g *CacheLeases) Wait(index uint64, stop <-chan struct{}) bool {
 
 // lagging returns the nodes that may not have applied the log entry at the given index. It maps each node to the
 // expiry time of its cache lease. Leases issued after this call do not matter, because they become valid only once
-// their node has applied the entry.
+// their node has applied the entry. The result "unknown" is the time until which cache leases from earlier leaders may
+// be in use.
 func (g *CacheLeases) lagging(index uint64) (pending map[uint64]time.Duration, unknown time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

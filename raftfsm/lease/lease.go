@@ -117,7 +117,8 @@ func (h *Holder) Close() {
 }
 
 // Exempt sets whether the leader may serve without a lease, which is safe only while it is the only voter. Before a
-// second voter is added, the leader must give up the exemption and acquire a lease.
+// second voter is added, the leader must give up the exemption and acquire a lease. Exempt has no effect on a node that
+// is not the leader.
 func (h *Holder) Exempt(exempt bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -175,7 +176,8 @@ func (h *Holder) LastDuration() time.Duration {
 }
 
 // Holds reports whether the node may serve from memory at this moment. The check must come after the client's
-// request has arrived and before a value is returned to the client.
+// request has arrived and before a value is returned to the client. Unless the leader is exempt, each call counts as a
+// use of the lease, which keeps it being renewed (see InUse).
 func (h *Holder) Holds() bool {
 	if h.exempt.Load() {
 		return true

@@ -35,7 +35,8 @@ func (w *Waiter) Restored(r Record, longest time.Duration) {
 	w.add(r, w.now()+max(r.Duration(), longest))
 }
 
-// add records a lease that expires at the given time.
+// add records a lease that expires at the given time. If the entry releases the lease, add clears the expiry time
+// instead.
 func (w *Waiter) add(r Record, until time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,7 +54,7 @@ func (w *Waiter) add(r Record, until time.Duration) {
 	w.until = until
 }
 
-// Wait returns how much longer a new leader must wait before it may serve.
+// Wait returns how much longer a new leader must wait before it may serve. It does not block.
 //
 // A node does not wait for its own lease, because nobody can still be using that lease. There are two possible
 // holders:
@@ -72,8 +73,8 @@ func (w *Waiter) Wait() time.Duration {
 }
 
 // Ended returns the latest time at which the previous leader can have stopped serving, on the local clock. Normally
-// this is the expiry time of the last lease. If that lease was released or was this node's own, it is the current
-// time.
+// this is the expiry time of the last lease. If that lease was released or was this node's own, it is the current time.
+// The result is never in the future, so it is valid only once Wait returns 0.
 func (w *Waiter) Ended() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -62,10 +62,12 @@ func NewLeader(self string, state State, now func() time.Duration) *Leader {
 // From then on, the leader assumes that every member has just received a lease from an earlier leader.
 func (l *Leader) Open(term uint64) { l.leases.Open(term, l.now()) }
 
-// Request grants or releases a lease. It does not set Reply.Index.
+// Request grants, denies or releases a lease, and records the sender's measurement of its allocation rates. It grants a
+// lease only to a member that sends its last ticket and has applied codec.OfflineState.Latest. The Reply is empty after
+// a release, and if the sender is not a member or its ID has an unconfirmed removal. Request never sets Reply.Index.
 func (l *Leader) Request(q Request) (r Reply) {
-	// A new node can join with the ID of a removed member that is still running. Its reports must not count for that
-	// member.
+	// A new node can join with the ID of a removed member that is still running. The new node's reports must not count
+	// for the removed member.
 	if l.hasUnconfirmedRemoval(q.Node) {
 		return r
 	}
@@ -118,7 +120,8 @@ func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
 }
 
 // Lag returns the nodes that may still return values that a change has invalidated. This node must have applied the
-// change. The channel is closed when the result may have changed, other than by the expiry of a lease.
+// change. The channel is closed when the result may have changed, other than by the expiry of a lease. It is nil if no
+// change of a sequence is unconfirmed.
 func (l *Leader) Lag(w codec.OfflineWait) (lag Lag, changed <-chan struct{}) {
 	nodes, changes := l.holders()
 	if Settled(changes) {
