@@ -50,7 +50,8 @@
 // archive.TestEveryVerdict).
 //
 //   - The phase is Fenced or Superseded: fenced, superseded. An earlier leader has had proof.
-//   - The node has no --archive: permitted, unless the cluster is attached. It could not keep rules 1 and 3.
+//   - The node has no --archive: permitted, unless the cluster is attached, in which case the node could not keep
+//     rules 1 and 3.
 //   - The archive has had less than half a second to answer, or neither it nor a quorum has answered: undecided. They
 //     may have evidence.
 //   - The tip is ahead of a detached cluster: superseded. The leader stops before it has logged that.
@@ -110,6 +111,9 @@ const (
 	DefaultMargin = 10_000_000
 	// Timeout is how long requests wait for an archive that makes no progress. It also limits each append.
 	Timeout = 5 * time.Second
+
+	defaultPartBytes     = 256 << 10
+	defaultSnapshotAfter = 4 << 20
 )
 
 // Options holds a node's settings. The zero value means that it has no archive.
@@ -117,7 +121,7 @@ type Options struct {
 	Store   Store
 	Margin  *uint64 // The margin of a new attachment. If nil, it is DefaultMargin, or that of the restored archive.
 	Restore string  // ID of the lost cluster that an empty node may replace.
-	// Complete is the ID of a cluster of which the operator knows that the copy to restore has every record.
+	// Complete is a cluster ID. With it, the operator states that the copy to restore has all records of that cluster.
 	Complete string
 
 	// PartBytes limits the entries and the part of a snapshot in one record. SnapshotAfter is the least growth between
@@ -126,8 +130,8 @@ type Options struct {
 	SnapshotAfter int
 }
 
-func (o Options) partBytes() int        { return cmp.Or(o.PartBytes, 256<<10) }
-func (o Options) snapshotAfter() uint64 { return uint64(cmp.Or(o.SnapshotAfter, 4<<20)) }
+func (o Options) partBytes() int        { return cmp.Or(o.PartBytes, defaultPartBytes) }
+func (o Options) snapshotAfter() uint64 { return uint64(cmp.Or(o.SnapshotAfter, defaultSnapshotAfter)) }
 
 func (o Options) marginOr(fallback uint64) uint64 {
 	if o.Margin == nil {
@@ -240,7 +244,7 @@ func (a *Archiver) noted() {
 	a.written.Store(int64(now - age))
 }
 
-// history returns what the replicated state says about the archive.
+// history returns the replicated state of the archive, together with what only this process knows.
 func (a *Archiver) history() history {
 	s := a.FSM.Archive()
 	return history{
@@ -275,8 +279,8 @@ func (a *Archiver) Wake() {
 	}
 }
 
-// Await waits until the log is archived up to index. It fails if the archive is overdue, or with
-// allocator.ErrNotServing if this node is not the leader.
+// Await waits until the log is archived up to index, or the cluster is not attached. If it has to wait, it fails when
+// the archive is overdue or ctx is done, and with allocator.ErrNotServing if this node is not the leader.
 func (a *Archiver) Await(ctx context.Context, index uint64) error {
 	if index <= a.Archived() {
 		return nil
@@ -285,7 +289,8 @@ func (a *Archiver) Await(ctx context.Context, index uint64) error {
 	return a.await(ctx, func(*progress) bool { return index <= a.Archived() })
 }
 
-// AwaitWrite implements allocator.Archive. A heartbeat provides the entry to write.
+// AwaitWrite implements allocator.Archive. It waits until one more append has succeeded or the cluster has detached,
+// and fails like Await. It requests a heartbeat, so that the writer has an entry to append.
 func (a *Archiver) AwaitWrite(ctx context.Context) error {
 	w := a.writer.Load()
 	if w == nil {
@@ -297,8 +302,9 @@ func (a *Archiver) AwaitWrite(ctx context.Context) error {
 	return a.await(ctx, func(p *progress) bool { return p.tip.Link != last || !a.attached() })
 }
 
-// Admit delays a new change while it could not be archived. If the outage lasts, the change thus fails without effect,
-// and does not stop the sequences and readers that depend on it.
+// Admit delays a new change while the change could not be archived. If that lasts for Timeout, Admit fails, and the
+// caller must not propose the change. The change thus fails without effect, and does not stop the sequences and readers
+// that would depend on it.
 func (a *Archiver) Admit(ctx context.Context) error {
 	if !a.attached() {
 		return nil
@@ -354,7 +360,8 @@ func (a *Archiver) Flush() {
 	_ = a.await(ctx, func(p *progress) bool { return !p.current || index <= a.Archived() })
 }
 
-// Cover implements allocator.Archive.
+// Cover implements allocator.Archive. It returns which values of a sequence a restore would not return again. The
+// second result is false if the cluster is not attached, in which case no value has to wait.
 func (a *Archiver) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	if !a.attached() {
 		return attachment.Cover{}, false
@@ -362,7 +369,8 @@ func (a *Archiver) Cover(id engine.SequenceID) (attachment.Cover, bool) {
 	return a.FSM.Cover(id, a.appended.Load())
 }
 
-// Overdue implements allocator.Archive.
+// Overdue implements allocator.Archive. It returns an error if this node is the leader, and has tried for Timeout
+// without a successful append.
 func (a *Archiver) Overdue() *sqlstate.Error {
 	if w := a.writer.Load(); w != nil && w.progress.Load().overdue {
 		return errUnavailable
@@ -370,8 +378,9 @@ func (a *Archiver) Overdue() *sqlstate.Error {
 	return nil
 }
 
-// MayRenew returns an error if another cluster may have replaced this one so long ago that it could reassign a worker
-// ID.
+// MayRenew returns an error if worker leases must not be renewed, because the cluster is attached and its last append
+// is older than attachment.Window. A restored cluster may have replaced this one so long ago that it could reassign a
+// worker ID.
 func (a *Archiver) MayRenew() error {
 	if a.attached() && a.age() > attachment.Window {
 		return errUnavailable
@@ -379,8 +388,9 @@ func (a *Archiver) MayRenew() error {
 	return nil
 }
 
-// Inherited implements workers.Archive. It exceeds the limit of MayRenew by a quarter, because each clock may drift by
-// 10%.
+// Inherited implements workers.Archive. It returns for how long the cluster that this one has replaced may go on
+// renewing the worker lease with the given log index, or 0 if the lease does not predate a restore. The time exceeds
+// the limit of MayRenew by a quarter, because each clock may drift by 10%.
 func (a *Archiver) Inherited(index uint64) time.Duration {
 	if index >= a.FSM.Archive().Restored {
 		return 0
@@ -389,7 +399,7 @@ func (a *Archiver) Inherited(index uint64) time.Duration {
 }
 
 // SequenceClock returns the clock for time-ordered sequences. In a long outage, it stops shortly before the time that a
-// restore would skip to. The sequences then count on, instead of jumping beyond their margin.
+// restore would skip to. The sequences then advance only by counting, instead of jumping beyond their margin.
 func (a *Archiver) SequenceClock() allocator.WallClock { return sequenceClock{a.Clock, a} }
 
 type sequenceClock struct {

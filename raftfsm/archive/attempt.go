@@ -16,7 +16,7 @@ const (
 	usable     finding = iota // The leader can append to it.
 	closable                  // It belongs to the attachment that the cluster has left.
 	leftOver                  // It belongs to an earlier attachment, and is in the way of a new one.
-	notOurs                   // It belongs to another cluster or attachment, or is empty although the cluster is attached.
+	notOurs                   // It belongs to another cluster or attachment, or is empty for an attached cluster.
 	fences                    // It has records of this attachment that the cluster lacks.
 	supersedes                // It has records that the detached cluster lacks.
 )
@@ -60,11 +60,12 @@ func (w *writer) choose(ctx context.Context, patience time.Duration) (v view, h 
 	return v, h, c, err
 }
 
-// read chooses a copy, and publishes the evidence.
-func (w *writer) read() (view, history, candidate, error) {
+// read surveys the servers, and chooses a copy like choose. Even if that fails, it publishes the evidence for the
+// verdict, and records whether the node's settings work.
+func (w *writer) read() (v view, h history, c candidate, err error) {
 	a := w.a
 	hurried := a.Followed() && !w.patient
-	v, h, c, err := w.choose(w.ctx, patience(hurried))
+	v, h, c, err = w.choose(w.ctx, patience(hurried))
 
 	// A hurried survey must not move the cluster to another copy if the cluster's own server may only be slow.
 	mayBeSlow := v.missed(w.used) || (w.used.Server == "" && len(v.silent) > 0)
@@ -93,8 +94,10 @@ func (w *writer) read() (view, history, candidate, error) {
 	return v, h, c, err
 }
 
-// attempt compares the store with the cluster's history, and then copies the log until something fails. Its connections
-// end with it.
+// attempt compares the store with the cluster's history, and acts on the finding. If the chosen copy is usable, it
+// copies the log there until that fails or must stop. Otherwise it fences the cluster, marks it as superseded, closes
+// the archive after a detach, or only returns the reason. A nil result means that the writer has nothing to copy, as in
+// a fenced cluster. The store's idle connections are closed when the attempt ends.
 func (w *writer) attempt() error {
 	defer w.Store.Disconnect()
 
@@ -136,7 +139,9 @@ func (w *writer) attempt() error {
 	return w.copyWatching()
 }
 
-// begin logs the mark that this leader's records will carry. It starts a new attachment if the cluster has none.
+// begin logs the mark that this leader's records will carry, unless an earlier attempt has done that. If the cluster is
+// not attached, begin returns a pending error until all voters name the archive. It then starts a new attachment,
+// unless an unfinished one can be resumed.
 func (w *writer) begin(h history, c candidate) error {
 	a := w.a
 	note := attachment.Note{Kind: attachment.NoteMark, Mark: rand.Text()}
@@ -162,7 +167,8 @@ func (w *writer) begin(h history, c candidate) error {
 	return w.commit(note)
 }
 
-// arrive sets the stamp of the records that follow the tip of c.
+// arrive makes c the copy in use, and sets the stamp of the records that follow its tip. It also records an
+// interruption of the cluster's appends (history.paused), and logs a move to another copy.
 func (w *writer) arrive(h history, c candidate) {
 	a := w.a
 	now := a.Wall().UnixMilli()
@@ -186,8 +192,9 @@ func (w *writer) arrive(h history, c candidate) {
 	}
 }
 
-// stampFor returns the stamp with which a leader continues a copy. If the copy may have lost records, it owes the whole
-// log up to the index "last", because a new leader does not know exactly how far its predecessor had archived.
+// stampFor returns the stamp with which a leader continues a copy. If the copy may have lost records, the stamp says
+// that the copy is incomplete until it has the log up to the index "last", because a new leader does not know exactly
+// how far its predecessor had archived.
 func (h history) stampFor(c candidate, now int64, archived, last uint64) stamp {
 	s := stamp{origin: c.Origin, arrived: c.arrived}
 	moved := !c.native() || c.Origin.Differs(h.Origin)
@@ -203,7 +210,8 @@ func (h history) stampFor(c candidate, now int64, archived, last uint64) stamp {
 	return s
 }
 
-// fence stops the cluster permanently. A deposed leader also finds a mark that it does not know, but it cannot commit.
+// fence stops the cluster permanently. A deposed leader can also get here, because it does not know its successor's
+// mark. That is harmless, because a deposed leader cannot commit the note.
 func (w *writer) fence() error {
 	a := w.a
 	a.probed.Store(&probe{tip: w.tip})
@@ -217,7 +225,8 @@ func (w *writer) fence() error {
 	return nil
 }
 
-// supersede makes later leaders stop too, even if they cannot read the archive. This one has stopped already.
+// supersede logs that the cluster is superseded, so that later leaders stop too, even if they cannot read the archive.
+// This leader has stopped already. Before engine.ChecksFormat, nothing is logged. The result is always an error.
 func (w *writer) supersede() error {
 	if w.a.FSM.Format() >= engine.ChecksFormat {
 		if err := w.commit(attachment.Note{Kind: attachment.NoteSupersede}); err != nil {

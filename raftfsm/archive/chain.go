@@ -20,7 +20,8 @@ type chain struct {
 	upload *upload // The snapshot in progress, or nil.
 }
 
-// resume makes the chain continue from a tip that was read. The upload survives a lost request or a lost reply.
+// resume makes the chain continue from a tip that was read. The upload continues if that is the chain's own tip or the
+// record of its last append, as after a lost request or a lost reply. Any other tip ends the upload.
 func (c *chain) resume(from candidate) {
 	tip := from.header
 	switch {
@@ -36,7 +37,9 @@ func (c *chain) resume(from candidate) {
 	c.tip = tip
 }
 
-// append stores r, whose header must derive from the tip, together with the part that the upload has ready.
+// append stores r, whose header must derive from the tip, together with the part that the upload has ready. On success,
+// r becomes the tip. After an error of the store, r may have been stored anyway, which resume detects. If the snapshot
+// could not be encoded, append stores nothing and ends the upload.
 func (c *chain) append(ctx context.Context, r record) error {
 	if u := c.upload; u != nil && u.ready != nil {
 		if u.ready.err != nil {
@@ -78,7 +81,7 @@ func (c *chain) append(ctx context.Context, r record) error {
 	return nil
 }
 
-// stored records that the last append has taken effect.
+// stored makes the record of the last append the tip, and ends the upload if that record has completed the snapshot.
 func (c *chain) stored() {
 	c.tip = c.sent.header
 	if u := c.upload; u != nil && c.sent.snapshot != 0 {

@@ -15,7 +15,8 @@ import (
 //  3. If there are two, it stays where it has written last, and reports the other (servers.go).
 //
 // Each exception states the counterexample that makes it necessary, and names the mistake in TestModelFindsMistakes, or
-// the test, that shows it. In these examples, A is the first primary, and B is its standby.
+// the test, that shows it. In these examples, A is the first primary, and B is its standby. A drill is a
+// rehearsal in which the operator promotes B although A is intact.
 
 // history is what a node knows about its cluster when it chooses among the copies of the archive. Its methods are pure.
 type history struct {
@@ -34,7 +35,9 @@ type period struct{ from, until int64 }
 
 func (p period) contains(millis int64) bool { return p.from <= millis && millis < p.until }
 
-// choose returns the copy that decides whether the cluster may serve, and to which it then writes.
+// choose returns the copy that decides whether the cluster may serve. That copy need not be usable: it can be ahead,
+// empty, or another archive, so the caller must judge it before writing. It is an error if the cluster has copies, but
+// none is eligible, if it may not return to an abandoned one, or if it finds only a rival.
 func (h history) choose(v view) (candidate, error) {
 	evidence := v.where(func(c candidate) bool { return h.ahead(c) && !h.rival(c, v) })
 	if len(evidence) > 0 {
@@ -77,8 +80,9 @@ func (h history) withoutWritable(v view) (candidate, error) {
 	return slices.MaxFunc(v.where(candidate.primary), compareRecency), nil // It is empty, or another archive.
 }
 
-// compare orders the copies that the cluster could write to. The one that it has written last has the most of the log,
-// unless it is still catching up with an abandoned one. Timelines cannot decide, because a drill has a later one too.
+// compare orders the copies that the cluster could write to. The greatest is the best. The copy that the cluster has
+// written last has the most of the log, unless that copy is still catching up with an abandoned one. Timelines cannot
+// decide, because a drill has a later one too.
 func (h history) compare(a, b candidate) int {
 	return cmp.Or(
 		compareBools(a.writable(), b.writable()),
@@ -173,7 +177,8 @@ func (h history) rival(c candidate, v view) bool {
 	return wrote > c.began()
 }
 
-// current reports whether a copy is the one to which the cluster has written last, and has nothing else.
+// current reports whether a copy is the one to which the cluster has written last, and has no record that the cluster
+// lacks.
 func (h history) current(c candidate) bool {
 	ownRecordsOnly := h.owns(c) && c.cluster == h.cluster && !h.ahead(c)
 	sameOrigin := c.native() && !c.Origin.Differs(h.Origin)
@@ -193,12 +198,12 @@ func (h history) abandoned(c candidate) bool {
 	return otherOrigin && !mayBeNewer
 }
 
-// mayReturn reports whether the cluster may use an abandoned copy again. It must if it has moved to B during a drill,
-// and B is then discarded (TestWayBackFromDrill).
+// mayReturn reports whether the cluster may use an abandoned copy again. That is necessary if the cluster has moved to
+// B during a drill, and B is then discarded (TestWayBackFromDrill).
 //
-// The missing copy could have shown that the disks were reverted, or that a restore has replaced the cluster. A running
-// leader rules out the first, and a recent append the second. If the operator has removed the server from --archive, no
-// restore uses it.
+// The copy to which the cluster had moved is then missing. It could have shown that the disks were reverted, or that a
+// restore has replaced the cluster. A running leader rules out the first, and a recent append the second. If the
+// operator has removed the missing copy's server from --archive, no restore uses that copy.
 func (h history) mayReturn(v view) bool {
 	switch {
 	case h.writing: // The leader is running, and has appended recently.

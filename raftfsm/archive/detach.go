@@ -11,7 +11,8 @@ import (
 )
 
 // Detach ends the cluster's dependence on the archive, and tries to close the archive. It needs a leader, but not one
-// that serves. It can be repeated.
+// that serves. It can be repeated. If only the closing fails, the error is nil, and the reply's NotClosed says why.
+// Detach fails if the cluster has never had an archive, or is fenced or superseded.
 func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	w := a.writer.Load()
 	if w == nil || a.MayServe() == ErrUndecided { // The cluster may be about to be fenced.
@@ -50,8 +51,9 @@ func (a *Archiver) Detach(ctx context.Context) (_ peer.DetachReply, err error) {
 	return reply, nil
 }
 
-// close appends the record that forbids restores to every open copy of this detached cluster's archive. It reports
-// whether the store was unused instead, in which case the cluster attaches again.
+// close appends the record that forbids restores to every open and writable copy of this detached cluster's archive. It
+// fails if the chosen copy is open but read-only. The result "unused" is true if the cluster attaches again, because
+// the chosen copy is empty or a new attachment has already begun.
 func (w *writer) close(ctx context.Context) (unused bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -105,7 +107,9 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 	return chosen.Number == 0, nil
 }
 
-// stayDetached handles a store that still holds the archive which the cluster has left.
+// stayDetached handles a store that still holds the archive which the cluster has left. It lets the leader serve, and
+// closes the archive if that is open on a primary. It always returns an error: the failure to close, or the reason why
+// the cluster does not attach again.
 func (w *writer) stayDetached(h history, v view) error {
 	w.update(func(p *progress) { p.verified = true })
 

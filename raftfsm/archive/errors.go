@@ -51,7 +51,8 @@ var (
 	backupAdvice  = "If the cluster is lost, " + hold.Procedure(hold.FromBackup+" --detach") + "."
 )
 
-// couldNot adds the failed action to an error of the store, which may be nil.
+// couldNot turns an error of the store into an io_error that names the failed action. It returns nil and a
+// data_corrupted error unchanged.
 func couldNot(action string, err error) error {
 	if err == nil || sqlstate.CodeOf(err) == sqlstate.DataCorrupted {
 		return err
@@ -182,8 +183,8 @@ func errLeftOver(target string) *sqlstate.Error {
 		WithHint(leftOverAdvice)
 }
 
-// errSuperseded does not offer the archive, which lacks all values since the detach, and could be restored without a
-// hold.
+// errSuperseded describes a detached cluster whose archive is ahead. The hint does not suggest a restore, because the
+// archive lacks all values since the detach, and could nevertheless be restored without a hold.
 func errSuperseded(target string) error {
 	return problem("the archive at %s has data that this detached cluster lacks, "+
 		"so the cluster may return duplicates", target).

@@ -46,7 +46,9 @@ func (f *Founder) Check(ctx context.Context) error {
 	return err
 }
 
-// check returns the copy to continue, and how a restore of it starts.
+// check returns the copy to continue, and whether a restore of it starts on hold. It fails if the archive permits no
+// new cluster. Once it has found a copy, it moves the chain to that tip, and discards the state and the upload of an
+// earlier attempt unless they are still valid.
 func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err error) {
 	v, err := survey(ctx, f.Store, thoroughly, time.Now)
 	if err == nil {
@@ -98,8 +100,8 @@ func (f *Founder) hasStateFor(c candidate) bool {
 }
 
 // CheckJoin returns an error if the archive shows that the given cluster is not the one to join. If the archive cannot
-// be read, the last answer counts. Without one, the node may join only a cluster that has an archive itself, because
-// any other could have been created in the place of a lost one.
+// be read, the tip from an earlier call counts. If no record is known, the node may join only a cluster that has an
+// archive itself, because a cluster without an archive could have been created in the place of a lost one.
 func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool) error {
 	if hasArchive {
 		var cancel context.CancelFunc
@@ -173,7 +175,9 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 	return s, nil
 }
 
-// prepare sets f.state and f.stamp. Its last parameters are the results of check.
+// prepare sets f.state to the new cluster's state, and sets f.stamp. It starts from s, except in a restore, where it
+// waits until the archive is quiet, replays it, and begins a hold if one is needed. The parameters c and d are the
+// results of check.
 func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Decision) (err error) {
 	mark := rand.Text()
 	a := attachment.State{
@@ -226,7 +230,8 @@ func (f *Founder) prepare(ctx context.Context, s *State, c candidate, d hold.Dec
 }
 
 // awaitQuiet is like check, but waits until the tip is older than quietPeriod. It tolerates one period of growth,
-// because a lost cluster's last append can arrive late.
+// because a lost cluster's last append can arrive late. If the archive also grows in the second period, awaitQuiet sets
+// f.alive, so that this Founder never restores it.
 func (f *Founder) awaitQuiet(ctx context.Context, c candidate) (_ candidate, d hold.Decision, err error) {
 	for range 2 {
 		before := f.tip

@@ -19,7 +19,8 @@ const (
 	heartbeatEvery = time.Second
 )
 
-// Lead starts to archive as the leader of the given term, unless that has happened. All earlier entries must be
+// Lead starts to archive as the leader of the given term, unless that has happened, and stops the work of an earlier
+// term. A node without a store archives nothing, but may overrule the phase Superseded. All earlier entries must be
 // applied.
 func (a *Archiver) Lead(term uint64) {
 	if w := a.writer.Load(); w != nil && w.term == term {
@@ -60,8 +61,9 @@ func (a *Archiver) Lead(term uint64) {
 	})
 }
 
-// pollVoters looks for a reverted disk. Its vote can elect a leader that lacks committed entries, although that leader
-// has been running all the time.
+// pollVoters asks the voters whether a disk was reverted, until enough of them have answered, and publishes the result.
+// The vote of a node with a reverted disk can elect a leader that lacks committed entries, although that leader has
+// been running all the time.
 func (w *writer) pollVoters() {
 	for known := false; !known && w.ctx.Err() == nil; {
 		ctx, cancel := context.WithTimeout(w.ctx, firstContact)
@@ -80,8 +82,9 @@ func (w *writer) pollVoters() {
 	}
 }
 
-// overrule lets a superseded cluster start a new history once the operator has removed --archive from every voter. One
-// node is not enough, because every detach is followed by a rolling restart that removes the option.
+// overrule lets a superseded cluster start a new history. It waits until the operator has removed --archive from every
+// voter, puts the cluster on hold, and returns it to the phase Detached. A single node without the option is not
+// enough, because every detach is followed by a rolling restart that removes the option.
 func (w *writer) overrule() {
 	a := w.a
 	d := hold.Decide(hold.Facts{Source: hold.Superseded})
@@ -114,7 +117,8 @@ func (a *Archiver) Follow() {
 	}
 }
 
-// checkState returns the reason why this node cannot lead, whatever the store says.
+// checkState returns the reason why this node cannot lead, whatever the store says: the cluster is fenced, or it is
+// attached and the node has no --archive. Otherwise it returns nil.
 func (a *Archiver) checkState(s attachment.State) error {
 	switch {
 	case s.Phase == attachment.Fenced:
@@ -126,11 +130,12 @@ func (a *Archiver) checkState(s attachment.State) error {
 	return nil
 }
 
-// Serving must be called when the leader has begun to serve.
+// Serving requests a heartbeat at once. It must be called when the leader has begun to serve, between Lead and Follow.
 func (a *Archiver) Serving() { signal(a.writer.Load().beat) }
 
 // Successors returns nil if this leader should stay. Otherwise it returns a function that reports whether a voter with
-// the given status would do better.
+// the given status would do better. The status is nil if that voter has no --archive and does not consider the cluster
+// attached.
 func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 	s := a.FSM.Archive()
 	w := a.writer.Load()
@@ -178,7 +183,8 @@ func (w *writer) sendHeartbeats() {
 }
 
 // sendHeartbeat logs one heartbeat if the cluster is attached and the leader may serve. It reports whether another one
-// should follow at once, because a restore would still find an outdated time. The heartbeat is then archived already.
+// should follow at once, because a restore would still find an outdated time. In that case, it first waits until the
+// heartbeat is archived.
 func (w *writer) sendHeartbeat() (again bool) {
 	const outdated = time.Minute
 

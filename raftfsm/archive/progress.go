@@ -9,7 +9,7 @@ import (
 
 // progress is what the leader knows about its writer. It is immutable, so requests read it without a lock.
 type progress struct {
-	outdated chan struct{} // Closed when there is a newer progress.
+	outdated chan struct{} // A signal, not a failure: it is closed when a newer progress is published.
 
 	evidence
 
@@ -47,7 +47,8 @@ func (w *writer) update(change func(*progress)) {
 	}
 }
 
-// expect starts the timer after which the archive is overdue, unless it is running.
+// expect starts the timer that marks the archive as overdue if no append succeeds within Timeout. A timer that was
+// started earlier keeps its deadline, so failed attempts do not postpone it.
 func (w *writer) expect() {
 	if w.deadline != nil {
 		return
@@ -71,8 +72,9 @@ func (w *writer) stopExpecting() {
 	}
 }
 
-// succeeded publishes an append that began at the given time. The parameter "behind" is true if entries can be archived
-// only after a snapshot.
+// succeeded publishes an append that began at the given time, and resets the overdue timer and the backoff. If the
+// record makes this cluster restorable, its entries now count as archived. The parameter "behind" is true if entries
+// can be archived only after a snapshot.
 func (w *writer) succeeded(began time.Duration, behind bool) {
 	a := w.a
 	tip := w.tip
@@ -113,7 +115,8 @@ func (w *writer) succeeded(began time.Duration, behind bool) {
 // reportEvery limits how often the server log repeats that the archive fails.
 const reportEvery = time.Minute
 
-// ended publishes the result of an attempt.
+// ended publishes the result of an attempt, and logs a failure at a limited rate. It ignores a conflict if that is the
+// first failure since the leadership began or an append succeeded.
 func (w *writer) ended(err error) {
 	a := w.a
 	if errors.Is(err, ErrConflict) && w.backoff == 0 {
@@ -150,8 +153,8 @@ func (w *writer) ended(err error) {
 	}
 }
 
-// reportIsDue reports whether a failure with the given code should be logged. It is due sooner if the previous attempt
-// had another result.
+// reportIsDue reports whether a failure with the given code should be logged. A report is due sooner if the previous
+// attempt had another result.
 func (w *writer) reportIsDue(code sqlstate.Code, previous error) bool {
 	if time.Since(w.reported) >= reportEvery {
 		return true

@@ -58,12 +58,13 @@ func Inspect(ctx context.Context, store Store) (Summary, error) {
 }
 
 // Replay returns the state that a restore would produce, but detached and without a hold. It only reads, and the
-// cluster may be running.
+// cluster may be running. If the replay fails and the cluster has meanwhile completed a newer snapshot, Replay starts
+// again.
 func Replay(ctx context.Context, store Store) (*State, error) {
 	v, c, err := readNewest(ctx, store)
 	for err == nil {
-		s, failed := replay(ctx, store, c.Place, c.header)
-		if failed == nil {
+		s, replayErr := replay(ctx, store, c.Place, c.header)
+		if replayErr == nil {
 			const stated = false // Nobody has stated that the copy has every record.
 			s.Cluster.Archive = attachment.State{}
 			s.Age = c.Age
@@ -73,8 +74,8 @@ func Replay(ctx context.Context, store Store) (*State, error) {
 
 		base := c.base
 		v, c, err = readNewest(ctx, store)
-		if err != nil || c.base == base { // Otherwise the records may have been pruned.
-			return nil, failed
+		if err != nil || c.base == base { // After a new snapshot, the failure may be due to pruning.
+			return nil, replayErr
 		}
 	}
 

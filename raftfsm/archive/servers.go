@@ -32,8 +32,10 @@ func (a *Archiver) noteSilence(v view) {
 	}
 }
 
-// note reports whether a silence has just become lasting. The parameter "changed" is that of the type settings.
-func (s *silence) note(v view, changed bool) bool {
+// note counts a survey, and updates the problem. It reports whether the count of surveys with a silent host, or with a
+// host that is a problem, has just reached "lasting". The parameter "changed" is settings.changed: the node's URL was
+// new to the cluster.
+func (s *silence) note(v view, changed bool) (becameLasting bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -71,7 +73,8 @@ func (s *silence) state() (suspect bool, problem error) {
 	return s.suspect > 0, s.problem
 }
 
-// warnOfServers reports the findings of a survey, from which the leader has chosen c, if any.
+// warnOfServers logs what the operator should know about a survey, and publishes or clears progress.second. The leader
+// has chosen c from that survey; c is zero if it has chosen no copy.
 func (w *writer) warnOfServers(h history, v view, c candidate) {
 	a := w.a
 	if names := strings.Join(c.Publications, ","); names != "" {

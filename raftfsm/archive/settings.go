@@ -45,7 +45,8 @@ func (h history) objection(target string, c candidate, err error) error {
 	return nil
 }
 
-// checked records the result of reading the store. The candidate is zero if no copy was chosen.
+// checked updates a.settings, on which Unrelated and Unready depend, with the result of reading the store. The
+// candidate is zero if no copy was chosen. The objection is the reason why the node could not use the archive, or nil.
 func (a *Archiver) checked(h history, c candidate, objection error) {
 	settings := &a.settings
 	if c.Server != "" {
@@ -75,12 +76,13 @@ func (a *Archiver) checked(h history, c candidate, objection error) {
 	}
 
 	if h.followed {
-		_ = a.Unready() // The settings must pass now, even if nobody asks.
+		_ = a.Unready() // If the settings work now, this accepts them permanently, even if nobody asks.
 	}
 }
 
 // Unrelated returns an error if this process has only ever found another cluster's archive. Its own cluster may then
-// have been created by mistake in the place of that one, so the node must neither lead nor forward requests.
+// have been created by mistake in the place of that one, so the node must neither lead nor forward requests. A
+// non-voter always gets nil.
 func (a *Archiver) Unrelated() error {
 	if err := a.settings.unrelated.Load(); err != nil && !a.NonVoter() {
 		return *err
@@ -92,7 +94,8 @@ func (a *Archiver) Unrelated() error {
 var errChecking = errors.New("the node is checking its --archive")
 
 // Unready returns an error if the cluster would stop once all voters had this node's settings. A rolling restart then
-// ends at the first node. The node must have caught up. Once the result has been nil, it stays so.
+// ends at the first node. The node must have caught up. A non-voter always gets nil. Once the result has been nil for a
+// voter, it stays so.
 func (a *Archiver) Unready() error {
 	settings := &a.settings
 	if settings.accepted.Load() || a.NonVoter() {

@@ -33,7 +33,7 @@ type probe struct {
 
 func (p *probe) failed() bool { return p.err != nil && !p.tentative }
 
-// CaughtUp must be called when Config.Followed has become true.
+// CaughtUp ends the pause before the next probe. It must be called when Config.Followed has become true.
 func (a *Archiver) CaughtUp() { signal(a.recheck) }
 
 // probe checks at intervals that this node could take over the archive, until ctx is done.
@@ -52,9 +52,9 @@ func (a *Archiver) probe(ctx context.Context) {
 		}
 
 		suspect, _ := a.silence.state()
-		needed := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed)
+		noKnownWriter := h.Phase == attachment.Attached && (h.Heartbeat.Unavailable || !h.followed)
 		lastWasRoutine := checked && before.err == nil && before.successes == 0
-		calm := !needed && lastWasRoutine && h.Phase == phase
+		calm := !noKnownWriter && lastWasRoutine && h.Phase == phase
 		if calm && !suspect && time.Since(last) < probeEvery {
 			continue
 		}
@@ -64,7 +64,7 @@ func (a *Archiver) probe(ctx context.Context) {
 			a.Store.Disconnect()
 		}
 
-		if p.err == nil && needed {
+		if p.err == nil && noKnownWriter {
 			p.successes = before.successes + 1
 		}
 
@@ -92,8 +92,9 @@ func (a *Archiver) skipsProbe(h history, checked bool) bool {
 	return h.Detached() && h.named && checked
 }
 
-// probeOnce reads the store. The history precedes the read, so that a current copy has everything that it calls
-// archived.
+// probeOnce reads the store, and returns whether this node could use it as leader. It also records the silent hosts and
+// the check of the node's settings. The caller must obtain h before the call, so that an up-to-date copy has every
+// entry that h reports as archived.
 func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe {
 	v, err := survey(ctx, a.Store, patience(hurried), a.Wall)
 	var c candidate

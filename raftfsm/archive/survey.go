@@ -23,6 +23,7 @@ const (
 	thoroughly = Timeout
 )
 
+// patience returns how long a survey waits for the remaining servers once it has found a writable copy.
 func patience(hurried bool) time.Duration {
 	if hurried {
 		return briefly
@@ -46,7 +47,9 @@ type view struct {
 	failure  error
 }
 
-// survey reads all copies. A copy whose tip cannot be decoded counts as silent.
+// survey reads all copies, and fails unless it can read one on a primary. A copy whose tip cannot be decoded counts as
+// silent and rejected. A standby's copy is left out if its tip has no stamp, and a standby of another PostgreSQL system
+// counts as rejected.
 func survey(ctx context.Context, store Store, patience time.Duration, wall func() time.Time) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*Timeout) // A new connection takes several round trips.
 	defer cancel()
@@ -166,7 +169,8 @@ func (v view) newest(match func(candidate) bool) (candidate, error) {
 	return last, nil
 }
 
-// forRestore returns the copy from which a new cluster continues.
+// forRestore returns the copy from which a new cluster continues: the newest writable one or, if none is writable, the
+// newest on a primary. It fails like newest.
 func (v view) forRestore() (candidate, error) {
 	if !v.has(candidate.writable) {
 		return v.newest(candidate.primary) // The append will say what is wrong.
@@ -174,7 +178,8 @@ func (v view) forRestore() (candidate, error) {
 	return v.newest(candidate.writable)
 }
 
-// newerThan returns a copy that has more recent records than the one to restore, and so is not writable.
+// newerThan returns a copy that has more recent records than c, the copy to restore. Such a copy is not writable, or it
+// would have been chosen instead.
 func (v view) newerThan(c candidate) (candidate, bool) {
 	for _, other := range v.copies {
 		// A standby that is read after its running primary can be slightly ahead.
@@ -206,7 +211,8 @@ func (c candidate) followsRunning(primary candidate) bool {
 	return follows && running
 }
 
-// decide says how a restore of c starts. The parameter "stated" is true if the operator knows that c has every record.
+// decide returns whether a restore of c starts on hold, and why. The parameter "stated" is true if the operator knows
+// that c has every record.
 func (v view) decide(c candidate, stated bool) hold.Decision {
 	newer, _ := v.newerThan(c)
 

@@ -4,7 +4,9 @@ import (
 	"context"
 )
 
-// maintain deletes the records before each new snapshot. If others are missing, it requests a snapshot.
+// maintain deletes the records that precede the newest snapshot, and requests another snapshot if later records are
+// missing. It does that after each new snapshot, and every maintainEvery while appends succeed, until the leadership
+// ends. It publishes a failure as progress.upkeep.
 func (w *writer) maintain() {
 	var base uint64 // The snapshot of the last attempt. A new one gets an attempt even if appends have failed since.
 	for wait := maintainEvery; pause(w.ctx, wait, w.rebased); {
@@ -29,12 +31,15 @@ func (w *writer) maintain() {
 }
 
 // pruneAndCount deletes the records before the tip's snapshot, and marks that snapshot as broken if any later record is
-// missing.
+// missing. The writer then starts a new snapshot, so missing records are no error.
 func (w *writer) pruneAndCount(at Place, tip header) error {
-	ctx, cancel := context.WithTimeout(w.ctx, 5*maintainEvery)
+	const upkeepTimeout = 5 * maintainEvery
+
+	ctx, cancel := context.WithTimeout(w.ctx, upkeepTimeout)
 	defer cancel()
 
-	// The tip is the witness, because a store that has just been reverted may lack the new snapshot.
+	// Prune deletes nothing unless the tip exists. A store that has just been reverted may lack the new snapshot, and
+	// then needs the earlier records.
 	if err := w.a.Store.Prune(ctx, at, tip.base, tip.Link); err != nil {
 		return err
 	}

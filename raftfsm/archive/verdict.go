@@ -9,11 +9,11 @@ import (
 // evidence is the part of a writer's progress on which the decision to serve depends. Every change of it wakes the
 // node.
 type evidence struct {
-	decided  bool // The first attempt has ended, or has taken too long.
+	decided  bool // The first attempt has made the cluster restorable, has ended, or has taken too long.
 	verified bool // The store has shown that the cluster's data is not outdated.
 
 	polled   bool   // The voters have been asked whether their disks were reverted.
-	reverted string // One whose disk was.
+	reverted string // Name of a voter whose disk was reverted, or "".
 
 	unreadable bool // The last attempt failed to read the tip.
 	foreign    bool // The tip belongs to another archive.

@@ -16,7 +16,8 @@ const watchEvery = 3 * time.Second
 // errEvidence ends an attempt because a survey has found a copy that stops the cluster.
 var errEvidence = fmt.Errorf("%w on another server", ErrConflict)
 
-// copyWatching copies the log to the chosen copy for as long as the URL leads there.
+// copyWatching copies the log to the chosen copy for as long as the URL leads there. It returns ErrConflict if a survey
+// shows that the leader must choose again, and otherwise the result of copy.
 func (w *writer) copyWatching() error {
 	ctx, cancel := context.WithCancelCause(w.ctx)
 	chosen := w.used
@@ -36,8 +37,9 @@ func (w *writer) copyWatching() error {
 	return err
 }
 
-// watch repeats the survey until ctx is done. It returns a conflict as soon as the leader must choose again. The
-// parameter "earlier" is the last record of an earlier attempt, which may have used another copy.
+// watch repeats the survey until ctx is done. It returns a conflict as soon as the leader must choose again, because a
+// copy is ahead or the URL has moved. If new connections merely fail, it reports that and continues. The parameter
+// "earlier" is the last record of an earlier attempt, which may have used another copy.
 func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error {
 	defer w.reportReconnect(nil)
 
@@ -75,8 +77,8 @@ func (w *writer) watch(ctx context.Context, used candidate, earlier Link) error 
 	return nil
 }
 
-// continuedBy reports whether a later survey has found c again, and could append to it. The number tells two servers
-// apart even if they hide their timelines.
+// continuedBy reports whether a later survey has found c again, and could append to it. The number of the tip tells two
+// servers apart even if they hide their timelines.
 func (c candidate) continuedBy(later candidate) bool {
 	return later.writable() && !later.Origin.Differs(c.Origin) && later.Number >= c.Number
 }

@@ -83,7 +83,9 @@ func (w *writer) run() {
 
 func (w *writer) commit(n attachment.Note) error { return w.a.Commit(w.ctx, w.term, n) }
 
-// copy appends records until that fails, the cluster detaches, or ctx is done.
+// copy appends records until an error occurs, and attaches the cluster once the archive has caught up. It returns nil
+// if it finds before an append that the cluster has detached, another leader has taken over, or ctx is done. It returns
+// ErrConflict after an upgrade to engine.ChecksFormat, so that the next attempt sets a stamp.
 func (w *writer) copy(ctx context.Context) error {
 	a := w.a
 	w.large = fragment{}
@@ -143,7 +145,8 @@ func (w *writer) readyIndex() uint64 {
 	return 0
 }
 
-// attach makes requests wait for an archive that has caught up. Until then, no failure of the store affects them.
+// attach logs the phase Attached, in which requests wait for the archive. Until then, no failure of the store affects
+// them. The archive must have caught up. The error is pending if not all voters could take over the archive.
 func (w *writer) attach() error {
 	if err := w.a.CheckVoters(w.ctx, w.target()); err != nil {
 		return pending{err, votersAdvice}
@@ -195,7 +198,9 @@ func (w *writer) snapshotIsDue(r *record) bool {
 	return r.growth > max(r.baseSize, w.snapshotAfter())
 }
 
-// addEntries adds as many of the entries up to end as fit in the record.
+// addEntries adds as many of the entries up to end as fit in the record, and advances r.index to the last complete one.
+// If an entry fits only in part, its rest is kept in w.large for the next record. After an error, r keeps the entries
+// that were added.
 func (w *writer) addEntries(r *record, end uint64) error {
 	for room := w.partBytes(); r.index < end && room > 0; r.index++ {
 		f := w.large
@@ -227,13 +232,14 @@ func (w *writer) addEntries(r *record, end uint64) error {
 	return nil
 }
 
-// awaitWork waits for new entries, unless some are left, or for the next part of the snapshot.
-func (w *writer) awaitWork(ctx context.Context, left bool) {
+// awaitWork waits until the log has new entries or the next part of the snapshot is ready, but at most for idleAfter.
+// It stores such a part in w.upload.ready. If entriesLeft is true, the log already has entries to send.
+func (w *writer) awaitWork(ctx context.Context, entriesLeft bool) {
 	var parts <-chan *part
 	if w.upload != nil {
 		parts = w.upload.parts
 	}
-	if left {
+	if entriesLeft {
 		signal(w.wake)
 	}
 

@@ -45,7 +45,8 @@ type Clock struct {
 	NextIndex uint64
 }
 
-// tick records the time of the heartbeat at the given index.
+// tick records the time of the heartbeat at the given index. If the heartbeat at NextIndex is archived, Next first
+// replaces Earliest, and the new heartbeat becomes the next one to wait for.
 func (c *Clock) tick(index, archived uint64, millis int64) {
 	if c.NextIndex <= archived {
 		*c = Clock{Earliest: c.Next, Next: millis, NextIndex: index}
@@ -95,7 +96,8 @@ func (d Debts) after(archived uint64) Debts {
 	return Debts{}
 }
 
-// owe records a reservation. It forgets those of earlier epochs, because no value is used until its epoch is archived.
+// owe adds a reservation to the debts of its sequence, and drops the debts that are archived. It also drops those of
+// earlier epochs, because no value is used until its epoch is archived.
 func (s *State) owe(index uint64, e *engine.Effect) {
 	id := e.ID
 	b := e.Block
@@ -128,7 +130,8 @@ type Cover struct {
 const Unbounded = math.MaxUint64
 
 // Cover returns the cover of a sequence at its replicated position, if the log is archived up to the given index. The
-// parameter "defined" is the result of engine.Redefinitions.Defined.
+// parameter "defined" is an index from which the sequence has had its definition, or 0 if that is archived
+// (engine.Redefinitions.Defined).
 func (s *State) Cover(id engine.SequenceID, seq *engine.Sequence, pos engine.Position, defined, archived uint64) Cover {
 	p := seq.Params
 	debts := s.Debts[id].after(archived)

@@ -111,7 +111,8 @@ func (h Heartbeat) Stored(node string) uint64 {
 	return 0
 }
 
-// Attached reports whether the archive, and not a data directory, has the last word on the cluster's state.
+// Attached reports whether the archive, and not a data directory, has the last word on the cluster's state. That
+// includes the phase Fenced.
 func (s State) Attached() bool { return s.Phase == Attached || s.Phase == Fenced }
 
 // Detached reports whether the cluster has left its archive, and has not begun another.
@@ -133,7 +134,8 @@ func (s State) Fork() State {
 	return s
 }
 
-// Logged records an entry of any kind, even a rejected one.
+// Logged records an entry of any kind, even a rejected one. The parameter "archived" is the index that the entry
+// reports as archived. An entry in the term of the current mark extends that mark.
 func (s *State) Logged(index, term, archived uint64) {
 	if s.Phase == None {
 		return
@@ -199,7 +201,7 @@ func IsChange(c engine.Command) bool {
 }
 
 // onlyAudits reports whether a commit only stores allocation records. No client waits for such a commit, and the
-// records would be lost if it had to wait during an outage.
+// records would be lost if the commit had to wait during an outage.
 func onlyAudits(c *engine.Commit) bool {
 	for _, w := range c.Writes {
 		k := engine.KeyOf(w)
@@ -218,8 +220,9 @@ func onlyAudits(c *engine.Commit) bool {
 // writesCatalog reports whether a write changes more than bookkeeping.
 func writesCatalog(w engine.Write) bool { return !engine.KeyOf(w).Bookkeeping() }
 
-// Executed records a command in log order. Only a reservation, which is never applied in the background, needs its
-// result. The parameter "chunked" is true if c is only the last part of a commit.
+// Executed records the debts of a reservation, or the index of a change. It must be called in log order, and has an
+// effect only in the phase Attached. Only a reservation, which is never applied in the background, needs its result.
+// The parameter "chunked" is true if c is only the last part of a commit.
 func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.Result) {
 	if s.Phase != Attached {
 		return
@@ -244,7 +247,7 @@ func (s *State) Executed(index uint64, c engine.Command, chunked bool, r engine.
 	}
 }
 
-// Redefined records the DDL of a command.
+// Redefined records which objects the DDL of a command has redefined. It has no effect unless the cluster is attached.
 func (s *State) Redefined(index uint64, subjects []engine.Subject) {
 	if s.Attached() && len(subjects) > 0 {
 		redefinition := engine.Redefinition{Index: index, Subjects: subjects}

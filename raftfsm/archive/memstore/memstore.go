@@ -97,7 +97,8 @@ func (s *Store) tip() archive.Row {
 
 var errStandby = errors.New("the server is a standby")
 
-// Survey implements archive.Store.
+// Survey implements archive.Store. Contrary to that contract, it succeeds on a standby, so a standby must be used
+// within a Group.
 func (s *Store) Survey(context.Context, time.Duration) (archive.Survey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 	"seqd/raftfsm/archive/attachment"
 )
 
-// Append implements archive.Store. With the zero Link, it creates the table if necessary.
+// Append implements archive.Store. With the zero Link, it creates the table if necessary. After archive.ErrConflict,
+// the row was not stored. After any other error, it may have been.
 func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.Link, row archive.Row) (err error) {
 	if row.Number != previous.Number+1 {
 		return fmt.Errorf("archive record %d cannot follow record %d", row.Number, previous.Number)
@@ -34,7 +35,9 @@ func (s *Store) Append(ctx context.Context, at archive.Place, previous archive.L
 	return err
 }
 
-// append first relies on what the connection knows about the table. If that stores nothing, it finds out why.
+// append inserts row, relying first on what the connection knows about the table. If that stores nothing, it locates
+// the table again, creates it for a first row, and retries if the table has changed. It returns false without an error
+// for a conflict: the server has another origin, or previous is not the newest row.
 func (c *conn) append(
 	ctx context.Context, origin attachment.Origin, previous archive.Link, row archive.Row,
 ) (stored bool, err error) {
@@ -70,11 +73,15 @@ func (c *conn) append(
 	}
 }
 
-// insert stores row if previous is the newest row and the table is still durable. Making a table unlogged or replacing
-// it changes its file node, which is cheaper to check than pg_class.
+// insert stores row if previous is the newest row and the table is still durable. Otherwise it returns false without an
+// error. After an error, the row may have been stored, as when a standby has not confirmed the commit.
+//
+// Making a table unlogged or replacing it changes its file node, which is cheaper to check than pg_class.
 func (c *conn) insert(ctx context.Context, previous archive.Link, row archive.Row) (stored bool, err error) {
 	origin := `$6`
-	if c.pooled() { // A pooler can switch servers at any time. Elsewhere, the check would only cost a tenth more.
+	// A pooler can switch servers at any time. On a direct connection, checking the origin would only make the insert
+	// cost a tenth more.
+	if c.pooled() {
 		origin = c.origin
 	}
 

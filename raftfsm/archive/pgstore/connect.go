@@ -15,6 +15,9 @@ import (
 // connectTimeout is the default of connect_timeout.
 const connectTimeout = 10 * time.Second
 
+// closeTimeout limits the orderly shutdown of a connection.
+const closeTimeout = 100 * time.Millisecond
+
 // conn is a connection to one server. One goroutine uses it at a time.
 type conn struct {
 	pg        *pgconn.PgConn
@@ -30,7 +33,7 @@ type conn struct {
 }
 
 func (c *conn) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	_ = c.pg.Close(ctx)
 }
@@ -94,7 +97,7 @@ func (s *source) resolve(ctx context.Context, h host) (endpoints []endpoint, err
 	return endpoints, explain(err)
 }
 
-// open connects to a server, and locates the table.
+// open connects to a server, and locates the table. The caller must close the connection, or put it in the pool.
 func (s *source) open(ctx context.Context, server string) (*conn, error) {
 	e, err := s.endpointOf(server)
 	if err != nil {
@@ -123,7 +126,8 @@ func (s *source) open(ctx context.Context, server string) (*conn, error) {
 	return c, nil
 }
 
-// connect connects to one server, which must be PostgreSQL.
+// connect connects to one server, which must be PostgreSQL. It also reads the role and its search path, detects a
+// pooler, and sets conn.origin.
 func (s *source) connect(ctx context.Context, config *pgconn.Config) (_ *conn, err error) {
 	c := &conn{path: s.path, pathGiven: s.path != nil}
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {

@@ -53,8 +53,9 @@ func onServer(server string, err error) error {
 	return &e
 }
 
-// explain condenses an error of pgconn to one line with a hint. The result does not wrap the original, which can
-// refer to the configuration and its password.
+// explain condenses an error of pgconn to one line with a hint. The cause of the result is errRejected if the server is
+// running but has not accepted the request. The result does not wrap the original, which can refer to the configuration
+// and its password.
 func explain(err error) error {
 	if err == nil {
 		return nil

@@ -10,7 +10,8 @@ type pool struct {
 	conns map[string]*conn
 }
 
-// takeSpare returns a connection unless the next append needs it, and otherwise nil.
+// takeSpare removes the server's idle connection from the pool, and returns it. It returns nil if there is none, or if
+// the connection is kept for the next append.
 func (p *pool) takeSpare(server string) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,7 +41,8 @@ func (p *pool) takeForAppend(server string) *conn {
 	return c
 }
 
-// put keeps a connection for the next call, unless the last one has failed.
+// put keeps c for the next call, or closes it if its last call has failed. If the server already has an idle
+// connection, one of the two is closed (see exchange). The caller must not use c afterward.
 func (p *pool) put(server string, c *conn, failure error) {
 	if failure == nil {
 		c = p.exchange(server, c)
@@ -50,7 +52,8 @@ func (p *pool) put(server string, c *conn, failure error) {
 	}
 }
 
-// exchange offers a connection to the pool, and returns the one that is left over, if any.
+// exchange offers c to the pool, and returns the connection that is left over, if any, which the caller must close. An
+// idle connection to the same server is replaced only if c has appended.
 func (p *pool) exchange(server string, c *conn) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -25,6 +25,7 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
+	// The hour is only a placeholder until found resets the timer.
 	impatient := time.AfterFunc(time.Hour, func() { cancel(context.DeadlineExceeded) })
 	defer impatient.Stop()
 
@@ -81,8 +82,9 @@ func (s *Store) Survey(ctx context.Context, patience time.Duration) (archive.Sur
 // askAgainAfter is how long a host may take to answer before it is asked a second time.
 const askAgainAfter = 2 * time.Second
 
-// keepAsking is like askHost, but does not depend on one request. That may wait for a server that hangs, while the host
-// already leads to its successor. The first request continues meanwhile, because the server may only be slow.
+// keepAsking is like askHost, but repeats the request while the first one is unanswered, and returns the result that
+// arrives first. The first request may wait for a server that hangs, while the host already leads to its successor. It
+// is not canceled for a repetition, because the server may only be slow.
 func (s *Store) keepAsking(ctx context.Context, h host, found func()) []answer {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -101,8 +103,8 @@ func (s *Store) keepAsking(ctx context.Context, h host, found func()) []answer {
 	return <-results
 }
 
-// askAgain asks a host at intervals, until all of its addresses answer or fail in time, and one of them has a copy. It
-// returns nil if ctx is done first.
+// askAgain asks a host at intervals, until all of its addresses answer or fail in time, and at least one of them could
+// be read. It returns nil if ctx is done first.
 func (s *Store) askAgain(ctx context.Context, h host, found func()) []answer {
 	due := time.Tick(askAgainAfter)
 	for {
@@ -156,7 +158,8 @@ const publicationsQuery = `SELECT pubname FROM pg_publication
 	WHERE CASE WHEN puballtables THEN true ` +
 	`ELSE $1::int8 IN (SELECT relid::int8 FROM pg_get_publication_tables(pubname)) END ORDER BY 1`
 
-// readCopy reads the tip on one server through a new connection, which it then offers to the pool.
+// readCopy reads the tip on one server through a new connection, which it then offers to the pool. If a pooler has led
+// to a copy that is not writable, it discards the connection instead.
 func (s *Store) readCopy(ctx context.Context, server string) (archive.Copy, error) {
 	if outdated := s.idle.takeSpare(server); outdated != nil {
 		outdated.close()

@@ -102,7 +102,9 @@ func decodeSchema(v [][]byte) (schema, error) {
 	}, err
 }
 
-// locate sets c.table. It reports a table as missing only if the role would have seen it.
+// locate sets c.table to the archive's table, or to the place for creating it. It reports a table as missing only if
+// the role would have seen it. It fails, and leaves c.table unchanged, if the role cannot use the schema, or the table
+// is unlogged or has another definition.
 func (c *conn) locate(ctx context.Context) error {
 	names, err := json.Marshal(append([]string{c.user}, c.path...))
 	if err != nil {
@@ -143,7 +145,9 @@ func (c *conn) locate(ctx context.Context) error {
 	return nil
 }
 
-// choose returns the first schema of the search path that has the table, or else the first schema of the path.
+// choose returns the first schema of the search path that has the table, or else the first schema of the path. In the
+// second case, it fails if that schema is missing, or if the role only defaults to public while another schema has an
+// archive.
 func (c *conn) choose(schemas []schema) (schema, error) {
 	byName := map[string]schema{}
 	for _, s := range schemas {
@@ -187,7 +191,8 @@ func (c *conn) choose(schemas []schema) (schema, error) {
 	return first, nil
 }
 
-// create creates the table, unless another process does so first. EXTERNAL storage saves the time for compression.
+// create creates the table, unless another process creates it first, and updates c.table. EXTERNAL storage saves the
+// time for compression.
 func (c *conn) create(ctx context.Context) error {
 	name := c.table.name
 	failure := c.transact(ctx, otherSettings,

@@ -46,7 +46,8 @@ type statement struct {
 
 var binaryFormat = []int16{1}
 
-// transact runs a transaction with the given settings in one round trip.
+// transact runs a transaction with the given settings in one round trip. The first few appends on a direct connection
+// take a second round trip (see prepare).
 func (c *conn) transact(ctx context.Context, settings string, body ...statement) error {
 	all := transaction(slices.Concat([]statement{{sql: settings}}, body)...)
 	if settings == appendSettings {
@@ -87,8 +88,9 @@ func (c *conn) runOrRollBack(ctx context.Context, statements []statement) error 
 	return err
 }
 
-// prepare prepares one more of the statements on a direct connection. Parsing and planning would be most of the cost of
-// an append, and a round trip for every statement could exceed the timeout on a slow server.
+// prepare prepares the first of the statements that is not prepared yet. Behind a pooler, it does nothing. Without
+// prepared statements, parsing and planning would be most of the cost of an append. Each call prepares only one,
+// because a round trip for every statement could exceed the timeout on a slow server.
 func (c *conn) prepare(ctx context.Context, statements []statement) (err error) {
 	for _, s := range statements {
 		if c.prepared != nil && c.prepared[s.sql] == nil {
@@ -101,7 +103,7 @@ func (c *conn) prepare(ctx context.Context, statements []statement) (err error) 
 	return nil
 }
 
-// ifTableExists runs a statement in a transaction, unless the table is missing.
+// ifTableExists runs a statement in a transaction. If the last call of locate found no table, it returns nil instead.
 func (c *conn) ifTableExists(ctx context.Context, s statement) error {
 	if !c.table.exists() {
 		return nil
@@ -109,8 +111,8 @@ func (c *conn) ifTableExists(ctx context.Context, s statement) error {
 	return c.transact(ctx, otherSettings, s)
 }
 
-// run sends the statements together. If ctx is done first, pgconn sends a cancel request and closes the connection.
-// The error of a callback is returned unchanged.
+// run sends the statements together. If ctx is done first, pgconn sends a cancel request and closes the connection. If
+// a callback fails, run closes the connection too, and returns that error unchanged.
 func (c *conn) run(ctx context.Context, statements ...statement) error {
 	var batch pgconn.Batch
 	for _, s := range statements {
