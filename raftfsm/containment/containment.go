@@ -179,7 +179,9 @@ func (g *Guard) MayCampaign() error {
 	return nil
 }
 
-// Answer handles a leader's request.
+// Answer compares this node's fingerprint with the one in a leader's request, and records the result (see judge). The
+// reply has no fingerprint, and nothing is recorded, if this node cannot compute its own or is still answering another
+// request.
 func (g *Guard) Answer(ctx context.Context, r peer.CompareRequest) peer.CompareReply {
 	reply := peer.CompareReply{Node: g.config.Node}
 	if !g.answering.TryLock() {
@@ -196,7 +198,8 @@ func (g *Guard) Answer(ctx context.Context, r peer.CompareRequest) peer.CompareR
 }
 
 // judge records the result of a comparison with a leader, and reports whether this node's answer must not count. Only a
-// confirmed leader can mark this node as differing, or clear that mark.
+// confirmed leader can mark this node as differing, or clear that mark. A difference from an unconfirmed leader is
+// recorded only as a dispute.
 func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
 	const leaderKnowsItDiffers = false
 	difference := g.compared(r.Leader, r.Index, same, leaderKnowsItDiffers)
@@ -266,7 +269,8 @@ func (g *Guard) compared(id string, index uint64, same, knowsItDiffers bool) (di
 	return difference
 }
 
-// update calls change with g.mu held. It then notifies the node if its health is affected, and stores the verdict.
+// update calls change with g.mu held. It then notifies the node if its health is affected, and calls record, which may
+// wait for the disk.
 func (g *Guard) update(change func()) {
 	g.mu.Lock()
 	oldDiffers := g.differs
@@ -282,7 +286,8 @@ func (g *Guard) update(change func()) {
 	g.record()
 }
 
-// record stores the verdict if it has changed. After a failure, the next comparison tries again.
+// record stores the verdict, which is the text of g.differs, if it has changed. After a failure, the next comparison
+// tries again.
 func (g *Guard) record() {
 	g.recording.Lock()
 	defer g.recording.Unlock()

@@ -17,8 +17,8 @@ import (
 // Nothing here holds Raft still, so the order of the reads matters. A function returns false if it cannot
 // be sure of its result.
 
-// leaderFingerprint returns the fingerprint at an entry that this leader has applied. It never reads a command from the
-// log, which would make up for one that the state machine has skipped.
+// leaderFingerprint returns the fingerprint at an entry that this leader has applied. Unlike hashAt, it never reads
+// commands from the log. If the state machine had skipped a command, reading it from the log would hide that fault.
 func (g *Guard) leaderFingerprint(at EntryID) (f peer.Fingerprint, ok bool) {
 	history, hashKnown := g.config.FSM.History(at.Index)
 	members, membersKnown := g.membersAt(at)
@@ -71,8 +71,9 @@ func (g *Guard) hashAt(ctx context.Context, at EntryID) (hash uint64, ok bool) {
 	return history.Hash, true
 }
 
-// membersAt returns the list of members that Raft uses, if it should be the one that applied at the given entry. The
-// node must have that entry, in its log or in a snapshot.
+// membersAt returns the list of members that Raft uses. The result ok is true only if that list can be compared as of
+// the given entry: no later change of the members is stored, Raft is not about to switch lists, and the node is still
+// in the entry's term. The node must have that entry, in its log or in a snapshot.
 func (g *Guard) membersAt(at EntryID) (members string, ok bool) {
 	r := g.config.Replica
 
@@ -84,8 +85,8 @@ func (g *Guard) membersAt(at EntryID) (members string, ok bool) {
 		return used, false
 	}
 
-	settled := last.Term == at.Term && last.Index >= at.Index
-	if !settled && used != describe(stored.Servers) {
+	entryHandled := last.Term == at.Term && last.Index >= at.Index
+	if !entryHandled && used != describe(stored.Servers) {
 		return used, false // Raft may be about to use the stored list.
 	}
 

@@ -62,8 +62,12 @@ type opinion struct {
 
 func (o opinion) agrees() bool { return o.difference == "" && !o.abstains }
 
-// Confirm waits until a quorum has this leader's fingerprint. The barrier must be an entry of the leader's term that it
-// has applied. The error is an Outvoted, the cause of ctx, or says that the leadership has ended.
+// Confirm waits until a quorum has this leader's fingerprint, and then marks the leader as confirmed and as not
+// differing. Before engine.ChecksFormat, it does that without asking. The barrier must be an entry of the leader's term
+// that the leader has applied.
+//
+// If a quorum agrees on another fingerprint, Confirm marks this node as differing and returns an Outvoted. Any other
+// error is the cause of ctx, or says that the leadership has ended.
 func (g *Guard) Confirm(ctx context.Context, barrier EntryID) error {
 	if g.active() && !g.isConfirmed(barrier.Term) {
 		if err := g.awaitQuorum(ctx, barrier); err != nil {
@@ -85,8 +89,8 @@ func (g *Guard) isConfirmed(term uint64) bool {
 }
 
 // awaitQuorum asks the other voters until a quorum has the same fingerprint. It returns nil if that fingerprint is this
-// leader's. Otherwise it marks this node as differing, and returns an Outvoted. It fails earlier if the leadership
-// ends or ctx is done.
+// leader's. Otherwise it marks this node as differing, and returns an Outvoted. It fails earlier if the leadership ends
+// or ctx is done. A leader that knows no other voter waits until mayConfirmItself is true.
 func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -183,8 +187,10 @@ func (g *Guard) mayConfirmItself() bool {
 	return !g.Differs(g.config.Node) && !g.usesOtherMembers()
 }
 
-// hear records a voter's opinion of a leader that is not confirmed yet. A voter that knows that it differs cannot
-// object. Otherwise it would keep a healthy leader from sending a snapshot to the node that could confirm it.
+// hear records a voter's opinion of a leader that is not confirmed yet. Any disagreement becomes the dispute that
+// Health reports. A different fingerprint is also an objection, which holds back snapshots, unless the voter knows that
+// it differs. Otherwise such a voter would keep a healthy leader from sending a snapshot to the node that could confirm
+// the leader.
 func (g *Guard) hear(term uint64, o opinion) {
 	g.update(func() {
 		if o.difference != "" {
@@ -199,7 +205,8 @@ func (g *Guard) hear(term uint64, o opinion) {
 	})
 }
 
-// askUntilSame asks one voter until it agrees. Its answer can change, for example when it receives a snapshot.
+// askUntilSame asks one voter until it agrees or ctx is done, and sends each answer to opinions. The voter's answer can
+// change, for example when it receives a snapshot.
 func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, voter raft.Server, opinions chan<- opinion) {
 	timeout := g.config.Election / 2
 	for pause := askPauseMin; ctx.Err() == nil; pause = min(2*pause, askPauseMax) {
@@ -225,7 +232,9 @@ func (g *Guard) askUntilSame(ctx context.Context, barrier EntryID, voter raft.Se
 	}
 }
 
-// ask compares this leader with a member, at the last entry that the leader has applied.
+// ask compares this leader with a member, at the last entry that the leader has applied, and records the outcome (see
+// compared). If confirmed is true, the request can also mark the member as differing, or clear that mark. An error
+// means that a fingerprint is missing, and never that the two differ.
 func (g *Guard) ask(
 	ctx context.Context, timeout time.Duration, barrier EntryID, member raft.Server, confirmed bool,
 ) (opinion, error) {
@@ -257,8 +266,9 @@ func (g *Guard) ask(
 	return o, nil
 }
 
-// awaitFingerprint repeats a request until the member has the entry. Under load, a member that lags would never have
-// the leader's latest one. The timeout applies to each request, and to the start of the last one.
+// awaitFingerprint repeats a request until the member has the entry. The request keeps its entry, because under load a
+// member that lags would never have the leader's latest one. The timeout limits each request, and also the time during
+// which requests are repeated. The error is errSilent if a request timed out or was canceled, and otherwise errUnknown.
 func (g *Guard) awaitFingerprint(
 	ctx context.Context, timeout time.Duration, member raft.Server, r peer.CompareRequest,
 ) (peer.CompareReply, error) {
@@ -289,7 +299,8 @@ func (g *Guard) awaitFingerprint(
 }
 
 // Agrees reports whether a member has this confirmed leader's fingerprint. A wrong node must not become a voter,
-// because the cluster could then need it for a quorum.
+// because the cluster could then need it for a quorum. The result is false if the comparison fails, and always true
+// before engine.ChecksFormat.
 func (g *Guard) Agrees(ctx context.Context, barrier EntryID, x raft.Server) bool {
 	if !g.active() {
 		return true
@@ -323,11 +334,12 @@ func (g *Guard) Share(ctx context.Context, barrier EntryID) {
 	}
 }
 
-// AwaitSnapshotPermit waits until the leader of the given term may send a snapshot, and fails if the
-// leadership ends first.
+// AwaitSnapshotPermit waits until the leader of the given term may send a snapshot, which is normally when it is
+// confirmed. It fails if the leadership ends first, and does not wait before engine.ChecksFormat.
 //
-// The leader may need the receiver, to commit or to be confirmed. It therefore sends the snapshot anyway once it has
-// spent an election timeout on either without an objection. Time in which it only applies its log does not count.
+// The leader may need the snapshot's receiver in order to commit or to be confirmed. It therefore sends the snapshot
+// anyway once it has waited an election timeout for a commit or a confirmation, and no voter has objected in this term.
+// Time in which it only applies its log does not count.
 func (g *Guard) AwaitSnapshotPermit(term uint64) error {
 	r := g.config.Replica
 	neededSince := time.Now()

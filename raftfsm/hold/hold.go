@@ -74,7 +74,8 @@ type Decision struct {
 	Reason string // A clause that can follow "because".
 }
 
-// Decide applies the rule. Evidence of a loss overrules the operator's statement only where it did in release 0.7.0.
+// Decide applies the rule. The operator's statement prevents a hold, except in the four cases that are checked first.
+// Those are the cases in which evidence of a loss overruled the statement in release 0.7.0.
 func Decide(f Facts) Decision {
 	r := f.Record
 
@@ -108,7 +109,9 @@ func Decide(f Facts) Decision {
 	return d
 }
 
-// decide accepts one proof: the server that wrote the record has been running ever since.
+// decide returns the decision for an archive whose last record is r. It accepts one proof that nothing was lost: the
+// server that stored the record has been running ever since. A record of release 0.6.0 proves nothing, but causes no
+// hold.
 func (r Record) decide() Decision {
 	was, is := r.WrittenTo, r.FoundIn
 

@@ -7,8 +7,9 @@ import (
 	"seqd/raftfsm/allocator"
 )
 
-// During a stall, a proposer stops waiting for its entry, which may not even have reached Raft. The allocator and
-// chunked transactions rely on the order of their entries.
+// During a stall, which means that the disk is full or hangs, a proposer stops waiting for its entry. That proposal is
+// abandoned: it may not even have reached Raft, but it can still commit. The allocator and chunked transactions rely on
+// the order of their entries.
 //
 // Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. The
 // entries that the leader passes directly to Node.log do not wait, because their order does not matter. Examples are
@@ -59,7 +60,9 @@ func (n *Node) awaitProposal(propose func() error, stalled <-chan struct{}) erro
 	return err
 }
 
-// awaitAbandoned is like stall.state, but first waits for the abandoned proposals unless there is a stall.
+// awaitAbandoned is like stall.state, but first waits for the abandoned proposals unless there is a stall. If why is
+// not nil, the caller must return that error instead of proposing. Otherwise stalled is closed when the next stall
+// begins.
 func (s *stall) awaitAbandoned() (stalled <-chan struct{}, why *sqlstate.Error) {
 	stalled, why = s.state()
 

@@ -18,8 +18,8 @@ func (n *Node) AnnounceTo(node string, index uint64) {
 	}
 }
 
-// Announce is like AnnounceTo for all followers. The leader calls it if it waits for them itself, or if it can foresee
-// their request, which saves a round trip.
+// Announce is like AnnounceTo for all followers. The leader calls it when it waits for the followers to apply the
+// entry. It also calls it when it can foresee that a follower will request AnnounceTo, which saves a round trip.
 func (n *Node) Announce(index uint64) {
 	if index <= n.caches.announced.Load() {
 		return
@@ -38,7 +38,8 @@ func (n *Node) isUnaware(id raft.ServerID, index uint64) bool {
 	return responds && progress.SentCommit < index
 }
 
-// appendAnnouncement appends an empty entry without waiting for it, unless one already follows the commit of index.
+// appendAnnouncement appends an empty entry without waiting for it, unless an earlier call has tried that for the same
+// index or a later one. A failure is ignored, because Raft sends the commit index after Timing.Commit anyway.
 func (n *Node) appendAnnouncement(index uint64) {
 	for {
 		last := n.caches.announced.Load()

@@ -84,7 +84,8 @@ type leaderPosition struct {
 // catchUpPollMax is the longest interval at which a starting node checks its progress.
 const catchUpPollMax = 100 * time.Millisecond
 
-// catchUpAtStart takes the node through both steps. It returns early if the node shuts down.
+// catchUpAtStart waits until the node is admitted and has caught up, and then marks it as ready. It returns early if
+// the node shuts down.
 func (n *Node) catchUpAtStart() {
 	if n.startup.joining {
 		wait := n.beginWait("waiting to receive the cluster's data after joining")
@@ -102,8 +103,10 @@ func (n *Node) catchUpAtStart() {
 // CaughtUp reports whether the node has caught up with its cluster, or served as its leader, since it started.
 func (n *Node) CaughtUp() bool { return n.startup.is(caughtUp) }
 
-// catchUpRound waits until this node has reached the leader's present position, and reports whether it has caught up.
-// After a long round, the leader may be far ahead again (Raft thesis, section 4.2.1).
+// catchUpRound waits until this node has reached the leader's present position, admits the node, and waits for its
+// promotion if it joined as a voter. It reports whether the node has then caught up. The result is false after a long
+// round, because the leader may be far ahead again (Raft thesis, section 4.2.1). It is also false if no other node
+// leads, if the leader changes, or if the other voters do not know of the promotion yet.
 func (n *Node) catchUpRound() bool {
 	id, addr, self := n.Leader()
 	if id == "" || self {
@@ -123,7 +126,8 @@ func (n *Node) catchUpRound() bool {
 	began := time.Now()
 	wasNear := n.fsm.Applied()+maxPromotionLag >= target.applied
 
-	// Raft starts with a commit index of 0, and a heartbeat does not raise it. It thus also proves replication.
+	// Raft starts with a commit index of 0, and a heartbeat does not raise it. Reaching the leader's commit index thus
+	// also proves that replication to this node works.
 	reached := func() bool { return n.raft.CommitIndex() >= target.commit && n.hasApplied(target.applied) }
 	if !n.poll(ctx, reached) {
 		return false
@@ -163,8 +167,8 @@ func (n *Node) askPosition(ctx context.Context, id, addr string) (leaderPosition
 	return leaderPosition{applied: applied, commit: max(applied, s.Commit)}, true
 }
 
-// hasApplied reports whether the state machine has the effect of all entries up to index. Its own index can be lower
-// after a snapshot that ends with a change of the members.
+// hasApplied reports whether the state machine has the effect of all entries up to index. The state machine's applied
+// index can be lower after a snapshot that ends with a change of the members.
 func (n *Node) hasApplied(index uint64) bool {
 	return n.fsm.Applied() >= index || raftStats(n.raft.Stats()).number("last_snapshot_index") >= index
 }

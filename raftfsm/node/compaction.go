@@ -23,7 +23,8 @@ func (n *Node) newCompactor() *compaction.Compactor {
 	})
 }
 
-// snapshot takes a snapshot, and waits for it.
+// snapshot takes a snapshot, and waits for it. It also returns nil if there is nothing new to store, or if a newer
+// snapshot has superseded this one.
 func (n *Node) snapshot() error {
 	err := n.await(func() error { return n.raft.Snapshot().Error() }, nil)
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
@@ -36,7 +37,8 @@ func (n *Node) snapshot() error {
 	return err
 }
 
-// compact takes a snapshot at shutdown to speed up the next start.
+// compact takes a snapshot at shutdown to speed up the next start, if compaction.DueAtShutdown says that it is worth
+// the time. It does nothing on an ephemeral node, or while the disk is full or hangs. A failure is only logged.
 func (n *Node) compact() {
 	// If the disk is only almost full, the snapshot is still taken, because the remaining space is reserved for it.
 	_, stallErr := n.stall.state()

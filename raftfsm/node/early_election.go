@@ -80,9 +80,9 @@ func (e *earlyElection) leaderContact() leaderContact {
 	return c
 }
 
-// disconnectedSince reports whether this node still follows the leader of c, has received nothing since c, and has
-// no Raft connection from that leader. It is false on a node that is shutting down. Such a node must not help to
-// elect a leader, which would lose its quorum and skip the values that it has reserved.
+// disconnectedSince reports whether this node still follows the leader of c, has received nothing since c, and has no
+// Raft connection from that leader. It is false on a node that is shutting down. If such a node helped to elect a
+// leader, that leader would lose its quorum when the node exits, and the values that it had reserved would be skipped.
 func (e *earlyElection) disconnectedSince(c leaderContact) bool {
 	followsLeader := c.id != "" && e.raft.State() == raft.Follower
 	if !followsLeader || e.life.reached(stageClosing) {
@@ -93,8 +93,8 @@ func (e *earlyElection) disconnectedSince(c leaderContact) bool {
 	return !connected && e.leaderContact() == c
 }
 
-// watchLeader attempts an early election whenever the last Raft connection from the leader closes. It runs until
-// Raft shuts down.
+// watchLeader attempts an early election whenever the last Raft connection from the leader closes, if this node is a
+// voter. It runs until Raft shuts down.
 func (e *earlyElection) watchLeader() {
 	for {
 		_, closed := e.port.RaftConnected("")
@@ -146,7 +146,8 @@ func (e *earlyElection) retryWhileDisconnected(c leaderContact, try func() bool)
 }
 
 // isChosen asks the other voters whether the leader of c has exited, and reports whether this node is to start the
-// election.
+// election. That requires that a quorum has observed the exit, and that no voter that responds disagrees or outranks
+// this node.
 func (e *earlyElection) isChosen(c leaderContact) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), e.timeout)
 	defer cancel()

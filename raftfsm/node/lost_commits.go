@@ -22,7 +22,8 @@ import (
 // recordCommitsEvery is the interval at which a node records its last committed entry for the next process.
 const recordCommitsEvery = time.Second
 
-// recordCommits keeps the record of the last committed entry current, until Raft shuts down.
+// recordCommits keeps the record of the last committed entry current, until Raft shuts down. It records nothing while
+// the cluster has only one member.
 func (n *Node) recordCommits() {
 	tick := time.NewTicker(recordCommitsEvery)
 	defer tick.Stop()
@@ -44,7 +45,8 @@ func (n *Node) recordCommits() {
 	}
 }
 
-// stopForLostCommit is called by Raft's transport with the proof that the leader lacks a committed entry.
+// stopForLostCommit is called by Raft's transport with the proof that the leader lacks a committed entry. It
+// disconnects Raft, makes the node stop serving, and stores the proof in the data directory.
 func (n *Node) stopForLostCommit(proof *raftlog.LostCommit) {
 	_ = n.trans.Close() // An error leaves no connection usable either.
 

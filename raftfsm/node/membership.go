@@ -23,8 +23,9 @@ type memberChanges struct {
 	joined chan struct{} // Tells manageMembership that another node has just joined.
 }
 
-// lock starts a change of the members, and returns false if stop is closed first. Each change checks a node and then
-// acts on its ID. Without the lock, a promotion could apply to a node that has been replaced since the check.
+// lock starts a change of the members, and returns false if stop is closed first. After a result of true, the caller
+// must call unlock. Each change checks a node and then acts on its ID. Without the lock, a promotion could apply to a
+// node that has been replaced since the check.
 func (m *memberChanges) lock(stop <-chan struct{}) bool {
 	select {
 	case m.turn <- struct{}{}:
@@ -36,8 +37,9 @@ func (m *memberChanges) lock(stop <-chan struct{}) bool {
 
 func (m *memberChanges) unlock() { <-m.turn }
 
-// manageMembership runs for as long as this node serves as leader. It promotes joining nodes to voters once they
-// have caught up, and raises the cluster's format version once all members support a newer one.
+// manageMembership runs for as long as this node serves as leader, unless the node has no cluster port. It first calls
+// registerSelf. It then promotes joining nodes to voters once they have caught up, and raises the cluster's format
+// version once all members support a newer one.
 func (n *Node) manageMembership(l *leadership) {
 	if n.config.Peer == nil {
 		return
@@ -66,7 +68,8 @@ func (n *Node) manageMembership(l *leadership) {
 	}
 }
 
-// registerSelf writes the leader's own address and version to the Raft log if they are missing or outdated.
+// registerSelf writes the leader's own address and version to the Raft log if they are missing or outdated. It also
+// corrects the leader's address in Raft's list of members. It ignores failures.
 func (n *Node) registerSelf(l *leadership) {
 	self := codec.Member{
 		ID:      n.identity.Node,
@@ -96,8 +99,8 @@ func (n *Node) awaitsPromotion(x raft.Server) bool {
 		slices.ContainsFunc(n.fsm.Members(), func(m codec.Member) bool { return m.Voter && m.ID == string(x.ID) })
 }
 
-// promoteSoon checks the joining nodes at short intervals, because they are not ready until they are voters. It leaves
-// a slow node to the regular checks.
+// promoteSoon checks the joining nodes at short intervals, and promotes those that have caught up, because a joining
+// node is not ready until it is a voter. It leaves a slow node to the regular checks.
 func (n *Node) promoteSoon(l *leadership) {
 	for pause := joinPoll; pause < n.timing.Election/4; pause *= 2 {
 		if !slices.ContainsFunc(n.servers(), n.awaitsPromotion) {
@@ -113,7 +116,8 @@ func (n *Node) promoteSoon(l *leadership) {
 	}
 }
 
-// promoteCaughtUp makes voters of the joining nodes that have caught up with the log.
+// promoteCaughtUp makes voters of the joining nodes that have caught up with the log and have this leader's fingerprint
+// (see containment.Guard.Agrees). It stops at the first promotion that fails.
 func (n *Node) promoteCaughtUp(l *leadership) {
 	if !n.membership.lock(l.stop) {
 		return
@@ -163,8 +167,9 @@ func (n *Node) promote(l *leadership, x raft.Server) error {
 	}, l.stop)
 }
 
-// Join adds a node to the cluster. The node starts as a non-voter and is promoted only after it has caught up, so
-// that adding it cannot cause a loss of quorum.
+// Join adds a node to the cluster, and first removes the members that the node replaces (see prepareJoin). The node
+// starts as a non-voter, so that adding it cannot cause a loss of quorum. Unless it asked to remain one,
+// manageMembership promotes it after it has caught up.
 func (a admin) Join(ctx context.Context, r peer.JoinRequest) (peer.JoinReply, error) {
 	n := a.n
 	term, err := n.awaitServing(ctx)
@@ -277,7 +282,8 @@ func (n *Node) prepareJoin(ctx context.Context, r peer.JoinRequest) error {
 	return nil
 }
 
-// Remove removes the node with the given name or ID from the cluster.
+// Remove removes the node with the given name or ID from the cluster. If that node is this leader, Remove only
+// transfers the leadership, and returns an error.
 func (a admin) Remove(ctx context.Context, name string) error {
 	n := a.n
 	if _, err := n.awaitServing(ctx); err != nil {
@@ -311,7 +317,8 @@ func (a admin) Remove(ctx context.Context, name string) error {
 	return n.notServing()
 }
 
-// remove takes another node out of Raft's list of members, and then logs its removal.
+// remove takes another node out of Raft's list of members, and then logs its removal. If Raft does not list the node
+// but its member record remains, remove only logs the removal. The caller must hold the lock of n.membership.
 func (n *Node) remove(ctx context.Context, id string) error {
 	isMember := slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id })
 	if !isMember {

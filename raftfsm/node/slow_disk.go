@@ -23,15 +23,18 @@ func (n *Node) newDiskTracker() *disks.Tracker {
 // DiskDelay returns the time that slow disks add to each commit, or 0 if they are not slow.
 func (n *Node) DiskDelay() time.Duration { return n.disks.Delay() }
 
-// DiskWait implements peer.Members.
+// DiskWait implements peer.Members. It returns how long the disks may delay a Raft request to the given node.
 func (m members) DiskWait(id string) time.Duration { return m.n.disks.RequestWait(id) }
 
-// adaptToDisks updates the timeouts that depend on the disks.
+// adaptToDisks updates DiskDelay and the timeouts that depend on the disks. It also keeps a node from campaigning while
+// the node differs (see package containment) and takes itself for the only voter. A node that is not admitted yet keeps
+// its timeouts, which never expire.
 func (n *Node) adaptToDisks(leads bool) {
 	n.disks.Update(leads, n.health.probes.latest().diskDelay)
 
 	if n.onlyVoter() && n.guard.Differs(n.identity.Node) {
-		// Its list of members is wrong. It would elect itself, without a request that could be withheld.
+		// The node's list of members is wrong. If a timeout expired, the node would elect itself, without sending a
+		// vote request that the transport could withhold.
 		n.raft.setTimeouts(never, never)
 	} else if n.startup.isAdmitted() {
 		n.raft.setTimeouts(n.timing.Election, n.disks.ElectionTimeout())

@@ -16,7 +16,7 @@ import (
 type Replica struct {
 	Name  string // Its data directory.
 	Store *engine.Store
-	Later bool // Its requests replace the ones with which they conflict.
+	Later bool // If set, its requests replace those of the merged state with which they conflict.
 }
 
 // Merged describes how Merge has advanced a replica past other replicas of its cluster.
@@ -38,11 +38,14 @@ type unmerged struct {
 }
 
 // Merge moves each sequence and each key of s forward, until it is past the one with the same name in every other
-// store. It also adds their requests. Names count and OIDs do not, because replicas that differ can have given one OID
-// to two sequences. Definitions and rows stay those of s. The index is stored as the Raft log index of the change.
+// store. It also adds the stored requests of those stores. Sequences are matched by name and not by OID, because
+// replicas that differ can have given one OID to two sequences. Definitions and rows stay those of s. The index is
+// stored as the Raft log index of the change.
 //
-// A position does not always show which values have been returned, for example after RESTART. Merge lists
-// such sequences.
+// The result lists the sequences whose values the merged state could still return again, so the caller must check
+// Merged.Complete. A sequence is listed if s lacks it or defines it incompatibly, if its keys could not be loaded, or
+// if it may have been renamed, dropped or reset. After RESTART, for example, a position does not show which values have
+// been returned.
 func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 	m := Merged{
 		replicas: len(others),
@@ -88,8 +91,8 @@ func Merge(s *engine.Store, index uint64, others []Replica) Merged {
 	return m
 }
 
-// listDropped lists the sequences that another replica lacks although it has assigned later OIDs. It may have returned
-// further values before it dropped them.
+// listDropped lists the sequences of own that the other replica lacks although it has assigned later OIDs. That replica
+// may have dropped such a sequence, and returned further values from it before that.
 func (m *Merged) listDropped(own *engine.Store, other *engine.Catalog) {
 	for db := range own.Catalog().Databases {
 		for seq := range db.Sequences {
@@ -145,8 +148,8 @@ func countsAlike(a, b *engine.Sequence) bool {
 	return sameDirection && a.Permutation() == b.Permutation()
 }
 
-// movedBack reports whether another replica has reset a sequence, later than s, to a position that is not ahead. It may
-// have returned further values before that.
+// movedBack reports whether another replica has reset a sequence more recently than s has, to a position that is not
+// ahead of the one in s. That replica may have returned further values before the reset.
 func movedBack(s *engine.Store, id engine.SequenceID, seq *engine.Sequence, theirs engine.Position) bool {
 	ours, _ := s.Position(id)
 	return theirs.Epoch > ours.Epoch && sequence.Skipped(seq.Params, ours.State, theirs.State) == 0
@@ -170,7 +173,8 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 			return 0
 		}
 
-		// The value before an unused one depends on the increment, which may differ.
+		// Treat the other replica's value as used, even if it is not. The value that the replica returned before it
+		// depends on that replica's increment, which may differ from the one in s.
 		if theirs.LastValue != at.LastValue {
 			theirs.IsCalled = true
 		}
@@ -186,8 +190,9 @@ func (m *Merged) mergePositions(s *engine.Store, index uint64, positions map[eng
 	assertForward(before, s)
 }
 
-// mergeKeys loads the keys that are ahead in the other store and the requests that only it has, and reports whether
-// that has succeeded.
+// mergeKeys loads into s the keys that are ahead in the other store, the requests that only that store has, and its
+// offset if that is higher. It adds conflicts between requests to m.conflicts. It returns false only if s rejects the
+// change.
 func (m *Merged) mergeKeys(
 	s *engine.Store, index uint64, id engine.SequenceID, seq *engine.Sequence, other Replica, from engine.SequenceID,
 ) bool {

@@ -65,7 +65,8 @@ func (p Plan) age() (age time.Duration, known bool) {
 	return p.Now.Sub(p.Written), true
 }
 
-// Apply advances all sequences in s. The index is stored as the Raft log index of the change.
+// Apply advances all sequences in s, and returns the report of what the operator must check. The index is stored as the
+// Raft log index of the change.
 func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	r := &Report{
 		plan:   p,
@@ -87,7 +88,8 @@ func (p Plan) Apply(s *engine.Store, index uint64) *Report {
 	return r
 }
 
-// assertForward stops the process if a skip has moved a sequence back, before the new state is stored anywhere.
+// assertForward stops the process if a skip has moved a sequence back, before the new state is stored anywhere. It
+// ignores sequences with CYCLE, which can wrap around.
 func assertForward(before, after *engine.Store) {
 	for db := range before.Catalog().Databases {
 		for seq := range db.Sequences {

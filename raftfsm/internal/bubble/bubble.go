@@ -17,6 +17,8 @@ func Test(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, test)
 }
 
+// ignoreRaftLeaks must be deferred. It recovers from any panic, and panics again if a bubble still has a goroutine that
+// the raft library has not leaked.
 func ignoreRaftLeaks() {
 	p := recover()
 	if p == nil {

@@ -76,7 +76,8 @@ func (c *Compactor) Run(log Log, interval time.Duration, stop <-chan struct{}) {
 	}
 }
 
-// compact takes a snapshot if one is due. It returns false if that did not help.
+// compact takes a snapshot if one is due. It returns false if the snapshot did not help, so that Run backs off. If the
+// log is too large, a snapshot helps only if it removes entries. Otherwise it is enough that the snapshot succeeds.
 func (c *Compactor) compact(log Log) bool {
 	log.AdaptToSnapshot()
 
@@ -112,7 +113,8 @@ const (
 	replayShare = 4       // A snapshot is due when the changes reach 1/replayShare of the stored keys and requests.
 )
 
-// Applied counts the changes to keys in a command that the node has applied. It does not block.
+// Applied counts the changes to keys in a command that the node has applied. After every replayStep changes, it prompts
+// Run to check whether a snapshot is due. It does not block.
 func (c *Compactor) Applied(command engine.Command) {
 	var n int64
 	switch command := command.(type) {

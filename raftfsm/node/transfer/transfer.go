@@ -134,8 +134,9 @@ func (m *Manager) AwaitTarget(term uint64, to string) {
 	}
 }
 
-// Append calls a function that appends an entry and waits for it, unless a transfer is in progress. Every
-// proposal must pass through it, because the successor would lose its election if another voter had a later entry.
+// Append calls a function that appends an entry and waits for it, or returns raft.ErrLeadershipTransferInProgress
+// during a transfer. Every proposal must pass through Append, because the successor would lose its election if another
+// voter had a later entry.
 func (m *Manager) Append(appendEntry func() error) error {
 	m.appends.Add(1)
 	defer m.appends.Add(-1)
@@ -147,8 +148,9 @@ func (m *Manager) Append(appendEntry func() error) error {
 	return appendEntry()
 }
 
-// Transfer makes the result of Target start an election, and returns when this node no longer leads in the given term.
-// The node must not be serving.
+// Transfer makes the result of Target start an election, and returns nil when this node no longer leads in the given
+// term. It does not check that the target has won. After an error, this node may still lead, or may still lose the
+// leadership. The node must not be serving.
 func (m *Manager) Transfer(term uint64, to string) error {
 	m.transfers.Add(1)
 	defer m.transfers.Add(-1)
@@ -174,7 +176,8 @@ func (m *Manager) Transfer(term uint64, to string) error {
 	return nil
 }
 
-// awaitLog waits until the target has this node's entire log, without which it could not win the election.
+// awaitLog waits until the target has this node's entire log, without which it could not win the election. It fails
+// after two election timeouts, or if the leadership ends first.
 func (m *Manager) awaitLog(term uint64, id raft.ServerID) error {
 	deadline := time.Now().Add(2 * m.config.Election)
 	for m.config.Progress(term, id).Index < m.config.LastIndex() {
@@ -187,7 +190,8 @@ func (m *Manager) awaitLog(term uint64, id raft.ServerID) error {
 	return nil
 }
 
-// elect makes the target start an election immediately, and waits until this node is no longer the leader.
+// elect makes the target start an election immediately, and waits until this node is no longer the leader. It fails if
+// the request fails, if Raft shuts down, or after two election timeouts.
 func (m *Manager) elect(term uint64, target raft.Server) error {
 	sent := make(chan error, 1)
 	go func() { sent <- m.config.TimeoutNow(target) }()
