@@ -58,7 +58,8 @@ func newFlow(conn net.Conn) flow {
 }
 
 // write writes b in chunks. It fails if there is no progress within the timeout; 0 means no timeout. It calls the
-// callback whenever there is progress, and passes the number of newly written bytes.
+// callback whenever there is progress, and passes the number of newly written bytes, which is 0 if the peer has only
+// acknowledged earlier ones.
 func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n int, err error) {
 	for len(b) > 0 {
 		if timeout > 0 {
@@ -85,8 +86,9 @@ func (f flow) write(b []byte, timeout time.Duration, moved func(bytes int)) (n i
 	return n, nil
 }
 
-// awaitWindow waits until the amount of unacknowledged data is within the flow control limit (see the function
-// window).
+// awaitWindow waits until the amount of unacknowledged data is within the flow control limit (see the function window).
+// It returns at once if that amount cannot be measured. It calls moved(0) whenever the amount reaches a new low, and
+// returns os.ErrDeadlineExceeded if that does not happen within the timeout; 0 means no timeout.
 func (f flow) awaitWindow(timeout time.Duration, moved func(int)) error {
 	least := -1 // The fewest bytes in flight so far; -1 before the first measurement.
 	lastProgress := time.Now()

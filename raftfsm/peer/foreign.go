@@ -6,8 +6,9 @@ import "net"
 type ForeignCall struct {
 	From Identity
 	Host string // The caller's IP address.
-	// Leads waits for the caller's first Raft message, and reports whether only a leader sends such a message. It is
-	// nil unless the connection is for Raft. If it is called, the caller sees a broken connection instead of a refusal.
+	// Leads answers the handshake, waits for the other node's first Raft message, and reports whether only a leader
+	// sends such a message. It is nil unless the connection is for Raft. If Leads is called, the other node sees a
+	// broken connection instead of a refusal.
 	Leads func() bool
 }
 
@@ -21,8 +22,8 @@ const (
 // change whether the connection is admitted.
 func (t *Transport) HandleForeign(f func(ForeignCall)) { t.foreign.Store(&f) }
 
-// reportForeign passes a connection to the function of HandleForeign if it comes from a member of another cluster.
-// It reports whether the handshake has been answered as a result.
+// reportForeign passes a connection to the function of HandleForeign if it comes from a member of another cluster. It
+// reports whether that function has called ForeignCall.Leads, in which case the handshake must not be answered again.
 func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identity) (answered bool) {
 	report := t.foreign.Load()
 	fromOtherCluster := from.ClusterID != "" && from.ClusterID != own.ClusterID

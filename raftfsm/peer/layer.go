@@ -74,7 +74,9 @@ func (c *raftConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn. If the message has a deadline and exceeds writeChunkSize, Write uses flow control, and
+// fails only on an error or a stall. It then restarts the timeout for the response, and adds the time that the message
+// may still be in transit.
 func (c *raftConn) Write(b []byte) (int, error) {
 	if c.timeout <= 0 || c.sent+len(b) <= writeChunkSize {
 		c.sent += len(b)
@@ -177,7 +179,8 @@ func (l *raftLayer) keep(conn net.Conn, from, to string) (net.Conn, error) {
 	return nil, ErrClosed
 }
 
-// deliver passes a connection that was accepted from the given node to raft.
+// deliver passes a connection that was accepted from the given node to raft. It closes the connection instead if raft
+// does not accept it within handshakeTimeout, or if the layer or the Transport is closed.
 func (l *raftLayer) deliver(conn net.Conn, from string) {
 	c, err := l.keep(conn, from, "")
 	if err != nil {
@@ -210,8 +213,8 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 	return nil, ErrClosed
 }
 
-// Dial implements raft.StreamLayer. The target must come from RaftTarget. If another node answers, every write to
-// the returned connection fails (see misdirected).
+// Dial implements raft.StreamLayer. The target must come from RaftTarget. Dial uses an idle connection from KeepReady
+// if there is one. If another node answers, every write to the returned connection fails (see misdirected).
 func (l *raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	id, addr := splitTarget(target)
 	if ready := l.spares.take(id, addr); ready != nil {

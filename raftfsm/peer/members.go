@@ -43,7 +43,8 @@ func splitTarget(target raft.ServerAddress) (id, addr string) {
 }
 
 // dialForCalls opens a connection for a Client, unless the wrong member answers. A Client would otherwise keep that
-// connection even after the address has been corrected.
+// connection even after the address has been corrected. It skips the first check if the answering node has no cluster
+// ID.
 //
 // The caller must repeat the returned check from time to time, because a starting node does not know the members yet.
 func (t *Transport) dialForCalls(addr string, s StreamType) (_ net.Conn, check func() error, _ error) {

@@ -95,7 +95,7 @@ func WrongNode(got, want string) string {
 }
 
 // Resolve returns the one of the given IDs that a user means by a name or an ID. It returns an unknown name unchanged.
-// Members can share a name only if a leader of an earlier release has added them.
+// It fails if several members have the name, which can happen only if a leader of an earlier release has added them.
 func Resolve(name string, ids []string) (string, error) {
 	var found []string
 	for _, id := range ids {
@@ -119,7 +119,8 @@ func Resolve(name string, ids []string) (string, error) {
 		WithHint("Specify the node by its raft_id, which seqd cluster status --json shows.")
 }
 
-// namedError is like WithNames for the error that another node has returned.
+// namedError is like WithNames for the error that another node has returned. It changes only a *sqlstate.Error that is
+// not wrapped, and returns a copy of it.
 func namedError(err error) error {
 	remote, ok := errors.AsType[*sqlstate.Error](err)
 	if !ok || error(remote) != err {

@@ -19,8 +19,9 @@ import (
 // heartbeats.
 const sparesKept = 2
 
-// KeepReady opens idle connections to the given addresses in advance, so that a failover does not have to wait for
-// new connections. It closes idle Raft connections to any other address. It must be called periodically.
+// KeepReady opens idle connections to the given addresses in advance, so that a failover does not have to wait for new
+// connections. It closes idle Raft connections to any other address. It must be called periodically. It dials in the
+// background, and does nothing if Config.Network replaces TCP or RaftLayer has not been called.
 func (t *Transport) KeepReady(addrs []string) {
 	t.mu.Lock()
 	layer := t.raft
@@ -81,7 +82,8 @@ func (s *spare) awaitClose() {
 	close(s.woken)
 }
 
-// take stops watching the idle connection (see awaitClose) and returns it, or nil if it is no longer usable.
+// take stops watching the idle connection (see awaitClose) and returns it. If the connection is no longer usable, take
+// closes it and returns nil.
 func (s *spare) take() net.Conn {
 	_ = s.conn.SetReadDeadline(time.Unix(1, 0)) // A deadline in the past interrupts awaitClose.
 	<-s.woken
@@ -129,8 +131,8 @@ func (s *spares) keepOnly(addrs []string) {
 	}
 }
 
-// The method missing returns how many more idle connections to addr the pool needs. The caller must try to open
-// that many, and report the result of each attempt by calling spares.put.
+// The method missing returns how many more idle connections to addr the pool needs, and counts them as dials in
+// progress. The caller must try to open that many, and report the result of each attempt by calling spares.put.
 func (s *spares) missing(addr string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +161,8 @@ func (s *spares) put(addr string, x *spare) {
 	}
 }
 
-// take removes and returns an idle connection to the given node at addr, or nil if there is none.
+// take removes and returns an idle connection to the given node at addr, or nil if there is none. It closes the
+// connections that it skips because they are broken or lead to another node.
 func (s *spares) take(node, addr string) net.Conn {
 	for {
 		s.mu.Lock()

@@ -130,7 +130,8 @@ func (b *boundedLog) changed() {
 // StoreLog implements raft.LogStore.
 func (b *boundedLog) StoreLog(l *raft.Log) error { return b.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore.
+// StoreLogs implements raft.LogStore. Once the entries are stored, it records their sizes and caches them. That can
+// change Raft's limits and request a snapshot (see changed).
 func (b *boundedLog) StoreLogs(logs []*raft.Log) error {
 	logs = detached(logs)
 	if err := b.LogStore.StoreLogs(logs); err != nil {
@@ -204,7 +205,8 @@ func (b *boundedLog) setBudget(budget int64) {
 	b.changed()
 }
 
-// setScale changes the factor for the limits on the number of entries.
+// setScale changes the factor for the limits on the number of entries. It does nothing until adjustLimits has been
+// called.
 func (b *boundedLog) setScale(scale uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -240,8 +242,8 @@ func (l *Log) NeedsSnapshot() bool {
 	return b.overBudget(applied)
 }
 
-// adjustLimits makes the log adjust Raft's limits from now on. Their current values apply to a small state and small
-// entries.
+// adjustLimits makes the log adjust Raft's limits from now on. It takes the limits that r has now as those for a small
+// state and small entries.
 func (l *Log) adjustLimits(r Raft) {
 	b := l.bounded
 	config := r.ReloadableConfig()
@@ -263,7 +265,8 @@ func (l *Log) adjustLimits(r Raft) {
 	b.changed()
 }
 
-// AdaptToSnapshot sets the limits of the log from the size of the newest snapshot.
+// AdaptToSnapshot sets the limits of the log from the size of the newest snapshot. If there is none, or the snapshots
+// cannot be listed, it uses a size of 0.
 func (l *Log) AdaptToSnapshot() {
 	var size int64
 	if list, err := l.snapshots.List(); err == nil && len(list) > 0 {

@@ -30,8 +30,9 @@ func (e *LostCommit) Error() string {
 	return fmt.Sprintf("the leader of term %d lacks the log entry %d", e.Term, e.Index)
 }
 
-// checkCommitted returns the proof that the sender of a request lacks an entry that it must have, or nil. The request
-// must not be from an earlier term than this node's, because a deposed leader may lack later commits.
+// checkCommitted returns the proof that the sender of a request lacks an entry that it must have, or nil. The parameter
+// "commit" is the highest index that this node knows to be committed. The request must not be from an earlier term than
+// this node's, because a deposed leader may lack later commits.
 func (l *Log) checkCommitted(a *raft.AppendEntriesRequest, commit uint64) *LostCommit {
 	lacks := func(index uint64) *LostCommit {
 		return &LostCommit{Leader: raft.ServerID(a.ID), Term: a.Term, Index: index}
@@ -77,7 +78,9 @@ func (l *Log) Committed() (index, term uint64) {
 	return id.index, id.term
 }
 
-// nearestCommitted returns the known committed entry that is closest to the given index.
+// nearestCommitted returns the entry at the given index, or the last committed entry if that is earlier. An entry
+// counts as committed if its index is at most commit, or a snapshot covers it. If the log lacks the entry, the result
+// is installable.base, which is zero if there is no snapshot.
 func (l *Log) nearestCommitted(index, commit uint64) entryID {
 	base, _ := l.state()
 	lastCommitted := max(commit, base.index)

@@ -64,6 +64,9 @@ func (s *installable) setDiscarded(discarded bool) {
 // deletes the entire log if the result is true. IsMonotonic therefore returns true if the log is inconsistent with
 // the snapshot. A consistent log contains the snapshot's last entry or starts after it. The transport withholds a
 // snapshot from such a log, but deleting it would lose acknowledged entries, so IsMonotonic does not rely on that.
+//
+// Despite its name, IsMonotonic changes state: it advances s.base to the snapshot's last entry, and sets s.discarded if
+// it returns true. It returns false if it cannot read the log or list the snapshots.
 func (s *installable) IsMonotonic() bool {
 	list, err := s.snapshots.List()
 	if err != nil || len(list) == 0 {
@@ -92,7 +95,8 @@ func (s *installable) IsMonotonic() bool {
 
 // forgetRequest returns a request from the sender of a that makes the library forget the last entry of a discarded log.
 // It returns nil if there is no such entry. That entry can be beyond the snapshot if this node was a partitioned
-// leader. The library would then vote by it, and fail forever to read the entries before it.
+// leader. Without the request, the library would then vote by that entry, and fail forever to read the entries before
+// it.
 //
 // The library updates its last entry only when it stores one. The request therefore overwrites entry 0, which does not
 // exist: GetLog reports a conflict for it, and DeleteRange and StoreLogs do nothing.
@@ -112,7 +116,8 @@ func (s *installable) GetLog(index uint64, l *raft.Log) error {
 	return s.LogStore.GetLog(index, l)
 }
 
-// DeleteRange implements raft.LogStore. Committed entries are deleted only when a snapshot covers them.
+// DeleteRange implements raft.LogStore. Committed entries are deleted only when a snapshot covers them, so if the range
+// ends at a committed entry, DeleteRange advances s.base to that entry.
 func (s *installable) DeleteRange(first, last uint64) error {
 	if first == 0 {
 		return nil // The log is empty.
@@ -129,8 +134,9 @@ func (s *installable) DeleteRange(first, last uint64) error {
 // StoreLog implements raft.LogStore.
 func (s *installable) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. It rejects entries that a snapshot covers, because the library would adopt their
-// old lists of members.
+// StoreLogs implements raft.LogStore. It rejects entries that a snapshot covers, because the library would otherwise
+// adopt the old lists of members in them. A successful call replaces the last entry that the library remembers, and so
+// clears s.discarded.
 func (s *installable) StoreLogs(logs []*raft.Log) error {
 	base, discarded := s.state()
 	switch first := logs[0].Index; {
@@ -152,7 +158,8 @@ func (s *installable) StoreLogs(logs []*raft.Log) error {
 }
 
 // afterSnapshot returns the request without the part that a snapshot covers. That part is committed, so it matches the
-// leader's log. The result has no predecessor, which makes the library skip its consistency check.
+// leader's log. If the snapshot covers the request's predecessor (PrevLogEntry), the result is a copy without a
+// predecessor, which makes the library skip its consistency check. Any other request is returned as it is.
 func (s *installable) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	base, _ := s.state()
 	if a.PrevLogEntry > base.index {

@@ -46,9 +46,9 @@ type readAhead struct {
 	withheld atomic.Pointer[raft.AppendEntriesRequest]
 }
 
-// reach returns the index of the entry with which the entries after the given index exceed limit bytes. The second
-// result is false if they do not exceed the limit.
-func (b *boundedLog) reach(after uint64, limit int64) (uint64, bool) {
+// reach adds up the sizes of the entries after the given index, and returns the index of the entry at which the total
+// first exceeds limit bytes. That index is valid only if exceeded is true.
+func (b *boundedLog) reach(after uint64, limit int64) (index uint64, exceeded bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -58,7 +58,8 @@ func (b *boundedLog) reach(after uint64, limit int64) (uint64, bool) {
 	return b.first + uint64(from+i), i < len(rest)
 }
 
-// GetLog implements raft.LogStore. On a leader, it waits while the entry is too far ahead of the state machine.
+// GetLog implements raft.LogStore. On a leader, it waits while the entry is too far ahead of the state machine. After
+// readTimeout, it reads the entry anyway.
 func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 	if applied, wait := r.tooFar(index); wait {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
@@ -83,7 +84,8 @@ func (r *readAhead) tooFar(index uint64) (applied uint64, wait bool) {
 }
 
 // limitCommit returns the leader's request, or a copy with a lower commit index if Raft would otherwise read too far
-// ahead. In that case, it keeps the leader's commit index in r.withheld.
+// ahead. In that case, it keeps the leader's commit index in r.withheld. A request whose commit index needs no lowering
+// clears r.withheld, unless it is a heartbeat.
 func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if a.LeaderCommitIndex == 0 { // A heartbeat has no commit index.
 		return a
@@ -108,9 +110,10 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 	return &lower
 }
 
-// repeatAt returns the request that raises the commit index at the given heartbeat, or nil if none is needed.
-// An idle leader sends only heartbeats (see transport.Config.SkipWindow), so a follower cannot rely
-// on receiving the commit index again.
+// repeatAt returns the request that raises the commit index at the given heartbeat, and updates r.withheld as
+// limitCommit does. It returns nil if no commit index of the same term is withheld, or if the argument has a commit
+// index, and so is not a heartbeat. An idle leader sends only heartbeats (see transport.Config.SkipWindow), so a
+// follower cannot rely on receiving the commit index again.
 func (r *readAhead) repeatAt(heartbeat *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	repeat := r.withheld.Load()
 	if repeat == nil || heartbeat.LeaderCommitIndex != 0 || heartbeat.Term != repeat.Term {

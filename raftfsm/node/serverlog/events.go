@@ -51,7 +51,8 @@ func (e *Events) Observe(o raft.Observation) {
 	}
 }
 
-// leads records the current leader, which is "" if there is none. It logs the loss of a leader and the next election.
+// leads records the current leader, which is "" if there is none. It logs that a leader was lost or has handed over,
+// and then forgets which followers were unreachable. It logs an election only after such a loss.
 func (e *Events) leads(leader raft.ServerID) {
 	switch {
 	case leader == "" && e.leader != "":

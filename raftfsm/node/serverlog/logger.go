@@ -39,7 +39,8 @@ func level(l hclog.Level) slog.Level {
 	return slog.LevelDebug
 }
 
-// Log implements hclog.Logger.
+// Log implements hclog.Logger. Besides the messages in onlyForDebugging, it downgrades reports of a missing log entry
+// to DEBUG level.
 func (l *raftLogger) Log(at hclog.Level, msg string, args ...any) {
 	if onlyForDebugging[msg] || reportsMissingEntry(msg, args) {
 		at = hclog.Debug

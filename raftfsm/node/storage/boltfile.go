@@ -21,6 +21,14 @@ const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
 
+	// Sizes of structures in bytes, with their fields in order:
+	//
+	//   - Page header: page ID (8), flags (2), number of elements (2), number of overflow pages (4).
+	//   - Branch element: offset of the key from the element (4), key size (4), child's page ID (8).
+	//   - Leaf element: flags (4), offset of the key from the element (4), key size (4), value size (4).
+	//   - Meta: magic number (4), version (4), page size (4), flags (4), root bucket (16), freelist's page ID (8),
+	//     high-water mark (8), transaction ID (8), checksum of the preceding fields (8).
+	//   - Bucket: root's page ID, or 0 if an inline page follows (8), counter (8).
 	boltPageHeader = 16
 	boltElement    = 16
 	boltMetaSize   = 64
@@ -79,8 +87,9 @@ func checkBolt(path string, visit func(bucket string, key, value []byte) error) 
 	return f.page(f.meta.root, "", 0, nil, nil)
 }
 
-// readMetas reads both meta pages of the bolt file, and returns an error if either is corrupt. An ordinary crash
-// cannot cause this error, because a meta page's data fits in one disk sector and is written atomically.
+// readMetas reads both meta pages of the bolt file, and stores the newer one in f.meta. It returns an error if either
+// is corrupt. An ordinary crash cannot cause this error, because a meta page's data fits in one disk sector and is
+// written atomically.
 func (f *boltFile) readMetas() error {
 	first, err := f.readMeta(0, 0)
 	if err != nil {
@@ -137,7 +146,7 @@ func (f *boltFile) readMeta(id, pageSize uint64) (m boltMeta, err error) {
 	return m, nil
 }
 
-// page validates the subtree whose root is the page with the given ID. Every key in the subtree must satisfy
+// page validates and visits the subtree whose root is the page with the given ID. Every key in the subtree must satisfy
 // low <= key < below. A nil bound means no limit.
 func (f *boltFile) page(id uint64, bucket string, depth int, low, below []byte) error {
 	outOfRange := id < boltFirstTreePage || id >= f.meta.high

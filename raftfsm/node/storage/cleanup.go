@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// cleanUp removes incomplete and corrupt snapshots from the data directory. It also logs a warning for each
-// harmless corruption that the startup check found.
+// cleanUp removes incomplete and corrupt snapshots from the data directory, including the temporary files of incoming
+// snapshots. It also logs a warning for each harmless corruption that the startup check found.
 func (c *contents) cleanUp(d *Dir, logger *slog.Logger) error {
 	for _, note := range c.notes {
 		logger.Warn("found recoverable damage in the data directory", "damage", note)

@@ -17,7 +17,8 @@ func commitRecord(index, term uint64) string {
 	return fmt.Sprintf("%s %08x\n", entry, crc32.Checksum([]byte(entry), castagnoli))
 }
 
-// WriteCommitted records that the entry with the given index and term is committed.
+// WriteCommitted records that the entry with the given index and term is committed. It does nothing if the log is in
+// memory, and fails if another data directory has taken the place of this one.
 func (s *Store) WriteCommitted(index, term uint64) error {
 	if s.simulated != nil {
 		s.simulated.SetCommitted(index, term)

@@ -100,8 +100,9 @@ func (d *Dir) openBolt(o *bbolt.Options) (_ seams.Log, err error) {
 	return raftboltdb.New(raftboltdb.Options{Path: d.file(logFile), BoltOptions: o})
 }
 
-// syncLogFile syncs the log file. The file has no unwritten data, but on common file systems the call still waits for
-// the device. Errors are ignored, because the log store has its own descriptor and gets them too.
+// syncLogFile syncs the log file, so that an idle node can detect a hung disk (see Disk.SyncIfIdle). The file has no
+// unwritten data, but on common file systems the call still waits for the device. Errors are ignored, because the log
+// store has its own descriptor and gets them too.
 func (d *Dir) syncLogFile() {
 	if f, err := os.Open(d.file(logFile)); err == nil {
 		_ = syncData(f)

@@ -38,8 +38,9 @@ const allEntries = math.MaxUint64
 
 var errUnfinished = errors.New("an append to the Raft log did not finish")
 
-// Overlap lets appends continue in the background. The function must report whether this node is the leader and another
-// node is a voter. It is called on Raft's main goroutine, where neither can change. Call Overlap before Raft starts.
+// Overlap lets appends continue in the background. The function leadsVoters must report whether this node is the leader
+// and another node is a voter. It is called on Raft's main goroutine, where neither can change. Call Overlap before
+// Raft starts.
 func (s *Store) Overlap(leadsVoters func() bool) {
 	if s.log != nil {
 		s.log.overlap.leadsVoters = leadsVoters
@@ -73,7 +74,8 @@ func (o *overlap) allows(logs []*raft.Log) bool {
 	return true
 }
 
-// start calls write in the background, once the previous append has succeeded.
+// start waits for the previous append, and returns its error if it has failed. Otherwise it calls write in the
+// background and returns nil; await returns the result of write. The parameter "first" is the index of the first entry.
 func (o *overlap) start(first uint64, write func() error) error {
 	if err := o.await(allEntries); err != nil {
 		return err

@@ -19,8 +19,8 @@ type Seed struct {
 	Cluster *codec.Cluster
 }
 
-// Write stores the seed as a snapshot with the given members, in the empty stores of a new node. They then look as if
-// the node had just compacted its log.
+// Write stores the seed as a snapshot with the given members, in the empty stores of a new node, and sets the current
+// term. The stores then look as if the node had just compacted its log.
 func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, members raft.Configuration) error {
 	h := s.Header
 	_, encoder := raft.NewInmemTransport("") // The library needs a transport only to encode the members' addresses.
@@ -39,7 +39,8 @@ func (s Seed) Write(snapshots raft.SnapshotStore, stable raft.StableStore, membe
 }
 
 // writeSeed writes the files of a one-node cluster to a new directory. The node's ID serves as its address until the
-// node advertises another.
+// node advertises another. It marks d.identity as restored, and as held if the seed is on hold, but does not write the
+// identity file.
 func (d *Dir) writeSeed(seed Seed) error {
 	d.identity.Held = seed.Store.Catalog().OnHold()
 	d.identity.Restored = true

@@ -16,10 +16,14 @@ import (
 const (
 	shrinkAbove = 32 << 20
 	shrinkShare = 4 // Shrink only if at most a quarter of the file is in use.
+	// shrinkTxBytes limits the size of each transaction that writes the copy, because bolt keeps a transaction in
+	// memory until it commits.
+	shrinkTxBytes = 16 << 20
 )
 
-// shrink compacts the log file if that saves enough space. If compaction fails, the node starts with the original
-// file.
+// shrink removes a leftover copy, and compacts the log file if that saves enough space. It skips compaction unless the
+// disk has room for twice the file's records in addition to reserveBytes. If compaction fails, shrink only logs a
+// warning, and the node starts with the original file.
 func (c *contents) shrink(d *Dir, free func() (free, total uint64, err error), logger *slog.Logger) error {
 	if err := os.RemoveAll(d.file(copiedFile)); err != nil {
 		return err
@@ -77,7 +81,7 @@ func (c *contents) copyLog(from, to string) (size int64, err error) {
 		return 0, err
 	}
 
-	err = bbolt.Compact(copied, old, reserveBytes/4)
+	err = bbolt.Compact(copied, old, shrinkTxBytes)
 	err = errors.Join(err, copied.Sync(), copied.Close())
 	if err != nil {
 		return 0, err

@@ -86,7 +86,7 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 type snapshotSink struct {
 	raft.SnapshotSink
 	dir   string
-	named bool // The snapshot's directory has been synced.
+	named bool // Close has been called, and has synced the snapshot's directory or canceled the snapshot.
 	// unsynced is the number of bytes written since the file was last synced.
 	unsynced int
 }
@@ -95,7 +95,7 @@ type snapshotSink struct {
 // would keep the disk busy for so long that reservations, which must sync the Raft log, would delay clients.
 const syncEvery = 2 << 20
 
-// Write implements io.Writer.
+// Write implements io.Writer. It syncs the file after every syncEvery bytes.
 func (s *snapshotSink) Write(b []byte) (int, error) {
 	n, err := s.SnapshotSink.Write(b)
 	s.unsynced += n
@@ -114,9 +114,9 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 	return n, errors.Join(f.Sync(), f.Close())
 }
 
-// Close finishes the snapshot. The raft library calls it twice. Close syncs the snapshot's directory before the
-// library renames the directory to its final name. Without the sync, a power failure could leave a snapshot with a
-// missing file, after the log entries that it replaces have been deleted.
+// Close finishes the snapshot. The raft library calls it twice. Close syncs the snapshot's directory before the library
+// renames the directory to its final name. Without the sync, a power failure could leave a snapshot with a missing
+// file, after the log entries that it replaces have been deleted. If the sync fails, Close cancels the snapshot.
 func (s *snapshotSink) Close() error {
 	if !s.named {
 		s.named = true
@@ -184,7 +184,8 @@ func numbers(name string) []uint64 {
 	return list
 }
 
-// SnapshotTime returns a snapshot's creation time, which is the last part of its ID, in Unix milliseconds.
+// SnapshotTime returns a snapshot's creation time, which is the last part of its ID, in Unix milliseconds. It returns
+// the zero time if the ID is malformed.
 func SnapshotTime(m *raft.SnapshotMeta) time.Time {
 	lastPart := m.ID[strings.LastIndexByte(m.ID, '-')+1:]
 	ms, err := strconv.ParseInt(lastPart, 10, 64)

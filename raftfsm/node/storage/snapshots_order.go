@@ -36,7 +36,7 @@ func (s orderedSnapshots) superseded(index uint64) error {
 	return nil
 }
 
-// Create implements raft.SnapshotStore.
+// Create implements raft.SnapshotStore. It returns ErrSuperseded if a snapshot with a higher index exists.
 func (s orderedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.superseded(index); err != nil {
@@ -57,7 +57,8 @@ type orderedSink struct {
 	index uint64
 }
 
-// Close finishes the snapshot, unless it is superseded.
+// Close finishes the snapshot. If a snapshot with a higher index was finished in the meantime, Close instead cancels
+// this one and returns ErrSuperseded.
 func (s orderedSink) Close() error {
 	s.store.finishing <- struct{}{}
 	defer func() { <-s.store.finishing }()

@@ -33,8 +33,9 @@ func (w *watchedSnapshots) remembered() *raft.SnapshotMeta {
 	return w.newest
 }
 
-// List implements raft.SnapshotStore. It names the newest snapshot even if that has been deleted. The node reads the
-// base of its log and its members there, and without them it could not be elected, so its data could not be backed up.
+// List implements raft.SnapshotStore. It never fails, and it lists the newest snapshot even if that has been deleted.
+// The node reads the base of its log and its members from that snapshot's metadata. Without them, the node could not be
+// elected, so its data could not be backed up.
 func (w *watchedSnapshots) List() (list []*raft.SnapshotMeta, _ error) {
 	newest := w.remembered()
 	if _, err := os.Stat(w.path); err == nil && w.dir.holdsLog() == nil {
@@ -48,7 +49,9 @@ func (w *watchedSnapshots) List() (list []*raft.SnapshotMeta, _ error) {
 	return list, nil
 }
 
-// Create implements raft.SnapshotStore. If the directory of the snapshots has been deleted, it creates that again.
+// Create implements raft.SnapshotStore. If the directory of the snapshots has been deleted, it creates that again. It
+// fails if the data directory no longer holds the open log file (see Dir.holdsLog). Every error counts as a failed
+// snapshot.
 func (w *watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
 	membersIndex uint64, trans raft.Transport) (sink raft.SnapshotSink, err error) {
 	err = w.dir.holdsLog()
@@ -136,7 +139,7 @@ func (s *watchedSink) Write(b []byte) (int, error) {
 
 var errCanceled = errors.New("the server log has the error")
 
-// Cancel implements raft.SnapshotSink.
+// Cancel implements raft.SnapshotSink. A canceled snapshot counts as a failure.
 func (s *watchedSink) Cancel() error {
 	s.end.Do(func() { s.store.ended(nil, errCanceled) })
 	return s.SnapshotSink.Cancel()
@@ -149,8 +152,9 @@ func (s *watchedSink) Close() error {
 	return err
 }
 
-// checkSnapshots returns an error if a restart would lack what the newest snapshot holds. That snapshot is not needed
-// while the log still has all entries since an older one, or since the beginning.
+// checkSnapshots returns an error if the newest snapshot is missing from the disk and a restart would need it. A
+// restart does not need it while the log has all entries since an older snapshot, or since the beginning. Either way,
+// checkSnapshots records for LacksSnapshot whether the snapshot is missing.
 func (s *Store) checkSnapshots() error {
 	newest := s.watched.remembered()
 	base, err := s.Dir.lastSnapshotIndex()
@@ -174,8 +178,9 @@ func (s *Store) checkSnapshots() error {
 	return nil
 }
 
-// lastSnapshotIndex returns the last entry of the snapshot that a restart would load, or 0 if there is none. Unlike
-// findSnapshot, it does not read the contents.
+// lastSnapshotIndex returns the index of the last entry in the snapshot that a restart would load, or 0 if there is
+// none. It skips damaged snapshots, but fails at a snapshot that it cannot access or that belongs to another cluster.
+// Unlike findSnapshot, it reads only the header of the contents.
 func (d *Dir) lastSnapshotIndex() (uint64, error) {
 	names, err := d.snapshotDirs()
 	if err != nil {

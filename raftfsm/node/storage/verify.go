@@ -75,9 +75,9 @@ func (c *contents) base() (index, term uint64) {
 	return c.snapshot.Index, c.snapshot.Term
 }
 
-// verify returns an error if the files of a data directory are corrupt or inconsistent with each other. It runs
-// before any file is opened for writing. Without this check, the raft library would often start with entries
-// missing, and seqd would return duplicate values.
+// verify returns the valid contents of a data directory, or an error if its files are corrupt or inconsistent with each
+// other. It runs before any file is opened for writing. Without this check, the raft library would often start with
+// entries missing, and seqd would return duplicate values.
 func verify(d *Dir) (*contents, error) {
 	path := d.file(logFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
@@ -132,8 +132,10 @@ func checkRecord(bucket string, key, value []byte) error {
 	return nil
 }
 
-// verifyLog reads all valid entries. Each must match its checksum, and together they must continue from the
-// snapshot without a gap.
+// verifyLog checks the stored term and vote, and the log entries. The entries after the snapshot must match their
+// checksums, and continue from the snapshot without a gap. verifyLog removes obsolete entries from the range c.first to
+// c.last, so that cleanUpLog deletes them (see ignoreStaleLog and verifyOld). It checks nothing on a joining node whose
+// log is empty.
 func (c *contents) verifyLog(s *logStore, joining bool) error {
 	if joining && c.last == 0 {
 		return nil // A joining node receives all its data from the leader.

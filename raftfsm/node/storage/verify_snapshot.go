@@ -24,6 +24,10 @@ type brokenSnapshot struct {
 
 // findSnapshot finds the newest intact snapshot. Older corrupt snapshots are harmless. A newer corrupt snapshot is
 // harmless only if the log still has its entries; checkLogCoversBroken verifies that later.
+//
+// It sets c.snapshot, adds the newer corrupt snapshots to c.broken, and adds those and any incomplete older ones to
+// c.orphans. It fails, instead of trying an older snapshot, if a snapshot is inaccessible, was written by a newer
+// release, or belongs to another cluster.
 func (c *contents) findSnapshot(d *Dir) error {
 	names, err := d.snapshotDirs()
 	if err != nil || len(names) == 0 {
@@ -60,8 +64,8 @@ func (c *contents) findSnapshot(d *Dir) error {
 	return nil
 }
 
-// openSnapshot validates a snapshot's metadata and header. Opening it also makes raft verify the checksum of its
-// contents.
+// openSnapshot validates a snapshot's metadata and header, and returns the metadata. It leaves nothing open. Opening
+// the snapshot also makes raft verify the checksum of its contents.
 func openSnapshot(d *Dir, store *raft.FileSnapshotStore, name string) (*raft.SnapshotMeta, error) {
 	meta, in, err := store.Open(name)
 	if err != nil {
@@ -108,8 +112,9 @@ func complete(d *Dir, store *raft.FileSnapshotStore, name string) bool {
 	return false
 }
 
-// checkLogCoversBroken returns an error unless the data in the corrupt snapshots can be rebuilt from the Raft log.
-// The log must contain every entry between the newest intact snapshot and the newest corrupt one.
+// checkLogCoversBroken returns an error unless the data in the corrupt snapshots can be rebuilt from the Raft log. The
+// log must contain every entry between the newest intact snapshot and the newest corrupt one. Each corrupt snapshot
+// that the log covers gets a warning in c.notes.
 func (c *contents) checkLogCoversBroken(s *logStore) error {
 	for _, b := range c.broken {
 		if c.first == 0 || c.last < b.index {

@@ -29,7 +29,7 @@ type Progress struct {
 	laterTerm bool
 }
 
-// silent reports whether the last request got no response.
+// silent reports whether the last request got no response, or the follower has not yet responded in this term.
 func (p Progress) silent() bool { return p.Since.IsZero() && !p.laterTerm }
 
 // sending records that an AppendEntries request is about to be sent.
@@ -43,7 +43,9 @@ func (r *followerProgress) sending(id raft.ServerID, a *raft.AppendEntriesReques
 	}
 }
 
-// answered records a follower's response to an AppendEntries request that was sent at the given time.
+// answered records a follower's response to an AppendEntries request that was sent at the given time. It ignores a
+// request from a term before r.term, and a request from a later term resets the progress of all followers. If the
+// follower has a later term than the request, only that fact is recorded.
 func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.AppendEntriesRequest,
 	answer *raft.AppendEntriesResponse) {
 	r.mu.Lock()
@@ -84,7 +86,8 @@ func (r *followerProgress) answered(id raft.ServerID, sent time.Time, a *raft.Ap
 }
 
 // isRedundant reports whether an AppendEntries request can be skipped: it carries no new entries and no new commit
-// index, and the follower has responded within the given duration, without a later term.
+// index, and the follower has responded within the given duration, without a later term. A request without a
+// predecessor, such as a heartbeat, is never redundant.
 func (r *followerProgress) isRedundant(id raft.ServerID, a *raft.AppendEntriesRequest, window time.Duration) bool {
 	if len(a.Entries) > 0 || a.PrevLogEntry == 0 {
 		return false

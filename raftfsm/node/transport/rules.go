@@ -44,9 +44,10 @@ func isMixed(a *raft.AppendEntriesRequest) bool {
 // errNotFollowing rejects a TimeoutNow request that is late.
 var errNotFollowing = errors.New("the node does not follow the sender of the request")
 
-// mayTakeOver reports whether this node may start an election at the sender's request. That request has no term, so the
-// library obeys it in any state. It would depose a later leader, and a candidate would keep campaigning with an old
-// quorum size while it accepts changes of the members.
+// mayTakeOver reports whether this node may obey a TimeoutNow request: it must be a follower that knows no leader other
+// than the sender. The request has no term, so the library obeys it in any state. Without this check, a late request
+// could depose a later leader, or make a candidate keep campaigning with an old quorum size while it accepts changes of
+// the members.
 func (t *Transport) mayTakeOver(sender raft.ServerID) bool {
 	r := t.raft.Load()
 	_, leader := r.LeaderWithID()

@@ -100,11 +100,12 @@ type extent struct {
 // New returns the log for a body without Key. All writes go to the body until Start is called.
 func New(body seams.Log) *Log { return &Log{Log: body, limits: standard} }
 
-// Open returns the log for a body with Key and the contents of its file, which it keeps. It writes nothing. The log can
-// be read at once, but Resume must be called before the first write.
+// Open returns the log for a body with Key and the contents of its file, which it keeps and modifies. It writes nothing
+// to disk. The log can be read at once, but Resume must be called before the first write.
 func Open(body seams.Log, file []byte) (*Log, error) { return open(body, file, standard) }
 
-// open is like Open, with the given limits. It rejects a file and a body that no crash can have left together.
+// open is like Open, with the given limits. It rejects a file and a body that no crash can have left together. If a
+// crash has interrupted a checkpoint, open records the step at which it must continue.
 func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	if want := limits.blocks * BlockSize; len(file) != want {
 		return nil, fmt.Errorf("%w: it has %d bytes, expected %d", ErrDamaged, len(file), want)
@@ -177,7 +178,8 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 	return l, nil
 }
 
-// repairs returns the header and the last record as they are, and erases the rest of the active region.
+// repairs returns the extents that Resume writes: first the header, then the last record, both unchanged, and then the
+// rest of the active region. It erases that rest in the given contents of the file.
 func (p *parsed) repairs(file []byte) []extent {
 	return []extent{
 		{block: 0, data: file[:BlockSize]},
@@ -186,15 +188,16 @@ func (p *parsed) repairs(file []byte) []extent {
 	}
 }
 
-// blank erases a region in the contents of a file.
+// blank erases a region in the contents of a file, in memory only. It returns the extent that erases the region on
+// disk.
 func blank(file []byte, r region) extent {
 	b := file[r.start*BlockSize : r.limit*BlockSize]
 	fill(b, r.start, stamp{}, nil)
 	return extent{block: r.start, data: b}
 }
 
-// Resume makes an opened log writable. It erases a torn record. It also repeats the last writes that it keeps, because
-// the previous process may have left them in the page cache only. Resume needs no space in the body.
+// Resume makes an opened log writable. It erases a torn record. It also writes the header and the last intact record
+// again, because the previous process may have left them in the page cache only. Resume needs no space in the body.
 func (l *Log) Resume(file File) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -238,7 +241,8 @@ func (l *Log) Divide() {
 }
 
 // Start gives the log a file, unless it has one. The function create must make the file and its name durable with the
-// given contents, replacing any earlier attempt. If create fails, the log continues to work without a file.
+// given contents, replacing any earlier attempt. If create fails, the log continues to work without a file. Start then
+// runs a full checkpoint if the file needs one to accept records, as a new file does.
 func (l *Log) Start(create func(contents []byte) (File, error)) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -308,7 +312,8 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// continuedBy reports whether the entries are consecutive and directly follow the last entry of the log.
+// continuedBy reports whether the entries are consecutive and directly follow the last entry of the log. It returns
+// false if the log is empty, or if there are no entries.
 func (l *Log) continuedBy(entries []*raft.Log) bool {
 	last := l.base + uint64(len(l.pending))
 	for i, e := range entries {
@@ -320,14 +325,15 @@ func (l *Log) continuedBy(entries []*raft.Log) bool {
 	return last > 0 && len(entries) > 0
 }
 
-// DeleteRange implements raft.LogStore. Deleting old entries after a snapshot does not block appends to the file.
+// DeleteRange implements raft.LogStore. Deleting old entries after a snapshot does not block appends to the file. If
+// the range includes the entry l.base or a later one, DeleteRange first empties the file with a full checkpoint.
 func (l *Log) DeleteRange(first, last uint64) error {
 	l.changing.Lock()
 	l.mu.RLock()
-	old := last < l.base
+	endsBeforeBase := last < l.base
 	l.mu.RUnlock()
 
-	if old {
+	if endsBeforeBase {
 		defer l.changing.Unlock()
 		return l.Log.DeleteRange(first, last)
 	}
@@ -338,7 +344,8 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	return l.changeBody(func() error { return l.Log.DeleteRange(first, last) })
 }
 
-// changeBody empties the file, and then calls change, which may move the end of the body.
+// changeBody empties the file with a full checkpoint, and then calls change, which may move the end of the body. If
+// change fails, the file accepts no record until the next full checkpoint. The caller must hold l.writing.
 func (l *Log) changeBody(change func() error) error {
 	if l.file == nil && l.header.generation != 0 {
 		return errors.New("the tail of the Raft log is not open for writing")
@@ -361,7 +368,8 @@ func (l *Log) changeBody(change func() error) error {
 	return err
 }
 
-// rebase records that no crash can bring back a record, except those of the given entries, which follow the index last.
+// rebase records that the file now has only the given entries, which follow the body's entry at the index last. The
+// caller must have ensured that no crash can bring back any other record of the file.
 func (l *Log) rebase(last uint64, pending []*raft.Log) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
