@@ -7,8 +7,8 @@ import (
 	"seqd/engine"
 )
 
-// kindAnnounce reports that the sender waits for a committed entry; see Node.AnnounceTo. Every release with
-// engine.KeptKeysFormat supports it.
+// kindAnnounce asks the leader for an announcement: a prompt notice that an entry for which the sender is waiting has
+// been committed. See Node.AnnounceTo. Every release with engine.KeptKeysFormat supports the request.
 const kindAnnounce byte = 32
 
 // requestAnnouncement asks the leader to tell this node that the log is committed up to index, and does not wait for

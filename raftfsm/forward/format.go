@@ -7,8 +7,9 @@ import (
 	"seqd/raftfsm/codec"
 )
 
-// checkFormat rejects a command that needs a newer log format version than the cluster uses. A follower must make
-// this check itself. The leader may run an older release that cannot even decode the command.
+// checkFormat rejects a command that needs a newer log format version than the cluster uses. It does nothing on the
+// leader. A follower must make this check itself, because the leader may run an older release that cannot even decode
+// the command.
 func (b *Backend) checkFormat(ctx context.Context, c engine.Command) error {
 	if b.route.Load().self {
 		return nil

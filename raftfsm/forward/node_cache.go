@@ -126,9 +126,10 @@ func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) 
 	}
 }
 
-// takeCached takes up to n values of the given epoch from the first block of the node cache. Every value leaves the
-// cache for a session here.
-func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (sequence.Block, bool) {
+// takeCached takes up to n values of the given epoch from the first block of the node cache. If ok is false, the cache
+// has no values of that epoch. Otherwise the policy p may start a refill. Every value leaves the cache for a session
+// here.
+func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (head sequence.Block, ok bool) {
 	k := &s.cache
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -163,9 +164,10 @@ func within(b, outer sequence.Block) bool {
 	return lo <= min(b.First, b.Last) && max(b.First, b.Last) <= hi
 }
 
-// finishRefill stores the result of the refill in flight, and wakes the sessions that are waiting for it. The serial is
-// that of the cache when the refill was requested. The result is false if the leader provided no values. s.cache.mu
-// must be held.
+// finishRefill ends the refill in flight, and wakes the sessions that are waiting for it. The serial is that of the
+// cache when the refill was requested. If the cache has been invalidated since then, the values are skipped instead of
+// cached. If the leader provided no values, the result is false, and the next refill must wait for refillPause.
+// s.cache.mu must be held.
 func (s *Sequence) finishRefill(f allocator.Fetch, serial uint64) (provided bool) {
 	k := &s.cache
 	provided = f.Err == nil && f.Block.Increment != 0

@@ -213,9 +213,10 @@ func (b *Backend) pause(ctx context.Context, r *route, failures int) {
 	}
 }
 
-// A request normally waits for a leader for up to Config.MaxWait, so that a failover causes no errors. On a stranded
-// node, it waits only briefly, because its client may be able to use another node. The limit affects only when a
-// request fails. Whether it fails with 40003 (statement_completion_unknown) depends on its attempts alone.
+// A request normally waits for a leader for up to Config.MaxWait, so that a failover causes no errors. A node is
+// stranded if it cannot allocate values although other nodes possibly can. A request on such a node waits only briefly,
+// because its client may be able to use another node. The limit affects only when a request fails. Whether it fails
+// with 40003 (statement_completion_unknown) depends on its attempts alone.
 
 const (
 	// strandedDivisor is the factor by which a stranded node shortens Config.MaxWait.

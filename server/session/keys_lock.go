@@ -24,7 +24,11 @@ func (s *state) lockKeys(seq engine.OID, mode engine.LockModes, try bool) (bool,
 	return s.locks.Take(engine.TableTag(s.database, seq), mode, try)
 }
 
-// LockKeysAndSequence implements keyext.Session.
+// LockKeysAndSequence implements keyext.Session. Despite its name, it does not always lock, so the caller must still
+// take the locks that it needs. There are three cases:
+//   - If the extension is not installed, the position is private or the sequence has been dropped, it locks nothing.
+//   - If the transaction already holds the lock of any sequence, it only waits until the keys can be locked.
+//   - Otherwise it locks the sequence, and takes keyext.IntentLock on its keys.
 //
 // No fixed order of the two locks is right. The holder of the keys may be about to call nextval, and the holder of the
 // sequence may be about to skip its keys. The method therefore holds neither lock while it waits for the other.
@@ -35,13 +39,14 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 		return nil
 	}
 
-	// A transaction can give up its sequence locks only all at once, so one that has any can only wait beforehand.
+	// The loop below releases the sequence whenever it must wait for the keys. Sequence locks can be released only all
+	// at once, so a transaction that already holds one cannot use the loop.
 	if s.tx.locks {
 		return s.awaitKeys(seq)
 	}
 
 	for {
-		release := host.LockBriefly(seq)
+		release := host.LockBriefly(seq) // This only prepares the release. The next call takes the lock.
 
 		_, err := host.Lock(seq, engine.ShareRowExclusive)
 		if sqlstate.CodeOf(err) == sqlstate.UndefinedTable {
@@ -70,7 +75,8 @@ func (s *state) awaitKeys(seq engine.OID) error {
 	return err
 }
 
-// lockChangedKeys locks the keys that the transaction is about to commit, which applies their key offsets.
+// lockChangedKeys locks the keys of every sequence whose keys the transaction is about to commit. Taking the lock also
+// applies the current key offset to the keys that the transaction has loaded (see keyext.Lock).
 func (s *Session) lockChangedKeys() error {
 	if len(s.tx.overlay.KeyChanges()) == 0 {
 		return nil
@@ -91,8 +97,8 @@ func (s *Session) lockChangedKeys() error {
 }
 
 // lockOwnKeys stands in for a lock on a table of seqd_keys, if the role must not block the other users of that table.
-// It locks the keys of every sequence that the role can update. It also locks the role, whose sessions then exclude
-// each other even if it has no sequence yet.
+// It locks the keys of every sequence that the role can update. It also locks the role, so that the role's sessions
+// exclude each other even if it has no sequence yet. If try is true, it returns false instead of waiting.
 func (s *state) lockOwnKeys(role engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	db, err := s.loader().RequireDatabase()
 	if err != nil {
@@ -113,7 +119,8 @@ func (s *state) lockOwnKeys(role engine.OID, mode engine.LockModes, try bool) (b
 
 // lockAllKeys locks the keys of several sequences. If try is true, it returns false instead of waiting.
 //
-// It holds none of these locks while it waits for one, because other statements take them in the order of their rows.
+// Other statements take these locks in the order of the rows that they process, so no fixed order prevents a deadlock.
+// lockAllKeys therefore releases the locks that it has taken before it waits for one, and then starts again.
 func (s *state) lockAllKeys(sequences []engine.OID, mode engine.LockModes, try bool) (bool, error) {
 	held := s.locks.RowCount()
 

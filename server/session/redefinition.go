@@ -38,7 +38,7 @@ func (o object) hasNamesake(db *engine.Database, schema engine.OID) bool {
 	return ok
 }
 
-// lastRedirection returns the index of the last listed DDL that may have led the session to an object, or 0.
+// lastRedirection returns the log index of the last DDL in r that may have led the session to an object, or 0.
 func (s *state) lastRedirection(r engine.Redefinitions, o object) uint64 {
 	own := func(class engine.Class, oid engine.OID) uint64 {
 		return r.Last(engine.Subject{Database: s.database, Class: class, OID: oid})
@@ -57,7 +57,8 @@ func (s *state) lastRedirection(r engine.Redefinitions, o object) uint64 {
 	)
 }
 
-// noteLoginDDL is called after the session has taken its role's and database's settings from the catalog.
+// noteLoginDDL is called after the session has taken its role's and database's settings from the catalog. It stores in
+// s.loginDDL the log index of the last unarchived DDL that has changed those settings or the login role.
 func (s *state) noteLoginDDL() {
 	r := s.unarchivedDDL()
 	login := s.identity.Login().OID
@@ -71,7 +72,7 @@ func (s *state) noteLoginDDL() {
 	}
 }
 
-// lastRoleChange returns the index of the last listed change to the privileges that a role inherits, or 0.
+// lastRoleChange returns the log index of the last change in r to the privileges that a role inherits, or 0.
 func lastRoleChange(r engine.Redefinitions, catalog *engine.Catalog, role engine.OID) (index uint64) {
 	roles := []engine.OID{role} // The loop appends the roles that these are members of.
 	for i := 0; i < len(roles); i++ {
@@ -87,7 +88,9 @@ func lastRoleChange(r engine.Redefinitions, catalog *engine.Catalog, role engine
 	return index
 }
 
-// lastPathChange is the part of lastRedirection for an object that may have been hidden by another with the same name.
+// lastPathChange returns the log index of the last DDL in r before which the name of an object may have resolved to
+// another object, or 0. Such DDL has removed an overload, removed a name earlier in the search path, or changed which
+// schemas the role can use.
 func (s *state) lastPathChange(r engine.Redefinitions, o object) (index uint64) {
 	db := s.db()
 	if db == nil {
@@ -147,7 +150,9 @@ func (s *state) awaitDDL(index uint64) error {
 	return s.awaitArchived(index)
 }
 
-// AwaitDefinition implements values.Statement.
+// AwaitDefinition implements values.Statement. It waits until the DDL that may have led the statement to a sequence is
+// archived. The result settled is true only if there was no unarchived DDL at all, so that later statements with this
+// catalog need not call it.
 func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
 	s := h.s
 	r := s.unarchivedDDL()
@@ -171,7 +176,8 @@ func (h valuesHost) AwaitDefinition(oid engine.OID) (settled bool, err error) {
 	return false, s.awaitDDL(index)
 }
 
-// awaitFunction is called before a user-defined function runs.
+// awaitFunction is called before a user-defined function runs. It waits until the DDL that may have led the statement
+// to the function is archived.
 func (s *state) awaitFunction(fn *engine.Function) error {
 	r := s.unarchivedDDL()
 	if len(r.List) == 0 || engine.IsTemporary(fn.OID) {
@@ -182,7 +188,9 @@ func (s *state) awaitFunction(fn *engine.Function) error {
 	return s.awaitDDL(index)
 }
 
-// AwaitRelation implements query.Session.
+// AwaitRelation implements query.Session. It waits until the DDL that may have led the statement to a relation, or
+// changed the domain of one of its columns, is archived. For a system relation it calls awaitCatalog instead, except
+// that the pg_stat views, pg_locks and pg_settings never wait.
 func (e evaluator) AwaitRelation(oid engine.OID) error {
 	s := e.s
 	if !s.hasArchive() {
@@ -223,7 +231,8 @@ func (e evaluator) AwaitRelation(oid engine.OID) error {
 	return s.awaitDDL(index)
 }
 
-// awaitCatalog waits until all DDL is archived. If the archive is unavailable, it sends a warning instead.
+// awaitCatalog waits until all DDL is archived. If the archive is unavailable, it sends a warning instead. It does
+// nothing if the transaction already has that warning, or if this node is not current.
 func (s *state) awaitCatalog() error {
 	if s.tx.warnedOfDDL || !s.isCurrent() { // A node without a leader has a warning of its own.
 		return nil

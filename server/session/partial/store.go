@@ -25,8 +25,12 @@ type Backend interface {
 	Counters(ctx context.Context, id engine.SequenceID) (*counters.Set, error)
 }
 
-// Store commits the marks in the name of the session owner, and empties n. It must be called after both commit and
-// rollback, because rejected rows are missing in either case. It returns a warning for the client, or nil.
+// Store commits what n has recorded, in the name of the session owner, and empties n. It marks the tables that lack
+// rows, suspends the keys that may be incomplete, and removes engine.SecretSuppliedMarker where a dump's label was
+// rejected. It must be called after both commit and rollback, because rejected rows are missing in either case.
+//
+// If keys had to be suspended, Store returns a warning for the client, which says whether the commit succeeded.
+// Otherwise it returns nil, even if the commit has failed.
 func (n *Notes) Store(b Backend, database engine.OID, owner uint64) (warning *sqlstate.Error) {
 	taken := n.n
 	n.n = nil
@@ -87,8 +91,9 @@ func markTables(tx *engine.Tx, pending map[engine.OID]string) {
 	}
 }
 
-// suspendKeys makes tx suspend the keys of the sequences in ahead (see notes.keys), except keys in use that no row was
-// ahead of. It returns false if there is nothing to suspend.
+// suspendKeys makes tx suspend the keys of the sequences in ahead (see notes.keys). It spares a sequence whose keys are
+// in use, if no row of the dump would have created or advanced one of them. It returns false if there is nothing to
+// suspend.
 //
 // A sequence may already be suspended by a running COPY, so the transaction also touches the keys (see
 // keyload.Batches).

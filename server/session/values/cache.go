@@ -35,7 +35,9 @@ func (s *Caller) sourceIn(epoch uint64, e *entry, p *engine.PrivatePosition) sou
 // they never have a private epoch. The Backend compares the committed one.
 func (s *Caller) usesNodeCache(e *entry) bool { return s.View.Tx.PendingEpoch(e.oid) == 0 }
 
-// cacheValid applies the rule to the session cache, and discards invalid values.
+// cacheValid reports whether a call can use the session cache, and discards values whose source has changed. For a
+// shared position, it first waits until the epoch is final. It returns an error if that wait fails, or if the values
+// come from a private position and the sequence is suspended.
 func (s *Caller) cacheValid(c *Call) (bool, error) {
 	e := c.entry
 	if c.private == nil {
@@ -82,7 +84,8 @@ func (s *Caller) awaitFinalEpoch(e *entry) error {
 	}
 }
 
-// awaitFree waits until no other session has the sequence locked.
+// awaitFree waits until no other session has the sequence locked. The statement must then verify again that this node
+// is up to date.
 func (s *Caller) awaitFree(e *entry) error {
 	defer s.Host.LimitLockWait()()
 	defer s.Host.ShowLeaderWait(e.oid)()

@@ -27,7 +27,7 @@ import (
 	"seqd/protocol/sqlstate"
 )
 
-// Caller is a session that is about to call a sequence function. It can be reused for as long as its View is true.
+// Caller is a session that is about to call a sequence function. It can be reused while its View is accurate.
 type Caller struct {
 	State     *State
 	PID       uint32 // Identifies the session as the owner of locks, and in audit records.
@@ -86,8 +86,8 @@ type Statement interface {
 	// RequireCurrent is like AwaitCurrent, but also fails if the transaction has resolved names in a catalog that was
 	// outdated. If the statement is using an offline sequence, it succeeds at once.
 	RequireCurrent(offline bool) error
-	// AwaitDefinition waits until the DDL that may have led the statement to a sequence is archived. It reports whether
-	// the same holds for every later statement with this catalog.
+	// AwaitDefinition waits until the DDL that may have led the statement to a sequence is archived. If settled is
+	// true, later statements with this catalog need not call it again.
 	AwaitDefinition(oid engine.OID) (settled bool, err error)
 	// DoubtCurrent makes the statement verify again that this node is up to date.
 	DoubtCurrent()

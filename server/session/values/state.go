@@ -36,7 +36,7 @@ type entry struct {
 	defined bool // Whether currval is defined.
 	cached  bool // Whether there are any cached values.
 	audited bool // The sequence has audit=blocks.
-	settled bool // The result of Statement.AwaitDefinition for the catalog "seen".
+	settled bool // Calls with the catalog "seen" need not wait for the archive; see Statement.AwaitDefinition.
 	keyable bool // The catalog "seen" is known to permit keyed calls.
 	origin  origin
 
