@@ -229,8 +229,8 @@ func (a *Archiver) Stop() {
 	a.probing.Wait()
 }
 
-// noted is called when the state machine has applied a note. A leader wakes everything that depends on the state. A
-// follower takes the time of the last append from the heartbeat.
+// noted is called when the state machine has applied a note or restored a snapshot. A leader wakes everything that
+// depends on the state. A follower takes the time of the last append from the heartbeat.
 func (a *Archiver) noted() {
 	if w := a.writer.Load(); w != nil {
 		w.update(func(*progress) {})

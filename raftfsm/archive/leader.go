@@ -150,7 +150,7 @@ func (a *Archiver) Successors() func(*peer.ArchiveStatus) bool {
 	if !blocked && !cutOff {
 		return nil
 	}
-	if p.superseded || s.Phase == attachment.Superseded { // No other leader may serve either.
+	if p.superseded || s.Phase == attachment.Superseded { // No other leader should serve either.
 		return nil
 	}
 

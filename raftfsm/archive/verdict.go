@@ -46,7 +46,7 @@ const (
 )
 
 // verdict decides whether the node may serve. The first matching case applies. "Evidence and verdicts" in the package
-// comment gives the reason for each.
+// comment gives the reasons.
 func (g grounds) verdict() verdict {
 	attached := g.phase == attachment.Attached
 	detachedFromUnreadable := g.phase == attachment.Detached && g.named && g.unreadable

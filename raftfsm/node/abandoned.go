@@ -11,9 +11,9 @@ import (
 // abandoned: it may not even have reached Raft, but it can still commit. The allocator and chunked transactions rely on
 // the order of their entries.
 //
-// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. The
-// entries that the leader passes directly to Node.log do not wait, because their order does not matter. Examples are
-// lease renewals, ticks, records of members, and the last Release of a leadership.
+// Invariant: Node.propose waits while an abandoned proposal is unfinished, so that no command overtakes it. Lease
+// renewals, ticks, records of members and the last Release of a leadership do not wait, because their order does not
+// matter.
 
 // abandoned tracks the unfinished proposals that nobody waits for.
 type abandoned struct {

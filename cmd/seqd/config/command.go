@@ -38,8 +38,8 @@ func commandOf(ctx *kong.Context) any {
 	return command
 }
 
-// validator is a command whose flags have rules that kong does not check. Serve is not one, because kong itself calls
-// its exported method Validate.
+// validator is a command whose flags have rules that kong does not check. Serve needs no such method, because kong
+// itself calls Serve.Validate.
 type validator interface{ validate() error }
 
 // validate completes the flags of the selected command, and checks them.
