@@ -31,7 +31,9 @@ func (s *keyStore) rewrite(move Move, change func(*Sequence)) *Commit {
 }
 
 func secret(b byte) func(*Sequence) {
-	return func(seq *Sequence) { seq.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues, Secret: [16]byte{b}}} }
+	return func(seq *Sequence) {
+		seq.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues, Secret: [16]byte{b}}}
+	}
 }
 
 func bounds(low, high int64) func(*Sequence) {

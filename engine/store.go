@@ -291,23 +291,23 @@ func (s *Store) applyCommit(index uint64, c *Commit) Result {
 }
 
 // check rejects a write if its object has changed since the transaction read it, or if it depends on a position that
-// the sequence has left (see moved).
+// the sequence has left (see positionAfter).
 func (s *Store) check(v *draft, c *Commit, w Write) *sqlstate.Error {
 	if !v.expects(w) {
 		return errConcurrentUpdate()
 	}
 	if put, ok := w.(*PutSequence); ok {
-		_, err := s.moved(c, put)
+		_, err := s.positionAfter(c, put)
 		return err
 	}
 
 	return nil
 }
 
-// moved returns the position that a sequence will have after the given write, or nil if its position and epoch stay
-// unchanged. It stores nothing. It returns an error if other sessions have moved the sequence in a way that conflicts
-// with the write.
-func (s *Store) moved(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.Error) {
+// positionAfter returns the position that a sequence will have after the given write, or nil if its position and epoch
+// stay unchanged. It stores nothing. It returns an error if other sessions have moved the sequence in a way that
+// conflicts with the write.
+func (s *Store) positionAfter(c *Commit, put *PutSequence) (*sequence.State, *sqlstate.Error) {
 	created := put.Expect == 0
 	keepsEpoch := put.Move == MoveSeen && put.Position == nil
 	if put.Move == MoveTo || created || keepsEpoch {
@@ -378,7 +378,7 @@ func (s *Store) commitPositions(index uint64, c *Commit) []Effect {
 
 			// The error is ignored because it cannot occur: Store.check has already made the same call,
 			// successfully.
-			if state, _ := s.moved(c, w); state != nil {
+			if state, _ := s.positionAfter(c, w); state != nil {
 				s.setPosition(id, Position{State: *state, Epoch: index, Serial: index})
 				e = Effect{Kind: EffectReset, ID: id, Epoch: index, State: *state}
 			}

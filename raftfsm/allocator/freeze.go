@@ -81,7 +81,7 @@ func (a *Allocator) enterQueues(ctx context.Context, f *freeze) (waiters []*wait
 
 	for _, s := range a.register(f) {
 		s.mu.Lock()
-		if len(s.queue) == 0 && s.settled() {
+		if len(s.queue) == 0 && s.quiescent() {
 			s.freezes++
 			f.held = append(f.held, s)
 		} else {
@@ -160,7 +160,7 @@ func (a *Allocator) awaitThaw() {
 // frozen reports whether a command has frozen the sequence. s.mu must be held.
 func (s *Sequence) frozen() bool { return s.freezes > 0 }
 
-// settled reports whether no reservation, release or setval of the sequence is in flight. s.mu must be held.
-func (s *Sequence) settled() bool { return !s.inflight && s.setvals == 0 }
+// quiescent reports whether no reservation, release or setval of the sequence is in flight. s.mu must be held.
+func (s *Sequence) quiescent() bool { return !s.inflight && s.setvals == 0 }
 
 func isDropped(err error) bool { return sqlstate.CodeOf(err) == sqlstate.UndefinedTable }

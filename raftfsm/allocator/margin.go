@@ -109,11 +109,11 @@ func (s *Sequence) installAllBut(excess uint64) {
 	}
 }
 
-// checkArchiveFor delays a range that exceeds the rest of the margin until the archive has shown that it works.
+// awaitArchiveFor delays a range that exceeds the rest of the margin until the archive has shown that it works.
 // Otherwise the range would be reserved and then refused, and a crash before its release would leave the sequence
 // without any margin. A range is not delayed if the sequence is time-ordered, or if the range or the rest of the margin
 // has at most sequence.LogVals values.
-func (s *Sequence) checkArchiveFor(ctx context.Context, n uint64) error {
+func (s *Sequence) awaitArchiveFor(ctx context.Context, n uint64) error {
 	if n <= sequence.LogVals {
 		return nil
 	}

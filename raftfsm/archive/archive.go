@@ -338,7 +338,7 @@ func (a *Archiver) await(ctx context.Context, done func(*progress) bool) error {
 		}
 
 		select {
-		case <-p.outdated:
+		case <-p.changed:
 		case <-w.ctx.Done():
 			return allocator.ErrNotServing
 		case <-ctx.Done():

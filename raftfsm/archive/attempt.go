@@ -79,7 +79,7 @@ func (w *writer) read() (v view, h history, c candidate, err error) {
 		w.warnOfServers(h, v, c)
 	}
 	if w.ctx.Err() == nil {
-		a.checked(h, c, h.objection(a.target(), c, err))
+		a.recordCheck(h, c, h.objection(a.target(), c, err))
 	}
 
 	w.update(func(p *progress) {

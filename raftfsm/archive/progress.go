@@ -9,7 +9,7 @@ import (
 
 // progress is what the leader knows about its writer. It is immutable, so requests read it without a lock.
 type progress struct {
-	outdated chan struct{} // A signal, not a failure: it is closed when a newer progress is published.
+	changed chan struct{} // A signal, not a failure: it is closed when a newer progress is published.
 
 	evidence
 
@@ -32,12 +32,12 @@ func (w *writer) update(change func(*progress)) {
 	w.mu.Lock()
 	old := w.progress.Load()
 	p := *old
-	p.outdated = make(chan struct{})
+	p.changed = make(chan struct{})
 	change(&p)
 	w.progress.Store(&p)
 	w.mu.Unlock()
 
-	close(old.outdated)
+	close(old.changed)
 	w.a.Advanced()
 	if p.evidence != old.evidence {
 		w.a.Decided()

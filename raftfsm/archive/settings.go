@@ -45,9 +45,9 @@ func (h history) objection(target string, c candidate, err error) error {
 	return nil
 }
 
-// checked updates a.settings, on which Unrelated and Unready depend, with the result of reading the store. The
+// recordCheck updates a.settings, on which Unrelated and Unready depend, with the result of reading the store. The
 // candidate is zero if no copy was chosen. The objection is the reason why the node could not use the archive, or nil.
-func (a *Archiver) checked(h history, c candidate, objection error) {
+func (a *Archiver) recordCheck(h history, c candidate, objection error) {
 	settings := &a.settings
 	if c.Server != "" {
 		free := c.Number == 0 && !h.Attached()

@@ -125,7 +125,7 @@ func (a *Archiver) probeOnce(ctx context.Context, h history, hurried bool) probe
 		return probe{err: err, tentative: true}
 	}
 	if ctx.Err() == nil {
-		a.checked(h, c, err)
+		a.recordCheck(h, c, err)
 	}
 
 	return probe{tip: c.header, err: err, tentative: !h.followed && c.Server != ""}

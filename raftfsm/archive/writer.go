@@ -62,7 +62,7 @@ func newWriter(a *Archiver, term uint64) *writer {
 		rebased: make(chan struct{}, 1),
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
-	w.progress.Store(&progress{outdated: make(chan struct{})})
+	w.progress.Store(&progress{changed: make(chan struct{})})
 	return w
 }
 

@@ -202,7 +202,7 @@ func (g *Guard) Answer(ctx context.Context, r peer.CompareRequest) peer.CompareR
 // recorded only as a dispute.
 func (g *Guard) judge(r peer.CompareRequest, same bool) (abstains bool) {
 	const leaderKnowsItDiffers = false
-	difference := g.compared(r.Leader, r.Index, same, leaderKnowsItDiffers)
+	difference := g.recordComparison(r.Leader, r.Index, same, leaderKnowsItDiffers)
 
 	g.update(func() {
 		switch {
@@ -241,9 +241,9 @@ func (g *Guard) clearDifferences() {
 	g.dispute = ""
 }
 
-// compared records the outcome of a comparison with a member, and reports a difference that is new. It returns the
-// description of a difference, or "" if the member is the same.
-func (g *Guard) compared(id string, index uint64, same, knowsItDiffers bool) (difference string) {
+// recordComparison records the outcome of a comparison with a member, and reports a difference that is new. It returns
+// the description of a difference, or "" if the member is the same.
+func (g *Guard) recordComparison(id string, index uint64, same, knowsItDiffers bool) (difference string) {
 	servers := g.config.Replica.Servers()
 	isMember := func(node string) bool {
 		return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == node })

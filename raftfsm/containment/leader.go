@@ -262,7 +262,7 @@ func (g *Guard) ask(
 		o.deviation.members = "other: " + reply.Fingerprint.Members
 	}
 
-	o.difference = g.compared(o.node, at.Index, o.deviation.isZero(), reply.Differs)
+	o.difference = g.recordComparison(o.node, at.Index, o.deviation.isZero(), reply.Differs)
 	return o, nil
 }
 

@@ -89,7 +89,7 @@ func (s *Sequence) nextCached(
 		p := s.cachePolicy()
 		want := p.portion(cache, n)
 		if s.cache.any.Load() {
-			epoch, err = s.confirmed(ctx, owner)
+			epoch, err = s.awaitFinalEpoch(ctx, owner)
 			if err != nil {
 				return b, 0, false, err
 			}
@@ -105,10 +105,10 @@ func (s *Sequence) nextCached(
 	}
 }
 
-// confirmed waits until this node is up to date, unless the offline lease covers the sequence, and until no other
+// awaitFinalEpoch waits until this node is up to date, unless the offline lease covers the sequence, and until no other
 // session holds the sequence's lock. It returns the sequence's current epoch. Only values that were cached in that
 // epoch may be used.
-func (s *Sequence) confirmed(ctx context.Context, owner uint64) (uint64, error) {
+func (s *Sequence) awaitFinalEpoch(ctx context.Context, owner uint64) (uint64, error) {
 	for {
 		if !s.Offline() {
 			if err := s.b.AwaitCurrent(ctx); err != nil {

@@ -53,14 +53,14 @@ func TestSnapshotHidesALongerLease(t *testing.T) {
 	h.Applied(short, c.at)
 	w.Restored(short, testD)
 	w.Applied(short, c.at)
-	c.at += w.Wait()
+	c.at += w.Delay()
 
 	if h.Holds() {
 		t.Error("the wait ended while the previous leader was still serving")
 	}
 
 	w.Restored(Record{Holder: "a", Boot: "boot", Term: 1}, testD)
-	if d := w.Wait(); d != 0 {
+	if d := w.Delay(); d != 0 {
 		t.Errorf("waits %v for a released lease", d)
 	}
 }

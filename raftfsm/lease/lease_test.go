@@ -119,7 +119,7 @@ func TestWaiter(t *testing.T) {
 	w := NewWaiter("a", "boot", c.now)
 	want := func(what string, d time.Duration) {
 		t.Helper()
-		if got := w.Wait(); got != d {
+		if got := w.Delay(); got != d {
 			t.Errorf("%s: waits %v, want %v", what, got, d)
 		}
 	}
@@ -162,7 +162,7 @@ func TestClocksThatDrift(t *testing.T) {
 		for range 2000 { // Each iteration is 1 ms of real time.
 			hc.at += time.Duration(rates[0] * float64(ms))
 			wc.at += time.Duration(rates[1] * float64(ms))
-			if h.Holds() && w.Wait() == 0 {
+			if h.Holds() && w.Delay() == 0 {
 				overlap++
 			}
 		}

@@ -54,14 +54,14 @@ func (w *Waiter) add(r Record, until time.Duration) {
 	w.until = until
 }
 
-// Wait returns how much longer a new leader must wait before it may serve. It does not block.
+// Delay returns how much longer a new leader must wait before it may serve. It does not block.
 //
 // A node does not wait for its own lease, because nobody can still be using that lease. There are two possible
 // holders:
 //   - This process, which has already stopped serving under the old lease.
 //   - An earlier process since the machine last booted. That process must have exited, because this one holds the
 //     lock on the data directory.
-func (w *Waiter) Wait() time.Duration {
+func (w *Waiter) Delay() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -74,7 +74,7 @@ func (w *Waiter) Wait() time.Duration {
 
 // Ended returns the latest time at which the previous leader can have stopped serving, on the local clock. Normally
 // this is the expiry time of the last lease. If that lease was released or was this node's own, it is the current time.
-// The result is never in the future, so it is valid only once Wait returns 0.
+// The result is never in the future, so it is valid only once Delay returns 0.
 func (w *Waiter) Ended() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

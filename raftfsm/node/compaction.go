@@ -37,9 +37,10 @@ func (n *Node) snapshot() error {
 	return err
 }
 
-// compact takes a snapshot at shutdown to speed up the next start, if compaction.DueAtShutdown says that it is worth
-// the time. It does nothing on an ephemeral node, or while the disk is full or hangs. A failure is only logged.
-func (n *Node) compact() {
+// snapshotAtShutdown takes a snapshot at shutdown to speed up the next start, if compaction.DueAtShutdown says that it
+// is worth the time. It does nothing on an ephemeral node, or while the disk is full or hangs. A failure is only
+// logged.
+func (n *Node) snapshotAtShutdown() {
 	// If the disk is only almost full, the snapshot is still taken, because the remaining space is reserved for it.
 	_, stallErr := n.stall.state()
 	if n.config.Ephemeral || stallErr != nil {

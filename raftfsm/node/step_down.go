@@ -35,9 +35,9 @@ var errStuck = errors.New("a write to this node's Raft log is blocked")
 // Without heartbeats, the other nodes elect a new leader.
 var errResigned = errors.New("this node has stepped down as leader")
 
-// mayLead returns an error if this node must not send AppendEntries requests in the given term. It is not only a check:
-// if the leader has had no quorum for too long (see hasLapsed), mayLead first makes it resign.
-func (n *Node) mayLead(term uint64) error {
+// checkLeadOrResign returns an error if this node must not send AppendEntries requests in the given term. It is not
+// only a check: if the leader has had no quorum for too long (see hasLapsed), the leader first resigns.
+func (n *Node) checkLeadOrResign(term uint64) error {
 	if n.hasLapsed(term) {
 		n.resign(term, "another node may have been the leader in the meantime")
 	}

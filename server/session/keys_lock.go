@@ -46,7 +46,7 @@ func (e evaluator) LockKeysAndSequence(seq engine.OID) error {
 	}
 
 	for {
-		release := host.LockBriefly(seq) // This only prepares the release. The next call takes the lock.
+		release := host.PrepareUnlock(seq) // This only prepares the release. The next call takes the lock.
 
 		_, err := host.Lock(seq, engine.ShareRowExclusive)
 		if sqlstate.CodeOf(err) == sqlstate.UndefinedTable {

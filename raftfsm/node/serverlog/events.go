@@ -31,7 +31,7 @@ func NewEvents(log *slog.Logger, addressOf func(id string) string, handsOver fun
 func (e *Events) Observe(o raft.Observation) {
 	switch x := o.Data.(type) {
 	case raft.LeaderObservation:
-		e.leads(x.LeaderID)
+		e.setLeader(x.LeaderID)
 	case raft.FailedHeartbeatObservation:
 		if _, known := e.silent[x.PeerID]; !known {
 			e.silent[x.PeerID] = time.Now()
@@ -51,9 +51,9 @@ func (e *Events) Observe(o raft.Observation) {
 	}
 }
 
-// leads records the current leader, which is "" if there is none. It logs that a leader was lost or has handed over,
-// and then forgets which followers were unreachable. It logs an election only after such a loss.
-func (e *Events) leads(leader raft.ServerID) {
+// setLeader records the current leader, which is "" if there is none. It logs that a leader was lost or has handed
+// over, and then forgets which followers were unreachable. It logs an election only after such a loss.
+func (e *Events) setLeader(leader raft.ServerID) {
 	switch {
 	case leader == "" && e.leader != "":
 		e.lost = time.Now()

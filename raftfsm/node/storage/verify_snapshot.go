@@ -48,7 +48,7 @@ func (c *contents) findSnapshot(d *Dir) error {
 			continue
 		}
 
-		meta, err := openSnapshot(d, store, name)
+		meta, err := verifySnapshotFile(d, store, name)
 		switch {
 		case err == nil:
 			c.snapshot = meta
@@ -64,9 +64,9 @@ func (c *contents) findSnapshot(d *Dir) error {
 	return nil
 }
 
-// openSnapshot validates a snapshot's metadata and header, and returns the metadata. It leaves nothing open. Opening
-// the snapshot also makes raft verify the checksum of its contents.
-func openSnapshot(d *Dir, store *raft.FileSnapshotStore, name string) (*raft.SnapshotMeta, error) {
+// verifySnapshotFile validates a snapshot's metadata and header, and returns the metadata. It leaves nothing open.
+// Opening the snapshot also makes raft verify the checksum of its contents.
+func verifySnapshotFile(d *Dir, store *raft.FileSnapshotStore, name string) (*raft.SnapshotMeta, error) {
 	meta, in, err := store.Open(name)
 	if err != nil {
 		return nil, err

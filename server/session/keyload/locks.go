@@ -87,7 +87,7 @@ func (p *Pending) take(s Session, seq *engine.Sequence) (marked bool, err error)
 	marked, ok := p.supplied[seq.OID]
 	delete(p.supplied, seq.OID)
 	if ok && s.Changes().Database().Suspension(seq) == engine.KeysUnknown {
-		return false, Settle(s, seq, "")
+		return false, ApplyAnnouncement(s, seq, "")
 	}
 	return marked, nil
 }
@@ -104,7 +104,7 @@ func (p *Pending) Finish(s Session) error {
 		switch seq, ok := db.SequenceByOID(oid); {
 		case !ok:
 		case db.Suspension(seq) == engine.KeysUnknown:
-			err = Settle(s, seq, "")
+			err = ApplyAnnouncement(s, seq, "")
 		case p.supplied[oid]:
 			err = s.Changes().SetMarker(engine.KeysSuppliedMarker(oid))
 		}
@@ -120,7 +120,7 @@ func (p *Pending) Finish(s Session) error {
 			if err := s.Changes().DropMarker(marker); err != nil {
 				return err
 			}
-			if err := Settle(s, seq, ""); err != nil {
+			if err := ApplyAnnouncement(s, seq, ""); err != nil {
 				return err
 			}
 		}

@@ -389,7 +389,7 @@ func (*session) NoteGrowth()                             {}
 func (*session) Yield()                                  {}
 func (*session) LimitLockWait() func()                   { return func() {} }
 func (*session) ShowLeaderWait(engine.OID) func()        { return func() {} }
-func (*session) LockBriefly(engine.OID) func()           { return func() {} }
+func (*session) PrepareUnlock(engine.OID) func()         { return func() {} }
 
 func (*session) RestorePosition(*engine.Sequence, sequence.State) (bool, error)             { return false, nil }
 func (*session) AuditSetval(*engine.Sequence, values.Handle, sequence.State, uint64, error) {}

@@ -83,7 +83,7 @@ func (sc *sequenceScan) Next(row []pgtypes.Value) (bool, error) {
 	sc.done = true
 	st, err := sc.s.SequenceState(sc.r.oid)
 	if err == nil {
-		err = checkDumpable(sc.s, sc.r.oid, &st.LastValue, &st.IsCalled)
+		err = guardDumpedPosition(sc.s, sc.r.oid, &st.LastValue, &st.IsCalled)
 	}
 	if err != nil {
 		return false, err

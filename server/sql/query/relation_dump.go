@@ -109,14 +109,14 @@ func (r catalogRelation) scanForDump(s Session) (Scan, error) {
 	return rowsScan(syscat.ScanLabelsForDump(s, announced)), nil
 }
 
-// checkDumpable keeps pg_dump from reading a position with which the copy could repeat values, if nothing in the dump
-// would show that. A warning would not be enough, because pg_dump does not print warnings. For a sequence that is
+// guardDumpedPosition keeps pg_dump from reading a position with which the copy could repeat values, if nothing in the
+// dump would show that. A warning would not be enough, because pg_dump does not print warnings. For a sequence that is
 // suspended with DefinitionDiffers, it sets *position and *called to the exhausted position. In the other cases it
 // returns an error. It also records that the dump has read the position.
 //
 // pg_dump reads all columns, comments and labels before the first position, in one transaction, so the DumpProgress
 // already shows which of them the dump omits.
-func checkDumpable(s Session, oid engine.OID, position *int64, called *bool) error {
+func guardDumpedPosition(s Session, oid engine.OID, position *int64, called *bool) error {
 	dump := s.DumpProgress()
 	if dump == nil || !dump.schema {
 		return nil
