@@ -128,16 +128,17 @@ func (s *Store) checkOffsetKept(c *Commit, old, next *Sequence) *sqlstate.Error 
 
 // dropsKeysExtension reports whether w drops the extension KeysExtension.
 func dropsKeysExtension(w Write) bool {
-	key, object, _ := write(w)
+	key, object, _ := splitWrite(w)
 	return key == keysExtensionKey && object == nil
 }
 
-// checkKeysKept returns an error if a commit that drops KeysExtension would discard anything that prevents duplicates.
+// checkKeysKept returns an error if a commit that drops KeysExtension would discard the keys, the suspension or the
+// key offset of a sequence that remains. It is not called for DROP EXTENSION with CASCADE.
 func (s *Store) checkKeysKept(c *Commit, db *Database) (err *sqlstate.Error) {
 	after := map[OID]*Sequence{} // nil if the sequence is dropped
 	kept := map[OID]DumpedKeys{}
 	for _, w := range c.Writes {
-		key, object, _ := write(w)
+		key, object, _ := splitWrite(w)
 		switch {
 		case IsKeptKeysMarker(object):
 			marker := object.(*Comment)

@@ -5,7 +5,7 @@ package engine
 // writeBytes returns the approximate memory use of a pending write in bytes.
 func writeBytes(w Write) int64 {
 	const pending = 220 // The Write itself, and its entries in the indexes of the Tx.
-	if _, o, _ := write(w); o != nil {
+	if _, o, _ := splitWrite(w); o != nil {
 		return pending + Footprint(o)
 	}
 	return pending

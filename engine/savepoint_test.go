@@ -54,7 +54,7 @@ func commitOf(tx *Tx) string {
 
 	var text strings.Builder
 	for _, w := range c.Writes {
-		k, o, expect := write(w)
+		k, o, expect := splitWrite(w)
 		fmt.Fprintf(&text, "%T %+v %+v %d", w, k, o, expect)
 		if p, ok := w.(*PutSequence); ok && p.Position != nil {
 			fmt.Fprintf(&text, " at %+v", *p.Position)

@@ -164,7 +164,7 @@ func (t *Tx) KeepTemp() {
 
 	// Release all old names before any new name is claimed, because the transaction may have swapped two names.
 	for _, w := range writes {
-		switch k, o, _ := write(w); {
+		switch k, o, _ := splitWrite(w); {
 		case !k.temporary():
 		case o == nil:
 			t.temp.drop(k)
@@ -174,7 +174,7 @@ func (t *Tx) KeepTemp() {
 	}
 
 	for _, w := range writes {
-		if k, o, _ := write(w); k.temporary() && o != nil {
+		if k, o, _ := splitWrite(w); k.temporary() && o != nil {
 			t.temp.keep(o)
 			if p, ok := t.private[k.OID]; ok && isSequence(o) {
 				t.temp.positions[k.OID] = p

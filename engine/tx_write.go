@@ -170,7 +170,7 @@ func (t *Tx) record(w Write) {
 // so that the commit is checked against the version that the transaction first saw. The result is nil if the
 // transaction created the object and then dropped it.
 func fold(earlier, next Write) Write {
-	_, object, expect := write(earlier)
+	_, object, expect := splitWrite(earlier)
 	switch next := next.(type) {
 	case *PutSequence:
 		joined := *next

@@ -125,7 +125,7 @@ func TestCommitHasNoPrivateVersions(t *testing.T) {
 	}
 
 	for _, w := range tx.Commit().Writes {
-		if k, o, expect := write(w); o.version() != 0 || expect != 0 {
+		if k, o, expect := splitWrite(w); o.version() != 0 || expect != 0 {
 			t.Errorf("%v has the version %d and expects %d", k, o.version(), expect)
 		}
 	}

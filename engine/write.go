@@ -31,7 +31,7 @@ func ErrExists(class Class, name string) *sqlstate.Error {
 
 // expects reports whether the object that w changes still has the version that w expects.
 func (v *draft) expects(w Write) bool {
-	k, next, expect := write(w)
+	k, next, expect := splitWrite(w)
 	o := v.get(k)
 	if o == nil {
 		return expect == 0 && next != nil
@@ -39,9 +39,9 @@ func (v *draft) expects(w Write) bool {
 	return o.version() == expect && fits(w, o)
 }
 
-// write splits a Write into its components. The result o is the new object, or nil for a drop. The last result is
+// splitWrite splits a Write into its components. The result o is the new object, or nil for a drop. The last result is
 // the version that the existing object must have, or 0 if the object must not exist yet.
-func write(w Write) (k Key, o Object, expect uint64) {
+func splitWrite(w Write) (k Key, o Object, expect uint64) {
 	switch w := w.(type) {
 	case *PutSequence:
 		return w.Sequence.Key(), &w.Sequence, w.Expect
@@ -58,7 +58,7 @@ func write(w Write) (k Key, o Object, expect uint64) {
 
 // SizeOf returns the approximate size in bytes of the object that w stores, or 0 if w drops one.
 func SizeOf(w Write) int {
-	if _, o, _ := write(w); o != nil {
+	if _, o, _ := splitWrite(w); o != nil {
 		return o.size()
 	}
 	return 0
@@ -75,7 +75,7 @@ const keepVersion = 0
 func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Error) {
 	before := make([]Object, len(writes))
 	for i, w := range writes {
-		k, o, _ := write(w)
+		k, o, _ := splitWrite(w)
 		before[i] = v.get(k)
 		if before[i] != nil && !keepsIndexKeys(before[i], o) {
 			v.remove(before[i])
@@ -97,7 +97,7 @@ func (v *draft) apply(version uint64, writes ...Write) ([]Object, *sqlstate.Erro
 	// is being changed does not exist at this point: the loop above removed it.
 	for _, within := range []bool{false, true} {
 		for i, w := range writes {
-			_, o, _ := write(w)
+			_, o, _ := splitWrite(w)
 			if o == nil || inSchema(o) != within {
 				continue
 			}
@@ -204,7 +204,7 @@ func (v *draft) checkInsert(o Object) *sqlstate.Error {
 // returned by draft.apply.
 func (v *draft) checkReferences(writes []Write, before []Object) *sqlstate.Error {
 	for i, w := range writes {
-		k, o, _ := write(w)
+		k, o, _ := splitWrite(w)
 		switch {
 		case o != nil:
 			if err := v.checkObject(o); err != nil {

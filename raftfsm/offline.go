@@ -121,7 +121,7 @@ func (e *offlineEffect) add(id engine.SequenceID, v invalidation) {
 func (e *offlineEffect) addAll(before *engine.Catalog, records []codec.OfflineChange,
 	lostName string, selected func(database engine.OID) bool) {
 	for _, c := range records {
-		if c.Node == "" && selected(c.ID.Database) {
+		if !c.IsRemoval() && selected(c.ID.Database) {
 			e.add(c.ID, invalidation{lostName: lostName})
 		}
 	}

@@ -21,7 +21,8 @@ const (
 	supersedes                // It has records that the detached cluster lacks.
 )
 
-// judge returns what a copy means for the cluster. The first matching case decides.
+// judge compares a copy with the cluster's history, and returns the finding of the first matching case. A copy is
+// usable only if it is the cluster's own and not ahead, or if it is empty and the cluster is not attached.
 func (h history) judge(c candidate) finding {
 	switch {
 	case h.superseded(c):
@@ -30,7 +31,7 @@ func (h history) judge(c candidate) finding {
 		return closable
 	case h.owns(c) && h.ahead(c):
 		return fences
-	case h.owns(c) || (c.Number == 0 && !h.Attached()):
+	case h.owns(c) || (c.empty() && !h.Attached()):
 		return usable
 	case !h.ahead(c) && !h.Attached():
 		return leftOver
@@ -42,7 +43,7 @@ func (h history) judge(c candidate) finding {
 // history adds this leader's own appends to the replicated state, which lags by a heartbeat.
 func (w *writer) history() history {
 	h := w.a.history()
-	if p := w.progress.Load(); p.tip.Number != 0 && p.tip.archive == h.ID {
+	if p := w.progress.Load(); !p.tip.empty() && p.tip.archive == h.ID {
 		h.Origin = p.at.Origin
 		h.wrote = w.a.Wall().Add(-w.a.age()).UnixMilli()
 	}
@@ -86,7 +87,7 @@ func (w *writer) read() (v view, h history, c candidate, err error) {
 		p.unreadable = err != nil
 		p.unusable = err != nil || h.judge(c) == notOurs
 		if err == nil {
-			p.foreign = c.Number != 0 && !h.owns(c)
+			p.foreign = !c.empty() && !h.owns(c)
 			p.superseded = h.superseded(c)
 		}
 	})

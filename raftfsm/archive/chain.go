@@ -26,7 +26,7 @@ func (c *chain) resume(from candidate) {
 	tip := from.header
 	switch {
 	case tip == c.tip: // The tip has not changed.
-	case tip == c.sent.header && tip.Number != 0: // The last append took effect, but its reply was lost.
+	case tip == c.sent.header && !tip.empty(): // The last append took effect, but its reply was lost.
 		c.stored()
 	default:
 		c.endUpload()

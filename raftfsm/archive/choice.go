@@ -93,7 +93,7 @@ func (h history) compare(a, b candidate) int {
 }
 
 // owns reports whether a copy belongs to the cluster's current or last attachment.
-func (h history) owns(c candidate) bool { return c.Number != 0 && c.archive == h.ID }
+func (h history) owns(c candidate) bool { return !c.empty() && c.archive == h.ID }
 
 // related reports whether a copy belongs to any attachment of the cluster.
 func (h history) related(c candidate) bool { return h.owns(c) || c.cluster == h.cluster }
@@ -104,7 +104,7 @@ func (h history) continues(c candidate) bool { return !h.ahead(c) && (h.owns(c) 
 // ahead reports whether a copy has records that the cluster lacks.
 func (h history) ahead(c candidate) bool {
 	switch {
-	case c.Number == 0: // The copy is empty.
+	case c.empty():
 		return false
 	case !h.related(c): // It is the archive of another cluster.
 		return true

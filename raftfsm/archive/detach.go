@@ -104,7 +104,7 @@ func (w *writer) closeOnce(ctx context.Context) (unused bool, err error) {
 		}
 	}
 
-	return chosen.Number == 0, nil
+	return chosen.empty(), nil
 }
 
 // stayDetached handles a store that still holds the archive which the cluster has left. It lets the leader serve, and

@@ -78,7 +78,7 @@ func errDamaged(format string, args ...any) error {
 // checkRestorable returns an error unless an archive with this tip can be restored.
 func checkRestorable(target string, tip header) *sqlstate.Error {
 	switch {
-	case tip.Number == 0:
+	case tip.empty():
 		return problem("the archive at %s is empty, so there is nothing to restore", target).
 			WithHint("Check the host, database and schema in --archive.")
 	case tip.stage == incomplete:
@@ -141,7 +141,7 @@ func errAlive(target, cluster string) error {
 
 // errNotOurs describes a store that is empty or holds another archive than the cluster's.
 func errNotOurs(target string, tip header, s attachment.State, cluster string) error {
-	if tip.Number == 0 {
+	if tip.empty() {
 		return problem("the archive at %s is empty, although this cluster is attached to it", target).
 			WithHint("Check that --archive reaches the right server and schema. " +
 				"If the table is lost and the cluster has its latest data, " +
@@ -196,7 +196,7 @@ func errSuperseded(target string) error {
 // errFenced describes a fenced cluster. The tip is zero if it has not been read.
 func errFenced(target string, tip header, cluster string) error {
 	e := problem("the cluster is fenced: the archive at %s has newer data than the nodes' data directories", target)
-	read := tip.Number != 0
+	read := !tip.empty()
 	switch {
 	case read && tip.stage != restorable:
 		return e.WithHint("That archive is closed or incomplete. "+

@@ -67,16 +67,16 @@ func (f *Founder) check(ctx context.Context) (c candidate, d hold.Decision, err 
 	f.state = nil
 	f.endUpload()
 
-	used := v.where(func(c candidate) bool { return c.Number != 0 })
-	if c.Number == 0 && len(used) > 0 {
+	used := v.where(func(c candidate) bool { return !c.empty() })
+	if c.empty() && len(used) > 0 {
 		return c, d, v.unwritable(used)
 	}
-	if c.Number == 0 && f.Restore == "" {
+	if c.empty() && f.Restore == "" {
 		return c, d, nil
 	}
 
 	if err := checkRestorable(f.Store.Target(), c.header); err != nil {
-		if c.Number == 0 {
+		if c.empty() {
 			err.Hint += " A new cluster must start without --archive-restore."
 		}
 		return c, d, err
@@ -120,9 +120,9 @@ func (f *Founder) CheckJoin(ctx context.Context, cluster string, hasArchive bool
 	}
 
 	switch {
-	case known.Number != 0 && known.cluster != cluster:
+	case !known.empty() && known.cluster != cluster:
 		return errUnrelated(f.Store.Target(), cluster, known)
-	case err != nil && known.Number == 0 && !hasArchive:
+	case err != nil && known.empty() && !hasArchive:
 		return problem("this node does not join cluster %s, which has no archive, "+
 			"before it knows that its own is unused: %s", cluster, sqlstate.From(err).Message).
 			WithHint("Make the archive reachable, or start this node without --archive.")
@@ -160,7 +160,7 @@ func (f *Founder) Found(ctx context.Context, initial *State) (*State, error) {
 		r := record{header: f.tip}
 		r.archive = s.Cluster.Archive.ID
 		r.mark = s.Cluster.Archive.Current.ID
-		if r.Number == 0 {
+		if r.empty() {
 			r.cluster = f.cluster
 		}
 		if u.ready.completes != nil {

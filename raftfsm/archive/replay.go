@@ -49,7 +49,7 @@ func readNewest(ctx context.Context, store Store) (view, candidate, error) {
 func Inspect(ctx context.Context, store Store) (Summary, error) {
 	_, c, err := readNewest(ctx, store)
 	return Summary{
-		Used:     c.Number != 0,
+		Used:     !c.empty(),
 		Closed:   c.stage == closed,
 		Complete: c.stage == restorable,
 		Cluster:  c.cluster,

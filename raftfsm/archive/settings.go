@@ -34,7 +34,7 @@ func (h history) objection(target string, c candidate, err error) error {
 		return err
 	}
 
-	foreign := c.Number != 0 && !h.related(c)
+	foreign := !c.empty() && !h.related(c)
 	switch {
 	case foreign || (h.Attached() && !h.owns(c)):
 		return errNotOurs(target, c.header, h.State, h.cluster)
@@ -50,13 +50,13 @@ func (h history) objection(target string, c candidate, err error) error {
 func (a *Archiver) recordCheck(h history, c candidate, objection error) {
 	settings := &a.settings
 	if c.Server != "" {
-		free := c.Number == 0 && !h.Attached()
+		free := c.empty() && !h.Attached()
 		if h.related(c) || free {
 			settings.related.Store(true)
 		}
 
 		var unrelated *error
-		if c.Number != 0 && !settings.related.Load() {
+		if !c.empty() && !settings.related.Load() {
 			unrelated = &objection
 		}
 

@@ -70,6 +70,9 @@ type Link struct {
 	Checksum [16]byte
 }
 
+// empty reports whether the link identifies no row. For a tip, and for a candidate, it means that the copy has none.
+func (l Link) empty() bool { return l.Number == 0 }
+
 // Row is an encoded record, usually of a few hundred bytes and never of more than a megabyte.
 type Row struct {
 	Link

@@ -62,7 +62,7 @@ func survey(ctx context.Context, store Store, patience time.Duration, wall func(
 	v := view{silent: s.Silent, rejected: s.Rejected, failed: s.Failed, failure: s.Failure}
 	for _, c := range s.Copies {
 		var r record
-		if c.Tip.Number != 0 {
+		if !c.Tip.empty() {
 			r, err = decode(c.Tip)
 			if err != nil {
 				v.silent = append(v.silent, c.Host)
@@ -129,7 +129,7 @@ func compareProgress(a, b candidate) int {
 		cmp.Compare(a.index, b.index),
 		cmp.Compare(a.Number, b.Number),
 		compareBools(a.writable(), b.writable()),
-		compareBools(a.Number != 0 && a.native(), b.Number != 0 && b.native()),
+		compareBools(!a.empty() && a.native(), !b.empty() && b.native()),
 		cmp.Compare(a.Origin.Timeline, b.Origin.Timeline),
 	)
 }
@@ -148,7 +148,7 @@ func compareBools(a, b bool) int {
 
 // compareRecency orders any two copies. The indexes of different clusters have no order.
 func compareRecency(a, b candidate) int {
-	if a.cluster == b.cluster || a.Number == 0 || b.Number == 0 {
+	if a.cluster == b.cluster || a.empty() || b.empty() {
 		return compareProgress(a, b)
 	}
 	return cmp.Compare(a.written, b.written)
@@ -160,7 +160,7 @@ func (v view) newest(match func(candidate) bool) (candidate, error) {
 	copies := v.where(match)
 	last := slices.MaxFunc(copies, compareRecency)
 	for _, c := range copies {
-		otherCluster := c.Number != 0 && c.cluster != last.cluster
+		otherCluster := !c.empty() && c.cluster != last.cluster
 		if otherCluster && c.written > last.began() {
 			return last, errForked(last, c)
 		}
@@ -195,7 +195,7 @@ func (v view) newerThan(c candidate) (candidate, bool) {
 // order, and c is more recent if its cluster began to write after the tip of other was appended.
 func (c candidate) hasRecordsAfter(other candidate) bool {
 	switch {
-	case c.Number == 0:
+	case c.empty():
 		return false
 	case c.cluster == other.cluster:
 		return c.index > other.index

@@ -100,7 +100,8 @@ func (l *Leader) isMember(node string) bool {
 	return slices.ContainsFunc(l.state.Members(), func(m codec.Member) bool { return m.ID == node })
 }
 
-// holders returns the nodes that a change may have to wait for, and the unconfirmed changes.
+// holders returns the nodes that can hold an offline lease, and the unconfirmed changes. Those nodes are the other
+// members, and the removed members whose removal is not yet confirmed.
 func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
 	// Read the members first. A member that is removed in between is then found in both lists instead of in neither.
 	for _, m := range l.state.Members() {
@@ -111,7 +112,7 @@ func (l *Leader) holders() (nodes []string, changes []codec.OfflineChange) {
 
 	changes = l.state.Offline().Unconfirmed
 	for _, c := range changes {
-		if c.Node != "" && !slices.Contains(nodes, c.Node) {
+		if c.IsRemoval() && !slices.Contains(nodes, c.Node) {
 			nodes = append(nodes, c.Node)
 		}
 	}
@@ -145,7 +146,7 @@ func (l *Leader) Confirmable() (indexes []uint64) {
 
 		holders := nodes
 		index := c.Index
-		if c.Node != "" {
+		if c.IsRemoval() {
 			// A removal waits only for the removed member, until it can no longer hold a lease.
 			holders = []string{c.Node}
 			index = math.MaxUint64
@@ -163,7 +164,7 @@ func (l *Leader) Confirmable() (indexes []uint64) {
 // Settled reports whether the unconfirmed changes include no change of a sequence. Every command that had been applied
 // when the list was read has then taken effect on all nodes.
 func Settled(changes []codec.OfflineChange) bool {
-	return !slices.ContainsFunc(changes, func(c codec.OfflineChange) bool { return c.Node == "" })
+	return !slices.ContainsFunc(changes, func(c codec.OfflineChange) bool { return !c.IsRemoval() })
 }
 
 // Period converts the value of the option "offline" to a duration.

@@ -123,7 +123,7 @@ func (c *conn) run(ctx context.Context, statements ...statement) error {
 		}
 	}
 
-	c.unsynced = ""
+	c.unsynced = "" // The handler of notices sets it if this round trip causes a warning.
 	results := c.pg.ExecBatch(ctx, &batch)
 	for _, s := range statements {
 		if !results.NextResult() {
@@ -142,7 +142,7 @@ func (c *conn) run(ctx context.Context, statements ...statement) error {
 			}
 		}
 
-		// results.Close returns the same error.
+		// An error of rows.Close is not lost, because results.Close returns it too.
 		if tag, err := rows.Close(); err == nil && s.affected != nil {
 			*s.affected = tag.RowsAffected() > 0
 		}

@@ -84,8 +84,8 @@ func (r *readAhead) tooFar(index uint64) (applied uint64, wait bool) {
 }
 
 // limitCommit returns the leader's request, or a copy with a lower commit index if Raft would otherwise read too far
-// ahead. In that case, it keeps the leader's commit index in r.withheld. A request whose commit index needs no lowering
-// clears r.withheld, unless it is a heartbeat.
+// ahead. If it lowers the index, it keeps the leader's index in r.withheld. A request whose commit index needs no
+// lowering clears r.withheld, unless it is a heartbeat.
 func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if a.LeaderCommitIndex == 0 { // A heartbeat has no commit index.
 		return a
@@ -100,6 +100,7 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 	lower := *a
 	lower.LeaderCommitIndex = last
 
+	// A later heartbeat repeats the request without its entries, so the request must follow the last of them.
 	repeat := *a
 	if n := len(a.Entries); n > 0 {
 		repeat.Entries = nil
