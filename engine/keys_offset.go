@@ -49,9 +49,6 @@ func ConvertOffset(offset uint64, from, to sequence.Params) uint64 {
 	return steps.Uint64()
 }
 
-// saturatingAdd returns a + b, or math.MaxUint64 if the sum overflows.
-func saturatingAdd(a, b uint64) uint64 { return a + min(b, math.MaxUint64-a) }
-
 // offsetChange summarizes what a list of changes does to the offset and the keys of one sequence.
 type offsetChange struct {
 	offset  uint64 // the resulting offset
@@ -66,8 +63,8 @@ func (r *offsetChange) add(c *ChangeKeys) {
 		r.cleared = true
 	}
 	r.offset = max(r.offset, c.MinOffset)
-	r.offset = saturatingAdd(r.offset, c.Skip)
-	r.skip = saturatingAdd(r.skip, c.Skip)
+	r.offset = sequence.AddSaturated(r.offset, c.Skip)
+	r.skip = sequence.AddSaturated(r.skip, c.Skip)
 }
 
 // changeOffset summarizes the changes of one sequence, starting from the given offset.

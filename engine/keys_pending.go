@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seqd/engine/counters"
+	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
 )
 
@@ -77,7 +78,7 @@ func (t *Tx) LoadedKeys(seq *Sequence) map[string]int64 { return t.pendingKeys(s
 // ignores the changes that remove any of these.
 func (t *Tx) WithPendingKeys(seq *Sequence, committed DumpedKeys) DumpedKeys {
 	p := t.pendingKeys(seq)
-	committed.Offset = saturatingAdd(committed.Offset, p.skip)
+	committed.Offset = sequence.AddSaturated(committed.Offset, p.skip)
 	return committed.Merge(DumpedKeys{Present: len(p.loaded) > 0, Suspended: p.suspends, Offset: p.offset})
 }
 

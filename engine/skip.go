@@ -123,7 +123,7 @@ func (k *skipper) skip(p *node[packed], s *node[*Sequence]) *node[packed] {
 		nodeAll(p, func(oid OID, pos packed) bool {
 			if seq, ok := denseGet(table, oid); ok {
 				at := pos.unpack().State
-				steps := saturatingAdd(k.steps, seq.OfflineSkip(at, k.offlineCache))
+				steps := sequence.AddSaturated(k.steps, seq.OfflineSkip(at, k.offlineCache))
 				state := sequence.Skip(seq.Params, at, steps)
 				pos = pack(Position{State: state, Epoch: k.index, Serial: k.index})
 			}

@@ -89,7 +89,7 @@ func (s *Sequence) installAllBut(excess uint64) {
 	m := s.margin
 	var total uint64
 	for _, b := range m.blocks {
-		total = addSaturated(total, b.Count())
+		total = sequence.AddSaturated(total, b.Count())
 	}
 	if total <= excess {
 		return
@@ -121,7 +121,7 @@ func (s *Sequence) awaitArchiveFor(ctx context.Context, n uint64) error {
 	s.mu.Lock()
 	cover, attached := s.a.archive.Cover(s.id)
 	hasMargin := attached && cover.Left > sequence.LogVals
-	exceedsMargin := hasMargin && n > addSaturated(cover.Left, s.left)
+	exceedsMargin := hasMargin && n > sequence.AddSaturated(cover.Left, s.left)
 	mustWait := exceedsMargin && (s.def == nil || s.def.Values() != engine.TimeValues)
 	s.mu.Unlock()
 

@@ -23,7 +23,7 @@ func NewPace() Pace { return Pace{batch: sequence.LogVals, at: math.MinInt64} }
 func (p *Pace) begun() bool { return p.at != math.MinInt64 }
 
 // Use records that n values were allocated.
-func (p *Pace) Use(n uint64) { p.used = addSaturated(p.used, n) }
+func (p *Pace) Use(n uint64) { p.used = sequence.AddSaturated(p.used, n) }
 
 // Step returns how many values to reserve or cache next. It measures the rate of use since the previous call, and
 // aims for enough values to last for the given span.
