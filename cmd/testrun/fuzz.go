@@ -15,7 +15,7 @@ import (
 var (
 	fuzzer     = regexp.MustCompile(`(?m)^func (Fuzz\w*)\(\w+ \*testing\.F\)`)
 	inputCount = regexp.MustCompile(`^[1-9]\d*x$`)
-	progress   = regexp.MustCompile(`^fuzz: elapsed|not built with coverage|^PASS\n`)
+	fuzzStatus = regexp.MustCompile(`^fuzz: elapsed|not built with coverage|^PASS\n`)
 )
 
 // fuzz runs one fuzzer at a time, because each uses all cores. New inputs go to the cache that go test -fuzz uses.
@@ -67,7 +67,8 @@ func (r *runner) fuzz(ctx context.Context) error {
 		return errors.New("no fuzzer is selected; check the packages and -run")
 	}
 
-	return r.runAll(ctx, jobs, 1, progress)
+	_, err = r.runAll(ctx, jobs, 1, without(fuzzStatus))
+	return err
 }
 
 // fuzzersIn returns the names of a package's fuzzers.

@@ -4,7 +4,7 @@
 //
 // The modes are:
 //
-//	quick     run the quick tests, and list what they leave to make check
+//	quick     run the quick tests, show their progress, and list what they leave to make check
 //	deferred  run in full what the last quick run left out
 //	race      run the quick tests under the race detector
 //	fuzz      run every fuzzer
@@ -34,7 +34,7 @@ import (
 
 // runner holds the options of a run.
 type runner struct {
-	out      io.Writer
+	out      *progress
 	programs string   // directory of the test programs
 	patterns []string // packages, as for go test
 	only     string
@@ -56,10 +56,16 @@ var cores = runtime.GOMAXPROCS(0)
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Stdout, os.Args[1:]); err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "testrun:", err)
-		os.Exit(1)
+
+	err := run(ctx, os.Stdout, os.Args[1:])
+	if err == nil || errors.Is(err, flag.ErrHelp) {
+		return
 	}
+
+	if !errors.Is(err, errTestsFailed) {
+		fmt.Fprintln(os.Stderr, "testrun:", err)
+	}
+	os.Exit(1)
 }
 
 func run(ctx context.Context, out io.Writer, args []string) error {
@@ -67,7 +73,7 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 		return errors.New("the first argument must be quick, deferred, race, fuzz or stress")
 	}
 
-	r := &runner{out: out, programs: cmp.Or(os.Getenv("TEST_PROGRAMS"), "bin/tests")}
+	r := &runner{out: newProgress(out), programs: cmp.Or(os.Getenv("TEST_PROGRAMS"), "bin/tests")}
 	if err := r.parse(args[0], args[1:]); err != nil {
 		return err
 	}

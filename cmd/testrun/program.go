@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,10 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
-
-	"seqd/cmd/seqd/tools/proc"
 )
 
 // program is the test program of a package.
@@ -26,7 +21,10 @@ type program struct {
 }
 
 // slowest are the packages that take longest. They start first, so that no core is idle at the end.
-var slowest = []string{"cmd/e2e", "raftfsm/node", "raftfsm/simcluster", "cmd/e2e/compat", "cmd/e2e/options", "cmd/seqd/daemon"}
+var slowest = []string{
+	"raftfsm/node", "cmd/e2e", "raftfsm/simcluster", "cmd/e2e/compat", "cmd/e2e/options", "cmd/seqd/daemon",
+	"raftfsm/archive", "raftfsm/forward", "server/session",
+}
 
 // list returns the packages that have tests, in the order in which they should start. Without patterns, it lists all.
 func list(ctx context.Context, patterns ...string) ([]program, error) {
@@ -80,21 +78,62 @@ func (r *runner) build(ctx context.Context, programs []program, variant string, 
 		programs[i].path = filepath.Join(top, fmt.Sprint(n), name+".test")
 	}
 
+	began := time.Now()
+	r.out.describe(func() string {
+		return fmt.Sprintf("compiling; %d of %d test programs are ready", writtenSince(programs, began), len(programs))
+	})
+
 	for n, batch := range batches {
-		// Debug information takes most of the time of linking.
-		args := []string{"test", "-c", "-vet=off", "-ldflags=-w", "-o", filepath.Join(top, fmt.Sprint(n)) + "/"}
-		cmd := goCommand(ctx, slices.Concat(args, flags, batch)...)
+		output := []string{"-o", filepath.Join(top, fmt.Sprint(n)) + "/"}
+		cmd := goCommand(ctx, slices.Concat([]string{"test", "-c"}, buildFlags(), output, flags, batch)...)
 		cmd.Stdout = r.out
 
+		// There are enough packages for all cores, and a compiler with several threads needs a tenth more CPU time.
+		if len(batch) > 2*cores {
+			cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
+		}
 		if slices.Contains(flags, "-race") {
 			cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 		}
+
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("cannot compile the tests: %w", err)
 		}
 	}
 
 	return nil
+}
+
+// unoptimized lists the packages that are compiled without optimization, which halves the compiler's time. They must
+// not be part of bin/seqd, whose code is always tested as it is released. Their tests mostly wait for other programs.
+var unoptimized = []string{
+	"seqd/cmd/benchsuite/...", "seqd/cmd/e2e/...", "seqd/cmd/packaging/...",
+	"github.com/chromedp/...", "github.com/go-json-experiment/...", "github.com/hanwen/...", "github.com/lib/pq/...",
+	"mvdan.cc/sh/...",
+}
+
+// buildFlags returns the flags with which go test compiles the programs. They leave out the symbol table and the debug
+// information, which take most of the time of linking, and which a stack trace does not need.
+func buildFlags() []string {
+	flags := []string{"-p", fmt.Sprint(cores), "-vet=off", "-ldflags=-s -w"}
+	for _, pattern := range unoptimized {
+		flags = append(flags, "-gcflags="+pattern+"=-N -l -dwarf=false")
+	}
+
+	return flags
+}
+
+// writtenSince counts the programs that go test has linked since the given time, or has touched because they were up
+// to date.
+func writtenSince(programs []program, began time.Time) int {
+	n := 0
+	for _, p := range programs {
+		if info, err := os.Stat(p.path); err == nil && info.ModTime().After(began) {
+			n++
+		}
+	}
+
+	return n
 }
 
 // prepare lists and builds the selected packages.
@@ -114,50 +153,3 @@ func goCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd.Env, cmd.Stderr = append(os.Environ(), fewerCollections), os.Stderr
 	return cmd
 }
-
-// job is one run of a program.
-type job struct {
-	program
-	timeout time.Duration // 0 means none.
-	args    []string
-	env     []string
-	fuzzer  string // The fuzzer that args select, if any.
-}
-
-// result is the outcome of a job.
-type result struct {
-	output string
-	took   time.Duration
-	err    error
-}
-
-// run runs the program as go test would.
-func (j job) run(ctx context.Context) result {
-	if j.timeout > 0 {
-		// The program enforces the timeout itself, because it then prints the tests that hang. This is a backstop.
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, j.timeout+time.Minute)
-		defer cancel()
-	}
-
-	cmd := exec.CommandContext(ctx, j.path, append([]string{"-test.paniconexit0", "-test.timeout=" + j.timeout.String()}, j.args...)...)
-	var output bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = j.dir, &output, &output
-	cmd.Env = slices.Concat(cmd.Environ(), []string{fewerCollections, "GORACE=atexit_sleep_ms=0"}, j.env)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = time.Minute
-	proc.DiesWithParent(cmd, syscall.SIGKILL)
-	began := time.Now()
-
-	err := cmd.Run()
-	if errors.Is(err, exec.ErrWaitDelay) {
-		err = errors.New("a process that the tests started is still running")
-	}
-
-	return result{output.String(), time.Since(began), err}
-}
-
-// noTests is what a program prints if -test.run matches none of its tests.
-const noTests = "testing: warning: no tests to run"
-
-func (r *runner) errNoMatch() error { return fmt.Errorf("no test matches -run %q", r.only) }

@@ -111,7 +111,7 @@ func (r *runner) stress(ctx context.Context) error {
 
 func (r *runner) try(ctx context.Context, s *subject) trial {
 	order, seed := rand.IntN(1e9), cmp.Or(os.Getenv(testskip.SeedEnv), fmt.Sprint(rand.IntN(1e6)))
-	args := r.quickArgs("-test.v=test2json", fmt.Sprint("-test.shuffle=", order))
+	args := r.quickArgs(framed, fmt.Sprint("-test.shuffle=", order))
 	got := job{program: s.program, timeout: quickTimeout, args: args, env: []string{testskip.SeedEnv + "=" + seed}}.run(ctx)
 	if got.err != nil {
 		// The terminal sends Ctrl-C to the tests too, and they can end before this process has noticed it.
@@ -125,8 +125,8 @@ func (r *runner) try(ctx context.Context, s *subject) trial {
 }
 
 // announce reports the first failures of each test at once.
-func (r *runner) announce(t trial, failed []*tally) {
-	for _, f := range failed {
+func (r *runner) announce(t trial, failures []*tally) {
+	for _, f := range failures {
 		if f.failures <= logsPerTest {
 			f.logs = append(f.logs, t.save())
 			fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\n", f.pkg, f.test, f.logs[len(f.logs)-1])
@@ -141,7 +141,7 @@ func (r *runner) interrupted(t trial) {
 	fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\t%s\n", t.pkg, t.took.Seconds(), strings.Join(unfinished, " "))
 
 	for _, test := range slices.Sorted(maps.Keys(ended)) {
-		if ended[test] {
+		if ended[test] == failed {
 			fmt.Fprintf(r.out, "FAIL\t%s %s\t%s\t(perhaps because of the interrupt)\n", t.pkg, test, t.save())
 		}
 	}

@@ -6,67 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"seqd/cmd/e2e/harness/testskip"
 )
-
-// marker begins each line with which the testing package reports a test's state under -test.v=test2json.
-const marker = "\x16"
-
-// wholeProgram stands for the test when a program fails outside of any test, as in TestMain.
-const wholeProgram = "(outside the tests)"
-
-// verdicts returns, for each top-level test that has ended, whether it failed. It also returns those that were still
-// running when the output ended.
-func verdicts(output string) (failed map[string]bool, unfinished []string) {
-	failed, running := map[string]bool{}, map[string]bool{}
-	for line := range strings.Lines(output) {
-		_, state, ok := strings.Cut(line, marker)
-		fields := strings.Fields(state)
-		if !ok || len(fields) < 3 {
-			continue
-		}
-
-		switch test, _, sub := strings.Cut(fields[2], "/"); {
-		case sub:
-		case fields[1] == "RUN", fields[1] == "CONT":
-			running[test] = true
-		case fields[1] == "PAUSE", fields[1] == "SKIP:":
-			delete(running, test)
-		case fields[1] == "PASS:", fields[1] == "FAIL:":
-			delete(running, test)
-			failed[test] = fields[1] == "FAIL:"
-		}
-	}
-
-	return failed, slices.Sorted(maps.Keys(running))
-}
-
-// ownPanic matches the report of a panic in a test's own goroutine, for which that test has already failed.
-var ownPanic = regexp.MustCompile(`(?m)^panic: (?s:.*?) \[recovered`)
-
-// judge is like verdicts for a whole run. If the program hung, or crashed in another goroutine, the tests that were
-// running count as failed.
-func judge(got result) map[string]bool {
-	failed, unfinished := verdicts(got.output)
-	explained := slices.Contains(slices.Collect(maps.Values(failed)), true)
-	if got.err == nil || (explained && ownPanic.MatchString(got.output)) {
-		return failed
-	}
-	if !explained && len(unfinished) == 0 {
-		unfinished = []string{wholeProgram}
-	}
-
-	for _, test := range unfinished {
-		failed[test] = true
-	}
-
-	return failed
-}
 
 // tally counts the runs of a test.
 type tally struct {
@@ -82,9 +27,13 @@ type tally struct {
 type tallies map[[2]string]*tally
 
 // add counts a trial, and returns the tests that failed in it.
-func (all tallies) add(t trial) (failed []*tally) {
+func (all tallies) add(t trial) (failures []*tally) {
 	got := judge(t.result)
 	for _, test := range slices.Sorted(maps.Keys(got)) {
+		if got[test] == skipped {
+			continue
+		}
+
 		key := [2]string{t.pkg, test}
 		if all[key] == nil {
 			all[key] = &tally{subject: t.subject, test: test}
@@ -93,23 +42,23 @@ func (all tallies) add(t trial) (failed []*tally) {
 		c := all[key]
 		c.runs++
 
-		if got[test] {
+		if got[test] == failed {
 			if c.failures == 0 {
 				c.order, c.seed = t.order, t.seed
 			}
 			c.failures++
-			failed = append(failed, c)
+			failures = append(failures, c)
 		}
 	}
 
-	return failed
+	return failures
 }
 
 func (c *tally) rate() float64 { return float64(c.failures) / float64(c.runs) }
 
 // report prints the tests that failed, beginning with the highest rate. It returns an error if there are any.
 func (r *runner) report(subjects []*subject, all tallies, took time.Duration) error {
-	var failed []*tally
+	var failures []*tally
 	var runs []int
 	total := 0
 	for _, c := range all {
@@ -117,7 +66,7 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 			c.runs = c.finished
 		}
 		if c.failures > 0 {
-			failed = append(failed, c)
+			failures = append(failures, c)
 		}
 		runs, total = append(runs, c.runs), total+c.runs
 	}
@@ -133,23 +82,23 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 	if n := len(slices.DeleteFunc(slices.Clone(subjects), func(s *subject) bool { return s.finished > 0 })); n > 0 {
 		fmt.Fprintf(r.out, "%d of %d packages did not complete a run in that time.\n", n, len(subjects))
 	}
-	if len(failed) == 0 {
+	if len(failures) == 0 {
 		fmt.Fprintln(r.out, "No test failed.")
 		return nil
 	}
 
-	slices.SortFunc(failed, func(a, b *tally) int {
+	slices.SortFunc(failures, func(a, b *tally) int {
 		return cmp.Or(cmp.Compare(b.rate(), a.rate()), cmp.Compare(a.pkg, b.pkg), cmp.Compare(a.test, b.test))
 	})
 
-	for _, c := range failed {
+	for _, c := range failures {
 		fmt.Fprintf(r.out, "\n%s %s failed in %d of %d runs (%.3g%%).\n", c.pkg, c.test, c.failures, c.runs, 100*c.rate())
 		fmt.Fprintf(r.out, "  Output: %s\n", strings.Join(c.logs, " "))
 		fmt.Fprintf(r.out, "  To repeat it alone:\n    %s\n", r.repeatCommand(c))
 		fmt.Fprintf(r.out, "  If it passes alone, repeat it after the same tests:\n    %sgo test -short -count=1 -shuffle=%d ./%s\n", c.variables(), c.order, c.pkg)
 	}
 
-	return fmt.Errorf("%d of %d tests failed at least once", len(failed), len(runs))
+	return fmt.Errorf("%d of %d tests failed at least once", len(failures), len(runs))
 }
 
 // repeatCommand returns a command that runs only this test with the same seed, often enough to fail about five times at the same rate.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,7 +17,8 @@ var module = map[string]string{
 	"go.mod": "module example\n\ngo 1.26\n",
 	"flaky/a_test.go": `package flaky
 import ("fmt"; "os"; "testing")
-func TestSteady(t *testing.T) {}
+func TestSteady(t *testing.T) { t.Log("all is well") }
+func TestSkipped(t *testing.T) { t.Sk` + `ip() }
 func TestEveryFourth(t *testing.T) {
 	for n := 1; ; n++ {
 		if os.Mkdir(fmt.Sprint("run", n), 0o755) == nil {
@@ -63,12 +63,13 @@ func TestModes(t *testing.T) {
 	// The steps depend on each other, because they count the runs of TestEveryFourth.
 	for _, step := range []struct{ args, want, not string }{
 		{"deferred", "error: .*run make test first", ""},
-		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  1 tests that take long`, "error|namesake"},
-		{"deferred", `(?s)the long form runs.*FAIL\ttwin/flaky.*error: tests failed in ./twin/flaky`, "namesake"},
+		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  1 tests that take long\nTests: 6 passed, 0 failed, 1 left out\. Time: \w+\.\n$`, "error|namesake"},
+		{"deferred", `(?s)the long form runs.*FAIL\ttwin/flaky.*Tests failed in ./twin/flaky\nerror: `, "namesake"},
 		{"stress -count 8", `(?s)flaky TestEveryFourth failed in 2 of 8 runs \(25%\).*` +
 			`SEQD_SEED=7 make stress TESTFLAGS='-count 20 -run \^TestEveryFourth\$ ./flaky'.*-shuffle=\d+ ./flaky.*error: 1 of 6 tests failed`, "TestSteady"},
 		{"stress ./flaky -count 2 -run ^TestEveryFourth$", "(?s)Tests: 1. Runs: 2 .*No test failed", "error"},
-		{"quick ./flaky", `(?s)the fourth run.*FAIL\tflaky.*error: tests failed in ./flaky`, "twin"},
+		{"quick ./flaky", `(?s)the fourth run.*FAIL\tflaky.*Tests failed in ./flaky\nTests: 4 passed, 1 failed, 1 left out.*error: `,
+			"twin|all is well"},
 		{"stress -run Misspelled", "error: no test ran", ""},
 		{"quick -run Misspelled", "error: no test matches", ""},
 		{"fuzz -guided=false -time 10x", "ok  \tflaky FuzzNothing", "error"},
@@ -113,37 +114,10 @@ func TestInterruptNamesRunningTests(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var out strings.Builder
 	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
-	(&runner{out: &out}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
+	(&runner{out: newProgress(&out)}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
 
 	if got, want := out.String(), "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"; !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestVerdicts(t *testing.T) {
-	exit := errors.New("exit status 2")
-	for _, c := range []struct {
-		name, output string // A # stands for the marker.
-		err          error
-		want         map[string]bool
-	}{
-		{"a skip is no run", "#=== RUN   TestA\n#--- SKIP: TestA (0s)\n#=== RUN   TestB\n#--- PASS: TestB (0s)\n#PASS\n", nil,
-			map[string]bool{"TestB": false}},
-		{"a test's own output is ignored", "#=== RUN   TestA\n--- FAIL: TestX (0s)\nno newline#--- PASS: TestA (0s)\n", nil,
-			map[string]bool{"TestA": false}},
-		{"a panic is blamed only on its test", "#=== RUN   TestA\n#=== RUN   TestB\n#--- FAIL: TestB (0s)\npanic: x [recovered, repanicked]\n", exit,
-			map[string]bool{"TestB": true}},
-		{"a hang is blamed on the running tests", "#=== RUN   TestA\n#=== PAUSE TestA\n#=== RUN   TestB\n#=== PAUSE TestB\n" +
-			"#=== CONT  TestB\n#=== RUN   TestB/x\n#--- PASS: TestB/x (0s)\npanic: test timed out\n", exit,
-			map[string]bool{"TestB": true}},
-		{"a crash after a failure counts too", "#=== RUN   TestA\n#--- FAIL: TestA (0s)\n#=== RUN   TestB\npanic: x\n", exit,
-			map[string]bool{"TestA": true, "TestB": true}},
-		{"TestMain fails", "#=== RUN   TestA\n#--- PASS: TestA (0s)\n#PASS\nleaked goroutines\n", exit,
-			map[string]bool{"TestA": false, wholeProgram: true}},
-	} {
-		if got := judge(result{output: strings.ReplaceAll(c.output, "#", marker), err: c.err}); !maps.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
-		}
 	}
 }
 
