@@ -2,9 +2,9 @@ package storage
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"io/fs"
 	"os"
@@ -199,11 +199,14 @@ func copyDataDir(t testing.TB, dir string) string {
 	return to
 }
 
+var fingerprintSeed = maphash.MakeSeed()
+
 // fingerprint returns a hash of all file names and contents under dir.
 func fingerprint(t testing.TB, dir string) string {
 	t.Helper()
 
-	sum := sha256.New()
+	sum := new(maphash.Hash)
+	sum.SetSeed(fingerprintSeed)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			fmt.Fprintln(sum, path)
@@ -212,7 +215,8 @@ func fingerprint(t testing.TB, dir string) string {
 
 		b, err := os.ReadFile(path)
 		if filepath.Base(path) != lockFile { // The lock file contains the PID of the last process.
-			fmt.Fprintf(sum, "%s %d\n%s\n", path, len(b), b)
+			fmt.Fprintln(sum, path, len(b))
+			sum.Write(b)
 		}
 
 		return err

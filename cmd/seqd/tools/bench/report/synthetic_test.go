@@ -52,6 +52,15 @@ func syntheticRounds(rounds int) *result.Run {
 	return r
 }
 
+// latencyFactors are the quantiles of a long-tailed, roughly log-normal distribution whose median is 1.
+var latencyFactors = func() (factors [2000]float64) {
+	for i := range factors {
+		z := math.Sqrt2 * math.Erfinv(2*(float64(i)+0.5)/float64(len(factors))-1)
+		factors[i] = math.Exp(0.4*z + 0.05*max(z, 0)*z*z)
+	}
+	return factors
+}()
+
 func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	// Model the time per value as own + fetch/CACHE.
 	own, fetch := 22.0, 3.0 // µs
@@ -69,10 +78,8 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	s := result.Sample{Target: target, Point: point, Round: round, Seconds: 1, Values: int64(rate), Drawn: int64(rate * 1.2), Statements: int64(rate),
 		Latency: result.NewLatency(), DriverCPUSeconds: 0.9, SessionEnds: int64(at.Clients), Discards: int64(rate) / int64(at.Every)}
 	middle := each * math.Sqrt(float64(at.Clients))
-	for i := range 2000 {
-		// Generate a long-tailed, roughly log-normal distribution from its quantiles.
-		z := math.Sqrt2 * math.Erfinv(2*(float64(i)+0.5)/2000-1)
-		s.Latency.Record(time.Duration(middle*math.Exp(0.4*z+0.05*max(z, 0)*z*z)*1e3), 1)
+	for _, factor := range latencyFactors {
+		s.Latency.Record(time.Duration(middle*factor*1e3), 1)
 	}
 
 	if target != 2 {
