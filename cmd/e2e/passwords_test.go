@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestNoCommandPrintsAPassword gives mistyped and misplaced connection strings to the commands.
@@ -43,16 +44,18 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 
 	const none = "UNUSED=1"
 	base, place := "postgres://postgres@"+server.Addr(), "host="+host+" port="+port
-	for _, dsn := range []string{
+	mistyped := []string{
 		place + " dbname= password=" + secret, place + " user= sslpassword=" + secret, place + " password=x " + secret + "=y",
 		place + " timezone= password=" + secret, "password=x " + secret + "=y", base + "/shop&password=" + secret, base + "/shop?password=x&" + secret,
-	} {
+	}
+
+	for _, dsn := range testskip.Cases(t, mistyped[:2], mistyped) {
 		seqd(none, "doctor", "--prometheus", dsn)
 		seqd(none, "doctor", "--json", dsn)
 		seqd("SEQD_SYNC_FROM="+dsn, "sync", "--to", dsn)
 		seqd(none, "feed", "--once", "--from", dsn, "--to", dsn)
 		seqd(none, "return", "--to", dsn)
-		seqd(none, "bench", dsn, "--json", "-")
+		seqd(none, "bench", dsn, "--json", "-", "--rounds", "1", "--duration", "10ms")
 	}
 
 	for _, flag := range []string{"--json", "--prometheus", "--notes"} {
@@ -62,7 +65,8 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 	}
 
 	file := filepath.Join(dir, "seqd.yaml")
-	for _, dsn := range []string{"postgres://me:x," + secret + "@" + server.Addr() + "/shop", place + " password=x," + secret} {
+	misplaced := []string{"postgres://me:x," + secret + "@" + server.Addr() + "/shop", place + " password=x," + secret}
+	for _, dsn := range testskip.Cases(t, misplaced[:1], misplaced) {
 		for line := range strings.SplitSeq("DSN;doctor --widen DSN;doctor --print-grants DSN;doctor --skip DSN;doctor --prometheus-file DSN;"+
 			"health --node DSN;bench --show DSN;bench --clients DSN;backup DSN;restore DSN;sync DSN;--config DSN;--log-level DSN", ";") {
 			args := strings.Fields(line)
@@ -79,7 +83,8 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 		}
 	}
 
-	for _, password := range []string{"password=x " + secret, "password = " + secret, "password= " + secret} {
+	unquoted := []string{"password=x " + secret, "password = " + secret, "password= " + secret}
+	for _, password := range testskip.Cases(t, unquoted[:1], unquoted) {
 		for _, command := range []string{"doctor", "bench", "sync --from", "sync --from " + place + " --to"} {
 			seqd(none, strings.Fields(command+" "+password)...)
 		}

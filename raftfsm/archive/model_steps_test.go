@@ -118,8 +118,7 @@ func (p *modelProcess) log() {
 }
 
 func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
-	_, readable := w.view()
-	g := grounds{evidence: evidence{decided: true, polled: true, verified: p.verified || m.trustsDisk, unreadable: !readable},
+	g := grounds{evidence: evidence{decided: true, polled: true, verified: p.verified || m.trustsDisk, unreadable: !w.hasPrimary()},
 		phase: p.phase, leads: true, hasStore: true, named: true, followed: p.followed}
 	limit := p.covered
 	if p.phase == attachment.Detached {

@@ -100,10 +100,12 @@ func originOf(timeline uint8) attachment.Origin {
 	return attachment.Origin{System: 1, Timeline: uint64(timeline)}
 }
 
-func name(id uint8) string { return string('a' + rune(id)) }
+// name returns a letter for a host, a cluster or a mark.
+func name(id uint8) string { return "abcdefghijklmnop"[id : id+1] }
 
 // view returns what a survey finds. It fails without a primary.
 func (w *world) view() (v view, ok bool) {
+	v.copies = make([]candidate, 0, len(w.hosts))
 	for i, h := range w.hosts {
 		if !h.up {
 			v.silent, v.failure = append(v.silent, name(uint8(i))), ErrConflict
@@ -125,10 +127,15 @@ func (w *world) view() (v view, ok bool) {
 			c.Standby, c.Unwritable = true, ErrConflict
 		}
 
-		v.copies, ok = append(v.copies, c), ok || !c.Standby
+		v.copies = append(v.copies, c)
 	}
 
-	return v, ok
+	return v, w.hasPrimary()
+}
+
+// hasPrimary reports whether a survey succeeds.
+func (w *world) hasPrimary() bool {
+	return slices.ContainsFunc(w.hosts[:], func(h modelHost) bool { return h.up && h.timeline != 0 })
 }
 
 // history returns what a process knows. The parameter "paused" is true if Timeout has passed since its last append. It has
@@ -191,7 +198,9 @@ func TestModel(t *testing.T) {
 
 func TestModelFindsMistakes(t *testing.T) {
 	const duplicate, fenced = "is returned again", "is fenced"
-	for name, c := range map[string]struct {
+	quick := []string{"a disk is trusted", "the first host is used", "a restore never doubts", "superseded is not stored",
+		"clocks judge a writing leader", "no clock is read", "any primary will do"}
+	for name, c := range testskip.NamedCases(t, quick, map[string]struct {
 		model
 		want string
 	}{
@@ -205,7 +214,7 @@ func TestModelFindsMistakes(t *testing.T) {
 		"clocks judge a writing leader": {model{mistakes{forgetsWriting: true}, 2, 1, aDrill}, fenced},
 		"no clock is read":              {model{mistakes{readsNoClock: true}, 3, 2, aDrill}, fenced},
 		"any primary will do":           {model{mistakes{forgetsAbandoned: true}, 4, 3, aFailover}, fenced},
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			trace := c.explore(t)
 			t.Log(strings.Join(slices.Concat(c.after, trace), "\n"))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/archive"
 	"seqd/raftfsm/archive/memstore"
 )
@@ -38,8 +39,8 @@ func (x archivedCluster) wantNoProblem() {
 
 // The cluster has moved to a drill's server, which is then lost. The operator follows the hint, and begins with each node.
 func TestHintLeadsBackFromOutdatedArchive(t *testing.T) {
-	for _, coldStart := range []bool{false, true} {
-		for first := range 3 {
+	for _, coldStart := range testskip.Cases(t, []bool{true}, []bool{false, true}) {
+		for _, first := range testskip.Cases(t, []int{0}, []int{0, 1, 2}) {
 			withArchive(t, func(t *testing.T, x archivedCluster) {
 				time.Sleep(3 * time.Second)
 				primary, drill := &memstore.Faulty{Store: x.store}, &memstore.Faulty{Store: x.store.Copy("drill").Promote()}
@@ -103,7 +104,7 @@ func TestSuccessorCanUseTheArchive(t *testing.T) {
 		"shutdown": func(m *testNode) { m.stop(true) },
 		"transfer": func(m *testNode) { must(m.cluster.t, m.node.Load().Admin().Transfer(m.cluster.t.Context(), "")) },
 	} {
-		for _, cutOff := range [][]int{{0}, {1}, {0, 1}} {
+		for _, cutOff := range testskip.Cases(t, [][]int{{0}}, [][]int{{0}, {1}, {0, 1}}) {
 			withArchive(t, func(t *testing.T, x archivedCluster) {
 				leader := x.nodes[2]
 				if x.leader() != leader {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -56,7 +57,8 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 		f.Down.Store(down)
 		return f
 	}
-	for name, c := range map[string]struct {
+	quick := []string{"unreachable in outage", "typo in outage", "used"}
+	for name, c := range testskip.NamedCases(t, quick, map[string]struct {
 		store   func(archivedCluster) archive.Store
 		outage  bool   // The leader cannot reach PostgreSQL either.
 		unready string // Empty if the node must be ready.
@@ -80,7 +82,7 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 		"used":           {store: func(x archivedCluster) archive.Store { return usedStore(x.t, x.testCluster) }, unready: "another cluster"},
 		"clone":          {store: func(x archivedCluster) archive.Store { return x.store.Copy("clone").Promote() }, unready: "outdated copy"},
 		"only a standby": {store: func(x archivedCluster) archive.Store { return memstore.Group{{Store: x.store.Copy("b").Demote()}} }, unready: "could not read"},
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, x archivedCluster) {
 				m, store := x.follower(), c.store(x)
@@ -107,7 +109,8 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 func TestRunningNodeStaysReady(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		time.Sleep(time.Second)
-		for _, rows := range [][]archive.Row{nil, usedStore(t, x.testCluster).Rows()} {
+		contents := [][]archive.Row{nil, usedStore(t, x.testCluster).Rows()}
+		for _, rows := range testskip.Cases(t, contents[:1], contents) {
 			x.store.SetRows(rows)
 			time.Sleep(time.Minute)
 			for _, n := range x.running() {
@@ -138,7 +141,8 @@ func TestURLChangesWithoutOutage(t *testing.T) {
 
 func TestNonVoterNeedsNoArchive(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
-		for _, store := range []archive.Store{nil, &memstore.Faulty{Store: x.store, Alias: "far away", Delay: time.Hour}} {
+		stores := []archive.Store{nil, &memstore.Faulty{Store: x.store, Alias: "far away", Delay: time.Hour}}
+		for _, store := range testskip.Cases(t, stores[:1], stores) {
 			m := x.add()
 			m.config.Join, m.config.NonVoter, m.config.Archive.Store = []string{x.nodes[0].addr}, true, store
 			m.start()
@@ -152,8 +156,8 @@ func TestNonVoterNeedsNoArchive(t *testing.T) {
 
 // After a total loss, some machines lack the archive's settings. Whichever has the lowest ID, no node may serve.
 func TestNoClusterIsCreatedAgainstAnArchive(t *testing.T) {
-	for without := range 3 {
-		for _, down := range []bool{false, true} {
+	for _, without := range testskip.Cases(t, []int{0}, []int{0, 1, 2}) {
+		for _, down := range testskip.Cases(t, []bool{true}, []bool{false, true}) {
 			inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
 				x := archivedCluster{c, usedStore(t, c)}
 				nodes := []*testNode{c.add(), c.add(), c.add()}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/node/storage"
 	"seqd/raftfsm/peer"
 )
@@ -141,7 +142,8 @@ func TestEmptiedFirstNodeYields(t *testing.T) {
 
 // A cluster that has replaced another one keeps serving when a node of the old one returns.
 func TestLeftoverNodeStopsNoCluster(t *testing.T) {
-	for name, replace := range map[string]func(x *testCluster, a, b *testNode){
+	quick := []string{"recovered"}
+	for name, replace := range testskip.NamedCases(t, quick, map[string]func(x *testCluster, a, b *testNode){
 		"recovered": func(x *testCluster, a, b *testNode) {
 			recoverDataDir(x.t, a.config.DataDir)
 			a.start()
@@ -163,7 +165,7 @@ func TestLeftoverNodeStopsNoCluster(t *testing.T) {
 			time.Sleep(newClusterAge)
 			a.start()
 		},
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 				x.start(3)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/internal/sabotage"
 	"seqd/raftfsm/node/transport"
@@ -114,7 +115,8 @@ func (x *wrongCluster) restart(nodes ...*testNode) {
 }
 
 func TestWrongFollowerIsContained(t *testing.T) {
-	for _, kind := range []sabotage.Kind{sabotage.Skip, sabotage.Change} {
+	kinds := []sabotage.Kind{sabotage.Skip, sabotage.Change}
+	for _, kind := range testskip.Cases(t, kinds[:1], kinds) {
 		withWrongCluster(t, func(t *testing.T, x *wrongCluster) {
 			x.mislead(kind, x.b)
 			x.wait(time.Second, x.b)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/peer"
 )
@@ -44,7 +45,8 @@ func (x *testCluster) isolate(m *testNode) {
 // The disks of two nodes are reverted, and they elect a leader, possibly in the term of the lost entries. The third was
 // their leader or a follower, and may have been restarted since.
 func TestNodeWithProofOfLostCommitsStops(t *testing.T) {
-	for _, c := range []struct{ leads, restarts, clean bool }{{leads: true}, {}, {restarts: true}, {leads: true, restarts: true, clean: true}} {
+	cases := []struct{ leads, restarts, clean bool }{{leads: true}, {}, {restarts: true}, {leads: true, restarts: true, clean: true}}
+	for _, c := range testskip.Cases(t, cases[2:], cases) {
 		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 			witness := x.start(3).nodes[0]
 			if !c.leads {

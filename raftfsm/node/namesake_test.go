@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/internal/rafttest"
@@ -100,7 +101,8 @@ func (l namelessLeader) Join(_ context.Context, r peer.JoinRequest) (peer.JoinRe
 
 func TestRunningNodesDoNotShareAName(t *testing.T) {
 	for _, leader := range []string{"current", "earlier", "earlier, with a race"} {
-		for _, nonVoter := range []bool{false, true} {
+		roles := []bool{false, true}
+		for _, nonVoter := range testskip.Cases(t, roles[:1], roles) {
 			inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 				a := x.start(2).nodes[0]
 				n, first, second := a.node.Load(), x.add(), x.add()

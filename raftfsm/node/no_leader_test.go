@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/forward"
@@ -18,7 +19,7 @@ import (
 func TestFullDisksAreNamed(t *testing.T) {
 	const serves, nodeIsFull, clusterIsFull = "", sqlstate.CannotConnectNow, sqlstate.DiskFull
 
-	for _, c := range []struct {
+	cases := []struct {
 		name, full string
 		want       [3]sqlstate.Code
 	}{
@@ -26,7 +27,9 @@ func TestFullDisksAreNamed(t *testing.T) {
 		{"both followers", "BC", [3]sqlstate.Code{clusterIsFull, clusterIsFull, clusterIsFull}},
 		{"the leader and a follower", "AC", [3]sqlstate.Code{clusterIsFull, clusterIsFull, clusterIsFull}},
 		{"all", "ABC", [3]sqlstate.Code{clusterIsFull, clusterIsFull, clusterIsFull}},
-	} {
+	}
+
+	for _, c := range testskip.Cases(t, cases[:2], cases) {
 		t.Run(c.name, func(t *testing.T) {
 			withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {
 				for _, m := range x.nodes {

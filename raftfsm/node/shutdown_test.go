@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/allocator"
 	"seqd/raftfsm/node/transport"
 	"seqd/raftfsm/peer"
@@ -19,7 +20,8 @@ import (
 func TestCleanShutdownsSkipNoValues(t *testing.T) {
 	t.Parallel()
 
-	for _, order := range []string{"leader first", "leader second", "leader last", "at once"} {
+	orders := []string{"leader first", "at once", "leader second", "leader last"}
+	for _, order := range testskip.Cases(t, orders[:2], orders) {
 		t.Run(order, func(t *testing.T) {
 			t.Parallel()
 

@@ -120,7 +120,8 @@ func TestFailoverWhenAllDisksAreSlow(t *testing.T) {
 }
 
 func TestLeaderStaysUnlessAnotherWouldServeBetter(t *testing.T) {
-	for name, inject := range map[string]func(x *healthTrial){
+	quick := []string{"one stall", "two slow followers", "slowest of three"}
+	for name, inject := range testskip.NamedCases(t, quick, map[string]func(x *healthTrial){
 		"one stall": func(x *healthTrial) {
 			setSyncTime(2*time.Second, x.nodes[0])
 			time.AfterFunc(time.Second, func() { setSyncTime(0, x.nodes[0]) })
@@ -154,7 +155,7 @@ func TestLeaderStaysUnlessAnotherWouldServeBetter(t *testing.T) {
 			x.nodes[2].stop(false)
 			setSyncTime(1500*ms, x.nodes[0])
 		},
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {
 				n := x.nodes[0].node.Load()

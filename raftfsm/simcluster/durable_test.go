@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // syncEndings are the ways in which a leader's stalled sync can end. Each leaves all processes running.
@@ -122,7 +124,7 @@ func TestLeaderSync(t *testing.T) {
 		brief(c)
 		c.prelogMax, c.rows, c.delays, c.think, c.nextvalOnly = 0, 0, 0, 100*time.Millisecond, true
 	}
-	for name, end := range syncEndings {
+	for name, end := range testskip.NamedCases(t, []string{"success after a failover", "I/O error"}, syncEndings) {
 		script := func(n *nemesis) {
 			var cancel context.CancelFunc
 			n.over, cancel = context.WithTimeout(context.Background(), 3*time.Minute)

@@ -78,7 +78,7 @@ func redirects(n *nemesis) {
 // TestFocused runs the combinations of faults and workload that depend most on one safety mechanism. The mutants that
 // disable these mechanisms name their subtest in an "Also" line (see testdata/mutants in the other packages of raftfsm).
 func TestFocused(t *testing.T) {
-	for i, x := range []struct {
+	runs := []struct {
 		name string
 		options
 	}{
@@ -90,7 +90,9 @@ func TestFocused(t *testing.T) {
 		{"foreign-keys", options{faults: resets, adjust: writing}},
 		{"lost-row-locks", options{faults: zombies, adjust: lingering}},
 		{"redirected-address", options{script: redirects, adjust: five}},
-	} {
+	}
+
+	for i, x := range testskip.Cases(t, runs[:3], runs) {
 		t.Run(x.name, func(t *testing.T) {
 			runVariant(t, uint64(2*i+1), 2, func(seed uint64) *runResult { return simulate(t, seed, x.options) })
 		})

@@ -11,8 +11,8 @@ import (
 )
 
 // TestRejoin makes the founder lose its volume, and injects each second fault at each step of its rejoin. Any three
-// consecutive seeds run a combination with all kinds of past. The quick tier runs a quarter of the combinations, which
-// include every step and every fault.
+// consecutive seeds run a combination with all kinds of past. The quick tier has one fault at every
+// second step, and the losses that follow a rejoin.
 func TestRejoin(t *testing.T) {
 	for i, at := range steps {
 		faults := secondFaults
@@ -22,7 +22,8 @@ func TestRejoin(t *testing.T) {
 
 		for k, f := range faults {
 			t.Run(fmt.Sprint(at, "/", f.name), func(t *testing.T) {
-				if (i+k)%4 != 0 && k < len(secondFaults) {
+				quick := (i%2 == 0 && k == i/2) || k >= len(secondFaults)
+				if !quick {
 					testskip.Slow(t, testskip.MoreCases)
 				}
 				runVariant(t, uint64(10*i+k), 1, func(seed uint64) *runResult {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence/timeorder"
 )
 
@@ -96,7 +97,8 @@ func (x timeTrial) run(t *testing.T, seed uint64) *runResult {
 // TestTimeOrder checks time-ordered sequences under all faults and wrong clocks. Mutants name these subtests, as they do
 // those of TestFocused.
 func TestTimeOrder(t *testing.T) {
-	for name, x := range map[string]timeTrial{"wrong-clocks": wrongClocks, "crash-loop": crashLoops} {
+	quick := []string{"wrong-clocks"}
+	for name, x := range testskip.NamedCases(t, quick, map[string]timeTrial{"wrong-clocks": wrongClocks, "crash-loop": crashLoops}) {
 		t.Run(name, func(t *testing.T) {
 			runVariant(t, 1, 1, func(seed uint64) *runResult { return x.run(t, seed) })
 		})

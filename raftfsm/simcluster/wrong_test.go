@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"seqd/cmd/e2e/harness/testskip"
 	seqhistory "seqd/engine/sequence/history"
 	"seqd/raftfsm/internal/bubble"
 	"seqd/raftfsm/internal/sabotage"
@@ -16,7 +17,8 @@ import (
 // TestWrongReplica makes one replica skip or change a reservation for good, as an unknown fault would. Under all other
 // faults, it must never serve afterward, no value may repeat, and the other nodes must recover.
 func TestWrongReplica(t *testing.T) {
-	for i, kind := range []sabotage.Kind{sabotage.Skip, sabotage.Change} {
+	kinds := []sabotage.Kind{sabotage.Skip, sabotage.Change}
+	for i, kind := range testskip.Cases(t, kinds[:1], kinds) {
 		t.Run(string(kind), func(t *testing.T) {
 			runVariant(t, uint64(1+1000*i), 3, func(seed uint64) *runResult { return simulateWrongReplica(t, seed, kind) })
 		})

@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 func TestSteps(t *testing.T) {
 	dsn := "postgres://postgres@" + seqdserver.ForTest(t, seqdserver.Options{}).Addr() + "/postgres?sslmode=disable"
-	for _, o := range []Options{{}, {Protocol: Unnamed, Checks: true}, {Protocol: Named}} {
+	options := []Options{{Protocol: Unnamed, Checks: true}, {}, {Protocol: Named}}
+	for _, o := range testskip.Cases(t, options[:1], options) {
 		a, err := Open(t.Context(), dsn, o)
 		if err != nil {
 			t.Fatal(err)

@@ -127,7 +127,7 @@ var longIdle = circumstance{name: "after the leases have expired", idle: leases.
 // (gather.Group), and the retries of keyed calls during a large transaction (keyed.PostponeFor).
 func TestNoCallWaitsForATimer(t *testing.T) {
 	sent := map[forward.Kind]bool{}
-	for _, archived := range []bool{false, true} {
+	for _, archived := range testskip.Cases(t, []bool{true}, []bool{false, true}) {
 		t.Run(fmt.Sprintf("archive=%t", archived), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				c := &cluster{t: t}

@@ -17,6 +17,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // reporterVariable turns the test program into the command of seqd run.
@@ -110,13 +111,15 @@ func (r *reporter) finish() {
 }
 
 func TestCommandGetsEachSignalOnce(t *testing.T) {
-	for _, c := range []struct {
+	cases := []struct {
 		signal syscall.Signal
 		sender string
 	}{
 		{syscall.SIGINT, "\x03"}, {syscall.SIGQUIT, "\x1c"}, {syscall.SIGINT, "process"}, {syscall.SIGTERM, "process"},
 		{syscall.SIGHUP, "process"}, {syscall.SIGINT, "group"}, {syscall.SIGTERM, "group"},
-	} {
+	}
+
+	for _, c := range testskip.Cases(t, cases[:3], cases) {
 		t.Run(fmt.Sprintf("%v to %q", c.signal, c.sender), func(t *testing.T) {
 			t.Parallel()
 

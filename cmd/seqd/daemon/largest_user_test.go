@@ -34,7 +34,8 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 				EXECUTE format('CREATE SEQUENCE %%I', s); EXECUTE format('COMMENT ON SEQUENCE %%I IS %%L', s, repeat('x', %d)); END $$`, 1000*kB-400)
 		},
 	} {
-		for _, c := range []struct{ percent, careless int }{{2, 1}, {40, 1}, {20, 2}, {40, 2}} {
+		cases := []struct{ percent, careless int }{{40, 2}, {2, 1}, {40, 1}, {20, 2}}
+		for _, c := range testskip.Cases(t, cases[:1], cases) {
 			t.Run(fmt.Sprint(flag, c), func(t *testing.T) {
 				s := startSQL(t, flag, "1MiB")
 				answers(t, s.connect("postgres"), []answer{{"CREATE EXTENSION seqd_keys; SELECT 1", "1"}})

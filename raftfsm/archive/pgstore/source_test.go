@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 func clearEnvironment(t *testing.T) {
@@ -72,10 +73,11 @@ func TestInvalidURL(t *testing.T) {
 // reach an error, the target, or a name that the server could quote.
 func TestPasswordIsNeverShown(t *testing.T) {
 	clearEnvironment(t)
-	const special = `@/#%?:,&= '\[`
+	special := []rune(`@=/#%?:,& '\[`)
+	seconds := testskip.Cases(t, special[:2], special)
 	var passwords []string
 	for _, a := range special {
-		for _, b := range special {
+		for _, b := range seconds {
 			passwords = append(passwords, fmt.Sprintf("zzz%czzz%czzz", a, b), fmt.Sprintf("777%c777%czzz", a, b))
 		}
 	}

@@ -111,6 +111,34 @@ func Size[T any](tb testing.TB, short, full T) T {
 	return full
 }
 
+// Cases returns the cases to run: few under -short, and all otherwise. Unlike with Size, a sample runs all of them too.
+func Cases[T any](tb testing.TB, few, all []T) []T {
+	tb.Helper()
+	if Shortened(tb, MoreCases) {
+		return few
+	}
+	return all
+}
+
+// NamedCases is like Cases, for cases that have names. Under -short, it returns only those that few names.
+func NamedCases[T any](tb testing.TB, few []string, all map[string]T) map[string]T {
+	tb.Helper()
+
+	selected := map[string]T{}
+	for _, name := range few {
+		c, ok := all[name]
+		if !ok {
+			tb.Fatalf("no case has the name %q", name)
+		}
+		selected[name] = c
+	}
+
+	if Shortened(tb, MoreCases) {
+		return selected
+	}
+	return all
+}
+
 // Count is like Size, for the number of seeds or repetitions of a random test, and applies the scale.
 func Count[N amount](tb testing.TB, short, full N) N {
 	tb.Helper()

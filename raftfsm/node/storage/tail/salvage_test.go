@@ -14,7 +14,13 @@ import (
 func TestSalvageYieldsPrefix(t *testing.T) {
 	testskip.Sequential(t)
 
+	// A seed selects one of 40 steps and one of 4 workloads. The short form has each step once.
+	short := testskip.Shortened(t, testskip.MoreCases)
 	for seed := range uint64(160) {
+		if short && seed%4 != seed/40 {
+			continue
+		}
+
 		d, l, _ := start(t, 0, seed >= 80)
 		d.rng, d.faults[d.steps+1+int(seed%40)] = rand.New(rand.NewPCG(seed, 5)), powerLoss
 		rng := rand.New(rand.NewPCG(seed/40, 6))
