@@ -19,6 +19,8 @@ import (
 // TestAsyncIOCanBeDisabled puts the same load on two servers. A server uses AIO only while it is busy, so the one with
 // default flags shows that the load is sufficient.
 func TestAsyncIOCanBeDisabled(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
+
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 

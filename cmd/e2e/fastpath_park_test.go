@@ -18,8 +18,9 @@ import (
 )
 
 // TestParkedMatchesSlowPath is TestFastPath and TestFastPathReplay for a server that commits every value, so that it
-// parks every fast-path statement.
+// parks every fast-path statement. Package daemon has a quick test of the same name.
 func TestParkedMatchesSlowPath(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
 	t.Parallel()
 
 	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}

@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // keyClient is a session that checks the results of statements.
@@ -95,6 +96,7 @@ const (
 
 // TestDumpFillsKeyMemory restores more keys than a transaction can hold, and as many as a node with its reserve can.
 func TestDumpFillsKeyMemory(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 
 	_, c := startKeys(t, "--table-memory", "256KiB", "--key-memory", "1MiB")

@@ -202,6 +202,7 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 
 // TestKeyChangesAreBounded checks that uncommitted keys cannot fill the server's memory, and that a scan streams.
 func TestKeyChangesAreBounded(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})

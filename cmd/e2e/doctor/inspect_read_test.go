@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -114,7 +115,7 @@ func TestInspect(t *testing.T) {
 		host, port := server.HostPort()
 		inspectEach(t, func(database string) string {
 			return fmt.Sprintf("host=%s port=%s user=postgres dbname=%s", host, port, database)
-		}, everywhere)
+		}, testskip.NamedCases(t, []string{"holders", "gaps", "trust"}, everywhere))
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -58,7 +59,8 @@ func write(t *testing.T, name, text string) string {
 
 func TestStatusAndOutput(t *testing.T) {
 	bad := write(t, "bad.sql", "CREATE TABLE t (id nonsense);")
-	for name, c := range map[string]struct {
+	quick := []string{"success", "killed", "not found", "bad script", "a server's flag"}
+	for name, c := range testskip.NamedCases(t, quick, map[string]struct {
 		args []string
 		want result // The standard error must contain want.stderr, and be empty if that is.
 	}{
@@ -75,7 +77,7 @@ func TestStatusAndOutput(t *testing.T) {
 		"a server's flag":    {[]string{"--data-dir", "data", "--", "true"}, result{"", "--data-dir", 2}},
 		"configuration file": {[]string{"--config", bad, "--", "true"}, result{"", "reads no configuration file", 2}},
 		"old version":        {[]string{"--postgresql-version", "14", "--", "true"}, result{"", "from 15 on", 2}},
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got := run(t, command(t, c.args...))

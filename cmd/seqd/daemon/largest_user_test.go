@@ -85,6 +85,8 @@ func TestSettingsCountForTheirRole(t *testing.T) {
 }
 
 func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
+	testskip.Slow(t, testskip.TakesLong)
+
 	s := startSQL(t, "--catalog-memory", "1MiB")
 	quiet, busy := s.team("quiet"), s.team("busy")
 	answers(t, quiet, []answer{{"CREATE SEQUENCE s WITH (audit = blocks); COMMIT; SELECT nextval('s')", "1"}})

@@ -190,6 +190,8 @@ func TestSimulations(t *testing.T) {
 // TestKnownGains sweeps the gain of the largest size from 0 to 200%. The noise is what a quiet and a busy machine with
 // two shared cores showed, and a default run on PostgreSQL has time for 75 rounds.
 func TestKnownGains(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
+
 	runs := max(40, testskip.Scaled(t, 40))
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, gain := range []float64{0, 0.05, 0.1, 0.15, 0.2, 0.26, 0.3, 0.5, 1, 2} {
