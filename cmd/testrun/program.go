@@ -104,13 +104,11 @@ func (r *runner) build(ctx context.Context, programs []program, variant string, 
 	return nil
 }
 
-// unoptimized lists the packages that are compiled without optimization, which halves the compiler's time. They must
-// not be part of bin/seqd, whose code is always tested as it is released. Their tests mostly wait for other programs.
-var unoptimized = []string{
-	"seqd/cmd/benchsuite/...", "seqd/cmd/e2e/...", "seqd/cmd/packaging/...",
-	"github.com/chromedp/...", "github.com/go-json-experiment/...", "github.com/hanwen/...", "github.com/lib/pq/...",
-	"mvdan.cc/sh/...",
-}
+// unoptimized lists the packages that are compiled without optimization, which halves the compiler's time. Their tests
+// mostly wait for other programs. They must not be part of bin/seqd, whose code is always tested as it is released.
+//
+// The patterns are relative, because the go command needs over a second to match each pattern of import paths.
+var unoptimized = []string{"./cmd/benchsuite/...", "./cmd/e2e/...", "./cmd/packaging/..."}
 
 // buildFlags returns the flags with which go test compiles the programs. They leave out the symbol table and the debug
 // information, which take most of the time of linking, and which a stack trace does not need.

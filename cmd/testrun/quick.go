@@ -74,7 +74,7 @@ func (r *runner) quick(ctx context.Context) error {
 // printReasons says why tests were skipped or shortened.
 func (r *runner) printReasons(left []deferral) {
 	if len(left) > 0 {
-		fmt.Fprintf(r.out, "Left out or shortened, for make check to run (%s lists them):\n", deferredList)
+		fmt.Fprintf(r.out, "These tests are shortened or left to make check (%s lists them):\n", deferredList)
 	}
 
 	counts := map[testskip.Reason]int{}
@@ -83,7 +83,7 @@ func (r *runner) printReasons(left []deferral) {
 	}
 
 	for _, why := range slices.Sorted(maps.Keys(counts)) {
-		fmt.Fprintf(r.out, "  %d tests that %s\n", counts[why], why)
+		fmt.Fprintf(r.out, "  tests that %s: %d\n", why, counts[why])
 	}
 }
 

@@ -63,7 +63,7 @@ func TestModes(t *testing.T) {
 	// The steps depend on each other, because they count the runs of TestEveryFourth.
 	for _, step := range []struct{ args, want, not string }{
 		{"deferred", "error: .*run make test first", ""},
-		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  1 tests that take long\nTests: 6 passed, 0 failed, 1 left out\. Time: \w+\.\n$`, "error|namesake"},
+		{"quick", `(?s)ok  \t(twin/)?flaky\t.*ok  \t(twin/)?flaky\t.*  tests that take long: 1\nTests: 6 passed, 0 failed, 1 left out\. Time: \w+\.\n$`, "error|namesake"},
 		{"deferred", `(?s)the long form runs.*FAIL\ttwin/flaky.*Tests failed in ./twin/flaky\nerror: `, "namesake"},
 		{"stress -count 8", `(?s)flaky TestEveryFourth failed in 2 of 8 runs \(25%\).*` +
 			`SEQD_SEED=7 make stress TESTFLAGS='-count 20 -run \^TestEveryFourth\$ ./flaky'.*-shuffle=\d+ ./flaky.*error: 1 of 6 tests failed`, "TestSteady"},
