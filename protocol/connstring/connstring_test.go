@@ -78,6 +78,8 @@ func printed(text string) string {
 func leaks(text string) bool { return strings.Contains(text, "zq") || strings.Contains(text, "777") }
 
 func TestPasswordIsNeverShown(t *testing.T) {
+	testskip.Sequential(t)
+
 	for seed := range testskip.Seeds(t, testskip.Count(t, 40, 400)) {
 		password := randomPassword(rand.New(rand.NewPCG(seed, 0)))
 		for _, format := range formats {

@@ -186,6 +186,7 @@ func (m model) explore(t *testing.T) (trace []string) {
 }
 
 func TestModel(t *testing.T) {
+	testskip.Sequential(t)
 	t.Parallel()
 
 	general := testskip.Size(t, model{faults: 3, appends: 2}, model{faults: 4, appends: 3})
@@ -197,6 +198,8 @@ func TestModel(t *testing.T) {
 }
 
 func TestModelFindsMistakes(t *testing.T) {
+	testskip.Sequential(t)
+
 	const duplicate, fenced = "is returned again", "is fenced"
 	quick := []string{"a disk is trusted", "the first host is used", "a restore never doubts", "superseded is not stored",
 		"clocks judge a writing leader", "no clock is read", "any primary will do"}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // simulation drives a Histogram with a simulated clock.
@@ -56,6 +58,8 @@ func TestLowLoadIsExact(t *testing.T) {
 // TestPeriodicWaits uses periods that match the refills of a cache. A sampler that took every nth call would see
 // either all of the slow calls or none.
 func TestPeriodicWaits(t *testing.T) {
+	testskip.Sequential(t)
+
 	for _, period := range []int{2, 32, 33, 64} {
 		s := newSimulation()
 		s.run(100, 50_000, func(call int) time.Duration {
@@ -74,6 +78,8 @@ func TestPeriodicWaits(t *testing.T) {
 
 // TestChangingLoad checks that a quiet period, in which every call is timed, does not outweigh a busy period.
 func TestChangingLoad(t *testing.T) {
+	testskip.Sequential(t)
+
 	s := newSimulation()
 	s.run(10, 1_000_000, fast)
 	if s.samples > 50_000 {
