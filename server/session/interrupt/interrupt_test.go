@@ -3,6 +3,7 @@ package interrupt
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -98,6 +99,7 @@ func TestInterruptRace(t *testing.T) {
 				return
 			default:
 				c.Cancel(errStop)
+				runtime.Gosched() // On one core, each wait below would otherwise last until this loop is preempted.
 			}
 		}
 	})
