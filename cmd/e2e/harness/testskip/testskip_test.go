@@ -87,6 +87,31 @@ func TestSampleRepeatsOnlyRounds(t *testing.T) {
 	}
 }
 
+func TestSampleRunsAllCases(t *testing.T) {
+	list, named := []int{1, 2, 3}, map[string]int{"a": 1, "b": 2, "c": 3}
+
+	for _, scale := range []string{"", "sample"} {
+		for short, want := range map[bool]int{true: 1, false: 3} {
+			deferred := run(t, short, scale)
+			cases, namedCases := Cases(t, list[:1], list), NamedCases(t, []string{"b"}, named)
+			if len(cases) != want || len(namedCases) != want || namedCases["b"] != 2 {
+				t.Errorf("short %t, scale %q: got %v and %v, want %d cases each", short, scale, cases, namedCases, want)
+			}
+
+			text, _ := os.ReadFile(deferred) // It does not exist if nothing was deferred.
+			if short != (strings.Count(string(text), string(MoreCases)) == 2) {
+				t.Errorf("short %t, scale %q: deferred %q", short, scale, text)
+			}
+		}
+	}
+
+	misspelled := &recorder{TB: t}
+	NamedCases(misspelled, []string{"d"}, named)
+	if !strings.Contains(misspelled.failure, `"d"`) {
+		t.Errorf("an unknown name gives the error %q", misspelled.failure)
+	}
+}
+
 func TestExclusions(t *testing.T) {
 	for _, c := range []struct {
 		short bool
