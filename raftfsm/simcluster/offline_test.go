@@ -73,7 +73,7 @@ func TestOffline(t *testing.T) {
 	}
 
 	var finished, count, unaided, waited, abandoned int
-	for _, x := range testskip.Cases(t, runs[:2], runs) {
+	for _, x := range runs {
 		t.Run(x.name, func(t *testing.T) {
 			count = runVariant(t, 1, 1, func(seed uint64) *runResult {
 				s := simulate(t, seed, x.options)

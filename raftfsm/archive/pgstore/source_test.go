@@ -72,6 +72,7 @@ func TestInvalidURL(t *testing.T) {
 // TestPasswordIsNeverShown puts unescaped passwords into valid and mistyped connection strings. No part of them may
 // reach an error, the target, or a name that the server could quote.
 func TestPasswordIsNeverShown(t *testing.T) {
+	testskip.Sequential(t)
 	clearEnvironment(t)
 	special := []rune(`@=/#%?:,& '\[`)
 	seconds := testskip.Cases(t, special[:2], special)

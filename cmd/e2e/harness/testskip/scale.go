@@ -95,7 +95,7 @@ func Scaled[N amount](tb testing.TB, n N) N {
 	return max(1, N(math.Round(float64(n)*factor)))
 }
 
-// Size returns short under -short, and full otherwise. It is for what cannot be scaled, such as a list of cases.
+// Size returns short under -short, and full otherwise. It is for what cannot be scaled, such as the size of a model.
 // make check runs the test again in its full form, but a sample does so only if the test has another reason.
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
@@ -111,16 +111,19 @@ func Size[T any](tb testing.TB, short, full T) T {
 	return full
 }
 
-// Cases returns the cases to run: few under -short, and all otherwise. Unlike with Size, a sample runs all of them too.
+// Cases returns the cases to run: few in make test, and otherwise all. Unlike with Size, neither a sample nor the race
+// detector leaves any out.
 func Cases[T any](tb testing.TB, few, all []T) []T {
 	tb.Helper()
-	if Shortened(tb, MoreCases) {
+	if runsFewCases(tb) {
 		return few
 	}
 	return all
 }
 
-// NamedCases is like Cases, for cases that have names. Under -short, it returns only those that few names.
+func runsFewCases(tb testing.TB) bool { return !Race && Shortened(tb, MoreCases) }
+
+// NamedCases is like Cases, for cases that have names. In make test, it returns only those that few names.
 func NamedCases[T any](tb testing.TB, few []string, all map[string]T) map[string]T {
 	tb.Helper()
 
@@ -133,7 +136,7 @@ func NamedCases[T any](tb testing.TB, few []string, all map[string]T) map[string
 		selected[name] = c
 	}
 
-	if Shortened(tb, MoreCases) {
+	if runsFewCases(tb) {
 		return selected
 	}
 	return all

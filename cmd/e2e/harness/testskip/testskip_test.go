@@ -91,7 +91,12 @@ func TestSampleRunsAllCases(t *testing.T) {
 	list, named := []int{1, 2, 3}, map[string]int{"a": 1, "b": 2, "c": 3}
 
 	for _, scale := range []string{"", "sample"} {
-		for short, want := range map[bool]int{true: 1, false: 3} {
+		for _, short := range []bool{true, false} {
+			few, want := short && !Race, 3
+			if few {
+				want = 1
+			}
+
 			deferred := run(t, short, scale)
 			cases, namedCases := Cases(t, list[:1], list), NamedCases(t, []string{"b"}, named)
 			if len(cases) != want || len(namedCases) != want || namedCases["b"] != 2 {
@@ -99,7 +104,7 @@ func TestSampleRunsAllCases(t *testing.T) {
 			}
 
 			text, _ := os.ReadFile(deferred) // It does not exist if nothing was deferred.
-			if short != (strings.Count(string(text), string(MoreCases)) == 2) {
+			if few != (strings.Count(string(text), string(MoreCases)) == 2) {
 				t.Errorf("short %t, scale %q: deferred %q", short, scale, text)
 			}
 		}
