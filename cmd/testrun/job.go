@@ -66,6 +66,14 @@ func (j job) run(ctx context.Context) result {
 		got.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
 
+	if err != nil {
+		// The terminal sends Ctrl-C to the tests too, and they can end before this process has noticed it.
+		select {
+		case <-ctx.Done():
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+
 	return got
 }
 
@@ -114,8 +122,8 @@ func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, excerpt fun
 			running = slices.DeleteFunc(running, func(pkg string) bool { return pkg == j.pkg })
 			ended++
 
-			if ctx.Err() != nil && got.err != nil { // This names a package that hangs.
-				fmt.Fprintf(r.out, "interrupted\t%s\t%.1fs\n", j.pkg, got.took.Seconds())
+			if ctx.Err() != nil && got.err != nil { // This shows where a package hangs.
+				fmt.Fprintf(r.out, "%sinterrupted\t%s\t%.1fs\n", excerpt(got), j.pkg, got.took.Seconds())
 				return
 			}
 			if got.err == nil && r.only != "" && strings.Contains(got.output, noTests) {

@@ -21,10 +21,6 @@ func (r *runner) quickArgs(more ...string) []string {
 // quickTimeout only ends a run that hangs, and allows for one slow and busy core.
 const quickTimeout = 20 * time.Minute
 
-// virtualTime lists the packages whose clusters mostly run in virtual time. Their goroutines take turns, so a second
-// thread would only add the cost of waking it, which is a fifth of their CPU time. make stress gives them all threads.
-var virtualTime = []string{"cmd/e2e/interleave", "raftfsm/archive", "raftfsm/node", "raftfsm/simcluster"}
-
 // quick runs the quick tests. Unless it is interrupted or cannot start them, it ends with a summary.
 func (r *runner) quick(ctx context.Context) error {
 	stopProgress := r.out.breakSilences()
@@ -46,11 +42,7 @@ func (r *runner) quick(ctx context.Context) error {
 	var jobs []job
 	env := []string{testskip.DeferredEnv + "=" + file}
 	for _, p := range programs {
-		args := r.quickArgs(framed)
-		if slices.Contains(virtualTime, p.pkg) {
-			args = append(args, "-test.cpu=1")
-		}
-		jobs = append(jobs, job{program: p, timeout: quickTimeout, args: args, env: env})
+		jobs = append(jobs, job{program: p, timeout: quickTimeout, args: r.quickArgs(framed), env: env})
 	}
 
 	results, outcome := r.runAll(ctx, jobs, programsAtOnce, failuresOnly)
@@ -89,13 +81,16 @@ func (r *runner) printReasons(left []deferral) {
 
 // printCounts prints the last line of a run. It counts top-level tests. One that ran in a short form has passed or failed.
 func (r *runner) printCounts(results []result) {
-	counts := map[verdict]int{}
+	counts, caveat := map[verdict]int{}, ""
 	for _, got := range results {
+		if endedEarly(got) {
+			caveat = " A package ended early, and its remaining tests are not counted."
+		}
 		for _, v := range judge(got) {
 			counts[v]++
 		}
 	}
 
-	fmt.Fprintf(r.out, "Tests: %d passed, %d failed, %d left out. Time: %v.\n",
-		counts[passed], counts[failed], counts[skipped], r.out.elapsed())
+	fmt.Fprintf(r.out, "Tests: %d passed, %d failed, %d left out.%s Time: %v.\n",
+		counts[passed], counts[failed], counts[skipped], caveat, r.out.elapsed())
 }

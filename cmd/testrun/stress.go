@@ -113,14 +113,6 @@ func (r *runner) try(ctx context.Context, s *subject) trial {
 	order, seed := rand.IntN(1e9), cmp.Or(os.Getenv(testskip.SeedEnv), fmt.Sprint(rand.IntN(1e6)))
 	args := r.quickArgs(framed, fmt.Sprint("-test.shuffle=", order))
 	got := job{program: s.program, timeout: quickTimeout, args: args, env: []string{testskip.SeedEnv + "=" + seed}}.run(ctx)
-	if got.err != nil {
-		// The terminal sends Ctrl-C to the tests too, and they can end before this process has noticed it.
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-
 	return trial{s, order, seed, got}
 }
 

@@ -26,20 +26,28 @@ const (
 // wholeProgram stands for the test when a program fails outside of any test, as in TestMain.
 const wholeProgram = "(outside the tests)"
 
-// event parses a line of framed output, such as "=== RUN   TestA/b". It returns empty strings if the line has no marker,
-// and an empty test if the line names none.
-func event(line string) (state, test string) {
-	_, text, _ := strings.Cut(line, marker)
-	fields := strings.Fields(text)
+// eventLine matches the end of a line that reports an event. A test's own output can precede it.
+var eventLine = regexp.MustCompile(marker + `(?:(?:===|---) (\S+) *(\S*).*|PASS|FAIL)\n`)
 
-	switch len(fields) {
-	case 0:
-		return "", ""
-	case 1, 2:
-		return fields[len(fields)-1], ""
+// event is a line of framed output, such as "=== RUN   TestA/b".
+type event struct {
+	text        string // The line without the marker.
+	state, test string // Both are empty in the program's last line.
+}
+
+// cutEvent splits a line into a test's own output and an event. The event is nil if the line has none.
+func cutEvent(line string) (output string, e *event) {
+	m := eventLine.FindStringSubmatch(line)
+	if m == nil {
+		return line, nil
 	}
 
-	return fields[1], fields[2]
+	return strings.TrimSuffix(line, m[0]), &event{text: strings.TrimPrefix(m[0], marker), state: m[1], test: m[2]}
+}
+
+// endedEarly reports whether a program has crashed, hung or exited before its last test ended.
+func endedEarly(got result) bool {
+	return !strings.Contains(got.output, marker+"PASS\n") && !strings.Contains(got.output, marker+"FAIL\n")
 }
 
 // verdicts returns the verdict of each top-level test that has ended. It also returns the tests that were still running
@@ -49,19 +57,19 @@ func verdicts(output string) (ended map[string]verdict, unfinished []string) {
 	running := map[string]bool{}
 
 	for line := range strings.Lines(output) {
-		state, test := event(line)
-		if test == "" || strings.Contains(test, "/") {
+		_, e := cutEvent(line)
+		if e == nil || strings.Contains(e.test, "/") {
 			continue
 		}
 
-		switch state {
+		switch e.state {
 		case "RUN", "CONT":
-			running[test] = true
+			running[e.test] = true
 		case "PAUSE":
-			delete(running, test)
+			delete(running, e.test)
 		case string(passed), string(failed), string(skipped):
-			delete(running, test)
-			ended[test] = verdict(state)
+			delete(running, e.test)
+			ended[e.test] = verdict(e.state)
 		}
 	}
 
@@ -91,8 +99,8 @@ func judge(got result) map[string]verdict {
 }
 
 // failuresOnly returns the part of a framed output that explains why the program failed, or "" if it passed. It drops
-// what the testing package has printed for the tests and subtests that passed or were skipped. It keeps all other
-// text, such as a panic or a server's log, because that does not say to which test it belongs.
+// the logs of the tests and subtests that passed or were skipped, which it recognizes by their indentation. It keeps
+// all other text, such as a panic or a server's log, because that does not say to which test it belongs.
 func failuresOnly(got result) string {
 	if got.err == nil {
 		return ""
@@ -100,38 +108,35 @@ func failuresOnly(got result) string {
 
 	harmless := map[string]bool{}
 	for line := range strings.Lines(got.output) {
-		if state, test := event(line); state == string(passed) || state == string(skipped) {
-			harmless[test] = true
+		if _, e := cutEvent(line); e != nil && (e.state == string(passed) || e.state == string(skipped)) {
+			harmless[e.test] = true
 		}
 	}
 
 	var b strings.Builder
 	var logging, named string // The test that owns the next lines of the log, and the last test that b names.
 	for line := range strings.Lines(got.output) {
-		text, frame, isEvent := strings.Cut(line, marker)
+		text, e := cutEvent(line)
 		isLog := logging != "" && strings.HasPrefix(text, "    ")
 
-		switch {
-		case text == "" || (isLog && harmless[logging]):
-		case isLog && logging != named:
+		if isLog && !harmless[logging] && logging != named {
 			named = logging
-			b.WriteString("=== " + named + "\n" + text)
-		default:
-			b.WriteString(text)
+			b.WriteString("=== " + named + "\n")
+		}
+		if text != "" && !(isLog && harmless[logging]) {
+			b.WriteString(strings.TrimSuffix(text, "\n") + "\n")
 		}
 
-		if !isEvent {
-			continue
+		if e != nil {
+			logging = e.test
 		}
-		if text != "" {
-			b.WriteString("\n")
+		if e != nil && e.state == string(failed) {
+			b.WriteString(e.text)
 		}
+	}
 
-		state, test := event(line)
-		logging = test
-		if state == string(failed) {
-			b.WriteString(frame)
-		}
+	if _, unfinished := verdicts(got.output); len(unfinished) > 0 {
+		b.WriteString("--- Still running at the end: " + strings.Join(unfinished, " ") + "\n")
 	}
 
 	return b.String()

@@ -46,7 +46,10 @@ func TestFailuresOnly(t *testing.T) {
 			"=== TestA/y\n    a.go:2: wrong\n--- FAIL: TestA/y (0s)\n--- FAIL: TestA (0s)\n"},
 		{"a test that hangs keeps its log",
 			"#=== RUN   TestA\n    a.go:1: waiting\npanic: test timed out\n\ta.go:2\n",
-			"=== TestA\n    a.go:1: waiting\npanic: test timed out\n\ta.go:2\n"},
+			"=== TestA\n    a.go:1: waiting\npanic: test timed out\n\ta.go:2\n--- Still running at the end: TestA\n"},
+		{"a message contains the marker",
+			"#=== RUN   TestA\n    a.go:1: got \x16 and more\n#--- FAIL: TestA (0s)\n",
+			"=== TestA\n    a.go:1: got \x16 and more\n--- FAIL: TestA (0s)\n"},
 		{"other text stays",
 			"#=== RUN   TestA\nserver log\nno newline#--- PASS: TestA (0s)\n#PASS\n    leaked\n",
 			"server log\nno newline\n    leaked\n"},
@@ -57,6 +60,22 @@ func TestFailuresOnly(t *testing.T) {
 		}
 		if got := failuresOnly(result{output: output}); got != "" {
 			t.Errorf("%s: a program that passes shows %q", c.name, got)
+		}
+	}
+}
+
+func TestCountsAdmitAnEarlyEnd(t *testing.T) {
+	const begun = "#=== RUN   TestA\n#--- PASS: TestA (0s)\n#=== RUN   TestB\n"
+	for output, want := range map[string]string{
+		begun + "#--- FAIL: TestB (0s)\n#FAIL\n": "Tests: 1 passed, 1 failed, 0 left out. Time: ",
+		begun:                                    "Tests: 1 passed, 1 failed, 0 left out. A package ended early",
+	} {
+		var out strings.Builder
+		r := &runner{out: newProgress(&out)}
+		r.printCounts([]result{{output: strings.ReplaceAll(output, "#", marker), err: errors.New("exit status 1")}})
+
+		if !strings.HasPrefix(out.String(), want) {
+			t.Errorf("got %q, want %q", &out, want)
 		}
 	}
 }
