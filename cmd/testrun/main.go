@@ -57,7 +57,16 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	err := run(ctx, os.Stdout, os.Args[1:])
+	runMode := func() error { return run(ctx, os.Stdout, os.Args[1:]) }
+
+	// Files in memory would stay until a reboot. Elsewhere, a longer path could be too long for a Unix socket.
+	var err error
+	if os.TempDir() == memory {
+		err = withOwnTempDir(ctx, memory, runMode)
+	} else {
+		err = runMode()
+	}
+
 	if err == nil || errors.Is(err, flag.ErrHelp) {
 		return
 	}
