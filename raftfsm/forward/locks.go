@@ -41,7 +41,7 @@ func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) 
 }
 
 func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, reclaim bool) (p engine.Position, err error) {
-	if err := b.locks.begin(ctx, owner); err != nil {
+	if err := b.locks.awaitRelease(ctx, owner); err != nil {
 		return p, err
 	}
 
@@ -162,9 +162,10 @@ func (b *Backend) Unlock(owner uint64) {
 	b.spawn(func() { b.release(owner, h) })
 }
 
-// begin is called before a session requests a sequence lock. It waits until the session's previous asynchronous
-// Unlock has finished. Otherwise that unlock request could arrive late and release the new lock too.
-func (l *locks) begin(ctx context.Context, owner uint64) error {
+// awaitRelease waits until the session's asynchronous Unlock has finished. It precedes each request for a lock, which
+// could otherwise overtake the unlock request. A late unlock request would release a new sequence lock too. And while
+// the session waits for any lock, the leader would report a deadlock to a holder that needs the released sequence.
+func (l *locks) awaitRelease(ctx context.Context, owner uint64) error {
 	l.mu.Lock()
 	h := l.owners[owner]
 	l.mu.Unlock()

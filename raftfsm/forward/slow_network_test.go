@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,6 +123,54 @@ func TestLockOvertakesUnlockReply(t *testing.T) {
 			t.Errorf("the follower has not learned that the sequence is unlocked: %v", err)
 		}
 	})
+}
+
+// TestLateUnlockCausesNoDeadlock lets a follower's session release a sequence, and then wait for another lock. The holder
+// of that lock then locks the sequence, while the unlock request is still in transit.
+func TestLateUnlockCausesNoDeadlock(t *testing.T) {
+	const waiter, holder = 7, 8
+
+	for name, lock := range map[string]func(context.Context, *Backend, uint64) (bool, error){
+		"table": func(ctx context.Context, b *Backend, owner uint64) (bool, error) {
+			return b.LockRows(ctx, owner, engine.TableTag(engine.PostgresDatabase, 16400), engine.Exclusive, false)
+		},
+		"advisory": func(ctx context.Context, b *Backend, owner uint64) (bool, error) {
+			return b.LockTag(ctx, owner, advisory(1), true, false, func() {})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 2, nil)
+				c.intercept(kindUnlock, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+					time.Sleep(200 * time.Millisecond)
+					return send()
+				})
+				c.lead(0)
+				leader, follower := c.nodes[0].backend, c.nodes[1].backend
+				s := c.nodes[1].create(t, "s", nil)
+
+				if _, err := lock(t.Context(), leader, holder); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := follower.Lock(t.Context(), waiter, s.id); err != nil {
+					t.Fatal(err)
+				}
+
+				time.AfterFunc(100*time.Millisecond, func() {
+					if _, err := leader.Lock(t.Context(), holder, s.id); err != nil {
+						t.Errorf("the holder cannot lock the released sequence: %v", err)
+					}
+					leader.UnlockRows(holder, 0)
+					leader.UnlockTag(holder, advisory(1), true)
+				})
+
+				follower.Unlock(waiter)
+				if got, err := lock(t.Context(), follower, waiter); !got {
+					t.Errorf("the waiter did not get its lock: %v", err)
+				}
+			})
+		})
+	}
 }
 
 // TestDirectValueOvertakesRefill checks that a node discards a refill that arrives after a session has received a later

@@ -69,6 +69,10 @@ type tagLocks struct {
 // session later loses the lock, the "lost" callback is called. If "try" is true, LockTag returns false instead of
 // waiting for an unavailable lock.
 func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, exclusive, try bool, lost func()) (got bool, err error) {
+	if err := b.locks.awaitRelease(ctx, owner); err != nil {
+		return false, err
+	}
+
 	k := ownedTag{uint32(owner), tag, exclusive}
 	for attempts := 1; ; attempts++ {
 		g := &tagGrant{onLost: lost}
