@@ -41,14 +41,10 @@ func (b *Backend) Lock(ctx context.Context, owner uint64, id engine.SequenceID) 
 }
 
 func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, reclaim bool) (p engine.Position, err error) {
-	if err := b.locks.awaitRelease(ctx, owner); err != nil {
-		return p, err
-	}
-
 	var index uint64
 	var from *route
 	err = b.run(ctx, &operation{
-		kind: kindLock, waits: true,
+		kind: kindLock, owner: owner, waits: true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
 		local: func(ctx context.Context) (err error) {
 			p, err = b.node.Lock(ctx, owner, id)
@@ -97,7 +93,7 @@ func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.Seque
 // index that this node must apply afterward.
 func (b *Backend) unlockOperation(owner uint64, id engine.SequenceID, index *uint64) *operation {
 	return &operation{
-		kind: kindAwaitUnlock, waits: true,
+		kind: kindAwaitUnlock, owner: owner, waits: true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
 		local:   func(ctx context.Context) error { return b.node.AwaitUnlock(ctx, owner, id) },
 		answer:  func(p *reply) { *index = p.applied },
@@ -162,20 +158,25 @@ func (b *Backend) Unlock(owner uint64) {
 	b.spawn(func() { b.release(owner, h) })
 }
 
-// awaitRelease waits until the session's asynchronous Unlock has finished. It precedes each request for a lock, which
-// could otherwise overtake the unlock request. A late unlock request would release a new sequence lock too. And while
-// the session waits for any lock, the leader would report a deadlock to a holder that needs the released sequence.
+// awaitRelease waits until the session's asynchronous Unlock has finished. It precedes each forwarded request that can
+// wait for a lock, because that request could otherwise overtake the unlock request. A late unlock request would release
+// a new sequence lock too. And while the session waits, the leader would report a deadlock to a holder that needs the
+// released sequence.
 func (l *locks) awaitRelease(ctx context.Context, owner uint64) error {
+	var released chan struct{}
+
 	l.mu.Lock()
-	h := l.owners[owner]
+	if h := l.owners[owner]; h != nil {
+		released = h.released
+	}
 	l.mu.Unlock()
 
-	if h == nil || h.released == nil {
-		return nil // Reading h.released without the mutex is safe, because only the calling session sets it.
+	if released == nil {
+		return nil
 	}
 
 	select {
-	case <-h.released:
+	case <-released:
 		return nil
 	case <-ctx.Done():
 		return allocator.Canceled(ctx)

@@ -130,12 +130,28 @@ func TestLockOvertakesUnlockReply(t *testing.T) {
 func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 	const waiter, holder = 7, 8
 
-	for name, lock := range map[string]func(context.Context, *Backend, uint64) (bool, error){
-		"table": func(ctx context.Context, b *Backend, owner uint64) (bool, error) {
-			return b.LockRows(ctx, owner, engine.TableTag(engine.PostgresDatabase, 16400), engine.Exclusive, false)
+	for name, wait := range map[string]func(ctx context.Context, b *Backend, owner uint64, other *Sequence) error{
+		"table": func(ctx context.Context, b *Backend, owner uint64, _ *Sequence) error {
+			_, err := b.LockRows(ctx, owner, engine.TableTag(engine.PostgresDatabase, 16400), engine.Exclusive, false)
+			return err
 		},
-		"advisory": func(ctx context.Context, b *Backend, owner uint64) (bool, error) {
-			return b.LockTag(ctx, owner, advisory(1), true, false, func() {})
+		"advisory": func(ctx context.Context, b *Backend, owner uint64, _ *Sequence) error {
+			_, err := b.LockTag(ctx, owner, advisory(1), true, false, func() {})
+			return err
+		},
+		"sequence": func(ctx context.Context, b *Backend, owner uint64, other *Sequence) error {
+			_, err := b.Lock(ctx, owner, other.id)
+			return err
+		},
+		"await unlock": func(ctx context.Context, b *Backend, owner uint64, other *Sequence) error {
+			return b.AwaitUnlock(ctx, owner, other.id)
+		},
+		"nextval": func(ctx context.Context, _ *Backend, owner uint64, other *Sequence) error {
+			return other.nextAlone(ctx, owner).Err
+		},
+		"range": func(ctx context.Context, _ *Backend, owner uint64, other *Sequence) error {
+			_, _, err := other.NextRange(ctx, owner, 10)
+			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -148,10 +164,16 @@ func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 				c.lead(0)
 				leader, follower := c.nodes[0].backend, c.nodes[1].backend
 				s := c.nodes[1].create(t, "s", nil)
+				other := c.nodes[1].create(t, "other", nil)
 
-				if _, err := lock(t.Context(), leader, holder); err != nil {
+				// The holder takes the lock that the waiter will need.
+				if err := wait(t.Context(), leader, holder, other); err != nil {
 					t.Fatal(err)
 				}
+				if _, err := leader.Lock(t.Context(), holder, other.id); err != nil {
+					t.Fatal(err)
+				}
+
 				if _, err := follower.Lock(t.Context(), waiter, s.id); err != nil {
 					t.Fatal(err)
 				}
@@ -160,13 +182,14 @@ func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 					if _, err := leader.Lock(t.Context(), holder, s.id); err != nil {
 						t.Errorf("the holder cannot lock the released sequence: %v", err)
 					}
+					leader.Unlock(holder)
 					leader.UnlockRows(holder, 0)
 					leader.UnlockTag(holder, advisory(1), true)
 				})
 
 				follower.Unlock(waiter)
-				if got, err := lock(t.Context(), follower, waiter); !got {
-					t.Errorf("the waiter did not get its lock: %v", err)
+				if err := wait(t.Context(), follower, waiter, other); err != nil {
+					t.Errorf("the waiter failed: %v", err)
 				}
 			})
 		})

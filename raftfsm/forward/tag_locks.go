@@ -69,16 +69,12 @@ type tagLocks struct {
 // session later loses the lock, the "lost" callback is called. If "try" is true, LockTag returns false instead of
 // waiting for an unavailable lock.
 func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag, exclusive, try bool, lost func()) (got bool, err error) {
-	if err := b.locks.awaitRelease(ctx, owner); err != nil {
-		return false, err
-	}
-
 	k := ownedTag{uint32(owner), tag, exclusive}
 	for attempts := 1; ; attempts++ {
 		g := &tagGrant{onLost: lost}
 		var index uint64
 		err = b.run(ctx, &operation{
-			kind: kindLockTag, waits: true,
+			kind: kindLockTag, owner: owner, waits: true,
 			request: func() *request { return &request{owner: k.owner, tags: []ownedTag{k}, try: try} },
 			local: func(ctx context.Context) (err error) {
 				got, err = b.node.LockTag(ctx, owner, tag, allocator.TagRequest{Exclusive: exclusive, Try: try})
