@@ -190,7 +190,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: the keys of {{ $value }} sequences are suspended"
+          summary: "{{ $labels.job }}: sequences whose keys are suspended: {{ $value }}"
           description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
           runbook: docs/runbook.md#suspended-sequences
 
@@ -199,7 +199,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }}: {{ $value }} sequences are suspended without their {{ $labels.missing }} ({{ $labels.cause }})"
+          summary: "{{ $labels.job }}: sequences that are suspended without their {{ $labels.missing }} ({{ $labels.cause }}): {{ $value }}"
           description: nextval calls that need the missing part fail. The view seqd.suspended_sequences shows what to do.
           runbook: docs/runbook.md#suspended-sequences
 
@@ -219,7 +219,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the cached values of {{ $value }} offline sequences would run out too early in an outage"
+          summary: "{{ $labels.instance }}: offline sequences whose cached values would run out too early in an outage: {{ $value }}"
           description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
           runbook: docs/runbook.md#offline-cache-too-small
 

@@ -314,7 +314,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: seqd}
             exp_annotations:
-              summary: 'seqd: the keys of 2 sequences are suspended'
+              summary: 'seqd: sequences whose keys are suspended: 2'
               description: On these sequences, nextval calls that pass a key fail, usually because of a restore or recovery. Load the last value of each key, and then call seqd.resume_keys.
               runbook: docs/runbook.md#suspended-sequences
       - eval_time: 15m
@@ -322,7 +322,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: seqd, missing: secret, cause: secret_not_loaded}
             exp_annotations:
-              summary: 'seqd: 3 sequences are suspended without their secret (secret_not_loaded)'
+              summary: 'seqd: sequences that are suspended without their secret (secret_not_loaded): 3'
               description: nextval calls that need the missing part fail. The view seqd.suspended_sequences shows what to do.
               runbook: docs/runbook.md#suspended-sequences
       - eval_time: 15m
@@ -347,7 +347,7 @@ tests:
         exp_alerts: &tooSmall
           - exp_labels: {severity: warning, job: seqd, instance: borderline}
             exp_annotations:
-              summary: 'borderline: the cached values of 1 offline sequences would run out too early in an outage'
+              summary: 'borderline: offline sequences whose cached values would run out too early in an outage: 1'
               description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
               runbook: docs/runbook.md#offline-cache-too-small
       - {eval_time: 17m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
