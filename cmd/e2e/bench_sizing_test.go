@@ -1,0 +1,142 @@
+package e2e
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+const (
+	sizingSchema = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s WITH (retain = 'forever')"
+	plainCall    = "SELECT nextval('s')"
+	keyedCall    = "\\set key random(1, 100000)\nSELECT nextval('s', :key)"
+)
+
+// BenchmarkSizing prints the figures for "Choosing a machine" in docs/install.md. Each row has a new cluster of three
+// nodes, and shows what its leader uses during ten seconds of a load, or after it has stored some data.
+func BenchmarkSizing(b *testing.B) {
+	steady := func(script string, rate int) func(*testing.B, *seqdserver.Server) {
+		return func(b *testing.B, leader *seqdserver.Server) {
+			callRate(b, leader.DSN(), script, "--time=10", "--rate="+strconv.Itoa(rate))
+		}
+	}
+
+	// A million values are stored in 250 commits, so that the Raft log is compacted as it is in real use.
+	million := func(call string) func(*testing.B, *seqdserver.Server) {
+		return func(b *testing.B, leader *seqdserver.Server) {
+			for range 250 {
+				exec1(b, leader.DSN(), "SELECT "+call+" FROM generate_series(1, 4000)")
+			}
+		}
+	}
+
+	for _, row := range []struct {
+		name string
+		load func(*testing.B, *seqdserver.Server)
+	}{
+		{"idle", func(*testing.B, *seqdserver.Server) { time.Sleep(10 * time.Second) }},
+		{"10,000 plain IDs per second", steady(plainCall, 10_000)},
+		{"1,000 keyed calls per second", steady(keyedCall, 1000)},
+		{"a million keys", million("nextvals('s', array_agg(gen_random_uuid()::text))")},
+		{"a million request IDs", million("nextvals('s', array_agg('acme'::text), array_agg(gen_random_uuid()::text))")},
+	} {
+		b.Run(row.name, func(b *testing.B) {
+			c := seqdserver.ClusterForTest(b, seqdserver.ClusterOptions{DataDir: b.TempDir()})
+			leader := c.Nodes[0]
+			exec1(b, leader.DSN(), sizingSchema)
+
+			before, began := usageOf(b, leader.PID()), time.Now()
+			row.load(b, leader)
+			after, seconds := usageOf(b, leader.PID()), time.Since(began).Seconds()
+
+			keyMemory, err := strconv.Atoi(exec1(b, leader.DSN(), "SHOW seqd.key_memory_used"))
+			must.OK(b, err)
+
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(100*(after.cpu-before.cpu)/seconds, "%CPU")
+			b.ReportMetric(float64(after.written-before.written)/seconds/1e6, "MB/s-written")
+			b.ReportMetric(float64(after.peakMemory)/1e6, "MB-memory")
+			b.ReportMetric(float64(keyMemory)/1e6, "MB-key-memory")
+			b.ReportMetric(float64(directorySize(b, c.DataDir(0)))/1e6, "MB-disk")
+		})
+	}
+}
+
+// BenchmarkArchive prints the figures for "With an archive" in docs/benchmarks.md: the share of its rate that a
+// standalone server keeps with an archive. It is the median of 21 pairs of one-second runs.
+func BenchmarkArchive(b *testing.B) {
+	pg := pgserver.ForTest(b, pgserver.Options{Fsync: true})
+	without := seqdserver.ForTest(b, seqdserver.Options{DataDir: b.TempDir()})
+	with := seqdserver.ForTest(b, seqdserver.Options{DataDir: b.TempDir(), Args: []string{"--archive", pg.DSN("postgres")}})
+	exec1(b, without.DSN(), sizingSchema)
+	exec1(b, with.DSN(), sizingSchema)
+
+	for unit, script := range map[string]string{"%plain": plainCall, "%keyed": keyedCall} {
+		var shares []float64
+		for range 21 {
+			shares = append(shares, 100*callRate(b, with.DSN(), script, "--time=1")/callRate(b, without.DSN(), script, "--time=1"))
+		}
+
+		slices.Sort(shares)
+		b.ReportMetric(shares[len(shares)/2], unit)
+	}
+}
+
+var pgbenchRate = regexp.MustCompile(`tps = ([\d.]+)`)
+
+// callRate runs a script with 32 clients of pgbench, and returns the number of calls per second.
+func callRate(b *testing.B, dsn, script string, flags ...string) float64 {
+	flags = append(flags, "--no-vacuum", "--protocol=prepared", "--client=32", "--file=-", dsn)
+	out, err := pgserver.Run(b, script, "pgbench", flags...)
+	must.OK(b, err)
+
+	m := pgbenchRate.FindStringSubmatch(out)
+	if m == nil {
+		b.Fatalf("pgbench printed no rate:\n%s", out)
+	}
+
+	rate, err := strconv.ParseFloat(m[1], 64)
+	must.OK(b, err)
+	return rate
+}
+
+// usage is what a process has used since its start.
+type usage struct {
+	cpu                 float64 // In seconds.
+	written, peakMemory uint64  // In bytes.
+}
+
+func usageOf(b *testing.B, pid int) usage {
+	p, err := procfs.NewProc(pid)
+	must.OK(b, err)
+	stat, err := p.Stat()
+	must.OK(b, err)
+	status, err := p.NewStatus()
+	must.OK(b, err)
+	disk, err := p.IO()
+	must.OK(b, err)
+
+	return usage{cpu: stat.CPUTime(), written: disk.WriteBytes, peakMemory: status.VmHWM}
+}
+
+func directorySize(b *testing.B, dir string) (size int64) {
+	must.OK(b, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if info, gone := os.Stat(filepath.Join(dir, name)); err == nil && gone == nil && !d.IsDir() {
+			size += info.Size()
+		}
+		return err
+	}))
+
+	return size
+}
