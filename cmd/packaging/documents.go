@@ -14,7 +14,10 @@ import (
 
 // installed lists the files of the repository that a package holds. They keep their paths below share/doc/seqd, so that
 // the links between them work.
-var installed = []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "docs/*", "examples/README.md", "examples/*/*"}
+var installed = []string{
+	"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE",
+	"docs/*", "docs/internals/*", "examples/README.md", "examples/*/*",
+}
 
 // copies lists further directories below share for some of those files. Users' scripts and configurations name these
 // paths, so never remove one. They are not symbolic links, which would break when a directory is mounted in a container.

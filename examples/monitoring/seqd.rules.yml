@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory, over 90% of the limit"
-          runbook: docs/runbook.md#high-memory-usage
+          runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdTableMemoryNearLimit
         expr: seqd_table_memory_bytes > 0.8 * seqd_table_memory_limit_bytes
@@ -151,7 +151,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: table rows use {{ $value | humanize1024 }}B, over 80% of --table-memory"
-          runbook: docs/runbook.md#table-memory-nearly-full
+          runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdKeyMemoryNearLimit
         expr: seqd_key_memory_bytes > 0.8 * seqd_key_memory_limit_bytes
@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: keys and requests use {{ $value | humanize1024 }}B, over 80% of --key-memory"
-          runbook: docs/runbook.md#key-memory-nearly-full
+          runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdCatalogMemoryNearLimit
         expr: seqd_catalog_memory_bytes > 0.8 * seqd_catalog_memory_limit_bytes
@@ -167,7 +167,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: object definitions use {{ $value | humanize1024 }}B, over 80% of --catalog-memory"
-          runbook: docs/runbook.md#catalog-memory-nearly-full
+          runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdSessionMemoryNearLimit
         expr: seqd_session_memory_bytes > 0.8 * seqd_session_memory_limit_bytes
@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: sessions use {{ $value | humanize1024 }}B, over 80% of their memory limit"
-          runbook: docs/runbook.md#session-memory-nearly-full
+          runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdAuditMemoryNearLimit
         expr: seqd_audit_memory_bytes > 0.8 * seqd_audit_memory_limit_bytes
@@ -183,7 +183,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }}: audit records use {{ $value | humanize1024 }}B, over 80% of their memory limit"
-          runbook: docs/runbook.md#audit-memory-nearly-full
+          runbook: docs/runbook.md#memory-alerts
 
       - alert: SeqdKeysSuspended
         expr: max by (job, namespace) (seqd_sequences_suspended) > 0
@@ -221,7 +221,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: offline sequences whose cached values would run out too early in an outage: {{ $value }}"
           description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
-          runbook: docs/runbook.md#offline-cache-too-small
+          runbook: docs/runbook.md#offline-alerts
 
       - alert: SeqdOfflineUnavailable
         expr: seqd_offline_remaining_seconds == 0
@@ -230,7 +230,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has an offline sequence that it cannot serve without a leader"
           description: A sequence with the label option offline= should keep working without a leader. This node cannot serve it, because the node has no cached values or its permission to use them (the offline lease) has expired.
-          runbook: docs/runbook.md#offline-sequences-unavailable
+          runbook: docs/runbook.md#offline-alerts
 
       - alert: SeqdCertificateEndsSoon
         expr: seqd_certificate_expiry_timestamp_seconds - time() < 14 * 86400

@@ -3,7 +3,8 @@
 // SQL.
 //
 // The package uses pgproto3's message types but reads messages with its own code. Its errors match PostgreSQL's, its
-// buffers grow only as bytes arrive, and it decodes frequent messages without allocating. See docs/design.md.
+// buffers grow only as bytes arrive, and it decodes frequent messages without allocating. See
+// docs/internals/design.md.
 //
 // Receive handles an invalid message as PostgreSQL does:
 //   - If the header is invalid (unknown type or impossible length), the error has severity FATAL. The start of the

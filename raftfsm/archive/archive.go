@@ -11,7 +11,8 @@
 //  4. A process whose disk may be a copy serves only after an append of its own (verdict.go).
 //
 // These rules assume one table that loses nothing. The files survey.go and choice.go choose among its copies on several
-// servers, and notice when one may have lost records. "The archive" in docs/design.md has an overview.
+// servers, and notice when one may have lost records. "The archive" in docs/internals/design.md has an
+// overview.
 //
 // An Archiver runs on every node. A Founder runs on an empty node that is about to create or join a cluster.
 //
@@ -83,7 +84,7 @@
 // record after a failover is no proof.
 //
 // archive.TestModel runs these functions in every interleaving of two clusters, two servers and four faults. It checks
-// that no value repeats and no healthy cluster is fenced, apart from the risks that docs/archive.md lists, and that an
+// that no value repeats and no healthy cluster is fenced, apart from the risks that docs/guarantee.md lists, and that an
 // outdated cluster stays stopped. archive.TestModelFindsMistakes removes one rule at a time. Raft, snapshots and DDL
 // are left to the simulation.
 package archive

@@ -154,7 +154,7 @@ const hibernateOpens = "--add-opens=java.base/java.lang=ALL-UNNAMED"
 const otherTypes = "seqd cannot compute with geometric and range types."
 
 var clients = []client{
-	{name: "pgx", version: goModule("github.com/jackc/pgx/v5"), command: goProgram("pgx"), notes: "All five query modes are tested."},
+	{name: "pgx", version: goModule("github.com/jackc/pgx/v5"), command: goProgram("pgx")},
 	{name: "lib/pq", version: goModule("github.com/lib/pq"), command: goProgram("pq")},
 	{name: "GORM", version: goModule("gorm.io/gorm"), command: goProgram("gorm")},
 	{name: "bun", version: goModule("github.com/uptrace/bun"), command: goProgram("bun")},
@@ -162,11 +162,11 @@ var clients = []client{
 	{name: "psycopg2", version: conda(clientenv.Main, "psycopg2"), command: script(pinnedPython, "psycopg2_client.py")},
 	{name: "psycopg 3", version: conda(clientenv.Main, "psycopg"), command: script(pinnedPython, "psycopg3_client.py")},
 	{name: "asyncpg", version: conda(clientenv.Asyncpg, "asyncpg"), command: script(asyncpgPython, "asyncpg_client.py"), notes: otherTypes},
-	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py"), notes: "The test ignores the error fields that name the server's source file, line and routine."},
+	{name: "pg8000", version: python3("pg8000"), command: script(python, "pg8000_client.py")},
 	{name: "SQLAlchemy", version: conda(clientenv.Main, "sqlalchemy"), command: script(pinnedPython, "sqlalchemy_client.py")},
 	{name: "Alembic", version: conda(clientenv.Main, "alembic"), command: script(pinnedPython, "alembic_client.py"), keys: true},
 	{name: "Django", version: conda(clientenv.Main, "django"), command: script(pinnedPython, "django_client.py")},
-	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc), notes: "Six combinations of options are tested, as are the queries that Hibernate 5 and 6 send."},
+	{name: "JDBC", version: debian("libpostgresql-jdbc-java"), command: javaProgram("Jdbc", jdbc)},
 	{name: "Hibernate", version: debian("libhibernate3-java"), command: javaProgram("Hibernate", hibernateJars(), hibernateOpens)},
 	{name: "node-postgres", version: npm("pg"), command: script(node, "pg_client.js"), notes: otherTypes},
 	{name: "postgres.js", version: npm("postgres"), command: script(node, "postgresjs_client.js")},
@@ -181,7 +181,7 @@ var clients = []client{
 	{name: "ActiveRecord migrations", version: debian("ruby-activerecord"), command: script("ruby", "activerecord_migrate.rb")},
 	{name: "Sequel", version: debian("ruby-sequel"), command: script("ruby", "sequel.rb")},
 	{name: "PHP PDO and pgsql", version: []string{"php", "-r", "echo phpversion('pdo_pgsql');"}, command: script("php", "pdo.php")},
-	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py"), notes: "pgcli's casing_file option, which capitalizes completions, is not tested."},
+	{name: "pgcli", version: python3("pgcli"), command: script(python, "pgcli_client.py")},
 	{name: "PgBouncer, pool_mode=session", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("session"), env: []string{"PROXY=session"}},
 	{name: "PgBouncer, pool_mode=transaction", version: []string{"pgbouncer", "--version"}, command: goProgram("proxy"), through: pgbouncer("transaction"), env: []string{"PROXY=transaction"}},
 	{name: "HAProxy, option pgsql-check", version: []string{"haproxy", "-v"}, command: goProgram("proxy"), through: haproxy, env: []string{"PROXY=tcp"}},

@@ -310,7 +310,7 @@ func (d *disaster) detachInHaste() {
 
 // TestExceptionsAreInTheManual keeps the test from excusing more than the manual declares.
 func TestExceptionsAreInTheManual(t *testing.T) {
-	declared := manual.Section(t, "docs/choosing-an-id.md", "Exceptions") + manual.Section(t, "docs/archive.md", "Remaining risks")
+	declared := manual.Section(t, "docs/guarantee.md", "Exceptions")
 	declared = regexp.MustCompile(`\s+`).ReplaceAllString(declared, " ")
 
 	for _, f := range []postgresFate{"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver} {

@@ -244,42 +244,42 @@ tests:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: a uses 1GiB of memory, over 90% of the limit
-              runbook: docs/runbook.md#high-memory-usage
+              runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdTableMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: table rows use 60MiB, over 80% of --table-memory'
-              runbook: docs/runbook.md#table-memory-nearly-full
+              runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdCatalogMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: object definitions use 60MiB, over 80% of --catalog-memory'
-              runbook: docs/runbook.md#catalog-memory-nearly-full
+              runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdSessionMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: sessions use 60MiB, over 80% of their memory limit'
-              runbook: docs/runbook.md#session-memory-nearly-full
+              runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdAuditMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: info, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: audit records use 60MiB, over 80% of their memory limit'
-              runbook: docs/runbook.md#audit-memory-nearly-full
+              runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdKeyMemoryNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: seqd, instance: a}
             exp_annotations:
               summary: 'a: keys and requests use 60MiB, over 80% of --key-memory'
-              runbook: docs/runbook.md#key-memory-nearly-full
+              runbook: docs/runbook.md#memory-alerts
       - eval_time: 15m
         alertname: SeqdCertificateEndsSoon
         exp_alerts:
@@ -349,7 +349,7 @@ tests:
             exp_annotations:
               summary: 'borderline: offline sequences whose cached values would run out too early in an outage: 1'
               description: If the cluster loses its leader, this node will use up its cached values, and nextval will fail, before the time set by the label option offline= has passed.
-              runbook: docs/runbook.md#offline-cache-too-small
+              runbook: docs/runbook.md#offline-alerts
       - {eval_time: 17m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
       - {eval_time: 18m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
       - {eval_time: 20m, alertname: SeqdOfflineCacheTooSmall, exp_alerts: *tooSmall}
@@ -369,7 +369,7 @@ tests:
             exp_annotations:
               summary: b has an offline sequence that it cannot serve without a leader
               description: A sequence with the label option offline= should keep working without a leader. This node cannot serve it, because the node has no cached values or its permission to use them (the offline lease) has expired.
-              runbook: docs/runbook.md#offline-sequences-unavailable
+              runbook: docs/runbook.md#offline-alerts
 
   - name: a starting node has not reported its memory limit yet
     interval: 1m
