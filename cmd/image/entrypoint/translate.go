@@ -1,5 +1,13 @@
 // Package entrypoint starts seqd in its container image. It translates the environment variables and arguments of
 // the postgres image into seqd's configuration, and then replaces itself with seqd.
+//
+// With a variable of the postgres image, the server listens on all addresses, on PGPORT or 5432. Otherwise it uses port
+// 5433, and listens only on 127.0.0.1 unless a password is set. The superuser, the password, the database and the
+// locale take effect only at the first start.
+//
+// In "postgres -c name=value", the parameters for addresses, authentication and TLS set the equivalent flags, and
+// session parameters become defaults. Tuning parameters such as fsync are ignored with a log message, and a parameter
+// that would be unsafe to ignore is rejected.
 package entrypoint
 
 import (

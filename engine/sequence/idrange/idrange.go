@@ -5,6 +5,13 @@
 //
 // Each size of integer has a pool of equal ranges. A pool ends below half of its type's maximum, so a sequence keeps
 // most of its values. A range does not limit a sequence, which simply continues past its end.
+//
+// The server chooses a pool that fits the sequence's columns and the foreign keys that reference them. It cannot see
+// what functions, triggers, CHECK constraints or the application do with a value.
+//
+// setval and RESTART WITH set exactly the given value, so they can move a sequence out of its range. Django's
+// reset_sequences, Rails' reset_pk_sequence! on an empty table, and a dump with data can all do that. A plain RESTART,
+// as in TRUNCATE … RESTART IDENTITY, returns to the start of the range.
 package idrange
 
 import (

@@ -16,7 +16,8 @@
 // Invariant: every change is one that seqd ignores unless it moves a counter forward, so a run can be repeated.
 //
 // No change can be undone, so a job refuses to guess: see gapless.go, strays.go and room.go. The queries can also miss IDs.
-// evidence.go lists what the command looks for besides their results.
+// evidence.go lists what the command looks for besides their results. Phase 4 misses a writer that stores no ID between
+// the two reads, which can be as little as Waits.Settle apart.
 package advance
 
 import (

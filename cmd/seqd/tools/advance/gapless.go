@@ -21,7 +21,7 @@ import (
 // Gaps says what to do with the numbers that no document has.
 type Gaps string
 
-// Values of Gaps.
+// Values of Gaps. With KeepGaps, a run loads no request IDs, and does not look for duplicate numbers.
 const (
 	KeepGaps Gaps = "keep" // Leave them unused, and load only the last number of each key.
 	FillGaps Gaps = "fill" // Assign them to waiting documents.

@@ -14,6 +14,9 @@ import (
 // here, however, because a new sequence starts far from the stored IDs. Without --max-gap, a move is therefore refused
 // only if the wide gaps before a few IDs add up to more than half of the remaining range. If the move would exhaust
 // the sequence, any number of IDs counts as few.
+//
+// The check covers only the keys of a sequence that move furthest (maxKeyMoves), and no counters in rows. Unlike a
+// sequence, a key or a row can be corrected with DELETE or UPDATE.
 
 const (
 	fewIDs = 100 // the number of IDs that can be strays

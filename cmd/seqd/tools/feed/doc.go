@@ -36,7 +36,12 @@
 //
 // The rules that users must follow to avoid duplicates are under "seqd feed" in docs/postgresql-tools.md. All databases
 // must be reachable the first time. Later, a database that is down gets its block when it is reachable again. Renaming
-// objects and widening keys are safe.
+// objects and widening keys are safe. Give seqd feed its own database in seqd, and let no other role change the objects
+// in it.
+//
+// A new table has no block until the next poll, so run "seqd feed --once" after a migration. A clone, a restored dump
+// or a promoted standby gets its own blocks only if --to names it. Rails' reset_pk_sequence! is unsafe,
+// because the table's largest ID may belong to another database's block.
 //
 // A sequence is left out, even with --only, if it would jump from a value that its table accepts to a first block that
 // does not entirely fit the table's constraints. Any other block that does not fit is assigned with a warning, and

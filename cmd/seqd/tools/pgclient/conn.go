@@ -1,5 +1,8 @@
 // Package pgclient makes the connections of seqd advance, doctor, sync, feed and return. It runs only SQL that package
 // pgsql has built.
+//
+// As a superuser, it skips the tables through which a less privileged role's code could run. It can miss a function
+// that is added while a command runs, so the commands should still connect as another role.
 package pgclient
 
 import (

@@ -138,7 +138,8 @@ func (p *pair) lockFailure(blockers []pgclient.Blocker) string {
 //
 // A plain setval could move a sequence backward, because other sessions can call nextval after the position was
 // read. moveBatch therefore first runs an ALTER SEQUENCE that changes no option. That statement blocks nextval until
-// COMMIT. It also discards the values that sessions have cached, and makes setval part of the transaction.
+// COMMIT. It also discards the values that sessions have cached, and makes setval part of the transaction. It fires
+// event triggers, like any DDL.
 func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout time.Duration) error {
 	var locks []pgsql.Text
 	for _, p := range batch {

@@ -12,6 +12,9 @@ import (
 // If only some of those parts were redirected, the tests could reach another database of the real server. An address is
 // therefore redirected as a whole or not at all. Where it is uncertain that the application will use the new host and port,
 // the database gets the name config.DatabaseAlias, which no real server has.
+//
+// An application that takes only the database's name from an inherited variable, and has a fixed host and port, cannot
+// be detected. Its tests reach the real server, in the database that --database names.
 
 // isBorrowed reports whether the database of an address in a .env file comes from another variable.
 func isBorrowed(database string) bool { return database == "" || strings.Contains(database, "$") }
