@@ -16,7 +16,7 @@ import (
 // steps are in model_steps_test.go.
 //
 // Three properties must hold:
-//   - No value is returned twice, unless one of the manual's remaining risks has occurred (world.excused).
+//   - No value is returned twice, unless one of the risks in docs/guarantee.md has occurred (world.excused).
 //   - A cluster that has learned that it is outdated never serves again.
 //   - A cluster that is neither a copy nor replaced is never fenced. That includes a restore as a drill, unless the
 //     cluster stops writing at that very time, which makes the drill look like a replacement.

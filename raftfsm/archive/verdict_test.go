@@ -29,7 +29,7 @@ func allGrounds(yield func(grounds) bool) {
 	}
 }
 
-// TestEveryVerdict checks the rules that the manual states, for all grounds.
+// TestEveryVerdict checks the rules that the package comment states, for all grounds.
 func TestEveryVerdict(t *testing.T) {
 	seen := map[verdict]bool{}
 	for g := range allGrounds {

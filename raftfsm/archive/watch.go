@@ -10,7 +10,8 @@ import (
 )
 
 // watchEvery is the pause between two surveys by a leader that is writing. It is below Timeout, so that a request which
-// waits for a hung server survives if the URL has moved on.
+// waits for a hung server survives if the URL has moved on. The leader follows a moved address within five seconds, or
+// within 15 if another host in the URL hangs.
 const watchEvery = 3 * time.Second
 
 // errEvidence ends an attempt because a survey has found a copy that stops the cluster.

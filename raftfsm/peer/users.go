@@ -13,7 +13,8 @@ import (
 // runs this process.
 //
 // The dialing side also checks which OS user owns the listening socket. Another user could have bound the port
-// first, in order to receive the Raft log or a backup, or to forge responses.
+// first, in order to receive the Raft log or a backup, or to forge responses. A command that runs as root accepts
+// the node of any user, so a script should run seqd backup as the server's user instead.
 
 // maxRefusals limits how many connections from other OS users may be open at once. Such a connection stays open
 // only long enough to tell the peer why it is refused.

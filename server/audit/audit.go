@@ -4,6 +4,21 @@
 //
 // Names come from clients and may contain any characters. To prevent log injection, they appear only in attributes,
 // which slog's handlers quote, and never in the message. Events never contain a password or a verifier.
+//
+// # Fields
+//
+// The event of a change is logged at commit, unless the object is temporary. It has these fields:
+//   - role, session_role, login, database, address and pid identify the session (see [Actor]).
+//   - action, object, old and new describe the change (see [Change]). After a failover, setval can show old=unknown.
+//   - outcome is present, with the value "unknown", only if the commit may or may not have succeeded.
+//
+// A [LoginRefused] event has role, database, address and error. Where they apply, it also has these fields:
+//   - sqlstate and detail belong to the error.
+//   - reason gives details that are withheld from the client.
+//   - hba_line is the line of the matching rule. If that rule is in an included file, hba_file names the file.
+//
+// An [AccessRefused] event has address, port ("admin" or "cluster"), system_user and error. It is logged at most once
+// a minute for each user and port, and its field times counts the attempts.
 package audit
 
 import (

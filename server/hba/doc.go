@@ -4,5 +4,5 @@
 //
 // Unsupported authentication methods (gss, sspi, pam, ldap, radius, and ident over TCP) are rejected at parse time,
 // with the message of a PostgreSQL server that was built without them. Host names are also rejected, because
-// matching them would require DNS lookups.
+// matching them would require DNS lookups. Regular expressions use Go's syntax.
 package hba

@@ -2,6 +2,16 @@
 //
 // Every transaction takes one round trip and sets the parameters that it depends on. It therefore works through a
 // transaction pooler, whatever the defaults of the server and the role are. Rows are never updated.
+//
+// Each append costs PostgreSQL one transaction ID and about 450 bytes of WAL. An idle cluster appends once a second,
+// and each commit or call with a key can need an append of its own.
+//
+// The table belongs in a database of its own. In an application's database, it would break the owner's pg_dump, and
+// stop the subscribers of any publication FOR ALL TABLES.
+//
+// PgBouncer needs server_login_retry = 1, because by default it rejects clients for 15 seconds after it has failed to
+// reach a server. It also hides the servers behind it. If PgBouncer connects to an address that moves, it keeps using
+// an old primary that is still writable, until the operator stops or demotes that server, or runs RECONNECT.
 package pgstore
 
 import (

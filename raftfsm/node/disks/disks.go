@@ -3,7 +3,8 @@
 // Nodes time their syncs, and exchange the results in probes and status requests. Commit latency would not show whose
 // disk is slow. A leader with a slow disk gives way if the other voters have a quorum of much faster disks. Otherwise an
 // election would not help, and would itself take a dozen syncs. The leader then stays, and the timeouts that wait for a
-// disk grow with the measured times. The leases never do.
+// disk grow with the measured times. The leases never do. If a write takes one second, a call can then take 15 seconds,
+// and a failover 30.
 package disks
 
 import (
