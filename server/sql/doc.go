@@ -6,15 +6,22 @@
 // # Sequences and queries
 //
 //   - A prepared statement switches to a temporary sequence that is created later with the same name.
+//   - A sequence that a transaction has altered stays locked until the transaction ends, even after ROLLBACK TO
+//     SAVEPOINT.
+//   - Rows that are equal under ORDER BY can come in another order.
 //   - A cursor that moves backward returns stored rows, and never calls nextval again. After two million column values,
 //     it can only move forward.
 //   - A recursive query whose recursive term lacks a column's domain returns the base type instead of failing.
 //   - An immutable function with constant arguments runs once per execution, not when the statement is planned.
+//     Its error therefore goes unnoticed if the statement never evaluates the call.
 //   - MERGE skips a target row without a source row if another transaction deletes it meanwhile.
 //   - An unsupported statement is parsed only far enough to identify it, and PREPARE rejects it at once.
 //
 // # Tables and types
 //
+//   - Indexes exist only in memory, and each is built when a query first needs it. They serve equality, ranges,
+//     LIKE 'prefix%', min, max and ORDER BY with LIMIT. Queries never use an index that calls a user-defined function.
+//   - An oversized index row is accepted if its size comes from jsonb, an array or a user-defined function.
 //   - If an expression of an index fails for a row that seqd has accepted with a warning, queries scan the table.
 //   - If an index is not unique, a write succeeds even if its function needs a missing object or privilege. The function
 //     of a unique index also finds names in its own schema and in public, if the session's search path lacks them.
@@ -28,6 +35,18 @@
 //     virtual generated column as STORED.
 //   - Several grantors of one role membership share one entry. Of the predefined roles of PostgreSQL 16 to 18, only
 //     pg_maintain has privileges. GRANT ALL does not include MAINTAIN.
+//   - The columns ctid and xmin both contain a row number, which changes when the row is updated.
+//   - REPLICA IDENTITY is ignored, and so are the operator classes of pg_trgm.
+//   - Case conversion lacks ICU's special cases, such as ß to SS.
+//   - A regular expression that is valid only in Go's syntax follows Go's rules throughout, so \b is a word boundary.
+//
+// # Functions
+//
+//   - SQL functions are not inlined, and calls can be nested at most 1,000 levels deep.
+//   - An assignment to an array element copies the array. To build a large array, use array_agg.
+//   - The message of RAISE is truncated after 64 kB.
+//   - pg_typeof reports the base type of a domain.
+//   - The extension hstore supports only its constructors, and pg_trgm only show_trgm, similarity and similarity_dist.
 //
 // # Views
 //
@@ -43,16 +62,24 @@
 //   - The objects of extensions other than seqd_keys, and the functions of PostgreSQL 16 to 18, are not listed.
 //   - The triggers of constraints are missing from pg_depend, and their OIDs can equal those of other triggers.
 //   - On the leader, pg_stat_activity lists the followers with negative process IDs.
+//   - pg_locks shows no locks for nextval or plain reads, because they take none.
+//   - pg_stat_database is local to each node. pg_stat_wal and log positions (pg_lsn) describe the Raft log.
 //   - nextval assigns no transaction ID. pg_xact_status knows only the node's transactions since it started, and only
 //     back to the oldest of its last 10,000 rollbacks.
 //
 // # Other differences
 //
+//   - A deadlock is detected immediately, and reported to the session whose request caused it.
+//   - After a leader has crashed, its successor grants no new advisory locks for up to eight seconds, so that their
+//     holders can reacquire them.
+//   - If a client closes its connection, its running statement is canceled.
+//   - EXPLAIN omits filter conditions and sort keys.
 //   - EXPLAIN (VERBOSE, FORMAT JSON) lists all null-extended columns under a top-level left join, for Rust's sqlx.
 //   - pg_rewrite.ev_action contains only the origin of each column of a user's view, which PostgREST and postgres-meta
 //     read.
 //   - A WHEN query_canceled handler can catch only the first cancellation of a statement.
-//   - Locking sequence_keys or sequence_requests in a mode above ROW EXCLUSIVE requires the MAINTAIN privilege.
+//   - Unless a role has the MAINTAIN privilege, LOCK TABLE on sequence_keys or sequence_requests locks only the keys of
+//     the sequences that it can update. Other sessions' changes to these keys wait at COMMIT, but nextval never waits.
 //   - VACUUM, ANALYZE, REINDEX and CLUSTER do nothing, except that REINDEX, CLUSTER and VACUUM FULL rebuild the indexes
 //     that call user-defined functions.
 //   - Transaction IDs increase across nodes and restarts: a new ID is higher than every ID that pg_current_xact_id

@@ -181,6 +181,9 @@ func SetSeqdVersion(version string) {
 }
 
 // SetRestored turns the parameter seqd.restored on for all sessions. Call it before the first session starts.
+//
+// A node calls it after a restore without --hold, for as long as the report checklist.tsv is in its data directory.
+// During a hold, the parameter is on even without this call.
 func SetRestored() {
 	p := parameters["seqd.restored"]
 	p.Default, p.bootValue = "on", "on"

@@ -17,6 +17,9 @@ func init() { register(map[string]Func{"seqd.time_of": timeOfValue, "seqd.value_
 const unixEpochMillis = pgtypes.UnixEpochDays * pgtypes.MicrosPerDay / 1000
 
 // timeOfValue implements seqd.time_of. It returns the time that a value of a time-ordered sequence encodes.
+//
+// The time is not all that a value reveals. The lowest bits are not reset at each millisecond, so with the default
+// layout, two values also show the number of allocations between them, modulo 1,024.
 func timeOfValue(s Session, _ *Call, a []Value) (Value, error) {
 	layout, err := layoutOf(s, engine.OID(a[0].OID()))
 	if err != nil {

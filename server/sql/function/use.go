@@ -15,7 +15,16 @@ func init() {
 
 // statSequences implements seqd.stat_sequences. It returns a row for each sequence of the database that has
 // allocated a value or has keys. The visible columns depend on the same privileges as in pg_sequences and
-// pg_stat_activity.
+// pg_stat_activity. These columns need an explanation:
+//   - last_value is the last value that was allocated without a key. For a shuffled sequence, it is the position.
+//   - limited_by is the limit that comes first: MAXVALUE, MINVALUE, or the type of a column that uses the sequence.
+//     used_percent and values_left refer to the range from START to that limit.
+//   - ends_at is the estimated time of exhaustion, at the last day's rate. That rate is unknown in the first hour.
+//   - values_given counts the values that were allocated to sessions, including those of keys. per_second is their
+//     rate over the last minute, and per_hour over the last hour.
+//   - skipped counts the values that no client will receive. The skipped_by columns divide it by [engine.SkipReason].
+//   - last_drawn is the time of the last allocation, and since is the time at which the statistics begin.
+//   - exact is false if the counts are estimates, for example because a node was killed before it reported them.
 func statSequences(s Session, c *Call, _ []Value) (Set, error) {
 	defer s.IgnoreReads()()
 

@@ -24,6 +24,11 @@ var fates = map[engine.Fate]string{
 
 // whoTook implements seqd.who. It reports which session received a value of a sequence, or why none did. It returns
 // several rows if the value was allocated several times, for example after setval moved the sequence back.
+// The caller must own the sequence or have the privileges of pg_read_all_stats.
+//
+// The columns first and last are the range of values that were allocated together, and taken and until are the period
+// in which that happened. With CACHE, the outcome "given" does not prove that a client received the value, because it
+// may still be in the session's cache.
 func whoTook(s Session, c *Call, a []Value) (Set, error) {
 	oid, value := engine.OID(a[0].OID()), a[1].Int()
 	if _, err := s.SequenceState(oid); err != nil {

@@ -57,7 +57,8 @@ func leasedWorkerIDs(s Session, c *Call, _ []Value) (Set, error) {
 	return listWorkerIDs(s, c, engine.WorkerList)
 }
 
-// endedWorkerIDs implements seqd.ended_leases.
+// endedWorkerIDs implements seqd.ended_leases. Its column remaining is the time until the number is free, and only
+// superusers see the token.
 func endedWorkerIDs(s Session, c *Call, _ []Value) (Set, error) {
 	return listWorkerIDs(s, c, engine.WorkerListEnded)
 }

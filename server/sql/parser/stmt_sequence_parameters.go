@@ -45,7 +45,8 @@ var unquotedValue = regexp.MustCompile(`^\s*[0-9]\w*(?:-[0-9]+)*`)
 const maxUnquotedValue = 256
 
 // seqParameterValue parses an equals sign and the value after it. Durations and dates are not tokens of SQL, so it
-// reads them from the source text.
+// reads them from the source text. A function or a DO block must quote them, because its body is split into
+// tokens first.
 func (p *parser) seqParameterValue() string {
 	rest := p.src[p.off:min(p.off+maxUnquotedValue, len(p.src))]
 	if value := unquotedValue.FindString(rest); value != "" && !p.peeked && !p.hasAhead {
