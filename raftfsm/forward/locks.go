@@ -32,6 +32,7 @@ type takenLock struct {
 type holder struct {
 	routes   []*route      // Every leader that the session has asked for a lock.
 	released chan struct{} // Non-nil while the locks are being released; closed when that finishes.
+	stalled  chan struct{} // Created with released; closed when a request for the release has failed.
 }
 
 // Lock prevents all other sessions from using a sequence until Unlock, and returns its exact position. When Lock
@@ -154,30 +155,35 @@ func (b *Backend) Unlock(owner uint64) {
 		return
 	}
 
-	h.released = make(chan struct{})
+	h.released, h.stalled = make(chan struct{}), make(chan struct{})
 	b.spawn(func() { b.release(owner, h) })
 }
 
-// awaitRelease waits until the session's asynchronous Unlock has finished. It precedes each forwarded request that can
-// wait for a lock, because that request could otherwise overtake the unlock request. A late unlock request would release
-// a new sequence lock too. And while the session waits, the leader would report a deadlock to a holder that needs the
-// released sequence.
+// awaitRelease waits until the session's asynchronous Unlock has finished. It precedes each request that can wait for a
+// lock, because that request could otherwise overtake the unlock request. A late unlock request would release a new
+// sequence lock too. And while the session waits, the leader would report a deadlock to a holder that needs the released
+// sequence.
+//
+// If the unlock request cannot be delivered, awaitRelease fails as if there were no leader. The caller's own rules for
+// that case then limit the wait.
 func (l *locks) awaitRelease(ctx context.Context, owner uint64) error {
-	var released chan struct{}
+	var h holder
 
 	l.mu.Lock()
-	if h := l.owners[owner]; h != nil {
-		released = h.released
+	if current := l.owners[owner]; current != nil {
+		h = *current
 	}
 	l.mu.Unlock()
 
-	if released == nil {
+	if h.released == nil {
 		return nil
 	}
 
 	select {
-	case <-released:
+	case <-h.released:
 		return nil
+	case <-h.stalled:
+		return errLeaderUnknown
 	case <-ctx.Done():
 		return allocator.Canceled(ctx)
 	}
@@ -222,6 +228,8 @@ func (b *Backend) attach(r *route) {
 // former leaders, but those need no request. They release the locks when this node closes its keep-alive call to
 // them (see Backend.attach).
 func (b *Backend) release(owner uint64, h *holder) {
+	stall := sync.OnceFunc(func() { close(h.stalled) })
+
 	for _, r := range h.routes {
 		for to := b.currentRouteTo(r); to != nil; to = b.currentRouteTo(r) {
 			ctx, cancel := b.callContext(to, false, 0)
@@ -230,6 +238,8 @@ func (b *Backend) release(owner uint64, h *holder) {
 			if err == nil || errors.Is(err, allocator.ErrNotServing) {
 				break // A leader releases all locks when it stops serving.
 			}
+
+			stall()
 			sleepBeforeRetry(to.ctx)
 		}
 	}

@@ -149,6 +149,10 @@ func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 		"nextval": func(ctx context.Context, _ *Backend, owner uint64, other *Sequence) error {
 			return other.nextAlone(ctx, owner).Err
 		},
+		"setval": func(ctx context.Context, b *Backend, owner uint64, other *Sequence) error {
+			_, err := b.execute(ctx, owner, &engine.SetVal{ID: other.id, State: sequence.State{LastValue: 5}})
+			return err
+		},
 		"range": func(ctx context.Context, _ *Backend, owner uint64, other *Sequence) error {
 			_, _, err := other.NextRange(ctx, owner, 10)
 			return err
@@ -194,6 +198,85 @@ func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestChangeFollowsUnlock checks that a command does not overtake the session's unlock request. CREATE DATABASE could
+// otherwise wait for its template while the leader still counts the released lock.
+func TestChangeFollowsUnlock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.intercept(kindUnlock, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			time.Sleep(200 * time.Millisecond)
+			return send()
+		})
+		c.lead(0)
+		follower := c.nodes[1].backend
+		s, other := c.nodes[1].create(t, "s", nil), c.nodes[1].create(t, "other", nil)
+
+		if _, err := follower.Lock(t.Context(), 7, s.id); err != nil {
+			t.Fatal(err)
+		}
+		follower.Unlock(7)
+
+		if _, err := follower.execute(t.Context(), 7, &engine.SetVal{ID: other.id, State: sequence.State{LastValue: 5}}); err != nil {
+			t.Fatal(err)
+		}
+		if held := c.nodes[0].backend.Locks(); len(held) != 0 {
+			t.Errorf("the command has finished, but the leader still has the locks %v", held)
+		}
+	})
+}
+
+// TestLateUnlockSparesLocalLock lets a new leader take a lock through its own cluster port, as it can just after its
+// election. The unlock request must not release the lock that the session then takes directly.
+func TestLateUnlockSparesLocalLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		c.intercept(kindUnlock, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			time.Sleep(200 * time.Millisecond)
+			return send()
+		})
+		c.lead(0)
+		leader := c.nodes[0].backend
+		s := c.nodes[0].create(t, "s", nil)
+
+		leader.setRoute(nil, "0", false)
+		if _, err := leader.Lock(t.Context(), 7, s.id); err != nil {
+			t.Fatal(err)
+		}
+		leader.Unlock(7)
+		synctest.Wait()
+
+		leader.updateRoute()
+		if _, err := leader.Lock(t.Context(), 7, s.id); err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(time.Second)
+		if held := leader.Locks(); len(held) != 1 {
+			t.Errorf("the leader has the locks %v, want the session's second one", held)
+		}
+	})
+}
+
+// TestUndeliveredUnlockBlocksNoOfflineCall cuts a follower off just before its session releases a lock.
+func TestUndeliveredUnlockBlocksNoOfflineCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, handles := offlineCluster(t, 3, nil)
+		follower := c.nodes[1]
+		if _, err := follower.backend.Lock(t.Context(), 7, follower.create(t, "other", nil).id); err != nil {
+			t.Fatal(err)
+		}
+
+		follower.isolated.Store(true)
+		follower.backend.Unlock(7)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := handles[1].AwaitFree(ctx, 7); err != nil {
+			t.Errorf("the offline sequence waits for the leader: %v", err)
+		}
+	})
 }
 
 // TestDirectValueOvertakesRefill checks that a node discards a refill that arrives after a session has received a later
