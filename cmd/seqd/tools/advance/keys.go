@@ -159,6 +159,10 @@ func (j *keysJob) reportDoubts(c *comparison) {
 	}
 
 	switch {
+	case j.entry.withKey == nil && d.isSuspended():
+		j.evidence.warn("there are no queries, so keys repeat the numbers that they have returned since the data was saved. "+
+			"Before you start the clients, run SELECT seqd.resume(%s, skip => N), with more than any key can have used since",
+			d.regclass())
 	case j.entry.withKey == nil || c.matched >= d.keys:
 	case c.Count == 0:
 		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases", count(d.keys, "key"))
