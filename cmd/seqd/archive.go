@@ -84,8 +84,9 @@ func warnDetached(target string, errOut io.Writer) {
 	}
 
 	fmt.Fprintf(errOut, `seqd: warning: the archive %s does not cover the new cluster, and the old cluster is not fenced.
-Before you start the new nodes, remove their archive settings. If they replace the old cluster, drop the table
-seqd_archive, because a restore from it would repeat values. You can then attach the new cluster with --archive.
+If the new cluster replaces it, drop the table seqd_archive before you start the nodes, and they create a new archive.
+For a test copy, or while PostgreSQL is down, remove their archive settings instead. In the second case, drop the table
+later, because a restore from it would repeat values.
 `, target)
 }
 
