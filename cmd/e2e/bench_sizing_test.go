@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -53,7 +52,9 @@ func BenchmarkSizing(b *testing.B) {
 	} {
 		b.Run(row.name, func(b *testing.B) {
 			c := seqdserver.ClusterForTest(b, seqdserver.ClusterOptions{DataDir: b.TempDir()})
-			leader := c.Nodes[0]
+			i, err := c.Leader()
+			must.OK(b, err)
+			leader := c.Nodes[i]
 			exec1(b, leader.DSN(), sizingSchema)
 
 			before, began := usageOf(b, leader.PID()), time.Now()
@@ -68,7 +69,7 @@ func BenchmarkSizing(b *testing.B) {
 			b.ReportMetric(float64(after.written-before.written)/seconds/1e6, "MB/s-written")
 			b.ReportMetric(float64(after.peakMemory)/1e6, "MB-memory")
 			b.ReportMetric(float64(keyMemory)/1e6, "MB-key-memory")
-			b.ReportMetric(float64(directorySize(b, c.DataDir(0)))/1e6, "MB-disk")
+			b.ReportMetric(float64(directorySize(b, c.DataDir(i)))/1e6, "MB-disk")
 		})
 	}
 }
@@ -131,11 +132,14 @@ func usageOf(b *testing.B, pid int) usage {
 }
 
 func directorySize(b *testing.B, dir string) (size int64) {
-	must.OK(b, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
-		if info, gone := os.Stat(filepath.Join(dir, name)); err == nil && gone == nil && !d.IsDir() {
+	must.OK(b, filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		if info, err := d.Info(); err == nil { // The node may have just deleted the file.
 			size += info.Size()
 		}
-		return err
+		return nil
 	}))
 
 	return size

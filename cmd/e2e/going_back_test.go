@@ -30,13 +30,18 @@ sequences:
     queries-without-key: none
 `
 
-// TestGoingBack follows "Going back" in the manual, from this build to the newest release. No ID may repeat, and the
-// gapless numbers must continue exactly.
+// TestGoingBack follows "Going back" in the manual, from this build to the newest release with an older format. No ID
+// may repeat, and the gapless numbers must continue exactly.
 func TestGoingBack(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.NeedsRelease)
 
-	old := earlierRelease(t, releases[len(releases)-1].commit)
+	newest := len(releases) - 1
+	for releases[newest].format == formatNow {
+		newest--
+	}
+
+	old := earlierRelease(t, releases[newest].commit)
 	steps := manual.Blocks(manual.Section(t, "docs/clusters.md", "Going back"))
 
 	for name, archived := range map[string]bool{"without an archive": false, "with an archive": true} {

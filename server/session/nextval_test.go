@@ -112,7 +112,7 @@ var (
 	temporaryIsNotAudited    = difference{all, temporary, unrecorded, "records are stored in the Raft log, and a temporary sequence is not"}
 	keysAreNotAudited        = difference{keyed, all, unrecorded, "records describe the ordinary counter, which keys do not use"}
 	keysAreIndependent       = difference{keyed, all, continues, "keys.md: setval and RESTART change only the ordinary counter"}
-	keysNeedCommit           = difference{keyed, all, "55000", "keys.md: the transaction that altered the sequence must commit first"}
+	keysNeedCommit           = difference{keyed, all, "55000", "the transaction that altered the sequence must commit first"}
 	requestIDRepeats         = difference{requestID, all, restarts, "keys.md: calls with the same request ID return the same value"}
 )
 
