@@ -122,6 +122,11 @@ func (m *machine) run(t *testing.T, args ...string) string {
 // end sends a signal to the program that a machine's command runs, and waits for it to exit. The program is a child of
 // nsenter, so signaling nsenter itself would leave the program running.
 func end(p *proc.Process, sig syscall.Signal) error {
+	return errors.Join(signal(p, sig), p.Wait(seqdserver.StopTimeout))
+}
+
+// signal sends a signal to the only child of a process.
+func signal(p *proc.Process, sig syscall.Signal) error {
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", p.PID()))
 	if err != nil {
 		return err
@@ -132,7 +137,7 @@ func end(p *proc.Process, sig syscall.Signal) error {
 		return err
 	}
 
-	return errors.Join(syscall.Kill(pid, sig), p.Wait(seqdserver.StopTimeout))
+	return syscall.Kill(pid, sig)
 }
 
 // draw creates a sequence with psql, and returns its first value.

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,6 +216,8 @@ func (s *site) enter(h *host, line string) {
 	case h.init == 0 && strings.HasPrefix(line, "sudo apt install "):
 		s.output(h, strings.Replace(line, "apt install", dpkg+" --install", 1))
 		h.service = startService(t, h.machine, h.shared, unit)
+	case h.init == 0 && line == "sudo systemctl reload seqd":
+		must.OK(t, signal(h.service.process, syscall.SIGHUP))
 	case h.init == 0 && isSystemctl:
 		if action == "stop seqd" || action == "restart seqd" {
 			h.service.stop(t)

@@ -93,7 +93,12 @@ func Install(file string, out, errOut io.Writer) error {
 		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
 	}
 
-	_, err = fmt.Fprintf(out, "%sTo apply the changes, run: sudo systemctl restart seqd\n", report)
+	next := "To apply the changes, run: sudo systemctl restart seqd"
+	if added == "" {
+		next = "If the service already uses TLS, run: sudo systemctl reload seqd. Otherwise restart it."
+	}
+
+	_, err = fmt.Fprintln(out, report+next)
 	return err
 }
 
