@@ -20,6 +20,8 @@ const (
 	sizingSchema = "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s WITH (retain = 'forever')"
 	plainCall    = "SELECT nextval('s')"
 	keyedCall    = "\\set key random(1, 100000)\nSELECT nextval('s', :key)"
+	newKeys      = "nextvals('s', array_agg(gen_random_uuid()::text))"
+	newRequests  = "nextvals('s', array_agg('acme'::text), array_agg(gen_random_uuid()::text))"
 )
 
 // BenchmarkSizing prints the figures for "Choosing a machine" in docs/install.md. Each row has a new cluster of three
@@ -31,10 +33,10 @@ func BenchmarkSizing(b *testing.B) {
 		}
 	}
 
-	// A million values are stored in 250 commits, so that the Raft log is compacted as it is in real use.
-	million := func(call string) func(*testing.B, *seqdserver.Server) {
+	// Each million values are stored in 250 commits, so that the Raft log is compacted as it is in real use.
+	store := func(millions int, call string) func(*testing.B, *seqdserver.Server) {
 		return func(b *testing.B, leader *seqdserver.Server) {
-			for range 250 {
+			for range 250 * millions {
 				exec1(b, leader.DSN(), "SELECT "+call+" FROM generate_series(1, 4000)")
 			}
 		}
@@ -47,8 +49,9 @@ func BenchmarkSizing(b *testing.B) {
 		{"idle", func(*testing.B, *seqdserver.Server) { time.Sleep(10 * time.Second) }},
 		{"10,000 plain IDs per second", steady(plainCall, 10_000)},
 		{"1,000 keyed calls per second", steady(keyedCall, 1000)},
-		{"a million keys", million("nextvals('s', array_agg(gen_random_uuid()::text))")},
-		{"a million request IDs", million("nextvals('s', array_agg('acme'::text), array_agg(gen_random_uuid()::text))")},
+		{"a million request IDs", store(1, newRequests)},
+		{"a million keys", store(1, newKeys)},
+		{"ten million keys", store(10, newKeys)},
 	} {
 		b.Run(row.name, func(b *testing.B) {
 			c := seqdserver.ClusterForTest(b, seqdserver.ClusterOptions{DataDir: b.TempDir()})
@@ -70,6 +73,12 @@ func BenchmarkSizing(b *testing.B) {
 			b.ReportMetric(float64(after.peakMemory)/1e6, "MB-memory")
 			b.ReportMetric(float64(keyMemory)/1e6, "MB-key-memory")
 			b.ReportMetric(float64(directorySize(b, c.DataDir(i)))/1e6, "MB-disk")
+
+			must.OK(b, c.Stop(i))
+			began = time.Now()
+			must.OK(b, c.Restart(i))
+			must.OK(b, c.AwaitApplied())
+			b.ReportMetric(time.Since(began).Seconds(), "s-restart")
 		})
 	}
 }
