@@ -70,8 +70,8 @@ var published = []publishedRow{
 	{"keys, 500/s", "replicated", "ReplicatedKeys500", latencyCell, seqdDisk, false},
 	{"nextval, follower, 2,000/s", "replicated", "ReplicatedFollower2000", latencyCell, seqdDisk, false},
 	{label: "*The same nodes: throughput*"},
-	{"IDs/s, one client", "replicated", "ReplicatedKeys1", rateCell, seqdDisk, false},
-	{"IDs/s, three nodes, 1 ms delays", "replicated", "ReplicatedKeys32", rateCell, seqdDisk, true},
+	{"per-key IDs/s, one client", "replicated", "ReplicatedKeys1", rateCell, seqdDisk, false},
+	{"per-key IDs/s, three nodes, 1 ms delays", "replicated", "ReplicatedKeys32", rateCell, seqdDisk, true},
 }
 
 // skips reports whether a benchmark is left out, because only the manual's rows are wanted.

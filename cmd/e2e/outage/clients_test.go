@@ -17,7 +17,9 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of pauses to "+applicationsPage)
+const pausesPage = "docs/benchmarks.md"
+
+var rewrite = flag.Bool("rewrite", false, "write the table of pauses to "+pausesPage)
 
 // measure is set by make faults.
 var measure = os.Getenv("SEQD_BENCH") == "1"
@@ -182,11 +184,11 @@ func (p pauseTable) write(t *testing.T) {
 		t.Fatal("-rewrite needs all rows; run make faults-clients without FAULTS")
 	}
 
-	path := manual.Path(t, applicationsPage)
+	path := manual.Path(t, pausesPage)
 	before, rest, hasBegin := strings.Cut(seqdserver.Sources(t, path), begin)
 	_, after, hasEnd := strings.Cut(rest, end)
 	if !hasBegin || !hasEnd {
-		t.Fatalf("%s lacks the comments around the table", applicationsPage)
+		t.Fatalf("%s lacks the comments around the table", pausesPage)
 	}
 
 	must.OK(t, os.WriteFile(path, []byte(before+begin+"\n"+p.String()+"\n"+end+after), 0o644))
