@@ -3,7 +3,6 @@ package forward
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -235,8 +234,10 @@ func (b *Backend) release(owner uint64, h *holder) {
 			ctx, cancel := b.callContext(to, false, 0)
 			_, err := b.ask(ctx, to, kindUnlock, &request{owner: uint32(owner)})
 			cancel()
-			if err == nil || errors.Is(err, allocator.ErrNotServing) {
-				break // A leader releases all locks when it stops serving.
+
+			// "Not serving" alone does not end the attempts, because a leader that lags behind this node says that too.
+			if err == nil || b.currentRouteTo(r) == nil {
+				break
 			}
 
 			stall()

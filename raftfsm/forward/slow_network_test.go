@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -255,6 +256,33 @@ func TestLateUnlockSparesLocalLock(t *testing.T) {
 		time.Sleep(time.Second)
 		if held := leader.Locks(); len(held) != 1 {
 			t.Errorf("the leader has the locks %v, want the session's second one", held)
+		}
+	})
+}
+
+// TestRejectedUnlockIsRepeated has a leader that keeps its locks, but answers "not serving" once. It does so if it has not
+// applied the log as far as the follower in time.
+func TestRejectedUnlockIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, nil)
+		var rejected atomic.Bool
+		c.intercept(kindUnlock, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+			if !rejected.Swap(true) {
+				return (&reply{status: statusNotServing}).encode(), nil
+			}
+			return send()
+		})
+		c.lead(0)
+		follower := c.nodes[1]
+
+		if _, err := follower.backend.Lock(t.Context(), 7, follower.create(t, "s", nil).id); err != nil {
+			t.Fatal(err)
+		}
+		follower.backend.Unlock(7)
+
+		time.Sleep(time.Second)
+		if held := c.nodes[0].backend.Locks(); len(held) != 0 {
+			t.Errorf("the leader still has the locks %v", held)
 		}
 	})
 }
