@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
 )
 
@@ -58,8 +59,8 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 // also suspended if it was created during a hold, or by a dump without them. Only a restore moves its ordinary counter.
 func (j *keysJob) isRestored() bool {
 	d := j.sequence
-	byRestore := d.suspension.cause == "held" || d.suspension.cause == "lost_allocations"
-	return d.isSuspended() && (d.keys > 0 || (byRestore && j.before.IsCalled))
+
+	return d.isSuspended() && (d.keys > 0 || (d.suspension.isFromRestore() && j.before.IsCalled))
 }
 
 func (j *keysJob) read(ctx context.Context) (err error) {
@@ -159,10 +160,12 @@ func (j *keysJob) reportDoubts(c *comparison) {
 	}
 
 	switch {
+	case j.entry.withKey == nil && d.suspension.isFromRestore():
+		j.evidence.warn("there are no queries, so its keys can repeat numbers, unless you have loaded or skipped them. "+
+			"Before you start the clients, run SELECT seqd.resume_keys(%s, skip => N) in database %s, where N is more than any key "+
+			"can have used since the data was saved. That leaves a gap in every key", pgsql.Regclass(d.schema, d.name), pgsql.Identifier(d.database))
 	case j.entry.withKey == nil && d.isSuspended():
-		j.evidence.warn("there are no queries, so keys repeat the numbers that they have returned since the data was saved. "+
-			"Before you start the clients, run SELECT seqd.resume(%s, skip => N), with more than any key can have used since",
-			d.regclass())
+		j.evidence.warn("there are no queries, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
 	case j.entry.withKey == nil || c.matched >= d.keys:
 	case c.Count == 0:
 		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases", count(d.keys, "key"))

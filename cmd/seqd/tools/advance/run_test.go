@@ -167,10 +167,10 @@ func TestKeysWithoutQueriesNeedASkip(t *testing.T) {
 	}
 
 	l.seqd.Hold()
-	report := l.run(Options{Resume: true}, entry, "there are no queries", "The hold has ended")
+	report := l.run(Options{Resume: true}, entry, "there are no queries", "in database postgres", "The hold has ended")
 	advice := regexp.MustCompile(`SELECT .*, skip => `).FindString(fmt.Sprint(report.Warnings))
 	l.sql(l.ids, advice+"100)")
-	l.want("SELECT nextval('s', 'k'), nextval('s', 'new')", "[[111 101]]")
+	l.want("SELECT nextval('s', 'k'), nextval('s', 'new'), nextval('s')", "[[111 101 1]]")
 }
 
 // TestGapsAreFilledOnlyIfForgotten has a series without the number 2, and a document that waits for a number.

@@ -207,6 +207,9 @@ func (d *definition) position(ctx context.Context) (at sequence.State, err error
 // isSuspended reports whether a restore, a recovery or a partial dump has left the sequence suspended.
 func (d *definition) isSuspended() bool { return d != nil && d.suspension.cause != "" }
 
+// isFromRestore reports whether a restore or a recovery, and not a dump, has caused the suspension.
+func (s suspension) isFromRestore() bool { return s.cause == "held" || s.cause == "lost_allocations" }
+
 // after returns the position of a counter that has just returned the value.
 func after(value int64) sequence.State { return sequence.State{LastValue: value, IsCalled: true} }
 
