@@ -85,8 +85,8 @@ func warnDetached(target string, errOut io.Writer) {
 
 	fmt.Fprintf(errOut, `seqd: warning: the archive %s does not cover the new cluster, and the old cluster is not fenced.
 If the new cluster replaces it, drop the table seqd_archive before you start the nodes, and they create a new archive.
-For a test copy, or while PostgreSQL is down, remove their archive settings instead. In the second case, drop the table
-later, because a restore from it would repeat values.
+If PostgreSQL is down, remove their archive settings instead. When it is back, drop the table, because a restore from it
+would repeat values, and attach the new cluster. For a test copy, leave the table alone, and do not pass --archive.
 `, target)
 }
 
