@@ -45,7 +45,7 @@ var published = []publishedRow{
 	{"values/s, pipelined", "pipelined", "Pipelined100", rateCell, seqdDisk, true},
 	{"p99 µs, one client", "latency", "Latency1", p99Cell, seqdDisk, true},
 	{"p99 µs, beside a heavy query", "beside", "BesideCatalog", p99Cell, seqdDisk, true},
-	{"p99 µs, beside large allocations", "beside", "BesideGarbage", p99Cell, seqdDisk, false},
+	{"p99 µs, beside large strings", "beside", "BesideGarbage", p99Cell, seqdDisk, false},
 	{"values/s, follower", "follower", "By32", rateCell, followerName, false},
 	{label: "*Durable values*"},
 	{"committed values/s", "durable", "Committed32", rateCell, seqdDisk, false},
