@@ -33,10 +33,10 @@ func BenchmarkSizing(b *testing.B) {
 		}
 	}
 
-	// Each million values are stored in 250 commits, so that the Raft log is compacted as it is in real use.
-	store := func(millions int, call string) func(*testing.B, *seqdserver.Server) {
+	// A million values are stored in 250 commits, so that the Raft log grows as it does in real use.
+	million := func(call string) func(*testing.B, *seqdserver.Server) {
 		return func(b *testing.B, leader *seqdserver.Server) {
-			for range 250 * millions {
+			for range 250 {
 				exec1(b, leader.DSN(), "SELECT "+call+" FROM generate_series(1, 4000)")
 			}
 		}
@@ -49,9 +49,8 @@ func BenchmarkSizing(b *testing.B) {
 		{"idle", func(*testing.B, *seqdserver.Server) { time.Sleep(10 * time.Second) }},
 		{"10,000 plain IDs per second", steady(plainCall, 10_000)},
 		{"1,000 keyed calls per second", steady(keyedCall, 1000)},
-		{"a million request IDs", store(1, newRequests)},
-		{"a million keys", store(1, newKeys)},
-		{"ten million keys", store(10, newKeys)},
+		{"a million request IDs", million(newRequests)},
+		{"a million keys", million(newKeys)},
 	} {
 		b.Run(row.name, func(b *testing.B) {
 			c := seqdserver.ClusterForTest(b, seqdserver.ClusterOptions{DataDir: b.TempDir()})
