@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
@@ -59,16 +57,17 @@ func BenchmarkSizing(b *testing.B) {
 			leader := c.Nodes[i]
 			exec1(b, leader.DSN(), sizingSchema)
 
-			before, began := usageOf(b, leader.PID()), time.Now()
+			before, writtenBefore, began := usageOf(b, leader.PID()), bytesWritten(b, leader.PID()), time.Now()
 			row.load(b, leader)
 			after, seconds := usageOf(b, leader.PID()), time.Since(began).Seconds()
+			written := bytesWritten(b, leader.PID()) - writtenBefore
 
 			keyMemory, err := strconv.Atoi(exec1(b, leader.DSN(), "SHOW seqd.key_memory_used"))
 			must.OK(b, err)
 
 			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(100*(after.cpu-before.cpu)/seconds, "%CPU")
-			b.ReportMetric(float64(after.written-before.written)/seconds/1e6, "MB/s-written")
+			b.ReportMetric(100*(after.cpu-before.cpu).Seconds()/seconds, "%CPU")
+			b.ReportMetric(float64(written)/seconds/1e6, "MB/s-written")
 			b.ReportMetric(float64(after.peakMemory)/1e6, "MB-memory")
 			b.ReportMetric(float64(keyMemory)/1e6, "MB-key-memory")
 			b.ReportMetric(float64(directorySize(b, c.DataDir(i)))/1e6, "MB-disk")
@@ -118,25 +117,6 @@ func callRate(b *testing.B, dsn, script string, flags ...string) float64 {
 	rate, err := strconv.ParseFloat(m[1], 64)
 	must.OK(b, err)
 	return rate
-}
-
-// usage is what a process has used since its start.
-type usage struct {
-	cpu                 float64 // In seconds.
-	written, peakMemory uint64  // In bytes.
-}
-
-func usageOf(b *testing.B, pid int) usage {
-	p, err := procfs.NewProc(pid)
-	must.OK(b, err)
-	stat, err := p.Stat()
-	must.OK(b, err)
-	status, err := p.NewStatus()
-	must.OK(b, err)
-	disk, err := p.IO()
-	must.OK(b, err)
-
-	return usage{cpu: stat.CPUTime(), written: disk.WriteBytes, peakMemory: status.VmHWM}
 }
 
 func directorySize(b *testing.B, dir string) (size int64) {

@@ -2,14 +2,12 @@ package e2e
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"hash/crc64"
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,7 +19,6 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/cmd/seqd/tools/proc"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
 )
@@ -208,17 +205,11 @@ func runbookStep(t *testing.T, c *seqdserver.Cluster, page, heading string, bloc
 	step := manual.Blocks(manual.Section(t, page, heading))[block]
 	here := strings.NewReplacer("/var/lib/seqd", `"$DB1"`, "/srv/db2", `"$DB2"`, "/srv/db3", `"$DB3"`,
 		"sudo seqd cluster snapshot", `"$BIN" cluster snapshot --node `+c.Peer(node), "sudo seqd ", `"$BIN" `)
-	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
-	defer cancel()
+	env := []string{"BIN=" + seqdserver.BinaryForTest(t), "DB1=" + c.DataDir(0), "DB2=" + c.DataDir(1), "DB3=" + c.DataDir(2)}
 
 	for i, command := range step.Commands {
-		cmd := exec.CommandContext(ctx, "bash", "-ec", here.Replace(command))
-		cmd.Env = append(proc.Environment(), "BIN="+seqdserver.BinaryForTest(t), "DB1="+c.DataDir(0), "DB2="+c.DataDir(1), "DB3="+c.DataDir(2))
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s\n%v\n%s", command, err, out)
-		}
-		must.OK(t, manual.CheckOutput(command, step.Shown[i], string(out)))
+		out := runScript(t, "", here.Replace(command), env...)
+		must.OK(t, manual.CheckOutput(command, step.Shown[i], out))
 	}
 }
 

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,10 +11,10 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
-	"seqd/cmd/seqd/tools/proc"
 )
 
-// goingBackFile is the file for seqd advance. The queries return nothing, so only the backup can prevent duplicates.
+// goingBackFile is the file for seqd advance. Only the gapless sequence has a query, so only the backup can prevent
+// duplicates in the others.
 const goingBackFile = `
 seqd: postgres://postgres:initial@%s/postgres
 databases:
@@ -72,11 +71,7 @@ func goBack(s *archiveSite, old string, steps []manual.Block, archived bool) {
 	enter := func(binary string, commands ...string) {
 		here := strings.NewReplacer("/usr/bin/seqd", `"$BIN"`, "sudo seqd backup", `"$BIN" backup --node `+s.nodes[0].peer,
 			"sudo seqd", `"$BIN"`, "/var/backups/", "")
-		cmd := exec.CommandContext(t.Context(), "bash", "-exc", here.Replace(strings.Join(commands, "\n")))
-		cmd.Dir, cmd.Env = dir, append(proc.Environment(), "BIN="+binary)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+		runScript(t, dir, here.Replace(strings.Join(commands, "\n")), "BIN="+binary)
 	}
 
 	for _, n := range s.nodes {

@@ -1,10 +1,8 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,7 +15,6 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
-	"seqd/cmd/seqd/tools/proc"
 )
 
 // keysStatements returns the statements in the SQL blocks of a section of docs/keys.md.
@@ -44,14 +41,7 @@ func rebuildGaplessNumbers(t *testing.T, ids, shop string) {
 	commands, err := os.ReadFile("testdata/gapless-0.5.0.sh")
 	must.OK(t, err)
 	script := `psql() { "$PSQL" -X "$@"; }` + "\n" + strings.Repeat(string(commands), 2)
-	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
-	defer cancel()
-
-	cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-ec", script)
-	cmd.Dir, cmd.Env = t.TempDir(), append(proc.Environment(), "IDS="+ids, "SHOP="+shop, "PSQL="+pgserver.Program(t, "psql"))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s\n%v\n%s", script, err, out)
-	}
+	runScript(t, t.TempDir(), script, "IDS="+ids, "SHOP="+shop, "PSQL="+pgserver.Program(t, "psql"))
 }
 
 // TestGaplessNumbersAfterRestore follows the procedure of 0.5.0, and then retries every request.

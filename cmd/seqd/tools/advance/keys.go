@@ -59,7 +59,6 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 // also suspended if it was created during a hold, or by a dump without them. Only a restore moves its ordinary counter.
 func (j *keysJob) isRestored() bool {
 	d := j.sequence
-
 	return d.isSuspended() && (d.keys > 0 || (d.suspension.isFromRestore() && j.before.IsCalled))
 }
 
