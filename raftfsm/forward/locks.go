@@ -29,7 +29,6 @@ type takenLock struct {
 
 // holder is a session that may hold sequence locks on a remote leader.
 type holder struct {
-	routes   []*route      // Every leader that the session has asked for a lock.
 	released chan struct{} // Non-nil while the locks are being released; closed when that finishes.
 	stalled  chan struct{} // Created with released; closed when a request for the release has failed.
 }
@@ -196,19 +195,9 @@ func (b *Backend) hold(owner uint64, r *route) {
 	b.locks.mu.Lock()
 	defer b.locks.mu.Unlock()
 
-	h := b.locks.owners[owner]
-	if h == nil {
-		h = &holder{}
-		b.locks.owners[owner] = h
+	if b.locks.owners[owner] == nil {
+		b.locks.owners[owner] = &holder{}
 	}
-
-	for _, known := range h.routes {
-		if known == r {
-			return
-		}
-	}
-
-	h.routes = append(h.routes, r)
 }
 
 // retryEvery is the delay before a background request is retried.
@@ -223,27 +212,21 @@ func (b *Backend) attach(r *route) {
 	}
 }
 
-// release asks the leader to release a session's sequence locks. The session may also have requested locks from
-// former leaders, but those need no request. They release the locks when this node closes its keep-alive call to
-// them (see Backend.attach).
+// release asks the current leader to release a session's sequence locks, until a leader has done so or the Backend is
+// closed. It must not give up when the route changes, because the route can return to a leader that has kept the locks.
+// Former leaders need no request. They release the locks when this node closes its keep-alive call to them (see
+// Backend.attach).
 func (b *Backend) release(owner uint64, h *holder) {
 	stall := sync.OnceFunc(func() { close(h.stalled) })
 
-	for _, r := range h.routes {
-		for to := b.currentRouteTo(r); to != nil; to = b.currentRouteTo(r) {
-			ctx, cancel := b.callContext(to, false, 0)
-			_, err := b.ask(ctx, to, kindUnlock, &request{owner: uint32(owner)})
-			cancel()
-
-			// "Not serving" alone does not end the attempts, because a leader that lags behind this node says that too.
-			if err == nil || b.currentRouteTo(r) == nil {
-				break
-			}
-
-			stall()
-			sleepBeforeRetry(to.ctx)
+	_, _ = b.retry(b.ctx, policy{resend: whileQueued}, func(r *route) error {
+		if b.unlockAt(r, owner) {
+			return nil
 		}
-	}
+
+		stall()
+		return errLeaderUnknown // Every failure permits a retry.
+	})
 
 	b.locks.mu.Lock()
 	delete(b.locks.owners, owner)
@@ -251,19 +234,17 @@ func (b *Backend) release(owner uint64, h *holder) {
 	close(h.released)
 }
 
-// currentRouteTo returns a usable route to the same leader as r, or nil if there is none.
-func (b *Backend) currentRouteTo(r *route) *route {
-	if b.ctx.Err() != nil {
-		return nil // Every call would fail at once, even before the route has been replaced.
-	}
-	if !r.replaced() {
-		return r
-	}
-	if now := b.route.Load(); now.client != nil && now.addr == r.addr && !now.replaced() {
-		return now
+// unlockAt reports whether the route's leader has released a session's sequence locks.
+func (b *Backend) unlockAt(r *route, owner uint64) bool {
+	if r.client == nil {
+		return r.self // Backend.Unlock has already released the locks on this node.
 	}
 
-	return nil
+	ctx, cancel := b.callContext(r, false, 0)
+	defer cancel()
+
+	_, err := b.ask(ctx, r, kindUnlock, &request{owner: uint32(owner)})
+	return err == nil
 }
 
 func sleepBeforeRetry(ctx context.Context) {

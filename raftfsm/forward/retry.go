@@ -50,7 +50,8 @@ type persistence byte
 const (
 	// whileUnavailable resends a request after failedSafe and failedLost, for up to waitLimit.
 	whileUnavailable persistence = iota
-	// whileQueued does the same without a time limit. It is for a batch, whose requests each have their own limit.
+	// whileQueued does the same without a time limit. It is for a batch, whose requests each have their own limit, and
+	// for an unlock request, which runs in the background.
 	whileQueued
 	// whileInDoubt resends a request only after an attempt was lost, for up to waitLimit. An error such as a full disk
 	// does not end these retries, because it says nothing about the lost attempt. An unavailable archive does, because

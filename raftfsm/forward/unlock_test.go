@@ -193,3 +193,75 @@ func TestUndeliveredUnlockBlocksNoOfflineCall(t *testing.T) {
 		}
 	})
 }
+
+// TestUnlockSurvivesRouteChange releases a lock while the follower has briefly lost its route to the leader, which keeps
+// serving. The session's next transaction must not inherit the lock.
+func TestUnlockSurvivesRouteChange(t *testing.T) {
+	for name, detour := range map[string]string{"no leader": "", "another node": "2"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3, nil)
+
+				// Each lock request arrives after the keep-alive call of its route.
+				c.intercept(kindLock, func(_ int, send func() ([]byte, error)) ([]byte, error) {
+					time.Sleep(time.Millisecond)
+					return send()
+				})
+				c.lead(0)
+				follower := c.nodes[1].backend
+				s, other := c.nodes[1].create(t, "s", nil), c.nodes[1].create(t, "other", nil)
+
+				if _, err := follower.Lock(t.Context(), 7, s.id); err != nil {
+					t.Fatal(err)
+				}
+
+				follower.setRoute(nil, detour, false)
+				follower.Unlock(7)
+				time.Sleep(100 * time.Millisecond)
+				follower.updateRoute()
+
+				if _, err := follower.Lock(t.Context(), 7, other.id); err != nil {
+					t.Fatal(err)
+				}
+
+				time.Sleep(time.Minute)
+				if held := c.nodes[0].backend.Locks(); len(held) != 1 {
+					t.Errorf("the leader has the locks %v, want only the session's second one", held)
+				}
+			})
+		})
+	}
+}
+
+// TestUnlockFollowsFailover checks that an unlock request that the old leader never answers does not block the session
+// on the new one.
+func TestUnlockFollowsFailover(t *testing.T) {
+	for name, successor := range map[string]int{"the session's node": 1, "another node": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3, nil)
+				c.lead(0)
+				follower := c.nodes[1].backend
+				s := c.nodes[1].create(t, "s", nil)
+
+				if _, err := follower.Lock(t.Context(), 7, s.id); err != nil {
+					t.Fatal(err)
+				}
+
+				c.nodes[0].isolated.Store(true)
+				follower.Unlock(7)
+				time.Sleep(time.Second)
+				c.lead(successor)
+
+				if _, err := follower.Lock(t.Context(), 7, s.id); err != nil {
+					t.Fatal(err)
+				}
+
+				time.Sleep(time.Minute)
+				if held := c.nodes[successor].backend.Locks(); len(held) != 1 {
+					t.Errorf("the new leader has the locks %v, want the session's second one", held)
+				}
+			})
+		})
+	}
+}
