@@ -29,8 +29,9 @@ type takenLock struct {
 
 // holder is a session that may hold sequence locks on a remote leader.
 type holder struct {
-	released chan struct{} // Non-nil while the locks are being released; closed when that finishes.
-	stalled  chan struct{} // Created with released; closed when a request for the release has failed.
+	// attempted is non-nil while the locks are being released. It is closed when the next unlock request has finished.
+	attempted chan struct{}
+	failedOn  *route // The route of the last unlock request that has failed.
 }
 
 // Lock prevents all other sessions from using a sequence until Unlock, and returns its exact position. When Lock
@@ -149,11 +150,11 @@ func (b *Backend) Unlock(owner uint64) {
 
 	delete(b.locks.taken, owner)
 	h := b.locks.owners[owner]
-	if h == nil || h.released != nil {
+	if h == nil || h.attempted != nil {
 		return
 	}
 
-	h.released, h.stalled = make(chan struct{}), make(chan struct{})
+	h.attempted = make(chan struct{})
 	b.spawn(func() { b.release(owner, h) })
 }
 
@@ -162,29 +163,37 @@ func (b *Backend) Unlock(owner uint64) {
 // sequence lock too. And while the session waits, the leader would report a deadlock to a holder that needs the released
 // sequence.
 //
-// If the unlock request cannot be delivered, awaitRelease fails as if there were no leader. The caller's own rules for
-// that case then limit the wait.
-func (l *locks) awaitRelease(ctx context.Context, owner uint64) error {
-	var h holder
+// If the unlock request cannot be delivered on the caller's route r, awaitRelease fails as if there were no leader. The
+// caller's own rules for that case then limit the wait.
+func (l *locks) awaitRelease(ctx context.Context, r *route, owner uint64) error {
+	for {
+		h := l.holder(owner)
+		if h.attempted == nil {
+			return nil
+		}
+		if h.failedOn == r {
+			return errLeaderUnknown
+		}
 
+		select {
+		case <-h.attempted:
+		case <-r.superseded:
+			return errLeaderUnknown
+		case <-ctx.Done():
+			return allocator.Canceled(ctx)
+		}
+	}
+}
+
+// holder returns a copy of a session's record, or the zero value if it has none.
+func (l *locks) holder(owner uint64) holder {
 	l.mu.Lock()
-	if current := l.owners[owner]; current != nil {
-		h = *current
-	}
-	l.mu.Unlock()
+	defer l.mu.Unlock()
 
-	if h.released == nil {
-		return nil
+	if h := l.owners[owner]; h != nil {
+		return *h
 	}
-
-	select {
-	case <-h.released:
-		return nil
-	case <-h.stalled:
-		return errLeaderUnknown
-	case <-ctx.Done():
-		return allocator.Canceled(ctx)
-	}
+	return holder{}
 }
 
 // hold records that a session is about to request a sequence lock from the remote leader r. It also starts the
@@ -217,21 +226,24 @@ func (b *Backend) attach(r *route) {
 // Former leaders need no request. They release the locks when this node closes its keep-alive call to them (see
 // Backend.attach).
 func (b *Backend) release(owner uint64, h *holder) {
-	stall := sync.OnceFunc(func() { close(h.stalled) })
-
 	_, _ = b.retry(b.ctx, policy{resend: whileQueued}, func(r *route) error {
 		if b.unlockAt(r, owner) {
 			return nil
 		}
 
-		stall()
+		b.locks.mu.Lock()
+		defer b.locks.mu.Unlock()
+
+		close(h.attempted)
+		h.attempted, h.failedOn = make(chan struct{}), r
 		return errLeaderUnknown // Every failure permits a retry.
 	})
 
 	b.locks.mu.Lock()
+	defer b.locks.mu.Unlock()
+
 	delete(b.locks.owners, owner)
-	b.locks.mu.Unlock()
-	close(h.released)
+	close(h.attempted)
 }
 
 // unlockAt reports whether the route's leader has released a session's sequence locks.

@@ -265,3 +265,32 @@ func TestUnlockFollowsFailover(t *testing.T) {
 		})
 	}
 }
+
+// TestOfflineCallWaitsAfterFailover releases a lock during an outage. Once there is a leader again, the failures of that
+// unlock request are no reason to ignore the lock on an offline sequence.
+func TestOfflineCallWaitsAfterFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, handles := offlineCluster(t, 3, nil)
+		node := c.nodes[1]
+		if _, err := node.backend.Lock(t.Context(), 7, node.create(t, "other", nil).id); err != nil {
+			t.Fatal(err)
+		}
+
+		node.backend.setRoute(nil, "", false)
+		node.backend.Unlock(7)
+		time.Sleep(time.Second)
+
+		c.lead(1)
+		synctest.Wait()
+		if _, err := node.backend.Lock(t.Context(), 8, handles[1].id); err != nil {
+			t.Fatal(err)
+		}
+		defer node.backend.Unlock(8)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := handles[1].AwaitFree(ctx, 7); ctx.Err() == nil {
+			t.Errorf("the session has not waited for the lock, and got the error %v", err)
+		}
+	})
+}
