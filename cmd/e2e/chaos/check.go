@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	seqhistory "seqd/engine/sequence/history"
@@ -236,6 +237,13 @@ var transient = []string{
 	"57P03", // cannot_connect_now
 }
 
+// tolerates reports whether the error of a step is one that o expects from concurrent activity. If a sequence may be
+// dropped, that includes the internal error that PostgreSQL reports if nextval has already looked up its name.
+func (o *op) tolerates(s step) bool {
+	sequenceVanished := strings.Contains(s.sql, "nextval(") && strings.Contains(s.result, "could not open relation with OID")
+	return s.code == o.tolerated || (o.tolerated == undefinedTable && sequenceVanished)
+}
+
 // checkErrors verifies the SQLSTATEs. Clients derive their statements from acknowledged DDL, so an error
 // about a definition, or the lack of an expected one, means that the node used an old definition.
 func checkErrors(h history) (found []finding) {
@@ -245,7 +253,7 @@ func checkErrors(h history) (found []finding) {
 		}
 
 		for _, s := range o.steps {
-			if s.code == "" || s.code == o.mustFail || s.code == o.tolerated || slices.Contains(transient, s.code) {
+			if s.code == "" || s.code == o.mustFail || o.tolerates(s) || slices.Contains(transient, s.code) {
 				continue
 			}
 			checker := checkerErrors

@@ -111,6 +111,10 @@ func TestCheckUniqueness(t *testing.T) {
 
 func TestCheckErrors(t *testing.T) {
 	code := func(code string) []step { return []step{{code: code}} }
+	vanished := func(sql string) []step {
+		return []step{{sql: sql, code: "XX000", result: "ERROR: could not open relation with OID 67043"}}
+	}
+
 	for name, c := range map[string]struct {
 		op   op
 		want string
@@ -120,6 +124,9 @@ func TestCheckErrors(t *testing.T) {
 		"no leader":         {op{steps: code("57P03"), mustFail: "42P01"}, ""},
 		"required error":    {op{steps: code("42P01"), mustFail: "42P01"}, ""},
 		"tolerated error":   {op{steps: code("42P01"), tolerated: "42P01"}, ""},
+		"dropped sequence":  {op{steps: vanished("SELECT nextval('s')"), tolerated: "42P01"}, ""},
+		"kept sequence":     {op{steps: vanished("SELECT nextval('s')")}, checkerErrors},
+		"dropped table":     {op{steps: vanished("TABLE t"), tolerated: "42P01"}, checkerErrors},
 		"no required error": {op{steps: code(""), mustFail: "42P01", outcome: committed}, checkerVisibility},
 	} {
 		expectCheckers(t, name, history{ops: []*op{&c.op}}, c.want)

@@ -172,10 +172,6 @@ func (c *client) nextOffline(s *offlineState) {
 	}
 
 	if !t.decide(sql) {
-		// PostgreSQL also reports an internal error if the sequence is dropped while the statement runs.
-		if s.name == offlineDropped && strings.Contains(t.steps[len(t.steps)-1].result, "could not open relation with OID") {
-			t.tolerated = lastCode(t.op)
-		}
 		return
 	}
 
