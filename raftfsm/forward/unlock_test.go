@@ -2,7 +2,6 @@ package forward
 
 import (
 	"context"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -152,9 +151,8 @@ func TestLateUnlockSparesLocalLock(t *testing.T) {
 func TestRejectedUnlockIsRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
-		var rejected atomic.Bool
-		c.intercept(kindUnlock, func(_ int, send func() ([]byte, error)) ([]byte, error) {
-			if !rejected.Swap(true) {
+		c.intercept(kindUnlock, func(n int, send func() ([]byte, error)) ([]byte, error) {
+			if n == 0 {
 				return (&reply{status: statusNotServing}).encode(), nil
 			}
 			return send()
