@@ -35,16 +35,47 @@ func TestGoingBack(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.NeedsRelease)
 
-	newest := len(releases) - 1
-	for releases[newest].format == formatNow {
-		newest--
-	}
-
-	old := earlierRelease(t, releases[newest].commit)
+	old := earlierRelease(t, newestWithOlderFormat())
 	steps := manual.Blocks(manual.Section(t, "docs/clusters.md", "Going back"))
 
 	for name, archived := range map[string]bool{"without an archive": false, "with an archive": true} {
 		t.Run(name, func(t *testing.T) { goBack(newArchiveSite(t, clusterNodes), old, steps, archived) })
+	}
+}
+
+// TestGoingBackWithoutSwitch takes a cluster from this build to a release with the same format, one node at a time.
+// That release must also be able to restore the archive, to which both have written.
+func TestGoingBackWithoutSwitch(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.NeedsRelease)
+
+	newest := releases[len(releases)-1]
+	if newest.format != formatNow {
+		return // Every upgrade ends with a switch, which TestGoingBack covers.
+	}
+
+	old := earlierRelease(t, newest.commit)
+	t.Run(newest.commit, func(t *testing.T) {
+		s := newArchiveSite(t, clusterNodes)
+		flags := []string{"--archive", s.url}
+		s.restartAll(append(flags, s.initFlag())...)
+		s.allocate()
+		s.awaitAttached()
+
+		s.install(old, flags, s.nodes...)
+		s.awaitCommand(`^0 healthy: all 3 nodes`, "health")
+		s.restore(flags...)
+	})
+}
+
+// install restarts one node at a time with another binary, and allocates values after each. An empty name selects this
+// build.
+func (s *archiveSite) install(binary string, flags []string, nodes ...*archiveNode) {
+	for _, n := range nodes {
+		s.stop(n)
+		n.binary = binary
+		s.start(n, flags...)
+		s.allocate()
 	}
 }
 
@@ -56,15 +87,6 @@ func goBack(s *archiveSite, old string, steps []manual.Block, archived bool) {
 	if archived {
 		flags = []string{"--archive", s.url}
 		restore += " --detach"
-	}
-
-	install := func(binary string, nodes ...*archiveNode) {
-		for _, n := range nodes {
-			s.stop(n)
-			n.binary = binary
-			s.start(n, flags...)
-			s.allocate()
-		}
 	}
 
 	// enter runs commands of the manual on the first node, on which a binary is installed.
@@ -81,11 +103,11 @@ func goBack(s *archiveSite, old string, steps []manual.Block, archived bool) {
 	s.allocate()
 
 	t.Log("Before the switch")
-	install("", s.nodes[:2]...)
-	install(old, s.nodes[:2]...)
+	s.install("", flags, s.nodes[:2]...)
+	s.install(old, flags, s.nodes[:2]...)
 
 	t.Log("After the switch")
-	install("", s.nodes...)
+	s.install("", flags, s.nodes...)
 	s.awaitCommand(fmt.Sprintf(`format: +%d `, formatNow), "cluster", "status")
 	s.allocate()
 	enter(seqdserver.BinaryForTest(t), steps[0].Commands...)

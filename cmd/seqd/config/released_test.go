@@ -43,7 +43,7 @@ func valuesOf(t *testing.T, line string) map[string]any {
 
 // TestReleasedFlags checks that each released flag can still be set, also through its variable.
 func TestReleasedFlags(t *testing.T) {
-	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
+	for _, release := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"} {
 		t.Run(release, func(t *testing.T) { checkFlags(t, "testdata/flags-"+release+".tsv") })
 	}
 }
