@@ -50,8 +50,9 @@ func freeSpace(dir string) (free, total uint64, err error) {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, 0, err
 	}
-	size := uint64(st.Bsize)
-	return st.Bavail * size, st.Blocks * size, nil
+
+	free, total = spaceOf(&st)
+	return free, total, nil
 }
 
 // Check returns SQLSTATE 53100 (disk_full) if too little disk space is free. If the file system cannot be queried,
