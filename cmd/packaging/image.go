@@ -24,7 +24,7 @@ case $?:$report in
 *) echo "$report"; exit 1 ;;
 esac`
 
-// image returns the container image, which holds seqd and the program in cmd/image.
+// image returns the container image, which holds seqd, the program in cmd/image, and the public CAs.
 func (r *release) image(architecture string, program []byte) (*artifact.Image, error) {
 	tools, err := buildProgram("./cmd/image", "linux", architecture, "")
 	if err != nil {
@@ -67,6 +67,8 @@ func imageFiles(program, tools []byte) ([]artifact.File, error) {
 		return nil, err
 	}
 
+	others = append(others, licenseEntry("CA certificates", "/"+rootsFile, rootsNotice)...)
+
 	// The name postgres is an alias of the user seqd, for "docker exec --user postgres".
 	users := fmt.Sprintf("root:x:0:0:root:/:/sbin/nologin\nseqd:x:%[1]d:%[1]d:seqd:/var/lib/seqd:/sbin/nologin\n"+
 		"postgres:x:%[1]d:%[1]d:seqd:/var/lib/seqd:/sbin/nologin\n", imageUser)
@@ -82,6 +84,7 @@ func imageFiles(program, tools []byte) ([]artifact.File, error) {
 		{Path: "usr/share/doc/seqd/" + thirdPartyFile, Mode: 0o644, Body: others},
 		{Path: "etc/passwd", Mode: 0o644, Body: []byte(users)},
 		{Path: "etc/group", Mode: 0o644, Body: []byte(groups)},
+		{Path: rootsFile, Mode: 0o644, Body: publicRoots()},
 		{Path: entrypoint.InitDir[1:], Mode: fs.ModeDir | 0o755},
 		// A new volume or tmpfs takes its mode from these directories, so any --user can write to it. The entry
 		// point makes the data directory private.

@@ -102,6 +102,12 @@ func appendLicense(text *bytes.Buffer, name string, source fs.FS, file string) e
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	fmt.Fprintf(text, "\n%s\n%s (%s)\n%[1]s\n\n%[4]s\n", strings.Repeat("=", 79), name, file, bytes.TrimRight(content, "\r\n"))
+
+	text.WriteString(licenseEntry(name, file, string(content)))
 	return nil
+}
+
+// licenseEntry formats one entry of thirdPartyFile.
+func licenseEntry(name, file, content string) string {
+	return fmt.Sprintf("\n%s\n%s (%s)\n%[1]s\n\n%[4]s\n", strings.Repeat("=", 79), name, file, strings.TrimRight(content, "\r\n"))
 }

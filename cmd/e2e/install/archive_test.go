@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -21,10 +22,23 @@ const archivePage = "docs/archive.md"
 
 var restoreHint = regexp.MustCompile(`--archive-restore[ =](\w{26})`)
 
-// serveArchive starts a PostgreSQL behind a listener, and prepares it as the manual says.
-func serveArchive(t *testing.T, l net.Listener) {
-	pg := pgserver.ForTest(t, pgserver.Options{Fsync: true,
-		Files: map[string]string{"data/pg_hba.conf": "host all postgres all trust\nhost all all all scram-sha-256\n"}})
+// serveArchive starts a PostgreSQL behind a listener, and prepares it as the manual says. Like a managed service, it
+// requires TLS. The result is the file with its CA's certificate.
+func serveArchive(t *testing.T, l net.Listener) (ca string) {
+	dir := t.TempDir()
+	host, _, err := net.SplitHostPort(l.Addr().String())
+	must.OK(t, err)
+	seqdserver.RunForTest(t, "cert", "--dir", dir, host)
+
+	files := map[string]string{"data/pg_hba.conf": "host all postgres all trust\nhostssl all all all scram-sha-256\n"}
+	for _, name := range []string{"server.pem", "server.key"} {
+		content, err := os.ReadFile(filepath.Join(dir, name))
+		must.OK(t, err)
+		files[name] = string(content)
+	}
+
+	pg := pgserver.ForTest(t, pgserver.Options{Fsync: true, Files: files,
+		Settings: map[string]string{"ssl": "on", "ssl_cert_file": "../server.pem", "ssl_key_file": "../server.key"}})
 	admin := pgserver.Connect(t, pg.DSN("postgres"))
 	for statement := range strings.Lines(manual.Code(t, archivePage, "Attaching")[0]) {
 		_, err := admin.Exec(t.Context(), statement)
@@ -34,6 +48,8 @@ func serveArchive(t *testing.T, l net.Listener) {
 	proxy := netlab.NewDistance(0)
 	t.Cleanup(proxy.Close)
 	proxy.Forward(l, pg.Addr())
+
+	return filepath.Join(dir, "ca.pem")
 }
 
 // archiveLifecycle attaches a service to an archive, restores it twice, rehearses and detaches.

@@ -27,6 +27,7 @@ func TestImage(t *testing.T) {
 	t.Run("seqd", func(t *testing.T) { testAsSeqd(t, i, lab) })
 	t.Run("test flags", func(t *testing.T) { testFlagsForTests(t, i, lab) })
 	t.Run("compose", func(t *testing.T) { testCompose(t, i, lab) })
+	t.Run("archive over TLS", func(t *testing.T) { testArchiveTLS(t, i, lab) })
 
 	t.Run("licenses", func(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(i.root, "usr/share/doc/seqd/THIRD-PARTY-LICENSES"))
@@ -34,7 +35,7 @@ func TestImage(t *testing.T) {
 
 		for part, want := range map[string]bool{
 			"The Go standard library": true, "github.com/hashicorp/raft v": true, "Mozilla Public License": true,
-			"mvdan.cc/sh/v3 v": true, "chromedp": false,
+			"mvdan.cc/sh/v3 v": true, "CA certificates": true, "chromedp": false,
 		} {
 			if strings.Contains(string(text), part) != want {
 				t.Errorf("THIRD-PARTY-LICENSES contains %q: got %v, want the opposite", part, !want)
