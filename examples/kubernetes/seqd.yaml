@@ -1,7 +1,11 @@
 # A three-node seqd cluster. docs/install.md explains how to create the two TLS secrets. With cert-manager, apply
 # cert-manager.yaml instead, and give clients ca.crt from the secret seqd-server.
 #
-# After renewing the node certificates: run "kubectl rollout restart statefulset/seqd".
+# To apply a change to this file: follow docs/install.md#updating-kubernetes-pods. A rollout can restart a pod while
+# another one is down, which stops the cluster.
+#
+# After renewing the node certificates: restart the pods, but only once all of them are ready.
+#   kubectl rollout status statefulset/seqd && kubectl rollout restart statefulset/seqd
 #
 # To scale up: raise the replicas to an odd number. Then list all pods in SEQD_JOIN, and set SEQD_BOOTSTRAP_EXPECT
 # to their number.
@@ -14,6 +18,7 @@
 # To attach an archive, which production clusters should have: create the role and the database as in docs/archive.md,
 # and run the following command. Then uncomment SEQD_ARCHIVE below, and apply this file.
 #   kubectl create secret generic seqd-archive --from-literal=url='postgres://seqd:PASSWORD@HOST/seqd'
+# To verify PostgreSQL's certificate, see docs/archive.md#tls.
 # If a NetworkPolicy restricts egress, let every pod reach PostgreSQL. After changing the secret, restart the pods as
 # above. To rehearse or detach, run the commands of docs/archive.md with "kubectl exec".
 #
@@ -27,7 +32,7 @@
 #      kubectl scale statefulset/seqd --replicas=3
 # 2. Find "--archive-restore ID" in the server log, and check that the archive's last write fits the time of the loss.
 #      kubectl logs -l app.kubernetes.io/name=seqd
-# 3. Set that ID, which works only once. Delete the pods, because a rolling update waits for unready ones.
+# 3. Set that ID, which works only once. Delete the pods, because a rollout would stall at the first one.
 #      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID
 #      kubectl delete pod -l app.kubernetes.io/name=seqd
 #
@@ -77,7 +82,7 @@ spec:
   ports:
   - {name: cluster, port: 5533, targetPort: cluster}
 ---
-# The cluster needs a majority of its nodes, so only one pod may be evicted at a time.
+# The cluster needs a majority of its nodes, so only one pod may be evicted at a time. Rollouts ignore this limit.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -96,7 +101,8 @@ metadata:
 spec:
   replicas: 3
   serviceName: seqd-nodes
-  podManagementPolicy: Parallel  # No node becomes ready until a majority is running.
+  # No node becomes ready until a majority is running, so OrderedReady would never start the second pod.
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: seqd}
   template:

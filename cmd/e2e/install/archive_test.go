@@ -135,6 +135,7 @@ func TestPodArchive(t *testing.T) {
 			id = p.awaitRestoreHint()
 		case "set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID":
 			p.setEnv("SEQD_ARCHIVE_RESTORE", id)
+			p.replace(2) // A rollout begins although no pod is ready, and then waits for this one.
 		case "delete pod":
 			p.stop("seqd-0", "seqd-1", "seqd-2")
 			p.startAll()
@@ -156,6 +157,7 @@ func TestPodArchive(t *testing.T) {
 func (p *pods) setEnv(name, value string) {
 	container := &p.set.Spec.Template.Spec.Containers[0]
 	container.Env = append(container.Env, struct{ Name, Value string }{name, value})
+	p.revision++
 }
 
 func (p *pods) startAll() {
