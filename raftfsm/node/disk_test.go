@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
+	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
@@ -239,8 +240,8 @@ func TestSmallDisk(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 
 	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=3m"); err != nil {
-		testskip.Missing(t, testskip.Root, fmt.Errorf("mounting a small file system needs root: %w", err))
+	if err := mount.Tmpfs(dir, "size=3m"); err != nil {
+		testskip.Missing(t, testskip.Root, err)
 	}
 	defer func() {
 		if err := unix.Unmount(dir, 0); err != nil {

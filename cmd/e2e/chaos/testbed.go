@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
@@ -74,8 +75,8 @@ func (b *testbed) mountDisks(count int) error {
 		if err := os.Mkdir(path, 0o700); err != nil {
 			return err
 		}
-		if err := syscall.Mount("tmpfs", path, "tmpfs", 0, diskSize+",mode=700"); err != nil {
-			return fmt.Errorf("mounting a tmpfs needs root: %w", err)
+		if err := mount.Tmpfs(path, diskSize+",mode=700"); err != nil {
+			return err
 		}
 		b.mounted = append(b.mounted, path)
 	}
@@ -101,7 +102,7 @@ func (b *testbed) fillDisk(node int) (err error) {
 func (b *testbed) freeDisk(node int) error { return b.resizeDisk(node, diskSize) }
 
 func (b *testbed) resizeDisk(node int, size string) error {
-	return syscall.Mount("tmpfs", b.mounted[node], "tmpfs", syscall.MS_REMOUNT, size)
+	return mount.Remount(b.mounted[node], size)
 }
 
 // exited reports whether the node's process has ended.
@@ -117,7 +118,7 @@ func (b *testbed) close() (err error) {
 	}
 
 	for _, path := range b.mounted {
-		err = errors.Join(err, syscall.Unmount(path, syscall.MNT_DETACH))
+		err = errors.Join(err, mount.Detach(path))
 	}
 
 	if b.lab != nil {

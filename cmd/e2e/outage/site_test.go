@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/pgserver"
@@ -62,8 +63,7 @@ func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 
 		o.Logs, s.logs = append(o.Logs, log), append(s.logs, log.Name())
 		if r.smallDisks {
-			must.OK(t, errors.Join(os.Mkdir(data, 0o700), syscall.Mount("tmpfs", data, "tmpfs", 0, fmt.Sprint("mode=700,size=", smallDisk))))
-			t.Cleanup(func() { _ = syscall.Unmount(data, syscall.MNT_DETACH) })
+			mount.TmpfsForTest(t, data, fmt.Sprint("mode=700,size=", smallDisk))
 		}
 	}
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 
+	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
@@ -237,10 +237,10 @@ func TestBindMountIsNoAlarm(t *testing.T) {
 
 	withTampered(t, func(open func(*testing.T) *tampered) {
 		x := open(t)
-		if err := unix.Mount(x.dir, x.dir, "", unix.MS_BIND, ""); err != nil {
+		if err := mount.Bind(x.dir, x.dir); err != nil {
 			testskip.Missing(t, testskip.Root, fmt.Errorf("a bind mount needs root: %w", err))
 		}
-		defer func() { must.OK(t, unix.Unmount(x.dir, unix.MNT_DETACH)) }()
+		defer func() { must.OK(t, mount.Detach(x.dir)) }()
 
 		must.OK(t, x.CheckRestart())
 	})
