@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/synctrace"
-	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
 	"seqd/engine"
@@ -77,9 +77,7 @@ func TestBackupReplacesOnlyBackups(t *testing.T) {
 
 // TestBackupBelongsToTheOwnerOfItsDirectory replaces an earlier backup of root, which the owner cannot read.
 func TestBackupBelongsToTheOwnerOfItsDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
-	}
+	otheruser.Require(t)
 
 	const other = 54321
 	dir := t.TempDir()

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
 )
@@ -56,9 +56,7 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 
 // TestRenewalKeepsOwnership covers both ways to give a server its key: it owns the directory, or only the key.
 func TestRenewalKeepsOwnership(t *testing.T) {
-	if os.Geteuid() != 0 {
-		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
-	}
+	otheruser.Require(t)
 
 	const other = 54321
 	for _, owned := range []string{".", certs.ServerKey} {

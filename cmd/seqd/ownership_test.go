@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/seqd/config"
 	"seqd/raftfsm/node"
 )
@@ -21,9 +21,11 @@ func TestMain(m *testing.M) {
 
 // TestRecoverDataOfRoot recovers a server that root has run in another user's directory.
 func TestRecoverDataOfRoot(t *testing.T) {
+	otheruser.Require(t)
+
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := errors.Join(os.Mkdir(dir, 0o755), os.Chown(dir, 12345, 12345)); err != nil {
-		testskip.Missing(t, testskip.Root, err)
+		t.Fatal(err)
 	}
 
 	n, err := node.Open(t.Context(), node.Config{DataDir: dir, Logger: slog.New(slog.DiscardHandler)})

@@ -4,23 +4,20 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/user"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/server"
 )
 
 // TestLocal checks that Unix socket clients match only "local" rules, and that without rules they are accepted like
 // TCP clients.
 func TestLocal(t *testing.T) {
-	self, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
-	}
+	self := otheruser.Current(t)
 
 	for _, c := range []struct{ rules, maps, password, refusal string }{
 		{rules: ""},

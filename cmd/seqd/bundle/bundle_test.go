@@ -3,20 +3,19 @@ package bundle
 import (
 	"io"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/synctrace"
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
 )
 
 func useService(t *testing.T, settings string) {
-	me, err := user.Current()
-	must.OK(t, err)
+	me := otheruser.Current(t)
 	config.ServiceFile, config.ServiceUser = filepath.Join(t.TempDir(), "seqd.yaml"), me.Username
 	must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
 }

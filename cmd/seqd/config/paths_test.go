@@ -1,18 +1,16 @@
 package config
 
 import (
-	"os/user"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"seqd/cmd/e2e/harness/otheruser"
 )
 
 // TestExpandHome checks the expansion of ~ in values that have not passed through a shell.
 func TestExpandHome(t *testing.T) {
-	self, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
-	}
+	self := otheruser.Current(t)
 
 	t.Setenv("HOME", "/somewhere")
 	for path, want := range map[string]string{

@@ -3,11 +3,11 @@ package config
 import (
 	"io"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/server/certs"
 )
 
@@ -16,10 +16,7 @@ import (
 func useService(t *testing.T, settings string) (dir string) {
 	t.Helper()
 
-	me, err := user.Current()
-	if err != nil {
-		t.Fatal(err)
-	}
+	me := otheruser.Current(t)
 
 	dir = t.TempDir()
 	oldFile, oldUser := ServiceFile, ServiceUser

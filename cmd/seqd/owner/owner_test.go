@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/e2e/harness/otheruser"
 )
 
 // other is a user ID without an account.
@@ -20,9 +20,7 @@ const other = 54321
 func directories(t *testing.T) (roots, others string) {
 	t.Helper()
 
-	if os.Geteuid() != 0 {
-		testskip.Missing(t, testskip.Root, errors.New("only root can act as another user"))
-	}
+	otheruser.Require(t)
 
 	roots = t.TempDir()
 	others = filepath.Join(roots, "other")

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/raftfsm/node/internal/rafttest"
 )
@@ -146,20 +145,12 @@ func TestForeignOwner(t *testing.T) {
 	must.OK(t, os.Chmod(filepath.Dir(dir), 0o755))
 	must.OK(t, os.Chmod(dir, 0o777))
 
-	asOtherUser := func(f func()) { // If the test runs as root, f accesses files as another user, on a dedicated thread.
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			runtime.LockOSThread() // Never unlocked, so the thread exits with the goroutine.
-			if denied != 0 {
-				if _, _, err := syscall.Syscall(syscall.SYS_SETFSUID, 65534, 0, 0); err != 0 {
-					t.Error(err)
-				}
-			}
+	asOtherUser := func(f func()) {
+		if denied == 0 {
 			f()
-		}()
-
-		<-done
+		} else {
+			otheruser.Do(t, f)
+		}
 	}
 
 	for _, name := range []string{logFile, snapshotsDir, identityFile, lockFile} {

@@ -11,3 +11,5 @@ import (
 const supported = false
 
 func become(testing.TB, loopback.User) {}
+
+func checkRoot() error { return nil }

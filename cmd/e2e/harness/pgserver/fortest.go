@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -21,6 +22,7 @@ import (
 func Require(tb testing.TB) (bin string) {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsPostgres)
+	otheruser.RequireIfRoot(tb)
 
 	bin, _, err := Find()
 	if errors.Is(err, ErrNotFound) {
@@ -47,6 +49,7 @@ func OthersForTest(tb testing.TB) map[string]string { return Others(rootForTest(
 func rootForTest(tb testing.TB) string {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsPostgres)
+	otheruser.RequireIfRoot(tb)
 	module, err := findInRepository("go.mod")
 	must.OK(tb, err)
 	return filepath.Dir(module)
@@ -103,6 +106,7 @@ func Dump(tb testing.TB, args ...string) string {
 func ForTest(tb testing.TB, opts Options) *Server {
 	tb.Helper()
 	testskip.Slow(tb, testskip.NeedsPostgres)
+	otheruser.RequireIfRoot(tb)
 
 	if opts.Bin == "" {
 		opts.Bin = Require(tb)
