@@ -18,6 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/protocol/sqlstate"
 )
 
@@ -53,7 +54,7 @@ func TestSession(t *testing.T) {
 }
 
 func TestUnixSocket(t *testing.T) {
-	ln, err := net.Listen("unix", filepath.Join(t.TempDir(), ".s.PGSQL.1"))
+	ln, err := net.Listen("unix", filepath.Join(ports.SocketDir(t), ".s.PGSQL.1"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,25 +7,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"seqd/cmd/e2e/harness/ports"
 )
-
-// socketDir returns a temporary directory with a short path, because socket paths are limited to about 100 bytes.
-func socketDir(t *testing.T) string {
-	t.Helper()
-
-	dir, err := os.MkdirTemp("", "s")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-
-	return dir
-}
 
 // TestListenUnix checks that the socket and its lock file match PostgreSQL's, and that closing the listener removes
 // both.
 func TestListenUnix(t *testing.T) {
-	dir := socketDir(t)
+	dir := ports.SocketDir(t)
 	path := filepath.Join(dir, ".s.PGSQL.5433")
 
 	l, err := ListenUnix(dir, 5433, false)
@@ -77,7 +66,7 @@ func TestListenUnixStaleFiles(t *testing.T) {
 		{"in another container", over.Process.Pid, "listening", false, false},
 		{"listening without a lock", 0, "listening", false, false},
 	} {
-		dir := socketDir(t)
+		dir := ports.SocketDir(t)
 		path := filepath.Join(dir, ".s.PGSQL.1")
 		other, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 		if err != nil {

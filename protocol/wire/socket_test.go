@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"seqd/cmd/e2e/harness/ports"
 )
 
 // TestSocketWaitsWithoutBuffer checks that a socket has an input buffer only while input is pending, that the
@@ -103,7 +105,7 @@ func socketPair(t *testing.T, network string) (net.Conn, *Conn) {
 
 	address := "127.0.0.1:0"
 	if network == "unix" {
-		address = filepath.Join(t.TempDir(), "s")
+		address = filepath.Join(ports.SocketDir(t), "s")
 	}
 
 	ln, err := net.Listen(network, address)

@@ -3,7 +3,6 @@ package auth
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/otheruser"
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/server"
 )
 
@@ -30,11 +30,7 @@ func TestLocal(t *testing.T) {
 		{rules: "local all all peer map=m", maps: "m " + self.Username + " joe"},
 	} {
 		s := start(t, c.rules, c.maps, nil)
-		dir, err := os.MkdirTemp("", "s")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer os.RemoveAll(dir)
+		dir := ports.SocketDir(t)
 
 		l, err := server.ListenUnix(dir, 5433, false)
 		if err != nil {

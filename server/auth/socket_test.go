@@ -9,13 +9,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/server"
 )
 
 // TestPeerMismatch checks that a peer rule refuses a client whose OS user does not match the role.
 func TestPeerMismatch(t *testing.T) {
 	r := start(t, "local all all peer\nhost all all all trust\n", "", nil)
-	dir := t.TempDir()
+	dir := ports.SocketDir(t)
 	listener, err := net.Listen("unix", filepath.Join(dir, ".s.PGSQL.5433"))
 	if err != nil {
 		t.Fatal(err)

@@ -195,10 +195,7 @@ func TestFailureKeepsNothing(t *testing.T) {
 func TestPasswordOnExistingCluster(t *testing.T) {
 	t.Parallel()
 
-	data, err := os.MkdirTemp("", "s") // The path of a Unix socket must be short.
-	must.OK(t, err)
-	defer os.RemoveAll(data)
-
+	data := ports.SocketDir(t)
 	must.OK(t, start(t, "", "--data-dir", data).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 	dir := files(t, map[string]string{"1.sql": "create sequence s", "hba": "host all all all trust"})
 	s := start(t, password, "--data-dir", data, "--socket-dir", data, "--init", dir).await("ready:")

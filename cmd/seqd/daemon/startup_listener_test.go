@@ -13,13 +13,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/server"
 )
 
 // TestStartupListener checks that clients and systemd learn what the node is waiting for, and that the listener is
 // usable again afterward.
 func TestStartupListener(t *testing.T) {
-	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "notify"), Net: "unixgram"})
+	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(ports.SocketDir(t), "notify"), Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}

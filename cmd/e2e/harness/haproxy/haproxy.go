@@ -50,10 +50,7 @@ func ForTest(tb testing.TB, server int) *Proxy {
 		testskip.Missing(tb, testskip.Clients, err)
 	}
 
-	dir, err := os.MkdirTemp("", "seqd-haproxy-") // The path of a Unix socket must be short.
-	must.OK(tb, err)
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-
+	dir := ports.SocketDir(tb)
 	port, err := ports.Reserve()
 	must.OK(tb, err)
 	p, file := &Proxy{Port: port, socket: filepath.Join(dir, "socket")}, filepath.Join(dir, "haproxy.cfg")

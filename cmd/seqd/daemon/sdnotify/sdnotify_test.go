@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+
+	"seqd/cmd/e2e/harness/ports"
 )
 
 func TestSend(t *testing.T) {
@@ -13,7 +15,7 @@ func TestSend(t *testing.T) {
 		t.Errorf("Send without a notification socket returned %v, want nil", err)
 	}
 
-	path := filepath.Join(t.TempDir(), "notify")
+	path := filepath.Join(ports.SocketDir(t), "notify")
 	t.Setenv("NOTIFY_SOCKET", path)
 	if err := Send(Ready); err == nil {
 		t.Error("Send to a socket with no listener succeeded, want an error")
@@ -37,7 +39,7 @@ func TestSend(t *testing.T) {
 }
 
 func TestSendToManagerThatDoesNotRead(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "notify")
+	path := filepath.Join(ports.SocketDir(t), "notify")
 	t.Setenv("NOTIFY_SOCKET", path)
 
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
