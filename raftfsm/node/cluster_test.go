@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 
+	"seqd/cmd/e2e/harness/ports"
 	"seqd/engine"
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/internal/bubble"
@@ -151,23 +151,15 @@ func (x *testCluster) add() *testNode {
 	return m
 }
 
-// newAddress returns an address that refuses connections unless a node listens on it. A real port stays bound until the
-// test ends, so that no other test takes it while its node is stopped.
+// newAddress returns an address that refuses connections unless a node listens on it. A real port is reserved,
+// so that no other test takes it while its node is stopped.
 func (x *testCluster) newAddress() string {
 	if x.network != nil {
 		x.addresses++
 		return fmt.Sprintf("host%d:5533", x.addresses)
 	}
 
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
-	must(x.t, err)
-	x.t.Cleanup(func() { _ = unix.Close(fd) })
-	must(x.t, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1))
-	must(x.t, unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	bound, err := unix.Getsockname(fd)
-	must(x.t, err)
-
-	return fmt.Sprint("127.0.0.1:", bound.(*unix.SockaddrInet4).Port)
+	return ports.AddrForTest(x.t)
 }
 
 // id returns the ID that the node had when it last ran.
