@@ -27,6 +27,9 @@ func rejectedOrIntact(t *testing.T, dir string, want []byte, what string) (refus
 	return err != nil
 }
 
+// pageSize is the size in bytes of the pages in a new bolt file. It can be 16 KiB or 64 KiB on arm64.
+var pageSize = int64(os.Getpagesize())
+
 func flip(t testing.TB, path string, at int64, mask byte) {
 	t.Helper()
 
@@ -59,7 +62,7 @@ func TestDamagedLogFile(t *testing.T) {
 		c := copyDataDir(t, dir)
 		at, mask := rng.Int64N(info.Size()), byte(1)<<rng.IntN(8)
 		if i < 160 { // Cover every byte of both meta pages.
-			at = int64(i%80) + int64(i/80)*4096
+			at = int64(i%80) + int64(i/80)*pageSize
 		}
 
 		flip(t, filepath.Join(c, logFile), at, mask)
@@ -82,7 +85,7 @@ func TestDamagedLogFile(t *testing.T) {
 	}
 
 	used := int64(len(bytes.TrimRight(file, "\x00"))) // bolt preallocates space, so half of the file can be unused.
-	for _, size := range []int64{0, 1, 100, 4096, 8192, used / 2} {
+	for _, size := range []int64{0, 1, 100, pageSize, 2 * pageSize, used / 2} {
 		c := copyDataDir(t, dir)
 		if err := os.Truncate(filepath.Join(c, logFile), size); err != nil {
 			t.Fatal(err)
@@ -134,7 +137,7 @@ func TestMetaPageOfTheNewestWrite(t *testing.T) {
 	dir, _ := usedDataDir(t)
 	for page := range int64(2) {
 		c := copyDataDir(t, dir)
-		flip(t, filepath.Join(c, logFile), page*4096+16+56, 1)
+		flip(t, filepath.Join(c, logFile), page*pageSize+16+56, 1)
 		wantRefusal(t, c, Config{}, "does not match its checksum")
 	}
 }
@@ -146,7 +149,7 @@ func FuzzCheckBolt(f *testing.F) {
 		f.Fatal(err)
 	}
 
-	f.Add(uint32(4096), []byte{1, 2, 3})
+	f.Add(uint32(pageSize), []byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, at uint32, damage []byte) {
 		c := bytes.Clone(b)
 		copy(c[int(at)%len(c):], damage)
@@ -170,9 +173,9 @@ func TestPagesThatLostElements(t *testing.T) {
 	}
 
 	bits := testskip.Size(t, 1, 8)
-	for page := int64(2); page < info.Size()/4096; page++ {
+	for page := int64(2); page < info.Size()/pageSize; page++ {
 		for bit := range bits {
-			at, mask := page*4096+10, byte(1)<<bit
+			at, mask := page*pageSize+10, byte(1)<<bit
 			flip(t, file, at, mask)
 			if state, err := read(t, dir); err == nil && !bytes.Equal(state, want) {
 				t.Errorf("page %d, bit %d: the damaged file was read as a different state, want an error", page, bit)
