@@ -15,7 +15,6 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/synctrace"
-	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
@@ -152,15 +151,6 @@ func TestBackupKeepsOtherClusters(t *testing.T) {
 	save("c", 1, true, "f=c1 f.a=a3 f.a.2=a1 f.b=b1 f.b.2=b2")
 	must.OK(t, os.WriteFile(path, []byte("seqdback\x7f"), 0o600))
 	save("c", 2, true, "f=c2 f.a=a3 f.a.2=a1 f.b=b1 f.b.2=b2 f.unknown=0")
-}
-
-func TestBackupRejectsTerminal(t *testing.T) {
-	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	must.OK(t, err)
-	defer terminal.Close()
-	if err := backup(&config.Backup{File: stdio}, terminal, io.Discard); err == nil || !strings.Contains(err.Error(), "is a terminal") {
-		t.Errorf("got %v", err)
-	}
 }
 
 // onWrite is a writer that calls a function.

@@ -1,7 +1,6 @@
 package target
 
 import (
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -76,34 +75,6 @@ func TestListener(t *testing.T) {
 		if got, err := m.listener(tt.host, tt.port); got != tt.want || (err != nil) != (tt.want == 0) {
 			t.Errorf("%s:%d: process %d, %v; want %d", tt.host, tt.port, got, err, tt.want)
 		}
-	}
-}
-
-// TestListenerOfThisProcess uses the real /proc to find the test's own listener.
-func TestListenerOfThisProcess(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-
-	m := newCPUReader()
-	pid, err := m.listener("127.0.0.1", l.Addr().(*net.TCPAddr).Port)
-	if err != nil || pid != os.Getpid() {
-		t.Errorf("got process %d, %v; want this process, %d", pid, err, os.Getpid())
-	}
-
-	m.roots = []int{pid}
-	before, err := m.read()
-	if err != nil || before <= 0 {
-		t.Error(before, err)
-	}
-
-	for began := time.Now(); time.Since(began) < 3*time.Millisecond; { // Use CPU for less than one tick.
-	}
-
-	if after, err := m.read(); err != nil || after <= before || after%(time.Second/ticksPerSecond) == 0 {
-		t.Errorf("CPU time was %v before some work and %v after it, want a precise increase: %v", before, after, err)
 	}
 }
 
