@@ -5,8 +5,8 @@ package wire
 import "syscall"
 
 // PeerGone reports whether the client has closed the connection. A long-running statement can use it to stop early.
-// PeerGone consumes no input and makes one or two system calls. On platforms other than Linux, unread input (such
-// as a Terminate message) hides the disconnect.
+// PeerGone consumes no input and makes one or two system calls. Except on Linux and macOS, unread input (such
+// as a Terminate message) can hide the disconnect.
 func (c *Conn) PeerGone() bool {
 	sc, ok := c.net.(syscall.Conn)
 	if !ok {
