@@ -109,7 +109,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 
 // Interrupt makes current and future calls to Receive return os.ErrDeadlineExceeded instead of blocking. Unlike a
 // deadline, it is permanent, so a concurrent SetReadDeadline cannot overwrite it. Writes still work, but do not
-// wait for a client that is not reading.
+// wait for a client that is not reading. Without an event loop, they wait for at most interruptedWriteTimeout.
 func (c *Conn) Interrupt() {
 	c.deadlines.Lock()
 	defer c.deadlines.Unlock()
@@ -117,10 +117,17 @@ func (c *Conn) Interrupt() {
 	c.deadlines.interrupted = true
 	if c.loop != nil {
 		c.loop.InterruptWrites()
+	} else {
+		c.out.interrupted.Store(true)
+		_ = c.net.SetWriteDeadline(time.Now().Add(interruptedWriteTimeout))
 	}
 
 	_ = c.net.SetReadDeadline(aLongTimeAgo) // fails only if the connection is closed
 }
+
+// interruptedWriteTimeout limits each write after Interrupt if there is no event loop. A deadline in the past would
+// also fail the writes that need not wait, such as the session's last error.
+const interruptedWriteTimeout = 5 * time.Second
 
 // aLongTimeAgo is a deadline in the past, used to interrupt a blocked read.
 var aLongTimeAgo = time.Unix(1, 0)

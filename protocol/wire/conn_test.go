@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -160,6 +161,31 @@ func TestWriteTimeout(t *testing.T) {
 	}
 
 	c.Close()
+}
+
+// TestInterruptEndsStalledWrite covers connections without an event loop, which is all of them on macOS.
+func TestInterruptEndsStalledWrite(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Minute} { // The write begins before or after Interrupt.
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			defer client.Close()
+
+			c := New(server, Config{})
+			defer c.Close()
+
+			time.AfterFunc(time.Second, c.Interrupt)
+			time.Sleep(delay)
+
+			began := time.Now()
+			c.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+			if err := c.Flush(); !IsTimeout(err) {
+				t.Errorf("got %v, want a timeout", err)
+			}
+			if took := time.Since(began); (took - interruptedWriteTimeout).Abs() > time.Second {
+				t.Errorf("the write waited for %v, want about %v", took, interruptedWriteTimeout)
+			}
+		})
+	}
 }
 
 // TestReadDeadlineLosesNothing checks that a message is received intact when a deadline expires in the middle of

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -39,6 +40,8 @@ type output struct {
 
 	due       bool // FlushSoon was called, and left the output for Conn.Next to send
 	sentFatal bool // a FATAL error was sent
+
+	interrupted atomic.Bool // Conn.Interrupt was called, and there is no event loop
 
 	owner    Owner         // set by SetOwner; may be nil
 	timeout  time.Duration // maximum time that a write may block
@@ -83,6 +86,10 @@ func (o *output) flush() error {
 	} else {
 		o.aboutToWait() // This Write may block, so notify the owner.
 		o.extendDeadline()
+		if o.interrupted.Load() { // This comes last, because extendDeadline can overwrite the deadline from Interrupt.
+			_ = o.dst.SetWriteDeadline(time.Now().Add(interruptedWriteTimeout))
+		}
+
 		_, o.err = o.dst.Write(o.buf)
 	}
 
