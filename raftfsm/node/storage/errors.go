@@ -94,7 +94,7 @@ func unusableFile(path string, err error) error {
 
 // ownershipAdvice returns advice on which user must own the data directory.
 func ownershipAdvice() string {
-	name := ""
+	name := fmt.Sprintf(" (user ID %d)", os.Geteuid())
 	if u, err := user.LookupId(strconv.Itoa(os.Geteuid())); err == nil {
 		name = fmt.Sprintf(" (%q)", u.Username)
 	}
