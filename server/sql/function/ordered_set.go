@@ -40,7 +40,7 @@ func PercentileDisc(_ *meter.Meter, typ pgtypes.OID, direct, values []Value) (Va
 // PercentileCont returns the value at the given fraction, interpolating between adjacent values.
 func PercentileCont(_ *meter.Meter, typ pgtypes.OID, direct, values []Value) (Value, error) {
 	return percentiles(typ, direct[0], values, func(p float64) (Value, error) {
-		at := p * float64(len(values)-1)
+		at := float64(p * float64(len(values)-1)) // The outer conversion prevents a fused multiply-add.
 		low, high := values[int(math.Floor(at))], values[int(math.Ceil(at))]
 
 		part := at - math.Floor(at)

@@ -150,7 +150,7 @@ func (a *intervalSum) addMicros(f float64, unit int64) bool {
 		return true
 	}
 
-	f *= float64(unit)
+	f = float64(f * float64(unit)) // The outer conversion prevents a fused multiply-add.
 	whole := int64(f)
 	if rest := f - float64(whole); rest > 0.5 {
 		whole++
@@ -162,7 +162,7 @@ func (a *intervalSum) addMicros(f float64, unit int64) bool {
 }
 
 func (a *intervalSum) addDays(f float64, unit int64) bool {
-	f *= float64(unit)
+	f = float64(f * float64(unit)) // The outer conversion prevents a fused multiply-add.
 	whole := int64(f)
 	return add32(&a.days, whole) && a.addMicros(f-float64(whole), MicrosPerDay)
 }

@@ -146,7 +146,8 @@ func scaleInterval(i pgtypes.IntervalValue, scale func(float64) float64) (Value,
 	}
 
 	days += math.Trunc(monthDays)
-	us := math.RoundToEven(scale(float64(i.Micros)) + seconds*pgtypes.MicrosPerSecond)
+	carried := float64(seconds * pgtypes.MicrosPerSecond) // The conversion prevents a fused multiply-add.
+	us := math.RoundToEven(scale(float64(i.Micros)) + carried)
 	if !(math.Abs(us) < math.MaxInt64) || math.Abs(days) > math.MaxInt32 {
 		return Value{}, intervalOutOfRange
 	}
