@@ -28,7 +28,7 @@ func trial(c *config.Trial, stdout io.Writer) error {
 	out := logsink.New(stdout)
 	defer out.Finish()
 
-	ctx, stop := untilSignal()
+	ctx, stop := untilSignal(hangup()...)
 	defer stop()
 
 	self, err := os.Executable()
@@ -127,7 +127,7 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 	// Put the node in its own process group, so that Ctrl-C reaches only the parent ("seqd trial"). The parent then
 	// signals each node exactly once.
 	n.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed, for example when its terminal is closed.
+	proc.DiesWithParent(n.Cmd, syscall.SIGTERM) // Stop the node if this process is killed.
 
 	pipe, err := n.StderrPipe()
 	if err != nil {
