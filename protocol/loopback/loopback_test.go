@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/otheruser"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/loopback"
 )
 
@@ -16,6 +17,9 @@ func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled
 	t.Helper()
 
 	l, err := net.Listen("tcp", listen)
+	if err != nil && dial == "::1" {
+		testskip.Missing(t, testskip.IPv6, err)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +60,7 @@ func TestPeer(t *testing.T) {
 	}
 }
 
-// TestOtherUser checks that another user is identified at either end of a connection.
+// TestOtherUser checks that another user who dials is identified.
 func TestOtherUser(t *testing.T) {
 	as := func(f func()) { otheruser.Do(t, f) }
 	for _, address := range [][2]string{{"127.0.0.1:0", "127.0.0.1"}, {"[::1]:0", "::1"}} {
@@ -69,7 +73,10 @@ func TestOtherUser(t *testing.T) {
 			t.Errorf("Trust of the accepting side returned %v, want nil", err)
 		}
 	}
+}
 
+// TestOtherUserAccepts checks that the owner of a listener's end is unknown until the connection is accepted.
+func TestOtherUserAccepts(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +88,8 @@ func TestOtherUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer dialled.Close()
+
+	otheruser.Do(t, func() {}) // Only Linux reports the following.
 
 	// The connection has not been accepted yet. The kernel shows it as root's, but its owner must be reported as
 	// unknown.

@@ -3,10 +3,13 @@
 package loopback
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 
 	"golang.org/x/sys/unix"
 )
@@ -21,7 +24,7 @@ func TestIPv4ByIPv6(t *testing.T) {
 
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		t.Fatal(err)
+		testskip.Missing(t, testskip.IPv6, err)
 	}
 	defer unix.Close(fd)
 
@@ -50,6 +53,9 @@ func TestIPv4ByIPv6(t *testing.T) {
 func TestTable(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
 		l, err := net.Listen("tcp", address)
+		if err != nil && address == "[::1]:0" {
+			testskip.Missing(t, testskip.IPv6, err)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +76,7 @@ func TestTable(t *testing.T) {
 		end, other := addrPort(dialled.LocalAddr()), addrPort(dialled.RemoteAddr())
 		asked, err := lookupDiag(end, other)
 		if err != nil {
-			t.Fatal(err)
+			testskip.Missing(t, testskip.Sockets, fmt.Errorf("the kernel lacks sock_diag: %w", err))
 		}
 
 		listed, err := lookupProc(end, other)

@@ -125,6 +125,7 @@ const (
 	Root     = "SEQD_REQUIRE_ROOT"     // setpriv, and permission to run programs as other users
 	History  = "SEQD_REQUIRE_HISTORY"  // the Git history, from which earlier releases are built
 	Seccomp  = "SEQD_REQUIRE_SECCOMP"  // a kernel that lets a process intercept its own system calls
+	Sockets  = "SEQD_REQUIRE_SOCKETS"  // a kernel that reveals the owner and the network namespace of a socket
 	IOURing  = "SEQD_REQUIRE_IO_URING" // a kernel that allows io_uring
 	IPv6     = "SEQD_REQUIRE_IPV6"     // the address ::1
 )
