@@ -8,14 +8,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketOwner returns the OS user who owns the TCP socket with the given local and remote addresses. Recent
-// versions of macOS list only the calling user's connections, which is enough to recognize that user.
+// socketOwner returns the OS user who owns the TCP socket with the given local and remote addresses. Unless the
+// caller is root, macOS 27 lists only the calling process's sockets, and some earlier versions only the calling user's.
 func socketOwner(end, other netip.AddrPort) (User, bool, error) {
 	list, err := unix.SysctlRaw("net.inet.tcp.pcblist_n")
 	if err != nil {
 		return 0, false, err
 	}
-	return findInList(list, end, other)
+
+	u, known, err := findInList(list, end, other)
+	if err == nil && !known {
+		return 0, false, errNotListed
+	}
+
+	return u, known, err
 }
 
 // stateEstablished is TCPS_ESTABLISHED.

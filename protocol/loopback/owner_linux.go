@@ -26,6 +26,9 @@ type socket struct {
 // socket up twice and requires identical results.
 func socketOwner(end, other netip.AddrPort) (u User, known bool, err error) {
 	s, err := lookup(end, other)
+	if err == nil && s == (socket{}) {
+		return 0, false, errNotListed
+	}
 	if err != nil || s.state != stateEstablished || s.inode == 0 {
 		return 0, false, err
 	}
@@ -46,7 +49,7 @@ func lookup(end, other netip.AddrPort) (socket, error) {
 	s, err := lookupDiag(end, other)
 	if err != nil {
 		// Either the connection does not exist, or the kernel or a sandbox does not support sock_diag. Reading
-		// /proc always works, but is slower because it lists all connections.
+		// /proc is slower, because it lists all connections.
 		return lookupProc(end, other)
 	}
 
@@ -141,7 +144,7 @@ func lookupProc(end, other netip.AddrPort) (s socket, err error) {
 	for _, file := range files {
 		table, err := os.ReadFile(file)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // the system has no IPv6 support
+			continue // the system has no IPv6 support, or hides the tables
 		}
 		if err != nil {
 			return s, err
@@ -194,8 +197,6 @@ func matchesAddr(field string, end netip.AddrPort) bool {
 	a, ok := netip.AddrFromSlice(b)
 	return ok && a.Unmap() == end.Addr()
 }
-
-var errOutsider = errors.New("the user belongs to another user namespace")
 
 // checkMapped returns an error if uid could stand for more than one user.
 //

@@ -32,7 +32,7 @@ func (t *Transport) reportForeign(conn net.Conn, s StreamType, own, from Identit
 	}
 
 	call := ForeignCall{From: from}
-	call.Host, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // The host is only for messages.
+	call.Host, _, _ = net.SplitHostPort(callerAddr(conn)) // The host is only for messages.
 
 	if s == StreamRaft {
 		// The handshake of released nodes does not say whether the caller leads, and they send nothing more unless the

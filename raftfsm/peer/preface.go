@@ -103,6 +103,9 @@ func readPreface(r io.Reader) (s StreamType, id Identity, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return 0, id, err
 	}
+	if string(b[:]) == referralRequest {
+		return 0, id, errWantsReferral
+	}
 	if string(b[:len(magic)]) != magic {
 		return 0, id, errNotSeqd
 	}
@@ -188,7 +191,18 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other
 	if err != nil {
 		return other, err
 	}
-	if _, err := conn.Write(b); err != nil {
+
+	other, err = exchange(conn, addr, b)
+	if err != nil {
+		return other, err
+	}
+
+	return other, admit(s, own, other)
+}
+
+// exchange sends the first message of a connection, and reads the response.
+func exchange(conn net.Conn, addr string, message []byte) (other Identity, err error) {
+	if _, err := conn.Write(message); err != nil {
 		return other, err
 	}
 
@@ -197,11 +211,8 @@ func (t *Transport) sendPreface(conn net.Conn, addr string, s StreamType) (other
 		return other, fmt.Errorf("handshake with %s failed: %w (%w). If the cluster uses TLS, pass --config or --cluster-cert. "+
 			"Otherwise check that this is the cluster port (default: 5533), not the client port", addr, ErrNoNode, err)
 	}
-	if err != nil {
-		return other, err
-	}
 
-	return other, admit(s, own, other)
+	return other, err
 }
 
 // Identify returns the identity that the node at addr presents in a new handshake. It is the reliable way to find
@@ -218,6 +229,9 @@ func (t *Transport) Identify(addr string) (Identity, error) {
 func (t *Transport) receive(conn net.Conn) (s StreamType, from Identity, h handlers, err error) {
 	own := t.config.Identity()
 	s, from, err = readPreface(conn)
+	if errors.Is(err, errWantsReferral) && !t.skipsUserCheck() {
+		err = t.referral()
+	}
 	if err == nil {
 		h, err = t.admitted(s, own, from)
 		if t.reportForeign(conn, s, own, from) {

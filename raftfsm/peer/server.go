@@ -174,7 +174,7 @@ func (s *serverConn) start(f frame) error {
 		return fmt.Errorf("%w: a request with ID %d is already running", errFrame, f.id)
 	case n >= callsMax:
 		return s.send(frameError, f.kind, f.id, appendError(nil, sqlstate.Errorf(sqlstate.ConfigurationLimitExceeded,
-			"too many concurrent requests from node %q, connected from %s (the limit is %d)", NameOf(s.from.NodeID), s.conn.RemoteAddr(), callsMax)))
+			"too many concurrent requests from node %q, connected from %s (the limit is %d)", NameOf(s.from.NodeID), callerAddr(s.conn), callsMax)))
 	}
 
 	select {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"seqd/protocol/logthrottle"
+	"seqd/protocol/loopback"
 )
 
 // Transport listens on a node's cluster port and dials the cluster ports of other nodes.
@@ -28,6 +29,7 @@ type Transport struct {
 	raft     *raftLayer
 	members  atomic.Pointer[Members]
 	foreign  atomic.Pointer[func(ForeignCall)]
+	offered  offeredSocket
 
 	// Semaphore that limits the number of concurrent refusal messages to processes of other OS users.
 	refusing chan struct{}
@@ -94,7 +96,7 @@ func Listen(c Config) (*Transport, error) {
 	}
 
 	t.listener = l
-	t.running.Go(t.accept)
+	t.running.Go(func() { t.accept(t.listener) })
 	return t, nil
 }
 
@@ -105,7 +107,7 @@ func (t *Transport) listenOn(n Network) (err error) {
 	}
 
 	t.addr = cmp.Or(t.config.Advertise, t.listener.Addr().String())
-	t.running.Go(t.accept)
+	t.running.Go(func() { t.accept(t.listener) })
 	return nil
 }
 
@@ -126,6 +128,9 @@ func (t *Transport) Anonymous() (*Transport, error) {
 func newTransport(c Config) (*Transport, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.peerUser == nil {
+		c.peerUser = loopback.Peer
 	}
 
 	t := &Transport{config: c, conns: map[*tracked]struct{}{}, handlers: map[StreamType]handlers{}, clients: map[clientKey]*Client{}}
@@ -292,12 +297,33 @@ func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) 
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 
-	conn, err := t.connect(ctx, addr)
+	raw, err := t.connect(ctx, addr)
 	if err != nil {
 		return nil, other, err
 	}
 
-	conn = withRawCalls(conn)
+	conn, other, err := t.introduce(ctx, raw, addr, s)
+	if path, isReferral := referredTo(err); isReferral && !t.skipsUserCheck() {
+		raw, err = followReferral(ctx, path, raw.RemoteAddr())
+		if err == nil {
+			conn, other, err = t.introduce(ctx, raw, addr, s)
+		}
+	}
+
+	switch {
+	case errors.Is(err, ErrNoNode):
+		return nil, other, err // The message already contains the address.
+	case err != nil:
+		return nil, other, fmt.Errorf("%s: %w", addr, err)
+	}
+
+	return conn, other, conn.SetDeadline(time.Time{})
+}
+
+// introduce checks who listens at the other end of a new connection, and exchanges identities with it. After an error,
+// the connection is closed.
+func (t *Transport) introduce(ctx context.Context, raw net.Conn, addr string, s StreamType) (_ net.Conn, other Identity, err error) {
+	conn := withRawCalls(raw)
 	if t.tls != nil {
 		conn = tls.Client(conn, t.clientTLS(addr))
 	}
@@ -310,16 +336,18 @@ func (t *Transport) handshake(addr string, s StreamType, timeout time.Duration) 
 	deadline, _ := ctx.Deadline()
 	_ = conn.SetDeadline(deadline)
 
+	if err := t.checkListener(ctx, raw, addr); err != nil {
+		_ = conn.Close()
+		return nil, other, err
+	}
+
 	other, err = t.sendPreface(conn, addr, s)
 	if err != nil {
 		_ = conn.Close()
-		if errors.Is(err, ErrNoNode) {
-			return nil, other, err // The message already contains the address.
-		}
-		return nil, other, fmt.Errorf("%s: %w", addr, err)
+		return nil, other, err
 	}
 
-	return conn, other, conn.SetDeadline(time.Time{})
+	return conn, other, nil
 }
 
 // connect opens a plain connection, before any TLS handshake.
@@ -337,10 +365,6 @@ func (t *Transport) connect(ctx context.Context, addr string) (net.Conn, error) 
 		_ = raw.Close()
 		return nil, refusef("%s is not a loopback address, so connecting to it requires cluster certificates", addr)
 	}
-	if err := t.checkListener(ctx, raw); err != nil {
-		_ = raw.Close()
-		return nil, fmt.Errorf("%s: %w", addr, err)
-	}
 
 	return raw, nil
 }
@@ -357,10 +381,10 @@ func (t *Transport) clientTLS(addr string) *tls.Config {
 }
 
 // accept accepts connections until the listener is closed.
-func (t *Transport) accept() {
+func (t *Transport) accept(l net.Listener) {
 	pause := 5 * time.Millisecond
 	for {
-		raw, err := t.listener.Accept()
+		raw, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
@@ -432,7 +456,7 @@ func (t *Transport) serve(conn, raw net.Conn) {
 
 	if err != nil {
 		_ = conn.Close()
-		t.logRefusal(conn.RemoteAddr().String(), err)
+		t.logRefusal(callerAddr(conn), err)
 		return
 	}
 
@@ -459,6 +483,9 @@ func (t *Transport) serve(conn, raw net.Conn) {
 // logRefusal logs a refused connection, at most once an hour per host and reason. An unwanted node, such as one
 // left over after a recovery, may retry several times per second for days.
 func (t *Transport) logRefusal(from string, why error) {
+	if _, isReferral := referredTo(why); isReferral {
+		return
+	}
 	if no := new(Refused); errors.As(why, &no) && no.early {
 		t.config.Logger.Debug("cluster connection arrived before the node was ready", "from", from, "error", why)
 		return

@@ -150,7 +150,7 @@ func TestNothingIsSentBeforeAccept(t *testing.T) {
 	defer raw.Close()
 
 	cancel()
-	if err := b.checkListener(ctx, raw); err == nil || !strings.Contains(err.Error(), "the node is hung") {
+	if err := b.checkListener(ctx, raw, l.Addr().String()); err == nil || !strings.Contains(err.Error(), "the node is hung") {
 		t.Error(err)
 	}
 

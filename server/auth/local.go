@@ -44,9 +44,7 @@ func (c *conversation) passwordWithoutRules(ctx context.Context) error {
 	c.client.Conn.HandOff()
 	conn := c.client.Conn.NetConn()
 	if _, local := conn.LocalAddr().(*net.UnixAddr); local && loopback.Trust(ctx, conn) == nil {
-		if err := loopback.SameNetwork(conn); err == nil || errors.Is(err, loopback.ErrUnknown) {
-			return nil
-		}
+		return nil
 	}
 
 	c.rule = &hba.Rule{Method: hba.SCRAM}
