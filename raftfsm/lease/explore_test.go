@@ -34,7 +34,7 @@ func (r *tracer) describe(what string, args ...any) string {
 	return fmt.Sprintf(what, args...)
 }
 
-// deferUnless skips a subtest under -short, unless its name is one of the given small configurations.
+// deferUnless skips a subtest in the quick tier, unless its name is one of the given small configurations.
 func deferUnless(t *testing.T, name string, small ...string) {
 	t.Helper()
 	if !slices.Contains(small, name) {

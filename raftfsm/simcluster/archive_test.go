@@ -84,7 +84,7 @@ func withinMargin(r *archiveRun) {
 	r.delays, r.nextvalOnly, r.think, *r.options.Margin = 0, true, 300*time.Millisecond, archive.DefaultMargin
 }
 
-// TestArchive runs each trial, or the first under -short. It adds seeds until all situations of the trial have occurred.
+// TestArchive runs each trial, or the first in the quick tier. It adds seeds until all situations of the trial have occurred.
 // Mutants name these subtests, as they do those of TestFocused.
 func TestArchive(t *testing.T) {
 	for _, x := range testskip.Size(t, archiveTrials[:1], archiveTrials) {

@@ -67,7 +67,7 @@
 //
 // TestRejoin combines every step of a rejoin with every second fault (see volume_test.go).
 //
-// SEQD_SCALE multiplies the number of seeds of each test, and SEQD_SEED sets the first one. Under -short, each test
+// SEQD_SCALE multiplies the number of seeds of each test, and SEQD_SEED sets the first one. In the quick tier, each test
 // runs one seed with 5 s of faults. SIM_VERBOSE=1 adds the nodes' warnings to the history.
 //
 // A seed cannot be replayed exactly, because synctest schedules goroutines in any order and hashicorp/raft takes

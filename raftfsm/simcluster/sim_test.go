@@ -185,7 +185,7 @@ func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[ui
 }
 
 // runSeeds calls run for each seed, and stops the test at the first one that fails. It returns the number of seeds,
-// which is full at scale 1, and one under -short. The seeds are shifted so that SEQD_SEED=1 begins with start.
+// which is full at scale 1, and one in the quick tier. The seeds are shifted so that SEQD_SEED=1 begins with start.
 func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runResult) int {
 	t.Helper()
 

@@ -6,7 +6,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// sample returns every nth case under -short, and all cases otherwise.
+// sample returns every nth case in the quick tier, and all cases otherwise.
 func sample[T any](t *testing.T, n int, cases []T) (some []T) {
 	t.Helper()
 	for i, step := 0, testskip.Size(t, n, 1); i < len(cases); i += step {

@@ -95,7 +95,7 @@ func Scaled[N amount](tb testing.TB, n N) N {
 	return max(1, N(math.Round(float64(n)*factor)))
 }
 
-// Size returns short under -short, and full otherwise. It is for what cannot be scaled, such as the size of a model.
+// Size returns short in the quick tier, and full otherwise. It is for what cannot be scaled, such as the size of a model.
 // make check runs the test again in its full form, but a sample does so only if the test has another reason.
 func Size[T any](tb testing.TB, short, full T) T {
 	tb.Helper()
@@ -173,11 +173,11 @@ func Sampled(tb testing.TB, how string) bool {
 	return Sampling()
 }
 
-// FullRun skips the test in a sample, unless -short is set. A long test calls it first, so that a sample runs at most
-// its short form.
+// FullRun skips the test in a sample, except in the quick tier. A long test calls it first, so that a sample runs at
+// most its short form.
 func FullRun(tb testing.TB) {
 	tb.Helper()
-	if !testing.Short() && Sampled(tb, "is left to the full run") {
+	if !quick(tb) && Sampled(tb, "is left to the full run") {
 		tb.SkipNow()
 	}
 }

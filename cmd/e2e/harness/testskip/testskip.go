@@ -1,16 +1,20 @@
 // Package testskip is the only way for a test to skip work, so that no skip goes unnoticed. Each test declares here
 // which runs leave it out, and gets its seed and its size here. Nothing else selects tests by name.
 //
-// make test runs go test -short. In that run, Slow and Shortened defer work to make check: they add the test to a list,
-// which make test summarizes and make check then runs without -short. Missing handles a test that cannot run on this
-// machine at all, OnRequest one that only another make target runs, and Sequential one that the race detector omits.
+// make test and a plain go test run the quick tier. With -run, -rewrite or SEQD_SCALE, go test runs the full tier, unless
+// it also has -short.
+//
+// In the quick tier, Slow and Shortened defer work to make check: they add the test to a list, which make test summarizes
+// and make check then runs in full. Missing handles a test that cannot run on this machine at all, OnRequest one that
+// only another make target runs, and Sequential one that the race detector omits.
 //
 // Two environment variables apply to all tests. SEQD_SEED is the first seed of the random tests, and SEQD_SCALE
 // multiplies the number of its rounds. To stay within its time limit, CI sets SEQD_SCALE=sample, which selects fewer
-// rounds and cases. SEQD_SCALE=full is the default.
+// rounds and cases. SEQD_SCALE=full runs them all.
 package testskip
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -41,7 +45,20 @@ const (
 // directory, a top-level test and a Reason, separated by tabs.
 const DeferredEnv = "SEQD_DEFERRED"
 
-// Slow skips the test under -short, and defers it to make check.
+// quick reports whether a test runs in the quick tier. A benchmark runs only on request, so only -short shortens it.
+func quick(tb testing.TB) bool {
+	_, isBenchmark := tb.(*testing.B)
+	asksForMore := isBenchmark || flagIsSet("test.run") || flagIsSet("rewrite") || os.Getenv(ScaleEnv) != ""
+	return testing.Short() || !asksForMore
+}
+
+// flagIsSet reports whether the test program has a flag whose value is not the default.
+func flagIsSet(name string) bool {
+	f := flag.Lookup(name)
+	return f != nil && f.Value.String() != f.DefValue
+}
+
+// Slow skips the test in the quick tier, and defers it to make check.
 func Slow(tb testing.TB, why Reason) {
 	tb.Helper()
 	if Shortened(tb, why) {
@@ -54,7 +71,7 @@ func Slow(tb testing.TB, why Reason) {
 func Shortened(tb testing.TB, why Reason) bool {
 	tb.Helper()
 
-	if !testing.Short() {
+	if !quick(tb) {
 		return false
 	}
 
@@ -117,8 +134,8 @@ func appendLine(path, line string) error {
 	return f.Close()
 }
 
-// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets all but IOURing and
-// IPv6, which container engines lack by default.
+// Setting one of these environment variables to 1 makes a missing dependency a failure. CI sets all but IOURing,
+// which container engines lack by default.
 const (
 	Postgres = "SEQD_REQUIRE_POSTGRES" // PostgreSQL 15
 	Clients  = "SEQD_REQUIRE_CLIENTS"  // drivers, tools, a browser

@@ -12,20 +12,53 @@ import (
 	"time"
 )
 
-// run describes a run of the tests, and returns the file to which it defers tests.
+// run describes a run of tests that -run has selected, and returns the file to which it defers tests.
 func run(t *testing.T, short bool, scale string) string {
 	list := filepath.Join(t.TempDir(), "deferred")
 	t.Setenv(DeferredEnv, list)
 	t.Setenv(ScaleEnv, scale)
-	value := flag.Lookup("test.short").Value
-	old := value.String()
-	t.Cleanup(func() { _ = value.Set(old) })
-
-	if err := value.Set(strconv.FormatBool(short)); err != nil {
-		t.Fatal(err)
-	}
+	setFlag(t, "test.short", strconv.FormatBool(short))
+	setFlag(t, "test.run", ".")
 
 	return list
+}
+
+func setFlag(t *testing.T, name, value string) {
+	old := flag.Lookup(name).Value.String()
+	t.Cleanup(func() { _ = flag.Set(name, old) })
+
+	if err := flag.Set(name, value); err != nil {
+		t.Fatal(err)
+	}
+}
+
+var _ = flag.Bool("rewrite", false, "has no effect, except on the tier")
+
+func TestTiers(t *testing.T) {
+	for _, c := range []struct {
+		run, rewrite, scale string
+		full                bool
+	}{
+		{"", "false", "", false},
+		{"Kill9", "false", "", true},
+		{"", "true", "", true},
+		{"", "false", "full", true},
+		{"", "false", "sample", true},
+		{"", "false", "0", true},
+	} {
+		for _, short := range []bool{false, true} {
+			run(t, short, c.scale)
+			setFlag(t, "test.run", c.run)
+			setFlag(t, "rewrite", c.rewrite)
+
+			if full := Size(t, false, true); full != (c.full && !short) {
+				t.Errorf("%+v, short %t: the test runs in full: %t", c, short, full)
+			}
+			if shortened := quick(new(testing.B)); shortened != short {
+				t.Errorf("%+v, short %t: a benchmark is shortened: %t", c, short, shortened)
+			}
+		}
+	}
 }
 
 // recorder is a test that only notes how it was ended.
