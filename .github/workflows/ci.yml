@@ -19,6 +19,22 @@ jobs:
       # The nightly run has all rounds and combinations, and new seeds.
       command: ${{ github.event_name == 'schedule' && format('SEQD_SCALE=full SEQD_SEED={0}000', github.run_number) || '' }} bash .ci/run
 
+  # The README's commands, as an ordinary user who has only Go and make.
+  test:
+    if: github.event_name != 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        machine: [macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.machine }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+      - run: make test
+
   stress:
     if: github.event.schedule == '17 3 * * *'
     strategy:
