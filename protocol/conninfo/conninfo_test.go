@@ -18,14 +18,8 @@ import (
 
 // cmd/e2e/connstrings compares this package with psql. These tests need no server.
 
-// inHome gives a test an empty environment, and a home directory with a service that is defined twice.
+// inHome gives a test its variables, and a home directory with a service that is defined twice.
 func inHome(t testing.TB, assignments string) {
-	for _, entry := range os.Environ() {
-		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "PG") {
-			t.Setenv(name, "")
-		}
-	}
-
 	home := t.TempDir()
 	services := "[twice]\nhost=127.0.0.1\nuser=u\n[twice]\nhost=127.0.0.2\nuser=u\n[once]\nhost=127.0.0.3\nuser=u\n"
 	if err := os.WriteFile(filepath.Join(home, ".pg_service.conf"), []byte(services), 0o600); err != nil {

@@ -3,7 +3,6 @@ package connstring
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
@@ -11,15 +10,6 @@ import (
 
 	"seqd/cmd/e2e/harness/testskip"
 )
-
-func TestMain(m *testing.M) {
-	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "PG") {
-			os.Unsetenv(name)
-		}
-	}
-	os.Exit(m.Run())
-}
 
 // formats has valid and mistyped connection strings. The password replaces %s.
 var formats = []string{

@@ -13,6 +13,7 @@ import (
 	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testenv"
 )
 
 // client is a program that uses a server and prints the results.
@@ -101,7 +102,7 @@ func goProgram(name string) func(*testing.T) []string {
 
 // goBuild builds programs without debug information, because linking takes most of the time.
 func goBuild(output string, packages ...string) error {
-	cmd := exec.Command("go", append([]string{"build", "-ldflags=-s -w", "-o", output}, packages...)...)
+	cmd := testenv.Tool("go", append([]string{"build", "-ldflags=-s -w", "-o", output}, packages...)...)
 	cmd.Dir = goModules
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, out)

@@ -175,15 +175,8 @@ func newLab(t *testing.T) *strings.Replacer {
 	return words
 }
 
-// setEnvironment replaces libpq's variables for the rest of a test.
+// setEnvironment sets variables for the rest of a test.
 func setEnvironment(t *testing.T, assignments string) {
-	for _, entry := range os.Environ() {
-		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "PG") {
-			t.Setenv(name, "") // This restores it afterward.
-			must.OK(t, os.Unsetenv(name))
-		}
-	}
-
 	for assignment := range strings.FieldsSeq(assignments) {
 		name, value, _ := strings.Cut(assignment, "=")
 		t.Setenv(name, value)

@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -19,6 +20,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -111,14 +113,13 @@ shift 2
 // followInNamespaces runs a page in a child process. When the child exits, the kernel kills all that it has started.
 func followInNamespaces(t *testing.T, file string) {
 	pgserver.Require(t)
-	cache, err := os.UserCacheDir() // It holds the result of initdb.
-	must.OK(t, err)
 	dir, err := os.MkdirTemp("", "seqd-examples-") // Unlike t.TempDir, it can be opened to PostgreSQL's user.
 	must.OK(t, err)
 	defer os.RemoveAll(dir)
 
 	self, err := os.Executable()
-	must.OK(t, errors.Join(err, os.Chmod(dir, 0o755), os.MkdirAll(cache, 0o700)))
+	must.OK(t, errors.Join(err, os.Chmod(dir, 0o755)))
+	cache := cmp.Or(testenv.CacheDir(), dir) // It holds the result of initdb.
 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -151,7 +152,7 @@ func (m *machine) draw(t *testing.T, host string) string {
 // repository returns the root directory of the repository.
 func repository(t *testing.T) string {
 	t.Helper()
-	out, err := exec.Command("go", "env", "GOMOD").Output()
+	out, err := testenv.Tool("go", "env", "GOMOD").Output()
 	must.OK(t, err)
 	return filepath.Dir(strings.TrimSpace(string(out)))
 }
@@ -159,8 +160,8 @@ func repository(t *testing.T) string {
 // build runs a command in the repository.
 func build(t *testing.T, args ...string) {
 	t.Helper()
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Dir, cmd.Env = repository(t), append(proc.Environment(), "MAKEFLAGS=") // The test may run under make.
+	cmd := testenv.Tool(args[0], args[1:]...)
+	cmd.Dir, cmd.Env = repository(t), append(cmd.Env, "MAKEFLAGS=") // The test may run under make.
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
 	}

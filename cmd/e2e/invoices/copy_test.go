@@ -2,12 +2,12 @@ package invoices
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -19,7 +19,7 @@ func TestCopiedGoExamplesBuild(t *testing.T) {
 	dir := t.TempDir()
 	must.OK(t, os.CopyFS(dir, os.DirFS(manual.Path(t, "examples/go"))))
 	must.OK(t, os.WriteFile(filepath.Join(dir, "user.go"), []byte("package main\n\nvar _, _ = nextval, Sequence{}\n"), 0o644))
-	build := exec.CommandContext(t.Context(), "go", "build")
+	build := testenv.Tool("go", "build")
 	build.Dir = dir
 
 	if out, err := build.CombinedOutput(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -105,7 +106,7 @@ func goProgram(t *testing.T) program {
 			line = append(line, filepath.Join(dir, name))
 		}
 
-		if out, err := exec.Command("go", line...).CombinedOutput(); err != nil {
+		if out, err := testenv.Tool("go", line...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
 

@@ -19,6 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -142,7 +143,7 @@ func goProgram(t *testing.T) program {
 
 	toolchain := runtime.Version() + seqdserver.Sources(t, manual.Path(t, "go.mod"))
 	dir := compile(t, toolchain, files, func(dir string, paths []string) *exec.Cmd {
-		return exec.Command("go", append([]string{"build", "-ldflags=-s -w", "-o", filepath.Join(dir, "program")}, paths...)...)
+		return testenv.Tool("go", append([]string{"build", "-ldflags=-s -w", "-o", filepath.Join(dir, "program")}, paths...)...)
 	})
 
 	return program{

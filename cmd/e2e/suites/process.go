@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -64,6 +65,7 @@ func output(ctx context.Context, dir string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	var stderr bytes.Buffer
 	cmd.Dir, cmd.Stderr = dir, &stderr
+	cmd.Env = testenv.Caller() // The commands download and build the suites.
 
 	out, err := cmd.Output()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -32,13 +33,18 @@ func TestFrameworks(t *testing.T) {
 	schema, err := filepath.Abs(filepath.Join(example, "schema.sql"))
 	must.OK(t, err)
 
+	goTest := filepath.Join(t.TempDir(), "gotest")
+	if out, err := testenv.Tool("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", goTest, "./testdata/gotest").CombinedOutput(); err != nil {
+		t.Fatalf("go test -c: %v\n%s", err, out)
+	}
+
 	for name, c := range map[string]struct {
 		dir, want string
 		command   []string
 	}{
 		"pytest and Alembic": {"testdata", "3 passed", []string{python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "test_sqlalchemy.py"}},
 		"Django":             {"testdata/django", "Ran 6 tests", []string{python, "-m", "django", "test", "--settings", "settings"}},
-		"go test":            {"testdata/gotest", "ok", []string{"go", "test", "-count=1", "-vet=off", "-ldflags=-s -w", "."}},
+		"go test":            {"testdata/gotest", "PASS", []string{goTest}},
 		"ActiveRecord":       {"testdata", "ok", []string{"ruby", "resets.rb"}},
 	} {
 		t.Run(name, func(t *testing.T) {

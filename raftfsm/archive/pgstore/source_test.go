@@ -2,7 +2,6 @@ package pgstore
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -10,17 +9,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-func clearEnvironment(t *testing.T) {
-	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "PG") {
-			t.Setenv(name, "")
-		}
-	}
-}
-
 func TestTarget(t *testing.T) {
-	clearEnvironment(t)
-
 	for want, urls := range map[string][]string{
 		"postgres://localhost:5432/db": {
 			"postgresql://u:p@LocalHost/db?sslmode=require&keepalives=1&gssencmode=disable\n",
@@ -51,8 +40,6 @@ func TestTarget(t *testing.T) {
 }
 
 func TestInvalidURL(t *testing.T) {
-	clearEnvironment(t)
-
 	for url, cause := range map[string]string{
 		"":                                       "does not start with postgres://",
 		"postgress://localhost/db?sslmode=a":     "does not start with postgres://",
@@ -73,7 +60,6 @@ func TestInvalidURL(t *testing.T) {
 // reach an error, the target, or a name that the server could quote.
 func TestPasswordIsNeverShown(t *testing.T) {
 	testskip.Sequential(t)
-	clearEnvironment(t)
 	special := []rune(`@=/#%?:,& '\[`)
 	seconds := testskip.Cases(t, special[:2], special)
 	var passwords []string
@@ -108,7 +94,6 @@ func TestPasswordIsNeverShown(t *testing.T) {
 }
 
 func TestPasswordFromEnvironment(t *testing.T) {
-	clearEnvironment(t)
 	t.Setenv("PGPASSWORD", "variable")
 
 	for url, want := range map[string]string{

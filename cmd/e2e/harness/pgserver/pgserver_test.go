@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testenv"
 )
 
 func TestStartCrashRestartStop(t *testing.T) {
@@ -72,9 +73,7 @@ func TestDataIsCopied(t *testing.T) {
 		return id
 	}
 
-	cache := t.TempDir()
-	t.Setenv("XDG_CACHE_HOME", cache)
-	t.Setenv("HOME", cache)
+	t.Setenv(testenv.CacheVariable, t.TempDir())
 
 	first, copied, own := identifier(Options{}), identifier(Options{}), identifier(Options{RunInitdb: true})
 	if copied != first || own == first {

@@ -9,19 +9,16 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testenv"
 )
 
 // Cached returns a directory that fill has filled, in this run or an earlier one. The key must describe all inputs of
 // fill, and callers must not change the result. The directories are in seqd-tests in the user's cache directory, and
 // can be deleted at any time between runs.
 func Cached(name, key string, fill func(dir string) error) (string, error) {
-	root, err := os.UserCacheDir()
-	if err == nil {
-		root = filepath.Join(root, "seqd-tests")
-		err = os.MkdirAll(root, 0o700)
-	}
-
-	if err != nil { // Without a cache directory, the result lasts only for this run.
+	root := testenv.CacheDir()
+	if root == "" { // Without a cache directory, the result lasts only for this run.
+		var err error
 		if root, err = os.MkdirTemp("", "seqd-cache-"); err != nil {
 			return "", err
 		}

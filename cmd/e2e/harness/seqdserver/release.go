@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"seqd/cmd/e2e/harness/testenv"
 )
 
 // ErrNoHistory reports that the source of an earlier release is unavailable, because this checkout lacks the Git
@@ -21,12 +23,12 @@ func Release(commit string) (string, error) {
 }
 
 func buildRelease(commit, bin string) error {
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	top, err := testenv.Tool("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
 		return fmt.Errorf("%w: git: %w", ErrNoHistory, err)
 	}
 
-	sources, err := exec.Command("git", "-C", strings.TrimSpace(string(top)), "archive", commit).Output()
+	sources, err := testenv.Tool("git", "-C", strings.TrimSpace(string(top)), "archive", commit).Output()
 	if err != nil {
 		return fmt.Errorf("%w: commit %s: %w", ErrNoHistory, commit, err)
 	}
@@ -43,9 +45,9 @@ func buildRelease(commit, bin string) error {
 		return fmt.Errorf("tar: %w\n%s", err, out)
 	}
 
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", bin, "./cmd/seqd")
+	build := testenv.Tool("go", "build", "-trimpath", "-ldflags=-s -w", "-o", bin, "./cmd/seqd")
 	build.Dir = dir
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	build.Env = append(build.Env, "CGO_ENABLED=0", "GOWORK=off")
 
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build of %s: %w\n%s", commit, err, out)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/testenv"
 )
 
 func TestMain(m *testing.M) { Main(m) }
@@ -29,8 +30,7 @@ func TestStatusMatchesCommand(t *testing.T) {
 }
 
 func TestOnlyCompleteResultsAreCached(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	t.Setenv("HOME", t.TempDir())
+	t.Setenv(testenv.CacheVariable, t.TempDir())
 
 	for _, c := range []struct {
 		key, writes string
