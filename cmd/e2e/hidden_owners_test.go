@@ -1,0 +1,80 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ports"
+	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// hideOwners is a command prefix under which seqd cannot look up the owner of a TCP socket, as on macOS 27. It leaves only
+// the processes in /proc, like systemd's ProcSubset=pid.
+var hideOwners = []string{"unshare", "--mount", "sh", "-c", `mount -t proc -o subset=pid proc /proc && exec "$@"`, "sh"}
+
+// TestHiddenSocketOwners checks that the cluster port admits the same users as on any other system.
+func TestHiddenSocketOwners(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.NeedsRoot)
+
+	m := newMachine(t)
+	m.prefix = hideOwners
+	if out, err := exec.Command(hideOwners[0], slices.Concat(hideOwners[1:], []string{"true"})...).CombinedOutput(); err != nil {
+		testskip.Missing(t, testskip.Root, fmt.Errorf("cannot mount /proc in a new namespace: %w: %s", err, out))
+	}
+
+	port := ports.AddrForTest(t)
+	first := m.serve(t, serversUser, "--cluster-listen", port, "--admin-listen", "127.0.0.1:0")
+	exec1(t, first.DSN(), "CREATE SEQUENCE s START 7")
+
+	for _, args := range [][]string{{"backup", "file"}, {"health"}} {
+		args = append(args, "--node", port)
+		for _, user := range []int{serversUser, 0} {
+			if out, err := m.run(t, user, args...); err != nil {
+				t.Errorf("as user %d, %q failed: %v\n%s", user, args, err, out)
+			}
+		}
+
+		if out, err := m.run(t, otherUser, args...); err == nil || !strings.Contains(out, forOthers) {
+			t.Errorf("%q as another user: got %v, want a refusal\n%s", args, err, out)
+		}
+	}
+
+	for path, remedy := range map[string]string{"/console": "over HTTPS", "/debug/pprof/": "to profile seqd"} {
+		response, err := http.Get("http://" + first.AdminAddr() + path)
+		must.OK(t, err)
+		body, err := io.ReadAll(response.Body)
+		must.OK(t, errors.Join(err, response.Body.Close()))
+
+		explained := strings.Contains(string(body), "because this system hides") && strings.Contains(string(body), remedy)
+		if response.StatusCode != http.StatusForbidden || !explained {
+			t.Errorf("%s: got %s, want a refusal with the cause and a remedy:\n%s", path, response.Status, body)
+		}
+	}
+
+	second := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: filepath.Join(m.home(serversUser), "second"),
+		Binary:  m.seqd,
+		Args:    []string{"--cluster-listen", ports.AddrForTest(t), "--join", port},
+		Prefix:  m.as(serversUser),
+	})
+	if got := exec1(t, second.DSN(), "SELECT nextval('s')"); got != "7" {
+		t.Errorf("the node that has joined returned %s, want 7", got)
+	}
+
+	// The other user's commands give up by themselves, so only the audit log shows that the server has checked too.
+	must.OK(t, first.Stop())
+	must.OK(t, second.Stop())
+	if !strings.Contains(first.Tail(), fmt.Sprint("port=cluster system_user=", otherUser)) {
+		t.Errorf("the other user is missing from the audit log:\n%s", first.Tail())
+	}
+}
