@@ -19,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/ports"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/protocol/sqlstate"
 )
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/otheruser"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/cmd/seqd/config"
 	"seqd/raftfsm/node"
 )

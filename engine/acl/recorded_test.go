@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 var rewrite = flag.Bool("rewrite", false, "record testdata from the PostgreSQL 15 at SEQD_PG_DSN, as its superuser")

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 // TestLine checks that each event produces exactly one log line, whatever characters the names contain.

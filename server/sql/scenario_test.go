@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/inprocess"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 // TestScenarios runs the scenario files of all packages below this directory. It is not in those packages because a

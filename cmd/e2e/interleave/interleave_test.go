@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/cmd/e2e/harness/testskip"
 )
 

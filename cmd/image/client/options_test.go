@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/cmd/seqd/sqlscript"
 )
 

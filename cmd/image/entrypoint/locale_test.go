@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 func TestLocale(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/e2e/harness/synctrace"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/cmd/seqd/config"
 	"seqd/server/certs"
 )

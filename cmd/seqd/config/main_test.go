@@ -3,6 +3,8 @@ package config
 import (
 	"os"
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 // TestMain hides this machine's service and SEQD_ variables from the tests.

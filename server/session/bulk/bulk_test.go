@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/charset"

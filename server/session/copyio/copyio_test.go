@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/budget"

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/seeded"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence"
 )

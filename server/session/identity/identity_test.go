@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/engine"
 	"seqd/engine/acl"
 	"seqd/protocol/sqlstate"

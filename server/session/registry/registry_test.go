@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/interrupt"

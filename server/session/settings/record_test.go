@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the tables from the PostgreSQL 15 at SEQD_PG_DSN: a new cluster of encoding UTF8 and locale C, connected to as its superuser")

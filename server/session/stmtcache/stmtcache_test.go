@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/parser"

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/server/sql/budget"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"

@@ -3,6 +3,7 @@ package builtin
 import (
 	"testing"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/server/sql/pgtypes"
 )
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/protocol/charset"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/parser"

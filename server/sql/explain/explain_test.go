@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/parser"
 	"seqd/server/sql/pgtypes"

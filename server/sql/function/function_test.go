@@ -3,6 +3,7 @@ package function
 import (
 	"testing"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/server/sql/builtin"
 	"seqd/server/sql/scalar"
 )

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/engine"
 	"seqd/server/session/sessiontest"
 	"seqd/server/sql/builtin"

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/server/session/sessiontest"
 )
 

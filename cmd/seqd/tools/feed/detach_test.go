@@ -2,6 +2,8 @@ package feed
 
 import (
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 // TestShards checks that shards never overlap, wherever each of them starts.

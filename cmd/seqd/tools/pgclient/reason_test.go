@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 func TestReasonKeepsTheDetailOfAnUnknownOutcome(t *testing.T) {

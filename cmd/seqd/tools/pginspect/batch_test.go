@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 func TestNextBatch(t *testing.T) {

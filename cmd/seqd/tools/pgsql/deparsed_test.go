@@ -1,6 +1,10 @@
 package pgsql
 
-import "testing"
+import (
+	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
+)
 
 func TestRename(t *testing.T) {
 	renamed := map[string]string{"id": "id2", "date": "date2", "order": "Order 2", "year": "y", "zone": "z", "varying": "v", "fillfactor": "f", "C": "c"}

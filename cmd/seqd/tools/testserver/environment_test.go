@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 func TestEnvironment(t *testing.T) {

@@ -3,6 +3,8 @@ package yamlfile
 import (
 	"strings"
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 // entriesOfX lists the entries of the mapping under the key x, or returns the error.

@@ -3,6 +3,8 @@ package target
 import (
 	"strings"
 	"testing"
+
+	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
 func TestParseDSN(t *testing.T) {
