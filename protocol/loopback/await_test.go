@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"syscall"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -28,6 +29,7 @@ func TestFailedLookups(t *testing.T) {
 		"a list that changes": {[]error{errNotListed, errNotListed}, nil},
 		"a filtered list":     {[]error{errNotListed, errNotListed, errNotListed}, ErrHidden},
 		"a forbidden list":    {[]error{os.ErrPermission}, ErrHidden},
+		"too many open files": {[]error{&os.PathError{Err: syscall.EMFILE}}, ErrUnknown},
 		"an unmapped user":    {[]error{errOutsider}, ErrUnknown},
 	} {
 		calls := 0

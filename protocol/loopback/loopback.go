@@ -82,7 +82,8 @@ var (
 	ErrHidden = fmt.Errorf("%w, because this system hides the owners of TCP sockets", ErrUnknown)
 )
 
-// These errors of socketOwner have a special meaning. Any other one says that the system offers no lookup.
+// These errors of socketOwner have a special meaning. Any other one, except a shortage, says that the system offers no
+// lookup.
 var (
 	errNotListed = errors.New("the kernel does not list the socket")
 	errOutsider  = errors.New("the user belongs to another user namespace")
@@ -135,7 +136,7 @@ func awaitOwner(ctx context.Context, socket syscall.Conn, lookup func() (u User,
 			if misses == maxMisses {
 				return 0, ErrHidden
 			}
-		case errors.Is(err, errOutsider):
+		case errors.Is(err, errOutsider) || isShortage(err):
 			return 0, fmt.Errorf("%w: %w", ErrUnknown, err)
 		case err != nil:
 			return 0, fmt.Errorf("%w (%w)", ErrHidden, err)
@@ -149,6 +150,12 @@ func awaitOwner(ctx context.Context, socket syscall.Conn, lookup func() (u User,
 			return 0, ErrUnknown
 		}
 	}
+}
+
+// isShortage reports whether a lookup has failed only for lack of file descriptors or memory.
+func isShortage(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return errno == syscall.EMFILE || errno == syscall.ENFILE || errno == syscall.ENOMEM || errno == syscall.ENOBUFS
 }
 
 // addrPort returns a TCP address in a normalized form that can be compared with ==.

@@ -3,7 +3,9 @@ package loopback_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -34,6 +36,10 @@ func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = accepted.Close(), dialled.Close() })
+
+	if _, err := loopback.Peer(soon(t), accepted); errors.Is(err, loopback.ErrHidden) {
+		testskip.Missing(t, testskip.Sockets, err)
+	}
 
 	return accepted, dialled
 }
@@ -77,6 +83,8 @@ func TestOtherUser(t *testing.T) {
 
 // TestOtherUserAccepts checks that the owner of a listener's end is unknown until the connection is accepted.
 func TestOtherUserAccepts(t *testing.T) {
+	pair(t, "127.0.0.1:0", "127.0.0.1", func(f func()) { otheruser.Do(t, f) }) // This skips the test where it cannot run.
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -88,8 +96,6 @@ func TestOtherUserAccepts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer dialled.Close()
-
-	otheruser.Do(t, func() {}) // Only Linux reports the following.
 
 	// The connection has not been accepted yet. The kernel shows it as root's, but its owner must be reported as
 	// unknown.
@@ -130,6 +136,12 @@ func TestClosedPeer(t *testing.T) {
 		if err := end(dialled.(*net.TCPConn)); err != nil {
 			t.Fatal(err)
 		}
+
+		if runtime.GOOS != "linux" { // Other kernels deliver loopback packets later.
+			_ = accepted.SetDeadline(time.Now().Add(time.Minute))
+			_, _ = io.Copy(io.Discard, accepted)
+		}
+
 		if u, err := loopback.Peer(soon(t), accepted); !errors.Is(err, loopback.ErrClosed) {
 			t.Errorf("%s: user %d, %v", name, u, err)
 		}

@@ -3,15 +3,16 @@
 package loopback
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"testing"
 
-	"seqd/cmd/e2e/harness/testskip"
-
 	"golang.org/x/sys/unix"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
 // TestIPv4ByIPv6 checks that an IPv4 connection on an IPv6 socket is found. Java creates such sockets.
@@ -39,7 +40,11 @@ func TestIPv4ByIPv6(t *testing.T) {
 	}
 	defer accepted.Close()
 
-	if u, err := Peer(t.Context(), accepted); u != Self() || err != nil {
+	u, err := Peer(t.Context(), accepted)
+	if errors.Is(err, ErrHidden) {
+		testskip.Missing(t, testskip.Sockets, err)
+	}
+	if u != Self() || err != nil {
 		t.Errorf("user %d, %v", u, err)
 	}
 
@@ -51,6 +56,10 @@ func TestIPv4ByIPv6(t *testing.T) {
 
 // TestTable checks that the /proc fallback gives the same result as sock_diag.
 func TestTable(t *testing.T) {
+	if _, err := os.Stat("/proc/net/tcp"); err != nil {
+		testskip.Missing(t, testskip.Sockets, err)
+	}
+
 	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
 		l, err := net.Listen("tcp", address)
 		if err != nil && address == "[::1]:0" {
@@ -76,7 +85,7 @@ func TestTable(t *testing.T) {
 		end, other := addrPort(dialled.LocalAddr()), addrPort(dialled.RemoteAddr())
 		asked, err := lookupDiag(end, other)
 		if err != nil {
-			testskip.Missing(t, testskip.Sockets, fmt.Errorf("the kernel lacks sock_diag: %w", err))
+			testskip.Missing(t, testskip.Sockets, fmt.Errorf("cannot use sock_diag: %w", err))
 		}
 
 		listed, err := lookupProc(end, other)

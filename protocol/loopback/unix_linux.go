@@ -1,6 +1,7 @@
 package loopback
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"os"
@@ -19,9 +20,10 @@ func unixPeerUser(fd int) (User, error) {
 
 	// The kernel reports all users from outside this user namespace as a single "overflow UID", usually that of
 	// "nobody". That UID is ambiguous unless this namespace includes all users, so accept it only in that case.
-	if b, err := os.ReadFile("/proc/sys/kernel/overflowuid"); err != nil || strings.TrimSpace(string(b)) == strconv.FormatUint(uint64(c.Uid), 10) {
+	overflow, unreadable := os.ReadFile("/proc/sys/kernel/overflowuid")
+	if unreadable != nil || strings.TrimSpace(string(overflow)) == strconv.FormatUint(uint64(c.Uid), 10) {
 		if users, err := os.ReadFile("/proc/self/uid_map"); err != nil || !allUsersMapped(string(users)) {
-			return 0, fmt.Errorf("%w: %w", ErrUnknown, errOutsider)
+			return 0, fmt.Errorf("%w: %w", ErrUnknown, cmp.Or(unreadable, err, errOutsider))
 		}
 	}
 
