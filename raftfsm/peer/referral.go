@@ -5,15 +5,17 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
 )
 
-// Some systems do not reveal who owns a TCP socket (loopback.ErrHidden), but all reveal the peer of a Unix socket. If
+// Some systems do not reveal who owns a TCP socket (loopback.ErrHidden), but do reveal the peer of a Unix socket. If
 // either end of a connection cannot look up the other, the port therefore refuses it with a referral, which names a Unix
 // socket. The caller starts again there, and both ends make their usual checks.
 //
@@ -23,7 +25,7 @@ import (
 
 // referralText begins the reason of a referral, and the socket's path follows. It is part of the wire protocol. Releases
 // up to 0.8.0 show it as an error.
-const referralText = "the system does not reveal the OS user of this connection; seqd 0.9.0 and later continue on the Unix socket "
+const referralText = "this system hides the owners of TCP sockets; seqd 0.9.0 and later continue on the Unix socket "
 
 // referralRequest is what a caller sends in place of the preface if it cannot identify the listener. It ends with a
 // stream type that is reserved for this purpose.
@@ -33,10 +35,11 @@ const referralRequest = magic + string(rune(protocol)) + "\xff"
 var errWantsReferral = refusef("this connection needs no Unix socket")
 
 // A socket is named in referrals for socketOffered, and is deleted after socketLifetime. Its connections stay open. The
-// life is short so that a crash rarely leaves a file, and so that the port recovers if a cleaner deletes the file.
+// life is short so that the port recovers if a cleaner deletes the file, and so that its age shows a file to be stale.
 const (
 	socketOffered  = 2 * time.Second
 	socketLifetime = socketOffered + 10*time.Second
+	socketStale    = 5 * socketLifetime
 )
 
 // offeredSocket is the Unix socket that referrals name.
@@ -54,8 +57,12 @@ func (t *Transport) referral() *Refused {
 	if time.Now().After(t.offered.until) {
 		path, err := t.openSocket()
 		if err != nil {
-			return refusef("the system does not reveal the OS user of this connection, and the node could not create a Unix socket "+
+			return refusef("this system hides the owners of TCP sockets, and the node could not create a Unix socket "+
 				"instead (%v); set the node's TMPDIR to a writable directory with a short path, or %s", err, useCertificates)
+		}
+
+		if t.offered.path == "" {
+			t.spawn(func() { removeStaleSockets(filepath.Dir(path)) })
 		}
 
 		t.offered.path = path
@@ -112,6 +119,23 @@ func listenIn(dir, name string) (net.Listener, error) {
 	return l, nil
 }
 
+// socketName matches the names that openSocket chooses.
+var socketName = regexp.MustCompile(`^seqd-[A-Z2-7]{12}-.+:\d+$`)
+
+// removeStaleSockets deletes the sockets that killed nodes have left in dir. It ignores errors, because such a file does
+// no harm, and may belong to another user.
+func removeStaleSockets(dir string) {
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if entry.Type() != fs.ModeSocket || !socketName.MatchString(entry.Name()) {
+			continue
+		}
+		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > socketStale {
+			_ = os.Remove(filepath.Join(dir, entry.Name()))
+		}
+	}
+}
+
 // socketSuffix returns the end of the name of each Unix socket that serves a port.
 func socketSuffix(port net.Addr) string { return "-" + port.String() }
 
@@ -136,9 +160,10 @@ func askForReferral(raw net.Conn, addr string) error {
 
 	_, isReferral := referredTo(err)
 	if refused, ok := errors.AsType[*Refused](err); ok && !isReferral {
-		// The text is quoted, because any user may have written it.
-		return refusef("the system does not reveal which OS user the node runs as, and the node offers no Unix socket instead, "+
-			"which requires seqd 0.9.0. It says: %q", refused.Reason)
+		if strings.HasPrefix(refused.Reason, "unknown stream type") {
+			return refusef("this system hides the owners of TCP sockets; upgrade the node to seqd 0.9.0 or later, or %s", useCertificates)
+		}
+		return refusef("%q", refused.Reason) // The text is quoted, because any user may have written it.
 	}
 
 	return err
@@ -155,8 +180,9 @@ func followReferral(ctx context.Context, path string, port net.Addr) (net.Conn, 
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err != nil {
 		// The cause is not wrapped, because ECONNREFUSED would say that nothing listens on the port. See Refuses.
-		return nil, refusef("the system does not reveal the OS user of a TCP connection, and the node's Unix socket %q is "+
-			"out of reach (%v); run as the node's user, with access to that directory, or %s", path, errors.Unwrap(err), useCertificates)
+		return nil, refusef("this system hides the owners of TCP sockets, and the node's Unix socket %q is out of reach (%v); "+
+			"run as the node's user, and set the node's TMPDIR to a short path that both processes share, or %s",
+			path, errors.Unwrap(err), useCertificates)
 	}
 
 	// The kernel reports the name under which the socket was bound, even if the path is a link.

@@ -173,6 +173,7 @@ func TestFalseReferrals(t *testing.T) {
 			b, _ := appendOK(nil, node("x"))
 			return b
 		}, errNotSeqd.Error()},
+		"an older release":   {func(string) []byte { return appendRefusal(nil, "unknown stream type 255 in the handshake") }, "upgrade the node"},
 		"control characters": {func(string) []byte { return appendRefusal(nil, "\x1b[2J") }, `"\x1b[2J"`},
 	} {
 		port, path := takePort(t)
@@ -185,13 +186,44 @@ func TestFalseReferrals(t *testing.T) {
 	}
 }
 
-// TestDeadSocketIsNoExit checks that only the TCP port tells whether a node has exited.
-func TestDeadSocketIsNoExit(t *testing.T) {
-	port, path := takePort(t)
+// leaveSocket creates a socket on which nothing listens, as a killed process does.
+func leaveSocket(t *testing.T, path string) {
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
 	must.OK(t, err)
 	socket.SetUnlinkOnClose(false)
 	must.OK(t, socket.Close())
+}
+
+func TestOnlyStaleSocketsAreRemoved(t *testing.T) {
+	dir := ports.SocketDir(t)
+	t.Setenv("TMPDIR", dir)
+
+	const stale, recent, foreign, file = "seqd-AAAAAAAAAAAA-[::1]:1", "seqd-BBBBBBBBBBBB-[::1]:1", "seqd-1", "seqd-CCCCCCCCCCCC-[::1]:1"
+	must.OK(t, os.WriteFile(filepath.Join(dir, file), nil, 0o600))
+	for _, name := range []string{stale, recent, foreign} {
+		leaveSocket(t, filepath.Join(dir, name))
+	}
+	for _, name := range []string{stale, foreign, file} {
+		must.OK(t, os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Now().Add(-time.Hour)))
+	}
+
+	a := listen(t, node("a"), hidden)
+	if path, _ := referredTo(a.referral()); !socketName.MatchString(filepath.Base(path)) {
+		t.Errorf("the socket %q would never be removed", path)
+	}
+	must.OK(t, a.Close())
+
+	for _, name := range []string{stale, recent, foreign, file} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); (err != nil) != (name == stale) {
+			t.Errorf("%s: got %v, want only %s to be removed", name, err, stale)
+		}
+	}
+}
+
+// TestDeadSocketIsNoExit checks that only the TCP port tells whether a node has exited.
+func TestDeadSocketIsNoExit(t *testing.T) {
+	port, path := takePort(t)
+	leaveSocket(t, path)
 	impostor(t, port, referralTo(path))
 
 	b := listen(t, node("b"), hidden)

@@ -25,7 +25,7 @@ const maxRefusals = 16
 // Errors about the OS user of a connection end with one of these remedies.
 const (
 	certificateAdvice = "connections between different OS users require certificates (--cluster-cert, --cluster-key, --cluster-ca)"
-	useCertificates   = "use certificates (--cluster-cert, --cluster-key, --cluster-ca)"
+	useCertificates   = "use certificates at both ends (--cluster-cert, --cluster-key, --cluster-ca)"
 )
 
 // skipsUserCheck reports whether the peer's OS user is irrelevant, because the Transport uses TLS or a custom
@@ -95,7 +95,7 @@ func (t *Transport) checkListener(ctx context.Context, raw net.Conn, addr string
 
 	u, err := t.config.peerUser(ctx, raw)
 	switch {
-	case errors.Is(err, loopback.ErrHidden):
+	case errors.Is(err, loopback.ErrHidden) && ctx.Err() == nil:
 		return askForReferral(raw, addr)
 	case errors.Is(err, loopback.ErrClosed):
 		// A busy port closes the connection as soon as it has sent a referral.

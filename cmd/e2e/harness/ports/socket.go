@@ -7,7 +7,7 @@ import (
 
 // maxTempDir is the length in bytes of the longest TMPDIR that SocketDir uses. A socket's path is limited to 103 bytes
 // on macOS, and to 107 on Linux.
-const maxTempDir = 64
+const maxTempDir = 56
 
 // SocketDir returns a temporary directory for Unix sockets. The path from TempDir can be too long for them, because it
 // contains the test's name.
