@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
@@ -17,9 +17,28 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// hideOwners is a command prefix under which seqd cannot look up the owner of a TCP socket, as on macOS 27. It leaves only
-// the processes in /proc, like systemd's ProcSubset=pid.
-var hideOwners = []string{"unshare", "--mount", "sh", "-c", `mount -t proc -o subset=pid proc /proc && exec "$@"`, "sh"}
+// hideOwners returns a command prefix under which seqd cannot look up the owner of a TCP socket, as on macOS 27. It leaves
+// only the processes in /proc, like systemd's ProcSubset=pid.
+func hideOwners(t *testing.T) []string {
+	prefix := []string{"unshare", "--mount", "sh", "-c", `mount -t proc -o subset=pid proc /proc && exec "$@"`, "sh"}
+	if out, err := exec.Command(prefix[0], prefix[1:]...).CombinedOutput(); err != nil {
+		testskip.Missing(t, testskip.Root, fmt.Errorf("cannot mount /proc in a new namespace: %w: %s", err, out))
+	}
+
+	return prefix
+}
+
+func TestTrialWithHiddenOwners(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.NeedsRoot)
+
+	p := startTrial(t, t.TempDir(), hideOwners(t)...)
+	must.OK(t, p.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
+
+	if strings.Contains(p.Tail(), "in a browser") {
+		t.Errorf("the trial recommends a console that refuses every browser:\n%s", p.Tail())
+	}
+}
 
 // TestHiddenSocketOwners checks that the cluster port admits the same users as on any other system.
 func TestHiddenSocketOwners(t *testing.T) {
@@ -27,10 +46,7 @@ func TestHiddenSocketOwners(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsRoot)
 
 	m := newMachine(t)
-	m.prefix = hideOwners
-	if out, err := exec.Command(hideOwners[0], slices.Concat(hideOwners[1:], []string{"true"})...).CombinedOutput(); err != nil {
-		testskip.Missing(t, testskip.Root, fmt.Errorf("cannot mount /proc in a new namespace: %w: %s", err, out))
-	}
+	m.prefix = hideOwners(t)
 
 	port := ports.AddrForTest(t)
 	first := m.serve(t, serversUser, "--cluster-listen", port, "--admin-listen", "127.0.0.1:0")

@@ -2,10 +2,12 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,10 +15,12 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
 	"seqd/protocol/logsink"
+	"seqd/protocol/loopback"
 )
 
 // trialNodes is the number of nodes that the command "seqd trial" starts.
@@ -83,7 +87,7 @@ func trial(c *config.Trial, stdout io.Writer) error {
 		fmt.Fprintf(&b, "  psql -h 127.0.0.1 -p %d -U postgres\n", c.Port+i)
 	}
 
-	if console := nodes[0].console; console != "" {
+	if console := nodes[0].console; console != "" && !ownerIsHidden(ctx, console) {
 		fmt.Fprintf(&b, "  %s in a browser\n", console)
 	}
 
@@ -91,6 +95,23 @@ func trial(c *config.Trial, stdout io.Writer) error {
 	fmt.Fprint(out, b.String())
 	<-ctx.Done()
 	return nil
+}
+
+// ownerIsHidden reports whether the system hides who owns the console's socket. The console then cannot identify a browser
+// either, and refuses it.
+func ownerIsHidden(ctx context.Context, console string) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	addr, _, _ := strings.Cut(strings.TrimPrefix(console, "http://"), "/")
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+
+	_, err = loopback.Peer(ctx, conn)
+	return errors.Is(err, loopback.ErrHidden)
 }
 
 func trialPeerPort(port, i int) int { return port + 100 + i }
