@@ -72,7 +72,7 @@ func TestSwitchesAreListed(t *testing.T) {
 		for _, use := range uses {
 			for _, m := range use.FindAllSubmatch(source, -1) {
 				switch name := string(m[1]); {
-				case strings.Contains(internal, name):
+				case slices.Contains(strings.Fields(internal), name):
 				case !strings.Contains(listed, name):
 					t.Errorf("%s reads %s: list it in docs/internals/tests.md", path, name)
 				case !testenv.Keeps(name):

@@ -1,6 +1,6 @@
 // Package testenv makes tests independent of the shell that runs them. Importing it removes all environment variables
-// except those that the tests read on purpose, and replaces the home directory. A caller's PGSSLMODE, DATABASE_URL,
-// SEQD_LISTEN, proxy or ~/.psqlrc then reaches neither a test nor the programs that it starts.
+// except those that the tests read on purpose, and replaces the home directory and the umask. A caller's PGSSLMODE,
+// DATABASE_URL, SEQD_LISTEN, proxy or ~/.psqlrc then reaches neither a test nor the programs that it starts.
 //
 // It lists what stays, because no list of harmful variables could be complete: seqd run, for example, looks for an
 // address in every variable.
@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // kept matches the names of the variables that stay.
@@ -44,6 +45,7 @@ func init() {
 
 // isolate replaces the environment. It ignores the errors of Setenv and Unsetenv, which only reject invalid names.
 func isolate() {
+	syscall.Umask(0o022) // Some tests run programs as other users, who must be able to read the files.
 	cache, home := makeDirs()
 
 	for _, entry := range caller {

@@ -48,14 +48,20 @@ const DeferredEnv = "SEQD_DEFERRED"
 // quick reports whether a test runs in the quick tier. A benchmark runs only on request, so only -short shortens it.
 func quick(tb testing.TB) bool {
 	_, isBenchmark := tb.(*testing.B)
-	asksForMore := isBenchmark || flagIsSet("test.run") || flagIsSet("rewrite") || os.Getenv(ScaleEnv) != ""
+	asksForMore := isBenchmark || flagAsksForMore() || os.Getenv(ScaleEnv) != ""
 	return testing.Short() || !asksForMore
 }
 
-// flagIsSet reports whether the test program has a flag whose value is not the default.
-func flagIsSet(name string) bool {
-	f := flag.Lookup(name)
-	return f != nil && f.Value.String() != f.DefValue
+// flagAsksForMore reports whether the test program has -run, or a flag of its own such as -rewrite.
+func flagAsksForMore() (found bool) {
+	flag.Visit(func(f *flag.Flag) {
+		selects := f.Name == "test.run" || !strings.HasPrefix(f.Name, "test.")
+		if selects && f.Value.String() != f.DefValue {
+			found = true
+		}
+	})
+
+	return found
 }
 
 // Slow skips the test in the quick tier, and defers it to make check.
