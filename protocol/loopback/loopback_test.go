@@ -37,7 +37,8 @@ func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled
 	}
 	t.Cleanup(func() { _, _ = accepted.Close(), dialled.Close() })
 
-	if _, err := loopback.Peer(soon(t), accepted); errors.Is(err, loopback.ErrHidden) {
+	// macOS always lists a process's own sockets, so a miss there is a fault of the lookup.
+	if _, err := loopback.Peer(soon(t), accepted); errors.Is(err, loopback.ErrHidden) && runtime.GOOS != "darwin" {
 		testskip.Missing(t, testskip.Sockets, err)
 	}
 

@@ -150,23 +150,27 @@ func referredTo(err error) (path string, ok bool) {
 
 // askForReferral returns the referral of a listener that is not identified, or another error. It never returns nil.
 func askForReferral(raw net.Conn, addr string) error {
+	// Earlier releases reject the request. If they cannot identify the caller either, they wait or close the connection.
+	const needsUpgrade = "this system hides the owners of TCP sockets, so the node must run seqd 0.9.0 or later"
+
 	_, err := exchange(raw, addr, []byte(referralRequest))
-	if err == nil {
-		return errNotSeqd
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("the port did not respond; possibly the node is hung: %w", context.DeadlineExceeded)
-	}
-
 	_, isReferral := referredTo(err)
-	if refused, ok := errors.AsType[*Refused](err); ok && !isReferral {
-		if strings.HasPrefix(refused.Reason, "unknown stream type") {
-			return refusef("this system hides the owners of TCP sockets; upgrade the node to seqd 0.9.0 or later, or %s", useCertificates)
-		}
+	refused, isRefusal := errors.AsType[*Refused](err)
+
+	switch {
+	case err == nil:
+		return errNotSeqd
+	case isReferral:
+		return err
+	case isRefusal && strings.HasPrefix(refused.Reason, "unknown stream type"):
+		return refusef(needsUpgrade)
+	case isRefusal:
 		return refusef("%q", refused.Reason) // The text is quoted, because any user may have written it.
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		err = fmt.Errorf("the port did not respond; possibly the node is hung: %w", context.DeadlineExceeded)
 	}
 
-	return err
+	return fmt.Errorf("%w (note: %s)", err, needsUpgrade)
 }
 
 // followReferral connects to the socket that a port has named. It sends nothing.

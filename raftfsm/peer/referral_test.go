@@ -173,7 +173,7 @@ func TestFalseReferrals(t *testing.T) {
 			b, _ := appendOK(nil, node("x"))
 			return b
 		}, errNotSeqd.Error()},
-		"an older release":   {func(string) []byte { return appendRefusal(nil, "unknown stream type 255 in the handshake") }, "upgrade the node"},
+		"an older release":   {func(string) []byte { return appendRefusal(nil, "unknown stream type 255 in the handshake") }, "0.9.0"},
 		"control characters": {func(string) []byte { return appendRefusal(nil, "\x1b[2J") }, `"\x1b[2J"`},
 	} {
 		port, path := takePort(t)
@@ -244,8 +244,9 @@ func TestHungNodeWithHiddenOwner(t *testing.T) {
 	defer raw.Close()
 
 	must.OK(t, raw.SetReadDeadline(time.Now()))
-	if err := askForReferral(raw, port.Addr().String()); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want the error from which seqd health concludes that the node is hung", err)
+	err = askForReferral(raw, port.Addr().String())
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "0.9.0") {
+		t.Errorf("got %v, want a timeout with a note about older releases, which do not respond either", err)
 	}
 }
 
