@@ -100,7 +100,7 @@ func trial(c *config.Trial, stdout io.Writer) error {
 // ownerIsHidden reports whether the system hides who owns the console's socket. The console then cannot identify a browser
 // either, and refuses it.
 func ownerIsHidden(ctx context.Context, console string) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 
 	addr, _, _ := strings.Cut(strings.TrimPrefix(console, "http://"), "/")
