@@ -32,12 +32,12 @@ func setFlag(t *testing.T, name, value string) {
 	}
 }
 
-var _ = flag.Bool("rewrite", false, "has no effect, except on the tier")
+var _ = flag.Bool("own", false, "stands for a test's own flag, such as -rewrite")
 
 func TestTiers(t *testing.T) {
 	for _, c := range []struct {
-		run, rewrite, scale string
-		full                bool
+		run, own, scale string
+		full            bool
 	}{
 		{"", "false", "", false},
 		{"Kill9", "false", "", true},
@@ -49,7 +49,7 @@ func TestTiers(t *testing.T) {
 		for _, short := range []bool{false, true} {
 			run(t, short, c.scale)
 			setFlag(t, "test.run", c.run)
-			setFlag(t, "rewrite", c.rewrite)
+			setFlag(t, "own", c.own)
 
 			if full := Size(t, false, true); full != (c.full && !short) {
 				t.Errorf("%+v, short %t: the test runs in full: %t", c, short, full)
