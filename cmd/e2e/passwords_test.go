@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
+	"seqd/cmd/seqd/tools/proc"
 )
 
 // TestNoCommandPrintsAPassword gives mistyped and misplaced connection strings to the commands.
@@ -32,7 +33,7 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 		defer cancel()
 
 		c := exec.CommandContext(ctx, binary, args...)
-		c.Dir, c.Env = dir, []string{"PGHOST=" + host, "PGPORT=" + port, "PGUSER=postgres", variable}
+		c.Dir, c.Env = dir, append(proc.Environment(), "PGHOST="+host, "PGPORT="+port, "PGUSER=postgres", variable)
 
 		out, err := c.CombinedOutput()
 		if strings.Contains(strings.ToLower(string(out)), strings.ToLower(secret)) || ctx.Err() != nil {

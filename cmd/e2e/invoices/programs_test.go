@@ -116,7 +116,7 @@ func goProgram(t *testing.T) program {
 	must.OK(t, err)
 	return program{"Go", func(sockets string, args []string) (*process, error) {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "invoices"), args...)
-		cmd.Env = []string{"SOCKETS=" + sockets}
+		cmd.Env = append(proc.Environment(), "SOCKETS="+sockets)
 
 		output, err := cmd.StdoutPipe()
 		if err == nil {
@@ -141,7 +141,7 @@ func pythonProgram(t *testing.T) program {
 	must.OK(t, writeFiles(dir, files))
 	socket, ready := filepath.Join(dir, "socket"), make(chan struct{})
 	cmd := exec.Command(clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/fork.py"), socket, filepath.Join(dir, "invoices.py"))
-	cmd.Env = []string{"LC_ALL=C.UTF-8"}
+	cmd.Env = append(proc.Environment(), "LC_ALL=C.UTF-8")
 
 	server, err := proc.Start(cmd, syscall.SIGKILL, func(line string) {
 		if line == "ready" {

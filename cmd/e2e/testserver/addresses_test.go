@@ -76,7 +76,7 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 // reaches runs the application with cmd, and returns the database of PostgreSQL that it has reached. It returns "seqd" for
 // the temporary server, and "" if the connection has failed.
 func (a application) reaches(t *testing.T, cmd *exec.Cmd) string {
-	cmd.Dir, cmd.Env = t.TempDir(), append([]string{"PATH=/usr/bin:/bin"}, a.environment...)
+	cmd.Dir, cmd.Env = t.TempDir(), append([]string{"PATH=/usr/bin:/bin", "HOME=" + os.Getenv("HOME")}, a.environment...)
 	must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, ".env"), []byte(strings.Join(append(a.dotenv, "OTHER=1\n"), "\n")), 0o600))
 
 	isSeqd, database, _ := strings.Cut(strings.TrimSpace(run(t, cmd).stdout), "|")

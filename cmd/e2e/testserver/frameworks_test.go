@@ -84,7 +84,7 @@ func TestExampleWithBugs(t *testing.T) {
 	_, err = pgserver.Connect(t, dsn).Exec(t.Context(), string(schema))
 	must.OK(t, err)
 	cmd := exec.CommandContext(t.Context(), tests[0], tests[1:]...)
-	cmd.Dir, cmd.Env = example, append(env, "DATABASE_URL="+dsn)
+	cmd.Dir, cmd.Env = example, slices.Concat(os.Environ(), env, []string{"DATABASE_URL=" + dsn})
 	check("PostgreSQL", run(t, cmd), "ok 1", "ok 2")
 }
 

@@ -5,6 +5,8 @@
 // It lists what stays, because no list of harmful variables could be complete: seqd run, for example, looks for an
 // address in every variable.
 //
+// A test that gives a client an environment of its own must include HOME, or the client finds the real home directory.
+//
 // The packages that start servers import it. cmd/repocheck names any other package whose tests must do so.
 package testenv
 
