@@ -61,3 +61,22 @@ func TestRequestBatchIsOneCommit(t *testing.T) {
 		t.Errorf("retry: %d commands in total for %q", commands, got)
 	}
 }
+
+// TestBlockAboveKeyMemory checks that a block allocates nothing if only some of its request IDs fit in memory.
+func TestBlockAboveKeyMemory(t *testing.T) {
+	srv, _, _ := startMember(t, "--key-memory", "1MiB")
+	c := connect(t, srv)
+	prepareKeyed(t, c)
+
+	const block = "SELECT nextvals('s', array_agg('block'::text), array_agg(rpad(g::text, 255))) FROM "
+	for _, step := range []struct{ rows, want string }{
+		{"generate_series(1, 2) g", "{1,2}"},
+		{"generate_series(1, 4096) g", "--key-memory"},
+		{"generate_series(101, 102) g", "{3,4}"},
+	} {
+		got := c.ask(simple(t, block+step.rows), 1)
+		if !bytes.Contains(got, []byte(step.want)) {
+			t.Fatalf("%s: got %.400q, want %s", step.rows, got, step.want)
+		}
+	}
+}

@@ -2,13 +2,16 @@ package values_test
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"seqd/engine"
 	"seqd/engine/acl"
+	"seqd/engine/counters"
 	"seqd/engine/sequence/shuffle"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/values"
@@ -298,4 +301,19 @@ func TestRequestBatchDuringUpgrade(t *testing.T) {
 
 	_, err = s.caller().NextKeyed(s.seq, []string{"k"}, []string{"q"})
 	s.must(err)
+}
+
+// TestBlockIsOneRequest checks that even the largest call is not split. Another session could otherwise allocate from
+// the key between the parts.
+func TestBlockIsOneRequest(t *testing.T) {
+	longest := slices.Repeat([]string{strings.Repeat("k", counters.MaxKey)}, engine.MaxAllocate)
+	for _, ids := range [][]string{nil, longest} {
+		s := newSession(t, 1)
+		_, err := s.caller().NextKeyed(s.seq, longest, ids)
+		s.must(err)
+
+		if s.node.requests != 1 {
+			t.Errorf("a block with %d request IDs was sent in %d requests, want 1", len(ids), s.node.requests)
+		}
+	}
 }

@@ -166,6 +166,20 @@ func TestTransactions(t *testing.T) {
 	a.expect("FETCH c", "[]")
 }
 
+// TestBlockInTransaction checks that a block never comes from a transaction's uncommitted state.
+func TestBlockInTransaction(t *testing.T) {
+	const block = "SELECT nextvals('s', '{k,k,k}')"
+
+	c, _ := start(t)
+	c.expect("CREATE EXTENSION seqd_keys", "")
+	c.expect("CREATE SEQUENCE s; "+block, "55000 cannot use the keys")
+
+	c.expect("CREATE SEQUENCE s", "")
+	c.expect("ALTER SEQUENCE s INCREMENT 2; "+block, "55000 cannot use the keys")
+	c.expect("INSERT INTO sequence_keys VALUES ('s', 'k', 2); "+block, "55000 cannot use a key")
+	c.expect(block, "{1,2,3}")
+}
+
 func TestOwnership(t *testing.T) {
 	c, _ := start(t)
 	c.expect("CREATE ROLE app; CREATE SEQUENCE s; SET ROLE app", "")

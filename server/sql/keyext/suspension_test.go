@@ -103,6 +103,7 @@ func TestKeyOffset(t *testing.T) {
 	dump.expect("SET synchronize_seqscans = off; "+comments, "seqd_keys: offset=100")
 	c.expect("SET ROLE app; SELECT seqd.remove_key_offset('s')", "42501")
 	c.expect(nextKey, "[[101]]")
+	c.expect("SELECT nextvals('s', '{block,block,block}')", "{101,102,103}")
 	c.expect("SELECT seqd.remove_key_offset('s')", "[[t]]")
 	c.expect("SELECT seqd.remove_key_offset('s'), nextvals('s', '{k,new}')", "[[f {102,1}]]")
 }
