@@ -12,7 +12,8 @@ CREATE DATABASE ids;
 \connect ids
 CREATE EXTENSION IF NOT EXISTS seqd_keys;
 -- If a request ID expired before its number was stored, the retry would get a new number and leave a gap. To free
--- memory, delete the keys of a past year from sequence_keys when all of its documents have a number.
+-- memory, delete a past year's rows from sequence_requests when all of its documents have a number. Keep its rows in
+-- sequence_keys, because a deleted key starts again at 1.
 CREATE SEQUENCE invoices WITH (retain = 'forever');
 GRANT USAGE, SELECT ON SEQUENCE invoices TO app;
 
