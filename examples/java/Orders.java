@@ -15,6 +15,7 @@ class Seqd {
 
     private int host;
     private Connection connection;
+    private boolean reusable; // The last attempt has read its whole response.
     private SQLException error;
 
     /** Runs a statement that is safe to repeat, and returns its row of integers. Retries for up to 15 seconds. */
@@ -29,11 +30,8 @@ class Seqd {
                     error = e;
                     host = (host + 1) % HOSTS.length;
                 }
-                try (Connection broken = connection) {
-                    connection = null;
+                try {
                     Thread.sleep(100);
-                } catch (SQLException e) {
-                    error.addSuppressed(e);
                 } catch (InterruptedException e) {
                     Thread.currentThread().interrupt();
                     break;
@@ -44,13 +42,18 @@ class Seqd {
     }
 
     private Long[] attempt(String sql, String argument) throws SQLException {
-        if (connection == null) connection = DriverManager.getConnection(String.format(URL, HOSTS[host]));
+        if (!reusable) { // The driver would take the rest of the last response for the next one.
+            if (connection != null) connection.close();
+            connection = DriverManager.getConnection(String.format(URL, HOSTS[host]));
+        }
+        reusable = false;
         try (PreparedStatement s = connection.prepareStatement(sql)) {
             s.setString(1, argument);
             ResultSet result = s.executeQuery();
             result.next();
             Long[] row = new Long[result.getMetaData().getColumnCount()];
             for (int i = 0; i < row.length; i++) row[i] = result.getObject(i + 1, Long.class);
+            reusable = true;
             return row;
         }
     }

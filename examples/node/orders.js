@@ -3,13 +3,14 @@
 const { Pool } = require('pg')
 
 const shop = new Pool({ host: 'db1', database: 'shop', user: 'app' })
+  .on('error', () => {}) // A pool replaces a broken idle connection, but without a listener the process would exit.
 
 // node-postgres supports neither a list of hosts nor target_session_attrs, so each error moves on to the next host.
 const nodes = ['ids1', 'ids2', 'ids3'].map((host) => new Pool({
   host, port: 5433, database: 'ids', user: 'app',
   connectionTimeoutMillis: 2000, query_timeout: 2000, idleTimeoutMillis: 0, allowExitOnIdle: true,
   types: { getTypeParser: () => BigInt }, // The application may have set a parser that rounds.
-}).on('error', () => {})) // The pool replaces a broken idle connection.
+}).on('error', () => {}))
 let current = 0
 
 // A retry cannot fix these errors, such as a missing sequence or password.

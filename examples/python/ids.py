@@ -2,14 +2,19 @@
 
 To use psycopg2 instead, import it under the name psycopg.
 """
+from __future__ import annotations
+
 import collections
-import concurrent.futures
 import itertools
 import os
 import re
 import socket
+import sys
 import threading
 import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any, TypeVar
 
 import psycopg
 
@@ -24,17 +29,37 @@ BLOCK = """SELECT first, last FROM seqd.nextval_range((
     SELECT seqrelid FROM pg_sequence WHERE seqrelid = %s::regclass AND seqincrement = 1
     AND NOT EXISTS (SELECT FROM pg_seclabel WHERE objoid = seqrelid AND label ~ 'values=(time|shuffled)')), 1000)"""
 
+T = TypeVar("T")
+
+
+def per_process(first: T, create: Callable[[], T]) -> Callable[[], T]:
+    """Returns a function that returns first in this process, and a separate object in each forked process."""
+    # uWSGI forks without running Python's hooks. The parent's ID is included because process IDs are reused.
+    objects = collections.defaultdict(create, {(os.getpid(), os.getppid()): first})
+    return lambda: objects[os.getpid(), os.getppid()]
+
+
+def can_prefetch() -> bool:
+    """Reports whether a fork is safe during a refill. uWSGI's workers would hang, and gevent would copy the refill."""
+    in_uwsgi_master = "uwsgi" in sys.modules and sys.modules["uwsgi"].worker_id() == 0
+    return not in_uwsgi_master and "gevent.threading" not in sys.modules
+
 
 class Seqd:
-    """A connection that moves to the next node after an error. Threads can share it, but processes cannot."""
+    """A connection that moves to the next node after an error. Threads share it, and a forked process gets its own."""
 
-    def __init__(self):
+    def __init__(self) -> None:
+        self.own = per_process(self, Seqd)
         self.hosts = itertools.cycle(HOSTS)  # given a list, psycopg 3.1 never gets past a frozen host
         self.lock = threading.Lock()
-        self.connection = self.error = None
+        self.connection: psycopg.Connection[Any] | None = None
+        self.error: Exception | None = None
 
-    def query(self, sql, *args):
+    def query(self, sql: str, *args: object) -> Any:
         """Runs a statement that is safe to repeat, and returns its row. Retries for up to 15 seconds."""
+        if (own := self.own()) is not self:
+            return own.query(sql, *args)
+
         deadline = time.monotonic() + 15
         with self.lock:
             while time.monotonic() < deadline:
@@ -43,13 +68,15 @@ class Seqd:
                 except psycopg.Error as e:
                     if PERMANENT.search(e.diag.sqlstate or str(e)):
                         raise
-                    if self.connection:
-                        self.connection.close()
-                    self.connection, self.error = None, e
+                    self.error = e
+                    self.disconnect()
                     time.sleep(0.1)
+                except BaseException:  # after an interrupt, the response may still arrive
+                    self.disconnect()
+                    raise
             raise TimeoutError("seqd is unavailable") from self.error
 
-    def attempt(self, sql, args):
+    def attempt(self, sql: str, args: tuple[object, ...]) -> Any:
         if not self.connection:
             self.connection = psycopg.connect(SEQD, host=next(self.hosts))
             self.connection.autocommit = True
@@ -62,30 +89,47 @@ class Seqd:
                 return c.fetchone()
             finally:
                 timer.cancel()
+                timer.join()
+
+    def disconnect(self) -> None:
+        if self.connection:
+            self.connection.close()
+        self.connection = None
 
 
 class Sequence:
-    def __init__(self, name):
-        self.name, self.seqd = name, Seqd()
-        self.lock = threading.Lock()
-        self.cache = collections.deque()
-        self.uncached = False  # the sequence has no blocks, so each ID needs a call
-        self.filling = None
+    """Cached values of a sequence. Threads share them, and a forked process gets its own."""
 
-    def nextval(self):
+    def __init__(self, name: str) -> None:
+        self.own = per_process(self, lambda: Sequence(name))
+        self.name = name
+        self.seqd = Seqd()
+        self.lock = threading.Lock()
+        self.cache: collections.deque[int] = collections.deque()
+        self.uncached = False  # the sequence has no blocks, so each ID needs a call
+        self.thread = threading.Thread()  # the latest refill
+        self.filling: Future[None] = Future()  # its outcome
+
+    def nextval(self) -> int:
+        if (own := self.own()) is not self:
+            return own.nextval()
+
         while True:
             with self.lock:
-                if len(self.cache) <= 500 and not self.uncached and (not self.filling or self.filling.done()):
-                    self.filling = concurrent.futures.Future()
-                    threading.Thread(target=self.fill, args=[self.filling], daemon=True).start()
+                low = not self.cache or (len(self.cache) <= 500 and can_prefetch())
+                if low and not self.uncached and not self.thread.is_alive():
+                    self.filling = Future()
+                    self.thread = threading.Thread(target=self.fill, args=[self.filling], daemon=True)
+                    self.thread.start()
                 if self.cache:
                     return self.cache.popleft()
-                filling = self.filling
+                thread, filling = self.thread, self.filling
             if self.uncached:
-                return self.seqd.query("SELECT nextval(%s)", self.name)[0]
+                return int(self.seqd.query("SELECT nextval(%s)", self.name)[0])
+            thread.join()
             filling.result()  # only callers that find the cache empty see an error
 
-    def fill(self, filling):
+    def fill(self, filling: Future[None]) -> None:
         try:
             first, last = self.seqd.query(BLOCK, self.name)
             with self.lock:
@@ -94,13 +138,12 @@ class Sequence:
                 else:
                     self.cache.extend(range(first, last + 1))
             filling.set_result(None)
-        except Exception as e:
+        except Exception as e:  # noqa: BLE001 (the callers raise it)
             filling.set_exception(e)
 
 
-sequences = {}
-os.register_at_fork(after_in_child=sequences.clear)  # a forked process must not reuse its parent's values
+sequences: dict[str, Sequence] = {}
 
 
-def nextval(name):
+def nextval(name: str) -> int:
     return (sequences.get(name) or sequences.setdefault(name, Sequence(name))).nextval()

@@ -8,6 +8,7 @@ Run ../sql/invoices.sql, and replace the hosts here and in ids.py. Then run:
 import os
 import signal
 import sys
+from typing import Any, NoReturn
 
 import psycopg
 from psycopg.sql import quote
@@ -19,44 +20,46 @@ SHOP = "host=db1 dbname=shop user=app connect_timeout=5 options='-c lock_timeout
 
 TIME_LIMIT = 30  # seconds for adding one document, or for a run of the retry job
 
+Connection = psycopg.Connection[Any]
+
 seqd = Seqd()
-checked_keys = set()
+checked_keys: set[str] = set()
 
 
-def check_autocommit(shop):
+def check_autocommit(shop: Connection) -> None:
     """Fails unless each statement commits at once. A pipeline is a transaction too."""
     if not shop.autocommit or shop.info.transaction_status.name != "IDLE" or shop.info.pipeline_status:
         raise RuntimeError("a rollback would leave a gap. Use a connection with autocommit=True, outside a transaction")
 
 
-def add_invoice(shop, tenant, document):
+def add_invoice(shop: Connection, tenant: str, document: str) -> str:
     """Stores a document and returns its invoice number. It is safe to repeat the call, even in another year."""
     check_autocommit(shop)
     # Step 1: commit the document and its key.
     shop.execute("""INSERT INTO documents (id, number_key) VALUES (%s, %s || to_char(now(), '/YYYY'))
                     ON CONFLICT (id) DO NOTHING""", [document, tenant])
-    (key,) = shop.execute("SELECT number_key FROM documents WHERE id = %s", [document]).fetchone()
+    [(key,)] = shop.execute("SELECT number_key FROM documents WHERE id = %s", [document])
     if key.rpartition("/")[0] != tenant:
         raise ValueError(f"document {document} belongs to another tenant. Use IDs that are unique across tenants")
     return number_document(shop, document)
 
 
-def number_document(shop, document):
+def number_document(shop: Connection, document: str) -> str:
     """Returns a stored document's invoice number, and allocates it if necessary."""
     check_autocommit(shop)
-    key, number = shop.execute("SELECT number_key, number FROM documents WHERE id = %s", [document]).fetchone()
+    [(key, number)] = shop.execute("SELECT number_key, number FROM documents WHERE id = %s", [document])
     if number is None:
         check_imported(shop, key)
         # Step 2: the request ID makes every call for this document return the same number.
         (number,) = seqd.query("SELECT nextval('invoices', %s, %s)", key, document)
         # Step 3: store the number, and use only what is stored.
-        (number,) = shop.execute("UPDATE documents SET number = coalesce(number, %s) WHERE id = %s RETURNING number",
-                                 [number, document]).fetchone()
+        [(number,)] = shop.execute("UPDATE documents SET number = coalesce(number, %s) WHERE id = %s RETURNING number",
+                                   [number, document])
     year = key.rpartition("/")[2]
     return f"INV-{year}-{number:06d}"  # unlike SQL's lpad and to_char, this keeps a seventh digit
 
 
-def retry(shop):
+def retry(shop: Connection) -> int:
     """Step 4: numbers the documents that a failure has left without a number. Returns how many still fail."""
     failed, after = 0, ""
     while batch := shop.execute("SELECT id FROM documents WHERE number IS NULL AND id > %s ORDER BY id LIMIT 100",
@@ -71,11 +74,11 @@ def retry(shop):
     return failed
 
 
-def check_imported(shop, key):
+def check_imported(shop: Connection, key: str) -> None:
     """Fails if a key is behind its stored numbers. After a restore, nextval reports the suspension instead."""
     if key in checked_keys:
         return
-    (highest,) = shop.execute("SELECT coalesce(max(number), 0) FROM documents WHERE number_key = %s", [key]).fetchone()
+    [(highest,)] = shop.execute("SELECT coalesce(max(number), 0) FROM documents WHERE number_key = %s", [key])
     (ok,) = seqd.query("""SELECT EXISTS (SELECT FROM seqd.suspended_sequences WHERE sequencename = 'invoices')
         OR coalesce(max(last_value), 0) >= %s FROM sequence_keys WHERE sequence = 'invoices'::regclass AND key = %s""",
                        highest, key)
@@ -86,7 +89,7 @@ def check_imported(shop, key):
     checked_keys.add(key)
 
 
-def check_retain():
+def check_retain() -> None:
     """Fails if request IDs can expire. A retry job that was down for longer would then leave gaps, without an error."""
     (forever,) = seqd.query("""SELECT EXISTS (
         SELECT FROM pg_seclabel WHERE objoid = 'invoices'::regclass AND label ~ 'retain=forever')""")
@@ -94,13 +97,13 @@ def check_retain():
         raise RuntimeError("request IDs can expire. In seqd, run: ALTER SEQUENCE invoices SET (retain = 'forever')")
 
 
-def time_out(*_):
+def time_out(*_: object) -> NoReturn:
     """Exits even if PostgreSQL is frozen, so that jobs do not accumulate. It is safe to exit at any step."""
     print(f"timed out after {TIME_LIMIT} seconds. Check PostgreSQL, and repeat the command", file=sys.stderr)
     os._exit(1)
 
 
-def main(args):
+def main(args: list[str]) -> None:
     if args != ["retry"] and (len(args) < 3 or args[0] != "add"):
         sys.exit("usage: invoices.py add TENANT DOCUMENT... | retry")
     signal.signal(signal.SIGALRM, time_out)

@@ -4,7 +4,7 @@ from django.db import models
 from ids import nextval
 
 
-def next_order():
+def next_order() -> int:
     return nextval("orders")
 
 

@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,9 +18,18 @@ import (
 
 // driver is a running program of testdata/applications. After its first rows, it reads lines of the form
 // "ITEM SEQUENCE", and inserts one row for each with an ID from that sequence. It prints any error, and then "done".
+// In place of an item, a line can have one of the commands that pages_contract_test.go describes.
 type driver struct {
-	in  io.Writer
-	out *bufio.Scanner
+	in      io.Writer
+	out     *bufio.Scanner
+	process *os.Process
+	role    string // Its role in seqd.
+}
+
+// send starts a command.
+func (d *driver) send(t *testing.T, command, sequence string) {
+	_, err := fmt.Fprintln(d.in, command, sequence)
+	must.OK(t, err)
 }
 
 // output returns what the driver prints before the next "done".
@@ -46,9 +57,27 @@ type probe struct {
 	sequence   string
 }
 
+// probe returns a probe that inserts the given item.
+func (d *driver) probe(t *testing.T, s *site, item string) *probe {
+	p := &probe{
+		t:        t,
+		item:     item,
+		role:     d.role,
+		uncached: item == "pgxpool",
+		seqd:     pgserver.Connect(t, s.ids),
+		shop:     pgserver.Connect(t, s.shop),
+	}
+	p.insert = func() string {
+		d.send(t, item, p.sequence)
+		return d.output(t)
+	}
+
+	return p
+}
+
 // use makes the program switch to a new sequence.
 func (p *probe) use(name, options string) {
-	p.sequence = strings.ToLower(strings.ReplaceAll(p.item, "-", "_")) + "_" + name
+	p.sequence = strings.ToLower(strings.ReplaceAll(p.item+"_"+name, "-", "_"))
 	p.exec("CREATE SEQUENCE $s " + options + "; GRANT USAGE ON $s TO app")
 }
 
@@ -60,15 +89,41 @@ func (p *probe) exec(sql string) {
 }
 
 // id inserts a row, deletes it, and returns the ID that was stored.
-func (p *probe) id() (id int64) {
+func (p *probe) id() int64 {
 	p.t.Helper()
 	if failure := p.insert(); failure != "" {
 		p.t.Fatalf("%s: %s", p.sequence, failure)
 	}
 
+	ids := p.takeRows()
+	if len(ids) != 1 {
+		p.t.Fatalf("%s: one insert stored the IDs %v", p.sequence, ids)
+	}
+	return ids[0]
+}
+
+// takeRows deletes the probe's rows, and returns their IDs in ascending order.
+func (p *probe) takeRows() []int64 {
+	p.t.Helper()
+
 	// The rows from the sequence "orders" have seven digits.
-	must.OK(p.t, p.shop.QueryRow(p.t.Context(), "DELETE FROM orders WHERE id NOT BETWEEN 1e6 AND 1e7 RETURNING id").Scan(&id))
-	return id
+	rows, _ := p.shop.Query(p.t.Context(), "DELETE FROM orders WHERE id NOT BETWEEN 1e6 AND 1e7 RETURNING id")
+	ids, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+	must.OK(p.t, err)
+
+	slices.Sort(ids)
+	return ids
+}
+
+// wantFreshID expects an ID that seqd allocates during the call.
+func (p *probe) wantFreshID() {
+	p.t.Helper()
+
+	var before int64
+	must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT nextval($1)", p.sequence).Scan(&before))
+	if id := p.id(); id <= before {
+		p.t.Errorf("%s: the ID %d is stale, because %d was allocated before the call", p.sequence, id, before)
+	}
 }
 
 func (p *probe) wantIDs(ids ...int64) {
@@ -90,19 +145,13 @@ func (p *probe) wantError(reason string) {
 
 // checkSequences checks that a program works with each kind of sequence, that it reports permanent errors at once,
 // and that it continues when their cause is gone.
-func (d *driver) checkSequences(t *testing.T, item, role, ids, shop string) {
-	p := &probe{t: t, item: item, role: role, uncached: item == "pgxpool", seqd: pgserver.Connect(t, ids), shop: pgserver.Connect(t, shop)}
-	p.insert = func() string {
-		_, err := fmt.Fprintln(d.in, item, p.sequence)
-		must.OK(t, err)
-		return d.output(t)
-	}
-
+func (p *probe) checkSequences() {
 	p.checkKinds()
 	p.checkErrors()
 }
 
-// checkDefault checks that examples/sql/column_default.sql works with each kind of sequence, and after an error.
+// checkDefault checks that examples/sql/column_default.sql works with each kind of sequence, and after an error
+// or a cancellation.
 func checkDefault(t *testing.T, ids, shop string) {
 	config, err := pgx.ParseConfig(shop)
 	must.OK(t, err)
@@ -125,6 +174,7 @@ func checkDefault(t *testing.T, ids, shop string) {
 		p.wantIDs(-1<<63, -1<<63+1)
 		p.wantError("reached maximum value")
 		p.checkKinds()
+		p.checkCanceledDefault(ids)
 	}
 }
 
@@ -134,12 +184,8 @@ func (p *probe) checkKinds() {
 	p.wantIDs(397184439) // See docs/time-ordered-and-shuffled.md.
 
 	p.use("time", "WITH (values = time)")
-	for range 3 { // An ID from a cache would be older than one that was allocated before the call.
-		var before int64
-		must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT nextval($1)", p.sequence).Scan(&before))
-		if id := p.id(); id <= before {
-			p.t.Errorf("%s: the ID %d is stale, because %d was allocated before the call", p.sequence, id, before)
-		}
+	for range 3 {
+		p.wantFreshID()
 	}
 
 	p.use("odd", "START 9007199254740993 INCREMENT 2") // A float64 cannot hold these values.

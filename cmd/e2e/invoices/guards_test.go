@@ -1,9 +1,11 @@
 package invoices
 
 import (
+	"context"
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/manual"
@@ -107,16 +109,28 @@ func (s *site) suspendKeys(t *testing.T) {
 	}
 }
 
-// checkTransactions checks that the Python program rejects a connection that could roll back a document.
-func (s *site) checkTransactions(t *testing.T) {
+// runPython runs a script of testdata that imports the Python program. It leaves both servers empty.
+func (s *site) runPython(t *testing.T, script string) {
 	dir := t.TempDir()
+	sockets := s.listen(t, func(point) bool { return true })
 	for _, name := range []string{"invoices.py", "ids.py"} {
-		must.OK(t, writeFiles(dir, map[string]string{name: seqdserver.Sources(t, manual.Example(t, name))}))
+		text := host.ReplaceAllString(seqdserver.Sources(t, manual.Example(t, name)), sockets+"/$1")
+		must.OK(t, writeFiles(dir, map[string]string{name: text}))
 	}
 
-	cmd := exec.CommandContext(t.Context(), clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/transactions.py"), s.postgres.DSN("shop"))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*seqdserver.StartTimeout)
+	defer cancel()
+
+	cmd := exec.CommandContext(ctx, clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/"+script))
 	cmd.Dir = dir
+	cmd.WaitDelay = time.Second
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+
+	_, err := s.shop(t).Exec(t.Context(), "TRUNCATE documents")
+	must.OK(t, err)
+	_, err = s.seqd(t).Exec(t.Context(), "DELETE FROM sequence_keys")
+	must.OK(t, err)
+	must.OK(t, s.cluster.AwaitApplied())
 }

@@ -50,7 +50,8 @@ func TestInvoices(t *testing.T) {
 		t.Run("guards of "+p.name, func(t *testing.T) { s.checkGuards(t, p) })
 	}
 
-	t.Run("transactions of Python", s.checkTransactions)
+	t.Run("transactions of Python", func(t *testing.T) { s.runPython(t, "transactions.py") })
+	t.Run("preloading of Python", func(t *testing.T) { s.runPython(t, "preload.py") })
 
 	t.Run("faults", func(t *testing.T) {
 		batches := (total + batchSize - 1) / batchSize

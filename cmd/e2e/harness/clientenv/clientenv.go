@@ -17,6 +17,7 @@ const (
 	Main    Env = "main"    // Node.js, and Python with Django, SQLAlchemy, Alembic, psycopg, psycopg2 and pytest
 	Asyncpg Env = "asyncpg" // Python with asyncpg
 	NPM     Env = "npm"     // The Node.js clients
+	Linters Env = "linters" // ruff and mypy
 )
 
 // Python returns the interpreter of Main. It skips the test if the interpreter is not installed.

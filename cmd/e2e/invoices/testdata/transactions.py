@@ -1,5 +1,4 @@
-"""Calls invoices.py on connections that could roll back. Usage: transactions.py DSN."""
-import sys
+"""Calls invoices.py on connections that could roll back."""
 import unittest
 
 import psycopg
@@ -13,7 +12,7 @@ def check(shop):
 
 
 invoices.seqd = None  # no call may reach seqd
-with psycopg.connect(sys.argv[1]) as shop:
+with psycopg.connect(invoices.SHOP) as shop:
     check(shop)
     shop.autocommit = True
     with shop.transaction():

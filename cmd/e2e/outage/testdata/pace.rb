@@ -2,6 +2,8 @@
 BEGIN {
   # Loading Rails would take more CPU time than the rest of the program.
   module ActiveRecord
+    class InsertAll; end
+
     class Base
       def self.before_create; end
     end

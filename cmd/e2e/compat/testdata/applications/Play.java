@@ -1,7 +1,9 @@
 import java.sql.*;
-import java.util.Scanner;
+import java.util.*;
 import org.hibernate.*;
 import org.hibernate.cfg.Configuration;
+import org.hibernate.tool.hbm2ddl.SchemaExport;
+import sun.misc.Signal;
 
 /** Inserts with the JDBC and the Hibernate program of docs/applications.md, from two threads each. */
 class Play {
@@ -14,10 +16,10 @@ class Play {
     static void attempt(Adding to, String item) {
         try {
             to.add(item);
-        } catch (Exception e) {
+        } catch (Throwable e) {
             Throwable cause = e;
             while (cause.getCause() != null) cause = cause.getCause();
-            System.out.println(e.getMessage().contains("unavailable") ? e.getMessage() : cause.getMessage());
+            System.out.println(String.valueOf(e.getMessage()).contains("unavailable") ? e.getMessage() : cause.getMessage());
         }
     }
 
@@ -34,9 +36,48 @@ class Play {
         return item -> Orders.add(shop, item);
     }
 
-    static Adding hibernate() {
-        Configuration c = new Configuration().addAnnotatedClass(Order.class).setProperty("hibernate.connection.url", SHOP);
-        SessionFactory shop = c.buildSessionFactory();
+    static Configuration configuration() {
+        return new Configuration().addAnnotatedClass(Order.class).setProperty("hibernate.connection.url", SHOP)
+            .setProperty("hibernate.dialect", "org.hibernate.dialect.PostgreSQLDialect")
+            .setProperty("hibernate.connection.pool_size", "0"); // The built-in pool keeps broken connections.
+    }
+
+    static void bulk(SessionFactory shop) {
+        StatelessSession stateless = shop.openStatelessSession();
+        Transaction transaction = stateless.beginTransaction();
+        stateless.insert(new Order());
+        transaction.commit();
+        stateless.close();
+
+        Session session = shop.openSession();
+        transaction = session.beginTransaction();
+        session.save(new Order());
+        session.saveOrUpdate(new Order());
+        session.merge(new Order());
+        System.out.println("stored 4");
+        try {
+            Query copy = session.createQuery("insert into Order (item) select o.item from Order o");
+            System.out.println("stored " + copy.executeUpdate());
+        } catch (QueryException e) {
+            System.out.println(e.getMessage().contains("bulk insert") ? "rejected" : e);
+        }
+        transaction.commit();
+        session.close();
+    }
+
+    /** Interrupts the thread at the first signal, and throws an Error in it at the second. That needs Java 19 or older. */
+    static void interruptOnSignal(Thread thread) {
+        Iterator<Runnable> ways = List.<Runnable>of(thread::interrupt, thread::stop).iterator();
+        Signal.handle(new Signal("USR1"), signal -> {
+            try {
+                ways.next().run();
+            } finally {
+                System.out.println("done");
+            }
+        });
+    }
+
+    static Adding hibernate(SessionFactory shop) {
         return item -> {
             Session session = shop.openSession();
             Transaction transaction = session.beginTransaction();
@@ -55,17 +96,24 @@ class Play {
     }
 
     public static void main(String[] args) throws Exception {
-        Adding jdbc = jdbc(), hibernate = hibernate();
+        SessionFactory shop = configuration().buildSessionFactory();
+        Adding jdbc = jdbc(), hibernate = hibernate(shop);
         Thread[] all = {adding("JDBC", jdbc), adding("JDBC", jdbc()), adding("Hibernate", hibernate), adding("Hibernate", hibernate)};
         for (Thread t : all) t.join();
 
+        interruptOnSignal(Thread.currentThread());
         System.out.println("done");
         String current = "";
         for (Scanner in = new Scanner(System.in); in.hasNext(); System.out.println("done")) {
             String item = in.next(), name = in.next();
             if (!name.equals(current)) Orders.IDS = OrderIds.IDS = new Sequence(name);
             current = name;
-            attempt(item.equals("JDBC") ? jdbc : hibernate, item);
+            switch (item) {
+                case "bulk" -> bulk(shop);
+                case "create-table" -> new SchemaExport(configuration()).create(false, true);
+                default -> attempt(item.equals("JDBC") ? jdbc : hibernate, item);
+            }
+            Thread.interrupted();
         }
     }
 }

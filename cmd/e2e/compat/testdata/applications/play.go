@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"os/signal"
 	"sync"
+	"syscall"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -48,11 +50,17 @@ func main() {
 			orders = &Sequence{Name: sequence}
 		}
 
+		ctx, stop := signal.NotifyContext(ctx, syscall.SIGUSR1)
 		if item == "pgx" {
 			err = addOrder(ctx, shop, item)
 		} else {
 			err = addDirectly(ctx, shop, sequence, item)
 		}
+
+		if ctx.Err() != nil {
+			fmt.Println("done")
+		}
+		stop()
 
 		if err != nil {
 			fmt.Println(err)

@@ -1,5 +1,6 @@
 # Inserts with the Rails program of docs/applications.md, before a fork and in both processes after it.
 require 'active_record'
+require 'stringio'
 $stdout.sync = true
 ActiveRecord::Base.establish_connection(adapter: 'postgresql', host: ENV['PGHOST'], database: 'shop', username: 'app')
 require 'page'
@@ -17,13 +18,69 @@ child = fork { add('Rails') }
 add('Rails')
 abort unless Process.wait2(child)[1].success?
 
+def in_child(reuse_pid)
+  parent = Process.pid
+  child = fork do
+    Seqd.const_set(:Process, Struct.new(:pid, :ppid).new(parent, Process.ppid)) if reuse_pid
+    yield
+    GC.start
+  end
+  raise 'the child failed' unless Process.wait2(child)[1].success?
+end
+
+# Another model must keep PostgreSQL's IDs.
+class Note < ActiveRecord::Base; end
+
+def bulk
+  Order.reset_column_information
+  $stderr = StringIO.new
+  rows = [{ item: 'a' }.freeze, { 'item' => 'b' }.freeze]
+  [Order, Order.where(item: 'c')].each do |target|
+    %i[create! insert_all insert_all! upsert_all].each { |way| target.public_send(way, rows) }
+    %i[insert insert! upsert].each { |way| target.public_send(way, { id: nil, item: 'd' }) }
+    puts 'stored 11'
+  end
+  raise "want one warning, got: #{$stderr.string}" unless $stderr.string.scan('has a sequence in PostgreSQL').one?
+
+  id = Order.maximum(:id)
+  Order.upsert_all([{ id: id, item: 'updated' }])
+  raise 'an explicit ID was replaced' unless Order.find(id).item == 'updated'
+
+  Note.connection.create_table(:notes) { |t| t.text :item }
+  raise 'another model got IDs from seqd' unless Note.insert_all!(rows, returning: [:id]).rows == [[1], [2]]
+ensure
+  $stderr = STDERR
+end
+
+# Runs the migration that the example's comment shows.
+def create_table
+  Order.connection.instance_eval("#{File.read('page.rb')[/create_table .*/]} do |t| t.text :item end")
+  Order.reset_column_information
+end
+
+# Depending on its version, Timeout interrupts a call with raise or with throw.
+interrupts = [-> { raise Timeout::Error }, -> { throw :interrupt }]
+trap('USR1') do
+  puts 'done'
+  interrupts.shift.call
+end
+
 puts 'done'
 $stdin.each_line do |line|
-  item, name = line.split
-  Seqd::SEQUENCES[['orders', Process.pid]] = Seqd::SEQUENCES[name] ||= Seqd::Sequence.new(name)
-  Order.create!(item: item)
+  command, name = line.split
+  Seqd::SEQUENCES['orders'] = Seqd::SEQUENCES[name] ||= Seqd::Sequence.new(name)
+  case command
+  when 'fork', 'fork-with-reused-pid'
+    in_child(command != 'fork') {}
+    in_child(command != 'fork') { Order.create!(item: 'child') }
+  when 'take-500' then 500.times { Seqd.nextval('orders') }
+  when 'bulk' then bulk
+  when 'create-table' then create_table
+  else catch(:interrupt) { Order.create!(item: command) }
+  end
 rescue StandardError => e
   puts e.message
 ensure
+  Order.connection_pool.release_connection # Rails does this after each request.
   puts 'done'
 end

@@ -1,0 +1,290 @@
+package compat
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// uncached holds the options of a sequence for which the programs make a call for each ID.
+const uncached = "INCREMENT 2"
+
+// TestContract checks the contract in examples/README.md, with the programs' own block sizes.
+func TestContract(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsProgram)
+
+	for _, a := range applications {
+		item := a.items[len(a.items)-1]
+		t.Run(item, func(t *testing.T) {
+			a.require(t)
+			t.Parallel()
+
+			s := startSite(t, pgserver.ForTest(t, pgserver.Options{}), nil)
+			d := a.start(t, s, "program")
+			d.output(t)
+
+			check := func(name string, f func(*contract)) {
+				if !t.Run(name, func(t *testing.T) { f(&contract{d.probe(t, s, item), d, s}) }) {
+					t.FailNow() // The driver may be in the middle of a command.
+				}
+			}
+
+			for _, fork := range a.forks {
+				check(fork, func(c *contract) { c.checkFork(fork) })
+			}
+			if a.forks != nil {
+				check("fork during a refill", (*contract).checkForkDuringRefill)
+			}
+
+			check("timeout", (*contract).checkTimeout)
+			for way := range a.interrupts {
+				check(fmt.Sprint("interrupt ", way), func(c *contract) { c.checkInterrupt(way) })
+			}
+
+			check("restarts", (*contract).checkRestarts)
+			if a.orm {
+				check("bulk inserts", (*contract).checkBulkInserts)
+				check("new table", (*contract).checkNewTable)
+			}
+		})
+	}
+}
+
+// contract checks a program that has the servers for itself.
+type contract struct {
+	*probe
+	driver *driver
+	site   *site
+}
+
+// run runs a command of the driver, which must succeed.
+func (c *contract) run(command string) {
+	c.t.Helper()
+	c.driver.send(c.t, command, c.sequence)
+	c.wantSuccess()
+}
+
+func (c *contract) wantSuccess() {
+	c.t.Helper()
+	if failure := c.driver.output(c.t); failure != "" {
+		c.t.Fatalf("%s: %s", c.sequence, failure)
+	}
+}
+
+// sessions returns the process IDs of the programs' sessions that meet a condition.
+func (p *probe) sessions(server *pgx.Conn, condition string) []string {
+	p.t.Helper()
+
+	rows, _ := server.Query(p.t.Context(), "SELECT pid::text FROM pg_stat_activity WHERE usename <> 'postgres' AND "+condition)
+	pids, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	must.OK(p.t, err)
+
+	return pids
+}
+
+func (p *probe) await(event string, happened func() bool) {
+	p.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !happened(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			p.t.Fatalf("%s: timed out while waiting for %s", p.sequence, event)
+		}
+	}
+}
+
+// lock makes all calls for the sequence wait. unlock returns when seqd has responded to them.
+func (p *probe) lock(ids string) (unlock func()) {
+	owner := pgserver.Connect(p.t, ids)
+	_, err := owner.Exec(p.t.Context(), "BEGIN; ALTER SEQUENCE "+p.sequence+" NO CYCLE")
+	must.OK(p.t, err)
+
+	return func() {
+		_, err := owner.Exec(p.t.Context(), "ROLLBACK")
+		must.OK(p.t, err)
+		p.await("the responses", func() bool { return len(p.sessions(p.seqd, "state = 'active'")) == 0 })
+	}
+}
+
+// awaitCall returns the process ID of a session in seqd that waits for the lock, other than the given one.
+func (p *probe) awaitCall(except string) string {
+	p.t.Helper()
+
+	var pids []string
+	p.await("a call", func() bool {
+		pids = p.sessions(p.seqd, "wait_event_type = 'Lock' AND pid::text <> '"+except+"'")
+		return len(pids) > 0
+	})
+
+	return pids[0]
+}
+
+// wantChildID expects one row from a child, with an ID after the parent's first block, and returns that ID.
+func (c *contract) wantChildID() int64 {
+	c.t.Helper()
+
+	ids := c.takeRows()
+	if len(ids) != 1 || ids[0] <= 1000 {
+		c.t.Fatalf("the child stored the IDs %v, want one above 1000", ids)
+	}
+	return ids[0]
+}
+
+// checkFork runs a command that forks two children in turn. The first does nothing, and the second inserts a row. Both
+// collect their garbage and exit normally, which is when drivers close connections.
+func (c *contract) checkFork(command string) {
+	// This leaves only the sessions of the next insert, so none of them is about to close.
+	c.exec("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '$r'")
+	c.use(command, "")
+	c.wantIDs(1)
+
+	parentSessions := func() []string { return c.sessions(c.seqd, "true") }
+	before := parentSessions()
+
+	c.run(command)
+	c.wantChildID()
+	c.wantIDs(2)
+
+	c.await("the child's session to close", func() bool { return len(parentSessions()) <= len(before) })
+	if after := parentSessions(); len(before) != 1 || !slices.Equal(before, after) {
+		c.t.Errorf("the parent had the sessions %v before the fork, and %v after it", before, after)
+	}
+}
+
+// checkForkDuringRefill forks while the parent has half of a block, and holds the lock of its connection.
+func (c *contract) checkForkDuringRefill() {
+	c.use("refill", "")
+	c.run("take-500")
+
+	unlock := c.lock(c.site.ids)
+	c.wantIDs(501)
+	parent := c.awaitCall("")
+	c.driver.send(c.t, "fork", c.sequence)
+	c.awaitCall(parent)
+	unlock()
+
+	c.wantSuccess()
+	child := c.wantChildID()
+
+	c.run("take-500")
+	if id := c.id(); id <= 1000 || id/1000 == child/1000 {
+		c.t.Errorf("the parent continued with %d, and the child with %d; want a new block for each", id, child)
+	}
+}
+
+// checkTimeout lets a response arrive after the program has stopped waiting for it.
+func (c *contract) checkTimeout() {
+	c.use("timeout", uncached)
+	c.wantFreshID()
+
+	unlock := c.lock(c.site.ids)
+	c.driver.send(c.t, c.item, c.sequence)
+	c.awaitCall(c.awaitCall(""))
+	unlock()
+
+	c.wantSuccess()
+	c.takeRows()
+	c.wantFreshID()
+}
+
+// checkInterrupt lets a response arrive after an interrupt. The driver confirms the signal with an additional "done".
+func (c *contract) checkInterrupt(way int) {
+	c.use(fmt.Sprint("interrupt", way), uncached)
+	c.wantFreshID()
+
+	unlock := c.lock(c.site.ids)
+	c.driver.send(c.t, c.item, c.sequence)
+	c.awaitCall("")
+	must.OK(c.t, c.driver.process.Signal(syscall.SIGUSR1))
+	outcome := c.driver.output(c.t)
+	unlock()
+
+	c.t.Logf("the interrupted call printed %q", outcome+c.driver.output(c.t))
+	c.takeRows()
+	c.wantFreshID()
+}
+
+// checkCanceledDefault is like checkInterrupt, for column_default.sql.
+func (p *probe) checkCanceledDefault(ids string) {
+	p.use("canceled", uncached)
+	p.wantFreshID()
+
+	unlock := p.lock(ids)
+	failure := make(chan string, 1)
+	go func() { failure <- p.insert() }()
+	p.awaitCall("")
+	must.OK(p.t, p.shop.PgConn().CancelRequest(p.t.Context()))
+	if got := <-failure; !strings.Contains(got, "canceling statement") {
+		p.t.Errorf("%s: got the error %q, want a cancellation", p.sequence, got)
+	}
+	unlock()
+
+	p.wantFreshID()
+}
+
+// checkRestarts restarts each server while the program has idle connections to it.
+func (c *contract) checkRestarts() {
+	c.use("restarts", uncached)
+	c.wantFreshID()
+
+	for _, stop := range []func() error{c.site.seqd.Stop, c.site.seqd.Kill9} {
+		must.OK(c.t, stop())
+		must.OK(c.t, c.site.seqd.Restart())
+		c.seqd = pgserver.Connect(c.t, c.site.ids)
+		c.wantFreshID()
+	}
+
+	connections := len(c.sessions(c.shop, "true"))
+	must.OK(c.t, c.site.postgres.Shutdown())
+	must.OK(c.t, c.site.postgres.Restart())
+	c.shop = pgserver.Connect(c.t, c.site.shop)
+
+	for range connections { // Each broken connection may fail one insert.
+		c.insert()
+	}
+	c.takeRows()
+	c.wantFreshID()
+}
+
+// checkBulkInserts runs the command "bulk" on a table that still has a sequence in PostgreSQL. The driver tries each of
+// the ORM's ways to insert. It prints "stored N" after each that succeeds, and "rejected" after each expected error.
+func (c *contract) checkBulkInserts() {
+	const first = 100_000_000
+	c.use("bulk", fmt.Sprint("START ", first))
+	c.id() // A default that calls seqd must cause no warning.
+	runSQL(c.t, c.site.shop, "ALTER TABLE orders ALTER id SET DEFAULT nextval('orders_id_seq')")
+
+	c.driver.send(c.t, "bulk", c.sequence)
+	want := 0
+	for line := range strings.Lines(c.driver.output(c.t)) {
+		var rows int
+		if _, err := fmt.Sscanf(line, "stored %d", &rows); err != nil && line != "rejected\n" {
+			c.t.Error(line)
+		}
+		want += rows
+	}
+
+	if ids := c.takeRows(); want == 0 || len(ids) != want || ids[0] < first {
+		c.t.Errorf("the rows have the IDs %v, want %d from seqd", ids, want)
+	}
+}
+
+// checkNewTable lets the ORM create the table, and checks that PostgreSQL cannot generate IDs for it.
+func (c *contract) checkNewTable() {
+	c.use("table", "")
+	runSQL(c.t, c.site.shop, "DROP TABLE orders")
+	c.run("create-table")
+	c.wantIDs(1)
+
+	_, err := c.shop.Exec(c.t.Context(), "INSERT INTO orders (item) VALUES ('without an ID')")
+	if err == nil || !strings.Contains(err.Error(), `null value in column "id"`) {
+		c.t.Errorf("an insert without an ID returned %v, want a NOT NULL violation", err)
+	}
+}

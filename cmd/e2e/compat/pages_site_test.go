@@ -1,0 +1,69 @@
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/manual"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ports"
+	"seqd/cmd/e2e/harness/seqdserver"
+)
+
+// shopSchema creates a table that rejects some rows and reports their IDs in the error message.
+const shopSchema = `
+CREATE ROLE app LOGIN;
+CREATE TABLE orders (id bigserial PRIMARY KEY, item text);
+GRANT ALL ON orders, orders_id_seq TO app;
+GRANT CREATE ON SCHEMA public TO app;
+CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused %', NEW.id; END $$;
+CREATE TRIGGER refuse AFTER INSERT ON orders FOR EACH ROW WHEN (NEW.item = 'refused') EXECUTE FUNCTION refuse();`
+
+// smallBlocks holds replacements that make the programs need many blocks.
+var smallBlocks = []string{", 1000)", ", 2)", "<= 500", "<= 1"}
+
+// site holds the servers that the examples use.
+type site struct {
+	seqd         *seqdserver.Server
+	postgres     *pgserver.Server
+	ids, shop    string            // The superuser's connection strings for seqd and PostgreSQL.
+	placeholders *strings.Replacer // Adapts an example to the servers.
+}
+
+// startSite starts seqd, and prepares both servers as the manual says. replacements holds pairs of old and new text for
+// the examples, in addition to their hosts and port.
+func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
+	const rules = "host all +with_password 127.0.0.1/32 scram-sha-256\nhost all all 127.0.0.1/32 trust\n"
+	hba := filepath.Join(t.TempDir(), "hba.conf")
+	must.OK(t, os.WriteFile(hba, []byte(rules), 0o600))
+	seqd := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: t.TempDir(),
+		Listen:  ports.AddrForTest(t),
+		Args:    []string{"--cluster-listen", "off", "--hba-file", hba},
+	})
+
+	host, port := seqd.HostPort()
+	addresses := []string{"db1", pg.Host(), "ids1", host, "ids2", host, "ids3", host, "5433", port}
+	s := &site{
+		seqd:         seqd,
+		postgres:     pg,
+		ids:          "postgres://postgres@" + seqd.Addr() + "/ids",
+		shop:         pg.DSN("shop"),
+		placeholders: strings.NewReplacer(append(addresses, replacements...)...),
+	}
+
+	runSQL(t, seqd.DSN(), "CREATE DATABASE ids")
+	runSQL(t, seqd.DSN(), "CREATE ROLE with_password")
+	runSQL(t, s.ids, codeOf(t, "applications.md", "Preparing the sequence", s.placeholders)[0])
+	runSQL(t, s.ids, "SELECT seqd.advance('orders', 999999)") // The checks recognize these IDs by their seven digits.
+
+	runSQL(t, pg.DSN("postgres"), "CREATE DATABASE shop")
+	runSQL(t, s.shop, shopSchema)
+	runSQL(t, s.shop, s.placeholders.Replace(seqdserver.Sources(t, manual.Example(t, "column_default.sql"))))
+	runSQL(t, s.shop, codeOf(t, "postgresql-tools.md", "Calling seqd from a column default", s.placeholders)[0])
+
+	return s
+}
