@@ -15,7 +15,6 @@ class Seqd {
 
     private int host;
     private Connection connection;
-    private boolean reusable; // The last attempt has read its whole response.
     private SQLException error;
 
     /** Runs a statement that is safe to repeat, and returns its row of integers. Retries for up to 15 seconds. */
@@ -29,9 +28,15 @@ class Seqd {
                     if (String.valueOf(e.getSQLState()).matches(PERMANENT)) throw new IllegalStateException(e);
                     error = e;
                     host = (host + 1) % HOSTS.length;
+                } catch (RuntimeException | Error e) {
+                    connection = null; // The driver would return the unread response to the next call.
+                    throw e;
                 }
-                try {
+                try (Connection broken = connection) {
+                    connection = null;
                     Thread.sleep(100);
+                } catch (SQLException e) {
+                    error.addSuppressed(e);
                 } catch (InterruptedException e) {
                     Thread.currentThread().interrupt();
                     break;
@@ -42,18 +47,13 @@ class Seqd {
     }
 
     private Long[] attempt(String sql, String argument) throws SQLException {
-        if (!reusable) { // The driver would take the rest of the last response for the next one.
-            if (connection != null) connection.close();
-            connection = DriverManager.getConnection(String.format(URL, HOSTS[host]));
-        }
-        reusable = false;
+        if (connection == null) connection = DriverManager.getConnection(String.format(URL, HOSTS[host]));
         try (PreparedStatement s = connection.prepareStatement(sql)) {
             s.setString(1, argument);
             ResultSet result = s.executeQuery();
             result.next();
             Long[] row = new Long[result.getMetaData().getColumnCount()];
             for (int i = 0; i < row.length; i++) row[i] = result.getObject(i + 1, Long.class);
-            reusable = true;
             return row;
         }
     }

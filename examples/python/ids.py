@@ -33,23 +33,24 @@ T = TypeVar("T")
 
 
 def per_process(first: T, create: Callable[[], T]) -> Callable[[], T]:
-    """Returns a function that returns first in this process, and a separate object in each forked process."""
-    # uWSGI forks without running Python's hooks. The parent's ID is included because process IDs are reused.
+    """Returns a function that returns first in this process, and a new object in each forked process."""
+    # uWSGI forks without running Python's hooks. Process IDs are reused, so the key includes the parent's.
     objects = collections.defaultdict(create, {(os.getpid(), os.getppid()): first})
     return lambda: objects[os.getpid(), os.getppid()]
 
 
 def can_prefetch() -> bool:
-    """Reports whether a fork is safe during a refill. uWSGI's workers would hang, and gevent would copy the refill."""
-    in_uwsgi_master = "uwsgi" in sys.modules and sys.modules["uwsgi"].worker_id() == 0
+    """Reports whether a refill can continue in the background, where a fork might interrupt it."""
+    # If uWSGI forks while a thread runs, the worker can hang. Under gevent, the thread would continue in the child.
+    in_uwsgi_master = getattr(sys.modules.get("uwsgi"), "worker_id", lambda: None)() == 0
     return not in_uwsgi_master and "gevent.threading" not in sys.modules
 
 
 class Seqd:
-    """A connection that moves to the next node after an error. Threads share it, and a forked process gets its own."""
+    """A connection that moves to the next node after an error. Create it once, and share it between threads."""
 
     def __init__(self) -> None:
-        self.own = per_process(self, Seqd)
+        self.own = per_process(self, type(self))
         self.hosts = itertools.cycle(HOSTS)  # given a list, psycopg 3.1 never gets past a frozen host
         self.lock = threading.Lock()
         self.connection: psycopg.Connection[Any] | None = None
@@ -71,7 +72,7 @@ class Seqd:
                     self.error = e
                     self.disconnect()
                     time.sleep(0.1)
-                except BaseException:  # after an interrupt, the response may still arrive
+                except BaseException:  # after an interrupt, the state of the connection is unknown
                     self.disconnect()
                     raise
             raise TimeoutError("seqd is unavailable") from self.error
@@ -83,13 +84,15 @@ class Seqd:
         # libpq has no timeout for a query, so a timer shuts down the socket.
         with socket.socket(fileno=os.dup(self.connection.fileno())) as s, self.connection.cursor() as c:
             timer = threading.Timer(2, s.shutdown, [socket.SHUT_RDWR])
-            timer.start()
+            timer.daemon = True
             try:
+                timer.start()
                 c.execute(sql, args)
                 return c.fetchone()
             finally:
                 timer.cancel()
-                timer.join()
+                if timer.is_alive():
+                    timer.join()
 
     def disconnect(self) -> None:
         if self.connection:
@@ -98,10 +101,10 @@ class Seqd:
 
 
 class Sequence:
-    """Cached values of a sequence. Threads share them, and a forked process gets its own."""
+    """Cached values of a sequence. Create the object once, and share it between threads."""
 
     def __init__(self, name: str) -> None:
-        self.own = per_process(self, lambda: Sequence(name))
+        self.own = per_process(self, lambda: type(self)(name))
         self.name = name
         self.seqd = Seqd()
         self.lock = threading.Lock()

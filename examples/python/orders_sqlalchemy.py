@@ -2,13 +2,14 @@
 from typing import Any
 
 from sqlalchemy import BigInteger, Insert, PoolProxiedConnection, QueuePool, Text, create_engine
+from sqlalchemy.ext.compiler import compiles
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from ids import nextval, per_process
 
 
 class PerProcessPool(QueuePool):
-    """Gives a forked process its own connections. SQLAlchemy's pools would give it those of its parent."""
+    """Gives a forked process its own pool. For statistics and pool events there, use shop.pool.own()."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -24,13 +25,15 @@ class PerProcessPool(QueuePool):
 shop = create_engine("postgresql+psycopg://app@db1/shop", poolclass=PerProcessPool, pool_pre_ping=True)
 
 
-def next_order(context: Any) -> int:
-    # from_select gives all rows one ID. PostgreSQL rejects the duplicates, but ON CONFLICT would silently drop them.
-    sql = context.compiled
-    for statement in sql.statement, *(cte.element for cte in sql.ctes or ()):
-        if isinstance(statement, Insert) and statement.select is not None and "ON CONFLICT" in sql.string:
-            raise ValueError("from_select cannot get an ID for each row. Fetch the rows, and pass them to values()")
-    return nextval("orders")
+@compiles(Insert)
+def check_from_select(insert: Insert, compiler: Any, **options: Any) -> str:
+    """from_select calls a default only once. This rejects the statement if PostgreSQL would not report duplicates."""
+    sql = compiler.visit_insert(insert, **options)
+    uses_default = any("seqd" in column.info and column.table == insert.table for column in compiler.insert_prefetch)
+    if insert.select is not None and uses_default and ("ON CONFLICT" in sql or len(insert.table.primary_key) != 1):
+        raise ValueError("from_select would give all rows the same ID. Fetch the rows, and pass them to values(). "
+                         "For a single row, you can also select literal(nextval(...)) as its ID")
+    return sql
 
 
 class Base(DeclarativeBase):
@@ -41,7 +44,8 @@ class Order(Base):
     __tablename__ = "orders"
     # SQLAlchemy knows each ID before the INSERT, so add_all is correct even if the IDs are not in ascending order.
     # Without autoincrement=False, Alembic would give the column a sequence in PostgreSQL.
-    id: Mapped[int] = mapped_column(BigInteger, primary_key=True, autoincrement=False, default=next_order)
+    id: Mapped[int] = mapped_column(BigInteger, primary_key=True, autoincrement=False,
+                                    default=lambda: nextval("orders"), info={"seqd": True})
     item: Mapped[str] = mapped_column(Text)
 
 

@@ -21,7 +21,7 @@ module Seqd
     (SEQUENCES[name] ||= Sequence.new(name)).nextval
   end
 
-  # Identifies this process. The parent's ID is included because process IDs are reused.
+  # Identifies this process. Process IDs are reused, so the result includes the parent's.
   def self.process
     [Process.pid, Process.ppid]
   end
@@ -35,7 +35,7 @@ module Seqd
 
     # Runs a statement that is safe to repeat, and returns its row of integers. Retries for up to 15 seconds.
     def query(sql, *args)
-      own = @per_process[Seqd.process] ||= Connection.new
+      own = @per_process[Seqd.process] ||= self.class.new
       return own.query(sql, *args) unless own == self
 
       deadline = Time.now + 15
@@ -56,26 +56,29 @@ module Seqd
     end
 
     private def attempt(sql, args)
-      disconnect if @pg&.transaction_status == PG::PQTRANS_ACTIVE # An interrupted call has not read its response.
-      @pg ||= PG.connect("host=#{@hosts.first} #{OPTIONS}")
-      @pg.send_query_params(sql, args)
+      connect unless @pg
+      @pg.send_query_params(sql, args) # This fails if an interrupted call has left its response unread.
       raise PG::Error, 'the node did not respond' unless @pg.block(2)
       @pg.get_last_result.values.first.map { |value| value&.to_i }
+    end
+
+    private def connect
+      pg = PG.connect("host=#{@hosts.first} #{OPTIONS}")
+      ObjectSpace.define_finalizer(self, Connection.finalizer(pg, Seqd.process))
+      @pg = pg
     end
 
     private def disconnect
       pg, @pg = @pg, nil
       pg&.close
+      ObjectSpace.undefine_finalizer(self)
     end
 
-    # Keeps pg from closing the parent's connection when a forked process exits.
-    def detach_if_inherited
-      @pg.socket_io.reopen(IO::NULL) if @pg&.status == PG::CONNECTION_OK && @per_process[Seqd.process] != self
+    # Keeps a forked process from closing its parent's connection, when it exits or collects garbage.
+    def self.finalizer(pg, owner)
+      proc { pg.socket_io.reopen(IO::NULL) if Seqd.process != owner }
     end
   end
-
-  # This runs at exit. Unlike at_exit, it also runs in a process that was forked in an exit handler.
-  ObjectSpace.define_finalizer(SEQUENCES) { ObjectSpace.each_object(Connection, &:detach_if_inherited) }
 
   # Cached values of a sequence. Threads share them, and a forked process gets its own.
   class Sequence
@@ -86,7 +89,7 @@ module Seqd
     end
 
     def nextval
-      own = @per_process[Seqd.process] ||= Sequence.new(@name)
+      own = @per_process[Seqd.process] ||= self.class.new(@name)
       return own.nextval unless own == self
 
       loop do
@@ -111,30 +114,45 @@ module Seqd
     end
   end
 
-  # insert_all, upsert_all and their variants skip callbacks, so this adds the IDs for each model that has next_seqd_id.
+  # Lets a model take its IDs from seqd.
+  module Model
+    def ids_from_seqd(sequence, column: 'id')
+      define_singleton_method(:seqd_sequence) { sequence }
+      define_singleton_method(:seqd_column) { columns_hash.fetch(column.to_s) }
+      before_create { self[column] ||= self.class.next_seqd_id }
+      ActiveRecord::InsertAll.prepend(BulkInsert)
+    end
+
+    def next_seqd_id
+      if !@seqd_warned && (seqd_column.default_function&.start_with?('nextval(') || seqd_column.try(:identity?))
+        @seqd_warned = true
+        warn "#{table_name}.#{seqd_column.name} has a sequence in PostgreSQL, whose IDs can collide with seqd's. " \
+             "To remove it, follow seqd's docs/moving.md from step 2"
+      end
+      Seqd.nextval(seqd_sequence)
+    end
+  end
+
+  # Adds the missing IDs in insert_all, upsert_all and their variants, which skip callbacks.
   module BulkInsert
     def initialize(model_or_relation, *others, rows, **options)
       model = model_or_relation.all.klass
-      if model.respond_to?(:next_seqd_id)
-        rows = rows.map(&:stringify_keys).each { |row| row[model.primary_key] ||= model.next_seqd_id }
+      if (@seqd_column = model.try(:seqd_column)&.name)
+        rows = rows.map { |row| row.transform_keys { |key| model.attribute_alias(key) || key.to_s } }
+        rows.each { |row| row[@seqd_column] ||= model.next_seqd_id }
       end
       super(model_or_relation, *others, rows, **options)
+    end
+
+    # An upsert must keep the ID of an existing row.
+    def updatable_columns
+      super - [@seqd_column]
     end
   end
 end
 
 # The column must have no default: create_table :orders, id: :bigint, default: nil
 class Order < ActiveRecord::Base
-  ActiveRecord::InsertAll.prepend(Seqd::BulkInsert)
-  before_create { self.id ||= self.class.next_seqd_id }
-
-  def self.next_seqd_id
-    column = columns_hash[primary_key]
-    if !@warned && (column.default_function&.start_with?('nextval(') || column.try(:identity?))
-      @warned = true
-      warn "#{table_name}.#{primary_key} has a sequence in PostgreSQL, whose IDs can collide with seqd's. " \
-           "To remove it, follow seqd's docs/moving.md"
-    end
-    Seqd.nextval('orders')
-  end
+  extend Seqd::Model
+  ids_from_seqd 'orders'
 end

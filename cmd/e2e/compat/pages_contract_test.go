@@ -49,6 +49,9 @@ func TestContract(t *testing.T) {
 			for way := range a.interrupts {
 				check(fmt.Sprint("interrupt ", way), func(c *contract) { c.checkInterrupt(way) })
 			}
+			if a.interrupts > 0 {
+				check("interrupt during a refill", (*contract).checkInterruptDuringRefill)
+			}
 
 			check("restarts", (*contract).checkRestarts)
 			if a.orm {
@@ -194,11 +197,28 @@ func (c *contract) checkTimeout() {
 	c.wantFreshID()
 }
 
-// checkInterrupt lets a response arrive after an interrupt. The driver confirms the signal with an additional "done".
+// checkInterrupt lets a response arrive after an interrupt.
 func (c *contract) checkInterrupt(way int) {
 	c.use(fmt.Sprint("interrupt", way), uncached)
 	c.wantFreshID()
 
+	c.interrupt()
+	c.wantFreshID()
+}
+
+// checkInterruptDuringRefill interrupts a caller that waits for the first block.
+func (c *contract) checkInterruptDuringRefill() {
+	c.use("interrupted_refill", "")
+
+	ids := append(c.interrupt(), c.id(), c.id())
+	if distinct := slices.Compact(slices.Sorted(slices.Values(ids))); len(distinct) != len(ids) {
+		c.t.Errorf("got the IDs %v, want no duplicate", ids)
+	}
+}
+
+// interrupt signals the driver during an insert, and returns the ID if the insert succeeds anyway. The driver confirms
+// the signal with an additional "done".
+func (c *contract) interrupt() []int64 {
 	unlock := c.lock(c.site.ids)
 	c.driver.send(c.t, c.item, c.sequence)
 	c.awaitCall("")
@@ -207,8 +227,7 @@ func (c *contract) checkInterrupt(way int) {
 	unlock()
 
 	c.t.Logf("the interrupted call printed %q", outcome+c.driver.output(c.t))
-	c.takeRows()
-	c.wantFreshID()
+	return c.takeRows()
 }
 
 // checkCanceledDefault is like checkInterrupt, for column_default.sql.

@@ -1,5 +1,6 @@
 import java.sql.*;
 import java.util.*;
+import java.util.logging.*;
 import org.hibernate.*;
 import org.hibernate.cfg.Configuration;
 import org.hibernate.tool.hbm2ddl.SchemaExport;
@@ -65,15 +66,22 @@ class Play {
         session.close();
     }
 
-    /** Interrupts the thread at the first signal, and throws an Error in it at the second. That needs Java 19 or older. */
+    static final Logger DRIVER_LOG = Logger.getLogger("org.postgresql.core.v3.QueryExecutorImpl");
+
+    /** Throws an Error inside the driver, when it logs the next message that it receives. */
+    static void failInDriver() {
+        DRIVER_LOG.setFilter(record -> {
+            DRIVER_LOG.setLevel(Level.OFF);
+            throw new OutOfMemoryError("interrupted");
+        });
+        DRIVER_LOG.setLevel(Level.FINEST);
+    }
+
     static void interruptOnSignal(Thread thread) {
-        Iterator<Runnable> ways = List.<Runnable>of(thread::interrupt, thread::stop).iterator();
+        Iterator<Runnable> ways = List.<Runnable>of(thread::interrupt, Play::failInDriver, thread::interrupt).iterator();
         Signal.handle(new Signal("USR1"), signal -> {
-            try {
-                ways.next().run();
-            } finally {
-                System.out.println("done");
-            }
+            ways.next().run();
+            System.out.println("done");
         });
     }
 

@@ -28,6 +28,23 @@ def in_child(reuse_pid)
   raise 'the child failed' unless Process.wait2(child)[1].success?
 end
 
+# Checks a connection that the application holds itself. One child uses it, and another drops it.
+def check_connection(reuse_pid)
+  held = Thread.new { [Seqd::Connection.new] }.value
+  session = -> { Thread.new { held.first.query('SELECT pg_backend_pid()') }.value } # This keeps it off our stack.
+  parent = session.call
+  in_child(reuse_pid) { raise "a child uses its parent's connection" if session.call == parent }
+  in_child(reuse_pid) { held.clear }
+  raise "a child has closed its parent's connection" if session.call != parent
+  held.first.send(:disconnect)
+end
+
+# A model whose ID is not the primary key of its table.
+class Product < ActiveRecord::Base
+  extend Seqd::Model
+  ids_from_seqd 'orders', column: :number
+end
+
 # Another model must keep PostgreSQL's IDs.
 class Note < ActiveRecord::Base; end
 
@@ -43,8 +60,16 @@ def bulk
   raise "want one warning, got: #{$stderr.string}" unless $stderr.string.scan('has a sequence in PostgreSQL').one?
 
   id = Order.maximum(:id)
-  Order.upsert_all([{ id: id, item: 'updated' }])
-  raise 'an explicit ID was replaced' unless Order.find(id).item == 'updated'
+  Order.alias_attribute :number, :id
+  %w[id number].each do |name|
+    Order.upsert_all([{ name => id, item: name }])
+    raise "an explicit #{name} was replaced" unless Order.find(id).item == name
+  end
+
+  Product.connection.execute('CREATE TABLE products (name text PRIMARY KEY, number bigint NOT NULL, price int)')
+  number = Product.create!(name: 'a').number
+  Product.upsert_all([{ name: 'a', price: 1 }])
+  raise 'an upsert has changed an ID' unless Product.pluck(:number, :price) == [[number, 1]]
 
   Note.connection.create_table(:notes) { |t| t.text :item }
   raise 'another model got IDs from seqd' unless Note.insert_all!(rows, returning: [:id]).rows == [[1], [2]]
@@ -62,7 +87,7 @@ end
 interrupts = [-> { raise Timeout::Error }, -> { throw :interrupt }]
 trap('USR1') do
   puts 'done'
-  interrupts.shift.call
+  interrupts.rotate!.last.call
 end
 
 puts 'done'
@@ -71,6 +96,7 @@ $stdin.each_line do |line|
   Seqd::SEQUENCES['orders'] = Seqd::SEQUENCES[name] ||= Seqd::Sequence.new(name)
   case command
   when 'fork', 'fork-with-reused-pid'
+    check_connection(command != 'fork')
     in_child(command != 'fork') {}
     in_child(command != 'fork') { Order.create!(item: 'child') }
   when 'take-500' then 500.times { Seqd.nextval('orders') }

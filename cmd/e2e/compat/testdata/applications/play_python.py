@@ -44,13 +44,18 @@ def in_child(fork, work):
 
 def check_prefetching():
     """Checks that no refill runs in the background where a fork would not survive it."""
-    for module, worker, want in ("uwsgi", 0, False), ("uwsgi", 1, True), ("gevent.threading", 1, False):
-        sys.modules[module] = types.SimpleNamespace(worker_id=lambda: worker)
+    for module, contents, want in (
+        ("uwsgi", {"worker_id": lambda: 0}, False),
+        ("uwsgi", {"worker_id": lambda: 1}, True),
+        ("uwsgi", {}, True),  # a project's directory of that name
+        ("gevent.threading", {}, False),
+    ):
+        sys.modules[module] = types.SimpleNamespace(**contents)
         sequence = ids.Sequence("orders")
         sequence.cache.append(0)
         sequence.nextval()
         del sys.modules[module]
-        assert (sequence.thread.ident is not None) == want, (module, worker)
+        assert (sequence.thread.ident is not None) == want, (module, want)
         if want:
             sequence.thread.join()
 
