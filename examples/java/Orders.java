@@ -28,9 +28,6 @@ class Seqd {
                     if (String.valueOf(e.getSQLState()).matches(PERMANENT)) throw new IllegalStateException(e);
                     error = e;
                     host = (host + 1) % HOSTS.length;
-                } catch (RuntimeException | Error e) {
-                    connection = null; // The driver would return the unread response to the next call.
-                    throw e;
                 }
                 try (Connection broken = connection) {
                     connection = null;

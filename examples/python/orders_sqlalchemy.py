@@ -25,12 +25,15 @@ class PerProcessPool(QueuePool):
 shop = create_engine("postgresql+psycopg://app@db1/shop", poolclass=PerProcessPool, pool_pre_ping=True)
 
 
-@compiles(Insert)
+@compiles(Insert)  # a process can have only one such hook, so merge this with any of your own
 def check_from_select(insert: Insert, compiler: Any, **options: Any) -> str:
     """from_select calls a default only once. This rejects the statement if PostgreSQL would not report duplicates."""
     sql = compiler.visit_insert(insert, **options)
-    uses_default = any("seqd" in column.info and column.table == insert.table for column in compiler.insert_prefetch)
-    if insert.select is not None and uses_default and ("ON CONFLICT" in sql or len(insert.table.primary_key) != 1):
+    if insert.select is None:
+        return sql
+
+    ids = {c for c in compiler.insert_prefetch if "seqd" in getattr(c, "info", ()) and c.table == insert.table}
+    if ids and ("ON CONFLICT" in sql or ids != set(insert.table.primary_key)):
         raise ValueError("from_select would give all rows the same ID. Fetch the rows, and pass them to values(). "
                          "For a single row, you can also select literal(nextval(...)) as its ID")
     return sql
@@ -44,6 +47,7 @@ class Order(Base):
     __tablename__ = "orders"
     # SQLAlchemy knows each ID before the INSERT, so add_all is correct even if the IDs are not in ascending order.
     # Without autoincrement=False, Alembic would give the column a sequence in PostgreSQL.
+    # info marks the column for check_from_select.
     id: Mapped[int] = mapped_column(BigInteger, primary_key=True, autoincrement=False,
                                     default=lambda: nextval("orders"), info={"seqd": True})
     item: Mapped[str] = mapped_column(Text)

@@ -114,12 +114,17 @@ module Seqd
     end
   end
 
-  # Lets a model take its IDs from seqd.
+  # Lets a model take its IDs from seqd. By default, the column is the primary key, or the id of a composite key.
   module Model
-    def ids_from_seqd(sequence, column: 'id')
+    def ids_from_seqd(sequence, column: nil)
       define_singleton_method(:seqd_sequence) { sequence }
-      define_singleton_method(:seqd_column) { columns_hash.fetch(column.to_s) }
-      before_create { self[column] ||= self.class.next_seqd_id }
+      define_singleton_method(:seqd_column) do
+        columns_hash.fetch(column&.to_s || (primary_key.is_a?(String) ? primary_key : 'id'))
+      end
+      before_create do
+        name = self.class.seqd_column.name # self['id'] would mean the whole primary key.
+        _write_attribute(name, self.class.next_seqd_id) unless _read_attribute(name)
+      end
       ActiveRecord::InsertAll.prepend(BulkInsert)
     end
 
@@ -137,16 +142,22 @@ module Seqd
   module BulkInsert
     def initialize(model_or_relation, *others, rows, **options)
       model = model_or_relation.all.klass
-      if (@seqd_column = model.try(:seqd_column)&.name)
-        rows = rows.map { |row| row.transform_keys { |key| model.attribute_alias(key) || key.to_s } }
-        rows.each { |row| row[@seqd_column] ||= model.next_seqd_id }
-      end
+      rows = rows.map { |row| with_seqd_id(model, row) } if model.respond_to?(:seqd_column)
       super(model_or_relation, *others, rows, **options)
     end
 
-    # An upsert must keep the ID of an existing row.
+    # An upsert must not replace an existing row's ID with a generated one.
     def updatable_columns
-      super - [@seqd_column]
+      super - [@generated_column]
+    end
+
+    private def with_seqd_id(model, row)
+      column = model.seqd_column.name
+      key = row.keys.find { |name| (model.attribute_alias(name) || name.to_s) == column } || column
+      return row if row[key]
+
+      @generated_column = column
+      row.merge(key => model.next_seqd_id)
     end
   end
 end

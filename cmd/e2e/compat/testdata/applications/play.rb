@@ -45,6 +45,11 @@ class Product < ActiveRecord::Base
   ids_from_seqd 'orders', column: :number
 end
 
+class Ticket < ActiveRecord::Base
+  extend Seqd::Model
+  ids_from_seqd 'orders'
+end
+
 # Another model must keep PostgreSQL's IDs.
 class Note < ActiveRecord::Base; end
 
@@ -60,16 +65,23 @@ def bulk
   raise "want one warning, got: #{$stderr.string}" unless $stderr.string.scan('has a sequence in PostgreSQL').one?
 
   id = Order.maximum(:id)
+  Order.upsert_all([{ id: id, item: 'updated' }])
+  raise 'an explicit ID was replaced' unless Order.find(id).item == 'updated'
+
+  # Only later versions of Rails accept an alias here, so this checks the row that they would receive.
   Order.alias_attribute :number, :id
-  %w[id number].each do |name|
-    Order.upsert_all([{ name => id, item: name }])
-    raise "an explicit #{name} was replaced" unless Order.find(id).item == name
-  end
+  row = ActiveRecord::InsertAll.allocate.send(:with_seqd_id, Order, { number: id })
+  raise 'an ID under an alias was replaced' unless row == { number: id }
 
   Product.connection.execute('CREATE TABLE products (name text PRIMARY KEY, number bigint NOT NULL, price int)')
   number = Product.create!(name: 'a').number
   Product.upsert_all([{ name: 'a', price: 1 }])
   raise 'an upsert has changed an ID' unless Product.pluck(:number, :price) == [[number, 1]]
+  Product.upsert_all([{ name: 'a', number: 7 }])
+  raise 'an upsert has ignored an explicit ID' unless Product.pluck(:number) == [7]
+
+  Ticket.connection.create_table(:tickets, primary_key: :code, id: :bigint, default: nil)
+  raise 'a primary key with another name got no ID' unless Ticket.create!.code > number
 
   Note.connection.create_table(:notes) { |t| t.text :item }
   raise 'another model got IDs from seqd' unless Note.insert_all!(rows, returning: [:id]).rows == [[1], [2]]
