@@ -146,7 +146,7 @@ module Seqd
       super(model_or_relation, *others, rows, **options)
     end
 
-    # An upsert must not replace an existing row's ID with a generated one.
+    # If any row of an upsert has a generated ID, all existing rows keep their IDs.
     def updatable_columns
       super - [@generated_column]
     end
