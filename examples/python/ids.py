@@ -31,12 +31,19 @@ BLOCK = """SELECT first, last FROM seqd.nextval_range((
 
 T = TypeVar("T")
 
+forks: list[None] = []
+os.register_at_fork(after_in_child=lambda: forks.append(None))
+
+
+def process() -> tuple[int, int, int]:
+    """Identifies this process. No part is enough alone: uWSGI skips Python's fork hooks, and process IDs can repeat."""
+    return len(forks), os.getpid(), os.getppid()
+
 
 def per_process(first: T, create: Callable[[], T]) -> Callable[[], T]:
     """Returns a function that returns first in this process, and a new object in each forked process."""
-    # uWSGI forks without running Python's hooks. Process IDs are reused, so the key includes the parent's.
-    objects = collections.defaultdict(create, {(os.getpid(), os.getppid()): first})
-    return lambda: objects[os.getpid(), os.getppid()]
+    objects = collections.defaultdict(create, {process(): first})
+    return lambda: objects[process()]
 
 
 def can_prefetch() -> bool:

@@ -21,8 +21,16 @@ def interrupt(*_):
 
 def fork_with_reused_pid():
     parent = os.getpid()
-    if (child := os.fork()) == 0:
+    if (child := fork_without_hooks()) == 0:
         ids.os = types.SimpleNamespace(**{**vars(os), "getpid": lambda: parent})
+    return child
+
+
+def fork_into_namespace():
+    """Imitates process 1 forking into a new PID namespace, where the child has the same two process IDs."""
+    pid, ppid = os.getpid(), os.getppid()
+    if (child := os.fork()) == 0:
+        ids.os = types.SimpleNamespace(**{**vars(os), "getpid": lambda: pid, "getppid": lambda: ppid})
     return child
 
 
@@ -31,7 +39,12 @@ def fork_without_hooks():
     return ctypes.PyDLL(None).fork()
 
 
-FORKS = {"fork": os.fork, "fork-with-reused-pid": fork_with_reused_pid, "fork-without-hooks": fork_without_hooks}
+FORKS = {
+    "fork": os.fork,
+    "fork-with-reused-pid": fork_with_reused_pid,
+    "fork-without-hooks": fork_without_hooks,
+    "fork-into-namespace": fork_into_namespace,
+}
 
 
 def in_child(fork, work):
