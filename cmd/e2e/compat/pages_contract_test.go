@@ -6,12 +6,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -94,25 +94,16 @@ func (p *probe) sessions(server *pgx.Conn, condition string) []string {
 	return pids
 }
 
-func (p *probe) await(event string, happened func() bool) {
-	p.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !happened(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			p.t.Fatalf("%s: timed out while waiting for %s", p.sequence, event)
-		}
-	}
-}
-
 // lock makes all calls for the sequence wait. unlock returns when seqd has responded to them.
-func (p *probe) lock(ids string) (unlock func()) {
-	owner := pgserver.Connect(p.t, ids)
+func (p *probe) lock() (unlock func()) {
+	owner := pgserver.Connect(p.t, p.seqd.Config().ConnString())
 	_, err := owner.Exec(p.t.Context(), "BEGIN; ALTER SEQUENCE "+p.sequence+" NO CYCLE")
 	must.OK(p.t, err)
 
 	return func() {
 		_, err := owner.Exec(p.t.Context(), "ROLLBACK")
 		must.OK(p.t, err)
-		p.await("the responses", func() bool { return len(p.sessions(p.seqd, "state = 'active'")) == 0 })
+		seqdserver.Eventually(p.t, "seqd has responded", func() bool { return len(p.sessions(p.seqd, "state = 'active'")) == 0 })
 	}
 }
 
@@ -121,7 +112,7 @@ func (p *probe) awaitCall(except string) string {
 	p.t.Helper()
 
 	var pids []string
-	p.await("a call", func() bool {
+	seqdserver.Eventually(p.t, "a call waits for "+p.sequence, func() bool {
 		pids = p.sessions(p.seqd, "wait_event_type = 'Lock' AND pid::text <> '"+except+"'")
 		return len(pids) > 0
 	})
@@ -144,7 +135,7 @@ func (c *contract) wantChildID() int64 {
 // collect their garbage and exit normally, which is when drivers close connections.
 func (c *contract) checkFork(command string) {
 	// This leaves only the sessions of the next insert, so none of them is about to close.
-	c.exec("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '$r'")
+	c.disconnect()
 	c.use(command, "")
 	c.wantIDs(1)
 
@@ -155,7 +146,7 @@ func (c *contract) checkFork(command string) {
 	c.wantChildID()
 	c.wantIDs(2)
 
-	c.await("the child's session to close", func() bool { return len(parentSessions()) <= len(before) })
+	seqdserver.Eventually(c.t, "the child's session closes", func() bool { return len(parentSessions()) <= len(before) })
 	if after := parentSessions(); len(before) != 1 || !slices.Equal(before, after) {
 		c.t.Errorf("the parent had the sessions %v before the fork, and %v after it", before, after)
 	}
@@ -166,7 +157,7 @@ func (c *contract) checkForkDuringRefill() {
 	c.use("refill", "")
 	c.run("take-500")
 
-	unlock := c.lock(c.site.ids)
+	unlock := c.lock()
 	c.wantIDs(501)
 	parent := c.awaitCall("")
 	c.driver.send(c.t, "fork", c.sequence)
@@ -187,7 +178,7 @@ func (c *contract) checkTimeout() {
 	c.use("timeout", uncached)
 	c.wantFreshID()
 
-	unlock := c.lock(c.site.ids)
+	unlock := c.lock()
 	c.driver.send(c.t, c.item, c.sequence)
 	c.awaitCall(c.awaitCall(""))
 	unlock()
@@ -219,7 +210,7 @@ func (c *contract) checkInterruptDuringRefill() {
 // interrupt signals the driver during an insert, and returns the ID if the insert succeeds anyway. The driver confirms
 // the signal with an additional "done".
 func (c *contract) interrupt() []int64 {
-	unlock := c.lock(c.site.ids)
+	unlock := c.lock()
 	c.driver.send(c.t, c.item, c.sequence)
 	c.awaitCall("")
 	must.OK(c.t, c.driver.process.Signal(syscall.SIGUSR1))
@@ -231,11 +222,11 @@ func (c *contract) interrupt() []int64 {
 }
 
 // checkCanceledDefault is like checkInterrupt, for column_default.sql.
-func (p *probe) checkCanceledDefault(ids string) {
+func (p *probe) checkCanceledDefault() {
 	p.use("canceled", uncached)
 	p.wantFreshID()
 
-	unlock := p.lock(ids)
+	unlock := p.lock()
 	failure := make(chan string, 1)
 	go func() { failure <- p.insert() }()
 	p.awaitCall("")

@@ -88,6 +88,11 @@ func (p *probe) exec(sql string) {
 	must.OK(p.t, err)
 }
 
+// disconnect closes the program's sessions in seqd.
+func (p *probe) disconnect() {
+	p.exec("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '$r'")
+}
+
 // id inserts a row, deletes it, and returns the ID that was stored.
 func (p *probe) id() int64 {
 	p.t.Helper()
@@ -174,7 +179,7 @@ func checkDefault(t *testing.T, ids, shop string) {
 		p.wantIDs(-1<<63, -1<<63+1)
 		p.wantError("reached maximum value")
 		p.checkKinds()
-		p.checkCanceledDefault(ids)
+		p.checkCanceledDefault()
 	}
 }
 
@@ -222,13 +227,12 @@ func (p *probe) checkErrors() {
 	p.wantError("permission denied")
 	p.exec("GRANT USAGE ON $s TO app")
 
-	const disconnect = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '$r'"
 	for _, c := range []struct{ cause, reason, repair string }{
 		{"GRANT with_password TO $r", "password", "REVOKE with_password FROM $r"},
 		{"ALTER ROLE $r NOLOGIN", "not permitted to log in", "ALTER ROLE $r LOGIN"},
 	} {
 		p.exec(c.cause)
-		p.exec(disconnect)
+		p.disconnect()
 		p.wantError(c.reason)
 		p.exec(c.repair)
 	}

@@ -96,8 +96,7 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	inShop("DELETE FROM documents WHERE id <> 'locked'")
 	p.expect(t, frozen, "retry", 1, "timed out after 1")
 
-	inShop("TRUNCATE documents")
-	inSeqd("DELETE FROM sequence_keys")
+	s.deleteInvoices(t)
 	inSeqd("ALTER SEQUENCE invoices NO MAXVALUE")
 }
 
@@ -128,6 +127,11 @@ func (s *site) runPython(t *testing.T, script string) {
 		t.Errorf("%v\n%s", err, out)
 	}
 
+	s.deleteInvoices(t)
+}
+
+// deleteInvoices deletes all documents and keys.
+func (s *site) deleteInvoices(t *testing.T) {
 	_, err := s.shop(t).Exec(t.Context(), "TRUNCATE documents")
 	must.OK(t, err)
 	_, err = s.seqd(t).Exec(t.Context(), "DELETE FROM sequence_keys")
