@@ -23,6 +23,7 @@ type Report struct {
 	Sequences   int
 	Least, Most uint64 // smallest and largest number of values skipped in any sequence
 	Preview     bool   // whether the result is discarded, so that no sequence is really advanced
+	Held        bool   // whether the new cluster starts on hold
 
 	timed   int // number of sequences that were advanced to the clock; Least and Most exclude them
 	offline longestOffline
@@ -50,6 +51,10 @@ var concerns = [...]struct{ keyword, heading string }{
 	noRate:        {"no_rate", "sequences with no recorded rate, whose advance may be too small"},
 	shortHistory:  {"short_history", "sequences with less than a day of history, whose advance may be too small"},
 }
+
+// isSettledByHold reports whether the concern is only that the estimate has little to rely on. seqd advance, which ends
+// a hold, either reads the real position or warns that it could not. The checklist still has such sequences.
+func (c concern) isSettledByHold() bool { return c == noRate || c == shortHistory }
 
 func (r *Report) add(c choice) {
 	r.Sequences++
@@ -83,7 +88,11 @@ func (r *Report) String() string {
 	b := &strings.Builder{}
 	r.printSummary(b)
 
-	for concern, l := range r.lists {
+	for reason, l := range r.lists {
+		if r.Held && concern(reason).isSettledByHold() {
+			continue
+		}
+
 		var names []string
 		for _, c := range l.top {
 			name := Name(c.db, c.seq.Schema, c.seq.Name)
@@ -93,7 +102,7 @@ func (r *Report) String() string {
 			names = append(names, name)
 		}
 
-		printList(b, concerns[concern].heading, l.count, names)
+		printList(b, concerns[reason].heading, l.count, names)
 	}
 
 	var names []string

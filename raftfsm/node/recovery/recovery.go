@@ -100,6 +100,7 @@ func found(path string, id storage.Identity, h codec.Header, s *engine.Store, ot
 	f.Decision = hold.Decide(facts)
 	if f.Decision.Hold {
 		s.Hold(h.Index, id.Cluster)
+		f.Skipped.Held = true
 	}
 
 	return storage.Seed{Header: h, Store: s, Cluster: &codec.Cluster{Format: engine.NewestFormat, Largest: plan.Largest}}, f

@@ -61,6 +61,24 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+// A hold settles a weak estimate, so only the checklist mentions it.
+func TestHoldOmitsWeakEstimates(t *testing.T) {
+	for keyword, rates := range map[string][]engine.SequenceRate{"no_rate": nil, "short_history": {{ID: id, Observed: 60}}} {
+		for _, hold := range []bool{false, true} {
+			s := engine.NewStore()
+			s.Apply(1, rafttest.CreateSequence(id, "s"))
+			f := PreviewRestore(codec.BackupInfo{Rates: rates}, codec.Header{Index: 1}, s, &codec.Cluster{}, Options{Hold: hold})
+
+			var checklist strings.Builder
+			must.OK(t, f.PrintChecklist(&checklist))
+
+			if strings.Contains(f.Summary(), "CHECK MANUALLY") == hold || !strings.Contains(checklist.String(), keyword) {
+				t.Errorf("%s, with Hold = %v:\n%s%s", keyword, hold, f.Summary(), &checklist)
+			}
+		}
+	}
+}
+
 // TestRecoverStartsFromTheLastEntry recovers a node that cannot know whether its last entry was committed.
 func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	path := t.TempDir()
