@@ -313,28 +313,3 @@ func TestStandby(t *testing.T) {
 		t.Errorf("after the replay, the sequence continues at %d:\n%s", next, out)
 	}
 }
-
-// TestRestoredPositionsAreEvidence tells a sequence that was used from one that only the restore has moved.
-func TestRestoredPositionsAreEvidence(t *testing.T) {
-	t.Parallel()
-
-	c := newShop(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE unused; CREATE SEQUENCE keyed; SELECT setval('s', 7); "+
-		"INSERT INTO sequence_keys VALUES ('keyed', 'x', 1), ('keyed', 'y', 1)")
-	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
-	must.OK(t, c.server.Stop())
-	c.start("data")
-
-	file := advanceFile(c.ids, c.eu, c.us, `sequences:
-  s: &empty {keys: none, queries: {a: SELECT id FROM events}}
-  unused: *empty
-  keyed: {keys: counters, queries-without-key: none, queries: {a: "SELECT 'x', 2"}}`)
-
-	out := tooltest.Seqd(t, 0, "advance", file, "--resume")
-	wantWarning(t, out, "the queries return no IDs")
-	tooltest.WantLine(t, out, "warning: keyed: ", "do not return 1 of the 2 keys")
-
-	out += tooltest.Seqd(t, 0, "advance", file, "--check")
-	if strings.Contains(out, "warning: unused") {
-		t.Errorf("false alarm:\n%s", out)
-	}
-}

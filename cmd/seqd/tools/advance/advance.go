@@ -18,6 +18,8 @@
 // No change can be undone, so a job refuses to guess: see gapless.go, strays.go and room.go. The queries can also miss IDs.
 // evidence.go lists what the command looks for besides their results. Phase 4 misses a writer that stores no ID between
 // the two reads, which can be as little as Waits.Settle apart.
+//
+// The position after a restore is an estimate, which can be too small (estimates.go) or too large (fit.go).
 package advance
 
 import (
@@ -70,6 +72,7 @@ type run struct {
 	spool   spool
 	jobs    []job
 
+	onHold     bool  // whether a sequence in the file's databases was held at the start
 	readFailed bool  // whether a job has failed for another reason than a refusal
 	silent     error // set once seqd has not answered
 	keyGrowth  int64 // key memory that the jobs so far will use, in bytes
@@ -138,8 +141,8 @@ func (r *run) execute(ctx context.Context) {
 	resumes := r.Resume && ctx.Err() == nil && !slices.ContainsFunc(r.report.Results, (*Result).failed)
 
 	for _, j := range r.jobs {
-		if ordinary, ok := j.(*ordinaryJob); ok && r.DryRun && !ordinary.failed() {
-			ordinary.preview(resumes)
+		if ordinary, ok := j.(*ordinaryJob); ok && !ordinary.failed() {
+			ordinary.foresee(ctx, resumes)
 		}
 	}
 

@@ -33,6 +33,7 @@ import (
 //	Rows were deleted, and no sequence shows their IDs.    Warn.                 warnAboutUnknownGenerator
 //	A query hides its column.                              Warn.                 warnAboutUnknownGenerator
 //	seqd has used a sequence or keys that no query finds.  Warn.                 ordinary.go, keys.go
+//	No ID is read during a hold.                           Warn.                 estimates.go
 //	The option retain contradicts the entry.               Warn.                 warnAboutDefinition
 
 // evidence holds the origins of the IDs of one job.
@@ -42,6 +43,8 @@ type evidence struct {
 	columns []*column
 	// widest is the widest type that the queries return.
 	widest pginspect.Type
+	// capacities holds the ranges of the columns that store the IDs.
+	capacities []capacity
 	// untraced is set if the IDs of a query come from no known column.
 	untraced bool
 	// opaque is a query whose plan hides the origin of its IDs, or nil.
@@ -56,6 +59,7 @@ type column struct {
 	query            query
 	oid              uint32 // of the table
 	isText, isNumber bool
+	lowest, highest  int64 // the numbers that its type can store
 	deleted          int64 // number of rows that were deleted from the table since its statistics were reset
 }
 
@@ -120,6 +124,7 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 	})
 
 	e.untraced = e.untraced || len(e.columns) == known
+	e.addCapacities(q, e.columns[known:], kind)
 }
 
 // traceQuery asks PostgreSQL for the plan of a query.
@@ -151,13 +156,17 @@ func (e *evidence) addColumns(ctx context.Context, s *source, q query, names []c
 
 	var c column
 	var isView, isReplica bool
+	var typeOID uint32
+	var modifier int32
 	return s.conn.Each(ctx, `SELECT nspname, relname, attname, c.oid, typcategory = 'S', typcategory = 'N', pg_stat_get_tuples_deleted(c.oid), relkind = 'm',
-  EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) AND EXISTS (SELECT FROM pg_subscription WHERE subenabled)
+  EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) AND EXISTS (SELECT FROM pg_subscription WHERE subenabled),
+  atttypid, atttypmod
 FROM unnest($1::text[]::name[], $2::text[]::name[], $3::text[]::name[]) u (s, t, a) JOIN pg_namespace n ON nspname = u.s
 JOIN pg_class c ON relnamespace = n.oid AND relname = u.t JOIN pg_attribute ON attrelid = c.oid AND attname = u.a JOIN pg_type y ON y.oid = atttypid`,
-		[]any{&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.isNumber, &c.deleted, &isView, &isReplica}, func() {
+		[]any{&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.isNumber, &c.deleted, &isView, &isReplica, &typeOID, &modifier}, func() {
 			found := c
 			found.query = q
+			found.lowest, found.highest = s.layout.Bounds(typeOID, modifier, c.isText)
 			e.columns = append(e.columns, &found)
 			s.tables[c.oid] = true
 			e.warnAboutColumn(&found, isView, isReplica)

@@ -159,10 +159,8 @@ func (j *keysJob) reportDoubts(c *comparison) {
 	}
 
 	switch {
-	case j.entry.withKey == nil && d.suspension.isFromRestore():
-		j.evidence.warn("there are no queries, so its keys can repeat numbers, unless you have loaded or skipped them. "+
-			"Before you start the clients, run SELECT seqd.resume_keys(%s, skip => N) in database %s, where N is more than any key "+
-			"can have used since the data was saved. That leaves a gap in every key", pgsql.Regclass(d.schema, d.name), pgsql.Identifier(d.database))
+	case c.Count == 0 && j.run.onHold, j.entry.withKey == nil && d.suspension.isFromRestore():
+		j.skip = j.skipStatement()
 	case j.entry.withKey == nil && d.isSuspended():
 		j.evidence.warn("there are no queries, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
 	case j.entry.withKey == nil || c.matched >= d.keys:

@@ -101,13 +101,17 @@ func (j *ordinaryJob) predict() sequence.State {
 	return sequence.Past(j.sequence.Params, j.before, j.goal.position)
 }
 
-// preview describes the position after a run.
-func (j *ordinaryJob) preview(resumes bool) {
+// foresee checks the position at the end of the run. A dry run also describes it.
+func (j *ordinaryJob) foresee(ctx context.Context, resumes bool) {
 	at := j.predict()
 	if resumes {
 		at = sequence.Skip(j.sequence.Params, at, j.margin(at))
 	}
-	j.describeMoveTo(at)
+
+	j.warnIfTooLarge(ctx, at)
+	if j.run.DryRun {
+		j.describeMoveTo(at)
+	}
 }
 
 // passGenerators moves the goal past the old generators, and checks the way there.
@@ -166,15 +170,18 @@ func (j *ordinaryJob) checkShuffled(m *move, generators []*generator) error {
 // warnAboutMissedIDs warns about signs that the queries do not show how far the numbering has come.
 func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool) {
 	d, e := j.sequence, j.evidence
-	if j.entry.ordinary == nil {
-		return
-	}
+	hasCounted := j.before.IsCalled && d.values != "time" // A time-ordered sequence follows the clock.
 
-	if j.StoredID == nil && !hasGenerator && j.looksUsed() {
+	switch {
+	case j.StoredID != nil:
+	case j.run.onHold:
+		j.skip = j.skipStatement()
+	case j.entry.ordinary != nil && !hasGenerator && hasCounted && !d.isIdle(ctx):
 		e.warn("the sequence is %s, but the queries return no IDs. Unless it has never been used, or its rows were deleted, check that they read the right tables",
 			describePosition(d, j.before))
 	}
-	if j.run.Check {
+
+	if j.run.Check || j.entry.ordinary == nil {
 		return
 	}
 
@@ -187,22 +194,6 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	} else {
 		e.warnAboutRelatives(ctx, d.Params, j.predict())
 	}
-}
-
-// unusedSkips lists the numbers of values that a restore makes an unused sequence skip by default, with and without a
-// recorded rate. The first is also the smallest estimate.
-var unusedSkips = []uint64{4096, 524288}
-
-// looksUsed reports whether the position is more than the result of a restore. A time-ordered sequence follows the clock.
-func (j *ordinaryJob) looksUsed() bool {
-	d := j.sequence
-	used := sequence.Skipped(d.Params, sequence.State{LastValue: d.Start}, j.before)
-
-	if (d.isSuspended() && used <= unusedSkips[0]) || slices.Contains(unusedSkips, used) || slices.Contains(unusedSkips, used-j.run.Margin) {
-		return false
-	}
-
-	return j.before.IsCalled && d.values != "time"
 }
 
 // advance calls seqd even if the sequence is past the IDs, because that makes sessions and nodes discard their caches.

@@ -56,6 +56,7 @@ type Result struct {
 
 	label    string      // the name as the file would spell it
 	sequence *definition // nil for counters in rows, and before validation
+	skip     pgsql.Text  // the statement that moves an estimated position further; "" if the position is known
 }
 
 // Findings holds the part of a Result that comes from comparing the stored IDs.
@@ -129,7 +130,7 @@ func (r *Report) Complete() bool {
 	return r.Error == "" && !slices.ContainsFunc(r.Results, func(result *Result) bool { return result.failed() && !(r.check && result.isBehind()) })
 }
 
-// Print writes a table of the results, the failures, and a conclusion.
+// Print writes a table of the results, the failures, and a conclusion. Only the warning about estimates follows that.
 func (r *Report) Print(out io.Writer) error {
 	var table, b strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
@@ -137,6 +138,9 @@ func (r *Report) Print(out io.Writer) error {
 
 	for _, result := range r.Results {
 		status := string(result.Status)
+		if result.isEstimated() {
+			status = "estimated"
+		}
 		if result.Resumed {
 			status += ", resumed"
 		}
@@ -151,6 +155,10 @@ func (r *Report) Print(out io.Writer) error {
 	b.WriteString("\n")
 	for _, line := range append(r.notes(), r.conclusion()) {
 		b.WriteString(line + "\n")
+	}
+
+	if estimated := r.estimated(); estimated != nil {
+		b.WriteString("warning: " + estimateWarning(estimated) + "\n")
 	}
 
 	_, err := io.WriteString(out, b.String())
@@ -278,6 +286,11 @@ func (r *Report) WriteJSON(out io.Writer) error {
 	whole := *r
 	if whole.Results == nil {
 		whole.Results = []*Result{}
+	}
+
+	whole.Warnings = slices.Clone(r.Warnings)
+	for _, result := range r.estimated() {
+		whole.Warnings = append(whole.Warnings, estimateWarning([]*Result{result}))
 	}
 
 	encoder := json.NewEncoder(out)

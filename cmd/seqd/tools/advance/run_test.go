@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -156,22 +155,6 @@ func TestMarginCoversALateID(t *testing.T) {
 
 	l.run(Options{Resume: true, Margin: 10, Progress: store}, plain("s", "TABLE t"), "The margin covers it", "The hold has ended")
 	l.want("SELECT nextval('s')", "[[16]]")
-}
-
-// TestKeysWithoutQueriesNeedASkip follows the warning's advice. A sequence that is not suspended needs no warning.
-func TestKeysWithoutQueriesNeedASkip(t *testing.T) {
-	const entry = "  s: {keys: counters, queries: none, queries-without-key: none}\n"
-
-	l := newLab(t, "CREATE SEQUENCE s; INSERT INTO sequence_keys VALUES ('s', 'k', 10)")
-	if report := l.run(Options{Resume: true}, entry); len(report.Warnings) != 0 {
-		t.Errorf("got the warnings %q", report.Warnings)
-	}
-
-	l.seqd.Hold()
-	report := l.run(Options{Resume: true}, entry, "there are no queries", "in database postgres", "The hold has ended")
-	advice := regexp.MustCompile(`SELECT .*, skip => `).FindString(fmt.Sprint(report.Warnings))
-	l.sql(l.ids, advice+"100)")
-	l.want("SELECT nextval('s', 'k'), nextval('s', 'new'), nextval('s')", "[[111 101 1]]")
 }
 
 // TestGapsAreFilledOnlyIfForgotten has a series without the number 2, and a document that waits for a number.

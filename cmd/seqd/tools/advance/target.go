@@ -25,6 +25,7 @@ type target struct {
 	keysSchema string // schema of the extension seqd_keys, or ""
 	sequences  []*definition
 	byName     map[objectName]*definition
+	idle       map[objectName]bool // see isIdle; nil until it is needed
 }
 
 // definition is a sequence in seqd.
@@ -121,6 +122,7 @@ func (t *target) open(ctx context.Context) (err error) {
 		if d := t.byName[name]; d != nil {
 			d.suspension = s
 		}
+		t.run.onHold = t.run.onHold || s.cause == "held"
 	})
 }
 
@@ -202,6 +204,22 @@ func (d *definition) position(ctx context.Context) (at sequence.State, err error
 	})
 
 	return at, refuseIfDenied(err)
+}
+
+// isIdle reports whether the statistics show that the sequence has returned no value, although it has been advanced.
+func (d *definition) isIdle(ctx context.Context) bool {
+	t := d.target
+	if t.idle == nil {
+		t.idle = map[objectName]bool{}
+		name := objectName{database: t.name}
+
+		_ = t.ask(ctx, func(ctx context.Context) error { // Without statistics, no sequence counts as idle.
+			return t.conn.Each(ctx, "SELECT schemaname, sequencename FROM seqd.stat_sequences() WHERE values_given = 0",
+				[]any{&name.schema, &name.name}, func() { t.idle[name] = true })
+		})
+	}
+
+	return t.idle[d.objectName]
 }
 
 // isSuspended reports whether a restore, a recovery or a partial dump has left the sequence suspended.

@@ -15,7 +15,7 @@ const generatorLockTimeout = 10 * time.Second
 
 // Layout holds the tables of a database, and the sequences that belong to their columns.
 type Layout struct {
-	db     *Database
+	reader *reader
 	tables map[[2]string]*relation // by schema and name
 }
 
@@ -28,12 +28,19 @@ func ReadLayout(ctx context.Context, conn *pgclient.Conn) (*Layout, error) {
 		}
 	}
 
-	l := &Layout{db: r.db, tables: map[[2]string]*relation{}}
+	l := &Layout{reader: r, tables: map[[2]string]*relation{}}
 	for _, table := range r.relations {
 		l.tables[[2]string{table.schema, table.name}] = table
 	}
 
 	return l, nil
+}
+
+// Bounds returns the smallest and largest number that a column of the given type can store. The type can be a domain.
+func (l *Layout) Bounds(typeOID uint32, modifier int32, isText bool) (lowest, highest int64) {
+	c := Column{Formula: &plain}
+	c.Type, c.Capacity = l.reader.columnType(typeOID, modifier, isText)
+	return c.bounds()
 }
 
 // Generator is a sequence whose values a column stores, or once stored.
@@ -58,7 +65,7 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 	isColumn := func(c *Column) bool { return c.Name == column && slices.Contains(lineage, c.Table.relation) }
 
 	var all []Generator
-	for _, s := range l.db.Sequences {
+	for _, s := range l.reader.db.Sequences {
 		isNamesake := func(r *relation) bool { return s.Schema == r.schema && s.Name == r.name+"_"+column+"_seq" }
 		own, isReferenced := slices.IndexFunc(s.Columns, isColumn), slices.ContainsFunc(s.References, isColumn)
 		if own < 0 && !isReferenced && !slices.ContainsFunc(lineage, isNamesake) {

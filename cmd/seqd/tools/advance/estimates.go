@@ -1,0 +1,101 @@
+package advance
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// A restore can only estimate how far a sequence was used. If a job reads no ID during the hold, its position is still that
+// estimate, and the report says so. Nothing else counts: a sequence that was unused at the time of the backup can have
+// been used later, and the old generator of a column stopped at the move to seqd.
+//
+// The rule also covers a sequence that an earlier run has resumed during the same hold, so that the last report is complete.
+
+// skipStatement returns the statement that makes the counter skip N more values. See skipMargin for the choice of function.
+func (j *ordinaryJob) skipStatement() pgsql.Text {
+	d := j.sequence
+	name := pgsql.Regclass(d.schema, d.name)
+	if d.values == "shuffled" {
+		return pgsql.Format("SELECT seqd.resume(%s, skip => N);", name)
+	}
+
+	goal := pgsql.Text("last_value + N")
+	if d.Increment < 0 {
+		goal = "last_value - N"
+	}
+	if step := sequence.Distance(d.Increment, 0); step > 1 {
+		goal += pgsql.Format(" * %d::bigint", step)
+	}
+
+	return pgsql.Format("SELECT seqd.advance(%s, %s) FROM %s;", name, goal, pgsql.Name(d.schema, d.name))
+}
+
+// skipStatement returns the statement that makes every key skip N more values.
+func (j *keysJob) skipStatement() pgsql.Text {
+	return pgsql.Format("SELECT seqd.resume_keys(%s, skip => N);", pgsql.Regclass(j.sequence.schema, j.sequence.name))
+}
+
+// isEstimated reports whether the job has left its position as the restore estimated it.
+func (r *Result) isEstimated() bool { return r.skip != "" && !r.failed() }
+
+// estimated returns the results whose position is only an estimate.
+func (r *Report) estimated() []*Result {
+	var all []*Result
+	for _, result := range r.Results {
+		if result.isEstimated() {
+			all = append(all, result)
+		}
+	}
+
+	return all
+}
+
+// estimateWarning returns one warning for any number of such results.
+func estimateWarning(results []*Result) string {
+	var labels []string
+	for _, result := range results {
+		label := result.label
+		if result.Kind == counterKeys || result.Kind == gaplessKeys {
+			label += " (keys)"
+		}
+		labels = append(labels, label)
+	}
+
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s: no ID was read, so the position is only an estimate, and IDs can repeat. "+
+		`Unless the sequence was never used, resolve this before the applications start; see "Estimated positions" in docs/advance.md. `+
+		"To skip N more values, run",
+		abbreviate(labels))
+
+	database := ""
+	for _, result := range results[:min(len(results), namesShown)] {
+		if result.Database != database {
+			database = result.Database
+			fmt.Fprintf(&b, " in database %s:", pgsql.Identifier(database))
+		}
+		fmt.Fprintf(&b, " %s", result.skip)
+	}
+
+	if len(results) > namesShown {
+		b.WriteString(` and likewise for each other line that says "estimated"`)
+	}
+
+	return pgsql.Printable(b.String())
+}
+
+// namesShown limits the names in one warning.
+const namesShown = 3
+
+// abbreviate lists the first names, and counts the others.
+func abbreviate(names []string) string {
+	if len(names) <= namesShown {
+		return strings.Join(names, ", ")
+	}
+
+	return fmt.Sprintf("%s and %s more", strings.Join(names[:namesShown], ", "), humanize.Comma(int64(len(names)-namesShown)))
+}

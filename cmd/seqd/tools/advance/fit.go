@@ -1,0 +1,92 @@
+package advance
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"seqd/cmd/seqd/tools/pginspect"
+	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/engine/sequence"
+)
+
+// A restore does not know the application's columns, so its estimate can move a sequence beyond their type. The remedy
+// is never setval, which would also discard what the restored data knows about IDs that no table keeps.
+
+// capacity is the range of the IDs that a column can store.
+type capacity struct {
+	column          string // for a message
+	lowest, highest int64
+}
+
+func (c capacity) fits(id int64) bool { return c.lowest <= id && id <= c.highest }
+
+// addCapacities records the capacities of the columns from which a query takes its IDs. If they are unknown, the type of
+// its result stands in for them, unless the query is a constant.
+func (e *evidence) addCapacities(q query, columns []*column, result pginspect.Type) {
+	if len(columns) == 0 && selectList.MatchString(q.sql.String()) {
+		lowest, highest := result.Bounds()
+		e.capacities = append(e.capacities, capacity{fmt.Sprintf("the column of the query on line %d", q.line), lowest, highest})
+	}
+
+	// An expression can use several columns of a table, as in CASE kind WHEN 1 THEN id END. The widest has the IDs.
+	highest := map[uint32]int64{}
+	for _, c := range columns {
+		highest[c.oid] = max(highest[c.oid], c.highest)
+	}
+
+	for _, c := range columns {
+		if c.highest == highest[c.oid] {
+			e.capacities = append(e.capacities, capacity{c.String(), c.lowest, c.highest})
+		}
+	}
+}
+
+// warnIfTooLarge warns about the columns that cannot store the value after a position. It ignores a column that the stored
+// IDs have outgrown already, such as that of an archive.
+func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
+	d := j.sequence
+	next := d.nextValue(ctx, at)
+
+	var columns []string
+	for _, c := range j.evidence.capacities {
+		isOutgrown := j.StoredID != nil && !c.fits(*j.StoredID)
+		if !c.fits(next) && !isOutgrown && !slices.Contains(columns, c.column) {
+			columns = append(columns, c.column)
+		}
+	}
+
+	if columns == nil {
+		return
+	}
+
+	value := fmt.Sprintf("the next value, %d,", next)
+	remedy := "Widen the column"
+	switch {
+	case d.values == "shuffled":
+		value = fmt.Sprintf("the sequence's range, up to %d,", next)
+	case d.values == "" && j.before.IsCalled:
+		remedy += ". If a restore has moved the sequence there, and no client has started, you can instead restore again with --skip; " +
+			`see "Estimates that are too large" in docs/advance.md`
+	}
+
+	j.evidence.warn("%s does not fit %s, so inserts will fail. %s", value, abbreviate(columns), remedy)
+}
+
+// nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its largest.
+func (d *definition) nextValue(ctx context.Context, at sequence.State) int64 {
+	next := sequence.Skip(d.Params, at, 1).LastValue
+
+	switch d.values {
+	case "shuffled":
+		return d.Max
+	case "time":
+		now := next
+		_ = d.target.ask(ctx, func(ctx context.Context) error { // If the clock is outside the range, the position counts.
+			return d.target.conn.QueryRow(ctx, pgsql.Format("SELECT seqd.value_at(%s, now())", d.regclass())).Scan(&now)
+		})
+		return max(next, now)
+	}
+
+	return next
+}
