@@ -2,6 +2,7 @@ package advance
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"strings"
 	"testing"
@@ -34,6 +35,8 @@ const (
 	drain = "INSERT INTO t SELECT FROM generate_series(1, 500); DELETE FROM t WHERE id > 3; "
 	// retired is a queue whose inserts no longer use the sequence.
 	retired = queue + "ALTER TABLE t ALTER id DROP DEFAULT; "
+	// pooled has a sequence whose application has taken the IDs up to 500, as Hibernate's pooled-lo does.
+	pooled = storeTable + "CREATE SEQUENCE t_id_seq INCREMENT 50; SELECT setval('t_id_seq', 451); "
 )
 
 // TestFindsTheSequenceOfAColumn reads the same IDs with queries of many forms.
@@ -129,6 +132,16 @@ func TestEvidence(t *testing.T) {
 		"one series":       {gapless, retired, documents, "", nextOfX, 501},
 		"two series":       {gapless, retired + "INSERT INTO t VALUES (4, 'y')", entryIn("gapless", "SELECT k, id::text, CASE k WHEN 'x' THEN id ELSE 1 END FROM t"), "old sequence is at 500", nextOfX, 4},
 
+		"pool":             {plain, pooled, ids, "", next, 501},
+		"partly stored":    {plain, pooled + "INSERT INTO t VALUES (460)", ids, "", next, 501},
+		"descending pool":  {"CREATE SEQUENCE s INCREMENT -1", storeTable + "CREATE SEQUENCE t_id_seq INCREMENT -50; SELECT setval('t_id_seq', -451)", ids, "", next, -501},
+		"pool and range":   {"CREATE SEQUENCE s MAXVALUE 1000", pooled + "ALTER SEQUENCE t_id_seq INCREMENT 600", ids, "", "last_value FROM s", 1000},
+		"pool and bigint":  {plain, pooled + "ALTER SEQUENCE t_id_seq INCREMENT 9223372036854775807", ids, "", "last_value FROM s", math.MaxInt64},
+		"restarted pool":   {plain, pooled + "ALTER SEQUENCE t_id_seq RESTART 700", ids, "", next, 700},
+		"interleaved pool": {"CREATE SEQUENCE s INCREMENT 50 START 2", pooled, ids, "", next, 502},
+		"two generators":   {plain, pooled + "CREATE TABLE u (id int); CREATE SEQUENCE u_id_seq; SELECT setval('u_id_seq', 470)", entryIn("none", "SELECT id FROM t UNION ALL TABLE u"), "", next, 501},
+		"pool of counters": {withKeys + plain, pooled + "INSERT INTO t VALUES (460, 'x')", keys, "", nextOfX, 501},
+
 		"namesake":         {plain, tenant + "INSERT INTO acme.t VALUES (8)", ids, "acme.t.id in database a has the ID 8", next, 4},
 		"older namesake":   {plain, tenant + "INSERT INTO acme.t VALUES (2)", ids, "", next, 4},
 		"listed namesake":  {plain, tenant + "INSERT INTO acme.t VALUES (8)", entryIn("none", "SELECT id FROM t UNION ALL SELECT id FROM acme.t"), "", next, 9},
@@ -210,6 +223,28 @@ func TestCheckWarnsAboutTheOldSequence(t *testing.T) {
 	wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--check"), "is at 500")
 	tooltest.Seqd(t, 0, "advance", file)
 	wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--check"), "")
+}
+
+// A move with release 0.8.0 has left the sequence inside the last pool. That is no reason for an alarm.
+func TestCheckIgnoresThePool(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, pooled)
+	file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 451)"), shop, shop, plainEntry)
+	wantWarning(t, tooltest.Seqd(t, 0, "advance", file, "--check"), "")
+}
+
+// Passing the pool must not hide an application that is still using it.
+func TestPoolIsStillInUse(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, pooled+"ALTER SEQUENCE t_id_seq INCREMENT 1000000; INSERT INTO t VALUES (451)")
+	file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s"), shop, shop, plainEntry)
+
+	stop := shop.Write("INSERT INTO t SELECT max(id) + 1 FROM t; SELECT pg_sleep(0.01)")
+	defer stop()
+
+	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "error: s: ", "still being stored")
 }
 
 // TestOldGeneratorStillRuns has a generator that stores its IDs, one that only uses its sequence, and one that is far behind.

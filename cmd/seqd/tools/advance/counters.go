@@ -20,10 +20,10 @@ type comparison struct {
 	offset uint64             // the sequence's key offset
 	load   func(record) error // receives the changes; nil in a check
 
-	gapless   bool   // whether the records are documents
-	gaps      Gaps   // "" if a gap is a reason to refuse
-	listAll   bool   // whether Findings.Assignments is complete, however long it becomes
-	generated *int64 // the last value of the old generator of a migration, or nil
+	gapless   bool       // whether the records are documents
+	gaps      Gaps       // "" if a gap is a reason to refuse
+	listAll   bool       // whether Findings.Assignments is complete, however long it becomes
+	generated *generator // the old generator of a migration, or nil
 
 	doubts          []string       // warnings for the report
 	contradictions  contradictions // The job fails if there are any.
@@ -31,7 +31,7 @@ type comparison struct {
 	growth          int64          // key memory that the changes need, in bytes
 	longest         []keyMove      // the longest moves
 	backfilled      []record       // the first requests that are loaded although their key has passed them
-	passedGenerator bool           // whether a key was moved to the value of generated
+	passedGenerator bool           // whether a key was moved past generated
 
 	key     string
 	started bool           // whether key is valid
@@ -102,7 +102,7 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 func (c *comparison) endKey(isLast bool) error {
 	if !c.started {
 		if isLast && c.generated != nil {
-			c.doubt(fmt.Sprintf("the column's old sequence is at %d, but the queries return no keys. Load any that it has numbered yourself", *c.generated))
+			c.doubt(fmt.Sprintf("the column's old sequence is at %d, but the queries return no keys. Load any that it has numbered yourself", c.generated.last))
 		}
 		return nil
 	}
@@ -115,18 +115,20 @@ func (c *comparison) endKey(isLast bool) error {
 
 	c.noteMove()
 
-	if c.generated == nil || !isAhead(c.params, c.at, *c.generated) {
+	if c.generated == nil || !isAhead(c.params, c.at, c.generated.poolEnd) {
 		return nil
 	}
 
 	// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
 	if (c.gapless && (c.Count > 1 || !isLast)) || (c.exists && !c.counted) {
-		c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key there yourself", *c.generated).Error())
+		if g := c.generated; isAhead(c.params, c.at, g.last) {
+			c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key to %d yourself", g.last, g.poolEnd).Error())
+		}
 		return nil
 	}
 
 	c.passedGenerator = true
-	return c.addCounter(record{Key: c.key, Number: *c.generated})
+	return c.addCounter(record{Key: c.key, Number: c.generated.poolEnd})
 }
 
 // noteMove keeps the key's move if it is among the longest.
@@ -223,7 +225,7 @@ func (c *comparison) doubt(text string) {
 func (c *comparison) finish(noun string) {
 	c.Status, c.Found = OK, count(c.Count, noun)
 	if c.passedGenerator {
-		c.Found += fmt.Sprintf(", sequence at %d", *c.generated)
+		c.Found += c.generated.describe()
 	}
 	if c.Ahead > 0 {
 		c.Status = Ahead

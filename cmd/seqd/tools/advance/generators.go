@@ -14,6 +14,9 @@ type generator struct {
 	pginspect.Generator
 	column *column
 	last   int64 // the furthest ID that it may have generated
+	// poolEnd is the furthest ID in the counter's range that an application may have derived from last. It determines
+	// only how far a counter moves, and never whether the generator counts.
+	poolEnd int64
 	// previous is the value of last when the job first read the sequence.
 	previous int64
 	// interleaved is set if its coming values lie between those of the counter. Its earlier values may not have.
@@ -22,6 +25,14 @@ type generator struct {
 
 func (g *generator) String() string {
 	return fmt.Sprintf("the sequence %s in database %s", pgsql.Printable(g.Sequence.String()), pgsql.Printable(g.column.query.database))
+}
+
+// describe returns the part of Findings.Found that explains a move past the generator.
+func (g *generator) describe() string {
+	if g.poolEnd != g.last {
+		return fmt.Sprintf(", sequence at %d, block to %d", g.last, g.poolEnd)
+	}
+	return fmt.Sprintf(", sequence at %d", g.last)
 }
 
 // generators reads the sequences that can have generated values of a counter, which is at the given position.
@@ -38,18 +49,27 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 
 				seen[found.Sequence] = true
 
-				last, used, err := found.ReadLast(ctx, s.conn)
+				reach, used, err := found.ReadReach(ctx, s.conn)
 				if err != nil {
 					return fmt.Errorf("%s. Grant the role SELECT on the sequence %s", explain(err), pgsql.Printable(found.Sequence.String()))
 				}
 
 				if _, known := e.positions[found.Sequence]; !known {
-					e.positions[found.Sequence] = found.Stored(last)
+					e.positions[found.Sequence] = reach.Last
 				}
 
-				g := &generator{Generator: found, column: c, last: found.Stored(last), previous: e.positions[found.Sequence]}
+				g := &generator{Generator: found, column: c, last: reach.Last, previous: e.positions[found.Sequence]}
 				keepsItsResidue := sequence.Apart(g.Stored(0), g.Stored(g.Sequence.Increment), p.Increment)
 				g.interleaved = keepsItsResidue && !sequence.Apart(g.last, at.LastValue, p.Increment)
+
+				switch {
+				case g.interleaved: // The IDs after its value are the counter's own.
+					g.poolEnd = g.last
+				case checkRange(p, reach.PoolEnd) != nil:
+					g.poolEnd = end(p)
+				default:
+					g.poolEnd = reach.PoolEnd
+				}
 
 				if used && g.overlaps(p, at) {
 					all = append(all, g)
@@ -73,22 +93,31 @@ func (g *generator) overlaps(p sequence.Params, at sequence.State) bool {
 
 // furthestGenerator returns the generator after which a counter must continue, or nil. The argument "reached" is the
 // counter's position after the stored IDs. The function warns about each generator that it would be a guess to pass.
+// The result has the furthest poolEnd of all that it passes.
 func (e *evidence) furthestGenerator(ctx context.Context, p sequence.Params, reached sequence.State, all []*generator) *generator {
 	var furthest *generator
 	for _, g := range all {
 		if doubt := e.doubtAbout(ctx, p, reached, g); doubt != "" {
 			e.warn("seqd does not continue after %s, which is at %d, because %s", g, g.last, doubt)
-		} else if furthest == nil || isAhead(p, after(furthest.last), g.last) {
-			furthest = g
+			continue
 		}
+
+		poolEnd := g.poolEnd
+		if furthest != nil && isAhead(p, after(poolEnd), furthest.poolEnd) {
+			poolEnd = furthest.poolEnd
+		}
+		if furthest == nil || isAhead(p, after(furthest.last), g.last) {
+			furthest = new(*g)
+		}
+
+		furthest.poolEnd = poolEnd
 	}
 
 	return furthest
 }
 
-// lastGenerated is like furthestGenerator for keys or rows, which share their generators. It returns the generator's last
-// value, or nil.
-func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*int64, error) {
+// lastGenerated is like furthestGenerator for keys or rows, which share their generators. It returns nil if there is none.
+func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generator, error) {
 	p := k.params
 	reached := sequence.State{LastValue: p.Start}
 	all := e.generators(ctx, p, reached)
@@ -110,11 +139,7 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*int64, e
 		}
 	}
 
-	if g := e.furthestGenerator(ctx, p, reached, all); g != nil {
-		return &g.last, nil
-	}
-
-	return nil, nil
+	return e.furthestGenerator(ctx, p, reached, all), nil
 }
 
 // vouches reports whether a generator at a value shows that the IDs before it are no strays. setval(max(id)) makes a sequence
@@ -124,10 +149,10 @@ func (e *evidence) vouches(p sequence.Params, value int64) bool {
 	return e.run.MaxGap == nil && checkRange(p, value) == nil && p.StepsLeft(value) >= p.StepsLeft(p.Start)/10
 }
 
-// vouchedFor returns the position from which a move needs a check for strays. The generator's last value can be nil.
-func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, generated *int64) sequence.State {
-	if generated != nil && isAhead(p, from, *generated) && e.vouches(p, *generated) {
-		return after(*generated)
+// vouchedFor returns the position from which a move needs a check for strays. The generator can be nil.
+func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, g *generator) sequence.State {
+	if g != nil && isAhead(p, from, g.last) && e.vouches(p, g.last) {
+		return after(g.last)
 	}
 	return from
 }

@@ -20,6 +20,8 @@ type ordinaryJob struct {
 
 	before sequence.State // the position at the start
 	goal   *furthestID    // what to pass; nil if there is nothing
+	// beforePool is the position that the job would reach without the rest of an old generator's pool, or nil.
+	beforePool *sequence.State
 }
 
 func newOrdinaryJob(r *run, e sequenceEntry) *ordinaryJob {
@@ -125,22 +127,20 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 	g := e.furthestGenerator(ctx, p, reached, all)
 
 	if j.goal != nil && !j.run.Check {
-		from := j.before
-		if g != nil {
-			from = e.vouchedFor(p, from, &g.last)
-		}
+		from := e.vouchedFor(p, j.before, g)
 		if err := e.checkMove(ctx, p, from, j.goal.id, e.unaggregated(j.entry.ordinary)); err != nil {
 			return err
 		}
 	}
 
 	switch {
-	case g == nil || !isAhead(p, reached, g.last):
-	case j.run.Check: // The generator may have skipped those values.
+	case g == nil:
+	case j.run.Check && isAhead(p, reached, g.last): // The generator may have skipped those values.
 		e.warn("%s is at %d, so seqd may return the IDs of deleted rows. Run the command without --check", g, g.last)
-	default:
-		j.goal, j.Status = &furthestID{g.last, g.last}, Ahead
-		j.Found += fmt.Sprintf(", sequence at %d", g.last)
+	case !j.run.Check && sequence.Past(p, reached, g.poolEnd) != reached:
+		j.goal, j.Status = &furthestID{g.poolEnd, g.poolEnd}, Ahead
+		j.Found += g.describe()
+		j.beforePool = new(sequence.Past(p, reached, g.last))
 	}
 
 	return nil
@@ -225,10 +225,16 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 		return err
 	}
 
+	// A new ID in the rest of the pool shows that its application is running, and will take another pool.
+	at := stored.seqd
+	if j.beforePool != nil && at == j.predict() {
+		at = *j.beforePool
+	}
+
 	for _, g := range generators {
-		wasPassed := d.values != "shuffled" && !isAhead(d.Params, stored.seqd, g.previous)
+		wasPassed := d.values != "shuffled" && !isAhead(d.Params, at, g.previous)
 		switch {
-		case !wasPassed || g.interleaved || !isAhead(d.Params, stored.seqd, g.last):
+		case !wasPassed || g.interleaved || !isAhead(d.Params, at, g.last):
 		case g.Direct:
 			return stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
 		default:
@@ -238,9 +244,9 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 
 	late := stored.furthest
 	switch {
-	case late == nil || !isAhead(d.Params, stored.seqd, late.position):
+	case late == nil || !isAhead(d.Params, at, late.position):
 		return nil
-	case isAhead(d.Params, sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd)), late.position):
+	case isAhead(d.Params, sequence.Skip(d.Params, at, j.margin(at)), late.position):
 		return stillWritten(fmt.Sprintf("the ID %d is new", late.id))
 	}
 

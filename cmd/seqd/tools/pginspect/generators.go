@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"seqd/cmd/seqd/tools/pgclient"
+	"seqd/engine/sequence"
 )
 
-// generatorLockTimeout is how long Generator.ReadLast waits for a lock.
+// generatorLockTimeout is how long Generator.ReadReach waits for a lock.
 const generatorLockTimeout = 10 * time.Second
 
 // Layout holds the tables of a database, and the sequences that belong to their columns.
@@ -94,23 +95,39 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 // Stored returns the number that the column stores for a value of the sequence.
 func (g Generator) Stored(value int64) int64 { return g.formula.apply(value) }
 
-// ReadLast returns the furthest value that the sequence may have returned, or false if it is unused. For a sequence that
-// seqd feed manages, that is the end of its block.
-func (g Generator) ReadLast(ctx context.Context, conn *pgclient.Conn) (last int64, used bool, err error) {
+// Reach says how far a sequence has come.
+type Reach struct {
+	// Last is the furthest value that the sequence may have returned. If seqd feed manages it, that is the end of its block.
+	Last int64
+	// PoolEnd is the furthest ID that an application may have derived from Last. Hibernate's pooled-lo and EF Core's HiLo
+	// use all IDs before the sequence's next value.
+	PoolEnd int64
+}
+
+// ReadReach returns the reach of the sequence as the column stores it, or false if the sequence is unused.
+func (g Generator) ReadReach(ctx context.Context, conn *pgclient.Conn) (r Reach, used bool, err error) {
 	s := g.Sequence
+	stored := func(last, poolEnd int64) Reach { return Reach{g.Stored(last), g.Stored(poolEnd)} }
 	if s.Note != nil {
-		return s.Limit(nil), true, nil
+		return stored(s.Limit(nil), s.Limit(nil)), true, nil
 	}
 
+	var last int64
 	query := pgclient.Query{SQL: "SELECT last_value, is_called FROM " + s.SQL(), Reads: &pgclient.Relation{OID: s.OID, Schema: s.Schema, Name: s.Name}}
 	err = conn.Batch(ctx, generatorLockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
 		return row.Scan(&last, &used)
 	})
 	if err == nil && !used && s.Later(last, s.Start) { // RESTART or setval has named the next value.
-		return s.forward(last, math.MaxUint64), true, nil // One value backward.
+		last = s.forward(last, math.MaxUint64) // One value backward.
+		return stored(last, last), true, nil
 	}
 
-	return last, used, err
+	limit := int64(math.MaxInt64) // An application does not know the sequence's own limit.
+	if !s.Ascending() {
+		limit = math.MinInt64
+	}
+
+	return stored(last, s.forward(last, min(s.step()-1, sequence.Distance(last, limit)))), used, err
 }
 
 // Table returns a table by its name, or nil.
