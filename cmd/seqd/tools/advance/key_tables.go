@@ -55,18 +55,28 @@ JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.Requ
 
 // findRivals finds the requests that hold the number of a stored document, and belong to no document themselves. A reverted
 // seqd has them if the application has rolled their documents back.
+//
+// seqd cannot look a request up by its value, so a join would read the requests of a key once for each document.
 func (j *keysJob) findRivals(ctx context.Context, c *comparison) error {
+	documents := map[record]record{} // by key and number
+	for _, r := range c.backfilled {
+		documents[record{Key: r.Key, Number: r.Number}] = r
+	}
+
 	d := j.sequence
-	keys, requests, numbers := columnsOf(c.backfilled)
-	var document record
+	keys, _, numbers := columnsOf(c.backfilled)
+	sql := pgsql.Format("SELECT key, value, request FROM %s WHERE sequence = %s AND key = ANY ($1::text[]) AND value BETWEEN $2 AND $3",
+		d.keyTable(pginspect.RequestsTable), d.regclass())
+
+	var taken record
 	var rival string
 
 	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
-		return tx.Each(ctx, pgsql.Format(`SELECT k, r, v, request FROM unnest($1::text[], $2::text[], $3::int8[]) u (k, r, v)
-JOIN (SELECT key, request, value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])) s ON key = k AND value = v`, d.keyTable(pginspect.RequestsTable), d.regclass()),
-			[]any{&document.Key, &document.Request, &document.Number, &rival}, func() {
+		return tx.Each(ctx, sql, []any{&taken.Key, &taken.Number, &rival}, func() {
+			if document, exists := documents[taken]; exists {
 				c.contradictByRival(document, rival)
-			}, keys, requests, numbers)
+			}
+		}, slices.Compact(keys), slices.Min(numbers), slices.Max(numbers))
 	})
 }
 
