@@ -194,7 +194,7 @@ func TestAdvanceWarns(t *testing.T) {
 	t.Parallel()
 
 	for name, c := range map[string]struct{ seqd, rows, warning, remedy string }{
-		"passed gap": {"INSERT INTO sequence_keys VALUES ('s', 'x', 3)", "(1, 'x', 'p'), (NULL, 'x', 'w'), (3, 'x', 'q')",
+		"passed gap": {"INSERT INTO sequence_requests VALUES ('s', 'x', 'p', 1), ('s', 'x', 'q', 3)", "(1, 'x', 'p'), (NULL, 'x', 'w'), (3, 'x', 'q')",
 			"no document has the number 2", "INSERT INTO sequence_requests VALUES ('s', 'x', 'w', 2)"},
 		"archived": {"", "(NULL, 'x', 'w'), (2, 'x', 'q')", "insert it with the number 1", "DELETE FROM sequence_keys; COMMIT; INSERT INTO sequence_keys VALUES ('s', 'x', 1)"},
 		"no rows":  {"INSERT INTO sequence_keys VALUES ('s', 'x', 3)", "", "the queries return no numbers", "DELETE FROM sequence_keys"},

@@ -72,10 +72,8 @@ func (m *keyModel) plan(records []record, check bool) (loads []record, ahead int
 		}
 	}
 
-	for _, doubt := range c.doubts {
-		if strings.Contains(doubt, "has passed it") {
-			err = errors.Join(err, errors.New(doubt))
-		}
+	for _, doubt := range c.passedGaps {
+		err = errors.Join(err, errors.New(doubt))
 	}
 
 	return loads, c.Ahead, errors.Join(err, c.contradictions.first)

@@ -26,6 +26,7 @@ type comparison struct {
 	generated *generator // the old generator of a migration, or nil
 
 	doubts          []string       // warnings for the report
+	passedGaps      []string       // those of checkPassed, which must not displace the others
 	contradictions  contradictions // The job fails if there are any.
 	matched         int64          // number of keys that seqd has too
 	growth          int64          // key memory that the changes need, in bytes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"seqd/cmd/seqd/tools/pgclient"
 )
@@ -39,10 +40,16 @@ func refuseIfDenied(err error) error {
 	return err
 }
 
-// stillWritten returns the error of job.verify.
-func stillWritten(what string) error {
-	return stillAhead("IDs are still being stored that seqd has not returned: %s. Stop the applications and any old generator, "+
-		"and run the command again", what)
+// stillWritten returns the error of job.verify. A test copy cannot tell production from an old cluster that should have
+// been stopped.
+func (r *run) stillWritten(what string) error {
+	remedy := "Stop the applications and any old generator, and run the command again"
+	if slices.ContainsFunc(r.report.Results, (*Result).isSuspended) {
+		remedy = "In a real restore, stop the applications, the old cluster and any old generator, and run the command again. " +
+			`In a rehearsal, leave production running, and follow "Restoring a test copy" in docs/backup-and-recovery.md`
+	}
+
+	return stillAhead("IDs are still being stored that seqd has not returned: %s. %s", what, remedy)
 }
 
 // explain formats an error for the report.

@@ -167,11 +167,21 @@ func (s *series) addWaiting(request string, allocated int64, known bool) {
 
 // checkPassed warns about a gap between two stored numbers that seqd has already passed. It is too late to assign such a
 // number, because seqd may have returned it for a request that it has forgotten.
+//
+// A gap before the key's first remembered request is history, such as a document that was deleted before the move to seqd.
 func (c *comparison) checkPassed(from, to int64) {
-	p := c.params
+	s, p := &c.series, c.params
+	if !s.remembers || !isAhead(p, after(s.earliest), to) || len(c.passedGaps) == maxDoubts {
+		return
+	}
+	if isAhead(p, after(from), s.earliest) {
+		from = s.earliest
+	}
+
 	for gap := from + p.Increment; isAhead(p, after(gap), to) && sequence.Apart(from, to, p.Increment); gap += p.Increment {
-		if c.series.allocated[gap] == "" {
-			c.doubt(c.errorf("no document has the number %d, and seqd has passed it. If no document ever had it, give it to a waiting one with a row in sequence_requests", gap).Error())
+		if s.allocated[gap] == "" {
+			c.passedGaps = append(c.passedGaps, c.errorf("no document has the number %d, and seqd has passed it, so it stays unused. "+
+				"Only if sequence_requests lacks it too, and you are sure that no document ever had it, give it to a waiting one with a row there", gap).Error())
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package advance
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/dustin/go-humanize"
 
@@ -154,7 +155,7 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 // be too new for them while it serves.
 func (j *keysJob) reportDoubts(c *comparison) {
 	d := j.sequence
-	for _, doubt := range c.doubts {
+	for _, doubt := range slices.Concat(c.doubts, c.passedGaps) {
 		j.evidence.warn("%s", doubt)
 	}
 
@@ -200,7 +201,7 @@ func (j *keysJob) verify(ctx context.Context) error {
 		return err
 	}
 
-	return stillWritten(c.Detail)
+	return j.run.stillWritten(c.Detail)
 }
 
 // checkRequestIDs returns an error unless the documents of each key have different request IDs.

@@ -236,7 +236,7 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 		switch {
 		case !wasPassed || g.interleaved || !isAhead(d.Params, at, g.last):
 		case g.Direct:
-			return stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
+			return j.run.stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
 		default:
 			e.warn("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again", g, g.last)
 		}
@@ -247,7 +247,7 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 	case late == nil || !isAhead(d.Params, at, late.position):
 		return nil
 	case isAhead(d.Params, sequence.Skip(d.Params, at, j.margin(at)), late.position):
-		return stillWritten(fmt.Sprintf("the ID %d is new", late.id))
+		return j.run.stillWritten(fmt.Sprintf("the ID %d is new", late.id))
 	}
 
 	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster", late.id)

@@ -131,7 +131,7 @@ func (j *rowsJob) verify(ctx context.Context) error {
 		return err
 	}
 
-	return stillWritten(c.Detail)
+	return j.run.stillWritten(c.Detail)
 }
 
 // compare passes all records to a comparison. A check waits for a row that is behind, because its transaction may commit

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -198,6 +199,38 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 func TestRivalRequestIsFoundBeforeTheLoad(t *testing.T) {
 	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")
 	l.run(Options{DryRun: true}, documents("s", "VALUES ('a', 1), ('b', 2), ('c', 3)"), "IN (VALUES ('k', 'gone'));")
+}
+
+// Each key has lost a request, whose number the other key still has. Neither is a rival.
+func TestDeletedRequestsAreLoadedAgain(t *testing.T) {
+	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests "+
+		"SELECT 's'::regclass, k, n, n FROM generate_series(2, 3) k, generate_series(1, 4) n WHERE n <> k")
+
+	l.run(Options{}, `  s: {keys: gapless, queries-without-key: none, queries: {a: "SELECT k::text, n::text, n `+
+		`FROM generate_series(2, 3) k, generate_series(1, 4) n"}}`, "seqd is past all stored IDs.")
+	l.want("SELECT nextval('s', '2', '2'), nextval('s', '3', '3')", "[[2 3]]")
+}
+
+// TestGapsBeforeTheFirstRequestAreHistory restores a key that was moved at the number 4, when only 1 and 3 had documents.
+func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
+	for name, c := range map[string]struct{ requests, documents, want string }{
+		"no request":      {"('s', 'other', 'e', 1)", "('x', NULL)", "[]"},
+		"first is stored": {"('s', 'k', 'e', 5)", "('e', 5)", "[]"},
+		"first waits":     {"('s', 'k', 'e', 5), ('s', 'k', 'f', 6)", "('e', NULL), ('f', 6)", "[]"},
+		"later gap":       {"('s', 'k', 'e', 5), ('s', 'k', 'g', 7)", "('e', 5), ('g', 7)", "[number 6]"},
+		"both in one gap": {"('s', 'k', 'e', 5), ('s', 'k', 'g', 7)", "('e', NULL), ('g', 7)", "[number 6]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_keys VALUES ('s', 'k', 4); "+
+				"INSERT INTO sequence_requests VALUES "+c.requests)
+			l.seqd.Hold()
+
+			report := l.run(Options{Resume: true}, documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL), "+c.documents), "The hold has ended")
+			if got := regexp.MustCompile(`number \d+`).FindAllString(fmt.Sprint(report.Warnings), -1); fmt.Sprint(got) != c.want {
+				t.Errorf("got the warnings %q, want them about %s", report.Warnings, c.want)
+			}
+		})
+	}
 }
 
 // Two documents from before a move must not block every later restore.
