@@ -169,7 +169,7 @@ func TestArchiveCopies(t *testing.T) {
 	})
 
 	for _, command := range [][]string{{"restore", plain, "--data-dir", restored.dir}, {"cluster", "recover", "--yes", "--data-dir", n.dir}} {
-		s.expect(`^1 .*restore the archive as seqd health.*--detach --hold`, s.seqd(command...))
+		s.expect(`^1 .*#restore-procedure.*--detach --hold`, s.seqd(command...))
 		s.expect(`^0 .*does not cover the new cluster`, s.seqd(append(command, "--detach")...))
 	}
 
@@ -206,7 +206,7 @@ func TestArchiveReplacedByItsBackup(t *testing.T) {
 	s.expect(`^0 `, s.seqd("backup", "--archive", s.url, file))
 	s.expect(`^0 .*drop the table seqd_archive`, s.seqd("restore", file, "--hold", "--data-dir", n.dir))
 	s.start(n, "--archive", s.url)
-	s.awaitCommand(`^2 .*If you have restored or recovered this cluster.*drop the table seqd_archive.*restore the archive`, "health")
+	s.awaitCommand(`^2 .*If you have restored or recovered this cluster.*drop the table seqd_archive.*#restore-procedure`, "health")
 	s.postgres("DROP TABLE seqd.seqd_archive")
 	s.awaitCommand(`archive: +attached`, "cluster", "status")
 	s.awaitCommand(`^1 degraded: on hold`, "health")

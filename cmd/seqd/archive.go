@@ -73,8 +73,9 @@ func requireDetach(cluster, target string, detach bool) error {
 		return nil
 	}
 	return fmt.Errorf(`cluster %s is attached to the archive %s; nothing was changed.
-The archive is the better source. To restore it, %s.
-If the archive is lost too, or you only want a copy for testing, repeat this command with --detach --hold`, cluster, target, hold.Procedure(hold.FromArchive))
+The archive is the better source in most cases. To replace the cluster, %s.
+If its table leads to this command, or you only want a copy for testing, repeat the command with --detach --hold`,
+		cluster, target, hold.Restore)
 }
 
 // warnDetached warns that a cluster from a restore or a recovery is not attached to the archive target, if there is one.
@@ -103,7 +104,7 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 	if r.NotClosed != "" {
 		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
 			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n", r.NotClosed)
-		next = "If the data directories may have been reverted or copied, " + hold.Procedure(hold.FromDetached) + ".\nOtherwise take a backup"
+		next = "If the data directories may have been reverted or copied, " + hold.Restore + ".\nOtherwise take a backup"
 	}
 
 	_, err := fmt.Fprintf(out, `detached from the archive %s, which no longer protects the cluster

@@ -244,8 +244,8 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 
 	switch {
 	case len(up) > 0 && divergence(s) != "":
-		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. Keep every data directory, and %s",
-			strings.Join(up, ", "), hold.Procedure(hold.FromMerge))
+		return fmt.Errorf("cannot recover while other members are running (%s), and they may be repeating values. Nothing was changed. Keep every data directory, %s",
+			strings.Join(up, ", "), hold.Restore)
 	case leader != "":
 		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
 			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md", leader)

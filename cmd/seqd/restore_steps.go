@@ -10,7 +10,7 @@ import (
 	"seqd/raftfsm/node/recovery"
 )
 
-// procedure is the long form of hold.Procedure, with the numbers and titles of the manual. The order matters: a setval
+// procedure summarizes the restore procedure, with the numbers and titles of the manual. The order matters: a setval
 // or RESTART that is repeated later would undo the step that advances a sequence.
 const procedure = `
 This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the commands for these steps:

@@ -23,9 +23,9 @@
 # above. To rehearse or detach, run the commands of docs/archive.md with "kubectl exec".
 #
 # After a loss of data, follow docs/backup-and-recovery.md#restore-procedure: stop the clients, start the new cluster in
-# one of the following ways and repeat the lost changes, and end any hold with "seqd advance --resume".
+# the way that its table chooses, repeat the lost changes, and end any hold with "seqd advance --resume".
 #
-# To restore from the archive, if most pods have lost their volumes or the cluster is fenced:
+# To restore from the archive:
 # 1. Check that "seqd backup --archive URL FILE" can read the archive. Then start all pods with empty volumes.
 #      kubectl scale statefulset/seqd --replicas=0
 #      kubectl delete pvc -l app.kubernetes.io/name=seqd
@@ -36,11 +36,11 @@
 #      kubectl set env statefulset/seqd SEQD_ARCHIVE_RESTORE=ID
 #      kubectl delete pod -l app.kubernetes.io/name=seqd
 #
-# Without an archive, if most pods have lost their volumes: scale the StatefulSet to 0. In a pod that mounts the remaining
-# volume, run "seqd cluster recover --hold --data-dir /var/lib/seqd/data". To start the new cluster, scale up again.
+# To recover a node: scale the StatefulSet to 0. In a pod that mounts that node's volume, run
+# "seqd cluster recover --hold --data-dir /var/lib/seqd/data". Move any data on the other volumes aside, and scale up.
 #
-# Without an archive, if all pods have lost their volumes: scale to 0, delete all PersistentVolumeClaims, and create the
-# claim data-seqd-0 again. In a pod that mounts it, run
+# To restore a backup: scale to 0, and move any data on the volumes aside. In a pod that mounts the claim data-seqd-0,
+# which you may have to create again, run
 # "seqd restore FILE --hold --data-dir /var/lib/seqd/data --node-id seqd-0", and scale up again.
 
 apiVersion: v1

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"seqd/raftfsm/archive/memstore"
-	"seqd/raftfsm/hold"
 	"seqd/raftfsm/peer"
 )
 
@@ -162,7 +161,7 @@ func TestDetachedClusterStopsOnEvidence(t *testing.T) {
 				s.stop()
 				if c.stops {
 					s.link.Delay = 4 * time.Second
-					s.refuses(hold.FromDetached)
+					s.refuses("has data that this detached cluster lacks")
 				}
 
 				s.config.Archive.Store = nil

@@ -43,12 +43,7 @@ const (
 	leftOverAdvice  = "To attach again, drop the table seqd_archive. Otherwise change or remove --archive."
 	elsewhereAdvice = "To start an unrelated cluster, name another database or schema in --archive, " +
 		"or drop the table seqd_archive."
-)
-
-var (
-	restoreAdvice = hold.Procedure(hold.FromArchive)
-	recoverAdvice = hold.Procedure("run seqd cluster recover --hold --detach on a remaining node")
-	backupAdvice  = "If the cluster is lost, " + hold.Procedure(hold.FromBackup+" --detach") + "."
+	unusableAdvice = "If the cluster is lost, treat this archive as unusable: " + hold.Restore + "."
 )
 
 // couldNot turns an error of the store into an io_error that names the failed action. It returns nil and a
@@ -72,7 +67,7 @@ func errDamaged(format string, args ...any) error {
 	return sqlstate.Errorf(sqlstate.DataCorrupted, "the archive is damaged: %s", fmt.Sprintf(format, args...)).
 		WithHint("A running cluster replaces missing records within about a minute. "+
 			"If the damage remains and the cluster has its latest data, "+
-			"drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", backupAdvice)
+			"drop the table seqd_archive and run seqd cluster detach, which starts a new archive. %s", unusableAdvice)
 }
 
 // checkRestorable returns an error unless an archive with this tip can be restored.
@@ -84,10 +79,10 @@ func checkRestorable(target string, tip header) *sqlstate.Error {
 	case tip.stage == incomplete:
 		return problem("the archive at %s is incomplete, because cluster %s has not finished attaching to it",
 			target, tip.cluster).
-			WithHint("%s %s", backupAdvice, elsewhereAdvice)
+			WithHint("%s %s", unusableAdvice, elsewhereAdvice)
 	case tip.stage == closed:
 		return problem("the archive at %s is closed, because cluster %s was detached from it", target, tip.cluster).
-			WithHint("If the cluster has a newer archive, name that in --archive. %s %s", backupAdvice, elsewhereAdvice)
+			WithHint("If the cluster has a newer archive, name that in --archive. %s %s", unusableAdvice, elsewhereAdvice)
 	}
 
 	return nil
@@ -107,8 +102,8 @@ func errUsed(target string, v view, tip candidate, restore string, d hold.Decisi
 		e.Message += "; --archive-restore names another cluster"
 	}
 
-	restart := "start all nodes with empty data directories and --archive-restore " + tip.cluster
-	e.Hint = "If that cluster is lost, " + hold.Procedure(restart) + ". "
+	e.Hint = "If that cluster is lost, " + hold.Restore + ". " +
+		"To restore this archive, start all nodes with empty data directories and --archive-restore " + tip.cluster + ". "
 
 	newer, hasNewer := v.newerThan(tip)
 	switch {
@@ -165,7 +160,7 @@ func errNotOurs(target string, tip header, s attachment.State, cluster string) e
 				"only drop the table seqd_archive. "
 		}
 		e.Hint += "If this cluster's data directories were reverted, " +
-			"or were created by accident after a loss of data, " + restoreAdvice + ". "
+			"or were created by accident after a loss of data, " + hold.Restore + ". "
 	}
 
 	e.Hint += "If this cluster has the latest data or is unrelated, "
@@ -183,14 +178,14 @@ func errLeftOver(target string) *sqlstate.Error {
 		WithHint(leftOverAdvice)
 }
 
-// errSuperseded describes a detached cluster whose archive is ahead. The hint does not suggest a restore, because the
-// archive lacks all values since the detach, and could nevertheless be restored without a hold.
+// errSuperseded describes a detached cluster whose archive is ahead. The manual's table quotes the message, because
+// the archive lacks all values since the detach, and could nevertheless be restored without a hold.
 func errSuperseded(target string) error {
 	return problem("the archive at %s has data that this detached cluster lacks, "+
 		"so the cluster may return duplicates", target).
 		WithHint("Either the data directories were reverted or copied, "+
 			"or another cluster has used the archive and must stop too. "+
-			"To continue from this cluster's data, %s.", hold.Procedure(hold.FromDetached))
+			"In either case, %s.", hold.Restore)
 }
 
 // errFenced describes a fenced cluster. The tip is zero if it has not been read.
@@ -199,15 +194,15 @@ func errFenced(target string, tip header, cluster string) error {
 	read := !tip.empty()
 	switch {
 	case read && tip.stage != restorable:
-		return e.WithHint("That archive is closed or incomplete. "+
-			"Restore the cluster's newer archive if it has one. Otherwise %s.", recoverAdvice)
+		return e.WithHint("That archive is closed or incomplete, and so unusable. "+
+			"If the cluster has a newer one, name that in --archive. In either case, %s.", hold.Restore)
 	case read && tip.cluster != cluster:
 		return problem("the cluster is fenced: cluster %s has replaced it in the archive at %s", tip.cluster, target).
-			WithHint("Send clients to the new cluster. If that is lost too, %s.", restoreAdvice)
+			WithHint("Send clients to the new cluster. If that is lost too, %s.", hold.Restore)
 	}
 
 	return e.WithHint("The data directories were reverted or copied. "+
-		"Unless another copy of the cluster is running, %s.", restoreAdvice)
+		"Unless another copy of the cluster is running, %s.", hold.Restore)
 }
 
 func errNoOption(target string) error {
@@ -228,7 +223,7 @@ func errUnrelated(target, cluster string, tip header) error {
 	e.Hint = fmt.Sprintf("If cluster %s was created by mistake after a loss of data, "+
 		"it returns duplicates: stop it now. ", cluster)
 	if tip.stage == restorable {
-		e.Hint += "Then give every node the same --archive, and " + restoreAdvice + ". "
+		e.Hint += "Then give every node the same --archive, " + hold.Restore + ". "
 	}
 
 	e.Hint += "If it is the right cluster, correct or remove this node's --archive."
@@ -335,5 +330,5 @@ func errUnverified(cause error, s attachment.State) error {
 func errReverted(node string, cause error) error {
 	return problem("the disk of node %s was reverted, so the leader must confirm that its own data is current: %s",
 		node, sqlstate.From(cause).Message).
-		WithHint("Make the archive reachable. If it is permanently lost, %s.", recoverAdvice)
+		WithHint("Make the archive reachable. If it is permanently lost, %s.", hold.Restore)
 }

@@ -55,7 +55,7 @@ func TestCopyIsFenced(t *testing.T) {
 		ofStopped, rows := s.clone(), s.store.Rows()
 		s.start().wantKeys(2, 2)
 		s.stop()
-		ofStopped.refuses(hold.FromArchive)
+		ofStopped.refuses(hold.Restore)
 		s.store.SetRows(rows)
 		ofStopped.refuses("fenced")
 	})
@@ -169,7 +169,7 @@ func TestAttach(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.wantKeys(3, 3)
 		r := s.lose()
-		before.refuses(hold.FromArchive)
+		before.refuses(hold.Restore)
 		s.config.Archive.Store = nil
 		s.refuses("has no --archive")
 		s.config.Archive.Store = memstore.New("there")

@@ -199,7 +199,7 @@ func wantNoStart(m *testNode, logged string) {
 }
 
 func TestEmptyNodeJoinsNoUnrelatedCluster(t *testing.T) {
-	for logged, down := range map[string]bool{"restore the archive": false, "before it knows that its own is unused": true} {
+	for logged, down := range map[string]bool{"#restore-procedure": false, "before it knows that its own is unused": true} {
 		inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
 			x, m := archivedCluster{c.start(1), usedStore(t, c)}, c.add()
 			m.config.Join, m.config.Archive.Store = []string{x.nodes[0].addr}, &memstore.Faulty{Store: x.store}

@@ -184,7 +184,7 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 				"effect", hold.Effect, "remedy", hold.Remedy)
 		case !d.Proven:
 			n.config.Logger.Warn("the restored cluster has no hold, although the archive may lack the latest changes", "reason", d.Reason,
-				"remedy", "unless you know that the archive is complete, "+hold.Procedure("run seqd cluster recover --hold --detach on one node, drop the table seqd_archive"))
+				"remedy", "unless you know that the archive is complete, add a hold: "+hold.Restore)
 		}
 	} else {
 		n.config.Logger.Info("attached to the archive", args...)

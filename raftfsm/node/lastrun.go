@@ -48,7 +48,7 @@ func (n *Node) logRestore(last storage.Shutdown) {
 		logger.Warn("the cluster is on hold after a restore or a recovery", "effect", hold.Effect, "remedy", hold.Remedy)
 	case last == storage.JustRestored:
 		logger.Warn("sequence positions are estimates after a restore or a recovery without --hold", "effect", "nextval may return IDs that are in use",
-			"remedy", "unless you know that the estimates are large enough, "+hold.Procedure(hold.FromSurvivor))
+			"remedy", "unless you know that the estimates are large enough, add a hold: "+hold.Restore)
 	}
 }
 

@@ -78,5 +78,5 @@ func (c *Claim) lostError() *sqlstate.Error {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.CannotConnectNow, "the cluster has lost commits, so values may repeat: %s", *text).
-		WithHint("Keep every data directory, and %s.", hold.Procedure(hold.FromMerge))
+		WithHint("Keep every data directory, %s.", hold.Restore)
 }

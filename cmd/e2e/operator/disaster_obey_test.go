@@ -8,8 +8,10 @@ import (
 	"time"
 )
 
-// The operator has not read the manual. It knows which machines are down or have lost their disks, but not which were
-// reverted. Everything else comes from the messages, including the flags of the commands.
+// The operator knows which machines are down or have lost their disks, and whether the cluster has an archive, but not
+// which nodes were reverted. Everything else comes from the messages, and from the manual's table to which they link.
+
+const linkToTable = `.*follow docs/backup-and-recovery.md#restore-procedure`
 
 // rule is something that the operator does if a message says so.
 type rule struct {
@@ -25,13 +27,11 @@ var rules = []rule{
 	{"drop the table", `If you have restored or recovered this cluster .* drop the table`, (*disaster).hasFounded, (*disaster).dropTable},
 	{"attach again", `To attach again, drop the table`, nil, (*disaster).dropTable},
 	{"restore the archive", `--archive-restore (\w{26})`, nil, (*disaster).restoreFromArchive},
-	{"empty the nodes", `start all nodes with empty data directories, restore the archive`, nil, (*disaster).emptyAll},
-	{"recover a detached cluster", `run seqd cluster recover((?: --\w+)*) on one node, drop the table`, nil, (*disaster).recoverDetached},
-	{"merge", `run seqd cluster recover((?: --\w+)*) with --merge`, nil, (*disaster).merge},
-	{"merge as in 0.7.0", `runbook.md#commits-lost`, nil, func(d *disaster, _ []string) { d.merge([]string{"", "--hold"}) }},
+	{"replace outdated data", `(is fenced|lost commits|cluster lacks|created by)` + linkToTable, nil, (*disaster).followTable},
+	{"merge as in 0.7.0", `runbook.md#commits-lost`, nil, (*disaster).followTable},
 	{"start nodes", `is down|nodes that are down|nothing listens`, func(d *disaster) bool { return len(d.startable()) > 0 }, (*disaster).startNodes},
-	{"recover", `run seqd cluster recover((?: --\w+)*) on a remaining node`, (*disaster).mostAreLost, (*disaster).recover},
-	{"start after a total loss", `nothing listens`, func(d *disaster) bool { return len(d.missing) == len(d.nodes) }, (*disaster).startAfterTotalLoss},
+	{"replace lost nodes", `lost their data` + linkToTable, (*disaster).mostAreLost, (*disaster).followTable},
+	{"start after a total loss", `nothing listens`, func(d *disaster) bool { return len(d.remaining()) == 0 }, (*disaster).followTable},
 	{"advance", `on hold after .*seqd advance --resume`, nil, (*disaster).advance},
 }
 
@@ -43,17 +43,16 @@ const (
 
 // obey applies the rules until every node says that the cluster is healthy.
 func (d *disaster) obey() {
-	var reports string
 	var healthySince time.Time
 	time.Sleep(settleTime)
 
 	for began := time.Now(); time.Since(began) < recoveryTime; time.Sleep(settleTime / 4) {
 		var healthy bool
-		reports, healthy = d.askNodes()
+		d.reports, healthy = d.askNodes()
 		switch {
 		case !healthy:
 			healthySince = time.Time{}
-			d.applyRule(reports)
+			d.applyRule()
 		case healthySince.IsZero():
 			healthySince = time.Now()
 		case time.Since(healthySince) > settleTime && !d.archive.down: // The nodes report an outage only after five seconds.
@@ -61,7 +60,7 @@ func (d *disaster) obey() {
 		}
 	}
 
-	d.giveUp(subject{}, "after the actions %q, the cluster is not healthy:\n%s", d.actions, reports)
+	d.giveUp(subject{}, "after the actions %q, the cluster is not healthy:\n%s", d.actions, d.reports)
 }
 
 // askNodes runs seqd health for every node. No node may exit by itself.
@@ -90,9 +89,9 @@ func (d *disaster) askNodes() (reports string, healthy bool) {
 	return reports, healthy
 }
 
-func (d *disaster) applyRule(reports string) {
+func (d *disaster) applyRule() {
 	for _, r := range rules {
-		match := regexp.MustCompile(r.message).FindStringSubmatch(reports)
+		match := regexp.MustCompile(r.message).FindStringSubmatch(d.reports)
 		if match == nil || (r.applies != nil && !r.applies(d)) {
 			continue
 		}
@@ -142,66 +141,38 @@ func (d *disaster) startAllBut(kept *node) {
 	d.startNodes(nil)
 }
 
-func (d *disaster) emptyAll([]string) {
+func (d *disaster) emptyAll() {
 	d.stopEverything()
 	d.startAllBut(nil)
 }
 
 func (d *disaster) restoreFromArchive(match []string) {
 	d.archive.restore = match[1]
-	d.emptyAll(nil)
+	d.emptyAll()
 
 	for _, n := range d.nodes { // Until then, a node that has not joined yet shows the ID of the new cluster.
 		d.awaitReady(n, timeout)
 	}
 }
 
-func (d *disaster) merge(match []string) {
-	n := pick(d.world, d.remaining())
-	flags := strings.Fields(match[1])
-	for _, other := range d.remaining() {
-		flags = append(flags, flagsIf(other != n, "--merge", other.name)...)
-	}
-	d.found(n, append([]string{"cluster", "recover", "--yes"}, flags...))
-}
-
-func (d *disaster) recover(match []string) {
-	d.found(pick(d.world, d.remaining()), append([]string{"cluster", "recover", "--yes"}, strings.Fields(match[1])...))
-}
-
-func (d *disaster) recoverDetached(match []string) {
-	d.stopEverything()
-	d.dropTable(nil)
-	d.recover(match)
-}
-
 func (d *disaster) hasFounded() bool { return d.founded }
 
 func (d *disaster) dropTable([]string) {
 	d.mustCommand(subject{}, "psql", "-Xq", d.postgres.DSN(d.archive.databases[0]), "-c", "DROP TABLE IF EXISTS seqd_archive")
+	d.detached = false // The nodes create a new archive.
 }
 
-// startAfterTotalLoss has no node to ask. Nodes with an archive can simply be started. Otherwise the operator has a backup,
-// and reads how to use it.
-func (d *disaster) startAfterTotalLoss([]string) {
-	if d.archived {
-		d.startAllBut(nil)
-		return
-	}
-
-	help, _ := d.inspect("seqd", "restore", "--help")
-	n, holds := pick(d.world, d.nodes), strings.Contains(strings.Join(strings.Fields(help), " "), "Pass --hold")
-	d.found(n, append([]string{"restore", backupFile, "--node-id", n.name}, flagsIf(holds, "--hold")...))
-}
-
-// found runs a command that starts a new history on one node, and does what it prints.
+// found runs a command that starts a new history on one node, replaces any archive, and does what the command prints.
 func (d *disaster) found(n *node, words []string) {
 	d.stopEverything()
+	if d.archived {
+		words = append(words, "--detach")
+		d.dropTable(nil)
+	}
+
 	out, err := d.command(subject{}, slices.Concat([]string{"seqd"}, words, []string{"--data-dir", n.name})...)
 
 	switch {
-	case err != nil && strings.Contains(out, "start all nodes with empty data directories"):
-		d.startAllBut(nil)
 	case err != nil || !strings.Contains(out, "any others with empty data directories"):
 		d.giveUp(subject{}, "the operator cannot follow this: %v\n%s", err, out)
 	case strings.Contains(out, `step 4 under "Replicas differ"`): // The runbook of 0.7.0 resumed a merge at once.

@@ -43,14 +43,16 @@ type plan struct {
 	name     string
 	nodes    []fate
 	postgres postgresFate // Empty without an archive.
-	needs    string       // A rule that the operator must apply. Without it, seqd has not noticed the disaster.
+	needs    string       // An action that the operator must take. Without it, seqd has not noticed the disaster.
 }
 
-// aimedPlans are the disasters after which an earlier release had no hold. Every run begins with them.
+// aimedPlans are the disasters after which an earlier release had no hold, or named the wrong command. Every run begins
+// with them.
 var aimedPlans = []plan{
-	{"lost-commits", []fate{lags, reverted, reverted}, "", "merge"},
+	{"lost-commits", []fate{lags, reverted, reverted}, "", "seqd cluster recover --hold --merge"},
 	{"site-snapshot", []fate{reverted}, setBackAlone, "restore the archive"},
-	{"hasty-detach", []fate{reverted}, abandoned, "recover a detached cluster"},
+	{"hasty-detach", []fate{reverted}, abandoned, "seqd cluster recover --hold"},
+	{"lost-quorum", []fate{keepsRunning, lost, lost}, undisturbed, "--archive-restore"},
 }
 
 func (w *world) randomPlan() plan {
@@ -88,12 +90,14 @@ func (p plan) exception() string {
 // disaster is a world that suffers one plan.
 type disaster struct {
 	*world
-	plan    plan
-	app     *application
-	shop    *pgserver.Server // Holds the application's tables. No disaster strikes it.
-	missing []*node          // The machines that have lost their disks, and have not been started since.
-	founded bool             // A restore or a recovery has succeeded.
-	actions []string         // The names of the rules that the operator has applied.
+	plan     plan
+	app      *application
+	shop     *pgserver.Server // Holds the application's tables. No disaster strikes it.
+	missing  []*node          // The machines that have lost their disks, and have not been started since.
+	founded  bool             // A restore or a recovery has succeeded.
+	actions  []string         // The names of the rules that the operator has applied, and the table's commands.
+	detached bool             // The cluster has been detached, and has no new archive yet.
+	reports  string           // The latest output of seqd health for all nodes.
 }
 
 // TestDisasters is described in the package comment.
@@ -299,6 +303,7 @@ func (d *disaster) detachInHaste() {
 	for attempt := 0; attempt < 5 && len(d.running()) > len(d.nodes)/2; attempt++ {
 		time.Sleep(time.Second)
 		if _, err := d.command(subject{}, "seqd", "cluster", "detach", "--node", d.runningNode().peer); err == nil {
+			d.detached = true
 			break
 		}
 	}

@@ -45,7 +45,8 @@
 //
 // TestDisasters checks the messages that lead out of a disaster. Each of its worlds suffers one: every node keeps
 // running, reboots, lags, is reverted or is lost, and the archive's PostgreSQL restarts, stays down, is reverted or fails
-// over. Sometimes the cluster is detached in haste. The operator then does only what seqd health and the commands print, while most clients ignore the order to stop.
+// over. Sometimes the cluster is detached in haste. The operator then does only what seqd health and the commands
+// print, and what the manual's table of sources says, while most clients ignore the order to stop.
 // Every world must end healthy. An ID may repeat only under an exception of the manual (plan.exception), and never after
 // the operator has begun the restore procedure.
 //

@@ -146,7 +146,7 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 		for _, v := range volumes {
 			if pointer := path.Join(v, pointerFile); t.exists(pointer) {
 				return fmt.Errorf("an earlier container kept its data outside the volume at %s, and that data is missing, so sequences would return the same values again. "+
-					"Mount that container's data at %s, or restore a backup into a new volume (docs/backup-and-recovery.md#restore-procedure). To start without the data, delete %s", v, dir, pointer)
+					"Mount that container's data at %s, or follow docs/backup-and-recovery.md#restore-procedure with a new volume. To start without the data, delete %s", v, dir, pointer)
 			}
 		}
 	}

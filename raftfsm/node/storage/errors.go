@@ -50,15 +50,14 @@ var errOtherCluster = errors.New("the file belongs to another cluster")
 const (
 	rejoinAdvice = "remove it from the cluster (seqd cluster remove), and then join it again with an empty data directory. "
 	noCopyAdvice = "Do not start from a copy of the data directory or its files, because values would repeat"
-)
 
-var (
 	// replaceAdvice is the advice for a data directory that cannot be repaired.
 	replaceAdvice = "If this node belongs to a cluster that is otherwise healthy, " + rejoinAdvice +
-		"Otherwise, " + hold.Procedure(hold.FromBackup) + ". " + noCopyAdvice
+		"Otherwise, treat its data as lost: " + hold.Restore + ". " + noCopyAdvice
 	// salvageAdvice is the advice for a damaged tail file.
 	salvageAdvice = "If this node belongs to a cluster whose other nodes have a quorum, " + rejoinAdvice +
-		"Otherwise, " + hold.Procedure("run seqd cluster recover --hold, which salvages the intact entries") + ". " + noCopyAdvice
+		"Otherwise, " + hold.Restore + ". " +
+		"For that procedure, the node still has its data, because a recovery salvages the intact entries. " + noCopyAdvice
 )
 
 // unusableFile returns the error for a file in the data directory that cannot be used. The error includes advice.

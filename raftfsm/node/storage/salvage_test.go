@@ -72,7 +72,7 @@ func TestRecoverySalvagesTail(t *testing.T) {
 				put(t, filepath.Join(dir, x.file), string(x.contents))
 			}
 			if x.warning != "" {
-				wantRefusal(t, dir, Config{}, "seqd cluster recover --hold")
+				wantRefusal(t, dir, Config{}, "still has its data")
 			}
 
 			old := wantRecovery(t, dir, x.last, x.warning)
@@ -138,7 +138,7 @@ func TestOnlyAnIOErrorIsTailDamage(t *testing.T) {
 	for errno, damage := range map[syscall.Errno]bool{syscall.EIO: true, syscall.EACCES: false, syscall.EPERM: false, syscall.EMFILE: false} {
 		cause := &os.PathError{Op: "read", Path: tailFile, Err: errno}
 		err := unusableFile(tailFile, tailError{cause})
-		if (tailDamage(err) != nil) != damage || strings.Contains(err.Error(), "cluster recover") != damage || tailDamage(cause) != nil {
+		if (tailDamage(err) != nil) != damage || strings.Contains(err.Error(), "still has its data") != damage || tailDamage(cause) != nil {
 			t.Errorf("wrong classification or advice: %v", err)
 		}
 

@@ -241,7 +241,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	h.addArchiveProblems(v.ArchiveProblems())
 	atRisk := slices.ContainsFunc(v.Nodes, func(n peer.NodeStatus) bool { return n.DataAtRisk != "" })
 	if lostQuorum && !atRisk { // The procedure begins by stopping all nodes.
-		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Procedure(hold.FromSurvivor))
+		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Restore)
 	}
 
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))

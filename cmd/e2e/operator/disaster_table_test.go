@@ -1,0 +1,118 @@
+package operator
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/manual"
+)
+
+// situation is what the operator knows when reading the table of the restore procedure. There is always a backup.
+type situation struct {
+	messages string
+	attached bool // The cluster has an archive, and has not been detached.
+	rescued  bool // The backup has saved data at risk.
+	survivor bool // A node has a data directory.
+}
+
+// conditions maps the phrases of the table's first column to whether they are true.
+func (s situation) conditions() map[string]bool {
+	says := func(text string) bool { return strings.Contains(s.messages, text) }
+
+	return map[string]bool{
+		"[replicas differ]":                           says("replicas differ"),
+		"`has data that this detached cluster lacks`": says("has data that this detached cluster lacks"),
+		"`add a hold`":                                says("add a hold"),
+		"has a usable archive, and is not detached":   s.attached && !says("unusable"),
+		"saved [data at risk]":                        s.rescued && !says("lost commits"),
+		"has [lost commits]":                          says("lost commits"),
+		"A node still has its data":                   s.survivor && !says("its data as lost"),
+		"You have a backup":                           true,
+	}
+}
+
+var tableRow = regexp.MustCompile(`(?m)^\| (.*) \| \[` + "`(.*?)`")
+
+// command returns the command in the first row of the manual's table that applies.
+func (s situation) command(t *testing.T) string {
+	t.Helper()
+
+	section := manual.Section(t, "docs/backup-and-recovery.md", "Restore procedure")
+	for _, row := range tableRow.FindAllStringSubmatch(section, -1) {
+		var understood bool
+		for phrase, applies := range s.conditions() {
+			if !strings.Contains(row[1], phrase) {
+				continue
+			}
+			if applies {
+				return row[2]
+			}
+			understood = true
+		}
+
+		if !understood {
+			t.Fatalf("the operator does not understand the row %q", row[1])
+		}
+	}
+
+	t.Fatalf("no row applies to %+v", s)
+	return ""
+}
+
+// followTable takes steps 1 and 2 of the restore procedure. The command that the table chooses must succeed.
+func (d *disaster) followTable([]string) {
+	remaining := d.remaining()
+	s := situation{messages: d.reports, attached: d.archived && !d.detached, survivor: len(remaining) > 0}
+	command := s.command(d.t)
+	d.actions = append(d.actions, command)
+
+	command, merges := strings.CutSuffix(command, " --merge")
+	words := strings.Fields(command)[1:]
+
+	switch {
+	case command == "--archive-restore":
+		d.emptyAll() // The empty nodes then report the ID for that flag.
+	case slices.Contains(words, "restore"):
+		n := pick(d.world, d.nodes)
+		d.found(n, append(words, backupFile, "--node-id", n.name))
+	default:
+		n := pick(d.world, remaining)
+		for _, other := range remaining {
+			words = append(words, flagsIf(merges && other != n, "--merge", other.name)...)
+		}
+		d.found(n, append(words, "--yes"))
+	}
+}
+
+// TestTableOfSources checks the order of the rows, including those that no disaster reaches.
+func TestTableOfSources(t *testing.T) {
+	for want, situations := range map[string][]situation{
+		"--archive-restore": {
+			{attached: true, survivor: true},
+			{attached: true, survivor: true, rescued: true},
+			{attached: true, survivor: true, messages: "lost commits"},
+		},
+		"seqd cluster recover --hold --merge": {
+			{attached: true, survivor: true, messages: "replicas differ"},
+			{survivor: true, rescued: true, messages: "lost commits"},
+		},
+		"seqd cluster recover --hold": {
+			{survivor: true},
+			{attached: true, survivor: true, messages: "unusable"},
+			{attached: true, survivor: true, messages: "add a hold"},
+		},
+		"seqd restore --hold": {
+			{attached: true, messages: "unusable"},
+			{survivor: true, rescued: true},
+			{survivor: true, messages: "its data as lost"},
+		},
+	} {
+		for _, s := range situations {
+			if got := s.command(t); got != want {
+				t.Errorf("%+v: the table chooses %q, want %q", s, got, want)
+			}
+		}
+	}
+}
