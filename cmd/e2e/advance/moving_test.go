@@ -1,6 +1,7 @@
 package advance
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,6 +9,8 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
@@ -46,5 +49,50 @@ INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
 	shop.Exec("INSERT INTO orders VALUES (501); INSERT INTO customers VALUES (71); INSERT INTO documents VALUES ('doc-901', 'acme/2026', 901), ('new', 'acme/2026', NULL)")
 	if out := c.run("seqd advance ids.yaml --check", "seqd advance ids.yaml"); regexp.MustCompile(`warning: \w+:|assigned`).MatchString(out) {
 		t.Errorf("after the move:\n%s", out)
+	}
+}
+
+// TestMoveBack follows the last section of docs/moving.md with every kind of sequence.
+func TestMoveBack(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
+
+	pg := pgserver.ForTest(t, pgserver.Options{})
+	err := pg.InstallKeysExtension()
+	if errors.Is(err, pgserver.ErrNoExtensionDir) {
+		testskip.Missing(t, testskip.Postgres, err)
+	}
+	must.OK(t, err)
+
+	shop := tooltest.NewDatabase(t, pg.Port, "CREATE TABLE tickets (id bigserial PRIMARY KEY); CREATE TABLE discounts (id bigint PRIMARY KEY)")
+	ids := tooltest.InSeqd(t, `CREATE EXTENSION seqd_keys;
+CREATE SEQUENCE tickets;
+CREATE SEQUENCE events WITH (values = time);
+CREATE SEQUENCE coupons WITH (values = shuffled);
+CREATE SEQUENCE orders MINVALUE 100000000 MAXVALUE 999999999 WITH (values = shuffled)`)
+
+	ids.Exec("SELECT nextval('orders'), nextval('tickets', 'acme', 'first'), nextval('tickets', 'acme')")
+	tooltest.Store(ids, shop, "tickets", "SELECT nextval('tickets') FROM generate_series(1, 10)")
+	tooltest.Store(ids, shop, "discounts", "SELECT nextval('coupons') FROM generate_series(1, 10)")
+	lastEvent := ids.Number("SELECT nextval('events')")
+
+	code := manual.Code(t, "docs/moving.md", "Moving back to PostgreSQL")
+	ids.Exec(manual.Code(t, "docs/time-ordered-and-shuffled.md", "Extending the range")[0])
+	ids.Exec(code[0])
+	ids.Exec(code[1])
+
+	here := strings.NewReplacer("pg_dump", pgserver.Program(t, "pg_dump"),
+		"host=/run/seqd port=5433 dbname=ids user=postgres", ids.DSN(), "host=pg1 dbname=shop user=postgres", shop.DSN())
+	tooltest.Shell(t, t.TempDir(), []string{here.Replace(code[2])})
+
+	shop.Exec("ALTER TABLE tickets ALTER id SET DEFAULT nextval('ticket_numbers')")
+	shop.Exec("ALTER TABLE discounts ALTER id SET DEFAULT nextval('coupons')")
+	tooltest.WantLine(t, tooltest.Seqd(t, 1, "doctor", shop.DSN()), "4 findings (4 notes)") // No column owns the loaded sequences.
+
+	shop.WantNext(map[string]int64{"ticket_numbers": 11, "coupons": -1, "orders": 1000000000, "events": lastEvent + 1})
+	next := shop.Number("SELECT nextval('ticket_numbers', 'acme')")
+	repeated := shop.Number("SELECT nextval('ticket_numbers', 'acme', 'first')")
+	if next != 3 || repeated != 1 {
+		t.Errorf("the key continues with %d, and its first request returns %d", next, repeated)
 	}
 }

@@ -180,7 +180,7 @@ func errDumpWithoutLabel(seq *engine.Sequence) error {
 		"cannot dump shuffled sequence \"%s\" without its security label", seq.Name).
 		WithDetail("The copy would count through values that are already in use.").
 		WithHint("Omit --no-security-labels. To move the sequence to PostgreSQL, " +
-			"first give it a new range above its MAXVALUE, with MINVALUE, MAXVALUE, START and RESTART.")
+			"follow docs/moving.md#moving-back-to-postgresql.")
 }
 
 // pg_dump and pg_dumpall omit some privileges, because they treat seqd as PostgreSQL 15. pg_dumpall always prints the
