@@ -65,7 +65,13 @@ func TestPrintArchive(t *testing.T) {
 		return oneLine(out.String())
 	}
 
-	got := output(archived("", "", "denied"))
+	v := archived("", "", "denied")
+	if got := output(v); !strings.Contains(got, "age 0.3s (may be outdated)") {
+		t.Errorf("before the node has replayed its Raft log: %s", got)
+	}
+
+	v.Commit = 1
+	got := output(v)
 	for _, want := range []string{`archive: attached, pg, margin 500, age 0.3s problem: node "c" at h3:1: denied`,
 		`"archive": { "state": "attached", "target": "pg", "margin": 500, "age_seconds": 0.3 }`} {
 		if !strings.Contains(got, want) {

@@ -20,10 +20,12 @@ func (v *View) Print(out io.Writer) error {
 		lease = fmt.Sprintf("%s, %s left", peer.NameOf(v.LeaseHolder), v.LeaseLeft.Round(10*time.Millisecond))
 	}
 
+	var caveat string
 	committed, applied, format := fmt.Sprint(v.Commit), fmt.Sprint(v.Applied), fmt.Sprint(max(1, v.Format))
 	if v.ClusterID != "" && v.Commit == 0 {
 		// After a restart, a node replays its Raft log only when a leader has told it which entries are committed.
 		committed, applied, format = "unknown until this node hears from a leader", "unknown", "unknown"
+		caveat = " (may be outdated)"
 	}
 
 	for _, row := range [][2]string{
@@ -35,7 +37,7 @@ func (v *View) Print(out io.Writer) error {
 	}
 
 	if a := v.describeArchive(); a != nil {
-		fmt.Fprintf(w, "archive:\t%s\n", a)
+		fmt.Fprintf(w, "archive:\t%s%s\n", a, caveat)
 	}
 
 	for _, p := range v.ArchiveProblems() {
