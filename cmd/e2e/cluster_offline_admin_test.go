@@ -14,7 +14,7 @@ import (
 )
 
 // awaitAdminPage polls a path of the node's admin port until it has the given status and matches the pattern.
-func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int, pattern string) {
+func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int, pattern string) (page string) {
 	t.Helper()
 
 	var code int
@@ -28,11 +28,12 @@ func awaitAdminPage(t *testing.T, s *seqdserver.Server, path string, status int,
 
 		code = r.StatusCode
 		if code == status && regexp.MustCompile(pattern).Match(body) {
-			return
+			return string(body)
 		}
 	}
 
 	t.Fatalf("%s: want status %d and %q, got status %d and:\n%s", path, status, pattern, code, body)
+	return ""
 }
 
 // TestOfflineAdminPort checks the metrics, the readiness checks and the console of an idle node while the other

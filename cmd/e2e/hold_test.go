@@ -89,6 +89,49 @@ func TestHoldInCluster(t *testing.T) {
 	wantOutcome(t, c.DSN(0), "SHOW seqd.restored", "[[off]]")
 }
 
+// TestEndedHoldIsNotReported restarts nodes whose snapshots contain a hold, both before and after the hold ends.
+func TestEndedHoldIsNotReported(t *testing.T) {
+	t.Parallel()
+	testskip.Slow(t, testskip.TakesLong)
+
+	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
+	wantOutcome(t, c.DSN(0), "CREATE SEQUENCE s", "[]")
+	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Wipe(1), c.Wipe(2)))
+	seqdserver.RunForTest(t, "cluster", "recover", "--data-dir", c.DataDir(0), "--hold", "--yes")
+	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0), c.AwaitVoters()))
+
+	wantNoHold := func() {
+		t.Helper()
+
+		ready := awaitAdminPage(t, c.Nodes[0], "/readyz", http.StatusServiceUnavailable, "")
+		health, _ := seqdserver.Run("health", "--node", c.Peer(0)) // The text has the result.
+		if !strings.HasPrefix(health, "unavailable") || strings.Contains(ready+health, "on hold") {
+			t.Errorf("/readyz: %sseqd health: %s", ready, health)
+		}
+	}
+
+	// A node that is cut off cannot know whether the others have ended the hold.
+	must.OK(t, errors.Join(c.Kill9(1), c.Kill9(2)))
+	wantNoHold()
+
+	must.OK(t, errors.Join(c.Kill9(0), c.RestartAll()))
+	for i, s := range c.Nodes {
+		awaitHealth(t, c.Peer(i), 1, "on hold")
+		awaitAdminPage(t, s, "/readyz", http.StatusOK, "; on hold")
+		awaitAdminPage(t, s, "/", http.StatusOK, "(?s)(The cluster is on hold.*){2}") // In the summary and the server log.
+	}
+
+	wantOutcome(t, c.DSN(0), "SELECT seqd.resume('s'); SELECT seqd.end_hold()", "[[t]]")
+	must.OK(t, errors.Join(c.AwaitApplied(), c.KillAll(), c.Restart(0)))
+	wantNoHold()
+
+	console := awaitAdminPage(t, c.Nodes[0], "/", http.StatusOK, "")
+	if found := regexp.MustCompile("on hold|Suspended:").FindAllString(console, -1); found != nil {
+		t.Errorf("the console or its server log says %q", found)
+	}
+	awaitAdminPage(t, c.Nodes[0], "/metrics", http.StatusOK, `seqd_suspensions\{cause="held",missing="position"\} 0`)
+}
+
 // TestRestoreWithoutHoldLeadsToTheProcedure runs the command with which a restore offers to add the hold afterward.
 func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 	t.Parallel()

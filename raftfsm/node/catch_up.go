@@ -96,6 +96,7 @@ func (n *Node) catchUpAtStart() {
 	if n.poll(context.Background(), catchUp) {
 		n.startup.raise(caughtUp)
 		n.archiver.CaughtUp()
+		n.warnOfHold()
 		n.life.advance(stageReady)
 	}
 }

@@ -8,6 +8,10 @@ import (
 	"seqd/raftfsm/codec"
 )
 
+// OnHold reports whether this node knows that the cluster is on hold. A node that is starting or cut off may have missed
+// the end of a hold, and must not ask the operator to repeat the lost changes, because that can move a sequence back.
+func (n *Node) OnHold() bool { return n.CaughtUp() && n.Available() && n.Catalog().OnHold() }
+
 // logHold puts a cluster that does not serve on hold. It needs no lock, because no client can commit. It uses only
 // commands that earlier releases apply too, and may be repeated after an error.
 func (n *Node) logHold(ctx context.Context, term uint64) error {

@@ -41,13 +41,18 @@ func (n *Node) warnIfUnrecorded(err error) {
 	}
 }
 
-// logRestore warns of a restore or a recovery that the operator has yet to finish.
+// warnOfHold logs a hold. The node must have caught up, because its snapshot can contain a hold that has ended.
+func (n *Node) warnOfHold() {
+	if n.Catalog().OnHold() {
+		n.config.Logger.Warn("the cluster is on hold after a restore or a recovery", "effect", hold.Effect, "remedy", hold.Remedy)
+	}
+}
+
+// logRestore warns of a restore or a recovery that has no hold.
 func (n *Node) logRestore(last storage.Shutdown) {
-	switch logger := n.config.Logger; {
-	case n.Catalog().OnHold():
-		logger.Warn("the cluster is on hold after a restore or a recovery", "effect", hold.Effect, "remedy", hold.Remedy)
-	case last == storage.JustRestored:
-		logger.Warn("sequence positions are estimates after a restore or a recovery without --hold", "effect", "nextval may return IDs that are in use",
+	if last == storage.JustRestored && !n.Catalog().OnHold() {
+		n.config.Logger.Warn("sequence positions are estimates after a restore or a recovery without --hold",
+			"effect", "nextval may return IDs that are in use",
 			"remedy", "unless you know that the estimates are large enough, add a hold: "+hold.Restore)
 	}
 }

@@ -166,7 +166,7 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
 	s.AwaitsSpace = n.stall.isFull()
 	s.DataAtRisk = n.DataAtRisk()
-	s.Hold = n.Catalog().OnHold()
+	s.Hold = n.OnHold()
 
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
 		s.LeaderUnreachable, s.Reaches = true, p.reaches

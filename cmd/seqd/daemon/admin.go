@@ -130,7 +130,7 @@ func (w *adminServer) state() (s admin.State) {
 	s = admin.State{
 		Health: health, Leader: peer.NameOf(leader), Leads: x.node.Serving() && health.OK(), Lease: x.node.Holds(), Silence: x.node.Silence(),
 		Term: status.Term, LastIndex: status.LastIndex, Commit: status.Commit, Applied: status.Applied, Snapshot: status.Snapshot,
-		Hold: x.node.Catalog().OnHold(), Stalled: status.DiskFull, DiskFree: status.free, DiskSize: status.size,
+		Hold: x.node.OnHold(), Stalled: status.DiskFull, DiskFree: status.free, DiskSize: status.size,
 		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Sessions.Errors(),
 		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
 	}

@@ -28,6 +28,7 @@ type keySource interface {
 	KeyOverview() *engine.KeyOverview
 	Counters(id engine.SequenceID) *counters.Set
 	Serving() bool
+	CaughtUp() bool
 }
 
 // keyMonitor finds the key of each sequence that is closest to exhaustion. Keys are user data, so its metrics and
@@ -139,9 +140,11 @@ func (k *keyMonitor) warn(levels []keyLevel) {
 // sequences for each cause.
 func (k *keyMonitor) metrics() (furthest []admin.Sequence, suspended []admin.Suspended) {
 	counts := map[engine.Cause]int{}
-	k.source.KeyOverview().Each(func(_ *engine.Database, _ *engine.Sequence, state engine.KeyState) {
-		counts[state.Suspension]++
-	})
+	if k.source.CaughtUp() { // Until then, a suspension may come from an old snapshot.
+		k.source.KeyOverview().Each(func(_ *engine.Database, _ *engine.Sequence, state engine.KeyState) {
+			counts[state.Suspension]++
+		})
+	}
 
 	for _, c := range engine.Causes {
 		suspended = append(suspended, admin.Suspended{Missing: c.Missing(), Cause: string(c), Count: counts[c]})
