@@ -71,11 +71,16 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		}
 		defer warnDetached(target, errOut)
 
-		if err := printFounded(out, founded); err != nil || info.Node != archiveNode {
+		if err := printFounded(out, founded); err != nil {
 			return err
 		}
 
-		_, err = io.WriteString(out, rehearsal)
+		alternative := testCopy
+		if info.Node == archiveNode {
+			alternative = rehearsal
+		}
+
+		_, err = io.WriteString(out, alternative)
 		return err
 	})
 }

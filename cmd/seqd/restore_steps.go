@@ -23,7 +23,12 @@ This data is not yet safe for clients. ` + engine.RestoreProcedure + ` has the c
      When the hold has ended, start the clients, and take a new backup.
 `
 
-// rehearsal follows the procedure if the backup was read from an archive, which is how an operator checks it.
+// testCopy follows the procedure after a restore, whose first step would otherwise stop production for a rehearsal.
+const testCopy = `
+For a test copy, leave production running, and follow docs/backup-and-recovery.md#restoring-a-test-copy instead.
+`
+
+// rehearsal replaces testCopy if the backup was read from an archive, which is how an operator checks it.
 // The operator may instead be replacing an outdated archive, which the new cluster would otherwise offer to restore.
 const rehearsal = `
 If this was a rehearsal, it has succeeded: the archive is intact. Skip these steps, leave the cluster running, and delete the copy.

@@ -154,6 +154,37 @@ func TestRestoreProcedure(t *testing.T) {
 	}
 }
 
+// TestRehearsal restores a test copy while production stores IDs. The real step 3 must fail, and lead to the right steps.
+func TestRehearsal(t *testing.T) {
+	t.Parallel()
+
+	const section = "Restoring a test copy"
+	blocks := commandsOf(t, restorePage, section)
+
+	c := newShop(t, manualSequences+manualTickets)
+	c.useShop(3)
+	c.run("seqd backup seqd.backup --node " + c.node)
+
+	stop := c.eu.Write("INSERT INTO tickets SELECT max(number) + 1 FROM tickets; SELECT pg_sleep(0.01)")
+	defer stop()
+
+	restore, start, _ := strings.Cut(blocks[0], "\n")
+	tooltest.WantLine(t, c.run(restore), "leave production running")
+	c.node = ports.AddrForTest(t)
+	c.start(strings.TrimPrefix(strings.TrimSpace(start), "seqd --data-dir "))
+	c.save("copy.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
+
+	out := c.run("seqd advance copy.yaml --resume || test $? = 2")
+	tooltest.WantLine(t, out, "error: tickets: ", "In a real restore, stop the applications", section)
+	tooltest.WantLine(t, out, "has resumed nothing")
+
+	tooltest.WantLine(t, c.run(blocks[1]), "A run would pass all stored IDs, resume the sequences, and end the hold.")
+	c.run(strings.ReplaceAll(blocks[2], "-h 127.0.0.1 -p 5433 -U postgres -d ids", `"$IDS"`))
+
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "health", "--node", c.node), "healthy")
+	c.ids.Exec("SELECT nextval('orders'), nextval('events'), nextval('customer_numbers'), nextval('tickets', 'acme')")
+}
+
 // After a restore that has lost nothing, the command has no key to load. seqd.resume warns about that, but the command must not.
 func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	t.Parallel()
@@ -161,9 +192,8 @@ func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	c := newShop(t, manualSequences+manualTickets)
 	c.useShop(3)
 	c.addDocuments("'k'", "ss")
-	c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
-	must.OK(t, c.server.Stop())
-	c.start("data")
+	c.run("seqd backup backup --node " + c.node)
+	c.restore("")
 
 	c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
 	if out := c.run("seqd advance ids.yaml --resume --margin 0"); strings.Contains(out, "since the restore") || !strings.Contains(out, "The hold has ended") {
@@ -182,9 +212,8 @@ func TestRenumberADuplicate(t *testing.T) {
 			c := newShop(t, manualSequences+manualTickets+"INSERT INTO sequence_requests VALUES ('invoices', 'k', 'a', 1000), ('invoices', 'k', 'b', 1001)")
 			c.eu.Exec("INSERT INTO documents VALUES ('a', 'k', 1000), ('b', 'k', 1001)")
 			c.us.Exec("INSERT INTO documents VALUES ('c', 'k', 1001)")
-			c.run("seqd backup backup --node "+c.node, "seqd restore backup --data-dir data --hold")
-			must.OK(t, c.server.Stop())
-			c.start("data")
+			c.run("seqd backup backup --node " + c.node)
+			c.restore("")
 			c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
 			tooltest.WantLine(t, c.run("if seqd advance ids.yaml --resume; then exit 1; fi"), "both have the number 1001", "to NULL", "from sequence_requests")
 
