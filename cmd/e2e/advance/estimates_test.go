@@ -44,7 +44,8 @@ func TestRestoreOfAQueue(t *testing.T) {
 		t.Errorf("the sequence continues at %d, but has returned %d", next, last)
 	}
 
-	// After the hold, the lack of IDs is suspicious only once a sequence is used.
+	// After the hold, a run still warns about a query without IDs. A check does so only once the sequence is used.
+	tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file), "warning: unused: the sequence is at")
 	if out := tooltest.Seqd(t, 0, "advance", file, "--check"); regexp.MustCompile(`warning: \w+[:,]`).MatchString(out) {
 		t.Errorf("false alarm:\n%s", out)
 	}
@@ -124,7 +125,7 @@ CREATE FUNCTION f() RETURNS SETOF int LANGUAGE sql AS 'SELECT narrow FROM t'`)
 		"varchar":         {at(999999), "SELECT short::bigint FROM t", "public.t.short"},
 		"function":        {beyond, "SELECT * FROM f()", "the column of the query on line 3"},
 		"time-ordered":    {"WITH (values = time)", "SELECT narrow FROM t", "public.t.narrow"},
-		"shuffled":        {"MINVALUE 9 WITH (values = shuffled)", "SELECT narrow FROM t", "range, up to 9223372036854775807,"},
+		"shuffled":        {"MINVALUE 9 WITH (values = shuffled)", "SELECT narrow FROM t", "largest value, 9223372036854775807,"},
 
 		"last that fits": {at(2147483646), "SELECT narrow FROM t", ""},
 		"bigint":         {beyond, "SELECT wide FROM t", ""},

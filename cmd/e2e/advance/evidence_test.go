@@ -135,10 +135,13 @@ func TestEvidence(t *testing.T) {
 		"pool":             {plain, pooled, ids, "", next, 501},
 		"partly stored":    {plain, pooled + "INSERT INTO t VALUES (460)", ids, "", next, 501},
 		"descending pool":  {"CREATE SEQUENCE s INCREMENT -1", storeTable + "CREATE SEQUENCE t_id_seq INCREMENT -50; SELECT setval('t_id_seq', -451)", ids, "", next, -501},
-		"pool and range":   {"CREATE SEQUENCE s MAXVALUE 1000", pooled + "ALTER SEQUENCE t_id_seq INCREMENT 600", ids, "", "last_value FROM s", 1000},
-		"pool and bigint":  {plain, pooled + "ALTER SEQUENCE t_id_seq INCREMENT 9223372036854775807", ids, "", "last_value FROM s", math.MaxInt64},
+		"pool and range":   {"CREATE SEQUENCE s MAXVALUE 1000", pooled + "ALTER SEQUENCE t_id_seq INCREMENT 600", ids, "is exhausted", "last_value FROM s", 1000},
+		"pool and bigint":  {plain, pooled + "ALTER SEQUENCE t_id_seq INCREMENT 9223372036854775807", ids, "is exhausted", "last_value FROM s", math.MaxInt64},
 		"restarted pool":   {plain, pooled + "ALTER SEQUENCE t_id_seq RESTART 700", ids, "", next, 700},
 		"interleaved pool": {"CREATE SEQUENCE s INCREMENT 50 START 2", pooled, ids, "", next, 502},
+		"equal increments": {"CREATE SEQUENCE s INCREMENT 50", pooled, ids, "", next, 501},
+		"inside the pool":  {plain + "SELECT setval('s', 460)", pooled, ids, "", next, 501},
+		"gapless, no pool": {gapless, pooled + "INSERT INTO t VALUES (1, 'x')", documents, "", nextOfX, 452},
 		"two generators":   {plain, pooled + "CREATE TABLE u (id int); CREATE SEQUENCE u_id_seq; SELECT setval('u_id_seq', 470)", entryIn("none", "SELECT id FROM t UNION ALL TABLE u"), "", next, 501},
 		"pool of counters": {withKeys + plain, pooled + "INSERT INTO t VALUES (460, 'x')", keys, "", nextOfX, 501},
 
@@ -238,13 +241,42 @@ func TestCheckIgnoresThePool(t *testing.T) {
 func TestPoolIsStillInUse(t *testing.T) {
 	t.Parallel()
 
-	shop := tooltest.InPostgres(t, pooled+"ALTER SEQUENCE t_id_seq INCREMENT 1000000; INSERT INTO t VALUES (451)")
-	file := advanceFile(tooltest.InSeqd(t, "CREATE SEQUENCE s"), shop, shop, plainEntry)
+	for entry, next := range map[string]string{
+		plainEntry:   "nextval('s')",
+		counterEntry: "least(nextval('s', 'x'), nextval('s', 'idle'))",
+		"rows: {c.n: {key: [], queries: {a: SELECT id FROM t}}}": "n + 1 FROM c",
+	} {
+		t.Run(next, func(t *testing.T) {
+			t.Parallel()
 
-	stop := shop.Write("INSERT INTO t SELECT max(id) + 1 FROM t; SELECT pg_sleep(0.01)")
-	defer stop()
+			ids := tooltest.InSeqd(t, withKeys+"CREATE SEQUENCE s; CREATE TABLE c (n bigint)")
+			shop := tooltest.InPostgres(t, pooled+"ALTER SEQUENCE t_id_seq INCREMENT 1000000; INSERT INTO t VALUES (451, 'idle')")
+			file := advanceFile(ids, shop, shop, entry)
 
-	tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "error: s: ", "still being stored")
+			stop := shop.Write("INSERT INTO t SELECT max(id) + 1, 'x' FROM t; SELECT pg_sleep(0.01)")
+			for range 2 {
+				tooltest.WantLine(t, tooltest.Seqd(t, 2, "advance", file), "error: ", "still being stored")
+			}
+
+			stop()
+			tooltest.WantLine(t, tooltest.Seqd(t, 0, "advance", file), "block to 1000450", "advanced")
+			if got := ids.Number("SELECT " + next); got != 1000451 {
+				t.Errorf("the numbering continues at %d", got)
+			}
+		})
+	}
+}
+
+// The block of seqd feed has a known end, so there is no pool after it.
+func TestFedSequenceHasNoPool(t *testing.T) {
+	t.Parallel()
+
+	shop := tooltest.InPostgres(t, queue+"ALTER SEQUENCE t_id_seq INCREMENT 50")
+	ids := tooltest.InSeqd(t, "CREATE SEQUENCE s")
+	tooltest.Seqd(t, 0, "feed", "--once", "--from", ids.DSN(), "--to", shop.DSN())
+
+	tooltest.Seqd(t, 0, "advance", advanceFile(ids, shop, shop, plainEntry))
+	ids.WantNext(map[string]int64{"s": shop.Number("SELECT max_value + 1 FROM pg_sequences")})
 }
 
 // TestOldGeneratorStillRuns has a generator that stores its IDs, one that only uses its sequence, and one that is far behind.

@@ -4,7 +4,7 @@
 //  1. Validate the names, and the columns of the queries.
 //  2. Read the stored IDs, and compare them with seqd. A check and a dry run end here.
 //  3. Advance.
-//  4. Read again, to notice IDs that are still being stored and do not come from seqd.
+//  4. Read again, to notice IDs that are still being stored and do not come from seqd. Then pass any old pool of IDs.
 //  5. Resume, if that was requested.
 //
 // Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job. A run
@@ -60,6 +60,9 @@ type job interface {
 	advance(context.Context) error
 	// verify reads the IDs again, and returns an error if seqd is no longer past them.
 	verify(context.Context) error
+	// passPool skips the rest of an old generator's last pool. It follows verify, which would otherwise miss an application
+	// that is still using that pool, and will take another.
+	passPool(context.Context) error
 }
 
 // run is the state of one call of Run.
@@ -142,7 +145,7 @@ func (r *run) execute(ctx context.Context) {
 
 	for _, j := range r.jobs {
 		if ordinary, ok := j.(*ordinaryJob); ok && !ordinary.failed() {
-			ordinary.foresee(ctx, resumes)
+			ordinary.checkOutcome(ctx, resumes)
 		}
 	}
 
@@ -172,6 +175,8 @@ func (r *run) change(ctx context.Context) {
 		}
 		return j.verify(ctx)
 	})
+
+	r.phase(ctx, "", job.passPool)
 }
 
 // phase calls step for each job that has not failed. A phase without a verb is too short to show progress.

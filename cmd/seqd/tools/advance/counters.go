@@ -16,9 +16,10 @@ import (
 // comparison compares sorted records with the counters in seqd, and decides what to load. It does no I/O of its own.
 type comparison struct {
 	*Findings
-	params sequence.Params
-	offset uint64             // the sequence's key offset
-	load   func(record) error // receives the changes; nil in a check
+	params   sequence.Params
+	offset   uint64             // the sequence's key offset
+	load     func(record) error // receives the changes; nil in a check
+	loadPool func(record) error // receives the changes for job.passPool
 
 	gapless   bool       // whether the records are documents
 	gaps      Gaps       // "" if a gap is a reason to refuse
@@ -116,20 +117,39 @@ func (c *comparison) endKey(isLast bool) error {
 
 	c.noteMove()
 
-	if c.generated == nil || !isAhead(c.params, c.at, c.generated.poolEnd) {
+	if c.generated == nil {
 		return nil
 	}
 
-	// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
-	if (c.gapless && (c.Count > 1 || !isLast)) || (c.exists && !c.counted) {
-		if g := c.generated; isAhead(c.params, c.at, g.last) {
+	return c.passGenerator(c.Count == 1 && isLast)
+}
+
+// passGenerator moves the key past the old generator and its pool.
+func (c *comparison) passGenerator(isOnlyKey bool) error {
+	g := c.generated
+	if isAhead(c.params, c.at, g.last) {
+		// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
+		if (c.gapless && !isOnlyKey) || (c.exists && !c.counted) {
 			c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key to %d yourself", g.last, g.poolEnd).Error())
+			return nil
 		}
+
+		c.passedGenerator = true
+		if err := c.addCounter(record{Key: c.key, Number: g.last}); err != nil {
+			return err
+		}
+	}
+
+	last, exists := lastUpTo(c.params, c.at, g.poolEnd)
+	if !exists {
 		return nil
 	}
 
+	r := record{Key: c.key, Number: last}
 	c.passedGenerator = true
-	return c.addCounter(record{Key: c.key, Number: c.generated.poolEnd})
+	c.noteChange(r, g.poolEnd)
+
+	return c.loadPool(r)
 }
 
 // noteMove keeps the key's move if it is among the longest.
@@ -169,19 +189,26 @@ func (c *comparison) addCounter(r record) error {
 	}
 
 	// seqd does not round a loaded value. Load the key's own last value up to the number, after which it returns a later one.
-	own := sequence.Past(p, from, r.Number).LastValue
-	if isAhead(p, after(r.Number), own) {
-		own -= p.Increment
-	}
-	if !isAhead(p, from, own) {
+	own, exists := lastUpTo(p, from, r.Number)
+	if !exists {
 		return nil
 	}
 
 	return c.change(record{Key: r.Key, Number: own}, r.Number)
 }
 
-// change records that seqd lacks r, because of the given stored number.
+// change loads r, which seqd lacks, because of the given stored number.
 func (c *comparison) change(r record, stored int64) error {
+	c.noteChange(r, stored)
+	if c.load == nil {
+		return nil
+	}
+
+	return c.load(r)
+}
+
+// noteChange adds such a change to the findings and to the key's position.
+func (c *comparison) noteChange(r record, stored int64) {
 	if !c.counted {
 		c.Ahead++
 		if c.Ahead == 1 {
@@ -205,11 +232,6 @@ func (c *comparison) change(r record, stored int64) error {
 	if isAhead(c.params, c.at, r.Number) {
 		c.at = after(r.Number)
 	}
-	if c.load == nil {
-		return nil
-	}
-
-	return c.load(r)
 }
 
 // maxDoubts limits the warnings of one job.

@@ -11,10 +11,10 @@ import (
 )
 
 // A restore can only estimate how far a sequence was used. If a job reads no ID during the hold, its position is still that
-// estimate, and the report says so. Nothing else counts: a sequence that was unused at the time of the backup can have
-// been used later, and the old generator of a column stopped at the move to seqd.
+// estimate, and the report says so. That includes a sequence that looks unused, which can have been used after the
+// backup, and one whose column has an old generator, which stopped at the move to seqd.
 //
-// The rule also covers a sequence that an earlier run has resumed during the same hold, so that the last report is complete.
+// While any sequence is held, the rule also covers those that an earlier run has resumed, so the last report is complete.
 
 // skipStatement returns the statement that makes the counter skip N more values. See skipMargin for the choice of function.
 func (j *ordinaryJob) skipStatement() pgsql.Text {
@@ -58,19 +58,20 @@ func (r *Report) estimated() []*Result {
 // estimateWarning returns one warning for any number of such results.
 func estimateWarning(results []*Result) string {
 	var labels []string
+	var effect string
 	for _, result := range results {
 		label := result.label
 		if result.Kind == counterKeys || result.Kind == gaplessKeys {
 			label += " (keys)"
+			effect = ", which leaves a gap in every key"
 		}
 		labels = append(labels, label)
 	}
 
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: no ID was read, so the position is only an estimate, and IDs can repeat. "+
-		`Unless the sequence was never used, resolve this before the applications start; see "Estimated positions" in docs/advance.md. `+
-		"To skip N more values, run",
-		abbreviate(labels))
+		`Before the applications start, check any queries, and see "Estimated positions" in docs/advance.md. `+
+		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run", abbreviate(labels), effect)
 
 	database := ""
 	for _, result := range results[:min(len(results), namesShown)] {
@@ -82,7 +83,7 @@ func estimateWarning(results []*Result) string {
 	}
 
 	if len(results) > namesShown {
-		b.WriteString(` and likewise for each other line that says "estimated"`)
+		b.WriteString(` The table marks the others as "estimated". Their statements can differ, so take them from the manual`)
 	}
 
 	return pgsql.Printable(b.String())

@@ -202,7 +202,7 @@ func (e *evidence) warnAboutUnknownGenerator() {
 	// A table without deletions may be that of a counter, which makes the others irrelevant.
 	if len(e.columns) > 0 && !e.untraced && !slices.ContainsFunc(e.columns, func(c *column) bool { return c.deleted == 0 }) {
 		e.warn("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
-			"Add a query for the last ID of the old generator, and run the command again", e.columns[0])
+			"Make the column own its old sequence with OWNED BY, or add a query for the last ID of the old generator, and run the command again", e.columns[0])
 	}
 }
 

@@ -42,10 +42,15 @@ func (e *evidence) addCapacities(q query, columns []*column, result pginspect.Ty
 	}
 }
 
-// warnIfTooLarge warns about the columns that cannot store the value after a position. It ignores a column that the stored
-// IDs have outgrown already, such as that of an archive.
+// warnIfTooLarge warns if the value after a position is beyond the sequence's range, or that of a column. It ignores a
+// column that the stored IDs have outgrown already, such as that of an archive.
 func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 	d := j.sequence
+	if !d.Cycle && d.ValuesLeft(at) == 0 {
+		j.evidence.warn("the sequence is exhausted at %d, so nextval will fail. Extend its range", at.LastValue)
+		return
+	}
+
 	next := d.nextValue(ctx, at)
 
 	var columns []string
@@ -64,13 +69,13 @@ func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 	remedy := "Widen the column"
 	switch {
 	case d.values == "shuffled":
-		value = fmt.Sprintf("the sequence's range, up to %d,", next)
+		value = fmt.Sprintf("the largest value, %d,", next)
 	case d.values == "" && j.before.IsCalled:
 		remedy += ". If a restore has moved the sequence there, and no client has started, you can instead restore again with --skip; " +
 			`see "Estimates that are too large" in docs/advance.md`
 	}
 
-	j.evidence.warn("%s does not fit %s, so inserts will fail. %s", value, abbreviate(columns), remedy)
+	j.evidence.warn("%s does not fit %s, so storing it there will fail. %s", value, abbreviate(columns), remedy)
 }
 
 // nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its largest.

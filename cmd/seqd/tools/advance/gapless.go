@@ -181,7 +181,7 @@ func (c *comparison) checkPassed(from, to int64) {
 	for gap := from + p.Increment; isAhead(p, after(gap), to) && sequence.Apart(from, to, p.Increment); gap += p.Increment {
 		if s.allocated[gap] == "" {
 			c.passedGaps = append(c.passedGaps, c.errorf("no document has the number %d, and seqd has passed it, so it stays unused. "+
-				"Only if sequence_requests lacks it too, and you are sure that no document ever had it, give it to a waiting one with a row there", gap).Error())
+				"If sequence_requests lacks it too, and you are sure that it was never issued, you can insert it there for a waiting document", gap).Error())
 			return
 		}
 	}

@@ -139,7 +139,12 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generato
 		}
 	}
 
-	return e.furthestGenerator(ctx, p, reached, all), nil
+	g := e.furthestGenerator(ctx, p, reached, all)
+	if g != nil && k.requests { // Pools leave gaps, so gapless numbers have not come from one.
+		g.poolEnd = g.last
+	}
+
+	return g, nil
 }
 
 // vouches reports whether a generator at a value shows that the IDs before it are no strays. setval(max(id)) makes a sequence

@@ -3,6 +3,7 @@ package advance
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -20,11 +21,18 @@ type keysJob struct {
 	entry    sequenceEntry
 	evidence *evidence
 	changes  changes
+	pools    changes        // for passPool
 	before   sequence.State // the position of the ordinary counter
 }
 
 func newKeysJob(r *run, e sequenceEntry) *keysJob {
-	return &keysJob{Result: r.newResult(e.objectName, "", e.keys), run: r, entry: e, changes: changes{spool: &r.spool}}
+	return &keysJob{
+		Result:  r.newResult(e.objectName, "", e.keys),
+		run:     r,
+		entry:   e,
+		changes: changes{spool: &r.spool},
+		pools:   changes{spool: &r.spool},
+	}
 }
 
 func (j *keysJob) validate(ctx context.Context) (err error) {
@@ -74,6 +82,8 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	}
 
 	c.load, c.listAll, c.gapless = j.changes.add, j.run.DryRun, j.entry.keys == gaplessKeys
+	c.loadPool = j.pools.add
+
 	hasForgotten := j.isRestored() || (c.gapless && j.run.Gaps == FillGaps)
 	if c.gapless {
 		c.gaps = j.run.Gaps
@@ -107,7 +117,7 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	}
 
 	e.warnAboutRelatives(ctx, d.Params, sequence.State{LastValue: d.Start})
-	return j.changes.flush()
+	return errors.Join(j.changes.flush(), j.pools.flush())
 }
 
 // compare passes all records to a comparison.
@@ -159,10 +169,12 @@ func (j *keysJob) reportDoubts(c *comparison) {
 		j.evidence.warn("%s", doubt)
 	}
 
-	switch {
-	case c.Count == 0 && j.run.onHold, j.entry.withKey == nil && d.suspension.isFromRestore():
+	if (c.Count == 0 && j.run.onHold) || (j.entry.withKey == nil && d.suspension.isFromRestore()) {
 		j.skip = j.skipStatement()
-	case j.entry.withKey == nil && d.isSuspended():
+	}
+
+	switch {
+	case j.entry.withKey == nil && d.isSuspended() && j.skip == "":
 		j.evidence.warn("there are no queries, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
 	case j.entry.withKey == nil || c.matched >= d.keys:
 	case c.Count == 0:
@@ -225,9 +237,13 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 	})
 }
 
-func (j *keysJob) advance(ctx context.Context) error {
+func (j *keysJob) advance(ctx context.Context) error { return j.load(ctx, &j.changes) }
+
+func (j *keysJob) passPool(ctx context.Context) error { return j.load(ctx, &j.pools) }
+
+func (j *keysJob) load(ctx context.Context, c *changes) error {
 	var loaded int64
-	err := j.changes.each(func(batch []record) error {
+	err := c.each(func(batch []record) error {
 		j.run.progress(": " + count(loaded, "row"))
 		loaded += int64(len(batch))
 		return j.sequence.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return j.loadBatch(ctx, tx, batch) })

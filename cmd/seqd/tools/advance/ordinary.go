@@ -18,10 +18,9 @@ type ordinaryJob struct {
 	entry    sequenceEntry
 	evidence *evidence
 
-	before sequence.State // the position at the start
-	goal   *furthestID    // what to pass; nil if there is nothing
-	// beforePool is the position that the job would reach without the rest of an old generator's pool, or nil.
-	beforePool *sequence.State
+	before  sequence.State // the position at the start
+	goal    *furthestID    // what to pass; nil if there is nothing
+	poolEnd *int64         // the counter's last value in an old generator's pool, if that is after the goal
 }
 
 func newOrdinaryJob(r *run, e sequenceEntry) *ordinaryJob {
@@ -97,14 +96,18 @@ func (j *ordinaryJob) describeGoal() {
 
 // predict returns the position after advancing.
 func (j *ordinaryJob) predict() sequence.State {
+	if j.poolEnd != nil {
+		return after(*j.poolEnd)
+	}
 	if j.goal == nil {
 		return j.before
 	}
+
 	return sequence.Past(j.sequence.Params, j.before, j.goal.position)
 }
 
-// foresee checks the position at the end of the run. A dry run also describes it.
-func (j *ordinaryJob) foresee(ctx context.Context, resumes bool) {
+// checkOutcome checks the position at the end of the run. A dry run also describes it.
+func (j *ordinaryJob) checkOutcome(ctx context.Context, resumes bool) {
 	at := j.predict()
 	if resumes {
 		at = sequence.Skip(j.sequence.Params, at, j.margin(at))
@@ -135,15 +138,30 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 
 	switch {
 	case g == nil:
-	case j.run.Check && isAhead(p, reached, g.last): // The generator may have skipped those values.
+	case !j.run.Check:
+		j.aimPast(g)
+	case isAhead(p, reached, g.last): // The generator may have skipped those values.
 		e.warn("%s is at %d, so seqd may return the IDs of deleted rows. Run the command without --check", g, g.last)
-	case !j.run.Check && sequence.Past(p, reached, g.poolEnd) != reached:
-		j.goal, j.Status = &furthestID{g.poolEnd, g.poolEnd}, Ahead
-		j.Found += g.describe()
-		j.beforePool = new(sequence.Past(p, reached, g.last))
 	}
 
 	return nil
+}
+
+// aimPast makes the job pass a generator and its pool.
+func (j *ordinaryJob) aimPast(g *generator) {
+	p := j.sequence.Params
+	isBehind := isAhead(p, j.predict(), g.last)
+	if isBehind {
+		j.goal = &furthestID{g.last, g.last}
+	}
+	if last, exists := lastUpTo(p, j.predict(), g.poolEnd); exists {
+		j.poolEnd = &last
+	}
+
+	if isBehind || j.poolEnd != nil {
+		j.Status = Ahead
+		j.Found += g.describe()
+	}
 }
 
 // checkShuffled checks the positions of the stored IDs. No position can be past the IDs of a plain generator.
@@ -176,7 +194,9 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	case j.StoredID != nil:
 	case j.run.onHold:
 		j.skip = j.skipStatement()
-	case j.entry.ordinary != nil && !hasGenerator && hasCounted && !d.isIdle(ctx):
+	case j.entry.ordinary == nil, hasGenerator, !hasCounted:
+	case j.run.Check && d.isIdle(ctx): // A restore moves unused sequences too, and every later check would warn about them.
+	default:
 		e.warn("the sequence is %s, but the queries return no IDs. Unless it has never been used, or its rows were deleted, check that they read the right tables",
 			describePosition(d, j.before))
 	}
@@ -207,7 +227,7 @@ func (j *ordinaryJob) advance(ctx context.Context) error {
 	if d.values == "shuffled" { // checkShuffled replaces the function's own guard, which sees only one ID.
 		sql = pgsql.Format("SELECT seqd.advance_shuffled(%s, ARRAY[%d]::int8[], true)", d.regclass(), j.goal.id)
 	}
-	if err := d.target.change(ctx, sql); err != nil || j.Status != Ahead {
+	if err := d.target.change(ctx, sql); err != nil || j.Status == OK {
 		return err
 	}
 
@@ -225,16 +245,10 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 		return err
 	}
 
-	// A new ID in the rest of the pool shows that its application is running, and will take another pool.
-	at := stored.seqd
-	if j.beforePool != nil && at == j.predict() {
-		at = *j.beforePool
-	}
-
 	for _, g := range generators {
-		wasPassed := d.values != "shuffled" && !isAhead(d.Params, at, g.previous)
+		wasPassed := d.values != "shuffled" && !isAhead(d.Params, stored.seqd, g.previous)
 		switch {
-		case !wasPassed || g.interleaved || !isAhead(d.Params, at, g.last):
+		case !wasPassed || g.interleaved || !isAhead(d.Params, stored.seqd, g.last):
 		case g.Direct:
 			return j.run.stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
 		default:
@@ -244,14 +258,23 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 
 	late := stored.furthest
 	switch {
-	case late == nil || !isAhead(d.Params, at, late.position):
+	case late == nil || !isAhead(d.Params, stored.seqd, late.position):
 		return nil
-	case isAhead(d.Params, sequence.Skip(d.Params, at, j.margin(at)), late.position):
+	case isAhead(d.Params, sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd)), late.position):
 		return j.run.stillWritten(fmt.Sprintf("the ID %d is new", late.id))
 	}
 
 	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster", late.id)
 	return nil
+}
+
+func (j *ordinaryJob) passPool(ctx context.Context) error {
+	if j.poolEnd == nil {
+		return nil
+	}
+
+	j.goal = &furthestID{*j.poolEnd, *j.poolEnd}
+	return j.advance(ctx)
 }
 
 // describeMove reads the position, and describes how it differs from the first one.

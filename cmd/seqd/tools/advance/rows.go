@@ -3,6 +3,7 @@ package advance
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ type rowsJob struct {
 	target   *target
 	evidence *evidence
 	changes  changes
+	pools    changes // for passPool
 
 	// input is a FROM item named u, which turns the parameters of arguments into the columns k0, k1 and so on, v, and the
 	// index i. The condition matches compares these keys with those of the table, which is named t.
@@ -32,7 +34,13 @@ type rowsJob struct {
 }
 
 func newRowsJob(r *run, e rowEntry) *rowsJob {
-	return &rowsJob{Result: r.newResult(e.objectName, e.column, "row"), run: r, entry: e, changes: changes{spool: &r.spool}}
+	return &rowsJob{
+		Result:  r.newResult(e.objectName, e.column, "row"),
+		run:     r,
+		entry:   e,
+		changes: changes{spool: &r.spool},
+		pools:   changes{spool: &r.spool},
+	}
 }
 
 func (j *rowsJob) validate(ctx context.Context) (err error) {
@@ -106,6 +114,7 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 
 	j.evidence.awaitWriters(ctx)
 	c.load = j.changes.add
+	c.loadPool = j.pools.add
 
 	c.generated, err = j.evidence.lastGenerated(ctx, j.queries())
 	if err != nil {
@@ -120,7 +129,7 @@ func (j *rowsJob) read(ctx context.Context) (err error) {
 	}
 
 	j.evidence.warnAboutRelatives(ctx, rowParams, after(0))
-	return j.changes.flush()
+	return errors.Join(j.changes.flush(), j.pools.flush())
 }
 
 func (j *rowsJob) verify(ctx context.Context) error {
@@ -191,7 +200,11 @@ func (j *rowsJob) lookUp(ctx context.Context, batch []record) (map[string]int64,
 	return last, cmp.Or(refuseIfDenied(err), ambiguous)
 }
 
-func (j *rowsJob) advance(ctx context.Context) error {
+func (j *rowsJob) advance(ctx context.Context) error { return j.load(ctx, &j.changes) }
+
+func (j *rowsJob) passPool(ctx context.Context) error { return j.load(ctx, &j.pools) }
+
+func (j *rowsJob) load(ctx context.Context, c *changes) error {
 	e := j.entry
 	table, counter := pgsql.Name(e.schema, e.name), pgsql.Identifier(e.column)
 	var columns, names []pgsql.Text
@@ -206,7 +219,7 @@ func (j *rowsJob) advance(ctx context.Context) error {
 	insert := pgsql.Format("INSERT INTO %s (%s) SELECT * FROM %s WHERE NOT EXISTS (SELECT FROM %[1]s t WHERE %[4]s)",
 		table, pgsql.Join(append(columns, counter), ", "), wanted, j.matches)
 
-	err := j.changes.each(func(batch []record) error {
+	err := c.each(func(batch []record) error {
 		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
 			tx.UseNamed(e.schema, e.name)
 			// A row that another session commits between the two statements is then still updated.

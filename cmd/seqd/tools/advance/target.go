@@ -236,6 +236,20 @@ func isAhead(p sequence.Params, at sequence.State, value int64) bool {
 	return sequence.MovesBackward(at, after(value), p.Increment)
 }
 
+// lastUpTo returns the last value that a counter at a position would return without passing a limit, if there is one.
+func lastUpTo(p sequence.Params, at sequence.State, limit int64) (last int64, exists bool) {
+	if !isAhead(p, at, limit) {
+		return 0, false
+	}
+
+	last = sequence.Past(p, at, limit).LastValue
+	if isAhead(p, after(limit), last) {
+		last -= p.Increment
+	}
+
+	return last, isAhead(p, at, last)
+}
+
 // checkRange returns an error if the value is after the end of a sequence.
 func checkRange(p sequence.Params, value int64) error {
 	limit, name := end(p), "MAXVALUE"
