@@ -74,7 +74,7 @@ func requireDetach(cluster, target string, detach bool) error {
 	}
 	return fmt.Errorf(`cluster %s is attached to the archive %s; nothing was changed.
 The archive is the better source in most cases. To replace the cluster, %s.
-If its table leads to this command, or you only want a copy for testing, repeat the command with --detach --hold`,
+If its table leads to this command, or this data is only a copy for testing, repeat the command with --detach --hold`,
 		cluster, target, hold.Restore)
 }
 
