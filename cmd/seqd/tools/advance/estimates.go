@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dustin/go-humanize"
-
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
+	"seqd/protocol/plural"
 )
 
 // A restore can only estimate how far a sequence was used. If a job reads no ID during the hold, its position is still that
@@ -71,10 +70,10 @@ func estimateWarning(results []*Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: no ID was read, so the position is only an estimate, and IDs can repeat. "+
 		`Before the applications start, check any queries, and see "Estimated positions" in docs/advance.md. `+
-		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run", abbreviate(labels), effect)
+		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run", plural.List(labels, ", "), effect)
 
 	database := ""
-	for _, result := range results[:min(len(results), namesShown)] {
+	for _, result := range results[:min(len(results), plural.Listed)] {
 		if result.Database != database {
 			database = result.Database
 			fmt.Fprintf(&b, " in database %s:", pgsql.Identifier(database))
@@ -82,21 +81,9 @@ func estimateWarning(results []*Result) string {
 		fmt.Fprintf(&b, " %s", result.skip)
 	}
 
-	if len(results) > namesShown {
+	if len(results) > plural.Listed {
 		b.WriteString(` The table marks the others as "estimated". Their statements can differ, so take them from the manual`)
 	}
 
 	return pgsql.Printable(b.String())
-}
-
-// namesShown limits the names in one warning.
-const namesShown = 3
-
-// abbreviate lists the first names, and counts the others.
-func abbreviate(names []string) string {
-	if len(names) <= namesShown {
-		return strings.Join(names, ", ")
-	}
-
-	return fmt.Sprintf("%s and %s more", strings.Join(names[:namesShown], ", "), humanize.Comma(int64(len(names)-namesShown)))
 }

@@ -8,6 +8,7 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
+	"seqd/protocol/plural"
 )
 
 // A restore does not know the application's columns, so its estimate can move a sequence beyond their type. The remedy
@@ -75,7 +76,7 @@ func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 			`see "Estimates that are too large" in docs/advance.md`
 	}
 
-	j.evidence.warn("%s does not fit %s, so storing it there will fail. %s", value, abbreviate(columns), remedy)
+	j.evidence.warn("%s does not fit %s, so storing it there will fail. %s", value, plural.List(columns, ", "), remedy)
 }
 
 // nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its largest.

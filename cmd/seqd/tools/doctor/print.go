@@ -120,7 +120,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		p.line("Notes: %s. To list them, add --notes.", strings.Join(notes, ", "))
 	}
 
-	if names := list(r.Uncompared, ", "); names != "" {
+	if names := plural.List(r.Uncompared, ", "); names != "" {
 		if all {
 			names = strings.Join(r.Uncompared, ", ")
 		}
@@ -275,17 +275,6 @@ func (f *Finding) script() []pgsql.Text {
 		return f.SQL
 	}
 	return slices.Concat([]pgsql.Text{pgsql.Format("BEGIN; SET LOCAL lock_timeout = %s", lockWait.String())}, f.SQL, []pgsql.Text{"COMMIT"})
-}
-
-// namesShown is the maximum number of names in a list within a finding.
-const namesShown = 3
-
-// list joins the first few names, and counts the others.
-func list(names []string, separator string) string {
-	if len(names) <= namesShown {
-		return strings.Join(names, separator)
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:namesShown], ", "), len(names)-namesShown)
 }
 
 // WriteJSON writes the reports as an indented JSON array.

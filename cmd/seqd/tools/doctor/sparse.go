@@ -174,7 +174,7 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 	}
 
 	f.Text = fmt.Sprintf("%s has used most of its values, but seqd found %s of them in %s. Deleted rows, failed inserts and INSERT … ON CONFLICT all use up values. ",
-		s.SQL(), v.rows, list(columns, " and "))
+		s.SQL(), v.rows, plural.List(columns, " and "))
 	f.Risk = "a restart reuses IDs, to which logs, caches and other systems may still refer, and new rows then sort before old ones. seqd doctor never runs it."
 
 	if v.calls == 0 {
