@@ -117,6 +117,7 @@ CREATE FUNCTION f() RETURNS SETOF int LANGUAGE sql AS 'SELECT narrow FROM t'`)
 	for name, c := range map[string]struct{ options, query, warning string }{
 		"first too large": {at(2147483647), "SELECT narrow FROM t", "2147483648, does not fit public.t.narrow"},
 		"descending":      {"INCREMENT -1" + at(-2147483648), "SELECT narrow FROM t", "-2147483649, does not fit"},
+		"exhausted":       {"AS integer" + at(2147483647), "SELECT narrow FROM t", "widen its columns. If a restore"},
 		"no rows":         {beyond, "SELECT narrow FROM t WHERE wide > 3", "public.t.narrow"},
 		"widening cast":   {beyond, "SELECT narrow::bigint FROM t", "public.t.narrow"},
 		"one of two":      {beyond, "SELECT id FROM u UNION ALL SELECT narrow FROM t", "fit public.t.narrow in database a, so"},

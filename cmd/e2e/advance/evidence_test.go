@@ -142,6 +142,8 @@ func TestEvidence(t *testing.T) {
 		"equal increments": {"CREATE SEQUENCE s INCREMENT 50", pooled, ids, "", next, 501},
 		"inside the pool":  {plain + "SELECT setval('s', 460)", pooled, ids, "", next, 501},
 		"gapless, no pool": {gapless, pooled + "INSERT INTO t VALUES (1, 'x')", documents, "", nextOfX, 452},
+		"pool ends a key":  {withKeys + "CREATE SEQUENCE s MAXVALUE 499", pooled + "INSERT INTO t SELECT generate_series(1, 451), 'x'", keys, "is exhausted", "last_value FROM sequence_keys", 499},
+		"pool, second run": {withKeys + "CREATE SEQUENCE s INCREMENT 7; INSERT INTO sequence_keys VALUES ('s', 'x', 449)", pooled + "INSERT INTO t VALUES (1, 'x')", keys, "", nextOfX, 505},
 		"two generators":   {plain, pooled + "CREATE TABLE u (id int); CREATE SEQUENCE u_id_seq; SELECT setval('u_id_seq', 470)", entryIn("none", "SELECT id FROM t UNION ALL TABLE u"), "", next, 501},
 		"pool of counters": {withKeys + plain, pooled + "INSERT INTO t VALUES (460, 'x')", keys, "", nextOfX, 501},
 

@@ -127,7 +127,7 @@ func (c *comparison) endKey(isLast bool) error {
 // passGenerator moves the key past the old generator and its pool.
 func (c *comparison) passGenerator(isOnlyKey bool) error {
 	g := c.generated
-	if isAhead(c.params, c.at, g.last) {
+	if _, isBehind := lastUpTo(c.params, c.at, g.last); isBehind {
 		// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
 		if (c.gapless && !isOnlyKey) || (c.exists && !c.counted) {
 			c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key to %d yourself", g.last, g.poolEnd).Error())
@@ -143,6 +143,10 @@ func (c *comparison) passGenerator(isOnlyKey bool) error {
 	last, exists := lastUpTo(c.params, c.at, g.poolEnd)
 	if !exists {
 		return nil
+	}
+
+	if c.params.StepsLeft(last) == 0 {
+		c.doubt(c.errorf("it is exhausted after the old sequence's last block, so nextval will fail. If possible, extend the sequence's range").Error())
 	}
 
 	r := record{Key: c.key, Number: last}

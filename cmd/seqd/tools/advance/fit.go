@@ -47,8 +47,16 @@ func (e *evidence) addCapacities(q query, columns []*column, result pginspect.Ty
 // column that the stored IDs have outgrown already, such as that of an archive.
 func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 	d := j.sequence
+
+	var alternative string
+	if d.values == "" && j.before.IsCalled {
+		alternative = ". If a restore has moved the sequence there, and no client has started, you can instead restore again with --skip; " +
+			`see "Estimates that are too large" in docs/advance.md`
+	}
+
 	if !d.Cycle && d.ValuesLeft(at) == 0 {
-		j.evidence.warn("the sequence is exhausted at %d, so nextval will fail. Extend its range", at.LastValue)
+		j.evidence.warn("the sequence is exhausted at %d, so nextval will fail. If possible, extend its range and widen its columns%s",
+			at.LastValue, alternative)
 		return
 	}
 
@@ -67,16 +75,11 @@ func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 	}
 
 	value := fmt.Sprintf("the next value, %d,", next)
-	remedy := "Widen the column"
-	switch {
-	case d.values == "shuffled":
+	if d.values == "shuffled" {
 		value = fmt.Sprintf("the largest value, %d,", next)
-	case d.values == "" && j.before.IsCalled:
-		remedy += ". If a restore has moved the sequence there, and no client has started, you can instead restore again with --skip; " +
-			`see "Estimates that are too large" in docs/advance.md`
 	}
 
-	j.evidence.warn("%s does not fit %s, so storing it there will fail. %s", value, plural.List(columns, ", "), remedy)
+	j.evidence.warn("%s does not fit %s, so storing it there will fail. Widen the column%s", value, plural.List(columns, ", "), alternative)
 }
 
 // nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its largest.
