@@ -112,7 +112,7 @@ func TestArchiveOutage(t *testing.T) {
 		s.stop(n)
 		s.start(n, "--archive", s.url)
 		s.awaitWaiting(n, "archive")
-		s.expect(`^0 seqd: warning: the archive was not closed.*detached .*reverted or copied, follow`, s.seqd("cluster", "detach", "--node", n.peer))
+		s.expect(`^0 seqd: warning: the archive was not closed.*detached .*reverted or copied, .*#restore-procedure`, s.seqd("cluster", "detach", "--node", n.peer))
 		s.allocate()
 		must.OK(s.t, s.pg.Restart())
 		s.postgres("DROP TABLE seqd.seqd_archive")
