@@ -30,6 +30,7 @@ type comparison struct {
 	passedGaps      []string       // those of checkPassed, which must not displace the others
 	contradictions  contradictions // The job fails if there are any.
 	matched         int64          // number of keys that seqd has too
+	exhausted       int64          // number of keys that have no value left after an old generator
 	growth          int64          // key memory that the changes need, in bytes
 	longest         []keyMove      // the longest moves
 	backfilled      []record       // the first requests that are loaded although their key has passed them
@@ -121,7 +122,12 @@ func (c *comparison) endKey(isLast bool) error {
 		return nil
 	}
 
-	return c.passGenerator(c.Count == 1 && isLast)
+	err := c.passGenerator(c.Count == 1 && isLast)
+	if c.params.ValuesLeft(c.at) == 0 {
+		c.exhausted++
+	}
+
+	return err
 }
 
 // passGenerator moves the key past the old generator and its pool.
@@ -143,10 +149,6 @@ func (c *comparison) passGenerator(isOnlyKey bool) error {
 	last, exists := lastUpTo(c.params, c.at, g.poolEnd)
 	if !exists {
 		return nil
-	}
-
-	if c.params.StepsLeft(last) == 0 {
-		c.doubt(c.errorf("it is exhausted after the old sequence's last block, so nextval will fail. If possible, extend the sequence's range").Error())
 	}
 
 	r := record{Key: c.key, Number: last}

@@ -169,6 +169,9 @@ func (j *keysJob) reportDoubts(c *comparison) {
 		j.evidence.warn("%s", doubt)
 	}
 
+	if c.exhausted > 0 {
+		j.evidence.warn("the range is exhausted for %s, so nextval will fail. If possible, extend it", count(c.exhausted, "key"))
+	}
 	if (c.Count == 0 && j.run.onHold) || (j.entry.withKey == nil && d.suspension.isFromRestore()) {
 		j.skip = j.skipStatement()
 	}
