@@ -55,7 +55,7 @@ func TestCopyIsFenced(t *testing.T) {
 		ofStopped, rows := s.clone(), s.store.Rows()
 		s.start().wantKeys(2, 2)
 		s.stop()
-		ofStopped.refuses(hold.Restore)
+		ofStopped.refuses("Unless another copy of the cluster is running, " + hold.Restore)
 		s.store.SetRows(rows)
 		ofStopped.refuses("fenced")
 	})
@@ -169,7 +169,7 @@ func TestAttach(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.wantKeys(3, 3)
 		r := s.lose()
-		before.refuses(hold.Restore)
+		before.refuses("by accident after a loss of data, " + hold.Restore)
 		s.config.Archive.Store = nil
 		s.refuses("has no --archive")
 		s.config.Archive.Store = memstore.New("there")
