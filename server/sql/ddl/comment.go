@@ -17,7 +17,7 @@ func (s *executor) comment(c *parser.CommentStmt) (string, error) {
 
 	// A missing database is only a warning: a restored dump may comment on it.
 	if c.Object == parser.ObjectDatabase {
-		if _, ok := s.Catalog().Database(c.Name[0]); !ok {
+		if _, ok := namespace.FindDatabase(s.Catalog(), c.Name[0]); !ok {
 			s.Notice(sqlstate.Warningf(sqlstate.InvalidCatalogName, "database \"%s\" does not exist", c.Name[0]))
 			return tag, nil
 		}
@@ -55,7 +55,7 @@ func (s *executor) commented(c *parser.CommentStmt) (class engine.Class, oid eng
 		}
 		return engine.ClassSchema, schema.OID, 0, s.mustOwn(schema.Owner, "schema", schema.Name)
 	case parser.ObjectDatabase:
-		db, _ := s.Catalog().Database(c.Name[0])
+		db, _ := namespace.FindDatabase(s.Catalog(), c.Name[0])
 		return engine.ClassDatabase, db.OID, 0, s.mustOwn(db.Owner, "database", db.Name)
 	case parser.ObjectRole:
 		role, err := s.role(parser.RoleSpec{Name: c.Name[0]})

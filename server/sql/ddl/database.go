@@ -62,7 +62,7 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	source, err := namespace.WithRetry(s, func() (*engine.Database, error) {
-		if db, ok := s.Catalog().Database(template); ok {
+		if db, ok := namespace.FindDatabase(s.Catalog(), template); ok {
 			return db, nil
 		}
 		return nil, sqlstate.Errorf(sqlstate.InvalidCatalogName, "template database \"%s\" does not exist", template)
@@ -70,7 +70,13 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	if _, taken := s.Catalog().Database(c.Name); taken {
+
+	if namespace.IsRenamedDefault(s.Catalog(), c.Name) {
+		s.setLocale(&info, source, options)
+		return tag, s.createRenamedDefault(info, source)
+	}
+
+	if _, taken := namespace.FindDatabase(s.Catalog(), c.Name); taken {
 		return "", engine.ErrExists(engine.ClassDatabase, c.Name)
 	}
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {
@@ -255,8 +261,10 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 	switch {
 	case db.IsTemplate:
 		return "", sqlstate.New(sqlstate.WrongObjectType, "cannot drop a template database")
+	case namespace.IsRenamedDefault(s.Catalog(), d.Name):
+		return tag, s.dropRenamedDefault(db, d.Force)
 	case db.OID == s.DatabaseOID():
-		s.DroppingOwnDatabase(db.Name)
+		s.DroppingOwnDatabase(d.Name)
 		return "", sqlstate.New(sqlstate.ObjectInUse, "cannot drop the currently open database")
 	case d.Force:
 		s.TerminateOthers(db.OID) // CheckDatabaseNotInUse waits for them to close.
@@ -277,7 +285,7 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 
 func (s *executor) existingDatabase(name string) (*engine.Database, error) {
 	return namespace.WithRetry(s, func() (*engine.Database, error) {
-		if db, ok := s.Catalog().Database(name); ok {
+		if db, ok := namespace.FindDatabase(s.Catalog(), name); ok {
 			return db, nil
 		}
 		return nil, sqlstate.Errorf(sqlstate.InvalidCatalogName, "database \"%s\" does not exist", name)

@@ -48,7 +48,7 @@ var privilegeKinds = []privilegeKind{
 		return object{n.Owner, n.ACL, true}
 	}},
 	{"database", acl.Database, acl.All(acl.Database), func(s Session, n string) (engine.OID, error) {
-		d, ok := s.Catalog().Database(n)
+		d, ok := namespace.FindDatabase(s.Catalog(), n)
 		if !ok {
 			return 0, sqlstate.Errorf(sqlstate.InvalidCatalogName, `database "%s" does not exist`, n)
 		}

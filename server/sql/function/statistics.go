@@ -6,6 +6,7 @@ import (
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/builtin"
+	"seqd/server/sql/namespace"
 	"seqd/server/sql/pgtypes"
 )
 
@@ -91,7 +92,7 @@ func statistic(fn *builtin.Function) *Implementation {
 func databaseSize(s Session, c *Call, a []Value) (Value, error) {
 	find := func() (*engine.Database, bool) { return s.Catalog().DatabaseByOID(engine.OID(a[0].OID())) }
 	if c.Fn.Args[0] == pgtypes.Name {
-		find = func() (*engine.Database, bool) { return s.Catalog().Database(a[0].Text()) }
+		find = func() (*engine.Database, bool) { return namespace.FindDatabase(s.Catalog(), a[0].Text()) }
 	}
 
 	db, ok := find()

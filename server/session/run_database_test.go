@@ -1,0 +1,57 @@
+package session
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+// TestRenamedDefaultDatabase checks the two names of namespace.RunDatabase, which PostgreSQL cannot judge.
+func TestRenamedDefaultDatabase(t *testing.T) {
+	// Each case lists statements for a session in "postgres". Only the last one may fail, with the given SQLSTATE.
+	for statements, code := range map[string]string{
+		"CREATE DATABASE a TEMPLATE seqd_run; CREATE DATABASE b TEMPLATE postgres":          "",
+		"GRANT ALL ON DATABASE postgres TO PUBLIC; COMMENT ON DATABASE postgres IS 'a'":     "",
+		"SELECT pg_database_size('postgres'), has_database_privilege('postgres', 'CREATE')": "",
+		"CREATE DATABASE seqd_run ENCODING 'UTF8' TEMPLATE template0":                       "",
+		"CREATE TABLE t (); DROP DATABASE seqd_run; CREATE DATABASE seqd_run":               "",
+
+		"CREATE DATABASE postgres":                                                   "42P04",
+		"CREATE TABLE t (); CREATE DATABASE seqd_run":                                "42P04",
+		"CREATE EXTENSION pgcrypto; CREATE DATABASE seqd_run":                        "42P04",
+		"CREATE DATABASE seqd_run LC_CTYPE 'C.UTF-8' TEMPLATE template0":             "42P04",
+		"DROP DATABASE seqd_run; CREATE DATABASE seqd_run; CREATE DATABASE seqd_run": "42P04",
+		"DROP DATABASE seqd_run; DROP DATABASE seqd_run":                             "3D000",
+		"DROP DATABASE postgres":                                                     "55006",
+		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
+	} {
+		backend := newMemory()
+		run := func(database string, statements ...string) []string {
+			c := &script{waits: true}
+			s, err := New(Config{Backend: backend, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
+				PID: 1, User: "postgres", Database: database, Directory: NewDirectory()})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.close()
+
+			for _, sql := range statements {
+				c.in = append(c.in, simple(sql))
+			}
+			if _, err := runSession(t, s); err != nil {
+				t.Fatal(err)
+			}
+			return c.answers
+		}
+
+		run("template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+		answers := run("postgres", strings.Split(statements, "; ")...)
+
+		got := strings.Join(answers, "\n")
+		last := answers[len(answers)-2] // ReadyForQuery follows it.
+		problems := strings.Count(got, "ERROR") + strings.Count(got, "WARNING")
+		if problems != min(len(code), 1) || !strings.Contains(last, code) {
+			t.Errorf("%s\ngot %q, want %q", statements, answers, code)
+		}
+	}
+}
