@@ -50,7 +50,7 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 
 	name := place(pick(prefix+"DATABASE", prefix+"DATABASE", "DB_NAME", "POSTGRES_DB", "TEST_DB_NAME"), database)
 	var target string
-	switch r.IntN(8) {
+	switch r.IntN(9) {
 	case 0:
 		a.dotenv = append(a.dotenv, fmt.Sprintf("TEST_URL=postgres://postgres@127.0.0.1:%d/%s", port, pick("", "app_test", "${"+name+"}")))
 		target = `"$TEST_URL"`
@@ -62,6 +62,8 @@ func newApplication(r *rand.Rand, psql string, port int, services string) applic
 	case 3: // The application has its own server, and a default for the database.
 		place(prefix+"USER", constant("postgres"))
 		target = fmt.Sprintf(`-p %d -U postgres -d "${%sDB:-app_test}"`, port, pick("DB_", "DATABASE_"))
+	case 4: // The application has its own server, and takes only the name from a variable.
+		target = fmt.Sprintf(`-p %d -U postgres -d "${%s:?}"`, port, name)
 	default:
 		target = fmt.Sprintf(`-h "${%s:-127.0.0.1}" ${%s:+-p $%[2]s} ${%s:+-U $%[3]s} ${%s:+-d $%[4]s}`,
 			place(prefix+"HOST", constant("127.0.0.1")), place(prefix+"PORT", constant(port)), place(prefix+"USER", constant("postgres")), name)

@@ -27,14 +27,10 @@ func (f *TestFlags) validate() error {
 	return nil
 }
 
-// DatabaseAlias is a name under which clients of an ephemeral server can connect to the database of --database, unless a
-// database has that name. seqd run puts it in variables that a command could combine with the address of a real server.
-const DatabaseAlias = "seqd_run"
-
 // Run holds the arguments of the command "seqd run". Each flag is also a flag of the server, to which it is passed.
 type Run struct {
 	Init      []string `sep:"none" placeholder:"FILE|DIR" help:"SQL script to run first, or a directory of .sql and .sql.gz scripts. Repeat the flag to run several."`
-	Database  string   `placeholder:"NAME" help:"Database to create, in which --init and the command run (default: postgres)."`
+	Database  string   `placeholder:"NAME" help:"Database to create, in which --init and the command run (default: postgres). The default is renamed to seqd_run if a variable or a .env file has part of an address, such as DB_HOST."`
 	Superuser string   `placeholder:"NAME" help:"Name of the superuser (default: postgres)."`
 	Locale    string   `placeholder:"NAME" help:"Default locale of databases, such as en_US.UTF-8 (default: C)."`
 	Set       []string `sep:"none" placeholder:"NAME=VALUE" help:"Default of a session parameter, such as timezone=UTC. Repeat the flag for each parameter."`

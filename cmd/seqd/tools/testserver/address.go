@@ -17,6 +17,20 @@ const host = "127.0.0.1"
 // address identifies the database of the temporary server.
 type address struct{ port, user, database string }
 
+// part returns the value for a variable whose name ends with the given word.
+func (a address) part(word string) string {
+	switch {
+	case slices.Contains(hostWords, word):
+		return host
+	case slices.Contains(userWords, word):
+		return a.user
+	case word == "PORT":
+		return a.port
+	}
+
+	return a.database
+}
+
 // urlScheme matches the start of a URL for PostgreSQL, in the spellings of common frameworks.
 const urlScheme = `((?:\w+[:+])*(?:postgres|postgresql|postgis|pgsql|psql|pgx\d?|ecto)(?:\+\w+)?)://`
 
@@ -37,16 +51,14 @@ var (
 	spacedPair    = regexp.MustCompile(`[^\s=]+\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
 	semicolonPair = regexp.MustCompile(`\w[\w ]*=\s*(?:"[^"]*"|'[^']*'|[^;])*`)
 	mixedPair     = regexp.MustCompile(`[\w.]+\s*=\s*(?:'(?:\\.|[^'\\])*'|[^\s;]*)`)
-	// otherProduct matches what only a connection string for SQL Server or MySQL contains.
-	otherProduct = regexp.MustCompile(`(?i)(^|;)\s*(initial catalog|trusted_connection|encrypt|multipleactiveresultsets|provider|driver|` +
-		`uid|pwd|charset|compress|allow\w+|trustservercertificate)\s*=|(user ?id|user(name)?)\s*=\s*(sa|root)\s*(;|$)|\b(1433|3306)\b|server\s*=\s*(tcp:|\(|[^;]*\\)`)
 
 	// addressKey matches the normalized keywords that choose a server or belong to the login.
 	addressKey = regexp.MustCompile(`^(pg)?(host(addr|name)?|server|datasource|port|db(name)?|database|user(name|id)?|uid|` +
 		`password|passfile|pwd|psw|service(file)?|socket(dir|factory\w*)?|unix\w+|cloudsqlinstance)$`)
 	// demandKey matches the keywords that demand something of the server, and noDemand their values that do not.
+	// The values allow and prefer are demands, because node-postgres takes them for require.
 	demandKey = regexp.MustCompile(`^(ssl|gss|krb|require|channelbinding|targetse|(root|client)certificate|integratedsecurity)`)
-	noDemand  = regexp.MustCompile(`(?i)^(disable|allow|prefer|false|off|0|any|read-?write|primary|prefer-?(standby|secondary))$`)
+	noDemand  = regexp.MustCompile(`(?i)^(disable|false|off|0|any|read-?write|primary|prefer-?(standby|secondary))$`)
 )
 
 // parameter is a keyword with its value, as it was written.
@@ -69,15 +81,18 @@ func (p parameter) value() string {
 // parameters is the content of a connection string, or the query of a URL.
 type parameters []string
 
-// database returns the database that the parameters name last, or "".
-func (all parameters) database() string {
+// last returns the value of the last parameter that has one of the keys, or "".
+func (all parameters) last(keys ...string) string {
 	for _, p := range slices.Backward(all) {
-		if key := parameter(p).key(); key == "dbname" || key == "database" || key == "db" {
+		if slices.Contains(keys, parameter(p).key()) {
 			return parameter(p).value()
 		}
 	}
 	return ""
 }
+
+// database returns the database that the parameters name, or "".
+func (all parameters) database() string { return all.last("dbname", "database", "db") }
 
 // count returns the number of parameters that have one of the keys.
 func (all parameters) count(keys ...string) (n int) {
@@ -93,8 +108,13 @@ func (all parameters) count(keys ...string) (n int) {
 func (all parameters) kept() []string {
 	return slices.DeleteFunc(slices.Clone(all), func(text string) bool {
 		p := parameter(text)
+		if p.key() == "sslmode" {
+			return !strings.EqualFold(p.value(), "disable")
+		}
+
+		isEmpty := strings.Index(text, "=") == len(text)-1
 		isDemand := demandKey.MatchString(p.key()) && !noDemand.MatchString(p.value())
-		return text == "" || addressKey.MatchString(p.key()) || isDemand || strings.Contains(text, "://")
+		return isEmpty || addressKey.MatchString(p.key()) || isDemand || strings.Contains(text, "://")
 	})
 }
 
@@ -177,7 +197,7 @@ func (a address) redirectKeywords(value string) (string, parameters) {
 func (all parameters) nameDatabase(value string) bool {
 	switch {
 	case all.count("server") > 0 && !strings.Contains(value, "5432"): // Other products use this keyword too.
-		return all.count("database") > 0 && !otherProduct.MatchString(value)
+		return all.count("database") > 0 && !otherKeyword.MatchString(value)
 	case all.count("service") == 1 && strings.Count(value, "=") == 1:
 		return true
 	}

@@ -7,12 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/protocol/conninfo"
 )
 
 // This file finds the reasons why a run proves less than it seems. Each is one line, with its remedy.
@@ -68,6 +66,30 @@ func (s *skips) caveat() string {
 	return "--init skipped parts of the schema" + pgsql.Printable(example) + "; test those on PostgreSQL. To list them, replace the command with false"
 }
 
+// merged returns one variable for each of the databases that the environment names, if there are several.
+func (s sources) merged() (names []string) {
+	var databases []string
+	for _, v := range s.inherited {
+		found := v.databases
+		if v.namesDatabase() {
+			found = []string{v.value}
+		}
+
+		for _, database := range found {
+			if database != "" && !slices.Contains(databases, database) {
+				databases, names = append(databases, database), append(names, v.name)
+			}
+		}
+	}
+
+	if len(databases) < 2 {
+		return nil
+	}
+
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // mergedDatabases describes the variables that name different databases, or returns "" if there are none.
 func mergedDatabases(variables []string) string {
 	if variables == nil {
@@ -85,29 +107,14 @@ func recreatedDatabase(log string) string {
 	return `the command cannot recreate the database "postgres" while it is connected to it; pass --database NAME to seqd run`
 }
 
-// askTimeout limits the time for asking the server whether it has had clients.
-const askTimeout = 5 * time.Second
-
 // unusedServer returns a warning if no client has connected to the server, and "" otherwise. If the server does not
 // answer, a client has changed its roles or databases.
-func unusedServer(a address) string {
-	config, err := conninfo.ConfigAlone(a.url("postgresql", []string{"sslmode=disable"}))
-	if err != nil {
-		return ""
-	}
-
-	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
-	defer cancel()
-
-	conn, err := pgx.ConnectConfig(ctx, config)
-	if err != nil {
-		return ""
-	}
-	defer conn.Close(ctx)
-
-	var sessions int64 // It includes this one.
-	err = conn.QueryRow(ctx, "SELECT sum(sessions)::int8 FROM pg_catalog.pg_stat_database").Scan(&sessions)
-	if err != nil || sessions > 1 {
+func unusedServer(s *server, a address) string {
+	var sessions int
+	err := s.ask(a, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, "SELECT sum(sessions)::int8 FROM pg_catalog.pg_stat_database").Scan(&sessions)
+	})
+	if err != nil || sessions > s.ownSessions {
 		return ""
 	}
 

@@ -27,7 +27,8 @@ func readDotenv(dir string) (variables []variable) {
 
 		text, _ := os.ReadFile(path) // If this process cannot read the file, the command cannot either.
 		for _, m := range assignment.FindAllStringSubmatch(string(text), -1) {
-			variables = append(variables, variable{m[1], strings.TrimSpace(m[2] + m[3] + m[4])})
+			value := strings.TrimSpace(m[2] + m[3] + m[4])
+			variables = append(variables, variable{name: m[1], value: value, file: path})
 		}
 	}
 

@@ -13,6 +13,11 @@ import (
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 )
 
+// temporary is the server to which the tests redirect.
+var temporary = target{address: address{port: "7", user: "me", database: "app"}, serviceFile: "file"}
+
+func environmentFor(s sources, to target) []string { return s.environment(s.overrides(to)) }
+
 func TestEnvironment(t *testing.T) {
 	const (
 		place    = "me@127.0.0.1:7/app"
@@ -20,8 +25,7 @@ func TestEnvironment(t *testing.T) {
 		kept     = "(kept)"
 	)
 
-	to := address{port: "7", user: "me", database: "app"}
-	always := sources{}.environment(to, "")
+	always := environmentFor(sources{}, temporary)
 	if want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"; strings.Join(always, " ") != want {
 		t.Errorf("got %q, want %s", always, want)
 	}
@@ -65,6 +69,11 @@ func TestEnvironment(t *testing.T) {
 		"DSN=pgsql:host=127.0.0.2;dbname=live":                                                        "DSN=pgsql:" + keywords,
 		"DB=Host=127.0.0.2;Database=live":                                                             "DB=Host=127.0.0.1;Port=7;Database=app;Username=me",
 
+		"URL=postgres://127.0.0.2/live?sslmode=prefer&schema=a": "URL=postgres://" + place + "?schema=a",
+		"URL=postgres://127.0.0.2/live?sslmode=allow":           "URL=postgres://" + place,
+		"URL=postgres://127.0.0.2/live?sslmode=off":             "URL=postgres://" + place,
+		"MYSQL_URL=Server=127.0.0.2;Database=live":              kept,
+
 		"PGTZ=UTC": kept, "PGOPTIONS=-c search_path=app": kept, "PGAPPNAME=tests": kept, "PGP_KEY=k": kept, "REDIS_URL=redis://127.0.0.2": kept,
 		"MONGO_DB_HOST=127.0.0.2": kept, "URL=perfecto://127.0.0.2": kept, "OTEL_RESOURCE_ATTRIBUTES=service=web,team=a": kept,
 		"DSN=mysql:host=127.0.0.2;dbname=live": kept, "LABELS=host=a,team=b": kept, "PATH=/usr/lib/postgresql/15/bin": kept,
@@ -72,7 +81,7 @@ func TestEnvironment(t *testing.T) {
 		if want == kept {
 			want = inherited
 		}
-		all := newSources([]string{inherited}, nil).environment(to, "")
+		all := environmentFor(newSources([]string{inherited}, nil), temporary)
 		added := slices.DeleteFunc(slices.Clone(all), func(entry string) bool { return slices.Contains(always, entry) })
 		if got := strings.Join(added, " "); got != want || len(all) < len(always) {
 			t.Errorf("%s: got %q, want %q", inherited, got, want)
@@ -112,14 +121,14 @@ func sourcesOf(environment, dotenv string) sources {
 }
 
 func TestAddressIsRedirectedAsAWhole(t *testing.T) {
-	const whole, aliased, untouched = "127.0.0.1 7 app me", "127.0.0.1 7 seqd_run me", "- - - -"
+	const whole, untouched = "127.0.0.1 7 app me", "- - - -"
 	for _, c := range []struct{ environment, dotenv, names, want string }{
 		{"DB_NAME=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", whole},
-		{"DBHOST=127.0.0.2", "", "DBHOST DBPORT DBDATABASE DBUSERNAME", aliased},
+		{"DBHOST=127.0.0.2", "", "DBHOST DBPORT DBDATABASE DBUSERNAME", whole},
 		{"TEST_DB_NAME=test", "", "DB_HOST DB_PORT TEST_DB_NAME DB_USER", whole},
 		{"POSTGRES_DB=test", "", "DB_HOST DATABASE_PORT POSTGRES_DB POSTGRES_USER", whole},
 		{"POSTGRES_DB=test", "SQL_HOST=127.0.0.2", "SQL_HOST SQL_PORT POSTGRES_DB SQL_USER", whole},
-		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", aliased},
+		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", whole},
 		{"DB_SSLMODE=require", "", "DB_SSLMODE", "disable"},
 		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me@127.0.0.1:7/app"},
 		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
@@ -131,32 +140,125 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"PGHOST=127.0.0.2 MONGO_DB_NAME=x", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 		{"POSTGRES_HOST=127.0.0.2 POSTGRES_DB=test", "", "DB_HOST DB_PORT DB_NAME DB_USER", untouched},
 	} {
-		environment := sourcesOf(c.environment, c.dotenv).environment(address{port: "7", user: "me", database: "app"}, "file")
+		environment := environmentFor(sourcesOf(c.environment, c.dotenv), temporary)
 		if got := parts(environment, c.names); got != c.want {
 			t.Errorf("with %q and the file %q, %s are %q, want %q", c.environment, c.dotenv, c.names, got, c.want)
 		}
 	}
 }
 
-func TestMayKeepServer(t *testing.T) {
+func TestOwnDatabaseAddsNoNameOrUser(t *testing.T) {
+	to := temporary
+	to.hasOwnDatabase = true
+
+	for _, c := range []struct{ environment, dotenv, want string }{
+		{"DB_HOST=127.0.0.2", "", "127.0.0.1 7 - - app"},
+		{"DB_HOST=127.0.0.2", "DB_NAME=shop DB_USER=u", "127.0.0.1 7 - - app"},
+		{"DB_NAME=live", "", "127.0.0.1 7 app - app"},
+	} {
+		environment := environmentFor(sourcesOf(c.environment, c.dotenv), to)
+		if got := parts(environment, "DB_HOST DB_PORT DB_NAME DB_USER PGDATABASE"); got != c.want {
+			t.Errorf("with %q and the file %q: got %q, want %q", c.environment, c.dotenv, got, c.want)
+		}
+	}
+}
+
+func TestIncompleteAddressInFile(t *testing.T) {
+	const (
+		old    = "postgresql+asyncpg://${U}:${P}@${H}/${N}"
+		url    = "postgresql+asyncpg://me@127.0.0.1:7/app"
+		npgsql = "Host=127.0.0.1;Port=7;Database=app;Username=me"
+		kept   = "-"
+	)
+
+	for dotenv, want := range map[string]string{
+		"X=" + old + "?schema=${S}&sslmode=prefer S=blog":   url + "?schema=blog",
+		"X=" + old + "?schema=$EXPORTED EXPORTED=file":      url + "?schema=shell",
+		"X=" + old + "?a=${A:-${B:-b}}&c=${C-c}":            url + "?a=b&c=c",
+		"X=" + old + "?a=${MISSING}&b=$(whoami)":            url,
+		"X=" + old + "?a=${A} A=$A$A$B B=$A":                url,
+		"X=" + old + "?${Q} Q=port=1&sslmode=require&a=b":   url + "?a=b",
+		"X=" + old + "?application_name=${PGDATABASE}":      url + "?application_name=app",
+		"X=" + old + "?search_path=$user,a":                 url + "?search_path=$user,a",
+		"X=postgresql+asyncpg://u:${P:?missing}@${H}/${N?}": url,
+
+		"X=Server=127.0.0.2;Database=${N};Username=maria":      npgsql,
+		"X=Server=127.0.0.2;Database=${N};Username=$U U=root":  npgsql,
+		"X=Server=127.0.0.2;Port=$P;Database=$N;User=u P=5432": npgsql,
+		"X=Server=127.0.0.2;Database=${POSTGRES_DB};User=u":    npgsql,
+		"X=Server=127.0.0.2;Database=${N};User=u":              kept,
+		"X=Server=127.0.0.2;Database=${MYSQL_DATABASE}":        kept,
+		"X=Server=127.0.0.2;Port=${P};Database=${N} P=3306":    kept,
+		"X=Server=127.0.0.2;Port=3306;Password=54321":          kept,
+		"X=Server=127.0.0.2;Database=${N};SslMode=None":        kept,
+	} {
+		if got := parts(environmentFor(sourcesOf("EXPORTED=shell", dotenv), temporary), "X"); got != want {
+			t.Errorf("%s: got %q, want %q", dotenv, got, want)
+		}
+	}
+}
+
+func TestRemaining(t *testing.T) {
+	const url = "=postgres://u:secret@127.0.0.2:5432/live "
+	const complete = "DB_HOST=127.0.0.2 DB_PORT=5432 DB_NAME=live DB_PASSWORD=secret "
+
+	for _, c := range []struct{ environment, dotenv, command, want string }{
+		{"", "DATABASE_URL" + url + "DIRECT_URL" + url, "", "DIRECT_URL"},
+		{"", "A" + url + "A" + url + "B" + url, "pytest --A=1 AB=1", "A B"},
+		{"DB_USER=u", "A=postgres://$DB_HOST:5432/live", "", "A"},
+		{"", complete, "", "DB_HOST"},
+		{"", "DB_PORT=5432 DB_NAME=live", "", "DB_PORT"},
+		{"", "DB_HOST=127.0.0.2 POSTGRES_DB=live", "", "DB_HOST"},
+		{"", "APP_DB_HOST=127.0.0.2 APP_DB_NAME=live", "", "APP_DB_HOST"},
+
+		{"A" + url, "A" + url, "", ""},
+		{"", "A" + url, "env A=x pytest", ""},
+		{"", "A" + url + "A=sqlite://", "", ""},
+		{"", "DATABASE_URL" + url + "A=${DATABASE_URL}", "", ""},
+		{"", "A=postgres://$PGHOST:$PGPORT/shadow", "", ""},
+		{"", "PGHOST=127.0.0.2 PGPORT=5432 PGDATABASE=live", "", ""},
+		{"DB_HOST=127.0.0.2", complete, "", ""},
+		{"", complete + "DB_PORT=3306", "", ""},
+		{"", complete + "DB_PORT=${PGPORT}", "", ""},
+		{"", complete + "DB_CONNECTION=sqlite", "", ""},
+		{"", "POSTGRES_PORT=5432 POSTGRES_DB=live FORWARD_DB_PORT=5432 VECTOR_DB_HOST=127.0.0.2", "", ""},
+		{"", "MONGO_DB_HOST=127.0.0.2 MONGO_DB_NAME=live", "", ""},
+	} {
+		s := sourcesOf(c.environment, c.dotenv)
+
+		var names []string
+		for _, warning := range s.remaining(s.overrides(temporary), strings.Fields(c.command)) {
+			names = append(names, strings.Fields(warning)[0])
+			if strings.Contains(warning, "secret") {
+				t.Errorf("the warning shows the password: %s", warning)
+			}
+		}
+
+		if got := strings.Join(names, " "); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestHasPartialAddress(t *testing.T) {
 	for _, c := range []struct {
 		environment, dotenv string
 		want                bool
 	}{
 		{"", "", false},
-		{"DB_NAME=test PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2 MONGO_DB_PORT=1 DB_EXPORT=1", "", false},
-		{"DB_NAME=test", "DB_PORT=5432 DB_NAME=live", false},
-		{"DB_NAME=test", "DB_HOST=127.0.0.1 PORT=8000", false},
+		{"PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2 MONGO_DB_PORT=1 DB_EXPORT=1", "", false},
+		{"URL=postgres://127.0.0.1", "HOST=127.0.0.1 PORT=8000", false},
 		{"", "URL=postgres://127.0.0.1:5432/live", false},
 
-		{"DB_NAME=test", "DB_PORT=5432", true},
-		{"DB_NAME=test APP_DB_PORT=5432", "", true},
-		{"DB_NAME=test", "DB_ADDR=127.0.0.1:5432", true},
-		{"PGDATABASE=test", "DB_PORT=5432 POSTGRES_DB=live", true},
-		{"PGDATABASE=test", "DB_PORT=5432 DB_NAME=${PGDATABASE}", true},
-		{"DB_NAME=test", "URL=postgres://127.0.0.1:5432/$DB_NAME", true},
+		{"DB_NAME=test", "", true},
+		{"PGDATABASE=test", "", true},
+		{"APP_DB_PORT=5432", "", true},
+		{"", "DB_PORT=5432", true},
+		{"", "DB_ADDR=127.0.0.1:5432", true},
+		{"", "PGSERVICE=live", true},
+		{"", "URL=postgres://127.0.0.1:5432/$DB_NAME", true},
 	} {
-		if got := sourcesOf(c.environment, c.dotenv).mayKeepServer(); got != c.want {
+		if got := sourcesOf(c.environment, c.dotenv).hasPartialAddress(); got != c.want {
 			t.Errorf("with %q and the file %q: got %t", c.environment, c.dotenv, got)
 		}
 	}
@@ -184,8 +286,12 @@ func TestReadDotenv(t *testing.T) {
 	must.OK(t, os.MkdirAll(filepath.Join(root, "tests", ".env"), 0o700)) // A virtual environment of Python.
 	must.OK(t, os.MkdirAll(filepath.Join(root, "other", ".git"), 0o700))
 
-	want := []variable{{"A", "1"}, {"C", "x # y"}, {"D", "z"}, {"E", "a#b"}, {"F", ""}}
-	if got := readDotenv(filepath.Join(root, "tests")); !slices.Equal(got, want) {
+	var got []string
+	for _, v := range readDotenv(filepath.Join(root, "tests")) {
+		got = append(got, v.name+"="+v.value)
+	}
+
+	if want := []string{"A=1", "C=x # y", "D=z", "E=a#b", "F="}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := readDotenv(filepath.Join(root, "other")); got != nil {

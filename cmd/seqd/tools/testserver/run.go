@@ -19,6 +19,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
+	"seqd/server/sql/namespace"
 )
 
 // The exit statuses for failures outside the command. They follow env(1) and the shell.
@@ -29,8 +30,8 @@ const (
 	exitSignaled     = 128 // The signal's number is added.
 )
 
-// Run runs the command and returns the exit status for this process. It writes to errOut only if something fails, or
-// if the result proves less than it seems.
+// Run runs the command and returns the exit status for this process. It writes to errOut only if something fails, if
+// the command can reach a real server, or if the result proves less than it seems.
 func Run(c *config.Run, errOut io.Writer) int {
 	words := []string(c.Command)
 	if len(words) == 0 {
@@ -50,7 +51,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
 	sources := newSources(os.Environ(), readDotenv(cmp.Or(dir, ".")))
-	to := address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, "postgres")}
+	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, namespace.DefaultDatabase)}}
 
 	server, err := startServer(c.ServerFlags)
 	if err != nil {
@@ -73,22 +74,31 @@ func Run(c *config.Run, errOut io.Writer) int {
 		return exitSignaled + int(sig.(syscall.Signal))
 	}
 
-	serviceFile := ""
+	if sources.hasPartialAddress() {
+		if err := server.prepare(&to, c.Database == ""); err != nil {
+			fmt.Fprintf(errOut, "seqd: cannot rename the default database: %v\nPass --database NAME to seqd run.\n", err)
+			return exitServerFailed
+		}
+	}
+
 	if sources.needsServiceFile() {
-		if serviceFile, err = writeServiceFile(); err != nil {
+		if to.serviceFile, err = writeServiceFile(); err != nil {
 			fmt.Fprintf(errOut, "seqd: cannot override the PGSERVICE of the .env file: %v\n", err)
 			return exitServerFailed
 		}
-		defer os.Remove(serviceFile)
+		defer os.Remove(to.serviceFile)
 	}
 
-	command.Env = sources.environment(to, serviceFile)
+	set := sources.overrides(to)
+	warn(errOut, sources.remaining(set, words))
+
+	command.Env = sources.environment(set)
 	status, err := runCommand(command, signals)
 	if err != nil {
 		return cannotRun(words[0], err, errOut)
 	}
 
-	return report(server, to, status, []string{skipped, mergedDatabases(sources.merged())}, errOut)
+	return report(server, to.address, status, []string{skipped, mergedDatabases(sources.merged())}, errOut)
 }
 
 // writeServiceFile returns the path of a new temporary file that defines the empty service serviceName.
@@ -158,7 +168,7 @@ func report(s *server, at address, status int, caveats []string, errOut io.Write
 	}
 
 	if status == 0 {
-		caveats = append(caveats, unusedServer(at))
+		caveats = append(caveats, unusedServer(s, at))
 	} else {
 		s.flushLog()
 		caveats = append(caveats, recreatedDatabase(s.Tail()))
@@ -167,11 +177,15 @@ func report(s *server, at address, status int, caveats []string, errOut io.Write
 		}
 	}
 
-	for _, caveat := range caveats {
-		if caveat != "" {
-			fmt.Fprintf(errOut, "seqd: warning: %s\n", caveat)
+	warn(errOut, caveats)
+	return status
+}
+
+// warn prints the warnings that are not empty.
+func warn(errOut io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
 		}
 	}
-
-	return status
 }

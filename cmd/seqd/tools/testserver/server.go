@@ -1,6 +1,7 @@
 package testserver
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"slices"
@@ -8,13 +9,17 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"seqd/cmd/seqd/tools/proc"
+	"seqd/protocol/conninfo"
 )
 
 // server is the temporary server.
 type server struct {
 	*proc.Process
-	ready chan started
+	ready       chan started
+	ownSessions int // Number of sessions that ask has opened.
 }
 
 // started describes a server that has become ready.
@@ -57,6 +62,35 @@ func startServer(flags []string) (*server, error) {
 	})
 
 	return s, err
+}
+
+// askTimeout limits the time for a call of ask.
+const askTimeout = 30 * time.Second
+
+// ask calls f with a new session. The defaults that the user has given to sessions do not restrict it.
+func (s *server) ask(a address, f func(context.Context, *pgx.Conn) error) error {
+	config, err := conninfo.ConfigAlone(a.url("postgresql", []string{"sslmode=disable"}))
+	if err != nil {
+		return err
+	}
+	config.RuntimeParams = map[string]string{
+		"default_transaction_read_only": "off",
+		"statement_timeout":             "0",
+		"idle_session_timeout":          "0",
+		"role":                          "none",
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+
+	s.ownSessions++
+	return f(ctx, conn)
 }
 
 // flushTimeout limits the wait for the end of the server log.

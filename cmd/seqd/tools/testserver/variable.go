@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// This file tells from a variable's name which part of an address it holds.
+// This file determines which part of an address a variable holds.
 
 var (
 	// connectionVariable matches the variables of libpq and its imitations that choose a server or can prevent the login.
@@ -17,14 +17,12 @@ var (
 	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
 	// serverVariable matches any variable that seems to hold the host or the port of a database.
 	serverVariable = regexp.MustCompile(`(^|_)(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(\w+_)?(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
-	// otherService matches the names of variables for other products, and otherPort the ports of other databases.
-	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS`)
-	otherPort    = regexp.MustCompile(`^(3306|1433|1521|27017)$`)
 )
 
 // The last words of the variables for each part of an address.
 var (
 	hostWords     = []string{"HOST", "HOSTNAME", "SERVER"}
+	serverWords   = append([]string{"PORT"}, hostWords...)
 	userWords     = []string{"USER", "USERNAME"}
 	databaseWords = []string{"NAME", "DB", "DATABASE"}
 )
@@ -32,11 +30,26 @@ var (
 // commonPrefixes begin the variables that applications most often read.
 var commonPrefixes = []string{"DB_", "DATABASE_", "POSTGRES_"}
 
-type variable struct{ name, value string }
+type variable struct {
+	name, value string
+	file        string   // Path of the .env file; "" for an inherited variable.
+	databases   []string // Result of sources.databases.
+}
+
+// isAddress reports whether the variable contains a URL or a connection string for PostgreSQL.
+func (v variable) isAddress() bool { return v.databases != nil }
+
+// isIncomplete reports whether the variable contains an address whose database comes from another variable.
+func (v variable) isIncomplete() bool {
+	return slices.ContainsFunc(v.databases, func(name string) bool { return name == "" || strings.Contains(name, "$") })
+}
+
+// isLibpq reports whether the variable is one of libpq's connection variables.
+func (v variable) isLibpq() bool { return connectionVariable.MatchString(v.name) }
 
 // part returns the prefix and the last word of a variable for one part of an address, or two empty strings.
 func (v variable) part() (prefix, word string) {
-	if m := partVariable.FindStringSubmatch(v.name); m != nil && v.databases() == nil {
+	if m := partVariable.FindStringSubmatch(v.name); m != nil && !v.isAddress() {
 		return m[1], m[2]
 	}
 	return "", ""
@@ -45,7 +58,7 @@ func (v variable) part() (prefix, word string) {
 // isOwnPart reports whether the variable is a part of an address, and belongs to the application instead of libpq.
 func (v variable) isOwnPart() bool {
 	prefix, _ := v.part()
-	return prefix != "" && !connectionVariable.MatchString(v.name)
+	return prefix != "" && !v.isLibpq()
 }
 
 // is returns a function that reports whether a variable is a part with one of the given last words.
@@ -61,12 +74,6 @@ func (v variable) namesDatabase() bool {
 	return v.isOwnPart() && is(databaseWords...)(v) && !strings.Contains(v.value, "$")
 }
 
-// databases returns the database of each URL or connection string in the variable. See address.redirect.
-func (v variable) databases() []string {
-	_, old := address{}.redirect(v.value)
-	return old
-}
-
 // hasPrefix returns a function that reports whether a variable is a part with the given prefix.
 func hasPrefix(prefix string) func(variable) bool {
 	return func(v variable) bool {
@@ -79,8 +86,20 @@ func has(variables []variable, name string) bool {
 	return slices.ContainsFunc(variables, func(v variable) bool { return v.name == name })
 }
 
-// isUnknownServer reports whether the variable seems to name a server, but is not one that can be redirected.
-func (v variable) isUnknownServer() bool {
-	isKnown := partVariable.MatchString(v.name) || connectionVariable.MatchString(v.name)
-	return serverVariable.MatchString(v.name) && !isKnown && !otherService.MatchString(v.name)
+// serverPart is like part, for any variable that seems to hold the host or the port of a database.
+func (v variable) serverPart() (prefix, word string) {
+	m := serverVariable.FindStringSubmatch(v.name)
+	if m == nil || otherService.MatchString(v.name) {
+		return "", ""
+	}
+
+	word = m[len(m)-1]
+	return strings.TrimSuffix(v.name, word), word
+}
+
+// isPartial reports whether the variable seems to hold a part of an address, even if seqd cannot redirect that part.
+func (v variable) isPartial() bool {
+	prefix, _ := v.part()
+	serverPrefix, _ := v.serverPart()
+	return prefix != "" || serverPrefix != "" || v.name == "PGSERVICE"
 }

@@ -1,0 +1,106 @@
+package testserver
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seqd/cmd/e2e/harness/clientenv"
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/testskip"
+)
+
+// project describes a shell script that runs under seqd run. In the script, "q DATABASE SQL" prints a query's result.
+type project struct {
+	env, flags           []string
+	dotenv, init, script string
+}
+
+func (p project) run(t *testing.T) result {
+	t.Helper()
+
+	flags := p.flags
+	if p.init != "" {
+		flags = append(flags, "--init", write(t, "init.sql", p.init))
+	}
+
+	query := `q() { ` + pgserver.Program(t, "psql") + ` -XAtq -d "$1" -c "$2"; }; `
+	cmd := command(t, append(flags, "--", "sh", "-ec", query+p.script)...)
+	cmd.Env = append(cmd.Env, p.env...)
+	must.OK(t, os.WriteFile(filepath.Join(cmd.Dir, ".env"), []byte(p.dotenv), 0o600))
+
+	return run(t, cmd)
+}
+
+func TestVariablesLeadToOneDatabase(t *testing.T) {
+	const (
+		schema   = "CREATE SEQUENCE s; ALTER DATABASE postgres SET app.mode = 'test';"
+		next     = ` "SELECT nextval('s')"; `
+		all      = `q "$DATABASE_URL"` + next + `q $PGDATABASE` + next + `q $DB_NAME` + next
+		create   = `q postgres "CREATE DATABASE $DB_NAME"; q '' 'CREATE SEQUENCE s'; `
+		template = `q postgres "CREATE DATABASE c TEMPLATE $PGDATABASE"; q c` + next
+		name     = `q '' "SELECT datname FROM pg_database WHERE datname = '$PGDATABASE'"; `
+	)
+
+	chosen := []string{"--database", "app"}
+	for what, c := range testskip.NamedCases(t, []string{"renamed", "own database"}, map[string]struct {
+		project
+		want string
+	}{
+		"renamed":      {project{init: schema, script: name + all + template + `q postgres 'SHOW app.mode'`}, "seqd_run 1 2 3 4 test"},
+		"chosen":       {project{flags: chosen, init: schema, script: name + all + template}, "app 1 2 3 4"},
+		"created":      {project{script: create + all + "q postgres" + next}, "1 2 3 4"},
+		"dropped":      {project{script: `q postgres "DROP DATABASE $DB_NAME"; q '' '' || echo gone`}, "gone"},
+		"recreated":    {project{init: schema, script: `q postgres "DROP DATABASE $DB_NAME"; ` + create + all}, "1 2 3"},
+		"read-only":    {project{flags: []string{"--set", "default_transaction_read_only=on"}, script: name}, "seqd_run"},
+		"own database": {project{init: "CREATE DATABASE shop;", script: `echo ${DB_NAME:-shop} ${DB_USER:-app}`}, "shop app"},
+	}) {
+		t.Run(what, func(t *testing.T) {
+			t.Parallel()
+
+			c.env = []string{"DB_HOST=127.0.0.1"}
+			c.dotenv = "POSTGRES_PORT=1"
+			if got := c.run(t); got.status != 0 || strings.Join(strings.Fields(got.stdout), " ") != c.want {
+				t.Errorf("got %+v, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestRemainingAddressIsNamedFirst(t *testing.T) {
+	t.Parallel()
+
+	const direct = "DIRECT_URL=postgres://u:secret@127.0.0.1:1/live"
+	p := project{dotenv: direct + "\nDB_HOST=127.0.0.1\nDB_PORT=1\nDB_NAME=live", script: "echo started >&2"}
+
+	before, after, _ := strings.Cut(p.run(t).stderr, "started")
+	isNamed := strings.Contains(before, "export DIRECT_URL") && strings.Contains(before, "export DB_HOST")
+	if !isNamed || strings.Count(before, "\n") != 2 || strings.Contains(before, "secret") || !strings.Contains(after, unused) {
+		t.Errorf("got %q before the command, and %q after it", before, after)
+	}
+
+	// Follow the remedies.
+	p.env = []string{direct, "DB_HOST=127.0.0.1"}
+	p.script = `q "$DIRECT_URL" 'CREATE SEQUENCE s'; q "postgres://$DB_HOST:$DB_PORT/$DB_NAME" "SELECT nextval('s')"`
+	if got, want := p.run(t), (result{stdout: "1\n"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestNodePostgresAcceptsTheURL(t *testing.T) {
+	testskip.Slow(t, testskip.NeedsProgram)
+
+	node, modules := clientenv.Node(t)
+	p := project{
+		env:    []string{"NODE_PATH=" + modules},
+		dotenv: "APP=shop\nDATABASE_URL=postgres://127.0.0.1:1/${APP}?application_name=${APP}&sslmode=prefer",
+		script: node + ` -e 'const pool = new (require("pg").Pool)({connectionString: process.env.DATABASE_URL})
+			pool.query("SHOW application_name").then(r => console.log(r.rows[0].application_name)).finally(() => pool.end())'`,
+	}
+
+	if got, want := p.run(t), (result{stdout: "shop\n"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,95 @@
+package testserver
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// sources holds the variables from which the command may take an address.
+type sources struct {
+	inherited []variable
+	dotenv    []variable // Most libraries use one of these only if the environment lacks it.
+}
+
+func newSources(environment []string, dotenv []variable) sources {
+	s := sources{dotenv: dotenv}
+	for _, entry := range environment {
+		name, value, _ := strings.Cut(entry, "=")
+		s.inherited = append(s.inherited, variable{name: name, value: value})
+	}
+
+	for _, list := range [][]variable{s.inherited, s.dotenv} {
+		for i, v := range list {
+			list[i].databases = s.databases(v)
+		}
+	}
+
+	return s
+}
+
+// databases returns the database of each PostgreSQL address in a variable. See address.redirect.
+func (s sources) databases(v variable) []string {
+	_, found := address{}.redirect(v.value)
+	if found == nil || isOtherProduct(v, s.expand(v.value, nil)) {
+		return nil
+	}
+	return found
+}
+
+// all returns the variables in a new slice, in which a later one takes precedence.
+func (s sources) all() []variable { return slices.Concat(s.dotenv, s.inherited) }
+
+// inherits reports whether the environment has a variable.
+func (s sources) inherits(name string) bool { return has(s.inherited, name) }
+
+// value returns the value that a variable has without seqd run, or "".
+func (s sources) value(name string) string {
+	for _, list := range [][]variable{s.inherited, s.dotenv} {
+		for _, v := range slices.Backward(list) {
+			if v.name == name {
+				return v.value
+			}
+		}
+	}
+
+	return ""
+}
+
+// reference matches ${NAME}, ${NAME:-default}, $NAME or $(command), if it contains no other reference in braces. The
+// submatches are the name in braces, the default and the bare name.
+var reference = regexp.MustCompile(`\$\{(\w*)(?::?[-=]([^{}]*)|[^{}]*)\}|\$([A-Za-z_]\w*)|\$\([^()]*\)`)
+
+// requiredReference matches ${NAME:?message}, whose question mark does not start the query of a URL.
+var requiredReference = regexp.MustCompile(`(\$\{\w+):?\?[^{}]*`)
+
+// These limits end the expansion of variables that refer to each other.
+const (
+	maxNesting  = 10
+	maxExpanded = 1 << 16 // Number of bytes that the references in one value may add.
+)
+
+// expand replaces the references in a value by the values that the command sees. An unknown one is removed, as in a shell.
+func (s sources) expand(value string, set overrides) string {
+	added := 0
+	for depth := range maxNesting + 1 {
+		value = reference.ReplaceAllStringFunc(value, func(text string) string {
+			if text == "$user" { // This is part of a search_path.
+				return text
+			}
+
+			m := reference.FindStringSubmatch(text)
+			name := m[1] + m[3]
+			result := cmp.Or(set[name], s.value(name), m[2])
+
+			added += len(result)
+			if depth == maxNesting || added > maxExpanded {
+				return ""
+			}
+			return result
+		})
+	}
+
+	return value
+}
