@@ -114,7 +114,7 @@ func (f *constFolder) foldable(e expr) bool {
 		}
 
 	case *ioCastExpr:
-		if !immutableIO(n.t) || !immutableIO(n.arg.typ()) {
+		if isMutable(n) {
 			return false
 		}
 
@@ -147,15 +147,6 @@ func constOr(list []expr, is func(expr) bool) bool {
 		}
 	}
 	return true
-}
-
-// immutableIO reports whether a type's text form depends on nothing but the value.
-func immutableIO(t pgtypes.OID) bool {
-	switch t {
-	case pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz, pgtypes.Time, pgtypes.Timetz, pgtypes.Interval:
-		return false
-	}
-	return !pgtypes.IsReg(t) && pgtypes.ElemOf(t) == 0 && !isRow(t)
 }
 
 // replace computes a node, and puts a constant in its place.
