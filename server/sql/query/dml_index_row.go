@@ -20,7 +20,7 @@ const (
 	nullBitmap    = 8
 	maxShortValue = 126 // A value up to this length has a header of one byte, and is not aligned.
 	longValueHead = 4
-	minCompressed = 510 // A value is compressed only if it is larger than this, including its header.
+	minCompressed = 510 // An index compresses a value only if it is larger than this, including its header.
 )
 
 // isString reports whether the size of a type's values is the length of their text.
@@ -60,6 +60,9 @@ func (k *indexKey) checkRow(f *frame) error {
 	values, out, err := k.evaluate(f, buffer[:0])
 	switch {
 	case err != nil && k.mayFail && IsAboutData(err):
+		if k.omits(f) {
+			return nil
+		}
 		return f.Tolerate(sqlstate.From(err))
 	case err != nil && k.mayFail && !dependsOnLoad(err): // seqd may lack a feature.
 		return nil
@@ -79,9 +82,9 @@ func (k *indexKey) checkRow(f *frame) error {
 		return nil
 	}
 
-	// The message has the size with the default method. A column may use lz4, so that must not make the row fit either.
+	// The message has the size with the default method. No other compression must make the row fit either.
 	switch size := indexRowSize(values, types, leastWithPglz); {
-	case size <= maxBtreeRow || indexRowSize(values, types, leastWithLZ4) <= maxBtreeRow:
+	case indexRowSize(values, types, leastCompressed) <= maxBtreeRow:
 		return nil
 	case size > maxIndexRow:
 		return f.Tolerate(sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "index row requires %d bytes, maximum size is %d", size, maxIndexRow))
@@ -90,6 +93,36 @@ func (k *indexKey) checkRow(f *frame) error {
 		return f.Tolerate(err.WithHint("Values larger than 1/3 of a buffer page cannot be indexed.\n" +
 			"Consider a function index of an MD5 hash of the value, or use full text indexing."))
 	}
+}
+
+// omits reports whether PostgreSQL leaves the row in f out of a partial index before it reaches an error. Unlike the
+// operator AND, it stops at the first condition that is NULL (ExecQual).
+func (k *indexKey) omits(f *frame) bool {
+	if k.where == nil {
+		return false
+	}
+
+	included, err := evaluatesTo(f, k.where, true)
+	return !included && err == nil
+}
+
+// evaluatesTo reports whether a condition has the value want. It stops at the first operand that rules this out.
+func evaluatesTo(f *frame, e expr, want bool) (bool, error) {
+	if n, ok := e.(*notExpr); ok {
+		return evaluatesTo(f, n.arg, !want)
+	}
+
+	if b, ok := e.(*boolExpr); ok && b.or != want {
+		for _, arg := range b.args {
+			if ok, err := evaluatesTo(f, arg, want); !ok || err != nil {
+				return false, err
+			}
+		}
+		return true, nil
+	}
+
+	v, err := e.eval(f)
+	return !v.IsNull() && v.Bool() == want, err
 }
 
 // IsAboutData reports whether an error is a data exception or a violated constraint.
@@ -114,7 +147,7 @@ func CheckIndexRows(s Session, t *engine.Table, index *engine.Index) error {
 }
 
 // indexRowSize returns a lower bound for the size of an index row. It is exact if stored is, and if the row has only
-// strings and values of a fixed size. The function stored returns the size of a long string.
+// strings and values of a fixed size. The function stored returns the size of a string.
 func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) int {
 	size := indexRowHead
 	if slices.ContainsFunc(values, value.IsNull) {
@@ -126,7 +159,7 @@ func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) 
 		switch {
 		case v.IsNull():
 		case isString(types[i]) && len(v.Text()) <= maxShortValue:
-			size += 1 + len(v.Text())
+			size += 1 + stored(v.Text())
 		case isString(types[i]):
 			size = alignUp(size, 4) + longValueHead + stored(v.Text())
 		case builtIn && t.ByVal:
@@ -141,24 +174,31 @@ func indexRowSize(values []value, types []pgtypes.OID, stored func(string) int) 
 
 func alignUp(size, unit int) int { return (size + unit - 1) / unit * unit }
 
-// leastWithPglz returns a lower bound for the size of a string after PostgreSQL's default compression. Each literal costs
-// nine bits, and the string is stored unchanged unless it shrinks by a quarter.
+// leastWithPglz returns a lower bound for the size of a string after an index has compressed it with the default method.
 func leastWithPglz(text string) int {
-	literals, _ := repetitions(text)
-	if least := literals * 9 / 8; longValueHead+len(text) > minCompressed && least < len(text)*3/4 {
-		return least
-	}
-	return len(text)
-}
-
-// leastWithLZ4 is like leastWithPglz for lz4, in which a repetition costs three bytes, and the header four.
-func leastWithLZ4(text string) int {
 	if longValueHead+len(text) <= minCompressed {
 		return len(text)
 	}
 
+	literals, _ := repetitions(text)
+	return pglzSize(len(text), literals)
+}
+
+// leastCompressed returns a lower bound for the size of a string with either method. It applies to short strings too,
+// because an index keeps the compression that a value has in a table. In lz4, a repetition costs three bytes, and the
+// header four.
+func leastCompressed(text string) int {
 	literals, runs := repetitions(text)
-	return min(literals+3*runs+4, len(text))
+	return min(pglzSize(len(text), literals), literals+3*runs+4)
+}
+
+// pglzSize returns a lower bound for the size of a string with the given length and number of literal bytes. Each literal
+// costs nine bits, and the string is stored unchanged unless it shrinks by a quarter.
+func pglzSize(length, literals int) int {
+	if least := literals * 9 / 8; least < length*3/4 {
+		return least
+	}
+	return length
 }
 
 // repetitions divides a string into runs that a compression could replace, and literal bytes. Both of PostgreSQL's methods
