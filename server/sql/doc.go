@@ -30,6 +30,7 @@
 //     checked before any AFTER trigger fires.
 //   - COPY FROM checks unique constraints for each row, so it can report another error first.
 //   - An expression with a subscript, a row constructor or special syntax is stored and shown as written.
+//   - A stored expression is shown without "pg_catalog." before a built-in function that the search path hides.
 //   - RENAME VALUE does not update the expressions of other sessions' temporary tables.
 //   - A named NOT NULL constraint is missing from pg_constraint, and dumps omit its name. Catalogs and dumps show a
 //     virtual generated column as STORED.

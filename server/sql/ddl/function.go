@@ -81,7 +81,8 @@ func rejectFunctionSchema(schema engine.OID) error {
 		return nil
 	}
 	return sqlstate.New(sqlstate.FeatureNotSupported, "seqd does not support user-defined functions in schema pg_catalog").
-		WithHint("Create the function in another schema, and add that schema to search_path.")
+		WithHint("Create the function in another schema, and name pg_catalog after that schema in search_path, " +
+			"as in: SET search_path = public, pg_catalog")
 }
 
 // checksBodies reports whether check_function_bodies is on.
