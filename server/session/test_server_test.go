@@ -8,6 +8,26 @@ import (
 
 // cmd/e2e/testserver lets PostgreSQL judge these statements, and more.
 
+// answersTo runs sql on a new server that has the enum e and the table t.
+func answersTo(t *testing.T, sql string, isTestServer bool) string {
+	c, directory := &script{waits: true}, NewDirectory()
+	directory.TestServer = isTestServer
+
+	s, err := New(Config{Backend: newMemory(), Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler), PID: 1,
+		User: "postgres", Database: "postgres", Directory: directory})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.close)
+
+	c.in = append(c.in, simple("CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id int PRIMARY KEY, s text)"), simple(sql))
+	if _, err := runSession(t, s); err != nil {
+		t.Fatal(err)
+	}
+
+	return strings.Join(c.answers, "\n")
+}
+
 func TestTolerate(t *testing.T) {
 	const noise = "(SELECT string_agg(md5(g::text), '') FROM generate_series(1, 100) g)"
 	for sql, code := range map[string]string{
@@ -21,23 +41,41 @@ func TestTolerate(t *testing.T) {
 		"CREATE INDEX ON t (s); INSERT INTO t SELECT 1, repeat('a', 9000)": "",
 	} {
 		for severity, isTestServer := range map[string]bool{"ERROR": true, "WARNING": false} {
-			c, directory := &script{waits: true}, NewDirectory()
-			directory.TestServer = isTestServer
-
-			s, err := New(Config{Backend: newMemory(), Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler), PID: 1,
-				User: "postgres", Database: "postgres", Directory: directory})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(s.close)
-
-			c.in = append(c.in, simple("CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id int PRIMARY KEY, s text)"), simple(sql))
-			if _, err := runSession(t, s); err != nil {
-				t.Fatal(err)
-			}
-			if got := strings.Join(c.answers, "\n"); strings.Contains(got, severity) != (code != "") || !strings.Contains(got, code) {
+			if got := answersTo(t, sql, isTestServer); strings.Contains(got, severity) != (code != "") || !strings.Contains(got, code) {
 				t.Errorf("%s\ngot %s, want %s %q", sql, got, severity, code)
 			}
+		}
+	}
+}
+
+// TestVersionsDiffer checks that a test server only warns if a later version of PostgreSQL accepts a statement, and
+// still rejects similar statements that every version rejects.
+func TestVersionsDiffer(t *testing.T) {
+	const create, use = "CREATE TYPE n AS ENUM ('a'); ", "ALTER TYPE n ADD VALUE 'b'; SELECT 'b'::n"
+	index := func(definition, value string) string {
+		return "CREATE INDEX ON t " + definition + "; INSERT INTO t VALUES (1, '" + value + "')"
+	}
+
+	for _, c := range []struct {
+		sql, code string
+		rejected  bool
+	}{
+		{create + use, "55P04", false},
+		{create + "SAVEPOINT s; RELEASE s; " + use, "55P04", false},
+		{create + "SAVEPOINT s; " + use, "55P04", true},
+		{"SAVEPOINT s; " + create + "RELEASE s; " + use, "55P04", true},
+		{create + "COMMIT AND CHAIN; " + use, "55P04", true},
+		{index("((s::jsonb::int))", "null"), "22023", false},
+		{index("((s::jsonb::int))", "[]"), "22023", true},
+		{index("((s::oid))", "0x1F"), "22P02", false},
+		{index("((s::oid))", "x"), "22P02", true},
+		{index("((interval '1 day' * s::float8))", "inf"), "22008", false},
+		{index("((to_timestamp(s::float8) - to_timestamp(0)))", "inf"), "22008", false},
+		{index("(id) WHERE id > 0 AND s::int > 0", "x"), "22P02", true},
+	} {
+		got := answersTo(t, "BEGIN; "+c.sql, true)
+		if !strings.Contains(got, c.code) || strings.Contains(got, "ERROR") != c.rejected {
+			t.Errorf("%s\ngot %s, want %s, rejected: %v", c.sql, got, c.code, c.rejected)
 		}
 	}
 }

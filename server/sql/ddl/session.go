@@ -37,6 +37,8 @@ type Catalog interface {
 	// NewOID returns the OID for a new object. The session assigns the OIDs of temporary objects
 	// itself; all others come from the leader.
 	NewOID(p engine.Persistence) (engine.OID, error)
+	// EnumCreated is called after CREATE TYPE … AS ENUM.
+	EnumCreated(enum engine.OID)
 	// LabelAdded is called after ALTER TYPE … ADD VALUE.
 	LabelAdded(enum, label engine.OID)
 	// DroppingOwnDatabase is called before DROP DATABASE fails because the session is connected to that database.

@@ -87,6 +87,7 @@ func (s *executor) createEnum(c *parser.CreateEnumStmt) (string, error) {
 		t.Labels = append(t.Labels, engine.Label{OID: oid, Sort: float32(i + 1), Name: name})
 	}
 
+	s.EnumCreated(t.OID)
 	return tag, s.Changes().Put(t)
 }
 
