@@ -72,6 +72,9 @@ type Column struct {
 	NotNullName string
 }
 
+// MayFill reports whether adding the column to a table may give the existing rows a value other than NULL.
+func (c *Column) MayFill() bool { return c.Default != nil || c.NotNull || c.Domain != 0 }
+
 // Default is a row of pg_attrdef, the default expression of a column. It refers to sequences by OID, so it stays
 // correct when a sequence is renamed. The expression text is Pieces[0], then Sequences[0] as a regclass literal,
 // then Pieces[1], and so on.

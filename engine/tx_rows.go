@@ -19,6 +19,8 @@ type txRows struct {
 	exclusive bool
 	// rewritten is set if the transaction has replaced all rows, for example with TRUNCATE.
 	rewritten bool
+	// convertedEmpty is set by Tx.ConvertEmpty.
+	convertedEmpty bool
 	// truncations is the number of times that the transaction has truncated the table.
 	truncations int
 	// dropped is set if the transaction itself has dropped the table.
@@ -188,6 +190,15 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 // must not be compared with the new rows. Recast prevents that by making Rows.Committed return nil. RelyOn must
 // have been called for the table.
 func (t *Tx) Recast(table OID) { t.writable(table).origin = nil }
+
+// ConvertEmpty records a change to the columns of an empty table that would have rewritten its rows. The rows in a
+// snapshot do not match the new columns. RelyOn must have been called for the table.
+func (t *Tx) ConvertEmpty(table OID) { t.modify(table).convertedEmpty = true }
+
+// ConvertedEmpty reports whether Tx.ConvertEmpty was called for a table.
+func (t *Tx) ConvertedEmpty(table OID) bool {
+	return t.rows[table] != nil && t.rows[table].convertedEmpty
+}
 
 // Made reports whether the transaction itself wrote the given row. The row must be visible to the transaction, and
 // Tx.Follow or Tx.RelyOn must have been called for the table.
@@ -399,13 +410,13 @@ func (t *Tx) RowsView() RowsView {
 	return RowsView{t.savedRows()}
 }
 
-// Over is like Tx.Over. The changes to a temporary or rewritten table replace the committed rows.
+// Over is like Tx.Over. The changes to a temporary, rewritten or converted table replace the committed rows.
 func (v RowsView) Over(table OID, committed *Rows) (*Rows, error) {
 	r, changed := denseGet(v.rows, table)
 	switch {
 	case !changed:
 		return committed, nil
-	case r.rewritten || IsTemporary(table):
+	case r.rewritten || r.convertedEmpty || IsTemporary(table):
 		return r.now, nil
 	}
 

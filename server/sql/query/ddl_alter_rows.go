@@ -36,6 +36,21 @@ func (c *TableChange) Converts(column int16) bool {
 		old.Type != now.Type || (old.Typmod != now.Typmod && now.Typmod >= 0) || old.Domain != now.Domain)
 }
 
+// invalidatesRows reports whether rows that were stored for the old definition may be wrong for the new one.
+func (c *TableChange) invalidatesRows(zone *time.Location) bool {
+	for i, old := range c.Old.Columns {
+		column := int16(i + 1)
+		if !c.Converts(column) {
+			continue
+		}
+		if old.Type != c.New.Columns[i].Type || c.generates(column) || !c.relabels(column, &constExpr{}, zone) {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(c.Added.Columns[len(c.Old.Columns):], func(c engine.Column) bool { return c.MayFill() })
+}
+
 // redefines reports whether PostgreSQL creates the constraints and indexes on a column again.
 func (c *TableChange) redefines(column int16) bool {
 	_, retyped := c.Using[column]
@@ -137,6 +152,10 @@ func AlterRows(s Session, change TableChange) error {
 
 // empty alters a table that has no rows. It ignores unsupported features, because no row needs them yet.
 func (a *alteration) empty() (err error) {
+	if a.invalidatesRows(a.s.Style().Zone) {
+		a.tx.ConvertEmpty(a.Old.OID)
+	}
+
 	writes := a.s.Running().writes
 	if a.s.Database().FunctionCount() > 0 {
 		err = a.columns(true)

@@ -132,6 +132,21 @@ func HasExtendedValues(types []pgtypes.OID, rows iter.Seq[string]) bool {
 	return false
 }
 
+// Equal reports whether two encoded rows have the same values in the columns for which used is true.
+func Equal(a, b string, used []bool) bool {
+	for _, compare := range used {
+		valueA, restA, nullA, errA := next(a)
+		valueB, restB, nullB, errB := next(b)
+		if errA != nil || errB != nil || (compare && (nullA != nullB || valueA != valueB)) {
+			return false
+		}
+
+		a, b = restA, restB
+	}
+
+	return true
+}
+
 // next returns the first value in text, and the rest of text. After the last column, all values are NULL, and
 // the rest is text itself.
 func next(text string) (value, rest string, null bool, err error) {
