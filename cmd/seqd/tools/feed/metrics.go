@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"net/http"
 	"sync"
 
@@ -62,7 +63,11 @@ func (f *Feeder) Metrics() http.Handler {
 	}), promhttp.HandlerOpts{})
 }
 
-// set publishes the result of a poll. The argument "short" is true if a block of values ends too soon.
+// metricLabel returns the value of the label "database".
+func (t *target) metricLabel() string { return cmp.Or(t.label, t.name) }
+
+// set publishes the result of a poll, with one line for each member. The argument "short" is true if a block of values
+// ends too soon.
 func (m *metrics) set(p *poll, lines []Line, short bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -71,17 +76,18 @@ func (m *metrics) set(p *poll, lines []Line, short bool) {
 		g.Reset()
 	}
 
-	for _, l := range lines {
-		m.seconds.WithLabelValues(l.Database, l.Sequence).Set(l.Lasts.Seconds())
-		m.values.WithLabelValues(l.Database, l.Sequence).Set(float64(l.Left))
-		m.failing.WithLabelValues(l.Database, l.Sequence).Set(oneIf(l.Problem != ""))
+	for i, l := range lines {
+		database := p.members[i].db.target.metricLabel()
+		m.seconds.WithLabelValues(database, l.Sequence).Set(l.Lasts.Seconds())
+		m.values.WithLabelValues(database, l.Sequence).Set(float64(l.Left))
+		m.failing.WithLabelValues(database, l.Sequence).Set(oneIf(l.Problem != ""))
 		if l.LeftAlone != "" {
-			m.skipped.WithLabelValues(l.Database, l.Sequence).Set(1)
+			m.skipped.WithLabelValues(database, l.Sequence).Set(1)
 		}
 	}
 
 	for _, t := range p.targets {
-		m.databaseUp.WithLabelValues(t.name).Set(oneIf(t.latest != nil))
+		m.databaseUp.WithLabelValues(t.metricLabel()).Set(oneIf(t.latest != nil))
 	}
 
 	m.sourceUp.Set(oneIf(p.sourceErr == nil))

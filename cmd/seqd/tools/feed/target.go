@@ -14,7 +14,8 @@ import (
 
 // target is a database whose sequences receive blocks of values.
 type target struct {
-	dsn string
+	dsn   string
+	label string // Result of pgclient.Label.
 	// running is true if the connections identify themselves as those of a feeder that keeps polling.
 	running bool
 

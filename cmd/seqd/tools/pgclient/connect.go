@@ -177,7 +177,7 @@ func (c *Conn) Warnings() []string {
 // connectError condenses a connection error to one line. If the server rejected the connection, the line contains
 // the server's message.
 func connectError(shown connstring.Shown, timeout time.Duration, err error) error {
-	place := shown.Database + " on " + net.JoinHostPort(shown.Host, shown.Port)
+	place := placeOf(shown)
 	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
 		return fmt.Errorf("%s: %s: %s (SQLSTATE %s)", place, pg.Severity, shown.Hide(pg.Message), pg.Code)
 	}
@@ -198,6 +198,26 @@ func connectError(shown connstring.Shown, timeout time.Duration, err error) erro
 	}
 
 	return fmt.Errorf("%s: %s", place, strings.TrimSpace(text))
+}
+
+func placeOf(shown connstring.Shown) string {
+	return shown.Database + " on " + net.JoinHostPort(shown.Host, shown.Port)
+}
+
+// Label returns the name of a database for metrics. It is like Where, but always names the first host, so that a failover
+// or an outage does not start a new time series. It is "" if dsn is invalid, or if its host may be part of a password.
+func Label(dsn string) string {
+	p, err := parseDSN(dsn)
+	if err != nil {
+		return ""
+	}
+
+	shown := p.Show(p.Hosts[0])
+	if shown.Host == connstring.Hidden {
+		return ""
+	}
+
+	return pgsql.Printable(placeOf(shown))
 }
 
 // Where returns a printable name for the database of conn, such as "shop on db1:5432". It names the host that has

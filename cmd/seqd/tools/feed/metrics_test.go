@@ -1,0 +1,30 @@
+package feed
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// TestLabelSurvivesFailover checks that the metrics name the first host, whether the second one answers or none does.
+func TestLabelSurvivesFailover(t *testing.T) {
+	f := New(Options{To: []string{"postgres://db1,db2/shop"}})
+	expect := func(metric string) {
+		t.Helper()
+
+		w := httptest.NewRecorder()
+		f.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		if got := w.Body.String(); !strings.Contains(got, metric+`{database="shop on db1:5432"`) || strings.Contains(got, "db2") {
+			t.Errorf("%s must name the first host:\n%s", metric, got)
+		}
+	}
+
+	f.metrics.set(&poll{targets: f.targets}, nil, false)
+	expect("database_up")
+
+	to := f.targets[0]
+	to.name = "shop on db2:5432"
+	members := planned(newSourceState(), func(db *database) { db.target, db.name = to, to.name }, one(serial(1, "s", 5)))
+	f.metrics.set(&poll{targets: f.targets, members: members}, []Line{members[0].line()}, false)
+	expect("block_left_values")
+}
