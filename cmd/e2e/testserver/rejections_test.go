@@ -60,7 +60,6 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		add + "ALTER TYPE e ADD VALUE 'x' AFTER 'b'; ALTER TYPE e ADD VALUE IF NOT EXISTS 'd'; COMMIT AND CHAIN; SELECT 'x'::e",
 		"BEGIN; ALTER TYPE e RENAME VALUE 'a' TO 'x'; SELECT 'x'::e",
 		"BEGIN; CREATE TYPE n AS ENUM ('a'); SELECT 'a'::n",
-		"BEGIN; CREATE TYPE n AS ENUM ('a'); ALTER TYPE n ADD VALUE 'b'; SELECT 'b'::n",
 		"BEGIN; SAVEPOINT s; ALTER TYPE e ADD VALUE 'b'; ROLLBACK TO s; CREATE TYPE n AS ENUM ('a', 'b'); SELECT enum_range(NULL::n)",
 
 		index + "INSERT INTO t (s) VALUES (noise(2692))",
@@ -108,12 +107,21 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	}
 
 	const newType = "BEGIN; CREATE TYPE n AS ENUM ('a'); ALTER TYPE n ADD VALUE 'b'; SELECT 'b'::n"
+	if failure, _ := outcome(t, pg, "differs", newType); failure == nil {
+		t.Errorf("PostgreSQL 15 accepts %s", newType)
+	}
+	for _, dsn := range []string{ephemeral, durable} {
+		if got, warnings := outcome(t, dsn, "differs", newType); got != nil || !slices.Equal(warnings, []string{"55P04"}) {
+			t.Errorf("%s\ngot %v %v, want only a warning, because PostgreSQL 18 accepts it", newType, got, warnings)
+		}
+	}
+
 	later := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--postgresql-version", "18"}}).DSN()
 	pg18 := pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t)}).DSN("postgres")
 	for i, script := range []string{newType, scripts[0]} {
 		want, _ := outcome(t, pg18, fmt.Sprint("s", i), script)
-		if got, _ := outcome(t, later, fmt.Sprint("s", i), script); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s\nseqd:          %v\nPostgreSQL 18: %v", script, got, want)
+		if got, noise := outcome(t, later, fmt.Sprint("s", i), script); fmt.Sprint(got) != fmt.Sprint(want) || noise != nil {
+			t.Errorf("%s\nseqd:          %v %v\nPostgreSQL 18: %v", script, got, noise, want)
 		}
 	}
 }
