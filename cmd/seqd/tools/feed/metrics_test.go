@@ -8,13 +8,13 @@ import (
 
 // TestLabelSurvivesFailover checks that the metrics name the first host, whether the second one answers or none does.
 func TestLabelSurvivesFailover(t *testing.T) {
-	f := New(Options{To: []string{"postgres://db1,db2/shop"}})
+	f := New(Options{To: []string{"postgres://127.0.0.1,127.0.0.2/shop"}})
 	expect := func(metric string) {
 		t.Helper()
 
 		w := httptest.NewRecorder()
 		f.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		if got := w.Body.String(); !strings.Contains(got, metric+`{database="shop on db1:5432"`) || strings.Contains(got, "db2") {
+		if got := w.Body.String(); !strings.Contains(got, metric+`{database="shop on 127.0.0.1:5432"`) || strings.Contains(got, "127.0.0.2") {
 			t.Errorf("%s must name the first host:\n%s", metric, got)
 		}
 	}
@@ -23,7 +23,7 @@ func TestLabelSurvivesFailover(t *testing.T) {
 	expect("database_up")
 
 	to := f.targets[0]
-	to.name = "shop on db2:5432"
+	to.name = "shop on 127.0.0.2:5432"
 	members := planned(newSourceState(), func(db *database) { db.target, db.name = to, to.name }, one(serial(1, "s", 5)))
 	f.metrics.set(&poll{targets: f.targets, members: members}, []Line{members[0].line()}, false)
 	expect("block_left_values")
