@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRenamedDefaultDatabase checks the two names of namespace.RunDatabase, which PostgreSQL cannot judge.
+// TestRenamedDefaultDatabase checks the two names of dbname.Run, which PostgreSQL cannot judge.
 func TestRenamedDefaultDatabase(t *testing.T) {
 	// Each case lists statements for a session in "postgres". Only the last one may fail, with the given SQLSTATE.
 	for statements, code := range map[string]string{

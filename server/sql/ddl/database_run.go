@@ -2,20 +2,20 @@ package ddl
 
 import (
 	"seqd/engine"
-	"seqd/server/sql/namespace"
+	"seqd/protocol/dbname"
 )
 
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
-// makes that work while the two are the same database. See namespace.RunDatabase.
+// makes that work while the two are the same database. See namespace.FindDatabase.
 
-// dropRenamedDefault frees the name namespace.RunDatabase. The default database remains, under its old name.
+// dropRenamedDefault frees the name dbname.Run. The default database remains, under its old name.
 func (s *executor) dropRenamedDefault(db *engine.Database, force bool) error {
 	if force {
 		s.TerminateOthers(db.OID)
 	}
 
 	info := db.DatabaseInfo
-	info.Name = namespace.DefaultDatabase
+	info.Name = dbname.Default
 	return s.Changes().Put(&info)
 }
 

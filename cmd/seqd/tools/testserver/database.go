@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
+	"seqd/protocol/dbname"
 
-	"seqd/server/sql/namespace"
+	"github.com/jackc/pgx/v5"
 )
 
 // prepare finds out whether --init has created a database. If rename is set, it also renames the default database. That
@@ -21,21 +21,21 @@ func (s *server) prepare(to *target, rename bool) error {
 			return err
 		}
 
-		initial := []string{"template0", "template1", namespace.DefaultDatabase, to.database}
+		initial := []string{"template0", "template1", dbname.Default, to.database}
 		to.hasOwnDatabase = slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(initial, name) })
 
-		canRename := slices.Contains(names, namespace.DefaultDatabase) && !slices.Contains(names, namespace.RunDatabase)
+		canRename := slices.Contains(names, dbname.Default) && !slices.Contains(names, dbname.Run)
 		if !rename || !canRename {
 			return nil
 		}
 
-		_, err := conn.Exec(ctx, "ALTER DATABASE "+namespace.DefaultDatabase+" RENAME TO "+namespace.RunDatabase)
+		_, err := conn.Exec(ctx, "ALTER DATABASE "+dbname.Default+" RENAME TO "+dbname.Run)
 		return err
 	})
 	if !rename {
 		return nil // A script that locks the superuser out does not prevent the run.
 	}
 
-	to.database = namespace.RunDatabase
+	to.database = dbname.Run
 	return err
 }

@@ -19,7 +19,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/proc"
-	"seqd/server/sql/namespace"
+	"seqd/protocol/dbname"
 )
 
 // The exit statuses for failures outside the command. They follow env(1) and the shell.
@@ -51,7 +51,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 
 	dir, _ := os.Getwd() // Without it, only the current directory is searched.
 	sources := newSources(os.Environ(), readDotenv(cmp.Or(dir, ".")))
-	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, namespace.DefaultDatabase)}}
+	to := target{address: address{user: cmp.Or(c.Superuser, "postgres"), database: cmp.Or(c.Database, dbname.Default)}}
 
 	server, err := startServer(c.ServerFlags)
 	if err != nil {
