@@ -12,8 +12,8 @@ import (
 // committed at once, so the transaction's own changes do not affect it. Every call fails if the transaction has called
 // DiscardKeys, has skipped values of the sequence's keys, or has resumed keys that remain suspended until it commits.
 //
-// The function committed returns the keys of the sequence. It is called only if the transaction has loaded a key that
-// the call uses, set an offset, or resumed the keys. The receiver may be nil.
+// The function committed returns the keys of the sequence. It is called only if the transaction has loaded or deleted
+// a key that the call uses, set an offset, or resumed the keys. The receiver may be nil.
 func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*counters.Set, error)) error {
 	if t == nil || (!t.keys.cascade && len(t.KeyChanges()) == 0) {
 		return nil
@@ -25,7 +25,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	}
 
 	resumed := t.ResumesKeys(seq.OID)
-	if pending.offset == 0 && !resumed && !pending.loadsAny(call.Keys) {
+	if pending.offset == 0 && !resumed && !pending.changesAny(call.Keys) {
 		return nil
 	}
 
@@ -56,9 +56,27 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 		if requestLoaded || withinOffset || withinLoad {
 			return errKeysPending(seq)
 		}
+
+		if pending.deleted[key] {
+			t.keys.usedAfterDelete = seq // The call is safe, and the transaction may still roll back.
+		}
 	}
 
 	return nil
+}
+
+// ExplainConflict returns the client's error for a failed commit. If the transaction itself has advanced a key after
+// deleting it, every retry would fail too, so the error must not be 40001 (serialization_failure).
+func (t *Tx) ExplainConflict(err error) error {
+	seq := t.keys.usedAfterDelete
+	if seq == nil || err == nil || sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
+		return err
+	}
+
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+		"cannot delete a key of sequence \"%s\" that this transaction has used afterward", seq.Name).
+		WithDetail("Deleting a key takes effect at COMMIT, so the key would return the same value again.").
+		WithHint("Commit the deletion before you use the key.")
 }
 
 // ChangedKeys returns the sequences whose keys the transaction has changed.
@@ -87,6 +105,7 @@ type pendingKeys struct {
 	offsetChange
 	loaded    map[string]int64   // the furthest value that was loaded for each key
 	requests  map[[2]string]bool // the key and the ID of each loaded request
+	deleted   map[string]bool    // the keys that were deleted
 	suspends  bool
 	ascending bool
 	read      int // the number of elements of Tx.KeyChanges that the summary covers
@@ -95,11 +114,11 @@ type pendingKeys struct {
 // after reports whether the value a comes after the value b, in the direction of the sequence.
 func (p *pendingKeys) after(a, b int64) bool { return a != b && (a > b) == p.ascending }
 
-// loadsAny reports whether the transaction has loaded any of the keys.
-func (p *pendingKeys) loadsAny(keys []string) bool {
+// changesAny reports whether the transaction has loaded or deleted any of the keys.
+func (p *pendingKeys) changesAny(keys []string) bool {
 	return slices.ContainsFunc(keys, func(key string) bool {
 		_, ok := p.loaded[key]
-		return ok
+		return ok || p.deleted[key]
 	})
 }
 
@@ -119,7 +138,12 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		if t.keySummaries == nil {
 			t.keySummaries = map[OID]*pendingKeys{}
 		}
-		p = &pendingKeys{loaded: map[string]int64{}, requests: map[[2]string]bool{}, ascending: ascending}
+		p = &pendingKeys{
+			loaded:    map[string]int64{},
+			requests:  map[[2]string]bool{},
+			deleted:   map[string]bool{},
+			ascending: ascending,
+		}
 		t.keySummaries[seq.OID] = p
 	}
 
@@ -135,6 +159,10 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		p.add(c)
 		if c.Suspend {
 			p.suspends = true
+		}
+
+		for _, k := range c.Delete {
+			p.deleted[k.Key] = true
 		}
 
 		for _, k := range c.Load {

@@ -166,6 +166,24 @@ func TestTransactions(t *testing.T) {
 	a.expect("FETCH c", "[]")
 }
 
+// TestUseAfterOwnDelete checks that a client is told to retry only if another session has caused the conflict.
+func TestUseAfterOwnDelete(t *testing.T) {
+	const deleted = "BEGIN; DELETE FROM sequence_keys WHERE key = 'k'; "
+
+	a, b := start(t)
+	a.expect(setUp, "")
+	a.expect("SELECT nextval('s', 'k', 'r')", "[[1]]")
+
+	a.expect(deleted+"SELECT nextval('s', 'k')", "[[2]]")
+	a.expect("COMMIT", "55000")
+
+	a.expect(deleted+"SELECT nextval('s', 'k', 'r'), nextval('s', 'other')", "[[1 1]]")
+	b.expect("SELECT nextval('s', 'k')", "[[3]]")
+	a.expect("COMMIT", "40001")
+
+	a.expect(deleted+"COMMIT; SELECT nextval('s', 'k')", "[[1]]")
+}
+
 // TestBlockInTransaction checks that a block never comes from a transaction's uncommitted state.
 func TestBlockInTransaction(t *testing.T) {
 	const block = "SELECT nextvals('s', '{k,k,k}')"
