@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"strings"
 
 	"seqd/engine/counters"
 	"seqd/engine/sequence"
@@ -57,24 +58,34 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 			return errKeysPending(seq)
 		}
 
-		if pending.deleted[key] {
-			t.keys.usedAfterDelete = seq // The call is safe, and the transaction may still roll back.
+		if seen, ok := pending.deleted[key]; ok {
+			t.usedAfterDelete = &keyDeletion{seq, strings.Clone(key), seen} // The call is safe, and the transaction may still roll back.
 		}
 	}
 
 	return nil
 }
 
+// keyDeletion holds the arguments of Tx.DeleteKey.
+type keyDeletion struct {
+	seq  *Sequence
+	key  string
+	seen int64
+}
+
 // ExplainConflict returns the client's error for a failed commit. If the transaction itself has advanced a key after
 // deleting it, every retry would fail too, so the error must not be 40001 (serialization_failure).
 func (t *Tx) ExplainConflict(err error) error {
-	seq := t.keys.usedAfterDelete
-	if seq == nil || err == nil || sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
+	d := t.usedAfterDelete
+	if d == nil || err == nil || sqlstate.CodeOf(err) != sqlstate.SerializationFailure {
 		return err
+	}
+	if seen, ok := t.pendingKeys(d.seq).deleted[d.key]; !ok || seen != d.seen {
+		return err // The deletion was rolled back.
 	}
 
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
-		"cannot delete a key of sequence \"%s\" that this transaction has used afterward", seq.Name).
+		"cannot delete a key of sequence \"%s\" that this transaction has used afterward", d.seq.Name).
 		WithDetail("Deleting a key takes effect at COMMIT, so the key would return the same value again.").
 		WithHint("Commit the deletion before you use the key.")
 }
@@ -105,7 +116,7 @@ type pendingKeys struct {
 	offsetChange
 	loaded    map[string]int64   // the furthest value that was loaded for each key
 	requests  map[[2]string]bool // the key and the ID of each loaded request
-	deleted   map[string]bool    // the keys that were deleted
+	deleted   map[string]int64   // the value that each key had when it was first deleted
 	suspends  bool
 	ascending bool
 	read      int // the number of elements of Tx.KeyChanges that the summary covers
@@ -117,8 +128,9 @@ func (p *pendingKeys) after(a, b int64) bool { return a != b && (a > b) == p.asc
 // changesAny reports whether the transaction has loaded or deleted any of the keys.
 func (p *pendingKeys) changesAny(keys []string) bool {
 	return slices.ContainsFunc(keys, func(key string) bool {
-		_, ok := p.loaded[key]
-		return ok || p.deleted[key]
+		_, loaded := p.loaded[key]
+		_, deleted := p.deleted[key]
+		return loaded || deleted
 	})
 }
 
@@ -141,7 +153,7 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		p = &pendingKeys{
 			loaded:    map[string]int64{},
 			requests:  map[[2]string]bool{},
-			deleted:   map[string]bool{},
+			deleted:   map[string]int64{},
 			ascending: ascending,
 		}
 		t.keySummaries[seq.OID] = p
@@ -162,7 +174,9 @@ func (t *Tx) pendingKeys(seq *Sequence) *pendingKeys {
 		}
 
 		for _, k := range c.Delete {
-			p.deleted[k.Key] = true
+			if _, ok := p.deleted[k.Key]; !ok {
+				p.deleted[k.Key] = k.Value
+			}
 		}
 
 		for _, k := range c.Load {

@@ -25,8 +25,11 @@ type Tx struct {
 	openKeys map[OID]int // for each sequence, the element of keys.changes that its next change is added to
 	// keySummaries caches the results of pendingKeys. It is cleared when changes are removed.
 	keySummaries map[OID]*pendingKeys
-	usage        RowUsage
-	retired      int64 // see the method Retired
+	// usedAfterDelete is the last deletion whose key the transaction has advanced, or nil. Like the call, it outlasts a
+	// rollback to a savepoint.
+	usedAfterDelete *keyDeletion
+	usage           RowUsage
+	retired         int64 // see the method Retired
 	// saved is the state of the tables at the latest savepoint, and unsaved lists the tables that have changed since.
 	saved     dense[*txRows]
 	unsaved   []OID

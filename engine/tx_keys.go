@@ -20,8 +20,6 @@ type txKeys struct {
 	resumed dense[keyResume] // keyed by sequence
 	// restoring is set if the changes may use the reserve of the key memory.
 	restoring bool
-	// usedAfterDelete is a sequence with a key that the transaction has deleted and then advanced, or nil.
-	usedAfterDelete *Sequence
 }
 
 // keyResume is what a transaction knows about the calls of seqd.resume_keys for one sequence.

@@ -181,6 +181,13 @@ func TestUseAfterOwnDelete(t *testing.T) {
 	b.expect("SELECT nextval('s', 'k')", "[[3]]")
 	a.expect("COMMIT", "40001")
 
+	a.expect(deleted+"SAVEPOINT p; SELECT nextval('s', 'k'); ROLLBACK TO p; COMMIT", "55000")
+
+	a.expect("BEGIN; SAVEPOINT p; DELETE FROM sequence_keys; SELECT nextval('s', 'k')", "[[5]]")
+	a.expect("ROLLBACK TO p; DELETE FROM sequence_keys", "")
+	b.expect("SELECT nextval('s', 'k')", "[[6]]")
+	a.expect("COMMIT", "40001")
+
 	a.expect(deleted+"COMMIT; SELECT nextval('s', 'k')", "[[1]]")
 }
 
