@@ -5,7 +5,6 @@ import (
 
 	"seqd/engine"
 	"seqd/protocol/sqlstate"
-	"seqd/server/sql/pgtypes"
 	"seqd/server/sql/tuple"
 )
 
@@ -42,10 +41,7 @@ func (s *state) snapshotRowsReadable(newest *engine.Contents, table engine.OID) 
 			}
 			suspect = suspect || committed.Columns[i].MayFill()
 		case own.Columns[i].Type != was.Columns[i].Type:
-			if !storedAsText(own.Columns[i].Type) || !storedAsText(was.Columns[i].Type) {
-				return false
-			}
-			suspect = true
+			return false
 		}
 	}
 
@@ -62,10 +58,6 @@ func (s *state) tableIn(c *engine.Contents, table engine.OID) *engine.Table {
 
 	t, _ := db.TableByOID(table)
 	return t
-}
-
-func storedAsText(typ engine.OID) bool {
-	return pgtypes.OID(typ) == pgtypes.Text || pgtypes.OID(typ) == pgtypes.Varchar
 }
 
 // rowComparison describes what has happened to a table's rows since the snapshot.
