@@ -15,37 +15,19 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"SELECT pg_database_size('postgres'), has_database_privilege('postgres', 'CREATE')": "",
 		"CREATE DATABASE seqd_run ENCODING 'UTF8' TEMPLATE template0":                       "",
 		"CREATE TABLE t (); DROP DATABASE seqd_run; CREATE DATABASE seqd_run":               "",
+		"CREATE DATABASE postgres":                            "",
+		"CREATE EXTENSION pgcrypto; CREATE DATABASE seqd_run": "",
 
-		"CREATE DATABASE postgres":                                                   "42P04",
 		"CREATE TABLE t (); CREATE DATABASE seqd_run":                                "42P04",
-		"CREATE EXTENSION pgcrypto; CREATE DATABASE seqd_run":                        "42P04",
-		"CREATE DATABASE seqd_run LC_CTYPE 'C.UTF-8' TEMPLATE template0":             "42P04",
+		"CREATE DATABASE seqd_run LC_CTYPE 'C.UTF-8'; CREATE DATABASE seqd_run":      "42P04",
 		"DROP DATABASE seqd_run; CREATE DATABASE seqd_run; CREATE DATABASE seqd_run": "42P04",
 		"DROP DATABASE seqd_run; DROP DATABASE seqd_run":                             "3D000",
 		"DROP DATABASE postgres":                                                     "55006",
 		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
 	} {
 		backend := newMemory()
-		run := func(database string, statements ...string) []string {
-			c := &script{waits: true}
-			s, err := New(Config{Backend: backend, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
-				PID: 1, User: "postgres", Database: database, Directory: NewDirectory()})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer s.close()
-
-			for _, sql := range statements {
-				c.in = append(c.in, simple(sql))
-			}
-			if _, err := runSession(t, s); err != nil {
-				t.Fatal(err)
-			}
-			return c.answers
-		}
-
-		run("template1", "ALTER DATABASE postgres RENAME TO seqd_run")
-		answers := run("postgres", strings.Split(statements, "; ")...)
+		answersIn(t, backend, "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+		answers := answersIn(t, backend, "postgres", strings.Split(statements, "; ")...)
 
 		got := strings.Join(answers, "\n")
 		last := answers[len(answers)-2] // ReadyForQuery follows it.
@@ -54,4 +36,30 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 			t.Errorf("%s\ngot %q, want %q", statements, answers, code)
 		}
 	}
+}
+
+func TestCreatedRunDatabaseIsOrdinary(t *testing.T) {
+	answers := answersIn(t, newMemory(), "template1", "CREATE DATABASE seqd_run", "DROP DATABASE postgres", "DROP DATABASE postgres")
+	if got := strings.Join(answers, "\n"); !strings.Contains(got, "3D000") {
+		t.Errorf("the name postgres has led to another database:\n%s", got)
+	}
+}
+
+// answersIn runs statements in a new session of the given database.
+func answersIn(t *testing.T, backend Backend, database string, statements ...string) []string {
+	c := &script{waits: true}
+	s, err := New(Config{Backend: backend, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
+		PID: 1, User: "postgres", Database: database, Directory: NewDirectory()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.close()
+
+	for _, sql := range statements {
+		c.in = append(c.in, simple(sql))
+	}
+	if _, err := runSession(t, s); err != nil {
+		t.Fatal(err)
+	}
+	return c.answers
 }

@@ -25,6 +25,7 @@ type Entry struct {
 	pid      int32
 	database engine.OID
 	port     int32
+	guest    bool // See Session.Guest.
 
 	// SignaledSelf is set when a statement looks up its own session in order to cancel or terminate it. The session
 	// clears it.

@@ -64,7 +64,7 @@ func (r *Registry) countOtherSessions(database engine.OID, except *Entry) (n int
 	defer r.mu.Unlock()
 
 	n = r.occupants[database]
-	if except.database == database {
+	if except.database == database && !except.guest {
 		n--
 	}
 	if n > 0 && r.departed == nil {
@@ -81,7 +81,7 @@ func (e *Entry) TerminateOthers(database engine.OID) {
 	defer r.mu.Unlock()
 
 	for _, other := range r.sessions {
-		if other.database == database && other != e {
+		if other.database == database && other != e && !other.guest {
 			other.member.Terminate(errTerminated())
 		}
 	}

@@ -124,6 +124,9 @@ type Session struct {
 	PID      uint32
 	Database *engine.Database
 	Login    *engine.Role
+	// Guest is set if the client has asked for the renamed default database by its old name. It expects to be outside
+	// the tests' database, so it does not count as using it. See namespace.FindDatabase.
+	Guest bool
 	// The remaining fields describe the client. Address is empty for a Unix socket, and TLS is nil if the connection is
 	// not encrypted.
 	Application, Address string
@@ -138,6 +141,7 @@ func (r *Registry) Join(e *Entry, who Session) error {
 	e.registry, e.member, e.login, e.pid, e.database = r, who.Member, user, int32(who.PID), db.OID
 	e.address, e.port, e.tls = who.Address, int32(who.Port), who.TLS
 	e.application, e.start, e.changed = who.Application, start, start
+	e.guest = who.Guest
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -147,7 +151,10 @@ func (r *Registry) Join(e *Entry, who Session) error {
 	}
 
 	r.sessions[e.pid], r.backend = e, who.Backend
-	r.occupants[db.OID]++
+	if !e.guest {
+		r.occupants[db.OID]++
+	}
+
 	r.forgetDroppedDatabases()
 	counted := r.databases[db.OID]
 	counted.Sessions++
@@ -169,7 +176,9 @@ func (e *Entry) Leave(final Counts) {
 
 	if r.sessions[e.pid] == e {
 		delete(r.sessions, e.pid)
-		r.occupants[e.database]--
+		if !e.guest {
+			r.occupants[e.database]--
+		}
 		if r.occupants[e.database] == 0 {
 			delete(r.occupants, e.database)
 		}

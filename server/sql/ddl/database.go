@@ -71,12 +71,12 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 		return "", err
 	}
 
-	if namespace.IsRenamedDefault(s.Catalog(), c.Name) {
-		s.setLocale(&info, source, options)
-		return tag, s.createRenamedDefault(info, source)
+	existing, taken := namespace.FindDatabase(s.Catalog(), c.Name)
+	if taken && existing.Name != c.Name { // The client has not found the old name of the default database in pg_database.
+		s.Notice(sqlstate.Noticef(sqlstate.DuplicateDatabase, "database \"%s\" already exists, skipping", c.Name))
+		return tag, nil
 	}
-
-	if _, taken := namespace.FindDatabase(s.Catalog(), c.Name); taken {
+	if taken && !s.canCreateOver(existing) {
 		return "", engine.ErrExists(engine.ClassDatabase, c.Name)
 	}
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {
@@ -92,7 +92,12 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 		return "", err
 	}
 
-	err = s.proposeDatabase(info, source)
+	if taken {
+		err = s.createOver(existing, info, source)
+	} else {
+		err = s.proposeDatabase(info, source)
+	}
+
 	s.AuditDatabase("CREATE", &info, err)
 	if err != nil {
 		return "", s.ClientError(err)

@@ -1,8 +1,11 @@
 package ddl
 
 import (
+	"fmt"
+
 	"seqd/engine"
 	"seqd/protocol/dbname"
+	"seqd/server/sql/namespace"
 )
 
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
@@ -19,20 +22,35 @@ func (s *executor) dropRenamedDefault(db *engine.Database, force bool) error {
 	return s.Changes().Put(&info)
 }
 
-// createRenamedDefault gives the default database the definition info, if it then equals a new copy of the template.
-func (s *executor) createRenamedDefault(info engine.DatabaseInfo, template *engine.Database) error {
-	db, _ := s.Catalog().Database(info.Name)
-	sameLocale := info.Collate == db.Collate && info.Ctype == db.Ctype
-	if !sameLocale || !isEmpty(db) || !isEmpty(template) {
-		return engine.ErrExists(engine.ClassDatabase, info.Name).WithHint("seqd run has created this database. Drop it first.")
+// canCreateOver reports whether CREATE DATABASE accepts the name of an existing database. With tables or sequences,
+// the renamed default database counts as created, so that a command does not lose the schema of --init.
+func (s *executor) canCreateOver(db *engine.Database) bool {
+	return namespace.IsRenamedDefault(s.Catalog(), db.Name) && db.TableCount() == 0 && db.SequenceCount() == 0
+}
+
+// createOver creates the database info, whose name the default database db has. If possible, db becomes that database,
+// so that open sessions and both names still lead to it.
+func (s *executor) createOver(db *engine.Database, info engine.DatabaseInfo, template *engine.Database) error {
+	if isEmpty(template) && info.Collate == db.Collate && info.Ctype == db.Ctype {
+		info.OID = db.OID
+		info.Version = db.Version
+		return s.Changes().Put(&info)
 	}
-	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
+
+	// A new database is committed at once, but the name becomes free only with the transaction.
+	info.Name = fmt.Sprint(dbname.Run, "_", info.OID)
+	if err := s.proposeDatabase(info, template); err != nil {
+		return err
+	}
+	if err := s.dropRenamedDefault(db, false /* force */); err != nil {
 		return err
 	}
 
-	info.OID = db.OID
-	info.Version = db.Version
-	return s.Changes().Put(&info)
+	_, err := s.changeDatabase(info.Name, func(created *engine.DatabaseInfo) error {
+		created.Name = dbname.Run
+		return nil
+	})
+	return err
 }
 
 // isEmpty reports whether a database has only built-in objects.
