@@ -25,8 +25,8 @@ type overrides map[string]string
 // overrides applies the rules. Each step leaves alone what an earlier one has set.
 func (s sources) overrides(to target) overrides {
 	set := overrides{}
-	s.redirectInherited(set, to)
-	templates := s.redirectIncomplete(set, to)
+	templates := s.redirectInherited(set, to)
+	templates = append(templates, s.redirectIncomplete(set, to)...)
 	s.setStandard(set, to)
 	s.redirectParts(set, to)
 
@@ -45,13 +45,21 @@ func (set overrides) add(name, value string) {
 	}
 }
 
-// redirectInherited redirects the URLs and connection strings in the environment (rule 1).
-func (s sources) redirectInherited(set overrides, to target) {
+// redirectInherited redirects the URLs and connection strings in the environment (rule 1). It returns the variables whose
+// URLs have references, as they do after a .env file was exported without a shell.
+func (s sources) redirectInherited(set overrides, to target) (names []string) {
 	for _, v := range s.inherited {
-		if v.isAddress() && !v.isLibpq() {
-			set[v.name], _ = to.redirect(v.value)
+		if !v.isAddress() || v.isLibpq() {
+			continue
+		}
+
+		set[v.name], _ = to.redirect(simplifyReferences(v.value))
+		if wholeURL.MatchString(set[v.name]) && strings.Contains(set[v.name], "${") {
+			names = append(names, v.name)
 		}
 	}
+
+	return names
 }
 
 // setStandard sets DATABASE_URL and libpq's variables (rule 1).
@@ -84,7 +92,7 @@ func (s sources) needsServiceFile() bool { return has(s.dotenv, "PGSERVICE") }
 func (s sources) redirectIncomplete(set overrides, to target) (names []string) {
 	for _, v := range s.dotenv {
 		if v.isIncomplete() && !s.inherits(v.name) {
-			set[v.name], _ = to.redirect(requiredReference.ReplaceAllString(v.value, "$1"))
+			set[v.name], _ = to.redirect(simplifyReferences(v.value))
 			names = append(names, v.name)
 		}
 	}
@@ -96,6 +104,9 @@ func (s sources) redirectIncomplete(set overrides, to target) (names []string) {
 func (s sources) redirectParts(set overrides, to target) {
 	for _, prefix := range s.prefixes() {
 		for _, word := range serverWords {
+			if hostWithPort.MatchString(s.value(prefix + word)) {
+				set.add(prefix+word, host+":"+to.port)
+			}
 			set.add(prefix+word, to.part(word))
 		}
 
@@ -139,7 +150,12 @@ func (s sources) prefixes() (prefixes []string) {
 // together may take the name from a variable, but the server from its code, from a variable that seqd does not know, or
 // from a .env file that it lets override the environment.
 func (s sources) hasPartialAddress() bool {
-	return slices.ContainsFunc(s.all(), variable.isPartial) || slices.ContainsFunc(s.dotenv, variable.isIncomplete)
+	inFile := func(v variable) bool { return v.isPartial() || v.isIncomplete() }
+	inherited := func(v variable) bool { // libpq's other variables are simply replaced.
+		return v.isPartial() && (!v.isLibpq() || v.name == "PGDATABASE" || v.name == "PGSERVICE")
+	}
+
+	return slices.ContainsFunc(s.dotenv, inFile) || slices.ContainsFunc(s.inherited, inherited)
 }
 
 // environment returns the command's environment. It lacks libpq's inherited variables, which could choose another server

@@ -129,6 +129,8 @@ func TestAddressIsRedirectedAsAWhole(t *testing.T) {
 		{"POSTGRES_DB=test", "", "DB_HOST DATABASE_PORT POSTGRES_DB POSTGRES_USER", whole},
 		{"POSTGRES_DB=test", "SQL_HOST=127.0.0.2", "SQL_HOST SQL_PORT POSTGRES_DB SQL_USER", whole},
 		{"PGDATABASE=test", "DB_HOST=127.0.0.2 DB_PORT=5432", "DB_HOST DB_PORT PGDATABASE PGUSER", whole},
+		{"DB_HOST=127.0.0.2:5432 SQL_HOST=::1", "", "DB_HOST DB_PORT SQL_HOST", "127.0.0.1:7 7 127.0.0.1"},
+		{"URL=postgres:///live?schema=${S}", "S=a", "URL", "postgres://me@127.0.0.1:7/app?schema=a"},
 		{"DB_SSLMODE=require", "", "DB_SSLMODE", "disable"},
 		{"", "URL=postgres://127.0.0.2:5432", "URL", "postgres://me@127.0.0.1:7/app"},
 		{"", "URL=postgres://127.0.0.2/${DB_NAME}", "URL", "postgres://me@127.0.0.1:7/app"},
@@ -180,11 +182,15 @@ func TestIncompleteAddressInFile(t *testing.T) {
 		"X=" + old + "?${Q} Q=port=1&sslmode=require&a=b":   url + "?a=b",
 		"X=" + old + "?application_name=${PGDATABASE}":      url + "?application_name=app",
 		"X=" + old + "?search_path=$user,a":                 url + "?search_path=$user,a",
+		"X=${Y:-" + old + "}":                               url,
+		`X=["` + old + `","pa$word"]`:                       `["` + url + `","pa$word"]`,
 		"X=postgresql+asyncpg://u:${P:?missing}@${H}/${N?}": url,
 
 		"X=Server=127.0.0.2;Database=${N};Username=maria":      npgsql,
 		"X=Server=127.0.0.2;Database=${N};Username=$U U=root":  npgsql,
 		"X=Server=127.0.0.2;Port=$P;Database=$N;User=u P=5432": npgsql,
+		"X=Server=127.0.0.2;Database=${MARIANA_DB}":            npgsql,
+		"X=Server=127.0.0.2;Port=6432;Database=$N;User=u":      npgsql,
 		"X=Server=127.0.0.2;Database=${POSTGRES_DB};User=u":    npgsql,
 		"X=Server=127.0.0.2;Database=${N};User=u":              kept,
 		"X=Server=127.0.0.2;Database=${MYSQL_DATABASE}":        kept,
@@ -206,7 +212,10 @@ func TestRemaining(t *testing.T) {
 		{"", "DATABASE_URL" + url + "DIRECT_URL" + url, "", "DIRECT_URL"},
 		{"", "A" + url + "A" + url + "B" + url, "pytest --A=1 AB=1", "A B"},
 		{"DB_USER=u", "A=postgres://$DB_HOST:5432/live", "", "A"},
+		{"", "A" + url, "echo A=$A", "A"},
+		{"", "A" + url, "env A" + url, "A"},
 		{"", complete, "", "DB_HOST"},
+		{"", complete, "env DB_HOST=127.0.0.1", "DB_HOST"},
 		{"", "DB_PORT=5432 DB_NAME=live", "", "DB_PORT"},
 		{"", "DB_HOST=127.0.0.2 POSTGRES_DB=live", "", "DB_HOST"},
 		{"", "APP_DB_HOST=127.0.0.2 APP_DB_NAME=live", "", "APP_DB_HOST"},
@@ -218,6 +227,7 @@ func TestRemaining(t *testing.T) {
 		{"", "A=postgres://$PGHOST:$PGPORT/shadow", "", ""},
 		{"", "PGHOST=127.0.0.2 PGPORT=5432 PGDATABASE=live", "", ""},
 		{"DB_HOST=127.0.0.2", complete, "", ""},
+		{"", "APP_DB_HOST=127.0.0.2 APP_DB_NAME=live", "sh -c APP_DB_HOST=$PGHOST APP_DB_PORT=$PGPORT", ""},
 		{"", complete + "DB_PORT=3306", "", ""},
 		{"", complete + "DB_PORT=${PGPORT}", "", ""},
 		{"", complete + "DB_CONNECTION=sqlite", "", ""},
@@ -240,13 +250,45 @@ func TestRemaining(t *testing.T) {
 	}
 }
 
+func TestAnotherFileHidesNoAddress(t *testing.T) {
+	s := newSources(nil, []variable{
+		{name: "A", value: "postgres://127.0.0.2/live", file: ".env"},
+		{name: "A", value: "", file: ".env.test"},
+	})
+
+	if got := s.remaining(s.overrides(temporary), nil); len(got) != 1 || !strings.HasPrefix(got[0], "A in .env ") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestMovedHost(t *testing.T) {
+	for _, c := range []struct {
+		environment          string
+		hasOwnDatabase, want bool
+	}{
+		{"DB_HOST=127.0.0.2", true, true},
+		{"DB_HOST=127.0.0.2", false, false},
+		{"DB_HOST=127.0.0.2 DB_PORT=5432", true, false},
+		{"DB_HOST=127.0.0.2 DB_NAME=live", true, false},
+		{"DB_HOST=localhost PGHOST=127.0.0.2", true, false},
+	} {
+		s := sourcesOf(c.environment, "")
+		to := temporary
+		to.hasOwnDatabase = c.hasOwnDatabase
+
+		if got := s.movedHost(s.overrides(to)); (got != "") != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
 func TestHasPartialAddress(t *testing.T) {
 	for _, c := range []struct {
 		environment, dotenv string
 		want                bool
 	}{
 		{"", "", false},
-		{"PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2 MONGO_DB_PORT=1 DB_EXPORT=1", "", false},
+		{"PGUSER=u PGHOSTADDR=127.0.0.2 MYSQL_HOST=127.0.0.2 MONGO_DB_PORT=1 DB_EXPORT=1", "", false},
 		{"URL=postgres://127.0.0.1", "HOST=127.0.0.1 PORT=8000", false},
 		{"", "URL=postgres://127.0.0.1:5432/live", false},
 

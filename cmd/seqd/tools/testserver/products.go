@@ -11,6 +11,8 @@ var (
 	// otherService matches the names of variables for other products, and otherPort the ports of other databases.
 	otherService = regexp.MustCompile(`MYSQL|MARIA|MSSQL|MONGO|INFLUX|DYNAMO|COUCH|REDIS`)
 	otherPort    = regexp.MustCompile(`^(3306|1433|1521|27017)$`)
+	// otherName matches the products whose connection strings resemble those of Npgsql.
+	otherName = regexp.MustCompile(`(?i)mysql|mariadb|mssql|sqlserver`)
 	// otherDriver matches the value of a variable such as DB_CONNECTION or DB_ENGINE.
 	otherDriver = regexp.MustCompile(`(?i)mysql|maria|mssql|sqlsrv|sqlserver|sqlite|oracle|mongo`)
 	// otherKeyword matches what only a connection string for SQL Server or MySQL contains.
@@ -36,8 +38,13 @@ func isOtherProduct(v variable, expanded string) bool {
 	}
 
 	names := append(reference.FindAllString(v.value, -1), v.name, all.last("server"))
-	isNamed := otherService.MatchString(strings.ToUpper(strings.Join(names, " ")))
-	return isNamed || all.count("user") > 0 // Npgsql has Username and User ID, but no keyword User.
+	if otherName.MatchString(strings.Join(names, " ")) {
+		return true
+	}
+
+	// Npgsql has Username and User ID, but no keyword User.
+	port := all.last("port")
+	return all.count("user") > 0 && (port == "" || strings.HasPrefix(port, "330"))
 }
 
 // hasOtherProduct reports whether the variables with a prefix hold the address of another product.

@@ -9,45 +9,92 @@ import (
 	"seqd/cmd/seqd/tools/pgsql"
 )
 
-// This file finds the complete addresses in .env files through which the command can still reach a real server.
+// This file finds the addresses through which the command can still reach a real server.
 
-// remaining returns a warning for each such address. It names the variable, but shows no value, because a malformed
-// address can have its password anywhere. A variable that the command itself sets is the user's choice.
+// remaining returns a warning for each complete address in a .env file that stays in effect. It shows no value, because
+// a malformed address can have its password anywhere.
 func (s sources) remaining(set overrides, command []string) (warnings []string) {
-	settled := assignedIn(command)
-	for _, v := range slices.Backward(s.dotenv) {
-		if settled[v.name] || set[v.name] != "" || s.inherits(v.name) || v.isLibpq() {
+	named := map[string]bool{}
+	for _, v := range s.dotenv {
+		prefix, _ := v.serverPart()
+		if (prefix == "" && !v.isAddress()) || named[v.name] || set[v.name] != "" || s.inherits(v.name) || v.isLibpq() {
 			continue
 		}
-		settled[v.name] = true // The last definition takes precedence.
 
-		remedy := "export " + v.name + " with the same value before you start seqd run"
-		switch {
-		case s.isRealAddress(v, set):
-		case !s.isRealServer(v, set):
+		// The application may load only some of the files.
+		loaded := s.preferring(v.file)
+		remedy := loaded.remedy(v, set, command)
+		if remedy == "" || loaded.value(v.name) != v.value {
 			continue
-		case !v.isOwnPart():
-			remedy = "set its parts to $PGHOST, $PGPORT, $PGUSER and $PGDATABASE in the command, as in sh -c '" + v.name + "=… COMMAND'"
 		}
 
-		warnings = append(warnings, fmt.Sprintf("%s in %s still leads to a real server; to redirect this address, %s",
+		named[v.name] = true
+		warnings = append(warnings, fmt.Sprintf("%s in %s still leads to a real server; to use the temporary database instead, %s",
 			v.name, pgsql.Printable(v.file), remedy))
 	}
 
-	slices.Reverse(warnings)
 	return warnings
 }
 
-// commandAssignment matches an assignment in the arguments of env or of a shell. The submatch is the name.
-var commandAssignment = regexp.MustCompile(`(?:^|[\s;&|(])(\w+)=`)
+// preferring returns the sources in which one file takes precedence over the others.
+func (s sources) preferring(file string) sources {
+	own := slices.DeleteFunc(slices.Clone(s.dotenv), func(v variable) bool { return v.file != file })
+	s.dotenv = slices.Concat(s.dotenv, own)
+	return s
+}
 
-// assignedIn returns the variables that a command sets.
-func assignedIn(command []string) map[string]bool {
-	names := map[string]bool{}
-	for _, m := range commandAssignment.FindAllStringSubmatch(strings.Join(command, " "), -1) {
-		names[m[1]] = true
+// remedy returns how to redirect the address in a variable, or "" if it does not lead to a real server.
+func (s sources) remedy(v variable, set overrides, command []string) string {
+	export := "export " + v.name + " with the same value before you start seqd run"
+	if s.isRealAddress(v, set) && !s.changes(command, v.name) {
+		return export
 	}
-	return names
+
+	prefix, _ := v.serverPart()
+	port := prefix + "PORT"
+	if hostWithPort.MatchString(v.value) {
+		port = v.name
+	}
+
+	switch {
+	case !s.isRealServer(v, set) || s.changes(command, port):
+		return ""
+	case v.isOwnPart():
+		return export
+	}
+
+	return "set its parts from $PGHOST, $PGPORT, $PGUSER and $PGDATABASE in the command, as in sh -c '" + port + "=… COMMAND'"
+}
+
+// commandAssignment matches an assignment in the arguments of env or of a shell. The submatches are the name and the value.
+var commandAssignment = regexp.MustCompile(`(?:^|[\s;&|(])(\w+)=["']?([^\s;"']*)`)
+
+// changes reports whether a command gives a variable another value.
+func (s sources) changes(command []string, name string) bool {
+	return slices.ContainsFunc(commandAssignment.FindAllStringSubmatch(strings.Join(command, " "), -1), func(m []string) bool {
+		return m[1] == name && m[2] != s.value(name) && strings.Trim(m[2], "${}") != name
+	})
+}
+
+// movedHost returns a warning if an application may combine the new host with a port and a name from its code, and
+// so reach a real server on this machine. It returns "" otherwise.
+func (s sources) movedHost(set overrides) string {
+	if slices.ContainsFunc(s.all(), is("PORT")) {
+		return ""
+	}
+
+	for _, v := range s.all() {
+		prefix, _ := v.part()
+		wasLocal := slices.Contains([]string{host, "localhost", "::1"}, s.value(v.name)) || strings.HasPrefix(v.value, "/")
+		getsName := slices.ContainsFunc(databaseWords, func(word string) bool { return set[prefix+word] != "" })
+
+		if v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host && !wasLocal && !getsName {
+			return fmt.Sprintf("%s now names this machine, so tests with a fixed port can reach a real server here; "+
+				"make them read %[2]sPORT, and export %[2]sPORT=5432 before you start seqd run", v.name, prefix)
+		}
+	}
+
+	return ""
 }
 
 // isRealAddress reports whether a variable holds a URL or a connection string that does not lead to the temporary server.

@@ -75,10 +75,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 	}
 
 	if sources.hasPartialAddress() {
-		if err := server.prepare(&to, c.Database == ""); err != nil {
-			fmt.Fprintf(errOut, "seqd: cannot rename the default database: %v\nPass --database NAME to seqd run.\n", err)
-			return exitServerFailed
-		}
+		server.prepare(&to, c.Database == "")
 	}
 
 	if sources.needsServiceFile() {
@@ -90,7 +87,7 @@ func Run(c *config.Run, errOut io.Writer) int {
 	}
 
 	set := sources.overrides(to)
-	warn(errOut, sources.remaining(set, words))
+	warn(errOut, append(sources.remaining(set, words), sources.movedHost(set)))
 
 	command.Env = sources.environment(set)
 	status, err := runCommand(command, signals)

@@ -61,8 +61,17 @@ func (s sources) value(name string) string {
 // submatches are the name in braces, the default and the bare name.
 var reference = regexp.MustCompile(`\$\{(\w*)(?::?[-=]([^{}]*)|[^{}]*)\}|\$([A-Za-z_]\w*)|\$\([^()]*\)`)
 
-// requiredReference matches ${NAME:?message}, whose question mark does not start the query of a URL.
-var requiredReference = regexp.MustCompile(`(\$\{\w+):?\?[^{}]*`)
+var (
+	// requiredReference matches ${NAME:?message}, whose question mark does not start the query of a URL.
+	requiredReference = regexp.MustCompile(`(\$\{\w+):?\?[^{}]*`)
+	// defaultURL matches a value of the form ${NAME:-URL}. The first submatch is the URL.
+	defaultURL = regexp.MustCompile(`^\$\{\w+:?[-=](` + urlScheme + `(?:[^{}]|\{[^{}]*\})*)\}$`)
+)
+
+// simplifyReferences removes the syntax of references that would be taken for a part of a URL.
+func simplifyReferences(value string) string {
+	return defaultURL.ReplaceAllString(requiredReference.ReplaceAllString(value, "$1"), "$1")
+}
 
 // These limits end the expansion of variables that refer to each other.
 const (
@@ -75,13 +84,12 @@ func (s sources) expand(value string, set overrides) string {
 	added := 0
 	for depth := range maxNesting + 1 {
 		value = reference.ReplaceAllStringFunc(value, func(text string) string {
-			if text == "$user" { // This is part of a search_path.
-				return text
-			}
-
 			m := reference.FindStringSubmatch(text)
 			name := m[1] + m[3]
 			result := cmp.Or(set[name], s.value(name), m[2])
+			if result == "" && m[3] != strings.ToUpper(m[3]) {
+				return text // This is plain text, such as $user in a search_path.
+			}
 
 			added += len(result)
 			if depth == maxNesting || added > maxExpanded {

@@ -17,6 +17,8 @@ var (
 	partVariable = regexp.MustCompile(`^((?:TEST_)?(?:DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(?:TEST_)?)(HOST|HOSTNAME|SERVER|PORT|USER|USERNAME|NAME|DB|DATABASE|SSLMODE)$`)
 	// serverVariable matches any variable that seems to hold the host or the port of a database.
 	serverVariable = regexp.MustCompile(`(^|_)(DB|DATABASE|PG|POSTGRES|POSTGRESQL|SQL)_?(\w+_)?(HOST|HOSTNAME|SERVER|PORT|ADDR|ADDRESS)$`)
+	// hostWithPort matches the value of a host variable from which the application also takes the port.
+	hostWithPort = regexp.MustCompile(`^([\w.-]+|\[.*\]):\d+$`)
 )
 
 // The last words of the variables for each part of an address.
