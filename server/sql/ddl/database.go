@@ -76,7 +76,7 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 		s.Notice(sqlstate.Noticef(sqlstate.DuplicateDatabase, "database \"%s\" already exists, skipping", c.Name))
 		return tag, nil
 	}
-	if taken && !s.canCreateOver(existing) {
+	if taken && !s.isPlaceholder(existing) {
 		return "", engine.ErrExists(engine.ClassDatabase, c.Name)
 	}
 	if !source.IsTemplate && !s.Authority().Owns(s.CurrentRole().OID, source.Owner) {
@@ -93,11 +93,12 @@ func (s *executor) createDatabase(c *parser.CreateDatabaseStmt) (string, error) 
 	}
 
 	if taken {
-		err = s.createOver(existing, info, source)
-	} else {
-		err = s.proposeDatabase(info, source)
+		if err := s.freeRunName(existing); err != nil {
+			return "", err
+		}
 	}
 
+	err = s.proposeDatabase(info, source)
 	s.AuditDatabase("CREATE", &info, err)
 	if err != nil {
 		return "", s.ClientError(err)
@@ -259,6 +260,9 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 		return "", err
 	}
 
+	if d.Name == db.Name && namespace.IsRenamedDefault(db) {
+		return tag, s.dropRenamedDefault(db, d.Force)
+	}
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {
 		return "", err
 	}
@@ -266,8 +270,6 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 	switch {
 	case db.IsTemplate:
 		return "", sqlstate.New(sqlstate.WrongObjectType, "cannot drop a template database")
-	case namespace.IsRenamedDefault(s.Catalog(), d.Name):
-		return tag, s.dropRenamedDefault(db, d.Force)
 	case db.OID == s.DatabaseOID():
 		s.DroppingOwnDatabase(d.Name)
 		return "", sqlstate.New(sqlstate.ObjectInUse, "cannot drop the currently open database")

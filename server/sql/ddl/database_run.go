@@ -1,64 +1,55 @@
 package ddl
 
 import (
-	"fmt"
+	"reflect"
+	"slices"
 
 	"seqd/engine"
 	"seqd/protocol/dbname"
+	"seqd/protocol/sqlstate"
 	"seqd/server/sql/namespace"
 )
 
 // Tests often drop and create the database that their variables name, from a session in the default database. This file
 // makes that work while the two are the same database. See namespace.FindDatabase.
 
-// dropRenamedDefault frees the name dbname.Run. The default database remains, under its old name.
+// dropRenamedDefault only frees the name, and deletes nothing. Any role that could create the database again may do that.
 func (s *executor) dropRenamedDefault(db *engine.Database, force bool) error {
-	if force {
+	notOwner := s.mustOwn(db.Owner, "database", db.Name)
+	if notOwner != nil && !s.CurrentRole().CreateDB {
+		return notOwner
+	}
+	if force && notOwner == nil {
 		s.TerminateOthers(db.OID)
 	}
 
-	info := db.DatabaseInfo
-	info.Name = dbname.Default
-	return s.Changes().Put(&info)
+	return s.freeRunName(db)
 }
 
-// canCreateOver reports whether CREATE DATABASE accepts the name of an existing database. With tables or sequences,
-// the renamed default database counts as created, so that a command does not lose the schema of --init.
-func (s *executor) canCreateOver(db *engine.Database) bool {
-	return namespace.IsRenamedDefault(s.Catalog(), db.Name) && db.TableCount() == 0 && db.SequenceCount() == 0
-}
-
-// createOver creates the database info, whose name the default database db has. If possible, db becomes that database,
-// so that open sessions and both names still lead to it.
-func (s *executor) createOver(db *engine.Database, info engine.DatabaseInfo, template *engine.Database) error {
-	if isEmpty(template) && info.Collate == db.Collate && info.Ctype == db.Ctype {
-		info.OID = db.OID
-		info.Version = db.Version
-		return s.Changes().Put(&info)
-	}
-
-	// A new database is committed at once, but the name becomes free only with the transaction.
-	info.Name = fmt.Sprint(dbname.Run, "_", info.OID)
-	if err := s.proposeDatabase(info, template); err != nil {
-		return err
-	}
-	if err := s.dropRenamedDefault(db, false /* force */); err != nil {
-		return err
-	}
-
-	_, err := s.changeDatabase(info.Name, func(created *engine.DatabaseInfo) error {
-		created.Name = dbname.Run
+// freeRunName gives the renamed default database its old name again.
+func (s *executor) freeRunName(db *engine.Database) error {
+	err := s.ProposeRenameDatabase(db.OID, dbname.Default)
+	if err == nil || sqlstate.CodeOf(err) == sqlstate.SerializationFailure { // Another worker has done the same.
 		return nil
-	})
-	return err
+	}
+	return s.ClientError(err)
 }
 
-// isEmpty reports whether a database has only built-in objects.
-func isEmpty(db *engine.Database) bool {
-	for o := range db.Objects {
-		if o.Key().OID >= engine.FirstNormalObjectID {
+// isPlaceholder reports whether db is the renamed default database, and nobody has changed it. CREATE DATABASE can then
+// take its name. Otherwise the statement fails as usual, so that a command that ignores this error keeps what --init has
+// set up.
+func (s *executor) isPlaceholder(db *engine.Database) bool {
+	c := s.Catalog()
+	if !namespace.IsRenamedDefault(db) || db.Owner != engine.BootstrapSuperuser || db.ACL != nil {
+		return false
+	}
+
+	for setting := range c.Settings {
+		if setting.Database == db.OID {
 			return false
 		}
 	}
-	return true
+
+	empty, ok := c.DatabaseByOID(engine.Template0Database)
+	return ok && reflect.DeepEqual(slices.Collect(db.Objects), slices.Collect(empty.Objects))
 }

@@ -185,6 +185,8 @@ type Databases interface {
 	ProposeCreateDatabase(c *engine.CreateDatabase) error
 	// ProposeDropDatabase replicates the removal of a database and waits for the result.
 	ProposeDropDatabase(c *engine.DropDatabase) error
+	// ProposeRenameDatabase replicates a database's new name, outside the transaction, and waits for the result.
+	ProposeRenameDatabase(database engine.OID, name string) error
 	// CheckDatabaseNotInUse waits briefly for the other sessions of this node to leave a database, and
 	// fails if any remain. format is the error message, with %s for name.
 	CheckDatabaseNotInUse(database engine.OID, format, name string) error
