@@ -214,7 +214,9 @@ func TestRemaining(t *testing.T) {
 		{"DB_USER=u", "A=postgres://$DB_HOST:5432/live", "", "A"},
 		{"", "A" + url, "echo A=$A", "A"},
 		{"", "A" + url, "env A" + url, "A"},
+		{"", "A=Host=127.0.0.2;Database=live", "env A=Host=127.0.0.2;Database=live pytest", "A"},
 		{"", complete, "", "DB_HOST"},
+		{"", complete, "env DB_PORT=1", "DB_HOST"},
 		{"", complete, "env DB_HOST=127.0.0.1", "DB_HOST"},
 		{"", "DB_PORT=5432 DB_NAME=live", "", "DB_PORT"},
 		{"", "DB_HOST=127.0.0.2 POSTGRES_DB=live", "", "DB_HOST"},
@@ -224,6 +226,7 @@ func TestRemaining(t *testing.T) {
 		{"", "A" + url, "env A=x pytest", ""},
 		{"", "A" + url + "A=sqlite://", "", ""},
 		{"", "DATABASE_URL" + url + "A=${DATABASE_URL}", "", ""},
+		{"", "A=${DATABASE_URL:-postgres://127.0.0.2/live}", "", ""},
 		{"", "A=postgres://$PGHOST:$PGPORT/shadow", "", ""},
 		{"", "PGHOST=127.0.0.2 PGPORT=5432 PGDATABASE=live", "", ""},
 		{"DB_HOST=127.0.0.2", complete, "", ""},
@@ -266,7 +269,7 @@ func TestMovedHost(t *testing.T) {
 		environment          string
 		hasOwnDatabase, want bool
 	}{
-		{"DB_HOST=127.0.0.2", true, true},
+		{"DB_HOST=127.0.0.2 PGPORT=5432", true, true},
 		{"DB_HOST=127.0.0.2", false, false},
 		{"DB_HOST=127.0.0.2 DB_PORT=5432", true, false},
 		{"DB_HOST=127.0.0.2 DB_NAME=live", true, false},

@@ -56,45 +56,58 @@ func (s sources) remedy(v variable, set overrides, command []string) string {
 		port = v.name
 	}
 
+	changed := s.changes(command, port) && (isLocal(v.value) || s.changes(command, v.name))
 	switch {
-	case !s.isRealServer(v, set) || s.changes(command, port):
+	case changed || !s.isRealServer(v, set):
 		return ""
 	case v.isOwnPart():
 		return export
 	}
 
-	return "set its parts from $PGHOST, $PGPORT, $PGUSER and $PGDATABASE in the command, as in sh -c '" + port + "=… COMMAND'"
+	return "set all its parts from $PGHOST, $PGPORT, $PGUSER and $PGDATABASE in the command, with sh -c 'NAME=VALUE… COMMAND'"
 }
 
-// commandAssignment matches an assignment in the arguments of env or of a shell. The submatches are the name and the value.
-var commandAssignment = regexp.MustCompile(`(?:^|[\s;&|(])(\w+)=["']?([^\s;"']*)`)
-
-// changes reports whether a command gives a variable another value.
+// changes reports whether a command gives a variable another value, in the arguments of env or of a shell.
 func (s sources) changes(command []string, name string) bool {
-	return slices.ContainsFunc(commandAssignment.FindAllStringSubmatch(strings.Join(command, " "), -1), func(m []string) bool {
-		return m[1] == name && m[2] != s.value(name) && strings.Trim(m[2], "${}") != name
-	})
+	m := regexp.MustCompile(`(?:^|[\s;&|(])` + name + `=["']?(.*)`).FindStringSubmatch(strings.Join(command, " "))
+	if m == nil {
+		return false
+	}
+
+	for _, same := range []string{s.value(name), "$" + name, "${" + name + "}"} {
+		if after, ok := strings.CutPrefix(m[1], same); ok && endOfWord.MatchString(after) {
+			return false
+		}
+	}
+
+	return true
 }
+
+var endOfWord = regexp.MustCompile(`^($|[\s;"'])`)
 
 // movedHost returns a warning if an application may combine the new host with a port and a name from its code, and
 // so reach a real server on this machine. It returns "" otherwise.
 func (s sources) movedHost(set overrides) string {
-	if slices.ContainsFunc(s.all(), is("PORT")) {
+	if slices.ContainsFunc(s.all(), func(v variable) bool { return v.isOwnPart() && is("PORT")(v) }) {
 		return ""
 	}
 
 	for _, v := range s.all() {
 		prefix, _ := v.part()
-		wasLocal := slices.Contains([]string{host, "localhost", "::1"}, s.value(v.name)) || strings.HasPrefix(v.value, "/")
 		getsName := slices.ContainsFunc(databaseWords, func(word string) bool { return set[prefix+word] != "" })
 
-		if v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host && !wasLocal && !getsName {
+		if v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host && !getsName && !isLocal(s.value(v.name)) {
 			return fmt.Sprintf("%s now names this machine, so tests with a fixed port can reach a real server here; "+
 				"make them read %[2]sPORT, and export %[2]sPORT=5432 before you start seqd run", v.name, prefix)
 		}
 	}
 
 	return ""
+}
+
+// isLocal reports whether a host is this machine.
+func isLocal(name string) bool {
+	return name == host || name == "localhost" || name == "::1" || strings.HasPrefix(name, "/")
 }
 
 // isRealAddress reports whether a variable holds a URL or a connection string that does not lead to the temporary server.
@@ -105,7 +118,7 @@ func (s sources) isRealAddress(v variable, set overrides) bool {
 // borrowsPort reports whether a value gets the temporary server's port from a reference.
 func (s sources) borrowsPort(value string, set overrides) bool {
 	return slices.ContainsFunc(reference.FindAllString(value, -1), func(text string) bool {
-		return strings.HasSuffix(s.expand(text, set), set["PGPORT"])
+		return strings.Contains(":"+s.expand(text, set)+"/", ":"+set["PGPORT"]+"/")
 	})
 }
 
