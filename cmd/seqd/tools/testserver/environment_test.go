@@ -227,6 +227,8 @@ func TestRemaining(t *testing.T) {
 		{"", "A" + url + "A=sqlite://", "", ""},
 		{"", "DATABASE_URL" + url + "A=${DATABASE_URL}", "", ""},
 		{"", "A=${DATABASE_URL:-postgres://127.0.0.2/live}", "", ""},
+		{"", "A" + url, "echo A=$A; A=$DATABASE_URL pytest", ""},
+		{"", "DB_HOST=${H:-localhost} DB_NAME=live", "DB_PORT=$PGPORT pytest", ""},
 		{"", "A=postgres://$PGHOST:$PGPORT/shadow", "", ""},
 		{"", "PGHOST=127.0.0.2 PGPORT=5432 PGDATABASE=live", "", ""},
 		{"DB_HOST=127.0.0.2", complete, "", ""},

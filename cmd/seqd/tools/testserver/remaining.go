@@ -56,7 +56,7 @@ func (s sources) remedy(v variable, set overrides, command []string) string {
 		port = v.name
 	}
 
-	changed := s.changes(command, port) && (isLocal(v.value) || s.changes(command, v.name))
+	changed := s.changes(command, port) && (isLocal(s.expand(v.value, set)) || s.changes(command, v.name))
 	switch {
 	case changed || !s.isRealServer(v, set):
 		return ""
@@ -69,7 +69,8 @@ func (s sources) remedy(v variable, set overrides, command []string) string {
 
 // changes reports whether a command gives a variable another value, in the arguments of env or of a shell.
 func (s sources) changes(command []string, name string) bool {
-	m := regexp.MustCompile(`(?:^|[\s;&|(])` + name + `=["']?(.*)`).FindStringSubmatch(strings.Join(command, " "))
+	lastAssignment := regexp.MustCompile(`(?s)^(?:.*[\s;&|(])?` + name + `=["']?(.*)`)
+	m := lastAssignment.FindStringSubmatch(strings.Join(command, " "))
 	if m == nil {
 		return false
 	}
@@ -96,7 +97,7 @@ func (s sources) movedHost(set overrides) string {
 		prefix, _ := v.part()
 		getsName := slices.ContainsFunc(databaseWords, func(word string) bool { return set[prefix+word] != "" })
 
-		if v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host && !getsName && !isLocal(s.value(v.name)) {
+		if v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host && !getsName && !isLocal(s.expand(s.value(v.name), nil)) {
 			return fmt.Sprintf("%s now names this machine, so tests with a fixed port can reach a real server here; "+
 				"make them read %[2]sPORT, and export %[2]sPORT=5432 before you start seqd run", v.name, prefix)
 		}
@@ -107,7 +108,7 @@ func (s sources) movedHost(set overrides) string {
 
 // isLocal reports whether a host is this machine.
 func isLocal(name string) bool {
-	return name == host || name == "localhost" || name == "::1" || strings.HasPrefix(name, "/")
+	return slices.Contains([]string{host, "localhost", "::1", "0.0.0.0"}, name) || strings.HasPrefix(name, "/")
 }
 
 // isRealAddress reports whether a variable holds a URL or a connection string that does not lead to the temporary server.
