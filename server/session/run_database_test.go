@@ -17,6 +17,7 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"CREATE TABLE t (); DROP DATABASE seqd_run; CREATE DATABASE seqd_run":               "",
 		"CREATE DATABASE postgres":                                      "",
 		"CREATE DATABASE seqd_run; ALTER DATABASE seqd_run RENAME TO a": "",
+		"CREATE TEMP TABLE t (); CREATE DATABASE seqd_run":              "",
 		"CREATE ROLE r CREATEDB; SET ROLE r; DROP DATABASE seqd_run":    "",
 
 		"CREATE DATABASE seqd_run; CREATE DATABASE seqd_run":                         "42P04",
@@ -28,6 +29,7 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"CREATE DATABASE seqd_run LC_CTYPE 'C.UTF-8'; CREATE DATABASE seqd_run":      "42P04",
 		"DROP DATABASE seqd_run; CREATE DATABASE seqd_run; CREATE DATABASE seqd_run": "42P04",
 		"DROP DATABASE seqd_run; DROP DATABASE seqd_run":                             "3D000",
+		"ALTER DATABASE seqd_run IS_TEMPLATE true; DROP DATABASE seqd_run":           "42809",
 		"DROP DATABASE postgres":                                                     "55006",
 		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
 	} {
@@ -40,6 +42,18 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		problems := strings.Count(got, "ERROR") + strings.Count(got, "WARNING")
 		if problems != min(len(code), 1) || !strings.Contains(last, code) {
 			t.Errorf("%s\ngot %q, want %q", statements, answers, code)
+		}
+	}
+}
+
+func TestSessionLearnsThatItStaysBehind(t *testing.T) {
+	for database, want := range map[string]bool{"seqd_run": true, "postgres": false, "template1": false} {
+		backend := newMemory()
+		answersIn(t, backend, "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+
+		got := strings.Join(answersIn(t, backend, database, "CREATE DATABASE seqd_run"), "\n")
+		if strings.Contains(got, "is now named") != want {
+			t.Errorf("a session in %s got:\n%s", database, got)
 		}
 	}
 }

@@ -86,3 +86,6 @@ func (e *Entry) TerminateOthers(database engine.OID) {
 		}
 	}
 }
+
+// IsGuest returns the value of Session.Guest.
+func (e *Entry) IsGuest() bool { return e.guest }

@@ -260,7 +260,7 @@ func (s *executor) dropDatabase(d *parser.DropDatabaseStmt) (string, error) {
 		return "", err
 	}
 
-	if d.Name == db.Name && namespace.IsRenamedDefault(db) {
+	if d.Name == db.Name && namespace.IsRenamedDefault(db) && !db.IsTemplate {
 		return tag, s.dropRenamedDefault(db, d.Force)
 	}
 	if err := s.mustOwn(db.Owner, "database", db.Name); err != nil {

@@ -35,9 +35,9 @@ func (s *executor) freeRunName(db *engine.Database) error {
 	return s.ClientError(err)
 }
 
-// isPlaceholder reports whether db is the renamed default database, and nobody has changed it. CREATE DATABASE can then
-// take its name. Otherwise the statement fails as usual, so that a command that ignores this error keeps what --init has
-// set up.
+// isPlaceholder reports whether db is the renamed default database, with its initial objects, privileges and settings.
+// CREATE DATABASE can then take its name. Otherwise the statement fails as usual, so that a command that ignores this
+// error keeps what --init has set up.
 func (s *executor) isPlaceholder(db *engine.Database) bool {
 	c := s.Catalog()
 	if !namespace.IsRenamedDefault(db) || db.Owner != engine.BootstrapSuperuser || db.ACL != nil {
@@ -50,6 +50,9 @@ func (s *executor) isPlaceholder(db *engine.Database) bool {
 		}
 	}
 
+	isTemporary := func(o engine.Object) bool { return engine.IsTemporary(o.Key().OID) }
+	objects := slices.DeleteFunc(slices.Collect(db.Objects), isTemporary)
+
 	empty, ok := c.DatabaseByOID(engine.Template0Database)
-	return ok && reflect.DeepEqual(slices.Collect(db.Objects), slices.Collect(empty.Objects))
+	return ok && reflect.DeepEqual(objects, slices.Collect(empty.Objects))
 }
