@@ -34,8 +34,8 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 		"CREATE ROLE r; SET ROLE r; DROP DATABASE seqd_run":                          "42501",
 	} {
 		backend := newMemory()
-		answersIn(t, backend, "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
-		answers := answersIn(t, backend, "postgres", strings.Split(statements, "; ")...)
+		answersIn(t, backend, NewDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+		answers := answersIn(t, backend, NewDirectory(), "postgres", strings.Split(statements, "; ")...)
 
 		got := strings.Join(answers, "\n")
 		last := answers[len(answers)-2] // ReadyForQuery follows it.
@@ -49,9 +49,9 @@ func TestRenamedDefaultDatabase(t *testing.T) {
 func TestSessionLearnsThatItStaysBehind(t *testing.T) {
 	for database, want := range map[string]bool{"seqd_run": true, "postgres": false, "template1": false} {
 		backend := newMemory()
-		answersIn(t, backend, "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
+		answersIn(t, backend, NewDirectory(), "template1", "ALTER DATABASE postgres RENAME TO seqd_run")
 
-		got := strings.Join(answersIn(t, backend, database, "CREATE DATABASE seqd_run"), "\n")
+		got := strings.Join(answersIn(t, backend, NewDirectory(), database, "CREATE DATABASE seqd_run"), "\n")
 		if strings.Contains(got, "is now named") != want {
 			t.Errorf("a session in %s got:\n%s", database, got)
 		}
@@ -59,17 +59,18 @@ func TestSessionLearnsThatItStaysBehind(t *testing.T) {
 }
 
 func TestCreatedRunDatabaseIsOrdinary(t *testing.T) {
-	answers := answersIn(t, newMemory(), "template1", "CREATE DATABASE seqd_run", "DROP DATABASE postgres", "DROP DATABASE postgres")
+	answers := answersIn(t, newMemory(), NewDirectory(), "template1",
+		"CREATE DATABASE seqd_run", "DROP DATABASE postgres", "DROP DATABASE postgres")
 	if got := strings.Join(answers, "\n"); !strings.Contains(got, "3D000") {
 		t.Errorf("the name postgres has led to another database:\n%s", got)
 	}
 }
 
 // answersIn runs statements in a new session of the given database.
-func answersIn(t *testing.T, backend Backend, database string, statements ...string) []string {
+func answersIn(t *testing.T, backend Backend, directory *Directory, database string, statements ...string) []string {
 	c := &script{waits: true}
 	s, err := New(Config{Backend: backend, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
-		PID: 1, User: "postgres", Database: database, Directory: NewDirectory()})
+		PID: 1, User: "postgres", Database: database, Directory: directory})
 	if err != nil {
 		t.Fatal(err)
 	}

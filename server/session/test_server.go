@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"seqd/engine"
+	"seqd/protocol/dbname"
 	"seqd/protocol/sqlstate"
 	"seqd/server/session/settings"
 	"seqd/server/sql/pgtypes"
@@ -123,7 +124,7 @@ func (x ddlSession) DroppingOwnDatabase(name string) { x.s.session.droppingOwnDa
 // droppingOwnDatabase implements sessionHooks. Frameworks recreate their test database from a session in "postgres", which
 // fails if that is the test database. They often hide the server's hint, so the remedy goes to the server log.
 func (s *Session) droppingOwnDatabase(name string) {
-	if s.directory.TestServer && name == "postgres" {
+	if s.directory.TestServer && name == dbname.Default {
 		s.log.Warn("a client tried to recreate the default database", "hint", "pass --database NAME, and let the tests use that database")
 	}
 }

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 )
@@ -10,22 +9,11 @@ import (
 
 // answersTo runs sql on a new server that has the enum e and the table t.
 func answersTo(t *testing.T, sql string, isTestServer bool) string {
-	c, directory := &script{waits: true}, NewDirectory()
+	const schema = "CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id int PRIMARY KEY, s text)"
+
+	directory := NewDirectory()
 	directory.TestServer = isTestServer
-
-	s, err := New(Config{Backend: newMemory(), Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler), PID: 1,
-		User: "postgres", Database: "postgres", Directory: directory})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.close)
-
-	c.in = append(c.in, simple("CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (id int PRIMARY KEY, s text)"), simple(sql))
-	if _, err := runSession(t, s); err != nil {
-		t.Fatal(err)
-	}
-
-	return strings.Join(c.answers, "\n")
+	return strings.Join(answersIn(t, newMemory(), directory, "postgres", schema, sql), "\n")
 }
 
 func TestTolerate(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/sdnotify"
+	"seqd/protocol/dbname"
 	"seqd/protocol/logsink"
 	"seqd/server"
 )
@@ -88,7 +89,7 @@ func psql(cfg *config.Serve, listeners server.Listeners) string {
 
 	command := fmt.Sprintf("psql -h %s -p %s -U %s", host, port, shellWord(cfg.SuperuserName()))
 	if cfg.Database != "" || cfg.Superuser != "" {
-		command += " -d " + shellWord(cmp.Or(cfg.Database, "postgres"))
+		command += " -d " + shellWord(cmp.Or(cfg.Database, dbname.Default))
 	}
 
 	return command

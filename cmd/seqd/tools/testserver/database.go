@@ -3,9 +3,9 @@ package testserver
 import (
 	"context"
 
-	"seqd/protocol/dbname"
-
 	"github.com/jackc/pgx/v5"
+
+	"seqd/protocol/dbname"
 )
 
 // prepare finds out whether --init has created a database. If rename is set, it also renames the default database. That

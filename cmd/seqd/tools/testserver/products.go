@@ -55,5 +55,5 @@ func (s sources) hasOtherProduct(prefix string) bool {
 		}
 	}
 
-	return otherService.MatchString(prefix) || otherPort.MatchString(s.value(prefix+"PORT"))
+	return otherPort.MatchString(s.value(prefix + "PORT"))
 }

@@ -17,7 +17,9 @@ func (s sources) remaining(set overrides, command []string) (warnings []string) 
 	named := map[string]bool{}
 	for _, v := range s.dotenv {
 		prefix, _ := v.serverPart()
-		if (prefix == "" && !v.isAddress()) || named[v.name] || set[v.name] != "" || s.inherits(v.name) || v.isLibpq() {
+		namesServer := prefix != "" || v.isAddress()
+		overridden := set[v.name] != "" || s.inherits(v.name) || v.isLibpq()
+		if !namesServer || overridden || named[v.name] {
 			continue
 		}
 
@@ -96,8 +98,9 @@ func (s sources) movedHost(set overrides) string {
 	for _, v := range s.all() {
 		prefix, _ := v.part()
 		getsName := slices.ContainsFunc(databaseWords, func(word string) bool { return set[prefix+word] != "" })
+		getsHost := v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host
 
-		if v.isOwnPart() && is(hostWords...)(v) && set[v.name] == host && !getsName && !isLocal(s.expand(s.value(v.name), nil)) {
+		if getsHost && !getsName && !isLocal(s.expand(s.value(v.name), nil)) {
 			return fmt.Sprintf("%s now names this machine, so tests with a fixed port can reach a real server here; "+
 				"make them read %[2]sPORT, and export %[2]sPORT=5432 before you start seqd run", v.name, prefix)
 		}
@@ -106,7 +109,7 @@ func (s sources) movedHost(set overrides) string {
 	return ""
 }
 
-// isLocal reports whether a host is this machine.
+// isLocal reports whether a host reaches the same server as the constant host. Other loopback addresses do not.
 func isLocal(name string) bool {
 	return slices.Contains([]string{host, "localhost", "::1", "0.0.0.0"}, name) || strings.HasPrefix(name, "/")
 }

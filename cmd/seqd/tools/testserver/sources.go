@@ -38,7 +38,7 @@ func (s sources) databases(v variable) []string {
 	return found
 }
 
-// all returns the variables in a new slice, in which a later one takes precedence.
+// all returns the variables in a new slice.
 func (s sources) all() []variable { return slices.Concat(s.dotenv, s.inherited) }
 
 // inherits reports whether the environment has a variable.
