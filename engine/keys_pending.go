@@ -39,7 +39,7 @@ func (t *Tx) CheckKeyCall(seq *Sequence, call *KeyCall, committed func() (*count
 	}
 
 	// Try the call on a copy. Other sessions can only make it return later values.
-	tried := allocate(set.Fork(), seq, counters.Rules{Params: seq.Params, Room: UnlimitedRoom}, call)
+	tried := allocate(set.Fork(), seq, counters.Rules{Params: seq.Params, Room: UnlimitedRoom}, call, make([]int64, 1))
 	for i, value := range tried.Values {
 		key := call.Keys[i]
 		request := call.requestID(i)
