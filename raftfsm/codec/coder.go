@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -187,6 +185,15 @@ func (c *coder) takeBytes() []byte {
 	b := c.buf[c.pos-int(c.value) : c.pos]
 	c.advance()
 	return b
+}
+
+// measure returns how many consecutive fields have the number of the next field, and the total size of their contents.
+// It consumes nothing. There must be a next field.
+func (c *coder) measure() (count, size int) {
+	for ahead := *c; ahead.number == c.number; count++ {
+		size += len(ahead.takeBytes())
+	}
+	return count, size
 }
 
 // takeMessage consumes the next field, which must be the embedded message that fields describes.
@@ -438,25 +445,8 @@ func columnNumbers(c *coder, n protowire.Number, v *[]int16) {
 // texts describes a repeated bytes field, including any empty elements. The decoded elements share one string, so
 // that a long list does not need a heap allocation for each.
 func texts(c *coder, n protowire.Number, v *[]string) {
-	if c.number == n {
-		count, size := 0, 0
-		for ahead := *c; ahead.number == n; count++ {
-			size += len(ahead.takeBytes())
-		}
-
-		var all strings.Builder
-		all.Grow(size)
-
-		for *v = slices.Grow(*v, count); c.number == n; {
-			start := all.Len()
-			all.Write(c.takeBytes())
-			*v = append(*v, all.String()[start:])
-		}
-	} else if !c.decoding {
-		for _, s := range *v {
-			c.putString(n, s)
-		}
-	}
+	var pool textPool
+	pool.texts(c, n, v)
 }
 
 // packed describes a packed repeated field of type uint32 or sint64.

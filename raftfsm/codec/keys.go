@@ -64,23 +64,6 @@ func keySeed(c *coder, n protowire.Number, seed *counters.Seed) {
 	}
 }
 
-func (c *coder) keyCall(o *engine.KeyCall) {
-	unsigned(c, 1, &o.ID.Database)
-	unsigned(c, 2, &o.ID.Sequence)
-	texts(c, 3, &o.Keys)
-	text(c, 4, &o.Request)
-	boolean(c, 5, &o.Idempotent)
-	boolean(c, 6, &o.Chained)
-	boolean(c, 7, &o.Exempt)
-	texts(c, 8, &o.Requests) // since format 10
-
-	if c.decoded() {
-		if err := o.Check(); err != nil {
-			c.fail(err)
-		}
-	}
-}
-
 func (c *coder) keyResult(o *engine.KeyResult) {
 	packed(c, 1, &o.Values)
 	optional(c, 2, &o.Err, c.sqlError)
