@@ -120,6 +120,10 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 
 	health := status.Check(ctx, t, c.Node)
 	fmt.Fprintln(out, health)
+	for _, warning := range health.Warnings {
+		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning) // Scripts expect a single line on standard output.
+	}
+
 	return int(health.Level)
 }
 

@@ -31,6 +31,9 @@ package reserve
 // Limit is a limit on stored data, in bytes.
 type Limit int64
 
+// WarnPercent is the use of a Limit from which seqd warns. The Prometheus alerts use the same value.
+const WarnPercent = 80
+
 // Size returns the size of the reserve in bytes. The stored data never exceeds the limit by more.
 func (l Limit) Size() int64 { return int64(l) / 8 }
 

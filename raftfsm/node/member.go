@@ -168,6 +168,9 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	s.DataAtRisk = n.DataAtRisk()
 	s.Hold = n.OnHold()
 
+	if warnings := n.warnings.Load(); warnings != nil {
+		s.Warnings = *warnings
+	}
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
 		s.LeaderUnreachable, s.Reaches = true, p.reaches
 	}
@@ -180,6 +183,9 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 
 	return s, nil
 }
+
+// SetWarnings replaces the list that the node reports as peer.Status.Warnings.
+func (n *Node) SetWarnings(warnings []string) { n.warnings.Store(&warnings) }
 
 // diskFull reports whether the Raft log cannot be written for lack of disk space.
 func (n *Node) diskFull() bool {

@@ -96,7 +96,7 @@ func (n *NodeStatus) Update(cluster string, own *Status) bool {
 
 	n.Version, n.DiskFull, n.Release, n.Started = own.Version, own.DiskFull, own.Release, own.Started
 	n.Health, n.Disk, n.Difference, n.Archive = own.Health, own.Disk, own.Difference, own.Archive
-	n.DataAtRisk = own.DataAtRisk
+	n.DataAtRisk, n.Warnings = own.DataAtRisk, own.Warnings
 	return true
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // TestTableMemoryWarnsOnce checks that a warning is logged before rows are rejected, and that it is repeated only
-// after usage has fallen below warnAgainAt.
+// at a higher threshold.
 func TestTableMemoryWarnsOnce(t *testing.T) {
 	m := newMemory()
 	var log bytes.Buffer
@@ -44,11 +44,12 @@ func TestTableMemoryWarnsOnce(t *testing.T) {
 		warnings int
 	}{
 		{rows, 7, 0},
-		{rows, 2, 1},
-		{"delete from t where n <= 2", 1, 1}, // Usage falls to 75%.
-		{rows, 2, 1},
-		{"delete from t where n <= 5", 1, 1}, // Usage falls to 57%.
-		{rows, 4, 2},
+		{rows, 1, 1},
+		{rows, 1, 2},                         // Usage passes 90%.
+		{"delete from t where n <= 2", 1, 2}, // Usage falls to 75%.
+		{rows, 2, 3},                         // Usage passes 95%.
+		{"delete from t where n <= 5", 1, 3}, // Usage falls to 57%.
+		{rows, 4, 3},
 	} {
 		for range x.times {
 			if got := run(x.sql); strings.HasPrefix(got, "ERROR") {

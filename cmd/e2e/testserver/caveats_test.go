@@ -13,6 +13,7 @@ func TestCaveats(t *testing.T) {
 	const dump = "SET check_function_bodies = false; CREATE TABLE t (during tstzrange);\n"
 	const exclusion = "ALTER TABLE t ADD CONSTRAINT c EXCLUDE USING gist (during WITH &&);\n"
 	const recreate = `-c "DROP DATABASE $PGDATABASE" -c "CREATE DATABASE $PGDATABASE"`
+	const fill = `-c "CREATE TABLE t AS SELECT repeat('x', 900000)"`
 	urls := []string{"DATABASE_URL=postgres:///app", "SHADOW_URL=postgres:///shadow"}
 
 	for name, c := range map[string]struct {
@@ -30,6 +31,7 @@ func TestCaveats(t *testing.T) {
 		"recreate default":    {arguments: recreate, want: "pass --database NAME"},
 		"alias":               {script: "CREATE SEQUENCE s;", arguments: "-d seqd_run -c 'TABLE s'", flags: []string{"--database", "app"}},
 		"recreate own":        {arguments: "-d postgres " + recreate, flags: []string{"--database", "app"}},
+		"nearly full memory":  {arguments: fill, flags: []string{"--table-memory", "1MiB"}},
 		"only a dropped one":  {arguments: "-d template1 -c 'DROP DATABASE postgres'"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package capacity enforces the limits on stored data: --table-memory for rows and --catalog-memory for object
-// definitions.
+// definitions. It also warns before one of these limits, or the limit on keys or audit records, is reached.
 //
 // A limit covers what is committed, plus what the sessions of this node hold privately: temporary tables and
 // uncommitted changes. It is checked before a change is proposed and never when a log entry is applied, so existing
@@ -19,7 +19,6 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/reserve"
-	"seqd/server/sql/budget"
 )
 
 // Limits holds the limits that all sessions of a node share. A nil Limits imposes none.
@@ -32,17 +31,19 @@ type Limits struct {
 	// versions is the size of all row versions that sessions hold privately, including those that replace a
 	// committed row and those that only a savepoint keeps.
 	versions atomic.Int64
+
+	keyAlarm, auditAlarm alarm
 }
 
 // New returns the limits for rows and for the catalog, in bytes. A limit of 0 means no limit.
 func New(rows, catalog int64, log *slog.Logger) *Limits {
 	return &Limits{
-		rows: limit[*engine.Contents]{max: rows, log: log,
-			newSizer: func() sizer[*engine.Contents] { return new(engine.RowSizer) },
-			warning:  "table memory is nearly full; new rows will be rejected at the --table-memory limit"},
-		catalog: limit[*engine.Catalog]{max: catalog, log: log,
-			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) },
-			warning:  "catalog memory is nearly full; new objects will be rejected at the --catalog-memory limit"},
+		rows: limit[*engine.Contents]{max: rows, alarm: alarm{store: rowStore, log: log},
+			newSizer: func() sizer[*engine.Contents] { return new(engine.RowSizer) }},
+		catalog: limit[*engine.Catalog]{max: catalog, alarm: alarm{store: catalogStore, log: log},
+			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) }},
+		keyAlarm:   alarm{store: keyStore, log: log},
+		auditAlarm: alarm{store: auditStore, log: log},
 	}
 }
 
@@ -52,6 +53,26 @@ type Usage struct{ Used, Limit int64 }
 // Usage returns the usage of both limits, including private data.
 func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
 	return l.rows.usage(c), l.catalog.usage(c.Catalog)
+}
+
+// Check returns a warning for each limit that is nearly reached, and logs the warnings that are due. Call it
+// periodically, because data also grows without a commit on this node.
+//
+// It ignores private data. During a commit, the same rows are briefly both private and committed.
+func (l *Limits) Check(c *engine.Contents, keys, audit Usage) (warnings []string) {
+	check := func(a *alarm, u Usage) {
+		a.observe(u)
+		if u.percent() >= reserve.WarnPercent {
+			warnings = append(warnings, a.warning(u))
+		}
+	}
+
+	check(&l.keyAlarm, keys)
+	check(&l.rows.alarm, l.rows.committed(c))
+	check(&l.catalog.alarm, l.catalog.committed(c.Catalog))
+	check(&l.auditAlarm, audit)
+
+	return warnings
 }
 
 // DropMeters releases the states that were measured last, which can hold data that has since been deleted. The next
@@ -71,14 +92,12 @@ type limit[State any] struct {
 	max      int64
 	private  atomic.Int64 // Bytes of temporary data, plus the growth of open transactions.
 	newSizer func() sizer[State]
-	log      *slog.Logger
-	warning  string
+	alarm    alarm
 	ledger   reserve.Ledger
 
 	mu     sync.Mutex
 	sizer  sizer[State] // Nil unless a measurement was made within keepSizer.
 	expiry *time.Timer
-	warned bool // The warning has been logged, and usage has not fallen below warnAgainAt since.
 }
 
 // keepSizer is how long an unused sizer is kept. It must expire because it keeps the last measured state in memory,
@@ -113,28 +132,16 @@ func (l *limit[State]) usage(s State) Usage { return Usage{l.measure(s) + l.priv
 // small returns the size up to which a session's private data counts as small: 16 KiB of a 64 MiB limit.
 func (l *limit[State]) small() int64 { return l.max / 4096 }
 
-// The warning is logged when usage reaches warnAt percent of the limit. It is not logged again until usage has
-// fallen below warnAgainAt percent.
-const (
-	warnAt      = 80
-	warnAgainAt = 60
-)
+// committed returns the usage without private data. It measures nothing if there is no limit.
+func (l *limit[State]) committed(s State) Usage {
+	if l.max == 0 {
+		return Usage{}
+	}
+	return Usage{l.measure(s), l.max}
+}
 
 func (l *limit[State]) warnIfNearlyFull(s State) {
-	if l.max == 0 {
-		return
-	}
-
-	used := l.usage(s).Used
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	switch {
-	case used < l.max/100*warnAgainAt:
-		l.warned = false
-	case used >= l.max/100*warnAt && !l.warned:
-		l.warned = true
-		l.log.Warn(l.warning, "used", budget.Size(used), "limit", budget.Size(l.max))
+	if l.max != 0 {
+		l.alarm.observe(l.usage(s))
 	}
 }

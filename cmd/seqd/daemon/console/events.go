@@ -42,7 +42,7 @@ var phrases = map[string]string{
 
 	"last_contact":      "it last responded {} earlier",
 	"error":             "the error was: {}",
-	"used":              "it has used {} of its range",
+	"used":              "the usage is {}",
 	"values_left":       "the number of values left is {}",
 	"exhausted_at":      "it will be exhausted on {}",
 	"estimated_skipped": "the estimated number of skipped values is {}",

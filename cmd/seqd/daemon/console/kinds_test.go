@@ -92,6 +92,15 @@ func TestKeyMemoryWarning(t *testing.T) {
 	}
 }
 
+func TestCatalogMemoryWarning(t *testing.T) {
+	for used, want := range map[int64]string{80: "Healthy", 81: "Catalog memory is nearly full"} {
+		d := &Data{Now: now, Leader: "a", Node: "a", CatalogBytes: used, CatalogLimit: 100}
+		if v := newPage(d, rates{}); v.Headline != want {
+			t.Errorf("%d%%: %q, want %q", used, v.Headline, want)
+		}
+	}
+}
+
 // checkKindsFit checks that the rows of each kind fit desktop and mobile screens.
 func checkKindsFit(t *testing.T, b *browser.Browser) {
 	t.Helper()

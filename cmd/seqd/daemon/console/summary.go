@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"seqd/engine/reserve"
 )
 
 // A sequence with a warning is shown as critical if it reaches either of these thresholds. One is the fraction of
@@ -14,12 +16,10 @@ const (
 	badEnds = 7 * day
 )
 
-// Warning thresholds for free disk space, table memory and key memory. The Prometheus alerts use the same values.
+// Warning thresholds for free disk space. The Prometheus alerts use the same values.
 const (
 	diskLeft = 0.1
 	diskMost = 5e9 // There is no warning while at least this many bytes are free, however large the disk is.
-	rowsUsed = 0.8
-	keysUsed = 0.8
 )
 
 // namedMax is the maximum number of sequences that the summary at the top of the page mentions by name. A longer
@@ -121,16 +121,23 @@ func problems(d *Data, v *page) (all []problem) {
 	return slices.Concat(all, d.Archive.problems(), keyProblems(d), kindProblems(d), v.offline.problems(), shortages(d))
 }
 
-// shortages returns warnings about this node's disk space, table memory, key memory and certificates.
+func nearlyFull(used, limit int64) bool {
+	return limit > 0 && 100*float64(used) > reserve.WarnPercent*float64(limit)
+}
+
+// shortages returns warnings about this node's disk space, stored data and certificates.
 func shortages(d *Data) (all []problem) {
 	if d.DiskSize > 0 && float64(d.DiskFree) < min(diskLeft*float64(d.DiskSize), diskMost) {
 		all = append(all, problem{warn, "The disk is nearly full", "Free space: " + size(float64(d.DiskFree)) + "."})
 	}
-	if d.TableLimit > 0 && float64(d.TableBytes) > rowsUsed*float64(d.TableLimit) {
+	if nearlyFull(d.TableBytes, d.TableLimit) {
 		all = append(all, problem{warn, "Table memory is nearly full", "When table memory is full, INSERT fails. Sequences are not affected."})
 	}
-	if d.KeyLimit > 0 && float64(d.KeyBytes) > keysUsed*float64(d.KeyLimit) {
+	if nearlyFull(d.KeyBytes, d.KeyLimit) {
 		all = append(all, problem{warn, "Key memory is nearly full", "Key memory (--key-memory) holds the per-key counters of sequences. When it is full, nextval calls with a new key or a new request ID fail."})
+	}
+	if nearlyFull(d.CatalogBytes, d.CatalogLimit) {
+		all = append(all, problem{warn, "Catalog memory is nearly full", "When catalog memory (--catalog-memory) is full, CREATE fails."})
 	}
 
 	for _, c := range d.Certificates {

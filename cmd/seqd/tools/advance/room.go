@@ -8,9 +8,6 @@ import (
 	"seqd/engine/reserve"
 )
 
-// fullPercent is the use of key memory from which the alert SeqdKeyMemoryNearLimit fires.
-const fullPercent = 80
-
 // reserveKeyMemory returns a refusal unless seqd has room for the growth of a job, after that of the earlier ones. A load
 // that failed halfway would leave no room for the keys of other sequences. The advice says how to load less.
 func (r *run) reserveKeyMemory(ctx context.Context, t *target, label string, growth int64, advice string) error {
@@ -35,7 +32,7 @@ func (r *run) reserveKeyMemory(ctx context.Context, t *target, label string, gro
 	case used+growth > limit && !isSmall && !r.IgnoreKeyMemory:
 		return refuse("the load needs %s of key memory, but only %s is free. Raise --key-memory on every node%s. To try anyway, pass --ignore-key-memory",
 			size(growth), size(limit-used), advice)
-	case used+growth > limit/100*fullPercent:
+	case used+growth > limit/100*reserve.WarnPercent:
 		r.report.warnAbout(label, "with this load, keys and request IDs use %s of the %s in --key-memory. Raise the limit before new ones fail",
 			size(used+growth), size(limit))
 	}

@@ -27,13 +27,14 @@ func (l Level) String() string { return [...]string{"healthy", "degraded", "unav
 
 // Health is a Level with its reasons.
 type Health struct {
-	Level   Level
-	Reasons []string // The problems found, worst first; empty if the cluster is healthy.
-	summary string   // Description of a healthy cluster.
-	unknown bool     // The node may be serving, but could not be asked. The level is Unavailable.
+	Level    Level
+	Reasons  []string // The problems found, worst first; empty if the cluster is healthy.
+	Warnings []string // Limits that are nearly reached. They do not affect the level, because a restart would not help.
+	summary  string   // Description of a healthy cluster.
+	unknown  bool     // The node may be serving, but could not be asked. The level is Unavailable.
 }
 
-// String returns the single line that "seqd health" prints.
+// String returns the single line that "seqd health" prints to standard output.
 func (h Health) String() string {
 	text := h.summary
 	if len(h.Reasons) > 0 {
@@ -244,6 +245,7 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 		h.add(symptom, "start the nodes that are down, or if most have permanently lost their data, %s", hold.Restore)
 	}
 
+	h.Warnings = v.warnings()
 	h.summary = fmt.Sprintf("all %d nodes are up; the leader is %s", len(v.Nodes), v.name(v.Leader))
 	if len(v.Nodes) == 1 {
 		h.summary = fmt.Sprintf("node %s is running as a single node", v.name(v.Leader))

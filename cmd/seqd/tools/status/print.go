@@ -101,6 +101,7 @@ type report struct {
 	SeenBy        string   `json:"seen_by"`
 	Nodes         []node   `json:"nodes"`
 	Archive       *archive `json:"archive,omitempty"`
+	Warnings      []string `json:"warnings,omitempty"`
 }
 
 // node describes a member. A nil field means that the value is unknown.
@@ -161,7 +162,8 @@ func nullIfZero[T comparable](value T) *T {
 func (v *View) PrintJSON(out io.Writer, h Health) error {
 	r := report{Health: h.Level.String(), Reasons: append([]string{}, h.Reasons...), Cluster: nullIfZero(v.ClusterID),
 		Leader: nullIfZero(peer.NameOf(v.Leader)), LeaderAddress: nullIfZero(v.LeaderAddr), Term: v.Term, Committed: v.Commit, Applied: v.Applied,
-		Format: max(1, v.Format), SeenBy: peer.NameOf(v.Node), Nodes: []node{}, Archive: v.describeArchive()}
+		Format: max(1, v.Format), SeenBy: peer.NameOf(v.Node), Nodes: []node{}, Archive: v.describeArchive(),
+		Warnings: h.Warnings}
 	for _, member := range v.Nodes {
 		r.Nodes = append(r.Nodes, v.describe(member))
 	}
