@@ -1,11 +1,14 @@
 package keyext_test
 
 import (
+	"fmt"
 	"runtime"
+	"strings"
 	"testing"
+
+	"seqd/cmd/e2e/harness/testskip"
 )
 
-// TestLookupsDoNotScan counts allocations, of which a scan makes at least one per row.
 func TestLookupsDoNotScan(t *testing.T) {
 	const rows = 20_000
 	c, _ := start(t)
@@ -21,13 +24,104 @@ func TestLookupsDoNotScan(t *testing.T) {
 		"SELECT count(*) FROM (TABLE sequence_keys LIMIT 1) one":                                                                "[[1]]",
 		"BEGIN; DELETE FROM sequence_keys WHERE sequence = 's'::regclass AND key = '10007'; ROLLBACK":                           "",
 	} {
-		c.expect(sql, want) // The first run can load parts of the system catalogs.
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		c.expect(sql, want)
-		runtime.ReadMemStats(&after)
-		if n := after.Mallocs - before.Mallocs; n > rows/4 {
-			t.Errorf("%s: %d allocations for a table with %d rows", sql, n, rows)
+		c.expectAllocations(sql, want, rows/4)
+	}
+}
+
+func TestListsOfRequestsDoNotScan(t *testing.T) {
+	const (
+		rows  = 4000
+		count = "SELECT count(*) FROM sequence_requests "
+		list  = "'{10007,10008,10007,NULL,absent}'::text[]"
+		pairs = "('one', '10007'), ('one', '10008'), ('two', '10009')"
+	)
+
+	c, _ := start(t)
+	c.expect(setUp+"; INSERT INTO sequence_requests SELECT 's', 'one', n, n FROM generate_series(10001, 14000) n", "")
+	c.expect("SELECT nextval('s', 'two', 'other')", "")
+	c.expect("CREATE TABLE done AS SELECT 'one' AS k, id FROM unnest('{10007,10008,absent}'::text[]) id", "")
+	c.expect("INSERT INTO done SELECT 'one', n FROM generate_series(1, 50) n", "")
+
+	for _, scope := range []string{
+		"sequence = 's'::regclass AND key = 'one'",
+		"sequence = 's'::regclass AND key IN ('one', 'two')",
+		"sequence = 's'::regclass",
+		"key LIKE 'o%'",
+	} {
+		for _, sql := range []string{
+			count + "WHERE %s AND request IN ('10007', '10008')",
+			count + "WHERE %s AND request = ANY (" + list + ")",
+			count + "WHERE %s AND (request = '10007' OR request = '10008' OR request = '10007')",
+			count + "WHERE %s AND request IN (SELECT unnest(" + list + "))",
+			count + "WHERE %s AND request = ANY (ARRAY(SELECT id FROM done))",
+			count + "WHERE %s AND (key, request) IN (" + pairs + ")",
+			count + "WHERE %s AND (key, request) IN (VALUES " + pairs + ")",
+			count + "JOIN done ON request = id WHERE %s",
+			count + "JOIN done ON (key, request) = (k, id) WHERE %s",
+			count + "JOIN unnest('{10007,10008}'::text[]) request USING (request) WHERE %s",
+			"DEALLOCATE ALL; PREPARE p AS " + count + "WHERE %s AND request = ANY ($1); EXECUTE p(" + list + ")",
+			"ROLLBACK; BEGIN; WITH d AS (DELETE FROM sequence_requests USING done WHERE %s AND request = id RETURNING 1) " +
+				"SELECT count(*) FROM d",
+		} {
+			c.expectAllocations(fmt.Sprintf(sql, scope), "[[2]]", rows)
+		}
+	}
+}
+
+// expectAllocations is like expect, and limits the number of allocations, of which a scan makes at least one per row.
+func (c client) expectAllocations(sql, want string, limit uint64) {
+	c.t.Helper()
+	c.expect(sql, want) // The first run can load parts of the system catalogs.
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	c.expect(sql, want)
+	runtime.ReadMemStats(&after)
+
+	if n := after.Mallocs - before.Mallocs; n > limit {
+		c.t.Errorf("%s: %d allocations, want at most %d", sql, n, limit)
+	}
+}
+
+// TestJoinWithoutKeyStopsScanning joins by request ID alone, with so many keys that each lookup is a scan.
+func TestJoinWithoutKeyStopsScanning(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
+
+	c, _ := start(t)
+	c.expect(setUp+"; INSERT INTO sequence_requests SELECT 's', n, n, 1 FROM generate_series(1, 3000) n", "")
+	c.expectAllocations("SELECT count(value) FROM generate_series(1, 3000) n LEFT JOIN sequence_requests ON request = n::text",
+		"[[3000]]", 3000*3000/2)
+}
+
+// TestLookupsMatchAnOrdinaryTable has sequences and lists of several sizes, because the sizes decide how a scan works.
+func TestLookupsMatchAnOrdinaryTable(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp+`; CREATE SEQUENCE wide; CREATE SEQUENCE tiny;
+		INSERT INTO sequence_requests SELECT 's', n % 2, n, n FROM generate_series(1, 200) n;
+		INSERT INTO sequence_requests SELECT 'wide', n, n % 7, n FROM generate_series(1, 50) n;
+		INSERT INTO sequence_requests VALUES ('tiny', '1', '1', 1), ('tiny', 'x', 'x', 1)`, "")
+	c.expect("CREATE TABLE plain AS TABLE sequence_requests", "")
+
+	conditions := []string{
+		"true",
+		"@ = '1'",
+		"@ = ANY ('{}')",
+		"@ IN ('1', '2', '1', NULL)",
+		"@ = ANY (ARRAY(SELECT generate_series(1, 900, 3)::text))",
+		"@ IN (SELECT nullif(n / 2, 3)::varchar FROM generate_series(2, 60) n)",
+		"@ NOT IN (SELECT '1')",
+		"@ IN (SELECT value::text)",
+		"(@ = '1' OR value = 4)",
+		"(@, value) IN (('1', 1), ('2', 2), ('1', 3))",
+		"(sequence, @) IN (VALUES ('s'::regclass, '1'), ('wide', '2'))",
+	}
+	for _, key := range conditions {
+		for _, request := range conditions {
+			where := strings.ReplaceAll(key, "@", "key") + " AND " + strings.ReplaceAll(request, "@", "request")
+			rows := func(table string) string {
+				return "ARRAY(SELECT value FROM " + table + " WHERE " + where + " ORDER BY 1)"
+			}
+			c.expect("SELECT "+rows("sequence_requests")+" = "+rows("plain"), "[[t]]")
 		}
 	}
 }

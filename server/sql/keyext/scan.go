@@ -151,8 +151,8 @@ func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 }
 
 // Filter restricts a scan. It has the accepted values of SequenceColumn, KeyColumn and RequestColumn, without
-// duplicates or NULL. A nil list accepts any value. A scan can return more rows than its filter accepts, unless only
-// one column is restricted.
+// duplicates or NULL. A nil list accepts any value. A scan ignores a list of several values if reading the rows costs
+// less than looking the values up, so the caller must check such a list again.
 type Filter [3][]pgtypes.Value
 
 // Scan is a running scan of a table. It holds at most one leaf of a trie in memory, and need not be closed.
@@ -164,10 +164,13 @@ type Scan struct {
 	tick      func() error
 	sequences []*engine.Sequence // The sequences that have not been started.
 
-	sequence pgtypes.Value   // The current sequence as a regclass.
-	set      *counters.Set   // Its keys and requests.
-	keys     []pgtypes.Value // The keys of the filter that have not been looked up in set.
-	next     func() (counters.Request, bool)
+	sequence pgtypes.Value // The current sequence as a regclass.
+	set      *counters.Set // Its keys and requests.
+	nextKey  iterator      // The keys that have not been looked up in set.
+
+	key      string          // The current key.
+	requests []pgtypes.Value // The request IDs that have not been looked up for it.
+	next     iterator        // The entries that have been found, but not returned.
 
 	forDump      bool
 	announcement *counters.Request // The row that follows the keys of the current sequence, or nil.
@@ -179,7 +182,7 @@ func (sc *Scan) ForDump() { sc.forDump = sc.table == Keys && sc.filter[KeyColumn
 // Scan starts a scan of the rows of those sequences on which the current role has the SELECT privilege. The scan
 // calls tick for each step that returns no row, so that it can be canceled.
 func (r *Reader) Scan(s Session, table Table, filter Filter, tick func() error) (*Scan, error) {
-	sc := &Scan{r: r, s: s, table: table, filter: filter, tick: tick, next: exhausted}
+	sc := &Scan{r: r, s: s, table: table, filter: filter, tick: tick, next: exhausted, nextKey: exhausted}
 	if filter[SequenceColumn] == nil {
 		var err error
 		sc.sequences, err = r.Sequences(s)
@@ -195,7 +198,32 @@ func (r *Reader) Scan(s Session, table Table, filter Filter, tick func() error) 
 	return sc, nil
 }
 
+// iterator returns the next key or request. After the last one, it always returns false.
+type iterator func() (counters.Request, bool)
+
 func exhausted() (counters.Request, bool) { return counters.Request{}, false }
+
+// once returns an iterator over one entry.
+func once(entry counters.Request) iterator {
+	calls := 0
+	return func() (counters.Request, bool) {
+		calls++
+		return entry, calls == 1
+	}
+}
+
+// listedKeys returns an iterator over the keys of a filter.
+func listedKeys(keys []pgtypes.Value) iterator {
+	return func() (counters.Request, bool) {
+		if len(keys) == 0 {
+			return exhausted()
+		}
+
+		key := keys[0].Text()
+		keys = keys[1:]
+		return counters.Request{Key: key}, true
+	}
+}
 
 // Next fills in the next row, or returns false after the last one.
 func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
@@ -213,13 +241,8 @@ func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 			}
 			row[len(row)-1] = pgtypes.NewInt(entry.Value)
 			return true, nil
-		case ok:
-		case len(sc.keys) > 0:
-			sc.next, sc.keys = sc.lookUp(sc.keys[0].Text()), sc.keys[1:]
-		case len(sc.sequences) == 0:
-			return false, nil
-		default:
-			if err := sc.startSequence(); err != nil {
+		case !ok:
+			if more, err := sc.advance(); !more || err != nil {
 				return false, err
 			}
 		}
@@ -230,17 +253,32 @@ func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 	}
 }
 
-// onlyRequest returns the request ID that the filter accepts, if there is exactly one.
-func (sc *Scan) onlyRequest() (string, bool) {
-	if list := sc.filter[RequestColumn]; len(list) == 1 {
-		return list[0].Text(), true
-	}
-	return "", false
+// accepts applies a filter that has exactly one request ID.
+func (sc *Scan) accepts(request string) bool {
+	list := sc.filter[RequestColumn]
+	return len(list) != 1 || request == list[0].Text()
 }
 
-func (sc *Scan) accepts(request string) bool {
-	want, restricted := sc.onlyRequest()
-	return !restricted || request == want
+// advance continues the scan with the next request ID, key or sequence. It returns false if there is none.
+func (sc *Scan) advance() (bool, error) {
+	if len(sc.requests) > 0 {
+		id := sc.requests[0].Text()
+		sc.requests = sc.requests[1:]
+		if value, found := sc.set.Request(sc.key, id); found {
+			sc.next = once(counters.Request{Key: sc.key, ID: id, Value: value})
+		}
+		return true, nil
+	}
+
+	if entry, ok := sc.nextKey(); ok {
+		sc.startKey(entry.Key)
+		return true, nil
+	}
+
+	if len(sc.sequences) == 0 {
+		return false, nil
+	}
+	return true, sc.startSequence()
 }
 
 // startSequence continues the scan with the next sequence.
@@ -268,11 +306,15 @@ func (sc *Scan) startSequence() (err error) {
 	}
 
 	sc.sequence = sc.s.Regclass(oid)
-	sc.keys = sc.filter[KeyColumn]
+	keys := sc.filter[KeyColumn]
 	switch {
-	case sc.keys != nil, sc.set.Len() == 0:
+	case sc.set.Len() == 0:
+	case keys != nil && len(keys) <= max(sc.rowCount(), shortList):
+		sc.nextKey = listedKeys(keys)
 	case sc.table == Keys:
 		sc.next = sc.set.KeyCursor().Next
+	case sc.searchesEachKey():
+		sc.nextKey = sc.set.KeyCursor().Next
 	default:
 		sc.next = sc.set.RequestCursor().Next
 	}
@@ -280,22 +322,37 @@ func (sc *Scan) startSequence() (err error) {
 	return nil
 }
 
-// lookUp returns an iterator over the entries of one key of the current sequence.
-func (sc *Scan) lookUp(key string) func() (counters.Request, bool) {
-	entry, found := counters.Request{Key: key}, false
-	switch request, restricted := sc.onlyRequest(); {
-	case sc.table == Keys:
-		entry.Value, found = sc.set.Get(key)
-	case restricted:
-		entry.ID = request
-		entry.Value, found = sc.set.Request(key, request)
-	default:
-		return sc.set.RequestCursorOf(key).Next
-	}
+// shortList is the number of lookups that cost about as much as reading one leaf of a trie.
+const shortList = 16
 
-	return func() (counters.Request, bool) {
-		ok := found
-		found = false
-		return entry, ok
+// rowCount returns the number of rows that the current sequence has in the table.
+func (sc *Scan) rowCount() int {
+	if sc.table == Keys {
+		return sc.set.Len()
+	}
+	return int(sc.set.Usage().Requests)
+}
+
+// searchesEachKey reports whether searching every key for the filter's request IDs costs less than reading all
+// requests. That is not the case if most keys have only a few requests.
+func (sc *Scan) searchesEachKey() bool {
+	requests := sc.filter[RequestColumn]
+	usage := sc.set.Usage()
+	return requests != nil && usage.Keys*int64(min(len(requests), shortList)) < usage.Requests
+}
+
+// startKey continues the scan with one key of the current sequence.
+func (sc *Scan) startKey(key string) {
+	requests := sc.filter[RequestColumn]
+	switch {
+	case sc.table == Keys:
+		if value, found := sc.set.Get(key); found {
+			sc.next = once(counters.Request{Key: key, Value: value})
+		}
+	case requests != nil && (len(requests) <= shortList || len(requests) < sc.set.RequestsNear(key)):
+		sc.key = key
+		sc.requests = requests
+	default:
+		sc.next = sc.set.RequestCursorOf(key).Next
 	}
 }
