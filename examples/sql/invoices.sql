@@ -12,8 +12,7 @@ CREATE DATABASE ids;
 \connect ids
 CREATE EXTENSION IF NOT EXISTS seqd_keys;
 -- If a request ID expired before its number was stored, the retry would get a new number and leave a gap. To free
--- memory, delete a past year's rows from sequence_requests when all of its documents have a number. Keep its rows in
--- sequence_keys, because a deleted key starts again at 1.
+-- memory when a year has ended, follow "Deleting old request IDs" in docs/keys.md.
 CREATE SEQUENCE invoices WITH (retain = 'forever');
 GRANT USAGE, SELECT ON SEQUENCE invoices TO app;
 

@@ -17,9 +17,18 @@ type Transaction interface {
 	Grow(t *engine.Table, bytes int) error
 }
 
+// Hints for a transaction whose changes do not fit in memory.
+const (
+	largeChangeHint = "Change fewer keys in one transaction, or increase --table-memory."
+	largeLoadHint   = largeChangeHint +
+		" To restore a dump of any size, use COPY instead of INSERT, and omit --single-transaction."
+	manyRequestsHint = "To delete all request IDs of a key, follow " + engine.DeleteRequestsProcedure + ". " +
+		"Otherwise delete fewer in one transaction, or increase --table-memory."
+)
+
 // Insert loads a row of the table, which must not contain NULL. It creates the row's key or moves it forward.
 func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
-	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+	return change(s, row, largeLoadHint, func(seq *engine.Sequence, key string, value int64) error {
 		if keys := AnnouncedByKey(key); keys != (engine.DumpedKeys{}) {
 			if t == Keys && s.RestoringDump() && engine.CheckKeyed(seq) != nil {
 				return nil // A restore suspends the keys of every plain sequence. If the source has real keys, their rows fail.
@@ -70,15 +79,18 @@ func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error 
 // Delete deletes a row that a scan of the table has returned. Deleting a key also deletes its requests.
 func (t Table) Delete(s Transaction, row []pgtypes.Value) error {
 	if t == Keys {
-		return change(s, row, s.Changes().DeleteKey)
+		return change(s, row, largeChangeHint, s.Changes().DeleteKey)
 	}
-	return change(s, row, func(seq *engine.Sequence, key string, value int64) error {
+	return change(s, row, manyRequestsHint, func(seq *engine.Sequence, key string, value int64) error {
 		return s.Changes().DeleteRequest(seq, key, row[RequestColumn].Text(), value)
 	})
 }
 
-// change checks the privileges on a row's sequence, passes the row to record, and accounts for its memory.
-func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence, key string, value int64) error) error {
+// change checks the privileges on a row's sequence, passes the row to record, and accounts for its memory. The hint
+// is for the error if that memory is not available.
+func change(
+	s Transaction, row []pgtypes.Value, hint string, record func(seq *engine.Sequence, key string, value int64) error,
+) error {
 	seq, err := s.Sequence(engine.OID(row[SequenceColumn].OID()))
 	if err != nil {
 		return err
@@ -94,8 +106,7 @@ func change(s Transaction, row []pgtypes.Value, record func(seq *engine.Sequence
 	if err := s.Grow(&engine.Table{OID: seq.OID, Owner: seq.Owner}, 0); err != nil {
 		return sqlstate.New(sqlstate.OutOfMemory, "out of memory for uncommitted changes to keys and requests").
 			WithDetail("Until COMMIT, changes to sequence_keys and sequence_requests count toward table memory, like uncommitted changes to other tables.").
-			WithHint("Change fewer keys in one transaction, or increase --table-memory. " +
-				"To restore a dump of any size, use COPY instead of INSERT, and omit --single-transaction.")
+			WithHint("%s", hint)
 	}
 
 	return nil
