@@ -97,6 +97,15 @@ func TestHints(t *testing.T) {
 	c.expect("SELECT ids.nextval(true, 'a')", "No function matches")
 }
 
+func TestReloadOfOwnValueDoesNotWarn(t *testing.T) {
+	c, _ := start(t)
+	c.expect(setUp, "")
+	c.expect("SELECT nextvals('s', '{a,a}')", "")
+	c.expect("ALTER SEQUENCE s INCREMENT 10", "")
+	c.expectNotice("WITH d AS (DELETE FROM sequence_keys RETURNING *) INSERT INTO sequence_keys TABLE d", "")
+	c.expectNotice("INSERT INTO sequence_keys VALUES ('s', 'a', 3)", "does not return 3")
+}
+
 // TestOwnNextvalsIsKept checks that a function that users could create with version 1.0 still takes their calls.
 func TestOwnNextvalsIsKept(t *testing.T) {
 	c, _ := start(t)
