@@ -12,8 +12,11 @@ import (
 )
 
 // BenchmarkTenYears numbers a million invoices a year on a standalone server. After each year, it deletes that year's
-// request IDs as the manual says, kills the server, restarts it and checks all counters. It prints a row for each year,
-// in which only the few bytes for the keys may grow. --key-memory is the default of a 1 GiB machine.
+// request IDs as the manual says, kills the server, restarts it and checks all counters. It prints a row for each year.
+// --key-memory is the default of a 1 GiB machine.
+//
+// The figures must stay flat once the Raft log has reached its full size. Only the disk space drifts, because each of
+// the two snapshots holds up to a year of request IDs, depending on when it was taken.
 func BenchmarkTenYears(b *testing.B) {
 	const (
 		years    = 10

@@ -95,6 +95,8 @@ func TestJoinWithoutKeyStopsScanning(t *testing.T) {
 
 // TestLookupsMatchAnOrdinaryTable has sequences and lists of several sizes, because the sizes decide how a scan works.
 func TestLookupsMatchAnOrdinaryTable(t *testing.T) {
+	testskip.Slow(t, testskip.MoreCases)
+
 	c, _ := start(t)
 	c.expect(setUp+`; CREATE SEQUENCE wide; CREATE SEQUENCE tiny;
 		INSERT INTO sequence_requests SELECT 's', n % 2, n, n FROM generate_series(1, 200) n;
