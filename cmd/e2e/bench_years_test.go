@@ -11,12 +11,11 @@ import (
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
-// BenchmarkTenYears numbers a million invoices a year on a standalone server. After each year, it deletes that year's
-// request IDs as the manual says, kills the server, restarts it and checks all counters. It prints a row for each year.
-// --key-memory is the default of a 1 GiB machine.
+// BenchmarkTenYears numbers a million invoices a year on a standalone server. At the end of each year, when the server
+// holds the most data, it kills the server, restarts it and checks all counters. It then deletes that year's request
+// IDs as the manual says, and prints a row. --key-memory is the default of a 1 GiB machine.
 //
-// The figures must stay flat once the Raft log has reached its full size. Only the disk space drifts, because each of
-// the two snapshots holds up to a year of request IDs, depending on when it was taken.
+// The figures must stay flat once the Raft log has reached its full size.
 func BenchmarkTenYears(b *testing.B) {
 	const (
 		years    = 10
@@ -45,19 +44,19 @@ func BenchmarkTenYears(b *testing.B) {
 			expect(numberInvoices(year, tenants, batch), batch)
 		}
 
-		began := time.Now()
-		exec1(b, s.DSN(), strings.ReplaceAll(procedure, "2026", strconv.Itoa(year)))
-		deletion := time.Since(began)
-
 		memory := usageOf(b, s.PID()).peakMemory
 		must.OK(b, s.Kill9())
 		disk := directorySize(b, dir)
 
-		began = time.Now()
+		began := time.Now()
 		must.OK(b, s.Restart())
 		expect(fmt.Sprint("SELECT count(*) FROM sequence_keys WHERE last_value = ", invoices/tenants), n*tenants)
 		restart := time.Since(began)
 		restartCPU := usageOf(b, s.PID()).cpu
+
+		began = time.Now()
+		exec1(b, s.DSN(), strings.ReplaceAll(procedure, "2026", strconv.Itoa(year)))
+		deletion := time.Since(began)
 
 		expect("SELECT count(*) FROM sequence_requests", 0)
 		keyMemory := exec1(b, s.DSN(), "SHOW seqd.key_memory_used")

@@ -22,12 +22,14 @@ type Log interface {
 	FirstIndex() (uint64, error)
 }
 
-// Compactor takes a snapshot whenever the Raft log is too large, or would take too long to replay. It also
-// repeats a snapshot that has failed or been lost, which repairs the fault or soon shows that it lasts.
+// Compactor takes a snapshot whenever the Raft log is too large, or would take too long to replay, or most keys and
+// requests have been deleted. It also repeats a snapshot that has failed or been lost, which repairs the fault or soon
+// shows that it lasts.
 type Compactor struct {
 	config     Config
 	due        chan struct{} // Signals that the log may need a snapshot.
 	keyChanges atomic.Int64  // Number of changes to keys and requests since the last snapshot that Run took.
+	mostKeys   int64         // Largest number of stored keys and requests that Run has seen since then.
 }
 
 // New returns a Compactor that does nothing until Run is called.
@@ -52,6 +54,8 @@ const (
 func (c *Compactor) Run(log Log, interval time.Duration, stop <-chan struct{}) {
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()
+
+	c.mostKeys = c.config.StoredKeys()
 
 	var delay time.Duration
 	for {
@@ -83,8 +87,14 @@ func (c *Compactor) compact(log Log) bool {
 
 	large := log.NeedsSnapshot()
 	changes := c.keyChanges.Load()
-	slowToReplay := changes >= max(replayLeast*replayStep, c.config.StoredKeys()/replayShare)
-	if !large && !slowToReplay && !c.config.Lacking() {
+	stored := c.config.StoredKeys()
+	slowToReplay := changes >= max(replayLeast*replayStep, stored/replayShare)
+
+	// One change can delete millions of requests. A node that restarts or joins would load them only to delete them.
+	c.mostKeys = max(c.mostKeys, stored)
+	mostlyDeleted := c.mostKeys-stored > max(replayStep, stored)
+
+	if !large && !slowToReplay && !mostlyDeleted && !c.config.Lacking() {
 		return true
 	}
 
@@ -92,6 +102,7 @@ func (c *Compactor) compact(log Log) bool {
 	err := c.config.Snapshot()
 	if err == nil {
 		c.keyChanges.Add(-changes)
+		c.mostKeys = stored
 	}
 
 	log.AdaptToSnapshot()
@@ -113,8 +124,8 @@ const (
 	replayShare = 4       // A snapshot is due when the changes reach 1/replayShare of the stored keys and requests.
 )
 
-// Applied counts the changes to keys in a command that the node has applied. After every replayStep changes, it prompts
-// Run to check whether a snapshot is due. It does not block.
+// Applied counts the changes to keys in a command that the node has applied. After every replayStep changes, and after a
+// deletion of keys, it prompts Run to check whether a snapshot is due. It does not block.
 func (c *Compactor) Applied(command engine.Command) {
 	var n int64
 	switch command := command.(type) {
@@ -125,6 +136,9 @@ func (c *Compactor) Applied(command engine.Command) {
 	case *engine.Commit:
 		for i := range command.Keys {
 			n += int64(command.Keys[i].Len())
+			if len(command.Keys[i].Delete) > 0 {
+				c.Request()
+			}
 		}
 	}
 

@@ -119,6 +119,27 @@ func TestChangesToKeysCauseSnapshots(t *testing.T) {
 	})
 }
 
+func TestDeletingMostRequestsCausesOneSnapshot(t *testing.T) {
+	deletion := &engine.Commit{Keys: []engine.ChangeKeys{{Delete: []engine.KeyValue{{Key: "2026"}}}}}
+
+	withNode(t, func(t *testing.T, n *node) {
+		for _, step := range []struct {
+			name   string
+			stored int64
+			want   uint64
+		}{
+			{"growth", 10_000_000, 0},
+			{"a minor part is deleted", 6_000_000, 0},
+			{"most are deleted", 100_000, 1},
+			{"the small rest is deleted", 0, 1},
+		} {
+			n.stored.Store(step.stored)
+			n.Applied(deletion)
+			n.wantAttempts(t, step.name, step.want)
+		}
+	})
+}
+
 func TestDueAtShutdown(t *testing.T) {
 	for _, c := range []struct {
 		entries   uint64
