@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"runtime"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -227,50 +226,7 @@ func (c *contents) verifyOld(s *logStore, currentTerm uint64) error {
 }
 
 // verifyEntries checks the log entries in the given index range, and returns the error of the first invalid entry.
-// Checking the entries is the slowest step, so it runs on all CPUs.
 func verifyEntries(s *logStore, first, last, currentTerm uint64) error {
-	type failure struct {
-		index uint64
-		err   error
-	}
-
-	workers := runtime.GOMAXPROCS(0)
-	entries := make(chan raft.Log)
-	failures := make(chan failure, workers)
-	for range workers {
-		go func() {
-			var earliest failure
-			for l := range entries {
-				if err := codec.CheckEntry(l.Data); err != nil && earliest.err == nil {
-					if !errors.Is(err, codec.ErrDamaged) {
-						// The checksum matches, so the entry is not corrupt. A newer release must have written it.
-						err = fmt.Errorf("%w: %w", errNewer, err)
-					}
-					earliest = failure{index: l.Index, err: err}
-				}
-			}
-
-			failures <- earliest
-		}()
-	}
-
-	// The workers receive only the entries before a read error, so their errors take precedence.
-	readErr := readEntries(s, first, last, currentTerm, entries)
-	bad := failure{index: last + 1, err: readErr}
-	for range workers {
-		if f := <-failures; f.err != nil && f.index < bad.index {
-			bad = failure{index: f.index, err: fmt.Errorf("log entry %d: %w", f.index, f.err)}
-		}
-	}
-
-	return bad.err
-}
-
-// readEntries reads the log entries in the given index range and checks their terms. It sends the entries that
-// contain commands to the channel, and closes the channel when it returns.
-func readEntries(s *logStore, first, last, currentTerm uint64, commands chan<- raft.Log) error {
-	defer close(commands) // Deferred so that it also runs if bolt panics.
-
 	var term uint64
 	for i := first; i <= last; i++ {
 		var l raft.Log
@@ -283,12 +239,27 @@ func readEntries(s *logStore, first, last, currentTerm uint64, commands chan<- r
 		}
 
 		term = l.Term
-		if l.Type == raft.LogCommand {
-			commands <- l
+		if err := checkCommand(&l); err != nil {
+			return fmt.Errorf("log entry %d: %w", i, err)
 		}
 	}
 
 	return nil
+}
+
+// checkCommand returns an error if the entry holds a command that is damaged, or that this release cannot apply.
+func checkCommand(l *raft.Log) error {
+	if l.Type != raft.LogCommand {
+		return nil
+	}
+
+	err := codec.CheckEntry(l.Data)
+	if err == nil || errors.Is(err, codec.ErrDamaged) {
+		return err
+	}
+
+	// The checksum matches, so the entry is not corrupt. A newer release must have written it.
+	return fmt.Errorf("%w: %w", errNewer, err)
 }
 
 // verifySimulated determines which snapshot and log entries of a simulated disk are valid. Like the function verify, it
