@@ -16,7 +16,8 @@ import (
 )
 
 // This file is the only one that opens or syncs the log file, which holds the votes and the body of the Raft log, for
-// the rest of the package. Two others know its format: boltfile.go validates it, and shrink.go compacts it.
+// the rest of the package. Three others know its format: boltfile.go validates it, logfile_scan.go reads its entries at
+// startup, and shrink.go compacts it.
 
 // syncsPerCommit is the number of fsync calls per bolt transaction: one for the data pages, and one for the meta
 // page that points to them.
@@ -77,7 +78,7 @@ func (d *Dir) openLogFile() (seams.Log, error) {
 }
 
 // readLog opens the Raft log read-only, calls read, and closes the log. The log file must have passed checkBolt, with
-// the result c.
+// the result c. The log is not safe for concurrent use.
 func (d *Dir) readLog(c *contents, read func(*logStore, *tail.Log) error) (err error) {
 	defer recoverAsError(&err)()
 
@@ -87,12 +88,14 @@ func (d *Dir) readLog(c *contents, read func(*logStore, *tail.Log) error) (err e
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 
-	log, err := d.withTail(file, c.hasTail)
-	if err != nil {
-		return err
-	}
+	return d.scanLog(file, func(scanned seams.Log) error {
+		log, err := d.withTail(scanned, c.hasTail)
+		if err != nil {
+			return err
+		}
 
-	return read(newLogStore(log, nil, nil), log)
+		return read(newLogStore(log, nil, nil), log)
+	})
 }
 
 func (d *Dir) openBolt(o *bbolt.Options) (_ seams.Log, err error) {
