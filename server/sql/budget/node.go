@@ -21,7 +21,7 @@ type Node struct {
 	cached         atomic.Int64 // Bytes of caches that sessions can rebuild; included in used.
 	unallocated    atomic.Int64 // Bytes of requests that are waiting for room; included in used.
 	gate           gate
-	alone          bool // Whether there is only one CPU.
+	nap            func(time.Duration) // Pauses a long-running statement; nil unless there is only one CPU.
 	unowned        SessionAccount
 	heap           atomic.Pointer[backstop] // Nil until WatchHeap is called.
 
@@ -49,7 +49,11 @@ type Node struct {
 // NewNode returns a Node with the given memory limits in bytes, per statement and for all sessions together.
 // processors is the number of CPUs.
 func NewNode(statement, all int64, processors int) *Node {
-	n := &Node{statement: statement, all: all, gate: newGate(processors), alone: processors == 1, runGC: runtime.GC}
+	n := &Node{statement: statement, all: all, gate: newGate(processors), runGC: runtime.GC}
+	if processors == 1 {
+		n.nap = nap
+	}
+
 	n.sessions, n.unowned.node = map[*SessionAccount]struct{}{}, n
 	n.long = map[weak.Pointer[byte]]longValue{}
 	n.limit.Store(all)

@@ -32,7 +32,7 @@ type meterHost TimeSlice
 
 func (h *meterHost) Pause() error {
 	t := (*TimeSlice)(h)
-	if t.began == 0 || clock()-t.checked >= yieldInterval/2 {
+	if t.began == 0 || clock()-t.checked >= stepInterval/2 {
 		t.Step()
 	}
 	if t.statement == nil {

@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestOneCPUStaysFree(t *testing.T) {
@@ -86,5 +88,33 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 	// The Go scheduler occasionally prefers the goroutine that has yielded.
 	if first < statements/2 {
 		t.Errorf("the new poller ran first in %d of %d statements", first, statements)
+	}
+}
+
+// In a bubble, the clock advances only while goroutines sleep, so it shows whether Step has slept.
+func TestStatementSleepsOnlyOnOneCPU(t *testing.T) {
+	const work = 20 * slice
+
+	for _, processors := range []int{1, 2, 16} {
+		node := NewNode(1, 1, processors)
+		if node.nap != nil {
+			node.nap = time.Sleep
+		}
+
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(time.Until(epoch) + time.Hour) // The function clock must be positive.
+			ts := node.NewTimeSlice(func() <-chan struct{} { return nil })
+
+			began := time.Now()
+			for range work / stepInterval {
+				time.Sleep(stepInterval)
+				ts.Step()
+			}
+
+			slept := time.Since(began) - work
+			if (slept > 0) != (processors == 1) || slept > work/10 {
+				t.Errorf("with %d CPUs, a statement of %v slept for %v", processors, work, slept)
+			}
+		})
 	}
 }
