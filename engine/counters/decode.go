@@ -67,6 +67,7 @@ func (d *Decoder) Add(in Node) error {
 
 	if len(in.Entries) > 0 {
 		n.data = slices.Clone(in.Entries)
+		n.stride = strideOf(n.data)
 	}
 
 	d.nodes = append(d.nodes, n)

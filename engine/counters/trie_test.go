@@ -2,6 +2,7 @@ package counters
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"runtime"
@@ -81,5 +82,94 @@ func TestArrayInLargeSet(t *testing.T) {
 
 	if got, err := array.Allocate(rules, keys, nil); err != nil || !slices.Equal(got, want) || !reflect.DeepEqual(encode(array), encode(single)) {
 		t.Errorf("got %v, %v; want %v and an equal set", got, err, want)
+	}
+}
+
+// checkStrides verifies the stride of every leaf below n, and returns the number of leaves that have one.
+func checkStrides(t *testing.T, n *node) (leaves int) {
+	if n == nil {
+		return 0
+	}
+
+	for _, child := range n.children {
+		leaves += checkStrides(t, child)
+	}
+	if n.stride == 0 {
+		return leaves
+	}
+
+	for i := range n.count {
+		if _, end := entryAt(n.data, i*n.stride); end != (i+1)*n.stride {
+			t.Fatalf("entry %d of a leaf with the stride %d ends at %d", i, n.stride, end)
+		}
+	}
+
+	return 1
+}
+
+// TestKeysOfEqualLength grows, shrinks, copies and decodes a set in which a few keys are one byte longer or shorter than
+// the others. With a wrong stride, a search would miss a key, which would then start again.
+func TestKeysOfEqualLength(t *testing.T) {
+	const keys, phase = 700, 2500
+
+	for seed := range testskip.Seeds(t, testskip.Count(t, 3, 60)) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		length := []int{8, 127, 200}[seed%3]
+		s, want, withStride := &Set{}, map[string]int64{}, 0
+
+		for i := range 4 * phase {
+			n := rng.IntN(keys)
+			key := fmt.Sprintf("%0*d", length, n)
+			if n < 4 {
+				key = fmt.Sprintf("%0*d", length+n%2*2-1, seed*4+uint64(n))
+			}
+
+			if deleting := i/phase%2 == 1; deleting && rng.IntN(10) > 0 {
+				s.Delete(key)
+				delete(want, key)
+			} else {
+				want[key]++
+				if got, err := s.Next(rules, key); err != nil || got != want[key] {
+					t.Fatalf("seed %d: key %s returned %d, %v; want %d", seed, key, got, err, want[key])
+				}
+			}
+
+			switch rng.IntN(200) {
+			case 0:
+				decoded, err := encode(s).decode()
+				if err != nil {
+					t.Fatal(err)
+				}
+				s = decoded[0]
+			case 1, 2, 3, 4:
+				withStride += checkStrides(t, s.keys.root)
+				s = s.Fork()
+			}
+		}
+
+		if withStride == 0 {
+			t.Errorf("seed %d: no leaf had a stride", seed)
+		}
+	}
+}
+
+// TestPrefetchStaysWithinLeaves halves leaves of every size toward their first, middle and last entries.
+func TestPrefetchStaysWithinLeaves(t *testing.T) {
+	for _, length := range []int{3, 36, MaxKey} {
+		var data []byte
+		name := func(i int) string { return fmt.Sprintf("%0*d", length, i) }
+
+		for count := 1; count <= leafMax; count++ {
+			data = insert(data, len(data), []byte(name(count)), 1)
+			for _, key := range []string{"", name(count / 2), "z"} {
+				p := leafPart{data: data, count: count, stride: strideOf(data)}
+				for p.worthHalving() {
+					p.halve(key)
+				}
+				if len(p.data) != p.count*p.stride {
+					t.Fatalf("%d keys of %d bytes: %d entries have %d bytes", count, length, p.count, len(p.data))
+				}
+			}
+		}
 	}
 }

@@ -1,7 +1,7 @@
 package counters
 
 // nodeBytes is the size of a node without its data.
-const nodeBytes = 80
+const nodeBytes = 96
 
 // Unshared returns the number of bytes that s keeps in memory in addition to a later version of the same set. Its
 // running time is proportional to the result.
