@@ -52,6 +52,7 @@ var published = []publishedRow{
 	{"committed values/s, one client", "durable", "Committed1", rateCell, seqdDisk, false},
 	{"per-key IDs/s, durable", "durable", "ExistingKeys32", rateCell, seqdDisk, true},
 	{"CPU µs per per-key ID", "durable", "ExistingKeys32", cpuCell, seqdDisk, false},
+	{"per-key IDs/s, pipelined", "durable", "PipelinedKeys100", rateCell, seqdDisk, false},
 	{"gapless numbers/s, one key", "keys", "Requests32", rateCell, seqdDisk, true},
 	{label: "*Tables and connections*"},
 	{"table row updates/s", "rows", "OwnRows32", rateCell, seqdDisk, true},

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"seqd/cmd/benchsuite/load"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -135,8 +136,33 @@ func (s *suite) countersPerKey() error {
 	if err := s.againstRedis("ExistingKeys", "counters per key", servers, existingKeysLoad.calls); err != nil {
 		return err
 	}
+	// PostgreSQL runs a pipeline as one transaction, so upserts of random keys would deadlock.
+	if err := s.pipelinedKeys(without(servers, postgres)); err != nil {
+		return err
+	}
 
 	return existingKeysLoad.check(servers)
+}
+
+// pipelinedKeys measures pipelines of calls for existing keys, each of which is chosen at random.
+func (s *suite) pipelinedKeys(servers []*server) error {
+	const clients, depth = 8, 100
+
+	pipelines := workload(func(v *server) load.Workload {
+		if v.name == redisDurable {
+			return load.Redis{Addr: v.addr, Command: []string{"INCR"}, Argument: randomKey, Depth: depth, Varied: true}
+		}
+		call := load.Statement{SQL: nextKeyed, Argument: randomKey}
+		return load.SQL{DSN: v.dsn(), Script: []load.Statement{call}, Depth: depth, Varied: true}
+	})
+
+	m, err := s.alternateDurable("PipelinedKeys100", servers, clients*depth, pipelines.from(clients))
+	if err != nil {
+		return err
+	}
+
+	s.rows = append(s.rows, durableRows(m, fmt.Sprintf("counters per key, pipelines of %d", depth), clients)...)
+	return nil
 }
 
 // againstRedis measures a workload in which every call is durable, with 32 clients, 256 clients and one client.
@@ -161,14 +187,15 @@ func (s *suite) againstRedis(bench, name string, servers []*server, w workload) 
 	return nil
 }
 
-// alternateDurable is like alternate. It also checks that every call to seqd has waited for a log entry.
-func (s *suite) alternateDurable(bench string, servers []*server, clients int, open opener) (samples, error) {
+// alternateDurable is like alternate. It also checks that every call to seqd has waited for a log entry. The
+// clients have at most the given number of calls in progress.
+func (s *suite) alternateDurable(bench string, servers []*server, calls int, open opener) (samples, error) {
 	ours := servers[slices.IndexFunc(servers, func(v *server) bool { return v.name == seqdDisk })]
 	m, err := s.alternateCounting(bench, servers, ours, open)
 
-	// A client has one call in progress at a time, so an entry can hold at most one value for each client.
-	if perEntry := m.of(seqdDisk, perEntryUnit); err == nil && perEntry > float64(clients) {
-		err = fmt.Errorf("too few log entries were committed: %d clients received %g values per entry", clients, perEntry)
+	// An entry can hold at most one value for each call in progress.
+	if perEntry := m.of(seqdDisk, perEntryUnit); err == nil && perEntry > float64(calls) {
+		err = fmt.Errorf("too few log entries were committed: %d calls received %g values per entry", calls, perEntry)
 	}
 
 	return m, err

@@ -45,6 +45,24 @@ type Call struct {
 // Argument appends the argument of a call, such as a key, to b.
 type Argument func(b []byte, c Call) []byte
 
+// appendPipeline appends depth requests, and at least one. Unless they are varied, it copies the first, which costs the
+// client much less than encoding each.
+func appendPipeline(out []byte, depth int, varied bool, appendRequest func([]byte) []byte) []byte {
+	start := len(out)
+	out = appendRequest(out)
+	first := out[start:]
+
+	for range depth - 1 {
+		if varied {
+			out = appendRequest(out)
+		} else {
+			out = append(out, first...)
+		}
+	}
+
+	return out
+}
+
 // Pool is a set of connections to one server. It stays open between runs, but cannot be used after a run has failed.
 type Pool struct {
 	values  int64 // Values per call.

@@ -83,3 +83,25 @@ func TestSessions(t *testing.T) {
 		}
 	}
 }
+
+// A benchmark of many keys would measure one hot key if its pipelines repeated their first argument.
+func TestVariedPipelines(t *testing.T) {
+	var arguments int64
+	next := func(b []byte, _ Call) []byte {
+		arguments++
+		return strconv.AppendInt(append(b, "key"...), arguments, 10)
+	}
+
+	for _, s := range []session{
+		&sqlSession{SQL: SQL{Script: []Statement{{"SELECT $1", next}}, Depth: 3, Varied: true}},
+		&redisSession{Redis: Redis{Command: []string{"INCR"}, Argument: next, Depth: 3, Varied: true}},
+	} {
+		arguments = 0
+		sent := string(s.begin(nil, Call{}))
+		for _, key := range []string{"key1", "key2", "key3"} {
+			if strings.Count(sent, key) != 1 {
+				t.Errorf("%T sent %q, want %s once", s, sent, key)
+			}
+		}
+	}
+}

@@ -13,6 +13,7 @@ type Redis struct {
 	Command  []string // The command, without its last word.
 	Argument Argument // The last word.
 	Depth    int      // Number of times that the command is sent in one pipeline; 0 means 1.
+	Varied   bool     // Each command of a pipeline gets an argument of its own.
 }
 
 func (w Redis) values() int { return max(w.Depth, 1) }
@@ -42,14 +43,11 @@ func appendRedisLength(out []byte, kind byte, n int) []byte {
 }
 
 func (s *redisSession) begin(out []byte, c Call) []byte {
-	s.pending, s.argument = s.values(), s.Argument(s.argument[:0], c)
-	first := len(out)
-	out = AppendRedisCommand(out, s.Command, s.argument)
-	for once, i := out[first:], 1; i < s.Depth; i++ {
-		out = append(out, once...)
-	}
-
-	return out
+	s.pending = s.values()
+	return appendPipeline(out, s.Depth, s.Varied, func(out []byte) []byte {
+		s.argument = s.Argument(s.argument[:0], c)
+		return AppendRedisCommand(out, s.Command, s.argument)
+	})
 }
 
 func (s *redisSession) receive(in []byte, _ *[]byte) (rest []byte, done bool, err error) {

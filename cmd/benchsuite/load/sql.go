@@ -34,8 +34,9 @@ type SQL struct {
 	DSN    string // Connection string, which must disable TLS.
 	Script []Statement
 	Mode   Mode
-	Depth  int // Number of times that a statement is sent in one pipeline; 0 means 1. Simple does not support it.
-	Batch  int // Number of values that one execution of the script allocates; 0 means 1.
+	Depth  int  // Number of times that a statement is sent in one pipeline; 0 means 1. Simple does not support it.
+	Varied bool // Each statement of a pipeline gets an argument of its own.
+	Batch  int  // Number of values that one execution of the script allocates; 0 means 1.
 }
 
 func (w SQL) values() int { return max(w.Depth, 1) * max(w.Batch, 1) }
@@ -81,17 +82,30 @@ func (s *sqlSession) begin(out []byte, c Call) []byte {
 // request appends the messages for the current statement.
 func (s *sqlSession) request(out []byte) []byte {
 	statement := s.Script[s.step]
-	s.rows, s.argument = 0, s.argument[:0]
-	var parameters [][]byte
-	if statement.Argument != nil {
-		s.argument = statement.Argument(s.argument, s.call)
-		parameters = [][]byte{s.argument}
-	}
+	s.rows = 0
 	if s.Mode == Simple {
-		return must((&pgproto3.Query{String: strings.Replace(statement.SQL, "$1", string(s.argument), 1)}).Encode(out))
+		sql := statement.SQL
+		if statement.Argument != nil {
+			s.argument = statement.Argument(s.argument[:0], s.call)
+			sql = strings.Replace(sql, "$1", string(s.argument), 1)
+		}
+		return must((&pgproto3.Query{String: sql}).Encode(out))
 	}
 
-	first, name := len(out), strconv.Itoa(s.step)
+	out = appendPipeline(out, s.Depth, s.Varied, s.appendExecution)
+	return must((&pgproto3.Sync{}).Encode(out))
+}
+
+// appendExecution appends the extended-protocol messages that execute the current statement once.
+func (s *sqlSession) appendExecution(out []byte) []byte {
+	statement := s.Script[s.step]
+	var parameters [][]byte
+	if statement.Argument != nil {
+		s.argument = statement.Argument(s.argument[:0], s.call)
+		parameters = [][]byte{s.argument}
+	}
+
+	name := strconv.Itoa(s.step)
 	if s.Mode == Extended {
 		name = ""
 		out = must((&pgproto3.Parse{Query: statement.SQL}).Encode(out))
@@ -99,12 +113,7 @@ func (s *sqlSession) request(out []byte) []byte {
 
 	out = must((&pgproto3.Bind{PreparedStatement: name, Parameters: parameters}).Encode(out))
 	out = must((&pgproto3.Describe{ObjectType: 'P'}).Encode(out))
-	out = must((&pgproto3.Execute{}).Encode(out))
-	for once, i := out[first:], 1; i < s.Depth; i++ {
-		out = append(out, once...)
-	}
-
-	return must((&pgproto3.Sync{}).Encode(out))
+	return must((&pgproto3.Execute{}).Encode(out))
 }
 
 // must panics if encoding failed, which happens only if a message is too large for its length field.
