@@ -33,7 +33,6 @@ func TestListsOfRequestsDoNotScan(t *testing.T) {
 		rows  = 4000
 		count = "SELECT count(*) FROM sequence_requests "
 		list  = "'{10007,10008,10007,NULL,absent}'::text[]"
-		pairs = "('one', '10007'), ('one', '10008'), ('two', '10009')"
 	)
 
 	c, _ := start(t)
@@ -51,14 +50,9 @@ func TestListsOfRequestsDoNotScan(t *testing.T) {
 		for _, sql := range []string{
 			count + "WHERE %s AND request IN ('10007', '10008')",
 			count + "WHERE %s AND request = ANY (" + list + ")",
-			count + "WHERE %s AND (request = '10007' OR request = '10008' OR request = '10007')",
-			count + "WHERE %s AND request IN (SELECT unnest(" + list + "))",
 			count + "WHERE %s AND request = ANY (ARRAY(SELECT id FROM done))",
-			count + "WHERE %s AND (key, request) IN (" + pairs + ")",
-			count + "WHERE %s AND (key, request) IN (VALUES " + pairs + ")",
 			count + "JOIN done ON request = id WHERE %s",
 			count + "JOIN done ON (key, request) = (k, id) WHERE %s",
-			count + "JOIN unnest('{10007,10008}'::text[]) request USING (request) WHERE %s",
 			"DEALLOCATE ALL; PREPARE p AS " + count + "WHERE %s AND request = ANY ($1); EXECUTE p(" + list + ")",
 			"ROLLBACK; BEGIN; WITH d AS (DELETE FROM sequence_requests USING done WHERE %s AND request = id RETURNING 1) " +
 				"SELECT count(*) FROM d",
@@ -121,7 +115,8 @@ func TestLookupsMatchAnOrdinaryTable(t *testing.T) {
 		for _, request := range conditions {
 			where := strings.ReplaceAll(key, "@", "key") + " AND " + strings.ReplaceAll(request, "@", "request")
 			rows := func(table string) string {
-				return "ARRAY(SELECT value FROM " + table + " WHERE " + where + " ORDER BY 1)"
+				return "ARRAY(SELECT concat_ws(' ', sequence, key, request, value) " +
+					"FROM " + table + " WHERE " + where + " ORDER BY 1)"
 			}
 			c.expect("SELECT "+rows("sequence_requests")+" = "+rows("plain"), "[[t]]")
 		}

@@ -136,8 +136,6 @@ type keptResult struct {
 	// listed in nulls instead.
 	byKey map[string]struct{}
 	nulls []int
-	// lists caches the results of sublinkExpr.distinctValues, by the index of the hash key.
-	lists map[int][]value
 	share budget.Share
 }
 

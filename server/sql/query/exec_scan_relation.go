@@ -75,11 +75,6 @@ type restarter interface{ restart() error }
 func (it *relationIterator) restart() (err error) {
 	key := it.src.key
 	it.scan, it.keys = nil, it.keys[:0]
-	if keys, ok := it.src.rel.(*keysRelation); ok {
-		it.scan, err = keys.search(it.f, it.src)
-		return err
-	}
-
 	if key == nil {
 		it.scan, err = it.src.rel.Scan(it.f.Session)
 		return err
@@ -89,7 +84,7 @@ func (it *relationIterator) restart() (err error) {
 	case err != nil || v.IsNull():
 		return err
 	case key.any:
-		it.keys = distinctKeys(pgtypes.ElemOf(key.e.typ()), v.Array().Elems)
+		it.keys = distinctKeys(key.e.typ(), v.Array().Elems)
 	default:
 		it.keys = append(it.keys, v)
 	}
@@ -97,12 +92,12 @@ func (it *relationIterator) restart() (err error) {
 	return nil
 }
 
-// distinctKeys returns the distinct non-NULL values of type t in a list. The result is never nil.
-func distinctKeys(t pgtypes.OID, list []value) []value {
+// distinctKeys returns the distinct non-NULL values of an array.
+func distinctKeys(array pgtypes.OID, list []value) []value {
 	seen := map[string]bool{}
-	out := []value{}
+	var out []value
 	for _, v := range list {
-		if key := string(pgtypes.AppendKey(nil, t, v)); !v.IsNull() && !seen[key] {
+		if key := string(pgtypes.AppendKey(nil, pgtypes.ElemOf(array), v)); !v.IsNull() && !seen[key] {
 			seen[key] = true
 			out = append(out, v)
 		}
@@ -151,6 +146,11 @@ func (it *relationIterator) next() (bool, error) {
 // lookUp starts the search for one value.
 func (it *relationIterator) lookUp(v value) (err error) {
 	s, key := it.f.Session, it.src.key
+	if keys, ok := it.src.rel.(*keysRelation); ok {
+		it.scan, err = keys.lookUpAll(it.f, it.src, v)
+		return err
+	}
+
 	if c, ok := it.src.rel.(catalogRelation); ok {
 		it.f.joins.visited += c.t.LookupOverhead(s, key.column, v)
 		if key.choices != nil {

@@ -147,7 +147,7 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 	eq, _ := c.(*callExpr)
 	equality := eq != nil && equalityType(eq) != 0
 	if len(reads) == 1 {
-		if indexed && !it.hasNarrowerKey(c, g.conds) {
+		if indexed {
 			it.rows, it.scanCost, it.byKey = min(it.rows, rowsByKey), min(it.size, rowsByKey), true
 		} else if equality {
 			it.rows = max(1, it.rows*0.2)

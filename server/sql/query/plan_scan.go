@@ -190,9 +190,6 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 	if _, table := n.rel.(*heapRelation); table {
 		best = -1 // The key of a table is only an estimate, so useIndexes needs all conditions.
 	}
-	if _, keys := n.rel.(*keysRelation); keys && n.key != nil && n.key.any {
-		best = -1 // The scan may ignore a list; see keyext.Filter.
-	}
 
 	for i, c := range conds {
 		if i != best || n.key.choices != nil {

@@ -63,6 +63,42 @@ func (r *keysRelation) scan(s Session, filter keyext.Filter, tick func() error) 
 	return scan, err
 }
 
+// lookUpAll is like Lookup, but also uses the conditions of src on the other columns of the primary key. The
+// iterator still checks those conditions.
+func (r *keysRelation) lookUpAll(f *frame, src *relationSource, key value) (Scan, error) {
+	var filter keyext.Filter
+	filter[src.key.column] = []value{key}
+	own := ownSlots(src)
+	for _, c := range src.filter {
+		k := src.keyOf(c, own)
+		if k == nil || filter[k.column] != nil || f.joins.suspends(c) || isVolatile(c) {
+			continue
+		}
+
+		v, err := k.e.eval(f)
+		switch {
+		case err != nil:
+			return nil, err
+		case v.IsNull():
+			filter[k.column] = []value{}
+		case k.any:
+			filter[k.column] = append([]value{}, distinctKeys(k.e.typ(), v.Array().Elems)...)
+		default:
+			filter[k.column] = []value{v}
+		}
+	}
+
+	// A lookup takes one step without a row for each column of the filter. Any further steps are wasted.
+	steps := 0
+	return r.scan(f.Session, filter, func() error {
+		steps++
+		if steps > len(filter) {
+			f.joins.visited++ // A join replaces wasteful lookups with a hash table.
+		}
+		return f.tick()
+	})
+}
+
 // keysHint returns the hint for a call that matches no function, if the call looks like one of seqd_keys. Otherwise
 // it returns "".
 func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
