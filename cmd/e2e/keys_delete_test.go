@@ -151,14 +151,16 @@ func TestDeleteOldRequestsBesideCalls(t *testing.T) {
 					t.Errorf("call %d with key %s returned %s", n, key, got)
 					return
 				}
-				time.Sleep(time.Duration(n%5) * time.Millisecond) // Let some commits succeed.
+				time.Sleep(time.Duration(n%5*n/10) * time.Millisecond) // Longer and longer pauses let commits succeed.
 			}
 		})
 
-		for range 30 {
+		for committed := 0; committed < 10 && !t.Failed(); {
 			got := operator.outcome(steps.inSeqd())
 			conflict := key == "t1/2026" && strings.HasPrefix(got, "40001")
-			if got != "[]" && !conflict {
+			if got == "[]" {
+				committed++
+			} else if !conflict {
 				t.Errorf("beside calls with key %s: %s", key, got)
 			}
 		}

@@ -14,9 +14,9 @@ import (
 	"seqd/server/session/capacity"
 )
 
-// TestTableMemoryWarnsOnce checks that a warning is logged before rows are rejected, and that it is repeated only
+// TestTableMemoryWarnings checks that a warning is logged before rows are rejected, and that it is repeated only
 // at a higher threshold.
-func TestTableMemoryWarnsOnce(t *testing.T) {
+func TestTableMemoryWarnings(t *testing.T) {
 	m := newMemory()
 	var log bytes.Buffer
 	bound := capacity.New(100_000, 0, slog.New(slog.NewTextHandler(&log, nil)))

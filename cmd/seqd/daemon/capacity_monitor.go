@@ -31,13 +31,10 @@ func (m *member) checkCapacity(limits *capacity.Limits) {
 		return // The rest of the Raft log may delete the data.
 	}
 
-	var keys, audit capacity.Usage
+	var keys capacity.Usage
 	if m.node.CanLead() { // Only the leader's limit applies, so a follower's matters after a failover.
 		keys = m.keyMemoryUse()
 	}
-	if m.node.Serving() { // Only the leader measures the records.
-		audit.Used, audit.Limit = m.forward.AuditUsage()
-	}
 
-	m.node.SetWarnings(limits.Check(m.node.Contents(), keys, audit))
+	m.node.SetWarnings(limits.Check(m.node.Contents(), keys))
 }

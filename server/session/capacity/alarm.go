@@ -68,11 +68,6 @@ var (
 		effect: "new objects will be rejected at the --catalog-memory limit",
 		remedy: "raise --catalog-memory on every node, or drop unused objects and databases" + seeRunbook,
 	}
-	auditStore = store{
-		name:   "audit memory",
-		effect: "the oldest allocation records will be deleted at the limit",
-		remedy: "raise --catalog-memory on every node" + seeRunbook,
-	}
 )
 
 // message returns the log message for a usage of at least reserve.WarnPercent.

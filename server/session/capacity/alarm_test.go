@@ -49,7 +49,7 @@ func TestCheck(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		rows, catalog, private int64
-		keys, audit            Usage
+		keys                   Usage
 		want                   string
 	}{
 		"no limits":        {keys: Usage{Used: 100}},
@@ -59,14 +59,13 @@ func TestCheck(t *testing.T) {
 		"many keys":        {keys: Usage{800, 1000}, want: "key memory is nearly full"},
 		"no room for keys": {keys: Usage{999, 1000}, want: "key memory is full"},
 		"catalog":          {catalog: definitions, want: "catalog memory is full"},
-		"audit":            {audit: Usage{90, 100}, want: "audit memory is nearly full"},
 	} {
 		var log bytes.Buffer
 		l := New(c.rows, c.catalog, slog.New(slog.NewTextHandler(&log, nil)))
 		l.rows.private.Store(c.private)
 
-		l.Check(contents, c.keys, c.audit)
-		warnings := l.Check(contents, c.keys, c.audit) // The rate limit applies only to the server log.
+		l.Check(contents, c.keys)
+		warnings := l.Check(contents, c.keys) // The rate limit applies only to the server log.
 
 		for _, got := range []string{log.String(), strings.Join(warnings, "\n")} {
 			if !strings.Contains(got, c.want) || strings.Count(got, seeRunbook) != min(len(c.want), 1) {
@@ -74,4 +73,21 @@ func TestCheck(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestCheckWaitsAfterDropMeters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		contents := engine.NewStore().Contents()
+		l := New(0, 1, slog.New(slog.DiscardHandler))
+		l.Check(contents, Usage{})
+		l.DropMeters()
+
+		for _, wantMeasured := range []bool{false, true} {
+			warnings := l.Check(contents, Usage{})
+			if measured := l.catalog.sizer != nil; measured != wantMeasured || len(warnings) != 1 {
+				t.Errorf("measured is %v, want %v; the warnings are %q", measured, wantMeasured, warnings)
+			}
+			time.Sleep(keepSizer + time.Second)
+		}
+	})
 }

@@ -1,5 +1,5 @@
 // Package capacity enforces the limits on stored data: --table-memory for rows and --catalog-memory for object
-// definitions. It also warns before one of these limits, or the limit on keys or audit records, is reached.
+// definitions. It also warns before one of these limits, or the limit on keys, is reached.
 //
 // A limit covers what is committed, plus what the sessions of this node hold privately: temporary tables and
 // uncommitted changes. It is checked before a change is proposed and never when a log entry is applied, so existing
@@ -32,7 +32,7 @@ type Limits struct {
 	// committed row and those that only a savepoint keeps.
 	versions atomic.Int64
 
-	keyAlarm, auditAlarm alarm
+	keyAlarm alarm
 }
 
 // New returns the limits for rows and for the catalog, in bytes. A limit of 0 means no limit.
@@ -42,8 +42,7 @@ func New(rows, catalog int64, log *slog.Logger) *Limits {
 			newSizer: func() sizer[*engine.Contents] { return new(engine.RowSizer) }},
 		catalog: limit[*engine.Catalog]{max: catalog, alarm: alarm{store: catalogStore, log: log},
 			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) }},
-		keyAlarm:   alarm{store: keyStore, log: log},
-		auditAlarm: alarm{store: auditStore, log: log},
+		keyAlarm: alarm{store: keyStore, log: log},
 	}
 }
 
@@ -59,7 +58,7 @@ func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
 // periodically, because data also grows without a commit on this node.
 //
 // It ignores private data. During a commit, the same rows are briefly both private and committed.
-func (l *Limits) Check(c *engine.Contents, keys, audit Usage) (warnings []string) {
+func (l *Limits) Check(c *engine.Contents, keys Usage) (warnings []string) {
 	check := func(a *alarm, u Usage) {
 		a.observe(u)
 		if u.percent() >= reserve.WarnPercent {
@@ -70,7 +69,6 @@ func (l *Limits) Check(c *engine.Contents, keys, audit Usage) (warnings []string
 	check(&l.keyAlarm, keys)
 	check(&l.rows.alarm, l.rows.committed(c))
 	check(&l.catalog.alarm, l.catalog.committed(c.Catalog))
-	check(&l.auditAlarm, audit)
 
 	return warnings
 }
@@ -95,13 +93,15 @@ type limit[State any] struct {
 	alarm    alarm
 	ledger   reserve.Ledger
 
-	mu     sync.Mutex
-	sizer  sizer[State] // Nil unless a measurement was made within keepSizer.
-	expiry *time.Timer
+	mu       sync.Mutex
+	sizer    sizer[State] // Nil unless a measurement was made within keepSizer.
+	expiry   *time.Timer
+	measured int64     // The result of the last measurement, in bytes.
+	dropped  time.Time // When the sizer was last dropped.
 }
 
 // keepSizer is how long an unused sizer is kept. It must expire because it keeps the last measured state in memory,
-// even after another node has deleted that data.
+// even after another node has deleted that data. While there is a limit, Limits.Check keeps it up to date instead.
 const keepSizer = 30 * time.Second
 
 func (l *limit[State]) measure(s State) int64 {
@@ -118,13 +118,15 @@ func (l *limit[State]) measure(s State) int64 {
 		l.expiry.Reset(keepSizer)
 	}
 
-	return l.sizer.Measure(s)
+	l.measured = l.sizer.Measure(s)
+	return l.measured
 }
 
 func (l *limit[State]) dropSizer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sizer = nil
+	l.dropped = time.Now()
 }
 
 func (l *limit[State]) usage(s State) Usage { return Usage{l.measure(s) + l.private.Load(), l.max} }
@@ -137,7 +139,17 @@ func (l *limit[State]) committed(s State) Usage {
 	if l.max == 0 {
 		return Usage{}
 	}
-	return Usage{l.measure(s), l.max}
+
+	// After DropMeters, memory is short, and a measurement would visit all data. A warning can wait.
+	l.mu.Lock()
+	justDropped := l.sizer == nil && time.Since(l.dropped) < keepSizer
+	used := l.measured
+	l.mu.Unlock()
+
+	if !justDropped {
+		used = l.measure(s)
+	}
+	return Usage{used, l.max}
 }
 
 func (l *limit[State]) warnIfNearlyFull(s State) {
