@@ -15,7 +15,7 @@ const shortHistory = 1 << 20
 
 // GetLog implements raft.LogStore.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
-	if index == 1 && l.committedAsLeader(index) && l.snapshotCoversLongHistory() {
+	if index == 1 && l.committedAsLeader(index) && l.snapshotCoversLongHistory() && !l.lacksSnapshot() {
 		return raft.ErrLogNotFound
 	}
 	return l.installable.GetLog(index, entry)

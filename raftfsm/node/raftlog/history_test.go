@@ -20,16 +20,18 @@ func TestLeaderHidesStartOfLongHistory(t *testing.T) {
 	for name, c := range map[string]struct {
 		raft     Raft
 		snapshot uint64
+		damaged  bool
 		hidden   bool
 	}{
-		"long history":  {&leading{}, 3, true},
-		"short history": {&leading{}, 2, false},
-		"no snapshot":   {&leading{}, 0, false},
-		"follower":      {&limits{}, 3, false},
+		"long history":     {raft: &leading{}, snapshot: 3, hidden: true},
+		"short history":    {raft: &leading{}, snapshot: 2},
+		"no snapshot":      {raft: &leading{}},
+		"damaged snapshot": {raft: &leading{}, snapshot: 3, damaged: true},
+		"follower":         {raft: &limits{}, snapshot: 3},
 	} {
 		snapshots := raft.NewInmemSnapshotStore()
 		l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: snapshots, FSM: &appliedUpTo{},
-			Now: func() time.Duration { return 0 }})
+			Now: func() time.Duration { return 0 }, LacksSnapshot: func() bool { return c.damaged }})
 		must.OK(t, err)
 		l.Attach(c.raft)
 

@@ -31,6 +31,8 @@ type Config struct {
 	Now       func() time.Duration // The clock of the leader lease.
 	// Lost is called with the proof that the cluster has lost commits. The node must then leave the cluster.
 	Lost func(*LostCommit)
+	// LacksSnapshot reports whether the newest snapshot may be missing or damaged.
+	LacksSnapshot func() bool
 
 	// Budget overrides the minimum size limit of the log, in bytes, unless it is 0.
 	Budget int64
@@ -41,13 +43,14 @@ type Config struct {
 // Log is the raft.LogStore that a node passes to Raft.
 type Log struct {
 	*installable
-	readAhead   *readAhead
-	receipts    *receipts
-	bounded     *boundedLog
-	leastBudget int64                // In bytes.
-	raft        atomic.Pointer[Raft] // Nil until Attach is called.
-	lost        func(*LostCommit)
-	recalled    uint64 // Config.CommitIndex if the log has that entry, and otherwise 0.
+	readAhead     *readAhead
+	receipts      *receipts
+	bounded       *boundedLog
+	leastBudget   int64                // In bytes.
+	raft          atomic.Pointer[Raft] // Nil until Attach is called.
+	lost          func(*LostCommit)
+	lacksSnapshot func() bool
+	recalled      uint64 // Config.CommitIndex if the log has that entry, and otherwise 0.
 }
 
 // Raft is the part of raft.Raft that the log uses.
@@ -64,7 +67,7 @@ var _ raft.MonotonicLogStore = (*Log)(nil)
 
 // New wraps c.Store in all layers.
 func New(c Config) (_ *Log, err error) {
-	l := &Log{leastBudget: cmp.Or(c.Budget, logBudget), lost: c.Lost}
+	l := &Log{leastBudget: cmp.Or(c.Budget, logBudget), lost: c.Lost, lacksSnapshot: c.LacksSnapshot}
 	l.bounded = newBoundedLog(c.Store, l.leastBudget, c.Last, c.Sizes, c.OverBudget)
 	l.receipts = &receipts{LogStore: l.bounded, now: c.Now}
 	l.readAhead = &readAhead{LogStore: l.receipts, sizes: l.bounded, limit: l.leastBudget, fsm: c.FSM, committedAsLeader: l.committedAsLeader}

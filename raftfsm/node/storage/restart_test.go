@@ -359,3 +359,35 @@ func TestNothingIsWrittenToAnotherNodesDirectory(t *testing.T) {
 		}
 	})
 }
+
+// A leader finds damage in the middle of its snapshot only when it opens it for a follower.
+func TestUnreadableSnapshotIsReplaced(t *testing.T) {
+	withTampered(t, func(open func(*testing.T) *tampered) {
+		x := open(t)
+		if _, _, err := x.Snapshots.Open("superseded"); err == nil || x.LacksSnapshot() {
+			t.Fatalf("opening an old snapshot returned %v, and LacksSnapshot is %v", err, x.LacksSnapshot())
+		}
+
+		id := x.watched.remembered().ID
+		path := x.path(filepath.Join(snapshotsDir, id, stateFile))
+		state, err := os.ReadFile(path)
+		must.OK(t, err)
+		state[len(state)-1]++
+		put(t, path, string(state))
+
+		for range 3 {
+			if _, _, err := x.Snapshots.Open(id); err == nil {
+				t.Fatal("the damaged snapshot was opened")
+			}
+		}
+		must.OK(t, x.watched.failure()) // No attempt to replace it has failed.
+		if !x.LacksSnapshot() {
+			t.Error("the damaged snapshot does not cause another")
+		}
+
+		must.OK(t, x.snapshot(301))
+		if x.LacksSnapshot() {
+			t.Error("the new snapshot causes another")
+		}
+	})
+}

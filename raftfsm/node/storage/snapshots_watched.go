@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,6 +76,21 @@ func (w *watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint
 		ConfigurationIndex: membersIndex,
 	}
 	return &watchedSink{SnapshotSink: sink, store: w, meta: meta}, nil
+}
+
+// Open implements raft.SnapshotStore. It verifies the checksum, which CheckRestart does not. If the newest snapshot
+// cannot be opened, it counts as one failed snapshot, however often Raft tries to send it.
+func (w *watchedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, contents, err := w.snapshotStore.Open(id)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if err != nil && w.newest != nil && w.newest.ID == id {
+		w.failures = max(w.failures, 1)
+	}
+
+	return meta, contents, err
 }
 
 // ended records that a snapshot has been finished, or has failed with err.

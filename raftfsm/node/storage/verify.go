@@ -247,7 +247,7 @@ func verifyEntries(s *logStore, first, last, currentTerm uint64) error {
 	return nil
 }
 
-// checkCommand returns an error if the entry holds a command that is damaged, or that this release cannot apply.
+// checkCommand returns an error if the entry holds a command that is damaged, or has a newer version or type.
 func checkCommand(l *raft.Log) error {
 	if l.Type != raft.LogCommand {
 		return nil
