@@ -68,15 +68,10 @@ func (s *keyStore) keyContents() []any {
 	contents := []any{s.KeyUsage()}
 	sets, _ := s.StoredKeys()
 	for _, x := range sets {
-		contents = append(contents, x.ID, x.Set.Usage(), x.Set.Suspended(), x.Set.Offset())
-		for key, value := range x.Set.All {
-			contents = append(contents, KeyValue{key, value})
-		}
-
-		cursor := x.Set.RequestCursor()
-		for request, ok := cursor.Next(); ok; request, ok = cursor.Next() {
-			contents = append(contents, request)
-		}
+		header := counters.Encode([]*counters.Set{x.Set}, func(n counters.Node) {
+			contents = append(contents, n.Children, string(n.Entries))
+		})
+		contents = append(contents, x.ID, header)
 	}
 
 	return contents

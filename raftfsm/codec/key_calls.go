@@ -14,6 +14,7 @@ func keyCalls(c *coder, n protowire.Number, calls *[]engine.KeyCall) {
 	var pool textPool
 	if c.number == n {
 		count, size := c.measure()
+		count = min(count, engine.MaxAllocate) // The calls have not been validated yet.
 		*calls = slices.Grow(*calls, count)
 		pool.reserve(count, size)
 	} else if !c.decoding {
@@ -28,14 +29,14 @@ func keyCalls(c *coder, n protowire.Number, calls *[]engine.KeyCall) {
 func estimateKeyCalls(calls []engine.KeyCall) int {
 	const (
 		perEntry = 48
-		perCall  = 12
+		perCall  = 6 // Its tag and length, the tags of its OIDs, and the flag Chained.
 		perText  = 2
 	)
 
 	size := perEntry
 	for i := range calls {
 		call := &calls[i]
-		size += perCall
+		size += perCall + protowire.SizeVarint(uint64(call.ID.Database)) + protowire.SizeVarint(uint64(call.ID.Sequence))
 		if call.Idempotent {
 			size += 2*perText + len(call.Request) // The flag is as large as an empty text.
 		}

@@ -18,12 +18,12 @@ func keyedEntries() map[string]Entry {
 	same := func(key string) func() string { return func() string { return key } }
 	few := []string{random(), random(), random(), random(), random()}
 
-	id := engine.SequenceID{Database: 5, Sequence: 16384}
+	id := engine.SequenceID{Database: 1 << 30, Sequence: 1<<30 + 1}
 	entries := map[string]Entry{}
 	add := func(name string, key, request func() string) {
 		array := engine.KeyCall{ID: id}
 		var pipeline []engine.KeyCall
-		for range 2000 {
+		for range 1600 {
 			call := engine.KeyCall{ID: id, Keys: []string{key()}, Chained: true}
 			array.Keys = append(array.Keys, call.Keys...)
 			if request != nil {
@@ -67,7 +67,7 @@ func TestOnlyRepeatedKeysStayCompressed(t *testing.T) {
 	}
 }
 
-func TestBackoffEndsAndSparesCommits(t *testing.T) {
+func TestLimitsOfBackoff(t *testing.T) {
 	var p Packer
 	varied := encode(t, keyedEntries()["varied long keys in a pipeline"])
 	if got := countPacked(&p, varied, backoffFactor+2); got != 2 {
@@ -76,13 +76,19 @@ func TestBackoffEndsAndSparesCommits(t *testing.T) {
 	if got := countPacked(&p, encode(t, manySequences(400)), 2); got != 2 {
 		t.Errorf("%d of 2 commits were compressed during the backoff", got)
 	}
+
+	keys := slices.Repeat([]string{strings.Repeat("k", 36)}, engine.MaxAllocate)
+	large := encode(t, Entry{Command: &engine.Allocate{Calls: []engine.KeyCall{{Keys: keys}}}})
+	if countPacked(&p, large, 1) != 1 {
+		t.Errorf("an entry of %d bytes was not compressed during the backoff", len(large))
+	}
 }
 
 func TestKeyedCallsShareHeapAllocations(t *testing.T) {
 	for name, e := range keyedEntries() {
 		var b []byte
-		encoding := testing.AllocsPerRun(1, func() { b, _ = EncodeEntry(e) })
-		decoding := testing.AllocsPerRun(1, func() { _, _ = DecodeEntry(b) })
+		encoding := testing.AllocsPerRun(10, func() { b, _ = EncodeEntry(e) })
+		decoding := testing.AllocsPerRun(10, func() { _, _ = DecodeEntry(b) })
 		if encoding > 5 || decoding > 15 {
 			t.Errorf("%s: encoding needs %v allocations, and decoding %v", name, encoding, decoding)
 		}

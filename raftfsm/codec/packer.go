@@ -7,10 +7,14 @@ const (
 	worthwhileRatio = 4
 	// backoffFactor times the size of an entry that has missed this ratio is the number of bytes until the next trial.
 	backoffFactor = 32
+	// maxPlainSize is the largest keyed entry that stays uncompressed, in bytes. A larger one would not fit in a record
+	// of the tail log, and would then need two syncs instead of one.
+	maxPlainSize = 120 << 10
 )
 
-// Packer compresses a stream of entries, but omits keyed calls while they compress badly. Calls that repeat a few keys
-// shrink to almost nothing, and quickly. Random keys or request IDs only halve, for a third of the calls' CPU time.
+// Packer compresses a stream of entries, but leaves keyed calls uncompressed while they compress badly. Calls that
+// repeat a few keys shrink to almost nothing, and quickly. Random keys or request IDs only halve, for a third of the
+// calls' CPU time.
 //
 // The zero value is ready to use, and safe for concurrent use.
 type Packer struct {
@@ -19,7 +23,7 @@ type Packer struct {
 
 // Pack is like the function Pack, but may return an entry of keyed calls unchanged.
 func (p *Packer) Pack(entry []byte, format uint64) []byte {
-	if len(entry) < minPackSize || entry[1] != typeAllocate {
+	if len(entry) < minPackSize || len(entry) > maxPlainSize || entry[1] != typeAllocate {
 		return Pack(entry, format)
 	}
 
