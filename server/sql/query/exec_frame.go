@@ -70,7 +70,7 @@ func (f *frame) up(n int) *frame {
 	return f
 }
 
-// tick counts a unit of work. It periodically yields the CPU and checks for cancellation.
+// tick counts a unit of work. It periodically takes turns with other statements, and checks for cancellation.
 func (r *execution) tick() error {
 	if r.timeSlice.Tick() {
 		r.timeSlice.Step()
