@@ -125,8 +125,11 @@ func (l *limit[State]) measure(s State) int64 {
 func (l *limit[State]) dropSizer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sizer = nil
-	l.dropped = time.Now()
+
+	if l.sizer != nil {
+		l.sizer = nil
+		l.dropped = time.Now()
+	}
 }
 
 func (l *limit[State]) usage(s State) Usage { return Usage{l.measure(s) + l.private.Load(), l.max} }

@@ -115,7 +115,7 @@ func TestLookupsMatchAnOrdinaryTable(t *testing.T) {
 		for _, request := range conditions {
 			where := strings.ReplaceAll(key, "@", "key") + " AND " + strings.ReplaceAll(request, "@", "request")
 			rows := func(table string) string {
-				return "ARRAY(SELECT concat_ws(' ', sequence, key, request, value) " +
+				return "ARRAY(SELECT concat_ws(' ', sequence::oid, key, request, value) " +
 					"FROM " + table + " WHERE " + where + " ORDER BY 1)"
 			}
 			c.expect("SELECT "+rows("sequence_requests")+" = "+rows("plain"), "[[t]]")
