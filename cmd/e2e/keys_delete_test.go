@@ -155,12 +155,13 @@ func TestDeleteOldRequestsBesideCalls(t *testing.T) {
 			}
 		})
 
+		deadline := time.Now().Add(2 * time.Minute)
 		for committed := 0; committed < 10 && !t.Failed(); {
 			got := operator.outcome(steps.inSeqd())
 			conflict := key == "t1/2026" && strings.HasPrefix(got, "40001")
 			if got == "[]" {
 				committed++
-			} else if !conflict {
+			} else if !conflict || time.Now().After(deadline) {
 				t.Errorf("beside calls with key %s: %s", key, got)
 			}
 		}

@@ -31,7 +31,7 @@ type Config struct {
 	Now       func() time.Duration // The clock of the leader lease.
 	// Lost is called with the proof that the cluster has lost commits. The node must then leave the cluster.
 	Lost func(*LostCommit)
-	// LacksSnapshot reports whether the newest snapshot may be missing or damaged.
+	// LacksSnapshot reports whether the newest snapshot may be missing or damaged. It must not be nil on a leader.
 	LacksSnapshot func() bool
 
 	// Budget overrides the minimum size limit of the log, in bytes, unless it is 0.

@@ -78,8 +78,8 @@ func (w *watchedSnapshots) Create(version raft.SnapshotVersion, index, term uint
 	return &watchedSink{SnapshotSink: sink, store: w, meta: meta}, nil
 }
 
-// Open implements raft.SnapshotStore. It verifies the checksum, which CheckRestart does not. If the newest snapshot
-// cannot be opened, it counts as one failed snapshot, however often Raft tries to send it.
+// Open implements raft.SnapshotStore. The library verifies the checksum, which CheckRestart does not. If the newest
+// snapshot cannot be opened, it counts as one failed snapshot, however often Raft tries to send it.
 func (w *watchedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, contents, err := w.snapshotStore.Open(id)
 
@@ -123,8 +123,8 @@ func (w *watchedSnapshots) failure() error {
 	return fmt.Errorf("its snapshots keep failing: %w", w.cause)
 }
 
-// LacksSnapshot reports whether the last snapshot has failed, or CheckRestart has found it missing. The node should
-// then take another. Even if a restart would not need it, a follower may.
+// LacksSnapshot reports whether the last snapshot has failed or cannot be opened, or CheckRestart has found it
+// missing. The node should then take another. Even if a restart would not need it, a follower may.
 func (s *Store) LacksSnapshot() bool {
 	if s.watched == nil {
 		return false

@@ -151,8 +151,8 @@ func (r *Reader) Sequences(s Session) ([]*engine.Sequence, error) {
 }
 
 // Filter restricts a scan. It has the accepted values of SequenceColumn, KeyColumn and RequestColumn, without
-// duplicates or NULL. A nil list accepts any value. A scan ignores a list of several values if reading the rows costs
-// less than looking the values up, so the caller must check such a list again.
+// duplicates or NULL. A nil list accepts any value. A scan ignores a list of several request IDs if reading the rows
+// costs less than looking them up, so the caller must check such a list again.
 type Filter [3][]pgtypes.Value
 
 // Scan is a running scan of a table. It holds at most one leaf of a trie in memory, and need not be closed.
@@ -309,7 +309,7 @@ func (sc *Scan) startSequence() (err error) {
 	keys := sc.filter[KeyColumn]
 	switch {
 	case sc.set.Len() == 0:
-	case keys != nil && len(keys) <= max(sc.rowCount(), shortList):
+	case keys != nil:
 		sc.nextKey = listedKeys(keys)
 	case sc.table == Keys:
 		sc.next = sc.set.KeyCursor().Next
@@ -325,14 +325,6 @@ func (sc *Scan) startSequence() (err error) {
 // shortList is the number of lookups that cost about as much as reading one leaf of a trie.
 const shortList = 16
 
-// rowCount returns the number of rows that the current sequence has in the table.
-func (sc *Scan) rowCount() int {
-	if sc.table == Keys {
-		return sc.set.Len()
-	}
-	return int(sc.set.Usage().Requests)
-}
-
 // searchesEachKey reports whether searching every key for the filter's request IDs costs less than reading all
 // requests. That is not the case if most keys have only a few requests.
 func (sc *Scan) searchesEachKey() bool {
@@ -343,12 +335,15 @@ func (sc *Scan) searchesEachKey() bool {
 
 // startKey continues the scan with one key of the current sequence.
 func (sc *Scan) startKey(key string) {
+	value, found := sc.set.Get(key)
+	if !found {
+		return // Every request's key exists.
+	}
+
 	requests := sc.filter[RequestColumn]
 	switch {
 	case sc.table == Keys:
-		if value, found := sc.set.Get(key); found {
-			sc.next = once(counters.Request{Key: key, Value: value})
-		}
+		sc.next = once(counters.Request{Key: key, Value: value})
 	case requests != nil && (len(requests) <= shortList || len(requests) < sc.set.RequestsNear(key)):
 		sc.key = key
 		sc.requests = requests

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,6 +23,7 @@ func (v *View) warnings() (lines []string) {
 	}
 
 	for _, text := range texts {
+		slices.Sort(names[text])
 		noun := "node"
 		if len(names[text]) > 1 {
 			noun = "nodes"
