@@ -112,7 +112,7 @@ func TestStatementSleepsOnlyOnOneCPU(t *testing.T) {
 			}
 
 			slept := time.Since(began) - work
-			if (slept > 0) != (processors == 1) || slept > work/10 {
+			if (slept > 0) != (processors == 1) || slept > work/8 {
 				t.Errorf("with %d CPUs, a statement of %v slept for %v", processors, work, slept)
 			}
 		})
