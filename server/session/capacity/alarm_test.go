@@ -84,7 +84,12 @@ func TestCheckWaitsAfterDropMeters(t *testing.T) {
 
 		for _, wantMeasured := range []bool{false, true} {
 			warnings := l.Check(contents, Usage{})
-			if measured := l.catalog.sizer != nil; measured != wantMeasured || len(warnings) != 1 {
+
+			l.catalog.mu.Lock()
+			measured := l.catalog.sizer != nil
+			l.catalog.mu.Unlock()
+
+			if measured != wantMeasured || len(warnings) != 1 {
 				t.Errorf("measured is %v, want %v; the warnings are %q", measured, wantMeasured, warnings)
 			}
 			time.Sleep(keepSizer + time.Second)
