@@ -37,7 +37,7 @@ func (n *Node) newArchiver() *archive.Archiver {
 }
 
 // staysNonVoter reports whether this node neither votes nor waits for its promotion.
-func (n *Node) staysNonVoter() bool { return !n.isVoter() && (n.config.NonVoter || n.hasFinalRole()) }
+func (n *Node) staysNonVoter() bool { return !n.IsVoter() && (n.config.NonVoter || n.hasFinalRole()) }
 
 func (n *Node) logArchiveNote(ctx context.Context, term uint64, note attachment.Note) error {
 	if note.Kind == attachment.NoteHeartbeat {

@@ -19,7 +19,7 @@ const askTimeout = time.Second
 func (n *Node) askVoters(ctx context.Context) (answers []peer.Status, missing []string, voters int) {
 	others := n.otherVoters()
 	voters = len(others)
-	if n.isVoter() {
+	if n.IsVoter() {
 		voters++
 	}
 

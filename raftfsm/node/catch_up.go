@@ -205,13 +205,13 @@ func (n *Node) reportedApplied() uint64 {
 // hasFinalRole reports whether this node is a voter, or has joined as a non-voter.
 func (n *Node) hasFinalRole() bool {
 	selfAsNonVoter := func(m codec.Member) bool { return m.ID == n.identity.Node && !m.Voter }
-	return n.isVoter() || slices.ContainsFunc(n.fsm.Members(), selfAsNonVoter)
+	return n.IsVoter() || slices.ContainsFunc(n.fsm.Members(), selfAsNonVoter)
 }
 
 // othersKnowRole reports whether all working voters know that this node has become a voter. Until then, they would
 // neither vote for it nor ask for its vote if the leader stopped.
 func (n *Node) othersKnowRole(ctx context.Context) bool {
-	if n.startup.wasVoter || !n.isVoter() {
+	if n.startup.wasVoter || !n.IsVoter() {
 		return true
 	}
 

@@ -354,8 +354,8 @@ func TestWrongJoinerIsNotPromoted(t *testing.T) {
 		b.start()
 		time.Sleep(3 * time.Second)
 
-		if n := b.node.Load(); n.isVoter() || n.Health().Reason != peer.ReasonDiffers {
-			t.Errorf("voter: %t, %+v", n.isVoter(), n.Health())
+		if n := b.node.Load(); n.IsVoter() || n.Health().Reason != peer.ReasonDiffers {
+			t.Errorf("voter: %t, %+v", n.IsVoter(), n.Health())
 		}
 
 		a.stop(true)

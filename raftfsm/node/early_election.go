@@ -60,7 +60,7 @@ func (n *Node) newEarlyElection() *earlyElection {
 		port:     n.config.Peer,
 		life:     n.life,
 		logger:   n.config.Logger,
-		isVoter:  n.isVoter,
+		isVoter:  n.IsVoter,
 		differs:  n.guard.Differs,
 		campaign: n.campaign,
 	}

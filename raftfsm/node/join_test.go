@@ -47,7 +47,7 @@ func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
 		x.openAll(second, third)()
 
 		for _, m := range []*testNode{second, third} {
-			if n := m.node.Load(); n == nil || !n.isVoter() {
+			if n := m.node.Load(); n == nil || !n.IsVoter() {
 				t.Fatalf("%s is ready, but is not a voter", m.name)
 			}
 		}

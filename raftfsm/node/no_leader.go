@@ -27,7 +27,7 @@ func (n *Node) surveyVoters(ctx context.Context) noLeader {
 	answers, missing, voters := n.askVoters(ctx)
 
 	var full []string
-	if n.isVoter() && n.stall.isFull() {
+	if n.IsVoter() && n.stall.isFull() {
 		full = append(full, n.name(n.identity.Node))
 	}
 

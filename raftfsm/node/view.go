@@ -27,10 +27,8 @@ func (n *Node) otherVoters() (list []raft.Server) {
 // quorum returns the size of a quorum. This node must be a voter.
 func (n *Node) quorum() int { return (len(n.otherVoters())+1)/2 + 1 }
 
-// CanLead reports whether this node is a voter, and can therefore become the leader.
-func (n *Node) CanLead() bool { return n.isVoter() }
-
-func (n *Node) isVoter() bool {
+// IsVoter reports whether this node is a voter, and can therefore become the leader.
+func (n *Node) IsVoter() bool {
 	for _, x := range n.servers() {
 		if string(x.ID) == n.identity.Node {
 			return x.Suffrage == raft.Voter && n.startup.isAdmitted()

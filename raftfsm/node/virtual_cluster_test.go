@@ -95,7 +95,7 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		x.nodes = append(x.nodes, n)
 	}
 
-	eventually(t, "all nodes are voters", func() bool { return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.isVoter() }) })
+	eventually(t, "all nodes are voters", func() bool { return !slices.ContainsFunc(x.nodes, func(n *Node) bool { return !n.IsVoter() }) })
 	time.Sleep(3 * time.Second) // Let the leader raise the format, and let its first lease expire.
 	synctest.Wait()             // A renewal of the lease may be due at this instant. Let it reach all logs.
 	return x

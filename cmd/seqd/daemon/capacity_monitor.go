@@ -32,7 +32,7 @@ func (m *member) checkCapacity(limits *capacity.Limits) {
 	}
 
 	var keys capacity.Usage
-	if m.node.CanLead() { // Only the leader's limit applies, so a follower's matters after a failover.
+	if m.node.IsVoter() { // Only the leader's limit applies, so a follower's matters after a failover.
 		keys = m.keyMemoryUse()
 	}
 
