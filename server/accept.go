@@ -8,7 +8,7 @@ import (
 
 	"seqd/protocol/accept"
 	"seqd/protocol/eventloop"
-	"seqd/protocol/logthrottle"
+	"seqd/protocol/logsink"
 	"seqd/protocol/wire"
 )
 
@@ -29,7 +29,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	defer s.removeListener(ln)
 
 	var delay time.Duration
-	failures := logthrottle.Throttle[struct{}]{Every: logInterval}
+	failures := logsink.Throttle[struct{}]{Every: logInterval}
 	for {
 		err := s.checkSocketLimit()
 		if err == nil {

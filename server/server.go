@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"seqd/protocol/logthrottle"
+	"seqd/protocol/logsink"
 	"seqd/protocol/sqlstate"
 	"seqd/protocol/wire"
 )
@@ -160,8 +160,8 @@ type Server struct {
 	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. Such
 	// clients can flood the log. For example, a node that mistakenly tries to join the cluster through the SQL port
 	// retries indefinitely.
-	badStartups   logthrottle.Throttle[[2]string]
-	failedCancels logthrottle.Throttle[struct{}]
+	badStartups   logsink.Throttle[[2]string]
+	failedCancels logsink.Throttle[struct{}]
 	cluster       Cluster         // nil unless SetCluster is called
 	ctx           context.Context // canceled when the server starts to close
 	end           context.CancelFunc
@@ -185,8 +185,8 @@ func New(cfg Config) *Server {
 		registry:      newRegistry(cfg.MaxConnections, cfg.ReservedConnections),
 		idleGC:        newIdleGC(),
 		listeners:     map[net.Listener]struct{}{},
-		badStartups:   logthrottle.Throttle[[2]string]{Every: time.Hour},
-		failedCancels: logthrottle.Throttle[struct{}]{Every: logInterval},
+		badStartups:   logsink.Throttle[[2]string]{Every: time.Hour},
+		failedCancels: logsink.Throttle[struct{}]{Every: logInterval},
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/tools/status"
 	"seqd/protocol/loopback"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 	"seqd/raftfsm/peer"
 )
 
@@ -131,19 +131,19 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 // are now exhausted.
 func printSkipped(out io.Writer, r peer.SkipReply) error {
 	_, err := fmt.Fprintf(out, "%s advanced by %s, in addition to any values that were reserved but not used\n",
-		plural.Count(r.Sequences, "sequence"), plural.Count(r.Steps, "value"))
+		phrase.Count(r.Sequences, "sequence"), phrase.Count(r.Steps, "value"))
 	if r.Offline > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "%s with the label option offline= advanced further, to skip the values that nodes may have cached\n",
-			plural.Count(r.Offline, "sequence"))
+			phrase.Count(r.Offline, "sequence"))
 	}
 	if r.Keys > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "%s advanced by %s, with %d now exhausted; new keys are not affected\n",
-			plural.Count(r.Keys, "key"), plural.Count(r.Steps, "value"), r.KeysAtLimit)
+			phrase.Count(r.Keys, "key"), phrase.Count(r.Steps, "value"), r.KeysAtLimit)
 	}
 
 	if r.AtLimits > 0 && err == nil {
 		_, err = fmt.Fprintf(out, "this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
-			plural.Count(r.AtLimits, "sequence"))
+			phrase.Count(r.AtLimits, "sequence"))
 		for _, name := range r.AtLimit {
 			_, err = fmt.Fprintf(out, "  %s\n", name)
 		}

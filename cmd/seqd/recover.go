@@ -14,7 +14,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/owner"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 	"seqd/raftfsm/hold"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/node/storage"
@@ -111,7 +111,7 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 func describeSurvivor(s *recovery.Survivor, out io.Writer) (self string) {
 	self = (&peer.Status{Nodes: s.Members}).Describe(s.Node)
 	fmt.Fprintf(out, "%s: node %s of cluster %s, Raft log up to entry %d of term %d, %s\n",
-		s.DataDir, self, s.Cluster, s.Index, s.Term, plural.Count(s.Sequences, "sequence"))
+		s.DataDir, self, s.Cluster, s.Index, s.Term, phrase.Count(s.Sequences, "sequence"))
 
 	if s.Warning != "" {
 		fmt.Fprintf(out, "WARNING: %s\n", s.Warning)

@@ -10,7 +10,8 @@
 //     before it served a client. Work that fails to do so shows up as CPU usage, which ends the mode within five checks.
 //   - No timer runs while round trips are rare.
 //
-// All functions are safe for concurrent use. The number of Ps never changes unless Start has been called.
+// All package-level functions are safe for concurrent use. The number of Ps never changes unless Start has been called.
+// Periodic work that should not end the mode paces itself with a Background.
 //
 // seqd always adds one P to GOMAXPROCS, for the thread that waits for clients.
 package oneproc

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"seqd/engine"
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 )
 
 // This file limits the allocation records of all sequences together. At a limit, the oldest records of the role that
@@ -85,13 +85,13 @@ func excessPages(c *engine.Catalog, limit int64) map[engine.OID][]engine.Write {
 	}
 
 	slices.SortStableFunc(pages, func(x, y datedPage) int { return cmp.Compare(x.until, y.until) })
-	entries := make([]reserve.Entry, len(pages))
+	entries := make([]fairshare.Entry, len(pages))
 	for i, p := range pages {
 		id := engine.SequenceID{Database: p.Databases[0], Sequence: p.Label.OID}
-		entries[i] = reserve.Entry{Owner: c.SequenceOwner(id), Size: engine.Footprint(p.Label)}
+		entries[i] = fairshare.Entry{Owner: c.SequenceOwner(id), Size: engine.Footprint(p.Label)}
 	}
 
-	drop := reserve.Shed(entries, limit)
+	drop := fairshare.Shed(entries, limit)
 	changes := map[engine.OID][]engine.Write{}
 	for _, i := range drop[:min(len(drop), maxDroppedPages)] {
 		p := pages[i]
@@ -114,12 +114,12 @@ func (b *Backend) storeRecords(id engine.SequenceID, list []engine.AllocationRec
 	}
 
 	c := b.node.Catalog()
-	ids, entries := make([]engine.SequenceID, 0, len(k.records)), make([]reserve.Entry, 0, len(k.records))
+	ids, entries := make([]engine.SequenceID, 0, len(k.records)), make([]fairshare.Entry, 0, len(k.records))
 	for id, list := range k.records { // The records are at most a few seconds old, so their order does not matter.
-		ids, entries = append(ids, id), append(entries, reserve.Entry{Owner: c.SequenceOwner(id), Size: int64(len(list))})
+		ids, entries = append(ids, id), append(entries, fairshare.Entry{Owner: c.SequenceOwner(id), Size: int64(len(list))})
 	}
 
-	for _, i := range reserve.Shed(entries, maxBufferedRecords) {
+	for _, i := range fairshare.Shed(entries, maxBufferedRecords) {
 		k.count -= len(k.records[ids[i]])
 		delete(k.records, ids[i])
 	}

@@ -11,7 +11,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/counters"
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 	"seqd/protocol/sqlstate"
 )
 
@@ -27,15 +27,15 @@ type State interface {
 // Memory enforces --key-memory on the leader. The limit can differ between nodes, so Memory stores its decisions in
 // the commands. The allocations in flight are not counted, and can exceed the limit by one command per node.
 //
-// The smaller users can exceed the limit (see package reserve). A superuser who restores a dump can use the whole
+// The smaller users can exceed the limit (see package fairshare). A superuser who restores a dump can use the whole
 // reserve, because the dumped node may have used it, and the dump lists the keys in a different order.
 type Memory struct {
 	state   State
 	limit   int64 // In bytes.
-	reserve reserve.Limit
+	reserve fairshare.Limit
 	loading atomic.Int64 // Maximum growth of the commits in flight, in bytes.
 
-	ledger   reserve.Ledger
+	ledger   fairshare.Ledger
 	measured atomic.Pointer[time.Time] // When the last measurement for the ledger began.
 }
 
@@ -44,7 +44,7 @@ func NewMemory(state State, limit int64) *Memory {
 	if limit == 0 {
 		limit = engine.UnlimitedRoom / 2 // Adding the reserve must not overflow.
 	}
-	return &Memory{state: state, limit: limit, reserve: reserve.Limit(limit)}
+	return &Memory{state: state, limit: limit, reserve: fairshare.Limit(limit)}
 }
 
 func newSeed() (seed counters.Seed) {
@@ -161,7 +161,7 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 }
 
 // useOf estimates the use of a role's sequences. It measures them only if the total has changed considerably.
-func (m *Memory) useOf(role engine.OID) reserve.Use {
+func (m *Memory) useOf(role engine.OID) fairshare.Use {
 	total := m.state.KeyUsage().Bytes
 	if m.ledger.Outdated(m.reserve, total) {
 		m.measured.Store(new(time.Now()))

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"seqd/protocol/logthrottle"
+	"seqd/protocol/logsink"
 	"seqd/protocol/loopback"
 )
 
@@ -33,7 +33,7 @@ type Transport struct {
 
 	// Semaphore that limits the number of concurrent refusal messages to processes of other OS users.
 	refusing chan struct{}
-	refusals logthrottle.Throttle[[2]string] // Throttles log messages by remote host and reason.
+	refusals logsink.Throttle[[2]string] // Throttles log messages by remote host and reason.
 
 	mu         sync.Mutex
 	closed     bool

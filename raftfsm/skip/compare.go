@@ -9,7 +9,7 @@ import (
 
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // Compare describes the definitions, privileges and rows that some replicas have and others lack. A merge keeps those of
@@ -245,7 +245,7 @@ func (c *comparison) compareRows(database engine.OID) {
 
 			delete(counts, "")
 			for _, group := range slices.Sorted(maps.Keys(counts)) {
-				c.add(group, fmt.Sprintf("%s of %s", plural.Count(counts[group], "row"), describe(nil, db, t)))
+				c.add(group, fmt.Sprintf("%s of %s", phrase.Count(counts[group], "row"), describe(nil, db, t)))
 			}
 		}
 	}

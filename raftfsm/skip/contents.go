@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"seqd/engine"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // shownDatabases is the maximum number of databases that Contents describes.
@@ -31,8 +31,8 @@ func Contents(s *engine.Store) string {
 		if databases <= shownDatabases {
 			keys := s.DatabaseKeyUsage(db.OID)
 			fmt.Fprintf(&b, "  database %s: %s, %s, %s, %s, %s\n",
-				quote(db.Name), plural.Count(db.SequenceCount(), "sequence"), plural.Count(keys.Keys, "key"),
-				plural.Count(keys.Requests, "request ID"), plural.Count(tables, "table"), plural.Count(rows, "row"))
+				quote(db.Name), phrase.Count(db.SequenceCount(), "sequence"), phrase.Count(keys.Keys, "key"),
+				phrase.Count(keys.Requests, "request ID"), phrase.Count(tables, "table"), phrase.Count(rows, "row"))
 		}
 	}
 

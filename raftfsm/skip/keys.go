@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"seqd/engine"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // Suspended describes the counters per key that a restore or a recovery has suspended. Keys are not advanced like
@@ -53,7 +53,7 @@ func (k Suspended) String() string {
 	k.withKeys(func(db *engine.Database, seq *engine.Sequence, keys int) {
 		count++
 		if count <= shown {
-			names = append(names, fmt.Sprintf("%s: %s", Name(db, seq.Schema, seq.Name), plural.Count(keys, "key")))
+			names = append(names, fmt.Sprintf("%s: %s", Name(db, seq.Schema, seq.Name), phrase.Count(keys, "key")))
 		}
 	})
 

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"seqd/engine"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // shown is the maximum number of sequences or tables that each list in the printed report shows. The checklist
@@ -140,18 +140,18 @@ func (r *Report) printSummary(b *strings.Builder) {
 		verb = "Would advance"
 	}
 	if r.timed > 0 {
-		fmt.Fprintf(b, "%s %s to the current time\n", verb, plural.Count(r.timed, "time-ordered sequence"))
+		fmt.Fprintf(b, "%s %s to the current time\n", verb, phrase.Count(r.timed, "time-ordered sequence"))
 	}
 
 	switch {
 	case r.timed > 0 && r.timed == r.Sequences:
 	case r.plan.Steps != nil:
 		fmt.Fprintf(b, "%s %s by %s (--skip), in addition to any values that were reserved but not used\n",
-			verb, plural.Count(r.Sequences, "sequence"), plural.Count(*r.plan.Steps, "value"))
+			verb, phrase.Count(r.Sequences, "sequence"), phrase.Count(*r.plan.Steps, "value"))
 	case r.Least == r.Most:
-		fmt.Fprintf(b, "%s %s by %s\n", verb, plural.Count(r.Sequences-r.timed, "sequence"), plural.Count(r.Most, "value"))
+		fmt.Fprintf(b, "%s %s by %s\n", verb, phrase.Count(r.Sequences-r.timed, "sequence"), phrase.Count(r.Most, "value"))
 	default:
-		fmt.Fprintf(b, "%s %d sequences (smallest advance: %s, largest: %d values)\n", verb, r.Sequences-r.timed, plural.Count(r.Least, "value"), r.Most)
+		fmt.Fprintf(b, "%s %d sequences (smallest advance: %s, largest: %d values)\n", verb, r.Sequences-r.timed, phrase.Count(r.Least, "value"), r.Most)
 	}
 }
 

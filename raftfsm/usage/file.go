@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"seqd/protocol/background"
+	"seqd/protocol/oneproc"
 )
 
 // FileName is the name of the statistics file in the data directory. Deleting the file resets the statistics. It
@@ -157,9 +157,9 @@ func (t *Table) Save(now bool) error {
 	serial := t.serial
 	t.mu.Unlock()
 
-	var work *background.Work
+	var work *oneproc.Background
 	if !now {
-		work = &background.Work{}
+		work = &oneproc.Background{}
 	}
 
 	var r row

@@ -5,14 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 
-	"seqd/protocol/background"
+	"seqd/protocol/oneproc"
 )
 
 // The file and a Copy are JSON objects whose member "Rows" can have thousands of rows. One call of encoding/json would
 // take long enough to delay clients, so these functions handle one row at a time.
 
 // marshal appends a JSON object to b. It consists of the members of rest, which must have some, and n rows.
-func marshal(b *bytes.Buffer, rest any, n int, get func(i int) *row, work *background.Work) error {
+func marshal(b *bytes.Buffer, rest any, n int, get func(i int) *row, work *oneproc.Background) error {
 	encoder := json.NewEncoder(b)
 	if err := encoder.Encode(rest); err != nil {
 		return err
@@ -41,13 +41,13 @@ func (c Copy) Encode() ([]byte, error) {
 	var b bytes.Buffer
 	rows := c.Rows
 	c.Rows = nil
-	err := marshal(&b, c, len(rows), func(i int) *row { return rows[i] }, &background.Work{})
+	err := marshal(&b, c, len(rows), func(i int) *row { return rows[i] }, &oneproc.Background{})
 	return b.Bytes(), err
 }
 
 // DecodeCopy is the inverse of Copy.Encode.
 func DecodeCopy(b []byte) (c Copy, err error) {
-	var work background.Work
+	var work oneproc.Background
 	decoder, rest := json.NewDecoder(bytes.NewReader(b)), map[string]json.RawMessage{}
 	if first, err := decoder.Token(); first != json.Delim('{') {
 		return c, errors.Join(errors.New("the statistics are not a JSON object"), err)
@@ -80,7 +80,7 @@ func DecodeCopy(b []byte) (c Copy, err error) {
 }
 
 // decodeRows reads an array of rows, or null.
-func decodeRows(decoder *json.Decoder, work *background.Work) (rows []*row, err error) {
+func decodeRows(decoder *json.Decoder, work *oneproc.Background) (rows []*row, err error) {
 	if first, err := decoder.Token(); first != json.Delim('[') {
 		return nil, err
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 )
 
 // outbox queues the allocation records that are not yet known to be in the Raft log. A record is removed only after
@@ -49,12 +49,12 @@ func (t *Table) queue(list ...Taken) {
 		return
 	}
 
-	entries := make([]reserve.Entry, len(o.list))
+	entries := make([]fairshare.Entry, len(o.list))
 	for i, x := range o.list {
-		entries[i] = reserve.Entry{Owner: t.ownerOf(x.ID), Size: int64(len(x.Records))}
+		entries[i] = fairshare.Entry{Owner: t.ownerOf(x.ID), Size: int64(len(x.Records))}
 	}
 
-	drop, kept := reserve.Shed(entries, maxQueuedRecords), outbox{added: o.added}
+	drop, kept := fairshare.Shed(entries, maxQueuedRecords), outbox{added: o.added}
 	for i, x := range o.list {
 		if len(drop) > 0 && drop[0] == i {
 			drop = drop[1:]

@@ -22,9 +22,9 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 	"seqd/engine/sequence"
-	"seqd/protocol/background"
+	"seqd/protocol/oneproc"
 	"seqd/raftfsm/allocator"
 )
 
@@ -213,7 +213,7 @@ func (t *Table) Count(uses func() []allocator.Use) {
 	t.counting.Lock() // without this lock, a concurrent call could overwrite a sequence's position with an older one
 	defer t.counting.Unlock()
 
-	var work background.Work
+	var work oneproc.Background
 	for list := uses(); ; list = list[countStep:] {
 		work.Step()
 		t.count(list[:min(len(list), countStep)])
@@ -325,13 +325,13 @@ func (t *Table) End() {
 // evict makes room in a full table. It removes the rows of dropped sequences, and then the least recently changed rows
 // of the roles that have the most.
 func (t *Table) evict() {
-	ids, entries := make([]engine.SequenceID, 0, len(t.rows)), make([]reserve.Entry, 0, len(t.rows))
+	ids, entries := make([]engine.SequenceID, 0, len(t.rows)), make([]fairshare.Entry, 0, len(t.rows))
 	for e := t.order.Back(); e != nil; e = e.Prev() {
 		id := e.Value.(*row).ID
-		ids, entries = append(ids, id), append(entries, reserve.Entry{Owner: t.ownerOf(id), Size: 1})
+		ids, entries = append(ids, id), append(entries, fairshare.Entry{Owner: t.ownerOf(id), Size: 1})
 	}
 
-	for _, i := range reserve.Shed(entries, maxRows) {
+	for _, i := range fairshare.Shed(entries, maxRows) {
 		t.order.Remove(t.rows[ids[i]])
 		delete(t.rows, ids[i])
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"seqd/protocol/invisible"
+	"seqd/protocol/phrase"
 	"seqd/server/textfile"
 )
 
@@ -48,7 +48,7 @@ type line struct {
 func (l line) warnings() []LineError {
 	for _, f := range l.fields {
 		for _, t := range f {
-			if found := invisible.Describe(strings.Trim(t.Text, " ")); found != "" {
+			if found := phrase.DescribeInvisible(strings.Trim(t.Text, " ")); found != "" {
 				return []LineError{{File: l.file, Line: l.number, Message: "authentication file contains an invisible character",
 					Hint: fmt.Sprintf("%q %s, so it does not match a name without that character.", t.Text, found)}}
 			}

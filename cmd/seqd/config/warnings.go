@@ -14,7 +14,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"seqd/protocol/invisible"
+	"seqd/protocol/phrase"
 )
 
 // Warning describes a setting that is valid, but probably does not do what the user intended. Such a setting is not
@@ -110,7 +110,7 @@ func invisibleValues(ctx *kong.Context) (list []Warning) {
 		}
 
 		for _, text := range texts {
-			if found := invisible.Describe(text); found != "" {
+			if found := phrase.DescribeInvisible(text); found != "" {
 				list = append(list, Warning{invisibleValue, flag.Name, "the value " + found + "; remove that character unless it is intended"})
 				break
 			}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/protocol/background"
+	"seqd/protocol/oneproc"
 )
 
 // The usage statistics contain only sequences on which nextval was called. But setval, a dump or a restore can
@@ -25,7 +25,7 @@ func (f *exhaustionMonitor) sweep(m *member, limit int) {
 	passed, found, from := 0, 0, f.swept
 	f.swept = 0
 	now := time.Now().UnixMilli()
-	var work background.Work
+	var work oneproc.Background
 all:
 	for db := range f.catalog().Databases {
 		if n := db.SequenceCount(); passed+n <= from {

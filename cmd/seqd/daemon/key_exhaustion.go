@@ -12,7 +12,7 @@ import (
 	"seqd/engine"
 	"seqd/engine/counters"
 	"seqd/engine/sequence"
-	"seqd/protocol/background"
+	"seqd/protocol/oneproc"
 	"seqd/server/sql/parser"
 )
 
@@ -56,14 +56,14 @@ func (k *keyMonitor) run(done <-chan struct{}) {
 			return
 		case <-time.After(pause):
 		}
-		began, work := time.Now(), &background.Work{}
+		began, work := time.Now(), &oneproc.Background{}
 		k.scan(work)
 		pause = max(keyScanInterval, keyScanPause*(time.Since(began)-work.Slept()))
 	}
 }
 
 // scan reads all keys. On the leader, it also logs warnings.
-func (k *keyMonitor) scan(work *background.Work) {
+func (k *keyMonitor) scan(work *oneproc.Background) {
 	var levels []keyLevel
 	k.source.KeyOverview().Each(func(db *engine.Database, seq *engine.Sequence, state engine.KeyState) {
 		if state.Keys == 0 {
@@ -98,7 +98,7 @@ func (k *keyMonitor) known() []keyLevel {
 }
 
 // furthestKey returns the last value of the key that has advanced furthest.
-func furthestKey(set *counters.Set, ascending bool, work *background.Work) (last int64, found bool) {
+func furthestKey(set *counters.Set, ascending bool, work *oneproc.Background) (last int64, found bool) {
 	n := 0
 	for _, v := range set.All {
 		n++

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"seqd/protocol/logthrottle"
+	"seqd/protocol/logsink"
 	"seqd/protocol/loopback"
 	"seqd/server/audit"
 )
@@ -17,7 +17,7 @@ import (
 type refusals struct {
 	audit    audit.Sink
 	now      func() time.Time
-	throttle logthrottle.Throttle[refusal]
+	throttle logsink.Throttle[refusal]
 }
 
 // refusal is the key by which audit entries are rate limited.

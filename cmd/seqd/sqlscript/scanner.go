@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"seqd/protocol/invisible"
+	"seqd/protocol/phrase"
 )
 
 // statement is a piece of a script: SQL text, a backslash command, or both.
@@ -171,7 +171,7 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 			n++
 		}
 
-		if found := invisible.Describe(rest[:n]); found != "" && l.warning == nil {
+		if found := phrase.DescribeInvisible(rest[:n]); found != "" && l.warning == nil {
 			l.warning = fmt.Errorf("the name %q %s; remove that character, or put the name in double quotes",
 				shown(rest[:n], l.text.String()), found)
 		}
@@ -249,9 +249,9 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 				d.rest, d.err = "", errLineEnds // The server would ignore everything after the marker.
 			} else if ok {
 				d.rest, d.err = rows+"\r", io.EOF
-			} else if d.warning == nil && strings.TrimFunc(d.rest, invisible.Is) == `\.` {
+			} else if d.warning == nil && strings.TrimFunc(d.rest, phrase.IsInvisible) == `\.` {
 				d.warning = fmt.Errorf(`line %d is not the end marker of the COPY, because it %s; put \. alone on that line`,
-					d.script.line, invisible.Describe(strings.TrimRight(d.rest, "\r\n")))
+					d.script.line, phrase.DescribeInvisible(strings.TrimRight(d.rest, "\r\n")))
 			}
 		}
 

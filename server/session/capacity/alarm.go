@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 	"seqd/server/sql/budget"
 )
 
@@ -14,7 +14,7 @@ import (
 const fullPercent = 99
 
 // thresholds are the percentages at which a rising usage is logged.
-var thresholds = [...]int64{reserve.WarnPercent, 90, 95, fullPercent}
+var thresholds = [...]int64{fairshare.WarnPercent, 90, 95, fullPercent}
 
 const (
 	// quietPeriod is the time after a warning in which only a higher threshold is logged.
@@ -70,7 +70,7 @@ var (
 	}
 )
 
-// message returns the log message for a usage of at least reserve.WarnPercent.
+// message returns the log message for a usage of at least fairshare.WarnPercent.
 func (s store) message(u Usage) string {
 	if u.percent() >= fullPercent {
 		return s.name + " is full; " + s.effect

@@ -8,7 +8,7 @@
 // Private data never blocks a small change. Otherwise any role could stop all writes by filling a temporary table.
 // Committed data is still bounded, because every change is checked against it.
 //
-// Committed data blocks the largest user first. The others can use a reserve above the limit (see package reserve).
+// Committed data blocks the largest user first. The others can use a reserve above the limit (see package fairshare).
 package capacity
 
 import (
@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"seqd/engine"
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 )
 
 // Limits holds the limits that all sessions of a node share. A nil Limits imposes none.
@@ -61,7 +61,7 @@ func (l *Limits) Usage(c *engine.Contents) (rows, catalog Usage) {
 func (l *Limits) Check(c *engine.Contents, keys Usage) (warnings []string) {
 	check := func(a *alarm, u Usage) {
 		a.observe(u)
-		if u.percent() >= reserve.WarnPercent {
+		if u.percent() >= fairshare.WarnPercent {
 			warnings = append(warnings, a.warning(u))
 		}
 	}
@@ -91,7 +91,7 @@ type limit[State any] struct {
 	private  atomic.Int64 // Bytes of temporary data, plus the growth of open transactions.
 	newSizer func() sizer[State]
 	alarm    alarm
-	ledger   reserve.Ledger
+	ledger   fairshare.Ledger
 
 	mu       sync.Mutex
 	sizer    sizer[State] // Nil unless a measurement was made within keepSizer.

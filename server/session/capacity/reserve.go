@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"seqd/engine"
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 )
 
-// reserve returns the size of the limit's reserve, in bytes. Package reserve has the rules.
-func (l *limit[State]) reserve() int64 { return reserve.Limit(l.max).Size() }
+// reserve returns the size of the limit's reserve, in bytes. Package fairshare has the rules.
+func (l *limit[State]) reserve() int64 { return fairshare.Limit(l.max).Size() }
 
 // Table identifies the table to which a row is written.
 type Table struct {
@@ -20,7 +20,7 @@ type Table struct {
 // rowReserve returns the part of the reserve that a transaction may use if it adds growth bytes and writes to t.
 func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int64 {
 	l := &c.limits.rows
-	limit, growth := reserve.Limit(l.max), max(0, growth)
+	limit, growth := fairshare.Limit(l.max), max(0, growth)
 
 	// Temporary rows do not count for their owner, so they must not take more than a small table could.
 	if t.OID == 0 || (t.Temporary && growth > limit.Share()) {
@@ -42,12 +42,12 @@ func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int
 // measureRowOwners updates the ledger of the rows. It visits every table.
 func (c *Claim) measureRowOwners(contents *engine.Contents) {
 	l := &c.limits.rows
-	l.ledger.Record(reserve.Limit(l.max), c.committed, contents.RowBytesByOwner())
+	l.ledger.Record(fairshare.Limit(l.max), c.committed, contents.RowBytesByOwner())
 }
 
 // describe returns text about a role's use of the limit at the given total.
 func (l *limit[State]) describe(c *engine.Catalog, role engine.OID, total, growth int64) string {
-	return reserve.Limit(l.max).Describe(c, role, l.ledger.Use(role, total), growth)
+	return fairshare.Limit(l.max).Describe(c, role, l.ledger.Use(role, total), growth)
 }
 
 // objectReserve returns the part of the reserve that a change of the catalog may use, and describes the role that
@@ -68,7 +68,7 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 		total += bytes
 	}
 
-	limit := reserve.Limit(l.max)
+	limit := fairshare.Limit(l.max)
 	l.ledger.Record(limit, total, before)
 	room = limit.Size()
 	for _, owner := range slices.Sorted(maps.Keys(after)) {

@@ -3,7 +3,7 @@ package keyext
 import (
 	"seqd/engine"
 	"seqd/engine/acl"
-	"seqd/protocol/invisible"
+	"seqd/protocol/phrase"
 	"seqd/protocol/sqlstate"
 	"seqd/server/sql/pgtypes"
 )
@@ -60,11 +60,11 @@ func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error 
 	what, text := "key", row[KeyColumn].Text()
 	effect := "A call without that character uses another key, which can return values that are in use."
 
-	found := invisible.Describe(text)
+	found := phrase.DescribeInvisible(text)
 	if found == "" && t == Requests {
 		what, text = "request ID", row[RequestColumn].Text()
 		effect = "A retry without that character counts as a new request, and gets another value."
-		found = invisible.Describe(text)
+		found = phrase.DescribeInvisible(text)
 	}
 
 	if found == "" || s.LoadsPgDump() {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 )
 
 // A sequence with a warning is shown as critical if it reaches either of these thresholds. One is the fraction of
@@ -122,7 +122,7 @@ func problems(d *Data, v *page) (all []problem) {
 }
 
 func nearlyFull(used, limit int64) bool {
-	return limit > 0 && 100*float64(used) > reserve.WarnPercent*float64(limit)
+	return limit > 0 && 100*float64(used) > fairshare.WarnPercent*float64(limit)
 }
 
 // shortages returns warnings about this node's disk space, stored data and certificates.

@@ -6,7 +6,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // A restore can only estimate how far a sequence was used. If a job reads no ID during the hold, its position is still that
@@ -70,10 +70,10 @@ func estimateWarning(results []*Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: no ID was read, so the position is only an estimate, and IDs can repeat. "+
 		`Before the applications start, check any queries, and see "Estimated positions" in docs/advance.md. `+
-		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run", plural.List(labels, ", "), effect)
+		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run", phrase.List(labels, ", "), effect)
 
 	database := ""
-	for _, result := range results[:min(len(results), plural.Listed)] {
+	for _, result := range results[:min(len(results), phrase.Listed)] {
 		if result.Database != database {
 			database = result.Database
 			fmt.Fprintf(&b, " in database %s:", pgsql.Identifier(database))
@@ -81,7 +81,7 @@ func estimateWarning(results []*Result) string {
 		fmt.Fprintf(&b, " %s", result.skip)
 	}
 
-	if len(results) > plural.Listed {
+	if len(results) > phrase.Listed {
 		b.WriteString(` The table marks the others as "estimated". Their statements can differ, so take them from the manual`)
 	}
 

@@ -8,7 +8,7 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // A restore does not know the application's columns, so its estimate can move a sequence beyond their type. The remedy
@@ -79,7 +79,7 @@ func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 		value = fmt.Sprintf("the largest value, %d,", next)
 	}
 
-	j.evidence.warn("%s does not fit %s, so storing it there will fail. Widen the column%s", value, plural.List(columns, ", "), alternative)
+	j.evidence.warn("%s does not fit %s, so storing it there will fail. Widen the column%s", value, phrase.List(columns, ", "), alternative)
 }
 
 // nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its largest.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"seqd/engine/reserve"
+	"seqd/engine/fairshare"
 )
 
 // reserveKeyMemory returns a refusal unless seqd has room for the growth of a job, after that of the earlier ones. A load
@@ -25,14 +25,14 @@ func (r *run) reserveKeyMemory(ctx context.Context, t *target, label string, gro
 	}
 
 	used += r.keyGrowth
-	isSmall := growth <= reserve.Limit(limit).Share() // seqd has a reserve for such a load.
+	isSmall := growth <= fairshare.Limit(limit).Share() // seqd has a reserve for such a load.
 	size := func(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 
 	switch {
 	case used+growth > limit && !isSmall && !r.IgnoreKeyMemory:
 		return refuse("the load needs %s of key memory, but only %s is free. Raise --key-memory on every node%s. To try anyway, pass --ignore-key-memory",
 			size(growth), size(limit-used), advice)
-	case used+growth > limit/100*reserve.WarnPercent:
+	case used+growth > limit/100*fairshare.WarnPercent:
 		r.report.warnAbout(label, "with this load, keys and request IDs use %s of the %s in --key-memory. Raise the limit before new ones fail",
 			size(used+growth), size(limit))
 	}

@@ -5,7 +5,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // deniedFinding returns the finding for a role whose inserts fail because it lacks a privilege.
@@ -20,7 +20,7 @@ func deniedFinding(d pginspect.Denied) Finding {
 
 	whose := "its inserts"
 	if len(d.Members) > 0 {
-		whose = "inserts by members of that role (" + plural.List(d.Members, ", ") + ")"
+		whose = "inserts by members of that role (" + phrase.List(d.Members, ", ") + ")"
 	}
 
 	if d.Schema != "" {

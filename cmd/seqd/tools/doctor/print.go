@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // indent is the prefix of the lines that continue a finding, such as its SQL.
@@ -80,7 +80,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 	if r.Error != "" {
 		p.line("%s", r.Error)
 	} else {
-		p.line("%s: %s, %s", r.Database, plural.Count(r.Sequences, "sequence"), r.Summary())
+		p.line("%s: %s, %s", r.Database, phrase.Count(r.Sequences, "sequence"), r.Summary())
 	}
 
 	if r.Standby && len(r.Findings) > 0 {
@@ -120,7 +120,7 @@ func (r *Report) Print(out io.Writer, all bool) error {
 		p.line("Notes: %s. To list them, add --notes.", strings.Join(notes, ", "))
 	}
 
-	if names := plural.List(r.Uncompared, ", "); names != "" {
+	if names := phrase.List(r.Uncompared, ", "); names != "" {
 		if all {
 			names = strings.Join(r.Uncompared, ", ")
 		}
@@ -156,15 +156,15 @@ func (r *Report) Summary() string {
 		if n := byLevel[level]; n > 0 && level == Critical {
 			parts = append(parts, fmt.Sprintf("%d critical", n))
 		} else if n > 0 {
-			parts = append(parts, plural.Count(n, string(level)))
+			parts = append(parts, phrase.Count(n, string(level)))
 		}
 	}
 
 	if advisory > 0 {
-		parts = append(parts, plural.Count(advisory, "advisory note"))
+		parts = append(parts, phrase.Count(advisory, "advisory note"))
 	}
 
-	return fmt.Sprintf("%s (%s)", plural.Count(len(r.Findings), "finding"), strings.Join(parts, ", "))
+	return fmt.Sprintf("%s (%s)", phrase.Count(len(r.Findings), "finding"), strings.Join(parts, ", "))
 }
 
 // String returns the text, the risk and all the SQL of f as Print shows them.
@@ -204,7 +204,7 @@ func (p *printer) finding(f Finding, all bool) {
 	p.comment("To print a script that changes the columns to bigint online, add:")
 	p.line("%s-- %s", indent, widen)
 	if len(f.Obstacles) > 0 {
-		p.comment("It lists %s that you must handle first.", plural.Count(len(f.Obstacles), "obstacle"))
+		p.comment("It lists %s that you must handle first.", phrase.Count(len(f.Obstacles), "obstacle"))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"seqd/cmd/seqd/tools/pginspect"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // acceptance holds the facts that decide whether the tables accept the next values. Tables are identified by OID.
@@ -67,7 +67,7 @@ func checkRejected(s *pginspect.Sequence, a acceptance) (found []Finding) {
 		case r.by != "":
 			when := "next"
 			if r.inserts > 0 {
-				when = "after as few as " + plural.Count(r.inserts, "more insert")
+				when = "after as few as " + phrase.Count(r.inserts, "more insert")
 			}
 			f.Text = fmt.Sprintf("%s returns %d %s, but %s cannot store that value, because of %s: inserts into that table then fail. "+
 				"Change the table so that it accepts the value, or set the sequence to unused values that the table accepts", s.SQL(), r.value, when, c.SQL(), r.by)

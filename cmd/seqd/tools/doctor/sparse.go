@@ -8,7 +8,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/engine/sequence"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 const (
@@ -174,7 +174,7 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 	}
 
 	f.Text = fmt.Sprintf("%s has used most of its values, but seqd found %s of them in %s. Deleted rows, failed inserts and INSERT … ON CONFLICT all use up values. ",
-		s.SQL(), v.rows, plural.List(columns, " and "))
+		s.SQL(), v.rows, phrase.List(columns, " and "))
 	f.Risk = "a restart reuses IDs, to which logs, caches and other systems may still refer, and new rows then sort before old ones. seqd doctor never runs it."
 
 	if v.calls == 0 {
@@ -182,7 +182,7 @@ func checkSparse(s *pginspect.Sequence, v vacancy) []Finding {
 		return []Finding{f}
 	}
 
-	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, plural.Count(v.calls, "value"))
+	f.Text += fmt.Sprintf("Instead of raising the limit, you can run ALTER SEQUENCE %s RESTART WITH %d, which gives it %s", s.SQL(), v.restart, phrase.Count(v.calls, "value"))
 	if v.next != nil {
 		f.Text += fmt.Sprintf(". Inserts will fail when it reaches the existing ID %d, unless the old rows are gone by then", *v.next)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"seqd/cmd/seqd/tools/pginspect"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // The functions in this file decide whether a cutover is safe. They depend only on the fields of a pair.
@@ -222,7 +222,7 @@ func (p *pair) shortage() string {
 	case t.Cycle:
 		return fmt.Sprintf("the sequence fills a unique column, and wraps around after %d more values%s", left, remedy)
 	default:
-		return fmt.Sprintf("the sequence has only %s left%s", plural.Count(left, "value"), remedy)
+		return fmt.Sprintf("the sequence has only %s left%s", phrase.Count(left, "value"), remedy)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
-	"seqd/protocol/plural"
+	"seqd/protocol/phrase"
 )
 
 // Inserts on the target can fail although the sequence's values are new and fit the column's type. This file checks
@@ -64,7 +64,7 @@ func (p *pair) checkConstraint(k pginspect.Constraint, old []pginspect.Constrain
 		}
 
 		if !k.Allows(at.value(t)) {
-			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range", k.Column, plural.Count(n, "more value"), at.value(t), k.Name)
+			why := fmt.Sprintf("column %s on the target can store only %s, because %d is outside %s; extend that range", k.Column, phrase.Count(n, "more value"), at.value(t), k.Name)
 			onSourceToo := sourceRejects(at) && (n > 0 || sourceRejects(next(p.source)))
 			p.reject(why, onSourceToo)
 			if !onSourceToo && p.margin > 0 && p.behind() { // No later run could undo the move.

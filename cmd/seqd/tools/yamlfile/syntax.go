@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"seqd/protocol/invisible"
+	"seqd/protocol/phrase"
 )
 
 // Mistake is a common mistake in a line, with the advice for it.
@@ -42,7 +42,7 @@ func Explain(text []byte, err error, mistakes []Mistake) error {
 			continue
 		}
 
-		if found := invisible.Describe(strings.Trim(lines[i], " \t\r\n")); found != "" {
+		if found := phrase.DescribeInvisible(strings.Trim(lines[i], " \t\r\n")); found != "" {
 			return fmt.Errorf("line %d: the line %s; remove that character, or replace it with an ordinary space", i+1, found)
 		}
 

@@ -1,5 +1,4 @@
-// Package logthrottle rate-limits repeated events so that they do not flood the server log.
-package logthrottle
+package logsink
 
 import (
 	"cmp"

@@ -1,6 +1,4 @@
-// Package invisible finds the characters that make a name differ from another one that looks the same. Editors,
-// spreadsheets and web pages add such characters to users' files.
-package invisible
+package phrase
 
 import (
 	"fmt"
@@ -12,28 +10,30 @@ import (
 // misreadMark is the byte order mark of UTF-8, as it reads in Latin-1 or Windows-1252.
 const misreadMark = "ï»¿"
 
-var names = map[rune]string{
+var characterNames = map[rune]string{
 	' ': "a space", '\t': "a tab", '\r': "a carriage return", '\n': "a line feed",
 	'\u00a0': "a no-break space", '\u200b': "a zero-width space", '\ufeff': "a byte order mark",
 }
 
-// Describe returns a phrase such as "ends with a space (U+0020)" for the first invisible character of text, or "" if
-// there is none. It ignores ordinary spaces and control characters within the text, because they serve as separators.
-func Describe(text string) string {
+// DescribeInvisible returns a phrase such as "ends with a space (U+0020)" for the first invisible character of text, or
+// "" if there is none. Editors, spreadsheets and web pages add such characters to users' files, where they make a name
+// differ from another one that looks the same. Ordinary spaces and control characters within the text are ignored,
+// because they serve as separators.
+func DescribeInvisible(text string) string {
 	if strings.HasPrefix(text, misreadMark) {
 		return "begins with a byte order mark that was read in another encoding"
 	}
 
 	var previous rune
 	for i, c := range text {
-		if Is(c) && !joins(previous, c) {
+		if IsInvisible(c) && !joins(previous, c) {
 			switch {
 			case i == 0:
-				return "begins with " + name(c)
+				return "begins with " + characterName(c)
 			case i+utf8.RuneLen(c) == len(text):
-				return "ends with " + name(c)
+				return "ends with " + characterName(c)
 			case c > unicode.MaxASCII && c != '\u3000': // U+3000 is the ordinary space of Chinese and Japanese.
-				return "contains " + name(c)
+				return "contains " + characterName(c)
 			}
 		}
 
@@ -43,8 +43,8 @@ func Describe(text string) string {
 	return ""
 }
 
-// Is reports whether c is white space, or has no visible form.
-func Is(c rune) bool {
+// IsInvisible reports whether c is white space, or has no visible form.
+func IsInvisible(c rune) bool {
 	if c <= unicode.MaxASCII {
 		return c <= ' ' || c == unicode.MaxASCII
 	}
@@ -59,8 +59,8 @@ func joins(previous, c rune) bool {
 		previous >= firstShaped && !unicode.In(previous, unicode.Latin, unicode.Han)
 }
 
-func name(c rune) string {
-	if name, ok := names[c]; ok {
+func characterName(c rune) string {
+	if name, ok := characterNames[c]; ok {
 		return fmt.Sprintf("%s (%U)", name, c)
 	}
 	return fmt.Sprintf("an invisible character (%U)", c)

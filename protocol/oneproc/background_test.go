@@ -1,4 +1,4 @@
-package background
+package oneproc
 
 import (
 	"testing"
@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-func TestWorkSleepsAfterEachBurst(t *testing.T) {
+func TestBackgroundSleepsAfterEachBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
-			work *Work
+			work *Background
 			want time.Duration
-		}{{&Work{}, 10 * sleep}, {nil, 0}} {
+		}{{&Background{}, 10 * sleep}, {nil, 0}} {
 			began := time.Now()
 			for range 41 {
 				c.work.Step()

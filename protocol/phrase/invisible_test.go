@@ -1,8 +1,8 @@
-package invisible
+package phrase
 
 import "testing"
 
-func TestDescribe(t *testing.T) {
+func TestDescribeInvisible(t *testing.T) {
 	for text, want := range map[string]string{
 		"\ufeffacme":     "begins with a byte order mark (U+FEFF)",
 		"ï»¿acme":        "begins with a byte order mark that was read in another encoding",
@@ -17,14 +17,14 @@ func TestDescribe(t *testing.T) {
 		"ac\u00adme":     "contains an invisible character (U+00AD)",
 		"ac\u200cme":     "contains an invisible character (U+200C)",
 	} {
-		if got := Describe(text); got != want {
+		if got := DescribeInvisible(text); got != want {
 			t.Errorf("%+q: got %q, want %q", text, got, want)
 		}
 	}
 
 	for _, text := range []string{"", "acme corp", "acme\t2026", "acme\x1f2026", "café", "cafe\u0301", "山田\u3000太郎", "می\u200cروم",
 		"അവന്\u200d", "\u0600١", "👩\u200d💻", "❤\ufe0f\u200d🔥", "🏴\U000e0067\U000e0062\U000e007f", "\xff"} {
-		if got := Describe(text); got != "" {
+		if got := DescribeInvisible(text); got != "" {
 			t.Errorf("%+q: got %q, want nothing", text, got)
 		}
 	}

@@ -1,5 +1,4 @@
-// Package plural formats a count with its noun, so that no message says "1 sequences". It also shortens lists of names.
-package plural
+package phrase
 
 import (
 	"fmt"

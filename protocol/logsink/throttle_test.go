@@ -1,4 +1,4 @@
-package logthrottle
+package logsink
 
 import (
 	"testing"

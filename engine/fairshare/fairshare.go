@@ -1,4 +1,4 @@
-// Package reserve decides which role is affected when a shared store is full. The largest user is affected first.
+// Package fairshare decides which role is affected when a shared store is full. The largest user is affected first.
 //
 // The limits on stored data, --table-memory, --catalog-memory and --key-memory, reject new data. Each has a reserve,
 // which is in addition to the limit, so a single role can still store as much as the limit says. Histories and
@@ -26,7 +26,7 @@
 //   - The metrics of single sequences (top lists, and 1,000 near exhaustion) omit the least urgent.
 //   - A log throttle (100 kinds) omits further kinds for a while.
 //   - Allocator state, node caches, rate limiters and database statistics have one entry for each object.
-package reserve
+package fairshare
 
 // Limit is a limit on stored data, in bytes.
 type Limit int64
