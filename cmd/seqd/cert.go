@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/seqd/bundle"
 	"seqd/cmd/seqd/config"
+	"seqd/protocol/phrase"
 	"seqd/server/certs"
 )
 
@@ -85,7 +86,7 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 
 	clientCA := ""
 	if len(cfg.Client) > 0 {
-		clientCA = " --tls-client-ca " + shellWord(set.Path(certs.CACert))
+		clientCA = " --tls-client-ca " + phrase.ShellPath(set.Path(certs.CACert))
 	}
 
 	report = append(report, "", "To start the server, run:",
@@ -102,7 +103,7 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 
 // remoteClientFlags returns the flags with which a server accepts remote clients, given the directory of its files.
 func remoteClientFlags(dir string) string {
-	path := func(file string) string { return shellWord(filepath.Join(dir, file)) }
+	path := func(file string) string { return phrase.ShellPath(filepath.Join(dir, file)) }
 	return fmt.Sprintf("--listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s", path(certs.RulesFile), path(certs.ServerCert), path(certs.ServerKey))
 }
 
@@ -140,7 +141,7 @@ func connectionValue(text string) string {
 // shellText quotes text that contains spaces for a shell, using double quotes where that is safe.
 func shellText(text string) string {
 	if strings.ContainsAny(text, "\\\"$`!") {
-		return shellWord(text)
+		return phrase.ShellPath(text)
 	}
 	return `"` + text + `"`
 }

@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"seqd/cmd/seqd/config"
+	"seqd/protocol/phrase"
 	"seqd/server/certs"
 )
 
@@ -34,10 +35,10 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 	var peers, firstNames []string
 	for _, node := range cfg.ClusterNode {
 		host, _, _ := strings.Cut(node, ",")
-		peers, firstNames = append(peers, net.JoinHostPort(host, "5533")), append(firstNames, shellWord(host))
+		peers, firstNames = append(peers, net.JoinHostPort(host, "5533")), append(firstNames, phrase.ShellPath(host))
 	}
 
-	join := fmt.Sprintf("--join %s --bootstrap-expect %d", shellWord(strings.Join(peers, ",")), len(peers))
+	join := fmt.Sprintf("--join %s --bootstrap-expect %d", phrase.ShellPath(strings.Join(peers, ",")), len(peers))
 	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
 		join = "--join ADDRESSES_OF_ALL_NODES --bootstrap-expect NUMBER_OF_NODES"
 	}
@@ -54,12 +55,12 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 
 		fmt.Fprintf(&commands, "  seqd %s --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
 			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n", remoteClientFlags(cfg.Dir), peers[i],
-			shellWord(set.Path(certFile)), shellWord(set.Path(keyFile)), shellWord(set.Path(certs.CACert)), join)
+			phrase.ShellPath(set.Path(certFile)), phrase.ShellPath(set.Path(keyFile)), phrase.ShellPath(set.Path(certs.CACert)), join)
 	}
 
 	if _, err := os.Stat(filepath.Join(cfg.Dir, certs.ServerCert)); err != nil {
 		fmt.Fprintf(w, "\nTo create the certificate and authentication rules for connections from clients, run:\n  seqd cert --dir %s %s\n",
-			shellWord(cfg.Dir), strings.Join(firstNames, " "))
+			phrase.ShellPath(cfg.Dir), strings.Join(firstNames, " "))
 	}
 
 	fmt.Fprintf(w, "\nCopy %s to each node, without the files named %s and the other nodes' keys. Then start the nodes:\n%s",

@@ -12,6 +12,7 @@ import (
 
 	"seqd/cmd/e2e/harness/otheruser"
 	"seqd/cmd/seqd/config"
+	"seqd/protocol/phrase"
 	"seqd/server/certs"
 )
 
@@ -48,7 +49,7 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 			}
 		}
 
-		if got := strings.Contains(out.String(), "seqd cert --dir "+shellWord(dir)+" 192.0.2.1 192.0.2.2\n"); got != needsServerFiles {
+		if got := strings.Contains(out.String(), "seqd cert --dir "+phrase.ShellPath(dir)+" 192.0.2.1 192.0.2.2\n"); got != needsServerFiles {
 			t.Errorf("the command for the server's files is shown: %v, want %v\n%s", got, needsServerFiles, &out)
 		}
 	}

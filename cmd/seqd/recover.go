@@ -91,11 +91,11 @@ The old data is kept in a subdirectory named "before-…" in the data directory.
 
 		warnDetached(s.Archive, os.Stderr)
 		if c.Recover.DryRun {
-			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n", shellWord(s.DataDir))
+			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n", phrase.ShellPath(s.DataDir))
 			return err
 		}
 
-		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview", shellWord(s.DataDir))
+		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview", phrase.ShellPath(s.DataDir))
 	}
 
 	founded, err := s.Recover(options)

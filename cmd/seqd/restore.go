@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
-	"unicode"
 
 	"seqd/cmd/seqd/config"
+	"seqd/protocol/phrase"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/recovery"
 	"seqd/raftfsm/node/storage"
@@ -64,7 +63,7 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		}
 		if other != "" {
 			fmt.Fprintf(errOut, "seqd: warning: %s is also a data directory, and was not changed; to use the restored data, start seqd with --data-dir %s\n",
-				other, shellWord(c.DataDir))
+				other, phrase.ShellPath(c.DataDir))
 		}
 		if _, err := fmt.Fprintf(out, "restored the %s\n", backup); err != nil {
 			return err
@@ -83,16 +82,4 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 		_, err = io.WriteString(out, alternative)
 		return err
 	})
-}
-
-// shellWord quotes a path, if necessary, so that it can be pasted into a shell.
-func shellWord(path string) string {
-	plain := func(r rune) bool {
-		return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("/._-+:@%,", r)
-	}
-	if path != "" && strings.IndexFunc(path, func(r rune) bool { return !plain(r) }) < 0 {
-		return path
-	}
-
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

@@ -7,6 +7,7 @@ import (
 
 	"seqd/cmd/seqd/config"
 	"seqd/engine"
+	"seqd/protocol/phrase"
 	"seqd/raftfsm/node/recovery"
 )
 
@@ -44,7 +45,7 @@ func procedureFor(f recovery.Founded) string {
 
 	var addHold string
 	if !f.Decision.Hold {
-		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ", program, shellWord(f.DataDir))
+		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ", program, phrase.ShellPath(f.DataDir))
 	}
 
 	return fmt.Sprintf(procedure, addHold, how)

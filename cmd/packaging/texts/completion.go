@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"seqd/cmd/seqd/config"
+	"seqd/protocol/phrase"
 )
 
 // takes describes how to complete a flag's value: from a list of words, as a file, or as a directory. If all
@@ -103,7 +104,7 @@ func Zsh(root config.Command) string {
 	b.WriteString("  commands=(\n")
 
 	for _, c := range root.Commands {
-		fmt.Fprintf(&b, "    %s\n", quoted(c.Name+":"+brief(c.Help)))
+		fmt.Fprintf(&b, "    %s\n", phrase.ShellQuote(c.Name+":"+brief(c.Help)))
 	}
 
 	b.WriteString("  )\n")
@@ -113,7 +114,7 @@ func Zsh(root config.Command) string {
 		}
 		fmt.Fprintf(&b, "  if [[ $command == %s ]]; then\n    commands=(\n", c.Name)
 		for _, x := range c.Commands {
-			fmt.Fprintf(&b, "      %s\n", quoted(strings.TrimPrefix(x.Name, c.Name+" ")+":"+brief(x.Help)))
+			fmt.Fprintf(&b, "      %s\n", phrase.ShellQuote(strings.TrimPrefix(x.Name, c.Name+" ")+":"+brief(x.Help)))
 		}
 		fmt.Fprintf(&b, "    )\n    if (( CURRENT == 3 )); then _describe command commands; return; fi\n    command=\"%s ${words[3]}\"\n  fi\n", c.Name)
 	}
@@ -121,7 +122,7 @@ func Zsh(root config.Command) string {
 	b.WriteString("  if (( CURRENT == 2 )) && [[ ${words[2]} != -* ]]; then _describe command commands; return; fi\n  case $command in\n")
 	for _, c := range all(root) {
 		if c.Name != "serve" {
-			fmt.Fprintf(&b, "    %s)\n%s", quoted(c.Name), zshFlags(flagsOf(root, c.Name)))
+			fmt.Fprintf(&b, "    %s)\n%s", phrase.ShellQuote(c.Name), zshFlags(flagsOf(root, c.Name)))
 		}
 	}
 
@@ -154,7 +155,7 @@ func zshFlags(flags []config.Flag) string {
 			text += ":" + strings.ReplaceAll(strings.ToLower(f.Placeholder), ":", " ") + ": "
 		}
 
-		b.WriteString(" \\\n        " + quoted(text))
+		b.WriteString(" \\\n        " + phrase.ShellQuote(text))
 	}
 
 	b.WriteString(" \\\n        '*:file:_files';;\n")
@@ -214,9 +215,6 @@ func fishFlag(b *strings.Builder, when string, f config.Flag) {
 
 	b.WriteString("\n")
 }
-
-// quoted quotes text as one word for bash and zsh.
-func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // fishQuoted quotes text as one word for fish, which interprets backslashes inside single quotes.
 func fishQuoted(text string) string {

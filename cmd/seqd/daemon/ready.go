@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"regexp"
-	"strings"
 	"time"
 
 	"seqd/cmd/seqd/config"
 	"seqd/cmd/seqd/daemon/sdnotify"
 	"seqd/protocol/dbname"
 	"seqd/protocol/logsink"
+	"seqd/protocol/phrase"
 	"seqd/server"
 )
 
@@ -87,20 +86,10 @@ func psql(cfg *config.Serve, listeners server.Listeners) string {
 		host = "127.0.0.1"
 	}
 
-	command := fmt.Sprintf("psql -h %s -p %s -U %s", host, port, shellWord(cfg.SuperuserName()))
+	command := fmt.Sprintf("psql -h %s -p %s -U %s", host, port, phrase.ShellName(cfg.SuperuserName()))
 	if cfg.Database != "" || cfg.Superuser != "" {
-		command += " -d " + shellWord(cmp.Or(cfg.Database, dbname.Default))
+		command += " -d " + phrase.ShellName(cmp.Or(cfg.Database, dbname.Default))
 	}
 
 	return command
-}
-
-var plainWord = regexp.MustCompile(`^[\w.-]+$`)
-
-// shellWord quotes a name for a shell if necessary.
-func shellWord(name string) string {
-	if plainWord.MatchString(name) {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"seqd/protocol/phrase"
 	"seqd/raftfsm/hold"
 )
 
@@ -90,10 +91,7 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 
 // counted formats a number with its noun: 1 key or 12,345 keys.
 func counted(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return count(float64(n)) + " " + noun
+	return count(float64(n)) + " " + phrase.Noun(n, noun)
 }
 
 // group collects the sequences that have the same problem, so that the summary needs only one entry for them.

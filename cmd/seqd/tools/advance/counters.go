@@ -11,6 +11,7 @@ import (
 
 	"seqd/engine/counters"
 	"seqd/engine/sequence"
+	"seqd/protocol/phrase"
 )
 
 // comparison compares sorted records with the counters in seqd, and decides what to load. It does no I/O of its own.
@@ -252,7 +253,7 @@ func (c *comparison) doubt(text string) {
 
 // finish describes the result. The noun is what the job calls a key.
 func (c *comparison) finish(noun string) {
-	c.Status, c.Found = OK, count(c.Count, noun)
+	c.Status, c.Found = OK, phrase.GroupedCount(c.Count, noun)
 	if c.passedGenerator {
 		c.Found += c.generated.describe()
 	}

@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
+	"seqd/protocol/phrase"
 )
 
 // keysJob covers the counters per key, or the gapless numbers, of a sequence.
@@ -139,7 +140,7 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 		}
 
 		records += int64(len(batch))
-		j.run.progress(": " + count(records, "row"))
+		j.run.progress(": " + phrase.GroupedCount(records, "row"))
 		return c.addBatch(batch, last, requests)
 	})
 	if err == nil {
@@ -155,7 +156,7 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 
 	c.finish("key")
 	if k.documents {
-		c.Found += ", " + count(records, "document")
+		c.Found += ", " + phrase.GroupedCount(records, "document")
 	}
 
 	return err
@@ -170,7 +171,7 @@ func (j *keysJob) reportDoubts(c *comparison) {
 	}
 
 	if c.exhausted > 0 {
-		j.evidence.warn("the range is exhausted for %s, so nextval will fail. If possible, extend it", count(c.exhausted, "key"))
+		j.evidence.warn("the range is exhausted for %s, so nextval will fail. If possible, extend it", phrase.GroupedCount(c.exhausted, "key"))
 	}
 	if (c.Count == 0 && j.run.onHold) || (j.entry.withKey == nil && d.suspension.isFromRestore()) {
 		j.skip = j.skipStatement()
@@ -181,10 +182,10 @@ func (j *keysJob) reportDoubts(c *comparison) {
 		j.evidence.warn("there are no queries, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
 	case j.entry.withKey == nil || c.matched >= d.keys:
 	case c.Count == 0:
-		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases", count(d.keys, "key"))
+		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases", phrase.GroupedCount(d.keys, "key"))
 	case c.matched == 0 || d.isSuspended():
 		j.evidence.warn("the queries do not return %s of the %s in sequence_keys, which may therefore repeat numbers. "+
-			"Check that they return each key exactly as the application passes it", humanize.Comma(d.keys-c.matched), count(d.keys, "key"))
+			"Check that they return each key exactly as the application passes it", humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"))
 	}
 }
 
@@ -247,15 +248,15 @@ func (j *keysJob) passPool(ctx context.Context) error { return j.load(ctx, &j.po
 func (j *keysJob) load(ctx context.Context, c *changes) error {
 	var loaded int64
 	err := c.each(func(batch []record) error {
-		j.run.progress(": " + count(loaded, "row"))
+		j.run.progress(": " + phrase.GroupedCount(loaded, "row"))
 		loaded += int64(len(batch))
 		return j.sequence.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return j.loadBatch(ctx, tx, batch) })
 	})
 
 	if err == nil && j.Status == Ahead {
-		j.Status, j.Detail = Advanced, count(j.Ahead, "key")
+		j.Status, j.Detail = Advanced, phrase.GroupedCount(j.Ahead, "key")
 		if j.Assigned > 0 {
-			j.Detail += ", " + count(j.Assigned, "number") + " assigned"
+			j.Detail += ", " + phrase.GroupedCount(j.Assigned, "number") + " assigned"
 		}
 	}
 

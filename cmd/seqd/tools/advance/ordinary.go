@@ -9,6 +9,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
+	"seqd/protocol/phrase"
 )
 
 // ordinaryJob covers the counter that nextval uses without a key.
@@ -87,7 +88,7 @@ func (j *ordinaryJob) describeGoal() {
 	}
 
 	if d.values == "shuffled" {
-		j.Found = count(j.Count, "ID")
+		j.Found = phrase.GroupedCount(j.Count, "ID")
 		if j.Status == Ahead {
 			j.Detail += fmt.Sprintf(", but ID %d has position %d", goal.id, goal.position)
 		}

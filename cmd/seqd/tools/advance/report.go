@@ -319,11 +319,3 @@ func (r *Report) Prometheus(now time.Time) string {
 
 	return m.Text("seqd_advance_", Gauges)
 }
-
-// count formats a number with thousands separators, and with its noun.
-func count(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return humanize.Comma(n) + " " + noun
-}

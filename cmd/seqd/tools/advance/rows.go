@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
+	"seqd/protocol/phrase"
 )
 
 // rowParams describes a counter in a row as a sequence. Any number is ahead of a row that does not exist.
@@ -163,7 +164,7 @@ func (j *rowsJob) compare(ctx context.Context, c *comparison) error {
 			return err
 		}
 
-		j.run.progress(": " + count(c.Count, "row"))
+		j.run.progress(": " + phrase.GroupedCount(c.Count, "row"))
 		return c.addBatch(batch, last, nil)
 	})
 	if err == nil {
@@ -230,7 +231,7 @@ func (j *rowsJob) load(ctx context.Context, c *changes) error {
 		})
 	})
 	if err == nil && j.Status == Ahead {
-		j.Status, j.Detail = Advanced, count(j.Ahead, "row")
+		j.Status, j.Detail = Advanced, phrase.GroupedCount(j.Ahead, "row")
 	}
 
 	return err

@@ -5,6 +5,7 @@ import (
 
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/engine/sequence"
+	"seqd/protocol/phrase"
 )
 
 // furthestID is the ID that a sequence reaches last, with its position. The two differ only if the sequence is shuffled.
@@ -105,7 +106,7 @@ func (s *search) findShuffled(ctx context.Context, q query) error {
 func (s *search) locate(ctx context.Context, ids []int64) error {
 	d := s.sequence
 	s.count += int64(len(ids))
-	s.run.progress(": " + count(s.count, "ID"))
+	s.run.progress(": " + phrase.GroupedCount(s.count, "ID"))
 
 	var id, position int64
 	return refuseIfDenied(d.target.ask(ctx, func(ctx context.Context) error {

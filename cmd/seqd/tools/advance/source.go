@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
+	"seqd/protocol/phrase"
 )
 
 // source is one of the application's databases.
@@ -126,7 +127,7 @@ const textAdvice = "max() and min() compare text by its characters, so '999' is 
 
 func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 	if len(columns) != len(s.columns) {
-		return fmt.Errorf("the query returns %s, but this entry needs %d: %s", count(int64(len(columns)), "column"), len(s.columns), strings.Join(s.columns, ", "))
+		return fmt.Errorf("the query returns %s, but this entry needs %d: %s", phrase.GroupedCount(int64(len(columns)), "column"), len(s.columns), strings.Join(s.columns, ", "))
 	}
 
 	for i, c := range columns {

@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/seqd/tools/pgsql"
 	"seqd/protocol/conninfo"
 	"seqd/protocol/connstring"
+	"seqd/protocol/phrase"
 )
 
 // Query is a query that returns one row, with the user's relations that it uses.
@@ -165,7 +166,7 @@ func CutAdvice(message string) (string, bool) { return strings.CutSuffix(message
 func (c *Conn) WatcherDSN() string {
 	cfg := c.conn.Config()
 	dsn := "host=" + dsnValue(connstring.Name(cfg.Host)) + " port=" + strconv.Itoa(int(cfg.Port)) + " dbname=" + dsnValue(connstring.Name(cfg.Database)) + " user=watcher"
-	return "'" + pgsql.Printable(strings.ReplaceAll(dsn, "'", `'\''`)) + "'"
+	return pgsql.Printable(phrase.ShellQuote(dsn))
 }
 
 var plainValue = regexp.MustCompile(`^[\w./:-]+$`)

@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/seqd/tools/bench/decide"
 	"seqd/cmd/seqd/tools/bench/result"
+	"seqd/protocol/phrase"
 )
 
 // rule explains the decision of package decide to the reader of a report.
@@ -309,7 +310,7 @@ func (v *page) describeDoubt(d decision) string {
 		return "Too few rounds for a confidence interval: " + whole(float64(rounds)) + " completed."
 	}
 
-	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", plural(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
+	text := fmt.Sprintf("After %s, the gain of %s over %s is %s %s. ", phrase.GroupedCount(int64(g.Rounds), "round"), v.cache(d, best), v.cache(d, 0),
 		change(g.Ratio, math.Round), withInterval(g))
 	if d.TooSmall[0] {
 		return text + "A size below " + v.cache(d, d.AtLeast) + " is clearly slower or gains little, but the measurements are too noisy to choose among the others."
@@ -332,7 +333,7 @@ func (v *page) nextStep(d decision) string {
 		how = "Omit --rounds, so that the benchmark measures until the answer is clear."
 	}
 
-	return fmt.Sprintf("About %s may be enough. %s", plural(int64(d.RoundsNeeded), "round"), how)
+	return fmt.Sprintf("About %s may be enough. %s", phrase.GroupedCount(int64(d.RoundsNeeded), "round"), how)
 }
 
 // evidenceNote explains why the gains in the table of evidence do not follow from its rates.

@@ -6,11 +6,11 @@ import (
 	"html/template"
 	"io"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"seqd/cmd/seqd/tools/bench/result"
+	"seqd/protocol/phrase"
 )
 
 //go:embed page.html
@@ -137,7 +137,7 @@ func (v *page) how() []fact {
 			for _, x := range v.axes.varying {
 				names = append(names, x.header)
 			}
-			list = append(list, fact{"Varied parameters", fmt.Sprintf("%s (%s)", strings.Join(names, ", "), plural(int64(len(v.Points)), "workload"))})
+			list = append(list, fact{"Varied parameters", fmt.Sprintf("%s (%s)", strings.Join(names, ", "), phrase.GroupedCount(int64(len(v.Points)), "workload"))})
 		}
 	}
 
@@ -191,13 +191,7 @@ func (v *page) pageTable() pageTable {
 func command(args []string) string {
 	line := "seqd bench"
 	for _, a := range args {
-		quoted := a
-		if a == "" || strings.ContainsFunc(a, func(c rune) bool {
-			return !((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || slices.Contains([]rune("-_=.,:/@%+"), c))
-		}) {
-			quoted = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
-		line += " " + quoted
+		line += " " + phrase.ShellArgument(a)
 	}
 
 	return line

@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"seqd/cmd/seqd/tools/bench/result"
+	"seqd/protocol/phrase"
 )
 
 func (v *page) firstName() string {
@@ -43,7 +44,7 @@ func (v *page) about() []string {
 
 // rounds describes the number of rounds, which can differ between workloads.
 func (v *page) rounds() string {
-	text := plural(int64(v.Settings.Rounds), "round")
+	text := phrase.GroupedCount(int64(v.Settings.Rounds), "round")
 	if slices.ContainsFunc(v.cells, func(c cell) bool { return c.rounds < v.Settings.Rounds }) {
 		return "up to " + text
 	}
@@ -52,7 +53,7 @@ func (v *page) rounds() string {
 
 func (v *page) machine() string {
 	m := v.Machine
-	parts := []string{plural(int64(m.CPUs), "CPU")}
+	parts := []string{phrase.GroupedCount(int64(m.CPUs), "CPU")}
 	if m.Model != "" {
 		parts[0] += " (" + m.Model + ")"
 	}
@@ -114,7 +115,7 @@ func describeTarget(t result.Target) string {
 	case t.Own:
 		what += ", started for this run"
 		if t.Nodes > 1 {
-			what += ", " + plural(int64(t.Nodes), "node")
+			what += ", " + phrase.GroupedCount(int64(t.Nodes), "node")
 		}
 	case t.Local:
 		what += ", on this machine"
@@ -123,7 +124,7 @@ func describeTarget(t result.Target) string {
 	}
 
 	if t.PrelogMax != nil {
-		what += ", pre-logs at most " + plural(int64(min(*t.PrelogMax, 1<<62)), "value")
+		what += ", pre-logs at most " + phrase.GroupedCount(int64(min(*t.PrelogMax, 1<<62)), "value")
 	}
 	if shown, _, ok := strings.Cut(t.Name, " at "); ok {
 		return strings.TrimPrefix(what, shown+", ") // The name already says that much.
@@ -145,7 +146,7 @@ func (v *page) notes() []string {
 	if v.Interrupted {
 		list = append(list, "The run was interrupted, so some rounds or workloads are missing.")
 	} else if n := v.unmeasuredWorkloads(); n > 0 {
-		list = append(list, fmt.Sprintf("The run ended before %s could be measured.", plural(int64(n), "workload")))
+		list = append(list, fmt.Sprintf("The run ended before %s could be measured.", phrase.GroupedCount(int64(n), "workload")))
 	}
 
 	for t, target := range v.Targets {
@@ -173,7 +174,7 @@ func (v *page) notes() []string {
 			where += ", " + describe(v.Points[c.point], v.axes.varying)
 		}
 		for _, e := range c.errors {
-			list = append(list, fmt.Sprintf("%s: %s: %s", where, plural(e.Count, "error"), strings.TrimSpace(e.SQLState+" "+e.Message)))
+			list = append(list, fmt.Sprintf("%s: %s: %s", where, phrase.GroupedCount(e.Count, "error"), strings.TrimSpace(e.SQLState+" "+e.Message)))
 		}
 	}
 
@@ -202,5 +203,5 @@ func (v *page) describeKept(target int) string {
 		return "Nothing was measured."
 	}
 
-	return fmt.Sprintf("The report includes the %s that completed.", plural(int64(have), "measurement"))
+	return fmt.Sprintf("The report includes the %s that completed.", phrase.GroupedCount(int64(have), "measurement"))
 }
