@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"math"
 	"strings"
 
 	"seqd/engine/bigslice"
 	"seqd/engine/counters"
+	"seqd/engine/sequence"
 )
 
 // txKeys holds a transaction's changes to keys. A savepoint is a copy of this struct.
@@ -180,7 +180,7 @@ func (t *Tx) DefersKeyOffset(seq OID) bool {
 // The second result is false until NoteKeyOffset has been called.
 func (t *Tx) KeyOffset(seq OID) (offset uint64, known bool) {
 	r, _ := denseGet(t.keys.resumed, seq)
-	return r.committed + min(r.skip, math.MaxUint64-r.committed), r.known
+	return sequence.AddSaturated(r.committed, r.skip), r.known
 }
 
 // UseKeyReserve makes the commit ask for RestoreRoom.

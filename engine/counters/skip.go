@@ -1,8 +1,6 @@
 package counters
 
 import (
-	"math"
-
 	"seqd/engine/sequence"
 )
 
@@ -72,7 +70,7 @@ func (s *Set) SetOffset(steps uint64) { s.offset = steps }
 func (s *Set) Resume(p sequence.Params, steps uint64) {
 	new(Skipper).Skip(s, p, steps)
 	s.suspended, s.stale = false, false
-	s.offset += min(steps, math.MaxUint64-s.offset)
+	s.offset = sequence.AddSaturated(s.offset, steps)
 }
 
 // position returns the position of a key whose last value is v. A key that is outside the bounds is at its limit,

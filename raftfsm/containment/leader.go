@@ -103,7 +103,7 @@ func (g *Guard) awaitQuorum(ctx context.Context, barrier EntryID) error {
 	}
 
 	voters := len(others) + 1
-	quorum := voters/2 + 1
+	quorum := peer.Quorum(voters)
 	votes := tally{}
 
 	tick := time.NewTicker(poll)

@@ -2,9 +2,9 @@ package forward
 
 import (
 	"context"
-	"sync/atomic"
 
 	"seqd/engine"
+	"seqd/protocol/highwater"
 )
 
 // kindAnnounce asks the leader for an announcement: a prompt notice that an entry for which the sender is waiting has
@@ -18,7 +18,7 @@ func (b *Backend) requestAnnouncement(index uint64) {
 	if r.client == nil || b.node.Format() < engine.KeptKeysFormat {
 		return
 	}
-	if !raise(&r.requested, index) {
+	if !highwater.Raise(&r.requested, index) {
 		return // Another session waits for this entry or a later one.
 	}
 
@@ -35,17 +35,4 @@ func (b *Backend) requestAnnouncement(index uint64) {
 func (s *Server) announce(_ context.Context, q *request) ([]byte, error) {
 	s.node.AnnounceTo(q.node, min(q.size, s.node.Latest()))
 	return nil, nil
-}
-
-// raise stores index in highest if it is higher than the current value, and reports whether it was.
-func raise(highest *atomic.Uint64, index uint64) bool {
-	for {
-		known := highest.Load()
-		if index <= known {
-			return false
-		}
-		if highest.CompareAndSwap(known, index) {
-			return true
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/engine"
+	"seqd/protocol/highwater"
 	"seqd/raftfsm/archive"
 )
 
@@ -56,7 +57,7 @@ func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {
 	return err
 }
 
-func (b *Backend) noteArchived(index uint64) { raise(&b.archived, index) }
+func (b *Backend) noteArchived(index uint64) { highwater.Raise(&b.archived, index) }
 
 // archived handles a kindArchived request.
 func (s *Server) archived(ctx context.Context, q *request) ([]byte, error) {

@@ -3,6 +3,8 @@ package node
 import (
 	"slices"
 
+	"seqd/protocol/highwater"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -41,14 +43,8 @@ func (n *Node) isUnaware(id raft.ServerID, index uint64) bool {
 // appendAnnouncement appends an empty entry without waiting for it, unless an earlier call has tried that for the same
 // index or a later one. A failure is ignored, because Raft sends the commit index after Timing.Commit anyway.
 func (n *Node) appendAnnouncement(index uint64) {
-	for {
-		last := n.caches.announced.Load()
-		if index <= last {
-			return
-		}
-		if n.caches.announced.CompareAndSwap(last, index) {
-			break
-		}
+	if !highwater.Raise(&n.caches.announced, index) {
+		return
 	}
 
 	go n.transfers.Append(func() error {

@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/sequence"
+	"seqd/protocol/highwater"
 	"seqd/raftfsm/forward"
 	"seqd/raftfsm/peer"
 )
@@ -123,9 +124,7 @@ func (c *cachers) set(ctx context.Context, m *testNode) {
 			continue
 		}
 
-		for old := c.acknowledged.Load(); old < epoch && !c.acknowledged.CompareAndSwap(old, epoch); old = c.acknowledged.Load() {
-		}
-
+		highwater.Raise(&c.acknowledged, epoch)
 		c.sets.Add(1)
 		if d := int64(time.Since(begun)); d > c.slowest.Load() {
 			c.slowest.Store(d)

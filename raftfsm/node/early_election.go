@@ -170,7 +170,7 @@ func (e *earlyElection) isChosen(c leaderContact) bool {
 		}
 	}
 
-	quorum := voters/2 + 1
+	quorum := peer.Quorum(voters)
 	agreed := 1 // This node has observed the exit.
 	for ; pending > 0; pending-- {
 		reply := <-replies

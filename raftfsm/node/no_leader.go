@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"seqd/raftfsm/peer"
 )
 
 // noLeader says why a node has no leader.
@@ -46,11 +48,11 @@ func (n *Node) surveyVoters(ctx context.Context) noLeader {
 	noSpace := fmt.Sprintf("%d of %d voters have a full disk (%s)", len(full), voters, strings.Join(full, ", "))
 
 	switch {
-	case len(missing) > 0 && reachable <= voters/2:
+	case len(missing) > 0 && reachable < peer.Quorum(voters):
 		return noLeader{why: "no quorum: " + unreachable}
-	case len(full) > 0 && voters-len(full) <= voters/2:
+	case len(full) > 0 && voters-len(full) < peer.Quorum(voters):
 		return noLeader{why: "no quorum: " + noSpace, electing: true, outOfSpace: true}
-	case len(full) > 0 && reachable-len(full) <= voters/2:
+	case len(full) > 0 && reachable-len(full) < peer.Quorum(voters):
 		return noLeader{why: "no quorum: " + unreachable + ", and " + noSpace, electing: true}
 	case len(missing) > 0:
 		return noLeader{why: "no leader: " + unreachable, electing: true}

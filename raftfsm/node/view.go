@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/raftfsm/allocator"
+	"seqd/raftfsm/node/transport"
 	"seqd/raftfsm/peer"
 )
 
@@ -25,7 +26,7 @@ func (n *Node) otherVoters() (list []raft.Server) {
 }
 
 // quorum returns the size of a quorum. This node must be a voter.
-func (n *Node) quorum() int { return (len(n.otherVoters())+1)/2 + 1 }
+func (n *Node) quorum() int { return peer.Quorum(len(n.otherVoters()) + 1) }
 
 // IsVoter reports whether this node is a voter, and can therefore become the leader.
 func (n *Node) IsVoter() bool {
@@ -97,7 +98,7 @@ func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
 
 // leads reports whether this node is still the Raft leader of the given term.
 func (n *Node) leads(term uint64) bool {
-	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
+	return transport.LeadsInTerm(n.raft.Raft, term)
 }
 
 // commitIndex returns the highest index that this node knows to be committed, even if it is withheld from Raft.

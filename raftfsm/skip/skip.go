@@ -164,7 +164,7 @@ func (r *Report) choose(db *engine.Database, seq *engine.Sequence, at sequence.S
 	}
 
 	offline := seq.OfflineSkip(at, offlineCache(seq, rate))
-	c.estimate += min(offline, math.MaxUint64-c.estimate) // The sum saturates instead of overflowing.
+	c.estimate = sequence.AddSaturated(c.estimate, offline)
 
 	left, ends := room(db, seq, at)
 	switch {

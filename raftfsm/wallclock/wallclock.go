@@ -23,6 +23,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"seqd/raftfsm/peer"
 )
 
 const (
@@ -205,7 +207,7 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 		go func() { answers <- c.read(ctx, v) }()
 	}
 
-	needed := (len(voters) + 1) / 2
+	needed := peer.Quorum(len(voters)+1) - 1 // This node is not among the voters.
 	var latestFirst []reading
 	for range voters {
 		answer := <-answers

@@ -76,7 +76,7 @@ func (d Debt) plus(later Debt, increment int64) Debt {
 		later.First = d.First
 	}
 
-	later.Count += min(d.Count, math.MaxUint64-later.Count)
+	later.Count = sequence.AddSaturated(later.Count, d.Count)
 	return later
 }
 

@@ -113,7 +113,7 @@ func worst(t peer.SyncTimes) time.Duration    { return max(t.Longest, t.Blocked)
 // up. A follower that reports nothing, as older releases do, counts as fast.
 func (t *Tracker) othersSync(withThisNode bool, estimate func(peer.SyncTimes) time.Duration) (time.Duration, bool) {
 	others := t.config.OtherVoters()
-	needed := (len(others)+1)/2 + 1
+	needed := peer.Quorum(len(others) + 1)
 	if withThisNode {
 		needed--
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"seqd/raftfsm/peer"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -43,7 +45,7 @@ func (m *Manager) QuorumWithout(term uint64, gone ...raft.ServerID) bool {
 		}
 	}
 
-	return staying > voters/2
+	return staying >= peer.Quorum(voters)
 }
 
 // OthersStay reports whether the other voters form a quorum without this node. A recently elected leader may not

@@ -1,8 +1,6 @@
 package function
 
 import (
-	"math"
-
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -197,7 +195,7 @@ func (r *resumption) resumeKeys() (bool, error) {
 	if kept := db.KeptKeys(r.seq.OID); kept.Suspended || (kept.Offset != 0 && r.skip > 0) {
 		err := changeKeptKeys(r.s, "seqd.resume", r.seq, func(kept *engine.DumpedKeys) {
 			kept.Suspended = false
-			kept.Offset += min(r.skip, math.MaxUint64-kept.Offset)
+			kept.Offset = sequence.AddSaturated(kept.Offset, r.skip)
 		})
 		if err != nil || db.Suspension(r.seq) == "" { // Otherwise a dump has suspended the sequence too.
 			return kept.Suspended, err

@@ -21,6 +21,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/seqd/tools/bench/result"
+	"seqd/protocol/highwater"
 )
 
 // Load describes the workload of the clients.
@@ -340,11 +341,7 @@ func (c *client) round(sent time.Time) (now time.Time, err error) {
 	c.tally.Statements += r.statements
 	c.tally.OutOfOrder += r.below
 
-	for top := highest.Load(); r.top > top; top = highest.Load() {
-		if highest.CompareAndSwap(top, r.top) {
-			break
-		}
-	}
+	highwater.Raise(highest, r.top)
 
 	if r.failed != nil {
 		c.count(*r.failed)
