@@ -9,11 +9,9 @@ import (
 	"seqd/cmd/benchsuite/load"
 	"seqd/cmd/benchsuite/testapp"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ramdisk"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
-
-// ramDisk is a file system in RAM.
-const ramDisk = "/dev/shm"
 
 // appTest is a step of an application's test suite, which one client repeats.
 type appTest struct {
@@ -35,12 +33,12 @@ var appTests = []appTest{
 
 // appTests measures what the tests of an application do, on servers that write nothing to a disk.
 func (s *suite) appTests() error {
-	if _, err := os.Stat(ramDisk); err != nil {
-		s.omit("There is no " + ramDisk + " for PostgreSQL's data, so the application's tests are omitted.")
+	if _, err := os.Stat(ramdisk.Dir); err != nil {
+		s.omit("There is no " + ramdisk.Dir + " for PostgreSQL's data, so the application's tests are omitted.")
 		return nil
 	}
 
-	pg, err := pgserver.Start(pgserver.Options{TempDir: ramDisk, Settings: map[string]string{"synchronous_commit": "off", "jit": "off"}})
+	pg, err := pgserver.Start(pgserver.Options{TempDir: ramdisk.Dir, Settings: map[string]string{"synchronous_commit": "off", "jit": "off"}})
 	if err != nil {
 		return err
 	}

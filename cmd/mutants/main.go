@@ -24,6 +24,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"seqd/cmd/e2e/harness/ramdisk"
 )
 
 var (
@@ -41,6 +43,8 @@ var repository = os.DirFS(".")
 
 func main() {
 	flag.Parse()
+	ramdisk.UseForPrograms()
+
 	if err := run(flag.Arg(0)); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(1)

@@ -29,6 +29,7 @@ import (
 	"syscall"
 	"time"
 
+	"seqd/cmd/e2e/harness/ramdisk"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -59,10 +60,12 @@ func main() {
 
 	runMode := func() error { return run(ctx, os.Stdout, os.Args[1:]) }
 
+	ramdisk.UseForPrograms()
+
 	// Files in memory would stay until a reboot. Elsewhere, a longer path could be too long for a Unix socket.
 	var err error
-	if os.TempDir() == memory {
-		err = withOwnTempDir(ctx, memory, runMode)
+	if os.TempDir() == ramdisk.Dir {
+		err = withOwnTempDir(ctx, ramdisk.Dir, runMode)
 	} else {
 		err = runMode()
 	}

@@ -7,9 +7,6 @@ import (
 	"os"
 )
 
-// memory is the directory in which the Makefile has the tests keep their files, if the machine has room.
-const memory = "/dev/shm"
-
 // withOwnTempDir calls f with TMPDIR set to a new directory in parent.
 //
 // If ctx has ended, it then deletes the directory, because interrupted tests and compilers do not delete their files.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"seqd/cmd/e2e/harness/ramdisk"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/protocol/sqlstate"
@@ -18,7 +19,10 @@ import (
 	"seqd/raftfsm/node/storage"
 )
 
-func TestMain(m *testing.M) { rafttest.Main(m) }
+func TestMain(m *testing.M) {
+	ramdisk.UseForData()
+	m.Run()
+}
 
 // me is the ID of the session on whose behalf the tests act.
 const me = 1

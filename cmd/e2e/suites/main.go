@@ -25,6 +25,7 @@ import (
 	"syscall"
 
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/ramdisk"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -42,6 +43,8 @@ var (
 
 func main() {
 	flag.Parse()
+	ramdisk.UseForPrograms()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
 	if path := os.Getenv(jobVariable); path != "" {

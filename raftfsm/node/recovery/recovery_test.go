@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ramdisk"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/codec"
@@ -15,7 +16,10 @@ import (
 	"seqd/raftfsm/node/storage"
 )
 
-func TestMain(m *testing.M) { rafttest.Main(m) }
+func TestMain(m *testing.M) {
+	ramdisk.UseForData()
+	m.Run()
+}
 
 var id = engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}
 

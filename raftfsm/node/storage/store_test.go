@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/ramdisk"
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm"
@@ -24,7 +25,10 @@ import (
 	"seqd/raftfsm/node/internal/rafttest"
 )
 
-func TestMain(m *testing.M) { rafttest.Main(m) }
+func TestMain(m *testing.M) {
+	ramdisk.UseForData()
+	m.Run()
+}
 
 var sequenceID = engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}
 

@@ -2,30 +2,15 @@ package rafttest
 
 import (
 	"bytes"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 
 	"seqd/engine"
 	"seqd/engine/sequence"
 	"seqd/raftfsm/codec"
 )
-
-// Main runs a package's tests with their temporary directories in memory, if the machine has room and TMPDIR is not
-// set. No test can observe a sync, and on a disk the syncs take most of the time.
-func Main(m *testing.M) {
-	const memory = "/dev/shm"
-	var st unix.Statfs_t
-	hasRoom := unix.Statfs(memory, &st) == nil && st.Bavail*uint64(st.Bsize) >= 1<<30
-	if os.Getenv("TMPDIR") == "" && hasRoom && unix.Access(memory, unix.W_OK) == nil {
-		_ = os.Setenv("TMPDIR", memory) // On failure, the tests use the disk.
-	}
-
-	m.Run()
-}
 
 // CreateSequence returns the command that creates a sequence with default options.
 func CreateSequence(id engine.SequenceID, name string) engine.Command {
