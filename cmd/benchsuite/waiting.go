@@ -214,25 +214,3 @@ func durableRows(m samples, name string, clients int) []row {
 	return []row{against(load+"values/s", rateUnit), against(load+"CPU µs per value", cpuUnit),
 		{name: name + ", " + load + "values per log entry", figure: m.of(seqdDisk, perEntryUnit)}}
 }
-
-// statementTimeout compares clients that have a statement_timeout with clients that have none.
-func (s *suite) statementTimeout() error {
-	const with, without = "with statement_timeout", "no timeout"
-	var servers []*server
-	for _, x := range [][2]string{{with, "1min"}, {without, "0"}} {
-		v, err := s.startNode(x[0], "--prelog-max", "0", "--set", "statement_timeout="+x[1])
-		if err != nil {
-			return err
-		}
-		defer v.stop()
-		servers = append(servers, v)
-	}
-
-	m, err := s.alternate("StatementTimeout32", servers, preparedNextval.from(32))
-	if err != nil {
-		return err
-	}
-
-	s.rows = append(s.rows, compared(m, "every value committed, with statement_timeout: CPU µs per value", cpuUnit, with, without))
-	return nil
-}

@@ -49,8 +49,6 @@ func TestSessions(t *testing.T) {
 		{"pipeline", pipeline, row + row + ready, bind + execute + bind + execute + sync, ""},
 		{"SQL error", pipeline, row + failure + ready, "", "2200H"},
 		{"missing row", pipeline, row + ready, "", "1 rows instead of 2"},
-		{"extended", sql(SQL{Script: []Statement{{SQL: "BEGIN"}}, Mode: Extended}), ready,
-			encode(&pgproto3.Parse{Query: "BEGIN"}, &pgproto3.Bind{}) + execute + sync, ""},
 		{"script", sql(SQL{Script: []Statement{{"SELECT $1", number}, {"SET x = $1", previous}}, Mode: Simple}), row + ready + ready,
 			encode(&pgproto3.Query{String: "SELECT 7"}, &pgproto3.Query{String: "SET x = 42"}), ""},
 		{"Redis", redis, ":1\r\n:2\r\n", strings.Repeat("*2\r\n$4\r\nINCR\r\n$1\r\n7\r\n", 2), ""},

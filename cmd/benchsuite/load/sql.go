@@ -19,7 +19,6 @@ type Mode int
 // These are the modes.
 const (
 	Prepared Mode = iota // The statement is parsed once per connection.
-	Extended             // The statement is parsed for each call.
 	Simple               // The statement is sent as a Query message, with the argument in place of $1.
 )
 
@@ -106,11 +105,6 @@ func (s *sqlSession) appendExecution(out []byte) []byte {
 	}
 
 	name := strconv.Itoa(s.step)
-	if s.Mode == Extended {
-		name = ""
-		out = must((&pgproto3.Parse{Query: statement.SQL}).Encode(out))
-	}
-
 	out = must((&pgproto3.Bind{PreparedStatement: name, Parameters: parameters}).Encode(out))
 	out = must((&pgproto3.Describe{ObjectType: 'P'}).Encode(out))
 	return must((&pgproto3.Execute{}).Encode(out))
