@@ -63,6 +63,24 @@ func (c *Conn) TryRows(sql string) (Rows, error) {
 	return lastRows(ctx, c.PgConn(), sql)
 }
 
+// Output runs statements with the simple protocol, and returns the values of all of them, separated by spaces.
+func (c *Conn) Output(sql string) string {
+	c.T.Helper()
+
+	out, err := c.TryOutput(sql)
+	check(c.T, sql, nil, err)
+	return out
+}
+
+// TryOutput is like Output, but returns the error, with the values that arrived before it.
+func (c *Conn) TryOutput(sql string) (string, error) {
+	ctx, cancel := c.statementContext()
+	defer cancel()
+
+	results, err := c.PgConn().Exec(ctx, sql).ReadAll()
+	return RowsOf(results...).Text(), err
+}
+
 // Run opens a connection, runs statements with the simple protocol, and closes it. It returns the rows of the last
 // statement.
 func Run(tb testing.TB, dsn, sql string) Rows {

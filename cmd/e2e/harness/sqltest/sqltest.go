@@ -17,7 +17,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Conn is a connection that belongs to a test. A statement that is still running when the test ends is interrupted.
+// Conn is a connection that belongs to a test. A statement that is still running when the test ends is interrupted,
+// so send final statements from a deferred function, and not from a cleanup function.
 type Conn struct {
 	*pgx.Conn
 	T       testing.TB    // The test that receives the failures.
@@ -64,6 +65,11 @@ func OnNotice(f func(*pgconn.Notice)) func(*pgx.ConnConfig) {
 	return func(config *pgx.ConnConfig) {
 		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { f(n) }
 	}
+}
+
+// For returns the same connection for use in a subtest, which then receives the failures.
+func (c *Conn) For(tb testing.TB) *Conn {
+	return &Conn{Conn: c.Conn, T: tb, Timeout: c.Timeout}
 }
 
 // Close closes the connection before the test ends.
