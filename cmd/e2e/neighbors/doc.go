@@ -1,3 +1,2 @@
-// Package neighbors measures what one role's careless work does to the calls of another role. Run it with
-// `make bench-more BENCH=Neighbors`, which prints a table of latencies.
+// Package neighbors tests that one role's careless work does not make the calls of another role fail.
 package neighbors
