@@ -2,10 +2,14 @@ package daemon
 
 import (
 	"fmt"
+	"net"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"seqd/cmd/seqd/config"
+	"seqd/server"
 )
 
 // showAccess adds the authentication and TLS settings to the given map of values that SHOW reports. It omits values
@@ -41,4 +45,40 @@ func seconds(d time.Duration) string {
 	}
 
 	return fmt.Sprint(n, "s")
+}
+
+// addresses returns the values that SHOW reports for the settings port, listen_addresses and
+// unix_socket_directories.
+func addresses(tcp server.Listeners, unix *sockets) map[string]string {
+	var hosts, ports []string
+	for _, l := range tcp {
+		host, port, _ := net.SplitHostPort(l.Addr().String()) // A listener's address is always valid.
+		hosts, ports = append(hosts, host), append(ports, port)
+	}
+
+	return map[string]string{
+		"port": ports[0], "listen_addresses": strings.Join(hosts, ","), "unix_socket_directories": strings.Join(unix.dirs(), ","),
+	}
+}
+
+// dataDirectory returns the value of the setting data_directory: an absolute path, or "" with --ephemeral.
+func dataDirectory(cfg *config.Serve) string {
+	if cfg.Ephemeral {
+		return ""
+	}
+
+	path, err := filepath.Abs(cfg.DataDir)
+	if err != nil {
+		return cfg.DataDir
+	}
+
+	return path
+}
+
+// maxStaleness formats --max-staleness as a value of the setting seqd.max_staleness.
+func maxStaleness(cfg *config.Serve) string {
+	if cfg.MaxStaleness < 0 {
+		return "-1"
+	}
+	return strconv.FormatInt(cfg.MaxStaleness.Milliseconds(), 10)
 }

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"seqd/cmd/seqd/owner"
+	"seqd/raftfsm/codec"
+)
+
+// replaceable returns an error if path exists and is not a backup. An empty file, such as one that mktemp created,
+// may be replaced.
+func replaceable(path string) error {
+	if path == stdio {
+		return nil
+	}
+
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file; nothing was written (use %s for standard output)", path, stdio)
+	}
+
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	if info.Size() > 0 && !codec.BeginsBackup(f) {
+		return fmt.Errorf("%s exists and is not a seqd backup, so it was not overwritten; choose another name", path)
+	}
+
+	return nil
+}
+
+// writeBackup saves a backup. The file belongs to the owner of its directory. The download runs as the original user,
+// because a node without certificates checks who connects.
+func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (got string, err error) {
+	var f *os.File
+	err = file.Do(func() (err error) {
+		f, err = os.CreateTemp(filepath.Dir(file.Path), "."+filepath.Base(file.Path)+".*")
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+
+	h, got, err := copyBackup(in, f)
+	if err == nil {
+		err = f.Sync()
+	}
+	defer lockDir(filepath.Dir(file.Path))()
+
+	if err = errors.Join(err, f.Close()); err == nil {
+		// Another file may have appeared during the download. The check runs as the original user, because the owner
+		// of the directory may be unable to read an earlier backup of root.
+		err = replaceable(file.Path)
+	}
+
+	keep, what := nameToKeep(file.Path, h.Cluster)
+	return got, file.Do(func() error {
+		if err == nil && keep != "" {
+			if err = os.Rename(file.Path, keep); err == nil {
+				fmt.Fprintf(errOut, "seqd: warning: %s held %s, which is kept as %s. The new backup is of cluster %s.\n"+
+					"Unless you have restored or replaced the cluster, it may have lost its data: stop the clients, and see docs/backup-and-recovery.md#restore-procedure.\n",
+					file.Path, what, keep, h.Cluster)
+			}
+		}
+
+		if err == nil {
+			err = os.Rename(f.Name(), file.Path)
+		}
+		if err != nil {
+			return errors.Join(err, os.Remove(f.Name()))
+		}
+
+		dir, err := os.Open(filepath.Dir(file.Path))
+		if err != nil {
+			return err
+		}
+
+		return errors.Join(dir.Sync(), dir.Close())
+	})
+}
+
+// lockWait limits the wait in lockDir, because the caller of seqd backup may itself have locked the directory.
+const lockWait = 5 * time.Second
+
+// lockDir keeps other backups from replacing a file in a directory after this one has examined it. The backup continues
+// without the lock if that is unsupported or stays taken.
+func lockDir(path string) (unlock func()) {
+	dir, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return func() {}
+	}
+
+	for began := time.Now(); time.Since(began) < lockWait; time.Sleep(10 * time.Millisecond) {
+		if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
+			break
+		}
+	}
+
+	return func() { _ = dir.Close() }
+}
+
+// nameToKeep returns the name under which the file at path must be kept before a backup of the cluster replaces it, and
+// describes the file. The name is "" if the file is missing, empty or a backup of the same cluster.
+//
+// The name is unused, or is that of an older backup of the file's own cluster. Two clusters that take turns at one path
+// therefore do not fill the disk.
+func nameToKeep(path, cluster string) (name, what string) {
+	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+		return "", ""
+	}
+
+	old, known := backupHeader(path)
+	base, what := path+".unknown", "a backup that is damaged or from a newer release"
+	switch id := url.PathEscape(old.Cluster); {
+	case known && old.Cluster == cluster:
+		return "", ""
+	case known:
+		base, what = path+"."+id, "a backup of another cluster ("+id+")"
+	}
+
+	for n, name := 2, base; ; n, name = n+1, fmt.Sprintf("%s.%d", base, n) {
+		if _, err := os.Lstat(name); err != nil { // The rename reports any error but a missing file.
+			return name, what
+		}
+		if kept, ok := backupHeader(name); ok && known && kept.Cluster == old.Cluster && kept.Index <= old.Index && isIntact(path) {
+			return name, what
+		}
+	}
+}
+
+// backupHeader returns the header of a backup file, or false if it has none that this release can read.
+func backupHeader(path string) (h codec.Header, ok bool) {
+	err := readRegular(path, func(in io.Reader) (err error) {
+		h, err = codec.ReadBackupHeader(in)
+		return err
+	})
+	return h, err == nil
+}
+
+// isIntact reports whether a backup file can be restored.
+func isIntact(path string) bool {
+	return readRegular(path, func(in io.Reader) error {
+		_, _, _, _, err := codec.ReadBackup(in)
+		return err
+	}) == nil
+}
+
+// readRegular passes a file to read. It fails for a pipe or a device, which could block.
+func readRegular(path string, read func(io.Reader) error) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return cmp.Or(err, fs.ErrInvalid)
+	}
+
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	return read(f)
+}
