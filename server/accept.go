@@ -31,15 +31,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	var delay time.Duration
 	failures := logsink.Throttle[struct{}]{Every: logInterval}
 	for {
-		err := s.checkSocketLimit()
-		if err == nil {
-			err = eventloop.AcceptAll(ln, func(conn net.Conn) error {
-				delay = 0
-				s.start(conn, nil)
-				return s.checkSocketLimit()
-			})
-		}
-
+		err := s.acceptAll(ln, func() { delay = 0 })
 		if s.isClosing() {
 			return ErrServerClosed
 		}
@@ -65,18 +57,33 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 }
 
+// acceptAll starts a connection for each client of ln, until Accept fails or the socket limit is reached. It calls
+// accepted for each of them.
+func (s *Server) acceptAll(ln net.Listener, accepted func()) error {
+	if err := s.checkSocketLimit(); err != nil {
+		return err
+	}
+
+	return eventloop.AcceptAll(ln, func(conn net.Conn) error {
+		accepted()
+		s.start(conn, nil)
+		return s.checkSocketLimit()
+	})
+}
+
 // checkSocketLimit returns an error that wraps EMFILE if the number of open connections has reached
 // Config.MaxSockets. Serve handles that error as if the process had run out of file descriptors.
 func (s *Server) checkSocketLimit() error {
-	if most := int64(s.cfg.MaxSockets); most > 0 && s.sockets.Load() >= most {
-		return fmt.Errorf("%w: the limit of %d client sockets has been reached", syscall.EMFILE, most)
+	if limit := int64(s.cfg.MaxSockets); limit > 0 && s.sockets.Load() >= limit {
+		return fmt.Errorf("%w: the limit of %d client sockets has been reached", syscall.EMFILE, limit)
 	}
 	return nil
 }
 
 // ServeConn serves one connection and returns when it has closed. Tests use it for in-memory connections.
 func (s *Server) ServeConn(conn net.Conn) {
-	if ended := make(chan struct{}); s.start(conn, ended) {
+	ended := make(chan struct{})
+	if s.start(conn, ended) {
 		<-ended
 	}
 }
@@ -98,9 +105,9 @@ func (s *Server) start(conn net.Conn, ended chan struct{}) bool {
 	}
 
 	l.deadline = time.Now().Add(s.cfg.AuthTimeout)
-	silent := time.AfterFunc(s.cfg.AuthTimeout, c.conn.Interrupt)
+	timeout := time.AfterFunc(s.cfg.AuthTimeout, c.conn.Interrupt)
 	c.conn.First(func() {
-		silent.Stop()
+		timeout.Stop()
 		c.open(l)
 	})
 

@@ -68,8 +68,10 @@ type slot struct {
 
 func newAuthQueue(waitMax int) *authQueue {
 	return &authQueue{
-		capacity: slotsPerCPU * eventloop.Processors(), waitMax: waitMax,
-		lanes: map[netip.Prefix]*lane{}, next: list.New(),
+		capacity: slotsPerCPU * eventloop.Processors(),
+		waitMax:  waitMax,
+		lanes:    map[netip.Prefix]*lane{},
+		next:     list.New(),
 	}
 }
 
@@ -122,36 +124,38 @@ func (q *authQueue) enqueue(s *slot, from netip.Prefix) {
 
 	last := longest.slots[len(longest.slots)-1]
 	q.shorten(longest, longest.slots[:len(longest.slots)-1])
-	last.refused, last.finished = true, true
+	last.refused = true
+	last.finished = true
 	close(last.decided)
 }
 
 // shorten replaces the requests in one client network's queue with the given slice, after a request has been
 // removed. If the slice is empty, it deletes the queue.
-func (q *authQueue) shorten(n *lane, rest []*slot) {
+func (q *authQueue) shorten(l *lane, rest []*slot) {
 	q.waiting--
-	n.slots = rest
+	l.slots = rest
 	if len(rest) == 0 {
-		q.next.Remove(n.element)
-		delete(q.lanes, n.from)
+		q.next.Remove(l.element)
+		delete(q.lanes, l.from)
 	}
 }
 
 // dispatch grants slots to waiting clients while there is free capacity. The caller must hold q.mu.
 func (q *authQueue) dispatch() {
 	for q.busy < q.capacity && q.next.Len() > 0 {
-		n := q.next.Front().Value.(*lane)
-		q.next.MoveToBack(n.element)
-		s := n.slots[0]
-		n.slots[0] = nil
-		q.shorten(n, n.slots[1:])
+		l := q.next.Front().Value.(*lane)
+		q.next.MoveToBack(l.element)
+		s := l.slots[0]
+		l.slots[0] = nil
+		q.shorten(l, l.slots[1:])
 
 		if s.finished {
-			continue
+			continue // The client has stopped waiting.
 		}
 
 		q.busy++
-		s.timer = time.AfterFunc(s.lateAfter*time.Duration(q.capacity+q.late)/time.Duration(q.capacity), s.markLate)
+		limit := s.lateAfter * time.Duration(q.capacity+q.late) / time.Duration(q.capacity)
+		s.timer = time.AfterFunc(limit, s.markLate)
 		close(s.decided)
 	}
 }

@@ -13,19 +13,24 @@ type Cluster interface {
 	// PID returns a process ID that belongs to this node, and fits in a positive int4. Consecutive values of n give
 	// different IDs.
 	PID(n uint32) uint32
-	// Cancel delivers a cancel request to the node that has the session, and reports whether the process ID and the key are
-	// valid. The request has no effect after Cancel has returned. Cancel must limit the number and duration of its waits.
+	// Cancel delivers a cancel request to the node that has the session, and reports whether the process ID and the key
+	// are valid. The request has no effect after Cancel has returned. Cancel must limit the number and duration of its
+	// waits.
 	Cancel(ctx context.Context, pid uint32, key []byte) (bool, error)
 }
 
 // SetCluster makes the server a node of a cluster. It must be called before the first client connects.
-func (s *Server) SetCluster(c Cluster) { s.cluster, s.registry.pid = c, c.PID }
+func (s *Server) SetCluster(c Cluster) {
+	s.cluster = c
+	s.registry.pid = c.PID
+}
 
 // HasKey reports whether a session of this server has the given process ID and secret key.
 func (s *Server) HasKey(pid uint32, key []byte) bool { return s.registry.authorize(pid, key) != nil }
 
-// cancelRequest handles a CancelRequest. It returns only after the delivery, because drivers send their next statement as
-// soon as the connection closes. The error is for the client, which is not authenticated and must not learn the details.
+// cancelRequest handles a CancelRequest. It returns only after the delivery, because drivers send their next statement
+// as soon as the connection closes. The error is for the client, which is not authenticated and must not learn the
+// details.
 func (s *Server) cancelRequest(l *login, request *wire.CancelRequest) error {
 	if client := s.registry.authorize(request.ProcessID, request.SecretKey); client != nil {
 		client.cancel()
@@ -45,10 +50,12 @@ func (s *Server) cancelRequest(l *login, request *wire.CancelRequest) error {
 		}
 	}
 
-	s.log.Info("ignored a cancel request with an invalid process ID or key", "client", origin(l.conn), "pid", request.ProcessID)
+	s.log.Info("ignored a cancel request with an invalid process ID or key",
+		"client", origin(l.conn), "pid", request.ProcessID)
 	return nil
 }
 
+// cancelFailed logs why a cancel request did not reach another node, and returns the error for the client.
 func (s *Server) cancelFailed(l *login, pid uint32, cause error) error {
 	e := sqlstate.From(cause)
 	if times := s.failedCancels.Due(struct{}{}, time.Now()); times > 0 {

@@ -29,7 +29,8 @@ type connection struct {
 
 // open authenticates the client, starts its session and serves its first requests.
 func (c *connection) open(l *login) {
-	if err := c.begin(l); c.session == nil {
+	err := c.begin(l)
+	if c.session == nil {
 		c.finish(err)
 		return
 	}
@@ -62,6 +63,7 @@ func (c *connection) suspend() bool {
 	return ok && s.Parked() && c.conn.NetConn().(*eventloop.Conn).Suspend(c.again)
 }
 
+// begin authenticates the client and sets c.session. After a cancel request, c.session is nil even without an error.
 func (c *connection) begin(l *login) (err error) {
 	defer c.recoverPanic(c.conn, &err)
 
@@ -79,15 +81,17 @@ func (c *connection) begin(l *login) (err error) {
 	}
 
 	session, err := c.cfg.Handler.Begin(c.client)
-	if err == nil {
-		c.session = session
-		if d, ok := session.(Drainer); ok {
-			c.client.setDrainer(d)
-		}
-		c.client.Startup = nil // free the packet; the session has copied the values that it needs
+	if err != nil {
+		return err
 	}
 
-	return err
+	c.session = session
+	if d, ok := session.(Drainer); ok {
+		c.client.setDrainer(d)
+	}
+
+	c.client.Startup = nil // Free the packet. The session has copied the values that it needs.
+	return nil
 }
 
 // run lets the session process its input and reports whether the session is still open. If it is not, run closes
@@ -105,6 +109,7 @@ func (c *connection) runSession() (waits bool, err error) {
 	return c.session.Run()
 }
 
+// finish unregisters the client and closes the connection. The error is the reason; see closeConn.
 func (c *connection) finish(err error) {
 	if c.client != nil {
 		c.log.Debug("session ended", "pid", c.client.PID, "error", err)
@@ -124,7 +129,8 @@ func (c *connection) finish(err error) {
 // must be deferred.
 func (s *Server) recoverPanic(conn *wire.Conn, err *error) {
 	if p := recover(); p != nil {
-		s.log.Error("panic in a session", "client", origin(conn), "panic", parser.HideInMessage(fmt.Sprint(p)), "stack", string(debug.Stack()))
+		s.log.Error("panic in a session", "client", origin(conn),
+			"panic", parser.HideInMessage(fmt.Sprint(p)), "stack", string(debug.Stack()))
 		*err = sqlstate.Fatalf(sqlstate.InternalError, "terminating connection due to an internal error")
 	}
 }
@@ -141,29 +147,11 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 	var e *sqlstate.Error
 	switch {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed):
+		// The connection has closed normally.
 
 	case errors.As(err, &e):
-		level := slog.LevelInfo
-		if r := (*refusal)(nil); errors.As(err, &r) {
-			level = slog.LevelDebug
-		}
-
-		hangup := errors.Is(err, wire.ErrHangup)
-		attrs := []any{"client", origin(conn), "error", parser.HideInMessage(err.Error())}
-		times := 1
-		if hangup {
-			host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-			times = s.badStartups.Due([2]string{host, e.Message}, time.Now())
-			if times > 1 {
-				attrs = append(attrs, "times", times)
-			}
-		}
-
-		if times > 0 {
-			s.log.Log(context.Background(), level, "connection ended", attrs...)
-		}
-
-		if !hangup && !conn.SentFatal() {
+		s.logEnded(conn, err, e.Message)
+		if !errors.Is(err, wire.ErrHangup) && !conn.SentFatal() {
 			fatal := *e
 			fatal.Severity = sqlstate.SeverityFatal
 			_ = conn.SendError(&fatal) // SendError can fail only for a notice
@@ -175,5 +163,29 @@ func (s *Server) closeConn(conn *wire.Conn, err error) {
 
 	if err := conn.Hangup(); err != nil && !errors.Is(err, net.ErrClosed) {
 		s.log.Debug("client disconnected before the final message was sent", "client", origin(conn), "error", err)
+	}
+}
+
+// logEnded logs the error that has ended a connection. Errors that wrap wire.ErrHangup are throttled by the client's
+// host and the given message.
+func (s *Server) logEnded(conn *wire.Conn, err error, message string) {
+	level := slog.LevelInfo
+	var refused *refusal
+	if errors.As(err, &refused) {
+		level = slog.LevelDebug
+	}
+
+	attrs := []any{"client", origin(conn), "error", parser.HideInMessage(err.Error())}
+	times := 1
+	if errors.Is(err, wire.ErrHangup) {
+		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+		times = s.badStartups.Due([2]string{host, message}, time.Now())
+	}
+
+	if times > 1 {
+		attrs = append(attrs, "times", times)
+	}
+	if times > 0 {
+		s.log.Log(context.Background(), level, "connection ended", attrs...)
 	}
 }

@@ -18,6 +18,7 @@ func (s *Server) handshake(l *login) (*Client, error) {
 	if client == nil || err != nil {
 		return nil, err
 	}
+
 	if s.cfg.Classify != nil {
 		client.class = s.cfg.Classify(client)
 	}
@@ -42,7 +43,10 @@ func (s *Server) identify(l *login) (*Client, error) {
 		return nil, err
 	}
 
-	l.conn.BeforeTLS(func() { s.pending.markWaiting(l) }, func() (func(), error) { return s.acquireSlot(l, s.handshakes, answerTime) })
+	requested := func() { s.pending.markWaiting(l) }
+	acquire := func() (func(), error) { return s.acquireSlot(l, s.handshakes, answerTime) }
+
+	l.conn.BeforeTLS(requested, acquire)
 	startup, cancel, err := l.conn.Startup()
 	l.conn.BeforeTLS(nil, nil)
 
@@ -62,13 +66,18 @@ func (s *Server) identify(l *login) (*Client, error) {
 	return client, nil
 }
 
+// authenticate runs the Authenticator under AuthTimeout, which restarts after a wait for a slot.
 func (s *Server) authenticate(l *login, client *Client) error {
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	defer cancel(nil)
 
 	timeout := time.AfterFunc(s.cfg.AuthTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
-	defer func() { client.acquireSlot, client.displaced = nil, nil }()
+
+	defer func() {
+		client.acquireSlot = nil
+		client.displaced = nil
+	}()
 
 	client.displaced = func() bool { return s.pending.evicted(l) }
 	client.acquireSlot = func(cost time.Duration) (func(), error) {
@@ -131,8 +140,9 @@ func (s *Server) acquireSlot(l *login, queue *authQueue, lateAfter time.Duration
 		return nil, err
 	}
 
-	return func() {
+	done = func() {
 		slot.release()
 		s.pending.markWaiting(l)
-	}, l.conn.SetReadDeadline(time.Now().Add(s.cfg.AuthTimeout))
+	}
+	return done, l.conn.SetReadDeadline(time.Now().Add(s.cfg.AuthTimeout))
 }

@@ -15,9 +15,10 @@ import (
 // garbage collection reclaims this memory, but idle sessions do not allocate, so the next automatic collection may
 // be minutes away.
 const (
-	// force a garbage collection only after this many sessions have started or released their caches in one burst
+	// idleGCMinSessions is the number of sessions that must start or release their caches in one burst.
 	idleGCMinSessions = 100
-	idleGCDelay       = 500 * time.Millisecond // a burst is over when no session has started or released its caches for this long
+	// idleGCDelay is the time without such a session after which a burst is over.
+	idleGCDelay = 500 * time.Millisecond
 )
 
 // idleGC returns memory to the OS after a burst in which many sessions started or released their caches. It forces
@@ -36,12 +37,15 @@ type idleGC struct {
 }
 
 func newIdleGC() *idleGC {
-	return &idleGC{quiet: idleGCDelay, collect: func() {
-		oneproc.Hold()
-		defer oneproc.Release()
-		debug.FreeOSMemory()
-		debug.FreeOSMemory() // stacks and sync.Pool entries take two collections to be freed
-	}}
+	return &idleGC{quiet: idleGCDelay, collect: freeOSMemory}
+}
+
+func freeOSMemory() {
+	oneproc.Hold()
+	defer oneproc.Release()
+
+	debug.FreeOSMemory()
+	debug.FreeOSMemory() // stacks and sync.Pool entries take two collections to be freed
 }
 
 // count records that the given number of sessions have started or released their caches. It schedules a garbage

@@ -30,6 +30,7 @@ func Listen(addresses []string) (Listeners, error) {
 	return all, nil
 }
 
+// open returns the listeners that an address needs in addition to ls.
 func (ls Listeners) open(address string) (Listeners, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -77,6 +78,7 @@ func (ls Listeners) haveIPv4(port string) bool {
 // freePortTries is the number of attempts to find an ephemeral port that is free for both IPv4 and IPv6.
 const freePortTries = 20
 
+// openLocalhost is like openFamilies. For port 0, it retries if the assigned port is in use for the other family.
 func (ls Listeners) openLocalhost(port string) (Listeners, error) {
 	for try := 1; ; try++ {
 		all, err := ls.openFamilies(port)
@@ -90,10 +92,10 @@ func (ls Listeners) openLocalhost(port string) (Listeners, error) {
 func (ls Listeners) openFamilies(port string) (Listeners, error) {
 	var all Listeners
 	var missing error
-	served := false
+	covered := false
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		if ls.coversAddress(host, port) {
-			served = true
+			covered = true
 			continue
 		}
 
@@ -109,7 +111,7 @@ func (ls Listeners) openFamilies(port string) (Listeners, error) {
 		}
 	}
 
-	if served || len(all) > 0 {
+	if covered || len(all) > 0 {
 		return all, nil
 	}
 
@@ -129,7 +131,9 @@ func (ls Listeners) coversAddress(host, port string) bool {
 		if !ok || ip == nil || strconv.Itoa(at.Port) != port {
 			continue
 		}
-		if at.IP.Equal(ip) || at.IP.Equal(net.IPv6unspecified) || (at.IP.Equal(net.IPv4zero) && ip.To4() != nil) {
+
+		byWildcard := at.IP.Equal(net.IPv6unspecified) || (at.IP.Equal(net.IPv4zero) && ip.To4() != nil)
+		if at.IP.Equal(ip) || byWildcard {
 			return true
 		}
 	}

@@ -19,14 +19,15 @@ import (
 type pending struct {
 	log *slog.Logger
 
-	mu     sync.Mutex
-	max    int // maximum length of each of the two lists below
-	closed bool
-	all    map[*login]struct{}
-	// These two lists hold the connections that are waiting for client input, oldest first. The first list holds
-	// clients that have sent nothing yet, and the second holds clients that have started to log in.
-	silent [2]*list.List  // elements are *login
-	closes map[string]int // number of connections closed in the current log interval, by reason
+	mu        sync.Mutex
+	max       int // maximum length of each of the two lists below
+	closed    bool
+	all       map[*login]struct{}
+	evictions map[string]int // number of connections closed in the current log interval, by reason
+
+	// These lists hold the connections (*login) that are waiting for client input, oldest first.
+	silent  *list.List // clients that have sent nothing yet
+	started *list.List // clients that have started to log in
 }
 
 // login is a connection that has not been authenticated yet.
@@ -34,13 +35,20 @@ type login struct {
 	conn     *wire.Conn
 	deadline time.Time // deadline for receiving the startup packet
 	// These fields are guarded by pending.mu.
-	spoke  int             // index into pending.silent: 0 until the client has sent its first bytes, then 1
-	silent *list.Element   // element in pending.silent; nil if the connection is not waiting for client input
-	cause  *sqlstate.Error // reason for closing the connection; nil if it is not being closed
+	group   *list.List      // pending.silent until the client has sent its first bytes, then pending.started
+	element *list.Element   // element in group; nil if the connection is not waiting for client input
+	cause   *sqlstate.Error // reason for closing the connection; nil if it is not being closed
 }
 
 func newPending(limit int, log *slog.Logger) *pending {
-	return &pending{log: log, max: limit, all: map[*login]struct{}{}, closes: map[string]int{}, silent: [2]*list.List{list.New(), list.New()}}
+	return &pending{
+		log:       log,
+		max:       limit,
+		all:       map[*login]struct{}{},
+		evictions: map[string]int{},
+		silent:    list.New(),
+		started:   list.New(),
+	}
 }
 
 func (p *pending) len() int {
@@ -58,7 +66,7 @@ func (p *pending) add(c *wire.Conn) *login {
 		return nil
 	}
 
-	l := &login{conn: c}
+	l := &login{conn: c, group: p.silent}
 	p.all[l] = struct{}{}
 	p.enlist(l)
 	return l
@@ -68,8 +76,9 @@ func (p *pending) add(c *wire.Conn) *login {
 func (p *pending) markWaiting(l *login) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.unlist(l)
-	l.spoke = 1
+	l.group = p.started
 	p.enlist(l)
 }
 
@@ -82,9 +91,9 @@ func (p *pending) markBusy(l *login) {
 
 // unlist removes a connection from the lists of connections that can be evicted. The caller must hold p.mu.
 func (p *pending) unlist(l *login) {
-	if l.silent != nil {
-		p.silent[l.spoke].Remove(l.silent)
-		l.silent = nil
+	if l.element != nil {
+		l.group.Remove(l.element)
+		l.element = nil
 	}
 }
 
@@ -100,14 +109,13 @@ func (p *pending) enlist(l *login) {
 		return
 	}
 
-	s := p.silent[l.spoke]
-	l.silent = s.PushBack(l)
-	if s.Len() <= p.max {
+	l.element = l.group.PushBack(l)
+	if l.group.Len() <= p.max {
 		return
 	}
 
 	for range maxEvictionCandidates {
-		if p.evictOldest(s, "the client had been idle the longest of all clients that were logging in") {
+		if p.evictOldest(l.group, "the client had been idle the longest of all clients that were logging in") {
 			return
 		}
 	}
@@ -116,10 +124,10 @@ func (p *pending) enlist(l *login) {
 // evictOldest closes the first connection in a list and reports whether it did. A connection with unread input is
 // not idle, because its client is waiting for the server. Such a connection stays open and moves to the end of the
 // list.
-func (p *pending) evictOldest(silent *list.List, why string) bool {
-	oldest := silent.Front().Value.(*login)
+func (p *pending) evictOldest(group *list.List, why string) bool {
+	oldest := group.Front().Value.(*login)
 	if oldest.conn.PeerHasInput() {
-		silent.MoveToBack(oldest.silent)
+		group.MoveToBack(oldest.element)
 		return false
 	}
 
@@ -147,12 +155,13 @@ func (p *pending) makeRoom() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for range (p.silent[0].Len() + p.silent[1].Len() + 7) / 8 {
-		s := p.silent[0]
-		if s.Len() == 0 {
-			s = p.silent[1]
+	waiting := p.silent.Len() + p.started.Len()
+	for range (waiting + 7) / 8 {
+		group := p.silent
+		if group.Len() == 0 {
+			group = p.started
 		}
-		p.evictOldest(s, "the server ran out of file descriptors or memory")
+		p.evictOldest(group, "the server ran out of file descriptors or memory")
 	}
 }
 
@@ -172,7 +181,8 @@ func (p *pending) refuse(l *login) {
 
 // errCrowded returns the error for a client that is refused because too many others are logging in.
 func errCrowded() *sqlstate.Error {
-	return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many clients are logging in").WithHint("Try again in a moment.")
+	return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many clients are logging in").
+		WithHint("Try again in a moment.")
 }
 
 // evict ends an unauthenticated connection by interrupting its reads. The goroutine that serves the connection then
@@ -193,24 +203,24 @@ const logInterval = 5 * time.Second
 // countEviction counts an evicted connection. The first eviction is logged immediately, and later ones are
 // summarized after logInterval.
 func (p *pending) countEviction(why string) {
-	if len(p.closes) == 0 {
+	if len(p.evictions) == 0 {
 		time.AfterFunc(logInterval, p.logEvictions)
 		p.log.Warn("too many unauthenticated connections, closing some", "reason", why)
 	}
-	p.closes[why]++
+	p.evictions[why]++
 }
 
 func (p *pending) logEvictions() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for why, n := range p.closes {
+	for why, n := range p.evictions {
 		if n > 1 {
 			p.log.Warn("closed unauthenticated connections", "count", n, "reason", why)
 		}
 	}
 
-	clear(p.closes)
+	clear(p.evictions)
 }
 
 // closeAll closes all unauthenticated connections without sending an error. From then on, pending.add refuses new

@@ -29,9 +29,14 @@ type registry struct {
 func newRegistry(limit, reserved int) *registry {
 	var seed [4]byte
 	rand.Read(seed[:]) // never fails
+
 	return &registry{
-		max: limit, reserved: reserved, clients: map[uint32]*Client{}, users: map[string]int{},
-		pid: func(n uint32) uint32 { return n%math.MaxInt32 + 1 }, serial: binary.BigEndian.Uint32(seed[:]) >> 10,
+		max:      limit,
+		reserved: reserved,
+		clients:  map[uint32]*Client{},
+		users:    map[string]int{},
+		pid:      func(n uint32) uint32 { return n%math.MaxInt32 + 1 },
+		serial:   binary.BigEndian.Uint32(seed[:]) >> 10,
 	}
 }
 
@@ -53,6 +58,7 @@ func (r *registry) add(c *Client) (int, error) {
 	if err := r.checkRoom(c.class); err != nil {
 		return 0, err
 	}
+
 	if c.class == Internal {
 		r.internal++
 	}
@@ -74,7 +80,8 @@ func (r *registry) checkRoom(class Class) error {
 	case used >= r.max+r.reserved:
 		return sqlstate.Fatalf(sqlstate.TooManyConnections, "sorry, too many clients already")
 	case used >= r.max && class == Ordinary:
-		return sqlstate.Fatalf(sqlstate.TooManyConnections, "remaining connection slots are reserved for non-replication superuser connections").
+		return sqlstate.Fatalf(sqlstate.TooManyConnections,
+			"remaining connection slots are reserved for non-replication superuser connections").
 			WithHint("Close unused connections, or increase --max-connections. A superuser can list the sessions in pg_stat_activity.")
 	}
 
@@ -101,10 +108,10 @@ func (r *registry) remove(c *Client) {
 		r.internal--
 	}
 
-	if user := c.user; r.users[user] > 1 {
-		r.users[user]--
+	if r.users[c.user] > 1 {
+		r.users[c.user]--
 	} else {
-		delete(r.users, user)
+		delete(r.users, c.user)
 	}
 }
 

@@ -100,8 +100,10 @@ type Config struct {
 	Handler       Handler
 	Authenticator Authenticator // default: Trust
 	// MaxConnections is the number of sessions at which ordinary clients are refused with SQLSTATE 53300
-	// (too_many_connections). Superusers can open ReservedConnections more.
-	MaxConnections, ReservedConnections int
+	// (too_many_connections).
+	MaxConnections int
+	// ReservedConnections is the number of additional sessions that superusers can open.
+	ReservedConnections int
 	// Classify returns the class of an authenticated client. It is called before the client is counted, so a refused
 	// client never occupies a reserved connection. It must not block. By default, every client is Ordinary.
 	Classify func(*Client) Class
@@ -150,21 +152,25 @@ func (c Config) withDefaults() Config {
 type Server struct {
 	cfg     Config
 	log     *slog.Logger
-	pending *pending
-	// These queues limit the number of concurrent TLS handshakes and SCRAM proofs.
-	handshakes, proofs *authQueue
-	registry           *registry
-	idleGC             *idleGC
-	accepted           atomic.Uint64
-	sockets            atomic.Int64 // number of open connections
+	cluster Cluster // nil unless SetCluster is called
+
+	ctx    context.Context // canceled when the server starts to close
+	cancel context.CancelFunc
+
+	pending    *pending
+	handshakes *authQueue // limits the number of concurrent TLS handshakes
+	proofs     *authQueue // limits the number of concurrent SCRAM proofs
+	registry   *registry
+	idleGC     *idleGC
+
+	accepted atomic.Uint64 // number of connections since startup
+	sockets  atomic.Int64  // number of open connections
+
 	// badStartups throttles log messages about clients that use another protocol, keyed by host and error. Such
 	// clients can flood the log. For example, a node that mistakenly tries to join the cluster through the SQL port
 	// retries indefinitely.
 	badStartups   logsink.Throttle[[2]string]
 	failedCancels logsink.Throttle[struct{}]
-	cluster       Cluster         // nil unless SetCluster is called
-	ctx           context.Context // canceled when the server starts to close
-	end           context.CancelFunc
 
 	mu        sync.Mutex
 	closing   bool
@@ -177,11 +183,16 @@ type Server struct {
 // New returns a Server that is not yet listening. Call Serve to accept connections.
 func New(cfg Config) *Server {
 	cfg = cfg.withDefaults()
-	ctx, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
+
 	return &Server{
-		ctx: ctx, end: end, cfg: cfg, log: cfg.Logger,
-		pending:    newPending(cfg.MaxPending, cfg.Logger),
-		handshakes: newAuthQueue(cfg.MaxPending), proofs: newAuthQueue(cfg.MaxPending),
+		cfg:           cfg,
+		log:           cfg.Logger,
+		ctx:           ctx,
+		cancel:        cancel,
+		pending:       newPending(cfg.MaxPending, cfg.Logger),
+		handshakes:    newAuthQueue(cfg.MaxPending),
+		proofs:        newAuthQueue(cfg.MaxPending),
 		registry:      newRegistry(cfg.MaxConnections, cfg.ReservedConnections),
 		idleGC:        newIdleGC(),
 		listeners:     map[net.Listener]struct{}{},
@@ -230,6 +241,7 @@ func (s *Server) Drain() {
 // connections and returns ctx.Err(). The sessions of those connections may still run briefly after that.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.Drain()
+
 	ended := make(chan struct{})
 	go func() {
 		s.conns.Wait()
@@ -284,7 +296,7 @@ func (s *Server) stopAccepting() {
 	}
 
 	s.closing = true
-	s.end()
+	s.cancel()
 	s.idleGC.stop()
 
 	for ln := range s.listeners {

@@ -10,9 +10,12 @@ import (
 
 // SSL is a row of pg_stat_ssl without the process ID. Empty strings represent NULL.
 type SSL struct {
-	Version, Cipher                  string // for example, "TLSv1.3" and "TLS_AES_128_GCM_SHA256"
-	Bits                             int
-	ClientDN, ClientSerial, IssuerDN string
+	Version      string // for example, "TLSv1.3"
+	Cipher       string // for example, "TLS_AES_128_GCM_SHA256"
+	Bits         int
+	ClientDN     string
+	ClientSerial string
+	IssuerDN     string
 }
 
 // SSL returns the TLS details of the client's connection. The boolean is false if the connection is not encrypted.
@@ -31,7 +34,9 @@ func (c *Client) SSL() (SSL, bool) {
 	}
 	if len(t.PeerCertificates) > 0 {
 		cert := t.PeerCertificates[0]
-		s.ClientDN, s.IssuerDN, s.ClientSerial = formatDN(cert.RawSubject), formatDN(cert.RawIssuer), cert.SerialNumber.String()
+		s.ClientDN = formatDN(cert.RawSubject)
+		s.IssuerDN = formatDN(cert.RawIssuer)
+		s.ClientSerial = cert.SerialNumber.String()
 	}
 
 	return s, true
@@ -46,7 +51,8 @@ func openSSLName(suite uint16) string {
 		return name
 	}
 
-	cipher = strings.TrimSuffix(strings.Replace(cipher, "AES_", "AES", 1), "_POLY1305_SHA256")
+	cipher = strings.Replace(cipher, "AES_", "AES", 1)
+	cipher = strings.TrimSuffix(cipher, "_POLY1305_SHA256")
 	if strings.HasPrefix(cipher, "CHACHA20") {
 		cipher += "_POLY1305"
 	}
@@ -57,9 +63,20 @@ func openSSLName(suite uint16) string {
 
 // shortNames maps the OIDs of distinguished name attributes to OpenSSL's short names.
 var shortNames = map[string]string{
-	"2.5.4.3": "CN", "2.5.4.4": "SN", "2.5.4.5": "serialNumber", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST",
-	"2.5.4.9": "street", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.12": "title", "2.5.4.42": "GN",
-	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC", "1.2.840.113549.1.9.1": "emailAddress",
+	"2.5.4.3":                    "CN",
+	"2.5.4.4":                    "SN",
+	"2.5.4.5":                    "serialNumber",
+	"2.5.4.6":                    "C",
+	"2.5.4.7":                    "L",
+	"2.5.4.8":                    "ST",
+	"2.5.4.9":                    "street",
+	"2.5.4.10":                   "O",
+	"2.5.4.11":                   "OU",
+	"2.5.4.12":                   "title",
+	"2.5.4.42":                   "GN",
+	"0.9.2342.19200300.100.1.1":  "UID",
+	"0.9.2342.19200300.100.1.25": "DC",
+	"1.2.840.113549.1.9.1":       "emailAddress",
 }
 
 // formatDN formats a distinguished name in OpenSSL's legacy style, "/O=example/CN=joe", like PostgreSQL's
@@ -81,5 +98,6 @@ func formatDN(raw []byte) string {
 		}
 	}
 
-	return strings.ToValidUTF8(b.String()[:min(b.Len(), 63)], "")
+	truncated := b.String()[:min(b.Len(), 63)]
+	return strings.ToValidUTF8(truncated, "")
 }

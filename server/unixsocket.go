@@ -48,7 +48,7 @@ func ListenUnix(dir string, port int, alone bool) (net.Listener, error) {
 		return nil, errors.Join(err, os.Remove(lock))
 	}
 
-	return &unixSocket{l, lock}, nil
+	return &unixSocket{UnixListener: l, lock: lock}, nil
 }
 
 // listenForAll creates a socket that any user may connect to. It sets the permissions through the umask, because a
@@ -61,7 +61,9 @@ func listenForAll(path string) (*net.UnixListener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	defer syscall.Umask(syscall.Umask(0))
+
+	previous := syscall.Umask(0)
+	defer syscall.Umask(previous)
 
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if errors.Is(err, syscall.EINVAL) {
@@ -77,17 +79,12 @@ func takeLock(lock, socket string) error {
 	for range 3 { // retry, because another server may be racing for the lock
 		f, err := os.OpenFile(lock, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err == nil {
-			_, err = fmt.Fprintln(f, os.Getpid())
-			err = errors.Join(err, f.Close())
-			if err != nil {
-				err = errors.Join(err, os.Remove(lock))
-			}
-			return err
+			return writeLock(f)
 		}
-
 		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
+
 		if err := checkStale(lock); err != nil && !socketAbandoned(socket) {
 			return err
 		}
@@ -102,6 +99,15 @@ func takeLock(lock, socket string) error {
 	return fmt.Errorf("cannot create lock file %q: another server is creating it at the same time", lock)
 }
 
+// writeLock writes the process ID to a new lock file and closes it. After a failure, it removes the file.
+func writeLock(f *os.File) error {
+	_, err := fmt.Fprintln(f, os.Getpid())
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
+
 // A server creates its lock file shortly before it starts listening, so a socket that refuses connections may
 // belong to a server that is still starting. startupGrace is how long to wait for such a server, and probeInterval
 // is how often its socket is tried in the meantime.
@@ -114,7 +120,8 @@ const (
 // startupGrace. Its server is then assumed to be dead, even if a process with the PID in the lock file exists.
 // After a reboot, that PID may belong to an unrelated process.
 func socketAbandoned(socket string) bool {
-	for begun := time.Now(); ; time.Sleep(probeInterval) {
+	begun := time.Now()
+	for {
 		conn, err := net.DialTimeout("unix", socket, time.Second)
 		if err == nil {
 			_ = conn.Close()
@@ -125,6 +132,8 @@ func socketAbandoned(socket string) bool {
 		if time.Since(begun) > startupGrace {
 			return true
 		}
+
+		time.Sleep(probeInterval)
 	}
 }
 
@@ -159,7 +168,8 @@ func checkStale(lock string) error {
 	pid, err := strconv.Atoi(strings.TrimSpace(first))
 	switch {
 	case err != nil || pid <= 0:
-		return fmt.Errorf("lock file %q does not contain a process ID; remove the file unless another server is starting", lock)
+		return fmt.Errorf("lock file %q does not contain a process ID; remove the file unless another server is starting",
+			lock)
 	case pid == os.Getpid() || pid == os.Getppid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH):
 		return nil
 	}
