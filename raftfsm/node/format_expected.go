@@ -44,18 +44,26 @@ func (n *Node) askExpected(ctx context.Context) (e expectedNodes) {
 	var asking sync.WaitGroup
 	for i, addr := range n.config.Join {
 		if addr != n.config.Peer.Addr() {
-			asking.Go(func() { answers[i], _ = anonymous.Admin(addr).StatusBrief(ctx) }) // An error leaves the status empty.
+			// An error leaves the status empty.
+			asking.Go(func() { answers[i], _ = anonymous.Admin(addr).StatusBrief(ctx) })
 		}
 	}
-
 	asking.Wait()
+
 	for i, s := range answers {
-		if s.Node == "" || (s.ClusterID != "" && s.ClusterID != n.identity.Cluster) {
+		inOtherCluster := s.ClusterID != "" && s.ClusterID != n.identity.Cluster
+		if s.Node == "" || inOtherCluster {
 			continue
 		}
-		names[peer.NameOf(s.Node)], e.objection = true, cmp.Or(e.objection, n.checkObjection(s, n.config.Join[i]))
+		names[peer.NameOf(s.Node)] = true
+
+		addr := n.config.Join[i]
+		objection := n.checkObjection(s, addr)
+		e.objection = cmp.Or(e.objection, objection)
+
 		if s.Version < e.oldest.Version {
-			e.oldest, e.addr = s, n.config.Join[i]
+			e.oldest = s
+			e.addr = addr
 		}
 	}
 
@@ -72,8 +80,8 @@ func (e expectedNodes) tooOld() *sqlstate.Error {
 // errExpectedSilent means that the format of an expected node is unknown.
 var errExpectedSilent = sqlstate.New(sqlstate.CannotConnectNow, "fewer nodes respond than --bootstrap-expect requires")
 
-// chooseFormat sets n.startup.foundingFormat before this node creates a cluster. It returns an error if an expected node could
-// not join that cluster, or objects to it.
+// chooseFormat sets n.startup.foundingFormat before this node creates a cluster. It returns an error if an expected
+// node could not join that cluster, or objects to it.
 func (n *Node) chooseFormat(ctx context.Context) error {
 	e := n.askExpected(ctx)
 	if e.count < n.config.BootstrapExpect {
@@ -83,9 +91,11 @@ func (n *Node) chooseFormat(ctx context.Context) error {
 		return e.objection
 	}
 
-	// Such a cluster starts from a snapshot in the newest format.
-	if seeded := n.config.InitialState != nil || n.config.Archive.Store != nil; seeded && e.addr != "" {
-		return e.tooOld().WithHint("Upgrade that node. A cluster that is created with an archive, or with options such as --init, needs data format %d.", n.config.maxFormat())
+	// A cluster with an initial state or an archive starts from a snapshot in the newest format.
+	seeded := n.config.InitialState != nil || n.config.Archive.Store != nil
+	if seeded && e.addr != "" {
+		return e.tooOld().WithHint("Upgrade that node. A cluster that is created with an archive, or with options such as --init, needs data format %d.",
+			n.config.maxFormat())
 	}
 
 	n.startup.foundingFormat = uint64(e.oldest.Version)
@@ -102,7 +112,8 @@ func (n *Node) expectedFormat() (uint64, error) {
 		return n.startup.foundingFormat, nil // This node has just asked them.
 	}
 
-	switch e := n.askExpected(context.Background()); {
+	e := n.askExpected(context.Background())
+	switch {
 	case e.count < n.config.BootstrapExpect && time.Since(n.identity.Founded) < newClusterAge:
 		return 0, errExpectedSilent
 	case e.addr != "":
