@@ -53,11 +53,14 @@ func addresses(tcp server.Listeners, unix *sockets) map[string]string {
 	var hosts, ports []string
 	for _, l := range tcp {
 		host, port, _ := net.SplitHostPort(l.Addr().String()) // A listener's address is always valid.
-		hosts, ports = append(hosts, host), append(ports, port)
+		hosts = append(hosts, host)
+		ports = append(ports, port)
 	}
 
 	return map[string]string{
-		"port": ports[0], "listen_addresses": strings.Join(hosts, ","), "unix_socket_directories": strings.Join(unix.dirs(), ","),
+		"port":                    ports[0],
+		"listen_addresses":        strings.Join(hosts, ","),
+		"unix_socket_directories": strings.Join(unix.dirs(), ","),
 	}
 }
 

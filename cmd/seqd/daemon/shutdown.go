@@ -18,41 +18,35 @@ import (
 	"seqd/server"
 )
 
-// serving holds the parts of a started server that are needed to stop it.
-type serving struct {
-	cfg       *config.Serve
-	srv       *server.Server
-	m         *member
-	listeners server.Listeners
-	logger    *slog.Logger
-}
-
-// await waits for a reason to stop the server, and stops it. Its results are those of serveOnce.
-func (s serving) await(broken, served <-chan error, signals <-chan os.Signal) (*config.Serve, error) {
+// await waits for a reason to stop the server, and stops it. It returns the same results as serveOnce.
+func (s *instance) await(served <-chan error) (*config.Serve, error) {
 	select {
-	case err := <-broken:
-		return nil, whyBroken(err) // The node has had a fatal error. Skip the clean shutdown, because that would write to the Raft log.
+	case err := <-s.broken:
+		// The node has had a fatal error. Skip the clean shutdown, because that would write to the Raft log.
+		return nil, whyBroken(err)
 	case err := <-served:
-		s.m.node.ReportStopping()
-		return nil, errors.Join(err, stop(s.cfg, s.srv, s.m))
-	case <-s.m.node.Yielded():
-		s.m.node.ReportStopping()
+		s.member.node.ReportStopping()
+		return nil, errors.Join(err, stop(s.cfg, s.srv, s.member))
+	case <-s.member.node.Yielded():
+		s.member.node.ReportStopping()
 		return s.yield()
-	case r := <-s.m.enter:
-		s.m.node.ReportStopping()
-		return enterCluster(s.cfg, s.srv, s.m, r, s.listeners.Addresses())
-	case sig := <-signals:
-		s.m.node.ReportStopping()
+	case r := <-s.member.enter:
+		s.member.node.ReportStopping()
+		return s.enterCluster(r)
+	case sig := <-s.signals:
+		s.member.node.ReportStopping()
 		s.logger.Debug("stopping", "signal", sig.String())
-		go exitOnSecondSignal(signals, s.logger)
-		return nil, stop(s.cfg, s.srv, s.m)
+		go exitOnSecondSignal(s.signals, s.logger)
+		return nil, stop(s.cfg, s.srv, s.member)
 	}
 }
 
 // yield stops a server that runs at the address of another cluster's member, or whose cluster has lost commits. It
 // terminates all sessions, which discards their cached values. The restarted server only reports why it does not serve.
-func (s serving) yield() (*config.Serve, error) {
-	next, why := restartConfig(s.cfg, s.m.port, s.listeners.Addresses()), s.m.node.YieldError()
+func (s *instance) yield() (*config.Serve, error) {
+	next := restartConfig(s.cfg, s.member.port, s.listeners.Addresses())
+
+	why := s.member.node.YieldError()
 	s.srv.Terminate(func() *sqlstate.Error {
 		e := sqlstate.Fatalf(sqlstate.AdminShutdown, "terminating connection: %s", why.Message)
 		e.Hint = why.Hint
@@ -62,8 +56,9 @@ func (s serving) yield() (*config.Serve, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.ShutdownTimeout)
 	defer cancel()
 
-	unused := s.srv.Shutdown(ctx) == nil && !s.cfg.Ephemeral && s.m.node.Unused()
-	if err := s.m.closeWithin(s.cfg.ShutdownTimeout); err != nil || !unused {
+	drained := s.srv.Shutdown(ctx) == nil
+	unused := drained && !s.cfg.Ephemeral && s.member.node.Unused()
+	if err := s.member.closeWithin(s.cfg.ShutdownTimeout); err != nil || !unused {
 		return next, err
 	}
 
@@ -75,23 +70,23 @@ func (s serving) yield() (*config.Serve, error) {
 //
 // A client may have created objects since the request was accepted. In that case the data is kept, and the node
 // restarts without joining.
-func enterCluster(cfg *config.Serve, srv *server.Server, m *member, r peer.EnterRequest, listen []string) (*config.Serve, error) {
-	next := restartConfig(cfg, m.port, listen)
-	ctx, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
+func (s *instance) enterCluster(r peer.EnterRequest) (*config.Serve, error) {
+	next := restartConfig(s.cfg, s.member.port, s.listeners.Addresses())
+
+	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.ShutdownTimeout)
 	defer cancel()
 
-	err := srv.Shutdown(ctx)
-	blank := m.node.Blank() // All sessions have closed, so no client can create an object after this check.
-	closing, cancelClosing := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
-	defer cancelClosing()
-
-	if err = errors.Join(err, m.close(closing)); err != nil || !blank {
+	err := s.srv.Shutdown(ctx)
+	blank := s.member.node.Blank() // All sessions have closed, so no client can create an object after this check.
+	if err = errors.Join(err, s.member.closeWithin(s.cfg.ShutdownTimeout)); err != nil || !blank {
 		return next, err
 	}
 
-	next.Join, next.NonVoter, next.BootstrapExpect = []string{r.Addr}, r.NonVoter, 0
-	if !cfg.Ephemeral {
-		err = storage.Forget(cfg.DataDir)
+	next.Join = []string{r.Addr}
+	next.NonVoter = r.NonVoter
+	next.BootstrapExpect = 0
+	if !s.cfg.Ephemeral {
+		err = storage.Forget(s.cfg.DataDir)
 	}
 
 	return next, err
@@ -100,14 +95,14 @@ func enterCluster(cfg *config.Serve, srv *server.Server, m *member, r peer.Enter
 // stop closes the sessions and then commits the last allocated value of every sequence. After a restart, each
 // sequence continues from there, so no values are skipped.
 func stop(cfg *config.Serve, srv *server.Server, m *member) error {
-	_ = sdnotify.Send(sdnotify.Stopping) // Ignore the error. A problem with notifying systemd was already logged at startup.
+	// Ignore the error. A problem with notifying systemd was already logged at startup.
+	_ = sdnotify.Send(sdnotify.Stopping)
+
 	ctx, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
 	defer cancel()
 
 	err := srv.Shutdown(ctx)
-	closing, cancelClosing := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
-	defer cancelClosing()
-	return errors.Join(err, m.close(closing))
+	return errors.Join(err, m.closeWithin(cfg.ShutdownTimeout))
 }
 
 // restartConfig returns the configuration for restarting the node with the same name and addresses.
@@ -115,14 +110,16 @@ func restartConfig(cfg *config.Serve, port *clusterPort, listen []string) *confi
 	next := *cfg
 	next.Listen = listen
 	if port.Transport != nil {
-		next.ClusterListen, next.NodeID = port.ListenAddr(), peer.NameOf(port.identity.Load().NodeID)
+		next.ClusterListen = port.ListenAddr()
+		next.NodeID = peer.NameOf(port.identity.Load().NodeID)
 	}
 	return &next
 }
 
 // whyBroken converts a fatal error of the node into the error that the process exits with.
 func whyBroken(err error) error {
-	if errors.Is(err, node.ErrRemoved) { // The node was removed from the cluster, which is not a failure of the Raft log.
+	// The node was removed from the cluster, which is not a failure of the Raft log.
+	if errors.Is(err, node.ErrRemoved) {
 		return err
 	}
 	return fmt.Errorf("stopping immediately because the Raft log failed: %w", err)
@@ -142,7 +139,8 @@ const signalDebounce = time.Second
 
 // awaitSecond blocks until a second shutdown request arrives. Call it right after receiving the first.
 func awaitSecond(signals <-chan os.Signal) {
-	for first := time.Now(); ; {
+	first := time.Now()
+	for {
 		<-signals
 		if time.Since(first) >= signalDebounce {
 			return
