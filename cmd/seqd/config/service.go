@@ -27,7 +27,10 @@ func (c *CLI) AfterApply(ctx *kong.Context) error {
 	case is[*Backup](ctx) && c.Backup.Archive != "":
 		return nil // The command connects to no node.
 	case is[*Cert](ctx):
-		if err = c.Cert.validateBundles(); err == nil && c.Config == "" {
+		if err := c.Cert.validateBundles(); err != nil {
+			return err
+		}
+		if c.Config == "" {
 			d.forCert(&c.Cert)
 		}
 	case c.Config != "":
@@ -38,15 +41,18 @@ func (c *CLI) AfterApply(ctx *kong.Context) error {
 	case node != nil:
 		err = d.forNode(node)
 	}
+	if err != nil {
+		return err
+	}
 
-	if err == nil && node != nil && node.ClusterCert != "" {
+	if node != nil && node.ClusterCert != "" {
 		// The handshake would fail with only "bad certificate", so name the cause beforehand.
 		if problem := certs.CheckNode(node.ClusterCert, node.ClusterCA, time.Now()); problem != nil {
 			d.note("warning: %v", problem)
 		}
 	}
 
-	return err
+	return nil
 }
 
 // serviceDefaults applies ServiceFile to one parsed command line.

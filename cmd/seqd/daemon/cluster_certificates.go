@@ -57,13 +57,7 @@ func (p *clusterPort) reload() bool {
 		return true
 	}
 
-	next, err := loadClusterCertificates(p.files, p.logger)
-	if err == nil {
-		err = p.checkReplacement(previous, next)
-	}
-	if err == nil {
-		err = p.SetTLS(next.tls)
-	}
+	next, err := p.replaceTLS(previous)
 	if err != nil {
 		p.logger.Error("certificates were not reloaded, keeping the previous ones", "for", "cluster", "error", err)
 		return false
@@ -73,6 +67,19 @@ func (p *clusterPort) reload() bool {
 	p.logger.Info("certificates were reloaded", "for", "cluster", "subject", next.leaf().Subject.String(),
 		"expires", next.expiring.NotAfter, "first_to_expire", next.expiring.Subject.String())
 	return true
+}
+
+// replaceTLS loads and checks the certificates that replace the previous ones, and passes them to the transport.
+func (p *clusterPort) replaceTLS(previous *clusterCertificates) (*clusterCertificates, error) {
+	next, err := loadClusterCertificates(p.files, p.logger)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkReplacement(previous, next); err != nil {
+		return nil, err
+	}
+
+	return next, p.SetTLS(next.tls)
 }
 
 // checkReplacement rejects certificates that fail a check that the previous ones passed. Established connections would

@@ -177,15 +177,7 @@ func (t *Target) Become() {
 // assume switches to the owner's groups and user ID, and reports whether it succeeded. A failure is only a warning,
 // because root in a container may lack the capability to switch, and must still be able to write.
 func (t *Target) assume(setGroup, setUser func(int) error) bool {
-	groups := t.groups()
-	err := syscall.Setgroups(groups)
-	if err == nil {
-		err = setGroup(groups[0])
-	}
-	if err == nil {
-		err = setUser(t.uid)
-	}
-
+	err := t.setIdentity(setGroup, setUser)
 	if err != nil {
 		fmt.Fprintf(t.notes, "seqd: warning: cannot switch to user %s, who owns %s (%v); new files will belong to root\n", t.User(), t.dir, err)
 	} else {
@@ -194,6 +186,19 @@ func (t *Target) assume(setGroup, setUser func(int) error) bool {
 
 	t.notes = io.Discard // Report only once, even if Do is called several times.
 	return err == nil
+}
+
+// setIdentity sets the groups and then the user ID, because only root can change groups.
+func (t *Target) setIdentity(setGroup, setUser func(int) error) error {
+	groups := t.groups()
+	if err := syscall.Setgroups(groups); err != nil {
+		return err
+	}
+	if err := setGroup(groups[0]); err != nil {
+		return err
+	}
+
+	return setUser(t.uid)
 }
 
 // groups returns the owner's groups, the primary group first. The directory's group is used only for an owner

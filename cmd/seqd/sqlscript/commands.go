@@ -80,13 +80,20 @@ func (s *Session) Set(name, value string) error {
 func (s *Session) executeResults(ctx context.Context, sql string) error {
 	var values [][]byte
 	err := s.query(ctx, sql, func(r *pgconn.Result) { values = slices.Concat(r.Rows...) })
+	if err != nil {
+		return err
+	}
+
 	for _, value := range values {
-		if err == nil && value != nil {
-			err = s.RunCommand(ctx, string(value), strings.NewReader(""))
+		if value == nil {
+			continue
+		}
+		if err := s.RunCommand(ctx, string(value), strings.NewReader("")); err != nil {
+			return err
 		}
 	}
 
-	return err
+	return nil
 }
 
 // databaseOnly matches the connection string that pg_dump writes for a database name with special characters.

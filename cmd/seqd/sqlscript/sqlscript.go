@@ -176,11 +176,14 @@ func (s *Session) execute(ctx context.Context, st statement, script *scanner) er
 		return s.query(ctx, st.sql, s.Result)
 	}
 
-	if err == nil && s.Result != nil {
+	if err != nil {
+		return s.describe(err)
+	}
+	if s.Result != nil {
 		s.Result(&pgconn.Result{CommandTag: tag})
 	}
 
-	return s.describe(err)
+	return nil
 }
 
 func (s *Session) warn(line int, warning error) {

@@ -35,22 +35,11 @@ func Run(ctx context.Context, cfg *config.InitFlags, dial func() net.Conn, logge
 	}
 
 	i := &initializer{dial: dial, logger: logger}
-	user, database := cfg.SuperuserName(), cmp.Or(cfg.Database, defaultName)
-	if user != defaultName {
-		// A session cannot rename its own user, so a temporary role does it.
-		helper := "seqd_init"
-		if user == helper {
-			helper += "_2"
-		}
+	user := cfg.SuperuserName()
+	database := cmp.Or(cfg.Database, defaultName)
 
-		err := i.exec(ctx, defaultName, "CREATE ROLE "+helper+" SUPERUSER LOGIN")
-		if err == nil {
-			err = i.exec(ctx, helper, "ALTER ROLE postgres RENAME TO "+sqlscript.QuoteIdentifier(user))
-		}
-		if err == nil {
-			err = i.exec(ctx, user, "DROP ROLE "+helper)
-		}
-		if err != nil {
+	if user != defaultName {
+		if err := i.renameSuperuser(ctx, user); err != nil {
 			return fmt.Errorf("--superuser %q: %w", user, err)
 		}
 	}
@@ -83,6 +72,24 @@ type initializer struct {
 	logger *slog.Logger
 }
 
+// renameSuperuser gives the default superuser another name.
+func (i *initializer) renameSuperuser(ctx context.Context, user string) error {
+	// A session cannot rename its own user, so a temporary role does it.
+	helper := "seqd_init"
+	if user == helper {
+		helper += "_2"
+	}
+
+	if err := i.exec(ctx, defaultName, "CREATE ROLE "+helper+" SUPERUSER LOGIN"); err != nil {
+		return err
+	}
+	if err := i.exec(ctx, helper, "ALTER ROLE postgres RENAME TO "+sqlscript.QuoteIdentifier(user)); err != nil {
+		return err
+	}
+
+	return i.exec(ctx, user, "DROP ROLE "+helper)
+}
+
 // exec runs one statement in a new session, without statement logging.
 func (i *initializer) exec(ctx context.Context, user, sql string) error {
 	s := i.session(i.logger, map[string]string{"log_statement": "none", "log_min_duration_statement": "-1"})
@@ -103,12 +110,14 @@ func (i *initializer) runScript(ctx context.Context, user, database, path string
 	}
 	defer s.Close(ctx)
 
-	err := s.RunFile(ctx, path)
-	if err == nil && s.InTransaction() {
-		err = fmt.Errorf("%s: the script ends inside a transaction block; add COMMIT or ROLLBACK", path)
+	if err := s.RunFile(ctx, path); err != nil {
+		return err
+	}
+	if s.InTransaction() {
+		return fmt.Errorf("%s: the script ends inside a transaction block; add COMMIT or ROLLBACK", path)
 	}
 
-	return err
+	return nil
 }
 
 // session returns an unopened session whose connections have the given parameters. The server's warnings and
