@@ -12,7 +12,8 @@ import (
 	"seqd/server/textfile"
 )
 
-// advanceWaits holds the durations of seqd advance. The timeout exceeds that of a statement in seqd, whose error says more.
+// advanceWaits holds the durations of seqd advance. The timeout exceeds that of a statement in seqd, whose error says
+// more.
 var advanceWaits = advance.Waits{Commit: 10 * time.Second, Settle: time.Second, Timeout: 45 * time.Second}
 
 // runAdvance runs seqd advance. Its exit codes mean the same as those of seqd doctor.
@@ -30,7 +31,8 @@ func runAdvance(c *config.Advance, in io.Reader, out, errOut io.Writer) int {
 	case err != nil:
 		fmt.Fprintf(errOut, "seqd: %v\n", err)
 		return exitNotChecked
-	case report == nil:
+	case report == nil: // A draft has no report.
+		return exitOK
 	case report.Found():
 		return exitFound
 	case !report.Complete():
@@ -46,23 +48,17 @@ func printDraft(dsn string, out, errOut io.Writer) error {
 		fmt.Fprintf(errOut, "seqd: warning: %s\n", warning)
 	}
 
-	if err == nil {
-		_, err = io.WriteString(out, text)
+	if err != nil {
+		return err
 	}
 
+	_, err = io.WriteString(out, text)
 	return err
 }
 
 // advanceSequences returns a report even for an invalid file, so that the metrics of an earlier check are replaced.
 func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advance.Report {
-	var text []byte
-	var err error
-	if c.File == "-" {
-		text, err = io.ReadAll(in)
-	} else {
-		text, err = os.ReadFile(c.File)
-	}
-
+	text, err := readInput(c.File, in)
 	if err != nil {
 		return &advance.Report{Error: err.Error()}
 	}
@@ -81,20 +77,34 @@ func advanceSequences(c *config.Advance, in io.Reader, errOut io.Writer) *advanc
 	progress.next = time.Now().Add(time.Second) // A short run prints no progress to a log.
 
 	options := advance.Options{
-		Check: c.Check, DryRun: c.DryRun, Resume: c.Resume, Margin: c.MarginOrDefault(),
-		MaxGap: c.MaxGap, IgnoreKeyMemory: c.IgnoreKeyMemory, Waits: advanceWaits,
+		Check:           c.Check,
+		DryRun:          c.DryRun,
+		Resume:          c.Resume,
+		Margin:          c.MarginOrDefault(),
+		MaxGap:          c.MaxGap,
+		IgnoreKeyMemory: c.IgnoreKeyMemory,
+		Waits:           advanceWaits,
 	}
 	if c.Gaps != nil {
 		options.Gaps = advance.Gaps(*c.Gaps)
 	}
 	if c.PrometheusFile == "" { // cron would mail the progress.
-		options.Progress = progress.at
+		options.Progress = progress.update
 	}
 
 	return advance.Run(ctx, file, options)
 }
 
-// writeAdvanceReport writes the report in the format that the flags select. With --prometheus-file, it prints only problems.
+// readInput returns the contents of a file, or of stdin if the name is stdio.
+func readInput(name string, stdin io.Reader) ([]byte, error) {
+	if name == stdio {
+		return io.ReadAll(stdin)
+	}
+	return os.ReadFile(name)
+}
+
+// writeAdvanceReport writes the report in the format that the flags select. With --prometheus-file, it prints only
+// problems.
 func writeAdvanceReport(c *config.Advance, r *advance.Report, out, errOut io.Writer) error {
 	if c.PrometheusFile != "" {
 		err := writeFile(c.PrometheusFile, func(w io.Writer) error {

@@ -45,25 +45,33 @@ func backupArchive(c *config.Backup, file *owner.Target, out, errOut io.Writer) 
 		return err
 	}
 	if !state.Decision.Proven {
-		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\nRestore this backup only with --hold.\n", state.Decision.Reason)
+		fmt.Fprintf(errOut, "seqd: warning: the archive may lack the latest changes: %s\nRestore this backup only with --hold.\n",
+			state.Decision.Reason)
 	}
 
 	contents := state.Store.Contents()
-	info := codec.BackupInfo{Created: uint64(began.Add(-state.Age).Unix()), Node: archiveNode,
-		ExtendedValues: query.HasExtendedValues(contents), StoredKeys: query.HasStoredKeys(contents)}
+	info := codec.BackupInfo{
+		Created:        uint64(began.Add(-state.Age).Unix()),
+		Node:           archiveNode,
+		ExtendedValues: query.HasExtendedValues(contents),
+		StoredKeys:     query.HasStoredKeys(contents),
+	}
+
 	in, encoded := io.Pipe()
 	defer in.Close()
 
 	go func() {
-		_ = encoded.CloseWithError(codec.WriteBackup(encoded, info, state.Header, state.Store, state.Cluster))
+		err := codec.WriteBackup(encoded, info, state.Header, state.Store, state.Cluster)
+		_ = encoded.CloseWithError(err)
 	}()
 
-	got, err := saveBackup(in, file, out, errOut)
+	summary, err := saveBackup(in, file, out, errOut)
 	if err != nil {
 		return err
 	}
 
-	return reportBackup(c, fmt.Sprintf("%s %s, last written %v ago", got, store.Target(), state.Age.Round(time.Second)), out, errOut)
+	summary = fmt.Sprintf("%s %s, last written %v ago", summary, store.Target(), state.Age.Round(time.Second))
+	return reportBackup(c, summary, out, errOut)
 }
 
 // requireDetach rejects the restore or recovery of a cluster that is attached to the archive target, unless the user
@@ -78,7 +86,8 @@ If its table leads to this command, or this data is only a copy for testing, rep
 		cluster, target, hold.Restore)
 }
 
-// warnDetached warns that a cluster from a restore or a recovery is not attached to the archive target, if there is one.
+// warnDetached warns that a cluster from a restore or a recovery is not attached to the archive target, if there is
+// one.
 func warnDetached(target string, errOut io.Writer) {
 	if target == "" {
 		return
@@ -103,7 +112,8 @@ To leave that too, wait until seqd cluster status shows "attached", and repeat t
 	next := "Take a backup"
 	if r.NotClosed != "" {
 		fmt.Fprintf(errOut, "seqd: warning: the archive was not closed: %s\n"+
-			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n", r.NotClosed)
+			"A restore from it repeats the values returned from now on. To try to close it again, repeat this command.\n",
+			r.NotClosed)
 		next = "If the data directories may have been reverted or copied, " + hold.Restore + ".\nOtherwise take a backup"
 	}
 

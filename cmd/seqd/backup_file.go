@@ -49,52 +49,73 @@ func replaceable(path string) error {
 
 // writeBackup saves a backup. The file belongs to the owner of its directory. The download runs as the original user,
 // because a node without certificates checks who connects.
-func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (got string, err error) {
+func writeBackup(in io.Reader, file *owner.Target, errOut io.Writer) (summary string, err error) {
+	dir := filepath.Dir(file.Path)
+
 	var f *os.File
 	err = file.Do(func() (err error) {
-		f, err = os.CreateTemp(filepath.Dir(file.Path), "."+filepath.Base(file.Path)+".*")
+		f, err = os.CreateTemp(dir, "."+filepath.Base(file.Path)+".*")
 		return err
 	})
 	if err != nil {
 		return "", err
 	}
 
-	h, got, err := copyBackup(in, f)
-	if err == nil {
-		err = f.Sync()
+	discard := func(cause error) error {
+		return file.Do(func() error { return errors.Join(cause, os.Remove(f.Name())) })
 	}
-	defer lockDir(filepath.Dir(file.Path))()
 
-	if err = errors.Join(err, f.Close()); err == nil {
-		// Another file may have appeared during the download. The check runs as the original user, because the owner
-		// of the directory may be unable to read an earlier backup of root.
-		err = replaceable(file.Path)
+	h, summary, err := copyAndSync(in, f)
+	unlock := lockDir(dir)
+	defer unlock()
+
+	if err = errors.Join(err, f.Close()); err != nil {
+		return summary, discard(err)
+	}
+
+	// Another file may have appeared during the download. The check runs as the original user, because the owner
+	// of the directory may be unable to read an earlier backup of root.
+	if err := replaceable(file.Path); err != nil {
+		return summary, discard(err)
 	}
 
 	keep, what := nameToKeep(file.Path, h.Cluster)
-	return got, file.Do(func() error {
-		if err == nil && keep != "" {
-			if err = os.Rename(file.Path, keep); err == nil {
-				fmt.Fprintf(errOut, "seqd: warning: %s held %s, which is kept as %s. The new backup is of cluster %s.\n"+
-					"Unless you have restored or replaced the cluster, it may have lost its data: stop the clients, and see docs/backup-and-recovery.md#restore-procedure.\n",
-					file.Path, what, keep, h.Cluster)
+	return summary, file.Do(func() error {
+		if keep != "" {
+			if err := os.Rename(file.Path, keep); err != nil {
+				return errors.Join(err, os.Remove(f.Name()))
 			}
+			fmt.Fprintf(errOut, "seqd: warning: %s held %s, which is kept as %s. The new backup is of cluster %s.\n"+
+				"Unless you have restored or replaced the cluster, it may have lost its data: stop the clients, and see docs/backup-and-recovery.md#restore-procedure.\n",
+				file.Path, what, keep, h.Cluster)
 		}
 
-		if err == nil {
-			err = os.Rename(f.Name(), file.Path)
-		}
-		if err != nil {
-			return errors.Join(err, os.Remove(f.Name()))
-		}
-
-		dir, err := os.Open(filepath.Dir(file.Path))
-		if err != nil {
-			return err
-		}
-
-		return errors.Join(dir.Sync(), dir.Close())
+		return renameDurably(f.Name(), file.Path)
 	})
+}
+
+// copyAndSync is like copyBackup, and also syncs the file.
+func copyAndSync(in io.Reader, f *os.File) (codec.Header, string, error) {
+	h, summary, err := copyBackup(in, f)
+	if err != nil {
+		return h, "", err
+	}
+	return h, summary, f.Sync()
+}
+
+// renameDurably gives a temporary file its final name, and syncs the directory. If the rename fails, it removes the
+// file.
+func renameDurably(temporary, path string) error {
+	if err := os.Rename(temporary, path); err != nil {
+		return errors.Join(err, os.Remove(temporary))
+	}
+
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // lockWait limits the wait in lockDir, because the caller of seqd backup may itself have locked the directory.
@@ -128,21 +149,31 @@ func nameToKeep(path, cluster string) (name, what string) {
 	}
 
 	old, known := backupHeader(path)
-	base, what := path+".unknown", "a backup that is damaged or from a newer release"
-	switch id := url.PathEscape(old.Cluster); {
-	case known && old.Cluster == cluster:
+	if known && old.Cluster == cluster {
 		return "", ""
-	case known:
-		base, what = path+"."+id, "a backup of another cluster ("+id+")"
 	}
 
-	for n, name := 2, base; ; n, name = n+1, fmt.Sprintf("%s.%d", base, n) {
+	base := path + ".unknown"
+	what = "a backup that is damaged or from a newer release"
+	if known {
+		id := url.PathEscape(old.Cluster)
+		base = path + "." + id
+		what = "a backup of another cluster (" + id + ")"
+	}
+
+	name = base
+	for n := 2; ; n++ {
 		if _, err := os.Lstat(name); err != nil { // The rename reports any error but a missing file.
 			return name, what
 		}
-		if kept, ok := backupHeader(name); ok && known && kept.Cluster == old.Cluster && kept.Index <= old.Index && isIntact(path) {
+
+		kept, ok := backupHeader(name)
+		sameCluster := ok && known && kept.Cluster == old.Cluster
+		if sameCluster && kept.Index <= old.Index && isIntact(path) {
 			return name, what
 		}
+
+		name = fmt.Sprintf("%s.%d", base, n)
 	}
 }
 
@@ -157,10 +188,11 @@ func backupHeader(path string) (h codec.Header, ok bool) {
 
 // isIntact reports whether a backup file can be restored.
 func isIntact(path string) bool {
-	return readRegular(path, func(in io.Reader) error {
+	err := readRegular(path, func(in io.Reader) error {
 		_, _, _, _, err := codec.ReadBackup(in)
 		return err
-	}) == nil
+	})
+	return err == nil
 }
 
 // readRegular passes a file to read. It fails for a pipe or a device, which could block.

@@ -43,24 +43,27 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 
 	report := []string{fmt.Sprintf("Files in %s:", cfg.Dir)}
 	say := func(file, what string) { report = append(report, fmt.Sprintf("  %-12s %s", file, what)) }
-	authority := "existing CA certificate; clients need it as sslrootcert"
+
+	aboutCA := "existing CA certificate; clients need it as sslrootcert"
 	if set.Created {
-		authority = "new CA certificate, valid for ten years; clients need it as sslrootcert"
+		aboutCA = "new CA certificate, valid for ten years; clients need it as sslrootcert"
 	}
 
-	say(certs.CACert, authority)
+	say(certs.CACert, aboutCA)
 	say(certs.CAKey, "CA private key, used only by seqd cert; keep it safe, preferably not on the server")
+
 	hosts := serverNames(cfg.Hosts)
 	if old, err := certs.Leaf(set.Path(certs.ServerCert)); err == nil && len(cfg.Hosts) == 0 {
 		hosts = serverNames(certs.Hosts(old)) // A renewal keeps the names that clients use.
 	}
 
-	if _, err := os.Stat(set.Path(certs.ServerCert)); len(cfg.Client) == 0 || len(cfg.Hosts) > 0 || errors.Is(err, fs.ErrNotExist) {
+	onlyClients := len(cfg.Client) > 0 && len(cfg.Hosts) == 0
+	if _, err := os.Stat(set.Path(certs.ServerCert)); !onlyClients || errors.Is(err, fs.ErrNotExist) {
 		cert, err := set.Server(hosts)
 		if err != nil {
 			return err
 		}
-		say(certs.ServerCert, "server certificate for "+names(cert)+", "+until(cert))
+		say(certs.ServerCert, "server certificate for "+hostList(cert)+", "+validUntil(cert))
 		say(certs.ServerKey, "server private key")
 	}
 
@@ -69,42 +72,52 @@ func makeServerCertificates(cfg *config.Cert, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		say(user+".pem", "client certificate for user "+user+", "+until(cert)+" (sslcert)")
+		say(user+".pem", "client certificate for user "+user+", "+validUntil(cert)+" (sslcert)")
 		say(user+".key", "client private key (sslkey); for Java, use "+user+".pk8")
 	}
 
-	made, err := set.Rules()
+	created, err := set.Rules()
 	if err != nil {
 		return err
 	}
 
-	if made {
+	if created {
 		say(certs.RulesFile, "authentication rules: remote clients need a password and TLS, local clients need neither")
 	} else {
 		say(certs.RulesFile, "existing authentication rules, unchanged")
 	}
 
-	clientCA := ""
-	if len(cfg.Client) > 0 {
-		clientCA = " --tls-client-ca " + phrase.ShellPath(set.Path(certs.CACert))
-	}
-
-	report = append(report, "", "To start the server, run:",
-		"  seqd "+remoteClientFlags(cfg.Dir)+clientCA,
-		"To create a role for clients, run this on the server's machine:",
-		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
-		"To connect from a client that has a copy of "+certs.CACert+", run:",
-		"  psql "+shellText(fmt.Sprintf("host=%s port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=%s",
-			exampleHost(set, hosts[0]), connectionValue(set.Path(certs.CACert)))))
-
+	report = append(report, "")
+	report = append(report, serverInstructions(cfg, set, hosts[0])...)
 	_, err = fmt.Fprintln(out, strings.Join(report, "\n"))
 	return err
+}
+
+// serverInstructions returns the lines that explain how to start a server with the new files, and connect to it.
+func serverInstructions(cfg *config.Cert, set *certs.Set, host string) []string {
+	flags := remoteClientFlags(cfg.Dir)
+	if len(cfg.Client) > 0 {
+		flags += " --tls-client-ca " + phrase.ShellPath(set.Path(certs.CACert))
+	}
+
+	dsn := fmt.Sprintf("host=%s port=5433 user=joe dbname=postgres sslmode=verify-full sslrootcert=%s",
+		exampleHost(set, host), connectionValue(set.Path(certs.CACert)))
+
+	return []string{
+		"To start the server, run:",
+		"  seqd " + flags,
+		"To create a role for clients, run this on the server's machine:",
+		`  psql -h 127.0.0.1 -p 5433 -U postgres -c "CREATE ROLE joe LOGIN PASSWORD 'a long one'"`,
+		"To connect from a client that has a copy of " + certs.CACert + ", run:",
+		"  psql " + shellText(dsn),
+	}
 }
 
 // remoteClientFlags returns the flags with which a server accepts remote clients, given the directory of its files.
 func remoteClientFlags(dir string) string {
 	path := func(file string) string { return phrase.ShellPath(filepath.Join(dir, file)) }
-	return fmt.Sprintf("--listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s", path(certs.RulesFile), path(certs.ServerCert), path(certs.ServerKey))
+	return fmt.Sprintf("--listen 0.0.0.0:5433 --hba-file %s --tls-cert %s --tls-key %s",
+		path(certs.RulesFile), path(certs.ServerCert), path(certs.ServerKey))
 }
 
 // exampleHost returns the host name to use in the example psql command. It prefers a name from the server
@@ -160,8 +173,8 @@ func serverNames(given []string) []string {
 	return certs.WithLoopback(all)
 }
 
-func names(cert *x509.Certificate) string { return strings.Join(certs.Hosts(cert), ", ") }
+func hostList(cert *x509.Certificate) string { return strings.Join(certs.Hosts(cert), ", ") }
 
-func until(cert *x509.Certificate) string {
+func validUntil(cert *x509.Certificate) string {
 	return "valid until " + cert.NotAfter.Format(time.DateOnly)
 }

@@ -24,25 +24,23 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 
 	var report strings.Builder // Buffered, so that a failure prints no partial report.
 	w := tabwriter.NewWriter(&report, 0, 0, 2, ' ', 0)
-	authority := "existing CA certificate; every node needs it"
+	aboutCA := "existing CA certificate; every node needs it"
 	if set.Created {
-		authority = "new CA certificate, valid for ten years; every node needs it"
+		aboutCA = "new CA certificate, valid for ten years; every node needs it"
 	}
 
-	fmt.Fprintf(w, "Files in %s:\n  %s\t%s\n", set.Dir, certs.CACert, authority)
+	fmt.Fprintf(w, "Files in %s:\n  %s\t%s\n", set.Dir, certs.CACert, aboutCA)
 	fmt.Fprintf(w, "  %s\tCA private key, used only by seqd cert; do not copy it to the nodes\n", certs.CAKey)
-	var commands strings.Builder
+
 	var peers, firstNames []string
 	for _, node := range cfg.ClusterNode {
 		host, _, _ := strings.Cut(node, ",")
-		peers, firstNames = append(peers, net.JoinHostPort(host, "5533")), append(firstNames, phrase.ShellPath(host))
+		peers = append(peers, net.JoinHostPort(host, "5533"))
+		firstNames = append(firstNames, phrase.ShellPath(host))
 	}
 
-	join := fmt.Sprintf("--join %s --bootstrap-expect %d", phrase.ShellPath(strings.Join(peers, ",")), len(peers))
-	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
-		join = "--join ADDRESSES_OF_ALL_NODES --bootstrap-expect NUMBER_OF_NODES"
-	}
-
+	path := func(file string) string { return phrase.ShellPath(set.Path(file)) }
+	var commands strings.Builder
 	for i, node := range cfg.ClusterNode {
 		hosts := strings.Split(node, ",")
 		cert, certFile, keyFile, err := set.Node(certs.WithLoopback(hosts))
@@ -50,12 +48,12 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 			return err
 		}
 
-		fmt.Fprintf(w, "  %s\tnode certificate for %s, %s\n", certFile, names(cert), until(cert))
+		fmt.Fprintf(w, "  %s\tnode certificate for %s, %s\n", certFile, hostList(cert), validUntil(cert))
 		fmt.Fprintf(w, "  %s\tnode private key\n", keyFile)
 
 		fmt.Fprintf(&commands, "  seqd %s --cluster-listen 0.0.0.0:5533 --cluster-advertise %s"+
-			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n", remoteClientFlags(cfg.Dir), peers[i],
-			phrase.ShellPath(set.Path(certFile)), phrase.ShellPath(set.Path(keyFile)), phrase.ShellPath(set.Path(certs.CACert)), join)
+			" --cluster-cert %s --cluster-key %s --cluster-ca %s %s\n",
+			remoteClientFlags(cfg.Dir), peers[i], path(certFile), path(keyFile), path(certs.CACert), joinFlags(peers))
 	}
 
 	if _, err := os.Stat(filepath.Join(cfg.Dir, certs.ServerCert)); err != nil {
@@ -71,4 +69,12 @@ func makeNodeCertificates(cfg *config.Cert, out io.Writer) error {
 
 	_, err = io.WriteString(out, report.String())
 	return err
+}
+
+// joinFlags returns the flags with which the nodes at the given addresses form a cluster.
+func joinFlags(peers []string) string {
+	if len(peers) == 1 { // The certificate is for an additional node, or for all nodes.
+		return "--join ADDRESSES_OF_ALL_NODES --bootstrap-expect NUMBER_OF_NODES"
+	}
+	return fmt.Sprintf("--join %s --bootstrap-expect %d", phrase.ShellPath(strings.Join(peers, ",")), len(peers))
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -33,23 +34,11 @@ func runCluster(c *config.Cluster, out io.Writer) error {
 	node := t.Admin(c.Node)
 	switch command := c.Subcommand.(type) {
 	case *config.Status:
-		view, err := status.Collect(ctx, t, c.Node)
-		switch {
-		case err != nil:
-			return err
-		case command.JSON:
-			return view.PrintJSON(out, view.Health(ctx, t))
-		}
-		return view.Print(out)
+		return printStatus(ctx, t, c.Node, command.JSON, out)
 	case *config.Snapshot:
-		if err = node.Snapshot(ctx); err == nil {
-			_, err = fmt.Fprintln(out, "snapshot written")
-		}
+		err = snapshot(ctx, node, out)
 	case *config.Detach:
-		var reply peer.DetachReply
-		if reply, err = node.Detach(ctx); err == nil {
-			err = printDetached(reply, out, os.Stderr)
-		}
+		err = detach(ctx, node, out)
 	case *config.Remove:
 		err = remove(ctx, node, command.ID, out)
 	case *config.Transfer:
@@ -57,10 +46,7 @@ func runCluster(c *config.Cluster, out io.Writer) error {
 	case *config.Join:
 		err = join(ctx, node, command, out)
 	case *config.Skip:
-		var reply peer.SkipReply
-		if reply, err = node.Skip(ctx, peer.SkipRequest{Steps: command.Steps, Timeout: c.Timeout}); err == nil {
-			err = printSkipped(out, reply)
-		}
+		err = skipValues(ctx, node, peer.SkipRequest{Steps: command.Steps, Timeout: c.Timeout}, out)
 	default:
 		return errNotImplemented(command)
 	}
@@ -72,17 +58,59 @@ func runCluster(c *config.Cluster, out io.Writer) error {
 	return err
 }
 
+// printStatus runs "seqd cluster status".
+func printStatus(ctx context.Context, t *peer.Transport, addr string, asJSON bool, out io.Writer) error {
+	view, err := status.Collect(ctx, t, addr)
+	if err != nil {
+		return err
+	}
+
+	if asJSON {
+		return view.PrintJSON(out, view.Health(ctx, t))
+	}
+	return view.Print(out)
+}
+
+// snapshot runs "seqd cluster snapshot".
+func snapshot(ctx context.Context, node *peer.AdminClient, out io.Writer) error {
+	if err := node.Snapshot(ctx); err != nil {
+		return err
+	}
+
+	_, err := fmt.Fprintln(out, "snapshot written")
+	return err
+}
+
+// detach runs "seqd cluster detach".
+func detach(ctx context.Context, node *peer.AdminClient, out io.Writer) error {
+	reply, err := node.Detach(ctx)
+	if err != nil {
+		return err
+	}
+	return printDetached(reply, out, os.Stderr)
+}
+
+// skipValues runs "seqd cluster skip".
+func skipValues(ctx context.Context, node *peer.AdminClient, request peer.SkipRequest, out io.Writer) error {
+	reply, err := node.Skip(ctx, request)
+	if err != nil {
+		return err
+	}
+	return printSkipped(out, reply)
+}
+
 // remove runs "seqd cluster remove". It sends the member's ID, because a leader of an earlier release knows no names.
 func remove(ctx context.Context, node *peer.AdminClient, name string, out io.Writer) error {
 	before := members(ctx, node)
 	id, err := before.IDOf(name)
-	if err == nil {
-		err = node.Remove(ctx, id)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", name, or(before.AddressOf(id), "unknown"))
+	if err := node.Remove(ctx, id); err != nil {
+		return err
 	}
 
+	_, err = fmt.Fprintf(out, "node %s removed (its address was %s)\n", name, cmp.Or(before.AddressOf(id), "unknown"))
 	return err
 }
 
@@ -90,13 +118,14 @@ func remove(ctx context.Context, node *peer.AdminClient, name string, out io.Wri
 func transfer(ctx context.Context, node *peer.AdminClient, to string, out io.Writer) error {
 	before := members(ctx, node)
 	id, err := before.IDOf(before.IDAt(to))
-	if err == nil {
-		err = node.Transfer(ctx, id)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = fmt.Fprintln(out, "leadership transferred")
+	if err := node.Transfer(ctx, id); err != nil {
+		return err
 	}
 
+	_, err = fmt.Fprintln(out, "leadership transferred")
 	return err
 }
 
@@ -132,16 +161,27 @@ func checkHealth(c *config.Health, out, errOut io.Writer) int {
 func printSkipped(out io.Writer, r peer.SkipReply) error {
 	_, err := fmt.Fprintf(out, "%s advanced by %s, in addition to any values that were reserved but not used\n",
 		phrase.Count(r.Sequences, "sequence"), phrase.Count(r.Steps, "value"))
-	if r.Offline > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "%s with the label option offline= advanced further, to skip the values that nodes may have cached\n",
-			phrase.Count(r.Offline, "sequence"))
-	}
-	if r.Keys > 0 && err == nil {
-		_, err = fmt.Fprintf(out, "%s advanced by %s, with %d now exhausted; new keys are not affected\n",
-			phrase.Count(r.Keys, "key"), phrase.Count(r.Steps, "value"), r.KeysAtLimit)
+	if err != nil {
+		return err
 	}
 
-	if r.AtLimits > 0 && err == nil {
+	if r.Offline > 0 {
+		_, err := fmt.Fprintf(out, "%s with the label option offline= advanced further, to skip the values that nodes may have cached\n",
+			phrase.Count(r.Offline, "sequence"))
+		if err != nil {
+			return err
+		}
+	}
+
+	if r.Keys > 0 {
+		_, err := fmt.Fprintf(out, "%s advanced by %s, with %d now exhausted; new keys are not affected\n",
+			phrase.Count(r.Keys, "key"), phrase.Count(r.Steps, "value"), r.KeysAtLimit)
+		if err != nil {
+			return err
+		}
+	}
+
+	if r.AtLimits > 0 {
 		_, err = fmt.Fprintf(out, "this has exhausted %s, which will return no values until you run setval or ALTER SEQUENCE:\n",
 			phrase.Count(r.AtLimits, "sequence"))
 		for _, name := range r.AtLimit {
@@ -161,24 +201,17 @@ func printSkipped(out io.Writer, r peer.SkipReply) error {
 //
 // The second result points to the OS user who runs the node. It starts out as the current user, and the transport
 // updates it if the node turns out to belong to someone else.
-func dialer(certificates *tls.Config, err error) (t *peer.Transport, runs *loopback.User, err2 error) {
+func dialer(certificates *tls.Config, err error) (*peer.Transport, *loopback.User, error) {
 	if err != nil {
 		return nil, nil, err
 	}
 
-	self := loopback.Self()
-	runs = &self
-	t, err = peer.Dialer(peer.Config{
-		TLS: certificates, Identity: func() peer.Identity { return peer.Identity{} },
-		OnOtherUser: func(u loopback.User) { *runs = u },
+	nodeUser := loopback.Self()
+	t, err := peer.Dialer(peer.Config{
+		TLS:         certificates,
+		Identity:    func() peer.Identity { return peer.Identity{} },
+		OnOtherUser: func(u loopback.User) { nodeUser = u },
 	})
 
-	return t, runs, err
-}
-
-func or(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
+	return t, &nodeUser, err
 }

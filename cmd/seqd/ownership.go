@@ -31,10 +31,11 @@ func becomeServiceUser(cfg *config.Serve) error {
 	}
 
 	target, err := owner.Prepare(cfg.DataDir, config.ServiceUser, 0o700, logsink.Stderr)
-	if err == nil {
-		target.KeepRootIfOwns(identityFile)
-		target.Become()
+	if err != nil {
+		return err
 	}
 
-	return err
+	target.KeepRootIfOwns(identityFile)
+	target.Become()
+	return nil
 }

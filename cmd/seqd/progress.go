@@ -19,8 +19,13 @@ func progress(what string, total int64, errOut io.Writer) (w io.Writer, done fun
 		return io.Discard, func() {}
 	}
 
-	bar := progressbar.NewOptions64(total, progressbar.OptionSetDescription(what), progressbar.OptionSetWriter(f),
-		progressbar.OptionShowBytes(true), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish())
+	bar := progressbar.NewOptions64(total,
+		progressbar.OptionSetDescription(what),
+		progressbar.OptionSetWriter(f),
+		progressbar.OptionShowBytes(true),
+		progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionClearOnFinish(),
+	)
 	return bar, func() { _ = bar.Finish() } // A failure to draw the bar is harmless.
 }
 
@@ -42,15 +47,22 @@ const lineEvery = 5 * time.Second
 func newCounter(out io.Writer, uneven bool) *counter {
 	c := &counter{out: out, uneven: uneven}
 	if f, ok := out.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		c.bar = progressbar.NewOptions(-1, progressbar.OptionSetWriter(f), progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(!uneven),
-			progressbar.OptionShowElapsedTimeOnFinish(), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(20))
+		c.bar = progressbar.NewOptions(-1,
+			progressbar.OptionSetWriter(f),
+			progressbar.OptionShowCount(),
+			progressbar.OptionSetPredictTime(!uneven),
+			progressbar.OptionShowElapsedTimeOnFinish(),
+			progressbar.OptionThrottle(100*time.Millisecond),
+			progressbar.OptionClearOnFinish(),
+			progressbar.OptionSetWidth(20),
+		)
 	}
 	return c
 }
 
-// The method "at" updates the progress display. Its arguments are the number of completed steps, the total number
+// update refreshes the progress display. Its arguments are the number of completed steps, the total number
 // of steps, and a description of the next step.
-func (c *counter) at(done, total int, what string) {
+func (c *counter) update(done, total int, what string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -69,7 +81,7 @@ func (c *counter) at(done, total int, what string) {
 		c.next = now.Add(lineEvery)
 		rest := ""
 		if done > 0 && !c.uneven {
-			rest = fmt.Sprintf(", %v left", left(c.began, done, total))
+			rest = fmt.Sprintf(", %v left", timeLeft(c.began, done, total))
 		}
 		fmt.Fprintf(c.out, "step %d of %d%s: %s\n", done, total, rest, what)
 	}
@@ -106,7 +118,7 @@ func (c *counter) end() {
 	}
 }
 
-// The function "left" estimates the remaining time from the average speed so far.
-func left(began time.Time, done, total int) time.Duration {
+// timeLeft estimates the remaining time from the average speed so far.
+func timeLeft(began time.Time, done, total int) time.Duration {
 	return (time.Since(began) * time.Duration(total-done) / time.Duration(done)).Round(time.Second)
 }

@@ -14,7 +14,7 @@ func TestCounterInALog(t *testing.T) {
 	c.say("begins")
 
 	for done := range 1000 {
-		c.at(done, 1000, "step")
+		c.update(done, 1000, "step")
 	}
 
 	c.end()
@@ -34,7 +34,7 @@ func TestFit(t *testing.T) {
 		}
 	}
 
-	if d := left(time.Now().Add(-10*time.Second), 1, 4); d != 30*time.Second {
+	if d := timeLeft(time.Now().Add(-10*time.Second), 1, 4); d != 30*time.Second {
 		t.Errorf("%v left", d)
 	}
 }

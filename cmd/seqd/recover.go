@@ -18,7 +18,8 @@ import (
 // recoverCluster implements the command "seqd cluster recover", which creates a new cluster from one node's data.
 // With --dry-run, or without --yes, it only shows what it would do.
 func recoverCluster(c *config.Cluster, out io.Writer) error {
-	t, _, err := dialer(c.TLS()) // Load the key first, because the owner of the data directory may be unable to read it.
+	// Load the key first, because the owner of the data directory may be unable to read it.
+	t, _, err := dialer(c.TLS())
 	if err != nil {
 		return err
 	}
@@ -33,10 +34,12 @@ func recoverCluster(c *config.Cluster, out io.Writer) error {
 	return dir.Do(func() error { return recoverNode(c, t, out) })
 }
 
+// recoverNode is the part of recoverCluster that runs as the owner of the data directory.
 func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	interrupted := storage.RecoveryInterrupted(c.Recover.DataDir)
 	if c.Recover.DryRun && interrupted {
-		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --hold --yes instead of --dry-run", c.Recover.DataDir)
+		return fmt.Errorf("a recovery of %s was interrupted; to complete it, run the command with --hold --yes instead of --dry-run",
+			c.Recover.DataDir)
 	}
 
 	s, err := recovery.OpenSurvivor(c.Recover.DataDir)
@@ -51,51 +54,69 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	}
 
 	self := describeSurvivor(s, out)
-	choice, differ, err := mergeOthers(s, c.Recover.Merge, out)
+	advice, differ, err := mergeOthers(s, c.Recover.Merge, out)
 	if err != nil {
 		return err
 	}
 
-	others := slices.DeleteFunc(slices.Clone(s.Members), func(x peer.NodeStatus) bool { return x.ID == s.Node })
+	others := slices.DeleteFunc(slices.Clone(s.Members), func(m peer.NodeStatus) bool { return m.ID == s.Node })
 	if err := requireDown(t, s, others, c.Recover.AssumeDown, out); err != nil {
 		return err
 	}
-	if differ && s.Archive != "" && !c.Recover.Detach {
-		return fmt.Errorf("replicas differ, so the archive %s may lack values too; nothing was changed. Repeat this command with --detach --hold", s.Archive)
-	}
-	if err := requireDetach(s.Cluster, s.Archive, c.Recover.Detach); err != nil {
-		return err
-	}
-	if err := s.CheckSkip(c.Recover.Skip); err != nil {
+	if err := checkRecoverFlags(&c.Recover, s, differ); err != nil {
 		return err
 	}
 
-	options := recovery.Options{Skip: c.Recover.Skip, Hold: c.Recover.Hold}
 	if !c.Recover.Confirmed() {
-		fmt.Fprintf(out, `
-With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
-their data, and changes that did not reach this node are lost. %s
-The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
-
-%s
-`, self, choice, s.Preview(options).Summary())
-
-		warnDetached(s.Archive, os.Stderr)
-		if c.Recover.DryRun {
-			_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n", phrase.ShellPath(s.DataDir))
-			return err
-		}
-
-		return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview", phrase.ShellPath(s.DataDir))
+		return previewRecovery(&c.Recover, s, self, advice, out)
 	}
 
-	founded, err := s.Recover(options)
+	founded, err := s.Recover(recoveryOptions(&c.Recover))
 	if err != nil {
 		return err
 	}
 	defer warnDetached(s.Archive, os.Stderr)
 
 	return printFounded(out, founded)
+}
+
+// checkRecoverFlags returns an error if the survivor cannot be recovered with the given flags. The last argument is
+// true if a node has found that replicas differ.
+func checkRecoverFlags(c *config.Recover, s *recovery.Survivor, differ bool) error {
+	if differ && s.Archive != "" && !c.Detach {
+		return fmt.Errorf("replicas differ, so the archive %s may lack values too; nothing was changed. Repeat this command with --detach --hold",
+			s.Archive)
+	}
+	if err := requireDetach(s.Cluster, s.Archive, c.Detach); err != nil {
+		return err
+	}
+
+	return s.CheckSkip(c.Skip)
+}
+
+func recoveryOptions(c *config.Recover) recovery.Options {
+	return recovery.Options{Skip: c.Skip, Hold: c.Hold}
+}
+
+// previewRecovery prints what a recovery would do. Without --dry-run, it returns an error that asks for --yes.
+func previewRecovery(c *config.Recover, s *recovery.Survivor, self, advice string, out io.Writer) error {
+	fmt.Fprintf(out, `
+With --yes, node %s becomes the only node of a new cluster. The other nodes can never rejoin it with
+their data, and changes that did not reach this node are lost. %s
+The old data is kept in a subdirectory named "before-…" in the data directory. The result would be:
+
+%s
+`, self, advice, s.Preview(recoveryOptions(c)).Summary())
+
+	warnDetached(s.Archive, os.Stderr)
+	if c.DryRun {
+		_, err := fmt.Fprintf(out, "Nothing was changed. To perform the recovery, replace --dry-run with --yes, and pass --hold --data-dir %s.\n",
+			phrase.ShellPath(s.DataDir))
+		return err
+	}
+
+	return fmt.Errorf("nothing was changed; pass --yes to perform the recovery, together with --hold --data-dir %s, or --dry-run for a preview",
+		phrase.ShellPath(s.DataDir))
 }
 
 // describeSurvivor prints what a data directory holds, and returns the description of its node.
@@ -125,8 +146,9 @@ func divergence(s *recovery.Survivor) string {
 
 // mergeOthers adds the data directories that --merge names. It returns the advice on which node to recover, and reports
 // whether any node has found that replicas differ.
-func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice string, differ bool, err error) {
-	evidence, differ := divergence(s), s.Difference != ""
+func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (advice string, differ bool, err error) {
+	evidence := divergence(s)
+	differ = s.Difference != ""
 	read := map[string]bool{s.Node: true}
 	for _, dir := range dirs {
 		other, err := s.Merge(dir)
@@ -135,7 +157,8 @@ func mergeOthers(s *recovery.Survivor, dirs []string, out io.Writer) (choice str
 		}
 
 		describeSurvivor(other, out)
-		evidence, differ = cmp.Or(evidence, divergence(other)), differ || other.Difference != ""
+		evidence = cmp.Or(evidence, divergence(other))
+		differ = differ || other.Difference != ""
 		read[other.Node] = true
 	}
 
@@ -145,12 +168,14 @@ the one with the highest Raft term; if the terms are equal, choose the one with 
 	}
 
 	if evidence != "" {
-		fmt.Fprintf(out, "WARNING: %s. Each node can have data that the others lack. Neither its Raft term nor this report shows which one is intact.\n", evidence)
+		fmt.Fprintf(out, "WARNING: %s. Each node can have data that the others lack. Neither its Raft term nor this report shows which one is intact.\n",
+			evidence)
 	}
 
-	for _, x := range s.Members {
-		if !read[x.ID] {
-			fmt.Fprintf(out, "WARNING: node %s is not merged. Unless it is lost, pass its data directory with --merge.\n", peer.Name(x.ID, x.Addr))
+	for _, m := range s.Members {
+		if !read[m.ID] {
+			fmt.Fprintf(out, "WARNING: node %s is not merged. Unless it is lost, pass its data directory with --merge.\n",
+				peer.Name(m.ID, m.Addr))
 		}
 	}
 

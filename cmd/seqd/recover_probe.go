@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,7 +17,10 @@ import (
 )
 
 // These timeouts limit the two steps of checking a member of the old cluster: connecting, and requesting its status.
-var probeDialTimeout, probeStatusTimeout = 3 * time.Second, 3 * time.Second
+var (
+	probeDialTimeout   = 3 * time.Second
+	probeStatusTimeout = 3 * time.Second
+)
 
 // probe is the result of checking whether one member of the old cluster is still running.
 type probe struct {
@@ -33,8 +37,8 @@ func probeMember(t *peer.Transport, addr string) probe {
 	if err != nil {
 		return probe{err: err}
 	}
-
 	_ = conn.Close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), probeStatusTimeout)
 	defer cancel()
 
@@ -42,48 +46,62 @@ func probeMember(t *peer.Transport, addr string) probe {
 	return probe{accepts: true, status: status, err: err}
 }
 
+// probeMembers probes the members concurrently, and returns the results in the same order.
+func probeMembers(t *peer.Transport, members []peer.NodeStatus) []probe {
+	probes := make([]probe, len(members))
+	var probing sync.WaitGroup
+	for i, m := range members {
+		probing.Go(func() { probes[i] = probeMember(t, m.Addr) })
+	}
+
+	probing.Wait()
+	return probes
+}
+
+// handshakeHint is the advice for a member that accepts connections, but fails the handshake.
+const handshakeHint = "\nA node whose handshake failed may still be running. It may be paused, it may belong to another user, or its TLS settings may differ. To see the node's state, " +
+	"repeat this command with the node's --config file. Alternatively, pass the node's --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
+
 // requireDown prints the state of every other member, and returns an error unless all are down. A member normally
 // counts as up if its address accepts connections. A member named by --assume-down counts as up only if it also
 // identifies itself as a node of this cluster.
-func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStatus, assumeDown []string, out io.Writer) error {
+func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStatus, assumeDown []string,
+	out io.Writer) error {
 	for _, id := range assumeDown {
-		if !slices.ContainsFunc(others, func(x peer.NodeStatus) bool { return peer.NameOf(x.ID) == id }) {
+		if !slices.ContainsFunc(others, func(m peer.NodeStatus) bool { return peer.NameOf(m.ID) == id }) {
 			return fmt.Errorf("--assume-down %q: the cluster has no other member with this node ID", id)
 		}
 	}
 
-	probes := make([]probe, len(others))
-	var probing sync.WaitGroup
-	for i, x := range others {
-		probing.Go(func() { probes[i] = probeMember(t, x.Addr) })
-	}
+	probes := probeMembers(t, others)
 
-	probing.Wait()
 	var up []string
 	var leader, hint string
-	for i, x := range others {
+	for i, m := range others {
 		p := probes[i]
-		where := peer.NameOf(x.ID) + " at " + x.Addr
+		where := peer.NameOf(m.ID) + " at " + m.Addr
 		switch {
 		case !p.accepts:
 			fmt.Fprintf(out, "node %s does not accept connections, so it is considered down (%v)\n", where, p.err)
 			continue
 		case p.err == nil && p.status.ClusterID == s.Cluster:
-			fmt.Fprintf(out, "node %s is RUNNING, and has applied Raft log entry %d in term %d\n", where, p.status.Applied, p.status.Term)
-			if a := p.status.Archive; a == nil || a.State != peer.ArchiveFenced { // The leader of a fenced cluster never serves.
-				leader = or(leader, p.status.Describe(p.status.Leader))
+			fmt.Fprintf(out, "node %s is RUNNING, and has applied Raft log entry %d in term %d\n",
+				where, p.status.Applied, p.status.Term)
+			// The leader of a fenced cluster never serves.
+			if a := p.status.Archive; a == nil || a.State != peer.ArchiveFenced {
+				leader = cmp.Or(leader, p.status.Describe(p.status.Leader))
 			}
-		case slices.Contains(assumeDown, peer.NameOf(x.ID)):
+		case slices.Contains(assumeDown, peer.NameOf(m.ID)):
 			fmt.Fprintf(out, "node %s accepts connections, but is considered down because of --assume-down\n", where)
 			continue
 		case p.err != nil:
 			fmt.Fprintf(out, "node %s ACCEPTS CONNECTIONS, but the handshake failed: %v\n", where, p.err)
-			hint = "\nA node whose handshake failed may still be running. It may be paused, it may belong to another user, or its TLS settings may differ. To see the node's state, " +
-				"repeat this command with the node's --config file. Alternatively, pass the node's --cluster-cert, --cluster-key and --cluster-ca. If the cluster does not use TLS, omit these three flags."
+			hint = handshakeHint
 		case p.status.ClusterID == "":
 			fmt.Fprintf(out, "node %s is RUNNING, and is waiting to join a cluster\n", where)
 		default:
-			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of this one, do not recover again; join that cluster instead\n", where, p.status.ClusterID)
+			fmt.Fprintf(out, "node %s is RUNNING in another cluster (%s). If that cluster is a recovered or restored copy of this one, do not recover again; join that cluster instead\n",
+				where, p.status.ClusterID)
 		}
 
 		up = append(up, where)
@@ -95,10 +113,12 @@ func requireDown(t *peer.Transport, s *recovery.Survivor, others []peer.NodeStat
 			strings.Join(up, ", "), hold.Restore)
 	case leader != "":
 		return fmt.Errorf("the cluster has a leader (node %s), so the cluster is working and needs no recovery. "+
-			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md", leader)
+			"Start this node as usual, or see \"Replacing a node that lost its data\" in docs/backup-and-recovery.md",
+			leader)
 	case len(up) > 0:
 		return fmt.Errorf("cannot recover while other members accept connections (%s): two clusters would return the same values. "+
-			"Nothing was changed. If the cluster has permanently lost its quorum, stop these nodes and try again.%s", strings.Join(up, ", "), hint)
+			"Nothing was changed. If the cluster has permanently lost its quorum, stop these nodes and try again.%s",
+			strings.Join(up, ", "), hint)
 	}
 
 	return nil

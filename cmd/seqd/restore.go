@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seqd/cmd/seqd/config"
+	"seqd/engine"
 	"seqd/protocol/phrase"
 	"seqd/raftfsm/codec"
 	"seqd/raftfsm/node/recovery"
@@ -16,11 +17,45 @@ import (
 
 // restore implements the command "seqd restore", which creates a data directory from a backup.
 func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
+	b, err := loadBackup(c.File, in, errOut)
+	if err != nil {
+		return err
+	}
+
+	options := recovery.Options{Skip: c.Skip, Hold: c.Hold}
+	if c.DryRun {
+		return previewRestore(c.File, b, options, out)
+	}
+
+	if err := requireDetach(b.header.Cluster, b.archive, c.Detach); err != nil {
+		return err
+	}
+
+	return writeAsOwner(c.DataDir, 0o700, func() error { return restoreDataDir(c, b, options, out, errOut) })
+}
+
+// loadedBackup is a backup that has been read and verified.
+type loadedBackup struct {
+	info    codec.BackupInfo
+	header  codec.Header
+	store   *engine.Store
+	cluster *codec.Cluster
+	archive string // The archive that the cluster was attached to, or "".
+}
+
+// String describes the origin of the backup.
+func (b *loadedBackup) String() string {
+	created := time.Unix(int64(b.info.Created), 0).Format(time.RFC3339)
+	return fmt.Sprintf("backup of cluster %s, made by %s at %s", b.header.Cluster, sourceOf(b.info), created)
+}
+
+// loadBackup reads a backup from a file, or from in if the name is stdio.
+func loadBackup(name string, in io.Reader, errOut io.Writer) (*loadedBackup, error) {
 	size := int64(-1)
-	if c.File != stdio {
-		f, err := os.Open(c.File)
+	if name != stdio {
+		f, err := os.Open(name)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		defer f.Close()
 
@@ -32,54 +67,62 @@ func restore(c *config.Restore, in io.Reader, out, errOut io.Writer) error {
 	}
 
 	shown, done := progress("reading the backup", size, errOut)
-	info, h, store, cluster, err := codec.ReadBackup(io.TeeReader(in, shown))
+	info, header, store, cluster, err := codec.ReadBackup(io.TeeReader(in, shown))
 	done()
 
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.File, err)
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 
-	target, options := recovery.ArchiveOf(cluster), recovery.Options{Skip: c.Skip, Hold: c.Hold}
-	backup := fmt.Sprintf("backup of cluster %s, made by %s at %s", h.Cluster, sourceOf(info), time.Unix(int64(info.Created), 0).Format(time.RFC3339))
-	if c.DryRun {
-		contents := skip.Contents(store)
-		if target != "" {
-			contents += fmt.Sprintf("The cluster was attached to the archive %s, so restoring this file requires --detach.\n", target)
-		}
-		_, err := fmt.Fprintf(out, "%s: intact %s, up to Raft log entry %d\n%s%sNothing was changed.\n",
-			c.File, backup, h.Index, contents, recovery.PreviewRestore(info, h, store, cluster, options).Summary())
+	return &loadedBackup{
+		info:    info,
+		header:  header,
+		store:   store,
+		cluster: cluster,
+		archive: recovery.ArchiveOf(cluster),
+	}, nil
+}
+
+// previewRestore prints what a backup contains, and what restoring it would do.
+func previewRestore(name string, b *loadedBackup, options recovery.Options, out io.Writer) error {
+	contents := skip.Contents(b.store)
+	if b.archive != "" {
+		contents += fmt.Sprintf("The cluster was attached to the archive %s, so restoring this file requires --detach.\n",
+			b.archive)
+	}
+
+	preview := recovery.PreviewRestore(b.info, b.header, b.store, b.cluster, options)
+	_, err := fmt.Fprintf(out, "%s: intact %s, up to Raft log entry %d\n%s%sNothing was changed.\n",
+		name, b, b.header.Index, contents, preview.Summary())
+	return err
+}
+
+// restoreDataDir creates the data directory, and prints the remaining steps of the restore procedure.
+func restoreDataDir(c *config.Restore, b *loadedBackup, options recovery.Options, out, errOut io.Writer) error {
+	other := storage.NestedWith(c.DataDir)
+	founded, err := recovery.Restore(c.DataDir, c.NodeID, b.info, b.header, b.store, b.cluster, options)
+	if err != nil {
 		return err
 	}
 
-	if err := requireDetach(h.Cluster, target, c.Detach); err != nil {
+	if other != "" {
+		fmt.Fprintf(errOut, "seqd: warning: %s is also a data directory, and was not changed; to use the restored data, start seqd with --data-dir %s\n",
+			other, phrase.ShellPath(c.DataDir))
+	}
+	if _, err := fmt.Fprintf(out, "restored the %s\n", b); err != nil {
+		return err
+	}
+	defer warnDetached(b.archive, errOut)
+
+	if err := printFounded(out, founded); err != nil {
 		return err
 	}
 
-	return writeAsOwner(c.DataDir, 0o700, func() error {
-		other := storage.NestedWith(c.DataDir)
-		founded, err := recovery.Restore(c.DataDir, c.NodeID, info, h, store, cluster, options)
-		if err != nil {
-			return err
-		}
-		if other != "" {
-			fmt.Fprintf(errOut, "seqd: warning: %s is also a data directory, and was not changed; to use the restored data, start seqd with --data-dir %s\n",
-				other, phrase.ShellPath(c.DataDir))
-		}
-		if _, err := fmt.Fprintf(out, "restored the %s\n", backup); err != nil {
-			return err
-		}
-		defer warnDetached(target, errOut)
+	alternative := testCopy
+	if b.info.Node == archiveNode {
+		alternative = rehearsal
+	}
 
-		if err := printFounded(out, founded); err != nil {
-			return err
-		}
-
-		alternative := testCopy
-		if info.Node == archiveNode {
-			alternative = rehearsal
-		}
-
-		_, err = io.WriteString(out, alternative)
-		return err
-	})
+	_, err = io.WriteString(out, alternative)
+	return err
 }

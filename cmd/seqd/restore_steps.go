@@ -38,14 +38,17 @@ Otherwise, once the old cluster has stopped, drop the table seqd_archive before 
 
 // procedureFor completes procedure for a new cluster.
 func procedureFor(f recovery.Founded) string {
-	program, how := "seqd", "its usual options"
+	program := "seqd"
+	how := "its usual options"
 	if config.ServiceUserFor(f.DataDir) != "" {
-		program, how = "sudo seqd", `"sudo systemctl start seqd"`
+		program = "sudo seqd"
+		how = `"sudo systemctl start seqd"`
 	}
 
 	var addHold string
 	if !f.Decision.Hold {
-		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ", program, phrase.ShellPath(f.DataDir))
+		addHold = fmt.Sprintf("First add the hold:\n       %s cluster recover --data-dir %s --hold --skip 0 --yes\n     ",
+			program, phrase.ShellPath(f.DataDir))
 	}
 
 	return fmt.Sprintf(procedure, addHold, how)
@@ -54,7 +57,8 @@ func procedureFor(f recovery.Founded) string {
 // printFounded reports what a restore or a recovery did, and what the operator must do next.
 func printFounded(out io.Writer, f recovery.Founded) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s now holds node %s, the only member of the new cluster %s\n%s", f.DataDir, f.Node, f.Cluster, f.Summary())
+	fmt.Fprintf(&text, "%s now holds node %s, the only member of the new cluster %s\n%s",
+		f.DataDir, f.Node, f.Cluster, f.Summary())
 
 	path, err := f.WriteChecklist()
 	if err == nil {

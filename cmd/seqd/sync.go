@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -16,7 +17,8 @@ const (
 
 // runSync runs seqd sync and returns its exit code.
 func runSync(c *config.Sync, out, errOut io.Writer) int {
-	exit, err := exitOK, error(nil)
+	exit := exitOK
+	var err error
 	if c.PrintGrants != "" {
 		err = printGrants(c.PrintGrants, syncGrants(c), out)
 	} else {
@@ -36,15 +38,24 @@ func syncSequences(c *config.Sync, out io.Writer) (exit int, err error) {
 	defer stop()
 
 	r, err := seqsync.Run(ctx, seqsync.Options{
-		From: c.From, To: c.To, Only: c.Only, Except: c.Except, Map: c.Map,
-		Margin: c.Margin, MaxGap: c.MaxGap, Scan: int64(c.Scan), Wait: c.Wait, DryRun: c.DryRun, Check: c.Check,
+		From:   c.From,
+		To:     c.To,
+		Only:   c.Only,
+		Except: c.Except,
+		Map:    c.Map,
+		Margin: c.Margin,
+		MaxGap: c.MaxGap,
+		Scan:   int64(c.Scan),
+		Wait:   c.Wait,
+		DryRun: c.DryRun,
+		Check:  c.Check,
 	})
 	if r == nil {
 		return exitSyncIncomplete, err
 	}
-	if printErr := r.Print(out); err == nil {
-		err = printErr
-	}
+
+	printErr := r.Print(out) // A run that has failed can still have a report.
+	err = cmp.Or(err, printErr)
 
 	switch {
 	case r.Count(seqsync.Failed) > 0, r.Count(seqsync.Behind) > 0 && !c.DryRun:

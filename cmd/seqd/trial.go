@@ -47,14 +47,7 @@ func trial(c *config.Trial, stdout io.Writer) error {
 	defer os.RemoveAll(dir)
 
 	var nodes []*trialNode
-	defer func() {
-		for _, n := range nodes {
-			_ = n.Process.Signal(syscall.SIGTERM)
-		}
-		for _, n := range nodes {
-			<-n.exited
-		}
-	}()
+	defer func() { stopTrialNodes(nodes) }()
 
 	exited := make(chan int, trialNodes)
 	for i := range trialNodes {
@@ -81,24 +74,29 @@ func trial(c *config.Trial, stdout io.Writer) error {
 		}
 	}
 
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n%d nodes are ready; press Ctrl-C to stop them and delete their data.\n", trialNodes)
-	for i := range trialNodes {
-		fmt.Fprintf(&b, "  psql -h 127.0.0.1 -p %d -U postgres\n", c.Port+i)
-	}
-
-	if console := nodes[0].console; console != "" && !ownerIsHidden(ctx, console) {
-		fmt.Fprintf(&b, "  %s in a browser\n", console)
-	}
-
-	fmt.Fprintf(&b, "  %s cluster status --node 127.0.0.1:%d\n\n", self, trialPeerPort(c.Port, 0))
-	fmt.Fprint(out, b.String())
+	fmt.Fprint(out, trialInstructions(ctx, self, c.Port, nodes[0].console))
 	<-ctx.Done()
 	return nil
 }
 
-// ownerIsHidden reports whether the system hides who owns the console's socket. The console then cannot identify a browser
-// either, and refuses it.
+// trialInstructions returns the text that explains how to connect. The port and the console belong to the first node.
+func trialInstructions(ctx context.Context, self string, port int, console string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\n%d nodes are ready; press Ctrl-C to stop them and delete their data.\n", trialNodes)
+	for i := range trialNodes {
+		fmt.Fprintf(&b, "  psql -h 127.0.0.1 -p %d -U postgres\n", port+i)
+	}
+
+	if console != "" && !ownerIsHidden(ctx, console) {
+		fmt.Fprintf(&b, "  %s in a browser\n", console)
+	}
+
+	fmt.Fprintf(&b, "  %s cluster status --node 127.0.0.1:%d\n\n", self, trialPeerPort(port, 0))
+	return b.String()
+}
+
+// ownerIsHidden reports whether the system hides who owns the console's socket. The console then cannot identify a
+// browser either, and refuses it.
 func ownerIsHidden(ctx context.Context, console string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -116,6 +114,7 @@ func ownerIsHidden(ctx context.Context, console string) bool {
 
 func trialPeerPort(port, i int) int { return port + 100 + i }
 
+// trialNode is a child process of "seqd trial".
 type trialNode struct {
 	*exec.Cmd
 	ready  chan struct{} // Closed when the node prints its "ready:" line.
@@ -127,20 +126,10 @@ type trialNode struct {
 // consoleIn extracts the console URL from a line of the server log.
 var consoleIn = regexp.MustCompile(`\bconsole"?[=:]"?(http://[^\s"]+)`)
 
+// startTrialNode starts the node with index i by running the program self. Its data directory is inside dir.
 func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*trialNode, error) {
-	name, port := fmt.Sprintf("node%d", i+1), c.Port
-	var peers []string
-	for j := range trialNodes {
-		peers = append(peers, fmt.Sprintf("127.0.0.1:%d", trialPeerPort(port, j)))
-	}
-
-	args := []string{
-		"serve", "--node-id", name, "--data-dir", filepath.Join(dir, name),
-		"--listen", fmt.Sprintf("127.0.0.1:%d", port+i), "--socket-dir=" + strings.Join(c.SocketDir, ","),
-		"--cluster-listen", peers[i], "--join", strings.Join(peers, ","), "--bootstrap-expect", fmt.Sprint(trialNodes),
-		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
-		"--archive=", "--archive-margin=", "--archive-restore=", // A temporary cluster must not take over an archive.
-	}
+	name := fmt.Sprintf("node%d", i+1)
+	args := trialNodeArgs(c, i, name, filepath.Join(dir, name))
 
 	n := &trialNode{Cmd: exec.Command(self, args...), ready: make(chan struct{}), exited: make(chan struct{})}
 	n.Env = append(os.Environ(), "SEQD_ARCHIVE=") // The URL may contain a password.
@@ -158,30 +147,66 @@ func startTrialNode(self, dir string, c *config.Trial, i int, out io.Writer) (*t
 		return nil, err
 	}
 
-	go func() {
-		defer close(n.exited)
-
-		var once sync.Once
-		lines := bufio.NewScanner(pipe)
-		lines.Buffer(nil, math.MaxInt) // A logged statement can exceed the default limit, at which the scanner would stop.
-
-		for lines.Scan() {
-			fmt.Fprintf(out, "%s | %s\n", name, lines.Text())
-			if found := consoleIn.FindStringSubmatch(lines.Text()); found != nil && n.console == "" {
-				n.console = found[1]
-			}
-			if strings.Contains(lines.Text(), " ready: ") {
-				once.Do(func() { close(n.ready) })
-			}
-		}
-
-		if err := n.Wait(); err != nil {
-			var exit *exec.ExitError
-			if errors.As(err, &exit) {
-				fmt.Fprintf(out, "%s | exited: %v\n", name, err)
-			}
-		}
-	}()
-
+	go n.relayLog(name, pipe, out)
 	return n, nil
+}
+
+// trialNodeArgs returns the command line of the node with index i.
+func trialNodeArgs(c *config.Trial, i int, name, dataDir string) []string {
+	var peers []string
+	for j := range trialNodes {
+		peers = append(peers, fmt.Sprintf("127.0.0.1:%d", trialPeerPort(c.Port, j)))
+	}
+
+	return []string{
+		"serve",
+		"--node-id", name,
+		"--data-dir", dataDir,
+		"--listen", fmt.Sprintf("127.0.0.1:%d", c.Port+i),
+		"--socket-dir=" + strings.Join(c.SocketDir, ","),
+		"--cluster-listen", peers[i],
+		"--join", strings.Join(peers, ","),
+		"--bootstrap-expect", fmt.Sprint(trialNodes),
+		"--admin-listen", "127.0.0.1:0", // Port 0 selects any free port, which avoids port conflicts.
+
+		// A temporary cluster must not take over an archive.
+		"--archive=",
+		"--archive-margin=",
+		"--archive-restore=",
+	}
+}
+
+// relayLog copies the node's server log to out until the node exits. It sets n.console, and closes n.ready and
+// n.exited.
+func (n *trialNode) relayLog(name string, pipe io.Reader, out io.Writer) {
+	defer close(n.exited)
+
+	var once sync.Once
+	lines := bufio.NewScanner(pipe)
+	lines.Buffer(nil, math.MaxInt) // A logged statement can exceed the default limit, at which the scanner would stop.
+
+	for lines.Scan() {
+		fmt.Fprintf(out, "%s | %s\n", name, lines.Text())
+		if found := consoleIn.FindStringSubmatch(lines.Text()); found != nil && n.console == "" {
+			n.console = found[1]
+		}
+		if strings.Contains(lines.Text(), " ready: ") {
+			once.Do(func() { close(n.ready) })
+		}
+	}
+
+	var exit *exec.ExitError
+	if err := n.Wait(); errors.As(err, &exit) {
+		fmt.Fprintf(out, "%s | exited: %v\n", name, err)
+	}
+}
+
+// stopTrialNodes signals all nodes, and then waits for them to exit.
+func stopTrialNodes(nodes []*trialNode) {
+	for _, n := range nodes {
+		_ = n.Process.Signal(syscall.SIGTERM)
+	}
+	for _, n := range nodes {
+		<-n.exited
+	}
 }

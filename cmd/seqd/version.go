@@ -33,19 +33,26 @@ func buildID() string {
 		return name
 	}
 
-	path, _ := os.Executable() // After an error, Open fails too.
-	start := make([]byte, 32<<10)
-
-	f, err := os.Open(path)
-	if err == nil {
-		defer f.Close()
-		_, err = io.ReadFull(f, start)
-	}
+	start, err := executableStart()
 	if err != nil {
 		return name + " " + rand.Text()
 	}
 
 	return fmt.Sprintf("%s %.8x", name, sha256.Sum256(start))
+}
+
+// executableStart returns the first 32 KiB of this program.
+func executableStart() ([]byte, error) {
+	path, _ := os.Executable() // After an error, Open fails too.
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+
+	start := make([]byte, 32<<10)
+	_, err = io.ReadFull(f, start)
+	return start, err
 }
 
 // stampedCommit returns the abbreviated Git commit that a plain "go build" records in the binary, with the suffix
