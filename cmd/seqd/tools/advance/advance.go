@@ -7,17 +7,17 @@
 //  4. Read again, to notice IDs that are still being stored and do not come from seqd. Then pass any old pool of IDs.
 //  5. Resume, if that was requested.
 //
-// Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job. A run
-// resumes nothing unless every job has passed the first four phases.
+// Invariant: a run changes nothing if a read has failed in the first two phases. A refusal stops only its own job. A
+// run resumes nothing unless every job has passed the first four phases.
 //
-// Invariant: a job reads a position in seqd after the snapshot of the stored IDs was taken. An ID is allocated before it is
-// stored, so a healthy cluster is never behind, even while applications write.
+// Invariant: a job reads a position in seqd after the snapshot of the stored IDs was taken. An ID is allocated before
+// it is stored, so a healthy cluster is never behind, even while applications write.
 //
 // Invariant: every change is one that seqd ignores unless it moves a counter forward, so a run can be repeated.
 //
-// No change can be undone, so a job refuses to guess: see gapless.go, strays.go and room.go. The queries can also miss IDs.
-// evidence.go lists what the command looks for besides their results. Phase 4 misses a writer that stores no ID between
-// the two reads, which can be as little as Waits.Settle apart.
+// No change can be undone, so a job refuses to guess: see gapless.go, strays.go and room.go. The queries can also miss
+// IDs. evidence.go lists what the command looks for besides their results. Phase 4 misses a writer that stores no ID
+// between the two reads, which can be as little as Waits.Settle apart.
 //
 // The position after a restore is an estimate, which can be too small (estimates.go) or too large (fit.go).
 package advance
@@ -60,8 +60,8 @@ type job interface {
 	advance(context.Context) error
 	// verify reads the IDs again, and returns an error if seqd is no longer past them.
 	verify(context.Context) error
-	// passPool skips the rest of an old generator's last pool. It follows verify, which would otherwise miss an application
-	// that is still using that pool, and will take another.
+	// passPool skips the rest of an old generator's last pool. It follows verify, which would otherwise miss an
+	// application that is still using that pool, and will take another.
 	passPool(context.Context) error
 }
 
@@ -112,8 +112,11 @@ func Run(ctx context.Context, f *File, o Options) *Report {
 
 func newRun(f *File, o Options) *run {
 	return &run{
-		Options: o, file: f, sources: map[string]*source{}, targets: map[string]*target{},
-		report: &Report{DryRun: o.DryRun, check: o.Check, resume: o.Resume},
+		Options: o,
+		file:    f,
+		report:  &Report{DryRun: o.DryRun, check: o.Check, resume: o.Resume},
+		sources: map[string]*source{},
+		targets: map[string]*target{},
 	}
 }
 
@@ -129,6 +132,7 @@ func (r *run) execute(ctx context.Context) {
 		r.phase(ctx, "checking ", r.check)
 		return
 	}
+
 	if !r.readFailed {
 		r.phase(ctx, "reading ", job.read)
 	}
@@ -170,6 +174,7 @@ func (r *run) change(ctx context.Context) {
 		if result := j.result(); result.Status == OK && !result.isSuspended() {
 			return nil // The first read was a check, which seqd has passed while it was serving.
 		}
+
 		if err := sleep(ctx, time.Until(settled)); err != nil {
 			return err
 		}
@@ -242,9 +247,12 @@ func (r *run) progress(detail string) {
 
 func (r *run) collectWarnings() {
 	for _, t := range r.targets {
-		if t.conn != nil {
-			r.report.Warnings = append(r.report.Warnings, slices.DeleteFunc(t.conn.Warnings(), asksForThisCommand)...)
+		if t.conn == nil {
+			continue
 		}
+
+		warnings := slices.DeleteFunc(t.conn.Warnings(), asksForThisCommand)
+		r.report.Warnings = append(r.report.Warnings, warnings...)
 	}
 }
 

@@ -46,7 +46,7 @@ type comparison struct {
 	series  series         // used only for gapless numbers
 }
 
-// keyMove is the way of a key to its furthest stored number.
+// keyMove is the move of a key to its furthest stored number.
 type keyMove struct {
 	key  string
 	from sequence.State
@@ -64,12 +64,12 @@ func (c *comparison) addBatch(batch []record, last map[string]int64, requests ma
 			return err
 		}
 
-		if allocated, known := requests[i]; c.gapless {
+		if c.gapless {
+			allocated, known := requests[i]
 			err = c.addDocument(r, allocated, known)
 		} else {
 			err = c.addCounter(r)
 		}
-
 		if err != nil {
 			return err
 		}
@@ -87,13 +87,17 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 		return err
 	}
 
-	value, exists := last[r.Key]
-	c.key, c.started, c.counted, c.series = r.Key, true, false, series{}
-	c.initial, c.exists = after(value), exists
+	c.key = r.Key
+	c.started = true
+	c.counted = false
+	c.series = series{}
 	c.Count++
 
+	value, exists := last[r.Key]
+	c.exists = exists
 	if exists {
 		c.matched++
+		c.initial = after(value)
 	} else {
 		c.initial = sequence.Skip(c.params, sequence.State{LastValue: c.params.Start}, c.offset)
 	}
@@ -106,7 +110,8 @@ func (c *comparison) startKey(r record, last map[string]int64) error {
 func (c *comparison) endKey(isLast bool) error {
 	if !c.started {
 		if isLast && c.generated != nil {
-			c.doubt(fmt.Sprintf("the column's old sequence is at %d, but the queries return no keys. Load any that it has numbered yourself", c.generated.last))
+			c.doubt(fmt.Sprintf("the column's old sequence is at %d, but the queries return no keys. Load any that it has numbered yourself",
+				c.generated.last))
 		}
 		return nil
 	}
@@ -135,9 +140,13 @@ func (c *comparison) endKey(isLast bool) error {
 func (c *comparison) passGenerator(isOnlyKey bool) error {
 	g := c.generated
 	if _, isBehind := lastUpTo(c.params, c.at, g.last); isBehind {
-		// A generator says nothing about one of several gapless series, or about a key that seqd has already taken over.
-		if (c.gapless && !isOnlyKey) || (c.exists && !c.counted) {
-			c.doubt(c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key to %d yourself", g.last, g.poolEnd).Error())
+		// A generator says nothing about one of several gapless series, or about a key that seqd has taken over.
+		isOneOfSeveral := c.gapless && !isOnlyKey
+		isTakenOver := c.exists && !c.counted
+		if isOneOfSeveral || isTakenOver {
+			doubt := c.errorf("the column's old sequence is at %d. If it has numbered this key, move the key to %d yourself",
+				g.last, g.poolEnd)
+			c.doubt(doubt.Error())
 			return nil
 		}
 
@@ -195,7 +204,8 @@ func (c *comparison) addCounter(r record) error {
 		from = sequence.State{LastValue: p.Start}
 	}
 
-	// seqd does not round a loaded value. Load the key's own last value up to the number, after which it returns a later one.
+	// seqd does not round a loaded value. Load the key's own last value up to the number, after which it returns a
+	// later one.
 	own, exists := lastUpTo(p, from, r.Number)
 	if !exists {
 		return nil
@@ -253,10 +263,12 @@ func (c *comparison) doubt(text string) {
 
 // finish describes the result. The noun is what the job calls a key.
 func (c *comparison) finish(noun string) {
-	c.Status, c.Found = OK, phrase.GroupedCount(c.Count, noun)
+	c.Status = OK
+	c.Found = phrase.GroupedCount(c.Count, noun)
 	if c.passedGenerator {
 		c.Found += c.generated.describe()
 	}
+
 	if c.Ahead > 0 {
 		c.Status = Ahead
 	}

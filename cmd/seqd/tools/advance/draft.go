@@ -36,7 +36,8 @@ const draftTail = `
 #       shop: SELECT key, number FROM ...
 `
 
-// Draft returns a file with every sequence of the server, and any warnings. Parse rejects it until the user has added queries.
+// Draft returns a file with every sequence of the server, and any warnings. Parse rejects it until the user has added
+// queries.
 func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings []string, err error) {
 	f := &File{seqd: dsn}
 	if f.database, err = pgclient.DatabaseOf(dsn); err != nil {
@@ -60,7 +61,8 @@ func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings 
 	err = r.eachDatabase(ctx, home, func(t *target) error {
 		for _, d := range t.sequences {
 			at, err := d.position(ctx)
-			b.WriteString(draftEntry(f, d, at.IsCalled || (err != nil && d.keys > 0)))
+			mayBeCalled := at.IsCalled || (err != nil && d.keys > 0)
+			b.WriteString(draftEntry(f, d, mayBeCalled))
 		}
 		return nil
 	})
@@ -71,17 +73,25 @@ func Draft(ctx context.Context, dsn string, waits Waits) (text string, warnings 
 	return b.String() + draftTail, r.report.Warnings, nil
 }
 
-// draftEntry returns the entry of a sequence. It leaves a field empty unless seqd knows the answer. The flag called says
-// whether the sequence may have been used without a key.
+// draftEntry returns the entry of a sequence. It leaves a field empty unless seqd knows the answer. The flag called
+// says whether the sequence may have been used without a key.
 func draftEntry(f *File, d *definition, called bool) string {
-	keys, queries := noKeys, "\n      # shop: SELECT id FROM ..."
-	const counters, gapless = "\n      # shop: SELECT key, number FROM ...", "\n      # shop: SELECT key, request_id, number FROM ..."
+	const (
+		counters = "\n      # shop: SELECT key, number FROM ..."
+		gapless  = "\n      # shop: SELECT key, request_id, number FROM ..."
+	)
+	supportsKeys := d.values == "" && d.target.keysSchema != ""
+
+	keys := noKeys
+	queries := "\n      # shop: SELECT id FROM ..."
 	switch {
 	case d.requests > 0 || d.retain != "":
-		keys, queries = "# counters or gapless", counters+" (counters)"+gapless+" (gapless)"
+		keys = "# counters or gapless"
+		queries = counters + " (counters)" + gapless + " (gapless)"
 	case d.keys > 0:
-		keys, queries = counterKeys, counters
-	case d.values == "" && d.target.keysSchema != "" && (!called || d.isSuspended()): // Its first key may be still to come, or lost.
+		keys = counterKeys
+		queries = counters
+	case supportsKeys && (!called || d.isSuspended()): // Its first key may be still to come, or lost.
 		keys = "# none, counters or gapless"
 	}
 
@@ -95,7 +105,9 @@ func draftEntry(f *File, d *definition, called bool) string {
 		queries += "\n    queries-without-key: none"
 	}
 
-	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", scalar(f.spell(d.objectName)), cmp.Or(d.values, "plain"), keys, queries)
+	name := scalar(f.spell(d.objectName))
+	kind := cmp.Or(d.values, "plain")
+	return fmt.Sprintf("  %s: # %s\n    keys: %s\n    queries:%s\n", name, kind, keys, queries)
 }
 
 // plainScalar matches text that needs no quotes in YAML.

@@ -9,13 +9,15 @@ import (
 	"seqd/protocol/phrase"
 )
 
-// A restore can only estimate how far a sequence was used. If a job reads no ID during the hold, its position is still that
-// estimate, and the report says so. That includes a sequence that looks unused, which can have been used after the
+// A restore can only estimate how far a sequence was used. If a job reads no ID during the hold, its position is still
+// that estimate, and the report says so. That includes a sequence that looks unused, which can have been used after the
 // backup, and one whose column has an old generator, which stopped at the move to seqd.
 //
-// While any sequence is held, the rule also covers those that an earlier run has resumed, so the last report is complete.
+// While any sequence is held, the rule also covers those that an earlier run has resumed, so the last report is
+// complete.
 
-// skipStatement returns the statement that makes the counter skip N more values. See skipMargin for the choice of function.
+// skipStatement returns the statement that makes the counter skip N more values. See skipMargin for the choice of
+// function.
 func (j *ordinaryJob) skipStatement() pgsql.Text {
 	d := j.sequence
 	name := pgsql.Regclass(d.schema, d.name)
@@ -70,7 +72,8 @@ func estimateWarning(results []*Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: no ID was read, so the position is only an estimate, and IDs can repeat. "+
 		`Before the applications start, check any queries, and see "Estimated positions" in docs/advance.md. `+
-		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run", phrase.List(labels, ", "), effect)
+		"Unless the sequence was never used or you have moved it already, skip N more values%s. Run",
+		phrase.List(labels, ", "), effect)
 
 	database := ""
 	for _, result := range results[:min(len(results), phrase.Listed)] {

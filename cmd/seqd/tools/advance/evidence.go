@@ -16,8 +16,8 @@ import (
 )
 
 // The queries show only the IDs that are committed, in the rows that remain, in the tables that the file lists. This is
-// what PostgreSQL and seqd can show about other IDs, and what a run does about it. It fails only where it would otherwise
-// return a duplicate, or take a step that may cause one.
+// what PostgreSQL and seqd can show about other IDs, and what a run does about it. It fails only where it would
+// otherwise return a duplicate, or take a step that may cause one.
 //
 //	A column has or had a sequence.                        Continue after it.    generators.go
 //	Inserts still use that sequence.                       Warn.                 generators.go
@@ -66,7 +66,8 @@ type column struct {
 func (c *column) tableSQL() pgsql.Text { return pgsql.Name(c.schema, c.table) }
 
 func (c *column) String() string {
-	return pgsql.Printable(c.tableSQL().String()+"."+pgsql.Identifier(c.column).String()) + " in database " + pgsql.Printable(c.query.database)
+	name := c.tableSQL().String() + "." + pgsql.Identifier(c.column).String()
+	return pgsql.Printable(name) + " in database " + pgsql.Printable(c.query.database)
 }
 
 func (e *evidence) warn(format string, args ...any) { e.run.report.warnAbout(e.label, format, args...) }
@@ -79,16 +80,22 @@ func (e *evidence) look(ctx context.Context, database string, f func(*source) er
 		return
 	}
 
-	if s.layout == nil {
-		s.layout, err = pginspect.ReadLayout(ctx, s.conn)
-		s.unexamined = err != nil
-	}
-	if err == nil {
-		err = f(s)
-	}
-	if err != nil && ctx.Err() == nil {
+	if err := s.withLayout(ctx, f); err != nil && ctx.Err() == nil {
 		e.warn("cannot look for IDs that the queries miss in database %s: %s", pgsql.Printable(database), explain(err))
 	}
+}
+
+// withLayout calls f once the layout has been read. If it cannot be read, the source is marked as unexamined.
+func (s *source) withLayout(ctx context.Context, f func(*source) error) (err error) {
+	if s.layout == nil {
+		s.layout, err = pginspect.ReadLayout(ctx, s.conn)
+		if err != nil {
+			s.unexamined = true
+			return err
+		}
+	}
+
+	return f(s)
 }
 
 var (
@@ -117,6 +124,7 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 		if err != nil {
 			return nil // The query itself will fail, with a better message.
 		}
+
 		if t.lost {
 			e.opaque = &q
 		}
@@ -129,7 +137,8 @@ func (e *evidence) add(ctx context.Context, q query, result []pgclient.Column) {
 
 // traceQuery asks PostgreSQL for the plan of a query.
 func traceQuery(ctx context.Context, conn *pgclient.Conn, sql pgsql.Text, width int) (*tracer, error) {
-	stream, err := conn.Stream(ctx, pgsql.Format("EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) SELECT * FROM (%s) "+wrapperAlias, sql))
+	sql = pgsql.Format("EXPLAIN (VERBOSE, COSTS OFF, FORMAT JSON) SELECT * FROM (%s) "+wrapperAlias, sql)
+	stream, err := conn.Stream(ctx, sql)
 	if err != nil {
 		return nil, err
 	}
@@ -148,36 +157,54 @@ func traceQuery(ctx context.Context, conn *pgclient.Conn, sql pgsql.Text, width 
 	}
 }
 
+// columnsSQL describes the columns whose schemas, tables and names are in three parallel arrays.
+const columnsSQL = "SELECT nspname, relname, attname, c.oid, typcategory = 'S', typcategory = 'N', " +
+	"pg_stat_get_tuples_deleted(c.oid), relkind = 'm',\n" +
+	"  EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) " +
+	"AND EXISTS (SELECT FROM pg_subscription WHERE subenabled),\n" +
+	"  atttypid, atttypmod\n" +
+	"FROM unnest($1::text[]::name[], $2::text[]::name[], $3::text[]::name[]) u (s, t, a) " +
+	"JOIN pg_namespace n ON nspname = u.s\n" +
+	"JOIN pg_class c ON relnamespace = n.oid AND relname = u.t " +
+	"JOIN pg_attribute ON attrelid = c.oid AND attname = u.a " +
+	"JOIN pg_type y ON y.oid = atttypid"
+
+// addColumns looks up the named columns in the catalog, and records them as origins of the query's IDs.
 func (e *evidence) addColumns(ctx context.Context, s *source, q query, names []columnName) error {
 	var schemas, tables, columns []string
 	for _, name := range names {
-		schemas, tables, columns = append(schemas, name.schema), append(tables, name.table), append(columns, name.column)
+		schemas = append(schemas, name.schema)
+		tables = append(tables, name.table)
+		columns = append(columns, name.column)
 	}
 
 	var c column
 	var isView, isReplica bool
 	var typeOID uint32
 	var modifier int32
-	return s.conn.Each(ctx, `SELECT nspname, relname, attname, c.oid, typcategory = 'S', typcategory = 'N', pg_stat_get_tuples_deleted(c.oid), relkind = 'm',
-  EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid IN (c.oid, pg_partition_root(c.oid))) AND EXISTS (SELECT FROM pg_subscription WHERE subenabled),
-  atttypid, atttypmod
-FROM unnest($1::text[]::name[], $2::text[]::name[], $3::text[]::name[]) u (s, t, a) JOIN pg_namespace n ON nspname = u.s
-JOIN pg_class c ON relnamespace = n.oid AND relname = u.t JOIN pg_attribute ON attrelid = c.oid AND attname = u.a JOIN pg_type y ON y.oid = atttypid`,
-		[]any{&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.isNumber, &c.deleted, &isView, &isReplica, &typeOID, &modifier}, func() {
-			found := c
-			found.query = q
-			found.lowest, found.highest = s.layout.Bounds(typeOID, modifier, c.isText)
-			e.columns = append(e.columns, &found)
-			s.tables[c.oid] = true
-			e.warnAboutColumn(&found, isView, isReplica)
-		}, schemas, tables, columns)
+	into := []any{
+		&c.schema, &c.table, &c.column, &c.oid, &c.isText, &c.isNumber, &c.deleted,
+		&isView, &isReplica, &typeOID, &modifier,
+	}
+
+	addColumn := func() {
+		found := c
+		found.query = q
+		found.lowest, found.highest = s.layout.Bounds(typeOID, modifier, c.isText)
+
+		e.columns = append(e.columns, &found)
+		s.tables[c.oid] = true
+		e.warnAboutColumn(&found, isView, isReplica)
+	}
+	return s.conn.Each(ctx, columnsSQL, into, addColumn, schemas, tables, columns)
 }
 
 // bareAggregate matches an aggregate of a column without a cast.
 var bareAggregate = regexp.MustCompile(`(?i)\b(?:max|min)\s*\(\s*(?:[\w"]+\.)*"?(\w+)"?\s*\)`)
 
 func (e *evidence) warnAboutColumn(c *column, isView, isReplica bool) {
-	isAggregated := slices.ContainsFunc(bareAggregate.FindAllStringSubmatch(c.query.sql.String(), -1), func(call []string) bool {
+	calls := bareAggregate.FindAllStringSubmatch(c.query.sql.String(), -1)
+	isAggregated := slices.ContainsFunc(calls, func(call []string) bool {
 		return strings.EqualFold(call[1], c.column)
 	})
 
@@ -200,13 +227,16 @@ func (e *evidence) warnAboutUnknownGenerator() {
 	}
 
 	// A table without deletions may be that of a counter, which makes the others irrelevant.
-	if len(e.columns) > 0 && !e.untraced && !slices.ContainsFunc(e.columns, func(c *column) bool { return c.deleted == 0 }) {
+	hasNoDeletions := func(c *column) bool { return c.deleted == 0 }
+	if len(e.columns) > 0 && !e.untraced && !slices.ContainsFunc(e.columns, hasNoDeletions) {
 		e.warn("%s has lost rows, and has no sequence that shows their IDs. If they had later IDs, seqd will return them again. "+
-			"Make the column own its old sequence with OWNED BY, or add a query for the last ID of the old generator, and run the command again", e.columns[0])
+			"Make the column own its old sequence with OWNED BY, or add a query for the last ID of the old generator, and run the command again",
+			e.columns[0])
 	}
 }
 
-// warnAboutRelatives warns if a table that no query reads has IDs after a value, and resembles one that a query does read.
+// warnAboutRelatives warns if a table that no query reads has IDs after a value, and resembles one that a query does
+// read.
 func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, from sequence.State) {
 	deadline := time.Now().Add(e.run.Waits.Timeout) // A database can have thousands of schemas.
 	tried := map[string]bool{}
@@ -228,8 +258,9 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 
 				id, err := other.findBetween(ctx, s.conn, p, from, end(p))
 				if err == nil && id != nil { // After an error, the table probably has no such column.
-					e.warn("%s has the ID %d, but no query reads it. If its IDs belong to this sequence, add it, and run the command again", other, *id)
-					deadline = time.Time{}
+					e.warn("%s has the ID %d, but no query reads it. If its IDs belong to this sequence, add it, and run the command again",
+						other, *id)
+					deadline = time.Time{} // One warning is enough, so skip the remaining tables.
 				}
 			}
 
@@ -238,8 +269,11 @@ func (e *evidence) warnAboutRelatives(ctx context.Context, p sequence.Params, fr
 	}
 }
 
-// findBetween returns any ID that a counter would reach from a position, up to a value. The result is nil if there is none.
-func (c *column) findBetween(ctx context.Context, conn *pgclient.Conn, p sequence.Params, from sequence.State, to int64) (id *int64, err error) {
+// findBetween returns any ID that a counter would reach from a position, up to a value. The result is nil if there is
+// none.
+func (c *column) findBetween(
+	ctx context.Context, conn *pgclient.Conn, p sequence.Params, from sequence.State, to int64,
+) (id *int64, err error) {
 	if !isAhead(p, from, to) {
 		return nil, nil
 	}
@@ -252,7 +286,9 @@ func (c *column) findBetween(ctx context.Context, conn *pgclient.Conn, p sequenc
 		Reads: &pgclient.Relation{OID: c.oid, Schema: c.schema, Name: c.table, Columns: []string{c.column}},
 	}
 
-	err = conn.Batch(ctx, time.Second, []pgclient.Query{query}, func(_ int, row pgclient.Row) error { return row.Scan(&id) })
+	err = conn.Batch(ctx, time.Second, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
+		return row.Scan(&id)
+	})
 	if errors.Is(err, pgclient.ErrNoRows) {
 		return nil, nil
 	}
@@ -274,7 +310,8 @@ func (r *run) warnAboutDefinition(e sequenceEntry, d *definition) {
 			pgsql.Name(d.schema, d.name))
 	case e.keys == noKeys && d.retain != "":
 		r.report.warnAbout(label, `the file says "keys: none", but the sequence has the option retain, which applies only to keys. `+
-			`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`, pgsql.Name(d.schema, d.name))
+			`If the application passes a key, write "keys: counters" or "keys: gapless". Otherwise run: ALTER SEQUENCE %s RESET (retain);`,
+			pgsql.Name(d.schema, d.name))
 	}
 
 	if r.DryRun && !d.updatable {

@@ -85,6 +85,7 @@ func Parse(text []byte) (*File, error) {
 	if !json.Valid(text) {
 		f.yaml = string(text)
 	}
+
 	if top["seqd"] == nil {
 		return nil, errors.New(`the file does not name the server; add a line such as "seqd: host=127.0.0.1 port=5433 dbname=ids user=postgres"`)
 	}
@@ -92,32 +93,25 @@ func Parse(text []byte) (*File, error) {
 		return nil, err
 	}
 
-	err = eachPair(top["databases"], func(key, value *yaml.Node) (err error) {
-		if strings.ContainsAny(key.Value, ",=/") {
-			return yamlfile.ErrorAt(key, `expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
-		}
-		f.databases[key.Value], _, err = connectionString(value)
-		return err
-	})
-	if err == nil {
-		err = eachPair(top["sequences"], f.addSequence)
+	if err := eachPair(top["databases"], f.addDatabase); err != nil {
+		return f, err
 	}
-	if err == nil {
-		err = eachPair(top["rows"], f.addRows)
+	if err := eachPair(top["sequences"], f.addSequence); err != nil {
+		return f, err
 	}
-	if err == nil {
-		err = f.checkEntries()
+	if err := eachPair(top["rows"], f.addRows); err != nil {
+		return f, err
 	}
 
-	return f, err
+	return f, f.checkEntries()
 }
 
+// checkEntries returns an error if the file has no entry, or lists one twice.
 func (f *File) checkEntries() error {
 	if len(f.sequences)+len(f.rows) == 0 {
 		return errors.New(`the file has no entry under "sequences" or "rows"`)
 	}
 
-	seen := map[string]bool{}
 	var labels []string
 	for _, s := range f.sequences {
 		labels = append(labels, f.label(s.objectName))
@@ -127,6 +121,7 @@ func (f *File) checkEntries() error {
 		labels = append(labels, f.label(r.objectName)+", column "+pgsql.Identifier(r.column).String()+",")
 	}
 
+	seen := map[string]bool{}
 	for _, label := range labels {
 		if seen[label] {
 			return fmt.Errorf("%s is listed twice; put all its queries in one entry", label)
@@ -137,6 +132,17 @@ func (f *File) checkEntries() error {
 	return nil
 }
 
+// addDatabase parses an entry of the section "databases".
+func (f *File) addDatabase(key, value *yaml.Node) (err error) {
+	if strings.ContainsAny(key.Value, ",=/") {
+		return yamlfile.ErrorAt(key, `expected a short name, a colon and a connection string, as in "shop: host=db1 dbname=shop"`)
+	}
+
+	f.databases[key.Value], _, err = connectionString(value)
+	return err
+}
+
+// addSequence parses an entry of the section "sequences".
 func (f *File) addSequence(key, value *yaml.Node) error {
 	name, _, err := f.parseName(key, false)
 	if err != nil {
@@ -156,25 +162,38 @@ func (f *File) addSequence(key, value *yaml.Node) error {
 		return yamlfile.ErrorAt(key, `%s needs "keys: none", "keys: counters" or "keys: gapless"`, f.label(name))
 	}
 
-	queries, err := f.parseQueries(key, field["queries"])
-	without := field["queries-without-key"]
-	switch {
-	case err != nil:
-	case s.keys == noKeys && without != nil:
-		err = yamlfile.ErrorAt(without, `a sequence without keys needs only "queries"`)
-	case s.keys == noKeys:
-		s.ordinary = queries
-	case yamlfile.IsNull(without): // Resuming releases the calls without a key too.
-		err = yamlfile.ErrorAt(key, `%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`, f.label(name))
-	default:
-		s.withKey = queries
-		s.ordinary, err = f.parseQueries(key, without)
-	}
-
+	err = f.parseSequenceQueries(&s, key, field)
 	f.sequences = append(f.sequences, s)
 	return err
 }
 
+// parseSequenceQueries sets the queries of s from the fields of its entry.
+func (f *File) parseSequenceQueries(s *sequenceEntry, entry *yaml.Node, field map[string]*yaml.Node) error {
+	queries, err := f.parseQueries(entry, field["queries"])
+	if err != nil {
+		return err
+	}
+
+	without := field["queries-without-key"]
+	if s.keys == noKeys {
+		if without != nil {
+			return yamlfile.ErrorAt(without, `a sequence without keys needs only "queries"`)
+		}
+		s.ordinary = queries
+		return nil
+	}
+
+	if yamlfile.IsNull(without) { // Resuming releases the calls without a key too.
+		return yamlfile.ErrorAt(entry, `%s needs "queries-without-key: none" if the application always passes a key, and otherwise queries in that field`,
+			f.label(s.objectName))
+	}
+
+	s.withKey = queries
+	s.ordinary, err = f.parseQueries(entry, without)
+	return err
+}
+
+// addRows parses an entry of the section "rows".
 func (f *File) addRows(key, value *yaml.Node) error {
 	name, column, err := f.parseName(key, true)
 	if err != nil {
@@ -210,7 +229,8 @@ func (f *File) parseName(node *yaml.Node, withColumn bool) (name objectName, col
 	if withColumn {
 		expected = "TABLE.COLUMN, SCHEMA.TABLE.COLUMN or DATABASE.SCHEMA.TABLE.COLUMN"
 		if len(parts) > 0 {
-			parts, column = parts[:len(parts)-1], parts[len(parts)-1]
+			column = parts[len(parts)-1]
+			parts = parts[:len(parts)-1]
 		}
 	}
 
@@ -218,7 +238,8 @@ func (f *File) parseName(node *yaml.Node, withColumn bool) (name objectName, col
 		return name, "", yamlfile.ErrorAt(node, "expected a name in the form %s", expected)
 	}
 
-	full := append([]string{f.database, "public"}[:3-len(parts)], parts...)
+	defaults := []string{f.database, "public"}
+	full := append(defaults[:3-len(parts)], parts...)
 	return objectName{full[0], full[1], full[2]}, column, nil
 }
 
@@ -227,6 +248,7 @@ func (f *File) spell(name objectName) string {
 	parts := []string{parser.QuoteIdent(name.database), parser.QuoteIdent(name.schema), parser.QuoteIdent(name.name)}
 	switch {
 	case name.database != f.database:
+		// All three parts are needed.
 	case name.schema != "public":
 		parts = parts[1:]
 	default:
@@ -249,7 +271,10 @@ var (
 // checkQuery rejects a node unless it holds the whole query.
 func (f *File) checkQuery(sql *yaml.Node) error {
 	isText := sql.Kind == yaml.ScalarNode && !yamlfile.IsNull(sql)
-	if !isText || operatorAsComment.MatchString(sql.LineComment) || slices.ContainsFunc(quotedOrComment.FindAllString(sql.Value, -1), f.isJoinedComment) {
+	isCutOff := operatorAsComment.MatchString(sql.LineComment)
+	hidesLines := slices.ContainsFunc(quotedOrComment.FindAllString(sql.Value, -1), f.isJoinedComment)
+
+	if !isText || isCutOff || hidesLines {
 		return yamlfile.ErrorAt(sql, `expected a query. If it contains ": ", " #" or a comment, write "|" after the colon and the query on the next line`)
 	}
 	return nil
@@ -287,14 +312,19 @@ func (f *File) parseQueries(entry, node *yaml.Node) (queries []query, err error)
 
 		return nil
 	})
-	if err == nil && len(queries) == 0 {
-		err = yamlfile.ErrorAt(entry, `%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
+	if err != nil {
+		return queries, err
+	}
+
+	if len(queries) == 0 {
+		return nil, yamlfile.ErrorAt(entry, `%s has no queries. Add a line such as "shop: SELECT id FROM orders" under "queries". If no IDs are stored, write "queries: none"`,
 			pgsql.Printable(entry.Value))
 	}
 
-	return queries, err
+	return queries, nil
 }
 
+// connectionString returns the connection string in a node, and the database that it names.
 func connectionString(node *yaml.Node) (dsn, database string, err error) {
 	if node.Kind != yaml.ScalarNode || yamlfile.IsNull(node) || strings.TrimSpace(node.Value) == "" {
 		return "", "", yamlfile.ErrorAt(node, "expected a connection string, such as host=db1 dbname=shop user=watcher")
@@ -309,13 +339,16 @@ func connectionString(node *yaml.Node) (dsn, database string, err error) {
 // fields returns the values of a mapping. Each key must be among the known ones.
 func fields(node *yaml.Node, known ...string) (map[string]*yaml.Node, error) {
 	values := map[string]*yaml.Node{}
-	return values, eachPair(node, func(key, value *yaml.Node) error {
+	err := eachPair(node, func(key, value *yaml.Node) error {
 		if !slices.Contains(known, key.Value) {
-			return yamlfile.ErrorAt(key, "unknown field %q; expected one of: %s", connstring.Hide(key.Value), strings.Join(known, ", "))
+			return yamlfile.ErrorAt(key, "unknown field %q; expected one of: %s",
+				connstring.Hide(key.Value), strings.Join(known, ", "))
 		}
 		values[key.Value] = value
 		return nil
 	})
+
+	return values, err
 }
 
 // eachPair calls visit for each key and value of a mapping. A missing or null node is an empty mapping.

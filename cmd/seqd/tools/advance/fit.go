@@ -22,12 +22,13 @@ type capacity struct {
 
 func (c capacity) fits(id int64) bool { return c.lowest <= id && id <= c.highest }
 
-// addCapacities records the capacities of the columns from which a query takes its IDs. If they are unknown, the type of
-// its result stands in for them, unless the query is a constant.
+// addCapacities records the capacities of the columns from which a query takes its IDs. If they are unknown, the type
+// of its result stands in for them, unless the query is a constant.
 func (e *evidence) addCapacities(q query, columns []*column, result pginspect.Type) {
 	if len(columns) == 0 && selectList.MatchString(q.sql.String()) {
 		lowest, highest := result.Bounds()
-		e.capacities = append(e.capacities, capacity{fmt.Sprintf("the column of the query on line %d", q.line), lowest, highest})
+		name := fmt.Sprintf("the column of the query on line %d", q.line)
+		e.capacities = append(e.capacities, capacity{name, lowest, highest})
 	}
 
 	// An expression can use several columns of a table, as in CASE kind WHEN 1 THEN id END. The widest has the IDs.
@@ -79,10 +80,12 @@ func (j *ordinaryJob) warnIfTooLarge(ctx context.Context, at sequence.State) {
 		value = fmt.Sprintf("the largest value, %d,", next)
 	}
 
-	j.evidence.warn("%s does not fit %s, so storing it there will fail. Widen the column%s", value, phrase.List(columns, ", "), alternative)
+	j.evidence.warn("%s does not fit %s, so storing it there will fail. Widen the column%s",
+		value, phrase.List(columns, ", "), alternative)
 }
 
-// nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its largest.
+// nextValue returns the value that nextval would return at a position. For a shuffled sequence, that can be its
+// largest.
 func (d *definition) nextValue(ctx context.Context, at sequence.State) int64 {
 	next := sequence.Skip(d.Params, at, 1).LastValue
 
@@ -90,8 +93,9 @@ func (d *definition) nextValue(ctx context.Context, at sequence.State) int64 {
 	case "shuffled":
 		return d.Max
 	case "time":
+		// If the clock is outside the range, the query fails, and the position counts.
 		now := next
-		_ = d.target.ask(ctx, func(ctx context.Context) error { // If the clock is outside the range, the position counts.
+		_ = d.target.ask(ctx, func(ctx context.Context) error {
 			return d.target.conn.QueryRow(ctx, pgsql.Format("SELECT seqd.value_at(%s, now())", d.regclass())).Scan(&now)
 		})
 		return max(next, now)

@@ -15,8 +15,8 @@ import (
 // restore has suspended the sequence, which shows that seqd has lost allocations, or if the user says so. Otherwise an
 // unused sequence can be new or rebuilt, and a used one can be reverted or in a move that has taken two runs.
 //
-// Invariant: the requests of a key are loaded in the order of their numbers. An interrupted run thus never moves a key past
-// a number that has no request.
+// Invariant: the requests of a key are loaded in the order of their numbers. An interrupted run thus never moves a key
+// past a number that has no request.
 
 // Gaps says what to do with the numbers that no document has.
 type Gaps string
@@ -47,52 +47,94 @@ type series struct {
 
 // addDocument processes a document. If known is set, allocated is the number that seqd has for its request.
 func (c *comparison) addDocument(r record, allocated int64, known bool) error {
-	s, p := &c.series, c.params
+	s := &c.series
+	p := c.params
 	previous := s.previous
 	s.previous = r
 
-	// A number is history if it is from before a move to seqd, or if its request has expired.
-	isPassed := c.exists && !isAhead(p, c.initial, r.Number)
-	precedesRequests := !s.remembers || isAhead(p, after(r.Number), s.earliest)
-	isHistory := isPassed && precedesRequests && !known
-
-	switch {
-	case c.gaps == KeepGaps, isHistory:
-	case r.Numbered && !c.exists && c.offset > 0:
-		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients, call seqd.remove_key_offset, and run this command again")
-	case r.Numbered && !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
-		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE", r.Number)
-	case r.Numbered && previous.Numbered && previous.Number == r.Number:
-		return c.errorf("documents %s and %s both have the number %d. If one is the row of an old counter, or both must keep it, pass --gaps keep. "+
-			"To give one of them a new number, set its number to NULL, delete its request ID from sequence_requests in seqd, and run the command again",
-			quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+	if err := c.checkDocument(r, previous, known); err != nil {
+		return err
 	}
 
 	switch {
 	case r.Numbered && known && allocated != r.Number:
-		c.contradict(c.key, r.Request, "document %s has the number %d, but seqd gave it %d", quoteKey(r.Request), r.Number, allocated)
+		c.contradict(c.key, r.Request, "document %s has the number %d, but seqd gave it %d",
+			quoteKey(r.Request), r.Number, allocated)
 	case r.Numbered && s.allocated[r.Number] != "":
 		c.contradictByRival(r, s.allocated[r.Number])
 	}
 
 	if known && (!s.remembers || isAhead(p, after(allocated), s.earliest)) {
-		s.earliest, s.remembers = allocated, true
+		s.earliest = allocated
+		s.remembers = true
 	}
-	if c.gaps == FillGaps && previous.Numbered && len(s.waiting) > 0 && !isAhead(p, c.initial, r.Number) {
+
+	couldFillGap := c.gaps == FillGaps && len(s.waiting) > 0
+	if couldFillGap && previous.Numbered && !isAhead(p, c.initial, r.Number) {
 		c.checkPassed(previous.Number, r.Number)
 	}
 
-	switch {
-	case !r.Numbered:
+	if !r.Numbered {
 		s.addWaiting(r.Request, allocated, known)
-	case known, c.gaps == KeepGaps:
+		return nil
+	}
+	if known || c.gaps == KeepGaps {
+		return nil
+	}
+
+	return c.loadDocument(r, previous)
+}
+
+// checkDocument returns a refusal if the number of a document cannot be part of the key's series. The flag known is set
+// if seqd has the document's request.
+func (c *comparison) checkDocument(r, previous record, known bool) error {
+	s := &c.series
+	p := c.params
+
+	// A number is history if it is from before a move to seqd, or if its request has expired.
+	isPassed := c.exists && !isAhead(p, c.initial, r.Number)
+	precedesRequests := !s.remembers || isAhead(p, after(r.Number), s.earliest)
+	isHistory := isPassed && precedesRequests && !known
+	if !r.Numbered || c.gaps == KeepGaps || isHistory {
+		return nil
+	}
+
+	switch {
+	case !c.exists && c.offset > 0:
+		return c.errorf("the sequence has a key offset, which would leave a gap. Stop its clients, call seqd.remove_key_offset, and run this command again")
+
+	case !c.exists && isAhead(p, after(r.Number), p.Start) && !p.InBounds(r.Number):
+		return c.errorf("the stored number %d is before the sequence's range. Exclude such documents with WHERE",
+			r.Number)
+
+	case previous.Numbered && previous.Number == r.Number:
+		return c.errorf("documents %s and %s both have the number %d. If one is the row of an old counter, or both must keep it, pass --gaps keep. "+
+			"To give one of them a new number, set its number to NULL, delete its request ID from sequence_requests in seqd, and run the command again",
+			quoteKey(previous.Request), quoteKey(r.Request), r.Number)
+	}
+
+	return nil
+}
+
+// loadDocument loads the request of a numbered document, which seqd lacks, unless its number is history.
+func (c *comparison) loadDocument(r, previous record) error {
+	s := &c.series
+	p := c.params
+
+	switch {
 	case isAhead(p, c.at, r.Number):
-		if err := c.fillGaps(r.Number, !previous.Numbered && !c.exists); err != nil {
+		isOldest := !previous.Numbered && !c.exists
+		if err := c.fillGaps(r.Number, isOldest); err != nil {
 			return err
 		}
 		return c.change(r, r.Number)
-	case !c.exists, s.remembers && isAhead(p, after(s.earliest), r.Number): // A new key continues even a numbering before START.
-		if c.exists && len(c.backfilled) < batchSize {
+
+	case !c.exists: // A new key continues even a numbering before START.
+		return c.change(r, r.Number)
+
+	case s.remembers && isAhead(p, after(s.earliest), r.Number):
+		// The key has passed the number, so another request may hold it. keysJob.findRivals checks that.
+		if len(c.backfilled) < batchSize {
 			c.backfilled = append(c.backfilled, r)
 		}
 		return c.change(r, r.Number)
@@ -111,8 +153,9 @@ func (c *comparison) keepGaps(furthest record) error {
 	return c.addCounter(counter)
 }
 
-// contradictions holds the requests in seqd that contradict stored documents. A recovered node can have logged a request
-// that its cluster never committed, and a reverted one can have repeated numbers that the application then rejected.
+// contradictions holds the requests in seqd that contradict stored documents. A recovered node can have logged a
+// request that its cluster never committed, and a reverted one can have repeated numbers that the application then
+// rejected.
 type contradictions struct {
 	first    error
 	requests []pgsql.Text // The key and the ID of up to maxContradictions requests, as rows.
@@ -145,10 +188,13 @@ func (x *contradictions) err(table, sequence pgsql.Text) error {
 	if x.first == nil {
 		return nil
 	}
+
 	return refuse("%v. If the stored numbers are right, as after a recovery, delete the requests that contradict them in seqd, and run the command again: "+
-		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);", x.first, table, sequence, pgsql.Join(x.requests, ", "))
+		"DELETE FROM %s WHERE sequence = %s AND (key, request) IN (VALUES %s);",
+		x.first, table, sequence, pgsql.Join(x.requests, ", "))
 }
 
+// addWaiting records a document that has no stored number. The other arguments are those of addDocument.
 func (s *series) addWaiting(request string, allocated int64, known bool) {
 	if s.allocated == nil {
 		s.allocated = map[int64]string{}
@@ -165,23 +211,31 @@ func (s *series) addWaiting(request string, allocated int64, known bool) {
 	}
 }
 
-// checkPassed warns about a gap between two stored numbers that seqd has already passed. It is too late to assign such a
-// number, because seqd may have returned it for a request that it has forgotten.
+// checkPassed warns about a gap between two stored numbers that seqd has already passed. It is too late to assign such
+// a number, because seqd may have returned it for a request that it has forgotten.
 //
-// A gap before the key's first remembered request is history, such as a document that was deleted before the move to seqd.
+// A gap before the key's first remembered request is history, such as a document that was deleted before the move to
+// seqd.
 func (c *comparison) checkPassed(from, to int64) {
-	s, p := &c.series, c.params
+	s := &c.series
+	p := c.params
 	if !s.remembers || !isAhead(p, after(s.earliest), to) || len(c.passedGaps) == maxDoubts {
 		return
 	}
+
 	if isAhead(p, after(from), s.earliest) {
 		from = s.earliest
 	}
+	if !sequence.Apart(from, to, p.Increment) {
+		return
+	}
 
-	for gap := from + p.Increment; isAhead(p, after(gap), to) && sequence.Apart(from, to, p.Increment); gap += p.Increment {
+	for gap := from + p.Increment; isAhead(p, after(gap), to); gap += p.Increment {
 		if s.allocated[gap] == "" {
-			c.passedGaps = append(c.passedGaps, c.errorf("no document has the number %d, and seqd has passed it, so it stays unused. "+
-				"If sequence_requests lacks it too, and you are sure that it was never issued, you can insert it there for a waiting document", gap).Error())
+			doubt := c.errorf("no document has the number %d, and seqd has passed it, so it stays unused. "+
+				"If sequence_requests lacks it too, and you are sure that it was never issued, you can insert it there for a waiting document",
+				gap)
+			c.passedGaps = append(c.passedGaps, doubt.Error())
 			return
 		}
 	}
@@ -190,36 +244,29 @@ func (c *comparison) checkPassed(from, to int64) {
 // fillGaps assigns the numbers between the key's position and a stored number to waiting documents. The flag oldest is
 // set if nothing shows that the key ever had an earlier number.
 func (c *comparison) fillGaps(stored int64, oldest bool) error {
-	s, p := &c.series, c.params
+	s := &c.series
+	p := c.params
+
 	if err := checkRange(p, stored); err != nil {
 		return c.errorf("%v", err)
 	}
 	if !sequence.Apart(stored, c.at.LastValue, p.Increment) {
-		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE", stored)
+		return c.errorf("the sequence cannot return the stored number %d. If another generator has made it, exclude it with WHERE",
+			stored)
 	}
 
 	gaps := sequence.Skipped(p, c.at, after(stored)) - 1
 	if gaps == 0 {
 		return nil
 	}
-
-	absent := fmt.Sprintf("none has a number from %d to %d", sequence.Skip(p, c.at, 1).LastValue, stored-p.Increment)
-	if gaps == 1 {
-		absent = fmt.Sprintf("none has the number %d", stored-p.Increment)
+	if err := c.checkFillable(gaps, stored); err != nil {
+		return err
 	}
 
-	switch {
-	case c.gaps != FillGaps:
-		return c.errorf("documents are missing: %s. If you are moving this numbering to seqd, pass --gaps keep, which leaves such numbers unused. "+
-			"If seqd has allocated them and then lost its data, pass --gaps fill, which assigns them to waiting documents", absent)
-	case gaps > uint64(len(s.waiting)) && s.overflow:
-		return c.errorf("more than %d numbers are not stored. Look for another table or database. To leave all gaps, pass --gaps keep", maxWaiting)
-	case gaps > uint64(len(s.waiting)):
-		return c.errorf(`documents are missing: %s, and too few are waiting for one. Look for another table or database. `+
-			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all gaps`, absent)
-	case oldest:
-		c.doubt(c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
-			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment).Error())
+	if oldest {
+		doubt := c.errorf("numbers before the oldest document (%d) go to waiting documents. If archived documents have these numbers, delete the key "+
+			"from sequence_keys, insert it with the number %d, and run the command again", stored, stored-p.Increment)
+		c.doubt(doubt.Error())
 	}
 
 	for range gaps {
@@ -239,6 +286,37 @@ func (c *comparison) fillGaps(stored int64, oldest bool) error {
 	return nil
 }
 
+// checkFillable returns a refusal unless the gaps before a stored number may be filled, and enough documents are
+// waiting for them.
+func (c *comparison) checkFillable(gaps uint64, stored int64) error {
+	first := sequence.Skip(c.params, c.at, 1).LastValue
+	last := stored - c.params.Increment
+	absent := fmt.Sprintf("none has a number from %d to %d", first, last)
+	if gaps == 1 {
+		absent = fmt.Sprintf("none has the number %d", last)
+	}
+
+	tooFewWaiting := gaps > uint64(len(c.series.waiting))
+	switch {
+	case c.gaps != FillGaps:
+		return c.errorf("documents are missing: %s. If you are moving this numbering to seqd, pass --gaps keep, which leaves such numbers unused. "+
+			"If seqd has allocated them and then lost its data, pass --gaps fill, which assigns them to waiting documents",
+			absent)
+
+	case tooFewWaiting && c.series.overflow:
+		return c.errorf("more than %d numbers are not stored. Look for another table or database. To leave all gaps, pass --gaps keep",
+			maxWaiting)
+
+	case tooFewWaiting:
+		return c.errorf(`documents are missing: %s, and too few are waiting for one. Look for another table or database. `+
+			`If the documents were deleted, see "Gapless numbers" in docs/advance.md, or pass --gaps keep to leave all gaps`,
+			absent)
+	}
+
+	return nil
+}
+
+// errorf returns a refusal that names the current key.
 func (c *comparison) errorf(format string, args ...any) error {
 	return refuse("key %s: %s", quoteKey(c.key), fmt.Sprintf(format, args...))
 }

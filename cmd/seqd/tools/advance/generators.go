@@ -24,7 +24,8 @@ type generator struct {
 }
 
 func (g *generator) String() string {
-	return fmt.Sprintf("the sequence %s in database %s", pgsql.Printable(g.Sequence.String()), pgsql.Printable(g.column.query.database))
+	return fmt.Sprintf("the sequence %s in database %s",
+		pgsql.Printable(g.Sequence.String()), pgsql.Printable(g.column.query.database))
 }
 
 // describe returns the part of Findings.Found that explains a move past the generator.
@@ -51,26 +52,16 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 
 				reach, used, err := found.ReadReach(ctx, s.conn)
 				if err != nil {
-					return fmt.Errorf("%s. Grant the role SELECT on the sequence %s", explain(err), pgsql.Printable(found.Sequence.String()))
+					return fmt.Errorf("%s. Grant the role SELECT on the sequence %s",
+						explain(err), pgsql.Printable(found.Sequence.String()))
 				}
 
 				if _, known := e.positions[found.Sequence]; !known {
 					e.positions[found.Sequence] = reach.Last
 				}
 
-				g := &generator{Generator: found, column: c, last: reach.Last, previous: e.positions[found.Sequence]}
-				keepsItsResidue := sequence.Apart(g.Stored(0), g.Stored(g.Sequence.Increment), p.Increment)
-				g.interleaved = keepsItsResidue && !sequence.Apart(g.last, at.LastValue, p.Increment)
-
-				switch {
-				case g.interleaved: // The IDs after its value are the counter's own.
-					g.poolEnd = g.last
-				case checkRange(p, reach.PoolEnd) != nil:
-					g.poolEnd = end(p)
-				default:
-					g.poolEnd = reach.PoolEnd
-				}
-
+				g := &generator{Generator: found, column: c, previous: e.positions[found.Sequence]}
+				g.setReach(reach, p, at)
 				if used && g.overlaps(p, at) {
 					all = append(all, g)
 				}
@@ -83,18 +74,38 @@ func (e *evidence) generators(ctx context.Context, p sequence.Params, at sequenc
 	return all
 }
 
+// setReach records how far the generator has come, in relation to a counter at the given position.
+func (g *generator) setReach(reach pginspect.Reach, p sequence.Params, at sequence.State) {
+	g.last = reach.Last
+
+	keepsItsResidue := sequence.Apart(g.Stored(0), g.Stored(g.Sequence.Increment), p.Increment)
+	g.interleaved = keepsItsResidue && !sequence.Apart(g.last, at.LastValue, p.Increment)
+
+	switch {
+	case g.interleaved: // The IDs after its value are the counter's own.
+		g.poolEnd = g.last
+	case checkRange(p, reach.PoolEnd) != nil:
+		g.poolEnd = end(p)
+	default:
+		g.poolEnd = reach.PoolEnd
+	}
+}
+
 // overlaps reports whether the generator's range has any of the values that a counter has left.
 func (g *generator) overlaps(p sequence.Params, at sequence.State) bool {
 	s := g.Sequence
 	startsLater := isAhead(p, after(end(p)), g.Stored(s.Start))
 	endsEarlier := !isAhead(p, at, g.Stored(s.Unfed().Limit(nil)))
-	return s.Ascending() == (p.Increment > 0) && !startsLater && !endsEarlier
+	sameDirection := s.Ascending() == (p.Increment > 0)
+	return sameDirection && !startsLater && !endsEarlier
 }
 
 // furthestGenerator returns the generator after which a counter must continue, or nil. The argument "reached" is the
 // counter's position after the stored IDs. The function warns about each generator that it would be a guess to pass.
 // The result has the furthest poolEnd of all that it passes.
-func (e *evidence) furthestGenerator(ctx context.Context, p sequence.Params, reached sequence.State, all []*generator) *generator {
+func (e *evidence) furthestGenerator(
+	ctx context.Context, p sequence.Params, reached sequence.State, all []*generator,
+) *generator {
 	var furthest *generator
 	for _, g := range all {
 		if doubt := e.doubtAbout(ctx, p, reached, g); doubt != "" {
@@ -116,7 +127,8 @@ func (e *evidence) furthestGenerator(ctx context.Context, p sequence.Params, rea
 	return furthest
 }
 
-// lastGenerated is like furthestGenerator for keys or rows, which share their generators. It returns nil if there is none.
+// lastGenerated is like furthestGenerator for keys or rows, which share their generators. It returns nil if there is
+// none.
 func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generator, error) {
 	p := k.params
 	reached := sequence.State{LastValue: p.Start}
@@ -128,7 +140,8 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generato
 	e.warnIfInUse(all)
 
 	for _, q := range k.queries {
-		err := e.run.eachNumber(ctx, q, pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM %s", furthest(p), k.from(q)), func(number int64) error {
+		sql := pgsql.Format("SELECT %s(v)::pg_catalog.int8 FROM %s", furthest(p), k.from(q))
+		err := e.run.eachNumber(ctx, q, sql, func(number int64) error {
 			if isAhead(p, reached, number) {
 				reached = after(number)
 			}
@@ -147,11 +160,15 @@ func (e *evidence) lastGenerated(ctx context.Context, k keyedQueries) (*generato
 	return g, nil
 }
 
-// vouches reports whether a generator at a value shows that the IDs before it are no strays. setval(max(id)) makes a sequence
-// follow a placeholder, so a position in the last tenth of the range shows nothing.
+// vouches reports whether a generator at a value shows that the IDs before it are no strays. setval(max(id)) makes a
+// sequence follow a placeholder, so a position in the last tenth of the range shows nothing.
 func (e *evidence) vouches(p sequence.Params, value int64) bool {
 	p = e.storable(p)
-	return e.run.MaxGap == nil && checkRange(p, value) == nil && p.StepsLeft(value) >= p.StepsLeft(p.Start)/10
+	if e.run.MaxGap != nil || checkRange(p, value) != nil {
+		return false
+	}
+
+	return p.StepsLeft(value) >= p.StepsLeft(p.Start)/10
 }
 
 // vouchedFor returns the position from which a move needs a check for strays. The generator can be nil.
@@ -164,18 +181,25 @@ func (e *evidence) vouchedFor(p sequence.Params, from sequence.State, g *generat
 
 // doubtAbout returns a reason not to move a counter from a position to a generator, or "".
 func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) string {
+	if !isAhead(p, reached, g.last) {
+		return ""
+	}
+
+	gap := sequence.Distance(reached.LastValue, g.last)
+	halfRange := sequence.Distance(p.Start, end(e.storable(p))) / 2
+	limit := e.run.MaxGap
+
 	const ifSo = ". If it has generated the IDs up to there, "
-	gap, limit := sequence.Distance(reached.LastValue, g.last), e.run.MaxGap
 	override := fmt.Sprintf("%spass --max-gap %d", ifSo, gap)
 
 	switch {
-	case !isAhead(p, reached, g.last):
 	case checkRange(p, g.last) != nil:
 		return "that is beyond its range" + ifSo + "extend the range, and run the command again"
 	case limit != nil && gap > *limit:
 		return "the gap exceeds --max-gap" + override
 	case limit != nil:
-	case gap > sequence.Distance(p.Start, end(e.storable(p)))/2 && !e.vouches(p, g.last):
+		return "" // The user's limit replaces the remaining checks.
+	case gap > halfRange && !e.vouches(p, g.last):
 		return "few values would remain" + override
 	case e.excludesIDs(ctx, p, reached, g):
 		return "the queries exclude later IDs of " + g.column.String() + override
@@ -184,16 +208,19 @@ func (e *evidence) doubtAbout(ctx context.Context, p sequence.Params, reached se
 	return ""
 }
 
-// excludesIDs reports whether a generator is among IDs that the queries do not return, and that are far from those that they do.
+// excludesIDs reports whether a generator is among IDs that the queries do not return, and that are far from those that
+// they do.
 func (e *evidence) excludesIDs(ctx context.Context, p sequence.Params, reached sequence.State, g *generator) bool {
-	var id *int64
-	if g.column.isNumber {
-		e.look(ctx, g.column.query.database, func(s *source) error {
-			// Without an answer, the generator counts.
-			id, _ = g.column.findBetween(ctx, s.conn, p, sequence.Skip(p, reached, pginspect.DefaultMaxGap), g.last)
-			return nil
-		})
+	if !g.column.isNumber {
+		return false
 	}
+
+	var id *int64
+	e.look(ctx, g.column.query.database, func(s *source) error {
+		from := sequence.Skip(p, reached, pginspect.DefaultMaxGap)
+		id, _ = g.column.findBetween(ctx, s.conn, p, from, g.last) // Without an answer, the generator counts.
+		return nil
+	})
 
 	return id != nil
 }
@@ -206,13 +233,14 @@ func (e *evidence) warnIfInUse(all []*generator) {
 			continue
 		}
 
-		action, condition := "DROP DEFAULT", ""
+		action := "DROP DEFAULT"
 		if c.Identity {
 			action = "DROP IDENTITY"
 		} else if c.Domain != "" {
 			action = "SET DEFAULT NULL"
 		}
 
+		condition := ""
 		if !g.Direct {
 			condition = ", and if that table shares this numbering"
 		}

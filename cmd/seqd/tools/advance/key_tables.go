@@ -12,13 +12,16 @@ import (
 
 // This file holds the statements on the tables of the extension seqd_keys.
 
-// lookUp returns seqd's last value for each key of a batch. If withRequests is set, it also returns seqd's number for each
-// request, by its index in the batch. What seqd lacks is absent from the maps.
-func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool) (last map[string]int64, requests map[int]int64, err error) {
+// lookUp returns seqd's last value for each key of a batch. If withRequests is set, it also returns seqd's number for
+// each request, by its index in the batch. What seqd lacks is absent from the maps.
+func (j *keysJob) lookUp(
+	ctx context.Context, batch []record, withRequests bool,
+) (last map[string]int64, requests map[int]int64, err error) {
 	var keys []string
 	for i, r := range batch {
 		if len(r.Key) > counters.MaxKey || len(r.Request) > counters.MaxRequest {
-			return nil, nil, refuse("key %s: a key or a request ID can have at most %d bytes. Exclude such rows with WHERE", quoteKey(r.Key), counters.MaxKey)
+			return nil, nil, refuse("key %s: a key or a request ID can have at most %d bytes. Exclude such rows with WHERE",
+				quoteKey(r.Key), counters.MaxKey)
 		}
 		if i == 0 || r.Key != batch[i-1].Key {
 			keys = append(keys, r.Key)
@@ -26,35 +29,54 @@ func (j *keysJob) lookUp(ctx context.Context, batch []record, withRequests bool)
 	}
 
 	d := j.sequence
-	last, requests = map[string]int64{}, map[int]int64{}
+	last = map[string]int64{}
+	requests = map[int]int64{}
 	err = d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
+		sql := pgsql.Format("SELECT key, last_value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])",
+			d.keyTable(pginspect.KeysTable), d.regclass())
+
 		var key string
 		var value int64
-		err := tx.Each(ctx, pgsql.Format("SELECT key, last_value FROM %s WHERE sequence = %s AND key = ANY ($1::text[])", d.keyTable(pginspect.KeysTable), d.regclass()),
-			[]any{&key, &value}, func() { last[key] = value }, keys)
+		err := tx.Each(ctx, sql, []any{&key, &value}, func() { last[key] = value }, keys)
 		if err != nil || !withRequests {
 			return err
 		}
 
-		var index int
-		var indexes []int
-		var known []record
-		for i, r := range batch {
-			if _, exists := last[r.Key]; exists {
-				indexes, known = append(indexes, i), append(known, r)
-			}
-		}
-
-		keys, ids, _ := columnsOf(known)
-		return tx.Each(ctx, pgsql.Format(`SELECT i, value FROM unnest($1::text[], $2::text[], $3::int4[]) u (k, r, i)
-JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.RequestsTable), d.regclass()), []any{&index, &value}, func() { requests[index] = value }, keys, ids, indexes)
+		requests, err = j.lookUpRequests(ctx, tx, batch, last)
+		return err
 	})
 
 	return last, requests, err
 }
 
-// findRivals finds the requests that hold the number of a stored document, and belong to no document themselves. A reverted
-// seqd has them if the application has rolled their documents back.
+// lookUpRequests returns seqd's number for each request, by its index in the batch. It asks only about the keys in
+// last, because seqd has no others.
+func (j *keysJob) lookUpRequests(
+	ctx context.Context, tx pgclient.Tx, batch []record, last map[string]int64,
+) (map[int]int64, error) {
+	var indexes []int
+	var known []record
+	for i, r := range batch {
+		if _, exists := last[r.Key]; exists {
+			indexes = append(indexes, i)
+			known = append(known, r)
+		}
+	}
+
+	d := j.sequence
+	keys, ids, _ := columnsOf(known)
+	sql := pgsql.Format(`SELECT i, value FROM unnest($1::text[], $2::text[], $3::int4[]) u (k, r, i)
+JOIN %s ON sequence = %s AND key = k AND request = r`, d.keyTable(pginspect.RequestsTable), d.regclass())
+
+	var index int
+	var value int64
+	requests := map[int]int64{}
+	err := tx.Each(ctx, sql, []any{&index, &value}, func() { requests[index] = value }, keys, ids, indexes)
+	return requests, err
+}
+
+// findRivals finds the requests that hold the number of a stored document, and belong to no document themselves. A
+// reverted seqd has them if the application has rolled their documents back.
 //
 // seqd cannot look a request up by its value, so a join would read the requests of a key once for each document.
 func (j *keysJob) findRivals(ctx context.Context, c *comparison) error {
@@ -65,25 +87,30 @@ func (j *keysJob) findRivals(ctx context.Context, c *comparison) error {
 
 	d := j.sequence
 	keys, _, numbers := columnsOf(c.backfilled)
-	sql := pgsql.Format("SELECT key, value, request FROM %s WHERE sequence = %s AND key = ANY ($1::text[]) AND value BETWEEN $2 AND $3",
+	sql := pgsql.Format("SELECT key, value, request FROM %s "+
+		"WHERE sequence = %s AND key = ANY ($1::text[]) AND value BETWEEN $2 AND $3",
 		d.keyTable(pginspect.RequestsTable), d.regclass())
 
 	var taken record
 	var rival string
+	into := []any{&taken.Key, &taken.Number, &rival}
+	noteRival := func() {
+		if document, exists := documents[taken]; exists {
+			c.contradictByRival(document, rival)
+		}
+	}
 
 	return d.target.readKeys(ctx, func(ctx context.Context, tx pgclient.Tx) error {
-		return tx.Each(ctx, sql, []any{&taken.Key, &taken.Number, &rival}, func() {
-			if document, exists := documents[taken]; exists {
-				c.contradictByRival(document, rival)
-			}
-		}, slices.Compact(keys), slices.Min(numbers), slices.Max(numbers))
+		return tx.Each(ctx, sql, into, noteRival, slices.Compact(keys), slices.Min(numbers), slices.Max(numbers))
 	})
 }
 
 // readKeys calls f in a transaction that can read the tables of the extension seqd_keys.
 func (t *target) readKeys(ctx context.Context, f func(context.Context, pgclient.Tx) error) error {
 	return t.ask(ctx, func(ctx context.Context) error {
-		return t.conn.ReadOwnTables(ctx, lockTimeout, t.keysSchema, pginspect.KeyTables, func(tx pgclient.Tx) error { return f(ctx, tx) })
+		return t.conn.ReadOwnTables(ctx, lockTimeout, t.keysSchema, pginspect.KeyTables, func(tx pgclient.Tx) error {
+			return f(ctx, tx)
+		})
 	})
 }
 
@@ -95,23 +122,31 @@ func (j *keysJob) loadBatch(ctx context.Context, tx pgclient.Tx, batch []record)
 	}
 
 	keys, requests, numbers := columnsOf(batch)
+	hasRequests := slices.ContainsFunc(requests, func(id string) bool { return id != "" })
+	hasCounters := slices.Contains(requests, "")
+
 	const rows = " FROM unnest($1::text[], $2::text[], $3::int8[]) u (k, r, v) WHERE r "
-	if slices.ContainsFunc(requests, func(id string) bool { return id != "" }) {
-		err := tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, r, v"+rows+"<> ''", d.keyTable(pginspect.RequestsTable), d.regclass()), keys, requests, numbers)
-		if err != nil || !slices.Contains(requests, "") {
+	if hasRequests {
+		sql := pgsql.Format("INSERT INTO %s SELECT %s, k, r, v"+rows+"<> ''",
+			d.keyTable(pginspect.RequestsTable), d.regclass())
+		if err := tx.Exec(ctx, sql, keys, requests, numbers); err != nil || !hasCounters {
 			return err
 		}
 	}
 
-	return tx.Exec(ctx, pgsql.Format("INSERT INTO %s SELECT %s, k, v"+rows+"= ''", d.keyTable(pginspect.KeysTable), d.regclass()), keys, requests, numbers)
+	sql := pgsql.Format("INSERT INTO %s SELECT %s, k, v"+rows+"= ''", d.keyTable(pginspect.KeysTable), d.regclass())
+	return tx.Exec(ctx, sql, keys, requests, numbers)
 }
 
 // keyTable returns the qualified name of a table of the extension seqd_keys.
 func (d *definition) keyTable(name string) pgsql.Text { return pgsql.Name(d.target.keysSchema, name) }
 
+// columnsOf returns the fields of a batch as parallel slices, for use with unnest.
 func columnsOf(batch []record) (keys, requests []string, numbers []int64) {
 	for _, r := range batch {
-		keys, requests, numbers = append(keys, r.Key), append(requests, r.Request), append(numbers, r.Number)
+		keys = append(keys, r.Key)
+		requests = append(requests, r.Request)
+		numbers = append(numbers, r.Number)
 	}
 	return keys, requests, numbers
 }

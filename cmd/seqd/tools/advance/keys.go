@@ -46,9 +46,9 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 		return err
 	}
 
-	want := shape{[]string{"key", "number"}, uselessAggregates(j.sequence)}
+	want := shape{columns: []string{"key", "number"}, useless: uselessAggregates(j.sequence)}
 	if j.entry.keys == gaplessKeys {
-		want = shape{[]string{"key", "request ID", "number"}, []string{"max", "min"}}
+		want = shape{columns: []string{"key", "request ID", "number"}, useless: []string{"max", "min"}}
 	}
 
 	j.evidence, err = j.run.describe(ctx, j.label, j.entry.withKey, want)
@@ -56,7 +56,12 @@ func (j *keysJob) validate(ctx context.Context) (err error) {
 }
 
 func (j *keysJob) queries() keyedQueries {
-	return keyedQueries{queries: j.entry.withKey, params: j.sequence.Params, keyColumns: 1, requests: j.entry.keys == gaplessKeys}
+	return keyedQueries{
+		queries:    j.entry.withKey,
+		params:     j.sequence.Params,
+		keyColumns: 1,
+		requests:   j.entry.keys == gaplessKeys,
+	}
 }
 
 // newComparison returns the comparison of a check. It treats gapless numbers like counters, because it needs only the
@@ -65,25 +70,38 @@ func (j *keysJob) newComparison(f *Findings) *comparison {
 	return &comparison{Findings: f, params: j.sequence.Params, offset: j.sequence.keyOffset}
 }
 
-// isRestored reports whether seqd has lost allocations of a numbering that it may have served. A sequence without keys is
-// also suspended if it was created during a hold, or by a dump without them. Only a restore moves its ordinary counter.
+// isRestored reports whether seqd has lost allocations of a numbering that it may have served. A sequence without keys
+// is also suspended if it was created during a hold, or by a dump without them. Only a restore moves its ordinary
+// counter.
 func (j *keysJob) isRestored() bool {
 	d := j.sequence
-	return d.isSuspended() && (d.keys > 0 || (d.suspension.isFromRestore() && j.before.IsCalled))
+	movedByRestore := d.suspension.isFromRestore() && j.before.IsCalled
+	return d.isSuspended() && (d.keys > 0 || movedByRestore)
 }
 
-func (j *keysJob) read(ctx context.Context) (err error) {
-	d, e, c := j.sequence, j.evidence, j.newComparison(&j.Findings)
-	if j.run.Check {
-		err := j.compare(ctx, c)
-		if err == nil {
-			j.reportDoubts(c)
-		}
+func (j *keysJob) read(ctx context.Context) error {
+	c := j.newComparison(&j.Findings)
+	if !j.run.Check {
+		return j.planChanges(ctx, c)
+	}
+
+	if err := j.compare(ctx, c); err != nil {
 		return err
 	}
 
-	c.load, c.listAll, c.gapless = j.changes.add, j.run.DryRun, j.entry.keys == gaplessKeys
+	j.reportDoubts(c)
+	return nil
+}
+
+// planChanges compares the stored numbers with seqd, and writes the changes that they require to the spool.
+func (j *keysJob) planChanges(ctx context.Context, c *comparison) (err error) {
+	d := j.sequence
+	e := j.evidence
+
+	c.load = j.changes.add
 	c.loadPool = j.pools.add
+	c.listAll = j.run.DryRun
+	c.gapless = j.entry.keys == gaplessKeys
 
 	hasForgotten := j.isRestored() || (c.gapless && j.run.Gaps == FillGaps)
 	if c.gapless {
@@ -96,10 +114,11 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	writer := e.awaitWriters(ctx)
 	if !hasForgotten {
 		c.generated, err = e.lastGenerated(ctx, j.queries())
+		if err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return err
-	}
+
 	if err := j.compare(ctx, c); err != nil {
 		return err
 	}
@@ -107,7 +126,8 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 	j.reportDoubts(c)
 
 	if writer != "" && j.Assigned > 0 {
-		return refuse("%s may be storing a number that would be assigned to another document. Run the command again when it has ended", writer)
+		return refuse("%s may be storing a number that would be assigned to another document. Run the command again when it has ended",
+			writer)
 	}
 	if err := j.checkLoad(ctx, c); err != nil {
 		return err
@@ -123,7 +143,8 @@ func (j *keysJob) read(ctx context.Context) (err error) {
 
 // compare passes all records to a comparison.
 func (j *keysJob) compare(ctx context.Context, c *comparison) error {
-	d, k := j.sequence, j.queries()
+	d := j.sequence
+	k := j.queries()
 	k.documents = c.gapless
 
 	if c.gapless && c.gaps != KeepGaps {
@@ -132,24 +153,7 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 		}
 	}
 
-	var records int64
-	err := j.run.eachBatch(ctx, k, func(batch []record) error {
-		last, requests, err := j.lookUp(ctx, batch, k.documents)
-		if err != nil {
-			return err
-		}
-
-		records += int64(len(batch))
-		j.run.progress(": " + phrase.GroupedCount(records, "row"))
-		return c.addBatch(batch, last, requests)
-	})
-	if err == nil {
-		err = c.endKey(true)
-	}
-
-	if err == nil && len(c.backfilled) > 0 {
-		err = j.findRivals(ctx, c)
-	}
+	records, err := j.addRecords(ctx, k, c)
 	if err == nil || isRefusal(err) { // Contradictions can cause other refusals.
 		err = cmp.Or(c.contradictions.err(d.keyTable(pginspect.RequestsTable), d.regclass()), err)
 	}
@@ -162,8 +166,34 @@ func (j *keysJob) compare(ctx context.Context, c *comparison) error {
 	return err
 }
 
-// reportDoubts adds the warnings of a comparison. seqd should have no keys that the queries do not return, although a key can
-// be too new for them while it serves.
+// addRecords runs the queries, and adds their records to a comparison. It returns their number, even after an error.
+func (j *keysJob) addRecords(ctx context.Context, k keyedQueries, c *comparison) (records int64, err error) {
+	err = j.run.eachBatch(ctx, k, func(batch []record) error {
+		last, requests, err := j.lookUp(ctx, batch, k.documents)
+		if err != nil {
+			return err
+		}
+
+		records += int64(len(batch))
+		j.run.progress(": " + phrase.GroupedCount(records, "row"))
+		return c.addBatch(batch, last, requests)
+	})
+	if err != nil {
+		return records, err
+	}
+
+	if err := c.endKey(true); err != nil {
+		return records, err
+	}
+	if len(c.backfilled) == 0 {
+		return records, nil
+	}
+
+	return records, j.findRivals(ctx, c)
+}
+
+// reportDoubts adds the warnings of a comparison. seqd should have no keys that the queries do not return, although a
+// key can be too new for them while it serves.
 func (j *keysJob) reportDoubts(c *comparison) {
 	d := j.sequence
 	for _, doubt := range slices.Concat(c.doubts, c.passedGaps) {
@@ -171,28 +201,38 @@ func (j *keysJob) reportDoubts(c *comparison) {
 	}
 
 	if c.exhausted > 0 {
-		j.evidence.warn("the range is exhausted for %s, so nextval will fail. If possible, extend it", phrase.GroupedCount(c.exhausted, "key"))
+		j.evidence.warn("the range is exhausted for %s, so nextval will fail. If possible, extend it",
+			phrase.GroupedCount(c.exhausted, "key"))
 	}
-	if (c.Count == 0 && j.run.onHold) || (j.entry.withKey == nil && d.suspension.isFromRestore()) {
+
+	hasQueries := j.entry.withKey != nil
+	if (c.Count == 0 && j.run.onHold) || (!hasQueries && d.suspension.isFromRestore()) {
 		j.skip = j.skipStatement()
 	}
 
 	switch {
-	case j.entry.withKey == nil && d.isSuspended() && j.skip == "":
+	case !hasQueries && d.isSuspended() && j.skip == "":
 		j.evidence.warn("there are no queries, so its keys can repeat numbers. %s", pgsql.Printable(d.suspension.hint))
-	case j.entry.withKey == nil || c.matched >= d.keys:
+
+	case !hasQueries || c.matched >= d.keys:
+		// Either no keys are expected, or the queries have returned them all.
+
 	case c.Count == 0:
-		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases", phrase.GroupedCount(d.keys, "key"))
+		j.evidence.warn("seqd has %s, but the queries return no numbers. Check that they read the right databases",
+			phrase.GroupedCount(d.keys, "key"))
+
 	case c.matched == 0 || d.isSuspended():
 		j.evidence.warn("the queries do not return %s of the %s in sequence_keys, which may therefore repeat numbers. "+
-			"Check that they return each key exactly as the application passes it", humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"))
+			"Check that they return each key exactly as the application passes it",
+			humanize.Comma(d.keys-c.matched), phrase.GroupedCount(d.keys, "key"))
 	}
 }
 
 // checkLoad returns a refusal if the changes would pass strays, or do not fit in seqd.
 func (j *keysJob) checkLoad(ctx context.Context, c *comparison) error {
 	for _, m := range c.longest {
-		err := j.evidence.checkMove(ctx, c.params, j.evidence.vouchedFor(c.params, m.from, c.generated), m.to, j.queries().numbersOf(m.key))
+		from := j.evidence.vouchedFor(c.params, m.from, c.generated)
+		err := j.evidence.checkMove(ctx, c.params, from, m.to, j.queries().numbersOf(m.key))
 		if isRefusal(err) {
 			return refuse("key %s: %v", quoteKey(m.key), err)
 		}
@@ -228,7 +268,8 @@ func (j *keysJob) checkRequestIDs(ctx context.Context, k keyedQueries) error {
 		for _, r := range batch {
 			switch {
 			case r.Request == "":
-				return refuse("key %s: a document has a NULL or empty request ID. Give it one, or exclude it with WHERE", quoteKey(r.Key))
+				return refuse("key %s: a document has a NULL or empty request ID. Give it one, or exclude it with WHERE",
+					quoteKey(r.Key))
 			case r.Key == previous.Key && r.Request == previous.Request:
 				return refuse("key %s: document %s occurs twice. Check that no table is listed twice, and that request IDs differ between tables",
 					quoteKey(r.Key), quoteKey(r.Request))
@@ -245,20 +286,28 @@ func (j *keysJob) advance(ctx context.Context) error { return j.load(ctx, &j.cha
 
 func (j *keysJob) passPool(ctx context.Context) error { return j.load(ctx, &j.pools) }
 
+// load applies changes to seqd, with one transaction for each batch.
 func (j *keysJob) load(ctx context.Context, c *changes) error {
 	var loaded int64
 	err := c.each(func(batch []record) error {
 		j.run.progress(": " + phrase.GroupedCount(loaded, "row"))
 		loaded += int64(len(batch))
-		return j.sequence.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return j.loadBatch(ctx, tx, batch) })
-	})
 
-	if err == nil && j.Status == Ahead {
-		j.Status, j.Detail = Advanced, phrase.GroupedCount(j.Ahead, "key")
+		return j.sequence.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+			return j.loadBatch(ctx, tx, batch)
+		})
+	})
+	if err != nil {
+		return err
+	}
+
+	if j.Status == Ahead {
+		j.Status = Advanced
+		j.Detail = phrase.GroupedCount(j.Ahead, "key")
 		if j.Assigned > 0 {
 			j.Detail += ", " + phrase.GroupedCount(j.Assigned, "number") + " assigned"
 		}
 	}
 
-	return err
+	return nil
 }

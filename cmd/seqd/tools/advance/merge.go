@@ -40,15 +40,44 @@ type keyedQueries struct {
 
 // sql returns one query that combines those for a database. Its order is that of compare.
 func (k keyedQueries) sql(queries []query) pgsql.Text {
+	all := k.union(queries)
+	order := pgsql.Text("ASC")
+	if k.params.Increment < 0 {
+		order = "DESC"
+	}
+
+	// A document without a key cannot have been given a number.
+	documents := pgsql.Format("SELECT k, r, v FROM %s WHERE k IS NOT NULL OR v IS NOT NULL ORDER BY 1, ", all)
+	if k.byRequest {
+		return documents + "2"
+	}
+	if k.documents {
+		return documents + "3 " + order + " NULLS FIRST, 2"
+	}
+
+	group := pgsql.Text("k")
+	if isInterleaved(k.params) { // Keep the furthest number of each generator.
+		group = pgsql.Format("k, v %% (%d)", k.params.Increment)
+	}
+
+	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s "+
+		"WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s",
+		furthest(k.params), all, group, order)
+}
+
+// union returns a FROM item with the rows of all queries. Its columns are the key k, the request ID r and the number v.
+func (k keyedQueries) union(queries []query) pgsql.Text {
+	const empty pgsql.Text = "''::pg_catalog.bytea"
+
 	var key []pgsql.Text
 	for i := range k.keyColumns {
 		key = append(key, pgsql.Format("pg_catalog.convert_to(k%d::pg_catalog.text, 'UTF8')", i))
 	}
-
-	request := pgsql.Text("''::pg_catalog.bytea")
 	if k.keyColumns == 0 {
-		key = append(key, request)
+		key = append(key, empty)
 	}
+
+	request := empty
 	if k.documents {
 		request = "pg_catalog.convert_to(r::pg_catalog.text, 'UTF8')"
 	}
@@ -59,25 +88,7 @@ func (k keyedQueries) sql(queries []query) pgsql.Text {
 			pgsql.Join(key, " || pg_catalog.decode('00', 'hex') || "), request, k.from(q)))
 	}
 
-	all, order := "("+pgsql.Join(branches, " UNION ALL ")+") u (k, r, v)", pgsql.Text("ASC")
-	if k.params.Increment < 0 {
-		order = "DESC"
-	}
-
-	// A document without a key cannot have been given a number.
-	documents := pgsql.Format("SELECT k, r, v FROM %s WHERE k IS NOT NULL OR v IS NOT NULL ORDER BY 1, ", all)
-	if k.byRequest {
-		return documents + "2"
-	} else if k.documents {
-		return documents + "3 " + order + " NULLS FIRST, 2"
-	}
-
-	group := pgsql.Text("k")
-	if isInterleaved(k.params) { // Keep the furthest number of each generator.
-		group = pgsql.Format("k, v %% (%d)", k.params.Increment)
-	}
-
-	return pgsql.Format("SELECT k, ''::pg_catalog.bytea, %s(v) FROM %s WHERE v IS NOT NULL GROUP BY %s ORDER BY 1, 3 %s", furthest(k.params), all, group, order)
+	return "(" + pgsql.Join(branches, " UNION ALL ") + ") u (k, r, v)"
 }
 
 // from returns a query as a FROM item. Its columns are k0, k1 and so on, r if it has request IDs, and v.
@@ -96,15 +107,19 @@ func (k keyedQueries) from(q query) pgsql.Text {
 
 // numbersOf returns queries for the numbers of one key of a sequence.
 func (k keyedQueries) numbersOf(key string) []query {
+	const sql = "SELECT v FROM %s " +
+		"WHERE pg_catalog.convert_to(k0::pg_catalog.text, 'UTF8') = pg_catalog.decode(%s, 'hex')"
+	hexKey := pgsql.Literal(hex.EncodeToString([]byte(key)))
+
 	queries := slices.Clone(k.queries)
 	for i, q := range queries {
-		queries[i].sql = pgsql.Format("SELECT v FROM %s WHERE pg_catalog.convert_to(k0::pg_catalog.text, 'UTF8') = pg_catalog.decode(%s, 'hex')",
-			k.from(q), pgsql.Literal(hex.EncodeToString([]byte(key))))
+		queries[i].sql = pgsql.Format(sql, k.from(q), hexKey)
 	}
 	return queries
 }
 
-// compare orders records by key. Within a key, the waiting documents come first, and then the numbers in the order of the sequence.
+// compare orders records by key. Within a key, the waiting documents come first, and then the numbers in the order of
+// the sequence.
 func (k keyedQueries) compare(a, b record) int {
 	numbers := cmp.Compare(a.Number, b.Number)
 	switch {
@@ -129,6 +144,7 @@ type cursor struct {
 	done   bool
 }
 
+// next reads the next record into c.head, or sets c.done.
 func (c *cursor) next() error {
 	values, err := c.stream.Next()
 	c.done = values == nil
@@ -138,10 +154,11 @@ func (c *cursor) next() error {
 	case c.done:
 		return nil
 	case values[0] == nil:
-		return refuse("%v", c.query.wrap(errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE")))
+		nullKey := errors.New("a row has a number, but its key is NULL. Exclude such rows with WHERE")
+		return refuse("%v", c.query.wrap(nullKey))
 	}
 
-	c.head = (record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil})
+	c.head = record{Key: string(values[0]), Request: string(values[1]), Numbered: values[2] != nil}
 	if c.head.Numbered {
 		c.head.Number = bigint(values[2])
 	}
@@ -152,12 +169,12 @@ func (c *cursor) next() error {
 // eachBatch calls visit with all records of the queries, in order. The slice is valid only during the call. Every
 // database has taken its snapshot before the first call.
 func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record) error) error {
-	var cursors []*cursor
 	byDatabase := map[string][]query{}
 	for _, q := range k.queries {
 		byDatabase[q.database] = append(byDatabase[q.database], q)
 	}
 
+	var cursors []*cursor
 	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
 		q := byDatabase[database][0]
 		conn, err := r.source(ctx, q.database)
@@ -174,6 +191,11 @@ func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record
 		cursors = append(cursors, &cursor{query: q, stream: stream})
 	}
 
+	return k.merge(cursors, visit)
+}
+
+// merge calls visit with the records of all cursors, in order. It reads from every cursor before the first call.
+func (k keyedQueries) merge(cursors []*cursor, visit func([]record) error) error {
 	for _, c := range cursors {
 		if err := c.next(); err != nil {
 			return err
@@ -183,7 +205,8 @@ func (r *run) eachBatch(ctx context.Context, k keyedQueries, visit func([]record
 	var batch []record
 	for {
 		cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return c.done })
-		if len(batch) == batchSize || (len(cursors) == 0 && len(batch) > 0) {
+		isLastBatch := len(cursors) == 0 && len(batch) > 0
+		if len(batch) == batchSize || isLastBatch {
 			if err := visit(batch); err != nil {
 				return err
 			}

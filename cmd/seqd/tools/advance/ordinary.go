@@ -37,12 +37,14 @@ func (j *ordinaryJob) validate(ctx context.Context) (err error) {
 		return err
 	}
 
-	j.evidence, err = j.run.describe(ctx, j.label, j.entry.ordinary, shape{[]string{"ID"}, uselessAggregates(j.sequence)})
+	want := shape{columns: []string{"ID"}, useless: uselessAggregates(j.sequence)}
+	j.evidence, err = j.run.describe(ctx, j.label, j.entry.ordinary, want)
 	return err
 }
 
 func (j *ordinaryJob) read(ctx context.Context) error {
-	d, e := j.sequence, j.evidence
+	d := j.sequence
+	e := j.evidence
 	if !j.run.Check {
 		e.awaitWriters(ctx)
 	}
@@ -52,8 +54,13 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 		return err
 	}
 
-	j.before, j.goal, j.Count = stored.seqd, stored.furthest, stored.count
-	j.Status, j.Found, j.Detail = OK, "no IDs", describePosition(d, j.before)
+	j.before = stored.seqd
+	j.goal = stored.furthest
+	j.Count = stored.count
+
+	j.Status = OK
+	j.Found = "no IDs"
+	j.Detail = describePosition(d, j.before)
 
 	if j.goal != nil {
 		j.describeGoal()
@@ -68,21 +75,26 @@ func (j *ordinaryJob) read(ctx context.Context) error {
 	} else {
 		err = j.passGenerators(ctx, generators)
 	}
-
 	if err != nil {
 		return err
 	}
 
 	e.warnIfInUse(generators)
-	explainsIDs := func(g *generator) bool { return j.StoredID == nil || !isAhead(d.Params, after(g.last), *j.StoredID) }
+
+	explainsIDs := func(g *generator) bool {
+		return j.StoredID == nil || !isAhead(d.Params, after(g.last), *j.StoredID)
+	}
 	j.warnAboutMissedIDs(ctx, slices.ContainsFunc(generators, explainsIDs))
 	return nil
 }
 
 // describeGoal reports the furthest stored ID.
 func (j *ordinaryJob) describeGoal() {
-	d, goal := j.sequence, j.goal
-	j.StoredID, j.Found = new(goal.id), "last ID "+strconv.FormatInt(goal.id, 10)
+	d := j.sequence
+	goal := j.goal
+
+	j.StoredID = new(goal.id)
+	j.Found = "last ID " + strconv.FormatInt(goal.id, 10)
 	if isAhead(d.Params, j.before, goal.position) {
 		j.Status = Ahead
 	}
@@ -120,9 +132,10 @@ func (j *ordinaryJob) checkOutcome(ctx context.Context, resumes bool) {
 	}
 }
 
-// passGenerators moves the goal past the old generators, and checks the way there.
+// passGenerators moves the goal past the old generators, and checks the move for strays.
 func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) error {
-	p, e := j.sequence.Params, j.evidence
+	p := j.sequence.Params
+	e := j.evidence
 	reached := j.predict()
 	if j.run.Check {
 		all = slices.DeleteFunc(slices.Clone(all), func(g *generator) bool { return g.interleaved })
@@ -139,6 +152,7 @@ func (j *ordinaryJob) passGenerators(ctx context.Context, all []*generator) erro
 
 	switch {
 	case g == nil:
+		// There is no generator to pass.
 	case !j.run.Check:
 		j.aimPast(g)
 	case isAhead(p, reached, g.last): // The generator may have skipped those values.
@@ -170,7 +184,8 @@ func (j *ordinaryJob) checkShuffled(m *move, generators []*generator) error {
 	d := j.sequence
 	for _, g := range generators {
 		if g.last >= d.Min {
-			j.evidence.warn("%s is at %d, so seqd may return the IDs of deleted rows. Give the sequence in seqd a range above that value", g, g.last)
+			j.evidence.warn("%s is at %d, so seqd may return the IDs of deleted rows. Give the sequence in seqd a range above that value",
+				g, g.last)
 		}
 	}
 
@@ -183,20 +198,26 @@ func (j *ordinaryJob) checkShuffled(m *move, generators []*generator) error {
 		return nil
 	}
 
-	return m.refusal(j.goal.position, fmt.Sprintf("IDs such as %d seem not to come from this sequence's secret, and a range above all old IDs would avoid them", j.goal.id))
+	problem := fmt.Sprintf("IDs such as %d seem not to come from this sequence's secret, and a range above all old IDs would avoid them",
+		j.goal.id)
+	return m.refusal(j.goal.position, problem)
 }
 
 // warnAboutMissedIDs warns about signs that the queries do not show how far the numbering has come.
 func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool) {
-	d, e := j.sequence, j.evidence
+	d := j.sequence
+	e := j.evidence
 	hasCounted := j.before.IsCalled && d.values != "time" // A time-ordered sequence follows the clock.
 
 	switch {
 	case j.StoredID != nil:
+		// The queries have returned an ID.
 	case j.run.onHold:
 		j.skip = j.skipStatement()
 	case j.entry.ordinary == nil, hasGenerator, !hasCounted:
-	case j.run.Check && d.isIdle(ctx): // A restore moves unused sequences too, and every later check would warn about them.
+		// No stored IDs are expected.
+	case j.run.Check && d.isIdle(ctx):
+		// A restore moves unused sequences too, and every later check would warn about them.
 	default:
 		e.warn("the sequence is %s, but the queries return no IDs. Unless it has never been used, or its rows were deleted, check that they read the right tables",
 			describePosition(d, j.before))
@@ -237,7 +258,8 @@ func (j *ordinaryJob) advance(ctx context.Context) error {
 }
 
 func (j *ordinaryJob) verify(ctx context.Context) error {
-	d, e := j.sequence, j.evidence
+	d := j.sequence
+	e := j.evidence
 	e.awaitWriters(ctx)
 
 	generators := e.generators(ctx, d.Params, j.before)
@@ -248,24 +270,30 @@ func (j *ordinaryJob) verify(ctx context.Context) error {
 
 	for _, g := range generators {
 		wasPassed := d.values != "shuffled" && !isAhead(d.Params, stored.seqd, g.previous)
-		switch {
-		case !wasPassed || g.interleaved || !isAhead(d.Params, stored.seqd, g.last):
-		case g.Direct:
-			return j.run.stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
-		default:
-			e.warn("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again", g, g.last)
+		isAheadAgain := wasPassed && isAhead(d.Params, stored.seqd, g.last)
+		if !isAheadAgain || g.interleaved {
+			continue
 		}
+
+		if g.Direct {
+			return j.run.stillWritten(fmt.Sprintf("%s has reached %d", g, g.last))
+		}
+		e.warn("%s is still in use, and has reached %d. If its IDs share this numbering, stop its clients, and run the command again",
+			g, g.last)
 	}
 
 	late := stored.furthest
-	switch {
-	case late == nil || !isAhead(d.Params, stored.seqd, late.position):
+	if late == nil || !isAhead(d.Params, stored.seqd, late.position) {
 		return nil
-	case isAhead(d.Params, sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd)), late.position):
+	}
+
+	afterMargin := sequence.Skip(d.Params, stored.seqd, j.margin(stored.seqd))
+	if isAhead(d.Params, afterMargin, late.position) {
 		return j.run.stillWritten(fmt.Sprintf("the ID %d is new", late.id))
 	}
 
-	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster", late.id)
+	e.warn("the ID %d was stored during this run. The margin covers it, but stop all applications that still have IDs of the old cluster",
+		late.id)
 	return nil
 }
 
@@ -281,10 +309,12 @@ func (j *ordinaryJob) passPool(ctx context.Context) error {
 // describeMove reads the position, and describes how it differs from the first one.
 func (j *ordinaryJob) describeMove(ctx context.Context) error {
 	now, err := j.sequence.position(ctx)
-	if err == nil {
-		j.describeMoveTo(now)
+	if err != nil {
+		return err
 	}
-	return err
+
+	j.describeMoveTo(now)
+	return nil
 }
 
 func (j *ordinaryJob) describeMoveTo(now sequence.State) {

@@ -11,8 +11,8 @@ import (
 	"seqd/server/sql/parser"
 )
 
-// The description of a result names the origin of a column only if the query selects it unchanged from a table. The plan
-// also shows it through a cast, an aggregate, a UNION, a view and a partitioned table.
+// The description of a result names the origin of a column only if the query selects it unchanged from a table. The
+// plan also shows it through a cast, an aggregate, a UNION, a view and a partitioned table.
 
 // columnName is the name of a table's column in an application's database.
 type columnName struct{ schema, table, column string }
@@ -75,7 +75,8 @@ func (n *planNode) inputs() []*planNode {
 	return slices.DeleteFunc(slices.Clone(n.Plans), func(child *planNode) bool { return child.Subplan != "" })
 }
 
-// outputs returns the expressions of a node. One that only appends its inputs has none, and its parent shows those of the first.
+// outputs returns the expressions of a node. One that only appends its inputs has none, and its parent shows those of
+// the first.
 func (n *planNode) outputs() []string {
 	if inputs := n.inputs(); len(n.Output) == 0 && len(inputs) > 0 {
 		return inputs[0].outputs()
@@ -120,7 +121,8 @@ func (t *tracer) trace(n *planNode, index int) {
 
 	for _, input := range n.inputs() {
 		for i, output := range input.outputs() {
-			if strings.Trim(output, "()") == strings.Trim(expression, "()") || sharesReference(expression, output) {
+			isSame := strings.Trim(output, "()") == strings.Trim(expression, "()")
+			if isSame || sharesReference(expression, output) {
 				t.trace(input, i)
 			}
 		}
@@ -142,11 +144,16 @@ func (t *tracer) traceScan(n *planNode, expression string) {
 		}
 
 		if n.Relation == "" {
-			t.lost = t.lost || (n.Schema != "" && n.Schema != "pg_catalog") // It is the result of a user's function.
+			isUserFunction := n.Schema != "" && n.Schema != "pg_catalog"
+			t.lost = t.lost || isUserFunction
 			for _, subquery := range subqueries {
 				t.traceSubquery(subquery, ref.column)
 			}
-		} else if name := (columnName{n.Schema, n.Relation, ref.column}); !slices.Contains(t.found, name) {
+			continue
+		}
+
+		name := columnName{n.Schema, n.Relation, ref.column}
+		if !slices.Contains(t.found, name) {
 			t.found = append(t.found, name)
 		}
 	}
@@ -188,6 +195,7 @@ var (
 	subplanResult = regexp.MustCompile(`\$\d+|(Init|Sub)Plan \d+`)
 )
 
+// references returns the qualified columns in an expression.
 func references(expression string) []reference {
 	var all []reference
 	for _, match := range referenceOrLiteral.FindAllString(expression, -1) {
@@ -204,7 +212,8 @@ func references(expression string) []reference {
 func sharesReference(a, b string) bool {
 	table := func(r reference) string { return cmp.Or(aliasSuffix.ReplaceAllString(r.alias, ""), r.alias) }
 	for _, x := range references(a) {
-		if slices.ContainsFunc(references(b), func(y reference) bool { return x.column == y.column && table(x) == table(y) }) {
+		isSame := func(y reference) bool { return x.column == y.column && table(x) == table(y) }
+		if slices.ContainsFunc(references(b), isSame) {
 			return true
 		}
 	}
@@ -212,7 +221,9 @@ func sharesReference(a, b string) bool {
 	return false
 }
 
+// usesSubplan reports whether an expression uses a result of the subplan that has the given name.
 func usesSubplan(expression, name string) bool {
 	results := subplanResult.FindAllString(name, -1)
-	return slices.ContainsFunc(subplanResult.FindAllString(expression, -1), func(used string) bool { return slices.Contains(results, used) })
+	used := subplanResult.FindAllString(expression, -1)
+	return slices.ContainsFunc(used, func(result string) bool { return slices.Contains(results, result) })
 }

@@ -78,12 +78,19 @@ type Assignment struct {
 	Number  int64  `json:"number"`
 }
 
+// newResult adds the result of a job to the report. The column is "" for a sequence.
 func (r *run) newResult(name objectName, column, kind string) *Result {
-	result := &Result{Database: name.database, Name: pgsql.Name(name.schema, name.name).String(), Kind: kind, label: r.file.label(name)}
-	result.Status = Unchecked
+	result := &Result{
+		Database: name.database,
+		Name:     pgsql.Name(name.schema, name.name).String(),
+		Kind:     kind,
+		Findings: Findings{Status: Unchecked},
+		label:    r.file.label(name),
+	}
 	if column != "" {
 		suffix := "." + pgsql.Identifier(column).String()
-		result.Name, result.label = result.Name+suffix, result.label+suffix
+		result.Name += suffix
+		result.label += suffix
 	}
 
 	r.report.Results = append(r.report.Results, result)
@@ -96,10 +103,13 @@ func (r *Result) failed() bool { return r.Error != "" }
 
 func (r *Result) fail(err error) {
 	if r.Status != Advanced { // Otherwise the assignments have taken place.
-		r.Assigned, r.Assignments = 0, nil
+		r.Assigned = 0
+		r.Assignments = nil
 	}
 
-	r.Status, r.Detail, r.Error = Failed, "", explain(err)
+	r.Status = Failed
+	r.Detail = ""
+	r.Error = explain(err)
 	if refused, ok := errors.AsType[*refusal](err); ok {
 		r.Status = refused.status
 	}
@@ -127,28 +137,17 @@ func (r *Report) Found() bool {
 
 // Complete reports whether the run has done everything that was asked.
 func (r *Report) Complete() bool {
-	return r.Error == "" && !slices.ContainsFunc(r.Results, func(result *Result) bool { return result.failed() && !(r.check && result.isBehind()) })
+	isIncomplete := func(result *Result) bool {
+		isFinding := r.check && result.isBehind() // A check that finds seqd behind has done its job.
+		return result.failed() && !isFinding
+	}
+	return r.Error == "" && !slices.ContainsFunc(r.Results, isIncomplete)
 }
 
 // Print writes a table of the results, the failures, and a conclusion. Only the warning about estimates follows that.
 func (r *Report) Print(out io.Writer) error {
-	var table, b strings.Builder
-	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tKIND\tSTORED\tRESULT\tDETAIL")
-
-	for _, result := range r.Results {
-		status := string(result.Status)
-		if result.isEstimated() {
-			status = "estimated"
-		}
-		if result.Resumed {
-			status += ", resumed"
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", result.label, cmp.Or(result.Kind, "-"), cmp.Or(result.Found, "-"), status, pgsql.Printable(result.Detail))
-	}
-
-	_ = w.Flush() // Writing to a strings.Builder cannot fail.
-	for line := range strings.Lines(table.String()) {
+	var b strings.Builder
+	for line := range strings.Lines(r.table()) {
 		b.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
 
@@ -163,6 +162,29 @@ func (r *Report) Print(out io.Writer) error {
 
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// table returns the results in aligned columns. A line can end with padding.
+func (r *Report) table() string {
+	var table strings.Builder
+	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NAME\tKIND\tSTORED\tRESULT\tDETAIL")
+
+	for _, result := range r.Results {
+		status := string(result.Status)
+		if result.isEstimated() {
+			status = "estimated"
+		}
+		if result.Resumed {
+			status += ", resumed"
+		}
+
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n",
+			result.label, cmp.Or(result.Kind, "-"), cmp.Or(result.Found, "-"), status, pgsql.Printable(result.Detail))
+	}
+
+	_ = w.Flush() // Writing to a strings.Builder cannot fail.
+	return table.String()
 }
 
 // notes returns the lines that do not fit in the table. Results that have failed for the same reason share a line.
@@ -182,7 +204,8 @@ func (r *Report) notes() (lines []string) {
 	}
 
 	for _, failure := range failures {
-		lines = append(lines, fmt.Sprintf("error: %s: %s", strings.Join(slices.Compact(labels[failure]), ", "), failure))
+		names := strings.Join(slices.Compact(labels[failure]), ", ")
+		lines = append(lines, fmt.Sprintf("error: %s: %s", names, failure))
 	}
 
 	if r.Error != "" {
@@ -203,11 +226,13 @@ func (r *Report) assignments(result *Result) (lines []string) {
 	}
 
 	for _, a := range result.Assignments {
-		lines = append(lines, fmt.Sprintf("%s: key %s: number %d %s assigned to document %s", result.label, quoteKey(a.Key), a.Number, verb, quoteKey(a.Request)))
+		lines = append(lines, fmt.Sprintf("%s: key %s: number %d %s assigned to document %s",
+			result.label, quoteKey(a.Key), a.Number, verb, quoteKey(a.Request)))
 	}
 
 	if more := result.Assigned - int64(len(result.Assignments)); more > 0 {
-		lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows", result.label, humanize.Comma(more)))
+		lines = append(lines, fmt.Sprintf("%s: and %s more, which sequence_requests shows",
+			result.label, humanize.Comma(more)))
 	}
 
 	return lines
@@ -274,7 +299,8 @@ func (r *Report) prediction() string {
 }
 
 func (r *Report) stillSuspended() string {
-	return "These sequences are not in the file, and stay suspended: " + strings.Join(r.Suspended, ", ") + ". Add them, and run the command again."
+	return "These sequences are not in the file, and stay suspended: " + strings.Join(r.Suspended, ", ") +
+		". Add them, and run the command again."
 }
 
 func (r *Result) isSuspended() bool { return r.sequence.isSuspended() }
@@ -307,13 +333,16 @@ var Gauges = [][2]string{
 
 // Prometheus returns the result of a check in the text format of Prometheus.
 func (r *Report) Prometheus(now time.Time) string {
-	m, number := promtext.Samples{}, map[bool]float64{true: 1}
+	number := map[bool]float64{false: 0, true: 1}
+
+	m := promtext.Samples{}
 	m.Add("up", number[r.Complete()])
 	m.Add("timestamp_seconds", float64(now.Unix()))
 
 	for _, result := range r.Results {
 		if result.isBehind() || result.Status == OK {
-			m.Add("ahead", number[result.isBehind()], "database", result.Database, "name", result.Name, "kind", result.Kind)
+			m.Add("ahead", number[result.isBehind()],
+				"database", result.Database, "name", result.Name, "kind", result.Kind)
 		}
 	}
 

@@ -44,7 +44,8 @@ func (r *run) resume(ctx context.Context) error {
 			}
 		}
 
-		d.resumed, result.Resumed = true, true
+		d.resumed = true
+		result.Resumed = true
 	}
 
 	return r.endHold(ctx)
@@ -65,12 +66,17 @@ func (j *ordinaryJob) margin(at sequence.State) uint64 {
 func (j *ordinaryJob) skipMargin(ctx context.Context) error {
 	d := j.sequence
 	at, err := d.position(ctx)
-	margin := j.margin(at)
-	if err != nil || margin == 0 {
+	if err != nil {
 		return err
 	}
 
-	sql := pgsql.Format("SELECT seqd.advance(%s, (%d)::int8)", d.regclass(), sequence.Skip(d.Params, at, margin).LastValue)
+	margin := j.margin(at)
+	if margin == 0 {
+		return nil
+	}
+
+	goal := sequence.Skip(d.Params, at, margin).LastValue
+	sql := pgsql.Format("SELECT seqd.advance(%s, (%d)::int8)", d.regclass(), goal)
 	if d.values == "shuffled" {
 		sql = pgsql.Format("SELECT seqd.resume(%s, %d)", d.regclass(), margin)
 	}
@@ -83,28 +89,32 @@ func (j *ordinaryJob) skipMargin(ctx context.Context) error {
 	return j.describeMove(ctx)
 }
 
-// listSuspended reports the sequences that are still suspended, or in a dry run those that would be. It returns the file's
-// own database.
+// listSuspended reports the sequences that are still suspended, or in a dry run those that would be. It returns the
+// file's own database.
 func (r *run) listSuspended(ctx context.Context) (*target, error) {
 	home, err := r.target(ctx, r.file.database)
 	if err != nil {
 		return nil, err
 	}
 
-	return home, r.eachDatabase(ctx, home, func(t *target) error {
-		return t.eachSuspended(ctx, func(name objectName, s suspension) {
-			isListed := slices.ContainsFunc(r.file.sequences, func(e sequenceEntry) bool { return e.objectName == name })
-			if !r.DryRun || !isListed {
-				r.report.HoldRemains = r.report.HoldRemains || s.cause == "held"
-				r.report.Suspended = append(r.report.Suspended, r.file.label(name))
-			}
-		})
-	})
+	note := func(name objectName, s suspension) {
+		isListed := slices.ContainsFunc(r.file.sequences, func(e sequenceEntry) bool { return e.objectName == name })
+		if r.DryRun && isListed {
+			return // A real run would have resumed it.
+		}
+
+		r.report.HoldRemains = r.report.HoldRemains || s.cause == "held"
+		r.report.Suspended = append(r.report.Suspended, r.file.label(name))
+	}
+
+	err = r.eachDatabase(ctx, home, func(t *target) error { return t.eachSuspended(ctx, note) })
+	return home, err
 }
 
 // errHoldNeedsSuperuser is the result of a run that could do everything but end the hold.
 var errHoldNeedsSuperuser = errors.New("only a superuser can end the hold. Connect as one, or have one run SELECT seqd.end_hold()")
 
+// previewEndOfHold is the dry run of endHold.
 func (r *run) previewEndOfHold(ctx context.Context) error {
 	home, err := r.listSuspended(ctx)
 	if err != nil || r.report.HoldRemains || !slices.ContainsFunc(r.report.Results, (*Result).wasHeld) {
@@ -113,11 +123,14 @@ func (r *run) previewEndOfHold(ctx context.Context) error {
 
 	var superuser bool
 	err = home.conn.QueryRow(ctx, "SELECT current_setting('is_superuser')::bool").Scan(&superuser)
-	if err == nil && !superuser {
+	if err != nil {
+		return err
+	}
+	if !superuser {
 		return errHoldNeedsSuperuser
 	}
 
-	return err
+	return nil
 }
 
 // endHold lists the sequences that are still suspended, and ends the hold unless one of them is held.
@@ -134,8 +147,12 @@ func (r *run) endHold(ctx context.Context) error {
 	}
 
 	var ended bool
-	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended) })
-	switch denied := pgclient.HasCode(err, "42501"); { // insufficient_privilege
+	err = home.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+		return tx.QueryRow(ctx, "SELECT seqd.end_hold()").Scan(&ended)
+	})
+
+	denied := pgclient.HasCode(err, "42501") // insufficient_privilege
+	switch {
 	case denied && slices.ContainsFunc(r.report.Results, (*Result).wasHeld):
 		return fmt.Errorf("the sequences are resumed, but %w", errHoldNeedsSuperuser)
 	case denied: // The setting is also on after a restore without a hold.
@@ -150,25 +167,39 @@ func (r *run) endHold(ctx context.Context) error {
 
 // eachDatabase visits the databases of the server. It warns about those that the role cannot open.
 func (r *run) eachDatabase(ctx context.Context, home *target, visit func(*target) error) error {
+	const sql = "SELECT datname FROM pg_database WHERE datallowconn ORDER BY datname <> current_database(), datname"
+
 	var names []string
 	var name string
-	err := home.conn.Each(ctx, "SELECT datname FROM pg_database WHERE datallowconn ORDER BY datname <> current_database(), datname",
-		[]any{&name}, func() { names = append(names, name) })
-	for i := 0; i < len(names) && err == nil; i++ {
-		_, inUse := r.targets[names[i]]
-		t, failure := r.target(ctx, names[i])
-		if failure != nil {
-			r.report.warn("cannot list the sequences of database %s: %s", pgsql.Identifier(names[i]), explain(failure))
-			err = ctx.Err()
-		} else {
-			err = visit(t)
-		}
+	if err := home.conn.Each(ctx, sql, []any{&name}, func() { names = append(names, name) }); err != nil {
+		return err
+	}
 
-		if !inUse && t.conn != nil { // A server can have more databases than connections.
-			t.conn.Close()
-			delete(r.targets, names[i])
+	for _, name := range names {
+		if err := r.visitDatabase(ctx, name, visit); err != nil {
+			return err
 		}
 	}
 
-	return err
+	return nil
+}
+
+// visitDatabase visits one database. It closes any connection that it has opened, because a server can have more
+// databases than connections.
+func (r *run) visitDatabase(ctx context.Context, name string, visit func(*target) error) error {
+	_, inUse := r.targets[name]
+	t, err := r.target(ctx, name)
+	if !inUse && t.conn != nil {
+		defer func() {
+			t.conn.Close()
+			delete(r.targets, name)
+		}()
+	}
+
+	if err != nil {
+		r.report.warn("cannot list the sequences of database %s: %s", pgsql.Identifier(name), explain(err))
+		return ctx.Err()
+	}
+
+	return visit(t)
 }

@@ -8,8 +8,8 @@ import (
 	"seqd/engine/fairshare"
 )
 
-// reserveKeyMemory returns a refusal unless seqd has room for the growth of a job, after that of the earlier ones. A load
-// that failed halfway would leave no room for the keys of other sequences. The advice says how to load less.
+// reserveKeyMemory returns a refusal unless seqd has room for the growth of a job, after that of the earlier ones. A
+// load that failed halfway would leave no room for the keys of other sequences. The advice says how to load less.
 func (r *run) reserveKeyMemory(ctx context.Context, t *target, label string, growth int64, advice string) error {
 	if growth == 0 {
 		return nil

@@ -28,8 +28,8 @@ type rowsJob struct {
 	changes  changes
 	pools    changes // for passPool
 
-	// input is a FROM item named u, which turns the parameters of arguments into the columns k0, k1 and so on, v, and the
-	// index i. The condition matches compares these keys with those of the table, which is named t.
+	// input is a FROM item named u, which turns the parameters of arguments into the columns k0, k1 and so on, v, and
+	// the index i. The condition matches compares these keys with those of the table, which is named t.
 	input, matches pgsql.Text
 	keys           []pgsql.Text // the keys of u, cast to the types of the table's columns
 }
@@ -50,40 +50,63 @@ func (j *rowsJob) validate(ctx context.Context) (err error) {
 		return err
 	}
 
-	types := map[string]pgsql.Text{}
-	var column, schema, name string
-	err = j.target.ask(ctx, func(ctx context.Context) error {
-		return j.target.conn.Each(ctx, `SELECT attname, nspname, typname FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_namespace n ON n.oid = typnamespace
-WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`, []any{&column, &schema, &name}, func() { types[column] = pgsql.Name(schema, name) },
-			pgsql.Name(e.schema, e.name).String())
-	})
+	types, err := j.columnTypes(ctx)
 	if err != nil {
 		return err
 	}
+	if len(types) == 0 {
+		return missing("seqd has no such table. Create it, or correct the file")
+	}
 
 	for _, column := range append(slices.Clone(e.key), e.column) {
-		if len(types) == 0 {
-			return missing("seqd has no such table. Create it, or correct the file")
-		} else if types[column] == "" {
+		if types[column] == "" {
 			return missing("the table has no column %s. Add it, or correct the file", pgsql.Identifier(column))
 		}
 	}
 
+	j.prepareSQL(types)
+
+	want := shape{useless: []string{"min"}}
+	for _, column := range e.key {
+		want.columns = append(want.columns, "key "+pgsql.Identifier(column).String())
+	}
+	want.columns = append(want.columns, "number")
+
+	j.evidence, err = j.run.describe(ctx, j.label, e.queries, want)
+	return err
+}
+
+// columnTypes returns the type of each column of the table. The map is empty if seqd has no such table.
+func (j *rowsJob) columnTypes(ctx context.Context) (map[string]pgsql.Text, error) {
+	const sql = "SELECT attname, nspname, typname FROM pg_attribute " +
+		"JOIN pg_type t ON t.oid = atttypid JOIN pg_namespace n ON n.oid = typnamespace\n" +
+		"WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped"
+	table := pgsql.Name(j.entry.schema, j.entry.name).String()
+
+	types := map[string]pgsql.Text{}
+	var column, schema, name string
+	addType := func() { types[column] = pgsql.Name(schema, name) }
+
+	err := j.target.ask(ctx, func(ctx context.Context) error {
+		return j.target.conn.Each(ctx, sql, []any{&column, &schema, &name}, addType, table)
+	})
+	return types, err
+}
+
+// prepareSQL sets j.input, j.matches and j.keys, given the types of the table's columns.
+func (j *rowsJob) prepareSQL(types map[string]pgsql.Text) {
 	var arrays, names []pgsql.Text
-	var want []string
 	j.matches = "true"
-	for i, column := range e.key {
-		arrays, names = append(arrays, pgsql.Format("$%d::text[]", i+1)), append(names, pgsql.Format("k%d", i))
+	for i, column := range j.entry.key {
+		arrays = append(arrays, pgsql.Format("$%d::text[]", i+1))
+		names = append(names, pgsql.Format("k%d", i))
 		j.keys = append(j.keys, pgsql.Format("u.k%d::%s", i, types[column]))
 		j.matches += pgsql.Format(" AND t.%s = %s", pgsql.Identifier(column), j.keys[i])
-		want = append(want, "key "+pgsql.Identifier(column).String())
 	}
 
-	j.input = pgsql.Format("unnest(%s) WITH ORDINALITY u (%s)",
-		pgsql.Join(append(arrays, pgsql.Format("$%d::int8[]", len(e.key)+1)), ", "), pgsql.Join(append(names, "v", "i"), ", "))
-
-	j.evidence, err = j.run.describe(ctx, j.label, e.queries, shape{append(want, "number"), []string{"min"}})
-	return err
+	arrays = append(arrays, pgsql.Format("$%d::int8[]", len(j.entry.key)+1))
+	names = append(names, "v", "i")
+	j.input = pgsql.Format("unnest(%s) WITH ORDINALITY u (%s)", pgsql.Join(arrays, ", "), pgsql.Join(names, ", "))
 }
 
 // arguments returns the parameters of j.input.
@@ -144,22 +167,14 @@ func (j *rowsJob) verify(ctx context.Context) error {
 	return j.run.stillWritten(c.Detail)
 }
 
-// compare passes all records to a comparison. A check waits for a row that is behind, because its transaction may commit
-// after the number was stored.
+// compare passes all records to a comparison. A check waits for a row that is behind, because its transaction may
+// commit after the number was stored.
 func (j *rowsJob) compare(ctx context.Context, c *comparison) error {
+	defer c.finish("row")
+
 	err := j.run.eachBatch(ctx, j.queries(), func(batch []record) error {
-		last, err := j.lookUp(ctx, batch)
-		isPending := func(r record) bool {
-			value, exists := last[r.Key]
-			return !exists || value < r.Number
-		}
-
-		mayWait, deadline := c.load == nil && c.Ahead == 0, time.Now().Add(j.run.Waits.Commit)
-		for err == nil && mayWait && slices.ContainsFunc(batch, isPending) && time.Now().Before(deadline) {
-			time.Sleep(pollInterval)
-			last, err = j.lookUp(ctx, batch)
-		}
-
+		mayWait := c.load == nil && c.Ahead == 0
+		last, err := j.awaitCounters(ctx, batch, mayWait)
 		if err != nil {
 			return err
 		}
@@ -167,35 +182,61 @@ func (j *rowsJob) compare(ctx context.Context, c *comparison) error {
 		j.run.progress(": " + phrase.GroupedCount(c.Count, "row"))
 		return c.addBatch(batch, last, nil)
 	})
-	if err == nil {
-		err = c.endKey(true)
+	if err != nil {
+		return err
 	}
 
-	c.finish("row")
-	return err
+	return c.endKey(true)
+}
+
+// awaitCounters is like lookUp. If mayWait is set, it polls for up to Waits.Commit while a counter is behind.
+func (j *rowsJob) awaitCounters(ctx context.Context, batch []record, mayWait bool) (map[string]int64, error) {
+	last, err := j.lookUp(ctx, batch)
+	if err != nil || !mayWait {
+		return last, err
+	}
+
+	isPending := func(r record) bool {
+		value, exists := last[r.Key]
+		return !exists || value < r.Number
+	}
+
+	deadline := time.Now().Add(j.run.Waits.Commit)
+	for slices.ContainsFunc(batch, isPending) && time.Now().Before(deadline) {
+		time.Sleep(pollInterval)
+		if last, err = j.lookUp(ctx, batch); err != nil {
+			return last, err
+		}
+	}
+
+	return last, nil
 }
 
 // lookUp returns the counter of each key in a batch that has one.
 func (j *rowsJob) lookUp(ctx context.Context, batch []record) (map[string]int64, error) {
-	e, last := j.entry, map[string]int64{}
+	e := j.entry
+	sql := pgsql.Format("SELECT u.i, count(*), min(t.%s::int8) FROM %s JOIN %s t ON %s GROUP BY u.i",
+		pgsql.Identifier(e.column), j.input, pgsql.Name(e.schema, e.name), j.matches)
+
+	last := map[string]int64{}
 	var index, rows int
 	var value *int64
 	var ambiguous error
-
-	read := func(ctx context.Context, tx pgclient.Tx) error {
-		tx.UseNamed(e.schema, e.name)
-		return tx.Each(ctx, pgsql.Format("SELECT u.i, count(*), min(t.%s::int8) FROM %s JOIN %s t ON %s GROUP BY u.i",
-			pgsql.Identifier(e.column), j.input, pgsql.Name(e.schema, e.name), j.matches), []any{&index, &rows, &value}, func() {
-			if key := batch[index-1].Key; rows > 1 {
-				ambiguous = refuse(`%d rows have the key %s. List all columns that identify a row under "key"`, rows, quoteKey(key))
-			} else if value != nil {
-				last[key] = *value
-			}
-		}, j.arguments(batch)...)
+	addCounter := func() {
+		key := batch[index-1].Key
+		if rows > 1 {
+			ambiguous = refuse(`%d rows have the key %s. List all columns that identify a row under "key"`,
+				rows, quoteKey(key))
+		} else if value != nil {
+			last[key] = *value
+		}
 	}
 
 	err := j.target.ask(ctx, func(ctx context.Context) error {
-		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error { return read(ctx, tx) })
+		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
+			tx.UseNamed(e.schema, e.name)
+			return tx.Each(ctx, sql, []any{&index, &rows, &value}, addCounter, j.arguments(batch)...)
+		})
 	})
 
 	return last, cmp.Or(refuseIfDenied(err), ambiguous)
@@ -205,34 +246,55 @@ func (j *rowsJob) advance(ctx context.Context) error { return j.load(ctx, &j.cha
 
 func (j *rowsJob) passPool(ctx context.Context) error { return j.load(ctx, &j.pools) }
 
+// load applies changes to seqd, with one transaction for each batch.
 func (j *rowsJob) load(ctx context.Context, c *changes) error {
-	e := j.entry
-	table, counter := pgsql.Name(e.schema, e.name), pgsql.Identifier(e.column)
-	var columns, names []pgsql.Text
-	for i, column := range e.key {
-		columns, names = append(columns, pgsql.Identifier(column)), append(names, pgsql.Format("k%d", i))
-	}
-
-	// Several records can belong to one row, so combine them.
-	wanted := pgsql.Format("(SELECT %s FROM %s GROUP BY %s) u (%s)", pgsql.Join(append(slices.Clone(j.keys), "max(v)"), ", "), j.input,
-		pgsql.Join(append(slices.Clone(j.keys), "v IS NULL"), ", "), pgsql.Join(append(names, "v"), ", "))
-	update := pgsql.Format("UPDATE %s t SET %s = u.v FROM %s WHERE %s AND (t.%[2]s IS NULL OR t.%[2]s < u.v)", table, counter, wanted, j.matches)
-	insert := pgsql.Format("INSERT INTO %s (%s) SELECT * FROM %s WHERE NOT EXISTS (SELECT FROM %[1]s t WHERE %[4]s)",
-		table, pgsql.Join(append(columns, counter), ", "), wanted, j.matches)
-
+	insert, update := j.loadStatements()
 	err := c.each(func(batch []record) error {
 		return j.target.conn.Transact(ctx, lockTimeout, func(tx pgclient.Tx) error {
-			tx.UseNamed(e.schema, e.name)
-			// A row that another session commits between the two statements is then still updated.
+			tx.UseNamed(j.entry.schema, j.entry.name)
+
+			// Insert first, so that a row that another session commits between the two statements is still updated.
 			if err := tx.Exec(ctx, insert, j.arguments(batch)...); err != nil {
 				return err
 			}
 			return tx.Exec(ctx, update, j.arguments(batch)...)
 		})
 	})
-	if err == nil && j.Status == Ahead {
-		j.Status, j.Detail = Advanced, phrase.GroupedCount(j.Ahead, "row")
+	if err != nil {
+		return err
 	}
 
-	return err
+	if j.Status == Ahead {
+		j.Status = Advanced
+		j.Detail = phrase.GroupedCount(j.Ahead, "row")
+	}
+
+	return nil
+}
+
+// loadStatements returns the statements that insert the missing rows of a batch, and update the rows that are behind.
+func (j *rowsJob) loadStatements() (insert, update pgsql.Text) {
+	e := j.entry
+	table := pgsql.Name(e.schema, e.name)
+	counter := pgsql.Identifier(e.column)
+
+	var columns, names []pgsql.Text
+	for i, column := range e.key {
+		columns = append(columns, pgsql.Identifier(column))
+		names = append(names, pgsql.Format("k%d", i))
+	}
+	columns = append(columns, counter)
+	names = append(names, "v")
+
+	// Several records can belong to one row, so combine them.
+	selected := append(slices.Clone(j.keys), "max(v)")
+	groups := append(slices.Clone(j.keys), "v IS NULL")
+	wanted := pgsql.Format("(SELECT %s FROM %s GROUP BY %s) u (%s)",
+		pgsql.Join(selected, ", "), j.input, pgsql.Join(groups, ", "), pgsql.Join(names, ", "))
+
+	insert = pgsql.Format("INSERT INTO %s (%s) SELECT * FROM %s WHERE NOT EXISTS (SELECT FROM %[1]s t WHERE %[4]s)",
+		table, pgsql.Join(columns, ", "), wanted, j.matches)
+	update = pgsql.Format("UPDATE %s t SET %s = u.v FROM %s WHERE %s AND (t.%[2]s IS NULL OR t.%[2]s < u.v)",
+		table, counter, wanted, j.matches)
+	return insert, update
 }

@@ -8,7 +8,8 @@ import (
 	"seqd/protocol/phrase"
 )
 
-// furthestID is the ID that a sequence reaches last, with its position. The two differ only if the sequence is shuffled.
+// furthestID is the ID that a sequence reaches last, with its position. The two differ only if the sequence is
+// shuffled.
 type furthestID struct{ id, position int64 }
 
 // search is one reading of the queries of an ordinary counter.
@@ -21,27 +22,29 @@ type search struct {
 	positions *move // of the shuffled IDs
 }
 
-// search runs all queries. If ownOnly is set, it ignores the IDs of another, interleaved generator, which may be far ahead.
-// Advancing passes them too, because an application that reserves a block with each call stores the values between those
-// of the sequence.
+// search runs all queries. If ownOnly is set, it ignores the IDs of another, interleaved generator, which may be far
+// ahead. Advancing passes them too, because an application that reserves a block with each call stores the values
+// between those of the sequence.
 func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error) {
-	d, s := j.sequence, &search{ordinaryJob: j}
-	var err error
-	var filter pgsql.Text
+	d := j.sequence
+	s := &search{ordinaryJob: j}
 
-	if filters := ownOnly && isInterleaved(d.Params); filters || d.values == "shuffled" {
+	var filter pgsql.Text
+	needsFilter := ownOnly && isInterleaved(d.Params)
+	if needsFilter || d.values == "shuffled" {
 		at, err := d.position(ctx)
 		if err != nil {
 			return nil, err
 		}
 
-		if filters {
+		if needsFilter {
 			filter = pgsql.Format(" WHERE (v::numeric - (%d)) %% (%d) = 0", at.LastValue, d.Increment)
 		} else {
 			s.positions = newMove(d.Params, at, d.Max, d.Max, j.run.MaxGap)
 		}
 	}
 
+	var err error
 	for _, q := range j.entry.ordinary {
 		if d.values == "shuffled" {
 			err = s.findShuffled(ctx, q)
@@ -57,6 +60,7 @@ func (j *ordinaryJob) search(ctx context.Context, ownOnly bool) (*search, error)
 	return s, err
 }
 
+// note keeps an ID if it is the furthest so far.
 func (s *search) note(id, position int64) {
 	if s.furthest == nil || isAhead(s.sequence.Params, after(s.furthest.position), position) {
 		s.furthest = &furthestID{id, position}
@@ -81,7 +85,8 @@ func (s *search) findShuffled(ctx context.Context, q query) error {
 	d := s.sequence
 	batch := make([]int64, 0, shuffledBatch)
 
-	err := s.run.eachNumber(ctx, q, pgsql.Format("SELECT v::pg_catalog.int8 FROM (%s) q (v) WHERE v >= (%d)", q.sql, d.Min), func(id int64) error {
+	sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (%s) q (v) WHERE v >= (%d)", q.sql, d.Min)
+	err := s.run.eachNumber(ctx, q, sql, func(id int64) error {
 		if err := checkRange(d.Params, id); err != nil {
 			return err
 		}
@@ -109,10 +114,14 @@ func (s *search) locate(ctx context.Context, ids []int64) error {
 	s.run.progress(": " + phrase.GroupedCount(s.count, "ID"))
 
 	var id, position int64
-	return refuseIfDenied(d.target.ask(ctx, func(ctx context.Context) error {
-		return d.target.conn.Each(ctx, "SELECT v, seqd.position_of("+d.regclass()+", v) FROM unnest($1::int8[]) v", []any{&id, &position}, func() {
-			s.note(id, position)
-			s.positions.add(position)
-		}, ids)
-	}))
+	addPosition := func() {
+		s.note(id, position)
+		s.positions.add(position)
+	}
+
+	sql := "SELECT v, seqd.position_of(" + d.regclass() + ", v) FROM unnest($1::int8[]) v"
+	err := d.target.ask(ctx, func(ctx context.Context) error {
+		return d.target.conn.Each(ctx, sql, []any{&id, &position}, addPosition, ids)
+	})
+	return refuseIfDenied(err)
 }

@@ -74,7 +74,8 @@ func (r *run) connect(ctx context.Context, name string, s *source) (err error) {
 	}
 
 	if standby && !r.Check {
-		r.report.warn("database %s is a standby, which may lack the latest IDs. Connect to the primary", pgsql.Printable(name))
+		r.report.warn("database %s is a standby, which may lack the latest IDs. Connect to the primary",
+			pgsql.Printable(name))
 		if !s.isSeqd {
 			return r.awaitReplay(ctx, s.conn)
 		}
@@ -109,10 +110,10 @@ func (r *run) describe(ctx context.Context, label string, queries []query, want 
 		}
 
 		columns, err := conn.Describe(ctx, q.sql)
-		if err == nil {
-			err = want.check(q.sql, columns)
-		}
 		if err != nil {
+			return nil, q.wrap(err)
+		}
+		if err := want.check(q.sql, columns); err != nil {
 			return nil, q.wrap(err)
 		}
 
@@ -125,15 +126,19 @@ func (r *run) describe(ctx context.Context, label string, queries []query, want 
 // textAdvice explains why a cast of the aggregate is no remedy for a column of text.
 const textAdvice = "max() and min() compare text by its characters, so '999' is after '1000'. Remove the aggregate, and add ::bigint to the column"
 
+// check returns an error unless a query, whose result has the given columns, fits the shape.
 func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 	if len(columns) != len(s.columns) {
-		return fmt.Errorf("the query returns %s, but this entry needs %d: %s", phrase.GroupedCount(int64(len(columns)), "column"), len(s.columns), strings.Join(s.columns, ", "))
+		return fmt.Errorf("the query returns %s, but this entry needs %d: %s",
+			phrase.GroupedCount(int64(len(columns)), "column"), len(s.columns), strings.Join(s.columns, ", "))
 	}
 
 	for i, c := range columns {
-		types, cast := textTypes, "text"
+		types := textTypes
+		cast := "text"
 		if i == len(columns)-1 {
-			types, cast = numberTypes, "bigint"
+			types = numberTypes
+			cast = "bigint"
 		}
 		if slices.Contains(types, c.Type) {
 			continue
@@ -144,19 +149,27 @@ func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 			advice = textAdvice
 		}
 
-		return fmt.Errorf("column %d (%s) is the %s, and must have the type %s. %s", i+1, pgsql.Identifier(c.Name), s.columns[i], cast, advice)
+		return fmt.Errorf("column %d (%s) is the %s, and must have the type %s. %s",
+			i+1, pgsql.Identifier(c.Name), s.columns[i], cast, advice)
 	}
 
+	return s.checkAggregates(sql, columns)
+}
+
+// checkAggregates returns an error if a query computes its number with one of the useless aggregates.
+func (s shape) checkAggregates(sql pgsql.Text, columns []pgclient.Column) error {
 	used := []string{columns[len(columns)-1].Name} // A column is named after its aggregate, unless it has an alias.
 	for _, list := range selectList.FindAllString(sql.String(), -1) {
 		if calls := aggregate.FindAllStringSubmatch(list, -1); calls != nil {
-			used = append(used, strings.ToLower(calls[len(calls)-1][1]))
+			lastCall := calls[len(calls)-1]
+			used = append(used, strings.ToLower(lastCall[1]))
 		}
 	}
 
 	for _, name := range s.useless {
 		if slices.Contains(used, name) {
-			return fmt.Errorf("the result of %s() does not show how far this sequence was used. Select all IDs, and the command finds the furthest one", name)
+			return fmt.Errorf("the result of %s() does not show how far this sequence was used. Select all IDs, and the command finds the furthest one",
+				name)
 		}
 	}
 
@@ -165,18 +178,20 @@ func (s shape) check(sql pgsql.Text, columns []pgclient.Column) error {
 
 // wrap adds the query's place to an error.
 func (q query) wrap(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
+
 	text := explain(err)
 	if strings.Contains(text, "row-level security") {
 		text += ". Connect as a role that has BYPASSRLS"
-	}
-	if errors.Is(err, context.Canceled) {
-		return err
 	}
 
 	return fmt.Errorf("line %d, database %s: %s", q.line, pgsql.Printable(q.database), text)
 }
 
-// eachNumber runs sql, which is derived from q and returns one bigint column, and calls visit for each value except NULL.
+// eachNumber runs sql, which is derived from q and returns one bigint column, and calls visit for each value except
+// NULL.
 func (r *run) eachNumber(ctx context.Context, q query, sql pgsql.Text, visit func(int64) error) error {
 	conn, err := r.source(ctx, q.database)
 	if err != nil {

@@ -40,7 +40,8 @@ func (c *changes) flush() error {
 		return fmt.Errorf("cannot write a temporary file; set TMPDIR to a directory with enough space: %w", err)
 	}
 
-	c.offsets, c.pending = append(c.offsets, offset), nil
+	c.offsets = append(c.offsets, offset)
+	c.pending = nil
 	return nil
 }
 
@@ -48,9 +49,11 @@ func (c *changes) flush() error {
 func (c *changes) each(visit func([]record) error) error {
 	for _, offset := range c.offsets {
 		var batch []record
-		if err := gob.NewDecoder(io.NewSectionReader(c.spool.file, offset, c.spool.size-offset)).Decode(&batch); err != nil {
+		section := io.NewSectionReader(c.spool.file, offset, c.spool.size-offset)
+		if err := gob.NewDecoder(section).Decode(&batch); err != nil {
 			return fmt.Errorf("cannot read a temporary file: %w", err)
 		}
+
 		if err := visit(batch); err != nil {
 			return err
 		}
@@ -59,12 +62,15 @@ func (c *changes) each(visit func([]record) error) error {
 	return nil
 }
 
+// write appends a batch to the file, and returns the offset at which it starts.
 func (s *spool) write(batch []record) (offset int64, err error) {
 	if s.file == nil {
 		if s.file, err = os.CreateTemp("", "seqd-advance-"); err != nil {
 			return 0, err
 		}
-		_ = os.Remove(s.file.Name()) // Leave no file after a kill. If an open file cannot be removed, close tries again.
+
+		// Leave no file after a kill. If an open file cannot be removed, close tries again.
+		_ = os.Remove(s.file.Name())
 	}
 
 	var encoded bytes.Buffer
@@ -72,13 +78,16 @@ func (s *spool) write(batch []record) (offset int64, err error) {
 		return 0, err
 	}
 
-	n, err := s.file.WriteAt(encoded.Bytes(), s.size)
-	offset, s.size = s.size, s.size+int64(n)
+	offset = s.size
+	n, err := s.file.WriteAt(encoded.Bytes(), offset)
+	s.size += int64(n)
 	return offset, err
 }
 
 func (s *spool) close() {
 	if s.file != nil {
-		_, _ = s.file.Close(), os.Remove(s.file.Name()) // The content is no longer needed.
+		// The content is no longer needed, so errors do not matter.
+		_ = s.file.Close()
+		_ = os.Remove(s.file.Name())
 	}
 }

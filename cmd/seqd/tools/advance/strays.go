@@ -22,12 +22,12 @@ const (
 	fewIDs = 100 // the number of IDs that can be strays
 	// A gap is wide if it exceeds both this fraction of the remaining range, and this many values.
 	wideGap = 100
-	// maxSpans limits the memory of a move. It misses gaps that are less than this fraction of its length, and notices a
-	// repeated ID only among this many.
+	// maxSpans limits the memory of a move. It misses gaps that are less than this fraction of its length, and notices
+	// a repeated ID only among this many.
 	maxSpans = 100000
 )
 
-// move is the way of a counter to the furthest ID, with the IDs on it. It measures them by their distance from the start.
+// move holds the IDs between a counter and the furthest ID. It measures them by their distance from the start.
 // For a shuffled sequence, all values are positions.
 type move struct {
 	params sequence.Params
@@ -47,9 +47,16 @@ type span struct{ first, last, count uint64 }
 
 // newMove returns a move that ends at the value "to", or before it. The range ends at limit.
 func newMove(p sequence.Params, from sequence.State, to, limit int64, maxGap *uint64) *move {
-	m := &move{params: p, from: from, room: sequence.Distance(from.LastValue, limit), spans: map[uint64]span{}, seen: map[uint64]bool{}, earlier: from.IsCalled}
-	step := sequence.Distance(p.Increment, 0)
+	m := &move{
+		params:  p,
+		from:    from,
+		room:    sequence.Distance(from.LastValue, limit),
+		spans:   map[uint64]span{},
+		seen:    map[uint64]bool{},
+		earlier: from.IsCalled,
+	}
 
+	step := sequence.Distance(p.Increment, 0)
 	m.width = max(m.room/wideGap, min(step, m.room/wideGap+1)*wideGap)
 	if maxGap != nil {
 		m.maxGap = new(max(*maxGap, step))
@@ -71,6 +78,7 @@ func (m *move) isFar(to int64) bool {
 // exhausts reports whether less than a thousandth of the range remains after a distance.
 func (m *move) exhausts(d uint64) bool { return d >= m.room-m.room/1000 }
 
+// add records a stored ID.
 func (m *move) add(value int64) {
 	if !isAhead(m.params, m.from, value) {
 		m.earlier = true
@@ -85,12 +93,13 @@ func (m *move) add(value int64) {
 		m.seen[d] = true
 	}
 
-	s, exists := m.spans[d/m.width]
+	index := d / m.width
+	s, exists := m.spans[index]
 	if !exists {
 		s.first = d
 	}
 
-	m.spans[d/m.width] = span{min(s.first, d), max(s.last, d), s.count + 1}
+	m.spans[index] = span{first: min(s.first, d), last: max(s.last, d), count: s.count + 1}
 	m.count++
 }
 
@@ -113,7 +122,8 @@ func (m *move) findStrays() *int64 {
 			return new(m.valueAt(s.first))
 		}
 
-		isFew := count <= fewIDs || m.exhausts(m.spans[order[len(order)-1]].last)
+		lastSpan := m.spans[order[len(order)-1]]
+		isFew := count <= fewIDs || m.exhausts(lastSpan.last)
 		if m.maxGap == nil && isFew && gap > m.width {
 			wasted += gap
 			found = new(m.valueAt(s.first))
@@ -129,10 +139,13 @@ func (m *move) findStrays() *int64 {
 
 // isLateStart reports whether all IDs are close together, and leave a tenth of the range. They then stray from nothing.
 func (m *move) isLateStart(order []uint64) bool {
-	first, last := m.spans[order[0]].first, m.spans[order[len(order)-1]].last
-	return !m.earlier && last-first <= m.width && m.room-min(last, m.room) >= m.room/10
+	first := m.spans[order[0]].first
+	last := m.spans[order[len(order)-1]].last
+	remaining := m.room - min(last, m.room)
+	return !m.earlier && last-first <= m.width && remaining >= m.room/10
 }
 
+// valueAt returns the value at a distance from the start.
 func (m *move) valueAt(d uint64) int64 {
 	if m.params.Increment < 0 {
 		d = -d
@@ -140,8 +153,8 @@ func (m *move) valueAt(d uint64) int64 {
 	return m.from.LastValue + int64(d)
 }
 
-// isScattered reports whether the positions of shuffled IDs reach the last tenth of the range, but fill less than half of the
-// way. Those of another secret do, however many there are.
+// isScattered reports whether the positions of shuffled IDs reach the last tenth of the range, but fill less than half
+// of the way. Those of another secret do, however many there are.
 func (m *move) isScattered(to int64) bool {
 	d := sequence.Distance(m.from.LastValue, to)
 	return m.maxGap == nil && d > m.room-m.room/10 && m.count < d/2
@@ -150,7 +163,8 @@ func (m *move) isScattered(to int64) bool {
 // refusal returns the error for a move to a value. The problem is a clause about its IDs.
 func (m *move) refusal(to int64, problem string) error {
 	d := sequence.Distance(m.from.LastValue, to)
-	effect := fmt.Sprintf("use up %.0f%% of the remaining range", 100*float64(d)/float64(max(m.room, 1)))
+	percent := 100 * float64(d) / float64(max(m.room, 1))
+	effect := fmt.Sprintf("use up %.0f%% of the remaining range", percent)
 	if m.maxGap != nil {
 		effect = "cross a gap that exceeds --max-gap"
 	}
@@ -160,15 +174,19 @@ func (m *move) refusal(to int64, problem string) error {
 }
 
 // checkMove returns a refusal if a counter would pass strays on its way to a stored ID. Each query returns one column.
-func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequence.State, to int64, queries []query) error {
+func (e *evidence) checkMove(
+	ctx context.Context, p sequence.Params, from sequence.State, to int64, queries []query,
+) error {
 	m := newMove(p, from, to, end(e.storable(p)), e.run.MaxGap)
 	if !m.isFar(to) {
 		return nil
 	}
 
-	notLater, order := pgsql.Text("<="), pgsql.Text("DESC")
+	notLater := pgsql.Text("<=")
+	order := pgsql.Text("DESC")
 	if p.Increment < 0 {
-		notLater, order = ">=", "ASC"
+		notLater = ">="
+		order = "ASC"
 	}
 
 	condition := pgsql.Format("v %s (%d)", notLater, to) // A later ID was stored a moment ago.
@@ -177,7 +195,8 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 	}
 
 	for _, q := range queries {
-		sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (SELECT DISTINCT v FROM (%s) q (v) WHERE %s) q", q.sql, condition)
+		sql := pgsql.Format("SELECT v::pg_catalog.int8 FROM (SELECT DISTINCT v FROM (%s) q (v) WHERE %s) q",
+			q.sql, condition)
 		err := e.run.eachNumber(ctx, q, sql, func(id int64) error {
 			m.add(id)
 			return nil
@@ -201,7 +220,8 @@ func (e *evidence) checkMove(ctx context.Context, p sequence.Params, from sequen
 // storable limits the range of a sequence to the type of the stored IDs.
 func (e *evidence) storable(p sequence.Params) sequence.Params {
 	if lowest, highest := e.widest.Bounds(); lowest <= p.Start && p.Start <= highest {
-		p.Min, p.Max = max(p.Min, lowest), min(p.Max, highest)
+		p.Min = max(p.Min, lowest)
+		p.Max = min(p.Max, highest)
 	}
 	return p
 }

@@ -71,7 +71,6 @@ func (t *target) ask(ctx context.Context, f func(context.Context) error) error {
 	defer cancel()
 
 	err := f(limited)
-
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		r.silent = fmt.Errorf("seqd has not answered for %v. Run seqd health", r.Waits.Timeout)
 		return r.silent
@@ -80,6 +79,7 @@ func (t *target) ask(ctx context.Context, f func(context.Context) error) error {
 	return err
 }
 
+// open connects to the database, and reads its sequences.
 func (t *target) open(ctx context.Context) (err error) {
 	t.conn, err = pgclient.ConnectNodeTo(ctx, t.run.file.seqd, t.name)
 	if errors.As(err, new(pgclient.NoDatabaseError)) {
@@ -89,9 +89,11 @@ func (t *target) open(ctx context.Context) (err error) {
 		return fmt.Errorf("seqd: %w", err)
 	}
 
-	if isSeqd, err := t.conn.IsSeqd(ctx); err != nil {
+	isSeqd, err := t.conn.IsSeqd(ctx)
+	if err != nil {
 		return err
-	} else if !isSeqd {
+	}
+	if !isSeqd {
 		return fmt.Errorf("%s is not a seqd server; check the host and the port", pgclient.Where(t.conn))
 	}
 
@@ -99,21 +101,32 @@ func (t *target) open(ctx context.Context) (err error) {
 		return err
 	}
 
+	return t.readSequences(ctx)
+}
+
+// readSequences reads the definition, the key statistics and the suspension of each sequence.
+func (t *target) readSequences(ctx context.Context) error {
 	byOID := map[uint32]*definition{}
-	err = t.eachDefinition(ctx, "true", func(d definition) {
-		t.sequences, t.byName[d.objectName], byOID[d.oid] = append(t.sequences, &d), &d, &d
+	err := t.eachDefinition(ctx, "true", func(d definition) {
+		t.sequences = append(t.sequences, &d)
+		t.byName[d.objectName] = &d
+		byOID[d.oid] = &d
 	})
 	if err != nil {
 		return err
 	}
 
+	const sql = "SELECT sequence::oid, coalesce(keys, 0), coalesce(requests, 0), coalesce(key_offset, 0) " +
+		"FROM seqd.stat_keys()"
+
 	var row definition
-	err = t.conn.Each(ctx, "SELECT sequence::oid, coalesce(keys, 0), coalesce(requests, 0), coalesce(key_offset, 0) FROM seqd.stat_keys()",
-		[]any{&row.oid, &row.keys, &row.requests, &row.keyOffset}, func() {
-			if d := byOID[row.oid]; d != nil {
-				d.keys, d.requests, d.keyOffset = row.keys, row.requests, row.keyOffset
-			}
-		})
+	err = t.conn.Each(ctx, sql, []any{&row.oid, &row.keys, &row.requests, &row.keyOffset}, func() {
+		if d := byOID[row.oid]; d != nil {
+			d.keys = row.keys
+			d.requests = row.requests
+			d.keyOffset = row.keyOffset
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -128,18 +141,30 @@ func (t *target) open(ctx context.Context) (err error) {
 
 // eachDefinition visits the sequences that meet a condition on pg_sequence, in the order of their names.
 func (t *target) eachDefinition(ctx context.Context, condition pgsql.Text, visit func(definition)) error {
+	sql := "SELECT c.oid, nspname, relname, seqstart, seqincrement, seqmin, seqmax, seqcycle, " +
+		pginspect.ValuesSQL + ",\n" +
+		"  coalesce(substring(label, 'retain=([^ ]+)'), ''), " +
+		"coalesce(has_sequence_privilege(c.oid, 'UPDATE'), false)\n" +
+		"FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid JOIN pg_namespace n ON n.oid = relnamespace\n" +
+		"LEFT JOIN pg_seclabel ON objoid = c.oid AND provider = 'seqd' " +
+		"WHERE relpersistence <> 't' AND " + condition + " ORDER BY nspname, relname"
+
 	d := definition{objectName: objectName{database: t.name}, target: t}
-	return t.conn.Each(ctx, `SELECT c.oid, nspname, relname, seqstart, seqincrement, seqmin, seqmax, seqcycle, `+pginspect.ValuesSQL+`,
-  coalesce(substring(label, 'retain=([^ ]+)'), ''), coalesce(has_sequence_privilege(c.oid, 'UPDATE'), false)
-FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid JOIN pg_namespace n ON n.oid = relnamespace
-LEFT JOIN pg_seclabel ON objoid = c.oid AND provider = 'seqd' WHERE relpersistence <> 't' AND `+condition+` ORDER BY nspname, relname`,
-		[]any{&d.oid, &d.schema, &d.name, &d.Start, &d.Increment, &d.Min, &d.Max, &d.Cycle, &d.values, &d.retain, &d.updatable}, func() { visit(d) })
+	into := []any{
+		&d.oid, &d.schema, &d.name, &d.Start, &d.Increment, &d.Min, &d.Max, &d.Cycle,
+		&d.values, &d.retain, &d.updatable,
+	}
+	return t.conn.Each(ctx, sql, into, func() { visit(d) })
 }
 
+// eachSuspended visits the suspended sequences, in the order of their names.
 func (t *target) eachSuspended(ctx context.Context, visit func(objectName, suspension)) error {
-	name, s := objectName{database: t.name}, suspension{}
-	return t.conn.Each(ctx, "SELECT schemaname, sequencename, missing, cause, hint FROM seqd.suspended_sequences() ORDER BY 1, 2",
-		[]any{&name.schema, &name.name, &s.missing, &s.cause, &s.hint}, func() { visit(name, s) })
+	const sql = "SELECT schemaname, sequencename, missing, cause, hint FROM seqd.suspended_sequences() ORDER BY 1, 2"
+
+	var s suspension
+	name := objectName{database: t.name}
+	into := []any{&name.schema, &name.name, &s.missing, &s.cause, &s.hint}
+	return t.conn.Each(ctx, sql, into, func() { visit(name, s) })
 }
 
 // change runs statements in a transaction.
@@ -155,14 +180,17 @@ func (r *run) find(ctx context.Context, e sequenceEntry) (*definition, error) {
 	}
 
 	d := t.byName[e.objectName]
-	switch {
-	case d == nil:
+	if d == nil {
 		for _, other := range t.sequences {
 			if strings.EqualFold(other.name, e.name) {
-				return nil, missing("seqd has no such sequence. If you mean %s, write %s", r.file.label(other.objectName), scalar(r.file.spell(other.objectName)))
+				return nil, missing("seqd has no such sequence. If you mean %s, write %s",
+					r.file.label(other.objectName), scalar(r.file.spell(other.objectName)))
 			}
 		}
 		return nil, missing("seqd has no such sequence. Create it, or correct the file")
+	}
+
+	switch {
 	case d.suspension.missing == "secret":
 		return d, refuse("the sequence's secret is missing. %s", pgsql.Printable(d.suspension.hint))
 	case d.Cycle && len(e.ordinary)+len(e.withKey) > 0:
@@ -184,7 +212,8 @@ func (d *definition) refresh(ctx context.Context) (changed bool, err error) {
 	err = d.target.ask(ctx, func(ctx context.Context) error {
 		return d.target.eachDefinition(ctx, pgsql.Format("seqrelid = %d::oid", d.oid), func(now definition) {
 			changed = now.Params != d.Params || now.values != d.values
-			d.Params, d.values = now.Params, now.values
+			d.Params = now.Params
+			d.values = now.values
 		})
 	})
 
@@ -196,7 +225,11 @@ func (d *definition) regclass() pgsql.Text { return pgsql.Format("%d::oid::regcl
 
 // position reads the position of the ordinary counter.
 func (d *definition) position(ctx context.Context) (at sequence.State, err error) {
-	query := pgclient.Query{SQL: "SELECT last_value, is_called FROM " + pgsql.Name(d.schema, d.name), Reads: &pgclient.Relation{OID: d.oid, Schema: d.schema, Name: d.name}}
+	query := pgclient.Query{
+		SQL:   "SELECT last_value, is_called FROM " + pgsql.Name(d.schema, d.name),
+		Reads: &pgclient.Relation{OID: d.oid, Schema: d.schema, Name: d.name},
+	}
+
 	err = d.target.ask(ctx, func(ctx context.Context) error {
 		return d.target.conn.Batch(ctx, lockTimeout, []pgclient.Query{query}, func(_ int, row pgclient.Row) error {
 			return row.Scan(&at.LastValue, &at.IsCalled)
@@ -252,10 +285,12 @@ func lastUpTo(p sequence.Params, at sequence.State, limit int64) (last int64, ex
 
 // checkRange returns an error if the value is after the end of a sequence.
 func checkRange(p sequence.Params, value int64) error {
-	limit, name := end(p), "MAXVALUE"
+	limit := end(p)
+	name := "MAXVALUE"
 	if p.Increment < 0 {
 		name = "MINVALUE"
 	}
+
 	if isAhead(p, after(limit), value) {
 		return stillAhead("the stored ID %d is beyond the sequence's %s (%d). If a change of its range was lost, repeat it. "+
 			"If such IDs have another origin, exclude them with WHERE", value, name, limit)
