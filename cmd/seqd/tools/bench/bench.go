@@ -117,14 +117,7 @@ func (r *runner) where(round, point int) string {
 // same server. If one target cannot be opened, the others are still measured.
 func (r *runner) open(ctx context.Context) {
 	for i, t := range r.Targets {
-		schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
-		err := t.Open(ctx, schema)
-		if err == nil && slices.ContainsFunc(r.Points, func(p result.Point) bool { return p.Insert }) {
-			err = t.CheckUnpublished(ctx)
-		}
-		if err == nil && slices.ContainsFunc(r.Points, prepares) {
-			err = t.CheckPreparedStatements(ctx)
-		}
+		err := r.openTarget(ctx, t)
 		if ctx.Err() != nil {
 			return
 		}
@@ -142,6 +135,25 @@ func (r *runner) open(ctx context.Context) {
 			r.related = r.related || (!r.dead[j] && t.Related(ctx, earlier))
 		}
 	}
+}
+
+// openTarget opens a target with a new schema, and checks that it supports the points to be measured.
+func (r *runner) openTarget(ctx context.Context, t *target.Target) error {
+	schema := fmt.Sprintf("seqd_bench_%016x", rand.Uint64())
+	if err := t.Open(ctx, schema); err != nil {
+		return err
+	}
+
+	if slices.ContainsFunc(r.Points, func(p result.Point) bool { return p.Insert }) {
+		if err := t.CheckUnpublished(ctx); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(r.Points, prepares) {
+		return t.CheckPreparedStatements(ctx)
+	}
+
+	return nil
 }
 
 // prepares reports whether the clients of a workload use a named prepared statement.

@@ -113,13 +113,14 @@ func (c *Conn) Each(ctx context.Context, sql pgsql.Text, into []any, row func(),
 }
 
 func each(rows pgx.Rows, err error, into []any, row func()) error {
-	if err == nil {
-		_, err = pgx.ForEachRow(rows, into, func() error {
-			row()
-			return nil
-		})
+	if err != nil {
+		return err
 	}
 
+	_, err = pgx.ForEachRow(rows, into, func() error {
+		row()
+		return nil
+	})
 	return err
 }
 

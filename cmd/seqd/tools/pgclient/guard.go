@@ -198,20 +198,26 @@ func (tx Tx) MayAccess(ctx context.Context, access Access, tables ...uint32) err
 WHERE c.oid = ANY ($1::oid[]) AND c.relkind IN ('r', 'p') ORDER BY c.oid`, []any{&schema, &name}, func() {
 			locks = append(locks, "ONLY "+pgsql.Name(schema, name))
 		}, tables)
-		if err == nil && len(locks) > 0 {
-			err = tx.exec(ctx, "LOCK TABLE "+pgsql.Join(locks, ", "))
-		}
 		if err != nil {
 			return err
+		}
+
+		if len(locks) > 0 {
+			if err := tx.exec(ctx, "LOCK TABLE "+pgsql.Join(locks, ", ")); err != nil {
+				return err
+			}
 		}
 	}
 
 	culprit, err := userCode(ctx, tx, access, tables)
-	if err == nil && culprit != "" {
+	if err != nil {
+		return err
+	}
+	if culprit != "" {
 		return &UserCodeError{"change this table", culprit}
 	}
 
-	return err
+	return nil
 }
 
 // DDL runs statements with the role's own search_path and row_security, because event triggers may depend on them. That
@@ -236,20 +242,26 @@ func (tx Tx) DDL(ctx context.Context, sql pgsql.Text) error {
 	}
 
 	err = tx.exec(ctx, before+sql+";\nSET LOCAL search_path = "+pgsql.SearchPath+"; SET LOCAL row_security = off")
-	if err == nil { // ALTER SEQUENCE locks its subject, and rejects any other kind of relation.
-		*tx.guarded = append(*tx.guarded, scan(sql).altered...)
+	if err != nil {
+		return err
 	}
 
-	return err
+	// ALTER SEQUENCE locks its subject, and rejects any other kind of relation.
+	*tx.guarded = append(*tx.guarded, scan(sql).altered...)
+	return nil
 }
 
 // checkEventTriggers returns a *UserCodeError if sql can fire an event trigger that runs untrusted code.
 func (tx Tx) checkEventTriggers(ctx context.Context, sql pgsql.Text) error {
 	culprit, err := eventTriggerCode(ctx, tx, sql)
-	if err == nil && culprit != "" {
+	if err != nil {
+		return err
+	}
+	if culprit != "" {
 		return &UserCodeError{"fire this database's event triggers", culprit}
 	}
-	return err
+
+	return nil
 }
 
 // EventTriggerCode is like UserCode, for the event triggers that sql can fire.

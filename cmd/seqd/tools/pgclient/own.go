@@ -37,10 +37,12 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 	}
 
 	isSeqd, err := tx.conn.serverIsSeqd(ctx, tx)
-	if err == nil {
-		err = tx.exec(ctx, pgsql.Format("LOCK TABLE %s IN %s MODE; SET LOCAL row_security = on", pgsql.Join(names, ", "), mode))
-	}
 	if err != nil {
+		return err
+	}
+
+	lock := pgsql.Format("LOCK TABLE %s IN %s MODE; SET LOCAL row_security = on", pgsql.Join(names, ", "), mode)
+	if err := tx.exec(ctx, lock); err != nil {
 		return err
 	}
 
@@ -96,8 +98,10 @@ func (c *Conn) ReadOwnTables(ctx context.Context, lockTimeout time.Duration, sch
 // the same lock as nextval, so no other session can alter or replace the sequence.
 func (tx Tx) UseSequence(ctx context.Context, schema, name string) error {
 	err := tx.exec(ctx, pgsql.Format("SELECT pg_sequence_last_value(%s)", pgsql.Regclass(schema, name)))
-	if err == nil {
-		*tx.guarded = append(*tx.guarded, pgsql.Name(schema, name).String())
+	if err != nil {
+		return err
 	}
-	return err
+
+	*tx.guarded = append(*tx.guarded, pgsql.Name(schema, name).String())
+	return nil
 }

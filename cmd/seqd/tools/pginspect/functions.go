@@ -156,16 +156,22 @@ WHERE l.lanname IN ('sql', 'plpgsql') AND n.nspname NOT IN ('pg_catalog', 'infor
 		r.db.Unread = append(r.db.Unread, Unread{"functions in column defaults", pgclient.Reason(err)})
 		return all, nil
 	}
+	if err != nil {
+		return all, err
+	}
 
-	for err == nil && len(expressions) > 0 {
+	for len(expressions) > 0 {
 		var called []*function
 		for _, code := range expressions {
 			called = append(called, all.calledBy(code)...)
 		}
-		expressions, err = r.readBodies(ctx, called)
+
+		if expressions, err = r.readBodies(ctx, called); err != nil {
+			return all, err
+		}
 	}
 
-	return all, err
+	return all, nil
 }
 
 // readBodies reads the bodies that have not been read yet, and returns them.

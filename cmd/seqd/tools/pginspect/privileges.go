@@ -29,10 +29,11 @@ SELECT current_setting('server_version_num'), r.oid IS NULL, coalesce(r.rolsuper
   coalesce(r.rolinherit, true), coalesce(r.rolbypassrls, false)
 FROM (SELECT $1::text AS name) AS asked LEFT JOIN pg_roles r ON r.rolname = asked.name`, name).
 		Scan(&version, &r.missing, &r.Super, &r.inherit, &r.bypassRLS)
-	if err == nil {
-		_, err = fmt.Sscan(version, &r.version)
+	if err != nil {
+		return r, err
 	}
 
+	_, err = fmt.Sscan(version, &r.version)
 	return r, err
 }
 

@@ -218,9 +218,12 @@ FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`
 			unchanged++
 		}
 	})
-	if err == nil && unchanged < len(batch) {
+	if err != nil {
+		return err
+	}
+	if unchanged < len(batch) {
 		return errAltered
 	}
 
-	return err
+	return nil
 }

@@ -265,11 +265,14 @@ func (c *client) prepare(deadline time.Time) error {
 	}
 
 	answer, err := c.conn.roundTrip(c.parse, deadline)
-	if err == nil && answer.SQLState != "" {
-		err = fmt.Errorf("%s (SQLSTATE %s)", answer.Message, answer.SQLState)
+	if err != nil {
+		return err
+	}
+	if answer.SQLState != "" {
+		return fmt.Errorf("%s (SQLSTATE %s)", answer.Message, answer.SQLState)
 	}
 
-	return err
+	return nil
 }
 
 // run sends requests until the given time. Values received before a failure are still counted.
