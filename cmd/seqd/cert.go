@@ -154,7 +154,7 @@ func connectionValue(text string) string {
 // shellText quotes text that contains spaces for a shell, using double quotes where that is safe.
 func shellText(text string) string {
 	if strings.ContainsAny(text, "\\\"$`!") {
-		return phrase.ShellPath(text)
+		return phrase.ShellQuote(text)
 	}
 	return `"` + text + `"`
 }

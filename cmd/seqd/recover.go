@@ -80,7 +80,7 @@ func recoverNode(c *config.Cluster, t *peer.Transport, out io.Writer) error {
 	return printFounded(out, founded)
 }
 
-// checkRecoverFlags returns an error if the survivor cannot be recovered with the given flags. The last argument is
+// checkRecoverFlags returns an error if the survivor cannot be recovered with the given flags. The argument differ is
 // true if a node has found that replicas differ.
 func checkRecoverFlags(c *config.Recover, s *recovery.Survivor, differ bool) error {
 	if differ && s.Archive != "" && !c.Detach {

@@ -83,7 +83,9 @@ func (n *Node) revertedVoter(ctx context.Context) (name string, known bool) {
 	}
 
 	answers = slices.DeleteFunc(answers, func(s peer.Status) bool { return s.Term == 0 }) // Its log is not open yet.
-	return "", len(answers)+1 >= peer.Quorum(voters)                                      // This node counts too.
+
+	// This node counts toward the quorum too.
+	return "", len(answers)+1 >= peer.Quorum(voters)
 }
 
 // hasLapsed reports whether this leader of an attached cluster has had no quorum for so long that another one may have

@@ -207,7 +207,7 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 		go func() { answers <- c.read(ctx, v) }()
 	}
 
-	needed := peer.Quorum(len(voters)+1) - 1 // This node is not among the voters.
+	needed := peer.Quorum(len(voters)+1) - 1 // The list omits this node, which counts toward the quorum.
 	var latestFirst []reading
 	for range voters {
 		answer := <-answers

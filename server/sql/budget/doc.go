@@ -13,7 +13,7 @@
 //	Rows (--table-memory)                    fixed                      64 MiB
 //	Object definitions (--catalog-memory)    1/8                       128 MiB
 //	Keys and requests (--key-memory)         1/8, at most 1 GiB        128 MiB
-//	Reserves (package fairshare)               1/8 of the three above     40 MiB
+//	Reserves (package fairshare)             1/8 of the three above     40 MiB
 //	Audit records beside a full catalog      1/16 of definitions         8 MiB
 //	Stored data, total                                                 368 MiB
 //	Sessions (--query-memory) and the rest   67% minus stored data     323 MiB
