@@ -232,9 +232,22 @@ func (t *Tx) AlterSequence(seq *Sequence, d Definition, at Position) error {
 		return err
 	}
 
-	p := &PrivatePosition{State: d.State, move: MoveNone, from: at.State, seen: at.Serial, Before: at.State}
-	if before, own := t.private[seq.OID]; own && !before.shared {
-		p.move, p.from, p.seen, p.Before, p.taken = before.move, before.from, before.seen, before.Before, slices.Clone(before.taken)
+	p := &PrivatePosition{
+		State:  d.State,
+		move:   MoveNone,
+		from:   at.State,
+		seen:   at.Serial,
+		Before: at.State,
+	}
+
+	// If the transaction already has its own position, the commit must still describe the whole move from the
+	// committed position, and report the values that were allocated on the way.
+	if earlier, ok := t.private[seq.OID]; ok && !earlier.shared {
+		p.move = earlier.move
+		p.from = earlier.from
+		p.seen = earlier.seen
+		p.Before = earlier.Before
+		p.taken = slices.Clone(earlier.taken)
 	}
 
 	t.rewrite(seq.OID, p)
