@@ -37,28 +37,37 @@ type fastEntry struct {
 	series   *seriesRows       // Rows of a statement with FROM generate_series, otherwise nil.
 	answer   []byte            // The encoded messages that precede the first row of the response.
 	portal   portal            // State of the unnamed portal after the statement has run.
+
 	// The catalog and the name resolution settings that the plan was built with. They are copied from the prepared
 	// statement, because replanning overwrites them there.
 	catalog    *engine.Catalog
 	resolution string
-	complete   []byte // Encoded CommandComplete; set only for generate_series and for transaction control statements.
-	control    txControl
-	keyed      *query.KeyedCall // Set for a call of nextval with a key. The Param of each argument is a hole of the template.
+
+	complete []byte           // Encoded CommandComplete; set only for generate_series and transaction control.
+	control  txControl        // The kind of transaction control statement, or noControl.
+	keyed    *query.KeyedCall // Set for nextval with a key. The Param of each argument is a hole of the template.
 }
 
 // Template implements template.Entry.
 func (h *fastEntry) Template() *template.Template { return &h.template }
 
+// plannedWith reports whether the entry was planned with the given catalog and name resolution settings.
+func (h *fastEntry) plannedWith(catalog *engine.Catalog, resolution string) bool {
+	return h.catalog == catalog && h.resolution == resolution
+}
+
 // fastPath holds a session's fast-path state, apart from the fastEntry of each statement.
 type fastPath struct {
-	matcher         template.Matcher[*fastEntry]
-	outside, inside replayEntries // Cached responses to whole requests, for use outside and inside a transaction block respectively.
-	portal          *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
-	named           namedSequences
-	// The values for several pipelined nextval statements are allocated in one call. The field "taken" holds those
-	// values, and the field "left" counts the ones that have not been sent yet.
-	taken  sequence.Block
-	left   uint64
+	matcher template.Matcher[*fastEntry]
+	outside replayEntries // Cached responses to whole requests that start outside a transaction block.
+	inside  replayEntries // The same for requests that start inside one.
+	portal  *portal       // The unnamed portal left open by the last Bind, or nil. See leavePortal.
+	named   namedSequences
+
+	// The values for several pipelined nextval statements are allocated in one call.
+	taken sequence.Block // The allocated values, starting with the next one to send.
+	left  uint64         // Number of values in taken that have not been sent yet.
+
 	values []int64 // Current row of a statement with several columns, or with a key.
 	keyed  keyedPath
 
@@ -96,9 +105,10 @@ func (s *Session) learnFast(p *portal, text string) {
 		return
 	}
 
-	var keyed *query.KeyedCall
 	var t template.Template
-	if p.single.session != nil || p.series != nil || control != noControl {
+	var keyed *query.KeyedCall
+	isPlainNextval := p.single.session != nil || p.series != nil
+	if isPlainNextval || control != noControl {
 		t = template.Exact(message)
 	} else {
 		t, keyed = keyedTemplate(p.stmt, message)
@@ -115,65 +125,77 @@ func (s *Session) learnFast(p *portal, text string) {
 	if !t.IsQuery() {
 		answer = append(answer, bindComplete...)
 	}
+
 	if control != noControl {
 		s.learnControl(p, t, text, control, answer)
-		return
+	} else {
+		s.learnNextval(p, t, text, keyed, answer)
 	}
+}
 
+// learnNextval caches the response to a statement that calls nextval, unless the response cannot be encoded. The
+// parameter "answer" is as for learnControl.
+func (s *Session) learnNextval(p *portal, t template.Template, text string, keyed *query.KeyedCall, answer []byte) {
 	layout := s.layout(p.stmt.columns, p.formats)
 	description, err := layout.Description()
-	if err == nil {
-		answer, err = description.Encode(answer)
+	if err != nil {
+		return
 	}
+	answer, err = description.Encode(answer)
 	if err != nil {
 		return
 	}
 
 	h := &fastEntry{
-		template: t, text: text, answer: answer, keyed: keyed,
-		oids:    slices.Clone(p.single.oids), // The original slice points into the portal and would prevent its garbage collection.
-		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
-		catalog: p.stmt.catalog, resolution: p.stmt.resolution,
+		template:   t,
+		text:       text,
+		answer:     answer,
+		keyed:      keyed,
+		oids:       slices.Clone(p.single.oids), // The original points into the portal, and would keep it in memory.
+		portal:     portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: "SELECT", counted: true},
+		catalog:    p.stmt.catalog,
+		resolution: p.stmt.resolution,
 	}
 
 	switch {
 	case p.series != nil:
 		h.series = &seriesRows{session: s, oid: p.series.oid, count: p.series.count}
-		h.complete, err = (&pgproto3.CommandComplete{CommandTag: fmt.Appendf(nil, "SELECT %d", h.series.count)}).Encode(nil)
+		complete := pgproto3.CommandComplete{CommandTag: fmt.Appendf(nil, "SELECT %d", h.series.count)}
+		h.complete, err = complete.Encode(nil)
+		if err != nil {
+			return
+		}
 	case len(h.oids) == 1:
 		h.single = h.oids[0]
 	}
 
-	if err != nil {
-		return
-	}
-
 	p.stmt.fast = h
-	matcher := &s.fastState().matcher
+	f := s.fastState()
 	s.openName(h, p)
-	matcher.Learn(h)
+	f.matcher.Learn(h)
 }
 
 // resetFastPath forgets what the session has learned about the client's repeated requests: the cached responses to
 // whole requests (replayEntry) and the usual order of statements. It is called before any message is handled on the
 // slow path, because such a message can invalidate both, for example by dropping a prepared statement.
 func (s *Session) resetFastPath() {
-	w := s.fast
-	if w == nil {
+	f := s.fast
+	if f == nil {
 		return
 	}
 
-	w.matcher.Reset()
-	for _, q := range [...]*replayEntry{w.outside.values, w.outside.control, w.inside.values, w.inside.control} {
+	f.matcher.Reset()
+	for _, q := range [...]*replayEntry{f.outside.values, f.outside.control, f.inside.values, f.inside.control} {
 		if q != nil {
-			q.catalog, q.request = nil, q.request[:0]
+			q.catalog = nil
+			q.request = q.request[:0]
 		}
 	}
 
 	s.tx.bare = false
-	if w.portal != nil {
-		s.keepPortal(w.portal)
-		w.portal = nil
+	if f.portal != nil {
+		s.keepPortal(f.portal)
+		f.portal = nil
 	}
 }
 
@@ -221,8 +243,14 @@ type fastUnit struct {
 
 // set makes u the statement m, which starts at the given offset in the input.
 func (u *fastUnit) set(m *fastMatch, offset int) {
-	u.fastEntry, u.single, u.text, u.end = m.Entry, m.Entry.single, m.Entry.text, offset+m.Size
-	u.parsed, u.query, u.described, u.synced = m.Parsed, m.Query, m.Described, m.Synced
+	u.fastEntry = m.Entry
+	u.single = m.Entry.single
+	u.text = m.Entry.text
+	u.end = offset + m.Size
+	u.parsed = m.Parsed
+	u.query = m.Query
+	u.described = m.Described
+	u.synced = m.Synced
 }
 
 // appendHead appends the part of the response that precedes the first row.
@@ -253,46 +281,54 @@ func (s *Session) fastReady() bool {
 // scanFast splits the input into a batch of fastUnits, one per statement. It stops at the first message that the fast
 // path cannot handle. A batch has either only keyed calls or none.
 func (s *Session) scanFast(in []byte, units *fastUnits) []fastUnit {
-	catalog, resolution := s.catalog(), s.cachedSettings().resolution
-	block := s.tx.state == txBlock
+	catalog := s.catalog()
+	resolution := s.cachedSettings().resolution
 
-	// Track whether an implicit transaction is open and waiting for Sync. A Query message would have to commit that
-	// transaction, which only the slow path can do.
-	open := s.tx.state == txStarted
-	queries := false
+	// These variables describe the session as it will be after the statements that have been accepted so far.
+	inBlock := s.tx.state == txBlock
+	awaitsSync := s.tx.state == txStarted // An implicit transaction is open.
+	afterQuery := false
+
 	var m fastMatch
-	n, done := 0, 0
-	for n < len(units) && s.fast.matcher.Match(in[done:], fastStatements{s}, &m) {
+	var n, offset int
+	for n < len(units) && s.fast.matcher.Match(in[offset:], fastStatements{s}, &m) {
 		h := m.Entry
 		if h.keyed != nil && n == 0 {
 			return s.scanKeyed(in, &m, units)
 		}
 
-		// The fast path does not create the unnamed portal, so no later message may refer to it.
-		if h.keyed != nil || h.catalog != catalog || h.resolution != resolution || !m.Final || (m.Query && open) {
+		if h.keyed != nil || !h.plannedWith(catalog, resolution) {
 			break
 		}
-		if queries && !m.Query && (m.Parsed || len(m.Message.Statement()) == 0) {
-			break // A Query drops the unnamed statement.
+		if !m.Final {
+			break // A later message could refer to the unnamed portal, which the fast path does not create.
 		}
-		if h.control != noControl && (open || block != h.control.endsBlock()) {
+		if m.Query && awaitsSync {
+			break // The Query would have to commit the implicit transaction, which only the slow path can do.
+		}
+		if afterQuery && !m.Query && (m.Parsed || len(m.Message.Statement()) == 0) {
+			break // The message uses the unnamed statement, which a Query drops.
+		}
+		if h.control != noControl && (awaitsSync || inBlock != h.control.endsBlock()) {
 			break // A misplaced BEGIN or COMMIT needs a warning, which only the slow path sends.
 		}
 
 		u := &units[n]
-		u.set(&m, done)
+		u.set(&m, offset)
 		if !m.Repeat && !s.resolveUnit(u, &m) {
 			*u = fastUnit{}
 			break
 		}
 
-		n, done, queries = n+1, u.end, queries || m.Query
+		n++
+		offset = u.end
 		if h.control.endsBlock() {
 			break // COMMIT and ROLLBACK undo SET LOCAL, which can change how later messages must be interpreted.
 		}
 
-		block = block || h.control == begins
-		open = !m.Synced && !block
+		inBlock = inBlock || h.control == begins
+		awaitsSync = !m.Synced && !inBlock
+		afterQuery = afterQuery || m.Query
 	}
 
 	return units[:n]

@@ -18,8 +18,10 @@ const (
 	rollsBack
 )
 
+// endsBlock reports whether c is COMMIT or ROLLBACK.
 func (c txControl) endsBlock() bool { return c > begins }
 
+// controlOf returns the txControl of a statement, or noControl for any other statement.
 func controlOf(stmt parser.Statement) txControl {
 	t, ok := stmt.(*parser.TransactionStmt)
 	if !ok || len(t.Modes) > 0 || t.Chain {
@@ -51,16 +53,21 @@ func (s *Session) learnControl(p *portal, t template.Template, text string, cont
 
 	complete, _ := (&pgproto3.CommandComplete{CommandTag: []byte(tag)}).Encode(nil) // Cannot fail.
 	p.stmt.fast = &fastEntry{
-		template: t, text: text, answer: answer, complete: complete, control: control,
-		portal:  portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: tag},
-		catalog: s.catalog(), resolution: s.cachedSettings().resolution,
+		template:   t,
+		text:       text,
+		answer:     answer,
+		complete:   complete,
+		control:    control,
+		portal:     portal{stmt: p.stmt, formats: p.formats, started: true, done: true, tag: tag},
+		catalog:    s.catalog(),
+		resolution: s.cachedSettings().resolution,
 	}
 
 	if t.IsQuery() {
 		s.keepPlan(text, p.stmt)
 	}
 
-	s.fastState()
+	s.fastState() // serveFast looks for entries only if this state exists.
 }
 
 // beginsBare reports whether a transaction block that starts now would need no cleanup when it ends. This requires
@@ -75,7 +82,8 @@ func (s *Session) runFastControl(u *fastUnit) error {
 	switch u.control {
 	case begins:
 		s.start()
-		s.tx.state, s.tx.bare = txBlock, s.beginsBare()
+		s.tx.state = txBlock
+		s.tx.bare = s.beginsBare()
 	case commits:
 		return s.commit()
 	case rollsBack:

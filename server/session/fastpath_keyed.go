@@ -50,10 +50,10 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 
 	// The slow path validates every parameter, so each must be an argument whose type keyedCall can validate.
 	for i, typ := range p.params {
-		switch at := slices.IndexFunc(call.Args[:call.Arity], func(a query.KeyedArg) bool { return a.Param == i }); {
-		case at == 0 && typ == pgtypes.Regclass:
-		case at > 0 && (typ == pgtypes.Text || typ == pgtypes.Varchar):
-		default:
+		position := slices.IndexFunc(call.Args[:call.Arity], func(a query.KeyedArg) bool { return a.Param == i })
+		isSequence := position == 0 && typ == pgtypes.Regclass
+		isText := position > 0 && (typ == pgtypes.Text || typ == pgtypes.Varchar)
+		if !isSequence && !isText {
 			return t, nil
 		}
 	}
@@ -64,16 +64,26 @@ func keyedTemplate(p *prepared, message []byte) (t template.Template, _ *query.K
 // scanKeyed is the part of scanFast for a batch that starts with the keyed statement m. It stores the calls in
 // s.fast.keyed.
 func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUnit {
-	k := &s.fast.keyed
-	k.calls, k.keys = k.calls[:0], k.keys[:0]
-	catalog, resolution := s.catalog(), s.cachedSettings().resolution
+	batch := &s.fast.keyed
+	batch.calls = batch.calls[:0]
+	batch.keys = batch.keys[:0]
 
-	open, queries := s.tx.state == txStarted, m.Query
-	n, done, final := 0, 0, true
+	catalog := s.catalog()
+	resolution := s.cachedSettings().resolution
+	awaitsSync := s.tx.state == txStarted // An implicit transaction is open.
+	firstIsQuery := m.Query
+
+	var n, offset int
+	lastIsFinal := true
 	for {
-		h := m.Entry
-		if h.keyed == nil || h.catalog != catalog || h.resolution != resolution || (m.Query && open) || m.Query != queries {
+		if m.Entry.keyed == nil || !m.Entry.plannedWith(catalog, resolution) {
 			break
+		}
+		if m.Query && awaitsSync {
+			break // The Query would have to commit the implicit transaction, which only the slow path can do.
+		}
+		if m.Query != firstIsQuery {
+			break // A batch does not mix the simple and the extended query protocol.
 		}
 
 		call, ok := s.keyedCall(m)
@@ -82,21 +92,28 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 		}
 
 		u := &units[n]
-		u.set(m, done)
+		u.set(m, offset)
 		if m.Query {
 			u.text = string(m.Message.SQL())
 		}
 
-		n, done, final, k.calls = n+1, u.end, m.Final, append(k.calls, call)
-		// Stop at a Sync that commits earlier statements. The commit can fail, and it undoes SET LOCAL.
-		if (open && m.Synced) || n == len(units) || !s.fast.matcher.Match(in[done:], fastStatements{s}, m) {
+		batch.calls = append(batch.calls, call)
+		n++
+		offset = u.end
+		lastIsFinal = m.Final
+
+		if awaitsSync && m.Synced {
+			break // The Sync commits earlier statements. The commit can fail, and it undoes SET LOCAL.
+		}
+		if n == len(units) || !s.fast.matcher.Match(in[offset:], fastStatements{s}, m) {
 			break
 		}
 	}
 
-	if !final { // The next message could refer to the unnamed portal of the last statement.
+	if !lastIsFinal { // The next message could refer to the unnamed portal of the last statement.
 		n--
-		units[n], k.calls = fastUnit{}, k.calls[:n]
+		units[n] = fastUnit{}
+		batch.calls = batch.calls[:n]
 	}
 
 	return units[:n]
@@ -107,24 +124,12 @@ func (s *Session) scanKeyed(in []byte, m *fastMatch, units *fastUnits) []fastUni
 func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 	k := m.Entry.keyed
 	call.ID.Database = s.database
-
-	switch at := k.Args[0].Param; {
-	case at < 0:
-		call.ID.Sequence = engine.OID(k.Args[0].Value.OID())
-	case m.Entry.template.Binary(at):
-		if len(m.Value(at)) != 4 {
-			return call, false
-		}
-		call.ID.Sequence = engine.OID(binary.BigEndian.Uint32(m.Value(at)))
-	default:
-		found := s.sequenceNamed(m.Value(at))
-		if found == nil {
-			return call, false
-		}
-		call.ID.Sequence = found.oid
+	call.ID.Sequence, ok = s.keyedSequence(m)
+	if !ok {
+		return call, false
 	}
 
-	var text [2]string
+	var text [2]string // The key and the request ID.
 	for i, arg := range k.Args[1:k.Arity] {
 		if arg.Param < 0 {
 			text[i] = arg.Value.Text()
@@ -132,7 +137,10 @@ func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 		}
 
 		raw := m.Value(arg.Param)
-		if len(raw) > maxFastMessage || charset.InvalidUTF8(raw) != nil || (s.cachedSettings().encoding != nil && !charset.IsASCII(raw)) {
+		if len(raw) > maxFastMessage || charset.InvalidUTF8(raw) != nil {
+			return call, false
+		}
+		if s.cachedSettings().encoding != nil && !charset.IsASCII(raw) {
 			return call, false
 		}
 
@@ -142,7 +150,32 @@ func (s *Session) keyedCall(m *fastMatch) (call engine.KeyCall, ok bool) {
 	batch := &s.fast.keyed
 	batch.keys = append(batch.keys, text[0])
 	call.Keys = batch.keys[len(batch.keys)-1:]
-	call.Request, call.Idempotent = text[1], k.Arity == 3
+	call.Request = text[1]
+	call.Idempotent = k.Arity == 3
 
 	return call, true
+}
+
+// keyedSequence returns the first argument of a keyed call, which is a constant, an OID in binary format or a name. It
+// fails if the argument needs the slow path.
+func (s *Session) keyedSequence(m *fastMatch) (engine.OID, bool) {
+	arg := &m.Entry.keyed.Args[0]
+	if arg.Param < 0 {
+		return engine.OID(arg.Value.OID()), true
+	}
+
+	raw := m.Value(arg.Param)
+	if m.Entry.template.Binary(arg.Param) {
+		if len(raw) != 4 {
+			return engine.InvalidOID, false
+		}
+		return engine.OID(binary.BigEndian.Uint32(raw)), true
+	}
+
+	found := s.sequenceNamed(raw)
+	if found == nil {
+		return engine.InvalidOID, false
+	}
+
+	return found.oid, true
 }
