@@ -24,16 +24,19 @@ type Conn interface {
 	// FlushSoon is like Flush, but is meant for the end of a response. If the client has sent no further input, the
 	// write may be delayed until Session.Run has returned.
 	FlushSoon() error
+
 	// SetEncoding sets the client encoding; nil means UTF-8.
 	SetEncoding(*charset.Encoding)
 	// SetKeepAlive configures how quickly a dead client is detected. The keepalive probes apply while the
 	// connection is idle, and userTimeout applies while sent data is unacknowledged. Zero values select the
 	// defaults.
 	SetKeepAlive(probes net.KeepAliveConfig, userTimeout time.Duration)
+
 	// Err returns the error from a failed write, or nil if no write has failed.
 	Err() error
 	// Ready reports whether input or a read error is available to Receive.
 	Ready() bool
+
 	// Ahead returns the buffered input that Receive has not consumed yet. Skip consumes its first n bytes, which
 	// must be whole messages.
 	Ahead() []byte
@@ -46,6 +49,7 @@ type Conn interface {
 	SetOutput([]byte)
 	// InputWaiting reports whether another complete message has already arrived.
 	InputWaiting() bool
+
 	// Wake causes Session.Run to be called again even if the client has sent nothing. It can be called from any
 	// goroutine.
 	Wake()
@@ -55,6 +59,7 @@ type Conn interface {
 	// HandOff makes another goroutine take over polling the event loop, so that other connections are not stalled.
 	// Call it before Session.Run starts long-running work or blocks on anything other than the client.
 	HandOff()
+
 	// SetReadDeadline sets a deadline for reading the rest of a message. The zero time means no deadline.
 	SetReadDeadline(time.Time) error
 	// Interrupt makes the current read and all later reads fail. It can be called from any goroutine.
@@ -81,6 +86,7 @@ type malformed interface {
 	Unwrap() error
 }
 
+// asMalformed returns the malformed error that err wraps, if there is one.
 func asMalformed(err error) (malformed, bool) {
 	var m malformed
 	ok := errors.As(err, &m)

@@ -14,6 +14,7 @@ const (
 	awaitedAnswers
 )
 
+// flush writes the buffered output to the client.
 func (s *Session) flush() error {
 	s.unflushed = noAnswers
 	return s.conn.Flush()
@@ -25,6 +26,7 @@ func (s *Session) flushCycle() error {
 		s.unflushed = awaitedAnswers
 		return nil
 	}
+
 	s.unflushed = noAnswers
 	return s.conn.FlushSoon()
 }
