@@ -28,6 +28,7 @@ func (*Conn) Borrow(func()) bool                     { return false }
 func (*Conn) SetPeerTimeout(time.Duration)           {}
 func (*Conn) InterruptWrites()                       {}
 func (*Conn) HandOff()                               {}
+func (*Conn) Resume()                                {}
 func (*Conn) Wake()                                  {}
 func (*Conn) SetNonblocking(bool)                    {}
 func (*Conn) Await() error                           { return nil }

@@ -68,27 +68,52 @@ type Conn interface {
 	LocalAddr() net.Addr
 }
 
+// A session uses the following optional interfaces if its connection implements them. A mismatch would silently turn a
+// feature off, so package server asserts them at compile time.
+
+// SocketConn is a Conn that exposes its socket.
+type SocketConn interface {
+	NetConn() net.Conn
+}
+
+// Resumer is a socket that belongs to the event loop. Only a session on such a socket can park a statement.
+type Resumer interface {
+	// Resume causes Session.Run to be called again. It can be called from any goroutine.
+	Resume()
+}
+
+// PeerChecker is a Conn that can detect a disconnect while a statement runs.
+type PeerChecker interface {
+	// PeerGone reports whether the client has closed the connection.
+	PeerGone() bool
+}
+
+// OwnedConn is a Conn that notifies its session before it blocks or enlarges its input buffer.
+type OwnedConn interface {
+	SetOwner(ConnOwner)
+}
+
 // ConnOwner is the interface through which a connection calls its session. It is identical to wire.Owner.
 type ConnOwner = interface {
 	BeforeWait(buffered int)
 	ReserveInput(bytes int) error
 }
 
-// malformed is the error that Receive returns for a message whose body cannot be decoded or does not fit in
+// Malformed is the error that Receive returns for a message whose body cannot be decoded or does not fit in
 // memory. The connection remains usable.
 //
 // The Extended method reports whether the message belongs to the extended query protocol. After an error in that
 // protocol, all messages up to Sync are skipped.
-type malformed interface {
+type Malformed interface {
 	error
 	Extended() bool
 	CopyData() bool
 	Unwrap() error
 }
 
-// asMalformed returns the malformed error that err wraps, if there is one.
-func asMalformed(err error) (malformed, bool) {
-	var m malformed
+// asMalformed returns the Malformed error that err wraps, if there is one.
+func asMalformed(err error) (Malformed, bool) {
+	var m Malformed
 	ok := errors.As(err, &m)
 	return m, ok
 }

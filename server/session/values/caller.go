@@ -205,8 +205,8 @@ type Handle interface {
 	AwaitFree(ctx context.Context, owner uint64) error
 }
 
-// expecter is implemented by a Handle that benefits from Caller.Expect.
-type expecter interface {
+// Expecter is implemented by a Handle that benefits from Caller.Expect.
+type Expecter interface {
 	// Expect announces that the session is about to call StartBlock. It never blocks.
 	Expect()
 }
