@@ -39,6 +39,13 @@
 //   - A session's change is applied on its own node before the change is acknowledged (read-your-writes). Keyed
 //     allocations are the exception: Backend.Counters catches up with the leader instead.
 //
+// # A session's context
+//
+// The ctx that a session passes in is reused for its next statement, and its Done method flushes the client's socket.
+// Use it only on the calling goroutine, and never derive a cancelable context from it, as context.WithTimeout and
+// net.Dialer do. Derive from the context of the Backend or the route instead, and select on both. Only tests with real
+// sessions detect a violation (see package server/session/interrupt).
+//
 // # Large transactions
 //
 // A large transaction is applied in the background. If it changes only keys, later commits such as leases overtake it

@@ -17,7 +17,8 @@ import (
 // session. A session never blocks on its own locks.
 //
 // A session reuses its context for the next statement, so ctx.Err can revert to nil. A Backend must therefore use
-// the context only on the calling goroutine, and must not derive another context from it.
+// the context only on the calling goroutine, and must not derive a cancelable context from it. Package interrupt
+// detects such a derivation.
 //
 // All errors are of type *sqlstate.Error. The code 40003 (statement_completion_unknown) means that the change may
 // or may not have been committed. Any other error means that nothing was changed.

@@ -22,6 +22,8 @@ import (
 
 // Context is the context.Context for a session's statements. One instance is reused for all statements and is
 // reset by Begin, so starting a statement needs no allocation and no lock. The zero value is ready to use.
+//
+// Never derive a cancelable context from it, or pass it to a library that does, such as net.Dialer. See derived.go.
 type Context struct {
 	// OnWait flushes completed responses to the client. Done calls it, because a caller of Done is about to block.
 	// Flushing is not safe for concurrent use, so only the session's own goroutine may call Done.
@@ -295,7 +297,10 @@ func (c *Context) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // Done implements context.Context.
 func (c *Context) Done() <-chan struct{} {
-	c.BeforeWait()
+	if !calledForChild() {
+		c.BeforeWait()
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -315,6 +320,9 @@ func (c *Context) Done() <-chan struct{} {
 func (c *Context) Err() error {
 	cause := c.Pending()
 	if cause == nil {
+		if calledForChild() {
+			return context.Canceled // The caller has seen Done closed, and the context has been reset since.
+		}
 		return nil
 	}
 
@@ -323,5 +331,8 @@ func (c *Context) Err() error {
 	return &err
 }
 
-// Value implements context.Context.
-func (c *Context) Value(any) any { return nil }
+// Value implements context.Context. A Context has no values.
+func (c *Context) Value(any) any {
+	checkNotDerived()
+	return nil
+}
