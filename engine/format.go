@@ -74,7 +74,7 @@ const (
 	//   - Commits and chunks that raise or clear the offset of new keys.
 	//   - Rows that end with their keys in unique indexes that call user-defined functions (see tuple.Keys).
 	//   - WorkerID.Owner and WorkerID.Ended, at the end of the label. Older releases ignore both.
-	//   - The flag NearClock in forwarded range requests, and process IDs that identify their node.
+	//   - The flag nearClock in forwarded range requests, and process IDs that identify their node.
 	//   - The names that an offline sequence has lost in an unconfirmed change.
 	//   - KeyCall.Requests, and stored SQL that calls nextvals with request IDs.
 	SuspensionFormat = 10

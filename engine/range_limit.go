@@ -17,11 +17,6 @@ const (
 	maxRangeLead = 60_000
 )
 
-// NearClock is a flag in the size of a range request. It makes the leader apply Sequence.CheckRange. Sizes are positive
-// int64 values, so the bit is free. A node must not forward it before the cluster has reached SuspensionFormat. Before
-// ArchiveFormat, the leader may check only the distance from the clock.
-const NearClock uint64 = 1 << 63
-
 // RangePace counts the values that limited ranges have taken in one second of the clock, from a time-ordered sequence
 // that was already too far ahead.
 type RangePace struct {

@@ -60,7 +60,7 @@ var requests = map[string]func(context.Context, *fakeLog, *Sequence) bool{
 		return err == nil
 	},
 	"range": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {
-		_, _, err := s.NextRange(ctx, 2, 1000)
+		_, _, err := s.NextRange(ctx, 2, 1000, false)
 		return err == nil
 	},
 	"batch": func(ctx context.Context, _ *fakeLog, s *Sequence) bool {

@@ -45,7 +45,7 @@ func TestWrongValuesStopTheNode(t *testing.T) {
 	for name, request := range map[string]func(*Sequence){
 		"plain":      func(s *Sequence) { _, _, _ = s.Next(ctx, 1) },
 		"pipeline":   func(s *Sequence) { _, _, _ = s.NextBlock(ctx, 1, 5) },
-		"range":      func(s *Sequence) { _, _, _ = s.NextRange(ctx, 1, 5) },
+		"range":      func(s *Sequence) { _, _, _ = s.NextRange(ctx, 1, 5, false) },
 		"batch":      func(s *Sequence) { s.NextBatch(ctx, []uint64{1, 2}, make([]Fetch, 2)) },
 		"try batch":  func(s *Sequence) { s.TryNextBatch(1, make([]Fetch, 2)) },
 		"node cache": func(s *Sequence) { s.NextAhead(ctx, 5) },
@@ -216,7 +216,7 @@ func legalStep(t *testing.T, l *fakeLog, s *Sequence, step int) *Sequence {
 
 	exact(t, s)
 	first, _, err := s.NextBlock(ctx, 1, 3) // The errors of an exhausted sequence are expected.
-	_, _, _ = s.NextRange(ctx, 1, 30)
+	_, _, _ = s.NextRange(ctx, 1, 30, false)
 	at := exact(t, s)
 	switch {
 	case step%13 == 12:

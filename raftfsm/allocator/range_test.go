@@ -30,7 +30,7 @@ func TestRanges(t *testing.T) {
 			l := newFakeLog(t, DefaultPrelogMax, nil)
 			s := l.create("s", c.params)
 			for i, n := range c.ask {
-				b, _, err := s.NextRange(t.Context(), 1, n)
+				b, _, err := s.NextRange(t.Context(), 1, n, false)
 				if got := (taken{b.First, b.Last}); got != c.want[i] {
 					t.Errorf("range %d of %d values: %v, want %v", i, n, got, c.want[i])
 				}
@@ -57,7 +57,7 @@ func TestRangesAmongValues(t *testing.T) {
 		wg.Go(func() {
 			for range 50 {
 				n := uint64(1 + i*40)
-				b, _, err := s.NextRange(t.Context(), uint64(i+1), n)
+				b, _, err := s.NextRange(t.Context(), uint64(i+1), n, false)
 				if err != nil || b.Count() != n {
 					t.Errorf("%d values: %+v, %v", n, b, err)
 					return
@@ -76,7 +76,7 @@ func TestRangesAmongValues(t *testing.T) {
 	}
 
 	wg.Wait()
-	if _, _, err := s.NextRange(t.Context(), 1, 1<<30); err != nil {
+	if _, _, err := s.NextRange(t.Context(), 1, 1<<30, false); err != nil {
 		t.Fatal(err)
 	}
 

@@ -68,7 +68,7 @@ func TestSteadySmallRangesNeverWait(t *testing.T) {
 		for i := range 100 {
 			time.Sleep(100 * time.Millisecond)
 			began := time.Now()
-			_, _, err := s.NextRange(bounded(t), 1, 20)
+			_, _, err := s.NextRange(bounded(t), 1, 20, false)
 			must.OK(t, err)
 			if i >= 30 && time.Since(began) > 0 {
 				t.Fatalf("range %d has waited", i)

@@ -110,7 +110,7 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 			for _, pause := range []time.Duration{0, 7 * time.Millisecond, 2 * time.Second, 2 * renewFor} {
 				for _, allocate := range []func() int64{
 					func() int64 { return took(s.Next(bounded(t), 1)) }, func() int64 { return took(s.NextBlock(bounded(t), 1, 100)) },
-					func() int64 { return took(s.NextRange(bounded(t), 1, 1000)) }, batch,
+					func() int64 { return took(s.NextRange(bounded(t), 1, 1000, false)) }, batch,
 				} {
 					time.Sleep(pause)
 					onTime(t, allocate)
@@ -118,7 +118,7 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 			}
 
 			time.Sleep(time.Millisecond)
-			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34)) }) // more than the reserved second
+			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34, false)) }) // more than the reserved second
 
 			_, reserved := l.a.Refilled()
 			if uses := l.a.Uses(); len(uses) != 1 || uses[0].Allocated != count || reserved != 0 || s.pace.batch > 1000 {
@@ -256,7 +256,7 @@ func TestConcurrentRangesStayNearTheClock(t *testing.T) {
 		var all sync.WaitGroup
 		for owner := range uint64(20) {
 			all.Go(func() {
-				switch _, _, err := s.NextRange(bounded(t), owner+1, 25_000<<testLayout.Shift|engine.NearClock); {
+				switch _, _, err := s.NextRange(bounded(t), owner+1, 25_000<<testLayout.Shift, true); {
 				case err == nil:
 					granted.Add(1)
 				case sqlstate.CodeOf(err) != sqlstate.InsufficientPrivilege:
@@ -279,7 +279,7 @@ func TestConcurrentRangesStayNearTheClock(t *testing.T) {
 func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
 	withTimeOrder(t, time.Millisecond, func(t *testing.T, _ *fakeLog, s *Sequence, _ *fakeWall) {
 		hour, tenth := uint64(3_600_000)<<testLayout.Shift, uint64(100)<<testLayout.Shift
-		if _, _, err := s.NextRange(bounded(t), 1, hour); err != nil {
+		if _, _, err := s.NextRange(bounded(t), 1, hour, false); err != nil {
 			t.Fatal(err)
 		}
 
@@ -287,7 +287,7 @@ func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
 			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 			granted := 0
 			for range 30 {
-				if _, _, err := s.NextRange(bounded(t), 1, tenth|engine.NearClock); err == nil {
+				if _, _, err := s.NextRange(bounded(t), 1, tenth, true); err == nil {
 					granted++
 				}
 			}

@@ -96,31 +96,32 @@ func TestLeaderGetsChecksIfItCan(t *testing.T) {
 	}
 }
 
-// rangeRecorder is a Client that records the size of the last range request.
+// rangeRecorder is a Client that records the last range request.
 type rangeRecorder struct {
 	Client
-	size *uint64
+	sent *request
 }
 
 func (c rangeRecorder) Call(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	if q := new(request); kind == kindRange && q.decode(kind, body) == nil {
-		*c.size = q.size
+		*c.sent = *q
 	}
 	return c.Client.Call(ctx, kind, body)
 }
 
-// TestOldLeaderGetsNoRangeFlag checks that engine.NearClock is forwarded only if every node understands it.
+// TestOldLeaderGetsNoRangeFlag checks that nearClock is forwarded only if every node understands it.
 func TestOldLeaderGetsNoRangeFlag(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	c.lead(0)
 	id := c.nodes[0].create(t, "s", nil).at(t, c.nodes[1]).id
-	for format, want := range map[uint64]uint64{engine.SuspensionFormat - 1: 5, engine.SuspensionFormat: 5 | engine.NearClock} {
-		var sent uint64
+	for format, want := range map[uint64]bool{engine.SuspensionFormat - 1: false, engine.SuspensionFormat: true} {
+		var sent request
 		b := New(Config{Node: oldFormatNode{c.nodes[1], format}, Dial: func(addr string) Client { return rangeRecorder{c.dial(c.nodes[1], addr), &sent} }})
-		block, _, err := b.Sequence(id).NextRange(t.Context(), 1, 5|engine.NearClock)
+		block, _, err := b.Sequence(id).NextRange(t.Context(), 1, 5, true)
 		b.Close()
-		if err != nil || block.Count() != 5 || sent != want {
-			t.Errorf("format %d: sent the size %#x and received %v, %v", format, sent, block, err)
+		if err != nil || block.Count() != 5 || sent.size != 5 || sent.nearClock != want {
+			t.Errorf("format %d: sent the size %#x with nearClock=%v, and received %v, %v",
+				format, sent.size, sent.nearClock, block, err)
 		}
 	}
 }
@@ -133,18 +134,20 @@ func TestOldLeaderGetsNoLargeRange(t *testing.T) {
 	const large = engine.MaxUsageRange + 1
 	for _, row := range []struct {
 		format, size uint64
+		nearClock    bool
 		want         sqlstate.Code
 	}{
-		{engine.SuspensionFormat, large | engine.NearClock, sqlstate.InsufficientPrivilege},
-		{engine.SuspensionFormat, large, sqlstate.SuccessfulCompletion},
-		{engine.ArchiveFormat, large | engine.NearClock, sqlstate.SuccessfulCompletion},
-		{engine.ArchiveFormat, 1<<60 | engine.NearClock, sqlstate.InsufficientPrivilege},
+		{engine.SuspensionFormat, large, true, sqlstate.InsufficientPrivilege},
+		{engine.SuspensionFormat, large, false, sqlstate.SuccessfulCompletion},
+		{engine.ArchiveFormat, large, true, sqlstate.SuccessfulCompletion},
+		{engine.ArchiveFormat, 1 << 60, true, sqlstate.InsufficientPrivilege},
 	} {
 		b := New(Config{Node: oldFormatNode{c.nodes[1], row.format}, Dial: func(addr string) Client { return c.dial(c.nodes[1], addr) }})
-		_, _, err := b.Sequence(id).NextRange(t.Context(), 1, row.size)
+		_, _, err := b.Sequence(id).NextRange(t.Context(), 1, row.size, row.nearClock)
 		b.Close()
 		if sqlstate.CodeOf(err) != row.want {
-			t.Errorf("format %d, size %#x: got %v, want %s", row.format, row.size, err, row.want)
+			t.Errorf("format %d, size %#x, nearClock=%v: got %v, want %s",
+				row.format, row.size, row.nearClock, err, row.want)
 		}
 	}
 }

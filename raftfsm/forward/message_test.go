@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bytes"
+	"encoding/hex"
 	"math"
 	"reflect"
 	"testing"
@@ -53,6 +54,32 @@ func someRequests() map[byte]request {
 	}
 
 	return m
+}
+
+// TestRangeRequestBytes checks that a range request has the encoding that earlier releases use.
+func TestRangeRequestBytes(t *testing.T) {
+	for _, row := range []struct {
+		size      uint64
+		nearClock bool
+		want      string
+	}{
+		{5, false, "010203040605"},
+		{5, true, "010203040685808080808080808001"},
+		{math.MaxInt64, false, "0102030406ffffffffffffffff7f"},
+		{math.MaxInt64, true, "0102030406ffffffffffffffffff01"},
+	} {
+		id := engine.SequenceID{Database: 4, Sequence: 6}
+		q := request{gateway: 1, applied: 2, owner: 3, id: id, size: row.size, nearClock: row.nearClock}
+		encoded := q.encode(kindRange)
+		if got := hex.EncodeToString(encoded); got != row.want {
+			t.Errorf("%+v: encoded as %s", row, got)
+		}
+
+		var decoded request
+		if err := decoded.decode(kindRange, encoded); err != nil || !reflect.DeepEqual(decoded, q) {
+			t.Errorf("%+v: decoded as %+v, %v", row, decoded, err)
+		}
+	}
 }
 
 func TestRequestRoundTrip(t *testing.T) {

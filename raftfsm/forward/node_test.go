@@ -121,7 +121,7 @@ func TestRealCluster(t *testing.T) {
 						}
 						m.backend.Unlock(owner)
 					case k%50 == 49 && j == 3:
-						err = a.allocate(ctx, s.NextRange, owner, 500)
+						err = a.allocate(ctx, rangesOf(s), owner, 500)
 					default:
 						err = a.next(ctx, s, owner)
 					}

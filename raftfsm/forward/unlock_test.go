@@ -49,7 +49,7 @@ func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 			return err
 		},
 		"range": func(ctx context.Context, _ *Backend, owner uint64, other *Sequence) error {
-			_, _, err := other.NextRange(ctx, owner, 10)
+			_, _, err := other.NextRange(ctx, owner, 10, false)
 			return err
 		},
 	} {

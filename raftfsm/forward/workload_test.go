@@ -254,3 +254,10 @@ func step(t *testing.T, random *rand.Rand, c *fakeCluster, a *auditor, s *Sequen
 		return a.next(ctx, s, owner)
 	}
 }
+
+// rangesOf adapts s.NextRange to auditor.allocate.
+func rangesOf(s *Sequence) func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+	return func(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+		return s.NextRange(ctx, owner, n, false)
+	}
+}

@@ -366,14 +366,14 @@ func TestRefusedRangeLeavesTheMargin(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		leader := x.leader()
 		s := create(t, leader.node.Load(), "a", nil)
-		_, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, 2*archive.DefaultMargin)
+		_, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, 2*archive.DefaultMargin, false)
 		must(t, err)
 		time.Sleep(3 * time.Second)
 		x.setDown(true, x.nodes...)
-		_, _, err = leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin/2)
+		_, _, err = leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin/2, false)
 		must(t, err)
 
-		if _, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin); !archive.IsUnavailable(err) {
+		if _, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin, false); !archive.IsUnavailable(err) {
 			t.Fatal(err)
 		}
 

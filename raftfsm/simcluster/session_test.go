@@ -217,7 +217,7 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 func (s *session) nextRange(ctx context.Context, q *seq) {
 	if h := s.handle(ctx, q); h != nil {
 		o := s.c.begin(s, next, q)
-		b, epoch, err := h.NextRange(ctx, s.owner, 1+s.rng.Uint64N(1<<s.rng.IntN(13)))
+		b, epoch, err := h.NextRange(ctx, s.owner, 1+s.rng.Uint64N(1<<s.rng.IntN(13)), false)
 		o.value, o.block, o.epoch = b.First, b, epoch
 		s.c.end(s, o, err)
 	}

@@ -276,7 +276,7 @@ func (s probedSequence) StartBlock(
 	return s.start(ctx, owner, s.blockSize(n), wake)
 }
 
-func (s probedSequence) NextRange(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+func (s probedSequence) NextRange(ctx context.Context, owner, n uint64, _ bool) (sequence.Block, uint64, error) {
 	block, epoch, pending, err := s.start(ctx, owner, n, nil)
 	if pending != nil {
 		return pending.Wait(ctx)
@@ -303,7 +303,7 @@ func (s probedSequence) blockSize(n uint64) uint64 {
 func (s probedSequence) start(ctx context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
 	b := new(pendingBlock)
 	var pending bool
-	b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Handle.NextRange(ctx, owner, n) }, wake)
+	b.request, pending = s.p.submit(func() { b.block, b.epoch, b.err = s.Handle.NextRange(ctx, owner, n, false) }, wake)
 	if pending {
 		return sequence.Block{}, 0, b, nil
 	}

@@ -165,10 +165,10 @@ func (h gatedHandle) StartBlock(ctx context.Context, owner, n uint64, wake func(
 	return h.Sequence.StartBlock(ctx, owner, n, wake)
 }
 
-func (h gatedHandle) NextRange(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+func (h gatedHandle) NextRange(ctx context.Context, owner, n uint64, nearClock bool) (sequence.Block, uint64, error) {
 	h.pass("NextRange")
 	defer h.pass("the end of NextRange")
-	return h.Sequence.NextRange(ctx, owner, n)
+	return h.Sequence.NextRange(ctx, owner, n, nearClock)
 }
 
 func (h gatedHandle) SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (uint64, error) {

@@ -173,8 +173,8 @@ type Handle interface {
 		ctx context.Context, owner, n uint64, wake func(),
 	) (block sequence.Block, epoch uint64, pending PendingBlock, err error)
 	// NextRange allocates n consecutive values regardless of CACHE, or fewer if the sequence reaches its limit. It
-	// blocks until it has the answer. The size n can include the flag engine.NearClock.
-	NextRange(ctx context.Context, owner, n uint64) (block sequence.Block, epoch uint64, err error)
+	// blocks until it has the answer. If nearClock is set, the range must also pass engine.Sequence.CheckRange.
+	NextRange(ctx context.Context, owner, n uint64, nearClock bool) (block sequence.Block, epoch uint64, err error)
 	// SetVal sets the sequence's position. The change is committed before SetVal returns. If the state was computed
 	// from an earlier position, seen is the Serial of that position, and otherwise 0. See engine.Store.Check.
 	SetVal(ctx context.Context, owner uint64, state sequence.State, seen uint64) (epoch uint64, err error)

@@ -122,9 +122,9 @@ func (h handle) StartDirect(ctx context.Context, owner, n uint64, wake func()) (
 	return h.StartBlock(ctx, owner, n, wake)
 }
 
-func (h handle) NextRange(ctx context.Context, owner, n uint64) (sequence.Block, uint64, error) {
+func (h handle) NextRange(ctx context.Context, owner, n uint64, nearClock bool) (sequence.Block, uint64, error) {
 	h.n.requests++
-	return h.execute(ctx, func() (sequence.Block, uint64, error) { return h.Handle.NextRange(ctx, owner, n) })
+	return h.execute(ctx, func() (sequence.Block, uint64, error) { return h.Handle.NextRange(ctx, owner, n, nearClock) })
 }
 
 func (h handle) Offline() bool    { return h.n.offline }

@@ -64,7 +64,7 @@ func (s *Caller) Skip(oid engine.OID, count engine.SkipCount, atCommit bool) (in
 func (s *Caller) skipShared(e *entry, last int64, n uint64) (int64, error) {
 	for n > 0 {
 		s.Host.Yield()
-		block, _, err := e.handle.NextRange(s.Interrupt, uint64(s.PID), min(n, math.MaxInt64))
+		block, _, err := e.handle.NextRange(s.Interrupt, uint64(s.PID), min(n, math.MaxInt64), false)
 		if err != nil {
 			return 0, s.clientError(err)
 		}
