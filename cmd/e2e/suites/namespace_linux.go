@@ -28,10 +28,8 @@ func startInNamespace(cmd *exec.Cmd) error {
 	return nil
 }
 
-// setUpNamespace enables the loopback interface, which is down in a new namespace. It also sets the usual umask,
-// because some tests check the permissions of their files.
+// setUpNamespace enables the loopback interface, which is down in a new namespace.
 func setUpNamespace() error {
-	unix.Umask(0o022)
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
 	if err != nil {
 		return err
