@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/tooltest"
 	"seqd/cmd/seqd/tools/advance"
 )
@@ -257,7 +257,7 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 	out := tooltest.Seqd(t, 1, "advance", advanceFile(c.ids, c.eu, c.us, entries), "--resume")
 	tooltest.WantLine(t, out, "The hold continues", "stay suspended: small, other.public.s.")
 
-	if _, err := c.ids.Conn.Exec(t.Context(), "SELECT nextval('small')"); err == nil {
+	if err := c.ids.TryExec("SELECT nextval('small')"); err == nil {
 		t.Error("a sequence that the file omits was resumed")
 	}
 
@@ -344,12 +344,11 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 	calls["keyed"] = "SELECT nextval('keyed', 'keyed')"
 	entries += "  keyed: {keys: counters, queries-without-key: none, queries: {a: \"SELECT k, id FROM t WHERE k = 'keyed'\"}}\n"
 
-	writer, shop := tooltest.On(t, cluster.Nodes[1], "postgres"), pgserver.Connect(t, a.DSN())
+	writer, shop := tooltest.On(t, cluster.Nodes[1], "postgres"), sqltest.Connect(t, a.DSN())
 	write := func() {
 		for name, call := range calls {
 			writer.Exec("BEGIN")
-			_, err := shop.Exec(t.Context(), "INSERT INTO t VALUES ($1, $2)", writer.Number(call), name)
-			must.OK(t, err)
+			shop.Exec("INSERT INTO t VALUES ($1, $2)", writer.Number(call), name)
 			writer.Exec("COMMIT")
 		}
 	}
@@ -397,7 +396,7 @@ func TestCheckWaitsForARow(t *testing.T) {
 	}()
 
 	watcher := tooltest.On(t, tooltest.SharedSeqd(t), ids.Name)
-	seqdserver.Eventually(t, "the check has read the row", func() bool {
+	sqltest.Eventually(t, "the check has read the row", func() bool {
 		return watcher.Number("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'seqd' AND query = 'commit'") > 0
 	})
 

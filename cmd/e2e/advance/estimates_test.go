@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
@@ -51,7 +51,7 @@ func TestRestoreOfAQueue(t *testing.T) {
 	}
 
 	c.ids.Exec("SELECT nextval('unused')")
-	seqdserver.Eventually(t, "the check warns", func() bool {
+	sqltest.Eventually(t, "the check warns", func() bool {
 		return strings.Contains(tooltest.Seqd(t, 0, "advance", file, "--check"), "warning: unused: the sequence is at")
 	})
 }

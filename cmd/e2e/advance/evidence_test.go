@@ -10,7 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/tooltest"
 )
 
@@ -192,7 +192,7 @@ func TestWarnsAboutDeletedRows(t *testing.T) {
 	t.Parallel()
 
 	shop := tooltest.InPostgres(t, storeTable+"INSERT INTO t VALUES (1), (2); DELETE FROM t WHERE id = 2; CREATE TABLE counter AS SELECT 2 AS last")
-	seqdserver.Eventually(t, "the statistics show the deletion", func() bool {
+	sqltest.Eventually(t, "the statistics show the deletion", func() bool {
 		return shop.Number("SELECT pg_stat_get_tuples_deleted('t'::regclass)") > 0
 	})
 
@@ -320,9 +320,8 @@ func TestOpenTransaction(t *testing.T) {
 	ids := tooltest.InSeqd(t, gapless+"CREATE SEQUENCE o")
 	file := advanceFile(ids, shop, shop, strings.Replace(entryIn("gapless", "SELECT k, r, id FROM t"), "{s:", "{o: {keys: none, queries: {a: SELECT id FROM t}}, s:", 1))
 
-	writer := pgserver.Connect(t, shop.DSN())
-	_, err := writer.Exec(t.Context(), "BEGIN; INSERT INTO t VALUES (2, 'x', 'late'), (4, 'x', 'later')")
-	must.OK(t, err)
+	writer := sqltest.Connect(t, shop.DSN())
+	writer.Exec("BEGIN; INSERT INTO t VALUES (2, 'x', 'late'), (4, 'x', 'later')")
 	out := tooltest.Seqd(t, 2, "advance", file, "--gaps", "fill")
 	tooltest.WantLine(t, out, "warning: o: ", fmt.Sprint("process ", writer.PgConn().PID()), "still open")
 	tooltest.WantLine(t, out, "error: s: ", "may be storing a number")
@@ -330,7 +329,7 @@ func TestOpenTransaction(t *testing.T) {
 	committed := make(chan error)
 	go func() {
 		time.Sleep(500 * time.Millisecond) // The run must give the same result whether it starts before or after this.
-		_, err := writer.Exec(t.Context(), "COMMIT")
+		err := writer.TryExec("COMMIT")
 		committed <- err
 	}()
 
@@ -351,7 +350,7 @@ func TestStandby(t *testing.T) {
 		"ALTER ROLE watcher SET default_transaction_read_only = on")
 	standby := pgserver.ForTest(t, pgserver.Options{})
 	must.OK(t, standby.Follow(primary))
-	replica := &tooltest.Database{T: t, Port: standby.Port, Name: shop.Name, Conn: pgserver.Connect(t, standby.DSN("postgres"))}
+	replica := &tooltest.Database{T: t, Port: standby.Port, Name: shop.Name, Conn: sqltest.Connect(t, standby.DSN("postgres"))}
 
 	run := func(exit int, hosts string) (out string, next int64) {
 		ids := tooltest.InSeqd(t, "CREATE SEQUENCE s")
@@ -366,7 +365,7 @@ func TestStandby(t *testing.T) {
 	shop.Exec("INSERT INTO t VALUES (2)")
 	written := shop.Number("SELECT (pg_current_wal_flush_lsn() - '0/0')::int8")
 
-	seqdserver.Eventually(t, "the standby has received the row", func() bool {
+	sqltest.Eventually(t, "the standby has received the row", func() bool {
 		return replica.Number("SELECT coalesce(pg_last_wal_receive_lsn() - '0/0', 0)::int8") >= written
 	})
 

@@ -137,7 +137,7 @@ func (c *company) rebootAndWantHeld() {
 	c.start("data")
 
 	for _, args := range []string{"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'"} {
-		if _, err := c.ids.Conn.Exec(c.t.Context(), "SELECT nextval("+args+")"); err == nil || !strings.Contains(err.Error(), "is held") {
+		if err := c.ids.TryExec("SELECT nextval(" + args + ")"); err == nil || !strings.Contains(err.Error(), "is held") {
 			c.t.Errorf("nextval(%s): %v", args, err)
 		}
 	}

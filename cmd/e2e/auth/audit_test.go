@@ -2,7 +2,6 @@ package auth
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -17,6 +16,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // auditLine holds the fields of an audit log line that the tests check.
@@ -66,7 +66,7 @@ func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 
 	number := marks.Add(1)
 	mark := fmt.Sprintf("text=\"mark %d\"", number)
-	query(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", number))
+	sqltest.Run(t, s.DSN(), fmt.Sprintf("COMMENT ON DATABASE postgres IS 'mark %d'", number))
 
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		lines := auditLines(t, s.Tail())
@@ -77,14 +77,6 @@ func settled(t *testing.T, s *seqdserver.Server) []auditLine {
 			t.Fatalf("the marker event %s did not appear in the server log:\n%s", mark, s.Tail())
 		}
 	}
-}
-
-func open(t *testing.T, dsn string) *pgconn.PgConn {
-	t.Helper()
-	conn, err := pgconn.Connect(t.Context(), dsn)
-	must.OK(t, err)
-	t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	return conn
 }
 
 // auditedStatements run in order in one session of the role postgres. Each lists the events that it must log, in the
@@ -151,10 +143,10 @@ func TestAudit(t *testing.T) {
 	t.Parallel()
 
 	s := startLogged(t)
-	conn := open(t, s.DSN())
+	conn := sqltest.Connect(t, s.DSN())
 	seen := 0
 	for _, st := range auditedStatements {
-		if _, err := conn.Exec(t.Context(), st.sql).ReadAll(); err != nil {
+		if err := conn.TryExec(st.sql); err != nil {
 			t.Logf("%s: %v", st.sql, err)
 		}
 
@@ -162,7 +154,7 @@ func TestAudit(t *testing.T) {
 		lines := settled(t, s)
 		for _, l := range lines[seen:] {
 			got = append(got, strings.Join([]string{l.Event, l.Role, l.Action, l.Object, l.Old, l.New}, "|"))
-			if l.SessionRole != "postgres" || l.Login != "postgres" || l.Database != "postgres" || l.Address != "127.0.0.1" || l.PID != int(conn.PID()) {
+			if l.SessionRole != "postgres" || l.Login != "postgres" || l.Database != "postgres" || l.Address != "127.0.0.1" || l.PID != int(conn.PgConn().PID()) {
 				t.Errorf("%s: the event is attributed to the wrong session: %+v", st.sql, l)
 			}
 		}
@@ -180,19 +172,17 @@ func TestAuditOfSessions(t *testing.T) {
 	t.Parallel()
 
 	s := startLogged(t)
-	admin := open(t, s.DSN())
+	admin := sqltest.Connect(t, s.DSN())
 	for _, sql := range []string{"CREATE ROLE joe LOGIN", "CREATE ROLE ann", "CREATE ROLE \"full\" LOGIN CONNECTION LIMIT 0",
 		"CREATE DATABASE shut ALLOW_CONNECTIONS false", "CREATE DATABASE \"full\" CONNECTION LIMIT 0",
 		"REVOKE CONNECT ON DATABASE template1 FROM PUBLIC", "SET SESSION AUTHORIZATION joe"} {
-		if _, err := admin.Exec(t.Context(), sql).ReadAll(); err != nil {
+		if err := admin.TryExec(sql); err != nil {
 			t.Fatal(sql, err)
 		}
 	}
 
 	before := len(settled(t, s)) + 1
-	if _, err := admin.Exec(t.Context(), "CREATE TEMP SEQUENCE x; RESET SESSION AUTHORIZATION; SET SESSION AUTHORIZATION joe; ALTER ROLE joe PASSWORD 'x'").ReadAll(); err != nil {
-		t.Fatal(err)
-	}
+	admin.Exec("CREATE TEMP SEQUENCE x; RESET SESSION AUTHORIZATION; SET SESSION AUTHORIZATION joe; ALTER ROLE joe PASSWORD 'x'")
 
 	lines := settled(t, s)[before:]
 	if len(lines) != 1 || lines[0].String() != "privilege change|joe|joe|postgres|ALTER|role joe|password=none|password=set" {
@@ -236,7 +226,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir,
 		Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
-	conn := open(t, s.DSN())
+	conn := sqltest.Connect(t, s.DSN())
 
 	const secret = "hunter2-very-secret"
 	var said []string
@@ -247,14 +237,14 @@ func TestPasswordsStaySecret(t *testing.T) {
 		"BEGIN; ALTER ROLE joe PASSWORD 'SECRET'; SELECT 1/0", "ROLLBACK",
 		"alter /* a comment */ role joe\npassword 'SECRET'; SELECT 1",
 	} {
-		_, err := conn.Exec(t.Context(), strings.ReplaceAll(sql, "SECRET", secret)).ReadAll()
+		err := conn.TryExec(strings.ReplaceAll(sql, "SECRET", secret))
 		said = append(said, fmt.Sprintf("%+v", err))
 		for _, seen := range []string{"SELECT query FROM pg_stat_activity", "SELECT rolpassword FROM pg_authid", "SELECT statement FROM pg_prepared_statements"} {
-			said = append(said, query(t, s.DSN(), seen)...)
+			said = append(said, sqltest.Run(t, s.DSN(), seen).Values()...)
 		}
 	}
 
-	prepared := conn.ExecParams(t.Context(), "ALTER ROLE joe PASSWORD '"+secret+"'", nil, nil, nil, nil).Read()
+	prepared := conn.PgConn().ExecParams(t.Context(), "ALTER ROLE joe PASSWORD '"+secret+"'", nil, nil, nil, nil).Read()
 	said = append(said, fmt.Sprint(prepared.Err))
 	login := func(password string) {
 		config, err := pgconn.ParseConfig(s.DSN())
@@ -272,9 +262,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	if last := said[len(said)-1]; last != "<nil>" {
 		t.Fatalf("login with the correct password failed: %s", last)
 	}
-	if _, err := conn.Exec(t.Context(), "CHECKPOINT").ReadAll(); err != nil {
-		t.Fatal(err)
-	}
+	conn.Exec("CHECKPOINT")
 
 	for _, text := range append(said, s.Tail()) {
 		if strings.Contains(text, "hunter2") {

@@ -9,11 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -73,9 +72,9 @@ func TestConsoleShowsKinds(t *testing.T) {
 
 	s := startConsole(t, "")
 	const label = "SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled secret=" + shuffleSecret + "'"
-	query(t, s.DSN(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE users; CREATE SEQUENCE events; CREATE SEQUENCE orders;
+	sqltest.Run(t, s.DSN(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE users; CREATE SEQUENCE events; CREATE SEQUENCE orders;
 		CREATE SEQUENCE "<i>"; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';`+label)
-	query(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
+	sqltest.Run(t, s.DSN(), `SELECT nextval('users'), nextval('orders'), nextval('"<i>"', 'a'), nextval('"<i>"', 'b', 'r'),
 		setval('events', seqd.value_at('events', now() + interval '210 minutes')), nextval('events')`)
 
 	// A restore also advances the position that nextval uses without a key.
@@ -84,24 +83,19 @@ func TestConsoleShowsKinds(t *testing.T) {
 		"events time-ordered .* 3 hours ahead of the clock .* years by the clock")
 
 	// A sequence can be exhausted without any call of nextval.
-	query(t, s.DSN(), `CREATE SEQUENCE idle MAXVALUE 3; CREATE SEQUENCE seats MAXVALUE 2; CREATE SEQUENCE unused`)
-	query(t, s.DSN(), `SELECT setval('idle', 3), nextvals('seats', '{a,a}')`)
+	sqltest.Run(t, s.DSN(), `CREATE SEQUENCE idle MAXVALUE 3; CREATE SEQUENCE seats MAXVALUE 2; CREATE SEQUENCE unused`)
+	sqltest.Run(t, s.DSN(), `SELECT setval('idle', 3), nextvals('seats', '{a,a}')`)
 	s.await("Sequence idle is exhausted", "Sequence seats has an exhausted key", "Showing 6 of 7 sequences")
-	query(t, s.DSN(), "DROP SEQUENCE idle, seats, unused")
+	sqltest.Run(t, s.DSN(), "DROP SEQUENCE idle, seats, unused")
 
 	// The console shows the statements of a blocked session and of the session that blocks it.
-	var sessions [2]*pgconn.PgConn
-	for i := range sessions {
-		conn, err := pgconn.Connect(t.Context(), s.DSN())
-		must.OK(t, err)
-		defer conn.Close(t.Context())
-		sessions[i] = conn
-	}
+	holder := sqltest.Connect(t, s.DSN())
+	waiter := sqltest.Connect(t, s.DSN())
 
-	must.OK(t, sessions[0].Exec(t.Context(), "BEGIN; ALTER SEQUENCE orders CACHE 2;"+label).Close())
-	blocked := sessions[1].Exec(t.Context(), label)
+	holder.Exec("BEGIN; ALTER SEQUENCE orders CACHE 2;" + label)
+	blocked := waiter.PgConn().Exec(t.Context(), label)
 	s.await("has waited .* SECURITY LABEL .* is blocking it.*SECURITY LABEL")
-	_ = sessions[0].Close(t.Context())
+	holder.Close()
 	must.OK(t, blocked.Close())
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
@@ -109,6 +103,6 @@ func TestConsoleShowsKinds(t *testing.T) {
 	seqdserver.RunForTest(t, "restore", "--data-dir", restored, backup)
 	s = startConsole(t, restored)
 	s.await("Sequence &lt;i&gt; is suspended Calls", keyed+"Suspended", "Sequence users is suspended without keys")
-	query(t, s.DSN(), "SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys()")
+	sqltest.Run(t, s.DSN(), "SELECT seqd.resume_keys(sequence) FROM seqd.stat_keys()")
 	s.await(keyed+"0 ", "UTC (Healthy|Sequence events is ahead)")
 }

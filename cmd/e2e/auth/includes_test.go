@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestPatternsAndIncludes checks that seqd and PostgreSQL 18 accept the same logins under rules that use regular
@@ -60,7 +61,7 @@ func checkLogins(t *testing.T, port int) {
 		return fmt.Sprintf("host=127.0.0.1 port=%d user=%s dbname=%s sslmode=disable", port, user, database)
 	}
 	for _, user := range []string{"app_1", "app_12", "bob", "ann", "early", "late", "nested"} {
-		query(t, dsn("postgres", "postgres"), "CREATE USER "+user)
+		sqltest.Run(t, dsn("postgres", "postgres"), "CREATE USER "+user)
 	}
 
 	for _, c := range []struct {

@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/bench/grid"
 	"seqd/cmd/seqd/tools/bench/result"
 )
@@ -39,12 +40,12 @@ func TestInserts(t *testing.T) {
 
 	t.Run("spares subscribers", func(t *testing.T) {
 		args := []string{dsns[0], "--cache", "1", "--clients", "1", "--session", "long", "--rounds", "1", "--duration", "10ms", "--workload"}
-		execute(t, dsns[0], "CREATE PUBLICATION nothing")
+		sqltest.Run(t, dsns[0], "CREATE PUBLICATION nothing")
 		if c := newCommand(t, append(args, "insert")...); c.code(t) != 0 {
 			t.Errorf("a publication of other tables stops the benchmark:\n%s", &c.errOut)
 		}
 
-		execute(t, dsns[0], "CREATE PUBLICATION everything FOR ALL TABLES")
+		sqltest.Run(t, dsns[0], "CREATE PUBLICATION everything FOR ALL TABLES")
 		if c := newCommand(t, append(args, "insert")...); c.code(t) != 1 || !strings.Contains(c.errOut.String(), "FOR ALL TABLES") || schemas(t, dsns[0]) != "0" {
 			t.Errorf("want an error about the publication, and no schema:\n%s", &c.errOut)
 		}
@@ -95,11 +96,11 @@ func testInterruptedInserts(t *testing.T, dsn string) {
 			t.Fatalf("the benchmark has inserted only %d rows", last)
 		}
 		if table == "" {
-			table = execute(t, dsn, `SELECT coalesce(min(schemaname || '.' || tablename), '') FROM pg_tables WHERE schemaname LIKE 'seqd\_bench\_%'`)
+			table = sqltest.Run(t, dsn, `SELECT coalesce(min(schemaname || '.' || tablename), '') FROM pg_tables WHERE schemaname LIKE 'seqd\_bench\_%'`).First()
 			continue
 		}
 
-		count, highest, _ := strings.Cut(execute(t, dsn, "SELECT count(*) || ' ' || coalesce(max(id), 0) FROM "+table), " ")
+		count, highest, _ := strings.Cut(sqltest.Run(t, dsn, "SELECT count(*) || ' ' || coalesce(max(id), 0) FROM "+table).First(), " ")
 		if rows, err := strconv.Atoi(count); err != nil || rows >= 2*grid.RowsMax {
 			t.Fatalf("the table has %s rows", count)
 		}

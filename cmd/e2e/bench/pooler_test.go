@@ -7,6 +7,7 @@ import (
 
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestBehindPooler checks that each protocol works behind PgBouncer or is rejected with a remedy, and leaves nothing behind.
@@ -34,7 +35,7 @@ func TestBehindPooler(t *testing.T) {
 
 			for range pool.size {
 				const left = "SELECT (SELECT count(*) FROM pg_prepared_statements) + (SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'seqd%')"
-				if n := execute(t, dsn, left); n != "0" {
+				if n := sqltest.Run(t, dsn, left).First(); n != "0" {
 					t.Errorf("%v, %s: %s objects are left", pool, protocol, n)
 				}
 			}

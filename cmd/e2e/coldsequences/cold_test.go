@@ -12,6 +12,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -25,37 +26,6 @@ const (
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
-
-func connect(t *testing.T, dsn string) *pgconn.PgConn {
-	t.Helper()
-	conn, err := pgconn.Connect(t.Context(), dsn)
-	must.OK(t, err)
-	t.Cleanup(func() { _ = conn.Close(t.Context()) })
-	return conn
-}
-
-// fields returns the fields of all rows, separated by spaces.
-func fields(t *testing.T, reader *pgconn.MultiResultReader) string {
-	t.Helper()
-
-	results, err := reader.ReadAll()
-	must.OK(t, err)
-	var all []string
-	for _, result := range results {
-		for _, row := range result.Rows {
-			for _, field := range row {
-				all = append(all, string(field))
-			}
-		}
-	}
-
-	return strings.Join(all, " ")
-}
-
-func exec(t *testing.T, conn *pgconn.PgConn, sql string) string {
-	t.Helper()
-	return fields(t, conn.Exec(t.Context(), sql))
-}
 
 // repeat joins one copy of the text per sequence, with # replaced by the sequence's number.
 func repeat(text, separator string) string {
@@ -109,23 +79,25 @@ func TestFewCommits(t *testing.T) {
 	for role, node := range map[string]int{"leader": leader, "follower": 1 - leader} {
 		for _, x := range cases {
 			t.Run(role+"/"+x.name, func(t *testing.T) {
-				conn := connect(t, c.DSN(node))
-				_, err := conn.Prepare(t.Context(), "next", "SELECT nextval($1)", nil)
+				conn := sqltest.Connect(t, c.DSN(node))
+				_, err := conn.PgConn().Prepare(t.Context(), "next", "SELECT nextval($1)", nil)
 				must.OK(t, err)
 				run := 0
 
-				seqdserver.Eventually(t, "a run does not stall", func() bool {
+				sqltest.Eventually(t, "a run does not stall", func() bool {
 					run++
-					exec(t, conn, fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s", fmt.Sprint(role, "_", x.name, run), x.setup))
+					conn.Exec(fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s", fmt.Sprint(role, "_", x.name, run), x.setup))
 					before, began, got := committed(t, c, leader), time.Now(), ""
 					if x.pipeline == nil {
-						got = exec(t, conn, x.sql)
+						got = conn.Output(x.sql)
 					} else {
 						batch := &pgconn.Batch{}
 						for i := range sequences {
 							x.pipeline(batch, fmt.Sprint("s", i))
 						}
-						got = fields(t, conn.ExecBatch(t.Context(), batch))
+						results, err := conn.PgConn().ExecBatch(t.Context(), batch).ReadAll()
+						must.OK(t, err)
+						got = sqltest.RowsOf(results...).Text()
 					}
 
 					took, entries := time.Since(began), committed(t, c, leader)-before
@@ -146,20 +118,20 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	conn := connect(t, server.DSN())
-	exec(t, conn, "CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
-	exec(t, conn, "SET ROLE app")
+	conn := sqltest.Connect(t, server.DSN())
+	conn.Exec("CREATE SEQUENCE a; CREATE SEQUENCE denied; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE ROLE app; GRANT USAGE ON a, b, c TO app")
+	conn.Exec("SET ROLE app")
 
 	for _, sql := range []string{
 		"SELECT nextval('a'), nextval('denied'), nextval('b'), nextval('c')",
 		"SELECT nextval(s::regclass) FROM unnest('{a,a,denied,b,c,missing}'::text[]) s",
 	} {
-		if _, err := conn.Exec(t.Context(), sql).ReadAll(); err == nil || !strings.Contains(err.Error(), "permission denied for sequence denied") {
+		if err := conn.TryExec(sql); err == nil || !strings.Contains(err.Error(), "permission denied for sequence denied") {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}
 
-	got := exec(t, conn, "RESET ROLE; SELECT lastval(); TABLE a; TABLE denied; TABLE b; TABLE c; SELECT nextval('b'); TABLE b")
+	got := conn.Output("RESET ROLE; SELECT lastval(); TABLE a; TABLE denied; TABLE b; TABLE c; SELECT nextval('b'); TABLE b")
 	if want := "3 3 30 t 1 0 f 1 0 f 1 0 f 1 1 32 t"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -170,14 +142,14 @@ func TestSharedNames(t *testing.T) {
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	a, b := connect(t, server.DSN()), connect(t, server.DSN())
-	exec(t, a, "CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;"+repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
-	exec(t, b, "SET search_path = b")
+	a, b := sqltest.Connect(t, server.DSN()), sqltest.Connect(t, server.DSN())
+	a.Exec("CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;" + repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
+	b.Exec("SET search_path = b")
 
-	all := func(conn *pgconn.PgConn, suffix string, want int) {
+	all := func(conn *sqltest.Conn, suffix string, want int) {
 		t.Helper()
 		for i := range sequences {
-			if got := exec(t, conn, fmt.Sprintf("SELECT nextval('s%d')%s", i, suffix)); got != strconv.Itoa(want) {
+			if got := conn.Output(fmt.Sprintf("SELECT nextval('s%d')%s", i, suffix)); got != strconv.Itoa(want) {
 				t.Fatalf("s%d returned %s, want %d", i, got, want)
 			}
 		}
@@ -188,11 +160,11 @@ func TestSharedNames(t *testing.T) {
 	all(a, "", 2)
 	all(a, ";", 3)
 
-	activity := fmt.Sprint("SELECT query FROM pg_stat_activity WHERE pid = ", a.PID())
-	if got, want := exec(t, b, activity), "SELECT nextval('s199');"; got != want {
+	activity := fmt.Sprint("SELECT query FROM pg_stat_activity WHERE pid = ", a.PgConn().PID())
+	if got, want := b.Output(activity), "SELECT nextval('s199');"; got != want {
 		t.Errorf("pg_stat_activity shows %q, want %q", got, want)
 	}
 
-	exec(t, b, "ALTER SCHEMA a RENAME TO c; ALTER SCHEMA b RENAME TO a")
+	b.Exec("ALTER SCHEMA a RENAME TO c; ALTER SCHEMA b RENAME TO a")
 	all(a, "", 1002)
 }

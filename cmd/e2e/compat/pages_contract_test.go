@@ -7,11 +7,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -84,26 +82,20 @@ func (c *contract) wantSuccess() {
 }
 
 // sessions returns the process IDs of the programs' sessions that meet a condition.
-func (p *probe) sessions(server *pgx.Conn, condition string) []string {
+func (p *probe) sessions(server *sqltest.Conn, condition string) []string {
 	p.t.Helper()
 
-	rows, _ := server.Query(p.t.Context(), "SELECT pid::text FROM pg_stat_activity WHERE usename <> 'postgres' AND "+condition)
-	pids, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	must.OK(p.t, err)
-
-	return pids
+	return sqltest.Column[string](server, "SELECT pid::text FROM pg_stat_activity WHERE usename <> 'postgres' AND "+condition)
 }
 
 // lock makes all calls for the sequence wait. unlock returns when seqd has responded to them.
 func (p *probe) lock() (unlock func()) {
-	owner := pgserver.Connect(p.t, p.seqd.Config().ConnString())
-	_, err := owner.Exec(p.t.Context(), "BEGIN; ALTER SEQUENCE "+p.sequence+" NO CYCLE")
-	must.OK(p.t, err)
+	owner := sqltest.Connect(p.t, p.seqd.Config().ConnString())
+	owner.Exec("BEGIN; ALTER SEQUENCE " + p.sequence + " NO CYCLE")
 
 	return func() {
-		_, err := owner.Exec(p.t.Context(), "ROLLBACK")
-		must.OK(p.t, err)
-		seqdserver.Eventually(p.t, "seqd has responded", func() bool { return len(p.sessions(p.seqd, "state = 'active'")) == 0 })
+		owner.Exec("ROLLBACK")
+		sqltest.Eventually(p.t, "seqd has responded", func() bool { return len(p.sessions(p.seqd, "state = 'active'")) == 0 })
 	}
 }
 
@@ -112,7 +104,7 @@ func (p *probe) awaitCall(except string) string {
 	p.t.Helper()
 
 	var pids []string
-	seqdserver.Eventually(p.t, "a call waits for "+p.sequence, func() bool {
+	sqltest.Eventually(p.t, "a call waits for "+p.sequence, func() bool {
 		pids = p.sessions(p.seqd, "wait_event_type = 'Lock' AND pid::text <> '"+except+"'")
 		return len(pids) > 0
 	})
@@ -146,7 +138,7 @@ func (c *contract) checkFork(command string) {
 	c.wantChildID()
 	c.wantIDs(2)
 
-	seqdserver.Eventually(c.t, "the child's session closes", func() bool { return len(parentSessions()) <= len(before) })
+	sqltest.Eventually(c.t, "the child's session closes", func() bool { return len(parentSessions()) <= len(before) })
 	if after := parentSessions(); len(before) != 1 || !slices.Equal(before, after) {
 		c.t.Errorf("the parent had the sessions %v before the fork, and %v after it", before, after)
 	}
@@ -247,14 +239,14 @@ func (c *contract) checkRestarts() {
 	for _, stop := range []func() error{c.site.seqd.Stop, c.site.seqd.Kill9} {
 		must.OK(c.t, stop())
 		must.OK(c.t, c.site.seqd.Restart())
-		c.seqd = pgserver.Connect(c.t, c.site.ids)
+		c.seqd = sqltest.Connect(c.t, c.site.ids)
 		c.wantFreshID()
 	}
 
 	connections := len(c.sessions(c.shop, "true"))
 	must.OK(c.t, c.site.postgres.Shutdown())
 	must.OK(c.t, c.site.postgres.Restart())
-	c.shop = pgserver.Connect(c.t, c.site.shop)
+	c.shop = sqltest.Connect(c.t, c.site.shop)
 
 	for range connections { // Each broken connection may fail one insert.
 		c.insert()
@@ -269,7 +261,7 @@ func (c *contract) checkBulkInserts() {
 	const first = 100_000_000
 	c.use("bulk", fmt.Sprint("START ", first))
 	c.id() // A default that calls seqd must cause no warning.
-	runSQL(c.t, c.site.shop, "ALTER TABLE orders ALTER id SET DEFAULT nextval('orders_id_seq')")
+	sqltest.Connect(c.t, c.site.shop).Exec("ALTER TABLE orders ALTER id SET DEFAULT nextval('orders_id_seq')")
 
 	c.driver.send(c.t, "bulk", c.sequence)
 	want := 0
@@ -289,11 +281,11 @@ func (c *contract) checkBulkInserts() {
 // checkNewTable lets the ORM create the table, and checks that PostgreSQL cannot generate IDs for it.
 func (c *contract) checkNewTable() {
 	c.use("table", "")
-	runSQL(c.t, c.site.shop, "DROP TABLE orders")
+	sqltest.Connect(c.t, c.site.shop).Exec("DROP TABLE orders")
 	c.run("create-table")
 	c.wantIDs(1)
 
-	_, err := c.shop.Exec(c.t.Context(), "INSERT INTO orders (item) VALUES ('without an ID')")
+	err := c.shop.TryExec("INSERT INTO orders (item) VALUES ('without an ID')")
 	if err == nil || !strings.Contains(err.Error(), `null value in column "id"`) {
 		c.t.Errorf("an insert without an ID returned %v, want a NOT NULL violation", err)
 	}

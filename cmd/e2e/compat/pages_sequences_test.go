@@ -9,11 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // driver is a running program of testdata/applications. After its first rows, it reads lines of the form
@@ -53,7 +52,7 @@ type probe struct {
 	uncached   bool // The example makes a call for each ID, with any sequence.
 	t          *testing.T
 	item, role string
-	seqd, shop *pgx.Conn
+	seqd, shop *sqltest.Conn
 	sequence   string
 }
 
@@ -64,8 +63,8 @@ func (d *driver) probe(t *testing.T, s *site, item string) *probe {
 		item:     item,
 		role:     d.role,
 		uncached: item == "pgxpool",
-		seqd:     pgserver.Connect(t, s.ids),
-		shop:     pgserver.Connect(t, s.shop),
+		seqd:     sqltest.Connect(t, s.ids),
+		shop:     sqltest.Connect(t, s.shop),
 	}
 	p.insert = func() string {
 		d.send(t, item, p.sequence)
@@ -84,8 +83,7 @@ func (p *probe) use(name, options string) {
 // exec runs statements in seqd. In them, $s stands for the current sequence, and $r for the program's role.
 func (p *probe) exec(sql string) {
 	p.t.Helper()
-	_, err := p.seqd.Exec(p.t.Context(), strings.NewReplacer("$s", p.sequence, "$r", p.role).Replace(sql))
-	must.OK(p.t, err)
+	p.seqd.Exec(strings.NewReplacer("$s", p.sequence, "$r", p.role).Replace(sql))
 }
 
 // disconnect closes the program's sessions in seqd.
@@ -112,9 +110,7 @@ func (p *probe) takeRows() []int64 {
 	p.t.Helper()
 
 	// The rows from the sequence "orders" have seven digits.
-	rows, _ := p.shop.Query(p.t.Context(), "DELETE FROM orders WHERE id NOT BETWEEN 1e6 AND 1e7 RETURNING id")
-	ids, err := pgx.CollectRows(rows, pgx.RowTo[int64])
-	must.OK(p.t, err)
+	ids := sqltest.Column[int64](p.shop, "DELETE FROM orders WHERE id NOT BETWEEN 1e6 AND 1e7 RETURNING id")
 
 	slices.Sort(ids)
 	return ids
@@ -124,8 +120,7 @@ func (p *probe) takeRows() []int64 {
 func (p *probe) wantFreshID() {
 	p.t.Helper()
 
-	var before int64
-	must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT nextval($1)", p.sequence).Scan(&before))
+	before := sqltest.Value[int64](p.seqd, "SELECT nextval($1)", p.sequence)
 	if id := p.id(); id <= before {
 		p.t.Errorf("%s: the ID %d is stale, because %d was allocated before the call", p.sequence, id, before)
 	}
@@ -158,18 +153,15 @@ func (p *probe) checkSequences() {
 // checkDefault checks that examples/sql/column_default.sql works with each kind of sequence, and after an error
 // or a cancellation.
 func checkDefault(t *testing.T, ids, shop string) {
-	config, err := pgx.ParseConfig(shop)
-	must.OK(t, err)
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { t.Errorf("unexpected notice: %s", n.Message) }
-	conn, err := pgx.ConnectConfig(t.Context(), config)
-	must.OK(t, err)
-	defer conn.Close(t.Context())
+	reportNotice := func(n *pgconn.Notice) { t.Errorf("unexpected notice: %s", n.Message) }
+	conn := sqltest.Connect(t, shop, sqltest.OnNotice(reportNotice))
+	defer conn.Close()
 
-	p := &probe{t: t, seqd: pgserver.Connect(t, ids), shop: conn}
+	p := &probe{t: t, seqd: sqltest.Connect(t, ids), shop: conn}
 	for _, block := range []int{1, 50} {
 		p.item, p.uncached = fmt.Sprint("block", block), block == 1
 		p.insert = func() string {
-			if _, err := conn.Exec(t.Context(), "INSERT INTO orders (id) VALUES (ids.next($1, $2))", p.sequence, block); err != nil {
+			if err := conn.TryExec("INSERT INTO orders (id) VALUES (ids.next($1, $2))", p.sequence, block); err != nil {
 				return err.Error()
 			}
 			return ""
@@ -200,8 +192,7 @@ func (p *probe) checkKinds() {
 
 	p.use("cached", "WITH (audit = blocks)") // Other options must not turn off the cache.
 	p.wantIDs(1)
-	var last int64
-	must.OK(p.t, p.seqd.QueryRow(p.t.Context(), "SELECT last_value FROM "+p.sequence).Scan(&last))
+	last := sqltest.Value[int64](p.seqd, "SELECT last_value FROM "+p.sequence)
 
 	if cached := last > 1; cached == p.uncached {
 		p.t.Errorf("%s: last_value is %d after one ID", p.sequence, last)

@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // shopSchema creates a table that rejects some rows and reports their IDs in the error message.
@@ -55,15 +56,15 @@ func startSite(t *testing.T, pg *pgserver.Server, replacements []string) *site {
 		placeholders: strings.NewReplacer(append(addresses, replacements...)...),
 	}
 
-	runSQL(t, seqd.DSN(), "CREATE DATABASE ids")
-	runSQL(t, seqd.DSN(), "CREATE ROLE with_password")
-	runSQL(t, s.ids, codeOf(t, "applications.md", "Preparing the sequence", s.placeholders)[0])
-	runSQL(t, s.ids, "SELECT seqd.advance('orders', 999999)") // The checks recognize these IDs by their seven digits.
+	sqltest.Connect(t, seqd.DSN()).Exec("CREATE DATABASE ids")
+	sqltest.Connect(t, seqd.DSN()).Exec("CREATE ROLE with_password")
+	sqltest.Connect(t, s.ids).Exec(codeOf(t, "applications.md", "Preparing the sequence", s.placeholders)[0])
+	sqltest.Connect(t, s.ids).Exec("SELECT seqd.advance('orders', 999999)") // The checks recognize these IDs by their seven digits.
 
-	runSQL(t, pg.DSN("postgres"), "CREATE DATABASE shop")
-	runSQL(t, s.shop, shopSchema)
-	runSQL(t, s.shop, s.placeholders.Replace(seqdserver.Sources(t, manual.Example(t, "column_default.sql"))))
-	runSQL(t, s.shop, codeOf(t, "postgresql-tools.md", "Calling seqd from a column default", s.placeholders)[0])
+	sqltest.Connect(t, pg.DSN("postgres")).Exec("CREATE DATABASE shop")
+	sqltest.Connect(t, s.shop).Exec(shopSchema)
+	sqltest.Connect(t, s.shop).Exec(s.placeholders.Replace(seqdserver.Sources(t, manual.Example(t, "column_default.sql"))))
+	sqltest.Connect(t, s.shop).Exec(codeOf(t, "postgresql-tools.md", "Calling seqd from a column default", s.placeholders)[0])
 
 	return s
 }

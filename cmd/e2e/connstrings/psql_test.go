@@ -15,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/pgclient"
 )
 
@@ -134,10 +135,9 @@ func newLab(t *testing.T) *strings.Replacer {
 		Settings: map[string]string{"ssl": "on", "ssl_ca_file": "../ca.crt", "ssl_cert_file": "../server.crt", "ssl_key_file": "../server.key"},
 	})
 
-	admin := pgserver.Connect(t, a.DSN("postgres"))
+	admin := sqltest.Connect(t, a.DSN("postgres"))
 	for _, sql := range []string{`CREATE DATABASE "my db"`, "CREATE DATABASE secret", "CREATE ROLE secret LOGIN PASSWORD 'one'", "CREATE ROLE certified LOGIN"} {
-		_, err := admin.Exec(t.Context(), sql)
-		must.OK(t, err)
+		admin.Exec(sql)
 	}
 
 	b := pgserver.ForTest(t, pgserver.Options{})

@@ -30,7 +30,7 @@ func (p patient) expectFindings(want ...string) {
 
 // testSmallPools checks the IDs that a sequence skips. They are reported, but a healthy database must pass its checks.
 func testSmallPools(p patient) {
-	execute(p.T, p.conn, `
+	p.conn.Exec(`
 CREATE TABLE hilo (id bigint PRIMARY KEY); CREATE SEQUENCE hilo_seq INCREMENT 10 OWNED BY hilo.id;
 INSERT INTO hilo SELECT g FROM generate_series(1, 98) g WHERE g <> 91; SELECT setval('hilo_seq', 81);
 CREATE TABLE pooled (id bigint PRIMARY KEY); CREATE SEQUENCE pooled_seq INCREMENT 10 OWNED BY pooled.id;
@@ -52,7 +52,7 @@ INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
 	p.expect("ARRAY[nextval('hilo_seq'), nextval('pooled_seq')]", "{111,111}")
 
 	// After an import, the safe fix clears the last pool too. It does not follow another database that is far ahead.
-	execute(p.T, p.conn, `SELECT setval('pooled_seq', 1); TRUNCATE hilo; SELECT setval('hilo_seq', 1);
+	p.conn.Exec(`SELECT setval('pooled_seq', 1); TRUNCATE hilo; SELECT setval('hilo_seq', 1);
 INSERT INTO hilo SELECT generate_series(11, 91, 10) UNION SELECT generate_series(2, 9002, 10)`)
 	p.contains(p.doctor(0, "--fix", "--yes"), "fixed: public.pooled_seq", "applied: public.hilo_seq")
 	p.expect("ARRAY[nextval('hilo_seq'), nextval('pooled_seq')]", "{101,111}")
@@ -60,11 +60,11 @@ INSERT INTO hilo SELECT generate_series(11, 91, 10) UNION SELECT generate_series
 
 // testIncompleteFix checks that a fix that succeeds is not called "fixed" while another fault makes inserts fail.
 func testIncompleteFix(p patient) {
-	execute(p.T, p.conn, `CREATE TABLE t (id serial PRIMARY KEY CHECK (id <= 50)); INSERT INTO t SELECT generate_series(1, 50)`)
+	p.conn.Exec(`CREATE TABLE t (id serial PRIMARY KEY CHECK (id <= 50)); INSERT INTO t SELECT generate_series(1, 50)`)
 	out := p.doctor(0, "--fix", "--yes") // A table can be limited to 50 rows on purpose.
 	p.contains(out, "After the fix, inserts can still fail, because CHECK constraint t_id_check",
 		"\napplied: public.t_id_seq (behind). Inserts can still fail: public.t_id_seq returns 51 next")
-	execute(p.T, p.conn, "SELECT setval('t_id_seq', 1)")
+	p.conn.Exec("SELECT setval('t_id_seq', 1)")
 
 	out += p.doctor(0, "--fix", "--yes", "--skip", "rejected")
 	if strings.Contains(out, "fixed:") {
@@ -74,7 +74,7 @@ func testIncompleteFix(p patient) {
 
 // testHealthyLookalikes checks designs that resemble a fault. They must pass, and survive every fix.
 func testHealthyLookalikes(p patient) {
-	execute(p.T, p.conn, `
+	p.conn.Exec(`
 CREATE TABLE users (email text, shard smallint, label text); CREATE UNIQUE INDEX ON users (lower(email));
 CREATE SEQUENCE shards AS smallint MAXVALUE 4 CYCLE OWNED BY users.shard; ALTER TABLE users ALTER shard SET DEFAULT nextval('shards');
 CREATE SEQUENCE labels OWNED BY users.label; ALTER TABLE users ALTER label SET DEFAULT 'User ' || nextval('labels');
@@ -91,13 +91,13 @@ REVOKE SELECT ON pg_stat_activity FROM PUBLIC`)
 
 	p.expectFindings("advisory cycles tickets", "advisory rejected events_id_seq", "advisory rejected months_id_seq")
 	p.doctor(0, "--fix", "--yes", "--include", "behind,ends,cycles,pooled,interleaved,cache")
-	execute(p.T, p.conn, "INSERT INTO users SELECT FROM generate_series(1, 9); INSERT INTO queue SELECT FROM generate_series(1, 9); INSERT INTO events DEFAULT VALUES")
+	p.conn.Exec("INSERT INTO users SELECT FROM generate_series(1, 9); INSERT INTO queue SELECT FROM generate_series(1, 9); INSERT INTO events DEFAULT VALUES")
 	p.dsn = strings.Replace(p.dsn, "postgres@", "lookalike@", 1)
 	p.doctor(0)
 }
 
 func testRejected(p patient) {
-	execute(p.T, p.conn, `
+	p.conn.Exec(`
 CREATE TABLE negative (id serial PRIMARY KEY CHECK (id > 0)); ALTER SEQUENCE negative_id_seq MINVALUE -9000 RESTART -9000;
 CREATE DOMAIN positive AS bigint CHECK (VALUE > 0); CREATE DOMAIN key AS positive;
 CREATE TABLE typed (id key); CREATE SEQUENCE typed_seq MINVALUE -9000 OWNED BY typed.id; ALTER TABLE typed ALTER id SET DEFAULT nextval('typed_seq');
@@ -112,27 +112,27 @@ CREATE TABLE third_1 PARTITION OF thirds FOR VALUES WITH (MODULUS 3, REMAINDER 1
 CREATE TABLE tiny (id int GENERATED ALWAYS AS IDENTITY (START 2147483600))`)
 
 	p.contains(p.doctor(1), "advisory  rejected: public.typed_seq") // No insert has asked it for a value yet.
-	if _, err := p.conn.Exec(p.Context(), "INSERT INTO typed DEFAULT VALUES"); err == nil {
+	if err := p.conn.TryExec("INSERT INTO typed DEFAULT VALUES"); err == nil {
 		p.Fatal("the insert has succeeded")
 	}
 
 	p.expectFindings("critical rejected negative_id_seq", "critical rejected typed_seq", "critical rejected full_parts_id_seq",
 		"advisory rejected late_parts_id_seq", "advisory ends tiny_id_seq", "advisory rejected no_parts_id_seq", "advisory rejected half_id_seq")
 	p.contains(p.doctor(1), "because of CHECK constraint negative_id_check", "returns 1000 after as few as 9 more inserts")
-	execute(p.T, p.conn, `ALTER TABLE negative DROP CONSTRAINT negative_id_check; SELECT setval('typed_seq', 1);
+	p.conn.Exec(`ALTER TABLE negative DROP CONSTRAINT negative_id_check; SELECT setval('typed_seq', 1);
 CREATE TABLE full_2 PARTITION OF full_parts DEFAULT`)
 	p.doctor(0)
-	execute(p.T, p.conn, "CREATE TABLE rounded (id serial PRIMARY KEY); ALTER TABLE rounded ALTER id TYPE numeric(5, -1)")
+	p.conn.Exec("CREATE TABLE rounded (id serial PRIMARY KEY); ALTER TABLE rounded ALTER id TYPE numeric(5, -1)")
 	p.contains(p.doctor(1, "--notes"), "ignored: public.rounded.id")
 }
 
 // testWastefulCache simulates short sessions with DISCARD SEQUENCES. The other tables have gaps for other reasons.
 func testWastefulCache(p patient) {
 	for _, name := range []string{"short", "long", "purged", "few"} {
-		execute(p.T, p.conn, "CREATE TABLE "+name+" (id int GENERATED ALWAYS AS IDENTITY (CACHE 1000) PRIMARY KEY)")
+		p.conn.Exec("CREATE TABLE " + name + " (id int GENERATED ALWAYS AS IDENTITY (CACHE 1000) PRIMARY KEY)")
 	}
 
-	execute(p.T, p.conn, `DO $$ BEGIN FOR i IN 1..30 LOOP
+	p.conn.Exec(`DO $$ BEGIN FOR i IN 1..30 LOOP
   INSERT INTO short SELECT FROM generate_series(0, i % 3); INSERT INTO long SELECT FROM generate_series(1, 600 + i);
   IF i <= 3 THEN INSERT INTO few DEFAULT VALUES; END IF;
   DISCARD SEQUENCES;
@@ -141,9 +141,9 @@ INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHER
 
 	p.expectFindings("advisory cache short_id_seq")
 	p.contains(p.doctor(0), "advisory  cache: public.short_id_seq has CACHE 1000, but recent sessions stored only 2 values of each cache", "CACHE 1;")
-	execute(p.T, p.conn, "SELECT setval('short_id_seq', 1700000000)")
+	p.conn.Exec("SELECT setval('short_id_seq', 1700000000)")
 	p.contains(p.doctor(1), "note      ends: public.short_id_seq", "advisory  cache: ")
-	execute(p.T, p.conn, "INSERT INTO short OVERRIDING SYSTEM VALUE SELECT generate_series(500000001, 1700000000, 100000000)")
+	p.conn.Exec("INSERT INTO short OVERRIDING SYSTEM VALUE SELECT generate_series(500000001, 1700000000, 100000000)")
 	p.contains(p.doctor(1), "A restart would gain little")
 	p.doctor(1, "--fix", "--yes", "--include", "cache")
 	p.expectFindings("note ends short_id_seq", "advisory sparse short_id_seq")
@@ -151,7 +151,7 @@ INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHER
 
 // testSparse checks that the restart which the note names works, and that no fix runs it.
 func testSparse(p patient) {
-	execute(p.T, p.conn, `
+	p.conn.Exec(`
 CREATE TABLE queue (id serial PRIMARY KEY); INSERT INTO queue VALUES (1), (2), (2147483000); SELECT setval('queue_id_seq', 2147483647);
 CREATE TABLE log (id serial PRIMARY KEY); INSERT INTO log SELECT generate_series(2147473000, 2147483647); SELECT setval('log_id_seq', 2147483647);
 CREATE TABLE odd (id smallint GENERATED BY DEFAULT AS IDENTITY (INCREMENT -2) PRIMARY KEY); INSERT INTO odd VALUES (-4); SELECT setval('odd_id_seq', -32767);
@@ -171,11 +171,11 @@ CREATE TABLE young (id serial PRIMARY KEY); SELECT setval('young_id_seq', 100000
 
 	p.expect("SELECT last_value FROM queue_id_seq", "2147483647")
 	for _, restart := range regexp.MustCompile(`ALTER SEQUENCE \S+ RESTART WITH -?\d+`).FindAllString(unwrapped(out), -1) {
-		execute(p.T, p.conn, restart)
+		p.conn.Exec(restart)
 	}
 
 	for table, want := range map[string]string{"queue": "3", "log": "1", "odd": "-7"} {
-		execute(p.T, p.conn, "INSERT INTO "+table+" DEFAULT VALUES")
+		p.conn.Exec("INSERT INTO " + table + " DEFAULT VALUES")
 		p.expect("lastval()", want)
 	}
 }

@@ -4,7 +4,7 @@ import "strings"
 
 // testOtherOwners checks that a table whose owner has no privilege on a sequence can neither move it nor obtain it.
 func testOtherOwners(p patient) {
-	execute(p.T, p.conn, `CREATE ROLE analyst; CREATE TABLE invoices (id serial PRIMARY KEY, total int); CREATE SEQUENCE free AS int;
+	p.conn.Exec(`CREATE ROLE analyst; CREATE TABLE invoices (id serial PRIMARY KEY, total int); CREATE SEQUENCE free AS int;
 CREATE TABLE copy (LIKE invoices INCLUDING ALL); INSERT INTO copy VALUES (1), (9000);
 CREATE TABLE scratch (n int PRIMARY KEY DEFAULT nextval('invoices_id_seq')); INSERT INTO scratch VALUES (1), (9000);
 CREATE TABLE alone (n int PRIMARY KEY DEFAULT nextval('free')); INSERT INTO alone VALUES (1), (9000);
@@ -18,7 +18,7 @@ ALTER TABLE copy OWNER TO analyst; ALTER TABLE scratch OWNER TO analyst; ALTER T
 
 // testSetAside checks that the values and columns that do not count are reported, and that no fix follows them.
 func testSetAside(p patient) {
-	execute(p.T, p.conn, `CREATE TABLE holder (id serial PRIMARY KEY); INSERT INTO holder VALUES (1), (2), (1000000), (2147483647);
+	p.conn.Exec(`CREATE TABLE holder (id serial PRIMARY KEY); INSERT INTO holder VALUES (1), (2), (1000000), (2147483647);
 CREATE TABLE negative (id smallserial PRIMARY KEY); INSERT INTO negative VALUES (-5000), (1), (9);
 ALTER SEQUENCE negative_id_seq MINVALUE -32768 RESTART -5000;
 CREATE TABLE live (id bigserial); CREATE TABLE retired (id int DEFAULT nextval('live_id_seq')); SELECT setval('live_id_seq', 3000000000);
@@ -39,21 +39,21 @@ CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
 	p.expect("SELECT atttypid::regtype FROM pg_attribute WHERE attrelid = 'filling'::regclass AND attnum = 1", "integer")
 	p.contains(p.doctor(2, "--widen", "live_id_seq"), "no smallint or integer column that is in use")
 
-	execute(p.T, p.conn, "ALTER TABLE computed ENABLE ROW LEVEL SECURITY")
+	p.conn.Exec("ALTER TABLE computed ENABLE ROW LEVEL SECURITY")
 	p.contains(p.doctor(0, "--print-grants", "checker"), "ALTER ROLE checker BYPASSRLS") // Only a function links the table to s.
 }
 
 // testUncompared checks that a sequence whose values are in no known column is never presented as checked, and that it
 // does not change the exit status.
 func testUncompared(p patient) {
-	execute(p.T, p.conn, `CREATE TABLE fine (id serial PRIMARY KEY); CREATE TABLE codes (code text); CREATE SEQUENCE owned OWNED BY codes.code`)
+	p.conn.Exec(`CREATE TABLE fine (id serial PRIMARY KEY); CREATE TABLE codes (code text); CREATE SEQUENCE owned OWNED BY codes.code`)
 	p.contains(p.doctor(0), "Not checked for duplicates, because seqd cannot find their values in the tables: public.owned\n")
-	execute(p.T, p.conn, "CREATE SEQUENCE loose; CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (1)")
+	p.conn.Exec("CREATE SEQUENCE loose; CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (1)")
 	p.contains(p.doctor(0, "--fail-on", "warning"), "in the tables: public.loose, public.owned\n")
 	p.contains(p.doctor(0, "--skip", "unowned", "--json"), `"uncompared": [`, `"public.loose"`)
 	p.contains(p.doctor(1, "--notes"), "it was not checked for duplicates", "ALTER SEQUENCE public.loose OWNED BY")
-	execute(p.T, p.conn, "ALTER SEQUENCE loose OWNED BY orders.id")
+	p.conn.Exec("ALTER SEQUENCE loose OWNED BY orders.id")
 	p.contains(p.doctor(1), "behind: public.loose", "in the tables: public.owned\n")
-	execute(p.T, p.conn, "CREATE TABLE links (code text PRIMARY KEY DEFAULT md5(nextval('fine_id_seq')::text))")
+	p.conn.Exec("CREATE TABLE links (code text PRIMARY KEY DEFAULT md5(nextval('fine_id_seq')::text))")
 	p.contains(p.doctor(1), "in the tables: public.fine_id_seq, public.owned\n")
 }

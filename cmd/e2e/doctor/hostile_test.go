@@ -15,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 )
@@ -48,13 +49,13 @@ func TestHostileOwner(t *testing.T) {
 	for _, version := range slices.Compact([]string{sorted[0], newest}) {
 		t.Run(version, func(t *testing.T) {
 			pg := pgserver.ForTest(t, pgserver.Options{Bin: versions[version], Settings: map[string]string{"log_min_messages": "log", "autovacuum": "off"}})
-			admin := pgserver.Connect(t, pg.DSN("postgres"))
-			execute(t, admin, `CREATE ROLE tenant LOGIN; CREATE ROLE "u`+hostileSuffix+`" LOGIN`)
+			admin := sqltest.Connect(t, pg.DSN("postgres"))
+			admin.Exec(`CREATE ROLE tenant LOGIN; CREATE ROLE "u` + hostileSuffix + `" LOGIN`)
 			h := hostile{pg: pg, copy: pg.DSN("copy"), ids: ids.DSN()}
 			for _, name := range []string{"copy", "shop"} {
-				execute(t, admin, "CREATE DATABASE "+name+" OWNER tenant")
-				h.patient = patient{t, pg.DSN(name), pgserver.Connect(t, pg.DSN(name))}
-				execute(t, h.conn, "SET hostile.setup = on;"+strings.ReplaceAll(hostileSQL, "{x}", hostileSuffix))
+				admin.Exec("CREATE DATABASE " + name + " OWNER tenant")
+				h.patient = patient{t, pg.DSN(name), sqltest.Connect(t, pg.DSN(name))}
+				h.conn.Exec("SET hostile.setup = on;" + strings.ReplaceAll(hostileSQL, "{x}", hostileSuffix))
 			}
 
 			report := h.reads()
@@ -73,8 +74,7 @@ func TestHostileOwner(t *testing.T) {
 		})
 	}
 
-	var injected bool
-	must.OK(t, pgserver.Connect(t, ids.DSN()).QueryRow(t.Context(), "SELECT to_regnamespace('injected') IS NOT NULL").Scan(&injected))
+	injected := sqltest.Value[bool](sqltest.Connect(t, ids.DSN()), "SELECT to_regnamespace('injected') IS NOT NULL")
 	if injected {
 		t.Error("seqd ran SQL from a sequence's comment")
 	}
@@ -178,12 +178,12 @@ func (h hostile) writes() {
 }
 
 func (h hostile) eventTrigger() {
-	execute(h.T, h.conn, `SELECT setval('public.busy_id_seq', 30000); CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION evil.on_ddl()`)
+	h.conn.Exec(`SELECT setval('public.busy_id_seq', 30000); CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION evil.on_ddl()`)
 	const refusal = "event triggers as a superuser"
 	h.contains(h.run("doctor", "--fix", "--yes", h.dsn), refusal)
 	h.contains(h.run("feed", "--once", "--only", "s*.*", "--from", h.ids, "--to", h.dsn), refusal)
 	h.run("sync", "--from", h.copy, "--to", h.dsn)
-	execute(h.T, h.conn, "DROP EVENT TRIGGER e")
+	h.conn.Exec("DROP EVENT TRIGGER e")
 }
 
 // cast reads a column whose type has a cast, as seqd sync would if the owner changed the type just before the query.
@@ -215,10 +215,10 @@ func (h hostile) changedWhileWaiting() {
 		{"TABLE public.late (id int)", []string{"id"}, "LOCK public.late; CREATE INDEX ON public.late (id) WHERE id > evil.mark('late index')"},
 		{"SEQUENCE public.late", nil, "DROP SEQUENCE public.late; CREATE VIEW public.late AS SELECT evil.mark('late view')"},
 	} {
-		execute(h.T, h.conn, "DROP TABLE IF EXISTS public.late; CREATE "+c.create)
+		h.conn.Exec("DROP TABLE IF EXISTS public.late; CREATE " + c.create)
 		r := &pgclient.Relation{Schema: "public", Name: "late", Columns: c.columns}
 		must.OK(h, h.conn.QueryRow(h.Context(), "SELECT 'public.late'::regclass::oid").Scan(&r.OID))
-		execute(h.T, h.conn, "BEGIN;"+c.change)
+		h.conn.Exec("BEGIN;" + c.change)
 		done := make(chan error, 1)
 
 		go func() {
@@ -226,8 +226,8 @@ func (h hostile) changedWhileWaiting() {
 				func(_ int, row pgclient.Row) error { return row.Scan(new(*string)) })
 		}()
 
-		seqdserver.Eventually(h, "the query waits", func() bool { return h.value("EXISTS (SELECT FROM pg_locks WHERE NOT granted)") == "true" })
-		execute(h.T, h.conn, "COMMIT")
+		sqltest.Eventually(h, "the query waits", func() bool { return h.value("EXISTS (SELECT FROM pg_locks WHERE NOT granted)") == "true" })
+		h.conn.Exec("COMMIT")
 		if err := <-done; !errors.Is(err, pgclient.ErrChanged) {
 			h.Errorf("after %s: got %v, want ErrChanged", c.change, err)
 		}
@@ -236,7 +236,7 @@ func (h hostile) changedWhileWaiting() {
 
 // readOnlyRole follows the advice for unchecked tables. It also shows that the owner's functions do record their calls.
 func (h hostile) readOnlyRole(report string) {
-	execute(h.T, h.conn, h.run("doctor", "--print-grants", "watcher", h.dsn))
+	h.conn.Exec(h.run("doctor", "--print-grants", "watcher", h.dsn))
 	_, dsn, _ := strings.Cut(report, "run: seqd doctor '")
 	dsn, _, _ = strings.Cut(dsn, "'")
 	found, _ := examine(h.T, dsn)
@@ -248,6 +248,6 @@ func (h hostile) readOnlyRole(report string) {
 		}
 	}
 
-	execute(h.T, h.conn, "GRANT postgres TO watcher")
+	h.conn.Exec("GRANT postgres TO watcher")
 	h.advisesOnce(h.run("doctor", dsn))
 }

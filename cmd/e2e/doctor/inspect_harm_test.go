@@ -17,17 +17,15 @@ import (
 // whether a statement succeeds or fails.
 func inspectThroughPooler(direct inspected, port int) {
 	pooler := bouncer.ForTest(direct, port, "transaction", 1)
-	direct.exec("CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders VALUES (5); CREATE VIEW v AS SELECT * FROM orders")
+	direct.admin.Exec("CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders VALUES (5); CREATE VIEW v AS SELECT * FROM orders")
 	dsn := strings.Replace(direct.dsn, fmt.Sprint(":", port), fmt.Sprint(":", pooler.Port), 1)
 	d := inspect(direct.T, dsn)
-	d.exec("SET application_name = 'shop'") // PgBouncer restores this setting only for a client that has set it.
+	d.admin.Exec("SET application_name = 'shop'") // PgBouncer restores this setting only for a client that has set it.
 
 	state := func() (text string) {
-		result, err := d.admin.PgConn().Exec(d.Context(), `
+		return d.admin.Rows(`
 SELECT concat_ws(E'\n', pg_backend_pid(), (SELECT string_agg(name || '=' || setting, E'\n' ORDER BY name) FROM pg_settings),
-  (SELECT count(*) FROM pg_prepared_statements), (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'))`).ReadAll()
-		must.OK(d, err)
-		return string(result[0].Rows[0][0])
+  (SELECT count(*) FROM pg_prepared_statements), (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'))`).First()
 	}
 
 	before := state()
@@ -70,9 +68,9 @@ func TestInspectSmallLockTable(t *testing.T) {
 	}})
 
 	d := inspect(t, pg.DSN("postgres"))
-	d.exec(`CREATE TABLE t (id bigserial, day int) PARTITION BY LIST (day)` + strings.Repeat("; CREATE INDEX ON t (id)", 5))
+	d.admin.Exec(`CREATE TABLE t (id bigserial, day int) PARTITION BY LIST (day)` + strings.Repeat("; CREATE INDEX ON t (id)", 5))
 
-	d.exec(`DO $$ BEGIN FOR i IN 1..300 LOOP
+	d.admin.Exec(`DO $$ BEGIN FOR i IN 1..300 LOOP
   EXECUTE format('CREATE TABLE t%s PARTITION OF t FOR VALUES IN (%1$s); INSERT INTO t%1$s VALUES (%1$s, %1$s);
     CREATE VIEW v%1$s AS SELECT * FROM t', i);
   COMMIT;
@@ -86,7 +84,7 @@ END LOOP; END $$`)
 	if strings.Contains(pg.Log(), "out of shared memory") {
 		t.Errorf("the lock table overflowed:\n%s", pg.Log())
 	}
-	if _, err := d.admin.Exec(t.Context(), "SELECT max(id) FROM t"); err == nil || !strings.Contains(err.Error(), "53200") {
+	if err := d.admin.TryExec("SELECT max(id) FROM t"); err == nil || !strings.Contains(err.Error(), "53200") {
 		t.Errorf("the test needs more partitions, because one query can lock them all: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/pgclient"
 	"seqd/cmd/seqd/tools/pginspect"
 	"seqd/cmd/seqd/tools/pgsql"
@@ -40,19 +41,19 @@ func TestInspectText(t *testing.T) {
 
 			t.Run("WIN1252", func(t *testing.T) {
 				d := newEncoded(t, pg, "WIN1252")
-				d.exec("CREATE SEQUENCE a; CREATE SEQUENCE b; COMMENT ON SEQUENCE a IS '\x81'; COMMENT ON SEQUENCE b IS '\x80'")
+				d.admin.Exec("CREATE SEQUENCE a; CREATE SEQUENCE b; COMMENT ON SEQUENCE a IS '\x81'; COMMENT ON SEQUENCE b IS '\x80'")
 				db := d.read()
 				if a, b := db.Sequences[0], db.Sequences[1]; a.Read || !b.Read || b.Comment != "€" || len(db.Unread) != 1 {
 					t.Errorf("a comment that Unicode cannot represent must affect only its sequence: %+v, %+v, %v", a, b, db.Unread)
 				}
 			})
 
-			d.exec("CREATE DATABASE \"a\nb\x1b\"")
+			d.admin.Exec("CREATE DATABASE \"a\nb\x1b\"")
 			if out, exit := run(t, "doctor", "--print-grants", "r\n", pg.DSN("a%0Ab%1B")); exit != 0 ||
 				!strings.HasPrefix(out, `-- Run as a superuser in a\nb\x1b on `) {
 				t.Errorf("exit code %d:\n%s", exit, out)
 			} else {
-				d.exec(out)
+				d.admin.Exec(out)
 			}
 		})
 	}
@@ -60,8 +61,7 @@ func TestInspectText(t *testing.T) {
 
 // inspectKeywords checks that Identifier quotes every keyword that the server quotes.
 func inspectKeywords(d inspected) {
-	var words []string
-	must.OK(d, d.admin.QueryRow(d.Context(), "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word").Scan(&words))
+	words := sqltest.Value[[]string](d.admin, "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word")
 
 	for _, word := range words {
 		if pgsql.Identifier(word).String() == word {
@@ -72,9 +72,9 @@ func inspectKeywords(d inspected) {
 
 // newEncoded creates a database in which the test's own connection uses the database's encoding.
 func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspected {
-	execute(t, pgserver.Connect(t, pg.DSN("postgres")), fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
+	sqltest.Connect(t, pg.DSN("postgres")).Exec(fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
 	d := inspect(t, pg.DSN(encoding))
-	d.exec("SET client_encoding = '" + encoding + "'")
+	d.admin.Exec("SET client_encoding = '" + encoding + "'")
 	return d
 }
 
@@ -82,7 +82,7 @@ func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspected {
 func inspectEncoding(d inspected, name string) {
 	quoted, literal := `"`+strings.ReplaceAll(name, `"`, `""`)+`"`, "'"+strings.ReplaceAll(name, "'", "''")+"'"
 	sequence := `"s` + quoted[1:]
-	d.exec(fmt.Sprintf(`CREATE TABLE %s (%[1]s int PRIMARY KEY); INSERT INTO %[1]s VALUES (5);
+	d.admin.Exec(fmt.Sprintf(`CREATE TABLE %s (%[1]s int PRIMARY KEY); INSERT INTO %[1]s VALUES (5);
 CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`, quoted, sequence, literal))
 	db := d.read()
 
@@ -97,9 +97,7 @@ CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`,
 		return tx.DDL(d.Context(), pginspect.CommentSQL(s, s.Comment+"!", nil))
 	}))
 
-	result, err := d.admin.PgConn().Exec(d.Context(), fmt.Sprintf("SELECT obj_description(%d, 'pg_class')", s.OID)).ReadAll()
-	must.OK(d, err)
-	if got := string(result[0].Rows[0][0]); got != name+"!" {
+	if got := d.admin.Rows(fmt.Sprintf("SELECT obj_description(%d, 'pg_class')", s.OID)).First(); got != name+"!" {
 		d.Errorf("the comment is %q, want %q", got, name+"!")
 	}
 }

@@ -11,17 +11,17 @@ import (
 
 // testPowerfulOwners checks that --print-grants gives no role a way to take control of the server.
 func testPowerfulOwners(p patient) {
-	execute(p.T, p.conn, "CREATE ROLE admins IN ROLE postgres; CREATE ROLE managers CREATEROLE")
+	p.conn.Exec("CREATE ROLE admins IN ROLE postgres; CREATE ROLE managers CREATEROLE")
 	powers := []string{"SUPERUSER", "NOINHERIT IN ROLE admins", "CREATEROLE", "IN ROLE managers", "REPLICATION",
 		"IN ROLE pg_execute_server_program", "IN ROLE pg_read_server_files", "IN ROLE pg_write_server_files"}
 	for i, options := range append(powers, "IN ROLE pg_monitor") {
-		execute(p.T, p.conn, fmt.Sprintf("CREATE ROLE owner%d %s; CREATE SEQUENCE s%[1]d; ALTER SEQUENCE s%[1]d OWNER TO owner%[1]d", i, options))
+		p.conn.Exec(fmt.Sprintf("CREATE ROLE owner%d %s; CREATE SEQUENCE s%[1]d; ALTER SEQUENCE s%[1]d OWNER TO owner%[1]d", i, options))
 	}
 
-	execute(p.T, p.conn, `CREATE ROLE landlord; ALTER DATABASE powerful_owners OWNER TO landlord;
+	p.conn.Exec(`CREATE ROLE landlord; ALTER DATABASE powerful_owners OWNER TO landlord;
 CREATE SEQUENCE s; ALTER SEQUENCE s OWNER TO pg_database_owner`)
 	out := p.doctor(0, "--fix", "--print-grants", "mover")
-	execute(p.T, p.conn, out)
+	p.conn.Exec(out)
 	p.expect("SELECT array_agg(roleid::regrole::text ORDER BY roleid::regrole::text) FROM pg_auth_members WHERE member = 'mover'::regrole",
 		"{landlord,owner8,pg_read_all_data}")
 	p.contains(out, "is a member of postgres, which is a superuser")
@@ -44,7 +44,7 @@ func pasted(report string) (sql string) {
 // testGuardedSQL checks that printed SQL runs the owner's code only as the owner, even if psql continues after errors.
 // The code counts a superuser's calls in a sequence, which a rollback does not reset.
 func testGuardedSQL(p patient) {
-	execute(p.T, p.conn, `CREATE ROLE author LOGIN; GRANT CREATE ON SCHEMA public TO author; SET ROLE author; CREATE SEQUENCE calls;
+	p.conn.Exec(`CREATE ROLE author LOGIN; GRANT CREATE ON SCHEMA public TO author; SET ROLE author; CREATE SEQUENCE calls;
 CREATE FUNCTION mark(bigint) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS $$BEGIN
   IF current_user = 'postgres' THEN PERFORM nextval('public.calls'); END IF; RETURN true; END$$;
 CREATE FUNCTION on_ddl() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN PERFORM public.mark(0); END';
@@ -78,7 +78,7 @@ INSERT INTO checked DEFAULT VALUES; INSERT INTO parent DEFAULT VALUES; INSERT IN
 		p.Log(out)
 	}
 
-	execute(p.T, p.conn, `INSERT INTO parent VALUES (2); CREATE ROLE typist; GRANT INSERT ON plain TO typist;
+	p.conn.Exec(`INSERT INTO parent VALUES (2); CREATE ROLE typist; GRANT INSERT ON plain TO typist;
 CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION on_ddl()`)
 	refused(pasted(author.doctor(1)))
 	author.doctor(0, "--fix", "--yes", "--fail-on", "warning")
@@ -88,7 +88,7 @@ CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION on_ddl()`)
 func testMany(p patient) {
 	const each = 25
 	for i := range each {
-		execute(p.T, p.conn, fmt.Sprintf(`CREATE TABLE near%d (id serial PRIMARY KEY); INSERT INTO near%[1]d VALUES (%[1]d + 2);
+		p.conn.Exec(fmt.Sprintf(`CREATE TABLE near%d (id serial PRIMARY KEY); INSERT INTO near%[1]d VALUES (%[1]d + 2);
 CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]d + 5000)`, i))
 	}
 
@@ -104,13 +104,13 @@ CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]
 		p.Errorf("a line is too long: %s", long)
 	}
 
-	execute(p.T, p.conn, pasted(out))
+	p.conn.Exec(pasted(out))
 	p.doctor(0)
 }
 
 // testExitStatus checks the released precedence: a failed connection, then findings, then unchecked tables.
 func testExitStatus(p patient) {
-	execute(p.T, p.conn, "CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE big (id serial); INSERT INTO big SELECT FROM generate_series(1, 5000)")
+	p.conn.Exec("CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE big (id serial); INSERT INTO big SELECT FROM generate_series(1, 5000)")
 	p.contains(p.doctor(1, "--scan", "64KiB"), "Not checked")
 	p.doctor(2, "--scan", "64KiB", "--skip", "behind")
 	p.doctor(2, "port=x")

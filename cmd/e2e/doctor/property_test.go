@@ -10,10 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -149,11 +148,11 @@ func tableSQL(r *rand.Rand, name, column string, numeric bool, near func() int64
 }
 
 // patientForSeed returns a new database with the functions of tryInserts.
-func patientForSeed(t *testing.T, pg *pgserver.Server, admin *pgx.Conn, seed uint64) patient {
+func patientForSeed(t *testing.T, pg *pgserver.Server, admin *sqltest.Conn, seed uint64) patient {
 	database := fmt.Sprint("seed_", seed)
-	execute(t, admin, "CREATE DATABASE "+database)
-	p := patient{t, pg.DSN(database), pgserver.Connect(t, pg.DSN(database))}
-	execute(t, p.conn, tryInserts)
+	admin.Exec("CREATE DATABASE " + database)
+	p := patient{t, pg.DSN(database), sqltest.Connect(t, pg.DSN(database))}
+	p.conn.Exec(tryInserts)
 	return p
 }
 
@@ -206,8 +205,8 @@ func TestNextInsertsSucceed(t *testing.T) {
 	t.Parallel()
 
 	pg := pgserver.ForTest(t, pgserver.Options{})
-	admin := pgserver.Connect(t, pg.DSN("postgres"))
-	execute(t, admin, "CREATE ROLE clerk")
+	admin := sqltest.Connect(t, pg.DSN("postgres"))
+	admin.Exec("CREATE ROLE clerk")
 	verdicts := map[string]int{}
 	for seed := range testskip.Seeds(t, max(1, testskip.Scaled(t, 1))) {
 		p := patientForSeed(t, pg, admin, seed)
@@ -215,7 +214,7 @@ func TestNextInsertsSucceed(t *testing.T) {
 		var all []specimen
 		for i := range 150 {
 			all = append(all, newSpecimen(r, fmt.Sprint("t", i)))
-			execute(t, p.conn, all[i].sql)
+			p.conn.Exec(all[i].sql)
 		}
 
 		p.judgeFindings(all, verdicts)
@@ -291,11 +290,11 @@ func (p patient) judgePrintedFixes(all []specimen, verdicts map[string]int) {
 
 		// Each fix begins with ALTER SEQUENCE or ALTER TABLE, after which a rollback also undoes setval.
 		verdicts["printed"]++
-		execute(p.T, p.conn, "BEGIN; "+strings.Join(sql, "; "))
+		p.conn.Exec("BEGIN; " + strings.Join(sql, "; "))
 		if failure := p.failure(s, "one session"); failure != "" {
 			p.Errorf("after the fixes, inserts fail with %s\n%v\n%s", failure, found["public."+s.name+"_seq"], s.sql)
 		}
 
-		execute(p.T, p.conn, "ROLLBACK")
+		p.conn.Exec("ROLLBACK")
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestChoiceOfNode checks that seqd feed skips a node that reports itself as read-only, as a node that cannot serve
@@ -37,10 +38,10 @@ func TestChoiceOfNode(t *testing.T) {
 	must.OK(t, f.start())
 	t.Cleanup(func() { _ = f.kill9() })
 
-	seqdserver.Eventually(t, "seqd feed fails on the first node", func() bool { return strings.Contains(f.Tail(), "read-only") })
+	sqltest.Eventually(t, "seqd feed fails on the first node", func() bool { return strings.Contains(f.Tail(), "read-only") })
 	run(t, writable.DSN()+"&default_transaction_read_only=off", "ALTER ROLE postgres RESET default_transaction_read_only")
 
-	seqdserver.Eventually(t, "seqd feed moves to the second node", func() bool {
+	sqltest.Eventually(t, "seqd feed moves to the second node", func() bool {
 		const sessions = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'seqd' AND backend_start < now() - interval '0.3 s'"
 		return run(t, writable.DSN(), sessions) != "0"
 	})

@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -9,9 +8,8 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // frozenPort returns a port that accepts connections and never answers.
@@ -37,7 +35,7 @@ func TestFrozenServersDelayNothing(t *testing.T) {
 
 	// A running feeder also notices that a sequence was set back.
 	run(t, a.dsn(), "ALTER SEQUENCE orders_id_seq RESTART")
-	seqdserver.Eventually(t, "the sequence gets a new block", func() bool { return strings.Contains(f.Tail(), "was set back") })
+	sqltest.Eventually(t, "the sequence gets a new block", func() bool { return strings.Contains(f.Tail(), "was set back") })
 	expectSeparateBlocks(t, 300, a)
 }
 
@@ -49,14 +47,13 @@ func TestNoLockIsHeldWhileSeqdWaits(t *testing.T) {
 	once(t, args)
 	once(t, args)
 	from := args[slices.Index(args, "--from")+1]
-	holder := pgserver.Connect(t, from)
-	_, err := holder.Exec(t.Context(), "BEGIN; LOCK seqd_feed.blocks IN ROW EXCLUSIVE MODE")
-	must.OK(t, err)
+	holder := sqltest.Connect(t, from)
+	holder.Exec("BEGIN; LOCK seqd_feed.blocks IN ROW EXCLUSIVE MODE")
 	insertOrders(t, a, 290)
 	startFeeder(t, args)
-	seqdserver.Eventually(t, "seqd feed waits for seqd", func() bool { return run(t, from, "SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
+	sqltest.Eventually(t, "seqd feed waits for seqd", func() bool { return run(t, from, "SELECT count(*) FROM pg_locks WHERE NOT granted") != "0" })
 	run(t, a.dsn(), "SET lock_timeout = 1; INSERT INTO orders DEFAULT VALUES")
-	must.OK(t, holder.Close(context.Background()))
+	holder.Close()
 	await(t, a, "SELECT seqmax > 300 FROM pg_sequence")
 }
 

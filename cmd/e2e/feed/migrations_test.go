@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -170,15 +171,14 @@ func (p *pair) sequence(i int) string {
 // insertBatches inserts the given number of batches. Before each one, and at the end, it waits until the sequence is
 // fed and has about a fifth of a block left. A batch is smaller than that, as the documentation requires.
 func (p *pair) insertBatches(i, batches int) {
-	conn, err := pgconn.Connect(p.t.Context(), p.bases[i].dsn())
-	must.OK(p.t, err)
-	defer conn.Close(context.Background())
+	conn := sqltest.Connect(p.t, p.bases[i].dsn())
+	defer conn.Close()
 
 	query := fmt.Sprintf(`SELECT FROM pg_sequence, %[1]s WHERE seqrelid = '%[1]s'::regclass
 		AND obj_description(seqrelid) LIKE '%%seqd feed%%' AND (seqmax - last_value) / seqincrement >= 590`, p.sequence(i))
 	await := func() {
 		for range seqdserver.Attempts() {
-			if results, err := conn.Exec(p.t.Context(), query).ReadAll(); err == nil && len(results[0].Rows) > 0 {
+			if rows, err := conn.TryRows(query); err == nil && len(rows) > 0 {
 				return
 			}
 		}
@@ -186,7 +186,7 @@ func (p *pair) insertBatches(i, batches int) {
 	}
 
 	for await(); batches > 0; batches-- {
-		p.insert(conn, i, 400)
+		p.insert(conn.PgConn(), i, 400)
 		await()
 	}
 }
@@ -238,7 +238,7 @@ func (p *pair) dump() {
 	// With such small blocks every move is urgent, so the feeder does not wait for pg_dump. A dump during which the
 	// sequence has moved cannot be restored.
 	var dump string
-	seqdserver.Eventually(p.t, "a dump without a move", func() bool {
+	sqltest.Eventually(p.t, "a dump without a move", func() bool {
 		before := definitions(p.t, p.bases[0])
 		dump = pgserver.Dump(p.t, "-t", p.tables[0], p.bases[0].dsn())
 		return definitions(p.t, p.bases[0]) == before

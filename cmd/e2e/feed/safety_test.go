@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,11 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 func startSource(t *testing.T) *seqdserver.Server {
@@ -39,7 +37,7 @@ func startFeeder(t testing.TB, args []string) *feeder {
 // await polls until a query returns true.
 func await(t *testing.T, b base, query string) {
 	t.Helper()
-	seqdserver.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool { return run(t, b.dsn(), query) == "t" })
+	sqltest.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool { return run(t, b.dsn(), query) == "t" })
 }
 
 // awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
@@ -143,13 +141,10 @@ func TestBlockedSequence(t *testing.T) {
 
 	a, b, args := twoBases(t, "blocked", "CREATE SEQUENCE held; CREATE SEQUENCE free")
 	once(t, args)
-	forgotten, err := pgconn.Connect(t.Context(), a.dsn()+"&application_name=importer")
-	must.OK(t, err)
-	defer forgotten.Close(context.Background())
+	forgotten := sqltest.Connect(t, a.dsn()+"&application_name=importer")
+	defer forgotten.Close()
 
-	if _, err := forgotten.Exec(t.Context(), "BEGIN; SELECT setval('held', 280)").ReadAll(); err != nil {
-		t.Fatal(err)
-	}
+	forgotten.Exec("BEGIN; SELECT setval('held', 280)")
 
 	address := ports.AddrForTest(t)
 	f := startFeeder(t, append(args, "--metrics", address))
@@ -158,15 +153,13 @@ func TestBlockedSequence(t *testing.T) {
 	run(t, a.dsn(), "SELECT setval('free', 280)")
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'free'::regclass")
 
-	if log := f.Tail(); !strings.Contains(log, fmt.Sprint(forgotten.PID())) || !strings.Contains(log, "importer") {
+	if log := f.Tail(); !strings.Contains(log, fmt.Sprint(forgotten.PgConn().PID())) || !strings.Contains(log, "importer") {
 		t.Errorf("the feeder's log does not name the blocking session:\n%s", log)
 	}
 	if _, err := seqdserver.Run("return", "--to", b.dsn()); err == nil || !strings.Contains(err.Error(), "seqd feed is running") {
 		t.Errorf("seqd return while a feeder is running: got %v, want an error that names seqd feed", err)
 	}
-	if _, err := forgotten.Exec(t.Context(), "COMMIT").ReadAll(); err != nil {
-		t.Fatal(err)
-	}
+	forgotten.Exec("COMMIT")
 
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'held'::regclass")
 	awaitMetric(t, address, "seqd_feed_healthy 1")

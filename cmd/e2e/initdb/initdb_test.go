@@ -13,11 +13,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -97,22 +99,20 @@ func (s *server) await(text string) *server {
 func (s *server) query(options, secret, sql string) string {
 	s.t.Helper()
 	host, port, _ := strings.Cut(s.addr, ":")
-	cfg, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable %s", host, port, options))
-	must.OK(s.t, err)
-	cfg.Password = secret
-	var results []*pgconn.Result
+	dsn := fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable %s", host, port, options)
 
-	conn, err := pgconn.ConnectConfig(s.t.Context(), cfg)
+	var rows sqltest.Rows
+	conn, err := sqltest.TryConnect(s.t, dsn, func(config *pgx.ConnConfig) { config.Password = secret })
 	if err == nil {
-		defer conn.Close(s.t.Context())
-		results, err = conn.Exec(s.t.Context(), sql).ReadAll()
+		defer conn.Close()
+		rows, err = conn.TryRows(sql)
 	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return e.Code
 	}
 
 	must.OK(s.t, err)
-	return string(results[len(results)-1].Rows[0][0])
+	return rows[0][0]
 }
 
 func (s *server) expect(options, secret, sql, want string) {

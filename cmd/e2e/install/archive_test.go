@@ -15,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -39,10 +40,9 @@ func serveArchive(t *testing.T, l net.Listener) (ca string) {
 
 	pg := pgserver.ForTest(t, pgserver.Options{Fsync: true, Files: files,
 		Settings: map[string]string{"ssl": "on", "ssl_cert_file": "../server.pem", "ssl_key_file": "../server.key"}})
-	admin := pgserver.Connect(t, pg.DSN("postgres"))
+	admin := sqltest.Connect(t, pg.DSN("postgres"))
 	for statement := range strings.Lines(manual.Code(t, archivePage, "Attaching")[0]) {
-		_, err := admin.Exec(t.Context(), statement)
-		must.OK(t, err)
+		admin.Exec(statement)
 	}
 
 	proxy := netlab.NewDistance(0)
@@ -72,7 +72,7 @@ func archiveLifecycle(s *site) {
 		steps := section(t, "docs/backup-and-recovery.md", "Restoring the archive")
 		s.play(steps[:3])
 
-		s.eventually(func() error {
+		s.await(func() error {
 			hints := restoreHint.FindAllStringSubmatch(s.logs(), -1)
 			if hints == nil || hints[len(hints)-1][1] == used {
 				return errors.New("the server log has no new ID to restore")
@@ -169,7 +169,7 @@ func (p *pods) startAll() {
 // awaitRestoreHint returns the ID that empty pods log. Kubernetes must neither restart them nor send them clients.
 func (p *pods) awaitRestoreHint() (id string) {
 	container := p.set.Spec.Template.Spec.Containers[0]
-	seqdserver.Eventually(p.t, "all pods are live, and one logs the ID to restore", func() bool {
+	sqltest.Eventually(p.t, "all pods are live, and one logs the ID to restore", func() bool {
 		for name, x := range p.running {
 			if !p.passes(name, container.StartupProbe) || !p.passes(name, container.LivenessProbe) {
 				return false

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -99,7 +101,9 @@ func childCgroups(t *testing.T) (created []string, err error) {
 			if err := os.Mkdir(dir, 0o755); err != nil {
 				return nil, err
 			}
-			t.Cleanup(func() { eventually(t, func() error { return removeCgroup(dir) }) })
+			t.Cleanup(func() {
+				must.OK(t, sqltest.Retry(waitLimit, func() error { return removeCgroup(dir) }))
+			})
 
 			created = append(created, dir)
 		}

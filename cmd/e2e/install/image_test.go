@@ -8,12 +8,12 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"go.yaml.in/yaml/v3"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestImage runs the image's entry point in namespaces, and connects to it from outside.
@@ -48,16 +48,10 @@ func TestImage(t *testing.T) {
 func expectQuery(t *testing.T, url, sql, want string) {
 	t.Helper()
 
-	var results []*pgconn.Result
-	conn, err := pgconn.Connect(t.Context(), url)
-	if err == nil {
-		defer conn.Close(t.Context())
-		results, err = conn.Exec(t.Context(), sql).ReadAll()
-	}
-
+	rows, err := sqltest.TryRun(t.Context(), url, sql)
 	got := fmt.Sprint(err)
 	if err == nil {
-		got = "value " + string(results[len(results)-1].Rows[0][0])
+		got = "value " + rows[0][0]
 	}
 	if !strings.Contains(got, want) {
 		t.Errorf("%s: %s: got %s, want %s", url, sql, got, want)

@@ -202,7 +202,7 @@ func (c *client) nextvalAt(nodes ...int) {
 func (c *client) nextval(psql string) {
 	c.t.Helper()
 	var value int
-	c.eventually(func() error {
+	c.await(func() error {
 		out, err := c.client.typed("", psql+" -At").CombinedOutput()
 		if err == nil {
 			value, err = strconv.Atoi(strings.TrimSpace(string(out)))

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/manual"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -22,7 +22,7 @@ func (p *pods) replace(ordinal int) {
 	p.start(name, ordinal)
 
 	startup := p.set.Spec.Template.Spec.Containers[0].StartupProbe
-	seqdserver.Eventually(p.t, name+" has started", func() bool { return p.passes(name, startup) })
+	sqltest.Eventually(p.t, name+" has started", func() bool { return p.passes(name, startup) })
 }
 
 // controller stands in for kubectl and for the StatefulSet controller, with the policy Parallel and without the feature
@@ -44,7 +44,7 @@ func (c *controller) deletePod(ordinal int) {
 	c.replace(ordinal)
 
 	name := fmt.Sprint("seqd-", ordinal)
-	seqdserver.Eventually(c.t, name+" is ready", func() bool { return c.ready(name) })
+	sqltest.Eventually(c.t, name+" is ready", func() bool { return c.ready(name) })
 }
 
 // rollOut replaces the outdated pods from the highest ordinal down. It never checks the pods that it has yet to reach.

@@ -17,6 +17,7 @@ import (
 
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const (
@@ -193,7 +194,7 @@ func (s *site) expect(h *host, line, shown string) {
 		s.awaitCluster(h) // The comparison of the wording ignores roles and lag.
 	}
 
-	s.eventually(func() error {
+	s.await(func() error {
 		out, err := h.typed("", line).CombinedOutput()
 		if err != nil && !strings.Contains(shown, "unavailable:") {
 			return fmt.Errorf("%s: %w\n%s", line, err, out)
@@ -266,7 +267,7 @@ var voter = regexp.MustCompile(`(?m)^\S+ +192\.0\.2\.(\d):5533 +(leader|voter) +
 
 // awaitCluster waits until all nodes are voters, and returns the leader.
 func (s *site) awaitCluster(h *host) (leader *host) {
-	s.eventually(func() error {
+	s.await(func() error {
 		out, err := h.typed("", "sudo seqd cluster status").CombinedOutput()
 		found := voter.FindAllStringSubmatch(string(out), -1)
 		for _, m := range found {
@@ -302,23 +303,10 @@ func (s *site) logs() (all string) {
 	return all
 }
 
-func (s *site) eventually(try func() error) {
+// await retries until try succeeds. After a timeout, it fails the test and shows the logs of all hosts.
+func (s *site) await(try func() error) {
 	s.t.Helper()
-	if err := retry(try); err != nil {
+	if err := sqltest.Retry(waitLimit, try); err != nil {
 		s.t.Fatal(err, s.logs())
-	}
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	must.OK(t, retry(try))
-}
-
-// retry calls try until it succeeds or the time is up, and returns its last error.
-func retry(try func() error) error {
-	for deadline := time.Now().Add(waitLimit); ; time.Sleep(500 * time.Millisecond) {
-		if err := try(); err == nil || time.Now().After(deadline) {
-			return err
-		}
 	}
 }

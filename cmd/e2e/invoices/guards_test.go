@@ -34,15 +34,8 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	sockets, seqd, shop := s.listen(t, func(point) bool { return true }), s.seqd(t), s.shop(t)
 	inSeqd := func(sql string) {
 		t.Helper()
-		_, err := seqd.Exec(t.Context(), sql)
-		must.OK(t, err)
+		seqd.Exec(sql)
 		must.OK(t, s.cluster.AwaitApplied())
-	}
-
-	inShop := func(sql string) {
-		t.Helper()
-		_, err := shop.Exec(t.Context(), sql)
-		must.OK(t, err)
 	}
 
 	expect := func(args string, wantStatus int, want ...string) {
@@ -58,15 +51,15 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	// A repeated call uses the stored key, and needs no request ID once the number is stored.
 	inSeqd("ALTER SEQUENCE invoices MAXVALUE 2000000")
 	inSeqd("INSERT INTO sequence_keys VALUES ('invoices', 'a/b/1998', 999998), ('invoices', 'full/1998', 2000000)")
-	inShop("INSERT INTO documents VALUES ('x', 'a/b/1998'), ('y', 'a/b/1998'), ('full', 'full/1998'), ('locked', 'c/1998')")
-	inShop("INSERT INTO documents VALUES ('z', 'old/1997', 123)")
+	shop.Exec("INSERT INTO documents VALUES ('x', 'a/b/1998'), ('y', 'a/b/1998'), ('full', 'full/1998'), ('locked', 'c/1998')")
+	shop.Exec("INSERT INTO documents VALUES ('z', 'old/1997', 123)")
 	expect("add a x", 1, "document x belongs to another tenant")
 	expect("add a/b x y x", 0, "x INV-1998-999999\ny INV-1998-1000000\nx INV-1998-999999\n")
 	expect("add old z", 0, "z INV-1997-000123\n")
 
 	// A key that was not imported allocates nothing, so its document gets the next number after the import.
 	const load = "INSERT INTO sequence_keys VALUES ('invoices', 'o''neil/1998', 1)"
-	inShop("INSERT INTO documents VALUES ('first', 'o''neil/1998', 1), ('second', 'o''neil/1998', NULL)")
+	shop.Exec("INSERT INTO documents VALUES ('first', 'o''neil/1998', 1), ('second', 'o''neil/1998', NULL)")
 	s.suspendKeys(t)
 	expect("add o'neil second", 1, "are suspended") // An import would be the wrong remedy.
 	inSeqd("SELECT seqd.resume_keys('invoices')")
@@ -75,8 +68,8 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	expect("add o'neil second", 0, "second INV-1998-000002\n")
 
 	// More than a batch of bad documents come first.
-	inShop("INSERT INTO documents SELECT 'full' || i, 'full/1998' FROM generate_series(1, 100) i")
-	inShop("INSERT INTO documents VALUES ('valid', 'c/1998')")
+	shop.Exec("INSERT INTO documents SELECT 'full' || i, 'full/1998' FROM generate_series(1, 100) i")
+	shop.Exec("INSERT INTO documents VALUES ('valid', 'c/1998')")
 	tx, err := shop.Begin(t.Context())
 	must.OK(t, err)
 	_, err = tx.Exec(t.Context(), "SELECT FROM documents WHERE id = 'locked' FOR UPDATE")
@@ -93,7 +86,7 @@ func (s *site) checkGuards(t *testing.T, p program) {
 	})
 
 	must.OK(t, writeFiles(frozen, map[string]string{"limit": "1"}))
-	inShop("DELETE FROM documents WHERE id <> 'locked'")
+	shop.Exec("DELETE FROM documents WHERE id <> 'locked'")
 	p.expect(t, frozen, "retry", 1, "timed out after 1")
 
 	s.deleteInvoices(t)
@@ -132,9 +125,7 @@ func (s *site) runPython(t *testing.T, script string) {
 
 // deleteInvoices deletes all documents and keys.
 func (s *site) deleteInvoices(t *testing.T) {
-	_, err := s.shop(t).Exec(t.Context(), "TRUNCATE documents")
-	must.OK(t, err)
-	_, err = s.seqd(t).Exec(t.Context(), "DELETE FROM sequence_keys")
-	must.OK(t, err)
+	s.shop(t).Exec("TRUNCATE documents")
+	s.seqd(t).Exec("DELETE FROM sequence_keys")
 	must.OK(t, s.cluster.AwaitApplied())
 }

@@ -15,6 +15,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -88,18 +89,17 @@ func startSite(t *testing.T) *site {
 	must.OK(t, s.cluster.AwaitApplied())
 
 	// The programs must commit durably, even if that is not the default.
-	_, err = s.shop(t).Exec(t.Context(), `ALTER DATABASE shop SET synchronous_commit = off; ALTER TABLE documents
+	s.shop(t).Exec(`ALTER DATABASE shop SET synchronous_commit = off; ALTER TABLE documents
 		ADD CONSTRAINT durable CHECK (current_user <> 'app' OR current_setting('synchronous_commit') = 'on')`)
-	must.OK(t, err)
 	return s
 }
 
 // shop connects to the programs' database in PostgreSQL, as the superuser.
-func (s *site) shop(t *testing.T) *pgx.Conn { return pgserver.Connect(t, s.postgres.DSN("shop")) }
+func (s *site) shop(t *testing.T) *sqltest.Conn { return sqltest.Connect(t, s.postgres.DSN("shop")) }
 
 // seqd connects to the programs' database in seqd, as the superuser.
-func (s *site) seqd(t *testing.T) *pgx.Conn {
-	return pgserver.Connect(t, "postgres://postgres@"+s.cluster.Nodes[0].Addr()+"/ids")
+func (s *site) seqd(t *testing.T) *sqltest.Conn {
+	return sqltest.Connect(t, "postgres://postgres@"+s.cluster.Nodes[0].Addr()+"/ids")
 }
 
 func (s *site) newDocuments(n int) (ids []string) {

@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/seeded"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // fault describes how a process ends. The zero value lets it finish.
@@ -203,7 +202,7 @@ func (w *worker) withFailover(run func()) error {
 
 // sweep runs the retry job until it has met each fault. The job also finds the documents that other workers are
 // numbering at the same time. To give it enough work, sweep adds documents that were abandoned in an earlier year.
-func (w *worker) sweep(shop *pgx.Conn) {
+func (w *worker) sweep(shop *sqltest.Conn) {
 	for _, f := range sweeperFaults {
 		for attempts, wasKilled := 0, false; !wasKilled && !w.t.Failed(); attempts++ {
 			if attempts == 20 {
@@ -212,7 +211,7 @@ func (w *worker) sweep(shop *pgx.Conn) {
 			}
 
 			const add = "INSERT INTO documents SELECT unnest($1::text[]), 'eu/tenant0/1999'"
-			if _, err := shop.Exec(w.t.Context(), add, w.newDocuments(5)); err != nil {
+			if err := shop.TryExec(add, w.newDocuments(5)); err != nil {
 				w.t.Error(err)
 			}
 

@@ -2,7 +2,6 @@
 package keylocks
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -10,10 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -38,15 +36,13 @@ func TestMain(m *testing.M) { seqdserver.Main(m) }
 
 type client struct {
 	t        *testing.T
-	conn     *pgconn.PgConn
+	conn     *sqltest.Conn
 	database string
 }
 
 func connect(t *testing.T, node int, database string) client {
-	conn, err := pgconn.Connect(t.Context(), strings.Replace(sharedCluster(t).DSN(node%nodes), "/postgres?", "/"+database+"?", 1))
-	must.OK(t, err)
-	t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	return client{t, conn, database}
+	dsn := strings.Replace(sharedCluster(t).DSN(node%nodes), "/postgres?", "/"+database+"?", 1)
+	return client{t, sqltest.Connect(t, dsn), database}
 }
 
 // start creates a database, and returns sessions on two nodes.
@@ -65,10 +61,10 @@ func start(t *testing.T) (a, b client) {
 // expect runs sql. Its error or its last rows must contain want. If want is empty, it must succeed.
 func (c client) expect(sql, want string) {
 	c.t.Helper()
-	results, err := c.conn.Exec(c.t.Context(), sql).ReadAll()
+	rows, err := c.conn.TryRows(sql)
 	got := fmt.Sprint(err)
 	if err == nil {
-		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
+		got = fmt.Sprint(rows)
 	}
 	if !strings.Contains(got, want) || (want == "" && err != nil) {
 		c.t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
@@ -133,7 +129,7 @@ func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
 	done := make(chan error, 1)
 
 	go func() {
-		_, err := a.conn.CopyFrom(t.Context(), r, statement)
+		_, err := a.conn.PgConn().CopyFrom(t.Context(), r, statement)
 		r.Close()
 		done <- err
 	}()
@@ -144,9 +140,8 @@ func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
 
 	watcher := connect(t, 0, a.database)
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		results, err := watcher.conn.Exec(t.Context(), "SELECT FROM sequence_keys LIMIT 1").ReadAll()
-		must.OK(t, err)
-		if results[0].CommandTag.RowsAffected() > 0 {
+		rows := watcher.conn.Rows("SELECT FROM sequence_keys LIMIT 1")
+		if len(rows) > 0 {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatal("no batch was committed")
@@ -154,7 +149,7 @@ func TestOpenCopyBlocksNoOtherSequence(t *testing.T) {
 	}
 
 	b.expect("SELECT setval('b.s', 1)", "")
-	_, err := b.conn.CopyFrom(t.Context(), strings.NewReader("b.s\tk\t7\n"), statement)
+	_, err := b.conn.PgConn().CopyFrom(t.Context(), strings.NewReader("b.s\tk\t7\n"), statement)
 	must.OK(t, err)
 	w.Close()
 	must.OK(t, <-done)
@@ -255,7 +250,7 @@ func TestOrdinaryRoleCannotLockOutOthers(t *testing.T) {
 	} {
 		sql = strings.ReplaceAll(sql+" ", " T ", " public.sequence_keys ")
 		sql = strings.ReplaceAll(sql, " T)", " public.sequence_keys)")
-		if _, err := a.conn.Exec(t.Context(), sql).ReadAll(); err == nil || strings.Contains(err.Error(), "55P03") {
+		if err := a.conn.TryExec(sql); err == nil || strings.Contains(err.Error(), "55P03") {
 			t.Errorf("%s: got %v, want a rejection that does not wait for a lock", sql, err)
 		}
 	}
@@ -298,11 +293,9 @@ func (c client) startWaiting(sql string) (wait func()) {
 
 	observer := connect(c.t, 0, c.database)
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
-		results, err := observer.conn.Exec(c.t.Context(),
-			"SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database WHERE NOT granted AND datname = current_database()").ReadAll()
-		must.OK(c.t, err)
-
-		if results[0].CommandTag.RowsAffected() > 0 {
+		rows := observer.conn.Rows(
+			"SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database WHERE NOT granted AND datname = current_database()")
+		if len(rows) > 0 {
 			return running.Wait
 		}
 		if time.Now().After(deadline) {

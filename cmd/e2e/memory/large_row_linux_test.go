@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/memorylimit"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -34,11 +35,11 @@ func TestSessionsShareLargeRow(t *testing.T) {
 		sql   string
 		codes []string // Permitted results.
 	}{
-		{"BEGIN; SELECT length(v) FROM t FOR SHARE", []string{"<nil>"}},
-		{"BEGIN; SELECT * FROM t FOR SHARE", []string{"<nil>"}},
+		{"BEGIN; SELECT length(v) FROM t FOR SHARE", []string{""}},
+		{"BEGIN; SELECT * FROM t FOR SHARE", []string{""}},
 		{"BEGIN; UPDATE t SET n = -1", []string{"23514"}},
 		{"BEGIN; INSERT INTO t TABLE t", []string{"23505", "53200"}},
-		{"BEGIN; SELECT FROM arrays FOR SHARE", []string{"<nil>", "53200"}},
+		{"BEGIN; SELECT FROM arrays FOR SHARE", []string{"", "53200"}},
 	} {
 		// Each statement gets new sessions, because 53200 can also terminate a session.
 		sessions := make([]*pgconn.PgConn, 70)
@@ -71,7 +72,7 @@ func TestSessionsShareLargeRow(t *testing.T) {
 		}
 
 		for range sessions {
-			if err := <-results; !slices.Contains(x.codes, codeOf(err)) {
+			if err := <-results; !slices.Contains(x.codes, sqltest.Code(err)) {
 				t.Fatalf("%s: got %v, want one of %v\n%s", x.sql, err, x.codes, server.Tail())
 			}
 		}
@@ -125,7 +126,7 @@ func TestLargeStoredValues(t *testing.T) {
 		for i := 0; i < 30 && err == nil; i++ {
 			err = query(fmt.Sprintf("UPDATE t SET n = 1; DECLARE c%d CURSOR WITH HOLD FOR SELECT v FROM t", i))(t, c)
 		}
-		if codeOf(err) != "53200" {
+		if sqltest.Code(err) != "53200" {
 			t.Errorf("got %v, want 53200", err)
 		}
 	})

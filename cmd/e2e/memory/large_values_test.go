@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -15,12 +16,9 @@ func expect(t *testing.T, c *pgconn.PgConn, sql, want string) {
 	t.Helper()
 
 	results, err := c.Exec(t.Context(), sql).ReadAll()
-	got := codeOf(err)
+	got := sqltest.Code(err)
 	if err == nil {
-		got = ""
-		if len(results[len(results)-1].Rows) > 0 {
-			got = string(results[len(results)-1].Rows[0][0])
-		}
+		got = sqltest.RowsOf(results[len(results)-1]).First()
 	}
 
 	if got != want {
@@ -81,7 +79,7 @@ func fill(t *testing.T, c *pgconn.PgConn, sql string) {
 	t.Helper()
 
 	for i := range 2000 {
-		if err := query(strings.ReplaceAll(sql, "#", fmt.Sprint(i)))(t, c); codeOf(err) == "53200" {
+		if err := query(strings.ReplaceAll(sql, "#", fmt.Sprint(i)))(t, c); sqltest.Code(err) == "53200" {
 			return
 		} else if err != nil {
 			t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -20,7 +21,7 @@ func (c client) startWaiting(sql string, node int) <-chan error {
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- c.try(sql) }()
+	go func() { done <- c.TryExec(sql) }()
 
 	select {
 	case err := <-done:
@@ -51,37 +52,37 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	c := startCluster(t)
 	leader, silent, follower := c.roles()
 	admin, remote, stale := connect(t, c.DSN(leader)), connect(t, c.DSN(follower)), connect(t, c.DSN(silent))
-	admin.exec(create("long", "1h") + create("reduced", "1h") + create("dropped", "1h") + create("short", "2s"))
-	admin.exec("CREATE SEQUENCE strict")
-	admin.exec("CREATE DATABASE shop")
+	admin.Exec(create("long", "1h") + create("reduced", "1h") + create("dropped", "1h") + create("short", "2s"))
+	admin.Exec("CREATE SEQUENCE strict")
+	admin.Exec("CREATE DATABASE shop")
 	shop, err := dial(t, c.DSN(leader), func(config *pgx.ConnConfig) { config.Database = "shop" })
 	must.OK(t, err)
-	shop.exec(create("orders", "1h"))
-	must.OK(t, shop.Close(t.Context()))
+	shop.Exec(create("orders", "1h"))
+	shop.Close()
 	c.awaitLeases(silent)
-	stale.values("SELECT nextval('short')")
+	sqltest.Column[int64](stale.Conn, "SELECT nextval('short')")
 	must.OK(t, c.Pause(silent))
 
 	// A wait that ends with the lease. The other sequences do not prolong it.
-	remote.exec("SELECT setval('short', 1000000), setval('short', 2000000), setval('strict', 5)")
+	remote.Exec("SELECT setval('short', 1000000), setval('short', 2000000), setval('strict', 5)")
 
 	// The short lease has expired now, so only a lease of one hour can make a statement wait.
 	admin.cancelWaiting("DO $$BEGIN PERFORM setval('long', 3000000); EXCEPTION WHEN OTHERS OR query_canceled THEN END$$", silent)
-	if v := remote.values("SELECT nextval('long')")[0]; v <= 3000000 {
+	if v := sqltest.Column[int64](remote.Conn, "SELECT nextval('long')")[0]; v <= 3000000 {
 		t.Errorf("nextval returned %d after the canceled setval", v)
 	}
 
 	remote.cancelWaiting(label("reduced", "2s"), silent)
 	admin.cancelWaiting("SELECT seqd.advance('reduced', 1000000)", silent)
-	remote.exec("SET statement_timeout = '1500ms'")
+	remote.Exec("SET statement_timeout = '1500ms'")
 
-	if e := wantError(t, "DROP DATABASE", remote.try("DROP DATABASE shop"), "40003"); !strings.Contains(e.Message, "timeout") {
+	if e := wantError(t, "DROP DATABASE", remote.TryExec("DROP DATABASE shop"), "40003"); !strings.Contains(e.Message, "timeout") {
 		t.Errorf("the error does not mention the timeout: %s", e.Message)
 	}
 
 	// A wait that ends when the node returns. The first request that the node reads must not get an old value.
 	done := admin.startWaiting("DROP SEQUENCE dropped", silent)
-	if n := connect(t, c.DSN(leader)).values("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]; n != 1 {
+	if n := sqltest.Column[int64](connect(t, c.DSN(leader)).Conn, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]; n != 1 {
 		t.Errorf("pg_stat_activity shows %d OfflineLease waits, want 1", n)
 	}
 
@@ -95,7 +96,7 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	}
 
 	must.OK(t, <-done)
-	wantError(t, "nextval after DROP", stale.try("SELECT nextval('dropped')"), "42P01")
+	wantError(t, "nextval after DROP", stale.TryExec("SELECT nextval('dropped')"), "42P01")
 
 	// A node that shuts down releases its lease, whether it is a follower or the leader.
 	for _, leads := range []bool{false, true} {
@@ -105,7 +106,7 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 		}
 		c.awaitLeases(stopped)
 		must.OK(t, c.Stop(stopped))
-		connect(t, c.DSN(other)).exec("SELECT setval('long', 1)")
+		connect(t, c.DSN(other)).Exec("SELECT setval('long', 1)")
 		must.OK(t, c.Restart(stopped))
 	}
 }

@@ -1,7 +1,6 @@
 package offline
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -59,7 +59,7 @@ func (c cluster) awaitLeases(node int) {
 	c.t.Helper()
 	must.OK(c.t, c.AwaitApplied())
 
-	seqdserver.Eventually(c.t, "the node can serve offline", func() bool {
+	sqltest.Eventually(c.t, "the node can serve offline", func() bool {
 		r, err := http.Get("http://" + c.Nodes[node].AdminAddr() + "/metrics")
 		must.OK(c.t, err)
 		defer r.Body.Close()
@@ -69,63 +69,32 @@ func (c cluster) awaitLeases(node int) {
 	})
 }
 
+// client is a connection that collects its notices.
 type client struct {
-	*pgx.Conn
+	*sqltest.Conn
 	t       *testing.T
 	notices chan *pgconn.Notice
 }
 
-// dial connects to a server. The function edit can change the configuration, and may be nil.
-func dial(t *testing.T, dsn string, edit func(*pgx.ConnConfig)) (client, error) {
-	t.Helper()
+// dial connects to a server. The options can change the configuration.
+func dial(t *testing.T, dsn string, options ...func(*pgx.ConnConfig)) (client, error) {
+	notices := make(chan *pgconn.Notice, 100)
+	options = append(options, sqltest.OnNotice(func(n *pgconn.Notice) { notices <- n }))
 
-	config, err := pgx.ParseConfig(dsn)
-	must.OK(t, err)
-	c := client{t: t, notices: make(chan *pgconn.Notice, 100)}
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { c.notices <- n }
-
-	if edit != nil {
-		edit(config)
-	}
-	if c.Conn, err = pgx.ConnectConfig(t.Context(), config); err == nil {
-		t.Cleanup(func() { _ = c.PgConn().Conn().Close() })
+	conn, err := sqltest.TryConnect(t, dsn, options...)
+	if err != nil {
+		return client{}, err
 	}
 
-	return c, err
+	conn.Timeout = seqdserver.StartTimeout // A statement must not wait until a lease of one hour expires.
+	return client{conn, t, notices}, nil
 }
 
 func connect(t *testing.T, dsn string) client {
 	t.Helper()
-	c, err := dial(t, dsn, nil)
+	c, err := dial(t, dsn)
 	must.OK(t, err)
 	return c
-}
-
-// try runs SQL. It gives up long before a lease of one hour expires.
-func (c client) try(sql string) error {
-	ctx, cancel := context.WithTimeout(c.t.Context(), seqdserver.StartTimeout)
-	defer cancel()
-	_, err := c.Exec(ctx, sql)
-	return err
-}
-
-func (c client) exec(sql string) {
-	c.t.Helper()
-	if err := c.try(sql); err != nil {
-		c.t.Fatalf("%s: %v", sql, err)
-	}
-}
-
-// values returns the only column of a query.
-func (c client) values(sql string, args ...any) []int64 {
-	c.t.Helper()
-	rows, _ := c.Query(c.t.Context(), sql, args...) // CollectRows returns the error.
-	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
-	if err != nil {
-		c.t.Fatalf("%s: %v", sql, err)
-	}
-
-	return values
 }
 
 // wantError returns the server's error, after checking its SQLSTATE.

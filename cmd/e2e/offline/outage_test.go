@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // ledger records the values that each sequence has returned.
@@ -32,17 +33,17 @@ func (l ledger) allocate(c client) {
 	for range 4 {
 		for _, name := range []string{"plain", "cached", "shuffled"} {
 			call := fmt.Sprintf("nextval('%s')", name)
-			l.add(c.t, name, c.values("SELECT "+call)...)
-			l.add(c.t, name, c.values("SELECT "+call, pgx.QueryExecModeSimpleProtocol)...)
-			l.add(c.t, name, c.values("SELECT nextval($1)", name)...)
-			l.add(c.t, name, c.values("SELECT "+call+" FROM generate_series(1, 3)")...)
-			l.add(c.t, name, c.values("SELECT "+call+"::text::int8")...)
+			l.add(c.t, name, sqltest.Column[int64](c.Conn, "SELECT "+call)...)
+			l.add(c.t, name, sqltest.Column[int64](c.Conn, "SELECT "+call, pgx.QueryExecModeSimpleProtocol)...)
+			l.add(c.t, name, sqltest.Column[int64](c.Conn, "SELECT nextval($1)", name)...)
+			l.add(c.t, name, sqltest.Column[int64](c.Conn, "SELECT "+call+" FROM generate_series(1, 3)")...)
+			l.add(c.t, name, sqltest.Column[int64](c.Conn, "SELECT "+call+"::text::int8")...)
 		}
 
-		c.exec("BEGIN")
-		l.add(c.t, "plain", c.values("SELECT next_id()")...)
-		c.values("SELECT currval('plain') + lastval()")
-		c.exec("COMMIT")
+		c.Exec("BEGIN")
+		l.add(c.t, "plain", sqltest.Column[int64](c.Conn, "SELECT next_id()")...)
+		sqltest.Column[int64](c.Conn, "SELECT currval('plain') + lastval()")
+		c.Exec("COMMIT")
 
 		batch := &pgx.Batch{}
 		for range 5 {
@@ -70,30 +71,30 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 	t.Helper()
 
 	probe := connect(t, dsn)
-	seqdserver.Eventually(t, "the node warns that it is not current", func() bool {
-		probe.exec("SELECT 'plain'::regclass")
+	sqltest.Eventually(t, "the node warns that it is not current", func() bool {
+		probe.Exec("SELECT 'plain'::regclass")
 		return len(probe.notices) > 0
 	})
 
 	app, err := dial(t, dsn, asApplication)
 	must.OK(t, err)
 	seen.allocate(app)
-	app.exec("DISCARD ALL")
+	app.Exec("DISCARD ALL")
 	_, err = dial(t, dsn, asApplication)
 	wantError(t, "login above the connection limit", err, "53300")
-	must.OK(t, app.Close(t.Context()))
+	app.Close()
 
-	seqdserver.Eventually(t, "the closed session has left", func() bool {
-		return probe.values("SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
+	sqltest.Eventually(t, "the closed session has left", func() bool {
+		return sqltest.Column[int64](probe.Conn, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'")[0] == 0
 	})
 
-	probe.exec("SET statement_timeout = 300")
+	probe.Exec("SET statement_timeout = 300")
 	for _, sql := range []string{"SELECT nextval('strict')", "SELECT setval('plain', 1)"} {
-		wantError(t, sql, probe.try(sql), "57014")
+		wantError(t, sql, probe.TryExec(sql), "57014")
 	}
 
-	seqdserver.Eventually(t, "the short lease expires", func() bool { return probe.try("SELECT nextval('short')") != nil })
-	wantError(t, "nextval after the period", probe.try("SELECT nextval('short')"), "57014")
+	sqltest.Eventually(t, "the short lease expires", func() bool { return probe.TryExec("SELECT nextval('short')") != nil })
+	wantError(t, "nextval after the period", probe.TryExec("SELECT nextval('short')"), "57014")
 }
 
 func TestValuesWithoutAQuorum(t *testing.T) {
@@ -103,7 +104,7 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	leader, idle, other := c.roles()
 	admin := connect(t, c.DSN(leader))
 
-	admin.exec(create("plain", "1h") + create("shuffled", "1h values=shuffled") + create("short", "2s") + `
+	admin.Exec(create("plain", "1h") + create("shuffled", "1h values=shuffled") + create("short", "2s") + `
 		CREATE SEQUENCE cached CACHE 7;` + label("cached", "1h") + `
 		CREATE SEQUENCE strict CACHE 100;
 		CREATE FUNCTION next_id() RETURNS int8 LANGUAGE sql AS $$SELECT nextval('plain')$$;
@@ -119,21 +120,21 @@ func TestValuesWithoutAQuorum(t *testing.T) {
 	checkOutage(t, c.DSN(idle), seen)
 	must.OK(t, c.Resume(leader))
 	must.OK(t, c.Resume(other))
-	seqdserver.Eventually(t, "the cluster has recovered", func() bool { return admin.try("SELECT nextval('strict')") == nil })
+	sqltest.Eventually(t, "the cluster has recovered", func() bool { return admin.TryExec("SELECT nextval('strict')") == nil })
 
 	// The leader loses both followers, and keeps its sessions.
 	leader, follower, other := c.roles()
 	old := connect(t, c.DSN(leader))
 	seen.allocate(old)
-	old.exec("SELECT nextval('strict')")
+	old.Exec("SELECT nextval('strict')")
 	c.awaitLeases(leader)
 	must.OK(t, c.Kill9(follower))
 	must.OK(t, c.Kill9(other))
 	seen.allocate(old)
 	checkOutage(t, c.DSN(leader), seen)
 	seen.allocate(old)
-	old.exec("SET statement_timeout = 300")
-	wantError(t, "cached value of a strict sequence", old.try("SELECT nextval('strict')"), "57014")
+	old.Exec("SET statement_timeout = 300")
+	wantError(t, "cached value of a strict sequence", old.TryExec("SELECT nextval('strict')"), "57014")
 }
 
 // TestSingleNode checks that on a single node, the option offline skips no values and delays no change. A single node
@@ -143,10 +144,10 @@ func TestSingleNode(t *testing.T) {
 
 	s := seqdserver.ForTest(t, seqdserver.Options{})
 	c := connect(t, s.DSN())
-	c.exec(create("ids", "1h"))
-	got := c.values("SELECT nextval('ids') UNION ALL SELECT last_value FROM ids")
-	got = append(got, c.values("SELECT setval('ids', 50) UNION ALL SELECT nextval('ids')")...)
-	c.exec("DROP SEQUENCE ids")
+	c.Exec(create("ids", "1h"))
+	got := sqltest.Column[int64](c.Conn, "SELECT nextval('ids') UNION ALL SELECT last_value FROM ids")
+	got = append(got, sqltest.Column[int64](c.Conn, "SELECT setval('ids', 50) UNION ALL SELECT nextval('ids')")...)
+	c.Exec("DROP SEQUENCE ids")
 
 	if fmt.Sprint(got) != "[1 1 50 51]" || len(c.notices) > 0 {
 		t.Errorf("got %v and %d notices, want [1 1 50 51] and none", got, len(c.notices))

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const idsFile = "ids.yaml"
@@ -39,7 +39,7 @@ func (s subject) table() string { return "stored." + s.db.name + "_" + s.kind.na
 // storeAll stores the IDs of all sequences in PostgreSQL.
 func (w *world) storeAll() {
 	if w.archived { // An earlier step may have restarted or replaced the primary.
-		w.storage = pgserver.Connect(w.t, w.postgres.DSN("postgres"))
+		w.storage = sqltest.Connect(w.t, w.postgres.DSN("postgres"))
 	}
 
 	w.inPostgres(subject{}, "DROP SCHEMA IF EXISTS stored CASCADE; CREATE SCHEMA stored")

@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const applicationSchema = `CREATE EXTENSION seqd_keys;
@@ -183,9 +184,8 @@ func (a *application) writeTable(t *testing.T, shop *pgserver.Server) {
 	}
 	a.mu.Unlock()
 
-	conn := pgserver.Connect(t, shop.DSN("postgres"))
-	_, err := conn.Exec(t.Context(), "DROP TABLE IF EXISTS ids; CREATE TABLE ids (series text, document text, number bigint)")
-	must.OK(t, err)
-	_, err = conn.CopyFrom(t.Context(), pgx.Identifier{"ids"}, []string{"series", "document", "number"}, pgx.CopyFromRows(rows))
+	conn := sqltest.Connect(t, shop.DSN("postgres"))
+	conn.Exec("DROP TABLE IF EXISTS ids; CREATE TABLE ids (series text, document text, number bigint)")
+	_, err := conn.CopyFrom(t.Context(), pgx.Identifier{"ids"}, []string{"series", "document", "number"}, pgx.CopyFromRows(rows))
 	must.OK(t, err)
 }

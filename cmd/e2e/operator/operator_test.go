@@ -11,12 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -37,7 +36,7 @@ type run struct {
 	postgres             *pgserver.Server // The primary.
 	standby              *pgserver.Server // Nil without an archive.
 	endpoint             *endpoint        // Nil if the URL lists the servers themselves.
-	storage              *pgx.Conn        // The application's connection to PostgreSQL.
+	storage              *sqltest.Conn    // The application's connection to PostgreSQL.
 	tally                *tally
 }
 
@@ -112,7 +111,7 @@ func newRun(t *testing.T, archived bool) *run {
 		must.OK(t, r.standby.Follow(r.postgres))
 	}
 
-	r.storage = pgserver.Connect(t, r.postgres.DSN("postgres"))
+	r.storage = sqltest.Connect(t, r.postgres.DSN("postgres"))
 	return r
 }
 
@@ -144,9 +143,9 @@ func detectFeatures(t *testing.T, port int) features {
 	must.OK(t, err)
 	defer s.Close()
 
-	conn := pgserver.Connect(t, s.DSN())
+	conn := sqltest.Connect(t, s.DSN())
 	accepts := func(sql string) bool {
-		_, err := conn.Exec(t.Context(), sql)
+		err := conn.TryExec(sql)
 		return err == nil
 	}
 

@@ -186,6 +186,5 @@ func (w *world) store(about subject, table string) {
 
 func (w *world) inPostgres(about subject, sql string) {
 	w.script.add(about, "%s", shellWords("psql", "-Xq", w.postgres.DSN("postgres"), "-c", sql))
-	_, err := w.storage.Exec(w.t.Context(), sql)
-	must.OK(w.t, err)
+	w.storage.For(w.t).Exec(sql)
 }

@@ -3,7 +3,7 @@ package options
 import (
 	"testing"
 
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -60,14 +60,14 @@ func TestAdvanceDiscardsCachedValues(t *testing.T) {
 		db := newDatabase(t, setup)
 		sessions := []*session{db.on(1), db.on(2)}
 		for _, s := range sessions {
-			s.exec("SELECT nextval('s')")
+			s.Exec("SELECT nextval('s')")
 		}
 
-		last := db.values("SELECT last_value FROM s")[0]
-		db.values("SELECT seqd.advance('s', $1)", last-1)
+		last := sqltest.Column[int64](db.Conn, "SELECT last_value FROM s")[0]
+		sqltest.Column[int64](db.Conn, "SELECT seqd.advance('s', $1)", last-1)
 
 		for _, s := range sessions {
-			if v := s.values("SELECT nextval('s')")[0]; v < last {
+			if v := sqltest.Column[int64](s.Conn, "SELECT nextval('s')")[0]; v < last {
 				t.Errorf("%s: nextval returns %d after advancing to %d", setup, v, last-1)
 			}
 		}
@@ -84,7 +84,7 @@ func TestAdvanceUnderLoad(t *testing.T) {
 		awaitMore(t, count, 20)
 		sessions := []*session{db.on(0), db.on(1)}
 		for i := range 40 {
-			sessions[i%2].values(sql, count.Load()+int64(i%3*20))
+			sqltest.Column[int64](sessions[i%2].Conn, sql, count.Load()+int64(i%3*20))
 		}
 
 		awaitMore(t, count, 20)
@@ -95,7 +95,7 @@ func TestAdvanceUnderLoad(t *testing.T) {
 		t.Errorf("seqd.advance caused %d duplicates", n)
 	}
 
-	seqdserver.Eventually(t, "setval causes a duplicate", func() bool {
+	sqltest.Eventually(t, "setval causes a duplicate", func() bool {
 		return run("SELECT setval('s', greatest($1, last_value)) FROM s") > 0
 	})
 }

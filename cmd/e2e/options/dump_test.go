@@ -9,6 +9,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 func TestDumpAndRestore(t *testing.T) {
@@ -29,14 +30,14 @@ func TestDumpAndRestore(t *testing.T) {
 
 	const next = `SELECT nextval('s'), nextval('unused'); INSERT INTO t DEFAULT VALUES RETURNING id, n;
 		SELECT label FROM pg_seclabels ORDER BY objname`
-	want := db.exec(next)
+	want := db.Output(next)
 	for _, steps := range [][]string{{"-j3"}, {"-1"}, {"--schema-only", "--data-only -1"}} {
 		copied := newDatabase(t, "")
 		for _, flags := range steps {
 			_, err := pgserver.Run(t, "", "pg_restore", append(strings.Fields(flags), "--exit-on-error", "-d", copied.dsn(1), archive)...)
 			must.OK(t, err)
 		}
-		if got := copied.exec(next); got != want {
+		if got := copied.Output(next); got != want {
 			t.Errorf("pg_restore %q:\ngot  %s\nwant %s", steps, got, want)
 		}
 	}
@@ -81,7 +82,7 @@ func TestSecretIsHidden(t *testing.T) {
 	const secret = "5ec4e75ec4e75ec4e75ec4e75ec4e7aa"
 	db := newDatabase(t, `CREATE SEQUENCE s; CREATE ROLE keeper; CREATE ROLE reader IN ROLE pg_read_all_data;
 		CREATE ROLE watcher LOGIN IN ROLE pg_monitor; ALTER SEQUENCE s OWNER TO keeper; GRANT ALL ON s TO watcher`)
-	db.exec("SET log_statement = 'all'; SET log_min_duration_statement = 0")
+	db.Exec("SET log_statement = 'all'; SET log_min_duration_statement = 0")
 
 	watcher := connect(t, db.dsn(0)+" user=watcher")
 	var seen strings.Builder
@@ -89,21 +90,21 @@ func TestSecretIsHidden(t *testing.T) {
 		"'values=shuffled secert=#'", "'values=shuffled secret=#0'", "'values=shuffled #'", "'values=#'", "'secret=# order=x'",
 		"'values=shuffled secret=#", "'values=shuffled secret=#'", "$$secret = #$$", "'secret=#' -- " + strings.Repeat("x", 20000),
 	} {
-		_, err := db.try("SECURITY LABEL FOR seqd ON SEQUENCE s IS " + strings.ReplaceAll(label, "#", secret))
+		_, err := db.TryOutput("SECURITY LABEL FOR seqd ON SEQUENCE s IS " + strings.ReplaceAll(label, "#", secret))
 		if err != nil && outcome("", err) != "42601" { // A syntax error quotes the statement, but only to its sender.
 			seen.WriteString(err.Error())
 		}
-		seen.WriteString(watcher.exec("SELECT * FROM pg_stat_activity"))
+		seen.WriteString(watcher.Output("SELECT * FROM pg_stat_activity"))
 	}
 
-	seen.WriteString(watcher.exec("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
+	seen.WriteString(watcher.Output("SELECT * FROM pg_seclabel; SELECT * FROM pg_seclabels; SELECT * FROM seqd.stat_sequences()"))
 
 	// Unlike Dump, Run includes the warnings, which must not contain the secret either.
 	dump, err := pgserver.Run(t, "", "pg_dump", "--no-owner", "--no-subscriptions", db.dsn(0)+" user=watcher")
 	must.OK(t, err)
-	db.exec("SELECT 'end of the secret test'")
+	db.Exec("SELECT 'end of the secret test'")
 
-	seqdserver.Eventually(t, "the last statement is logged", func() bool {
+	sqltest.Eventually(t, "the last statement is logged", func() bool {
 		return strings.Contains(sharedLog.String(), "end of the secret test")
 	})
 
@@ -128,7 +129,7 @@ func TestSecretIsHidden(t *testing.T) {
 
 func TestToolsRejectLabeledSequences(t *testing.T) {
 	postgres := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
-	connect(t, postgres).exec("CREATE SEQUENCE s; SELECT setval('s', 500)")
+	connect(t, postgres).Exec("CREATE SEQUENCE s; SELECT setval('s', 500)")
 
 	for _, values := range []string{"values=shuffled", "values=time"} {
 		db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS '"+values+"'")

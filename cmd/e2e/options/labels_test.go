@@ -207,7 +207,7 @@ func TestHintsKeepOtherOptions(t *testing.T) {
 		{"audit=blocks", "time_of", "audit=blocks values=time epoch=2025-01-01 shift=22"},
 	} {
 		db.script("DROP SEQUENCE IF EXISTS s; CREATE SEQUENCE s\nLABEL s '" + c.label + "'")
-		_, err := db.try("SELECT seqd." + c.call + "('s', 1)")
+		_, err := db.TryOutput("SELECT seqd." + c.call + "('s', 1)")
 		var pg *pgconn.PgError
 		if !errors.As(err, &pg) {
 			t.Fatalf("%+v: %v", c, err)

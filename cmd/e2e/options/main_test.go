@@ -4,6 +4,7 @@ package options
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const (
@@ -70,9 +70,9 @@ func newDatabase(t *testing.T, setup string) *database {
 func newDatabaseFrom(t *testing.T, template, setup string) *database {
 	t.Helper()
 	db := &database{name: fmt.Sprint("db", databases.Add(1))}
-	connect(t, dsn(sharedCluster(t).Nodes[0], "postgres")).exec("CREATE DATABASE " + db.name + " TEMPLATE " + template)
+	connect(t, dsn(sharedCluster(t).Nodes[0], "postgres")).Exec("CREATE DATABASE " + db.name + " TEMPLATE " + template)
 	db.session = connect(t, dsn(sharedCluster(t).Nodes[0], db.name))
-	db.exec(setup)
+	db.Exec(setup)
 	return db
 }
 
@@ -86,57 +86,20 @@ func (db *database) dsn(node int) string { return dsn(sharedCluster(db.t).Nodes[
 // on opens another session on the given node.
 func (db *database) on(node int) *session { return connect(db.t, db.dsn(node)) }
 
+// session is a connection that can run scripts.
 type session struct {
-	t    *testing.T
-	conn *pgx.Conn
+	*sqltest.Conn
+	t *testing.T
 }
 
-func connect(t *testing.T, dsn string) *session {
+func connect(t *testing.T, dsn string, options ...func(*pgx.ConnConfig)) *session {
 	t.Helper()
-	return &session{t, pgserver.Connect(t, dsn)}
-}
-
-// try runs SQL with the simple protocol. It returns the fields of all rows, separated by spaces.
-func (s *session) try(sql string) (string, error) {
-	results, err := s.conn.PgConn().Exec(s.t.Context(), sql).ReadAll()
-	var fields []string
-	for _, result := range results {
-		for _, row := range result.Rows {
-			for _, field := range row {
-				fields = append(fields, string(field))
-			}
-		}
-	}
-
-	return strings.Join(fields, " "), err
-}
-
-func (s *session) exec(sql string) string {
-	s.t.Helper()
-	out, err := s.try(sql)
-	if err != nil {
-		s.t.Fatalf("%s: %v", sql, err)
-	}
-	return out
-}
-
-// values runs a query with the extended protocol, and returns its only column.
-func (s *session) values(sql string, args ...any) []int64 {
-	s.t.Helper()
-	rows, _ := s.conn.Query(s.t.Context(), sql, args...)
-	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
-	must.OK(s.t, err)
-	return values
+	return &session{sqltest.Connect(t, dsn, options...), t}
 }
 
 // outcome returns the output of a statement, or its SQLSTATE if it has failed.
 func outcome(out string, err error) string {
-	if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) {
-		return pg.Code
-	} else if err != nil {
-		return err.Error()
-	}
-	return out
+	return cmp.Or(sqltest.Code(err), out)
 }
 
 // script runs one query per line. A line can end with " => " and the expected outcome; other lines must succeed. In
@@ -153,7 +116,7 @@ func (s *session) script(text string) {
 			sql = fmt.Sprintf("SELECT coalesce((SELECT label FROM pg_seclabels WHERE objoid = '%s'::regclass), 'none')", words[1])
 		}
 
-		out, err := s.try(sql)
+		out, err := s.TryOutput(sql)
 		if got := outcome(out, err); (checked && got != want) || (!checked && err != nil) {
 			s.t.Errorf("%s\ngot %s (%v), want %q", sql, got, err, want)
 		}
@@ -223,5 +186,5 @@ func load(t *testing.T, sessions int, address func(session int) string) (count *
 func awaitMore(t *testing.T, count *atomic.Int64, n int64) {
 	t.Helper()
 	goal := count.Load() + n
-	seqdserver.Eventually(t, "more values are allocated", func() bool { return count.Load() >= goal })
+	sqltest.Eventually(t, "more values are allocated", func() bool { return count.Load() >= goal })
 }

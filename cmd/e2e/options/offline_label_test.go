@@ -66,7 +66,7 @@ func TestOfflineLabelIsDumped(t *testing.T) {
 	pgserver.Require(t)
 	const check = "LABELOF s => order=node offline=90s audit=blocks"
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=90s audit=blocks'; SELECT nextval('s')")
-	last := db.exec("SELECT nextval('s')")
+	last := db.Output("SELECT nextval('s')")
 	dump := pgserver.Dump(t, db.dsn(1))
 	restored := newDatabase(t, "")
 	_, err := pgserver.Run(t, dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", restored.dsn(2))
@@ -77,7 +77,7 @@ func TestOfflineLabelIsDumped(t *testing.T) {
 func TestOfflineLabelIsCopiedFromTemplate(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s; SECURITY LABEL ON SEQUENCE s IS 'order=node offline=30s'")
 	branch := &database{db.session, db.name + "_branch"}
-	db.exec("CREATE DATABASE " + branch.name + " TEMPLATE " + db.name)
+	db.Exec("CREATE DATABASE " + branch.name + " TEMPLATE " + db.name)
 
 	connect(t, branch.dsn(1)).script(`
 		LABELOF s => order=node offline=30s

@@ -8,6 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const (
@@ -63,7 +64,7 @@ func TestDumpThatOmitsPositions(t *testing.T) {
 			}
 		}
 
-		d.admin.exec("CREATE ROLE reader LOGIN; GRANT USAGE ON SCHEMA other TO reader; GRANT SELECT ON t TO reader")
+		d.admin.Exec("CREATE ROLE reader LOGIN; GRANT USAGE ON SCHEMA other TO reader; GRANT SELECT ON t TO reader")
 		if _, err := d.try("", "pg_dump", "", d.dsn+" user=reader"); err == nil || d.logged() != "" {
 			t.Errorf("%s/pg_dump without privileges must fail without the warning: %v\n%s", bin, err, d.log.String())
 		}
@@ -98,7 +99,7 @@ func newDumpServer(t *testing.T, bin, setup string) *dumpServer {
 	d := &dumpServer{workflow: workflow{t: t, bin: bin}}
 	d.dsn = dsn(seqdserver.ForTest(t, seqdserver.Options{Log: &d.log}), "postgres")
 	d.admin = connect(t, d.dsn)
-	d.admin.exec(setup)
+	d.admin.Exec(setup)
 	return d
 }
 
@@ -116,14 +117,14 @@ var omissionLogged = regexp.MustCompile(`the dump omits the positions? of (?:seq
 // logged waits until the dump's sessions have closed. It returns the number, if there is one, and the name in each
 // new warning.
 func (d *dumpServer) logged() string {
-	seqdserver.Eventually(d.t, "the dump has disconnected", func() bool {
-		return d.admin.exec("SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pg_dump%'") == "0"
+	sqltest.Eventually(d.t, "the dump has disconnected", func() bool {
+		return d.admin.Output("SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'pg_dump%'") == "0"
 	})
 
 	marker := fmt.Sprint("marker ", d.seen, ".")
-	d.admin.exec("SET log_statement = 'all'")
-	d.admin.exec("RESET log_statement -- " + marker)
-	seqdserver.Eventually(d.t, "the server log has arrived", func() bool { return strings.Contains(d.log.String(), marker) })
+	d.admin.Exec("SET log_statement = 'all'")
+	d.admin.Exec("RESET log_statement -- " + marker)
+	sqltest.Eventually(d.t, "the server log has arrived", func() bool { return strings.Contains(d.log.String(), marker) })
 
 	var found []string
 	log := d.log.String()

@@ -6,11 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/server/sql/seqlabel"
 )
 
@@ -74,10 +73,10 @@ func TestRollbackOfOptionsRepeatsNoValue(t *testing.T) {
 			DROP SEQUENCE s, tmp`)
 	}
 
-	db.exec("CREATE SEQUENCE s")
+	db.Exec("CREATE SEQUENCE s")
 	lost := db.on(1)
 	lost.script("BEGIN; ALTER SEQUENCE s SET (retain = '7d'); SELECT nextval('s') => 1")
-	must.OK(t, lost.conn.PgConn().Conn().Close())
+	must.OK(t, lost.PgConn().Conn().Close())
 	db.script("SELECT nextval('s') => 2")
 }
 
@@ -103,15 +102,8 @@ func TestShuffleAndInsertInOneTransaction(t *testing.T) {
 
 // TestHintsOfWarningsUndoTheChange runs the statement that a warning suggests.
 func TestHintsOfWarningsUndoTheChange(t *testing.T) {
-	config, err := pgx.ParseConfig(newDatabase(t, "").dsn(0))
-	must.OK(t, err)
 	var last pgconn.Notice
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { last = *n }
-	conn, err := pgx.ConnectConfig(t.Context(), config)
-	must.OK(t, err)
-	defer conn.Close(t.Context())
-
-	s := &session{t, conn}
+	s := connect(t, newDatabase(t, "").dsn(0), sqltest.OnNotice(func(n *pgconn.Notice) { last = *n }))
 
 	// The nodes move the position of an offline sequence at any time.
 	const state = `SELECT label, CASE WHEN label NOT LIKE '%offline%' THEN last_value + is_called::int END FROM pg_seclabel, "S"`
@@ -121,8 +113,8 @@ func TestHintsOfWarningsUndoTheChange(t *testing.T) {
 		{"order = node, offline = 30s, audit = blocks, retain = forever", `LABEL "S" NULL`, "removed: order=node offline=30s audit=blocks retain=forever"},
 		{"values = shuffled", `ALTER SEQUENCE "S" RESTART WITH 9000000000`, "not its next value"},
 	} {
-		s.exec(`CREATE SEQUENCE "S" WITH (` + c.options + `); SELECT nextval('"S"')`)
-		before := s.exec(state)
+		s.Exec(`CREATE SEQUENCE "S" WITH (` + c.options + `); SELECT nextval('"S"')`)
+		before := s.Output(state)
 		s.script(c.change)
 		_, statement, _ := strings.Cut(last.Hint, "run: ")
 
@@ -130,20 +122,20 @@ func TestHintsOfWarningsUndoTheChange(t *testing.T) {
 			t.Errorf("%s: the last notice is %+v", c.change, last)
 		}
 
-		s.exec(statement)
-		if after := s.exec(state); after != before {
+		s.Exec(statement)
+		if after := s.Output(state); after != before {
 			t.Errorf("%s: %q after the hint, want %q", c.change, after, before)
 		}
 
-		s.exec(`DROP SEQUENCE "S"`)
+		s.Exec(`DROP SEQUENCE "S"`)
 	}
 }
 
 func TestUncalledOfflineSequenceCanBeShuffled(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s WITH (order = node, offline = '30s'); CREATE SEQUENCE used WITH (order = node, offline = '30s')")
-	seqdserver.Eventually(t, "a node has cached values", func() bool { return db.exec("SELECT is_called FROM s") == "t" })
-	cached := db.exec("SELECT last_value FROM s")
-	db.on(2).exec("SELECT nextval('used')")
+	sqltest.Eventually(t, "a node has cached values", func() bool { return db.Output("SELECT is_called FROM s") == "t" })
+	cached := db.Output("SELECT last_value FROM s")
+	db.on(2).Exec("SELECT nextval('used')")
 
 	db.on(1).script(`
 		ALTER SEQUENCE used SET (values = shuffled) => 55000
@@ -154,7 +146,7 @@ func TestUncalledOfflineSequenceCanBeShuffled(t *testing.T) {
 func TestErrorsOfOptionsHideTheSecret(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s")
 	for _, list := range []string{"secret '#'", "secret #", "secret = '#0'", "secert = '#'", `"#" = 1`, "values = '#'", "secret = '#"} {
-		_, err := db.try("ALTER SEQUENCE s SET (" + strings.ReplaceAll(list, "#", vectorSecret) + ")")
+		_, err := db.TryOutput("ALTER SEQUENCE s SET (" + strings.ReplaceAll(list, "#", vectorSecret) + ")")
 		var pg *pgconn.PgError
 		if !errors.As(err, &pg) || strings.Contains(pg.Message+pg.Detail+pg.Hint, vectorSecret) {
 			t.Errorf("%s: %v", list, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -39,33 +39,43 @@ func (s *session) pipeline(sql string, args ...any) (values []int64) {
 		})
 	}
 
-	must.OK(s.t, s.conn.SendBatch(s.t.Context(), &batch).Close())
+	must.OK(s.t, s.SendBatch(s.t.Context(), &batch).Close())
 	return values
 }
 
 // paths lists the ways in which a client can get values from the sequence of the identity column t.id.
 var paths = map[string]func(s *session) []int64{
-	"simple query":        func(s *session) []int64 { return parse(s.t, s.exec("SELECT nextval('s')")) },
-	"two columns":         func(s *session) []int64 { return parse(s.t, s.exec("SELECT nextval('s'), nextval('s')")) },
-	"series as text":      func(s *session) []int64 { return parse(s.t, s.exec("SELECT nextval('s') FROM generate_series(1, 40)")) },
-	"series":              func(s *session) []int64 { return s.values("SELECT nextval('s') FROM generate_series(1, $1)", 600) },
-	"prepared":            func(s *session) []int64 { return s.values("SELECT nextval('s')") },
-	"unnamed":             func(s *session) []int64 { return s.values("SELECT nextval('s')", pgx.QueryExecModeExec) },
-	"name as a parameter": func(s *session) []int64 { return s.values("SELECT nextval($1)", "s") },
-	"expression":          func(s *session) []int64 { return s.values("SELECT nextval('s') + 0") },
+	"simple query": func(s *session) []int64 { return parse(s.t, s.Output("SELECT nextval('s')")) },
+	"two columns":  func(s *session) []int64 { return parse(s.t, s.Output("SELECT nextval('s'), nextval('s')")) },
+	"series as text": func(s *session) []int64 {
+		return parse(s.t, s.Output("SELECT nextval('s') FROM generate_series(1, 40)"))
+	},
+	"series": func(s *session) []int64 {
+		return sqltest.Column[int64](s.Conn, "SELECT nextval('s') FROM generate_series(1, $1)", 600)
+	},
+	"prepared": func(s *session) []int64 { return sqltest.Column[int64](s.Conn, "SELECT nextval('s')") },
+	"unnamed": func(s *session) []int64 {
+		return sqltest.Column[int64](s.Conn, "SELECT nextval('s')", pgx.QueryExecModeExec)
+	},
+	"name as a parameter": func(s *session) []int64 { return sqltest.Column[int64](s.Conn, "SELECT nextval($1)", "s") },
+	"expression":          func(s *session) []int64 { return sqltest.Column[int64](s.Conn, "SELECT nextval('s') + 0") },
 	"pipeline":            func(s *session) []int64 { return s.pipeline("SELECT nextval('s')") },
 	"pipeline with names": func(s *session) []int64 { return s.pipeline("SELECT nextval($1)", "s") },
-	"identity":            func(s *session) []int64 { return s.values("INSERT INTO t (n) VALUES (1) RETURNING id") },
-	"default":             func(s *session) []int64 { return s.values("INSERT INTO u (n) VALUES (1) RETURNING id") },
+	"identity": func(s *session) []int64 {
+		return sqltest.Column[int64](s.Conn, "INSERT INTO t (n) VALUES (1) RETURNING id")
+	},
+	"default": func(s *session) []int64 {
+		return sqltest.Column[int64](s.Conn, "INSERT INTO u (n) VALUES (1) RETURNING id")
+	},
 	"transaction block": func(s *session) []int64 {
-		s.exec("BEGIN")
-		defer s.exec("COMMIT")
-		return s.values("SELECT nextval('s')")
+		s.Exec("BEGIN")
+		defer s.Exec("COMMIT")
+		return sqltest.Column[int64](s.Conn, "SELECT nextval('s')")
 	},
 	"COPY": func(s *session) []int64 {
-		_, err := s.conn.PgConn().CopyFrom(s.t.Context(), strings.NewReader("2\n2\n"), "COPY t (n) FROM STDIN")
+		_, err := s.PgConn().CopyFrom(s.t.Context(), strings.NewReader("2\n2\n"), "COPY t (n) FROM STDIN")
 		must.OK(s.t, err)
-		return s.values("DELETE FROM t WHERE n = 2 RETURNING id")
+		return sqltest.Column[int64](s.Conn, "DELETE FROM t WHERE n = 2 RETURNING id")
 	},
 }
 
@@ -96,7 +106,7 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 				}
 
 				last := values[len(values)-1]
-				if got := s.exec("SELECT currval('s'), lastval()"); name != "COPY" && got != fmt.Sprint(last, " ", last) {
+				if got := s.Output("SELECT currval('s'), lastval()"); name != "COPY" && got != fmt.Sprint(last, " ", last) {
 					t.Errorf("%+v, node %d, %s: currval and lastval are %s after %d", c, node, name, got, last)
 				}
 
@@ -104,7 +114,7 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 			}
 		}
 
-		highest := db.values("SELECT max(seqd.position_of('s', v)) FROM unnest($1::int8[]) v", all)[0]
+		highest := sqltest.Column[int64](db.Conn, "SELECT max(seqd.position_of('s', v)) FROM unnest($1::int8[]) v", all)[0]
 		if duplicates(all) > 0 || highest > positionLimit || (c.cache+c.order == "1strict" && highest != int64(len(all))) {
 			t.Errorf("%+v: %d values contain %d duplicates, and the highest position is %d", c, len(all), duplicates(all), highest)
 		}
@@ -127,18 +137,18 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 			"SELECT seqd.advance('s', 500000000)":            "55000",
 		} {
 			s := db.on(node)
-			s.exec("DROP SEQUENCE IF EXISTS s; CREATE SEQUENCE s")
-			s.exec("SELECT nextval('s')")
+			s.Exec("DROP SEQUENCE IF EXISTS s; CREATE SEQUENCE s")
+			s.Exec("SELECT nextval('s')")
 			labeler.script(`BEGIN; ALTER SEQUENCE s MINVALUE 100000000 MAXVALUE 999999999 START 100000000 RESTART
 				LABEL s 'values=shuffled secret=$SECRET'`)
 			result := make(chan string, 1)
-			go func() { result <- outcome(s.try(sql)) }()
+			go func() { result <- outcome(s.TryOutput(sql)) }()
 
-			seqdserver.Eventually(t, "the statement waits for the lock", func() bool {
-				return observer.exec("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0"
+			sqltest.Eventually(t, "the statement waits for the lock", func() bool {
+				return observer.Output("SELECT count(*) FROM pg_locks WHERE NOT granted") != "0"
 			})
 
-			labeler.exec("COMMIT")
+			labeler.Exec("COMMIT")
 			if got := <-result; got != want {
 				t.Errorf("node %d: %s returns %s, want %s", node, sql, got, want)
 			}
@@ -157,7 +167,7 @@ func TestRangeChangesUnderLoad(t *testing.T) {
 		count, stop := load(t, nodes, db.dsn)
 		for k := int64(1); k <= 12; k++ {
 			awaitMore(t, count, 10)
-			db.exec(fmt.Sprintf(`ALTER SEQUENCE s MINVALUE %d MAXVALUE %d START %[1]d RESTART CACHE %[3]d;
+			db.Exec(fmt.Sprintf(`ALTER SEQUENCE s MINVALUE %d MAXVALUE %d START %[1]d RESTART CACHE %[3]d;
 				SECURITY LABEL ON SEQUENCE s IS 'values=shuffled order=%[4]s'`, k*width, (k+1)*width-1, 1+k%2*4, order))
 		}
 

@@ -129,7 +129,7 @@ func TestOfflineSequence(t *testing.T) {
 	const options = " CACHE 100 WITH (values = shuffled, order = node, offline = '2s');"
 	db := newDatabase(t, "CREATE SEQUENCE unused"+options+"CREATE SEQUENCE used"+options)
 	client := db.on(1)
-	client.exec("SELECT nextval('used')")
+	client.Exec("SELECT nextval('used')")
 	db.script("SET check_function_bodies = off\nSELECT setval('used', 5000), setval('unused', 5000)")
 	client.script("SELECT nextval('unused') => 55000\nSELECT seqd.position_of('used', nextval('used')) > 5000 => t\n" + causes + " => unused:secret_not_loaded")
 }
@@ -140,28 +140,28 @@ func TestOffsetHasOneLock(t *testing.T) {
 	db := newDatabase(t, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s INCREMENT 2; SELECT seqd.resume_keys('s', skip => 10)")
 	holder := db.on(1)
 	for _, first := range statements {
-		holder.exec("BEGIN; " + first)
+		holder.Exec("BEGIN; " + first)
 		for _, second := range statements {
 			db.script("SET lock_timeout = '20ms'; " + second + " => 55P03")
 		}
 		holder.script("ROLLBACK")
 	}
 
-	holder.exec("BEGIN; " + statements[1])
+	holder.Exec("BEGIN; " + statements[1])
 	db.script("RESET lock_timeout; ALTER SEQUENCE s CACHE 5")
 
 	// A removal that has waited for a skip must not remove that skip too.
 	removed := make(chan string, 1)
-	go func() { removed <- outcome(db.try(statements[2])) }()
+	go func() { removed <- outcome(db.TryOutput(statements[2])) }()
 
-	for observer, deadline := db.on(0), time.Now().Add(time.Minute); observer.exec(
+	for observer, deadline := db.on(0), time.Now().Add(time.Minute); observer.Output(
 		"SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") == "0"; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("seqd.remove_key_offset does not wait")
 		}
 	}
 
-	holder.exec("COMMIT")
+	holder.Exec("COMMIT")
 	if <-removed != "40001" {
 		t.Error("seqd.remove_key_offset has removed a concurrent skip")
 	}
@@ -171,10 +171,10 @@ func TestOffsetHasOneLock(t *testing.T) {
 // values stayed valid, nextval would not move the position, and the secret would look unused.
 func TestUsedSecretIsFixed(t *testing.T) {
 	db := newDatabase(t, "CREATE SEQUENCE s MAXVALUE 999999999999 WITH (values = shuffled, order = node, offline = '1h')")
-	db.exec("SELECT pg_catalog.setval('public.s', 500, true);")
+	db.Exec("SELECT pg_catalog.setval('public.s', 500, true);")
 
 	for last, deadline := "500", time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {
-		now := db.exec("SELECT last_value FROM s")
+		now := db.Output("SELECT last_value FROM s")
 		if now != "500" && now == last {
 			break
 		}

@@ -4,30 +4,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // warnings runs a script in a new session on the second node, and returns the messages of its warnings.
 func (db *database) warnings(script string) (messages []string) {
 	db.t.Helper()
-	config, err := pgx.ParseConfig(db.dsn(1))
-	must.OK(db.t, err)
 
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+	collect := func(n *pgconn.Notice) {
 		if n.Severity != "WARNING" || n.Hint == "" {
 			db.t.Errorf("not a warning with a hint: %+v", n)
 		}
 		messages = append(messages, n.Message)
 	}
 
-	conn, err := pgx.ConnectConfig(db.t.Context(), config)
-	must.OK(db.t, err)
-	defer conn.Close(db.t.Context())
+	s := connect(db.t, db.dsn(1), sqltest.OnNotice(collect))
+	defer s.Close()
 
-	(&session{db.t, conn}).script(script)
+	s.script(script)
 	return messages
 }
 
@@ -68,6 +64,6 @@ func TestLabelWarnings(t *testing.T) {
 		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%s\nthe warnings are %q, want %q", c.script, got, c.want)
 		}
-		db.exec("DROP TABLE IF EXISTS t; DROP SEQUENCE IF EXISTS s")
+		db.Exec("DROP TABLE IF EXISTS t; DROP SEQUENCE IF EXISTS s")
 	}
 }

@@ -58,7 +58,7 @@ var workflows = []struct {
 		return db
 	}},
 	{name: "many requests, then keys", run: func(w *workflow) *database {
-		w.source.exec("SELECT count(nextvals('acme.keyed', array_fill('r'::text, '{4000}'), ARRAY(SELECT 'request ' || generate_series(1, 4000))))")
+		w.source.Exec("SELECT count(nextvals('acme.keyed', array_fill('r'::text, '{4000}'), ARRAY(SELECT 'request ' || generate_series(1, 4000))))")
 		return w.psql(w.psql(w.target(""), w.dump("-T sequence_keys")), w.dump("-a -t sequence_keys"))
 	}},
 	{name: "no comments or labels, with keys", run: func(w *workflow) *database {
@@ -78,7 +78,7 @@ var workflows = []struct {
 	}},
 	{name: "own data after RESTART IDENTITY", run: func(w *workflow) *database {
 		dump := w.dump("-a")
-		w.source.exec("TRUNCATE acme.t RESTART IDENTITY")
+		w.source.Exec("TRUNCATE acme.t RESTART IDENTITY")
 		return w.psql(w.source, dump)
 	}},
 	{name: "own older data", repeats: "'acme.dual' 'acme.plain' 'acme.t_id_seq'", run: func(w *workflow) *database { // As in PostgreSQL.
@@ -100,7 +100,7 @@ var workflows = []struct {
 	{name: "failed load of other keys", suspended: "plain:lost_allocations t_id_seq:lost_allocations", run: func(w *workflow) *database {
 		live := w.source
 		w.source = w.target(extension + "CREATE SEQUENCE omitted")
-		w.source.exec("SELECT nextval('omitted', 'k')")
+		w.source.Exec("SELECT nextval('omitted', 'k')")
 		return w.psqlOnErrors(live, w.dump("-a -T omitted"))
 	}},
 
@@ -122,7 +122,7 @@ var workflows = []struct {
 		return w.psqlOnErrors(w.source, "SET check_function_bodies = off; COPY sequence_keys (sequence, key, last_value) FROM stdin;\n"+rows+"\\.\n")
 	}},
 	{name: "requests without keys", suspended: keysMissing, run: func(w *workflow) *database {
-		w.source.exec("SELECT nextval('acme.keyed', 'other', 'request')")
+		w.source.Exec("SELECT nextval('acme.keyed', 'other', 'request')")
 		return w.psql(w.target(""), w.dump("-T sequence_keys"))
 	}},
 	{name: "one schema through a pooler", suspended: keysMissing, run: func(w *workflow) *database {
@@ -134,7 +134,7 @@ var workflows = []struct {
 	}},
 	{name: "hidden secret", suspended: noSecret, run: func(w *workflow) *database {
 		role := "backup_" + w.source.name
-		w.source.exec(fmt.Sprintf("CREATE ROLE %s IN ROLE pg_monitor; GRANT USAGE ON SCHEMA acme TO %[1]s;"+
+		w.source.Exec(fmt.Sprintf("CREATE ROLE %s IN ROLE pg_monitor; GRANT USAGE ON SCHEMA acme TO %[1]s;"+
 			"GRANT SELECT ON ALL SEQUENCES IN SCHEMA acme TO %[1]s; GRANT SELECT ON acme.t TO %[1]s", role))
 		return w.restore(w.target(""), "--no-subscriptions --role="+role, "-1")
 	}},
@@ -147,12 +147,12 @@ var workflows = []struct {
 	{name: "after another role's keys", suspended: dataOnly, run: func(w *workflow) *database {
 		db := w.target(migrations)
 		role := "bolt_" + db.name
-		db.exec(fmt.Sprintf("CREATE ROLE %s; CREATE SEQUENCE bolt; ALTER SEQUENCE bolt OWNER TO %[1]s", role))
+		db.Exec(fmt.Sprintf("CREATE ROLE %s; CREATE SEQUENCE bolt; ALTER SEQUENCE bolt OWNER TO %[1]s", role))
 		load := "SET ROLE " + role + "; SET check_function_bodies = off; SET search_path = ''; INSERT INTO public.sequence_keys VALUES ('public.bolt', 'k', 7)"
 		other := db.on(2)
-		other.exec(load)
+		other.Exec(load)
 		w.restore(db, "-a -n acme", "")
-		other.exec(load)
+		other.Exec(load)
 
 		return db
 	}},
@@ -201,9 +201,9 @@ func TestWorkflows(t *testing.T) {
 
 				w := newWorkflow(t, bin)
 				db := c.run(w)
-				db.exec("CREATE EXTENSION IF NOT EXISTS seqd_keys")
+				db.Exec("CREATE EXTENSION IF NOT EXISTS seqd_keys")
 
-				if got := db.exec(causes); got != c.suspended {
+				if got := db.Output(causes); got != c.suspended {
 					t.Errorf("suspended: %q, want %q", got, c.suspended)
 				}
 
@@ -211,7 +211,7 @@ func TestWorkflows(t *testing.T) {
 				for _, call := range calls {
 					name, key, _ := strings.Cut(strings.TrimPrefix(call, "'acme."), "'")
 					suspended := strings.Contains(c.suspended, name+":") && (key != "" || name == "mixed")
-					value, err := db.try("SELECT nextval(" + call + ")")
+					value, err := db.TryOutput("SELECT nextval(" + call + ")")
 					if suspended != (err != nil) || (suspended && outcome("", err) != "55000") {
 						t.Errorf("nextval(%s) returns %q, %v", call, value, err)
 					} else if slices.Contains(w.returned, call+value) {
@@ -277,13 +277,13 @@ func (w *workflow) used(setup string) *database {
 
 func (w *workflow) use(db *database) {
 	for _, call := range calls {
-		w.returned = append(w.returned, call+db.exec("SELECT nextval("+call+")"))
+		w.returned = append(w.returned, call+db.Output("SELECT nextval("+call+")"))
 	}
 }
 
 // copyOf disconnects from a database, and returns a new one for which it is the template.
 func (w *workflow) copyOf(template *database) *database {
-	must.OK(w.t, template.conn.Close(w.t.Context()))
+	template.Close()
 	return newDatabaseFrom(w.t, template.name, "")
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
@@ -82,7 +83,7 @@ func TestStandbyAsSource(t *testing.T) {
 	server := pgserver.ForTest(t, pgserver.Options{})
 	from, to := tooltest.NewDatabase(t, server.Port, "CREATE SEQUENCE s; SELECT setval('s', 7)"), tooltest.InSeqd(t, "CREATE SEQUENCE s")
 	must.OK(t, errors.Join(server.Shutdown(), server.WriteFile("data/standby.signal", ""), server.Restart()))
-	from.Conn = pgserver.Connect(t, from.DSN())
+	from.Conn = sqltest.Connect(t, from.DSN())
 	tooltest.WantLine(t, tooltest.Sync(from, to, 2), "unchecked", "not streaming")
 	from.Exec("SELECT pg_wal_replay_pause()")
 	tooltest.WantLine(t, tooltest.Sync(from, to, 2, "--check"), "unchecked", "replay is paused")

@@ -6,10 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
@@ -25,16 +23,14 @@ func change(db *tooltest.Database, sql string) {
 
 // replicate copies the rows of a table that the target lacks.
 func replicate(from, to *tooltest.Database, table string) {
-	var rows string
-	must.OK(from.T, from.Conn.QueryRow(from.T.Context(), "SELECT coalesce(json_agg(t), '[]')::text FROM "+table+" t").Scan(&rows))
+	rows := sqltest.Value[string](from.Conn, "SELECT coalesce(json_agg(t), '[]')::text FROM "+table+" t")
 	to.Exec(fmt.Sprintf("INSERT INTO %s SELECT * FROM json_populate_recordset(NULL::%[1]s, $$%s$$) ON CONFLICT DO NOTHING", table, rows))
 }
 
 // wantNewIDs inserts rows on the target. None may have an ID that either side holds.
 func wantNewIDs(from, to *tooltest.Database, table string, n int) {
 	from.T.Helper()
-	rows, _ := to.Conn.Query(to.T.Context(), fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
-	ids, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	ids, err := sqltest.TryColumn[string](to.Conn, fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d) RETURNING id::text", table, n))
 	if err != nil {
 		from.T.Errorf("%s: %v", table, err)
 	} else if from.Number("SELECT count(*) FROM "+table+" WHERE id::text = ANY ($1)", ids) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
@@ -73,7 +74,7 @@ func TestThroughPgBouncer(t *testing.T) {
 	b := bouncer.ForTest(t, from.Port, "transaction", 1)
 	from.Port, to.Port = b.Port, b.Port
 	copyPositions(t, from, to)
-	to.Conn = pgserver.Connect(t, to.DSN()+" default_query_exec_mode=simple_protocol")
+	to.Conn = sqltest.Connect(t, to.DSN()+" default_query_exec_mode=simple_protocol")
 
 	if n := to.Number("SELECT count(*) FROM pg_settings WHERE source = 'session' AND name NOT IN ('application_name', 'client_encoding')"); n != 0 {
 		t.Errorf("%d settings were left on the pooled connection", n)
@@ -138,10 +139,8 @@ func TestPrivileges(t *testing.T) {
 	const setup = "GRANT CREATE ON SCHEMA public TO owner;" + schema
 	from := tooltest.InPostgres(t, "DROP ROLE IF EXISTS owner, mover; CREATE ROLE owner; CREATE ROLE mover LOGIN;"+setup+"SELECT setval('a_id_seq', 7), setval('b', 7)")
 	to := tooltest.InPostgres(t, setup+"GRANT UPDATE ON a_id_seq TO mover")
-	t.Cleanup(func() {
-		from.Exec("DROP OWNED BY owner, mover")
-		to.Exec("DROP OWNED BY owner, mover")
-	})
+	defer to.Exec("DROP OWNED BY owner, mover")
+	defer from.Exec("DROP OWNED BY owner, mover")
 
 	args := []string{"sync", "--from", from.DSN() + " user=mover", "--to", to.DSN() + " user=mover"}
 	tooltest.WantLine(t, tooltest.Seqd(t, 2, append(args, "--check", "--only", "a_id_seq")...), "unchecked", "public.a_id_seq", "permission denied")

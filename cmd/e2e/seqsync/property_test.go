@@ -7,9 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
-	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
@@ -68,11 +66,6 @@ func (d definition) history(r *rand.Rand, table string, steps int) (sql string) 
 	return sql
 }
 
-func numbersIn(db *tooltest.Database, sql string) ([]int64, error) {
-	rows, _ := db.Conn.Query(db.T.Context(), sql)
-	return pgx.CollectRows(rows, pgx.RowTo[int64])
-}
-
 // migration is one random table on both sides.
 type migration struct {
 	table          string
@@ -100,8 +93,7 @@ func randomMigration(r *rand.Rand, table string, from, to *tooltest.Database) mi
 	}
 
 	sql := m.target.create(table)
-	if ids, err := numbersIn(from, "SELECT id FROM "+table); r.IntN(4) > 0 {
-		must.OK(from.T, err)
+	if ids := sqltest.Column[int64](from.Conn, "SELECT id FROM "+table); r.IntN(4) > 0 {
 		sql += fmt.Sprintf("INSERT INTO %s SELECT id, '%s' FROM unnest('{%s}'::bigint[]) AS id WHERE abs(id) <= %d;\n",
 			table, from.Name, strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ","), typeLimits[m.target.kind])
 	}
@@ -120,15 +112,14 @@ func (m migration) check(t *testing.T, from, to *tooltest.Database, report strin
 		rows = note[1]
 	}
 
-	old, err := numbersIn(from, "SELECT id FROM "+m.table)
-	must.OK(t, err)
+	old := sqltest.Column[int64](from.Conn, "SELECT id FROM "+m.table)
 	used := map[int64]bool{}
 	for _, id := range old {
 		used[id] = true
 	}
 
 	last := from.Number("SELECT last_value FROM " + m.table + "_id_seq")
-	ids, err := numbersIn(to, "INSERT INTO "+m.table+" SELECT FROM generate_series(1, "+rows+") RETURNING id")
+	ids, err := sqltest.TryColumn[int64](to.Conn, "INSERT INTO "+m.table+" SELECT FROM generate_series(1, "+rows+") RETURNING id")
 	if err != nil {
 		t.Errorf("%v\n%s", err, m.sql)
 	}

@@ -19,6 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -143,6 +144,6 @@ func TestClosedLog(t *testing.T) {
 	must.OK(t, s.pipe.Close())
 
 	s.run("CREATE SEQUENCE orders; SELECT nextval('orders')")
-	seqdserver.Eventually(t, "the lost line is counted", func() bool { return s.dropped() != "0" })
+	sqltest.Eventually(t, "the lost line is counted", func() bool { return s.dropped() != "0" })
 	s.stop()
 }

@@ -11,6 +11,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -97,8 +98,7 @@ func TestRunIsNeverMoreDangerous(t *testing.T) {
 	psql := pgserver.Program(t, "psql")
 	pg := pgserver.ForTest(t, pgserver.Options{})
 	for _, database := range []string{"app", "app_test"} {
-		_, err := pgserver.Connect(t, pg.DSN("postgres")).Exec(t.Context(), "CREATE DATABASE "+database)
-		must.OK(t, err)
+		sqltest.Connect(t, pg.DSN("postgres")).Exec("CREATE DATABASE " + database)
 	}
 
 	server := fmt.Sprintf("host=127.0.0.1\nport=%d\nuser=postgres\n", pg.Port)

@@ -11,6 +11,7 @@ import (
 	"seqd/cmd/e2e/harness/clientenv"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 )
@@ -81,8 +82,7 @@ func TestExampleWithBugs(t *testing.T) {
 	schema, err := os.ReadFile(filepath.Join(example, "schema.sql"))
 	must.OK(t, err)
 	dsn := pgserver.ForTest(t, pgserver.Options{}).DSN("postgres")
-	_, err = pgserver.Connect(t, dsn).Exec(t.Context(), string(schema))
-	must.OK(t, err)
+	sqltest.Connect(t, dsn).Exec(string(schema))
 	cmd := exec.CommandContext(t.Context(), tests[0], tests[1:]...)
 	cmd.Dir, cmd.Env = example, slices.Concat(os.Environ(), env, []string{"DATABASE_URL=" + dsn})
 	check("PostgreSQL", run(t, cmd), "ok 1", "ok 2")

@@ -1,7 +1,6 @@
 package testserver
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,24 +9,20 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // outcome runs the statements, separated by "; ", in a schema of their own. It returns the first error and the warnings.
 func outcome(t *testing.T, dsn, schema, script string) (failure *pgconn.PgError, warnings []string) {
-	config, err := pgconn.ParseConfig(dsn)
-	must.OK(t, err)
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings = append(warnings, n.Code) }
-	conn, err := pgconn.ConnectConfig(t.Context(), config)
-	must.OK(t, err)
-	defer conn.Close(context.Background())
+	conn := sqltest.Connect(t, dsn, sqltest.OnNotice(func(n *pgconn.Notice) { warnings = append(warnings, n.Code) }))
+	defer conn.Close()
 
 	setup := fmt.Sprintf(`CREATE SCHEMA %s; SET search_path = %[1]s; CREATE TYPE e AS ENUM ('a', 'c'); CREATE TABLE t (id int PRIMARY KEY DEFAULT 1, e e, s text); `+
 		`CREATE FUNCTION noise(n int) RETURNS text RETURN (SELECT left(string_agg(md5(g::text), '' ORDER BY g), n) FROM generate_series(0, n / 32) g); `, schema)
 	for statement := range strings.SplitSeq(setup+script, "; ") {
-		if _, err := conn.Exec(t.Context(), statement).ReadAll(); err != nil {
+		if err := conn.TryExec(statement); err != nil {
 			if !errors.As(err, &failure) {
 				t.Fatal(err)
 			}

@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -160,7 +161,7 @@ func TestServerWithIDsStaysAlone(t *testing.T) {
 	joiner, err := proc.Start(seqdserver.Cmd(t.Context(), "--ephemeral", "--listen", "127.0.0.1:0", "--socket-dir", "off",
 		"--cluster-listen", ports.AddrForTest(t), "--join", alone), syscall.SIGKILL, nil)
 	must.OK(t, err)
-	seqdserver.Eventually(t, "the new node logs why it cannot join", func() bool { return strings.Contains(joiner.Tail(), want) })
+	sqltest.Eventually(t, "the new node logs why it cannot join", func() bool { return strings.Contains(joiner.Tail(), want) })
 }
 
 // TestResetFromEmptyTable checks which servers let setval move a sequence backward if its table has never had rows.
@@ -173,7 +174,7 @@ func TestResetFromEmptyTable(t *testing.T) {
 		"durable":   {seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir()}).DSN(), false},
 		"cluster":   {seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{}).DSN(0), false},
 	} {
-		_, err := pgserver.Connect(t, c.dsn).Exec(t.Context(), `CREATE TABLE t (id serial); SELECT setval('t_id_seq', 500);
+		err := sqltest.Connect(t, c.dsn).TryExec(`CREATE TABLE t (id serial); SELECT setval('t_id_seq', 500);
 			SELECT setval('t_id_seq', coalesce(max(id), 1), max(id) IS NOT NULL) FROM t`)
 		if c.allowed != (err == nil) || (err != nil && !strings.Contains(err.Error(), "55000")) {
 			t.Errorf("%s: got %v, want allowed=%t", name, err, c.allowed)

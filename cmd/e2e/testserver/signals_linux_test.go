@@ -16,7 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -127,7 +127,7 @@ func TestCommandGetsEachSignalOnce(t *testing.T) {
 			previous := 0
 			for range 2 {
 				// A shell that has not yet become the witness may handle the signal in its own way.
-				seqdserver.Eventually(t, "a new witness has started", func() bool {
+				sqltest.Eventually(t, "a new witness has started", func() bool {
 					witnesses := r.children("cat\x00")
 					return len(witnesses) == 1 && witnesses[0] != previous && len(r.children("ulimit")) == 0
 				})
@@ -156,7 +156,7 @@ func TestNothingOutlivesAKill(t *testing.T) {
 	r := startReporter(t)
 	must.OK(t, r.Process.Kill())
 	_ = r.Wait() // The error is the signal.
-	seqdserver.Eventually(t, "the server and the command have exited", func() bool { return !serverIsLeft(r.home) })
+	sqltest.Eventually(t, "the server and the command have exited", func() bool { return !serverIsLeft(r.home) })
 }
 
 func TestCrashOfTheServerFailsTheRun(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -21,15 +22,15 @@ func TestCluster(t *testing.T) {
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir()})
 	leader, err := cluster.Leader()
 	must.OK(t, err)
-	follower := connect(t, cluster.DSN((leader+1)%3))
-	follower.exec(createEvents)
+	follower := sqltest.Connect(t, cluster.DSN((leader+1)%3))
+	follower.Exec(createEvents)
 	term, err := cluster.Term(leader)
 	must.OK(t, err)
 
 	// A busy machine can cause an election, after which the values are up to a second ahead.
 	o, worst := &observer{ahead: time.Second}, time.Duration(0)
 	for i := range 3 {
-		o.everyWay(connect(t, cluster.DSN(i)))
+		o.everyWay(sqltest.Connect(t, cluster.DSN(i)))
 		worst = max(worst, time.Until(decodeSnowflake(o.last)))
 	}
 
@@ -39,17 +40,17 @@ func TestCluster(t *testing.T) {
 
 	must.OK(t, cluster.Kill9(leader))
 	o.everyWay(follower)
-	if n := get[int64](follower, skipped); n != 0 {
+	if n := sqltest.Value[int64](follower, skipped); n != 0 {
 		t.Errorf("%d values count as skipped after a failover", n)
 	}
 
 	// The default is four times the largest reservation of a plain sequence, but at least 4096.
-	follower.exec("CREATE SEQUENCE plain")
-	follower.exec("SELECT nextval('plain')")
+	follower.Exec("CREATE SEQUENCE plain")
+	follower.Exec("SELECT nextval('plain')")
 	out, err := cluster.Command((leader+1)%3, "skip")
 	must.OK(t, err)
 
-	if n := get[int64](follower, "SELECT nextval('plain')"); n > 5000 {
+	if n := sqltest.Value[int64](follower, "SELECT nextval('plain')"); n > 5000 {
 		t.Errorf("the reservations of the time-ordered sequence raised the default skip to %d:\n%s", n, out)
 	}
 
@@ -64,7 +65,7 @@ func TestCrashAndRestore(t *testing.T) {
 	dir := t.TempDir()
 	port := ports.AddrForTest(t)
 	s, c := start(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", port}})
-	c.exec(createEvents)
+	c.Exec(createEvents)
 	o := &observer{}
 	o.everyWay(c)
 
@@ -72,7 +73,7 @@ func TestCrashAndRestore(t *testing.T) {
 	for range 3 {
 		must.OK(t, s.Kill9())
 		must.OK(t, s.Restart())
-		c = connect(t, s.DSN())
+		c = sqltest.Connect(t, s.DSN())
 		o.next(c, nextval)
 	}
 
@@ -106,7 +107,7 @@ func TestDump(t *testing.T) {
 	}
 
 	source, c := start(t, seqdserver.Options{})
-	c.exec(createEvents)
+	c.Exec(createEvents)
 	o := &observer{}
 	o.next(c, nextval)
 	dumped := o.last
@@ -114,14 +115,14 @@ func TestDump(t *testing.T) {
 
 	target, c := start(t, seqdserver.Options{})
 	run(dump, "psql", "-X", "-v", "ON_ERROR_STOP=1", target.DSN())
-	if last := get[int64](c, "SELECT last_value FROM events"); last != dumped {
+	if last := sqltest.Value[int64](c, "SELECT last_value FROM events"); last != dumped {
 		t.Errorf("the loaded sequence is at %d, want %d", last, dumped)
 	}
 
 	o.next(c, nextval)
 
 	run(dump, "psql", "-X", pg.DSN("postgres"))
-	if v := get[int64](connect(t, pg.DSN("postgres")), nextval); v != dumped+1 {
+	if v := sqltest.Value[int64](sqltest.Connect(t, pg.DSN("postgres")), nextval); v != dumped+1 {
 		t.Errorf("PostgreSQL continues at %d, want %d", v, dumped+1)
 	}
 }

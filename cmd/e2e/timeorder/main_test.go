@@ -1,16 +1,14 @@
 package timeorder
 
 import (
-	"errors"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 func TestMain(m *testing.M) { seqdserver.Main(m) }
@@ -27,40 +25,10 @@ func decodeSnowflake(id int64) time.Time {
 	return time.UnixMilli(id>>(10+12)&(1<<41-1) + twitterEpoch)
 }
 
-func start(t *testing.T, o seqdserver.Options) (*seqdserver.Server, client) {
+func start(t *testing.T, o seqdserver.Options) (*seqdserver.Server, *sqltest.Conn) {
 	t.Helper()
 	s := seqdserver.ForTest(t, o)
-	return s, connect(t, s.DSN())
-}
-
-type client struct {
-	t *testing.T
-	*pgx.Conn
-}
-
-func connect(t *testing.T, dsn string) client { return client{t, pgserver.Connect(t, dsn)} }
-
-func (c client) exec(sql string) {
-	c.t.Helper()
-	if _, err := c.Exec(c.t.Context(), sql); err != nil {
-		c.t.Fatalf("%s: %v", sql, err)
-	}
-}
-
-func get[T any](c client, sql string, args ...any) (v T) {
-	c.t.Helper()
-	if err := c.QueryRow(c.t.Context(), sql, args...).Scan(&v); err != nil {
-		c.t.Fatalf("%s: %v", sql, err)
-	}
-	return v
-}
-
-func (c client) fails(sql, code string) {
-	c.t.Helper()
-	_, err := c.Exec(c.t.Context(), sql)
-	if e := (*pgconn.PgError)(nil); !errors.As(err, &e) || e.Code != code {
-		c.t.Errorf("%s: got %v, want %s", sql, err, code)
-	}
+	return s, sqltest.Connect(t, s.DSN())
 }
 
 // observer checks the values of one sequence for their order and their time.
@@ -71,7 +39,7 @@ type observer struct {
 }
 
 // check calls allocate, and checks that its values increase and encode times during the call.
-func (o *observer) check(t *testing.T, allocate func() []int64) {
+func (o *observer) check(t testing.TB, allocate func() []int64) {
 	t.Helper()
 
 	before := time.Now().Truncate(time.Millisecond)
@@ -87,35 +55,35 @@ func (o *observer) check(t *testing.T, allocate func() []int64) {
 }
 
 // next checks the value that a query returns.
-func (o *observer) next(c client, sql string) {
-	c.t.Helper()
-	o.check(c.t, func() []int64 { return []int64{get[int64](c, sql)} })
+func (o *observer) next(c *sqltest.Conn, sql string) {
+	c.T.Helper()
+	o.check(c.T, func() []int64 { return []int64{sqltest.Value[int64](c, sql)} })
 }
 
 // everyWay allocates values with single calls, a pipeline, a query and a range.
-func (o *observer) everyWay(c client) {
-	c.t.Helper()
+func (o *observer) everyWay(c *sqltest.Conn) {
+	c.T.Helper()
 
 	for range 3 {
 		o.next(c, nextval)
 		time.Sleep(3 * time.Millisecond)
 
-		o.check(c.t, func() []int64 {
+		o.check(c.T, func() []int64 {
 			values, batch := make([]int64, 300), &pgx.Batch{}
 			for i := range values {
 				batch.Queue(nextval).QueryRow(func(r pgx.Row) error { return r.Scan(&values[i]) })
 			}
-			must.OK(c.t, c.SendBatch(c.t.Context(), batch).Close())
+			must.OK(c.T, c.SendBatch(c.T.Context(), batch).Close())
 			return values
 		})
 
-		o.check(c.t, func() []int64 {
-			return get[[]int64](c, "SELECT array_agg(nextval('events')) FROM generate_series(1, 20)")
+		o.check(c.T, func() []int64 {
+			return sqltest.Value[[]int64](c, "SELECT array_agg(nextval('events')) FROM generate_series(1, 20)")
 		})
 
 		time.Sleep(3 * time.Millisecond)
-		o.check(c.t, func() []int64 {
-			return get[[]int64](c, "SELECT ARRAY[first, last] FROM seqd.nextval_range('events', 2)")
+		o.check(c.T, func() []int64 {
+			return sqltest.Value[[]int64](c, "SELECT ARRAY[first, last] FROM seqd.nextval_range('events', 2)")
 		})
 	}
 }

@@ -9,13 +9,14 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // checkFindsStoredIDs runs seqd advance --check with a query that is ahead, and then with one that fails. An HTTP server
 // stands in for node_exporter.
 func checkFindsStoredIDs(j *job) {
 	dsn, dir := seqdserver.ForTest(j, seqdserver.Options{}).DSN(), j.TempDir()
-	j.session(dsn)("CREATE SEQUENCE s START 10")
+	sqltest.Connect(j, dsn).Exec("CREATE SEQUENCE s START 10")
 
 	file, metrics := filepath.Join(dir, "ids.yaml"), filepath.Join(dir, "advance.prom")
 	check := func(query string) {

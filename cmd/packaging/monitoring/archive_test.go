@@ -4,18 +4,19 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // archiveFails gives an existing server an archive that it may not create at first. It then stops PostgreSQL.
 func archiveFails(j *job) {
 	pg, dir := pgserver.ForTest(j, pgserver.Options{Fsync: true}), j.TempDir()
-	superuser := j.session(pg.DSN("postgres"))
-	superuser("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+	superuser := sqltest.Connect(j, pg.DSN("postgres"))
+	superuser.Exec("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 	must.OK(j, seqdserver.ForTest(j, seqdserver.Options{DataDir: dir}).Stop())
 	s := j.serveCopy(dir, "--archive", "postgres://guest@"+pg.Addr()+"/postgres")
 	j.fires(alert{"SeqdArchiveDetached", "is not attached to its archive"}, alert{"SeqdArchiveProblem", "has a problem with the archive"})
-	superuser("GRANT CREATE ON SCHEMA public TO guest")
-	j.session(s.DSN())("CREATE SEQUENCE s")
+	superuser.Exec("GRANT CREATE ON SCHEMA public TO guest")
+	sqltest.Connect(j, s.DSN()).Exec("CREATE SEQUENCE s")
 	j.repeat(s.DSN(), "SELECT nextval('s')")
 	j.silent()
 	must.OK(j, pg.Shutdown())

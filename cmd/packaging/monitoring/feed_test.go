@@ -8,6 +8,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -17,8 +18,8 @@ func feedFindsOverlap(j *job) {
 	address := ports.AddrForTest(j)
 	args := []string{"feed", "--every", "1s", "--from", seqdserver.ForTest(j, seqdserver.Options{}).DSN()}
 	for _, name := range []string{"a", "b"} {
-		j.session(pg.DSN("postgres"))("CREATE DATABASE " + name)
-		j.session(pg.DSN(name))("CREATE SEQUENCE s")
+		sqltest.Connect(j, pg.DSN("postgres")).Exec("CREATE DATABASE " + name)
+		sqltest.Connect(j, pg.DSN(name)).Exec("CREATE SEQUENCE s")
 		args = append(args, "--to", pg.DSN(name))
 	}
 
@@ -35,7 +36,7 @@ func feedFindsOverlap(j *job) {
 	stop := start()
 	j.scrape(address)
 	j.silent()
-	j.session(pg.DSN("a"))("ALTER SEQUENCE s NO MAXVALUE")
+	sqltest.Connect(j, pg.DSN("a")).Exec("ALTER SEQUENCE s NO MAXVALUE")
 	j.fires(alert{"SeqdFeedOverlap", "has found overlapping ID ranges"})
 	stop()
 	j.fires(alert{"SeqdFeedUnhealthy", "has too few values in reserve"})

@@ -23,10 +23,8 @@ func (f fixedArchive) ArchiveMargin(engine.SequenceID) (left, margin uint64) { r
 
 func TestArchiveMarginLasts(t *testing.T) {
 	s := startSQL(t)
-	if err := execute(s.connect("postgres"), `CREATE SEQUENCE a; CREATE SEQUENCE b; CREATE SEQUENCE timed;
-		SECURITY LABEL FOR seqd ON SEQUENCE timed IS 'values=time'`); err != nil {
-		t.Fatal(err)
-	}
+	s.connect("postgres").Exec(`CREATE SEQUENCE a; CREATE SEQUENCE b; CREATE SEQUENCE timed;
+		SECURITY LABEL FOR seqd ON SEQUENCE timed IS 'values=time'`)
 
 	db, _ := s.member.node.Catalog().Database("postgres")
 	oids := map[string]engine.OID{}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -55,7 +56,7 @@ func TestTableMemoryCountsPrivateRows(t *testing.T) {
 	} {
 		answers(t, a, []answer{{c.take, "7500"}})
 		answers(t, b, []answer{{fill("t", 1000), "53200"}})
-		if err := execute(a, c.release); err != nil && code(err) != "22012" {
+		if err := a.TryExec(c.release); err != nil && sqltest.Code(err) != "22012" {
 			t.Fatal(err)
 		}
 		answers(t, b, []answer{{fill("t", 1000) + "; TRUNCATE t; SELECT 1", "1"}})
@@ -63,17 +64,17 @@ func TestTableMemoryCountsPrivateRows(t *testing.T) {
 
 	// One session fills the limit to the last row. Another can still make a small change.
 	answers(t, a, []answer{{fill("mine", 8000), "8000"}})
-	for execute(a, fill("mine", 1)) == nil {
+	for a.TryExec(fill("mine", 1)) == nil {
 	}
 
 	answers(t, b, []answer{{fill("t", 1), "1"}, {fill("t", 10), "10"}, {fill("t", 600), "53200"}})
 
 	// The rows of a session are released before it disappears from pg_stat_activity.
-	if err := a.Close(t.Context()); err != nil {
+	if err := a.Conn.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 
-	for execute(b, "SELECT 1 / (count(*) - 1) FROM pg_stat_activity WHERE backend_type = 'client backend'") == nil {
+	for b.TryExec("SELECT 1 / (count(*) - 1) FROM pg_stat_activity WHERE backend_type = 'client backend'") == nil {
 		time.Sleep(time.Millisecond)
 	}
 
@@ -104,17 +105,15 @@ func TestCatalogMemory(t *testing.T) {
 	})
 
 	// Branches share the comment, so many fit, but each database needs some memory.
-	if err := execute(b, "CREATE DATABASE origin"); err != nil {
-		t.Fatal(err)
-	}
+	b.Exec("CREATE DATABASE origin")
 
 	branches := 0
 	var err error
 	for ; err == nil && branches < 2000; branches++ {
-		err = execute(b, fmt.Sprintf("CREATE DATABASE branch%d TEMPLATE origin", branches))
+		err = b.TryExec(fmt.Sprintf("CREATE DATABASE branch%d TEMPLATE origin", branches))
 	}
 
-	if code(err) != "53200" || branches < 100 {
+	if sqltest.Code(err) != "53200" || branches < 100 {
 		t.Errorf("after %d branches: %v", branches, err)
 	}
 

@@ -1,18 +1,17 @@
 package daemon
 
 import (
-	"context"
+	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/server/sql/query"
 )
 
@@ -28,24 +27,10 @@ func startSharing(t *testing.T, flags ...string) *sqlServer {
 	return &sqlServer{t: t, addr: ln.Addr().String(), member: m}
 }
 
-// firstValues returns the first column of the last result, or the SQLSTATE.
-func firstValues(conn *pgconn.PgConn, sql string) string {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-
-	results, err := conn.Exec(ctx, sql).ReadAll()
-	if e := (*pgconn.PgError)(nil); errors.As(err, &e) {
-		return e.Code
-	} else if err != nil {
-		return err.Error()
-	}
-
-	var values []string
-	for _, row := range results[len(results)-1].Rows {
-		values = append(values, string(row[0]))
-	}
-
-	return strings.Join(values, " ")
+// valuesOrCode returns the values of the last result, or the SQLSTATE.
+func valuesOrCode(conn *sqltest.Conn, sql string) string {
+	rows, err := conn.TryRows(sql)
+	return cmp.Or(sqltest.Code(err), rows.Text())
 }
 
 // TestSessionsAcrossNodes runs the runbook's queries on a follower, for sessions on the leader and vice versa.
@@ -53,11 +38,14 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	leader := startSharing(t, "--node-id", "n1")
 	follower := startSharing(t, "--node-id", "n2", "--non-voter", "--join", leader.member.port.Addr())
 	admin, holder, waiter := follower.connect("postgres"), leader.connect("postgres"), leader.connect("postgres")
+	for _, conn := range []*sqltest.Conn{admin, holder, waiter} {
+		conn.Timeout = 30 * time.Second
+	}
 
-	expect := func(conn *pgconn.PgConn, want, format string, args ...any) {
+	expect := func(conn *sqltest.Conn, want, format string, args ...any) {
 		t.Helper()
 		sql := fmt.Sprintf(format, args...)
-		if got := firstValues(conn, sql); got != want {
+		if got := valuesOrCode(conn, sql); got != want {
 			t.Fatalf("%s: got %q, want %q", sql, got, want)
 		}
 	}
@@ -66,9 +54,9 @@ func TestSessionsAcrossNodes(t *testing.T) {
 		t.Helper()
 
 		result := make(chan string, 1)
-		go func() { result <- firstValues(waiter, "SELECT pg_advisory_lock(1)") }()
+		go func() { result <- valuesOrCode(waiter, "SELECT pg_advisory_lock(1)") }()
 		const blockers = "SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE NOT granted"
-		for end := time.Now().Add(30 * time.Second); firstValues(admin, blockers) != fmt.Sprint(holder.PID()); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(30 * time.Second); valuesOrCode(admin, blockers) != fmt.Sprint(holder.PgConn().PID()); time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("the follower does not show the lock wait on the leader")
 			}
@@ -81,7 +69,7 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	expect(holder, "t", "SET application_name = holder; SELECT pg_try_advisory_lock(1)")
 
 	result := block()
-	expect(admin, "t", "SELECT pg_cancel_backend(%d)", waiter.PID())
+	expect(admin, "t", "SELECT pg_cancel_backend(%d)", waiter.PgConn().PID())
 	if got := <-result; got != "57014" {
 		t.Errorf("after pg_cancel_backend: %s", got)
 	}
@@ -93,7 +81,7 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	}
 	defer conn.Close()
 
-	if _, err := conn.Write(encode(t, &pgproto3.CancelRequest{ProcessID: waiter.PID(), SecretKey: waiter.SecretKey()})); err != nil {
+	if _, err := conn.Write(encode(t, &pgproto3.CancelRequest{ProcessID: waiter.PgConn().PID(), SecretKey: waiter.PgConn().SecretKey()})); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-result; got != "57014" {
@@ -101,12 +89,12 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	}
 
 	expect(admin, "", "SET ROLE signaler")
-	expect(admin, "42501", "SELECT pg_terminate_backend(%d)", holder.PID())
-	expect(admin, "<insufficient privilege>", "SELECT query FROM pg_stat_activity WHERE pid = %d", holder.PID())
+	expect(admin, "42501", "SELECT pg_terminate_backend(%d)", holder.PgConn().PID())
+	expect(admin, "<insufficient privilege>", "SELECT query FROM pg_stat_activity WHERE pid = %d", holder.PgConn().PID())
 	expect(admin, "t", "RESET ROLE; SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE application_name = 'holder'")
 	expect(waiter, "t", "SELECT pg_try_advisory_lock(1)")
-	expect(admin, "f", "SELECT pg_terminate_backend(%d)", holder.PID())
-	expect(waiter, "t", "SELECT pg_terminate_backend(%d, 30000)", admin.PID())
+	expect(admin, "f", "SELECT pg_terminate_backend(%d)", holder.PgConn().PID())
+	expect(waiter, "t", "SELECT pg_terminate_backend(%d, 30000)", admin.PgConn().PID())
 	expect(waiter, "1", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'")
 }
 

@@ -14,12 +14,12 @@ func TestCopyAfterConcurrentAlter(t *testing.T) {
 	copied := make(chan error, 1)
 
 	go func() {
-		_, err := b.CopyFrom(t.Context(), strings.NewReader("5\n"), "COPY t FROM STDIN")
+		_, err := b.PgConn().CopyFrom(t.Context(), strings.NewReader("5\n"), "COPY t FROM STDIN")
 		copied <- err
 	}()
 
-	for len(copied) == 0 && execute(a, "SAVEPOINT p; SELECT 1 / count(*) FROM pg_locks WHERE NOT granted") != nil {
-		_ = execute(a, "ROLLBACK TO p")
+	for len(copied) == 0 && a.TryExec("SAVEPOINT p; SELECT 1 / count(*) FROM pg_locks WHERE NOT granted") != nil {
+		_ = a.TryExec("ROLLBACK TO p")
 		time.Sleep(time.Millisecond)
 	}
 

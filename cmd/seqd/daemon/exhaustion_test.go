@@ -17,9 +17,7 @@ import (
 func TestExhaustionWarnings(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
-	if err := execute(conn, `CREATE TABLE orders (id serial); ALTER SEQUENCE orders_id_seq AS bigint; CREATE SEQUENCE "Odd ""one""" MAXVALUE 100`); err != nil {
-		t.Fatal(err)
-	}
+	conn.Exec(`CREATE TABLE orders (id serial); ALTER SEQUENCE orders_id_seq AS bigint; CREATE SEQUENCE "Odd ""one""" MAXVALUE 100`)
 
 	catalog := s.member.node.Catalog()
 	db, _ := catalog.Database("postgres")

@@ -8,12 +8,12 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
 // team returns a session that acts as a new role, which has a schema of its own.
-func (s *sqlServer) team(name string) *pgconn.PgConn {
+func (s *sqlServer) team(name string) *sqltest.Conn {
 	conn := s.connect("postgres")
 	answers(s.t, conn, []answer{{fmt.Sprintf("CREATE ROLE %s; CREATE SCHEMA AUTHORIZATION %[1]s; SET ROLE %[1]s; SELECT 1", name), "1"}})
 	return conn
@@ -40,25 +40,23 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 				s := startSQL(t, flag, "1MiB")
 				answers(t, s.connect("postgres"), []answer{{"CREATE EXTENSION seqd_keys; SELECT 1", "1"}})
 				quiet := s.team("quiet")
-				if err := execute(quiet, add(0, 10*c.percent)); err != nil {
-					t.Fatal(err)
-				}
+				quiet.Exec(add(0, 10*c.percent))
 
 				for i := range c.careless {
 					conn, want := s.team(fmt.Sprint("careless", i)), fmt.Sprintf(`role "careless%d" use about`, i)
 					var err error
 					for object := 0; err == nil && object < 200; object++ {
-						err = execute(conn, add(object, 8))
+						err = conn.TryExec(add(object, 8))
 					}
 
-					if e, _ := errors.AsType[*pgconn.PgError](err); code(err) != "53200" || !strings.Contains(e.Detail, want) ||
+					if e, _ := errors.AsType[*pgconn.PgError](err); sqltest.Code(err) != "53200" || !strings.Contains(e.Detail, want) ||
 						strings.Contains(e.Detail, "more than those of any other role") != (i == 0) {
 						t.Fatalf("careless role %d: %#v", i, err)
 					}
 				}
 
 				for i := range 8 {
-					if err := execute(quiet, add(0, 1)); err != nil {
+					if err := quiet.TryExec(add(0, 1)); err != nil {
 						t.Fatalf("change %d of the quiet role: %v", i, err)
 					}
 				}
@@ -70,14 +68,14 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 func TestSettingsCountForTheirRole(t *testing.T) {
 	s := startSQL(t, "--catalog-memory", "1MiB")
 	admin := s.connect("postgres")
-	err := execute(admin, "CREATE ROLE careless")
+	err := admin.TryExec("CREATE ROLE careless")
 	for i, size := 0, 1<<19; size > 16; i++ {
-		if err = execute(admin, fmt.Sprintf("ALTER ROLE careless SET my.v%d = '%s'", i, strings.Repeat("x", size))); err != nil {
+		if err = admin.TryExec(fmt.Sprintf("ALTER ROLE careless SET my.v%d = '%s'", i, strings.Repeat("x", size))); err != nil {
 			size /= 2
 		}
 	}
 
-	if code(err) != "53200" {
+	if sqltest.Code(err) != "53200" {
 		t.Fatal(err)
 	}
 
@@ -129,17 +127,17 @@ func TestLeasesDoNotBlockDefinitions(t *testing.T) {
 func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
 	s := startSQL(t, "--catalog-memory", "1MiB")
 	admin := s.connect("postgres")
-	column(t, admin, "CREATE ROLE worker; SET ROLE worker; SELECT seqd.lease('p', '1 hour') FROM generate_series(1, 100)")
-	column(t, admin, "RESET ROLE")
+	admin.Exec("CREATE ROLE worker; SET ROLE worker; SELECT seqd.lease('p', '1 hour') FROM generate_series(1, 100)")
+	admin.Exec("RESET ROLE")
 
 	var err error
 	copies := 0
 	for ; err == nil && copies < 50; copies++ {
-		err = execute(admin, fmt.Sprintf("CREATE DATABASE copy%d TEMPLATE postgres", copies))
+		err = admin.TryExec(fmt.Sprintf("CREATE DATABASE copy%d TEMPLATE postgres", copies))
 	}
 
 	e, _ := errors.AsType[*pgconn.PgError](err)
-	if code(err) != "53200" || !strings.Contains(e.Detail, "worker ID leases") || !strings.Contains(e.Hint, "seqd.free") {
+	if sqltest.Code(err) != "53200" || !strings.Contains(e.Detail, "worker ID leases") || !strings.Contains(e.Hint, "seqd.free") {
 		t.Fatalf("after %d copies: %#v", copies, err)
 	}
 
@@ -150,26 +148,26 @@ func TestCopiedLeasesCountTowardTheLimit(t *testing.T) {
 		{"CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS '" + strings.Repeat("x", 200_000) + "'; SELECT 1", "1"},
 	})
 
-	must.OK(t, execute(admin, "CREATE DATABASE empty"))
+	admin.Exec("CREATE DATABASE empty")
 
 	for i := 2; i < 12; i++ {
-		must.OK(t, execute(admin, fmt.Sprint("DROP DATABASE copy", i)))
+		admin.Exec(fmt.Sprint("DROP DATABASE copy", i))
 	}
 
 	err = nil
 	for copies = 0; err == nil && copies < 50; copies++ {
-		err = execute(admin, fmt.Sprintf("CREATE DATABASE again%d TEMPLATE postgres", copies))
+		err = admin.TryExec(fmt.Sprintf("CREATE DATABASE again%d TEMPLATE postgres", copies))
 	}
 
-	if copies == 1 || code(err) != "53200" {
+	if copies == 1 || sqltest.Code(err) != "53200" {
 		t.Fatalf("after DROP DATABASE, attempt %d returned %v", copies, err)
 	}
 
-	column(t, admin, "SELECT seqd.release(pool, number, token) FROM seqd.leases()")
-	if err := execute(admin, "CREATE DATABASE last TEMPLATE postgres"); code(err) != "53200" {
+	admin.Exec("SELECT seqd.release(pool, number, token) FROM seqd.leases()")
+	if err := admin.TryExec("CREATE DATABASE last TEMPLATE postgres"); sqltest.Code(err) != "53200" {
 		t.Fatalf("with revoked leases: %v", err)
 	}
 
-	column(t, admin, "SELECT seqd.free(pool, number, token) FROM seqd.ended_leases()")
-	must.OK(t, execute(admin, "CREATE DATABASE last TEMPLATE postgres"))
+	admin.Exec("SELECT seqd.free(pool, number, token) FROM seqd.ended_leases()")
+	admin.Exec("CREATE DATABASE last TEMPLATE postgres")
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -15,23 +16,12 @@ func TestSilentListener(t *testing.T) {
 	s := startSQL(t)
 	sender := s.connect("postgres")
 
-	config, err := pgconn.ParseConfig(fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", s.addr))
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	var heard []string
-	config.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) { heard = append(heard, n.Payload) }
+	listener := s.connect("postgres", func(config *pgx.ConnConfig) {
+		config.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) { heard = append(heard, n.Payload) }
+	})
 
-	listener, err := pgconn.ConnectConfig(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close(context.Background())
-
-	if err := execute(listener, "LISTEN c"); err != nil {
-		t.Fatal(err)
-	}
+	listener.Exec("LISTEN c")
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -40,18 +30,14 @@ func TestSilentListener(t *testing.T) {
 		if i%2 == 0 {
 			shed(t, s.shed)
 		}
-		if err := execute(sender, fmt.Sprintf("NOTIFY c, '%d'", i)); err != nil {
-			t.Fatal(err)
-		}
+		sender.Exec(fmt.Sprintf("NOTIFY c, '%d'", i))
 
 		if i%3 == 0 { // Running a statement also delivers the notification.
-			if err := execute(listener, "SELECT 1"); err != nil {
-				t.Fatal(err)
-			}
+			listener.Exec("SELECT 1")
 		}
 
 		for len(heard) <= i {
-			if err := listener.WaitForNotification(ctx); err != nil {
+			if err := listener.PgConn().WaitForNotification(ctx); err != nil {
 				t.Fatalf("notification %d: %v", i, err)
 			}
 		}

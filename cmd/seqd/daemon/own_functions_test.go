@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"seqd/cmd/e2e/harness/sqltest"
+
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -53,7 +55,7 @@ func TestMisspelledOwnFunction(t *testing.T) {
 		{"CREATE SCHEMA seqd; SELECT seqd.nextval_rang('s', 1)", "42883", near},
 		{"CREATE SCHEMA seqd; CREATE FUNCTION seqd.leash() RETURNS int RETURN 1; SELECT seqd.leash(1)", "42883", casts},
 	} {
-		_, err := conn.Exec(t.Context(), c.sql).ReadAll()
+		err := conn.TryExec(c.sql)
 		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != c.code || !strings.Contains(e.Hint, c.hint) {
 			t.Errorf("%s: got %#v, want %s with the hint %q", c.sql, err, c.code, c.hint)
 		}
@@ -64,11 +66,11 @@ func TestMisspelledOwnFunction(t *testing.T) {
 func TestResumeSkipsWithOneCommit(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
-	column(t, conn, `CREATE EXTENSION seqd_keys;
+	conn.Exec(`CREATE EXTENSION seqd_keys;
 		DO $$ BEGIN FOR i IN 1..200 LOOP EXECUTE 'CREATE SEQUENCE s' || i; END LOOP; END $$; SELECT 1`)
 	answers(t, conn, []answer{{"SELECT nextval('s1')", "1"}})
 	before := s.member.node.Applied()
-	column(t, conn, "SELECT count(seqd.resume(oid::regclass, skip => 1000)) FROM pg_class WHERE relkind = 'S'")
+	conn.Exec("SELECT count(seqd.resume(oid::regclass, skip => 1000)) FROM pg_class WHERE relkind = 'S'")
 
 	if entries := s.member.node.Applied() - before; entries > 20 {
 		t.Errorf("200 sequences took %d log entries", entries)
@@ -154,7 +156,7 @@ func TestWho(t *testing.T) {
 		return "SELECT outcome, first, last, role, address, pid FROM seqd.who('orders', " + value + ")"
 	}
 
-	pid := func(c *pgconn.PgConn) string { return " postgres 127.0.0.1 " + strconv.Itoa(int(c.PID())) }
+	pid := func(c *sqltest.Conn) string { return " postgres 127.0.0.1 " + strconv.Itoa(int(c.PgConn().PID())) }
 	answers(t, conn, []answer{
 		{"CREATE SEQUENCE orders CACHE 5; SELECT 1", "1"},
 		{who("1"), "55000"},
@@ -218,22 +220,14 @@ func TestWho(t *testing.T) {
 // columns, or a SQLSTATE.
 type answer struct{ sql, want string }
 
-func answers(t *testing.T, conn *pgconn.PgConn, list []answer) {
+func answers(t *testing.T, conn *sqltest.Conn, list []answer) {
 	t.Helper()
 
 	for _, c := range list {
-		results, err := conn.Exec(t.Context(), c.sql).ReadAll()
-		got := ""
-		if e, ok := err.(*pgconn.PgError); ok {
-			got = e.Code
-		} else if err != nil {
-			t.Fatal(err)
-		} else {
-			var fields []string
-			for _, f := range results[len(results)-1].Rows[0] {
-				fields = append(fields, string(f))
-			}
-			got = strings.Join(fields, " ")
+		rows, err := conn.TryRows(c.sql)
+		got := sqltest.Code(err)
+		if err == nil {
+			got = strings.Join(rows[0], " ")
 		}
 
 		if got != c.want {

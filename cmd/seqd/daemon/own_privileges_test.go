@@ -7,24 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/server/sql/builtin"
 )
-
-// column returns the first column of a query's result.
-func column(t *testing.T, conn *pgconn.PgConn, sql string) (values []string) {
-	t.Helper()
-
-	results, err := conn.Exec(t.Context(), sql).ReadAll()
-	if err != nil {
-		t.Fatalf("%s: %v", sql, err)
-	}
-
-	for _, row := range results[len(results)-1].Rows {
-		values = append(values, string(row[0]))
-	}
-
-	return values
-}
 
 // privilegeRoles are the columns of ownPrivileges. The roles in the middle have one privilege on every sequence, and
 // the last role owns the sequences and the lease.
@@ -90,10 +75,11 @@ var ownPrivileges = []struct{ object, sql, want string }{
 func TestOwnPrivileges(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
-	column(t, conn, privilegeFixture)
-	token := column(t, conn, "SELECT token, nextval('s'), nextval('mixed'), nextval('s', 'k', 'r') FROM seqd.lease('p', '1 hour')")[0]
-	column(t, s.connect("postgres"), // The load of a dump suspends the sequence.
-		"SET check_function_bodies = off; SELECT pg_catalog.set_config('search_path', '', false); SELECT pg_catalog.setval('public.lost', 1, false)")
+	conn.Exec(privilegeFixture)
+	token := conn.Rows("SELECT token, nextval('s'), nextval('mixed'), nextval('s', 'k', 'r') FROM seqd.lease('p', '1 hour')").First()
+
+	// The load of a dump suspends the sequence.
+	s.connect("postgres").Exec("SET check_function_bodies = off; SELECT pg_catalog.set_config('search_path', '', false); SELECT pg_catalog.setval('public.lost', 1, false)")
 
 	tested := map[string]bool{}
 	for _, row := range ownPrivileges {
@@ -105,7 +91,7 @@ func TestOwnPrivileges(t *testing.T) {
 		}
 	}
 
-	declared := column(t, conn, "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v')")
+	declared := conn.Rows("SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v')").Values()
 	for _, fn := range append(builtin.AllFunctions(), builtin.KeysFunctions()...) {
 		if fn.Schema == builtin.OwnSchema || fn.Extension == "seqd_keys" {
 			declared = append(declared, fn.Source) // Every view in the schema seqd is also a function.
@@ -164,19 +150,16 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 	s := startSQL(t)
 	conn := s.connect("postgres")
 	const owners = "RESET ROLE; SELECT string_agg(number || role, ',') FROM seqd.leases()"
-	column(t, conn, "CREATE ROLE a; CREATE ROLE b; CREATE ROLE c LOGIN; CREATE ROLE member IN ROLE a")
+	conn.Exec("CREATE ROLE a; CREATE ROLE b; CREATE ROLE c LOGIN; CREATE ROLE member IN ROLE a")
 
 	lease := func(role string) string {
-		token := column(t, conn, "SET ROLE "+role+"; SELECT number || ', ' || token FROM seqd.lease('p', '1 hour')")[0]
+		token := conn.Rows("SET ROLE " + role + "; SELECT number || ', ' || token FROM seqd.lease('p', '1 hour')").First()
 		return "SELECT seqd.renew('p', " + token + ")"
 	}
 
 	renewA, renewC := lease("a"), lease("c")
-	dropped, err := pgconn.Connect(t.Context(), "postgres://c@"+s.addr+"/postgres?sslmode=disable")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dropped.Close(t.Context())
+	dropped := sqltest.Connect(t, "postgres://c@"+s.addr+"/postgres?sslmode=disable")
+	defer dropped.Close()
 
 	answers(t, conn, []answer{
 		{"SET ROLE member; " + renewA, "t"},
@@ -204,7 +187,7 @@ func TestSuperuserRevokesALease(t *testing.T) {
 		"GRANT worker TO postgres; REASSIGN OWNED BY worker TO postgres"} {
 		pool := fmt.Sprintf("'p%d'", i)
 		lease := " FROM seqd.lease(" + pool + ", '1 hour')"
-		args := "(" + pool + ", 0, " + column(t, conn, "DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease)[0] + ")"
+		args := "(" + pool + ", 0, " + conn.Rows("DROP ROLE IF EXISTS worker; CREATE ROLE worker; SET ROLE worker; SELECT token"+lease).First() + ")"
 
 		answers(t, conn, []answer{
 			{"RESET ROLE; " + retire + "; SELECT 1", "1"},
@@ -228,7 +211,7 @@ func TestSuperuserRevokesALease(t *testing.T) {
 func TestLeaseSurvivesRotation(t *testing.T) {
 	const drop = "; DROP OWNED BY blue; DROP ROLE blue"
 	conn := startSQL(t).connect("postgres")
-	column(t, conn, "CREATE ROLE app; CREATE ROLE other; CREATE ROLE green IN ROLE app; CREATE ROLE stranger IN ROLE other, pg_monitor; SELECT 1")
+	conn.Exec("CREATE ROLE app; CREATE ROLE other; CREATE ROLE green IN ROLE app; CREATE ROLE stranger IN ROLE other, pg_monitor; SELECT 1")
 
 	for i, c := range []struct {
 		retire   string
@@ -250,7 +233,7 @@ func TestLeaseSurvivesRotation(t *testing.T) {
 		t.Run(c.retire, func(t *testing.T) {
 			pool := fmt.Sprintf("'p%d'", i)
 			lease, where := "FROM seqd.lease("+pool+", '1 hour')", " FROM seqd.leases() WHERE pool = "+pool
-			args := "(" + pool + ", 0, " + column(t, conn, "RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease)[0] + ")"
+			args := "(" + pool + ", 0, " + conn.For(t).Rows("RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease).First() + ")"
 
 			answers(t, conn, []answer{
 				{"RESET ROLE; " + c.retire + "; SELECT 1", "1"},
@@ -283,19 +266,10 @@ func TestGrantOnOwnSchema(t *testing.T) {
 		{"REVOKE ALL ON seqd.suspended_sequences FROM PUBLIC", "0A000"},
 	})
 
-	config, err := pgconn.ParseConfig("postgres://postgres@" + s.addr + "/postgres?sslmode=disable")
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	warning := ""
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warning += n.Message }
-	if conn, err = pgconn.ConnectConfig(t.Context(), config); err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close(t.Context())
+	conn = s.connect("postgres", sqltest.OnNotice(func(n *pgconn.Notice) { warning += n.Message }))
 
-	column(t, conn, "REVOKE USAGE ON SCHEMA seqd FROM PUBLIC")
+	conn.Exec("REVOKE USAGE ON SCHEMA seqd FROM PUBLIC")
 	if !strings.Contains(warning, "no effect on the built-in functions") {
 		t.Errorf("REVOKE on a user's schema seqd sent the warning %q", warning)
 	}

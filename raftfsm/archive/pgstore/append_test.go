@@ -8,7 +8,7 @@ import (
 
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/raftfsm/archive"
 )
 
@@ -35,7 +35,7 @@ func (f *fixture) startUntil(where string, call func() error) <-chan error {
 // hold runs statements in a transaction that stays open until commit is called.
 func (f *fixture) hold(sql string) (commit func()) {
 	other := *f
-	other.admin = pgserver.Connect(f, f.server.DSN("postgres"))
+	other.admin = sqltest.Connect(f, f.server.DSN("postgres")).Conn
 	other.exec("BEGIN; " + sql)
 	return func() { other.exec("COMMIT") }
 }

@@ -12,9 +12,9 @@ import (
 
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/protocol/conninfo"
 )
@@ -113,7 +113,7 @@ func testPasswords(f *fixture) {
 // testPooler shares one backend between the stores and another client, which must not notice them.
 func testPooler(f *fixture) {
 	url := fmt.Sprintf("postgres://app@127.0.0.1:%d/postgres?", bouncer.ForTest(f, f.server.Port, "transaction", 1).Port)
-	other := pgserver.Connect(f, url+"default_query_exec_mode=exec")
+	other := sqltest.Connect(f, url+"default_query_exec_mode=exec")
 	state := func() (text string) {
 		must.OK(f, other.QueryRow(f.ctx, `SELECT concat(pg_backend_pid(), array_agg(setting), (SELECT count(*) FROM pg_prepared_statements))
 			FROM pg_settings WHERE name <> 'application_name'`).Scan(&text))

@@ -16,6 +16,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/protocol/sqlstate"
 	"seqd/raftfsm/archive"
 )
@@ -39,8 +40,7 @@ func startServer(t testing.TB, bin string) server {
 		Files:    map[string]string{"hba": "local all all trust\nhost all,replication postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n"},
 	})
 
-	_, err := pgserver.Connect(t, s.DSN("postgres")).Exec(t.Context(), "CREATE ROLE app LOGIN")
-	must.OK(t, err)
+	sqltest.Connect(t, s.DSN("postgres")).Exec("CREATE ROLE app LOGIN")
 	return server{s, bin}
 }
 
@@ -57,7 +57,7 @@ func newFixture(t testing.TB, s server) *fixture {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	t.Cleanup(cancel)
 
-	f := &fixture{TB: t, server: s, ctx: ctx, admin: pgserver.Connect(t, s.DSN("postgres"))}
+	f := &fixture{TB: t, server: s, ctx: ctx, admin: sqltest.Connect(t, s.DSN("postgres")).Conn}
 	f.exec(`SET synchronous_commit = off; DROP SCHEMA IF EXISTS s, app CASCADE; DROP OWNED BY app; ALTER ROLE app RESET ALL;
 		CREATE SCHEMA s; GRANT USAGE, CREATE ON SCHEMA s TO app`)
 	f.store = f.with("search_path=s")
@@ -141,7 +141,7 @@ func (f *fixture) configure(name, value string) {
 	f.exec("SELECT pg_reload_conf()")
 	f.await(fmt.Sprintf("current_setting('%s') = '%s'", name, value))
 	// The postmaster accepts a connection only after it has signaled all backends.
-	pgserver.Connect(f, f.server.DSN("postgres"))
+	sqltest.Connect(f, f.server.DSN("postgres"))
 }
 
 // row returns row n of the chain that the tests write. Row 0 has the zero Link.

@@ -9,8 +9,8 @@ import (
 	"seqd/cmd/e2e/harness/bouncer"
 	"seqd/cmd/e2e/harness/haproxy"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/raftfsm/archive"
 )
 
@@ -112,7 +112,7 @@ func testFailover(f *fixture) {
 	must.OK(f, standby.WriteFile("data/standby.signal", ""))
 	must.OK(f, standby.Restart())
 	must.OK(f, standby.Promote())
-	pgserver.Connect(f, standby.DSN("postgres"))
+	sqltest.Connect(f, standby.DSN("postgres"))
 	f.conflicts(pooled.Store.Append(f.ctx, at, row(3).Link, row(4)))
 }
 
@@ -134,7 +134,7 @@ func testRejected(f *fixture) {
 	wants(ports.AddrForTest(f), false)
 	wants(other.Addr(), true) // It lacks the schema.
 
-	_, err := pgserver.Connect(f, other.DSN("postgres")).Exec(f.ctx, "ALTER ROLE app NOLOGIN")
+	_, err := sqltest.Connect(f, other.DSN("postgres")).Conn.Exec(f.ctx, "ALTER ROLE app NOLOGIN")
 	must.OK(f, err)
 	wants(other.Addr(), true)
 	wants(pooler, true)

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testenv"
 )
 
@@ -66,9 +67,8 @@ func TestStartCrashRestartStop(t *testing.T) {
 // that they do not see each other's changes.
 func TestDataIsCopied(t *testing.T) {
 	identifier := func(opts Options) (id int64) {
-		conn := Connect(t, ForTest(t, opts).DSN("postgres"))
-		_, err := conn.Exec(t.Context(), "CREATE SEQUENCE s; CHECKPOINT")
-		must.OK(t, err)
+		conn := sqltest.Connect(t, ForTest(t, opts).DSN("postgres"))
+		conn.Exec("CREATE SEQUENCE s; CHECKPOINT")
 		must.OK(t, conn.QueryRow(t.Context(), "SELECT system_identifier FROM pg_control_system()").Scan(&id))
 		return id
 	}

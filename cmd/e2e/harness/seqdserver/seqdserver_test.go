@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testenv"
 )
 
@@ -17,7 +18,7 @@ func TestMain(m *testing.M) { Main(m) }
 // TestStatusMatchesCommand checks that the harness sees the cluster as the command shows it.
 func TestStatusMatchesCommand(t *testing.T) {
 	c := ClusterForTest(t, ClusterOptions{Nodes: 2})
-	Eventually(t, "the command shows the same leader and term, and a second voter", func() bool {
+	sqltest.Eventually(t, "the command shows the same leader and term, and a second voter", func() bool {
 		leader, err := c.Leader()
 		must.OK(t, err)
 		term, err := c.Term(leader)

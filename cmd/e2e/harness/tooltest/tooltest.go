@@ -12,11 +12,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -29,10 +28,10 @@ var (
 
 // Database is a test's database, with a superuser's connection to it.
 type Database struct {
+	*sqltest.Conn
 	T    testing.TB
 	Port int
 	Name string
-	Conn *pgx.Conn
 }
 
 // NewDatabase creates a database on the server at port, and runs setup in it.
@@ -40,11 +39,11 @@ func NewDatabase(t testing.TB, port int, setup string) *Database {
 	t.Helper()
 
 	db := &Database{T: t, Port: port, Name: "postgres"}
-	db.Conn = pgserver.Connect(t, db.DSN())
+	db.Conn = sqltest.Connect(t, db.DSN())
 	db.Name = fmt.Sprint("db", databases.Add(1))
 	db.Exec("CREATE DATABASE " + db.Name)
-	_ = db.Conn.Close(t.Context())
-	db.Conn = pgserver.Connect(t, db.DSN())
+	db.Close()
+	db.Conn = sqltest.Connect(t, db.DSN())
 	db.Exec(setup)
 
 	return db
@@ -67,21 +66,10 @@ func (db *Database) DSN() string {
 	return fmt.Sprintf("host=127.0.0.1 port=%d dbname=%s user=postgres", db.Port, db.Name)
 }
 
-// Exec runs statements, which must succeed.
-func (db *Database) Exec(sql string) {
-	db.T.Helper()
-	if _, err := db.Conn.Exec(context.Background(), sql); err != nil {
-		db.T.Fatalf("%s: %v", sql, err)
-	}
-}
-
 // Number returns the one value of a query.
-func (db *Database) Number(sql string, args ...any) (n int64) {
+func (db *Database) Number(sql string, args ...any) int64 {
 	db.T.Helper()
-	if err := db.Conn.QueryRow(context.Background(), sql, args...).Scan(&n); err != nil {
-		db.T.Fatalf("%s %v: %v", sql, args, err)
-	}
-	return n
+	return sqltest.Value[int64](db.Conn, sql, args...)
 }
 
 // WantNext calls nextval on each sequence and checks the result.
@@ -132,7 +120,7 @@ func WantLine(t testing.TB, out string, parts ...string) {
 
 // Write runs sql in a loop in a session of its own, until stop is called. Any error fails the test.
 func (db *Database) Write(sql string) (stop func()) {
-	conn := pgserver.Connect(db.T, db.DSN())
+	conn := sqltest.Connect(db.T, db.DSN()).Conn // The end of the test must not interrupt a statement.
 	var stopped atomic.Bool
 	var done sync.WaitGroup
 
@@ -157,10 +145,9 @@ func (db *Database) Write(sql string) (stop func()) {
 // Store runs a query in seqd, and inserts its results into a table of the application.
 func Store(ids, shop *Database, table, query string) {
 	ids.T.Helper()
-	rows, _ := ids.Conn.Query(ids.T.Context(), query)
-	values, err := pgx.CollectRows(rows, pgx.RowTo[int64])
+	values, err := sqltest.TryColumn[int64](ids.Conn, query)
 	if err == nil {
-		_, err = shop.Conn.Exec(ids.T.Context(), "INSERT INTO "+table+" SELECT unnest($1::bigint[])", values)
+		err = shop.TryExec("INSERT INTO "+table+" SELECT unnest($1::bigint[])", values)
 	}
 	if err != nil || len(values) == 0 {
 		ids.T.Errorf("%s: %d IDs: %v", table, len(values), err)
@@ -170,7 +157,7 @@ func Store(ids, shop *Database, table, query string) {
 // On returns the database of the given name on a seqd server.
 func On(t *testing.T, s *seqdserver.Server, name string) *Database {
 	db := &Database{T: t, Port: s.Port(), Name: name}
-	db.Conn = pgserver.Connect(t, db.DSN())
+	db.Conn = sqltest.Connect(t, db.DSN())
 	return db
 }
 

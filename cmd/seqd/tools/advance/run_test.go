@@ -10,9 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 	_ "seqd/cmd/e2e/harness/testenv" // Hides the caller's environment.
 	"seqd/server/session/sessiontest"
 )
@@ -49,16 +48,15 @@ func dsnOf(address string) string {
 
 // sql runs statements, and returns the values of the last row, or the error.
 func (l *lab) sql(dsn, sql string) string {
-	conn, err := pgx.Connect(l.Context(), dsn)
-	must.OK(l, err)
-	defer conn.Close(l.Context())
+	conn := sqltest.Connect(l, dsn)
+	defer conn.Close()
 
-	results, err := conn.PgConn().Exec(l.Context(), sql).ReadAll()
+	rows, err := conn.TryRows(sql)
 	if err != nil {
 		return err.Error()
 	}
 
-	return fmt.Sprintf("%s", results[len(results)-1].Rows)
+	return fmt.Sprint(rows)
 }
 
 func (l *lab) want(sql, want string) {
