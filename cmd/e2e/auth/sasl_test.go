@@ -81,7 +81,7 @@ func TestSASLDialogue(t *testing.T) {
 }
 
 // dialogue runs one SCRAM exchange. It returns the server's responses, without the challenge's nonce and salt.
-func (j *judged) dialogue(t *testing.T, mechanism, first, final string) string {
+func (j *comparedServer) dialogue(t *testing.T, mechanism, first, final string) string {
 	t.Helper()
 
 	conn, err := net.Dial("tcp", j.addr)

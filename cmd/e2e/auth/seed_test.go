@@ -53,7 +53,7 @@ func TestSeedPermissionDenied(t *testing.T) {
 	node, _ := clientenv.Node(t)
 	pg, seqd, _ := both(t)
 	var said []string
-	for _, j := range []*judged{pg, seqd} {
+	for _, j := range []*comparedServer{pg, seqd} {
 		j.rules(t, "host all postgres all trust\nhost all all all scram-sha-256")
 		host, port, err := net.SplitHostPort(j.addr)
 		must.OK(t, err)

@@ -8,7 +8,7 @@ import (
 
 // expectFindings compares the findings, each given as "LEVEL KIND SEQUENCE", in any order. The level of an advisory
 // note is "advisory".
-func (p patient) expectFindings(want ...string) {
+func (p testDatabase) expectFindings(want ...string) {
 	p.Helper()
 
 	var got []string
@@ -29,7 +29,7 @@ func (p patient) expectFindings(want ...string) {
 }
 
 // testSmallPools checks the IDs that a sequence skips. They are reported, but a healthy database must pass its checks.
-func testSmallPools(p patient) {
+func testSmallPools(p testDatabase) {
 	p.conn.Exec(`
 CREATE TABLE hilo (id bigint PRIMARY KEY); CREATE SEQUENCE hilo_seq INCREMENT 10 OWNED BY hilo.id;
 INSERT INTO hilo SELECT g FROM generate_series(1, 98) g WHERE g <> 91; SELECT setval('hilo_seq', 81);
@@ -59,7 +59,7 @@ INSERT INTO hilo SELECT generate_series(11, 91, 10) UNION SELECT generate_series
 }
 
 // testIncompleteFix checks that a fix that succeeds is not called "fixed" while another fault makes inserts fail.
-func testIncompleteFix(p patient) {
+func testIncompleteFix(p testDatabase) {
 	p.conn.Exec(`CREATE TABLE t (id serial PRIMARY KEY CHECK (id <= 50)); INSERT INTO t SELECT generate_series(1, 50)`)
 	out := p.doctor(0, "--fix", "--yes") // A table can be limited to 50 rows on purpose.
 	p.contains(out, "After the fix, inserts can still fail, because CHECK constraint t_id_check",
@@ -73,7 +73,7 @@ func testIncompleteFix(p patient) {
 }
 
 // testHealthyLookalikes checks designs that resemble a fault. They must pass, and survive every fix.
-func testHealthyLookalikes(p patient) {
+func testHealthyLookalikes(p testDatabase) {
 	p.conn.Exec(`
 CREATE TABLE users (email text, shard smallint, label text); CREATE UNIQUE INDEX ON users (lower(email));
 CREATE SEQUENCE shards AS smallint MAXVALUE 4 CYCLE OWNED BY users.shard; ALTER TABLE users ALTER shard SET DEFAULT nextval('shards');
@@ -96,7 +96,7 @@ REVOKE SELECT ON pg_stat_activity FROM PUBLIC`)
 	p.doctor(0)
 }
 
-func testRejected(p patient) {
+func testRejected(p testDatabase) {
 	p.conn.Exec(`
 CREATE TABLE negative (id serial PRIMARY KEY CHECK (id > 0)); ALTER SEQUENCE negative_id_seq MINVALUE -9000 RESTART -9000;
 CREATE DOMAIN positive AS bigint CHECK (VALUE > 0); CREATE DOMAIN key AS positive;
@@ -127,7 +127,7 @@ CREATE TABLE full_2 PARTITION OF full_parts DEFAULT`)
 }
 
 // testWastefulCache simulates short sessions with DISCARD SEQUENCES. The other tables have gaps for other reasons.
-func testWastefulCache(p patient) {
+func testWastefulCache(p testDatabase) {
 	for _, name := range []string{"short", "long", "purged", "few"} {
 		p.conn.Exec("CREATE TABLE " + name + " (id int GENERATED ALWAYS AS IDENTITY (CACHE 1000) PRIMARY KEY)")
 	}
@@ -150,7 +150,7 @@ INSERT INTO purged SELECT FROM generate_series(1, 9000); DELETE FROM purged WHER
 }
 
 // testSparse checks that the restart which the note names works, and that no fix runs it.
-func testSparse(p patient) {
+func testSparse(p testDatabase) {
 	p.conn.Exec(`
 CREATE TABLE queue (id serial PRIMARY KEY); INSERT INTO queue VALUES (1), (2), (2147483000); SELECT setval('queue_id_seq', 2147483647);
 CREATE TABLE log (id serial PRIMARY KEY); INSERT INTO log SELECT generate_series(2147473000, 2147483647); SELECT setval('log_id_seq', 2147483647);

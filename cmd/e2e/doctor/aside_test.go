@@ -3,7 +3,7 @@ package doctor
 import "strings"
 
 // testOtherOwners checks that a table whose owner has no privilege on a sequence can neither move it nor obtain it.
-func testOtherOwners(p patient) {
+func testOtherOwners(p testDatabase) {
 	p.conn.Exec(`CREATE ROLE analyst; CREATE TABLE invoices (id serial PRIMARY KEY, total int); CREATE SEQUENCE free AS int;
 CREATE TABLE copy (LIKE invoices INCLUDING ALL); INSERT INTO copy VALUES (1), (9000);
 CREATE TABLE scratch (n int PRIMARY KEY DEFAULT nextval('invoices_id_seq')); INSERT INTO scratch VALUES (1), (9000);
@@ -17,7 +17,7 @@ ALTER TABLE copy OWNER TO analyst; ALTER TABLE scratch OWNER TO analyst; ALTER T
 }
 
 // testSetAside checks that the values and columns that do not count are reported, and that no fix follows them.
-func testSetAside(p patient) {
+func testSetAside(p testDatabase) {
 	p.conn.Exec(`CREATE TABLE holder (id serial PRIMARY KEY); INSERT INTO holder VALUES (1), (2), (1000000), (2147483647);
 CREATE TABLE negative (id smallserial PRIMARY KEY); INSERT INTO negative VALUES (-5000), (1), (9);
 ALTER SEQUENCE negative_id_seq MINVALUE -32768 RESTART -5000;
@@ -45,7 +45,7 @@ CREATE TABLE computed (id int DEFAULT mixed()); SELECT setval('s', 2147483000)`)
 
 // testUncompared checks that a sequence whose values are in no known column is never presented as checked, and that it
 // does not change the exit status.
-func testUncompared(p patient) {
+func testUncompared(p testDatabase) {
 	p.conn.Exec(`CREATE TABLE fine (id serial PRIMARY KEY); CREATE TABLE codes (code text); CREATE SEQUENCE owned OWNED BY codes.code`)
 	p.contains(p.doctor(0), "Not checked for duplicates, because seqd cannot find their values in the tables: public.owned\n")
 	p.conn.Exec("CREATE SEQUENCE loose; CREATE TABLE orders (id bigint PRIMARY KEY); INSERT INTO orders VALUES (1)")

@@ -26,9 +26,9 @@ var hostileSQL string
 // hostileSuffix would end an identifier, a literal, a dollar quote, a comment or a line, and then call a function.
 const hostileSuffix = `""'\;$$%s*/` + "\n\x1b;CALL f()--"
 
-// hostile is a server with two databases whose owner has put code and hostile names everywhere.
-type hostile struct {
-	patient
+// hostileServer is a server with two databases whose owner has put code and hostile names everywhere.
+type hostileServer struct {
+	testDatabase
 	pg        *pgserver.Server
 	copy, ids string
 }
@@ -51,10 +51,10 @@ func TestHostileOwner(t *testing.T) {
 			pg := pgserver.ForTest(t, pgserver.Options{Bin: versions[version], Settings: map[string]string{"log_min_messages": "log", "autovacuum": "off"}})
 			admin := sqltest.Connect(t, pg.DSN("postgres"))
 			admin.Exec(`CREATE ROLE tenant LOGIN; CREATE ROLE "u` + hostileSuffix + `" LOGIN`)
-			h := hostile{pg: pg, copy: pg.DSN("copy"), ids: ids.DSN()}
+			h := hostileServer{pg: pg, copy: pg.DSN("copy"), ids: ids.DSN()}
 			for _, name := range []string{"copy", "shop"} {
 				admin.Exec("CREATE DATABASE " + name + " OWNER tenant")
-				h.patient = patient{t, pg.DSN(name), sqltest.Connect(t, pg.DSN(name))}
+				h.testDatabase = testDatabase{t, pg.DSN(name), sqltest.Connect(t, pg.DSN(name))}
 				h.conn.Exec("SET hostile.setup = on;" + strings.ReplaceAll(hostileSQL, "{x}", hostileSuffix))
 			}
 
@@ -83,7 +83,7 @@ func TestHostileOwner(t *testing.T) {
 var ranAsSuperuser = regexp.MustCompile(`ran as postgres: .*`)
 
 // run runs a command, and checks that it has neither run the owner's code nor printed a control character.
-func (h hostile) run(args ...string) string {
+func (h hostileServer) run(args ...string) string {
 	h.Helper()
 
 	out, _ := run(h.T, args...)
@@ -98,7 +98,7 @@ func (h hostile) run(args ...string) string {
 }
 
 // reads runs the commands that change nothing, and returns the report of seqd doctor --json.
-func (h hostile) reads() (report string) {
+func (h hostileServer) reads() (report string) {
 	var reports []struct{ Unread []string }
 	out := h.run("doctor", "--json", h.dsn)
 	must.OK(h, json.Unmarshal([]byte(out), &reports))
@@ -129,7 +129,7 @@ func (h hostile) reads() (report string) {
 }
 
 // advisesOnce checks that a report about many unchecked tables says only once what to do.
-func (h hostile) advisesOnce(report string) {
+func (h hostileServer) advisesOnce(report string) {
 	h.Helper()
 	if strings.Count(report, "as a superuser") < 2 || strings.Count(report, "--print-grants") != 1 {
 		h.Errorf("want several refusals and one piece of advice:\n%s", report)
@@ -137,7 +137,7 @@ func (h hostile) advisesOnce(report string) {
 }
 
 // printedSQL runs the printed SQL with psql, under the owner's search_path.
-func (h hostile) printedSQL(report string) {
+func (h hostileServer) printedSQL(report string) {
 	var reports []struct {
 		Findings []struct {
 			Kind string
@@ -162,12 +162,12 @@ func (h hostile) printedSQL(report string) {
 	h.fails(h.run("doctor", "--widen", "public.busy_id_seq", h.dsn), "do not run this script as a superuser")
 }
 
-func (h hostile) fixes() {
+func (h hostileServer) fixes() {
 	h.contains(h.run("doctor", "--fix", "--yes", "--include", "ends,shared,behind", h.dsn), "does not change this table as a superuser")
 	h.expect("SELECT last_value FROM public.busy_id_seq", "30001")
 }
 
-func (h hostile) writes() {
+func (h hostileServer) writes() {
 	h.run("sync", "--from", h.dsn, "--to", h.copy)
 	h.run("feed", "--once", "--from", h.ids, "--to", h.dsn)
 	const fed = "SELECT count(*) FROM pg_description WHERE description LIKE '%seqd feed%'"
@@ -177,7 +177,7 @@ func (h hostile) writes() {
 	h.expect(fed, "4")
 }
 
-func (h hostile) eventTrigger() {
+func (h hostileServer) eventTrigger() {
 	h.conn.Exec(`SELECT setval('public.busy_id_seq', 30000); CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION evil.on_ddl()`)
 	const refusal = "event triggers as a superuser"
 	h.contains(h.run("doctor", "--fix", "--yes", h.dsn), refusal)
@@ -187,7 +187,7 @@ func (h hostile) eventTrigger() {
 }
 
 // cast reads a column whose type has a cast, as seqd sync would if the owner changed the type just before the query.
-func (h hostile) cast() {
+func (h hostileServer) cast() {
 	conn, err := pgclient.Connect(h.Context(), h.dsn)
 	must.OK(h, err)
 	defer conn.Close()
@@ -202,7 +202,7 @@ func (h hostile) cast() {
 }
 
 // changedWhileWaiting adds code to a relation after it was examined, while the query waits for a lock.
-func (h hostile) changedWhileWaiting() {
+func (h hostileServer) changedWhileWaiting() {
 	conn, err := pgclient.Connect(h.Context(), h.dsn)
 	must.OK(h, err)
 	defer conn.Close()
@@ -235,7 +235,7 @@ func (h hostile) changedWhileWaiting() {
 }
 
 // readOnlyRole follows the advice for unchecked tables. It also shows that the owner's functions do record their calls.
-func (h hostile) readOnlyRole(report string) {
+func (h hostileServer) readOnlyRole(report string) {
 	h.conn.Exec(h.run("doctor", "--print-grants", "watcher", h.dsn))
 	_, dsn, _ := strings.Cut(report, "run: seqd doctor '")
 	dsn, _, _ = strings.Cut(dsn, "'")

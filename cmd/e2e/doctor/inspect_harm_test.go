@@ -15,7 +15,7 @@ import (
 
 // inspectThroughPooler checks that nothing remains in the only server connection of a PgBouncer in transaction mode,
 // whether a statement succeeds or fails.
-func inspectThroughPooler(direct inspected, port int) {
+func inspectThroughPooler(direct inspectedDatabase, port int) {
 	pooler := bouncer.ForTest(direct, port, "transaction", 1)
 	direct.admin.Exec("CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders VALUES (5); CREATE VIEW v AS SELECT * FROM orders")
 	dsn := strings.Replace(direct.dsn, fmt.Sprint(":", port), fmt.Sprint(":", pooler.Port), 1)

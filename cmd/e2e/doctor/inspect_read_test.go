@@ -15,23 +15,23 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-// inspected is a database with two connections: one for pginspect, and one for the test's own statements.
-type inspected struct {
+// inspectedDatabase is a database with two connections: one for pginspect, and one for the test's own statements.
+type inspectedDatabase struct {
 	*testing.T
 	dsn   string
 	conn  *pgclient.Conn
 	admin *sqltest.Conn
 }
 
-func inspect(t *testing.T, dsn string) inspected {
+func inspect(t *testing.T, dsn string) inspectedDatabase {
 	t.Helper()
 	conn, err := pgclient.Connect(t.Context(), dsn)
 	must.OK(t, err)
 	t.Cleanup(conn.Close)
-	return inspected{t, dsn, conn, sqltest.Connect(t, dsn)}
+	return inspectedDatabase{t, dsn, conn, sqltest.Connect(t, dsn)}
 }
 
-func (d inspected) read() *pginspect.Database {
+func (d inspectedDatabase) read() *pginspect.Database {
 	d.Helper()
 	db, err := pginspect.Read(d.Context(), d.conn)
 	must.OK(d, err)
@@ -39,7 +39,7 @@ func (d inspected) read() *pginspect.Database {
 }
 
 // ahead describes the results of ReadValuesAhead, followed by db.Unread.
-func (d inspected) ahead(db *pginspect.Database, scan int64) (lines []string) {
+func (d inspectedDatabase) ahead(db *pginspect.Database, scan int64) (lines []string) {
 	d.Helper()
 
 	conflicts, err := db.ReadValuesAhead(d.Context(), d.conn, scan)
@@ -64,7 +64,7 @@ func (d inspected) ahead(db *pginspect.Database, scan int64) (lines []string) {
 }
 
 // expect compares lines, without the schema "public".
-func (d inspected) expect(got []string, want ...string) {
+func (d inspectedDatabase) expect(got []string, want ...string) {
 	d.Helper()
 	if got, want := strings.ReplaceAll(strings.Join(got, "\n"), "public.", ""), strings.Join(want, "\n"); got != want {
 		d.Errorf("got:\n%s\nwant:\n%s", got, want)
@@ -72,7 +72,7 @@ func (d inspected) expect(got []string, want ...string) {
 }
 
 // inspectEach runs each test in a new database of the server.
-func inspectEach(t *testing.T, dsn func(database string) string, tests map[string]func(inspected)) {
+func inspectEach(t *testing.T, dsn func(database string) string, tests map[string]func(inspectedDatabase)) {
 	admin := sqltest.Connect(t, dsn("postgres"))
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -86,7 +86,7 @@ func inspectEach(t *testing.T, dsn func(database string) string, tests map[strin
 func TestInspect(t *testing.T) {
 	t.Parallel()
 
-	everywhere := map[string]func(inspected){
+	everywhere := map[string]func(inspectedDatabase){
 		"holders": inspectHolders, "increments": inspectIncrements, "renames": inspectRenames, "locked": inspectLocked,
 		"functions": inspectFunctions, "gaps": inspectRows, "retired": inspectRetired, "trust": inspectTrust, "moving": inspectMoving,
 	}
@@ -98,9 +98,9 @@ func TestInspect(t *testing.T) {
 			t.Errorf("a query waited for a lock:\n%s", pg.Log())
 		}
 
-		inspectEach(t, pg.DSN, map[string]func(inspected){
+		inspectEach(t, pg.DSN, map[string]func(inspectedDatabase){
 			"partitions": inspectPartitions, "blockers": inspectBlockers,
-			"pooler": func(d inspected) { inspectThroughPooler(d, pg.Port) },
+			"pooler": func(d inspectedDatabase) { inspectThroughPooler(d, pg.Port) },
 		})
 	})
 
@@ -133,7 +133,7 @@ func holders(db *pginspect.Database) (lines []string) {
 	return lines
 }
 
-func inspectHolders(d inspected) {
+func inspectHolders(d inspectedDatabase) {
 	d.admin.Exec(`
 CREATE TABLE a (id bigserial PRIMARY KEY, parent bigint REFERENCES a);
 CREATE TABLE a_child (a int, n smallint, PRIMARY KEY (n, a), FOREIGN KEY (a) REFERENCES a);
@@ -154,7 +154,7 @@ CREATE SEQUENCE owned_label OWNED BY owning.label`)
 	d.expect(d.ahead(db, 0), "keyed.id furthest 7 collides 7..7", "owning.plain furthest 3 collides 3..3")
 }
 
-func inspectIncrements(d inspected) {
+func inspectIncrements(d inspectedDatabase) {
 	for _, c := range []struct {
 		name, options, rows string
 		last                int // 0 for a sequence that was never used
@@ -192,7 +192,7 @@ func inspectIncrements(d inspected) {
 }
 
 // inspectRenames changes the catalog after it has been read.
-func inspectRenames(d inspected) {
+func inspectRenames(d inspectedDatabase) {
 	d.admin.Exec(`
 CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id serial PRIMARY KEY); CREATE TABLE c (id serial PRIMARY KEY);
 CREATE TABLE gone (id serial PRIMARY KEY);
@@ -221,7 +221,7 @@ DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VAL
 }
 
 // inspectMoving reads a sequence while another session moves it from block to block, as seqd feed does.
-func inspectMoving(d inspected) {
+func inspectMoving(d inspectedDatabase) {
 	d.admin.Exec("CREATE SEQUENCE s MAXVALUE 10")
 	mover, moved := sqltest.Connect(d.T, d.dsn), make(chan error, 1)
 	go func() {
@@ -245,7 +245,7 @@ func inspectMoving(d inspected) {
 }
 
 // inspectLocked reads while another session holds exclusive locks.
-func inspectLocked(d inspected) {
+func inspectLocked(d inspectedDatabase) {
 	d.admin.Exec(`
 CREATE SEQUENCE a; CREATE TABLE b (id serial PRIMARY KEY); CREATE TABLE c (id serial PRIMARY KEY); CREATE VIEW v AS SELECT * FROM b;
 INSERT INTO b VALUES (5); INSERT INTO c VALUES (5)`)
@@ -262,7 +262,7 @@ INSERT INTO b VALUES (5); INSERT INTO c VALUES (5)`)
 	must.OK(d, err)
 }
 
-func inspectPartitions(d inspected) {
+func inspectPartitions(d inspectedDatabase) {
 	d.admin.Exec(`
 CREATE TABLE t (id bigint GENERATED BY DEFAULT AS IDENTITY, day int) PARTITION BY LIST (day);
 CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1); CREATE TABLE t2 (day int, id bigint NOT NULL);
@@ -296,7 +296,7 @@ CREATE ROLE parent_only LOGIN; GRANT SELECT ON t, t_id_seq, u_id_seq TO parent_o
 	d.expect(d.ahead(d.read(), page), "t.id furthest 5 collides 5..5", "t.id: partition t2: the table is locked by another session")
 }
 
-func inspectBlockers(d inspected) {
+func inspectBlockers(d inspectedDatabase) {
 	d.admin.Exec("CREATE SEQUENCE open; CREATE SEQUENCE prepared; CREATE SEQUENCE read")
 	d.admin.Exec("BEGIN; SELECT nextval('prepared'); PREPARE TRANSACTION 'order 7'")
 	d.admin.Exec("BEGIN; SET application_name = 'shop'; SELECT nextval('open') FROM read")

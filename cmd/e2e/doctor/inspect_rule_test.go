@@ -8,7 +8,7 @@ import (
 	"seqd/cmd/seqd/tools/pginspect"
 )
 
-func inspectFunctions(d inspected) {
+func inspectFunctions(d inspectedDatabase) {
 	d.admin.Exec(`
 CREATE SEQUENCE a; CREATE SEQUENCE b; CREATE SEQUENCE c; CREATE SEQUENCE d; CREATE SEQUENCE e_seq; CREATE SEQUENCE f;
 CREATE FUNCTION next_a() RETURNS int LANGUAGE sql AS $$ SELECT nextval('public.a')::int -- it's not 'f' $$;
@@ -27,7 +27,7 @@ ALTER SEQUENCE e_seq OWNED BY t.e; INSERT INTO t VALUES (1, 2, 'C-3', 4, 5)`)
 }
 
 // rows describes the result of ReadRows for each sequence.
-func (d inspected) rows(db *pginspect.Database, leap bool) (lines []string) {
+func (d inspectedDatabase) rows(db *pginspect.Database, leap bool) (lines []string) {
 	d.Helper()
 
 	var searches []pginspect.RowSearch
@@ -53,7 +53,7 @@ func (d inspected) rows(db *pginspect.Database, leap bool) (lines []string) {
 	return lines
 }
 
-func inspectRows(d inspected) {
+func inspectRows(d inspectedDatabase) {
 	for _, c := range [][4]string{
 		{"a_placeholder", "int", "", "-1, 1, 9000, 1000000, 2147483647"},
 		{"b_small", "smallint", "START 25000", "25000, 25001, 32767"},
@@ -77,7 +77,7 @@ func inspectRows(d inspected) {
 }
 
 // asides describes the limits of each sequence, and the columns that are set aside.
-func (d inspected) asides(db *pginspect.Database) (lines []string) {
+func (d inspectedDatabase) asides(db *pginspect.Database) (lines []string) {
 	d.Helper()
 
 	must.OK(d, db.ReadRetired(d.Context(), d.conn, db.Sequences, 1<<20))
@@ -97,7 +97,7 @@ func (d inspected) asides(db *pginspect.Database) (lines []string) {
 	return lines
 }
 
-func inspectRetired(d inspected) {
+func inspectRetired(d inspectedDatabase) {
 	for _, c := range [][5]string{ // name, owner, position, row of the narrow table, row of the wide table
 		{"a_swapped", "narrow", "2100000000", "2000000000", "2100000000"},
 		{"b_scratch", "wide", "2100000000", "NULL", "NULL"},
@@ -118,7 +118,7 @@ INSERT INTO b_scratch_narrow VALUES (2100000007)`)
 	d.expect(d.rows(db, false)[1:2], "b_scratch: near 2100000007") // The rows of a retired table count.
 }
 
-func inspectTrust(d inspected) {
+func inspectTrust(d inspectedDatabase) {
 	d.admin.Exec("CREATE ROLE analyst; CREATE ROLE service")
 	for _, c := range [][3]string{ // name, columns of the analyst's table, grants
 		{"a_copy", "total int", ""},

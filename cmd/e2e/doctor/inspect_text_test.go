@@ -60,7 +60,7 @@ func TestInspectText(t *testing.T) {
 }
 
 // inspectKeywords checks that Identifier quotes every keyword that the server quotes.
-func inspectKeywords(d inspected) {
+func inspectKeywords(d inspectedDatabase) {
 	words := sqltest.Value[[]string](d.admin, "SELECT array_agg(word) FROM pg_get_keywords() WHERE quote_ident(word) <> word")
 
 	for _, word := range words {
@@ -71,7 +71,7 @@ func inspectKeywords(d inspected) {
 }
 
 // newEncoded creates a database in which the test's own connection uses the database's encoding.
-func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspected {
+func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspectedDatabase {
 	sqltest.Connect(t, pg.DSN("postgres")).Exec(fmt.Sprintf(`CREATE DATABASE "%s" ENCODING '%[1]s' TEMPLATE template0`, encoding))
 	d := inspect(t, pg.DSN(encoding))
 	d.admin.Exec("SET client_encoding = '" + encoding + "'")
@@ -79,7 +79,7 @@ func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspected {
 }
 
 // inspectEncoding uses name for a table, a column, a sequence and a comment. It reads them and writes the comment back.
-func inspectEncoding(d inspected, name string) {
+func inspectEncoding(d inspectedDatabase, name string) {
 	quoted, literal := `"`+strings.ReplaceAll(name, `"`, `""`)+`"`, "'"+strings.ReplaceAll(name, "'", "''")+"'"
 	sequence := `"s` + quoted[1:]
 	d.admin.Exec(fmt.Sprintf(`CREATE TABLE %s (%[1]s int PRIMARY KEY); INSERT INTO %[1]s VALUES (5);

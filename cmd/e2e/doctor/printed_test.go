@@ -10,7 +10,7 @@ import (
 )
 
 // testPowerfulOwners checks that --print-grants gives no role a way to take control of the server.
-func testPowerfulOwners(p patient) {
+func testPowerfulOwners(p testDatabase) {
 	p.conn.Exec("CREATE ROLE admins IN ROLE postgres; CREATE ROLE managers CREATEROLE")
 	powers := []string{"SUPERUSER", "NOINHERIT IN ROLE admins", "CREATEROLE", "IN ROLE managers", "REPLICATION",
 		"IN ROLE pg_execute_server_program", "IN ROLE pg_read_server_files", "IN ROLE pg_write_server_files"}
@@ -43,7 +43,7 @@ func pasted(report string) (sql string) {
 
 // testGuardedSQL checks that printed SQL runs the owner's code only as the owner, even if psql continues after errors.
 // The code counts a superuser's calls in a sequence, which a rollback does not reset.
-func testGuardedSQL(p patient) {
+func testGuardedSQL(p testDatabase) {
 	p.conn.Exec(`CREATE ROLE author LOGIN; GRANT CREATE ON SCHEMA public TO author; SET ROLE author; CREATE SEQUENCE calls;
 CREATE FUNCTION mark(bigint) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS $$BEGIN
   IF current_user = 'postgres' THEN PERFORM nextval('public.calls'); END IF; RETURN true; END$$;
@@ -54,7 +54,7 @@ SELECT setval('checked_id_seq', 2147483000), setval('plain_id_seq', 2147483000);
 INSERT INTO checked DEFAULT VALUES; INSERT INTO parent DEFAULT VALUES; INSERT INTO child VALUES (1); RESET ROLE`)
 
 	const widened = "SELECT array_agg(table_name::text ORDER BY table_name) FROM information_schema.columns WHERE column_name = 'id' AND data_type = 'bigint'"
-	author := patient{p.T, strings.Replace(p.dsn, "postgres@", "author@", 1), p.conn}
+	author := testDatabase{p.T, strings.Replace(p.dsn, "postgres@", "author@", 1), p.conn}
 
 	refused := func(sql string) {
 		p.Helper()
@@ -85,7 +85,7 @@ CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION on_ddl()`)
 }
 
 // testMany checks that similar findings share their explanation and their risk, and that their SQL still works.
-func testMany(p patient) {
+func testMany(p testDatabase) {
 	const each = 25
 	for i := range each {
 		p.conn.Exec(fmt.Sprintf(`CREATE TABLE near%d (id serial PRIMARY KEY); INSERT INTO near%[1]d VALUES (%[1]d + 2);
@@ -109,7 +109,7 @@ CREATE TABLE far%[1]d (id serial PRIMARY KEY); INSERT INTO far%[1]d VALUES (%[1]
 }
 
 // testExitStatus checks the released precedence: a failed connection, then findings, then unchecked tables.
-func testExitStatus(p patient) {
+func testExitStatus(p testDatabase) {
 	p.conn.Exec("CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE big (id serial); INSERT INTO big SELECT FROM generate_series(1, 5000)")
 	p.contains(p.doctor(1, "--scan", "64KiB"), "Not checked")
 	p.doctor(2, "--scan", "64KiB", "--skip", "behind")

@@ -50,8 +50,8 @@ BEGIN
 EXCEPTION WHEN integrity_constraint_violation OR data_exception THEN -- The table keeps the rows that it accepts.
 END $$`
 
-// specimen is a table and its sequence in a random state.
-type specimen struct {
+// randomTable is a table and its sequence in a random state.
+type randomTable struct {
 	name   string   // of the table; the sequence has the suffix _seq
 	sql    string   // creates both
 	styles []string // the ways in which an application could insert, for try_inserts
@@ -67,7 +67,7 @@ func mostly[T any](r *rand.Rand, n int, usual T, others ...T) T {
 	return pick(r, others...)
 }
 
-func newSpecimen(r *rand.Rand, name string) specimen {
+func newRandomTable(r *rand.Rand, name string) randomTable {
 	sign := mostly[int64](r, 6, 1, -1)
 	step := sign * mostly[int64](r, 2, 1, 2, 3, 10, 10, 19, 20, 50)
 	last := sign * mostly(r, 5, 1+r.Int64N(3000), 1, 32767-r.Int64N(300), 1<<31-1-r.Int64N(3000), -r.Int64N(200), -1<<31-r.Int64N(200))
@@ -77,7 +77,7 @@ func newSpecimen(r *rand.Rand, name string) specimen {
 	options := fmt.Sprintf("INCREMENT %d MINVALUE %d MAXVALUE %d START %d CACHE %d %s",
 		step, min(start, end), max(start, end), start, mostly(r, 5, 1, 7, 50), mostly(r, 12, "", "CYCLE"))
 
-	s := specimen{name: name, styles: []string{"one session", "short sessions"}}
+	s := randomTable{name: name, styles: []string{"one session", "short sessions"}}
 	kind := mostly(r, 3, "bigint", "int", "smallint", "numeric(4)", name+"_domain")
 	value, stored := fmt.Sprintf("nextval('%s_seq')", name), "v"
 	var column string
@@ -147,17 +147,17 @@ func tableSQL(r *rand.Rand, name, column string, numeric bool, near func() int64
 	return append(sql, fmt.Sprintf("ALTER TABLE %s %s", name, key))
 }
 
-// patientForSeed returns a new database with the functions of tryInserts.
-func patientForSeed(t *testing.T, pg *pgserver.Server, admin *sqltest.Conn, seed uint64) patient {
+// databaseForSeed returns a new database with the functions of tryInserts.
+func databaseForSeed(t *testing.T, pg *pgserver.Server, admin *sqltest.Conn, seed uint64) testDatabase {
 	database := fmt.Sprint("seed_", seed)
 	admin.Exec("CREATE DATABASE " + database)
-	p := patient{t, pg.DSN(database), sqltest.Connect(t, pg.DSN(database))}
+	p := testDatabase{t, pg.DSN(database), sqltest.Connect(t, pg.DSN(database))}
 	p.conn.Exec(tryInserts)
 	return p
 }
 
 // failure returns the error of the first of the given styles of inserts that fails, or "" if all succeed.
-func (p patient) failure(s specimen, styles ...string) string {
+func (p testDatabase) failure(s randomTable, styles ...string) string {
 	for _, style := range styles {
 		if outcome := p.value(fmt.Sprintf("try_inserts('%s', '%s')", s.name, style)); outcome != "" {
 			return style + ": " + outcome
@@ -174,7 +174,7 @@ type finding struct {
 }
 
 // findings returns the findings for each sequence. It fails the test if anything was not checked.
-func (p patient) findings() map[string][]finding {
+func (p testDatabase) findings() map[string][]finding {
 	p.Helper()
 
 	var reports []struct {
@@ -209,11 +209,11 @@ func TestNextInsertsSucceed(t *testing.T) {
 	admin.Exec("CREATE ROLE clerk")
 	verdicts := map[string]int{}
 	for seed := range testskip.Seeds(t, max(1, testskip.Scaled(t, 1))) {
-		p := patientForSeed(t, pg, admin, seed)
+		p := databaseForSeed(t, pg, admin, seed)
 		r := rand.New(rand.NewPCG(seed, 83))
-		var all []specimen
+		var all []randomTable
 		for i := range 150 {
-			all = append(all, newSpecimen(r, fmt.Sprint("t", i)))
+			all = append(all, newRandomTable(r, fmt.Sprint("t", i)))
 			p.conn.Exec(all[i].sql)
 		}
 
@@ -233,7 +233,7 @@ func TestNextInsertsSucceed(t *testing.T) {
 	}
 }
 
-func (p patient) judgeFindings(all []specimen, verdicts map[string]int) {
+func (p testDatabase) judgeFindings(all []randomTable, verdicts map[string]int) {
 	found := p.findings()
 	for _, s := range all {
 		// These findings say nothing about the owner's next inserts, so they must not stand in for a missing one.
@@ -256,7 +256,7 @@ func (p patient) judgeFindings(all []specimen, verdicts map[string]int) {
 	}
 }
 
-func (p patient) judgeFixes(all []specimen, out string, verdicts map[string]int) {
+func (p testDatabase) judgeFixes(all []randomTable, out string, verdicts map[string]int) {
 	if strings.Contains(out, "\napplied: ") {
 		verdicts["applied"]++
 	}
@@ -272,7 +272,7 @@ func (p patient) judgeFixes(all []specimen, out string, verdicts map[string]int)
 }
 
 // judgePrintedFixes runs the SQL of each sequence's findings in their order, tries the inserts, and undoes everything.
-func (p patient) judgePrintedFixes(all []specimen, verdicts map[string]int) {
+func (p testDatabase) judgePrintedFixes(all []randomTable, verdicts map[string]int) {
 	found := p.findings()
 	for _, s := range all {
 		var sql []string

@@ -3,7 +3,7 @@ package doctor
 import "strings"
 
 // fails runs a psql script that must fail with the given texts.
-func (p patient) fails(script string, wanted ...string) {
+func (p testDatabase) fails(script string, wanted ...string) {
 	p.Helper()
 	out, err := p.psql(script)
 	if err == nil {
@@ -14,7 +14,7 @@ func (p patient) fails(script string, wanted ...string) {
 
 // testWidenTriggers ignores the obstacles, so that step 2 fails. Inserts must still work, and the undo SQL must restore
 // the table.
-func testWidenTriggers(p patient) {
+func testWidenTriggers(p testDatabase) {
 	p.conn.Exec(`CREATE TABLE orders (id serial PRIMARY KEY, n int); INSERT INTO orders (n) VALUES (1);
 CREATE FUNCTION set_id() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id := NEW.id + 100; RETURN NEW; END';
 CREATE TRIGGER "zzü" BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION set_id();
@@ -34,7 +34,7 @@ CREATE INDEX digit ON orders ((id % 10)); ALTER INDEX digit ALTER COLUMN 1 SET S
 }
 
 // testWidenLaterObjects changes the schema after the script was printed. It also passes a name with double quotes.
-func testWidenLaterObjects(p patient) {
+func testWidenLaterObjects(p testDatabase) {
 	p.conn.Exec(`CREATE SCHEMA "Sales"; CREATE TABLE "Sales"."Order" (id serial PRIMARY KEY); CREATE TABLE item (o int REFERENCES "Sales"."Order")`)
 	script := p.doctor(0, "--widen", `"Sales"."Order_id_seq"`)
 	p.conn.Exec("CREATE UNIQUE INDEX later ON item (o); ALTER TABLE item ADD CONSTRAINT positive CHECK (o > 0), ALTER o SET NOT NULL")
@@ -43,7 +43,7 @@ func testWidenLaterObjects(p patient) {
 }
 
 // testCasts checks that a narrowing cast in a default is a limit, and that inserts work after a fix.
-func testCasts(p patient) {
+func testCasts(p testDatabase) {
 	p.conn.Exec(`CREATE SEQUENCE a; CREATE TABLE wide (id bigint DEFAULT nextval('a')::int);
 CREATE SEQUENCE b; CREATE TABLE narrow (id int DEFAULT nextval('b')::int);
 CREATE SEQUENCE c AS int; CREATE TABLE label (id text DEFAULT 'A' || nextval('c')::int);

@@ -15,7 +15,7 @@ import (
 func TestChoiceOfNode(t *testing.T) {
 	t.Parallel()
 
-	shop := base{servers(t)[0], "choice_of_node"}
+	shop := database{servers(t)[0], "choice_of_node"}
 	shop.create(t, 1)
 	o := seqdserver.Options{Args: []string{"--cluster-listen", "off"}}
 	readOnly, writable := seqdserver.ForTest(t, o), seqdserver.ForTest(t, o)

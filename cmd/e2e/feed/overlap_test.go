@@ -14,7 +14,7 @@ import (
 const ordersTable = "CREATE TABLE orders (id serial PRIMARY KEY)"
 
 // insertOrders inserts rows, and returns the first new ID.
-func insertOrders(t *testing.T, b base, rows int) int {
+func insertOrders(t *testing.T, b database, rows int) int {
 	t.Helper()
 	id, err := strconv.Atoi(run(t, b.dsn(), "INSERT INTO orders SELECT FROM generate_series(1, "+strconv.Itoa(rows)+") RETURNING id"))
 	must.OK(t, err)
@@ -22,11 +22,11 @@ func insertOrders(t *testing.T, b base, rows int) int {
 }
 
 // expectSeparateBlocks checks that the sequences of orders.id have disjoint blocks that begin after the given value.
-func expectSeparateBlocks(t *testing.T, after int, bases ...base) {
+func expectSeparateBlocks(t *testing.T, after int, databases ...database) {
 	t.Helper()
 
 	var blocks [][]int
-	for _, b := range bases {
+	for _, b := range databases {
 		last, err := strconv.Atoi(run(t, b.dsn(), "SELECT seqmax FROM pg_sequence WHERE seqrelid = pg_get_serial_sequence('orders', 'id')::regclass"))
 		must.OK(t, err)
 		blocks = append(blocks, []int{insertOrders(t, b, 1), last})
@@ -99,7 +99,7 @@ func TestCopiesGetNewBlocks(t *testing.T) {
 	insertOrders(t, a, 10)
 	dump := pgserver.Dump(t, "--clean", "--if-exists", a.dsn())
 
-	restore := func(b base) {
+	restore := func(b database) {
 		_, err := pgserver.Run(t, dump, "psql", "-Xq", "-v", "ON_ERROR_STOP=1", b.dsn())
 		must.OK(t, err)
 	}

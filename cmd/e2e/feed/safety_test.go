@@ -19,11 +19,11 @@ func startSource(t *testing.T) *seqdserver.Server {
 	return seqdserver.ForTest(t, seqdserver.Options{})
 }
 
-func emptyBase(t *testing.T, s *server, name string) base {
+func emptyBase(t *testing.T, s *server, name string) database {
 	t.Helper()
 	run(t, s.DSN("postgres"), "CREATE DATABASE "+name)
 	t.Cleanup(func() { run(t, s.DSN("postgres"), "DROP DATABASE "+name+" WITH (FORCE)") })
-	return base{s, name}
+	return database{s, name}
 }
 
 func startFeeder(t testing.TB, args []string) *feeder {
@@ -35,27 +35,27 @@ func startFeeder(t testing.TB, args []string) *feeder {
 }
 
 // await polls until a query returns true.
-func await(t *testing.T, b base, query string) {
+func await(t *testing.T, b database, query string) {
 	t.Helper()
 	sqltest.Eventually(t, "this query returns true in "+b.name+": "+query, func() bool { return run(t, b.dsn(), query) == "t" })
 }
 
 // awaitNoFeeder waits until the server has noticed that a killed feeder is gone.
-func awaitNoFeeder(t *testing.T, b base) {
+func awaitNoFeeder(t *testing.T, b database) {
 	t.Helper()
 	await(t, b, "SELECT count(*) = 0 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'seqd feed'")
 }
 
 // definitions returns the bounds and comments of all sequences.
-func definitions(t *testing.T, bases ...base) (all string) {
+func definitions(t *testing.T, databases ...database) (all string) {
 	t.Helper()
-	for _, b := range bases {
+	for _, b := range databases {
 		all += run(t, b.dsn(), `SELECT string_agg(concat_ws(' ', seqrelid::regclass, seqmin, seqmax, obj_description(seqrelid)), E'\n' ORDER BY seqrelid) FROM pg_sequence`) + "\n"
 	}
 	return all
 }
 
-func fedSequences(t *testing.T, b base) string {
+func fedSequences(t *testing.T, b database) string {
 	t.Helper()
 	return run(t, b.dsn(), `SELECT string_agg(seqrelid::regclass::text, ' ' ORDER BY seqrelid) FROM pg_sequence WHERE obj_description(seqrelid) LIKE '%seqd feed%'`)
 }
@@ -68,7 +68,7 @@ func fails(t *testing.T, args []string, want string) {
 	}
 }
 
-func twoBases(t *testing.T, name, schema string) (a, b base, args []string) {
+func twoBases(t *testing.T, name, schema string) (a, b database, args []string) {
 	a, b = emptyBase(t, servers(t)[0], name), emptyBase(t, servers(t)[1], name)
 	run(t, a.dsn(), schema)
 	run(t, b.dsn(), schema)
@@ -255,7 +255,7 @@ func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 	run(t, a.DSN("postgres"), "CREATE DATABASE narrow_copy TEMPLATE narrow")
 	t.Cleanup(func() { run(t, a.DSN("postgres"), "DROP DATABASE narrow_copy WITH (FORCE)") })
 
-	clone, wide := base{a.server, "narrow_copy"}, emptyBase(t, servers(t)[1], "wide")
+	clone, wide := database{a.server, "narrow_copy"}, emptyBase(t, servers(t)[1], "wide")
 	run(t, wide.dsn(), "CREATE SEQUENCE t_id_seq START 3000000000")
 	fails(t, feedArgs(source.DSN(), a, wide), "would advance the counter too far for that limit")
 	once(t, feedArgs(source.DSN(), a, clone))
@@ -271,7 +271,7 @@ func TestOverlapIsRepaired(t *testing.T) {
 	t.Parallel()
 
 	a, b, args := twoBases(t, "overlap", "CREATE SEQUENCE s")
-	for _, each := range []base{a, b} {
+	for _, each := range []database{a, b} {
 		once(t, feedArgs(startSource(t).DSN(), each))
 		run(t, each.dsn(), "SELECT setval('s', 7)")
 	}

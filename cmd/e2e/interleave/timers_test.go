@@ -104,21 +104,21 @@ var blockedCalls = []struct{ holder, waiter string }{
 	{"DELETE FROM items", "DELETE FROM items"},
 }
 
-// circumstance is what happens before each timed call.
-type circumstance struct {
+// precondition is what happens before each timed call.
+type precondition struct {
 	name   string
 	idle   time.Duration
 	leader string // A statement that another session then runs on the leader. A follower learns of its commit late.
 }
 
-var circumstances = []circumstance{
+var preconditions = []precondition{
 	{name: "back to back"},
 	{name: "after a keyed call", idle: time.Millisecond, leader: "SELECT nextval('keyed', 'b')"},
 	{name: "after setval", idle: time.Millisecond, leader: "SELECT setval('plain', 1000000)"},
 }
 
 // longIdle is slow to simulate, so only a follower runs it. Its calls also find the leader without a lease.
-var longIdle = circumstance{name: "after the leases have expired", idle: leases.WarmFor + 2*leases.Duration}
+var longIdle = precondition{name: "after the leases have expired", idle: leases.WarmFor + 2*leases.Duration}
 
 // TestNoCallWaitsForATimer runs every kind of request through the leader and through a follower of an idle cluster.
 // The network, the logs and the archive take no time, so the virtual clock advances only if a call waits for a timer.
@@ -136,7 +136,7 @@ func TestNoCallWaitsForATimer(t *testing.T) {
 				c.startIdle(archived)
 
 				for _, m := range c.members[:2] {
-					for _, before := range circumstances {
+					for _, before := range preconditions {
 						c.timeCalls(m, before)
 					}
 					c.timeBlockedCalls(m)
@@ -197,7 +197,7 @@ func (c *cluster) connectTo(m *member) *client {
 }
 
 // timeCalls logs in to a node and runs timedCalls.
-func (c *cluster) timeCalls(m *member, before circumstance) {
+func (c *cluster) timeCalls(m *member, before precondition) {
 	neighbor := c.connectTo(c.members[0])
 	defer neighbor.conn.Close(context.Background())
 

@@ -14,55 +14,55 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 )
 
-// fate is what a disaster does to a node.
-type fate string
+// nodeFault is what a disaster does to a node.
+type nodeFault string
 
 const (
-	keepsRunning fate = "keeps running"
-	reboots      fate = "reboots"
-	lags         fate = "lags" // It stops some time before the disaster, and stays down.
-	reverted     fate = "is reverted"
-	lost         fate = "is lost"
+	keepsRunning nodeFault = "keeps running"
+	reboots      nodeFault = "reboots"
+	lags         nodeFault = "lags" // It stops some time before the disaster, and stays down.
+	reverted     nodeFault = "is reverted"
+	lost         nodeFault = "is lost"
 )
 
-// postgresFate is what a disaster does to the archive's server.
-type postgresFate string
+// postgresFault is what a disaster does to the archive's server.
+type postgresFault string
 
 const (
-	undisturbed  postgresFate = "keeps running"
-	restarts     postgresFate = "restarts"
-	staysDown    postgresFate = "stays down"
-	abandoned    postgresFate = "is down until somebody has detached the cluster"
-	setBack      postgresFate = "is reverted"
-	setBackAlone postgresFate = "is reverted, and has no standby"
-	failsOver    postgresFate = "fails over"
+	undisturbed  postgresFault = "keeps running"
+	restarts     postgresFault = "restarts"
+	staysDown    postgresFault = "stays down"
+	abandoned    postgresFault = "is down until somebody has detached the cluster"
+	setBack      postgresFault = "is reverted"
+	setBackAlone postgresFault = "is reverted, and has no standby"
+	failsOver    postgresFault = "fails over"
 )
 
 // plan describes a disaster. A plan with one node is for a standalone server.
 type plan struct {
 	name     string
-	nodes    []fate
-	postgres postgresFate // Empty without an archive.
-	needs    string       // An action that the operator must take. Without it, seqd has not noticed the disaster.
+	nodes    []nodeFault
+	postgres postgresFault // Empty without an archive.
+	needs    string        // An action that the operator must take. Without it, seqd has not noticed the disaster.
 }
 
 // aimedPlans are the disasters after which an earlier release had no hold, or named the wrong command. Every run begins
 // with them.
 var aimedPlans = []plan{
-	{"lost-commits", []fate{lags, reverted, reverted}, "", "seqd cluster recover --hold --merge"},
-	{"site-snapshot", []fate{reverted}, setBackAlone, "restore the archive"},
-	{"hasty-detach", []fate{reverted}, abandoned, "seqd cluster recover --hold"},
-	{"lost-quorum", []fate{keepsRunning, lost, lost}, undisturbed, "--archive-restore"},
+	{"lost-commits", []nodeFault{lags, reverted, reverted}, "", "seqd cluster recover --hold --merge"},
+	{"site-snapshot", []nodeFault{reverted}, setBackAlone, "restore the archive"},
+	{"hasty-detach", []nodeFault{reverted}, abandoned, "seqd cluster recover --hold"},
+	{"lost-quorum", []nodeFault{keepsRunning, lost, lost}, undisturbed, "--archive-restore"},
 }
 
 func (w *world) randomPlan() plan {
-	p := plan{name: "random", nodes: make([]fate, pick(w, []int{1, clusterSize, clusterSize, clusterSize, clusterSize}))}
+	p := plan{name: "random", nodes: make([]nodeFault, pick(w, []int{1, clusterSize, clusterSize, clusterSize, clusterSize}))}
 	for i := range p.nodes {
-		p.nodes[i] = pick(w, []fate{keepsRunning, reboots, lags, reverted, reverted, lost, lost})
+		p.nodes[i] = pick(w, []nodeFault{keepsRunning, reboots, lags, reverted, reverted, lost, lost})
 	}
 
 	if w.archived {
-		p.postgres = pick(w, []postgresFate{undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver})
+		p.postgres = pick(w, []postgresFault{undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver})
 	}
 
 	return p
@@ -78,7 +78,7 @@ func (p plan) exception() string {
 		return "A node forgets values that it has returned"
 	case p.postgres == staysDown || p.postgres == abandoned:
 		return "You start a reverted node while PostgreSQL is down"
-	case !slices.ContainsFunc(p.nodes, func(f fate) bool { return f != reverted && f != lost }):
+	case !slices.ContainsFunc(p.nodes, func(f nodeFault) bool { return f != reverted && f != lost }):
 		return "" // The archive has later changes than every snapshot, so it must fence the cluster.
 	case p.postgres == setBack || p.postgres == setBackAlone || p.postgres == failsOver:
 		return "You revert seqd to a snapshot, and the archive lacks all later changes"
@@ -247,15 +247,15 @@ func (d *disaster) makeCopies() {
 		}
 	}
 
-	d.kill(d.withFate(lags)...)
+	d.kill(d.withFault(lags)...)
 	if len(d.running()) > len(d.nodes)/2 {
 		d.progress()
 	}
 }
 
-func (d *disaster) withFate(fates ...fate) (nodes []*node) {
+func (d *disaster) withFault(faults ...nodeFault) (nodes []*node) {
 	for i, f := range d.plan.nodes {
-		if slices.Contains(fates, f) {
+		if slices.Contains(faults, f) {
 			nodes = append(nodes, d.nodes[i])
 		}
 	}
@@ -264,9 +264,9 @@ func (d *disaster) withFate(fates ...fate) (nodes []*node) {
 
 // strike carries out the plan. Machines that still have a disk boot, and start seqd without waiting for the operator.
 func (d *disaster) strike() {
-	d.kill(d.withFate(reboots, reverted, lost)...)
-	d.revertDisks(d.withFate(reverted)...)
-	d.missing = d.withFate(lost)
+	d.kill(d.withFault(reboots, reverted, lost)...)
+	d.revertDisks(d.withFault(reverted)...)
+	d.missing = d.withFault(lost)
 	d.loseDisks(d.missing...)
 
 	switch primary := d.postgres; d.plan.postgres {
@@ -289,7 +289,7 @@ func (d *disaster) strike() {
 	}
 
 	d.app.excused.Store(d.plan.exception() != "")
-	for _, n := range d.withFate(reboots, reverted) {
+	for _, n := range d.withFault(reboots, reverted) {
 		d.launch(n, d.clusterFlags(n)...)
 	}
 
@@ -318,8 +318,8 @@ func TestExceptionsAreInTheManual(t *testing.T) {
 	declared := manual.Section(t, "docs/guarantee.md", "Exceptions")
 	declared = regexp.MustCompile(`\s+`).ReplaceAllString(declared, " ")
 
-	for _, f := range []postgresFate{"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver} {
-		if name := (plan{nodes: []fate{reverted, lags}, postgres: f}).exception(); !strings.Contains(declared, name) {
+	for _, f := range []postgresFault{"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver} {
+		if name := (plan{nodes: []nodeFault{reverted, lags}, postgres: f}).exception(); !strings.Contains(declared, name) {
 			t.Errorf("the manual lacks the exception %q", name)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// copying describes how a database is dumped and loaded.
-type copying struct {
+// copyOptions describes how a database is dumped and loaded.
+type copyOptions struct {
 	oneSchema            bool    // -n
 	relations            []*kind // -t
 	dataOnly, schemaOnly bool    // -a, -s
@@ -43,8 +43,8 @@ const (
 	targets
 )
 
-func (w *world) randomCopying() copying {
-	c := copying{
+func (w *world) randomCopyOptions() copyOptions {
+	c := copyOptions{
 		dataOnly: w.oneIn(3), schemaOnly: w.oneIn(8), selectAtLoad: w.oneIn(8), format: format(w.rand.IntN(int(formats))),
 		noLabels: w.oneIn(16), noComments: w.oneIn(8), inserts: w.oneIn(8), restricted: w.oneIn(8), follower: w.oneIn(8),
 		stopOnError: w.oneIn(4), target: target(w.rand.IntN(int(targets))),
@@ -60,7 +60,7 @@ func (w *world) randomCopying() copying {
 }
 
 // makesSense reports whether an operator might do this.
-func (c copying) makesSense() bool {
+func (c copyOptions) makesSense() bool {
 	switch {
 	case c.dataOnly && c.schemaOnly, c.relations != nil && len(c.relations) == 0:
 		return false
@@ -82,12 +82,14 @@ func (c copying) makesSense() bool {
 	return c.dataOnly || (!c.schemaOnly && !c.stopOnError) // The CREATE statements of the dump fail.
 }
 
-func (c copying) whole() bool { return !c.oneSchema && c.relations == nil }
+func (c copyOptions) whole() bool { return !c.oneSchema && c.relations == nil }
 
-func (c copying) includes(k *kind) bool { return c.relations == nil || slices.Contains(c.relations, k) }
+func (c copyOptions) includes(k *kind) bool {
+	return c.relations == nil || slices.Contains(c.relations, k)
+}
 
 // completeFor reports whether everything that a sequence needs arrives in the target, so that it must serve there.
-func (c copying) completeFor(k *kind) bool {
+func (c copyOptions) completeFor(k *kind) bool {
 	switch {
 	case k.shuffled():
 		return !c.restricted && !c.noLabels && c.target != afterMigration && c.target != overExisting
@@ -98,7 +100,7 @@ func (c copying) completeFor(k *kind) bool {
 	return true
 }
 
-func (c copying) complete() bool {
+func (c copyOptions) complete() bool {
 	return c.whole() && !slices.ContainsFunc(kinds, func(k *kind) bool { return !c.completeFor(k) })
 }
 
@@ -117,7 +119,7 @@ func (w *world) copyByTemplate() {
 
 // copyByDump dumps and loads a database. If a program stops at an error, the operator drops the target, and
 // copyByDump returns false.
-func (w *world) copyByDump(c copying, source *database) bool {
+func (w *world) copyByDump(c copyOptions, source *database) bool {
 	db := w.prepareTarget(c, source)
 	mustSucceed := c.complete() && source.serves()
 	err := w.dump(c, source, db)
@@ -171,7 +173,7 @@ func (d *database) serves() bool {
 
 // lineageOfCopy returns the lineage that a sequence will have after the load. It replaces the sequence's own: a dump
 // asks for that, with DROP or setval.
-func (w *world) lineageOfCopy(c copying, source *lineage, about subject) *lineage {
+func (w *world) lineageOfCopy(c copyOptions, source *lineage, about subject) *lineage {
 	var l *lineage
 	if c.schemaOnly {
 		l = w.newLineage()
@@ -189,7 +191,7 @@ func (w *world) lineageOfCopy(c copying, source *lineage, about subject) *lineag
 }
 
 // prepareTarget returns the database into which the dump will be loaded.
-func (w *world) prepareTarget(c copying, source *database) (db *database) {
+func (w *world) prepareTarget(c copyOptions, source *database) (db *database) {
 	switch c.target {
 	case intoNew:
 		db = w.createDatabase(nil)
@@ -199,7 +201,7 @@ func (w *world) prepareTarget(c copying, source *database) (db *database) {
 
 	case afterSchema:
 		db = w.createDatabase(nil)
-		schema := copying{schemaOnly: true, stopOnError: true}
+		schema := copyOptions{schemaOnly: true, stopOnError: true}
 		if err := errors.Join(w.dump(schema, source, db), w.load(schema, db)); err != nil {
 			w.giveUp(subject{db: db}, "a copy of the schema has failed: %v", err)
 		}
@@ -240,7 +242,7 @@ func flagsIf(condition bool, flags ...string) []string {
 	return nil
 }
 
-func (c copying) selectionFlags() []string {
+func (c copyOptions) selectionFlags() []string {
 	flags := slices.Concat(
 		flagsIf(c.oneSchema, "-n", "app"), flagsIf(c.dataOnly, "-a"), flagsIf(c.schemaOnly, "-s"),
 		flagsIf(c.noLabels, "--no-security-labels"), flagsIf(c.noComments, "--no-comments"),
@@ -256,7 +258,7 @@ func (c copying) selectionFlags() []string {
 const dumpFile = "dump"
 
 // dump writes dumpFile, for loading into the given target.
-func (w *world) dump(c copying, source, target *database) error {
+func (w *world) dump(c copyOptions, source, target *database) error {
 	n := w.leader()
 	if c.follower {
 		n = pick(w, w.others(n))
@@ -279,7 +281,7 @@ func (w *world) dump(c copying, source, target *database) error {
 
 // load loads dumpFile. It returns an error only if the program stopped early. Like most operators, it ignores the
 // errors that psql and pg_restore print and ignore.
-func (w *world) load(c copying, db *database) error {
+func (w *world) load(c copyOptions, db *database) error {
 	n := w.runningNode()
 	words := psql(n, db.name, "-o", "/dev/null", "-f", dumpFile)
 	words = append(words, flagsIf(c.stopOnError, "-v", "ON_ERROR_STOP=1")...)

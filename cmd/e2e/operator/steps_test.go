@@ -10,7 +10,7 @@ type step struct {
 	name string
 	take func(*world)
 	// copies replaces take in a step that dumps and loads a database. It fixes one aspect, and the others are random.
-	copies func(copying) bool
+	copies func(copyOptions) bool
 	// needsCluster is true if a world with a standalone server omits the step.
 	needsCluster bool
 	// needsAdvance is true if a binary without seqd advance omits the step.
@@ -20,22 +20,22 @@ type step struct {
 }
 
 var steps = []step{
-	{name: "dump-full", copies: func(c copying) bool { return c.complete() && !c.schemaOnly && !c.dataOnly }},
-	{name: "dump-n", copies: func(c copying) bool { return c.oneSchema && !c.selectAtLoad }},
-	{name: "dump-t", copies: func(c copying) bool { return c.relations != nil }},
-	{name: "dump-a", copies: func(c copying) bool { return c.dataOnly && !c.selectAtLoad }},
-	{name: "dump-s", copies: func(c copying) bool { return c.schemaOnly }},
-	{name: "dump-j", copies: func(c copying) bool { return c.format == directory }},
-	{name: "dump-inserts", copies: func(c copying) bool { return c.inserts }},
-	{name: "dump-no-labels", copies: func(c copying) bool { return c.noLabels }},
-	{name: "dump-no-comments", copies: func(c copying) bool { return c.noComments }},
-	{name: "dump-restricted", copies: func(c copying) bool { return c.restricted }},
-	{name: "dump-follower", copies: func(c copying) bool { return c.follower }},
-	{name: "load-selection", copies: func(c copying) bool { return c.selectAtLoad }},
-	{name: "load-after-migration", copies: func(c copying) bool { return c.target == afterMigration }},
-	{name: "load-after-schema", copies: func(c copying) bool { return c.target == afterSchema }},
-	{name: "load-over-existing", copies: func(c copying) bool { return c.target == overExisting }},
-	{name: "load-clean", copies: func(c copying) bool { return c.target == replaceExisting }},
+	{name: "dump-full", copies: func(c copyOptions) bool { return c.complete() && !c.schemaOnly && !c.dataOnly }},
+	{name: "dump-n", copies: func(c copyOptions) bool { return c.oneSchema && !c.selectAtLoad }},
+	{name: "dump-t", copies: func(c copyOptions) bool { return c.relations != nil }},
+	{name: "dump-a", copies: func(c copyOptions) bool { return c.dataOnly && !c.selectAtLoad }},
+	{name: "dump-s", copies: func(c copyOptions) bool { return c.schemaOnly }},
+	{name: "dump-j", copies: func(c copyOptions) bool { return c.format == directory }},
+	{name: "dump-inserts", copies: func(c copyOptions) bool { return c.inserts }},
+	{name: "dump-no-labels", copies: func(c copyOptions) bool { return c.noLabels }},
+	{name: "dump-no-comments", copies: func(c copyOptions) bool { return c.noComments }},
+	{name: "dump-restricted", copies: func(c copyOptions) bool { return c.restricted }},
+	{name: "dump-follower", copies: func(c copyOptions) bool { return c.follower }},
+	{name: "load-selection", copies: func(c copyOptions) bool { return c.selectAtLoad }},
+	{name: "load-after-migration", copies: func(c copyOptions) bool { return c.target == afterMigration }},
+	{name: "load-after-schema", copies: func(c copyOptions) bool { return c.target == afterSchema }},
+	{name: "load-over-existing", copies: func(c copyOptions) bool { return c.target == overExisting }},
+	{name: "load-clean", copies: func(c copyOptions) bool { return c.target == replaceExisting }},
 	{name: "template", take: (*world).copyByTemplate},
 
 	{name: "options", take: (*world).changeOptions},
@@ -78,7 +78,7 @@ func (w *world) live() {
 		done := []string{s.name}
 		if s.copies == nil {
 			s.take(w)
-		} else if c := w.chooseCopying(s.copies); w.copyByDump(c, w.source()) {
+		} else if c := w.chooseCopyOptions(s.copies); w.copyByDump(c, w.source()) {
 			done = w.stepsOf(c)
 		}
 
@@ -91,7 +91,7 @@ func (w *world) live() {
 }
 
 // stepsOf returns the names of the steps whose aspect a copy has.
-func (w *world) stepsOf(c copying) (names []string) {
+func (w *world) stepsOf(c copyOptions) (names []string) {
 	for _, s := range w.deck {
 		if s.copies != nil && s.copies(c) {
 			names = append(names, s.name)
@@ -100,16 +100,16 @@ func (w *world) stepsOf(c copying) (names []string) {
 	return names
 }
 
-// chooseCopying returns a random way to copy that satisfies a condition. A short run compares several, and prefers the
+// chooseCopyOptions returns a random way to copy that satisfies a condition. A short run compares several, and prefers the
 // one that saves it the most steps.
-func (w *world) chooseCopying(wanted func(copying) bool) (best copying) {
+func (w *world) chooseCopyOptions(wanted func(copyOptions) bool) (best copyOptions) {
 	candidates, most := 1, -1
 	if w.short() {
 		candidates = 20
 	}
 
 	for candidates > 0 {
-		if c := w.randomCopying(); c.makesSense() && wanted(c) {
+		if c := w.randomCopyOptions(); c.makesSense() && wanted(c) {
 			candidates--
 			saved := slices.DeleteFunc(w.stepsOf(c), func(name string) bool { return w.tally.steps[name] > 0 })
 			if len(saved) > most {

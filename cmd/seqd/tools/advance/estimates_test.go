@@ -13,7 +13,7 @@ import (
 const noIDs = "SELECT 1 WHERE false"
 
 // lastLine returns the last line that a report prints.
-func (l *lab) lastLine(r *Report) string {
+func (l *fixture) lastLine(r *Report) string {
 	var out strings.Builder
 	must.OK(l, r.Print(&out))
 
@@ -42,7 +42,7 @@ func TestEstimateOfEachKind(t *testing.T) {
 		"lost keys": {"", fmt.Sprintf(keyed, `{a: "SELECT 'k', 1 WHERE false"}`), "nextval('s', 'k')", "101"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLab(t, "CREATE SEQUENCE s "+c.options)
+			l := newFixture(t, "CREATE SEQUENCE s "+c.options)
 			if last := l.lastLine(l.run(Options{Resume: true}, c.entry)); last != "seqd is past all stored IDs." {
 				t.Errorf("without a hold, the last line is: %s", last)
 			}
@@ -64,7 +64,7 @@ func TestEstimateOfEachKind(t *testing.T) {
 
 // One ID makes a position known. The counter without a key needs none if the file says that it is unused.
 func TestKnownPositionsAreNoEstimates(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s; SELECT setval('s', 4096); CREATE SEQUENCE d WITH (retain = 'forever')")
+	l := newFixture(t, "CREATE SEQUENCE s; SELECT setval('s', 4096); CREATE SEQUENCE d WITH (retain = 'forever')")
 	l.seqd.Hold()
 
 	report := l.run(Options{Resume: true}, plain("s", noIDs, "SELECT 5")+documents("d", "VALUES ('a', 1)"))
@@ -83,7 +83,7 @@ func TestManyEstimates(t *testing.T) {
 		entries += plain(fmt.Sprint("s", i), noIDs)
 	}
 
-	l := newLab(t, create+"CREATE SEQUENCE forgotten")
+	l := newFixture(t, create+"CREATE SEQUENCE forgotten")
 	l.seqd.Hold()
 	l.run(Options{Resume: true}, entries, "The hold continues")
 	report := l.run(Options{Resume: true}, entries+plain("forgotten", "SELECT 1"), "The hold has ended")

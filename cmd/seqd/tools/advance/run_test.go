@@ -16,15 +16,15 @@ import (
 	"seqd/server/session/sessiontest"
 )
 
-// lab has two servers in the test's process. One is seqd, and the other stands in for the application's database.
+// fixture has two servers in the test's process. One is seqd, and the other stands in for the application's database.
 // The tests in cmd/e2e/advance cover what only PostgreSQL can show.
-type lab struct {
+type fixture struct {
 	*testing.T
 	seqd      *sessiontest.Server
 	ids, shop string // connection strings
 }
 
-func newLab(t *testing.T, sequences string) *lab {
+func newFixture(t *testing.T, sequences string) *fixture {
 	t.Parallel()
 
 	start := func() (*sessiontest.Server, string) {
@@ -34,7 +34,7 @@ func newLab(t *testing.T, sequences string) *lab {
 		return s, dsnOf(s.Addr())
 	}
 
-	l := &lab{T: t}
+	l := &fixture{T: t}
 	l.seqd, l.ids = start()
 	_, l.shop = start()
 	l.sql(l.ids, "CREATE EXTENSION seqd_keys; "+sequences)
@@ -47,7 +47,7 @@ func dsnOf(address string) string {
 }
 
 // sql runs statements, and returns the values of the last row, or the error.
-func (l *lab) sql(dsn, sql string) string {
+func (l *fixture) sql(dsn, sql string) string {
 	conn := sqltest.Connect(l, dsn)
 	defer conn.Close()
 
@@ -59,7 +59,7 @@ func (l *lab) sql(dsn, sql string) string {
 	return fmt.Sprint(rows)
 }
 
-func (l *lab) want(sql, want string) {
+func (l *fixture) want(sql, want string) {
 	l.Helper()
 	if got := l.sql(l.ids, sql); !strings.Contains(got, want) {
 		l.Errorf("%s: got %s, want %s", sql, got, want)
@@ -67,7 +67,7 @@ func (l *lab) want(sql, want string) {
 }
 
 // run runs the command with the given entries, and checks that its output has each of the parts.
-func (l *lab) run(o Options, entries string, parts ...string) *Report {
+func (l *fixture) run(o Options, entries string, parts ...string) *Report {
 	l.Helper()
 
 	f, err := Parse(fmt.Appendf(nil, "seqd: %s\ndatabases: {a: %q}\nsequences:\n%s", l.ids, l.shop, entries))
@@ -98,13 +98,13 @@ func documents(name, rows string) string {
 }
 
 func TestFurthestIDOfAnyQueryWins(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -1")
+	l := newFixture(t, "CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -1")
 	l.run(Options{}, plain("up", "SELECT 5", "SELECT 9", "SELECT 7", "SELECT NULL::int")+plain("down", "SELECT -5", "SELECT -9", "SELECT -7"))
 	l.want("SELECT nextval('up'), nextval('down')", "[[10 -10]]")
 }
 
 func TestFailedReadChangesNothing(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad")
+	l := newFixture(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad")
 	for _, query := range []string{"SELECT id FROM nowhere", "SELECT 1 / n FROM generate_series(0, 1) n"} {
 		l.run(Options{}, plain("good", "SELECT 5")+plain("bad", query), "Nothing was changed.")
 	}
@@ -120,7 +120,7 @@ func TestFailureKeepsTheHold(t *testing.T) {
 		"verifying":  {entry: plain("bad", "TABLE t"), step: "verifying bad", inShop: "INSERT INTO t VALUES (50)", message: "the ID 50 is new"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLab(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad MAXVALUE 99")
+			l := newFixture(t, "CREATE SEQUENCE good; CREATE SEQUENCE bad MAXVALUE 99")
 			l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
 			l.seqd.Hold()
 
@@ -142,7 +142,7 @@ func TestFailureKeepsTheHold(t *testing.T) {
 }
 
 func TestMarginCoversALateID(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s")
+	l := newFixture(t, "CREATE SEQUENCE s")
 	l.sql(l.shop, "CREATE TABLE t AS SELECT 5")
 	l.seqd.Hold()
 
@@ -176,7 +176,7 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 		"restored, kept":        {setup: loaded, held: true, gaps: KeepGaps, want: "[[4]]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever')"+c.setup)
+			l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever')"+c.setup)
 			if c.held {
 				l.seqd.Hold()
 			}
@@ -195,13 +195,13 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 
 // A document that was rolled back leaves a request that no query returns.
 func TestRivalRequestIsFoundBeforeTheLoad(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests VALUES ('s', 'k', 'a', 1), ('s', 'k', 'gone', 2)")
 	l.run(Options{DryRun: true}, documents("s", "VALUES ('a', 1), ('b', 2), ('c', 3)"), "IN (VALUES ('k', 'gone'));")
 }
 
 // Each key has lost a request, whose number the other key still has. Neither is a rival.
 func TestDeletedRequestsAreLoadedAgain(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests "+
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_requests "+
 		"SELECT 's'::regclass, k, n, n FROM generate_series(2, 3) k, generate_series(1, 4) n WHERE n <> k")
 
 	l.run(Options{}, `  s: {keys: gapless, queries-without-key: none, queries: {a: "SELECT k::text, n::text, n `+
@@ -219,7 +219,7 @@ func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
 		"both in one gap": {"('s', 'k', 'e', 5), ('s', 'k', 'g', 7)", "('e', NULL), ('g', 7)", "[number 6]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_keys VALUES ('s', 'k', 4); "+
+			l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); INSERT INTO sequence_keys VALUES ('s', 'k', 4); "+
 				"INSERT INTO sequence_requests VALUES "+c.requests)
 			l.seqd.Hold()
 
@@ -233,7 +233,7 @@ func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
 
 // Two documents from before a move must not block every later restore.
 func TestOldDuplicatesAreHistory(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever')")
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever')")
 	entry := documents("s", "VALUES ('a', 1), ('b', 1)")
 
 	l.run(Options{}, entry, "both have the number 1", "--gaps keep")
@@ -243,7 +243,7 @@ func TestOldDuplicatesAreHistory(t *testing.T) {
 
 // TestDryRunPredictsTheRun has more assignments than a real run lists.
 func TestDryRunPredictsTheRun(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s WITH (retain = 'forever'); CREATE SEQUENCE o; SELECT setval('s', 4096)")
+	l := newFixture(t, "CREATE SEQUENCE s WITH (retain = 'forever'); CREATE SEQUENCE o; SELECT setval('s', 4096)")
 	l.seqd.Hold()
 	entries := plain("o", "SELECT 5") + documents("s", "SELECT n::text, CASE WHEN n IN (1, 200) THEN n END FROM generate_series(1, 200) n")
 
@@ -264,7 +264,7 @@ func TestDryRunPredictsTheRun(t *testing.T) {
 
 // TestCheckNoticesSilence connects through a relay, which stops forwarding when the check reads the stored IDs.
 func TestCheckNoticesSilence(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE s; CREATE SEQUENCE u")
+	l := newFixture(t, "CREATE SEQUENCE s; CREATE SEQUENCE u")
 	answering, freeze := context.WithCancel(t.Context())
 	defer freeze()
 
@@ -315,7 +315,7 @@ func relay(t *testing.T, ctx context.Context, address string) string {
 }
 
 func TestDraftDoesNotGuessKeys(t *testing.T) {
-	l := newLab(t, "CREATE SEQUENCE invoices WITH (retain = 'forever'); CREATE SEQUENCE unused; CREATE SEQUENCE used; SELECT nextval('used')")
+	l := newFixture(t, "CREATE SEQUENCE invoices WITH (retain = 'forever'); CREATE SEQUENCE unused; CREATE SEQUENCE used; SELECT nextval('used')")
 	draft, _, err := Draft(t.Context(), l.ids, Waits{Timeout: time.Minute})
 	must.OK(t, err)
 
