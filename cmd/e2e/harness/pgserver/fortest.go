@@ -1,15 +1,12 @@
 package pgserver
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/otheruser"
@@ -127,13 +124,4 @@ func Shared(opts Options) func(testing.TB) *Server {
 		Require(tb)
 		return get(tb)
 	}
-}
-
-// Connect opens a connection that is closed when the test ends.
-func Connect(tb testing.TB, dsn string) *pgx.Conn {
-	tb.Helper()
-	conn, err := pgx.Connect(tb.Context(), dsn)
-	must.OK(tb, err)
-	tb.Cleanup(func() { _ = conn.Close(context.Background()) })
-	return conn
 }

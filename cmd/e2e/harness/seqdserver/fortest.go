@@ -101,17 +101,3 @@ func RunForTest(tb testing.TB, args ...string) string {
 	must.OK(tb, err)
 	return out
 }
-
-// Eventually polls until a condition holds. If it does not hold within StartTimeout, the test fails with a message that
-// ends with what.
-func Eventually(tb testing.TB, what string, holds func() bool) {
-	tb.Helper()
-
-	for range Attempts() {
-		if holds() {
-			return
-		}
-	}
-
-	tb.Fatalf("timed out waiting until %s", what)
-}
