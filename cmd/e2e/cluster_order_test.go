@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -84,34 +83,5 @@ func TestOrderNode(t *testing.T) {
 			t.Fatalf("after strict ordering was restored, node%d returned %d after %d, want consecutive values", i%3+1, v, last)
 		}
 		last = v
-	}
-}
-
-// BenchmarkOrders compares the throughput of strict order and order=node, on the leader and on a follower.
-func BenchmarkOrders(b *testing.B) {
-	c := startVoters(b)
-	dsns := []string{c.DSN(0), c.DSN(1)}
-	exec1(b, dsns[0], "CREATE SEQUENCE strict; CREATE SEQUENCE pernode; SECURITY LABEL FOR seqd ON SEQUENCE pernode IS 'order=node'")
-
-	for i, dsn := range dsns {
-		config, err := pgx.ParseConfig(dsn)
-		if err != nil {
-			b.Fatal(err)
-		}
-
-		for _, clients := range []string{"1", "16"} {
-			line := fmt.Sprintf("nextval/s through %s, %s clients:", []string{"the leader", "a follower"}[i], clients)
-			for _, s := range []string{"strict", "pernode"} {
-				out := pgbench(b, fmt.Sprintf("%s:%d", config.Host, config.Port), "-M", "prepared", "-c", clients, "-j", "2", "-T", "3",
-					"-f", script(b, "SELECT nextval('"+s+"');"))
-				if m := tps.FindStringSubmatch(out); m != nil && !strings.Contains(out, "aborted") {
-					line += fmt.Sprintf(" %s %s", s, m[1])
-				} else {
-					b.Errorf("pgbench aborted or reported no throughput:\n%s", out)
-				}
-			}
-
-			b.Log(line)
-		}
 	}
 }

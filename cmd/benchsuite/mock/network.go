@@ -11,7 +11,7 @@ import (
 	"seqd/cmd/seqd/tools/proc"
 )
 
-// Network is a set of relays on the loopback interface. Unlike netlab.Distance, it can delay data by a fraction of a
+// Network is a set of relays on the loopback interface. It can delay data by a fraction of a
 // millisecond.
 type Network struct {
 	Delay time.Duration // Delay in each direction.

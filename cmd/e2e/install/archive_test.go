@@ -45,9 +45,7 @@ func serveArchive(t *testing.T, l net.Listener) (ca string) {
 		admin.Exec(statement)
 	}
 
-	proxy := netlab.NewDistance(0)
-	t.Cleanup(proxy.Close)
-	proxy.Forward(l, pg.Addr())
+	netlab.Forward(t, l, pg.Addr())
 
 	return filepath.Join(dir, "ca.pem")
 }
