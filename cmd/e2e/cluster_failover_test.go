@@ -14,16 +14,15 @@ func TestFailoverTime(t *testing.T) {
 
 	kills := measuredRounds(t, 3)
 	x := newFaultTest(t)
-	kill := &fault{name: "kill -9 leader", loses: true, happen: func(r *round) error { return r.killOne(r.leader) }}
 	for range kills {
-		x.round(t, kill)
+		x.round(t, &killLeader)
 		if t.Failed() {
 			t.Fatalf("stopped after round %d\n%s", x.rounds, x.cluster.Tail())
 		}
 	}
 
 	x.judge(t)
-	median, longest := middle(x.sums[kill.name].silences)
+	median, longest := middle(x.sums[killLeader.name].silences)
 	fmt.Printf("failover after kill -9 of the leader: %d kills, median %v, max %v without service on the survivors (target: %s)\n",
 		kills, median, longest, pauseVerdict(median, failoverTarget))
 

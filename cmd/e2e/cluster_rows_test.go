@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -207,26 +208,28 @@ func TestClusterRowFaults(t *testing.T) {
 
 	c := startVotersWith(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
 	g := newRowGame(t, c.DSN(0), c.DSN(1), c.DSN(2))
-	for life, fault := range []func(leader int) error{
-		func(leader int) error { return errors.Join(c.Kill9(leader), c.Restart(leader)) },
-		func(leader int) error {
-			_, err := c.Command(leader, "transfer", seqdserver.NodeID((leader+1)%3))
-			return err
-		},
-		func(leader int) error {
-			err := c.Pause(leader)
-			time.Sleep(2 * time.Second)
-			return errors.Join(err, c.Resume(leader))
-		},
-		func(int) error { return errors.Join(c.KillAll(), c.RestartAll()) },
+	for life, f := range []struct {
+		faults.Fault
+		duration time.Duration
+	}{
+		{faults.Kill(faults.Leader), 0},
+		{faults.Transfer, 0},
+		{faults.Pause(faults.Leader), 2 * time.Second},
+		{faults.Kill(faults.All), 0},
 	} {
 		leader, err := c.Leader()
 		must.OK(t, err)
+		roles := faults.NewRoles(leader, 1)
+
 		ctx, cancel := context.WithCancel(context.Background())
 		var all sync.WaitGroup
 		all.Go(func() { g.play(ctx, life) })
 		g.await(t, 5)
-		err = fault(leader)
+
+		err = f.Inject(c, roles)
+		time.Sleep(f.duration)
+		err = errors.Join(err, f.Heal(c, roles))
+
 		g.await(t, 5)
 		cancel()
 		all.Wait()

@@ -56,7 +56,7 @@ func readOptions(t *testing.T) options {
 
 // available returns the selected faults that the testbed supports, and reports the others as skipped.
 func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []fault) {
-	for _, f := range faults {
+	for _, f := range allFaults {
 		switch {
 		case !selected.MatchString(f.name):
 		case f.network && b.noNetwork != nil:

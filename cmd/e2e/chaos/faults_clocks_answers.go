@@ -9,17 +9,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
 // clockJump is the amount by which a fault shifts the wall clock of a node.
 const clockJump = 5 * time.Hour
-
-// clockFile is the file from which a build with the tag "chaos" reads the offset of its wall clock. The machine's
-// clock never changes.
-func (b *testbed) clockFile(node int) string {
-	return filepath.Join(b.dir, seqdserver.NodeID(node)+".clock")
-}
 
 // hasClocks reports whether the server supports clock offsets.
 func (b *testbed) hasClocks() bool {
@@ -27,19 +22,26 @@ func (b *testbed) hasClocks() bool {
 	return err == nil
 }
 
-func setClock(t target, offset time.Duration) action {
-	return on(t, func(b *testbed, node int) error {
-		path := b.clockFile(node)
+// setClock writes the file from which a build with the tag "chaos" reads the offset of its wall clock. The machine's
+// clock never changes.
+func setClock(t faults.Target, offset time.Duration) faults.Action {
+	return faults.On(t, func(c *seqdserver.Cluster, node int) error {
+		path := c.DataDir(node) + ".clock"
 		return errors.Join(os.WriteFile(path+".new", []byte(offset.String()), 0o600), os.Rename(path+".new", path))
 	})
 }
 
-// clockFault shifts the clock of one node, and then runs another action.
-func clockFault(name string, t target, offset time.Duration, inject, heal action) fault {
+// clockFault shifts the clock of one node, and then injects any other faults.
+func clockFault(name string, t faults.Target, offset time.Duration, others ...faults.Fault) fault {
+	does := faults.Fault{Inject: setClock(t, offset), Heal: setClock(t, 0)}
+	for _, other := range others {
+		does = faults.Both(does, other)
+	}
+
 	// A leader whose clock is ahead follows the other voters, whose answers can be 2 s old. A leader whose clock is
 	// behind stops following the time.
 	lag := max(2*time.Second, -offset)
-	return fault{name: name, hitsLeader: true, clockLag: lag, inject: both(setClock(t, offset), inject), heal: both(heal, setClock(t, 0))}
+	return fault{name: name, hitsLeader: true, clockLag: lag, does: does}
 }
 
 // lossyConn is a client's connection. While the testbed loses answers, it sometimes discards the data that the
@@ -66,19 +68,23 @@ func (c lossyConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// loseAnswers returns when the first answer has been lost.
-func loseAnswers(b *testbed, _ roles) error {
-	b.lost.Store(0)
-	b.losing.Store(true)
-	return retry(func() error {
-		if b.lost.Load() == 0 {
-			return errors.New("no answer was lost")
-		}
-		return nil
-	})
-}
+// loseAnswers makes the clients' connections lose answers. Injecting it waits until the first answer has been lost.
+func (b *testbed) loseAnswers() faults.Fault {
+	inject := func(*seqdserver.Cluster, faults.Roles) error {
+		b.lost.Store(0)
+		b.losing.Store(true)
+		return retry(func() error {
+			if b.lost.Load() == 0 {
+				return errors.New("no answer was lost")
+			}
+			return nil
+		})
+	}
 
-func deliverAnswers(b *testbed, _ roles) error {
-	b.losing.Store(false)
-	return nil
+	heal := func(*seqdserver.Cluster, faults.Roles) error {
+		b.losing.Store(false)
+		return nil
+	}
+
+	return faults.Fault{Inject: inject, Heal: heal}
 }

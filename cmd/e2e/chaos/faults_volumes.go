@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/raftfsm/peer"
 )
@@ -33,7 +34,7 @@ func (s joinStep) String() string {
 
 // rejoin is the state of a rejoin. In its roles, the follower is the joining node.
 type rejoin struct {
-	roles
+	faults.Roles
 	await func() error // Waits until the node is ready.
 	first uint64       // The first commit index that the node has reported.
 	goal  uint64       // The leader's commit index before the node started.
@@ -41,19 +42,19 @@ type rejoin struct {
 
 // secondFaults can hit any step. Two nodes always keep their data.
 var secondFaults = []fault{
-	{name: "pause-leader", inject: pause(leader), heal: resume(leader)},
-	{name: "kill-leader", inject: kill(leader), heal: restart(leader)},
-	{name: "partition-leader", network: true, inject: holdingJoiner(separate(leader, followers)), heal: reconnect},
-	{name: "restart-joiner", inject: both(kill(follower), beginJoin), heal: nothing},
-	{name: "partition-joiner", network: true, inject: holdingJoiner(separate(follower, leaderAndThird)), heal: reconnect},
-	{name: "wipe-joiner", inject: both(wipe(follower), beginJoin), heal: nothing},
-	{name: "kill-follower", inject: kill(third), heal: restart(third)},
+	{name: "pause-leader", does: faults.Pause(leader)},
+	{name: "kill-leader", does: faults.Kill(leader)},
+	{name: "partition-leader", network: true, does: holdingJoiner(faults.Isolate(leader))},
+	{name: "restart-joiner", build: joinAgainAfter(faults.Kill(follower).Inject)},
+	{name: "partition-joiner", network: true, does: holdingJoiner(faults.Isolate(follower))},
+	{name: "wipe-joiner", build: joinAgainAfter(wipe(follower))},
+	{name: "kill-follower", does: faults.Kill(third)},
 }
 
 // nextLosses are tolerable only when the joining node is ready.
 var nextLosses = []fault{
-	{name: "wipe-leader", inject: wipe(leader), heal: func(b *testbed, n roles) error { return b.Rejoin(n.leader, n.third) }},
-	{name: "wipe-follower", inject: wipe(third), heal: func(b *testbed, n roles) error { return b.Rejoin(n.third, n.leader) }},
+	{name: "wipe-leader", does: loseVolume(leader, third)},
+	{name: "wipe-follower", does: loseVolume(third, leader)},
 }
 
 // volumeFaults returns every combination of a victim, a step and a second fault.
@@ -80,54 +81,79 @@ func volumeFaults() (list []fault) {
 
 // withSecond returns the variant of f that injects a second fault at the given step.
 func (f fault) withSecond(at joinStep, second fault) fault {
-	f.name, f.network = fmt.Sprintf("%s/%v/%s", f.family, at, second.name), second.network
+	f.name = fmt.Sprintf("%s/%v/%s", f.family, at, second.name)
+	f.network = second.network
+	f.build = func(b *testbed) faults.Fault { return b.disturbedRejoin(f.hitsLeader, at, second.on(b)) }
+	return f
+}
+
+// disturbedRejoin wipes the leader or the follower, and injects a second fault at the given step of its rejoin.
+func (b *testbed) disturbedRejoin(hitsLeader bool, at joinStep, second faults.Fault) faults.Fault {
 	injected := false
-	f.inject = func(b *testbed, n roles) error {
-		victim := n.follower
-		if f.hitsLeader {
-			victim = n.leader
+	inject := func(c *seqdserver.Cluster, n faults.Roles) error {
+		victim := n.Follower
+		if hitsLeader {
+			victim = n.Leader
 		}
 
 		err := b.rejoinUntil(victim, at)
 		injected = err == nil
 		if injected {
-			err = second.inject(b, b.rejoin.roles)
+			err = second.Inject(c, b.rejoin.Roles)
 			time.Sleep(2 * time.Second) // Even the shortest round outlasts an election timeout.
 		}
 
 		return err
 	}
 
-	f.heal = func(b *testbed, _ roles) error {
+	heal := func(c *seqdserver.Cluster, _ faults.Roles) error {
 		if !injected {
 			return nil
 		}
-		if err := errors.Join(second.heal(b, b.rejoin.roles), b.rejoin.await()); err != nil {
+		if err := errors.Join(second.Heal(c, b.rejoin.Roles), b.rejoin.await()); err != nil {
 			return err
 		}
 
 		return retry(func() error { // Values depend on a node's own state only while it leads.
-			_, err := b.Command(b.rejoin.third, "transfer", seqdserver.NodeID(b.rejoin.follower))
+			_, err := b.Command(b.rejoin.Third, "transfer", seqdserver.NodeID(b.rejoin.Follower))
 			return err
 		})
 	}
 
+	return faults.Fault{Inject: inject, Heal: heal}
+}
+
+// wipe kills nodes and empties their data directories.
+func wipe(t faults.Target) faults.Action {
+	return faults.Steps(faults.Kill(t).Inject, faults.On(t, (*seqdserver.Cluster).Wipe))
+}
+
+// loseVolume wipes one node. Healing makes it rejoin through another.
+func loseVolume(victim, via faults.Target) faults.Fault {
+	heal := func(c *seqdserver.Cluster, n faults.Roles) error { return c.Rejoin(victim(n)[0], via(n)[0]) }
+	return faults.Fault{Inject: wipe(victim), Heal: heal}
+}
+
+// holdingJoiner pauses the joining node while f is injected, which takes longer than a step.
+func holdingJoiner(f faults.Fault) faults.Fault {
+	pause := faults.Pause(follower)
+	f.Inject = faults.Steps(pause.Inject, f.Inject, pause.Heal)
 	return f
 }
 
-func wipe(t target) action { return both(kill(t), on(t, (*testbed).Wipe)) }
+// joinAgainAfter builds a fault that terminates the joining node, and starts it again at once.
+func joinAgainAfter(terminate faults.Action) func(*testbed) faults.Fault {
+	return func(b *testbed) faults.Fault { return faults.Once(terminate, b.beginJoin) }
+}
 
-// holdingJoiner pauses the joining node during an action that takes longer than a step.
-func holdingJoiner(a action) action { return both(pause(follower), both(a, resume(follower))) }
-
-func beginJoin(b *testbed, n roles) (err error) {
-	b.rejoin.await, err = b.BeginJoin(n.follower, n.leader, n.third)
+func (b *testbed) beginJoin(c *seqdserver.Cluster, n faults.Roles) (err error) {
+	b.rejoin.await, err = c.BeginJoin(n.Follower, n.Leader, n.Third)
 	return err
 }
 
 // rejoinUntil wipes a node, starts it again, and returns when it has reached or passed the given step.
 func (b *testbed) rejoinUntil(victim int, at joinStep) error {
-	if err := wipe(follower)(b, roles{follower: victim}); err != nil {
+	if err := wipe(follower)(b.Cluster, faults.Roles{Follower: victim}); err != nil {
 		return err
 	}
 
@@ -141,9 +167,12 @@ func (b *testbed) rejoinUntil(victim int, at joinStep) error {
 		return err
 	}
 
-	b.rejoin = rejoin{roles: roles{leader: lead, follower: victim, third: nodes - lead - victim}, goal: uint64(goal)}
+	b.rejoin = rejoin{
+		Roles: faults.Roles{Leader: lead, Follower: victim, Third: nodes - lead - victim},
+		goal:  uint64(goal),
+	}
 	b.note("%s rejoins; the leader is %s, at entry %d", seqdserver.NodeID(victim), seqdserver.NodeID(lead), goal)
-	if err := beginJoin(b, b.rejoin.roles); err != nil {
+	if err := b.beginJoin(b.Cluster, b.rejoin.Roles); err != nil {
 		return err
 	}
 	if at == stepReady {
@@ -168,7 +197,7 @@ func (j *rejoin) step(joiner, lead seqdserver.OwnView) joinStep {
 
 	var member, voter bool
 	for _, x := range lead.Nodes {
-		if peer.NameOf(x.ID) == seqdserver.NodeID(j.follower) {
+		if peer.NameOf(x.ID) == seqdserver.NodeID(j.Follower) {
 			member, voter = true, x.Voter
 		}
 	}

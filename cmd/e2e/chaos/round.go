@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/seqdserver"
 )
 
@@ -116,15 +117,14 @@ func (r *round) run() bool {
 		return false
 	}
 
-	offset := r.rand.IntN(2)
-	n := roles{leader: first, follower: (first + 1 + offset) % nodes, third: (first + 2 - offset) % nodes}
-	victim, duration := n.follower, r.fault.duration(r.rand.Float64())
+	n := faults.NewRoles(first, r.rand.IntN(2))
+	victim, duration := n.Follower, r.fault.duration(r.rand.Float64())
 	if r.fault.hitsLeader {
-		victim = n.leader
+		victim = n.Leader
 	}
 
 	r.note("round starts at %s: the leader is %s, the follower is %s", r.began.Format("15:04:05.000"),
-		seqdserver.NodeID(n.leader), seqdserver.NodeID(n.follower))
+		seqdserver.NodeID(n.Leader), seqdserver.NodeID(n.Follower))
 	r.planRows()
 	r.planLocks()
 	r.planRegisters()
@@ -190,15 +190,17 @@ func (r *round) runClients(during func()) {
 }
 
 // disturb injects and heals the fault. Its time limits only affect how well the fault is aimed.
-func (r *round) disturb(n roles, duration time.Duration) {
+func (r *round) disturb(n faults.Roles, duration time.Duration) {
 	p := r.phases
+	actions := r.fault.on(r.bed)
+
 	r.expect("no progress before the fault", r.awaitProgress(0))
 	close(p.aiming)
 	waitAtMost(&p.ready, 5*time.Second)
 	r.note("%s starts, for %v", r.fault.name, duration)
 	r.history.wrongClockSince, r.history.maxLag = r.now(), r.fault.clockLag
 	close(p.injecting)
-	r.expect("injecting the fault failed", r.fault.inject(r.bed, n))
+	r.expect("injecting the fault failed", actions.Inject(r.bed.Cluster, n))
 	r.note("fault injected")
 	injectedAt := r.now()
 	close(p.injected)
@@ -217,7 +219,7 @@ func (r *round) disturb(n roles, duration time.Duration) {
 		r.history.isolation = isolation{r.fault.isolates(n), injectedAt, r.now()}
 	}
 
-	r.expect("healing the fault failed", r.fault.heal(r.bed, n))
+	r.expect("healing the fault failed", actions.Heal(r.bed.Cluster, n))
 	r.note("fault healed")
 	p.healedAt = r.now()
 	close(p.healed)

@@ -85,13 +85,13 @@ func (b *testbed) mountDisks(count int) error {
 }
 
 // fillDisk shrinks the node's file system to the space that is in use.
-func (b *testbed) fillDisk(node int) (err error) {
+func fillDisk(c *seqdserver.Cluster, node int) (err error) {
 	for range seqdserver.Attempts() { // The remount fails if the node has written more meanwhile.
 		var s syscall.Statfs_t
-		if err = syscall.Statfs(b.mounted[node], &s); err != nil {
+		if err = syscall.Statfs(c.DataDir(node), &s); err != nil {
 			return err
 		}
-		if err = b.resizeDisk(node, fmt.Sprintf("nr_blocks=%d", s.Blocks-s.Bfree)); err == nil {
+		if err = mount.Remount(c.DataDir(node), fmt.Sprintf("nr_blocks=%d", s.Blocks-s.Bfree)); err == nil {
 			return nil
 		}
 	}
@@ -99,11 +99,7 @@ func (b *testbed) fillDisk(node int) (err error) {
 	return err
 }
 
-func (b *testbed) freeDisk(node int) error { return b.resizeDisk(node, diskSize) }
-
-func (b *testbed) resizeDisk(node int, size string) error {
-	return mount.Remount(b.mounted[node], size)
-}
+func freeDisk(c *seqdserver.Cluster, node int) error { return mount.Remount(c.DataDir(node), diskSize) }
 
 // exited reports whether the node's process has ended.
 func (b *testbed) exited(node int) bool { return b.Nodes[node].CheckRunning() != nil }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
@@ -37,10 +38,10 @@ type failure struct {
 const pauseLimit = 5 * time.Second
 
 var failures = []failure{
-	{name: "kill", title: "The process is killed", inject: (*site).kill, limit: pauseLimit, silent: true},
-	{name: "freeze", title: "The process is frozen", inject: (*site).freeze, limit: pauseLimit, silent: true},
-	{name: "partition", title: "The node is cut off from the others", inject: (*site).partition, limit: pauseLimit},
-	{name: "one-way partition", title: "Its packets to the others are lost", inject: (*site).cutOutgoing, limit: pauseLimit},
+	{name: "kill", title: "The process is killed", inject: onFaulty(faults.Kill), limit: pauseLimit, silent: true},
+	{name: "freeze", title: "The process is frozen", inject: onFaulty(faults.Pause), limit: pauseLimit, silent: true},
+	{name: "partition", title: "The node is cut off from the others", inject: onFaulty(partition), limit: pauseLimit},
+	{name: "one-way partition", title: "Its packets to the others are lost", inject: onFaulty(faults.CutOutgoing), limit: pauseLimit},
 	{name: "closed cluster port", title: "Its cluster port is closed", inject: (*site).closeClusterPort, limit: pauseLimit},
 	{name: "hung disk", title: "Its disk hangs", inject: (*site).hangDisk, limit: 2 * pauseLimit},
 	{name: "full disk", title: "Its disk is full", inject: (*site).fillDisk, limit: pauseLimit, smallDisks: true},

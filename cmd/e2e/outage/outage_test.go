@@ -3,7 +3,6 @@ package outage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/cmd/e2e/harness/testskip"
@@ -35,19 +35,19 @@ var sequence = history.Sequence{Name: sequenceName, Start: 1, Increment: 1, Cach
 // fault is one row of the table.
 type fault struct {
 	name     string
-	killed   []int // 0 is the leader, and 1 and 2 are the followers.
+	killed   faults.Target
 	duration time.Duration
 	// idle makes all clients prefer the leader, so that the followers have no client before the outage.
 	idle     bool
 	shuffled bool
 }
 
-var faults = []fault{
-	{name: "offline: kill -9 leader", killed: []int{0}, duration: 3 * time.Second},
-	{name: "offline: two down 20 s, leader survives", killed: []int{1, 2}, duration: 20 * time.Second},
-	{name: "offline: two down 20 s, follower survives", killed: []int{0, 1}, duration: 20 * time.Second},
-	{name: "offline: move to an idle node", killed: []int{0}, duration: 3 * time.Second, idle: true},
-	{name: "offline: move to an idle node, two down 8 s, shuffled", killed: []int{0, 1}, duration: 8 * time.Second, idle: true, shuffled: true},
+var offlineFaults = []fault{
+	{name: "offline: kill -9 leader", killed: faults.Leader, duration: 3 * time.Second},
+	{name: "offline: two down 20 s, leader survives", killed: faults.Followers, duration: 20 * time.Second},
+	{name: "offline: two down 20 s, follower survives", killed: faults.AllBut(faults.Third), duration: 20 * time.Second},
+	{name: "offline: move to an idle node", killed: faults.Leader, duration: 3 * time.Second, idle: true},
+	{name: "offline: move to an idle node, two down 8 s, shuffled", killed: faults.AllBut(faults.Third), duration: 8 * time.Second, idle: true, shuffled: true},
 }
 
 // TestOfflineFaults runs each fault that matches $FAULTS, $SEQD_SCALE times. One round of all faults takes
@@ -57,7 +57,7 @@ func TestOfflineFaults(t *testing.T) {
 
 	rounds, selected := roundsAndFaults(t)
 	var summaries []*summary
-	for _, f := range faults {
+	for _, f := range offlineFaults {
 		if !selected.MatchString(f.name) {
 			continue
 		}
@@ -91,14 +91,11 @@ func (f fault) run(t *testing.T, s *summary) {
 	c := f.startCluster(t)
 	leader, err := c.Leader()
 	must.OK(t, err)
-	var killed, survivors []int
-	for i := range nodes {
-		if slices.Contains(f.killed, i) {
-			killed = append(killed, (leader+i)%nodes)
-		} else {
-			survivors = append(survivors, (leader+i)%nodes)
-		}
-	}
+
+	roles := faults.NewRoles(leader, 0)
+	kill := faults.Kill(f.killed)
+	killed := f.killed(roles)
+	survivors := faults.AllBut(f.killed)(roles)
 
 	l := f.startLoad(c, leader)
 	defer l.stop()
@@ -112,7 +109,7 @@ func (f fault) run(t *testing.T, s *summary) {
 	at.noFault = l.now()
 	time.Sleep(f.duration)
 	at.outage = l.now()
-	must.OK(t, concurrently(killed, c.Kill9))
+	must.OK(t, kill.Inject(c, roles))
 
 	if f.idle {
 		l.startLogins(survivors)
@@ -120,7 +117,7 @@ func (f fault) run(t *testing.T, s *summary) {
 
 	time.Sleep(f.duration)
 	at.recovery = l.now()
-	must.OK(t, concurrently(killed, c.Restart))
+	must.OK(t, kill.Heal(c, roles))
 	must.OK(t, awaitLeader(l, survivors))
 	time.Sleep(afterOutage)
 	observed := l.stop()
@@ -150,23 +147,10 @@ func logSlowest(t *testing.T, calls []call, at timeline, killed []int) {
 	}
 }
 
-func concurrently(nodes []int, f func(node int) error) (err error) {
-	results := make(chan error)
-	for _, node := range nodes {
-		go func() { results <- f(node) }()
-	}
-
-	for range nodes {
-		err = errors.Join(err, <-results)
-	}
-
-	return err
-}
-
 // awaitLeader waits until the nodes can reach a leader. It does not run `seqd cluster status`, because starting a
 // process would delay the clients.
 func awaitLeader(l *load, nodes []int) error {
-	return concurrently(nodes, func(node int) error {
+	return faults.Concurrently(nodes, func(node int) error {
 		return eventually(seqdserver.StartTimeout, func() error {
 			_, err := l.query(node, "SELECT nextval('strict_order')")
 			return err

@@ -20,6 +20,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
@@ -43,7 +44,7 @@ type state struct {
 func (s *site) checkSignals(t *testing.T, failure *failure, timeout time.Duration) {
 	t.Helper()
 
-	err := concurrently([]int{0, 1, 2}, func(node int) (err error) {
+	err := faults.Concurrently([]int{0, 1, 2}, func(node int) (err error) {
 		want := state{node: node, degraded: failure != nil, serves: failure == nil || node != s.faulty}
 		want.silent = !want.serves && failure.silent
 		checks := []func(state) error{s.checkClient, s.checkReadyz, s.checkHealth}

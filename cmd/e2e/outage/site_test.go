@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"seqd/cmd/e2e/harness/bouncer"
+	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/must"
@@ -45,6 +46,7 @@ type site struct {
 	tlsFlags []string // Flags for commands that connect to the cluster port.
 	logs     []string // Paths of the server logs.
 	ids      *ledger
+	roles    faults.Roles
 	faulty   int
 	others   []int
 }
@@ -76,9 +78,11 @@ func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 
 	leader, err := s.Leader()
 	must.OK(t, err)
+
+	s.roles = faults.NewRoles(leader, 0)
 	s.faulty = leader
 	if r.role == follower {
-		s.faulty = (leader + 1) % nodes
+		s.faulty = s.roles.Follower
 	}
 
 	s.others = []int{(s.faulty + 1) % nodes, (s.faulty + 2) % nodes}
@@ -141,31 +145,19 @@ func (s *site) startHAProxy(t *testing.T, recipe []string) int {
 	return port
 }
 
+// onFaulty returns a function that injects a fault of the harness into the faulty node.
+func onFaulty(fault func(faults.Target) faults.Fault) func(*site, *testing.T) func() error {
+	return func(s *site, t *testing.T) func() error {
+		f := fault(func(faults.Roles) []int { return []int{s.faulty} })
+		must.OK(t, f.Inject(s.Cluster, s.roles))
+		return func() error { return f.Heal(s.Cluster, s.roles) }
+	}
+}
+
+// partition cuts a node off from the others, beginning with its incoming packets.
+func partition(node faults.Target) faults.Fault { return faults.Partition(faults.AllBut(node), node) }
+
 // The following methods inject a fault, and return a function that repairs it.
-
-func (s *site) kill(t *testing.T) func() error {
-	must.OK(t, s.Kill9(s.faulty))
-	return func() error { return s.Restart(s.faulty) }
-}
-
-func (s *site) freeze(t *testing.T) func() error {
-	must.OK(t, s.Pause(s.faulty))
-	return func() error { return s.Resume(s.faulty) }
-}
-
-func (s *site) partition(t *testing.T) func() error {
-	for _, other := range s.others {
-		must.OK(t, s.lab.Cut(other, s.faulty))
-	}
-	return s.cutOutgoing(t)
-}
-
-func (s *site) cutOutgoing(t *testing.T) func() error {
-	for _, other := range s.others {
-		must.OK(t, s.lab.Cut(s.faulty, other))
-	}
-	return s.lab.Heal
-}
 
 func (s *site) closeClusterPort(t *testing.T) func() error {
 	must.OK(t, s.lab.Refuse(s.faulty, clusterPort, s.hosts()[1:]...))

@@ -34,6 +34,8 @@ type ClusterOptions struct {
 	Logs []io.Writer
 	// FounderOnly makes StartCluster start only the first node. Rejoin adds the others.
 	FounderOnly bool
+
+	lab *netlab.Lab // Set by PlaceIn.
 }
 
 // Host describes where a node runs.
@@ -51,6 +53,7 @@ func (o *ClusterOptions) PlaceIn(lab *netlab.Lab, dir string) error {
 		return err
 	}
 
+	o.lab = lab
 	o.Args = append(o.Args, "--allow-unauthenticated")
 	var addrs []string
 	for i := range o.size() {
@@ -172,6 +175,9 @@ func (c *Cluster) argsOf(i int) []string {
 
 	return args
 }
+
+// Lab returns the network that was passed to PlaceIn, or nil.
+func (c *Cluster) Lab() *netlab.Lab { return c.options.lab }
 
 // NodeID returns the name of node i.
 func NodeID(i int) string { return fmt.Sprintf("node%d", i+1) }
