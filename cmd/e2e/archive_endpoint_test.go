@@ -9,6 +9,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestArchiveFollowsProxy moves the URL's only address while the old primary accepts writes, and then moves it back to a
@@ -66,12 +67,9 @@ func TestArchiveWithoutSuperuser(t *testing.T) {
 			s := &archiveSite{t: t, pg: pg, nodes: []*archiveNode{newArchiveNode(t)}, seen: map[string]bool{}}
 			s.postgres("CREATE ROLE admin LOGIN CREATEDB CREATEROLE")
 
-			administer := func(database, sql string) {
-				_, err := pgserver.Connect(t, "postgres://admin@"+pg.Addr()+"/"+database).Exec(t.Context(), sql)
-				must.OK(t, err)
-			}
+			admin := "postgres://admin@" + pg.Addr()
 			for statement := range strings.Lines(manual.Code(t, "docs/archive.md", "Attaching")[0]) {
-				administer("postgres", statement)
+				sqltest.Run(t, admin+"/postgres", statement)
 			}
 
 			s.url = "postgres://seqd@" + pg.Addr() + "/seqd"
@@ -80,7 +78,7 @@ func TestArchiveWithoutSuperuser(t *testing.T) {
 			s.restore("--archive", s.url)
 
 			s.expect(`^0 detached`, s.seqd("cluster", "detach", "--node", s.nodes[0].peer))
-			administer("seqd", "DROP TABLE seqd_archive")
+			sqltest.Run(t, admin+"/seqd", "DROP TABLE seqd_archive")
 			s.awaitAttached()
 		})
 	}

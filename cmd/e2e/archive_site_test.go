@@ -20,6 +20,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/seqd/tools/proc"
 )
 
@@ -73,25 +74,12 @@ func (s *archiveSite) ask(addr, sql string) string {
 	ctx, cancel := context.WithTimeout(s.t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 
-	conn, err := pgconn.Connect(ctx, "postgres://postgres:initial@"+addr+"/postgres?sslmode=disable")
-	if err != nil {
-		return s.failure(err)
-	}
-	defer conn.Close(ctx)
-
-	results, err := conn.Exec(ctx, sql).ReadAll()
+	rows, err := sqltest.TryRun(ctx, "postgres://postgres:initial@"+addr+"/postgres?sslmode=disable", sql)
 	if err != nil {
 		return s.failure(err)
 	}
 
-	var values []string
-	for _, row := range results[len(results)-1].Rows {
-		for _, value := range row {
-			values = append(values, string(value))
-		}
-	}
-
-	return s.public(strings.Join(values, " "))
+	return s.public(rows.Text())
 }
 
 func (s *archiveSite) failure(err error) string {

@@ -12,6 +12,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const (
@@ -35,7 +36,7 @@ func BenchmarkSizing(b *testing.B) {
 	million := func(call string) func(*testing.B, *seqdserver.Server) {
 		return func(b *testing.B, leader *seqdserver.Server) {
 			for range 250 {
-				exec1(b, leader.DSN(), "SELECT "+call+" FROM generate_series(1, 4000)")
+				sqltest.Run(b, leader.DSN(), "SELECT "+call+" FROM generate_series(1, 4000)")
 			}
 		}
 	}
@@ -55,14 +56,14 @@ func BenchmarkSizing(b *testing.B) {
 			i, err := c.Leader()
 			must.OK(b, err)
 			leader := c.Nodes[i]
-			exec1(b, leader.DSN(), sizingSchema)
+			sqltest.Run(b, leader.DSN(), sizingSchema)
 
 			before, writtenBefore, began := usageOf(b, leader.PID()), bytesWritten(b, leader.PID()), time.Now()
 			row.load(b, leader)
 			after, seconds := usageOf(b, leader.PID()), time.Since(began).Seconds()
 			written := bytesWritten(b, leader.PID()) - writtenBefore
 
-			keyMemory, err := strconv.Atoi(exec1(b, leader.DSN(), "SHOW seqd.key_memory_used"))
+			keyMemory, err := strconv.Atoi(sqltest.Run(b, leader.DSN(), "SHOW seqd.key_memory_used").First())
 			must.OK(b, err)
 
 			b.ReportMetric(0, "ns/op")
@@ -87,8 +88,8 @@ func BenchmarkArchive(b *testing.B) {
 	pg := pgserver.ForTest(b, pgserver.Options{Fsync: true})
 	without := seqdserver.ForTest(b, seqdserver.Options{DataDir: b.TempDir()})
 	with := seqdserver.ForTest(b, seqdserver.Options{DataDir: b.TempDir(), Args: []string{"--archive", pg.DSN("postgres")}})
-	exec1(b, without.DSN(), sizingSchema)
-	exec1(b, with.DSN(), sizingSchema)
+	sqltest.Run(b, without.DSN(), sizingSchema)
+	sqltest.Run(b, with.DSN(), sizingSchema)
 
 	for unit, script := range map[string]string{"%plain": plainCall, "%keyed": keyedCall} {
 		var shares []float64

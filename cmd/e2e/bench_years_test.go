@@ -9,6 +9,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // BenchmarkTenYears numbers a million invoices a year on a standalone server. At the end of each year, when the server
@@ -26,11 +27,11 @@ func BenchmarkTenYears(b *testing.B) {
 
 	dir := b.TempDir()
 	s := seqdserver.ForTest(b, seqdserver.Options{DataDir: dir, Args: []string{"--key-memory", "128MiB"}})
-	exec1(b, s.DSN(), invoicesSchema)
+	sqltest.Run(b, s.DSN(), invoicesSchema)
 	procedure := readRequestDeletion(b).inSeqd()
 
 	expect := func(sql string, want int) {
-		if got := exec1(b, s.DSN(), sql); got != strconv.Itoa(want) {
+		if got := sqltest.Run(b, s.DSN(), sql).First(); got != strconv.Itoa(want) {
 			b.Fatalf("%s returned %s, want %d", sql, got, want)
 		}
 	}
@@ -55,11 +56,11 @@ func BenchmarkTenYears(b *testing.B) {
 		restartCPU := usageOf(b, s.PID()).cpu
 
 		began = time.Now()
-		exec1(b, s.DSN(), strings.ReplaceAll(procedure, "2026", strconv.Itoa(year)))
+		sqltest.Run(b, s.DSN(), strings.ReplaceAll(procedure, "2026", strconv.Itoa(year)))
 		deletion := time.Since(began)
 
 		expect("SELECT count(*) FROM sequence_requests", 0)
-		keyMemory := exec1(b, s.DSN(), "SHOW seqd.key_memory_used")
+		keyMemory := sqltest.Run(b, s.DSN(), "SHOW seqd.key_memory_used").First()
 		fmt.Printf("| %d | %d | %s | %d | %.2f | %.1f | %.1f |\n",
 			n, memory/1e6, keyMemory, disk/1e6, deletion.Seconds(), restart.Seconds(), restartCPU.Seconds())
 	}

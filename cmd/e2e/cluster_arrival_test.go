@@ -1,13 +1,10 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -20,42 +17,21 @@ func TestRestartAppliesLogBeforeLogins(t *testing.T) {
 	c := startVoters(t)
 	const node = 2
 
-	run := func(i int, sql string) {
-		t.Helper()
-
-		conn, err := pgx.Connect(t.Context(), c.DSN(i))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close(context.Background())
-
-		if _, err := conn.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol); err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-	}
-
-	run(0, "CREATE ROLE boss SUPERUSER LOGIN")
-	run(node, "CHECKPOINT")
-	run(0, "DROP ROLE boss")
-	run(node, "CREATE SEQUENCE s") // After this, the node has applied both role changes.
+	sqltest.Run(t, c.DSN(0), "CREATE ROLE boss SUPERUSER LOGIN")
+	sqltest.Run(t, c.DSN(node), "CHECKPOINT")
+	sqltest.Run(t, c.DSN(0), "DROP ROLE boss")
+	sqltest.Run(t, c.DSN(node), "CREATE SEQUENCE s") // After this, the node has applied both role changes.
 
 	for range 5 {
 		if err := errors.Join(c.Stop(node), c.Restart(node)); err != nil {
 			t.Fatal(err)
 		}
 
-		config, err := pgx.ParseConfig(c.DSN(node))
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		config.User = "boss"
-		if conn, err := pgx.ConnectConfig(t.Context(), config); err == nil {
-			_ = conn.Close(context.Background())
+		if _, err := sqltest.TryConnect(t, c.DSN(node)+"&user=boss"); err == nil {
 			t.Fatal("login as a role that was dropped before the restart succeeded, want an error")
 		}
 
-		run(node, "SELECT nextval('s')")
+		sqltest.Run(t, c.DSN(node), "SELECT nextval('s')")
 	}
 
 	// Without the other nodes, the node cannot know whether it is up to date, so it refuses connections.
@@ -66,8 +42,7 @@ func TestRestartAppliesLogBeforeLogins(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var answer *pgconn.PgError
-	if _, err := pgx.Connect(t.Context(), c.DSN(node)); !errors.As(err, &answer) || answer.Code != "57P03" {
+	if _, err := sqltest.TryConnect(t, c.DSN(node)); sqltest.Code(err) != "57P03" {
 		t.Errorf("connect while the other nodes are down: got %v, want 57P03 (cannot_connect_now)", err)
 	}
 }

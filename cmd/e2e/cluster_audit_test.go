@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -26,7 +27,7 @@ type auditRun struct {
 	t        *testing.T
 	c        *seqdserver.Cluster
 	random   *rand.Rand
-	conns    [clusterNodes]*pgx.Conn
+	conns    [clusterNodes]*sqltest.Conn
 	sessions int
 	received map[string]map[int64][]string // application names, by sequence and value
 	highest  map[string]int64
@@ -45,7 +46,7 @@ func TestAuditMatchesClients(t *testing.T) {
 	r := &auditRun{t: t, c: c, random: rand.New(rand.NewPCG(seed, 0)), received: map[string]map[int64][]string{}, highest: map[string]int64{}}
 	for _, s := range auditedSequences {
 		r.received[s.name] = map[int64][]string{}
-		r.exec(r.leader(), fmt.Sprintf("CREATE SEQUENCE %s %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS 'order=%[3]s audit=blocks'", s.name, s.options, s.order))
+		r.conn(r.leader()).Exec(fmt.Sprintf("CREATE SEQUENCE %s %s; SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS 'order=%[3]s audit=blocks'", s.name, s.options, s.order))
 	}
 
 	must.OK(t, c.AwaitApplied())
@@ -98,15 +99,13 @@ func (r *auditRun) restart(node int, stop func(int) error) {
 }
 
 // conn returns the open session on a node. Every session has its own application name.
-func (r *auditRun) conn(node int) *pgx.Conn {
+func (r *auditRun) conn(node int) *sqltest.Conn {
 	if r.conns[node] == nil {
-		config, err := pgx.ParseConfig(r.c.DSN(node))
-		must.OK(r.t, err)
 		r.sessions++
-		config.RuntimeParams["application_name"] = fmt.Sprint("session", r.sessions)
-		config.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
-		r.conns[node], err = pgx.ConnectConfig(r.t.Context(), config)
-		must.OK(r.t, err)
+		r.conns[node] = sqltest.Connect(r.t, r.c.DSN(node), func(config *pgx.ConnConfig) {
+			config.RuntimeParams["application_name"] = fmt.Sprint("session", r.sessions)
+			config.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
+		})
 	}
 
 	return r.conns[node]
@@ -114,15 +113,10 @@ func (r *auditRun) conn(node int) *pgx.Conn {
 
 func (r *auditRun) disconnect(node int) {
 	if conn := r.conns[node]; conn != nil {
-		r.exec(node, "DISCARD SEQUENCES") // unlike Close, this returns after the cache is discarded
-		must.OK(r.t, conn.Close(context.Background()))
+		conn.Exec("DISCARD SEQUENCES") // unlike Close, this returns after the cache is discarded
+		must.OK(r.t, conn.Conn.Close(context.Background()))
 		r.conns[node] = nil
 	}
-}
-
-func (r *auditRun) exec(node int, sql string) {
-	_, err := r.conn(node).Exec(r.t.Context(), sql)
-	must.OK(r.t, err)
 }
 
 // work runs random statements on random nodes.
@@ -132,15 +126,14 @@ func (r *auditRun) work() {
 		target := max(1, r.highest[name]+r.random.Int64N(30)-15)
 		switch r.random.IntN(30) {
 		case 0:
-			r.exec(node, fmt.Sprintf("SELECT setval('%s', %d)", name, target))
+			r.conn(node).Exec(fmt.Sprintf("SELECT setval('%s', %d)", name, target))
 		case 1:
-			r.exec(node, fmt.Sprintf("ALTER SEQUENCE %s RESTART WITH %d", name, target))
+			r.conn(node).Exec(fmt.Sprintf("ALTER SEQUENCE %s RESTART WITH %d", name, target))
 		case 2:
 			r.disconnect(node)
 		default:
-			var value int64
 			conn := r.conn(node)
-			must.OK(r.t, conn.QueryRow(r.t.Context(), "SELECT nextval($1)", name).Scan(&value))
+			value := sqltest.Value[int64](conn, "SELECT nextval($1)", name)
 			r.received[name][value] = append(r.received[name][value], conn.Config().RuntimeParams["application_name"])
 			r.highest[name] = max(r.highest[name], value)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/server/certs"
 )
 
@@ -98,6 +99,5 @@ func TestClusterCertificateRotation(t *testing.T) {
 	// A restarted node knows only the new CA, and needs new connections in both directions.
 	install(next, next, nextCA)
 	must.OK(t, errors.Join(c.Stop(2), c.Restart(2), c.AwaitVoters()))
-	_, err := connectTo(t, c.Nodes[2], "postgres").Exec(t.Context(), "CREATE SEQUENCE s; SELECT nextval('s')")
-	must.OK(t, err)
+	sqltest.Connect(t, c.Nodes[2].DSN()).Exec("CREATE SEQUENCE s; SELECT nextval('s')")
 }

@@ -12,12 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/raftfsm/codec"
@@ -29,7 +27,7 @@ func awaitMatchingReplicas(t *testing.T, c *seqdserver.Cluster) {
 
 	last := len(c.Nodes) - 1
 	for i := range last {
-		seqdserver.Eventually(t, "the replicas are compared", func() bool {
+		sqltest.Eventually(t, "the replicas are compared", func() bool {
 			log := c.Nodes[last].Tail()
 			log = log[strings.LastIndex(log, "--- restart ---"):]
 			if strings.Contains(log, "replicas differ") {
@@ -45,11 +43,11 @@ func confirmEveryNode(t *testing.T, c *seqdserver.Cluster) {
 	t.Helper()
 
 	for i, s := range c.Nodes {
-		seqdserver.Eventually(t, "the next node leads", func() bool {
+		sqltest.Eventually(t, "the next node leads", func() bool {
 			_, err := c.Command(i, "transfer", seqdserver.NodeID(i))
 			return err == nil
 		})
-		queryColumn[int64](t, pgserver.Connect(t, c.DSN(i)), "SELECT nextval('one')")
+		sqltest.Column[int64](sqltest.Connect(t, c.DSN(i)), "SELECT nextval('one')")
 		if strings.Contains(s.Tail(), "replicas differ") {
 			t.Fatalf("false alarm:\n%s", s.Tail())
 		}
@@ -94,13 +92,11 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 // All values ascend, and for the shuffled sequence it returns the position.
 func differingCluster(t *testing.T) (c *seqdserver.Cluster, allocate func(node int) []int64) {
 	c = seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
-	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), `CREATE EXTENSION seqd_keys; CREATE SEQUENCE s;
+	sqltest.Connect(t, c.DSN(0)).Exec(`CREATE EXTENSION seqd_keys; CREATE SEQUENCE s;
 		CREATE SEQUENCE mixed MAXVALUE 1000000000000000; SECURITY LABEL ON SEQUENCE mixed IS 'values=shuffled';
 		CREATE SCHEMA "A b"; CREATE SEQUENCE "A b"."it's" INCREMENT -2`)
-
-	must.OK(t, err)
 	return c, func(node int) []int64 {
-		return queryColumn[int64](t, pgserver.Connect(t, c.DSN(node)), `SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'),
+		return sqltest.Column[int64](sqltest.Connect(t, c.DSN(node)), `SELECT unnest(ARRAY[nextval('s'), nextval('s', 'k'),
 			-nextval('"A b"."it''s"'), -nextval('"A b"."it''s"', 'k'), seqd.position_of('mixed', nextval('mixed'))])`)
 	}
 }
@@ -188,12 +184,8 @@ func TestWrongAndFailedNode(t *testing.T) {
 func awaitRejection(t *testing.T, dsn string) {
 	t.Helper()
 
-	seqdserver.Eventually(t, "the wrong node rejects nextval", func() bool {
-		conn, err := pgx.Connect(t.Context(), dsn)
-		if err == nil {
-			defer conn.Close(t.Context())
-			_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
-		}
+	sqltest.Eventually(t, "the wrong node rejects nextval", func() bool {
+		_, err := sqltest.TryRun(t.Context(), dsn, "SELECT nextval('s')")
 		return err != nil && strings.Contains(err.Error(), "its data differs from the cluster's (SQLSTATE 57P03)")
 	})
 }
@@ -239,6 +231,5 @@ func mergeReplicas(t *testing.T, c *seqdserver.Cluster) {
 	must.OK(t, errors.Join(c.Restart(0), c.Rejoin(1, 0), c.Rejoin(2, 0)))
 	awaitHealth(t, c.Peer(0), 1, "end the hold with seqd advance --resume")
 
-	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), "SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
-	must.OK(t, err)
+	sqltest.Connect(t, c.DSN(0)).Exec("SELECT seqd.resume(sequence) FROM seqd.suspended_sequences; SELECT seqd.end_hold()")
 }

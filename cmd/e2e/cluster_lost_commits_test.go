@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -22,9 +22,9 @@ func TestCommitsLost(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
-	query := func(dsn, sql string) []int64 { return queryColumn[int64](t, pgserver.Connect(t, dsn), sql) }
-	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE before; CREATE SEQUENCE after")
-	must.OK(t, errors.Join(err, c.AwaitApplied()))
+	query := func(dsn, sql string) []int64 { return sqltest.Column[int64](sqltest.Connect(t, dsn), sql) }
+	sqltest.Run(t, c.DSN(0), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE before; CREATE SEQUENCE after")
+	must.OK(t, c.AwaitApplied())
 
 	for i := 1; i <= 2; i++ {
 		must.OK(t, errors.Join(c.Stop(i), os.CopyFS(c.DataDir(i)+".copy", os.DirFS(c.DataDir(i))), c.Restart(i), c.AwaitVoters()))
@@ -48,7 +48,7 @@ func TestCommitsLost(t *testing.T) {
 		awaitHealth(t, c.Peer(leader), 1, `"node1" at `+c.Peer(0)+" cannot serve: the cluster has lost commits")
 		awaitHealth(t, c.Peer(0), 2, "docs/backup-and-recovery.md#restore-procedure")
 
-		seqdserver.Eventually(t, "the node logs why it has stopped", func() bool {
+		sqltest.Eventually(t, "the node logs why it has stopped", func() bool {
 			log := c.Nodes[0].Tail()
 			return strings.Contains(log[max(0, strings.LastIndex(log, "--- restart ---")):], "not serving: the cluster has lost commits")
 		})

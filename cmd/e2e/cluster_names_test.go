@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
@@ -22,15 +21,7 @@ func TestClusterNames(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 
-	var conns []*pgx.Conn
-	for i := range c.Nodes {
-		conn, err := pgx.Connect(t.Context(), c.DSN(i))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close(context.Background())
-		conns = append(conns, conn)
-	}
+	conns := connectAll(t, c)
 
 	const rounds = 24 // Every pair of nodes four times.
 	wrong := map[string]int{}
@@ -50,9 +41,7 @@ func TestClusterNames(t *testing.T) {
 			{"renamed", "ALTER SEQUENCE s%[1]d RENAME TO r%[1]d", "SELECT nextval('r%d')", 30},
 			{"made anew", "DROP SEQUENCE r%[1]d; CREATE SEQUENCE r%[1]d START 50", "SELECT nextval('r%d')", 50},
 		} {
-			if _, err := conns[maker].Exec(t.Context(), fmt.Sprintf(step.change, n), pgx.QueryExecModeSimpleProtocol); err != nil {
-				t.Fatal(err)
-			}
+			conns[maker].Exec(fmt.Sprintf(step.change, n))
 
 			var v int64
 			err := conns[user].QueryRow(t.Context(), fmt.Sprintf(step.query, n), pgx.QueryExecModeSimpleProtocol).Scan(&v)

@@ -6,10 +6,9 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -43,12 +42,8 @@ func TestOfflineAdminPort(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
-	conn, err := pgx.Connect(t.Context(), c.DSN(0))
-	must.OK(t, err)
-	defer conn.Close(t.Context())
-
-	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node offline=1h'")
-	must.OK(t, err)
+	conn := sqltest.Connect(t, c.DSN(0))
+	conn.Exec("CREATE SEQUENCE s; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node offline=1h'")
 	const anHour = `(?m)^seqd_sequence_offline_remaining_seconds\{database="postgres",schema="public",sequence="s"\} 3\d\d\d\b`
 	for _, node := range c.Nodes {
 		awaitAdminPage(t, node, "/metrics", 200, anHour)
@@ -57,14 +52,9 @@ func TestOfflineAdminPort(t *testing.T) {
 	idle := c.Nodes[2]
 
 	must.OK(t, c.Kill9(1))
-	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE dropped; SECURITY LABEL FOR seqd ON SEQUENCE dropped IS 'order=node offline=1h'")
-	must.OK(t, err)
+	conn.Exec("CREATE SEQUENCE dropped; SECURITY LABEL FOR seqd ON SEQUENCE dropped IS 'order=node offline=1h'")
 	dropped := make(chan error, 1)
-
-	go func() {
-		_, err := conn.Exec(t.Context(), "DROP SEQUENCE dropped") // Waits for the killed node.
-		dropped <- err
-	}()
+	go func() { dropped <- conn.TryExec("DROP SEQUENCE dropped") }() // Waits for the killed node.
 
 	awaitAdminPage(t, idle, "/metrics", 200, `(?m)^seqd_offline_unconfirmed_changes 1$`)
 

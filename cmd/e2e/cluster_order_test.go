@@ -1,12 +1,10 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -17,33 +15,11 @@ func TestOrderNode(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVoters(t)
-	var conns []*pgx.Conn
-	for i := range c.Nodes {
-		conn, err := pgx.Connect(t.Context(), c.DSN(i))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close(context.Background())
-		conns = append(conns, conn)
-	}
+	conns := connectAll(t, c)
+	next := func(node int) int64 { return sqltest.Value[int64](conns[node], "SELECT nextval('s')") }
 
-	run := func(node int, sql string) {
-		t.Helper()
-		if _, err := conns[node].Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol); err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-	}
-
-	next := func(node int) (v int64) {
-		t.Helper()
-		if err := conns[node].QueryRow(t.Context(), "SELECT nextval('s')").Scan(&v); err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-
-	run(1, "CREATE SEQUENCE s")
-	run(1, "SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
+	conns[1].Exec("CREATE SEQUENCE s")
+	conns[1].Exec("SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'")
 	far := false
 	for round := range int64(20) {
 		base := (round + 1) * 1_000_000
@@ -55,7 +31,7 @@ func TestOrderNode(t *testing.T) {
 
 		changes := []string{fmt.Sprintf("SELECT setval('s', %d)", base), fmt.Sprintf("ALTER SEQUENCE s RESTART %d", base+1),
 			fmt.Sprintf("DROP SEQUENCE s; CREATE SEQUENCE s START %d; SECURITY LABEL FOR seqd ON SEQUENCE s IS 'order=node'", base+1)}
-		run(int(round)%3, changes[int(round/3)%3])
+		conns[int(round)%3].Exec(changes[int(round/3)%3])
 
 		seen := map[int64]bool{}
 		last := make([]int64, len(conns))
@@ -75,7 +51,7 @@ func TestOrderNode(t *testing.T) {
 		t.Error("all values were in order, so no node returned values from its node cache")
 	}
 
-	run(2, "SECURITY LABEL FOR seqd ON SEQUENCE s IS NULL")
+	conns[2].Exec("SECURITY LABEL FOR seqd ON SEQUENCE s IS NULL")
 	last := int64(0)
 	for i := range 100 {
 		v := next(i % 3)

@@ -1,13 +1,15 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestClusterRevoke checks that a REVOKE on one node takes effect on all nodes at once, even for a session that still
@@ -17,44 +19,29 @@ func TestClusterRevoke(t *testing.T) {
 	t.Parallel()
 
 	c := startVoters(t)
-	connect := func(node int, user string) *pgconn.PgConn {
-		config, err := pgconn.ParseConfig(c.DSN(node))
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		config.User = user
-		conn, err := pgconn.ConnectConfig(t.Context(), config)
-		for deadline := time.Now().Add(30 * time.Second); err != nil; conn, err = pgconn.ConnectConfig(t.Context(), config) {
-			if time.Now().After(deadline) { // A new role takes a moment to reach the other nodes.
-				t.Fatal(err)
-			}
-			time.Sleep(time.Millisecond)
-		}
-
-		t.Cleanup(func() { _ = conn.Close(context.Background()) })
+	connect := func(node int, user string) (conn *sqltest.Conn) {
+		// A new role takes a moment to reach the other nodes.
+		must.OK(t, sqltest.Retry(30*time.Second, func() (err error) {
+			conn, err = sqltest.TryConnect(t, c.DSN(node)+"&user="+user)
+			return err
+		}))
 		return conn
 	}
 
-	do := func(conn *pgconn.PgConn, sql string) string {
+	do := func(conn *sqltest.Conn, sql string) string {
 		t.Helper()
 
-		results, err := conn.Exec(t.Context(), sql).ReadAll()
-		var e *pgconn.PgError
-		switch {
-		case errors.As(err, &e):
+		rows, err := conn.TryRows(sql)
+		if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 			return e.Code + " " + e.Message
-		case err != nil:
-			t.Fatal(err)
-		case len(results[0].Rows) == 0:
-			return ""
 		}
 
-		return string(results[0].Rows[0][0])
+		must.OK(t, err)
+		return rows.First()
 	}
 
 	admin := connect(0, "postgres")
-	do(admin, "CREATE ROLE joe LOGIN; CREATE ROLE grp; CREATE ROLE member LOGIN IN ROLE grp; CREATE SEQUENCE s CACHE 100; CREATE SEQUENCE one; GRANT USAGE ON SEQUENCE s, one TO joe, grp")
+	admin.Exec("CREATE ROLE joe LOGIN; CREATE ROLE grp; CREATE ROLE member LOGIN IN ROLE grp; CREATE SEQUENCE s CACHE 100; CREATE SEQUENCE one; GRANT USAGE ON SEQUENCE s, one TO joe, grp")
 
 	for _, user := range []string{"joe", "member"} {
 		revoke, grant := "REVOKE ALL ON SEQUENCE s FROM joe", "GRANT UPDATE ON SEQUENCE s TO joe"
@@ -62,7 +49,7 @@ func TestClusterRevoke(t *testing.T) {
 			revoke, grant = "REVOKE grp FROM member", "GRANT grp TO member"
 		}
 
-		sessions := []*pgconn.PgConn{connect(0, user), connect(1, user), connect(2, user)}
+		sessions := []*sqltest.Conn{connect(0, user), connect(1, user), connect(2, user)}
 		next := make([]int, len(sessions))
 		for i, session := range sessions {
 			if _, err := fmt.Sscan(do(session, "SELECT nextval('s')"), &next[i]); err != nil {
@@ -78,14 +65,14 @@ func TestClusterRevoke(t *testing.T) {
 				}
 			}
 
-			do(admin, revoke)
+			admin.Exec(revoke)
 			for i, session := range sessions { // REVOKE has returned, so no session may receive another value.
 				if got := do(session, "SELECT nextval('s')"); got != "42501 permission denied for sequence s" {
 					t.Errorf("%s on node %d, round %d: nextval = %s after %s, want 42501 (insufficient_privilege)", user, i, round, got, revoke)
 				}
 			}
 
-			do(admin, grant)
+			admin.Exec(grant)
 			for i, session := range sessions { // A GRANT may take a moment to reach the other nodes.
 				for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 					if got := do(session, "SELECT has_sequence_privilege('s', 'USAGE, UPDATE')"); got == "t" {

@@ -8,56 +8,29 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
 // connectAll returns a connection to each node.
-func connectAll(t *testing.T, c *seqdserver.Cluster) (conns []*pgx.Conn) {
+func connectAll(t *testing.T, c *seqdserver.Cluster) (conns []*sqltest.Conn) {
 	t.Helper()
 
 	for i := range c.Nodes {
-		conn, err := pgx.Connect(t.Context(), c.DSN(i))
-		must.OK(t, err)
-		t.Cleanup(func() { _ = conn.Close(context.Background()) })
-		conns = append(conns, conn)
+		conns = append(conns, sqltest.Connect(t, c.DSN(i)))
 	}
 
 	return conns
 }
 
-// codeOf executes statements in one message, and returns the SQLSTATE of the error, or "" if they succeed.
-func codeOf(conn *pgx.Conn, sql string) string {
-	_, err := conn.Exec(context.Background(), sql, pgx.QueryExecModeSimpleProtocol)
-	var answer *pgconn.PgError
-	switch {
-	case err == nil:
-		return ""
-	case errors.As(err, &answer):
-		return answer.Code
-	}
-
-	return err.Error()
-}
-
-func expect(t *testing.T, conn *pgx.Conn, sql, code string) {
-	t.Helper()
-	if got := codeOf(conn, sql); got != code {
-		t.Errorf("%s: got SQLSTATE %q, want %q", sql, got, code)
-	}
-}
-
 // answers checks that a query returns the number want.
-func answers(t *testing.T, conn *pgx.Conn, sql string, want int) {
+func answers(t *testing.T, conn *sqltest.Conn, sql string, want int) {
 	t.Helper()
-	var n int
-	if err := conn.QueryRow(t.Context(), sql).Scan(&n); err != nil || n != want {
-		t.Errorf("%s: got %d, want %d (error: %v)", sql, n, want, err)
+	if got := sqltest.Value[int](conn, sql); got != want {
+		t.Errorf("%s: got %d, want %d", sql, got, want)
 	}
 }
 
@@ -68,42 +41,37 @@ func TestClusterRows(t *testing.T) {
 
 	c := startVoters(t)
 	on := connectAll(t, c)
-	expect(t, on[0], "CREATE TABLE t (id int PRIMARY KEY, node int)", "")
+	on[0].Exec("CREATE TABLE t (id int PRIMARY KEY, node int)")
 
 	// A read that starts after a commit sees that commit, on any node.
 	for n := range 30 {
-		expect(t, on[n%3], fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", n, n%3), "")
+		on[n%3].Exec(fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", n, n%3))
 		answers(t, on[(n+1+n/15)%3], "SELECT count(*) FROM t", n+1)
 	}
 
 	for i := range on {
-		expect(t, on[i], "INSERT INTO t VALUES (7, 0)", "23505")
+		on[i].WantCode("INSERT INTO t VALUES (7, 0)", "23505")
 	}
 
-	expect(t, on[1], "CREATE DATABASE branch TEMPLATE postgres", "")
-	expect(t, on[2], "DELETE FROM t WHERE id >= 20", "")
+	on[1].Exec("CREATE DATABASE branch TEMPLATE postgres")
+	on[2].Exec("DELETE FROM t WHERE id >= 20")
 
 	for i := range on {
-		config := on[i].Config().Copy()
-		config.Database = "branch"
-		branch, err := pgx.ConnectConfig(t.Context(), config)
-		must.OK(t, err)
-		answers(t, branch, "SELECT count(*) FROM t", 30)
-		must.OK(t, branch.Close(t.Context()))
+		answers(t, connectTo(t, c.Nodes[i], "branch"), "SELECT count(*) FROM t", 30)
 	}
 
 	// Writers of one row wait for each other.
-	expect(t, on[1], "BEGIN; UPDATE t SET node = 9 WHERE id = 1", "")
-	expect(t, on[2], "BEGIN; SET LOCAL lock_timeout = '100ms'; DELETE FROM t", "55P03")
-	expect(t, on[2], "ROLLBACK; BEGIN; DELETE FROM t WHERE id = 2", "")
+	on[1].Exec("BEGIN; UPDATE t SET node = 9 WHERE id = 1")
+	on[2].WantCode("BEGIN; SET LOCAL lock_timeout = '100ms'; DELETE FROM t", "55P03")
+	on[2].Exec("ROLLBACK; BEGIN; DELETE FROM t WHERE id = 2")
 	var other string
 	var wait sync.WaitGroup
-	wait.Go(func() { other = codeOf(on[1], "DELETE FROM t WHERE id = 2") })
+	wait.Go(func() { other = sqltest.Code(on[1].TryExec("DELETE FROM t WHERE id = 2")) })
 	time.Sleep(200 * time.Millisecond)
 
-	mine := codeOf(on[2], "DELETE FROM t WHERE id = 1")
+	mine := sqltest.Code(on[2].TryExec("DELETE FROM t WHERE id = 1"))
 	if mine == "40P01" {
-		expect(t, on[2], "ROLLBACK", "")
+		on[2].Exec("ROLLBACK")
 	}
 
 	wait.Wait()
@@ -111,8 +79,8 @@ func TestClusterRows(t *testing.T) {
 		t.Errorf("deadlock: got SQLSTATEs %q and %q, want one success and one 40P01 (deadlock_detected)", mine, other)
 	}
 
-	expect(t, on[1], "COMMIT", "")
-	expect(t, on[2], "COMMIT", "")
+	on[1].Exec("COMMIT")
+	on[2].Exec("COMMIT")
 
 	for _, x := range []struct{ first, second, code, left string }{
 		{"DROP TABLE x", "INSERT INTO x VALUES (1)", "42P01", ""},
@@ -127,13 +95,13 @@ func TestClusterRows(t *testing.T) {
 		{"INSERT INTO x VALUES (1)", "ALTER TABLE x ADD b int NOT NULL DEFAULT 3", "", "2"},
 		{"DELETE FROM x", "CREATE TABLE y (a int REFERENCES x (a)); INSERT INTO y VALUES (0)", "42830", "0"},
 	} {
-		expect(t, on[0], "CREATE TABLE x (a int); INSERT INTO x VALUES (0)", "")
+		on[0].Exec("CREATE TABLE x (a int); INSERT INTO x VALUES (0)")
 		answers(t, on[1], "SELECT count(*) FROM x", 1) // Reading rows makes the node catch up with the new table.
-		expect(t, on[1], "BEGIN; "+x.first, "")
+		on[1].Exec("BEGIN; " + x.first)
 		var code string
-		wait.Go(func() { code = codeOf(on[2], x.second) })
+		wait.Go(func() { code = sqltest.Code(on[2].TryExec(x.second)) })
 		time.Sleep(50 * time.Millisecond)
-		expect(t, on[1], "COMMIT", "")
+		on[1].Exec("COMMIT")
 		wait.Wait()
 
 		if code != x.code {
@@ -141,14 +109,13 @@ func TestClusterRows(t *testing.T) {
 		}
 
 		if x.left != "" {
-			var n string
-			must.OK(t, on[0].QueryRow(t.Context(), "SELECT count(*)::text FROM x").Scan(&n))
+			n := sqltest.Value[string](on[0], "SELECT count(*)::text FROM x")
 			if n != x.left {
 				t.Errorf("%s, concurrently with %s: %s rows are left, want %s", x.first, x.second, n, x.left)
 			}
 		}
 
-		expect(t, on[0], "DROP TABLE IF EXISTS x", "")
+		on[0].Exec("DROP TABLE IF EXISTS x")
 	}
 }
 
@@ -163,42 +130,39 @@ func TestClusterRowLocks(t *testing.T) {
 	must.OK(t, err)
 	on := connectAll(t, c)
 	far, next := (leader+1)%3, (leader+2)%3
-	expect(t, on[leader], `CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int REFERENCES p); CREATE TABLE t (id int PRIMARY KEY);
-		INSERT INTO p VALUES (1), (2), (3)`, "")
+	on[leader].Exec(`CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int REFERENCES p); CREATE TABLE t (id int PRIMARY KEY);
+		INSERT INTO p VALUES (1), (2), (3)`)
 
 	// Pause a node with two open transactions. One has deleted a row that another session is about to reference, and
 	// the other has inserted a primary key that the same session is about to insert.
-	second, err := pgx.Connect(t.Context(), c.DSN(far))
-	must.OK(t, err)
-	defer second.Close(context.Background())
-
-	expect(t, on[far], "BEGIN; DELETE FROM p WHERE id = 1", "")
-	expect(t, second, "BEGIN; INSERT INTO t VALUES (1)", "")
+	second := sqltest.Connect(t, c.DSN(far))
+	on[far].Exec("BEGIN; DELETE FROM p WHERE id = 1")
+	second.Exec("BEGIN; INSERT INTO t VALUES (1)")
 	must.OK(t, c.Pause(far))
-	expect(t, on[next], "INSERT INTO c VALUES (1)", "")
-	expect(t, on[next], "INSERT INTO t VALUES (1)", "")
+	on[next].Exec("INSERT INTO c VALUES (1)")
+	on[next].Exec("INSERT INTO t VALUES (1)")
 	must.OK(t, c.Resume(far))
-	expect(t, on[far], "COMMIT", "40001")
-	expect(t, second, "COMMIT", "40001")
+	on[far].WantCode("COMMIT", "40001")
+	second.WantCode("COMMIT", "40001")
 	answers(t, on[leader], "SELECT count(*) FROM p JOIN c USING (id) JOIN t USING (id)", 1)
 
 	// Keep a transaction open for longer than the leader keeps the locks of an unresponsive node.
-	expect(t, on[far], "BEGIN; DELETE FROM p WHERE id = 2", "")
+	on[far].Exec("BEGIN; DELETE FROM p WHERE id = 2")
 	for range 10 {
 		time.Sleep(time.Second)
 		answers(t, on[far], "SELECT count(*) FROM p", 2)
 	}
 
-	expect(t, on[next], "SET lock_timeout = '100ms'", "")
-	expect(t, on[next], "INSERT INTO c VALUES (2)", "55P03")
+	on[next].Exec("SET lock_timeout = '100ms'")
+	on[next].WantCode("INSERT INTO c VALUES (2)", "55P03")
 
 	// Transfer the leadership. The new leader soon has the same locks.
 	_, err = c.Command(leader, "transfer", seqdserver.NodeID(next))
 	must.OK(t, err)
 	time.Sleep(time.Second)
-	expect(t, on[next], "INSERT INTO c VALUES (2)", "55P03")
-	expect(t, on[far], "COMMIT", "")
-	expect(t, on[next], "INSERT INTO c VALUES (2)", "23503")
+	on[next].WantCode("INSERT INTO c VALUES (2)", "55P03")
+	on[far].Exec("COMMIT")
+	on[next].WantCode("INSERT INTO c VALUES (2)", "23503")
 }
 
 // TestClusterRowFaults runs a rowGame while nodes crash, hang and transfer the leadership.

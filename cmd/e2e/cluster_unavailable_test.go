@@ -7,11 +7,11 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -42,12 +42,8 @@ func TestLastNodeReportsLostQuorum(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVotersWith(t, seqdserver.ClusterOptions{Args: []string{"--admin-listen", "127.0.0.1:0"}})
-	conn, err := pgx.Connect(t.Context(), c.DSN(0))
-	must.OK(t, err)
-	defer conn.Close(t.Context())
-
-	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s")
-	must.OK(t, err)
+	conn := sqltest.Connect(t, c.DSN(0))
+	conn.Exec("CREATE SEQUENCE s")
 	if code, text := ready(t, c.Nodes[0]); code != 200 {
 		t.Errorf("/readyz with all nodes up: got %d %s, want 200", code, text)
 	}
@@ -73,14 +69,13 @@ func TestLastNodeReportsLostQuorum(t *testing.T) {
 	}
 
 	var told *pgconn.PgError
-	_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
+	err := conn.TryExec("SELECT nextval('s')")
 	if !errors.As(err, &told) || told.Code != "57P03" || !why.MatchString(told.Detail) {
 		t.Errorf("nextval without a quorum: got %v (%+v), want 57P03 (cannot_connect_now) and the reason", err, told)
 	}
 
 	must.OK(t, c.Restart(1))
-	_, err = conn.Exec(t.Context(), "SELECT nextval('s')")
-	must.OK(t, err)
+	conn.Exec("SELECT nextval('s')")
 
 	for range seqdserver.Attempts() {
 		code, text = ready(t, c.Nodes[0])

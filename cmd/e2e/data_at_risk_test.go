@@ -9,6 +9,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -19,9 +20,8 @@ func TestDataAtRisk(t *testing.T) {
 
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 1, DataDir: t.TempDir(), Args: []string{"--admin-listen", "127.0.0.1:0"}})
 	s, dir := c.Nodes[0], c.DataDir(0)
-	conn := connectTo(t, s, "postgres")
-	_, err := conn.Exec(t.Context(), "CREATE SEQUENCE orders")
-	must.OK(t, err)
+	conn := sqltest.Connect(t, s.DSN())
+	conn.Exec("CREATE SEQUENCE orders")
 
 	must.OK(t, os.RemoveAll(dir))
 	awaitAdminPage(t, s, "/metrics", http.StatusOK, "\nseqd_data_at_risk 1")
@@ -29,8 +29,7 @@ func TestDataAtRisk(t *testing.T) {
 	awaitAdminPage(t, s, "/readyz", http.StatusOK, "ok")
 	awaitAdminPage(t, s, "/healthz", http.StatusOK, "")
 
-	var last, resumed int64
-	must.OK(t, conn.QueryRow(t.Context(), "SELECT max(nextval('orders')) FROM generate_series(1, 100000)").Scan(&last))
+	last := sqltest.Value[int64](conn, "SELECT max(nextval('orders')) FROM generate_series(1, 100000)")
 
 	// Restoring before the server has stopped is a mistake, but must not damage the restored data.
 	backup := filepath.Join(t.TempDir(), "backup")
@@ -40,7 +39,7 @@ func TestDataAtRisk(t *testing.T) {
 		}
 	}
 
-	if _, err := conn.Exec(t.Context(), "CHECKPOINT"); err == nil {
+	if err := conn.TryExec("CHECKPOINT"); err == nil {
 		t.Error("the server wrote a snapshot into the restored directory")
 	}
 
@@ -51,7 +50,7 @@ func TestDataAtRisk(t *testing.T) {
 
 	must.OK(t, c.Restart(0))
 	awaitHealth(t, c.Peer(0), 1, "on hold")
-	must.OK(t, connectTo(t, c.Nodes[0], "postgres").QueryRow(t.Context(), "SELECT last_value FROM orders").Scan(&resumed))
+	resumed := sqltest.Value[int64](sqltest.Connect(t, c.Nodes[0].DSN()), "SELECT last_value FROM orders")
 
 	if resumed < last {
 		t.Errorf("the sequence is at %d, after it returned %d", resumed, last)

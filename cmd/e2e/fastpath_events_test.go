@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
@@ -15,12 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -37,7 +36,7 @@ var hotEvents = []struct {
 	}},
 	{"pg_stat_activity", "idle", func(c *crowd) {
 		for _, m := range c.members {
-			m.heard = append(m.heard, c.ask("SELECT (state, query, xact_start IS NULL)::text FROM pg_stat_activity WHERE pid = $1", m.PID())...)
+			m.heard = append(m.heard, sqltest.Value[string](c.other, "SELECT (state, query, xact_start IS NULL)::text FROM pg_stat_activity WHERE pid = $1", m.PID())...)
 		}
 	}},
 	{"half-closed", "EOF", func(c *crowd) {
@@ -67,13 +66,13 @@ var hotEvents = []struct {
 	{"input while waiting", "SELECT 1", func(c *crowd) {
 		c.block()
 		c.send(c.around(&pgproto3.Query{String: "SELECT lastval()"}))
-		must.OK(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
+		c.other.Exec("COMMIT")
 		c.hear()
 	}},
 	{"half-closed while waiting", "EOF", func(c *crowd) {
 		c.block()
 		c.closeWrite()
-		must.OK(c.t, c.other.PgConn().Exec(c.t.Context(), "COMMIT").Close())
+		c.other.Exec("COMMIT")
 		c.hear()
 		c.hearTheEnd()
 	}},
@@ -153,7 +152,7 @@ func tlsFlags(t *testing.T) []string {
 type crowd struct {
 	t       *testing.T
 	server  *seqdserver.Server
-	other   *pgx.Conn // A separate session that triggers the events.
+	other   *sqltest.Conn // A separate session that triggers the events.
 	members []*member
 }
 
@@ -173,14 +172,11 @@ func habit(m *member) roundTrip { return m.habit }
 // gather connects a crowd, and repeats each client's habit until its session can use the fast path. timeout is the
 // transaction_timeout of the sessions; a value other than 0 disables the fast path.
 func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
-	c := &crowd{t: t, server: server, other: connectTo(t, server, "postgres")}
+	c := &crowd{t: t, server: server, other: sqltest.Connect(t, server.DSN())}
 	unit := roundTrip{&pgproto3.Bind{PreparedStatement: "draw"}, &pgproto3.Execute{}}
 	for _, mode := range []string{"disable", "require"} {
 		for _, way := range []string{"simple", "prepared", "pipeline", "block"} {
-			conn, err := pgconn.Connect(t.Context(), "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout)
-			must.OK(t, err)
-			t.Cleanup(func() { _ = conn.Close(context.Background()) })
-
+			conn := sqltest.Connect(t, "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout).PgConn()
 			must.OK(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
 			m := &member{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
 			m.draw = "SELECT nextval('" + m.sequence + "')"
@@ -270,17 +266,12 @@ func (c *crowd) hearTheEnd() {
 	}
 }
 
-func (c *crowd) ask(sql string, args ...any) (answer string) {
-	must.OK(c.t, c.other.QueryRow(c.t.Context(), sql, args...).Scan(&answer))
-	return answer
-}
-
 // each runs first, then format for each member's sequence, and then last.
 func (c *crowd) each(first, format, last string) {
 	for _, m := range c.members {
 		first += fmt.Sprintf(";"+format, m.sequence)
 	}
-	must.OK(c.t, c.other.PgConn().Exec(c.t.Context(), first+";"+last).Close())
+	c.other.Exec(first + ";" + last)
 }
 
 // renew recreates the sequences, and commits the transaction that lock started, if there is one.
@@ -299,8 +290,8 @@ func (c *crowd) block() {
 	for _, m := range c.members {
 		shown := ""
 		for range seqdserver.Attempts() {
-			c.ask("SELECT pg_stat_clear_snapshot()::text")
-			shown = c.ask("SELECT concat(max(query)) FROM pg_stat_activity WHERE pid = $1 AND wait_event_type = 'Lock'", m.PID())
+			sqltest.Value[string](c.other, "SELECT pg_stat_clear_snapshot()::text")
+			shown = sqltest.Value[string](c.other, "SELECT concat(max(query)) FROM pg_stat_activity WHERE pid = $1 AND wait_event_type = 'Lock'", m.PID())
 			if shown != "" {
 				break
 			}
@@ -314,7 +305,7 @@ func (c *crowd) block() {
 
 func (c *crowd) terminate() {
 	for _, m := range c.members {
-		c.ask("SELECT pg_terminate_backend($1)::text", m.PID())
+		sqltest.Value[string](c.other, "SELECT pg_terminate_backend($1)::text", m.PID())
 	}
 	c.hearTheEnd()
 }

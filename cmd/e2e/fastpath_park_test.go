@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -40,8 +40,7 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes, Args: []string{"--prelog-max", "0"}})
-	_, err := connectTo(t, c.Nodes[0], "postgres").Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
-	must.OK(t, err)
+	sqltest.Connect(t, c.Nodes[0].DSN()).Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
 
 	var stop atomic.Bool
 	var running sync.WaitGroup
@@ -50,7 +49,7 @@ func TestParkedAcrossLeaderChanges(t *testing.T) {
 
 	var clients []*loopingClient
 	for i := range 4 * clusterNodes {
-		conn := connectTo(t, c.Nodes[i%clusterNodes], "postgres")
+		conn := sqltest.Connect(t, c.Nodes[i%clusterNodes].DSN())
 		client := &loopingClient{conn: conn.PgConn(), keyed: i%2 == 0}
 		clients = append(clients, client)
 		running.Go(func() { client.run(t, &stop) })
@@ -107,7 +106,7 @@ func (c *loopingClient) run(t *testing.T, stop *atomic.Bool) {
 
 	for ; !stop.Load(); c.calls.Add(1) {
 		results, err := c.conn.Exec(context.Background(), sql).ReadAll()
-		if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "57014" {
+		if sqltest.Code(err) == "57014" {
 			continue
 		}
 

@@ -15,6 +15,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -92,7 +93,7 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
 	t.Helper()
 
-	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
+	conn, other := sqltest.Connect(t, server.DSN()).PgConn(), sqltest.Connect(t, server.DSN()).PgConn()
 	must.OK(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
@@ -161,7 +162,7 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	conn, other := connectTo(t, server, "postgres").PgConn(), connectTo(t, server, "postgres").PgConn()
+	conn, other := sqltest.Connect(t, server.DSN()).PgConn(), sqltest.Connect(t, server.DSN()).PgConn()
 	must.OK(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
 	both := roundTrip{&pgproto3.Query{String: "SELECT nextval('free')"}, &pgproto3.Query{String: "SELECT nextval('locked')"}}
 	for range 5 {

@@ -14,6 +14,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -42,7 +43,7 @@ type ownSetting struct {
 func ownSettings(t *testing.T, server *seqdserver.Server) (list []ownSetting) {
 	t.Helper()
 
-	rows, err := connectTo(t, server, "postgres").Query(t.Context(), `SELECT name, CASE vartype
+	rows, err := sqltest.Connect(t, server.DSN()).Query(t.Context(), `SELECT name, CASE vartype
 			WHEN 'bool' THEN '{on,off}' WHEN 'enum' THEN enumvals
 			WHEN 'integer' THEN ARRAY[min_val, max_val, '0', '1'] WHEN 'real' THEN ARRAY[min_val, max_val, '0', '1'] END
 		FROM pg_settings WHERE name LIKE 'seqd.%' AND context IN ('user', 'superuser') ORDER BY name`)

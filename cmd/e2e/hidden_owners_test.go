@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -32,7 +33,7 @@ func TestTrialWithHiddenOwners(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.NeedsRoot)
 
-	p := startTrial(t, t.TempDir(), hideOwners(t)...)
+	p, _ := startTrial(t, t.TempDir(), hideOwners(t)...)
 	must.OK(t, p.Stop(syscall.SIGTERM, seqdserver.StopTimeout))
 
 	if strings.Contains(p.Tail(), "in a browser") {
@@ -50,7 +51,7 @@ func TestHiddenSocketOwners(t *testing.T) {
 
 	port := ports.AddrForTest(t)
 	first := m.serve(t, serversUser, "--cluster-listen", port, "--admin-listen", "127.0.0.1:0")
-	exec1(t, first.DSN(), "CREATE SEQUENCE s START 7")
+	sqltest.Run(t, first.DSN(), "CREATE SEQUENCE s START 7")
 
 	for _, args := range [][]string{{"backup", "file"}, {"health"}} {
 		args = append(args, "--node", port)
@@ -83,7 +84,7 @@ func TestHiddenSocketOwners(t *testing.T) {
 		Args:    []string{"--cluster-listen", ports.AddrForTest(t), "--join", port},
 		Prefix:  m.as(serversUser),
 	})
-	if got := exec1(t, second.DSN(), "SELECT nextval('s')"); got != "7" {
+	if got := sqltest.Run(t, second.DSN(), "SELECT nextval('s')").First(); got != "7" {
 		t.Errorf("the node that has joined returned %s, want 7", got)
 	}
 

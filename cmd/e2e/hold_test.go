@@ -17,6 +17,7 @@ import (
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -25,13 +26,13 @@ import (
 func wantOutcome(t *testing.T, dsn, sql, want string) {
 	t.Helper()
 
-	conn := pgserver.Connect(t, dsn).PgConn()
-	defer seqdserver.Disconnect(conn)
+	conn := sqltest.Connect(t, dsn)
+	defer seqdserver.Disconnect(conn.PgConn())
 
-	results, err := conn.Exec(t.Context(), sql).ReadAll()
+	rows, err := conn.TryRows(sql)
 	got := fmt.Sprint(err)
 	if err == nil {
-		got = fmt.Sprintf("%s", results[len(results)-1].Rows)
+		got = fmt.Sprint(rows)
 	}
 	if !strings.Contains(got, want) {
 		t.Errorf("%s\n got: %s\nwant: %s", sql, got, want)
@@ -40,7 +41,7 @@ func wantOutcome(t *testing.T, dsn, sql, want string) {
 
 func awaitLogged(t *testing.T, s *seqdserver.Server, text string) {
 	t.Helper()
-	seqdserver.Eventually(t, "the server logs "+text, func() bool { return strings.Contains(s.Tail(), text) })
+	sqltest.Eventually(t, "the server logs "+text, func() bool { return strings.Contains(s.Tail(), text) })
 }
 
 func TestHoldInCluster(t *testing.T) {
@@ -76,7 +77,7 @@ func TestHoldInCluster(t *testing.T) {
 	wantOutcome(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: copied}).DSN(), "SELECT nextval('s')", "is held")
 
 	// The operator sees this position, so no node may return an earlier value from its cache.
-	seen := queryColumn[int64](t, pgserver.Connect(t, c.DSN(0)), "SELECT last_value FROM cached")[0]
+	seen := sqltest.Column[int64](sqltest.Connect(t, c.DSN(0)), "SELECT last_value FROM cached")[0]
 	wantOutcome(t, c.DSN(1), "SELECT seqd.resume('s', skip => 500), seqd.resume('cached')", "[[t t]]")
 	for i := range c.Nodes {
 		wantOutcome(t, c.DSN(i), fmt.Sprint("SELECT nextval('s') > 500, nextval('cached') >= ", seen), "[[t t]]")
@@ -153,15 +154,10 @@ func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 	// The warning about the keys depends on the stored state, so it must survive a snapshot.
 	s = seqdserver.ForTest(t, seqdserver.Options{DataDir: data})
 	wantOutcome(t, s.DSN(), "SELECT nextval('s')", "is held")
-	config, err := pgconn.ParseConfig(s.DSN())
-	must.OK(t, err)
-	var warnings string
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings += n.Message }
-	conn, err := pgconn.ConnectConfig(t.Context(), config)
-	must.OK(t, err)
-	defer seqdserver.Disconnect(conn)
 
-	must.OK(t, conn.Exec(t.Context(), "SELECT seqd.resume('s')").Close())
+	var warnings string
+	conn := sqltest.Connect(t, s.DSN(), sqltest.OnNotice(func(n *pgconn.Notice) { warnings += n.Message }))
+	conn.Exec("SELECT seqd.resume('s')")
 	if !strings.Contains(warnings, "none has been loaded") {
 		t.Errorf("resuming the keys gave the warnings %q", warnings)
 	}

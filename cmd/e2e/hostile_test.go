@@ -1,15 +1,14 @@
 package e2e
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/must"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 const (
@@ -115,26 +114,14 @@ func TestHostileInput(t *testing.T) {
 // longer works afterward.
 func outcome(t *testing.T, addr, sql string) string {
 	dsn := "postgres://postgres@" + addr + "/postgres?sslmode=disable"
-	conn, err := pgconn.Connect(t.Context(), dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close(t.Context())
+	conn := sqltest.Connect(t, dsn)
+	defer conn.Close()
 
-	_, err = conn.Exec(t.Context(), "BEGIN;"+sql).ReadAll()
-	out := "answered"
-
-	var pgErr *pgconn.PgError
-	if errors.As(err, &pgErr) {
-		out = pgErr.Code
-	} else if err != nil {
-		out = err.Error()
-	}
-
-	if _, err := conn.Exec(t.Context(), "ROLLBACK; SELECT 1").ReadAll(); err != nil {
+	out := cmp.Or(sqltest.Code(conn.TryExec("BEGIN;"+sql)), "answered")
+	if err := conn.TryExec("ROLLBACK; SELECT 1"); err != nil {
 		out += fmt.Sprintf(", and then %v", err)
 	}
-	if got := exec1(t, dsn, "SELECT 1"); got != "1" {
+	if got := sqltest.Run(t, dsn, "SELECT 1").First(); got != "1" {
 		out += ", and the server is gone"
 	}
 

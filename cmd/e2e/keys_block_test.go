@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine"
 	"seqd/engine/counters"
@@ -28,8 +28,7 @@ func TestKeyBlocks(t *testing.T) {
 	t.Parallel()
 
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: clusterNodes})
-	_, err := pgserver.Connect(t, c.DSN(0)).Exec(t.Context(), blockSetup)
-	must.OK(t, err)
+	sqltest.Connect(t, c.DSN(0)).Exec(blockSetup)
 
 	nodes := []string{c.DSN(0), c.DSN(1), c.DSN(2)}
 	t.Run("all nodes", func(t *testing.T) {
@@ -51,8 +50,7 @@ func TestKeyBlocksInPostgres(t *testing.T) {
 	t.Parallel()
 
 	dsn := postgresWithKeys(t).DSN("postgres")
-	_, err := pgserver.Connect(t, dsn).Exec(t.Context(), blockSetup)
-	must.OK(t, err)
+	sqltest.Connect(t, dsn).Exec(blockSetup)
 
 	competeForKey(t, []string{dsn}, 100, nil)
 }
@@ -68,7 +66,7 @@ func competeForKey(t *testing.T, dsns []string, largest int, fault func() error)
 	for _, dsn := range dsns {
 		for _, size := range []int{largest, 7} {
 			for _, withIDs := range []bool{false, true} {
-				conn := pgserver.Connect(t, dsn)
+				conn := sqltest.Connect(t, dsn)
 				clients = append(clients, &blockClient{conn: conn, key: key, size: size, withIDs: withIDs})
 			}
 		}
@@ -111,7 +109,7 @@ func competeForKey(t *testing.T, dsns []string, largest int, fault func() error)
 
 // blockClient is a session that allocates from one key.
 type blockClient struct {
-	conn    *pgx.Conn
+	conn    *sqltest.Conn
 	key     string
 	size    int     // Number of values in a block.
 	withIDs bool    // Whether the blocks have request IDs, which are of the maximum length.

@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/e2e/harness/tooltest"
 )
@@ -49,17 +50,16 @@ func numberInvoices(year, tenants, count int) string {
 
 // run executes statements that must succeed.
 func (c keyClient) run(statements ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	for _, sql := range statements {
-		_, err := c.Exec(c.t.Context(), sql).ReadAll()
-		must.OK(c.t, err)
+		c.Exec(sql)
 	}
 }
 
 // deleteOldRequests follows the manual as the sequence's owner, and checks that no counter changes.
 func (c keyClient) deleteOldRequests() {
-	c.t.Helper()
-	steps := readRequestDeletion(c.t)
+	c.T.Helper()
+	steps := readRequestDeletion(c.T)
 	before := c.outcome(countersDigest)
 
 	c.run("SET ROLE billing", steps.begin, steps.commit, "RESET ROLE")
@@ -185,8 +185,8 @@ func TestDeleteOldRequestsInterrupted(t *testing.T) {
 	steps := readRequestDeletion(t)
 
 	for name, interrupt := range map[string]func(operator keyClient, leader int){
-		"cancel":     func(operator keyClient, _ int) { must.OK(t, operator.CancelRequest(t.Context())) },
-		"disconnect": func(operator keyClient, _ int) { must.OK(t, operator.Conn().Close()) },
+		"cancel":     func(operator keyClient, _ int) { must.OK(t, operator.PgConn().CancelRequest(t.Context())) },
+		"disconnect": func(operator keyClient, _ int) { must.OK(t, operator.PgConn().Conn().Close()) },
 		"failover": func(_ keyClient, leader int) {
 			must.OK(t, cluster.Kill9(leader))
 			must.OK(t, cluster.Restart(leader))
@@ -212,7 +212,7 @@ func TestDeleteOldRequestsInterrupted(t *testing.T) {
 
 		interrupt(operator, leader)
 		outcome := <-committed
-		seqdserver.Eventually(t, "all nodes to catch up", func() bool { return cluster.AwaitApplied() == nil })
+		sqltest.Eventually(t, "all nodes to catch up", func() bool { return cluster.AwaitApplied() == nil })
 
 		for _, node := range cluster.Nodes {
 			connectKeys(t, node).await(countersDigest, before)
@@ -256,7 +256,7 @@ func TestDeleteOldRequestsThenAdvance(t *testing.T) {
 	ids.Exec("SELECT nextvals('invoices', '{t0/2026,t0/2026}', '{a,b}')")
 
 	for _, want := range []string{"b", ""} {
-		if got := exec1(t, shop.DSN(), steps.check); got != want {
+		if got := sqltest.Run(t, shop.DSN(), steps.check).First(); got != want {
 			t.Errorf("step 2 lists %q, want %q", got, want)
 		}
 		shop.Exec("UPDATE documents SET number = 2 WHERE id = 'b'")

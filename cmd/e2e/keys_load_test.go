@@ -11,21 +11,16 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// keyClient is a session that checks the results of statements.
-type keyClient struct {
-	*pgconn.PgConn
-	t *testing.T
-}
+// keyClient is a session that loads and deletes keys, and compares results and errors as text.
+type keyClient struct{ *sqltest.Conn }
 
 func connectKeys(t *testing.T, s *seqdserver.Server) keyClient {
 	t.Helper()
-	conn, err := pgconn.Connect(t.Context(), s.DSN())
-	must.OK(t, err)
-	t.Cleanup(func() { _ = conn.Conn().Close() })
-	return keyClient{conn, t}
+	return keyClient{sqltest.Connect(t, s.DSN())}
 }
 
 func startKeys(t *testing.T, args ...string) (*seqdserver.Server, keyClient) {
@@ -38,11 +33,11 @@ func startKeys(t *testing.T, args ...string) (*seqdserver.Server, keyClient) {
 
 // outcome returns the rows of the last statement, or the error with its detail and hint.
 func (c keyClient) outcome(sql string) string {
-	results, err := c.Exec(c.t.Context(), sql).ReadAll()
+	rows, err := c.TryRows(sql)
 	if err != nil {
 		return keyError(err)
 	}
-	return fmt.Sprintf("%s", results[len(results)-1].Rows)
+	return fmt.Sprint(rows)
 }
 
 func keyError(err error) string {
@@ -53,14 +48,14 @@ func keyError(err error) string {
 }
 
 func (c keyClient) expect(sql, want string) {
-	c.t.Helper()
+	c.T.Helper()
 	if got := c.outcome(sql); !strings.Contains(got, want) {
-		c.t.Fatalf("%s\n got: %s\nwant: %s", sql, got, want)
+		c.T.Fatalf("%s\n got: %s\nwant: %s", sql, got, want)
 	}
 }
 
 func (c keyClient) await(sql, want string) {
-	c.t.Helper()
+	c.T.Helper()
 	for deadline := time.Now().Add(30 * time.Second); c.outcome(sql) != want && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -75,7 +70,7 @@ func (c keyClient) start(sql string) <-chan string {
 }
 
 func (c keyClient) load(rows io.Reader) string {
-	_, err := c.CopyFrom(c.t.Context(), rows, "COPY public.sequence_keys (sequence, key, last_value) FROM stdin")
+	_, err := c.PgConn().CopyFrom(c.T.Context(), rows, "COPY public.sequence_keys (sequence, key, last_value) FROM stdin")
 	return keyError(err)
 }
 
@@ -153,7 +148,7 @@ func TestCrashDuringLoadSuspendsKeys(t *testing.T) {
 
 // suspend suspends all sequences with a failed load.
 func (c keyClient) suspend() {
-	c.t.Helper()
+	c.T.Helper()
 	c.expect(dumpMode, "[]")
 	c.expect("INSERT INTO sequence_keys VALUES ('s', 'a', NULL)", "23502")
 	c.expect("RESET ALL", "[]")

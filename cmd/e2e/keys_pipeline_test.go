@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"seqd/cmd/e2e/harness/must"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -43,12 +43,11 @@ func TestPipelinedKeysEqualSingleCalls(t *testing.T) {
 }
 
 // newKeyCaller starts a server, and returns a session that has no privileges on one of three sequences.
-func newKeyCaller(t *testing.T) *pgx.Conn {
-	conn := pgserver.Connect(t, seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 1}).DSN(0))
-	_, err := conn.Exec(t.Context(), `CREATE EXTENSION seqd_keys;
+func newKeyCaller(t *testing.T) *sqltest.Conn {
+	conn := sqltest.Connect(t, seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 1}).DSN(0))
+	conn.Exec(`CREATE EXTENSION seqd_keys;
 		CREATE SEQUENCE large; CREATE SEQUENCE small MAXVALUE 2; CREATE SEQUENCE forbidden;
 		CREATE ROLE app; GRANT USAGE ON large, small TO app; SET ROLE app`)
-	must.OK(t, err)
 
 	return conn
 }
@@ -71,7 +70,7 @@ func randomKeyedCalls(rng *rand.Rand) []*pgx.QueuedQuery {
 }
 
 // sendKeyedCalls sends pipelines of the given depth. It returns the values before the first error, and its SQLSTATE.
-func sendKeyedCalls(t *testing.T, conn *pgx.Conn, calls []*pgx.QueuedQuery, depth int) (values []int64, code string) {
+func sendKeyedCalls(t *testing.T, conn *sqltest.Conn, calls []*pgx.QueuedQuery, depth int) (values []int64, code string) {
 	collect := func(row pgx.Row) error {
 		var value int64
 		if err := row.Scan(&value); err != nil {

@@ -8,13 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"seqd/cmd/e2e/harness/manual"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // keysStatements returns the statements in the SQL blocks of a section of docs/keys.md.
@@ -23,15 +22,6 @@ func keysStatements(t *testing.T, heading string) (statements []string) {
 		statements = append(statements, m[1])
 	}
 	return statements
-}
-
-// queryColumn returns the only column of a statement's result.
-func queryColumn[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) []T {
-	t.Helper()
-	rows, _ := conn.Query(t.Context(), sql, args...)
-	values, err := pgx.CollectRows(rows, pgx.RowTo[T])
-	must.OK(t, err)
-	return values
 }
 
 // rebuildGaplessNumbers runs the commands of the manual of 0.5.0, which end by resuming the sequences.
@@ -51,45 +41,39 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	normal := keysStatements(t, "Gapless numbers")
 	table, create, allocate, store := normal[0], normal[1], normal[2], normal[3]
 	shop := postgresWithKeys(t).DSN("postgres")
-	app := pgserver.Connect(t, shop)
+	app := sqltest.Connect(t, shop)
 	node := ports.AddrForTest(t)
-	seqd := pgserver.Connect(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
-
-	exec := func(conn *pgx.Conn, sql string, args ...any) {
-		t.Helper()
-		_, err := conn.Exec(t.Context(), sql, args...)
-		must.OK(t, err)
-	}
+	seqd := sqltest.Connect(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}}).DSN())
 
 	keyOf := func(id string) string { return map[bool]string{true: "kept", false: "lost"}[id < "x"] }
-	number := func(id string) int64 { return queryColumn[int64](t, seqd, allocate, keyOf(id), id)[0] }
+	number := func(id string) int64 { return sqltest.Column[int64](seqd, allocate, keyOf(id), id)[0] }
 
-	exec(seqd, "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE plain")
-	exec(app, table)
+	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000; CREATE SEQUENCE plain")
+	app.Exec(table)
 	ids := []string{"a", "b", "c", "d", "e", "f", "g", "h", "x", "y"}
 	for _, id := range ids {
-		exec(app, create, id, keyOf(id))
+		app.Exec(create, id, keyOf(id))
 	}
 
 	// Document a never calls seqd. The workers of c, f, h and x fail before they store their numbers.
-	exec(app, store, number("b"), "b")
+	app.Exec(store, number("b"), "b")
 	number("c")
-	exec(app, store, number("d"), "d")
+	app.Exec(store, number("d"), "d")
 	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
 	seqdserver.RunForTest(t, "backup", backup, "--node", node)
-	exec(app, store, number("e"), "e")
+	app.Exec(store, number("e"), "e")
 	number("f")
-	exec(app, store, number("g"), "g")
+	app.Exec(store, number("g"), "g")
 	number("h")
 	number("x")
-	exec(app, store, number("y"), "y")
+	app.Exec(store, number("y"), "y")
 	seqdserver.RunForTest(t, "restore", backup, "--data-dir", restored)
 	dsn := seqdserver.ForTest(t, seqdserver.Options{DataDir: restored, Args: []string{"--cluster-listen", "off"}}).DSN()
-	seqd = pgserver.Connect(t, dsn)
+	seqd = sqltest.Connect(t, dsn)
 
 	// A sequence without keys is listed too. Its hint must say that calls without a key work.
-	exec(seqd, "SELECT nextval('plain')")
-	hints := queryColumn[string](t, seqd, "SELECT hint FROM seqd.suspended_sequences WHERE sequencename = 'plain'")
+	seqd.Exec("SELECT nextval('plain')")
+	hints := sqltest.Column[string](seqd, "SELECT hint FROM seqd.suspended_sequences WHERE sequencename = 'plain'")
 	if !strings.Contains(fmt.Sprint(hints), "Calls without a key are not affected") {
 		t.Errorf("hints for a sequence without keys: %q", hints)
 	}
@@ -100,8 +84,8 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	var got []int64
 	for _, id := range ids {
 		n := number(id)
-		exec(app, store, n, id)
-		if stored := queryColumn[int64](t, app, numberOf, id)[0]; stored != n {
+		app.Exec(store, n, id)
+		if stored := sqltest.Column[int64](app, numberOf, id)[0]; stored != n {
 			t.Errorf("document %s has the number %d, but its retry returns %d", id, stored, n)
 		}
 		got = append(got, n)

@@ -14,6 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -135,11 +136,10 @@ func TestGaplessNumbers(t *testing.T) {
 
 	pgserver.Require(t)
 	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off"}})
-	seqd := pgserver.Connect(t, s.DSN())
-	_, err := seqd.Exec(t.Context(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = '30d')")
-	must.OK(t, err)
+	seqd := sqltest.Connect(t, s.DSN())
+	seqd.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE invoices START 1000 WITH (retain = '30d')")
 	pg := postgresWithKeys(t)
-	application := pgserver.Connect(t, pg.DSN("postgres"))
+	application := sqltest.Connect(t, pg.DSN("postgres"))
 	numberDocuments(t, application, seqd)
 
 	_, port, _ := net.SplitHostPort(pg.Addr())
@@ -159,27 +159,21 @@ func TestGaplessNumbers(t *testing.T) {
 }
 
 // numberDocuments follows the page's procedure for gapless numbers. Its workers fail after each step in turn.
-func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
+func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
 	steps := keysStatements(t, "Gapless numbers")
 	table, create, allocate, record, unnumbered := steps[0], steps[1], steps[2], steps[3], steps[4]
 
-	exec := func(sql string, args ...any) {
-		_, err := application.Exec(t.Context(), sql, args...)
-		must.OK(t, err)
-	}
-
 	number := func(id, key string, store bool) {
-		var n int64
-		must.OK(t, seqd.QueryRow(t.Context(), allocate, key, id).Scan(&n))
+		n := sqltest.Value[int64](seqd, allocate, key, id)
 		if store {
-			exec(record, n, id)
+			application.Exec(record, n, id)
 		}
 	}
 
-	exec(table)
+	application.Exec(table)
 	for i := range 12 {
 		id, key := fmt.Sprint("document ", i), fmt.Sprint("tenant ", i%2)
-		exec(create, id, key)
+		application.Exec(create, id, key)
 		if i%3 > 0 {
 			number(id, key, i%3 == 2)
 		}
@@ -193,8 +187,7 @@ func numberDocuments(t *testing.T, application, seqd *pgx.Conn) {
 		number(d.ID, d.Key, true)
 	}
 
-	var numbers string
-	must.OK(t, application.QueryRow(t.Context(), "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents").Scan(&numbers))
+	numbers := sqltest.Value[string](application, "SELECT string_agg((number - 1000)::text, '' ORDER BY number_key, number) FROM documents")
 	if numbers != "012345012345" {
 		t.Errorf("the document numbers, as offsets from START, are %s, want 012345012345", numbers)
 	}
@@ -206,10 +199,10 @@ func TestKeyChangesAreBounded(t *testing.T) {
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--table-memory", "1MiB", "--statement-memory", "1MiB"}})
-	conn := pgserver.Connect(t, server.DSN())
+	conn := sqltest.Connect(t, server.DSN())
 	run := func(sql, want string) {
 		t.Helper()
-		if tag, err := conn.Exec(t.Context(), sql); !strings.Contains(fmt.Sprint(tag, err), want) {
+		if tag, err := conn.Conn.Exec(t.Context(), sql); !strings.Contains(fmt.Sprint(tag, err), want) {
 			t.Fatalf("%s: %v, %v; want %s", sql, tag, err, want)
 		}
 	}

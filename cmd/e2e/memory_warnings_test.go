@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -15,7 +15,7 @@ func healthWarnings(t *testing.T, addr string) string {
 	t.Helper()
 
 	var warnings strings.Builder
-	seqdserver.Eventually(t, "a healthy cluster", func() bool {
+	sqltest.Eventually(t, "a healthy cluster", func() bool {
 		warnings.Reset()
 		cmd := seqdserver.Cmd(t.Context(), "health", "--node", addr)
 		cmd.Stderr = &warnings
@@ -38,25 +38,21 @@ func TestMemoryWarnings(t *testing.T) {
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Args: []string{
 		"--key-memory=1MiB", "--table-memory=1MiB", "--catalog-memory=1MiB", "--admin-listen=127.0.0.1:0",
 	}})
-	conn := connectTo(t, c.Nodes[0], "postgres")
-	exec := func(sql string) {
-		_, err := conn.Exec(t.Context(), sql)
-		must.OK(t, err)
-	}
+	conn := sqltest.Connect(t, c.Nodes[0].DSN())
 
-	exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s WITH (retain = 'forever'); CREATE TABLE t (filler text)")
-	exec("SELECT nextvals('s', array_agg('k'::text), array_agg(lpad(g::text, 250))) FROM generate_series(1, 3200) g")
-	exec("INSERT INTO t VALUES (repeat('x', 900000))")
-	exec("CREATE SCHEMA unused; COMMENT ON SCHEMA unused IS '" + strings.Repeat("x", 900_000) + "'")
+	conn.Exec("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s WITH (retain = 'forever'); CREATE TABLE t (filler text)")
+	conn.Exec("SELECT nextvals('s', array_agg('k'::text), array_agg(lpad(g::text, 250))) FROM generate_series(1, 3200) g")
+	conn.Exec("INSERT INTO t VALUES (repeat('x', 900000))")
+	conn.Exec("CREATE SCHEMA unused; COMMENT ON SCHEMA unused IS '" + strings.Repeat("x", 900_000) + "'")
 
 	for _, kind := range []string{"key", "table", "catalog"} {
 		want := kind + " memory is nearly full"
 		for _, s := range c.Nodes {
-			seqdserver.Eventually(t, want, func() bool { return strings.Contains(s.Tail(), want) })
+			sqltest.Eventually(t, want, func() bool { return strings.Contains(s.Tail(), want) })
 		}
 	}
 
-	seqdserver.Eventually(t, "three warnings, each from three nodes", func() bool {
+	sqltest.Eventually(t, "three warnings, each from three nodes", func() bool {
 		warnings := healthWarnings(t, c.Peer(1))
 		return strings.Count(warnings, "\n") == 3 && strings.Count(warnings, `"node`) == 9
 	})
@@ -66,6 +62,6 @@ func TestMemoryWarnings(t *testing.T) {
 		t.Errorf("the status has no warnings: %v\n%s", err, out)
 	}
 
-	exec("DELETE FROM sequence_requests; DELETE FROM t; DROP SCHEMA unused")
-	seqdserver.Eventually(t, "no warnings", func() bool { return healthWarnings(t, c.Peer(1)) == "" })
+	conn.Exec("DELETE FROM sequence_requests; DELETE FROM t; DROP SCHEMA unused")
+	sqltest.Eventually(t, "no warnings", func() bool { return healthWarnings(t, c.Peer(1)) == "" })
 }

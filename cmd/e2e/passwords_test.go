@@ -10,6 +10,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
 )
@@ -20,7 +21,7 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 
 	const secret = "Hunter2"
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	must.OK(t, connectTo(t, server, "postgres").PgConn().Exec(t.Context(), `CREATE DATABASE "real&password=`+secret+`"`).Close())
+	sqltest.Connect(t, server.DSN()).Exec(`CREATE DATABASE "real&password=` + secret + `"`)
 	binary, err := seqdserver.Binary()
 	must.OK(t, err)
 	host, port, _ := strings.Cut(server.Addr(), ":")

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 )
 
@@ -30,16 +30,12 @@ func TestSecondClusterStops(t *testing.T) {
 	b := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", ports.AddrForTest(t), "--join", peer}})
 	must.OK(t, errors.Join(b.Kill9(), a.Kill9(), os.RemoveAll(first), a.Restart()))
 
-	conn, err := pgx.Connect(t.Context(), a.DSN())
-	must.OK(t, err)
-	defer conn.Close(context.Background())
-
-	_, err = conn.Exec(t.Context(), "CREATE SEQUENCE s CACHE 1000000; SELECT nextval('s')")
-	must.OK(t, err)
+	conn := sqltest.Connect(t, a.DSN())
+	conn.Exec("CREATE SEQUENCE s CACHE 1000000; SELECT nextval('s')")
 	must.OK(t, b.Restart())
 
 	const why = "address of a member of another cluster"
-	seqdserver.Eventually(t, "a rejected login", func() bool {
+	sqltest.Eventually(t, "a rejected login", func() bool {
 		c, err := pgx.Connect(t.Context(), a.DSN())
 		if err == nil {
 			_ = c.Close(t.Context())
@@ -47,7 +43,7 @@ func TestSecondClusterStops(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), why) && strings.Contains(err.Error(), "57P03")
 	})
 
-	_, err = conn.PgConn().ReceiveMessage(t.Context())
+	_, err := conn.PgConn().ReceiveMessage(t.Context())
 	if e := new(pgconn.PgError); !errors.As(err, &e) || !strings.Contains(e.Message, why) || !strings.Contains(e.Hint, "--join") {
 		t.Errorf("the session with cached values got %v, want an error that says why it was terminated", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // caller is a thread of a program that reaches the cluster by one route.
@@ -52,7 +53,7 @@ func (l *ledger) awaitIDs(t *testing.T, when string) {
 
 	const fresh = 4
 	since := time.Now()
-	must.OK(t, eventually(seqdserver.StartTimeout, func() error {
+	must.OK(t, sqltest.Retry(seqdserver.StartTimeout, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 
@@ -95,14 +96,4 @@ func (l *ledger) checkUnique(t *testing.T) {
 	if n := len(l.duplicates); n > 0 {
 		t.Errorf("%d duplicates, such as: %s", n, l.duplicates[0])
 	}
-}
-
-// eventually calls f until it succeeds or the timeout has passed, and returns its last error.
-func eventually(timeout time.Duration, f func() error) (err error) {
-	for elapsed := range seqdserver.Attempts() {
-		if err = f(); err == nil || elapsed > timeout {
-			break
-		}
-	}
-	return err
 }

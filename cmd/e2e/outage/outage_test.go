@@ -10,11 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"seqd/cmd/e2e/harness/faults"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/engine/sequence/history"
 )
@@ -151,7 +150,7 @@ func logSlowest(t *testing.T, calls []call, at timeline, killed []int) {
 // process would delay the clients.
 func awaitLeader(l *load, nodes []int) error {
 	return faults.Concurrently(nodes, func(node int) error {
-		return eventually(seqdserver.StartTimeout, func() error {
+		return sqltest.Retry(seqdserver.StartTimeout, func() error {
 			_, err := l.query(node, "SELECT nextval('strict_order')")
 			return err
 		})
@@ -168,12 +167,8 @@ func (f fault) startCluster(t *testing.T) *seqdserver.Cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), seqdserver.StartTimeout)
 	defer cancel()
 
-	conn, err := pgconn.Connect(ctx, c.DSN(0))
-	must.OK(t, err)
-	defer conn.Close(ctx)
-
-	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
-		"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label)).ReadAll()
+	_, err := sqltest.TryRun(ctx, c.DSN(0), fmt.Sprintf("CREATE SEQUENCE strict_order; CREATE SEQUENCE %s MAXVALUE %d; "+
+		"SECURITY LABEL FOR seqd ON SEQUENCE %[1]s IS '%[3]s'", sequenceName, sequence.Max, label))
 	must.OK(t, err)
 	return c
 }

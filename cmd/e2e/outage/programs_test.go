@@ -19,6 +19,7 @@ import (
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 	"seqd/cmd/e2e/harness/testenv"
 	"seqd/cmd/e2e/harness/testskip"
 	"seqd/cmd/seqd/tools/proc"
@@ -219,16 +220,14 @@ var thePostgres = pgserver.Shared(pgserver.Options{})
 
 // startColumnDefault calls the function that docs/postgresql-tools.md uses as a column default, until the test ends.
 func startColumnDefault(t *testing.T, r route, ids *ledger) {
-	conn := pgserver.Connect(t, thePostgres(t).DSN("postgres"))
+	conn := sqltest.Connect(t, thePostgres(t).DSN("postgres"))
 	database := "shop_" + strings.ToLower(r.name)
-	for _, sql := range []string{"DROP DATABASE IF EXISTS " + database + " WITH (FORCE)", "CREATE DATABASE " + database} {
-		_, err := conn.Exec(t.Context(), sql)
-		must.OK(t, err)
-	}
+	conn.Exec("DROP DATABASE IF EXISTS " + database + " WITH (FORCE)")
+	conn.Exec("CREATE DATABASE " + database)
 
-	conn = pgserver.Connect(t, thePostgres(t).DSN(database))
-	_, err := conn.Exec(t.Context(), r.adapt(seqdserver.Sources(t, manual.Path(t, "examples/sql/column_default.sql"))))
-	must.OK(t, err)
+	conn = sqltest.Connect(t, thePostgres(t).DSN(database))
+	conn.Exec(r.adapt(seqdserver.Sources(t, manual.Path(t, "examples/sql/column_default.sql"))))
+
 	who := caller{r.name, "dblink"}
 	ids.expect(who)
 	var running sync.WaitGroup

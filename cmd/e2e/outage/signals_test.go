@@ -26,6 +26,7 @@ import (
 	"seqd/cmd/e2e/harness/netlab"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // probeTimeout limits each question to a node. An answer that takes longer counts as none.
@@ -53,7 +54,7 @@ func (s *site) checkSignals(t *testing.T, failure *failure, timeout time.Duratio
 		}
 
 		for _, check := range checks {
-			if failed := eventually(timeout, func() error { return check(want) }); failed != nil {
+			if failed := sqltest.Retry(timeout, func() error { return check(want) }); failed != nil {
 				err = errors.Join(err, fmt.Errorf("%s, want %+v: %w", seqdserver.NodeID(node), want, failed))
 			}
 		}
@@ -232,7 +233,7 @@ func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
 func (p prometheus) await(t *testing.T, query string) {
 	t.Helper()
 
-	must.OK(t, eventually(seqdserver.StartTimeout, func() error {
+	must.OK(t, sqltest.Retry(seqdserver.StartTimeout, func() error {
 		_, body, err := get(&http.Transport{DisableKeepAlives: true}, string(p)+"/api/v1/query?query="+url.QueryEscape(query))
 		if !strings.Contains(body, `"value":`) {
 			return fmt.Errorf("no result from Prometheus for %s: error %v, response %s", query, err, body)

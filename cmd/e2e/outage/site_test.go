@@ -17,9 +17,9 @@ import (
 	"seqd/cmd/e2e/harness/mount"
 	"seqd/cmd/e2e/harness/must"
 	"seqd/cmd/e2e/harness/netlab"
-	"seqd/cmd/e2e/harness/pgserver"
 	"seqd/cmd/e2e/harness/ports"
 	"seqd/cmd/e2e/harness/seqdserver"
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // The ports of a node in its network namespace.
@@ -70,11 +70,9 @@ func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 	}
 
 	s.Cluster, s.tlsFlags = seqdserver.ClusterForTest(t, o), o.CommandArgs
-	for _, step := range [][2]string{{"postgres", "CREATE DATABASE ids"}, {"ids", manual.Code(t, applicationsPage, "Preparing the sequence")[0]}} {
-		conn := pgserver.Connect(t, "postgres://postgres@"+s.Nodes[0].Addr()+"/"+step[0])
-		_, err := conn.Exec(t.Context(), step[1])
-		must.OK(t, errors.Join(err, conn.Close(t.Context())))
-	}
+	url := "postgres://postgres@" + s.Nodes[0].Addr()
+	sqltest.Run(t, url+"/postgres", "CREATE DATABASE ids")
+	sqltest.Run(t, url+"/ids", manual.Code(t, applicationsPage, "Preparing the sequence")[0])
 
 	leader, err := s.Leader()
 	must.OK(t, err)
