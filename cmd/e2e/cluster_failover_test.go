@@ -21,8 +21,8 @@ func TestFailoverTime(t *testing.T) {
 		}
 	}
 
-	x.judge(t)
-	median, longest := middle(x.sums[killLeader.name].silences)
+	x.check(t)
+	median, longest := medianAndMax(x.sums[killLeader.name].pauses)
 	fmt.Printf("failover after kill -9 of the leader: %d kills, median %v, max %v without service on the survivors (target: %s)\n",
 		kills, median, longest, pauseVerdict(median, failoverTarget))
 

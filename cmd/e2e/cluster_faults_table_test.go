@@ -30,7 +30,7 @@ func (x *faultTest) table(faults []fault) string {
 			codes = []string{"none"}
 		}
 
-		median, longest := middle(s.silences)
+		median, longest := medianAndMax(s.pauses)
 		target := "-"
 		if f.target > 0 && x.local {
 			target = pauseVerdict(median, f.target)
@@ -52,8 +52,8 @@ func pauseVerdict(median, target time.Duration) string {
 	return fmt.Sprintf("median at most %v: met", target)
 }
 
-// middle returns the median and the maximum.
-func middle(times []time.Duration) (median, longest time.Duration) {
+// medianAndMax returns the median and the maximum.
+func medianAndMax(times []time.Duration) (median, longest time.Duration) {
 	sorted := slices.Sorted(slices.Values(times))
 	return sorted[len(sorted)/2].Round(time.Millisecond), sorted[len(sorted)-1].Round(time.Millisecond)
 }

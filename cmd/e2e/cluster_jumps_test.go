@@ -29,18 +29,18 @@ const (
 
 func newJumps() *jumps { return &jumps{unknown: map[int64]bool{}, seen: map[int64]bool{}} }
 
-// jump calls setval if m is the first member of the crew, and nextval otherwise.
-func (m *crewMember) jump(conn *pgx.Conn) {
+// jump calls setval if this is the first client, and nextval otherwise.
+func (client *loadClient) jump(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 
-	j, began := m.crew.jumps, m.crew.now()
-	if m == m.crew.members[0] {
+	j, began := client.load.jumps, client.load.now()
+	if client == client.load.clients[0] {
 		n := j.begin()
 		_, err := conn.Exec(ctx, "SELECT setval($1, $2)", jumpSequence, n*jumpBy)
-		j.ended(n, err, [2]time.Duration{began, m.crew.now()})
+		j.ended(n, err, [2]time.Duration{began, client.load.now()})
 		if err != nil {
-			m.fail(began, err)
+			client.fail(began, err)
 		}
 		return
 	}
@@ -48,11 +48,11 @@ func (m *crewMember) jump(conn *pgx.Conn) {
 	before := j.returned()
 	var v int64
 	if err := conn.QueryRow(ctx, "SELECT nextval($1)", jumpSequence).Scan(&v); err != nil {
-		m.fail(began, err)
+		client.fail(began, err)
 		return
 	}
 
-	j.drawn(v, before, m, began)
+	j.checkValue(v, before, client, began)
 }
 
 func (j *jumps) begin() int64 {
@@ -80,15 +80,15 @@ func (j *jumps) returned() int64 {
 	return j.done
 }
 
-// drawn checks the value v. before is the latest jump that had succeeded when the value was requested.
-func (j *jumps) drawn(v, before int64, m *crewMember, began time.Duration) {
+// checkValue checks the value v. before is the latest jump that had succeeded when the value was requested.
+func (j *jumps) checkValue(v, before int64, client *loadClient, began time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
 	n := v / jumpBy
 	if n < before && !j.unknown[n] {
 		j.wrong = append(j.wrong, fmt.Sprintf("%s: session %d on node %d asked at %v and got %d at %v; setval %d, asked for at %v, had returned at %v", jumpSequence,
-			m.session, m.node+1, began, v, m.crew.now(), j.done*jumpBy, j.at[0], j.at[1]))
+			client.session, client.node+1, began, v, client.load.now(), j.done*jumpBy, j.at[0], j.at[1]))
 	}
 	if j.seen[v] {
 		j.wrong = append(j.wrong, fmt.Sprintf("%s: %d came twice", jumpSequence, v))
@@ -97,8 +97,8 @@ func (j *jumps) drawn(v, before int64, m *crewMember, began time.Duration) {
 	j.seen[v] = true
 }
 
-// judge returns the violations found since the previous call.
-func (j *jumps) judge() []string {
+// check returns the violations found since the previous call.
+func (j *jumps) check() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	wrong := j.wrong

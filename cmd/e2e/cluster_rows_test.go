@@ -26,8 +26,8 @@ func connectAll(t *testing.T, c *seqdserver.Cluster) (conns []*sqltest.Conn) {
 	return conns
 }
 
-// answers checks that a query returns the number want.
-func answers(t *testing.T, conn *sqltest.Conn, sql string, want int) {
+// wantNumber checks that a query returns the number want.
+func wantNumber(t *testing.T, conn *sqltest.Conn, sql string, want int) {
 	t.Helper()
 	if got := sqltest.Value[int](conn, sql); got != want {
 		t.Errorf("%s: got %d, want %d", sql, got, want)
@@ -46,7 +46,7 @@ func TestClusterRows(t *testing.T) {
 	// A read that starts after a commit sees that commit, on any node.
 	for n := range 30 {
 		on[n%3].Exec(fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", n, n%3))
-		answers(t, on[(n+1+n/15)%3], "SELECT count(*) FROM t", n+1)
+		wantNumber(t, on[(n+1+n/15)%3], "SELECT count(*) FROM t", n+1)
 	}
 
 	for i := range on {
@@ -57,7 +57,7 @@ func TestClusterRows(t *testing.T) {
 	on[2].Exec("DELETE FROM t WHERE id >= 20")
 
 	for i := range on {
-		answers(t, connectTo(t, c.Nodes[i], "branch"), "SELECT count(*) FROM t", 30)
+		wantNumber(t, connectTo(t, c.Nodes[i], "branch"), "SELECT count(*) FROM t", 30)
 	}
 
 	// Writers of one row wait for each other.
@@ -96,7 +96,7 @@ func TestClusterRows(t *testing.T) {
 		{"DELETE FROM x", "CREATE TABLE y (a int REFERENCES x (a)); INSERT INTO y VALUES (0)", "42830", "0"},
 	} {
 		on[0].Exec("CREATE TABLE x (a int); INSERT INTO x VALUES (0)")
-		answers(t, on[1], "SELECT count(*) FROM x", 1) // Reading rows makes the node catch up with the new table.
+		wantNumber(t, on[1], "SELECT count(*) FROM x", 1) // Reading rows makes the node catch up with the new table.
 		on[1].Exec("BEGIN; " + x.first)
 		var code string
 		wait.Go(func() { code = sqltest.Code(on[2].TryExec(x.second)) })
@@ -144,13 +144,13 @@ func TestClusterRowLocks(t *testing.T) {
 	must.OK(t, c.Resume(far))
 	on[far].WantCode("COMMIT", "40001")
 	second.WantCode("COMMIT", "40001")
-	answers(t, on[leader], "SELECT count(*) FROM p JOIN c USING (id) JOIN t USING (id)", 1)
+	wantNumber(t, on[leader], "SELECT count(*) FROM p JOIN c USING (id) JOIN t USING (id)", 1)
 
 	// Keep a transaction open for longer than the leader keeps the locks of an unresponsive node.
 	on[far].Exec("BEGIN; DELETE FROM p WHERE id = 2")
 	for range 10 {
 		time.Sleep(time.Second)
-		answers(t, on[far], "SELECT count(*) FROM p", 2)
+		wantNumber(t, on[far], "SELECT count(*) FROM p", 2)
 	}
 
 	on[next].Exec("SET lock_timeout = '100ms'")
@@ -165,14 +165,14 @@ func TestClusterRowLocks(t *testing.T) {
 	on[next].WantCode("INSERT INTO c VALUES (2)", "23503")
 }
 
-// TestClusterRowFaults runs a rowGame while nodes crash, hang and transfer the leadership.
+// TestClusterRowFaults runs a rowWorkload while nodes crash, hang and transfer the leadership.
 func TestClusterRowFaults(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
 	c := startVotersWith(t, seqdserver.ClusterOptions{Nodes: clusterNodes, DataDir: t.TempDir()})
-	g := newRowGame(t, c.DSN(0), c.DSN(1), c.DSN(2))
-	for life, f := range []struct {
+	w := newRowWorkload(t, c.DSN(0), c.DSN(1), c.DSN(2))
+	for roundNumber, f := range []struct {
 		faults.Fault
 		duration time.Duration
 	}{
@@ -187,19 +187,19 @@ func TestClusterRowFaults(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(context.Background())
 		var all sync.WaitGroup
-		all.Go(func() { g.play(ctx, life) })
-		g.await(t, 5)
+		all.Go(func() { w.run(ctx, roundNumber) })
+		w.await(t, 5)
 
 		err = f.Inject(c, roles)
 		time.Sleep(f.duration)
 		err = errors.Join(err, f.Heal(c, roles))
 
-		g.await(t, 5)
+		w.await(t, 5)
 		cancel()
 		all.Wait()
 		must.OK(t, err)
 		must.OK(t, c.AwaitVoters())
 	}
 
-	g.judge(t)
+	w.check(t)
 }

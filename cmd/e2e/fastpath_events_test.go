@@ -23,76 +23,76 @@ import (
 	"seqd/cmd/e2e/harness/testskip"
 )
 
-// hotEvents lists events that can happen to sessions that have been calling nextval repeatedly. Each client's responses
+// fastPathEvents lists events that can happen to sessions that have been calling nextval repeatedly. Each client's responses
 // must contain mark, so that the test cannot pass if both servers miss the event.
-var hotEvents = []struct {
+var fastPathEvents = []struct {
 	name, mark string
-	play       func(*crowd)
+	run        func(*clientGroup)
 }{
-	{"COPY", "COPY 2", func(c *crowd) {
+	{"COPY", "COPY 2", func(c *clientGroup) {
 		c.exchange(c.around(&pgproto3.Query{String: "COPY t FROM STDIN"}, &pgproto3.CopyData{Data: []byte("1\n2\n")}, &pgproto3.CopyDone{}))
 		c.exchange(c.around(&pgproto3.Query{String: "COPY (SELECT lastval()) TO STDOUT"}))
 		c.exchange(c.around(&pgproto3.Query{String: "COPY t FROM STDIN"}, &pgproto3.CopyFail{Message: "no"}))
 	}},
-	{"pg_stat_activity", "idle", func(c *crowd) {
-		for _, m := range c.members {
-			m.heard = append(m.heard, sqltest.Value[string](c.other, "SELECT (state, query, xact_start IS NULL)::text FROM pg_stat_activity WHERE pid = $1", m.PID())...)
+	{"pg_stat_activity", "idle", func(c *clientGroup) {
+		for _, m := range c.clients {
+			m.received = append(m.received, sqltest.Value[string](c.other, "SELECT (state, query, xact_start IS NULL)::text FROM pg_stat_activity WHERE pid = $1", m.PID())...)
 		}
 	}},
-	{"half-closed", "EOF", func(c *crowd) {
-		c.send(habit)
+	{"half-closed", "EOF", func(c *clientGroup) {
+		c.send(request)
 		c.closeWrite()
-		c.hear()
-		c.hearTheEnd()
+		c.receive()
+		c.receiveUntilClosed()
 	}},
-	{"late readers", "SELECT 1500", func(c *crowd) {
+	{"late readers", "SELECT 1500", func(c *clientGroup) {
 		for range 200 { // Overflow the socket buffers with responses that the event loop sends itself.
-			c.send(func(m *member) roundTrip {
-				return roundTrip{&pgproto3.Query{String: m.draw + " FROM generate_series(1, 1500)"}}
+			c.send(func(m *groupClient) roundTrip {
+				return roundTrip{&pgproto3.Query{String: m.nextval + " FROM generate_series(1, 1500)"}}
 			})
 			time.Sleep(time.Millisecond)
 		}
-		c.exchange(habit)
+		c.exchange(request)
 	}},
-	{"cancel", "C57014", func(c *crowd) {
+	{"cancel", "C57014", func(c *clientGroup) {
 		c.block()
-		for _, m := range c.members {
+		for _, m := range c.clients {
 			must.OK(c.t, m.CancelRequest(c.t.Context()))
 		}
-		c.hear()
-		c.renew()
-		c.exchange(habit)
+		c.receive()
+		c.recreate()
+		c.exchange(request)
 	}},
-	{"input while waiting", "SELECT 1", func(c *crowd) {
+	{"input while waiting", "SELECT 1", func(c *clientGroup) {
 		c.block()
 		c.send(c.around(&pgproto3.Query{String: "SELECT lastval()"}))
 		c.other.Exec("COMMIT")
-		c.hear()
+		c.receive()
 	}},
-	{"half-closed while waiting", "EOF", func(c *crowd) {
+	{"half-closed while waiting", "EOF", func(c *clientGroup) {
 		c.block()
 		c.closeWrite()
 		c.other.Exec("COMMIT")
-		c.hear()
-		c.hearTheEnd()
+		c.receive()
+		c.receiveUntilClosed()
 	}},
-	{"lock_timeout", "C55P03", func(c *crowd) {
+	{"lock_timeout", "C55P03", func(c *clientGroup) {
 		c.lock()
-		c.exchange(func(*member) roundTrip { return roundTrip{&pgproto3.Query{String: "SET lock_timeout = 20"}} })
-		c.exchange(habit)
+		c.exchange(func(*groupClient) roundTrip { return roundTrip{&pgproto3.Query{String: "SET lock_timeout = 20"}} })
+		c.exchange(request)
 	}},
-	{"idle timeouts", "connection due to idle", func(c *crowd) {
+	{"idle timeouts", "connection due to idle", func(c *clientGroup) {
 		c.send(c.around(&pgproto3.Query{String: "SET idle_session_timeout = 500; SET idle_in_transaction_session_timeout = 500"}))
-		c.hearTheEnd()
+		c.receiveUntilClosed()
 	}},
-	{"terminated while idle", "C57P01", (*crowd).terminate},
-	{"terminated while waiting", "C57P01", func(c *crowd) {
+	{"terminated while idle", "C57P01", (*clientGroup).terminate},
+	{"terminated while waiting", "C57P01", func(c *clientGroup) {
 		c.block()
 		c.terminate()
 	}},
-	{"shutdown", "C57P01", func(c *crowd) {
+	{"shutdown", "C57P01", func(c *clientGroup) {
 		must.OK(c.t, c.server.Stop())
-		c.hearTheEnd()
+		c.receiveUntilClosed()
 	}},
 }
 
@@ -104,7 +104,7 @@ func TestFastPathEvents(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	args := tlsFlags(t)
-	general := seqdserver.ForTest(t, seqdserver.Options{Args: args})
+	slow := seqdserver.ForTest(t, seqdserver.Options{Args: args})
 
 	nodes := map[string]*seqdserver.Server{
 		"durable":     seqdserver.ForTest(t, seqdserver.Options{Args: args, DataDir: t.TempDir()}),
@@ -120,18 +120,18 @@ func TestFastPathEvents(t *testing.T) {
 		}
 	}
 
-	for _, event := range hotEvents {
+	for _, event := range fastPathEvents {
 		t.Run(event.name, func(t *testing.T) {
-			want := gather(t, general, "1h")
-			event.play(want)
+			want := connectGroup(t, slow, "1h")
+			event.run(want)
 
 			for kind, node := range nodes {
-				got := gather(t, node, "0")
-				event.play(got)
-				for i, m := range got.members {
-					sameAnswers(t, kind+", "+m.sequence, m.heard, want.members[i].heard)
-					if !strings.Contains(string(m.heard), event.mark) {
-						t.Errorf("%s, %s: want %q in the responses, got %.2000q", kind, m.sequence, event.mark, m.heard)
+				got := connectGroup(t, node, "0")
+				event.run(got)
+				for i, m := range got.clients {
+					wantSameResponses(t, kind+", "+m.sequence, m.received, want.clients[i].received)
+					if !strings.Contains(string(m.received), event.mark) {
+						t.Errorf("%s, %s: want %q in the responses, got %.2000q", kind, m.sequence, event.mark, m.received)
 					}
 				}
 			}
@@ -147,51 +147,51 @@ func tlsFlags(t *testing.T) []string {
 	return []string{"--tls-cert", filepath.Join(dir, "server.pem"), "--tls-key", filepath.Join(dir, "server.key")}
 }
 
-// crowd is a group of clients that all send their requests before any of them reads, so that an event loop handles
+// clientGroup is a group of clients that all send their requests before any of them reads, so that an event loop handles
 // several clients in one iteration.
-type crowd struct {
+type clientGroup struct {
 	t       *testing.T
 	server  *seqdserver.Server
 	other   *sqltest.Conn // A separate session that triggers the events.
-	members []*member
+	clients []*groupClient
 }
 
-// member is a client that calls nextval on its own sequence, always with the same messages (its habit).
-type member struct {
+// groupClient is a client that calls nextval on its own sequence, always with the same messages.
+type groupClient struct {
 	*pgconn.PgConn
-	sequence, draw string
-	habit          roundTrip
-	inBlock        bool
-	answers        *bufio.Reader
-	owed           int // Number of ReadyForQuery messages still expected.
-	heard          []byte
+	sequence, nextval string
+	request           roundTrip
+	inBlock           bool
+	answers           *bufio.Reader
+	pending           int // Number of ReadyForQuery messages still expected.
+	received          []byte
 }
 
-func habit(m *member) roundTrip { return m.habit }
+func request(m *groupClient) roundTrip { return m.request }
 
-// gather connects a crowd, and repeats each client's habit until its session can use the fast path. timeout is the
+// connectGroup connects a clientGroup, and repeats each client's request until its session can use the fast path. timeout is the
 // transaction_timeout of the sessions; a value other than 0 disables the fast path.
-func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
-	c := &crowd{t: t, server: server, other: sqltest.Connect(t, server.DSN())}
+func connectGroup(t *testing.T, server *seqdserver.Server, timeout string) *clientGroup {
+	c := &clientGroup{t: t, server: server, other: sqltest.Connect(t, server.DSN())}
 	unit := roundTrip{&pgproto3.Bind{PreparedStatement: "draw"}, &pgproto3.Execute{}}
 	for _, mode := range []string{"disable", "require"} {
 		for _, way := range []string{"simple", "prepared", "pipeline", "block"} {
 			conn := sqltest.Connect(t, "postgres://postgres@"+server.Addr()+"/postgres?sslmode="+mode+"&transaction_timeout="+timeout).PgConn()
 			must.OK(t, conn.SyncConn(t.Context())) // Otherwise a pgconn goroutine may still be reading.
-			m := &member{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
-			m.draw = "SELECT nextval('" + m.sequence + "')"
-			m.habit = roundTrip{&pgproto3.Query{String: m.draw}}
+			m := &groupClient{PgConn: conn, sequence: way + "_ssl_" + mode, answers: bufio.NewReader(conn.Conn()), inBlock: way == "block"}
+			m.nextval = "SELECT nextval('" + m.sequence + "')"
+			m.request = roundTrip{&pgproto3.Query{String: m.nextval}}
 			if units := map[string]int{"prepared": 1, "pipeline": 5}[way]; units > 0 {
-				m.habit = append(slices.Repeat(unit, units), &pgproto3.Sync{})
+				m.request = append(slices.Repeat(unit, units), &pgproto3.Sync{})
 			}
 
-			c.members = append(c.members, m)
+			c.clients = append(c.clients, m)
 		}
 	}
 
-	c.renew()
-	c.exchange(func(m *member) roundTrip {
-		trip := roundTrip{&pgproto3.Parse{Name: "draw", Query: m.draw}, &pgproto3.Sync{}}
+	c.recreate()
+	c.exchange(func(m *groupClient) roundTrip {
+		trip := roundTrip{&pgproto3.Parse{Name: "draw", Query: m.nextval}, &pgproto3.Sync{}}
 		if m.inBlock { // Repeat BEGIN, so that the fast path handles the last one.
 			for _, sql := range []string{"BEGIN", "COMMIT", "BEGIN", "COMMIT", "BEGIN"} {
 				trip = append(trip, &pgproto3.Query{String: sql})
@@ -201,24 +201,24 @@ func gather(t *testing.T, server *seqdserver.Server, timeout string) *crowd {
 	})
 
 	for range 5 {
-		c.exchange(habit)
+		c.exchange(request)
 	}
 
 	return c
 }
 
-// around returns a round trip that sends the messages between two repetitions of a member's habit.
-func (*crowd) around(messages ...pgproto3.FrontendMessage) func(*member) roundTrip {
-	return func(m *member) roundTrip { return slices.Concat(m.habit, messages, m.habit) }
+// around returns a round trip that sends the messages between two repetitions of a client's request.
+func (*clientGroup) around(messages ...pgproto3.FrontendMessage) func(*groupClient) roundTrip {
+	return func(m *groupClient) roundTrip { return slices.Concat(m.request, messages, m.request) }
 }
 
-func (c *crowd) exchange(trip func(*member) roundTrip) {
+func (c *clientGroup) exchange(trip func(*groupClient) roundTrip) {
 	c.send(trip)
-	c.hear()
+	c.receive()
 }
 
-func (c *crowd) send(trip func(*member) roundTrip) {
-	for _, m := range c.members {
+func (c *clientGroup) send(trip func(*groupClient) roundTrip) {
+	for _, m := range c.clients {
 		var out []byte
 		for _, message := range trip(m) {
 			var err error
@@ -226,7 +226,7 @@ func (c *crowd) send(trip func(*member) roundTrip) {
 			must.OK(c.t, err)
 			switch message.(type) {
 			case *pgproto3.Sync, *pgproto3.Query:
-				m.owed++
+				m.pending++
 			}
 		}
 
@@ -236,18 +236,18 @@ func (c *crowd) send(trip func(*member) roundTrip) {
 	}
 }
 
-// hear reads the responses to all requests sent so far.
-func (c *crowd) hear() {
-	for _, m := range c.members {
-		for m.owed > 0 {
+// receive reads the responses to all requests sent so far.
+func (c *clientGroup) receive() {
+	for _, m := range c.clients {
+		for m.pending > 0 {
 			head, err := m.answers.Peek(5)
 			if err == nil {
 				if head[0] == 'Z' {
-					m.owed--
+					m.pending--
 				}
-				at := len(m.heard)
-				m.heard = append(m.heard, make([]byte, 1+binary.BigEndian.Uint32(head[1:]))...)
-				_, err = io.ReadFull(m.answers, m.heard[at:])
+				at := len(m.received)
+				m.received = append(m.received, make([]byte, 1+binary.BigEndian.Uint32(head[1:]))...)
+				_, err = io.ReadFull(m.answers, m.received[at:])
 			}
 
 			if err != nil {
@@ -257,37 +257,37 @@ func (c *crowd) hear() {
 	}
 }
 
-// hearTheEnd reads until the server closes the connections.
-func (c *crowd) hearTheEnd() {
-	for _, m := range c.members {
+// receiveUntilClosed reads until the server closes the connections.
+func (c *clientGroup) receiveUntilClosed() {
+	for _, m := range c.clients {
 		rest, err := io.ReadAll(m.answers)
 		must.OK(c.t, err)
-		m.heard = append(append(m.heard, rest...), "EOF"...)
+		m.received = append(append(m.received, rest...), "EOF"...)
 	}
 }
 
-// each runs first, then format for each member's sequence, and then last.
-func (c *crowd) each(first, format, last string) {
-	for _, m := range c.members {
+// each runs first, then format for each client's sequence, and then last.
+func (c *clientGroup) each(first, format, last string) {
+	for _, m := range c.clients {
 		first += fmt.Sprintf(";"+format, m.sequence)
 	}
 	c.other.Exec(first + ";" + last)
 }
 
-// renew recreates the sequences, and commits the transaction that lock started, if there is one.
-func (c *crowd) renew() {
+// recreate recreates the sequences, and commits the transaction that lock started, if there is one.
+func (c *clientGroup) recreate() {
 	c.each("BEGIN; CREATE TABLE IF NOT EXISTS t (i int)", "DROP SEQUENCE IF EXISTS %[1]s; CREATE SEQUENCE %[1]s START 99999999980", "COMMIT")
 }
 
-// lock locks the members' sequences, so that their nextval calls wait.
-func (c *crowd) lock() { c.each("BEGIN", "ALTER SEQUENCE %s INCREMENT 2", "") }
+// lock locks the clients' sequences, so that their nextval calls wait.
+func (c *clientGroup) lock() { c.each("BEGIN", "ALTER SEQUENCE %s INCREMENT 2", "") }
 
-// block makes every member call nextval, and returns once all of them are waiting for a lock.
-func (c *crowd) block() {
+// block makes every client call nextval, and returns once all of them are waiting for a lock.
+func (c *clientGroup) block() {
 	c.lock()
-	c.send(habit)
+	c.send(request)
 
-	for _, m := range c.members {
+	for _, m := range c.clients {
 		shown := ""
 		for range seqdserver.Attempts() {
 			sqltest.Value[string](c.other, "SELECT pg_stat_clear_snapshot()::text")
@@ -297,22 +297,22 @@ func (c *crowd) block() {
 			}
 		}
 
-		if shown != m.draw {
-			c.t.Fatalf("want %s to wait for a lock, but the session's waiting query in pg_stat_activity is %q", m.draw, shown)
+		if shown != m.nextval {
+			c.t.Fatalf("want %s to wait for a lock, but the session's waiting query in pg_stat_activity is %q", m.nextval, shown)
 		}
 	}
 }
 
-func (c *crowd) terminate() {
-	for _, m := range c.members {
+func (c *clientGroup) terminate() {
+	for _, m := range c.clients {
 		sqltest.Value[string](c.other, "SELECT pg_terminate_backend($1)::text", m.PID())
 	}
-	c.hearTheEnd()
+	c.receiveUntilClosed()
 }
 
-// closeWrite shuts down the writing side of every member's socket.
-func (c *crowd) closeWrite() {
-	for _, m := range c.members {
+// closeWrite shuts down the writing side of every client's socket.
+func (c *clientGroup) closeWrite() {
+	for _, m := range c.clients {
 		socket := m.Conn()
 		if encrypted, ok := socket.(*tls.Conn); ok {
 			socket = encrypted.NetConn()

@@ -27,10 +27,10 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 	parked, slow := seqdserver.ForTest(t, options), seqdserver.ForTest(t, options)
 	own := ownSettings(t, slow)
 	for seed := range uint64(3) {
-		compareHot(t, seed, own, parked.Addr(), slow.Addr())
+		compareStreams(t, seed, own, parked.Addr(), slow.Addr())
 	}
 
-	compareQuick(t, 1, parked, slow)
+	compareReplays(t, 1, parked, slow)
 }
 
 // TestParkedAcrossLeaderChanges transfers the leadership and cancels statements while clients on all nodes are parked.

@@ -26,15 +26,15 @@ type roundTrip []pgproto3.FrontendMessage
 // Occasionally, another statement from the same or a different session runs between two round trips.
 func TestFastPathReplay(t *testing.T) {
 	t.Parallel()
-	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
-	compareQuick(t, testskip.Rounds(t, 2, 20), short, general)
+	fast, slow := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
+	compareReplays(t, testskip.Rounds(t, 2, 20), fast, slow)
 }
 
-func compareQuick(t *testing.T, seeds int, short, general *seqdserver.Server) {
+func compareReplays(t *testing.T, seeds int, fast, slow *seqdserver.Server) {
 	t.Helper()
 
 	for seed := range testskip.Seeds(t, seeds) {
-		a, b := quickAnswers(t, seed, short, "0"), quickAnswers(t, seed, general, "'1h'")
+		a, b := replayResponses(t, seed, fast, "0"), replayResponses(t, seed, slow, "'1h'")
 		for i := range a {
 			if a[i] != b[i] {
 				t.Fatalf("seed %d: the responses differ after\n%s\nfast path:\n%s\nslow path:\n%s", seed, strings.Join(a[max(0, i-4):i], "\n"), a[i], b[i])
@@ -43,9 +43,9 @@ func compareQuick(t *testing.T, seeds int, short, general *seqdserver.Server) {
 	}
 }
 
-// quickTrips returns the habits (series of round trips that a client repeats), and the round trips that can interrupt
+// replayTrips returns the patterns (series of round trips that a client repeats), and the round trips that can interrupt
 // them.
-func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
+func replayTrips() (patterns [][]roundTrip, interruptions []roundTrip) {
 	sync := roundTrip{&pgproto3.Sync{}}
 	query := func(sql string) roundTrip { return roundTrip{&pgproto3.Query{String: sql}} }
 
@@ -57,40 +57,40 @@ func quickTrips() (habits [][]roundTrip, odd []roundTrip) {
 	synced := func(parts ...roundTrip) roundTrip { return append(slices.Concat(parts...), sync...) }
 	for _, name := range []string{"a", "ring", "small"} {
 		text := "SELECT nextval('" + name + "')"
-		for _, draw := range []roundTrip{
+		for _, nextval := range []roundTrip{
 			query(text), synced(unit(name, 0)), slices.Repeat(query(text), 3),
 			synced(slices.Repeat(unit(name, 1), 7)), slices.Repeat(synced(unit(name, 0)), 4),
 			synced(unit(name, 0), synced(unit(name, 0)), unit(name, 0)), synced(unit(name, 0), unit("a", 0)),
 			synced(roundTrip{&pgproto3.Parse{Query: text}}, unit("", 0)),
 		} {
-			habits = append(habits, []roundTrip{draw}, []roundTrip{query("BEGIN"), draw, query("COMMIT")},
-				[]roundTrip{synced(unit("begin", 0)), draw, draw, synced(unit("rollback", 0)), draw})
+			patterns = append(patterns, []roundTrip{nextval}, []roundTrip{query("BEGIN"), nextval, query("COMMIT")},
+				[]roundTrip{synced(unit("begin", 0)), nextval, nextval, synced(unit("rollback", 0)), nextval})
 		}
 	}
 
-	draw := query("SELECT nextval('a')")
+	nextval := query("SELECT nextval('a')")
 
 	// The effects of these statements must end with their transaction.
 	for _, sql := range []string{"NOTIFY heard", "SET LOCAL search_path = x, public"} {
-		with := []roundTrip{query("BEGIN"), query(sql), draw, draw, synced(unit("commit", 0))}
-		habit := append(slices.Repeat(with, 2), query("BEGIN"), draw, query("COMMIT"))
-		habits = append(habits, habit, habit)
+		with := []roundTrip{query("BEGIN"), query(sql), nextval, nextval, synced(unit("commit", 0))}
+		pattern := append(slices.Repeat(with, 2), query("BEGIN"), nextval, query("COMMIT"))
+		patterns = append(patterns, pattern, pattern)
 	}
 
-	odd = []roundTrip{synced(roundTrip{&pgproto3.Execute{}}), synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}})}
+	interruptions = []roundTrip{synced(roundTrip{&pgproto3.Execute{}}), synced(roundTrip{&pgproto3.Describe{ObjectType: 'P'}})}
 	for _, sql := range []string{"BEGIN", "COMMIT", "ROLLBACK", "SELECT 1/0", "SELECT lastval()", "SELECT name, statement FROM pg_cursors",
 		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET TRANSACTION READ ONLY", "SET LOCAL application_name = 'local'",
 		"SET default_transaction_isolation = 'repeatable read'", "RESET default_transaction_isolation", "NOTIFY heard",
 		"SELECT now() < statement_timestamp()",
 		"INSERT INTO t VALUES (1)", "SELECT count(*) FROM t", "DISCARD SEQUENCES", "SELECT setval('small', 1)"} {
-		odd = append(odd, query(sql))
+		interruptions = append(interruptions, query(sql))
 	}
 
-	return habits, odd
+	return patterns, interruptions
 }
 
-// quickAnswers runs the random round trips for a seed, and returns a transcript of each one with its responses.
-func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
+// replayResponses runs the random round trips for a seed, and returns a transcript of each one with its responses.
+func replayResponses(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
 	t.Helper()
 
 	conn, other := sqltest.Connect(t, server.DSN()).PgConn(), sqltest.Connect(t, server.DSN()).PgConn()
@@ -105,29 +105,29 @@ func quickAnswers(t *testing.T, seed uint64, server *seqdserver.Server, timeout 
 		must.OK(t, err)
 	}
 
-	habits, odd := quickTrips()
+	patterns, interruptions := replayTrips()
 	others := []string{"SELECT setval('small', 1)", "SELECT setval('a', 9995)", "INSERT INTO t VALUES (2)", "ALTER SEQUENCE small RESTART"}
 	r := rand.New(rand.NewPCG(seed, 2))
 	for range 15 {
-		for _, trip := range slices.Repeat(habits[r.IntN(len(habits))], 8) {
-			answers = append(answers, trip.play(t, conn))
+		for _, trip := range slices.Repeat(patterns[r.IntN(len(patterns))], 8) {
+			answers = append(answers, trip.run(t, conn))
 			switch r.IntN(30) {
 			case 0, 1:
-				answers = append(answers, odd[r.IntN(len(odd))].play(t, conn))
+				answers = append(answers, interruptions[r.IntN(len(interruptions))].run(t, conn))
 			case 2:
 				must.OK(t, other.Exec(t.Context(), others[r.IntN(len(others))]).Close())
 			}
 		}
 	}
 
-	return append(answers, roundTrip{&pgproto3.Query{String: "ROLLBACK; SELECT count(*) FROM t"}}.play(t, conn))
+	return append(answers, roundTrip{&pgproto3.Query{String: "ROLLBACK; SELECT count(*) FROM t"}}.run(t, conn))
 }
 
-func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
+func (trip roundTrip) run(t testing.TB, conn *pgconn.PgConn) string {
 	t.Helper()
 
-	var said strings.Builder
-	note, f, ends := json.NewEncoder(&said), conn.Frontend(), 0
+	var transcript strings.Builder
+	note, f, ends := json.NewEncoder(&transcript), conn.Frontend(), 0
 	for _, m := range trip {
 		must.OK(t, note.Encode(m))
 		f.Send(m)
@@ -153,7 +153,7 @@ func (trip roundTrip) play(t testing.TB, conn *pgconn.PgConn) string {
 		}
 	}
 
-	return said.String()
+	return transcript.String()
 }
 
 // TestResponsesBeforeLockWait checks that the responses to the first queries of a pipeline arrive while a later query
@@ -166,14 +166,14 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 	must.OK(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
 	both := roundTrip{&pgproto3.Query{String: "SELECT nextval('free')"}, &pgproto3.Query{String: "SELECT nextval('locked')"}}
 	for range 5 {
-		both.play(t, conn)
+		both.run(t, conn)
 	}
 
 	must.OK(t, other.Exec(t.Context(), "BEGIN; ALTER SEQUENCE locked INCREMENT 2").Close())
 	conn.Frontend().Send(both[0])
 
-	// play reads only one response, which is the first query's.
-	if first := both[1:].play(t, conn); !strings.Contains(first, `{"text":"6"}`) {
+	// run reads only one response, which is the first query's.
+	if first := both[1:].run(t, conn); !strings.Contains(first, `{"text":"6"}`) {
 		t.Error(first)
 	}
 }
@@ -185,27 +185,27 @@ func TestResponseBeforePartialRequest(t *testing.T) {
 
 	server := seqdserver.ForTest(t, seqdserver.Options{Args: tlsFlags(t)})
 	for _, timeout := range []string{"0", "1h"} {
-		c := gather(t, server, timeout)
+		c := connectGroup(t, server, timeout)
 		next, _ := (&pgproto3.Bind{PreparedStatement: "draw"}).Encode(nil)
 		next, _ = (&pgproto3.Execute{}).Encode(next)
 		next, _ = (&pgproto3.Sync{}).Encode(next)
 		for cut := range next {
-			c.exchange(func(m *member) roundTrip { return append(slices.Clone(m.habit), piece{bytes: next[:cut]}) })
-			c.exchange(func(m *member) roundTrip {
-				m.owed++
-				return roundTrip{piece{bytes: next[cut:]}}
+			c.exchange(func(m *groupClient) roundTrip { return append(slices.Clone(m.request), rawBytes{bytes: next[:cut]}) })
+			c.exchange(func(m *groupClient) roundTrip {
+				m.pending++
+				return roundTrip{rawBytes{bytes: next[cut:]}}
 			})
 		}
 	}
 }
 
-// piece holds raw bytes, which need not form a complete message.
-type piece struct {
+// rawBytes holds raw bytes, which need not form a complete message.
+type rawBytes struct {
 	pgproto3.FrontendMessage
 	bytes []byte
 }
 
-func (p piece) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...), nil }
+func (p rawBytes) Encode(to []byte) ([]byte, error) { return append(to, p.bytes...), nil }
 
 // TestResponseBeforeCorruptTLSRecord checks that a request is answered even if a corrupt TLS record follows it.
 func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
@@ -224,8 +224,8 @@ func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
 	must.OK(t, err)
 	socket.trailer = append([]byte{23, 3, 3, 0, 32}, make([]byte, 32)...)
 
-	if said := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).play(t, conn); !strings.Contains(said, `{"text":"42"}`) {
-		t.Error(said)
+	if transcript := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).run(t, conn); !strings.Contains(transcript, `{"text":"42"}`) {
+		t.Error(transcript)
 	}
 }
 

@@ -25,10 +25,10 @@ import (
 // If a new setting makes this test fail, add that setting to fastPathAllowed in server/session.
 func TestFastPath(t *testing.T) {
 	t.Parallel()
-	short, general := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
-	own := ownSettings(t, short)
+	fast, slow := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
+	own := ownSettings(t, fast)
 	for seed := range testskip.Seeds(t, testskip.Rounds(t, 5, 50)) {
-		compareHot(t, seed, own, short.Addr(), general.Addr())
+		compareStreams(t, seed, own, fast.Addr(), slow.Addr())
 	}
 }
 
@@ -86,13 +86,13 @@ func TestFastPathFollower(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	follower := freshFollower(t)
-	general := seqdserver.ForTest(t, seqdserver.Options{})
-	own := ownSettings(t, general)
+	slow := seqdserver.ForTest(t, seqdserver.Options{})
+	own := ownSettings(t, slow)
 	for seed := range uint64(12) {
-		compareHot(t, seed, own, follower.Addr(), general.Addr())
+		compareStreams(t, seed, own, follower.Addr(), slow.Addr())
 	}
 
-	compareQuick(t, 4, follower, general)
+	compareReplays(t, 4, follower, slow)
 }
 
 // freshFollower starts a cluster and returns one of its followers.
@@ -108,17 +108,17 @@ func freshFollower(t *testing.T, args ...string) *seqdserver.Server {
 	return c.Nodes[(leader+1)%clusterNodes]
 }
 
-func compareHot(t *testing.T, seed uint64, own []ownSetting, short, general string) {
+func compareStreams(t *testing.T, seed uint64, own []ownSetting, fast, slow string) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 1))
-	messages := hotMessages(t, r, own)
-	a := hotAnswers(t, short, fmt.Sprintf("-c statement_timeout=%dh", seed%2), messages, r)
-	b := hotAnswers(t, general, "-c transaction_timeout=1h", messages, r)
-	sameAnswers(t, fmt.Sprint("seed ", seed), a, b)
+	messages := randomStream(t, r, own)
+	a := streamResponses(t, fast, fmt.Sprintf("-c statement_timeout=%dh", seed%2), messages, r)
+	b := streamResponses(t, slow, "-c transaction_timeout=1h", messages, r)
+	wantSameResponses(t, fmt.Sprint("seed ", seed), a, b)
 }
 
-// sameAnswers fails the test unless the fast path's responses a equal the slow path's responses b.
-func sameAnswers(t *testing.T, where string, a, b []byte) {
+// wantSameResponses fails the test unless the fast path's responses a equal the slow path's responses b.
+func wantSameResponses(t *testing.T, where string, a, b []byte) {
 	t.Helper()
 
 	if !bytes.Equal(a, b) {
@@ -132,9 +132,9 @@ func sameAnswers(t *testing.T, where string, a, b []byte) {
 	}
 }
 
-// hotMessages returns a random stream in which a few messages repeat often. One of the sequences that they use becomes
+// randomStream returns a random stream in which a few messages repeat often. One of the sequences that they use becomes
 // exhausted.
-func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
+func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	t.Helper()
 
 	encode := func(m pgproto3.FrontendMessage) []byte {
@@ -293,8 +293,8 @@ func hotMessages(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	return append(list, sync, query("ROLLBACK"), query("SELECT 'the end'"))
 }
 
-// hotAnswers sends the messages, possibly split at random points, and returns all responses after the startup.
-func hotAnswers(t *testing.T, addr, options string, messages [][]byte, r *rand.Rand) []byte {
+// streamResponses sends the messages, possibly split at random points, and returns all responses after the startup.
+func streamResponses(t *testing.T, addr, options string, messages [][]byte, r *rand.Rand) []byte {
 	t.Helper()
 
 	conn, err := net.Dial("tcp", addr)

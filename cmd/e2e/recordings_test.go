@@ -61,7 +61,7 @@ func TestRecordings(t *testing.T) {
 func recheck(t *testing.T, f *scenario.File, pg *target.Postgres) bool {
 	same := true
 	for _, c := range f.Cases {
-		if report := play(c, pg, false); report != "" {
+		if report := runCase(c, pg, false); report != "" {
 			pgserver.ReportRecording(t, pg.Server.Build, "PostgreSQL differs from "+place(f, c)+"\n"+report)
 			same = false
 		}

@@ -80,13 +80,13 @@ func available(t *testing.T, b *testbed, selected *regexp.Regexp) (usable []faul
 // variantsPerPass limits the share that a family of faults has in a timed run.
 const variantsPerPass = 3
 
-// draw returns the faults of one pass, in random order.
-func draw(random *rand.Rand, deck []fault) (pass []fault) {
-	drawn := map[string]int{}
-	for _, i := range random.Perm(len(deck)) {
-		f := deck[i]
-		drawn[f.family]++
-		if f.family == "" || drawn[f.family] <= variantsPerPass {
+// choosePass returns the faults of one pass, in random order.
+func choosePass(random *rand.Rand, candidates []fault) (pass []fault) {
+	chosen := map[string]int{}
+	for _, i := range random.Perm(len(candidates)) {
+		f := candidates[i]
+		chosen[f.family]++
+		if f.family == "" || chosen[f.family] <= variantsPerPass {
 			pass = append(pass, f)
 		}
 	}
@@ -96,17 +96,17 @@ func draw(random *rand.Rand, deck []fault) (pass []fault) {
 }
 
 // schedule yields the required faults in random order, and then one pass after another until the duration has passed.
-func schedule(o options, deck []fault) iter.Seq[fault] {
+func schedule(o options, candidates []fault) iter.Seq[fault] {
 	return func(yield func(fault) bool) {
 		random, began := rand.New(rand.NewPCG(o.seed, 0)), time.Now()
-		for _, i := range random.Perm(len(deck)) {
-			if o.required.MatchString(deck[i].name) && !yield(deck[i]) {
+		for _, i := range random.Perm(len(candidates)) {
+			if o.required.MatchString(candidates[i].name) && !yield(candidates[i]) {
 				return
 			}
 		}
 
 		for {
-			for _, f := range draw(random, deck) {
+			for _, f := range choosePass(random, candidates) {
 				if time.Since(began) >= o.duration || !yield(f) {
 					return
 				}
