@@ -25,8 +25,8 @@ const answerTimeout = 30 * time.Second
 // keeps trying to reconnect to it when the connection fails.
 type nextvalLoad struct {
 	cluster     *seqdserver.Cluster
-	epoch       time.Time     // Origin of all recorded times.
-	roundNumber int           // Number of the round.
+	epoch       time.Time // Origin of all recorded times.
+	roundNumber int
 	sessions    *atomic.Int64 // Source of session numbers.
 	clients     []*loadClient
 	jumps       *jumps         // Nil if no client calls setval.
