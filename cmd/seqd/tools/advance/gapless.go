@@ -133,7 +133,7 @@ func (c *comparison) loadDocument(r, previous record) error {
 		return c.change(r, r.Number)
 
 	case s.remembers && isAhead(p, after(s.earliest), r.Number):
-		// The key has passed the number, so another request may hold it. keysJob.findRivals checks that.
+		// The key has passed the number, so another request may hold it. keysJob.findRivals checks one batch.
 		if len(c.backfilled) < batchSize {
 			c.backfilled = append(c.backfilled, r)
 		}

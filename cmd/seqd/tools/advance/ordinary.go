@@ -215,7 +215,7 @@ func (j *ordinaryJob) warnAboutMissedIDs(ctx context.Context, hasGenerator bool)
 	case j.run.onHold:
 		j.skip = j.skipStatement()
 	case j.entry.ordinary == nil, hasGenerator, !hasCounted:
-		// No stored IDs are expected.
+		// No IDs are expected, or a generator shows the position.
 	case j.run.Check && d.isIdle(ctx):
 		// A restore moves unused sequences too, and every later check would warn about them.
 	default:
