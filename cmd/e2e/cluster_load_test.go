@@ -16,6 +16,7 @@ import (
 	"seqd/cmd/e2e/harness/seeded"
 	"seqd/cmd/e2e/harness/seqdserver"
 	"seqd/engine/sequence/history"
+	"seqd/protocol/highwater"
 )
 
 // answerTimeout is how long a call may take before the test gives up on it.
@@ -219,9 +220,7 @@ func (client *loadClient) nextval(conn *pgx.Conn) error {
 
 	if s.Cache == 1 && !s.PerNode {
 		client.served = append(client.served, end)
-		newest := &client.load.served[client.node]
-		for old := newest.Load(); old < int64(began) && !newest.CompareAndSwap(old, int64(began)); old = newest.Load() {
-		}
+		highwater.Raise(&client.load.served[client.node], int64(began))
 	}
 
 	// Pace the calls. A higher rate finds no more bugs, and costs as much CPU time as all nodes together.
