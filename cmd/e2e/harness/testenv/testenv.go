@@ -29,7 +29,7 @@ var kept = regexp.MustCompile(`^(` + strings.Join([]string{
 	// The rest are the switches of docs/internals/tests.md, the Makefile and .ci/run.
 	`SEQD_(BIN|SEED|SCALE|DEFERRED|BENCH|BEFORE|SCREENSHOTS|FRESH_DEBIAN|ALL_RELEASES|RELEASE_\w*|REQUIRE_\w+)`,
 	`SEQD_(POSTGRES_BIN|STRICT_POSTGRES|WIRE_JUDGE|REGRESS_FILES|PG_\w+|ISOLATION_\w+)`,
-	`BENCH_(TABLES|QUERIES)|SIM_(OUT|VERBOSE)|FAULTS|STEPS|ENDPOINT|OPERATOR_PORT|SUITES_SRC`,
+	`SIM_(OUT|VERBOSE)|FAULTS|STEPS|ENDPOINT|OPERATOR_PORT|SUITES_SRC`,
 }, "|") + `)$`)
 
 // CacheVariable holds the result of CacheDir. It also marks an environment as isolated, so that a test can run its own
