@@ -69,7 +69,7 @@ type Conn interface {
 }
 
 // A session uses the following optional interfaces if its connection implements them. A mismatch would silently turn a
-// feature off, so package server asserts them at compile time.
+// feature off, so the tests of package server assert them at compile time.
 
 // SocketConn is a Conn that exposes its socket.
 type SocketConn interface {

@@ -14,7 +14,8 @@ import (
 // This file enforces the rule that no cancelable context is derived from a Context. Package context would call Done on
 // other goroutines, which races with the session's output. It would also panic if Err had reverted to nil.
 //
-// A violation stops a test. A server logs it, and from then on protects its sessions from both effects.
+// A violation stops a test. A server logs it, and from then on protects its sessions from both effects, at the cost of
+// inspecting the call stack in Done and Err. Nothing protects a Context that is itself used on another goroutine.
 //
 // Value detects the violation, because package context calls it for every derivation. An AfterFunc method would miss
 // a parent that is already canceled, or is wrapped by context.WithValue. context.Cause is harmless but asks for the
@@ -49,8 +50,9 @@ func checkNotDerived() {
 		os.Exit(1)
 	}
 
-	derived.Store(true)
-	slog.Error(derivedMessage, "stack", string(debug.Stack()))
+	if !derived.Swap(true) {
+		slog.Error(derivedMessage, "stack", string(debug.Stack()))
+	}
 }
 
 // calledForChild reports whether package context is calling on behalf of an existing derived context, and therefore
