@@ -70,10 +70,18 @@ var fastPathEvents = []struct {
 		c.receive()
 	}},
 	{"half-closed while waiting", "EOF", func(c *clientGroup) {
+		began := time.Now()
 		c.block()
 		c.closeWrite()
 		c.other.Exec("COMMIT")
-		c.receive()
+
+		err := c.tryReceive()
+		if err != nil && time.Since(began) >= clientCheckDelay {
+			c.tooSlow = err
+			return
+		}
+
+		must.OK(c.t, err)
 		c.receiveUntilClosed()
 	}},
 	{"lock_timeout", "C55P03", func(c *clientGroup) {
@@ -122,12 +130,10 @@ func TestFastPathEvents(t *testing.T) {
 
 	for _, event := range fastPathEvents {
 		t.Run(event.name, func(t *testing.T) {
-			want := connectGroup(t, slow, "1h")
-			event.run(want)
+			want := runEvent(t, slow, "1h", event.run)
 
 			for kind, node := range nodes {
-				got := connectGroup(t, node, "0")
-				event.run(got)
+				got := runEvent(t, node, "0", event.run)
 				for i, m := range got.clients {
 					wantSameResponses(t, kind+", "+m.sequence, m.received, want.clients[i].received)
 					if !strings.Contains(string(m.received), event.mark) {
@@ -137,6 +143,21 @@ func TestFastPathEvents(t *testing.T) {
 			}
 		})
 	}
+}
+
+// clientCheckDelay is the time for which a statement must run before the server closes its half-closed connection.
+const clientCheckDelay = 400 * time.Millisecond
+
+// runEvent causes an event for a new clientGroup. It starts again if the machine was too slow for the event.
+func runEvent(t *testing.T, server *seqdserver.Server, timeout string, event func(*clientGroup)) *clientGroup {
+	var c *clientGroup
+	must.OK(t, sqltest.Retry(time.Minute, func() error {
+		c = connectGroup(t, server, timeout)
+		event(c)
+		return c.tooSlow
+	}))
+
+	return c
 }
 
 // tlsFlags creates a certificate, and returns the flags that make a server use it.
@@ -154,6 +175,7 @@ type clientGroup struct {
 	server  *seqdserver.Server
 	other   *sqltest.Conn // A separate session that triggers the events.
 	clients []*groupClient
+	tooSlow error // A failure that the duration of the event explains.
 }
 
 // groupClient is a client that calls nextval on its own sequence, always with the same messages.
@@ -237,7 +259,10 @@ func (c *clientGroup) send(trip func(*groupClient) roundTrip) {
 }
 
 // receive reads the responses to all requests sent so far.
-func (c *clientGroup) receive() {
+func (c *clientGroup) receive() { must.OK(c.t, c.tryReceive()) }
+
+// tryReceive is like receive, but returns the error.
+func (c *clientGroup) tryReceive() error {
 	for _, m := range c.clients {
 		for m.pending > 0 {
 			head, err := m.answers.Peek(5)
@@ -251,10 +276,12 @@ func (c *clientGroup) receive() {
 			}
 
 			if err != nil {
-				c.t.Fatalf("%s: %v", m.sequence, err)
+				return fmt.Errorf("%s: %w", m.sequence, err)
 			}
 		}
 	}
+
+	return nil
 }
 
 // receiveUntilClosed reads until the server closes the connections.
