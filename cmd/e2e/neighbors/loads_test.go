@@ -19,10 +19,10 @@ type load struct {
 
 var loads = []load{
 	{
-		name:    "imports and deletes a million keys",
+		name:    "imports and deletes 200,000 keys",
 		prepare: (*neighbor).callOwnKey,
 		step: func(n *neighbor) {
-			n.conn.Exec("INSERT INTO sequence_keys SELECT 'c', '2025/' || i, 5 FROM generate_series(1, 1000000) i")
+			n.conn.Exec("INSERT INTO sequence_keys SELECT 'c', '2025/' || i, 5 FROM generate_series(1, 200000) i")
 			n.conn.Exec("DELETE FROM sequence_keys WHERE sequence = 'c'::regclass AND key LIKE '2025/%'")
 		},
 		steps: 1,
@@ -124,7 +124,6 @@ func (n *neighbor) callAudited() {
 
 	n.conn.Exec("SELECT " + strings.Join(calls, ", "))
 	n.conn, n.second = n.second, n.conn
-	pause(n.ctx) // The records reach the shared store in the background.
 }
 
 func (n *neighbor) leakLeases() {

@@ -28,6 +28,7 @@ var calls = []string{
 
 // TestCallsSucceedBesideNeighbor repeats one role's calls beside each load of another.
 func TestCallsSucceedBesideNeighbor(t *testing.T) {
+	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
 	for _, l := range loads {
@@ -71,13 +72,16 @@ func callBeside(t *testing.T, l load, nodes int) {
 
 	for range l.steps {
 		l.step(n)
+		pause(ctx)
 	}
 
 	// The calls must also succeed in the state that the load leaves behind.
 	stop()
 	n.background.Wait()
 	for i, sql := range calls {
-		conns[i].Exec(sql)
+		for range 200 {
+			conns[i].Exec(sql)
+		}
 	}
 }
 
