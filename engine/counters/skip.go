@@ -1,8 +1,6 @@
 package counters
 
-import (
-	"seqd/engine/sequence"
-)
+import "seqd/engine/sequence"
 
 // skip records that all keys of a Set were advanced. Rewriting millions of values would block the Raft log, so a
 // leaf is rewritten only when it is next modified. Until then, readers apply the skip to each value that they read.

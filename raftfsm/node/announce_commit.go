@@ -3,9 +3,9 @@ package node
 import (
 	"slices"
 
-	"seqd/protocol/highwater"
-
 	"github.com/hashicorp/raft"
+
+	"seqd/protocol/highwater"
 )
 
 // Raft sends the commit index only with the next entry, or after the delay Timing.Commit. To announce a commit sooner,

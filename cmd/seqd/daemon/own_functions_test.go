@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"seqd/cmd/e2e/harness/sqltest"
-
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"seqd/cmd/e2e/harness/sqltest"
 )
 
 // TestNextvalRange tests seqd.nextval_range. It is not a scenario because PostgreSQL has no such function to

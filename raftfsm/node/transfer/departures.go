@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"seqd/raftfsm/peer"
-
 	"github.com/hashicorp/raft"
+
+	"seqd/raftfsm/peer"
 )
 
 // Departing records that another node has announced its shutdown.
