@@ -179,7 +179,8 @@ func MergeRecords(runs []AllocationRecord) []AllocationRecord {
 	joined := runs[:0]
 	for _, r := range runs {
 		if n := len(joined); n > 0 {
-			if last := &joined[n-1]; last.Taker == r.Taker && last.Fate == r.Fate && sequence.Follows(last.Block, r.Block) {
+			last := &joined[n-1]
+			if last.Taker == r.Taker && last.Fate == r.Fate && sequence.Follows(last.Block, r.Block) {
 				last.Block.Last, last.Until = r.Block.Last, max(last.Until, r.Until)
 				continue
 			}

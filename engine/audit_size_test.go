@@ -44,7 +44,8 @@ func TestBranchSharesAuditPages(t *testing.T) {
 	other := putPage(s, "t")
 
 	c := s.store.Catalog()
-	if pages := c.AuditPages(); len(pages) != 2 || len(pages[0].Databases) != 2 || new(AuditSizer).Measure(c) != Footprint(page)+Footprint(other) {
+	pages := c.AuditPages()
+	if len(pages) != 2 || len(pages[0].Databases) != 2 || new(AuditSizer).Measure(c) != Footprint(page)+Footprint(other) {
 		t.Errorf("%+v take %d bytes", pages, new(AuditSizer).Measure(c))
 	}
 }

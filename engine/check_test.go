@@ -231,7 +231,8 @@ func TestConvertOffset(t *testing.T) {
 		}
 	}
 
-	if got := ConvertOffset(1<<60, sequence.Params{Increment: math.MinInt64}, sequence.Params{Increment: -1}); got != math.MaxUint64 {
+	got := ConvertOffset(1<<60, sequence.Params{Increment: math.MinInt64}, sequence.Params{Increment: -1})
+	if got != math.MaxUint64 {
 		t.Errorf("an offset that overflows becomes %d", got)
 	}
 }
@@ -285,7 +286,8 @@ func TestKeyCallsFollowChanges(t *testing.T) {
 	expect := func(key string, safe bool) {
 		t.Helper()
 		call := keyCall(keyedA, key)
-		if err := tx.CheckKeyCall(seq, &call, func() (*counters.Set, error) { return s.Counters(call.ID), nil }); (err == nil) != safe {
+		err := tx.CheckKeyCall(seq, &call, func() (*counters.Set, error) { return s.Counters(call.ID), nil })
+		if (err == nil) != safe {
 			t.Errorf("key %s: got %v", key, err)
 		}
 	}

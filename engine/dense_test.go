@@ -65,7 +65,8 @@ func TestDenseIsAMap(t *testing.T) {
 			}
 		}
 
-		if v, ok := denseGet(states[i].table, oid); v != states[i].twin[oid] || ok != (v != 0 || hasKey(states[i].twin, oid)) {
+		v, ok := denseGet(states[i].table, oid)
+		if v != states[i].twin[oid] || ok != (v != 0 || hasKey(states[i].twin, oid)) {
 			t.Fatalf("%d: %d %v", oid, v, ok)
 		}
 	}

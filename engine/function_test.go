@@ -103,7 +103,8 @@ func TestDropFunctionRemovesOnlyItsCallers(t *testing.T) {
 func TestRowTypesLeadToTheirTable(t *testing.T) {
 	for _, table := range []OID{FirstNormalObjectID, MaxFunctionOID, FirstTemporaryOID + 1} {
 		for typ, want := range map[OID]bool{RowType(table): false, RowArrayType(table): true} {
-			if got, array := TypedTable(typ); got != table || array != want || IsDefinedType(typ) || IsFunctionOID(typ) {
+			got, array := TypedTable(typ)
+			if got != table || array != want || IsDefinedType(typ) || IsFunctionOID(typ) {
 				t.Errorf("type %#x of table %#x leads to %#x, array %v", typ, table, got, array)
 			}
 		}

@@ -137,7 +137,8 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 		rebuilt := *temp
 		rebuilt.base, rebuilt.view = nil, nil
 
-		if want := describe(rebuilt.Over(s.store.Catalog())); !slices.Equal(got, want) || !slices.Equal(got, describe(tx.Catalog())) {
+		want := describe(rebuilt.Over(s.store.Catalog()))
+		if !slices.Equal(got, want) || !slices.Equal(got, describe(tx.Catalog())) {
 			t.Fatalf("step %d:\ngot  %q\nwant %q", i, got, want)
 		}
 	}

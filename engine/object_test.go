@@ -209,7 +209,8 @@ func TestNoDanglingReferences(t *testing.T) {
 
 			before := s.store.Catalog()
 			r := s.commit(b)
-			if code := sqlstate.CodeOf(errorOf(r)); code != sqlstate.SerializationFailure && code != sqlstate.UndefinedObject {
+			code := sqlstate.CodeOf(errorOf(r))
+			if code != sqlstate.SerializationFailure && code != sqlstate.UndefinedObject {
 				t.Errorf("%s (other order: %v): %v", name, swap, r.Err)
 			}
 			if s.store.Catalog() != before {

@@ -43,7 +43,9 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 	if err != nil || block.Count() <= MaxUsageRange { // The allocation itself reports an exhausted sequence.
 		return nil
 	}
-	if all := s.Params.StepsLeft(s.Params.Start); block.Count() > all/largeRangeShare || s.Params.StepsLeft(block.Last) < all/2 {
+
+	all := s.Params.StepsLeft(s.Params.Start)
+	if block.Count() > all/largeRangeShare || s.Params.StepsLeft(block.Last) < all/2 {
 		return ErrLargeRange(count).WithDetail("A range of this size must not take more than a thousandth of sequence %s, or reach its second half.", s.Name)
 	}
 

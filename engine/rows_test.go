@@ -14,7 +14,8 @@ func rowsStore(t *testing.T) (*Store, OID) {
 	s := NewStore()
 	tx := Begin(s.Catalog(), PostgresDatabase, nil)
 	const table = 16400
-	if err := tx.Put(&Table{OID: table, Schema: PublicNamespace, Name: "t", Owner: BootstrapSuperuser, Persistence: Permanent}); err != nil {
+	err := tx.Put(&Table{OID: table, Schema: PublicNamespace, Name: "t", Owner: BootstrapSuperuser, Persistence: Permanent})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if r := s.Apply(2, tx.Commit()); r.Err != nil {
@@ -193,7 +194,9 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 	if err := drop.Drop(drop.Get(RelationKey(table))); err != nil {
 		t.Fatal(err)
 	}
-	if r := s.Apply(7, drop.Commit()); r.Err != nil || s.Contents().Rows(PostgresDatabase, table) != nil || s.Contents().Rows(16500, table) == nil {
+
+	r = s.Apply(7, drop.Commit())
+	if r.Err != nil || s.Contents().Rows(PostgresDatabase, table) != nil || s.Contents().Rows(16500, table) == nil {
 		t.Errorf("error %v; want the dropped table's rows removed from this database and kept in the branch", r.Err)
 	}
 }
@@ -230,14 +233,16 @@ func TestBytesOfBranches(t *testing.T) {
 
 	for oid := OID(20000); oid < 20003; oid++ {
 		index++
-		if r := s.Apply(index, &CreateDatabase{Database: DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: BootstrapSuperuser}, Template: PostgresDatabase}); r.Err != nil {
+		r := s.Apply(index, &CreateDatabase{Database: DatabaseInfo{OID: oid, Name: fmt.Sprint("d", oid), Owner: BootstrapSuperuser}, Template: PostgresDatabase})
+		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
 
 	check(1000)
 	insert(20001, 640)
-	if bytes := new(RowSizer).Measure(s.Contents()); bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
+	bytes := new(RowSizer).Measure(s.Contents())
+	if bytes < 1640*int64(RowSize("12345678")) || bytes > 1800*int64(RowSize("12345678")) {
 		t.Errorf("%d bytes", bytes)
 	}
 	if got, want := sizer.Measure(s.Contents()), new(RowSizer).Measure(s.Contents()); got != want {

@@ -49,7 +49,9 @@ func TestConcurrentRowChanges(t *testing.T) {
 	if then, err := early.Over(table, snapshot); err != nil || !slices.Equal(valuesOf(then), []string{"b", "A"}) {
 		t.Errorf("in its snapshot the transaction sees %q, %v", valuesOf(then), err)
 	}
-	if r := s.Apply(6, early.Commit()); r.Err != nil || !slices.Equal(valuesOf(newest()), []string{"B", "A"}) || newest().NextNumber() != 3 {
+
+	r := s.Apply(6, early.Commit())
+	if r.Err != nil || !slices.Equal(valuesOf(newest()), []string{"B", "A"}) || newest().NextNumber() != 3 {
 		t.Errorf("%q, next %d, %v", valuesOf(newest()), newest().NextNumber(), r.Err)
 	}
 	if _, ok := early.Add(table, Row{Number: math.MaxUint32}); ok {

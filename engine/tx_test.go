@@ -32,7 +32,8 @@ func (s *script) create(tx *Tx, name string) OID {
 	}
 
 	s.oid++
-	if err := tx.CreateSequence(NewSequence{OID: s.oid, Schema: PublicNamespace, Name: name, Owner: BootstrapSuperuser, Persistence: Permanent, Definition: d}); err != nil {
+	err = tx.CreateSequence(NewSequence{OID: s.oid, Schema: PublicNamespace, Name: name, Owner: BootstrapSuperuser, Persistence: Permanent, Definition: d})
+	if err != nil {
 		s.t.Fatal(err)
 	}
 
@@ -133,7 +134,8 @@ func TestSavepoint(t *testing.T) {
 		p, _ = tx.Private(a)
 		p.State.LastValue = 9 // simulates nextval, which is not rolled back
 
-		if err := tx.AlterSequence(find(tx, "a"), Definition{Params: find(tx, "a").Params, State: sequence.State{LastValue: 1}, Restarted: true}, Position{}); err != nil {
+		err := tx.AlterSequence(find(tx, "a"), Definition{Params: find(tx, "a").Params, State: sequence.State{LastValue: 1}, Restarted: true}, Position{})
+		if err != nil {
 			t.Fatal(err) // unlike nextval, the ALTER is rolled back below
 		}
 
@@ -186,7 +188,8 @@ func TestTransactionSeesWhatOthersCommit(t *testing.T) {
 func TestLostRaces(t *testing.T) {
 	alter := func(s *script, tx *Tx, oid OID) {
 		seq, _ := tx.Database().SequenceByOID(oid)
-		if err := tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: 50}, Restarted: true}, s.position(oid)); err != nil {
+		err := tx.AlterSequence(seq, Definition{Params: seq.Params, State: sequence.State{LastValue: 50}, Restarted: true}, s.position(oid))
+		if err != nil {
 			s.t.Fatal(err)
 		}
 	}

@@ -157,7 +157,8 @@ func noteReservations(c *codec.Cluster, catalog *engine.Catalog, r engine.Result
 	}
 
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) && catalog.Offline(e.ID) == 0 {
+		e := &r.Effects[i]
+		if e.Kind == engine.EffectReserved && e.Block.Count() > c.Largest && !catalog.TimeOrdered(e.ID) && catalog.Offline(e.ID) == 0 {
 			c.Largest = e.Block.Count()
 		}
 	}

@@ -84,13 +84,15 @@ func TestRepeatedRequests(t *testing.T) {
 	s.at(30)
 	s.restart()
 
-	if again := s.setval(codec.Request{Gateway: 9, Counter: 1}, 10); !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] {
+	again = s.setval(codec.Request{Gateway: 9, Counter: 1}, 10)
+	if !again.Repeated || again.Result.Effects[0] != first.Result.Effects[0] {
 		t.Errorf("repeated after a snapshot: %+v", again)
 	}
 
 	s.at(30)
 	s.setval(codec.Request{Gateway: 9, Counter: 3, AckBelow: 3}, 40)
-	if got := s.setval(codec.Request{Gateway: 9, Counter: 2}, 20); sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
+	got := s.setval(codec.Request{Gateway: 9, Counter: 2}, 20)
+	if sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
 		t.Errorf("the retry of an acknowledged request returned %+v, want statement_completion_unknown", got)
 	}
 
@@ -98,7 +100,8 @@ func TestRepeatedRequests(t *testing.T) {
 	refused := s.setval(codec.Request{Gateway: 9, Counter: 4}, -5)
 	s.restart()
 
-	if again := s.setval(codec.Request{Gateway: 9, Counter: 4}, -5); again.Result.Err == nil || again.Result.Err.Message != refused.Result.Err.Message {
+	again = s.setval(codec.Request{Gateway: 9, Counter: 4}, -5)
+	if again.Result.Err == nil || again.Result.Err.Message != refused.Result.Err.Message {
 		t.Errorf("the retry of a rejected request returned %+v, want the first result %+v", again.Result, refused.Result)
 	}
 
@@ -123,7 +126,9 @@ func TestStoredResultsAreBounded(t *testing.T) {
 	if n := len(s.f.state.Gateways[0].Results); n != maxOutcomes {
 		t.Errorf("%d results", n)
 	}
-	if got := s.setval(codec.Request{Gateway: 1, Counter: 10}, 10); sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
+
+	got := s.setval(codec.Request{Gateway: 1, Counter: 10}, 10)
+	if sqlstate.CodeOf(got.Result.Err) != sqlstate.StatementCompletionUnknown {
 		t.Errorf("forgotten: %+v", got)
 	}
 

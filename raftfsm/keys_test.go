@@ -166,12 +166,15 @@ func TestCommitsOvertakeKeys(t *testing.T) {
 				want = <-want.Async
 				inOrder.WaitAsync()
 			}
-			if got := results[l.Index].Result; !reflect.DeepEqual(got.Err, want.Result.Err) || !reflect.DeepEqual(got.Keys, want.Result.Keys) {
+
+			got := results[l.Index].Result
+			if !reflect.DeepEqual(got.Err, want.Result.Err) || !reflect.DeepEqual(got.Keys, want.Result.Keys) {
 				t.Fatalf("seed %d, entry %d: got %+v, want %+v", seed, l.Index, got, want.Result)
 			}
 
 			pending := snapshots[i].(*snapshot).pending
-			if e, _ := codec.DecodeEntry(l.Data); len(pending) > 0 && pending[len(pending)-1].index < l.Index && reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
+			e, _ := codec.DecodeEntry(l.Data)
+			if len(pending) > 0 && pending[len(pending)-1].index < l.Index && reflect.TypeOf(e.Command) == reflect.TypeOf(&engine.Commit{}) {
 				overtaken++
 			} else if i%8 != 0 {
 				continue

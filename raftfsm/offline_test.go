@@ -56,7 +56,8 @@ func (s *script) waits(r Response, seconds uint32) {
 
 func (s *script) unconfirmed(latest uint64, want ...codec.OfflineChange) {
 	s.t.Helper()
-	if got := s.f.Offline(); got.Latest != latest || (len(got.Unconfirmed)+len(want) > 0 && !reflect.DeepEqual(got.Unconfirmed, want)) {
+	got := s.f.Offline()
+	if got.Latest != latest || (len(got.Unconfirmed)+len(want) > 0 && !reflect.DeepEqual(got.Unconfirmed, want)) {
 		s.t.Errorf("%+v, want latest %d and %+v", got, latest, want)
 	}
 }
@@ -379,7 +380,8 @@ func TestOfflineChangesFollowLogOrder(t *testing.T) {
 			if _, _, c := stepwise.State(); i%3 == 0 {
 				b := persist(t, snapshots[i])
 				f := New("c")
-				if err := f.Restore(io.NopCloser(bytes.NewReader(b))); err != nil || !reflect.DeepEqual(f.Offline(), c.Offline) {
+				err := f.Restore(io.NopCloser(bytes.NewReader(b)))
+				if err != nil || !reflect.DeepEqual(f.Offline(), c.Offline) {
 					t.Fatalf("seed %d: the snapshot of entry %d has %+v, want %+v (%v)", seed, l.Index, f.Offline(), c.Offline, err)
 				}
 

@@ -47,9 +47,11 @@ func (s *suite) kinds() error {
 	if err != nil {
 		return err
 	}
-	if err := execute(servers[0].dsn(), `CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
+
+	err = execute(servers[0].dsn(), `CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time';
 		CREATE SEQUENCE orders MINVALUE 100000000000 MAXVALUE 999999999999;
-		SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled'`); err != nil {
+		SECURITY LABEL FOR seqd ON SEQUENCE orders IS 'values=shuffled'`)
+	if err != nil {
 		return err
 	}
 

@@ -221,7 +221,8 @@ func (c keyCluster) rejoin(i int) error {
 	// The node rejects connections with 57P03 (cannot_connect_now) until it has caught up.
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		err := c.AwaitApplied()
-		if e, ok := errors.AsType[*pgconn.PgError](err); !ok || e.Code != "57P03" || time.Since(began) > catchUpTimeout {
+		e, ok := errors.AsType[*pgconn.PgError](err)
+		if !ok || e.Code != "57P03" || time.Since(began) > catchUpTimeout {
 			return err
 		}
 	}

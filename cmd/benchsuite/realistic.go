@@ -213,7 +213,8 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 	for _, clients := range []int{1, 32} {
 		keys := "keys, " + clientCount(clients)
 		s.progress("%s", keys)
-		if m, err = s.alternate(fmt.Sprint("ReplicatedKeys", clients), leaders, workload(randomKeysLoad.calls).from(clients)); err != nil {
+		m, err = s.alternate(fmt.Sprint("ReplicatedKeys", clients), leaders, workload(randomKeysLoad.calls).from(clients))
+		if err != nil {
 			return err
 		}
 		s.rows = append(s.rows, compared(m, name+keys+": values/s", rateUnit, seqdDisk, etcd))

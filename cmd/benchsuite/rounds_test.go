@@ -103,7 +103,9 @@ func TestSchedule(t *testing.T) {
 	if len(firsts) != servers || len(lengths) < turns {
 		t.Errorf("%d servers have run first, and the slices have %d lengths", len(firsts), len(lengths))
 	}
-	if round := schedule(random, servers, time.Millisecond, longSlice); len(round) != servers || round[0].length > 2*time.Millisecond {
+
+	round := schedule(random, servers, time.Millisecond, longSlice)
+	if len(round) != servers || round[0].length > 2*time.Millisecond {
 		t.Errorf("a round that is shorter than a slice is %v", round)
 	}
 }

@@ -150,7 +150,8 @@ func TestWrongAndFailedNode(t *testing.T) {
 	awaitHealth(t, c.Peer(0), 1, `"node3" at `+c.Peer(2)+" cannot serve: this node's data differs")
 	awaitRejection(t, c.DSN(2))
 
-	if out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).CombinedOutput(); err != nil ||
+	out, err := seqdserver.Cmd(t.Context(), "backup", filepath.Join(t.TempDir(), "b"), "--node", c.Peer(2)).CombinedOutput()
+	if err != nil ||
 		!strings.Contains(string(out), "warning: back up another node too") {
 		t.Errorf("a backup of the wrong node returned %v: %s", err, out)
 	}

@@ -55,7 +55,8 @@ func TestCommitsLost(t *testing.T) {
 
 		awaitAdminPage(t, c.Nodes[0], "/readyz", http.StatusServiceUnavailable, "has lost commits")
 		awaitAdminPage(t, c.Nodes[0], "/metrics", http.StatusOK, `seqd_unavailable{reason="commits_lost"} 1`)
-		if _, err := pgx.Connect(t.Context(), c.DSN(0)); err == nil || !strings.Contains(err.Error(), "has lost commits") {
+		_, err := pgx.Connect(t.Context(), c.DSN(0))
+		if err == nil || !strings.Contains(err.Error(), "has lost commits") {
 			t.Errorf("a login on the stopped node returned %v", err)
 		}
 	}
@@ -74,7 +75,8 @@ func TestCommitsLost(t *testing.T) {
 	mergeReplicas(t, c)
 
 	for _, name := range []string{"'before'", "'after'"} {
-		if got := query(c.DSN(1), "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])"); got[0] <= jump || got[1] <= 1 {
+		got := query(c.DSN(1), "SELECT unnest(ARRAY[nextval("+name+"), nextval("+name+", 'k')])")
+		if got[0] <= jump || got[1] <= 1 {
 			t.Errorf("%s and its key continue with %v", name, got)
 		}
 	}

@@ -157,7 +157,8 @@ func transferMoney(ctx context.Context, conn *pgx.Conn, random *rand.Rand, _ int
 	balances := map[int]int64{ids[0]: -amount, ids[1]: amount}
 	for _, id := range slices.Sorted(slices.Values(ids)) {
 		var balance int64
-		if err := conn.QueryRow(ctx, "SELECT balance FROM accounts WHERE id = $1 FOR UPDATE", id).Scan(&balance); err != nil {
+		err := conn.QueryRow(ctx, "SELECT balance FROM accounts WHERE id = $1 FOR UPDATE", id).Scan(&balance)
+		if err != nil {
 			return "", err
 		}
 		balances[id] += balance

@@ -224,7 +224,8 @@ func TestResponseBeforeCorruptTLSRecord(t *testing.T) {
 	must.OK(t, err)
 	socket.trailer = append([]byte{23, 3, 3, 0, 32}, make([]byte, 32)...)
 
-	if transcript := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).run(t, conn); !strings.Contains(transcript, `{"text":"42"}`) {
+	transcript := (roundTrip{&pgproto3.Query{String: "SELECT 6 * 7"}}).run(t, conn)
+	if !strings.Contains(transcript, `{"text":"42"}`) {
 		t.Error(transcript)
 	}
 }

@@ -187,7 +187,8 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	awaitAdminPage(t, s, "/metrics", http.StatusOK, metric+`[1-9]\.\d+e\+09`)
 
 	out := seqdserver.RunForTest(t, "restore", backup, "--data-dir", data, "--dry-run")
-	if _, err := os.Stat(data); err == nil || !strings.Contains(out, "database postgres: 1 sequence, 0 keys, 0 request IDs, 1 table, 3 rows") {
+	_, err = os.Stat(data)
+	if err == nil || !strings.Contains(out, "database postgres: 1 sequence, 0 keys, 0 request IDs, 1 table, 3 rows") {
 		t.Errorf("the dry run has created the directory (%v), or prints:\n%s", err, out)
 	}
 

@@ -115,7 +115,8 @@ func TestDumpKeys(t *testing.T) {
 	}
 
 	for _, command := range []string{`\dx seqd_keys`, `\df "Ids".nextval*`, `\dt "Ids".*`, `\di "Ids".*`} {
-		if want, got := sql(servers["postgres"], "postgres", "-c", command), sql(servers["seqd"], "postgres", "-c", command); want != got {
+		want, got := sql(servers["postgres"], "postgres", "-c", command), sql(servers["seqd"], "postgres", "-c", command)
+		if want != got {
 			t.Errorf("%s: %s", command, firstDifference(want, got))
 		}
 	}

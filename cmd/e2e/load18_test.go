@@ -52,7 +52,8 @@ func TestLoadFromPostgres18(t *testing.T) {
 
 		run(env.Addr(), "postgres", "-c", "CREATE DATABASE "+database)
 		run(env.Addr(), database, "-f", file)
-		if got := clientRunAs(t, env.Addr(), "postgres", rowsAndPositions, psql, "-X", "-At", "-d", database); got != want {
+		got := clientRunAs(t, env.Addr(), "postgres", rowsAndPositions, psql, "-X", "-At", "-d", database)
+		if got != want {
 			t.Errorf("%s: %s", option, firstDifference(want, got))
 		}
 	}

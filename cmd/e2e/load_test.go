@@ -64,13 +64,15 @@ func TestLoad(t *testing.T) {
 
 	// If the roles do not exist, everything except owners and privileges is loaded.
 	fresh()
-	if out := clientRun(t, seqd, psql, append(psqlArgs, "shop", "-f", file("plain"))...); !strings.Contains(out, `role "app_owner" does not exist`) ||
+	out := clientRun(t, seqd, psql, append(psqlArgs, "shop", "-f", file("plain"))...)
+	if !strings.Contains(out, `role "app_owner" does not exist`) ||
 		strings.Contains(out, "ERROR") || strings.Count(sequences(seqd), "\n") != strings.Count(want, "\n") {
 		t.Errorf("loading without the roles: want all sequences, a warning about the missing role and no error; output: %s", out)
 	}
 
 	roles := clientRun(t, pg, all, "--roles-only")
-	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
+	out = clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres")
+	if strings.Count(out, "ERROR") != 1 {
 		t.Errorf("loading the roles: want exactly one error, got: %s", out)
 	}
 

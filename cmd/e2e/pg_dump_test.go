@@ -171,17 +171,20 @@ func TestForeignDump(t *testing.T) {
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg)
 
-	if out := clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", "testdata/psql/foreign.sql"); out != "" {
+	out := clientRun(t, pg, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", "testdata/psql/foreign.sql")
+	if out != "" {
 		t.Fatal(out)
 	}
 
 	roles := clientRun(t, pg, pgserver.Program(t, "pg_dumpall"), "-g")
-	if out := clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres"); strings.Count(out, "ERROR") != 1 {
+	out = clientRunAs(t, seqd, "postgres", roles, psql, "-X", "-q", "-d", "postgres")
+	if strings.Count(out, "ERROR") != 1 {
 		t.Errorf("loading the roles and settings: want exactly one error, got: %s", out)
 	}
 
 	text := clientRun(t, pg, dump, "postgres")
-	if out := clientRunAs(t, seqd, "postgres", text, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres"); strings.Contains(out, "ERROR") {
+	out = clientRunAs(t, seqd, "postgres", text, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres")
+	if strings.Contains(out, "ERROR") {
 		t.Error(out)
 	}
 

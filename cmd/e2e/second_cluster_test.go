@@ -44,7 +44,8 @@ func TestSecondClusterStops(t *testing.T) {
 	})
 
 	_, err := conn.PgConn().ReceiveMessage(t.Context())
-	if e := new(pgconn.PgError); !errors.As(err, &e) || !strings.Contains(e.Message, why) || !strings.Contains(e.Hint, "--join") {
+	e := new(pgconn.PgError)
+	if !errors.As(err, &e) || !strings.Contains(e.Message, why) || !strings.Contains(e.Hint, "--join") {
 		t.Errorf("the session with cached values got %v, want an error that says why it was terminated", err)
 	}
 
@@ -57,7 +58,8 @@ func TestSecondClusterStops(t *testing.T) {
 	must.OK(t, err)
 	defer r.Body.Close()
 
-	if body, _ := io.ReadAll(r.Body); r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(body), why) {
+	body, _ := io.ReadAll(r.Body)
+	if r.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(body), why) {
 		t.Errorf("/readyz: %s: %s", r.Status, body)
 	}
 	if !strings.Contains(a.Tail(), "not serving: another cluster") {

@@ -48,7 +48,8 @@ func TestVanishedClient(t *testing.T) {
 		_ = client.Wait()
 	})
 
-	if _, err := io.WriteString(input, "SHOW tcp_user_timeout;\nBEGIN;\nSELECT pg_advisory_xact_lock(1);\n\\echo locked\nSELECT pg_sleep(1);\n"); err != nil {
+	_, err = io.WriteString(input, "SHOW tcp_user_timeout;\nBEGIN;\nSELECT pg_advisory_xact_lock(1);\n\\echo locked\nSELECT pg_sleep(1);\n")
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -60,7 +60,9 @@ func TestUnsupportedViewsAreSkipped(t *testing.T) {
 	if strings.Contains(out, "ERROR") || !strings.Contains(out, "views that depend on missing objects or features are skipped") {
 		t.Error(out)
 	}
-	if got := clientRun(t, seqd, psql, "-XAtc", "SELECT viewname FROM pg_views WHERE schemaname = 'public'"); got != "good\n" {
+
+	got := clientRun(t, seqd, psql, "-XAtc", "SELECT viewname FROM pg_views WHERE schemaname = 'public'")
+	if got != "good\n" {
 		t.Errorf("views after the load: got %s, want only the view good", got)
 	}
 }
@@ -85,7 +87,9 @@ func TestViewsAreBounded(t *testing.T) {
 		for i := range 101 {
 			script += fmt.Sprintf("CREATE VIEW v%d AS %s;", i+1, fmt.Sprintf(c.query, fmt.Sprint("v", i)))
 		}
-		if got := clientRunAs(t, seqd, "postgres", script+c.statement+"; ROLLBACK", psql, "-XAtq", "-v", "VERBOSITY=sqlstate"); got != c.want+"\n" {
+
+		got := clientRunAs(t, seqd, "postgres", script+c.statement+"; ROLLBACK", psql, "-XAtq", "-v", "VERBOSITY=sqlstate")
+		if got != c.want+"\n" {
 			t.Errorf("%s on nested views defined as %s: unexpected result %s", c.statement, c.query, got)
 		}
 	}

@@ -93,7 +93,8 @@ func (c codeTable) check(t *testing.T) {
 		}
 
 		for place := range strings.SplitSeq(strings.TrimSpace(cells[c.code]), ", ") {
-			if file, name, _ := strings.Cut(strings.Trim(place, "`"), ":"); sources[c.root+file] == "" || !declared(sources, c.root+file, name) {
+			file, name, _ := strings.Cut(strings.Trim(place, "`"), ":")
+			if sources[c.root+file] == "" || !declared(sources, c.root+file, name) {
 				t.Errorf("%s names the code %q, which does not exist", c.page, place)
 			}
 		}

@@ -15,7 +15,8 @@ func TestBackupRejectsTerminal(t *testing.T) {
 	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	must.OK(t, err)
 	defer terminal.Close()
-	if err := backup(&config.Backup{File: stdio}, terminal, io.Discard); err == nil || !strings.Contains(err.Error(), "is a terminal") {
+	err = backup(&config.Backup{File: stdio}, terminal, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "is a terminal") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -181,7 +181,8 @@ func TestBackupLocksItsDirectory(t *testing.T) {
 }
 
 func TestBackupReportsFullDisk(t *testing.T) {
-	if _, _, err := copyBackup(backupOf(t, "a", 1), onWrite(func() error { return syscall.ENOSPC })); !errors.Is(err, syscall.ENOSPC) {
+	_, _, err := copyBackup(backupOf(t, "a", 1), onWrite(func() error { return syscall.ENOSPC }))
+	if !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -49,7 +49,8 @@ func TestNodeCommandsAcceptClients(t *testing.T) {
 			}
 		}
 
-		if got := strings.Contains(out.String(), "seqd cert --dir "+phrase.ShellPath(dir)+" 192.0.2.1 192.0.2.2\n"); got != needsServerFiles {
+		got := strings.Contains(out.String(), "seqd cert --dir "+phrase.ShellPath(dir)+" 192.0.2.1 192.0.2.2\n")
+		if got != needsServerFiles {
 			t.Errorf("the command for the server's files is shown: %v, want %v\n%s", got, needsServerFiles, &out)
 		}
 	}

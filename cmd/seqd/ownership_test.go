@@ -36,7 +36,9 @@ func TestRecoverDataOfRoot(t *testing.T) {
 	if err := n.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := recoverCluster(&config.Cluster{Recover: config.Recover{DataDir: dir, Yes: true}}, io.Discard); err != nil {
+
+	err = recoverCluster(&config.Cluster{Recover: config.Recover{DataDir: dir, Yes: true}}, io.Discard)
+	if err != nil {
 		t.Error(err)
 	}
 }

@@ -66,7 +66,8 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 	} {
 		var out strings.Builder
 		others := []peer.NodeStatus{{ID: "n1", Addr: down.LocalAddr().String()}, {ID: "n2", Addr: c.addr.String()}}
-		if err := requireDown(transport, &recovery.Survivor{Cluster: "c"}, others, c.assumeDown, &out); (err == nil) != c.allowed || !strings.Contains(out.String(), c.prints) {
+		err := requireDown(transport, &recovery.Survivor{Cluster: "c"}, others, c.assumeDown, &out)
+		if (err == nil) != c.allowed || !strings.Contains(out.String(), c.prints) {
 			t.Errorf("%+v: %v\n%s", c, err, &out)
 		}
 	}

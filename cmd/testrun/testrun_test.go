@@ -48,7 +48,8 @@ func TestModes(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "with space")
 	for name, text := range module {
 		file := filepath.Join(root, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -78,7 +79,9 @@ func TestModes(t *testing.T) {
 		if err := run(t.Context(), &out, strings.Fields(step.args)); err != nil {
 			out.WriteString("error: " + err.Error())
 		}
-		if got := out.String(); !regexp.MustCompile(step.want).MatchString(got) || (step.not != "" && regexp.MustCompile(step.not).MatchString(got)) {
+
+		got := out.String()
+		if !regexp.MustCompile(step.want).MatchString(got) || (step.not != "" && regexp.MustCompile(step.not).MatchString(got)) {
 			t.Fatalf("testrun %s printed\n%s\nwant %s, and not %s", step.args, got, step.want, step.not)
 		}
 	}
@@ -87,7 +90,9 @@ func TestModes(t *testing.T) {
 	if err != nil || len(logs) != 2 {
 		t.Fatalf("%d logs of failed runs, want 2: %v", len(logs), err)
 	}
-	if text, err := os.ReadFile(filepath.Join(stressLogs, logs[0].Name())); !strings.Contains(string(text), "the fourth run") {
+
+	text, err := os.ReadFile(filepath.Join(stressLogs, logs[0].Name()))
+	if !strings.Contains(string(text), "the fourth run") {
 		t.Errorf("the log lacks the failure: %v\n%s", err, text)
 	}
 }
@@ -97,7 +102,8 @@ func TestBadArguments(t *testing.T) {
 		"": "the first argument", "slow": "the first argument", "stress -count -1": "negative", "quick -run (": "-run: ",
 		"fuzz -time 300": "such as 500x",
 	} {
-		if err := run(context.Background(), nil, strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
+		err := run(context.Background(), nil, strings.Fields(args))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("testrun %s: got %v, want an error about %s", args, err, want)
 		}
 	}
@@ -116,7 +122,8 @@ func TestInterruptNamesRunningTests(t *testing.T) {
 	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
 	(&runner{out: newProgress(&out)}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
 
-	if got, want := out.String(), "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"; !strings.HasPrefix(got, want) {
+	got, want := out.String(), "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"
+	if !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -28,7 +28,8 @@ func TestVerdicts(t *testing.T) {
 		{"TestMain fails", "#=== RUN   TestA\n#--- PASS: TestA (0s)\n#PASS\nleaked goroutines\n", exit,
 			map[string]verdict{"TestA": passed, wholeProgram: failed}},
 	} {
-		if got := judge(result{output: strings.ReplaceAll(c.output, "#", marker), err: c.err}); !maps.Equal(got, c.want) {
+		got := judge(result{output: strings.ReplaceAll(c.output, "#", marker), err: c.err})
+		if !maps.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

@@ -174,8 +174,9 @@ func record(ctx context.Context) error {
 		return string(results[0].Rows[0][0]), nil
 	}
 
-	if _, err := run(`BEGIN; CREATE ROLE acl_a; CREATE ROLE acl_b IN ROLE acl_a; CREATE ROLE acl_c NOINHERIT IN ROLE acl_b;
-		CREATE ROLE acl_d IN ROLE acl_a, acl_c; CREATE ROLE acl_e; CREATE ROLE acl_su SUPERUSER`); err != nil {
+	_, err = run(`BEGIN; CREATE ROLE acl_a; CREATE ROLE acl_b IN ROLE acl_a; CREATE ROLE acl_c NOINHERIT IN ROLE acl_b;
+		CREATE ROLE acl_d IN ROLE acl_a, acl_c; CREATE ROLE acl_e; CREATE ROLE acl_su SUPERUSER`)
+	if err != nil {
 		return err
 	}
 
@@ -183,7 +184,8 @@ func record(ctx context.Context) error {
 	rng := rand.New(rand.NewPCG(15, 15))
 	for i := range 3000 {
 		if i%20 == 0 {
-			if _, err := run(`DROP SEQUENCE IF EXISTS acl_s; CREATE SEQUENCE acl_s; ALTER SEQUENCE acl_s OWNER TO acl_a`); err != nil {
+			_, err := run(`DROP SEQUENCE IF EXISTS acl_s; CREATE SEQUENCE acl_s; ALTER SEQUENCE acl_s OWNER TO acl_a`)
+			if err != nil {
 				return err
 			}
 			out.WriteString("new\n")
@@ -283,7 +285,9 @@ func parseAction(t *testing.T, f []string) (a action) {
 	if _, err := fmt.Sscan(f[0], &a.actor); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := fmt.Sscan(strings.Join(f[2:7], " "), &a.Privileges, &a.All, &a.Revoke, &a.Option, &a.Cascade); err != nil {
+
+	_, err := fmt.Sscan(strings.Join(f[2:7], " "), &a.Privileges, &a.All, &a.Revoke, &a.Option, &a.Cascade)
+	if err != nil {
 		t.Fatal(err)
 	}
 

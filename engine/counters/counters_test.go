@@ -114,7 +114,8 @@ func (m *model) compare(t *testing.T, s *Set) {
 	}
 
 	// The decoder rejects any shape other than the canonical one, and computes the usage from scratch.
-	if back, err := encode(s).decode(); err != nil || back[0].Usage() != s.Usage() || !reflect.DeepEqual(encode(back[0]), encode(s)) {
+	back, err := encode(s).decode()
+	if err != nil || back[0].Usage() != s.Usage() || !reflect.DeepEqual(encode(back[0]), encode(s)) {
 		t.Fatalf("the set does not survive encoding: %v", err)
 	}
 }
@@ -181,7 +182,8 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 		}
 
 	default:
-		if got, err := s.Allocate(rules, []string{key, key}, nil); err != nil || !slices.Equal(got, []int64{m.next(key), m.next(key)}) {
+		got, err := s.Allocate(rules, []string{key, key}, nil)
+		if err != nil || !slices.Equal(got, []int64{m.next(key), m.next(key)}) {
 			t.Fatalf("Allocate returned %v, %v", got, err)
 		}
 	}
@@ -228,7 +230,8 @@ func TestOrderOfChangesDoesNotMatter(t *testing.T) {
 
 	want := build(0, 0)
 	for seed := range uint64(4) {
-		if got := build(seed+1, int(seed)*2000); !reflect.DeepEqual(encode(got), encode(want)) || got.Usage() != want.Usage() {
+		got := build(seed+1, int(seed)*2000)
+		if !reflect.DeepEqual(encode(got), encode(want)) || got.Usage() != want.Usage() {
 			t.Errorf("seed %d: the same entries have a different encoding or usage", seed)
 		}
 	}
@@ -267,7 +270,8 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		}
 
 		_, err := s.Allocate(r, []string{"k"}, nil)
-		if e, exhausted := errors.AsType[*ExhaustedError](err); exhausted == r.Params.Cycle || (exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1)) {
+		e, exhausted := errors.AsType[*ExhaustedError](err)
+		if exhausted == r.Params.Cycle || (exhausted && (e.Key != "k" || s.CountExhausted(r.Params) != 1)) {
 			t.Errorf("%s: the next call returned %v", test.name, err)
 		}
 		if got, _ := s.Allocate(r, []string{"other"}, nil); !slices.Equal(got, []int64{12}) {

@@ -80,7 +80,8 @@ func TestArrayInLargeSet(t *testing.T) {
 		want = append(want, v...)
 	}
 
-	if got, err := array.Allocate(rules, keys, nil); err != nil || !slices.Equal(got, want) || !reflect.DeepEqual(encode(array), encode(single)) {
+	got, err := array.Allocate(rules, keys, nil)
+	if err != nil || !slices.Equal(got, want) || !reflect.DeepEqual(encode(array), encode(single)) {
 		t.Errorf("got %v, %v; want %v and an equal set", got, err, want)
 	}
 }

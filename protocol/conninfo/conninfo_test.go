@@ -68,7 +68,9 @@ func TestAsReleased(t *testing.T) {
 			if err != nil || got.Host != want.Host || got.User != want.User || len(got.Fallbacks) != len(want.Fallbacks) {
 				t.Errorf("got %+v, %v, want %+v", got, err, want)
 			}
-			if differs := p.DiffersFromPsql(); !strings.Contains(differs, c.differs) || (differs == "") != (c.differs == "") {
+
+			differs := p.DiffersFromPsql()
+			if !strings.Contains(differs, c.differs) || (differs == "") != (c.differs == "") {
 				t.Errorf("got the warning %q, want one with %q", differs, c.differs)
 			}
 		})

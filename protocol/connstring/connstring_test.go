@@ -108,7 +108,9 @@ func TestOrdinaryNamesAreShown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s := Show(text, c); fmt.Sprintln(s.User, s.Database, s.Host, s.Port) != want+"\n" || s.Hide(message) != message {
+
+		s := Show(text, c)
+		if fmt.Sprintln(s.User, s.Database, s.Host, s.Port) != want+"\n" || s.Hide(message) != message {
 			t.Errorf("%s: got %+v and %s", text, s, s.Hide(message))
 		}
 	}
@@ -129,7 +131,8 @@ func TestOrdinaryNamesAreShown(t *testing.T) {
 func TestMistypedKeywordInAnArgument(t *testing.T) {
 	for _, arg := range []string{"host=h pasword=Hunter2", "host=h pwd=Hunter2", "host=h password:Hunter2", "host=h password Hunter2",
 		"user=apppassword=Hunter2", "postgres://h/db?user=app:Hunter2", "postgres://app;Hunter2@h/db"} {
-		if got := HideArguments("unexpected argument "+arg, []string{"sync", arg}); strings.Contains(got, "Hunter2") || !strings.HasPrefix(got, "unexpected argument ") {
+		got := HideArguments("unexpected argument "+arg, []string{"sync", arg})
+		if strings.Contains(got, "Hunter2") || !strings.HasPrefix(got, "unexpected argument ") {
 			t.Errorf("%s: %s", arg, got)
 		}
 	}

@@ -223,7 +223,8 @@ func TestFailingOutput(t *testing.T) {
 			s.Finish()
 		}
 
-		if log := out.String(); !strings.HasPrefix(log, "2\n3\n") || !strings.Contains(log, " lines=2 ") || s.Dropped() != 2 {
+		log := out.String()
+		if !strings.HasPrefix(log, "2\n3\n") || !strings.Contains(log, " lines=2 ") || s.Dropped() != 2 {
 			t.Errorf("%d lines were dropped, and the log is:\n%s", s.Dropped(), log)
 		}
 	})

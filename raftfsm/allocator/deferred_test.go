@@ -51,7 +51,8 @@ func TestUnusedExpectationIsReleased(t *testing.T) {
 	s.Expect()
 	awaitCondition(t, "the values are reserved", func() bool { return l.entries.Load() > 0 })
 
-	if uses := l.a.Uses(); len(uses) != 1 || !uses[0].Expected || uses[0].Allocated != 0 || uses[0].Position.State != unused {
+	uses := l.a.Uses()
+	if len(uses) != 1 || !uses[0].Expected || uses[0].Allocated != 0 || uses[0].Position.State != unused {
 		t.Errorf("usage statistics: %+v", uses)
 	}
 

@@ -95,7 +95,8 @@ func TestGroupCommit(t *testing.T) {
 
 		for _, want := range []sequence.Block{{First: 3211, Last: 3360, Increment: 1}, {First: 3361, Last: 3410, Increment: 1}} {
 			got, _, err := s.NextBlock(t.Context(), 1, 150)
-			if n := l.entries.Swap(0); got != want || err != nil || n != 1 || l.position(s.id).State.LastValue != want.Last {
+			n := l.entries.Swap(0)
+			if got != want || err != nil || n != 1 || l.position(s.id).State.LastValue != want.Last {
 				t.Errorf("a pipeline got %+v and %v with %d entries, want %+v", got, err, n, want)
 			}
 		}

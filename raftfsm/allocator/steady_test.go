@@ -85,7 +85,8 @@ func TestSteadyUseAfterHeavyLoad(t *testing.T) {
 			s := l.create("s", nil)
 			callFor(t, l, s, 2000, 4*time.Second)
 			time.Sleep(pause)
-			if waited, skipped := callFor(t, l, s, 50, 20*time.Second); waited > 0 || (pause > 0 && skipped > sequence.LogVals) {
+			waited, skipped := callFor(t, l, s, 50, 20*time.Second)
+			if waited > 0 || (pause > 0 && skipped > sequence.LogVals) {
 				t.Errorf("after a pause of %v, %d calls waited, and a crash could skip %d values", pause, waited, skipped)
 			}
 		})

@@ -64,7 +64,8 @@ func TestBranchUnderLoad(t *testing.T) {
 	for owner := range uint64(4) {
 		users.Go(func() {
 			for ctx.Err() == nil {
-				if _, _, err := s.Next(ctx, owner+1); err != nil && !errors.Is(err, context.Canceled) && ctx.Err() == nil {
+				_, _, err := s.Next(ctx, owner+1)
+				if err != nil && !errors.Is(err, context.Canceled) && ctx.Err() == nil {
 					t.Error(err)
 					return
 				}
@@ -115,7 +116,8 @@ func TestDropDatabaseInvalidatesSequences(t *testing.T) {
 	d, _ := l.store.Catalog().Database("d")
 	l.mu.RUnlock()
 
-	if r, err := l.propose(t.Context(), &engine.DropDatabase{OID: 20000, Expect: d.Version}); err != nil || r.Err != nil {
+	r, err := l.propose(t.Context(), &engine.DropDatabase{OID: 20000, Expect: d.Version})
+	if err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
 	if _, _, err := copied.Next(t.Context(), 1); err == nil {

@@ -121,7 +121,8 @@ func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 			onTime(t, func() int64 { return took(s.NextRange(bounded(t), 1, 1<<34, false)) }) // more than the reserved second
 
 			_, reserved := l.a.Refilled()
-			if uses := l.a.Uses(); len(uses) != 1 || uses[0].Allocated != count || reserved != 0 || s.pace.batch > 1000 {
+			uses := l.a.Uses()
+			if len(uses) != 1 || uses[0].Allocated != count || reserved != 0 || s.pace.batch > 1000 {
 				t.Errorf("%d values: statistics %+v, %d reserved, refill size %d", count, uses, reserved, s.pace.batch)
 			}
 		})
@@ -269,7 +270,8 @@ func TestConcurrentRangesStayNearTheClock(t *testing.T) {
 		wall.unknown.Store(false)
 		all.Wait()
 		_, stored, _ := l.Sequence(s.id)
-		if ahead := testLayout.Time(stored.State.LastValue) - time.Now().UnixMilli(); granted.Load() != 2 || ahead > 51_000 {
+		ahead := testLayout.Time(stored.State.LastValue) - time.Now().UnixMilli()
+		if granted.Load() != 2 || ahead > 51_000 {
 			t.Errorf("%d ranges of 25 s were granted, and the Raft log is %d ms ahead of the clock", granted.Load(), ahead)
 		}
 	})

@@ -51,7 +51,8 @@ func TestTopUpSize(t *testing.T) {
 			var got uint64
 			if f.Block.Increment != 0 {
 				got = f.Block.Count()
-				if at := l.position(s.id); !at.State.IsCalled || at.State.LastValue < int64(got) || f.Epoch != at.Epoch {
+				at := l.position(s.id)
+				if !at.State.IsCalled || at.State.LastValue < int64(got) || f.Epoch != at.Epoch {
 					t.Errorf("the replicated position %+v does not cover %+v", at, f)
 				}
 			}

@@ -75,7 +75,8 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 		return // s.state is the exact position only while this node is the leader.
 	}
 
-	if n := sequence.Skipped(s.def.Params, s.state, to); n > 0 && s.state.IsCalled && s.def.Values() != engine.TimeValues {
+	n := sequence.Skipped(s.def.Params, s.state, to)
+	if n > 0 && s.state.IsCalled && s.def.Values() != engine.TimeValues {
 		now := time.Now().UnixMilli()
 		s.use.set = append(s.use.set, engine.AllocationRecord{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
 			Fate: engine.Skipped(engine.SkippedBySetval), From: now, Until: now})
@@ -99,7 +100,8 @@ func setTo(c engine.Command) map[engine.SequenceID]sequence.State {
 
 	var all map[engine.SequenceID]sequence.State
 	for _, w := range commit.Writes {
-		if put, ok := w.(*engine.PutSequence); ok && put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips() {
+		put, ok := w.(*engine.PutSequence)
+		if ok && put.Expect != 0 && put.From != (sequence.State{}) && !put.OnlySkips() {
 			if all == nil {
 				all = map[engine.SequenceID]sequence.State{}
 			}

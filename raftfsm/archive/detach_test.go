@@ -54,7 +54,8 @@ func TestDetachedClusterIsReminded(t *testing.T) {
 
 		for _, reminded := range []bool{false, true} {
 			time.Sleep(6 * time.Minute)
-			if a := s.ArchiveStatus(); a.State != peer.ArchiveDetached || strings.Contains(a.Remedy, "drop the table") != reminded {
+			a := s.ArchiveStatus()
+			if a.State != peer.ArchiveDetached || strings.Contains(a.Remedy, "drop the table") != reminded {
 				t.Errorf("%+v", a)
 			}
 		}
@@ -114,7 +115,8 @@ func TestEarlierAttachmentIsNotOfferedForRestore(t *testing.T) {
 
 		for range 2 { // Attached, and then detached.
 			time.Sleep(10 * time.Second)
-			if a := s.ArchiveStatus(); !strings.Contains(a.Problem, "earlier attachment") || strings.Contains(a.Remedy, "restore") {
+			a := s.ArchiveStatus()
+			if !strings.Contains(a.Problem, "earlier attachment") || strings.Contains(a.Remedy, "restore") {
 				t.Errorf("%+v", a)
 			}
 			s.next(plain)

@@ -49,7 +49,8 @@ func TestChangesFailAndRecover(t *testing.T) {
 		s.wantCode(err, sqlstate.IOError)
 		s.next(timed)
 
-		if a := s.ArchiveStatus(); time.Since(began) > archive.Timeout+time.Second || !a.Unavailable || a.Problem == "" || !s.Health().OK() {
+		a := s.ArchiveStatus()
+		if time.Since(began) > archive.Timeout+time.Second || !a.Unavailable || a.Problem == "" || !s.Health().OK() {
 			t.Errorf("after %v: %+v, %+v", time.Since(began), a, s.Health())
 		}
 
@@ -120,7 +121,8 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 		for ; time.Since(began) < 2*attachment.Window; time.Sleep(duration / 3) {
 			if _, err := old.worker(engine.WorkerRequest{Do: engine.WorkerRenew, ID: held}); err == nil {
 				renewed = time.Now()
-				if first, err := restored.worker(engine.WorkerRequest{Do: engine.WorkerList}); first.Token != held.Token {
+				first, err := restored.worker(engine.WorkerRequest{Do: engine.WorkerList})
+				if first.Token != held.Token {
 					t.Fatalf("the inherited lease is not listed after %v: %v", time.Since(began), err)
 				}
 			}

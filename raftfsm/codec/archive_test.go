@@ -84,7 +84,8 @@ func TestBackupNamesArchive(t *testing.T) {
 		}
 
 		_, _, _, read, err := ReadBackup(&backup)
-		if want := c.Archive.Attached(); err != nil || read.Archive.Attached() != want || (read.Format == engine.ArchiveFormat) != want {
+		want := c.Archive.Attached()
+		if err != nil || read.Archive.Attached() != want || (read.Format == engine.ArchiveFormat) != want {
 			t.Errorf("phase %d: read as %+v, %v", phase, read, err)
 		}
 	}

@@ -79,7 +79,8 @@ func TestPipelineNamesTheFirstBadRecord(t *testing.T) {
 		}
 
 		err := f.end()
-		if want := fmt.Sprintf("snapshot record %d: a current value is stored for sequence 5, which does not exist", bad); err == nil || err.Error() != want {
+		want := fmt.Sprintf("snapshot record %d: a current value is stored for sequence 5, which does not exist", bad)
+		if err == nil || err.Error() != want {
 			t.Errorf("%v, not %s", err, want)
 		}
 		if bad < n/2 && !told {

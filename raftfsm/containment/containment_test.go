@@ -246,7 +246,9 @@ func TestFingerprintIsExactOrMissing(t *testing.T) {
 		if reply := f.Answer(t.Context(), request); reply.Fingerprint != nil {
 			got = map[bool]string{true: same, false: other}[*reply.Fingerprint == request.Fingerprint]
 		}
-		if alarm := x.want == other; got != x.want || f.Differs("B") != alarm || (f.reports != nil) != alarm || ((f.MayCampaign() != nil) != alarm && x.want != missing) {
+
+		alarm := x.want == other
+		if got != x.want || f.Differs("B") != alarm || (f.reports != nil) != alarm || ((f.MayCampaign() != nil) != alarm && x.want != missing) {
 			t.Errorf("a follower %s: the fingerprint is %s, want %s; health %+v, reports %q", x.name, got, x.want, f.Health(), f.reports)
 		}
 	}
@@ -348,7 +350,8 @@ func TestNothingHappensBeforeTheFormat(t *testing.T) {
 		f := newFake(t, "A", sampleLog(t, "ABC", engine.ArchiveFormat), 1, 2, 3, 4)
 		f.used = voters("AB")
 		began := time.Now()
-		if err := errors.Join(f.MayCampaign(), f.AwaitSnapshotPermit(2), f.Confirm(t.Context(), barrier)); err != nil || time.Since(began) > 0 {
+		err := errors.Join(f.MayCampaign(), f.AwaitSnapshotPermit(2), f.Confirm(t.Context(), barrier))
+		if err != nil || time.Since(began) > 0 {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})
@@ -413,7 +416,8 @@ func TestSafeToReplace(t *testing.T) {
 		b.apply(8)
 		b.Answer(t.Context(), a.request(EntryID{8, 2}, true))
 
-		if h := b.Health(); h.Reason != peer.ReasonDiffers || strings.Contains(h.Detail, "safe to replace") != equalBefore {
+		h := b.Health()
+		if h.Reason != peer.ReasonDiffers || strings.Contains(h.Detail, "safe to replace") != equalBefore {
 			t.Errorf("found equal by the confirmed leader: %t; %+v", equalBefore, h)
 		}
 	}

@@ -216,7 +216,8 @@ func (c *Checker) ask(ctx context.Context, request peer.DigestRequest, wanted fu
 		}
 
 		all.Go(func() {
-			if r, err := c.config.Ask(ctx, addr, request); err == nil && r.Node == id && r.ClusterID == c.config.Cluster {
+			r, err := c.config.Ask(ctx, addr, request)
+			if err == nil && r.Node == id && r.ClusterID == c.config.Cluster {
 				mu.Lock()
 				defer mu.Unlock()
 				replies = append(replies, r)

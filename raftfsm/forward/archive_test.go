@@ -139,7 +139,8 @@ func TestErrorOfAFencedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{Node: fencedNode{newCluster(t, 1, nil).nodes[0]}})
 		defer b.Close()
-		if err := b.AwaitInitialSync(t.Context()); sqlstate.CodeOf(err) != sqlstate.CannotConnectNow || !strings.Contains(err.Error(), "fenced") {
+		err := b.AwaitInitialSync(t.Context())
+		if sqlstate.CodeOf(err) != sqlstate.CannotConnectNow || !strings.Contains(err.Error(), "fenced") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -228,7 +229,8 @@ func outage(t *testing.T, store *cutStore) {
 	changed, audited := follower.create(t, "changed", nil), follower.create(t, "audited", nil)
 	changed.setOffline(t, 3)
 
-	if err := errors.Join(put(t, leader.backend, logtest.KeysExtension()), put(t, leader.backend, engine.AuditLabel(audited.id.Sequence))); err != nil {
+	err := errors.Join(put(t, leader.backend, logtest.KeysExtension()), put(t, leader.backend, engine.AuditLabel(audited.id.Sequence)))
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -244,7 +246,8 @@ func outage(t *testing.T, store *cutStore) {
 	}
 
 	for name, err := range <-first {
-		if e := sqlstate.From(err); !archive.IsUnavailable(err) && (sqlstate.OutcomeOf(err) != sqlstate.Unknown || !strings.Contains(e.Detail, "archive")) {
+		e := sqlstate.From(err)
+		if !archive.IsUnavailable(err) && (sqlstate.OutcomeOf(err) != sqlstate.Unknown || !strings.Contains(e.Detail, "archive")) {
 			t.Errorf("%s at the start of the outage: %+v", name, e)
 		}
 	}

@@ -75,7 +75,8 @@ func (b *Backend) announceExpected(r *route, batch []*gather.Ticket[engine.Seque
 		ctx, cancel := b.callContext(r, false, 0)
 		defer cancel()
 
-		if _, err := r.client.Call(ctx, kindExpect, q.encode(kindExpect)); sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
+		_, err := r.client.Call(ctx, kindExpect, q.encode(kindExpect))
+		if sqlstate.CodeOf(err) == sqlstate.FeatureNotSupported {
 			b.expected.unsupported.Store(r)
 		}
 	}

@@ -485,7 +485,8 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 
 	put := &engine.PutSequence{Sequence: engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
 		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: d.Params}, Position: &sequence.State{LastValue: d.Params.Start}}
-	if _, err := n.backend.Commit(t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}}); err != nil {
+	_, err = n.backend.Commit(t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -507,7 +508,8 @@ func (s *Sequence) order(t testing.TB, order engine.Order) {
 	next.Order = order
 
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}
-	if _, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}}); err != nil {
+	_, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}})
+	if err != nil {
 		t.Fatal(err)
 	}
 }

@@ -84,7 +84,8 @@ func TestLeaderGetsChecksIfItCan(t *testing.T) {
 		b := New(Config{Node: oldFormatNode{c.nodes[1], engine.ChecksFormat - 1},
 			Dial: func(addr string) Client { return checksRecorder{c.dial(c.nodes[1], addr), old, &seen} }})
 		for range 2 {
-			if _, err := b.Sequence(id).SetVal(t.Context(), 1, sequence.State{LastValue: 100, IsCalled: true}, 1); err != nil {
+			_, err := b.Sequence(id).SetVal(t.Context(), 1, sequence.State{LastValue: 100, IsCalled: true}, 1)
+			if err != nil {
 				t.Errorf("old leader: %v: %v", old, err)
 			}
 		}

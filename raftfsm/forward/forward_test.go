@@ -104,7 +104,8 @@ func TestCommitRejected(t *testing.T) {
 		s := c.nodes[1].create(t, "s", nil)
 		_, err := c.nodes[1].backend.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database,
 			Writes: []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: 1 << 40}}})
-		if e := sqlstate.From(err); e == nil || e.Code != sqlstate.SerializationFailure || e.Message != "could not serialize access due to concurrent update" {
+		e := sqlstate.From(err)
+		if e == nil || e.Code != sqlstate.SerializationFailure || e.Message != "could not serialize access due to concurrent update" {
 			t.Error(err)
 		}
 	})
@@ -209,7 +210,9 @@ func TestLocks(t *testing.T) {
 			if n := waiting.Load(); n != 10 {
 				t.Errorf("node %d has the lock, and %d of 10 sessions wait", at, n)
 			}
-			if again, err := holder.Lock(t.Context(), 7, s1.id); err != nil || again.State.LastValue != p.State.LastValue {
+
+			again, err := holder.Lock(t.Context(), 7, s1.id)
+			if err != nil || again.State.LastValue != p.State.LastValue {
 				t.Error("the position moved under the lock", p, again, err)
 			}
 
@@ -400,7 +403,8 @@ func TestAuditOfJumpsIsBounded(t *testing.T) {
 	}
 
 	records := b.drainAudit()[0].Records
-	if last := records[len(records)-1]; len(records) != maxAuditRecords+1 || last.Fate != engine.Unrecorded || !last.Contains((jumps-1)<<22) {
+	last := records[len(records)-1]
+	if len(records) != maxAuditRecords+1 || last.Fate != engine.Unrecorded || !last.Contains((jumps-1)<<22) {
 		t.Errorf("%d records, ending with %+v", len(records), last)
 	}
 }

@@ -198,7 +198,8 @@ func FuzzReply(f *testing.F) {
 			return
 		}
 		written := append(p.encode(), p.body.b...)
-		if err := again.decode(written); err != nil || !reflect.DeepEqual(p.err, again.err) || !bytes.Equal(again.body.b, p.body.b) {
+		err := again.decode(written)
+		if err != nil || !reflect.DeepEqual(p.err, again.err) || !bytes.Equal(again.body.b, p.body.b) {
 			t.Errorf("%+v, again %+v, %v", p, again, err)
 		}
 	})

@@ -62,7 +62,8 @@ func (s *Sequence) setOffline(t testing.TB, seconds uint32) {
 	}
 
 	put := &engine.PutSequence{Sequence: next, Expect: def.Version, Move: engine.MoveNone}
-	if _, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}}); err != nil {
+	_, err := s.b.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database, Writes: []engine.Write{put}})
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -378,7 +379,9 @@ func TestOfflineSequenceIsLocked(t *testing.T) {
 			if _, err := leader.backend.Lock(t.Context(), 7, s.id); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := leader.Execute(t.Context(), codec.Request{}, allocator.Locks{}, &engine.Recheck{}); err != nil {
+
+			_, err := leader.Execute(t.Context(), codec.Request{}, allocator.Locks{}, &engine.Recheck{})
+			if err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
@@ -512,7 +515,8 @@ func TestOfflineOnSingleNode(t *testing.T) {
 		s := handles[0]
 		value(t, s, 1)
 
-		if p, err := s.Position(t.Context()); err != nil || p.State.LastValue != 1 || s.Offline() || s.b.OfflineStatus() != nil {
+		p, err := s.Position(t.Context())
+		if err != nil || p.State.LastValue != 1 || s.Offline() || s.b.OfflineStatus() != nil {
 			t.Errorf("position %+v, status %+v: %v", p, s.b.OfflineStatus(), err)
 		}
 		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}, 0); err != nil {

@@ -64,7 +64,8 @@ func TestCacheLeaseRequestDescribesItsSender(t *testing.T) {
 		leader.mu.Lock()
 		defer leader.mu.Unlock()
 
-		if gateway, applied := follower.backend.gateway, follower.Applied(); leader.gateway != gateway || leader.applied != applied {
+		gateway, applied := follower.backend.gateway, follower.Applied()
+		if leader.gateway != gateway || leader.applied != applied {
 			t.Errorf("the leader has registered node %d at entry %d, want node %d at entry %d", leader.gateway, leader.applied, gateway, applied)
 		}
 	})

@@ -108,7 +108,9 @@ func TestLockOvertakesUnlockReply(t *testing.T) {
 			if _, err := leader.backend.Lock(t.Context(), 7, s.id); err != nil {
 				t.Error(err)
 			}
-			if _, err := leader.Execute(t.Context(), codec.Request{}, allocator.Locks{}, &engine.Recheck{}); err != nil {
+
+			_, err := leader.Execute(t.Context(), codec.Request{}, allocator.Locks{}, &engine.Recheck{})
+			if err != nil {
 				t.Error(err)
 			}
 		})

@@ -113,7 +113,8 @@ func TestAdvisoryLocksOfUnreachableNodeExpire(t *testing.T) {
 			c := newCluster(t, 2, nil)
 			c.lead(0)
 			leader, holder := c.nodes[0], c.nodes[1]
-			if got, err := holder.backend.LockTag(t.Context(), 1, advisory(7), exclusive, true, func() {}); !got || err != nil {
+			got, err := holder.backend.LockTag(t.Context(), 1, advisory(7), exclusive, true, func() {})
+			if !got || err != nil {
 				t.Fatalf("could not take a lock that should be free: %v", err)
 			}
 

@@ -173,7 +173,8 @@ func (m *Memory) useOf(role engine.OID) fairshare.Use {
 // refresh starts a measurement in the background, at most once per second. It detects changes that do not affect the
 // total, such as a new owner.
 func (m *Memory) refresh() {
-	if last := m.measured.Load(); last != nil && time.Since(*last) > time.Second && m.measured.CompareAndSwap(last, new(time.Now())) {
+	last := m.measured.Load()
+	if last != nil && time.Since(*last) > time.Second && m.measured.CompareAndSwap(last, new(time.Now())) {
 		go m.measure()
 	}
 }

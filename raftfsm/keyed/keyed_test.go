@@ -93,7 +93,8 @@ func TestConcurrentLoadsShareKeyMemory(t *testing.T) {
 	finished()
 	alsoFinished()
 
-	if third, _ := m.AdmitCommit(load); first.KeyRoom != testLimit || second.KeyRoom > testLimit-8000 || third.KeyRoom != testLimit {
+	third, _ := m.AdmitCommit(load)
+	if first.KeyRoom != testLimit || second.KeyRoom > testLimit-8000 || third.KeyRoom != testLimit {
 		t.Errorf("room for %d, %d and %d bytes", first.KeyRoom, second.KeyRoom, third.KeyRoom)
 	}
 }

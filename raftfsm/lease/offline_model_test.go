@@ -191,7 +191,8 @@ func (m *offlineModel) begin() (s offlineState) {
 // latest returns OfflineState.Latest at a log index.
 func (m *offlineModel) latest(s *offlineState, index int8) int8 {
 	for ; index > 0; index-- {
-		if removal := m.at[index].removal == index; (removal && !m.removalNotLast) || (!removal && s.records[index] != unset) {
+		removal := m.at[index].removal == index
+		if (removal && !m.removalNotLast) || (!removal && s.records[index] != unset) {
 			break
 		}
 	}

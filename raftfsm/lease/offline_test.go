@@ -40,7 +40,8 @@ func (f *offlineFixture) acquire(node string, applied uint64) uint64 {
 // expect checks the result of Lagging for the nodes a and b and a period of 8 s.
 func (f *offlineFixture) expect(index uint64, left time.Duration, nodes ...string) {
 	f.t.Helper()
-	if got, gotLeft, _ := f.Lagging([]string{"a", "b"}, index, 8*time.Second); !slices.Equal(got, nodes) || gotLeft != left {
+	got, gotLeft, _ := f.Lagging([]string{"a", "b"}, index, 8*time.Second)
+	if !slices.Equal(got, nodes) || gotLeft != left {
 		f.t.Fatalf("Lagging(%d) = %v, %v; want %v, %v", index, got, gotLeft, nodes, left)
 	}
 }

@@ -71,7 +71,8 @@ func TestUnsafeCommandsAreRejected(t *testing.T) {
 			"no epoch":      &engine.Commit{Database: id.Database, Writes: []engine.Write{&engine.PutSequence{Sequence: larger, Expect: def.Version}}},
 			"outdated read": &engine.SetVal{ID: id, State: read.State, Seen: read.Serial},
 		} {
-			if r, err := n.Propose(t.Context(), c); err != nil || r.Err == nil || r.Err.Code != sqlstate.SerializationFailure {
+			r, err := n.Propose(t.Context(), c)
+			if err != nil || r.Err == nil || r.Err.Code != sqlstate.SerializationFailure {
 				t.Errorf("format %d, %s: got %v, %v", format, name, r.Err, err)
 			}
 		}

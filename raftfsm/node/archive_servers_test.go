@@ -63,7 +63,8 @@ func TestHintLeadsBackFromOutdatedArchive(t *testing.T) {
 				}
 
 				time.Sleep(2 * archive.Timeout)
-				if a := x.raftLeader().ArchiveStatus(); !strings.Contains(a.Remedy, "remove it from --archive, and restart one node at a time") {
+				a := x.raftLeader().ArchiveStatus()
+				if !strings.Contains(a.Remedy, "remove it from --archive, and restart one node at a time") {
 					t.Fatalf("%+v", a)
 				}
 

@@ -342,7 +342,8 @@ func TestGrantDuringOutageStopsNothing(t *testing.T) {
 			writes = append(writes, put)
 		}
 
-		if _, err := n.Commit(t.Context(), me, &engine.Commit{Database: db.OID, Writes: writes}); sqlstate.OutcomeOf(err) != sqlstate.Unknown {
+		_, err := n.Commit(t.Context(), me, &engine.Commit{Database: db.OID, Writes: writes})
+		if sqlstate.OutcomeOf(err) != sqlstate.Unknown {
 			t.Fatal(err)
 		}
 
@@ -373,7 +374,8 @@ func TestRefusedRangeLeavesTheMargin(t *testing.T) {
 		_, _, err = leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin/2, false)
 		must(t, err)
 
-		if _, _, err := leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin, false); !archive.IsUnavailable(err) {
+		_, _, err = leader.node.Load().Sequence(s).NextRange(t.Context(), me, archive.DefaultMargin, false)
+		if !archive.IsUnavailable(err) {
 			t.Fatal(err)
 		}
 

@@ -29,7 +29,8 @@ func withArchive(t *testing.T, test func(*testing.T, archivedCluster)) {
 	inVirtualTime(t, Config{PrelogMax: DefaultPrelogMax, Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
 		x := archivedCluster{c.start(3), memstore.New("here")}
 		for _, m := range x.nodes {
-			if a := x.leader().node.Load().ArchiveStatus(); len(x.store.Rows()) > 0 || (a != nil && (a.Problem != "" || a.Pending == "")) {
+			a := x.leader().node.Load().ArchiveStatus()
+			if len(x.store.Rows()) > 0 || (a != nil && (a.Problem != "" || a.Pending == "")) {
 				t.Fatalf("before %s has the option: %+v", m.name, a)
 			}
 			m.config.Archive.Store = &memstore.Faulty{Store: x.store}
@@ -61,10 +62,13 @@ func TestArchiveOutageAcrossRestartsAndFailover(t *testing.T) {
 		id, changed := create(t, n, "a", nil), create(t, n, "b", nil)
 		x.setDown(true, x.nodes...)
 
-		if _, err := n.Sequence(changed).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40}); sqlstate.OutcomeOf(err) != sqlstate.Unknown {
+		_, err := n.Sequence(changed).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40})
+		if sqlstate.OutcomeOf(err) != sqlstate.Unknown {
 			t.Fatalf("setval: %v", err)
 		}
-		if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40}); !archive.IsUnavailable(err) {
+
+		_, err = n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40})
+		if !archive.IsUnavailable(err) {
 			t.Fatalf("later setval: %v", err)
 		}
 
@@ -178,7 +182,8 @@ func TestArchiveDecidesTheLeader(t *testing.T) {
 		x.restart(first)
 		must(t, x.leader().node.Load().Admin().Transfer(t.Context(), first.name))
 
-		if a := first.node.Load().ArchiveStatus(); x.leader() == first || !strings.Contains(a.Problem, "has no --archive") {
+		a := first.node.Load().ArchiveStatus()
+		if x.leader() == first || !strings.Contains(a.Problem, "has no --archive") {
 			t.Errorf("%s serves; %+v", x.leader().name, a)
 		}
 	})
@@ -258,7 +263,8 @@ func TestArchiveRestoreNamesNodeWithData(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 
-		if _, err := Open(ctx, m.config); err == nil || !strings.Contains(log.String(), kept.addr+" still has the data") {
+		_, err := Open(ctx, m.config)
+		if err == nil || !strings.Contains(log.String(), kept.addr+" still has the data") {
 			t.Errorf("%v\n%s", err, log)
 		}
 	})

@@ -78,7 +78,8 @@ func TestJoinAfterRunningAlone(t *testing.T) {
 		}
 
 		x.voters(2)
-		if got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster; got.Cluster != want || peer.NameOf(got.Node) != blank.name {
+		got, want := blank.node.Load().identity, x.nodes[0].node.Load().identity.Cluster
+		if got.Cluster != want || peer.NameOf(got.Node) != blank.name {
 			t.Errorf("the node's identity is %+v, want its own name and cluster %s", got, want)
 		}
 

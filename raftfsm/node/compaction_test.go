@@ -22,7 +22,8 @@ func rewriteComment(t *testing.T, n *Node, times, size int) {
 	for range times {
 		_, _ = rand.Read(text)
 		tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
-		if err := tx.SetComment(&engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: hex.EncodeToString(text)}); err != nil {
+		err := tx.SetComment(&engine.Comment{Class: engine.ClassSchema, OID: engine.PublicNamespace, Text: hex.EncodeToString(text)})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := n.Commit(t.Context(), me, tx.Commit()); err != nil {
@@ -103,7 +104,8 @@ func TestKeyedAllocationsCauseSnapshot(t *testing.T) {
 	before := n.raft.LastIndex()
 	n.compactor.Applied(&engine.Allocate{Calls: []engine.KeyCall{{Keys: make([]string, 1<<20-1)}}}) // One change too few.
 	call := engine.KeyCall{ID: id, Keys: slices.Repeat([]string{"a"}, engine.MaxAllocate)}
-	if r, err := n.Propose(t.Context(), &engine.Allocate{Calls: []engine.KeyCall{call}}); err != nil || r.Keys[0].Err != nil {
+	r, err := n.Propose(t.Context(), &engine.Allocate{Calls: []engine.KeyCall{call}})
+	if err != nil || r.Keys[0].Err != nil {
 		t.Fatal(err, r)
 	}
 

@@ -124,7 +124,8 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			x.wantReason("", x.a, x.c)
 
 			a, term := x.a.node.Load(), x.a.node.Load().Term()
-			if err := a.Admin().Transfer(t.Context(), "B"); err == nil || !strings.Contains(err.Error(), "differs") || !a.Serving() {
+			err := a.Admin().Transfer(t.Context(), "B")
+			if err == nil || !strings.Contains(err.Error(), "differs") || !a.Serving() {
 				t.Errorf("a transfer to B returned %v", err)
 			}
 
@@ -183,7 +184,8 @@ func TestWrongLeaderIsOutvoted(t *testing.T) {
 		x.mislead(sabotage.Skip, x.b)
 		go func(a *Node) { _ = a.Admin().Transfer(t.Context(), "B") }(x.a.node.Load())
 		x.wait(fastTiming.Election, x.b)
-		if h := x.b.node.Load().Health(); !strings.Contains(h.Detail, "that of a quorum") || (!x.a.node.Load().Serving() && !x.c.node.Load().Serving()) {
+		h := x.b.node.Load().Health()
+		if !strings.Contains(h.Detail, "that of a quorum") || (!x.a.node.Load().Serving() && !x.c.node.Load().Serving()) {
 			t.Errorf("no node has taken over within an election timeout; B: %+v\n%s", h, x.log)
 		}
 		x.allocate()
@@ -279,7 +281,8 @@ func TestWrongNodeServesNoSession(t *testing.T) {
 		x.mislead(sabotage.Skip, x.b)
 		x.wait(2*time.Second, x.b)
 
-		if err := x.b.backend.AwaitCurrent(t.Context()); x.b.backend.ServesOffline() || err == nil || !strings.Contains(err.Error(), "its data differs") {
+		err = x.b.backend.AwaitCurrent(t.Context())
+		if x.b.backend.ServesOffline() || err == nil || !strings.Contains(err.Error(), "its data differs") {
 			t.Errorf("offline: %t; %v", x.b.backend.ServesOffline(), err)
 		}
 	})
@@ -398,7 +401,8 @@ func TestNoFalseAlarm(t *testing.T) {
 			x.allocate()
 			x.wait(2 * time.Second)
 			x.allocate()
-			if log := x.log.String(); strings.Contains(log, "replicas differ") || strings.Contains(log, errUnconfirmed.Error()) {
+			log := x.log.String()
+			if strings.Contains(log, "replicas differ") || strings.Contains(log, errUnconfirmed.Error()) {
 				t.Fatalf("%s:\n%s", what, log)
 			}
 		}

@@ -56,7 +56,8 @@ func TestDeletedDirectoriesAreReported(t *testing.T) {
 		x.nodes[2].stop(false)
 		time.Sleep(time.Minute)
 
-		if part, err := x.nodes[0].node.Load().Admin().Backup(t.Context(), peer.BackupRequest{}); err != nil || !part.Stale {
+		part, err := x.nodes[0].node.Load().Admin().Backup(t.Context(), peer.BackupRequest{})
+		if err != nil || !part.Stale {
 			t.Errorf("the backup of the last node returned %v, and is stale: %t", err, part.Stale)
 		}
 	})
@@ -108,7 +109,8 @@ func TestRiskNeedsTwoFailedChecks(t *testing.T) {
 			}
 		}
 
-		if text := log.String(); strings.Count(text, "data is at risk") != 1 || strings.Count(text, "no longer at risk") != 1 {
+		text := log.String()
+		if strings.Count(text, "data is at risk") != 1 || strings.Count(text, "no longer at risk") != 1 {
 			t.Error(text)
 		}
 	})

@@ -255,7 +255,8 @@ func TestJoinFromSnapshot(t *testing.T) {
 		}
 
 		for i := range int64(100) {
-			if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true}); err != nil {
+			_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

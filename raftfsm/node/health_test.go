@@ -176,7 +176,8 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 
 				undo()
 				x.awaitRecovery()
-				if log := x.log.String(); !strings.Contains(log, "code="+string(c.want)) || !strings.Contains(log, "cluster available again") {
+				log := x.log.String()
+				if !strings.Contains(log, "code="+string(c.want)) || !strings.Contains(log, "cluster available again") {
 					t.Errorf("the server log does not show both changes:\n%s", log)
 				}
 			})

@@ -317,7 +317,8 @@ func (a *crashImages) check(cluster string) {
 			t.Errorf("%s: %v", filepath.Base(dir), err)
 		}
 
-		if again, behind, err := read(t, dir); err != nil || (behind == last && !bytes.Equal(again, state)) || behind[0] < last[0] {
+		again, behind, err := read(t, dir)
+		if err != nil || (behind == last && !bytes.Equal(again, state)) || behind[0] < last[0] {
 			t.Errorf("%s: starting the node changed the state or lost entries: last entry %d before, %d after (%v)", filepath.Base(dir), last[0], behind[0], err)
 		}
 	}

@@ -59,7 +59,8 @@ func TestKeysSurviveLoadSkipAndRestore(t *testing.T) {
 	}
 
 	steps := uint64(100)
-	if r, err := n.Admin().Skip(t.Context(), peer.SkipRequest{Steps: &steps}); err != nil || r.Keys != keys || r.KeysAtLimit != 0 {
+	r, err := n.Admin().Skip(t.Context(), peer.SkipRequest{Steps: &steps})
+	if err != nil || r.Keys != keys || r.KeysAtLimit != 0 {
 		t.Errorf("cluster skip returned %+v, %v", r, err)
 	}
 

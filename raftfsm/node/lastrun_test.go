@@ -44,7 +44,8 @@ func TestLastRunIsLogged(t *testing.T) {
 		t.Helper()
 		var log logBuffer
 		n := open(t, Config{DataDir: dir, PrelogMax: DefaultPrelogMax, Logger: log.logger(), Usage: statistics})
-		if text := log.String(); !strings.Contains(text, want) || strings.Contains(text, newCluster) != (want == newCluster) {
+		text := log.String()
+		if !strings.Contains(text, want) || strings.Contains(text, newCluster) != (want == newCluster) {
 			t.Errorf("the log has %q, want %q", text, want)
 		}
 		return n
@@ -82,7 +83,8 @@ func TestFailoverIsLogged(t *testing.T) {
 		x.handOver()
 		leader := x.leader()
 
-		if text := log.String(); strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
+		text := log.String()
+		if strings.Contains(text, "failover") || !strings.Contains(text, "only if this node was the leader") {
 			t.Errorf("after a follower's crash and a transfer, the log has:\n%s", text)
 		}
 

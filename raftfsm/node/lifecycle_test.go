@@ -321,7 +321,8 @@ func TestNothingHangsAtShutdown(t *testing.T) {
 	go kill(t, n) // This waits for the disk, but the requests must not.
 
 	for range 20 {
-		if code := sqlstate.CodeOf(<-done); code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
+		code := sqlstate.CodeOf(<-done)
+		if code != sqlstate.StatementCompletionUnknown && code != sqlstate.CannotConnectNow {
 			t.Errorf("SQLSTATE %s", code)
 		}
 	}

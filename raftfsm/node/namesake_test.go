@@ -53,7 +53,9 @@ func TestReplacedDirectoryIsRemoved(t *testing.T) {
 			if len(fatal) == 0 {
 				t.Fatal("the replaced directory keeps running")
 			}
-			if err := <-fatal; !errors.Is(err, ErrRemoved) || !strings.Contains(err.Error(), "has since joined with another data directory") {
+
+			err := <-fatal
+			if !errors.Is(err, ErrRemoved) || !strings.Contains(err.Error(), "has since joined with another data directory") {
 				t.Errorf("the node exits with %v", err)
 			}
 			if n := x.leader().node.Load(); n.addressOf(successor) != addr || len(n.servers()) != 3 {
@@ -70,7 +72,8 @@ func TestEarlierReleaseRejoinsUnderItsName(t *testing.T) {
 		for _, earlier := range []bool{true, true, false} {
 			m.config.nameAsID = earlier
 			m.replace()
-			if n := x.leader().node.Load(); (m.id() == m.name) != earlier || len(n.servers()) != 3 || len(n.fsm.Members()) != 3 {
+			n := x.leader().node.Load()
+			if (m.id() == m.name) != earlier || len(n.servers()) != 3 || len(n.fsm.Members()) != 3 {
 				t.Fatalf("the node has the ID %s, and the members are %v", m.id(), n.fsm.Members())
 			}
 		}
@@ -165,7 +168,8 @@ func TestNewClusterNamesNodesWithOneName(t *testing.T) {
 		}
 
 		// The wait ends between two attempts.
-		if err := a.open(3100 * time.Millisecond); err == nil || !strings.Contains(err.Error(), `has the same name as another, "B"`) {
+		err := a.open(3100 * time.Millisecond)
+		if err == nil || !strings.Contains(err.Error(), `has the same name as another, "B"`) {
 			t.Errorf("Open returned %v", err)
 		}
 	})

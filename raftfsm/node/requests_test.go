@@ -270,7 +270,9 @@ func (x *adminTrial) run(kind byte, c adminCase) {
 		if c.removes {
 			want = want[:2]
 		}
-		if got := x.leader().nodes(); !slices.EqualFunc(got, want, func(g, w peer.NodeStatus) bool { return g.ID == w.ID && g.Addr == w.ID && g.Voter }) {
+
+		got := x.leader().nodes()
+		if !slices.EqualFunc(got, want, func(g, w peer.NodeStatus) bool { return g.ID == w.ID && g.Addr == w.ID && g.Voter }) {
 			t.Errorf("%s, %s: the members are %+v", name, when, got)
 		}
 	}

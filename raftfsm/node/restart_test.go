@@ -26,7 +26,8 @@ func TestRestartAfterSnapshot(t *testing.T) {
 
 		late.stop(true)
 		for i := range int64(100) {
-			if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true}); err != nil {
+			_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 1000 + i, IsCalled: true})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -40,7 +41,8 @@ func TestRestartAfterSnapshot(t *testing.T) {
 		late.start()
 		eventually(t, "the same state", func() bool { return late.node.Load().Applied() == n.Applied() })
 
-		if _, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 2000, IsCalled: true}); err != nil {
+		_, err := n.Sequence(id).SetVal(t.Context(), me, sequence.State{LastValue: 2000, IsCalled: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 

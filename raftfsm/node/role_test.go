@@ -28,7 +28,8 @@ func TestStoppedLeaderServesAgain(t *testing.T) {
 		n = x.raftLeader()
 		term := n.Term()
 
-		if h := n.Health(); n.Serving() || h.Reason != peer.ReasonArchive || !strings.Contains(h.Detail, "belongs to another cluster") {
+		h := n.Health()
+		if n.Serving() || h.Reason != peer.ReasonArchive || !strings.Contains(h.Detail, "belongs to another cluster") {
 			t.Fatalf("serving: %t, %+v", n.Serving(), h)
 		}
 

@@ -186,7 +186,8 @@ func (x *testCluster) interruptTransfers(leader, hangs *testNode) {
 
 	for range 2 {
 		for range 100 { // raft needs a moment to clear the previous transfer.
-			if err := n.raft.LeadershipTransferToServer(raft.ServerID(hangs.id()), raft.ServerAddress(hangs.addr)).Error(); err != raft.ErrLeadershipTransferInProgress {
+			err := n.raft.LeadershipTransferToServer(raft.ServerID(hangs.id()), raft.ServerAddress(hangs.addr)).Error()
+			if err != raft.ErrLeadershipTransferInProgress {
 				break
 			}
 			time.Sleep(time.Millisecond)

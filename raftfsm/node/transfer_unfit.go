@@ -112,7 +112,8 @@ func (w *leadershipWatcher) transfer(message string, candidates []peer.Status) (
 	candidates = append(slices.DeleteFunc(candidates, peer.Status.CutOffFromArchive), cutOff...)
 
 	i := slices.IndexFunc(candidates, func(s peer.Status) bool {
-		if h := s.Health; h != nil && (h.Reason == peer.ReasonDiskHung || h.Reason == peer.ReasonBehind || h.Reason == peer.ReasonStopping) {
+		h := s.Health
+		if h != nil && (h.Reason == peer.ReasonDiskHung || h.Reason == peer.ReasonBehind || h.Reason == peer.ReasonStopping) {
 			return false
 		}
 		if s.LeaderUnreachable && linked(s, candidates) < n.quorum() {

@@ -32,7 +32,9 @@ func TestJoinFindsNoCluster(t *testing.T) {
 		if what := <-reported; !strings.Contains(what, "looking for a cluster to join at "+m.addr+", "+nobody) {
 			t.Errorf("the reported wait is %q, want it to list the join addresses", what)
 		}
-		if text := log.String(); strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
+
+		text := log.String()
+		if strings.Count(text, "not ready yet") != 1 || !strings.Contains(text, "connection refused") {
 			t.Errorf("want one \"not ready yet\" line and the connection error in the server log, got:\n%s", text)
 		}
 		if err := m.port.Close(); err != nil {

@@ -65,7 +65,8 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 
 		wrong := held[0]
 		wrong.Token++
-		if _, err := ask(x.nodes[2], engine.WorkerRenew, wrong); sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
+		_, err := ask(x.nodes[2], engine.WorkerRenew, wrong)
+		if sqlstate.CodeOf(err) != sqlstate.ObjectNotInPrerequisiteState {
 			t.Errorf("renewing another holder's lease returned %v, want object_not_in_prerequisite_state", err)
 		}
 	})
@@ -100,7 +101,8 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 			dead.serve()
 
 			for _, m := range x.nodes {
-				if got := ask(m, root, engine.WorkerListEnded, engine.WorkerID{})[0]; got.Number != 0 || got.Token != id.Token || !got.Ended {
+				got := ask(m, root, engine.WorkerListEnded, engine.WorkerID{})[0]
+				if got.Number != 0 || got.Token != id.Token || !got.Ended {
 					t.Errorf("%s lists %+v, want number 0 as revoked with token %d", m.name, got, id.Token)
 				}
 			}

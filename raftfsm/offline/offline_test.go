@@ -122,7 +122,8 @@ func TestReusedNodeID(t *testing.T) {
 		c := newCluster()
 		c.state = codec.OfflineState{Latest: 8, Unconfirmed: []codec.OfflineChange{{Index: 7, Node: id, Seconds: 4}, {Index: 8, ID: first, Seconds: 4}}}
 		granted := c.renew(id, 8)
-		if lag, _ := c.Lag(codec.OfflineWait{Index: 8, Seconds: 4}); granted || !slices.Contains(lag.Nodes, id) || c.Confirmable() != nil {
+		lag, _ := c.Lag(codec.OfflineWait{Index: 8, Seconds: 4})
+		if granted || !slices.Contains(lag.Nodes, id) || c.Confirmable() != nil {
 			t.Errorf("%s: granted %v, lag %+v, confirmable %v", id, granted, lag, c.Confirmable())
 		}
 	}

@@ -156,7 +156,8 @@ func TestLongCallOnASlowLink(t *testing.T) {
 
 		time.Sleep(5 * time.Second)
 		short := time.Now()
-		if _, err := c.Call(t.Context(), kindEcho, []byte("short")); err != nil || time.Since(short) > 100*time.Millisecond {
+		_, err := c.Call(t.Context(), kindEcho, []byte("short"))
+		if err != nil || time.Since(short) > 100*time.Millisecond {
 			t.Errorf("a short request took %v while a long request was in flight: %v", time.Since(short), err)
 		}
 		if err := <-answered; err != nil || time.Since(began) < 2*deadAfter {

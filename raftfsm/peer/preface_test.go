@@ -100,7 +100,8 @@ func TestAnswers(t *testing.T) {
 
 	long := strings.Repeat("x", 2*refusalMax)
 	var no *Refused
-	if _, err := readAnswer(bytes.NewReader(appendRefusal(nil, long))); !errors.As(err, &no) || no.Reason != long[:refusalMax] {
+	_, err = readAnswer(bytes.NewReader(appendRefusal(nil, long)))
+	if !errors.As(err, &no) || no.Reason != long[:refusalMax] {
 		t.Error(err)
 	}
 

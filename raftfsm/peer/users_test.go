@@ -150,7 +150,8 @@ func TestNothingIsSentBeforeAccept(t *testing.T) {
 	defer raw.Close()
 
 	cancel()
-	if err := b.checkListener(ctx, raw, l.Addr().String()); err == nil || !strings.Contains(err.Error(), "the node is hung") {
+	err = b.checkListener(ctx, raw, l.Addr().String())
+	if err == nil || !strings.Contains(err.Error(), "the node is hung") {
 		t.Error(err)
 	}
 

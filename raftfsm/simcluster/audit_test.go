@@ -180,7 +180,8 @@ func (a *audit) loss(c *cluster, q *seq, list []*operation) {
 	cache := uint64(q.params.Cache)
 	each := max(c.prelogMax, cache+32)
 	calls := (broken + uint64(c.lostCalls.Load())*sessionsPerNode) * cache
-	if budget := uint64(len(a.log.sessions[q.id]))*(each+sessionsPerNode*uint64(len(c.members))*cache) + calls; lost > budget {
+	budget := uint64(len(a.log.sessions[q.id]))*(each+sessionsPerNode*uint64(len(c.members))*cache) + calls
+	if lost > budget {
 		a.fail("%s lost %d values, the budget is %d", q.name, lost, budget)
 	}
 }

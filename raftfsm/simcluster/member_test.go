@@ -320,7 +320,8 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 
 	// This is a false alarm or a real fault, unless the run has asked for it.
-	if m := h.l.m; (r.Message == "replicas differ" && m.c.wrong == nil) || (r.Message == "serving as leader" && m.saboteur.Struck()) {
+	m := h.l.m
+	if (r.Message == "replicas differ" && m.c.wrong == nil) || (r.Message == "serving as leader" && m.saboteur.Struck()) {
 		m.c.fail("%s logs: %s", m.name, attributes(r))
 	}
 	if h.l.m.c.verbose && r.Level >= slog.LevelWarn {

@@ -54,7 +54,8 @@ func (n *nemesis) replaceFounder(at step, f secondFault) {
 	c.until(n.over, c.complete)
 	for _, m := range c.members {
 		// A node takes no snapshot until it has applied the latest change of the members.
-		if _, s := m.open(); c.past == byLateSnapshot && !c.until(n.over, func() bool { return s.node.Admin().Snapshot(n.over) == nil }) {
+		_, s := m.open()
+		if c.past == byLateSnapshot && !c.until(n.over, func() bool { return s.node.Admin().Snapshot(n.over) == nil }) {
 			c.fail("%s takes no snapshot", m.name)
 		}
 	}

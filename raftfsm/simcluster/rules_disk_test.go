@@ -83,7 +83,9 @@ func (w *watcher) sets(i *image, key string, value []byte) {
 	if key != keyTerm && key != keyVoteTerm {
 		return
 	}
-	if term, current := binary.BigEndian.Uint64(value), i.number(keyTerm); term < current || (key == keyVoteTerm && (term != current || term == i.number(key))) {
+
+	term, current := binary.BigEndian.Uint64(value), i.number(keyTerm)
+	if term < current || (key == keyVoteTerm && (term != current || term == i.number(key))) {
 		w.fail("%s sets %s to %d in term %d", i.identity.Node, key, term, current)
 	}
 }

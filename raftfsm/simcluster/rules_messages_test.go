@@ -28,7 +28,8 @@ func (w *watcher) sends(i *image, to string, request any) {
 			w.sendsEntries(i, l, r)
 		}
 	case *raft.InstallSnapshotRequest:
-		if l, end := w.leads(i, r.Term), (entryID{r.LastLogIndex, r.LastLogTerm}); w.checkNotDeposed(l, to) && w.checkLeaderHas(l, end) {
+		l, end := w.leads(i, r.Term), (entryID{r.LastLogIndex, r.LastLogTerm})
+		if w.checkNotDeposed(l, to) && w.checkLeaderHas(l, end) {
 			w.checkSnapshot(i, end, membership{r.ConfigurationIndex, raft.DecodeConfiguration(r.Configuration).Servers})
 		}
 	case *raft.RequestVoteRequest:

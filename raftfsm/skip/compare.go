@@ -90,7 +90,8 @@ func (c *comparison) compareObjects(database engine.OID) {
 			own := split(o)
 			theirs := func(j int) parts { return split(byKey[j][o.Key()]) }
 
-			if group := c.group(i, func(j int) bool { return reflect.DeepEqual(own.definition, theirs(j).definition) }); group != "" {
+			group := c.group(i, func(j int) bool { return reflect.DeepEqual(own.definition, theirs(j).definition) })
+			if group != "" {
 				c.add(group, describe(catalog, db, o)+own.changed())
 			}
 
@@ -102,7 +103,9 @@ func (c *comparison) compareObjects(database engine.OID) {
 			if !contradicted {
 				continue
 			}
-			if group := c.group(i, func(j int) bool { return theirs(j).definition != nil && own.privileges.Equal(theirs(j).privileges) }); group != "" {
+
+			group = c.group(i, func(j int) bool { return theirs(j).definition != nil && own.privileges.Equal(theirs(j).privileges) })
+			if group != "" {
 				c.add(group, "the privileges "+formatACL(catalog, own.privileges)+" on "+describe(catalog, db, o)+own.changed())
 			}
 		}

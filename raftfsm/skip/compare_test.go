@@ -22,7 +22,8 @@ func TestCompareListsWhatOnlySomeReplicasHave(t *testing.T) {
 			change.Put = append(change.Put, engine.Row{Number: uint32(1 + i), Values: values})
 		}
 
-		if err := s.Apply(20, &engine.Commit{Database: first.Database, Rows: []engine.ChangeRows{change}}).Err; err != nil {
+		err := s.Apply(20, &engine.Commit{Database: first.Database, Rows: []engine.ChangeRows{change}}).Err
+		if err != nil {
 			t.Fatal(err)
 		}
 

@@ -58,7 +58,8 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		}
 
 		furthest := slices.MaxFunc(x.others, func(a, b int64) int { return cmp.Compare(a*a, b*b) })
-		if want := fmt.Sprintf("not_merged\ta\tpublic.s\t\t\t%d\nnot_merged\tb\tpublic.s\t\t\t%[1]d\n", furthest); x.listed && list.String() != want {
+		want := fmt.Sprintf("not_merged\ta\tpublic.s\t\t\t%d\nnot_merged\tb\tpublic.s\t\t\t%[1]d\n", furthest)
+		if x.listed && list.String() != want {
 			t.Errorf("%s: the checklist is %q", x.name, &list)
 		}
 	}
@@ -146,7 +147,8 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		}
 
 		s := newStore(t, p, 5, []string{"s"}, logtest.KeysExtension())
-		if err := s.Apply(2, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{change}}).Err; err != nil {
+		err := s.Apply(2, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{change}}).Err
+		if err != nil {
 			t.Fatal(err)
 		}
 
@@ -190,13 +192,15 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 	}
 
 	yields, wins := Replica{Store: withRequests(ascending, "b1")}, Replica{Store: withRequests(ascending, "b1"), Later: true}
-	if m := Merge(withRequests(ascending, "a1"), 9, []Replica{yields, wins}); len(m.conflicts) != 1 || m.conflicts[0].request.ID != "a" {
+	m := Merge(withRequests(ascending, "a1"), 9, []Replica{yields, wins})
+	if len(m.conflicts) != 1 || m.conflicts[0].request.ID != "a" {
 		t.Errorf("only the request a is left out, but the merge says: %s", m)
 	}
 
 	// An earlier release may have stored two requests with one value.
 	s := withRequests(ascending, "a1")
-	if m := Merge(s, 9, replicas(withRequests(ascending, "b2 c2"))); !m.Complete() || s.Counters(first).Usage().Requests != 2 || len(m.conflicts) != 1 {
+	m = Merge(s, 9, replicas(withRequests(ascending, "b2 c2")))
+	if !m.Complete() || s.Counters(first).Usage().Requests != 2 || len(m.conflicts) != 1 {
 		t.Errorf("the merge has %d requests; %s", s.Counters(first).Usage().Requests, m)
 	}
 }

@@ -125,7 +125,8 @@ func TestSkipOfOneSequence(t *testing.T) {
 func TestDatabasesHaveTheirOwnRates(t *testing.T) {
 	s := newStore(t, ascending, 1, []string{"s"})
 	r := Plan{Rates: []engine.SequenceRate{{ID: first, Burst: 1e6}}, Largest: 33}.Apply(s, 9)
-	if pos, _ := s.Position(engine.SequenceID{Database: 1001, Sequence: first.Sequence}); pos.State.LastValue != 4097 || r.Most != 2e6 {
+	pos, _ := s.Position(engine.SequenceID{Database: 1001, Sequence: first.Sequence})
+	if pos.State.LastValue != 4097 || r.Most != 2e6 {
 		t.Errorf("the sequence of database b is at %+v:\n%s", pos, r)
 	}
 }
@@ -156,7 +157,8 @@ func TestReport(t *testing.T) {
 		}
 	}
 
-	if printed, listed := strings.Count(text, "\n"), strings.Count(checklist(t, r), "\n"); printed > 7 || listed != 1+2000+2 {
+	printed, listed := strings.Count(text, "\n"), strings.Count(checklist(t, r), "\n")
+	if printed > 7 || listed != 1+2000+2 {
 		t.Errorf("%d lines are printed, and the checklist has %d", printed, listed)
 	}
 }

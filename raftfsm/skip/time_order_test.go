@@ -55,7 +55,9 @@ func TestTimeOrderedSequence(t *testing.T) {
 		if listed := strings.Contains(list, c.reason+"\ta\t"); listed != (c.reason != "") {
 			t.Errorf("%s: want the reason %q in\n%s", c.name, c.reason, list)
 		}
-		if text := r.String(); c.steps == nil && !strings.Contains(text, "Advanced 1 time-ordered sequence to the current time\nAdvanced 1 sequence by") {
+
+		text := r.String()
+		if c.steps == nil && !strings.Contains(text, "Advanced 1 time-ordered sequence to the current time\nAdvanced 1 sequence by") {
 			t.Errorf("%s:\n%s", c.name, text)
 		}
 	}

@@ -99,7 +99,8 @@ func (t *Table) Open(path string) {
 	head, body, _ := bytes.Cut(all, []byte("\n"))
 	var format, size int
 	var sum uint32
-	if n, _ := fmt.Sscanf(string(head), headLine, &format, &size, &sum); n != 3 || format != fileFormat || size < 0 || size > len(body) {
+	n, _ := fmt.Sscanf(string(head), headLine, &format, &size, &sum)
+	if n != 3 || format != fileFormat || size < 0 || size > len(body) {
 		return
 	}
 

@@ -54,7 +54,8 @@ func TestRecentRatesExcludeKeys(t *testing.T) {
 	}
 
 	useKeys(time.Hour)
-	if recent, all := table.RecentRates(time.Minute), table.RecentRates(2*time.Hour); len(recent) != 0 || len(all) != 1 {
+	recent, all := table.RecentRates(time.Minute), table.RecentRates(2*time.Hour)
+	if len(recent) != 0 || len(all) != 1 {
 		t.Errorf("an hour after the last call without a key: %v within a minute, and %v within two hours", recent, all)
 	}
 }

@@ -30,7 +30,8 @@ func TestQuietRoleKeepsItsStatistics(t *testing.T) {
 		use(2, i)
 	}
 
-	if quiet, dropped, all := len(table.List(1)), len(table.List(droppedDatabase)), len(table.List(0)); quiet != 1 || dropped != 0 || all > maxRows {
+	quiet, dropped, all := len(table.List(1)), len(table.List(droppedDatabase)), len(table.List(0))
+	if quiet != 1 || dropped != 0 || all > maxRows {
 		t.Errorf("%d rows, with %d of the quiet role and %d of dropped sequences", all, quiet, dropped)
 	}
 }

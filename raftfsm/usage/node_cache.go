@@ -89,7 +89,8 @@ func (t *Table) setNodeCaches(gateway uint64, list []Skip) {
 	}
 
 	// A node may cache thousands of idle sequences. If it lists the same sequences as before, visit only the changes.
-	if last, ok := t.lastLists[gateway]; ok && slices.EqualFunc(last, list, func(a, b Skip) bool { return a.ID == b.ID }) {
+	last, ok := t.lastLists[gateway]
+	if ok && slices.EqualFunc(last, list, func(a, b Skip) bool { return a.ID == b.ID }) {
 		for i, s := range list {
 			if s != last[i] {
 				last[i] = s

@@ -53,7 +53,8 @@ func TestOutdatedCopy(t *testing.T) {
 		draw(first, 3, 3, 7)
 		copied(t, first, second)
 		second.Begin("c", state(at(test.position)), test.released)
-		if u := one(t, second); u.Values != test.values || u.Skipped[engine.SkippedByLeader] != test.skipped || u.Estimated != test.estimated {
+		u := one(t, second)
+		if u.Values != test.values || u.Skipped[engine.SkippedByLeader] != test.skipped || u.Estimated != test.estimated {
 			t.Errorf("%+v: got %+v", test, u)
 		}
 	}

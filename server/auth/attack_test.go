@@ -130,7 +130,9 @@ func TestReplay(t *testing.T) {
 	if err := f.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	if e := receive[*pgproto3.ErrorResponse](t, f); e.Code != "08P01" || e.Message != "invalid SCRAM response" || e.Detail != "Nonce does not match." {
+
+	e := receive[*pgproto3.ErrorResponse](t, f)
+	if e.Code != "08P01" || e.Message != "invalid SCRAM response" || e.Detail != "Nonce does not match." {
 		t.Errorf("%+v, nonce %s", e, other)
 	}
 }

@@ -69,7 +69,8 @@ func TestManyAtOnce(t *testing.T) {
 		r.dial()
 	}
 
-	if e := receive[*pgproto3.ErrorResponse](t, pgproto3.NewFrontend(mute, mute)); e.Code != "53300" || !strings.Contains(e.Detail, "idle the longest") {
+	e := receive[*pgproto3.ErrorResponse](t, pgproto3.NewFrontend(mute, mute))
+	if e.Code != "53300" || !strings.Contains(e.Detail, "idle the longest") {
 		t.Errorf("the oldest idle connection received %+v, want 53300 (too_many_connections)", e)
 	}
 

@@ -169,7 +169,9 @@ func TestSetAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := handshake(t, store.Config(), &tls.Config{RootCAs: set.pool(t), ServerName: "other.example.org"}); err != nil {
+
+	_, err = handshake(t, store.Config(), &tls.Config{RootCAs: set.pool(t), ServerName: "other.example.org"})
+	if err != nil {
 		t.Error(err)
 	}
 

@@ -77,7 +77,9 @@ func TestExpiryCoversChain(t *testing.T) {
 			if strings.Contains(log.String(), "has expired") != expired {
 				t.Errorf("expired is %t, but the log has %q", expired, &log)
 			}
-			if err := CheckNode(files.Cert, files.ClientCA, now); expired && (err == nil || !strings.Contains(err.Error(), "renew that CA")) {
+
+			err = CheckNode(files.Cert, files.ClientCA, now)
+			if expired && (err == nil || !strings.Contains(err.Error(), "renew that CA")) {
 				t.Errorf("CheckNode: got %v, want an error about the CA", err)
 			}
 		})

@@ -109,7 +109,9 @@ func TestRejectedFiles(t *testing.T) {
 	if _, err := LoadPair(write(t, "chain.pem", certText, authorityText), key); err != nil {
 		t.Errorf("LoadPair of a correctly ordered chain: %v", err)
 	}
-	if _, err := LoadPool(write(t, "ca.der", der(authorityText))); err == nil || !strings.Contains(err.Error(), "in DER") {
+
+	_, err := LoadPool(write(t, "ca.der", der(authorityText)))
+	if err == nil || !strings.Contains(err.Error(), "in DER") {
 		t.Error(err)
 	}
 
@@ -117,7 +119,9 @@ func TestRejectedFiles(t *testing.T) {
 	if _, err := LoadPool(write(t, "some.pem", broken, authorityText)); err != nil {
 		t.Errorf("LoadPool with one valid and one invalid CA certificate: %v", err)
 	}
-	if _, err := LoadPool(write(t, "broken.pem", broken)); err == nil || !strings.Contains(err.Error(), "certificate 1") {
+
+	_, err = LoadPool(write(t, "broken.pem", broken))
+	if err == nil || !strings.Contains(err.Error(), "certificate 1") {
 		t.Error(err)
 	}
 }
@@ -216,7 +220,8 @@ func TestExpiredServerCertificate(t *testing.T) {
 	}
 
 	var log strings.Builder
-	if _, err := NewStore(set.files(), alpn, slog.New(slog.NewTextHandler(&log, nil))); err != nil || !strings.Contains(log.String(), "expired at") {
+	_, err := NewStore(set.files(), alpn, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil || !strings.Contains(log.String(), "expired at") {
 		t.Errorf("%v, %q", err, &log)
 	}
 }

@@ -220,7 +220,8 @@ func TestCommitReplacesTheWait(t *testing.T) {
 	b, c := startLagging(t)
 	for _, form := range bothProtocols {
 		b.down.Store(false)
-		if r := c.ask(form("update t set n = n + 1 returning n")); len(r.fields) != 1 || !slices.Equal(r.other, []string{"UPDATE 1"}) {
+		r := c.ask(form("update t set n = n + 1 returning n"))
+		if len(r.fields) != 1 || !slices.Equal(r.other, []string{"UPDATE 1"}) {
 			t.Errorf("got %+v", r)
 		}
 		c.must(form("update t set n = n + 1"))
@@ -240,7 +241,8 @@ func TestFailedWaitLeavesNoCopy(t *testing.T) {
 	c.onlyFails(query("insert into mine table t"), "58030")
 	c.onlyFails(query("select set_config('application_name', n::text, false) from t"), "58030")
 
-	if got := c.exec("select count(*), current_setting('application_name') from mine"); !slices.Equal(got, []string{"0", ""}) {
+	got := c.exec("select count(*), current_setting('application_name') from mine")
+	if !slices.Equal(got, []string{"0", ""}) {
 		t.Errorf("the failed statements have left %q", got)
 	}
 

@@ -28,7 +28,9 @@ func newNode(t *testing.T, b Backend, client ...settings.Parameter) (run func(sq
 		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(c.answers, "\n"); !strings.Contains(got, want) || strings.Contains(got, "ERROR") != strings.Contains(want, "ERROR") {
+
+		got := strings.Join(c.answers, "\n")
+		if !strings.Contains(got, want) || strings.Contains(got, "ERROR") != strings.Contains(want, "ERROR") {
 			t.Errorf("%s\ngot %s, want %q", sql, got, want)
 		}
 	}

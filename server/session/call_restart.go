@@ -21,7 +21,8 @@ func (s *Session) guardRestart(p *prepared) error {
 		found, _ := s.identity.LookUpRelation(stmt.Name)
 		t, ok := found.(*engine.Table)
 		for i := 0; ok && i < len(stmt.Commands); i++ {
-			if seq := s.identityOf(t, stmt.Commands[i].Name); seq != nil && stmt.Commands[i].Kind == parser.AlterSetIdentity {
+			seq := s.identityOf(t, stmt.Commands[i].Name)
+			if seq != nil && stmt.Commands[i].Kind == parser.AlterSetIdentity {
 				if err := s.checkRestart(p, seq, stmt.Commands[i].Options); err != nil {
 					return err
 				}

@@ -11,7 +11,8 @@ import (
 // parseLaterSyntax is called if sql has failed to parse with the error err. It accepts the SQL/JSON that Django sends to a
 // later version. The result is not cached, because sessions that report version 15 share the cache.
 func (s *Session) parseLaterSyntax(sql string, literals parser.Strings, err error) ([]parser.RawStmt, error) {
-	if code := sqlstate.CodeOf(err); (code != sqlstate.SyntaxError && code != sqlstate.FeatureNotSupported) || !s.settings.ReportsLaterVersion() {
+	code := sqlstate.CodeOf(err)
+	if (code != sqlstate.SyntaxError && code != sqlstate.FeatureNotSupported) || !s.settings.ReportsLaterVersion() {
 		return nil, err
 	}
 	result, err := parser.ParseSQLJSON(s.parseMeter(sql), sql, literals)

@@ -35,7 +35,9 @@ func TestPartialImportCannotSetSequence(t *testing.T) {
 			if _, err := runSession(t, s); err != io.EOF {
 				t.Fatal(err)
 			}
-			if got := strings.TrimPrefix(c.answers[len(c.answers)-2], "CommandComplete "); !strings.HasPrefix(got, step[1]) {
+
+			got := strings.TrimPrefix(c.answers[len(c.answers)-2], "CommandComplete ")
+			if !strings.HasPrefix(got, step[1]) {
 				t.Errorf("%s: %s: %s, want %s", name, step[0], got, step[1])
 			}
 		}

@@ -18,7 +18,8 @@ func TestCachesOfConcurrentSessions(t *testing.T) {
 		c := connect(t, server.Addr())
 		group.Go(func() {
 			for i := range 30 {
-				if got := c.exec("SELECT count(*) FROM t JOIN t u ON u.id = t.up WHERE lower(t.a) = 'a'"); !slices.Equal(got, []string{"1"}) {
+				got := c.exec("SELECT count(*) FROM t JOIN t u ON u.id = t.up WHERE lower(t.a) = 'a'")
+				if !slices.Equal(got, []string{"1"}) {
 					t.Errorf("got %v", got)
 				}
 				c.exec(fmt.Sprintf("INSERT INTO t (up, a) VALUES (0, 'b%d')", i))

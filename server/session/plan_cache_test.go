@@ -106,7 +106,8 @@ func TestCachesFollowChanges(t *testing.T) {
 func TestCachedTablesOfOneName(t *testing.T) {
 	s := openUnlimited(t, newMemory(), 1)
 	s.send(simple("CREATE SCHEMA n; CREATE TABLE t AS SELECT 1 a; CREATE TABLE n.t AS SELECT 2 a; CREATE TABLE n.u ()"))
-	if got := s.send(simple("SELECT concat((TABLE n.t), (TABLE t), (TABLE n.t), (TABLE public.t), (TABLE t))")); !strings.Contains(got, `"21211"`) {
+	got := s.send(simple("SELECT concat((TABLE n.t), (TABLE t), (TABLE n.t), (TABLE public.t), (TABLE t))"))
+	if !strings.Contains(got, `"21211"`) {
 		t.Errorf("got %s", got)
 	}
 	if got := s.answer(simple("TABLE n.u; TABLE u")); !strings.Contains(got, "42P01") {

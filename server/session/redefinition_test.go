@@ -95,7 +95,8 @@ func TestHarmlessDDLStopsNoCall(t *testing.T) {
 		"alter database postgres set app.flag = on; alter role postgres set search_path = staged", // These affect only new sessions.
 		"alter database other rename to renamed",
 	} {
-		if r := withUnarchived(t, ddl, "set search_path = live, public", calls, query); r.code != "" || len(r.other) != 1 {
+		r := withUnarchived(t, ddl, "set search_path = live, public", calls, query)
+		if r.code != "" || len(r.other) != 1 {
 			t.Errorf("after %s: %+v", ddl, r)
 		}
 	}
@@ -122,7 +123,8 @@ func TestCatalogShowsUnarchivedDDLWithWarning(t *testing.T) {
 		}
 	}
 
-	if r := c.ask(query("select last_value from pg_sequences where sequencename = 'moved'")); r.code != "58030" || len(r.fields) > 0 {
+	r := c.ask(query("select last_value from pg_sequences where sequencename = 'moved'"))
+	if r.code != "58030" || len(r.fields) > 0 {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -130,7 +130,9 @@ func TestGreeting(t *testing.T) {
 	if _, err := runSession(t, open(t, newMemory(), c)); err != io.EOF {
 		t.Fatal(err)
 	}
-	if n := len(c.answers); n != 15 || c.answers[n-2] != "BackendKeyData" || c.answers[n-1] != "ReadyForQuery I" || c.flushes != 1 {
+
+	n := len(c.answers)
+	if n != 15 || c.answers[n-2] != "BackendKeyData" || c.answers[n-1] != "ReadyForQuery I" || c.flushes != 1 {
 		t.Errorf("%d flushes: %v", c.flushes, c.answers)
 	}
 }
@@ -397,7 +399,9 @@ func TestTerminate(t *testing.T) {
 		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}
-		if got := c.answers[len(c.answers)-1]; got != "FATAL 57P01 terminating connection due to administrator command" {
+
+		got := c.answers[len(c.answers)-1]
+		if got != "FATAL 57P01 terminating connection due to administrator command" {
 			t.Error(got)
 		}
 	})
@@ -410,7 +414,9 @@ func TestTerminate(t *testing.T) {
 		if _, err := runSession(t, s); err != cause {
 			t.Error(err)
 		}
-		if got := c.answers[len(c.answers)-1]; got != "FATAL 57P01 terminating connection due to administrator command" {
+
+		got := c.answers[len(c.answers)-1]
+		if got != "FATAL 57P01 terminating connection due to administrator command" {
 			t.Error(got)
 		}
 	})
@@ -464,7 +470,9 @@ func TestFollowerDDLUsesCurrentObject(t *testing.T) {
 			m.catchUp = nil
 			play(t, m, simple("drop table t; create table t (a int)"))
 		}
-		if answers := strings.Join(play(t, m, simple(sql)), "\n"); strings.Contains(answers, "ERROR") || m.catchUp != nil {
+
+		answers := strings.Join(play(t, m, simple(sql)), "\n")
+		if strings.Contains(answers, "ERROR") || m.catchUp != nil {
 			t.Errorf("%s: %s", sql, answers)
 		}
 	}

@@ -67,7 +67,8 @@ func (s *state) readSettings() {
 
 	literals, style := s.stringLiterals(encoding), s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
-	if old := s.settingsCache; literals != old.strings || (old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
+	old := s.settingsCache
+	if literals != old.strings || (old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {
 		s.session.clearTextCaches()
 	}
 

@@ -32,7 +32,8 @@ func TestSuspensionStopsOlderNodes(t *testing.T) {
 	}
 
 	k, _ := s.db().Relation(engine.PublicNamespace, "k")
-	if set, _ := m.Counters(t.Context(), engine.SequenceID{Database: s.database, Sequence: k.Key().OID}); !set.Suspended() {
+	set, _ := m.Counters(t.Context(), engine.SequenceID{Database: s.database, Sequence: k.Key().OID})
+	if !set.Suspended() {
 		t.Error("the state machine does not reject calls with a key")
 	}
 }

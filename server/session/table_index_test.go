@@ -76,7 +76,8 @@ func TestIndexThatDoesNotFit(t *testing.T) {
 	s.rejects("CREATE UNIQUE INDEX ON t (lpad(v, 20000))", "53200 out of index memory")
 
 	s.send(simple("CREATE INDEX ON t (lpad(v, 20000))"))
-	if got := s.send(simple("SELECT id FROM t WHERE lpad(v, 20000) = lpad('v7', 20000)")); !strings.Contains(got, `DataRow "7"`) {
+	got := s.send(simple("SELECT id FROM t WHERE lpad(v, 20000) = lpad('v7', 20000)"))
+	if !strings.Contains(got, `DataRow "7"`) {
 		t.Errorf("a query with an oversized key returned %s", got)
 	}
 

@@ -29,7 +29,8 @@ func TestTolerate(t *testing.T) {
 		"CREATE INDEX ON t (s); INSERT INTO t SELECT 1, repeat('a', 9000)": "",
 	} {
 		for severity, isTestServer := range map[string]bool{"ERROR": true, "WARNING": false} {
-			if got := answersTo(t, sql, isTestServer); strings.Contains(got, severity) != (code != "") || !strings.Contains(got, code) {
+			got := answersTo(t, sql, isTestServer)
+			if strings.Contains(got, severity) != (code != "") || !strings.Contains(got, code) {
 				t.Errorf("%s\ngot %s, want %s %q", sql, got, severity, code)
 			}
 		}

@@ -31,7 +31,8 @@ func TestTransactionIDsAreStored(t *testing.T) {
 
 	c.exec("BEGIN; INSERT INTO t DEFAULT VALUES")
 	db, _ := s.Catalog().Database("postgres")
-	if _, err := s.probe.Backend.Commit(t.Context(), 0, &engine.Commit{Database: db.OID, TransactionID: 1 << 60}); err != nil {
+	_, err := s.probe.Backend.Commit(t.Context(), 0, &engine.Commit{Database: db.OID, TransactionID: 1 << 60})
+	if err != nil {
 		t.Fatal(err)
 	}
 

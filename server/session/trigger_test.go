@@ -16,7 +16,8 @@ func TestTriggerQueueIsCharged(t *testing.T) {
 		END LOOP; END $$`))
 
 	s.c.in, s.c.answers = append(s.c.in, simple("INSERT INTO t SELECT generate_series(1, 1000)")), nil
-	if _, err := runSession(t, s.Session); err != nil || !strings.Contains(strings.Join(s.c.answers, "\n"), "ERROR 53200") {
+	_, err := runSession(t, s.Session)
+	if err != nil || !strings.Contains(strings.Join(s.c.answers, "\n"), "ERROR 53200") {
 		t.Errorf("%v %q", err, s.c.answers)
 	}
 }

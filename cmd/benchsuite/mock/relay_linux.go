@@ -72,7 +72,8 @@ func forward(from, to net.Conn, delay time.Duration) {
 	var expirations [8]byte
 	for c := range queue {
 		if left := time.Until(c.due); left > 0 && err == nil {
-			if err = unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}, nil); err == nil {
+			err = unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}, nil)
+			if err == nil {
 				_, err = timer.Read(expirations[:])
 			}
 		}

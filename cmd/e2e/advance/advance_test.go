@@ -107,7 +107,8 @@ func TestAdvance(t *testing.T) {
 
 			tooltest.Seqd(t, 0, "advance", file, "--check")
 			var got string
-			if err := ids.Conn.QueryRow(t.Context(), "SELECT ("+c.calls+")::text").Scan(&got); err != nil || got != c.want {
+			err := ids.Conn.QueryRow(t.Context(), "SELECT ("+c.calls+")::text").Scan(&got)
+			if err != nil || got != c.want {
 				t.Errorf("%s = %s, %v; want %s", c.calls, got, err, c.want)
 			}
 		})
@@ -267,7 +268,8 @@ func TestResumeNamesWhatIsLeft(t *testing.T) {
 	tooltest.Seqd(t, 0, "advance", file, "--resume")
 	c.ids.WantNext(map[string]int64{"s": 1006, "small": 103}) // Each has skipped one margin, of at most 1%.
 
-	if position := tooltest.On(t, c.server, "other").Number("SELECT seqd.position_of('s', nextval('s'))"); position < 1001000 || position > 1001100 {
+	position := tooltest.On(t, c.server, "other").Number("SELECT seqd.position_of('s', nextval('s'))")
+	if position < 1001000 || position > 1001100 {
 		t.Errorf("the shuffled sequence continues at position %d", position)
 	}
 }
@@ -385,7 +387,8 @@ func TestCheckWaitsForARow(t *testing.T) {
 	file, err := advance.Parse(text)
 	must.OK(t, err)
 
-	if report := advance.Run(t.Context(), file, advance.Options{Check: true, Waits: advance.Waits{Timeout: seqdserver.StartTimeout}}); !report.Found() {
+	report := advance.Run(t.Context(), file, advance.Options{Check: true, Waits: advance.Waits{Timeout: seqdserver.StartTimeout}})
+	if !report.Found() {
 		t.Errorf("a row that is behind passes: %+v", report.Results[0])
 	}
 

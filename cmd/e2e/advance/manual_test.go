@@ -137,7 +137,8 @@ func TestRestoreProcedure(t *testing.T) {
 			c.useShop(500)
 			c.wantGapless()
 
-			if n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
+			n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'")
+			if n != 1024 {
 				t.Errorf("%d worker numbers are reserved", n)
 			}
 
@@ -196,7 +197,8 @@ func TestResumeOfCurrentKeysIsSilent(t *testing.T) {
 	c.restore("")
 
 	c.save("ids.yaml", c.localize(manual.Code(t, advancePage, "The file")[0]))
-	if out := c.run("seqd advance ids.yaml --resume --margin 0"); strings.Contains(out, "since the restore") || !strings.Contains(out, "The hold has ended") {
+	out := c.run("seqd advance ids.yaml --resume --margin 0")
+	if strings.Contains(out, "since the restore") || !strings.Contains(out, "The hold has ended") {
 		t.Errorf("the command printed:\n%s", out)
 	}
 }

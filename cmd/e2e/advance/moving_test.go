@@ -47,7 +47,8 @@ INSERT INTO invoice_counters VALUES ('acme/2026', 900)`)
 	}
 
 	shop.Exec("INSERT INTO orders VALUES (501); INSERT INTO customers VALUES (71); INSERT INTO documents VALUES ('doc-901', 'acme/2026', 901), ('new', 'acme/2026', NULL)")
-	if out := c.run("seqd advance ids.yaml --check", "seqd advance ids.yaml"); regexp.MustCompile(`warning: \w+:|assigned`).MatchString(out) {
+	out := c.run("seqd advance ids.yaml --check", "seqd advance ids.yaml")
+	if regexp.MustCompile(`warning: \w+:|assigned`).MatchString(out) {
 		t.Errorf("after the move:\n%s", out)
 	}
 }

@@ -137,7 +137,8 @@ func (c *company) rebootAndWantHeld() {
 	c.start("data")
 
 	for _, args := range []string{"'orders_id_seq'", "'events'", "'tickets'", "'messages', 'k'", "'invoices', 'k', 'r'"} {
-		if err := c.ids.TryExec("SELECT nextval(" + args + ")"); err == nil || !strings.Contains(err.Error(), "is held") {
+		err := c.ids.TryExec("SELECT nextval(" + args + ")")
+		if err == nil || !strings.Contains(err.Error(), "is held") {
 			c.t.Errorf("nextval(%s): %v", args, err)
 		}
 	}
@@ -179,7 +180,9 @@ func TestRestoreScripts(t *testing.T) {
 			if c.ids.Number("SELECT nextval('events')") <= c.eu.Number("SELECT max(id) FROM events") {
 				t.Error("time-ordered IDs do not follow the old ones")
 			}
-			if n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'"); n != 1024 {
+
+			n := c.ids.Number("SELECT count(*) FROM snowflake_time WHERE to_timestamp(reserved / 1000) BETWEEN now() AND now() + '1 hour'")
+			if n != 1024 {
 				t.Errorf("%d worker numbers are reserved", n)
 			}
 
@@ -262,7 +265,8 @@ func TestFeedAfterHold(t *testing.T) {
 
 	for _, name := range []string{"orders_id_seq", "parcels_id_seq"} {
 		const end = "SELECT max_value FROM pg_sequences WHERE sequencename = $1"
-		if next := c.ids.Number("SELECT nextval('" + name + "')"); next <= max(c.eu.Number(end, name), c.us.Number(end, name)) {
+		next := c.ids.Number("SELECT nextval('" + name + "')")
+		if next <= max(c.eu.Number(end, name), c.us.Number(end, name)) {
 			t.Errorf("%s returns %d, which seqd feed has assigned", name, next)
 		}
 	}

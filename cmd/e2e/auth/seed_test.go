@@ -81,7 +81,8 @@ func TestSeedPermissionDenied(t *testing.T) {
 		cured := psql(seedCure)
 		worked := program() + "\n" + program()
 
-		if want := "There was an error! --> error ERROR 42501 permission denied for sequence descriptions_id_seq"; failed != want {
+		want := "There was an error! --> error ERROR 42501 permission denied for sequence descriptions_id_seq"
+		if failed != want {
 			t.Errorf("%s: before the GRANT: got %s, want a permission error", j.addr, failed)
 		}
 		if want := "SELECT 1: 1\nSELECT 1: 2"; worked != want {

@@ -46,7 +46,8 @@ func TestInserts(t *testing.T) {
 		}
 
 		sqltest.Run(t, dsns[0], "CREATE PUBLICATION everything FOR ALL TABLES")
-		if c := newCommand(t, append(args, "insert")...); c.code(t) != 1 || !strings.Contains(c.errOut.String(), "FOR ALL TABLES") || schemas(t, dsns[0]) != "0" {
+		c := newCommand(t, append(args, "insert")...)
+		if c.code(t) != 1 || !strings.Contains(c.errOut.String(), "FOR ALL TABLES") || schemas(t, dsns[0]) != "0" {
 			t.Errorf("want an error about the publication, and no schema:\n%s", &c.errOut)
 		}
 		if c := newCommand(t, append(args, "nextval")...); c.code(t) != 0 {

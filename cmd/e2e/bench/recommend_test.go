@@ -47,7 +47,8 @@ func TestBenchRecommends(t *testing.T) {
 	seqd := seqdserver.ForTest(t, seqdserver.Options{})
 	file := filepath.Join(t.TempDir(), "run.json")
 	c := newCommand(t, "mine="+seqd.DSN(), "--cache", "1,10", "--clients", "2", "--session", "long", "--duration", "10ms", "--time-limit", "2s", "--json", file)
-	if code := c.code(t); code != 0 || !regexp.MustCompile(`\nmine: (Use (at least )?CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {
+	code := c.code(t)
+	if code != 0 || !regexp.MustCompile(`\nmine: (Use (at least )?CACHE 10?|Inconclusive)\n(  .*\n)+$`).Match(c.out.Bytes()) {
 		t.Fatalf("exit code %d\n%s%s", code, &c.out, &c.errOut)
 	}
 

@@ -126,7 +126,8 @@ func TestAnnouncementsAreInvisible(t *testing.T) {
 		"SELECT nextval('a'), nextval('denied'), nextval('b'), nextval('c')",
 		"SELECT nextval(s::regclass) FROM unnest('{a,a,denied,b,c,missing}'::text[]) s",
 	} {
-		if err := conn.TryExec(sql); err == nil || !strings.Contains(err.Error(), "permission denied for sequence denied") {
+		err := conn.TryExec(sql)
+		if err == nil || !strings.Contains(err.Error(), "permission denied for sequence denied") {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}

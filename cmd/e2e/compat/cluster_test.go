@@ -36,7 +36,8 @@ func TestAsyncpgChoosesNode(t *testing.T) {
 	cmd.Env = environment(t.TempDir())
 
 	out, err := cmd.CombinedOutput()
-	if want := "any follower\nread-write leader\nprimary leader\nstandby follower\n"; err != nil || string(out) != want {
+	want := "any follower\nread-write leader\nprimary leader\nstandby follower\n"
+	if err != nil || string(out) != want {
 		t.Errorf("asyncpg printed (%v):\n%s\nwant:\n%s", err, out, want)
 	}
 }

@@ -244,7 +244,8 @@ func TestSameAsPsql(t *testing.T) {
 
 		var run struct{ Targets []struct{ Name, DSN string } }
 		must.OK(t, json.Unmarshal(out, &run))
-		if got, want := run.Targets[0], words.Replace("127.0.0.1:{A}"); got.Name != want || !strings.Contains(got.DSN, want) {
+		got, want := run.Targets[0], words.Replace("127.0.0.1:{A}")
+		if got.Name != want || !strings.Contains(got.DSN, want) {
 			t.Errorf("got %+v, want %s", got, want)
 		}
 	})

@@ -42,7 +42,8 @@ INSERT INTO site OVERRIDING SYSTEM VALUE SELECT generate_series(2, 200, 2)`)
 
 	p.expectFindings("advisory interleaved hilo_seq", "advisory pooled pooled_seq")
 	p.contains(p.doctor(0), "2 findings (2 advisory notes)", "advisory  interleaved: public.hilo_seq returns 91 next", "advisory  pooled: public.pooled_seq")
-	if out := p.doctor(0, "--prometheus"); !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) || regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
+	out := p.doctor(0, "--prometheus")
+	if !regexp.MustCompile(`advisory_notes.*} 2\n`).MatchString(out) || regexp.MustCompile(`_findings.*} [^0]`).MatchString(out) {
 		p.Errorf("want two advisory notes that do not count as findings:\n%s", out)
 	}
 

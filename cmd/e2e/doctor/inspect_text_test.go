@@ -43,7 +43,8 @@ func TestInspectText(t *testing.T) {
 				d := newEncoded(t, pg, "WIN1252")
 				d.admin.Exec("CREATE SEQUENCE a; CREATE SEQUENCE b; COMMENT ON SEQUENCE a IS '\x81'; COMMENT ON SEQUENCE b IS '\x80'")
 				db := d.read()
-				if a, b := db.Sequences[0], db.Sequences[1]; a.Read || !b.Read || b.Comment != "€" || len(db.Unread) != 1 {
+				a, b := db.Sequences[0], db.Sequences[1]
+				if a.Read || !b.Read || b.Comment != "€" || len(db.Unread) != 1 {
 					t.Errorf("a comment that Unicode cannot represent must affect only its sequence: %+v, %+v, %v", a, b, db.Unread)
 				}
 			})

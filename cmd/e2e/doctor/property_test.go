@@ -228,7 +228,8 @@ func TestNextInsertsSucceed(t *testing.T) {
 	}
 
 	t.Log(verdicts)
-	if want := []string{"applied", "critical", "fixed", "healthy", "printed"}; !slices.Equal(slices.Sorted(maps.Keys(verdicts)), want) {
+	want := []string{"applied", "critical", "fixed", "healthy", "printed"}
+	if !slices.Equal(slices.Sorted(maps.Keys(verdicts)), want) {
 		t.Errorf("the generator does not cover all of %q", want)
 	}
 }

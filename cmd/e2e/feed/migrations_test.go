@@ -267,7 +267,8 @@ func (p *databasePair) finish() {
 	for i, b := range p.databases {
 		awaitNoFeeder(p.t, b)
 		seqdserver.RunForTest(p.t, "return", "--to", b.dsn())
-		if got := run(p.t, b.dsn(), "SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass"); got != "1 9223372036854775807" {
+		got := run(p.t, b.dsn(), "SELECT seqmin || ' ' || seqmax FROM pg_sequence WHERE seqrelid = '"+p.sequence(i)+"'::regclass")
+		if got != "1 9223372036854775807" {
 			p.t.Errorf("database %d: the bounds after seqd return are %s, want the defaults", i, got)
 		}
 	}

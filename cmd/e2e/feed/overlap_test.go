@@ -129,7 +129,8 @@ func TestColumnsAndRowsThatDoNotCount(t *testing.T) {
 	}
 
 	seqdserver.RunForTest(t, "return", "--to", a.dsn())
-	if id, got := insertOrders(t, a, 1), definitions(t, a); id != 7 || !strings.Contains(got, "orders_id_seq 1 2147483646\n") {
+	id, got := insertOrders(t, a, 1), definitions(t, a)
+	if id != 7 || !strings.Contains(got, "orders_id_seq 1 2147483646\n") {
 		t.Errorf("after seqd return, the next ID is %d, want 7 and a limit before the placeholder:\n%s", id, got)
 	}
 }

@@ -35,7 +35,9 @@ func TestPlaceholdersAndGapsAreReported(t *testing.T) {
 	if got := run(t, a.dsn(), next); got != "51 5000002 200001 1" {
 		t.Errorf("after seqd feed, the next values are %s", got)
 	}
-	if note := run(t, a.dsn(), "SELECT obj_description('low_id_seq'::regclass)"); !strings.Contains(note, `"ends":2147483647`) {
+
+	note := run(t, a.dsn(), "SELECT obj_description('low_id_seq'::regclass)")
+	if !strings.Contains(note, `"ends":2147483647`) {
 		t.Errorf("the placeholder would reduce the size of later blocks: %s", note)
 	}
 

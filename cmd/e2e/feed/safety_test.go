@@ -63,7 +63,8 @@ func fedSequences(t *testing.T, b database) string {
 // fails runs seqd feed --once, and checks that it fails with a message that contains want.
 func fails(t *testing.T, args []string, want string) {
 	t.Helper()
-	if _, err := seqdserver.Run(slices.Concat(args, []string{"--once"})...); err == nil || !strings.Contains(err.Error(), want) {
+	_, err := seqdserver.Run(slices.Concat(args, []string{"--once"})...)
+	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("want a failure with %q, got: %v", want, err)
 	}
 }
@@ -87,7 +88,8 @@ func TestFailedFirstRunChangesNothing(t *testing.T) {
 	restricted[len(args)-1] = strings.Replace(b.dsn(), "postgres@", "feeder@", 1)
 	fails(t, restricted, "cannot alter the sequence")
 
-	if plan, _ := seqdserver.Cmd(t.Context(), append(restricted, "--dry-run")...).Output(); strings.Contains(string(plan), "one_id_seq") ||
+	plan, _ := seqdserver.Cmd(t.Context(), append(restricted, "--dry-run")...).Output()
+	if strings.Contains(string(plan), "one_id_seq") ||
 		!strings.Contains(string(plan), "Sequences that passed their checks") {
 		t.Errorf("the dry run must only count the sequences that are held back:\n%s", plan)
 	}
@@ -130,7 +132,8 @@ func TestSelection(t *testing.T) {
 
 	run(t, a.dsn(), "SELECT setval('plain_id_seq', 340)")
 	once(t, append(args, "--only", "kinds_id_seq"))
-	if got := fedSequences(t, a) + " " + run(t, a.dsn(), "SELECT nextval('plain_id_seq')"); got != "plain_id_seq kinds_id_seq 642" {
+	got := fedSequences(t, a) + " " + run(t, a.dsn(), "SELECT nextval('plain_id_seq')")
+	if got != "plain_id_seq kinds_id_seq 642" {
 		t.Errorf("with --only: wrong fed sequences or next value: %s", got)
 	}
 }
@@ -153,10 +156,13 @@ func TestBlockedSequence(t *testing.T) {
 	run(t, a.dsn(), "SELECT setval('free', 280)")
 	await(t, a, "SELECT seqmin > 300 FROM pg_sequence WHERE seqrelid = 'free'::regclass")
 
-	if log := f.Tail(); !strings.Contains(log, fmt.Sprint(forgotten.PgConn().PID())) || !strings.Contains(log, "importer") {
+	log := f.Tail()
+	if !strings.Contains(log, fmt.Sprint(forgotten.PgConn().PID())) || !strings.Contains(log, "importer") {
 		t.Errorf("the feeder's log does not name the blocking session:\n%s", log)
 	}
-	if _, err := seqdserver.Run("return", "--to", b.dsn()); err == nil || !strings.Contains(err.Error(), "seqd feed is running") {
+
+	_, err := seqdserver.Run("return", "--to", b.dsn())
+	if err == nil || !strings.Contains(err.Error(), "seqd feed is running") {
 		t.Errorf("seqd return while a feeder is running: got %v, want an error that names seqd feed", err)
 	}
 	forgotten.Exec("COMMIT")
@@ -277,7 +283,8 @@ func TestOverlapIsRepaired(t *testing.T) {
 	}
 
 	fails(t, args, "may both have returned the values 1 to 7")
-	if got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')"); got != "301 601" && got != "601 301" {
+	got := run(t, a.dsn(), "SELECT nextval('s')") + " " + run(t, b.dsn(), "SELECT nextval('s')")
+	if got != "301 601" && got != "601 301" {
 		t.Errorf("the next values are %s, want 301 and 601 in either order", got)
 	}
 }
@@ -349,7 +356,8 @@ func TestWarnsAboutSequencesLeftAlone(t *testing.T) {
 	t.Parallel()
 	_, _, args := twoBases(t, "alone", "CREATE TABLE t (id bigserial PRIMARY KEY, parent int REFERENCES t); CREATE SEQUENCE s; CREATE SEQUENCE excluded")
 	out, err := seqdserver.Cmd(t.Context(), append(args, "--once", "--except", "excluded")...).CombinedOutput()
-	if log := string(out); err != nil || strings.Count(log, `WARN msg="leaving sequence alone"`) != 2 || strings.Count(log, `INFO msg="leaving sequence alone"`) != 2 {
+	log := string(out)
+	if err != nil || strings.Count(log, `WARN msg="leaving sequence alone"`) != 2 || strings.Count(log, `INFO msg="leaving sequence alone"`) != 2 {
 		t.Errorf("want a warning for t_id_seq in each database, and none for the excluded sequence: %v\n%s", err, log)
 	}
 }

@@ -72,7 +72,9 @@ func boot(t *testing.T, like string) (*machine, error) {
 		if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", m.init)); string(name) != "systemd\n" {
 			continue
 		}
-		if state, _ := m.command(0, "systemctl", "is-system-running").Output(); slices.Contains([]string{"running\n", "degraded\n"}, string(state)) {
+
+		state, _ := m.command(0, "systemctl", "is-system-running").Output()
+		if slices.Contains([]string{"running\n", "degraded\n"}, string(state)) {
 			return m, nil
 		}
 	}

@@ -117,7 +117,8 @@ func (c *container) start(args ...string) *container {
 func (c *container) expect(status int, text string, args ...string) {
 	c.t.Helper()
 	cmd := c.command(imageUser, args...)
-	if output, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != status || !strings.Contains(string(output), text) {
+	output, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != status || !strings.Contains(string(output), text) {
 		c.t.Errorf("%q: got %v, want exit status %d and %q:\n%s", args, err, status, text, output)
 	}
 }

@@ -102,7 +102,8 @@ func testAsPostgres(t *testing.T, i *image, lab *netlab.Lab) {
 	c.expect(3, "<stdin>:1: ERROR", "sh", "-c", "echo 'select 1/0;' | psql ids -v ON_ERROR_STOP=1")
 	c.expect(2, "28P01", "psql", "-h", "127.0.0.1", "ids", "-c", "select 1")
 
-	if output, err := c.command(1234, "psql", "ids", "-c", "select 1").CombinedOutput(); !strings.Contains(string(output), "28P01") {
+	output, err := c.command(1234, "psql", "ids", "-c", "select 1").CombinedOutput()
+	if !strings.Contains(string(output), "28P01") {
 		t.Errorf("login of another OS user on the Unix socket: got %v, want 28P01\n%s", err, output)
 	}
 

@@ -104,7 +104,8 @@ func clusterLifecycle(s *site) {
 	s.hasSettingsOf("docs/clusters.md", "Setting up three nodes with TLS")
 	c.nextvalAt(1, 2, 3)
 
-	if out, err := db1.typed("", "seqd cluster status").CombinedOutput(); err == nil || !strings.Contains(string(out), "use sudo") {
+	out, err := db1.typed("", "seqd cluster status").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "use sudo") {
 		t.Errorf("seqd cluster status without sudo: got %v, want an error that suggests sudo\n%s", err, out)
 	}
 
@@ -178,7 +179,8 @@ func (s *site) hasSettingsOf(page, heading string) {
 // serviceOwnsItsFiles checks that no node has a file of another user, or the key of a CA.
 func (s *site) serviceOwnsItsFiles() {
 	for _, h := range s.nodes {
-		if out := s.output(h, "sudo find /var/lib/seqd /etc/seqd/tls -ignore_readdir_race ! -user seqd -ls -o -name ca.key -ls"); strings.Contains(out, "/seqd") {
+		out := s.output(h, "sudo find /var/lib/seqd /etc/seqd/tls -ignore_readdir_race ! -user seqd -ls -o -name ca.key -ls")
+		if strings.Contains(out, "/seqd") {
 			s.t.Errorf("unexpected files on %s:\n%s", h.name, out)
 		}
 	}

@@ -34,7 +34,8 @@ func rulesOf(violations []violation) (rules []string) {
 
 func expectRule(t *testing.T, name string, violations []violation, rule string) {
 	t.Helper()
-	if rules := rulesOf(violations); (rule == "" && len(rules) > 0) || (rule != "" && !slices.Equal(rules, []string{rule})) {
+	rules := rulesOf(violations)
+	if (rule == "" && len(rules) > 0) || (rule != "" && !slices.Equal(rules, []string{rule})) {
 		t.Errorf("%s: got the violations %q, want %q", name, rules, rule)
 	}
 }
@@ -105,7 +106,8 @@ func TestRollBack(t *testing.T) {
 
 	x.rollBack(2, 10)
 	x.rollBack(0, 20)
-	if times, want := []int{first.undoneAt, second.undoneAt, third.undoneAt, foreign.undoneAt}, []int{0, 20, 10, 0}; !slices.Equal(times, want) {
+	times, want := []int{first.undoneAt, second.undoneAt, third.undoneAt, foreign.undoneAt}, []int{0, 20, 10, 0}
+	if !slices.Equal(times, want) {
 		t.Errorf("the allocations were undone at %v, want %v", times, want)
 	}
 }

@@ -259,7 +259,8 @@ func (g *builder) generate() {
 		return p.weights[i] / float64(1+5*g.o.failures[generators[i].kind])
 	})]
 
-	if missing := c.likely(g.o, "missing"); remedies[missing] != nil && g.chance(0.3) && (missing != "keys" || g.chance(0.2)) {
+	missing := c.likely(g.o, "missing")
+	if remedies[missing] != nil && g.chance(0.3) && (missing != "keys" || g.chance(0.2)) {
 		chosen = generatorOf(pick(g.run, remedies[missing]...))
 	} else if g.otherImports() && g.chance(0.5) {
 		chosen = generatorOf("load beside a skip")

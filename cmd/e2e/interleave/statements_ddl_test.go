@@ -123,7 +123,8 @@ func (g *builder) alter(clauses string, pairs ...string) {
 // redefine adds a statement that sets parameters. A rollback also undoes the allocations that follow it.
 func (g *builder) redefine(clauses string, pairs ...string) {
 	o, sql := g.o, "ALTER SEQUENCE "+g.name+" "+clauses
-	if word, _, _ := strings.Cut(clauses, " "); o.identity && strings.Contains("INCREMENT CACHE START MAXVALUE", word) && g.chance(0.5) {
+	word, _, _ := strings.Cut(clauses, " ")
+	if o.identity && strings.Contains("INCREMENT CACHE START MAXVALUE", word) && g.chance(0.5) {
 		sql, g.kind = "ALTER TABLE "+o.id+"_t ALTER id SET "+clauses, "ALTER TABLE"
 	}
 

@@ -96,7 +96,8 @@ func (s *site) checkGuards(t *testing.T, p program) {
 // suspendKeys suspends the keys with a dump that fails to load.
 func (s *site) suspendKeys(t *testing.T) {
 	const dump = "SET check_function_bodies = off; COPY sequence_keys FROM STDIN"
-	if _, err := s.seqd(t).PgConn().CopyFrom(t.Context(), strings.NewReader("invoices\ta\t1\nmissing\ta\t1\n"), dump); err == nil {
+	_, err := s.seqd(t).PgConn().CopyFrom(t.Context(), strings.NewReader("invoices\ta\t1\nmissing\ta\t1\n"), dump)
+	if err == nil {
 		t.Fatal("the dump was loaded")
 	}
 }

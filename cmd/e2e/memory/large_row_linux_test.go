@@ -26,8 +26,9 @@ func TestSessionsShareLargeRow(t *testing.T) {
 	defer server.Close()
 
 	owner := connect(t, server.Server)
-	if err := query(`CREATE TABLE t (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO t VALUES (0, repeat('x', 4000000));
-		CREATE TABLE arrays AS SELECT array_fill(1, ARRAY[100000])`)(t, owner); err != nil {
+	err = query(`CREATE TABLE t (n int CHECK (n >= 0), v text PRIMARY KEY); INSERT INTO t VALUES (0, repeat('x', 4000000));
+		CREATE TABLE arrays AS SELECT array_fill(1, ARRAY[100000])`)(t, owner)
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -101,13 +102,15 @@ func TestLargeStoredValues(t *testing.T) {
 		}
 
 		var copied strings.Builder
-		if _, err := c.CopyTo(t.Context(), &copied, "COPY t (v, n) TO STDOUT"); err != nil || copied.String() != want[0]+"\t\\N\n" {
+		_, err := c.CopyTo(t.Context(), &copied, "COPY t (v, n) TO STDOUT")
+		if err != nil || copied.String() != want[0]+"\t\\N\n" {
 			t.Errorf("COPY: %d bytes, %v", copied.Len(), err)
 		}
 	})
 
 	t.Run("a part of a stored value is not charged", func(t *testing.T) {
-		if err := query(strings.Repeat("SELECT ltrim(v) IS NULL, substr(v, 2) IS NULL, v::varchar IS NULL FROM t;", 30))(t, c); err != nil {
+		err := query(strings.Repeat("SELECT ltrim(v) IS NULL, substr(v, 2) IS NULL, v::varchar IS NULL FROM t;", 30))(t, c)
+		if err != nil {
 			t.Error(err)
 		}
 	})

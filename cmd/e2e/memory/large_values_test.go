@@ -32,7 +32,8 @@ func TestLargeValuesFit(t *testing.T) {
 
 	c := connect(t, start(t, "--statement-memory", "8MiB", "--query-memory", "16MiB"))
 	array := []byte("{" + strings.Repeat("1234567,", 249_999) + "1}")
-	if r := c.ExecParams(t.Context(), "SELECT cardinality($1::int[])", [][]byte{array}, nil, nil, nil).Read(); r.Err != nil {
+	r := c.ExecParams(t.Context(), "SELECT cardinality($1::int[])", [][]byte{array}, nil, nil, nil).Read()
+	if r.Err != nil {
 		t.Errorf("array parameter: %v", r.Err)
 	}
 

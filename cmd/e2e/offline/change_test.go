@@ -76,13 +76,15 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 	admin.cancelWaiting("SELECT seqd.advance('reduced', 1000000)", silent)
 	remote.Exec("SET statement_timeout = '1500ms'")
 
-	if e := wantError(t, "DROP DATABASE", remote.TryExec("DROP DATABASE shop"), "40003"); !strings.Contains(e.Message, "timeout") {
+	e := wantError(t, "DROP DATABASE", remote.TryExec("DROP DATABASE shop"), "40003")
+	if !strings.Contains(e.Message, "timeout") {
 		t.Errorf("the error does not mention the timeout: %s", e.Message)
 	}
 
 	// A wait that ends when the node returns. The first request that the node reads must not get an old value.
 	done := admin.startWaiting("DROP SEQUENCE dropped", silent)
-	if n := sqltest.Column[int64](connect(t, c.DSN(leader)).Conn, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]; n != 1 {
+	n := sqltest.Column[int64](connect(t, c.DSN(leader)).Conn, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'OfflineLease'")[0]
+	if n != 1 {
 		t.Errorf("pg_stat_activity shows %d OfflineLease waits, want 1", n)
 	}
 

@@ -319,7 +319,8 @@ func TestExceptionsAreInTheManual(t *testing.T) {
 	declared = regexp.MustCompile(`\s+`).ReplaceAllString(declared, " ")
 
 	for _, f := range []postgresFault{"", undisturbed, restarts, staysDown, abandoned, setBack, setBackAlone, failsOver} {
-		if name := (plan{nodes: []nodeFault{reverted, lags}, postgres: f}).exception(); !strings.Contains(declared, name) {
+		name := (plan{nodes: []nodeFault{reverted, lags}, postgres: f}).exception()
+		if !strings.Contains(declared, name) {
 			t.Errorf("the manual lacks the exception %q", name)
 		}
 	}

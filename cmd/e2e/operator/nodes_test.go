@@ -163,7 +163,8 @@ func (w *world) unpause(n *node) {
 func (w *world) leader() *node {
 	for range seqdserver.Attempts() {
 		for _, n := range w.running() {
-			if rows, err := w.query(n, "postgres", "SELECT pg_is_in_recovery()"); err == nil && string(rows[0][0]) == "f" {
+			rows, err := w.query(n, "postgres", "SELECT pg_is_in_recovery()")
+			if err == nil && string(rows[0][0]) == "f" {
 				return n
 			}
 		}

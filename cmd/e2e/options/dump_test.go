@@ -139,7 +139,8 @@ func TestToolsRejectLabeledSequences(t *testing.T) {
 			{"feed", "--once", "--from", db.dsn(0), "--to", postgres},
 			{"doctor", db.dsn(0)},
 		} {
-			if out, err := seqdserver.Cmd(t.Context(), args...).CombinedOutput(); err == nil || !strings.Contains(string(out), values) {
+			out, err := seqdserver.Cmd(t.Context(), args...).CombinedOutput()
+			if err == nil || !strings.Contains(string(out), values) {
 				t.Errorf("seqd %s does not reject %s: %v\n%s", args[0], values, err, out)
 			}
 		}

@@ -120,7 +120,9 @@ func (s *session) script(text string) {
 		if got := outcome(out, err); (checked && got != want) || (!checked && err != nil) {
 			s.t.Errorf("%s\ngot %s (%v), want %q", sql, got, err, want)
 		}
-		if pg := (*pgconn.PgError)(nil); errors.As(err, &pg) && strings.Contains(sql, "LABEL") && pg.Hint == "" && pg.Code != "42501" {
+
+		pg := (*pgconn.PgError)(nil)
+		if errors.As(err, &pg) && strings.Contains(sql, "LABEL") && pg.Hint == "" && pg.Code != "42501" {
 			s.t.Errorf("%s\nthe error has no hint: %v", sql, err)
 		}
 	}

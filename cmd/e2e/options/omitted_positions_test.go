@@ -79,7 +79,8 @@ func TestRenamedDumpOfFollower(t *testing.T) {
 	for _, bin := range []string{pgserver.Require(t), pgserver.Require18(t)} {
 		w := &workflow{t: t, bin: bin, source: newDatabase(t, onlyUnlogged)}
 		for node := range nodes {
-			if out := w.run("", "pg_dump", "", w.source.dsn(node)+" application_name=nightly"); !strings.Contains(out, "setval('public.u', 1, true)") {
+			out := w.run("", "pg_dump", "", w.source.dsn(node)+" application_name=nightly")
+			if !strings.Contains(out, "setval('public.u', 1, true)") {
 				t.Errorf("%s/pg_dump omits the position of an unlogged sequence on node %d", bin, node)
 			}
 		}

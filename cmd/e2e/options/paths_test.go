@@ -106,7 +106,8 @@ func TestNoPathReturnsAPosition(t *testing.T) {
 				}
 
 				last := values[len(values)-1]
-				if got := s.Output("SELECT currval('s'), lastval()"); name != "COPY" && got != fmt.Sprint(last, " ", last) {
+				got := s.Output("SELECT currval('s'), lastval()")
+				if name != "COPY" && got != fmt.Sprint(last, " ", last) {
 					t.Errorf("%+v, node %d, %s: currval and lastval are %s after %d", c, node, name, got, last)
 				}
 

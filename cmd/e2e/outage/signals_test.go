@@ -203,7 +203,8 @@ func (s *site) checkLog(want state) error {
 	text, err := os.ReadFile(s.logs[want.node])
 	log := string(text)
 	available := max(strings.LastIndex(log, "ready:"), strings.LastIndex(log, "cluster available again"))
-	if unavailable := strings.LastIndex(log, "cluster unavailable") > available; err != nil || unavailable == want.serves {
+	unavailable := strings.LastIndex(log, "cluster unavailable") > available
+	if err != nil || unavailable == want.serves {
 		return fmt.Errorf("server log: unavailable %v, error %v", unavailable, err)
 	}
 

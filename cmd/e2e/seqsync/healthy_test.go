@@ -77,7 +77,8 @@ func TestSafeMeansSuccess(t *testing.T) {
 	t.Logf("seed %d", seed)
 
 	fix := func(db *tooltest.Database) {
-		if out, _ := seqdserver.Cmd(db.T.Context(), "doctor", "--fix", "--yes", db.DSN()).CombinedOutput(); !strings.Contains(string(out), "fixed: ") {
+		out, _ := seqdserver.Cmd(db.T.Context(), "doctor", "--fix", "--yes", db.DSN()).CombinedOutput()
+		if !strings.Contains(string(out), "fixed: ") {
 			db.T.Fatalf("seqd doctor fixed nothing:\n%s", out)
 		}
 	}

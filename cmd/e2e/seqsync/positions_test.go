@@ -76,7 +76,8 @@ func TestThroughPgBouncer(t *testing.T) {
 	copyPositions(t, from, to)
 	to.Conn = sqltest.Connect(t, to.DSN()+" default_query_exec_mode=simple_protocol")
 
-	if n := to.Number("SELECT count(*) FROM pg_settings WHERE source = 'session' AND name NOT IN ('application_name', 'client_encoding')"); n != 0 {
+	n := to.Number("SELECT count(*) FROM pg_settings WHERE source = 'session' AND name NOT IN ('application_name', 'client_encoding')")
+	if n != 0 {
 		t.Errorf("%d settings were left on the pooled connection", n)
 	}
 }

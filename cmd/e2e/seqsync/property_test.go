@@ -108,7 +108,8 @@ func randomMigration(r *rand.Rand, table string, from, to *tooltest.Database) mi
 // and must keep the source's offset.
 func (m migration) check(t *testing.T, from, to *tooltest.Database, report string) {
 	rows := "1000"
-	if note := regexp.MustCompile(`note +public\.` + m.table + `_id_seq: .* only (\d+) `).FindStringSubmatch(report); note != nil {
+	note := regexp.MustCompile(`note +public\.` + m.table + `_id_seq: .* only (\d+) `).FindStringSubmatch(report)
+	if note != nil {
 		rows = note[1]
 	}
 

@@ -179,7 +179,8 @@ func TestRemediesForKeys(t *testing.T) {
 	tooltest.Sync(from, to, 1)
 	tooltest.Sync(from, to, 0, "--except", "invoices")
 
-	if a, b := to.Number("SELECT k.nextval('invoices', 'a')"), to.Number("SELECT k.nextval('invoices', 'b')"); a != 11 || b != 21 {
+	a, b := to.Number("SELECT k.nextval('invoices', 'a')"), to.Number("SELECT k.nextval('invoices', 'b')")
+	if a != 11 || b != 21 {
 		t.Errorf("the keys continue at %d and %d, want 11 and 21", a, b)
 	}
 }

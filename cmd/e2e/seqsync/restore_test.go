@@ -97,7 +97,8 @@ func TestOldRestoreProcedure(t *testing.T) {
 				"host=b dbname=eu user=feeder", eu.DSN(), "host=c dbname=us user=feeder", us.DSN())
 
 			ids = tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
-			if got, want := ids.Number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.Number("SELECT number FROM documents WHERE id = 'lostlost'"); got != want {
+			got, want := ids.Number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.Number("SELECT number FROM documents WHERE id = 'lostlost'")
+			if got != want {
 				t.Errorf("a retried request received %d, want %d", got, want)
 			}
 
@@ -106,7 +107,9 @@ func TestOldRestoreProcedure(t *testing.T) {
 			if n := shop.Number("SELECT count(*) FROM events WHERE id > $1", lastEvent); n != 500 {
 				t.Errorf("only %d of 500 time-ordered IDs follow the old ones", n)
 			}
-			if next, end := ids.Number("SELECT nextval('parcels_id_seq')"), us.Number("SELECT max_value FROM pg_sequences"); next <= end {
+
+			next, end := ids.Number("SELECT nextval('parcels_id_seq')"), us.Number("SELECT max_value FROM pg_sequences")
+			if next <= end {
 				t.Errorf("seqd feed would assign the ID %d, but IDs up to %d are assigned", next, end)
 			}
 		})

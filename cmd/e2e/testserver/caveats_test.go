@@ -46,7 +46,8 @@ func TestCaveats(t *testing.T) {
 			cmd.Env = append(cmd.Env, c.env...)
 
 			got := run(t, cmd)
-			if lines := strings.Count(got.stderr, "\n"); lines != min(len(c.want), 1) || !strings.Contains(got.stderr, c.want) {
+			lines := strings.Count(got.stderr, "\n")
+			if lines != min(len(c.want), 1) || !strings.Contains(got.stderr, c.want) {
 				t.Errorf("got %+v, want a line with %q", got, c.want)
 			}
 			if (got.status != 0) != (name == "recreate default") {

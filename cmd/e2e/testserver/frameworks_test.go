@@ -35,7 +35,8 @@ func TestFrameworks(t *testing.T) {
 	must.OK(t, err)
 
 	goTest := filepath.Join(t.TempDir(), "gotest")
-	if out, err := testenv.Tool("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", goTest, "./testdata/gotest").CombinedOutput(); err != nil {
+	out, err := testenv.Tool("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", goTest, "./testdata/gotest").CombinedOutput()
+	if err != nil {
 		t.Fatalf("go test -c: %v\n%s", err, out)
 	}
 

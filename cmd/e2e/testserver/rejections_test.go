@@ -106,7 +106,8 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 		t.Errorf("PostgreSQL 15 accepts %s", newType)
 	}
 	for _, dsn := range []string{ephemeral, durable} {
-		if got, warnings := outcome(t, dsn, "differs", newType); got != nil || !slices.Equal(warnings, []string{"55P04"}) {
+		got, warnings := outcome(t, dsn, "differs", newType)
+		if got != nil || !slices.Equal(warnings, []string{"55P04"}) {
 			t.Errorf("%s\ngot %v %v, want only a warning, because PostgreSQL 18 accepts it", newType, got, warnings)
 		}
 	}
@@ -115,7 +116,8 @@ func TestRejectsWhatPostgreSQLRejects(t *testing.T) {
 	pg18 := pgserver.ForTest(t, pgserver.Options{Bin: pgserver.Require18(t)}).DSN("postgres")
 	for i, script := range []string{newType, scripts[0]} {
 		want, _ := outcome(t, pg18, fmt.Sprint("s", i), script)
-		if got, noise := outcome(t, later, fmt.Sprint("s", i), script); fmt.Sprint(got) != fmt.Sprint(want) || noise != nil {
+		got, noise := outcome(t, later, fmt.Sprint("s", i), script)
+		if fmt.Sprint(got) != fmt.Sprint(want) || noise != nil {
 			t.Errorf("%s\nseqd:          %v %v\nPostgreSQL 18: %v", script, got, noise, want)
 		}
 	}

@@ -100,7 +100,9 @@ func TestServerConfigurationIsIgnored(t *testing.T) {
 	if got.status != 0 || strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, unused) {
 		t.Fatalf("got %+v", got)
 	}
-	if conn, err := net.Dial("tcp", strings.TrimSpace(got.stdout)); err == nil && conn.Close() == nil && serverIsLeft(home) {
+
+	conn, err := net.Dial("tcp", strings.TrimSpace(got.stdout))
+	if err == nil && conn.Close() == nil && serverIsLeft(home) {
 		t.Error("the server is still running")
 	}
 

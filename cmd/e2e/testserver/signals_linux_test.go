@@ -91,7 +91,8 @@ func (r *reporter) children(word string) (pids []int) {
 		var pid int
 		status, _ := os.ReadFile("/proc/" + entry.Name() + "/status")
 		line, _ := os.ReadFile("/proc/" + entry.Name() + "/cmdline")
-		if _, err := fmt.Sscan(entry.Name(), &pid); err == nil && strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", r.Process.Pid)) &&
+		_, err := fmt.Sscan(entry.Name(), &pid)
+		if err == nil && strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", r.Process.Pid)) &&
 			strings.Contains(string(line), word) {
 			pids = append(pids, pid)
 		}

@@ -29,10 +29,13 @@ func TestStatements(t *testing.T) {
 	time.Sleep(2 * time.Millisecond)
 	o.next(c, nextval)
 
-	if n := sqltest.Value[int64](c, "SELECT values_given FROM seqd.stat_sequences()"); n != o.count || sqltest.Value[int64](c, skipped) != 0 {
+	n := sqltest.Value[int64](c, "SELECT values_given FROM seqd.stat_sequences()")
+	if n != o.count || sqltest.Value[int64](c, skipped) != 0 {
 		t.Errorf("the statistics count %d values and %d skipped, want %d and 0", n, sqltest.Value[int64](c, skipped), o.count)
 	}
-	if at, want := sqltest.Value[time.Time](c, "SELECT ends_at FROM seqd.stat_sequences()"), time.UnixMilli(twitterEpoch+1<<41); !at.Equal(want) {
+
+	at, want := sqltest.Value[time.Time](c, "SELECT ends_at FROM seqd.stat_sequences()"), time.UnixMilli(twitterEpoch+1<<41)
+	if !at.Equal(want) {
 		t.Errorf("ends_at is %v, want %v", at, want)
 	}
 
@@ -114,15 +117,19 @@ func TestAudit(t *testing.T) {
 	c.Exec("CREATE SEQUENCE events; SECURITY LABEL FOR seqd ON SEQUENCE events IS 'values=time audit=blocks'")
 	values := sqltest.Value[[]int64](c, "SELECT array_agg(nextval('events') + length(pg_sleep(0.002)::text)) FROM generate_series(1, 3)")
 	for _, v := range values {
-		if got := sqltest.Value[string](c, "SELECT outcome || ' ' || (last - first) FROM seqd.who('events', $1)", v); got != "given 0" {
+		got := sqltest.Value[string](c, "SELECT outcome || ' ' || (last - first) FROM seqd.who('events', $1)", v)
+		if got != "given 0" {
 			t.Errorf("seqd.who(%d) = %s, want \"given 0\"", v, got)
 		}
 	}
 
-	if got := sqltest.Value[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]+1); !strings.HasPrefix(got, "skipped to follow the clock") {
+	got := sqltest.Value[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]+1)
+	if !strings.HasPrefix(got, "skipped to follow the clock") {
 		t.Errorf("seqd.who of a value that was skipped to follow the clock: unexpected outcome %s", got)
 	}
-	if got := sqltest.Value[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]-1); !strings.HasPrefix(got, "not known") {
+
+	got = sqltest.Value[string](c, "SELECT outcome FROM seqd.who('events', $1)", values[0]-1)
+	if !strings.HasPrefix(got, "not known") {
 		t.Errorf("seqd.who of a value before the first allocation record: got %s, want \"not known\"", got)
 	}
 }

@@ -29,7 +29,9 @@ func (p *printer) print(r *pgconn.Result) {
 	if len(r.FieldDescriptions) > 0 {
 		p.printRows(r)
 	}
-	if tag := r.CommandTag.String(); tag != "" && !p.quiet && (len(r.FieldDescriptions) == 0 || changesRows.MatchString(tag)) {
+
+	tag := r.CommandTag.String()
+	if tag != "" && !p.quiet && (len(r.FieldDescriptions) == 0 || changesRows.MatchString(tag)) {
 		fmt.Fprintln(p.w, tag)
 	}
 }

@@ -185,7 +185,8 @@ func (t *translator) translateServer(args []string) ([]string, error) {
 	}
 
 	// Also pass on a directory that cannot be read, so that seqd reports the error.
-	if entries, err := fs.ReadDir(t.Files, relative(InitDir)); len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
+	entries, err := fs.ReadDir(t.Files, relative(InitDir))
+	if len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		if t.given("init") {
 			t.note("ignoring %s, because --init is set", InitDir)
 		} else {

@@ -110,7 +110,8 @@ func TestTranslate(t *testing.T) {
 	} {
 		plan, err := c.translate()
 		notes := strings.Join(plan.Notes, "\n")
-		if got := summary(plan); err != nil || got != c.want || !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
+		got := summary(plan)
+		if err != nil || got != c.want || !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
 			t.Errorf("%s | %s:\n got %s (%v) %s\nwant %s %s", c.env, c.args, got, err, notes, c.want, c.note)
 		}
 	}

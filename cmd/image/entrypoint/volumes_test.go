@@ -74,7 +74,8 @@ func TestVolumes(t *testing.T) {
 			continue
 		}
 
-		if dir := cmp.Or(plan.Env["SEQD_DATA_DIR"], DataDir); err != nil || dir != c.dir || strings.Join(plan.Pointers, " ") != c.pointers {
+		dir := cmp.Or(plan.Env["SEQD_DATA_DIR"], DataDir)
+		if err != nil || dir != c.dir || strings.Join(plan.Pointers, " ") != c.pointers {
 			t.Errorf("%+v: got the directory %s, the pointers %v and the error %v", c, dir, plan.Pointers, err)
 		}
 	}

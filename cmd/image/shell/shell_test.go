@@ -29,7 +29,8 @@ func TestRun(t *testing.T) {
 		{[]string{"-c", "("}, 2, ""},
 	} {
 		var output, errors strings.Builder
-		if status := Run(t.Context(), c.args, nil, &output, &errors); status != c.status || output.String() != c.output {
+		status := Run(t.Context(), c.args, nil, &output, &errors)
+		if status != c.status || output.String() != c.output {
 			t.Errorf("%q: got %d %q (%s), want %d %q", c.args, status, &output, &errors, c.status, c.output)
 		}
 	}

@@ -34,7 +34,9 @@ func Deb(w io.Writer, p *Package) error {
 	if err := compressed(&data, func(z io.Writer) error { return writeTar(z, "./", p.Files, p.When) }); err != nil {
 		return err
 	}
-	if err := compressed(&control, func(z io.Writer) error { return writeTar(z, "./", p.control(), p.When) }); err != nil {
+
+	err := compressed(&control, func(z io.Writer) error { return writeTar(z, "./", p.control(), p.When) })
+	if err != nil {
 		return err
 	}
 	if _, err := io.WriteString(w, "!<arch>\n"); err != nil {

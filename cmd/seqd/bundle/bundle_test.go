@@ -76,7 +76,8 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 		before, file := state(), filepath.Join(t.TempDir(), "bundle.tar")
 		must.OK(t, os.WriteFile(file, []byte(c.bundle), 0o600))
 
-		if err := Install(file, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), c.want) || state() != before {
+		err := Install(file, io.Discard, io.Discard)
+		if err == nil || !strings.Contains(err.Error(), c.want) || state() != before {
 			t.Errorf("%s: %v", c.want, err)
 		}
 	}

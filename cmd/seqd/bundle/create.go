@@ -176,7 +176,8 @@ func pack(members []member) ([]byte, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for _, m := range members {
-		if err := w.WriteHeader(&tar.Header{Name: m.name, Mode: int64(m.mode()), Size: int64(len(m.content)), ModTime: time.Now().Truncate(time.Second)}); err != nil {
+		err := w.WriteHeader(&tar.Header{Name: m.name, Mode: int64(m.mode()), Size: int64(len(m.content)), ModTime: time.Now().Truncate(time.Second)})
+		if err != nil {
 			return nil, err
 		}
 		if _, err := w.Write(m.content); err != nil {

@@ -89,7 +89,8 @@ func (c *Cert) validate() error {
 // a URL. The function removes the brackets from the slice's elements in place.
 func validateHosts(hosts []string) error {
 	for i, host := range hosts {
-		if inner, ok := strings.CutPrefix(host, "["); ok && strings.HasSuffix(inner, "]") && net.ParseIP(inner[:len(inner)-1]) != nil {
+		inner, ok := strings.CutPrefix(host, "[")
+		if ok && strings.HasSuffix(inner, "]") && net.ParseIP(inner[:len(inner)-1]) != nil {
 			host = inner[:len(inner)-1]
 			hosts[i] = host
 		}

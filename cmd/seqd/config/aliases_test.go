@@ -31,7 +31,8 @@ func TestRightsIsAnAliasOfPrintGrants(t *testing.T) {
 
 	var help strings.Builder
 	_, _, _ = Parse([]string{"doctor", "--help"}, &help, io.Discard, func(int) {})
-	if text := strings.ToLower(help.String()); !strings.Contains(text, "--print-grants") || strings.Contains(text, "rights") {
+	text := strings.ToLower(help.String())
+	if !strings.Contains(text, "--print-grants") || strings.Contains(text, "rights") {
 		t.Errorf("the help must show only the current name:\n%s", &help)
 	}
 

@@ -73,7 +73,9 @@ func exposedPassword(ctx *kong.Context, cli *CLI, f *file) []Warning {
 	if onCommandLine(ctx, "archive") {
 		return []Warning{{message, "archive", "ps shows the command line" + remedy}}
 	}
-	if info, err := os.Stat(kong.ExpandPath(string(cli.Config))); err == nil && f.used["archive"] && info.Mode().Perm()&0o004 != 0 {
+
+	info, err := os.Stat(kong.ExpandPath(string(cli.Config)))
+	if err == nil && f.used["archive"] && info.Mode().Perm()&0o004 != 0 {
 		return []Warning{{message, "archive", f.name + " is world-readable" + remedy}}
 	}
 

@@ -79,7 +79,8 @@ func TestMisplacedURLIsHidden(t *testing.T) {
 		} {
 			t.Run("", func(t *testing.T) {
 				args := withSetting(t, strings.ReplaceAll(c[0], "URL", url), strings.ReplaceAll(c[1], "URL", url), 0o600)
-				if _, _, err := parse(t, args...); err == nil || strings.Contains(HidePasswords(cmp.Or(UnknownCommand(args), err).Error(), args), "hunter2") {
+				_, _, err := parse(t, args...)
+				if err == nil || strings.Contains(HidePasswords(cmp.Or(UnknownCommand(args), err).Error(), args), "hunter2") {
 					t.Errorf("%q: got %v, want an error without the password", c, err)
 				}
 			})

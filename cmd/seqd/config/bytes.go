@@ -50,7 +50,8 @@ find:
 	}
 
 	n, err := strconv.ParseFloat(s, 64)
-	if total := n * float64(size); err != nil || (size == 1 && n != math.Trunc(n)) || total != total || total < 0 || total >= 1<<62 {
+	total := n * float64(size)
+	if err != nil || (size == 1 && n != math.Trunc(n)) || total != total || total < 0 || total >= 1<<62 {
 		return fmt.Errorf("%q: expected a size, such as 128MiB or 1GB", text)
 	}
 

@@ -20,7 +20,9 @@ func TestDefaults(t *testing.T) {
 	if err != nil || command != &cli.Serve {
 		t.Fatal(command, err)
 	}
-	if s := cli.Serve; !slices.Equal(s.Listen, []string{"127.0.0.1:5433"}) || s.DataDir != "./seqd-data" || s.Ephemeral {
+
+	s := cli.Serve
+	if !slices.Equal(s.Listen, []string{"127.0.0.1:5433"}) || s.DataDir != "./seqd-data" || s.Ephemeral {
 		t.Errorf("%+v", s)
 	}
 }
@@ -38,7 +40,9 @@ func TestPrecedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := cli.Serve; !slices.Equal(s.Listen, []string{"127.0.0.1:3"}) || s.DataDir != "/environment" || s.MaxConnections != 7 {
+
+	s := cli.Serve
+	if !slices.Equal(s.Listen, []string{"127.0.0.1:3"}) || s.DataDir != "/environment" || s.MaxConnections != 7 {
 		t.Errorf("%+v", s)
 	}
 }
@@ -133,17 +137,20 @@ func TestSeveralAddresses(t *testing.T) {
 
 	t.Setenv("SEQD_LISTEN", "127.0.0.1:1,[::1]:2, localhost:3")
 	check("environment")
-	if cli, _, err := parse(t, "--listen", "*:5433", "--allow-unauthenticated"); err != nil || cli.Serve.Listen[0] != ":5433" {
+	cli, _, err := parse(t, "--listen", "*:5433", "--allow-unauthenticated")
+	if err != nil || cli.Serve.Listen[0] != ":5433" {
 		t.Errorf("all addresses: %v, %v", cli, err)
 	}
 
 	for _, all := range []string{"*:5433", "0.0.0.0:5433"} {
-		if _, _, err := parse(t, "--listen", all); err == nil || !strings.Contains(err.Error(), "seqd cert db.example.org\n") {
+		_, _, err := parse(t, "--listen", all)
+		if err == nil || !strings.Contains(err.Error(), "seqd cert db.example.org\n") {
 			t.Errorf("--listen %s: the error does not suggest a seqd cert command with a host name: %v", all, err)
 		}
 	}
 
-	if _, _, err := parse(t, "--listen", "127.0.0.1:1,0.0.0.0:2"); err == nil || !strings.Contains(err.Error(), "--hba-file") {
+	_, _, err = parse(t, "--listen", "127.0.0.1:1,0.0.0.0:2")
+	if err == nil || !strings.Contains(err.Error(), "--hba-file") {
 		t.Errorf("with one of two addresses not on loopback: got %v, want an error that names --hba-file", err)
 	}
 }

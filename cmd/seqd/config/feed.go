@@ -74,7 +74,9 @@ func (r *Return) validate() error {
 	if r.Shard == "" {
 		return nil
 	}
-	if n, err := fmt.Sscanf(r.Shard+" ", "%d/%d ", &r.Number, &r.Of); err != nil || n != 2 || r.Number < 1 || r.Number > r.Of || r.Of < 2 || r.Of > 1000 {
+
+	n, err := fmt.Sscanf(r.Shard+" ", "%d/%d ", &r.Number, &r.Of)
+	if err != nil || n != 2 || r.Number < 1 || r.Number > r.Of || r.Of < 2 || r.Of > 1000 {
 		return fmt.Errorf("--shard %s: expected K/N with N between 2 and 1000, such as 1/2 for the first of two databases", r.Shard)
 	}
 	if r.From == "" {

@@ -87,7 +87,8 @@ func TestUnknownFlag(t *testing.T) {
 		"--lisen x":              `unknown flag --lisen, did you mean "--listen"?`,
 		"serve --all":            "unknown flag --all",
 	} {
-		if _, _, err := parse(t, strings.Fields(line)...); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), `"-h"`) {
+		_, _, err := parse(t, strings.Fields(line)...)
+		if err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), `"-h"`) {
 			t.Errorf("seqd %s: got %v, want %s", line, err, want)
 		}
 	}

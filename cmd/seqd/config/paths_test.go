@@ -35,13 +35,17 @@ func TestPathsExpandHome(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := cli.Serve; s.DataDir != "/somewhere/d" || !slices.Equal(s.SocketDir, []string{"/somewhere/s", "/run/s"}) || s.HBAFile != "/somewhere/h" {
+
+	s := cli.Serve
+	if s.DataDir != "/somewhere/d" || !slices.Equal(s.SocketDir, []string{"/somewhere/s", "/run/s"}) || s.HBAFile != "/somewhere/h" {
 		t.Errorf("%q %q %q", s.DataDir, s.SocketDir, s.HBAFile)
 	}
 	if cli, _, err = parse(t, "cert", "--dir=~/c"); err != nil || cli.Cert.Dir != "/somewhere/c" {
 		t.Errorf("%q %v", cli.Cert.Dir, err)
 	}
-	if cli, _, err = parse(t, "restore", "--data-dir=~/d", "~/b"); err != nil || cli.Restore.DataDir != "/somewhere/d" || cli.Restore.File != "/somewhere/b" {
+
+	cli, _, err = parse(t, "restore", "--data-dir=~/d", "~/b")
+	if err != nil || cli.Restore.DataDir != "/somewhere/d" || cli.Restore.File != "/somewhere/b" {
 		t.Errorf("%+v %v", cli.Restore, err)
 	}
 }

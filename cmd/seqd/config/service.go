@@ -153,7 +153,9 @@ func (s *Serve) localAddress() string {
 	if everyAddress(host) {
 		host = "127.0.0.1"
 	}
-	if leaf, err := certs.Leaf(s.ClusterCert); err == nil && leaf.VerifyHostname(host) != nil && s.ClusterAdvertise != "" {
+
+	leaf, err := certs.Leaf(s.ClusterCert)
+	if err == nil && leaf.VerifyHostname(host) != nil && s.ClusterAdvertise != "" {
 		return s.ClusterAdvertise
 	}
 

@@ -16,7 +16,8 @@ func TestPrivateServerOnThePortOfTheService(t *testing.T) {
 	ServiceUser = "nobody"
 
 	for _, running := range []bool{true, false} {
-		if cli, _, err := parseLine("cluster status --node " + l.Addr().String()); err != nil || (cli.Cluster.ClusterCert == "") != running {
+		cli, _, err := parseLine("cluster status --node " + l.Addr().String())
+		if err != nil || (cli.Cluster.ClusterCert == "") != running {
 			t.Errorf("private server running: %v; got %+v, %v", running, cli, err)
 		}
 		_ = l.Close()

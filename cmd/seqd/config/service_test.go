@@ -138,7 +138,8 @@ func TestServiceDirectories(t *testing.T) {
 			got = cli.Cluster.Recover.DataDir
 		}
 
-		if want := expand(c.want); got != want && (err == nil || !strings.Contains(c.want, "--") || !strings.HasSuffix(got, want)) {
+		want := expand(c.want)
+		if got != want && (err == nil || !strings.Contains(c.want, "--") || !strings.HasSuffix(got, want)) {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

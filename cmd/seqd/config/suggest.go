@@ -30,7 +30,8 @@ func nearest(key string, known []string) string {
 	best, least := "", min(max(2, len(key)/3), (len(key)-1)/2)+1
 	for _, name := range known {
 		// Ignore hyphens, so that dataDir matches data-dir exactly.
-		if d := levenshtein.ComputeDistance(strings.ReplaceAll(key, "-", ""), strings.ReplaceAll(name, "-", "")); d < least {
+		d := levenshtein.ComputeDistance(strings.ReplaceAll(key, "-", ""), strings.ReplaceAll(name, "-", ""))
+		if d < least {
 			best, least = name, d
 		}
 	}

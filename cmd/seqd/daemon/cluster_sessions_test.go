@@ -81,7 +81,8 @@ func TestSessionsAcrossNodes(t *testing.T) {
 	}
 	defer conn.Close()
 
-	if _, err := conn.Write(encode(t, &pgproto3.CancelRequest{ProcessID: waiter.PgConn().PID(), SecretKey: waiter.PgConn().SecretKey()})); err != nil {
+	_, err = conn.Write(encode(t, &pgproto3.CancelRequest{ProcessID: waiter.PgConn().PID(), SecretKey: waiter.PgConn().SecretKey()}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got := <-result; got != "57014" {

@@ -245,14 +245,16 @@ func TestLateCancelKeepsKeyedValue(t *testing.T) {
 
 	for name := range keyedLoads(t, 0) {
 		for n := range 3 { // The first round takes the slow path.
-			if got := c.ask(keyedLoads(t, n)[name], 1); !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
+			got := c.ask(keyedLoads(t, n)[name], 1)
+			if !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
 				t.Errorf("%s, round %d: %q", name, n, got)
 			}
 		}
 	}
 
 	for _, sql := range []string{"SELECT 'INV-' || to_char(nextval('s', 'k', 'r'), 'FM0000')", "SELECT nextvals('s', ARRAY['a', 'b'])"} {
-		if got := c.ask(simple(t, sql), 1); !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
+		got := c.ask(simple(t, sql), 1)
+		if !bytes.Contains(got, []byte("SELECT 1")) || bytes.Contains(got, []byte("ERROR")) {
 			t.Errorf("%s: %q", sql, got)
 		}
 	}
@@ -328,7 +330,8 @@ func TestKeyMemoryDefaults(t *testing.T) {
 		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 3 * gib}}, 4 * gib, 3 * gib, 3 * gib / 2},
 		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 8 * gib}}, 4 * gib, 8 * gib, 0},
 	} {
-		if keys, beside := keyMemory(&x.cfg, x.usable), memoryBesideKeys(&x.cfg, x.usable); keys != x.keys || beside != x.beside {
+		keys, beside := keyMemory(&x.cfg, x.usable), memoryBesideKeys(&x.cfg, x.usable)
+		if keys != x.keys || beside != x.beside {
 			t.Errorf("--key-memory %s with %d bytes: %d for keys, %d beside them", x.cfg.KeyMemory, x.usable, keys, beside)
 		}
 	}

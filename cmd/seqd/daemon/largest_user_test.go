@@ -49,7 +49,8 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 						err = conn.TryExec(add(object, 8))
 					}
 
-					if e, _ := errors.AsType[*pgconn.PgError](err); sqltest.Code(err) != "53200" || !strings.Contains(e.Detail, want) ||
+					e, _ := errors.AsType[*pgconn.PgError](err)
+					if sqltest.Code(err) != "53200" || !strings.Contains(e.Detail, want) ||
 						strings.Contains(e.Detail, "more than those of any other role") != (i == 0) {
 						t.Fatalf("careless role %d: %#v", i, err)
 					}
@@ -70,7 +71,8 @@ func TestSettingsCountForTheirRole(t *testing.T) {
 	admin := s.connect("postgres")
 	err := admin.TryExec("CREATE ROLE careless")
 	for i, size := 0, 1<<19; size > 16; i++ {
-		if err = admin.TryExec(fmt.Sprintf("ALTER ROLE careless SET my.v%d = '%s'", i, strings.Repeat("x", size))); err != nil {
+		err = admin.TryExec(fmt.Sprintf("ALTER ROLE careless SET my.v%d = '%s'", i, strings.Repeat("x", size)))
+		if err != nil {
 			size /= 2
 		}
 	}

@@ -41,7 +41,8 @@ func TestRefusalsDoNotFlood(t *testing.T) {
 
 	for i, want := range [][3]string{{"cluster", "123456", "1"}, {"admin", "123456", "1"}, {"cluster", "123457", "1"}, {"cluster", "123456", strconv.Itoa(1000)}} {
 		d := told[i].Details
-		if got := [3]string{d[0].Value.String(), d[1].Value.String(), d[2].Value.String()}; got != want || told[i].Address != "127.0.0.1" {
+		got := [3]string{d[0].Value.String(), d[1].Value.String(), d[2].Value.String()}
+		if got != want || told[i].Address != "127.0.0.1" {
 			t.Errorf("line %d: %v from %s, want %v", i, got, told[i].Address, want)
 		}
 	}

@@ -100,7 +100,8 @@ func TestInvisibleCharactersInEndMarker(t *testing.T) {
 		"\t\\.\r\n":     "begins with a tab",
 		"1\n\\\\. \n":   "truncated",
 	} {
-		if _, err := io.ReadAll(&copyData{script: newScanner(strings.NewReader(rows)), strict: true}); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := io.ReadAll(&copyData{script: newScanner(strings.NewReader(rows)), strict: true})
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", rows, err, want)
 		}
 	}

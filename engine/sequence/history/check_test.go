@@ -243,7 +243,8 @@ func reference(s Sequence, calls []Call) map[Kind]int {
 			precedes := (p.Session == c.Session && c.Session != 0 && p.Begin < c.Begin) ||
 				(s.Cache == 1 && p.End < c.Begin && (!s.PerNode || p.Node == c.Node)) ||
 				(s.Cache > 1 && !s.PerNode && p.Run < c.Run)
-			if now := state(c, c.First); ordered(p) && ordered(c) && precedes && (now < reached || (now == reached && c.Op != Read)) {
+			now := state(c, c.First)
+			if ordered(p) && ordered(c) && precedes && (now < reached || (now == reached && c.Op != Read)) {
 				is[OutOfOrder] = true
 			}
 			if c.Op == Next && p.End < c.Begin &&

@@ -75,7 +75,8 @@ func TestJumpsMatchArbitraryPrecision(t *testing.T) {
 func checkJump(t *testing.T, l Layout, p sequence.Params, s sequence.State, millis int64) {
 	want := exactNext(l, p, s, millis)
 	f, err := sequence.Next(p, l.CatchUp(p, s, millis), 0, false)
-	if exhausted := want.Cmp(big.NewInt(p.Max)) > 0; exhausted != (err != nil) || (err == nil && f.Block.First != want.Int64()) {
+	exhausted := want.Cmp(big.NewInt(p.Max)) > 0
+	if exhausted != (err != nil) || (err == nil && f.Block.First != want.Int64()) {
 		t.Fatalf("%+v, %+v, %+v at %d: got %d, %v; want %v", l, p, s, millis, f.Block.First, err, want)
 	}
 }

@@ -57,7 +57,8 @@ func TestUncommittedLog(t *testing.T) {
 					// The second request repeats the first, as if its response had been lost.
 					f.require("the next entries", f.send(6, entryID{100, 5}, rafttest.Commands(101, 102, 6), 102))
 					f.require("their repetition", f.send(6, entryID{100, 5}, rafttest.Commands(101, 103, 6), 103))
-					if got := f.machine.Entries(); !slices.Equal(got, []string{"101: term 6", "102: term 6", "103: term 6"}) {
+					got := f.machine.Entries()
+					if !slices.Equal(got, []string{"101: term 6", "102: term 6", "103: term 6"}) {
 						f.t.Errorf("the follower has applied %q", got)
 					}
 				})

@@ -54,7 +54,9 @@ func TestRestore(t *testing.T) {
 	if _, err := restore(t, path); err == nil || !strings.Contains(err.Error(), "not empty") {
 		t.Errorf("Restore into an existing data directory returned %v, want an error that it is not empty", err)
 	}
-	if s := survivor(t, path); s.lastValue() != 1100 || s.Cluster != f.Cluster || s.Cluster == "old" || s.Index != 3 || len(s.Members) != 1 {
+
+	s := survivor(t, path)
+	if s.lastValue() != 1100 || s.Cluster != f.Cluster || s.Cluster == "old" || s.Index != 3 || len(s.Members) != 1 {
 		t.Errorf("the sequence is at %d in %+v", s.lastValue(), s)
 	}
 
@@ -96,7 +98,8 @@ func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	must.OK(t, errors.Join(log.Entries.StoreLog(last), store.Close()))
 
 	s, steps := survivor(t, path), new(uint64(10))
-	if p := s.Preview(Options{Skip: steps}); !p.Skipped.Preview || p.Skipped.Most != 10 || s.Index != 4 || !s.Written.Equal(last.AppendedAt) {
+	p := s.Preview(Options{Skip: steps})
+	if !p.Skipped.Preview || p.Skipped.Most != 10 || s.Index != 4 || !s.Written.Equal(last.AppendedAt) {
 		t.Errorf("the preview of %+v is %+v", s, p.Skipped)
 	}
 

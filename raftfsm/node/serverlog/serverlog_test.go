@@ -59,7 +59,8 @@ func TestOnlyUnexpectedMessagesAreShown(t *testing.T) {
 	}
 
 	l.Error("failed to get log", "error", io.ErrUnexpectedEOF)
-	if want := `level=ERROR msg="failed to get log" part=raft error="unexpected EOF"`; !strings.Contains(out.String(), want) {
+	want := `level=ERROR msg="failed to get log" part=raft error="unexpected EOF"`
+	if !strings.Contains(out.String(), want) {
 		t.Errorf("got %q, want %q in it", &out, want)
 	}
 }

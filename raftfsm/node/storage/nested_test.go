@@ -50,7 +50,8 @@ func TestNestedWith(t *testing.T) {
 		}
 	}
 
-	if _, err := Open(root+"/volume", Config{}); err == nil || !strings.Contains(err.Error(), "--data-dir "+root+"/volume/data") {
+	_, err = Open(root+"/volume", Config{})
+	if err == nil || !strings.Contains(err.Error(), "--data-dir "+root+"/volume/data") {
 		t.Errorf("Open above a data directory: got %v, want an error that names it", err)
 	}
 }

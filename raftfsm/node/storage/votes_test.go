@@ -95,7 +95,8 @@ func TestOneVoteInATerm(t *testing.T) {
 	store := raft.NewInmemStore()
 	must.OK(t, store.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("A", "X", "Y")}))
 	votes := &voteStore{StableStore: store}
-	if x, y := askVote(t, store, votes, "X", "shared", 2, 1, 1), askVote(t, store, votes, "Y", "shared", 2, 1, 1); !x || y {
+	x, y := askVote(t, store, votes, "X", "shared", 2, 1, 1), askVote(t, store, votes, "Y", "shared", 2, 1, 1)
+	if !x || y {
 		t.Errorf("A has voted for X: %t, and for Y: %t", x, y)
 	}
 }

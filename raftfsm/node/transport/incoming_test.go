@@ -191,7 +191,8 @@ func TestLateSnapshotKeepsNewerMembers(t *testing.T) {
 				Term: s.term, LastLogIndex: s.lastIndex, LastLogTerm: s.lastTerm, Configuration: members(2), ConfigurationIndex: 1,
 			}, &answer, strings.NewReader("")))
 
-			if got := r.GetConfiguration().Configuration().Servers; answer.Success != s.success || len(got) != s.members {
+			got := r.GetConfiguration().Configuration().Servers
+			if answer.Success != s.success || len(got) != s.members {
 				t.Errorf("%s: success: %t, members: %v", name, answer.Success, got)
 			}
 		})

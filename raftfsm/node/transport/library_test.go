@@ -149,7 +149,8 @@ func TestSilentRemovedNodeGetsNoRequests(t *testing.T) {
 		w := New(scripted{Network: Loopback("near"), entries: func(*raft.AppendEntriesRequest) { t.Error("a request was sent") }}, Config{})
 		r := soleVoter(t, w)
 		time.Sleep(time.Minute)
-		if err := w.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: r.CurrentTerm()}, &raft.AppendEntriesResponse{}); err != errNotMember {
+		err := w.AppendEntries("far", "far", &raft.AppendEntriesRequest{Term: r.CurrentTerm()}, &raft.AppendEntriesResponse{})
+		if err != errNotMember {
 			t.Errorf("a heartbeat returned %v", err)
 		}
 	})

@@ -102,7 +102,8 @@ func TestAcknowledgmentWaitsForTheLeadersDisk(t *testing.T) {
 		}()
 
 		request := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, Entries: []*raft.Log{{Index: 5}, {Index: 6}}}
-		if err := w.AppendEntries("far", "far", request, &raft.AppendEntriesResponse{}); err != io.ErrShortWrite || awaited != 6 {
+		err := w.AppendEntries("far", "far", request, &raft.AppendEntriesResponse{})
+		if err != io.ErrShortWrite || awaited != 6 {
 			t.Errorf("the request waited for entry %d and returned %v, although the sync has failed", awaited, err)
 		}
 	})

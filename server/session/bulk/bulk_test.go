@@ -208,7 +208,8 @@ func TestRejectedCopy(t *testing.T) {
 	} {
 		s := newSession(t)
 		s.data, s.denied, s.readOnly = "1\t2\n", c.denied, c.readOnly
-		if _, err := Copy(s, parse[*parser.CopyStmt](t, c.sql)); sqlstate.CodeOf(err) != c.code || s.asked != c.asked || s.rows != nil {
+		_, err := Copy(s, parse[*parser.CopyStmt](t, c.sql))
+		if sqlstate.CodeOf(err) != c.code || s.asked != c.asked || s.rows != nil {
 			t.Errorf("%+v: %v, asked: %v, rows %q", c, err, s.asked, s.rows)
 		}
 	}
@@ -229,7 +230,8 @@ func TestCreateTableAs(t *testing.T) {
 	for sql, want := range map[string][]string{"CREATE TABLE t AS TABLE u": {"x", "y"}, "CREATE TABLE t AS TABLE u WITH NO DATA": nil} {
 		s := newSession(t)
 		filled, n, err := CreateTableAs(s, parse[*parser.CreateTableAsStmt](t, sql), make([]query.Column, 2), &textRows{"x", "y"})
-		if stores := want != nil; err != nil || n != len(want) || !slices.Equal(s.rows, want) || (filled != nil) != stores || s.isNew != stores {
+		stores := want != nil
+		if err != nil || n != len(want) || !slices.Equal(s.rows, want) || (filled != nil) != stores || s.isNew != stores {
 			t.Errorf("%s: %d, %v, rows %q", sql, n, err, s.rows)
 		}
 	}

@@ -32,7 +32,8 @@ func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int
 
 	use := l.ledger.Use(t.Owner, c.committed)
 	room := limit.ForRole(use, growth)
-	if rows := contents.Rows(t.Database, t.OID); growth <= limit.Share() && (rows == nil || rows.Bytes+growth <= limit.Share()) {
+	rows := contents.Rows(t.Database, t.OID)
+	if growth <= limit.Share() && (rows == nil || rows.Bytes+growth <= limit.Share()) {
 		room = max(room, limit.ForSmallObject(use, growth))
 	}
 

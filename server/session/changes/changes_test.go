@@ -67,7 +67,8 @@ func TestOf(t *testing.T) {
 	rewrite := func(t *testing.T, tx *engine.Tx, increment int64, at sequence.State) {
 		s := *seq(tx)
 		s.Params.Increment = increment
-		if err := tx.AlterSequence(&s, engine.Definition{Params: s.Params, State: at, Restarted: true}, engine.Position{Serial: 1}); err != nil {
+		err := tx.AlterSequence(&s, engine.Definition{Params: s.Params, State: at, Restarted: true}, engine.Position{Serial: 1})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

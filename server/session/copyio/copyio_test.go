@@ -129,12 +129,14 @@ func TestSendRows(t *testing.T) {
 	rows, columns := [][]pgtypes.Value{{pgtypes.NewText("a\tb")}, {pgtypes.Null()}}, []query.Column{{Name: "a", Type: pgtypes.Text}}
 	s := &script{rows: rows}
 	n, err := Client{s, s}.SendRows(oneColumn(t, false), columns, s)
-	if want := []string{"*pgproto3.CopyOutResponse", "a\\tb\n", "\\N\n", "*pgproto3.CopyDone"}; n != 2 || err != nil || !slices.Equal(s.out, want) {
+	want := []string{"*pgproto3.CopyOutResponse", "a\\tb\n", "\\N\n", "*pgproto3.CopyDone"}
+	if n != 2 || err != nil || !slices.Equal(s.out, want) {
 		t.Errorf("%d rows, %v, sent %q", n, err, s.out)
 	}
 
 	s = &script{rows: rows, broken: io.ErrClosedPipe}
-	if _, err := (Client{s, s}).SendRows(oneColumn(t, false), columns, s); sqlstate.CodeOf(err) != sqlstate.ConnectionFailure || len(s.rows) != 1 {
+	_, err = (Client{s, s}).SendRows(oneColumn(t, false), columns, s)
+	if sqlstate.CodeOf(err) != sqlstate.ConnectionFailure || len(s.rows) != 1 {
 		t.Errorf("after the client has disconnected: %v, and %d rows remain", err, len(s.rows))
 	}
 }

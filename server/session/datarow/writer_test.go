@@ -113,10 +113,13 @@ func TestDescription(t *testing.T) {
 	}
 
 	f := d.Fields[1]
-	if got, want := fmt.Sprintf("%x %d %d %d", f.Name, f.DataTypeOID, f.DataTypeSize, f.Format), "e9 20 8 1"; got != want {
+	got, want := fmt.Sprintf("%x %d %d %d", f.Name, f.DataTypeOID, f.DataTypeSize, f.Format), "e9 20 8 1"
+	if got != want {
 		t.Errorf("got name, type, size and format %s, want %s", got, want)
 	}
-	if _, err := layoutOf(nil, "KOI8R", pgtypes.Text).Description(); sqlstate.CodeOf(err) != sqlstate.UntranslatableCharacter {
+
+	_, err = layoutOf(nil, "KOI8R", pgtypes.Text).Description()
+	if sqlstate.CodeOf(err) != sqlstate.UntranslatableCharacter {
 		t.Errorf("a name that the encoding lacks: got %v", err)
 	}
 }

@@ -171,7 +171,8 @@ func TestTemporarySchema(t *testing.T) {
 	must.OK(t, c.tx.Put(items))
 
 	c.usedTemp = false
-	if r, _ := id.FindRelation(parser.RangeVar{Name: "items"}, false); r == nil || r.Key() != items.Key() || !c.usedTemp {
+	r, _ := id.FindRelation(parser.RangeVar{Name: "items"}, false)
+	if r == nil || r.Key() != items.Key() || !c.usedTemp {
 		t.Errorf("found %v; the use of the temporary schema was recorded: %t", r, c.usedTemp)
 	}
 
@@ -195,7 +196,8 @@ func TestStoredSettings(t *testing.T) {
 	id, c := logIn(t, ann)
 	must.OK(t, c.tx.Put(&engine.Setting{Role: ann, Config: []engine.Parameter{{Name: "search_path", Value: "of_role"}, {Name: "role", Value: "joe"}}}))
 	must.OK(t, c.tx.Put(&engine.Setting{Database: engine.PostgresDatabase, Config: []engine.Parameter{{Name: "search_path", Value: "of_database"}}}))
-	if warnings := id.ApplyStoredSettings(); len(warnings) != 1 || id.pathSetting() != "of_role" || id.CurrentRole().OID != ann {
+	warnings := id.ApplyStoredSettings()
+	if len(warnings) != 1 || id.pathSetting() != "of_role" || id.CurrentRole().OID != ann {
 		t.Errorf("warnings %v, search_path %s, role %s", warnings, id.pathSetting(), id.CurrentRole().Name)
 	}
 }
@@ -207,7 +209,8 @@ func TestSharedNames(t *testing.T) {
 	head, name, tail := []byte("SELECT nextval('"), []byte("items"), []byte("')")
 	c.Add(ofJoe, joeItems, head, name, tail)
 
-	if e := c.Get(c.Number(Scope{Role: joe}), name); e == nil || e.OID != joeItems || !e.Between(head, tail) || e.Between(head, nil) {
+	e := c.Get(c.Number(Scope{Role: joe}), name)
+	if e == nil || e.OID != joeItems || !e.Between(head, tail) || e.Between(head, nil) {
 		t.Errorf("in the same scope: %+v", e)
 	}
 	if e := c.Get(ofAnn, name); e != nil {

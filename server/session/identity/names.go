@@ -236,7 +236,8 @@ func (id *Identity) chooseSchema(name parser.RangeVar, temporary bool) (engine.O
 // makeTemp returns the session's temporary schema, which it creates on first use.
 func (id *Identity) makeTemp() (engine.OID, error) {
 	if id.tempSchema() == engine.InvalidOID {
-		if err := id.CheckDatabasePrivilege(acl.Temporary, "permission denied to create temporary tables in database \"%s\""); err != nil {
+		err := id.CheckDatabasePrivilege(acl.Temporary, "permission denied to create temporary tables in database \"%s\"")
+		if err != nil {
 			return engine.InvalidOID, err
 		}
 	}

@@ -32,7 +32,9 @@ func TestInterrupt(t *testing.T) {
 		if got := c.Pending(); got != want {
 			t.Errorf("%s: pending %v, want %v", when, got, want)
 		}
-		if err := context.Cause(c); want != nil && (!errors.Is(err, context.Canceled) || sqlstate.From(err).Message != want.Message) {
+
+		err := context.Cause(c)
+		if want != nil && (!errors.Is(err, context.Canceled) || sqlstate.From(err).Message != want.Message) {
 			t.Errorf("%s: the cause is %v, want %v", when, err, want)
 		}
 

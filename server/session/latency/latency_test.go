@@ -50,7 +50,8 @@ func near(t *testing.T, what string, got, want, tolerance float64) {
 func TestLowLoadIsExact(t *testing.T) {
 	s := newSimulation()
 	s.run(10, 200, func(call int) time.Duration { return []time.Duration{time.Millisecond, time.Hour}[call%2] })
-	if count, _, buckets := s.Read(); count != 2000 || buckets[0.0005] != 0 || buckets[0.001] != 1000 || buckets[50] != 1000 {
+	count, _, buckets := s.Read()
+	if count != 2000 || buckets[0.0005] != 0 || buckets[0.001] != 1000 || buckets[50] != 1000 {
 		t.Errorf("count = %d, buckets = %v", count, buckets)
 	}
 }

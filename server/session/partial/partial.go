@@ -137,7 +137,8 @@ func (t Tracker) Loaded(stmt parser.Statement) {
 	}
 
 	if table := t.Target(stmt); table != nil {
-		if n := t.notes(); !slices.Contains(n.loaded[n.since:], table.OID) && restore.MustNotBeLost(s.Database(), stmt, table) {
+		n := t.notes()
+		if !slices.Contains(n.loaded[n.since:], table.OID) && restore.MustNotBeLost(s.Database(), stmt, table) {
 			n.loaded = append(n.loaded, table.OID)
 		}
 	}

@@ -125,7 +125,8 @@ func TestFailedStatementMarksItsTable(t *testing.T) {
 		s.denied, s.ordinary = map[engine.OID]acl.Privileges{tableA: c.denied}, c.ordinary
 		tracker.Failed(parse(t, c.sql), errRow)
 
-		if why := tracker.Tables().WhyIncomplete(tableA, false); (why != "") != (c.want == "a") || strings.Contains(why, "secret") {
+		why := tracker.Tables().WhyIncomplete(tableA, false)
+		if (why != "") != (c.want == "a") || strings.Contains(why, "secret") {
 			t.Errorf("%+v: before the transaction ends, the reason for a is %q", c, why)
 		}
 		if got, _ := s.end(); got != c.want || !s.notes.IsEmpty() {
@@ -222,7 +223,8 @@ func TestStoreSuspendsLostKeys(t *testing.T) {
 		s.commitErrs = c.errs
 		_, warning := s.end()
 		seq, _ := s.Database().SequenceByOID(sequenceS)
-		if cause := s.Database().Suspension(seq); cause != c.cause || warning == nil || !strings.HasPrefix(warning.Message, c.warning) {
+		cause := s.Database().Suspension(seq)
+		if cause != c.cause || warning == nil || !strings.HasPrefix(warning.Message, c.warning) {
 			t.Errorf("after %v: cause %q, warning %v", c.errs, cause, warning)
 		}
 	}

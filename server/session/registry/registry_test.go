@@ -94,7 +94,8 @@ func TestClosedSession(t *testing.T) {
 		first.Leave(Counts{Statements: 2, Values: 3, Commits: 4})
 
 		statements, values := r.Totals()
-		if all := r.DatabaseStatistics(testDatabase.OID); statements != 12 || values != 23 || all.Commits != 34 || all.Sessions != 2 {
+		all := r.DatabaseStatistics(testDatabase.OID)
+		if statements != 12 || values != 23 || all.Commits != 34 || all.Sessions != 2 {
 			t.Errorf("%d statements, %d values, statistics %+v", statements, values, all)
 		}
 		if got, want := r.Holder(1), (engine.Holder{Role: "joe", Application: "app", Address: "[local]"}); got != want {
@@ -113,7 +114,9 @@ func TestSignal(t *testing.T) {
 		if r.Signal(2, target.Start-1, true) || second.ctx.Pending() != nil {
 			t.Error("a signal for an earlier session was delivered")
 		}
-		if ok, _ := target.Signal(false); !ok || second.ctx.Pending() == nil || second.ctx.Terminated() != nil || first.SignaledSelf {
+
+		ok, _ := target.Signal(false)
+		if !ok || second.ctx.Pending() == nil || second.ctx.Terminated() != nil || first.SignaledSelf {
 			t.Errorf("after the cancel request: pending %v, terminated by %v", second.ctx.Pending(), second.ctx.Terminated())
 		}
 		if _, err := first.Host(nil).Find(1); err != nil || !first.SignaledSelf {
@@ -129,7 +132,8 @@ func TestActivityShowsLockWait(t *testing.T) {
 		second.run("SELECT nextval('s')")
 		r.backend.(*fakeBackend).table = []engine.LockState{{Owner: 2, Sequence: engine.SequenceID{Database: testDatabase.OID, Sequence: 1}}}
 		rows := r.Activity()
-		if a := rows[0]; a.State != "idle in transaction" || a.Wait != "ClientRead" || strings.Contains(a.Text, "secret") {
+		a := rows[0]
+		if a.State != "idle in transaction" || a.Wait != "ClientRead" || strings.Contains(a.Text, "secret") {
 			t.Errorf("the idle session is %+v", a)
 		}
 		if a := rows[1]; a.State != "active" || a.WaitType != "Lock" || a.Wait != "relation" {
@@ -141,7 +145,8 @@ func TestActivityShowsLockWait(t *testing.T) {
 // TestDatabaseInUse checks that DROP DATABASE waits for the other sessions, but not forever.
 func TestDatabaseInUse(t *testing.T) {
 	withTwo(t, func(t *testing.T, _ *Registry, first, second *fakeMember) {
-		if err := first.CheckDatabaseNotInUse(testDatabase.OID, "%s is in use", "postgres"); sqlstate.CodeOf(err) != sqlstate.ObjectInUse {
+		err := first.CheckDatabaseNotInUse(testDatabase.OID, "%s is in use", "postgres")
+		if sqlstate.CodeOf(err) != sqlstate.ObjectInUse {
 			t.Errorf("with another session: %v", err)
 		}
 

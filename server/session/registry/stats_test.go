@@ -16,7 +16,8 @@ func TestCountersOfDroppedDatabasesAreRemoved(t *testing.T) {
 	visit := func(database engine.OID) {
 		var e Entry
 		db := &engine.Database{DatabaseInfo: engine.DatabaseInfo{OID: database, ConnectionLimit: -1}}
-		if err := r.Join(&e, Session{Backend: initialCatalog{}, PID: 1, Database: db, Login: &engine.Role{}}); err != nil {
+		err := r.Join(&e, Session{Backend: initialCatalog{}, PID: 1, Database: db, Login: &engine.Role{}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		e.Leave(Counts{})

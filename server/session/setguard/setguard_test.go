@@ -94,7 +94,8 @@ func TestGuard(t *testing.T) {
 
 			before := s.at
 			_, err := run(&Guard{Sources: []query.Source{{Table: test.source}}}, s)
-			if rejected := sqlstate.CodeOf(err) == sqlstate.ObjectNotInPrerequisiteState && s.at == before; (allowed && err != nil) || (!allowed && !rejected) {
+			rejected := sqlstate.CodeOf(err) == sqlstate.ObjectNotInPrerequisiteState && s.at == before
+			if (allowed && err != nil) || (!allowed && !rejected) {
 				t.Errorf("%s, %s: got %v, want allowed=%t", test.name, call, err, allowed)
 			}
 		}
@@ -109,7 +110,8 @@ func TestDisposableServerGuardsOnlyIncompleteTables(t *testing.T) {
 	for source, allowed := range map[engine.OID]bool{unused: true, truncated: false} {
 		s := newSession(t)
 		s.disposable = true
-		if _, err := (&Guard{Sources: []query.Source{{Table: source}}}).SetVal(s, seqOID, 1, false); allowed != (err == nil) {
+		_, err := (&Guard{Sources: []query.Source{{Table: source}}}).SetVal(s, seqOID, 1, false)
+		if allowed != (err == nil) {
 			t.Errorf("table %d: got %v, want allowed=%t", source, err, allowed)
 		}
 	}

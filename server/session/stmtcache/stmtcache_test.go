@@ -41,7 +41,8 @@ func TestParse(t *testing.T) {
 	}
 
 	rejected := errors.New("out of memory")
-	if _, err := New().Parse("SELECT 1", parser.Strings{}, nil, func(string) error { return rejected }, nil); err != rejected {
+	_, err := New().Parse("SELECT 1", parser.Strings{}, nil, func(string) error { return rejected }, nil)
+	if err != rejected {
 		t.Errorf("got %v, want the error of the admit callback", err)
 	}
 }
@@ -99,7 +100,8 @@ func TestStatementsOnTablesAreCachedWhenRepeated(t *testing.T) {
 	c := New()
 	for _, sql := range []string{"INSERT INTO t VALUES (1)", "SELECT a FROM t WHERE id = 1", "DELETE FROM t"} {
 		for _, want := range []bool{false, true} {
-			if _, err := c.Parse(sql, parser.Strings{}, nil, func(string) error { return nil }, nil); err != nil || c.ParsedWithoutNotices(sql) != want {
+			_, err := c.Parse(sql, parser.Strings{}, nil, func(string) error { return nil }, nil)
+			if err != nil || c.ParsedWithoutNotices(sql) != want {
 				t.Errorf("%s: cached is %v, error %v", sql, !want, err)
 			}
 		}

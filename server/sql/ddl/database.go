@@ -210,7 +210,9 @@ func checkFixedOptions(options map[string]*parser.DatabaseOption) error {
 	if o := options["tablespace"]; o != nil && !o.Default && o.Value != "pg_default" {
 		return sqlstate.Errorf(sqlstate.UndefinedObject, "tablespace \"%s\" does not exist", o.Value)
 	}
-	if o := options["strategy"]; o != nil && !o.Default && !strings.EqualFold(o.Value, "wal_log") && !strings.EqualFold(o.Value, "file_copy") {
+
+	o := options["strategy"]
+	if o != nil && !o.Default && !strings.EqualFold(o.Value, "wal_log") && !strings.EqualFold(o.Value, "file_copy") {
 		return sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid create database strategy \"%s\"", o.Value).
 			WithHint("Valid strategies are \"wal_log\" and \"file_copy\".")
 	}
@@ -352,7 +354,9 @@ func (s *executor) renameDatabase(r *parser.RenameStmt) (string, error) {
 		if info.OID == s.DatabaseOID() {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "current database cannot be renamed")
 		}
-		if err := s.CheckDatabaseNotInUse(info.OID, "database \"%s\" is being accessed by other users", info.Name); err != nil {
+
+		err := s.CheckDatabaseNotInUse(info.OID, "database \"%s\" is being accessed by other users", info.Name)
+		if err != nil {
 			return err
 		}
 

@@ -192,7 +192,8 @@ func (s *executor) alterDomain(a *parser.AlterDomainStmt) (string, error) {
 			asks = &engine.Domain{Checks: d.Checks[len(d.Checks)-1:]}
 		}
 	default:
-		if asks, err = s.alterDomainConstraint(next, a); err == nil && asks == nil && a.Kind == parser.DomainValidateConstraint {
+		asks, err = s.alterDomainConstraint(next, a)
+		if err == nil && asks == nil && a.Kind == parser.DomainValidateConstraint {
 			return tag, nil
 		}
 	}

@@ -156,7 +156,8 @@ func (s *executor) dropAll(roots []engine.Ref, behavior parser.DropBehavior) err
 	}
 
 	for _, x := range plan {
-		if t, ok := s.Database().TableByOID(x.OID); ok && t.View == nil && x.Class == engine.ClassRelation && x.Sub == 0 {
+		t, ok := s.Database().TableByOID(x.OID)
+		if ok && t.View == nil && x.Class == engine.ClassRelation && x.Sub == 0 {
 			if err := s.CheckTableNotInUse(t, "DROP TABLE"); err != nil {
 				return err
 			}

@@ -165,7 +165,9 @@ func (s *executor) claimSignature(f *engine.Function) error {
 	if err := s.lockSignature(f); err != nil {
 		return err
 	}
-	if _, taken := s.Database().Function(f.Schema, f.Name, f.InputTypes()); !taken && namespace.ExtensionWithFunction(s.Evaluator(), f) == "" {
+
+	_, taken := s.Database().Function(f.Schema, f.Name, f.InputTypes())
+	if !taken && namespace.ExtensionWithFunction(s.Evaluator(), f) == "" {
 		return nil
 	}
 

@@ -93,7 +93,8 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 	next, offset := *seq, old
 	next.Params = d.Params
 	if next.Params != seq.Params {
-		if pool := s.IDs().PoolFor(next.Params, s.narrowestColumn(&next).limit); pool != old.Pool() || (int64(old)%next.Params.Increment != 0 && !used) {
+		pool := s.IDs().PoolFor(next.Params, s.narrowestColumn(&next).limit)
+		if pool != old.Pool() || (int64(old)%next.Params.Increment != 0 && !used) {
 			offset = s.chooseOffset(&next, pool)
 		}
 	}
@@ -201,7 +202,8 @@ func (s *executor) fitRanges(t *engine.Table) error {
 
 		for _, c := range tables[i].Constraints {
 			// A column of t can reference a key that is itself a foreign key.
-			if parent, ok := db.TableByOID(c.References); ok && (i == 0 || isIndexedUniquely(db, tables[i], c.Columns)) && !slices.Contains(tables, parent) {
+			parent, ok := db.TableByOID(c.References)
+			if ok && (i == 0 || isIndexedUniquely(db, tables[i], c.Columns)) && !slices.Contains(tables, parent) {
 				tables = append(tables, parent)
 			}
 		}

@@ -272,7 +272,8 @@ func (s *executor) refreshMatView(r *parser.RefreshMatViewStmt) (string, error) 
 // load executes LOAD. It accepts the libraries of the known extensions and auto_explain, but loads nothing.
 func (s *executor) load(l *parser.LoadStmt) (string, error) {
 	const plugins = "$libdir/plugins/"
-	if rest, ok := strings.CutPrefix(l.File, plugins); !s.CurrentRole().Superuser && (!ok || strings.Contains(rest, "/")) {
+	rest, ok := strings.CutPrefix(l.File, plugins)
+	if !s.CurrentRole().Superuser && (!ok || strings.Contains(rest, "/")) {
 		return "", namespace.Denied("access to library \"%s\" is not allowed", l.File)
 	}
 

@@ -307,7 +307,8 @@ func (k *columnMaker) alterType(c *parser.AlterTableCmd, n int16) error {
 		}
 	}
 
-	if err := cmp.Or(k.s.rejectViewed(k.table, n), k.s.rejectInTrigger(k.table, n), k.s.rejectInFunction(k.table, n)); err != nil {
+	err := cmp.Or(k.s.rejectViewed(k.table, n), k.s.rejectInTrigger(k.table, n), k.s.rejectInFunction(k.table, n))
+	if err != nil {
 		return err
 	}
 	if err := k.setType(&c.Column.Type); err != nil {
@@ -464,7 +465,8 @@ func (k *columnMaker) alterIdentity(c *parser.AlterTableCmd, n int16) error {
 func (k *columnMaker) addIdentity(c *parser.AlterTableCmd, n int16) error {
 	// As in transformAlterTableStmt, the sequence is created before the column is checked.
 	before := k.c
-	if err := k.makeIdentity(c.Generated == "always" || (c.Constraint != nil && c.Constraint.Always), addOptions(c)); err != nil {
+	err := k.makeIdentity(c.Generated == "always" || (c.Constraint != nil && c.Constraint.Always), addOptions(c))
+	if err != nil {
 		return err
 	}
 

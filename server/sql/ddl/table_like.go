@@ -169,7 +169,9 @@ func (m *tableMaker) copyRest() error {
 			if !ok || n == 0 {
 				continue
 			}
-			if err := m.s.Changes().SetComment(&engine.Comment{Class: engine.ClassRelation, OID: m.table.OID, Column: int32(n), Text: text}); err != nil {
+
+			err := m.s.Changes().SetComment(&engine.Comment{Class: engine.ClassRelation, OID: m.table.OID, Column: int32(n), Text: text})
+			if err != nil {
 				return err
 			}
 		}

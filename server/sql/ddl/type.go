@@ -45,7 +45,8 @@ func (s *executor) newType(name parser.RangeVar, kind engine.OID) (*engine.Type,
 // freeTypeName rejects a name that another type or a table already has. Every table has a row type with the same name.
 func (s *executor) freeTypeName(schema engine.OID, name string) error {
 	_, taken := s.Database().Type(schema, name)
-	if r, ok := s.Database().Relation(schema, name); ok && (r.Kind() == engine.KindTable || r.Kind() == engine.KindView) {
+	r, ok := s.Database().Relation(schema, name)
+	if ok && (r.Kind() == engine.KindTable || r.Kind() == engine.KindView) {
 		taken = true
 	}
 	if taken || namespace.ExtensionTypeIn(s.Database(), schema, name) != engine.InvalidOID {
@@ -320,7 +321,8 @@ func (s *executor) dropTypes(d *parser.DropOtherStmt, tag string) (string, error
 		})
 
 		t, ok := s.Database().TypeByOID(engine.OID(cmp.Or(declared.Domain, declared.Type)))
-		if known, _ := pgtypes.TypeByOID(declared.Type); err == nil && !ok && known != nil && known.Extension != "" && d.Kind == "type" {
+		known, _ := pgtypes.TypeByOID(declared.Type)
+		if err == nil && !ok && known != nil && known.Extension != "" && d.Kind == "type" {
 			return "", errRequired("type "+known.Format, "extension "+known.Extension)
 		}
 

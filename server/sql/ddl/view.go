@@ -67,7 +67,8 @@ func (s *executor) defineView(c *parser.ViewStmt) (t *engine.Table, err error) {
 	t.Columns, err = namespace.WithRetry(s, func() ([]engine.Column, error) {
 		t.View = &engine.View{Query: c.Text, Escapes: c.Escapes}
 		columns, err := query.DefineView(s.Evaluator(), c.Query, t.View)
-		if code := sqlstate.CodeOf(err); s.RestoringDump() && (code == sqlstate.CannotCoerce || code == sqlstate.DatatypeMismatch) {
+		code := sqlstate.CodeOf(err)
+		if s.RestoringDump() && (code == sqlstate.CannotCoerce || code == sqlstate.DatatypeMismatch) {
 			// The dump of an earlier release can have a view that mixes the rows of different tables.
 			t.View = &engine.View{Query: t.View.Query, Escapes: c.Escapes}
 			return query.DefineUntypedView(s.Evaluator(), c.Query, t.View)

@@ -94,7 +94,8 @@ func TestAnalyzeReportsTheStatementsError(t *testing.T) {
 
 func TestUtilityStatementDoesNotRun(t *testing.T) {
 	s := &statement{}
-	if got, err := s.explain(t, "EXPLAIN ANALYZE CREATE TABLE u AS EXECUTE p"); got != noPlan || err != nil || s.started {
+	got, err := s.explain(t, "EXPLAIN ANALYZE CREATE TABLE u AS EXECUTE p")
+	if got != noPlan || err != nil || s.started {
 		t.Errorf("got %q, %v, started: %v", got, err, s.started)
 	}
 }

@@ -310,7 +310,8 @@ func indexDefinition(s Session, oid uint32, column int64, pretty bool) (Value, e
 	var cols []string
 	for i, k := range row[r.ColumnAt("indkey")].Array().Elems {
 		col := parser.QuoteIdent(table.Columns[k.Int()-1].Name)
-		if _, class := builtin.Row("pg_opclass", "oid", classes[i].OID()); column == 0 && class != nil && !class[7].Bool() {
+		_, class := builtin.Row("pg_opclass", "oid", classes[i].OID())
+		if column == 0 && class != nil && !class[7].Bool() {
 			col += " " + class[2].Text()
 		}
 		cols = append(cols, col)

@@ -117,7 +117,8 @@ func identifyFunction(s Session, oid engine.OID) identity {
 	types := make([]string, len(inputs))
 	for i, typ := range inputs {
 		types[i] = namespace.DeclaredTypeName(withoutPath{s}, typ)
-		if t, ok := pgtypes.TypeByOID(pgtypes.OID(typ)); ok && typ < engine.FirstNormalObjectID && t.Schema == "pg_catalog" {
+		t, ok := pgtypes.TypeByOID(pgtypes.OID(typ))
+		if ok && typ < engine.FirstNormalObjectID && t.Schema == "pg_catalog" {
 			if t.IsArray {
 				t, _ = pgtypes.TypeByOID(t.Elem)
 			}

@@ -287,7 +287,8 @@ func TestFailedRestoreSuspendsKeys(t *testing.T) {
 	c.expect("BEGIN; INSERT INTO sequence_keys VALUES ('s', 'b', 1); ROLLBACK", "")
 	other.expect(suspended, "[[]]")
 
-	if _, err := c.conn.CopyFrom(t.Context(), strings.NewReader("s\tb\t1\nmissing\ta\t1\n"), "COPY sequence_keys FROM stdin"); err == nil {
+	_, err = c.conn.CopyFrom(t.Context(), strings.NewReader("s\tb\t1\nmissing\ta\t1\n"), "COPY sequence_keys FROM stdin")
+	if err == nil {
 		t.Error("COPY has succeeded")
 	}
 

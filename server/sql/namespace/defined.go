@@ -65,7 +65,9 @@ func TypeVisible(s Session, oid pgtypes.OID) bool {
 		if found, ok := s.Database().Type(in, t.Name); ok {
 			return found.OID == t.OID
 		}
-		if _, ok := pgtypes.TypeByName(t.Name); (ok && in == engine.PgCatalogNamespace) || ExtensionTypeIn(s.Database(), in, t.Name) != engine.InvalidOID {
+
+		_, ok := pgtypes.TypeByName(t.Name)
+		if (ok && in == engine.PgCatalogNamespace) || ExtensionTypeIn(s.Database(), in, t.Name) != engine.InvalidOID {
 			return false
 		}
 	}

@@ -200,7 +200,8 @@ func FunctionSignature(s Session, f *engine.Function) string {
 // regprocName returns a function's name as regproc displays it. The name is qualified unless it is unambiguous.
 func regprocName(s Session, f *engine.Function) string {
 	names := []string{f.Name}
-	if list, _ := FunctionsByName(s, names); len(list) == 1 && list[0].OID == f.OID && len(BuiltinsByName(s, names, list)) == 0 {
+	list, _ := FunctionsByName(s, names)
+	if len(list) == 1 && list[0].OID == f.OID && len(BuiltinsByName(s, names, list)) == 0 {
 		return parser.QuoteIdent(f.Name)
 	}
 	return QualifiedFunctionName(s, f)

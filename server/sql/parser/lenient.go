@@ -84,7 +84,8 @@ func errSQLJSON(construct string, pos Pos) *sqlstate.Error {
 // UnsupportedSQLJSON returns an error if a call that matches no function is SQL/JSON syntax in PostgreSQL 16 to 18, as in
 // JSON_ARRAY(1, 2). Otherwise it returns nil.
 func UnsupportedSQLJSON(c *FuncCall) error {
-	if name := c.Name[0]; len(c.Name) == 1 && (sqlJSONFunctions[name] || name == "json_scalar") && (name != "json_object" || len(c.Args) == 0) {
+	name := c.Name[0]
+	if len(c.Name) == 1 && (sqlJSONFunctions[name] || name == "json_scalar") && (name != "json_object" || len(c.Args) == 0) {
 		return errSQLJSON(upper(name), c.Pos)
 	}
 	return nil

@@ -93,7 +93,8 @@ func TestParseTypeName(t *testing.T) { // The expected results are those of a ca
 		"int4;":      `syntax error at or near ";"`,
 	} {
 		_, err := ParseTypeName(in)
-		if e := sqlstate.From(err); err == nil || e.Code != sqlstate.SyntaxError || e.Message != want || e.Position != 0 {
+		e := sqlstate.From(err)
+		if err == nil || e.Code != sqlstate.SyntaxError || e.Message != want || e.Position != 0 {
 			t.Errorf("%q: %v, want %s", in, err, want)
 		}
 	}

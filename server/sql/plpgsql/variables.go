@@ -37,7 +37,8 @@ func shapeOf(v pgtypes.Value, typ *spi.Type) *spi.Type {
 // gets the table's row type, and so the domains of its columns, unless the columns have changed since the row was made.
 func elementShape(v pgtypes.Value, typ, declared *spi.Type) *spi.Type {
 	sameType := func(typ pgtypes.OID, field spi.Field) bool { return typ == field.Type.OID }
-	if row := v.Record(); row != nil && declared.Fields != nil && slices.EqualFunc(row.Types, declared.Fields, sameType) {
+	row := v.Record()
+	if row != nil && declared.Fields != nil && slices.EqualFunc(row.Types, declared.Fields, sameType) {
 		return declared
 	}
 	return shapeOf(v, typ)

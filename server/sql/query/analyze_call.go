@@ -171,7 +171,8 @@ func (s *scope) builtinCall(c *parser.FuncCall, args []expr, filter expr) (_ exp
 	if !ok {
 		var n int
 		found, ok, n = nearFunction(list, inputs)
-		if typ := rangeAmong(inputs...); n == 0 && typ != 0 && slices.ContainsFunc(s.functionsNamed(c.Name), takesRange) {
+		typ := rangeAmong(inputs...)
+		if n == 0 && typ != 0 && slices.ContainsFunc(s.functionsNamed(c.Name), takesRange) {
 			return nil, pgtypes.OpaqueError("function "+c.Name[len(c.Name)-1], typ).At(int(c.Pos))
 		}
 		if n == 0 {

@@ -125,7 +125,8 @@ func (v *viewSession) recordUses(raw parser.RawStmt) error {
 // relationBinding returns a binding of a relation, or nil if the text does not name the relation.
 func (v *viewSession) relationBinding(oid engine.OID) *engine.Binding {
 	list := v.t.View.Bindings
-	if i := slices.IndexFunc(list, func(x engine.Binding) bool { return x.Kind == engine.BindRelation && x.OID == oid }); i >= 0 {
+	i := slices.IndexFunc(list, func(x engine.Binding) bool { return x.Kind == engine.BindRelation && x.OID == oid })
+	if i >= 0 {
 		return &list[i]
 	}
 	return nil

@@ -126,7 +126,8 @@ func (m *marker) item(q *query, src source, names []parser.RangeVar, nullable bo
 
 	switch n := src.(type) {
 	case *joinSource:
-		if marks, err = m.item(q, n.left, names, nullable || n.kind == parser.JoinRight || n.kind == parser.JoinFull); err != nil {
+		marks, err = m.item(q, n.left, names, nullable || n.kind == parser.JoinRight || n.kind == parser.JoinFull)
+		if err != nil {
 			return nil, err
 		}
 		right, err := m.item(q, n.right, names, nullable || n.kind == parser.JoinLeft || n.kind == parser.JoinFull)

@@ -90,7 +90,8 @@ func (s *scope) findOperator(op []string, left, right pgtypes.OID, at parser.Pos
 
 	found, n := lookupOperator(named, left, right)
 	if found == nil {
-		if typ := rangeAmong(left, right); typ != 0 && slices.ContainsFunc(named, func(o *builtin.Operator) bool { return takesRange(o.Func) }) {
+		typ := rangeAmong(left, right)
+		if typ != 0 && slices.ContainsFunc(named, func(o *builtin.Operator) bool { return takesRange(o.Func) }) {
 			return nil, pgtypes.OpaqueError("operator "+name, typ).At(int(at))
 		}
 

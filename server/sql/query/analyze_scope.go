@@ -480,7 +480,9 @@ func (s *scope) qualified(schema, rel, name string, at parser.Pos) (expr, error)
 		if r.noRow { // The name could be a function of the whole row, which a sequence does not have.
 			return nil, noRowType(r)
 		}
-		if e, err := s.rowFunction(name, func() (expr, error) { return s.wholeRow(r, lvl, at) }, at); e != nil || err != nil {
+
+		e, err := s.rowFunction(name, func() (expr, error) { return s.wholeRow(r, lvl, at) }, at)
+		if e != nil || err != nil {
 			return e, err
 		}
 		return nil, s.noColumn(rel, name, at)

@@ -64,7 +64,8 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 			domain = item.cols[i].domain
 		}
 
-		if err := needEquality(typ, q.left.targets[i].pos()); err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
+		err = needEquality(typ, q.left.targets[i].pos())
+		if err != nil && !(stmt.Op == parser.SetOpUnion && stmt.All) {
 			return err
 		}
 

@@ -129,7 +129,9 @@ func (s *scope) unlessVariable(c *parser.ColumnRef, asColumn func() error) (expr
 	if columnErr == nil && rule != spi.Ambiguous {
 		return nil, nil
 	}
-	if code := sqlstate.CodeOf(columnErr); columnErr != nil && code != sqlstate.UndefinedColumn && code != sqlstate.UndefinedTable {
+
+	code := sqlstate.CodeOf(columnErr)
+	if columnErr != nil && code != sqlstate.UndefinedColumn && code != sqlstate.UndefinedTable {
 		return nil, columnErr
 	}
 

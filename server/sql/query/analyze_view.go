@@ -357,7 +357,8 @@ func defineView(s Session, stmt *parser.SelectStmt, view *engine.View, untypedRo
 			}
 		}
 
-		if e, ok := q.targets[i].(*rowExpr); ok && e.names != nil && (c.Type == pgtypes.Record || pgtypes.IsTableRow(c.Type)) {
+		e, ok := q.targets[i].(*rowExpr)
+		if ok && e.names != nil && (c.Type == pgtypes.Record || pgtypes.IsTableRow(c.Type)) {
 			return nil, unsupported("a whole-row reference as a view column", e.at)
 		}
 		if err := namespace.RejectRowType(s, c.Type); err != nil {

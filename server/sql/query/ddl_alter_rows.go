@@ -67,7 +67,8 @@ func (c *TableChange) generates(column int16) bool {
 func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
 	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
 	from, to := pgtypes.OID(old.Type), pgtypes.OID(now.Type)
-	if ref, ok := c.Using[column].(*parser.ColumnRef); c.Using[column] != nil && (!ok || ref.Star || ref.Fields[len(ref.Fields)-1] != old.Name) {
+	ref, ok := c.Using[column].(*parser.ColumnRef)
+	if c.Using[column] != nil && (!ok || ref.Star || ref.Fields[len(ref.Fields)-1] != old.Name) {
 		return false
 	}
 	if hasDomainConstraint(e) {
@@ -333,7 +334,8 @@ func (a *alteration) one(row engine.Row, from, to *frame) error {
 	}
 
 	if a.rewrite {
-		if err := a.guard.compute(to, func(column int) bool { return a.generates(a.guard.rel.columns[column].Attnum) }); err != nil {
+		err := a.guard.compute(to, func(column int) bool { return a.generates(a.guard.rel.columns[column].Attnum) })
+		if err != nil {
 			return err
 		}
 	}

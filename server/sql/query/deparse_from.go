@@ -222,7 +222,8 @@ func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 
 // known returns the column that has the given name in the original query, or nil.
 func (item *writtenItem) known(name string) *writtenColumn {
-	if i := slices.IndexFunc(item.columns, func(c *writtenColumn) bool { return c.then == name }); i >= 0 && name != "" {
+	i := slices.IndexFunc(item.columns, func(c *writtenColumn) bool { return c.then == name })
+	if i >= 0 && name != "" {
 		return item.columns[i]
 	}
 	return nil

@@ -105,7 +105,8 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 		if c, ok := x.(*parser.TypeCast); ok {
 			element := parser.TypeName{Names: c.Type.Names}
 			d, _ := namespace.ResolveAny(a.s, &element) // The expression has been analyzed.
-			if typ := cmp.Or(d.Domain, d.Type); pgtypes.ElemOf(typ) == 0 && (pgtypes.IsTableRow(typ) || engine.IsDefinedType(engine.OID(typ))) {
+			typ := cmp.Or(d.Domain, d.Type)
+			if pgtypes.ElemOf(typ) == 0 && (pgtypes.IsTableRow(typ) || engine.IsDefinedType(engine.OID(typ))) {
 				names[c.Type.Pos] = pgtypes.Mark(typ)
 			}
 		}

@@ -232,7 +232,8 @@ func (g *guard) checkUpdate(f *frame, set []assignment, old []value) error {
 		f.row[c.column] = old[c.column]
 	}
 
-	if err := g.compute(f, func(column int) bool { return g.regenerates(set, g.rel.columns[column].Attnum) }); err != nil {
+	err := g.compute(f, func(column int) bool { return g.regenerates(set, g.rel.columns[column].Attnum) })
+	if err != nil {
 		return err
 	}
 

@@ -191,14 +191,16 @@ func RenamedInCondition(s Session, text string, t *engine.Table, number int16, n
 		}
 	})
 
-	if renamed, ok := deparseCondition(e, &deparser{s: s, stored: true}); ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
+	renamed, ok := deparseCondition(e, &deparser{s: s, stored: true})
+	if ok && !strings.Contains(strings.ToUpper(text), "COLLATE") {
 		return renamed
 	}
 
 	x, _ := parseExpression(s, text) // The analysis has already parsed the text.
 	names := map[parser.Pos]string{}
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
-		if c, ok := x.(*parser.ColumnRef); ok && !c.Star && len(c.Fields) == 2 && c.Fields[1] == t.ColumnAt(number).Name {
+		c, ok := x.(*parser.ColumnRef)
+		if ok && !c.Star && len(c.Fields) == 2 && c.Fields[1] == t.ColumnAt(number).Name {
 			names[c.Pos] = c.Fields[0] + "." + parser.QuoteIdent(name)
 		}
 	})

@@ -99,7 +99,8 @@ func (t *changedTable) isolatedKey(k *indexKey) (key rowKey, err error) {
 // stores depends on the session, but their keys do not. It returns the key that the row shares with one of them. The
 // field bytes is nil if there is none.
 func (c *changes) keylessTwin(t *changedTable, k *indexKey) (none rowKey, err error) {
-	if load := c.running.Load; !k.isStored() || t.keyMode == Isolated || (load != nil && load.Omitted(Part{Kind: PartIndex, OID: k.index.OID})) {
+	load := c.running.Load
+	if !k.isStored() || t.keyMode == Isolated || (load != nil && load.Omitted(Part{Kind: PartIndex, OID: k.index.OID})) {
 		return none, nil
 	}
 	if has, err := c.hasKeylessRows(t, k); !has || err != nil {

@@ -152,7 +152,8 @@ func (through *viewTarget) place(t *parser.AssignTarget) (int, error) {
 // fill resolves the leading columns of the view, for an INSERT without a column list.
 func (through *viewTarget) fill(columns []insertColumn) (err error) {
 	for i := range columns {
-		if columns[i].at, err = through.place(&parser.AssignTarget{Name: through.stack[0].t.Columns[i].Name}); err != nil {
+		columns[i].at, err = through.place(&parser.AssignTarget{Name: through.stack[0].t.Columns[i].Name})
+		if err != nil {
 			return err
 		}
 	}

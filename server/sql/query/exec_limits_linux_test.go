@@ -295,7 +295,8 @@ func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
 	p.pauses = 1 << 30 // Shortening a name is metered.
 
 	for _, fn := range sample(t, functionStep, allFunctions()) {
-		if impl := function.Find(fn); impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
+		impl := function.Find(fn)
+		if impl != nil && !impl.AnySize && fn.Kind == 'f' && slices.Contains(fn.Args, pgtypes.Text) {
 			err := p.call(&callExpr{Call: function.Call{Fn: fn}, impl: impl}, slices.Repeat([]value{long}, len(fn.Args)))
 			if sqlstate.CodeOf(err) != sqlstate.ProgramLimitExceeded {
 				t.Errorf("%s: got %v, want 54000", fn.Name, err)

@@ -79,7 +79,8 @@ func mayUseViews(s function.Session, reads []readRelation) error {
 		}
 
 		if t, ok := s.Database().TableByOID(r.relation); ok && t.View != nil {
-			if kinds, _ := s.Setting("restrict_nonsystem_relation_kind"); !strings.Contains(strings.ToLower(kinds), "view") {
+			kinds, _ := s.Setting("restrict_nonsystem_relation_kind")
+			if !strings.Contains(strings.ToLower(kinds), "view") {
 				return nil
 			}
 			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "access to non-system view \"%s\" is restricted", t.Name)

@@ -116,7 +116,8 @@ func (it *sortRows) fill() error {
 // withFrame returns a row followed by the frame's state, for the targets that are computed after sorting. The group's
 // aggregates and keys need no copy, because every group has its own slices.
 func (it *sortRows) withFrame(row []value) []value {
-	if n := len(it.groups); n == 0 || !sameSlice(it.groups[n-1].aggs, it.f.aggs) || !sameSlice(it.groups[n-1].keys, it.f.groups) {
+	n := len(it.groups)
+	if n == 0 || !sameSlice(it.groups[n-1].aggs, it.f.aggs) || !sameSlice(it.groups[n-1].keys, it.f.groups) {
 		it.groups = append(it.groups, sortedGroup{it.f.aggs, it.f.groups})
 	}
 	it.row = append(append(it.row[:0], row...), it.f.row...)

@@ -294,7 +294,8 @@ func isTable(src source) bool {
 
 // leafOrTree plans an item. If the item is itself a tree of joins, it gets its own pool.
 func (p *planner) leafOrTree(src source, conds []expr, avail slotSet) source {
-	if j, ok := src.(*joinSource); ok && j.merged == nil && j.kind != parser.JoinFull && (j.on == nil || !isVolatile(j.on)) {
+	j, ok := src.(*joinSource)
+	if ok && j.merged == nil && j.kind != parser.JoinFull && (j.on == nil || !isVolatile(j.on)) {
 		src, conds = p.place(src, conds, avail)
 		if len(conds) == 0 {
 			return src

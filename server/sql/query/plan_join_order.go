@@ -165,7 +165,8 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 	l := joinLink{others: slices.DeleteFunc(slices.Clone(reads), func(i int) bool { return i == item }), indexed: indexed}
 	if equality { // Assume that the smaller item has each key once.
 		l.distinct = min(it.size, g.items[l.others[0]].size)
-		if t := eq.args[0].typ(); t == pgtypes.Int2 || t == pgtypes.Bool || t == pgtypes.Char || eq.args[1].typ() == pgtypes.Int2 {
+		t := eq.args[0].typ()
+		if t == pgtypes.Int2 || t == pgtypes.Bool || t == pgtypes.Char || eq.args[1].typ() == pgtypes.Int2 {
 			l.distinct = min(l.distinct, fewValues)
 		}
 	}

@@ -76,7 +76,9 @@ func (h *Shape) add(list ...parser.Expr) {
 		if cast, ok := x.(*parser.TypeCast); ok {
 			x = cast.Arg
 		}
-		if c, ok := x.(*parser.Const); ok && (c.Kind == parser.ConstString || c.Kind == parser.ConstInt || c.Kind == parser.ConstFloat) {
+
+		c, ok := x.(*parser.Const)
+		if ok && (c.Kind == parser.ConstString || c.Kind == parser.ConstInt || c.Kind == parser.ConstFloat) {
 			h.literals = append(h.literals, c)
 		}
 	}

@@ -182,7 +182,8 @@ func (x *Indexes) borrow(s Session, k *indexKey, rows *engine.Rows) (*tableIndex
 			return nil, err
 		}
 		// Keep the index of a snapshot. Otherwise the parent would switch between the snapshot and the newest rows.
-		if repeatable, _ := s.Repeatable(); have != nil && (x.level == ofStatement || (repeatable && x.level == ofTransaction)) {
+		repeatable, _ := s.Repeatable()
+		if have != nil && (x.level == ofStatement || (repeatable && x.level == ofTransaction)) {
 			x.keep(s, id, have)
 		}
 	}

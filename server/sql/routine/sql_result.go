@@ -82,7 +82,8 @@ func (b *sqlBody) checkRow(row *pgtypes.RecordValue, want spi.Type) error {
 	}
 
 	for i, f := range want.Fields {
-		if got := row.Types[i]; got != f.Type.OID && f.Type.OID != pgtypes.Record && !(isText(got) && isText(f.Type.OID)) {
+		got := row.Types[i]
+		if got != f.Type.OID && f.Type.OID != pgtypes.Record && !(isText(got) && isText(f.Type.OID)) {
 			return mismatch("Returned type %s at ordinal position %d, but query expects %s.",
 				b.r.TypeName(spi.Type{OID: got}), i+1, b.r.TypeName(f.Type))
 		}

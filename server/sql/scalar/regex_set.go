@@ -40,7 +40,8 @@ var classNames = map[string]charClass{
 // has reports whether c belongs to one of the classes. Unless all is set, they follow the locale C.
 func (set charClass) has(c rune, all bool) bool {
 	for ; set != 0; set &= set - 1 {
-		if class := charClass(1) << bits.TrailingZeros16(uint16(set)); (all || c < utf8.RuneSelf || class == classControl) && class.test(c) {
+		class := charClass(1) << bits.TrailingZeros16(uint16(set))
+		if (all || c < utf8.RuneSelf || class == classControl) && class.test(c) {
 			return true
 		}
 	}

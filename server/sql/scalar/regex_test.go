@@ -138,7 +138,8 @@ var sharedSyntax = regexp.MustCompile(`^([abé.()|*+?^$]|\[ab\]|\{(0,)?2\})*$`)
 func checkRegex(t *testing.T, pattern, text string) {
 	re, err := compile(nil, pattern, regexOptions{})
 	if err != nil {
-		if code := sqlstate.CodeOf(err); code != sqlstate.InvalidRegularExpression && code != sqlstate.FeatureNotSupported {
+		code := sqlstate.CodeOf(err)
+		if code != sqlstate.InvalidRegularExpression && code != sqlstate.FeatureNotSupported {
 			t.Fatalf("%q: %v", pattern, err)
 		}
 		return
@@ -164,7 +165,8 @@ func checkRegex(t *testing.T, pattern, text string) {
 
 	if other, err := regexp.Compile("(?s)" + pattern); err == nil && sharedSyntax.MatchString(pattern) {
 		other.Longest()
-		if want := other.FindStringIndex(text); (want == nil) != (got == nil) || (want != nil && !slices.Equal(got[0][:2], want)) {
+		want := other.FindStringIndex(text)
+		if (want == nil) != (got == nil) || (want != nil && !slices.Equal(got[0][:2], want)) {
 			t.Fatalf("%q in %q: got %v, but package regexp finds %v", pattern, text, got, want)
 		}
 	}

@@ -160,7 +160,8 @@ func callDependencies(class, object engine.OID, texts ...string) (list []depende
 // functionDependencies returns the dependencies of a function.
 func functionDependencies(f *engine.Function) (list []dependency) {
 	add := func(class, ref engine.OID) {
-		if d := (dependency{class: procCatalog, object: f.OID, refClass: class, ref: ref, kind: 'n'}); !slices.Contains(list, d) {
+		d := (dependency{class: procCatalog, object: f.OID, refClass: class, ref: ref, kind: 'n'})
+		if !slices.Contains(list, d) {
 			list = append(list, d)
 		}
 	}

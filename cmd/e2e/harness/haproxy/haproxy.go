@@ -79,7 +79,8 @@ func (p *Proxy) Move(server int) error {
 		return err
 	}
 
-	if text := string(reply); !strings.Contains(text, "port changed") && !strings.Contains(text, "no need to change the port") {
+	text := string(reply)
+	if !strings.Contains(text, "port changed") && !strings.Contains(text, "no need to change the port") {
 		return fmt.Errorf("HAProxy has not moved: %s", text)
 	}
 

@@ -24,7 +24,8 @@ func (r *Result) played() int { return r.Equal + len(r.Different) }
 // add compares the output of the next permutation with the expected outputs, and records the outcome.
 func (r *Result) add(s *Spec, got string) {
 	i := r.played()
-	if file := slices.IndexFunc(s.expected, func(outs []string) bool { return i < len(outs) && outs[i] == got }); file >= 0 {
+	file := slices.IndexFunc(s.expected, func(outs []string) bool { return i < len(outs) && outs[i] == got })
+	if file >= 0 {
 		r.Equal++
 		if file > 0 {
 			r.Alternative++

@@ -57,7 +57,8 @@ func New(nodes int) (*Lab, error) {
 	var err error
 	for range subnets { // The bridge is named after the subnet, so creating it fails if another lab has that subnet.
 		l.net = (os.Getpid() + int(attempts.Add(1))) % subnets
-		if err = l.run("ip", "link", "add", l.bridge(), "type", "bridge"); err == nil || !strings.Contains(err.Error(), "File exists") {
+		err = l.run("ip", "link", "add", l.bridge(), "type", "bridge")
+		if err == nil || !strings.Contains(err.Error(), "File exists") {
 			break
 		}
 	}

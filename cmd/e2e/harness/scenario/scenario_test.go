@@ -146,7 +146,9 @@ func TestCompare(t *testing.T) {
 	if r := Compare(c, [][]string{{"1", "2"}, {"4"}}, true, nil); r != "" {
 		t.Errorf("deliberate difference reported:\n%s", r)
 	}
-	if r := Compare(c, [][]string{{"1", "2"}, {"3"}}, true, nil); !strings.Contains(r, "- 4") || !strings.Contains(r, "+ 3") {
+
+	r := Compare(c, [][]string{{"1", "2"}, {"3"}}, true, nil)
+	if !strings.Contains(r, "- 4") || !strings.Contains(r, "+ 3") {
 		t.Errorf("a wrong answer where a difference is marked: %q", r)
 	}
 	if r := Compare(c, [][]string{{"2", "2"}}, false, nil); !strings.Contains(r, "- 1") {

@@ -37,7 +37,8 @@ func Check(t *testing.T, want string, prepare func(dir string) (operation func()
 	for n := 1; n <= strings.Count(want, "sync "); n++ {
 		dir := t.TempDir()
 		// Some libraries keep only the text of an error.
-		if trace, err := Run(t, dir, n, prepare(dir)); err == nil || !strings.Contains(err.Error(), syscall.EIO.Error()) {
+		trace, err := Run(t, dir, n, prepare(dir))
+		if err == nil || !strings.Contains(err.Error(), syscall.EIO.Error()) {
 			t.Errorf("sync number %d failed, but the operation returned %v:\n%s", n, err, trace)
 		}
 	}

@@ -87,7 +87,8 @@ func TestAmounts(t *testing.T) {
 		{false, "0", 20, 1, 1},
 	} {
 		run(t, c.short, c.scale)
-		if size, count, rounds := Size(t, 2, 20), Count(t, 2, 20), Rounds(t, 2, 20); size != c.size || count != c.count || rounds != c.rounds {
+		size, count, rounds := Size(t, 2, 20), Count(t, 2, 20), Rounds(t, 2, 20)
+		if size != c.size || count != c.count || rounds != c.rounds {
 			t.Errorf("got size %d, count %d and rounds %d, want %+v", size, count, rounds, c)
 		}
 	}

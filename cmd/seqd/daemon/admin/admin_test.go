@@ -183,7 +183,8 @@ func TestSignalsFollowHealth(t *testing.T) {
 
 		_, body := request(state, "/metrics")
 		for _, r := range peer.Reasons {
-			if want := fmt.Sprintf("seqd_unavailable{reason=%q} %v\n", r, boolValue(r == reason)); !strings.Contains(body, want) {
+			want := fmt.Sprintf("seqd_unavailable{reason=%q} %v\n", r, boolValue(r == reason))
+			if !strings.Contains(body, want) {
 				t.Errorf("%q: the metrics lack %s", reason, want)
 			}
 		}
@@ -220,7 +221,8 @@ func TestReadinessLeavesSequencesAlone(t *testing.T) {
 
 func TestReadinessNamesTheHold(t *testing.T) {
 	for _, path := range []string{"/readyz", "/readyz?offline"} {
-		if code, body := request(State{Leads: true, Hold: true}, path); code != http.StatusOK || !strings.HasPrefix(body, "ok: leads; on hold") {
+		code, body := request(State{Leads: true, Hold: true}, path)
+		if code != http.StatusOK || !strings.HasPrefix(body, "ok: leads; on hold") {
 			t.Errorf("%s: got %d %q, want 200 and the hold", path, code, body)
 		}
 	}

@@ -101,7 +101,8 @@ func TestOfflineMetrics(t *testing.T) {
 		}
 	}
 
-	if problems, err := testutil.CollectAndLint(collector{Config{State: func() State { return state }}}); err != nil || len(problems) > 0 {
+	problems, err := testutil.CollectAndLint(collector{Config{State: func() State { return state }}})
+	if err != nil || len(problems) > 0 {
 		t.Error(problems, err)
 	}
 }

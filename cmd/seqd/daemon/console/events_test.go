@@ -76,7 +76,8 @@ func TestRingForgetsANormalStart(t *testing.T) {
 		got = append(got, e.Text)
 	}
 
-	if want := []string{"node is reachable again3", "cluster available again", "cluster unavailable", "node is unreachable3"}; !slices.Equal(got, want) {
+	want := []string{"node is reachable again3", "cluster available again", "cluster unavailable", "node is unreachable3"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -86,7 +86,8 @@ func TestKindsAmongManySequences(t *testing.T) {
 
 func TestKeyMemoryWarning(t *testing.T) {
 	for used, want := range map[int64]string{80: "Healthy", 81: "Key memory is nearly full"} {
-		if v := newPage(&Data{Now: now, Leader: "a", Node: "a", KeyBytes: used, KeyLimit: 100}, rates{}); v.Headline != want {
+		v := newPage(&Data{Now: now, Leader: "a", Node: "a", KeyBytes: used, KeyLimit: 100}, rates{})
+		if v.Headline != want {
 			t.Errorf("%d%%: %q, want %q", used, v.Headline, want)
 		}
 	}

@@ -32,7 +32,9 @@ func TestOfflineSummary(t *testing.T) {
 			!slices.Contains(v.Figures, figure{"Offline time", c.figure, "on this node"}) {
 			t.Errorf("%s: %q, %q, %v", c.name, v.Headline, v.Details, v.Figures)
 		}
-		if listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" }); c.offline.TooSmall && !listed {
+
+		listed := slices.ContainsFunc(v.Sequences, func(r sequenceRow) bool { return r.Name == "z" })
+		if c.offline.TooSmall && !listed {
 			t.Errorf("%s: the sequence in the headline is not listed", c.name)
 		}
 	}

@@ -88,7 +88,8 @@ func TestManyEstimates(t *testing.T) {
 	l.run(Options{Resume: true}, entries, "The hold continues")
 	report := l.run(Options{Resume: true}, entries+plain("forgotten", "SELECT 1"), "The hold has ended")
 
-	if last := l.lastLine(report); !strings.HasPrefix(last, "warning: s0, s1, s2 and 17 more: ") || strings.Contains(last, "s3") {
+	last := l.lastLine(report)
+	if !strings.HasPrefix(last, "warning: s0, s1, s2 and 17 more: ") || strings.Contains(last, "s3") {
 		t.Errorf("the last line is: %s", last)
 	}
 

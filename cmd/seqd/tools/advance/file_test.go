@@ -103,7 +103,8 @@ var invalidFiles = map[string]string{
 
 func TestParseRejects(t *testing.T) {
 	for text, want := range invalidFiles {
-		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+		_, err := Parse([]byte(text))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}

@@ -224,7 +224,8 @@ func TestGapsBeforeTheFirstRequestAreHistory(t *testing.T) {
 			l.seqd.Hold()
 
 			report := l.run(Options{Resume: true}, documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL), "+c.documents), "The hold has ended")
-			if got := regexp.MustCompile(`number \d+`).FindAllString(fmt.Sprint(report.Warnings), -1); fmt.Sprint(got) != c.want {
+			got := regexp.MustCompile(`number \d+`).FindAllString(fmt.Sprint(report.Warnings), -1)
+			if fmt.Sprint(got) != c.want {
 				t.Errorf("got the warnings %q, want them about %s", report.Warnings, c.want)
 			}
 		})

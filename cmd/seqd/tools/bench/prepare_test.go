@@ -44,7 +44,8 @@ func TestNames(t *testing.T) {
 		}
 	}
 
-	if _, err := Prepare(options("own", "seqd="+b)); err == nil || !strings.Contains(err.Error(), "duplicate target name") {
+	_, err := Prepare(options("own", "seqd="+b))
+	if err == nil || !strings.Contains(err.Error(), "duplicate target name") {
 		t.Error(err)
 	}
 }

@@ -58,7 +58,8 @@ func (e *examiner) readWaste(ctx context.Context, soon time.Duration) error {
 
 	newest, err := e.sampleEnds(ctx, cached, wasteRows, func(s *pginspect.Sequence) (from, to int64) {
 		from, to = origin(s.Unfed(), s.Last), last[s].values[0]
-		if caches := int64(sessions + wasteCaches); sequence.Distance(from, to)/step(s)/uint64(s.Cache) > uint64(caches) {
+		caches := int64(sessions + wasteCaches)
+		if sequence.Distance(from, to)/step(s)/uint64(s.Cache) > uint64(caches) {
 			from = to - caches*s.Cache*s.Increment
 		}
 		return from, to

@@ -75,7 +75,8 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 	consider := func(after, before *int64) {
 		restart, calls := unusedBetween(s, after, before)
 		for _, k := range constraints {
-			if rejected, ok := k.FirstRejected(pginspect.Block{First: restart, Last: restart + int64(calls-1)*s.Increment}); ok && calls > 0 {
+			rejected, ok := k.FirstRejected(pginspect.Block{First: restart, Last: restart + int64(calls-1)*s.Increment})
+			if ok && calls > 0 {
 				calls, before = sequence.Distance(restart, rejected)/step(s), nil
 			}
 		}

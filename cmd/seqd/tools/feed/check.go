@@ -184,7 +184,8 @@ func (f *Feeder) fitToColumns(m *member, s *pginspect.Sequence) {
 	m.setAside(s.SetAside())
 
 	at := max(position(m.s), m.group.reached)
-	if ceiling := d.convert(s.Ceiling()); m.need != needFirst && ceiling > m.limit && distance(at, m.limit) < widthOf(m.s, m.size) {
+	ceiling := d.convert(s.Ceiling())
+	if m.need != needFirst && ceiling > m.limit && distance(at, m.limit) < widthOf(m.s, m.size) {
 		m.asides = append(m.asides, fmt.Sprintf("%s cannot store values beyond %d, so inserts into its table will fail. Widen the column", narrowest, limit))
 		m.limit = ceiling
 		m.size = f.blockSize(m)

@@ -51,9 +51,10 @@ FROM (SELECT coalesce((SELECT sequence FROM seqd_feed.aliases WHERE name = $1), 
 	}
 
 	var s pginspect.Sequence
-	if err := tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
+	err = tx.QueryRow(ctx, "SELECT last_value, is_called, seqincrement, seqmin, seqmax, coalesce((SELECT "+pginspect.ValuesSQL+
 		" FROM pg_seclabel WHERE objoid = seqrelid AND provider = 'seqd'), '') FROM "+c.sql+", pg_sequence WHERE seqrelid = $1::text::regclass",
-		c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max, &s.Values); err != nil {
+		c.name).Scan(&s.Last, &s.Called, &s.Increment, &s.Min, &s.Max, &s.Values)
+	if err != nil {
 		return nil, err
 	}
 	if s.Values != "" {
@@ -190,7 +191,8 @@ func (c *counter) unfreeze(ctx context.Context, databases int) error {
 	}
 
 	var shards int
-	if err := c.tx.QueryRow(ctx, "SELECT count(*) FROM seqd_feed.shards WHERE sequence = $1", c.name).Scan(&shards); err != nil {
+	err := c.tx.QueryRow(ctx, "SELECT count(*) FROM seqd_feed.shards WHERE sequence = $1", c.name).Scan(&shards)
+	if err != nil {
 		return err
 	}
 	if shards > databases {

@@ -14,7 +14,8 @@ func TestLabelSurvivesFailover(t *testing.T) {
 
 		w := httptest.NewRecorder()
 		f.Metrics().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
-		if got := w.Body.String(); !strings.Contains(got, metric+`{database="shop on 127.0.0.1:5432"`) || strings.Contains(got, "127.0.0.2") {
+		got := w.Body.String()
+		if !strings.Contains(got, metric+`{database="shop on 127.0.0.1:5432"`) || strings.Contains(got, "127.0.0.2") {
 			t.Errorf("%s must name the first host:\n%s", metric, got)
 		}
 	}

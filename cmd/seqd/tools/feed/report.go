@@ -79,7 +79,9 @@ func (p *poll) failure() error {
 	if failed > 0 {
 		errs = append(errs, fmt.Errorf("%d of %d sequences could not get or verify a block of values; see the messages above", failed, len(p.members)))
 	}
-	if err := errors.Join(errs...); err != nil || fed > 0 || slices.ContainsFunc(p.members, (*member).pending) || len(p.members) == 0 {
+
+	err := errors.Join(errs...)
+	if err != nil || fed > 0 || slices.ContainsFunc(p.members, (*member).pending) || len(p.members) == 0 {
 		return err
 	}
 
@@ -97,7 +99,8 @@ func (f *Feeder) announce(done []assignment) {
 		}
 
 		a.logRejections(f.Log)
-		if u := m.untrusted; u != nil && m.direction().convert(u.Value) >= a.block.first && m.direction().convert(u.Value) <= a.block.last {
+		u := m.untrusted
+		if u != nil && m.direction().convert(u.Value) >= a.block.first && m.direction().convert(u.Value) <= a.block.last {
 			f.collisions.Add(1)
 			f.Log.Error("block contains an ID that a table already holds", "database", m.db.name, "sequence", m.s.SQL(), "detail", untrustedText(u))
 		}

@@ -112,7 +112,8 @@ func (f *Feeder) collectReadings() (databases []*database) {
 			t.giveUp()
 		}
 
-		if db := t.latest; db != nil && !slices.ContainsFunc(databases, func(other *database) bool { return other.server == db.server }) {
+		db := t.latest
+		if db != nil && !slices.ContainsFunc(databases, func(other *database) bool { return other.server == db.server }) {
 			databases = append(databases, db)
 		}
 	}

@@ -23,7 +23,8 @@ func TestParseDSN(t *testing.T) {
 		" postgres://me:secret@127.0.0.1/shop?sslmode=disable", "pg=postgres://me:secret@127.0.0.1/shop",
 		"hots=127.0.0.1 password=secret", "Host=127.0.0.1;Password=secret", "hostaddr=localhost", "postgres://me:secret@/shop?hots=127.0.0.1",
 	} {
-		if _, err := parseDSN(dsn); err == nil || !strings.HasPrefix(err.Error(), "invalid connection string: ") || strings.Contains(err.Error(), "secret") {
+		_, err := parseDSN(dsn)
+		if err == nil || !strings.HasPrefix(err.Error(), "invalid connection string: ") || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", dsn, err)
 		}
 	}

@@ -13,7 +13,8 @@ func TestReasonKeepsTheDetailOfAnUnknownOutcome(t *testing.T) {
 		"40003": "stopped (SQLSTATE 40003). The change is committed",
 		"57014": "stopped (SQLSTATE 57014)",
 	} {
-		if got := Reason(&pgconn.PgError{Code: code, Message: "stopped", Detail: "The change is committed."}); got != want {
+		got := Reason(&pgconn.PgError{Code: code, Message: "stopped", Detail: "The change is committed."})
+		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -241,10 +241,14 @@ func (i interval) where(condition parser.Expr, name string) interval {
 	if constant == nil {
 		op, column, constant = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], e.Right, partOf(e.Left)
 	}
-	if cast, ok := column.(*parser.TypeCast); ok && slices.Contains(integerTypes, cast.Type.Names[len(cast.Type.Names)-1]) {
+
+	cast, ok := column.(*parser.TypeCast)
+	if ok && slices.Contains(integerTypes, cast.Type.Names[len(cast.Type.Names)-1]) {
 		column = cast.Arg // PostgreSQL casts a column to the base type of its domain.
 	}
-	if ref, ok := column.(*parser.ColumnRef); !ok || !slices.Equal(ref.Fields, []string{name}) || constant == nil || constant.number == nil {
+
+	ref, ok := column.(*parser.ColumnRef)
+	if !ok || !slices.Equal(ref.Fields, []string{name}) || constant == nil || constant.number == nil {
 		return i
 	}
 

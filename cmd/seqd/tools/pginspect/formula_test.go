@@ -59,10 +59,13 @@ func TestFormula(t *testing.T) {
 	}
 
 	f := Formula{Factor: 10, Add: 3}
-	if first, last := f.valueRange(0, 100); first != 0 || last != 9 || f.apply(9) != 93 || f.invert(93) != 9 || f.apply(1<<62) != 1<<63-1 {
+	first, last := f.valueRange(0, 100)
+	if first != 0 || last != 9 || f.apply(9) != 93 || f.invert(93) != 9 || f.apply(1<<62) != 1<<63-1 {
 		t.Errorf("valueRange = %d to %d, apply(9) = %d, invert(93) = %d, apply(1<<62) = %d; want 0 to 9, 93, 9, MaxInt64", first, last, f.apply(9), f.invert(93), f.apply(1<<62))
 	}
-	if sql := (&Formula{Text: true, Prefix: "'a'", Suffix: "'b'"}).numberSQL(`"c"`); strings.Count(sql.String(), "'a'") != 4 {
+
+	sql := (&Formula{Text: true, Prefix: "'a'", Suffix: "'b'"}).numberSQL(`"c"`)
+	if strings.Count(sql.String(), "'a'") != 4 {
 		t.Error(sql)
 	}
 }

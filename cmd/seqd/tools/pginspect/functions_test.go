@@ -25,7 +25,9 @@ func TestInline(t *testing.T) {
 			"next_id":  {{schema: "public", name: "next_id", result: 20, body: body}},
 			"inner_id": {{schema: "app", name: "inner_id", result: 20, body: "SELECT nextval('s')"}},
 		}
-		if got := formulaOf(all.inline("public.next_id('a()'::text)")); (got == nil) != (want == nil) || (got != nil && *got != *want) {
+
+		got := formulaOf(all.inline("public.next_id('a()'::text)"))
+		if (got == nil) != (want == nil) || (got != nil && *got != *want) {
 			t.Errorf("%s: got %+v, want %+v", body, got, want)
 		}
 	}

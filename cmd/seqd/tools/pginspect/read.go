@@ -46,8 +46,9 @@ func newReader(conn *pgclient.Conn) *reader {
 func read(ctx context.Context, conn *pgclient.Conn) (*Database, error) {
 	r := newReader(conn)
 	var product string
-	if err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery(), version()").
-		Scan(&r.db.Name, &r.db.Version, &r.db.Standby, &product); err != nil {
+	err := conn.QueryRow(ctx, "SELECT current_database(), current_setting('server_version'), pg_is_in_recovery(), version()").
+		Scan(&r.db.Name, &r.db.Version, &r.db.Standby, &product)
+	if err != nil {
 		return nil, err
 	}
 

@@ -269,7 +269,8 @@ func (db *Database) searchSpans(ctx context.Context, conn *pgclient.Conn, spans 
 	}
 
 	err := runSearches(ctx, conn, searches, func(s *search, value int64) {
-		if p := spanOf[s.check.Sequence]; p.found == nil || (value != p.found.Value && p.sequence.Later(value, p.found.Value) == last) {
+		p := spanOf[s.check.Sequence]
+		if p.found == nil || (value != p.found.Value && p.sequence.Later(value, p.found.Value) == last) {
 			p.found = &Row{value, s.check.Column}
 		}
 	})

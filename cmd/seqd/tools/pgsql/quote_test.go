@@ -12,7 +12,8 @@ func TestEscapes(t *testing.T) {
 		{"\xe9\ufffd", "\\xe9\ufffd", "U&\"\\dce9\ufffd\"", "E'\\xe9\ufffd'"},
 	} {
 		want := [4]string{c.printable, c.printable, c.identifier, c.literal}
-		if got := [4]string{Printable(c.text), Printable(Printable(c.text)), identifier(c.text), literal(c.text)}; got != want {
+		got := [4]string{Printable(c.text), Printable(Printable(c.text)), identifier(c.text), literal(c.text)}
+		if got != want {
 			t.Errorf("%q: got %q, want %q", c.text, got, want)
 		}
 	}

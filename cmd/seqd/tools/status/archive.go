@@ -109,7 +109,8 @@ func lacksLeader(h *peer.Health) bool {
 // could then not serve until the archive is back.
 func (h *Health) addArchiveProblems(problems []ArchiveProblem) {
 	for _, p := range problems {
-		if i := slices.IndexFunc(h.Reasons, func(r string) bool { return strings.Contains(r, cmp.Or(p.own, p.Text)) }); i >= 0 {
+		i := slices.IndexFunc(h.Reasons, func(r string) bool { return strings.Contains(r, cmp.Or(p.own, p.Text)) })
+		if i >= 0 {
 			h.Reasons[i] = p.withRemedy(h.Reasons[i])
 		} else {
 			h.add(Degraded, "%s", p.withRemedy(p.Text))

@@ -26,7 +26,8 @@ func TestEnvironment(t *testing.T) {
 	)
 
 	always := environmentFor(sources{}, temporary)
-	if want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"; strings.Join(always, " ") != want {
+	want := "DATABASE_URL=postgresql://" + place + " PGDATABASE=app PGHOST=127.0.0.1 PGPORT=7 PGSSLMODE=disable PGUSER=me"
+	if strings.Join(always, " ") != want {
 		t.Errorf("got %q, want %s", always, want)
 	}
 
@@ -93,7 +94,8 @@ func TestOddNamesSurviveInConnectionStrings(t *testing.T) {
 	to := address{port: "7", user: "a:b@c d", database: `x/y?z='\+%é`}
 	redirected, _ := to.redirect("dbname=x user=y")
 	for _, text := range []string{to.url("postgresql", nil), redirected} {
-		if c, err := pgconn.ParseConfig(text); err != nil || c.User != to.user || c.Database != to.database || c.Port != 7 {
+		c, err := pgconn.ParseConfig(text)
+		if err != nil || c.User != to.user || c.Database != to.database || c.Port != 7 {
 			t.Errorf("%s: got %+v, %v", text, c, err)
 		}
 	}

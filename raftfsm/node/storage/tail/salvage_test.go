@@ -25,7 +25,8 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 		d.rng, d.faults[d.steps+1+int(seed%40)] = rand.New(rand.NewPCG(seed, 5)), powerLoss
 		rng := rand.New(rand.NewPCG(seed/40, 6))
 		for i := uint64(2); !d.crashed; i++ {
-			if err := l.StoreLog(entry(i, 1, rng.IntN([]int{100, 14000, 100, 100}[i%(2+seed/40%2*2)]))); !errors.Is(err, errCrashed) {
+			err := l.StoreLog(entry(i, 1, rng.IntN([]int{100, 14000, 100, 100}[i%(2+seed/40%2*2)])))
+			if !errors.Is(err, errCrashed) {
 				must.OK(t, err)
 			}
 			runBackground()

@@ -167,7 +167,8 @@ func (g *indexGenerator) schema() string {
 	for range 4 {
 		sql += "CREATE INDEX ON indexed (" + g.repeat(3, ", ", func() string { return g.key().text + g.direction() }) + ")"
 		// Comparisons between different date types are not immutable.
-		if predicate := g.pick(g.predicates...); g.IntN(3) == 0 && !strings.Contains(predicate, "date '") && !strings.Contains(predicate, "timestamp") {
+		predicate := g.pick(g.predicates...)
+		if g.IntN(3) == 0 && !strings.Contains(predicate, "date '") && !strings.Contains(predicate, "timestamp") {
 			sql += " WHERE " + predicate
 		}
 		sql += ";"

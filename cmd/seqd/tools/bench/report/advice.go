@@ -253,7 +253,8 @@ func (v *page) costs(d decision, i int) []fact {
 	var worst *cell
 	for j := range v.cells {
 		o := &v.cells[j]
-		if at := v.Points[o.point]; o.target == d.target && at.Cache == p.Cache && at.Every > 0 && o.lost > 0 && (worst == nil || o.lost > worst.lost) {
+		at := v.Points[o.point]
+		if o.target == d.target && at.Cache == p.Cache && at.Every > 0 && o.lost > 0 && (worst == nil || o.lost > worst.lost) {
 			worst = o
 		}
 	}

@@ -182,7 +182,8 @@ func TestControlCharacters(t *testing.T) {
 		"compare": func(w io.Writer, r *result.Run) error { return Compare(w, Named{control, r}, Named{"b", r}, 80) },
 		"csv":     CSV, "benchstat": Benchstat, "html": HTML,
 	} {
-		if got := shownBy(t, func(w io.Writer) error { return write(w, r) }); strings.ContainsAny(got, control) || !strings.Contains(got, `\x1b`) {
+		got := shownBy(t, func(w io.Writer) error { return write(w, r) })
+		if strings.ContainsAny(got, control) || !strings.Contains(got, `\x1b`) {
 			t.Errorf("%s does not escape control characters", name)
 		}
 	}

@@ -94,7 +94,9 @@ func TestPageInBrowser(t *testing.T) {
 	if complaints := b.Complaints(); len(complaints) > 0 {
 		t.Errorf("the browser reported errors: %q", complaints)
 	}
-	if requests := b.Requests(); len(requests) != views || slices.ContainsFunc(requests, func(u string) bool { return u != "file://"+file }) {
+
+	requests := b.Requests()
+	if len(requests) != views || slices.ContainsFunc(requests, func(u string) bool { return u != "file://"+file }) {
 		t.Errorf("requests: %q", requests)
 	}
 }

@@ -236,7 +236,8 @@ func TestImages(t *testing.T) {
 
 		err = nil
 		for _, p := range hues[:1] {
-			if s := string(i.Bytes); strings.Contains(s, ":"+hexOf(p.light)+`"`) || !strings.Contains(s, "var("+p.variable) || !strings.Contains(s, p.variable+":"+hexOf(p.dark)) {
+			s := string(i.Bytes)
+			if strings.Contains(s, ":"+hexOf(p.light)+`"`) || !strings.Contains(s, "var("+p.variable) || !strings.Contains(s, p.variable+":"+hexOf(p.dark)) {
 				t.Errorf("%s does not follow the theme", i.Name)
 			}
 		}

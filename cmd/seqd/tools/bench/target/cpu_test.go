@@ -32,7 +32,8 @@ func fakeProc(t *testing.T) *cpuReader {
 		}
 
 		if p.socket > 0 {
-			if err := os.Symlink("socket:["+strconv.Itoa(p.socket)+"]", filepath.Join(dir, pid, "fd", "3")); err != nil {
+			err := os.Symlink("socket:["+strconv.Itoa(p.socket)+"]", filepath.Join(dir, pid, "fd", "3"))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -55,7 +56,8 @@ func fakeProc(t *testing.T) *cpuReader {
 func TestCPUOfProcessTree(t *testing.T) {
 	m := fakeProc(t)
 	m.roots = []int{10}
-	if got, err := m.read(); err != nil || got != (10+11+13)*time.Millisecond+3100*time.Millisecond+4*500*time.Millisecond {
+	got, err := m.read()
+	if err != nil || got != (10+11+13)*time.Millisecond+3100*time.Millisecond+4*500*time.Millisecond {
 		t.Errorf("%v, %v", got, err)
 	}
 
