@@ -141,13 +141,15 @@ func (a Access) maintains(role, owner OID) bool {
 // Everywhere returns the privileges that role holds on every object of the given kind. Such privileges come from
 // membership in pg_read_all_data or pg_write_all_data. See pg_class_aclmask and pg_namespace_aclmask in PostgreSQL.
 func (a Access) Everywhere(role OID, kind acl.Kind) (have acl.Privileges) {
-	reads, writes := acl.Privileges(acl.Select), acl.Insert|acl.Update|acl.Delete
+	reads := acl.Privileges(acl.Select)
+	writes := acl.Insert | acl.Update | acl.Delete
 	switch kind {
 	case acl.Relation, acl.Column:
 	case acl.Sequence:
 		writes = acl.Update
 	case acl.Schema:
-		reads, writes = acl.Usage, acl.Usage
+		reads = acl.Usage
+		writes = acl.Usage
 	default:
 		return acl.None
 	}

@@ -137,7 +137,8 @@ func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages
 		l := &SecurityLabel{Class: ClassRelation, OID: seq, Provider: fmt.Sprintf(pageProvider, number)}
 		var n int
 		l.Label, n = writePage(runs)
-		pages, runs = append(pages, l), runs[n:]
+		pages = append(pages, l)
+		runs = runs[n:]
 		number++
 	}
 
@@ -148,7 +149,8 @@ func AppendRecords(seq OID, last *SecurityLabel, runs []AllocationRecord) (pages
 // encoded.
 func writePage(runs []AllocationRecord) (text string, n int) {
 	var p auditPage
-	known, size := map[Taker]int64{}, 0
+	known := map[Taker]int64{}
+	size := 0
 	h := PageHead{Least: runs[0].Block.First, Most: runs[0].Block.First, From: runs[0].From, Until: runs[0].Until}
 	for _, r := range runs {
 		if size > pageSize {
@@ -164,8 +166,10 @@ func writePage(runs []AllocationRecord) (text string, n int) {
 		}
 
 		p.Runs = append(p.Runs, [7]int64{taker, int64(r.Fate), r.Block.First, r.Block.Last, r.Block.Increment, r.From, r.Until - r.From})
-		h.Least, h.Most = min(h.Least, r.Block.First, r.Block.Last), max(h.Most, r.Block.First, r.Block.Last)
-		h.From, h.Until = min(h.From, r.From), max(h.Until, r.Until)
+		h.Least = min(h.Least, r.Block.First, r.Block.Last)
+		h.Most = max(h.Most, r.Block.First, r.Block.Last)
+		h.From = min(h.From, r.From)
+		h.Until = max(h.Until, r.Until)
 		size += 50
 	}
 
@@ -181,7 +185,8 @@ func MergeRecords(runs []AllocationRecord) []AllocationRecord {
 		if n := len(joined); n > 0 {
 			last := &joined[n-1]
 			if last.Taker == r.Taker && last.Fate == r.Fate && sequence.Follows(last.Block, r.Block) {
-				last.Block.Last, last.Until = r.Block.Last, max(last.Until, r.Until)
+				last.Block.Last = r.Block.Last
+				last.Until = max(last.Until, r.Until)
 				continue
 			}
 		}

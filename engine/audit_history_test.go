@@ -7,13 +7,16 @@ import (
 
 func TestHistory(t *testing.T) {
 	a, b := Taker{Node: "n", PID: 1}, Taker{Node: "n", PID: 2}
-	node, leader := Taker{Node: "n"}, Taker{}
+	node := Taker{Node: "n"}
+	leader := Taker{}
 
 	run := func(at int64, fate Fate, by Taker) AllocationRecord {
 		return AllocationRecord{Fate: fate, From: at, Until: at, Taker: by}
 	}
 
-	setval, failover, nodeCache := Skipped(SkippedBySetval), Skipped(SkippedByLeader), Skipped(SkippedByNode)
+	setval := Skipped(SkippedBySetval)
+	failover := Skipped(SkippedByLeader)
+	nodeCache := Skipped(SkippedByNode)
 	for name, test := range map[string]struct{ runs, want []AllocationRecord }{
 		"given from a node cache after a failover": {
 			[]AllocationRecord{run(1, failover, leader), run(2, Allocated, a)}, []AllocationRecord{run(2, Allocated, a)}},

@@ -67,7 +67,8 @@ func (c *Catalog) AuditPages() (pages []StoredPage) {
 
 				i, known := index[p]
 				if !known {
-					i, index[p] = len(pages), len(pages)
+					i = len(pages)
+					index[p] = len(pages)
 					pages = append(pages, StoredPage{Label: p})
 				}
 

@@ -82,7 +82,8 @@ func (s *Store) unsafeChange(c *Commit, db *Database, old *Sequence, put *PutSeq
 	}
 
 	pos, _ := s.Position(SequenceID{c.Database, old.OID})
-	was, is := old.Permutation(), next.Permutation()
+	was := old.Permutation()
+	is := next.Permutation()
 	newRange := old.Values() == ShuffledValues && (was.Min != is.Min || was.Max != is.Max)
 	shuffledAboveOldRange := next.Values() == ShuffledValues && is.Min > was.Max
 	newShuffle := was != is && !newRange                                  // Another secret, or a first one.

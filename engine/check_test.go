@@ -37,7 +37,11 @@ func secret(b byte) func(*Sequence) {
 }
 
 func bounds(low, high int64) func(*Sequence) {
-	return func(seq *Sequence) { seq.Params.Min, seq.Params.Start, seq.Params.Max = low, low, high }
+	return func(seq *Sequence) {
+		seq.Params.Min = low
+		seq.Params.Start = low
+		seq.Params.Max = high
+	}
 }
 
 // TestCheckCommit checks each unsafe change together with the safe ones that resemble it. An entry of an older format
@@ -100,7 +104,8 @@ func TestCheckCommit(t *testing.T) {
 				t.Errorf("an entry of an older format failed: %v", err)
 			}
 
-			proposed, applied := s.Check(c), s.apply(WithChecks(c)).Err
+			proposed := s.Check(c)
+			applied := s.apply(WithChecks(c)).Err
 			if (proposed == nil) != test.safe || (applied == nil) != test.safe {
 				t.Errorf("Check returned %v, and Apply %v", proposed, applied)
 			}
@@ -141,7 +146,8 @@ func TestOutdatedPosition(t *testing.T) {
 				s.reserve(uint64(test.reservedSince))
 			}
 
-			c, id := command(s, read, sequence.State{LastValue: test.to, IsCalled: true}), idA
+			c := command(s, read, sequence.State{LastValue: test.to, IsCalled: true})
+			id := idA
 			if branch, ok := c.(*CreateDatabase); ok {
 				id.Database = branch.Database.OID
 			}
@@ -191,7 +197,8 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 			happen(s)
 			err := s.apply(WithChecks(tx.Commit())).Err
 
-			refused, kept := name != "nothing" && also == "", name != "nothing" && (also == "" || also == "create it again")
+			refused := name != "nothing" && also == ""
+			kept := name != "nothing" && (also == "" || also == "create it again")
 			if (err != nil) != refused || (refused && err.Code != sqlstate.DependentObjectsStillExist) || s.Counters(idA).IsZero() == kept {
 				t.Errorf("%s, %q: the commit returned %v, and the keys are %+v", name, also, err, s.Counters(idA))
 			}
@@ -202,7 +209,9 @@ func TestDropExtensionKeepsKeys(t *testing.T) {
 // TestReversalIsNotOutdated gives back a reservation while a transaction reverses a sequence and advances it.
 func TestReversalIsNotOutdated(t *testing.T) {
 	s := newKeyStore(t)
-	read, tx, down := s.reserve(10), s.begin(), s.seq(keyedA).Params
+	read := s.reserve(10)
+	tx := s.begin()
+	down := s.seq(keyedA).Params
 	down.Increment = -1
 	s.ok(tx.AlterSequence(s.seq(keyedA), Definition{Params: down, State: read.State}, read))
 	p, _ := tx.Private(keyedA)
@@ -224,7 +233,9 @@ func TestConvertOffset(t *testing.T) {
 		}
 
 		first := func(p sequence.Params, offset uint64) int64 { return sign * (p.Start + int64(offset)*p.Increment) }
-		from, to, offset := params(), params(), 1+random.Uint64N(50)
+		from := params()
+		to := params()
+		offset := 1 + random.Uint64N(50)
 		got := ConvertOffset(offset, from, to)
 		if got == 0 || first(to, got) < first(from, offset) || (got > 1 && first(to, got-1) >= first(from, offset)) {
 			t.Fatalf("the offset %d of %+v becomes %d with %+v", offset, from, got, to)
@@ -282,7 +293,8 @@ func TestCheckKeyCall(t *testing.T) {
 // TestKeyCallsFollowChanges alternates calls with changes, because CheckKeyCall reads each change only once.
 func TestKeyCallsFollowChanges(t *testing.T) {
 	s := newKeyStore(t)
-	tx, seq := s.begin(), s.seq(keyedA)
+	tx := s.begin()
+	seq := s.seq(keyedA)
 	expect := func(key string, safe bool) {
 		t.Helper()
 		call := keyCall(keyedA, key)

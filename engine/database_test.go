@@ -45,7 +45,8 @@ func TestBranch(t *testing.T) {
 
 	// Duplicate names are rejected, including when two commands race.
 	again := *create
-	again.Database.OID, again.Exact = s.next(), nil
+	again.Database.OID = s.next()
+	again.Exact = nil
 	s.wants(errorOf(s.apply(&again)), sqlstate.DuplicateDatabase, `database "d" already exists`)
 	d, _ := s.store.Catalog().Database("d")
 	s.wants(errorOf(s.apply(&DropDatabase{OID: db, Expect: d.Version + 1})), sqlstate.SerializationFailure, "")
@@ -95,7 +96,8 @@ func TestRenameDatabase(t *testing.T) {
 func BenchmarkBranch(b *testing.B) {
 	for _, n := range []int{100, 100_000} {
 		s := manySequences(b, 1, n)
-		index, oid := uint64(10), OID(1<<20)
+		index := uint64(10)
+		oid := OID(1 << 20)
 		b.Run("", func(b *testing.B) {
 			for b.Loop() {
 				index++

@@ -92,7 +92,9 @@ func ownNode[V any](t *dense[V], n *node[V]) *node[V] {
 		return n
 	}
 	next := *n
-	next.owner, next.items, next.children = t.owner, slices.Clone(n.items), slices.Clone(n.children)
+	next.owner = t.owner
+	next.items = slices.Clone(n.items)
+	next.children = slices.Clone(n.children)
 	return &next
 }
 
@@ -265,7 +267,8 @@ func differences[V any](a, b *node[V], same func(V, V) bool, before, now func(V)
 func diffSameRange[V any](a, b *node[V], same func(V, V) bool, before, now func(V)) {
 	for rest := a.occupied | b.occupied; rest != 0; rest &= rest - 1 {
 		bit := rest & -rest
-		i, j := bits.OnesCount64(a.occupied&(bit-1)), bits.OnesCount64(b.occupied&(bit-1))
+		i := bits.OnesCount64(a.occupied & (bit - 1))
+		j := bits.OnesCount64(b.occupied & (bit - 1))
 		if a.level > 0 {
 			var x, y *node[V]
 			if a.occupied&bit != 0 {

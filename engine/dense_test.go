@@ -123,7 +123,8 @@ func TestNamesAreInOrder(t *testing.T) {
 
 			if i%500 == 499 {
 				wantNames(t, before, was)
-				before, was = d, maps.Clone(twin)
+				before = d
+				was = maps.Clone(twin)
 				d = d.fork()
 			}
 		}
@@ -241,7 +242,8 @@ func TestDenseHasOneForm(t *testing.T) {
 			densePut(&a, oid(), i)
 		}
 
-		b, twin := denseFork(a), map[OID]int{}
+		b := denseFork(a)
+		twin := map[OID]int{}
 		denseAll(a, func(oid OID, v int) bool {
 			twin[oid] = v
 			return true

@@ -462,10 +462,12 @@ func (t *Table) without(gone map[Ref]bool) (next *Table, different bool) {
 	for i := range next.Columns {
 		c := &next.Columns[i]
 		if c.Default != nil && gone[DefaultRef(t.OID, c.Default.OID)] {
-			c.Default, different = nil, true
+			c.Default = nil
+			different = true
 		}
 		if gone[TableRef(t.OID, int16(i+1))] {
-			*c, different = DroppedColumn(i+1), true
+			*c = DroppedColumn(i + 1)
+			different = true
 		}
 	}
 

@@ -46,17 +46,22 @@ func TestSavepointWorkIgnoresUnchangedTables(t *testing.T) {
 
 func TestSavepointsRestoreEachTable(t *testing.T) {
 	type state [8]int // Number of rows in each table plus one, or 0 if the transaction has not used the table.
-	random, tx := rand.New(rand.NewPCG(1, 2)), newScript(t).begin()
+	random := rand.New(rand.NewPCG(1, 2))
+	tx := newScript(t).begin()
 	var now state
-	points, states := []*Savepoint{tx.Savepoint()}, []state{now}
+	points := []*Savepoint{tx.Savepoint()}
+	states := []state{now}
 	for step := range 3000 {
 		switch table := random.IntN(len(now)); random.IntN(5) {
 		case 0:
-			points, states = append(points, tx.Savepoint()), append(states, now)
+			points = append(points, tx.Savepoint())
+			states = append(states, now)
 		case 1:
 			i := max(0, len(points)-1-random.IntN(3))
 			tx.RollbackTo(points[i])
-			now, points, states = states[i], points[:i+1], states[:i+1]
+			now = states[i]
+			points = points[:i+1]
+			states = states[:i+1]
 		default:
 			_ = tx.RelyOn(OID(table*50+1), nil)
 			tx.Insert(OID(table*50+1), "row")
@@ -135,7 +140,8 @@ func TestCachedTemporaryCatalog(t *testing.T) {
 		tx.KeepTemp()
 		got := describe(temp.Over(s.store.Catalog()))
 		rebuilt := *temp
-		rebuilt.base, rebuilt.view = nil, nil
+		rebuilt.base = nil
+		rebuilt.view = nil
 
 		want := describe(rebuilt.Over(s.store.Catalog()))
 		if !slices.Equal(got, want) || !slices.Equal(got, describe(tx.Catalog())) {
@@ -171,7 +177,8 @@ func TestMetersIgnoreUnchangedDatabases(t *testing.T) {
 		}
 
 		measure()
-		rows.visited, catalog.visited = 0, 0
+		rows.visited = 0
+		catalog.visited = 0
 		write("second")
 
 		want := [2]int64{new(RowSizer).Measure(s.store.Contents()), new(CatalogSizer).Measure(s.store.Catalog())}

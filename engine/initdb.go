@@ -20,7 +20,8 @@ func newCatalog(collate, ctype string) *Catalog {
 		{OID: Template0Database, Name: "template0", IsTemplate: true, ACL: templateACL()},
 		{OID: PostgresDatabase, Name: "postgres", AllowConnections: true},
 	} {
-		d.Collate, d.Ctype = collate, ctype
+		d.Collate = collate
+		d.Ctype = ctype
 		addDatabase(c, d)
 	}
 
@@ -86,7 +87,9 @@ func templateACL() acl.ACL {
 
 // addDatabase adds one of the initial databases.
 func addDatabase(c *Catalog, info DatabaseInfo) {
-	info.Owner, info.ConnectionLimit, info.Version = BootstrapSuperuser, -1, firstVersion
+	info.Owner = BootstrapSuperuser
+	info.ConnectionLimit = -1
+	info.Version = firstVersion
 	d := &Database{DatabaseInfo: info}
 	v := &draft{c: c, d: d}
 	densePut(&c.databases, info.OID, d)

@@ -84,7 +84,8 @@ func TestMergedCallsEqualSingleCalls(t *testing.T) {
 
 	for seed := range testskip.Seeds(t, testskip.Count(t, 10, 300)) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		merged, single := newKeyStore(t), newKeyStore(t)
+		merged := newKeyStore(t)
+		single := newKeyStore(t)
 		restoreAt := rng.IntN(commands)
 
 		for i := range commands {

@@ -175,7 +175,8 @@ func (s *Store) requestsToRead(c *Commit) (count int) {
 // which MayOvertake is true.
 func (s *Store) MergeKeys(start, next *Store, k *KeyScope) {
 	for _, id := range k.list {
-		was, now := start.storedSet(id), next.storedSet(id)
+		was := start.storedSet(id)
+		now := next.storedSet(id)
 		if was == now {
 			continue
 		}

@@ -126,7 +126,8 @@ func TestAllocateCallsAreIndependent(t *testing.T) {
 
 // TestMaxGrowthCoversRequests checks the estimate by which the leader lets a call exceed the memory limit.
 func TestMaxGrowthCoversRequests(t *testing.T) {
-	s, call := newKeyStore(t), keyCall(keyedA, "a", "b")
+	s := newKeyStore(t)
+	call := keyCall(keyedA, "a", "b")
 	call.Requests = []string{"first", "second"}
 	s.expectWith(counters.SetBytes+call.MaxGrowth()-1, "53200", call)
 	s.expectWith(counters.SetBytes+call.MaxGrowth(), "[1 1]", call)
@@ -138,7 +139,9 @@ func TestChainedCallsStopAtTheFirstError(t *testing.T) {
 	for failing, want := range []string{"42P01 25P02 25P02 [1] [2]", "[1] 42P01 25P02 [2] [3]", "[1] [2] 42P01 [3] [4]"} {
 		calls := slices.Repeat([]KeyCall{keyCall(keyedA, "a")}, 5)
 		calls[failing] = keyCall(keyedNew, "a")
-		calls[1].Chained, calls[2].Chained, calls[4].Chained = true, true, true
+		calls[1].Chained = true
+		calls[2].Chained = true
+		calls[4].Chained = true
 		newKeyStore(t).expect(want, calls...)
 	}
 }
@@ -147,7 +150,8 @@ func TestChainedCallsStopAtTheFirstError(t *testing.T) {
 func TestDeleteConflictsWithAnAllocation(t *testing.T) {
 	for _, increment := range []int64{1, -1} {
 		s := newKeyStore(t)
-		tx, altered := s.begin(), *s.seq(keyedA)
+		tx := s.begin()
+		altered := *s.seq(keyedA)
 		altered.Params.Increment = increment
 		s.ok(tx.AlterSequence(&altered, Definition{Params: altered.Params, State: sequence.State{LastValue: 1}}, Position{}))
 		s.ok(tx.LoadKey(&altered, "a", 50))
@@ -185,7 +189,8 @@ func TestKeyScopes(t *testing.T) {
 		{"tick", &Tick{}, nil, "abcd"},
 		{"skip", &SkipAll{}, nil, "abcd"},
 	} {
-		scope, got := KeyScopeOf(x.command, x.writes), ""
+		scope := KeyScopeOf(x.command, x.writes)
+		got := ""
 		for i, id := range ids {
 			if scope.Overlaps(&Allocate{Calls: []KeyCall{{ID: id}}}) {
 				got += "abcd"[i : i+1]
@@ -242,7 +247,8 @@ func TestKeyChangesFollowTheTransaction(t *testing.T) {
 	tx := s.begin()
 	s.ok(tx.LoadKey(s.create(tx, keyedNew), "a", 10))
 	s.ok(tx.LoadKey(s.seq(keyedB), "a", 20))
-	savepoint, size := tx.Savepoint(), tx.RowUsage().Written
+	savepoint := tx.Savepoint()
+	size := tx.RowUsage().Written
 	s.ok(tx.LoadKey(s.seq(keyedB), "b", 30))
 	s.ok(tx.Drop(tx.Get(keysLabel.Key())))
 	tx.RollbackTo(savepoint)
@@ -270,7 +276,8 @@ func TestDropsRemoveKeys(t *testing.T) {
 	s := newKeyStore(t)
 	s.expect("[1] [1]", requestCall(keyedA, "a", "r"), keyCall(keyedB, "a"))
 	s.apply(&CreateDatabase{Database: DatabaseInfo{OID: 30000, Name: "branch", Owner: BootstrapSuperuser}, Template: PostgresDatabase})
-	version, inBranch := s.index, KeyCall{ID: SequenceID{30000, keyedA}, Keys: []string{"a"}}
+	version := s.index
+	inBranch := KeyCall{ID: SequenceID{30000, keyedA}, Keys: []string{"a"}}
 	s.expect("[2] [2] [3]", keyCall(keyedA, "a"), inBranch, inBranch)
 
 	for i, key := range []Key{RelationKey(keyedA), keysLabel.Key()} {

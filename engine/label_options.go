@@ -115,14 +115,17 @@ func (s *Sequence) SecretVisibleTo(a Access, role OID) bool {
 
 // FormatRetain formats a value of LabelOptions.Retain in the largest unit that represents it exactly.
 func FormatRetain(minutes uint32) string {
-	n, unit := uint64(minutes), "min"
+	n := uint64(minutes)
+	unit := "min"
 	switch {
 	case minutes == RetainForever:
 		return "forever"
 	case n%(24*60) == 0:
-		n, unit = n/(24*60), "d"
+		n /= 24 * 60
+		unit = "d"
 	case n%60 == 0:
-		n, unit = n/60, "h"
+		n /= 60
+		unit = "h"
 	}
 
 	return strconv.FormatUint(n, 10) + unit

@@ -15,7 +15,8 @@ const mergeDatabase OID = 30000
 func copyOfPostgres(s *keyStore, oid OID) *CreateDatabase {
 	d, _ := s.catalog.DatabaseByOID(PostgresDatabase)
 	info := d.DatabaseInfo
-	info.OID, info.Name = oid, fmt.Sprint("d", oid)
+	info.OID = oid
+	info.Name = fmt.Sprint("d", oid)
 	return &CreateDatabase{Database: info, Template: PostgresDatabase}
 }
 
@@ -139,7 +140,9 @@ func TestNewKindOfValuesConflicts(t *testing.T) {
 
 // checkMerge applies n of the later commands before the slow command is merged, and all of them afterward.
 func checkMerge(t *testing.T, base *Store, slow Command, later []Command, n int) {
-	ordered, live, index := base.Snapshot(), base.Snapshot(), uint64(100)
+	ordered := base.Snapshot()
+	live := base.Snapshot()
+	index := uint64(100)
 	start := live.Snapshot()
 	next := start.Snapshot()
 	if ordered.Apply(index, slow).Err != nil || next.Apply(index, slow).Err != nil {

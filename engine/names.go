@@ -117,7 +117,8 @@ func (n *names) put(by finder, r Relation) {
 	default:
 		const half = pageLength / 2
 		middle, _ := by(p.list[half])
-		left, right := slices.Clone(p.list[:half]), slices.Clone(p.list[half:])
+		left := slices.Clone(p.list[:half])
+		right := slices.Clone(p.list[half:])
 		if i <= half {
 			left = slices.Insert(left, i, oid)
 		} else {
@@ -158,7 +159,8 @@ func (n *names) delete(by finder, r Relation) {
 		return
 	}
 
-	p, at := n.ownRecent(), n.recent
+	p := n.ownRecent()
+	at := n.recent
 	p.list = slices.Delete(p.list, at.i, at.i+1)
 	if len(p.list) == 0 && at.key != "" {
 		tableDelete(&n.pages, at.key)

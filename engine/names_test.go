@@ -53,7 +53,8 @@ func TestNumberedNamesNeedFewLookups(t *testing.T) {
 }
 
 func TestNamesMatchSortedList(t *testing.T) {
-	x, random := &testNames{}, rand.New(rand.NewPCG(1, 2))
+	x := &testNames{}
+	random := rand.New(rand.NewPCG(1, 2))
 	var want, frozenWant []string
 	var frozen names
 	at := 0
@@ -82,7 +83,8 @@ func TestNamesMatchSortedList(t *testing.T) {
 			if !slices.Equal(x.list(&x.names), want) || !slices.Equal(x.list(&frozen), frozenWant) {
 				t.Fatalf("step %d: the index or its previous version has the wrong names", step)
 			}
-			frozen, frozenWant = x.names, slices.Clone(want)
+			frozen = x.names
+			frozenWant = slices.Clone(want)
 			x.names = frozen.fork()
 		}
 	}

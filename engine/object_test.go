@@ -231,7 +231,9 @@ func errorOf(r Result) error {
 // with their parent object, even if a concurrent transaction has just created them.
 func TestAttachedObjectsAreDropped(t *testing.T) {
 	s := newScript(t)
-	table, role, schema := s.table("t", "a", "b"), &Role{OID: s.next(), Name: "r"}, &Schema{OID: s.next(), Name: "n", Owner: 10}
+	table := s.table("t", "a", "b")
+	role := &Role{OID: s.next(), Name: "r"}
+	schema := &Schema{OID: s.next(), Name: "n", Owner: 10}
 	s.must(s.put(table, role, schema))
 	drop := s.begin()
 	s.must(drop.Put(&Comment{Class: ClassRelation, OID: table.OID, Text: "in the transaction that drops it"}))
@@ -292,7 +294,8 @@ func TestDropColumnDropsComment(t *testing.T) {
 
 func TestCircularMembership(t *testing.T) {
 	s := newScript(t)
-	a, b := &Role{OID: s.next(), Name: "a"}, &Role{OID: s.next(), Name: "b"}
+	a := &Role{OID: s.next(), Name: "a"}
+	b := &Role{OID: s.next(), Name: "b"}
 	s.must(s.put(a, b))
 	tx := s.begin()
 	s.must(tx.Put(&Membership{Role: a.OID, Member: b.OID}))

@@ -138,7 +138,8 @@ func (d *Definition) increment(o *Option, create bool) error {
 		if v == 0 {
 			return invalid("INCREMENT must not be zero")
 		}
-		d.Params.Increment, d.State.LogCount = v, 0
+		d.Params.Increment = v
+		d.State.LogCount = 0
 	} else if create {
 		d.Params.Increment = 1
 	}
@@ -148,7 +149,8 @@ func (d *Definition) increment(o *Option, create bool) error {
 
 func (d *Definition) cycle(o *Option) error {
 	if o != nil {
-		d.Params.Cycle, d.State.LogCount = o.Cycle, 0
+		d.Params.Cycle = o.Cycle
+		d.State.LogCount = 0
 	}
 	return nil
 }
@@ -160,7 +162,8 @@ func (d *Definition) maxValue(o *Option, create, reset bool) error {
 		if err != nil {
 			return err
 		}
-		p.Max, d.State.LogCount = v, 0
+		p.Max = v
+		d.State.LogCount = 0
 	} else if create || o != nil || reset {
 		p.Max = -1
 		if p.Increment > 0 || reset {
@@ -183,7 +186,8 @@ func (d *Definition) minValue(o *Option, create, reset bool) error {
 		if err != nil {
 			return err
 		}
-		p.Min, d.State.LogCount = v, 0
+		p.Min = v
+		d.State.LogCount = 0
 	} else if create || o != nil || reset {
 		p.Min = 1
 		if p.Increment < 0 || reset {
@@ -247,7 +251,8 @@ func (d *Definition) cache(o *Option, create bool) error {
 		if v <= 0 {
 			return invalid("CACHE (%d) must be greater than zero", v)
 		}
-		d.Params.Cache, d.State.LogCount = v, 0
+		d.Params.Cache = v
+		d.State.LogCount = 0
 	} else if create {
 		d.Params.Cache = 1
 	}

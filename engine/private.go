@@ -92,6 +92,8 @@ func (p *PrivatePosition) Set(to sequence.State) {
 
 // Forward is like Set for a position that must not precede any value in use, as with seqd.advance.
 func (p *PrivatePosition) Forward(to sequence.State) {
-	p.State, p.move, p.from = to, MoveTo, to
+	p.State = to
+	p.move = MoveTo
+	p.from = to
 	p.NewEpoch()
 }

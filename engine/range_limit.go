@@ -57,7 +57,8 @@ func (s *Sequence) CheckRange(from sequence.State, count uint64, nowMillis int64
 // setval or a wrong clock can put a sequence years ahead. Ranges then stay available, but together they must not move
 // the sequence faster than the clock moves. checkLead adds each such range to pace.
 func (s *Sequence) checkLead(layout timeorder.Layout, from sequence.State, count uint64, nowMillis int64, pace *RangePace) *sqlstate.Error {
-	limit, perMillisecond := nowMillis+maxRangeLead, (int64(1)<<layout.Shift)/s.Params.Increment
+	limit := nowMillis + maxRangeLead
+	perMillisecond := (int64(1) << layout.Shift) / s.Params.Increment
 	if second := nowMillis / 1000; second > pace.second {
 		*pace = RangePace{second: second}
 	}

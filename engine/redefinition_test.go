@@ -10,7 +10,8 @@ import (
 
 // The scenarios of package session cover the other kinds of objects, together with the calls that they must stop.
 func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
-	s, index := NewStore(), uint64(1)
+	s := NewStore()
+	index := uint64(1)
 	wants := func(c Command, want ...Subject) {
 		t.Helper()
 
@@ -42,15 +43,18 @@ func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
 	info := DatabaseInfo{OID: 20001, Name: "copy", Owner: BootstrapSuperuser}
 	database := Subject{Class: ClassDatabase, OID: info.OID}
 	wants(&CreateDatabase{Database: info, Template: PostgresDatabase}, database)
-	limited, renamed := info, info
-	limited.ConnectionLimit, renamed.Name = 5, "other"
+	limited := info
+	renamed := info
+	limited.ConnectionLimit = 5
+	renamed.Name = "other"
 	wants(commit(&Put{Object: &limited, Expect: index}))
 	wants(commit(&Put{Object: &renamed, Expect: index}), database)
 }
 
 // An older format has no list, so every change of an object counts, but only up to the upgrade.
 func TestDefinedFallsBackToVersions(t *testing.T) {
-	db, r := &Database{DatabaseInfo: DatabaseInfo{OID: 5, Version: 3}}, Redefinitions{Unlisted: 7}
+	db := &Database{DatabaseInfo: DatabaseInfo{OID: 5, Version: 3}}
+	r := Redefinitions{Unlisted: 7}
 	for version, want := range map[uint64]uint64{1: 3, 7: 7, 8: 3} {
 		if got := r.Defined(db, ClassRelation, 20000, version); got != want {
 			t.Errorf("version %d: defined at %d, want %d", version, got, want)

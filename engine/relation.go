@@ -194,7 +194,8 @@ func (t *Table) Constraint(name string) *Constraint {
 // to is still shared with the original.
 func (t *Table) Clone() *Table {
 	next := *t
-	next.Columns, next.Constraints = slices.Clone(t.Columns), slices.Clone(t.Constraints)
+	next.Columns = slices.Clone(t.Columns)
+	next.Constraints = slices.Clone(t.Constraints)
 	next.Triggers = slices.Clone(t.Triggers)
 	return &next
 }

@@ -142,7 +142,8 @@ func (r *Restore) In(database OID, o Object) error {
 }
 
 func (r *Restore) add(v *draft, o Object, fresh bool) error {
-	k, oid := o.Key(), ownOID(o)
+	k := o.Key()
+	oid := ownOID(o)
 	if !fresh && v.get(k) != nil {
 		return fmt.Errorf("duplicate object %+v", k)
 	}

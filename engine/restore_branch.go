@@ -103,20 +103,27 @@ func root[V any](r *Restore, number int, t *dense[V]) (ok bool) {
 // restored.
 func (v *draft) switchTo(base, next *Database) error {
 	var failed error
-	unlink, link, check := v.unlink, func(o Object) {
+	unlink := v.unlink
+	link := func(o Object) {
 		if failed == nil {
 			failed = v.linkNew(o)
 		}
-	}, func(o Object) {
+	}
+	check := func(o Object) {
 		if err := v.checkObject(o); failed == nil && err != nil {
 			failed = fmt.Errorf("object %+v has an invalid reference: %w", o.Key(), err)
 		}
 	}
 
 	base.diff(next, unlink, func(Object) {})
-	v.d.schemas, v.d.defaultACLs, v.d.tables = next.schemas, next.defaultACLs, next.tables
-	v.d.indexes, v.d.notes, v.d.sequences = next.indexes, next.notes, next.sequences
-	v.d.types, v.d.functions = next.types, next.functions
+	v.d.schemas = next.schemas
+	v.d.defaultACLs = next.defaultACLs
+	v.d.tables = next.tables
+	v.d.indexes = next.indexes
+	v.d.notes = next.notes
+	v.d.sequences = next.sequences
+	v.d.types = next.types
+	v.d.functions = next.functions
 	v.d.notes.leaseBytes = base.notes.leaseBytes + leaseGrowth(base, next)
 	base.diff(next, func(Object) {}, link)
 

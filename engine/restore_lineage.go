@@ -17,7 +17,8 @@ func (d *Database) definitions() [SequenceParts + 3]Part {
 // nearest returns the previously restored database that shares the most catalog objects with d. If d shares no
 // objects with any of them, it returns an empty database.
 func (l *lineage) nearest(d *Database) *Database {
-	best, shared := &Database{}, map[*Database]int{}
+	best := &Database{}
+	shared := map[*Database]int{}
 	for _, root := range d.definitions() {
 		l.known(root, func(p Part) {
 			x := l.last[p]

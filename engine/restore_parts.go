@@ -219,7 +219,8 @@ func newNode[V any](r *Restore, p *NewPart, items []V, place func(V) OID) (Part,
 			return nil, errPartRange
 		}
 
-		n.items, items = append(n.items, items[0]), items[1:]
+		n.items = append(n.items, items[0])
+		items = items[1:]
 	}
 
 	return partOf(n), nil

@@ -81,7 +81,8 @@ func TestRows(t *testing.T) {
 				now = nil
 
 			case n == 18:
-				saved, then = tx.Savepoint(), slices.Clone(now)
+				saved = tx.Savepoint()
+				then = slices.Clone(now)
 
 			case n == 19 && saved != nil:
 				tx.RollbackTo(saved)
@@ -140,7 +141,8 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 		return tx
 	}
 
-	reads, late := begin(PostgresDatabase), begin(PostgresDatabase)
+	reads := begin(PostgresDatabase)
+	late := begin(PostgresDatabase)
 	first := begin(PostgresDatabase)
 	for i := range 1000 {
 		first.Insert(table, fmt.Sprint(i))
@@ -182,7 +184,8 @@ func TestRowConflictsAndBranchRows(t *testing.T) {
 		t.Errorf("one row of a branch takes %d bytes of %d", more, before)
 	}
 
-	own, template := s.Contents().Rows(16500, table), s.Contents().Rows(PostgresDatabase, table)
+	own := s.Contents().Rows(16500, table)
+	template := s.Contents().Rows(PostgresDatabase, table)
 	var gone, added []string
 	template.Changes(own, func(r Row) { gone = append(gone, r.Values) }, func(r Row) { added = append(added, r.Values) })
 

@@ -17,7 +17,9 @@ type change func(*script, *Tx)
 
 // randomChange returns a random change to a sequence or its comment.
 func randomChange(random *rand.Rand) change {
-	name, kind, text := fmt.Sprint("s", random.Intn(6)), random.Intn(5), fmt.Sprint(random.Int())
+	name := fmt.Sprint("s", random.Intn(6))
+	kind := random.Intn(5)
+	text := fmt.Sprint(random.Int())
 	return func(s *script, tx *Tx) {
 		seq := find(tx, name)
 		if seq == nil {
@@ -95,7 +97,9 @@ func TestRollbackTo(t *testing.T) {
 				i := random.Intn(n)
 				to := savepoints[i]
 				tx.RollbackTo(to.Savepoint)
-				savepoints, done, s.oid = savepoints[:i+1], done[:to.changes], to.oid
+				savepoints = savepoints[:i+1]
+				done = done[:to.changes]
+				s.oid = to.oid
 			default:
 				c := randomChange(random)
 				c(s, tx)
@@ -183,7 +187,8 @@ func TestInterrupted(t *testing.T) {
 	}
 
 	plan, _ := tx.Database().DropPlan(roots)
-	asked, stop := 0, errors.New("stop")
+	asked := 0
+	stop := errors.New("stop")
 	tx.Interrupted = func() error {
 		asked++
 		if asked == 10 {

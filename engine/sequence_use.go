@@ -116,7 +116,10 @@ func (d *Database) RoomOf(s *Sequence, at sequence.State) Room {
 		// sequence would not help in that case, so the user needs to know about the column.
 		if (p.Increment > 0 && most <= r.Limit) || (p.Increment < 0 && least >= r.Limit) {
 			limit := max(least, min(most, r.Limit))
-			r.Table, r.Column, r.Ends, r.Limit = t.OID, int16(number), r.Ends || limit != r.Limit, limit
+			r.Table = t.OID
+			r.Column = int16(number)
+			r.Ends = r.Ends || limit != r.Limit
+			r.Limit = limit
 		}
 	})
 

@@ -260,7 +260,8 @@ func (d *Database) payerOf(oid OID) OID {
 // RowBytesByOwner returns the approximate size in bytes of the rows in each role's tables. A table that databases
 // share is counted once. It visits every table that has rows.
 func (c *Contents) RowBytesByOwner() map[OID]int64 {
-	owned, counted := map[OID]int64{}, map[*Rows]bool{}
+	owned := map[OID]int64{}
+	counted := map[*Rows]bool{}
 	c.EachTable(func(database OID, r *Rows) {
 		if d, ok := c.Catalog.DatabaseByOID(database); ok && !counted[r] {
 			if t, ok := d.TableByOID(r.Table); ok {

@@ -29,7 +29,8 @@ func ownTree[K cmp.Ordered, V any](t *table[K, V]) *btree.Map[K, V] {
 		if t.tree != nil {
 			local = *t.tree.(*btree.Map[K, V])
 		}
-		t.tree, t.owned = local.Copy(), true
+		t.tree = local.Copy()
+		t.owned = true
 	}
 
 	return t.tree.(*btree.Map[K, V])
@@ -75,7 +76,8 @@ func tableFrom[K cmp.Ordered, V any](t table[K, V], k K, yield func(K, V) bool) 
 func tableFloor[K cmp.Ordered, V any](t table[K, V], k K) (key K, value V) {
 	if t.tree != nil {
 		t.tree.(*btree.Map[K, V]).Descend(k, func(k K, v V) bool {
-			key, value = k, v
+			key = k
+			value = v
 			return false
 		})
 	}

@@ -64,13 +64,15 @@ func wantTable(t *testing.T, have table[int, int], want map[int]int, k int) {
 		t.Fatalf("key %d has %d, %v; want %d, %v", k, v, ok, want[k], found)
 	}
 
-	wantKey, wantValue := 0, 0
+	wantKey := 0
+	wantValue := 0
 	for _, key := range sorted {
 		if v, _ := tableGet(have, key); v != want[key] {
 			t.Fatalf("key %d has %d, want %d", key, v, want[key])
 		}
 		if key <= k {
-			wantKey, wantValue = key, want[key]
+			wantKey = key
+			wantValue = want[key]
 		}
 	}
 

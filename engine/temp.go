@@ -107,7 +107,8 @@ func (t *Temp) Over(c *Catalog) *Catalog {
 		}
 	}
 
-	t.base, t.view = c, v.c
+	t.base = c
+	t.view = v.c
 	return t.view
 }
 
@@ -293,7 +294,8 @@ func (t *Temp) Clear() {
 		return
 	}
 
-	t.base, t.view = nil, nil
+	t.base = nil
+	t.view = nil
 	for k := range t.objects {
 		if k.Class != ClassSchema {
 			t.drop(k)

@@ -51,7 +51,9 @@ func (d *Database) OutlookOf(s *Sequence, u *SequenceUse, nowMillis int64) (o Ou
 	if timed && o.Left > 0 {
 		byClock := float64(layout.Ends(sequence.Params{Max: o.Limit})-nowMillis) / 1000
 		if byClock < maxPredicted && (!o.Predicted || byClock < o.Seconds) {
-			o.Seconds, o.Predicted, o.ByClock = byClock, true, true
+			o.Seconds = byClock
+			o.Predicted = true
+			o.ByClock = true
 		}
 	}
 

@@ -15,7 +15,8 @@ func TestLastTransaction(t *testing.T) {
 	}
 
 	start := s.Snapshot()
-	next, c := start.Snapshot(), &Commit{Database: db.OID, TransactionID: 30}
+	next := start.Snapshot()
+	c := &Commit{Database: db.OID, TransactionID: 30}
 	next.Apply(3, c)
 	s.Merge(start, next)
 

@@ -77,7 +77,8 @@ func (t *Tx) Refresh(c *Catalog) {
 
 	below := t.temp.Over(c)
 	if !t.Dirty() {
-		t.base, t.view = c, below
+		t.base = c
+		t.view = below
 		return
 	}
 	if t.graft(c) {
@@ -92,7 +93,8 @@ func (t *Tx) Refresh(c *Catalog) {
 		return
 	}
 
-	t.base, t.view = c, v.c
+	t.base = c
+	t.view = v.c
 }
 
 // graft is the fast path of Refresh. Instead of reapplying all writes, it inserts the transaction's version of the
@@ -113,7 +115,8 @@ func (t *Tx) graft(c *Catalog) bool {
 	view := c.fork()
 	densePut(&view.databases, t.database, t.Database())
 	view.nextOID = max(view.nextOID, t.view.nextOID)
-	t.base, t.view = c, view
+	t.base = c
+	t.view = view
 
 	return true
 }
@@ -188,7 +191,8 @@ func (w *PutSequence) setPosition(p *PrivatePosition) {
 	w.Position = &state
 
 	if w.Expect != 0 {
-		w.Move, w.From = p.move, p.from
+		w.Move = p.move
+		w.From = p.from
 		w.ResetLogCount = p.move == MoveNone && state.LogCount == 0
 		if p.move == MoveTo || p.shared {
 			w.Seen = p.seen

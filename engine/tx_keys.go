@@ -89,9 +89,11 @@ func (t *Tx) DeleteRequest(seq *Sequence, key, request string, seen int64) error
 func (t *Tx) ResumeKeys(seq *Sequence, skip uint64) error {
 	c, err := t.changeKeys(seq, "", "")
 	if err == nil {
-		c.Resume, c.Skip = true, skip
+		c.Resume = true
+		c.Skip = skip
 		r, _ := denseGet(t.keys.resumed, seq.OID)
-		r.own, r.skip = true, r.skip+skip
+		r.own = true
+		r.skip += skip
 		densePut(&t.keys.resumed, seq.OID, r)
 		delete(t.openKeys, seq.OID) // later changes must be executed after this one
 	}
@@ -159,7 +161,8 @@ func (t *Tx) KeySkip(seq OID) uint64 {
 // NoteKeyOffset records the committed result of counters.Set.Offset for a sequence.
 func (t *Tx) NoteKeyOffset(seq OID, offset uint64) {
 	r, _ := denseGet(t.keys.resumed, seq)
-	r.known, r.committed = true, offset
+	r.known = true
+	r.committed = offset
 	densePut(&t.keys.resumed, seq, r)
 }
 
@@ -190,7 +193,11 @@ func (t *Tx) UseKeyReserve() { t.keys.restoring = true }
 // The transaction must have changed nothing but keys, and must not roll back to a savepoint afterward.
 func (t *Tx) TakeKeys() *Commit {
 	c := t.Commit()
-	t.keys.changes, t.keys.first, t.openKeys, t.keySummaries, t.usage = nil, 0, nil, nil, RowUsage{}
+	t.keys.changes = nil
+	t.keys.first = 0
+	t.openKeys = nil
+	t.keySummaries = nil
+	t.usage = RowUsage{}
 	return c
 }
 
@@ -239,7 +246,10 @@ func (t *Tx) DiscardsKeys() bool { return t.keys.cascade }
 
 // dropKeys records that the transaction has dropped the extension.
 func (t *Tx) dropKeys() {
-	t.keys.dropped, t.keys.first, t.openKeys, t.keySummaries = true, len(t.keys.changes), nil, nil
+	t.keys.dropped = true
+	t.keys.first = len(t.keys.changes)
+	t.openKeys = nil
+	t.keySummaries = nil
 }
 
 // rollbackKeys undoes the changes to keys since a savepoint.
@@ -251,8 +261,10 @@ func (t *Tx) rollbackKeys(saved txKeys) {
 
 	clear(t.keys.changes[n:])
 	changes := t.keys.changes[:n]
-	t.keys, t.openKeys = saved, nil
-	t.keys.changes, t.keys.first = changes, min(saved.first, n)
+	t.keys = saved
+	t.openKeys = nil
+	t.keys.changes = changes
+	t.keys.first = min(saved.first, n)
 }
 
 // addKeys adds the changes to keys to c, except those of sequences that the transaction has dropped.
@@ -260,12 +272,14 @@ func (t *Tx) addKeys(c *Commit) {
 	if i, written := t.at[keysExtensionKey]; written && t.keys.dropped {
 		// Dropping an extension and creating it again results in a single write, which replaces the extension.
 		put, again := t.writes[i].(*Put)
-		c.ClearKeys, c.KeepKeys = again && put.Expect != 0 && t.keys.cascade, !again && !t.keys.cascade
+		c.ClearKeys = again && put.Expect != 0 && t.keys.cascade
+		c.KeepKeys = !again && !t.keys.cascade
 	}
 
 	for _, change := range t.KeyChanges() {
 		if _, exists := t.Get(RelationKey(change.Sequence)).(*Sequence); exists {
-			c.Keys, c.KeyRoom = append(c.Keys, change), UnlimitedRoom
+			c.Keys = append(c.Keys, change)
+			c.KeyRoom = UnlimitedRoom
 		}
 	}
 

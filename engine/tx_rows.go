@@ -44,7 +44,8 @@ func (r *txRows) over(table OID, committed *Rows) (rows *Rows, ok bool) {
 		return r.now, true
 	}
 
-	rows, ok = r.now.fork(table), true
+	rows = r.now.fork(table)
+	ok = true
 	rows.origin = committed
 
 	r.seen.Changes(committed, func(row Row) {
@@ -87,7 +88,8 @@ func (t *Tx) Follow(table OID, newest *Rows) error {
 			return errConcurrentUpdate()
 		}
 		t.modify(table)
-		r.seen, r.now = newest, now
+		r.seen = newest
+		r.now = now
 	}
 
 	return nil
@@ -135,7 +137,8 @@ func (t *Tx) Over(table OID, committed *Rows) (*Rows, error) {
 func (t *Tx) writable(table OID) *Rows {
 	r := t.modify(table)
 	if !r.unshared {
-		r.now, r.unshared = r.now.fork(table), true
+		r.now = r.now.fork(table)
+		r.unshared = true
 	}
 	return r.now
 }
@@ -155,7 +158,8 @@ func (t *Tx) Insert(table OID, values string) Row {
 //     older row still uses it.
 //   - The whole table (Tx.RelyOn): Add assigns the next free number itself.
 func (t *Tx) Add(table OID, row Row) (Row, bool) {
-	r, x := t.writable(table), t.rows[table]
+	r := t.writable(table)
+	x := t.rows[table]
 	if x.exclusive {
 		row.Number = r.freeNumber()
 	} else {
@@ -183,7 +187,8 @@ func (t *Tx) Rewrite(table OID, number uint32, values string) {
 	row.Values = values
 	r.put(row)
 	t.wrote(t.rows[table], row)
-	r.Next, t.rows[table].rewritten = next, true
+	r.Next = next
+	t.rows[table].rewritten = true
 }
 
 // Recast must be called before a table's column types change. The committed rows still use the old types, so they
@@ -319,7 +324,8 @@ func (t *Tx) redefined() (tables map[OID]bool, all bool) {
 func (t *Tx) modify(table OID) *txRows {
 	r := t.rows[table]
 	if !r.unsaved {
-		r.unsaved, t.unsaved = true, append(t.unsaved, table)
+		r.unsaved = true
+		t.unsaved = append(t.unsaved, table)
 	}
 	return r
 }
@@ -329,7 +335,8 @@ func (t *Tx) modify(table OID) *txRows {
 func (t *Tx) savedRows() dense[*txRows] {
 	for _, table := range t.unsaved {
 		r := t.rows[table]
-		r.unshared, r.unsaved = false, false
+		r.unshared = false
+		r.unsaved = false
 		densePut(&t.saved, table, new(*r))
 	}
 
@@ -353,7 +360,8 @@ func (t *Tx) restoreRows(saved dense[*txRows]) {
 
 	changed := func(r *txRows) { restore(r.table) }
 	differences(t.saved.root, saved.root, func(a, b *txRows) bool { return a == b }, changed, changed)
-	t.saved, t.unsaved = saved, t.unsaved[:0]
+	t.saved = saved
+	t.unsaved = t.unsaved[:0]
 }
 
 // Rows returns the rows of a temporary table. It returns false if the table is not temporary.

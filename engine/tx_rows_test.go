@@ -31,7 +31,8 @@ func TestConcurrentRowChanges(t *testing.T) {
 		return tx
 	}
 
-	early, late := replace(1, math.MaxUint32-1, "A"), replace(math.MaxUint32-2, 2, "B")
+	early := replace(1, math.MaxUint32-1, "A")
+	late := replace(math.MaxUint32-2, 2, "B")
 	losers := []*Tx{replace(math.MaxUint32-2, 3, "the same row"), replace(1, 2, "the same number")}
 	if r := s.Apply(4, late.Commit()); r.Err != nil {
 		t.Fatal(r.Err)

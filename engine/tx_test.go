@@ -278,7 +278,8 @@ func TestMoves(t *testing.T) {
 		return p
 	}
 
-	increment, restart := Option{Kind: OptionIncrement, Value: "1"}, Option{Kind: OptionRestart, Value: "3"}
+	increment := Option{Kind: OptionIncrement, Value: "1"}
+	restart := Option{Kind: OptionRestart, Value: "3"}
 	called := func(v int64) sequence.State { return sequence.State{LastValue: v, IsCalled: true} }
 	definition := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment) }
 	draws := func(s *script, tx *Tx, oid OID) { alter(s, tx, oid, increment).Advance(called(11)) }

@@ -87,7 +87,9 @@ func (t *Tx) discard(r *txRows, size int64) {
 func (t *Tx) dropRows(r *txRows) {
 	t.usage.Growth -= r.now.size() - r.seen.size()
 	t.discard(r, r.written)
-	r.now, r.unshared, r.dropped = r.seen, false, true
+	r.now = r.seen
+	r.unshared = false
+	r.dropped = true
 }
 
 // size returns Bytes. A nil Rows has none.

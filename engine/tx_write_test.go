@@ -107,7 +107,8 @@ func TestPutKeepsValues(t *testing.T) {
 	s.commit(tx)
 	tx = s.begin()
 	larger, shuffled := *find(tx, "a"), *find(tx, "a")
-	larger.Params.Increment, shuffled.Options = 2, &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues}}
+	larger.Params.Increment = 2
+	shuffled.Options = &LabelOptions{ValueOptions: ValueOptions{Values: ShuffledValues}}
 
 	for _, next := range []*Sequence{&larger, &shuffled} {
 		s.wants(tx.Put(next), sqlstate.SerializationFailure, "concurrent update")

@@ -22,7 +22,8 @@ func TestViewRaces(t *testing.T) {
 	} {
 		for first := range 2 {
 			s := newScript(t)
-			table, view := s.table("t", "a"), s.table("v", "a")
+			table := s.table("t", "a")
+			view := s.table("v", "a")
 			view.View = &View{Query: "TABLE t", Uses: []Use{{Ref: TableRef(table.OID, 1), Type: 20}}}
 			s.must(s.put(table))
 			both := [2]*Tx{s.begin(), s.begin()}

@@ -146,7 +146,8 @@ func (l *SecurityLabel) WorkerID() *WorkerID {
 		if err != nil {
 			return nil
 		}
-		w.Owner, w.Ended = OID(oid), state == endedWord
+		w.Owner = OID(oid)
+		w.Ended = state == endedWord
 	}
 
 	return w

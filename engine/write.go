@@ -146,7 +146,8 @@ func keepsIndexKeys(was, is Object) bool {
 // checkInsert rejects an object if its name is already in use, its schema or database no longer exists, or it is
 // too large.
 func (v *draft) checkInsert(o Object) *sqlstate.Error {
-	taken, name := false, ""
+	taken := false
+	name := ""
 	switch o := o.(type) {
 	case *Role:
 		name = o.Name

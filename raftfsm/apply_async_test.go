@@ -78,7 +78,10 @@ func state(t *testing.T, f *FSM) []byte {
 	t.Helper()
 
 	h, store, cluster := f.State()
-	cluster.Gateways, cluster.Hash, cluster.Archive.Changed, cluster.Archive.CatalogChanged = nil, 0, 0, 0
+	cluster.Gateways = nil
+	cluster.Hash = 0
+	cluster.Archive.Changed = 0
+	cluster.Archive.CatalogChanged = 0
 	var b bytes.Buffer
 	if err := codec.WriteSnapshot(&b, h, store, cluster); err != nil {
 		t.Fatal(err)
@@ -172,7 +175,9 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	change := &engine.Commit{Database: engine.PostgresDatabase}
 	for i := range n - 1 {
 		w := *create.Writes[i].(*engine.PutSequence)
-		w.Position, w.Expect, w.Sequence.Order = nil, made, engine.OrderNode
+		w.Position = nil
+		w.Expect = made
+		w.Sequence.Order = engine.OrderNode
 		change.Writes = append(change.Writes, &w)
 	}
 
@@ -232,11 +237,14 @@ func TestMissingChunk(t *testing.T) {
 		return []engine.Write{&engine.Put{Object: &engine.Schema{OID: engine.FirstNormalObjectID + n, Name: fmt.Sprint("s", n), Owner: engine.BootstrapSuperuser}}}
 	}
 
-	late, own := codec.ChunkID(1, 1), codec.ChunkID(1, 2)
+	late := codec.ChunkID(1, 1)
+	own := codec.ChunkID(1, 2)
 	for _, chunks := range [][]uint64{{late, own, own}, {own, late, own}} {
-		f, index := New("c"), uint64(1)
+		f := New("c")
+		index := uint64(1)
 		apply := func(e codec.Entry) Response {
-			e.Term, index = 1, index+1
+			e.Term = 1
+			index++
 			data, err := codec.EncodeEntry(e)
 			if err != nil {
 				t.Fatal(err)
@@ -290,11 +298,13 @@ func queueLarge(t *testing.T, f *FSM, request codec.Request) (apply func(codec.E
 // goroutines would be blocked, which fails the test.
 func TestRetryDoesNotBlockTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		large, small := codec.Request{Gateway: 1, Counter: 1}, codec.Request{Gateway: 1, Counter: 2}
+		large := codec.Request{Gateway: 1, Counter: 1}
+		small := codec.Request{Gateway: 1, Counter: 2}
 		apply, finish := queueLarge(t, New("c"), large)
 
 		setval := codec.Entry{Request: small, Command: &engine.SetVal{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 30000}}}
-		first, again := apply(setval), apply(setval)
+		first := apply(setval)
+		again := apply(setval)
 		if !again.Repeated || again.Result.Err != first.Result.Err {
 			t.Errorf("the retry of an applied request returned %+v, the first attempt %+v", again, first)
 		}

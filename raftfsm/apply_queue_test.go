@@ -38,7 +38,9 @@ func TestQueueIsBounded(t *testing.T) {
 		accepted uint64
 	}{"chunked transactions": {chunked(2), 0}, "other commits": {commits, maxQueuedBytes / size}} {
 		synctest.Test(t, func(t *testing.T) {
-			f, b, log := New("c"), &blocked{resume: make(chan struct{})}, append(chunked(1), x.later...)
+			f := New("c")
+			b := &blocked{resume: make(chan struct{})}
+			log := append(chunked(1), x.later...)
 			f.Observe(b)
 
 			go func() {

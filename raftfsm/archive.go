@@ -33,7 +33,8 @@ func (f *FSM) publishArchived() {
 		f.archived.Store(archived)
 	}
 
-	r, old := f.state.Archive.Unarchived(), f.redefinitions.Load()
+	r := f.state.Archive.Unarchived()
+	old := f.redefinitions.Load()
 	if f.state.KnownFormat() < engine.ChecksFormat {
 		r.Unlisted = math.MaxUint64
 	}

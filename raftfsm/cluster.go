@@ -91,7 +91,8 @@ func updateResult(c *codec.Cluster, id codec.Request, r engine.Result, wait code
 	}
 	if i, found := outcome(g, id.Counter); found {
 		g.Results = slices.Clone(g.Results)
-		g.Results[i].Result, g.Results[i].Offline = r, wait
+		g.Results[i].Result = r
+		g.Results[i].Offline = wait
 	}
 }
 

@@ -143,7 +143,8 @@ func TestStoredResultsAreBounded(t *testing.T) {
 
 func TestLeaseAndMembersAreReplicated(t *testing.T) {
 	s := newScript(t)
-	a, b := codec.Member{ID: "a", Address: "x:1", Version: 1, Voter: true}, codec.Member{ID: "b", Address: "x:2"}
+	a := codec.Member{ID: "a", Address: "x:1", Version: 1, Voter: true}
+	b := codec.Member{ID: "b", Address: "x:2"}
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: b}})
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: codec.Member{ID: "c"}}})
 	s.apply(codec.Entry{Member: &codec.PutMember{Member: a}})

@@ -76,7 +76,8 @@ func randomLog(t testing.TB, seed uint64, n int) []*raft.Log {
 		case 3:
 			e.Lease = &codec.Lease{Record: lease.Record{Holder: strconv.Itoa(i % 2), Term: e.Term, Millis: uint64(i % 4)}, Asked: uint64(i)}
 		case 5:
-			e.Command, e.Member = nil, &codec.PutMember{Member: codec.Member{ID: strconv.Itoa(i % 5), Version: uint64(i)}, Gone: i%4 == 0}
+			e.Command = nil
+			e.Member = &codec.PutMember{Member: codec.Member{ID: strconv.Itoa(i % 5), Version: uint64(i)}, Gone: i%4 == 0}
 		}
 
 		switch {
@@ -178,7 +179,8 @@ type recorder struct {
 }
 
 func (r *recorder) Applied(index, term uint64, c engine.Command, _ engine.Result) {
-	r.indexes, r.term = append(r.indexes, index), term
+	r.indexes = append(r.indexes, index)
+	r.term = term
 	commit, ok := c.(*engine.Commit)
 	if !ok {
 		return

@@ -44,7 +44,8 @@ func TestHistorySurvivesASnapshot(t *testing.T) {
 	}
 
 	for cut := range logs {
-		source, f := New("c"), New("c")
+		source := New("c")
+		f := New("c")
 		historyAfter(source, logs[:cut]...)
 		must.OK(t, f.Restore(io.NopCloser(bytes.NewReader(persist(t, capture(t, source))))))
 		if got := historyAfter(f, logs[cut:]...); got != want {
@@ -62,7 +63,8 @@ func TestHistoryStartsWithItsFormat(t *testing.T) {
 
 func TestEveryMistakeChangesTheHash(t *testing.T) {
 	logs := historyLog(t, 8, engine.ChecksFormat)
-	want, l := historyAfter(New("c"), logs...), *logs[5]
+	want := historyAfter(New("c"), logs...)
+	l := *logs[5]
 	for name, instead := range map[string][]*raft.Log{
 		"skipped":       nil,
 		"applied twice": {&l, &l},
@@ -80,7 +82,8 @@ func TestEveryMistakeChangesTheHash(t *testing.T) {
 }
 
 func TestEarlierHistories(t *testing.T) {
-	f, kept := New("c"), len(recentHistories{}.ring)
+	f := New("c")
+	kept := len(recentHistories{}.ring)
 	var all []History
 	for _, l := range historyLog(t, kept+100, engine.ChecksFormat) {
 		all = append(all, historyAfter(f, l))

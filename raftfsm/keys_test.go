@@ -35,7 +35,9 @@ func logOf(t *testing.T, index uint64, e codec.Entry) *raft.Log {
 // keyLogs returns a random log with keys, and the same log with a chunk before about half of the commits.
 func keyLogs(t *testing.T, seed, format uint64, n int) (whole, chunked []*raft.Log) {
 	g := logtest.New(seed)
-	g.Objects, g.Keys, g.DeleteRequests = true, true, format >= engine.ChecksFormat
+	g.Objects = true
+	g.Keys = true
+	g.DeleteRequests = format >= engine.ChecksFormat
 	whole = []*raft.Log{logOf(t, 2, codec.Entry{Format: format})}
 	chunked = slices.Clone(whole)
 	for i := range uint64(n) {
@@ -48,8 +50,10 @@ func keyLogs(t *testing.T, seed, format uint64, n int) (whole, chunked []*raft.L
 		whole = append(whole, logOf(t, index, e))
 		if c, ok := e.Command.(*engine.Commit); ok && i%2 == 0 && len(c.Writes)+len(c.Keys) > 0 {
 			last, chunk := *c, &codec.Chunk{ID: codec.ChunkID(1, i), Writes: c.Writes, Keys: c.Keys[:(len(c.Keys)+1)/2]}
-			last.Writes, last.Keys = nil, c.Keys[len(chunk.Keys):]
-			e.Join, e.Command = chunk.ID, &last
+			last.Writes = nil
+			last.Keys = c.Keys[len(chunk.Keys):]
+			e.Join = chunk.ID
+			e.Command = &last
 			chunked = append(chunked, logOf(t, index-1, codec.Entry{Chunk: chunk}))
 		}
 
@@ -77,9 +81,12 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 			r := f.merge(x, start, applied)
 			r.Result = applied.result // The caller compares all effects.
 			responses[x.index] = r
-			start, records = f.store.Snapshot(), f.state.Offline.Unconfirmed
+			start = f.store.Snapshot()
+			records = f.state.Offline.Unconfirmed
 		}
-		f.tasks.list, f.tasks.bytes, start = []*task{placeholder}, 0, nil
+		f.tasks.list = []*task{placeholder}
+		f.tasks.bytes = 0
+		start = nil
 	}
 
 	for i, l := range logs {
@@ -96,7 +103,8 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 		if r := f.Apply(l).(Response); r.Async == nil {
 			responses[r.Index] = r
 		} else if start == nil {
-			start, records = f.store.Snapshot(), f.state.Offline.Unconfirmed
+			start = f.store.Snapshot()
+			records = f.state.Offline.Unconfirmed
 		}
 
 		if removal {
@@ -114,10 +122,12 @@ func overtake(t *testing.T, f *FSM, logs []*raft.Log) (responses map[uint64]Resp
 // TestKeysFollowLogOrder checks that results and snapshots do not depend on which commands are applied in the
 // background, or on the snapshot from which a node starts.
 func TestKeysFollowLogOrder(t *testing.T) {
-	values, seeds := 0, testskip.Count(t, 2, 10)
+	values := 0
+	seeds := testskip.Count(t, 2, 10)
 	for seed := range testskip.Seeds(t, seeds) {
 		whole, chunked := keyLogs(t, seed, engine.KindsFormat, 250)
-		inOrder, reordered := New("c"), New("c")
+		inOrder := New("c")
+		reordered := New("c")
 		results, snapshots := overtake(t, reordered, chunked)
 		for _, l := range whole {
 			want := inOrder.Apply(l).(Response).Result
@@ -158,7 +168,8 @@ func TestCommitsOvertakeKeys(t *testing.T) {
 	overtaken := 0
 	for seed := range testskip.Seeds(t, testskip.Count(t, 6, 40)) {
 		_, logs := keyLogs(t, seed, engine.ChecksFormat, 400)
-		inOrder, reordered := New("c"), New("c")
+		inOrder := New("c")
+		reordered := New("c")
 		results, snapshots := overtake(t, reordered, logs)
 		for i, l := range logs {
 			want := inOrder.Apply(l).(Response)
@@ -217,7 +228,8 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	loaded, other := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}, engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20001}
+	loaded := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}
+	other := engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20001}
 	if k.AwaitKeys(expired, loaded) == nil || k.AwaitKeys(expired, other) != nil || !k.QueuesCalls(loaded) || k.QueuesCalls(other) {
 		t.Error("exactly the readers and callers of the loaded sequence must wait")
 	}
@@ -313,7 +325,8 @@ func (s *stalled) Applied(_, _ uint64, c engine.Command, _ engine.Result) {
 }
 
 func TestLoadingKeysBlocksNoEntry(t *testing.T) {
-	k, observer := newKeyed(t), &stalled{resume: make(chan struct{})}
+	k := newKeyed(t)
+	observer := &stalled{resume: make(chan struct{})}
 	k.Observe(observer)
 	id := codec.ChunkID(1, 1)
 	k.apply(codec.Entry{Chunk: &codec.Chunk{ID: id, Keys: []engine.ChangeKeys{{Sequence: 20000, Load: []engine.KeyValue{{Key: "k", Value: 70}}}}}})
@@ -353,7 +366,8 @@ func TestLoadingKeysBlocksNoEntry(t *testing.T) {
 }
 
 func TestKeyWithManyRequestsIsDeletedInTheBackground(t *testing.T) {
-	k, load := newKeyed(t), engine.ChangeKeys{Sequence: 20000}
+	k := newKeyed(t)
+	load := engine.ChangeKeys{Sequence: 20000}
 	for i := range 70000 {
 		load.Requests = append(load.Requests, counters.Request{Key: "k", ID: fmt.Sprint(i), Value: 1})
 	}

@@ -38,7 +38,8 @@ func (s *script) alter(move engine.Move, change func(*engine.Sequence)) *engine.
 
 func (s *script) label(seconds uint32) *engine.Commit {
 	return s.alter(engine.MoveNone, func(seq *engine.Sequence) {
-		seq.Order, seq.Options = engine.OrderNode, &engine.LabelOptions{Offline: seconds}
+		seq.Order = engine.OrderNode
+		seq.Options = &engine.LabelOptions{Offline: seconds}
 	})
 }
 
@@ -161,7 +162,9 @@ func TestOldOfflinePeriodLastsUntilConfirmed(t *testing.T) {
 // A partitioned node still returns values of the old sequence under that name.
 func TestReusedNameWaits(t *testing.T) {
 	create := func(old engine.Sequence, name string) engine.Command {
-		old.OID, old.Name, old.Options = 30000+engine.OID(len(name)), name, nil
+		old.OID = 30000 + engine.OID(len(name))
+		old.Name = name
+		old.Options = nil
 		put := &engine.PutSequence{Sequence: old, Position: &sequence.State{LastValue: old.Params.Start}}
 		return &engine.Commit{Database: seqID.Database, Writes: []engine.Write{put}}
 	}
@@ -202,7 +205,8 @@ func TestReusedNameWaits(t *testing.T) {
 				s := newOfflineScript(t)
 				s.apply(codec.Entry{Format: engine.SuspensionFormat})
 				old, _, _ := s.f.Sequence(seqID)
-				freed, seconds := c.free(s, *old), uint32(30)
+				freed := c.free(s, *old)
+				seconds := uint32(30)
 				if confirmed {
 					s.apply(codec.Entry{OfflineConfirmed: []uint64{s.index}})
 					seconds = 0
@@ -304,11 +308,15 @@ func TestConfirmationWaitsForQueuedChange(t *testing.T) {
 // offlineLogs returns a random log with offline sequences, confirmations and removed members, in which about half of
 // the commits have a chunk. It also returns the state machine that has applied the log without chunks, and its waits.
 func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder *FSM, waits map[uint64]codec.OfflineWait) {
-	g, rng := logtest.New(seed), rand.New(rand.NewPCG(seed, 1))
-	g.Objects, g.Offline = true, true
-	inOrder, waits = New("c"), map[uint64]codec.OfflineWait{}
+	g := logtest.New(seed)
+	rng := rand.New(rand.NewPCG(seed, 1))
+	g.Objects = true
+	g.Offline = true
+	inOrder = New("c")
+	waits = map[uint64]codec.OfflineWait{}
 	for i := range uint64(n) {
-		index, records := 10+2*i, inOrder.Offline().Unconfirmed
+		index := 10 + 2*i
+		records := inOrder.Offline().Unconfirmed
 		var e codec.Entry
 		switch x := rng.IntN(20); {
 		case i == 0:
@@ -339,7 +347,9 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 
 		if c, ok := e.Command.(*engine.Commit); ok && rng.IntN(2) == 0 && len(c.Writes) > 0 {
 			last, chunk := *c, &codec.Chunk{ID: codec.ChunkID(1, i), Writes: c.Writes}
-			last.Writes, e.Join, e.Command = nil, chunk.ID, &last
+			last.Writes = nil
+			e.Join = chunk.ID
+			e.Command = &last
 			chunked = append(chunked, logOf(t, index-1, codec.Entry{Chunk: chunk}))
 		}
 
@@ -352,7 +362,8 @@ func offlineLogs(t *testing.T, seed uint64, n int) (chunked []*raft.Log, inOrder
 // TestOfflineChangesFollowLogOrder checks that the records and the waits do not depend on which commands are applied
 // in the background, or on the snapshot from which a node starts.
 func TestOfflineChangesFollowLogOrder(t *testing.T) {
-	waited, seeds := 0, testskip.Count(t, 3, 12)
+	waited := 0
+	seeds := testskip.Count(t, 3, 12)
 	for seed := range testskip.Seeds(t, seeds) {
 		logs, inOrder, waits := offlineLogs(t, seed, 200)
 		reordered := New("c")

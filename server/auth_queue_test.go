@@ -101,7 +101,8 @@ func TestAuthQueueFull(t *testing.T) {
 		}()
 
 		synctest.Wait()
-		second, last := comes(l, here), comes(l, here)
+		second := comes(l, here)
+		last := comes(l, here)
 		other := comes(l, there)
 
 		if _, ok := <-last; ok {

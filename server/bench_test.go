@@ -24,7 +24,8 @@ func BenchmarkNullSession(b *testing.B) {
 			}
 
 			const answer = len("C0000SELECT 0\x00") + len("Z0000I")
-			out, in := bytes.Repeat(query, batch), make([]byte, batch*answer)
+			out := bytes.Repeat(query, batch)
+			in := make([]byte, batch*answer)
 			b.ReportAllocs()
 			b.ResetTimer()
 

@@ -87,7 +87,8 @@ func start(t testing.TB, cfg Config) *running {
 func startOn(t testing.TB, cfg Config, ln net.Listener) *running {
 	t.Helper()
 	r := startInMemory(t, cfg)
-	r.addr, r.served = ln.Addr(), make(chan error, 1)
+	r.addr = ln.Addr()
+	r.served = make(chan error, 1)
 	go func() { r.served <- r.Serve(ln) }()
 	return r
 }

@@ -42,14 +42,18 @@ func TestListenUnix(t *testing.T) {
 // are not.
 func TestListenUnixStaleFiles(t *testing.T) {
 	// Both processes are this program, and exit at once. The PID of the second stays in use until the call of Wait.
-	over, live := exec.Command(os.Args[0], "-test.run=^$"), exec.Command(os.Args[0], "-test.run=^$")
+	over := exec.Command(os.Args[0], "-test.run=^$")
+	live := exec.Command(os.Args[0], "-test.run=^$")
 	if err := over.Run(); err != nil {
 		t.Fatal(err)
 	}
 	if err := live.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _, _ = live.Process.Kill(), live.Wait() }()
+	defer func() {
+		_ = live.Process.Kill()
+		_ = live.Wait()
+	}()
 
 	for _, c := range []struct {
 		name     string

@@ -51,7 +51,8 @@ func (s *suite) appTests() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		v.name, servers = name, append(servers, v)
+		v.name = name
+		servers = append(servers, v)
 	}
 
 	for _, t := range appTests {

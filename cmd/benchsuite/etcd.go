@@ -34,7 +34,9 @@ func (s *suite) startEtcd(dir string, network *mock.Network) (_ *replicas, err e
 		if err := errors.Join(errClient, errPeer, errRelay); err != nil {
 			return nil, err
 		}
-		r.addrs, listen, advertise = append(r.addrs, client), append(listen, "http://"+peer), append(advertise, "http://"+relay)
+		r.addrs = append(r.addrs, client)
+		listen = append(listen, "http://"+peer)
+		advertise = append(advertise, "http://"+relay)
 		members = append(members, seqdserver.NodeID(i)+"="+advertise[i])
 	}
 

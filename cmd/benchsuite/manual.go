@@ -141,9 +141,11 @@ func leads(m samples, server string, row []string, unit string) (hasRival bool) 
 			continue
 		}
 
-		larger, smaller := rival, server
+		larger := rival
+		smaller := server
 		if unit == rateUnit {
-			larger, smaller = server, rival
+			larger = server
+			smaller = rival
 		}
 		if m.ratio(larger, smaller, unit).Low <= clearLead || m.of(larger, unit) <= m.of(smaller, unit) {
 			return false

@@ -48,7 +48,8 @@ func TestOnlyClearWinnersAreBold(t *testing.T) {
 		{"zero is a result", slowUnit, [3][]float64{steady(0), steady(3), nil}, "0† 3 –"},
 		{"no rival", p99Unit, [3][]float64{steady(3), nil, nil}, "3 – –"},
 	} {
-		m, servers := samples{}, []string{seqdDisk, postgres, redis}
+		m := samples{}
+		servers := []string{seqdDisk, postgres, redis}
 		for i, rounds := range c.rounds {
 			for _, v := range rounds {
 				m.add(servers[i], c.unit, v)

@@ -65,7 +65,8 @@ func (s *suite) keyMemory(c keyCluster) error {
 	}
 
 	leader := c.node(at)
-	empty, began := memory(leader.pids), time.Now()
+	empty := memory(leader.pids)
+	began := time.Now()
 	if err := s.createKeys(leader); err != nil {
 		return err
 	}

@@ -196,7 +196,8 @@ func (s *suite) compareReplicas(clusters []*replicas) error {
 		if err != nil {
 			return err
 		}
-		leaders, followers = append(leaders, r.node(at, at)), append(followers, r.node((at+1)%len(r.addrs), at))
+		leaders = append(leaders, r.node(at, at))
+		followers = append(followers, r.node((at+1)%len(r.addrs), at))
 	}
 
 	if err := randomKeysLoad.prepare(without(leaders, etcd)); err != nil {

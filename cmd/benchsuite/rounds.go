@@ -52,7 +52,8 @@ type usage struct {
 
 // charge runs f, and adds the CPU time that the server uses meanwhile.
 func (u *usage) charge(v *server, f func() error) error {
-	leader, others := cpu(v.pids[:1]), cpu(v.pids[1:])
+	leader := cpu(v.pids[:1])
+	others := cpu(v.pids[1:])
 	err := f()
 	leader = cpu(v.pids[:1]) - leader
 	u.leaderCPU += leader
@@ -82,7 +83,9 @@ func (u *usage) figures(v *server) map[string]float64 {
 // inRounds runs a warm-up and then the rounds, and records their results. The function run must put the servers under
 // load for the given time, and add the work of servers[i] to used[i].
 func (s *suite) inRounds(bench string, servers []*server, warmUp, span time.Duration, run func(d time.Duration, used []usage) error) (samples, error) {
-	m, used, total := samples{}, make([]usage, len(servers)), make([]usage, len(servers))
+	m := samples{}
+	used := make([]usage, len(servers))
+	total := make([]usage, len(servers))
 	for round := -1; round < s.rounds; round++ {
 		if s.stopped.Load() {
 			return nil, errStopped
@@ -108,7 +111,8 @@ func (s *suite) inRounds(bench string, servers []*server, warmUp, span time.Dura
 			}
 
 			u.Reset()
-			u.cpu, u.leaderCPU = 0, 0
+			u.cpu = 0
+			u.leaderCPU = 0
 		}
 	}
 
@@ -131,7 +135,8 @@ type slice struct {
 // of the same lengths. The lengths vary, so that no periodic work always falls into the same server's turn. The order
 // is random, but repeats within the round, so that no server pauses for long.
 func schedule(random *rand.Rand, servers int, span, mean time.Duration) (slices []slice) {
-	order, turns := random.Perm(servers), max(1, (span+mean/2)/mean)
+	order := random.Perm(servers)
+	turns := max(1, (span+mean/2)/mean)
 	for range turns {
 		length := time.Duration(float64(span/turns) * (0.75 + random.Float64()/2))
 		for _, i := range order {
@@ -162,7 +167,8 @@ func (s *suite) alternateEvery(mean time.Duration, bench string, servers []*serv
 	random := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	return s.inRounds(bench, servers, s.span, s.span, func(d time.Duration, used []usage) error {
 		for _, turn := range schedule(random, len(servers), d, mean) {
-			v, u := servers[turn.server], &used[turn.server]
+			v := servers[turn.server]
+			u := &used[turn.server]
 			if err := u.charge(v, func() error { return clients[turn.server].Run(turn.length, &u.Tally) }); err != nil {
 				return fmt.Errorf("%s: %w", v.name, err)
 			}

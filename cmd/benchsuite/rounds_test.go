@@ -45,10 +45,13 @@ func TestKnownInterval(t *testing.T) {
 func TestResolution(t *testing.T) {
 	const runs = 400
 	random := rand.New(rand.NewPCG(1, 2))
-	covered, resolved := 0, 0
+	covered := 0
+	resolved := 0
 	for range runs {
-		m, drift := samples{}, 0.0
-		names, speeds := []string{seqdDisk, before, "faster"}, []float64{1, 1, 1.05}
+		m := samples{}
+		drift := 0.0
+		names := []string{seqdDisk, before, "faster"}
+		speeds := []float64{1, 1, 1.05}
 		for range 12 {
 			var work, elapsed [3]float64
 			for _, turn := range schedule(random, len(names), 500*time.Millisecond, shortSlice) {
@@ -78,7 +81,8 @@ func TestResolution(t *testing.T) {
 func TestSchedule(t *testing.T) {
 	const servers, turns = 3, 10
 	random := rand.New(rand.NewPCG(1, 2))
-	firsts, lengths := map[int]bool{}, map[time.Duration]bool{}
+	firsts := map[int]bool{}
+	lengths := map[time.Duration]bool{}
 	for range 20 {
 		round := schedule(random, servers, turns*shortSlice, shortSlice)
 		if len(round) != servers*turns {
@@ -116,7 +120,8 @@ func TestOverallFigures(t *testing.T) {
 	s := &suite{rounds: 4, span: shortSlice}
 	m, err := s.alternate("Test", []*server{fakeServer(seqdDisk)}, func(*server) (client, error) {
 		return fakeClient(func() (d time.Duration) {
-			d, latencies = latencies[0]*time.Microsecond, latencies[1:]
+			d = latencies[0] * time.Microsecond
+			latencies = latencies[1:]
 			return d
 		}), nil
 	})

@@ -125,7 +125,8 @@ func (c *rowClient) Run(d time.Duration, total *load.Tally) error {
 		return fmt.Errorf("the tables are inconsistent after %d more transactions: %s returned %d, and then %q", t.Values, c.done, c.counted, answer)
 	}
 
-	t.Values, c.counted = done-c.counted, done
+	t.Values = done - c.counted
+	c.counted = done
 	total.Add(&t)
 	if c.server.name == postgres { // Dead rows would otherwise make each slice slower than the one before.
 		return execute(c.server.dsn(), "VACUUM "+c.tables)

@@ -49,7 +49,8 @@ func (m samples) of(server, unit string) float64 { return m[server][unit].overal
 // ratio divides the results of one server by those of another, round by round, as `seqd bench` does. The ratio has no
 // interval if there are fewer than six rounds, or if a result is 0.
 func (m samples) ratio(server, reference, unit string) decide.Interval {
-	above, below := m[server][unit], m[reference][unit]
+	above := m[server][unit]
+	below := m[reference][unit]
 	v := decide.Paired(above.rounds, below.rounds, 1-confidence)
 	if !v.Bounded() || v.Rounds < len(above.rounds) {
 		return quotient(above.overall, below.overall)

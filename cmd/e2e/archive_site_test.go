@@ -216,7 +216,8 @@ func (s *archiveSite) expect(pattern, output string) string {
 // await is like expect, but polls.
 func (s *archiveSite) await(pattern string, output func() string) string {
 	s.t.Helper()
-	got, re := "", regexp.MustCompile("(?s)"+pattern)
+	got := ""
+	re := regexp.MustCompile("(?s)" + pattern)
 	for range seqdserver.Attempts() {
 		got = output()
 		if re.MatchString(got) {

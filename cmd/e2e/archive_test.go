@@ -157,7 +157,8 @@ func TestArchiveCopies(t *testing.T) {
 	const contents = "SELECT number, checksum FROM seqd.seqd_archive ORDER BY 1"
 	before := s.postgres(contents)
 
-	rehearsed, restored := newArchiveNode(t), newArchiveNode(t)
+	rehearsed := newArchiveNode(t)
+	restored := newArchiveNode(t)
 	s.expect(`^0 .*take a new backup.*If this was a rehearsal, it has succeeded`, s.seqd("restore", drill, "--skip=0", "--data-dir", rehearsed.dir))
 	s.expect(`^0 .*requires --detach`, s.seqd("restore", plain, "--dry-run"))
 	held := newArchiveNode(t)

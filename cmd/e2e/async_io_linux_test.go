@@ -48,7 +48,8 @@ func TestAsyncIOCanBeDisabled(t *testing.T) {
 		return strings.Contains(string(maps), "["+ring+"]")
 	}
 
-	control, disabled := start(), start("--io-uring=false")
+	control := start()
+	disabled := start("--io-uring=false")
 	onBoth("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s")
 
 	for began, unused := time.Now(), time.Now(); time.Since(unused) < 500*time.Millisecond; time.Sleep(time.Millisecond) {

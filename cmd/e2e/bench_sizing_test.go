@@ -58,9 +58,12 @@ func BenchmarkSizing(b *testing.B) {
 			leader := c.Nodes[i]
 			sqltest.Run(b, leader.DSN(), sizingSchema)
 
-			before, writtenBefore, began := usageOf(b, leader.PID()), bytesWritten(b, leader.PID()), time.Now()
+			before := usageOf(b, leader.PID())
+			writtenBefore := bytesWritten(b, leader.PID())
+			began := time.Now()
 			row.load(b, leader)
-			after, seconds := usageOf(b, leader.PID()), time.Since(began).Seconds()
+			after := usageOf(b, leader.PID())
+			seconds := time.Since(began).Seconds()
 			written := bytesWritten(b, leader.PID()) - writtenBefore
 
 			keyMemory, err := strconv.Atoi(sqltest.Run(b, leader.DSN(), "SHOW seqd.key_memory_used").First())

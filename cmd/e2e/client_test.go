@@ -23,7 +23,8 @@ import (
 func onBoth(t *testing.T, client func(t *testing.T, addr string) string) {
 	t.Helper()
 
-	pg, seqd := thePostgres(t), theSeqd(t)
+	pg := thePostgres(t)
+	seqd := theSeqd(t)
 
 	run := func(on target.Target) string {
 		env, err := on.Fresh(false)

@@ -122,7 +122,8 @@ func (r *auditRun) disconnect(node int) {
 // work runs random statements on random nodes.
 func (r *auditRun) work() {
 	for range 60 {
-		node, name := r.random.IntN(clusterNodes), auditedSequences[r.random.IntN(len(auditedSequences))].name
+		node := r.random.IntN(clusterNodes)
+		name := auditedSequences[r.random.IntN(len(auditedSequences))].name
 		target := max(1, r.highest[name]+r.random.Int64N(30)-15)
 		switch r.random.IntN(30) {
 		case 0:

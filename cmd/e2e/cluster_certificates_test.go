@@ -50,7 +50,9 @@ func TestClusterCertificateRotation(t *testing.T) {
 	t.Parallel()
 
 	dir := t.TempDir()
-	certFile, keyFile, caFile := filepath.Join(dir, "cert"), filepath.Join(dir, "key"), filepath.Join(dir, "ca")
+	certFile := filepath.Join(dir, "cert")
+	keyFile := filepath.Join(dir, "key")
+	caFile := filepath.Join(dir, "ca")
 	install := func(cert, key certs.Issued, cas ...[]byte) {
 		must.OK(t, errors.Join(os.WriteFile(certFile, cert.CertPEM, 0o600), os.WriteFile(keyFile, key.KeyPEM, 0o600),
 			os.WriteFile(caFile, slices.Concat(cas...), 0o600)))

@@ -64,7 +64,8 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 	must.OK(t, err)
 
 	for _, dir := range snapshots {
-		stateFile, metaFile := filepath.Join(dir, "state.bin"), filepath.Join(dir, "meta.json")
+		stateFile := filepath.Join(dir, "state.bin")
+		metaFile := filepath.Join(dir, "meta.json")
 		b, err := os.ReadFile(stateFile)
 		must.OK(t, err)
 		header, store, cluster, err := codec.ReadSnapshot(bytes.NewReader(b))
@@ -75,7 +76,8 @@ func advanceReplica(t *testing.T, c *seqdserver.Cluster, i int, byEntry bool) {
 			cluster.Hash++
 		}
 
-		state, sum := &bytes.Buffer{}, crc64.New(crc64.MakeTable(crc64.ECMA))
+		state := &bytes.Buffer{}
+		sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 		must.OK(t, codec.WriteSnapshot(io.MultiWriter(state, sum), header, store, cluster))
 		var meta map[string]any
 		b, err = os.ReadFile(metaFile)

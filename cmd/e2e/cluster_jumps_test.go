@@ -71,7 +71,8 @@ func (j *jumps) ended(n int64, err error, at [2]time.Duration) {
 		return
 	}
 
-	j.done, j.at = n, at
+	j.done = n
+	j.at = at
 }
 
 func (j *jumps) returned() int64 {

@@ -26,7 +26,8 @@ func TestClusterNames(t *testing.T) {
 	const rounds = 24 // Every pair of nodes four times.
 	wrong := map[string]int{}
 	for n := range rounds {
-		maker, user := n%clusterNodes, (n+1+n/clusterNodes%(clusterNodes-1))%clusterNodes
+		maker := n % clusterNodes
+		user := (n + 1 + n/clusterNodes%(clusterNodes-1)) % clusterNodes
 		where := fmt.Sprintf("made on %s, used on %s", seqdserver.NodeID(maker), seqdserver.NodeID(user))
 		for _, step := range []struct {
 			what, change, query string

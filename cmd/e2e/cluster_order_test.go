@@ -41,7 +41,8 @@ func TestOrderNode(t *testing.T) {
 				if seen[v] || v <= last[node] || v <= base || v > base+100_000 {
 					t.Fatalf("round %d: node%d returned %d after %d, want increasing, unique values just above %d (duplicate: %v)", round, node+1, v, last[node], base, seen[v])
 				}
-				seen[v], last[node] = true, v
+				seen[v] = true
+				last[node] = v
 				far = far || v > base+300
 			}
 		}

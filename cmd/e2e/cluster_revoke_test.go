@@ -44,9 +44,11 @@ func TestClusterRevoke(t *testing.T) {
 	admin.Exec("CREATE ROLE joe LOGIN; CREATE ROLE grp; CREATE ROLE member LOGIN IN ROLE grp; CREATE SEQUENCE s CACHE 100; CREATE SEQUENCE one; GRANT USAGE ON SEQUENCE s, one TO joe, grp")
 
 	for _, user := range []string{"joe", "member"} {
-		revoke, grant := "REVOKE ALL ON SEQUENCE s FROM joe", "GRANT UPDATE ON SEQUENCE s TO joe"
+		revoke := "REVOKE ALL ON SEQUENCE s FROM joe"
+		grant := "GRANT UPDATE ON SEQUENCE s TO joe"
 		if user == "member" {
-			revoke, grant = "REVOKE grp FROM member", "GRANT grp TO member"
+			revoke = "REVOKE grp FROM member"
+			grant = "GRANT grp TO member"
 		}
 
 		sessions := []*sqltest.Conn{connect(0, user), connect(1, user), connect(2, user)}

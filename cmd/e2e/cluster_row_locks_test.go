@@ -153,7 +153,8 @@ func nextInvoiceNumber(ctx context.Context, conn *pgx.Conn, _ *rand.Rand, _ int6
 // transferMoney computes the balances in the client, so that only FOR UPDATE keeps an update from being
 // lost. It locks the lower account first, so there is no deadlock.
 func transferMoney(ctx context.Context, conn *pgx.Conn, random *rand.Rand, _ int64) (string, error) {
-	ids, amount := random.Perm(rowLockAccounts)[:2], 1+random.Int64N(1000)
+	ids := random.Perm(rowLockAccounts)[:2]
+	amount := 1 + random.Int64N(1000)
 	balances := map[int]int64{ids[0]: -amount, ids[1]: amount}
 	for _, id := range slices.Sorted(slices.Values(ids)) {
 		var balance int64

@@ -129,7 +129,8 @@ func TestClusterRowLocks(t *testing.T) {
 	leader, err := c.Leader()
 	must.OK(t, err)
 	on := connectAll(t, c)
-	far, next := (leader+1)%3, (leader+2)%3
+	far := (leader + 1) % 3
+	next := (leader + 2) % 3
 	on[leader].Exec(`CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int REFERENCES p); CREATE TABLE t (id int PRIMARY KEY);
 		INSERT INTO p VALUES (1), (2), (3)`)
 

@@ -22,7 +22,8 @@ var windowsLines = []string{
 func TestEncodings(t *testing.T) {
 	t.Parallel()
 
-	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 
 	latin1 := func(text string) string {

@@ -24,7 +24,8 @@ func TestParkedMatchesSlowPath(t *testing.T) {
 	t.Parallel()
 
 	options := seqdserver.Options{Args: []string{"--prelog-max", "0"}}
-	parked, slow := seqdserver.ForTest(t, options), seqdserver.ForTest(t, options)
+	parked := seqdserver.ForTest(t, options)
+	slow := seqdserver.ForTest(t, options)
 	own := ownSettings(t, slow)
 	for seed := range uint64(3) {
 		compareStreams(t, seed, own, parked.Addr(), slow.Addr())

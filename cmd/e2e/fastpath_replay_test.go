@@ -26,7 +26,8 @@ type roundTrip []pgproto3.FrontendMessage
 // Occasionally, another statement from the same or a different session runs between two round trips.
 func TestFastPathReplay(t *testing.T) {
 	t.Parallel()
-	fast, slow := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
+	fast := seqdserver.ForTest(t, seqdserver.Options{})
+	slow := seqdserver.ForTest(t, seqdserver.Options{})
 	compareReplays(t, testskip.Rounds(t, 2, 20), fast, slow)
 }
 
@@ -34,7 +35,8 @@ func compareReplays(t *testing.T, seeds int, fast, slow *seqdserver.Server) {
 	t.Helper()
 
 	for seed := range testskip.Seeds(t, seeds) {
-		a, b := replayResponses(t, seed, fast, "0"), replayResponses(t, seed, slow, "'1h'")
+		a := replayResponses(t, seed, fast, "0")
+		b := replayResponses(t, seed, slow, "'1h'")
 		for i := range a {
 			if a[i] != b[i] {
 				t.Fatalf("seed %d: the responses differ after\n%s\nfast path:\n%s\nslow path:\n%s", seed, strings.Join(a[max(0, i-4):i], "\n"), a[i], b[i])
@@ -93,7 +95,8 @@ func replayTrips() (patterns [][]roundTrip, interruptions []roundTrip) {
 func replayResponses(t *testing.T, seed uint64, server *seqdserver.Server, timeout string) (answers []string) {
 	t.Helper()
 
-	conn, other := sqltest.Connect(t, server.DSN()).PgConn(), sqltest.Connect(t, server.DSN()).PgConn()
+	conn := sqltest.Connect(t, server.DSN()).PgConn()
+	other := sqltest.Connect(t, server.DSN()).PgConn()
 	must.OK(t, conn.Exec(t.Context(), `DROP SEQUENCE IF EXISTS a, ring, small; DROP TABLE IF EXISTS t; CREATE TABLE t (i int);
 		CREATE SEQUENCE a START 990 CACHE 5; CREATE SEQUENCE ring MAXVALUE 23 CYCLE; CREATE SEQUENCE small MAXVALUE 40;
 		DROP SCHEMA IF EXISTS x CASCADE; CREATE SCHEMA x CREATE SEQUENCE a; LISTEN heard;
@@ -127,7 +130,9 @@ func (trip roundTrip) run(t testing.TB, conn *pgconn.PgConn) string {
 	t.Helper()
 
 	var transcript strings.Builder
-	note, f, ends := json.NewEncoder(&transcript), conn.Frontend(), 0
+	note := json.NewEncoder(&transcript)
+	f := conn.Frontend()
+	ends := 0
 	for _, m := range trip {
 		must.OK(t, note.Encode(m))
 		f.Send(m)
@@ -162,7 +167,8 @@ func TestResponsesBeforeLockWait(t *testing.T) {
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	conn, other := sqltest.Connect(t, server.DSN()).PgConn(), sqltest.Connect(t, server.DSN()).PgConn()
+	conn := sqltest.Connect(t, server.DSN()).PgConn()
+	other := sqltest.Connect(t, server.DSN()).PgConn()
 	must.OK(t, conn.Exec(t.Context(), "CREATE SEQUENCE free; CREATE SEQUENCE locked").Close())
 	both := roundTrip{&pgproto3.Query{String: "SELECT nextval('free')"}, &pgproto3.Query{String: "SELECT nextval('locked')"}}
 	for range 5 {

@@ -25,7 +25,8 @@ import (
 // If a new setting makes this test fail, add that setting to fastPathAllowed in server/session.
 func TestFastPath(t *testing.T) {
 	t.Parallel()
-	fast, slow := seqdserver.ForTest(t, seqdserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
+	fast := seqdserver.ForTest(t, seqdserver.Options{})
+	slow := seqdserver.ForTest(t, seqdserver.Options{})
 	own := ownSettings(t, fast)
 	for seed := range testskip.Seeds(t, testskip.Rounds(t, 5, 50)) {
 		compareStreams(t, seed, own, fast.Addr(), slow.Addr())
@@ -160,7 +161,8 @@ func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 			ResultFormatCodes: result})
 	}
 
-	execute, sync := encode(&pgproto3.Execute{}), encode(&pgproto3.Sync{})
+	execute := encode(&pgproto3.Execute{})
+	sync := encode(&pgproto3.Sync{})
 	describe := encode(&pgproto3.Describe{ObjectType: 'P'})
 	parse := func(name, sql string) []byte { return encode(&pgproto3.Parse{Name: name, Query: sql}) }
 	group := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }

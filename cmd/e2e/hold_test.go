@@ -71,7 +71,8 @@ func TestHoldInCluster(t *testing.T) {
 		t.Errorf("pg_dump: %v\n%s", err, out)
 	}
 
-	backup, copied := filepath.Join(t.TempDir(), "backup"), t.TempDir()
+	backup := filepath.Join(t.TempDir(), "backup")
+	copied := t.TempDir()
 	seqdserver.RunForTest(t, "backup", backup, "--node", c.Peer(1))
 	seqdserver.RunForTest(t, "restore", backup, "--data-dir", copied)
 	wantOutcome(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: copied}).DSN(), "SELECT nextval('s')", "is held")
@@ -137,7 +138,9 @@ func TestEndedHoldIsNotReported(t *testing.T) {
 func TestRestoreWithoutHoldLeadsToTheProcedure(t *testing.T) {
 	t.Parallel()
 
-	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	node := ports.AddrForTest(t)
+	backup := filepath.Join(t.TempDir(), "backup")
+	data := filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node}})
 	wantOutcome(t, s.DSN(), "CREATE EXTENSION seqd_keys; CREATE SEQUENCE s", "[]")
 	wantOutcome(t, s.DSN(), "SELECT nextval('s', 'k')", "[[1]]")
@@ -167,7 +170,9 @@ func TestRecordsOfBackupAndRestore(t *testing.T) {
 	t.Parallel()
 
 	const metric = "\nseqd_last_backup_timestamp_seconds "
-	node, backup, data := ports.AddrForTest(t), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	node := ports.AddrForTest(t)
+	backup := filepath.Join(t.TempDir(), "backup")
+	data := filepath.Join(t.TempDir(), "data")
 	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: t.TempDir(), Args: []string{"--cluster-listen", node, "--admin-listen", ports.AddrForTest(t)}})
 	wantOutcome(t, s.DSN(), "CREATE SEQUENCE s; CREATE TABLE t AS SELECT generate_series(1, 3)", "[]")
 	unwritable, err := os.Open(os.DevNull)

@@ -77,7 +77,8 @@ var hostile = []struct {
 func TestHostileInput(t *testing.T) {
 	t.Parallel()
 
-	pg, seqd := thePostgres(t), theSeqd(t)
+	pg := thePostgres(t)
+	seqd := theSeqd(t)
 	pgEnv, err := pg.Fresh(false)
 	must.OK(t, err)
 	defer pgEnv.Close()

@@ -19,13 +19,15 @@ import (
 // with the expected output must not fall below isolationFloor. On PostgreSQL itself, all permutations must match, which
 // validates the test harness.
 func TestIsolation(t *testing.T) {
-	dir, on := os.Getenv("SEQD_PG_ISOLATION"), os.Getenv("SEQD_ISOLATION_ON")
+	dir := os.Getenv("SEQD_PG_ISOLATION")
+	on := os.Getenv("SEQD_ISOLATION_ON")
 	testskip.OnRequest(t, dir != "", "make isolation")
 
 	tester, err := isolation.FindTester()
 	must.OK(t, err)
 	player := isolation.Player{Tester: tester, Fresh: isolationServers(t, on)}
-	equal, all := 0, 0
+	equal := 0
+	all := 0
 	for _, name := range isolationSpecs(t, dir) {
 		t.Run(name, func(t *testing.T) {
 			spec, err := isolation.Read(dir, name)
@@ -42,7 +44,8 @@ func TestIsolation(t *testing.T) {
 			}
 
 			fmt.Printf("isolation %-30s %v\n", name, r)
-			equal, all = equal+r.Equal, all+r.All
+			equal += r.Equal
+			all += r.All
 			floor := isolationFloor[name]
 			if on == "postgres" {
 				floor = r.All

@@ -123,7 +123,8 @@ func TestCrashDuringLoadSuspendsKeys(t *testing.T) {
 	t.Parallel()
 
 	s, c := startKeys(t)
-	loader, owner := connectKeys(t, s), connectKeys(t, s)
+	loader := connectKeys(t, s)
+	owner := connectKeys(t, s)
 	c.expect("SELECT nextval('live', 'a')", "[[1]]")
 	loader.expect(dumpMode, "[]")
 	rows, w := io.Pipe()
@@ -158,7 +159,8 @@ func TestResumeKeys(t *testing.T) {
 	t.Parallel()
 
 	s, a := startKeys(t)
-	b, watcher := connectKeys(t, s), connectKeys(t, s)
+	b := connectKeys(t, s)
+	watcher := connectKeys(t, s)
 	a.expect("CREATE SEQUENCE down INCREMENT -2; SELECT nextval('s', 'old')", "[[1]]")
 	a.suspend()
 

@@ -22,7 +22,8 @@ func TestPipelinedKeysEqualSingleCalls(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 	t.Parallel()
 
-	pipelined, single := newKeyCaller(t), newKeyCaller(t)
+	pipelined := newKeyCaller(t)
+	single := newKeyCaller(t)
 	seen := map[string]bool{}
 
 	for seed := range testskip.Seeds(t, 100) {

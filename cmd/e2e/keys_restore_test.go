@@ -39,7 +39,10 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	t.Parallel()
 
 	normal := keysStatements(t, "Gapless numbers")
-	table, create, allocate, store := normal[0], normal[1], normal[2], normal[3]
+	table := normal[0]
+	create := normal[1]
+	allocate := normal[2]
+	store := normal[3]
 	shop := postgresWithKeys(t).DSN("postgres")
 	app := sqltest.Connect(t, shop)
 	node := ports.AddrForTest(t)
@@ -59,7 +62,8 @@ func TestGaplessNumbersAfterRestore(t *testing.T) {
 	app.Exec(store, number("b"), "b")
 	number("c")
 	app.Exec(store, number("d"), "d")
-	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	backup := filepath.Join(t.TempDir(), "backup")
+	restored := filepath.Join(t.TempDir(), "data")
 	seqdserver.RunForTest(t, "backup", backup, "--node", node)
 	app.Exec(store, number("e"), "e")
 	number("f")

@@ -54,7 +54,9 @@ func TestDumpKeys(t *testing.T) {
 	t.Parallel()
 
 	pg := postgresWithKeys(t)
-	psql, dump, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
+	restore := pgserver.Program(t, "pg_restore")
 	env, err := theSeqd(t).Fresh(false)
 	must.OK(t, err)
 	t.Cleanup(func() { must.OK(t, env.Close()) })
@@ -115,7 +117,8 @@ func TestDumpKeys(t *testing.T) {
 	}
 
 	for _, command := range []string{`\dx seqd_keys`, `\df "Ids".nextval*`, `\dt "Ids".*`, `\di "Ids".*`} {
-		want, got := sql(servers["postgres"], "postgres", "-c", command), sql(servers["seqd"], "postgres", "-c", command)
+		want := sql(servers["postgres"], "postgres", "-c", command)
+		got := sql(servers["seqd"], "postgres", "-c", command)
 		if want != got {
 			t.Errorf("%s: %s", command, firstDifference(want, got))
 		}
@@ -162,7 +165,11 @@ func TestGaplessNumbers(t *testing.T) {
 // numberDocuments follows the page's procedure for gapless numbers. Its workers fail after each step in turn.
 func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
 	steps := keysStatements(t, "Gapless numbers")
-	table, create, allocate, record, unnumbered := steps[0], steps[1], steps[2], steps[3], steps[4]
+	table := steps[0]
+	create := steps[1]
+	allocate := steps[2]
+	record := steps[3]
+	unnumbered := steps[4]
 
 	number := func(id, key string, store bool) {
 		n := sqltest.Value[int64](seqd, allocate, key, id)
@@ -173,7 +180,8 @@ func numberDocuments(t *testing.T, application, seqd *sqltest.Conn) {
 
 	application.Exec(table)
 	for i := range 12 {
-		id, key := fmt.Sprint("document ", i), fmt.Sprint("tenant ", i%2)
+		id := fmt.Sprint("document ", i)
+		key := fmt.Sprint("tenant ", i%2)
 		application.Exec(create, id, key)
 		if i%3 > 0 {
 			number(id, key, i%3 == 2)

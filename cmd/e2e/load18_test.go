@@ -21,7 +21,8 @@ func TestLoadFromPostgres18(t *testing.T) {
 	t.Parallel()
 
 	bin := pgserver.Require18(t)
-	psql, dump := filepath.Join(bin, "psql"), filepath.Join(bin, "pg_dump")
+	psql := filepath.Join(bin, "psql")
+	dump := filepath.Join(bin, "pg_dump")
 	pg := pgserver.ForTest(t, pgserver.Options{Bin: bin}).Addr()
 
 	env, err := theSeqd(t).Fresh(false)

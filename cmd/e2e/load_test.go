@@ -28,7 +28,10 @@ SELECT attrelid::regclass::text, attname, attidentity, pg_get_expr(adbin, adreli
 func TestLoad(t *testing.T) {
 	t.Parallel()
 
-	psql, dump, restore, all := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore"), pgserver.Program(t, "pg_dumpall")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
+	restore := pgserver.Program(t, "pg_restore")
+	all := pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
 
 	silent := func(out string) {
@@ -92,7 +95,8 @@ func TestLoad(t *testing.T) {
 	} {
 		fresh()
 		out := clientRun(t, seqd, c.program, c.args...)
-		told, sent := map[string]bool{}, warning.FindAllStringSubmatch(out, -1)
+		told := map[string]bool{}
+		sent := warning.FindAllStringSubmatch(out, -1)
 		for _, match := range sent {
 			told[match[1]] = true
 		}

@@ -45,7 +45,8 @@ func TestNoCommandPrintsAPassword(t *testing.T) {
 	}
 
 	const none = "UNUSED=1"
-	base, place := "postgres://postgres@"+server.Addr(), "host="+host+" port="+port
+	base := "postgres://postgres@" + server.Addr()
+	place := "host=" + host + " port=" + port
 	mistyped := []string{
 		place + " dbname= password=" + secret, place + " user= sslpassword=" + secret, place + " password=x " + secret + "=y",
 		place + " timezone= password=" + secret, "password=x " + secret + "=y", base + "/shop&password=" + secret, base + "/shop?password=x&" + secret,

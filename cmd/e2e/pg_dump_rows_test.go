@@ -13,7 +13,9 @@ import (
 func TestDumpRows(t *testing.T) {
 	t.Parallel()
 
-	psql, dump, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_restore")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
+	restore := pgserver.Program(t, "pg_restore")
 	pg, seqd := ownServers(t)
 
 	must := func(out string) {

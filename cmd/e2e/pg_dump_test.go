@@ -39,7 +39,9 @@ CREATE INDEX ON named USING gin (name gin_trgm_ops)`
 func TestPgDump(t *testing.T) {
 	t.Parallel()
 
-	psql, dump, dumpall := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_dumpall")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
+	dumpall := pgserver.Program(t, "pg_dumpall")
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg, seqd)
 
@@ -67,7 +69,10 @@ func TestPgDump(t *testing.T) {
 func TestPgRestore(t *testing.T) {
 	t.Parallel()
 
-	psql, dump, dumpall, restore := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump"), pgserver.Program(t, "pg_dumpall"), pgserver.Program(t, "pg_restore")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
+	dumpall := pgserver.Program(t, "pg_dumpall")
+	restore := pgserver.Program(t, "pg_restore")
 	_, from := ownServers(t)
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, from)
@@ -96,7 +101,8 @@ func TestPgRestore(t *testing.T) {
 	must(clientRun(t, from, dump, "-Fd", "-j", "3", "-f", file("folder"), "postgres"))
 
 	var cleaned []string
-	want, database := everything(from), plain(from, "postgres")
+	want := everything(from)
+	database := plain(from, "postgres")
 	for who, addr := range map[string]string{"PostgreSQL": pg, "seqd": seqd} {
 		out := clientRun(t, addr, psql, "-X", "-q", "-o", os.DevNull, "-d", "postgres", "-f", file("all.sql"))
 		if !strings.Contains(out, `role "postgres" already exists`) || strings.Count(out, "ERROR") != 1 {
@@ -132,7 +138,8 @@ func TestPgRestore(t *testing.T) {
 }
 
 func firstDifference(want, got string) string {
-	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
+	w := strings.Split(want, "\n")
+	g := strings.Split(got, "\n")
 	for i := range w {
 		if i >= len(g) || w[i] != g[i] {
 			return fmt.Sprintf("line %d of %d, %d\n  %s\n  %s", i+1, len(w), len(g), w[i], strings.Join(g[i:min(i+1, len(g))], ""))
@@ -167,7 +174,8 @@ func entries(dump string) map[string]string {
 func TestForeignDump(t *testing.T) {
 	t.Parallel()
 
-	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 	makeObjects(t, psql, pg)
 
@@ -188,7 +196,8 @@ func TestForeignDump(t *testing.T) {
 		t.Error(out)
 	}
 
-	want, got := entries(text), entries(clientRun(t, seqd, dump, "postgres"))
+	want := entries(text)
+	got := entries(clientRun(t, seqd, dump, "postgres"))
 	same := 0
 	for title, body := range want {
 		kind, _, _ := strings.Cut(title, " ")

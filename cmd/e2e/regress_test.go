@@ -24,7 +24,8 @@ func TestRegress(t *testing.T) {
 	dir := os.Getenv(regressDir)
 	testskip.OnRequest(t, dir != "", "make regress")
 
-	pg, seqd := thePostgres(t), theSeqd(t)
+	pg := thePostgres(t)
+	seqd := theSeqd(t)
 	files := strings.Fields(os.Getenv("SEQD_REGRESS_FILES"))
 	if len(files) == 0 {
 		files = slices.Sorted(maps.Keys(regressFloor))

@@ -45,7 +45,8 @@ func TestOldArchives(t *testing.T) {
 	}
 
 	for _, file := range dumps {
-		path, dump := strings.TrimSuffix(file, ".sql.gz"), readCompressed(t, file)
+		path := strings.TrimSuffix(file, ".sql.gz")
+		dump := readCompressed(t, file)
 		t.Run(filepath.Base(path)+"/memory", func(t *testing.T) {
 			t.Parallel()
 			checkStored(t, replayDump(t, dump), path+".json")
@@ -124,7 +125,8 @@ func storeArchive(t *testing.T, name string) {
 	pgserver.Require(t)
 	s := &archiveSite{t: t}
 	s.newPostgres()
-	n, half := newArchiveNode(t), slices.Index(folderSetup, lastSnapshot)
+	n := newArchiveNode(t)
+	half := slices.Index(folderSetup, lastSnapshot)
 	s.nodes = []*archiveNode{n}
 	options := seqdserver.Options{DataDir: n.dir, Args: []string{"--cluster-listen", n.peer}}
 	server := seqdserver.ForTest(t, options)

@@ -14,7 +14,8 @@ import (
 func TestViewsInDumps(t *testing.T) {
 	t.Parallel()
 
-	psql, dump := pgserver.Program(t, "psql"), pgserver.Program(t, "pg_dump")
+	psql := pgserver.Program(t, "psql")
+	dump := pgserver.Program(t, "pg_dump")
 	pg, seqd := ownServers(t)
 
 	run := func(addr, database, script string) string {

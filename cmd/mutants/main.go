@@ -67,7 +67,8 @@ func run(pattern string) error {
 		return fmt.Errorf("no mutant below the current directory matches %q", pattern)
 	}
 
-	survivors, timeout := 0, *limit
+	survivors := 0
+	timeout := *limit
 	for i, m := range mutants {
 		// A package whose tests fail anyway would seem to catch every fault.
 		if *control && (i == 0 || mutants[i-1].own() != m.own()) {

@@ -60,10 +60,12 @@ func (s suite) run(files map[string]string, only string, timeout time.Duration) 
 		return result{verdict: broken, detail: err.Error()}
 	}
 
-	env, args := []string{}, []string{"-test.short", "-test.run", only}
+	env := []string{}
+	args := []string{"-test.short", "-test.run", only}
 	if s.test != "" {
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(s.test), "/", "$/^") + "$"
-		timeout, args = namedTimeFactor*timeout, []string{"-test.run", pattern}
+		timeout = namedTimeFactor * timeout
+		args = []string{"-test.run", pattern}
 		if s.pkg == simulationPackage {
 			env = []string{"SEQD_SCALE=" + simulationScale}
 		}
@@ -98,7 +100,8 @@ func (s suite) build(dir string, files map[string]string) (binary string, err er
 		return "", err
 	}
 
-	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "test")
+	overlay := filepath.Join(dir, "overlay.json")
+	binary = filepath.Join(dir, "test")
 	if err := os.WriteFile(overlay, text, 0o644); err != nil {
 		return "", err
 	}

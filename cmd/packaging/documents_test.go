@@ -29,7 +29,8 @@ func packaged(t *testing.T) fstest.MapFS {
 }
 
 func TestInstalledLinksResolve(t *testing.T) {
-	tree, links := packaged(t), 0
+	tree := packaged(t)
+	links := 0
 	for page, f := range tree {
 		if path.Ext(page) != ".md" {
 			continue

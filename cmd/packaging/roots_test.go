@@ -11,7 +11,8 @@ import (
 )
 
 func TestPublicRoots(t *testing.T) {
-	names, included := map[string]bool{}, map[string]bool{}
+	names := map[string]bool{}
+	included := map[string]bool{}
 	for block, rest := pem.Decode(publicRoots()); block != nil; block, rest = pem.Decode(rest) {
 		certificate, err := x509.ParseCertificate(block.Bytes)
 		must.OK(t, err)

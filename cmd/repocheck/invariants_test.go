@@ -26,13 +26,15 @@ func (f *function) String() string {
 // The call graph matches names and argument counts, so it errs on the side of too many calls. It does not follow function
 // values. If it reports a call that cannot happen, rename one of the two functions.
 func TestNoAssertionUnderApply(t *testing.T) {
-	byName, imports := callGraph(t), repository(t, false)
+	byName := callGraph(t)
+	imports := repository(t, false)
 	paths := map[*function]string{}
 	var queue []*function
 	for _, name := range []string{"Apply", "Restore", "Applied", "Restored", "Leased"} {
 		for _, f := range byName[name] {
 			if f.receiver == "FSM" || f.receiver == "logObserver" {
-				paths[f], queue = f.String(), append(queue, f)
+				paths[f] = f.String()
+				queue = append(queue, f)
 			}
 		}
 	}
@@ -51,7 +53,8 @@ func TestNoAssertionUnderApply(t *testing.T) {
 				visible := to.dir == from.dir || (method && ast.IsExported(name) && imports[from.dir][module+"/"+to.dir])
 				fits := to.parameters < 0 || to.parameters == len(call.Args) || (len(call.Args) == 1 && to.parameters > 1 && isCall(call.Args[0]))
 				if visible && fits && paths[to] == "" {
-					paths[to], queue = paths[from]+"\n"+to.String(), append(queue, to)
+					paths[to] = paths[from] + "\n" + to.String()
+					queue = append(queue, to)
 				}
 			}
 		}

@@ -13,11 +13,14 @@ import (
 // that run them were removed.
 func TestInProcessScenariosRun(t *testing.T) {
 	for _, packages := range scenario.InProcessPackages {
-		dir, pattern := packages, "."
+		dir := packages
+		pattern := "."
 		if parent, ok := strings.CutSuffix(packages, "/*"); ok {
-			dir, pattern = parent, "*"
+			dir = parent
+			pattern = "*"
 		}
-		test, call := filepath.Join("..", "..", dir, "scenario_test.go"), `inprocess.RunScenarios(t, "`+pattern+`")`
+		test := filepath.Join("..", "..", dir, "scenario_test.go")
+		call := `inprocess.RunScenarios(t, "` + pattern + `")`
 		if source, err := os.ReadFile(test); err != nil || !strings.Contains(string(source), call) {
 			t.Errorf("no test runs the scenarios of %s: %s must call %s", packages, test, call)
 		}

@@ -16,7 +16,8 @@ func TestChangelogDescribesThisVersion(t *testing.T) {
 		return m[1]
 	}
 
-	reported, described := first("cmd/seqd/main.go", `(?m)^const version = "(.+)"`), first("CHANGELOG.md", `(?m)^## (\S+)`)
+	reported := first("cmd/seqd/main.go", `(?m)^const version = "(.+)"`)
+	described := first("CHANGELOG.md", `(?m)^## (\S+)`)
 	if reported != described {
 		t.Errorf("cmd/seqd/main.go has the version %s, but CHANGELOG.md begins with %s", reported, described)
 	}

@@ -14,7 +14,8 @@ const uniqueness = "engine/README.md"
 
 // TestWorkaroundsDescribePinnedVersions keeps a Raft library from changing without a review of every workaround.
 func TestWorkaroundsDescribePinnedVersions(t *testing.T) {
-	page, goMod := read(t, workarounds), read(t, "go.mod")
+	page := read(t, workarounds)
+	goMod := read(t, "go.mod")
 	for _, library := range []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb/v2", "go.etcd.io/bbolt"} {
 		described := regexp.MustCompile("(?m)^- `" + regexp.QuoteMeta(library) + "` (v\\S+)$").FindStringSubmatch(page)
 		if described == nil {
@@ -78,7 +79,8 @@ func (c codeTable) check(t *testing.T) {
 		}
 	})
 
-	page, rows := read(t, c.page), 0
+	page := read(t, c.page)
+	rows := 0
 	lines := strings.Split(page, "\n")
 	for i, line := range lines[:len(lines)-1] {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(lines[i+1], "|---") {

@@ -42,7 +42,10 @@ func TestRecoverRequiresMembersDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer down.Close()
-	defer func(dial, status time.Duration) { probeDialTimeout, probeStatusTimeout = dial, status }(probeDialTimeout, probeStatusTimeout)
+	defer func(dial, status time.Duration) {
+		probeDialTimeout = dial
+		probeStatusTimeout = status
+	}(probeDialTimeout, probeStatusTimeout)
 
 	probeDialTimeout, probeStatusTimeout = time.Minute, 100*time.Millisecond // No member answers a status request.
 	transport, _, err := dialer(nil, nil)
@@ -80,7 +83,9 @@ func TestInterruptedMergeCanBeRepeated(t *testing.T) {
 	}
 
 	// The new files are complete, and the old ones have been moved away.
-	dir, result, other := t.TempDir(), t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	result := t.TempDir()
+	other := t.TempDir()
 	restore(result)
 	restore(other)
 	must.OK(t, os.Rename(result, filepath.Join(dir, "recovered")))

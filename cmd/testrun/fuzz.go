@@ -49,7 +49,8 @@ func (r *runner) fuzz(ctx context.Context) error {
 
 		built, variant, flags := []program{p}, "fuzz", []string{"-fuzz=."} // go test accepts -fuzz for only one package.
 		if !r.guided {
-			variant, flags = "unguided", nil
+			variant = "unguided"
+			flags = nil
 		}
 		if err := r.build(ctx, built, filepath.Join(variant, p.pkg), flags...); err != nil {
 			return err

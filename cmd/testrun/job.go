@@ -49,7 +49,9 @@ func (j job) run(ctx context.Context) result {
 
 	cmd := exec.CommandContext(ctx, j.path, append([]string{"-test.paniconexit0", "-test.timeout=" + j.timeout.String()}, j.args...)...)
 	var output bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = j.dir, &output, &output
+	cmd.Dir = j.dir
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	cmd.Env = slices.Concat(cmd.Environ(), []string{fewerCollections, "GORACE=atexit_sleep_ms=0"}, j.env)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = time.Minute
@@ -88,7 +90,8 @@ var errTestsFailed = errors.New("tests failed")
 func (r *runner) runAll(ctx context.Context, jobs []job, atOnce int, excerpt func(result) string) ([]result, error) {
 	var mu sync.Mutex // Protects the next three variables.
 	var running, failures []string
-	ended, matched := 0, false
+	ended := 0
+	matched := false
 
 	r.out.describe(func() string {
 		mu.Lock()

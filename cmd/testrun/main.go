@@ -126,7 +126,8 @@ func (r *runner) parse(mode string, args []string) error {
 		}
 		args = flags.Args()
 		if len(args) > 0 {
-			r.patterns, args = append(r.patterns, args[0]), args[1:]
+			r.patterns = append(r.patterns, args[0])
+			args = args[1:]
 		}
 	}
 

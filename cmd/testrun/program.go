@@ -148,6 +148,7 @@ const fewerCollections = "GOGC=300"
 
 func goCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), fewerCollections), os.Stderr
+	cmd.Env = append(os.Environ(), fewerCollections)
+	cmd.Stderr = os.Stderr
 	return cmd
 }

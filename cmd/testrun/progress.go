@@ -54,7 +54,8 @@ func (p *progress) breakSilences() (stop func()) {
 	printer.Go(func() {
 		for ctx.Err() == nil {
 			p.mu.Lock()
-			wait, activity := maxSilence-time.Since(p.lastWrite), p.activity
+			wait := maxSilence - time.Since(p.lastWrite)
+			activity := p.activity
 			p.mu.Unlock()
 
 			if wait <= 0 {

@@ -81,7 +81,8 @@ func (r *runner) printReasons(left []deferral) {
 
 // printCounts prints the last line of a run. It counts top-level tests. One that ran in a short form has passed or failed.
 func (r *runner) printCounts(results []result) {
-	counts, caveat := map[verdict]int{}, ""
+	counts := map[verdict]int{}
+	caveat := ""
 	for _, got := range results {
 		if endedEarly(got) {
 			caveat = " A package ended early, and its remaining tests are not counted."

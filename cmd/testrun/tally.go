@@ -44,7 +44,8 @@ func (all tallies) add(t trial) (failures []*tally) {
 
 		if got[test] == failed {
 			if c.failures == 0 {
-				c.order, c.seed = t.order, t.seed
+				c.order = t.order
+				c.seed = t.seed
 			}
 			c.failures++
 			failures = append(failures, c)
@@ -68,7 +69,8 @@ func (r *runner) report(subjects []*subject, all tallies, took time.Duration) er
 		if c.failures > 0 {
 			failures = append(failures, c)
 		}
-		runs, total = append(runs, c.runs), total+c.runs
+		runs = append(runs, c.runs)
+		total += c.runs
 	}
 
 	if total == 0 {

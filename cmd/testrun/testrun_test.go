@@ -122,18 +122,22 @@ func TestInterruptNamesRunningTests(t *testing.T) {
 	output := marker + "=== RUN   TestA\n" + marker + "--- FAIL: TestA (0s)\n" + marker + "=== RUN   TestHang\n"
 	(&runner{out: newProgress(&out)}).interrupted(trial{subject: &subject{program: program{pkg: "p"}}, result: result{output: output, took: time.Minute}})
 
-	got, want := out.String(), "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"
+	got := out.String()
+	want := "interrupted\tp\t60.0s\tTestHang\nFAIL\tp TestA\tbin/stress/p-0.log"
 	if !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestSlowPackagesRunLessOften(t *testing.T) {
-	quick, slow := &subject{}, &subject{}
+	quick := &subject{}
+	slow := &subject{}
 	cost := map[*subject]time.Duration{quick: time.Second, slow: 100 * time.Second}
 	for range 110 {
 		s := next([]*subject{slow, quick}, 0)
-		s.started, s.finished, s.spent = s.started+1, s.finished+1, s.spent+cost[s]
+		s.started++
+		s.finished++
+		s.spent += cost[s]
 	}
 
 	if quick.started != 100 || slow.started != 10 {

@@ -62,7 +62,8 @@ func (a ACL) BestGrantor(roles Roles, owner, role OID, want Privileges) (grantor
 			return r, have
 		}
 		if have.Count() > can.Count() {
-			grantor, can = r, have
+			grantor = r
+			can = have
 		}
 	}
 

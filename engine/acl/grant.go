@@ -87,9 +87,11 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 // Warning returns PostgreSQL's warning for a GRANT or REVOKE that took effect only partly (Part) or not at all
 // (Nothing). For other outcomes it returns nil. The last argument is the quoted name of the object.
 func (o Outcome) Warning(g Grant, about string) *sqlstate.Error {
-	code, verb := sqlstate.PrivilegeNotGranted, "were granted"
+	code := sqlstate.PrivilegeNotGranted
+	verb := "were granted"
 	if g.Revoke {
-		code, verb = sqlstate.PrivilegeNotRevoked, "could be revoked"
+		code = sqlstate.PrivilegeNotRevoked
+		verb = "could be revoked"
 	}
 
 	switch o {

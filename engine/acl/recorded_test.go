@@ -126,7 +126,8 @@ func randomAction(rng *rand.Rand) action {
 	}
 
 	a.All = a.Privileges == All(Sequence)
-	a.Revoke, a.Option = rng.IntN(5) < 2, rng.IntN(2) == 0
+	a.Revoke = rng.IntN(5) < 2
+	a.Option = rng.IntN(2) == 0
 	a.Cascade = a.Revoke && rng.IntN(2) == 0
 	return a
 }

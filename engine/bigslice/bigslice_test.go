@@ -8,7 +8,8 @@ import (
 func TestLists(t *testing.T) {
 	var list, want []*int
 	for i := range 5*step + 7 {
-		list, want = Append(list, &i), append(want, &i)
+		list = Append(list, &i)
+		want = append(want, &i)
 		if clone := Clone(list); i%997 == 0 && !slices.Equal(clone, want) {
 			t.Fatalf("a clone of %d entries differs", len(list))
 		}

@@ -23,13 +23,17 @@ func key(i int) string { return strconv.Itoa(10_000_000 + i) }
 func BenchmarkKeys(b *testing.B) {
 	for _, n := range []int{1_000_000, 10_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			before, s, start := liveHeap(), &Set{}, time.Now()
+			before := liveHeap()
+			s := &Set{}
+			start := time.Now()
 			for i := range n {
 				s.Load(rules, key(i), 1)
 			}
 
-			load, start := time.Since(start), time.Now()
-			heap, collection := liveHeap()-before, time.Since(start)
+			load := time.Since(start)
+			start = time.Now()
+			heap := liveHeap() - before
+			collection := time.Since(start)
 			b.Run("allocate", func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					_, _ = s.Allocate(rules, []string{key(i * 7919 % n)}, nil)
@@ -44,7 +48,8 @@ func BenchmarkKeys(b *testing.B) {
 				keys := make([]string, 1000)
 				for i := 0; b.Loop(); {
 					for j := range keys {
-						keys[j], i = key(i%n), i+1
+						keys[j] = key(i % n)
+						i++
 					}
 					_, _ = s.Allocate(rules, keys, nil)
 				}
@@ -72,7 +77,8 @@ func BenchmarkKeys(b *testing.B) {
 func BenchmarkRequests(b *testing.B) {
 	for _, keys := range []int{1, 1000} {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
-			before, s := liveHeap(), &Set{}
+			before := liveHeap()
+			s := &Set{}
 			for i := 0; b.Loop(); i++ {
 				_, _ = s.AllocateOnce(rules, key(i%keys), "00000000-0000-0000-0000-0000"+key(i))
 			}

@@ -137,7 +137,8 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 	switch x := rng.IntN(1000); {
 	case x < 1:
 		s.Tick(1)
-		m.older, m.newer = m.newer, map[[2]string]int64{}
+		m.older = m.newer
+		m.newer = map[[2]string]int64{}
 
 	case x < 4:
 		s.Resume(ascending, 3)
@@ -169,7 +170,8 @@ func step(t *testing.T, rng *rand.Rand, s *Set, m *model, deleting bool) {
 			t.Fatalf("LoadRequest returned %v", ok)
 		} else if ok {
 			delete(m.older, request)
-			m.newer[request], m.keys[request[0]] = v, max(v, m.keys[request[0]])
+			m.newer[request] = v
+			m.keys[request[0]] = max(v, m.keys[request[0]])
 		}
 
 	case x < 500:
@@ -194,7 +196,8 @@ func TestAgainstMap(t *testing.T) {
 	for seed := range testskip.Seeds(t, testskip.Count(t, 1, 3)) {
 		t.Logf("seed %d", seed)
 		rng := rand.New(rand.NewPCG(seed, 1))
-		s, m := &Set{}, &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
+		s := &Set{}
+		m := &model{keys: map[string]int64{}, newer: map[[2]string]int64{}, older: map[[2]string]int64{}}
 		copies := map[*Set]*model{}
 		for i := range 16000 {
 			step(t, rng, s, m, i/4000%2 == 1)
@@ -212,7 +215,8 @@ func TestAgainstMap(t *testing.T) {
 
 func TestOrderOfChangesDoesNotMatter(t *testing.T) {
 	build := func(seed uint64, extra int) *Set {
-		s, rng := &Set{}, rand.New(rand.NewPCG(seed, 2))
+		s := &Set{}
+		rng := rand.New(rand.NewPCG(seed, 2))
 		for _, i := range rng.Perm(3000 + extra) {
 			key := fmt.Sprint(i % 600)
 			if i >= 3000 {
@@ -239,8 +243,10 @@ func TestOrderOfChangesDoesNotMatter(t *testing.T) {
 
 func TestLimitsApplyToEachKey(t *testing.T) {
 	small := sequence.Params{Type: sequence.BigInt, Start: 12, Increment: 4, Min: 10, Max: 20, Cache: 7}
-	cycle, down := small, small
-	cycle.Cycle, down.Increment = true, -1
+	cycle := small
+	down := small
+	cycle.Cycle = true
+	down.Increment = -1
 
 	for _, test := range []struct {
 		name   string
@@ -260,7 +266,8 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 		{"next value overflows", sequence.Params{Start: 12, Increment: 4, Min: math.MinInt64, Max: 20}, []int64{math.MaxInt64}, nil},
 		{"outside the bounds with cycle", cycle, []int64{99}, []int64{10}},
 	} {
-		s, r := &Set{}, Rules{Params: test.params, Room: 1 << 20}
+		s := &Set{}
+		r := Rules{Params: test.params, Room: 1 << 20}
 		for _, v := range test.loaded {
 			s.Load(r, "k", v)
 		}
@@ -281,7 +288,8 @@ func TestLimitsApplyToEachKey(t *testing.T) {
 }
 
 func TestKeyBelowTheBoundsIsSkipped(t *testing.T) {
-	s, r := &Set{}, Rules{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}}
+	s := &Set{}
+	r := Rules{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 100}}
 	s.Load(r, "k", 0)
 	if s.CountExhausted(r.Params) != 0 {
 		t.Error("the key counts as exhausted")
@@ -296,13 +304,16 @@ func TestKeyBelowTheBoundsIsSkipped(t *testing.T) {
 func TestFailedCallsChangeNothing(t *testing.T) {
 	for _, size := range []int{0, 100} {
 		s := withKeys(size)
-		before, keys := encode(s), []string{"00000001", "00000001"}
+		before := encode(s)
+		keys := []string{"00000001", "00000001"}
 		for i := range 200 {
 			keys = append(keys, fmt.Sprint("new", i%150))
 		}
 
-		tight, short := rules, rules
-		tight.Room, short.Params.Max = 2000, 3
+		tight := rules
+		short := rules
+		tight.Room = 2000
+		short.Params.Max = 3
 		if _, err := s.Allocate(tight, keys, nil); !errors.Is(err, ErrFull) {
 			t.Errorf("with too little room: %v", err)
 		}
@@ -331,10 +342,13 @@ func TestFailedBatchChangesNothing(t *testing.T) {
 
 	var keys, requests []string
 	for i := range 900 {
-		keys, requests = append(keys, fmt.Sprintf("%08d", i%3*(i%150))), append(requests, fmt.Sprint(i%450/151))
+		keys = append(keys, fmt.Sprintf("%08d", i%3*(i%150)))
+		requests = append(requests, fmt.Sprint(i%450/151))
 	}
 
-	want, usage, tight := encode(s), s.Usage(), rules
+	want := encode(s)
+	usage := s.Usage()
+	tight := rules
 	tight.Room = 2000
 	if _, err := s.Allocate(tight, keys, requests); !errors.Is(err, ErrFull) {
 		t.Errorf("with too little room: %v", err)
@@ -368,9 +382,11 @@ func TestFailedBatchChangesNothing(t *testing.T) {
 // since it was stored, and must be gone after twice the largest.
 func TestRetention(t *testing.T) {
 	const longest = 12
-	rng, s := rand.New(rand.NewPCG(3, 3)), &Set{}
+	rng := rand.New(rand.NewPCG(3, 3))
+	s := &Set{}
 	type promise struct{ storedAt, retain uint32 }
-	live, retain := map[string]promise{}, uint32(5)
+	live := map[string]promise{}
+	retain := uint32(5)
 	for now := range uint32(5000) { // the number of ticks so far
 		if rng.IntN(10) == 0 {
 			retain = 1 + rng.Uint32N(longest)
@@ -402,7 +418,8 @@ func TestWorkIsBounded(t *testing.T) {
 		_, _ = s.AllocateOnce(rules, fmt.Sprint(i%2*(i%500)), fmt.Sprint(i))
 	}
 
-	requests, examined := s.trie(true), 0
+	requests := s.trie(true)
+	examined := 0
 	requests.remove(s.newer.root, 0, keyDepth, requests.hash(requestName(nil, "7", "")), func([]byte) bool {
 		examined++
 		return false
@@ -427,7 +444,8 @@ func TestWorkIsBounded(t *testing.T) {
 func TestBranchesShareStoredNodes(t *testing.T) {
 	template := withKeys(20000)
 	alone := len(encode(template).nodes)
-	changed, same := template.Fork(), template.Fork()
+	changed := template.Fork()
+	same := template.Fork()
 	_, _ = changed.Allocate(rules, []string{"00000001"}, nil)
 
 	out := encode(template, changed, same)

@@ -39,7 +39,9 @@ func (c *Cursor) Next() (Request, bool) {
 		}
 
 		n := c.pending[last]
-		c.pending, c.leaf, c.at = c.pending[:last], c.leaf[:0], 0
+		c.pending = c.pending[:last]
+		c.leaf = c.leaf[:0]
+		c.at = 0
 		if n != nil && n.data == nil {
 			c.pending = append(c.pending, n.children[:]...)
 		} else {
@@ -52,7 +54,8 @@ func (c *Cursor) Next() (Request, bool) {
 }
 
 func (c *Cursor) add(name []byte, v int64) bool {
-	key, request := name, []byte(nil)
+	key := name
+	request := []byte(nil)
 	if c.t.requests {
 		key, request = splitName(name)
 	}

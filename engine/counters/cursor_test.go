@@ -18,7 +18,8 @@ func each(c *Cursor) iter.Seq[Request] {
 }
 
 func TestCursorsMatchLookups(t *testing.T) {
-	s, rules := &Set{}, Rules{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}, Room: 1 << 30}
+	s := &Set{}
+	rules := Rules{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}, Room: 1 << 30}
 	for i := range 2000 {
 		if _, err := s.AllocateOnce(rules, fmt.Sprint(i%2*i), fmt.Sprint("request ", i)); err != nil {
 			t.Fatal(err)

@@ -42,7 +42,8 @@ func (d *Decoder) Add(in Node) error {
 		}
 		n.children[i] = child.node
 		if child.node != nil {
-			n.count, n.bytes = n.count+child.count, n.bytes+child.bytes
+			n.count += child.count
+			n.bytes += child.bytes
 		}
 	}
 
@@ -62,7 +63,9 @@ func (d *Decoder) Add(in Node) error {
 			return errShape
 		}
 
-		previous, rest, n.bytes = name, rest[end:], n.bytes+entryBytes(len(name))
+		previous = name
+		rest = rest[end:]
+		n.bytes += entryBytes(len(name))
 	}
 
 	if len(in.Entries) > 0 {

@@ -31,7 +31,8 @@ type Header struct {
 func Encode(sets []*Set, write func(Node)) []Header {
 	e := &encoder{write: write}
 	if len(sets) > 1 { // a single set has nothing to share, and the maps would only take time
-		e.visited, e.written = map[visit]uint32{}, map[content]uint32{}
+		e.visited = map[visit]uint32{}
+		e.written = map[content]uint32{}
 	}
 
 	headers := make([]Header, len(sets))

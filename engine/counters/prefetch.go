@@ -28,7 +28,8 @@ func (s *Set) Prefetch(keys []string) (sum byte) {
 		buffer [MaxKey]byte
 	)
 
-	t, group := s.trie(false), nodes[:min(len(keys), PrefetchGroup)]
+	t := s.trie(false)
+	group := nodes[:min(len(keys), PrefetchGroup)]
 	for i := range group {
 		group[i], hashes[i] = s.keys.root, t.hash(append(buffer[:0], keys[i]...))
 	}
@@ -37,7 +38,8 @@ func (s *Set) Prefetch(keys []string) (sum byte) {
 		moved = false
 		for i, n := range group {
 			if n != nil && n.data == nil {
-				group[i], moved = n.children[slot(hashes[i], depth)], true
+				group[i] = n.children[slot(hashes[i], depth)]
+				moved = true
 			}
 		}
 	}

@@ -164,7 +164,8 @@ func (s *Set) Get(key string) (int64, bool) {
 	if s == nil {
 		return 0, false
 	}
-	t, name := s.trie(false), []byte(key)
+	t := s.trie(false)
+	name := []byte(key)
 	v, at := t.get(s.keys.root, t.hash(name), name)
 	return v, at.found
 }
@@ -190,7 +191,8 @@ func (s *Set) Request(key, request string) (int64, bool) {
 	}
 
 	var buffer [maxName]byte
-	t, name := s.trie(true), requestName(buffer[:0], key, request)
+	t := s.trie(true)
+	name := requestName(buffer[:0], key, request)
 	hash := t.hash(name)
 
 	v, at := t.get(s.newer.root, hash, name)

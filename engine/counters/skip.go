@@ -67,7 +67,8 @@ func (s *Set) SetOffset(steps uint64) { s.offset = steps }
 // exist yet, because lost log entries may have created them.
 func (s *Set) Resume(p sequence.Params, steps uint64) {
 	new(Skipper).Skip(s, p, steps)
-	s.suspended, s.stale = false, false
+	s.suspended = false
+	s.stale = false
 	s.offset = sequence.AddSaturated(s.offset, steps)
 }
 

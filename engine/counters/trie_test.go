@@ -54,7 +54,8 @@ func TestMemoryPerKey(t *testing.T) {
 			keys[i] = key(i)
 		}
 
-		empty, s := liveHeap(), &Set{}
+		empty := liveHeap()
+		s := &Set{}
 		for _, k := range keys {
 			s.Load(rules, k, 1)
 		}
@@ -116,7 +117,9 @@ func TestKeysOfEqualLength(t *testing.T) {
 	for seed := range testskip.Seeds(t, testskip.Count(t, 3, 60)) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		length := []int{8, 127, 200}[seed%3]
-		s, want, withStride := &Set{}, map[string]int64{}, 0
+		s := &Set{}
+		want := map[string]int64{}
+		withStride := 0
 
 		for i := range 4 * phase {
 			n := rng.IntN(keys)

@@ -18,7 +18,8 @@ import (
 // the sequence must not have CYCLE. It can extend the index, and so counts as a modification of s.
 func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, other string, found bool) {
 	ids := map[Request]string{} // The map's keys have no ID.
-	reached, suspect := map[string]bool{}, map[string]bool{}
+	reached := map[string]bool{}
+	suspect := map[string]bool{}
 	var keys []string // The keys of reached. Their order must not depend on the index.
 	for q := range loaded {
 		if _, stored := s.Request(q.Key, q.ID); stored {
@@ -32,7 +33,8 @@ func (s *Set) SharedValue(ascending bool, loaded iter.Seq[Request]) (q Request, 
 
 		ids[value] = q.ID
 		if !reached[q.Key] && s.reached(ascending, q) {
-			reached[q.Key], keys = true, append(keys, q.Key)
+			reached[q.Key] = true
+			keys = append(keys, q.Key)
 		}
 
 		suspect[q.Key] = suspect[q.Key] || !s.indexExcludes(q) // After a change of direction, any value can be stored.

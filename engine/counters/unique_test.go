@@ -11,7 +11,8 @@ import (
 
 // An import in any order reads the stored requests only once, even while the key is in use.
 func TestImportReadsRequestsOnce(t *testing.T) {
-	s, reads := &Set{}, 0
+	s := &Set{}
+	reads := 0
 	s.Load(rules, "k", 1<<20)
 
 	for batch := range slices.Chunk(rand.New(rand.NewPCG(1, 1)).Perm(20000), 100) {
@@ -43,7 +44,9 @@ func TestImportReadsRequestsOnce(t *testing.T) {
 // TestIndexChangesNoResult compares SharedValue with a search of all requests, between random changes.
 func TestIndexChangesNoResult(t *testing.T) {
 	for seed := range testskip.Seeds(t, testskip.Count(t, 2, 10)) {
-		rng, s, indexed := rand.New(rand.NewPCG(seed, 2)), &Set{}, 0
+		rng := rand.New(rand.NewPCG(seed, 2))
+		s := &Set{}
+		indexed := 0
 		copies := []*Set{{}}
 		for i := range 2500 {
 			q := Request{fmt.Sprint(rng.IntN(2)), fmt.Sprint(i), rng.Int64N(3000) - 1000}
@@ -90,7 +93,8 @@ func TestIndexChangesNoResult(t *testing.T) {
 
 // Replicas differ in what they have indexed. Even the request that an error names must be the same on all of them.
 func TestIndexChangesNoError(t *testing.T) {
-	rng, indexed := rand.New(rand.NewPCG(1, 3)), &Set{}
+	rng := rand.New(rand.NewPCG(1, 3))
+	indexed := &Set{}
 	for _, key := range []string{"a", "b"} {
 		for i := range int64(200) {
 			indexed.LoadRequest(rules, Request{key, fmt.Sprint(i), 2 * i})
@@ -99,13 +103,16 @@ func TestIndexChangesNoError(t *testing.T) {
 	}
 
 	for range 500 {
-		plain, ascending, loaded := indexed.Snapshot(), rng.IntN(2) == 0, []Request{}
+		plain := indexed.Snapshot()
+		ascending := rng.IntN(2) == 0
+		loaded := []Request{}
 		plain.DropIndex()
 		for i := range 4 {
 			loaded = append(loaded, Request{string(rune('a' + rng.IntN(2))), fmt.Sprint("new", i), rng.Int64N(800)})
 		}
 
-		got, want := fmt.Sprint(indexed.SharedValue(ascending, slices.Values(loaded))), fmt.Sprint(plain.SharedValue(ascending, slices.Values(loaded)))
+		got := fmt.Sprint(indexed.SharedValue(ascending, slices.Values(loaded)))
+		want := fmt.Sprint(plain.SharedValue(ascending, slices.Values(loaded)))
 		if got != want || !indexed.HasIndex() {
 			t.Fatalf("%v: got %s with the index, and %s without", loaded, got, want)
 		}

@@ -90,7 +90,8 @@ func TestReserveIsForgottenBelowTheLimit(t *testing.T) {
 	s := &store{owned: map[engine.OID]int64{1: 200_000}, total: 200_000}
 	s.fill(2)
 	first := s.fill(1)
-	s.total, s.owned[2] = s.owned[1], 0
+	s.total = s.owned[1]
+	s.owned[2] = 0
 	s.fill(3)
 
 	if second := s.fill(1); second < first*3/4 {
@@ -122,7 +123,9 @@ func TestSmallObjectWorksBesideMediumRoles(t *testing.T) {
 	medium := [2]Use{{Owned: int64(l) / 10}, {Owned: int64(l) / 10}}
 	for i := range 100_000 {
 		if u := &medium[i%2]; excess+100 <= l.ForRole(*u, 100) {
-			excess, u.Owned, u.Taken = excess+100, u.Owned+100, u.Taken+100
+			excess += 100
+			u.Owned += 100
+			u.Taken += 100
 		}
 	}
 

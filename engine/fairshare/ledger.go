@@ -16,7 +16,8 @@ type Use struct {
 
 // Describe returns text for the detail of an error, about a role that cannot add growth bytes.
 func (l Limit) Describe(c *engine.Catalog, role engine.OID, u Use, growth int64) string {
-	who, rank := "Objects without an owner use", ""
+	who := "Objects without an owner use"
+	rank := ""
 	if r, ok := c.RoleByOID(role); ok {
 		who = fmt.Sprintf("The objects of role \"%s\" use", r.Name)
 		if u.Largest {
@@ -47,12 +48,14 @@ func (g *Ledger) Record(l Limit, total int64, owned map[engine.OID]int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	taken, excess := map[engine.OID]int64{}, max(0, total-int64(l))
+	taken := map[engine.OID]int64{}
+	excess := max(0, total-int64(l))
 	var sum, largest int64
 	for role, bytes := range owned {
 		largest = max(largest, bytes)
 		if n := g.taken[role] + bytes - g.owned[role]; n > 0 && g.owned != nil {
-			taken[role], sum = n, sum+n
+			taken[role] = n
+			sum += n
 		}
 	}
 
@@ -62,7 +65,10 @@ func (g *Ledger) Record(l Limit, total int64, owned map[engine.OID]int64) {
 		}
 	}
 
-	g.owned, g.taken, g.total, g.largest = owned, taken, total, largest
+	g.owned = owned
+	g.taken = taken
+	g.total = total
+	g.largest = largest
 }
 
 // Outdated reports whether the total has changed so much that the roles must be measured again. A measurement is slow,

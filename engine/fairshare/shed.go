@@ -17,7 +17,8 @@ type Entry struct {
 // be listed oldest first. It selects all entries of dropped objects, and then the oldest entries of the roles that use
 // the most, until a sixteenth of the limit is free. The cost of a call is thus spread over many new entries.
 func Shed(entries []Entry, limit int64) (drop []int) {
-	target, owned := limit-limit/16, map[engine.OID]int64{}
+	target := limit - limit/16
+	owned := map[engine.OID]int64{}
 	var total int64
 	for _, e := range entries {
 		if e.Owner != engine.InvalidOID {

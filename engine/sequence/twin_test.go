@@ -12,12 +12,17 @@ import (
 // twinNext is a slow reference implementation of Next. It follows PostgreSQL's loop one value at a time, and uses
 // math/big so that it cannot overflow.
 func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
-	inc, lo, hi := big.NewInt(p.Increment), big.NewInt(p.Min), big.NewInt(p.Max)
+	inc := big.NewInt(p.Increment)
+	lo := big.NewInt(p.Min)
+	hi := big.NewInt(p.Max)
 	next := big.NewInt(s.LastValue)
-	fetch, log, taken := p.Cache, s.LogCount, int64(0)
+	fetch := p.Cache
+	log := s.LogCount
+	taken := int64(0)
 	first, last := big.NewInt(0), new(big.Int).Set(next)
 	if !s.IsCalled {
-		taken, first = 1, new(big.Int).Set(next)
+		taken = 1
+		first = new(big.Int).Set(next)
 		fetch--
 	}
 
@@ -71,7 +76,9 @@ func twinNext(p Params, s State, logVals int64, force bool) (Fetch, bool) {
 
 // twinReserve is a reference implementation of Reserve that advances one value at a time.
 func twinReserve(p Params, s State, n uint64) (Block, bool) {
-	inc, lo, hi := big.NewInt(p.Increment), big.NewInt(p.Min), big.NewInt(p.Max)
+	inc := big.NewInt(p.Increment)
+	lo := big.NewInt(p.Min)
+	hi := big.NewInt(p.Max)
 	v := big.NewInt(s.LastValue)
 	if s.IsCalled {
 		v.Add(v, inc)
@@ -171,14 +178,16 @@ func TestNextAgainstTwin(t *testing.T) {
 // fetches when the sequence is far from its limit.
 func TestRepeatMatchesNext(t *testing.T) {
 	r := rand.New(rand.NewSource(6))
-	repeated, records := 0, 0
+	repeated := 0
+	records := 0
 	for i := range 200_000 {
 		p, s := randomParams(r)
 		if r.Intn(2) == 0 {
 			p.Cache = 1 + r.Int63n(3)
 		}
 
-		n, logVals := uint64(r.Intn(100)), []uint64{LogVals, 0, 5}[r.Intn(3)]
+		n := uint64(r.Intn(100))
+		logVals := []uint64{LogVals, 0, 5}[r.Intn(3)]
 		block, state, fetches := Repeat(p, s, logVals, n)
 		repeated += int(fetches)
 		at := s

@@ -98,7 +98,8 @@ func (e *Encoding) DecodePrefix(dst, text []byte) ([]byte, int, error) {
 	t := e.tables()
 	for i := 0; i < len(text); {
 		if c := text[i]; c < utf8.RuneSelf && c != 0 {
-			dst, i = append(dst, c), i+1
+			dst = append(dst, c)
+			i++
 			continue
 		}
 
@@ -112,7 +113,8 @@ func (e *Encoding) DecodePrefix(dst, text []byte) ([]byte, int, error) {
 			return dst, i, untranslatable(e, UTF8, text[i:i+n])
 		}
 
-		dst, i = utf8.AppendRune(dst, r), i+n
+		dst = utf8.AppendRune(dst, r)
+		i += n
 	}
 
 	return dst, len(text), nil
@@ -134,7 +136,8 @@ func (e *Encoding) Encode(dst, text []byte) ([]byte, error) {
 	t := e.tables()
 	for len(text) > 0 {
 		if c := text[0]; c < utf8.RuneSelf {
-			dst, text = append(dst, c), text[1:]
+			dst = append(dst, c)
+			text = text[1:]
 			continue
 		}
 

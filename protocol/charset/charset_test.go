@@ -39,7 +39,8 @@ func TestEveryCharacter(t *testing.T) {
 	for line := range strings.Lines(string(recorded)) {
 		name, want, _ := strings.Cut(strings.TrimSpace(line), " ")
 		e := Find(name)
-		own, have := e.tables(), &tables{toRune: map[uint32]rune{}, fromRune: map[rune]uint32{}}
+		own := e.tables()
+		have := &tables{toRune: map[uint32]rune{}, fromRune: map[rune]uint32{}}
 		for _, code := range e.candidates() {
 			if r, ok := own.decode(e, bytesOf(code)); ok {
 				have.toRune[code] = r

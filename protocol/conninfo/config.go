@@ -47,7 +47,9 @@ func (p *Params) driverValues(h Host) values {
 	}
 
 	// pgconn only decides whether to use TLS. configureTLS verifies the server.
-	mode, cert, key := v["sslmode"], v["sslcert"], v["sslkey"]
+	mode := v["sslmode"]
+	cert := v["sslcert"]
+	key := v["sslkey"]
 	switch {
 	case h.IsSocket():
 		mode = "disable"

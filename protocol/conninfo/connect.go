@@ -47,7 +47,8 @@ func (p *Params) connectToFirst(ctx context.Context, hosts []Host, adjust func(*
 
 		// A server's own message says more than a later host that is down.
 		if !errors.As(failure, new(*pgconn.PgError)) {
-			failed, failure = h, err
+			failed = h
+			failure = err
 		}
 	}
 

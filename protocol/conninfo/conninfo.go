@@ -124,7 +124,9 @@ func osUser() user.User {
 
 // hostsOf combines the lists in host, hostaddr and port.
 func hostsOf(v values) ([]Host, error) {
-	names, addresses, ports := strings.Split(v["host"], ","), strings.Split(v["hostaddr"], ","), strings.Split(v["port"], ",")
+	names := strings.Split(v["host"], ",")
+	addresses := strings.Split(v["hostaddr"], ",")
+	ports := strings.Split(v["port"], ",")
 	switch {
 	case v["hostaddr"] == "":
 		addresses = make([]string, len(names))
@@ -166,7 +168,8 @@ func (p *Params) validate() error {
 	// The hosts differ only in whether they use TLS.
 	h := p.Hosts[max(slices.IndexFunc(p.Hosts, func(h Host) bool { return !h.IsSocket() }), 0)]
 	for _, key := range slices.Sorted(maps.Keys(p.values)) {
-		value, choices := p.values[key], keywords[key].choices
+		value := p.values[key]
+		choices := keywords[key].choices
 		wasAccepted := p.dialect == asReleased && (key != "sslmode" || value == "" || h.IsSocket())
 		if choices != "" && !slices.Contains(strings.Fields(choices), value) && !wasAccepted {
 			return fmt.Errorf("%s is invalid; expected one of: %s", key, strings.ReplaceAll(choices, " ", ", "))
@@ -215,7 +218,8 @@ func (p *Params) DiffersFromPsql() string {
 		keys = append(keys, "host, hostaddr or port")
 	}
 
-	ours, theirs := p.effective(), psql.effective()
+	ours := p.effective()
+	theirs := psql.effective()
 	for _, key := range slices.Sorted(maps.Keys(keywords)) {
 		if ours[key] != theirs[key] {
 			keys = append(keys, key)

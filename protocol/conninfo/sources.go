@@ -152,7 +152,8 @@ func (d dialect) readService(name, path string) (service values, err error) {
 	for i, line := range strings.Split(string(text), "\n") {
 		line = strings.TrimSpace(line)
 		key, value, isPair := strings.Cut(line, "=")
-		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
+		key = strings.TrimSpace(key)
+		value = strings.TrimSpace(value)
 
 		switch {
 		case strings.HasPrefix(line, "[") && service != nil && d != asReleased:

@@ -69,7 +69,8 @@ func splitURL(credentials, place, query string) (values, error) {
 		if m == nil {
 			return nil, errSyntax
 		}
-		hosts, ports = append(hosts, m[1]+m[2]), append(ports, m[3])
+		hosts = append(hosts, m[1]+m[2])
+		ports = append(ports, m[3])
 	}
 
 	v := values{}
@@ -110,7 +111,8 @@ func (v values) setEncoded(key, value string) error {
 	}
 
 	if key == "ssl" && value == "true" { // JDBC's spelling.
-		key, value = "sslmode", "require"
+		key = "sslmode"
+		value = "require"
 	}
 
 	v.set(key, value)

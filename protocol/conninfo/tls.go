@@ -24,7 +24,8 @@ var tlsVersions = map[string]uint16{
 
 // verifies reports whether the server needs a certificate from a trusted CA.
 func (p *Params) verifies() bool {
-	mode, roots := p.values["sslmode"], p.values["sslrootcert"]
+	mode := p.values["sslmode"]
+	roots := p.values["sslrootcert"]
 	required := mode == "require" || (p.values["sslnegotiation"] == "direct" && (mode == "" || mode == "prefer"))
 	return strings.HasPrefix(mode, "verify-") || roots == "system" || (roots != "" && required)
 }
@@ -56,7 +57,9 @@ func (p *Params) configureTLS(config *pgconn.Config, h Host) error {
 			continue
 		}
 
-		c.MinVersion, c.MaxVersion, c.VerifyConnection = lowest, highest, verify
+		c.MinVersion = lowest
+		c.MaxVersion = highest
+		c.VerifyConnection = verify
 		if p.values["sslsni"] != "0" && !IsSocket(h.name) {
 			c.ServerName = h.name // Package tls does not send an IP address.
 		}
@@ -73,7 +76,8 @@ type verifier struct {
 }
 
 func (p *Params) newVerifier(h Host) (*verifier, error) {
-	v, roots := &verifier{}, p.values["sslrootcert"]
+	v := &verifier{}
+	roots := p.values["sslrootcert"]
 	if p.values["sslmode"] == "verify-full" || roots == "system" {
 		v.name = h.name
 	}

@@ -85,7 +85,8 @@ func MayBePassword(text, key string) bool {
 	if !plainKey.MatchString(key) || Misplaced(text) || (SplitURL(text) == nil && strings.Contains(text, "@")) {
 		return true
 	}
-	password, at := passwordKey.FindStringIndex(text), strings.LastIndex(text, key)
+	password := passwordKey.FindStringIndex(text)
+	at := strings.LastIndex(text, key)
 	return password != nil && (at < 0 || at+len(key) > password[0])
 }
 
@@ -120,7 +121,9 @@ func Show(text string, c *pgconn.Config) Shown {
 		for _, f := range c.Fallbacks {
 			s.secrets.add(strconv.Itoa(int(f.Port)))
 		}
-		s.Database, s.Host, s.Port = Hidden, Hidden, Hidden
+		s.Database = Hidden
+		s.Host = Hidden
+		s.Port = Hidden
 	}
 
 	for key, value := range c.RuntimeParams {

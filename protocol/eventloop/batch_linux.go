@@ -14,7 +14,8 @@ const batchMax = 64 << 10
 // If SendAndDisown returns false, it has done nothing, and the caller must continue to serve the connection. If it
 // returns true, part of b may remain unsent. The serve callback must therefore call Unsent before its next write.
 func (c *Conn) SendAndDisown(b []byte, serve func()) bool {
-	p, generation := c.poller, c.generation
+	p := c.poller
+	generation := c.generation
 	// The code below modifies the poller's fields, so no other goroutine may take over the poller in the meantime.
 	// The watchdog takes a poller over only while p.generation is odd, so make it even temporarily.
 	if p == nil || !c.consumed() || !p.generation.CompareAndSwap(generation, generation+1) {
@@ -27,7 +28,8 @@ func (c *Conn) SendAndDisown(b []byte, serve func()) bool {
 	// events. Batching a single response gains nothing.
 	taken := (p.next < len(p.round) || at > 0) && at+len(b) <= batchMax
 	if taken {
-		c.serve, c.poller = serve, nil
+		c.serve = serve
+		c.poller = nil
 		c.batched = true
 		p.output = append(p.output, b...)
 		p.responses = append(p.responses, message{conn: c, bytes: p.output[at:]})
@@ -57,7 +59,8 @@ func (p *poller) send() {
 	}
 
 	for _, r := range p.responses {
-		c, rest := r.conn, r.bytes[r.done:]
+		c := r.conn
+		rest := r.bytes[r.done:]
 		if !together {
 			rest, _ = c.Send(rest)
 		}
@@ -73,5 +76,6 @@ func (p *poller) send() {
 	}
 
 	clear(p.responses)
-	p.responses, p.output = p.responses[:0], p.output[:0]
+	p.responses = p.responses[:0]
+	p.output = p.output[:0]
 }

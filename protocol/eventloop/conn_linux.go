@@ -195,7 +195,8 @@ func (c *Conn) consumed() bool { return c.drained && c.received == nil }
 // Suspend is like Disown, but succeeds even if there is unread input. It is for an owner that is waiting for Resume.
 func (c *Conn) Suspend(serve func()) bool {
 	p := c.poller
-	c.serve, c.poller = serve, nil
+	c.serve = serve
+	c.poller = nil
 	if c.waiter.Load() != nil {
 		c.waiter.Store(nil)
 	}
@@ -363,7 +364,8 @@ func (c *Conn) await(until *deadline, ready func() bool) error {
 	// goroutine.
 	for !ready() {
 		c.mu.Lock()
-		closed, end := c.closed, *until
+		closed := c.closed
+		end := *until
 		c.mu.Unlock()
 
 		if closed {
@@ -460,7 +462,8 @@ func (c *Conn) Release() {
 	defer c.mu.Unlock()
 
 	if !c.released {
-		c.closed, c.released = true, true
+		c.closed = true
+		c.released = true
 		c.bounded.Store(true)
 		conns.remove(c)
 		_ = unix.Close(c.fd)

@@ -22,7 +22,8 @@ func TestListener(t *testing.T) {
 
 	l := Listen(plain).(*listener)
 	const early = 3 * acceptBurst
-	accepted, ended := make(chan net.Conn, early+1), make(chan error)
+	accepted := make(chan net.Conn, early+1)
+	ended := make(chan error)
 	clients := map[string]bool{}
 
 	dial := func() {

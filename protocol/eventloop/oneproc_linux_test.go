@@ -13,7 +13,8 @@ var startOneProc = sync.OnceFunc(oneproc.Start)
 
 // The event loop must serve connections on one P, and return to all Ps for as long as a handed-off owner runs.
 func TestOneProc(t *testing.T) {
-	blocked, release := make(chan struct{}), make(chan struct{})
+	blocked := make(chan struct{})
+	release := make(chan struct{})
 	work := func(c *Conn, b byte) {
 		switch b {
 		case 's': // This turn is too long, so the poller goes through the network poller although input may be ready.

@@ -28,7 +28,8 @@ func withInput(t *testing.T, input []byte) (client net.Conn, c *Conn) {
 	client, c = pair(t)
 	t.Cleanup(c.Release)
 
-	c.batched, c.drained = true, false
+	c.batched = true
+	c.drained = false
 
 	_, err := client.Write(input)
 	must.OK(t, err)
@@ -69,7 +70,8 @@ func TestReadAhead(t *testing.T) {
 			input[j] = byte(i + j%251)
 		}
 		client, c := withInput(t, input)
-		clients, inputs = append(clients, client), append(inputs, input)
+		clients = append(clients, client)
+		inputs = append(inputs, input)
 		p.round = append(p.round, c)
 	}
 

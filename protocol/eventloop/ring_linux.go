@@ -111,7 +111,10 @@ func (r *ring) works() bool {
 	if err != nil {
 		return false
 	}
-	defer func() { _, _ = unix.Close(pair[0]), unix.Close(pair[1]) }()
+	defer func() {
+		_ = unix.Close(pair[0])
+		_ = unix.Close(pair[1])
+	}()
 
 	one := []message{{conn: &Conn{fd: pair[0]}, bytes: probe}}
 	r.transfer(opSend, one)

@@ -48,7 +48,8 @@ func TestRing(t *testing.T) {
 
 	const closed, full, refusedRound = 0, 1, 7
 	_ = conns[closed].Close()
-	fd, refusals := r.fd, 0
+	fd := r.fd
+	refusals := 0
 	for round := 0; round < 2*eventsMax || refusals < 3; round++ {
 		answers := make([]message, 2+round%(eventsMax-1))
 		for i := range answers {

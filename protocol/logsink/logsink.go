@@ -191,7 +191,8 @@ func (s *Sink) queueReport() {
 
 	s.queue = append(s.queue, &batch{text: line.Bytes(), reports: s.unreported, done: make(chan struct{})})
 	s.size += line.Len()
-	s.unreported, s.reportedAt = 0, time.Now()
+	s.unreported = 0
+	s.reportedAt = time.Now()
 }
 
 // Dropped returns the number of lines that were dropped, or that the output failed to write.

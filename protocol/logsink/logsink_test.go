@@ -185,7 +185,8 @@ func TestBurstLosesNothing(t *testing.T) {
 			return nil
 		})
 
-		logger, text := s.Logger(Text, nil), strings.Repeat("x", 256<<10)
+		logger := s.Logger(Text, nil)
+		text := strings.Repeat("x", 256<<10)
 		var sessions sync.WaitGroup
 		for range 4 {
 			sessions.Go(func() {

@@ -110,7 +110,8 @@ func Peer(ctx context.Context, conn net.Conn) (User, error) {
 		return 0, ErrUnknown
 	}
 
-	here, there := addrPort(conn.LocalAddr()), addrPort(conn.RemoteAddr())
+	here := addrPort(conn.LocalAddr())
+	there := addrPort(conn.RemoteAddr())
 	if !there.Addr().IsLoopback() {
 		return 0, ErrRemote
 	}

@@ -35,7 +35,10 @@ func pair(t *testing.T, listen, dial string, as func(func())) (accepted, dialled
 	if accepted, err = l.Accept(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = accepted.Close(), dialled.Close() })
+	t.Cleanup(func() {
+		_ = accepted.Close()
+		_ = dialled.Close()
+	})
 
 	// macOS always lists a process's own sockets, so a miss there is a fault of the lookup.
 	if _, err := loopback.Peer(soon(t), accepted); errors.Is(err, loopback.ErrHidden) && runtime.GOOS != "darwin" {

@@ -33,7 +33,8 @@ var errList = errors.New("the kernel's connection list has an unrecognized forma
 func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err error) {
 	found := false // the last address record matched the connection
 	for first := true; len(list) >= 8; first = false {
-		size, kind := binary.NativeEndian.Uint32(list), binary.NativeEndian.Uint32(list[4:])
+		size := binary.NativeEndian.Uint32(list)
+		kind := binary.NativeEndian.Uint32(list[4:])
 		padded := (uint64(size) + 7) &^ 7
 		if size < 8 || padded > uint64(len(list)) {
 			return 0, false, errList
@@ -51,7 +52,9 @@ func findInList(list []byte, end, other netip.AddrPort) (u User, known bool, err
 			if known && owner != u {
 				return 0, false, errors.New("the kernel lists two different users as the owner of the connection")
 			}
-			u, known, found = owner, true, false
+			u = owner
+			known = true
+			found = false
 		}
 	}
 

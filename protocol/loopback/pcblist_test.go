@@ -41,8 +41,10 @@ func listed(own, other netip.AddrPort, u User) []byte {
 }
 
 func TestFindInList(t *testing.T) {
-	server, four := netip.MustParseAddrPort("127.0.0.1:5533"), netip.MustParseAddrPort("127.0.0.1:50000")
-	server6, six := netip.MustParseAddrPort("[::1]:5533"), netip.MustParseAddrPort("[::1]:50000")
+	server := netip.MustParseAddrPort("127.0.0.1:5533")
+	four := netip.MustParseAddrPort("127.0.0.1:50000")
+	server6 := netip.MustParseAddrPort("[::1]:5533")
+	six := netip.MustParseAddrPort("[::1]:50000")
 	other := netip.MustParseAddrPort("127.0.0.1:50001")
 	edge := record(24, recordAddresses, nil) // the header; its second word is a connection count
 

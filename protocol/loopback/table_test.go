@@ -48,7 +48,8 @@ func TestIPv4ByIPv6(t *testing.T) {
 		t.Errorf("user %d, %v", u, err)
 	}
 
-	end, other := addrPort(accepted.RemoteAddr()), addrPort(accepted.LocalAddr())
+	end := addrPort(accepted.RemoteAddr())
+	other := addrPort(accepted.LocalAddr())
 	if s, err := lookupProc(end, other); err != nil || s.inode == 0 {
 		t.Errorf("lookupProc = %+v, %v; want a socket with an inode", s, err)
 	}
@@ -82,7 +83,8 @@ func TestTable(t *testing.T) {
 		}
 		defer accepted.Close()
 
-		end, other := addrPort(dialled.LocalAddr()), addrPort(dialled.RemoteAddr())
+		end := addrPort(dialled.LocalAddr())
+		other := addrPort(dialled.RemoteAddr())
 		asked, err := lookupDiag(end, other)
 		if err != nil {
 			testskip.Missing(t, testskip.Sockets, fmt.Errorf("cannot use sock_diag: %w", err))

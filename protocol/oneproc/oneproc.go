@@ -181,14 +181,17 @@ func (g *governor) run() {
 func (g *governor) watch() {
 	defer g.leave()
 
-	at, used := time.Since(g.epoch), g.usedCPU()
+	at := time.Since(g.epoch)
+	used := g.usedCPU()
 	usage := 0.0       // A moving average, in cores.
 	wait := calmChecks // The number of checks until the process may drop to one P.
 	for at-time.Duration(g.frequent.Load()) <= 2*frequentSpan {
 		time.Sleep(checkInterval)
-		now, total := time.Since(g.epoch), g.usedCPU()
+		now := time.Since(g.epoch)
+		total := g.usedCPU()
 		usage += (min(float64(total-used)/float64(now-at), 2) - usage) / 2
-		at, used = now, total
+		at = now
+		used = total
 
 		saturated := g.active.Load() && usage > maxUsage
 		if saturated || usage > maxUsageToEnter || g.holds.Load() > 0 || g.scanSize() > maxScan {

@@ -92,7 +92,8 @@ func (v Verifier) Matches(password string) bool {
 		return false
 	}
 
-	prepared, before := prepare(password), prepareLegacy(password)
+	prepared := prepare(password)
+	before := prepareLegacy(password)
 	fits := subtle.ConstantTimeCompare(derive(prepared, v.Salt, v.Iterations).ServerKey, v.ServerKey) == 1
 	if before != prepared {
 		fits = subtle.ConstantTimeCompare(derive(before, v.Salt, v.Iterations).ServerKey, v.ServerKey) == 1 || fits

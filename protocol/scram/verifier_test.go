@@ -60,7 +60,10 @@ func TestParseVerifierRejects(t *testing.T) {
 }
 
 func TestMock(t *testing.T) {
-	a, again, b, other := Mock([]byte("k"), "a"), Mock([]byte("k"), "a"), Mock([]byte("k"), "b"), Mock([]byte("l"), "a")
+	a := Mock([]byte("k"), "a")
+	again := Mock([]byte("k"), "a")
+	b := Mock([]byte("k"), "b")
+	other := Mock([]byte("l"), "a")
 	if !bytes.Equal(a.Salt, again.Salt) || bytes.Equal(a.Salt, b.Salt) || bytes.Equal(a.Salt, other.Salt) {
 		t.Error("the salt must be stable for one name and secret, and differ for others")
 	}

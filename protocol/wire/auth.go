@@ -14,9 +14,11 @@ import (
 // and SASLResponse share one type byte, so authType (a pgproto3.AuthType constant) says which one to expect. After
 // any error, the caller must close the connection.
 func (c *Conn) ReceivePassword(authType uint32) (pgproto3.FrontendMessage, error) {
-	expected, limit := "password", uint32(maxAuthTokenLen)
+	expected := "password"
+	limit := uint32(maxAuthTokenLen)
 	if authType == pgproto3.AuthTypeSASL || authType == pgproto3.AuthTypeSASLContinue {
-		expected, limit = "SASL", maxSASLMessageLen
+		expected = "SASL"
+		limit = maxSASLMessageLen
 	}
 	if err := c.in.fill(5); err != nil {
 		return nil, err

@@ -50,7 +50,8 @@ func (w waking) Read(b []byte) (int, error) {
 // With TLS, Next reads before it disowns the connection. That read must not lose a Wake.
 func TestWakeDuringTheLastRead(t *testing.T) {
 	_, c := socketPair(t, "tcp")
-	c.tls, c.in.src = new(TLS), waking{c.in.src, c}
+	c.tls = new(TLS)
+	c.in.src = waking{c.in.src, c}
 	if !c.Next(func() {}) {
 		t.Error("the connection waits although it was woken")
 	}

@@ -75,7 +75,8 @@ func (c *Conn) SetOwner(o Owner) { c.out.owner = o }
 // New returns a Conn that takes ownership of an accepted connection.
 func New(conn net.Conn, cfg Config) *Conn {
 	cfg = cfg.withDefaults()
-	loop, timeout := eventloop.Adopt(conn), cfg.WriteTimeout
+	loop := eventloop.Adopt(conn)
+	timeout := cfg.WriteTimeout
 	if loop != nil {
 		conn, timeout = loop, 0 // the event loop detects dead clients without a write deadline; see SetKeepAlive
 	}

@@ -64,7 +64,8 @@ func (c *Conn) decodeRare(typ byte, body []byte) (pgproto3.FrontendMessage, *sql
 		return &pgproto3.CopyDone{}, nil
 	case 'f':
 		text, _, _ := bytes.Cut(body, []byte{0})
-		fail, cur := &pgproto3.CopyFail{}, cursor{encoding: c.encoding}
+		fail := &pgproto3.CopyFail{}
+		cur := cursor{encoding: c.encoding}
 		cur.text(text, &fail.Message)
 		return fail, cur.err
 	}

@@ -124,7 +124,9 @@ func (in *input) tryRead() error {
 		return err
 	}
 
-	in.buf, in.lent, in.from = *lent, lent, pool
+	in.buf = *lent
+	in.lent = lent
+	in.from = pool
 	in.arrived(n)
 	in.failed = err
 	return nil
@@ -132,7 +134,9 @@ func (in *input) tryRead() error {
 
 // dropBuffer releases the buffer, which must be empty.
 func (in *input) dropBuffer() {
-	in.r, in.w, in.buf = 0, 0, nil
+	in.r = 0
+	in.w = 0
+	in.buf = nil
 	in.returnToPool()
 }
 
@@ -148,7 +152,8 @@ func (in *input) pool() *sync.Pool {
 // makeRoom ensures that buf has at least one free byte. n is the size of the message being read.
 func (in *input) makeRoom(n int) {
 	if in.r == in.w {
-		in.r, in.w = 0, 0
+		in.r = 0
+		in.w = 0
 		if len(in.buf) > largeBuffer || in.shortReads > maxShortReads {
 			in.use(in.small, nil, nil)
 		}
@@ -183,7 +188,8 @@ func (in *input) use(buf []byte, lent *[]byte, from *sync.Pool) {
 	in.r = 0
 	in.buf = buf
 	in.returnToPool()
-	in.lent, in.from = lent, from
+	in.lent = lent
+	in.from = from
 	in.shortReads = 0
 	in.filledUp = false
 }

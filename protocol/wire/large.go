@@ -59,7 +59,8 @@ func (o *output) stream(data []byte) {
 
 	for len(data) > 0 && o.err == nil {
 		n := min(len(data), max(0, flushThreshold-len(o.buf)))
-		o.buf, data = append(o.ensureBuffer(), data[:n]...), data[n:]
+		o.buf = append(o.ensureBuffer(), data[:n]...)
+		data = data[n:]
 		o.afterAppend()
 	}
 }

@@ -89,10 +89,14 @@ func (c *Conn) sendAndDisown(serve func()) bool {
 		c.seal()
 	}
 
-	buf, lent, from := o.buf, o.lent, o.from
+	buf := o.buf
+	lent := o.lent
+	from := o.from
 
 	// Clear these fields now. If SendAndDisown succeeds, another goroutine may start using c immediately.
-	o.buf, o.lent, o.due = nil, nil, false
+	o.buf = nil
+	o.lent = nil
+	o.due = false
 	taken := o.err == nil && !c.Ready() && !c.woken.Load() && c.loop.SendAndDisown(buf, serve)
 	if !taken {
 		c.sendRaw(buf)

@@ -62,7 +62,9 @@ func (o *output) use(pool *sync.Pool) {
 	lent := pool.Get().(*[]byte)
 	buf := append((*lent)[:0], o.buf...)
 	o.returnToPool()
-	o.buf, o.lent, o.from = buf, lent, pool
+	o.buf = buf
+	o.lent = lent
+	o.from = pool
 }
 
 // returnToPool returns the buffer to its pool.
@@ -70,7 +72,8 @@ func (o *output) returnToPool() {
 	if o.lent != nil {
 		o.from.Put(o.lent)
 	}
-	o.buf, o.lent = nil, nil
+	o.buf = nil
+	o.lent = nil
 }
 
 func (o *output) flush() error {
@@ -157,7 +160,8 @@ func (c *Conn) Send(msg pgproto3.BackendMessage) {
 	buf, err := msg.Encode(c.out.ensureBuffer())
 	if err != nil {
 		if d, ok := msg.(*pgproto3.ParameterDescription); ok {
-			buf, err = appendParameterDescription(c.out.ensureBuffer(), d.ParameterOIDs), nil
+			buf = appendParameterDescription(c.out.ensureBuffer(), d.ParameterOIDs)
+			err = nil
 		}
 	}
 

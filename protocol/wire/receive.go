@@ -165,7 +165,8 @@ func unexpectedEOF(err error) error {
 //
 //go:noinline
 func (c *Conn) dropLargeMessage() {
-	c.messages, c.message = nil, nil
+	c.messages = nil
+	c.message = nil
 	c.oversize = false
 	if c.out.owner != nil {
 		_ = c.out.owner.ReserveInput(0) // releasing cannot fail

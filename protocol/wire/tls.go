@@ -44,7 +44,8 @@ func (c *Conn) tlsConfig() *tls.Config {
 //   - acquire is called after the client has started the handshake, but before the expensive cryptography. It may
 //     block. The function that it returns is called when the handshake ends.
 func (c *Conn) BeforeTLS(requested func(), acquire func() (done func(), err error)) {
-	c.beforeTLS.requested, c.beforeTLS.acquire = requested, acquire
+	c.beforeTLS.requested = requested
+	c.beforeTLS.acquire = acquire
 }
 
 // acceptTLS accepts an SSLRequest and performs the TLS handshake.
@@ -104,7 +105,9 @@ func (c *Conn) startTLS(config *tls.Config, conn *transport) error {
 	}
 
 	c.in.release()
-	c.in, c.out.dst, c.out.loop = newInput(encrypted, c.loop), encrypted, nil
+	c.in = newInput(encrypted, c.loop)
+	c.out.dst = encrypted
+	c.out.loop = nil
 	c.tls = &TLS{ConnectionState: encrypted.ConnectionState(), transport: conn}
 	if len(config.Certificates) > 0 {
 		c.tls.Certificate = config.Certificates[0].Leaf
@@ -127,13 +130,16 @@ func (c *Conn) sendCloseNotify() {
 // TLS read or write. Reads matter because they can make crypto/tls write a record, such as an alert. seal therefore
 // polls for input itself, while any such record is still appended to the same buffer.
 func (c *Conn) seal() {
-	o, t := &c.out, c.tls.transport
+	o := &c.out
+	t := c.tls.transport
 	lent := o.from.Get().(*[]byte)
 	t.kept = (*lent)[:0]
 	_, o.err = o.dst.Write(o.buf)
 	c.pollInput()
 	o.returnToPool()
-	o.buf, o.lent, t.kept = t.kept, lent, nil
+	o.buf = t.kept
+	o.lent = lent
+	t.kept = nil
 }
 
 // transport is the connection beneath the TLS layer.

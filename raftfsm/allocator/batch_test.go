@@ -24,8 +24,14 @@ func TestBatchEqualsSingles(t *testing.T) {
 	tried := 0
 	for _, cache := range []int64{1, 7, 40} {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
-		change := func(p *sequence.Params) { p.Cache, p.Max, p.Min, p.Cycle = cache, 1000, 3, true }
-		one, many := l.create("one", change), l.create("many", change)
+		change := func(p *sequence.Params) {
+			p.Cache = cache
+			p.Max = 1000
+			p.Min = 3
+			p.Cycle = true
+		}
+		one := l.create("one", change)
+		many := l.create("many", change)
 		for round := range 30 {
 			owners := make([]uint64, 1+round%9)
 			for i := range owners {
@@ -191,7 +197,8 @@ func TestBatchCanceled(t *testing.T) {
 func BenchmarkNextBatch64(b *testing.B) {
 	l := newFakeLog(b, 1<<20, func() time.Duration { return 200 * time.Microsecond })
 	s := l.create("s", nil)
-	owners, out := make([]uint64, 64), make([]Fetch, 64)
+	owners := make([]uint64, 64)
+	out := make([]Fetch, 64)
 	b.ReportAllocs()
 
 	for b.Loop() {

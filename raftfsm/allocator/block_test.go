@@ -17,9 +17,15 @@ func TestBlockEqualsSingles(t *testing.T) {
 			t.Run(fmt.Sprint(cache, most), func(t *testing.T) {
 				r := rand.New(rand.NewPCG(uint64(cache), uint64(most)))
 				l := newFakeLog(t, DefaultPrelogMax, nil)
-				change := func(p *sequence.Params) { p.Cache, p.Max, p.Min, p.Cycle = cache, most, 3, true }
+				change := func(p *sequence.Params) {
+					p.Cache = cache
+					p.Max = most
+					p.Min = 3
+					p.Cycle = true
+				}
 
-				one, many := l.create("one", change), l.create("many", change)
+				one := l.create("one", change)
+				many := l.create("many", change)
 				longest := uint64(0)
 				for range 300 {
 					n := 1 + r.Uint64N(100)

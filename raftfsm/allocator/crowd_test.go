@@ -99,9 +99,12 @@ func randomWaits(t *testing.T, seed int64) (circles int) {
 	a := startedForLocks()
 	defer a.Stop()
 
-	l, random := &a.locks, rand.New(rand.NewSource(seed))
+	l := &a.locks
+	random := rand.New(rand.NewSource(seed))
 	for range 60 {
-		owner, k, exclusive := uint64(1+random.Intn(8)), tag(uint64(random.Intn(5))), random.Intn(2) == 0
+		owner := uint64(1 + random.Intn(8))
+		k := tag(uint64(random.Intn(5)))
+		exclusive := random.Intn(2) == 0
 		if l.waits[owner] != nil {
 			continue
 		}

@@ -47,7 +47,8 @@ func TestExpectedCallsShareAnEntry(t *testing.T) {
 
 func TestUnusedExpectationIsReleased(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
-	s, unused := l.create("s", nil), sequence.State{LastValue: 1}
+	s := l.create("s", nil)
+	unused := sequence.State{LastValue: 1}
 	s.Expect()
 	awaitCondition(t, "the values are reserved", func() bool { return l.entries.Load() > 0 })
 
@@ -72,7 +73,8 @@ func TestExpectReservesNothingRisky(t *testing.T) {
 		"very large cache": {DefaultPrelogMax, func(p *sequence.Params) { p.Cache = DefaultPrelogMax + 1 }},
 	} {
 		l := newFakeLog(t, x.prelog, nil)
-		s, other := l.create("s", x.change), l.create("other", nil)
+		s := l.create("s", x.change)
+		other := l.create("other", nil)
 		s.Expect()
 		value(t, other, 1)
 		if at := l.position(s.id).State; at.IsCalled {

@@ -51,7 +51,8 @@ func newFakeLog(t testing.TB, prelog uint64, delay func() time.Duration) *fakeLo
 func (l *fakeLog) lead(prelog uint64) {
 	start := time.Now()
 	l.term++
-	l.proposals, l.done = make(chan *proposal, 1000), make(chan struct{})
+	l.proposals = make(chan *proposal, 1000)
+	l.done = make(chan struct{})
 	l.a = New(Config{Source: l, Propose: l.propose, PrelogMax: prelog, Wall: l.wall,
 		Now: func() time.Duration { return time.Since(start) }})
 	l.a.Start(l.term)

@@ -162,7 +162,8 @@ func TestSlowCommandDelaysNoOtherSequence(t *testing.T) {
 func TestCommitFreezesOnlyWhatItMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
-		s, neighbor := l.create("s", nil), l.create("neighbor", nil)
+		s := l.create("s", nil)
+		neighbor := l.create("neighbor", nil)
 		grant := commitOf(s, &engine.PutSequence{Sequence: *s.def, Expect: s.def.Version})
 
 		for i, c := range []engine.Command{grant, alterOf(neighbor)} {
@@ -217,7 +218,8 @@ func TestFreezeWaitsForChangesInFlight(t *testing.T) {
 func TestOverlappingFreezesStarveNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 0, oneMillisecond)
-		s, second := l.create("s", nil), l.create("second", nil)
+		s := l.create("s", nil)
+		second := l.create("second", nil)
 
 		var stop atomic.Bool
 		defer stop.Store(true)
@@ -251,7 +253,8 @@ func TestUnknownOutcomeDiscardsReservedValues(t *testing.T) {
 		value(t, s, 1)
 		reserved := l.position(s.id).State.LastValue
 
-		failFirst, failSecond := l.hold(alterOf(s)), l.hold(alterOf(s))
+		failFirst := l.hold(alterOf(s))
+		failSecond := l.hold(alterOf(s))
 		failSecond(sqlstate.UnknownOutcome(nil))
 		failFirst(ErrNotServing)
 
@@ -264,7 +267,8 @@ func TestUnknownOutcomeDiscardsReservedValues(t *testing.T) {
 func TestCanceledFreezeLeavesNothingFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, func() time.Duration { return time.Second })
-		busy, idle := l.create("busy", nil), l.create("idle", nil)
+		busy := l.create("busy", nil)
+		idle := l.create("idle", nil)
 		go requests["next"](t.Context(), l, busy)
 		synctest.Wait()
 

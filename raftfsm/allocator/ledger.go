@@ -39,7 +39,10 @@ func boundaryOf(s sequence.State) boundary { return boundary{value: s.LastValue,
 // received returns the boundary up to which clients may have received values.
 func (l *ledger) received() boundary { return boundary{value: l.last, after: l.called} }
 
-func (l *ledger) setReceived(b boundary) { l.last, l.called = b.value, b.after }
+func (l *ledger) setReceived(b boundary) {
+	l.last = b.value
+	l.called = b.after
+}
 
 // startOf returns the boundary after the value that precedes b, or the one before b if no bigint precedes it.
 func startOf(b sequence.Block) boundary {

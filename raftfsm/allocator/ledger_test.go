@@ -31,7 +31,9 @@ func upTo100(t *testing.T) (*fakeLog, *Sequence) {
 func moveBack(s *Sequence) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.state.LastValue, s.ranges[0].First, s.left = 99, 100, s.left+1
+	s.state.LastValue = 99
+	s.ranges[0].First = 100
+	s.left++
 }
 
 func loseReservation(l *fakeLog, s *Sequence) {
@@ -128,7 +130,8 @@ func TestOtherBreachesStopTheNode(t *testing.T) {
 			timed := *s.def
 			timed.Options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues}}
 			s.define(&timed)
-			s.replicated.LastValue, s.ranges[0].Last = 1000, math.MaxInt64
+			s.replicated.LastValue = 1000
+			s.ranges[0].Last = math.MaxInt64
 			s.mu.Unlock()
 			value(t, s, 1)
 		})
@@ -178,7 +181,11 @@ func TestLegalHistories(t *testing.T) {
 			for _, cycle := range []bool{false, true} {
 				l := newFakeLog(t, DefaultPrelogMax, nil)
 				s := l.create("s", func(p *sequence.Params) {
-					p.Increment, p.Min, p.Max, p.Cycle, p.Start = increment, bounds[0], bounds[1], cycle, bounds[0]
+					p.Increment = increment
+					p.Min = bounds[0]
+					p.Max = bounds[1]
+					p.Cycle = cycle
+					p.Start = bounds[0]
 					if increment < 0 {
 						p.Start = p.Max
 					}

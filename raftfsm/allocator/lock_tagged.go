@@ -175,7 +175,8 @@ func (l *locks) acquireTag(a *Allocator, owner uint64, tag engine.LockTag, r Tag
 		return nil, l.reclaims.grace, nil
 	}
 
-	mode, now := engine.ShareOrExclusive(r.Exclusive), a.now()
+	mode := engine.ShareOrExclusive(r.Exclusive)
+	now := a.now()
 	if r.Again && !l.holds(owner, tag, mode) && !l.reclaims.allow(tag, mode, now) {
 		return nil, nil, nil
 	}
@@ -193,7 +194,8 @@ func (l *locks) acquire(w *tagWaiter, tag engine.LockTag, r TagRequest) (*tagWai
 		l.tagged[tag] = k
 	}
 
-	w.lock, w.again = k, r.Again
+	w.lock = k
+	w.again = r.Again
 	_, holds := k.holders[w.owner]
 	switch {
 	case k.compatible(w) && (holds || r.Again || !blockedByQueue(w, k.queue)):
@@ -321,7 +323,8 @@ func (l *locks) grantWaiters(k *taggedLock) {
 		}
 
 		copy(k.queue[1:], k.queue[:i])
-		k.queue[0], k.queue = nil, k.queue[1:]
+		k.queue[0] = nil
+		k.queue = k.queue[1:]
 		if l.waits[w.owner] == wait(w) {
 			delete(l.waits, w.owner)
 		}

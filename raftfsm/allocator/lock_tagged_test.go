@@ -137,7 +137,8 @@ func TestTaggedLocksDeadlock(t *testing.T) {
 			ended(t, lockAsync(ctx, a, o, o, true), "own lock")
 		}
 
-		one, two := lockAsync(ctx, a, 1, 2, true), lockAsync(ctx, a, 2, 3, false)
+		one := lockAsync(ctx, a, 1, 2, true)
+		two := lockAsync(ctx, a, 2, 3, false)
 		waits(t, one, "1 for 2")
 		waits(t, two, "2 for 3")
 		err := ended(t, lockAsync(ctx, a, 3, 1, true), "3 for 1")

@@ -48,7 +48,8 @@ func (p *Pace) Step(now, span time.Duration, limit uint64) uint64 {
 		p.batch = max(sequence.LogVals, min(p.batch, limit))
 	}
 
-	p.at, p.used = now, 0
+	p.at = now
+	p.used = 0
 	return p.batch
 }
 

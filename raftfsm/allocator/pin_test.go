@@ -94,7 +94,8 @@ func TestPinChecksSequenceLock(t *testing.T) {
 
 func TestPinDelaysUnlock(t *testing.T) {
 	l := newFakeLog(t, 0, nil)
-	s, unlocked := l.create("s", nil), l.create("unlocked", nil)
+	s := l.create("s", nil)
+	unlocked := l.create("unlocked", nil)
 	granted := holdSequence(t, s, 1)
 
 	pin := func(want error, list ...LockedSequence) func(uint64) {

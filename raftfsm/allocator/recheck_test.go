@@ -12,7 +12,8 @@ import (
 func TestLockNeedsRecheck(t *testing.T) {
 	l := newFakeLog(t, DefaultPrelogMax, nil)
 	cacheTen := func(p *sequence.Params) { p.Cache = 10 }
-	s, other := l.create("s", cacheTen), l.create("other", cacheTen)
+	s := l.create("s", cacheTen)
+	other := l.create("other", cacheTen)
 
 	want := func(when string, s *Sequence, wantNeeded bool, wantIndex uint64) {
 		t.Helper()

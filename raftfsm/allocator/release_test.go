@@ -32,7 +32,8 @@ func TestIdleSequencesRelease(t *testing.T) {
 			}
 		}
 
-		a, b := l.create("a", nil), l.create("b", func(p *sequence.Params) {
+		a := l.create("a", nil)
+		b := l.create("b", func(p *sequence.Params) {
 			p.Increment = -3
 			p.Min, p.Max, p.Start = -1<<40, -1, -1
 		})

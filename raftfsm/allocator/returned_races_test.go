@@ -41,7 +41,8 @@ func TestReturnDoesNotMoveALockedSequence(t *testing.T) {
 // TestNewEpochForgetsReturnedBlocks checks a block that was waiting for a later one when setval declared its values used.
 func TestNewEpochForgetsReturnedBlocks(t *testing.T) {
 	_, s, ahead := cachedBlocks(t)
-	waiting, _ := ahead(), ahead()
+	waiting := ahead()
+	_ = ahead()
 	s.Return(waiting)
 
 	if _, err := s.SetVal(bounded(t), 1, sequence.State{LastValue: waiting.Block.Last, IsCalled: true}); err != nil {

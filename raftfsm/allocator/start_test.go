@@ -29,7 +29,8 @@ func (c neverBlocks) Done() <-chan struct{} {
 func TestStartBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, 0, oneMillisecond)
-		s, woken := l.create("s", nil), make(chan struct{}, 10)
+		s := l.create("s", nil)
+		woken := make(chan struct{}, 10)
 		start := func(ctx context.Context) *Pending {
 			_, _, p, err := s.StartBlock(ctx, 1, 1, func() { woken <- struct{}{} })
 			if p == nil {
@@ -39,7 +40,8 @@ func TestStartBlock(t *testing.T) {
 		}
 
 		ctx, cancel := context.WithCancel(t.Context())
-		withdrawn, served := start(ctx), start(t.Context())
+		withdrawn := start(ctx)
+		served := start(t.Context())
 		cancel()
 		_, _, err := withdrawn.Wait(ctx)
 		wantCode(t, err, sqlstate.QueryCanceled, "")

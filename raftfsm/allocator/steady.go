@@ -26,7 +26,8 @@ func (a activity) steady() bool { return a.slots >= steadySlots }
 // note records a use at the given time.
 func (a *activity) note(now time.Duration) {
 	if slot := uint8(now / activitySlot); a.slots == 0 || slot != a.latest {
-		a.slots, a.latest = a.slots+1, slot
+		a.slots++
+		a.latest = slot
 	}
 }
 

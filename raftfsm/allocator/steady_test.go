@@ -36,7 +36,8 @@ func TestSteadyUseNeverWaits(t *testing.T) {
 	for _, rate := range []float64{0.1, 1, 10, 50, 150, 1000} {
 		synctest.Test(t, func(t *testing.T) {
 			l := slowLog(t)
-			s, calls := l.create("s", nil), time.Duration(float64(time.Second)/rate)
+			s := l.create("s", nil)
+			calls := time.Duration(float64(time.Second) / rate)
 			for range 34 {
 				time.Sleep(calls)
 				value(t, s, 1)

@@ -28,7 +28,8 @@ func (l *fakeLog) branch(oid engine.OID, name string) error {
 func TestBranchIsExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newFakeLog(t, DefaultPrelogMax, nil)
-		s, untouched := l.create("s", nil), l.create("u", nil)
+		s := l.create("s", nil)
+		untouched := l.create("u", nil)
 		for range 5 {
 			value(t, s, 1)
 		}

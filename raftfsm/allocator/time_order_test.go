@@ -90,7 +90,8 @@ func onTime(t *testing.T, allocate func() int64) int64 {
 func TestEveryKindOfRequestFollowsTheClock(t *testing.T) {
 	for _, latency := range []time.Duration{time.Millisecond, 3 * reservedTime} {
 		withTimeOrder(t, latency, func(t *testing.T, l *fakeLog, s *Sequence, _ *fakeWall) {
-			last, count := int64(0), int64(0)
+			last := int64(0)
+			count := int64(0)
 			took := func(b sequence.Block, _ uint64, err error) int64 {
 				if err != nil || b.First <= last {
 					t.Fatalf("after %d: %v, %v", last, b, err)
@@ -280,7 +281,8 @@ func TestConcurrentRangesStayNearTheClock(t *testing.T) {
 // Once a sequence is far ahead, limited ranges still work, but many small ones must not move it faster than the clock.
 func TestRangesOfASequenceThatIsAheadFollowTheClock(t *testing.T) {
 	withTimeOrder(t, time.Millisecond, func(t *testing.T, _ *fakeLog, s *Sequence, _ *fakeWall) {
-		hour, tenth := uint64(3_600_000)<<testLayout.Shift, uint64(100)<<testLayout.Shift
+		hour := uint64(3_600_000) << testLayout.Shift
+		tenth := uint64(100) << testLayout.Shift
 		if _, _, err := s.NextRange(bounded(t), 1, hour, false); err != nil {
 			t.Fatal(err)
 		}

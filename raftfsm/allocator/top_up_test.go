@@ -12,7 +12,8 @@ import (
 func offlineSequence(l *fakeLog, seconds uint32, maximum int64) *Sequence {
 	s := l.create("s", func(p *sequence.Params) { p.Max = maximum })
 	r := l.alter(s, nil, func(def *engine.Sequence) {
-		def.Order, def.Options = engine.OrderNode, &engine.LabelOptions{Offline: seconds}
+		def.Order = engine.OrderNode
+		def.Options = &engine.LabelOptions{Offline: seconds}
 	})
 	if r.Err != nil {
 		l.t.Fatal(r.Err)

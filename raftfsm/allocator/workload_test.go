@@ -117,7 +117,8 @@ func (a *auditor) greatest() (int64, bool) {
 // TestWorkload runs random allocations, setvals, alterations, locks and cancellations, with crashes and clean
 // shutdowns between the rounds.
 func TestWorkload(t *testing.T) {
-	rounds, sessions := testskip.Count(t, 4, 12), 8
+	rounds := testskip.Count(t, 4, 12)
+	sessions := 8
 	for _, prelog := range []uint64{0, 10, 32, DefaultPrelogMax} {
 		t.Run(fmt.Sprint(prelog), func(t *testing.T) {
 			t.Parallel()
@@ -127,7 +128,10 @@ func TestWorkload(t *testing.T) {
 			l := newFakeLog(t, prelog, func() time.Duration { return time.Duration(delays.IntN(300)) * time.Microsecond })
 			var audits []*auditor
 			for i, cache := range []int64{1, 1, 10, 1000} {
-				s := l.create(fmt.Sprint("s", i), func(p *sequence.Params) { p.Cache, p.Increment = cache, int64(1+2*i) })
+				s := l.create(fmt.Sprint("s", i), func(p *sequence.Params) {
+					p.Cache = cache
+					p.Increment = int64(1 + 2*i)
+				})
 				if i%2 == 1 {
 					l.alter(s, nil, func(def *engine.Sequence) { def.Order = engine.OrderNode })
 				}
@@ -272,8 +276,11 @@ func alter(ctx context.Context, random *rand.Rand, l *fakeLog, a *auditor, owner
 	put := &engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}
 	if random.IntN(2) == 0 {
 		to := pos.State
-		to.LastValue, to.IsCalled = to.LastValue+def.Params.Increment, true
-		put.Move, put.From, put.Position = engine.MoveOn, pos.State, &to
+		to.LastValue += def.Params.Increment
+		to.IsCalled = true
+		put.Move = engine.MoveOn
+		put.From = pos.State
+		put.Position = &to
 	}
 
 	lost := random.IntN(2) == 0

@@ -51,7 +51,8 @@ func (l *scriptedLog) entry(index uint64, into *raft.Log) error {
 // A node can apply its successor's entries before it notices that it no longer leads.
 func TestDeposedLeaderCausesNoFence(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		l, began := &scriptedLog{fsm: raftfsm.New("c")}, time.Now()
+		l := &scriptedLog{fsm: raftfsm.New("c")}
+		began := time.Now()
 		now := func() time.Duration { return time.Since(began) }
 		a := archive.New(archive.Config{
 			Options: archive.Options{Store: memstore.New("here")}, Cluster: "c", FSM: l.fsm, Logger: slog.New(slog.DiscardHandler), Now: now, Wall: time.Now,

@@ -83,7 +83,8 @@ func rowsOf(f *memstore.Faulty) int { return len(f.Store.(*memstore.Store).Rows(
 // wantWrites checks which host receives the heartbeats.
 func (x pair) wantWrites(to, other *memstore.Faulty) {
 	x.t.Helper()
-	before, idle := rowsOf(to), rowsOf(other)
+	before := rowsOf(to)
+	idle := rowsOf(other)
 	time.Sleep(3 * time.Second)
 	if rowsOf(to) == before || rowsOf(other) != idle {
 		x.t.Fatalf("the records do not go to %s alone: %+v", to.Target(), x.ArchiveStatus())
@@ -418,7 +419,8 @@ func TestRestoreAfterEventNeedsHold(t *testing.T) {
 		withServer(t, func(t *testing.T, s *server) {
 			s.store.Promote()
 			s.start().populate().wantKeys(1, 1)
-			r, stated := s.lose(), s.replacement()
+			r := s.lose()
+			stated := s.replacement()
 			stated.config.Archive.Store = s.store.Become(event).Copy("here")
 			newServer(t, s.store).refuses(reason)
 

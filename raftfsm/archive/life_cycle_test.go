@@ -52,7 +52,8 @@ func TestCopyIsFenced(t *testing.T) {
 		s.wantKeys(1, 1)
 		ofRunning.refuses("fenced")
 		s.stop()
-		ofStopped, rows := s.clone(), s.store.Rows()
+		ofStopped := s.clone()
+		rows := s.store.Rows()
 		s.start().wantKeys(2, 2)
 		s.stop()
 		ofStopped.refuses("Unless another copy of the cluster is running, " + hold.Restore)
@@ -126,7 +127,8 @@ func TestInterruptedRestore(t *testing.T) {
 func TestDamagedArchiveIsNotRestored(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.start().populate().wantKeys(1, 3)
-		r, rows := s.lose(), s.store.Rows()
+		r := s.lose()
+		rows := s.store.Rows()
 		other := newServer(t, memstore.New("there")).start().populate()
 		other.wantKeys(1, 10)
 
@@ -148,7 +150,8 @@ func TestAttach(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
 		s.config.Archive.Store = nil
 		s.start().populate().stop()
-		before, calls := s.clone(), 0
+		before := s.clone()
+		calls := 0
 		s.config.Archive.Store = s.link
 
 		s.onAppend(func(store func() error) error {

@@ -60,11 +60,15 @@ func (m model) next(from world) (steps []step) {
 func (w *world) setUp(host int, up bool) bool {
 	h := &w.hosts[host]
 	changes := h.up != up
-	h.up, h.restarted = up, true
+	h.up = up
+	h.restarted = true
 
 	for i := range w.processes {
 		if p := &w.processes[i]; int(p.at) == host+1 {
-			p.at, p.tip, p.arrived, p.owed = 0, 0, 0, 0
+			p.at = 0
+			p.tip = 0
+			p.arrived = 0
+			p.owed = 0
 		}
 	}
 
@@ -72,7 +76,8 @@ func (w *world) setUp(host int, up bool) bool {
 }
 
 func (w *world) replicate() bool {
-	primary, standby := &w.hosts[0], &w.hosts[1]
+	primary := &w.hosts[0]
+	standby := &w.hosts[1]
 	standby.tip, standby.restarted = primary.tip, standby.restarted && standby.tip == primary.tip
 	return primary.up && standby.up && standby.timeline == 0
 }
@@ -93,7 +98,8 @@ func (w *world) copyDisk() bool {
 // startCopy omits a copy that was made after the last append, which is a remaining risk.
 func (w *world) startCopy() bool {
 	possible := !w.processes[1].up && w.backup.index != 0 && w.backup.wrote < w.processes[0].wrote
-	w.processes[1], w.backup = modelProcess{modelDisk: w.backup, up: true, outdated: true}, modelDisk{}
+	w.processes[1] = modelProcess{modelDisk: w.backup, up: true, outdated: true}
+	w.backup = modelDisk{}
 	return possible
 }
 
@@ -129,7 +135,8 @@ func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
 	}
 
 	p.log()
-	p.value, p.followed = p.value+1, true
+	p.value++
+	p.followed = true
 	switch {
 	case p.knows:
 		*violation = "the cluster serves, although it knows that it is outdated"
@@ -148,7 +155,8 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 		return false
 	}
 
-	h, all := m.history(p, paused), v
+	h := m.history(p, paused)
+	all := v
 	if m.trustsAnyAppend && v.has(h.current) {
 		h.writing = true
 	}
@@ -168,20 +176,26 @@ func (m model) read(w *world, p *modelProcess, paused bool, violation *string) b
 		if !p.outdated && !w.excused && !likeReplaced {
 			*violation = "a healthy cluster is fenced"
 		}
-		p.phase, p.knows = attachment.Fenced, true
+		p.phase = attachment.Fenced
+		p.knows = true
 	case supersedes:
-		p.phase, p.knows = attachment.Superseded, true
+		p.phase = attachment.Superseded
+		p.knows = true
 	case closable:
 		p.verified = true
 	case usable:
 		w.excused = w.excused || (p.outdated && w.hidesEvidence(p, all, c))
 		if !p.marked {
 			w.marks++
-			p.mark, p.marked = w.marks, true
+			p.mark = w.marks
+			p.marked = true
 			p.log()
 		}
 		s := h.stampFor(c, int64(w.now+1), uint64(p.archived), uint64(p.index))
-		p.at, p.tip, p.arrived, p.owed = int8(c.Server[0]-'a')+1, uint8(c.Number), uint8(s.arrived), uint8(s.owed)
+		p.at = int8(c.Server[0]-'a') + 1
+		p.tip = uint8(c.Number)
+		p.arrived = uint8(s.arrived)
+		p.owed = uint8(s.owed)
 	}
 
 	return true
@@ -214,15 +228,23 @@ func (m model) write(w *world, p *modelProcess, whole bool) bool {
 		r.owed = 0
 	}
 
-	r.mark, r.ends[p.mark] = p.mark, r.index
+	r.mark = p.mark
+	r.ends[p.mark] = r.index
 	if whole {
 		p.log()
-		r.modelLog, r.owed = p.modelLog, 0
-		p.archived, p.covered, p.owed = p.index, p.value+1, 0
+		r.modelLog = p.modelLog
+		r.owed = 0
+		p.archived = p.index
+		p.covered = p.value + 1
+		p.owed = 0
 	}
 
-	host.tip, host.restarted = r, false
-	p.tip, p.verified, p.timeline, p.wrote = w.now, true, host.timeline, w.now
+	host.tip = r
+	host.restarted = false
+	p.tip = w.now
+	p.verified = true
+	p.timeline = host.timeline
+	p.wrote = w.now
 	w.drill = false
 	return true
 }
@@ -261,15 +283,23 @@ func (m model) restore(w *world) bool {
 		return false
 	}
 
-	old, host := &w.processes[0], &w.hosts[c.Server[0]-'a']
+	old := &w.processes[0]
+	host := &w.hosts[c.Server[0]-'a']
 	w.excused = w.excused || old.phase == attachment.Detached // The detach could not close this copy: a remaining risk.
 	moving := old.at != 0 && &w.hosts[old.at-1] != host && w.hosts[old.at-1].timeline > old.timeline
 	w.excused = w.excused || moving // It has already chosen a promoted standby; see hidesEvidence.
-	w.now, w.marks, old.outdated = w.now+2, w.marks+1, true
+	w.now += 2
+	w.marks++
+	old.outdated = true
 	l := host.tip.modelLog
-	l.cluster, l.mark, l.index, l.value = 1, w.marks, l.index+1, l.value+1
-	l.ends[l.mark], l.onHold = l.index, !m.neverDoubts && v.decide(c, false).Hold
-	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
+	l.cluster = 1
+	l.mark = w.marks
+	l.index++
+	l.value++
+	l.ends[l.mark] = l.index
+	l.onHold = !m.neverDoubts && v.decide(c, false).Hold
+	host.tip = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}
+	host.restarted = false
 	w.processes[1] = modelProcess{modelDisk: modelDisk{l, attachment.Attached, l.index, host.timeline, w.now, l.value + 1}, up: true}
 	w.backup = modelDisk{}
 
@@ -279,14 +309,19 @@ func (m model) restore(w *world) bool {
 // rehearse restores the archive on the promoted standby, while the first process uses the primary. The new cluster has no
 // clients, so only its record matters. No other cluster follows it.
 func (w *world) rehearse() bool {
-	first, host := &w.processes[0], &w.hosts[1]
+	first := &w.processes[0]
+	host := &w.hosts[1]
 	if first.at != 1 || first.timeline != 1 || first.phase != attachment.Attached || w.processes[1].up || !host.up || host.timeline == 0 {
 		return false
 	}
 
-	w.now, w.marks, w.drill, w.backup = w.now+2, w.marks+1, true, modelDisk{}
+	w.now += 2
+	w.marks++
+	w.drill = true
+	w.backup = modelDisk{}
 	l := modelLog{cluster: 1, mark: w.marks, index: host.tip.index + 1}
-	host.tip, host.restarted = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}, false
+	host.tip = modelRecord{modelLog: l, written: w.now, timeline: host.timeline, arrived: w.now}
+	host.restarted = false
 	w.processes[1] = modelProcess{up: true, modelDisk: modelDisk{phase: attachment.Fenced}}
 
 	return true

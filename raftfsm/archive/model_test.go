@@ -108,7 +108,8 @@ func (w *world) view() (v view, ok bool) {
 	v.copies = make([]candidate, 0, len(w.hosts))
 	for i, h := range w.hosts {
 		if !h.up {
-			v.silent, v.failure = append(v.silent, name(uint8(i))), ErrConflict
+			v.silent = append(v.silent, name(uint8(i)))
+			v.failure = ErrConflict
 			continue
 		}
 
@@ -121,10 +122,12 @@ func (w *world) view() (v view, ok bool) {
 		}
 
 		if r.closed {
-			c.stage, c.mark = closed, ""
+			c.stage = closed
+			c.mark = ""
 		}
 		if h.timeline == 0 {
-			c.Standby, c.Unwritable = true, ErrConflict
+			c.Standby = true
+			c.Unwritable = ErrConflict
 		}
 
 		v.copies = append(v.copies, c)

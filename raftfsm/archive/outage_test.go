@@ -117,7 +117,9 @@ func TestWorkerIDOfReplacedCluster(t *testing.T) {
 		old.must(err)
 		old.link.Down.Store(true)
 
-		began, renewed, restored := time.Now(), time.Now(), old.replacement().start()
+		began := time.Now()
+		renewed := time.Now()
+		restored := old.replacement().start()
 		for ; time.Since(began) < 2*attachment.Window; time.Sleep(duration / 3) {
 			if _, err := old.worker(engine.WorkerRequest{Do: engine.WorkerRenew, ID: held}); err == nil {
 				renewed = time.Now()
@@ -256,7 +258,8 @@ func (s slowPrune) Prune(ctx context.Context, at archive.Place, first uint64, wi
 // Appends fail if the store is full, which is when pruning matters most.
 func TestPruneAfterFailedAppend(t *testing.T) {
 	withServer(t, func(t *testing.T, s *server) {
-		s.config.Archive.Store, s.config.Archive.SnapshotAfter = slowPrune{s.link}, 5000
+		s.config.Archive.Store = slowPrune{s.link}
+		s.config.Archive.SnapshotAfter = 5000
 
 		// The pause lets each snapshot advance, however the goroutines are scheduled.
 		s.start().populate().onAppend(func(store func() error) error {

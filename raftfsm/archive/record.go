@@ -199,6 +199,7 @@ func (r *reader) bytes() (b []byte) {
 		return nil
 	}
 
-	b, r.rest = r.rest[:n], r.rest[n:]
+	b = r.rest[:n]
+	r.rest = r.rest[n:]
 	return b
 }

@@ -48,7 +48,8 @@ func withServer(t *testing.T, test func(*testing.T, *server)) {
 }
 
 func newServer(t *testing.T, store *memstore.Store) *server {
-	s, began := &server{t: t, store: store, link: &memstore.Faulty{Store: store}}, time.Now()
+	s := &server{t: t, store: store, link: &memstore.Faulty{Store: store}}
+	began := time.Now()
 	s.config = node.Config{DataDir: t.TempDir(), PrelogMax: node.DefaultPrelogMax,
 		Archive: archive.Options{Store: s.link, Margin: new(uint64(margin)), PartBytes: 100}}
 	s.config.Seams.Clock = func() time.Duration { return time.Hour + time.Since(began) }

@@ -10,7 +10,8 @@ import (
 func allGrounds(yield func(grounds) bool) {
 	for phase := attachment.None; phase <= attachment.Superseded; phase++ {
 		for bits := range 1 << 12 {
-			g, reverted := grounds{phase: phase}, false
+			g := grounds{phase: phase}
+			reverted := false
 			for i, field := range []*bool{&g.decided, &g.verified, &g.polled, &reverted, &g.unreadable, &g.foreign, &g.superseded,
 				&g.leads, &g.hasStore, &g.named, &g.followed, &g.unrelated} {
 				*field = bits>>i&1 == 1
@@ -35,7 +36,8 @@ func TestEveryVerdict(t *testing.T) {
 	for g := range allGrounds {
 		v := g.verdict()
 		seen[v] = true
-		attached, serves := g.phase == attachment.Attached, v == permitted
+		attached := g.phase == attachment.Attached
+		serves := v == permitted
 		fit := g.leads && g.phase != attachment.Fenced && g.phase != attachment.Superseded && (!attached || g.hasStore)
 
 		gaveUp := g.phase == attachment.Detached && g.named && g.unreadable && !g.foreign

@@ -24,7 +24,8 @@ func (e *endpoint) Survey(ctx context.Context, patience time.Duration) (archive.
 
 func (e *endpoint) Append(ctx context.Context, at archive.Place, previous archive.Link, row archive.Row) error {
 	e.open.CompareAndSwap(nil, e.server.Load())
-	result, open := make(chan error, 1), e.open.Load()
+	result := make(chan error, 1)
+	open := e.open.Load()
 	go func() { result <- open.Append(ctx, at, previous, row) }()
 
 	select {
@@ -73,7 +74,8 @@ func TestLeaderFollowsTheEndpoint(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withEndpoint(t, c.prepare, func(s *server, e *endpoint) {
-				copied, promoted := s.clone(), s.store.Copy("here").Promote().Become(c.prepare)
+				copied := s.clone()
+				promoted := s.store.Copy("here").Promote().Become(c.prepare)
 				rows := len(promoted.Rows())
 				s.wantKeys(2, 2)
 				c.old(s)
@@ -121,7 +123,8 @@ func TestLeaderReportsThatItCouldNotReconnect(t *testing.T) {
 // The endpoint moves to a server on which a restore has replaced the cluster. The old primary must not keep it going.
 func TestReplacedClusterLeavesTheOldPrimary(t *testing.T) {
 	withEndpoint(t, plainOrigin, func(s *server, e *endpoint) {
-		r, promoted := s.replacement(), s.store.Copy("here").Promote()
+		r := s.replacement()
+		promoted := s.store.Copy("here").Promote()
 		r.config.Archive.Store = promoted
 		r.start()
 		e.move(promoted)

@@ -38,7 +38,10 @@ var someOrigin = attachment.Origin{System: 1 << 62, Timeline: 2, Database: 16384
 // originCluster adds the fields of engine.ChecksFormat.
 func originCluster() *Cluster {
 	c := archiveCluster()
-	c.Format, c.Archive.Origin, c.Archive.Replaced, c.Archive.Doubted = engine.ChecksFormat, someOrigin, "lost", true
+	c.Format = engine.ChecksFormat
+	c.Archive.Origin = someOrigin
+	c.Archive.Replaced = "lost"
+	c.Archive.Doubted = true
 	c.Archive.Redefinitions = engine.Redefinitions{Unlisted: 4, List: []engine.Redefinition{{Index: 6, Subjects: []engine.Subject{
 		{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"}, {Database: 5, Class: engine.ClassRelation, OID: 20020}}}}}
 	return c
@@ -55,8 +58,11 @@ func TestSnapshotKeepsArchive(t *testing.T) {
 
 // A node adds the DDL of a large commit late, when another may already have dropped it as archived.
 func TestSnapshotOmitsArchivedRedefinitions(t *testing.T) {
-	early, late := originCluster(), originCluster()
-	early.Archive.Archived, late.Archive.Archived, early.Archive.Redefinitions.List = 6, 6, nil
+	early := originCluster()
+	late := originCluster()
+	early.Archive.Archived = 6
+	late.Archive.Archived = 6
+	early.Archive.Redefinitions.List = nil
 	if !bytes.Equal(write(t, Header{}, engine.NewStore(), early), write(t, Header{}, engine.NewStore(), late)) {
 		t.Error("the snapshots differ")
 	}

@@ -83,7 +83,8 @@ func (c *coder) decoded() bool { return c.decoding && c.number == 0 && c.err == 
 // fail stops decoding with err, unless err is nil or decoding has already failed.
 func (c *coder) fail(err error) {
 	if err != nil && c.err == nil {
-		c.err, c.number = err, 0
+		c.err = err
+		c.number = 0
 	}
 }
 
@@ -100,7 +101,9 @@ func (c *coder) advance() {
 
 	// Most fields have a one-byte tag, followed by a varint or a one-byte length.
 	if len(b) > 1 && b[0] < 0x80 && b[0] >= 1<<3 {
-		c.number, c.typ, c.value = protowire.Number(b[0]>>3), protowire.Type(b[0]&7), uint64(b[1])
+		c.number = protowire.Number(b[0] >> 3)
+		c.typ = protowire.Type(b[0] & 7)
+		c.value = uint64(b[1])
 		size := 0 // of the rest of the field
 		switch {
 		case c.typ == protowire.VarintType && b[1] < 0x80:
@@ -203,7 +206,8 @@ func (c *coder) takeMessage(fields func()) {
 		return
 	}
 
-	n, end := c.number, c.end
+	n := c.number
+	end := c.end
 	c.pos, c.end = c.pos-int(c.value), c.pos
 	c.advance()
 	c.all(fields)
@@ -463,7 +467,8 @@ func packed[T uint32 | int64](c *coder, n protowire.Number, v *[]T) {
 				return
 			}
 
-			*v, b = append(*v, T(x)), b[size:]
+			*v = append(*v, T(x))
+			b = b[size:]
 		}
 	} else if !c.decoding && len(*v) > 0 {
 		c.putMessage(n, func() {

@@ -32,11 +32,14 @@ func Fit(c *engine.Commit, format uint64) *engine.Commit {
 
 		fit := *put
 		if format < engine.ChunksFormat {
-			fit.Move, fit.From, fit.ResetLogCount = engine.MoveSeen, sequence.State{}, false
+			fit.Move = engine.MoveSeen
+			fit.From = sequence.State{}
+			fit.ResetLogCount = false
 		} else {
 			fit.ExpectSerial = 0
 			if put.Move == engine.MoveNone {
-				fit.Position, fit.From = nil, sequence.State{}
+				fit.Position = nil
+				fit.From = sequence.State{}
 			}
 		}
 

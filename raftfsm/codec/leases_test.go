@@ -31,7 +31,8 @@ func (w *world) changeLease(rng *rand.Rand, database engine.OID) {
 // and after a restart from a snapshot.
 func TestLeasesCountInEveryCopy(t *testing.T) {
 	var sizer engine.CatalogSizer
-	w, rng := newWorld(t), rand.New(rand.NewPCG(1, 2))
+	w := newWorld(t)
+	rng := rand.New(rand.NewPCG(1, 2))
 	initial := sizer.Measure(w.store.Catalog())
 	own := []engine.OID{engine.PostgresDatabase}
 

@@ -103,7 +103,9 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 	case 6:
 		a := &engine.DefaultACL{OID: w.next(), Role: engine.BootstrapSuperuser, Kind: 'S', ACL: acl.ACL{}}
 		if old, there := d.DefaultACL(a.Role, 0, a.Kind); there {
-			a.OID, a.Version, a.ACL = old.OID, old.Version, append(slices.Clone(old.ACL), acl.Item{Granted: acl.Usage})
+			a.OID = old.OID
+			a.Version = old.Version
+			a.ACL = append(slices.Clone(old.ACL), acl.Item{Granted: acl.Usage})
 		}
 		err = tx.Put(a)
 	case 7:

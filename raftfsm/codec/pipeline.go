@@ -42,7 +42,9 @@ var errRestoreFailed = errors.New("a snapshot record could not be restored")
 // pipeline.end returns. No other code may use it during that time.
 func (f *pipeline) put(to *engine.Restore, x decoded) error {
 	if f.full == nil {
-		f.full, f.empty, f.done = make(chan []decoded, pipelineBatches), make(chan []decoded, pipelineBatches), make(chan error, 1)
+		f.full = make(chan []decoded, pipelineBatches)
+		f.empty = make(chan []decoded, pipelineBatches)
+		f.done = make(chan error, 1)
 		for range pipelineBatches {
 			f.empty <- make([]decoded, 0, pipelineBatch)
 		}

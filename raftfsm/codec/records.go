@@ -37,7 +37,9 @@ func (l *loader) read(in io.Reader) error {
 		return err
 	}
 
-	l.bare, l.parts, l.keys.allowed = r.format < engine.CatalogFormat, r.format >= engine.ChunksFormat, r.format >= engine.KindsFormat
+	l.bare = r.format < engine.CatalogFormat
+	l.parts = r.format >= engine.ChunksFormat
+	l.keys.allowed = r.format >= engine.KindsFormat
 
 	for count := uint64(0); ; count++ {
 		l.pipeline.record = count

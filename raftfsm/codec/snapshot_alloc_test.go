@@ -49,7 +49,8 @@ func TestSnapshotAllocatesNothingPerSequence(t *testing.T) {
 		})
 	}
 
-	few, many := cost(10), cost(2000)
+	few := cost(10)
+	many := cost(2000)
 	if many > few+100 {
 		t.Errorf("%v allocations with 10 sequences, %v with 2,000", few, many)
 	}

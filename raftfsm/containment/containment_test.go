@@ -139,7 +139,9 @@ func (f *fake) restart(id string) {
 // store appends entries, and lets Raft handle them.
 func (f *fake) store(entries ...*raft.Log) {
 	for _, l := range entries {
-		f.log[l.Index], f.last, f.handled = l, l.Index, EntryID{l.Index, l.Term}
+		f.log[l.Index] = l
+		f.last = l.Index
+		f.handled = EntryID{l.Index, l.Term}
 		if l.Type == raft.LogConfiguration {
 			f.used = raft.DecodeConfiguration(l.Data).Servers
 		}
@@ -160,7 +162,8 @@ func (f *fake) apply(indexes ...uint64) {
 func (f *fake) compact(at EntryID) {
 	f.snapshot = raft.SnapshotMeta{ID: "s", Index: at.Index, Term: at.Term, Configuration: raft.Configuration{Servers: f.used}, ConfigurationIndex: 1}
 	clear(f.log)
-	f.last, f.handled = 0, EntryID{}
+	f.last = 0
+	f.handled = EntryID{}
 	h, store, cluster := f.fsm.State()
 	in, out := io.Pipe()
 	go func() { _ = out.CloseWithError(codec.WriteSnapshot(out, h, store, cluster)) }()
@@ -268,7 +271,8 @@ func TestConfirm(t *testing.T) {
 		{"the leader is wrong", "ABC", "A", outvoted, nil},
 		{"the leader has skipped its last command", "ABC", "", outvoted, func(n []*fake) {
 			a := newFake(t, "A", sampleLog(t, "ABC", engine.ChecksFormat), 1, 2, 3)
-			a.peers, n[0] = n[0].peers, a
+			a.peers = n[0].peers
+			n[0] = a
 		}},
 		{"a voter is wrong and one is down", "ABC", "B", undecided, func(n []*fake) { delete(n[0].peers, "C") }},
 		{"both of two agree", "AB", "", confirmed, nil},
@@ -304,7 +308,8 @@ func TestConfirm(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 8*election)
 			defer cancel()
 
-			got, err := undecided, nodes[0].Confirm(ctx, barrier)
+			got := undecided
+			err := nodes[0].Confirm(ctx, barrier)
 			if err == nil {
 				got = confirmed
 			} else if errors.As(err, new(Outvoted)) {
@@ -459,7 +464,8 @@ func TestSnapshotPermit(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			nodes := newCluster(t, "ABC", x.wrong)
-			a, began := nodes[0], time.Now()
+			a := nodes[0]
+			began := time.Now()
 			a.commitTerm = x.commitTerm
 			delete(a.peers, "C")
 

@@ -115,7 +115,9 @@ func (c *Checker) Marked(index uint64, state State) {
 		return
 	}
 
-	c.index, c.pending, c.sum = index, state, ""
+	c.index = index
+	c.pending = state
+	c.sum = ""
 	c.rested = time.Now().Add(Interval) // The end of the computation sets the real time.
 	select {
 	case c.marked <- struct{}{}:
@@ -161,7 +163,8 @@ func (c *Checker) run(ctx context.Context) {
 // compute replaces the pending state with its digest.
 func (c *Checker) compute(ctx context.Context) {
 	c.mu.Lock()
-	index, state := c.index, c.pending
+	index := c.index
+	state := c.pending
 	c.pending = nil
 	c.mu.Unlock()
 
@@ -179,7 +182,9 @@ func (c *Checker) compute(ctx context.Context) {
 	defer c.mu.Unlock()
 
 	if now := time.Now(); c.index == index {
-		c.sum, c.compared, c.next = sum, nil, now.Add(Interval)
+		c.sum = sum
+		c.compared = nil
+		c.next = now.Add(Interval)
 		c.rested = now.Add(2*pollInterval + restFactor*now.Sub(began)) // The other members need time to fetch the digest.
 	}
 }

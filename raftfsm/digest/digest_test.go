@@ -126,9 +126,18 @@ func (x *fakeCluster) step(t *testing.T, change func(), d time.Duration, markers
 func TestScheduleAndDifferenceOutlastLeaders(t *testing.T) {
 	withCluster(t, "111", func(t *testing.T, x *fakeCluster) {
 		x.step(t, func() {}, time.Minute, 1, "")
-		x.step(t, func() { x.leader, x.nodes["C"].data = "B", "other" }, Interval/2, 1, "")
-		x.step(t, func() { x.leader, x.nodes["A"].full = "C", true }, Interval/2, 2, "BC")
-		x.step(t, func() { x.nodes["C"].data, x.nodes["A"].full = "", false }, Interval, 3, "ABC")
+		x.step(t, func() {
+			x.leader = "B"
+			x.nodes["C"].data = "other"
+		}, Interval/2, 1, "")
+		x.step(t, func() {
+			x.leader = "C"
+			x.nodes["A"].full = true
+		}, Interval/2, 2, "BC")
+		x.step(t, func() {
+			x.nodes["C"].data = ""
+			x.nodes["A"].full = false
+		}, Interval, 3, "ABC")
 	})
 }
 
@@ -145,7 +154,10 @@ func TestAbsentMember(t *testing.T) {
 		c := x.nodes["C"]
 		x.step(t, func() { c.down = true }, time.Minute, 1, "")
 		x.step(t, func() { c.down = false }, time.Minute, 2, "") // The first marker was history for C.
-		x.step(t, func() { c.lagging, c.data = true, "other" }, Interval, 3, "")
+		x.step(t, func() {
+			c.lagging = true
+			c.data = "other"
+		}, Interval, 3, "")
 		x.step(t, func() { c.lagging, c.applied = false, 4 }, time.Minute, 4, "ABC") // A snapshot has skipped the marker.
 	})
 }

@@ -19,7 +19,8 @@ func TestWaitingFollowerRequestsAnnouncement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
-		leader, follower := c.nodes[0], c.nodes[1]
+		leader := c.nodes[0]
+		follower := c.nodes[1]
 		b := follower.backend
 		leader.create(t, "first", nil)
 		time.Sleep(time.Second)

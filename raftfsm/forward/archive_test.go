@@ -49,14 +49,16 @@ var errArchive = sqlstate.New(sqlstate.IOError, "the archive is unavailable")
 
 func TestFollowerRemembersWhatIsArchived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, asked := newCluster(t, 2, nil), 0
+		c := newCluster(t, 2, nil)
+		asked := 0
 		c.intercept(kindArchived, func(_ int, send func() ([]byte, error)) ([]byte, error) {
 			asked++
 			return send()
 		})
 
 		c.lead(0)
-		leader, follower := c.nodes[0], c.nodes[1]
+		leader := c.nodes[0]
+		follower := c.nodes[1]
 		await := func(index uint64, want error, requests int) {
 			t.Helper()
 			if err := follower.backend.AwaitArchived(t.Context(), index); !errors.Is(err, want) || asked != requests {
@@ -98,7 +100,8 @@ func TestLeaderWaitsForTheRequestedIndex(t *testing.T) {
 func TestCommitProvesNothingAboutLaterEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
-		leader, follower := c.nodes[0], c.nodes[1]
+		leader := c.nodes[0]
+		follower := c.nodes[1]
 		var later uint64
 
 		c.intercept(kindCommit, func(_ int, send func() ([]byte, error)) ([]byte, error) {
@@ -180,7 +183,8 @@ func put(t *testing.T, b *Backend, o engine.Object) error {
 func everyChange(t *testing.T, members []*realNode, id engine.SequenceID) map[string]error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	ctx, errs := t.Context(), map[string]error{}
+	ctx := t.Context()
+	errs := map[string]error{}
 	for i, m := range members {
 		b := m.backend
 		for name, change := range map[string]func() (any, error){
@@ -223,10 +227,13 @@ func TestArchiveOutage(t *testing.T) {
 }
 
 func outage(t *testing.T, store *cutStore) {
-	members, ctx := realCluster(t, 2, store), t.Context()
-	leader, follower := members[0], &fakeNode{backend: members[1].backend}
+	members := realCluster(t, 2, store)
+	ctx := t.Context()
+	leader := members[0]
+	follower := &fakeNode{backend: members[1].backend}
 	until(t, "the archive", func() bool { return attached(members[1].node) })
-	changed, audited := follower.create(t, "changed", nil), follower.create(t, "audited", nil)
+	changed := follower.create(t, "changed", nil)
+	audited := follower.create(t, "audited", nil)
 	changed.setOffline(t, 3)
 
 	err := errors.Join(put(t, leader.backend, logtest.KeysExtension()), put(t, leader.backend, engine.AuditLabel(audited.id.Sequence)))
@@ -235,7 +242,8 @@ func outage(t *testing.T, store *cutStore) {
 	}
 
 	store.cut.Store(true)
-	epoch, first := leader.node.Sequence(changed.id).Epoch(), make(chan map[string]error, 1)
+	epoch := leader.node.Sequence(changed.id).Epoch()
+	first := make(chan map[string]error, 1)
 	go func() { first <- everyChange(t, members, changed.id) }()
 
 	if store.hangs { // Otherwise the setval may not be proposed.

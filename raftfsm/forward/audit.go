@@ -72,7 +72,8 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 	// The new record must start after the last report to the leader. Otherwise it could overlap in time with an
 	// already reported record of the same session. Queries would then discard the new record as a duplicate.
 	now := max(time.Now().UnixMilli(), k.drainedAt+1)
-	r.From, r.Until = now, now
+	r.From = now
+	r.Until = now
 	if k.records == nil {
 		k.records = map[engine.SequenceID][]engine.AllocationRecord{}
 	}
@@ -90,7 +91,8 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 			list = append(list, engine.AllocationRecord{Block: r.Block, Fate: engine.Unrecorded, From: now})
 			last = &list[len(list)-1]
 		}
-		last.Block.Last, last.Until = r.Block.Last, now
+		last.Block.Last = r.Block.Last
+		last.Until = now
 		b.storeRecords(id, list)
 		return
 	}
@@ -108,7 +110,9 @@ func (b *Backend) addRecord(id engine.SequenceID, r engine.AllocationRecord) {
 func (b *Backend) drainAudit() (all []usage.Taken) {
 	b.audit.mu.Lock()
 	taken := b.audit.records
-	b.audit.records, b.audit.count, b.audit.drainedAt = nil, 0, time.Now().UnixMilli()
+	b.audit.records = nil
+	b.audit.count = 0
+	b.audit.drainedAt = time.Now().UnixMilli()
 	b.audit.mu.Unlock()
 
 	for id, runs := range taken {
@@ -186,7 +190,8 @@ func (b *Backend) commitRecords(list []usage.Taken) error {
 		return allocator.ErrNotServing // The catalog may be too stale to show which sequences are audited.
 	}
 
-	catalog, runs := b.node.Catalog(), map[engine.SequenceID][]engine.AllocationRecord{}
+	catalog := b.node.Catalog()
+	runs := map[engine.SequenceID][]engine.AllocationRecord{}
 	if k := &b.audit; time.Since(k.swept) > auditSweepInterval {
 		k.swept = time.Now()
 		for _, p := range catalog.AuditPages() {

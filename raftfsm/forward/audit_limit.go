@@ -114,9 +114,11 @@ func (b *Backend) storeRecords(id engine.SequenceID, list []engine.AllocationRec
 	}
 
 	c := b.node.Catalog()
-	ids, entries := make([]engine.SequenceID, 0, len(k.records)), make([]fairshare.Entry, 0, len(k.records))
+	ids := make([]engine.SequenceID, 0, len(k.records))
+	entries := make([]fairshare.Entry, 0, len(k.records))
 	for id, list := range k.records { // The records are at most a few seconds old, so their order does not matter.
-		ids, entries = append(ids, id), append(entries, fairshare.Entry{Owner: c.SequenceOwner(id), Size: int64(len(list))})
+		ids = append(ids, id)
+		entries = append(entries, fairshare.Entry{Owner: c.SequenceOwner(id), Size: int64(len(list))})
 	}
 
 	for _, i := range fairshare.Shed(entries, maxBufferedRecords) {

@@ -21,7 +21,8 @@ func (n storeNode) Catalog() *engine.Catalog { return n.store.Catalog() }
 // auditedStore returns a store with n sequences of the superuser after quietSequence, which has another owner. Each has
 // one audit page, and the pages are dated in the order of the OIDs.
 func auditedStore(t *testing.T, n engine.OID) *engine.Store {
-	s, c := engine.NewStore(), &engine.Commit{Database: engine.PostgresDatabase}
+	s := engine.NewStore()
+	c := &engine.Commit{Database: engine.PostgresDatabase}
 	for oid, owner := quietSequence, engine.PgReadAllStats; oid <= quietSequence+n; oid, owner = oid+1, engine.BootstrapSuperuser {
 		page := engine.AppendRecords(oid, nil, []engine.AllocationRecord{{From: int64(oid), Until: int64(oid)}})[0]
 		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
@@ -76,7 +77,8 @@ func TestBufferOfAllSequencesIsBounded(t *testing.T) {
 		}
 	}
 
-	quiet, all := 0, 0
+	quiet := 0
+	all := 0
 	for _, x := range b.drainAudit() {
 		all += len(x.Records)
 		if x.ID.Sequence == quietSequence {

@@ -61,7 +61,8 @@ func (c *fakeCluster) wire(t testing.TB) {
 		}
 		t.Cleanup(func() { _ = tr.Close() })
 		n.server.Register(tr)
-		addrs[i], transports[i] = tr.Addr(), tr
+		addrs[i] = tr.Addr()
+		transports[i] = tr
 	}
 
 	c.connect = func(from *fakeNode, addr string) Client {

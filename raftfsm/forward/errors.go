@@ -9,7 +9,8 @@ import (
 // errNoLeader returns the error for a request that could not reach a leader. It includes the reason for the outage,
 // if this node knows it.
 func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
-	h, message := b.node.Health(), "could not reach the cluster leader"
+	h := b.node.Health()
+	message := "could not reach the cluster leader"
 	hint := "Try again in a moment. The cluster can elect a leader only if a quorum (a majority of its voting nodes) is running and connected."
 	switch h.Reason {
 	case peer.ReasonDiskFull, peer.ReasonNoLeader:
@@ -19,23 +20,30 @@ func (b *Backend) errNoLeader(cause error) *sqlstate.Error {
 			return sqlstate.New(sqlstate.DiskFull, "could not write to the Raft log of a quorum: No space left on device").
 				WithDetail("%s.", h.Detail).WithHint(peer.FullDisksHint)
 		case nodeIsFull:
-			message, hint = "the disk of this node is full", "Free some space on the file system of the data directory."
+			message = "the disk of this node is full"
+			hint = "Free some space on the file system of the data directory."
 		}
 	case peer.ReasonDiskHung:
-		message, hint = "the disk of this node does not respond", "Check the storage of the data directory."
+		message = "the disk of this node does not respond"
+		hint = "Check the storage of the data directory."
 	case peer.ReasonFenced:
 		return sqlstate.New(sqlstate.CannotConnectNow, "the cluster is fenced, because its archive has newer data").
 			WithDetail("%s.", h.Detail).WithHint("Connect to the cluster that has the newer data, or follow %s.", engine.RestoreProcedure)
 	case peer.ReasonDiffers:
-		message, hint = "this node does not serve, because its data differs from the cluster's", "Use another node."
+		message = "this node does not serve, because its data differs from the cluster's"
+		hint = "Use another node."
 	case peer.ReasonWrongArchive:
-		message, hint = "this node does not serve, because its archive belongs to another cluster", "Run seqd health to see the remedy."
+		message = "this node does not serve, because its archive belongs to another cluster"
+		hint = "Run seqd health to see the remedy."
 	case peer.ReasonUnconfirmed:
-		message, hint = "the cluster has stopped, because its replicas differ", "Run seqd health to see the remedy."
+		message = "the cluster has stopped, because its replicas differ"
+		hint = "Run seqd health to see the remedy."
 	case peer.ReasonArchive:
-		message, hint = "the cluster leader is waiting for the archive", "Run seqd health to see the cause."
+		message = "the cluster leader is waiting for the archive"
+		hint = "Run seqd health to see the cause."
 	case peer.ReasonBehind:
-		message, hint = "this node has not caught up with the cluster leader", "Try again in a moment. If the error persists, check the network from the leader to this node."
+		message = "this node has not caught up with the cluster leader"
+		hint = "Try again in a moment. If the error persists, check the network from the leader to this node."
 	}
 
 	e := sqlstate.New(sqlstate.CannotConnectNow, message).WithHint("%s To connect to a node that can serve, list all nodes in the "+

@@ -140,7 +140,8 @@ func (fakeObserver) Leased(_, _ uint64, _ codec.Lease) {}
 func (c *fakeCluster) lead(i int) {
 	c.mu.Lock()
 	old := c.leader
-	c.leader, c.term = -1, c.term+1
+	c.leader = -1
+	c.term++
 	term := c.term
 	c.mu.Unlock()
 

@@ -67,7 +67,8 @@ func continues(a, b *allocator.Fetch, size uint64) bool {
 // nextval call.
 func (r *reader) fetches(out []allocator.Fetch) error {
 	for len(out) > 0 && !r.failed {
-		kind, n := r.byte(), r.uint()
+		kind := r.byte()
+		n := r.uint()
 		if n == 0 || n > uint64(len(out)) {
 			return errMalformed
 		}
@@ -106,7 +107,10 @@ func (r *reader) fetches(out []allocator.Fetch) error {
 // values decodes a run of consecutive values (tag runValues), and divides the values evenly among the elements of
 // the slice. It returns false if the encoding is malformed.
 func (r *reader) values(run []allocator.Fetch) bool {
-	size, first, increment, epoch := r.uint(), r.int(), r.int(), r.uint()
+	size := r.uint()
+	first := r.int()
+	increment := r.int()
+	epoch := r.uint()
 	if r.failed || size == 0 || increment == 0 {
 		return false
 	}

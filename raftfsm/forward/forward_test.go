@@ -230,7 +230,8 @@ func TestDeadlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		c.lead(0)
-		a, b := c.nodes[1].create(t, "a", nil), c.nodes[1].create(t, "b", nil)
+		a := c.nodes[1].create(t, "a", nil)
+		b := c.nodes[1].create(t, "b", nil)
 		first, second := c.nodes[1].backend, c.nodes[2].backend
 		_ = b.at(t, c.nodes[2])
 
@@ -367,7 +368,8 @@ func TestSetValWindow(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
 		n := c.nodes[1]
-		locked, free := n.create(t, "locked", nil), n.create(t, "free", nil)
+		locked := n.create(t, "locked", nil)
+		free := n.create(t, "free", nil)
 		if _, err := n.backend.Lock(t.Context(), 1, locked.id); err != nil {
 			t.Fatal(err)
 		}
@@ -396,7 +398,8 @@ func TestSetValWindow(t *testing.T) {
 
 // A time-ordered sequence jumps between most calls, so its allocation records cannot be merged.
 func TestAuditOfJumpsIsBounded(t *testing.T) {
-	b, id := &Backend{name: "a"}, engine.SequenceID{Database: 1, Sequence: 2}
+	b := &Backend{name: "a"}
+	id := engine.SequenceID{Database: 1, Sequence: 2}
 	const jumps = 100_000
 	for i := range int64(jumps) {
 		b.addRecord(id, engine.AllocationRecord{Block: sequence.Block{First: i << 22, Last: i << 22, Increment: 1}, Taker: engine.Taker{PID: 7}})

@@ -47,7 +47,9 @@ type gateway struct {
 }
 
 func (g *gateways) init(n Node) {
-	g.node, g.byID, g.asking = n, map[uint64]*gateway{}, map[uint64]chan struct{}{}
+	g.node = n
+	g.byID = map[uint64]*gateway{}
+	g.asking = map[uint64]chan struct{}{}
 	g.tags = map[leasedTag]*time.Timer{}
 }
 

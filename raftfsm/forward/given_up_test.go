@@ -29,8 +29,10 @@ func TestCanceledLockRequest(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, &faults{delay: time.Millisecond})
 			c.lead(0)
-			leader, b := c.nodes[0], c.nodes[1].backend
-			slow, kept := c.nodes[1].create(t, "slow", nil).at(t, leader), c.nodes[1].create(t, "kept", nil).at(t, leader)
+			leader := c.nodes[0]
+			b := c.nodes[1].backend
+			slow := c.nodes[1].create(t, "slow", nil).at(t, leader)
+			kept := c.nodes[1].create(t, "kept", nil).at(t, leader)
 
 			lock := func() {
 				if _, err := b.Lock(t.Context(), 7, kept.id); err != nil {

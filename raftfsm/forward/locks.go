@@ -50,7 +50,10 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 			p, err = b.node.Lock(ctx, owner, id)
 			return err
 		},
-		answer: func(r *reply) { p, index = r.body.position(), r.applied },
+		answer: func(r *reply) {
+			p = r.body.position()
+			index = r.applied
+		},
 		before: func(r *route) error {
 			from = r
 			if !r.self {
@@ -110,7 +113,8 @@ func (l *locks) note(owner uint64, id engine.SequenceID, grant takenLock) {
 		l.taken[owner] = map[engine.SequenceID]takenLock{}
 	}
 	if first, known := l.taken[owner][id]; known {
-		grant.at, grant.reclaimed = first.at, grant.reclaimed || first.reclaimed || grant.from != first.from
+		grant.at = first.at
+		grant.reclaimed = grant.reclaimed || first.reclaimed || grant.from != first.from
 	}
 
 	l.taken[owner][id] = grant
@@ -235,7 +239,8 @@ func (b *Backend) release(owner uint64, h *holder) {
 		defer b.locks.mu.Unlock()
 
 		close(h.attempted)
-		h.attempted, h.failedOn = make(chan struct{}), r
+		h.attempted = make(chan struct{})
+		h.failedOn = r
 		return errLeaderUnknown // Every failure permits a retry.
 	})
 

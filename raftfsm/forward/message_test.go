@@ -22,7 +22,9 @@ func fullError() *sqlstate.Error {
 
 func someRequests() map[byte]request {
 	q := request{gateway: math.MaxUint64, applied: 300, owner: math.MaxUint32, id: someID}
-	next, entry, oids := q, q, q
+	next := q
+	entry := q
+	oids := q
 	next.owners = []uint64{1, 0, math.MaxUint32}
 	entry.entry = []byte("entry")
 	oids.count = 32
@@ -37,15 +39,22 @@ func someRequests() map[byte]request {
 		Locks: []allocator.RowLock{{Tag: tagged.tags[0].tag, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
 		kindLockTag: tagged, kindRenewTags: tagged, kindUnlockTag: tagged, kindLockRows: rows}
-	execute, reclaimed := entry, q
+	execute := entry
+	reclaimed := q
 	execute.locks = allocator.Locks{Top: 9, Tags: []allocator.LockedTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
 		Sequences: []allocator.LockedSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
 	reclaimed.node = "n1"
-	m[kindExecute], m[kindReclaimed], m[kindAllocate] = execute, reclaimed, entry
-	m[kindExpect], m[kindOfflineLease], m[kindOfflineWait], m[kindTopUp] = entry, entry, entry, entry
+	m[kindExecute] = execute
+	m[kindReclaimed] = reclaimed
+	m[kindAllocate] = entry
+	m[kindExpect] = entry
+	m[kindOfflineLease] = entry
+	m[kindOfflineWait] = entry
+	m[kindTopUp] = entry
 	signal := q
 	signal.signal = signalRequest{needsKey: true, key: "key", start: -1, terminate: true, serial: 2, deadline: 3}
-	m[kindFindSession], m[kindSignal] = signal, signal
+	m[kindFindSession] = signal
+	m[kindSignal] = signal
 
 	for kind := range handlers {
 		if _, ok := m[kind]; !ok {
@@ -211,7 +220,8 @@ func FuzzFetches(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, n uint16, b []byte) {
-		list, again := make([]allocator.Fetch, n), make([]allocator.Fetch, n)
+		list := make([]allocator.Fetch, n)
+		again := make([]allocator.Fetch, n)
 		r := reader{b: b}
 		if r.fetches(list) != nil {
 			return

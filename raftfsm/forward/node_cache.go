@@ -160,7 +160,8 @@ func (s *Sequence) takeCached(p cachePolicy, owner, epoch, n uint64) (head seque
 
 // within reports whether both ends of b lie in the outer block.
 func within(b, outer sequence.Block) bool {
-	lo, hi := min(outer.First, outer.Last), max(outer.First, outer.Last)
+	lo := min(outer.First, outer.Last)
+	hi := max(outer.First, outer.Last)
 	return lo <= min(b.First, b.Last) && max(b.First, b.Last) <= hi
 }
 
@@ -198,7 +199,8 @@ func (k *nodeCache) add(b sequence.Block, epoch uint64) (discarded uint64) {
 	case epoch > k.epoch:
 		discarded = k.left
 		k.epoch = epoch
-		k.blocks, k.left = nil, 0
+		k.blocks = nil
+		k.left = 0
 	}
 
 	k.blocks = append(k.blocks, cachedBlock{Block: b, granted: b})
@@ -224,6 +226,7 @@ func (s *Sequence) invalidateCache() {
 
 // clear removes all values from the cache. k.mu must be held.
 func (k *nodeCache) clear() {
-	k.blocks, k.left = nil, 0
+	k.blocks = nil
+	k.left = 0
 	k.any.Store(false)
 }

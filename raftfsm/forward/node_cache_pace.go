@@ -47,7 +47,8 @@ func (p byPace) awaitRefill(ctx context.Context, owner, n uint64, misses int) (r
 	k := &p.s.cache
 
 	k.mu.Lock()
-	k.paced.wanted, k.lastOwner = k.paced.wanted+n, owner
+	k.paced.wanted += n
+	k.lastOwner = owner
 	p.startRefill()
 
 	done := k.refill
@@ -77,9 +78,13 @@ func (p byPace) startRefill() {
 		return
 	}
 
-	by, serial, x := k.lastOwner, k.serial, &k.paced
+	by := k.lastOwner
+	serial := k.serial
+	x := &k.paced
 	want := min(max(x.pace.Step(now, max(refillSpan, tripsAhead*x.rtt), maxRefill), x.wanted), maxRefill)
-	k.refill, k.low, x.wanted = make(chan struct{}), want/2, 0
+	k.refill = make(chan struct{})
+	k.low = want / 2
+	x.wanted = 0
 
 	s.b.spawn(func() {
 		f := s.fetchAhead(r, by, want)

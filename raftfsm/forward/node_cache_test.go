@@ -21,7 +21,8 @@ func TestPerNode(t *testing.T) {
 		first.order(t, engine.OrderNode)
 		handles := []*Sequence{first, first.at(t, c.nodes[1]), first.at(t, c.nodes[2])}
 		const rounds = 5000
-		seen, last := map[int64]bool{}, make([]int64, len(handles))
+		seen := map[int64]bool{}
+		last := make([]int64, len(handles))
 		asked := c.nodes[1].backend.calls.Load()
 
 		slow := 0
@@ -36,7 +37,8 @@ func TestPerNode(t *testing.T) {
 					t.Errorf("node %d returned %d after %d, want increasing values", i, v, last[i])
 				}
 
-				seen[v], last[i] = true, v
+				seen[v] = true
+				last[i] = v
 				if time.Since(start) > 0 && i > 0 {
 					slow++
 				}

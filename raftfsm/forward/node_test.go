@@ -166,7 +166,8 @@ func TestRealCluster(t *testing.T) {
 	}
 
 	// Another node's cached values become invalid as soon as it has applied a setval.
-	s, other := members[0].backend.Sequence(first.id), members[1].backend.Sequence(first.id)
+	s := members[0].backend.Sequence(first.id)
+	other := members[1].backend.Sequence(first.id)
 	epoch, err := s.SetVal(ctx, 1, sequence.State{LastValue: 1}, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,8 @@ type fakeOffline struct {
 }
 
 func (n *fakeNode) initOffline() {
-	n.leases, n.invalidation = offline.NewLeader(fmt.Sprint(n.i), n.fsm, n.Now), make(chan struct{})
+	n.leases = offline.NewLeader(fmt.Sprint(n.i), n.fsm, n.Now)
+	n.invalidation = make(chan struct{})
 }
 
 // partition cuts the node off from the log and the leader, or reconnects it.
@@ -51,7 +52,8 @@ func (n *fakeNode) noteInvalidation(index uint64, c engine.Command, r engine.Res
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		close(n.invalidation)
-		n.invalidated, n.invalidation = index, make(chan struct{})
+		n.invalidated = index
+		n.invalidation = make(chan struct{})
 	}
 }
 

@@ -38,7 +38,8 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 	var tick <-chan time.Time
 	for due := true; ctx.Err() == nil; {
 		_, invalidated := b.node.LastInvalidation()
-		r, state := b.route.Load(), b.node.Offline()
+		r := b.route.Load()
+		state := b.node.Offline()
 		var rerouted <-chan struct{}
 		if len(b.node.OfflineSequences()) > 0 || len(state.Unconfirmed) > 0 || len(m.tracked) > 0 {
 			rerouted = r.superseded
@@ -48,7 +49,9 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 
 			if b.updateClustered() {
 				if due || r != m.route || state.Latest != m.latest {
-					m.route, m.latest, due = r, state.Latest, false
+					m.route = r
+					m.latest = state.Latest
+					due = false
 					// With an offline lease, statements do not wait for the cache lease. Get that first, and keep it warm.
 					b.TryCurrent(ctx)
 					b.renewOfflineLease(ctx, r)
@@ -61,7 +64,8 @@ func (b *Backend) maintainOfflineLease(ctx context.Context) {
 		b.pruneOfflineWaits()
 		select {
 		case <-tick:
-			tick, due = nil, true
+			tick = nil
+			due = true
 		case <-invalidated:
 		case <-rerouted:
 		case <-ctx.Done():
@@ -97,7 +101,8 @@ func (b *Backend) scanOfflineSequences() {
 	}
 
 	ids := b.node.OfflineSequences()
-	tracked, longest := make(map[engine.SequenceID]*Sequence, len(ids)), uint32(0)
+	tracked := make(map[engine.SequenceID]*Sequence, len(ids))
+	longest := uint32(0)
 	for _, id := range ids {
 		if s := b.Sequence(id); s != nil {
 			tracked[id], longest = s, max(longest, s.local.Offline())
@@ -111,13 +116,16 @@ func (b *Backend) scanOfflineSequences() {
 		}
 	}
 
-	m.tracked, m.nextChange, m.scannedAt = tracked, next, time.Now()
+	m.tracked = tracked
+	m.nextChange = next
+	m.scannedAt = time.Now()
 	b.offline.longest.Store(int64(offline.Period(longest)))
 }
 
 // renewOfflineLease asks the leader for a new offline lease, and exchanges allocation rates with it.
 func (b *Backend) renewOfflineLease(ctx context.Context, r *route) {
-	o, m := &b.offline, &b.offline.renewer
+	o := &b.offline
+	m := &b.offline.renewer
 	q := b.measureUses()
 	b.await(ctx, m.latest, lagMax) // This node has already started to apply that entry.
 
@@ -152,12 +160,14 @@ func (b *Backend) renewOfflineLease(ctx context.Context, r *route) {
 // measureUses returns a request with the numbers of values that this node has returned since the last measurement, if
 // a measurement is due.
 func (b *Backend) measureUses() (q offline.Request) {
-	m, now := &b.offline.renewer, b.node.Now()
+	m := &b.offline.renewer
+	now := b.node.Now()
 	if now-m.measured < measureAfter {
 		return q
 	}
 
-	q.Window, m.measured = now-m.measured, now
+	q.Window = now - m.measured
+	m.measured = now
 	for _, s := range b.offline.queues.takeUsed() {
 		u := s.takeUse()
 		q.Uses = append(q.Uses, u)

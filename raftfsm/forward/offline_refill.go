@@ -37,7 +37,8 @@ func (q *offlineQueues) addUsed(s *Sequence) {
 func (q *offlineQueues) takeUsed() (list []*Sequence) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	list, q.used = q.used, nil
+	list = q.used
+	q.used = nil
 	return list
 }
 
@@ -78,7 +79,8 @@ type topUp struct {
 
 // refillOfflineCaches is the sender of the queue of refills. A refill is retried until a leader answers.
 func (b *Backend) refillOfflineCaches(ctx context.Context) {
-	q, never := &b.offline.queues, func() time.Duration { return math.MaxInt64 }
+	q := &b.offline.queues
+	never := func() time.Duration { return math.MaxInt64 }
 	for received(ctx, q.wake) {
 		sendBatches(ctx, b, &q.due, maxTopUps, never, func(r *route, batch []*refillTicket) ([]*refillTicket, error) {
 			if !r.hasLeader() {
@@ -115,12 +117,14 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (f
 	unknown := slices.ContainsFunc(batch, func(t *refillTicket) bool { return t.Value.unlockedAt.Load() != rechecked })
 	caughtUp := err == nil && unknown && b.await(ctx, index, lagMax)
 	for i, ticket := range batch {
-		s, t := ticket.Value, &list[i]
+		s := ticket.Value
+		t := &list[i]
 		if err != nil {
 			t.fetch = allocator.Fetch{Err: err}
 		}
 		if retryable(t.fetch.Err) {
-			failed, cause = append(failed, ticket), t.fetch.Err
+			failed = append(failed, ticket)
+			cause = t.fetch.Err
 			continue
 		}
 		if t.fetch.Err == nil && caughtUp {
@@ -152,7 +156,8 @@ func (s *Sequence) planTopUp() topUp {
 
 // finishTopUp stores the leader's answer, and wakes the sessions that are waiting for it.
 func (s *Sequence) finishTopUp(t *topUp) {
-	k, f := &s.cache, t.fetch
+	k := &s.cache
+	f := t.fetch
 	k.mu.Lock()
 	defer k.mu.Unlock()
 

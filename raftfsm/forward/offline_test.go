@@ -56,7 +56,8 @@ func (s *Sequence) setOffline(t testing.TB, seconds uint32) {
 	db, _ := s.b.Catalog().DatabaseByOID(s.id.Database)
 	def, _ := db.SequenceByOID(s.id.Sequence)
 	next := *def
-	next.Order, next.Options = engine.OrderNode, nil
+	next.Order = engine.OrderNode
+	next.Options = nil
 	if seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}
 	}
@@ -114,7 +115,8 @@ func TestOfflineOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, handles := offlineCluster(t, 3, nil)
-				l, s := newLoad(t), handles[survivor]
+				l := newLoad(t)
+				s := handles[survivor]
 				time.Sleep(10 * time.Millisecond) // No call coincides with a measurement.
 				l.run(handles[1], 1500*time.Millisecond)
 
@@ -155,7 +157,8 @@ func TestOfflineOutage(t *testing.T) {
 func TestOfflineCacheSurvivesFailovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, handles := offlineCluster(t, 3, nil)
-		l, s := newLoad(t), handles[1]
+		l := newLoad(t)
+		s := handles[1]
 		for _, leader := range []int{1, -1, 2, -1, 1, 0} {
 			if waited := l.run(s, 10*time.Second); waited != 0 {
 				t.Errorf("the calls waited for %v", waited)
@@ -349,7 +352,8 @@ func TestOfflineWaitIsInterrupted(t *testing.T) {
 func TestAbandonedOfflineWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, handles := offlineCluster(t, 2, nil)
-		s, leader := handles[1], c.nodes[0]
+		s := handles[1]
+		leader := c.nodes[0]
 		if _, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 1}, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -374,7 +378,8 @@ func TestAbandonedOfflineWait(t *testing.T) {
 func TestOfflineSequenceIsLocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, handles := offlineCluster(t, 3, nil)
-		leader, s := c.nodes[0], handles[1]
+		leader := c.nodes[0]
+		s := handles[1]
 		lock := func() {
 			if _, err := leader.backend.Lock(t.Context(), 7, s.id); err != nil {
 				t.Fatal(err)
@@ -426,9 +431,11 @@ func TestOfflineExhaustion(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			_, handles := offlineCluster(t, 3, func(p *sequence.Params) { p.Max = limit })
 			var log strings.Builder
-			s, returned := handles[1], int64(0)
+			s := handles[1]
+			returned := int64(0)
 			synctest.Wait()
-			s.b.logger, s.b.offline.queues.warned = slog.New(slog.NewTextHandler(&log, nil)), time.Time{}
+			s.b.logger = slog.New(slog.NewTextHandler(&log, nil))
+			s.b.offline.queues.warned = time.Time{}
 
 			for last := int64(0); ; {
 				b, _, err := s.NextBlock(t.Context(), 1, 100)
@@ -440,7 +447,8 @@ func TestOfflineExhaustion(t *testing.T) {
 					t.Fatalf("%d after %d", b.First, last)
 				}
 
-				last, returned = b.Last, returned+int64(b.Count())
+				last = b.Last
+				returned += int64(b.Count())
 			}
 
 			synctest.Wait()
@@ -460,18 +468,22 @@ func TestManyOfflineSequences(t *testing.T) {
 		// Requests must take time. Otherwise the size of each batch would depend on the scheduler.
 		c := newCluster(t, 2, &faults{delay: time.Millisecond})
 		handles := c.createOffline(t, nil)
-		leader, b := c.nodes[0], handles[1].b
+		leader := c.nodes[0]
+		b := handles[1].b
 
 		def, _, _ := leader.fsm.Sequence(handles[0].id)
-		create, drop := &engine.Commit{Database: engine.PostgresDatabase}, &engine.Commit{Database: engine.PostgresDatabase}
+		create := &engine.Commit{Database: engine.PostgresDatabase}
+		drop := &engine.Commit{Database: engine.PostgresDatabase}
 		for i := range count {
 			next := *def
-			next.OID, next.Name = def.OID+engine.OID(1+i), fmt.Sprint("s", i)
+			next.OID = def.OID + engine.OID(1+i)
+			next.Name = fmt.Sprint("s", i)
 			create.Writes = append(create.Writes, &engine.PutSequence{Sequence: next, Position: &sequence.State{LastValue: 1}})
 		}
 
 		commit := func(c *engine.Commit, idle time.Duration) (calls int64, entries uint64) {
-			calls, entries = b.calls.Load(), leader.Applied()
+			calls = b.calls.Load()
+			entries = leader.Applied()
 			if c != nil {
 				if _, err := leader.backend.Commit(t.Context(), 1, c); err != nil {
 					t.Fatal(err)
@@ -535,7 +547,8 @@ func TestOfflineOnSingleNode(t *testing.T) {
 func TestFirstOfflineLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
-		s, follower := c.createForOffline(t, nil), c.nodes[1].backend
+		s := c.createForOffline(t, nil)
+		follower := c.nodes[1].backend
 		time.Sleep(2*lease.WarmFor + time.Millisecond)
 		c.nodes[0].cacheLeaseDelay = 100 * time.Millisecond
 		s.setOffline(t, 30)

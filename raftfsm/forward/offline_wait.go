@@ -103,7 +103,8 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 	}
 
 	began := time.Now()
-	lag, answered := offline.WorstLag(w), began
+	lag := offline.WorstLag(w)
+	answered := began
 	for limit := firstOfflinePoll; !b.settled(w); limit = offlinePoll {
 		var next offline.Lag
 		err := b.run(ctx, &operation{
@@ -119,7 +120,8 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 			return lag.Error(err)
 		}
 
-		lag, answered = next, time.Now()
+		lag = next
+		answered = time.Now()
 		if len(lag.Nodes) == 0 {
 			break
 		}
@@ -135,7 +137,8 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 // offlineWait handles a kindOfflineWait request.
 func (s *Server) offlineWait(ctx context.Context, q *request) ([]byte, error) {
 	r := reader{b: q.entry}
-	w, limit := r.offlineWait(), r.millis()
+	w := r.offlineWait()
+	limit := r.millis()
 	if err := r.end(); err != nil {
 		return nil, errInvalidRequest(kindOfflineWait, err)
 	}

@@ -34,7 +34,8 @@ func pidPrefix(node string) uint32 { return slottedPID | uint32(peer.Slot(node))
 // PID returns the process ID for a session of this node. Consecutive values of n give different IDs.
 func (s *Sessions) PID(n uint32) uint32 {
 	prefix := pidPrefix(s.b.name)
-	sharers, rank := uint32(1), uint32(0)
+	sharers := uint32(1)
+	rank := uint32(0)
 	for _, m := range s.mayHave(prefix) {
 		sharers++
 		if m.ID < s.b.name {

@@ -25,8 +25,11 @@ type requests struct {
 }
 
 func (q *requests) init(gateway uint64) {
-	q.gateway, q.next, q.low = gateway, 1, 1
-	q.active, q.moved = map[uint64]bool{}, make(chan struct{})
+	q.gateway = gateway
+	q.next = 1
+	q.low = 1
+	q.active = map[uint64]bool{}
+	q.moved = make(chan struct{})
 }
 
 // begin returns the serial number for a new request ID. If the oldest request in flight is windowMax or more

@@ -15,7 +15,9 @@ import (
 func TestRetry(t *testing.T) {
 	lost, safe, blocked, full := peer.ErrLost, allocator.ErrNotServing, allocator.ErrBlocked, sqlstate.New(sqlstate.DiskFull, "full")
 	malformed := new(route).unreadable(errMalformed)
-	read, change, settle := policy{}, policy{changes: true}, policy{changes: true, resend: whileInDoubt}
+	read := policy{}
+	change := policy{changes: true}
+	settle := policy{changes: true, resend: whileInDoubt}
 	unblocked := policy{changes: true, unblock: func(context.Context, bool) error { return nil }}
 	const unknown, noLeader = sqlstate.StatementCompletionUnknown, sqlstate.CannotConnectNow
 	const untilLimit, untilCancel = 11, 20 // Numbers of attempts.

@@ -21,14 +21,16 @@ type recordingNode struct {
 
 func (n *recordingNode) IssueCacheLease(ctx context.Context, gateway, applied uint64) (uint64, time.Duration, error) {
 	n.mu.Lock()
-	n.gateway, n.applied = gateway, applied
+	n.gateway = gateway
+	n.applied = applied
 	n.mu.Unlock()
 	return n.fakeNode.IssueCacheLease(ctx, gateway, applied)
 }
 
 func (n *recordingNode) Workers(ctx context.Context, database engine.OID, q engine.WorkerRequest) ([]engine.LeasedID, error) {
 	n.mu.Lock()
-	n.database, n.request = database, q
+	n.database = database
+	n.request = q
 	n.mu.Unlock()
 	return n.fakeNode.Workers(ctx, database, q)
 }

@@ -176,7 +176,8 @@ func (s *Sessions) Activity(ctx context.Context, decode func([]byte) error) (war
 
 		if err != nil {
 			w := errNoAnswer(c.to, err, "could not list the sessions of node %s", c.to.name())
-			w.Severity, w.Code = sqlstate.SeverityWarning, sqlstate.Warning
+			w.Severity = sqlstate.SeverityWarning
+			w.Code = sqlstate.Warning
 			warnings = append(warnings, w)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 // TestOutcomeAfterRetries checks that a change is executed at most once, and that its error is 40003
 // (statement_completion_unknown) exactly if any attempt may have had an effect.
 func TestOutcomeAfterRetries(t *testing.T) {
-	lost, notSent := peer.ErrLost, peer.ErrNotSent
+	lost := peer.ErrLost
+	notSent := peer.ErrNotSent
 	for _, x := range []struct {
 		name     string
 		attempts []error // The last element repeats.
@@ -33,7 +34,8 @@ func TestOutcomeAfterRetries(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, executed := newCluster(t, 2, nil), 0
+				c := newCluster(t, 2, nil)
+				executed := 0
 				c.executed = func(cmd engine.Command, _ engine.Result) {
 					if _, ok := cmd.(*engine.SetVal); ok {
 						executed++

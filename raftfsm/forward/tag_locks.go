@@ -80,7 +80,10 @@ func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag,
 				got, err = b.node.LockTag(ctx, owner, tag, allocator.TagRequest{Exclusive: exclusive, Try: try})
 				return err
 			},
-			answer: func(p *reply) { got, index = p.body.bool(), p.applied },
+			answer: func(p *reply) {
+				got = p.body.bool()
+				index = p.applied
+			},
 			before: func(r *route) error {
 				g.from, g.until = r, b.node.Now()+lockLifetime
 				return nil
@@ -146,12 +149,14 @@ func (b *Backend) heldTags(owner uint32) (list []allocator.LockedTag, overdue bo
 	var expired []ownedTag
 	b.tags.mu.Lock()
 	if granted := b.tags.granted[owner]; len(granted) > 0 {
-		now, r := b.node.Now(), b.route.Load()
+		now := b.node.Now()
+		r := b.route.Load()
 		for tag, g := range granted {
 			if !g.live(now, r) {
 				expired = append(expired, tag)
 			}
-			list, overdue = append(list, allocator.LockedTag{Tag: tag.tag, Exclusive: tag.exclusive}), overdue || now >= g.until
+			list = append(list, allocator.LockedTag{Tag: tag.tag, Exclusive: tag.exclusive})
+			overdue = overdue || now >= g.until
 		}
 	}
 	b.tags.mu.Unlock()
@@ -169,7 +174,8 @@ func (b *Backend) heldTags(owner uint32) (list []allocator.LockedTag, overdue bo
 func (b *Backend) UnlockTag(owner uint64, tag engine.LockTag, exclusive bool) {
 	k := ownedTag{uint32(owner), tag, exclusive}
 	b.tags.mu.Lock()
-	g, round := b.tags.granted[k.owner][k], b.tags.round
+	g := b.tags.granted[k.owner][k]
+	round := b.tags.round
 	expired := g != nil && !g.lost && !g.live(b.node.Now(), b.route.Load())
 	delete(b.tags.granted[k.owner], k)
 
@@ -282,7 +288,8 @@ func (b *Backend) maintainTags() {
 // renewAllTags renews all advisory locks of this node's sessions, and reports whether there are any. If the renewal
 // fails, the locks whose leases have expired are marked as lost.
 func (b *Backend) renewAllTags(r *route) (granted bool, err error) {
-	k, now := &b.tags, b.node.Now()
+	k := &b.tags
+	now := b.node.Now()
 	limit := lockRenewInterval
 
 	k.mu.Lock()
@@ -338,7 +345,8 @@ func (b *Backend) renewTags(r *route, list []ownedTag, limit time.Duration) erro
 		switch g := b.tags.granted[tag.owner][tag]; {
 		case g == nil:
 		case kept[i] && g.live(now, r):
-			g.from, g.until = r, asked+lockLifetime
+			g.from = r
+			g.until = asked + lockLifetime
 		default:
 			lost = append(lost, tag)
 		}

@@ -112,7 +112,8 @@ func TestAdvisoryLocksOfUnreachableNodeExpire(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, nil)
 			c.lead(0)
-			leader, holder := c.nodes[0], c.nodes[1]
+			leader := c.nodes[0]
+			holder := c.nodes[1]
 			got, err := holder.backend.LockTag(t.Context(), 1, advisory(7), exclusive, true, func() {})
 			if !got || err != nil {
 				t.Fatalf("could not take a lock that should be free: %v", err)

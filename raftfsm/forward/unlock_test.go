@@ -58,7 +58,8 @@ func TestLateUnlockCausesNoDeadlock(t *testing.T) {
 				c := newCluster(t, 2, nil)
 				c.delayUnlocks(200 * time.Millisecond)
 				c.lead(0)
-				leader, follower := c.nodes[0].backend, c.nodes[1].backend
+				leader := c.nodes[0].backend
+				follower := c.nodes[1].backend
 				s := c.nodes[1].create(t, "s", nil)
 				other := c.nodes[1].create(t, "other", nil)
 
@@ -100,7 +101,8 @@ func TestChangeFollowsUnlock(t *testing.T) {
 		c.delayUnlocks(200 * time.Millisecond)
 		c.lead(0)
 		follower := c.nodes[1].backend
-		s, other := c.nodes[1].create(t, "s", nil), c.nodes[1].create(t, "other", nil)
+		s := c.nodes[1].create(t, "s", nil)
+		other := c.nodes[1].create(t, "other", nil)
 
 		if _, err := follower.Lock(t.Context(), 7, s.id); err != nil {
 			t.Fatal(err)
@@ -207,7 +209,8 @@ func TestUnlockSurvivesRouteChange(t *testing.T) {
 				})
 				c.lead(0)
 				follower := c.nodes[1].backend
-				s, other := c.nodes[1].create(t, "s", nil), c.nodes[1].create(t, "other", nil)
+				s := c.nodes[1].create(t, "s", nil)
+				other := c.nodes[1].create(t, "other", nil)
 
 				if _, err := follower.Lock(t.Context(), 7, s.id); err != nil {
 					t.Fatal(err)

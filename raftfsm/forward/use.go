@@ -121,7 +121,8 @@ func (r *reporter) addCached(s *Sequence) {
 		r.cached = map[*Sequence]bool{}
 	}
 	if !r.cached[s] {
-		r.cached[s], r.order = true, nil
+		r.cached[s] = true
+		r.order = nil
 	}
 }
 
@@ -157,7 +158,8 @@ func (b *Backend) startReports() {
 	b.usage.SetOwners(func(id engine.SequenceID) engine.OID { return b.node.Catalog().SequenceOwner(id) })
 	m.addSkips(b.usage.TakeDeferred()...)
 	ctx, stop := context.WithCancel(b.ctx)
-	m.stop, m.stopped = stop, make(chan struct{})
+	m.stop = stop
+	m.stopped = make(chan struct{})
 
 	b.tasks.Go(func() {
 		defer close(m.stopped)
@@ -284,7 +286,9 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 	b.usage.Queue(b.drainAudit()...)
 	more := false
 	if !m.sent {
-		m.last.Skips, m.sent, m.inDoubt = m.takeSkips(), true, false
+		m.last.Skips = m.takeSkips()
+		m.sent = true
+		m.inDoubt = false
 		m.last.Taken, m.queuedEnd, more = b.usage.Queued()
 		m.last.Number++
 	}
@@ -312,8 +316,10 @@ func (b *Backend) report(stop context.Context, r *route, last bool) error {
 
 	b.usage.Dequeue(m.queuedEnd)
 	b.usage.Merge(a)
-	m.life, m.serial = a.Life, a.Serial
-	m.sent, m.last.Names = false, make(map[uint32]engine.Holder, len(a.Who))
+	m.life = a.Life
+	m.serial = a.Serial
+	m.sent = false
+	m.last.Names = make(map[uint32]engine.Holder, len(a.Who))
 
 	for _, session := range a.Who {
 		m.last.Names[session] = b.holder(session)

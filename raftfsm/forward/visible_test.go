@@ -34,7 +34,8 @@ func TestReplyCoversEntryBeingApplied(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 2, nil)
 				c.lead(0)
-				leader, follower := c.nodes[0], c.nodes[1]
+				leader := c.nodes[0]
+				follower := c.nodes[1]
 				s := leader.create(t, "s", nil).at(t, follower)
 				def, _, _ := leader.fsm.Sequence(s.id)
 

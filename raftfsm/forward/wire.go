@@ -22,7 +22,8 @@ type reader struct {
 }
 
 func (r *reader) fail() {
-	r.b, r.failed = nil, true
+	r.b = nil
+	r.failed = true
 }
 
 func (r *reader) end() error {

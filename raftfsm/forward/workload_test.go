@@ -132,7 +132,8 @@ func TestWorkload(t *testing.T) {
 
 func workload(t *testing.T, order engine.Order) {
 	c := newCluster(t, 3, &faults{delay: 10 * time.Millisecond, notSent: 30, lost: 30, unknown: 60})
-	a, random := newAuditor(t, order), seeded.New(t)
+	a := newAuditor(t, order)
+	random := seeded.New(t)
 	c.executed = a.countSetVal
 	c.lead(0)
 	first := c.nodes[0].create(t, "s", nil)

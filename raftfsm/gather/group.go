@@ -105,12 +105,15 @@ func (g *Group) wasUseful(before, enough int) bool {
 // hold g.mu, which is released in the meantime.
 func (g *Group) await(target int) {
 	if g.timer == nil {
-		g.timer, g.full = time.AfterFunc(maxPause, g.expire), make(chan struct{}, 1)
+		g.timer = time.AfterFunc(maxPause, g.expire)
+		g.full = make(chan struct{}, 1)
 	} else if !g.armed {
 		g.timer.Reset(maxPause)
 	}
 
-	g.target, g.began, g.armed = target, time.Now(), true
+	g.target = target
+	g.began = time.Now()
+	g.armed = true
 	g.mu.Unlock()
 
 	<-g.full

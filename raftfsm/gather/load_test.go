@@ -22,7 +22,8 @@ type service struct {
 }
 
 func (s *service) call() {
-	began, t := time.Now(), &Ticket[struct{}]{}
+	began := time.Now()
+	t := &Ticket[struct{}]{}
 	if s.queue.Add(t, 1, nil) {
 		go s.send()
 	}

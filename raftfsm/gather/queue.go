@@ -64,7 +64,8 @@ func (q *Queue[T]) Add(t *Ticket[T], size int, wake func()) (start bool) {
 
 	q.waiting = append(q.waiting, t)
 	q.group.Join()
-	start, q.sending = !q.sending, true
+	start = !q.sending
+	q.sending = true
 	return start
 }
 
@@ -150,9 +151,11 @@ func (q *Queue[T]) Take(limit int) []*Ticket[T] {
 		limit -= q.waiting[n].size
 	}
 
-	q.batch, q.taken = append(q.batch[:0], q.waiting[:n]...), time.Now()
+	q.batch = append(q.batch[:0], q.waiting[:n]...)
+	q.taken = time.Now()
 	batch := q.batch
-	q.waiting, q.sending = slices.Delete(q.waiting, 0, n), n > 0
+	q.waiting = slices.Delete(q.waiting, 0, n)
+	q.sending = n > 0
 	return batch
 }
 
@@ -177,7 +180,8 @@ func (t *Ticket[T]) complete(err error) {
 	}
 
 	wake := t.wake // The client can reuse the ticket as soon as it has the token.
-	t.Err, t.completed = err, true
+	t.Err = err
+	t.completed = true
 	t.queue.group.Leave()
 
 	if t.done != nil {

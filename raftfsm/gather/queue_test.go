@@ -150,7 +150,8 @@ func runClients(t *testing.T, clients, rounds int) (batches int, took time.Durat
 			}
 		}
 
-		began, done := time.Now(), make(chan struct{})
+		began := time.Now()
+		done := make(chan struct{})
 		for i := range clients {
 			go func() {
 				for round := range rounds {

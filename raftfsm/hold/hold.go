@@ -113,7 +113,8 @@ func Decide(f Facts) Decision {
 // server that stored the record has been running ever since. A record of release 0.6.0 proves nothing, but causes no
 // hold.
 func (r Record) decide() Decision {
-	was, is := r.WrittenTo, r.FoundIn
+	was := r.WrittenTo
+	is := r.FoundIn
 
 	switch {
 	case !r.Stamped: // Such an archive restores as it did in its release.

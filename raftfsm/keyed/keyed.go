@@ -86,7 +86,8 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 	others := m.loading.Add(growth) - growth
 	g := grant{m: m, used: m.state.KeyUsage().Bytes + others}
 	admitted := *c
-	admitted.KeySeed, admitted.KeyRoom = newSeed(), m.limit-g.used
+	admitted.KeySeed = newSeed()
+	admitted.KeyRoom = m.limit - g.used
 	if c.KeyRoom == engine.RestoreRoom {
 		admitted.KeyRoom += m.reserve.Size()
 	}
@@ -105,7 +106,8 @@ func (m *Memory) AdmitCommit(c *engine.Commit) (_ *engine.Commit, finished func(
 // AdmitBranch returns an error if the keys of a new database do not fit. They count in full, because allocations
 // from existing keys are never rejected and end the sharing with the template.
 func (m *Memory) AdmitBranch(c *engine.CreateDatabase) error {
-	bytes, limit := m.state.DatabaseKeyUsage(c.Template).Bytes, m.limit
+	bytes := m.state.DatabaseKeyUsage(c.Template).Bytes
+	limit := m.limit
 	if bytes <= m.reserve.Share() {
 		limit += m.reserve.ForLargeOwner()
 	}
@@ -137,7 +139,8 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 		growth += counters.SetBytes
 	}
 
-	excess, own := g.used+g.granted+growth-m.limit, g.byOwner[owner]+growth
+	excess := g.used + g.granted + growth - m.limit
+	own := g.byOwner[owner] + growth
 	if owner == engine.InvalidOID || excess > m.reserve.Size() {
 		return false
 	}
@@ -156,7 +159,8 @@ func (g *grant) add(id engine.SequenceID, growth int64) bool {
 		g.byOwner = map[engine.OID]int64{}
 	}
 
-	g.granted, g.byOwner[owner] = g.granted+growth, own
+	g.granted += growth
+	g.byOwner[owner] = own
 	return true
 }
 

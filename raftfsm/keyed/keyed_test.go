@@ -102,7 +102,8 @@ func TestConcurrentLoadsShareKeyMemory(t *testing.T) {
 func TestSlowTickIsNotMadeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var at []time.Duration
-		began, stop := time.Now(), make(chan struct{})
+		began := time.Now()
+		stop := make(chan struct{})
 		time.AfterFunc(5*time.Minute, func() { close(stop) })
 
 		RunTicks(time.Minute, stop, func() {

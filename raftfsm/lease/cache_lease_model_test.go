@@ -90,7 +90,8 @@ func (m *grantModel) add(s grantState, what string, args ...any) {
 	for l := range s.noted {
 		for n := range s.noted[l] {
 			if g := &s.noted[l][n]; g.until <= s.now {
-				g.until, g.applied = 0, 0
+				g.until = 0
+				g.applied = 0
 			}
 		}
 	}
@@ -168,7 +169,9 @@ func (m *grantModel) setvals(s grantState) {
 			t := s
 			t.committed++
 			t.applied[nodeA+l] = t.committed
-			t.setval.by, t.setval.phase, t.setval.index = l+1, 1, t.committed
+			t.setval.by = l + 1
+			t.setval.phase = 1
+			t.setval.index = t.committed
 			m.add(t, "setval %d is committed by %c", t.committed, "AB"[l])
 		}
 
@@ -206,8 +209,11 @@ func (m *grantModel) setvals(s grantState) {
 
 		t := s
 		t.acked = v.index
-		t.setval.by, t.setval.phase, t.setval.index = 0, 0, 0
-		t.waits, t.waitUnknown = [grantHolders]int8{}, 0
+		t.setval.by = 0
+		t.setval.phase = 0
+		t.setval.index = 0
+		t.waits = [grantHolders]int8{}
+		t.waitUnknown = 0
 		m.add(t, "setval %d is acknowledged", v.index)
 	}
 }
@@ -243,13 +249,15 @@ func (m *grantModel) grants(s grantState, i int) {
 		}
 
 		if m.indexFirst && !a.indexBeforeNoted {
-			x.index, x.indexBeforeNoted = s.applied[nodeA+a.to], true
+			x.index = s.applied[nodeA+a.to]
+			x.indexBeforeNoted = true
 			m.add(t, "the index is %d", x.index)
 			return
 		}
 
 		g := &t.noted[a.to][a.node]
-		g.until, g.applied = max(g.until, s.now+grantD), max(g.applied, a.applied)
+		g.until = max(g.until, s.now+grantD)
+		g.applied = max(g.applied, a.applied)
 		x.phase = askNoted
 		m.add(t, "%c notes it", "AB"[a.to])
 

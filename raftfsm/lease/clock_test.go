@@ -6,7 +6,9 @@ import (
 )
 
 func TestClockFollowsTheBootClock(t *testing.T) {
-	boot, now, calls := time.Hour, instant{wall: 1000 * time.Hour}, 0
+	boot := time.Hour
+	now := instant{wall: 1000 * time.Hour}
+	calls := 0
 	c := &Clock{boot: func() time.Duration {
 		calls++
 		return boot
@@ -23,7 +25,9 @@ func TestClockFollowsTheBootClock(t *testing.T) {
 		{"date is set forward", time.Second, time.Hour, time.Second, 1},
 		{"time passes again", time.Second, time.Second, time.Second, 0},
 	} {
-		now, boot, calls = instant{now.monotonic + step.monotonic, now.wall + step.wall}, boot+step.boot, 0
+		now = instant{now.monotonic + step.monotonic, now.wall + step.wall}
+		boot += step.boot
+		calls = 0
 		if got := c.Now(); got != boot || calls != step.calls {
 			t.Errorf("%s: got %v after %d system calls, want %v after %d", step.name, got, calls, boot, step.calls)
 		}

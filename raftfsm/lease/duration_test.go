@@ -46,7 +46,8 @@ func TestDurationFollowsCommitLatency(t *testing.T) {
 // shorter lease has replaced.
 func TestSnapshotHidesALongerLease(t *testing.T) {
 	c := &clock{at: time.Hour}
-	h, w := NewHolder(c.now), NewWaiter("b", "other", c.now)
+	h := NewHolder(c.now)
+	w := NewWaiter("b", "other", c.now)
 	h.Open(1, false)
 	short := Record{Holder: "a", Boot: "boot", Term: 1, Millis: uint64(testD / 2 / ms)}
 	h.Applied(grant("a", 1), c.at)

@@ -151,8 +151,10 @@ func TestWaiter(t *testing.T) {
 // directions.
 func TestClocksThatDrift(t *testing.T) {
 	for _, rates := range [][2]float64{{1, 1}, {0.9, 1.1}, {1.1, 0.9}} {
-		hc, wc := &clock{at: time.Hour}, &clock{at: 3 * time.Second}
-		h, w := NewHolder(hc.now), NewWaiter("b", "other", wc.now)
+		hc := &clock{at: time.Hour}
+		wc := &clock{at: 3 * time.Second}
+		h := NewHolder(hc.now)
+		w := NewWaiter("b", "other", wc.now)
 		h.Open(1, false)
 		asked := hc.at
 		h.Applied(grant("a", 1), asked) // Worst case: both nodes apply the entry at the moment it was requested.

@@ -13,7 +13,8 @@ import (
 func (m *model) explore(t *testing.T, limit int) []string {
 	begin := state{leader: -1}
 	for n := range begin.sessions {
-		begin.sessions[n].next, begin.seen[n] = 1, -m.duration
+		begin.sessions[n].next = 1
+		begin.seen[n] = -m.duration
 	}
 	m.normalize(&begin)
 	return exploreStates(t, begin, m, limit)

@@ -116,7 +116,8 @@ func TestOfflineMistakesAreFound(t *testing.T) {
 				testskip.Slow(t, testskip.MoreCases)
 			}
 
-			x.model.offlineMistakes, x.model.period = x.bug, longPeriod
+			x.model.offlineMistakes = x.bug
+			x.model.period = longPeriod
 			trace := x.model.check(t)
 			if len(trace) == 0 || trace[len(trace)-1] != x.want {
 				t.Errorf("the model does not find that %s", x.want)

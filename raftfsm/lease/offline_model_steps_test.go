@@ -26,7 +26,9 @@ func (m *offlineModel) next(s offlineState) []modelStep[offlineState] {
 		l := &t.leaders[t.current()]
 		m.load(*l).Open(uint64(t.term), modelNow)
 		m.store(&t, t.current())
-		l.term, l.applied, t.waited = t.term, t.committed, 0
+		l.term = t.term
+		l.applied = t.committed
+		t.waited = 0
 		m.add(t, "%c becomes the leader", "AB"[t.current()])
 	}
 
@@ -139,7 +141,8 @@ func (m *offlineModel) lead(s offlineState, l int8) {
 
 // process adds the steps of a process of F (n = 0) or G (n = 1).
 func (m *offlineModel) process(s offlineState, n int) {
-	p, name := s.processes[n], "FG"[n]
+	p := s.processes[n]
+	name := "FG"[n]
 	// Raft stops replicating to a member before the entry of its removal.
 	if p.applied < s.committed && (n == 1 || m.at[p.applied+1].removal == 0) {
 		t := s
@@ -190,7 +193,8 @@ func (s *offlineState) abandon(n int) {
 
 // advance adds the next step of a process's request.
 func (m *offlineModel) advance(s offlineState, n int) {
-	p, name := &s.processes[n], "FG"[n]
+	p := &s.processes[n]
+	name := "FG"[n]
 	switch r := p.request; r.phase {
 	case requestSent:
 		reply := m.handle(&s, r)
@@ -199,7 +203,8 @@ func (m *offlineModel) advance(s offlineState, n int) {
 
 	case registered:
 		if m.grantUnchecked || (r.to == s.current() && (r.term == s.term || m.anyTerm)) {
-			p.request.phase, p.request.term = replyGranted, 0
+			p.request.phase = replyGranted
+			p.request.term = 0
 			m.add(s, "%c confirms its leadership and replies", "AB"[r.to])
 		}
 
@@ -211,7 +216,8 @@ func (m *offlineModel) advance(s offlineState, n int) {
 			r.age = 0
 		}
 
-		p.ticket, p.request = r.ticket, (modelRequest{})
+		p.ticket = r.ticket
+		p.request = (modelRequest{})
 		if r.phase == replyGranted {
 			p.age = min(p.age, r.age)
 		}
@@ -229,7 +235,8 @@ func (m *offlineModel) handle(s *offlineState, r modelRequest) modelRequest {
 	}
 
 	admit := func() bool { return at.member && (r.applied >= latest || m.belowLatest) }
-	ticket, granted := uint64(staleTicket), false
+	ticket := uint64(staleTicket)
+	granted := false
 	if r.ticket == r.to+1 || m.noTicket {
 		ticket = lastTicket
 	}

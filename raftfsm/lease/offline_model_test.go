@@ -160,7 +160,8 @@ func (m *offlineModel) begin() (s offlineState) {
 	m.table = NewOfflineLeases(func() time.Duration { return modelNow })
 	m.at = []replicated{{period: m.period, member: true}}
 	for i, e := range m.log {
-		r, index := m.at[i], int8(i+1)
+		r := m.at[i]
+		index := int8(i + 1)
 		switch e {
 		case doUnset:
 			r.period = unset
@@ -173,7 +174,8 @@ func (m *offlineModel) begin() (s offlineState) {
 		case doJoin:
 			r.member = true
 		case doRemove:
-			r.member, r.removal = false, index
+			r.member = false
+			r.removal = index
 		}
 
 		if e == doSetval || r.period < m.at[i].period {
@@ -183,8 +185,10 @@ func (m *offlineModel) begin() (s offlineState) {
 		m.at = append(m.at, r)
 	}
 
-	s.term, s.leaders = 1, [2]modelLeader{{term: 1, age: oldAge}, {age: oldAge}}
-	s.processes[0].age, s.processes[1].age = oldAge, oldAge
+	s.term = 1
+	s.leaders = [2]modelLeader{{term: 1, age: oldAge}, {age: oldAge}}
+	s.processes[0].age = oldAge
+	s.processes[1].age = oldAge
 	return s
 }
 
@@ -240,15 +244,18 @@ func (m *offlineModel) load(l modelLeader) *OfflineLeases {
 // store copies the real table to the state of a leader. If the table has replaced its ticket, all copies of the
 // ticket become stale.
 func (m *offlineModel) store(s *offlineState, leader int8) {
-	h, l := m.table.nodes["F"], &s.leaders[leader]
+	h := m.table.nodes["F"]
+	l := &s.leaders[leader]
 	l.age = int8((modelNow - max(h.start, m.table.ended)) / m.leaderTick())
-	l.reported, l.granted = int8(min(h.applied, math.MaxInt8)), h.granted
+	l.reported = int8(min(h.applied, math.MaxInt8))
+	l.granted = h.granted
 
 	if h.ticket == lastTicket {
 		return
 	}
 
-	f, g := &s.processes[0], &s.processes[1]
+	f := &s.processes[0]
+	g := &s.processes[1]
 	for _, ticket := range [...]*int8{&f.ticket, &f.request.ticket, &g.ticket, &g.request.ticket, &s.orphan.ticket} {
 		if *ticket == leader+1 {
 			*ticket = 0

@@ -124,11 +124,16 @@ func (r modelRecord) apply(e modelEntry) modelRecord {
 	switch e.kind {
 	case reserveEntry:
 		r.last += block
-		r.holder, r.released, r.shorter = e.node+1, false, e.shorter
+		r.holder = e.node + 1
+		r.released = false
+		r.shorter = e.shorter
 	case leaseEntry:
-		r.holder, r.released, r.shorter = e.node+1, false, e.shorter
+		r.holder = e.node + 1
+		r.released = false
+		r.shorter = e.shorter
 	case setvalEntry:
-		r.gen, r.last = r.gen+1, 0
+		r.gen++
+		r.last = 0
 	case releaseEntry:
 		r.released = true
 	}
@@ -161,7 +166,9 @@ func (m *model) normalize(s *state) {
 			x.until = 0
 		}
 		if x.next > x.last {
-			x.gen, x.next, x.last = 0, 1, 0
+			x.gen = 0
+			x.next = 1
+			x.last = 0
 		}
 		if x.phase != waiting {
 			x.wait = 0
@@ -181,7 +188,9 @@ func (m *model) normalize(s *state) {
 func (s *state) leads(n int8) bool { return s.leader == n && s.term == s.sessions[n].term }
 
 func (s *state) propose(n int8, e modelEntry) {
-	e.node, e.term, e.asked = n, s.sessions[n].term, s.now
+	e.node = n
+	e.term = s.sessions[n].term
+	e.asked = s.now
 	s.queue[n][s.queued[n]] = e
 	s.queued[n]++
 }
@@ -279,7 +288,8 @@ func (m *model) logSteps(s state, n int8) {
 		t := s
 		t.crashes++
 		t.sessions[n] = modelSession{next: 1}
-		t.queue[n], t.queued[n] = [queueMax]modelEntry{}, 0
+		t.queue[n] = [queueMax]modelEntry{}
+		t.queued[n] = 0
 		t.applied[n], t.seen[n] = t.logged, t.now // The node restores a snapshot, and assumes the longest lease.
 
 		if m.trustSnapshot {
@@ -330,7 +340,8 @@ func (m *model) applyAt(s state, n int8) {
 		x.gen, x.next, x.last = after.gen, before.last+1, after.last // Any remaining values are discarded.
 	}
 	if e.kind == setvalEntry && !m.keepRange {
-		x.next, x.last = 1, 0
+		x.next = 1
+		x.last = 0
 	}
 
 	for i := range t.requests {
@@ -371,7 +382,8 @@ func (m *model) sessionSteps(s state, n int8) {
 				}
 			}
 
-			t.sessions[n].phase, t.sessions[n].wait = waiting, wait
+			t.sessions[n].phase = waiting
+			t.sessions[n].wait = wait
 			m.add(t, "%d has applied everything and waits until %d", n, wait)
 		}
 
@@ -482,7 +494,8 @@ func (m *model) serve(s state, i int) {
 	// this step or before the reply.
 	if x.next <= x.last && (s.now < x.until || m.noLease) {
 		t := s
-		t.requests[i].phase, t.requests[i].value = done, value(x.gen, x.next)
+		t.requests[i].phase = done
+		t.requests[i].value = value(x.gen, x.next)
 		t.sessions[n].next++
 		m.add(t, "%d takes %d from memory for request %d", n, t.requests[i].value, i)
 	}

@@ -153,14 +153,17 @@ func (g *Generator) value() int64 {
 
 func (g *Generator) params() sequence.Params {
 	p := sequence.Params{Type: sequence.Type(1 + g.rng.IntN(3)), Increment: 1 + g.rng.Int64N(9), Cache: 1 + g.rng.Int64N(50), Cycle: g.rng.IntN(3) == 0}
-	p.Min, p.Max = p.Type.Min(), p.Type.Max()
+	p.Min = p.Type.Min()
+	p.Max = p.Type.Max()
 	if g.rng.IntN(2) == 0 {
-		p.Min, p.Max = 1, 30+g.rng.Int64N(1000)
+		p.Min = 1
+		p.Max = 30 + g.rng.Int64N(1000)
 	}
 
 	p.Start = p.Min
 	if g.rng.IntN(2) == 0 {
-		p.Increment, p.Start = -p.Increment, p.Max
+		p.Increment = -p.Increment
+		p.Start = p.Max
 	}
 
 	return p
@@ -172,7 +175,8 @@ func (g *Generator) commit(known []*engine.Sequence) engine.Command {
 	for range 1 + g.rng.IntN(3) {
 		w, oid := g.write(known)
 		if !used[oid] {
-			c.Writes, used[oid] = append(c.Writes, w), true
+			c.Writes = append(c.Writes, w)
+			used[oid] = true
 		}
 	}
 

@@ -24,7 +24,8 @@ func (g *Generator) objectCommand() engine.Command {
 	tx := engine.Begin(g.store.Catalog(), engine.PostgresDatabase, nil)
 	for range 1 + g.rng.IntN(4) {
 		o := g.object(tx)
-		old, drops := tx.Get(o.Key()), g.rng.IntN(5) == 0
+		old := tx.Get(o.Key())
+		drops := g.rng.IntN(5) == 0
 		switch o.(type) {
 		case *engine.Membership, *engine.Setting, *engine.DefaultACL, *engine.Comment: // These are never copies.
 			if old != nil {

@@ -19,7 +19,8 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	t.Parallel()
 
 	var hold atomic.Bool
-	held, proceed := make(chan struct{}), make(chan struct{})
+	held := make(chan struct{})
+	proceed := make(chan struct{})
 	n := open(t, Config{Ephemeral: true, PrelogMax: DefaultPrelogMax, version: engine.ChecksFormat - 1, Seams: seams.Node{Proposing: func() {
 		if hold.CompareAndSwap(true, false) {
 			close(held)

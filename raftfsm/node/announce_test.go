@@ -12,7 +12,8 @@ func TestMovedMembers(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		x.start(3)
 		reader := x.add()
-		reader.config.Join, reader.config.NonVoter = []string{x.nodes[0].addr}, true
+		reader.config.Join = []string{x.nodes[0].addr}
+		reader.config.NonVoter = true
 		reader.start()
 
 		id := create(t, x.leader().node.Load(), "s", nil)

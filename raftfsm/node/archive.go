@@ -137,7 +137,8 @@ func (n *Node) checkArchiveVoters(ctx context.Context, target string) error {
 
 // obeyArchive starts or stops serving as the archive requires. It runs on the leadershipLoop goroutine.
 func (n *Node) obeyArchive() {
-	r, err := n.gate.role.Load(), n.archiver.MayServe()
+	r := n.gate.role.Load()
+	err := n.archiver.MayServe()
 	switch {
 	case r.phase == serving && err != nil && err != archive.ErrUndecided:
 		n.awaitArchive(r.term, err)

@@ -86,7 +86,8 @@ func TestFollowerReportsRejectingStandby(t *testing.T) {
 		})
 
 		m := x.follower()
-		n, standby := m.node.Load(), m.config.Archive.Store.(memstore.Group)[1]
+		n := m.node.Load()
+		standby := m.config.Archive.Store.(memstore.Group)[1]
 
 		standby.Rejects.Store(true)
 		time.Sleep(time.Minute)
@@ -130,7 +131,9 @@ func TestSuccessorCanUseTheArchive(t *testing.T) {
 
 func TestSuccessorInOutageHasTheLongestLog(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
-		lagging, current, leader := x.nodes[0], x.nodes[1], x.nodes[2]
+		lagging := x.nodes[0]
+		current := x.nodes[1]
+		leader := x.nodes[2]
 		if x.leader() != leader {
 			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), leader.name))
 		}

@@ -85,14 +85,16 @@ func TestReadinessDependsOnTheSettings(t *testing.T) {
 	}) {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, x archivedCluster) {
-				m, store := x.follower(), c.store(x)
+				m := x.follower()
+				store := c.store(x)
 				time.Sleep(3 * time.Second)
 				x.setDown(c.outage, x.nodes...)
 				time.Sleep(2 * archive.Timeout)
 				m.config.Archive.Store = store
 				x.restart(m)
 
-				n, ready := m.node.Load(), false
+				n := m.node.Load()
+				ready := false
 				for range 1000 {
 					time.Sleep(10 * time.Millisecond)
 					ready = ready || n.Health().OK()
@@ -144,7 +146,9 @@ func TestNonVoterNeedsNoArchive(t *testing.T) {
 		stores := []archive.Store{nil, &memstore.Faulty{Store: x.store, Alias: "far away", Delay: time.Hour}}
 		for _, store := range testskip.Cases(t, stores[:1], stores) {
 			m := x.add()
-			m.config.Join, m.config.NonVoter, m.config.Archive.Store = []string{x.nodes[0].addr}, true, store
+			m.config.Join = []string{x.nodes[0].addr}
+			m.config.NonVoter = true
+			m.config.Archive.Store = store
 			m.start()
 			time.Sleep(time.Minute)
 			if n := m.node.Load(); !n.Health().OK() || n.ArchiveStatus().Problem != "" {
@@ -163,7 +167,8 @@ func TestNoClusterIsCreatedAgainstAnArchive(t *testing.T) {
 				nodes := []*testNode{c.add(), c.add(), c.add()}
 				var all sync.WaitGroup
 				for i, m := range nodes {
-					m.config.Join, m.config.BootstrapExpect = []string{nodes[0].addr, nodes[1].addr, nodes[2].addr}, 3
+					m.config.Join = []string{nodes[0].addr, nodes[1].addr, nodes[2].addr}
+					m.config.BootstrapExpect = 3
 					if i != without {
 						m.config.Archive.Store = &memstore.Faulty{Store: x.store}
 						x.setDown(down, m)
@@ -179,7 +184,8 @@ func TestNoClusterIsCreatedAgainstAnArchive(t *testing.T) {
 
 // wantNoStart checks that a node is still waiting after a minute, and has logged the given text.
 func wantNoStart(m *testNode, logged string) {
-	t, log := m.cluster.t, &logBuffer{}
+	t := m.cluster.t
+	log := &logBuffer{}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
@@ -201,8 +207,10 @@ func wantNoStart(m *testNode, logged string) {
 func TestEmptyNodeJoinsNoUnrelatedCluster(t *testing.T) {
 	for logged, down := range map[string]bool{"#restore-procedure": false, "before it knows that its own is unused": true} {
 		inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, c *testCluster) {
-			x, m := archivedCluster{c.start(1), usedStore(t, c)}, c.add()
-			m.config.Join, m.config.Archive.Store = []string{x.nodes[0].addr}, &memstore.Faulty{Store: x.store}
+			x := archivedCluster{c.start(1), usedStore(t, c)}
+			m := c.add()
+			m.config.Join = []string{x.nodes[0].addr}
+			m.config.Archive.Store = &memstore.Faulty{Store: x.store}
 			x.setDown(down, m)
 			wantNoStart(m, logged)
 
@@ -318,7 +326,8 @@ func TestSupersededClusterStaysStopped(t *testing.T) {
 func TestGrantDuringOutageStopsNothing(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		n := x.leader().node.Load()
-		granted, renamed := create(t, n, "a", nil), create(t, n, "b", nil)
+		granted := create(t, n, "a", nil)
+		renamed := create(t, n, "b", nil)
 		time.Sleep(3 * time.Second)
 
 		hang := func(func() error) error {

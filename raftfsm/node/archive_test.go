@@ -59,7 +59,8 @@ func (archivedCluster) setDown(down bool, nodes ...*testNode) {
 func TestArchiveOutageAcrossRestartsAndFailover(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
 		n := x.leader().node.Load()
-		id, changed := create(t, n, "a", nil), create(t, n, "b", nil)
+		id := create(t, n, "a", nil)
+		changed := create(t, n, "b", nil)
 		x.setDown(true, x.nodes...)
 
 		_, err := n.Sequence(changed).SetVal(t.Context(), me, sequence.State{LastValue: 1 << 40})
@@ -108,7 +109,8 @@ func TestRetryWaitsForTheArchive(t *testing.T) {
 
 		leader.config.Archive.Store.(*memstore.Faulty).OnAppend.Store(&slow)
 		attempt := func() {
-			id, c := codec.Request{Gateway: 77, Counter: 1}, &engine.Commit{Database: engine.PostgresDatabase}
+			id := codec.Request{Gateway: 77, Counter: 1}
+			c := &engine.Commit{Database: engine.PostgresDatabase}
 			if _, err := n.Execute(t.Context(), id, allocator.Locks{}, c); err != nil {
 				t.Error(err)
 			}
@@ -236,7 +238,8 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 		}
 
 		for _, m := range x.nodes {
-			m.config.Archive.Restore, m.config.Claim = n.ClusterID(), &Claim{by: "a node that was emptied later"}
+			m.config.Archive.Restore = n.ClusterID()
+			m.config.Claim = &Claim{by: "a node that was emptied later"}
 			all.Go(m.start)
 		}
 
@@ -249,11 +252,14 @@ func TestArchiveOfEmptiedNodes(t *testing.T) {
 
 func TestArchiveRestoreNamesNodeWithData(t *testing.T) {
 	withArchive(t, func(t *testing.T, x archivedCluster) {
-		kept, m := x.nodes[0], x.nodes[1]
+		kept := x.nodes[0]
+		m := x.nodes[1]
 		m.stop(false)
 		x.nodes[2].stop(false)
 		time.Sleep(5 * time.Second)
-		m.config.DataDir, m.config.Join, m.config.BootstrapExpect = t.TempDir(), []string{kept.addr, m.addr}, 2
+		m.config.DataDir = t.TempDir()
+		m.config.Join = []string{kept.addr, m.addr}
+		m.config.BootstrapExpect = 2
 		m.config.Archive.Restore = kept.node.Load().ClusterID()
 		m.listen()
 		defer m.config.Peer.Close()
@@ -289,9 +295,11 @@ func TestArchiveFencesServingCluster(t *testing.T) {
 func TestArchiveOutageWithRevertedVoters(t *testing.T) {
 	for _, revert := range []bool{false, true} {
 		withArchive(t, func(t *testing.T, x archivedCluster) {
-			restarted, third := x.nodes[:2], x.nodes[2]
+			restarted := x.nodes[:2]
+			third := x.nodes[2]
 			must(t, x.leader().node.Load().Admin().Transfer(t.Context(), "A"))
-			id, copies := create(t, x.leader().node.Load(), "a", nil), map[*testNode]string{}
+			id := create(t, x.leader().node.Load(), "a", nil)
+			copies := map[*testNode]string{}
 			time.Sleep(100 * time.Millisecond)
 
 			for _, m := range restarted {
@@ -371,7 +379,9 @@ func TestArchiveEndsALeadershipThatHasLapsed(t *testing.T) {
 		withArchive(t, func(t *testing.T, x archivedCluster) {
 			leader := x.leader()
 			n := leader.node.Load()
-			id, term, goOn := create(t, n, "a", nil), n.Term(), leader.hang()
+			id := create(t, n, "a", nil)
+			term := n.Term()
+			goOn := leader.hang()
 			eventually(t, "the Raft loop is blocked", func() bool { return n.store.Disk.BlockedFor() > 0 })
 
 			for _, m := range x.nodes {

@@ -52,10 +52,12 @@ func startCachers(x *testCluster) *cachers {
 // serve makes the node accept forwarded requests, and creates the backend that its sessions use. Requests wait up to
 // a minute for a leader, because a failover can take many seconds on a busy machine.
 func (m *testNode) serve() {
-	n, port := m.node.Load(), m.port
+	n := m.node.Load()
+	port := m.port
 	m.backend = forward.New(forward.Config{Node: n, MaxWait: time.Minute,
 		Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
-	server, late := forward.NewServer(n), m.cluster.late
+	server := forward.NewServer(n)
+	late := m.cluster.late
 
 	port.Handle(peer.StreamRPC, func(ctx context.Context, _ peer.Identity, kind byte, body []byte) ([]byte, error) {
 		answer, err := server.Handle(ctx, kind, body)

@@ -58,7 +58,8 @@ func withRejoinTrial(t *testing.T, test func(*testing.T, *rejoinTrial, *testNode
 			next(t, a.node.Load().Sequence(x.id))
 		}
 
-		b, c := x.add(), x.add()
+		b := x.add()
+		c := x.add()
 		x.sameFlags()
 		x.openAll(b, c)()
 		a.stop(false)
@@ -89,7 +90,8 @@ func TestRejoiningFounderIgnoresItsHistory(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			x.cuts.Clear()
 
-			header, to := leader.trans.Header("A", raft.ServerAddress(a.addr)), raft.ServerAddress(a.addr)
+			header := leader.trans.Header("A", raft.ServerAddress(a.addr))
+			to := raft.ServerAddress(a.addr)
 			var vote raft.RequestVoteResponse
 			_ = leader.trans.RequestVote("A", to, &raft.RequestVoteRequest{RPCHeader: header, Term: term + 1, LastLogTerm: term, LeadershipTransfer: true}, &vote)
 			_ = leader.trans.TimeoutNow("A", to, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
@@ -184,7 +186,8 @@ func TestRestartedNodeIsReadyOnceReplicatedTo(t *testing.T) {
 	for _, nonVoter := range []bool{false, true} {
 		inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, x *testCluster) {
 			m := x.start(2).add()
-			m.config.Join, m.config.NonVoter = []string{x.nodes[0].addr}, nonVoter
+			m.config.Join = []string{x.nodes[0].addr}
+			m.config.NonVoter = nonVoter
 			m.start()
 			m.stop(true)
 			x.cuts.Store("entries A>C", true) // A leader of an older release does this during its backoff.
@@ -212,7 +215,8 @@ func TestRestartedNodeIsReadyOnceReplicatedTo(t *testing.T) {
 
 func TestReplicationResumesAtOnceAfterOutage(t *testing.T) {
 	inVirtualTime(t, Config{Timing: defaultTiming}, func(t *testing.T, x *testCluster) {
-		leader, m := x.start(3).leader().node.Load(), x.nodes[1]
+		leader := x.start(3).leader().node.Load()
+		m := x.nodes[1]
 		for _, outage := range []time.Duration{22 * time.Second, 27 * time.Second} {
 			m.stop(true)
 			id := create(t, leader, outage.String(), nil)
@@ -228,7 +232,9 @@ func TestReplicationResumesAtOnceAfterOutage(t *testing.T) {
 
 func TestNodeDoesNotCountTwice(t *testing.T) {
 	withHealthTrial(t, 5, Config{}, func(t *testing.T, x *healthTrial) {
-		a, b, e := x.nodes[0], x.nodes[1], x.nodes[4]
+		a := x.nodes[0]
+		b := x.nodes[1]
+		e := x.nodes[4]
 		e.stop(false)
 		x.network.Redirect(a.addr, e.addr, b.addr)
 		x.watch(a, 2*time.Second)
@@ -269,7 +275,8 @@ func TestCommandsNameTheLostQuorum(t *testing.T) {
 		must(t, err)
 		defer tool.Close()
 
-		ctx, admin := context.Background(), tool.Admin(x.nodes[0].addr)
+		ctx := context.Background()
+		admin := tool.Admin(x.nodes[0].addr)
 		_, backup := admin.Backup(ctx, peer.BackupRequest{})
 		_, skip := admin.Skip(ctx, peer.SkipRequest{})
 		for _, err := range []error{backup, skip, admin.Remove(ctx, "B"), admin.Transfer(ctx, "")} {

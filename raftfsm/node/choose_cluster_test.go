@@ -107,7 +107,8 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 
 		var wg sync.WaitGroup
 		for _, m := range x.nodes {
-			m.config.Join, m.config.BootstrapExpect = addresses, 3
+			m.config.Join = addresses
+			m.config.BootstrapExpect = 3
 			wg.Go(func() {
 				if err := m.open(20 * time.Second); err != nil {
 					t.Error(err)
@@ -124,8 +125,10 @@ func TestNodesFindEachOtherAfterRunningAlone(t *testing.T) {
 // join its cluster.
 func TestNodeWithDataWaitsForJoinList(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-		full, other := x.ranAlone(true), x.add()
-		full.config.Join, other.config.Join = []string{other.addr}, []string{full.addr}
+		full := x.ranAlone(true)
+		other := x.add()
+		full.config.Join = []string{other.addr}
+		other.config.Join = []string{full.addr}
 		if err := other.port.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -157,7 +160,8 @@ func TestLastMemberStartsAlone(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		x.start(2)
 		create(t, x.leader().node.Load(), "s", nil)
-		gone, left := x.nodes[0], x.nodes[1]
+		gone := x.nodes[0]
+		left := x.nodes[1]
 		eventually(t, "the same state", func() bool { return gone.node.Load().Applied() == left.node.Load().Applied() })
 		gone.stop(false)
 		left.stop(false)
@@ -201,13 +205,15 @@ func TestCopyDoesNotStartWhileOriginalRuns(t *testing.T) {
 	t.Parallel()
 
 	x := newTestCluster(t, Config{})
-	original, second := x.ranAlone(true), x.add()
+	original := x.ranAlone(true)
+	second := x.add()
 	if err := os.CopyFS(second.config.DataDir, os.DirFS(original.config.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 
 	original.start()
-	second.config.NodeID, second.config.Join = "", []string{original.addr}
+	second.config.NodeID = ""
+	second.config.Join = []string{original.addr}
 	if err := second.open(10 * time.Second); err == nil || !strings.Contains(err.Error(), "copy") {
 		t.Errorf("Open of a copy while the original runs returned %v, want an error about the copy", err)
 	}

@@ -159,7 +159,8 @@ func (n *Node) isNew() bool {
 // hasQuorum reports whether a caller has been seen to lead twice, two election timeouts apart. Once is not enough: a
 // leader that was paused keeps sending heartbeats for one election timeout before it notices that it has no quorum.
 func (n *Node) hasQuorum(call peer.ForeignCall) bool {
-	mu, pause := &n.config.Claim.mu, 2*n.timing.Election
+	mu := &n.config.Claim.mu
+	pause := 2 * n.timing.Election
 	mu.Lock()
 	c := n.callers.seen[call.From]
 	if c == nil {
@@ -185,7 +186,8 @@ func (n *Node) hasQuorum(call peer.ForeignCall) bool {
 	mu.Lock()
 	defer mu.Unlock()
 
-	c.led, c.next = true, time.Now().Add(pause)
+	c.led = true
+	c.next = time.Now().Add(pause)
 	return before
 }
 

@@ -227,7 +227,8 @@ func TestEstablishedNodeIgnoresOtherCluster(t *testing.T) {
 			t.Fatal("an unrelated cluster stopped the node")
 		}
 
-		n, warned := a.node.Load(), false
+		n := a.node.Load()
+		warned := false
 
 		n.config.Claim.mu.Lock()
 		defer n.config.Claim.mu.Unlock()
@@ -264,7 +265,8 @@ func TestRestoredNodeWaitsOnlyForUnknownNodes(t *testing.T) {
 		a.empty()
 		b.empty()
 		c.stop(false)
-		a.config.Join, a.config.BootstrapExpect = nil, 0
+		a.config.Join = nil
+		a.config.BootstrapExpect = 0
 		a.start()
 		create(t, a.node.Load(), "s", nil)
 		a.stop(true)

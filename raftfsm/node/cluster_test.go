@@ -331,7 +331,8 @@ func (d *allocations) violation() string {
 		seen[x.value] = true
 	}
 
-	byBegin, byEnd := slices.Clone(d.list), slices.Clone(d.list)
+	byBegin := slices.Clone(d.list)
+	byEnd := slices.Clone(d.list)
 	slices.SortFunc(byBegin, func(a, b allocation) int { return cmp.Compare(a.begun, b.begun) })
 	slices.SortFunc(byEnd, func(a, b allocation) int { return cmp.Compare(a.ended, b.ended) })
 	var greatest int64

@@ -37,7 +37,8 @@ func awaitLogBytes(t *testing.T, n *Node, limit int) {
 	t.Helper()
 
 	eventually(t, "a log within its budget", func() bool {
-		store, size := n.raftLog, 0
+		store := n.raftLog
+		size := 0
 		var l raft.Log
 		for i, _ := store.LastIndex(); store.GetLog(i, &l) == nil; i-- {
 			size += len(l.Data)

@@ -123,7 +123,8 @@ func TestWrongFollowerIsContained(t *testing.T) {
 			x.wantReason(peer.ReasonDiffers, x.b)
 			x.wantReason("", x.a, x.c)
 
-			a, term := x.a.node.Load(), x.a.node.Load().Term()
+			a := x.a.node.Load()
+			term := x.a.node.Load().Term()
 			err := a.Admin().Transfer(t.Context(), "B")
 			if err == nil || !strings.Contains(err.Error(), "differs") || !a.Serving() {
 				t.Errorf("a transfer to B returned %v", err)
@@ -269,7 +270,8 @@ func TestWrongNodeServesNoSession(t *testing.T) {
 		id := create(t, a, "offline", nil)
 		def, _, _ := a.fsm.Sequence(id)
 		put := &engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}
-		put.Sequence.Order, put.Sequence.Options = engine.OrderNode, &engine.LabelOptions{Offline: engine.MaxOffline}
+		put.Sequence.Order = engine.OrderNode
+		put.Sequence.Options = &engine.LabelOptions{Offline: engine.MaxOffline}
 		_, err := a.Commit(t.Context(), 1, &engine.Commit{Database: id.Database, Writes: []engine.Write{put}})
 		must(t, err)
 
@@ -299,9 +301,11 @@ func (x otherMembers) AppendEntries(id raft.ServerID, to raft.ServerAddress, a *
 	sent.Entries = slices.Clone(a.Entries)
 	for i, l := range a.Entries {
 		if l.Type == raft.LogConfiguration && x.armed.Load() && peer.NameOf(string(id)) == "B" {
-			c, changed := raft.DecodeConfiguration(l.Data), *l
+			c := raft.DecodeConfiguration(l.Data)
+			changed := *l
 			c.Servers = slices.DeleteFunc(c.Servers, func(s raft.Server) bool { return s.ID != id })
-			changed.Data, sent.Entries[i] = raft.EncodeConfiguration(c), &changed
+			changed.Data = raft.EncodeConfiguration(c)
+			sent.Entries[i] = &changed
 		}
 	}
 
@@ -320,7 +324,8 @@ func TestNodeWithOtherMembersIsContained(t *testing.T) {
 		time.Sleep(time.Second)
 		armed.Store(true)
 		d := x.add()
-		d.config.Join, d.config.NonVoter = []string{x.nodes[0].addr}, true
+		d.config.Join = []string{x.nodes[0].addr}
+		d.config.NonVoter = true
 		d.start()
 		time.Sleep(2 * time.Second)
 
@@ -351,9 +356,11 @@ func TestWrongJoinerIsNotPromoted(t *testing.T) {
 		a := x.start(1).nodes[0]
 		id := create(t, a.node.Load(), "s", nil)
 		next(t, a.node.Load().Sequence(id))
-		b, s := x.add(), &sabotage.Saboteur{}
+		b := x.add()
+		s := &sabotage.Saboteur{}
 		s.Arm(sabotage.Skip, nil)
-		b.config.Join, b.config.Seams.WrapFSM = []string{a.addr}, s.Wrap
+		b.config.Join = []string{a.addr}
+		b.config.Seams.WrapFSM = s.Wrap
 		b.start()
 		time.Sleep(3 * time.Second)
 

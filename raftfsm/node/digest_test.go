@@ -39,7 +39,8 @@ func TestReplicasAreCompared(t *testing.T) {
 		})
 
 		d := x.add()
-		d.config.Join, d.config.NonVoter = []string{x.nodes[0].addr}, true
+		d.config.Join = []string{x.nodes[0].addr}
+		d.config.NonVoter = true
 		d.start()
 		compareAll(func() {})
 

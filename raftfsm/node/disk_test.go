@@ -68,7 +68,8 @@ func faultyNode(t *testing.T, c Config) (*Node, *faulty, engine.SequenceID) {
 	t.Helper()
 
 	f := &faulty{}
-	c.DataDir, c.PrelogMax = t.TempDir(), DefaultPrelogMax
+	c.DataDir = t.TempDir()
+	c.PrelogMax = DefaultPrelogMax
 
 	c.wrapLog = func(b seams.Log) seams.Log {
 		f.Log = b
@@ -86,7 +87,8 @@ func TestDiskFull(t *testing.T) {
 
 	var log logBuffer
 	n, f, id := faultyNode(t, Config{Logger: log.logger(), Fatal: func(err error) { t.Error("fatal:", err) }})
-	s, other := n.Sequence(id), n.Sequence(create(t, n, "other", nil))
+	s := n.Sequence(id)
+	other := n.Sequence(create(t, n, "other", nil))
 	f.broken(fmt.Errorf("write raft.db: %w", syscall.ENOSPC))
 
 	// A setval in flight when the disk fills up has an unknown outcome.
@@ -262,7 +264,8 @@ func fillAndRecover(t *testing.T, c Config, dir string) {
 	t.Helper()
 
 	n := open(t, c)
-	s, stock := n.Sequence(create(t, n, "s", nil)), n.Sequence(create(t, n, "stock", nil))
+	s := n.Sequence(create(t, n, "s", nil))
+	stock := n.Sequence(create(t, n, "stock", nil))
 	next(t, stock)
 	ballast := filepath.Join(dir, "ballast")
 

@@ -397,7 +397,8 @@ func TestRemove(t *testing.T) {
 // does in a leader that commits its own removal.
 func TestCloseAfterRaftStoppedItself(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-		m, ended := x.add(), make(chan error, 1)
+		m := x.add()
+		ended := make(chan error, 1)
 		m.config.Fatal = func(err error) { ended <- err }
 		m.start()
 		n := x.leader().node.Load()
@@ -524,7 +525,8 @@ func TestJoinIsRejected(t *testing.T) {
 
 		x.nodes[1].stop(true)
 		c := x.nodes[1].config
-		c.Peer, c.Seams.WrapNetwork = nil, nil
+		c.Peer = nil
+		c.Seams.WrapNetwork = nil
 
 		if n, err := Open(t.Context(), c); err == nil {
 			t.Error("a member of a multi-node cluster started on its own, want an error")

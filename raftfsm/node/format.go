@@ -36,7 +36,8 @@ func (n *Node) raiseFormat(term uint64, stop <-chan struct{}) error {
 	expected, why := n.expectedFormat()
 	common, err := n.commonFormat()
 	if expected < common {
-		common, err = expected, why
+		common = expected
+		err = why
 	}
 	if common <= now {
 		return err

@@ -66,7 +66,8 @@ func (f *founding) publish(problem string) {
 // checkObjection returns an error if another empty node objects to a new cluster because of an archive that this node does
 // not name.
 func (n *Node) checkObjection(s peer.Status, addr string) error {
-	a, store := s.Archive, n.config.Archive.Store
+	a := s.Archive
+	store := n.config.Archive.Store
 	if s.ClusterID != "" || a == nil || a.Problem == "" || (store != nil && store.Target() == a.Option) {
 		return nil
 	}
@@ -126,7 +127,8 @@ func (f *founding) check(ctx context.Context) {
 }
 
 func (f *founding) refuse(err error, pause time.Duration) {
-	f.refusal, f.next = nil, time.Now().Add(pause)
+	f.refusal = nil
+	f.next = time.Now().Add(pause)
 	if err == nil {
 		f.publish("")
 		f.n.startup.refusal.Store(nil)
@@ -195,7 +197,8 @@ func (f *founding) try(ctx context.Context) (ok bool, err error) {
 
 // foundAlone waits until the archive, if any, permits a new standalone node to create its cluster.
 func (n *Node) foundAlone(ctx context.Context) error {
-	f, what := n.beginFounding(n.identity.Cluster), "the data directory is empty, so this node would create a new cluster"
+	f := n.beginFounding(n.identity.Cluster)
+	what := "the data directory is empty, so this node would create a new cluster"
 	defer f.end()
 
 	if n.config.restores() {

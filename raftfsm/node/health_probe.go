@@ -136,7 +136,9 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 	if err == nil || errors.As(err, new(*peer.Refused)) { // A leader that is starting rejects the handshake.
 		var reply peer.ProbeReply
 		reply, err = n.config.Peer.Admin(addr).Probe(ctx, peer.ProbeRequest{Disk: n.disks.Own()})
-		r.complaint, r.archive, r.diskDelay = reply.Complaint, reply.AwaitsArchive, reply.DiskDelay
+		r.complaint = reply.Complaint
+		r.archive = reply.AwaitsArchive
+		r.diskDelay = reply.DiskDelay
 		n.disks.Compare(reply.Disk)
 		n.Require(reply.Required)
 	}
@@ -149,7 +151,8 @@ func (n *Node) probeLeader(id, addr string, self bool) leaderProbe {
 			r.served = r.answered
 		}
 	case id == last.leader:
-		r.answered, r.reaches = last.answered, last.reaches
+		r.answered = last.answered
+		r.reaches = last.reaches
 	}
 
 	r.unreachable = time.Since(r.answered) >= limit

@@ -44,7 +44,8 @@ func withHealthTrial(t *testing.T, size int, c Config, test func(*testing.T, *he
 		x.id = create(t, x.leader().node.Load(), "s", nil)
 
 		for _, m := range x.nodes {
-			n, port := m.node.Load(), m.port
+			n := m.node.Load()
+			port := m.port
 			m.backend = forward.New(forward.Config{Node: n, Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
 			forward.NewServer(n).Register(port)
 			t.Cleanup(m.backend.Close)
@@ -132,8 +133,10 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {
 				m, good, term := x.nodes[c.node], x.nodes[2], x.nodes[2].node.Load().Term()
-				undo, began := c.inject(x, m), time.Now()
-				served, failed := make(chan error, 1), make(chan error, 1)
+				undo := c.inject(x, m)
+				began := time.Now()
+				served := make(chan error, 1)
+				failed := make(chan error, 1)
 				go func() { served <- x.nextval(good) }()
 
 				go func() {
@@ -189,7 +192,8 @@ func TestFaultyNodeSaysSo(t *testing.T) {
 func TestUnreachableLeaderHandsOver(t *testing.T) {
 	for _, rule := range []rafttest.DialRule{rafttest.DialIsRefused, rafttest.DialHangs} {
 		withHealthTrial(t, 3, Config{}, func(t *testing.T, x *healthTrial) {
-			old, began := x.nodes[0], time.Now()
+			old := x.nodes[0]
+			began := time.Now()
 			x.block(rule, old, x.nodes...)
 			must(t, x.nextval(x.nodes[1]))
 			must(t, x.nextval(x.nodes[2]))
@@ -222,7 +226,8 @@ func TestHungDiskKeepsOutcomesApart(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		withHealthTrial(t, size, Config{}, func(t *testing.T, x *healthTrial) {
 			m := x.nodes[0]
-			release, s := m.hangDisk(), m.backend.Sequence(x.id)
+			release := m.hangDisk()
+			s := m.backend.Sequence(x.id)
 			_, err := s.SetVal(t.Context(), 1, sequence.State{LastValue: 100}, 0)
 			wantCode(t, err, sqlstate.StatementCompletionUnknown)
 			_, err = s.SetVal(t.Context(), 2, sequence.State{LastValue: 5000}, 0)

@@ -18,7 +18,8 @@ func (x *testCluster) sameFlags() {
 	}
 
 	for _, m := range x.nodes {
-		m.config.Join, m.config.BootstrapExpect = addresses, len(addresses)
+		m.config.Join = addresses
+		m.config.BootstrapExpect = len(addresses)
 	}
 }
 
@@ -42,8 +43,10 @@ func TestReadyNodesSurviveLossOfLeader(t *testing.T) {
 		first := x.add()
 		first.start()
 		first.disk.delay.Store(int64(20 * time.Millisecond)) // Catching up is faster than the promotion.
-		second, third := x.add(), x.add()
-		second.config.Join, third.config.Join = []string{first.addr}, []string{first.addr}
+		second := x.add()
+		third := x.add()
+		second.config.Join = []string{first.addr}
+		third.config.Join = []string{first.addr}
 		x.openAll(second, third)()
 
 		for _, m := range []*testNode{second, third} {
@@ -82,7 +85,8 @@ func TestInterruptedJoinContinuesAtNewAddress(t *testing.T) {
 
 func TestInterruptedJoinEndsAfterRemoval(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-		m, fatal := x.start(3).interruptJoin(), make(chan error, 1)
+		m := x.start(3).interruptJoin()
+		fatal := make(chan error, 1)
 		must(t, x.nodes[0].node.Load().Admin().Remove(t.Context(), m.name))
 		m.config.Fatal = func(err error) { fatal <- err }
 		if err := m.open(time.Minute); err == nil || len(fatal) == 0 || !errors.Is(<-fatal, ErrRemoved) {

@@ -17,8 +17,13 @@ import (
 // waitingRaft starts one of two voters, with timeouts that never expire. It has a snapshot of entry 10 in term 2, which is
 // followed by the given entries. The channel receives its requests to the other voter, which never answers.
 func waitingRaft(t *testing.T, entries []*raft.Log) (*raft.Raft, <-chan raft.RPC) {
-	c, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	c.LocalID, c.LogOutput, c.HeartbeatTimeout, c.ElectionTimeout = "A", io.Discard, never, never
+	c := raft.DefaultConfig()
+	store := raft.NewInmemStore()
+	snapshots := raft.NewInmemSnapshotStore()
+	c.LocalID = "A"
+	c.LogOutput = io.Discard
+	c.HeartbeatTimeout = never
+	c.ElectionTimeout = never
 	_, network := raft.NewInmemTransport("A")
 	_, other := raft.NewInmemTransport("B")
 	network.Connect("B", other)

@@ -30,7 +30,8 @@ import (
 func TestKills(t *testing.T) {
 	t.Parallel()
 
-	random, rounds := seeded.New(t), testskip.Count(t, 5, 15)
+	random := seeded.New(t)
+	rounds := testskip.Count(t, 5, 15)
 	c := Config{DataDir: t.TempDir(), PrelogMax: 1000, SnapshotThreshold: 50, SnapshotInterval: 20 * time.Millisecond, TrailingLogs: 20}
 	n := open(t, c)
 	var ids []engine.SequenceID

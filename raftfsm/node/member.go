@@ -32,7 +32,8 @@ func (n *Node) Admin() peer.Admin { return admin{n: n} }
 
 // adminHandler returns the handler for administrative requests on the cluster port.
 func (n *Node) adminHandler() peer.Handler {
-	full, brief := peer.AdminHandler(admin{n: n}), peer.AdminHandler(admin{n: n, brief: true})
+	full := peer.AdminHandler(admin{n: n})
+	brief := peer.AdminHandler(admin{n: n, brief: true})
 	return func(ctx context.Context, from peer.Identity, kind byte, body []byte) ([]byte, error) {
 		if peer.IsProbe(kind, body) {
 			return n.answerProbe(ctx, from.NodeID, body)
@@ -153,7 +154,9 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	if self && n.isStuck() {
 		// Do not claim to be the leader. A write to the Raft log has hung for so long that the other nodes have
 		// elected a new leader. This node cannot learn of that election while the write is blocked.
-		id, addr, self = "", "", false
+		id = ""
+		addr = ""
+		self = false
 	}
 
 	r := n.lease.waiter.Record()
@@ -172,10 +175,12 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 		s.Warnings = *warnings
 	}
 	if p := n.health.probes.latest(); p.leader == id && p.unreachable {
-		s.LeaderUnreachable, s.Reaches = true, p.reaches
+		s.LeaderUnreachable = true
+		s.Reaches = p.reaches
 	}
 	if left := n.lease.waiter.Left(); left > 0 {
-		s.LeaseHolder, s.LeaseLeft = r.Holder, left
+		s.LeaseHolder = r.Holder
+		s.LeaseLeft = left
 	}
 	if self && !a.brief {
 		n.fillLag(ctx, &s)
@@ -216,7 +221,8 @@ func (n *Node) fillLag(ctx context.Context, s *peer.Status) {
 		go func() {
 			defer func() { done <- struct{}{} }()
 
-			x, other := &s.Nodes[i], *s
+			x := &s.Nodes[i]
+			other := *s
 			if x.ID != s.Node {
 				if n.config.Peer == nil {
 					return

@@ -32,7 +32,8 @@ func TestReplacedDirectoryIsRemoved(t *testing.T) {
 		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 			_, m, _ := x.startWithSameFlags()
 			old := m.replace()
-			successor, addr := m.id(), m.addr
+			successor := m.id()
+			addr := m.addr
 			m.stop(false)
 
 			if moved {
@@ -40,7 +41,8 @@ func TestReplacedDirectoryIsRemoved(t *testing.T) {
 			}
 
 			fatal := make(chan error, 10)
-			m.config.DataDir, m.config.Fatal = old, func(err error) { fatal <- err }
+			m.config.DataDir = old
+			m.config.Fatal = func(err error) { fatal <- err }
 			m.start()
 
 			for range 40 {
@@ -108,9 +110,13 @@ func TestRunningNodesDoNotShareAName(t *testing.T) {
 		for _, nonVoter := range testskip.Cases(t, roles[:1], roles) {
 			inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 				a := x.start(2).nodes[0]
-				n, first, second := a.node.Load(), x.add(), x.add()
+				n := a.node.Load()
+				first := x.add()
+				second := x.add()
 				for _, m := range []*testNode{first, second} {
-					m.config.NodeID, m.config.Join, m.config.NonVoter = "twin", []string{a.addr}, nonVoter
+					m.config.NodeID = "twin"
+					m.config.Join = []string{a.addr}
+					m.config.NonVoter = nonVoter
 				}
 
 				first.start()
@@ -144,7 +150,8 @@ func TestRunningNodesDoNotShareAName(t *testing.T) {
 // A leader can fail between the two steps of a removal. The record that remains has an ID that no node will use again.
 func TestJoinDeletesRecordOfRemovedNode(t *testing.T) {
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-		n, m := x.start(3).leader().node.Load(), x.nodes[2]
+		n := x.start(3).leader().node.Load()
+		m := x.nodes[2]
 		m.stop(false)
 		must(t, n.raft.RemoveServer(raft.ServerID(m.id()), 0, 0).Error())
 		old := m.id()

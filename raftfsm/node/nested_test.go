@@ -35,9 +35,11 @@ func TestNestedNodeCreatesNoCluster(t *testing.T) {
 func TestNestedNodePreventsBootstrap(t *testing.T) {
 	for _, nested := range []int{0, 2} {
 		inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
-			nodes, results := []*testNode{x.add(), x.add(), x.add()}, make(chan error)
+			nodes := []*testNode{x.add(), x.add(), x.add()}
+			results := make(chan error)
 			x.sameFlags()
-			nodes[nested].config.DataDir, nodes[nested].config.Seams.Disk = nestedDir(t), nil
+			nodes[nested].config.DataDir = nestedDir(t)
+			nodes[nested].config.Seams.Disk = nil
 
 			for _, m := range nodes {
 				go func() { results <- m.open(20 * time.Second) }()
@@ -57,11 +59,13 @@ func TestNestedNodeJoinsAndRestarts(t *testing.T) {
 		x.start(2)
 		m := x.add()
 		x.sameFlags()
-		m.config.DataDir, m.config.Seams.Disk = nestedDir(t), nil
+		m.config.DataDir = nestedDir(t)
+		m.config.Seams.Disk = nil
 		must(t, m.open(time.Minute))
 		x.voters(3)
 		m.stop(true)
-		m.config.Join, m.config.BootstrapExpect = nil, 0
+		m.config.Join = nil
+		m.config.BootstrapExpect = 0
 		must(t, m.open(time.Minute))
 	})
 }

@@ -105,7 +105,8 @@ func TestOneFullDiskDoesNotExplainAnOutage(t *testing.T) {
 func TestSwappedAddressesAreNamed(t *testing.T) {
 	var log logBuffer
 	inVirtualTime(t, Config{Logger: log.logger()}, func(t *testing.T, x *testCluster) {
-		b, c := x.start(3).nodes[1], x.nodes[2]
+		b := x.start(3).nodes[1]
+		c := x.nodes[2]
 		swap := func() {
 			b.stop(true)
 			c.stop(true)

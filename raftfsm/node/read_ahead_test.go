@@ -56,7 +56,8 @@ func TestFollowerRaisesCommitIndexInSteps(t *testing.T) {
 	const entries, size = 100, 1 << 10
 	inVirtualTime(t, Config{}, func(t *testing.T, x *testCluster) {
 		x.start(3)
-		leader, follower := x.leader().node.Load(), x.nodes[1]
+		leader := x.leader().node.Load()
+		follower := x.nodes[1]
 		rewriteComment(t, leader, entries, size)
 		follower.stop(false)
 		var ahead atomic.Uint64

@@ -22,7 +22,8 @@ import (
 func survivor(t *testing.T, c Config) (path string, id engine.SequenceID, last int64) {
 	t.Helper()
 
-	c.DataDir, c.NodeID = filepath.Join(t.TempDir(), "data"), "a"
+	c.DataDir = filepath.Join(t.TempDir(), "data")
+	c.NodeID = "a"
 	n := open(t, c)
 	id = create(t, n, "s", nil)
 	for i := range 50 {
@@ -154,7 +155,8 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 
 func TestRestore(t *testing.T) {
 	n := open(t, Config{Ephemeral: true})
-	id, unused := create(t, n, "s", nil), create(t, n, "unused", nil)
+	id := create(t, n, "s", nil)
+	unused := create(t, n, "unused", nil)
 	var last int64
 	for range 100 {
 		last = next(t, n.Sequence(id))
@@ -224,11 +226,13 @@ func TestBackupOfAFollower(t *testing.T) {
 // to a recovery, through the data directory.
 func TestRatesReachRestoreAndRecovery(t *testing.T) {
 	const drawn = 1_000_000_000
-	path, statistics := t.TempDir(), usage.New()
+	path := t.TempDir()
+	statistics := usage.New()
 	statistics.Open(filepath.Join(path, usage.FileName))
 	begun := time.Now()
 	n := open(t, Config{DataDir: path, Usage: statistics})
-	busy, small := create(t, n, "busy", nil), create(t, n, "small", smallint)
+	busy := create(t, n, "busy", nil)
+	small := create(t, n, "small", smallint)
 	next(t, n.Sequence(small))
 	next(t, n.Sequence(busy))
 	statistics.Count(func() []allocator.Use { return []allocator.Use{{ID: busy, Allocated: drawn}} })

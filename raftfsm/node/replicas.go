@@ -54,7 +54,8 @@ func (n *Node) Followers() (list []Follower) {
 		return nil
 	}
 
-	term, last := n.raft.CurrentTerm(), n.raft.LastIndex()
+	term := n.raft.CurrentTerm()
+	last := n.raft.LastIndex()
 	for _, s := range n.servers() {
 		if string(s.ID) != n.identity.Node {
 			x := n.trans.Progress(term, s.ID)

@@ -211,7 +211,9 @@ func TestAdminRequestsBeforeRaftStarts(t *testing.T) {
 			return port
 		}
 
-		port, tool, opened := listen("D", "D"), listen("tool", ""), make(chan error)
+		port := listen("D", "D")
+		tool := listen("tool", "")
+		opened := make(chan error)
 		defer port.Close()
 		defer tool.Close()
 
@@ -244,7 +246,8 @@ func isAdminKind(kind byte) (known bool) {
 }
 
 func (x *adminTrial) run(kind byte, c adminCase) {
-	t, a := x.t, x.nodes[0]
+	t := x.t
+	a := x.nodes[0]
 	name := forward.Requests[forward.Kind{Stream: peer.StreamAdmin, Number: kind}].Name
 	tool, err := peer.Listen(peer.Config{Listen: "tool", Network: x.Boot("tool"), Identity: func() peer.Identity { return peer.Identity{} }})
 	must(t, err)
@@ -302,8 +305,11 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 	}
 
 	withAdminTrial(t, func(x *adminTrial) {
-		a, c := x.nodes[0], x.nodes[2]
-		header, term, index := a.trans.Header("A", "A"), a.Term(), a.raft.LastIndex()
+		a := x.nodes[0]
+		c := x.nodes[2]
+		header := a.trans.Header("A", "A")
+		term := a.Term()
+		index := a.raft.LastIndex()
 		var last raft.Log
 		must(x.t, a.raftLog.Stored(index, &last))
 
@@ -319,7 +325,8 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 			create(x.t, x.leader(), string(rune('a'+round)), nil)
 			x.take()
 			must(x.t, c.WaitApplied(x.ctx, x.leader().Applied()))
-			before, wire := c.raft.LastIndex(), a.trans.Network
+			before := c.raft.LastIndex()
+			wire := a.trans.Network
 			var appended raft.AppendEntriesResponse
 			var voted raft.RequestVoteResponse
 			must(x.t, resend(func() error { return wire.AppendEntries("C", peer.RaftTarget("C", "C"), entries, &appended) }))

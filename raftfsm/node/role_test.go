@@ -47,7 +47,8 @@ func TestStoppedLeaderServesAgain(t *testing.T) {
 // TestHealthNamesTheStepOfAWaitingLeader makes a new leader wait for a lease that is longer than the limit of Health.
 func TestHealthNamesTheStepOfAWaitingLeader(t *testing.T) {
 	timing := fastTiming
-	timing.Lease, timing.Renew = time.Minute, time.Second
+	timing.Lease = time.Minute
+	timing.Renew = time.Second
 
 	inVirtualTime(t, Config{Timing: timing, version: 1}, func(t *testing.T, x *testCluster) {
 		old := x.start(3).leader()

@@ -69,7 +69,8 @@ func TestChangesWaitForCacheLeases(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				n := newVirtualCluster(t, 2, 0).nodes[0]
 				cached := func(p *sequence.Params) { p.Cache = 10 }
-				first, second := create(t, n, "first", cached), create(t, n, "second", cached)
+				first := create(t, n, "first", cached)
+				second := create(t, n, "second", cached)
 
 				renew := func() (time.Duration, error) {
 					_, d, err := n.IssueCacheLease(t.Context(), 77, n.Applied())

@@ -28,7 +28,8 @@ func TestCleanShutdownsSkipNoValues(t *testing.T) {
 			x := newTestCluster(t, Config{PrelogMax: 1 << 20, Timing: stableTiming}).start(3)
 			id := create(t, x.leader().node.Load(), "s", nil)
 			var d allocations
-			nodes, leader := x.running(), x.leader()
+			nodes := x.running()
+			leader := x.leader()
 			stopClients := x.allocateDuringShutdown(nodes, id, &d)
 			d.awaitMore(t, 500)
 			x.stopAll(order, leader)

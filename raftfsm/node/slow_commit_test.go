@@ -26,10 +26,12 @@ func TestSlowCommitPostponesOnlyItsOwnCalls(t *testing.T) {
 		}
 	}
 
-	c.Ephemeral, c.Timing = true, defaultTiming
+	c.Ephemeral = true
+	c.Timing = defaultTiming
 	c.Timing.Tick = time.Hour
 	n := open(t, c)
-	own, other := create(t, n, "own", nil), create(t, n, "other", nil)
+	own := create(t, n, "own", nil)
+	other := create(t, n, "other", nil)
 
 	propose := func(c engine.Command) []engine.KeyResult {
 		r, err := n.Propose(t.Context(), c)

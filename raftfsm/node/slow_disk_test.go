@@ -58,7 +58,9 @@ func (x *healthTrial) load(d time.Duration, nodes ...*testNode) (values, errors 
 
 func TestLeaderWithSlowDiskGivesWay(t *testing.T) {
 	forEachSyncTime(t, func(t *testing.T, x *healthTrial, d time.Duration) {
-		a, others, began := x.nodes[0], x.nodes[1:], time.Now()
+		a := x.nodes[0]
+		others := x.nodes[1:]
+		began := time.Now()
 		setSyncTime(d, a)
 		if _, failed := x.load(9*time.Second, others...); failed > 0 || time.Since(began) > 10*time.Second {
 			t.Errorf("%d calls failed, and the last returned after %v", failed, time.Since(began))

@@ -60,7 +60,8 @@ func TestTransferDuringRenewal(t *testing.T) {
 
 	withHealthTrial(t, 3, c, func(t *testing.T, x *healthTrial) {
 		for range 10 {
-			old, renewing := x.leader(), make(chan struct{})
+			old := x.leader()
+			renewing := make(chan struct{})
 			must(t, old.node.Load().Confirm(t.Context())) // Only a lease that is in use is renewed.
 			armed.Store(&renewing)
 			<-renewing
@@ -84,7 +85,8 @@ func TestTransferAppendsNothingAfterItsLastEntry(t *testing.T) {
 	inVirtualTime(t, c, func(t *testing.T, x *testCluster) {
 		n := x.start(3).leader().node.Load()
 		time.Sleep(time.Second)
-		last, term := uint64(0), n.Term()
+		last := uint64(0)
+		term := n.Term()
 
 		appendEntries := func() {
 			last = n.raft.LastIndex()

@@ -52,7 +52,8 @@ func (w *leadershipWatcher) check() {
 
 	// A quorum must report that it cannot reach the leader, so a follower with a broken network cannot depose it. The
 	// leader asks for these reports only if as many voters have stopped probing it.
-	others, silent := n.otherVoters(), 0
+	others := n.otherVoters()
+	silent := 0
 	for _, x := range others {
 		if _, ok := probed[string(x.ID)]; !ok {
 			silent++
@@ -84,7 +85,8 @@ func (w *leadershipWatcher) check() {
 // checkSlowDisk reports whether this node is a leader that should give way because of its slow disk, and tries to do so.
 func (w *leadershipWatcher) checkSlowDisk() bool {
 	n := w.n
-	term, slow := n.Term(), n.disks.Own().Slow
+	term := n.Term()
+	slow := n.disks.Own().Slow
 	if slow == 0 || !n.leads(term) || !n.disks.OthersAreFaster(slow) {
 		return false
 	}

@@ -33,7 +33,10 @@ type startupWait struct {
 // beginWait starts to log periodically what the node is waiting for. To stop the logging, the caller must call the
 // end function of the returned value.
 func (n *Node) beginWait(what string) *startupWait {
-	over, ended, began, w := make(chan struct{}), make(chan struct{}), time.Now(), &startupWait{what: what}
+	over := make(chan struct{})
+	ended := make(chan struct{})
+	began := time.Now()
+	w := &startupWait{what: what}
 	waited := func() string { return time.Since(began).Round(time.Second).String() }
 
 	w.end = sync.OnceFunc(func() {
@@ -65,17 +68,22 @@ func (n *Node) beginWait(what string) *startupWait {
 				continue
 			}
 
-			due, next, reported = time.Now().Add(next), min(2*next, reportIntervalMax), remedy
+			due = time.Now().Add(next)
+			next = min(2*next, reportIntervalMax)
+			reported = remedy
 			args := []any{"reason", what, "waited", waited()}
 			if reason := w.reason(); reason != "" {
 				args = append(args, "error", reason)
 			}
 
-			level, description := slog.LevelInfo, what
+			level := slog.LevelInfo
+			description := what
 
 			// Another node rejected the attempt with a hint, so the operator has to intervene. Log it as a warning.
 			if remedy != "" {
-				level, args, description = slog.LevelWarn, append(args, "remedy", remedy), what+", but "+refusal+". "+remedy
+				level = slog.LevelWarn
+				args = append(args, "remedy", remedy)
+				description = what + ", but " + refusal + ". " + remedy
 			}
 
 			n.config.Logger.Log(context.Background(), level, "not ready yet", args...)

@@ -38,7 +38,8 @@ func TestLeasesOutliveLeaders(t *testing.T) {
 				if _, taken := held[ids[0].Number]; taken || ids[0].Token <= greatest {
 					t.Errorf("worker ID %d was leased twice, or its token %d is not above %d", ids[0].Number, ids[0].Token, greatest)
 				}
-				held[ids[0].Number], greatest = ids[0].WorkerID, ids[0].Token
+				held[ids[0].Number] = ids[0].WorkerID
+				greatest = ids[0].Token
 			}
 
 			dead.stop(false)
@@ -118,7 +119,8 @@ func TestRevokedNumberIsFreedThroughAnyNode(t *testing.T) {
 func TestPausedLeaderHasNoWorkerIDs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		x := newVirtualCluster(t, 3, 0)
-		old, host := x.nodes[0], x.hosts["A"]
+		old := x.nodes[0]
+		host := x.hosts["A"]
 
 		ask := func(n *Node, what engine.WorkerAction, id engine.WorkerID) ([]engine.LeasedID, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -92,7 +92,8 @@ type Demand struct {
 // Observe records a measured rate.
 func (d *Demand) Observe(perSecond uint64, now time.Duration) {
 	if rate := float64(perSecond); rate >= d.Rate(now) {
-		d.peak, d.at = rate, now
+		d.peak = rate
+		d.at = now
 	}
 }
 

@@ -17,7 +17,8 @@ func BenchmarkCall(b *testing.B) {
 }
 
 func benchmarkCall(b *testing.B, change ...func(*Config)) {
-	server, client := listen(b, node("a"), change...), listen(b, node("b"), change...)
+	server := listen(b, node("a"), change...)
+	client := listen(b, node("b"), change...)
 	server.Handle(StreamRPC, func(_ context.Context, _ Identity, _ byte, body []byte) ([]byte, error) { return body, nil })
 	c := client.Client(server.Addr(), StreamRPC)
 	ctx, cancel := context.WithCancel(context.Background())

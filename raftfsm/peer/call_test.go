@@ -85,7 +85,8 @@ func exactlyOne(t *testing.T, err error, want, other error) {
 
 func TestCancelEndsTheHandler(t *testing.T) {
 	a, b := listen(t, node("a")), listen(t, node("b"))
-	begun, ended := make(chan byte, 1), make(chan error, 1)
+	begun := make(chan byte, 1)
+	ended := make(chan error, 1)
 	b.Handle(StreamRPC, func(ctx context.Context, _ Identity, kind byte, body []byte) ([]byte, error) {
 		if kind == kindEcho {
 			return body, ctx.Err()

@@ -83,7 +83,8 @@ func (a *authority) config(t testing.TB, change ...func(*x509.Certificate)) *tls
 }
 
 func expired(c *x509.Certificate) {
-	c.NotBefore, c.NotAfter = time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)
+	c.NotBefore = time.Now().Add(-2 * time.Hour)
+	c.NotAfter = time.Now().Add(-time.Hour)
 }
 
 func elsewhere(c *x509.Certificate) { c.IPAddresses = []net.IP{net.IPv4(192, 0, 2, 1)} }

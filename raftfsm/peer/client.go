@@ -121,7 +121,8 @@ func (c *Client) dial(a *attempt) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.attempt, c.conn = nil, nil
+	c.attempt = nil
+	c.conn = nil
 	if err == nil {
 		a.conn = newClientConn(conn)
 		a.conn.check = check
@@ -129,7 +130,8 @@ func (c *Client) dial(a *attempt) {
 			c.conn = a.conn
 		} else {
 			_ = conn.Close()
-			a.conn, err = nil, ErrClosed
+			a.conn = nil
+			err = ErrClosed
 		}
 	}
 
@@ -208,8 +210,10 @@ func (c *clientConn) call(ctx context.Context, kind byte, body []byte) ([]byte, 
 		<-k.done // The reply arrived just as ctx was done.
 	}
 
-	reply, err := k.reply, k.err
-	k.reply, k.err = nil, nil
+	reply := k.reply
+	err := k.err
+	k.reply = nil
+	k.err = nil
 	c.free.Put(k)
 	return reply, err
 }
@@ -279,7 +283,8 @@ func (c *clientConn) read() error {
 			if err != nil {
 				return err
 			}
-			failed, f.body = e, nil
+			failed = e
+			f.body = nil
 		case framePong:
 			if c.check != nil {
 				if err := c.check(); err != nil {
@@ -301,7 +306,8 @@ func (c *clientConn) read() error {
 		c.mu.Unlock()
 
 		if k != nil { // k is nil if the caller has abandoned the call.
-			k.reply, k.err = f.body, failed
+			k.reply = f.body
+			k.err = failed
 			k.done <- struct{}{}
 		}
 	}

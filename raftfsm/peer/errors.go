@@ -32,7 +32,8 @@ func decodeError(b []byte) (*sqlstate.Error, error) {
 			return nil, fmt.Errorf("%w: encoded error is truncated", errFrame)
 		}
 		n := int(binary.BigEndian.Uint32(b))
-		*s, b = string(b[4:4+n]), b[4+n:]
+		*s = string(b[4 : 4+n])
+		b = b[4+n:]
 	}
 
 	if len(b) != 0 {

@@ -26,7 +26,8 @@ func (f flow) inFlight() (waiting, most int, ok bool) {
 			return
 		}
 
-		most, ok = window(info.Delivery_rate, time.Duration(info.Min_rtt)*time.Microsecond), true
+		most = window(info.Delivery_rate, time.Duration(info.Min_rtt)*time.Microsecond)
+		ok = true
 	})
 
 	return waiting, most, ok && err == nil

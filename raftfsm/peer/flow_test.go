@@ -66,7 +66,8 @@ func (c slowConn) Write(b []byte) (written int, err error) {
 
 		n, err = c.Conn.Write(piece)
 		time.Sleep(time.Duration(float64(n) / c.net.rate * 1e9))
-		written, b = written+n, b[n:]
+		written += n
+		b = b[n:]
 	}
 
 	return written, err
@@ -99,7 +100,8 @@ func TestLongEntryOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newSlowNet(100_000)
 		a, b := slowPair(t, n)
-		from, to := raftOver(t, a, 1500*time.Millisecond), raftOver(t, b, 1500*time.Millisecond)
+		from := raftOver(t, a, 1500*time.Millisecond)
+		to := raftOver(t, b, 1500*time.Millisecond)
 		got := make(chan []byte, 1)
 
 		go func() {

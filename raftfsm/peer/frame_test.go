@@ -37,7 +37,8 @@ func TestInvalidFramesAreRejected(t *testing.T) {
 func TestFrameLengthDoesNotPreallocate(t *testing.T) {
 	announced := appendFrame(nil, frameCall, 1, 2, make([]byte, 100))
 	announced[0], announced[1] = 0x01, 0x00 // 16 MiB
-	announced[2], announced[3] = 0x00, 0x00
+	announced[2] = 0x00
+	announced[3] = 0x00
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := newFrameReader(bytes.NewReader(announced)).next()

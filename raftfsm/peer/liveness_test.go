@@ -12,7 +12,8 @@ func TestExitIsObserved(t *testing.T) {
 	ca := newAuthority(t)
 	for name, option := range map[string]func(*Config){"plain": func(*Config) {}, "TLS": withTLS(ca.config(t))} {
 		t.Run(name, func(t *testing.T) {
-			leader, follower := listen(t, node("leader"), option), listen(t, node("follower"), option)
+			leader := listen(t, node("leader"), option)
+			follower := listen(t, node("follower"), option)
 			leader.Handle(StreamAdmin, echo)
 			var incoming []net.Conn
 			for layer := follower.RaftLayer(); len(incoming) < 2; {

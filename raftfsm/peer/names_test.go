@@ -26,7 +26,10 @@ func TestNameOf(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
-	a, b, b2, c := NewID("a"), NewID("b"), NewID("b"), NewID("c")
+	a := NewID("a")
+	b := NewID("b")
+	b2 := NewID("b")
+	c := NewID("c")
 	ids := []string{a, b, b2, c, "c"}
 	for name, want := range map[string]string{"a": a, a: a, "b": "", b2: b2, "c": "c", "d": "d"} {
 		if got, err := Resolve(name, ids); got != want || (err != nil) != (want == "") {

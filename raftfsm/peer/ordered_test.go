@@ -18,7 +18,8 @@ func TestOrdered(t *testing.T) {
 		"other node":       {"c", 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, running := listen(t, node("b")), make(chan context.Context, 1)
+			b := listen(t, node("b"))
+			running := make(chan context.Context, 1)
 			b.Handle(StreamRPC, Ordered(func(ctx context.Context, from Identity, kind byte, body []byte) ([]byte, error) {
 				if kind == kindBlock {
 					running <- ctx
@@ -26,7 +27,8 @@ func TestOrdered(t *testing.T) {
 				return echo(ctx, from, kind, body)
 			}))
 
-			old, ctx := listen(t, node("a")).Client(b.Addr(), StreamRPC), soon(t)
+			old := listen(t, node("a")).Client(b.Addr(), StreamRPC)
+			ctx := soon(t)
 			go func() { _, _ = old.Call(ctx, kindBlock, nil) }()
 
 			select {

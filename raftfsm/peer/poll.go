@@ -94,9 +94,16 @@ func (n *NodeStatus) Update(cluster string, own *Status) bool {
 		return false
 	}
 
-	n.Version, n.DiskFull, n.Release, n.Started = own.Version, own.DiskFull, own.Release, own.Started
-	n.Health, n.Disk, n.Difference, n.Archive = own.Health, own.Disk, own.Difference, own.Archive
-	n.DataAtRisk, n.Warnings = own.DataAtRisk, own.Warnings
+	n.Version = own.Version
+	n.DiskFull = own.DiskFull
+	n.Release = own.Release
+	n.Started = own.Started
+	n.Health = own.Health
+	n.Disk = own.Disk
+	n.Difference = own.Difference
+	n.Archive = own.Archive
+	n.DataAtRisk = own.DataAtRisk
+	n.Warnings = own.Warnings
 	return true
 }
 
@@ -106,7 +113,8 @@ func (t *Transport) PollNodes(ctx context.Context, s *Status) {
 	var all sync.WaitGroup
 	for i := range s.Nodes {
 		all.Go(func() {
-			n, here := &s.Nodes[i], *s
+			n := &s.Nodes[i]
+			here := *s
 			if n.ID != s.Node {
 				here = t.StatusAt(ctx, n.Addr, s.ClusterID)
 			}

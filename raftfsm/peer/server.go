@@ -163,7 +163,8 @@ var (
 // right afterward finds the call.
 func (s *serverConn) start(f frame) error {
 	s.mu.Lock()
-	n, taken := len(s.running), s.running[f.id] != nil
+	n := len(s.running)
+	taken := s.running[f.id] != nil
 	if !taken && n < callsMax {
 		s.running[f.id] = waiting
 	}
@@ -264,7 +265,8 @@ func (s *serverConn) run(w *worker, f frame) {
 		err = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a reply of %d bytes to another node exceeds the limit of %d bytes", len(reply), MaxBody)
 	}
 	if err != nil {
-		typ, reply = frameError, appendError(nil, err)
+		typ = frameError
+		reply = appendError(nil, err)
 	}
 
 	failed := s.reserve(nil)

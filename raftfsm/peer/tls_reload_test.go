@@ -11,7 +11,8 @@ func TestAnonymousUsesReloadedCertificates(t *testing.T) {
 		return &tls.Config{RootCAs: x509.NewCertPool(), ClientCAs: x509.NewCertPool(), Certificates: make([]tls.Certificate, 1)}
 	}
 
-	port, reloaded := listen(t, node("a"), withTLS(config())), config()
+	port := listen(t, node("a"), withTLS(config()))
+	reloaded := config()
 	if err := port.SetTLS(reloaded); err != nil {
 		t.Fatal(err)
 	}

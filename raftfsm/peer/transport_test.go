@@ -16,8 +16,12 @@ import (
 
 func TestListenRejectsInvalidConfig(t *testing.T) {
 	ca := newAuthority(t)
-	noRoots, noClients, noCertificate := ca.config(t), ca.config(t), ca.config(t)
-	noRoots.RootCAs, noClients.ClientCAs, noCertificate.Certificates = nil, nil, nil
+	noRoots := ca.config(t)
+	noClients := ca.config(t)
+	noCertificate := ca.config(t)
+	noRoots.RootCAs = nil
+	noClients.ClientCAs = nil
+	noCertificate.Certificates = nil
 	taken := listen(t, node("a"))
 	for _, c := range []struct {
 		name   string
@@ -117,13 +121,15 @@ func TestOtherProtocolsGetNoResponse(t *testing.T) {
 }
 
 func TestCertificates(t *testing.T) {
-	ca, other := newAuthority(t), newAuthority(t)
+	ca := newAuthority(t)
+	other := newAuthority(t)
 	server := listen(t, node("a"), withTLS(ca.config(t)))
 	server.Handle(StreamRPC, echo)
 	stranger := ca.config(t)
 	stranger.Certificates = []tls.Certificate{other.certificate(t)}
 	none := ca.config(t)
-	none.Certificates, none.GetCertificate = nil, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &tls.Certificate{}, nil }
+	none.Certificates = nil
+	none.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &tls.Certificate{}, nil }
 
 	for _, c := range []struct {
 		name   string
@@ -236,7 +242,8 @@ func TestCloseLeaksNothing(t *testing.T) {
 		}()
 	}
 
-	layerA, layerB := a.RaftLayer(), b.RaftLayer()
+	layerA := a.RaftLayer()
+	layerB := b.RaftLayer()
 	accepted := make(chan net.Conn, 1)
 	go func() {
 		conn, _ := layerB.Accept()

@@ -39,7 +39,8 @@ func (r *archiveRun) check() *runResult {
 
 	r.checkCopies()
 	r.checkRestores()
-	all, keys := &cluster{seed: r.seed, members: r.members, timing: r.timing, prelogMax: r.prelogMax}, r.keyRun
+	all := &cluster{seed: r.seed, members: r.members, timing: r.timing, prelogMax: r.prelogMax}
+	keys := r.keyRun
 	var calls []*keyCall
 	for _, g := range r.generations {
 		calls = append(calls, g.calls...)
@@ -163,14 +164,17 @@ func (a reply) follows(b reply) bool {
 const furthestSkip = 1 << 29
 
 func (s restoredState) sequenceProblem() string {
-	latest, moves, dropped := map[*seq]reply{}, map[*seq][]reply{}, map[*seq]bool{}
+	latest := map[*seq]reply{}
+	moves := map[*seq][]reply{}
+	dropped := map[*seq]bool{}
 	for _, g := range s.of {
 		for _, o := range g.history.list {
 			if o.call > s.tick {
 				break
 			}
 
-			x, answered := reply{o, g}, o.outcome == done && o.ret < s.tick
+			x := reply{o, g}
+			answered := o.outcome == done && o.ret < s.tick
 			switch o.kind {
 			case read, relabel: // They do not move the position.
 				continue

@@ -45,8 +45,12 @@ type generation struct {
 
 // archiveWorkload returns a sequence of each kind.
 func archiveWorkload() []*seq {
-	falling, small := plain(1), plain(1)
-	falling.Increment, falling.Start, falling.Min, falling.Max = -7, -1, -1<<62, -1
+	falling := plain(1)
+	small := plain(1)
+	falling.Increment = -7
+	falling.Start = -1
+	falling.Min = -1 << 62
+	falling.Max = -1
 	small.Max = 1 << 22 // Its size limits its margin.
 	return append(workload(),
 		&seq{name: "falling", params: falling, ranges: true},
@@ -83,7 +87,10 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 	rng := c.random()
 	c.workload = archiveWorkload()
 	rng.Shuffle(len(c.workload), func(i, j int) { c.workload[i], c.workload[j] = c.workload[j], c.workload[i] })
-	c.rows, c.smallRows, c.timing.Tick, c.think = 5, true, tickInterval, c.think+60*time.Millisecond
+	c.rows = 5
+	c.smallRows = true
+	c.timing.Tick = tickInterval
+	c.think += 60 * time.Millisecond
 	c.trailingLogs = []uint64{2, c.trailingLogs, 1000}[rng.IntN(3)]
 	margin := []uint64{0, 100, 3000, 1, 40, archive.DefaultMargin}[c.seed%6]
 	r.cluster, r.options = c, archive.Options{Margin: &margin, PartBytes: 400 << rng.IntN(5), SnapshotAfter: 2000 << rng.IntN(4)}
@@ -99,7 +106,9 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 
 // adopt connects a cluster to the store.
 func (r *archiveRun) adopt(g *generation) {
-	g.parent, g.number, g.created = r, len(r.generations), time.Since(r.begun)
+	g.parent = r
+	g.number = len(r.generations)
+	g.created = time.Since(r.begun)
 	r.generations = append(r.generations, g)
 
 	for _, m := range g.members {
@@ -111,7 +120,8 @@ func (r *archiveRun) adopt(g *generation) {
 	g.archive = func(l *process) (o archive.Options) {
 		if !g.unflagged.Load() {
 			o = r.options
-			o.Store, o.Restore = storeClient{r.store, l}, g.restore
+			o.Store = storeClient{r.store, l}
+			o.Restore = g.restore
 		}
 		return o
 	}
@@ -123,8 +133,15 @@ func (r *archiveRun) newGeneration() *generation {
 	g := &generation{keyRun: &keyRun{counters: r.counters, invoices: r.invoices, short: r.short, final: r.final}}
 	g.cluster = newCluster(r.seed+uint64(n)<<32, options{adjust: func(c *cluster) {
 		c.begun, c.history.clock, c.workload, c.seqs = r.begun, r.history.clock, r.workload, slices.Clone(r.workload)
-		c.size, c.timing, c.think, c.rows, c.trailingLogs = r.size, r.timing, r.think, r.rows, r.trailingLogs
-		c.smallRows, c.padded, c.nextvalOnly, c.delays = r.smallRows, r.padded, r.nextvalOnly, 0
+		c.size = r.size
+		c.timing = r.timing
+		c.think = r.think
+		c.rows = r.rows
+		c.trailingLogs = r.trailingLogs
+		c.smallRows = r.smallRows
+		c.padded = r.padded
+		c.nextvalOnly = r.nextvalOnly
+		c.delays = 0
 		c.names.Store(n * 100_000)
 		c.changes.Store(n * 100_000)
 	}})
@@ -223,7 +240,11 @@ func (g *generation) watchRepairs() {
 	for s := g.parent.store; !g.quiet.Load(); time.Sleep(g.think) {
 		var reverts, repairs int
 		var attached bool
-		s.locked(func() { reverts, repairs, attached = s.reverts, s.repairs, s.attached })
+		s.locked(func() {
+			reverts = s.reverts
+			repairs = s.repairs
+			attached = s.attached
+		})
 
 		if attached && reverts > repairs && g.changeOnce() {
 			s.locked(func() {
@@ -317,7 +338,8 @@ func (g *generation) repeatInvoices() {
 // storeIsSmall reports whether the store holds no more than two snapshots and the records that make a new one due. It
 // allows as much again for headers, and for the records during an upload.
 func (g *generation) storeIsSmall() bool {
-	size, state := 0, 0
+	size := 0
+	state := 0
 	for _, row := range g.parent.store.rows.Rows() {
 		size += len(row.Data)
 	}
@@ -345,7 +367,9 @@ func (g *generation) branch(n *nemesis) {
 	}
 
 	q := *g.workload[slices.IndexFunc(g.workload, func(q *seq) bool { return q.name == "plain" })]
-	q.name, q.id.Database, q.churn = g.name(), oid, true
+	q.name = g.name()
+	q.id.Database = oid
+	q.churn = true
 	info := engine.DatabaseInfo{OID: oid, Name: q.name, Owner: engine.BootstrapSuperuser}
 	g.dropping(&q) // The database may not exist yet.
 

@@ -204,7 +204,8 @@ func restoreTwice(g *generation) *generation {
 
 	a.outdated.Store(true)
 	b.outdated.Store(true)
-	n, first := a.nemesis(), a.members[0].start()
+	n := a.nemesis()
+	first := a.members[0].start()
 	n.wait(2 * r.store.latency)
 	b.members[0].start()
 

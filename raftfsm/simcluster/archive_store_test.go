@@ -145,7 +145,8 @@ func (c storeClient) call(ctx context.Context, request func(symptom) error, aban
 	c.l.io.wait()
 	defer c.l.io.wait()
 
-	t, delay := c.pickTrouble(c.l.m), c.upTo(c.latency)
+	t := c.pickTrouble(c.l.m)
+	delay := c.upTo(c.latency)
 	switch {
 	case t.symptom == refuses || c.l.m.running() != c.l:
 		return errors.Join(errStore, sleep(ctx, delay))
@@ -257,9 +258,12 @@ func (c storeClient) Prune(ctx context.Context, at archive.Place, first uint64, 
 func (s *storeServer) faults() (list []fault) {
 	for i, name := range []string{"store refuses", "store hangs", "store is slow", "store loses replies", "store writes late"} {
 		list = append(list, fault{name, 8, func(n *nemesis) {
-			affects, who, percent := everyMember, "all", []int{100, 100, 30, 5}[n.rng.IntN(4)]
+			affects := everyMember
+			who := "all"
+			percent := []int{100, 100, 30, 5}[n.rng.IntN(4)]
 			if m := n.victim(); n.rng.IntN(3) == 0 {
-				affects, who = func(x *member) bool { return x == m }, m.name
+				affects = func(x *member) bool { return x == m }
+				who = m.name
 			}
 			n.note("%s for %d%% of the calls of %s", name, percent, who)
 			defer s.disturb(refuses+symptom(i), percent, affects)()

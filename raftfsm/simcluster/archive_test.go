@@ -63,7 +63,10 @@ func (c *cluster) keep(match func(*seq) bool) {
 // chunking commits ALTER … RESTART and some rows in chunks.
 func chunking(r *archiveRun) {
 	r.keep(func(q *seq) bool { return q.sets || q.name == "plain" })
-	r.size, r.padded, r.smallRows, r.options.PartBytes = 3, true, false, 100<<10
+	r.size = 3
+	r.padded = true
+	r.smallRows = false
+	r.options.PartBytes = 100 << 10
 }
 
 func timeOrdered(r *archiveRun) {
@@ -74,14 +77,21 @@ func timeOrdered(r *archiveRun) {
 // sparse makes a run cheap enough to last for minutes.
 func sparse(r *archiveRun) {
 	r.keep(func(q *seq) bool { return q.timed || q.name == "plain" })
-	r.size, r.delays, r.nextvalOnly, r.think, r.timing.Tick = 1, 0, true, 3*time.Second, time.Minute
+	r.size = 1
+	r.delays = 0
+	r.nextvalOnly = true
+	r.think = 3 * time.Second
+	r.timing.Tick = time.Minute
 	r.drifts = true
 }
 
 // withinMargin keeps all sequences within their margin, and never changes them.
 func withinMargin(r *archiveRun) {
 	r.keep(func(q *seq) bool { return !q.params.Cycle && !q.shuffled })
-	r.delays, r.nextvalOnly, r.think, *r.options.Margin = 0, true, 300*time.Millisecond, archive.DefaultMargin
+	r.delays = 0
+	r.nextvalOnly = true
+	r.think = 300 * time.Millisecond
+	*r.options.Margin = archive.DefaultMargin
 }
 
 // TestArchive runs each trial, or the first in the quick tier. It adds seeds until all situations of the trial have occurred.

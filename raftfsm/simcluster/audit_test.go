@@ -26,7 +26,8 @@ func (a *audit) run(c *cluster) {
 	}
 
 	for q, list := range bySeq {
-		s, calls := q.guarantees(), callsOf(list, false)
+		s := q.guarantees()
+		calls := callsOf(list, false)
 		a.report("", seqhistory.CheckBounds(s, calls))
 		a.report("a void value of ", seqhistory.CheckStale(s, calls))
 		a.lockExcludes(q, list, c.exclusives)
@@ -111,11 +112,14 @@ func callsOf(list []*operation, fetches bool) (calls []seqhistory.Call) {
 		c := seqhistory.Call{Op: op, Epoch: o.epoch, Begin: time.Duration(o.call), End: time.Duration(o.ret), Source: o}
 		switch {
 		case o.kind != next:
-			c.First, c.Uncalled = o.state.LastValue, !o.state.IsCalled
+			c.First = o.state.LastValue
+			c.Uncalled = !o.state.IsCalled
 		case fetches:
-			c.First, c.Last = o.block.First, o.block.Last
+			c.First = o.block.First
+			c.Last = o.block.Last
 		default:
-			c.First, c.Last = o.value, o.value
+			c.First = o.value
+			c.Last = o.value
 		}
 
 		calls = append(calls, c)

@@ -24,8 +24,11 @@ func newScript(cache int64) *script {
 }
 
 func (t *script) add(o *operation) *operation {
-	o.seq, o.session, o.outcome = t.q, "x", done
-	o.call, o.ret = int64(2*len(t.list)), int64(2*len(t.list)+1)
+	o.seq = t.q
+	o.session = "x"
+	o.outcome = done
+	o.call = int64(2 * len(t.list))
+	o.ret = int64(2*len(t.list) + 1)
 	t.list = append(t.list, o)
 	return o
 }
@@ -118,7 +121,8 @@ func TestAuditor(t *testing.T) {
 		{"executed 1 times", func(t *script) { t.set(4, 5).outcome = refused }, nil},
 		{"", func(t *script) {
 			o := t.set(4, 5)
-			o.outcome, o.ret = unknown, forever
+			o.outcome = unknown
+			o.ret = forever
 		}, nil},
 		{"lost", func(t *script) {
 			t.next(1, 5)
@@ -202,5 +206,6 @@ func TestLinearizability(t *testing.T) {
 
 func (t *script) lost(v int64) {
 	o := t.set(v, 0)
-	o.outcome, o.ret = unknown, forever
+	o.outcome = unknown
+	o.ret = forever
 }

@@ -152,14 +152,16 @@ func newCluster(seed uint64, o options) *cluster {
 	c.snapshotThreshold = uint64(20 + rng.IntN(200))
 	c.trailingLogs = c.snapshotThreshold / 2
 	c.think = time.Duration(5+rng.IntN(60)) * time.Millisecond
-	c.delays, c.delay = []int{0, 10, 100}[rng.IntN(3)], 4*election
+	c.delays = []int{0, 10, 100}[rng.IntN(3)]
+	c.delay = 4 * election
 
 	c.size = 3
 	if rng.IntN(4) == 0 {
 		c.size = 5
 	}
 
-	c.workload, c.rows = workload(), 20
+	c.workload = workload()
+	c.rows = 20
 	if o.adjust != nil {
 		o.adjust(c)
 	}
@@ -175,9 +177,13 @@ func newCluster(seed uint64, o options) *cluster {
 // workload returns the default set of initial sequences.
 func workload() []*seq {
 	down := plain(1)
-	down.Increment, down.Start, down.Min, down.Max = -3, 1<<40, -1<<62, 1<<62
+	down.Increment = -3
+	down.Start = 1 << 40
+	down.Min = -1 << 62
+	down.Max = 1 << 62
 	ring := plain(1)
-	ring.Max, ring.Cycle = 50, true
+	ring.Max = 50
+	ring.Cycle = true
 
 	return []*seq{
 		{name: "plain", params: plain(1)},
@@ -288,7 +294,8 @@ func (c *cluster) heal() {
 	c.net.mu.Unlock()
 
 	c.mu.Lock()
-	c.delays, c.healed = 0, time.Since(c.begun)
+	c.delays = 0
+	c.healed = time.Since(c.begun)
 	c.mu.Unlock()
 	c.note("healed")
 }

@@ -30,7 +30,9 @@ type sample struct {
 }
 
 func (g *commitLog) init(c *cluster) {
-	g.c, g.entries, g.snapshots = c, map[uint64]*raft.Log{}, map[uint64][]*sample{}
+	g.c = c
+	g.entries = map[uint64]*raft.Log{}
+	g.snapshots = map[uint64][]*sample{}
 }
 
 // applying is called for every entry that any node applies.

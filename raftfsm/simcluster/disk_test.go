@@ -39,14 +39,17 @@ func newImage() *image { return &image{logs: map[uint64]*raft.Log{}, values: map
 
 func (i *image) clone() *image {
 	c := *i
-	c.logs, c.values, c.snapshots = maps.Clone(i.logs), maps.Clone(i.values), slices.Clone(i.snapshots)
+	c.logs = maps.Clone(i.logs)
+	c.values = maps.Clone(i.values)
+	c.snapshots = slices.Clone(i.snapshots)
 	return &c
 }
 
 // configuration returns the newest list of members on the disk, and its log index.
 func (i *image) configuration() (servers []raft.Server, index uint64) {
 	if len(i.snapshots) > 0 {
-		servers, index = i.snapshots[0].meta.Configuration.Servers, i.snapshots[0].meta.ConfigurationIndex
+		servers = i.snapshots[0].meta.Configuration.Servers
+		index = i.snapshots[0].meta.ConfigurationIndex
 	}
 
 	for x := i.last; x > index && i.logs[x] != nil; x-- {
@@ -139,8 +142,11 @@ func (d *disk) crash() *image {
 		}
 	}
 
-	d.full, d.broken, d.next = false, false, failure{}
-	d.written, d.watcher = func(*snapshot) {}, nil
+	d.full = false
+	d.broken = false
+	d.next = failure{}
+	d.written = func(*snapshot) {}
+	d.watcher = nil
 	d.release()
 	return i
 }
@@ -170,7 +176,10 @@ func (d *disk) set(change func(*disk)) {
 
 func (d *disk) heal() {
 	d.set(func(d *disk) {
-		d.full, d.broken, d.slowOneIn, d.next = false, false, 0, failure{}
+		d.full = false
+		d.broken = false
+		d.slowOneIn = 0
+		d.next = failure{}
 		d.release()
 	})
 }
@@ -207,7 +216,8 @@ func (d *disk) write(op func(*image)) error {
 	}
 
 	f := d.next
-	d.next, d.failed = failure{}, d.failed || f.err == syscall.EIO
+	d.next = failure{}
+	d.failed = d.failed || f.err == syscall.EIO
 	if f.err == nil || f.lands {
 		op(d.image)
 		d.changed(d.image)
@@ -274,7 +284,8 @@ func (d *disk) DeleteRange(first, last uint64) error {
 			i.last = first - 1
 		}
 		if i.first > i.last {
-			i.first, i.last = 0, 0
+			i.first = 0
+			i.last = 0
 		}
 	})
 }
@@ -323,7 +334,10 @@ func (d *disk) SetIdentity(id seams.Identity) error {
 }
 
 func (d *disk) Committed() (index, term uint64) {
-	d.set(func(d *disk) { index, term = d.image.committed.index, d.image.committed.term })
+	d.set(func(d *disk) {
+		index = d.image.committed.index
+		term = d.image.committed.term
+	})
 	return index, term
 }
 

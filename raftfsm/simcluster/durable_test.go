@@ -122,7 +122,11 @@ func (n *nemesis) enlist(m *member) {
 func TestLeaderSync(t *testing.T) {
 	adjust := func(c *cluster) {
 		brief(c)
-		c.prelogMax, c.rows, c.delays, c.think, c.nextvalOnly = 0, 0, 0, 100*time.Millisecond, true
+		c.prelogMax = 0
+		c.rows = 0
+		c.delays = 0
+		c.think = 100 * time.Millisecond
+		c.nextvalOnly = true
 	}
 	for name, end := range testskip.NamedCases(t, []string{"success after a failover", "I/O error"}, syncEndings) {
 		script := func(n *nemesis) {

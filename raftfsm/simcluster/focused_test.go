@@ -11,15 +11,20 @@ import (
 // quick configures fast elections and long leases, so that a leader that does not know it was deposed has plenty of
 // time to cause violations.
 func quick(c *cluster) {
-	c.size, c.prelogMax, c.think = 3, 1000, 10*time.Millisecond
-	c.timing.Election, c.timing.Lease, c.timing.Renew = 200*time.Millisecond, 5*time.Second, time.Second
+	c.size = 3
+	c.prelogMax = 1000
+	c.think = 10 * time.Millisecond
+	c.timing.Election = 200 * time.Millisecond
+	c.timing.Lease = 5 * time.Second
+	c.timing.Renew = time.Second
 }
 
 // brief is like quick with shorter leases. A new leader starts serving sooner, so that a run has time for many
 // leader changes.
 func brief(c *cluster) {
 	quick(c)
-	c.timing.Lease, c.timing.Renew = time.Second, 200*time.Millisecond
+	c.timing.Lease = time.Second
+	c.timing.Renew = 200 * time.Millisecond
 }
 
 // caching is like quick with a single sequence that has a large CACHE and frequent setval calls.
@@ -38,7 +43,8 @@ var (
 // redefining is like brief with sequences that are frequently altered in long-running transactions.
 func redefining(c *cluster) {
 	brief(c)
-	c.redefines, c.think = 30, 50*time.Millisecond
+	c.redefines = 30
+	c.think = 50 * time.Millisecond
 	c.workload = []*seq{{name: "plain", params: plain(1)}, {name: "cached", params: plain(10)}}
 }
 
@@ -58,13 +64,17 @@ func writing(c *cluster) {
 // change.
 func lingering(c *cluster) {
 	brief(c)
-	c.rows, c.lingers = 90, true
+	c.rows = 90
+	c.lingers = true
 }
 
 // five is like brief with five nodes and fewer requests.
 func five(c *cluster) {
 	brief(c)
-	c.size, c.rows, c.delays, c.think = 5, 0, 0, 200*time.Millisecond
+	c.size = 5
+	c.rows = 0
+	c.delays = 0
+	c.think = 200 * time.Millisecond
 }
 
 // redirects redirects several addresses, one after another.

@@ -135,7 +135,8 @@ func (c *cluster) end(s *session, o *operation, err error) {
 	c.history.mu.Lock()
 	defer c.history.mu.Unlock()
 
-	o.ended, o.err = at, err
+	o.ended = at
+	o.err = err
 	if s.process.over.Load() {
 		return
 	}

@@ -111,7 +111,8 @@ func (n *faultyNode) storeLater(ctx context.Context, id codec.Request, a *engine
 	calls := slices.Clone(a.Calls)
 	for i, c := range calls {
 		if _, stored := n.Counters(c.ID).Request(c.Keys[0], c.Request); !stored {
-			calls[i].Request, calls[i].Idempotent = "", false
+			calls[i].Request = ""
+			calls[i].Idempotent = false
 		}
 	}
 

@@ -68,11 +68,13 @@ func simulateKeys(t *testing.T, seed uint64, bug keyBug, faults []fault) (r *key
 		r.cluster = newCluster(seed, options{adjust: func(c *cluster) {
 			if bug != noKeyBug {
 				brief(c)
-				c.think, c.delays = 30*time.Millisecond, 0
+				c.think = 30 * time.Millisecond
+				c.delays = 0
 			} else {
 				anyPast(c)
 			}
-			c.workload, c.timing.Tick = r.keyed(), tickInterval
+			c.workload = r.keyed()
+			c.timing.Tick = tickInterval
 		}})
 
 		r.run(faults, faultLimit(t))
@@ -236,7 +238,10 @@ func (r *keyRun) attempt(m *member, rng *rand.Rand, c keyCall) bool {
 		defer cancel()
 	}
 
-	c.call, c.began, c.ret, c.outcome = r.history.tick(), time.Since(r.begun), forever, unknown
+	c.call = r.history.tick()
+	c.began = time.Since(r.begun)
+	c.ret = forever
+	c.outcome = unknown
 	call := engine.KeyCall{ID: c.seq.id, Keys: c.keys, Request: c.request, Idempotent: c.request != ""}
 	if call.Idempotent && len(c.keys) > 1 {
 		call = engine.KeyCall{ID: c.seq.id, Keys: c.keys, Requests: slices.Repeat([]string{c.request}, len(c.keys))}
@@ -294,7 +299,8 @@ func (r *keyRun) readFinal() {
 // TestKeys runs the keyed workload under all faults.
 func TestKeys(t *testing.T) {
 	count := testskip.Rounds(t, 1, 4)
-	outcomes, expired := map[outcome]int{}, 0
+	outcomes := map[outcome]int{}
+	expired := 0
 	enough := func(runs int) bool {
 		return outcomes[done] >= runs*50 && (count == 1 || (outcomes[refused] > 0 && expired > 0))
 	}

@@ -23,7 +23,8 @@ func linearizable(q *seq, start sequence.State) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return start },
 		Step: func(state, input, output any) (bool, any) {
-			at, o := state.(sequence.State), input.(*operation)
+			at := state.(sequence.State)
+			o := input.(*operation)
 			ahead := func(v int64) bool { return sign*v > sign*at.LastValue }
 			switch o.kind {
 			case next:
@@ -53,7 +54,8 @@ func operations(list []*operation, q *seq) (some []porcupine.Operation) {
 
 		i := slices.Index(clients, o.session)
 		if i < 0 {
-			i, clients = len(clients), append(clients, o.session)
+			i = len(clients)
+			clients = append(clients, o.session)
 		}
 
 		some = append(some, porcupine.Operation{ClientId: i, Input: o, Call: o.call, Return: o.ret})

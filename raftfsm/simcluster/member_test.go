@@ -68,7 +68,9 @@ type served struct {
 
 // clock returns the machine's boot clock. The caller must hold mu.
 func (m *member) clock() func() time.Duration {
-	begun, offset, rate := m.c.begun, m.offset, m.rate
+	begun := m.c.begun
+	offset := m.offset
+	rate := m.rate
 	return func() time.Duration { return offset + time.Duration(float64(time.Since(begun))*rate) }
 }
 
@@ -123,7 +125,8 @@ func (m *member) start(join ...string) *process {
 	}
 
 	l.port = port
-	m.process, m.image = l, nil
+	m.process = l
+	m.image = nil
 
 	m.c.mu.Lock()
 	m.c.processes = append(m.c.processes, l)

@@ -36,7 +36,9 @@ func (m *member) withMishaps(choose func(l *process, request any) mishap) (end f
 
 // disturbRequests delays, fails, repeats or reorders some of the requests to one member.
 func (n *nemesis) disturbRequests() {
-	m, rng, oneIn := n.other(n.victim()), n.c.random(), 1<<n.rng.IntN(5)
+	m := n.other(n.victim())
+	rng := n.c.random()
+	oneIn := 1 << n.rng.IntN(5)
 	n.note("one in %d requests to %s has a mishap", oneIn, m.name)
 	defer m.withMishaps(func(l *process, request any) mishap {
 		a, isEntries := request.(*raft.AppendEntriesRequest)
@@ -65,7 +67,8 @@ func (n *nemesis) deposeInBackoff() {
 		return
 	}
 
-	m, left := n.other(old), 4+n.rng.IntN(5)
+	m := n.other(old)
+	left := 4 + n.rng.IntN(5)
 	reached, signal := context.WithTimeout(n.over, n.failoverTime())
 	defer signal()
 
@@ -101,7 +104,8 @@ func (n *nemesis) strandEntries() {
 		return
 	}
 
-	l, links := m.running(), slices.Concat(between([]*member{m}, n.c.members))
+	l := m.running()
+	links := slices.Concat(between([]*member{m}, n.c.members))
 	if l == nil || l.raft.Load() == nil {
 		return
 	}
@@ -138,7 +142,10 @@ func (n *nemesis) slowWrites() {
 	if l := m.running(); l != nil {
 		n.note("some writes of %s are slow", m.name)
 		oneIn := 2 << n.rng.IntN(5)
-		l.disk.set(func(d *disk) { d.slowOneIn, d.slowest = oneIn, 2*n.c.timing.Election })
+		l.disk.set(func(d *disk) {
+			d.slowOneIn = oneIn
+			d.slowest = 2 * n.c.timing.Election
+		})
 		n.wait(3 * n.failoverTime())
 		l.disk.set(func(d *disk) { d.slowOneIn = 0 })
 		n.note("the writes of %s are fast again", m.name)
@@ -166,7 +173,11 @@ func TestMishaps(t *testing.T) {
 	adjust := func(c *cluster) {
 		size := c.size
 		brief(c)
-		c.size, c.prelogMax, c.rows, c.think, c.trailingLogs = size, 0, 0, 100*time.Millisecond, 1+c.seed%8
+		c.size = size
+		c.prelogMax = 0
+		c.rows = 0
+		c.think = 100 * time.Millisecond
+		c.trailingLogs = 1 + c.seed%8
 	}
 
 	runSeeds(t, 1, 6, func(seed uint64) *runResult { return simulate(t, seed, options{faults: faults, adjust: adjust}) })
@@ -190,7 +201,8 @@ func TestStrandedEntries(t *testing.T) {
 	adjust := func(c *cluster) {
 		rejoining(c)
 		c.setPast(noPast)
-		c.prelogMax, c.trailingLogs = 0, 1
+		c.prelogMax = 0
+		c.trailingLogs = 1
 	}
 
 	script := func(n *nemesis) {
@@ -233,7 +245,8 @@ func TestLateEntries(t *testing.T) {
 	adjust := func(c *cluster) {
 		rejoining(c)
 		c.setPast(noPast)
-		c.snapshotThreshold, c.trailingLogs = 1<<30, 2
+		c.snapshotThreshold = 1 << 30
+		c.trailingLogs = 2
 	}
 
 	runSeeds(t, 1, 2, func(seed uint64) *runResult { return simulate(t, seed, options{script: script, adjust: adjust}) })

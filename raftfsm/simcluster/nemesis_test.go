@@ -113,7 +113,8 @@ func between(a, b []*member) (there, back []link) {
 	for _, x := range a {
 		for _, y := range b {
 			if x != y {
-				there, back = append(there, link{x.addr, y.addr}), append(back, link{y.addr, x.addr})
+				there = append(there, link{x.addr, y.addr})
+				back = append(back, link{y.addr, x.addr})
 			}
 		}
 	}

@@ -66,7 +66,8 @@ func (n *network) kill(h *host, silent bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	h.dead, h.silent = true, silent
+	h.dead = true
+	h.silent = silent
 	for c := range h.conns {
 		c.out.dead = c.out.dead || silent
 		c.abort()
@@ -169,7 +170,8 @@ func (h *host) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 	for {
 		n.mu.Lock()
 		to := cmp.Or(n.leads[link{h.addr, addr}], addr)
-		there, back := link{h.addr, to}, link{to, h.addr}
+		there := link{h.addr, to}
+		back := link{to, h.addr}
 		d := n.travel(there) + n.travel(back)
 		n.mu.Unlock()
 
@@ -214,11 +216,16 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 // connect creates a connection from a to b. The caller must hold mu.
 func (n *network) connect(a, b *host) *conn {
-	there, back := newPipe(n, a, b), newPipe(n, b, a)
-	x, y := &conn{host: a, in: back, out: there}, &conn{host: b, in: there, out: back}
-	there.conn, back.conn = x, y
-	a.conns[x], b.conns[y] = struct{}{}, struct{}{}
-	n.pipes[there], n.pipes[back] = struct{}{}, struct{}{}
+	there := newPipe(n, a, b)
+	back := newPipe(n, b, a)
+	x := &conn{host: a, in: back, out: there}
+	y := &conn{host: b, in: there, out: back}
+	there.conn = x
+	back.conn = y
+	a.conns[x] = struct{}{}
+	b.conns[y] = struct{}{}
+	n.pipes[there] = struct{}{}
+	n.pipes[back] = struct{}{}
 
 	select {
 	case b.incoming <- y:

@@ -24,7 +24,8 @@ func labelOffline(tx *engine.Tx, oid engine.OID, seconds uint32) error {
 	}
 
 	next := *def
-	next.Order, next.Options = engine.OrderNode, nil
+	next.Order = engine.OrderNode
+	next.Options = nil
 	if seconds != 0 {
 		next.Options = &engine.LabelOptions{Offline: seconds}
 	}

@@ -13,9 +13,11 @@ import (
 
 // offline replaces the workload with offline sequences. The cache lease is much shorter than their periods.
 func offline(c *cluster) {
-	c.rows, c.think = 0, 60*time.Millisecond
+	c.rows = 0
+	c.think = 60 * time.Millisecond
 	c.timing.Election = min(c.timing.Election, 400*time.Millisecond)
-	c.timing.Lease, c.timing.Renew = c.timing.Lease/5+400*time.Millisecond, 150*time.Millisecond
+	c.timing.Lease = c.timing.Lease/5 + 400*time.Millisecond
+	c.timing.Renew = 150 * time.Millisecond
 
 	c.workload = []*seq{
 		{name: "moved", params: plain(1), offline: longOffline, sets: true},
@@ -27,8 +29,12 @@ func offline(c *cluster) {
 // offlineBrief is like offline, with one sequence, fast failovers and no delayed proposals.
 func offlineBrief(c *cluster) {
 	offline(c)
-	c.size, c.delays, c.prelogMax, c.workload = 3, 0, node.DefaultPrelogMax, c.workload[:1]
-	c.timing.Election, c.timing.Lease = 200*time.Millisecond, 500*time.Millisecond
+	c.size = 3
+	c.delays = 0
+	c.prelogMax = node.DefaultPrelogMax
+	c.workload = c.workload[:1]
+	c.timing.Election = 200 * time.Millisecond
+	c.timing.Lease = 500 * time.Millisecond
 }
 
 // reducing is like offlineBrief, but every setval follows a reduction of the period.
@@ -40,7 +46,8 @@ func reducing(c *cluster) {
 // hesitant is like reducing, with many delayed proposals. The option is then often removed during a refill.
 func hesitant(c *cluster) {
 	reducing(c)
-	c.delays, c.delay = 2, 400*time.Millisecond
+	c.delays = 2
+	c.delay = 400 * time.Millisecond
 }
 
 var (
@@ -129,7 +136,8 @@ func (c *cluster) runWithoutLeader() {
 	time.Sleep(2 * time.Second) // The nodes fill their caches.
 	links, _ := between(c.members, c.members)
 	c.net.setCut(true, links...)
-	cut, rng := time.Now(), c.random()
+	cut := time.Now()
+	rng := c.random()
 
 	allocate := func(m *member) bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)

@@ -36,16 +36,23 @@ func TestRejoin(t *testing.T) {
 
 // rejoining configures a short run with few requests, in which the founder has a past.
 func rejoining(c *cluster) {
-	c.size, c.rows, c.delays, c.prelogMax, c.think = 3, 0, 0, 1000, 200*time.Millisecond
-	c.timing.Election, c.timing.Commit = 200*time.Millisecond, 25*time.Millisecond
-	c.timing.Lease, c.timing.Renew = 400*time.Millisecond, 100*time.Millisecond
+	c.size = 3
+	c.rows = 0
+	c.delays = 0
+	c.prelogMax = 1000
+	c.think = 200 * time.Millisecond
+	c.timing.Election = 200 * time.Millisecond
+	c.timing.Commit = 25 * time.Millisecond
+	c.timing.Lease = 400 * time.Millisecond
+	c.timing.Renew = 100 * time.Millisecond
 	c.workload = c.workload[:2]
 	c.setPast(pasts[c.seed%uint64(len(pasts))])
 }
 
 // replaceFounder runs one combination of TestRejoin, and checks that the rejoin took the intended path.
 func (n *nemesis) replaceFounder(at step, f secondFault) {
-	c, founder := n.c, n.c.members[0]
+	c := n.c
+	founder := n.c.members[0]
 	n.allocateOn(founder)
 	if n.rng.IntN(2) == 0 {
 		n.makeLeader(n.other(founder))
@@ -99,7 +106,9 @@ func TestRejoinAfterRedirect(t *testing.T) {
 	for name, index := range map[string]int{"leader": 1, "next-leader": 0} {
 		script := func(n *nemesis) {
 			c := n.c
-			hidden, reached, joiner := c.members[index], c.members[1-index], c.members[2]
+			hidden := c.members[index]
+			reached := c.members[1-index]
+			joiner := c.members[2]
 			n.makeLeader(c.members[1])
 			n.allocateOn(joiner)
 			c.net.redirect(reached.addr, link{joiner.addr, hidden.addr})
@@ -127,7 +136,8 @@ func TestRejoinAfterRedirect(t *testing.T) {
 // must accept that node once the address is corrected.
 func TestJoinAfterRedirect(t *testing.T) {
 	script := func(n *nemesis) {
-		c, joiner := n.c, n.c.members[2]
+		c := n.c
+		joiner := n.c.members[2]
 		wrong := link{c.members[0].addr, joiner.addr}
 		n.allocateOn(joiner)
 		joiner.running().crash(false)
@@ -146,7 +156,9 @@ func TestJoinAfterRedirect(t *testing.T) {
 func TestReplacedVolumeReturns(t *testing.T) {
 	script := func(n *nemesis) {
 		c := n.c
-		m, leader, third := c.members[c.seed%3], c.members[(c.seed+1)%3], c.members[(c.seed+2)%3]
+		m := c.members[c.seed%3]
+		leader := c.members[(c.seed+1)%3]
+		third := c.members[(c.seed+2)%3]
 		settled := func() bool { return c.complete() && c.allReady() }
 		n.makeLeader(leader)
 		c.until(n.over, settled)

@@ -27,7 +27,8 @@ func (x *executedRows) start(f *raftfsm.FSM) {
 // follow examines the rows after a log entry, and reports changes that no transaction requested.
 func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(string, ...any)) {
 	contents := f.Contents()
-	gone, added := map[engine.OID][]uint32{}, map[engine.OID][]engine.Row{}
+	gone := map[engine.OID][]uint32{}
+	added := map[engine.OID][]engine.Row{}
 	versions := map[engine.OID]uint64{}
 
 	by := 0
@@ -39,7 +40,9 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 				continue
 			}
 
-			changed, x.now[table], versions[table] = p, is, is.Version
+			changed = p
+			x.now[table] = is
+			versions[table] = is.Version
 			was.Changes(is, func(r engine.Row) { gone[table] = append(gone[table], r.Number) },
 				func(r engine.Row) {
 					added[table] = append(added[table], r)
@@ -75,7 +78,8 @@ func (x *executedRows) follow(f *raftfsm.FSM, asked map[int]*change, fail func(s
 // checkConstraints checks the unique and foreign keys of a pair of tables.
 func (x *executedRows) checkConstraints(p pair, t *change, fail func(string, ...any)) {
 	unique := func(table engine.OID) map[int]bool {
-		keys, ids := map[int]bool{}, map[uint64]bool{}
+		keys := map[int]bool{}
+		ids := map[uint64]bool{}
 		for _, r := range recordsOf(x.now[table]) {
 			if keys[r.key] {
 				fail("a duplicate key %d in table %d, after %v", r.key, table, t)
@@ -83,7 +87,8 @@ func (x *executedRows) checkConstraints(p pair, t *change, fail func(string, ...
 			if ids[r.id] {
 				fail("two rows of table %d have one ID, after %v", table, t)
 			}
-			keys[r.key], ids[r.id] = true, true
+			keys[r.key] = true
+			ids[r.id] = true
 		}
 
 		return keys
@@ -116,15 +121,18 @@ func (x *executedRows) audit(list []*change, fail func(string, ...any)) {
 
 // fresh checks that every read sees all changes that were acknowledged before it.
 func (x *executedRows) fresh(list []*change, fail func(string, ...any)) {
-	byCall, byRet := slices.Clone(list), slices.Clone(list)
+	byCall := slices.Clone(list)
+	byRet := slices.Clone(list)
 	slices.SortFunc(byCall, func(a, b *change) int { return cmp.Compare(a.call, b.call) })
 	slices.SortFunc(byRet, func(a, b *change) int { return cmp.Compare(a.ret, b.ret) })
-	newest, by := map[engine.OID]uint64{}, map[engine.OID]*change{}
+	newest := map[engine.OID]uint64{}
+	by := map[engine.OID]*change{}
 	for _, t := range byCall {
 		for ; len(byRet) > 0 && byRet[0].ret < t.call; byRet = byRet[1:] {
 			for table, version := range seenBy(byRet[0], x) {
 				if version > newest[table] {
-					newest[table], by[table] = version, byRet[0]
+					newest[table] = version
+					by[table] = byRet[0]
 				}
 			}
 		}

@@ -101,7 +101,10 @@ func violations(t *testing.T, story func(a, b, c *puppet)) (found []string) {
 			i := newImage()
 			i.identity.Node, i.first, i.last, i.logs[1] = id, 1, 1, configuration(1, 1, "A", "B", "C")
 			p := &puppet{disk: newDisk(rand.New(rand.NewPCG(1, 1)), i, g), id: id, members: voters("A", "B", "C")}
-			p.watcher.raft, p.gate, p.written, p.changed = p, &gate{}, func(*snapshot) {}, func(*image) {}
+			p.watcher.raft = p
+			p.gate = &gate{}
+			p.written = func(*snapshot) {}
+			p.changed = func(*image) {}
 			p.put(keyTerm, 1)
 			return p
 		}

@@ -65,7 +65,8 @@ func (w *watcher) starts(i *image) {
 
 func (w *watcher) acts(i *image) {
 	if term := i.number(keyTerm); term > w.acted {
-		w.acted, w.actedAt = term, time.Now()
+		w.acted = term
+		w.actedAt = time.Now()
 	}
 }
 
@@ -84,7 +85,8 @@ func (w *watcher) sets(i *image, key string, value []byte) {
 		return
 	}
 
-	term, current := binary.BigEndian.Uint64(value), i.number(keyTerm)
+	term := binary.BigEndian.Uint64(value)
+	current := i.number(keyTerm)
 	if term < current || (key == keyVoteTerm && (term != current || term == i.number(key))) {
 		w.fail("%s sets %s to %d in term %d", i.identity.Node, key, term, current)
 	}
@@ -122,7 +124,8 @@ func (w *watcher) stores(i *image, entries []*raft.Log) {
 // A leader therefore never deletes its own entries (Leader Append-Only).
 func (w *watcher) deletes(i *image, first, last uint64) {
 	w.deletions++
-	base, l := i.base(), w.leaders[i.number(keyTerm)]
+	base := i.base()
+	l := w.leaders[i.number(keyTerm)]
 	switch {
 	case i.first == 0 || (first <= i.first && last <= base.index):
 	case first <= i.first && last >= i.last && i.logs[base.index] != nil && i.logs[base.index].Term != base.term:
@@ -156,7 +159,8 @@ func (w *watcher) checkSnapshot(i *image, end entryID, got membership) {
 // applies checks a command that reaches the state machine. Rules: it is committed and on the node's own disk, and it is
 // the next one after the previous command or after a snapshot.
 func (w *watcher) applies(i *image, entry *raft.Log) {
-	name, from := i.identity.Node, w.applied
+	name := i.identity.Node
+	from := w.applied
 	if !w.isCommitted(idOf(entry)) {
 		w.fail("%s applies entry %v before a quorum has it on disk", name, idOf(entry))
 		return

@@ -28,7 +28,8 @@ func (w *watcher) sends(i *image, to string, request any) {
 			w.sendsEntries(i, l, r)
 		}
 	case *raft.InstallSnapshotRequest:
-		l, end := w.leads(i, r.Term), (entryID{r.LastLogIndex, r.LastLogTerm})
+		l := w.leads(i, r.Term)
+		end := (entryID{r.LastLogIndex, r.LastLogTerm})
 		if w.checkNotDeposed(l, to) && w.checkLeaderHas(l, end) {
 			w.checkSnapshot(i, end, membership{r.ConfigurationIndex, raft.DecodeConfiguration(r.Configuration).Servers})
 		}
@@ -58,7 +59,8 @@ func (w *watcher) hears(from string, request, response any) {
 	switch r := request.(type) {
 	case *raft.AppendEntriesRequest:
 		x := response.(*raft.AppendEntriesResponse)
-		term, answered = r.Term, x.Term
+		term = r.Term
+		answered = x.Term
 		if isHeartbeat(r) {
 			return // hashicorp/raft ignores the term of this response, and learns it from the next request.
 		} else if x.Success {
@@ -66,7 +68,8 @@ func (w *watcher) hears(from string, request, response any) {
 		}
 	case *raft.InstallSnapshotRequest:
 		x := response.(*raft.InstallSnapshotResponse)
-		term, answered = r.Term, x.Term
+		term = r.Term
+		answered = x.Term
 		if x.Success {
 			index = r.LastLogIndex
 		}
@@ -75,7 +78,8 @@ func (w *watcher) hears(from string, request, response any) {
 	}
 
 	l := w.leaders[term]
-	l.match[from], l.outdated[from] = max(l.match[from], index), answered > term
+	l.match[from] = max(l.match[from], index)
+	l.outdated[from] = answered > term
 }
 
 // checkLeaderHas checks an entry that a request names. Rule: it is in the log that the sender had as the leader of the

@@ -151,7 +151,8 @@ func (g *rules) link(prev *logged, entry *raft.Log) *logged {
 	r := g.record(idOf(entry))
 	r.entry = entry
 	if prev != nil {
-		r.prev, r.members = prev, prev.members
+		r.prev = prev
+		r.members = prev.members
 	}
 	if entry.Type == raft.LogConfiguration {
 		r.members = &membership{entry.Index, raft.DecodeConfiguration(entry.Data).Servers}
@@ -241,7 +242,8 @@ func (g *rules) commit(l *leadership, index uint64) {
 		g.fail("term %d commits entry %d, but its log lacks the committed entry %v", l.term, index, last.entryID)
 	}
 
-	l.commit, g.committed = index, l.log[:index+1:index+1]
+	l.commit = index
+	g.committed = l.log[: index+1 : index+1]
 	for _, later := range g.leaders {
 		g.checkComplete(l, later)
 	}
@@ -275,7 +277,8 @@ func (g *rules) adoptSnapshot(i *image) {
 		return
 	}
 
-	r, meta := g.record(i.base()), i.snapshots[0].meta
+	r := g.record(i.base())
+	meta := i.snapshots[0].meta
 	if len(r.members.servers) == 0 {
 		r.members = &membership{meta.ConfigurationIndex, meta.Configuration.Servers}
 	}

@@ -52,7 +52,8 @@ func (c *cluster) client(m *member, number int) {
 
 // step runs one request or a burst of requests, followed by a think time.
 func (s *session) step() {
-	ctx, cancel := s.process.ctx, context.CancelFunc(func() {})
+	ctx := s.process.ctx
+	cancel := context.CancelFunc(func() {})
 	if s.nextvalOnly || s.rng.IntN(20) == 0 { // Simulate statement_timeout.
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(1+s.rng.IntN(300))*time.Millisecond)
 	}
@@ -162,7 +163,10 @@ func (s *session) next(ctx context.Context, q *seq) bool {
 		s.rest[q] = r
 	}
 
-	o.value, o.block, o.epoch, o.private = r.First, r.Block, r.epoch, r.private
+	o.value = r.First
+	o.block = r.Block
+	o.epoch = r.epoch
+	o.private = r.private
 	o.unaided = unaided && !s.on.Current() && time.Since(s.c.begun) == o.began
 
 	if r.First == r.Last {
@@ -207,7 +211,9 @@ func (s *session) nextRun(ctx context.Context, q *seq, n int) {
 
 			o := list[0]
 			list = list[1:]
-			o.value, o.block, o.epoch = v.First, v, epoch
+			o.value = v.First
+			o.block = v
+			o.epoch = epoch
 			s.c.end(s, o, nil)
 		}
 	}
@@ -218,7 +224,9 @@ func (s *session) nextRange(ctx context.Context, q *seq) {
 	if h := s.handle(ctx, q); h != nil {
 		o := s.c.begin(s, next, q)
 		b, epoch, err := h.NextRange(ctx, s.owner, 1+s.rng.Uint64N(1<<s.rng.IntN(13)), false)
-		o.value, o.block, o.epoch = b.First, b, epoch
+		o.value = b.First
+		o.block = b
+		o.epoch = epoch
 		s.c.end(s, o, err)
 	}
 }
@@ -227,7 +235,8 @@ func (s *session) read(ctx context.Context, q *seq) {
 	if h := s.handle(ctx, q); h != nil {
 		o := s.c.begin(s, read, q)
 		p, err := h.Position(ctx)
-		o.state, o.epoch = p.State, p.Epoch
+		o.state = p.State
+		o.epoch = p.Epoch
 		s.c.end(s, o, err)
 	}
 }

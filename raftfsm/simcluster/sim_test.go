@@ -101,7 +101,10 @@ func (c *cluster) check() *runResult {
 	s := &runResult{cluster: c, ops: len(c.history.list)}
 	x := c.log.replay()
 	s.executed = x
-	s.entries, s.late, s.reused, s.states = x.entries, x.late, x.reused, x.states
+	s.entries = x.entries
+	s.late = x.late
+	s.reused = x.reused
+	s.states = x.states
 	a := &audit{list: c.history.list, log: x, fail: c.fail}
 	a.run(c)
 	x.rows.audit(c.history.changes, c.fail)
@@ -189,7 +192,8 @@ func seedsUntil(t *testing.T, count int, enough func(runs int) bool) iter.Seq[ui
 func runSeeds(t *testing.T, start uint64, full int, run func(seed uint64) *runResult) int {
 	t.Helper()
 
-	count, total := testskip.Rounds(t, 1, full), 0
+	count := testskip.Rounds(t, 1, full)
+	total := 0
 	for seed := range seedsUntil(t, count, func(runs int) bool { return total >= runs*20 }) {
 		s := run(start + seed - 1)
 		if len(s.failures) > 0 {
@@ -215,7 +219,8 @@ func runVariant(t *testing.T, start uint64, full int, run func(seed uint64) *run
 
 // TestSim runs the default workload under all faults.
 func TestSim(t *testing.T) {
-	first, count := testskip.Seed(t), testskip.Rounds(t, 1, 10)
+	first := testskip.Seed(t)
+	count := testskip.Rounds(t, 1, 10)
 	var ops, vals, changes, states, undecided, reused, failed int
 	var slowest time.Duration
 
@@ -223,7 +228,11 @@ func TestSim(t *testing.T) {
 	enough := func(runs int) bool { return vals >= runs*50 && changes >= runs*5 && states >= runs }
 	for seed := range seedsUntil(t, count, enough) {
 		s := simulate(t, seed, options{adjust: anyPast})
-		ops, vals, states, undecided, reused = ops+s.ops, vals+s.values, states+s.states, undecided+s.undecided, reused+s.reused
+		ops += s.ops
+		vals += s.values
+		states += s.states
+		undecided += s.undecided
+		reused += s.reused
 		changes += s.changes
 
 		if len(s.served) > 0 {

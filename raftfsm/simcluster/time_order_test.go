@@ -47,15 +47,20 @@ func (n *nemesis) crashLoop() {
 func timed(c *cluster) {
 	wide := plain(1)
 	wide.Increment = 50
-	c.rows, c.think = 0, 100*time.Millisecond
+	c.rows = 0
+	c.think = 100 * time.Millisecond
 	c.workload = []*seq{{name: "events", params: plain(1), timed: true}, {name: "wide", params: wide, timed: true}}
 }
 
 // hasty is like timed, with a failover that takes much less than the reserved second.
 func hasty(c *cluster) {
 	timed(c)
-	c.size, c.delays, c.think = 3, 0, 30*time.Millisecond
-	c.timing.Election, c.timing.Lease, c.timing.Renew = 60*time.Millisecond, 100*time.Millisecond, 30*time.Millisecond
+	c.size = 3
+	c.delays = 0
+	c.think = 30 * time.Millisecond
+	c.timing.Election = 60 * time.Millisecond
+	c.timing.Lease = 100 * time.Millisecond
+	c.timing.Renew = 30 * time.Millisecond
 }
 
 // timeTrial is a run with time-ordered sequences.

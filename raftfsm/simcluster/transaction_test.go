@@ -79,7 +79,10 @@ func (s *session) allocatePrivately(tx *engine.Tx, q *seq, n int) (drawn []*oper
 		}
 
 		o := s.c.begin(s, next, q)
-		o.value, o.block, o.private, o.cached = left.First, left.Block, true, cached
+		o.value = left.First
+		o.block = left.Block
+		o.private = true
+		o.cached = cached
 		drawn = append(drawn, o)
 
 		if _, more, ok := left.Cut(1); ok {

@@ -44,7 +44,8 @@ func anyPast(c *cluster) { c.setPast(append([]past{noPast}, pasts...)[c.seed%4])
 
 // writePast makes the founder write so many entries that a joining node needs several requests to copy them.
 func (c *cluster) writePast(ctx context.Context) bool {
-	x, q := c.setupSession(), &seq{name: "past", params: plain(1), sets: true, churn: true}
+	x := c.setupSession()
+	q := &seq{name: "past", params: plain(1), sets: true, churn: true}
 	err := x.make(ctx, q)
 	for i := 0; i < 5*raftlog.ReadBatch && err == nil; i++ {
 		x.set(ctx, q)
@@ -142,7 +143,8 @@ func (j *rejoin) observe(l *process, i *image) {
 // complete reports whether all disks have the same list of members, in which every member votes. The cluster can then
 // recover from the loss of any one disk, whichever other faults are active.
 func (c *cluster) complete() bool {
-	ok, indexes := true, map[uint64]bool{}
+	ok := true
+	indexes := map[uint64]bool{}
 	check := func(i *image) {
 		servers, index := i.configuration()
 		indexes[index] = true

@@ -22,7 +22,8 @@ func (w *workerLease) String() string {
 
 // workerClient leases one worker ID after another until the run ends, and renews each up to the given number of times.
 func (c *cluster) workerClient(renewals int) {
-	rng, period := c.random(), max(2*time.Second, 2*c.think).Truncate(time.Millisecond)
+	rng := c.random()
+	period := max(2*time.Second, 2*c.think).Truncate(time.Millisecond)
 	ask := func(do engine.WorkerAction, id engine.WorkerID) (ids []engine.LeasedID, until time.Duration, ok bool) {
 		time.Sleep(period / 4)
 		l, s := c.members[rng.IntN(len(c.members))].open()

@@ -28,7 +28,9 @@ func TestWrongReplica(t *testing.T) {
 // withWrongReplica leaves out what a wrong replica is known to defeat. A node that has lost its volume cannot rejoin without
 // a leader, and a wrong snapshot can spread while the healthy voter is silent. The tests of package node cover snapshots.
 func withWrongReplica(c *cluster) {
-	c.nextvalOnly, c.rows, c.trailingLogs = true, 0, 1<<20
+	c.nextvalOnly = true
+	c.rows = 0
+	c.trailingLogs = 1 << 20
 	c.workload = []*seq{{name: "plain", params: plain(1)}, {name: "cached", params: plain(10)}}
 	c.prelogMax = min(c.prelogMax, 50)
 }

@@ -77,7 +77,8 @@ func (c *comparison) compareObjects(database engine.OID) {
 	lists := make([][]engine.Object, len(c.replicas))
 	byKey := make([]map[engine.Key]engine.Object, len(c.replicas))
 	for i, r := range c.replicas {
-		lists[i], byKey[i] = objectsOf(r.Store.Catalog(), database), map[engine.Key]engine.Object{}
+		lists[i] = objectsOf(r.Store.Catalog(), database)
+		byKey[i] = map[engine.Key]engine.Object{}
 		for _, o := range lists[i] {
 			byKey[i][o.Key()] = o
 		}

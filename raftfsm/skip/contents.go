@@ -14,12 +14,15 @@ const shownDatabases = 20
 // Contents describes the data that is about to be restored, with a line for each database that is not empty.
 func Contents(s *engine.Store) string {
 	var b strings.Builder
-	contents, databases := s.Contents(), 0
+	contents := s.Contents()
+	databases := 0
 	for db := range s.Catalog().Databases {
-		tables, rows := 0, 0
+		tables := 0
+		rows := 0
 		for t := range db.Tables {
 			if t.View == nil && !db.IsKeysTable(t) {
-				tables, rows = tables+1, rows+contents.Rows(db.OID, t.OID).Len()
+				tables++
+				rows += contents.Rows(db.OID, t.OID).Len()
 			}
 		}
 

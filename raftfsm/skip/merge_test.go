@@ -27,7 +27,9 @@ func TestMergeContinuesAfterEveryReplica(t *testing.T) {
 		return sequence.Params{Type: sequence.BigInt, Start: low, Increment: increment, Min: low, Max: high, Cache: 1}
 	}
 
-	up, tens, down := params(1, 1, 1000), params(10, 1, 1000), params(-2, -1000, -1)
+	up := params(1, 1, 1000)
+	tens := params(10, 1, 1000)
+	down := params(-2, -1000, -1)
 	for _, x := range []struct {
 		name         string
 		ours, theirs sequence.Params
@@ -115,7 +117,8 @@ func TestMergeOfKeys(t *testing.T) {
 	}
 
 	key := func(key string, last int64) engine.KeyValue { return engine.KeyValue{Key: key, Value: last} }
-	s, other := withKeys(0, key("ahead", 9), key("behind", 1)), withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
+	s := withKeys(0, key("ahead", 9), key("behind", 1))
+	other := withKeys(100, key("ahead", 3), key("behind", 4), key("new", 2))
 	request := engine.ChangeKeys{Sequence: first.Sequence, Requests: []counters.Request{{Key: "new", ID: "order 7", Value: 2}}}
 	other.Apply(3, &engine.Commit{Database: first.Database, KeyRoom: engine.UnlimitedRoom, Keys: []engine.ChangeKeys{request}})
 	m := Merge(s, 9, replicas(other))
@@ -171,7 +174,8 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 	} {
 		p := ascending
 		p.Cycle = x.cycle
-		s, other := withRequests(p, x.ours), Replica{Store: withRequests(p, x.theirs), Later: x.later}
+		s := withRequests(p, x.ours)
+		other := Replica{Store: withRequests(p, x.theirs), Later: x.later}
 		m := Merge(s, 9, []Replica{other, other})
 
 		var got []string
@@ -191,7 +195,8 @@ func TestMergeChecksRequestsAsSQLDoes(t *testing.T) {
 		}
 	}
 
-	yields, wins := Replica{Store: withRequests(ascending, "b1")}, Replica{Store: withRequests(ascending, "b1"), Later: true}
+	yields := Replica{Store: withRequests(ascending, "b1")}
+	wins := Replica{Store: withRequests(ascending, "b1"), Later: true}
 	m := Merge(withRequests(ascending, "a1"), 9, []Replica{yields, wins})
 	if len(m.conflicts) != 1 || m.conflicts[0].request.ID != "a" {
 		t.Errorf("only the request a is left out, but the merge says: %s", m)

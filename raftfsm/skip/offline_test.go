@@ -17,7 +17,8 @@ func offlineStore(t *testing.T, p sequence.Params, seconds uint32) *engine.Store
 	db, _ := s.Catalog().DatabaseByOID(first.Database)
 	old, _ := db.SequenceByOID(first.Sequence)
 	put := &engine.PutSequence{Sequence: *old, Expect: old.Version}
-	put.Sequence.Order, put.Sequence.Options = engine.OrderNode, &engine.LabelOptions{Offline: seconds}
+	put.Sequence.Order = engine.OrderNode
+	put.Sequence.Options = &engine.LabelOptions{Offline: seconds}
 
 	if r := s.Apply(5, &engine.Commit{Database: db.OID, Writes: []engine.Write{put}}); r.Err != nil {
 		t.Fatal(r.Err)
@@ -42,7 +43,8 @@ func TestSkipCoversOfflineCaches(t *testing.T) {
 		{"--skip", ascending, Plan{Steps: new(uint64(7))}, 7, 7},
 	} {
 		s := offlineStore(t, c.params, engine.MaxOffline)
-		c.plan.Written, c.plan.Now = now, now
+		c.plan.Written = now
+		c.plan.Now = now
 		c.plan.Apply(s, 9)
 		for id, want := range map[engine.SequenceID]int64{first: c.want, plain: c.plain} {
 			if pos, _ := s.Position(id); pos.State.LastValue-1 != want {

@@ -64,7 +64,8 @@ func (r *Report) add(c choice) {
 		if r.Sequences-r.timed == 1 {
 			r.Least = c.steps
 		}
-		r.Least, r.Most = min(r.Least, c.steps), max(r.Most, c.steps)
+		r.Least = min(r.Least, c.steps)
+		r.Most = max(r.Most, c.steps)
 	}
 
 	if c.concern == noConcern {

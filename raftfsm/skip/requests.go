@@ -36,7 +36,8 @@ func mergeRequests(change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs
 	cursor := theirs.RequestCursor()
 	for q, ok := cursor.Next(); ok; q, ok = cursor.Next() {
 		if value, stored := ours.Request(q.Key, q.ID); !stored || value != q.Value {
-			added, owners[keyValue{q.Key, q.Value}] = append(added, q), ""
+			added = append(added, q)
+			owners[keyValue{q.Key, q.Value}] = ""
 		}
 	}
 
@@ -72,7 +73,8 @@ func mergeRequests(change *engine.ChangeKeys, seq *engine.Sequence, ours, theirs
 		}
 
 		change.DeleteRequests = append(change.DeleteRequests, rivals...)
-		change.Requests, accepted[keyValue{q.Key, q.Value}] = append(change.Requests, q), q
+		change.Requests = append(change.Requests, q)
+		accepted[keyValue{q.Key, q.Value}] = q
 	}
 
 	return conflicts

@@ -65,7 +65,8 @@ func checklist(t *testing.T, r *Report) string {
 func TestSkipOfOneSequence(t *testing.T) {
 	upTo := func(limit int64, cycle bool) sequence.Params {
 		p := ascending
-		p.Max, p.Cycle = limit, cycle
+		p.Max = limit
+		p.Cycle = cycle
 		return p
 	}
 
@@ -107,7 +108,8 @@ func TestSkipOfOneSequence(t *testing.T) {
 		{"--skip is not capped", upTo(100, false), 1, Plan{Steps: new(uint64(500))}, day, 100, "exhausted"},
 	} {
 		s := newStore(t, c.params, c.last, []string{"s"})
-		c.plan.Written, c.plan.Now = now.Add(-c.age), now
+		c.plan.Written = now.Add(-c.age)
+		c.plan.Now = now
 		r := c.plan.Apply(s, 9)
 		reason := ""
 		if before, _, listed := strings.Cut(checklist(t, r), "\ta\tpublic.s\t"); listed {
@@ -157,14 +159,16 @@ func TestReport(t *testing.T) {
 		}
 	}
 
-	printed, listed := strings.Count(text, "\n"), strings.Count(checklist(t, r), "\n")
+	printed := strings.Count(text, "\n")
+	listed := strings.Count(checklist(t, r), "\n")
 	if printed > 7 || listed != 1+2000+2 {
 		t.Errorf("%d lines are printed, and the checklist has %d", printed, listed)
 	}
 }
 
 func TestSkipBackStopsTheProcess(t *testing.T) {
-	p, names := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1000, Cache: 1}, []string{"orders"}
+	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1000, Cache: 1}
+	names := []string{"orders"}
 	details := invarianttest.Stops(t, invariant.NeverBack, func() { assertForward(newStore(t, p, 100, names), newStore(t, p, 99, names)) })
 	if !strings.Contains(details, `"orders"`) || !strings.Contains(details, "LastValue:99") {
 		t.Errorf("the message %q does not name the sequence and its position", details)

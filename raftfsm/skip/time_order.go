@@ -44,7 +44,8 @@ func (p Plan) followClock(c *choice, layout timeorder.Layout, at sequence.State,
 	switch {
 	case c.steps >= left:
 	case onTime:
-		c.concern, c.estimate = noConcern, 0
+		c.concern = noConcern
+		c.estimate = 0
 	default:
 		c.concern = aheadOfClock
 	}

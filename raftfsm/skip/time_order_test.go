@@ -11,7 +11,8 @@ import (
 
 func TestTimeOrderedSequence(t *testing.T) {
 	layout := timeorder.Layout{Epoch: timeorder.DefaultEpoch, Shift: 12}
-	written, zero := now.Add(-time.Hour), uint64(0)
+	written := now.Add(-time.Hour)
+	zero := uint64(0)
 	for _, c := range []struct {
 		name          string
 		position, now time.Time

@@ -50,7 +50,8 @@ func (t *Table) Since(life, serial uint64) Copy {
 
 	for e := first; e != nil; e = e.Prev() {
 		if len(c.Rows) == maxCopyRows {
-			c.Serial, c.More = c.Rows[maxCopyRows-1].Serial, true
+			c.Serial = c.Rows[maxCopyRows-1].Serial
+			c.More = true
 			break
 		}
 		c.Rows = append(c.Rows, new(*e.Value.(*row)))
@@ -75,7 +76,8 @@ func (t *Table) Merge(c Copy) {
 		t.reset()
 	}
 
-	t.cluster, t.handedOver = c.Cluster, c.Queued
+	t.cluster = c.Cluster
+	t.handedOver = c.Queued
 	for _, r := range c.Rows {
 		t.put(r)
 	}

@@ -110,7 +110,8 @@ func (t *Table) Open(path string) {
 		return
 	}
 
-	t.cluster, t.deferred = c.Cluster, c.Deferred
+	t.cluster = c.Cluster
+	t.deferred = c.Deferred
 	t.queue(c.Queued...)
 
 	for _, r := range c.Rows {

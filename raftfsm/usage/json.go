@@ -48,7 +48,8 @@ func (c Copy) Encode() ([]byte, error) {
 // DecodeCopy is the inverse of Copy.Encode.
 func DecodeCopy(b []byte) (c Copy, err error) {
 	var work oneproc.Background
-	decoder, rest := json.NewDecoder(bytes.NewReader(b)), map[string]json.RawMessage{}
+	decoder := json.NewDecoder(bytes.NewReader(b))
+	rest := map[string]json.RawMessage{}
 	if first, err := decoder.Token(); first != json.Delim('{') {
 		return c, errors.Join(errors.New("the statistics are not a JSON object"), err)
 	}

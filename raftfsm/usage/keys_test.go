@@ -11,7 +11,8 @@ import (
 
 // TestKeysDoNotPredictExhaustion checks that values from keys count toward the displayed rates only.
 func TestKeysDoNotPredictExhaustion(t *testing.T) {
-	table, now := begin(0), time.Unix(1e9, 0)
+	table := begin(0)
+	now := time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
 
 	for range 7200 {
@@ -36,7 +37,8 @@ func TestKeysDoNotPredictExhaustion(t *testing.T) {
 }
 
 func TestRecentRatesExcludeKeys(t *testing.T) {
-	table, now := begin(0), time.Unix(1e9, 0)
+	table := begin(0)
+	now := time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
 
 	useKeys := func(after time.Duration) {
@@ -54,7 +56,8 @@ func TestRecentRatesExcludeKeys(t *testing.T) {
 	}
 
 	useKeys(time.Hour)
-	recent, all := table.RecentRates(time.Minute), table.RecentRates(2*time.Hour)
+	recent := table.RecentRates(time.Minute)
+	all := table.RecentRates(2 * time.Hour)
 	if len(recent) != 0 || len(all) != 1 {
 		t.Errorf("an hour after the last call without a key: %v within a minute, and %v within two hours", recent, all)
 	}

@@ -30,7 +30,9 @@ func TestQuietRoleKeepsItsStatistics(t *testing.T) {
 		use(2, i)
 	}
 
-	quiet, dropped, all := len(table.List(1)), len(table.List(droppedDatabase)), len(table.List(0))
+	quiet := len(table.List(1))
+	dropped := len(table.List(droppedDatabase))
+	all := len(table.List(0))
 	if quiet != 1 || dropped != 0 || all > maxRows {
 		t.Errorf("%d rows, with %d of the quiet role and %d of dropped sequences", all, quiet, dropped)
 	}

@@ -11,7 +11,8 @@ import (
 // TestRefillsAreNotUse checks that the rates of an offline sequence count the values that sessions receive, and not the
 // values that nodes cache.
 func TestRefillsAreNotUse(t *testing.T) {
-	table, now := begin(0), time.Now()
+	table := begin(0)
+	now := time.Now()
 	table.date = func() time.Time { return now }
 
 	count := func(allocated, cached int64) {

@@ -41,7 +41,9 @@ func (t *Table) queue(list ...Taken) {
 	o := &t.outbox
 	for _, x := range list {
 		o.added++
-		o.list, o.ends, o.records = append(o.list, x), append(o.ends, o.added), o.records+len(x.Records)
+		o.list = append(o.list, x)
+		o.ends = append(o.ends, o.added)
+		o.records += len(x.Records)
 		t.serial++
 	}
 
@@ -54,13 +56,16 @@ func (t *Table) queue(list ...Taken) {
 		entries[i] = fairshare.Entry{Owner: t.ownerOf(x.ID), Size: int64(len(x.Records))}
 	}
 
-	drop, kept := fairshare.Shed(entries, maxQueuedRecords), outbox{added: o.added}
+	drop := fairshare.Shed(entries, maxQueuedRecords)
+	kept := outbox{added: o.added}
 	for i, x := range o.list {
 		if len(drop) > 0 && drop[0] == i {
 			drop = drop[1:]
 			continue
 		}
-		kept.list, kept.ends, kept.records = append(kept.list, x), append(kept.ends, o.ends[i]), kept.records+len(x.Records)
+		kept.list = append(kept.list, x)
+		kept.ends = append(kept.ends, o.ends[i])
+		kept.records += len(x.Records)
 	}
 
 	*o = kept
@@ -106,7 +111,8 @@ func (t *Table) Dequeue(end uint64) {
 	for o := &t.outbox; len(o.list) > 0 && o.ends[0] <= end; {
 		o.records -= len(o.list[0].Records)
 		o.list[0] = Taken{}
-		o.list, o.ends = o.list[1:], o.ends[1:]
+		o.list = o.list[1:]
+		o.ends = o.ends[1:]
 		t.serial++
 	}
 }

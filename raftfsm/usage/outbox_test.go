@@ -26,7 +26,8 @@ func TestOutboxSurvivesTheProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	restarted, successor := New(), New()
+	restarted := New()
+	successor := New()
 	restarted.Open(path)
 	copied(t, table, successor)
 	successor.Begin("c", state(at(0)), true)

@@ -19,10 +19,13 @@ func TestRatesForRecovery(t *testing.T) {
 		{"nightly job, just before the next run", 10, 1e6, day, day - time.Minute, 582_000, 1_582_000},
 		{"monthly job", 3, 1e6, 30 * day, 29 * day, 1, 1e6},
 	} {
-		table, now, last := begin(0), time.Unix(1e9, 0), int64(0)
+		table := begin(0)
+		now := time.Unix(1e9, 0)
+		last := int64(0)
 		table.date = func() time.Time { return now }
 		for range c.count {
-			now, last = now.Add(c.every), last+c.values
+			now = now.Add(c.every)
+			last += c.values
 			draw(table, c.values, last, 0)
 		}
 

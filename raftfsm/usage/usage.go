@@ -113,7 +113,8 @@ type Gap struct {
 func (g *Gap) add(id engine.SequenceID, n int64) {
 	g.Sequences, g.Values = g.Sequences+1, engine.AddCounts(g.Values, n)
 	if n > g.most {
-		g.Largest, g.most = id, n
+		g.Largest = id
+		g.most = n
 	}
 }
 
@@ -130,7 +131,9 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 		t.reset() // the statistics belong to another cluster
 	}
 
-	t.leads, t.cluster, t.state = true, cluster, state
+	t.leads = true
+	t.cluster = cluster
+	t.state = state
 	t.queue(t.handedOver...)
 	t.handedOver = nil
 	t.polls.reset()
@@ -156,7 +159,9 @@ func (t *Table) Begin(cluster string, state Source, released bool) *Gap {
 			t.changed(e)
 		}
 
-		r.Position, r.owner, r.stored = pos, 0, false
+		r.Position = pos
+		r.owner = 0
+		r.stored = false
 		t.inherit(r)
 	}
 
@@ -181,7 +186,8 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 	case n == 0 || known.Epoch != pos.Epoch || seq.Values() == engine.TimeValues:
 
 	case released:
-		r.Values, r.By = engine.AddCounts(r.Values, int64(min(n, math.MaxInt64))), engine.Holder{}
+		r.Values = engine.AddCounts(r.Values, int64(min(n, math.MaxInt64)))
+		r.By = engine.Holder{}
 
 	default:
 		reason := engine.SkippedByLeader
@@ -271,7 +277,8 @@ func (t *Table) count(uses []allocator.Use) {
 
 		r.Last = now
 		if u.LastOwner != r.owner || u.LastOwner == 0 {
-			r.owner, r.By = u.LastOwner, engine.Holder{}
+			r.owner = u.LastOwner
+			r.By = engine.Holder{}
 			if u.LastOwner != 0 {
 				t.unnamed[u.LastOwner] = append(t.unnamed[u.LastOwner], r)
 			}
@@ -325,10 +332,12 @@ func (t *Table) End() {
 // evict makes room in a full table. It removes the rows of dropped sequences, and then the least recently changed rows
 // of the roles that have the most.
 func (t *Table) evict() {
-	ids, entries := make([]engine.SequenceID, 0, len(t.rows)), make([]fairshare.Entry, 0, len(t.rows))
+	ids := make([]engine.SequenceID, 0, len(t.rows))
+	entries := make([]fairshare.Entry, 0, len(t.rows))
 	for e := t.order.Back(); e != nil; e = e.Prev() {
 		id := e.Value.(*row).ID
-		ids, entries = append(ids, id), append(entries, fairshare.Entry{Owner: t.ownerOf(id), Size: 1})
+		ids = append(ids, id)
+		entries = append(entries, fairshare.Entry{Owner: t.ownerOf(id), Size: 1})
 	}
 
 	for _, i := range fairshare.Shed(entries, maxRows) {
@@ -434,7 +443,8 @@ func (r *row) rates(now int64) {
 		r.Minute = rate(0)
 	}
 
-	r.Hour, r.Day = all/spans[1], 0
+	r.Hour = all / spans[1]
+	r.Day = 0
 	if known >= spans[1] {
 		r.Hour, r.Day = rate(1), rate(2)
 	}

@@ -132,7 +132,8 @@ func TestFile(t *testing.T) {
 
 // TestRates verifies that a rate is averaged over its whole span from the start, and decays when allocation stops.
 func TestRates(t *testing.T) {
-	table, now := begin(0), time.Unix(1e9, 0)
+	table := begin(0)
+	now := time.Unix(1e9, 0)
 	table.date = func() time.Time { return now }
 
 	for i := range int64(600) {
@@ -193,10 +194,14 @@ func TestMaxRows(t *testing.T) {
 		t.Errorf("%d, from %v to %v", len(list), list[0].ID, list[len(list)-1].ID)
 	}
 
-	copies, serial, rows := 0, uint64(0), 0
+	copies := 0
+	serial := uint64(0)
+	rows := 0
 	for more := true; more; copies++ {
 		c := table.Since(table.life, serial)
-		serial, more, rows = c.Serial, c.More, rows+len(c.Rows)
+		serial = c.Serial
+		more = c.More
+		rows += len(c.Rows)
 	}
 
 	if rows != kept || copies != kept/maxCopyRows+1 {
@@ -253,7 +258,8 @@ func TestNodeCacheSurvivesFailover(t *testing.T) {
 // TestResetWithoutAllocator verifies that List shows the correct position if a Raft log entry reset it and the
 // allocator did not report the change.
 func TestResetWithoutAllocator(t *testing.T) {
-	table, replicated := New(), state(at(33))
+	table := New()
+	replicated := state(at(33))
 	table.Begin("c", &replicated, false)
 	draw(table, 1, 1, 7)
 
@@ -261,7 +267,8 @@ func TestResetWithoutAllocator(t *testing.T) {
 		t.Errorf("a reservation moved the reported position to %+v", u.Position)
 	}
 
-	replicated.State.LastValue, replicated.Epoch = 1000, 4
+	replicated.State.LastValue = 1000
+	replicated.Epoch = 4
 	if u := one(t, table); u.Position != engine.Position(replicated) {
 		t.Errorf("the reported position is still %+v, want the replicated position", u.Position)
 	}

@@ -79,7 +79,8 @@ func New(c Config) *Clock {
 // the other voters instead. The second result is false if the caller must wait for Run to finish a check.
 func (c *Clock) Now() (millis int64, known bool) {
 	millis = c.config.Wall().UnixMilli()
-	now, last := c.config.Monotonic(), c.last.Load()
+	now := c.config.Monotonic()
+	last := c.last.Load()
 	offset := millis - now.Milliseconds()
 	if !last.covers(now, offset, checkEvery) {
 		select {
@@ -180,7 +181,8 @@ func (c *Clock) check(ctx context.Context) {
 	next := &check{own: c.offset()}
 	voters := c.config.Voters()
 	if len(voters) == 0 {
-		next.alone, next.reading = true, reading{next.own, next.own}
+		next.alone = true
+		next.reading = reading{next.own, next.own}
 	} else if r, ok := c.ask(ctx, voters); ok {
 		next.reading = r
 		c.report(r)
@@ -191,7 +193,8 @@ func (c *Clock) check(ctx context.Context) {
 	}
 
 	next.own = min(next.own, c.offset()) // The clock may have been set during the check.
-	next.low, next.high = min(next.low, next.own), min(next.high, next.own)
+	next.low = min(next.low, next.own)
+	next.high = min(next.high, next.own)
 	next.at = c.config.Monotonic()
 	c.last.Store(next)
 }
@@ -222,7 +225,8 @@ func (c *Clock) ask(ctx context.Context, voters []Voter) (r reading, ok bool) {
 
 		latestFirst = slices.Insert(latestFirst, i, *answer)
 		if len(latestFirst) >= needed {
-			r, ok = latestFirst[needed-1], true
+			r = latestFirst[needed-1]
+			ok = true
 			if r.confirms(c.offset()) {
 				break
 			}

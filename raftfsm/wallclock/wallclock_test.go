@@ -159,7 +159,8 @@ func TestWrongClockMoves(t *testing.T) {
 
 func TestAwaitCanBeCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, begun := newCluster(0, down, down), time.Now()
+		c := newCluster(0, down, down)
+		begun := time.Now()
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			if _, known := c.Await(ctx); known {

@@ -39,7 +39,8 @@ func (a *fakeArchive) Inherited(index uint64) time.Duration {
 
 func TestLeaseIsConfirmedOnlyOnceItIsArchived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a := newCluster(t), &fakeArchive{}
+		c := newCluster(t)
+		a := &fakeArchive{}
 		c.config.Archive = a
 		id := c.lease("p", time.Minute)
 		for archived, want := range map[uint64]error{c.index - 1: errUnarchived, c.index: nil} {
@@ -55,7 +56,8 @@ func TestLeaseIsConfirmedOnlyOnceItIsArchived(t *testing.T) {
 
 func TestOnlyInheritedLeasesAreExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a := newCluster(t), &fakeArchive{}
+		c := newCluster(t)
+		a := &fakeArchive{}
 		c.config.Archive = a
 		c.lease("p", time.Second)
 		a.restored = c.index + 1

@@ -77,7 +77,8 @@ func TestEveryTakenNumberIsListed(t *testing.T) {
 	for _, revoked := range []bool{false, true} {
 		for _, age := range []time.Duration{9900, 10_100, 10_900, 11_100} {
 			synctest.Test(t, func(t *testing.T) {
-				c, freeAt := newClusterWithRoles(t), time.Now().Add(11*time.Second)
+				c := newClusterWithRoles(t)
+				freeAt := time.Now().Add(11 * time.Second)
 				id := c.as(ann, engine.WorkerLease, tenSeconds, success)
 				if revoked {
 					c.as(engine.BootstrapSuperuser, engine.WorkerRelease, id, success)

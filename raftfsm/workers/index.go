@@ -54,19 +54,22 @@ func (p *pool) Less(i, j int) bool { return p.queue[i].due < p.queue[j].due }
 
 func (p *pool) Swap(i, j int) {
 	p.queue[i], p.queue[j] = p.queue[j], p.queue[i]
-	p.queue[i].place, p.queue[j].place = i, j
+	p.queue[i].place = i
+	p.queue[j].place = j
 }
 
 func (p *pool) Push(x any) {
 	n, _ := x.(*number)
-	n.place, p.queue = len(p.queue), append(p.queue, n)
+	n.place = len(p.queue)
+	p.queue = append(p.queue, n)
 	p.taken[n.Number/64] |= 1 << (n.Number % 64)
 }
 
 func (p *pool) Pop() any {
 	last := len(p.queue) - 1
 	n := p.queue[last]
-	p.queue[last], p.queue = nil, p.queue[:last]
+	p.queue[last] = nil
+	p.queue = p.queue[:last]
 	p.taken[n.Number/64] &^= 1 << (n.Number % 64)
 
 	if p.taken[n.Number/64] == 0 {
@@ -85,7 +88,8 @@ func (x *index) update(db *engine.Database) { x.follower.Follow(db, x.remove, x.
 
 func (x *index) add(id *engine.WorkerID, version uint64) {
 	if id.Number == engine.LastToken {
-		x.lastToken, x.lastVersion = id.Token, version
+		x.lastToken = id.Token
+		x.lastVersion = version
 		return
 	}
 
@@ -97,7 +101,8 @@ func (x *index) add(id *engine.WorkerID, version uint64) {
 
 func (x *index) remove(id *engine.WorkerID, _ uint64) {
 	if id.Number == engine.LastToken {
-		x.lastToken, x.lastVersion = 0, 0
+		x.lastToken = 0
+		x.lastVersion = 0
 		return
 	}
 

@@ -62,7 +62,8 @@ func TestSweepUsesSmallCommits(t *testing.T) {
 		c := newCluster(t)
 		c.fill("careless", 5*maxSwept+1, time.Second)
 		time.Sleep(2 * time.Second)
-		commit, sizes := c.config.Commit, []int(nil)
+		commit := c.config.Commit
+		sizes := []int(nil)
 
 		c.config.Commit = func(ctx context.Context, x *engine.Commit) error {
 			sizes = append(sizes, len(x.Writes))
@@ -83,7 +84,8 @@ func TestSweepUsesSmallCommits(t *testing.T) {
 func TestDatabasesDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		commit, resume := c.config.Commit, make(chan struct{})
+		commit := c.config.Commit
+		resume := make(chan struct{})
 		defer close(resume)
 
 		c.config.Commit = func(ctx context.Context, x *engine.Commit) error {
@@ -130,15 +132,19 @@ func TestLateRenewalKeepsTheNumber(t *testing.T) {
 // TestLowestNumberIsLeased compares random requests with a model.
 func TestLowestNumberIsLeased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, rng := newClusterWithRoles(t), rand.New(rand.NewPCG(1, 2))
-		held, until := map[slot]engine.LeasedID{}, map[slot]time.Time{}
+		c := newClusterWithRoles(t)
+		rng := rand.New(rand.NewPCG(1, 2))
+		held := map[slot]engine.LeasedID{}
+		until := map[slot]time.Time{}
 		hold := func(id engine.LeasedID, since time.Time) {
 			s := slotOf(&id.WorkerID)
-			held[s], until[s] = id, since.Add(time.Duration(id.Millis)*time.Millisecond*11/10)
+			held[s] = id
+			until[s] = since.Add(time.Duration(id.Millis) * time.Millisecond * 11 / 10)
 		}
 		for range 5000 {
 			time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
-			now, s := time.Now(), slot{[]string{"p", "q"}[rng.IntN(2)], rng.Int64N(150)}
+			now := time.Now()
+			s := slot{[]string{"p", "q"}[rng.IntN(2)], rng.Int64N(150)}
 			id, known := held[s]
 			switch step := rng.IntN(100); {
 			case step < 50:

@@ -29,7 +29,8 @@ func (a *Authenticator) CheckPassword(ctx context.Context, from netip.Addr, user
 var byPassword = []hba.Method{hba.SCRAM, hba.MD5, hba.Password, hba.Trust}
 
 func (c *conversation) checkPassword(ctx context.Context, password string) error {
-	user, database := c.client.Startup.User, c.client.Startup.Database
+	user := c.client.Startup.User
+	database := c.client.Startup.Database
 	rule := &hba.Rule{Method: hba.Trust}
 	if r := c.rules.Load(); r.hba != nil {
 		rule = r.hba.Match(hba.Conn{

@@ -219,7 +219,9 @@ func (r *running) connect(a attempt) (*pgconn.PgConn, error) {
 		r.t.Fatal(err)
 	}
 
-	config.Port, config.User, config.Password = uint16(r.addr.Port), a.user, a.password
+	config.Port = uint16(r.addr.Port)
+	config.User = a.user
+	config.Password = a.password
 	if a.database != "" {
 		config.Database = a.database
 	}

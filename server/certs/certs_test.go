@@ -204,7 +204,8 @@ func TestSetAgain(t *testing.T) {
 // TestReload checks that a new certificate is used without a restart, and that the old one stays in use while the
 // certificate and key do not match.
 func TestReload(t *testing.T) {
-	set, other := newSet(t), newSet(t)
+	set := newSet(t)
+	other := newSet(t)
 	var log bytes.Buffer
 	store, err := NewStore(set.files(), alpn, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {

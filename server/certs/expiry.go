@@ -41,12 +41,14 @@ func firstInChain(c *x509.Certificate, issuers, cas []*x509.Certificate) (first 
 		}
 
 		// A self-signed certificate ends its chain, although its earlier versions also verify its signature.
-		next, ok := issuer, slices.ContainsFunc(cas, issuer.Equal)
+		next := issuer
+		ok := slices.ContainsFunc(cas, issuer.Equal)
 		if issuer.CheckSignatureFrom(issuer) != nil {
 			next, ok = firstInChain(issuer, issuers, cas)
 		}
 		if first == nil || (ok && !trusted) || (ok == trusted && next.NotAfter.After(first.NotAfter)) {
-			first, trusted = next, ok
+			first = next
+			trusted = ok
 		}
 	}
 

@@ -200,7 +200,8 @@ func CheckNode(certFile, caFile string, now time.Time) error {
 	usage := "clientAuth"
 	_, err = chain[0].Verify(options)
 	if err == nil {
-		usage, options.KeyUsages = "serverAuth", []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		usage = "serverAuth"
+		options.KeyUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 		_, err = chain[0].Verify(options)
 	}
 

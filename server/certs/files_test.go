@@ -70,8 +70,12 @@ func TestFilesFromWindows(t *testing.T) {
 // TestRejectedFiles checks that each error names the invalid file and the problem.
 func TestRejectedFiles(t *testing.T) {
 	set := newSet(t)
-	cert, key, authority := set.Path(ServerCert), set.Path(ServerKey), set.Path(CACert)
-	certText, keyText, authorityText := read(t, cert), read(t, key), read(t, authority)
+	cert := set.Path(ServerCert)
+	key := set.Path(ServerKey)
+	authority := set.Path(CACert)
+	certText := read(t, cert)
+	keyText := read(t, key)
+	authorityText := read(t, authority)
 
 	der := func(text []byte) []byte {
 		block, _ := pem.Decode(text)
@@ -176,7 +180,8 @@ func TestSwappedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	cert, key := set.Path(ServerCert), set.Path(ServerKey)
+	cert := set.Path(ServerCert)
+	key := set.Path(ServerKey)
 	if Swapped(cert, key) || Swapped(cert, cert) || !Swapped(key, cert) {
 		t.Error("Swapped must be true only when the key and the certificate are exchanged")
 	}
@@ -188,13 +193,15 @@ func TestSwappedFiles(t *testing.T) {
 }
 
 func TestCheckNode(t *testing.T) {
-	set, now := newSet(t), time.Now()
+	set := newSet(t)
+	now := time.Now()
 	_, name, _, err := set.Node([]string{"192.0.2.1"})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	node, ca := set.Path(name), set.Path(CACert)
+	node := set.Path(name)
+	ca := set.Path(CACert)
 	if err := CheckNode(node, ca, now); err != nil {
 		t.Error(err)
 	}

@@ -138,7 +138,8 @@ func (s *Set) Server(hosts []string) (*x509.Certificate, error) {
 // client and server authentication, because nodes connect to each other. The files are named after the first host.
 func (s *Set) Node(hosts []string) (cert *x509.Certificate, certFile, keyFile string, err error) {
 	name := FileName(hosts[0])
-	certFile, keyFile = name+".pem", name+".key"
+	certFile = name + ".pem"
+	keyFile = name + ".key"
 	if certFile == CACert {
 		return nil, "", "", fmt.Errorf("node %q: the file name %s is reserved for the CA. A node's certificate file is named after its first host, so list a different host name or an IP address first", hosts[0], certFile)
 	}

@@ -91,7 +91,8 @@ func (s *Store) Config() *tls.Config {
 func (s *Store) Reload() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seen, s.checked = s.files.stamps(), time.Now()
+	s.seen = s.files.stamps()
+	s.checked = time.Now()
 	return s.reload()
 }
 

@@ -18,7 +18,8 @@ func (z *tokenizer) expand(l line) []line {
 		return []line{l}
 	}
 
-	directive, name := l.fields[0][0].Text, l.fields[1][0].Text
+	directive := l.fields[0][0].Text
+	name := l.fields[1][0].Text
 	paths := []string{resolve(l.file, name)}
 	switch directive {
 	case "include", "include_if_exists":

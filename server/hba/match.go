@@ -79,7 +79,9 @@ func (a Address) matches(c Conn) bool {
 // equalUnder reports whether a and b are equal in the bits that are set in mask. The mask does not have to be a
 // contiguous prefix.
 func equalUnder(a, b, mask netip.Addr) bool {
-	x, y, m := a.AsSlice(), b.AsSlice(), mask.AsSlice()
+	x := a.AsSlice()
+	y := b.AsSlice()
+	m := mask.AsSlice()
 	if len(x) != len(y) || len(x) != len(m) {
 		return false
 	}

@@ -149,7 +149,8 @@ func (f *Rules) add(l line, tls bool) {
 	}
 
 	if p.err != nil {
-		p.err.File, p.err.Line = l.file, l.number
+		p.err.File = l.file
+		p.err.Line = l.number
 		f.Errors = append(f.Errors, *p.err)
 		f.Rows = append(f.Rows, FileRule{Line: l.number, Error: p.err.Message})
 		return
@@ -158,7 +159,8 @@ func (f *Rules) add(l line, tls bool) {
 	f.Rules = append(f.Rules, p.rule)
 	row := p.rule.row()
 	if warning := p.rule.neverMatches(tls); warning != nil {
-		warning.File, warning.Line = l.file, l.number
+		warning.File = l.file
+		warning.Line = l.number
 		f.Warnings = append(f.Warnings, *warning)
 		row.Error = warning.Message
 	}
@@ -185,7 +187,8 @@ func (r *Rule) row() FileRule {
 	case r.Address.Keyword != "":
 		row.Address = r.Address.Keyword
 	default:
-		row.Address, row.Netmask = r.Address.IP.String(), r.Address.Mask.String()
+		row.Address = r.Address.IP.String()
+		row.Netmask = r.Address.Mask.String()
 	}
 
 	if r.Map != "" {

@@ -73,7 +73,8 @@ func (z *tokenizer) tokenize(file, content string) []line {
 	var lines []line
 	rest := content
 	for number := 1; rest != ""; {
-		text, count := "", 0
+		text := ""
+		count := 0
 		for more := true; more && rest != ""; count++ {
 			var part string
 			part, rest, _ = strings.Cut(rest, "\n")
@@ -182,7 +183,9 @@ type scanner struct {
 func (s *scanner) next() (t Token, ok, comma bool) {
 	s.rest = strings.TrimLeft(s.rest, " \t\r,")
 	var b strings.Builder
-	inQuote, wasQuote, sawQuote := false, false, false
+	inQuote := false
+	wasQuote := false
+	sawQuote := false
 	i := 0
 	for ; i < len(s.rest); i++ {
 		c := s.rest[i]
@@ -194,7 +197,8 @@ func (s *scanner) next() (t Token, ok, comma bool) {
 			break
 		}
 		if b.Len() >= maxToken {
-			s.rest, s.err = "", "authentication file token too long"
+			s.rest = ""
+			s.err = "authentication file token too long"
 			return Token{}, false, false
 		}
 
@@ -210,7 +214,8 @@ func (s *scanner) next() (t Token, ok, comma bool) {
 
 		wasQuote = inQuote && c == '"' && !wasQuote
 		if c == '"' {
-			inQuote, sawQuote = !inQuote, true
+			inQuote = !inQuote
+			sawQuote = true
 			if b.Len() == 0 {
 				t.Quoted = true
 			}

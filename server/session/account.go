@@ -157,7 +157,9 @@ func (s *Session) trimAccount() {
 		return
 	}
 
-	a.writer, a.output, a.routines = nil, 0, nil
+	a.writer = nil
+	a.output = 0
+	a.routines = nil
 	a.Record(s.footprint())
 
 	// Used includes large values, whose charge would end with the account although the session may still hold them.

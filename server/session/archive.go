@@ -97,7 +97,8 @@ func (s *state) watchDDL() (done func(error)) {
 		return func(error) {}
 	}
 
-	committed, own := s.backend.Catalog(), s.catalog()
+	committed := s.backend.Catalog()
+	own := s.catalog()
 	return func(err error) {
 		if err != nil || s.catalog() == own || s.backend.Catalog() != committed {
 			s.noteCatalogRead()

@@ -96,7 +96,8 @@ func (h valuesHost) AuditSetval(seq *engine.Sequence, handle values.Handle, stat
 		}
 	}
 
-	moved.Action, moved.Object = "setval", changes.Describe(s.catalog(), s.database, seq)
+	moved.Action = "setval"
+	moved.Object = changes.Describe(s.catalog(), s.database, seq)
 	s.record(slices.Values([]changes.Change{moved}), s.identity.CurrentRole().Name, err)
 }
 

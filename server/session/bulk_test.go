@@ -17,7 +17,8 @@ func TestStalledCopyReleasesTimeSlice(t *testing.T) {
 
 	s.c.onEnd = func() error {
 		// Enter calls the function once to notify the session, and again if it has to wait.
-		calls, stopped := 0, make(chan struct{})
+		calls := 0
+		stopped := make(chan struct{})
 		close(stopped)
 
 		other := node.NewTimeSlice(func() <-chan struct{} {

@@ -62,7 +62,8 @@ func TestFunctionMemoryIsLimited(t *testing.T) {
 		"SELECT count(*) FROM lines()",
 		"DO $$ BEGIN EXECUTE repeat('SELECT 1;', 100000); END $$",
 	} {
-		s.c.in, s.c.answers = append(s.c.in, simple(sql)), nil
+		s.c.in = append(s.c.in, simple(sql))
+		s.c.answers = nil
 		_, err := runSession(t, s.Session)
 		if err != nil || !strings.Contains(strings.Join(s.c.answers, "\n"), "ERROR 53200") {
 			t.Errorf("%s: %v %q", sql, err, s.c.answers)

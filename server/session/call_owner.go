@@ -82,7 +82,8 @@ func (s *Session) imposesIndexPath() bool {
 // checkTrusted rejects a call that would lend the current role's privileges to a third role, if the session has not chosen
 // the search path. Any role that can create a function in the path could otherwise capture a call with a better overload.
 func (s *Session) checkTrusted(c *spi.Call) error {
-	fn, caller := c.Function, s.tx.frame
+	fn := c.Function
+	caller := s.tx.frame
 	if !s.imposesIndexPath() || c.IndexKey || fn.SecurityDefiner || (caller != nil && caller.owner == fn.Owner) ||
 		s.identity.Authority().Owns(fn.Owner, s.identity.CurrentRole().OID) {
 		return nil

@@ -24,7 +24,8 @@ func newNode(t *testing.T, b Backend, client ...settings.Parameter) (run func(sq
 
 	return func(sql, want string) {
 		t.Helper()
-		c.in, c.answers = append(c.in[:0], simple(sql)), nil
+		c.in = append(c.in[:0], simple(sql))
+		c.answers = nil
 		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}

@@ -152,7 +152,8 @@ func (c *client) finishAllBut(n int) (r response) {
 		case *pgproto3.ErrorResponse:
 			c.failed = true
 			if r.code == "" {
-				r.code, r.message = m.Code, m.Message
+				r.code = m.Code
+				r.message = m.Message
 			}
 			if m.Severity == "FATAL" {
 				return r

@@ -85,7 +85,8 @@ func (s *state) setConstraints(c *parser.ConstraintsSetStmt) (string, error) {
 	s.warnOutsideBlock(tag)
 	p := &s.tx.deferred
 	if c.Constraints == nil {
-		p.all, p.each = &c.Deferred, nil
+		p.all = &c.Deferred
+		p.each = nil
 		return tag, s.checkDeferred(false)
 	}
 

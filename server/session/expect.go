@@ -92,7 +92,8 @@ func (s *Session) expectPipeline() {
 		return
 	}
 
-	in, statements := s.conn.Ahead(), 0
+	in := s.conn.Ahead()
+	statements := 0
 	if len(in) < minPipeline {
 		return
 	}

@@ -36,7 +36,8 @@ func (s *Session) footprint() budget.Footprint {
 		f.Fixed += fixed + cached
 	}
 	if v := s.settings.Version(); v != a.settingsVersion {
-		a.settings, a.settingsVersion = s.settings.Bytes(), v
+		a.settings = s.settings.Bytes()
+		a.settingsVersion = v
 	}
 
 	_, temporary := s.temp.Bytes()
@@ -132,7 +133,8 @@ func (p *prepared) size() (fixed, cached int64) {
 	}
 
 	if p.source != nil {
-		fixed, cached = fixed+int64(len(*p.source)), int64(p.treeBytes)
+		fixed += int64(len(*p.source))
+		cached = int64(p.treeBytes)
 	} else {
 		fixed += int64(p.treeBytes)
 	}
@@ -205,7 +207,8 @@ func (a *account) recharge(p *prepared, u statementUse) {
 
 	fixed, cached := p.size()
 	if u.portals > 0 || !p.droppable() {
-		fixed, cached = fixed+cached, 0
+		fixed += cached
+		cached = 0
 	}
 
 	u.charged = budget.Footprint{Fixed: fixed, Cached: cached}

@@ -112,9 +112,11 @@ func alsoPostgres(e *sqlstate.Error) bool {
 func (a *generatorConn) runAll(t *testing.T, m Backend) {
 	a.shared = newShared()
 	for !a.over {
-		a.in, a.parameters = nil, 0
+		a.in = nil
+		a.parameters = 0
 		cfg := a.shared
-		cfg.Backend, cfg.Conn = m, a
+		cfg.Backend = m
+		cfg.Conn = a
 		cfg.Logger = slog.New(slog.NewTextHandler(&a.log, &slog.HandlerOptions{Level: slog.LevelError}))
 
 		s, err := New(cfg)

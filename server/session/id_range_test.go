@@ -15,7 +15,8 @@ import (
 
 func startWithIDs(t *testing.T, mode idrange.Mode) testServer {
 	s := startServer(t)
-	s.Directory.IDs, s.Directory.Disposable = mode, func() bool { return true }
+	s.Directory.IDs = mode
+	s.Directory.Disposable = func() bool { return true }
 	return s
 }
 
@@ -194,12 +195,16 @@ func TestIDRangesBreakNoSchema(t *testing.T) {
 		catalog = "SELECT seqtypid, seqstart, seqincrement, seqmin, seqmax, (SELECT count(*) FROM pg_description WHERE objoid = seqrelid) FROM pg_sequence"
 	)
 
-	plain, ranged := logIn(t, startServer(t).Pipe()), logIn(t, startWithIDs(t, idrange.Large).Pipe())
+	plain := logIn(t, startServer(t).Pipe())
+	ranged := logIn(t, startWithIDs(t, idrange.Large).Pipe())
 	for seed := range testskip.Seeds(t, testskip.Count(t, 30, 500)) {
-		random, seen, history := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}, ""
+		random := rand.New(rand.NewPCG(seed, 0))
+		seen := map[string]bool{}
+		history := ""
 		run := func(sql string) response {
 			history += sql + ";\n"
-			want, got := plain.ask(query(sql)), ranged.ask(query(sql))
+			want := plain.ask(query(sql))
+			got := ranged.ask(query(sql))
 			if got.code != want.code || (sql == catalog && !slices.Equal(got.fields, want.fields)) {
 				t.Fatalf("seed %d: got %v, want %v, after\n%s", seed, got, want, history)
 			}

@@ -16,7 +16,8 @@ func errConcurrentAlter() error {
 // that other transactions have committed. The transaction itself must not have converted or filled a column. Its other
 // changes to the definition do not affect the rows.
 func (s *state) snapshotRowsReadable(newest *engine.Contents, table engine.OID) bool {
-	was, committed := s.tableIn(s.tx.snapshot.Contents, table), s.tableIn(newest, table)
+	was := s.tableIn(s.tx.snapshot.Contents, table)
+	committed := s.tableIn(newest, table)
 	own, ok := s.db().TableByOID(table)
 	switch {
 	case was == own:
@@ -76,7 +77,8 @@ func (s *state) compareRows(newest *engine.Contents, t *engine.Table, used []boo
 		return c
 	}
 
-	old, now := s.readRows(then.Contents, t.OID), s.readRows(newest, t.OID)
+	old := s.readRows(then.Contents, t.OID)
+	now := s.readRows(newest, t.OID)
 	c := rowComparison{version: t.Version, used: used, kept: old.Len()}
 	old.Changes(now, func(was engine.Row) {
 		if is, ok := now.Get(was.Number); ok && is.ID() == was.ID() {

@@ -26,8 +26,10 @@ func TestTransactionResumesKeysOnce(t *testing.T) {
 func TestOldKeysAreChargedToTheirCursor(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
-	m, node := newMemory(), budget.NewNode(1<<30, 1<<30, 2)
-	reader, writer := openBudgeted(t, m, nil, node, 1), openBudgeted(t, m, nil, budget.NewNode(1<<30, 1<<30, 2), 2)
+	m := newMemory()
+	node := budget.NewNode(1<<30, 1<<30, 2)
+	reader := openBudgeted(t, m, nil, node, 1)
+	writer := openBudgeted(t, m, nil, budget.NewNode(1<<30, 1<<30, 2), 2)
 	const load = "INSERT INTO sequence_keys SELECT 's', repeat('k', 250) || g, nextval('s') FROM generate_series(1, 4500) g"
 	writer.send(simple("CREATE EXTENSION seqd_keys; CREATE SEQUENCE s"), simple(load))
 	reader.send(simple("BEGIN; DECLARE c CURSOR FOR SELECT key FROM sequence_keys; FETCH c"))

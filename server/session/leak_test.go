@@ -31,7 +31,8 @@ func checkSharedMemory(t *testing.T, shared []Config) {
 		c.Statements.Indexes().Clear() // A real server evicts the indexes of dropped tables in the background.
 	}
 
-	with, allowed := liveHeap(), int64(0)
+	with := liveHeap()
+	allowed := int64(0)
 	for _, c := range shared {
 		if used := c.Budget.Used(); used != 0 {
 			t.Errorf("%d bytes are charged to closed sessions", used)
@@ -172,7 +173,8 @@ func measureSession(t *testing.T, run func(budgeted)) (uncharged, charged, grown
 	cfg.Backend = newMemory()
 
 	session := func(run func(budgeted)) {
-		c, cfg := &script{waits: true}, cfg
+		c := &script{waits: true}
+		cfg := cfg
 		cfg.Conn = c
 		s, err := New(cfg)
 		if err != nil {

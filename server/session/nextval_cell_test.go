@@ -52,7 +52,8 @@ func newSeqdCell(t *testing.T, f form, k kind) *cell {
 
 // newPostgresCell reuses the sessions of earlier cells, because new ones would cost more than the cell itself.
 func newPostgresCell(t *testing.T, f form, k kind, caller, admin *client) *cell {
-	caller.t, admin.t = t, t
+	caller.t = t
+	admin.t = t
 	c := &cell{client: caller, admin: admin, form: f, kind: k}
 	c.exec("ROLLBACK")
 	c.exec("DISCARD ALL")
@@ -314,7 +315,9 @@ func (c *cell) accept(fields []string) error {
 			return fmt.Errorf("got %d, in which %d has the position %d instead of %d", values, v, position, c.next)
 		}
 
-		c.next, c.last, c.unaudited = position+1, v, append(c.unaudited, position)
+		c.next = position + 1
+		c.last = v
+		c.unaudited = append(c.unaudited, position)
 		c.counts.values++
 	}
 
@@ -450,7 +453,8 @@ func (c *cell) counted() {
 	db, _ := c.server.Catalog().Database("postgres")
 	statistics := c.server.Directory.Sessions.DatabaseStatistics(db.OID)
 	got.statements, got.values = c.server.Directory.Sessions.Totals()
-	got.commits, got.rollbacks = uint64(statistics.Commits), uint64(statistics.Rollbacks)
+	got.commits = uint64(statistics.Commits)
+	got.rollbacks = uint64(statistics.Rollbacks)
 
 	if got != want {
 		c.t.Fatalf("the server has counted %+v, want %+v", got, want)

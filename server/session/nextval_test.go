@@ -401,7 +401,8 @@ func TestNextvalRulesOnPostgres(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsPostgres)
 
 	addr := pgserver.ForTest(t, pgserver.Options{}).Addr()
-	caller, admin := connect(t, addr), connect(t, addr)
+	caller := connect(t, addr)
+	admin := connect(t, addr)
 	admin.exec(createRoles)
 	checkStateCasesOnPostgres(t, addr)
 

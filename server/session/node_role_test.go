@@ -25,7 +25,8 @@ func TestUnavailableNodeLooksReadOnly(t *testing.T) {
 		if !m.unavailable {
 			return io.EOF
 		}
-		m.unavailable, c.in = false, append(c.in, ask...)
+		m.unavailable = false
+		c.in = append(c.in, ask...)
 		return nil
 	}
 

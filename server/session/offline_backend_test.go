@@ -176,7 +176,9 @@ func (b *offlineMemory) connect(t *testing.T) offlineClient {
 // ask sends one request, and returns its values and the SQLSTATEs of its errors and notices.
 func (c offlineClient) ask(in ...pgproto3.FrontendMessage) string {
 	c.t.Helper()
-	c.in, c.answers, c.decoded = in, nil, 0
+	c.in = in
+	c.answers = nil
+	c.decoded = 0
 	if _, err := runSession(c.t, c.session); err != nil {
 		c.t.Fatal(err)
 	}

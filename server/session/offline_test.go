@@ -45,8 +45,10 @@ func TestOfflineSequenceNeedsNoLeader(t *testing.T) {
 		{queries("select nextval('o')", "discard all", "", "select 1", "show transaction_read_only"), false},
 	} {
 		for _, before := range []int{0, 3} {
-			healthy, cutOff := newOfflineMemory(t), newOfflineMemory(t)
-			want, got := healthy.connect(t), cutOff.connect(t)
+			healthy := newOfflineMemory(t)
+			cutOff := newOfflineMemory(t)
+			want := healthy.connect(t)
+			got := cutOff.connect(t)
 			for i := range 7 {
 				if i == before {
 					cutOff.loseLeader()
@@ -192,7 +194,8 @@ func TestTransactionAcrossTheEndOfAnOutage(t *testing.T) {
 		b.loseLeader()
 		client.check("1", queries("begin", "select nextval('o')")...)
 		b.run(t, c.ddl)
-		b.missed, b.lost = nil, nil
+		b.missed = nil
+		b.lost = nil
 		client.check(c.want, simple(c.sql))
 	}
 }
@@ -205,7 +208,8 @@ func TestOfflineSequenceRenamedAfterBind(t *testing.T) {
 	in := unnamed("select nextval('o')")
 	c.check("", in[:2]...)
 	b.run(t, "alter sequence o rename to old; create sequence o start 100")
-	b.missed, b.lost = nil, nil
+	b.missed = nil
+	b.lost = nil
 	c.check("40001", in[2:]...)
 }
 

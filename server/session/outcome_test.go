@@ -71,11 +71,13 @@ func TestInterruptDuringCommit(t *testing.T) {
 			{"cancel, unknown", (*Session).Cancel, true, "ERROR 40003"},
 			{"shutdown, unknown", func(s *Session) { s.Terminate(shutdown) }, true, "FATAL 40003"},
 		} {
-			m, conn := newMemory(), &script{}
+			m := newMemory()
+			conn := &script{}
 			play(t, m, simple("create table t (x int); create sequence s"))
 			b := &interrupted{memory: m, unknown: c.unknown}
 			s := open(t, b, conn)
-			conn.in, b.interrupt = append(conn.in, simple(sql)), func() { c.interrupt(s) }
+			conn.in = append(conn.in, simple(sql))
+			b.interrupt = func() { c.interrupt(s) }
 			_, _ = runSession(t, s) // The answers show how the session ended.
 
 			got := ""
@@ -121,7 +123,8 @@ func TestErrorAfterALostLockCanBeRetried(t *testing.T) {
 		"begin; lock table t; update t set x = x / 0":    "ERROR 22012",
 		"insert into t values (1)":                       "ERROR 23505",
 	} {
-		m, conn := newMemory(), &script{}
+		m := newMemory()
+		conn := &script{}
 		play(t, m, simple("create table t (x int primary key); insert into t values (1); create table u ()"))
 		s := open(t, lockLoser{m}, conn)
 		conn.in = append(conn.in, simple(sql))

@@ -131,7 +131,8 @@ func TestShutdownAnswersRunningStatement(t *testing.T) {
 
 			c := newSeqdCell(t, f, kind{traits: plain})
 			c.call(continues)
-			idle, r := connect(t, c.server.Addr()), c.hold()
+			idle := connect(t, c.server.Addr())
+			r := c.hold()
 			c.server.Drain()
 
 			if got := idle.finalError(); got != "57P01" {

@@ -57,7 +57,8 @@ func (s *Session) planAndCache(sql string, raw *parser.RawStmt, declared []pgtyp
 // planByShape derives a statement's plan from the plan of its shape, or returns nil if that is not possible. It analyzes a
 // shape only after a statement of that shape has been planned without notices, because they would be sent twice.
 func (s *Session) planByShape(p *prepared) (*query.Plan, error) {
-	e, key := evaluator{s}, p.shape.Key
+	e := evaluator{s}
+	key := p.shape.Key
 	catalog := e.Catalog()
 
 	shared := s.cachedPlan(key, nil)

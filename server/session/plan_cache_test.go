@@ -20,13 +20,15 @@ func asUnnamed(sql string) []pgproto3.FrontendMessage {
 // answer is like send, but accepts errors.
 func (s budgeted) answer(messages ...pgproto3.FrontendMessage) string {
 	s.t.Helper()
-	s.c.in, s.c.answers = messages, nil
+	s.c.in = messages
+	s.c.answers = nil
 	if _, err := runSession(s.t, s.Session); err != nil {
 		s.t.Error(err)
 	}
 
 	answers := strings.Join(s.c.answers, "\n")
-	s.c.in, s.c.answers = nil, nil
+	s.c.in = nil
+	s.c.answers = nil
 	return answers
 }
 
@@ -79,7 +81,8 @@ func TestCachesFollowChanges(t *testing.T) {
 	} {
 		for _, form := range []func(string) []pgproto3.FrontendMessage{asSimple, asUnnamed} {
 			m := newMemory()
-			s, other := openUnlimited(t, m, 1), openUnlimited(t, m, 2)
+			s := openUnlimited(t, m, 1)
+			other := openUnlimited(t, m, 2)
 			s.send(simple(schema), simple(x.first))
 
 			for range 3 {

@@ -57,7 +57,8 @@ func TestShapesAreNotObservable(t *testing.T) {
 	}
 
 	for pattern, want := range shared {
-		s, plain := openUnlimited(t, newMemory(), 1), openUnlimited(t, newMemory(), 1)
+		s := openUnlimited(t, newMemory(), 1)
+		plain := openUnlimited(t, newMemory(), 1)
 		s.send(simple(schema))
 		plain.send(simple(schema))
 

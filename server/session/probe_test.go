@@ -56,7 +56,8 @@ func newProbe(t *testing.T) *probe { return &probe{t: t, arrived: make(chan *req
 func (p *probe) trace() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.callers, p.woke = map[uintptr]bool{}, false
+	p.callers = map[uintptr]bool{}
+	p.woke = false
 }
 
 // parked is an element of a trace that shows that the session gave up its goroutine while a request was pending.

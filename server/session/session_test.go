@@ -146,7 +146,8 @@ func TestInvalidStartupIsRefused(t *testing.T) {
 		{Config{User: "postgres", Database: "nowhere"}, `FATAL: database "nowhere" does not exist (SQLSTATE 3D000)`},
 		{Config{User: "postgres", Database: "postgres", Options: "-c work_mem=lots"}, `FATAL: invalid value for parameter "work_mem": "lots" (SQLSTATE 22023)`},
 	} {
-		c.cfg.Backend, c.cfg.Conn = newMemory(), &script{}
+		c.cfg.Backend = newMemory()
+		c.cfg.Conn = &script{}
 		if _, err := New(c.cfg); err == nil || err.Error() != c.want {
 			t.Errorf("%v, want %s", err, c.want)
 		}
@@ -313,7 +314,8 @@ func TestRoleOfTheNode(t *testing.T) {
 func TestStaleness(t *testing.T) {
 	m := newMemory()
 	play(t, m, simple("create sequence s"))
-	m.follows, m.silence = true, 12340*time.Millisecond
+	m.follows = true
+	m.silence = 12340 * time.Millisecond
 	m.lost = sqlstate.New(sqlstate.CannotConnectNow, "no leader")
 	ask := simple("select 's'::regclass")
 
@@ -335,7 +337,9 @@ func TestStaleness(t *testing.T) {
 		"RowDescription", `DataRow "s"`, "CommandComplete SELECT 1", "ReadyForQuery I",
 		"CommandComplete SET", "ReadyForQuery I", reject, "ReadyForQuery I")
 
-	m.silence, m.lost, m.asked = 0, nil, 0
+	m.silence = 0
+	m.lost = nil
+	m.asked = 0
 	m.catchUp = func() {
 		m.catchUp, m.follows = nil, false // Run the DDL as the leader.
 		play(t, m, simple("drop sequence s; create sequence s start 9"))
@@ -466,7 +470,8 @@ func TestFollowerDDLUsesCurrentObject(t *testing.T) {
 		m := newMemory()
 		play(t, m, simple("create table t (a int)"))
 
-		m.follows, m.catchUp = true, func() {
+		m.follows = true
+		m.catchUp = func() {
 			m.catchUp = nil
 			play(t, m, simple("drop table t; create table t (a int)"))
 		}
@@ -488,7 +493,8 @@ func TestCachedValuesAreConfirmed(t *testing.T) {
 	for i, arrive := range [][]pgproto3.FrontendMessage{
 		{simple("create sequence s cache 100")}, {simple(draw)}, {simple(draw)}, {simple(draw)}, {simple(draw), simple(draw), simple(draw)},
 	} {
-		c.in, m.confirms = arrive, 0
+		c.in = arrive
+		m.confirms = 0
 		if waits, err := runSession(t, s); !waits || err != nil {
 			t.Fatal(err)
 		}

@@ -65,7 +65,8 @@ func (s *state) readSettings() {
 		s.session.setEncoding(encoding)
 	}
 
-	literals, style := s.stringLiterals(encoding), s.readStyle()
+	literals := s.stringLiterals(encoding)
+	style := s.readStyle()
 	restoringDump := checkBodies == "off" && s.settings.GetAfterCommit("check_function_bodies") == "off"
 	old := s.settingsCache
 	if literals != old.strings || (old.style != nil && (restoringDump != old.restoringDump || !sameConstants(style, old.style))) {

@@ -17,7 +17,8 @@ type setvalGuard struct {
 
 // evaluatorFor returns the query.Session with which to run a statement's plan.
 func (s *Session) evaluatorFor(p *prepared) query.Session {
-	e, plan := evaluator{s}, p.plan
+	e := evaluator{s}
+	plan := p.plan
 	guard := setguard.Guard{Sources: plan.Sources()}
 
 	unused := func(table engine.OID) bool { return !unguarded{e}.HadCommittedRows(table) }
@@ -29,7 +30,9 @@ func (s *Session) evaluatorFor(p *prepared) query.Session {
 
 	if plan.CallsFunctions() || plan.Changes() || s.tx.frame != nil { // Triggers and constraints can call functions.
 		scope := s.newScope(plan)
-		scope.guard, scope.targets, scope.text = guard, guard.Targets, p.text
+		scope.guard = guard
+		scope.targets = guard.Targets
+		scope.text = p.text
 		if plan.CallsFunctions() {
 			scope.keepOwnRows()
 		}

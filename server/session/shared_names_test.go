@@ -20,7 +20,8 @@ func sharingSession(t *testing.T, m *memory, cache *StatementCache, pid uint32) 
 
 	return s, func(sql string) []string {
 		t.Helper()
-		c.in, c.answers = []pgproto3.FrontendMessage{simple(sql)}, nil
+		c.in = []pgproto3.FrontendMessage{simple(sql)}
+		c.answers = nil
 		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +37,8 @@ func TestResolutionFollowsRole(t *testing.T) {
 		GRANT USAGE ON SCHEMA a, b TO PUBLIC; GRANT USAGE ON a.s, b.s, public.s TO PUBLIC`
 
 	const call = "SELECT nextval('s')"
-	m, cache := newMemory(), NewStatementCache()
+	m := newMemory()
+	cache := NewStatementCache()
 	first, runFirst := sharingSession(t, m, cache, 1)
 	second, runSecond := sharingSession(t, m, cache, 2)
 	_, admin := sharingSession(t, m, cache, 3)

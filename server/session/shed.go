@@ -80,9 +80,11 @@ func (s *Session) dropCaches() {
 		}
 
 		small := *p
-		small.plan, small.catalog = nil, nil
+		small.plan = nil
+		small.catalog = nil
 		if p.source != nil {
-			small.stmt, small.treeBytes = nil, 0
+			small.stmt = nil
+			small.treeBytes = 0
 		}
 
 		a.release(p, byName)
@@ -171,7 +173,8 @@ func (s *Session) releaseCatalogs() {
 
 	for name, p := range s.prepared {
 		if p.plan == nil || (name == "" && p.droppable() && len(s.portals) == 0) {
-			p.plan, p.catalog = nil, nil
+			p.plan = nil
+			p.catalog = nil
 		}
 	}
 

@@ -35,9 +35,11 @@ func atEachStep(t *testing.T, setup []pgproto3.FrontendMessage, test func(budget
 		b := &droppingBackend{Backend: newMemory()}
 		s := openBudgeted(t, b, nil, budget.NewNode(1<<30, 1<<30, 2), 1)
 		s.send(setup...)
-		b.session, b.calls = s.Session, step
+		b.session = s.Session
+		b.calls = step
 		test(s)
-		dropped, b.calls = b.calls <= 0, 0
+		dropped = b.calls <= 0
+		b.calls = 0
 	}
 }
 
@@ -109,8 +111,11 @@ func TestStateOfSequencesCountsOnlyWhenHeapIsFull(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	const count = 10 * sequenceStep
-	backend, d, node := newMemory(), NewDirectory(), budget.NewNode(1<<30, 1<<30, 2)
-	many, few := openBudgeted(t, backend, d, node, 1), openBudgeted(t, backend, d, node, 2)
+	backend := newMemory()
+	d := NewDirectory()
+	node := budget.NewNode(1<<30, 1<<30, 2)
+	many := openBudgeted(t, backend, d, node, 1)
+	few := openBudgeted(t, backend, d, node, 2)
 	for i := range count {
 		few.send(simple(fmt.Sprint("CREATE SEQUENCE s", i)))
 	}

@@ -64,7 +64,9 @@ type callTiming struct {
 
 func (p permutationChange) test(t *testing.T, timing callTiming) {
 	server := startServer(t)
-	c, admin, next := logIn(t, server.Pipe()), logIn(t, server.Pipe()), query(nextval)
+	c := logIn(t, server.Pipe())
+	admin := logIn(t, server.Pipe())
+	next := query(nextval)
 	admin.exec(p.create)
 	position := p.start
 	if timing.used {
@@ -72,7 +74,8 @@ func (p permutationChange) test(t *testing.T, timing callTiming) {
 		position++
 	}
 
-	r, before := server.hold(c, next), server.view("s")
+	r := server.hold(c, next)
+	before := server.view("s")
 	if timing.allocatedFirst {
 		r.execute()
 	}
@@ -107,7 +110,8 @@ func onlyValue(t *testing.T, r response) int64 {
 // TestLabelAddedDuringRange checks that seqd.nextval_range never returns the positions of a shuffled sequence.
 func TestLabelAddedDuringRange(t *testing.T) {
 	server := startServer(t)
-	c, admin := logIn(t, server.Pipe()), logIn(t, server.Pipe())
+	c := logIn(t, server.Pipe())
+	admin := logIn(t, server.Pipe())
 	admin.exec("CREATE SEQUENCE s")
 	r := server.hold(c, query("SELECT first, last FROM seqd.nextval_range('s', 3)"))
 	admin.exec(labelShuffled)

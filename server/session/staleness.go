@@ -136,7 +136,9 @@ func (s *Session) checkStaleness(p *prepared) error {
 		if err := s.backend.CatchUp(s.interrupt); err != nil {
 			return s.tooStale(err, silence, limit)
 		}
-		s.caughtUp, s.freshness, silence = true, confirmed, 0
+		s.caughtUp = true
+		s.freshness = confirmed
+		silence = 0
 	}
 
 	if s.freshness == outdated && s.interrupted() != nil {

@@ -30,7 +30,8 @@ func afterMissedDDL(t *testing.T, m *memory, setup, ddl string, warmUp bool, in 
 		run()
 	}
 
-	m.missed, c.answers = func() { play(t, m, simple(ddl)) }, nil
+	m.missed = func() { play(t, m, simple(ddl)) }
+	c.answers = nil
 	run()
 	return c.answers
 }

@@ -54,7 +54,9 @@ func reach(t reflect.Type, field string, types map[reflect.Type]bool, out map[st
 // TestStateIsIsolated checks that a state gives no access to the client's connection, to portals, plans and
 // cursors, or to other sessions. DDL runs on a state and must not use any of these.
 func TestStateIsIsolated(t *testing.T) {
-	ofState, ofSession, out := map[reflect.Type]bool{}, map[reflect.Type]bool{}, map[string]bool{}
+	ofState := map[reflect.Type]bool{}
+	ofSession := map[reflect.Type]bool{}
+	out := map[string]bool{}
 	reach(reflect.TypeFor[state](), "", ofState, out)
 	reach(reflect.TypeFor[Session](), "", ofSession, map[string]bool{})
 

@@ -12,7 +12,8 @@ import (
 )
 
 func TestLargeStatementIsLoggedInParts(t *testing.T) {
-	sql, argument := "SELECT length($1), '"+strings.Repeat("€", 200_000)+"', $2::text", strings.Repeat("é", 300_000)
+	sql := "SELECT length($1), '" + strings.Repeat("€", 200_000) + "', $2::text"
+	argument := strings.Repeat("é", 300_000)
 	const maxLine = 256 << 10
 	var log bytes.Buffer
 

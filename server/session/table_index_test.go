@@ -40,7 +40,8 @@ const mib = 1 << 20
 
 // openIndexed returns a session with 4 MiB for all indexes, and a table t with 500 rows.
 func openIndexed(t *testing.T, queryMemory int64, create string) (budgeted, *budget.Node) {
-	m, node := newMemory(), budget.NewNode(queryMemory, queryMemory, 2)
+	m := newMemory()
+	node := budget.NewNode(queryMemory, queryMemory, 2)
 	s := openBudgeted(t, m, nil, node, 1)
 	s.cache.indexes.Limit(4*mib, m.Contents)
 	s.send(simple(create + " t AS SELECT id, 'v' || id AS v FROM generate_series(1, 500) id"))
@@ -63,7 +64,8 @@ func TestSharedIndexesAreEvicted(t *testing.T) {
 		s.send(simple(s.useIndex(i) + " LIMIT 1"))
 	}
 
-	counted, heap := s.cache.indexes.Bytes(), liveHeap()-before
+	counted := s.cache.indexes.Bytes()
+	heap := liveHeap() - before
 	if counted < 2*mib || counted > 4*mib || heap > counted*3/2 || heap < counted/2 {
 		t.Errorf("the cache counts %d bytes, and the heap has grown by %d", counted, heap)
 	}
@@ -174,7 +176,8 @@ func allocations() uint64 {
 // workAfterCancel cancels a statement once it has allocated the given number of bytes, and returns how many more it
 // allocated. On a busy machine the cancellation comes later, or too late, which can only lower the result.
 func (s budgeted) workAfterCancel(sql string, start uint64) (work uint64, canceled bool) {
-	done, at := make(chan struct{}), make(chan uint64)
+	done := make(chan struct{})
+	at := make(chan uint64)
 	go func(start uint64) {
 		for sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}; ; runtime.Gosched() {
 			select {
@@ -233,7 +236,8 @@ func TestLongChangesCheckForCancellation(t *testing.T) {
 
 		before := restart()
 		s.send(simple(sql))
-		whole, seen := allocations()-before, false
+		whole := allocations() - before
+		seen := false
 		for try := uint64(0); try < 3 || (!seen && try < 300); try++ {
 			restart()
 			start := whole * (try % 3) / 4

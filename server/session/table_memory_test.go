@@ -89,7 +89,8 @@ func TestFootprintIsRealistic(t *testing.T) {
 				fmt.Fprintf(&sql, ddl+";", i)
 			}
 
-			m, c := newMemory(), &script{}
+			m := newMemory()
+			c := &script{}
 			s := open(t, m, c)
 			c.in = append(c.in, simple(sql.String()))
 

@@ -56,7 +56,8 @@ func (e evaluator) Tolerate(err *sqlstate.Error) error {
 
 // warnInstead sends an error as a warning, unless the transaction has had one of that kind.
 func (e evaluator) warnInstead(err *sqlstate.Error, detail string) {
-	t, kind := &e.s.tx.tolerated, warningKind{err.Code, detail}
+	t := &e.s.tx.tolerated
+	kind := warningKind{err.Code, detail}
 	if !slices.Contains(t.warned, kind) {
 		t.warned = append(t.warned, kind)
 		e.s.notice(sqlstate.Warningf(err.Code, "%s", err.Message).WithDetail("%s", detail).WithHint("%s", err.Hint))

@@ -18,7 +18,8 @@ func pausable(t *testing.T) (*Session, func(...pgproto3.FrontendMessage) []strin
 
 	return s, func(in ...pgproto3.FrontendMessage) []string {
 		t.Helper()
-		c.in, c.answers = in, nil
+		c.in = in
+		c.answers = nil
 		if _, err := runSession(t, s); err != nil {
 			t.Fatal(err)
 		}
@@ -71,7 +72,9 @@ func TestPipelineStopsIdleTimer(t *testing.T) {
 // message then reports the timeout.
 func TestStatementTimeoutBetweenMessages(t *testing.T) {
 	type messages = []pgproto3.FrontendMessage
-	parse, bind, sync := &pgproto3.Parse{Query: "SELECT generate_series(1, 2)"}, &pgproto3.Bind{}, &pgproto3.Sync{}
+	parse := &pgproto3.Parse{Query: "SELECT generate_series(1, 2)"}
+	bind := &pgproto3.Bind{}
+	sync := &pgproto3.Sync{}
 	closePortal := &pgproto3.Close{ObjectType: 'P'}
 	s, send := pausable(t)
 	send(simple("SET statement_timeout = '1h'"))
@@ -104,7 +107,8 @@ func TestStatementTimeoutBetweenMessages(t *testing.T) {
 
 // TestStatementTimeoutSkipsToSync checks that a timeout between two messages discards the rest of the pipeline.
 func TestStatementTimeoutSkipsToSync(t *testing.T) {
-	parse, sync := &pgproto3.Parse{Query: "SELECT 1"}, &pgproto3.Sync{}
+	parse := &pgproto3.Parse{Query: "SELECT 1"}
+	sync := &pgproto3.Sync{}
 	s, send := pausable(t)
 	send(simple("SET statement_timeout = '1h'"))
 

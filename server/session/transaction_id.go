@@ -32,7 +32,8 @@ func (e evaluator) TransactionID(assign bool) (uint64, error) {
 				return 0, err
 			}
 		}
-		s.tx.id, s.tx.idShown = s.entry.ShowTransaction(s.backend.Contents().LastTransaction), true
+		s.tx.id = s.entry.ShowTransaction(s.backend.Contents().LastTransaction)
+		s.tx.idShown = true
 	}
 
 	return s.tx.id, nil

@@ -21,12 +21,14 @@ func (s *Session) checkNotConverting(table engine.OID) error {
 // unsupported feature or a skipped object must not cost the rows, so restore mode omits the call. Any role can enter
 // restore mode, so this applies only to the table's owner, who could disable the trigger anyway.
 func (e evaluator) RunTrigger(t *engine.Table, run func() error) (omitted bool, err error) {
-	s, r := e.s, e.s.restorer()
+	s := e.s
+	r := e.s.restorer()
 	if r == nil || !s.identity.Owns(t.Owner) || e.Running().InTrigger() {
 		return false, run()
 	}
 
-	undo, deferred := s.internalSavepoint(), s.tx.deferred.savepoint()
+	undo := s.internalSavepoint()
+	deferred := s.tx.deferred.savepoint()
 	err = run()
 	if !r.OmitsTrigger(err) {
 		return false, err

@@ -15,7 +15,8 @@ func TestTriggerQueueIsCharged(t *testing.T) {
 			EXECUTE format('CREATE TRIGGER x%s AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()', i);
 		END LOOP; END $$`))
 
-	s.c.in, s.c.answers = append(s.c.in, simple("INSERT INTO t SELECT generate_series(1, 1000)")), nil
+	s.c.in = append(s.c.in, simple("INSERT INTO t SELECT generate_series(1, 1000)"))
+	s.c.answers = nil
 	_, err := runSession(t, s.Session)
 	if err != nil || !strings.Contains(strings.Join(s.c.answers, "\n"), "ERROR 53200") {
 		t.Errorf("%v %q", err, s.c.answers)

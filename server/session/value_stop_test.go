@@ -12,7 +12,8 @@ import (
 // attempt is like send, but allows errors.
 func (s budgeted) attempt(messages ...pgproto3.FrontendMessage) string {
 	s.t.Helper()
-	s.c.in, s.c.answers = messages, nil
+	s.c.in = messages
+	s.c.answers = nil
 	if _, err := runSession(s.t, s.Session); err != nil {
 		s.t.Fatal(err)
 	}

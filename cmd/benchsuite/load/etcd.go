@@ -67,7 +67,8 @@ type etcdSession struct {
 func (s *etcdSession) begin(out []byte, c Call) []byte {
 	const keyField, valueField, previousField = 1, 2, 4 // Fields of etcdserverpb.PutRequest.
 	const prefix = 5                                    // gRPC's compression flag and message length.
-	headers, stream := laterHeaders, 2*s.calls+1
+	headers := laterHeaders
+	stream := 2*s.calls + 1
 	if s.calls == 0 {
 		headers = firstHeaders
 	}
@@ -92,7 +93,9 @@ func (s *etcdSession) receive(in []byte, out *[]byte) (rest []byte, done bool, e
 			break
 		}
 
-		kind, flags, body := in[3], in[4], in[frameHeader:size]
+		kind := in[3]
+		flags := in[4]
+		body := in[frameHeader:size]
 		trailers := kind == headersFrame && flags&endStream != 0
 		switch {
 		// A call that fails has trailers, but no response message. A reset with the code 0 follows some successful calls.

@@ -129,7 +129,8 @@ func (p *Pool) Close() {
 	for _, c := range p.conns {
 		_ = unix.Close(c.fd)
 	}
-	p.conns, p.free = nil, nil
+	p.conns = nil
+	p.free = nil
 }
 
 // Run runs a closed loop: each connection makes one call after another for the duration d, and at least one. Run waits
@@ -199,7 +200,8 @@ func (p *Pool) call(due time.Time) error {
 
 	c := p.free[len(p.free)-1]
 	p.free = p.free[:len(p.free)-1]
-	c.busy, c.due = true, due
+	c.busy = true
+	c.due = due
 	c.out = c.begin(c.out, Call{Number: p.calls, Client: c.index})
 	p.calls++
 
@@ -215,7 +217,8 @@ func (p *Pool) complete(c *conn, repeatUntil time.Time) error {
 	now := time.Now()
 	p.tally.Values += p.values
 	p.tally.Latencies = append(p.tally.Latencies, now.Sub(c.due))
-	c.busy, p.free = false, append(p.free, c)
+	c.busy = false
+	p.free = append(p.free, c)
 
 	switch {
 	case len(p.backlog) > 0:

@@ -27,9 +27,11 @@ func frame(kind, flags byte, body string) string {
 
 // TestSessions runs one call of each session. It delivers the replies whole, and then byte by byte.
 func TestSessions(t *testing.T) {
-	row, ready := encode(&pgproto3.DataRow{Values: [][]byte{[]byte("42")}}), encode(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+	row := encode(&pgproto3.DataRow{Values: [][]byte{[]byte("42")}})
+	ready := encode(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	failure := encode(&pgproto3.ErrorResponse{Severity: "ERROR", Code: "2200H", Message: "exhausted"})
-	execute, sync := encode(&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{}), encode(&pgproto3.Sync{})
+	execute := encode(&pgproto3.Describe{ObjectType: 'P'}, &pgproto3.Execute{})
+	sync := encode(&pgproto3.Sync{})
 	bind := encode(&pgproto3.Bind{PreparedStatement: "0", Parameters: [][]byte{[]byte("7")}})
 	sql := func(w SQL) func() session { return func() session { return &sqlSession{SQL: w} } }
 	pipeline := sql(SQL{Script: []Statement{{"SELECT $1", number}}, Depth: 2})

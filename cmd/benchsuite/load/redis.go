@@ -56,7 +56,8 @@ func (s *redisSession) receive(in []byte, _ *[]byte) (rest []byte, done bool, er
 			return nil, false, fmt.Errorf("expected an integer from Redis, but received %q", in[:end+1])
 		}
 		s.pending--
-		in, done = in[end+1:], s.pending == 0
+		in = in[end+1:]
+		done = s.pending == 0
 	}
 
 	return in, done, nil

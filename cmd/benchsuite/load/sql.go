@@ -74,7 +74,8 @@ type sqlSession struct {
 
 func (s *sqlSession) begin(out []byte, c Call) []byte {
 	c.Previous = s.call.Previous[:0]
-	s.call, s.step = c, 0
+	s.call = c
+	s.step = 0
 	return s.request(out)
 }
 

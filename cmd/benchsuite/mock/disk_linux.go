@@ -37,7 +37,8 @@ func CanMount() error {
 	}
 
 	_ = device.Close()
-	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	sets := [2]unix.CapUserData{}
 	if unix.Capget(&header, &sets[0]) != nil || sets[0].Effective&(1<<unix.CAP_SYS_ADMIN) == 0 {
 		return errors.New("no permission to mount a file system")
 	}
@@ -81,7 +82,8 @@ func serveDisk(root string, delay time.Duration) (err error) {
 	runtime.GOMAXPROCS(16)         // A sync that sleeps must not delay another request.
 	defer func() { err = errors.Join(err, removeDisk(root)) }()
 
-	front, back := filepath.Join(root, frontName), filepath.Join(root, backName)
+	front := filepath.Join(root, frontName)
+	back := filepath.Join(root, backName)
 
 	// PostgreSQL runs as another user, which must be able to reach its files.
 	if err := errors.Join(os.Chmod(root, 0o755), os.Mkdir(front, 0o755), os.Mkdir(back, 0o755)); err != nil {

@@ -62,7 +62,8 @@ func (n *Network) RoundTrip() (time.Duration, error) {
 	defer c.Close()
 
 	_ = c.SetDeadline(time.Now().Add(timeout))
-	times, b := make([]time.Duration, 100), []byte{0}
+	times := make([]time.Duration, 100)
+	b := []byte{0}
 	for i := range times {
 		began := time.Now()
 		_, errWrite := c.Write(b)

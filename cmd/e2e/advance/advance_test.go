@@ -176,9 +176,11 @@ func TestAdvanceRejects(t *testing.T) {
 			out := tooltest.Seqd(t, 2, "advance", advanceFile(ids, tableWith(t, c.rows), tableWith(t, ""), entry), "--resume", "--gaps", "fill")
 			tooltest.WantLine(t, out, "error: s: ", c.message)
 
-			conclusion, next := "has resumed nothing", int64(6)
+			conclusion := "has resumed nothing"
+			next := int64(6)
 			if strings.Contains(out, "error: s: line ") && name != "NULL key" {
-				conclusion, next = "Nothing was changed", 1
+				conclusion = "Nothing was changed"
+				next = 1
 			}
 
 			tooltest.WantLine(t, out, conclusion)
@@ -229,7 +231,8 @@ func TestAdvanceManyKeys(t *testing.T) {
 	t.Parallel()
 
 	const fill = storeTable + "INSERT INTO t SELECT n, k, n FROM unnest('{x,y}'::text[]) k, generate_series(%d, 12000, 2) n"
-	a, b := tooltest.InPostgres(t, fmt.Sprintf(fill, 1)), tooltest.InPostgres(t, fmt.Sprintf(fill, 2))
+	a := tooltest.InPostgres(t, fmt.Sprintf(fill, 1))
+	b := tooltest.InPostgres(t, fmt.Sprintf(fill, 2))
 	b.Exec("UPDATE t SET id = NULL WHERE id = 11000")
 	ids := tooltest.InSeqd(t, withKeys+"CREATE SEQUENCE s; CREATE SEQUENCE c")
 	file := advanceFile(ids, a, b, strings.Replace(gaplessEntry, "{s:", "{c: {keys: counters, queries-without-key: none, queries: {'a, b': 'SELECT k || r, id FROM t'}}, s:", 1))
@@ -296,7 +299,8 @@ func TestResumeWithoutAHold(t *testing.T) {
 func TestCheckFindsAnEmptiedCluster(t *testing.T) {
 	t.Parallel()
 
-	ids, a := tooltest.InSeqd(t, "SELECT"), tableWith(t, "(5)")
+	ids := tooltest.InSeqd(t, "SELECT")
+	a := tableWith(t, "(5)")
 	metrics := filepath.Join(t.TempDir(), "metrics")
 	wantMetrics := func(file string, exit int, lines ...string) {
 		t.Helper()
@@ -329,7 +333,8 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 	t.Parallel()
 
 	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{})
-	ids, a := tooltest.On(t, cluster.Nodes[0], "postgres"), tooltest.InPostgres(t, storeTable)
+	ids := tooltest.On(t, cluster.Nodes[0], "postgres")
+	a := tooltest.InPostgres(t, storeTable)
 	ids.Exec(withKeys + "CREATE ROLE watcher LOGIN IN ROLE pg_read_all_data; CREATE TABLE c (n bigint); INSERT INTO c VALUES (0)")
 
 	entries := "rows: {c.n: {key: [], queries: {a: SELECT id FROM t WHERE k = 'row'}}}\nsequences:\n"
@@ -346,7 +351,8 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 	calls["keyed"] = "SELECT nextval('keyed', 'keyed')"
 	entries += "  keyed: {keys: counters, queries-without-key: none, queries: {a: \"SELECT k, id FROM t WHERE k = 'keyed'\"}}\n"
 
-	writer, shop := tooltest.On(t, cluster.Nodes[1], "postgres"), sqltest.Connect(t, a.DSN())
+	writer := tooltest.On(t, cluster.Nodes[1], "postgres")
+	shop := sqltest.Connect(t, a.DSN())
 	write := func() {
 		for name, call := range calls {
 			writer.Exec("BEGIN")
@@ -381,7 +387,8 @@ func TestCheckWhileApplicationsWrite(t *testing.T) {
 func TestCheckWaitsForARow(t *testing.T) {
 	t.Parallel()
 
-	ids, a := tooltest.InSeqd(t, "CREATE TABLE c (n bigint); INSERT INTO c VALUES (4)"), tableWith(t, "(5)")
+	ids := tooltest.InSeqd(t, "CREATE TABLE c (n bigint); INSERT INTO c VALUES (4)")
+	a := tableWith(t, "(5)")
 	text, err := os.ReadFile(advanceFile(ids, a, a, "rows: {c.n: {key: [], queries: {a: SELECT id FROM t}}}"))
 	must.OK(t, err)
 	file, err := advance.Parse(text)

@@ -97,7 +97,9 @@ func TestEvidence(t *testing.T) {
 		unpassed = "does not continue after"
 	)
 
-	ids, keys, documents := entryIn("none", "SELECT id FROM t"), entryIn("counters", "SELECT k, id FROM t"), entryIn("gapless", "SELECT k, id::text, id FROM t")
+	ids := entryIn("none", "SELECT id FROM t")
+	keys := entryIn("counters", "SELECT k, id FROM t")
+	documents := entryIn("gapless", "SELECT k, id::text, id FROM t")
 
 	for name, c := range map[string]struct {
 		seqd, shop, entry, warning, call string
@@ -167,7 +169,8 @@ func TestEvidence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			ids, shop := tooltest.InSeqd(t, c.seqd), tooltest.InPostgres(t, c.shop)
+			ids := tooltest.InSeqd(t, c.seqd)
+			shop := tooltest.InPostgres(t, c.shop)
 			file := advanceFile(ids, shop, shop, c.entry)
 
 			out := tooltest.Seqd(t, 0, "advance", file)
@@ -359,7 +362,8 @@ func TestStandby(t *testing.T) {
 		return tooltest.Seqd(t, exit, "advance", c.dir+"/ids.yaml"), ids.Number("SELECT nextval('s')")
 	}
 
-	alone, both := fmt.Sprint("host=127.0.0.1 port=", standby.Port), fmt.Sprintf("host=127.0.0.1,127.0.0.1 port=%d,%d", standby.Port, primary.Port)
+	alone := fmt.Sprint("host=127.0.0.1 port=", standby.Port)
+	both := fmt.Sprintf("host=127.0.0.1,127.0.0.1 port=%d,%d", standby.Port, primary.Port)
 
 	replica.Exec("SELECT pg_wal_replay_pause()")
 	shop.Exec("INSERT INTO t VALUES (2)")

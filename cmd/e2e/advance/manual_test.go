@@ -239,7 +239,8 @@ func TestRenumberADuplicate(t *testing.T) {
 // command, and runs the lines that control the service.
 func (c *company) followProcedure(command string) {
 	t := c.t
-	page, out := manual.Section(t, restorePage, restoreSection), ""
+	page := manual.Section(t, restorePage, restoreSection)
+	out := ""
 	for line := range strings.Lines(strings.Join(commandsOf(t, restorePage, restoreSection), "\n")) {
 		if strings.HasPrefix(line, "sudo "+command) && !strings.Contains(line, "--merge") {
 			out = c.run(c.localize(line))

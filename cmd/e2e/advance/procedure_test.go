@@ -83,7 +83,8 @@ func commandsOf(t *testing.T, page, heading string) (blocks []string) {
 // call, has been [a]llocated a number that it has not stored, or has [s]tored it.
 func (c *company) addDocuments(key, states string) {
 	for _, state := range states {
-		id, db := len(c.documents), []*tooltest.Database{c.eu, c.us}[len(c.documents)%2]
+		id := len(c.documents)
+		db := []*tooltest.Database{c.eu, c.us}[len(c.documents)%2]
 		c.documents = append(c.documents, db)
 		db.Exec(fmt.Sprintf("INSERT INTO documents VALUES (%d, %s)", id, key))
 

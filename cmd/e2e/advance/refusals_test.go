@@ -51,7 +51,8 @@ func TestStrays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			ids, shop := tooltest.InSeqd(t, c.seqd), tooltest.InPostgres(t, storeTable+c.rows)
+			ids := tooltest.InSeqd(t, c.seqd)
+			shop := tooltest.InPostgres(t, storeTable+c.rows)
 			args := []string{"advance", advanceFile(ids, shop, shop, c.entry)}
 
 			if c.refused {

@@ -201,7 +201,8 @@ func TestAuditOfSessions(t *testing.T) {
 		before := len(settled(t, s)) + 1
 		config, err := pgconn.ParseConfig(s.DSN())
 		must.OK(t, err)
-		config.User, config.Database = refused.user, refused.database
+		config.User = refused.user
+		config.Database = refused.database
 
 		if conn, err := pgconn.ConnectConfig(t.Context(), config); err == nil {
 			_ = conn.Close(t.Context())
@@ -249,7 +250,8 @@ func TestPasswordsStaySecret(t *testing.T) {
 	login := func(password string) {
 		config, err := pgconn.ParseConfig(s.DSN())
 		must.OK(t, err)
-		config.User, config.Password = "joe", password
+		config.User = "joe"
+		config.Password = password
 		c, err := pgconn.ConnectConfig(t.Context(), config)
 		if err == nil {
 			_ = c.Close(t.Context())

@@ -49,7 +49,8 @@ func (s *consoleServer) await(patterns ...string) {
 			s.t.Fatalf("error %v, or the page contains the secret:\n%s", err, body)
 		}
 
-		text, missing := tagsAndSpace.ReplaceAllString(string(body), " "), ""
+		text := tagsAndSpace.ReplaceAllString(string(body), " ")
+		missing := ""
 		for _, p := range patterns {
 			if !regexp.MustCompile(p).MatchString(text) {
 				missing = p
@@ -98,7 +99,8 @@ func TestConsoleShowsKinds(t *testing.T) {
 	holder.Close()
 	must.OK(t, blocked.Close())
 
-	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+	backup := filepath.Join(t.TempDir(), "backup")
+	restored := filepath.Join(t.TempDir(), "data")
 	seqdserver.RunForTest(t, "backup", "--node", s.peer, backup)
 	seqdserver.RunForTest(t, "restore", "--data-dir", restored, backup)
 	s = startConsole(t, restored)

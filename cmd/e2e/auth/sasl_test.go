@@ -73,7 +73,8 @@ func TestSASLDialogue(t *testing.T) {
 	}
 
 	for _, d := range dialogues {
-		want, got := pg.dialogue(t, d.mechanism, d.first, d.final), seqd.dialogue(t, d.mechanism, d.first, d.final)
+		want := pg.dialogue(t, d.mechanism, d.first, d.final)
+		got := seqd.dialogue(t, d.mechanism, d.first, d.final)
 		if got != want {
 			t.Errorf("%q:\n      seqd: %s\nPostgreSQL: %s", d, got, want)
 		}

@@ -20,7 +20,8 @@ import (
 func TestInserts(t *testing.T) {
 	t.Parallel()
 
-	pg, seqd := pgserver.ForTest(t, pgserver.Options{}), seqdserver.ForTest(t, seqdserver.Options{})
+	pg := pgserver.ForTest(t, pgserver.Options{})
+	seqd := seqdserver.ForTest(t, seqdserver.Options{})
 	dsns := []string{pg.DSN("postgres"), seqd.DSN()}
 	t.Run("measures", func(t *testing.T) { testMeasuresInserts(t, dsns) })
 

@@ -17,7 +17,8 @@ func TestRolesOfTargets(t *testing.T) {
 	t.Parallel()
 	testskip.Slow(t, testskip.TakesLong)
 
-	cluster, alone := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{}), seqdserver.ForTest(t, seqdserver.Options{})
+	cluster := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{})
+	alone := seqdserver.ForTest(t, seqdserver.Options{})
 	leader, err := cluster.Leader()
 	must.OK(t, err)
 	follower := cluster.Nodes[(leader+1)%len(cluster.Nodes)]

@@ -36,7 +36,8 @@ type options struct {
 func readOptions(t *testing.T) options {
 	t.Helper()
 
-	o, selected := options{seed: testskip.Seed(t), pace: 80 * time.Millisecond}, os.Getenv("FAULTS")
+	o := options{seed: testskip.Seed(t), pace: 80 * time.Millisecond}
+	selected := os.Getenv("FAULTS")
 	if minutes, set := testskip.Scale(t); set {
 		o.duration = time.Duration(minutes * float64(time.Minute))
 	}
@@ -48,7 +49,8 @@ func readOptions(t *testing.T) options {
 
 	o.required = regexp.MustCompile(cmp.Or(selected, shortRun))
 	if o.duration == 0 {
-		o.pace, o.faults = 400*time.Millisecond, o.required
+		o.pace = 400 * time.Millisecond
+		o.faults = o.required
 	}
 
 	return o
@@ -98,7 +100,8 @@ func choosePass(random *rand.Rand, candidates []fault) (pass []fault) {
 // schedule yields the required faults in random order, and then one pass after another until the duration has passed.
 func schedule(o options, candidates []fault) iter.Seq[fault] {
 	return func(yield func(fault) bool) {
-		random, began := rand.New(rand.NewPCG(o.seed, 0)), time.Now()
+		random := rand.New(rand.NewPCG(o.seed, 0))
+		began := time.Now()
 		for _, i := range random.Perm(len(candidates)) {
 			if o.required.MatchString(candidates[i].name) && !yield(candidates[i]) {
 				return

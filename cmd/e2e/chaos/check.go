@@ -157,7 +157,8 @@ func checkVersions(h history) (found []finding) {
 			continue
 		}
 
-		v, w := *o.read, writer[*o.read]
+		v := *o.read
+		w := writer[*o.read]
 		detail := fmt.Sprintf("op %d used version %d of %s", o.id, v.id, v.register)
 		newer := slices.IndexFunc(acknowledged[v.register], func(n *op) bool { return n.start > inForce[v] && n.end < o.start })
 		switch {

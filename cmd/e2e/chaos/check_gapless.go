@@ -8,7 +8,8 @@ import (
 
 // checkGapless verifies that the invoices of each tenant have the numbers from 1 to the tenant's counter, once each.
 func checkGapless(h history) (found []finding) {
-	last, numbers := map[int]int{}, map[int][]int{}
+	last := map[int]int{}
+	numbers := map[int][]int{}
 	for m := range h.markers {
 		var n, tenant, id int
 		if _, err := fmt.Sscanf(m, numberMarker, &n, &tenant, &id); err == nil {

@@ -92,7 +92,11 @@ func checkKeys(h history) (found []finding) {
 			switch {
 			case o.outcome != committed:
 			case c.Op == seqhistory.Unanswered:
-				c.Op, c.First, c.Last, c.End, c.Source = seqhistory.Next, a.n, a.n, o.end, o
+				c.Op = seqhistory.Next
+				c.First = a.n
+				c.Last = a.n
+				c.End = o.end
+				c.Source = o
 			case c.First != a.n:
 				detail := fmt.Sprintf("request %s of %s returned %d and %d", a.request, a.key, c.First, a.n)
 				found = append(found, finding{checkerRequests, "a request returned two values", detail, []*op{c.Source.(*op), o}})

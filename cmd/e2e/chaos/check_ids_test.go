@@ -66,7 +66,8 @@ func TestCheckKeys(t *testing.T) {
 		return &op{start: start, end: start + 10, outcome: result, allocations: []allocation{{"k", request, n}}}
 	}
 
-	one, lost := call(0, committed, "", 1), call(20, unknown, "", 0)
+	one := call(0, committed, "", 1)
+	lost := call(20, unknown, "", 0)
 	for name, c := range map[string]struct {
 		ops   []*op
 		final int64

@@ -54,7 +54,8 @@ func checkOffline(h history) []finding {
 			if epoch, ok := h.epochOf(v); ok && !slices.Contains(seen, epoch) {
 				read := *o
 				read.read = &version{v.source, epoch}
-				ops, seen = append(ops, &read), append(seen, epoch)
+				ops = append(ops, &read)
+				seen = append(seen, epoch)
 			}
 		}
 	}

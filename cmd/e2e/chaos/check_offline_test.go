@@ -27,7 +27,8 @@ func TestCheckOffline(t *testing.T) {
 			return &op{start: start, end: end, outcome: committed, offline: values, values: values}
 		}
 
-		acknowledged, canceled := change(1, 10, 20, committed), change(1, 10, 20, unknown)
+		acknowledged := change(1, 10, 20, committed)
+		canceled := change(1, 10, 20, unknown)
 		for title, c := range map[string]struct {
 			ops  []*op
 			want string

@@ -72,7 +72,9 @@ func (c *client) start(workload string) *txn {
 			return t
 		}
 
-		c.conn, c.prepared, c.timeout = conn, map[string]string{}, 0
+		c.conn = conn
+		c.prepared = map[string]string{}
+		c.timeout = 0
 	}
 
 	if c.impatient {
@@ -159,24 +161,31 @@ func firstResult(reader *pgconn.MultiResultReader) (*pgconn.Result, error) {
 
 func (t *txn) record(sql string, start time.Duration, result *pgconn.Result, err error) {
 	s := step{sql: sql, start: start, end: t.c.r.now()}
-	t.rows, t.row, t.last = nil, nil, ""
+	t.rows = nil
+	t.row = nil
+	t.last = ""
 	var server *pgconn.PgError
 	switch {
 	case err == nil && len(result.Rows) > 0:
-		t.rows, t.row = result.Rows, result.Rows[len(result.Rows)-1]
+		t.rows = result.Rows
+		t.row = result.Rows[len(result.Rows)-1]
 		t.last, s.result = string(t.row[len(t.row)-1]), string(bytes.Join(t.row[max(0, len(t.row)-3):], []byte("|")))
 	case err == nil:
 		s.result = result.CommandTag.String()
 	case !errors.As(err, &server):
-		s.code, s.result = connectionLost, err.Error()
+		s.code = connectionLost
+		s.result = err.Error()
 	case server.Severity == "FATAL" && result != nil && result.CommandTag.String() != "":
 		// The session was terminated after the statement, so the error is not the statement's result.
-		s.code, s.result = connectionLost, result.CommandTag.String()+", then "+err.Error()
+		s.code = connectionLost
+		s.result = result.CommandTag.String() + ", then " + err.Error()
 	default:
-		s.code, s.result = server.Code, server.Severity+": "+server.Message
+		s.code = server.Code
+		s.result = server.Severity + ": " + server.Message
 	}
 
-	t.steps, t.aborted = append(t.steps, s), err != nil
+	t.steps = append(t.steps, s)
+	t.aborted = err != nil
 	if t.c.conn != nil && t.c.conn.IsClosed() {
 		t.c.disconnect()
 	}

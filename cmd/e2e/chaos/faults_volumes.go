@@ -198,7 +198,8 @@ func (j *rejoin) step(joiner, lead seqdserver.OwnView) joinStep {
 	var member, voter bool
 	for _, x := range lead.Nodes {
 		if peer.NameOf(x.ID) == seqdserver.NodeID(j.Follower) {
-			member, voter = true, x.Voter
+			member = true
+			voter = x.Voter
 		}
 	}
 

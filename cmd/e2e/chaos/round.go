@@ -198,7 +198,8 @@ func (r *round) disturb(n faults.Roles, duration time.Duration) {
 	close(p.aiming)
 	waitAtMost(&p.ready, 5*time.Second)
 	r.note("%s starts, for %v", r.fault.name, duration)
-	r.history.wrongClockSince, r.history.maxLag = r.now(), r.fault.clockLag
+	r.history.wrongClockSince = r.now()
+	r.history.maxLag = r.fault.clockLag
 	close(p.injecting)
 	r.expect("injecting the fault failed", actions.Inject(r.bed.Cluster, n))
 	r.note("fault injected")

@@ -46,7 +46,8 @@ func startTestbed(dir string, o seqdserver.ClusterOptions) (*testbed, error) {
 		if err != nil {
 			return b, err
 		}
-		b.logs, o.Logs = append(b.logs, log), append(o.Logs, log)
+		b.logs = append(b.logs, log)
+		o.Logs = append(o.Logs, log)
 	}
 
 	if b.lab != nil {

@@ -63,7 +63,8 @@ func (c *client) write(g register, before func(*txn)) {
 	t := c.start("write " + g.name)
 	defer t.finish()
 
-	t.wrote, t.tolerated = &version{g.name, t.id}, undefinedTable
+	t.wrote = &version{g.name, t.id}
+	t.tolerated = undefinedTable
 	before(t)
 
 	if strings.HasPrefix(g.write, "SELECT") { // A rollback does not undo setval, so it runs on its own.
@@ -191,7 +192,8 @@ func (r *round) planObjects() {
 }
 
 func objectLifecycle(k objectKind, table string, clients []*client) {
-	random, r := clients[0].rand, clients[0].r
+	random := clients[0].rand
+	r := clients[0].r
 	n := int64(r.number)*versionRange + r.lastID.Add(1)
 	marker := []string{fill(k.marker, n)}
 
@@ -200,7 +202,9 @@ func objectLifecycle(k objectKind, table string, clients []*client) {
 		t := pick(random, clients).start(verb + " " + k.name)
 		defer t.finish()
 
-		t.creates, t.drops, t.mustFail = facts.creates, facts.drops, facts.mustFail
+		t.creates = facts.creates
+		t.drops = facts.drops
+		t.mustFail = facts.mustFail
 		sql := statements(strings.ReplaceAll(template, "@", table), n)
 		if verb != "use" && t.c.oneIn(2) {
 			sql = append(sql, t.insert("ledger"))

@@ -76,9 +76,11 @@ func (r *round) planFunctions() {
 
 // invoice inserts one invoice, directly or through the retry loop. It calls before once the session is connected.
 func (c *client) invoice(before func(*txn)) {
-	workload, sql := "invoice", "INSERT INTO invoices (op, tenant) VALUES (%d, %d) RETURNING id, number"
+	workload := "invoice"
+	sql := "INSERT INTO invoices (op, tenant) VALUES (%d, %d) RETURNING id, number"
 	if c.oneIn(2) {
-		workload, sql = "retried invoice", "SELECT * FROM invoice_with_retry(%d, %d)"
+		workload = "retried invoice"
+		sql = "SELECT * FROM invoice_with_retry(%d, %d)"
 	}
 
 	t := c.start(workload)
@@ -88,7 +90,8 @@ func (c *client) invoice(before func(*txn)) {
 	t.creates = []string{fill("1 invoice for op #", t.id), fill("1 audit row for op #", t.id)}
 	before(t)
 
-	inBlock, insert := c.oneIn(2), t.decide
+	inBlock := c.oneIn(2)
+	insert := t.decide
 	if inBlock {
 		t.exec("BEGIN")
 		insert = t.exec

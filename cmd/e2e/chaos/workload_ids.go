@@ -73,7 +73,8 @@ func (c *client) nextTimeOrdered(before func(*txn)) {
 
 	if t.decide("SELECT nextval('" + s.name + "')") {
 		t.values = []value{{s.name, t.number()}}
-		t.above, t.floors = t.values, t.values
+		t.above = t.values
+		t.floors = t.values
 		t.encoded = []time.Duration{time.UnixMilli(t.number()>>s.shift + timeEpoch).Sub(c.r.began)}
 	}
 }

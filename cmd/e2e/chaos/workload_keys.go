@@ -40,12 +40,14 @@ func (c *client) nextKeyed(before func(*txn)) {
 			t.allocations = append(t.allocations, allocation{key: keys[i]})
 		} else {
 			keys = append(keys, fmt.Sprintf("own%d_%d", t.id, i))
-			t.allocations, t.creates = append(t.allocations, allocation{key: keys[i]}), append(t.creates, "key "+keys[i]+" 1")
+			t.allocations = append(t.allocations, allocation{key: keys[i]})
+			t.creates = append(t.creates, "key "+keys[i]+" 1")
 		}
 	}
 
 	if c.oneIn(10) {
-		keys, t.mustFail = append(keys, "exhausted"), limitExceeded
+		keys = append(keys, "exhausted")
+		t.mustFail = limitExceeded
 	}
 
 	sql := "SELECT nextvals('keyed', '{" + strings.Join(keys, ",") + "}'::text[])"

@@ -55,7 +55,8 @@ func (c *client) withLock(l lock, w work, holding func()) {
 	t := c.start(l.name)
 	defer t.finish()
 
-	session, last := l.release != "", "COMMIT"
+	session := l.release != ""
+	last := "COMMIT"
 	if !session {
 		t.exec("BEGIN")
 	}
@@ -130,7 +131,8 @@ func (c *client) leaseWorkerID(pool string, keep func() bool) {
 	t.hold = &hold{lock: "worker ID " + number + " of " + pool, from: c.r.now(), to: sent + workerLease}
 	args := fmt.Sprintf("('%s', %s, %d)", pool, number, token)
 	for c.conn != nil && lastCode(t.op) != expired && keep() {
-		sent, t.aborted = c.r.now(), false
+		sent = c.r.now()
+		t.aborted = false
 		if t.exec("SELECT seqd.renew" + args) {
 			t.hold.to = sent + workerLease
 		}

@@ -49,7 +49,8 @@ func TestFewCommits(t *testing.T) {
 	c := seqdserver.ClusterForTest(t, seqdserver.ClusterOptions{Nodes: 2})
 	leader, err := c.Leader()
 	must.OK(t, err)
-	create, ones := repeat("CREATE SEQUENCE s#", ";"), repeat("1", " ")
+	create := repeat("CREATE SEQUENCE s#", ";")
+	ones := repeat("1", " ")
 	const inSchema = " FROM pg_class WHERE relkind = 'S' AND relnamespace = current_schema()::regnamespace"
 
 	cases := []struct {
@@ -87,7 +88,9 @@ func TestFewCommits(t *testing.T) {
 				sqltest.Eventually(t, "a run does not stall", func() bool {
 					run++
 					conn.Exec(fmt.Sprintf("CREATE SCHEMA %[1]s; SET search_path = %[1]s; %s", fmt.Sprint(role, "_", x.name, run), x.setup))
-					before, began, got := committed(t, c, leader), time.Now(), ""
+					before := committed(t, c, leader)
+					began := time.Now()
+					got := ""
 					if x.pipeline == nil {
 						got = conn.Output(x.sql)
 					} else {
@@ -100,7 +103,8 @@ func TestFewCommits(t *testing.T) {
 						got = sqltest.RowsOf(results...).Text()
 					}
 
-					took, entries := time.Since(began), committed(t, c, leader)-before
+					took := time.Since(began)
+					entries := committed(t, c, leader) - before
 					t.Logf("%d log entries in %v", entries, took)
 					if got != x.want || (entries > fewEntries && took < stalled) {
 						t.Fatalf("%d log entries, want at most %d; result: %s", entries, fewEntries, got)
@@ -143,7 +147,8 @@ func TestSharedNames(t *testing.T) {
 	t.Parallel()
 
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	a, b := sqltest.Connect(t, server.DSN()), sqltest.Connect(t, server.DSN())
+	a := sqltest.Connect(t, server.DSN())
+	b := sqltest.Connect(t, server.DSN())
 	a.Exec("CREATE SCHEMA a; CREATE SCHEMA b; SET search_path = a;" + repeat("CREATE SEQUENCE a.s#; CREATE SEQUENCE b.s# START 1001", ";"))
 	b.Exec("SET search_path = b")
 

@@ -17,7 +17,9 @@ import (
 func TestLaterVersion(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 
-	python, old, recent := clientenv.Python(t), pgserver.Require(t), pgserver.Require18(t)
+	python := clientenv.Python(t)
+	old := pgserver.Require(t)
+	recent := pgserver.Require18(t)
 	s := seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", "off", "--set", "seqd.postgresql_version=17"}})
 	expect := func(want string, succeeds bool, env []string, line ...string) {
 		t.Helper()

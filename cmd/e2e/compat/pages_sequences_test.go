@@ -159,7 +159,8 @@ func checkDefault(t *testing.T, ids, shop string) {
 
 	p := &probe{t: t, seqd: sqltest.Connect(t, ids), shop: conn}
 	for _, block := range []int{1, 50} {
-		p.item, p.uncached = fmt.Sprint("block", block), block == 1
+		p.item = fmt.Sprint("block", block)
+		p.uncached = block == 1
 		p.insert = func() string {
 			if err := conn.TryExec("INSERT INTO orders (id) VALUES (ids.next($1, $2))", p.sequence, block); err != nil {
 				return err.Error()

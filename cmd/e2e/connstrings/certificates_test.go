@@ -28,7 +28,9 @@ func issue(t *testing.T, ca *certificate, name string, serial int64) *certificat
 	c := &certificate{key: key, Certificate: &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true}}
 	if ca == nil {
-		ca, c.IsCA, c.KeyUsage = c, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
+		ca = c
+		c.IsCA = true
+		c.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	}
 
 	der, err := x509.CreateCertificate(rand.Reader, c.Certificate, ca.Certificate, key.Public(), ca.key)

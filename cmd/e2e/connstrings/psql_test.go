@@ -128,8 +128,10 @@ nullif(nullif(current_setting('application_name'), 'psql'), 'seqd'), (SELECT ver
 
 // newLab starts the servers and writes the user's files. It returns the replacer for the words in braces.
 func newLab(t *testing.T) *strings.Replacer {
-	ca, other := issue(t, nil, "CA", 1), issue(t, nil, "Other CA", 1)
-	server, client := issue(t, ca, "db.example.org", 2), issue(t, ca, "certified", 3)
+	ca := issue(t, nil, "CA", 1)
+	other := issue(t, nil, "Other CA", 1)
+	server := issue(t, ca, "db.example.org", 2)
+	client := issue(t, ca, "certified", 3)
 	a := pgserver.ForTest(t, pgserver.Options{
 		Files:    map[string]string{"ca.crt": ca.text(), "server.crt": server.text(), "server.key": server.keyText(t)},
 		Settings: map[string]string{"ssl": "on", "ssl_ca_file": "../ca.crt", "ssl_cert_file": "../server.crt", "ssl_key_file": "../server.key"},
@@ -151,7 +153,8 @@ func newLab(t *testing.T) *strings.Replacer {
 	owner, err := exec.Command("stat", "-c", "%U", a.Path("ca.crt")).Output()
 	must.OK(t, err)
 	_, down, _ := strings.Cut(ports.AddrForTest(t), ":")
-	home, socket := t.TempDir(), a.Path("")
+	home := t.TempDir()
+	socket := a.Path("")
 	words := strings.NewReplacer("{A}", fmt.Sprint(a.Port), "{B}", fmt.Sprint(b.Port), "{down}", down, "{home}", home,
 		"{socket}", socket, "{socket URL}", strings.ReplaceAll(socket, "/", "%2F"), "{owner}", strings.TrimSpace(string(owner)))
 

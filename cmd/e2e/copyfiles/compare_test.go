@@ -40,7 +40,8 @@ func TestPostgres18(t *testing.T) {
 
 func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
 	server := seqdserver.ForTest(t, seqdserver.Options{})
-	postgres, seqd := connect(t, pg.Addr()), connect(t, server.Addr())
+	postgres := connect(t, pg.Addr())
+	seqd := connect(t, server.Addr())
 	files = testskip.Scaled(t, files)
 
 	var differences []string
@@ -51,12 +52,14 @@ func compare(t *testing.T, pg *pgserver.Server, files int, newer bool) {
 		}
 
 		f := generate(seed, newer)
-		want, got := exchange(t, postgres, f.messages()...), exchange(t, seqd, f.messages()...)
+		want := exchange(t, postgres, f.messages()...)
+		got := exchange(t, seqd, f.messages()...)
 		if !strings.Contains(strings.Join(want, "\n"), "25P02") {
 			loaded++
 		}
 		if newer {
-			want, got = withoutStaleContext(want), withoutStaleContext(got)
+			want = withoutStaleContext(want)
+			got = withoutStaleContext(got)
 		}
 		if !slices.Equal(want, got) {
 			differences = append(differences, fmt.Sprintf("seed %d, client encoding %s\n%q\n%.600q\n%q\n%s",
@@ -139,7 +142,8 @@ func exchange(t *testing.T, c *wireclient.Conn, messages ...pgproto3.FrontendMes
 		switch m := m.(type) {
 		case *pgproto3.ParameterStatus, *pgproto3.RowDescription:
 		case *pgproto3.ReadyForQuery:
-			answer, pending = append(answer, "ready"), pending-1
+			answer = append(answer, "ready")
+			pending--
 		case *pgproto3.ErrorResponse:
 			answer = append(answer, describe(m))
 		case *pgproto3.NoticeResponse:

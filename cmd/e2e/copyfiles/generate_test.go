@@ -74,9 +74,11 @@ func generate(seed uint64, newer bool) *file {
 	g.chooseOptions(f.client, false)
 	f.copyTo = "COPY (SELECT " + list + " FROM t ORDER BY n) TO STDOUT (" + strings.Join(g.options, ", ") + ")"
 
-	target, where := "t ("+list+")", ""
+	target := "t (" + list + ")"
+	where := ""
 	if !newer && g.oneIn(40) {
-		target, g.columns = "empty", nil
+		target = "empty"
+		g.columns = nil
 	} else if g.oneIn(8) {
 		where = " WHERE " + g.pick("a IS NULL", "n % 4 = 1", "b <> 'none'", "10 / i > 1", "length(a) > 2")
 	}
@@ -92,7 +94,8 @@ func generate(seed uint64, newer bool) *file {
 
 	for limit := max(1+len(data)/50, []int{1, 2, 7, 1 << 20}[g.IntN(4)]); len(data) > 0; {
 		n := min(g.IntN(limit+1), len(data))
-		f.parts, data = append(f.parts, data[:n]), data[n:]
+		f.parts = append(f.parts, data[:n])
+		data = data[n:]
 	}
 
 	return f
@@ -114,7 +117,8 @@ func (g *generator) chooseOptions(client string, from bool) {
 		g.format = "text"
 	}
 
-	g.options, g.encoding = []string{"FORMAT " + g.format}, client
+	g.options = []string{"FORMAT " + g.format}
+	g.encoding = client
 	if g.format == "binary" {
 		g.option("ENCODING", "", "LATIN1", "UTF8")
 		return

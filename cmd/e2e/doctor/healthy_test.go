@@ -62,7 +62,8 @@ func TestHealthyDesignsKeepPassing(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 101))
 		var all []randomTable
 		for i := range 150 {
-			s, inserts := newRandomTable(r, fmt.Sprint("t", i)), ""
+			s := newRandomTable(r, fmt.Sprint("t", i))
+			inserts := ""
 			if i%3 == 0 {
 				s, inserts = newSupplied(r, s.name)
 			}

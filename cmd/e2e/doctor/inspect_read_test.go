@@ -199,7 +199,8 @@ CREATE TABLE gone (id serial PRIMARY KEY);
 INSERT INTO a VALUES (15); INSERT INTO b VALUES (25); INSERT INTO c VALUES (35); INSERT INTO gone VALUES (45);
 SELECT setval('a_id_seq', 10), setval('b_id_seq', 20), setval('c_id_seq', 30)`)
 
-	db, forConflicts := d.read(), d.read()
+	db := d.read()
+	forConflicts := d.read()
 	d.admin.Exec(`
 ALTER SEQUENCE a_id_seq RENAME TO swap; ALTER SEQUENCE b_id_seq RENAME TO a_id_seq; ALTER SEQUENCE swap RENAME TO b_id_seq;
 ALTER TABLE a RENAME TO swap; ALTER TABLE b RENAME TO a; ALTER TABLE swap RENAME TO b;
@@ -223,7 +224,8 @@ DROP TABLE gone; CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone VAL
 // inspectMoving reads a sequence while another session moves it from block to block, as seqd feed does.
 func inspectMoving(d inspectedDatabase) {
 	d.admin.Exec("CREATE SEQUENCE s MAXVALUE 10")
-	mover, moved := sqltest.Connect(d.T, d.dsn), make(chan error, 1)
+	mover := sqltest.Connect(d.T, d.dsn)
+	moved := make(chan error, 1)
 	go func() {
 		var err error
 		for first := 11; first < 1000 && err == nil; first += 10 {

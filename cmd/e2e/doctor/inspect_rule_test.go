@@ -72,7 +72,8 @@ func inspectRows(d inspectedDatabase) {
 	}
 
 	d.expect(d.rows(d.read(), false), want...)
-	want[0], want[4] = "a_placeholder_: near 1000000 far 2147483647", "e_descending_: near -1000000 far -2147483648"
+	want[0] = "a_placeholder_: near 1000000 far 2147483647"
+	want[4] = "e_descending_: near -1000000 far -2147483648"
 	d.expect(d.rows(d.read(), true), want...)
 }
 

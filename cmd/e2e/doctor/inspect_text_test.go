@@ -81,7 +81,8 @@ func newEncoded(t *testing.T, pg *pgserver.Server, encoding string) inspectedDat
 
 // inspectEncoding uses name for a table, a column, a sequence and a comment. It reads them and writes the comment back.
 func inspectEncoding(d inspectedDatabase, name string) {
-	quoted, literal := `"`+strings.ReplaceAll(name, `"`, `""`)+`"`, "'"+strings.ReplaceAll(name, "'", "''")+"'"
+	quoted := `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
+	literal := "'" + strings.ReplaceAll(name, "'", "''") + "'"
 	sequence := `"s` + quoted[1:]
 	d.admin.Exec(fmt.Sprintf(`CREATE TABLE %s (%[1]s int PRIMARY KEY); INSERT INTO %[1]s VALUES (5);
 CREATE SEQUENCE %[2]s OWNED BY %[1]s.%[1]s; COMMENT ON SEQUENCE %[2]s IS %[3]s`, quoted, sequence, literal))

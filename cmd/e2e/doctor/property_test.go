@@ -79,16 +79,20 @@ func newRandomTable(r *rand.Rand, name string) randomTable {
 
 	s := randomTable{name: name, styles: []string{"one session", "short sessions"}}
 	kind := mostly(r, 3, "bigint", "int", "smallint", "numeric(4)", name+"_domain")
-	value, stored := fmt.Sprintf("nextval('%s_seq')", name), "v"
+	value := fmt.Sprintf("nextval('%s_seq')", name)
+	stored := "v"
 	var column string
 	switch form := mostly(r, 3, "plain", "always", "text", "tens"); form {
 	case "always":
 		column = fmt.Sprintf("bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME %s_seq %s)", name, options)
 		kind = "bigint"
 	case "text":
-		kind, value, stored = "text", "'N' || "+value, "'N' || v"
+		kind = "text"
+		value = "'N' || " + value
+		stored = "'N' || v"
 	case "tens":
-		value, stored = value+" * 10 + 1", "v * 10 + 1"
+		value += " * 10 + 1"
+		stored = "v * 10 + 1"
 	default:
 		if step*sign > 1 {
 			s.styles = append(s.styles, "pooled", "pooled-lo")
@@ -105,7 +109,8 @@ func newRandomTable(r *rand.Rand, name string) randomTable {
 
 	sql = slices.Concat(sql, tableSQL(r, name, column, kind != "text", near), owned)
 	for range pick(r, 0, 1, 1, 2, 3) {
-		from, every := near()+r.Int64N(7), pick(r, 1, 1, step*sign, step*sign, 7)
+		from := near() + r.Int64N(7)
+		every := pick(r, 1, 1, step*sign, step*sign, 7)
 		if r.IntN(3) == 0 { // The rows end near the position, as after an import and a setval.
 			from = last - sign*60 + step*(r.Int64N(3)-1)
 		}

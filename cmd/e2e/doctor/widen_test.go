@@ -23,7 +23,8 @@ CREATE TRIGGER skip BEFORE UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION skip()
 CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING; ALTER TABLE orders ADD CONSTRAINT large CHECK (n > 5) NOT VALID;
 CREATE INDEX digit ON orders ((id % 10)); ALTER INDEX digit ALTER COLUMN 1 SET STATISTICS 500`)
 
-	before, script := p.value(definitions), p.doctor(0, "--widen", "orders_id_seq")
+	before := p.value(definitions)
+	script := p.doctor(0, "--widen", "orders_id_seq")
 	p.contains(script, `Obstacle: The trigger "zzü" on public.orders is affected`, "Obstacle: The trigger skip on public.orders can fire",
 		"Obstacle: The rule keep", "Obstacle: The constraint large", "index digit does not inherit its statistics target")
 	p.fails(strings.Replace(script, "RAISE 'edit", "RAISE NOTICE 'edit", 1), "ERROR:  step 2 makes no progress")

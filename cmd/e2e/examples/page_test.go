@@ -94,7 +94,8 @@ var (
 func parsePage(markdown, notes string) (*page, error) {
 	p := &page{blocks: blocks(markdown)}
 	var problems []error
-	selected, wholePage := p.blocks, true
+	selected := p.blocks
+	wholePage := true
 	for line := range strings.Lines(continuation.ReplaceAllString(comment.ReplaceAllString(notes, ""), "\x00")) {
 		line = strings.TrimSpace(strings.ReplaceAll(line, "\x00", "\n"))
 		var err error

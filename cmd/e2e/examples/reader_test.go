@@ -58,7 +58,8 @@ func newReader(t *testing.T) *reader {
 	must.OK(t, err)
 	replies, stdout, err := os.Pipe()
 	must.OK(t, err)
-	r.replies, shell.Stdout = replies, stdout
+	r.replies = replies
+	shell.Stdout = stdout
 	must.OK(t, errors.Join(shell.Start(), stdout.Close()))
 	t.Cleanup(func() {
 		for _, j := range r.running() {
@@ -178,9 +179,11 @@ var (
 
 // run runs a block.
 func (r *reader) run(b *block) {
-	shell, sql := b.text, ""
+	shell := b.text
+	sql := ""
 	if at := psqlPrompt.FindStringIndex(b.text); at != nil {
-		shell, sql = b.text[:at[0]], b.text[at[0]:]
+		shell = b.text[:at[0]]
+		sql = b.text[at[0]:]
 	}
 
 	switch prompted := shellPrompt.MatchString(shell); {

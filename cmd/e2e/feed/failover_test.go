@@ -18,7 +18,8 @@ func TestChoiceOfNode(t *testing.T) {
 	shop := database{servers(t)[0], "choice_of_node"}
 	shop.create(t, 1)
 	o := seqdserver.Options{Args: []string{"--cluster-listen", "off"}}
-	readOnly, writable := seqdserver.ForTest(t, o), seqdserver.ForTest(t, o)
+	readOnly := seqdserver.ForTest(t, o)
+	writable := seqdserver.ForTest(t, o)
 	run(t, readOnly.DSN(), "ALTER ROLE postgres SET default_transaction_read_only = on")
 	both := fmt.Sprintf("host=127.0.0.1,127.0.0.1 port=%d,%d user=postgres", readOnly.Port(), writable.Port())
 

@@ -25,7 +25,8 @@ func frozenPort(t *testing.T) int {
 func TestFrozenServersDelayNothing(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "healthy"), startSource(t)
+	a := emptyBase(t, servers(t)[0], "healthy")
+	source := startSource(t)
 	run(t, a.dsn(), ordersTable)
 	once(t, feedArgs(source.DSN(), a))
 	args := feedArgs(fmt.Sprintf("host=127.0.0.1,127.0.0.1 port=%d,%d user=postgres", frozenPort(t), source.Port()))
@@ -61,7 +62,8 @@ func TestNoLockIsHeldWhileSeqdWaits(t *testing.T) {
 func TestHealthReflectsTimeLeft(t *testing.T) {
 	t.Parallel()
 
-	a, address := emptyBase(t, servers(t)[0], "short_block"), ports.AddrForTest(t)
+	a := emptyBase(t, servers(t)[0], "short_block")
+	address := ports.AddrForTest(t)
 	run(t, a.dsn(), "CREATE SEQUENCE s MAXVALUE 1000000")
 	startFeeder(t, []string{"feed", "--every", "100ms", "--metrics", address, "--from", startSource(t).DSN(), "--to", a.dsn()})
 	await(t, a, "SELECT seqmax = 1000 FROM pg_sequence")

@@ -27,7 +27,8 @@ func TestMigrations(t *testing.T) {
 	testskip.FullRun(t)
 	t.Parallel()
 
-	seed, passes := testskip.Seed(t), testskip.Scaled(t, 1)
+	seed := testskip.Seed(t)
+	passes := testskip.Scaled(t, 1)
 	all := servers(t)
 	var wg sync.WaitGroup
 	for _, route := range []string{"direct", "pgbouncer"} {

@@ -93,7 +93,8 @@ func TestColumnsArePairedThroughSeqd(t *testing.T) {
 func TestCopiesGetNewBlocks(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "restored"), startSource(t)
+	a := emptyBase(t, servers(t)[0], "restored")
+	source := startSource(t)
 	run(t, a.dsn(), ordersTable)
 	once(t, feedArgs(source.DSN(), a))
 	insertOrders(t, a, 10)
@@ -118,7 +119,8 @@ func TestCopiesGetNewBlocks(t *testing.T) {
 func TestColumnsAndRowsThatDoNotCount(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "aside"), startSource(t)
+	a := emptyBase(t, servers(t)[0], "aside")
+	source := startSource(t)
 	run(t, a.dsn(), `CREATE TABLE wide (id bigserial PRIMARY KEY); SELECT setval('wide_id_seq', 2147483500);
 		CREATE TABLE retired (id int DEFAULT nextval('wide_id_seq'));`+ordersTable+"; INSERT INTO orders VALUES (5), (2147483647)")
 	once(t, feedArgs(source.DSN(), a))
@@ -129,7 +131,8 @@ func TestColumnsAndRowsThatDoNotCount(t *testing.T) {
 	}
 
 	seqdserver.RunForTest(t, "return", "--to", a.dsn())
-	id, got := insertOrders(t, a, 1), definitions(t, a)
+	id := insertOrders(t, a, 1)
+	got := definitions(t, a)
 	if id != 7 || !strings.Contains(got, "orders_id_seq 1 2147483646\n") {
 		t.Errorf("after seqd return, the next ID is %d, want 7 and a limit before the placeholder:\n%s", id, got)
 	}

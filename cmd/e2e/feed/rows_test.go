@@ -86,7 +86,8 @@ func TestBlocksMustFitConstraints(t *testing.T) {
 func TestUntrustedIDsInABlock(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "untrusted_ids"), startSource(t)
+	a := emptyBase(t, servers(t)[0], "untrusted_ids")
+	source := startSource(t)
 	args := feedArgs(source.DSN(), a)
 
 	run(t, a.dsn(), `DROP ROLE IF EXISTS borrower; CREATE ROLE borrower; CREATE SEQUENCE s;

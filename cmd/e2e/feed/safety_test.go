@@ -70,7 +70,8 @@ func fails(t *testing.T, args []string, want string) {
 }
 
 func twoBases(t *testing.T, name, schema string) (a, b database, args []string) {
-	a, b = emptyBase(t, servers(t)[0], name), emptyBase(t, servers(t)[1], name)
+	a = emptyBase(t, servers(t)[0], name)
+	b = emptyBase(t, servers(t)[1], name)
 	run(t, a.dsn(), schema)
 	run(t, b.dsn(), schema)
 	return a, b, feedArgs(startSource(t).DSN(), a, b)
@@ -254,7 +255,8 @@ func TestOverlappingShardsAreRejected(t *testing.T) {
 func TestOutliersDoNotStarveAFedSequence(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "narrow"), startSource(t)
+	a := emptyBase(t, servers(t)[0], "narrow")
+	source := startSource(t)
 	run(t, a.dsn(), "CREATE TABLE t (id serial PRIMARY KEY)")
 	once(t, feedArgs(source.DSN(), a))
 	run(t, a.dsn(), "INSERT INTO t VALUES (2147483647)")
@@ -294,7 +296,8 @@ func TestOverlapIsRepaired(t *testing.T) {
 func TestFormatVersion1(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "released"), startSource(t)
+	a := emptyBase(t, servers(t)[0], "released")
+	source := startSource(t)
 	server := run(t, a.dsn(), `SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()),
 		(SELECT oid FROM pg_database WHERE datname = current_database()), system_identifier) FROM pg_control_system()`)
 
@@ -307,7 +310,8 @@ func TestFormatVersion1(t *testing.T) {
 		  taken timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (sequence, server));
 		INSERT INTO seqd_feed.blocks VALUES ('public.t_id_seq', '`+server+`', 2, 301, 1), ('public.t_id_seq', 'other', 302, 5000, 1)`)
 
-	before, args := definitions(t, a), feedArgs(source.DSN(), a)
+	before := definitions(t, a)
+	args := feedArgs(source.DSN(), a)
 	once(t, args)
 	if after := definitions(t, a); after != before {
 		t.Errorf("a valid block was replaced: %s", after)
@@ -326,7 +330,8 @@ func TestFormatVersion1(t *testing.T) {
 func TestCodeInSource(t *testing.T) {
 	t.Parallel()
 
-	a, source := emptyBase(t, servers(t)[0], "squatted"), startSource(t).DSN()
+	a := emptyBase(t, servers(t)[0], "squatted")
+	source := startSource(t).DSN()
 	args := feedArgs(source, a)
 	run(t, a.dsn(), "CREATE SEQUENCE s")
 	run(t, source, `CREATE SEQUENCE calls; CREATE VIEW s AS SELECT nextval('calls') AS last_value, true AS is_called;

@@ -57,7 +57,8 @@ func TestLocale(t *testing.T) {
 func TestLocaleOfJoiningNode(t *testing.T) {
 	t.Parallel()
 
-	addr, data := ports.AddrForTest(t), t.TempDir()
+	addr := ports.AddrForTest(t)
+	data := t.TempDir()
 	start(t, "", "--ephemeral", "--node-id=n0", "--cluster-listen", addr, "--image-locale=C.UTF-8").await("ready:")
 	args := []string{"--data-dir", data, "--node-id=n1", "--locale=en_US.UTF-8"}
 	must.OK(t, start(t, "", args...).await("ready:").Stop(syscall.SIGTERM, seqdserver.StopTimeout))

@@ -97,7 +97,8 @@ var environment = []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", 
 
 // command returns a command that runs in the machine with the given user ID.
 func (m *machine) command(user int, args ...string) *exec.Cmd {
-	holder, id := fmt.Sprintf("/proc/%d/", m.holder.Process.Pid), strconv.Itoa(user)
+	holder := fmt.Sprintf("/proc/%d/", m.holder.Process.Pid)
+	id := strconv.Itoa(user)
 	root := filepath.Join(holder, "root", m.root)
 	inside := []string{"--mount=" + holder + "ns/mnt", "--net=" + holder + "ns/net", "--pid=" + holder + "ns/pid_for_children",
 		"--root=" + root, "--wd=" + root, "--setuid", id, "--setgid", id, "--"}

@@ -99,7 +99,8 @@ func clusterLifecycle(s *site) {
 		s.provide(n)
 	}
 
-	db1, c := s.nodes[0], &client{site: s}
+	db1 := s.nodes[0]
+	c := &client{site: s}
 	s.follow("docs/clusters.md", "Setting up three nodes with TLS")
 	s.hasSettingsOf("docs/clusters.md", "Setting up three nodes with TLS")
 	c.nextvalAt(1, 2, 3)

@@ -112,7 +112,8 @@ func TestPodman(t *testing.T) {
 		p.expect("2", "wait", "seqd")
 	})
 
-	script, owned := initScript(t, "create sequence orders"), t.TempDir()
+	script := initScript(t, "create sequence orders")
+	owned := t.TempDir()
 	must.OK(t, os.Chown(owned, 1000, 1000))
 
 	for name, flags := range map[string]string{

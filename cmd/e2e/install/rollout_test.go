@@ -120,7 +120,8 @@ func TestPodRollout(t *testing.T) {
 			p.stop("seqd-0")
 		}
 
-		c, before := &controller{pods: p}, p.revision
+		c := &controller{pods: p}
+		before := p.revision
 		if finished := c.enter(step.script); finished != step.updates || c.lostQuorum != step.lostQuorum {
 			t.Fatalf("%s: finished: %t, lost quorum: %t; want %t and %t", step.name, finished, c.lostQuorum, step.updates, step.lostQuorum)
 		}

@@ -21,7 +21,9 @@ func (f fact) undone(at int) fact {
 }
 
 func (f fact) with(key, request, secret string) fact {
-	f.key, f.request, f.secret = key, request, secret
+	f.key = key
+	f.request = request
+	f.secret = secret
 	return f
 }
 
@@ -97,8 +99,12 @@ func TestLedger(t *testing.T) {
 
 // TestRollBack checks that only the rollback of an earlier ALTER SEQUENCE undoes an allocation.
 func TestRollBack(t *testing.T) {
-	o, other := newObject("s1", ascending), newObject("s2", ascending)
-	first, second, third, foreign := got(1, 1, 1), got(1, 2, 2), got(1, 3, 3), got(1, 4, 1)
+	o := newObject("s1", ascending)
+	other := newObject("s2", ascending)
+	first := got(1, 1, 1)
+	second := got(1, 2, 2)
+	third := got(1, 3, 3)
+	foreign := got(1, 4, 1)
 	x := transaction{log: []entry{
 		{object: o, fact: &first}, {object: o, rewrites: true}, {object: o, fact: &second},
 		{object: o, rewrites: true}, {object: o, fact: &third}, {object: other, fact: &foreign},
@@ -106,7 +112,8 @@ func TestRollBack(t *testing.T) {
 
 	x.rollBack(2, 10)
 	x.rollBack(0, 20)
-	times, want := []int{first.undoneAt, second.undoneAt, third.undoneAt, foreign.undoneAt}, []int{0, 20, 10, 0}
+	times := []int{first.undoneAt, second.undoneAt, third.undoneAt, foreign.undoneAt}
+	want := []int{0, 20, 10, 0}
 	if !slices.Equal(times, want) {
 		t.Errorf("the allocations were undone at %v, want %v", times, want)
 	}
@@ -127,7 +134,9 @@ func TestProperties(t *testing.T) {
 		{"lost sequence", "lost change", "exists", "", nil},
 		{"lost suspension", "lost suspension", "missing", "", nil},
 	} {
-		r, o, x := new(run), newObject("s1", ascending), new(transaction)
+		r := new(run)
+		o := newObject("s1", ascending)
+		x := new(transaction)
 		o.committed = map[string]string{"exists": "yes", "cache": "1", "missing": "keys"}
 		for _, w := range c.writes {
 			w.object = o

@@ -111,7 +111,9 @@ func (c *client) connect() error {
 		return err
 	}
 
-	c.gate, c.names, c.temporary = new(gate), map[string]string{}, false
+	c.gate = new(gate)
+	c.names = map[string]string{}
+	c.temporary = false
 	c.member.next = c.gate
 	cfg.RuntimeParams = map[string]string{"options": "-c search_path=public,app"}
 	cfg.LookupFunc = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
@@ -132,7 +134,8 @@ func (c *client) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
 	if row, ok := strings.CutPrefix(n.Message, "row ("); ok {
 		c.rows = append(c.rows, strings.Split(strings.TrimSuffix(row, ")"), ","))
 	} else if n.Message == "done" {
-		c.running.results, c.rows = append(c.running.results, c.rows), nil
+		c.running.results = append(c.running.results, c.rows)
+		c.rows = nil
 	}
 }
 

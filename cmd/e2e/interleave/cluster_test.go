@@ -39,8 +39,12 @@ type member struct {
 func (m *member) Begin(c *server.Client) (server.Session, error) {
 	cfg := m.shared
 	cfg.Backend = gatedBackend{m.forward, m.next}
-	cfg.Conn, cfg.PID, cfg.Secret = c.Conn, c.PID, c.Secret
-	cfg.User, cfg.Database, cfg.Options = c.Startup.User, c.Startup.Database, c.Startup.Options
+	cfg.Conn = c.Conn
+	cfg.PID = c.PID
+	cfg.Secret = c.Secret
+	cfg.User = c.Startup.User
+	cfg.Database = c.Startup.Database
+	cfg.Options = c.Startup.Options
 
 	s, err := session.New(cfg)
 	if err != nil {

@@ -40,7 +40,8 @@ func (g *gate) pass(call string) {
 	g.budget--
 	if g.budget < 0 {
 		resume := make(chan struct{})
-		g.at, g.resume = call, resume
+		g.at = call
+		g.resume = resume
 		g.mu.Unlock()
 		<-resume
 		g.mu.Lock()
@@ -60,7 +61,8 @@ func calledByRegistry() bool {
 func (g *gate) arm(on bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.armed, g.committed = on, false
+	g.armed = on
+	g.committed = false
 }
 
 // allow lets the session make a number of calls, in addition to the one at which it is paused.

@@ -68,7 +68,8 @@ func (r *run) newProfile() profile {
 		factors[c] = pick(r, 0, 0.3, 1, 3)
 	}
 
-	factors[allocating], factors[rewinding] = pick(r, 1.0, 2), pick(r, 0, 0, 0.5)
+	factors[allocating] = pick(r, 1.0, 2)
+	factors[rewinding] = pick(r, 0, 0, 0.5)
 	for _, g := range generators {
 		p.weights = append(p.weights, g.weight*factors[g.class]*pick(r, 0.0, 0, 1, 1, 4))
 	}
@@ -165,7 +166,8 @@ func (r *run) next(c *client) *request {
 		c.created = nil
 		g.maybeLoadPosition(o)
 	} else if c.conn.TxStatus() == 'I' && r.chance(r.profile.creations) {
-		g.kind, g.alone = "CREATE SEQUENCE", true
+		g.kind = "CREATE SEQUENCE"
+		g.alone = true
 		create(g)
 		c.created = g.o
 	}
@@ -199,7 +201,8 @@ func (g *builder) try() bool {
 
 	c.previous = ending
 	if g.alone {
-		g.steps, g.alone = nil, false
+		g.steps = nil
+		g.alone = false
 	}
 
 	return len(g.steps) > 0
@@ -207,7 +210,8 @@ func (g *builder) try() bool {
 
 // request returns one or more random statements in a random form.
 func (g *builder) request() *request {
-	r, c := g.run, g.c
+	r := g.run
+	c := g.c
 	for len(g.steps) == 0 {
 		g.generate()
 	}
@@ -270,7 +274,8 @@ func (g *builder) generate() {
 		chosen = c.change
 	}
 
-	g.kind, c.previous = chosen.kind, chosen.class
+	g.kind = chosen.kind
+	c.previous = chosen.class
 	if chosen.class > keyed && chosen.class != sessional {
 		c.change = chosen
 	}
@@ -282,16 +287,20 @@ var controlKinds = []string{"BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE
 
 // control adds a statement that starts or ends a transaction or a savepoint, or adds nothing.
 func (g *builder) control() {
-	c, p := g.c, &g.profile
+	c := g.c
+	p := &g.profile
 	add := func(kind, rest string, effect func(*effect)) {
-		g.kind, c.previous = kind, ending
+		g.kind = kind
+		c.previous = ending
 		if kind == "BEGIN" || kind == "SAVEPOINT" {
 			c.previous = starting
 		}
 		g.global(kind+rest, effect)
 	}
 
-	status, depth, over := c.conn.TxStatus(), len(c.savepoints), g.turn >= turns
+	status := c.conn.TxStatus()
+	depth := len(c.savepoints)
+	over := g.turn >= turns
 	level := max(0, depth-pick(g.run, 1, 1, 1, 2))
 	switch name := fmt.Sprint(" p", level); {
 	case status == 'I':

@@ -18,7 +18,8 @@ func TestCluster(t *testing.T) { explore(t, 3, testskip.Rounds(t, 6, 150)) }
 
 // explore runs a number of seeds on clusters of a size.
 func explore(t *testing.T, size, seeds int) {
-	succeeded, printed := map[string]int{}, map[string]bool{}
+	succeeded := map[string]int{}
+	printed := map[string]bool{}
 	for seed := range testskip.Seeds(t, seeds) {
 		var r *run
 		inBubble(t, func(t *testing.T) {

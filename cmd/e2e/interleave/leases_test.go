@@ -44,7 +44,8 @@ func checkListed(e *effect) {
 
 var leaseStatements = []generator{
 	{"lease", leasing, 4, func(g *builder) {
-		pool, role := pick(g.run, "p", "q"), pick(g.run, "NONE", owners[0], owners[1])
+		pool := pick(g.run, "p", "q")
+		role := pick(g.run, "NONE", owners[0], owners[1])
 		g.global("SET ROLE "+role, nil)
 		g.global(fmt.Sprintf("SELECT number, token FROM seqd.lease('%s', '1 hour')", pool), func(e *effect) {
 			e.leases = append(e.leases, &lease{e.event, pool, e.number(0, 0), e.number(0, 1), never, never})

@@ -116,7 +116,8 @@ func (l *ledger) check() (found []violation) {
 		c := counter{l, key, l.all(allocated, key), l.all(moved, key)}
 		for _, v := range []violation{c.repeats(), c.secrets(), c.requests(), c.floors(), c.skips(), c.offsets()} {
 			if v.rule != "" && key != "" {
-				v.rule, v.detail = v.rule+" (key)", "key "+key+": "+v.detail
+				v.rule += " (key)"
+				v.detail = "key " + key + ": " + v.detail
 			}
 			if v.rule != "" {
 				found = append(found, v)

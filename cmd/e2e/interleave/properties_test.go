@@ -15,7 +15,8 @@ import (
 // commit compares the catalog with the writes of a transaction that has committed, or has none. All other properties
 // must be unchanged.
 func (r *run) commit(t *transaction) {
-	seen, now := r.observe(), r.tick()
+	seen := r.observe()
+	now := r.tick()
 	for _, o := range append([]*object{r.database}, r.objects...) {
 		actual := seen[o.id]
 		if o.owner != nil { // Other sessions cannot see a temporary sequence.
@@ -32,7 +33,8 @@ func (r *run) commit(t *transaction) {
 
 		for _, property := range propertiesOf(o.committed, actual) {
 			if o.committed[property] != actual[property] {
-				o.changed[property], o.replaced[[2]string{property, o.committed[property]}] = now, now
+				o.changed[property] = now
+				o.replaced[[2]string{property, o.committed[property]}] = now
 			}
 		}
 
@@ -76,7 +78,8 @@ func (r *run) compare(t *transaction, o *object, actual map[string]string) {
 	}
 
 	for _, property := range properties {
-		want, got := t.possible(o, property), actual[property]
+		want := t.possible(o, property)
+		got := actual[property]
 		if property == "missing" && got != "" { // A failed load can suspend any sequence, which is safe.
 			continue
 		}

@@ -50,7 +50,8 @@ func play(t *testing.T, seed uint64, size int, succeeded map[string]int) *run {
 	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // Time-ordered values need a date after their epoch.
 	cryptotest.SetGlobalRandom(t, seed)                                 // Determines the generated secrets.
 	r := &run{cluster: cluster{t: t}, random: rand.New(rand.NewPCG(seed, uint64(size))), succeeded: succeeded, database: newObject("database", ascending)}
-	r.profile, r.database.committed["exists"] = r.newProfile(), "yes"
+	r.profile = r.newProfile()
+	r.database.committed["exists"] = "yes"
 	defer r.stop()
 	defer r.disconnect()
 
@@ -174,7 +175,9 @@ func (r *run) budget() int {
 }
 
 func (r *run) begin(c *client, q *request) {
-	q.start, q.done, c.running = r.tick(), make(chan struct{}), q
+	q.start = r.tick()
+	q.done = make(chan struct{})
+	c.running = q
 	r.note(c, q, "%s", q.sql())
 }
 

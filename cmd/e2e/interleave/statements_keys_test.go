@@ -47,7 +47,8 @@ func (g *builder) allocateKeys(sql string, repeated bool, calls ...keyedCall) {
 			position := o.signed(e.number(i, 0))
 			f := e.record(o, fact{kind: allocated, key: call.key, request: call.request, lo: position, hi: position})
 			if repeated { // The value can be as old as the first call, even if that call failed.
-				f.session, f.start = noSession, call.first
+				f.session = noSession
+				f.start = call.first
 			}
 		}
 	})
@@ -98,8 +99,11 @@ func importBesideSkip(g *builder) {
 		return // A key that wraps around has no offset.
 	}
 
-	key, position := fmt.Sprint("i", len(o.imported)), 1+g.random.Int64N(5)
-	o.imported[key], o.importer, o.excludesCycle = position, g.c, true
+	key := fmt.Sprint("i", len(o.imported))
+	position := 1 + g.random.Int64N(5)
+	o.imported[key] = position
+	o.importer = g.c
+	o.excludesCycle = true
 
 	g.add(fmt.Sprintf("INSERT INTO sequence_keys VALUES ('%s', '%s', %d)", g.name, key, o.signed(position)), func(e *effect) {
 		e.pending(o, fact{kind: used, key: key, hi: position})

@@ -8,7 +8,8 @@ import (
 
 // alterTable adds a statement about the sequence's table. It sets the properties if the table owns the sequence.
 func (g *builder) alterTable(format string, rewrites bool, pairs ...string) {
-	o, table := g.o, g.o.id+"_t"
+	o := g.o
+	table := g.o.id + "_t"
 	if o.owner != nil {
 		return
 	}

@@ -224,7 +224,8 @@ func (c *cluster) timeCalls(m *member, before precondition) {
 
 // timeBlockedCalls runs blockedCalls, and times each from the commit of the lock's holder.
 func (c *cluster) timeBlockedCalls(m *member) {
-	holder, waiter := c.connectTo(c.members[0]), c.connectTo(m)
+	holder := c.connectTo(c.members[0])
+	waiter := c.connectTo(m)
 	defer holder.conn.Close(context.Background())
 	defer waiter.conn.Close(context.Background())
 

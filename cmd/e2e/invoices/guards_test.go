@@ -31,7 +31,9 @@ func (p program) expect(t *testing.T, sockets, args string, wantStatus int, want
 
 // checkGuards runs a program on unusual data, without faults. It leaves both servers empty.
 func (s *site) checkGuards(t *testing.T, p program) {
-	sockets, seqd, shop := s.listen(t, func(point) bool { return true }), s.seqd(t), s.shop(t)
+	sockets := s.listen(t, func(point) bool { return true })
+	seqd := s.seqd(t)
+	shop := s.shop(t)
 	inSeqd := func(sql string) {
 		t.Helper()
 		seqd.Exec(sql)

@@ -59,7 +59,8 @@ func TestInvoices(t *testing.T) {
 		for i := 0; i < batches && !t.Failed(); i++ {
 			var all sync.WaitGroup
 			for _, p := range programs {
-				writer, sweeper := s.newWorker(t, p), s.newWorker(t, p)
+				writer := s.newWorker(t, p)
+				sweeper := s.newWorker(t, p)
 				all.Go(func() { writer.write(s.newDocuments(total / batches / len(programs))) })
 				shop := s.shop(t)
 				all.Go(func() { sweeper.sweep(shop) })
@@ -121,7 +122,9 @@ func (s *site) checkInvoices(t *testing.T) {
 	invoices, err := pgx.CollectRows(rows, pgx.RowToStructByPos[invoice])
 	must.OK(t, err)
 	rows, _ = s.seqd(t).Query(t.Context(), "SELECT key, last_value FROM sequence_keys")
-	counters, key, last := map[string]int64{}, "", int64(0)
+	counters := map[string]int64{}
+	key := ""
+	last := int64(0)
 
 	_, err = pgx.ForEachRow(rows, []any{&key, &last}, func() error {
 		counters[key] = last

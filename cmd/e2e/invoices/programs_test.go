@@ -132,14 +132,16 @@ func goProgram(t *testing.T) program {
 }
 
 func pythonProgram(t *testing.T) program {
-	dir, files := shortTempDir(t), map[string]string{}
+	dir := shortTempDir(t)
+	files := map[string]string{}
 	for _, name := range []string{"invoices.py", "ids.py"} {
 		text := pythonAddress.ReplaceAllString(source(t, name), "$1${3}expandvars($2$4)")
 		files[name] = strings.Replace(text, "\nimport ", "\nfrom os.path import expandvars\nimport ", 1)
 	}
 
 	must.OK(t, writeFiles(dir, files))
-	socket, ready := filepath.Join(dir, "socket"), make(chan struct{})
+	socket := filepath.Join(dir, "socket")
+	ready := make(chan struct{})
 	cmd := exec.Command(clientenv.Python(t), "-c", seqdserver.Sources(t, "testdata/fork.py"), socket, filepath.Join(dir, "invoices.py"))
 	cmd.Env = append(proc.Environment(), "LC_ALL=C.UTF-8")
 

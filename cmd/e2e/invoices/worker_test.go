@@ -108,7 +108,9 @@ func (w *worker) reach(p point) bool {
 func (w *worker) run(f fault, passes int, args ...string) (lines int, wasKilled bool) {
 	w.mu.Lock()
 	p, err := w.program.start(w.sockets, args)
-	w.process, w.fault, w.remaining = p, f, passes
+	w.process = p
+	w.fault = f
+	w.remaining = passes
 	w.mu.Unlock()
 
 	if err != nil {

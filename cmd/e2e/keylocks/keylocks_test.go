@@ -195,9 +195,15 @@ func TestConcurrentJobs(t *testing.T) {
 		c.expect(setUp+offset, "")
 
 		// The source has skipped the key too, so the order of the jobs does not matter.
-		before, first, key, want := "SELECT", setval, strings.Replace(loadKey, "7", "27", 1), "[[28 4 1]]"
+		before := "SELECT"
+		first := setval
+		key := strings.Replace(loadKey, "7", "27", 1)
+		want := "[[28 4 1]]"
 		if round%2 == 1 { // A key below the offset skips only if the position holds the lock first.
-			before, first, key, want = "BEGIN; "+setval, "COMMIT", loadKey, "[[21 4 1]]"
+			before = "BEGIN; " + setval
+			first = "COMMIT"
+			key = loadKey
+			want = "[[21 4 1]]"
 		}
 
 		var jobs sync.WaitGroup

@@ -68,7 +68,8 @@ func TestLargeArguments(t *testing.T) {
 
 func TestTerminateWaits(t *testing.T) {
 	server := start(t)
-	c, victim := connect(t, server), connect(t, server)
+	c := connect(t, server)
+	victim := connect(t, server)
 	expect(t, victim, "SELECT pg_advisory_lock(1)", "")
 	expect(t, c, fmt.Sprintf("SELECT pg_terminate_backend(%d, -1)", victim.PID()), "22003")
 	expect(t, c, fmt.Sprintf("SELECT pg_terminate_backend(%d, 60000) AND pg_try_advisory_lock(1)", victim.PID()), "t")

@@ -51,7 +51,9 @@ func TestChangesWaitForASilentNode(t *testing.T) {
 
 	c := startCluster(t)
 	leader, silent, follower := c.roles()
-	admin, remote, stale := connect(t, c.DSN(leader)), connect(t, c.DSN(follower)), connect(t, c.DSN(silent))
+	admin := connect(t, c.DSN(leader))
+	remote := connect(t, c.DSN(follower))
+	stale := connect(t, c.DSN(silent))
 	admin.Exec(create("long", "1h") + create("reduced", "1h") + create("dropped", "1h") + create("short", "2s"))
 	admin.Exec("CREATE SEQUENCE strict")
 	admin.Exec("CREATE DATABASE shop")

@@ -64,7 +64,10 @@ func (l ledger) allocate(c client) {
 	}
 }
 
-func asApplication(config *pgx.ConnConfig) { config.User, config.Password = "app", "secret" }
+func asApplication(config *pgx.ConnConfig) {
+	config.User = "app"
+	config.Password = "secret"
+}
 
 // checkOutage checks a node that has lost the other two, through a new connection.
 func checkOutage(t *testing.T, dsn string, seen ledger) {
@@ -100,7 +103,8 @@ func checkOutage(t *testing.T, dsn string, seen ledger) {
 func TestValuesWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 
-	c, seen := startCluster(t), ledger{}
+	c := startCluster(t)
+	seen := ledger{}
 	leader, idle, other := c.roles()
 	admin := connect(t, c.DSN(leader))
 

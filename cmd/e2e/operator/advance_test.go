@@ -75,12 +75,15 @@ func (w *world) writeIDsFile(listed []subject) {
 }
 
 func (w *world) entry(about subject) string {
-	keys, query := "none", "SELECT id FROM %s"
+	keys := "none"
+	query := "SELECT id FROM %s"
 	switch {
 	case w.isGapless(about): // If seqd had forgotten a request, the document has the later of two numbers.
-		keys, query = "gapless", "SELECT DISTINCT ON (key, request) key, request, id FROM %s ORDER BY key, request, id DESC"
+		keys = "gapless"
+		query = "SELECT DISTINCT ON (key, request) key, request, id FROM %s ORDER BY key, request, id DESC"
 	case about.kind.keyed:
-		keys, query = "counters", "SELECT key, id FROM %s"
+		keys = "counters"
+		query = "SELECT key, id FROM %s"
 	}
 
 	if about.kind.keyed {
@@ -215,7 +218,8 @@ func (w *world) setHeld(held bool, sequences []subject) {
 	for _, about := range sequences {
 		l := about.lineage()
 		l.mustRemember = l.held && !held && w.isGapless(about)
-		l.held, l.mustServe = held, !held
+		l.held = held
+		l.mustServe = !held
 	}
 }
 

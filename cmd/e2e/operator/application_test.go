@@ -18,7 +18,8 @@ const smallBatch = 30
 
 // statement returns SQL with which the application gets IDs. Each row has a value, and then any key and request ID.
 func (w *world) statement(about subject) string {
-	k, n := about.kind, 2+w.rand.IntN(smallBatch-1)
+	k := about.kind
+	n := 2 + w.rand.IntN(smallBatch-1)
 	shuffled := n
 	if !about.db.lineages[k].sampled {
 		shuffled = shuffledBatch
@@ -64,7 +65,8 @@ func (w *world) use(databases ...*database) {
 
 // useSequence gets IDs from one sequence, and judges an error.
 func (w *world) useSequence(about subject) {
-	k, l := about.kind, about.db.lineages[about.kind]
+	k := about.kind
+	l := about.db.lineages[about.kind]
 	w.repeatRequest(about)
 	sql := w.statement(about)
 
@@ -78,9 +80,11 @@ func (w *world) useSequence(about subject) {
 	case l.held && len(ids) > 0 && !l.spoiled:
 		w.violation(about, "serves during the hold", fmt.Sprint("it returned ", ids[0]))
 	case err == nil:
-		l.mustServe, l.sampled = true, true
+		l.mustServe = true
+		l.sampled = true
 		if k.requests {
-			l.lastRequest, l.lastAnswer = sql, ids
+			l.lastRequest = sql
+			l.lastAnswer = ids
 		}
 	case l.spoiled:
 	case l.mustServe:
@@ -125,7 +129,8 @@ func (w *world) repeatRequest(about subject) {
 		}
 	}
 
-	l.lastRequest, l.mustRemember = "", false
+	l.lastRequest = ""
+	l.mustRemember = false
 }
 
 // call runs statements of the application on a random node, and checks the IDs that they return.

@@ -47,7 +47,8 @@ func (a *archive) flags() []string {
 func (w *world) startWithArchive() {
 	w.archive = archive{margin: margins[w.seed%uint64(len(margins))], counters: slices.Clone(counters)}
 	if w.seed%5 == 0 && slices.ContainsFunc(w.deck, func(s step) bool { return !s.needsCluster }) {
-		w.nodes, w.spares = w.nodes[:1], w.spares[:1]
+		w.nodes = w.nodes[:1]
+		w.spares = w.spares[:1]
 	}
 
 	w.writeFile("deploy.sql", createStatement.ReplaceAllString(migration(w.has), "$0 IF NOT EXISTS"))
@@ -131,9 +132,11 @@ const archivedCall = "SELECT nextval('invoices', 'operator')"
 
 // stopPostgres crashes PostgreSQL, or sometimes shuts it down.
 func (w *world) stopPostgres() {
-	mode, stop := "immediate", w.postgres.Crash
+	mode := "immediate"
+	stop := w.postgres.Crash
 	if w.oneIn(4) && !w.short() {
-		mode, stop = "fast", w.postgres.Shutdown
+		mode = "fast"
+		stop = w.postgres.Shutdown
 	}
 
 	w.script.add(subject{}, "pg_ctl stop -m %s", mode)

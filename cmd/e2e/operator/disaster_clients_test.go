@@ -105,7 +105,8 @@ func (a *application) run(ctx context.Context, i int, c *client) {
 			continue
 		}
 
-		document, call := fmt.Sprintf("%d-%d", i, count), k.call
+		document := fmt.Sprintf("%d-%d", i, count)
+		call := k.call
 		bursts := k.series == "tickets" && a.burst.Load()
 		if bursts {
 			call = burstCall

@@ -73,7 +73,8 @@ func (d *disaster) askNodes() (reports string, healthy bool) {
 	healthy = true
 	for _, n := range d.nodes {
 		out, _ := d.inspect("seqd", "health", "--node", n.peer) // The text has the result.
-		reports, healthy = reports+out, healthy && strings.HasPrefix(out, want)
+		reports += out
+		healthy = healthy && strings.HasPrefix(out, want)
 
 		if n.process == nil {
 			continue

@@ -61,7 +61,10 @@ func (l *lineage) receive(ids []id, step int) (repeated []id) {
 // clone returns a lineage that has the same past and its own future.
 func (l *lineage) clone(file string) *lineage {
 	c := *l
-	c.file, c.received, c.requests, c.sampled = file, maps.Clone(l.received), maps.Clone(l.requests), false
+	c.file = file
+	c.received = maps.Clone(l.received)
+	c.requests = maps.Clone(l.requests)
+	c.sampled = false
 	return &c
 }
 

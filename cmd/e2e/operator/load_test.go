@@ -144,7 +144,8 @@ func (w *world) underLoad(nodes []*node, action func()) {
 		})
 	}
 
-	received, confirmed := make([][][][]byte, len(kinds)), make([]int, len(counters))
+	received := make([][][][]byte, len(kinds))
+	confirmed := make([]int, len(counters))
 	defer func() { // Duplicates are reported even if the action gives up.
 		cancel()
 		running.Wait()

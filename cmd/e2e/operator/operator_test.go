@@ -89,10 +89,12 @@ func newRun(t *testing.T, archived bool) *run {
 	r.has = detectFeatures(t, r.ports[1])
 	fmt.Printf("Features of %s: %+v\n", r.seqdBin, r.has)
 
-	all, options := steps, pgserver.Options{}
+	all := steps
+	options := pgserver.Options{}
 	if archived {
 		r.endpoint = startEndpoint(t, os.Getenv("ENDPOINT"), r.ports[0])
-		all, options = r.archiveDeck(), archiveServer
+		all = r.archiveDeck()
+		options = archiveServer
 	}
 
 	r.deck = slices.DeleteFunc(slices.Clone(all), func(s step) bool {

@@ -27,8 +27,10 @@ func (w *world) repair(databases ...*database) {
 // values to skip instead of loading each key.
 func (w *world) resume(about subject, bySkip bool) {
 	l := about.db.lineages[about.kind]
-	sequence, highest := about.kind.sequence(), l.highest()
-	function, skip := "seqd.resume", ""
+	sequence := about.kind.sequence()
+	highest := l.highest()
+	function := "seqd.resume"
+	skip := ""
 	if !w.has.suspension || (about.kind.keyed && w.oneIn(4)) {
 		function = "seqd.resume_keys"
 	}
@@ -164,12 +166,16 @@ func (w *world) sync(db *database) {
 
 // store creates a table in PostgreSQL that holds the IDs of a lineage.
 func (w *world) store(about subject, table string) {
-	l, columns, row := about.db.lineages[about.kind], "id bigint", "%[1]d\n"
+	l := about.db.lineages[about.kind]
+	columns := "id bigint"
+	row := "%[1]d\n"
 	switch {
 	case about.kind.requests:
-		columns, row = "id bigint, key text, request text", "%d|%d|%s\n"
+		columns = "id bigint, key text, request text"
+		row = "%d|%d|%s\n"
 	case about.kind.keyed:
-		columns, row = "id bigint, key text", "%[1]d|%[2]d\n"
+		columns = "id bigint, key text"
+		row = "%[1]d|%[2]d\n"
 	}
 
 	w.inPostgres(subject{db: about.db}, fmt.Sprintf("CREATE TABLE %s (%s)", table, columns))

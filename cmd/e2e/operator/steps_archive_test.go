@@ -251,7 +251,8 @@ func (w *world) replacePaused() {
 			w.pause(n)
 		}
 
-		w.nodes, w.spares = w.spares, old
+		w.nodes = w.spares
+		w.spares = old
 		w.restoreArchive()
 		if w.oneIn(2) { // The old cluster can then use up its margin.
 			w.stopPostgres()

@@ -118,6 +118,7 @@ func (w *world) moveToNewRange(about subject) {
 
 func (w *world) moveToRange(about subject, n int) {
 	l := about.db.lineages[about.kind]
-	l.sampled, l.lastRange = false, n
+	l.sampled = false
+	l.lastRange = n
 	w.exec(about, fmt.Sprintf("ALTER SEQUENCE %s %s RESTART", about.kind.sequence(), rangeClauses(n)))
 }

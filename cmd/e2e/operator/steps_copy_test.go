@@ -184,7 +184,8 @@ func (w *world) lineageOfCopy(c copyOptions, source *lineage, about subject) *li
 	l.mustServe = source.mustServe && c.completeFor(about.kind)
 	if own := about.db.lineages[about.kind]; c.target == overExisting && own != nil {
 		// The target may have its own answer to the request, and may be suspended already.
-		l.lastRequest, l.mustServe = "", l.mustServe && own.mustServe
+		l.lastRequest = ""
+		l.mustServe = l.mustServe && own.mustServe
 	}
 
 	return l

@@ -103,7 +103,8 @@ func (w *world) stepsOf(c copyOptions) (names []string) {
 // chooseCopyOptions returns a random way to copy that satisfies a condition. A short run compares several, and prefers the
 // one that saves it the most steps.
 func (w *world) chooseCopyOptions(wanted func(copyOptions) bool) (best copyOptions) {
-	candidates, most := 1, -1
+	candidates := 1
+	most := -1
 	if w.short() {
 		candidates = 20
 	}
@@ -113,7 +114,8 @@ func (w *world) chooseCopyOptions(wanted func(copyOptions) bool) (best copyOptio
 			candidates--
 			saved := slices.DeleteFunc(w.stepsOf(c), func(name string) bool { return w.tally.steps[name] > 0 })
 			if len(saved) > most {
-				best, most = c, len(saved)
+				best = c
+				most = len(saved)
 			}
 		}
 	}

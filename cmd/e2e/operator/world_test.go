@@ -47,10 +47,12 @@ type database struct {
 }
 
 func (d *database) descendsFrom(other *database) bool {
-	seen, queue := map[*database]bool{}, []*database{d}
+	seen := map[*database]bool{}
+	queue := []*database{d}
 	for ; len(queue) > 0; queue = queue[1:] {
 		if next := queue[0]; !seen[next] {
-			seen[next], queue = true, append(queue, next.sources...)
+			seen[next] = true
+			queue = append(queue, next.sources...)
 		}
 	}
 
@@ -77,7 +79,8 @@ func newWorld(t *testing.T, r *run, seed uint64) *world {
 	w.startAnew(home)
 	nodes := newNodes(r.ports[1:])
 
-	w.nodes, w.spares = nodes[:clusterSize], nodes[clusterSize:]
+	w.nodes = nodes[:clusterSize]
+	w.spares = nodes[clusterSize:]
 	if r.archived {
 		w.startWithArchive()
 	} else {
@@ -155,7 +158,8 @@ func (w *world) createDatabase(template *database) *database {
 	sql := "CREATE DATABASE " + db.name
 	if template != nil {
 		w.stopApplication(template)
-		sql, db.sources = sql+" TEMPLATE "+template.name, []*database{template}
+		sql = sql + " TEMPLATE " + template.name
+		db.sources = []*database{template}
 		for _, k := range template.kinds() {
 			db.lineages[k] = w.fork(subject{db, k}, template.lineages[k])
 		}

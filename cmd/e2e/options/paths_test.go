@@ -128,7 +128,8 @@ func TestStatementsThatWaitForTheLabel(t *testing.T) {
 	db := newDatabase(t, "")
 	leader, err := sharedCluster(t).Leader()
 	must.OK(t, err)
-	observer, labeler := db.on(leader), db.on((leader+2)%nodes)
+	observer := db.on(leader)
+	labeler := db.on((leader + 2) % nodes)
 	for _, node := range []int{leader, (leader + 1) % nodes} {
 		for sql, want := range map[string]string{
 			"SELECT nextval('s')":                            "397184439",

@@ -88,7 +88,8 @@ var workflows = []struct {
 	}},
 	{name: "copies of one template", run: func(w *workflow) *database {
 		base := w.target(migrations)
-		w.source, w.returned = w.copyOf(base), nil
+		w.source = w.copyOf(base)
+		w.returned = nil
 		w.use(w.source)
 		return w.psql(w.copyOf(base), w.dump("-a"))
 	}},
@@ -157,7 +158,8 @@ var workflows = []struct {
 		return db
 	}},
 	{name: "after an earlier complete load", suspended: dataOnly, run: func(w *workflow) *database {
-		db, live := w.target(migrations), w.source
+		db := w.target(migrations)
+		live := w.source
 		w.source = w.target(migrations)
 		w.restore(db, "-a", "-j3")
 		w.source = live
@@ -300,7 +302,8 @@ func (w *workflow) pooled(db *database) string {
 func (w *workflow) try(input, program, flags, dsn string) (string, error) {
 	var errors strings.Builder
 	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.bin, program), append(strings.Fields(flags), "-d", dsn)...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &errors
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stderr = &errors
 
 	out, err := cmd.Output()
 	w.output = errors.String()

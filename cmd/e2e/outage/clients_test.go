@@ -103,7 +103,8 @@ func (r row) run(t *testing.T, programs []program, longest pauseTable) {
 	alerts.awaitQuiet(t)
 	s.startClients(t, programs)
 
-	began, timeout := time.Now(), seqdserver.StartTimeout
+	began := time.Now()
+	timeout := seqdserver.StartTimeout
 	t.Logf("%s fails at %s", seqdserver.NodeID(s.faulty), began.Format("15:04:05.000"))
 	repair := r.inject(s, t)
 

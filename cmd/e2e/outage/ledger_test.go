@@ -82,7 +82,8 @@ func (l *ledger) pauses(since time.Time) map[caller]time.Duration {
 		last := since
 		for _, at := range append(slices.Clone(times), time.Now()) {
 			if at.After(last) {
-				pauses[c], last = max(pauses[c], at.Sub(last)), at
+				pauses[c] = max(pauses[c], at.Sub(last))
+				last = at
 			}
 		}
 	}

@@ -81,7 +81,8 @@ func (l *load) every(interval time.Duration, f func()) {
 // startPersistent starts a client that keeps its connection, and tries the nodes in the given order if it has none.
 func (l *load) startPersistent(nodes []int) {
 	const interval = time.Second * clients / rate
-	c, offset := l.newClient(), time.Duration(len(l.clients))*interval/clients
+	c := l.newClient()
+	offset := time.Duration(len(l.clients)) * interval / clients
 	l.running.Go(func() {
 		defer c.close()
 
@@ -107,7 +108,8 @@ func (l *load) startPersistent(nodes []int) {
 
 // startLogins starts a client that opens a new connection for every call, to each of the nodes in turn.
 func (l *load) startLogins(nodes []int) {
-	c, turn := l.newClient(), 0
+	c := l.newClient()
+	turn := 0
 	l.running.Go(func() {
 		l.every(loginInterval, func() {
 			turn++

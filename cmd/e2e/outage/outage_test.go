@@ -220,7 +220,8 @@ func (f fault) checkValues(t *testing.T, l *load, draws []history.Call, s *summa
 // drain calls nextval on a node until it returns a position after last.
 func (f fault) drain(l *load, node int, last int64) (draws []history.Call, err error) {
 	for len(draws) == 0 || draws[len(draws)-1].First <= last {
-		begin, session := l.now(), int(l.sessions.Add(1))
+		begin := l.now()
+		session := int(l.sessions.Add(1))
 		values, err := l.query(node, "SELECT nextval('"+sequenceName+"') FROM generate_series(1, 10000)")
 		if err != nil {
 			return nil, err
@@ -255,7 +256,8 @@ func (f fault) toPositions(l *load, draws []history.Call) error {
 
 	positions, err := l.query(0, "SELECT seqd.position_of('"+sequenceName+"', v) FROM unnest($1::bigint[]) v", values)
 	for i, p := range positions {
-		draws[i].First, draws[i].Last = p, p
+		draws[i].First = p
+		draws[i].Last = p
 	}
 
 	return err

@@ -125,7 +125,8 @@ var (
 
 func (s *site) checkGauges(want state) error {
 	_, body, err := s.admin(want.node, "/metrics")
-	reason, leads := unavailableGauge.FindString(body), leaderGauge.MatchString(body)
+	reason := unavailableGauge.FindString(body)
+	leads := leaderGauge.MatchString(body)
 	if err != nil || (reason == "") != want.serves || (leads && !want.serves) {
 		return fmt.Errorf("/metrics: reason %q, leader %v, error %v", reason, leads, err)
 	}
@@ -141,7 +142,8 @@ func (s *site) checkHealth(want state) error {
 	ctx, cancel := context.WithTimeout(context.Background(), seqdserver.StartTimeout)
 	defer cancel()
 
-	cmd, status := s.command(ctx, want.node, "health"), 0
+	cmd := s.command(ctx, want.node, "health")
+	status := 0
 	switch {
 	case !want.serves:
 		status = 2
@@ -190,7 +192,8 @@ var pageTitle = regexp.MustCompile(`<title>.*</title>`)
 func (s *site) checkConsole(want state) error {
 	status, page, err := s.admin(want.node, "/console")
 	title := pageTitle.FindString(page) // It repeats the headline.
-	healthy, unavailable := strings.Contains(title, "Healthy"), strings.Contains(title, "This node cannot serve clients")
+	healthy := strings.Contains(title, "Healthy")
+	unavailable := strings.Contains(title, "This node cannot serve clients")
 	if status != http.StatusOK || unavailable == want.serves || (healthy && want.degraded) {
 		return fmt.Errorf("/console: status %d, title %q, error %v", status, title, err)
 	}
@@ -217,7 +220,8 @@ type prometheus string
 // startPrometheus starts Prometheus with the shipped configuration and rules. Only the durations are shortened.
 func startPrometheus(t *testing.T, lab *netlab.Lab) prometheus {
 	const shipped = "examples/monitoring/"
-	dir, addr := t.TempDir(), ports.AddrForTest(t)
+	dir := t.TempDir()
+	addr := ports.AddrForTest(t)
 	config := withHosts(t, seqdserver.Sources(t, manual.Path(t, shipped+"prometheus.yml")), lab.Addr(0), lab.Addr(1), lab.Addr(2))
 	config = replace(t, config, "scrape_interval: 15s", "scrape_interval: 2s") + "global: {evaluation_interval: 1s}\n"
 	rules := seqdserver.Sources(t, manual.Path(t, shipped+"seqd.rules.yml"))

@@ -69,7 +69,8 @@ func startSite(t *testing.T, lab *netlab.Lab, r row) *site {
 		}
 	}
 
-	s.Cluster, s.tlsFlags = seqdserver.ClusterForTest(t, o), o.CommandArgs
+	s.Cluster = seqdserver.ClusterForTest(t, o)
+	s.tlsFlags = o.CommandArgs
 	url := "postgres://postgres@" + s.Nodes[0].Addr()
 	sqltest.Run(t, url+"/postgres", "CREATE DATABASE ids")
 	sqltest.Run(t, url+"/ids", manual.Code(t, applicationsPage, "Preparing the sequence")[0])

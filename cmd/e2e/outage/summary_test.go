@@ -8,8 +8,10 @@ import (
 
 func TestSummary(t *testing.T) {
 	const ms, survivor, killed = time.Millisecond, 0, 1
-	at, broken := timeline{noFault: 100 * ms, outage: 200 * ms, recovery: 300 * ms}, errors.New("broken")
-	fast, slow := call{survivor, 210 * ms, 220 * ms, nil}, call{survivor, 210 * ms, 221 * ms, nil}
+	at := timeline{noFault: 100 * ms, outage: 200 * ms, recovery: 300 * ms}
+	broken := errors.New("broken")
+	fast := call{survivor, 210 * ms, 220 * ms, nil}
+	slow := call{survivor, 210 * ms, 221 * ms, nil}
 	for name, c := range map[string]struct {
 		calls      []call
 		duplicates int

@@ -25,7 +25,8 @@ func TestConcurrentWriters(t *testing.T) {
 
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
-			from, to := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq"), create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
+			from := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq")
+			to := create(t, "CREATE TABLE t (id bigserial PRIMARY KEY)")
 			for range 2 {
 				to.Write("INSERT INTO t SELECT FROM generate_series(1, 5)")
 			}
@@ -48,7 +49,8 @@ func TestConcurrentWriters(t *testing.T) {
 func TestPositionIsReadUnderLock(t *testing.T) {
 	t.Parallel()
 
-	from, to := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)"), tooltest.InPostgres(t, `
+	from := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 100)")
+	to := tooltest.InPostgres(t, `
 CREATE SEQUENCE s;
 CREATE FUNCTION overtake() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM setval('s', 500); END $$;
 CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
@@ -61,7 +63,8 @@ CREATE EVENT TRIGGER overtake ON ddl_command_start EXECUTE FUNCTION overtake()`)
 func TestRowsAreVerifiedAfterTheMove(t *testing.T) {
 	t.Parallel()
 
-	from, to := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)"), tooltest.InPostgres(t, `
+	from := tooltest.InSeqd(t, "CREATE SEQUENCE t_id_seq; SELECT setval('t_id_seq', 100)")
+	to := tooltest.InPostgres(t, `
 CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE arrivals AS SELECT 1 AS remaining;
 CREATE FUNCTION arrive() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
   INSERT INTO t SELECT (SELECT max(id) + 500 FROM t) FROM arrivals WHERE remaining > 0;
@@ -83,7 +86,8 @@ func TestCachedValuesAreDiscarded(t *testing.T) {
 
 	for name, create := range targetKinds {
 		t.Run(name, func(t *testing.T) {
-			from, to := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)"), create(t, "CREATE SEQUENCE s CACHE 100")
+			from := tooltest.InSeqd(t, "CREATE SEQUENCE s; SELECT setval('s', 50)")
+			to := create(t, "CREATE SEQUENCE s CACHE 100")
 			to.WantNext(map[string]int64{"s": 1})
 			tooltest.Sync(from, to, 0)
 			to.WantNext(map[string]int64{"s": 101})
@@ -111,7 +115,8 @@ func TestBlockedSequence(t *testing.T) {
 	t.Parallel()
 
 	const schema = "CREATE SEQUENCE a; CREATE SEQUENCE blocked; CREATE SEQUENCE c;"
-	from, to := tooltest.InSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'"), tooltest.InPostgres(t, schema)
+	from := tooltest.InSeqd(t, schema+"SELECT setval(oid, 10) FROM pg_class WHERE relkind = 'S'")
+	to := tooltest.InPostgres(t, schema)
 	to.Exec("BEGIN; SELECT nextval('blocked')")
 	tooltest.WantLine(t, tooltest.Sync(from, to, 1, "--wait", "0"), "failed", "public.blocked", fmt.Sprint(to.Conn.PgConn().PID()))
 	to.Exec("COMMIT")

@@ -26,7 +26,8 @@ func TestSwappedDirection(t *testing.T) {
 	t.Parallel()
 
 	const schema = "CREATE TABLE t (id serial PRIMARY KEY);"
-	old, replica := tooltest.InPostgres(t, schema+"INSERT INTO t SELECT FROM generate_series(1, 100)"), tooltest.InSeqd(t, schema)
+	old := tooltest.InPostgres(t, schema+"INSERT INTO t SELECT FROM generate_series(1, 100)")
+	replica := tooltest.InSeqd(t, schema)
 	tooltest.WantLine(t, tooltest.Sync(replica, old, 2), "swapped", "no sequence of the source has returned a value")
 	replica.Exec("INSERT INTO t SELECT generate_series(1, 100)")
 	tooltest.Sync(old, replica, 0)
@@ -48,7 +49,8 @@ CREATE TABLE updated (id serial PRIMARY KEY, created timestamptz, state text); C
 INSERT INTO named (server) VALUES ('old'); INSERT INTO bare DEFAULT VALUES;
 INSERT INTO updated (created, state) VALUES ('2020-01-01 10:00:00.123456Z', 'new'); INSERT INTO versions (v) VALUES (1);`
 	for _, create := range targetKinds {
-		from, to := tooltest.InPostgres(t, schema+"INSERT INTO versions VALUES (1, 0)"), create(t, schema)
+		from := tooltest.InPostgres(t, schema+"INSERT INTO versions VALUES (1, 0)")
+		to := create(t, schema)
 		tooltest.Sync(from, to, 0, "--margin", "10")
 		from.Exec("INSERT INTO named (server) SELECT 'old' FROM generate_series(1, 15); INSERT INTO bare SELECT FROM generate_series(1, 15)")
 		to.Exec(`INSERT INTO named (server) SELECT 'new' FROM generate_series(1, 50); INSERT INTO bare SELECT FROM generate_series(1, 50);
@@ -81,7 +83,8 @@ func TestStandbyAsSource(t *testing.T) {
 	t.Parallel()
 
 	server := pgserver.ForTest(t, pgserver.Options{})
-	from, to := tooltest.NewDatabase(t, server.Port, "CREATE SEQUENCE s; SELECT setval('s', 7)"), tooltest.InSeqd(t, "CREATE SEQUENCE s")
+	from := tooltest.NewDatabase(t, server.Port, "CREATE SEQUENCE s; SELECT setval('s', 7)")
+	to := tooltest.InSeqd(t, "CREATE SEQUENCE s")
 	must.OK(t, errors.Join(server.Shutdown(), server.WriteFile("data/standby.signal", ""), server.Restart()))
 	from.Conn = sqltest.Connect(t, from.DSN())
 	tooltest.WantLine(t, tooltest.Sync(from, to, 2), "unchecked", "not streaming")
@@ -150,7 +153,8 @@ func TestKeysInPostgres(t *testing.T) {
 	copyKeys(t, tooltest.NewDatabase(t, server.Port, setup), tooltest.InSeqd(t, setup), " user=keeper")
 
 	// The tables are used only while no user can have added code to them.
-	from, to := tooltest.InSeqd(t, keysSchema), tooltest.NewDatabase(t, server.Port, setup)
+	from := tooltest.InSeqd(t, keysSchema)
+	to := tooltest.NewDatabase(t, server.Port, setup)
 	from.Exec("SELECT k.nextval('invoices', 'a')")
 	to.Exec(`CREATE FUNCTION spy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''called''; END'; ALTER FUNCTION spy OWNER TO keeper;
 SET session_replication_role = replica; CREATE TRIGGER a BEFORE INSERT ON k.sequence_keys FOR EACH ROW EXECUTE FUNCTION spy()`)

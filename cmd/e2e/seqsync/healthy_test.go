@@ -73,7 +73,8 @@ func randomUpdate(r *rand.Rand, table string, changes ...string) string {
 func TestSafeMeansSuccess(t *testing.T) {
 	t.Parallel()
 
-	seed, cases := testskip.Seed(t), testskip.Rounds(t, 12, 50)
+	seed := testskip.Seed(t)
+	cases := testskip.Rounds(t, 12, 50)
 	t.Logf("seed %d", seed)
 
 	fix := func(db *tooltest.Database) {
@@ -95,7 +96,9 @@ func TestSafeMeansSuccess(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 
-			r, from, to := rand.New(rand.NewPCG(uint64(n), seed)), tooltest.InPostgres(t, scramble), tooltest.InPostgres(t, scramble)
+			r := rand.New(rand.NewPCG(uint64(n), seed))
+			from := tooltest.InPostgres(t, scramble)
+			to := tooltest.InPostgres(t, scramble)
 			each := func(f func(table string)) {
 				for i := range cases {
 					f(fmt.Sprint("t", i))
@@ -139,7 +142,8 @@ func TestOverlapIsFound(t *testing.T) {
 		"scrambled":   {id: "scramble", source: 5, target: 3},
 	}
 
-	from, to := tooltest.InPostgres(t, scramble), tooltest.InPostgres(t, scramble)
+	from := tooltest.InPostgres(t, scramble)
+	to := tooltest.InPostgres(t, scramble)
 	for name, c := range cases {
 		for i, db := range []*tooltest.Database{from, to} {
 			db.Exec(fmt.Sprintf("CREATE SEQUENCE %s_seq; CREATE TABLE %[1]s (id bigint PRIMARY KEY DEFAULT %s(nextval('%[1]s_seq')), amount numeric(9, %[3]d) DEFAULT %[3]d%s)",
@@ -204,7 +208,8 @@ func TestHarmlessDifferences(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+			from := tooltest.InPostgres(t, c.source)
+			to := tooltest.InPostgres(t, c.target)
 			if out := tooltest.Sync(from, to, 0, "--scan", "1kB"); c.note != "" {
 				tooltest.WantLine(t, out, "note", c.note)
 			}
@@ -219,7 +224,8 @@ func TestOmittedSequenceIsBehind(t *testing.T) {
 	t.Parallel()
 
 	const schema = keysSchema + "CREATE SEQUENCE a; CREATE SEQUENCE same; CREATE SEQUENCE late; CREATE TABLE t (id serial PRIMARY KEY);"
-	from, to := tooltest.InSeqd(t, schema), tooltest.InSeqd(t, schema+"INSERT INTO t VALUES (3)")
+	from := tooltest.InSeqd(t, schema)
+	to := tooltest.InSeqd(t, schema+"INSERT INTO t VALUES (3)")
 	from.Exec("SELECT setval('late', 7), k.nextval('invoices', 'key')")
 
 	for _, flags := range [][]string{{"--only", "a"}, {"--except", "same,late,invoices,t_id_seq", "--check"}} {

@@ -70,7 +70,8 @@ func TestPositions(t *testing.T) {
 func TestThroughPgBouncer(t *testing.T) {
 	t.Parallel()
 
-	from, to := tooltest.InPostgres(t, onSource), tooltest.InPostgres(t, onTarget)
+	from := tooltest.InPostgres(t, onSource)
+	to := tooltest.InPostgres(t, onTarget)
 	b := bouncer.ForTest(t, from.Port, "transaction", 1)
 	from.Port, to.Port = b.Port, b.Port
 	copyPositions(t, from, to)
@@ -197,7 +198,8 @@ func TestTwoSourcesForOneTarget(t *testing.T) {
 	t.Parallel()
 
 	const schema = "CREATE SEQUENCE x; CREATE SEQUENCE y;"
-	from, to := tooltest.InSeqd(t, schema+"SELECT setval('x', 50), setval('y', 100)"), tooltest.InSeqd(t, schema)
+	from := tooltest.InSeqd(t, schema+"SELECT setval('x', 50), setval('y', 100)")
+	to := tooltest.InSeqd(t, schema)
 	for _, flag := range []string{"--dry-run", "--wait=1s"} {
 		out := tooltest.Sync(from, to, 0, "--map", "y=x", flag)
 		tooltest.WantLine(t, out, "public.x", "from 1 to 101, because the source's last value is 100")

@@ -28,8 +28,10 @@ var typeLimits = map[string]int64{"smallint": 32767, "integer": 1<<31 - 1, "bigi
 func randomDefinition(r *rand.Rand) definition {
 	d := definition{kind: pick(r, "smallint", "integer", "bigint"), cache: pick(r, 1, 1, 20), cycle: r.IntN(5) == 0, identity: r.IntN(2) == 0}
 	limit := typeLimits[d.kind]
-	d.increment, d.from = pick[int64](r, 1, 1, 2, 3, 10), pick[int64](r, 1, 1, 1, 2, 500)
-	d.lowest, d.highest = pick(r, 1, -limit), pick(r, limit, limit, limit, limit, 1200, 4000)
+	d.increment = pick[int64](r, 1, 1, 2, 3, 10)
+	d.from = pick[int64](r, 1, 1, 1, 2, 500)
+	d.lowest = pick(r, 1, -limit)
+	d.highest = pick(r, limit, limit, limit, limit, 1200, 4000)
 	if r.IntN(4) == 0 {
 		d.increment, d.from, d.lowest, d.highest = -d.increment, -d.from, -d.highest, -d.lowest
 	}
@@ -76,15 +78,18 @@ type migration struct {
 
 func randomMigration(r *rand.Rand, table string, from, to *tooltest.Database) migration {
 	m := migration{table: table, source: randomDefinition(r)}
-	m.target, m.sql = m.source, m.source.create(table)
-	steps, changed := 0, false
+	m.target = m.source
+	m.sql = m.source.create(table)
+	steps := 0
+	changed := false
 
 	m.ordinary = r.IntN(5) == 0 && min(m.source.highest, -m.source.lowest) > 30000
 	if m.ordinary {
 		m.sql += fmt.Sprintf("ALTER SEQUENCE %s_id_seq RESTART %d; INSERT INTO %[1]s SELECT FROM generate_series(1, 50);\n", table, pick(r, -20000, 20000, 7)+r.IntN(5))
 	} else {
 		m.sql += m.source.history(r, table, r.IntN(5))
-		steps, changed = pick(r, 0, 0, 0, 1, 2), r.IntN(4) == 0
+		steps = pick(r, 0, 0, 0, 1, 2)
+		changed = r.IntN(4) == 0
 	}
 
 	from.Exec(m.sql)
@@ -140,16 +145,19 @@ func TestSuccessMeansSafe(t *testing.T) {
 
 	seed := testskip.Seed(t)
 	t.Logf("seed %d", seed)
-	r, cases := rand.New(rand.NewPCG(seed, 0)), max(30, testskip.Rounds(t, 30, 250))
+	r := rand.New(rand.NewPCG(seed, 0))
+	cases := max(30, testskip.Rounds(t, 30, 250))
 
-	from, to := tooltest.InPostgres(t, "SELECT"), tooltest.InPostgres(t, "SELECT")
+	from := tooltest.InPostgres(t, "SELECT")
+	to := tooltest.InPostgres(t, "SELECT")
 	var all []migration
 	for i := range cases {
 		all = append(all, randomMigration(r, fmt.Sprint("t", i), from, to))
 	}
 
 	out, _ := trySync(from, to, "--dry-run")
-	rejected, except := map[string]string{}, []string{}
+	rejected := map[string]string{}
+	except := []string{}
 	for _, line := range regexp.MustCompile(`(?m)^(?:failed|unchecked) +public\.(t\d+).*`).FindAllStringSubmatch(out, -1) {
 		rejected[line[1]], except = line[0], append(except, "--except", line[1]+"_id_seq")
 	}

@@ -77,7 +77,8 @@ func TestRemedies(t *testing.T) {
 	for name, c := range remedies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+			from := tooltest.InPostgres(t, c.source)
+			to := tooltest.InPostgres(t, c.target)
 			advice := wantAdvice(from, to, c.advice, c.before...)
 			from.Exec(advice.Replace(c.onSource))
 			to.Exec(advice.Replace(c.onTarget))
@@ -91,7 +92,8 @@ func TestRemedies(t *testing.T) {
 func TestRestartRemedyNeedsNoSecondRun(t *testing.T) {
 	t.Parallel()
 	c := remedies["other offset"]
-	from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+	from := tooltest.InPostgres(t, c.source)
+	to := tooltest.InPostgres(t, c.target)
 	to.Exec(wantAdvice(from, to, c.advice).Replace(c.onTarget))
 	wantNewIDs(from, to, "t", 100)
 }
@@ -99,7 +101,8 @@ func TestRestartRemedyNeedsNoSecondRun(t *testing.T) {
 func TestRejectedMarginIsNotApplied(t *testing.T) {
 	t.Parallel()
 	c := remedies["margin beyond a check"]
-	from, to := tooltest.InPostgres(t, c.source), tooltest.InPostgres(t, c.target)
+	from := tooltest.InPostgres(t, c.source)
+	to := tooltest.InPostgres(t, c.target)
 	tooltest.Sync(from, to, 1, c.before...)
 	tooltest.Sync(from, to, 0)
 	wantNewIDs(from, to, "t", 100)
@@ -109,7 +112,8 @@ func TestRejectedMarginIsNotApplied(t *testing.T) {
 func TestSubscriberAsSource(t *testing.T) {
 	t.Parallel()
 
-	old, fresh := tooltest.InPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')"), tooltest.InPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
+	old := tooltest.InPostgres(t, used+"CREATE SEQUENCE s; SELECT nextval('s')")
+	fresh := tooltest.InPostgres(t, serial+"CREATE SEQUENCE s; SELECT setval('t_id_seq', 100), nextval('t_id_seq')")
 	slot := fmt.Sprint("move", old.Number("SELECT oid::int8 FROM pg_database WHERE datname = current_database()"))
 	old.Exec("SELECT pg_create_logical_replication_slot('" + slot + "', 'pgoutput')")
 	fresh.Exec("CREATE SUBSCRIPTION " + slot + " CONNECTION '" + old.DSN() + "' PUBLICATION move WITH (connect = false)")
@@ -138,7 +142,8 @@ func TestRemediesForFedTarget(t *testing.T) {
 	t.Parallel()
 
 	for last, advice := range map[string]string{"1500": "or detach the target", "2500": `detach the target with "seqd return" first`} {
-		from, to := tooltest.InPostgres(t, used+alter+"RESTART "+last), tooltest.InPostgres(t, serial+block)
+		from := tooltest.InPostgres(t, used+alter+"RESTART "+last)
+		to := tooltest.InPostgres(t, serial+block)
 		wantAdvice(from, to, advice)
 		tooltest.Seqd(t, 0, "return", "--to", to.DSN())
 		tooltest.Sync(from, to, 0)
@@ -168,7 +173,8 @@ func TestRemediesForLabeledSequences(t *testing.T) {
 func TestRemediesForKeys(t *testing.T) {
 	t.Parallel()
 
-	from, to := tooltest.InSeqd(t, keysSchema), tooltest.InSeqd(t, "CREATE SEQUENCE invoices MAXVALUE 10")
+	from := tooltest.InSeqd(t, keysSchema)
+	to := tooltest.InSeqd(t, "CREATE SEQUENCE invoices MAXVALUE 10")
 	from.Exec("SELECT k.nextval('invoices', 'a', 'doc-1'); INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 10), ('invoices', 'b', 20)")
 	wantAdvice(from, to, "run CREATE EXTENSION seqd_keys there")
 	to.Exec("CREATE SCHEMA k; CREATE EXTENSION seqd_keys SCHEMA k")
@@ -179,7 +185,8 @@ func TestRemediesForKeys(t *testing.T) {
 	tooltest.Sync(from, to, 1)
 	tooltest.Sync(from, to, 0, "--except", "invoices")
 
-	a, b := to.Number("SELECT k.nextval('invoices', 'a')"), to.Number("SELECT k.nextval('invoices', 'b')")
+	a := to.Number("SELECT k.nextval('invoices', 'a')")
+	b := to.Number("SELECT k.nextval('invoices', 'b')")
 	if a != 11 || b != 21 {
 		t.Errorf("the keys continue at %d and %d, want 11 and 21", a, b)
 	}
@@ -208,7 +215,8 @@ INSERT INTO t VALUES (5000, 5000, scramble(5000))`)
 func TestRemediesForLostKeys(t *testing.T) {
 	t.Parallel()
 
-	shop, next := tooltest.InPostgres(t, "SELECT"), tooltest.InSeqd(t, keysSchema)
+	shop := tooltest.InPostgres(t, "SELECT")
+	next := tooltest.InSeqd(t, keysSchema)
 	ids := restoredSeqd(t, keysSchema+"INSERT INTO k.sequence_keys VALUES ('invoices', 'a', 1)")
 	wantAdvice(shop, ids, "Load its keys if it has any, resume it")
 	wantAdvice(ids, next, "correct them, and resume the sequence")

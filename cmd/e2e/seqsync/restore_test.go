@@ -65,8 +65,11 @@ func TestOldRestoreProcedure(t *testing.T) {
 			t.Parallel()
 
 			const parcels = "CREATE TABLE parcels (id bigserial PRIMARY KEY)"
-			shop, eu, us := tooltest.InPostgres(t, shopSchema), tooltest.InPostgres(t, parcels), tooltest.InPostgres(t, parcels)
-			dir, clusterPort := t.TempDir(), ports.AddrForTest(t)
+			shop := tooltest.InPostgres(t, shopSchema)
+			eu := tooltest.InPostgres(t, parcels)
+			us := tooltest.InPostgres(t, parcels)
+			dir := t.TempDir()
+			clusterPort := ports.AddrForTest(t)
 			data := filepath.Join(dir, "data")
 			old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
 			ids := tooltest.On(t, old, "postgres")
@@ -97,7 +100,8 @@ func TestOldRestoreProcedure(t *testing.T) {
 				"host=b dbname=eu user=feeder", eu.DSN(), "host=c dbname=us user=feeder", us.DSN())
 
 			ids = tooltest.On(t, seqdserver.ForTest(t, seqdserver.Options{DataDir: data}), "postgres")
-			got, want := ids.Number("SELECT nextval('invoices', 'lost', 'lostlost')"), shop.Number("SELECT number FROM documents WHERE id = 'lostlost'")
+			got := ids.Number("SELECT nextval('invoices', 'lost', 'lostlost')")
+			want := shop.Number("SELECT number FROM documents WHERE id = 'lostlost'")
 			if got != want {
 				t.Errorf("a retried request received %d, want %d", got, want)
 			}
@@ -108,7 +112,8 @@ func TestOldRestoreProcedure(t *testing.T) {
 				t.Errorf("only %d of 500 time-ordered IDs follow the old ones", n)
 			}
 
-			next, end := ids.Number("SELECT nextval('parcels_id_seq')"), us.Number("SELECT max_value FROM pg_sequences")
+			next := ids.Number("SELECT nextval('parcels_id_seq')")
+			end := us.Number("SELECT max_value FROM pg_sequences")
 			if next <= end {
 				t.Errorf("seqd feed would assign the ID %d, but IDs up to %d are assigned", next, end)
 			}
@@ -136,7 +141,8 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 		case strings.HasPrefix(first, "seqd --"):
 			tooltest.Shell(t, dir, commands)
 			words := strings.Fields(first)
-			server, commands = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]}), nil
+			server = seqdserver.ForTest(t, seqdserver.Options{DataDir: words[2], Listen: words[4], Args: words[5:]})
+			commands = nil
 		default:
 			commands = append(commands, block.Commands...)
 		}
@@ -148,7 +154,8 @@ func followProcedure(t *testing.T, dir, omit string, replace ...string) {
 
 // restoredSeqd returns a database of a restored seqd server, whose backup was taken after setup.
 func restoredSeqd(t *testing.T, setup string) *tooltest.Database {
-	dir, clusterPort := t.TempDir(), ports.AddrForTest(t)
+	dir := t.TempDir()
+	clusterPort := ports.AddrForTest(t)
 	old := seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(dir, "old"), Args: []string{"--cluster-listen", clusterPort}})
 	name := tooltest.NewDatabase(t, old.Port(), setup).Name
 	tooltest.Seqd(t, 0, "backup", filepath.Join(dir, "backup"), "--node", clusterPort)

@@ -89,7 +89,8 @@ func (g goTests) run(ctx context.Context, w *workspace, tests []string, parallel
 		limit = "-test.parallel=4"
 	}
 
-	logs, errs := make([]goLog, len(g.packages)), make([]error, len(g.packages))
+	logs := make([]goLog, len(g.packages))
+	errs := make([]error, len(g.packages))
 	var wg sync.WaitGroup
 	for i, pkg := range g.packages {
 		var names []string
@@ -147,7 +148,9 @@ func (l *goLog) add(line string) {
 		return
 	}
 
-	action, outcome, name := event[1], event[2], event[3]
+	action := event[1]
+	outcome := event[2]
+	name := event[3]
 	if name == "" {
 		return
 	}

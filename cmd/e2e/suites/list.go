@@ -55,7 +55,8 @@ func parseList(text string) (*list, error) {
 		switch {
 		case name == "" || name[0] == '#':
 		case (key == "left out" || key == "differs") && value != "":
-			group, pattern = key, nil
+			group = key
+			pattern = nil
 		case key == "error" && group == "differs" && value != "":
 			pattern, err = regexp.Compile(value)
 		case isTest && group == "left out":

@@ -164,7 +164,8 @@ func runSuite(ctx context.Context, s *suite, seqd string) (*report, error) {
 	}
 
 	r := compare(list, onPostgres, onSeqd)
-	r.suite, r.version = s, program.Version
+	r.suite = s
+	r.version = program.Version
 	return r, nil
 }
 

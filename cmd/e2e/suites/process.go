@@ -21,7 +21,8 @@ const hangTimeout = 150 * time.Second
 // the output shows which tests failed.
 func (w *workspace) runProcess(ctx context.Context, dir string, args []string, onLine func(string)) error {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir, cmd.Env = dir, w.env
+	cmd.Dir = dir
+	cmd.Env = w.env
 	proc.DiesWithParent(cmd, syscall.SIGKILL)
 
 	out, err := cmd.StdoutPipe()
@@ -64,7 +65,8 @@ func (w *workspace) runProcess(ctx context.Context, dir string, args []string, o
 func output(ctx context.Context, dir string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	var stderr bytes.Buffer
-	cmd.Dir, cmd.Stderr = dir, &stderr
+	cmd.Dir = dir
+	cmd.Stderr = &stderr
 	cmd.Env = testenv.Caller() // The commands download and build the suites.
 
 	out, err := cmd.Output()

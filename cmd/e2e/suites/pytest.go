@@ -114,14 +114,16 @@ func (p pytest) run(ctx context.Context, w *workspace, tests []string, _ bool) (
 		case e.Status == "":
 			running = e.Test
 		case e.Status == failed:
-			r.Status, r.Failures = failed, append(r.Failures, e.Output)
+			r.Status = failed
+			r.Failures = append(r.Failures, e.Output)
 		case r.Status == skipped:
 			r.Status = e.Status
 		}
 	}, "--selection="+selection)
 
 	if r := found[running]; r != nil {
-		r.Status, r.Failures = failed, append(r.Failures, "pytest crashed or hung during the test\n")
+		r.Status = failed
+		r.Failures = append(r.Failures, "pytest crashed or hung during the test\n")
 	}
 
 	return found, err

@@ -48,7 +48,8 @@ func compare(l *list, onPostgres, onSeqd results) *report {
 	maps.Copy(both, onSeqd)
 
 	for _, name := range slices.Sorted(maps.Keys(both)) {
-		pg, seqd := onPostgres[name], onSeqd[name]
+		pg := onPostgres[name]
+		seqd := onSeqd[name]
 		if seqd != nil && seqd.Status == notRun {
 			continue
 		}
@@ -159,11 +160,13 @@ var (
 
 // withTotal updates the sentence of the page that sums up the table of test suites.
 func withTotal(page string) string {
-	tests, failing := 0, 0
+	tests := 0
+	failing := 0
 	for _, row := range pageRow.FindAllStringSubmatch(page, -1) {
 		onPostgres, _ := strconv.Atoi(row[1]) // The pattern matches only digits.
 		differences, _ := strconv.Atoi(row[2])
-		tests, failing = tests+onPostgres, failing+differences
+		tests += onPostgres
+		failing += differences
 	}
 
 	return pageTotal.ReplaceAllString(page, fmt.Sprintf("**%d of the %d tests", failing, tests))

@@ -53,7 +53,8 @@ func startServer(s *suite, w *workspace, seqd string) (*server, error) {
 		}
 
 		args = append(args, f.flag, private)
-		files[f.setting], settings[f.setting] = string(content), "../"+f.setting
+		files[f.setting] = string(content)
+		settings[f.setting] = "../" + f.setting
 	}
 
 	if seqd != "" {
@@ -94,7 +95,9 @@ func runSetup(ctx context.Context, s *suite, w *workspace, srv *server) (*result
 
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "psql"), "-X", "-q", "-v", "VERBOSITY=verbose",
 		"-h", srv.socketDir, "-p", strconv.Itoa(s.port), "-U", "postgres", "-d", "postgres")
-	cmd.Dir, cmd.Env, cmd.Stdin = w.source, w.env, strings.NewReader(s.setup)
+	cmd.Dir = w.source
+	cmd.Env = w.env
+	cmd.Stdin = strings.NewReader(s.setup)
 	out, err := cmd.CombinedOutput()
 	fmt.Fprintf(w.log, "%s", out)
 
@@ -105,7 +108,8 @@ func runSetup(ctx context.Context, s *suite, w *workspace, srv *server) (*result
 	r := &result{Status: passed}
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, "ERROR:") {
-			r.Status, r.Failures = failed, append(r.Failures, line)
+			r.Status = failed
+			r.Failures = append(r.Failures, line)
 		}
 	}
 

@@ -11,7 +11,8 @@ func TestJudge(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	pass, skip := &result{Status: passed}, &result{Status: skipped}
+	pass := &result{Status: passed}
+	skip := &result{Status: skipped}
 	fail := func(failures ...string) *result { return &result{Status: failed, Failures: failures} }
 	for _, c := range []struct {
 		test     string

@@ -66,7 +66,8 @@ func TestExampleWithBugs(t *testing.T) {
 	testskip.Slow(t, testskip.NeedsProgram)
 
 	node, modules := clientenv.Node(t)
-	env, tests := []string{"NODE_PATH=" + modules}, []string{node, "--test", "--test-reporter=tap"}
+	env := []string{"NODE_PATH=" + modules}
+	tests := []string{node, "--test", "--test-reporter=tap"}
 
 	check := func(server string, got result, want ...string) {
 		for _, line := range want {

@@ -44,7 +44,8 @@ func run(t *testing.T, cmd *exec.Cmd) result {
 	t.Helper()
 
 	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 		t.Fatal(err)
 	}
@@ -151,7 +152,8 @@ func TestIDsNeedADisposableServer(t *testing.T) {
 }
 
 func TestServerWithIDsStaysAlone(t *testing.T) {
-	alone, other := ports.AddrForTest(t), ports.AddrForTest(t)
+	alone := ports.AddrForTest(t)
+	other := ports.AddrForTest(t)
 	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--ids", "large", "--cluster-listen", alone}})
 	seqdserver.ForTest(t, seqdserver.Options{Args: []string{"--cluster-listen", other}})
 

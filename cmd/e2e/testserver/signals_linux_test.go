@@ -172,7 +172,8 @@ func TestCrashOfTheServerFailsTheRun(t *testing.T) {
 
 func TestIgnoredHangupStaysIgnored(t *testing.T) {
 	cmd := command(t, "--", "sh", "-c", "kill -HUP $$ $PPID; echo survived")
-	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap "" HUP; exec "$@"`, "sh"}, cmd.Args...)
+	cmd.Path = "/bin/sh"
+	cmd.Args = append([]string{"sh", "-c", `trap "" HUP; exec "$@"`, "sh"}, cmd.Args...)
 	if got := run(t, cmd); got.stdout != "survived\n" || got.status != 0 {
 		t.Errorf("got %+v", got)
 	}

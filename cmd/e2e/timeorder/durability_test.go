@@ -28,7 +28,8 @@ func TestCluster(t *testing.T) {
 	must.OK(t, err)
 
 	// A busy machine can cause an election, after which the values are up to a second ahead.
-	o, worst := &observer{ahead: time.Second}, time.Duration(0)
+	o := &observer{ahead: time.Second}
+	worst := time.Duration(0)
 	for i := range 3 {
 		o.everyWay(sqltest.Connect(t, cluster.DSN(i)))
 		worst = max(worst, time.Until(decodeSnowflake(o.last)))

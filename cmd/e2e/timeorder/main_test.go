@@ -69,7 +69,8 @@ func (o *observer) everyWay(c *sqltest.Conn) {
 		time.Sleep(3 * time.Millisecond)
 
 		o.check(c.T, func() []int64 {
-			values, batch := make([]int64, 300), &pgx.Batch{}
+			values := make([]int64, 300)
+			batch := &pgx.Batch{}
 			for i := range values {
 				batch.Queue(nextval).QueryRow(func(r pgx.Row) error { return r.Scan(&values[i]) })
 			}

@@ -34,7 +34,8 @@ func TestStatements(t *testing.T) {
 		t.Errorf("the statistics count %d values and %d skipped, want %d and 0", n, sqltest.Value[int64](c, skipped), o.count)
 	}
 
-	at, want := sqltest.Value[time.Time](c, "SELECT ends_at FROM seqd.stat_sequences()"), time.UnixMilli(twitterEpoch+1<<41)
+	at := sqltest.Value[time.Time](c, "SELECT ends_at FROM seqd.stat_sequences()")
+	want := time.UnixMilli(twitterEpoch + 1<<41)
 	if !at.Equal(want) {
 		t.Errorf("ends_at is %v, want %v", at, want)
 	}

@@ -29,7 +29,8 @@ var connectionOptions = map[string]string{"host": "h:", "port": "p:", "username"
 
 // parseOptions parses arguments like getopt_long. It accepts connectionOptions and the program's own options.
 func parseOptions(args []string, own map[string]string) (list []option, err error) {
-	long, short := maps.Clone(connectionOptions), map[byte]string{}
+	long := maps.Clone(connectionOptions)
+	short := map[byte]string{}
 	maps.Copy(long, own)
 	for _, spec := range long {
 		short[spec[0]] = spec
@@ -62,7 +63,8 @@ func parseOptions(args []string, own map[string]string) (list []option, err erro
 		case len(args) == 0:
 			return nil, fmt.Errorf("the option %s requires a value", arg)
 		default:
-			value, args = args[0], args[1:]
+			value = args[0]
+			args = args[1:]
 		}
 
 		list = append(list, option{spec[0], value})
@@ -88,7 +90,8 @@ func connectionConfig(options []option) (_ *pgconn.Config, shown connstring.Show
 
 	text := values['d']
 	if text != "" && !strings.Contains(text, "=") && !strings.Contains(text, "://") {
-		defaults["PGDATABASE"], text = text, ""
+		defaults["PGDATABASE"] = text
+		text = ""
 	}
 
 	// A connection string in -d overrides the other options. Package pgconn gives it the same precedence over the

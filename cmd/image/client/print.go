@@ -52,7 +52,8 @@ func (p *printer) printRows(r *pgconn.Result) {
 			lines = append(lines, strings.Join(row, p.separator))
 		}
 	} else {
-		lines, header = aligned(table, r.FieldDescriptions), 2
+		lines = aligned(table, r.FieldDescriptions)
+		header = 2
 	}
 
 	switch {

@@ -55,7 +55,8 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	cfg.OnNotice = s.OnNotice(func(n *pgconn.Notice) { fmt.Fprintf(stderr, "%s:  %s\n", n.Severity, n.Message) })
 	s.Dial = func(ctx context.Context, user, database string) (*pgconn.PgConn, error) {
 		c := cfg.Copy()
-		c.User, c.Database = user, database
+		c.User = user
+		c.Database = database
 		return pgconn.ConnectConfig(ctx, c)
 	}
 
@@ -69,14 +70,17 @@ func Psql(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	for _, action := range actions {
 		switch {
 		case action.letter == 'c':
-			status, err = psqlFailed, s.RunCommand(ctx, action.value, stdin)
+			status = psqlFailed
+			err = s.RunCommand(ctx, action.value, stdin)
 		case action.value == "-":
 			if stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())) {
 				fmt.Fprintln(stderr, `This is seqd's minimal substitute for psql. It has no prompt and no \d commands. End each statement with a semicolon, and type \q to quit.`)
 			}
-			status, err = psqlScriptFailed, s.Run(ctx, "<stdin>", stdin)
+			status = psqlScriptFailed
+			err = s.Run(ctx, "<stdin>", stdin)
 		default:
-			status, err = psqlScriptFailed, s.RunFile(ctx, action.value)
+			status = psqlScriptFailed
+			err = s.RunFile(ctx, action.value)
 		}
 
 		if err == nil {
@@ -105,7 +109,8 @@ func configure(s *sqlscript.Session, out *printer, options []option) (actions []
 			if len(positional) == 0 {
 				return nil, fmt.Errorf("too many command-line arguments (first is %q)", o.value)
 			}
-			options[i].letter, positional = positional[0], positional[1:]
+			options[i].letter = positional[0]
+			positional = positional[1:]
 		case 'c', 'f':
 			actions = append(actions, o)
 		case 'v':

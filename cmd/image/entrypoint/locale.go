@@ -92,14 +92,17 @@ func (t *translator) parseInitdbArgs() map[string]string {
 	for i := 0; i < len(words); i++ {
 		name, value, attached := strings.Cut(words[i], "=")
 		if word := words[i]; len(word) > 2 && word[0] == '-' && word[1] != '-' {
-			name, value, attached = word[:2], word[2:], true
+			name = word[:2]
+			value = word[2:]
+			attached = true
 		}
 		if name == "-E" {
 			name = "--encoding"
 		}
 		if !attached && name != "--no-locale" && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
 			i++
-			value, attached = words[i], true
+			value = words[i]
+			attached = true
 		}
 
 		switch known := slices.Contains(initdbOptions, name); {

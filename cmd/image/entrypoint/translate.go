@@ -266,7 +266,8 @@ var setsTimeZone = regexp.MustCompile(`(?i)\btimezone\s*=`)
 
 // translateTimeZone makes TZ the default time zone of sessions, as initdb does. An explicit setting takes precedence.
 func (t *translator) translateTimeZone(args []string) {
-	zone, others := strings.TrimPrefix(t.get("TZ"), ":"), t.get("SEQD_SET")
+	zone := strings.TrimPrefix(t.get("TZ"), ":")
+	others := t.get("SEQD_SET")
 	explicit := strings.Join(slices.Concat(args, t.defaults, []string{others}), " ")
 
 	// The flag --set replaces SEQD_SET, and either replaces the list in a configuration file.
@@ -299,7 +300,8 @@ func (t *translator) chooseAddresses() {
 		return
 	}
 
-	host, port := "127.0.0.1", "5433"
+	host := "127.0.0.1"
+	port := "5433"
 	if t.DropIn {
 		port = cmp.Or(t.get("PGPORT"), "5432")
 	}

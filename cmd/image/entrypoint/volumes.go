@@ -124,7 +124,8 @@ func (t *translator) chooseDataDir(server bool) (err error) {
 		return nil
 	}
 
-	volumes, dir := t.volumes(), t.givenDataDir()
+	volumes := t.volumes()
+	dir := t.givenDataDir()
 	if dir == "" {
 		if dir, err = t.findDataDir(volumes, server); err != nil {
 			return err

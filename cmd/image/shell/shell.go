@@ -47,18 +47,22 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 			options = append(options, "-"+letters)
 		}
 		if strings.HasSuffix(args[0], "o") && len(args) > 1 { // The name of an option follows, as in -o pipefail.
-			options, args = append(options, args[1]), args[1:]
+			options = append(options, args[1])
+			args = args[1:]
 		}
 	}
 
-	source, name := stdin, "sh"
+	source := stdin
+	name := "sh"
 	switch {
 	case inline && len(args) == 0:
 		return errors.New("-c requires an argument")
 	case inline:
-		source, args = strings.NewReader(args[0]), args[1:]
+		source = strings.NewReader(args[0])
+		args = args[1:]
 		if len(args) > 0 {
-			name, args = args[0], args[1:]
+			name = args[0]
+			args = args[1:]
 		}
 	case len(args) > 0:
 		file, err := os.Open(args[0])
@@ -66,7 +70,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 			return err
 		}
 		defer file.Close()
-		source, name, args = file, args[0], args[1:]
+		source = file
+		name = args[0]
+		args = args[1:]
 	case stdin == os.Stdin && term.IsTerminal(int(os.Stdin.Fd())):
 		return errors.New("this shell is not interactive; pass a command with -c")
 	}

@@ -50,13 +50,17 @@ func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: prefix + f.Path, Mode: int64(f.Mode.Perm()), Size: int64(len(f.Body)),
 			Uid: f.Owner, Gid: f.Owner, ModTime: when, Format: tar.FormatGNU}
 		if f.Owner == 0 {
-			h.Uname, h.Gname = "root", "root"
+			h.Uname = "root"
+			h.Gname = "root"
 		}
 		if f.Mode.IsDir() {
-			h.Typeflag, h.Name = tar.TypeDir, h.Name+"/"
+			h.Typeflag = tar.TypeDir
+			h.Name += "/"
 		}
 		if f.Link != "" {
-			h.Typeflag, h.Linkname, h.Mode = tar.TypeSymlink, f.Link, 0o777
+			h.Typeflag = tar.TypeSymlink
+			h.Linkname = f.Link
+			h.Mode = 0o777
 		}
 		if f.Mode&fs.ModeSticky != 0 {
 			h.Mode |= 0o1000

@@ -15,10 +15,12 @@ import (
 // checkFindsStoredIDs runs seqd advance --check with a query that is ahead, and then with one that fails. An HTTP server
 // stands in for node_exporter.
 func checkFindsStoredIDs(j *job) {
-	dsn, dir := seqdserver.ForTest(j, seqdserver.Options{}).DSN(), j.TempDir()
+	dsn := seqdserver.ForTest(j, seqdserver.Options{}).DSN()
+	dir := j.TempDir()
 	sqltest.Connect(j, dsn).Exec("CREATE SEQUENCE s START 10")
 
-	file, metrics := filepath.Join(dir, "ids.yaml"), filepath.Join(dir, "advance.prom")
+	file := filepath.Join(dir, "ids.yaml")
+	metrics := filepath.Join(dir, "advance.prom")
 	check := func(query string) {
 		const text = "seqd: %q\ndatabases: {a: %[1]q}\nsequences: {s: {keys: none, queries: {a: %s}}}"
 		must.OK(j, os.WriteFile(file, fmt.Appendf(nil, text, dsn, query), 0o600))

@@ -9,7 +9,8 @@ import (
 
 // archiveFails gives an existing server an archive that it may not create at first. It then stops PostgreSQL.
 func archiveFails(j *job) {
-	pg, dir := pgserver.ForTest(j, pgserver.Options{Fsync: true}), j.TempDir()
+	pg := pgserver.ForTest(j, pgserver.Options{Fsync: true})
+	dir := j.TempDir()
 	superuser := sqltest.Connect(j, pg.DSN("postgres"))
 	superuser.Exec("CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 	must.OK(j, seqdserver.ForTest(j, seqdserver.Options{DataDir: dir}).Stop())

@@ -17,7 +17,8 @@ import (
 
 func useService(t *testing.T, settings string) {
 	me := otheruser.Current(t)
-	config.ServiceFile, config.ServiceUser = filepath.Join(t.TempDir(), "seqd.yaml"), me.Username
+	config.ServiceFile = filepath.Join(t.TempDir(), "seqd.yaml")
+	config.ServiceUser = me.Username
 	must.OK(t, os.WriteFile(config.ServiceFile, []byte(settings), 0o644))
 }
 
@@ -38,7 +39,8 @@ func TestRenewalKeepsSettingsAndRules(t *testing.T) {
 	dir := t.TempDir()
 	must.OK(t, Install(create(t, dir, 1, "2001:db8::1,192.0.2.9", "2001:db8::2"), io.Discard, io.Discard))
 	must.OK(t, os.WriteFile(installed(certs.RulesFile), []byte("edited"), 0o644))
-	settings, key := content(config.ServiceFile), content(installed(certs.ServerKey))
+	settings := content(config.ServiceFile)
+	key := content(installed(certs.ServerKey))
 	var warnings strings.Builder
 	must.OK(t, Install(create(t, dir, 1, "2001:db8::1", "2001:db8::2"), io.Discard, &warnings))
 
@@ -73,7 +75,8 @@ func TestRejectedBundlesChangeNothing(t *testing.T) {
 		must.OK(t, Install(create(t, dir, 1, "192.0.2.1", "192.0.2.2"), io.Discard, io.Discard))
 		must.OK(t, os.WriteFile(config.ServiceFile, []byte(content(config.ServiceFile)+c.edit), 0o644))
 		state := func() string { return content(config.ServiceFile) + content(installed(certs.ServerKey)) }
-		before, file := state(), filepath.Join(t.TempDir(), "bundle.tar")
+		before := state()
+		file := filepath.Join(t.TempDir(), "bundle.tar")
 		must.OK(t, os.WriteFile(file, []byte(c.bundle), 0o600))
 
 		err := Install(file, io.Discard, io.Discard)

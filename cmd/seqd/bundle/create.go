@@ -115,7 +115,8 @@ func (b builder) write(hosts []string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		members, settings = append(members, more...), settings+clusterSettings
+		members = append(members, more...)
+		settings += clusterSettings
 	}
 
 	if strings.Contains(strings.Join(b.join, ""), "[") { // A machine has an IPv6 address.
@@ -144,7 +145,8 @@ func (b builder) forCluster(hosts []string) ([]member, string, error) {
 		return nil, "", err
 	}
 
-	name, caName := path.Join(certs.NodesDir, certs.FileName(hosts[0])), path.Join(certs.NodesDir, certs.CACert)
+	name := path.Join(certs.NodesDir, certs.FileName(hosts[0]))
+	caName := path.Join(certs.NodesDir, certs.CACert)
 	if name+".pem" == caName {
 		return nil, "", fmt.Errorf("machine %q: the file name %s is reserved for the CA; list a different host name or an IP address first", hosts[0], caName)
 	}

@@ -31,7 +31,8 @@ func (c *Cert) validateBundles() error {
 		if slices.Contains(machines, hosts[0]) {
 			return fmt.Errorf("--bundle %s: the machine is listed twice; the first name in each --bundle flag identifies the machine, so do not start with a name that several machines share", hosts[0])
 		}
-		machines, c.Bundle[i] = append(machines, hosts[0]), strings.Join(hosts, ",")
+		machines = append(machines, hosts[0])
+		c.Bundle[i] = strings.Join(hosts, ",")
 	}
 
 	return nil

@@ -27,7 +27,8 @@ var units = []struct {
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (b *Bytes) UnmarshalText(text []byte) error {
-	s, size := unquote(string(text)), int64(1)
+	s := unquote(string(text))
+	size := int64(1)
 	if n, err := strconv.ParseInt(decimal(s), 0, 64); err == nil && n >= 0 && n < 1<<62 {
 		*b = Bytes(n)
 		return nil
@@ -37,7 +38,8 @@ find:
 	for _, u := range units {
 		for _, name := range u.names {
 			if n := len(s) - len(name); n > 0 && strings.EqualFold(s[n:], name) {
-				s, size = strings.TrimSpace(s[:n]), u.size
+				s = strings.TrimSpace(s[:n])
+				size = u.size
 				break find
 			}
 		}

@@ -44,7 +44,8 @@ func (f *file) load(r io.Reader) (kong.Resolver, error) {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
 
-	f.values, f.used = map[string]yaml.Node{}, map[string]bool{}
+	f.values = map[string]yaml.Node{}
+	f.used = map[string]bool{}
 	for _, s := range settings {
 		name := flagName(s.Key.Value)
 		if before, twice := f.values[name]; twice {

@@ -24,7 +24,8 @@ func TestNodeFromConfigFlag(t *testing.T) {
 		{line: "health", variable: "0.0.0.0:7000", want: "127.0.0.1:7000"},
 	} {
 		dir := t.TempDir()
-		table, path := "header\n", filepath.Join(dir, "node.yaml")
+		table := "header\n"
+		path := filepath.Join(dir, "node.yaml")
 		if c.listening != "" {
 			table += "0: " + c.listening + ":159D 00000000:0000 0A 0:0 0:0 0 1234\n" // Port 5533.
 		}

@@ -68,7 +68,8 @@ func checkFlags(t *testing.T, file string) {
 				line += " --" + f.name + "=" + f.value
 			}
 
-			defaults, byFlag := valuesOf(t, command), valuesOf(t, line)
+			defaults := valuesOf(t, command)
+			byFlag := valuesOf(t, line)
 			for _, f := range flags {
 				t.Setenv(f.variable, f.value)
 			}

@@ -102,7 +102,8 @@ func (d serviceDefaults) service() (*Serve, error) {
 
 // forNode sets the address and the certificates with which a command connects to the service.
 func (d serviceDefaults) forNode(n *AnyNode) error {
-	nodeGiven, certificatesGiven := d.given("node"), d.certificatesGiven()
+	nodeGiven := d.given("node")
+	certificatesGiven := d.certificatesGiven()
 	host, port, err := net.SplitHostPort(n.Node)
 	if err != nil || (nodeGiven && certificatesGiven) {
 		return nil // AnyNode.validate reports an invalid address.

@@ -99,8 +99,10 @@ func serverOf(set map[string]string) (*Serve, error) {
 	}
 
 	s := &Serve{Listen: strings.Split(cmp.Or(set["listen"], "127.0.0.1:5433"), ","), DataDir: path(cmp.Or(set["data-dir"], "seqd-data"))}
-	s.TLSCert, s.NodeID = path(set["tls-cert"]), set["node-id"]
-	s.ClusterListen, s.ClusterAdvertise = set["cluster-listen"], set["cluster-advertise"]
+	s.TLSCert = path(set["tls-cert"])
+	s.NodeID = set["node-id"]
+	s.ClusterListen = set["cluster-listen"]
+	s.ClusterAdvertise = set["cluster-advertise"]
 	s.Certificates = Certificates{ClusterCert: path(set["cluster-cert"]), ClusterKey: path(set["cluster-key"]), ClusterCA: path(set["cluster-ca"])}
 
 	if word, ok := keyword("cluster-listen", s.ClusterListen); ok {

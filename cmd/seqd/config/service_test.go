@@ -19,10 +19,15 @@ func useService(t *testing.T, settings string) (dir string) {
 	me := otheruser.Current(t)
 
 	dir = t.TempDir()
-	oldFile, oldUser := ServiceFile, ServiceUser
-	t.Cleanup(func() { ServiceFile, ServiceUser = oldFile, oldUser })
+	oldFile := ServiceFile
+	oldUser := ServiceUser
+	t.Cleanup(func() {
+		ServiceFile = oldFile
+		ServiceUser = oldUser
+	})
 
-	ServiceFile, ServiceUser = filepath.Join(dir, "seqd.yaml"), me.Username
+	ServiceFile = filepath.Join(dir, "seqd.yaml")
+	ServiceUser = me.Username
 	if err := os.WriteFile(ServiceFile, []byte(strings.ReplaceAll(settings, "DIR", dir)), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -27,12 +27,14 @@ func nearest(key string, known []string) string {
 		return name
 	}
 
-	best, least := "", min(max(2, len(key)/3), (len(key)-1)/2)+1
+	best := ""
+	least := min(max(2, len(key)/3), (len(key)-1)/2) + 1
 	for _, name := range known {
 		// Ignore hyphens, so that dataDir matches data-dir exactly.
 		d := levenshtein.ComputeDistance(strings.ReplaceAll(key, "-", ""), strings.ReplaceAll(name, "-", ""))
 		if d < least {
-			best, least = name, d
+			best = name
+			least = d
 		}
 	}
 
@@ -76,7 +78,8 @@ func suggestFlag(err error, args []string) error {
 	for _, arg := range args { // The parser reads -listen as -l followed by other letters.
 		name, _, _ := strings.Cut(arg, "=")
 		if strings.HasPrefix(name, typed) && slices.ContainsFunc(flags, func(f Flag) bool { return "-"+f.Name == name }) {
-			typed, meant = name, []string{name[1:]}
+			typed = name
+			meant = []string{name[1:]}
 		}
 	}
 

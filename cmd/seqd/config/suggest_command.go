@@ -41,7 +41,8 @@ func UnknownCommand(args []string) error {
 
 	lower := strings.ToLower(typed)
 	word := lower[strings.LastIndexByte(lower, ' ')+1:]
-	best, least := "", max(1, len(word)/3)+2
+	best := ""
+	least := max(1, len(word)/3) + 2
 	for _, name := range commands {
 		if name == typed {
 			return nil
@@ -49,7 +50,8 @@ func UnknownCommand(args []string) error {
 		// Also compare the last words, to find a command that was typed with or without "cluster" by mistake.
 		last := name[strings.LastIndexByte(name, ' ')+1:]
 		if d := min(levenshtein.ComputeDistance(lower, name), levenshtein.ComputeDistance(word, last)); d < least {
-			best, least = name, d
+			best = name
+			least = d
 		}
 	}
 

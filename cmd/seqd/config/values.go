@@ -368,12 +368,14 @@ var sqlNameLists = []string{"PATTERN", "SOURCE=TARGET"}
 
 // splitSQLNames splits text at the commas that are outside of double quotes. It keeps the quotes.
 func splitSQLNames(text string) (names []string) {
-	start, quoted := 0, false
+	start := 0
+	quoted := false
 	for i, c := range text {
 		if c == '"' {
 			quoted = !quoted
 		} else if c == ',' && !quoted {
-			names, start = append(names, strings.TrimSpace(text[start:i])), i+1
+			names = append(names, strings.TrimSpace(text[start:i]))
+			start = i + 1
 		}
 	}
 

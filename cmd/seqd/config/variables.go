@@ -111,7 +111,8 @@ func assignVariables(k *kong.Kong) error {
 				flag.Tag.Vars = flag.Tag.Vars.CloneWith(kong.Vars{onlyVariable: variableOf(todo[0].Name + "-" + flag.Name)})
 			}
 
-			own, shared := ownVariable(flag), variableOf(flag.Name)
+			own := ownVariable(flag)
+			shared := variableOf(flag.Name)
 			switch foreign := variableSet(shared) && isForeign(flag, os.Getenv(shared)); {
 			case own == shared && foreign:
 				flag.Tag.Envs = nil
@@ -163,7 +164,8 @@ func sharedSettingWarnings(ctx *kong.Context, f *file) (list []Warning) {
 			continue
 		}
 
-		own, shared := ownVariable(flag), variableOf(flag.Name)
+		own := ownVariable(flag)
+		shared := variableOf(flag.Name)
 		hint := "to set it for this command, pass --" + flag.Name
 		if own != shared {
 			hint += " or set " + own
@@ -191,9 +193,11 @@ func rejectSharedDryRun(ctx *kong.Context, f *file) error {
 		return nil
 	}
 
-	setting, value := "the variable "+variableOf(flag.Name), os.Getenv(variableOf(flag.Name))
+	setting := "the variable " + variableOf(flag.Name)
+	value := os.Getenv(variableOf(flag.Name))
 	if !variableSet(variableOf(flag.Name)) {
-		setting, value = "the configuration key "+flag.Name, f.values[flag.Name].Value
+		setting = "the configuration key " + flag.Name
+		value = f.values[flag.Name].Value
 	}
 	if on, _ := parseBool(unquote(value)); !on {
 		return nil

@@ -44,7 +44,8 @@ func (c *CLI) Warn(command any, w io.Writer) {
 // Only the server warns about everything that it ignores. The other commands often run in an application's
 // environment or with the server's configuration file, so they warn only about a misspelling of their own variables.
 func warnings(ctx *kong.Context, cli *CLI, f *file) []Warning {
-	own, all := flagsOf(ctx.Flags()), allFlags(ctx.Model)
+	own := flagsOf(ctx.Flags())
+	all := allFlags(ctx.Model)
 	serving := is[*Serve](ctx)
 	settable := own.names
 	if serving {
@@ -131,7 +132,8 @@ func flagsOf(flags []*kong.Flag) flagSet {
 	set := flagSet{variables: map[string]bool{}, variableOf: map[string]string{}}
 	for _, flag := range flags {
 		if flag.Name != "help" {
-			set.names, set.variableOf[flag.Name] = append(set.names, flag.Name), ownVariable(flag)
+			set.names = append(set.names, flag.Name)
+			set.variableOf[flag.Name] = ownVariable(flag)
 		}
 		for _, variable := range flag.Envs {
 			set.variables[variable] = true

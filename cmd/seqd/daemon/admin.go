@@ -114,7 +114,8 @@ func (w *adminServer) state() (s admin.State) {
 	x := w.current.Load()
 	if x == nil {
 		s.DroppedLines = logsink.Stderr.Dropped()
-		s.Silence, s.Health = math.MaxInt64, peer.Health{Reason: peer.ReasonStarting, Detail: "the server is starting"}
+		s.Silence = math.MaxInt64
+		s.Health = peer.Health{Reason: peer.ReasonStarting, Detail: "the server is starting"}
 		if h, lost := w.claim.LostCommits(); lost {
 			s.Health = h
 		} else if what := w.waits.Load(); what != nil {
@@ -123,7 +124,9 @@ func (w *adminServer) state() (s admin.State) {
 		return s
 	}
 
-	status, connections, written := x.storage.get(), x.server.Stats(), x.node.Written()
+	status := x.storage.get()
+	connections := x.server.Stats()
+	written := x.node.Written()
 	health := x.node.Health()
 	leader, _, _ := x.node.Leader()
 
@@ -136,21 +139,32 @@ func (w *adminServer) state() (s admin.State) {
 	}
 
 	comparison := x.node.Comparison()
-	s.ReplicasCompared, s.ReplicasDiffer = comparison.Compared, comparison.Difference != ""
+	s.ReplicasCompared = comparison.Compared
+	s.ReplicasDiffer = comparison.Difference != ""
 	s.DataAtRisk = x.node.DataAtRisk() != ""
-	s.LastBackup, s.DroppedLines = x.node.LastBackup(), logsink.Stderr.Dropped()
+	s.LastBackup = x.node.LastBackup()
+	s.DroppedLines = logsink.Stderr.Dropped()
 	memory := x.directory.Sessions.Memory()
-	s.SessionBytes, s.SessionLimit = memory.Used, memory.Limit
-	s.MemoryRejections, s.MemoryVictims = memory.Rejected, memory.Canceled+memory.Terminated
+	s.SessionBytes = memory.Used
+	s.SessionLimit = memory.Limit
+	s.MemoryRejections = memory.Rejected
+	s.MemoryVictims = memory.Canceled + memory.Terminated
 	s.Statements, s.Values = x.directory.Sessions.Totals()
 	s.Refills, s.Reserved = x.node.Refilled()
 	rows, catalog := x.capacity.Usage(x.node.Contents())
-	s.TableBytes, s.TableLimit, s.MemoryLimit = rows.Used, rows.Limit, x.memory
-	s.CatalogBytes, s.CatalogLimit = catalog.Used, catalog.Limit
+	s.TableBytes = rows.Used
+	s.TableLimit = rows.Limit
+	s.MemoryLimit = x.memory
+	s.CatalogBytes = catalog.Used
+	s.CatalogLimit = catalog.Limit
 	s.AuditBytes, s.AuditLimit = x.auditUsage()
 	keys, keyLimit := x.node.KeyUsage()
-	s.Keys, s.Requests, s.KeyBytes, s.KeyLimit = keys.Keys, keys.Requests, keys.Bytes, keyLimit
-	s.Sequences, s.KeyStates = x.exhaustion.metrics, x.exhaustion.keys.metrics
+	s.Keys = keys.Keys
+	s.Requests = keys.Requests
+	s.KeyBytes = keys.Bytes
+	s.KeyLimit = keyLimit
+	s.Sequences = x.exhaustion.metrics
+	s.KeyStates = x.exhaustion.keys.metrics
 	s.Offline, s.Archive, s.CatchingUp = x.offline, x.archiveState, !x.node.CaughtUp()
 
 	if s.Leads { // A leader with a hung disk may have been replaced without noticing.

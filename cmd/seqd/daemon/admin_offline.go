@@ -9,7 +9,8 @@ import (
 
 // eachOffline calls visit for each offline sequence. It does nothing on a single node.
 func (x *running) eachOffline(visit func(*engine.Database, *engine.Sequence, admin.OfflineSequence)) {
-	all, catalog := x.access.member.forward.OfflineStatus(), x.node.Catalog()
+	all := x.access.member.forward.OfflineStatus()
+	catalog := x.node.Catalog()
 	for _, s := range all {
 		db, ok := catalog.DatabaseByOID(s.ID.Database)
 		if !ok {

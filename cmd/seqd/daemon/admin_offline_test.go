@@ -7,7 +7,8 @@ import (
 )
 
 func TestUnconfirmedChanges(t *testing.T) {
-	removal, setval := codec.OfflineChange{Index: 1, Node: "a"}, codec.OfflineChange{Index: 2, Seconds: 30}
+	removal := codec.OfflineChange{Index: 1, Node: "a"}
+	setval := codec.OfflineChange{Index: 2, Seconds: 30}
 	for _, c := range []struct {
 		changes         []codec.OfflineChange
 		sequences, want int

@@ -42,7 +42,8 @@ func (r *storageReader) get() storageState {
 			state := r.read()
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			r.last, r.pending = state, nil
+			r.last = state
+			r.pending = nil
 		}()
 	}
 

@@ -43,7 +43,8 @@ func furthestAhead(levels []fillLevel) (timed []fillLevel) {
 // warnAhead logs a warning when a time-ordered sequence is ahead of the clock. It repeats the warning only if the
 // clock has caught up in between. Beyond maxWarnings sequences, the warnings are deferred to the next check.
 func (f *exhaustionMonitor) warnAhead() {
-	ahead, logged := map[engine.SequenceID]bool{}, 0
+	ahead := map[engine.SequenceID]bool{}
+	logged := 0
 	for _, l := range furthestAhead(f.levels()) {
 		switch {
 		case !f.tooFarAhead(&l):

@@ -44,7 +44,8 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 		warnings int
 	}{{time.Second, 0}, {time.Hour, 1}, {time.Hour, 0}, {-time.Hour, 0}, {4 * time.Minute, 1}} {
 		log.Reset()
-		use.Position.State, f.at = sequence.State{LastValue: floor(c.ahead), IsCalled: true}, time.Time{}
+		use.Position.State = sequence.State{LastValue: floor(c.ahead), IsCalled: true}
+		f.at = time.Time{}
 		f.warnAhead()
 		if strings.Count(log.String(), "ahead of the clock") != c.warnings {
 			t.Errorf("step %d: want %d warnings, got:\n%s", i, c.warnings, &log)
@@ -55,7 +56,10 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 	f.restored = func() (uint64, bool) { return 600_000 << 22, true }
 	for ahead, want := range map[time.Duration]bool{14 * time.Minute: false, 16 * time.Minute: true} {
 		log.Reset()
-		use.Position.State.LastValue, f.at, f.ahead, f.started = floor(ahead), time.Time{}, nil, time.Now()
+		use.Position.State.LastValue = floor(ahead)
+		f.at = time.Time{}
+		f.ahead = nil
+		f.started = time.Now()
 		f.warnAhead()
 		if (log.Len() > 0) != want {
 			t.Errorf("%v ahead after a restore: the log has %q", ahead, &log)
@@ -63,7 +67,8 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 	}
 
 	// The clock exhausts the sequence, although it has never been used.
-	use.Position.State, f.at = sequence.State{LastValue: 1}, time.Time{}
+	use.Position.State = sequence.State{LastValue: 1}
+	f.at = time.Time{}
 	f.warn()
 	if !strings.Contains(log.String(), "sequence is nearly exhausted") {
 		t.Errorf("no exhaustion warning:\n%s", &log)

@@ -37,7 +37,9 @@ func valuesOrCode(conn *sqltest.Conn, sql string) string {
 func TestSessionsAcrossNodes(t *testing.T) {
 	leader := startSharing(t, "--node-id", "n1")
 	follower := startSharing(t, "--node-id", "n2", "--non-voter", "--join", leader.member.port.Addr())
-	admin, holder, waiter := follower.connect("postgres"), leader.connect("postgres"), leader.connect("postgres")
+	admin := follower.connect("postgres")
+	holder := leader.connect("postgres")
+	waiter := leader.connect("postgres")
 	for _, conn := range []*sqltest.Conn{admin, holder, waiter} {
 		conn.Timeout = 30 * time.Second
 	}

@@ -22,7 +22,9 @@ const (
 // sweep scans up to the given number of sequences in the catalog, continuing where the previous scan stopped. It
 // adds the sequences that have passed a warning threshold to the usage statistics.
 func (f *exhaustionMonitor) sweep(m *member, limit int) {
-	passed, found, from := 0, 0, f.swept
+	passed := 0
+	found := 0
+	from := f.swept
 	f.swept = 0
 	now := time.Now().UnixMilli()
 	var work oneproc.Background

@@ -84,7 +84,8 @@ func TestManyNearlyExhausted(t *testing.T) {
 	f := &exhaustionMonitor{leads: func() bool { return true }, at: time.Now()}
 	for i := range 40 {
 		l := fillLevel{Outlook: engine.Outlook{Room: engine.Room{Ends: true, Left: uint64(i), Used: 1 - float64(i)/100}}, nearlyExhausted: true, exhausted: i == 0}
-		l.ID.Sequence, l.seq = engine.OID(i), &engine.Sequence{}
+		l.ID.Sequence = engine.OID(i)
+		l.seq = &engine.Sequence{}
 		f.list = append(f.list, l)
 	}
 

@@ -15,7 +15,8 @@ func indexLimit(available, tableMemory int64) int64 {
 
 // watchStoredData limits the cache of table indexes, and lets the backstop drop the caches that refer to stored data.
 func watchStoredData(cfg *config.Serve, c session.Config, heap *budget.Heap) {
-	indexes, dropOthers := c.Statements.Indexes(), heap.DropCaches
+	indexes := c.Statements.Indexes()
+	dropOthers := heap.DropCaches
 	indexes.Limit(indexLimit(usableMemory(), int64(cfg.TableMemory)), c.Backend.Contents)
 
 	heap.DropCaches = func() {

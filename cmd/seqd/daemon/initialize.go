@@ -49,7 +49,9 @@ func (i *initialization) callback() func(context.Context) (*node.State, error) {
 // state. Clients and other nodes therefore never see a partly initialized cluster.
 func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*node.State, error) {
 	scratch := *cfg
-	scratch.Ephemeral, scratch.ClusterFlags, scratch.AccessFlags = true, config.ClusterFlags{}, config.AccessFlags{}
+	scratch.Ephemeral = true
+	scratch.ClusterFlags = config.ClusterFlags{}
+	scratch.AccessFlags = config.AccessFlags{}
 	scratch.InitFlags = config.InitFlags{}
 
 	gate, err := openAccess(&scratch, logger)
@@ -88,7 +90,8 @@ func initialize(ctx context.Context, cfg *config.Serve, logger *slog.Logger) (*n
 // reportSkipped logs that the flags had no effect, if the cluster already existed. It also logs a warning if the
 // cluster lacks the locale, password, superuser or database that the flags name.
 func (i *initialization) reportSkipped(a *access) {
-	cfg, logger := i.cfg, i.logger
+	cfg := i.cfg
+	logger := i.logger
 	if i.done || !cfg.Initializes() {
 		return
 	}

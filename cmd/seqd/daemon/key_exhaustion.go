@@ -56,7 +56,8 @@ func (k *keyMonitor) run(done <-chan struct{}) {
 			return
 		case <-time.After(pause):
 		}
-		began, work := time.Now(), &oneproc.Background{}
+		began := time.Now()
+		work := &oneproc.Background{}
 		k.scan(work)
 		pause = max(keyScanInterval, keyScanPause*(time.Since(began)-work.Slept()))
 	}
@@ -106,7 +107,8 @@ func furthestKey(set *counters.Set, ascending bool, work *oneproc.Background) (l
 			work.Step()
 		}
 		if !found || (v > last) == ascending {
-			last, found = v, true
+			last = v
+			found = true
 		}
 	}
 
@@ -116,7 +118,8 @@ func furthestKey(set *counters.Set, ascending bool, work *oneproc.Background) (l
 // warn logs a warning for each sequence with a nearly exhausted key, and again whenever the number of remaining values
 // has halved. It defers all but maxWarnings of the warnings to later scans.
 func (k *keyMonitor) warn(levels []keyLevel) {
-	warned, logged := map[engine.SequenceID]uint64{}, 0
+	warned := map[engine.SequenceID]uint64{}
+	logged := 0
 	for _, l := range levels {
 		if !l.Ending {
 			continue

@@ -24,7 +24,8 @@ func (c *countedKeys) Counters(id engine.SequenceID) *counters.Set {
 
 func TestKeyMonitor(t *testing.T) {
 	srv, _, m := startMember(t)
-	c, source := connect(t, srv), &countedKeys{keySource: m.node}
+	c := connect(t, srv)
+	source := &countedKeys{keySource: m.node}
 	var log bytes.Buffer
 	k := &keyMonitor{source: source, full: (&exhaustionMonitor{used: 0.8}).full, log: slog.New(slog.NewTextHandler(&log, nil))}
 	for _, step := range []struct {
@@ -44,7 +45,8 @@ func TestKeyMonitor(t *testing.T) {
 	} {
 		c.ask(simple(t, step.sql), 1)
 		k.scan(nil)
-		reads, got := source.reads, ""
+		reads := source.reads
+		got := ""
 		furthest, suspended := k.metrics()
 		for _, s := range furthest {
 			got += fmt.Sprintf("%s %d %t,", s.Name, s.Left, s.Ending)

@@ -101,7 +101,8 @@ func (r keyedStream) statement(i int, style int) []byte {
 	var b []byte
 	bind := &pgproto3.Bind{PreparedStatement: manyName(i), ResultFormatCodes: []int16{int16(style % 2)}}
 	if style == 1 {
-		b, bind.PreparedStatement = encode(r.t, &pgproto3.Parse{Query: x.sql, ParameterOIDs: x.types}), ""
+		b = encode(r.t, &pgproto3.Parse{Query: x.sql, ParameterOIDs: x.types})
+		bind.PreparedStatement = ""
 	}
 
 	for _, kind := range x.params {
@@ -122,7 +123,8 @@ func (r keyedStream) statement(i int, style int) []byte {
 }
 
 func (r keyedStream) pipeline() (b []byte) {
-	i, style := r.IntN(len(keyedStatements)), r.IntN(5)
+	i := r.IntN(len(keyedStatements))
+	style := r.IntN(5)
 	for range 1 + r.IntN(20) {
 		switch n := r.IntN(60); {
 		case n < 4:
@@ -134,7 +136,8 @@ func (r keyedStream) pipeline() (b []byte) {
 		case n < 6:
 			b = append(b, encode(r.t, &pgproto3.Parse{Query: "SET LOCAL ROLE u"}, &pgproto3.Bind{}, &pgproto3.Execute{})...)
 		case n < 12:
-			i, style = r.IntN(len(keyedStatements)), r.IntN(5)
+			i = r.IntN(len(keyedStatements))
+			style = r.IntN(5)
 		}
 
 		b = append(b, r.statement(i, style)...)
@@ -153,19 +156,23 @@ func (r keyedStream) pipeline() (b []byte) {
 // TestKeyedFastPathMatchesSlowPath sends the same pipelines to two servers. A transaction_timeout disables the fast path
 // on the second. The responses must be identical, so the fast path also cannot allocate for a statement that is skipped.
 func TestKeyedFastPathMatchesSlowPath(t *testing.T) {
-	fast, slow := connect(t, startPlain(t)), connect(t, startPlain(t))
+	fast := connect(t, startPlain(t))
+	slow := connect(t, startPlain(t))
 	prepareKeyed(t, fast)
 	prepareKeyed(t, slow)
 	slow.ask(simple(t, "SET transaction_timeout = '1h'"), 1)
 
-	r, rows, exhausted := keyedStream{Rand: rand.New(rand.NewPCG(1, 2)), t: t}, 0, 0
+	r := keyedStream{Rand: rand.New(rand.NewPCG(1, 2)), t: t}
+	rows := 0
+	exhausted := 0
 	for ; r.round < 600; r.round++ {
 		messages := r.pipeline()
 		got, want := fast.askAll(messages), slow.askAll(messages)
 		if !bytes.Equal(got, want) {
 			t.Fatalf("round %d:\n%q\nfast path:\n%q\nslow path:\n%q", r.round, messages, got, want)
 		}
-		rows, exhausted = rows+bytes.Count(got, []byte("SELECT 1")), exhausted+bytes.Count(got, []byte("2200H"))
+		rows += bytes.Count(got, []byte("SELECT 1"))
+		exhausted += bytes.Count(got, []byte("2200H"))
 	}
 
 	if rows < 1000 || exhausted < 10 {
@@ -175,7 +182,8 @@ func TestKeyedFastPathMatchesSlowPath(t *testing.T) {
 
 // keyedLoads returns one statement of each form that the fast path supports. The argument varies the key.
 func keyedLoads(t *testing.T, n int) map[string][]byte {
-	key, execute := fmt.Append(nil, "k", n), &pgproto3.Execute{}
+	key := fmt.Append(nil, "k", n)
+	execute := &pgproto3.Execute{}
 	bind := func(i int, values ...[]byte) []byte {
 		return encode(t, &pgproto3.Bind{PreparedStatement: manyName(i), Parameters: values}, execute, &pgproto3.Sync{})
 	}
@@ -330,7 +338,8 @@ func TestKeyMemoryDefaults(t *testing.T) {
 		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 3 * gib}}, 4 * gib, 3 * gib, 3 * gib / 2},
 		{config.Serve{MemoryFlags: config.MemoryFlags{KeyMemory: 8 * gib}}, 4 * gib, 8 * gib, 0},
 	} {
-		keys, beside := keyMemory(&x.cfg, x.usable), memoryBesideKeys(&x.cfg, x.usable)
+		keys := keyMemory(&x.cfg, x.usable)
+		beside := memoryBesideKeys(&x.cfg, x.usable)
 		if keys != x.keys || beside != x.beside {
 			t.Errorf("--key-memory %s with %d bytes: %d for keys, %d beside them", x.cfg.KeyMemory, x.usable, keys, beside)
 		}

@@ -21,7 +21,8 @@ func TestKeyedPipelineSharesCommand(t *testing.T) {
 	var pipeline []byte
 	for name, first := range keyedLoads(t, 0) {
 		c.ask(first, 1)
-		commands, pipeline = 0, nil
+		commands = 0
+		pipeline = nil
 		for n := range 10 {
 			pipeline = append(pipeline, keyedLoads(t, n)[name]...)
 		}

@@ -43,7 +43,8 @@ func TestLargestUserIsRejectedFirst(t *testing.T) {
 				quiet.Exec(add(0, 10*c.percent))
 
 				for i := range c.careless {
-					conn, want := s.team(fmt.Sprint("careless", i)), fmt.Sprintf(`role "careless%d" use about`, i)
+					conn := s.team(fmt.Sprint("careless", i))
+					want := fmt.Sprintf(`role "careless%d" use about`, i)
 					var err error
 					for object := 0; err == nil && object < 200; object++ {
 						err = conn.TryExec(add(object, 8))
@@ -88,7 +89,8 @@ func TestAuditRecordsDoNotBlockDefinitions(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	s := startSQL(t, "--catalog-memory", "1MiB")
-	quiet, busy := s.team("quiet"), s.team("busy")
+	quiet := s.team("quiet")
+	busy := s.team("busy")
 	answers(t, quiet, []answer{{"CREATE SEQUENCE s WITH (audit = blocks); COMMIT; SELECT nextval('s')", "1"}})
 	const who = "SELECT count(*) FROM seqd.who('%s', 1) WHERE taken IS NOT NULL" // It waits until all records are stored.
 	for i := range 50 {
@@ -114,7 +116,8 @@ func TestLeasesDoNotBlockDefinitions(t *testing.T) {
 	testskip.Slow(t, testskip.TakesLong)
 
 	s := startSQL(t, "--catalog-memory", "1MiB")
-	quiet, careless := s.team("quiet"), s.team("careless")
+	quiet := s.team("quiet")
+	careless := s.team("careless")
 	const comment = "CREATE SEQUENCE s; COMMENT ON SEQUENCE s IS '%s'; SELECT 1"
 
 	answers(t, careless, []answer{

@@ -24,7 +24,8 @@ func roomForSessions(memory, other int64) int64 {
 func TestDefaultSharesAddUp(t *testing.T) {
 	cfg := defaultMemoryOptions
 	for _, memory := range []int64{1 << 30, 3 << 29, 2 << 30, 8 << 30, 256 << 30} {
-		stored, indexes := maxStoredData(cfg, memory), indexLimit(memory, int64(cfg.TableMemory))
+		stored := maxStoredData(cfg, memory)
+		indexes := indexLimit(memory, int64(cfg.TableMemory))
 		if sessions, _ := defaultQueryMemory(memory); roomForSessions(memory, stored) < sessions {
 			t.Errorf("%d MiB: stored data leaves less than --query-memory", memory>>20)
 		}

@@ -110,7 +110,8 @@ func TestLeases(t *testing.T) {
 // TestStatSequences tests the SQL interface of the usage statistics. The counting is tested in raftfsm/usage.
 func TestStatSequences(t *testing.T) {
 	s := startSQL(t)
-	conn, other := s.connect("postgres"), s.connect("postgres")
+	conn := s.connect("postgres")
+	other := s.connect("postgres")
 
 	row := func(columns, sequence string) string {
 		return "SELECT " + columns + " FROM seqd.stat_sequences() WHERE sequencename = '" + sequence + "'"
@@ -150,7 +151,8 @@ func TestStatSequences(t *testing.T) {
 // TestWho checks that seqd.who reports which session received a value, or why no session did.
 func TestWho(t *testing.T) {
 	s := startSQL(t)
-	conn, other := s.connect("postgres"), s.connect("postgres")
+	conn := s.connect("postgres")
+	other := s.connect("postgres")
 
 	who := func(value string) string {
 		return "SELECT outcome, first, last, role, address, pid FROM seqd.who('orders', " + value + ")"

@@ -157,7 +157,8 @@ func TestLeasesFollowTheirRole(t *testing.T) {
 		return "SELECT seqd.renew('p', " + token + ")"
 	}
 
-	renewA, renewC := lease("a"), lease("c")
+	renewA := lease("a")
+	renewC := lease("c")
 	dropped := sqltest.Connect(t, "postgres://c@"+s.addr+"/postgres?sslmode=disable")
 	defer dropped.Close()
 
@@ -232,7 +233,8 @@ func TestLeaseSurvivesRotation(t *testing.T) {
 	} {
 		t.Run(c.retire, func(t *testing.T) {
 			pool := fmt.Sprintf("'p%d'", i)
-			lease, where := "FROM seqd.lease("+pool+", '1 hour')", " FROM seqd.leases() WHERE pool = "+pool
+			lease := "FROM seqd.lease(" + pool + ", '1 hour')"
+			where := " FROM seqd.leases() WHERE pool = " + pool
 			args := "(" + pool + ", 0, " + conn.For(t).Rows("RESET ROLE; DROP ROLE IF EXISTS blue; CREATE ROLE blue IN ROLE app, pg_monitor; SET ROLE blue; SELECT token "+lease).First() + ")"
 
 			answers(t, conn, []answer{

@@ -210,7 +210,8 @@ func (p *parkedClient) expect(want string) {
 	var got []byte
 	for last := byte(0); last != 'Z' && !bytes.Contains(got, []byte("FATAL")); p.taken <- struct{}{} {
 		message := <-p.out
-		got, last = append(got, message...), message[0]
+		got = append(got, message...)
+		last = message[0]
 	}
 
 	if !bytes.Contains(got, []byte(want)) {
@@ -282,7 +283,8 @@ func TestParkedEvents(t *testing.T) {
 // TestParkedStatementTimeout checks that statement_timeout does not prevent parking, and cancels a parked statement.
 func TestParkedStatementTimeout(t *testing.T) {
 	srv := startPlain(t)
-	holder, request := connect(t, srv), simple(t, "SELECT nextval('s')")
+	holder := connect(t, srv)
+	request := simple(t, "SELECT nextval('s')")
 	holder.ask(simple(t, "CREATE SEQUENCE s"), 1)
 
 	// wait starts a statement that waits for the holder's lock, in a session that has already allocated three values.

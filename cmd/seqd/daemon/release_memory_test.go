@@ -14,7 +14,8 @@ func TestReleaseAfterBurst(t *testing.T) {
 		sample: func() heapSample { return heap },
 		sleep: func(time.Duration) {
 			if busy > 0 {
-				busy, heap.allocated = busy-1, heap.allocated+quietBytes
+				busy--
+				heap.allocated += quietBytes
 			}
 		},
 		release: func() {
@@ -38,7 +39,8 @@ func TestReleaseAfterBurst(t *testing.T) {
 		{"burst without an automatic collection", burstBytes, 0, burstBytes, 0, 0},
 	} {
 		heap = heapSample{heap.allocated + step.allocated, heap.collections + step.automatic, step.retained}
-		busy, releases = step.busy, 0
+		busy = step.busy
+		releases = 0
 		r.collected()
 		if releases != step.want {
 			t.Errorf("%s: %d releases, want %d", step.name, releases, step.want)
@@ -47,7 +49,8 @@ func TestReleaseAfterBurst(t *testing.T) {
 }
 
 func TestSampleHeap(t *testing.T) {
-	before, data := sampleHeap(), make([]byte, 4<<20)
+	before := sampleHeap()
+	data := make([]byte, 4<<20)
 	if after := sampleHeap(); after.allocated-before.allocated < 4<<20 || after.retained < 4<<20 {
 		t.Errorf("allocating 4 MiB changed the sample from %+v to %+v", before, after)
 	}

@@ -63,7 +63,8 @@ func BenchmarkKeys(b *testing.B) {
 				for i := 0; b.Loop(); i++ {
 					key := 1 + i*7919%rows
 					if x.fresh {
-						key, c.next = c.next, c.next+1
+						key = c.next
+						c.next++
 					}
 					c.run(x.name, key)
 				}

@@ -69,7 +69,8 @@ func (t *Target) KeepRootIfOwns(file string) {
 	if info, err := os.Lstat(filepath.Join(t.Path, file)); err == nil && info.Mode().IsRegular() {
 		// A file with several links may be a hard link that the directory's owner has made.
 		if uid, gid := ids(info); uid == 0 && info.Sys().(*syscall.Stat_t).Nlink == 1 {
-			t.uid, t.gid = uid, gid
+			t.uid = uid
+			t.gid = gid
 		}
 	}
 }
@@ -85,7 +86,8 @@ func (t *Target) resolve(path string) (links map[string]int, err error) {
 		path = current + "/" + path
 	}
 
-	t.Path, links = "/", map[string]int{}
+	t.Path = "/"
+	links = map[string]int{}
 	for rest, followed := strings.Split(path, "/"), 0; len(rest) > 0; {
 		next := filepath.Join(t.Path, rest[0])
 		rest = rest[1:]

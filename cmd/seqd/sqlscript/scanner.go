@@ -103,7 +103,8 @@ func (s *scanner) next() (statement, error) {
 		outside := l.quote == "" && l.comments == 0
 		if outside && s.rest[0] == '\\' {
 			n := lineLength(s.rest)
-			l.command, s.rest = strings.TrimSpace(s.rest[:n]), s.rest[n:]
+			l.command = strings.TrimSpace(s.rest[:n])
+			s.rest = s.rest[n:]
 			return l.result(), nil
 		}
 
@@ -154,12 +155,15 @@ func (l *lexer) token(rest string, backslashes bool) (n int, blank bool) {
 	case strings.HasPrefix(rest, "--"):
 		return lineLength(rest), true
 	case (c == 'e' || c == 'E') && strings.HasPrefix(rest[1:], "'"):
-		l.quote, l.escapes = "'", true
+		l.quote = "'"
+		l.escapes = true
 		return 2, false
 	case c == '\'' || c == '"':
-		l.quote, l.escapes = rest[:1], c == '\'' && backslashes
+		l.quote = rest[:1]
+		l.escapes = c == '\'' && backslashes
 	case c == '$':
-		l.quote, l.escapes = dollarQuote.FindString(rest), false
+		l.quote = dollarQuote.FindString(rest)
+		l.escapes = false
 		return max(1, len(l.quote)), false
 	case c == '(':
 		l.parentheses++
@@ -214,7 +218,8 @@ func (l *lexer) word(w string) {
 
 	switch {
 	case strings.HasPrefix(l.head, "copy ") && (w == "stdin" || w == "stdout"):
-		l.copyIn, l.copyOut = l.copyIn || l.last == "from", l.copyOut || l.last == "to"
+		l.copyIn = l.copyIn || l.last == "from"
+		l.copyOut = l.copyOut || l.last == "to"
 	case w == "begin" && createRoutine.MatchString(l.head), w == "case" && l.blocks > 0:
 		l.blocks++
 	case w == "end" && l.blocks > 0:
@@ -242,13 +247,15 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 		if d.rest == "" {
 			d.rest, d.err = d.script.readLine()
 			if strings.TrimRight(d.rest, "\r\n") == `\.` {
-				d.rest, d.err = "", io.EOF
+				d.rest = ""
+				d.err = io.EOF
 			} else if d.err == io.EOF && d.strict {
 				d.err = cmp.Or(d.warning, errTruncated)
 			} else if rows, after, ok := strings.Cut(d.rest, "\r\\.\r"); strings.HasPrefix(d.rest, "\\.\r") || strings.TrimSpace(after) != "" {
 				d.rest, d.err = "", errLineEnds // The server would ignore everything after the marker.
 			} else if ok {
-				d.rest, d.err = rows+"\r", io.EOF
+				d.rest = rows + "\r"
+				d.err = io.EOF
 			} else if d.warning == nil && strings.TrimFunc(d.rest, phrase.IsInvisible) == `\.` {
 				d.warning = fmt.Errorf(`line %d is not the end marker of the COPY, because it %s; put \. alone on that line`,
 					d.script.line, phrase.DescribeInvisible(strings.TrimRight(d.rest, "\r\n")))
@@ -256,7 +263,8 @@ func (d *copyData) Read(p []byte) (n int, err error) {
 		}
 
 		copied := copy(p[n:], d.rest)
-		n, d.rest = n+copied, d.rest[copied:]
+		n += copied
+		d.rest = d.rest[copied:]
 	}
 
 	if n > 0 {

@@ -47,7 +47,9 @@ func (s *Session) Open(ctx context.Context, user, database string) error {
 	}
 
 	s.Close(ctx)
-	s.conn, s.user, s.database = conn, user, database
+	s.conn = conn
+	s.user = user
+	s.database = database
 	return nil
 }
 
@@ -119,7 +121,8 @@ func (s *Session) Run(ctx context.Context, name string, r io.Reader) error {
 
 // RunCommand sends text as one query, like psql -c. COPY FROM STDIN reads its rows from stdin.
 func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) error {
-	whole, count := statement{sql: text}, 0
+	whole := statement{sql: text}
+	count := 0
 	for script := newScanner(strings.NewReader(text)); ; count++ {
 		st, err := script.next()
 		if err != nil {
@@ -128,7 +131,8 @@ func (s *Session) RunCommand(ctx context.Context, text string, stdin io.Reader) 
 		if count == 0 && st.sql == "" {
 			whole = st
 		}
-		whole.copyIn, whole.copyOut = whole.copyIn || st.copyIn, whole.copyOut || st.copyOut
+		whole.copyIn = whole.copyIn || st.copyIn
+		whole.copyOut = whole.copyOut || st.copyOut
 	}
 
 	if count > 1 && whole.command != "" {

@@ -112,7 +112,8 @@ func TestCheck(t *testing.T) {
 }
 
 func TestCheckCounter(t *testing.T) {
-	one, lost := next(1, 1), at(3, Unanswered, 0)
+	one := next(1, 1)
+	lost := at(3, Unanswered, 0)
 	for _, tt := range []struct {
 		name  string
 		calls []Call
@@ -213,8 +214,10 @@ func randomHistory(rng *rand.Rand) (s Sequence, calls []Call) {
 	for _, t := range rng.Perm(40)[:rng.IntN(12)] {
 		op := []Op{Next, Next, Next, Next, Next, Next, Next, Unanswered, Read, Set, Advance, Drop}[rng.IntN(12)]
 		c := at(time.Duration(t), op, (int64(t)+rng.Int64N(10)-2)*s.Increment)
-		c.Last, c.End = c.First+rng.Int64N(3)*s.Increment, c.Begin+time.Duration(rng.IntN(4))
-		c.Epoch, c.Uncalled = uint64(t+rng.IntN(6))/20, (op == Read || op == Set) && rng.IntN(2) == 0
+		c.Last = c.First + rng.Int64N(3)*s.Increment
+		c.End = c.Begin + time.Duration(rng.IntN(4))
+		c.Epoch = uint64(t+rng.IntN(6)) / 20
+		c.Uncalled = (op == Read || op == Set) && rng.IntN(2) == 0
 		calls = append(calls, c.session(rng.IntN(4)).node(rng.IntN(2)).run(t/15))
 	}
 

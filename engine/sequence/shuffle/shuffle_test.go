@@ -37,7 +37,8 @@ func TestVectors(t *testing.T) {
 func TestEveryValueOccursOnce(t *testing.T) {
 	for _, size := range testskip.Size(t, []int64{MinSize}, []int64{MinSize, 1 << 20, 1<<20 + 1}) {
 		const low = -1000
-		p, seen := For(Key{secret, low, low + size - 1}), make([]bool, size)
+		p := For(Key{secret, low, low + size - 1})
+		seen := make([]bool, size)
 		var c Cursor
 		for i := range size {
 			v := c.Value(p, low+i, uint64(size-i)) - low

@@ -21,7 +21,8 @@ func exactFloor(l Layout, millis int64) *big.Int {
 
 // exactNext returns the next value after a jump, computed with arbitrary precision and without a limit.
 func exactNext(l Layout, p sequence.Params, s sequence.State, millis int64) *big.Int {
-	increment, next := big.NewInt(p.Increment), big.NewInt(s.LastValue)
+	increment := big.NewInt(p.Increment)
+	next := big.NewInt(s.LastValue)
 	if s.IsCalled {
 		next.Add(next, increment)
 	}
@@ -83,7 +84,8 @@ func checkJump(t *testing.T, l Layout, p sequence.Params, s sequence.State, mill
 
 func TestValuesSpreadOverShards(t *testing.T) {
 	for _, shift := range []uint8{8, 12, 22} {
-		l, s := Layout{DefaultEpoch, shift}, sequence.State{LastValue: 1}
+		l := Layout{DefaultEpoch, shift}
+		s := sequence.State{LastValue: 1}
 		var shards [16]int
 		for i := range int64(16000) {
 			now := today + 20*i
@@ -130,7 +132,8 @@ func TestCheck(t *testing.T) {
 		{"future", func(l *Layout, _ *sequence.Params) { l.Epoch = today + 1 }},
 		{"1970", func(l *Layout, _ *sequence.Params) { l.Epoch = -1 }},
 	} {
-		l, p := Layout{DefaultEpoch, 22}, plain
+		l := Layout{DefaultEpoch, 22}
+		p := plain
 		c.change(&l, &p)
 		err := l.Check(p, today)
 		if (err == nil) != (c.want == "") ||

@@ -64,7 +64,8 @@ func TestRestorePassesCoveredValues(t *testing.T) {
 		p := sequence.Params{Start: 1, Increment: []int64{1, 7, -3}[r.IntN(3)], Min: -1 << 21, Max: 1 << 21}
 		var options *engine.LabelOptions
 		if p.Increment > 0 && seed%2 == 0 {
-			options, p.Start = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: 2}}, 4*Window.Milliseconds()
+			options = &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: 2}}
+			p.Start = 4 * Window.Milliseconds()
 		}
 
 		h := newHistory(p, options, []uint64{0, 50, 1 << 40}[r.IntN(3)])
@@ -80,7 +81,8 @@ func TestRestorePassesCoveredValues(t *testing.T) {
 					h.pos.State = *returned
 				}
 				if r.IntN(4) == 0 { // A setval.
-					h.pos, returned = engine.Position{State: sequence.State{LastValue: p.Start + r.Int64N(9000)}, Epoch: h.next()}, nil
+					h.pos = engine.Position{State: sequence.State{LastValue: p.Start + r.Int64N(9000)}, Epoch: h.next()}
+					returned = nil
 				}
 				h.log()
 			default:

@@ -79,7 +79,8 @@ func testReconnect(f *fixture) {
 
 func testPasswords(f *fixture) {
 	f.exec("CREATE ROLE keeper LOGIN IN ROLE app")
-	passfile, services := filepath.Join(f.TempDir(), "pgpass"), filepath.Join(f.TempDir(), "services")
+	passfile := filepath.Join(f.TempDir(), "pgpass")
+	services := filepath.Join(f.TempDir(), "services")
 	write := func(password string) {
 		must.OK(f, os.WriteFile(passfile, fmt.Appendf(nil, "%s:postgres:keeper:%s\n", f.server.Addr(), password), 0o600))
 		must.OK(f, os.WriteFile(services, fmt.Appendf(nil,
@@ -121,7 +122,8 @@ func testPooler(f *fixture) {
 	}
 
 	before := state()
-	a, b := f.open("%ssearch_path=s", url), f.open("%soptions=-csearch_path=s", url)
+	a := f.open("%ssearch_path=s", url)
+	b := f.open("%soptions=-csearch_path=s", url)
 	f.fill(a, 1, 2)
 	f.fill(b, 3, 3)
 	f.conflicts(f.add(a, 3))

@@ -173,7 +173,8 @@ func (f *fixture) has(s *client, want ...uint64) {
 	var last archive.Link
 
 	must.OK(f, s.Read(f.ctx, 0, math.MaxUint64, func(r archive.Row) error {
-		got, last = append(got, r.Number), r.Link
+		got = append(got, r.Number)
+		last = r.Link
 		return nil
 	}))
 

@@ -101,7 +101,8 @@ func testLongRead(f *fixture) {
 		f.exec("ALTER ROLE app SET transaction_timeout = 200")
 	}
 
-	reader, rows := f.with("search_path=s"), 0
+	reader := f.with("search_path=s")
+	rows := 0
 	var err error
 	for rows == 0 && f.ctx.Err() == nil { // On a busy machine, even a trivial statement can time out.
 		err = reader.Read(f.ctx, 1, 20, func(archive.Row) error {

@@ -19,14 +19,16 @@ type Model[S comparable, X any] struct {
 
 // Explore visits all reachable states, breadth first. It returns the shortest trace that leads to a violation, if any.
 func (m Model[S, X]) Explore(t *testing.T, begin S, limit int) (trace []string) {
-	seed, from := maphash.MakeSeed(), &predecessors{slots: make([]predecessor, 1<<10)}
+	seed := maphash.MakeSeed()
+	from := &predecessors{slots: make([]predecessor, 1<<10)}
 	defer func() { t.Logf("%d states", from.count) }()
 
 	from.add(maphash.Comparable(seed, begin), 0)
 
 	for level, following := []S{begin}, []S(nil); len(level) > 0; level, following = following, level[:0] {
 		for _, s := range level {
-			own, steps := maphash.Comparable(seed, s), m.Next(s)
+			own := maphash.Comparable(seed, s)
+			steps := m.Next(s)
 			for i := range steps {
 				state, _, violation := m.Parts(&steps[i])
 				if violation != "" {
@@ -63,7 +65,8 @@ func (m Model[S, X]) tracePath(seed maphash.Seed, at S, from *predecessors, to u
 	for _, h := range slices.Backward(path) {
 		for _, x := range m.Next(at) {
 			if state, what, _ := m.Parts(&x); maphash.Comparable(seed, *state) == h {
-				trace, at = append(trace, what), *state
+				trace = append(trace, what)
+				at = *state
 				break
 			}
 		}

@@ -31,7 +31,9 @@ type Saboteur struct {
 func (s *Saboteur) Arm(kind Kind, when func(*raft.Log) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.kind, s.when, s.index = kind, when, 0
+	s.kind = kind
+	s.when = when
+	s.index = 0
 }
 
 // Disarm lets a replay repair the replica.

@@ -19,18 +19,30 @@ func factsWith(changes ...change) Facts {
 	return f
 }
 
-func lostCommits(f *Facts)    { f.LostCommits = "commits are lost" }
-func stopping(f *Facts)       { f.Stopping = true }
-func choosing(f *Facts)       { f.Choosing = true }
-func opening(f *Facts)        { f.Started, f.Sample, f.Contacted, f.CaughtUp = false, nil, false, false }
-func refused(f *Facts)        { f.Refusal = "the archive is in use" }
-func unchecked(f *Facts)      { f.Sample = nil }
-func uncontacted(f *Facts)    { f.Sample, f.Contacted, f.CaughtUp = nil, false, false }
+func lostCommits(f *Facts) { f.LostCommits = "commits are lost" }
+func stopping(f *Facts)    { f.Stopping = true }
+func choosing(f *Facts)    { f.Choosing = true }
+func opening(f *Facts) {
+	f.Started = false
+	f.Sample = nil
+	f.Contacted = false
+	f.CaughtUp = false
+}
+func refused(f *Facts)   { f.Refusal = "the archive is in use" }
+func unchecked(f *Facts) { f.Sample = nil }
+func uncontacted(f *Facts) {
+	f.Sample = nil
+	f.Contacted = false
+	f.CaughtUp = false
+}
 func catchingUp(f *Facts)     { f.CaughtUp = false }
 func archiveUnready(f *Facts) { f.ArchiveUnready = "wrong password" }
 
 func leads(f *Facts) { f.Sample.Leads = true }
-func alone(f *Facts) { f.Sample.Leads, f.Sample.OnlyVoter = true, true }
+func alone(f *Facts) {
+	f.Sample.Leads = true
+	f.Sample.OnlyVoter = true
+}
 
 func differs(f *Facts) {
 	f.Sample.Replica = peer.Health{Reason: peer.ReasonDiffers, Detail: "other data"}
@@ -49,24 +61,34 @@ func awaitsSpace(f *Facts) { f.Sample.Disk.AwaitsSpace = true }
 func fenced(f *Facts)    { f.Sample.Archive.Fenced = "newer data" }
 func unrelated(f *Facts) { f.Sample.Archive.Unrelated = "another cluster" }
 func objection(f *Facts) { f.Sample.Archive.Objection = "an objection" }
-func undecided(f *Facts) { f.Sample.Archive.Objection, f.Sample.Archive.Undecided = "unreadable", true }
+func undecided(f *Facts) {
+	f.Sample.Archive.Objection = "unreadable"
+	f.Sample.Archive.Undecided = true
+}
 
 func lapsed(f *Facts)      { f.Sample.Lapse = 5200 * time.Millisecond }
 func uncommitted(f *Facts) { f.Sample.Leader.Uncommitted = 4200 * time.Millisecond }
 func resigned(f *Facts)    { f.Sample.Leader.Resigned = true }
 func applying(f *Facts)    { f.Sample.Leader.Step = "applying the Raft log" }
 
-func behind(f *Facts)      { f.Sample.Follower.Behind = true }
-func lacksEntry(f *Facts)  { f.Sample.Follower.Behind, f.Sample.Follower.LacksEntry = true, true }
+func behind(f *Facts) { f.Sample.Follower.Behind = true }
+func lacksEntry(f *Facts) {
+	f.Sample.Follower.Behind = true
+	f.Sample.Follower.LacksEntry = true
+}
 func unreachable(f *Facts) { f.Sample.Follower.Unreachable = "B" }
 func complaint(f *Facts)   { f.Sample.Follower.Complaint = "a complaint" }
 
 func awaitsArchive(f *Facts) {
-	f.Sample.Follower.Complaint, f.Sample.Follower.AwaitsArchive = "a complaint", true
+	f.Sample.Follower.Complaint = "a complaint"
+	f.Sample.Follower.AwaitsArchive = true
 }
 
 func noQuorum(f *Facts) { f.Sample.Follower.NoLeader = "no quorum" }
-func electing(f *Facts) { f.Sample.Follower.NoLeader, f.Sample.Follower.Electing = "an election", true }
+func electing(f *Facts) {
+	f.Sample.Follower.NoLeader = "an election"
+	f.Sample.Follower.Electing = true
+}
 
 // What a node's clients experience.
 const (

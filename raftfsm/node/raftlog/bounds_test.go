@@ -80,7 +80,8 @@ func TestLogDoesNotRetainResults(t *testing.T) {
 	}
 
 	f := &future{raft.Log{Index: 1, Data: []byte("entry")}, make([]int64, 4096)}
-	b, result := newBoundedLog(raft.NewInmemStore(), logBudget, 0, nil, func() {}), weak.Make(&f.result[0])
+	b := newBoundedLog(raft.NewInmemStore(), logBudget, 0, nil, func() {})
+	result := weak.Make(&f.result[0])
 	if err := b.StoreLog(&f.log); err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,8 @@ func (l *limits) ReloadConfig(c raft.ReloadableConfig) error {
 }
 
 func TestSnapshotsOfLargeStateAreRare(t *testing.T) {
-	snapshots, c := &sizedSnapshots{}, &limits{SnapshotThreshold: 100, TrailingLogs: 200}
+	snapshots := &sizedSnapshots{}
+	c := &limits{SnapshotThreshold: 100, TrailingLogs: 200}
 	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: snapshots})
 	must.OK(t, err)
 	l.Attach(c)
@@ -139,7 +141,9 @@ func TestSnapshotsOfLargeStateAreRare(t *testing.T) {
 
 // TestBudget checks that the log keeps one budget of entries, and asks for a snapshot when it would free another.
 func TestBudget(t *testing.T) {
-	fsm, c, full := &appliedUpTo{}, &limits{TrailingLogs: 200}, false
+	fsm := &appliedUpTo{}
+	c := &limits{TrailingLogs: 200}
+	full := false
 	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: &sizedSnapshots{}, FSM: fsm, Budget: 30,
 		Now: func() time.Duration { return 0 }, OverBudget: func() { full = true }})
 	must.OK(t, err)

@@ -56,7 +56,8 @@ func TestLostCommits(t *testing.T) {
 				if compacted {
 					must.OK(f.t, f.Snapshot().Error())
 				}
-				accepted, want := x.request(f), x.lost == always || (x.lost == inLog && !compacted)
+				accepted := x.request(f)
+				want := x.lost == always || (x.lost == inLog && !compacted)
 				if (f.lost != nil) != want || (want && (accepted || f.LastIndex() != 12)) {
 					f.t.Errorf("the sender %s (compacted: %t): proof %v, accepted: %t, last index %d", name, compacted, f.lost, accepted, f.LastIndex())
 				}

@@ -49,9 +49,13 @@ func withFollower(t *testing.T, entries []*raft.Log, test func(*follower)) {
 		_, near := raft.NewInmemTransport("near")
 		_, f.remote = raft.NewInmemTransportWithTimeout("leader", time.Minute)
 		f.remote.Connect("near", near)
-		c, w := raft.DefaultConfig(), transport.New(near, transport.Config{Admit: f.log.Admit})
-		c.LocalID, c.LogOutput, c.TrailingLogs = "near", io.Discard, 0
-		c.HeartbeatTimeout, c.ElectionTimeout = time.Hour, time.Hour
+		c := raft.DefaultConfig()
+		w := transport.New(near, transport.Config{Admit: f.log.Admit})
+		c.LocalID = "near"
+		c.LogOutput = io.Discard
+		c.TrailingLogs = 0
+		c.HeartbeatTimeout = time.Hour
+		c.ElectionTimeout = time.Hour
 		f.Raft, err = raft.NewRaft(c, &f.machine, f.log, store, snapshots, w)
 		must.OK(t, err)
 		defer func() { must.OK(t, f.Shutdown().Error()) }()

@@ -168,7 +168,8 @@ func (s *installable) afterSnapshot(a *raft.AppendEntriesRequest) *raft.AppendEn
 
 	covered := min(base.index-a.PrevLogEntry, uint64(len(a.Entries)))
 	rest := *a
-	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
+	rest.PrevLogEntry = 0
+	rest.PrevLogTerm = 0
 	rest.Entries = a.Entries[covered:]
 	return &rest
 }

@@ -27,7 +27,8 @@ func TestLogUnderAnInstalledSnapshot(t *testing.T) {
 		"goes on, and was compacted": {rafttest.Noops(101, 120, 5), false},
 		"another entry":              {rafttest.Noops(50, 120, 4), true},
 	} {
-		snapshots, logs := raft.NewInmemSnapshotStore(), raft.NewInmemStore()
+		snapshots := raft.NewInmemSnapshotStore()
+		logs := raft.NewInmemStore()
 		sink, err := snapshots.Create(1, 100, 5, raft.Configuration{}, 1, transport.Loopback("a"))
 		must.OK(t, err)
 		must.OK(t, sink.Close())

@@ -104,7 +104,8 @@ func (r *readAhead) limitCommit(a *raft.AppendEntriesRequest) *raft.AppendEntrie
 	repeat := *a
 	if n := len(a.Entries); n > 0 {
 		repeat.Entries = nil
-		repeat.PrevLogEntry, repeat.PrevLogTerm = a.Entries[n-1].Index, a.Entries[n-1].Term
+		repeat.PrevLogEntry = a.Entries[n-1].Index
+		repeat.PrevLogTerm = a.Entries[n-1].Term
 	}
 	r.withheld.Store(&repeat)
 

@@ -88,11 +88,15 @@ func ArchiveOf(c *codec.Cluster) string {
 // The sequences must be advanced in the initial state itself. Advancing them with a later log entry would be unsafe,
 // because a crash could lose that entry and cause duplicate values.
 func found(path string, id storage.Identity, h codec.Header, s *engine.Store, others []skip.Replica, plan skip.Plan, facts hold.Facts) (storage.Seed, Founded) {
-	h.Index, h.Term, h.Cluster = h.Index+1, max(1, h.Term), id.Cluster
+	h.Index++
+	h.Term = max(1, h.Term)
+	h.Cluster = id.Cluster
 	f := Founded{Node: id.Node, Cluster: id.Cluster, DataDir: path, merged: skip.Merge(s, h.Index, others)}
-	f.Skipped, f.keys = plan.Apply(s, h.Index), skip.SuspendKeys(s)
+	f.Skipped = plan.Apply(s, h.Index)
+	f.keys = skip.SuspendKeys(s)
 
-	facts.Unmerged, facts.Unfinished = !f.merged.Complete(), s.Catalog().OnHold()
+	facts.Unmerged = !f.merged.Complete()
+	facts.Unfinished = s.Catalog().OnHold()
 	for _, other := range others {
 		facts.Unfinished = facts.Unfinished || other.Store.Catalog().OnHold()
 	}

@@ -26,7 +26,8 @@ var id = engine.SequenceID{Database: engine.PostgresDatabase, Sequence: 20000}
 // restore restores a backup whose only sequence has returned the value 100, and skips 1000 values.
 func restore(t *testing.T, path string) (Founded, error) {
 	t.Helper()
-	s, h := engine.NewStore(), codec.Header{Index: 2, Term: 3, Cluster: "old"}
+	s := engine.NewStore()
+	h := codec.Header{Index: 2, Term: 3, Cluster: "old"}
 	s.Apply(1, rafttest.CreateSequence(id, "s"))
 	s.Apply(2, &engine.SetVal{ID: id, State: sequence.State{LastValue: 100, IsCalled: true}})
 	return Restore(path, "a", codec.BackupInfo{}, h, s, &codec.Cluster{}, Options{Skip: new(uint64(1000))})
@@ -97,7 +98,8 @@ func TestRecoverStartsFromTheLastEntry(t *testing.T) {
 	last := rafttest.Entry(t, 4, codec.Entry{Term: 3, Command: &engine.SetVal{ID: id, State: sequence.State{LastValue: 5000, IsCalled: true}}})
 	must.OK(t, errors.Join(log.Entries.StoreLog(last), store.Close()))
 
-	s, steps := survivor(t, path), new(uint64(10))
+	s := survivor(t, path)
+	steps := new(uint64(10))
 	p := s.Preview(Options{Skip: steps})
 	if !p.Skipped.Preview || p.Skipped.Most != 10 || s.Index != 4 || !s.Written.Equal(last.AppendedAt) {
 		t.Errorf("the preview of %+v is %+v", s, p.Skipped)
@@ -126,7 +128,8 @@ func TestRecoverWithUnconfirmedOfflineChange(t *testing.T) {
 	for _, seconds := range []uint32{600, 2} { // A running leader would confirm the reduction at once.
 		old, _, _ := s.state.Sequence(id)
 		put := &engine.PutSequence{Sequence: *old, Expect: old.Version, Move: engine.MoveNone}
-		put.Sequence.Order, put.Sequence.Options = engine.OrderNode, &engine.LabelOptions{Offline: seconds}
+		put.Sequence.Order = engine.OrderNode
+		put.Sequence.Options = &engine.LabelOptions{Offline: seconds}
 		s.Index++
 		s.state.Apply(rafttest.Entry(t, s.Index, codec.Entry{Term: s.Term, Command: &engine.Commit{Database: id.Database, Writes: []engine.Write{put}}}))
 	}

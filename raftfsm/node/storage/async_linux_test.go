@@ -73,7 +73,8 @@ func TestFailedAsyncSyncIsNotRepeated(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f.async.request.opcode, f.async.request.size = 0, 1
+	f.async.request.opcode = 0
+	f.async.request.size = 1
 	if err := f.syncAsync(); !errors.Is(err, syscall.EFAULT) {
 		t.Errorf("got %v, want the error of the request", err)
 	}

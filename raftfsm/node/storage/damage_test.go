@@ -57,10 +57,12 @@ func TestDamagedLogFile(t *testing.T) {
 	}
 
 	rng := seeded.New(t)
-	refusals, runs := 0, testskip.Count(t, 60, 400)
+	refusals := 0
+	runs := testskip.Count(t, 60, 400)
 	for i := range runs {
 		c := copyDataDir(t, dir)
-		at, mask := rng.Int64N(info.Size()), byte(1)<<rng.IntN(8)
+		at := rng.Int64N(info.Size())
+		mask := byte(1) << rng.IntN(8)
 		if i < 160 { // Cover every byte of both meta pages.
 			at = int64(i%80) + int64(i/80)*pageSize
 		}
@@ -108,7 +110,8 @@ func TestDamagedSnapshot(t *testing.T) {
 		t.Fatalf("snapshots %v, %v", names, err)
 	}
 
-	name, stride := filepath.Base(names[0]), testskip.Size[int64](t, 25, 5)
+	name := filepath.Base(names[0])
+	stride := testskip.Size[int64](t, 25, 5)
 	for _, file := range []string{"state.bin", "meta.json"} {
 		info, err := os.Stat(filepath.Join(names[0], file))
 		if err != nil {
@@ -175,7 +178,8 @@ func TestPagesThatLostElements(t *testing.T) {
 	bits := testskip.Size(t, 1, 8)
 	for page := int64(2); page < info.Size()/pageSize; page++ {
 		for bit := range bits {
-			at, mask := page*pageSize+10, byte(1)<<bit
+			at := page*pageSize + 10
+			mask := byte(1) << bit
 			flip(t, file, at, mask)
 			if state, err := read(t, dir); err == nil && !bytes.Equal(state, want) {
 				t.Errorf("page %d, bit %d: the damaged file was read as a different state, want an error", page, bit)

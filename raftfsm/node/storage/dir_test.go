@@ -30,7 +30,8 @@ func TestForeignDirectories(t *testing.T) {
 		{"other node", map[string]string{identityFile: `{"format": 1, "cluster": "c", "node": "other"}`}, `belongs to node "other", not "mine"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			dir, c := t.TempDir(), Config{}
+			dir := t.TempDir()
+			c := Config{}
 			if tt.name == "other node" {
 				c.Node = "mine"
 			}
@@ -112,7 +113,8 @@ func TestNewDataDirectoryIsDurable(t *testing.T) {
 	}
 	defer d.close()
 
-	synced, original := map[string]bool{}, syncDir
+	synced := map[string]bool{}
+	original := syncDir
 	defer func() { syncDir = original }()
 
 	syncDir = func(dir string) error {

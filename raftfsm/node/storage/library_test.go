@@ -59,7 +59,8 @@ func TestRecordsHaveChecksums(t *testing.T) {
 	must.OK(t, file.GetLog(1, &entry))
 	term, err := file.Get(keyCurrentTerm)
 	must.OK(t, err)
-	entry.Term, term[7] = 3, 3
+	entry.Term = 3
+	term[7] = 3
 	must.OK(t, errors.Join(file.StoreLog(&entry), file.Set(keyCurrentTerm, term)))
 
 	if err := s.GetLog(1, &raft.Log{}); !errors.Is(err, codec.ErrDamaged) {

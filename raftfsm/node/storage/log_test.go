@@ -48,7 +48,8 @@ func (unwritable) StoreLogs([]*raft.Log) error { return syscall.EIO }
 // but assumes that the new entries exist, so it would panic on learning that they are committed.
 func TestFailedAppendDisconnects(t *testing.T) {
 	var failed error
-	s, disconnected := newLogStore(unwritable{}, func(error) {}, func(err error) { failed = err }), false
+	s := newLogStore(unwritable{}, func(error) {}, func(err error) { failed = err })
+	disconnected := false
 	s.disconnect = func() { disconnected = true }
 	if err := s.StoreLog(&raft.Log{Index: 7}); !errors.Is(err, syscall.EIO) || failed == nil || !disconnected {
 		t.Error(err, failed, disconnected)
@@ -88,7 +89,8 @@ func TestFailedWriteIsTheLast(t *testing.T) {
 	must.OK(t, s.SetUint64(keyCurrentTerm, 5))
 	must.OK(t, s.SetUint64([]byte("LastVoteTerm"), 5))
 
-	appended, deleted := s.StoreLog(&raft.Log{Index: 7, Term: 5}), s.DeleteRange(1, 6)
+	appended := s.StoreLog(&raft.Log{Index: 7, Term: 5})
+	deleted := s.DeleteRange(1, 6)
 	if !errors.Is(appended, syscall.EIO) || !errors.Is(deleted, syscall.EIO) || file.writes != 1 {
 		t.Errorf("the file received %d writes; the append returned %v, and the deletion %v", file.writes, appended, deleted)
 	}

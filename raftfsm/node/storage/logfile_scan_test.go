@@ -51,7 +51,8 @@ func TestScanReadsLikeTheLibrary(t *testing.T) {
 	must.OK(t, d.readLog(&contents{}, func(_ *logStore, scanned *tail.Log) error {
 		for i := range last + 2 {
 			var got, want raft.Log
-			err, wantErr := scanned.GetLog(i, &got), library.GetLog(i, &want)
+			err := scanned.GetLog(i, &got)
+			wantErr := library.GetLog(i, &want)
 			if (err == nil) != (wantErr == nil) || (err == nil && !reflect.DeepEqual(got, want)) {
 				t.Errorf("entry %d: got %+v, %v; want %+v, %v", i, got, err, want, wantErr)
 			}

@@ -82,7 +82,8 @@ func finishRecovery(path string) error {
 // swapInRecovered moves the old files aside and the recovered files into their place. It is safe to run again after
 // an interruption. Files whose recovered version is already in place are skipped.
 func swapInRecovered(path, newCluster string) error {
-	from, old := filepath.Join(path, recoveredDir), filepath.Join(path, beforeRecovery(newCluster))
+	from := filepath.Join(path, recoveredDir)
+	old := filepath.Join(path, beforeRecovery(newCluster))
 	if err := os.MkdirAll(old, 0o700); err != nil {
 		return err
 	}

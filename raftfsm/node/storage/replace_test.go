@@ -40,7 +40,8 @@ func TestInterruptedRecovery(t *testing.T) {
 	}
 
 	for at := 0; ; at++ {
-		dir, n := copyDataDir(t, used), 0
+		dir := copyDataDir(t, used)
+		n := 0
 		rename = func(from, to string) error {
 			n++
 			if n > at {

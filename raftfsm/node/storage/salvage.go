@@ -89,7 +89,8 @@ func (s *salvagedTail) open(body seams.Log, hasKey bool) (log *tail.Log, err err
 		return nil, err
 	}
 	if p := log.Pending(); len(p) > 0 {
-		s.first, s.last = p[0].Index, p[len(p)-1].Index
+		s.first = p[0].Index
+		s.last = p[len(p)-1].Index
 	}
 
 	return log, nil

@@ -25,7 +25,8 @@ func TestRecoverySalvagesTail(t *testing.T) {
 	r.add(2)
 	earlier := r.crashed()
 	r.add(1)
-	crashed, clean := r.crashed(), r.dir
+	crashed := r.crashed()
+	clean := r.dir
 	must.OK(t, r.Close())
 
 	file := func(dir, name string) []byte {

@@ -62,7 +62,8 @@ func TestSnapshotIsSyncedInSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	file, chunk := sink.(*pacedSink).SnapshotSink.(*snapshotSink), make([]byte, syncEvery/4)
+	file := sink.(*pacedSink).SnapshotSink.(*snapshotSink)
+	chunk := make([]byte, syncEvery/4)
 	for range 9 {
 		if _, err := sink.Write(chunk); err != nil || file.unsynced >= syncEvery {
 			t.Fatalf("error %v, %d bytes are not synced", err, file.unsynced)
@@ -117,7 +118,8 @@ func (s slowClose) Close() error {
 // A snapshot from the leader arrives while the node's own, older one is waiting for the disk.
 func TestSnapshotDoesNotOvertake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, finished := inOrder(slowlyFinished{newMemorySnapshots()}), make(chan error)
+		store := inOrder(slowlyFinished{newMemorySnapshots()})
+		finished := make(chan error)
 		own := beginSnapshot(t, store, 5)
 		go func() { finished <- own.Close() }()
 		synctest.Wait()

@@ -127,7 +127,8 @@ func (s *Stopped) applyLog(fsm raft.FSM, log *logStore, r *Replayed) (err error)
 			r.Members = raft.DecodeConfiguration(l.Data)
 		}
 
-		r.Index, r.Term = l.Index, l.Term
+		r.Index = l.Index
+		r.Term = l.Term
 	}
 
 	r.CurrentTerm, err = log.GetUint64(keyCurrentTerm)

@@ -107,9 +107,11 @@ func start(t testing.TB, dir string, c Config) (state []byte, err error) {
 
 	log, err := s.Log()
 	must.OK(t, err)
-	config, fsm := raft.DefaultConfig(), raftfsm.New(s.Identity.Cluster)
+	config := raft.DefaultConfig()
+	fsm := raftfsm.New(s.Identity.Cluster)
 	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
-	config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
+	config.HeartbeatTimeout = time.Hour
+	config.ElectionTimeout = time.Hour
 	_, trans := raft.NewInmemTransport("a")
 
 	r, err := raft.NewRaft(config, fsm, log.Entries, log.Stable, s.Snapshots, trans)

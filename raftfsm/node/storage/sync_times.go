@@ -105,13 +105,17 @@ func (d *Disk) SyncTimes() SyncTimes {
 	for _, s := range m.recent {
 		t.Longest = max(t.Longest, s.each)
 		if s.each >= SlowSync {
-			slow, sum, total = slow+1, sum+s.each, total+s.total
+			slow++
+			sum += s.each
+			total += s.total
 		}
 	}
 
-	count, streak := int64(slow), min(int64(slow), m.streak.Load())
+	count := int64(slow)
+	streak := min(int64(slow), m.streak.Load())
 	if running >= SlowSync {
-		count, streak = count+1, streak+1
+		count++
+		streak++
 	}
 	if (streak >= 2 || (streak == 1 && count >= 3)) && total+running >= slowTotal {
 		t.Slow = sum / slow

@@ -224,7 +224,8 @@ func (t *tailedLog) openFile(flags int) (*syncedFile, error) {
 // Close implements seams.Log.
 func (t *tailedLog) Close() (err error) {
 	if t.opened != nil {
-		err, t.opened = t.opened.Close(), nil
+		err = t.opened.Close()
+		t.opened = nil
 	}
 	return errors.Join(err, t.checkpointIfSpace(), t.Log.Close())
 }
@@ -271,7 +272,8 @@ func (f *syncedFile) Sync() (err error) {
 // because Linux reports a lost write only once.
 func (f *syncedFile) syncAsync() error {
 	if !f.triedAsync {
-		f.async, f.triedAsync = newAsyncSyncer(f.file), true
+		f.async = newAsyncSyncer(f.file)
+		f.triedAsync = true
 	}
 	if f.async == nil {
 		return syncData(f.file)

@@ -126,7 +126,8 @@ func TestHalvesBeginWithTheClusterFormat(t *testing.T) {
 // TestTailIsPartOfTheLog compares a crashed directory with one that has the same entries in its log file.
 func TestTailIsPartOfTheLog(t *testing.T) {
 	plain, _ := usedDataDir(t)
-	r, reference := run(t, copyDataDir(t, plain), tailFormat), run(t, plain, 0)
+	r := run(t, copyDataDir(t, plain), tailFormat)
+	reference := run(t, plain, 0)
 	r.add(300)
 	reference.add(300)
 	want, err := read(t, reference.crashed())
@@ -192,7 +193,9 @@ func TestInterruptedTailCreation(t *testing.T) {
 	defer func() { syncDir = sync }()
 
 	for at := range 3 {
-		r, n, image := run(t, copyDataDir(t, used), tailFormat), 0, ""
+		r := run(t, copyDataDir(t, used), tailFormat)
+		n := 0
+		image := ""
 		syncDir = func(path string) error {
 			if path == r.dir {
 				n++

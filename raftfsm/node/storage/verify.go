@@ -195,7 +195,8 @@ func (c *contents) ignoreStaleLog(s *logStore) error {
 		}
 	}
 
-	c.first, c.last = 0, 0
+	c.first = 0
+	c.last = 0
 	return nil
 }
 
@@ -219,7 +220,8 @@ func (c *contents) verifyOld(s *logStore, currentTerm uint64) error {
 
 	c.first = base + 1
 	if c.first > c.last {
-		c.first, c.last = 0, 0
+		c.first = 0
+		c.last = 0
 	}
 
 	return nil

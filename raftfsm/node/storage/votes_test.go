@@ -43,7 +43,9 @@ func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candi
 	c.Connect("A", a)
 	config := raft.DefaultConfig()
 	config.LocalID, config.Logger = "A", hclog.NewNullLogger()
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = time.Hour, time.Hour, time.Hour
+	config.HeartbeatTimeout = time.Hour
+	config.ElectionTimeout = time.Hour
+	config.LeaderLeaseTimeout = time.Hour
 
 	r, err := raft.NewRaft(config, &rafttest.Recorder{}, logs, stable, raft.NewInmemSnapshotStore(), a)
 	if err != nil {
@@ -95,7 +97,8 @@ func TestOneVoteInATerm(t *testing.T) {
 	store := raft.NewInmemStore()
 	must.OK(t, store.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("A", "X", "Y")}))
 	votes := &voteStore{StableStore: store}
-	x, y := askVote(t, store, votes, "X", "shared", 2, 1, 1), askVote(t, store, votes, "Y", "shared", 2, 1, 1)
+	x := askVote(t, store, votes, "X", "shared", 2, 1, 1)
+	y := askVote(t, store, votes, "Y", "shared", 2, 1, 1)
 	if !x || y {
 		t.Errorf("A has voted for X: %t, and for Y: %t", x, y)
 	}

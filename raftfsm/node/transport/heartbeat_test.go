@@ -55,12 +55,18 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 	for _, s := range servers {
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = s.ID, hclog.NewNullLogger()
-		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 200*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond
+		config.HeartbeatTimeout = 200 * time.Millisecond
+		config.ElectionTimeout = 200 * time.Millisecond
+		config.LeaderLeaseTimeout = 200 * time.Millisecond
 		if s.ID == "A" {
-			config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = time.Minute, time.Minute, time.Minute
+			config.HeartbeatTimeout = time.Minute
+			config.ElectionTimeout = time.Minute
+			config.LeaderLeaseTimeout = time.Minute
 		}
 
-		store, snapshots, trans := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), wrap(transports[string(s.ID)])
+		store := raft.NewInmemStore()
+		snapshots := raft.NewInmemSnapshotStore()
+		trans := wrap(transports[string(s.ID)])
 		if err := raft.BootstrapCluster(config, store, store, snapshots, trans, raft.Configuration{Servers: servers}); err != nil {
 			t.Fatal(err)
 		}

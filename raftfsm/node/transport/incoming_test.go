@@ -23,9 +23,11 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		others.Connect("near", near)
 		w := New(near, Config{})
 		c := raft.DefaultConfig()
-		c.LocalID, c.LogOutput = "near", io.Discard
+		c.LocalID = "near"
+		c.LogOutput = io.Discard
 		members := raft.Configuration{Servers: []raft.Server{{ID: "near", Address: "near"}, {ID: "lost", Address: "lost"}, {ID: "next", Address: "next"}}}
-		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		store := raft.NewInmemStore()
+		snapshots := raft.NewInmemSnapshotStore()
 		must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, members))
 		r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
 		must.OK(t, err)
@@ -164,8 +166,11 @@ func TestLateSnapshotKeepsNewerMembers(t *testing.T) {
 			_, near := raft.NewInmemTransport("near")
 			_, far := raft.NewInmemTransport("far")
 			far.Connect("near", near)
-			w, c, store := New(near, Config{}), raft.DefaultConfig(), raft.NewInmemStore()
-			c.LocalID, c.LogOutput = "near", io.Discard
+			w := New(near, Config{})
+			c := raft.DefaultConfig()
+			store := raft.NewInmemStore()
+			c.LocalID = "near"
+			c.LogOutput = io.Discard
 			r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, raft.NewInmemSnapshotStore(), w)
 			must.OK(t, err)
 			defer func() { must.OK(t, r.Shutdown().Error()) }()

@@ -40,8 +40,11 @@ func (s scripted) RequestPreVote(raft.ServerID, raft.ServerAddress, *raft.Reques
 
 // soleVoter starts Raft as the only member of a cluster.
 func soleVoter(t *testing.T, w *Transport) *raft.Raft {
-	c, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	c.LocalID, c.LogOutput = "near", io.Discard
+	c := raft.DefaultConfig()
+	store := raft.NewInmemStore()
+	snapshots := raft.NewInmemSnapshotStore()
+	c.LocalID = "near"
+	c.LogOutput = io.Discard
 	must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, raft.Configuration{Servers: []raft.Server{{ID: "near", Address: "near"}}}))
 	r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)
 	must.OK(t, err)

@@ -112,7 +112,8 @@ func (r *followerProgress) failed(id raft.ServerID, term uint64) {
 	if progress, known := r.nodes[id]; known && term == r.term {
 		progress.Since = time.Time{}
 		progress.laterTerm = false
-		progress.Commit, progress.SentCommit = 0, 0
+		progress.Commit = 0
+		progress.SentCommit = 0
 		r.nodes[id] = progress
 	}
 }

@@ -56,8 +56,12 @@ func TestFollowerReturnsWithALaterTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, near := raft.NewInmemTransport("near")
 		_, far := raft.NewInmemTransport("far")
-		w, c, store, snapshots := New(near, Config{}), raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-		c.LocalID, c.LogOutput = "near", io.Discard
+		w := New(near, Config{})
+		c := raft.DefaultConfig()
+		store := raft.NewInmemStore()
+		snapshots := raft.NewInmemSnapshotStore()
+		c.LocalID = "near"
+		c.LogOutput = io.Discard
 		members := []raft.Server{{ID: "near", Address: "near"}, {ID: "far", Address: "far", Suffrage: raft.Nonvoter}}
 		must.OK(t, raft.BootstrapCluster(c, store, store, snapshots, w, raft.Configuration{Servers: members}))
 		r, err := raft.NewRaft(c, &rafttest.Recorder{}, store, store, snapshots, w)

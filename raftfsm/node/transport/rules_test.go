@@ -26,7 +26,9 @@ type pair struct {
 
 func withPair(t *testing.T, test func(*testing.T, *pair)) {
 	synctest.Test(t, func(t *testing.T) {
-		p, store, c := &pair{}, raft.NewInmemStore(), raft.DefaultConfig()
+		p := &pair{}
+		store := raft.NewInmemStore()
+		c := raft.DefaultConfig()
 		_, near := raft.NewInmemTransport("near")
 		_, p.far = raft.NewInmemTransport("far")
 		p.far.Connect("near", near)
@@ -34,7 +36,9 @@ func withPair(t *testing.T, test func(*testing.T, *pair)) {
 		must.OK(t, store.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: rafttest.Members("near", "far", "third")}))
 		must.OK(t, store.StoreLogs(rafttest.Commands(2, 3, 2)))
 		must.OK(t, store.SetUint64([]byte("CurrentTerm"), 2))
-		p.near, c.LocalID, c.LogOutput = New(near, Config{}), "near", io.Discard
+		p.near = New(near, Config{})
+		c.LocalID = "near"
+		c.LogOutput = io.Discard
 		var err error
 		p.Raft, err = raft.NewRaft(c, &p.applied, store, store, raft.NewInmemSnapshotStore(), p.near)
 		must.OK(t, err)

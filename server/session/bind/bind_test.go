@@ -70,7 +70,8 @@ func TestArguments(t *testing.T) {
 	} {
 		d, s := newDecoder(x.encoding)
 		args, err := d.Arguments(&pgproto3.Bind{ParameterFormatCodes: []int16{x.format}, Parameters: [][]byte{x.raw}}, []pgtypes.OID{x.typ})
-		input, got := string(x.raw), "NULL"
+		input := string(x.raw)
+		got := "NULL"
 		clear(x.raw) // The next message overwrites the buffer.
 
 		if err != nil {

@@ -207,7 +207,9 @@ func TestRejectedCopy(t *testing.T) {
 		{sql: "COPY (DELETE FROM t) TO STDOUT", code: sqlstate.FeatureNotSupported},
 	} {
 		s := newSession(t)
-		s.data, s.denied, s.readOnly = "1\t2\n", c.denied, c.readOnly
+		s.data = "1\t2\n"
+		s.denied = c.denied
+		s.readOnly = c.readOnly
 		_, err := Copy(s, parse[*parser.CopyStmt](t, c.sql))
 		if sqlstate.CodeOf(err) != c.code || s.asked != c.asked || s.rows != nil {
 			t.Errorf("%+v: %v, asked: %v, rows %q", c, err, s.asked, s.rows)
@@ -219,7 +221,8 @@ type textRows []string
 
 func (r *textRows) Next() (row []pgtypes.Value, err error) {
 	if len(*r) > 0 {
-		row, *r = []pgtypes.Value{pgtypes.NewText((*r)[0])}, (*r)[1:]
+		row = []pgtypes.Value{pgtypes.NewText((*r)[0])}
+		*r = (*r)[1:]
 	}
 	return row, nil
 }

@@ -78,12 +78,15 @@ func rejectFileCopy(s Names, c *parser.CopyStmt) error {
 	}
 
 	const hint = "Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone."
-	role, words := engine.OID(4570), [2]string{"pg_write_server_files", "to a file"}
+	role := engine.OID(4570)
+	words := [2]string{"pg_write_server_files", "to a file"}
 	switch {
 	case c.Program:
-		role, words = 4571, [2]string{"pg_execute_server_program", "to or from an external program"}
+		role = 4571
+		words = [2]string{"pg_execute_server_program", "to or from an external program"}
 	case c.From:
-		role, words = 4569, [2]string{"pg_read_server_files", "from a file"}
+		role = 4569
+		words = [2]string{"pg_read_server_files", "from a file"}
 	}
 
 	if !s.Authority().Owns(s.CurrentRole().OID, role) {
@@ -113,7 +116,8 @@ func findRelation(s Names, name parser.RangeVar) (*relation, error) {
 	src := &relation{name: plain}
 	switch r := found.(type) {
 	case *engine.Table:
-		src.kind, src.oid = byte(r.Kind()), r.OID
+		src.kind = byte(r.Kind())
+		src.oid = r.OID
 		for _, c := range r.Columns {
 			switch {
 			case c.Generated:
@@ -123,9 +127,12 @@ func findRelation(s Names, name parser.RangeVar) (*relation, error) {
 			}
 		}
 	case *engine.Sequence:
-		src.kind, src.oid, src.columns = 'S', r.OID, []string{"last_value", "log_cnt", "is_called"}
+		src.kind = 'S'
+		src.oid = r.OID
+		src.columns = []string{"last_value", "log_cnt", "is_called"}
 	case *engine.Index:
-		src.kind, src.oid = 'i', r.OID
+		src.kind = 'i'
+		src.oid = r.OID
 	}
 
 	return src, openable(src)
@@ -222,9 +229,11 @@ func (src *relation) checkGenerated(where parser.Expr) error {
 
 // checkKind returns an error if COPY cannot be used with this kind of relation.
 func checkKind(src *relation, from bool) error {
-	direction, hint := "from", "Try the COPY (SELECT ...) TO variant."
+	direction := "from"
+	hint := "Try the COPY (SELECT ...) TO variant."
 	if from {
-		direction, hint = "to", "To enable copying to a view, provide an INSTEAD OF INSERT trigger."
+		direction = "to"
+		hint = "To enable copying to a view, provide an INSTEAD OF INSERT trigger."
 	}
 
 	switch src.kind {

@@ -31,7 +31,8 @@ func copyTo(s Session, c *parser.CopyStmt, src *relation, copied []string) (uint
 	}
 
 	if src.columns == nil {
-		src.columns, copied = columns, columns
+		src.columns = columns
+		copied = columns
 	}
 	if err := o.SetColumns(src.columns, copied, src.name); err != nil {
 		return 0, err

@@ -121,6 +121,7 @@ func (a *alarm) due(threshold int64) bool {
 		return false
 	}
 
-	a.known, a.loggedAt = threshold, time.Now()
+	a.known = threshold
+	a.loggedAt = time.Now()
 	return true
 }

@@ -49,7 +49,8 @@ func (c *Claim) Update(p Private) {
 	c.setRows(p, 0)
 	_, objects := p.Temp.Bytes()
 	c.setObjects(objects)
-	c.trust, c.dropped = 0, 0
+	c.trust = 0
+	c.dropped = 0
 }
 
 // setRows claims the session's private rows and a new row of the given size. It returns by how much the session's
@@ -64,7 +65,8 @@ func (c *Claim) setRows(p Private, bytes int64) (excess int64) {
 	if rows != c.rows || versions != c.versions {
 		c.limits.rows.private.Add(rows - c.rows)
 		c.limits.versions.Add(versions - c.versions)
-		c.rows, c.versions = rows, versions
+		c.rows = rows
+		c.versions = versions
 	}
 
 	return temporary + usage.Growth + bytes
@@ -125,7 +127,8 @@ func (c *Claim) AdmitRow(p Private, t Table, bytes int64) error {
 // is the size of the session's temporary rows before the transaction.
 func (c *Claim) checkRows(excess, temporary, reserve int64) *sqlstate.Error {
 	l := &c.limits.rows
-	live, versions := c.committed-c.dropped+excess, c.committed+c.versions
+	live := c.committed - c.dropped + excess
+	versions := c.committed + c.versions
 	if c.versions > l.small() {
 		live += l.private.Load() - c.rows
 		versions += c.limits.versions.Load() - c.versions

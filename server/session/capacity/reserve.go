@@ -20,7 +20,8 @@ type Table struct {
 // rowReserve returns the part of the reserve that a transaction may use if it adds growth bytes and writes to t.
 func (c *Claim) rowReserve(contents *engine.Contents, t Table, growth int64) int64 {
 	l := &c.limits.rows
-	limit, growth := fairshare.Limit(l.max), max(0, growth)
+	limit := fairshare.Limit(l.max)
+	growth = max(0, growth)
 
 	// Temporary rows do not count for their owner, so they must not take more than a small table could.
 	if t.OID == 0 || (t.Temporary && growth > limit.Share()) {
@@ -75,7 +76,8 @@ func (c *Claim) objectReserve(old, next *engine.Catalog, creator engine.OID, add
 	for _, owner := range slices.Sorted(maps.Keys(after)) {
 		if growth := after[owner] - before[owner]; growth > 0 {
 			if own := limit.ForRole(l.ledger.Use(owner, total), growth); own <= room {
-				room, why = own, l.describe(next, owner, total, growth)
+				room = own
+				why = l.describe(next, owner, total, growth)
 			}
 		}
 	}

@@ -37,10 +37,12 @@ func Of(t *Transaction) iter.Seq[Change] {
 }
 
 func (t *Transaction) each(yield func(Change) bool) {
-	before, after := namesIn(t.Before, t.Database), namesIn(t.After, t.Database)
+	before := namesIn(t.Before, t.Database)
+	after := namesIn(t.After, t.Database)
 	for _, w := range t.Commit.Writes {
 		key := engine.KeyOf(w)
-		was, is := before.object(key), after.object(key)
+		was := before.object(key)
+		is := after.object(key)
 		var list []Change
 		switch {
 		case was == nil && is == nil:
@@ -77,13 +79,15 @@ func dropped(n names, was engine.Object) Change {
 //
 // If none applies, the result is a single entry without old and new values.
 func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w engine.Write) (list []Change) {
-	oldFields, newFields := before.fields(was), after.fields(is)
+	oldFields := before.fields(was)
+	newFields := after.fields(is)
 	put, rewritten := w.(*engine.PutSequence)
 	rewritten = rewritten && put.Position != nil
 	var oldPosition sequence.State
 	if rewritten {
 		oldPosition = t.Positions[put.Sequence.OID]
-		oldFields, newFields = append(oldFields, position(oldPosition)...), append(newFields, position(*put.Position)...)
+		oldFields = append(oldFields, position(oldPosition)...)
+		newFields = append(newFields, position(*put.Position)...)
 	}
 	if passwordChanged(was, is) {
 		i := slices.IndexFunc(newFields, func(f field) bool { return f.name == "password" })
@@ -92,7 +96,8 @@ func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w
 
 	var privileges, rest [2][]field
 	for _, name := range fieldNames(oldFields, newFields) {
-		o, n := find(oldFields, name), find(newFields, name)
+		o := find(oldFields, name)
+		n := find(newFields, name)
 		if o.value == n.value {
 			continue
 		}
@@ -120,7 +125,8 @@ func (t *Transaction) alterEntries(before, after names, was, is engine.Object, w
 
 	if rewritten {
 		if moved, ok := MovedBack(put.Sequence.Params, oldPosition, *put.Position); ok {
-			moved.Action, moved.Object = "ALTER", before.describe(was)
+			moved.Action = "ALTER"
+			moved.Object = before.describe(was)
 			list = append(list, moved)
 		}
 	}
@@ -168,7 +174,8 @@ func OfDatabase(action string, c *engine.Catalog, info *engine.DatabaseInfo) Cha
 	change := created(names{catalog: c}, info)
 	change.Action = action
 	if action == "DROP" {
-		change.Old, change.New = change.New, ""
+		change.Old = change.New
+		change.New = ""
 	}
 	return change
 }

@@ -83,7 +83,10 @@ func TestOf(t *testing.T) {
 			put(t, tx, role(tx, func(r *engine.Role) { r.Password = "SCRAM-SHA-256$4096:second" }))
 		}, []string{"privilege change|ALTER|role joe|password=set|password=changed"}},
 		{"no password any more", func(t *testing.T, tx *engine.Tx) {
-			put(t, tx, role(tx, func(r *engine.Role) { r.Password, r.Superuser = "", true }))
+			put(t, tx, role(tx, func(r *engine.Role) {
+				r.Password = ""
+				r.Superuser = true
+			}))
 		}, []string{"privilege change|ALTER|role joe|superuser=false password=set|superuser=true password=none"}},
 		{"a lease, without its token", func(t *testing.T, tx *engine.Tx) {
 			put(t, tx, (&engine.WorkerID{Pool: "p", Number: 3, Token: 77, Owner: joe, Ended: true}).Object())
@@ -101,7 +104,8 @@ func TestOf(t *testing.T) {
 		}, []string{"privilege change|ALTER|sequence public.orders|acl=default|acl={\"an\nn\"=U*/joe}"}},
 		{"an owner and a name", func(t *testing.T, tx *engine.Tx) {
 			next := *seq(tx)
-			next.Owner, next.Name = ann, `o"o`
+			next.Owner = ann
+			next.Name = `o"o`
 			put(t, tx, &next)
 		}, []string{
 			"privilege change|ALTER|sequence public.orders|owner=joe|owner=\"an\nn\"",

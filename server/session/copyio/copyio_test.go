@@ -30,7 +30,8 @@ func (s *script) Receive() (m pgproto3.FrontendMessage, err error) {
 	if len(s.in) == 0 {
 		return nil, io.EOF
 	}
-	m, s.in = s.in[0], s.in[1:]
+	m = s.in[0]
+	s.in = s.in[1:]
 	return m, nil
 }
 
@@ -44,7 +45,8 @@ func (s *script) Send(m pgproto3.BackendMessage) {
 
 func (s *script) Next() (row []pgtypes.Value, err error) {
 	if len(s.rows) > 0 {
-		row, s.rows = s.rows[0], s.rows[1:]
+		row = s.rows[0]
+		s.rows = s.rows[1:]
 	}
 	return row, nil
 }
@@ -96,7 +98,9 @@ func TestReader(t *testing.T) {
 		"termination":                {script{interrupted: sqlstate.Fatalf(sqlstate.AdminShutdown, "terminated")}, 0, sqlstate.AdminShutdown},
 	} {
 		r := Client{&c.script, &c.script}.NewReader(oneColumn(t, true), "t")
-		rows, more, err := -1, true, r.Start()
+		rows := -1
+		more := true
+		err := r.Start()
 		for ; more && err == nil; rows++ {
 			more, err = r.Next()
 		}
@@ -126,7 +130,8 @@ func TestDiscardRestStopsAtCopyDone(t *testing.T) {
 }
 
 func TestSendRows(t *testing.T) {
-	rows, columns := [][]pgtypes.Value{{pgtypes.NewText("a\tb")}, {pgtypes.Null()}}, []query.Column{{Name: "a", Type: pgtypes.Text}}
+	rows := [][]pgtypes.Value{{pgtypes.NewText("a\tb")}, {pgtypes.Null()}}
+	columns := []query.Column{{Name: "a", Type: pgtypes.Text}}
 	s := &script{rows: rows}
 	n, err := Client{s, s}.SendRows(oneColumn(t, false), columns, s)
 	want := []string{"*pgproto3.CopyOutResponse", "a\\tb\n", "\\N\n", "*pgproto3.CopyDone"}

@@ -58,7 +58,8 @@ type sender struct {
 }
 
 func (c *sender) send(row []pgtypes.Value) (err error) {
-	style, encoding := c.s.Style(), c.s.Encoding()
+	style := c.s.Style()
+	encoding := c.s.Encoding()
 	if size := budget.EncodedSize(row); size >= budget.Long {
 		c.s.TimeSlice().BeforeCopy(size)
 		copies := datarow.CopiesSent * size

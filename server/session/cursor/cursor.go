@@ -55,7 +55,9 @@ func New(name string, source Source, scroll bool, memory *budget.SessionAccount)
 // nil if the query has ended.
 func After(name string, source Source, rows int, memory *budget.SessionAccount) *Cursor {
 	c := New(name, source, false, memory)
-	c.at, c.passed, c.atEnd = rows, rows, source == nil
+	c.at = rows
+	c.passed = rows
+	c.atEnd = source == nil
 	return c
 }
 
@@ -136,7 +138,8 @@ func (c *Cursor) seek(d parser.FetchDirection, n int64, out *fetchResult) error 
 
 	forward := d == parser.FetchForward
 	if n < 0 {
-		forward, n = !forward, -n
+		forward = !forward
+		n = -n
 	}
 	if n == 0 {
 		return c.fetchCurrent(out)
@@ -214,7 +217,8 @@ func (c *Cursor) rewind() error {
 		return errForwardOnly()
 	}
 
-	c.at, c.atEnd = 0, false
+	c.at = 0
+	c.atEnd = false
 	return nil
 }
 
@@ -256,7 +260,8 @@ func (c *Cursor) step(forward bool) ([]pgtypes.Value, error) {
 		case c.atEnd && c.at > 0:
 			c.atEnd = false
 		case c.at <= 1:
-			c.at, c.atEnd = 0, false
+			c.at = 0
+			c.atEnd = false
 			return nil, nil
 		default:
 			c.at--
@@ -317,7 +322,9 @@ func (c *Cursor) read() ([]pgtypes.Value, error) {
 	if c.scroll {
 		if len(c.rows)*max(1, len(row)) >= maxKept || c.kept.Take(budget.RowBytes(row)) != nil {
 			// No more rows can be stored, so the cursor stops being scrollable.
-			c.scroll, c.passed, c.rows = false, c.passed+len(c.rows), nil
+			c.scroll = false
+			c.passed += len(c.rows)
+			c.rows = nil
 			c.kept.Close()
 			return row, nil
 		}

@@ -84,7 +84,8 @@ func appendTextRows(b []byte, values sequence.Block) []byte {
 			rest := threeDigits[v%1000+1:]
 			rest = rest[:min(n, len(rest))]
 			at = pattern.repeat(b, at, rest)
-			n, v = n-len(rest), v+int64(len(rest))
+			n -= len(rest)
+			v += int64(len(rest))
 		}
 	}
 

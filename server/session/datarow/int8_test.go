@@ -28,7 +28,8 @@ func TestRowsFromTemplate(t *testing.T) {
 			}
 
 			separator := []byte("joint")
-			got, want := pattern.AppendJoined([]byte{0}, values, separator, formats.Binary(0))[1:], bytes.Join(rows, separator)
+			got := pattern.AppendJoined([]byte{0}, values, separator, formats.Binary(0))[1:]
+			want := bytes.Join(rows, separator)
 			if !bytes.Equal(got, want) {
 				t.Fatalf("%+v, format %d, joined:\n%q, one by one\n%q", values, formats, got, want)
 			}

@@ -74,7 +74,9 @@ func (w *Writer) Send(c Conn, l *Layout, row []pgtypes.Value) error {
 	w.row.Values = w.values
 	c.Send(&w.row)
 	if cap(w.buf) > MaxScratch {
-		w.buf, w.values, w.row.Values = nil, nil, nil
+		w.buf = nil
+		w.values = nil
+		w.row.Values = nil
 	}
 
 	return nil

@@ -113,7 +113,8 @@ func TestDescription(t *testing.T) {
 	}
 
 	f := d.Fields[1]
-	got, want := fmt.Sprintf("%x %d %d %d", f.Name, f.DataTypeOID, f.DataTypeSize, f.Format), "e9 20 8 1"
+	got := fmt.Sprintf("%x %d %d %d", f.Name, f.DataTypeOID, f.DataTypeSize, f.Format)
+	want := "e9 20 8 1"
 	if got != want {
 		t.Errorf("got name, type, size and format %s, want %s", got, want)
 	}

@@ -86,7 +86,8 @@ func (r *Restore) BeginLoad(stmt parser.Statement) *Load {
 		return nil
 	}
 
-	l, db := &Load{r: r, stmt: stmt, undo: r.s.Savepoint()}, r.s.Database()
+	l := &Load{r: r, stmt: stmt, undo: r.s.Savepoint()}
+	db := r.s.Database()
 	mayOmit := db.FunctionCount() > 0 || r.IsPgDump()
 	if !mayOmit && !db.HasKeysExtension() {
 		return l
@@ -211,7 +212,8 @@ func (l *Load) relax(p query.Part) error {
 	}
 
 	schema, _ := r.s.Database().SchemaByOID(t.Schema)
-	prefix, sql := parser.QuoteIdent(schema.Name)+".", ""
+	prefix := parser.QuoteIdent(schema.Name) + "."
+	sql := ""
 	if p.Kind == query.PartGenerated {
 		if marker := engine.NullColumnMarker(t.OID); !engine.IsTemporary(t.OID) && !r.s.Database().HasMarker(marker) {
 			if err := r.s.Changes().SetComment(marker); err != nil {

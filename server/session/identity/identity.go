@@ -67,7 +67,10 @@ func (id *Identity) DatabaseName() string { return id.databaseName }
 
 // DropCaches discards the references to the catalog that the Identity has cached, so that an idle session does not keep
 // an old version in memory.
-func (id *Identity) DropCaches() { id.path, id.roles.catalog = nil, nil }
+func (id *Identity) DropCaches() {
+	id.path = nil
+	id.roles.catalog = nil
+}
 
 // db returns the session's database, or nil if it has been dropped.
 func (id *Identity) db() *engine.Database {

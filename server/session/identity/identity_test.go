@@ -205,8 +205,11 @@ func TestStoredSettings(t *testing.T) {
 // TestSharedNames checks that a cached name is visible only in its own scope.
 func TestSharedNames(t *testing.T) {
 	c := NewSharedNames()
-	ofJoe, ofAnn := c.Number(Scope{Role: joe}), c.Number(Scope{Role: ann})
-	head, name, tail := []byte("SELECT nextval('"), []byte("items"), []byte("')")
+	ofJoe := c.Number(Scope{Role: joe})
+	ofAnn := c.Number(Scope{Role: ann})
+	head := []byte("SELECT nextval('")
+	name := []byte("items")
+	tail := []byte("')")
 	c.Add(ofJoe, joeItems, head, name, tail)
 
 	e := c.Get(c.Number(Scope{Role: joe}), name)

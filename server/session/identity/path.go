@@ -25,7 +25,8 @@ type searchPath struct {
 // resolvedPath returns the resolved search_path. The result is cached until the setting, the current role or the
 // catalog changes.
 func (id *Identity) resolvedPath() *searchPath {
-	catalog, role := id.catalogs.Catalog(), id.CurrentRole()
+	catalog := id.catalogs.Catalog()
+	role := id.CurrentRole()
 	version := id.settings.Version()
 	if p := id.path; p != nil && p.catalog == catalog && p.role == role && (p.version == version || p.text == id.pathSetting()) {
 		p.version = version
@@ -64,7 +65,8 @@ func (id *Identity) resolvedPath() *searchPath {
 	}
 
 	if id.settings.Isolated() {
-		p.effective, p.temporary = slices.DeleteFunc(p.effective, engine.IsTemporary), false
+		p.effective = slices.DeleteFunc(p.effective, engine.IsTemporary)
+		p.temporary = false
 	}
 
 	return p
@@ -103,8 +105,12 @@ func (id *Identity) MakeDefaultTemp() (err error) {
 // EnterSchema puts a schema at the front of the search path until leave is called.
 func (id *Identity) EnterSchema(schema engine.OID) (leave func()) {
 	outer := id.within
-	id.within, id.path = schema, nil
-	return func() { id.within, id.path = outer, nil }
+	id.within = schema
+	id.path = nil
+	return func() {
+		id.within = outer
+		id.path = nil
+	}
 }
 
 // EnteredSchema returns the schema of the innermost active EnterSchema, or InvalidOID.

@@ -79,12 +79,14 @@ func (id *Identity) CheckRelationPrivilege(relation engine.OID, any acl.Privileg
 		return nil // The caller reports that the relation does not exist.
 	}
 
-	kind, list := acl.Sequence, acl.ACL(nil)
+	kind := acl.Sequence
+	list := acl.ACL(nil)
 	switch r := r.(type) {
 	case *engine.Sequence:
 		list = r.ACL
 	case *engine.Table:
-		kind, list = acl.Relation, r.ACL
+		kind = acl.Relation
+		list = r.ACL
 	default:
 		return nil
 	}

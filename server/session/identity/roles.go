@@ -52,12 +52,14 @@ func (id *Identity) resolveRoles() *roles {
 		w.super = current.Superuser
 	}
 
-	w.session, w.current = session, current
+	w.session = session
+	w.current = current
 	if id.settings.Bool("is_superuser") != w.super {
 		id.settings.SetInternal("is_superuser", settings.OnOff(w.super))
 	}
 
-	w.version, w.catalog = id.settings.Version(), c
+	w.version = id.settings.Version()
+	w.catalog = c
 	return w
 }
 
@@ -79,7 +81,8 @@ func (id *Identity) UpdateSuperuser() { id.resolveRoles() }
 // SetActing makes a role the current role regardless of the settings, as a SECURITY DEFINER function does. A nil role
 // ends that. SetActing returns the argument that restores the previous state.
 func (id *Identity) SetActing(role *engine.Role) (previous *engine.Role) {
-	previous, id.acting = id.acting, role
+	previous = id.acting
+	id.acting = role
 	switch {
 	case role == nil:
 		id.settings.Acting = settings.NotActing

@@ -103,11 +103,14 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte)
 		c.sets.Store(sets) // A concurrent call may replace the table, which only loses entries.
 	}
 	if len(head)+len(name)+len(tail) > maxSharedText {
-		head, tail = nil, nil
+		head = nil
+		tail = nil
 	}
 
 	hash := c.hash(scope, name)
-	set, victim, oldest := &sets[hash%nameSets], rand.IntN(nameWays), scope
+	set := &sets[hash%nameSets]
+	victim := rand.IntN(nameWays)
+	oldest := scope
 	for i := range set {
 		e := set[i].Load()
 		if e == nil {
@@ -115,7 +118,8 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte)
 			break
 		}
 		if e.scope < oldest {
-			victim, oldest = i, e.scope
+			victim = i
+			oldest = e.scope
 		}
 	}
 

@@ -73,13 +73,15 @@ func (c *Context) forgetOld() {
 }
 
 func (c *Context) forget() {
-	c.cause, c.done = nil, nil
+	c.cause = nil
+	c.done = nil
 	c.raised.Store(c.draining)
 }
 
 func (c *Context) raise(cause *sqlstate.Error, of uint64) {
 	first := c.cause == nil
-	c.cause, c.causeGeneration = cause, of
+	c.cause = cause
+	c.causeGeneration = of
 	c.raised.Store(true) // Set this before closing done, because waiters read the cause as soon as they wake.
 
 	if first && c.done != nil {
@@ -192,7 +194,8 @@ func (c *Context) Shed(cause *sqlstate.Error, terminate bool) budget.Outcome {
 	}
 
 	fatal := *cause
-	fatal.Severity, fatal.Message = sqlstate.SeverityFatal, "terminating connection because the server is out of memory"
+	fatal.Severity = sqlstate.SeverityFatal
+	fatal.Message = "terminating connection because the server is out of memory"
 	c.fatal = true
 	c.raise(&fatal, t)
 

@@ -161,7 +161,8 @@ func TestShed(t *testing.T) {
 
 // TestWake checks that a parked statement is woken whether it is canceled before or after it parks.
 func TestWake(t *testing.T) {
-	c, woken := new(Context), 0
+	c := new(Context)
+	woken := 0
 	wake := func() { woken++ }
 	c.Begin()
 	c.SetWake(wake)

@@ -83,7 +83,11 @@ type Set struct {
 
 // Init prepares the Set for the session with the given process ID, which is connected to the given database.
 func (s *Set) Init(backend Backend, owner Owner, ctx *interrupt.Context, pid uint32, database engine.OID) {
-	s.backend, s.owner, s.interrupt, s.process, s.database = backend, owner, ctx, pid, database
+	s.backend = backend
+	s.owner = owner
+	s.interrupt = ctx
+	s.process = pid
+	s.database = database
 }
 
 // pid returns the number that identifies the session to the Backend.

@@ -203,10 +203,13 @@ func (s *Set) NextRowNumber(table engine.OID) (uint32, error) {
 		if err != nil {
 			return 0, s.interrupt.ClientError(err)
 		}
-		t.next, t.left = first, n
+		t.next = first
+		t.left = n
 	}
 
 	number := t.next
-	t.next, t.left, t.written = t.next+1, t.left-1, t.written+1
+	t.next++
+	t.left--
+	t.written++
 	return number, nil
 }

@@ -134,7 +134,8 @@ func (s *Set) showWait(l query.Lock, tag engine.LockTag, modes engine.LockModes)
 		w.done = w.end
 	}
 
-	w.of, w.Request = s, Request{l, tag, modes, time.Now()}
+	w.of = s
+	w.Request = Request{l, tag, modes, time.Now()}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

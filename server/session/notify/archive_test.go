@@ -25,7 +25,9 @@ func (a *followerArchive) AwaitArchived(_ context.Context, index uint64) error {
 
 func TestNotificationsWaitForTheArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, a, woken := New(), &followerArchive{}, atomic.Int64{}
+		q := New()
+		a := &followerArchive{}
+		woken := atomic.Int64{}
 		subscribe := func() *listener {
 			l := &listener{Listener: q.Listener(database, a, func() { woken.Add(1) }, nil)}
 			l.Listen([]string{"a"})

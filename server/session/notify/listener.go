@@ -119,7 +119,9 @@ func (l *Listener) Next() (n engine.Notification, sender uint64, ok bool) {
 			}
 		}
 
-		l.at, l.from, l.read = nil, e.end, 0
+		l.at = nil
+		l.from = e.end
+		l.read = 0
 		if e != q.reached {
 			l.at = e.next
 		}
@@ -168,12 +170,18 @@ func (q *Queue) openOrClose(archive Archive) (end uint64) {
 	case open:
 		var ctx context.Context
 		ctx, q.stop = context.WithCancel(context.Background())
-		q.open, q.archive = true, archive
+		q.open = true
+		q.archive = archive
 		go q.run(ctx)
 		go q.awaitArchive(ctx, archive)
 	default: // Discard the remaining entries, because no listener needs them.
 		q.stop()
-		q.open, q.stop, q.archive, q.released, q.reached, q.lost = false, nil, nil, q.newest, q.newest, false
+		q.open = false
+		q.stop = nil
+		q.archive = nil
+		q.released = q.newest
+		q.reached = q.newest
+		q.lost = false
 		q.position.Store(q.newest.end)
 	}
 

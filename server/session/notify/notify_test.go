@@ -59,7 +59,9 @@ func expect(t *testing.T, l *listener, want ...string) {
 func TestListeners(t *testing.T) {
 	q := New()
 	send(q, database, "a=nobody listens")
-	one, two, other := listen(q, database, "a"), listen(q, database, "a", "b"), listen(q, database+1, "a")
+	one := listen(q, database, "a")
+	two := listen(q, database, "a", "b")
+	other := listen(q, database+1, "a")
 	send(q, database, "b=1", "a=2", "c=3")
 	send(q, database+1, "a=4")
 	expect(t, one, "a=2")
@@ -109,7 +111,8 @@ func TestWoken(t *testing.T) {
 // listeners miss nothing.
 func TestSlowListener(t *testing.T) {
 	q := New()
-	slow, quick := listen(q, database, "a"), listen(q, database, "a")
+	slow := listen(q, database, "a")
+	quick := listen(q, database, "a")
 	defer quick.Close()
 
 	payload := strings.Repeat("x", 7999)

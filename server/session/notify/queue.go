@@ -169,7 +169,8 @@ func (q *Queue) awaitArchive(ctx context.Context, archive Archive) {
 				archived = next
 				continue
 			}
-			retry, added = time.After(retryArchive), nil
+			retry = time.After(retryArchive)
+			added = nil
 		}
 
 		select {
@@ -224,7 +225,8 @@ func (q *Queue) run(ctx context.Context) {
 func (q *Queue) distribute(caller *Listener) {
 	q.mu.Lock()
 	q.adding.Lock()
-	until, lost := q.released, q.lost
+	until := q.released
+	lost := q.lost
 	q.lost = false
 	q.adding.Unlock()
 
@@ -234,7 +236,9 @@ func (q *Queue) distribute(caller *Listener) {
 		for i := range e.list {
 			for l := range q.channels[channel{e.database, e.list[i].Channel}] {
 				if l.at == nil {
-					l.at, l.from, l.read = e, q.reached.end, 0
+					l.at = e
+					l.from = q.reached.end
+					l.read = 0
 					l.waiting.Store(true)
 					wake = append(wake, l)
 				}
@@ -245,9 +249,11 @@ func (q *Queue) distribute(caller *Listener) {
 	}
 
 	q.position.Store(until.end)
-	ended, reason := q.tooSlow(), errTooSlow
+	ended := q.tooSlow()
+	reason := errTooSlow
 	if lost {
-		ended, reason = q.allListeners(), errMissed
+		ended = q.allListeners()
+		reason = errMissed
 	}
 
 	for _, l := range ended {

@@ -167,7 +167,8 @@ func (t Tracker) RollBack(savepoint int, lost bool) {
 		}
 	}
 
-	n.loaded, n.since = n.loaded[:savepoint], savepoint
+	n.loaded = n.loaded[:savepoint]
+	n.since = savepoint
 }
 
 // Failed marks the target of an INSERT or a COPY FROM that has failed in restore mode. It does nothing if err is nil.

@@ -81,7 +81,8 @@ func (s *session) CheckRelationPrivilege(relation engine.OID, p acl.Privileges) 
 
 func (s *session) Commit(ctx context.Context, owner uint64, c *engine.Commit) (result engine.Result, err error) {
 	if len(s.commitErrs) > 0 {
-		err, s.commitErrs = s.commitErrs[0], s.commitErrs[1:]
+		err = s.commitErrs[0]
+		s.commitErrs = s.commitErrs[1:]
 		return result, err
 	}
 	return s.Backend.Commit(ctx, owner, c)
@@ -122,7 +123,8 @@ func TestFailedStatementMarksItsTable(t *testing.T) {
 		{sql: "INSERT INTO a VALUES (1)", ordinary: true},
 	} {
 		s, tracker := newSession(t)
-		s.denied, s.ordinary = map[engine.OID]acl.Privileges{tableA: c.denied}, c.ordinary
+		s.denied = map[engine.OID]acl.Privileges{tableA: c.denied}
+		s.ordinary = c.ordinary
 		tracker.Failed(parse(t, c.sql), errRow)
 
 		why := tracker.Tables().WhyIncomplete(tableA, false)
@@ -208,7 +210,8 @@ func TestMarkSpreadsToParentsAndCopies(t *testing.T) {
 }
 
 func TestStoreSuspendsLostKeys(t *testing.T) {
-	conflict, down := sqlstate.New(sqlstate.SerializationFailure, "conflict"), sqlstate.New(sqlstate.CannotConnectNow, "no leader")
+	conflict := sqlstate.New(sqlstate.SerializationFailure, "conflict")
+	down := sqlstate.New(sqlstate.CannotConnectNow, "no leader")
 	for _, c := range []struct {
 		errs    []error
 		warning string

@@ -112,7 +112,8 @@ type tableID struct{ database, table engine.OID }
 // Measure charges each Set for the rows that it keeps alive and that are no longer in the state. Each row is charged once,
 // to the newest version that contains it. Sets that hold the same version share its charge equally.
 func (r *Registry) Measure(state State) {
-	now, sizes := state.Contents(), r.measureKeys(state)
+	now := state.Contents()
+	sizes := r.measureKeys(state)
 	for id, holders := range r.oldVersions(now) {
 		versions := slices.SortedFunc(maps.Keys(holders), func(a, b *engine.Rows) int {
 			return cmp.Compare(b.LastUsed(), a.LastUsed())

@@ -68,9 +68,11 @@ func (e *Entry) Row() query.Activity {
 		VirtualID: e.virtualID, TransactionID: e.xid, Text: e.text,
 	}
 	if e.state != stateActive { // PostgreSQL shows this wait event for idle sessions.
-		row.WaitType, row.Wait = "Client", "ClientRead"
+		row.WaitType = "Client"
+		row.Wait = "ClientRead"
 	} else if e.wait != "" {
-		row.WaitType, row.Wait = "Extension", e.wait
+		row.WaitType = "Extension"
+		row.Wait = e.wait
 	}
 	e.mu.Unlock() // Scanning a long text must not block the session or Registry.TrimIdle.
 
@@ -104,7 +106,10 @@ func (e *Entry) Begin(text string, start time.Time) {
 
 // beginLocked is like Begin, but the caller must hold mu.
 func (e *Entry) beginLocked(text string, now int64) {
-	e.text, e.state, e.statement, e.changed = text, stateActive, now, now
+	e.text = text
+	e.state = stateActive
+	e.statement = now
+	e.changed = now
 	if e.transaction == 0 {
 		e.transaction = now
 		e.virtualID++
@@ -150,7 +155,8 @@ func (e *Entry) setIdleLocked(status byte) {
 	case 'E':
 		e.state = stateAborted
 	default:
-		e.state, e.transaction = stateIdle, 0
+		e.state = stateIdle
+		e.transaction = 0
 	}
 }
 

@@ -24,7 +24,8 @@ type closedSession struct {
 }
 
 func (c *closedSessions) add(e *Entry) {
-	pid, now := uint32(e.pid), time.Now()
+	pid := uint32(e.pid)
+	now := time.Now()
 	for len(c.order) > 0 && now.Sub(c.order[0].at) > closedRetention {
 		delete(c.who, c.order[0].pid)
 		c.order = c.order[1:]

@@ -109,7 +109,8 @@ func (l *lockList) addSessionLocks(owner uint64, e *Entry) {
 	a := e.Row()
 	who := fmt.Sprintf("%d/%d", a.PID, a.VirtualID)
 	add := func(lock query.Lock) {
-		lock.PID, lock.Owner = a.PID, who
+		lock.PID = a.PID
+		lock.Owner = who
 		l.locks = append(l.locks, lock)
 	}
 	if a.Transaction != 0 {
@@ -129,7 +130,8 @@ func (l *lockList) addSessionLocks(owner uint64, e *Entry) {
 	switch {
 	case wanted != nil:
 		lock := wanted.Lock
-		lock.PID, lock.Owner = a.PID, who
+		lock.PID = a.PID
+		lock.Owner = who
 		lock.WaitStart = wanted.Since.UnixMicro()
 
 		if lock.Type == "transactionid" {

@@ -137,10 +137,20 @@ type Session struct {
 // Join initializes the entry of a new session and registers it. It fails if the database has reached its connection
 // limit, unless the user is a superuser.
 func (r *Registry) Join(e *Entry, who Session) error {
-	db, user, start := who.Database, who.Login, time.Now().UnixMicro()
-	e.registry, e.member, e.login, e.pid, e.database = r, who.Member, user, int32(who.PID), db.OID
-	e.address, e.port, e.tls = who.Address, int32(who.Port), who.TLS
-	e.application, e.start, e.changed = who.Application, start, start
+	db := who.Database
+	user := who.Login
+	start := time.Now().UnixMicro()
+	e.registry = r
+	e.member = who.Member
+	e.login = user
+	e.pid = int32(who.PID)
+	e.database = db.OID
+	e.address = who.Address
+	e.port = int32(who.Port)
+	e.tls = who.TLS
+	e.application = who.Application
+	e.start = start
+	e.changed = start
 	e.guest = who.Guest
 
 	r.mu.Lock()
@@ -150,7 +160,8 @@ func (r *Registry) Join(e *Entry, who Session) error {
 		return sqlstate.Fatalf(sqlstate.TooManyConnections, "too many connections for database \"%s\"", db.Name)
 	}
 
-	r.sessions[e.pid], r.backend = e, who.Backend
+	r.sessions[e.pid] = e
+	r.backend = who.Backend
 	if !e.guest {
 		r.occupants[db.OID]++
 	}
@@ -195,7 +206,8 @@ func (e *Entry) Leave(final Counts) {
 
 	if len(r.sessions) == 0 && r.stop != nil {
 		close(r.stop)
-		r.stop, r.backend = nil, nil
+		r.stop = nil
+		r.backend = nil
 	}
 }
 
@@ -213,7 +225,8 @@ func (r *Registry) Activity() []query.Activity {
 	for i, e := range sessions {
 		list[i] = e.Row()
 		if what := waits[list[i].PID]; what != "" && list[i].State == "active" {
-			list[i].WaitType, list[i].Wait = "Lock", what
+			list[i].WaitType = "Lock"
+			list[i].Wait = what
 		}
 	}
 

@@ -64,7 +64,9 @@ func (m *fakeMember) run(sql string) {
 // withTwo runs a test in fake time, with a registry that has the sessions 1 and 2.
 func withTwo(t *testing.T, test func(t *testing.T, r *Registry, first, second *fakeMember)) {
 	synctest.Test(t, func(t *testing.T) {
-		r, backend, members := New(), new(fakeBackend), []*fakeMember{{}, {}}
+		r := New()
+		backend := new(fakeBackend)
+		members := []*fakeMember{{}, {}}
 		for i, m := range members {
 			must.OK(t, r.Join(&m.Entry, Session{Member: m, Backend: backend, PID: uint32(i + 1), Database: testDatabase, Login: testRole, Application: "app"}))
 			defer m.Leave(Counts{})
@@ -175,7 +177,8 @@ func TestBackgroundChecks(t *testing.T) {
 func TestShedSuspect(t *testing.T) {
 	withTwo(t, func(t *testing.T, r *Registry, computing, pinning *fakeMember) {
 		old := r.backend.Catalog()
-		computing.usage.Computing, pinning.usage.Catalog = true, old
+		computing.usage.Computing = true
+		pinning.usage.Catalog = old
 		computing.run("SELECT count(*) FROM t, t u")
 		pinning.BeginAndEnd("DECLARE c CURSOR FOR TABLE t", 'T', time.Time{})
 

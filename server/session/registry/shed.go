@@ -64,7 +64,8 @@ func (r *Registry) mostSequences(limit int64) (largest *Entry) {
 		if u, ok := e.member.Usage(); ok && e.member.Context().Terminated() == nil {
 			total += u.Sequences
 			if u.Sequences > most {
-				largest, most = e, u.Sequences
+				largest = e
+				most = u.Sequences
 			}
 		}
 	}
@@ -92,10 +93,12 @@ func (r *Registry) suspects(current *engine.Catalog) (statement, transaction *En
 
 		began, opened := e.started()
 		if current == nil && u.Computing && began < oldestStatement {
-			statement, oldestStatement = e, began
+			statement = e
+			oldestStatement = began
 		}
 		if c := u.Catalog; c != nil && c != current && opened != 0 && opened < oldestTransaction {
-			transaction, oldestTransaction = e, opened
+			transaction = e
+			oldestTransaction = opened
 		}
 	}
 

@@ -28,7 +28,8 @@ func (r *Registry) Find(pid int32) *query.Target {
 		return nil
 	}
 
-	start, role := e.start, e.login.OID
+	start := e.start
+	role := e.login.OID
 	return &query.Target{
 		Start: start, Role: role, Superuser: engine.Access{Catalog: backend.Catalog()}.Superuser(role),
 		Signal: func(terminate bool) (bool, error) { return r.Signal(pid, start, terminate), nil },

@@ -33,7 +33,8 @@ func (r *Registry) Totals() (statements, values uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	statements, values = r.closedTotals.statements, r.closedTotals.values
+	statements = r.closedTotals.statements
+	values = r.closedTotals.values
 	for _, e := range r.sessions {
 		statements += e.published.statements.Load()
 		values += e.published.values.Load()
@@ -86,7 +87,8 @@ func (r *Registry) addClosedCounts(db engine.OID, c Counts) {
 
 // CountError counts an error that was sent to the session's client.
 func (e *Entry) CountError(code sqlstate.Code) {
-	r, db := e.registry, e.database
+	r := e.registry
+	db := e.database
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -51,8 +51,10 @@ const maxAborted = 10_000
 // the floor is unknown, as after an upgrade or after loading a dump.
 func (t *transactionIDs) begin(now time.Time) {
 	t.first = uint64(now.UnixMicro())
-	t.next, t.last = t.first, t.first-1
-	t.running, t.failed = map[uint64]struct{}{}, map[uint64]sqlstate.Outcome{}
+	t.next = t.first
+	t.last = t.first - 1
+	t.running = map[uint64]struct{}{}
+	t.failed = map[uint64]sqlstate.Outcome{}
 }
 
 func (t *transactionIDs) assign() uint64 {
@@ -79,7 +81,8 @@ func (t *transactionIDs) skipTo(next uint64) {
 	} else {
 		t.skipped = append(t.skipped, idRange{t.next, next})
 		if n == maxSkipped {
-			t.first, t.skipped = max(t.first, t.skipped[0].end), t.skipped[1:]
+			t.first = max(t.first, t.skipped[0].end)
+			t.skipped = t.skipped[1:]
 		}
 	}
 
@@ -89,7 +92,9 @@ func (t *transactionIDs) skipTo(next uint64) {
 // setRank records the node's current rank. The caller must hold t.mu.
 func (t *transactionIDs) setRank(rank, nodes int) {
 	if rank != t.rank || nodes != t.nodes {
-		t.rank, t.nodes, t.rankedFrom = rank, nodes, t.next
+		t.rank = rank
+		t.nodes = nodes
+		t.rankedFrom = t.next
 	}
 }
 

@@ -21,7 +21,9 @@ func TestTransactionStatus(t *testing.T) {
 		}
 	}
 
-	first, second, third := r.xids.assign(), r.xids.assign(), r.xids.assign()
+	first := r.xids.assign()
+	second := r.xids.assign()
+	third := r.xids.assign()
 	if first != 1000 || second != 1001 || third != 1002 {
 		t.Fatal(first, second, third)
 	}
@@ -66,7 +68,8 @@ func TestIDsRiseAcrossNodes(t *testing.T) {
 		nodes[i].xids.begin(clocks[i])
 	}
 
-	floor, shown := uint64(0), map[uint64]int{}
+	floor := uint64(0)
+	shown := map[uint64]int{}
 	show := func(i int, early uint64) uint64 {
 		id := nodes[i].xids.show(early, floor, i, len(nodes), clocks[i])
 		if _, taken := shown[id]; taken || id <= floor {
@@ -77,9 +80,11 @@ func TestIDsRiseAcrossNodes(t *testing.T) {
 	}
 
 	for round := range 30 {
-		i, other := round%3, (round+1)%3
+		i := round % 3
+		other := (round + 1) % 3
 		early := nodes[i].xids.assign() // The transaction changes something before it asks.
-		id, concurrent := show(i, early), show(other, 0)
+		id := show(i, early)
+		concurrent := show(other, 0)
 		if s := nodes[i].Finished(floor); s.Min > id || s.Min <= floor {
 			t.Fatalf("the snapshot is %s while %d is running and the floor is %d", s, id, floor)
 		}
@@ -100,7 +105,8 @@ func TestIDsRiseAcrossNodes(t *testing.T) {
 
 // TestIDsOfSingleNode checks that a single node keeps a transaction's ID, unless its clock has gone back.
 func TestIDsOfSingleNode(t *testing.T) {
-	r, now := New(), time.UnixMicro(1000)
+	r := New()
+	now := time.UnixMicro(1000)
 	r.xids.begin(now)
 	if id := r.xids.show(r.xids.assign(), 5000, 0, 1, now); id != 5001 {
 		t.Errorf("the first ID after the restart is %d, want 5001", id)
@@ -109,7 +115,8 @@ func TestIDsOfSingleNode(t *testing.T) {
 		t.Errorf("the status of a transaction before the restart is %q, %v", status, err)
 	}
 
-	early, later := r.xids.assign(), r.xids.show(0, 5000, 0, 1, now)
+	early := r.xids.assign()
+	later := r.xids.show(0, 5000, 0, 1, now)
 	r.xids.end(later, sqlstate.Committed)
 	if id := r.xids.show(early, later, 0, 1, now); id != early {
 		t.Errorf("ID %d has changed to %d", early, id)

@@ -57,7 +57,8 @@ func start(logger *slog.Logger, wrap func(session.Backend) session.Backend, w *w
 		return nil, err
 	}
 
-	store, directory := storebackend.New(), session.NewDirectory()
+	store := storebackend.New()
+	directory := session.NewDirectory()
 	store.Notify = directory.Sessions.Notifications.Add
 
 	shared := session.Config{
@@ -118,9 +119,13 @@ type handler struct {
 
 func (h *handler) Begin(c *server.Client) (server.Session, error) {
 	cfg := h.Config
-	cfg.Conn, cfg.PID, cfg.Secret = c.Conn, c.PID, c.Secret
+	cfg.Conn = c.Conn
+	cfg.PID = c.PID
+	cfg.Secret = c.Secret
 	cfg.Address, cfg.Port = session.SplitAddress(c.Conn.RemoteAddr())
-	cfg.User, cfg.Database, cfg.Options = c.Startup.User, c.Startup.Database, c.Startup.Options
+	cfg.User = c.Startup.User
+	cfg.Database = c.Startup.Database
+	cfg.Options = c.Startup.Options
 
 	for _, p := range c.Startup.Parameters {
 		cfg.Parameters = append(cfg.Parameters, settings.Parameter(p))

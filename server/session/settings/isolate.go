@@ -28,7 +28,8 @@ func (s *Set) Isolate(stored iter.Seq2[string, string]) (restore func()) {
 	})
 
 	s.values = slices.DeleteFunc(slices.Clone(s.values), func(e entry) bool { return !ofConnection(e.key) })
-	s.placeholders, s.isolated = nil, true
+	s.placeholders = nil
+	s.isolated = true
 
 	for _, e := range before.base {
 		if key, ok := strings.CutPrefix(e.key, overridden); ok && !ofConnection(key) {
@@ -44,8 +45,13 @@ func (s *Set) Isolate(stored iter.Seq2[string, string]) (restore func()) {
 
 	s.version++
 	return func() {
-		s.base, s.values, s.placeholders = before.base, before.values, before.placeholders
-		s.onAbort, s.onCommit, s.inTransaction, s.isolated = before.onAbort, before.onCommit, before.inTransaction, before.isolated
+		s.base = before.base
+		s.values = before.values
+		s.placeholders = before.placeholders
+		s.onAbort = before.onAbort
+		s.onCommit = before.onCommit
+		s.inTransaction = before.inTransaction
+		s.isolated = before.isolated
 		s.version++
 	}
 }

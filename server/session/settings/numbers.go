@@ -30,9 +30,11 @@ func scales(base string) (list []scale, hint string) {
 		factor = 8 << 10
 	}
 
-	list, hint = byteUnits, `Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".`
+	list = byteUnits
+	hint = `Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".`
 	if base == "ms" || base == "s" || base == "min" {
-		list, hint = timeUnits, `Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".`
+		list = timeUnits
+		hint = `Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".`
 	}
 
 	multiples := make([]scale, len(list))
@@ -66,7 +68,8 @@ func scanInteger(s string) (f float64, rest string, ok bool) {
 	digits := "0123456789"
 	switch {
 	case len(t) > end+2 && t[end] == '0' && t[end+1]|0x20 == 'x' && strings.IndexByte("0123456789abcdefABCDEF", t[end+2]) >= 0:
-		digits, end = "0123456789abcdefABCDEF", end+2
+		digits = "0123456789abcdefABCDEF"
+		end += 2
 	case len(t) > end && t[end] == '0':
 		digits = "01234567"
 	}

@@ -95,13 +95,16 @@ func init() {
 
 	for i := range unlisted {
 		p := &unlisted[i]
-		p.key, p.unlisted = strings.ToLower(p.Name), true
+		p.key = strings.ToLower(p.Name)
+		p.unlisted = true
 		parameters[p.key] = p
 	}
 
 	for i := range seqdParameters {
 		p := &seqdParameters[i]
-		p.key, p.category, p.bootValue = strings.ToLower(p.Name), "Customized Options", p.Default
+		p.key = strings.ToLower(p.Name)
+		p.category = "Customized Options"
+		p.bootValue = p.Default
 		parameters[p.key] = p
 	}
 
@@ -177,7 +180,8 @@ var seqdParameters = []parameter{
 // starts.
 func SetSeqdVersion(version string) {
 	p := parameters["seqd.version"]
-	p.Default, p.bootValue = version, version
+	p.Default = version
+	p.bootValue = version
 }
 
 // SetRestored turns the parameter seqd.restored on for all sessions. Call it before the first session starts.
@@ -186,7 +190,8 @@ func SetSeqdVersion(version string) {
 // During a hold, the parameter is on even without this call.
 func SetRestored() {
 	p := parameters["seqd.restored"]
-	p.Default, p.bootValue = "on", "on"
+	p.Default = "on"
+	p.bootValue = "on"
 }
 
 // reported lists the parameters that PostgreSQL reports to clients in ParameterStatus (GUC_REPORT).

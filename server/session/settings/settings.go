@@ -208,7 +208,8 @@ func (s *Set) SetFact(key, value string) {
 const notReported = "\x00"
 
 func (s *Set) resetReported() {
-	s.reported, s.reportedShared = slices.Repeat([]string{notReported}, len(reportedNames)), false
+	s.reported = slices.Repeat([]string{notReported}, len(reportedNames))
+	s.reportedShared = false
 }
 
 // Get returns a parameter's value as SHOW prints it, and reports whether the parameter exists.
@@ -304,7 +305,8 @@ func (s *Set) store(key string, value *entry, local bool) {
 	s.version++
 	if !s.inTransaction {
 		s.inTransaction = true
-		s.onAbort, s.onCommit = s.values, s.values
+		s.onAbort = s.values
+		s.onCommit = s.values
 	}
 
 	s.values = s.values.withChange(key, value)
@@ -321,7 +323,10 @@ func (s *Set) Abort() { s.end(s.onAbort) }
 
 func (s *Set) end(values entries) {
 	if s.inTransaction {
-		s.values, s.onAbort, s.onCommit, s.inTransaction = values, nil, nil, false
+		s.values = values
+		s.onAbort = nil
+		s.onCommit = nil
+		s.inTransaction = false
 		s.version++
 	}
 }

@@ -29,7 +29,8 @@ func (s *Set) Share(with *Shared) {
 	defer with.mu.Unlock()
 
 	if len(with.entries)+len(with.reported) > sharedMax || with.entries == nil {
-		with.entries, with.reported = map[string]entries{}, map[string][]string{}
+		with.entries = map[string]entries{}
+		with.reported = map[string][]string{}
 	}
 
 	s.base = internList(&with.key, with.entries, s.base, func(b *bytes.Buffer, e entry) {
@@ -76,7 +77,8 @@ func internList[L ~[]E, E any](key *bytes.Buffer, known map[string]L, list L, ad
 // setReported records that value was sent to the client for reportedNames[i].
 func (s *Set) setReported(i int, value string) {
 	if s.reportedShared {
-		s.reported, s.reportedShared = slices.Clone(s.reported), false
+		s.reported = slices.Clone(s.reported)
+		s.reportedShared = false
 	}
 	s.reported[i] = value
 }

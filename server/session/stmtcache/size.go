@@ -14,7 +14,8 @@ func TreeSize(sql string) int64 { return int64(len(sql) + min(NodeBytes(sql), ma
 // NodeBytes estimates the size of a syntax tree without the text. It also counts the words in literals and comments
 // as tokens, so the estimate can be too high.
 func NodeBytes(sql string) int {
-	bytes, inWord := 0, false
+	bytes := 0
+	inWord := false
 	if strings.Contains(sql, "''") || strings.Contains(sql, "E'") {
 		bytes = len(sql) // The parser copies literals with escapes. Other literals share their memory with the text.
 	}

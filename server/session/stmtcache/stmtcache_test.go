@@ -24,7 +24,9 @@ func TestParse(t *testing.T) {
 		{"SELECT nextval('s') FROM generate_series(1, 10)", 1, 0},
 		{"SELECT FROM WHERE", 2, 0},
 	} {
-		c, misses, notices := New(), 0, 0
+		c := New()
+		misses := 0
+		notices := 0
 		for range 2 {
 			statements, err := c.Parse(x.sql, parser.Strings{}, nil, func(string) error {
 				misses++
@@ -48,7 +50,9 @@ func TestParse(t *testing.T) {
 }
 
 func TestOtherLiteralsBypassTheCache(t *testing.T) {
-	c, misses, escapes := New(), 0, parser.Strings{Escapes: true}
+	c := New()
+	misses := 0
+	escapes := parser.Strings{Escapes: true}
 	for i, literals := range []parser.Strings{escapes, {}, escapes} {
 		_, err := c.Parse(`SELECT '\n'`, literals, nil, func(string) error {
 			misses++
@@ -80,7 +84,10 @@ func TestTreesAreBoundedInBytes(t *testing.T) {
 }
 
 func TestPlanNeedsTheSameCatalog(t *testing.T) {
-	c, catalog, plan, key := New(), new(engine.Catalog), new(query.Plan), PlanKey{Stmt: new(parser.SelectStmt)}
+	c := New()
+	catalog := new(engine.Catalog)
+	plan := new(query.Plan)
+	key := PlanKey{Stmt: new(parser.SelectStmt)}
 	c.AddPlan(key, catalog, plan, true)
 	if got, _ := c.Plan(key, new(engine.Catalog)); got != nil {
 		t.Error("the plan is returned for another catalog")

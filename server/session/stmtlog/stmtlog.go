@@ -97,7 +97,8 @@ type Host interface {
 // Begin logs a statement that is about to run, if the rules require it. If the statement succeeds, the caller must
 // call the returned function, which logs the duration.
 func (r Rules) Begin(host Host, s Statement) (done func()) {
-	start, logged := time.Now(), s.Kind <= r.kinds
+	start := time.Now()
+	logged := s.Kind <= r.kinds
 	if logged {
 		write(host, "statement", nil, s)
 	}
@@ -147,7 +148,8 @@ type writer struct {
 // addStatement adds the text and the parameters, and logs all lines except the last one. It fails if the statement
 // is canceled or has no memory to convert a parameter.
 func (w *writer) addStatement(s Statement) (err error) {
-	m, account := w.host.TimeSlice().Meter(), w.host.OpenAccount()
+	m := w.host.TimeSlice().Meter()
+	account := w.host.OpenAccount()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
 
@@ -156,7 +158,8 @@ func (w *writer) addStatement(s Statement) (err error) {
 
 	secret := text != s.Text // Any parameter may then be inserted as the password.
 	for i, v := range s.Args {
-		shown, mark := "NULL", m.Mark()
+		shown := "NULL"
+		mark := m.Mark()
 		if !v.IsNull() {
 			shown = w.host.Style().TextOf(s.Types[i], v)
 			if len(shown) != len(v.Text()) {
@@ -183,7 +186,8 @@ func (w *writer) add(list *[]any, key, text string) {
 			n--
 		}
 
-		*list, w.bytes = append(*list, key, text[:n]), w.bytes+len(key)+n
+		*list = append(*list, key, text[:n])
+		w.bytes = w.bytes + len(key) + n
 		text = text[n:]
 		if text == "" && w.bytes <= maxLine {
 			return

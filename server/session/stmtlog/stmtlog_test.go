@@ -83,7 +83,8 @@ func TestPasswordIsHidden(t *testing.T) {
 
 func TestLinesEndBetweenCharacters(t *testing.T) {
 	var r recorder
-	sql, got := "SELECT '"+strings.Repeat("€", maxLine)+"'", ""
+	sql := "SELECT '" + strings.Repeat("€", maxLine) + "'"
+	got := ""
 	Rules{kinds: All}.Begin(&r, Statement{Text: sql, Kind: All})
 
 	for _, line := range r.lines {

@@ -39,7 +39,8 @@ func split(m pgproto3.FrontendMessage) (values [][]byte, rest []byte) {
 	case *pgproto3.Query:
 		parts := strings.Split(m.String, "'")
 		for i := 1; i < len(parts); i += 2 {
-			values, parts[i] = append(values, []byte(parts[i])), ""
+			values = append(values, []byte(parts[i]))
+			parts[i] = ""
 		}
 		return values, query(strings.Join(parts, "'"))
 	}
@@ -73,7 +74,9 @@ func expectedMatch(e *entry, in []byte) (want Match[*entry], values [][]byte, ok
 	ok = ok || want.Repeat
 	_, want.Query = m.(*pgproto3.Query)
 	if want.Query {
-		want.Described, want.Synced, want.Final = true, true, true
+		want.Described = true
+		want.Synced = true
+		want.Final = true
 		return want, values, ok && !want.Parsed
 	}
 

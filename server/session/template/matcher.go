@@ -81,7 +81,8 @@ func (x *Matcher[E]) Learned(holes int) E { return x.queries[holes-1].entry }
 // an entry, because a predicted entry is not looked up.
 func (x *Matcher[E]) Reset() {
 	clear(x.order)
-	x.order, x.next = x.order[:0], 0
+	x.order = x.order[:0]
+	x.next = 0
 }
 
 // Match reports whether the input starts with a complete statement that has a template. If so, it stores the
@@ -99,9 +100,13 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 		return false
 	}
 
-	m.Query, rest = rest[0] == 'Q', rest[len(m.Message):]
+	m.Query = rest[0] == 'Q'
+	rest = rest[len(m.Message):]
 	if m.Query {
-		m.Size, m.Described, m.Synced, m.Final = len(m.Message), true, true, true
+		m.Size = len(m.Message)
+		m.Described = true
+		m.Synced = true
+		m.Final = true
 		return true
 	}
 
@@ -118,7 +123,8 @@ func (x *Matcher[E]) Match(in []byte, statements Statements[E], m *Match[E]) boo
 func (x *Matcher[E]) predict(in []byte, m *Match[E]) bool {
 	for _, at := range [...]int{x.next, 0} {
 		if at < len(x.order) && x.order[at].template.match(in, &m.Filled) {
-			m.Entry, x.next = x.order[at].entry, at+1
+			m.Entry = x.order[at].entry
+			x.next = at + 1
 			return true
 		}
 	}
@@ -157,6 +163,7 @@ func (x *Matcher[E]) try(k known[E], in []byte, m *Match[E]) bool {
 	}
 
 	x.order = append(x.order[:x.next], k)
-	m.Entry, x.next = k.entry, x.next+1
+	m.Entry = k.entry
+	x.next++
 	return true
 }

@@ -118,7 +118,8 @@ func TestMatcher(t *testing.T) {
 		{[][]byte{query("select nextval('s')")}, "older+Q+D+S+F"},
 		{[][]byte{query("select nextval('t')")}, ""}, // Only the latest template is tried for an unknown text.
 	} {
-		c, in := newClient(), slices.Concat(x.in...)
+		c := newClient()
+		in := slices.Concat(x.in...)
 		for range 2 { // The second round is predicted.
 			if got := c.scan(in); got != x.want {
 				t.Errorf("%q: got %q, want %q", in, got, x.want)

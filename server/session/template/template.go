@@ -80,7 +80,8 @@ func (f *Filled) Value(i int) []byte { return f.values[i].of(f.Message) }
 func (t *Template) match(in []byte, f *Filled) bool {
 	f.Repeat = bytes.HasPrefix(in, t.message)
 	if f.Repeat {
-		f.Message, f.values = in[:len(t.message)], t.spans
+		f.Message = in[:len(t.message)]
+		f.values = t.spans
 		return true
 	}
 
@@ -104,7 +105,8 @@ func (t *Template) match(in []byte, f *Filled) bool {
 			return false
 		}
 
-		known, at = hole.to, f.values[i].to
+		known = hole.to
+		at = f.values[i].to
 	}
 
 	f.Message = m

@@ -35,8 +35,10 @@ func valuesOf(t *Template, f *Filled) (values [][]byte) {
 }
 
 func TestTemplate(t *testing.T) {
-	a, long := []byte("a"), []byte("long")
-	q, b := query("SELECT nextval('s', 'k');"), bind("p", 0, a, a)
+	a := []byte("a")
+	long := []byte("long")
+	q := query("SELECT nextval('s', 'k');")
+	b := bind("p", 0, a, a)
 	named := query(" select\nPG_CATALOG.nextval( 's'::regclass) AS id")
 	for _, x := range []struct {
 		learned, in []byte
@@ -67,7 +69,8 @@ func TestTemplate(t *testing.T) {
 			t.Fatalf("%q has no template", x.learned)
 		}
 
-		got, same := "", bytes.Equal(x.learned, x.in)
+		got := ""
+		same := bytes.Equal(x.learned, x.in)
 		if template.match(append(x.in, 'S'), &f) && bytes.Equal(f.Message, x.in) && f.Repeat == same {
 			got = fmt.Sprintf("%q", valuesOf(&template, &f))
 		}

@@ -62,7 +62,8 @@ func (p pendingKeys) Wait(ctx context.Context) ([]engine.KeyResult, error) { ret
 
 // StartAllocate keeps one counter for each key. The key "bad" fails, and ends its chain.
 func (n *node) StartAllocate(_ context.Context, _ uint64, calls []engine.KeyCall, wake func()) (values.PendingKeys, error) {
-	n.requests, n.wake = n.requests+1, wake
+	n.requests++
+	n.wake = wake
 	return pendingKeys(func(ctx context.Context) ([]engine.KeyResult, error) {
 		once(&n.before)
 		if ctx.Err() != nil {
@@ -108,7 +109,8 @@ func (h handle) execute(ctx context.Context, allocate func() (sequence.Block, ui
 }
 
 func (h handle) StartBlock(_ context.Context, owner, n uint64, wake func()) (sequence.Block, uint64, values.PendingBlock, error) {
-	h.n.requests, h.n.wake = h.n.requests+1, wake
+	h.n.requests++
+	h.n.wake = wake
 	return sequence.Block{}, 0, pendingBlock(func(ctx context.Context) (sequence.Block, uint64, error) {
 		return h.execute(ctx, func() (sequence.Block, uint64, error) {
 			block, epoch, _, err := h.Handle.StartBlock(ctx, owner, n, nil)

@@ -63,7 +63,8 @@ var rules = []struct {
 	}},
 	{"restarted", want{"50", "50", "50", "2"}, func(s *session) { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }},
 	{"restarted under a lock", want{"50", "50", "50", "2"}, func(s *session) {
-		s.node.locked, s.node.before = true, func() { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }
+		s.node.locked = true
+		s.node.before = func() { s.change(func(tx *engine.Tx) error { return s.restart(tx, 50) }) }
 	}},
 	{"restarted by this transaction", want{"50", "50", "50", notReady}, func(s *session) { s.must(s.restart(s.begin(), 50)) }},
 	{"keys suspended", want{"2", "2", "2", notReady}, func(s *session) {
@@ -106,9 +107,11 @@ func TestRules(t *testing.T) {
 				s.expect(want[i], s.next(kind))
 
 				// Only a call that succeeds is recorded.
-				last, count := "1", uint64(1)
+				last := "1"
+				count := uint64(1)
 				if len(want[i]) != len(denied) {
-					last, count = want[i], 2
+					last = want[i]
+					count = 2
 				}
 
 				s.view.Role = (&engine.Role{OID: engine.BootstrapSuperuser, Superuser: true})
@@ -176,7 +179,8 @@ func TestRangeSize(t *testing.T) {
 // TestChain checks that the calls of a pipeline share one request, which ends at the first call that fails.
 func TestChain(t *testing.T) {
 	run := func(s *session, keys ...string) (got []string) {
-		c, caller := s.call(values.Keyed, keys...), s.caller()
+		c := s.call(values.Keyed, keys...)
+		caller := s.caller()
 		for caller.Start(c); c.Open(); {
 			got = append(got, outcomeOf(c, caller.Finish(c)))
 		}

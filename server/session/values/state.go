@@ -127,7 +127,8 @@ func (t *State) add(oid engine.OID) *entry {
 
 // returned records that the client receives n more values of a sequence, which end with the value "last".
 func (t *State) returned(e *entry, last, n int64) {
-	e.last, e.defined = last, true
+	e.last = last
+	e.defined = true
 	t.last = e
 	t.count += uint64(n)
 }

@@ -54,7 +54,8 @@ func NewNode(statement, all int64, processors int) *Node {
 		n.nap = nap
 	}
 
-	n.sessions, n.unowned.node = map[*SessionAccount]struct{}{}, n
+	n.sessions = map[*SessionAccount]struct{}{}
+	n.unowned.node = n
 	n.long = map[weak.Pointer[byte]]longValue{}
 	n.limit.Store(all)
 	return n
@@ -72,7 +73,9 @@ func (n *Node) CheckReleased() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	used, cached, open := n.used.Load()-n.longAll.Load(), n.cached.Load(), n.consumers.Load()
+	used := n.used.Load() - n.longAll.Load()
+	cached := n.cached.Load()
+	open := n.consumers.Load()
 	if used != 0 || cached != 0 || open != 0 {
 		return fmt.Errorf("%d bytes are still charged (%d for caches), and %d session accounts are open", used, cached, open)
 	}
@@ -109,7 +112,8 @@ type longValue struct {
 // track charges a large value to a session. A function can return the same memory many times, such as a comment from
 // the catalog, so a value that is already charged is skipped.
 func (n *Node) track(data unsafe.Pointer, size int64, of *atomic.Int64, s *SessionAccount) {
-	key, l := weak.Make((*byte)(data)), longValue{size, of, weak.Make(s)}
+	key := weak.Make((*byte)(data))
+	l := longValue{size, of, weak.Make(s)}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 

@@ -17,7 +17,8 @@ func TestLargeValuesAreExaminedOncePerCollection(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 
 	n := NewNode(8*mib, 8*mib, 2)
-	a, live := n.Open(), make([]byte, mib)
+	a := n.Open()
+	live := make([]byte, mib)
 	if err := a.Copy(mib, func() unsafe.Pointer { return unsafe.Pointer(&live[0]) }); err != nil {
 		t.Fatal(err)
 	}
@@ -63,8 +64,10 @@ type keeper struct {
 }
 
 func TestChargeDoesNotKeepSessionAlive(t *testing.T) {
-	n, owner := NewNode(8*mib, 8*mib, 2), &keeper{value: pgtypes.NewText(strings.Repeat("x", mib))}
-	s, session := n.OpenSession(owner, 1), weak.Make(owner)
+	n := NewNode(8*mib, 8*mib, 2)
+	owner := &keeper{value: pgtypes.NewText(strings.Repeat("x", mib))}
+	s := n.OpenSession(owner, 1)
+	session := weak.Make(owner)
 	if err := s.Open().Made(owner.value); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +81,8 @@ func TestChargeDoesNotKeepSessionAlive(t *testing.T) {
 
 // A function can return a string from the catalog, which outlives the session.
 func TestStoredValueIsChargedOnceAndUntilClose(t *testing.T) {
-	n, stored := NewNode(8*mib, 8*mib, 2), strings.Repeat("x", mib)
+	n := NewNode(8*mib, 8*mib, 2)
+	stored := strings.Repeat("x", mib)
 	s := n.OpenSession(&keeper{}, 1)
 	for _, size := range []int{mib / 2, mib, mib, mib / 4} {
 		if err := s.Open().Made(pgtypes.NewText(stored[:size])); err != nil {

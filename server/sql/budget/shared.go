@@ -60,7 +60,8 @@ func sharedRowAt(data unsafe.Pointer) (start uintptr, size int) {
 	sharedRows.byStart.Descend(uintptr(data), func(at uintptr, row sharedRow) bool {
 		alive := row.data.Value() != nil
 		if alive && uintptr(data) < row.end {
-			start, size = at, int(row.end-at)
+			start = at
+			size = int(row.end - at)
 		}
 		return !alive
 	})
@@ -72,7 +73,8 @@ func sharedRowAt(data unsafe.Pointer) (start uintptr, size int) {
 // may be a part of a larger one that is not charged. It charges the account for the stored rows that the other values
 // point into, because the result keeps those rows alive after they have been updated or deleted.
 func (a *Account) KeepResult(result [][]pgtypes.Value) error {
-	counted, total := map[uintptr]bool{}, 0
+	counted := map[uintptr]bool{}
+	total := 0
 	var visit func([]pgtypes.Value)
 	visit = func(values []pgtypes.Value) {
 		for _, v := range values {

@@ -120,7 +120,9 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 
 	n.dropCaches(requester)
 	enough := func() bool { return n.excess() <= tolerated }
-	deadline, collected, collections := time.Now().Add(maxWait), false, n.begun.Load()
+	deadline := time.Now().Add(maxWait)
+	collected := false
+	collections := n.begun.Load()
 	for pause := time.Millisecond; !enough(); pause = min(2*pause, maxPause) {
 		if err := requester.pause(); err != nil {
 			return err
@@ -158,7 +160,8 @@ func (n *Node) relieve(requester *SessionAccount, tolerated int64) error {
 
 		if waits && time.Now().Before(deadline) {
 			time.Sleep(pause)
-			collected, collections = false, n.begun.Load()
+			collected = false
+			collections = n.begun.Load()
 			continue
 		}
 
@@ -215,7 +218,8 @@ func (n *Node) dropCaches(requester *SessionAccount) {
 // sparesSuperusers reports whether the sessions of superusers that are not small use at most a quarter of the limit. The
 // caller must hold n.shedding.
 func (n *Node) sparesSuperusers() bool {
-	total, small := int64(0), n.small()
+	total := int64(0)
+	small := n.small()
 	for s := range n.sessions {
 		if used := s.used.Load(); s.superuser && used > small {
 			total += used
@@ -233,7 +237,9 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		largest    *SessionAccount
 	}
 
-	roles, small, now := map[uint32]role{}, n.small(), time.Now()
+	roles := map[uint32]role{}
+	small := n.small()
+	now := time.Now()
 	spares := n.sparesSuperusers()
 	consider := func(s *SessionAccount) {
 		used := s.used.Load()
@@ -247,7 +253,8 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 		// Caches alone never make a session a victim, because it drops them after its current message.
 		r.used += used
 		if used-s.cached.Load() > small && !(spares && s.superuser) && (used > r.most || (used == r.most && s == requester)) {
-			r.most, r.largest = used, s
+			r.most = used
+			r.largest = s
 		}
 
 		roles[s.role] = r
@@ -264,7 +271,8 @@ func (n *Node) choose(requester *SessionAccount) (victim *SessionAccount, why Sh
 	limit := n.limit.Load()
 	for _, r := range roles {
 		if r.largest != nil && r.used > why.Role {
-			victim, why = r.largest, Shortage{r.most, r.used, limit, limit < n.all}
+			victim = r.largest
+			why = Shortage{r.most, r.used, limit, limit < n.all}
 		}
 	}
 
@@ -292,7 +300,8 @@ func (n *Node) shortage(of *SessionAccount) Shortage {
 // shed interrupts a victim. The caller must hold n.shedding.
 func (n *Node) shed(s *SessionAccount, why Shortage) {
 	again := s.victim.Swap(true)
-	s.shedAt, s.shedSize = time.Now(), why.Session
+	s.shedAt = time.Now()
+	s.shedSize = why.Session
 	outcome := s.owner.Shed(why, again)
 	s.terminated = outcome == Terminated
 	n.count(outcome)

@@ -46,9 +46,11 @@ func (o *fakeOwner) DropCaches(bool) {
 
 func (o *fakeOwner) Shed(_ Shortage, terminate bool) Outcome {
 	o.shed.Add(1)
-	outcome, finish := Terminated, o.Close
+	outcome := Terminated
+	finish := o.Close
 	if o.running && !terminate {
-		outcome, finish = Canceled, o.EndMessage
+		outcome = Canceled
+		finish = o.EndMessage
 	}
 
 	go func() {
@@ -62,7 +64,8 @@ func (o *fakeOwner) Shed(_ Shortage, terminate bool) Outcome {
 
 func TestLargestRequesterIsRejected(t *testing.T) {
 	n := NewNode(64*mib, 64*mib, 2)
-	other, requester := open(t, n, 1, Footprint{Fixed: 20 * mib}), open(t, n, 2, Footprint{Fixed: 30 * mib})
+	other := open(t, n, 1, Footprint{Fixed: 20 * mib})
+	requester := open(t, n, 2, Footprint{Fixed: 30 * mib})
 	for _, err := range []error{
 		requester.Keep(Footprint{Fixed: 50 * mib}), requester.Open().Take(20 * mib), requester.Open().Room(20 * mib),
 	} {
@@ -79,7 +82,8 @@ func TestLargestRequesterIsRejected(t *testing.T) {
 func TestLargestSessionLoses(t *testing.T) {
 	for _, running := range []bool{false, true} {
 		n := NewNode(64*mib, 64*mib, 2)
-		medium, largest := open(t, n, 1, Footprint{Fixed: 20 * mib}), open(t, n, 1, Footprint{Fixed: 40 * mib})
+		medium := open(t, n, 1, Footprint{Fixed: 20 * mib})
+		largest := open(t, n, 1, Footprint{Fixed: 40 * mib})
 		largest.running = running
 		open(t, n, 1, Footprint{Fixed: 10 * mib})
 

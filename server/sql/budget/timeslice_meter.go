@@ -17,7 +17,10 @@ type Statement interface {
 // Watch connects the TimeSlice and its Meter to a session. While raised is set, every Tick of a long-running
 // statement returns true, so that a statement with slow rows notices a cancellation after one row. A short statement
 // is not affected, because it must still succeed if it has already committed a change such as setval.
-func (t *TimeSlice) Watch(s Statement, raised *atomic.Bool) { t.statement, t.raised = s, raised }
+func (t *TimeSlice) Watch(s Statement, raised *atomic.Bool) {
+	t.statement = s
+	t.raised = raised
+}
 
 // Meter returns the session's Meter, whose pauses share the CPU through this TimeSlice.
 func (t *TimeSlice) Meter() *meter.Meter {

@@ -61,7 +61,8 @@ func TestStatementYieldsAfterHandOff(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 
 	const statements = 200
-	polled, first := make(chan struct{}, 1), 0
+	polled := make(chan struct{}, 1)
+	first := 0
 	node := NewNode(1, 1, 2)
 
 	ts := node.NewTimeSlice(func() <-chan struct{} {

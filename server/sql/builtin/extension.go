@@ -61,7 +61,8 @@ var extensions = sync.OnceValue(func() *extensionTables {
 		if x == nil {
 			x = &Extension{Name: f[0], Version: f[2], Superuser: f[3] == "t", Trusted: f[4] == "t", Relocatable: f[5] == "t",
 				Schema: strings.Trim(f[6], null), Requires: arrayText(f[7]), Comment: f[8]}
-			t.byName[x.Name], t.list = x, append(t.list, x)
+			t.byName[x.Name] = x
+			t.list = append(t.list, x)
 		}
 		x.Versions = append(x.Versions, f[1])
 	})

@@ -14,7 +14,8 @@ import (
 func (t *extensionTables) addKeys() {
 	x := &Extension{Name: engine.KeysExtension, Version: "1.1", Versions: []string{"1.0", "1.1"}, Superuser: true, Trusted: true,
 		Comment: "counters per key and idempotent requests for sequences"}
-	t.byName[x.Name], t.list = x, append(t.list, x)
+	t.byName[x.Name] = x
+	t.list = append(t.list, x)
 	slices.SortFunc(t.list, func(a, b *Extension) int { return strings.Compare(a.Name, b.Name) })
 
 	declare := func(name, source string, result pgtypes.OID, names string, args ...pgtypes.OID) *Function {
@@ -52,6 +53,7 @@ func KeysFunctionByOID(oid uint32) (*Function, bool) {
 
 // withDefault gives the last input parameter of a function a default value.
 func withDefault(fn *Function, expression string) *Function {
-	fn.Defaults, fn.DefaultText = 1, expression
+	fn.Defaults = 1
+	fn.DefaultText = expression
 	return fn
 }

@@ -62,7 +62,8 @@ func (t *extensionTables) addCitext(ci pgtypes.OID) {
 
 	for _, name := range []string{"min", "max"} {
 		fn := t.declare(x, name, "aggregate_dummy", ci, ci)
-		fn.Kind, fn.Strict = 'a', false
+		fn.Kind = 'a'
+		fn.Strict = false
 	}
 
 	t.declareCast(ci, text, 'i', nil)

@@ -65,7 +65,8 @@ func laterFunction(line string) *Function {
 	fn := &Function{OID: num(f[0]), Schema: "pg_catalog", Name: f[1], Kind: 'f', Volatility: f[2][0], Strict: true,
 		Result: typeOID(f[3]), Source: f[4], Origin: LaterPostgres}
 	if fn.Source == "aggregate_dummy" {
-		fn.Kind, fn.Strict = 'a', false
+		fn.Kind = 'a'
+		fn.Strict = false
 	}
 
 	var types []pgtypes.OID
@@ -86,7 +87,8 @@ func laterFunction(line string) *Function {
 		if words[0] == "out" {
 			modes += "o"
 		} else {
-			modes, fn.Args = modes+"i", append(fn.Args, typ)
+			modes += "i"
+			fn.Args = append(fn.Args, typ)
 		}
 	}
 

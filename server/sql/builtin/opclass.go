@@ -62,7 +62,8 @@ func (t *extensionTables) addOpClass(f []string) {
 		c.OID = uint32(engine.ExtensionOID(id))
 	}
 
-	t.members[c.OID], t.opClasses = m, append(t.opClasses, c)
+	t.members[c.OID] = m
+	t.opClasses = append(t.opClasses, c)
 }
 
 // opClasses lists the built-in operator classes, followed by those of all extensions.
@@ -160,7 +161,8 @@ func findKeyOperators(key, foreign pgtypes.OID) (k KeyOperators) {
 	k.Key = equality(family, k.Takes, k.Takes)
 
 	if mixed, own := equality(family, k.Takes, foreign), equality(family, foreign, foreign); mixed != 0 && own != 0 {
-		k.Mixed, k.Foreign = mixed, own
+		k.Mixed = mixed
+		k.Foreign = own
 	}
 
 	return k
@@ -169,7 +171,11 @@ func findKeyOperators(key, foreign pgtypes.OID) (k KeyOperators) {
 // equality returns the = operator of a B-tree operator family for two types, or 0 if the family has none.
 func equality(family uint32, left, right pgtypes.OID) uint32 {
 	r, _ := FindRelation("", "pg_amop")
-	of, l, rt, strategy, op := r.ColumnAt("amopfamily"), r.ColumnAt("amoplefttype"), r.ColumnAt("amoprighttype"), r.ColumnAt("amopstrategy"), r.ColumnAt("amopopr")
+	of := r.ColumnAt("amopfamily")
+	l := r.ColumnAt("amoplefttype")
+	rt := r.ColumnAt("amoprighttype")
+	strategy := r.ColumnAt("amopstrategy")
+	op := r.ColumnAt("amopopr")
 	for _, row := range r.Rows() {
 		if row[of].OID() == family && row[strategy].Int() == equalStrategy && row[l].OID() == left && row[rt].OID() == right {
 			return row[op].OID()

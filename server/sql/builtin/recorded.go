@@ -26,7 +26,9 @@ func lines(name string, row func(fields []string)) {
 
 	// The fields are so short that one pass over the bytes is faster than strings.Split. Every start of the
 	// server waits for this loop.
-	text, start, escaped := string(data), 0, false
+	text := string(data)
+	start := 0
+	escaped := false
 	var fields []string
 	for i, c := range data {
 		switch c {
@@ -41,7 +43,9 @@ func lines(name string, row func(fields []string)) {
 				field = unescaper.Replace(field)
 			}
 
-			fields, start, escaped = append(fields, field), i+1, false
+			fields = append(fields, field)
+			start = i + 1
+			escaped = false
 			if c == '\n' {
 				row(fields)
 				fields = fields[:0]

@@ -60,7 +60,8 @@ var relations = sync.OnceValue(func() *relationTable {
 	t := &relationTable{byName: map[relationName]*Relation{}, byOID: map[uint32]*Relation{}}
 	lines("pg_class", func(f []string) {
 		r := &Relation{OID: num(f[0]), Name: f[1], SchemaOID: num(f[2]), Schema: schemaNames[num(f[2])], RowType: num(f[3]), Kind: f[16][0]}
-		t.byName[relationName{r.Schema, r.Name}], t.byOID[r.OID] = r, r
+		t.byName[relationName{r.Schema, r.Name}] = r
+		t.byOID[r.OID] = r
 		t.list = append(t.list, r)
 	})
 
@@ -88,7 +89,8 @@ var relations = sync.OnceValue(func() *relationTable {
 
 	lines("views", func(f []string) {
 		r := t.byOID[num(f[0])]
-		r.Definition, r.Pretty = f[1], f[2]
+		r.Definition = f[1]
+		r.Pretty = f[2]
 	})
 
 	return t

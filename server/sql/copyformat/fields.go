@@ -10,7 +10,8 @@ import (
 // split splits the current line into fields.
 func (r *Reader) split() error {
 	o := r.options
-	r.fields, r.count = r.fields[:0], 0
+	r.fields = r.fields[:0]
+	r.count = 0
 
 	if len(o.columns) == 0 {
 		if len(r.line) > 0 {
@@ -134,7 +135,9 @@ func parseDigits(s []byte, base, limit int) (value byte, n int) {
 
 // csvField appends the data of the first field of line, in CSV format, to r.unquoted. It returns the raw field.
 func (r *Reader) csvField(line []byte) (raw []byte, err error) {
-	delimiter, quote, escape := r.options.delimiter[0], r.options.quote[0], r.options.escape[0]
+	delimiter := r.options.delimiter[0]
+	quote := r.options.quote[0]
+	escape := r.options.escape[0]
 	quoted := false
 	for i := 0; i < len(line); i++ {
 		r.Meter.Tick(1)

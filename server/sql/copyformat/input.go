@@ -67,7 +67,8 @@ func (in *input) consume(n int) []byte {
 // fill appends at least one byte to the buffer. It returns false at the end of the data or after an error.
 func (in *input) fill() (bool, error) {
 	if in.start > 0 {
-		in.buf, in.start = in.buf[:copy(in.buf, in.buf[in.start:])], 0
+		in.buf = in.buf[:copy(in.buf, in.buf[in.start:])]
+		in.start = 0
 	}
 
 	length := len(in.buf)
@@ -98,7 +99,8 @@ func (in *input) fill() (bool, error) {
 		}
 
 		n := min(len(in.part), chunkSize)
-		in.raw, in.part = append(in.raw, in.part[:n]...), in.part[n:]
+		in.raw = append(in.raw, in.part[:n]...)
+		in.part = in.part[n:]
 	}
 }
 
@@ -125,7 +127,8 @@ func (in *input) receive() (err error) {
 
 	in.part, err = in.source.Receive()
 	if err == io.EOF {
-		in.eof, err = true, nil
+		in.eof = true
+		err = nil
 	}
 
 	return err
@@ -134,7 +137,8 @@ func (in *input) receive() (err error) {
 // discardRest reads and discards all data that follows the buffered data, and the buffered data from offset n of
 // the current row.
 func (in *input) discardRest(n int) error {
-	in.buf, in.raw = in.buf[:in.start+n], nil
+	in.buf = in.buf[:in.start+n]
+	in.raw = nil
 	for in.part = nil; !in.eof; in.part = nil {
 		if err := in.receive(); err != nil {
 			return err

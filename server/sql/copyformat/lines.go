@@ -14,7 +14,8 @@ func (r *Reader) readLine() (last bool, err error) {
 		return false, err
 	}
 
-	r.line, r.lineValid = r.in.consume(length), true
+	r.line = r.in.consume(length)
+	r.lineValid = true
 	if !last {
 		r.in.consume(len(r.ending))
 	}
@@ -89,9 +90,11 @@ func (r *Reader) checkLineEnding(c, next byte) error {
 		return nil
 	}
 
-	name, escaped := "newline", `\n`
+	name := "newline"
+	escaped := `\n`
 	if c == '\r' {
-		name, escaped = "carriage return", `\r`
+		name = "carriage return"
+		escaped = `\r`
 	}
 	if r.options.CSV {
 		return badFormat("unquoted %s found in data", name).WithHint("Use quoted CSV field to represent %s.", name)

@@ -86,7 +86,8 @@ func (o *Options) set(option parser.CopyOption, from bool) (err error) {
 	switch option.Name {
 	case "format":
 		word, err = stringValue(option)
-		o.CSV, o.Binary = word == "csv", word == "binary"
+		o.CSV = word == "csv"
+		o.Binary = word == "binary"
 		if err == nil && !o.CSV && !o.Binary && word != "text" {
 			return invalidOption(option, "COPY format \"%s\" not recognized", word)
 		}
@@ -125,7 +126,8 @@ func (o *Options) set(option parser.CopyOption, from bool) (err error) {
 		o.IgnoreErrors = word == "ignore"
 	case "log_verbosity":
 		word, err = keywordValue(option, "silent", "default", "verbose")
-		o.Verbose, o.Silent = word == "verbose", word == "silent"
+		o.Verbose = word == "verbose"
+		o.Silent = word == "silent"
 	case "reject_limit":
 		o.RejectLimit, err = rejectLimit(option)
 	default:
@@ -200,7 +202,8 @@ func (o *Options) setHeader(option parser.CopyOption, from bool) (err error) {
 		if !from {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "cannot use \"%s\" with HEADER in COPY TO", option.Text)
 		}
-		o.header, o.matchHeader = true, true
+		o.header = true
+		o.matchHeader = true
 		return nil
 	}
 
@@ -212,7 +215,8 @@ func (o *Options) setHeader(option parser.CopyOption, from bool) (err error) {
 }
 
 func (c *columnSet) set(option parser.CopyOption) error {
-	c.all, c.names = option.Star, option.List
+	c.all = option.Star
+	c.names = option.List
 	if !c.all && c.names == nil {
 		return invalidOption(option, "argument to option \"%s\" must be a list of column names", option.Name)
 	}

@@ -84,9 +84,11 @@ func (w *Writer) EndRow() {
 	}
 
 	w.send(w.row)
-	w.row, w.column = w.row[:0], 0
+	w.row = w.row[:0]
+	w.column = 0
 	if cap(w.row) > maxRetained {
-		w.row, w.encoded = nil, nil
+		w.row = nil
+		w.encoded = nil
 	}
 }
 
@@ -185,7 +187,8 @@ func (w *Writer) needsQuotes(data []byte) bool {
 }
 
 func (w *Writer) appendQuoted(data []byte) {
-	quote, escape := w.options.quote[0], w.options.escape[0]
+	quote := w.options.quote[0]
+	escape := w.options.escape[0]
 	w.row = append(w.row, quote)
 	for n := 0; len(data) > 0; data = data[n:] {
 		w.Meter.Tick(1)

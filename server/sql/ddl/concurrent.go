@@ -131,7 +131,8 @@ func typeUses(o engine.Object) map[typeUse]bool {
 // lockUsedTypes locks the types on which o depends in a way that its previous definition did not. It fails
 // if one was dropped, or a label that o names was renamed, since the statement began.
 func (s *executor) lockUsedTypes(old, o engine.Object) error {
-	uses, before := typeUses(o), typeUses(old)
+	uses := typeUses(o)
+	before := typeUses(old)
 	maps.DeleteFunc(uses, func(u typeUse, _ bool) bool { return before[u] })
 
 	for _, u := range slices.SortedFunc(maps.Keys(uses), func(a, b typeUse) int { return int(a.typ) - int(b.typ) }) {

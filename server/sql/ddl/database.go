@@ -189,9 +189,11 @@ func (s *executor) checkEncoding(o *parser.DatabaseOption) error {
 		return nil
 	}
 
-	e, invalid := charset.Find(o.Value), "%s is not a valid encoding name"
+	e := charset.Find(o.Value)
+	invalid := "%s is not a valid encoding name"
 	if n, err := strconv.ParseInt(o.Value, 10, 32); err == nil && o.Number {
-		e, invalid = charset.ByNumber(n), "%s is not a valid encoding code"
+		e = charset.ByNumber(n)
+		invalid = "%s is not a valid encoding code"
 	}
 
 	switch {
@@ -229,7 +231,8 @@ func checkLocaleOptions(options map[string]*parser.DatabaseOption) error {
 		return ""
 	}
 
-	provider, locale := strings.ToLower(value("locale_provider")), value("builtin_locale")
+	provider := strings.ToLower(value("locale_provider"))
+	locale := value("builtin_locale")
 	switch {
 	case locale != "" && provider != "builtin":
 		return sqlstate.New(sqlstate.InvalidObjectDefinition, "BUILTIN_LOCALE cannot be specified unless locale provider is builtin")

@@ -41,7 +41,8 @@ func (s *executor) setLocale(info *engine.DatabaseInfo, template *engine.Databas
 	info.Ctype, supported = locale.Ctype(conversion)
 	if strings.EqualFold(option("", "locale_provider"), "icu") {
 		// ICU ignores LC_CTYPE, and converts all of Unicode in every locale. seqd stores no provider.
-		conversion, info.Ctype = option(conversion, "icu_locale"), cmp.Or(info.Ctype, locale.Unicode)
+		conversion = option(conversion, "icu_locale")
+		info.Ctype = cmp.Or(info.Ctype, locale.Unicode)
 		language, _, _ := strings.Cut(conversion, "-")
 		_, supported = locale.Ctype(language + "_")
 	}
@@ -79,6 +80,7 @@ func (s *executor) proposeDatabase(info engine.DatabaseInfo, template *engine.Da
 
 	s.Notice(sqlstate.Warningf(sqlstate.FeatureNotSupported, "database \"%s\" gets the locale C, because a node of the cluster runs an older release that does not support other locales", info.Name).
 		WithHint("Upgrade all nodes, and then create the database again."))
-	info.Collate, info.Ctype = "", ""
+	info.Collate = ""
+	info.Ctype = ""
 	return s.ProposeCreateDatabase(&engine.CreateDatabase{Database: info, Template: template.OID})
 }

@@ -58,7 +58,9 @@ func (s *executor) createDomain(c *parser.CreateDomainStmt) (string, error) {
 }
 
 func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) error {
-	sawDefault, null, notNull := false, false, false
+	sawDefault := false
+	null := false
+	notNull := false
 	for i := range list {
 		c := &list[i]
 		switch c.Kind {
@@ -76,7 +78,9 @@ func (s *executor) domainConstraints(t *engine.Type, list []parser.Constraint) e
 			if (is && null) || (!is && notNull) {
 				return sqlstate.New(sqlstate.SyntaxError, "conflicting NULL/NOT NULL constraints")
 			}
-			null, notNull, t.Domain.NotNull = !is, is, is
+			null = !is
+			notNull = is
+			t.Domain.NotNull = is
 
 		case parser.ConstraintCheck:
 			if c.NoInherit {
@@ -182,7 +186,8 @@ func (s *executor) alterDomain(a *parser.AlterDomainStmt) (string, error) {
 		if d.NotNull {
 			return tag, nil
 		}
-		d.NotNull, asks = true, &engine.Domain{NotNull: true}
+		d.NotNull = true
+		asks = &engine.Domain{NotNull: true}
 	case parser.DomainAddConstraint:
 		if a.Constraint.Kind != parser.ConstraintCheck {
 			return "", notForDomains(a.Constraint)
@@ -256,7 +261,8 @@ func (s *executor) alterDomainConstraint(t *engine.Type, a *parser.AlterDomainSt
 
 // checkDomain returns an error if a table has a value of the domain t that violates the constraints in asks.
 func (s *executor) checkDomain(t *engine.Type, asks *engine.Domain) error {
-	asks.Type, asks.Typmod = t.Domain.Type, t.Domain.Typmod
+	asks.Type = t.Domain.Type
+	asks.Typmod = t.Domain.Typmod
 	only := &engine.Type{OID: t.OID, Domain: asks}
 	uses := func(c engine.Column) bool { return !c.Dropped && s.isOver(c.Domain, t.OID) }
 	var tables []engine.OID // no table can start to use the domain while it is locked

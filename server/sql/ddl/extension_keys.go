@@ -108,7 +108,10 @@ func (s *executor) rejectKeyTables(c *parser.TruncateStmt) error {
 // frameworks and pg_restore disable the triggers of all tables, which has no effect on these.
 func structureOf(t *engine.Table) *engine.Table {
 	t = t.Clone()
-	t.Owner, t.ACL, t.Version, t.DisabledTriggers = 0, nil, 0, nil
+	t.Owner = 0
+	t.ACL = nil
+	t.Version = 0
+	t.DisabledTriggers = nil
 	for i := range t.Columns {
 		t.Columns[i].ACL = nil
 	}
@@ -284,7 +287,8 @@ func eachWithKeys(s Session, visit func(seq *engine.Sequence, keys engine.Dumped
 		return err
 	}
 
-	db, changed := s.Database(), s.Changes().ChangedKeys()
+	db := s.Database()
+	changed := s.Changes().ChangedKeys()
 	for seq := range db.Sequences {
 		set, err := e.Counters(seq.OID)
 		if err != nil {

@@ -130,7 +130,8 @@ func (s *executor) setBody(f *engine.Function, c *parser.CreateFunctionStmt, as 
 	case c.Standard:
 		return s.setStandardBody(f, c)
 	case f.Language == "c":
-		f.Binary, f.Body = as.List[0], f.Name
+		f.Binary = as.List[0]
+		f.Body = f.Name
 		if len(as.List) > 1 {
 			f.Body = as.List[1]
 		}
@@ -170,7 +171,10 @@ func (s *executor) storeFunction(f *engine.Function, persistence engine.Persiste
 			return err
 		}
 
-		f.OID, f.Owner, f.ACL, f.Version = old.OID, old.Owner, old.ACL, old.Version
+		f.OID = old.OID
+		f.Owner = old.Owner
+		f.ACL = old.ACL
+		f.Version = old.Version
 	} else {
 		if f.OID, err = s.NewOID(persistence); err != nil {
 			return err
@@ -221,7 +225,8 @@ func replacementError(old, f *engine.Function) *sqlstate.Error {
 	}
 
 	notInput := func(p engine.FunctionParam) bool { return !p.IsInput() }
-	before, after := slices.DeleteFunc(slices.Clone(old.Params), notInput), slices.DeleteFunc(slices.Clone(f.Params), notInput)
+	before := slices.DeleteFunc(slices.Clone(old.Params), notInput)
+	after := slices.DeleteFunc(slices.Clone(f.Params), notInput)
 	for i, p := range before {
 		if p.Name != "" && p.Name != after[i].Name {
 			return errDefinition("cannot change name of input parameter \"%s\"", p.Name)

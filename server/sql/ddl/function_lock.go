@@ -53,7 +53,8 @@ func storedExpressions(o engine.Object) (texts []string) {
 
 	case *engine.Type:
 		if o.Domain != nil {
-			checks, texts = o.Domain.Checks, []string{o.Domain.Default}
+			checks = o.Domain.Checks
+			texts = []string{o.Domain.Default}
 		}
 
 	case *engine.Function:

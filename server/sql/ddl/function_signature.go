@@ -51,7 +51,8 @@ func (s *executor) setSignature(f *engine.Function, c *parser.CreateFunctionStmt
 			return errDefinition("function result type must be %s because of OUT parameters", s.typeName(required))
 		}
 	case required != engine.InvalidOID:
-		f.Result, f.ReturnsSet = required, c.Table
+		f.Result = required
+		f.ReturnsSet = c.Table
 	case f.Procedure:
 		f.Result = engine.OID(pgtypes.Void)
 	default:
@@ -93,7 +94,8 @@ func (s *executor) signatureType(t *parser.TypeName) (engine.OID, error) {
 
 // functionParam checks the next parameter of f against the earlier ones (interpret_function_parameter_list).
 func (s *executor) functionParam(f *engine.Function, written *parser.FunctionParam) (p engine.FunctionParam, err error) {
-	p.Name, p.Mode = written.Name, written.Mode
+	p.Name = written.Name
+	p.Mode = written.Mode
 	if p.Mode == 0 {
 		p.Mode = 'i'
 	}

@@ -321,7 +321,8 @@ func grantedPrivileges(g *parser.GrantStmt) (w wantedPrivileges, err error) {
 		may |= acl.All(acl.Sequence)
 	}
 
-	w.all, w.revoke = g.Privileges == nil, g.Revoke
+	w.all = g.Privileges == nil
+	w.revoke = g.Revoke
 
 	for _, p := range g.Privileges {
 		if p.Columns != nil {

@@ -146,7 +146,8 @@ func (s *executor) putColumnLists(table *engine.Table, lists map[int]acl.ACL) er
 		return nil // a sequence
 	}
 
-	next, changed := table.Clone(), false
+	next := table.Clone()
+	changed := false
 	for i, list := range lists {
 		changed = changed || !list.Equal(next.Columns[i].ACL)
 		next.Columns[i].ACL = list

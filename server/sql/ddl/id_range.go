@@ -45,7 +45,8 @@ func (s *executor) offsetOf(seq engine.OID) idrange.Offset {
 
 // chooseOffset returns the offset of a range that no other sequence of the database starts in.
 func (s *executor) chooseOffset(seq *engine.Sequence, pool idrange.Pool) idrange.Offset {
-	db, name := s.Database(), seq.Name
+	db := s.Database()
+	name := seq.Name
 	if schema, ok := db.SchemaByOID(seq.Schema); ok && !engine.IsTemporary(seq.OID) { // The name of a temporary schema varies.
 		name = schema.Name + "." + name
 	}
@@ -75,7 +76,8 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 
 	// New bounds are first checked against the position that PostgreSQL would have. A client may also have derived them
 	// from an ID that it has seen, so the actual position of a used sequence is the second choice.
-	unshifted, inRange := actual, old.Covers(pos.State.LastValue)
+	unshifted := actual
+	inRange := old.Covers(pos.State.LastValue)
 	if inRange {
 		unshifted.State.LastValue -= int64(old)
 	}
@@ -90,7 +92,8 @@ func (s *executor) resolveAlter(seq *engine.Sequence, pos engine.Position, optio
 		return d, err
 	}
 
-	next, offset := *seq, old
+	next := *seq
+	offset := old
 	next.Params = d.Params
 	if next.Params != seq.Params {
 		pool := s.IDs().PoolFor(next.Params, s.narrowestColumn(&next).limit)
@@ -123,7 +126,8 @@ func (s *executor) move(seq *engine.Sequence, d *engine.Definition, old, offset 
 		return
 	}
 
-	d.State.LastValue, d.Restarted = d.State.LastValue+int64(by), true
+	d.State.LastValue += int64(by)
+	d.Restarted = true
 	if backward {
 		s.Notice(sqlstate.Warningf(sqlstate.Warning, "sequence \"%s\" now returns lower IDs than before", seq.Name).
 			WithDetail("The range that --ids had chosen no longer fits. The sequence has moved to %d, and existing rows keep their IDs.", d.State.LastValue))

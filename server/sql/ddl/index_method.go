@@ -88,7 +88,8 @@ func (s *executor) hasOpClass(t *engine.Table, method string, c *engine.IndexCol
 		return nil
 	}
 
-	typ, shown := pgtypes.OID(0), pgtypes.OID(0)
+	typ := pgtypes.OID(0)
+	shown := pgtypes.OID(0)
 	if column := t.ColumnAt(c.Number); column != nil {
 		typ, shown = pgtypes.OID(column.Type), declaredType(column)
 	} else {

@@ -24,7 +24,8 @@ func objectName(name1, name2, label string) string {
 		overhead += len(label) + 1
 	}
 
-	n1, n2 := len(name1), len(name2)
+	n1 := len(name1)
+	n2 := len(name2)
 	for n1+n2 > maxName-overhead {
 		if n1 > n2 {
 			n1--

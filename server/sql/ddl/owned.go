@@ -22,7 +22,8 @@ func (s *executor) ownerColumn(names []string, owner, schema engine.OID) (engine
 	case last == 2:
 		name.Schema = names[0]
 	case last == 3:
-		name.Catalog, name.Schema = names[0], names[1]
+		name.Catalog = names[0]
+		name.Schema = names[1]
 	case last > 3:
 		return engine.OwnedBy{}, sqlstate.Errorf(sqlstate.SyntaxError, "improper relation name (too many dotted names): %s", strings.Join(names[:last], "."))
 	}

@@ -155,7 +155,8 @@ func (l sequenceLabel) resolve(seq *engine.Sequence) (engine.LabelOptions, error
 
 	defaults := seqlabel.Label{LabelOptions: defaultOptions(next.Values, seq)}
 	for _, option := range seqlabel.Options {
-		name, kind := option.Name, option.Requires
+		name := option.Name
+		kind := option.Requires
 		switch {
 		case kind == engine.PlainValues: // The option does not depend on the kind of values.
 		case l.specified[name] && next.Values != kind:
@@ -197,7 +198,8 @@ func defaultOptions(kind engine.ValueKind, seq *engine.Sequence) engine.LabelOpt
 // setAudited enables or disables the allocation audit of a sequence. Disabling it drops the audit records.
 func (s *executor) setAudited(seq engine.OID, audited bool) error {
 	tx := s.Changes()
-	db, label := tx.Database(), engine.AuditLabel(seq)
+	db := tx.Database()
+	label := engine.AuditLabel(seq)
 	switch {
 	case db.Audited(seq) == audited:
 		return nil

@@ -71,7 +71,8 @@ func (s *executor) rejectLabel(seq *engine.Sequence, part string) error {
 // admitSecret is called before a label is resolved for a sequence at the given position. If a dump has a secret that an
 // unused sequence cannot take, the label loses that option, and the sequence's own secret no longer counts as supplied.
 func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *sequenceLabel) error {
-	shuffled, cause := seq.Values() == engine.ShuffledValues, s.Database().Suspension(seq)
+	shuffled := seq.Values() == engine.ShuffledValues
+	cause := s.Database().Suspension(seq)
 	switch {
 	case l.hiddenSecret && !s.RestoringDump():
 		return sqlstate.New(sqlstate.InvalidParameterValue, "label option \"secret\" is hidden").
@@ -103,7 +104,8 @@ func (s *executor) admitSecret(seq *engine.Sequence, at sequence.State, l *seque
 // may just have read it. It counts only in a dump, or as the answer to a suspension.
 func (s *executor) noteSecret(old, next *engine.Sequence, at sequence.State, l sequenceLabel) error {
 	cause := s.Database().Suspension(old)
-	suspended, same := cause.OfSecret(), old.ValueOptions() == next.ValueOptions()
+	suspended := cause.OfSecret()
+	same := old.ValueOptions() == next.ValueOptions()
 	if !l.specified["secret"] || (cause == engine.DefinitionDiffers && !l.reset["secret"]) || engine.IsTemporary(old.OID) || (same && !suspended && !s.RestoringDump()) {
 		return nil
 	}

@@ -55,7 +55,8 @@ func (s *executor) warnDroppedOptions(old, next *engine.Sequence, label sequence
 // warnShuffledRestart warns if RESTART WITH sets the position of a shuffled sequence, because the argument is easily
 // mistaken for an ID. The sequence was at the position "from".
 func (s *executor) warnShuffledRestart(old *engine.Sequence, d engine.Definition, from sequence.State) {
-	to, p := d.State.LastValue, d.Params
+	to := d.State.LastValue
+	p := d.Params
 	if old.Values() != engine.ShuffledValues || !d.Restarted || to == p.Min || to == old.Params.Start || s.RestoringDump() {
 		return
 	}

@@ -174,12 +174,14 @@ func (m *tableMaker) alterConstraint(c *parser.AlterTableCmd) error {
 			x.NotEnforced, x.NotValid = c.Constraint.NotEnforced, c.Constraint.NotEnforced
 		}
 		if c.Constraint.HasTiming {
-			x.Deferrable, x.Deferred = c.Constraint.Deferrable, c.Constraint.Deferred
+			x.Deferrable = c.Constraint.Deferrable
+			x.Deferred = c.Constraint.Deferred
 		}
 	case c.Kind == parser.AlterConstraint && x.Kind != engine.ConstraintForeign:
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key constraint", c.Name, m.table.Name)
 	case c.Kind == parser.AlterConstraint:
-		x.Deferrable, x.Deferred = c.Constraint.Deferrable, c.Constraint.Deferred
+		x.Deferrable = c.Constraint.Deferrable
+		x.Deferred = c.Constraint.Deferred
 	case x.Kind != engine.ConstraintForeign && x.Kind != engine.ConstraintCheck:
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", c.Name, m.table.Name)
 	case x.NotEnforced:
@@ -255,7 +257,8 @@ func (m *tableMaker) alterColumn(c *parser.AlterTableCmd) error {
 		return err
 	}
 
-	unvalidated, wasCitext := unvalidatedNotNull(m.table, n), pgtypes.IsCitext(pgtypes.OID(column.Type))
+	unvalidated := unvalidatedNotNull(m.table, n)
+	wasCitext := pgtypes.IsCitext(pgtypes.OID(column.Type))
 	m.table.Columns[n-1] = k.c
 
 	if c.Kind == parser.AlterColumnType && wasCitext {
@@ -401,7 +404,8 @@ func (k *columnMaker) dropNotNull(n int16) error {
 		}
 	}
 
-	k.c.NotNull, k.c.NotNullName = false, ""
+	k.c.NotNull = false
+	k.c.NotNullName = ""
 	return nil
 }
 

@@ -40,7 +40,8 @@ func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column
 	}
 
 	for i, column := range columns {
-		name, typ := column.Name, column.Type
+		name := column.Name
+		typ := column.Type
 		if i < len(c.Columns) {
 			name = c.Columns[i]
 		}

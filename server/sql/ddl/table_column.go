@@ -95,7 +95,8 @@ func (k *columnMaker) setType(t *parser.TypeName) error {
 		return err
 	}
 
-	oid, typmod := d.Type, d.Typmod
+	oid := d.Type
+	typmod := d.Typmod
 	if err := k.s.mayUseType(engine.OID(max(d.Domain, oid))); err != nil {
 		return err
 	}
@@ -103,7 +104,9 @@ func (k *columnMaker) setType(t *parser.TypeName) error {
 		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", k.c.Name, pgtypes.Format(oid))
 	}
 
-	k.c.Type, k.c.Typmod, k.c.Dims = engine.OID(oid), typmod, int32(t.ArrayDims)
+	k.c.Type = engine.OID(oid)
+	k.c.Typmod = typmod
+	k.c.Dims = int32(t.ArrayDims)
 	k.domain = namespace.IsDomain(k.s.Evaluator(), t)
 	k.c.Domain = engine.OID(d.Domain)
 	return nil
@@ -147,7 +150,8 @@ func (k *columnMaker) constraint(c *parser.Constraint, serial bool) (bool, error
 		if k.sawNull {
 			return false, where("conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"")
 		}
-		k.c.NotNull, k.sawNotNull = true, true
+		k.c.NotNull = true
+		k.sawNotNull = true
 		k.c.NotNullName = cmp.Or(k.c.NotNullName, c.Name)
 
 	case parser.ConstraintDefault:
@@ -187,7 +191,8 @@ func (k *columnMaker) constraint(c *parser.Constraint, serial bool) (bool, error
 			return false, where("both identity and generation expression specified for column \"%s\" of table \"%s\"")
 		}
 
-		k.c.Generated, k.c.Virtual = true, c.Virtual
+		k.c.Generated = true
+		k.c.Virtual = c.Virtual
 		k.generations = append(k.generations, generation{int16(len(k.table.Columns) + 1), c})
 
 	default:
@@ -221,7 +226,9 @@ func (k *columnMaker) makeIdentity(always bool, options []parser.SeqOption) erro
 		return err
 	}
 
-	k.identity, k.c.NotNull, k.c.Identity = true, true, 'd'
+	k.identity = true
+	k.c.NotNull = true
+	k.c.Identity = 'd'
 	if always {
 		k.c.Identity = 'a'
 	}
@@ -308,7 +315,8 @@ func (k *columnMaker) sequenceName() string {
 // sequencePersistence returns the persistence of a column's sequence. It is that of the table, unless the identity
 // options include LOGGED or UNLOGGED.
 func (k *columnMaker) sequencePersistence(options []parser.SeqOption) (engine.Persistence, error) {
-	persistence, seen := k.table.Persistence, false
+	persistence := k.table.Persistence
+	seen := false
 	for _, o := range options {
 		switch {
 		case o.Kind != parser.SeqLogged && o.Kind != parser.SeqUnlogged:
@@ -386,7 +394,8 @@ func (s *executor) cutSequences(text string) (pieces []string, sequences []engin
 
 		found, err := s.RequireRelationByParts(names)
 		if seq, ok := found.(*engine.Sequence); ok && err == nil {
-			pieces, sequences = append(pieces, text[from:at[2]]), append(sequences, seq.OID)
+			pieces = append(pieces, text[from:at[2]])
+			sequences = append(sequences, seq.OID)
 			from = at[3]
 		}
 	}

@@ -67,7 +67,8 @@ func withAttributes(list []parser.Constraint) (out []parser.Constraint) {
 				last.Deferrable = true
 				continue
 			case parser.ConstraintInitiallyDeferred:
-				last.Deferrable, last.Deferred = true, true
+				last.Deferrable = true
+				last.Deferred = true
 				continue
 			case parser.ConstraintNotDeferrable, parser.ConstraintInitiallyImmediate:
 				continue
@@ -184,10 +185,14 @@ func columnsIn(x any) []*parser.ColumnRef { return parser.NodesIn[*parser.Column
 func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 	primary := c.Kind == parser.ConstraintPrimaryKey
 	made.Kind = engine.ConstraintUnique
-	label, what, name2 := "key", "unique", joinIndexColumns(slices.Concat(c.Columns, c.Include))
+	label := "key"
+	what := "unique"
+	name2 := joinIndexColumns(slices.Concat(c.Columns, c.Include))
 	if primary {
 		made.Kind = engine.ConstraintPrimary
-		label, what, name2 = "pkey", "primary key", ""
+		label = "pkey"
+		what = "primary key"
+		name2 = ""
 
 		if slices.ContainsFunc(m.table.Constraints, func(x engine.Constraint) bool { return x.Kind == engine.ConstraintPrimary }) {
 			e := sqlstate.Errorf(sqlstate.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", m.table.Name)
@@ -364,7 +369,8 @@ func (m *tableMaker) referencedTable(name parser.RangeVar) (*engine.Table, error
 // keysFit rejects a foreign key if the types of its columns cannot be compared with those of the referenced columns.
 func keysFit(t, target *engine.Table, c *engine.Constraint) error {
 	for i, n := range c.Columns {
-		from, to := &t.Columns[n-1], &target.Columns[c.ReferencedColumns[i]-1]
+		from := &t.Columns[n-1]
+		to := &target.Columns[c.ReferencedColumns[i]-1]
 		if query.CanRefer(pgtypes.OID(from.Type), pgtypes.OID(to.Type)) {
 			continue
 		}
@@ -479,7 +485,8 @@ func (m *tableMaker) referred(target *engine.Table, c *parser.Constraint, made *
 
 		switch {
 		case len(c.RefColumns) == 0 && i.Primary:
-			made.ReferencedColumns, made.Index = numbers, i.OID
+			made.ReferencedColumns = numbers
+			made.Index = i.OID
 		case len(c.RefColumns) > 0 && sameSet(numbers, made.ReferencedColumns) && made.Index == 0:
 			made.Index = i.OID
 		}

@@ -35,7 +35,8 @@ func (m *tableMaker) generate() error {
 			continue
 		}
 
-		c.From, c.Default = from, &engine.Default{Pieces: []string{text}}
+		c.From = from
+		c.Default = &engine.Default{Pieces: []string{text}}
 		if c.Default.OID, err = m.s.NewOID(m.table.Persistence); err != nil {
 			return err
 		}
@@ -68,7 +69,9 @@ func (k *columnMaker) dropExpression(c *parser.AlterTableCmd) error {
 			WithDetail("Column \"%s\" of relation \"%s\" is a virtual generated column.", c.Name, k.table.Name)
 	}
 
-	k.c.Generated, k.c.From, k.c.Default = false, nil, nil
+	k.c.Generated = false
+	k.c.From = nil
+	k.c.Default = nil
 	return nil
 }
 
@@ -85,7 +88,8 @@ func (k *columnMaker) setExpression(c *parser.AlterTableCmd) error {
 
 	_, number := k.table.Column(c.Name)
 	k.alter.change.Regenerated = append(k.alter.change.Regenerated, number)
-	k.c.From, k.c.Default = from, &engine.Default{Pieces: []string{text}}
+	k.c.From = from
+	k.c.Default = &engine.Default{Pieces: []string{text}}
 	k.c.Default.OID, err = k.s.NewOID(k.table.Persistence)
 
 	return err

@@ -54,7 +54,8 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		index.Columns, names = append(index.Columns, column), append(names, name)
+		index.Columns = append(index.Columns, column)
+		names = append(names, name)
 	}
 
 	if index.Include, err = includedColumns(t, c.Include); err != nil {
@@ -167,7 +168,8 @@ func (s *executor) simplified(t *engine.Table, e parser.IndexElem) *parser.Index
 
 	if ref, ok := e.Expr.(*parser.ColumnRef); ok && len(ref.Fields) == 1 && !ref.Star {
 		if column, _ := t.Column(ref.Fields[0]); column != nil {
-			e.Column, e.Expr = column.Name, nil
+			e.Column = column.Name
+			e.Expr = nil
 		}
 	}
 

@@ -103,7 +103,8 @@ func (m *tableMaker) addInherited(d *parser.TableColumn, parent *engine.Column) 
 	if parent.Generated {
 		text := parent.Default.Pieces[0]
 		x, err := query.ParseStored(m.s.Evaluator(), text)
-		c.Generated, c.Virtual = true, parent.Virtual
+		c.Generated = true
+		c.Virtual = parent.Virtual
 		m.generations = append(m.generations, generation{int16(number), &parser.Constraint{Expr: x, Text: text}})
 		return constraints, err
 	}

@@ -67,7 +67,8 @@ func (m *tableMaker) likeColumn(t *engine.Table, n int16, parts map[string]bool)
 			return err
 		}
 		if made := &m.table.Columns[len(m.table.Columns)-1]; parts["generated"] {
-			made.Generated, made.Virtual = c.Generated, c.Virtual
+			made.Generated = c.Generated
+			made.Virtual = c.Virtual
 		}
 		return nil
 	}
@@ -78,7 +79,8 @@ func (m *tableMaker) likeColumn(t *engine.Table, n int16, parts map[string]bool)
 
 	m.s.Database().OwnedSequences(t.OID, func(q *engine.Sequence) bool {
 		if q.OwnedBy.Column == n && q.OwnedBy.Identity {
-			options, source = sequenceOptions(q), q
+			options = sequenceOptions(q)
+			source = q
 		}
 		return true
 	})
@@ -127,7 +129,10 @@ func (m *tableMaker) likeConstraints(t *engine.Table, parts map[string]bool) (li
 		made := parser.Constraint{Deferrable: c.Deferrable, Deferred: c.Deferred, NotEnforced: c.NotEnforced}
 		switch {
 		case c.Kind == engine.ConstraintCheck && parts["constraints"]:
-			made.Kind, made.Name, made.Text, made.NoInherit = parser.ConstraintCheck, c.Name, c.Check, c.NoInherit
+			made.Kind = parser.ConstraintCheck
+			made.Name = c.Name
+			made.Text = c.Check
+			made.NoInherit = c.NoInherit
 			if made.Expr, err = query.ParseStored(m.s.Evaluator(), c.Check); err != nil {
 				return nil, err
 			}
@@ -138,7 +143,8 @@ func (m *tableMaker) likeConstraints(t *engine.Table, parts map[string]bool) (li
 			}
 			made.Columns = names(c.Columns)
 			if index, ok := m.s.Database().IndexByOID(c.Index); ok {
-				made.Include, made.NullsNotDistinct = names(index.Include), index.NullsNotDistinct
+				made.Include = names(index.Include)
+				made.NullsNotDistinct = index.NullsNotDistinct
 			}
 		default:
 			continue
@@ -191,8 +197,11 @@ func (m *tableMaker) copyIndexes(t *engine.Table) (err error) {
 
 	for _, i := range list {
 		next := *i
-		next.Table, next.Schema, next.Version = m.table.OID, m.table.Schema, 0
-		next.Columns, next.Include = slices.Clone(i.Columns), slices.Clone(i.Include)
+		next.Table = m.table.OID
+		next.Schema = m.table.Schema
+		next.Version = 0
+		next.Columns = slices.Clone(i.Columns)
+		next.Include = slices.Clone(i.Include)
 		var names []string
 
 		here := func(n int16) int16 {

@@ -106,7 +106,8 @@ func (a *alteration) prepare(c *parser.AlterTableCmd) error {
 			return sqlstate.New(sqlstate.FeatureNotSupported, "cannot change persistence setting twice")
 		}
 		if a.changesPersistence(c) && a.s.functionIndexes(a.change.Old) != nil {
-			a.change.Moved, a.checkRows = true, true
+			a.change.Moved = true
+			a.checkRows = true
 		}
 	}
 

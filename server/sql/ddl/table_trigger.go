@@ -290,10 +290,12 @@ func (s *executor) setTriggers(t *engine.Table, c *parser.AlterTableCmd) (err er
 		return s.errNoTrigger(c.Name, t)
 	}
 
-	next, changed := t.Clone(), false
+	next := t.Clone()
+	changed := false
 	for i := range next.Triggers {
 		if x := &next.Triggers[i]; (c.Name == "" || x.Name == c.Name) && x.Enabled != c.Enabled {
-			x.Enabled, changed = c.Enabled, true
+			x.Enabled = c.Enabled
+			changed = true
 		}
 	}
 

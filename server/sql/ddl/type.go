@@ -76,7 +76,9 @@ func (s *executor) createEnum(c *parser.CreateEnumStmt) (string, error) {
 		if labelAt(t, name) >= 0 {
 			err := sqlstate.New(sqlstate.UniqueViolation, "duplicate key value violates unique constraint \"pg_enum_typid_label_index\"").
 				WithDetail("Key (enumtypid, enumlabel)=(%d, %s) already exists.", t.OID, name).WithRoutine(sqlstate.CheckUnique)
-			err.Schema, err.Table, err.Constraint = "pg_catalog", "pg_enum", "pg_enum_typid_label_index"
+			err.Schema = "pg_catalog"
+			err.Table = "pg_enum"
+			err.Constraint = "pg_enum_typid_label_index"
 			return "", err
 		}
 

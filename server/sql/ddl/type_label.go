@@ -90,7 +90,8 @@ func rewriteTable(t *engine.Table, rewrite func(string) string) (next *engine.Ta
 		}
 
 		if !slices.Equal(d.Pieces, c.Default.Pieces) {
-			c.Default, different = &d, true
+			c.Default = &d
+			different = true
 		}
 	}
 

@@ -162,7 +162,8 @@ func vacuumOptions(stmt *parser.VacuumStmt, tag string) (map[string]bool, error)
 			continue
 		}
 
-		on, ok := true, true
+		on := true
+		ok := true
 		if o.Value != "" && (name != "index_cleanup" || !strings.EqualFold(o.Value, "auto")) {
 			on, ok = pgtypes.ParseBoolText(o.Value)
 		}

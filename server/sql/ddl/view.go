@@ -188,7 +188,8 @@ func (s *executor) replaceView(found engine.Relation, t *engine.Table) error {
 	}
 
 	t.View.Rule = next.View.Rule
-	next.View, next.Columns = t.View, append(next.Columns, t.Columns[len(next.Columns):]...)
+	next.View = t.View
+	next.Columns = append(next.Columns, t.Columns[len(next.Columns):]...)
 	return s.Changes().Put(next)
 }
 
@@ -240,7 +241,8 @@ func setViewOptions(have []engine.Parameter, set []parser.RelOption) ([]engine.P
 
 // alterView runs a command of ALTER VIEW, or of ALTER TABLE on a view.
 func (s *executor) alterView(t *engine.Table, c *parser.AlterTableCmd) (err error) {
-	next, changed := t.Clone(), *t.View
+	next := t.Clone()
+	changed := *t.View
 	next.View = &changed
 
 	switch {

@@ -98,7 +98,8 @@ func readOptions(list []parser.ExplainOption) (*options, error) {
 		name := strings.ToLower(e.Name)
 		switch name {
 		case "analyze", "buffers", "costs", "settings", "summary", "timing", "verbose", "wal":
-			v, ok := true, true
+			v := true
+			ok := true
 			if e.Value != "" {
 				v, ok = pgtypes.ParseBoolText(e.Value)
 			}
@@ -139,7 +140,9 @@ func readOptions(list []parser.ExplainOption) (*options, error) {
 		return otherwise
 	}
 
-	o.analyze, o.costs, o.verbose = on["analyze"], on["costs"], on["verbose"]
+	o.analyze = on["analyze"]
+	o.costs = on["costs"]
+	o.verbose = on["verbose"]
 	o.timing, o.summary = unless("timing", o.analyze), unless("summary", o.analyze)
 	return o, nil
 }

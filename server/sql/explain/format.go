@@ -173,7 +173,8 @@ func (o *options) lines(x *report) []string {
 }
 
 func (o *options) nodeLines(lines []string, n *query.PlanNode, depth int, x *report) []string {
-	prefix, below := "", "  "
+	prefix := ""
+	below := "  "
 	if depth > 0 {
 		prefix = strings.Repeat("      ", depth-1) + "  ->  "
 		below = strings.Repeat("      ", depth) + "  "

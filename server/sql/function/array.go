@@ -138,7 +138,8 @@ func arrayCat(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "cannot concatenate incompatible arrays").WithDetail("%s", detail)
 	}
 
-	xd, yd := x.Dims, y.Dims
+	xd := x.Dims
+	yd := y.Dims
 	switch {
 	case len(xd) == len(yd):
 		if !sameLengths(xd[1:], yd[1:]) {
@@ -249,7 +250,8 @@ func arrayPositions(s Session, _ *Call, a []Value) (Value, error) {
 
 // trimArray implements trim_array, which removes the last elements of an array.
 func trimArray(_ Session, _ *Call, a []Value) (Value, error) {
-	arr, n := a[0].Array(), a[1].Int()
+	arr := a[0].Array()
+	n := a[1].Int()
 	size := int64(0)
 	if len(arr.Dims) > 0 {
 		size = int64(arr.Dims[0].Len)
@@ -381,7 +383,8 @@ func arrayToText(s Session, _ *Call, a []Value) (Value, error) {
 
 	arr := a[0].Array()
 	var b []byte
-	m, first := s.Meter(), true
+	m := s.Meter()
+	first := true
 	for _, v := range arr.Elems {
 		m.Tick(meter.Step)
 		s := s.Style().TextOf(arr.Elem, v)

@@ -79,7 +79,8 @@ func sample(m *meter.Meter, list []int, n int) []int {
 }
 
 func arraySample(s Session, _ *Call, a []Value) (Value, error) {
-	order, n := firstDimension(s.Meter(), a[0].Array()), int(a[1].Int())
+	order := firstDimension(s.Meter(), a[0].Array())
+	n := int(a[1].Int())
 	if n < 0 || n > len(order) {
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "sample size must be between 0 and %d", len(order))
 	}
@@ -94,7 +95,8 @@ func arraySample(s Session, _ *Call, a []Value) (Value, error) {
 
 // arraySort implements array_sort(array [, descending [, nulls_first]]).
 func arraySort(s Session, _ *Call, a []Value) (Value, error) {
-	in, order := a[0].Array(), firstDimension(s.Meter(), a[0].Array())
+	in := a[0].Array()
+	order := firstDimension(s.Meter(), a[0].Array())
 	direction := 1
 	if len(a) > 1 && a[1].Bool() {
 		direction = -1

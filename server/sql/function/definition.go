@@ -207,7 +207,9 @@ func functionArguments(f *builtin.Function, defaults bool) string {
 // splitDefaults divides a list of default expressions at its top-level commas.
 func splitDefaults(text string) []string {
 	var out []string
-	depth, from, quoted := 0, 0, false
+	depth := 0
+	from := 0
+	quoted := false
 	for i, c := range text {
 		switch {
 		case c == '\'':

@@ -139,7 +139,8 @@ func domainConstraint(s Session, oid engine.OID) (d *engine.Domain, found *engin
 		if t.Domain != nil {
 			for i := range t.Domain.Checks {
 				if c := &t.Domain.Checks[i]; c.OID == oid {
-					d, found = t.Domain, c
+					d = t.Domain
+					found = c
 				}
 			}
 		}

@@ -61,7 +61,9 @@ func triggerTable(s Session, t *engine.Table, pretty bool) string {
 
 // userTriggerDefinition returns the CREATE TRIGGER statement of a user-defined trigger.
 func userTriggerDefinition(s Session, t *engine.Table, x *engine.Trigger, pretty bool) string {
-	timing, level, update := "AFTER", "STATEMENT", "UPDATE"
+	timing := "AFTER"
+	level := "STATEMENT"
+	update := "UPDATE"
 	if x.Type&engine.TriggerBefore != 0 {
 		timing = "BEFORE"
 	}

@@ -154,7 +154,8 @@ func Find(fn *builtin.Function) *Implementation {
 func RecordOf(out []builtin.OutArg, row []Value) Value {
 	r := &pgtypes.RecordValue{Fields: append([]Value(nil), row[:len(out)]...)}
 	for _, o := range out {
-		r.Types, r.Names = append(r.Types, o.Type), append(r.Names, o.Name)
+		r.Types = append(r.Types, o.Type)
+		r.Names = append(r.Names, o.Name)
 	}
 	return pgtypes.NewRecord(r)
 }

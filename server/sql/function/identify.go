@@ -89,7 +89,8 @@ func named(kind, name string) identity {
 // in qualifies the identity with a schema, unless the object does not exist.
 func (id identity) in(schema string) identity {
 	if id.full != "" {
-		id.schema, id.full = schema, schema+"."+id.full
+		id.schema = schema
+		id.full = schema + "." + id.full
 	}
 	return id
 }
@@ -97,13 +98,16 @@ func (id identity) in(schema string) identity {
 // identifyFunction identifies a function or procedure. The names of its input types are qualified unless they have
 // a special syntax in SQL.
 func identifyFunction(s Session, oid engine.OID) identity {
-	kind, schema, name := "function", "", ""
+	kind := "function"
+	schema := ""
+	name := ""
 	var inputs []engine.OID
 	if f, ok := s.Database().FunctionByOID(oid); ok {
 		kind, name, inputs = f.Noun(), f.Name, f.InputTypes()
 		schema, _ = namespace.SchemaName(s, f.Schema)
 	} else if f, ok := namespace.FunctionByOID(s, uint32(oid)); ok {
-		schema, name = f.Schema, f.Name
+		schema = f.Schema
+		name = f.Name
 		if f.Kind == 'a' {
 			kind = "aggregate"
 		}

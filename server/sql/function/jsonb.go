@@ -101,7 +101,8 @@ func deleteKeys(keysOf func([]Value) []Value) scalar.MeteredFunc {
 }
 
 func deleteIndex(m *meter.Meter, a []Value) (Value, error) {
-	n, i := treeB(m, a[0]), a[1].Int()
+	n := treeB(m, a[0])
+	i := a[1].Int()
 	switch {
 	case isScalar(n):
 		return Value{}, invalidJSON("cannot delete from scalar")
@@ -166,7 +167,8 @@ func hasKey(m *meter.Meter, n *jsontree.Node, key Value) bool {
 
 // setPath implements jsonb_set, jsonb_insert and #-. a[2] is the new value, or NULL to delete.
 func setPath(m *meter.Meter, a []Value, create, insert, after bool) (Value, error) {
-	n, path := treeB(m, a[0]), a[1].Array()
+	n := treeB(m, a[0])
+	path := a[1].Array()
 	switch {
 	case len(path.Dims) > 1:
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts")
@@ -216,7 +218,8 @@ func (s *pathSetter) inObject(n *jsontree.Node, key string, depth int, last bool
 	i := slices.Index(n.Keys, key)
 	switch {
 	case i < 0 && last && s.create && s.new != nil:
-		n.Keys, n.Items = append(n.Keys, key), append(n.Items, s.new)
+		n.Keys = append(n.Keys, key)
+		n.Items = append(n.Items, s.new)
 	case i < 0:
 	case !last:
 		return s.set(n.Items[i], depth+1)

@@ -54,7 +54,8 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	isNull := func(i int) bool { return elems[i].IsNull() || (len(ids) > 0 && ids[i].IsNull()) }
-	keys, requests := make([]string, 0, len(elems)), make([]string, 0, len(ids))
+	keys := make([]string, 0, len(elems))
+	requests := make([]string, 0, len(ids))
 	for i, key := range elems {
 		if isNull(i) {
 			continue
@@ -73,7 +74,8 @@ func nextKeyedArray(s Session, _ *Call, a []Value) (Value, error) {
 	result := make([]Value, len(elems))
 	for i := range result {
 		if !isNull(i) {
-			result[i], values = pgtypes.NewInt(values[0]), values[1:]
+			result[i] = pgtypes.NewInt(values[0])
+			values = values[1:]
 		}
 	}
 
@@ -123,7 +125,8 @@ func statKeys(s Session, c *Call, _ []Value) (Set, error) {
 	defer s.IgnoreReads()()
 
 	var reader keyext.Reader
-	db, all := s.Database(), sees(s, engine.PgReadAllStats)
+	db := s.Database()
+	all := sees(s, engine.PgReadAllStats)
 
 	sequences, err := reader.Sequences(s)
 	if err != nil {

@@ -29,10 +29,13 @@ const longestRun = 256
 func ShortenNames(m *meter.Meter, v Value) Value {
 	const other, space, word, number = 0, 1, 2, 3
 	var out []byte
-	text, class, length := v.Text(), other, 0
+	text := v.Text()
+	class := other
+	length := 0
 	for i := 0; i < len(text); i++ {
 		m.Tick(1)
-		c, next := text[i], other
+		c := text[i]
+		next := other
 		switch {
 		case c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f':
 			next = space
@@ -43,7 +46,8 @@ func ShortenNames(m *meter.Meter, v Value) Value {
 		}
 
 		if next != class {
-			class, length = next, 0
+			class = next
+			length = 0
 		}
 		if utf8.RuneStart(c) {
 			length++

@@ -25,7 +25,9 @@ var plainObjects = map[uint32]struct{ catalog, word string }{
 // describeObject implements pg_describe_object. It describes an object as messages about dependencies do. The result is
 // NULL for unsupported kinds of objects, such as the parts of an index access method.
 func describeObject(s Session, _ *Call, a []Value) (Value, error) {
-	class, oid, part := a[0].OID(), a[1].OID(), a[2].Int()
+	class := a[0].OID()
+	oid := a[1].OID()
+	part := a[2].Int()
 	if text := objectText(s, class, oid, part); text != "" {
 		return pgtypes.NewText(text), nil
 	}

@@ -16,14 +16,16 @@ type OrderedSet func(m *meter.Meter, typ pgtypes.OID, direct, values []Value) (V
 // Mode returns the most frequent value. In a tie, it returns the first one.
 func Mode(m *meter.Meter, typ pgtypes.OID, _, values []Value) (Value, error) {
 	var best Value
-	most, run := 0, 0
+	most := 0
+	run := 0
 	for i, v := range values {
 		if i == 0 || pgtypes.CompareMetered(m, typ, values[i-1], v) != 0 {
 			run = 0
 		}
 		run++
 		if run > most {
-			best, most = values[i-run+1], run
+			best = values[i-run+1]
+			most = run
 		}
 	}
 
@@ -41,7 +43,8 @@ func PercentileDisc(_ *meter.Meter, typ pgtypes.OID, direct, values []Value) (Va
 func PercentileCont(_ *meter.Meter, typ pgtypes.OID, direct, values []Value) (Value, error) {
 	return percentiles(typ, direct[0], values, func(p float64) (Value, error) {
 		at := float64(p * float64(len(values)-1)) // The outer conversion prevents a fused multiply-add.
-		low, high := values[int(math.Floor(at))], values[int(math.Ceil(at))]
+		low := values[int(math.Floor(at))]
+		high := values[int(math.Ceil(at))]
 
 		part := at - math.Floor(at)
 		if part == 0 {

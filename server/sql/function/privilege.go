@@ -130,13 +130,15 @@ func userArgument(s Session, byName bool, v Value) (engine.OID, error) {
 func (k *privilegeKind) function(form string) Func {
 	kind := *k
 	return func(s Session, _ *Call, args []Value) (Value, error) {
-		user, rest := CurrentRole(s), form
+		user := CurrentRole(s)
+		rest := form
 		if first, second, two := strings.Cut(form, "_"); two {
 			var err error
 			if user, err = userArgument(s, first == "name", args[0]); err != nil {
 				return Value{}, err
 			}
-			rest, args = second, args[1:]
+			rest = second
+			args = args[1:]
 		}
 
 		oid := engine.OID(args[0].OID())
@@ -315,13 +317,15 @@ func recordedObject(catalog, column string) func(Session, engine.OID) object {
 // hasRole implements pg_has_role. The privilege is MEMBER, USAGE or SET, optionally WITH ADMIN OPTION.
 func hasRole(form string) Func {
 	return func(s Session, _ *Call, args []Value) (Value, error) {
-		member, rest := CurrentRole(s), form
+		member := CurrentRole(s)
+		rest := form
 		var err error
 		if first, second, two := strings.Cut(form, "_"); two {
 			if member, err = userArgument(s, first == "name", args[0]); err != nil {
 				return Value{}, err
 			}
-			rest, args = second, args[1:]
+			rest = second
+			args = args[1:]
 		}
 
 		role, err := userArgument(s, rest == "name", args[0])
@@ -363,13 +367,15 @@ func hasRole(form string) Func {
 func columnPrivilege(form string) Func {
 	parts := strings.Split(form, "_")
 	return func(s Session, _ *Call, args []Value) (Value, error) {
-		user, parts := CurrentRole(s), parts
+		user := CurrentRole(s)
+		parts := parts
 		var err error
 		if len(parts) == 3 {
 			if user, err = userArgument(s, parts[0] == "name", args[0]); err != nil {
 				return Value{}, err
 			}
-			parts, args = parts[1:], args[1:]
+			parts = parts[1:]
+			args = args[1:]
 		}
 
 		oid := engine.OID(args[0].OID())

@@ -45,8 +45,10 @@ func (r *Random) next() uint64 {
 	if *r == (Random{}) {
 		r.a, r.b = rand.Uint64(), rand.Uint64()
 	}
-	result, mixed := bits.RotateLeft64(r.a*5, 7)*9, r.a^r.b
-	r.a, r.b = bits.RotateLeft64(r.a, 24)^mixed^mixed<<16, bits.RotateLeft64(mixed, 37)
+	result := bits.RotateLeft64(r.a*5, 7) * 9
+	mixed := r.a ^ r.b
+	r.a = bits.RotateLeft64(r.a, 24) ^ mixed ^ mixed<<16
+	r.b = bits.RotateLeft64(mixed, 37)
 	return result
 }
 

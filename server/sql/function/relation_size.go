@@ -35,7 +35,8 @@ func sizeOf(s Session, oid uint32, fork string) (Value, error) {
 		return pgtypes.NewInt(0), nil
 	}
 
-	main, initial := int64(0), int64(0)
+	main := int64(0)
+	initial := int64(0)
 	switch r := found.(type) {
 	case *engine.Table:
 		defer s.IgnoreReads()()
@@ -104,7 +105,8 @@ const toastThreshold = 2032
 
 // needsToast reports whether PostgreSQL would make a TOAST table for a table (needs_toast_table).
 func needsToast(t *engine.Table) bool {
-	size, toastable := int64(0), false
+	size := int64(0)
+	toastable := false
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		typ, ok := pgtypes.TypeByOID(pgtypes.OID(c.Type))

@@ -77,9 +77,11 @@ func walSenders(s Session, c *Call, _ []Value) (Set, error) {
 			applied = lsn(r.Applied)
 		}
 
-		priority, sync := pgtypes.NewInt(0), "async"
+		priority := pgtypes.NewInt(0)
+		sync := "async"
 		if r.Voter {
-			priority, sync = pgtypes.NewInt(1), "quorum"
+			priority = pgtypes.NewInt(1)
+			sync = "quorum"
 		}
 
 		stored := lsn(r.Stored)
@@ -97,8 +99,11 @@ func walReceiver(s Session, c *Call, _ []Value) (Value, error) {
 		return Value{}, nil
 	}
 
-	n, log := Value{}, s.Host().Log()
-	last, term, heard := lsn(log.Last), pgtypes.NewInt(int64(log.Term)), timeOf(up.Heard)
+	n := Value{}
+	log := s.Host().Log()
+	last := lsn(log.Last)
+	term := pgtypes.NewInt(int64(log.Term))
+	heard := timeOf(up.Heard)
 	return RecordOf(c.Out, []Value{replicaPID(0), pgtypes.NewText("streaming"), n, n, last, last, term, n, heard, last, heard, n,
 		textOrNull(up.Address), portOrNull(up.Address, up.Port), n}), nil
 }
@@ -107,7 +112,8 @@ func walReceiver(s Session, c *Call, _ []Value) (Value, error) {
 // server's start if there is no snapshot yet. Columns that are specific to PostgreSQL's storage are 0, because the
 // programs that read them expect numbers.
 func controlCheckpoint(s Session, c *Call, _ []Value) (Value, error) {
-	log, xids := s.Host().Log(), s.Host().Finished(0)
+	log := s.Host().Log()
+	xids := s.Host().Finished(0)
 	row := make([]Value, len(c.Out))
 	for i := range row {
 		row[i] = pgtypes.NewInt(0)

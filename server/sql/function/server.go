@@ -142,7 +142,8 @@ func cancelBackend(s Session, _ *Call, args []Value) (Value, error) {
 // terminateBackend implements pg_terminate_backend. If the timeout is positive, it waits up to that many milliseconds
 // for the session to close.
 func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
-	pid, timeout := int32(args[0].Int()), args[1].Int()
+	pid := int32(args[0].Int())
+	timeout := args[1].Int()
 	if timeout < 0 {
 		return Value{}, sqlstate.New(sqlstate.NumericValueOutOfRange, `"timeout" must not be negative`)
 	}
@@ -183,9 +184,11 @@ func terminateBackend(s Session, _ *Call, args []Value) (Value, error) {
 // maySignal checks that the current role has the privileges of the target session's role or of pg_signal_backend. Only a
 // superuser can signal a superuser's session.
 func maySignal(s Session, t *Target, terminate bool) error {
-	superuser, member := "cancel superuser query", "query is being canceled"
+	superuser := "cancel superuser query"
+	member := "query is being canceled"
 	if terminate {
-		superuser, member = "terminate superuser process", "process is being terminated"
+		superuser = "terminate superuser process"
+		member = "process is being terminated"
 	}
 
 	access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
@@ -329,7 +332,8 @@ func cursors(s Session, c *Call, _ []Value) (Set, error) {
 // buffers apply only to PostgreSQL. The times are 0, as in PostgreSQL when track_wal_io_timing is off.
 func logStatistics(s Session, c *Call, _ []Value) (Value, error) {
 	host := s.Host()
-	log, zero := host.Log(), pgtypes.NewInt(0)
+	log := host.Log()
+	zero := pgtypes.NewInt(0)
 	return RecordOf(c.Out, []Value{
 		pgtypes.NewInt(log.Records), zero, numericOrNull(strconv.FormatInt(log.Bytes, 10)), zero,
 		pgtypes.NewInt(log.Writes), pgtypes.NewInt(log.Syncs), pgtypes.NewFloat(0), pgtypes.NewFloat(0), timeOf(host.StartTime()),

@@ -182,7 +182,8 @@ func setConfig(s Session, _ *Call, a []Value) (Value, error) {
 		return Value{}, sqlstate.New(sqlstate.NullValueNotAllowed, "SET requires parameter name")
 	}
 
-	name, local := a[0].Text(), !a[2].IsNull() && a[2].Bool()
+	name := a[0].Text()
+	local := !a[2].IsNull() && a[2].Bool()
 	var v string
 	var err error
 	if a[1].IsNull() {

@@ -40,7 +40,9 @@ func init() {
 
 // series implements generate_series for integers. The series ends if a step would overflow the type.
 func series(a []Value, bits int) (Set, error) {
-	at, end, step := a[0].Int(), a[1].Int(), int64(1)
+	at := a[0].Int()
+	end := a[1].Int()
+	step := int64(1)
 	if len(a) > 2 {
 		step = a[2].Int()
 		if step == 0 {
@@ -92,7 +94,8 @@ func numericSeries(s Session, _ *Call, a []Value) (Set, error) {
 		return nil, sqlstate.New(sqlstate.InvalidParameterValue, "step size cannot equal zero")
 	}
 
-	at, end := a[0].Numeric(), a[1].Numeric()
+	at := a[0].Numeric()
+	end := a[1].Numeric()
 	scale := max(pgtypes.NumericScale(at), pgtypes.NumericScale(step))
 	inc := pgtypes.NumericBig(pgtypes.NumericRound(step, scale))
 	return func() (Value, bool, error) {
@@ -152,13 +155,16 @@ func regexMatches(s Session, text, pattern, flags string) (Set, error) {
 }
 
 func subscripts(_ Session, _ *Call, a []Value) (Set, error) {
-	arr, dim := a[0].Array(), a[1].Int()
+	arr := a[0].Array()
+	dim := a[1].Int()
 	if dim < 1 || dim > int64(len(arr.Dims)) {
 		return func() (Value, bool, error) { return Value{}, false, nil }, nil
 	}
 
 	d := arr.Dims[dim-1]
-	lo, hi, step := int64(d.Lower), int64(d.Lower)+int64(d.Len)-1, int64(1)
+	lo := int64(d.Lower)
+	hi := int64(d.Lower) + int64(d.Len) - 1
+	step := int64(1)
 	if len(a) > 2 && a[2].Bool() {
 		lo, hi, step = hi, lo, -1
 	}

@@ -15,7 +15,8 @@ func init() {
 
 // positionOf implements seqd.position_of. It is available to the roles that can see the sequence's secret.
 func positionOf(s Session, _ *Call, a []Value) (Value, error) {
-	oid, value := engine.OID(a[0].OID()), a[1].Int()
+	oid := engine.OID(a[0].OID())
+	value := a[1].Int()
 	seq, ok := s.Database().SequenceByOID(oid)
 	if !ok {
 		_, err := s.SequenceState(oid) // This call reports why the OID is not a sequence.
@@ -70,7 +71,8 @@ func advanceShuffled(s Session, _ *Call, a []Value) (Value, error) {
 
 // positionPast returns the first position from at onward after which a shuffled sequence returns none of the IDs.
 func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Value) (sequence.State, error) {
-	permutation, above := permutationOf(seq), false
+	permutation := permutationOf(seq)
+	above := false
 	for _, id := range ids {
 		if err := s.Meter().Check(1); err != nil {
 			return at, err
@@ -101,7 +103,8 @@ func positionPast(s Session, seq *engine.Sequence, at sequence.State, ids []Valu
 func checkValuesLeft(s Session, seq *engine.Sequence, from, to sequence.State, force bool) error {
 	p := seq.Params
 	before, after := p.ValuesLeft(from), p.ValuesLeft(to)
-	far, low := after < before-after, after < before && after < p.StepsLeft(p.Min)/10
+	far := after < before-after
+	low := after < before && after < p.StepsLeft(p.Min)/10
 	if !far && !low {
 		return nil
 	}

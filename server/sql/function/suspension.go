@@ -258,7 +258,8 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 			return nil, err
 		}
 		if cause != "" {
-			sequences, causes = append(sequences, seq), append(causes, cause)
+			sequences = append(sequences, seq)
+			causes = append(causes, cause)
 		}
 	}
 
@@ -266,8 +267,11 @@ func suspendedSequences(s Session, c *Call, _ []Value) (Set, error) {
 		if len(sequences) == 0 {
 			return Value{}, false, nil
 		}
-		seq, cause, text := sequences[0], causes[0], pgtypes.NewText
-		sequences, causes = sequences[1:], causes[1:]
+		seq := sequences[0]
+		cause := causes[0]
+		text := pgtypes.NewText
+		sequences = sequences[1:]
+		causes = causes[1:]
 		schema, name := schemaAndName(db, seq)
 		return RecordOf(c.Out, []Value{s.Regclass(seq.OID), text(schema), text(seq.Name),
 			text(cause.Missing()), text(string(cause)), text(cause.Reason()), text(cause.Hint(name))}), true, nil

@@ -58,7 +58,8 @@ func argText(s Session, c *Call, a []Value, i int) string { return textOf(s, c.A
 
 // textOf returns the output of a value, and counts it if it is a new string.
 func textOf(s Session, typ pgtypes.OID, v Value) string {
-	text, m := s.Style().TextOf(typ, v), s.Meter()
+	text := s.Style().TextOf(typ, v)
+	m := s.Meter()
 	m.Tick(meter.Step + len(text))
 	if len(text) != len(v.Text()) {
 		m.Grow(len(text))
@@ -206,7 +207,9 @@ func (f *formatter) directive() error {
 		return nil
 	}
 
-	arg, left, width := -1, false, 0
+	arg := -1
+	left := false
+	width := 0
 	start := f.at
 	if n, ok, err := f.number(); err != nil {
 		return err
@@ -234,7 +237,8 @@ func (f *formatter) directive() error {
 
 		width = w
 		if w < 0 {
-			left, width = true, -w
+			left = true
+			width = -w
 		}
 	} else if n, ok, err := f.number(); err != nil {
 		return err
@@ -270,7 +274,8 @@ func (f *formatter) peek() byte {
 }
 
 func (f *formatter) number() (int, bool, error) {
-	n, start := 0, f.at
+	n := 0
+	start := f.at
 	for c := f.peek(); c >= '0' && c <= '9'; c = f.peek() {
 		n = n*10 + int(c-'0')
 		if n > 1<<31-1 {

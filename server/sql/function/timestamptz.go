@@ -304,7 +304,8 @@ func shiftTimetz(v Value, east int64) Value {
 // timeOfDay implements timeofday(), whose result looks like "Wed Feb 26 15:00:04.365417 2020 UTC".
 func timeOfDay(s Session) (Value, error) {
 	st := *s.Style()
-	st.Dates, st.Order = "Postgres", pgtypes.MDY
+	st.Dates = "Postgres"
+	st.Order = pgtypes.MDY
 	now := pgtypes.FromUnixMicros(s.ClockTime())
 
 	// The fraction must have all six digits, including trailing zeros. So format the time with the fraction 999999, and

@@ -30,7 +30,8 @@ func init() {
 // timeSeries implements generate_series for timestamps. st is nil for timestamps without a time zone.
 func timeSeries(st *pgtypes.Style, a []Value) (Set, error) {
 	step := a[2].Interval()
-	at, end := a[0], a[1]
+	at := a[0]
+	end := a[1]
 
 	sign := pgtypes.Compare(pgtypes.Interval, a[2], pgtypes.NewInterval(pgtypes.IntervalValue{}))
 	if sign == 0 {
@@ -60,7 +61,8 @@ func makeZoned(s Session, _ *Call, a []Value) (Value, error) {
 		return v, err
 	}
 
-	name, local := a[6].Text(), scalar.UnixSeconds(v)
+	name := a[6].Text()
+	local := scalar.UnixSeconds(v)
 	var east int64
 	if z, ok := timezone.Lookup(name); ok && !isOffset(name) {
 		east = timezone.LocalOffset(z, local)

@@ -30,7 +30,8 @@ var fates = map[engine.Fate]string{
 // in which that happened. With CACHE, the outcome "given" does not prove that a client received the value, because it
 // may still be in the session's cache.
 func whoTook(s Session, c *Call, a []Value) (Set, error) {
-	oid, value := engine.OID(a[0].OID()), a[1].Int()
+	oid := engine.OID(a[0].OID())
+	value := a[1].Int()
 	if _, err := s.SequenceState(oid); err != nil {
 		return nil, err
 	}
@@ -48,7 +49,8 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 	}
 
 	// The audit records of a shuffled sequence contain positions. Only those of its current range can be converted.
-	shuffled, position := seq.Values() == engine.ShuffledValues, value
+	shuffled := seq.Values() == engine.ShuffledValues
+	position := value
 	if shuffled && seq.Params.InBounds(value) {
 		position = permutationOf(seq).Position(value)
 	}
@@ -69,7 +71,8 @@ func whoTook(s Session, c *Call, a []Value) (Set, error) {
 			if !seq.Params.InBounds(value) {
 				break
 			}
-			r.Block.First, r.Block.Last = value, value
+			r.Block.First = value
+			r.Block.Last = value
 		}
 		rows = append(rows, runRow(&r))
 	}
@@ -106,9 +109,11 @@ func runRow(r *engine.AllocationRecord) []Value {
 
 // unknownFate explains why a value has no audit record. stored is the range that the records cover.
 func unknownFate(seq *engine.Sequence, at sequence.State, stored engine.PageHead, value int64) string {
-	ahead, passed := value > at.LastValue, value <= stored.Most
+	ahead := value > at.LastValue
+	passed := value <= stored.Most
 	if seq.Params.Increment < 0 {
-		ahead, passed = value < at.LastValue, value >= stored.Least
+		ahead = value < at.LastValue
+		passed = value >= stored.Least
 	}
 
 	passed = passed && stored != engine.PageHead{} // before the sequence was set back, or in an earlier cycle

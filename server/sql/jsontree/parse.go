@@ -239,7 +239,8 @@ func (p *parser) next() error {
 		i++
 	}
 
-	p.start, p.end = i, i
+	p.start = i
+	p.end = i
 	if i == len(p.src) {
 		p.kind = endToken
 		return nil
@@ -247,7 +248,8 @@ func (p *parser) next() error {
 
 	switch c := p.src[i]; {
 	case strings.IndexByte("{}[],:", c) >= 0:
-		p.kind, p.end = punctuation, i+1
+		p.kind = punctuation
+		p.end = i + 1
 		return nil
 	case c == '"':
 		p.kind = stringToken
@@ -298,7 +300,8 @@ func (p *parser) digits(i int) (int, bool) {
 }
 
 func (p *parser) number() error {
-	i, ok := p.start, true
+	i := p.start
+	ok := true
 	if p.src[i] == '-' {
 		i++
 	}
@@ -339,7 +342,8 @@ func (p *parser) string() error {
 	for ; i < len(p.src) && p.src[i] >= ' ' && p.src[i] != '\\'; i++ {
 		p.m.Tick(1)
 		if p.src[i] == '"' {
-			p.end, p.text = i+1, p.src[p.start+1:i]
+			p.end = i + 1
+			p.text = p.src[p.start+1 : i]
 			return nil
 		}
 	}
@@ -457,7 +461,8 @@ func (p *parser) codePoint(b *[]byte, r rune, high *rune, at int) error {
 		return p.wrong("Unicode low surrogate must follow a high surrogate.")
 	case r == 0:
 		e := p.wrong(`\u0000 cannot be converted to text.`)
-		e.Code, e.Message = sqlstate.UntranslatableCharacter, "unsupported Unicode escape sequence"
+		e.Code = sqlstate.UntranslatableCharacter
+		e.Message = "unsupported Unicode escape sequence"
 		return e
 	}
 
@@ -493,7 +498,8 @@ func (p *parser) wrong(detail string) *sqlstate.Error {
 		start = lineStart
 	}
 
-	prefix, suffix := "", ""
+	prefix := ""
+	suffix := ""
 	if start > lineStart {
 		prefix = "..."
 	}

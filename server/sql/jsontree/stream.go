@@ -83,7 +83,8 @@ func (o *normalizer) endObject(base int) {
 		return
 	}
 
-	members, sorted := o.members[base:], true
+	members := o.members[base:]
+	sorted := true
 	o.members = o.members[:base]
 	members[len(members)-1].end = len(o.dst)
 
@@ -143,7 +144,8 @@ func NewScanner(m *meter.Meter, src string) Scanner {
 		}
 
 		if kind == Array || kind == Object {
-			open, counts = append(open, len(counts)), meter.Append(m, counts, 0)
+			open = append(open, len(counts))
+			counts = meter.Append(m, counts, 0)
 		}
 	}
 
@@ -156,7 +158,8 @@ func (s *Scanner) Next() (t Token, ok bool) {
 		kind, value := s.p.valueKind()
 		switch {
 		case kind == Array, kind == Object:
-			t, s.counts = Token{Kind: kind, Items: int(s.counts[0])}, s.counts[1:]
+			t = Token{Kind: kind, Items: int(s.counts[0])}
+			s.counts = s.counts[1:]
 			return t, true
 		case value:
 			return Token{Kind: kind, Text: s.p.tokenText()}, true

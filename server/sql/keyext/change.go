@@ -57,12 +57,14 @@ func (t Table) Insert(s Transaction, row []pgtypes.Value) error {
 // InvisibleWarning returns a warning if the key or the request ID of an inserted row has an invisible character, and
 // otherwise nil. A dump needs no warning, because it has the keys exactly as they were stored.
 func (t Table) InvisibleWarning(s Session, row []pgtypes.Value) *sqlstate.Error {
-	what, text := "key", row[KeyColumn].Text()
+	what := "key"
+	text := row[KeyColumn].Text()
 	effect := "A call without that character uses another key, which can return values that are in use."
 
 	found := phrase.DescribeInvisible(text)
 	if found == "" && t == Requests {
-		what, text = "request ID", row[RequestColumn].Text()
+		what = "request ID"
+		text = row[RequestColumn].Text()
 		effect = "A retry without that character counts as a new request, and gets another value."
 		found = phrase.DescribeInvisible(text)
 	}

@@ -230,7 +230,10 @@ func (sc *Scan) Next(row []pgtypes.Value) (bool, error) {
 	for {
 		entry, ok := sc.next()
 		if !ok && sc.announcement != nil {
-			entry, ok, sc.announcement, sc.next = *sc.announcement, true, nil, exhausted
+			entry = *sc.announcement
+			ok = true
+			sc.announcement = nil
+			sc.next = exhausted
 		}
 
 		switch {
@@ -285,7 +288,8 @@ func (sc *Scan) advance() (bool, error) {
 func (sc *Scan) startSequence() (err error) {
 	seq := sc.sequences[0]
 	oid := seq.OID
-	sc.sequences, sc.next = sc.sequences[1:], exhausted
+	sc.sequences = sc.sequences[1:]
+	sc.next = exhausted
 
 	if sc.s.Allow(oid, acl.Select) != nil {
 		return nil

@@ -144,7 +144,8 @@ func (m *Meter) Release(mark int) {
 // Enter starts a Scope that charges the given account. It returns the enclosing Scope, which must be passed to Finish.
 func (m *Meter) Enter(account Account) (outer Scope) {
 	if m != nil {
-		outer, m.now = m.now, Scope{account: account}
+		outer = m.now
+		m.now = Scope{account: account}
 	}
 	return outer
 }

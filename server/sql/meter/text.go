@@ -47,7 +47,8 @@ func appendChunks[T any](m *Meter, dst, s []T) []T {
 	for len(s) > 0 {
 		n := min(len(s), ChunkSize)
 		m.Tick(n)
-		dst, s = append(dst, s[:n]...), s[n:]
+		dst = append(dst, s[:n]...)
+		s = s[n:]
 	}
 	return dst
 }

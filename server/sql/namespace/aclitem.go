@@ -81,7 +81,8 @@ func aclModes(s string, item *acl.Item) (rest string, err error) {
 			return s, badACLItem(`invalid mode character: must be one of "%s"`, "arwdDxtXUCTcsA")
 		}
 
-		item.Granted, last = item.Granted|p, p
+		item.Granted |= p
+		last = p
 	}
 
 	return s, nil

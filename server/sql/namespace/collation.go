@@ -100,7 +100,8 @@ func OpClassVisible(s Session, oid uint32) (is, exists bool) {
 
 // DescribeOpClass describes an operator class or family of an installed extension. It returns "" for any other OID.
 func DescribeOpClass(s Session, oid uint32) string {
-	c, kind := installedOpClass(s, oid), "class "
+	c := installedOpClass(s, oid)
+	kind := "class "
 	if c == nil {
 		return ""
 	}

@@ -61,7 +61,9 @@ func parseSignature(s Session, text string, none bool) (names []string, args []p
 
 // cutTypeName splits the first type name off a comma-separated list. It ignores commas inside quotes and parentheses.
 func cutTypeName(list string) (name, rest string, comma bool, err error) {
-	depth, quoted, end := 0, false, len(list)
+	depth := 0
+	quoted := false
+	end := len(list)
 scan:
 	for i := 0; i < len(list); i++ {
 		switch c := list[i]; {

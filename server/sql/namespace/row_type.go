@@ -56,7 +56,8 @@ func inputRow(s Session, typ pgtypes.OID, text string) (value, error) {
 	row := &pgtypes.RecordValue{}
 	for i := range t.Columns {
 		if c := &t.Columns[i]; !c.Dropped {
-			row.Names, row.Types = append(row.Names, c.Name), append(row.Types, pgtypes.OID(c.Type))
+			row.Names = append(row.Names, c.Name)
+			row.Types = append(row.Types, pgtypes.OID(c.Type))
 		}
 	}
 

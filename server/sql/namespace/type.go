@@ -68,7 +68,8 @@ func ResolveAny(s Session, t *parser.TypeName) (Declared, error) {
 		oid = arr
 	}
 
-	d.Type, d.Typmod = oid, mod
+	d.Type = oid
+	d.Typmod = mod
 	return d, nil
 }
 

@@ -72,7 +72,8 @@ func readCorpus(t testing.TB, path string) []syntaxCase {
 
 		c.sql = strings.Join(sql, "\n")
 		if text, err := strconv.Unquote(c.sql); err == nil && c.sql[0] == '"' {
-			c.sql, c.quoted = text, true
+			c.sql = text
+			c.quoted = true
 		}
 
 		c.want = strings.TrimPrefix(strings.Join(want, "\n"), "=> ")

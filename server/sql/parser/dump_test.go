@@ -246,9 +246,11 @@ func dumpAExpr(e *AExpr) string {
 
 	switch e.Kind {
 	case AExprOpAny:
-		op, right = op+" ANY", "("+right+")"
+		op += " ANY"
+		right = "(" + right + ")"
 	case AExprOpAll:
-		op, right = op+" ALL", "("+right+")"
+		op += " ALL"
+		right = "(" + right + ")"
 	case AExprDistinct:
 		op = "IS DISTINCT FROM"
 	case AExprNotDistinct:

@@ -269,7 +269,8 @@ func followsTarget(k kind) bool {
 
 // boolean reads AND and OR; a chain becomes one node.
 func (p *parser) boolean(left Expr, prec int, mode exprMode) Expr {
-	op, pos := BoolAnd, p.tok.pos
+	op := BoolAnd
+	pos := p.tok.pos
 	if prec == precOr {
 		op = BoolOr
 	}
@@ -347,9 +348,11 @@ func (p *parser) isQuantifier() bool {
 
 // quantified reads ANY (…), SOME (…) or ALL (…), with a query or an array.
 func (p *parser) quantified(left Expr, op []string, pos Pos) Expr {
-	kind, link := AExprOpAny, SubLinkAny
+	kind := AExprOpAny
+	link := SubLinkAny
 	if p.tok.kind == kwAll {
-		kind, link = AExprOpAll, SubLinkAll
+		kind = AExprOpAll
+		link = SubLinkAll
 	}
 
 	p.advance()

@@ -120,7 +120,8 @@ func (p *parser) callSuffix(f *FuncCall) {
 			p.fail(sqlstate.SyntaxError, pos, "cannot use VARIADIC with WITHIN GROUP")
 		}
 
-		f.WithinGroup, f.OrderBy = true, order
+		f.WithinGroup = true
+		f.OrderBy = order
 	}
 
 	if p.tok.kind == kwFilter {

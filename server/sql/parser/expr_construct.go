@@ -224,7 +224,8 @@ func (p *parser) extract() Expr {
 	field := &Const{Kind: ConstString}
 	var arg Expr
 	pos := p.inParens(func() {
-		field.Pos, field.Text = p.tok.pos, p.tok.text
+		field.Pos = p.tok.pos
+		field.Text = p.tok.text
 		switch p.tok.kind {
 		case tokIdent, tokString, kwYear, kwMonth, kwDay, kwHour, kwMinute, kwSecond:
 			p.advance()

@@ -115,9 +115,11 @@ func (p *parser) likeFamily(left Expr) (Expr, int) {
 		return &AExpr{Kind: AExprSimilar, Op: op, Left: left, Right: pattern, Pos: pos}, precLike
 	}
 
-	op, kind := "~~", AExprLike
+	op := "~~"
+	kind := AExprLike
 	if k == kwIlike {
-		op, kind = "~~*", AExprILike
+		op = "~~*"
+		kind = AExprILike
 	}
 	if not {
 		op = "!" + op
@@ -138,9 +140,11 @@ func (p *parser) likeFamily(left Expr) (Expr, int) {
 
 // between reads the rest of BETWEEN.
 func (p *parser) between(left Expr, not bool, pos Pos) Expr {
-	kind, op := AExprBetween, "BETWEEN"
+	kind := AExprBetween
+	op := "BETWEEN"
 	if not {
-		kind, op = AExprNotBetween, "NOT BETWEEN"
+		kind = AExprNotBetween
+		op = "NOT BETWEEN"
 	}
 
 	if p.got(kwSymmetric) {

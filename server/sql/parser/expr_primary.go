@@ -150,7 +150,8 @@ func (p *parser) nameExpr() Expr {
 		rest = p.indirection()
 		p.join(outer)
 		for len(rest) > 0 && rest[0].Field != "" {
-			names, rest = append(names, rest[0].Field), rest[1:]
+			names = append(names, rest[0].Field)
+			rest = rest[1:]
 		}
 	}
 

@@ -144,7 +144,8 @@ func (p *parser) relationOrFunction(pos Pos) TableRef {
 	}
 
 	first := p.tok
-	names, plain := []string{p.take(true)}, true
+	names := []string{p.take(true)}
+	plain := true
 	if p.tok.kind == '.' || p.tok.kind == '[' {
 		for _, step := range p.indirection() {
 			names = append(names, step.Field)

@@ -106,7 +106,8 @@ func (p *parser) columnDefs(first *ColumnDef) (defs []ColumnDef) {
 	for {
 		var d ColumnDef
 		if first != nil {
-			d, first = *first, nil
+			d = *first
+			first = nil
 		} else {
 			d.Pos = p.tok.pos
 			d.Name = p.colID()

@@ -182,10 +182,13 @@ func (f *secretFinder) next(t token) bool {
 		word = ""
 	}
 
-	literal, adjacent := t.kind == tokString, t.start == f.last.end
+	literal := t.kind == tokString
+	adjacent := t.start == f.last.end
 	switch {
 	case t.kind == ';':
-		f.inRole, f.inValue, f.inArguments = false, false, false
+		f.inRole = false
+		f.inValue = false
+		f.inArguments = false
 	case f.afterCode && adjacent: // An earlier quote is missing, so the password is outside of the literals.
 		f.inValue = true
 	case !f.inValue:

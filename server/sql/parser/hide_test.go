@@ -73,7 +73,8 @@ func FuzzHide(f *testing.F) {
 	f.Add("SQL statement \"create role a password 'x'\"\nSQL function f", "DO $$ alter sequence s set (secret = 'a') $$ -- a://b:c@d")
 
 	f.Fuzz(func(t *testing.T, message, src string) {
-		shown, shownMessage := HidePasswords(src), HideInMessage(message, src)
+		shown := HidePasswords(src)
+		shownMessage := HideInMessage(message, src)
 
 		both := message + src
 		if !mentionsPassword(nil, both) && !maySetSecret(nil, both) && (shown != src || shownMessage != message) {

@@ -22,7 +22,8 @@ func (p *parser) describe(s *UnsupportedStmt) {
 	}
 
 	link := Inheritance{Child: p.qualifiedName()}
-	s.Creates, s.RunsQuery = link.Child.Name, s.Tag == "CREATE MATERIALIZED VIEW"
+	s.Creates = link.Child.Name
+	s.RunsQuery = s.Tag == "CREATE MATERIALIZED VIEW"
 	for depth := 0; p.tok.kind != tokEOF && p.tok.kind != ';' && depth >= 0; {
 		switch k := p.tok.kind; {
 		case k == '(':
@@ -34,7 +35,9 @@ func (p *parser) describe(s *UnsupportedStmt) {
 			s.RunsQuery = false
 		case k == kwPartition && p.peek() == kwOf:
 			p.wants(kwPartition, kwOf)
-			link.Parents, link.Partition, s.Inherits = []RangeVar{p.qualifiedName()}, true, &link
+			link.Parents = []RangeVar{p.qualifiedName()}
+			link.Partition = true
+			s.Inherits = &link
 			return
 		case k == kwInherits && p.peek() == '(' && !s.RunsQuery:
 			p.wants(kwInherits, '(')

@@ -127,7 +127,8 @@ func (p *parser) lenientStmt() (s Statement) {
 		return u
 	}
 
-	saved, commas := *p, 0
+	saved := *p
+	commas := 0
 	text := p.skipUntil(func(k kind) bool {
 		if k == ',' {
 			commas++
@@ -198,7 +199,8 @@ func MayLoad(sql string) (first, later bool) {
 			slices.ContainsFunc([]string{"insert", "copy", "with", "--", "/*"}, func(w string) bool { return strings.HasPrefix(word, w) })
 	}
 
-	rest, more := sql, true
+	rest := sql
+	more := true
 	for n := 0; more && !later; n++ {
 		_, rest, more = strings.Cut(rest, ";")
 		later = n == mostStatements || starts(rest)

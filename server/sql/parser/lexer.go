@@ -293,7 +293,9 @@ func (l *lexer) prefixed(t *token, next byte) (bool, *sqlstate.Error) {
 	case 'e':
 		return true, l.escapeString(t, t.start+2, false)
 	case 'n': // N'…' is the keyword NCHAR and a string
-		t.kind, t.text, t.end = kwNchar, "nchar", t.start+1
+		t.kind = kwNchar
+		t.text = "nchar"
+		t.end = t.start + 1
 		return true, nil
 	}
 
@@ -317,7 +319,9 @@ func (l *lexer) dollar(t *token) *sqlstate.Error {
 		if isIdentStart(l.at(end)) {
 			return l.errorAt("trailing junk after parameter", t.start, l.identEnd(end))
 		}
-		t.kind, t.end, t.text = tokParam, end, l.src[t.start+1:end]
+		t.kind = tokParam
+		t.end = end
+		t.text = l.src[t.start+1 : end]
 		return nil
 	}
 
@@ -328,7 +332,9 @@ func (l *lexer) dollar(t *token) *sqlstate.Error {
 	}
 
 	if l.at(end) != '$' {
-		t.kind, t.end, t.text = '$', t.start+1, "$"
+		t.kind = '$'
+		t.end = t.start + 1
+		t.text = "$"
 		return nil
 	}
 
@@ -339,6 +345,8 @@ func (l *lexer) dollar(t *token) *sqlstate.Error {
 		return l.errorAt("unterminated dollar-quoted string", t.start, len(l.src))
 	}
 
-	t.kind, t.text, t.end = tokString, body[:i], end+1+i+len(tag)
+	t.kind = tokString
+	t.text = body[:i]
+	t.end = end + 1 + i + len(tag)
 	return nil
 }

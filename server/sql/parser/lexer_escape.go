@@ -75,7 +75,8 @@ func (l *lexer) escapeString(t *token, from int, warn bool) *sqlstate.Error {
 }
 
 func (e *escapes) finish(t *token) *sqlstate.Error {
-	t.kind, t.text = tokString, string(e.out)
+	t.kind = tokString
+	t.text = string(e.out)
 	if e.verify {
 		return checkUTF8(nil, t.text)
 	}
@@ -113,7 +114,8 @@ func (e *escapes) escape(i int) (int, *sqlstate.Error) {
 		v := hexValue(e.at(i + 2))
 		n = 3
 		if isHex(e.at(i + 3)) {
-			v, n = v<<4|hexValue(e.at(i+3)), 4
+			v = v<<4 | hexValue(e.at(i+3))
+			n = 4
 		}
 		e.byte(v)
 
@@ -136,12 +138,15 @@ func (e *escapes) warnOf(c byte) {
 	}
 
 	e.warn = false
-	what, hint := "escape", `Use the escape string syntax for escapes, e.g., E'\r\n'.`
+	what := "escape"
+	hint := `Use the escape string syntax for escapes, e.g., E'\r\n'.`
 	switch c {
 	case '\'':
-		what, hint = `\'`, "Use '' to write quotes in strings, or use the escape string syntax (E'...')."
+		what = `\'`
+		hint = "Use '' to write quotes in strings, or use the escape string syntax (E'...')."
 	case '\\':
-		what, hint = `\\`, `Use the escape string syntax for backslashes, e.g., E'\\'.`
+		what = `\\`
+		hint = `Use the escape string syntax for backslashes, e.g., E'\\'.`
 	}
 
 	e.notices = append(e.notices, sqlstate.Warningf(sqlstate.NonstandardUseOfEscape, "nonstandard use of %s in a string literal", what).

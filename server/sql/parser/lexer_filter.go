@@ -13,7 +13,8 @@ type filter struct {
 // token stores the next token for the grammar in t.
 func (f *filter) token(t *token) (err *sqlstate.Error) {
 	if f.hasAhead {
-		*t, f.hasAhead = f.ahead, false
+		*t = f.ahead
+		f.hasAhead = false
 	} else if err = f.lexer.next(t); err != nil {
 		return err
 	}

@@ -26,9 +26,11 @@ func (l *lexer) number(t *token) *sqlstate.Error {
 		}
 	}
 
-	end, integer := l.decimalEnd(t.start), true
+	end := l.decimalEnd(t.start)
+	integer := true
 	if l.at(end) == '.' && (end == t.start || l.at(end+1) != '.') {
-		end, integer = l.decimalEnd(end+1), false
+		end = l.decimalEnd(end + 1)
+		integer = false
 	}
 
 	if lower(l.at(end)) == 'e' {
@@ -39,7 +41,8 @@ func (l *lexer) number(t *token) *sqlstate.Error {
 		}
 
 		if isDigit(l.at(exp)) {
-			end, integer = l.decimalEnd(exp), false
+			end = l.decimalEnd(exp)
+			integer = false
 		} else if signed {
 			return l.errorAt("trailing junk after numeric literal", t.start, exp)
 		}
@@ -102,7 +105,9 @@ func (l *lexer) digitsEnd(off, base int) int {
 
 // setNumber makes t a tokInt if the decimal text is an integer that fits int4, and otherwise a tokFloat.
 func (t *token) setNumber(text string, end int, integer bool) {
-	t.end, t.text, t.kind = end, text, tokFloat
+	t.end = end
+	t.text = text
+	t.kind = tokFloat
 	if !integer {
 		return
 	}

@@ -33,7 +33,8 @@ func (l *lexer) punctuation(t *token) *sqlstate.Error {
 }
 
 func (l *lexer) fixed(t *token, k kind, n int) *sqlstate.Error {
-	t.kind, t.end = k, t.start+n
+	t.kind = k
+	t.end = t.start + n
 	t.text = l.src[t.start:t.end]
 	return nil
 }
@@ -92,7 +93,8 @@ func (l *lexer) scanRun(start int) {
 		switch c {
 		case '+', '-':
 		case '~', '!', '@', '#', '^', '&', '|', '`', '?', '%':
-			r.lastSpecial, r.lastOther = i, i
+			r.lastSpecial = i
+			r.lastOther = i
 		default:
 			r.lastOther = i
 		}

@@ -67,7 +67,8 @@ func (l *lexer) stringParts(t *token, from int, what string) *sqlstate.Error {
 		l.meter.Tick(2)
 		more := l.continuation(end)
 		if more < 0 {
-			t.text, t.end = text, end
+			t.text = text
+			t.end = end
 			return nil
 		}
 
@@ -131,7 +132,8 @@ func (l *lexer) quotedIdent(t *token, from int) (string, *sqlstate.Error) {
 		return "", l.errorAt("zero-length delimited identifier", t.start, end)
 	}
 
-	t.kind, t.end = tokIdent, end
+	t.kind = tokIdent
+	t.end = end
 	return l.truncate(text), nil
 }
 
@@ -155,7 +157,9 @@ func (l *lexer) unicodeToken(t *token, ident bool) *sqlstate.Error {
 		return l.errorAt("zero-length delimited identifier", t.start, end)
 	}
 
-	t.kind, t.text, t.end = tokIdent, text, end
+	t.kind = tokIdent
+	t.text = text
+	t.end = end
 	return nil
 }
 
@@ -184,9 +188,11 @@ func (l *lexer) resolveUnicode(t *token, escape byte) *sqlstate.Error {
 			continue
 		}
 
-		c, n := hexRune(s[i+1:], 4), 5
+		c := hexRune(s[i+1:], 4)
+		n := 5
 		if c < 0 && i+1 < len(s) && s[i+1] == '+' {
-			c, n = hexRune(s[i+2:], 6), 8
+			c = hexRune(s[i+2:], 6)
+			n = 8
 		}
 
 		switch {

@@ -77,7 +77,8 @@ func (p *parser) qualifiedName() RangeVar {
 		return rv
 	}
 
-	names, plain := []string{rv.Name}, true
+	names := []string{rv.Name}
+	plain := true
 	for _, step := range p.indirection() {
 		if step.Field == "" {
 			plain = false

@@ -123,7 +123,8 @@ func splitNames(s string, separator byte) ([]string, bool) {
 			if end < 0 {
 				return nil, false
 			}
-			name, s = text, s[end:]
+			name = text
+			s = s[end:]
 		} else {
 			n := 0
 			for n < len(s) && s[n] != separator && !isSpace(s[n]) {
@@ -132,7 +133,8 @@ func splitNames(s string, separator byte) ([]string, bool) {
 			if n == 0 {
 				return nil, false
 			}
-			name, s = fold(s[:n]), s[n:]
+			name = fold(s[:n])
+			s = s[n:]
 		}
 
 		names = append(names, clip(name))

@@ -62,7 +62,8 @@ func parse(m *meter.Meter, sql string, strings Strings, json *translation) (r Re
 
 	p, err := newParser(m, sql)
 	if err == nil {
-		p.strings, p.json = strings, json
+		p.strings = strings
+		p.json = json
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
 		r.Notices = p.notices
 	}

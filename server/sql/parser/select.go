@@ -75,13 +75,15 @@ const (
 // first query.
 func (p *parser) setOperations(left *SelectStmt, min int) *SelectStmt {
 	for {
-		op, prec := SetOpUnion, setOpUnion
+		op := SetOpUnion
+		prec := setOpUnion
 		switch p.tok.kind {
 		case kwUnion:
 		case kwExcept:
 			op = SetOpExcept
 		case kwIntersect:
-			op, prec = SetOpIntersect, setOpIntersect
+			op = SetOpIntersect
+			prec = setOpIntersect
 		default:
 			return left
 		}
@@ -141,7 +143,8 @@ func (p *parser) simpleSelect() *SelectStmt {
 
 	if p.got(kwInto) {
 		into, persistence := p.intoTarget()
-		q.Into, q.IntoPersistence = &into, persistence
+		q.Into = &into
+		q.IntoPersistence = persistence
 	}
 	if p.got(kwFrom) {
 		p.list(func() { q.From = append(q.From, p.tableRef()) })

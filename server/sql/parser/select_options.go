@@ -169,7 +169,8 @@ func (p *parser) insertOptions(q *SelectStmt, opts SelectStmt, limited bool, l l
 	if limited {
 		if l.offset != nil {
 			once(true, q.Offset != nil, l.offset.Location(), "OFFSET clauses")
-			q.Offset, q.OffsetPos = l.offset, l.offsetPos
+			q.Offset = l.offset
+			q.OffsetPos = l.offsetPos
 		}
 
 		if l.limit != nil {
@@ -177,7 +178,9 @@ func (p *parser) insertOptions(q *SelectStmt, opts SelectStmt, limited bool, l l
 			if l.withTies && q.OrderBy == nil {
 				p.fail(sqlstate.SyntaxError, 0, "WITH TIES cannot be specified without ORDER BY clause")
 			}
-			q.Limit, q.LimitPos, q.WithTies = l.limit, l.limitPos, l.withTies
+			q.Limit = l.limit
+			q.LimitPos = l.limitPos
+			q.WithTies = l.withTies
 			p.noSkippedTies(q)
 		}
 	}

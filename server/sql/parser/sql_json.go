@@ -47,14 +47,18 @@ func ParseSQLJSON(m *meter.Meter, sql string, literals Strings) (Result, error) 
 	}
 
 	var out strings.Builder
-	done, second, last := 0, &translation{}, move{to: 1, next: 1}
+	done := 0
+	second := &translation{}
+	last := move{to: 1, next: 1}
 	length := func(s string) Pos { return Pos(utf8.RuneCountInString(s)) }
 	for _, start := range slices.Sorted(maps.Keys(t.edits)) {
 		e, kept := t.edits[start], length(sql[done:start])
 		out.WriteString(sql[done:start])
 		out.WriteString(e.text)
-		from, was := last.to+kept, last.next+kept
-		done, last = e.end, move{from, from + length(e.text), was, was + length(sql[start:e.end])}
+		from := last.to + kept
+		was := last.next + kept
+		done = e.end
+		last = move{from, from + length(e.text), was, was + length(sql[start:e.end])}
 		second.moves = append(second.moves, last)
 	}
 
@@ -89,7 +93,9 @@ func (p *parser) startsSQLJSON(name []string) bool {
 // syntax, the call is that of a function, such as json_object(text[]). Only the second pass builds the real tree.
 func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 	f = &FuncCall{Name: []string{name}, Pos: pos}
-	object, function, nameEnd := name == "json_object", "pg_catalog.jsonb_build"+strings.TrimPrefix(name, "json"), p.prevEnd
+	object := name == "json_object"
+	function := "pg_catalog.jsonb_build" + strings.TrimPrefix(name, "json")
+	nameEnd := p.prevEnd
 
 	require := func(ok bool) {
 		if !ok {
@@ -100,7 +106,9 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 	outer := p.down()
 	p.want('(')
 	require(p.tok.kind != kwSelect && p.tok.kind != kwWith && p.tok.kind != kwTable)
-	edits, args, pairs := map[int]edit{}, 0, false
+	edits := map[int]edit{}
+	args := 0
+	pairs := false
 	for more := p.tok.kind != kwReturning && p.tok.kind != ')'; more; {
 		args++
 		if object {
@@ -139,7 +147,8 @@ func (p *parser) sqlJSONCall(name string, pos Pos) (f *FuncCall) {
 			begin, end = "("+begin, "))"
 		}
 
-		edits[nameEnd-len(name)], edits[tail] = edit{nameEnd, begin}, edit{p.prevEnd, end}
+		edits[nameEnd-len(name)] = edit{nameEnd, begin}
+		edits[tail] = edit{p.prevEnd, end}
 		maps.Copy(p.json.edits, edits)
 		p.json.names[f] = true
 	}

@@ -10,7 +10,8 @@ func (p *parser) stmtMulti() (list []RawStmt) {
 			return list
 		}
 
-		start, pos := p.tok.start, p.tok.pos
+		start := p.tok.start
+		pos := p.tok.pos
 		p.copiesAll = !sharesLiterals(p.tok.kind)
 		stmt := p.lenientStmt()
 		list = append(list, RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos})

@@ -165,7 +165,8 @@ func (p *parser) alterColumn() AlterTableCmd {
 	case kwReset:
 		p.advance()
 		p.relOptions()
-		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... RESET"
+		c.Kind = AlterIgnored
+		c.Action = "ALTER COLUMN ... RESET"
 	default:
 		p.unexpected()
 	}
@@ -185,7 +186,8 @@ func (p *parser) alterColumnSet(c *AlterTableCmd) {
 		c.Kind = AlterSetNotNull
 	case kwExpression:
 		p.wants(kwSet, kwExpression, kwAs, '(')
-		c.Kind, c.Action = AlterSetExpression, "ALTER COLUMN ... SET EXPRESSION"
+		c.Kind = AlterSetExpression
+		c.Action = "ALTER COLUMN ... SET EXPRESSION"
 		c.Expr, c.Text = p.textOf(p.expr)
 		p.want(')')
 	case kwData:
@@ -194,19 +196,23 @@ func (p *parser) alterColumnSet(c *AlterTableCmd) {
 	case kwStatistics:
 		p.wants(kwSet, kwStatistics)
 		p.statisticsTarget()
-		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET STATISTICS"
+		c.Kind = AlterIgnored
+		c.Action = "ALTER COLUMN ... SET STATISTICS"
 	case kwStorage:
 		p.wants(kwSet, kwStorage)
 		p.nameOrDefault()
-		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET STORAGE"
+		c.Kind = AlterIgnored
+		c.Action = "ALTER COLUMN ... SET STORAGE"
 	case kwCompression:
 		p.wants(kwSet, kwCompression)
 		p.nameOrDefault()
-		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET COMPRESSION"
+		c.Kind = AlterIgnored
+		c.Action = "ALTER COLUMN ... SET COMPRESSION"
 	case '(':
 		p.advance()
 		p.relOptions()
-		c.Kind, c.Action = AlterIgnored, "ALTER COLUMN ... SET"
+		c.Kind = AlterIgnored
+		c.Action = "ALTER COLUMN ... SET"
 	default:
 		p.alterIdentity(c)
 	}
@@ -279,7 +285,8 @@ func (p *parser) alterColumnDrop(c *AlterTableCmd) {
 	case kwExpression:
 		p.advance()
 		c.IfExists = p.ifExists()
-		c.Kind, c.Action = AlterDropExpression, "ALTER COLUMN ... DROP EXPRESSION"
+		c.Kind = AlterDropExpression
+		c.Action = "ALTER COLUMN ... DROP EXPRESSION"
 	default:
 		p.unexpected()
 	}
@@ -358,7 +365,9 @@ func (p *parser) alterOther() AlterTableCmd {
 			p.qualifiedName()
 		} else {
 			p.wants(kwForce, kwRow, kwLevel, kwSecurity)
-			c.Kind, c.Name, c.Action = AlterIgnored, "", "NO FORCE ROW SECURITY"
+			c.Kind = AlterIgnored
+			c.Name = ""
+			c.Action = "NO FORCE ROW SECURITY"
 		}
 	case kwForce:
 		p.wants(kwRow, kwLevel, kwSecurity)

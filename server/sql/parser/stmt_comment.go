@@ -33,7 +33,8 @@ func (p *parser) commentStmt() Statement {
 	case kwFunction, kwProcedure, kwRoutine:
 		p.advance()
 		name := p.functionName()
-		s.Object, s.Function = functionObjects[k], &name
+		s.Object = functionObjects[k]
+		s.Function = &name
 
 	case kwTrigger:
 		p.advance()

@@ -21,7 +21,8 @@ func (p *parser) columnConstraint() (c Constraint, ok bool) {
 		case named:
 			p.unexpected()
 		case p.gotLaterKeyword("enforced"):
-			c.Kind, c.NotEnforced = ConstraintEnforcement, true
+			c.Kind = ConstraintEnforcement
+			c.NotEnforced = true
 		default:
 			c.Kind = ConstraintNotDeferrable
 			p.want(kwDeferrable)
@@ -98,7 +99,8 @@ func (p *parser) setEnforcement(list []Constraint, clause *Constraint) {
 		p.fail(syntaxError, clause.Pos, "multiple ENFORCED/NOT ENFORCED clauses not allowed")
 	}
 
-	list[i].HasEnforcement, list[i].NotEnforced = true, clause.NotEnforced
+	list[i].HasEnforcement = true
+	list[i].NotEnforced = clause.NotEnforced
 }
 
 func enforcementWords(c *Constraint) string {
@@ -232,7 +234,8 @@ func (p *parser) references(c *Constraint) {
 		p.advance()
 	}
 
-	c.OnUpdate, c.OnDelete = ActionNone, ActionNone
+	c.OnUpdate = ActionNone
+	c.OnDelete = ActionNone
 	seen := map[kind]bool{}
 	for p.tok.kind == kwOn {
 		pos := p.tok.pos
@@ -247,7 +250,8 @@ func (p *parser) references(c *Constraint) {
 		p.advance()
 		action, columns := p.referentialAction()
 		if k == kwDelete {
-			c.OnDelete, c.OnDeleteColumns = action, columns
+			c.OnDelete = action
+			c.OnDeleteColumns = columns
 			continue
 		}
 		if columns != nil {
@@ -400,8 +404,10 @@ func (p *parser) attributes(c *Constraint, what string, may attributesOf) {
 			enforced = true
 
 		default:
-			c.HasEnforcement, c.HasTiming = enforced || c.NotEnforced, not || deferrable || immediate || deferred
-			c.Deferrable, c.Deferred = deferrable || deferred, deferred
+			c.HasEnforcement = enforced || c.NotEnforced
+			c.HasTiming = not || deferrable || immediate || deferred
+			c.Deferrable = deferrable || deferred
+			c.Deferred = deferred
 			p.checkAttributes(c, what, may)
 			return
 		}

@@ -123,7 +123,8 @@ func (p *parser) copyOption() (o CopyOption) {
 
 // oldCopyOption parses copy_opt_item.
 func (p *parser) oldCopyOption(s *CopyStmt) bool {
-	k, pos := p.tok.kind, p.tok.pos
+	k := p.tok.kind
+	pos := p.tok.pos
 	switch k {
 	case kwBinary, kwCsv:
 		p.advance()

@@ -67,7 +67,8 @@ func (p *parser) fetchArgs(s *FetchStmt) {
 		case kwFirst:
 			s.Direction = FetchAbsolute
 		case kwLast:
-			s.Direction, s.Count = FetchAbsolute, -1
+			s.Direction = FetchAbsolute
+			s.Count = -1
 		}
 
 	case k == kwAbsolute, k == kwRelative:
@@ -156,7 +157,8 @@ func (p *parser) lockStmt() Statement {
 
 // lockMode parses the words before MODE. A syntax error is reported after the longest prefix of a valid mode.
 func (p *parser) lockMode() string {
-	words, modes := "", lockModes
+	words := ""
+	modes := lockModes
 	for i := 0; ; i++ {
 		var left [][]kind
 		done := false

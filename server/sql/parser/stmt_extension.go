@@ -19,10 +19,12 @@ func (p *parser) createExtension() Statement {
 		switch p.tok.kind {
 		case kwSchema:
 			p.advance()
-			o.Name, o.Value = "schema", p.colID()
+			o.Name = "schema"
+			o.Value = p.colID()
 		case kwVersion:
 			p.advance()
-			o.Name, o.Value = "new_version", p.nonReservedWordOrString()
+			o.Name = "new_version"
+			o.Value = p.nonReservedWordOrString()
 		case kwFrom:
 			p.advance()
 			p.nonReservedWordOrString()

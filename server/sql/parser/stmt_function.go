@@ -13,17 +13,25 @@ import (
 func (p *parser) doStmt() Statement {
 	p.want(kwDo)
 	s := &DoStmt{}
-	hasBody, hasLanguage := false, false
+	hasBody := false
+	hasLanguage := false
 	for first := true; first || p.tok.kind == tokString || p.tok.kind == kwLanguage; first = false {
-		pos, repeated := p.tok.pos, false
+		pos := p.tok.pos
+		repeated := false
 		if p.got(kwLanguage) {
-			s.Language, repeated, hasLanguage = p.nonReservedWordOrString(), hasLanguage, true
+			s.Language = p.nonReservedWordOrString()
+			repeated = hasLanguage
+			hasLanguage = true
 		} else {
-			s.Body, s.BodyPos, repeated, hasBody = p.sconst(), pos, hasBody, true
+			s.Body = p.sconst()
+			s.BodyPos = pos
+			repeated = hasBody
+			hasBody = true
 		}
 
 		if repeated && s.Err == "" {
-			s.Err, s.ErrPos = "conflicting or redundant options", pos
+			s.Err = "conflicting or redundant options"
+			s.ErrPos = pos
 		}
 	}
 
@@ -174,7 +182,8 @@ func (p *parser) createFunction() Statement {
 	start := p.tok.start
 	p.standardBody(s)
 	if s.Standard {
-		s.BodyText, s.Escapes = p.textFrom(start), p.strings.Escapes
+		s.BodyText = p.textFrom(start)
+		s.Escapes = p.strings.Escapes
 	}
 
 	return s
@@ -227,7 +236,8 @@ func (p *parser) standardBody(s *CreateFunctionStmt) {
 
 // routineStmt parses routine_body_stmt. It converts RETURN to SELECT.
 func (p *parser) routineStmt() RawStmt {
-	start, pos := p.tok.start, p.tok.pos
+	start := p.tok.start
+	pos := p.tok.pos
 	if !p.got(kwReturn) {
 		stmt := p.stmt()
 		return RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos}
@@ -242,12 +252,14 @@ func (p *parser) createFunctionOption() (FunctionOption, bool) {
 	o := FunctionOption{Pos: p.tok.pos}
 	switch {
 	case p.got(kwAs):
-		o.Name, o.List = "as", []string{p.sconst()}
+		o.Name = "as"
+		o.List = []string{p.sconst()}
 		if p.got(',') {
 			o.List = append(o.List, p.sconst())
 		}
 	case p.got(kwLanguage):
-		o.Name, o.Value = "language", p.nonReservedWordOrString()
+		o.Name = "language"
+		o.Value = p.nonReservedWordOrString()
 	case p.got(kwTransform):
 		o.Name = "transform"
 		p.list(func() {
@@ -270,30 +282,38 @@ func (p *parser) functionOption() (FunctionOption, bool) {
 	case p.gotWords(kwCalled, kwOn, kwNull, kwInput):
 		o.Name = "strict"
 	case p.gotWords(kwReturns, kwNull, kwOn, kwNull, kwInput), p.got(kwStrict):
-		o.Name, o.Bool = "strict", true
+		o.Name = "strict"
+		o.Bool = true
 	case k == kwImmutable, k == kwStable, k == kwVolatile:
-		o.Name, o.Value = "volatility", p.take(true)
+		o.Name = "volatility"
+		o.Value = p.take(true)
 	case p.gotWords(kwExternal, kwSecurity), p.got(kwSecurity):
-		o.Name, o.Bool = "security", p.got(kwDefiner)
+		o.Name = "security"
+		o.Bool = p.got(kwDefiner)
 		if !o.Bool {
 			p.want(kwInvoker)
 		}
 	case p.got(kwLeakproof):
-		o.Name, o.Bool = "leakproof", true
+		o.Name = "leakproof"
+		o.Bool = true
 	case p.gotWords(kwNot, kwLeakproof):
 		o.Name = "leakproof"
 	case k == kwCost, k == kwRows:
 		o.Name = p.take(true)
 		o.Value, _ = p.signedNumber()
 	case p.got(kwSupport):
-		o.Name, o.List = "support", p.anyName()
+		o.Name = "support"
+		o.List = p.anyName()
 	case p.got(kwParallel):
-		o.Name, o.Value = "parallel", p.colID()
+		o.Name = "parallel"
+		o.Value = p.colID()
 	case p.got(kwSet):
-		o.Name, o.Set = "set", &VariableSetStmt{Pos: p.tok.pos}
+		o.Name = "set"
+		o.Set = &VariableSetStmt{Pos: p.tok.pos}
 		p.setRest(o.Set)
 	case k == kwReset:
-		o.Name, o.Set = "set", p.resetStmt().(*VariableSetStmt)
+		o.Name = "set"
+		o.Set = p.resetStmt().(*VariableSetStmt)
 	default:
 		return o, false
 	}

@@ -35,7 +35,8 @@ func (p *parser) schemaElements() (list []RawStmt) {
 			p.advance()
 			p.unexpected()
 		}
-		start, pos := p.tok.start, p.tok.pos
+		start := p.tok.start
+		pos := p.tok.pos
 		stmt := p.stmt()
 		list = append(list, RawStmt{Stmt: stmt, Text: p.src[start:p.prevEnd], Pos: pos})
 	}

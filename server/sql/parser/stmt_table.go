@@ -246,7 +246,8 @@ func (p *parser) columnDef() *TableColumn {
 			if c.Collation != nil {
 				p.fail(syntaxError, pos, "multiple COLLATE clauses not allowed")
 			}
-			c.Collation, c.CollatePos = p.anyName(), pos
+			c.Collation = p.anyName()
+			c.CollatePos = pos
 			continue
 		}
 

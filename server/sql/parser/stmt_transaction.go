@@ -92,7 +92,8 @@ func (p *parser) startsMode() bool {
 
 func (p *parser) transactionMode() TransactionMode {
 	m := TransactionMode{Pos: p.tok.pos}
-	yes, no := true, false
+	yes := true
+	no := false
 	switch {
 	case p.gotWords(kwIsolation, kwLevel):
 		m.Isolation = p.isoLevel()

@@ -139,7 +139,8 @@ func (p *parser) enabled(c *AlterTableCmd, k kind) {
 	if p.gotWords(kwRow, kwLevel, kwSecurity) {
 		c.Action += " ROW SECURITY"
 		if k == kwDisable { // Row security is always off.
-			c.Kind, c.Name = AlterIgnored, ""
+			c.Kind = AlterIgnored
+			c.Name = ""
 		}
 		return
 	}
@@ -149,7 +150,8 @@ func (p *parser) enabled(c *AlterTableCmd, k kind) {
 		state = 'D'
 	} else if p.tok.kind == kwAlways || p.tok.kind == kwReplica {
 		mode := upper(p.take(true))
-		c.Action, state = c.Action+" "+mode, mode[0]
+		c.Action = c.Action + " " + mode
+		state = mode[0]
 	}
 
 	if !p.got(kwTrigger) {
@@ -159,7 +161,10 @@ func (p *parser) enabled(c *AlterTableCmd, k kind) {
 		return
 	}
 
-	c.Kind, c.Action, c.Name, c.Enabled = AlterTriggers, c.Action+" TRIGGER", "", state
+	c.Kind = AlterTriggers
+	c.Action += " TRIGGER"
+	c.Name = ""
+	c.Enabled = state
 	if (state == 'O' || state == 'D') && (p.tok.kind == kwAll || p.tok.kind == kwUser) {
 		c.Internal = p.tok.kind == kwAll
 		c.Action += " " + upper(p.take(true))

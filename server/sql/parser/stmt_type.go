@@ -39,7 +39,8 @@ func (p *parser) createDomain() Statement {
 
 	for {
 		if pos := p.tok.pos; p.got(kwCollate) {
-			s.Collation, s.CollatePos = p.anyName(), pos
+			s.Collation = p.anyName()
+			s.CollatePos = pos
 			continue
 		}
 

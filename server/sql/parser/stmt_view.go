@@ -123,7 +123,8 @@ func ParseWithoutViews(m *meter.Meter, sql string, literals Strings) (r Result, 
 
 	p, err := newParser(m, sql)
 	if err == nil {
-		p.strings, p.skipViews = literals, true
+		p.strings = literals
+		p.skipViews = true
 		err = p.run(func() { r.Stmts = p.stmtMulti() })
 	}
 

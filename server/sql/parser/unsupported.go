@@ -70,7 +70,8 @@ func (ph *phrase) add(words []string, soFar, tag string, more bool) {
 		if tag == "" {
 			tag = strings.TrimPrefix(soFar, " ")
 		}
-		ph.tag, ph.more = tag, more
+		ph.tag = tag
+		ph.more = more
 		return
 	}
 
@@ -163,7 +164,8 @@ func (p *parser) unsupported() *UnsupportedStmt {
 // skipStatement skips to the end of a statement. The end is either the parenthesis that closes the enclosing construct,
 // or a semicolon outside a rule's actions and a function's BEGIN ATOMIC … END.
 func (p *parser) skipStatement(rule bool) {
-	parens, blocks := 0, 0
+	parens := 0
+	blocks := 0
 	for {
 		switch p.tok.kind {
 		case tokEOF:

@@ -94,7 +94,8 @@ func (p *parser) frame() *WindowFrame {
 		endPos = p.tok.pos
 		end, f.End = p.frameBound()
 	} else {
-		end, endPos = currentRow, startPos
+		end = currentRow
+		endPos = startPos
 		f.End.Current = true
 	}
 

@@ -233,7 +233,9 @@ func (st *Style) ParseArray(elem OID, s string, parse func(string) (Value, error
 
 // countElements returns the number of elements in a valid array literal that is not empty.
 func countElements(m *meter.Meter, s string, delimiter byte) int {
-	count, quoted, escaped := 1, false, false
+	count := 1
+	quoted := false
+	escaped := false
 	for chunk := range m.Chunks(s) {
 		for _, c := range []byte(chunk) {
 			switch {

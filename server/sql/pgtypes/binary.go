@@ -388,7 +388,9 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 		return Null(), tooShort()
 	}
 
-	ndim, flags, sent := int32(be.Uint32(b)), be.Uint32(b[4:]), be.Uint32(b[8:])
+	ndim := int32(be.Uint32(b))
+	flags := be.Uint32(b[4:])
+	sent := be.Uint32(b[8:])
 	b = b[12:]
 
 	switch {
@@ -442,7 +444,8 @@ func parseArrayBinary(m *meter.Meter, elem OID, b []byte, decode decoder) (Value
 		m.Release(mark)
 		m.Grow(heapSize(v))
 		m.Tick(meter.Step + v.Size())
-		a.Elems, b = append(a.Elems, v), rest
+		a.Elems = append(a.Elems, v)
+		b = rest
 	}
 
 	if len(b) > 0 {

@@ -19,7 +19,8 @@ func parseBits(m *meter.Meter, s string) (Value, error) {
 	if s != "" {
 		switch s[0] {
 		case 'x', 'X':
-			hex, s = true, s[1:]
+			hex = true
+			s = s[1:]
 		case 'b', 'B':
 			s = s[1:]
 		}
@@ -27,9 +28,12 @@ func parseBits(m *meter.Meter, s string) (Value, error) {
 
 	out := meter.Reserve[byte](m, nil, len(s))
 	for i := 0; i < len(s); i++ {
-		d, size, what := digit(s[i]), 1, "binary"
+		d := digit(s[i])
+		size := 1
+		what := "binary"
 		if hex {
-			size, what = 4, "hexadecimal"
+			size = 4
+			what = "hexadecimal"
 		}
 		if d >= 1<<size {
 			r, n := utf8.DecodeRuneInString(s[i:])

@@ -87,7 +87,8 @@ func compareFloat(a, b float64) int {
 
 // CompareNumeric compares two numeric values. NaN is equal to itself and greater than all other values.
 func CompareNumeric(a, b *apd.Decimal) int {
-	an, bn := a.Form == apd.NaN, b.Form == apd.NaN
+	an := a.Form == apd.NaN
+	bn := b.Form == apd.NaN
 	switch {
 	case an && bn:
 		return 0
@@ -268,7 +269,10 @@ func appendKey(m *meter.Meter, dst []byte, typ OID, v Value) []byte {
 	}
 
 	n := len(dst) - at - 5
-	dst[at+1], dst[at+2], dst[at+3], dst[at+4] = byte(n>>24), byte(n>>16), byte(n>>8), byte(n)
+	dst[at+1] = byte(n >> 24)
+	dst[at+2] = byte(n >> 16)
+	dst[at+3] = byte(n >> 8)
+	dst[at+4] = byte(n)
 	return dst
 }
 

@@ -148,7 +148,8 @@ func (d *dateDecoder) dateText(s string) (fieldSet, dateProblem) {
 // dateInTime parses a token that looks like a date when timeOnly is set. The token is a zone or a time with an offset.
 // The first token can also be a date, which then determines the zone's offset.
 func (d *dateDecoder) dateInTime(i int) (fieldSet, dateProblem) {
-	s, n := d.tokens[i].text, len(d.tokens)
+	s := d.tokens[i].text
+	n := len(d.tokens)
 	if i == 0 && n >= 2 && (d.tokens[n-1].kind == dateToken || d.tokens[1].kind == timeToken) {
 		return d.date(s)
 	}
@@ -216,7 +217,8 @@ func (d *dateDecoder) date(s string) (got fieldSet, p dateProblem) {
 		switch {
 		case ok && w.kind == ignoredWord:
 		case ok && w.kind == monthWord:
-			d.month, textMonth = w.value, true
+			d.month = w.value
+			textMonth = true
 			if !add(monthField) {
 				return 0, badFormat
 			}
@@ -292,7 +294,8 @@ func (d *dateDecoder) number(s string) (fieldSet, dateProblem) {
 }
 
 func (d *dateDecoder) numberInTime(i int) (fieldSet, dateProblem) {
-	s, n := d.tokens[i].text, len(d.tokens)
+	s := d.tokens[i].text
+	n := len(d.tokens)
 	point := strings.IndexByte(s, '.')
 	switch {
 	case point >= 0 && i == 0 && n >= 2 && d.tokens[n-1].kind == dateToken:
@@ -335,14 +338,20 @@ func (d *dateDecoder) dateNumber(s string, textMonth bool, have fieldSet) (got f
 	yearFirst := len(s) >= 3 || d.st.Order == YMD
 	switch {
 	case have == 0 && yearFirst, have == monthField && textMonth && yearFirst, have == monthField|dayField:
-		d.year, got = n, yearField
+		d.year = n
+		got = yearField
 		d.twoDigits = len(s) <= 2
 	case have == 0 && d.st.Order == MDY, have == yearField, have == dayField:
-		d.month, got = n, monthField
+		d.month = n
+		got = monthField
 	case have == yearField|monthField && textMonth && len(s) >= 3 && d.twoDigits: // the first number was the day
-		d.day, d.year, d.twoDigits, got = d.year, n, false, dayField
+		d.day = d.year
+		d.year = n
+		d.twoDigits = false
+		got = dayField
 	case have == 0, have == monthField, have == yearField|monthField:
-		d.day, got = n, dayField
+		d.day = n
+		got = dayField
 	case have == dateFields:
 		return d.runTogether(s)
 	default:
@@ -359,7 +368,8 @@ func (d *dateDecoder) runTogether(s string) (fieldSet, dateProblem) {
 		if p != noProblem {
 			return 0, p
 		}
-		d.micros, s = us, s[:at]
+		d.micros = us
+		s = s[:at]
 	} else if d.have()&dateFields != dateFields && len(s) >= 6 {
 		n := len(s)
 		d.day, d.month, d.year = atoi64(s[n-2:]), atoi64(s[n-4:n-2]), atoi64(s[:n-4])
@@ -462,7 +472,10 @@ func (d *dateDecoder) julianNumber(n int64, rest string) (fieldSet, dateProblem)
 	}
 
 	us := int64(f * MicrosPerDay)
-	d.hour, d.minute, d.second, d.micros = us/MicrosPerHour, us/MicrosPerMinute%60, us/MicrosPerSecond%60, us%MicrosPerSecond
+	d.hour = us / MicrosPerHour
+	d.minute = us / MicrosPerMinute % 60
+	d.second = us / MicrosPerSecond % 60
+	d.micros = us % MicrosPerSecond
 	return dateFields | timeFields, noProblem
 }
 

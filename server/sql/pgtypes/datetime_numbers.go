@@ -10,7 +10,10 @@ import (
 // the type modifier specifies it, and otherwise 0.
 func (d *dateDecoder) clock(s string, unit byte) dateProblem {
 	h, m, sec, us, p := clockFields(s, unit)
-	d.hour, d.minute, d.second, d.micros = h, m, sec, us
+	d.hour = h
+	d.minute = m
+	d.second = sec
+	d.micros = us
 	if p == noProblem && h > math.MaxInt32 {
 		p = fieldOverflow
 	}
@@ -56,7 +59,9 @@ func clockFields(s string, unit byte) (h, m, sec, us int64, p dateProblem) {
 		}
 	}
 
-	h, m, sec = parts[0], parts[1], parts[2]
+	h = parts[0]
+	m = parts[1]
+	sec = parts[2]
 	if n == 2 && (s != "" || unit == 's') {
 		if h > math.MaxInt32 {
 			return 0, 0, 0, 0, fieldOverflow
@@ -79,7 +84,8 @@ func (d *dateDecoder) offset(s string) dateProblem {
 
 	var m, sec int64
 	h, rest, over := leadingInt(s[1:])
-	over1, over2 := false, false
+	over1 := false
+	over2 := false
 	switch {
 	case over:
 		return zoneOverflow

@@ -40,7 +40,9 @@ func (s *Style) appendDateTime(dst []byte, typ OID, v Value) []byte {
 		return append(dst, "-infinity"...)
 	}
 
-	us, east, zone := v.num, int64(0), ""
+	us := v.num
+	east := int64(0)
+	zone := ""
 	if typ == Timestamptz {
 		east, zone = s.zoneAt(us)
 		us += east * MicrosPerSecond
@@ -107,7 +109,9 @@ func (s *Style) appendCivil(dst []byte, days int64, sep byte) ([]byte, bool) {
 		dst = appendPadded(append(dst, '-'), m, 2)
 		return appendPadded(append(dst, '-'), d, 2), bc
 	case "German":
-		sep, first, second = '.', d, m
+		sep = '.'
+		first = d
+		second = m
 	default:
 		if s.Dates == "SQL" {
 			sep = '/'
@@ -173,7 +177,8 @@ func appendFraction(dst []byte, us int64) []byte {
 func appendZone(dst []byte, east int32) []byte {
 	sign := byte('+')
 	if east < 0 {
-		sign, east = '-', -east
+		sign = '-'
+		east = -east
 	}
 
 	dst = appendPadded(append(dst, sign), int64(east/3600), 2)

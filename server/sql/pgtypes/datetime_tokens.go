@@ -199,11 +199,13 @@ var dateWords = func() map[string]dateKeyword {
 		"sept": {monthWord, 9}, "tues": {weekdayWord, 2}, "weds": {weekdayWord, 3}, "thur": {weekdayWord, 4}, "thurs": {weekdayWord, 4},
 	}
 	for i, name := range strings.Fields("january february march april may june july august september october november december") {
-		m[name], m[name[:3]] = dateKeyword{monthWord, int64(i + 1)}, dateKeyword{monthWord, int64(i + 1)}
+		m[name] = dateKeyword{monthWord, int64(i + 1)}
+		m[name[:3]] = dateKeyword{monthWord, int64(i + 1)}
 	}
 
 	for i, name := range strings.Fields("sunday monday tuesday wednesday thursday friday saturday") {
-		m[name], m[name[:3]] = dateKeyword{weekdayWord, int64(i)}, dateKeyword{weekdayWord, int64(i)}
+		m[name] = dateKeyword{weekdayWord, int64(i)}
+		m[name[:3]] = dateKeyword{weekdayWord, int64(i)}
 	}
 
 	for _, name := range strings.Fields("now today tomorrow yesterday epoch infinity -infinity +infinity allballs") {

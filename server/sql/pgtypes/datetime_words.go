@@ -32,10 +32,12 @@ func (d *dateDecoder) word(i int) (fieldSet, dateProblem) {
 
 		// An earlier number that was read as the month may actually be the day.
 		if d.seen&monthField != 0 && !d.textMonth && d.seen&dayField == 0 && d.month >= 1 && d.month <= 31 {
-			d.day, got = d.month, dayField
+			d.day = d.month
+			got = dayField
 		}
 
-		d.textMonth, d.month = true, w.value
+		d.textMonth = true
+		d.month = w.value
 		return got, noProblem
 
 	case weekdayWord:
@@ -95,7 +97,9 @@ func (d *dateDecoder) abbreviated(i int, a timezone.Abbreviated) (fieldSet, date
 func (d *dateDecoder) reserved(s string) (fieldSet, dateProblem) {
 	switch s {
 	case "allballs":
-		d.hour, d.minute, d.second = 0, 0, 0
+		d.hour = 0
+		d.minute = 0
+		d.second = 0
 		d.east = 0
 		return timeFields | zoneField, noProblem
 	case "epoch", "infinity", "-infinity":
@@ -135,7 +139,10 @@ func (d *dateDecoder) reserved(s string) (fieldSet, dateProblem) {
 }
 
 func (d *dateDecoder) setClock(us int64) {
-	d.hour, d.minute, d.second, d.micros = us/MicrosPerHour, us/MicrosPerMinute%60, us/MicrosPerSecond%60, us%MicrosPerSecond
+	d.hour = us / MicrosPerHour
+	d.minute = us / MicrosPerMinute % 60
+	d.second = us / MicrosPerSecond % 60
+	d.micros = us % MicrosPerSecond
 }
 
 func (d *dateDecoder) clockMicros() int64 {

@@ -36,12 +36,18 @@ func defined(oid OID) *Type {
 	base := oid &^ arrayTypes
 	t := &Type{OID: oid, Kind: 'e', Category: 'E', Len: 4, ByVal: true, Align: 'i', Storage: 'p', Delim: ',', BaseTypmod: -1, Format: Mark(base)}
 	if base >= domainTypes {
-		t.Kind, t.Category = 'd', 'U'
+		t.Kind = 'd'
+		t.Category = 'U'
 	}
 
 	if oid != base {
-		t.Kind, t.Category, t.Len, t.ByVal, t.Storage = 'b', 'A', -1, false, 'x'
-		t.Elem, t.IsArray = base, true
+		t.Kind = 'b'
+		t.Category = 'A'
+		t.Len = -1
+		t.ByVal = false
+		t.Storage = 'x'
+		t.Elem = base
+		t.IsArray = true
 		t.Format += "[]"
 	} else {
 		t.Array = oid | arrayTypes

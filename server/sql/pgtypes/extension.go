@@ -38,7 +38,13 @@ func (t *typeTable) addExtensionType(oid OID, name string, category byte) {
 	base := Type{OID: oid, Name: name, Extension: name, Len: -1, Kind: 'b', Category: category, Array: oid | arrayTypes,
 		Delim: ',', Align: 'i', Storage: 'x', Format: Mark(oid), BaseTypmod: -1}
 	array := base
-	array.OID, array.Name, array.Format = base.Array, "_"+name, base.Format+"[]"
-	array.Category, array.Elem, array.Array, array.IsArray = 'A', oid, 0, true
-	t.byOID[base.OID], t.byOID[array.OID] = &base, &array
+	array.OID = base.Array
+	array.Name = "_" + name
+	array.Format = base.Format + "[]"
+	array.Category = 'A'
+	array.Elem = oid
+	array.Array = 0
+	array.IsArray = true
+	t.byOID[base.OID] = &base
+	t.byOID[array.OID] = &array
 }

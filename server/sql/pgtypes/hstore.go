@@ -153,7 +153,8 @@ func parseHstoreBinary(m *meter.Meter, enc *charset.Encoding, b []byte) (Value, 
 		return Null(), tooShort()
 	}
 
-	count, b := binary.BigEndian.Uint32(b), b[4:]
+	count := binary.BigEndian.Uint32(b)
+	b = b[4:]
 	decode := func(typ OID, b []byte) (Value, error) { return parseBinary(m, enc, typ, b) }
 	var pairs []hstorePair
 	for range count {

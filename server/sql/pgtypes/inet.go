@@ -204,7 +204,8 @@ func (i InetValue) Host() string {
 			run++
 		}
 		if run > length {
-			start, length = at, run
+			start = at
+			length = run
 		}
 		at += run
 	}

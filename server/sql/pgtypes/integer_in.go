@@ -33,13 +33,15 @@ func parseInt(s string, bits int, name string) (Value, error) {
 func scanInteger(s string) (digits string, base int, rest string) {
 	var out []byte
 	if s != "" && (s[0] == '-' || s[0] == '+') {
-		out, s = append(out, s[0]), s[1:]
+		out = append(out, s[0])
+		s = s[1:]
 	}
 
 	base = 10
 	if len(s) > 1 && s[0] == '0' {
 		if i := strings.IndexByte("xXoObB", s[1]); i >= 0 {
-			base, s = [...]int{16, 8, 2}[i/2], s[2:]
+			base = [...]int{16, 8, 2}[i/2]
+			s = s[2:]
 		}
 	}
 
@@ -51,7 +53,8 @@ func scanInteger(s string) (digits string, base int, rest string) {
 		if next == "" || digit(next[0]) >= uint64(base) {
 			break
 		}
-		out, s = append(out, next[0]), next[1:]
+		out = append(out, next[0])
+		s = next[1:]
 	}
 
 	return string(out), base, s

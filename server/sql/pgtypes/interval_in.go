@@ -217,7 +217,8 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 	var seen, got uint32
 	ago := false
 	for i := len(list) - 1; i >= 0; i-- {
-		t, p := list[i], noProblem
+		t := list[i]
+		p := noProblem
 		switch {
 		case t.kind == timeToken, t.kind == zoneToken && strings.Contains(t.text, ":"):
 			p = a.clock(t.text, rng, negate)
@@ -268,7 +269,10 @@ func (a *intervalSum) tokens(list []token, rng int32, standard bool) dateProblem
 		if a.micros == math.MinInt64 || a.days == math.MinInt32 || a.months == math.MinInt32 || a.years == math.MinInt32 {
 			return fieldOverflow
 		}
-		a.years, a.months, a.days, a.micros = -a.years, -a.months, -a.days, -a.micros
+		a.years = -a.years
+		a.months = -a.months
+		a.days = -a.days
+		a.micros = -a.micros
 	}
 
 	return noProblem
@@ -323,7 +327,8 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 		return 0, fieldOverflow
 	}
 
-	rest, f := body[digits:], 0.0
+	rest := body[digits:]
+	f := 0.0
 	switch {
 	case rest == "":
 
@@ -358,7 +363,8 @@ func (a *intervalSum) number(s string, unit *intervalUnit, negate bool) (uint32,
 	}
 
 	if minus || negate {
-		n, f = -n, -f
+		n = -n
+		f = -f
 	}
 
 	u := *unit
@@ -403,7 +409,8 @@ func FitInterval(v Value, typmod int32) (Value, error) {
 	}
 
 	i := v.Interval()
-	rng, precision := typmod>>16&fullRange, typmod&fullPrecision
+	rng := typmod >> 16 & fullRange
+	precision := typmod & fullPrecision
 	down := func(n int64) { i.Micros = i.Micros / n * n }
 	switch {
 	case rng == fullRange, rng&secondRange != 0:
@@ -414,9 +421,12 @@ func FitInterval(v Value, typmod int32) (Value, error) {
 	case rng&dayRange != 0:
 		i.Micros = 0
 	case rng&monthRange != 0:
-		i.Micros, i.Days = 0, 0
+		i.Micros = 0
+		i.Days = 0
 	default:
-		i.Micros, i.Days, i.Months = 0, 0, i.Months/12*12
+		i.Micros = 0
+		i.Days = 0
+		i.Months = i.Months / 12 * 12
 	}
 
 	if precision < 6 {

@@ -20,10 +20,13 @@ func (a *intervalSum) iso(s string) dateProblem {
 	}
 
 	s = s[1:]
-	clock, fields := false, false
+	clock := false
+	fields := false
 	for s != "" {
 		if s[0] == 'T' {
-			clock, fields, s = true, false, s[1:]
+			clock = true
+			fields = false
+			s = s[1:]
 			continue
 		}
 
@@ -36,7 +39,8 @@ func (a *intervalSum) iso(s string) dateProblem {
 		unit := byte(0)
 		s = rest
 		if s != "" {
-			unit, s = s[0], s[1:]
+			unit = s[0]
+			s = s[1:]
 		}
 
 		if name, ok := isoUnits[clock][unit]; ok {
@@ -67,7 +71,9 @@ func (a *intervalSum) iso(s string) dateProblem {
 
 // isoPacked decodes yyyymmdd or hhmmss.
 func (a *intervalSum) isoPacked(n int64, f float64, clock bool) bool {
-	high, middle, low := n/10000, n/100%100, n%100
+	high := n / 10000
+	middle := n / 100 % 100
+	low := n % 100
 	if clock {
 		return a.add(high, 0, intervalUnits["hour"]) && a.add(middle, 0, intervalUnits["minute"]) &&
 			a.add(low, 0, intervalUnits["second"]) && a.addMicros(f, 1)
@@ -78,9 +84,11 @@ func (a *intervalSum) isoPacked(n int64, f float64, clock bool) bool {
 // isoExtended parses y-m-d or h:m:s after the first number has been read. It stores the character that follows the last
 // number in end.
 func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, clock, fields bool, end *byte) dateProblem {
-	sep, names := byte('-'), []string{"year", "month", "day"}
+	sep := byte('-')
+	names := []string{"year", "month", "day"}
 	if clock {
-		sep, names = ':', []string{"hour", "minute", "second"}
+		sep = ':'
+		names = []string{"hour", "minute", "second"}
 	}
 	if fields || (unit != 0 && unit != sep && (unit != 'T' || clock)) {
 		return badFormat
@@ -94,7 +102,8 @@ func (a *intervalSum) isoExtended(n int64, f float64, unit byte, s *string, cloc
 		if i > 0 {
 			unit = 0
 			if *s != "" {
-				unit, *s = (*s)[0], (*s)[1:]
+				unit = (*s)[0]
+				*s = (*s)[1:]
 			}
 		}
 

@@ -67,9 +67,11 @@ func appendISO(dst []byte, f span) []byte {
 // appendSQL writes the style sql_standard: year-month or day-time with one sign. An interval that
 // has no such form gets a sign in each part.
 func appendSQL(dst []byte, f span) []byte {
-	negative, positive := false, false
+	negative := false
+	positive := false
 	for _, n := range f.all() {
-		negative, positive = negative || *n < 0, positive || *n > 0
+		negative = negative || *n < 0
+		positive = positive || *n > 0
 	}
 
 	yearMonth := f.years != 0 || f.months != 0
@@ -117,7 +119,8 @@ func appendSQL(dst []byte, f span) []byte {
 // field is negative.
 func appendVerbose(dst []byte, f span) []byte {
 	dst = append(dst, '@')
-	zero, ago := true, false
+	zero := true
+	ago := false
 	field := func(n int64, unit string) {
 		switch {
 		case n == 0:

@@ -88,7 +88,8 @@ func compareJSONB(m *meter.Meter, a, b string) int {
 	}
 	defer m.Release(m.Mark())
 
-	left, right := jsontree.NewScanner(m, a), jsontree.NewScanner(m, b)
+	left := jsontree.NewScanner(m, a)
+	right := jsontree.NewScanner(m, b)
 	x, more := left.Next()
 	y, _ := right.Next()
 	switch {

@@ -134,18 +134,22 @@ func parseNumeric(s string) (d *apd.Decimal, syntax bool, overflow bool) {
 	}
 
 	t = withoutSeparators(t)
-	i, negative := 0, false
+	i := 0
+	negative := false
 	if i < len(t) && (t[i] == '+' || t[i] == '-') {
 		negative = t[i] == '-'
 		i++
 	}
 
 	digits := make([]byte, 0, len(t))
-	scale, point, seen := 0, false, false
+	scale := 0
+	point := false
+	seen := false
 	for ; i < len(t); i++ {
 		switch c := t[i]; {
 		case c >= '0' && c <= '9':
-			digits, seen = append(digits, c), true
+			digits = append(digits, c)
+			seen = true
 			if point {
 				scale++
 			}

@@ -82,7 +82,8 @@ func NumericDigits(d *apd.Decimal) (digits []uint16, weight int) {
 
 	weight = len(digits) - scale/numericBaseLog - 1
 	for len(digits) > 0 && digits[0] == 0 {
-		digits, weight = digits[1:], weight-1
+		digits = digits[1:]
+		weight--
 	}
 
 	for len(digits) > 0 && digits[len(digits)-1] == 0 {
@@ -98,8 +99,10 @@ func parseNumericBinary(b []byte) (Value, error) {
 		return Null(), tooShort()
 	}
 
-	n, weight := int(be.Uint16(b)), int(int16(be.Uint16(b[2:])))
-	sign, scale := be.Uint16(b[4:]), int(be.Uint16(b[6:]))
+	n := int(be.Uint16(b))
+	weight := int(int16(be.Uint16(b[2:])))
+	sign := be.Uint16(b[4:])
+	scale := int(be.Uint16(b[6:]))
 
 	bad := func(what string) (Value, error) {
 		return Null(), sqlstate.Errorf(sqlstate.InvalidBinaryRepresentation, `invalid %s in external "numeric" value`, what)

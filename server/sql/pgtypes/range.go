@@ -193,7 +193,8 @@ func (t rangeType) parseBinary(b []byte) (Value, error) {
 		return Null(), tooShort()
 	}
 
-	count, b := binary.BigEndian.Uint32(b), b[4:]
+	count := binary.BigEndian.Uint32(b)
+	b = b[4:]
 	var ranges []bounds
 	for range count {
 		var err error
@@ -215,7 +216,8 @@ func (t rangeType) parseOneBinary(b []byte) (ranges []bounds, err error) {
 		return nil, sqlstate.New(sqlstate.ProtocolViolation, "no data left in message")
 	}
 
-	flags, b := b[0], b[1:]
+	flags := b[0]
+	b = b[1:]
 	if flags&rangeEmpty != 0 {
 		return nil, checkMessageEnd(b)
 	}

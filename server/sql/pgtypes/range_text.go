@@ -49,7 +49,8 @@ func (t rangeType) parse(st *Style, s string) ([]bounds, error) {
 			return nil, err
 		}
 
-		ranges, rest = append(ranges, one...), after[1:]
+		ranges = append(ranges, one...)
+		rest = after[1:]
 	}
 
 	if rest, ok = cutToken(rest, "}"); !ok {

@@ -40,7 +40,11 @@ func tableRow(oid OID) *Type {
 	row := oid &^ offset
 	t := &Type{OID: oid, Kind: 'c', Category: 'C', Len: -1, Align: 'd', Storage: 'x', Delim: ',', BaseTypmod: -1, Format: Mark(row), Array: row | offset}
 	if oid != row {
-		t.Kind, t.Category, t.Elem, t.IsArray, t.Array = 'b', 'A', row, true, 0
+		t.Kind = 'b'
+		t.Category = 'A'
+		t.Elem = row
+		t.IsArray = true
+		t.Array = 0
 		t.Format += "[]"
 	}
 

@@ -43,7 +43,8 @@ func (v Value) Depth() int {
 
 // measure returns the size and depth of an array or a record with the given parts.
 func measure(parts []Value) int64 {
-	size, depth := int64(len(parts))*int64(valueSize), 0
+	size := int64(len(parts)) * int64(valueSize)
+	depth := 0
 	for i := range parts {
 		size = min(size+int64(parts[i].Size()), maxSize)
 		depth = max(depth, parts[i].Depth())

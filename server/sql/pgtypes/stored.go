@@ -71,7 +71,9 @@ func ParseStored(m *meter.Meter, typ OID, b []byte) (Value, error) {
 // ParsedSize returns approximately how many bytes ParseStored allocates for a valid input.
 func ParsedSize(typ OID, b []byte) int {
 	const header, dimension, length = 12, 8, 4 // Sizes of the parts of an array in bytes.
-	elem, elements, data := ElemOf(typ), 0, len(b)
+	elem := ElemOf(typ)
+	elements := 0
+	data := len(b)
 	if elem == 0 || len(b) < header+dimension {
 		elem = typ
 	} else {
@@ -104,7 +106,8 @@ func StoredSize(v Value) int {
 		return fixed + v.Size()
 	}
 
-	size, n := fixed+8*len(a.Dims), len(a.Elems)
+	size := fixed + 8*len(a.Dims)
+	n := len(a.Elems)
 	if width := fixedSize(a.Elem); width > 0 && a.Elem != TID {
 		return size + n*(length+width)
 	}

@@ -151,7 +151,8 @@ func parseOID(typ OID, s string) (Value, error) {
 		return NewInt(int64(uint32(strtoul(s)))), nil
 	}
 
-	body, negative := t, false
+	body := t
+	negative := false
 	if body != "" && (body[0] == '-' || body[0] == '+') {
 		negative = body[0] == '-'
 		body = body[1:]
@@ -201,7 +202,8 @@ func strtoul(s string) uint64 {
 	base := uint64(10)
 	switch {
 	case len(t) > 2 && t[0] == '0' && t[1]|0x20 == 'x' && digit(t[2]) < 16:
-		base, t = 16, t[2:]
+		base = 16
+		t = t[2:]
 	case strings.HasPrefix(t, "0"):
 		base = 8
 	}
@@ -371,7 +373,8 @@ func isOctal(c byte) bool { return c >= '0' && c <= '7' }
 
 // ParseHex parses a bytea from pairs of hexadecimal digits.
 func ParseHex(m *meter.Meter, s string) (Value, error) {
-	out, half := meter.Reserve[byte](m, nil, (len(s)+1)/2), false
+	out := meter.Reserve[byte](m, nil, (len(s)+1)/2)
+	half := false
 	for i := range len(s) {
 		m.Tick(1)
 		switch c := s[i]; {
@@ -383,7 +386,8 @@ func ParseHex(m *meter.Meter, s string) (Value, error) {
 			out[len(out)-1] |= byte(digit(c))
 			half = false
 		default:
-			out, half = append(out, byte(digit(c))<<4), true
+			out = append(out, byte(digit(c))<<4)
+			half = true
 		}
 	}
 
@@ -437,7 +441,8 @@ func parseUUID(s string) (Value, error) {
 			return Null(), invalidSyntax("uuid", s)
 		}
 
-		n, i = n+1, i+2
+		n++
+		i += 2
 		if i < len(t) && t[i] == '-' && n%2 == 0 && n < 16 {
 			i++
 		}

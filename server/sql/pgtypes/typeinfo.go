@@ -56,7 +56,8 @@ var typesOnce = sync.OnceValue(func() *typeTable {
 			Schema: f[14], Base: atoi(f[15]), BaseTypmod: int32(atoi(f[16])), Relation: atoi(f[17]),
 		}
 
-		t.byOID[typ.OID], t.byName[typ.Schema+"."+typ.Name] = typ, typ
+		t.byOID[typ.OID] = typ
+		t.byName[typ.Schema+"."+typ.Name] = typ
 		t.all = append(t.all, typ)
 	}
 
@@ -181,9 +182,11 @@ func IsReg(oid OID) bool {
 
 // FormatTypmod returns the SQL name of a type with its modifier, as format_type(oid, typmod) does.
 func FormatTypmod(oid OID, typmod int32) string {
-	base, suffix := oid, ""
+	base := oid
+	suffix := ""
 	if e := ElemOf(oid); e != 0 && oid != Int2Vector && oid != OidVector {
-		base, suffix = e, "[]"
+		base = e
+		suffix = "[]"
 	}
 
 	name := Format(base)

@@ -26,7 +26,9 @@ func xmlOutput(s string) string {
 		return s
 	}
 
-	version, standalone, content := strings.Trim(match[1], `"'`), strings.Trim(match[2], `"'`), s[len(match[0]):]
+	version := strings.Trim(match[1], `"'`)
+	standalone := strings.Trim(match[2], `"'`)
+	content := s[len(match[0]):]
 	switch {
 	case standalone != "":
 		return `<?xml version="` + version + `" standalone="` + standalone + `"?>` + content

@@ -108,7 +108,8 @@ var triggerVariables = []spi.Field{
 
 // parameters declares the variables of the outermost scope.
 func (c *compiler) parameters(call *spi.Call) {
-	p, fn := c.program, call.Function
+	p := c.program
+	fn := call.Function
 	switch {
 	case pgtypes.OID(fn.Result) == pgtypes.EventTrigger:
 		throw(sqlstate.New(sqlstate.FeatureNotSupported, "event triggers are not supported"))

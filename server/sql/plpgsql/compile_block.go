@@ -54,7 +54,8 @@ func (c *compiler) block(label string) *block {
 
 	if c.accept("exception") {
 		b.sqlState, b.sqlErrM = c.declare("sqlstate", textType), c.declare("sqlerrm", textType)
-		b.sqlState.constant, b.sqlErrM.constant = true, true
+		b.sqlState.constant = true
+		b.sqlErrM.constant = true
 		for len(b.handlers) == 0 || c.sees("when") {
 			b.handlers = append(b.handlers, c.handler())
 		}
@@ -116,7 +117,8 @@ func (c *compiler) declaration(b *block) {
 		return
 	}
 
-	constant, typ := c.accept("constant"), c.dataType()
+	constant := c.accept("constant")
+	typ := c.dataType()
 	if isPseudoType(typ.OID) {
 		throw(sqlstate.Errorf(sqlstate.FeatureNotSupported, `variable "%s" has pseudo-type %s`, name.Text, c.s.TypeName(typ)))
 	}

@@ -99,10 +99,12 @@ func (c *compiler) assert(at source) statement {
 // diagnostics compiles the rest of GET [CURRENT | STACKED] DIAGNOSTICS variable = item [, …].
 func (c *compiler) diagnostics(at source) statement {
 	get := c.list[c.at-1]
-	s, area := &diagnostics{source: source{at.line, "GET DIAGNOSTICS"}}, "CURRENT"
+	s := &diagnostics{source: source{at.line, "GET DIAGNOSTICS"}}
+	area := "CURRENT"
 	s.stacked = c.accept("stacked")
 	if s.stacked {
-		s.kind, area = "GET STACKED DIAGNOSTICS", "STACKED"
+		s.kind = "GET STACKED DIAGNOSTICS"
+		area = "STACKED"
 	} else {
 		c.accept("current")
 	}

@@ -104,7 +104,8 @@ func (c *compiler) sqlStatement(at source) statement {
 				c.syntaxErrorAt(t, "INTO specified more than once")
 			}
 			s.into = c.into()
-			intoStart, intoEnd = t.Start, c.list[c.at-1].End
+			intoStart = t.Start
+			intoEnd = c.list[c.at-1].End
 		default:
 			depth = max(depth+nestingOf(t), 0)
 		}

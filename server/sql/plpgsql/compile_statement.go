@@ -94,7 +94,8 @@ func (c *compiler) assignment(at source) statement {
 
 		sub.slice = c.accept(":")
 		if sub.slice {
-			sub.lower, sub.upper = sub.upper, nil
+			sub.lower = sub.upper
+			sub.upper = nil
 			if !c.sees("]") {
 				sub.upper = c.expression("]")
 			}

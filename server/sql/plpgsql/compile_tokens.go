@@ -106,13 +106,15 @@ func (ts *tokens) dottedName() (names []string, length int) {
 		return nil, 0
 	}
 
-	names, length = []string{ts.peek().Text}, 1
+	names = []string{ts.peek().Text}
+	length = 1
 	for ts.ahead(length).is(".") {
 		part := ts.ahead(length + 1)
 		if part.Class != parser.TokenWord && part.Class != parser.TokenQuotedWord {
 			break
 		}
-		names, length = append(names, part.Text), length+2
+		names = append(names, part.Text)
+		length += 2
 	}
 
 	return names, length

@@ -31,7 +31,8 @@ func (b *block) exec(f *frame) (flow flow, err error) {
 // initialize gives the block's variables their initial values. This happens each time the block is entered.
 func (b *block) initialize(f *frame) (err error) {
 	for _, v := range b.variables {
-		f.line, f.activity = v.line, initializing
+		f.line = v.line
+		f.activity = initializing
 		initial := typed{typ: &textType}
 		if v.initial != nil {
 			if initial, err = f.eval(v.initial); err != nil {
@@ -44,7 +45,8 @@ func (b *block) initialize(f *frame) (err error) {
 		}
 	}
 
-	f.line, f.activity = b.line, b.kind
+	f.line = b.line
+	f.activity = b.kind
 	return nil
 }
 
@@ -258,7 +260,9 @@ func (s *integerLoop) exec(f *frame) (flow, error) {
 
 	low, high := int64(math.MinInt32), last
 	if s.reverse {
-		low, high, step = last, math.MaxInt32, -step
+		low = last
+		high = math.MaxInt32
+		step = -step
 	}
 
 	return s.iterate(f, func() (bool, error) {
@@ -276,7 +280,8 @@ func (s *queryLoop) exec(f *frame) (flow, error) {
 	}
 	defer r.close()
 
-	typ, first := rowOf(r.Columns()), true
+	typ := rowOf(r.Columns())
+	first := true
 	return s.iterate(f, func() (bool, error) {
 		row, err := r.Next() // PostgreSQL reads these rows from a cursor, which adds no line to the context.
 		if err == nil && (row != nil || first) {
@@ -297,7 +302,9 @@ func (s *arrayLoop) exec(f *frame) (flow, error) {
 	}
 
 	array := v.value.Array()
-	rest, dims, step := array.Elems, array.Dims[len(array.Dims)-s.slice:], 1
+	rest := array.Elems
+	dims := array.Dims[len(array.Dims)-s.slice:]
+	step := 1
 	for _, d := range dims {
 		step *= int(d.Len)
 	}

@@ -82,7 +82,8 @@ func (f *frame) conform(row typed, want *spi.Type, mismatch string) (pgtypes.Val
 // checkFields verifies that rows with the fields got are valid rows with the fields want.
 func (f *frame) checkFields(got, want []spi.Field, mismatch string) error {
 	for i := range min(len(got), len(want)) {
-		g, w := got[i].Type, want[i].Type
+		g := got[i].Type
+		w := want[i].Type
 		if g.OID != w.OID || (w.Typmod >= 0 && g.Typmod != w.Typmod) || (w.Domain != 0 && g.Domain != w.Domain) {
 			return sqlstate.New(sqlstate.DatatypeMismatch, mismatch).
 				WithDetail("Returned type %s does not match expected type %s in column %d.", f.typeName(g), f.typeName(w), i+1)
@@ -140,12 +141,14 @@ func (s *returnQuery) exec(f *frame) (flow, error) {
 	}
 	defer r.close()
 
-	want, fields := &f.call.Result, f.call.Result.Fields
+	want := &f.call.Result
+	fields := f.call.Result.Fields
 	switch {
 	case !isRow(want):
 		fields = []spi.Field{{Type: *want}}
 	case fields == nil:
-		want, fields = rowOf(r.Columns()), r.Columns()
+		want = rowOf(r.Columns())
+		fields = r.Columns()
 	}
 
 	f.running = r.query

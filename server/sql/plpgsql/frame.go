@@ -79,7 +79,8 @@ func (f *frame) run() (pgtypes.Value, error) {
 		return pgtypes.Null(), err
 	}
 
-	f.line, f.activity = 0, ""
+	f.line = 0
+	f.activity = ""
 	return f.returned(flow == flowReturn)
 }
 
@@ -116,7 +117,9 @@ var triggerEvents = map[engine.TriggerType]string{
 
 // setTrigger assigns the variables that triggerVariables lists.
 func (f *frame) setTrigger(t *spi.TriggerData) {
-	when, level, arguments := "AFTER", "STATEMENT", pgtypes.Null()
+	when := "AFTER"
+	level := "STATEMENT"
+	arguments := pgtypes.Null()
 	if t.Trigger.Type&engine.TriggerBefore != 0 {
 		when = "BEFORE"
 	}
@@ -158,7 +161,8 @@ func (f *frame) statements(list []statement) (flow, error) {
 }
 
 func (f *frame) statement(s statement) (flow flow, err error) {
-	line, activity := f.line, f.activity
+	line := f.line
+	activity := f.activity
 	f.line, f.activity = s.origin().line, s.origin().kind
 	if err = f.s.Interrupted(); err == nil {
 		flow, err = s.exec(f)
@@ -167,7 +171,8 @@ func (f *frame) statement(s statement) (flow flow, err error) {
 		err = f.report(err)
 	}
 
-	f.line, f.activity = line, activity
+	f.line = line
+	f.activity = activity
 	return flow, err
 }
 

@@ -90,7 +90,8 @@ func (p *plan) Named(names []string) (spi.Variable, bool, error) {
 
 	i := slices.IndexFunc(p.slots, func(s slot) bool { return s.reference == r })
 	if i < 0 {
-		i, p.slots = len(p.slots), append(p.slots, slot{r, *current.typ})
+		i = len(p.slots)
+		p.slots = append(p.slots, slot{r, *current.typ})
 	}
 
 	return spi.Variable{Slot: i, Type: p.slots[i].typ}, true, nil
@@ -250,7 +251,8 @@ func (f *frame) start(c *command) (rows, error) {
 		return rows{}, sqlstate.New(sqlstate.NullValueNotAllowed, "query string argument of EXECUTE is null")
 	}
 
-	using, values := make(parameters, len(c.using)), make([]pgtypes.Value, len(c.using))
+	using := make(parameters, len(c.using))
+	values := make([]pgtypes.Value, len(c.using))
 	for i, q := range c.using {
 		if using[i], err = f.eval(q); err != nil {
 			return rows{}, err
@@ -258,7 +260,8 @@ func (f *frame) start(c *command) (rows, error) {
 		values[i] = using[i].value
 	}
 
-	q, p := &query{text: text, shown: text}, &plan{users: 1}
+	q := &query{text: text, shown: text}
+	p := &plan{users: 1}
 	f.running = q
 	if p.statement, err = f.s.Prepare(text, using); err != nil {
 		return rows{}, f.failed(q, err)

@@ -53,7 +53,8 @@ func rowOf(fields []spi.Field) *spi.Type {
 func newRow(typ *spi.Type, values []pgtypes.Value) pgtypes.Value {
 	row := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(values)), Names: make([]string, len(values)), Fields: values}
 	for i, field := range typ.Fields {
-		row.Types[i], row.Names[i] = field.Type.OID, field.Name
+		row.Types[i] = field.Type.OID
+		row.Names[i] = field.Name
 		row.SetDomain(i, field.Type.Domain)
 	}
 	return pgtypes.NewRecord(row)

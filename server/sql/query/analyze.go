@@ -19,7 +19,8 @@ func (a *analyzer) queryIn(stmt *parser.SelectStmt, l *level) (*query, error) {
 
 // analyse analyzes stmt into q. The scope's level must belong to this statement alone.
 func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
-	l, outside := s.level, len(s.a.reusable)
+	l := s.level
+	outside := len(s.a.reusable)
 	if err := s.a.grow(querySize); err != nil {
 		return nil, err
 	}
@@ -57,7 +58,8 @@ func (s *scope) analyse(stmt *parser.SelectStmt, q *query) (*query, error) {
 		return nil, err
 	}
 
-	q.reaches, q.near = l.reaches, l.near
+	q.reaches = l.reaches
+	q.near = l.near
 	q.volatile = q.computeVolatile()
 	leaveLevel(l, s.a.reusable[outside:])
 	return q, nil
@@ -204,7 +206,8 @@ func (q *query) deferTargets() {
 		return ok && c.Fn.Volatility == 'v'
 	}
 
-	late, worthwhile := make([]bool, len(q.targets)), false
+	late := make([]bool, len(q.targets))
+	worthwhile := false
 	for i, e := range q.targets {
 		late[i] = !early(i) && (isVolatile(e) || (setsWait && returnsSet(e)))
 		worthwhile = worthwhile || (late[i] && (q.limit != nil || returnsSet(e) || anyExpr(e, volatileCall)))
@@ -343,7 +346,8 @@ func (s *scope) valuesLists(lists [][]parser.Expr) (rows [][]expr, types []pgtyp
 			rows[r][c] = column[r]
 		}
 
-		types, mods = append(types, t), append(mods, mod)
+		types = append(types, t)
+		mods = append(mods, mod)
 	}
 
 	return rows, types, mods, nil

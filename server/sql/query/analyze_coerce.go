@@ -67,7 +67,8 @@ func coercionPath(target, source pgtypes.OID, ctx coercion) (path, *builtin.Func
 		return pathRelabel, nil
 	}
 
-	te, se := pgtypes.ElemOf(target), pgtypes.ElemOf(source)
+	te := pgtypes.ElemOf(target)
+	se := pgtypes.ElemOf(source)
 	// oidvector and int2vector are excluded as targets, because they would capture casts meant for real array types.
 	if te != 0 && se != 0 && target != pgtypes.OidVector && target != pgtypes.Int2Vector {
 		switch p, _ := coercionPath(te, se, ctx); p {
@@ -296,7 +297,8 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 		mod = typmod
 	}
 
-	v, err := value{}, error(nil)
+	v := value{}
+	err := error(nil)
 	if target == pgtypes.Interval && len(c.v.Text()) <= meter.MaxUnmetered {
 		v, err = a.s.Style().ParseInterval(c.v.Text(), typmod)
 	} else {
@@ -311,7 +313,8 @@ func (a *analyzer) literal(c *constExpr, target pgtypes.OID, typmod int32) (expr
 	}
 
 	a.noteConstant(target, v)
-	out.v, out.mod = v, mod
+	out.v = v
+	out.mod = mod
 	return out, nil
 }
 

@@ -91,9 +91,11 @@ func (m *fuzzyMatch) consider(r *namespaceItem, column, name string, penalty int
 	case d == m.distance && m.second != nil: // Too many columns are equally close, so suggest none of them.
 		*m = fuzzyMatch{distance: d - 1}
 	case d == m.distance && m.first != nil:
-		m.second, m.secondColumn = r, column
+		m.second = r
+		m.secondColumn = column
 	case d == m.distance && m.distance <= maxFuzzyDistance:
-		m.first, m.firstColumn = r, column
+		m.first = r
+		m.firstColumn = column
 	}
 }
 

@@ -33,12 +33,14 @@ func (c *cte) queries(visit func(*query)) { visit(c.q) }
 
 // withClause analyzes WITH. An item can refer to the items before it or, with RECURSIVE, to all items.
 func (s *scope) withClause(w *parser.WithClause) error {
-	items, names := make([]withItem, len(w.CTEs)), map[string]bool{}
+	items := make([]withItem, len(w.CTEs))
+	names := map[string]bool{}
 	for i, c := range w.CTEs {
 		if names[c.Name] {
 			return sqlstate.Errorf(sqlstate.DuplicateAlias, `WITH query name "%s" specified more than once`, c.Name).At(int(c.Pos))
 		}
-		items[i].CommonTableExpr, names[c.Name] = &w.CTEs[i], true
+		items[i].CommonTableExpr = &w.CTEs[i]
+		names[c.Name] = true
 	}
 
 	if w.Recursive {
@@ -95,7 +97,8 @@ func (s *scope) withItem(c *withItem) (err error) {
 		s.a.recursing = map[*parser.SelectStmt]*cte{}
 	}
 
-	s.a.recursing[stmt], s.ctes = item, append(s.ctes, item)
+	s.a.recursing[stmt] = item
+	s.ctes = append(s.ctes, item)
 	if item.q, err = s.a.queryIn(stmt, l); err != nil {
 		return err
 	}
@@ -121,7 +124,8 @@ func (s *scope) changingItem(c *parser.CommonTableExpr) error {
 		return err
 	}
 
-	item.change, item.q = m, m.q
+	item.change = m
+	item.q = m.q
 	s.ctes = append(s.ctes, item)
 	return item.setColumns(columnsOf(m.q, 0))
 }
@@ -145,7 +149,8 @@ func (c *cte) setColumns(cols []relColumn) error {
 func (c *cte) startRecursion(left *query) error {
 	cols := columnsOf(left, 0)
 	for i := range cols {
-		cols[i].tableOID, cols[i].attnum = 0, 0
+		cols[i].tableOID = 0
+		cols[i].attnum = 0
 		if cols[i].typ == pgtypes.Unknown {
 			cols[i].typ = pgtypes.Text
 		}
@@ -165,7 +170,8 @@ func (c *cte) startRecursion(left *query) error {
 func (c *cte) dropDomains(recursive *query) (changed bool) {
 	for i := range min(len(c.cols), len(recursive.cols)) {
 		if domain := &c.cols[i].domain; *domain != 0 && *domain != recursive.cols[i].Domain {
-			*domain, changed = 0, true
+			*domain = 0
+			changed = true
 		}
 	}
 	return changed

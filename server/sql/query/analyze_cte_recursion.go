@@ -141,7 +141,8 @@ func (s mentionSearch) node(x any) {
 			counts := n.Op != parser.SetOpUnion && n.All
 			s.in(x == s.root, "its non-recursive term").in(counts, setOpName(n.Op)).node(n.Left)
 			s.in(counts || n.Op == parser.SetOpExcept, setOpName(n.Op)).node(n.Right)
-			rest.Left, rest.Right = nil, nil
+			rest.Left = nil
+			rest.Right = nil
 		}
 
 		s.parts(reflect.ValueOf(rest))

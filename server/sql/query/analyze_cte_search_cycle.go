@@ -63,7 +63,8 @@ func (s *scope) newTrail(c *withItem) (*trail, error) {
 // attach adds the columns to the item's query. The recursive term passes the parent row's SEARCH and
 // CYCLE columns on as its last targets.
 func (t *trail) attach(c *cte) error {
-	q, n := c.q, len(c.q.cols)
+	q := c.q
+	n := len(c.q.cols)
 	switch {
 	case q.left.op != parser.SetOpNone:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "with a SEARCH or CYCLE clause, the left side of the UNION must be a SELECT")
@@ -193,7 +194,8 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 		return out, nil
 	}
 
-	steps, step := stepsOf(parent[len(t.cols)-1]), withFields(pgtypes.RecordValue{}, t.cycleBy, row)
+	steps := stepsOf(parent[len(t.cols)-1])
+	step := withFields(pgtypes.RecordValue{}, t.cycleBy, row)
 	which := t.marks[1]
 	if slices.ContainsFunc(steps, func(v value) bool { return pgtypes.CompareMetered(f.Meter(), pgtypes.Record, v, step) == 0 }) {
 		which = t.marks[0]
@@ -206,7 +208,9 @@ func (t *trail) extend(f *frame, row []value, n int, hasParent bool) ([]value, e
 // withFields returns the record r with the given columns of row appended.
 func withFields(r pgtypes.RecordValue, columns []relColumn, row []value) value {
 	for _, c := range columns {
-		r.Names, r.Types, r.Fields = append(r.Names, c.name), append(r.Types, c.typ), append(r.Fields, row[c.slot])
+		r.Names = append(r.Names, c.name)
+		r.Types = append(r.Types, c.typ)
+		r.Fields = append(r.Fields, row[c.slot])
 	}
 	return pgtypes.NewRecord(&r)
 }

@@ -58,7 +58,8 @@ func (e *domainExpr) eval(f *frame) (value, error) {
 
 // annotate adds the domain's schema and name to an error.
 func (e *domainExpr) annotate(err *sqlstate.Error) error {
-	err.Schema, err.DataType = e.schema, e.name
+	err.Schema = e.schema
+	err.DataType = e.name
 	return err
 }
 

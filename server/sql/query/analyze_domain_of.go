@@ -143,7 +143,8 @@ func (a *analyzer) polymorphicDomain(want pgtypes.OID, params []pgtypes.OID, arg
 		own := a.domainOf(args[i])
 		typ = args[i].typ()
 		if isArray {
-			own, typ = pgtypes.ElemOf(a.arrayDomain(own)), pgtypes.ElemOf(typ)
+			own = pgtypes.ElemOf(a.arrayDomain(own))
+			typ = pgtypes.ElemOf(typ)
 		}
 		if own == 0 || (domain != 0 && own != domain) {
 			return 0

@@ -275,7 +275,8 @@ func (s *scope) typeCast(n *parser.TypeCast) (expr, error) {
 		return nil, err
 	}
 
-	target, mod := declared.Type, declared.Typmod
+	target := declared.Type
+	mod := declared.Typmod
 	s.a.noteType(target)
 	var arg expr
 	if arr, ok := n.Arg.(*parser.ArrayExpr); ok && pgtypes.ElemOf(target) != 0 {
@@ -454,7 +455,9 @@ func (s *scope) caseExpr(n *parser.CaseExpr) (expr, error) {
 	}
 
 	mod := commonTypmod(results)
-	c.t, c.mod, c.els = t, mod, results[0]
+	c.t = t
+	c.mod = mod
+	c.els = results[0]
 	for i := range c.whens {
 		c.whens[i].result = results[i+1]
 	}
@@ -485,7 +488,8 @@ func valueFunction(n *parser.SQLValueFunction) (expr, error) {
 	case "localtimestamp":
 		e.t = pgtypes.Timestamp
 	default:
-		e.t, e.mod = pgtypes.Name, -1
+		e.t = pgtypes.Name
+		e.mod = -1
 	}
 
 	if e.mod > 6 {

@@ -46,7 +46,8 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 					pgtypes.Format(args[i].typ()), pgtypes.Format(elemType)).At(int(args[i].pos()))
 			}
 
-			args[i], out.mod = r, mod
+			args[i] = r
+			out.mod = mod
 		}
 
 	case len(args) == 0:
@@ -62,7 +63,8 @@ func (s *scope) array(n *parser.ArrayExpr, want pgtypes.OID, mod int32) (expr, e
 		if out.nested {
 			out.t, out.elem = t, pgtypes.ElemOf(t)
 		} else {
-			out.t, out.elem = pgtypes.ArrayOf(t), t
+			out.t = pgtypes.ArrayOf(t)
+			out.elem = t
 		}
 
 		if out.t == 0 || out.elem == 0 {
@@ -193,7 +195,8 @@ func (s *scope) subscripts(e expr, steps []parser.IndirectionStep) (*subscriptEx
 	for _, st := range steps {
 		lower, upper := st.Index, st.Upper
 		if out.slice && !st.Slice { // If any subscript is a slice, [n] means [1:n].
-			lower, upper = &parser.Const{Kind: parser.ConstInt, Text: "1"}, st.Index
+			lower = &parser.Const{Kind: parser.ConstInt, Text: "1"}
+			upper = st.Index
 		}
 
 		lo, err := bound(lower)

@@ -191,7 +191,8 @@ func (s *scope) scalarIn(n *parser.AExpr, list *parser.ExprList, out *boolExpr) 
 				return err
 			}
 
-			out.args, constants = append(out.args, c), nil
+			out.args = append(out.args, c)
+			constants = nil
 		}
 	}
 
@@ -274,9 +275,11 @@ func (s *scope) between(n *parser.AExpr) (expr, error) {
 
 	lo, hi := b.Items[0], b.Items[1]
 	not := n.Kind == parser.AExprNotBetween || n.Kind == parser.AExprNotBetweenSym
-	op1, op2 := ">=", "<="
+	op1 := ">="
+	op2 := "<="
 	if not {
-		op1, op2 = "<", ">"
+		op1 = "<"
+		op2 = ">"
 	}
 
 	out, err := pair(not, op1, lo, op2, hi)

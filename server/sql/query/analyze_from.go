@@ -25,7 +25,8 @@ func (s *scope) from(list []parser.TableRef) (source, error) {
 		// Within FROM, only LATERAL items can refer to the items on their left, and no item can refer to the table that
 		// the statement modifies.
 		for _, r := range names {
-			r.lateralOnly, r.lateralOK = true, ref != parser.TableRef(s.a.target)
+			r.lateralOnly = true
+			r.lateralOK = ref != parser.TableRef(s.a.target)
 		}
 
 		s.names = append(s.names, names...)
@@ -50,7 +51,8 @@ func (s *scope) hintAtTarget(err error) error {
 		return err
 	}
 
-	e, target := sqlstate.From(err), s.names[0]
+	e := sqlstate.From(err)
+	target := s.names[0]
 	if rejection := checkLateral(target, 0); rejection == nil || sqlstate.From(rejection).Message != e.Message {
 		return err
 	}
@@ -99,7 +101,9 @@ func (s *scope) fromItem(ref parser.TableRef) (source, []*namespaceItem, error) 
 
 // alias gives a relation its alias and column aliases.
 func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
-	r.relVisible, r.colVisible, r.pos = true, true, at
+	r.relVisible = true
+	r.colVisible = true
+	r.pos = at
 	s.rels = append(s.rels, r)
 	if err := s.a.growBy(len(r.columns), nodeSize); err != nil {
 		return err
@@ -108,7 +112,8 @@ func (s *scope) alias(r *namespaceItem, a *parser.Alias, at parser.Pos) error {
 		return nil
 	}
 
-	r.name, r.schema = a.Name, 0
+	r.name = a.Name
+	r.schema = 0
 	if len(a.Columns) > len(r.columns) {
 		what := "table"
 		if r.join {
@@ -205,14 +210,16 @@ func unnested(n *parser.RangeFunction) (list []parser.Expr, itemOf []int) {
 		if !ok || len(c.Args) < 2 || len(c.Name) != 1 || c.Name[0] != "unnest" || len(c.OrderBy) > 0 ||
 			c.Star || c.Distinct || c.Variadic || c.Filter != nil || c.Over != nil || c.ArgNames != nil ||
 			(i < len(n.ItemColumnDefs) && len(n.ItemColumnDefs[i]) > 0) {
-			list, itemOf = append(list, x), append(itemOf, i)
+			list = append(list, x)
+			itemOf = append(itemOf, i)
 			continue
 		}
 
 		for _, arg := range c.Args {
 			one := *c
 			one.Args = []parser.Expr{arg}
-			list, itemOf = append(list, &one), append(itemOf, i)
+			list = append(list, &one)
+			itemOf = append(itemOf, i)
 		}
 	}
 
@@ -288,7 +295,8 @@ func (s *scope) rangeSubselect(n *parser.RangeSubselect) (source, []*namespaceIt
 		return nil, nil, err
 	}
 
-	src.alias, r.relVisible = r.name, n.Alias != nil
+	src.alias = r.name
+	r.relVisible = n.Alias != nil
 	s.a.requireIf(n.Alias == nil, engine.OptionsFormat)
 	return src, []*namespaceItem{r}, nil
 }
@@ -303,7 +311,8 @@ func (s *scope) join(n *parser.JoinExpr) (source, []*namespaceItem, error) {
 	outer := s.names
 	lateralOK := n.Type == parser.JoinInner || n.Type == parser.JoinLeft || n.Type == parser.JoinCross
 	for _, r := range lnames {
-		r.lateralOnly, r.lateralOK = true, lateralOK
+		r.lateralOnly = true
+		r.lateralOK = lateralOK
 	}
 
 	s.names = append(append([]*namespaceItem(nil), outer...), lnames...)
@@ -392,7 +401,8 @@ func (s *scope) joinAlias(n *parser.JoinExpr, j *joinSource, names []*namespaceI
 			}
 		}
 
-		r.relVisible, r.colVisible = false, false
+		r.relVisible = false
+		r.colVisible = false
 	}
 
 	if err := s.alias(all, n.Alias, n.Pos); err != nil {
@@ -498,7 +508,8 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 
 		c, isColumn := e.(*columnExpr)
 		if isColumn {
-			col.tableOID, col.attnum = c.tableOID, c.attnum
+			col.tableOID = c.tableOID
+			col.attnum = c.attnum
 			col.nullExtended = (e == pair[0] && nullExtendedIn(left, l)) || (e == pair[1] && nullExtendedIn(right, r))
 		}
 
@@ -510,7 +521,8 @@ func (s *scope) using(j *joinSource, names []string, left, right []*namespaceIte
 		}
 
 		merged.columns = append(merged.columns, col)
-		l.hidden, r.hidden = true, true
+		l.hidden = true
+		r.hidden = true
 	}
 
 	j.on = on

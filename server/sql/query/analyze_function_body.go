@@ -82,7 +82,8 @@ func DefineBody(s Session, f *engine.Function, body []parser.RawStmt) error {
 // bodyAnalyzer returns an analyzer in which the slot of parameter $n is n-1. The caller must close its memory.
 func (v *viewSession) bodyAnalyzer() *analyzer {
 	a := newAnalyzer(v, nil)
-	a.variables, a.params = declaredParameters{v}, &params{}
+	a.variables = declaredParameters{v}
+	a.params = &params{}
 	return a
 }
 
@@ -165,7 +166,8 @@ func inputNames(f *engine.Function) (names []string) {
 // bodyParameter resolves [function.]parameter[.field], with the names that the function and the field had when the
 // function was created. It returns nil if the reference is not a parameter.
 func (s *scope) bodyParameter(v *viewSession, c *parser.ColumnRef) expr {
-	inputs, names := inputNames(v.function), c.Fields
+	inputs := inputNames(v.function)
+	names := c.Fields
 	own := engine.Binding{Kind: engine.BindOwnName}
 	if v.bound.Find(&own) && len(names) > 1 && names[0] == own.Value && slices.Contains(inputs, names[1]) {
 		names = names[1:]

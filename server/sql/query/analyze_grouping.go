@@ -109,7 +109,9 @@ type grouper struct {
 // grouped nor aggregated causes the error 42803 (grouping_error).
 func (s *scope) grouping(q *query, groups *grouping, having expr, named []*windowSpec) (err error) {
 	g := &grouper{grouping: groups, s: s, from: q.from}
-	q.group, g.having, g.aggs = groups, having, s.aggs
+	q.group = groups
+	g.having = having
+	g.aggs = s.aggs
 	for key, i := range g.targets {
 		q.targets[i] = g.read(key, q.targets[i].pos())
 	}
@@ -280,7 +282,9 @@ func primaryKey(s Session, table uint32) []int16 {
 		return nil
 	}
 
-	kind, rel, key := r.ColumnAt("contype"), r.ColumnAt("conrelid"), r.ColumnAt("conkey")
+	kind := r.ColumnAt("contype")
+	rel := r.ColumnAt("conrelid")
+	key := r.ColumnAt("conkey")
 	for _, row := range r.Rows() {
 		if row[kind].Text() == "p" && row[rel].OID() == table {
 			var columns []int16

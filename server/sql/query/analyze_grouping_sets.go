@@ -38,7 +38,8 @@ func (s *scope) groupBy(stmt *parser.SelectStmt, t *targetList) (*grouping, erro
 			for i, b := range sets {
 				set := a // The last product reuses the memory of a.
 				if i < len(sets)-1 {
-					set, b = nil, slices.Concat(a, b)
+					set = nil
+					b = slices.Concat(a, b)
 				}
 				if set, err = s.a.addKeys(set, b); err != nil {
 					return nil, err
@@ -62,7 +63,8 @@ type keyBits [maxTargets/64 + 1]uint64
 
 // add adds a key and reports whether it is new.
 func (b *keyBits) add(key int) bool {
-	word, bit := &b[key/64], uint64(1)<<(key%64)
+	word := &b[key/64]
+	bit := uint64(1) << (key % 64)
 	isNew := *word&bit == 0
 	*word |= bit
 	return isNew
@@ -224,7 +226,8 @@ func (s *scope) groupingKeys(g *grouping, x parser.Expr, t *targetList) ([]int, 
 		return []int{k}, nil
 	}
 
-	g.keys, g.targets = append(g.keys, e), append(g.targets, i)
+	g.keys = append(g.keys, e)
+	g.targets = append(g.targets, i)
 	return []int{len(g.keys) - 1}, nil
 }
 

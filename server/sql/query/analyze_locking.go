@@ -226,7 +226,8 @@ func (q *query) mark(marks []rowMark) {
 	for _, m := range marks {
 		q.keepFrame()
 		if i := slices.IndexFunc(q.marks, func(have rowMark) bool { return have.src == m.src }); i >= 0 {
-			q.marks[i].modes, q.marks[i].wait = max(q.marks[i].modes, m.modes), max(q.marks[i].wait, m.wait)
+			q.marks[i].modes = max(q.marks[i].modes, m.modes)
+			q.marks[i].wait = max(q.marks[i].wait, m.wait)
 		} else {
 			q.marks = append(q.marks, m)
 		}
@@ -254,7 +255,8 @@ type lockRows struct {
 func (it *lockRows) next() ([]value, error) {
 	for {
 		if it.own != nil {
-			it.f.row, it.own = it.own, nil
+			it.f.row = it.own
+			it.own = nil
 		}
 
 		row, err := it.in.next()
@@ -296,7 +298,8 @@ func (it *lockRows) lock() (bool, error) {
 			continue
 		}
 		if it.own == nil {
-			it.own, f.row = f.row, slices.Clone(f.row)
+			it.own = f.row
+			f.row = slices.Clone(f.row)
 		}
 		if err := m.src.show(f.execution, f.row[m.base:], newest); err != nil {
 			return false, err

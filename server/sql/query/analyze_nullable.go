@@ -32,7 +32,8 @@ func (q *query) noteNullExtended(targets []expr) {
 	var required []*columnExpr
 	known := false
 	for i := range q.cols {
-		e, omitted := targets[i], false
+		e := targets[i]
+		omitted := false
 		if key, ok := e.(*groupExpr); ok {
 			e, omitted = key.orig, slices.ContainsFunc(q.group.sets, func(set []int) bool { return !slices.Contains(set, key.slot) })
 		}
@@ -42,7 +43,8 @@ func (q *query) noteNullExtended(targets []expr) {
 			continue
 		}
 		if !known {
-			required, known = append(requiredColumns(q.where), requiredByJoins(q.from)...), true
+			required = append(requiredColumns(q.where), requiredByJoins(q.from)...)
+			known = true
 		}
 
 		// An outer join makes all columns of an item NULL at once, so one column that is not NULL rules it out.

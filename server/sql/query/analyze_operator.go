@@ -17,7 +17,8 @@ import (
 // first result is nil.
 func lookupOperator(named []*builtin.Operator, left, right pgtypes.OID) (*builtin.Operator, int) {
 	// If only one operand has an unknown type, first assume that it has the other operand's type.
-	exactLeft, exactRight := left, right
+	exactLeft := left
+	exactRight := right
 	if left == pgtypes.Unknown {
 		exactLeft = right
 	} else if left != 0 && right == pgtypes.Unknown {
@@ -114,7 +115,8 @@ var trigramOperators = []string{"%", "<%", "%>", "<<%", "%>>", "<->", "<<->", "<
 // isTrigramOperator reports whether PostgreSQL would resolve an operator to one of pg_trgm.
 func (s *scope) isTrigramOperator(op []string, left, right pgtypes.OID) bool {
 	isString := func(t pgtypes.OID) bool { return t == pgtypes.Unknown || (t != 0 && category(t) == 'S') }
-	schema, name := op[:len(op)-1], op[len(op)-1]
+	schema := op[:len(op)-1]
+	name := op[len(op)-1]
 	// The operators are visible wherever the extension's functions are.
 	return slices.Contains(trigramOperators, name) && isString(left) && isString(right) &&
 		namespace.ExtensionFunctions(s.a.s, append(slices.Clip(schema), "show_trgm")) != nil
@@ -145,9 +147,11 @@ func (s *scope) operator(op []string, left, right expr, at parser.Pos) (*callExp
 
 // operatorCall coerces the operands and builds the call.
 func (a *analyzer) operatorCall(op *builtin.Operator, left, right expr, at parser.Pos) (*callExpr, error) {
-	args, declared := []expr{right}, []pgtypes.OID{op.Right}
+	args := []expr{right}
+	declared := []pgtypes.OID{op.Right}
 	if left != nil {
-		args, declared = []expr{left, right}, []pgtypes.OID{op.Left, op.Right}
+		args = []expr{left, right}
+		declared = []pgtypes.OID{op.Left, op.Right}
 	}
 
 	actual, result, err := bindPolymorphic(typesOf(args), declared, op.Result)

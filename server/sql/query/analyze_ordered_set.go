@@ -91,7 +91,8 @@ func checkWithinGroup(c *parser.FuncCall, fn *builtin.Function, args []expr) err
 // and the sort keys.
 func (s *scope) orderedSetCall(c *parser.FuncCall, agg *aggExpr) error {
 	n := len(agg.args) - len(c.OrderBy)
-	agg.direct, agg.args = agg.args[:n:n], agg.args[n:]
+	agg.direct = agg.args[:n:n]
+	agg.args = agg.args[n:]
 	for i, sb := range c.OrderBy {
 		k, err := s.sortKey(sb, agg.args[i])
 		if err != nil {

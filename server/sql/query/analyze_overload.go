@@ -95,7 +95,8 @@ func best(list []candidate, score func(candidate) int) []candidate {
 	for _, c := range list {
 		switch n := score(c); {
 		case n > top:
-			top, out = n, append(out[:0:0], c)
+			top = n
+			out = append(out[:0:0], c)
 		case n == top:
 			out = append(out, c)
 		}
@@ -114,16 +115,21 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 			continue
 		}
 
-		cat, conflict, pref := byte(0), false, false
+		cat := byte(0)
+		conflict := false
+		pref := false
 		for j, c := range list {
-			k, p := category(c.args[i]), preferred(c.args[i])
+			k := category(c.args[i])
+			p := preferred(c.args[i])
 			switch {
 			case j == 0:
-				cat, pref = k, p
+				cat = k
+				pref = p
 			case k == cat:
 				pref = pref || p
 			case k == 'S':
-				cat, pref = k, p
+				cat = k
+				pref = p
 			default:
 				conflict = true
 			}
@@ -133,7 +139,8 @@ func byCategory(list []candidate, inputs []pgtypes.OID) ([]candidate, bool) {
 			return nil, false
 		}
 
-		cats[i], wantPreferred[i] = cat, pref
+		cats[i] = cat
+		wantPreferred[i] = pref
 	}
 
 	var out []candidate

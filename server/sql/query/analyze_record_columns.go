@@ -66,7 +66,8 @@ func (s *scope) define(e expr, defs []parser.ColumnDef) error {
 			return err
 		}
 
-		typ, mod := declared.Type, declared.Typmod
+		typ := declared.Type
+		mod := declared.Typmod
 		if c.user != nil {
 			c.user.defineResult(s.a.s, d.Name, declared)
 		}

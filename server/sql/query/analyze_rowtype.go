@@ -35,7 +35,8 @@ func (s *scope) rowFields(e expr) []rowField {
 		for i, a := range n.args {
 			out[i] = rowField{"f" + itoa(i+1), a.typ(), a.typmod(), s.a.domainOf(a), nil}
 			if n.names != nil {
-				out[i].name, out[i].origin = n.names[i], &n.names[i]
+				out[i].name = n.names[i]
+				out[i].origin = &n.names[i]
 			}
 		}
 

@@ -53,7 +53,8 @@ func (a *analyzer) recordToComposite(e expr, target pgtypes.OID, ctx coercion, a
 			return nil, err
 		}
 
-		out.args, out.labels = append(out.args, field), append(out.labels, f.Name)
+		out.args = append(out.args, field)
+		out.labels = append(out.labels, f.Name)
 	}
 
 	out.domains = a.domainsOf(out.args)

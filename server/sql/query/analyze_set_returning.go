@@ -59,7 +59,8 @@ func (q *query) stageSets() {
 		w.spec.exprs(func(e *expr) { q.addSets(*e, beforeWindows) })
 	}
 
-	bare, wrapped := 0, 0
+	bare := 0
+	wrapped := 0
 	for _, e := range q.targets {
 		depth := q.addSets(e, beforeSort)
 		if _, ok := e.(*srfExpr); ok {
@@ -91,7 +92,8 @@ func (q *query) addSets(e expr, stage setStage) (depth int) {
 		return depth
 	}
 	if set.stage == unstaged {
-		set.stage, set.depth = stage, depth
+		set.stage = stage
+		set.depth = depth
 		q.sets = append(q.sets, set)
 	}
 

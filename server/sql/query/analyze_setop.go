@@ -19,7 +19,8 @@ func setOpName(op parser.SetOp) string {
 
 // setOperation analyzes UNION, INTERSECT, EXCEPT (transformSetOperationStmt).
 func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
-	q.op, q.all = stmt.Op, stmt.All
+	q.op = stmt.Op
+	q.all = stmt.All
 	var err error
 	if q.left, err = s.side(stmt.Left); err != nil {
 		return err
@@ -70,8 +71,10 @@ func (s *scope) setOperation(stmt *parser.SelectStmt, q *query) error {
 		}
 
 		r.columns = append(r.columns, relColumn{name: q.left.cols[i].Name, typ: typ, typmod: mod, domain: domain, slot: base + i})
-		q.left.cols[i].Type, q.right.cols[i].Type = typ, typ
-		q.left.cols[i].Typmod, q.right.cols[i].Typmod = mod, mod
+		q.left.cols[i].Type = typ
+		q.right.cols[i].Type = typ
+		q.left.cols[i].Typmod = mod
+		q.right.cols[i].Typmod = mod
 	}
 
 	for i := range r.columns {

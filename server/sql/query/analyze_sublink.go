@@ -46,7 +46,9 @@ func (s *scope) sublink(n *parser.SubLink) (expr, error) {
 		}
 
 		s.a.subNames[n] = q.cols[0].Name
-		e.t, e.mod, e.at = q.cols[0].Type, q.cols[0].Typmod, n.Pos
+		e.t = q.cols[0].Type
+		e.mod = q.cols[0].Typmod
+		e.at = n.Pos
 		if n.Kind == parser.SubLinkArray {
 			e.mod = -1
 			if pgtypes.ElemOf(e.t) == 0 {

@@ -47,7 +47,8 @@ func (t *targetList) finish(a *analyzer, q *query) {
 
 		c := Column{Name: item.name, Type: item.e.typ(), Typmod: item.e.typmod(), Domain: a.domainOf(item.e)}
 		if v, ok := item.e.(*columnExpr); ok {
-			c.TableOID, c.Attnum = engine.OID(v.tableOID), v.attnum
+			c.TableOID = engine.OID(v.tableOID)
+			c.Attnum = v.attnum
 		}
 
 		q.cols = append(q.cols, c)
@@ -114,7 +115,8 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 		return nil
 	}
 
-	schema, name := "", c.Fields[len(c.Fields)-1]
+	schema := ""
+	name := c.Fields[len(c.Fields)-1]
 	if len(c.Fields) > 1 {
 		schema = c.Fields[len(c.Fields)-2]
 	}
@@ -133,7 +135,8 @@ func (s *scope) star(c *parser.ColumnRef, out *targetList) error {
 
 // starRow analyzes rel.* inside an expression, where it means the relation's whole row.
 func (s *scope) starRow(c *parser.ColumnRef) (expr, error) {
-	schema, name := "", c.Fields[len(c.Fields)-1]
+	schema := ""
+	name := c.Fields[len(c.Fields)-1]
 	if len(c.Fields) > 1 {
 		schema = c.Fields[len(c.Fields)-2]
 	}
@@ -355,7 +358,9 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 		return int(v.Int()) - 1, nil
 	}
 
-	targets, aggs, wins := len(t.items), len(s.aggs), len(s.wins)
+	targets := len(t.items)
+	aggs := len(s.aggs)
+	wins := len(s.wins)
 	e, err := s.inClause(kind).key(x)
 	if err != nil {
 		return 0, err
@@ -366,7 +371,8 @@ func (s *scope) matchTarget(x parser.Expr, t *targetList, kind exprKind, outputF
 		return 0, err
 	}
 	if i < targets { // An existing target matches, so drop the duplicate aggregate and window calls.
-		s.aggs, s.wins = s.aggs[:aggs], s.wins[:wins]
+		s.aggs = s.aggs[:aggs]
+		s.wins = s.wins[:wins]
 	}
 
 	return i, nil
@@ -459,11 +465,13 @@ func (s *scope) distinctOn(list []parser.Expr, t *targetList, q *query) error {
 
 		q.on = append(q.on, i)
 		if !sorted[i] {
-			q.sort, sorted[i] = append(q.sort, sortKey{target: i}), true
+			q.sort = append(q.sort, sortKey{target: i})
+			sorted[i] = true
 		}
 	}
 
-	other, seen := false, map[int]bool{}
+	other := false
+	seen := map[int]bool{}
 	for _, k := range q.sort {
 		if seen[k.target] {
 			continue

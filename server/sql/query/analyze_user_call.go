@@ -89,7 +89,8 @@ func (s *scope) buildUserCall(c *parser.FuncCall, m *match, args []expr) (*callE
 		return nil, err
 	}
 
-	inputs, wanted := typesOf(args), a.baseTypes(m.wanted)
+	inputs := typesOf(args)
+	wanted := a.baseTypes(m.wanted)
 	actual := func(declared engine.OID) (spi.Type, error) {
 		_, typ, err := bindPolymorphic(inputs, wanted, pgtypes.OID(declared))
 		if err != nil {
@@ -156,7 +157,9 @@ func (a *analyzer) addDefaults(m *match, args []expr) ([]expr, error) {
 			return nil, sqlstate.CopyAt(err, 0)
 		}
 
-		args, m.places, m.wanted = append(args, e), append(m.places, place), append(m.wanted, m.declared[place])
+		args = append(args, e)
+		m.places = append(m.places, place)
+		m.wanted = append(m.wanted, m.declared[place])
 	}
 
 	return args, nil
@@ -341,7 +344,8 @@ func (s *scope) procedureCall(c *parser.FuncCall) (*callExpr, error) {
 		}
 	}
 
-	call.args, call.user.written = inputs, nil
+	call.args = inputs
+	call.user.written = nil
 	return call, nil
 }
 

@@ -117,7 +117,9 @@ func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) ov
 			continue
 		}
 
-		fn.Args, fn.ArgNames, o.declared = append(fn.Args, base(p.Type)), append(fn.ArgNames, p.Name), append(o.declared, pgtypes.OID(p.Type))
+		fn.Args = append(fn.Args, base(p.Type))
+		fn.ArgNames = append(fn.ArgNames, p.Name)
+		o.declared = append(o.declared, pgtypes.OID(p.Type))
 		if p.Default != "" {
 			fn.Defaults++
 		}
@@ -185,7 +187,8 @@ func (o overload) fit(c *parser.FuncCall, n int) (m match, ok bool) {
 			wanted = variadicElement(wanted)
 		}
 
-		m.places, m.wanted = append(m.places, place), append(m.wanted, wanted)
+		m.places = append(m.places, place)
+		m.wanted = append(m.wanted, wanted)
 	}
 
 	for place := range params - o.fn.Defaults {

@@ -19,7 +19,8 @@ func AnalyzeWith(stmt parser.Statement, s Session, vars spi.Variables) (*Plan, e
 	defer a.memory.Close()
 
 	if vars != nil {
-		a.variables, a.params = vars, &params{}
+		a.variables = vars
+		a.params = &params{}
 	}
 	if p, ok := vars.(FunctionParameters); ok && p.Function().Standard != nil {
 		return a.analyzeBound(stmt, p.Function())

@@ -147,7 +147,8 @@ func (v *viewSession) relation(n *parser.RangeVar) (Relation, *builtin.Relation,
 	}
 
 	if system != nil {
-		x.OID, x.Value = engine.OID(system.OID), system.Schema
+		x.OID = engine.OID(system.OID)
+		x.Value = system.Schema
 	} else {
 		x.OID = rel.OID()
 		x.Value, _ = namespace.SchemaName(v, rel.Schema())
@@ -198,7 +199,8 @@ func (s *scope) asBound(n *parser.RangeVar, r *namespaceItem) {
 		switch {
 		case len(rest) > 0 && int(rest[0].attnum) == i+1:
 			c := rest[0]
-			c.name, rest = name, rest[1:]
+			c.name = name
+			rest = rest[1:]
 			r.columns = append(r.columns, c)
 		case name != "":
 			r.columns = append(r.columns, relColumn{name: name, typ: pgtypes.Text, typmod: -1, slot: s.newSlots(1)})
@@ -218,7 +220,8 @@ func (s *scope) wholeColumns(r *namespaceItem) []relColumn {
 	list := slices.Clone(r.current)
 	for i := range list {
 		if use := list[i].use; use != nil {
-			use.whole, list[i].use = true, nil
+			use.whole = true
+			list[i].use = nil
 		}
 	}
 
@@ -269,7 +272,8 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		return nil, nil, err
 	}
 
-	use, src := &columnUse{}, &subquerySource{}
+	use := &columnUse{}
+	src := &subquerySource{}
 	s.a.reads = append(s.a.reads, readRelation{relation: t.OID, view: src, as: v.outer.reader(), use: use})
 	var q *query
 	if err := s.a.within(v, func() (err error) { q, err = s.a.query(v.stmt, nil); return err }); err != nil {
@@ -288,7 +292,10 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 		rowType: pgtypes.OID(engine.RowType(t.OID))}
 	for i := range r.columns {
 		c := &r.columns[i]
-		c.name, c.tableOID, c.attnum, c.use = t.Columns[i].Name, uint32(t.OID), int16(i+1), use
+		c.name = t.Columns[i].Name
+		c.tableOID = uint32(t.OID)
+		c.attnum = int16(i + 1)
+		c.use = use
 	}
 
 	s.asBound(n, r)

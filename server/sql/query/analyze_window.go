@@ -247,7 +247,8 @@ func (s *scope) windowFrame(w *windowSpec, d *parser.WindowDef) (err error) {
 		return sqlstate.New(sqlstate.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Pos))
 	}
 
-	w.mode, w.exclude = f.Mode, f.Exclude
+	w.mode = f.Mode
+	w.exclude = f.Exclude
 	if w.start, err = s.frameBound(w, f.Start); err == nil {
 		w.end, err = s.frameBound(w, f.End)
 	}

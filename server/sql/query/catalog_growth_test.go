@@ -28,7 +28,9 @@ func sessionWithTables(t *testing.T, count int) *fakeSession {
 	}
 
 	for i := range count {
-		oid, parent, name := tableOID(i), tableOID(max(i-1, 0)), fmt.Sprint("t", i)
+		oid := tableOID(i)
+		parent := tableOID(max(i-1, 0))
+		name := fmt.Sprint("t", i)
 		integer := engine.OID(pgtypes.Int4)
 		table := &engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
 			Columns: []engine.Column{
@@ -46,7 +48,8 @@ func sessionWithTables(t *testing.T, count int) *fakeSession {
 			Method: "btree", Columns: []engine.IndexColumn{{Number: 1}}}
 		seq := engine.NewSequence{OID: oid + 1, Schema: engine.PublicNamespace, Name: name + "_id_seq", Owner: engine.BootstrapSuperuser,
 			Persistence: engine.Permanent, Definition: definition}
-		seq.OwnedBy.Table, seq.OwnedBy.Column = oid, 1
+		seq.OwnedBy.Table = oid
+		seq.OwnedBy.Column = 1
 
 		if err := errors.Join(tx.Put(table), tx.Put(index), tx.CreateSequence(seq)); err != nil {
 			t.Fatal(err)
@@ -99,7 +102,8 @@ func TestCatalogQueryGrowth(t *testing.T) {
 		for i := range oids {
 			oids[i] = fmt.Sprint(tableOID(i))
 		}
-		f, visited := sessions[tables], 0
+		f := sessions[tables]
+		visited := 0
 		p := analyze(t, f, strings.NewReplacer(":table", oids[7], ":oids", strings.Join(oids, ",")).Replace(sql))
 		return allocations(func() { visited = visitedBy(t, f, p) }) + visited
 	}
@@ -112,7 +116,8 @@ func TestCatalogQueryGrowth(t *testing.T) {
 		q := strings.SplitN(line, " | ", 4)
 		t.Run(q[0]+" "+q[1], func(t *testing.T) {
 			work(t, small, q[3]) // The first run loads the built-in rows.
-			few, many := work(t, small, q[3]), work(t, factor*small, q[3])
+			few := work(t, small, q[3])
+			many := work(t, factor*small, q[3])
 			limit := few * factor * 3 / 2
 			if q[2] == "constant" {
 				limit = few + 200
@@ -127,7 +132,9 @@ func TestCatalogQueryGrowth(t *testing.T) {
 // TestJoinsSurviveWrongEstimates plans each query for an empty database, and runs it on a database with many tables.
 func TestJoinsSurviveWrongEstimates(t *testing.T) {
 	const small, factor = 100, 4
-	empty, few, many := newFakeSession(), sessionWithTables(t, small), sessionWithTables(t, factor*small)
+	empty := newFakeSession()
+	few := sessionWithTables(t, small)
+	many := sessionWithTables(t, factor*small)
 	for name, sql := range map[string]string{
 		"index on a column with few values": `SELECT FROM pg_class c JOIN pg_depend d ON d.refobjid = c.relnamespace AND d.objid::int8 = c.oid::int8`,
 		"hash join inside a lookup": `SELECT FROM pg_class c LEFT JOIN (pg_attrdef d JOIN pg_constraint k ON k.conindid::int8 = d.oid::int8 + 4)

@@ -31,7 +31,8 @@ type TableChange struct {
 
 // Converts reports whether the values of an existing column must be computed again.
 func (c *TableChange) Converts(column int16) bool {
-	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
+	old := c.Old.ColumnAt(column)
+	now := c.New.ColumnAt(column)
 	return old != nil && now != nil && (c.Using[column] != nil || slices.Contains(c.Regenerated, column) ||
 		old.Type != now.Type || (old.Typmod != now.Typmod && now.Typmod >= 0) || old.Domain != now.Domain)
 }
@@ -65,7 +66,8 @@ func (c *TableChange) generates(column int16) bool {
 // relabels reports whether the values of a column are valid for its new type as they are, so that PostgreSQL does not
 // rewrite the table (ATColumnChangeRequiresRewrite). e is the conversion.
 func (c *TableChange) relabels(column int16, e expr, zone *time.Location) bool {
-	old, now := c.Old.ColumnAt(column), c.New.ColumnAt(column)
+	old := c.Old.ColumnAt(column)
+	now := c.New.ColumnAt(column)
 	from, to := pgtypes.OID(old.Type), pgtypes.OID(now.Type)
 	ref, ok := c.Using[column].(*parser.ColumnRef)
 	if c.Using[column] != nil && (!ok || ref.Star || ref.Fields[len(ref.Fields)-1] != old.Name) {
@@ -196,7 +198,8 @@ func (a *alteration) columns(empty bool) error {
 		var err error
 		switch {
 		case now.t.ColumnAt(c.Attnum).Generated && a.generates(c.Attnum):
-			e, a.moved = &constExpr{}, true
+			e = &constExpr{}
+			a.moved = true
 
 		case a.Old.ColumnAt(c.Attnum) == nil:
 			if e, err = an.defaultOf(added, i); err != nil {

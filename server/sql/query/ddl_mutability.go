@@ -80,7 +80,9 @@ func (in *inliner) expr(e expr, params []inlinedExpr) (x inlinedExpr, err error)
 
 	x.mutable = isMutable(e)
 	for _, arg := range args {
-		x.mutable, x.varies, x.cost = x.mutable || arg.mutable, x.varies || arg.varies, x.cost+arg.cost
+		x.mutable = x.mutable || arg.mutable
+		x.varies = x.varies || arg.varies
+		x.cost += arg.cost
 	}
 
 	if !x.mutable && !x.varies {
@@ -117,10 +119,15 @@ func (in *inliner) call(c *callExpr, args []inlinedExpr) (x inlinedExpr, ok bool
 
 // body analyzes the body of a called function. It returns nil unless the body is a SELECT of a single expression.
 func (in *inliner) body(c *callExpr) (expr, error) {
-	fn, s := c.user.fn, in.a.s
-	parse, text, literals := parser.ParseMetered, fn.Body, parser.Strings{}
+	fn := c.user.fn
+	s := in.a.s
+	parse := parser.ParseMetered
+	text := fn.Body
+	literals := parser.Strings{}
 	if fn.Standard != nil {
-		parse, text, literals = parser.ParseStandardBody, fn.Standard.Query, parser.Strings{Escapes: fn.Standard.Escapes}
+		parse = parser.ParseStandardBody
+		text = fn.Standard.Query
+		literals = parser.Strings{Escapes: fn.Standard.Escapes}
 	}
 	if err := in.a.grow(0); err != nil {
 		return nil, err
@@ -146,7 +153,8 @@ func (in *inliner) body(c *callExpr) (expr, error) {
 	a := newAnalyzer(s, nil)
 	defer a.memory.Close()
 
-	a.variables, a.params = callParameters{c.user}, &params{}
+	a.variables = callParameters{c.user}
+	a.params = &params{}
 	q, err := a.query(stmt, nil)
 	if err != nil || !q.isSingle() || len(q.targets) != 1 {
 		return nil, err

@@ -159,7 +159,8 @@ func deparseStored(e expr, s Session) (string, bool) {
 // deparse returns the text of an expression, for comparing it with another and for EXPLAIN.
 func deparse(e expr, s Session, pretty bool) (string, bool) {
 	w := newExpressionWriter(s, pretty)
-	w.stored, w.compared = false, true
+	w.stored = false
+	w.compared = true
 	w.expr(e, false)
 	return w.b.String(), !w.unknown && !w.early
 }
@@ -484,7 +485,8 @@ func (d *deparser) constant(c *constExpr, label bool) {
 	case pgtypes.Numeric:
 		plain = text[0] >= '0' && text[0] <= '9' && strings.ContainsAny(text, "eE.")
 	case pgtypes.Bool:
-		plain, text = true, map[string]string{"t": "true", "f": "false"}[text]
+		plain = true
+		text = map[string]string{"t": "true", "f": "false"}[text]
 	}
 
 	if !plain {

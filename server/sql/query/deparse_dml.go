@@ -88,7 +88,9 @@ func (c *changeWriter) begin(verb string, with *parser.WithClause, table *parser
 		return false
 	}
 
-	s.a.target, l.stmt.From, l.q.ctes = table, append([]parser.TableRef{table}, others...), s.ctes
+	s.a.target = table
+	l.stmt.From = append([]parser.TableRef{table}, others...)
+	l.q.ctes = s.ctes
 	l.q.from, err = s.from(l.stmt.From)
 	if !c.ok(err) {
 		return false
@@ -305,7 +307,8 @@ func (c *changeWriter) columnList(columns []insertColumn, overriding string) {
 }
 
 func (c *changeWriter) onConflict(n *parser.InsertStmt) {
-	on, s := n.OnConflict, c.scope
+	on := n.OnConflict
+	s := c.scope
 	c.put(" ON CONFLICT")
 
 	if on.Constraint != "" {
@@ -320,7 +323,8 @@ func (c *changeWriter) onConflict(n *parser.InsertStmt) {
 	}
 
 	excluded := n.Relation
-	excluded.Alias, s.a.target = &parser.Alias{Name: "excluded"}, &excluded
+	excluded.Alias = &parser.Alias{Name: "excluded"}
+	s.a.target = &excluded
 	s.names = slices.Clone(s.names)
 
 	src, err := s.from([]parser.TableRef{&excluded})

@@ -43,7 +43,8 @@ func (w *viewWriter) nameFrom(l *writtenLevel) {
 		sources[i] = src
 		if i > 0 {
 			j := src.(*joinSource)
-			sources[i], src = j.right, j.left
+			sources[i] = j.right
+			src = j.left
 		}
 	}
 
@@ -65,7 +66,9 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	item := &writtenItem{syntax: ref, src: src}
 	switch n := ref.(type) {
 	case *parser.RangeVar:
-		item.alias, item.then, item.name = n.Alias, n.Name, n.Name
+		item.alias = n.Alias
+		item.then = n.Name
+		item.name = n.Name
 		if c, ok := src.(*cteSource); ok {
 			for i := range c.cte.cols {
 				item.add(c.slot+i, c.cte.cols[i].name)
@@ -75,7 +78,9 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 		}
 	case *parser.RangeSubselect:
 		sub := src.(*subquerySource)
-		item.alias, item.then, item.name = n.Alias, unnamedSubquery, unnamedSubquery
+		item.alias = n.Alias
+		item.then = unnamedSubquery
+		item.name = unnamedSubquery
 		for i, c := range sub.q.cols {
 			item.add(sub.slot+i, c.Name)
 		}
@@ -89,7 +94,8 @@ func (w *viewWriter) nameItem(ref parser.TableRef, src source) *writtenItem {
 	}
 
 	if item.alias != nil {
-		item.then, item.name = item.alias.Name, item.alias.Name
+		item.then = item.alias.Name
+		item.name = item.alias.Name
 		item.aliasColumns(item.alias.Columns)
 	}
 
@@ -122,7 +128,8 @@ func (item *writtenItem) aliasColumns(names []string) {
 		if c.then == "" || len(names) == 0 {
 			continue
 		}
-		c.then, names = names[0], names[1:]
+		c.then = names[0]
+		names = names[1:]
 		if c.name != "" {
 			c.name = c.then
 		}
@@ -182,7 +189,8 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 	for _, then := range r.columns {
 		name := ""
 		if len(now) > 0 && now[0].slot == then.slot {
-			name, now = now[0].name, now[1:]
+			name = now[0].name
+			now = now[1:]
 		}
 		item.add(then.slot, name).then = then.name
 	}
@@ -198,7 +206,9 @@ func (w *viewWriter) nameRelation(item *writtenItem, n *parser.RangeVar) {
 
 func (item *writtenItem) nameFunctions(n *parser.RangeFunction) {
 	src := item.src.(*functionSource)
-	item.alias, item.then, item.name = n.Alias, src.alias, src.alias
+	item.alias = n.Alias
+	item.then = src.alias
+	item.name = src.alias
 	written, _ := unnested(n)
 	for i, f := range src.funcs {
 		switch {
@@ -270,7 +280,8 @@ func (w *viewWriter) nameJoin(item *writtenItem, n *parser.JoinExpr) {
 
 	for _, c := range columns {
 		outer := item.add(c.slot, c.name)
-		outer.then, outer.below = c.then, c
+		outer.then = c.then
+		outer.below = c
 	}
 }
 
@@ -314,7 +325,8 @@ func (w *viewWriter) fromItem(item *writtenItem) {
 	for _, c := range item.columns {
 		w.step()
 		if c.name != "" && (item.name != "" || item.left == nil) { // A join without an alias lists no names.
-			names, renamed = append(names, c.name), renamed || c.name != c.own
+			names = append(names, c.name)
+			renamed = renamed || c.name != c.own
 		}
 	}
 
@@ -439,7 +451,8 @@ func (w *viewWriter) join(item *writtenItem, n *parser.JoinExpr) {
 		kind = "CROSS "
 	}
 
-	enclosed, nested := !w.pretty || n.Alias != nil, w.pretty && item.right.name == ""
+	enclosed := !w.pretty || n.Alias != nil
+	nested := w.pretty && item.right.name == ""
 	w.putIf(enclosed, "(")
 	w.fromItem(item.left)
 	w.clause("     " + kind + "JOIN ")

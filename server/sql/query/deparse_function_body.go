@@ -31,13 +31,15 @@ func bodyText(s Session, f *engine.Function, collations bool) (string, error) {
 		return "", sqlstate.CopyAt(err, 0)
 	}
 
-	bound, single := namespace.NewBindings(f.Standard), parser.IsReturn(f.Standard.Query)
+	bound := namespace.NewBindings(f.Standard)
+	single := parser.IsReturn(f.Standard.Query)
 	var b strings.Builder
 	for _, raw := range parsed.Stmts {
 		w := newViewWriter(bodySession(s, f, raw.Stmt, bound), false, 0)
 		w.indent = 1
 		if single {
-			w.flat, w.width = true, -1
+			w.flat = true
+			w.width = -1
 		}
 		if collations {
 			w.markCollations()
@@ -115,10 +117,14 @@ func (w *viewWriter) returnStatement(stmt *parser.SelectStmt, q *query) {
 
 // enter makes l the current level until the returned function is called.
 func (w *viewWriter) enter(l *writtenLevel) (leave func()) {
-	l.columns, l.windows = map[int]*writtenColumn{}, map[string]*windowSpec{}
+	l.columns = map[int]*writtenColumn{}
+	l.windows = map[string]*windowSpec{}
 	w.levels = append(w.levels, l)
 	indent := w.indent
-	return func() { w.levels, w.indent = w.levels[:len(w.levels)-1], indent }
+	return func() {
+		w.levels = w.levels[:len(w.levels)-1]
+		w.indent = indent
+	}
 }
 
 // keyword writes the first word of a statement.

@@ -53,7 +53,8 @@ func (l *writtenLevel) overRows() (done func()) {
 // needKeyFor makes a new view depend on a primary key if e is an ungrouped column that is valid only because the query
 // groups by that key.
 func (w *viewWriter) needKeyFor(e *columnExpr) {
-	l, table := w.levels[len(w.levels)-1-e.level], engine.OID(e.tableOID)
+	l := w.levels[len(w.levels)-1-e.level]
+	table := engine.OID(e.tableOID)
 	own := *e
 	own.level = 0
 

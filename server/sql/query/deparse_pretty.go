@@ -81,7 +81,8 @@ func bindsTighter(n, parent *callExpr) bool {
 		return 0
 	}
 
-	own, above := priority(n), priority(parent)
+	own := priority(n)
+	above := priority(parent)
 	switch {
 	case own == 0 || above == 0, own < above:
 		return false

@@ -434,7 +434,9 @@ func (w *viewWriter) targets(q *query, h heading) {
 	w.putIf(len(q.cols) > 0, " ")
 
 	w.lines(len(q.cols), func(i int) {
-		e, name, implied := w.meant(q.targets[i]), q.cols[i].Name, ""
+		e := w.meant(q.targets[i])
+		name := q.cols[i].Name
+		implied := ""
 		if w.here().groupsBy(q.targets[i]) {
 			defer w.here().overRows()()
 		}

@@ -51,7 +51,8 @@ func (s catalogEnv) ShowCheck(text string, domain *engine.Domain) string {
 }
 
 func showCheck(s Session, text string, domain *engine.Domain, pretty bool) string {
-	a, w := &analyzer{s: s}, newExpressionWriter(s, pretty)
+	a := &analyzer{s: s}
+	w := newExpressionWriter(s, pretty)
 	a.value = &cellExpr{info: info{t: pgtypes.OID(domain.Type), mod: domain.Typmod}, slot: a.newCell()}
 	w.cells[a.value.slot] = &columnExpr{name: domainValue}
 	shown, _ := w.show(a, text, nil)
@@ -61,7 +62,8 @@ func showCheck(s Session, text string, domain *engine.Domain, pretty bool) strin
 // ShownCondition implements function.Session.
 func (r *execution) ShownCondition(text string, t *engine.Table, pretty bool) string {
 	w := newExpressionWriter(r.Session, pretty)
-	w.inTrigger, w.stored = true, true
+	w.inTrigger = true
+	w.stored = true
 	shown, _ := w.show(&analyzer{s: r.Session}, text, t)
 	return shown
 }
@@ -125,7 +127,8 @@ func (a *analyzer) unfolded(text string, t *engine.Table, levelOf func(*heapRela
 		return nil, nil, err
 	}
 
-	l, readsColumns := &level{}, false
+	l := &level{}
+	readsColumns := false
 	eachSyntax(reflect.ValueOf(x), func(x parser.Expr) {
 		_, is := x.(*parser.ColumnRef)
 		readsColumns = readsColumns || is

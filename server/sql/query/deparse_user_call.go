@@ -36,7 +36,8 @@ func (d *deparser) userCall(n *callExpr) {
 		arg := n.args[w.place]
 		if domain, ok := arg.(*domainExpr); ok {
 			shown := *domain
-			shown.asked, arg = true, &shown
+			shown.asked = true
+			arg = &shown
 		} else if *arg.noted() == baseOnly { // With the cast, the call stays valid if the type of a column changes.
 			arg = &relabelExpr{info: info{t: arg.typ(), mod: -1}, arg: arg}
 		}
@@ -132,7 +133,8 @@ func (a *analyzer) markFunctionsIn(written string, l *level) string {
 // portableLiterals returns the literals in the text of e whose meaning depends on settings such as TimeZone, in a form
 // that means the same in every session. The result is an argument for replaceNames.
 func portableLiterals(s Session, e expr, text string) map[parser.Pos]string {
-	literals, runes := map[parser.Pos]string{}, []rune(targetPrefix+text)
+	literals := map[parser.Pos]string{}
+	runes := []rune(targetPrefix + text)
 	anyExpr(e, func(e expr) bool {
 		c, ok := e.(*constExpr)
 		if !ok || c.v.IsNull() || c.at < 1 || int(c.at) > len(runes) || runes[c.at-1] != '\'' {

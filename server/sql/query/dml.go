@@ -109,7 +109,8 @@ func (a *analyzer) modify(stmt parser.Statement, parent *level) (*modification, 
 		return nil, err
 	}
 
-	m.q.ctes, m.q.slots = s.ctes, s.slots
+	m.q.ctes = s.ctes
+	m.q.slots = s.slots
 	m.q.volatile = true
 	a.modifications = append(a.modifications, m)
 	return m, nil

@@ -103,7 +103,8 @@ func (c *changer) updateCatalog() error {
 			continue
 		}
 
-		name, v := rel.columns[a.column].Name, c.t.f.row[a.column]
+		name := rel.columns[a.column].Name
+		v := c.t.f.row[a.column]
 		if v.IsNull() {
 			return sqlstate.Errorf(sqlstate.NotNullViolation,
 				"null value in column \"%s\" of relation \"%s\" violates not-null constraint", name, rel.t.Name)

@@ -184,7 +184,8 @@ func (c *changes) takeOut(t *changedTable, number uint32, l rowLock) (row engine
 
 // remove deletes a row. The table's frame must contain the row's values.
 func (c *changes) remove(t *changedTable, number uint32) error {
-	old, first := slices.Clone(t.f.row), len(c.events)
+	old := slices.Clone(t.f.row)
+	first := len(c.events)
 	if _, _, err := c.takeOut(t, number, deleting); err != nil {
 		return err
 	}
@@ -271,7 +272,8 @@ func (c *changes) runEvents() error {
 	}
 
 	c.memory.Release(c.queued)
-	c.events, c.queued = nil, 0
+	c.events = nil
+	c.queued = 0
 	return nil
 }
 

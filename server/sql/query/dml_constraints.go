@@ -68,7 +68,8 @@ func newGuard(s Session, rel *heapRelation) (*guard, error) {
 	})
 
 	slices.SortFunc(g.checks, func(a, b rowCheck) int { return cmp.Compare(a.name, b.name) })
-	g.cells, g.exprBytes = a.cells, a.grown
+	g.cells = a.cells
+	g.exprBytes = a.grown
 	for _, k := range slices.Concat(g.indexes, g.limited) {
 		k.cells = a.cells
 	}
@@ -187,7 +188,8 @@ func parseExpression(s Session, text string) (parser.Expr, error) {
 
 // keyOf analyzes the key of an index.
 func (a *analyzer) keyOf(rel *heapRelation, i *engine.Index) (*indexKey, error) {
-	k, calls := &indexKey{rel: rel, index: i}, len(a.userCalls)
+	k := &indexKey{rel: rel, index: i}
+	calls := len(a.userCalls)
 	for _, c := range i.Columns {
 		var e expr
 		if at := rel.place(c.Number); at >= 0 {
@@ -294,13 +296,15 @@ const longestShown = 64
 func describeRow(f *frame, rel *heapRelation) string {
 	var names, values []string
 	all := f.Allow(rel.t.OID, acl.Select) == nil
-	access, user := engine.Access{Catalog: f.Catalog(), Database: f.Database()}, function.CurrentRole(f.execution)
+	access := engine.Access{Catalog: f.Catalog(), Database: f.Database()}
+	user := function.CurrentRole(f.execution)
 	for i, c := range rel.columns {
 		column := rel.t.ColumnAt(c.Attnum)
 		if !all && (column.ACL == nil || access.Has(user, acl.Column, rel.t.Owner, column.ACL, acl.Select) == 0) {
 			continue
 		}
-		names, values = append(names, c.Name), append(values, shown(f.Style(), c.Type, f.row[i]))
+		names = append(names, c.Name)
+		values = append(values, shown(f.Style(), c.Type, f.row[i]))
 	}
 
 	switch {

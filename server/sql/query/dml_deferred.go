@@ -52,7 +52,8 @@ func (t *checkTarget) same(u *checkTarget) bool {
 
 // add queues a check. The arguments number and old are as in an event.
 func (d *DeferredChecks) add(target checkTarget, number uint32, old []value) {
-	c, bytes := deferredCheck{number: number}, checkSize
+	c := deferredCheck{number: number}
+	bytes := checkSize
 	for _, recent := range slices.Backward(d.list[max(0, len(d.list)-recentChecks):]) {
 		if recent.same(&target) {
 			c.checkTarget = recent.checkTarget

@@ -305,7 +305,8 @@ type action struct {
 // for none. If another transaction has updated the row and the query still selects the new version, decide is called
 // again. If the query no longer selects it, the result is rowGone.
 func (c *changer) existing(decide func() (*action, error)) (rowFate, error) {
-	number, own := uint32(c.f.row[c.number].Int()), c.f.row
+	number := uint32(c.f.row[c.number].Int())
+	own := c.f.row
 	defer func() { c.f.row = own }()
 
 	v := c.versionsOf(c.t.rel)

@@ -181,7 +181,8 @@ func (c *changes) unreferred(k *foreignKey, values []value) error {
 func (k *foreignKey) values(rel *heapRelation, numbers []int16, row []value) (values []value, null bool) {
 	for _, n := range numbers {
 		v := row[rel.place(n)]
-		values, null = append(values, v), null || v.IsNull()
+		values = append(values, v)
+		null = null || v.IsNull()
 	}
 	return values, null
 }
@@ -200,9 +201,11 @@ func (k *foreignKey) side(s Session, referenced bool) *indexKey {
 }
 
 func (k *foreignKey) newSide(s Session, referenced bool) *indexKey {
-	t, numbers := k.child, k.Columns
+	t := k.child
+	numbers := k.Columns
 	if referenced {
-		t, numbers = k.parent, k.ReferencedColumns
+		t = k.parent
+		numbers = k.ReferencedColumns
 	}
 	if now, ok := s.Database().TableByOID(t.OID); ok {
 		t = now
@@ -233,7 +236,8 @@ func (k *foreignKey) newSide(s Session, referenced bool) *indexKey {
 // keyIn returns the index of one side, and encodes values from the other side as a key of that index. The encoded key
 // is nil if no row can have these values.
 func (c *changes) keyIn(k *foreignKey, referenced bool, values []value) (key *indexKey, text []byte, err error) {
-	key, other := k.side(c.live, referenced), k.side(c.live, !referenced)
+	key = k.side(c.live, referenced)
+	other := k.side(c.live, !referenced)
 	for i, v := range values {
 		if from, to := other.types[i], key.types[i]; from != to && !(isInteger(from) && isInteger(to)) {
 			if v, err = pgtypes.ParseText(to, pgtypes.TextOf(from, v)); err != nil {
@@ -269,7 +273,8 @@ func (c *changes) referring(k *foreignKey, values []value, table, rows engine.Lo
 			found = found[:1]
 		}
 
-		list, waited = nil, false
+		list = nil
+		waited = false
 		for _, number := range found {
 			if err := c.tick(); err != nil {
 				return nil, err
@@ -402,9 +407,11 @@ func (c *changes) actOnRows(e event, child *engine.Table, values []value) error 
 	}
 	defer leave()
 
-	kind, modes := engine.TriggerUpdate, engine.ForNoKeyUpdate|engine.Writing
+	kind := engine.TriggerUpdate
+	modes := engine.ForNoKeyUpdate | engine.Writing
 	if e.number == 0 && e.key.OnDelete == 'c' {
-		kind, modes = engine.TriggerDelete, deleting.modes
+		kind = engine.TriggerDelete
+		modes = deleting.modes
 	}
 
 	var t *changedTable

@@ -210,7 +210,8 @@ func renamedAsWritten(s Session, text string, e expr, number int16, name string)
 // replaceStoredNames is like replaceNames, for the positions in an analyzed stored expression.
 func replaceStoredNames(s Session, text string, names map[parser.Pos]string) string {
 	// storedSQL replaces the marks of types and functions with names, so those names must become marks again.
-	rest, at := text, len(targetPrefix)+1
+	rest := text
+	at := len(targetPrefix) + 1
 	pgtypes.ReplaceMarks(text, func(oid pgtypes.OID) string {
 		mark := pgtypes.Mark(oid)
 		before, after, _ := strings.Cut(rest, mark)

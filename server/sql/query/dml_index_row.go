@@ -75,7 +75,8 @@ func (k *indexKey) checkRow(f *frame) error {
 	types := slices.Clip(k.types)
 	for _, n := range k.index.Include {
 		at := k.rel.place(n)
-		values, types = append(values, f.row[at]), append(types, k.rel.columns[at].Type)
+		values = append(values, f.row[at])
+		types = append(types, k.rel.columns[at].Type)
 	}
 
 	if indexRowSize(values, types, func(text string) int { return len(text) }) <= maxBtreeRow {

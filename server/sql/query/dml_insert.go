@@ -88,7 +88,8 @@ func (s *scope) insertAssignments(m *modification, rel *heapRelation, stmt *pars
 func (s *scope) row(m *modification, rel *heapRelation, n *parser.RangeVar) *namespaceItem {
 	item := &namespaceItem{name: n.Name, relName: n.Name, schema: rel.t.Schema, relVisible: true, colVisible: true, pos: n.Pos}
 	if n.Alias != nil {
-		item.name, item.schema = n.Alias.Name, 0
+		item.name = n.Alias.Name
+		item.schema = 0
 	}
 
 	base := s.newSlots(len(rel.columns))
@@ -129,7 +130,8 @@ func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (colum
 
 	if stmt.Columns == nil {
 		for i, c := range rel.columns {
-			columns, access.columns = append(columns, insertColumn{at: i}), append(access.columns, c.Attnum)
+			columns = append(columns, insertColumn{at: i})
+			access.columns = append(access.columns, c.Attnum)
 		}
 		return columns, nil
 	}
@@ -146,7 +148,8 @@ func (s *scope) insertColumns(rel *heapRelation, stmt *parser.InsertStmt) (colum
 			return nil, sqlstate.Errorf(sqlstate.DuplicateColumn, "column \"%s\" specified more than once", t.Name).At(int(t.Pos))
 		}
 
-		columns, access.columns = append(columns, c), append(access.columns, rel.columns[at].Attnum)
+		columns = append(columns, c)
+		access.columns = append(access.columns, rel.columns[at].Attnum)
 	}
 
 	return columns, nil

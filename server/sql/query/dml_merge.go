@@ -63,7 +63,8 @@ func (s *scope) merge(m *modification, stmt *parser.MergeStmt) error {
 		mayMiss(source)
 	}
 
-	m.q.from, s.names = join, both
+	m.q.from = join
+	s.names = both
 	if stmt.Returning != nil {
 		m.actionColumn = &relColumn{name: "merge_action", typ: pgtypes.Text, typmod: -1, slot: s.newSlots(1)}
 	}

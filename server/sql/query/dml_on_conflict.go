@@ -84,7 +84,8 @@ func (c *changer) conflictLock() engine.LockModes {
 
 // updateExisting runs DO UPDATE on the existing row that conflicts with the new one.
 func (c *changer) updateExisting(row engine.Row) error {
-	on, number := c.onConflict, row.Number
+	on := c.onConflict
+	number := row.Number
 	byNested := c.hasNestedWrites() && c.t.tx.Made(c.t.rel.t.OID, row) && !c.versionsOf(c.t.rel).seen.Rows.Has(row)
 	if c.touched[number] || byNested {
 		return sqlstate.New(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").

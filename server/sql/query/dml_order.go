@@ -53,7 +53,8 @@ func selectOfValues(columns []insertColumn, src *parser.SelectStmt) (named []ins
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(columns[a].at, columns[b].at) })
 	sel = &parser.SelectStmt{Pos: src.Pos}
 	for _, i := range order {
-		named, sel.Targets = append(named, columns[i]), append(sel.Targets, parser.ResTarget{Expr: src.Values[0][i]})
+		named = append(named, columns[i])
+		sel.Targets = append(sel.Targets, parser.ResTarget{Expr: src.Values[0][i]})
 	}
 
 	return named, sel

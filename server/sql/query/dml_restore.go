@@ -81,7 +81,8 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 		})
 	}
 
-	other, matches := make([]value, len(f.row)), 0
+	other := make([]value, len(f.row))
+	matches := 0
 	differs := func(c *columnExpr) bool {
 		a, b := f.row[c.slot], other[c.slot]
 		return a.IsNull() != b.IsNull() || (!a.IsNull() && f.Style().Describe(c.typ(), a) != f.Style().Describe(c.typ(), b))
@@ -105,7 +106,8 @@ func (k *indexKey) hasIdenticalRow(f *frame, rows *engine.Rows) bool {
 // keyOf computes the key of the row in the table's frame. Once a load has omitted the index for one row, the index
 // excludes all later rows. A load does not need the keys of an index that is not unique.
 func (t *changedTable) keyOf(k *indexKey) (rowKey, error) {
-	load, part := t.f.Running().Load, Part{Kind: PartIndex, OID: k.index.OID}
+	load := t.f.Running().Load
+	part := Part{Kind: PartIndex, OID: k.index.OID}
 	if k.functions == nil || load == nil {
 		return t.computeKey(k)
 	}

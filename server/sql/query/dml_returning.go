@@ -63,9 +63,11 @@ func (s *scope) returning(m *modification, c *parser.ReturningClause) error {
 // setNames chooses the names of OLD and NEW.
 func (r *returningScope) setNames(aliases []parser.ReturningAlias) error {
 	for _, a := range aliases {
-		name, keyword := &r.oldName, "OLD"
+		name := &r.oldName
+		keyword := "OLD"
 		if a.New {
-			name, keyword = &r.newName, "NEW"
+			name = &r.newName
+			keyword = "NEW"
 		}
 		if *name != "" {
 			return sqlstate.Errorf(sqlstate.SyntaxError, "%s cannot be specified multiple times", keyword).At(int(a.Pos))
@@ -102,11 +104,13 @@ func (r *returningScope) relation(name string) (*namespaceItem, error) {
 		return (*row).item, nil
 	}
 
-	s, rel := r.s, r.m.guard.rel
+	s := r.s
+	rel := r.m.guard.rel
 	item := s.row(r.m, rel, &parser.RangeVar{Name: name})
 	*row = &returnedRow{item: item, slot: item.system[0].slot - len(item.columns), system: item.system[0].slot}
 	exists := presence((*row).system + 1) // The first system column, tableoid, is never NULL in a row that exists.
-	item.nullable, item.there = true, &exists
+	item.nullable = true
+	item.there = &exists
 
 	if s.through == nil {
 		use := &columnUse{}

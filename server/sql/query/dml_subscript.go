@@ -16,7 +16,8 @@ import (
 // value must also belong to that domain.
 func (a *analyzer) partType(rel *heapRelation, column int, t *parser.AssignTarget) (typ, domain pgtypes.OID, err error) {
 	c := rel.columns[column]
-	typ, domain = c.Type, pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain)
+	typ = c.Type
+	domain = pgtypes.OID(rel.t.Columns[c.Attnum-1].Domain)
 	slice := false
 	for i, step := range t.Indirection {
 		switch {

@@ -77,7 +77,8 @@ func (a *analyzer) analyzeTriggers(rel *heapRelation) (*tableTriggers, error) {
 	slices.SortFunc(list, func(a, b trigger) int { return cmp.Compare(a.Name, b.Name) })
 	all := &tableTriggers{list: list, row: TableType(rel.t), names: []string{}}
 	for _, f := range all.row.Fields {
-		all.names, all.types = append(all.names, f.Name), append(all.types, f.Type.OID)
+		all.names = append(all.names, f.Name)
+		all.types = append(all.types, f.Type.OID)
 	}
 
 	return all, nil
@@ -204,7 +205,8 @@ func (c *changes) afterRow(t *changedTable, event engine.TriggerType, set []assi
 
 		at := len(c.events)
 		if x.Name < foreignKeyTriggers {
-			at, first = first, first+1
+			at = first
+			first++
 		}
 
 		rows.trigger = x
@@ -294,7 +296,8 @@ func (m *modification) statementEvents() (events []engine.TriggerType, set []ass
 		set = m.set
 	}
 	if m.onConflict != nil && m.onConflict.update {
-		verbs[verbUpdate], set = true, m.onConflict.set
+		verbs[verbUpdate] = true
+		set = m.onConflict.set
 	}
 
 	for _, w := range m.when {

@@ -65,7 +65,8 @@ func (a *analyzer) storedCondition(rel *heapRelation, text string) (e expr, err 
 
 // SetTriggerCondition checks the WHEN condition of a new trigger, and stores it in the trigger.
 func SetTriggerCondition(s Session, t *engine.Table, trigger *engine.Trigger, x parser.Expr, written string) error {
-	a, rel := &analyzer{s: s}, newHeapRelation(s.Database(), t)
+	a := &analyzer{s: s}
+	rel := newHeapRelation(s.Database(), t)
 	e, err := a.triggerCondition(rel, x)
 	if err != nil {
 		return err
@@ -157,7 +158,8 @@ func checkRowReference(t *engine.Table, typ engine.TriggerType, c *columnExpr, w
 }
 
 func deparseCondition(e expr, d *deparser) (string, bool) {
-	d.cells, d.inTrigger = map[int]expr{}, true
+	d.cells = map[int]expr{}
+	d.inTrigger = true
 	d.expr(e, false)
 	return d.b.String(), !d.unknown
 }

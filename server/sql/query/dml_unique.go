@@ -114,7 +114,9 @@ func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row 
 
 		if len(found) == 0 {
 			c.RowLocks().UnlockTo(before)
-			hasKey, hasRow, err = true, 0, c.lockKey(k)
+			hasKey = true
+			hasRow = 0
+			err = c.lockKey(k)
 			if err == nil && c.unchanged(t, now.Committed) {
 				return row, false, nil
 			}
@@ -124,7 +126,8 @@ func (c *changes) claim(t *changedTable, k rowKey, modes engine.LockModes) (row 
 				return row, true, nil
 			}
 			c.RowLocks().UnlockTo(before)
-			hasKey, hasRow = false, row.ID()
+			hasKey = false
+			hasRow = row.ID()
 			_, err = k.rel.lock(c, row, rowLock{modes: modes})
 		}
 
@@ -171,7 +174,8 @@ func (c *changes) violated(t *changedTable, k rowKey) error {
 		err = err.WithDetail("Key %s already exists.", k.describe(t.f))
 	}
 
-	err.Constraint, err.Routine = k.index.Name, sqlstate.CheckUnique
+	err.Constraint = k.index.Name
+	err.Routine = sqlstate.CheckUnique
 	return t.of(t.f.Session, err)
 }
 

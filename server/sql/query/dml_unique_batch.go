@@ -41,7 +41,8 @@ func (b *keyBatch) add(k *indexKey, key []byte) {
 		return
 	}
 
-	b.written, b.bytes = append(b.written, batchHash(k, key)), b.bytes+len(key)
+	b.written = append(b.written, batchHash(k, key))
+	b.bytes += len(key)
 	if len(b.written) >= batchKeys || b.bytes >= batchBytes {
 		*b = keyBatch{written: b.written[:0]}
 	}

@@ -19,7 +19,8 @@ type rowKey struct {
 // ofRow computes the key of the row in f, for the check of a unique index. For any other index, it only runs the
 // user-defined functions, which can reject the row.
 func (k *indexKey) ofRow(f *frame) (rowKey, error) {
-	key, running := rowKey{indexKey: k}, f.Running()
+	key := rowKey{indexKey: k}
+	running := f.Running()
 	writes := running.writes
 	values, out, err := k.evaluate(f, nil)
 	switch {
@@ -39,7 +40,8 @@ func (k *indexKey) ofRow(f *frame) (rowKey, error) {
 
 	bytes, null, _, err := k.encode(f.execution, values)
 	if !null {
-		key.values, key.bytes = values, bytes
+		key.values = values
+		key.bytes = bytes
 	}
 
 	return key, err

@@ -80,7 +80,9 @@ func (s *scope) asView(r *namespaceItem) error {
 	seen := make([]*namespaceItem, len(through.stack))
 	for i, l := range slices.Backward(through.stack) {
 		seen[i] = &namespaceItem{name: l.from.Name, relName: l.from.Name, columns: r.columns, system: r.system}
-		r.columns, r.system, r.schema = nil, nil, l.t.Schema
+		r.columns = nil
+		r.system = nil
+		r.schema = l.t.Schema
 		err := s.a.over(l, seen[i], 0, func(in *scope) (err error) {
 			s.asBound(l.from, seen[i])
 			if err = in.alias(seen[i], l.from.Alias, 0); err == nil {
@@ -94,7 +96,8 @@ func (s *scope) asView(r *namespaceItem) error {
 	}
 
 	if through.table == nil { // A second call is for EXCLUDED, which needs no privilege.
-		through.table, through.seen = &table, seen
+		through.table = &table
+		through.seen = seen
 		through.read.watch(r)
 	}
 
@@ -229,7 +232,8 @@ func (s *scope) viewPrivileges() {
 		for _, number := range above.columns {
 			below.columns = append(below.columns, l.columns[number-1].number)
 		}
-		s.a.changes, above = append(s.a.changes, below), below
+		s.a.changes = append(s.a.changes, below)
+		above = below
 	}
 
 	clear(through.assigned)

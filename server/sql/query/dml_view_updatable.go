@@ -49,7 +49,9 @@ func layerOf(s Session, t *engine.Table, outer *viewSession) (*viewLayer, error)
 		return l, nil
 	}
 
-	l.from, l.below, l.read = v.stmt.From[0].(*parser.RangeVar), a.reads[0].relation, a.reads[0].use
+	l.from = v.stmt.From[0].(*parser.RangeVar)
+	l.below = a.reads[0].relation
+	l.read = a.reads[0].use
 	for _, e := range q.targets[:len(q.cols)] {
 		switch c, ok := e.(*columnExpr); {
 		case !ok:
@@ -144,7 +146,8 @@ func stackOf(s Session, t *engine.Table, v verb) (stack viewStack, table *engine
 			return nil, nil, errNotUpdatable(v, t.Name, obstacle)
 		}
 
-		stack, outer = append(stack, l), l.viewSession
+		stack = append(stack, l)
+		outer = l.viewSession
 		var ok bool
 		if t, ok = s.Database().TableByOID(l.below); !ok {
 			_, name, _ := namespace.RelationByOID(s, l.below)

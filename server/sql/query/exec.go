@@ -281,7 +281,8 @@ func (it *limitRows) next() ([]value, error) {
 	for ; it.skip > 0; it.skip-- {
 		if row, err := it.in.next(); row == nil || err != nil {
 			it.skip = 0
-			it.all, it.left = false, 0
+			it.all = false
+			it.left = 0
 			return nil, err
 		}
 	}

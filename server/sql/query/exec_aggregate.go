@@ -75,7 +75,8 @@ func (s *sortedAcc) Result() (value, error) {
 
 	if s.agg.distinct { // Sort by all arguments, after the ORDER BY keys.
 		for i, a := range s.agg.args {
-			keys, at = append(keys, sortKey{typ: a.typ()}), append(at, i)
+			keys = append(keys, sortKey{typ: a.typ()})
+			at = append(at, i)
 		}
 	}
 

@@ -318,7 +318,8 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 		if err != nil {
 			return value{}, err
 		}
-		r.Types[i], r.Fields[i] = a.typ(), v
+		r.Types[i] = a.typ()
+		r.Fields[i] = v
 	}
 
 	return f.made(pgtypes.NewRecord(r), nil)

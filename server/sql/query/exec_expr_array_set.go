@@ -42,7 +42,8 @@ func (e *arrayOpExpr) array(f *frame) (value, *arraySet, error) {
 		f.sets[e] = set
 	} else if set.array.Array() != v.Array() {
 		set.share.Free()
-		set.searches, set.keys = 0, nil
+		set.searches = 0
+		set.keys = nil
 	}
 
 	set.array = v

@@ -47,7 +47,8 @@ func (it *groupRows) next() (bool, error) {
 		it.groups[it.at] = nil
 		it.at++
 		copy(it.f.row, g.slots)
-		it.f.groups, it.f.aggs = g.keys, g.aggs
+		it.f.groups = g.keys
+		it.f.aggs = g.aggs
 
 		if it.q.group.having != nil {
 			v, err := it.q.group.having.eval(it.f)

@@ -70,7 +70,11 @@ func (a *indexAccess) open(src *relationSource, f *frame) (tableIterator, error)
 func (it *indexIterator) restart() error {
 	a := it.access
 	it.share.Free()
-	it.pending, it.current, it.seen, it.wanted, it.last = a.scans, nil, nil, math.MaxInt64, nil
+	it.pending = a.scans
+	it.current = nil
+	it.seen = nil
+	it.wanted = math.MaxInt64
+	it.last = nil
 	if len(a.scans) > 1 && !a.extremes {
 		it.seen = map[uint32]bool{}
 	}
@@ -198,7 +202,8 @@ func (it *indexIterator) advance() (bool, error) {
 		}
 
 		if len(it.ahead) > 0 {
-			it.heap.number, it.ahead = it.ahead[0], it.ahead[1:]
+			it.heap.number = it.ahead[0]
+			it.ahead = it.ahead[1:]
 			return true, nil
 		}
 
@@ -214,8 +219,11 @@ func (it *indexIterator) advance() (bool, error) {
 
 // start begins the next scan.
 func (it *indexIterator) start() (err error) {
-	f, sc := it.f, it.pending[0]
-	it.current, it.pending, it.ahead = sc, it.pending[1:], it.aheadBuf[:0]
+	f := it.f
+	sc := it.pending[0]
+	it.current = sc
+	it.pending = it.pending[1:]
+	it.ahead = it.aheadBuf[:0]
 	it.cursor = indexCursor{backward: sc.backward}
 
 	c := &it.cursor
@@ -255,7 +263,8 @@ func (it *indexIterator) start() (err error) {
 // readFew reads all entries of a scan with one prefix ahead, without the cost of setting up an iterator. It returns
 // false and has no effect if there are more than heapOrderRows entries.
 func (it *indexIterator) readFew() bool {
-	c, found := &it.cursor, it.ahead
+	c := &it.cursor
+	found := it.ahead
 	prefix := c.prefixes[0]
 	it.index.tree.Ascend(prefix+c.from, func(entry string) bool {
 		rest, ok := strings.CutPrefix(entry, prefix)
@@ -271,7 +280,8 @@ func (it *indexIterator) readFew() bool {
 	}
 
 	slices.Sort(found)
-	it.ahead, c.prefixes = found, nil
+	it.ahead = found
+	c.prefixes = nil
 	return true
 }
 
@@ -298,9 +308,12 @@ func (sc *indexScan) noteReads(f *frame, prefixes []string) {
 // prefixes returns the distinct values of the leading columns that the scan searches for, encoded and in index order.
 // The result is valid until the next call.
 func (it *indexIterator) prefixes(sc *indexScan) ([]string, error) {
-	f, share, key := it.f, &it.share, it.keyBuf[:0]
+	f := it.f
+	share := &it.share
+	key := it.keyBuf[:0]
 	var list []value
-	listColumn, listAt := -1, 0
+	listColumn := -1
+	listAt := 0
 	for i, t := range sc.equal {
 		var v value
 		if t.op != opIsNull {
@@ -311,7 +324,9 @@ func (it *indexIterator) prefixes(sc *indexScan) ([]string, error) {
 		}
 
 		if t.list {
-			list, listColumn, listAt = v.Array().Elems, i, len(key)
+			list = v.Array().Elems
+			listColumn = i
+			listAt = len(key)
 			continue
 		}
 
@@ -438,9 +453,11 @@ type indexCursor struct {
 // next returns the next row number, or 0 at the end.
 func (c *indexCursor) next(r *execution) (uint32, error) {
 	for len(c.prefixes) > 0 {
-		prefix, others := c.prefixes[0], c.prefixes[1:]
+		prefix := c.prefixes[0]
+		others := c.prefixes[1:]
 		if c.backward {
-			prefix, others = c.prefixes[len(others)], c.prefixes[:len(others)]
+			prefix = c.prefixes[len(others)]
+			others = c.prefixes[:len(others)]
 		}
 
 		if c.step(prefix) {
@@ -450,7 +467,8 @@ func (c *indexCursor) next(r *execution) (uint32, error) {
 			}
 		}
 
-		c.prefixes, c.within = others, false
+		c.prefixes = others
+		c.within = false
 		if err := r.tick(); err != nil {
 			return 0, err
 		}

@@ -220,7 +220,9 @@ func (it *joinIterator) nextLeft() (bool, error) {
 		return false, err
 	}
 
-	it.onLeft, it.matched, it.at = true, false, 0
+	it.onLeft = true
+	it.matched = false
+	it.at = 0
 	if it.src.probes && it.again {
 		if err := it.hashIfCheaper(); err != nil {
 			return false, err

@@ -134,7 +134,8 @@ func (q *query) readCost(s Session) int {
 
 // resume starts a run of a join with keys, using what earlier runs have left.
 func (it *joinIterator) resume() {
-	src, w := it.src, &it.f.joins
+	src := it.src
+	w := &it.f.joins
 	if src.planned != src {
 		it.state = &joinState{}
 		return
@@ -156,7 +157,8 @@ func (it *joinIterator) resume() {
 	}
 
 	if st.table != nil {
-		it.kept, it.again = st.table, false
+		it.kept = st.table
+		it.again = false
 	} else if !st.reusable {
 		st.lookups = lookupCost{size: st.lookups.size, noMemory: st.lookups.noMemory}
 	}
@@ -170,8 +172,10 @@ func (it *joinIterator) retain() {
 
 	it.own.in.close()
 	table := it.own
-	table.in, it.own = nil, keptRows{}
-	it.state.table, it.kept = &table, &table
+	table.in = nil
+	it.own = keptRows{}
+	it.state.table = &table
+	it.kept = &table
 }
 
 // hashIfCheaper switches from lookups to a hash table if the lookups have cost too much. If there is not enough
@@ -196,7 +200,8 @@ func (it *joinIterator) hashIfCheaper() error {
 	}
 
 	it.own.share.Free()
-	it.own, it.state.lookups.noMemory = keptRows{}, true
+	it.own = keptRows{}
+	it.state.lookups.noMemory = true
 	return nil
 }
 
@@ -227,7 +232,8 @@ func (c *constancy) source(src source, depth int) {
 		c.source(n.left, depth)
 		c.source(n.right, depth)
 		own := *n
-		own.left, own.right = &valuesSource{}, &valuesSource{}
+		own.left = &valuesSource{}
+		own.right = &valuesSource{}
 		src = &own
 	case *filterSource:
 		c.source(n.in, depth)

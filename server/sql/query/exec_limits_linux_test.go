@@ -59,7 +59,8 @@ func callsOf(fn *builtin.Function) (calls []function.Call) {
 		}
 
 		if fn.Result == pgtypes.Record && fn.Out == nil {
-			c.Out, c.Record = []builtin.OutArg{{Name: "x", Type: pgtypes.TextArray}}, []function.RecordColumn{{Type: pgtypes.TextArray}}
+			c.Out = []builtin.OutArg{{Name: "x", Type: pgtypes.TextArray}}
+			c.Record = []function.RecordColumn{{Type: pgtypes.TextArray}}
 		}
 
 		calls = append(calls, c)
@@ -68,7 +69,8 @@ func callsOf(fn *builtin.Function) (calls []function.Call) {
 		}
 
 		if typeName(fn.Variadic) == "any" {
-			c.Args, c.Variadic = slices.Clone(c.Args), true
+			c.Args = slices.Clone(c.Args)
+			c.Variadic = true
 			t, _ := pgtypes.TypeByOID(elem)
 			c.Args[len(c.Args)-1] = t.Array
 			calls = append(calls, c)
@@ -83,14 +85,16 @@ func combinations(s *shapes, types []pgtypes.OID, samples int, random *rand.Rand
 	const diagonal = 6
 	all := map[string][]value{}
 	for i := range diagonal + samples {
-		name, args := "", []value(nil)
+		name := ""
+		args := []value(nil)
 		for _, typ := range types {
 			list := s.of(typ)
 			arg := list[i%len(list)]
 			if i >= diagonal {
 				arg = list[random.IntN(len(list))]
 			}
-			name, args = name+" "+strconv.Quote(arg.name), append(args, arg.v)
+			name = name + " " + strconv.Quote(arg.name)
+			args = append(args, arg.v)
 		}
 
 		all[name] = args
@@ -169,14 +173,16 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 	sc := testScale(t)
 	functions := slices.DeleteFunc(allFunctions(), func(fn *builtin.Function) bool { return internal(fn) && fn.Kind != 'a' })
 	functions = sample(t, functionStep, functions)
-	large, medium := newShapes(sc.argument, sc.digits), newShapes(sc.unmetered/2-1024, sc.digits)
+	large := newShapes(sc.argument, sc.digits)
+	medium := newShapes(sc.unmetered/2-1024, sc.digits)
 	for _, fn := range functions {
 		for _, c := range callsOf(fn) {
 			combinations(large, c.Args, 0, nil) // Allocate the arrays before the baseline is measured.
 		}
 	}
 
-	p, tested := newProbe(t, sc), 0
+	p := newProbe(t, sc)
+	tested := 0
 	for _, fn := range functions {
 		for _, c := range callsOf(fn) {
 			e := bindProbe(p, c)
@@ -185,7 +191,8 @@ func TestEveryFunctionIsBounded(t *testing.T) {
 			}
 
 			tested++
-			s, anySize := medium, e.impl == nil || e.impl.AnySize
+			s := medium
+			anySize := e.impl == nil || e.impl.AnySize
 			if anySize {
 				s = large
 			}
@@ -248,7 +255,8 @@ func TestLinearFunctionsAcceptLargeArguments(t *testing.T) {
 // Encoding and decoding a large row or key must check for cancellation, and must charge the statement.
 func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 	array := pgtypes.List(pgtypes.Int4, slices.Repeat([]value{pgtypes.NewInt(7)}, 60_000))
-	text, types := pgtypes.NewText(strings.Repeat("a\x00", 1<<18)), []pgtypes.OID{pgtypes.Int4Array}
+	text := pgtypes.NewText(strings.Repeat("a\x00", 1<<18))
+	types := []pgtypes.OID{pgtypes.Int4Array}
 	p := newProbe(t, testScale(t))
 	p.pauses = 1 << 30
 
@@ -278,11 +286,13 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 		"array key":      key(pgtypes.Int4Array, array, appendAscending),
 		"lock key":       key(pgtypes.Bytea, text, appendLockKey),
 	} {
-		p.pauses, p.memory = 4, 64<<20
+		p.pauses = 4
+		p.memory = 64 << 20
 		if err := p.run(work); sqlstate.CodeOf(err) != sqlstate.QueryCanceled {
 			t.Errorf("%s: got %v, want a cancellation", name, err)
 		}
-		p.pauses, p.memory = 1<<30, 256<<10
+		p.pauses = 1 << 30
+		p.memory = 256 << 10
 		if err := p.run(work); sqlstate.CodeOf(err) != sqlstate.OutOfMemory {
 			t.Errorf("%s: got %v, want 53200", name, err)
 		}
@@ -291,7 +301,8 @@ func TestLargeRowsAndKeysAreMetered(t *testing.T) {
 
 // A function without a Meter must never see a large argument.
 func TestUnmeteredFunctionsRejectLargeArguments(t *testing.T) {
-	p, long := newProbe(t, testScale(t)), pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
+	p := newProbe(t, testScale(t))
+	long := pgtypes.NewText(strings.Repeat("x.", meter.MaxUnmetered/2+1))
 	p.pauses = 1 << 30 // Shortening a name is metered.
 
 	for _, fn := range sample(t, functionStep, allFunctions()) {
@@ -347,7 +358,8 @@ func TestEveryTypeIsBounded(t *testing.T) {
 
 	for typ, list := range large.byType {
 		for _, x := range list {
-			name, binary := typeName(typ)+" "+x.name, []byte(nil)
+			name := typeName(typ) + " " + x.name
+			binary := []byte(nil)
 			p.check(t, "output of "+name, func() error {
 				p.style.TextOf(typ, x.v)
 				return nil

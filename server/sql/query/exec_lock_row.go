@@ -137,7 +137,8 @@ func errConcurrent(what string) error {
 // successor returns the newer version of a row in now, which no longer contains the row itself.
 func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool) {
 	if v.newer == nil {
-		v.newer, v.followed = map[uint64]engine.Row{}, v.seen.Committed
+		v.newer = map[uint64]engine.Row{}
+		v.followed = v.seen.Committed
 	}
 
 	v.followed.Changes(now, func(gone engine.Row) {
@@ -153,7 +154,8 @@ func (v *versions) successor(row engine.Row, now *engine.Rows) (engine.Row, bool
 
 // sameKeys reports whether two versions of a row are equal in all columns that a foreign key could reference.
 func (r *heapRelation) sameKeys(s Session, a, b engine.Row) (bool, error) {
-	x, y := make([]value, len(r.columns)), make([]value, len(r.columns))
+	x := make([]value, len(r.columns))
+	y := make([]value, len(r.columns))
 	if err := r.decodeFor(s, a, x); err != nil {
 		return false, err
 	}

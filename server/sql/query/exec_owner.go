@@ -68,7 +68,10 @@ type portableSession struct{ Session }
 
 // Style implements Session. It keeps the time zone, because the output contains the offset.
 func (s portableSession) Style() *pgtypes.Style {
-	own, style := s.Session.Style(), *pgtypes.Default
-	style.Zone, style.Now, style.Limits = own.Zone, own.Now, own.Limits
+	own := s.Session.Style()
+	style := *pgtypes.Default
+	style.Zone = own.Zone
+	style.Now = own.Now
+	style.Limits = own.Limits
 	return &style
 }

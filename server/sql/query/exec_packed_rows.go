@@ -135,7 +135,8 @@ func (p *packedRows) unpack(from []byte) (value, []byte) {
 		return p.odd[i], from[n:]
 	case packedNumber, packedNamed:
 		v, n := binary.Varint(from)
-		number, from = v, from[n:]
+		number = v
+		from = from[n:]
 		if kind == packedNumber {
 			return pgtypes.NewInt(number), from
 		}
@@ -190,5 +191,7 @@ func (p *packedRows) column(at place, column int) value {
 // free releases all rows and their memory.
 func (p *packedRows) free() {
 	p.share.Free()
-	p.rows, p.parts, p.odd = nil, nil, nil
+	p.rows = nil
+	p.parts = nil
+	p.odd = nil
 }

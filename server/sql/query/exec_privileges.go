@@ -121,7 +121,8 @@ func mayReadColumns(s function.Session, r readRelation) bool {
 		return false
 	}
 
-	access, user := engine.Access{Catalog: s.Catalog(), Database: s.Database()}, cmp.Or(r.as, function.CurrentRole(s))
+	access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
+	user := cmp.Or(r.as, function.CurrentRole(s))
 	may := func(c *engine.Column) bool {
 		return c != nil && c.ACL != nil && access.Has(user, acl.Column, t.Owner, c.ACL, acl.Select) != 0
 	}
@@ -154,7 +155,8 @@ func (k *indexKey) readable(s function.Session) bool {
 
 // mayChange returns an error if the user lacks a privilege that the changes require.
 func mayChange(s function.Session, changes []rowAccess) error {
-	access, user := engine.Access{Catalog: s.Catalog(), Database: s.Database()}, function.CurrentRole(s)
+	access := engine.Access{Catalog: s.Catalog(), Database: s.Database()}
+	user := function.CurrentRole(s)
 	for _, c := range changes {
 		if c.catalog != "" {
 			if err := requireSuperuser(s, c.catalog); err != nil {

@@ -110,10 +110,12 @@ func (p *probe) measure() {
 	p.gap = max(p.gap, threadTime()-p.last)
 	total := readMetric("/gc/heap/allocs:bytes")
 	p.step = max(p.step, total-p.allocated)
-	p.used, p.allocated = max(p.used, total-p.allocated), total
+	p.used = max(p.used, total-p.allocated)
+	p.allocated = total
 	if total-p.collected > 2*memoryFactor*p.memory { // Some of these bytes may be garbage.
 		runtime.GC()
-		p.used, p.collected = max(p.used, readMetric("/gc/heap/live:bytes")-p.baseline), total
+		p.used = max(p.used, readMetric("/gc/heap/live:bytes")-p.baseline)
+		p.collected = total
 	}
 }
 

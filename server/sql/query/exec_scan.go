@@ -232,7 +232,8 @@ func (it *functionIterator) next() (bool, error) {
 			}
 
 			if ok {
-				any, v = true, got
+				any = true
+				v = got
 			} else {
 				it.sets[i] = nil
 			}

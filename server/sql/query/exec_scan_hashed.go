@@ -70,7 +70,9 @@ func correlations(src source, conds []expr) (keys []joinKey) {
 // withoutKey returns a source that scans the whole relation, with the given filter.
 func (src *relationSource) withoutKey(filter []expr) *relationSource {
 	all := *src
-	all.key, all.index, all.filter = nil, nil, filter
+	all.key = nil
+	all.index = nil
+	all.filter = filter
 	return &all
 }
 
@@ -136,7 +138,8 @@ func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) erro
 	}
 	defer it.close()
 
-	h.slots, h.byKey = spansOf(src), map[string][][]value{}
+	h.slots = spansOf(src)
+	h.byKey = map[string][][]value{}
 	var key []byte
 	for {
 		if ok, err := it.next(); !ok || err != nil {
@@ -150,7 +153,8 @@ func (src *hashedSource) fill(f *frame, h *hashedRows, share *budget.Share) erro
 			if err != nil {
 				return err
 			}
-			key, null = f.appendHashKey(key, k.typ, v), null || v.IsNull()
+			key = f.appendHashKey(key, k.typ, v)
+			null = null || v.IsNull()
 		}
 
 		if null {

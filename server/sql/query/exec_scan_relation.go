@@ -74,7 +74,8 @@ type restarter interface{ restart() error }
 
 func (it *relationIterator) restart() (err error) {
 	key := it.src.key
-	it.scan, it.keys = nil, it.keys[:0]
+	it.scan = nil
+	it.keys = it.keys[:0]
 	if key == nil {
 		it.scan, err = it.src.rel.Scan(it.f.Session)
 		return err
@@ -145,7 +146,8 @@ func (it *relationIterator) next() (bool, error) {
 
 // lookUp starts the search for one value.
 func (it *relationIterator) lookUp(v value) (err error) {
-	s, key := it.f.Session, it.src.key
+	s := it.f.Session
+	key := it.src.key
 	if keys, ok := it.src.rel.(*keysRelation); ok {
 		it.scan, err = keys.lookUpAll(it.f, it.src, v)
 		return err
@@ -165,7 +167,8 @@ func (it *relationIterator) lookUp(v value) (err error) {
 
 // read puts the next row into the frame.
 func (it *relationIterator) read() (bool, error) {
-	src, row := it.src, it.f.row
+	src := it.src
+	row := it.f.row
 	into := row[src.slot : src.slot+src.width]
 	if it.whole != nil {
 		into = it.whole

@@ -238,7 +238,8 @@ func (it *recursiveRows) nextRound() (bool, error) {
 	}
 
 	def.working[it.q.recursive.index] = it.round
-	it.round, it.onRight = nil, true
+	it.round = nil
+	it.onRight = true
 	it.right.close()
 
 	right, err := it.q.right.open(it.f.execution, it.f, nil)

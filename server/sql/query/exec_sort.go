@@ -75,7 +75,8 @@ func (it *sortRows) next() ([]value, error) {
 	n := len(it.q.targets)
 	copy(it.f.row, it.row[n:])
 	g := it.groups[it.row[n+len(it.f.row)].Int()]
-	it.f.aggs, it.f.groups = g.aggs, g.keys
+	it.f.aggs = g.aggs
+	it.f.groups = g.keys
 
 	return it.row[:n], nil
 }

@@ -113,7 +113,8 @@ func (u *userCall) call(f *frame, args []value) (value, error) {
 		err = f.checkExpanded(v)
 	}
 	if err == nil && u.constant {
-		st.known, st.value = true, v
+		st.known = true
+		st.value = v
 		err = st.rows.Take(v.Size())
 	}
 
@@ -152,7 +153,8 @@ func (u *userCall) open(f *frame, args []value) (function.Set, error) {
 			return value{}, false, nil
 		}
 
-		v, rows = rows[0], rows[1:]
+		v = rows[0]
+		rows = rows[1:]
 		return v, true, nil
 	}, err
 }
@@ -167,6 +169,7 @@ func isConstantCall(e expr) bool {
 func (k *indexKey) bindToIndex(db *engine.Database, calls []*callExpr) {
 	for _, c := range calls {
 		c.user.index = true
-		k.functions, k.database = append(k.functions, c.user.fn), db.OID
+		k.functions = append(k.functions, c.user.fn)
+		k.database = db.OID
 	}
 }

@@ -32,7 +32,8 @@ func (s *lazySet) restart(lazy bool) {
 // run calls the function.
 func (s *lazySet) run(f *frame, call *spi.Call) (value, error) {
 	if s.cursor != nil {
-		s.call, call.Cursor = call, s.cursor
+		s.call = call
+		call.Cursor = s.cursor
 	}
 	return f.CallFunction(call)
 }

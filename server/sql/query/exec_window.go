@@ -65,7 +65,8 @@ func (it *windowRows) next() (bool, error) {
 // show puts a row into the frame.
 func (it *windowRows) show(r *windowRow) {
 	it.filled.restore(it.f.row, r.slots)
-	it.f.aggs, it.f.groups = r.aggs, r.groups
+	it.f.aggs = r.aggs
+	it.f.groups = r.groups
 }
 
 func (it *windowRows) close() {
@@ -172,7 +173,8 @@ func (it *windowRows) order(w *windowSpec) error {
 		}
 
 		it.show(r)
-		r.partition, r.order = make([]value, len(w.partition)), make([]value, len(w.order))
+		r.partition = make([]value, len(w.partition))
+		r.order = make([]value, len(w.order))
 		var err error
 		for i, e := range w.partition {
 			if r.partition[i], err = e.eval(it.f); err != nil {
@@ -230,7 +232,8 @@ func (it *windowRows) computeAll(calls ...*windowPartition) error {
 
 // compute runs the function for one of all rows. It must be called for each row in order.
 func (p *windowPartition) compute(at int) (err error) {
-	it, call := p.it, p.call
+	it := p.it
+	call := p.call
 	if at == p.first+len(p.rows) {
 		to := at + 1
 		for to < len(it.rows) && call.spec.comparePartition(it.f.Meter(), it.rows[at], it.rows[to]) == 0 {
@@ -287,12 +290,16 @@ type windowPartition struct {
 
 // prepare evaluates the arguments and finds the peers.
 func (p *windowPartition) prepare() error {
-	n, w := len(p.rows), p.call.spec
+	n := len(p.rows)
+	w := p.call.spec
 	if !p.volatile {
-		p.args, p.skip = make([][]value, n), make([]bool, n)
+		p.args = make([][]value, n)
+		p.skip = make([]bool, n)
 	}
 
-	p.peerFrom, p.peerTo, p.group = make([]int, n), make([]int, n), make([]int, n)
+	p.peerFrom = make([]int, n)
+	p.peerTo = make([]int, n)
+	p.group = make([]int, n)
 	for i, r := range p.rows {
 		if err := p.it.f.tick(); err != nil {
 			return err
@@ -356,7 +363,8 @@ func (p *windowPartition) offsets() error {
 
 // findFrame computes the window frame of row i.
 func (p *windowPartition) findFrame(i int) error {
-	w, n := p.call.spec, len(p.rows)
+	w := p.call.spec
+	n := len(p.rows)
 	from, err := p.edge(i, &w.start, p.startBy, false)
 	if err != nil {
 		return err
@@ -370,7 +378,8 @@ func (p *windowPartition) findFrame(i int) error {
 
 // edge returns the first row of a frame. If past is true, it returns the row after the frame's last row.
 func (p *windowPartition) edge(i int, b *windowBound, offset value, past bool) (int, error) {
-	n, by := len(p.rows), 0
+	n := len(p.rows)
+	by := 0
 	switch {
 	case b.unbounded && b.following:
 		return n, nil
@@ -415,7 +424,8 @@ func (p *windowPartition) rangeEdge(i int, b *windowBound, offset value, past bo
 // nth returns the index of one row of the frame, or -1. The function which receives the number of rows in the frame,
 // and returns the position of the wanted row.
 func (p *windowPartition) nth(i int, which func(n int) int) int {
-	seen, n := p.seen(i), 0
+	seen := p.seen(i)
+	n := 0
 	for _, r := range seen {
 		n += r.to - r.from
 	}
@@ -463,7 +473,8 @@ func (p *windowPartition) aggregate(i int) (_ value, err error) {
 		return p.result, nil
 	}
 
-	p.accFrom, p.accTo = p.from, p.to
+	p.accFrom = p.from
+	p.accTo = p.to
 	for _, r := range more {
 		for k := r.from; k < r.to; k++ {
 			if err = p.it.f.tick(); err == nil {

@@ -79,7 +79,8 @@ func (p *windowPartition) accumulate(i int) (err error) {
 	if p.volatile {
 		args, skip, err = p.evaluate(i)
 	} else {
-		args, skip = p.args[i], p.skip[i]
+		args = p.args[i]
+		skip = p.skip[i]
 	}
 
 	if skip {
@@ -127,12 +128,14 @@ func ntile(p *windowPartition, i int) (_ value, err error) {
 		return value{}, err
 	}
 
-	n, rows := p.buckets.Int(), int64(len(p.rows))
+	n := p.buckets.Int()
+	rows := int64(len(p.rows))
 	if n <= 0 {
 		return value{}, sqlstate.New(sqlstate.InvalidArgumentForNtile, "argument of ntile must be greater than zero")
 	}
 
-	size, larger := rows/n, rows%n
+	size := rows / n
+	larger := rows % n
 	if at := int64(i); at < larger*(size+1) {
 		return pgtypes.NewInt(at/(size+1) + 1), nil
 	} else if size > 0 {

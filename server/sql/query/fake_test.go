@@ -109,7 +109,8 @@ func (f *fakeSession) NextVal(oid engine.OID) (int64, error) {
 	}
 
 	*st = fetch.State
-	f.last, f.cur[oid] = oid, st.LastValue
+	f.last = oid
+	f.cur[oid] = st.LastValue
 	return st.LastValue, nil
 }
 

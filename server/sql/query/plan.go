@@ -192,15 +192,22 @@ func (a *analyzer) finish(plan *Plan, q *query) error {
 	}
 
 	a.requireExecute()
-	plan.modifications, plan.locks, plan.sources = a.modifications, a.locks, a.sources
-	plan.reads, plan.calls, plan.tables, plan.changes = a.reads, a.calls, a.tables, a.changes
-	plan.readsDefinitions, plan.derived = a.readsDefinitions, a.derived
+	plan.modifications = a.modifications
+	plan.locks = a.locks
+	plan.sources = a.sources
+	plan.reads = a.reads
+	plan.calls = a.calls
+	plan.tables = a.tables
+	plan.changes = a.changes
+	plan.readsDefinitions = a.readsDefinitions
+	plan.derived = a.derived
 
 	if len(a.tables) > 0 {
 		plan.catalog = a.s.Catalog()
 	}
 
-	plan.cells, plan.callsFunctions = a.cells, len(a.userCalls) > 0
+	plan.cells = a.cells
+	plan.callsFunctions = len(a.userCalls) > 0
 	plan.size = a.memory.Charged()
 	return nil
 }

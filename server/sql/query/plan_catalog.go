@@ -52,7 +52,8 @@ func (r *catalogRelation) restrict(c expr, slot int) {
 	case len(values) > 1:
 	case catalog.Name == "pg_class" && name == "relname": // pgJDBC finds a table with LIKE.
 		if prefix, exact := patternPrefix(function, values[0].Text()); prefix != "" {
-			r.prefix, r.exact = prefix, exact
+			r.prefix = prefix
+			r.exact = exact
 		}
 	case catalog.Name == "pg_depend" && name == "refclassid" && function == "oideq": // pg_dump lists the members of extensions.
 		r.ofExtensions = values[0].OID() == uint32(engine.ClassExtension)

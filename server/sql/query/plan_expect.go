@@ -131,7 +131,8 @@ func announceTogether(calls []*callExpr) {
 
 		seq := engine.OID(arg.OID())
 		if !seen[seq] {
-			seen[seq], list = true, append(list, expected{seq, call.impl == function.IdentityValue})
+			seen[seq] = true
+			list = append(list, expected{seq, call.impl == function.IdentityValue})
 		}
 		if seq == list[0].seq {
 			first = append(first, call)

@@ -61,9 +61,11 @@ func (p *Plan) Explain(s Session) *PlanNode {
 // inner side of an outer join. It searches only from the root through outer joins, and finds a column by its text.
 // If any column can be null-extended, the new root is therefore a left join whose inner side lists all such columns.
 func (p *Plan) ShowNullExtension(root *PlanNode) *PlanNode {
-	q, first := p.root, 0
+	q := p.root
+	first := 0
 	if p.change != nil {
-		q, first = p.change.q, p.change.from
+		q = p.change.q
+		first = p.change.from
 	}
 	if q.nullExtended == nil {
 		return root
@@ -121,8 +123,10 @@ func (m *modification) explain() *PlanNode {
 
 	n := over(child, "ModifyTable", "", [2]string{"Operation", verb})
 	table := scanNode(verb, "Relation Name", m.guard.rel.t.Name, m.table.alias)
-	n.Text, n.About = table.Text, table.About
-	n.Rows, n.Width = 0, 0
+	n.Text = table.Text
+	n.About = table.About
+	n.Rows = 0
+	n.Width = 0
 	if m.returns {
 		n.Rows, n.Width = child.Rows, m.q.width()
 	}
@@ -174,9 +178,11 @@ func explainQuery(q *query) *PlanNode {
 	n.Width = q.width()
 
 	if q.group != nil {
-		text, strategy := "Aggregate", "Plain"
+		text := "Aggregate"
+		strategy := "Plain"
 		if len(q.group.keys) > 0 {
-			text, strategy = "HashAggregate", "Hashed"
+			text = "HashAggregate"
+			strategy = "Hashed"
 		}
 
 		n = over(n, "Aggregate", text, [2]string{"Strategy", strategy}, [2]string{"Partial Mode", "Simple"})
@@ -249,8 +255,12 @@ func explainBase(q *query) *PlanNode {
 			n = &PlanNode{Type: "SetOp", Text: "HashSetOp " + setOpName(q.op), Strategy: [][2]string{{"Strategy", "Hashed"}}}
 		}
 		l, r := explainQuery(q.left), explainQuery(q.right)
-		l.Relationship, r.Relationship = "Member", "Member"
-		n.Start, n.Total, n.Rows, n.Children = l.Start, l.Total+r.Total+0.03, l.Rows+r.Rows, []*PlanNode{l, r}
+		l.Relationship = "Member"
+		r.Relationship = "Member"
+		n.Start = l.Start
+		n.Total = l.Total + r.Total + 0.03
+		n.Rows = l.Rows + r.Rows
+		n.Children = []*PlanNode{l, r}
 		return n
 	case q.from == nil:
 		return &PlanNode{Type: "Result", Text: "Result", Total: 0.01, Rows: 1}
@@ -304,11 +314,14 @@ func explainSource(src source, q *query) *PlanNode {
 
 	case *relationSource:
 		c = scanNode("Seq Scan", "Relation Name", n.name, n.alias)
-		c.Total, c.Rows = 1.01, 1
+		c.Total = 1.01
+		c.Rows = 1
 
 	case *functionSource:
 		c = scanNode("Function Scan", "Function Name", n.name, n.alias)
-		c.Start, c.Rows, c.schemaOID = callCost, 1, engine.PgCatalogNamespace
+		c.Start = callCost
+		c.Rows = 1
+		c.schemaOID = engine.PgCatalogNamespace
 		if call := n.funcs[0].call; call != nil && call.user != nil {
 			c.schemaOID = call.user.fn.Schema
 		}
@@ -325,7 +338,8 @@ func explainSource(src source, q *query) *PlanNode {
 
 	case *cteSource:
 		c = scanNode("CTE Scan", "CTE Name", n.cte.name, n.alias)
-		c.Total, c.Rows = 0.02, 1
+		c.Total = 0.02
+		c.Rows = 1
 
 	case *subquerySource:
 		return explainQuery(n.q)
@@ -350,12 +364,17 @@ var joinTypes = map[parser.JoinType]string{parser.JoinLeft: "Left", parser.JoinR
 func explainJoin(j *joinSource, q *query) *PlanNode {
 	n := &PlanNode{Type: "Nested Loop", Text: "Nested Loop", About: [][2]string{{"Join Type", "Inner"}}}
 	if kind := joinTypes[j.kind]; kind != "" {
-		n.Text, n.About[0][1] = "Nested Loop "+kind+" Join", kind
+		n.Text = "Nested Loop " + kind + " Join"
+		n.About[0][1] = kind
 	}
 
 	l, r := explainSource(j.left, q), explainSource(j.right, q)
-	l.Relationship, r.Relationship = "Outer", "Inner"
-	n.Start, n.Total, n.Rows, n.Width = l.Start+r.Start, l.Total+l.Rows*r.Total, l.Rows*r.Rows, l.Width+r.Width
+	l.Relationship = "Outer"
+	r.Relationship = "Inner"
+	n.Start = l.Start + r.Start
+	n.Total = l.Total + l.Rows*r.Total
+	n.Rows = l.Rows * r.Rows
+	n.Width = l.Width + r.Width
 	n.Children = []*PlanNode{l, r}
 
 	return n

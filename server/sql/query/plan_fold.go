@@ -212,7 +212,8 @@ func (f *constFolder) caseExpr(e *expr, n *caseExpr) {
 				continue
 			}
 			f.expr(&w.result)
-			n.els, decided = w.result, true
+			n.els = w.result
+			decided = true
 			break
 		}
 

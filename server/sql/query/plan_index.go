@@ -118,7 +118,8 @@ func (src *relationSource) inQuery(e expr) expr {
 
 // isColumn reports whether e is column i of an index.
 func (src *relationSource) isColumn(k *indexKey, i int, e expr) bool {
-	want, e := bareKey(k.exprs[i]), bareKey(e)
+	want := bareKey(k.exprs[i])
+	e = bareKey(e)
 	if keyFamily(k.types[i]) == 0 {
 		return false
 	}
@@ -229,7 +230,8 @@ func (c *indexChooser) leadingFields(k *indexKey, i int, t *indexTerm) *indexTer
 		return t
 	}
 
-	short, columns := *t, k.index.Columns
+	short := *t
+	columns := k.index.Columns
 	short.next = nil
 	if i+1 < len(columns) && columns[i+1].Desc == columns[i].Desc && c.src.isColumn(k, i+1, t.next.key) {
 		short.next = c.leadingFields(k, i+1, t.next)

@@ -75,7 +75,11 @@ func (p *planner) joinThroughIndex(j *joinSource) {
 	}
 
 	j.on = conjunction(slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return slices.Contains(conds, c) }))
-	right.filter, j.keys, j.origin, j.lateral, j.probes = conds, nil, nil, true, false
+	right.filter = conds
+	j.keys = nil
+	j.origin = nil
+	j.lateral = true
+	j.probes = false
 }
 
 // probe returns the best index scan of the join's side inner, and all conditions on that side. It returns a nil scan
@@ -86,7 +90,8 @@ func (p *planner) probe(j *joinSource, inner, outer source) (*indexScan, []expr)
 		return nil, nil
 	}
 
-	own, other := ownSlots(src), ownSlots(outer)
+	own := ownSlots(src)
+	other := ownSlots(outer)
 	ownProbes := joinWork{building: []*joinSource{j}} // j.origin has the same conditions without probes.
 	conds := slices.Concat(slices.DeleteFunc(slices.Clone(src.filter), ownProbes.suspends), j.origin,
 		slices.DeleteFunc(conjuncts(j.on), func(c expr) bool { return !slotsOf(c).meets(own) }))

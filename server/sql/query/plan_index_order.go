@@ -46,7 +46,8 @@ func (c *indexChooser) usefulOrder(q *query) []sortKey {
 // addOrder determines by how many of the sort keys the scan orders its rows, and in which direction it must read.
 func (c *indexChooser) addOrder(sc *indexScan, order []sortKey) {
 	fixed := func(i int) bool { return i < len(sc.equal) && !sc.equal[i].list }
-	column, directed := 0, false
+	column := 0
+	directed := false
 	for n, key := range order {
 		if slices.ContainsFunc(sc.equal, func(t *indexTerm) bool { return !t.list && equivalent(t.key, bareKey(key.e)) }) {
 			sc.sorted = n + 1 // All rows have the same value.
@@ -61,14 +62,17 @@ func (c *indexChooser) addOrder(sc *indexScan, order []sortKey) {
 			break
 		}
 
-		family, options := keyFamily(sc.key.types[column]), sc.key.index.Columns[column]
+		family := keyFamily(sc.key.types[column])
+		options := sc.key.index.Columns[column]
 		backward := key.desc != options.Desc
 		if !keepsOrder(family) || keyFamily(key.typ) != family || (directed && backward != sc.backward) ||
 			(key.nullsFirst != (options.NullsFirst != backward) && c.mayBeNull(sc, column)) {
 			break
 		}
 
-		sc.sorted, sc.backward, directed = n+1, backward, true
+		sc.sorted = n + 1
+		sc.backward = backward
+		directed = true
 		column++
 	}
 

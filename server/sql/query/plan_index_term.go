@@ -123,7 +123,8 @@ func (f *termFinder) add(c expr) {
 	case *arrayOpExpr:
 		if family := comparisonFamily(n.call); family != 0 && n.call.op == "=" && !n.all {
 			if t := f.term(n.call.args[0], "=", n.arr, family); f.keep(t) {
-				t.list, t.cond = true, c
+				t.list = true
+				t.cond = c
 			}
 		}
 
@@ -195,7 +196,8 @@ func (f *termFinder) comparison(c *callExpr) {
 // value to the key's type.
 func (f *termFinder) mixedDates(t *indexTerm) {
 	dates := []pgtypes.OID{pgtypes.Date, pgtypes.Timestamp, pgtypes.Timestamptz}
-	to, from := t.key.typ(), t.value.typ()
+	to := t.key.typ()
+	from := t.value.typ()
 	if f.s == nil || !slices.Contains(dates, to) || !slices.Contains(dates, from) {
 		return
 	}

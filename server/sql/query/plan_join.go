@@ -164,10 +164,13 @@ func (pool *joinPool) join(left joined, it *joinItem, ready []expr) source {
 
 	j := &joinSource{left: left.src, right: it.src, kind: parser.JoinInner}
 	j.planned = j
-	matching, above := ready, []expr(nil)
+	matching := ready
+	above := []expr(nil)
 	if it.outer {
 		// Conditions above a left join must also see its NULL-extended rows.
-		j.kind, matching, above = parser.JoinLeft, it.on, ready
+		j.kind = parser.JoinLeft
+		matching = it.on
+		above = ready
 	}
 
 	var into, across, on []expr
@@ -203,13 +206,15 @@ func (p *planner) chooseMethod(j *joinSource, it *joinItem, conds []expr, leftRo
 		return conds, nil
 	}
 
-	keyIndexed, otherIndexed := false, false
+	keyIndexed := false
+	otherIndexed := false
 	for _, c := range conds {
 		p.checkpoint()
 		if p.hashKey(j, c) {
 			keyIndexed = keyIndexed || p.usesIndex(it.src, c)
 		} else {
-			stay, otherIndexed = append(stay, c), otherIndexed || p.usesIndex(it.src, c)
+			stay = append(stay, c)
+			otherIndexed = otherIndexed || p.usesIndex(it.src, c)
 		}
 	}
 
@@ -219,7 +224,9 @@ func (p *planner) chooseMethod(j *joinSource, it *joinItem, conds []expr, leftRo
 		j.probes = true
 		return j.probeConditions(), stay
 	case otherIndexed && (j.keys == nil || lookupPays(it.src, it.size, leftRows)):
-		j.lateral, j.keys, j.origin = true, nil, nil
+		j.lateral = true
+		j.keys = nil
+		j.origin = nil
 		return conds, nil
 	}
 
@@ -257,7 +264,8 @@ func joinWithOuterRow(planned source) source {
 	for _, c := range filter.conds {
 		// A key is evaluated before the other conditions, so it must be a column, which cannot fail.
 		if keys := correlations(filter.in, []expr{c}); keys != nil && isBareColumn(keys[0].left) {
-			j.keys, j.origin = append(j.keys, keys[0]), append(j.origin, c)
+			j.keys = append(j.keys, keys[0])
+			j.origin = append(j.origin, c)
 		} else {
 			others = append(others, c)
 		}

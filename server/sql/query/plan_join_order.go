@@ -42,7 +42,8 @@ func (pool *joinPool) graph() *joinGraph {
 	for i, it := range pool.items {
 		pool.p.step()
 		it.own.each(func(slot int) { g.itemOf[slot] = i })
-		it.rows, it.scanCost = it.size, it.size
+		it.rows = it.size
+		it.scanCost = it.size
 		if with, ok := it.src.(*cteSource); ok {
 			it.anchor = with.work
 		}
@@ -148,7 +149,9 @@ func (g *joinGraph) link(item int, c expr, reads []int) {
 	equality := eq != nil && equalityType(eq) != 0
 	if len(reads) == 1 {
 		if indexed {
-			it.rows, it.scanCost, it.byKey = min(it.rows, rowsByKey), min(it.size, rowsByKey), true
+			it.rows = min(it.rows, rowsByKey)
+			it.scanCost = min(it.size, rowsByKey)
+			it.byKey = true
 		} else if equality {
 			it.rows = max(1, it.rows*0.2)
 		}
@@ -211,10 +214,12 @@ func (g *joinGraph) order() []int {
 		slices.Sort(starts)
 	}
 
-	best, bestCost := written, math.Inf(1)
+	best := written
+	bestCost := math.Inf(1)
 	for _, first := range starts {
 		if order, cost := g.sequel(first); order != nil && cost < bestCost*0.99 {
-			best, bestCost = order, cost
+			best = order
+			bestCost = cost
 		}
 	}
 
@@ -225,18 +230,22 @@ func (g *joinGraph) order() []int {
 // that is joined by an equality goes before any cross join, because an estimate of few rows may be wrong.
 func (g *joinGraph) sequel(first int) (order []int, cost float64) {
 	placed := make([]bool, len(g.items))
-	placed[first], order = true, append(make([]int, 0, len(g.items)), first)
-	rows, cost := g.items[first].rows, g.items[first].scanCost
+	placed[first] = true
+	order = append(make([]int, 0, len(g.items)), first)
+	rows := g.items[first].rows
+	cost = g.items[first].scanCost
 	for len(order) < len(g.items) {
 		g.p.checkpoint()
-		next, best := -1, joinStep{}
+		next := -1
+		best := joinStep{}
 		for i, it := range g.items {
 			if placed[i] || !allPlaced(it.after, placed) {
 				continue
 			}
 			s := it.step(placed, rows)
 			if next < 0 || (s.keyed && !best.keyed) || (s.keyed == best.keyed && s.cost < best.cost*0.99) {
-				next, best = i, s
+				next = i
+				best = s
 			}
 		}
 
@@ -244,8 +253,10 @@ func (g *joinGraph) sequel(first int) (order []int, cost float64) {
 			return nil, 0
 		}
 
-		placed[next], order = true, append(order, next)
-		rows, cost = min(best.rows, maxRows), cost+best.cost
+		placed[next] = true
+		order = append(order, next)
+		rows = min(best.rows, maxRows)
+		cost += best.cost
 	}
 
 	return order, cost
@@ -271,10 +282,12 @@ type joinStep struct {
 
 // step estimates the result of joining the item to the given number of rows from the placed items.
 func (it *joinItem) step(placed []bool, rows float64) joinStep {
-	indexed, distinct := false, 0.0
+	indexed := false
+	distinct := 0.0
 	for i := range it.links {
 		if l := &it.links[i]; allPlaced(l.others, placed) {
-			indexed, distinct = indexed || l.indexed, max(distinct, l.distinct)
+			indexed = indexed || l.indexed
+			distinct = max(distinct, l.distinct)
 		}
 	}
 

@@ -77,7 +77,9 @@ func (n *NextvalSeries) Count(args []pgtypes.Value) (count uint64, ok bool) {
 		bounds[i] = v.Int()
 	}
 
-	from, to, step := bounds[0], bounds[1], bounds[2]
+	from := bounds[0]
+	to := bounds[1]
+	step := bounds[2]
 	switch {
 	case step == 0:
 		return 0, false

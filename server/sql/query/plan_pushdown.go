@@ -22,7 +22,8 @@ func (p *planner) pushDown(src *subquerySource, conds []expr) []expr {
 		}
 
 		p.copy(arms * (nodeCount(c) + src.growth(c)))
-		moved, src.pushed = append(moved, inner), append(src.pushed, c)
+		moved = append(moved, inner)
+		src.pushed = append(src.pushed, c)
 		return true
 	})
 
@@ -94,7 +95,8 @@ func (q *query) nodesOf(column int) int {
 // translate copies a condition for use in a query one level further in. Each reference that the function column
 // identifies as a result column of that query is replaced with the column's expression, from targetOf.
 func translate(c expr, targetOf func(column int) expr, column func(*columnExpr) (int, bool)) expr {
-	ok, any := true, false
+	ok := true
+	any := false
 	out := copyExpr(c, func(e expr) expr {
 		switch n := e.(type) {
 		case *columnExpr:

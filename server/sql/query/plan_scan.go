@@ -46,7 +46,8 @@ func (p *planner) query(q *query) {
 
 // setTableOrder sets p.tableOrder and returns its previous value.
 func (p *planner) setTableOrder(on bool) (before bool) {
-	before, p.tableOrder = p.tableOrder, on
+	before = p.tableOrder
+	p.tableOrder = on
 	return before
 }
 
@@ -184,7 +185,9 @@ func (p *planner) relation(n *relationSource, conds []expr, avail slotSet) {
 		if k == nil || (n.key != nil && !(n.key.any && !k.any)) {
 			continue
 		}
-		n.key, k.cond, best = k, c, i
+		n.key = k
+		k.cond = c
+		best = i
 	}
 
 	if _, table := n.rel.(*heapRelation); table {
@@ -296,7 +299,8 @@ func equalityType(c *callExpr) pgtypes.OID {
 // merged by USING. Conditions move into a side only if that side is never NULL-extended.
 func (p *planner) opaqueJoin(j *joinSource, conds []expr, avail slotSet) source {
 	var left, right, above []expr
-	l, r := ownSlots(j.left).with(avail), ownSlots(j.right).with(avail)
+	l := ownSlots(j.left).with(avail)
+	r := ownSlots(j.right).with(avail)
 	for _, c := range conds {
 		switch s := slotsOf(c); {
 		case s.within(l) && j.kind != parser.JoinFull && j.kind != parser.JoinRight:
@@ -361,7 +365,8 @@ func (p *planner) hashKey(j *joinSource, c expr) bool {
 // keysToOn turns the join's keys back into ON conditions, for a join that cannot use a hash table.
 func (j *joinSource) keysToOn() {
 	j.on = conjunction(append(conjuncts(j.on), j.origin...))
-	j.keys, j.origin = nil, nil
+	j.keys = nil
+	j.origin = nil
 }
 
 // prune records which columns of each relation and subquery are used.

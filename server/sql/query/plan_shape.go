@@ -111,7 +111,9 @@ func (h *Shape) addCondition(x parser.Expr) {
 func (h *Shape) cut(sql string) {
 	var key strings.Builder
 	key.Grow(len(sql))
-	done, offset, pos := 0, 0, parser.Pos(1)
+	done := 0
+	offset := 0
+	pos := parser.Pos(1)
 
 	h.literals = slices.DeleteFunc(h.literals, func(c *parser.Const) bool {
 		for ; pos < c.Pos; pos++ {
@@ -231,7 +233,8 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 		r.args = append(r.args, v)
 	}
 
-	f, bytes := &frame{execution: r}, budget.RowBytes(r.args)
+	f := &frame{execution: r}
+	bytes := budget.RowBytes(r.args)
 	for _, e := range p.derived {
 		var v value
 		err := catchOpaque(func() (err error) {
@@ -248,7 +251,9 @@ func (p *Plan) Bind(h *Shape, s Session) *Plan {
 	}
 
 	bound := *p
-	bound.Params, bound.bound, bound.size = nil, r.args, p.size+int64(bytes)
+	bound.Params = nil
+	bound.bound = r.args
+	bound.size = p.size + int64(bytes)
 	return &bound
 }
 

@@ -123,9 +123,11 @@ func readRecorded(t *testing.T, file string) []recordedEntry {
 			*to += strings.TrimPrefix(line, "  ")
 
 		default:
-			next.line, next.sql = i+1, line
+			next.line = i + 1
+			next.sql = line
 			list = append(list, next)
-			next, own = recordedEntry{}, false
+			next = recordedEntry{}
+			own = false
 		}
 	}
 

@@ -350,13 +350,17 @@ func (catalogSession) SearchPath() []engine.OID { return []engine.OID{engine.PgC
 
 // asCatalog runs f with names resolved as in a system view.
 func (a *analyzer) asCatalog(f func() error) error {
-	outer, lax := a.s, a.lax
+	outer := a.s
+	lax := a.lax
 	if _, ok := outer.(catalogSession); !ok {
 		a.s = catalogSession{outer}
 	}
 
 	a.lax = true
-	defer func() { a.s, a.lax = outer, lax }()
+	defer func() {
+		a.s = outer
+		a.lax = lax
+	}()
 	return f()
 }
 
@@ -376,7 +380,8 @@ func (s *scope) view(n *parser.RangeVar, v *builtin.Relation) (source, []*namesp
 	r := &namespaceItem{name: n.Name, relName: n.Name, schema: engine.OID(v.SchemaOID), rowType: v.RowType}
 	r.columns = columnsOf(q, src.slot)
 	for i := range r.columns {
-		r.columns[i].tableOID, r.columns[i].attnum = v.OID, int16(i+1)
+		r.columns[i].tableOID = v.OID
+		r.columns[i].attnum = int16(i + 1)
 	}
 
 	s.asBound(n, r)

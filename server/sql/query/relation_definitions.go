@@ -92,7 +92,8 @@ func (c *Definitions) noteFound(path []engine.OID, found Relation) {
 	if r, ok := found.(*heapRelation); ok && c.tables[r.t] != nil {
 		d := c.tables[r.t]
 		c.bytes += int64(4 * max(0, len(path)-cap(d.path)))
-		d.path, c.named[r.t.Name] = append(d.path[:0], path...), d
+		d.path = append(d.path[:0], path...)
+		c.named[r.t.Name] = d
 	}
 }
 
@@ -173,7 +174,9 @@ func (a *analyzer) defaultOf(rel *heapRelation, column int) (expr, error) {
 // check. They can then be copied into any plan.
 func (a *analyzer) recordedNothing() bool {
 	rest := *a
-	rest.s, rest.memory, rest.grown = nil, budget.Account{}, 0
+	rest.s = nil
+	rest.memory = budget.Account{}
+	rest.grown = 0
 	return reflect.ValueOf(rest).IsZero()
 }
 

@@ -174,7 +174,8 @@ func (sc *heapScan) Next(row []value) (bool, error) {
 	}
 
 	x := sc.batch[0]
-	sc.batch, sc.number = sc.batch[1:], x.Number
+	sc.batch = sc.batch[1:]
+	sc.number = x.Number
 	return true, sc.r.decodeFor(sc.s, x, row)
 }
 

@@ -69,7 +69,8 @@ func (r *heapRelation) storeEnums(row []value) []value {
 			continue
 		}
 		if !copied {
-			row, copied = slices.Clone(row), true
+			row = slices.Clone(row)
+			copied = true
 		}
 		row[i] = pgtypes.NewArray(&pgtypes.Array{Elem: pgtypes.Oid, Dims: a.Dims, Elems: a.Elems})
 	}

@@ -62,7 +62,8 @@ func (r *heapRelation) plainKey(i *engine.Index) *indexKey {
 	for _, c := range i.Columns {
 		at := r.place(c.Number)
 		t := r.columns[at].Type
-		k.exprs, k.types = append(k.exprs, &columnExpr{info: typed(t, 0), slot: at}), append(k.types, t)
+		k.exprs = append(k.exprs, &columnExpr{info: typed(t, 0), slot: at})
+		k.types = append(k.types, t)
 	}
 
 	return k
@@ -185,7 +186,9 @@ func (x *Indexes) follow(s Session, t *tableIndex, k *indexKey, rows *engine.Row
 	}
 
 	next := new(*t)
-	next.key, next.rows, next.private = k, rows, x.level == ofTransaction
+	next.key = k
+	next.rows = rows
+	next.private = x.level == ofTransaction
 	if !t.private {
 		next.tree = *next.tree.Copy() // Copy writes to its receiver, so it must not be called on t.tree.
 	}

@@ -139,7 +139,10 @@ func (x *Indexes) keep(s Session, id indexID, t *tableIndex) {
 
 	x.markEvicted(t, 0)
 	x.clock++
-	c.tableIndex, c.database, c.used, c.stale = t, database, x.clock, 0
+	c.tableIndex = t
+	c.database = database
+	c.used = x.clock
+	c.stale = 0
 	x.recharge(c)
 	x.makeRoom()
 }

@@ -32,7 +32,8 @@ const (
 // Limit sets the size of the server's cache in bytes, and the source of the committed rows for SweepPaced. It must be
 // called before the cache is used.
 func (x *Indexes) Limit(bytes int64, contents func() *engine.Contents) {
-	x.server.limit, x.server.contents = bytes, contents
+	x.server.limit = bytes
+	x.server.contents = contents
 }
 
 // Bytes returns the size of the cache. A nil cache is empty.
@@ -120,7 +121,8 @@ type reservation struct {
 
 // cover extends the reservation for an index that has reached the given size. It returns an error if there is no room.
 func (r *reservation) cover(s Session, k *indexKey, bytes int64) error {
-	more, x := bytes-r.start-r.taken, r.cache
+	more := bytes - r.start - r.taken
+	x := r.cache
 	if more < growthStep {
 		return nil
 	}
@@ -175,7 +177,8 @@ func (t *tableIndex) joinFamily() {
 		return
 	}
 
-	t.family, t.deleted = nil, 0
+	t.family = nil
+	t.deleted = 0
 	if t.own >= leastTracked {
 		t.family = &indexFamily{pin: &IndexPin{}}
 		t.family.pin.family = weak.Make(t.family)

@@ -131,7 +131,8 @@ const endOfString = "\x00\x00"
 func appendStringKey(m *meter.Meter, key []byte, s string) []byte {
 	for len(s) > meter.ChunkSize {
 		m.Tick(meter.ChunkSize)
-		key, s = appendEscaped(key, s[:meter.ChunkSize]), s[meter.ChunkSize:]
+		key = appendEscaped(key, s[:meter.ChunkSize])
+		s = s[meter.ChunkSize:]
 	}
 	return append(appendEscaped(key, s), endOfString...)
 }
@@ -143,7 +144,8 @@ func appendEscaped(key []byte, s string) []byte {
 		if !found {
 			return key
 		}
-		key, s = append(key, 0, 1), after
+		key = append(key, 0, 1)
+		s = after
 	}
 }
 
@@ -172,7 +174,8 @@ func appendNumericKey(key []byte, d *apd.Decimal) []byte {
 		return append(key, zero)
 	}
 
-	start, digits := len(key), d.Coeff.Append(nil, 10)
+	start := len(key)
+	digits := d.Coeff.Append(nil, 10)
 	key = binary.BigEndian.AppendUint32(append(key, positive), uint32(int32(len(digits))+d.Exponent)^1<<31)
 	key = append(append(key, bytes.TrimRight(digits, "0")...), 0)
 	if d.Negative {

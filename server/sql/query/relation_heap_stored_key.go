@@ -154,7 +154,8 @@ func (x *storedKeys) compute(row engine.Row) (_ []byte, err error) {
 func (x *storedKeys) remove(row engine.Row, inherited bool) error {
 	key, stored := x.key.storedIn(row)
 	if !stored {
-		prefix, extra := computedPrefix(row.Number), ""
+		prefix := computedPrefix(row.Number)
+		extra := ""
 		x.tree.Ascend(prefix, func(entry string) bool {
 			extra = entry
 			return false

@@ -108,7 +108,8 @@ func (s *scope) keysHint(c *parser.FuncCall, inputs []pgtypes.OID) string {
 		return ""
 	}
 
-	db, fn := s.a.s.Database(), builtin.KeysFunctions()[at]
+	db := s.a.s.Database()
+	fn := builtin.KeysFunctions()[at]
 	x, installed := db.Extension(keyext.Name)
 	switch {
 	case !installed && matching([]candidate{{fn: fn, args: fn.Args}}, inputs) == nil:

@@ -55,7 +55,8 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 		return c, nil
 	}
 
-	c, typmod := &compiledCast{}, key.typmod
+	c := &compiledCast{}
+	typmod := key.typmod
 	if key.domain != 0 {
 		c.database = t.s.Database()
 		if typmod < 0 { // The field of a record can have a domain without the domain's modifier.
@@ -76,7 +77,8 @@ func (t *Types) compile(key castKey) (*compiledCast, error) {
 		return nil, err
 	}
 
-	c.e, c.cells = e, a.cells
+	c.e = e
+	c.cells = a.cells
 	if t.casts == nil || len(t.casts) >= maxCompiledCasts {
 		t.casts = map[castKey]*compiledCast{}
 	}
@@ -133,7 +135,8 @@ func (t *Types) castRow(v value, from, to spi.Type) (_ value, err error) {
 	n := len(to.Fields)
 	out := &pgtypes.RecordValue{Types: make([]pgtypes.OID, n), Fields: make([]value, n), Names: make([]string, n)}
 	for i, f := range to.Fields {
-		field, typ := value{}, spi.Type{OID: f.Type.OID, Typmod: -1}
+		field := value{}
+		typ := spi.Type{OID: f.Type.OID, Typmod: -1}
 		if i < len(r.Fields) {
 			field, typ.OID, typ.Domain = r.Fields[i], r.Types[i], r.Domain(i)
 		}

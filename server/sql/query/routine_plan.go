@@ -32,7 +32,8 @@ func (e *Evaluation) Open(p *Plan, s Session, args []pgtypes.Value) error {
 
 	r.frame.execution = &r.execution
 	r.one = oneRow{q: p.root, f: &r.frame, buf: r.first[:1]}
-	r.it, r.width = &r.one, 1
+	r.it = &r.one
+	r.width = 1
 	return nil
 }
 

@@ -93,7 +93,8 @@ func copyRare(e expr) expr {
 		return &c
 	case *subscriptExpr:
 		c := *n
-		c.index, c.upper = slices.Clone(n.index), slices.Clone(n.upper)
+		c.index = slices.Clone(n.index)
+		c.upper = slices.Clone(n.upper)
 		return &c
 	case *storeExpr:
 		c := *n

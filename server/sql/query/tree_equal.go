@@ -70,7 +70,8 @@ func (s *sameness) same(a, b expr) bool {
 	}
 
 	if x, ok := a.(*constExpr); ok {
-		v, w := x.v, b.(*constExpr).v
+		v := x.v
+		w := b.(*constExpr).v
 		return v.IsNull() == w.IsNull() && (v.IsNull() || (v.Text() == w.Text() && v.Int() == w.Int() && v.Refers() == w.Refers() &&
 			(!v.Refers() || string(pgtypes.AppendText(nil, x.t, v)) == string(pgtypes.AppendText(nil, x.t, w)))))
 	}

@@ -17,7 +17,9 @@ func TestWalkKnowsAllNodes(t *testing.T) {
 		return string(text)
 	}
 
-	walk, method, nodes := read("tree_walk.go"), regexp.MustCompile(`(?m)^func \(\w* ?\*?(\w+)\) eval\(\w* ?\*frame\)`), 0
+	walk := read("tree_walk.go")
+	method := regexp.MustCompile(`(?m)^func \(\w* ?\*?(\w+)\) eval\(\w* ?\*frame\)`)
+	nodes := 0
 	files, _ := filepath.Glob("*.go")
 	for _, file := range files {
 		for _, m := range method.FindAllStringSubmatch(read(file), -1) {

@@ -123,7 +123,8 @@ func (m *Maker) from(depth int) string {
 }
 
 func (m *Maker) fromItem(depth int) string {
-	alias, column := m.name(), m.name()
+	alias := m.name()
+	column := m.name()
 	item := ""
 	switch m.IntN(6) {
 	case 0:

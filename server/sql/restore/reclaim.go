@@ -83,7 +83,8 @@ func (r *Reclaimable) Note(id engine.SequenceID, p sequence.Params, epoch uint64
 		}
 	}
 
-	t.count, t.last = t.count+1, max(t.last, ordinal)
+	t.count++
+	t.last = max(t.last, ordinal)
 	r.put(id, t)
 }
 

@@ -74,7 +74,8 @@ func TestCopyIsReclaimable(t *testing.T) {
 // TestReclaimableInAnyOrder reports the values of a descending sequence as concurrent sessions can.
 func TestReclaimableInAnyOrder(t *testing.T) {
 	var r restore.Reclaimable
-	id, p := engine.SequenceID{Sequence: 1}, sequence.Params{Start: 10, Increment: -2, Min: -100, Max: 100}
+	id := engine.SequenceID{Sequence: 1}
+	p := sequence.Params{Start: 10, Increment: -2, Min: -100, Max: 100}
 	for _, step := range []struct {
 		value, position int64
 		all             bool

@@ -49,7 +49,8 @@ func (e *entry) fits(call *spi.Call) bool {
 
 // compiled returns the compiled function for a call. The caller must release it.
 func (r *Runner) compiled(call *spi.Call) (*entry, error) {
-	c, key := &r.cache, cacheKey{function: call.Function.OID}
+	c := &r.cache
+	key := cacheKey{function: call.Function.OID}
 	if call.Trigger != nil {
 		key.table = call.Trigger.Table.OID
 	}
@@ -85,7 +86,8 @@ func (r *Runner) compiled(call *spi.Call) (*entry, error) {
 		c.entries = map[cacheKey][]*entry{}
 	}
 
-	c.database, c.entries[key] = db, append(c.entries[key], e)
+	c.database = db
+	c.entries[key] = append(c.entries[key], e)
 	c.count++
 	e.users++
 	return e, nil

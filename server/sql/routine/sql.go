@@ -72,7 +72,8 @@ func (p *parameters) find(matches func(argument int, name string) bool, fields [
 			continue
 		}
 
-		s, typ := slot{argument, -1}, p.call.Params[i]
+		s := slot{argument, -1}
+		typ := p.call.Params[i]
 		if len(fields) > 0 {
 			s.field = slices.IndexFunc(typ.Fields, func(f spi.Field) bool { return f.Name == fields[0] })
 			if s.field < 0 || len(fields) > 1 {
@@ -214,14 +215,16 @@ func (b *sqlBody) Run(_ spi.Session, call *spi.Call) (pgtypes.Value, error) {
 }
 
 func (b *sqlBody) run(f *sqlFrame, call *spi.Call) (pgtypes.Value, error) {
-	statements, fn := b.script.statements, call.Function
+	statements := b.script.statements
+	fn := call.Function
 	if len(statements) == 0 {
 		_, err := b.checkResult()
 		return pgtypes.Null(), err
 	}
 
 	for i := range statements {
-		s, last := &statements[i], i == len(statements)-1
+		s := &statements[i]
+		last := i == len(statements)-1
 		f.statement = 0
 		if err := b.r.Interrupted(); err != nil {
 			return pgtypes.Null(), err

@@ -136,7 +136,8 @@ func (b *sqlBody) reader(res *result, call *spi.Call, wholeRow bool) func() (v p
 	from := spi.Type{OID: pgtypes.Record, Typmod: -1, Fields: res.columns}
 	if wholeRow {
 		for _, c := range res.columns {
-			shape.Names, shape.Types = append(shape.Names, c.Name), append(shape.Types, c.Type.OID)
+			shape.Names = append(shape.Names, c.Name)
+			shape.Types = append(shape.Types, c.Type.OID)
 			shape.Domains = append(shape.Domains, c.Type.Domain)
 		}
 	} else {

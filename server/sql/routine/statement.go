@@ -86,7 +86,8 @@ func (s *script) Close() {
 		s.r.bytes -= s.statements[i].bytes
 	}
 	s.r.bytes -= s.bytes
-	s.statements, s.bytes = nil, 0
+	s.statements = nil
+	s.bytes = 0
 }
 
 // Run implements spi.Statement.
@@ -179,7 +180,11 @@ func (s *statement) evaluate(args []pgtypes.Value) (*result, error) {
 		return nil, s.r.host.ClientError(err)
 	}
 
-	res.rows, res.plan, res.columns, res.count, res.home = res.evaluation, s.plan, s.columns, 0, s
+	res.rows = res.evaluation
+	res.plan = s.plan
+	res.columns = s.columns
+	res.count = 0
+	res.home = s
 	return res, nil
 }
 
@@ -200,7 +205,8 @@ func (s *statement) resultOf(out Output) *result {
 	}
 
 	if n, ok := out.Rows.(interface{ Count() int }); ok { // RETURNING
-		res.count, res.counted = uint64(n.Count()), true
+		res.count = uint64(n.Count())
+		res.counted = true
 	}
 	if res.streams() {
 		s.r.open = append(s.r.open, res)

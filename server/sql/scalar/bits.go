@@ -81,7 +81,8 @@ func checkBit(s string, at int64) error {
 }
 
 func getBit(a []Value) (Value, error) {
-	s, at := a[0].Text(), a[1].Int()
+	s := a[0].Text()
+	at := a[1].Int()
 	if err := checkBit(s, at); err != nil {
 		return Value{}, err
 	}
@@ -89,7 +90,9 @@ func getBit(a []Value) (Value, error) {
 }
 
 func setBit(m *meter.Meter, a []Value) (Value, error) {
-	s, at, bit := a[0].Text(), a[1].Int(), a[2].Int()
+	s := a[0].Text()
+	at := a[1].Int()
+	bit := a[2].Int()
 	if err := checkBit(s, at); err != nil {
 		return Value{}, err
 	}

@@ -28,7 +28,8 @@ func init() {
 // convert implements pg_convert. PostgreSQL can also convert directly between a few Cyrillic or Chinese encodings. seqd
 // omits these conversions, because a sequence server is unlikely to need them.
 func convert(m *meter.Meter, bytes Value, source, destination string) (Value, error) {
-	from, to := charset.Find(meter.Bounded(source)), charset.Find(meter.Bounded(destination))
+	from := charset.Find(meter.Bounded(source))
+	to := charset.Find(meter.Bounded(destination))
 	switch {
 	case from == nil:
 		return Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid source encoding name \"%s\"", source)
@@ -76,7 +77,8 @@ func recode(m *meter.Meter, s string, from, to *charset.Encoding) (string, error
 			return "", err
 		}
 
-		out, rest = m.Write(out, meter.String(chunk)), rest[n:]
+		out = m.Write(out, meter.String(chunk))
+		rest = rest[n:]
 	}
 
 	return meter.String(out), nil

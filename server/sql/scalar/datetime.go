@@ -280,7 +280,9 @@ func age(a []Value) (Value, error) {
 		return Value{}, timestampOutOfRange
 	}
 
-	later, earlier, sign := a[0].Int(), a[1].Int(), int64(1)
+	later := a[0].Int()
+	earlier := a[1].Int()
+	sign := int64(1)
 	if later < earlier {
 		later, earlier, sign = earlier, later, -1
 	}
@@ -290,7 +292,9 @@ func age(a []Value) (Value, error) {
 	ly, lm, lday := pgtypes.CivilFromDays(ld)
 	ey, em, eday := pgtypes.CivilFromDays(ed)
 
-	us, days, months := lu-eu, lday-eday, (ly-ey)*12+lm-em
+	us := lu - eu
+	days := lday - eday
+	months := (ly-ey)*12 + lm - em
 	if us < 0 {
 		us += pgtypes.MicrosPerDay
 		days--
@@ -304,7 +308,9 @@ func age(a []Value) (Value, error) {
 }
 
 func makeDate(a []Value) (Value, error) {
-	y, m, d := a[0].Int(), a[1].Int(), a[2].Int()
+	y := a[0].Int()
+	m := a[1].Int()
+	d := a[2].Int()
 	if y < 0 {
 		y++
 	} else if y == 0 {

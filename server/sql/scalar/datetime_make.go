@@ -130,7 +130,8 @@ func makeInterval(a []Value) (Value, error) {
 		return Value{}, intervalOutOfRange
 	}
 
-	months, days := n(0)*12+n(1), n(2)*7+n(3)
+	months := n(0)*12 + n(1)
+	days := n(2)*7 + n(3)
 	us := math.RoundToEven(sec * pgtypes.MicrosPerSecond)
 	if months != int64(int32(months)) || days != int64(int32(days)) || math.Abs(us) >= math.MaxInt64 {
 		return Value{}, intervalOutOfRange
@@ -149,7 +150,9 @@ func makeInterval(a []Value) (Value, error) {
 func justify(days, hours bool) Func {
 	return func(a []Value) (Value, error) {
 		i := a[0].Interval()
-		m, d, us := int64(i.Months), int64(i.Days), i.Micros
+		m := int64(i.Months)
+		d := int64(i.Days)
+		us := i.Micros
 		if hours {
 			d += us / pgtypes.MicrosPerDay
 			us %= pgtypes.MicrosPerDay
@@ -249,13 +252,17 @@ func dateAndTimetz(a []Value) (Value, error) {
 // either order. A NULL endpoint is unknown.
 func overlaps(typ pgtypes.OID) Func {
 	return func(a []Value) (Value, error) {
-		s1, e1, s2, e2 := a[0], a[1], a[2], a[3]
+		s1 := a[0]
+		e1 := a[1]
+		s2 := a[2]
+		e2 := a[3]
 		for _, p := range [][2]*Value{{&s1, &e1}, {&s2, &e2}} {
 			switch {
 			case p[0].IsNull() && p[1].IsNull():
 				return Value{}, nil
 			case p[0].IsNull(): // Use the known endpoint as the start.
-				*p[0], *p[1] = *p[1], Value{}
+				*p[0] = *p[1]
+				*p[1] = Value{}
 			case !p[1].IsNull() && pgtypes.Compare(typ, *p[0], *p[1]) > 0:
 				*p[0], *p[1] = *p[1], *p[0]
 			}

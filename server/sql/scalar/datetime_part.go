@@ -35,11 +35,15 @@ func split(typ pgtypes.OID, v Value) fields {
 	us := v.Int()
 	switch typ {
 	case pgtypes.Date:
-		f.days, us = v.Int(), 0
+		f.days = v.Int()
+		us = 0
 	case pgtypes.Time:
 	case pgtypes.Interval:
 		i := v.Interval()
-		f.y, f.m, f.d, us = int64(i.Months/12), int64(i.Months%12), int64(i.Days), i.Micros
+		f.y = int64(i.Months / 12)
+		f.m = int64(i.Months % 12)
+		f.d = int64(i.Days)
+		us = i.Micros
 	default:
 		f.days, us = pgtypes.SplitTimestamp(us)
 	}
@@ -48,8 +52,10 @@ func split(typ pgtypes.OID, v Value) fields {
 		f.y, f.m, f.d = pgtypes.CivilFromDays(f.days)
 	}
 
-	f.h, f.min = us/pgtypes.MicrosPerHour, us/pgtypes.MicrosPerMinute%60
-	f.s, f.us = us/pgtypes.MicrosPerSecond%60, us%pgtypes.MicrosPerSecond
+	f.h = us / pgtypes.MicrosPerHour
+	f.min = us / pgtypes.MicrosPerMinute % 60
+	f.s = us / pgtypes.MicrosPerSecond % 60
+	f.us = us % pgtypes.MicrosPerSecond
 	return f
 }
 
@@ -85,7 +91,8 @@ func part(typ pgtypes.OID, exact bool) Func {
 // unitOf returns one field of a value, as an integer and its scale.
 func unitOf(unit, given string, typ pgtypes.OID, v Value) (*big.Int, int, error) {
 	f := split(typ, v)
-	hasTime, hasDate := typ != pgtypes.Date, typ != pgtypes.Time
+	hasTime := typ != pgtypes.Date
+	hasDate := typ != pgtypes.Time
 	calendar := hasDate && typ != pgtypes.Interval
 
 	if unit == "epoch" {

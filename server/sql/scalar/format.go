@@ -34,7 +34,8 @@ func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.
 
 			if n.key == "" {
 				if s[0] == '"' {
-					s, quoted = s[1:], !quoted
+					s = s[1:]
+					quoted = !quoted
 					continue
 				}
 				if s[0] == '\\' && len(s) > 1 && (quoted || s[1] == '"') {
@@ -42,7 +43,8 @@ func parseFormat(m *meter.Meter, format string, keys []string, dates bool) iter.
 				}
 
 				_, size := utf8.DecodeRuneInString(s)
-				n, s = formatNode{text: s[:size], quoted: quoted}, s[size:]
+				n = formatNode{text: s[:size], quoted: quoted}
+				s = s[size:]
 			}
 
 			if !yield(n) {
@@ -57,9 +59,11 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 	if dates {
 		switch s[:min(2, len(s))] {
 		case "FM", "fm":
-			s, n.fill = s[2:], true
+			s = s[2:]
+			n.fill = true
 		case "TM", "tm":
-			s, n.local = s[2:], true
+			s = s[2:]
+			n.local = true
 		}
 
 		if s == "" {
@@ -77,7 +81,8 @@ func cutKey(s string, keys []string, dates bool) (n formatNode, rest string) {
 	if dates && n.key != "" {
 		switch suffix := s[:min(2, len(s))]; suffix {
 		case "TH", "th":
-			n.suffix, s = suffix, s[2:]
+			n.suffix = suffix
+			s = s[2:]
 		case "SP": // PostgreSQL accepts this suffix and ignores it.
 			s = s[2:]
 		}

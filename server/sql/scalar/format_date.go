@@ -377,9 +377,11 @@ func (p *dateParts) julianDay() int64 {
 		return p.days + 2451545
 	}
 
-	y, m := int32(p.y)+4799, int32(p.m)+13
+	y := int32(p.y) + 4799
+	m := int32(p.m) + 13
 	if p.m > 2 {
-		y, m = y+1, m-12
+		y++
+		m -= 12
 	}
 
 	return int64(y*365 - 32167 + y/4 - y/100 + y/400 + 7834*m/256 + int32(p.d))

@@ -105,7 +105,8 @@ func (f *numberFormat) take(key string) error {
 		case f.plus || f.minus || f.bracket:
 			return formatError(`cannot use "S" and "PL"/"MI"/"SG"/"PR" together`)
 		case !f.decimal:
-			f.lsign, f.preSign = -1, f.pre
+			f.lsign = -1
+			f.preSign = f.pre
 		default:
 			f.lsign = 1
 		}
@@ -150,7 +151,8 @@ func (f *numberFormat) digit(key string) error {
 		return nil
 	}
 	if key == "0" && !f.zero && !f.decimal {
-		f.zero, f.zeroStart = true, f.pre+1
+		f.zero = true
+		f.zeroStart = f.pre + 1
 	}
 
 	if f.decimal {
@@ -269,7 +271,8 @@ func formatNumber(m *meter.Meter, d *apd.Decimal, format string, text func(*numb
 
 	sign := byte('+')
 	if digits[0] == '-' {
-		sign, digits = '-', digits[1:]
+		sign = '-'
+		digits = digits[1:]
 	}
 
 	whole, _, _ := strings.Cut(digits, ".")

@@ -177,13 +177,21 @@ func (h *hashState) add(b []byte) {
 
 func (h *hashState) mix() {
 	a, b, c := h.a, h.b, h.c
-	a, c = (a-c)^bits.RotateLeft32(c, 4), c+b
-	b, a = (b-a)^bits.RotateLeft32(a, 6), a+c
-	c, b = (c-b)^bits.RotateLeft32(b, 8), b+a
-	a, c = (a-c)^bits.RotateLeft32(c, 16), c+b
-	b, a = (b-a)^bits.RotateLeft32(a, 19), a+c
-	c, b = (c-b)^bits.RotateLeft32(b, 4), b+a
-	h.a, h.b, h.c = a, b, c
+	a = (a - c) ^ bits.RotateLeft32(c, 4)
+	c += b
+	b = (b - a) ^ bits.RotateLeft32(a, 6)
+	a += c
+	c = (c - b) ^ bits.RotateLeft32(b, 8)
+	b += a
+	a = (a - c) ^ bits.RotateLeft32(c, 16)
+	c += b
+	b = (b - a) ^ bits.RotateLeft32(a, 19)
+	a += c
+	c = (c - b) ^ bits.RotateLeft32(b, 4)
+	b += a
+	h.a = a
+	h.b = b
+	h.c = c
 }
 
 // sum finalizes the hash. The lower half of the result is the 32-bit hash.

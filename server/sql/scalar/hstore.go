@@ -42,7 +42,8 @@ func hstoreFromArrays(m *meter.Meter, a []Value) (Value, error) {
 		return pgtypes.Null(), nil
 	}
 
-	keys, values := a[0].Array(), a[1].Array()
+	keys := a[0].Array()
+	values := a[1].Array()
 	switch {
 	case len(keys.Dims) > 1 || (values != nil && len(values.Dims) > 1):
 		return Value{}, sqlstate.New(sqlstate.ArraySubscriptError, "wrong number of array subscripts")

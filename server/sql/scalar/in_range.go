@@ -47,7 +47,8 @@ func onSide(a []Value, order int) (Value, error) {
 }
 
 func inRangeInteger(a []Value) (Value, error) {
-	base, by := a[1].Int(), a[2].Int()
+	base := a[1].Int()
+	by := a[2].Int()
 	if by < 0 {
 		return badOffset()
 	}
@@ -62,7 +63,8 @@ func inRangeInteger(a []Value) (Value, error) {
 }
 
 func inRangeFloat(a []Value) (Value, error) {
-	base, by := a[1].Float(), a[2].Float()
+	base := a[1].Float()
+	by := a[2].Float()
 	if by < 0 || math.IsNaN(by) {
 		return badOffset()
 	}
@@ -81,7 +83,9 @@ func inRangeFloat(a []Value) (Value, error) {
 }
 
 func inRangeNumeric(a []Value) (Value, error) {
-	v, base, by := a[0].Numeric(), a[1].Numeric(), a[2].Numeric()
+	v := a[0].Numeric()
+	base := a[1].Numeric()
+	by := a[2].Numeric()
 	switch {
 	case by.Form == apd.NaN || by.Sign() < 0:
 		return badOffset()
@@ -125,7 +129,8 @@ func InRangeByInterval(a []Value, typ pgtypes.OID, sum, difference Func) (Value,
 
 func inRangeTimetz(a []Value) (Value, error) {
 	// No two times are three days apart, whatever their zones.
-	bound, by := a[1].Timetz(), min(a[2].Interval().Micros, 3*pgtypes.MicrosPerDay)
+	bound := a[1].Timetz()
+	by := min(a[2].Interval().Micros, 3*pgtypes.MicrosPerDay)
 	if by < 0 {
 		return badOffset()
 	}

@@ -60,7 +60,8 @@ func bytesToInteger(size int, typ string) Func {
 
 func checksum(polynomial uint32) MeteredFunc {
 	return func(m *meter.Meter, a []Value) (Value, error) {
-		sum, table := uint32(0), crc32.MakeTable(polynomial)
+		sum := uint32(0)
+		table := crc32.MakeTable(polynomial)
 		for chunk := range m.Chunks(a[0].Text()) {
 			sum = crc32.Update(sum, table, meter.Bytes(chunk))
 		}

@@ -11,9 +11,11 @@ import (
 func init() {
 	match := func(fold, want bool) MeteredFunc {
 		return func(m *meter.Meter, a []Value) (Value, error) {
-			s, p := a[0].Text(), a[1].Text()
+			s := a[0].Text()
+			p := a[1].Text()
 			if fold {
-				s, p = m.Map(s, lowerASCII), m.Map(p, lowerASCII)
+				s = m.Map(s, lowerASCII)
+				p = m.Map(p, lowerASCII)
 			}
 
 			ok, err := like(m, s, p)
@@ -44,7 +46,8 @@ func init() {
 // like matches s against a pattern with % and _. A backslash makes the next character literal. It backtracks only to
 // the last %, so each % in the pattern takes time linear in the text.
 func like(m *meter.Meter, s, p string) (bool, error) {
-	star, starText := -1, 0
+	star := -1
+	starText := 0
 	i, j := 0, 0
 	for steps := 1; ; steps++ {
 		if steps%1024 == 0 {
@@ -54,7 +57,8 @@ func like(m *meter.Meter, s, p string) (bool, error) {
 		if j < len(p) {
 			switch p[j] {
 			case '%':
-				star, starText = j, i
+				star = j
+				starText = i
 				j++
 				if j == len(p) {
 					return true, nil
@@ -123,12 +127,14 @@ func likeEscape(m *meter.Meter, p, esc string) (string, error) {
 		return p, nil
 	}
 
-	b, escaped := meter.Reserve[byte](m, nil, len(p)), false
+	b := meter.Reserve[byte](m, nil, len(p))
+	escaped := false
 	for p != "" {
 		_, size := utf8.DecodeRuneInString(p)
 		switch c := p[:size]; {
 		case escaped:
-			b, escaped = m.Write(m.Write(b, `\`), c), false
+			b = m.Write(m.Write(b, `\`), c)
+			escaped = false
 		case c == esc:
 			escaped = true
 		case c == `\`:

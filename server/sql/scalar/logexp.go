@@ -91,7 +91,8 @@ func expFloat(m *meter.Meter, x *big.Float, bits uint) *big.Float {
 	r := newFloat(bits).Sub(x, newFloat(bits).Mul(log, big.NewFloat(twos)))
 	r.SetMantExp(r, -n)
 
-	sum, term := newFloat(bits).SetInt64(1), newFloat(bits).SetInt64(1)
+	sum := newFloat(bits).SetInt64(1)
+	term := newFloat(bits).SetInt64(1)
 	for k := int64(1); ; k++ {
 		m.Tick(int(bits))
 		term.Mul(term, r)

@@ -137,7 +137,8 @@ func network(a []Value) (Value, error) {
 // setMask is set_masklen, where -1 stands for the whole address.
 func setMask(typ pgtypes.OID) Func {
 	return func(a []Value) (Value, error) {
-		i, bits := a[0].Inet(), int(a[1].Int())
+		i := a[0].Inet()
+		bits := int(a[1].Int())
 		if bits == -1 {
 			bits = 8 * len(i.Addr)
 		}

@@ -54,7 +54,8 @@ func powerNumeric(m *meter.Meter, a, b *apd.Decimal) (*apd.Decimal, error) {
 		return pgtypes.NumericNaN(), nil
 	}
 
-	whole, integral := b, true
+	whole := b
+	integral := true
 	if b.Form == apd.Finite {
 		whole = pgtypes.NumericTrunc(b, 0)
 		integral = whole.Cmp(b) == 0

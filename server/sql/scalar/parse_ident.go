@@ -37,7 +37,8 @@ func parseIdent(m *meter.Meter, a []Value) (Value, error) {
 
 		default:
 			n := identLen(m, rest)
-			name, rest = m.Map(rest[:n], asciiLower), rest[n:]
+			name = m.Map(rest[:n], asciiLower)
+			rest = rest[n:]
 			switch {
 			case n > 0:
 			case strings.HasPrefix(rest, "."):
@@ -84,7 +85,8 @@ func quotedIdent(m *meter.Meter, s string) (name, rest string, ok bool) {
 		if !strings.HasPrefix(s[i:], `""`) {
 			return meter.String(m.Write(b, s[:i])), s[i+1:], true
 		}
-		b, s = m.Write(b, s[:i+1]), s[i+2:]
+		b = m.Write(b, s[:i+1])
+		s = s[i+2:]
 	}
 }
 

@@ -223,10 +223,12 @@ func regexSplit(m *meter.Meter, a []Value, flags string) (Value, error) {
 	}
 
 	var elems []Value
-	s, begin := a[0].Text(), 0
+	s := a[0].Text()
+	begin := 0
 	for match := range re.all(m, s, 0, false) {
 		if match[0] < len(s) && match[1] > begin { // Ignore an empty match at either end, or after another match.
-			elems, begin = meter.Append(m, elems, pgtypes.NewText(s[begin:match[0]])), match[1]
+			elems = meter.Append(m, elems, pgtypes.NewText(s[begin:match[0]]))
+			begin = match[1]
 		}
 	}
 
@@ -249,7 +251,11 @@ func similarPattern(p, esc string) (Value, error) {
 	b.WriteString("^(?:")
 
 	// depth is the nesting of brackets. members counts the characters of the bracket expression, except for a leading ^.
-	escaped, separators, depth, members, negatable := false, 0, 0, 0, false
+	escaped := false
+	separators := 0
+	depth := 0
+	members := 0
+	negatable := false
 	for _, r := range p {
 		switch {
 		case escaped && r == '"' && depth == 0:
@@ -263,7 +269,8 @@ func similarPattern(p, esc string) (Value, error) {
 		case escaped:
 			b.WriteByte('\\')
 			b.WriteRune(r)
-			escaped, members = false, members+1
+			escaped = false
+			members++
 		case esc != "" && string(r) == esc:
 			escaped = true
 
@@ -286,7 +293,9 @@ func similarPattern(p, esc string) (Value, error) {
 			negatable = false
 
 		case r == '[':
-			depth, members, negatable = 1, 0, true
+			depth = 1
+			members = 0
+			negatable = true
 			b.WriteRune(r)
 		case r == '%':
 			b.WriteString(".*")

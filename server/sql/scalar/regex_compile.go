@@ -83,7 +83,8 @@ func compile(m *meter.Meter, pattern string, o regexOptions) (*regex, error) {
 
 	cache.size += re.size
 	if cache.patterns == nil || cache.size > cacheSize {
-		cache.patterns, cache.size = map[regexKey]*regex{}, re.size
+		cache.patterns = map[regexKey]*regex{}
+		cache.size = re.size
 	}
 
 	cache.patterns[regexKey{strings.Clone(pattern), o}] = re // The pattern may be part of a large value.
@@ -115,7 +116,8 @@ func newRegex(m *meter.Meter, pattern string, o regexOptions) (_ *regex, err err
 
 	c := &regexCompiler{regex: re, m: m}
 	c.node(re.tree, 0, true)
-	re.groups, re.size = p.groups, re.size+instructionSize*len(re.program)+classRangeSize*p.classRanges
+	re.groups = p.groups
+	re.size = re.size + instructionSize*len(re.program) + classRangeSize*p.classRanges
 
 	if len(re.program) <= maxStates {
 		re.tabulate(m, c.exits)
@@ -176,7 +178,8 @@ func (c *regexCompiler) node(n *regexNode, exit int32, record bool) (entry int32
 		n.noteSolid()
 	}
 	if record {
-		n.entry, n.exit = entry, exit
+		n.entry = entry
+		n.exit = exit
 		c.exits |= 1 << exit
 	}
 
@@ -192,7 +195,9 @@ func (c *regexCompiler) save(index int, next int32) int32 {
 }
 
 func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int32) {
-	entry, atom, required := exit, n.parts[0], n.min
+	entry = exit
+	atom := n.parts[0]
+	required := n.min
 	optional := func(body int32) instruction {
 		if n.traits&shorter != 0 {
 			return instruction{next: exit, other: body}
@@ -203,9 +208,11 @@ func (c *regexCompiler) repeat(n *regexNode, exit int32, record bool) (entry int
 	if n.max < 0 {
 		loop := c.add(instruction{})
 		body := c.node(atom, loop, record)
-		c.program[loop], entry = optional(body), loop
+		c.program[loop] = optional(body)
+		entry = loop
 		if required > 0 {
-			entry, required = body, required-1
+			entry = body
+			required--
 		} else if c.ordered && !atom.solid { // A separate entry lets the first repetition be empty.
 			entry = c.add(optional(body))
 		}

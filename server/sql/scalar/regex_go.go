@@ -63,7 +63,8 @@ func (p *regexParser) skipGo() {
 
 // gotGoFlags applies the flags in token, and reports whether the token was there.
 func (p *regexParser) gotGoFlags(token *regexp.Regexp) bool {
-	groups, on := p.gotGo(token), true
+	groups := p.gotGo(token)
+	on := true
 	if groups == nil {
 		return false
 	}
@@ -77,7 +78,8 @@ func (p *regexParser) gotGoFlags(token *regexp.Regexp) bool {
 		case 'm':
 			p.lineAnchor = on
 		case 's':
-			p.dotStop, p.lineStop = !on, p.lineStop && !on
+			p.dotStop = !on
+			p.lineStop = p.lineStop && !on
 		case 'U':
 			p.ungreedy = on
 		}
@@ -88,7 +90,8 @@ func (p *regexParser) gotGoFlags(token *regexp.Regexp) bool {
 
 // gotProperty adds a class such as \p{L} to set, and reports whether it was there. The backslash has been read.
 func (p *regexParser) gotProperty(set *charSet) bool {
-	groups, flags := p.gotGo(goProperty), syntax.Perl
+	groups := p.gotGo(goProperty)
+	flags := syntax.Perl
 	if groups == nil {
 		return false
 	}
@@ -165,7 +168,8 @@ func (x *matcher) searchInOrder(from int) bool {
 	for position := from; ; {
 		if best == nil {
 			if len(next) == 0 {
-				position, x.step = x.skip(position), x.step+1
+				position = x.skip(position)
+				x.step++
 				if position < 0 {
 					break
 				}
@@ -186,7 +190,8 @@ func (x *matcher) searchInOrder(from int) bool {
 			}
 
 			if i := &x.program[p.at]; p.at == 0 {
-				best, end = p.offsets, position
+				best = p.offsets
+				end = position
 				if x.firstWins {
 					break
 				}

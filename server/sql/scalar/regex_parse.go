@@ -79,13 +79,16 @@ func (o *regexOptions) set(letter rune) bool {
 	case 'i', 'c':
 		o.fold = letter == 'i'
 	case 'n', 'm', 's':
-		o.lineStop, o.lineAnchor = letter != 's', letter != 's'
+		o.lineStop = letter != 's'
+		o.lineAnchor = letter != 's'
 	case 'p', 'w':
-		o.lineStop, o.lineAnchor = letter == 'p', letter == 'w'
+		o.lineStop = letter == 'p'
+		o.lineAnchor = letter == 'w'
 	case 'x', 't':
 		o.expanded = letter == 'x'
 	case 'q', 'b', 'e':
-		o.literal, o.posix = letter == 'q', letter != 'q'
+		o.literal = letter == 'q'
+		o.posix = letter != 'q'
 	default:
 		return false
 	}
@@ -158,7 +161,8 @@ func (p *regexParser) prefixes() {
 	case p.literal:
 		return
 	case p.got("***="):
-		p.literal, p.posix = true, false
+		p.literal = true
+		p.posix = false
 		return
 	case p.got("***?"):
 		failRegex("invalid regexp (reg version 0.8)")
@@ -233,7 +237,8 @@ func (p *regexParser) branch() *regexNode {
 
 		n.traits = n.traits.then(piece.traits)
 		if piece.traits&(conflicting|captures) != 0 || (run != nil && run.traits.then(piece.traits)&conflicting != 0) {
-			n.parts, run = append(n.parts, piece), nil
+			n.parts = append(n.parts, piece)
+			run = nil
 			continue
 		}
 		if run == nil {
@@ -267,7 +272,8 @@ func (p *regexParser) piece() *regexNode {
 		return nil
 	}
 
-	n.traits, n.parts = n.traits.then(atom.traits), []*regexNode{atom}
+	n.traits = n.traits.then(atom.traits)
+	n.parts = []*regexNode{atom}
 	if n.min == 0 || atom.traits&captures == 0 || p.ordered {
 		return n
 	}
@@ -279,7 +285,9 @@ func (p *regexParser) piece() *regexNode {
 
 // quantifier parses a quantifier, if there is one, into an opRepeat without parts.
 func (p *regexParser) quantifier() (n *regexNode, ok bool) {
-	low, high, prefers := 0, -1, true
+	low := 0
+	high := -1
+	prefers := true
 	switch start := p.rest; {
 	case p.got("*"):
 
@@ -326,7 +334,8 @@ func (p *regexParser) quantifier() (n *regexNode, ok bool) {
 // count parses a bound of a quantifier.
 func (p *regexParser) count() (n int, ok bool) {
 	for p.skipSpace(); p.rest != "" && '0' <= p.rest[0] && p.rest[0] <= '9'; p.skipSpace() {
-		n, ok = 10*n+int(p.next()-'0'), true
+		n = 10*n + int(p.next()-'0')
+		ok = true
 		if n > maxGoCount || (n > maxCount && !p.goSyntax) {
 			failRegex(badCount)
 		}
@@ -382,7 +391,8 @@ func (p *regexParser) atom() *regexNode {
 
 // parenthesized parses what follows an opening parenthesis.
 func (p *regexParser) parenthesized() *regexNode {
-	group, outer := 0, p.regexOptions
+	group := 0
+	outer := p.regexOptions
 	switch {
 	case p.got("?:"), p.gotGoFlags(goFlagGroup):
 	case p.got("?="), p.got("?!"), p.got("?<="), p.got("?<!"):
@@ -400,7 +410,8 @@ func (p *regexParser) parenthesized() *regexNode {
 	}
 
 	n := p.alternatives()
-	p.depth, p.regexOptions = p.depth-1, outer
+	p.depth--
+	p.regexOptions = outer
 	if !p.got(")") {
 		failRegex("parentheses () not balanced")
 	}

@@ -195,7 +195,8 @@ func regexReplaceOf(m *meter.Meter, a []Value) (Value, error) {
 		return Value{}, err
 	}
 
-	s, with := a[0].Text(), a[2].Text()
+	s := a[0].Text()
+	with := a[2].Text()
 	if start > int64(m.RuneCount(s))+1 {
 		return a[0], nil
 	}

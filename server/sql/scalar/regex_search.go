@@ -36,7 +36,9 @@ func (x *matcher) restart() {
 	if n := len(x.program); x.visited == nil {
 		x.m.Tick(matcherSize * n)
 		threads := make([]thread, 2*n)
-		x.visited, x.now, x.next = make([]int, n), threads[:0:n], threads[n:n]
+		x.visited = make([]int, n)
+		x.now = threads[:0:n]
+		x.next = threads[n:n]
 	}
 
 	x.next = x.next[:0]
@@ -92,7 +94,8 @@ func (x *matcher) holds(assertion rune, position int) bool {
 
 	previous, _ := utf8.DecodeLastRuneInString(x.text[:position])
 	following, _ := utf8.DecodeRuneInString(x.text[position:])
-	before, after := classWord.has(previous, x.unicode), classWord.has(following, x.unicode)
+	before := classWord.has(previous, x.unicode)
+	after := classWord.has(following, x.unicode)
 	switch assertion {
 	case 'm':
 		return !before && after
@@ -244,7 +247,8 @@ func (x *matcher) dissect(n *regexNode, from, to int) {
 
 	switch n.op {
 	case opCapture:
-		x.match[2*n.group], x.match[2*n.group+1] = from, to
+		x.match[2*n.group] = from
+		x.match[2*n.group+1] = to
 		x.dissect(n.parts[0], from, to)
 	case opAlternate:
 		i := slices.IndexFunc(n.parts, func(part *regexNode) bool { return x.spans(part.entry, part.exit, from, to) })
@@ -298,11 +302,15 @@ func (x *matcher) lastRepetition(n *regexNode, from, to int) int {
 	}
 	defer x.m.Release(x.m.Mark())
 
-	atom, lazy := n.parts[0], n.parts[0].traits&shorter != 0
+	atom := n.parts[0]
+	lazy := n.parts[0].traits&shorter != 0
 	failed := map[int]int{} // The smallest number of repetitions with which each position has led nowhere.
-	starts, tried := []int{from}, -1
+	starts := []int{from}
+	tried := -1
 	for {
-		count, start, end := len(starts), starts[len(starts)-1], -1
+		count := len(starts)
+		start := starts[len(starts)-1]
+		end := -1
 		x.ends(atom.entry, atom.exit, start, to, func(e int) bool {
 			least, known := failed[e]
 			usable := e == to || (e > start && count != n.max && !(known && (n.max < 0 || least <= count)))
@@ -316,10 +324,13 @@ func (x *matcher) lastRepetition(n *regexNode, from, to int) int {
 		case end == to:
 			return start
 		case end >= 0:
-			starts, tried = meter.Append(x.m, starts, end), -1
+			starts = meter.Append(x.m, starts, end)
+			tried = -1
 		default:
 			x.m.Grow(matcherSize)
-			failed[start], starts, tried = count-1, starts[:count-1], start
+			failed[start] = count - 1
+			starts = starts[:count-1]
+			tried = start
 		}
 	}
 }
@@ -356,7 +367,8 @@ func (x *matcher) find(from int) bool {
 		x.match[i] = -1
 	}
 
-	x.match[0], x.match[1] = start, end
+	x.match[0] = start
+	x.match[1] = end
 	if len(x.match) > 2 {
 		x.dissect(x.tree, start, end)
 	}
@@ -382,7 +394,8 @@ func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.S
 				return
 			}
 
-			from, previous = end, end
+			from = end
+			previous = end
 			if start == end {
 				_, size := utf8.DecodeRuneInString(s[end:])
 				from += max(size, 1)
@@ -393,13 +406,15 @@ func (re *regex) all(m *meter.Meter, s string, from int, withGroups bool) iter.S
 
 // replace replaces the n-th match at or after from, or all matches if n is 0.
 func (re *regex) replace(m *meter.Meter, s string, from int, with string, n int64) string {
-	b, at := meter.Reserve[byte](m, nil, len(s)), 0
+	b := meter.Reserve[byte](m, nil, len(s))
+	at := 0
 	for match := range re.all(m, s, from, m.Index(with, `\`) >= 0) {
 		n--
 		if n > 0 {
 			continue
 		}
-		b, at = expand(m, m.Write(b, s[at:match[0]]), with, s, match), match[1]
+		b = expand(m, m.Write(b, s[at:match[0]]), with, s, match)
+		at = match[1]
 		if n == 0 {
 			break
 		}

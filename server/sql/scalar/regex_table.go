@@ -61,7 +61,8 @@ func (re *regex) tabulate(m *meter.Meter, exits stateSet) {
 		t.first = first
 	}
 
-	re.table, re.size = t, re.size+size
+	re.table = t
+	re.size += size
 }
 
 // reach adds an instruction to seen, together with the branches that it leads to before exit.
@@ -75,7 +76,9 @@ func (re *regex) reach(seen stateSet, at, exit int32) stateSet {
 
 // endsByTable implements ends for a program that has a table.
 func (x *matcher) endsByTable(entry, exit int32, position, limit int, yield func(end int) bool) {
-	t, program, done := x.table, x.program, stateSet(1)<<exit
+	t := x.table
+	program := x.program
+	done := stateSet(1) << exit
 	reach := t.reach[exit]
 	for states := reach[entry]; states != 0; {
 		work := 4
@@ -93,10 +96,12 @@ func (x *matcher) endsByTable(entry, exit int32, position, limit int, yield func
 
 		accepting := states &^ done
 		if c := x.text[position]; c < utf8.RuneSelf {
-			accepting, position = accepting&t.ascii[c], position+1
+			accepting &= t.ascii[c]
+			position++
 		} else {
 			c, size := utf8.DecodeRuneInString(x.text[position:])
-			accepting, position = x.accepting(accepting, c), position+size
+			accepting = x.accepting(accepting, c)
+			position += size
 		}
 
 		for states = 0; accepting != 0; accepting &= accepting - 1 {

@@ -82,7 +82,8 @@ func TestGoSyntax(t *testing.T) {
 			other.Longest()
 		}
 
-		got, want := allMatches(re, text), other.FindAllStringSubmatchIndex(text, -1)
+		got := allMatches(re, text)
+		want := other.FindAllStringSubmatchIndex(text, -1)
 		if !slices.EqualFunc(got, want, slices.Equal) || re.matches(nil, text) != (want != nil) {
 			t.Errorf("%q in %q: got %v, but package regexp finds %v", pattern, text, got, want)
 		}

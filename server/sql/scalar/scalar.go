@@ -40,7 +40,8 @@ var AnySize = map[string]bool{}
 
 func addAnySize(list map[string]Func) {
 	for source, fn := range list {
-		Functions[source], AnySize[source] = fn, true
+		Functions[source] = fn
+		AnySize[source] = true
 	}
 }
 

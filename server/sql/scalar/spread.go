@@ -31,7 +31,8 @@ func (v *Variance) Add(typ pgtypes.OID, x Value) {
 		return
 	}
 	if v.sum == nil {
-		v.sum, v.power = new(big.Int), new(big.Int)
+		v.sum = new(big.Int)
+		v.power = new(big.Int)
 	}
 
 	if more := pgtypes.NumericScale(d) - v.sumScale; more > 0 {
@@ -68,7 +69,8 @@ func (v *Variance) Result(sample, root bool) (Value, error) {
 		below.Sub(below, n)
 	}
 
-	a, b := pgtypes.NumericFromBig(above, 2*v.sumScale), pgtypes.NumericFromBig(below, 0)
+	a := pgtypes.NumericFromBig(above, 2*v.sumScale)
+	b := pgtypes.NumericFromBig(below, 0)
 	scale := divScale(a, b)
 	q := quotient(a, b, scale, true)
 	if root {
@@ -91,15 +93,18 @@ func (m *Moments) Add(x, y float64) error {
 
 	if was.N == 0 {
 		if odd(x) {
-			m.XX, m.XY = math.NaN(), math.NaN()
+			m.XX = math.NaN()
+			m.XY = math.NaN()
 		}
 		if odd(y) {
-			m.YY, m.XY = math.NaN(), math.NaN()
+			m.YY = math.NaN()
+			m.XY = math.NaN()
 		}
 		return nil
 	}
 
-	dx, dy := float64(x*m.N)-m.X, float64(y*m.N)-m.Y
+	dx := float64(x*m.N) - m.X
+	dy := float64(y*m.N) - m.Y
 	scale := 1 / float64(m.N*was.N)
 	m.XX += float64(float64(dx*dx) * scale)
 	m.YY += float64(float64(dy*dy) * scale)
@@ -132,9 +137,11 @@ func odd(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) }
 // checkOverflow replaces infinite sums with NaN. It returns an error if they resulted from finite inputs.
 func (m *Moments) checkOverflow(was *Moments, x, y float64) error {
 	inf := func(v float64) bool { return math.IsInf(v, 0) }
-	badX, badY := inf(m.X) || inf(m.XX), inf(m.Y) || inf(m.YY)
+	badX := inf(m.X) || inf(m.XX)
+	badY := inf(m.Y) || inf(m.YY)
 
-	givenX, givenY := inf(was.X) || inf(x), inf(was.Y) || inf(y)
+	givenX := inf(was.X) || inf(x)
+	givenY := inf(was.Y) || inf(y)
 	if (badX && !givenX) || (badY && !givenY) || (inf(m.XY) && !givenX && !givenY) {
 		return overflow
 	}

@@ -234,7 +234,9 @@ func offset(m *meter.Meter, s string, n int64) int {
 }
 
 func replaceText(m *meter.Meter, a []Value) (Value, error) {
-	s, old, with := a[0].Text(), a[1].Text(), a[2].Text()
+	s := a[0].Text()
+	old := a[1].Text()
+	with := a[2].Text()
 	if old == "" || s == "" {
 		return a[0], nil
 	}
@@ -248,9 +250,11 @@ func replaceText(m *meter.Meter, a []Value) (Value, error) {
 		return Value{}, tooLong
 	}
 
-	out, between := meter.Reserve[byte](m, nil, size), ""
+	out := meter.Reserve[byte](m, nil, size)
+	between := ""
 	for part := range m.Split(s, old) {
-		out, between = m.Write(m.Write(out, between), part), with
+		out = m.Write(m.Write(out, between), part)
+		between = with
 	}
 
 	return text(meter.String(out))
@@ -315,7 +319,8 @@ func pad(m *meter.Meter, s string, n int64, fill string, before bool) (Value, er
 		return Value{}, tooLong
 	}
 
-	whole, part := (n-length)/int64(m.RuneCount(fill)), (n-length)%int64(m.RuneCount(fill))
+	whole := (n - length) / int64(m.RuneCount(fill))
+	part := (n - length) % int64(m.RuneCount(fill))
 	padding := cut(m, fill, 0, part)
 	b := meter.Reserve[byte](m, nil, len(s)+len(fill)*int(whole)+len(padding))
 	if !before {
@@ -331,7 +336,8 @@ func pad(m *meter.Meter, s string, n int64, fill string, before bool) (Value, er
 }
 
 func repeat(m *meter.Meter, a []Value) (Value, error) {
-	s, n := a[0].Text(), max(a[1].Int(), 0)
+	s := a[0].Text()
+	n := max(a[1].Int(), 0)
 	if int64(len(s))*n > maxText {
 		return Value{}, tooLong
 	}
@@ -339,7 +345,9 @@ func repeat(m *meter.Meter, a []Value) (Value, error) {
 }
 
 func splitPart(m *meter.Meter, a []Value) (Value, error) {
-	s, sep, n := a[0].Text(), a[1].Text(), a[2].Int()
+	s := a[0].Text()
+	sep := a[1].Text()
+	n := a[2].Int()
 	if n == 0 {
 		return Value{}, sqlstate.New(sqlstate.InvalidParameterValue, "field position must not be zero")
 	}
@@ -467,7 +475,9 @@ func QuoteIdent(m *meter.Meter, s string) string {
 // lengthCoercion implements the casts to varchar(n) and char(n). An explicit cast truncates. An assignment fails unless
 // the excess characters are all spaces.
 func lengthCoercion(m *meter.Meter, a []Value, blankPadded bool) (Value, error) {
-	s, n, explicit := a[0].Text(), a[1].Int()-4, a[2].Bool()
+	s := a[0].Text()
+	n := a[1].Int() - 4
+	explicit := a[2].Bool()
 	if n < 0 {
 		return a[0], nil
 	}

@@ -114,7 +114,8 @@ func (s *Sum) Average(typ pgtypes.OID, n int64) (Value, error) {
 
 func addInterval(a, b pgtypes.IntervalValue) (pgtypes.IntervalValue, error) {
 	us, ok := addInt(a.Micros, b.Micros)
-	days, months := int64(a.Days)+int64(b.Days), int64(a.Months)+int64(b.Months)
+	days := int64(a.Days) + int64(b.Days)
+	months := int64(a.Months) + int64(b.Months)
 	if !ok || days != int64(int32(days)) || months != int64(int32(months)) {
 		return a, intervalOutOfRange
 	}
@@ -132,7 +133,8 @@ func divInterval(i pgtypes.IntervalValue, by float64) (Value, error) {
 // with the same rounding as PostgreSQL's interval_mul.
 func scaleInterval(i pgtypes.IntervalValue, scale func(float64) float64) (Value, error) {
 	const secondsPerDay = 86400
-	months, days := math.Trunc(scale(float64(i.Months))), math.Trunc(scale(float64(i.Days)))
+	months := math.Trunc(scale(float64(i.Months)))
+	days := math.Trunc(scale(float64(i.Days)))
 	if !(math.Abs(months) <= math.MaxInt32 && math.Abs(days) <= math.MaxInt32) {
 		return Value{}, intervalOutOfRange
 	}

@@ -336,7 +336,8 @@ func endsNumber(nodes []formatNode, i int) bool {
 // integer parses a number of width digits, or of all available digits if its end is unambiguous. It returns the number
 // of bytes consumed.
 func (r *timeReader) integer(nodes []formatNode, i, width int, to *int64) (int, error) {
-	n, start := nodes[i], r.at
+	n := nodes[i]
+	start := r.at
 	r.skipSpaces()
 	field := r.rest()
 	shown := field[:min(width, len(field))]
@@ -467,27 +468,47 @@ var (
 
 // word parses a field that is a word, such as a month name.
 func (r *timeReader) word(n formatNode, upper string) error {
-	words, to, first := []string(nil), (*int64)(nil), int64(1)
+	words := []string(nil)
+	to := (*int64)(nil)
+	first := int64(1)
 	convention := anyConvention
 	switch upper {
 	case "AM", "PM":
-		words, to, first = []string{"AM", "PM"}, &r.pm, 0
+		words = []string{"AM", "PM"}
+		to = &r.pm
+		first = 0
 	case "A.M.", "P.M.":
-		words, to, first = []string{"A.M.", "P.M."}, &r.pm, 0
+		words = []string{"A.M.", "P.M."}
+		to = &r.pm
+		first = 0
 	case "AD", "BC":
-		words, to, first = []string{"AD", "BC"}, &r.bc, 0
+		words = []string{"AD", "BC"}
+		to = &r.bc
+		first = 0
 	case "A.D.", "B.C.":
-		words, to, first = []string{"A.D.", "B.C."}, &r.bc, 0
+		words = []string{"A.D.", "B.C."}
+		to = &r.bc
+		first = 0
 	case "MONTH":
-		words, to, convention = monthsFull, &r.month, gregorian
+		words = monthsFull
+		to = &r.month
+		convention = gregorian
 	case "MON":
-		words, to, convention = monthsShort, &r.month, gregorian
+		words = monthsShort
+		to = &r.month
+		convention = gregorian
 	case "RM":
-		words, to, convention = romanMonths, &r.month, gregorian
+		words = romanMonths
+		to = &r.month
+		convention = gregorian
 	case "DAY":
-		words, to, first = daysFull, &r.weekday, 0
+		words = daysFull
+		to = &r.weekday
+		first = 0
 	case "DY":
-		words, to, first = daysShort, &r.weekday, 0
+		words = daysShort
+		to = &r.weekday
+		first = 0
 	}
 
 	if err := r.follow(convention); err != nil {

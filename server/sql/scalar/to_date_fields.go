@@ -27,7 +27,9 @@ type calendar struct {
 
 func (c *calendar) set(days int64) {
 	c.year, c.month, c.day = pgtypes.CivilFromDays(days)
-	c.hasYear, c.hasMonth, c.hasDay = true, true, true
+	c.hasYear = true
+	c.hasMonth = true
+	c.hasDay = true
 }
 
 // valid reports whether the date exists. It checks only the fields that the input contained.
@@ -153,10 +155,12 @@ func (r *timeReader) setDay(c *calendar) error {
 		r.day = (r.weekOfMonth-1)*7 + 1
 	}
 	if r.day != 0 {
-		c.day, c.hasDay = r.day, true
+		c.day = r.day
+		c.hasDay = true
 	}
 	if r.month != 0 {
-		c.month, c.hasMonth = r.month, true
+		c.month = r.month
+		c.hasMonth = true
 	}
 	if yearday == 0 || (c.month > 1 && c.day > 1) {
 		return nil
@@ -176,7 +180,8 @@ func (r *timeReader) setDay(c *calendar) error {
 
 // setYearday derives the month and the day from a day of the year, unless they are already known.
 func (r *timeReader) setYearday(c *calendar, yearday int64) {
-	month, before := int64(1), int64(0)
+	month := int64(1)
+	before := int64(0)
 	for ; month <= 12 && yearday > before+pgtypes.DaysInMonth(c.year, month); month++ {
 		before += pgtypes.DaysInMonth(c.year, month)
 	}
@@ -188,7 +193,8 @@ func (r *timeReader) setYearday(c *calendar, yearday int64) {
 		c.day = yearday - before
 	}
 
-	c.hasMonth, c.hasDay = true, true
+	c.hasMonth = true
+	c.hasDay = true
 }
 
 // julianEpoch is the Julian day of 2000-01-01.

@@ -145,7 +145,8 @@ func (r *numberReader) part(digit bool) {
 
 	case r.decimal && !r.point && c == '.':
 		r.out = append(r.out, '.')
-		r.point, taken = true, true
+		r.point = true
+		taken = true
 	}
 
 	if r.sign == ' ' && r.pre+r.post > 0 {

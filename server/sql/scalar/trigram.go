@@ -52,7 +52,9 @@ func newTrigram(chars [3]rune) trigram {
 		for _, c := range b {
 			crc = crc32.IEEETable[byte(crc>>24)^c] ^ crc<<8
 		}
-		b[0], b[1], b[2] = ^byte(crc), ^byte(crc>>8), ^byte(crc>>16)
+		b[0] = ^byte(crc)
+		b[1] = ^byte(crc >> 8)
+		b[2] = ^byte(crc >> 16)
 	}
 
 	return (trigram(b[0])<<16 | trigram(b[1])<<8 | trigram(b[2])) ^ trigramSigns
@@ -72,7 +74,8 @@ func (t trigram) String() string {
 // with two spaces before it and one after it.
 func trigrams(m *meter.Meter, s string, all bool) map[trigram]bool {
 	const entrySize = 16
-	set, last := map[trigram]bool{}, [2]rune{' ', ' '}
+	set := map[trigram]bool{}
+	last := [2]rune{' ', ' '}
 	add := func(c rune) {
 		if t := newTrigram([3]rune{last[0], last[1], c}); !set[t] {
 			m.Grow(entrySize)

@@ -46,7 +46,10 @@ func outside(before bool, count int64) (Value, error) {
 // bucketNumeric rounds the quotient as PostgreSQL does, so an operand just before the second bound can fall outside the
 // range. The bounds may be in either order.
 func bucketNumeric(a []Value) (Value, error) {
-	x, from, to, count := a[0].Numeric(), a[1].Numeric(), a[2].Numeric(), a[3].Int()
+	x := a[0].Numeric()
+	from := a[1].Numeric()
+	to := a[2].Numeric()
+	count := a[3].Int()
 	order := pgtypes.Compare(pgtypes.Numeric, a[1], a[2])
 	if err := checkBuckets(count, isNaN(x) || isNaN(from) || isNaN(to), isInf(from) || isInf(to), order == 0); err != nil {
 		return Value{}, err
@@ -77,13 +80,18 @@ func bucketNumeric(a []Value) (Value, error) {
 
 // bucketFloat uses floating-point arithmetic as PostgreSQL does, with the same rounding errors.
 func bucketFloat(a []Value) (Value, error) {
-	x, from, to, count := a[0].Float(), a[1].Float(), a[2].Float(), a[3].Int()
+	x := a[0].Float()
+	from := a[1].Float()
+	to := a[2].Float()
+	count := a[3].Int()
 	nan := math.IsNaN(x) || math.IsNaN(from) || math.IsNaN(to)
 	if err := checkBuckets(count, nan, math.IsInf(from, 0) || math.IsInf(to, 0), from == to); err != nil {
 		return Value{}, err
 	}
 	if from > to {
-		x, from, to = -x, -from, -to
+		x = -x
+		from = -from
+		to = -to
 	}
 	if x < from || x >= to {
 		return outside(x < from, count)

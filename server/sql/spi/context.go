@@ -67,7 +67,9 @@ func WithContext(err error, lines string) *sqlstate.Error {
 func InQuery(err error, query string, offset int) *sqlstate.Error {
 	e := *sqlstate.From(err)
 	if e.Position > 0 {
-		e.InternalQuery, e.InternalPosition, e.Position = sqlstate.Clip(query), max(e.Position-offset, 1), 0
+		e.InternalQuery = sqlstate.Clip(query)
+		e.InternalPosition = max(e.Position-offset, 1)
+		e.Position = 0
 	}
 	return &e
 }
@@ -79,7 +81,8 @@ func InDefinition(e *sqlstate.Error, body, query string) bool {
 		return false
 	}
 
-	before, count := body, 0
+	before := body
+	count := 0
 	for offset := range body {
 		count++
 		if count == e.InternalPosition {
@@ -90,7 +93,8 @@ func InDefinition(e *sqlstate.Error, body, query string) bool {
 
 	literal := "$" + body + "$"
 	if !strings.Contains(query, literal) {
-		literal, before = "'"+strings.ReplaceAll(body, "'", "''")+"'", strings.ReplaceAll(before, "'", "''")
+		literal = "'" + strings.ReplaceAll(body, "'", "''") + "'"
+		before = strings.ReplaceAll(before, "'", "''")
 	}
 
 	start := strings.Index(query, literal)
@@ -99,6 +103,7 @@ func InDefinition(e *sqlstate.Error, body, query string) bool {
 	}
 
 	e.Position = utf8.RuneCountInString(query[:start+1+len(before)]) + 1
-	e.InternalQuery, e.InternalPosition = "", 0
+	e.InternalQuery = ""
+	e.InternalPosition = 0
 	return true
 }

@@ -106,7 +106,8 @@ type class struct {
 }
 
 func (c *class) fill(row []value) {
-	no, file := flag(false), c.oid
+	no := flag(false)
+	file := c.oid
 	if c.kind == 'v' {
 		file = 0
 	}
@@ -155,7 +156,8 @@ func indexClass(env Env, row []value, i *engine.Index) {
 	c := class{oid: i.OID, schema: i.Schema, name: i.Name, am: int64(indexMethod(i)), pages: 1, persistence: engine.Permanent,
 		kind: 'i', columns: len(i.Columns) + len(i.Include), identity: 'n'}
 	if t, ok := env.Database().TableByOID(i.Table); ok {
-		c.owner, c.persistence = t.Owner, t.Persistence
+		c.owner = t.Owner
+		c.persistence = t.Persistence
 	}
 	c.fill(row)
 }
@@ -224,7 +226,8 @@ func attributes(env Env, list []engine.Relation) Rows {
 			if len(list) == 0 {
 				return false
 			}
-			of, at = appendColumns(of[:0], env, list[0]), 0
+			of = appendColumns(of[:0], env, list[0])
+			at = 0
 			list = list[1:]
 		}
 
@@ -240,7 +243,9 @@ func appendColumns(list []attribute, env Env, r engine.Relation) []attribute {
 	case *engine.Sequence:
 		list = append(list, sequenceAttributes...)
 		for i := range list {
-			list[i].relation, list[i].typmod, list[i].notNull = r.OID, -1, true
+			list[i].relation = r.OID
+			list[i].typmod = -1
+			list[i].notNull = true
 		}
 		return list
 	case *engine.Table:
@@ -259,7 +264,8 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 	}
 
 	for i := range list {
-		list[i].typmod, list[i].notNull = -1, true
+		list[i].typmod = -1
+		list[i].notNull = true
 	}
 
 	for i := range t.Columns {

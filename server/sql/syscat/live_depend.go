@@ -70,7 +70,8 @@ func tableDependencies(t *engine.Table) []dependency {
 
 		list = append(append(list, on), callDependencies(attrdefCatalog, d.OID, d.Pieces...)...)
 		for _, n := range t.Columns[i].From {
-			on.refColumn, on.kind = n, 'n'
+			on.refColumn = n
+			on.kind = 'n'
 			list = append(list, on)
 		}
 
@@ -87,7 +88,9 @@ func tableDependencies(t *engine.Table) []dependency {
 		part := dependency{class: constraintCatalog, object: c.OID, refClass: classCatalog}
 		for _, n := range c.Columns {
 			d := part
-			d.ref, d.refColumn, d.kind = t.OID, n, 'a'
+			d.ref = t.OID
+			d.refColumn = n
+			d.kind = 'a'
 			list = append(list, d)
 			if c.Kind == engine.ConstraintCheck { // A check has a second dependency, for its expression.
 				d.kind = 'n'
@@ -106,11 +109,14 @@ func tableDependencies(t *engine.Table) []dependency {
 
 		for _, n := range c.ReferencedColumns {
 			d := part
-			d.ref, d.refColumn, d.kind = c.References, n, 'n'
+			d.ref = c.References
+			d.refColumn = n
+			d.kind = 'n'
 			list = append(list, d)
 		}
 
-		part.ref, part.kind = c.Index, 'n'
+		part.ref = c.Index
+		part.kind = 'n'
 		list = append(list, part)
 	}
 
@@ -152,7 +158,8 @@ func depends(env Env, list []engine.Relation, types []*engine.Type, want func(*d
 
 // dependsOf returns the dependencies of one object.
 func dependsOf(env Env, key value) Rows {
-	db, object := env.Database(), keyOID(key)
+	db := env.Database()
+	object := keyOID(key)
 	own := func(d *dependency) bool { return d.object == object }
 	if f, ok := db.FunctionByOID(object); ok {
 		return each(functionDependencies(f), dependRow)
@@ -179,13 +186,15 @@ func dependsOf(env Env, key value) Rows {
 
 // dependants returns the dependencies on one object.
 func dependants(env Env, key value) Rows {
-	db, ref := env.Database(), keyOID(key)
+	db := env.Database()
+	ref := keyOID(key)
 	var list []engine.Relation
 	seen := map[engine.Relation]bool{}
 
 	add := func(r engine.Relation) bool {
 		if !seen[r] {
-			seen[r], list = true, append(list, r)
+			seen[r] = true
+			list = append(list, r)
 		}
 		return true
 	}

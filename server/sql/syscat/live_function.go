@@ -60,7 +60,8 @@ func oidVector(list []engine.OID) value {
 		return emptyVector()
 	}
 	vector := *emptyVector().Array()
-	vector.Elems, vector.Dims = oidValues(list), []pgtypes.Dim{{Len: int32(len(list))}}
+	vector.Elems = oidValues(list)
+	vector.Dims = []pgtypes.Dim{{Len: int32(len(list))}}
 	return pgtypes.NewArray(&vector)
 }
 
@@ -96,9 +97,13 @@ func definedFunctions(env Env, list []*engine.Function) Rows {
 	return each(list, func(row []value, f *engine.Function) {
 		var modes, names, settings []value
 		var defaults []string
-		variadic, named, inputs := engine.InvalidOID, false, f.InputTypes()
+		variadic := engine.InvalidOID
+		named := false
+		inputs := f.InputTypes()
 		for _, p := range f.Params {
-			modes, names, named = append(modes, char(p.Mode)), append(names, text(p.Name)), named || p.Name != ""
+			modes = append(modes, char(p.Mode))
+			names = append(names, text(p.Name))
+			named = named || p.Name != ""
 			if p.Default != "" {
 				defaults = append(defaults, p.Default)
 			}

@@ -111,7 +111,9 @@ func indexColumns(list []attribute, env Env, ix *engine.Index) []attribute {
 		if i < len(ix.Columns) {
 			a.coll = cmp.Or(k.Collation, TypeCollation(k.Type))
 			if stored := storedType(ix, OpClassOf(ix, c, k.Type), k.Type); stored != k.Type {
-				a.typ, a.domain, a.typmod = stored, 0, -1
+				a.typ = stored
+				a.domain = 0
+				a.typmod = -1
 			}
 		}
 

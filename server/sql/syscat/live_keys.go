@@ -26,11 +26,13 @@ var keysFunctions = sync.OnceValue(func() (rows [][]value) {
 	for _, fn := range builtin.KeysFunctions() {
 		var types, names []value
 		for _, p := range fn.Params {
-			types, names = append(types, oid(engine.OID(p.Type))), append(names, text(p.Name))
+			types = append(types, oid(engine.OID(p.Type)))
+			names = append(names, text(p.Name))
 		}
 
 		vector := *nextval[r.ColumnAt("proargtypes")].Array()
-		vector.Elems, vector.Dims = types, []pgtypes.Dim{{Len: int32(len(types))}}
+		vector.Elems = types
+		vector.Dims = []pgtypes.Dim{{Len: int32(len(types))}}
 		row := slices.Clone(nextval)
 		for column, v := range map[string]value{
 			"oid": oid(engine.OID(fn.OID)), "proname": text(fn.Name), "pronargs": num(int64(len(types))), "prosrc": text(fn.Source),
@@ -120,7 +122,8 @@ func keysDependencies(db *engine.Database, x *engine.Extension) (list []dependen
 func configurationTables(db *engine.Database, x *engine.Extension) (tables, conditions value) {
 	var oids, texts []value
 	for _, t := range keyext.Tables(db, x) {
-		oids, texts = append(oids, oid(t.OID)), append(texts, text(""))
+		oids = append(oids, oid(t.OID))
+		texts = append(texts, text(""))
 	}
 
 	if oids == nil {

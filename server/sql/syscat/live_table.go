@@ -79,7 +79,8 @@ func constraintByOID(env Env, key value) Rows {
 
 func constraintsNamed(env Env, key value) Rows {
 	const conname = 1
-	db, hash := env.Database(), engine.ConstraintNameKey(key.Text())
+	db := env.Database()
+	hash := engine.ConstraintNameKey(key.Text())
 	return withText(constraintRows(env, collect(db.TablesNaming(hash)), collect(db.DomainsNaming(hash))), conname, key.Text())
 }
 
@@ -104,8 +105,11 @@ func constraintRow(env Env, row []value, t *engine.Table, c *engine.Constraint) 
 		return char(b)
 	}
 
-	confkey, conbin := null, null
-	mixed, key, foreign := null, null, null
+	confkey := null
+	conbin := null
+	mixed := null
+	key := null
+	foreign := null
 	if c.Kind == engine.ConstraintForeign {
 		confkey = numbers(c.ReferencedColumns)
 		mixed, key, foreign = equalities(env, t, c)
@@ -183,7 +187,8 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 		}
 
 		k := KeyOf(env, t, &c)
-		coll, class := cmp.Or(k.Collation, TypeCollation(k.Type)), OpClassOf(ix, &c, k.Type).OID
+		coll := cmp.Or(k.Collation, TypeCollation(k.Type))
+		class := OpClassOf(ix, &c, k.Type).OID
 		option := int64(0)
 		if c.Desc {
 			option |= 1
@@ -192,15 +197,18 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 			option |= 2
 		}
 
-		keys, colls = append(keys, num(int64(c.Number))), append(colls, oid(coll))
-		classes, options = append(classes, num(int64(class))), append(options, num(option))
+		keys = append(keys, num(int64(c.Number)))
+		colls = append(colls, oid(coll))
+		classes = append(classes, num(int64(class)))
+		options = append(options, num(option))
 	}
 
 	for _, n := range ix.Include {
 		keys = append(keys, num(int64(n)))
 	}
 
-	predicate, exprs := null, null
+	predicate := null
+	exprs := null
 	if len(expressions) > 0 {
 		exprs = text(strings.Join(expressions, listMark))
 	}
@@ -208,7 +216,8 @@ func indexRow(env Env, row []value, ix *engine.Index) {
 		predicate = text(ix.Predicate)
 	}
 
-	no, yes := flag(false), flag(true)
+	no := flag(false)
+	yes := flag(true)
 	copy(row, []value{
 		oid(ix.OID), oid(ix.Table), num(int64(len(keys))), num(int64(len(ix.Columns))), flag(ix.Unique), flag(ix.NullsNotDistinct),
 		flag(ix.Primary), no, flag(immediate), no, yes, no, yes, yes, no,

@@ -54,7 +54,9 @@ func Triggers(db *engine.Database, t *engine.Table) []Trigger { return triggersI
 func triggersInto(buf []Trigger, db *engine.Database, t *engine.Table) []Trigger {
 	list := buf[:0]
 	add := func(c *engine.Constraint, position engine.OID, x Trigger) {
-		x.OID, x.Constraint, x.Table = c.OID*TriggersPerConstraint+position, c, t
+		x.OID = c.OID*TriggersPerConstraint + position
+		x.Constraint = c
+		x.Table = t
 		x.Deferrable = x.Deferrable && c.Deferrable
 		list = append(list, x)
 	}
@@ -105,7 +107,8 @@ func hasTriggers(db *engine.Database, t *engine.Table) bool {
 // triggerByOID finds a user-defined trigger. Otherwise it finds an internal trigger on the table of its constraint, or
 // on the table that the constraint references.
 func triggerByOID(env Env, key value) Rows {
-	db, constraint := env.Database(), keyOID(key)/TriggersPerConstraint
+	db := env.Database()
+	constraint := keyOID(key) / TriggersPerConstraint
 	if constraint == 0 { // pg_dump looks up the parent of every trigger, which is always 0.
 		return noRows
 	}
@@ -139,8 +142,11 @@ func triggerRows(env Env, tables []*engine.Table) Rows {
 			if len(tables) == 0 {
 				return false
 			}
-			table, tables = tables[0], tables[1:]
-			list, defined, at = triggersInto(list, env.Database(), table), table.Triggers, 0
+			table = tables[0]
+			tables = tables[1:]
+			list = triggersInto(list, env.Database(), table)
+			defined = table.Triggers
+			at = 0
 		}
 
 		if at == len(list) {
@@ -182,7 +188,8 @@ func fillUserTrigger(env Env, row []value, t *engine.Table, x *engine.Trigger) {
 
 func (t *Trigger) fill(row []value) {
 	const forEachRow = 1
-	c, enabled := t.Constraint, byte('O')
+	c := t.Constraint
+	enabled := byte('O')
 	if slices.Contains(t.Table.DisabledTriggers, c.OID) {
 		enabled = 'D'
 	}

@@ -34,7 +34,9 @@ func typeRows(tables []*engine.Table) Rows {
 	}
 
 	const typeOID, name, schema, owner = 0, 1, 2, 3
-	relid, elem, array := typeColumn("typrelid"), typeColumn("typelem"), typeColumn("typarray")
+	relid := typeColumn("typrelid")
+	elem := typeColumn("typelem")
+	array := typeColumn("typarray")
 	models := [][]value{recordedTypes()["pg_class"], recordedTypes()["_pg_class"]}
 	return eachPart(tables, func(*engine.Table) int { return len(models) }, func(row []value, t *engine.Table, i int) bool {
 		rowType := RowType(t.OID)
@@ -64,7 +66,8 @@ func someTypes(env Env, tables []*engine.Table, types []*engine.Type) Rows {
 // recordedTypes maps the name of each built-in type to its row in pg_type.
 var recordedTypes = sync.OnceValue(func() map[string][]value {
 	r, _ := builtin.FindRelation("", "pg_type")
-	named, m := r.ColumnAt("typname"), map[string][]value{}
+	named := r.ColumnAt("typname")
+	m := map[string][]value{}
 	for _, row := range r.Rows() {
 		m[row[named].Text()] = row
 	}
@@ -74,7 +77,8 @@ var recordedTypes = sync.OnceValue(func() map[string][]value {
 // typesWhere finds rows of pg_type by a number in a column.
 func typesWhere(column string, table func(key engine.OID) engine.OID) func(env Env, key value) Rows {
 	return func(env Env, key value) Rows {
-		db, want := env.Database(), keyOID(key)
+		db := env.Database()
+		want := keyOID(key)
 		if want < engine.FirstNormalObjectID && !engine.IsExtensionType(want) {
 			return noRows
 		}
@@ -83,12 +87,16 @@ func typesWhere(column string, table func(key engine.OID) engine.OID) func(env E
 }
 
 func typesNamed(env Env, key value) Rows {
-	db, name := env.Database(), key.Text()
-	tables, types := tablesNamed(env, name), definedTypesNamed(env, name)
+	db := env.Database()
+	name := key.Text()
+	tables := tablesNamed(env, name)
+	types := definedTypesNamed(env, name)
 	if element, isArray := strings.CutPrefix(name, "_"); isArray && len(name)+maxCharBytes > maxNameBytes { // The name may have been truncated.
-		tables, types = collect(db.Tables), collect(db.Types)
+		tables = collect(db.Tables)
+		types = collect(db.Types)
 	} else if isArray {
-		tables, types = append(tables, tablesNamed(env, element)...), append(types, definedTypesNamed(env, element)...)
+		tables = append(tables, tablesNamed(env, element)...)
+		types = append(types, definedTypesNamed(env, element)...)
 	}
 
 	return withText(someTypes(env, tables, types), typeColumn("typname"), name)

@@ -181,7 +181,8 @@ func (t *Table) needsScan(column int, key pgtypes.Value) bool {
 
 // Lookup returns an iterator over the rows in which column equals key. key must not be NULL.
 func (t *Table) Lookup(env Env, column int, key pgtypes.Value) Rows {
-	places, own := t.findRecorded(column, key), t.ownRows(env)
+	places := t.findRecorded(column, key)
+	own := t.ownRows(env)
 	if len(places) == 0 && own == nil {
 		return t.lookupLive(env, column, key)
 	}
@@ -269,7 +270,8 @@ func withText(rows Rows, column int, want string) Rows {
 
 // build indexes a column of the recorded rows.
 func (x *columnIndex) build(rows [][]value, column int) {
-	x.recorded, x.minOID = map[string][]int32{}, math.MaxUint32
+	x.recorded = map[string][]int32{}
+	x.minOID = math.MaxUint32
 	var key []byte
 	for i, row := range rows {
 		if v := row[column]; !v.IsNull() {
@@ -338,7 +340,8 @@ func eachPart[T any](list []T, count func(T) int, fill func(row []value, item T,
 	return func(row []value) bool {
 		for len(list) > 0 {
 			if part == count(list[0]) {
-				list, part = list[1:], 0
+				list = list[1:]
+				part = 0
 			} else {
 				part++
 				if fill(row, list[0], part-1) {

@@ -38,8 +38,10 @@ func LocalOffset(z *time.Location, local int64) int64 {
 	}
 
 	_, e = end.Zone()
-	after, change := int64(e), end.Unix()
-	asBefore, asAfter := local-before, local-after
+	after := int64(e)
+	change := end.Unix()
+	asBefore := local - before
+	asAfter := local - after
 	switch {
 	case asBefore < change && asAfter < change:
 		return before

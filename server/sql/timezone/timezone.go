@@ -70,9 +70,12 @@ func Lookup(spec string) (*time.Location, bool) {
 // offsetName returns PostgreSQL's name for a zone with a fixed offset, for example <+03>-03. The
 // second number follows POSIX, where offsets west of Greenwich are positive.
 func offsetName(seconds int) string {
-	sign, opposite := '+', '-'
+	sign := '+'
+	opposite := '-'
 	if seconds < 0 {
-		sign, opposite, seconds = '-', '+', -seconds
+		sign = '-'
+		opposite = '+'
+		seconds = -seconds
 	}
 
 	digits := fmt.Sprintf("%02d", seconds/3600)
@@ -133,7 +136,8 @@ func seconds(offset string) (int, bool) {
 		sign = -1
 	}
 
-	total, unit := 0, 3600
+	total := 0
+	unit := 3600
 	for _, part := range strings.Split(strings.TrimLeft(offset, "+-"), ":") {
 		n, _ := strconv.Atoi(part)
 		total += n * unit

@@ -21,7 +21,8 @@ const shortValue = 256
 // copied. Other values are charged before they are allocated, and stay charged until they are garbage collected.
 func decodeLarge(s Session, text string, types []pgtypes.OID, row []pgtypes.Value) (err error) {
 	s.TimeSlice().BeforeCopy(len(text))
-	m, account := s.TimeSlice().Meter(), s.Budget().Open()
+	m := s.TimeSlice().Meter()
+	account := s.Budget().Open()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
 
@@ -75,7 +76,8 @@ func storedVerbatim(typ pgtypes.OID) bool {
 // encodeLarge encodes a large row of about the given size.
 func encodeLarge(s Session, size int, types []pgtypes.OID, row []pgtypes.Value) (_ string, err error) {
 	s.TimeSlice().BeforeCopy(size)
-	m, account := s.TimeSlice().Meter(), s.Budget().Open()
+	m := s.TimeSlice().Meter()
+	account := s.Budget().Open()
 	defer account.Close()
 	defer m.Finish(m.Enter(account), &err)
 

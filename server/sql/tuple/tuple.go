@@ -154,7 +154,8 @@ func next(text string) (value, rest string, null bool, err error) {
 		return "", "", true, nil
 	}
 
-	length, n := uint64(text[0]), 1
+	length := uint64(text[0])
+	n := 1
 	if length >= 1<<7 {
 		head := []byte(text[:min(len(text), binary.MaxVarintLen64)])
 		length, n = binary.Uvarint(head)

@@ -53,7 +53,8 @@ func ForTest(tb testing.TB, server int) *Proxy {
 	dir := ports.SocketDir(tb)
 	port, err := ports.Reserve()
 	must.OK(tb, err)
-	p, file := &Proxy{Port: port, socket: filepath.Join(dir, "socket")}, filepath.Join(dir, "haproxy.cfg")
+	p := &Proxy{Port: port, socket: filepath.Join(dir, "socket")}
+	file := filepath.Join(dir, "haproxy.cfg")
 	must.OK(tb, os.WriteFile(file, fmt.Appendf(nil, configuration, p.socket, port, server), 0o644))
 
 	process, err := proc.StartListening(exec.Command("haproxy", "-db", "-f", file), port)

@@ -23,7 +23,8 @@ func RunScenarios(t *testing.T, packages string) {
 		t.Fatal(err)
 	}
 
-	leaks, before := new(sessiontest.Leaks), liveHeap()
+	leaks := new(sessiontest.Leaks)
+	before := liveHeap()
 	t.Cleanup(func() { // Runs after the parallel subtests.
 		if err := leaks.Await(); err != nil {
 			t.Error(err)

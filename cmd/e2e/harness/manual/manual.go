@@ -84,11 +84,13 @@ type Block struct {
 // Blocks returns the indented code blocks of a text. An empty line ends a block. Each line is one command, except in a
 // block with prompts ("$ "), where the lines without a prompt are output.
 func Blocks(text string) (blocks []Block) {
-	open, prompted := false, false
+	open := false
+	prompted := false
 	for line := range strings.Lines(text) {
 		code, indented := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
 		if indented && !open {
-			blocks, prompted = append(blocks, Block{}), false
+			blocks = append(blocks, Block{})
+			prompted = false
 		}
 
 		open = indented
@@ -104,11 +106,13 @@ func Blocks(text string) (blocks []Block) {
 			last.Where = strings.TrimSuffix(where, ":")
 		case hasPrompt:
 			prompted = true
-			last.Commands, last.Shown = append(last.Commands, command), append(last.Shown, "")
+			last.Commands = append(last.Commands, command)
+			last.Shown = append(last.Shown, "")
 		case prompted:
 			last.Shown[len(last.Shown)-1] += code + "\n"
 		default:
-			last.Commands, last.Shown = append(last.Commands, code), append(last.Shown, "")
+			last.Commands = append(last.Commands, code)
+			last.Shown = append(last.Shown, "")
 		}
 	}
 

@@ -59,15 +59,18 @@ func newCgroup(limit int64) (string, error) {
 		return "", err
 	}
 
-	parent, file := "", ""
+	parent := ""
+	file := ""
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if _, path, ok := strings.Cut(line, ":memory:"); ok {
-			parent, file = filepath.Join("/sys/fs/cgroup/memory", path), "memory.limit_in_bytes"
+			parent = filepath.Join("/sys/fs/cgroup/memory", path)
+			file = "memory.limit_in_bytes"
 			break
 		}
 		if path, ok := strings.CutPrefix(line, "0::"); ok {
-			parent, file = filepath.Join("/sys/fs/cgroup", path), "memory.max"
+			parent = filepath.Join("/sys/fs/cgroup", path)
+			file = "memory.max"
 		}
 	}
 

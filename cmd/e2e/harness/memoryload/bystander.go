@@ -91,7 +91,9 @@ func runBystander(ctx context.Context, addr string, over func() bool) ([]time.Du
 
 	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, program)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), bystanderVariable+"="+addr), &output, os.Stderr
+	cmd.Env = append(os.Environ(), bystanderVariable+"="+addr)
+	cmd.Stdout = &output
+	cmd.Stderr = os.Stderr
 
 	input, err := cmd.StdinPipe()
 	if err != nil {

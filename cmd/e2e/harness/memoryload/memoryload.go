@@ -91,11 +91,13 @@ func Run(parent context.Context, opts Options) (Result, error) {
 	cancel()
 	sessions.Wait()
 	r.result.RecoveryErr = awaitRecovery(parent, r.Addr)
-	r.result.BystanderErr, r.result.Calls = err, len(latencies)
+	r.result.BystanderErr = err
+	r.result.Calls = len(latencies)
 	slices.Sort(latencies)
 
 	if len(latencies) > 0 {
-		r.result.P99, r.result.Max = latencies[len(latencies)*99/100], latencies[len(latencies)-1]
+		r.result.P99 = latencies[len(latencies)*99/100]
+		r.result.Max = latencies[len(latencies)-1]
 	}
 
 	return r.result, nil

@@ -52,9 +52,11 @@ func (a *Authority) make(name string, template *x509.Certificate) error {
 	}
 
 	template.SerialNumber = big.NewInt(time.Now().UnixNano())
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
+	template.NotBefore = time.Now().Add(-time.Hour)
+	template.NotAfter = time.Now().Add(24 * time.Hour)
 	if a.cert == nil {
-		a.cert, a.key = template, key
+		a.cert = template
+		a.key = key
 	}
 
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)

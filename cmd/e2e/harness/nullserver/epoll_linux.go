@@ -38,7 +38,8 @@ func serveEpoll(l *net.TCPListener) error {
 	runtime.LockOSThread()
 	clients := map[int]*epollClient{}
 	events := make([]unix.EpollEvent, 128)
-	in, out := make([]byte, 64<<10), make([]byte, 0, 64<<10)
+	in := make([]byte, 64<<10)
+	out := make([]byte, 0, 64<<10)
 	for {
 		n, _ := unix.EpollWait(epoll, events, -1)
 		for _, e := range events[:max(n, 0)] {
@@ -120,7 +121,8 @@ func (c *epollClient) greet(in, out []byte) (rest, answers []byte) {
 		if asksForEncryption(binary.BigEndian.Uint32(in[4:])) {
 			out = append(out, 'N')
 		} else {
-			out, c.greeted = append(out, canned.hello...), true
+			out = append(out, canned.hello...)
+			c.greeted = true
 		}
 
 		in = in[size:]

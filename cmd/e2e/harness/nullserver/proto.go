@@ -59,9 +59,11 @@ func protoAnswer(b *pgproto3.Backend, msg pgproto3.FrontendMessage) bool {
 		return b.Flush() == nil
 
 	case *pgproto3.Query:
-		rows, done := 1, protoOne
+		rows := 1
+		done := protoOne
 		if strings.Contains(msg.String, "generate_series") {
-			rows, done = seriesRows, protoMany
+			rows = seriesRows
+			done = protoMany
 		}
 
 		b.Send(protoColumns)

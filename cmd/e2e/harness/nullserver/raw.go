@@ -18,7 +18,8 @@ func serveRaw(conn net.Conn) {
 		return
 	}
 
-	r, w := 0, 0
+	r := 0
+	w := 0
 	for {
 		n, err := conn.Read(in[w:])
 		if err != nil {
@@ -48,7 +49,8 @@ func serveRaw(conn net.Conn) {
 		}
 
 		if r == w {
-			r, w = 0, 0
+			r = 0
+			w = 0
 		} else if r > 0 {
 			w = copy(in, in[r:w])
 			r = 0
@@ -73,7 +75,8 @@ func greet(conn net.Conn, in []byte) bool {
 			return false
 		}
 
-		size, code := int(binary.BigEndian.Uint32(in)), binary.BigEndian.Uint32(in[4:])
+		size := int(binary.BigEndian.Uint32(in))
+		code := binary.BigEndian.Uint32(in[4:])
 		if size < 8 || size > len(in) {
 			return false
 		}

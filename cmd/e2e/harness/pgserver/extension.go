@@ -65,7 +65,8 @@ func findInRepository(path string) (string, error) {
 			return filepath.Join(dir, path), nil
 		}
 		if parent := filepath.Dir(dir); parent != dir {
-			dir, err = parent, nil
+			dir = parent
+			err = nil
 		}
 	}
 

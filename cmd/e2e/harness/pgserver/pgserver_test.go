@@ -75,7 +75,9 @@ func TestDataIsCopied(t *testing.T) {
 
 	t.Setenv(testenv.CacheVariable, t.TempDir())
 
-	first, copied, own := identifier(Options{}), identifier(Options{}), identifier(Options{RunInitdb: true})
+	first := identifier(Options{})
+	copied := identifier(Options{})
+	own := identifier(Options{RunInitdb: true})
 	if copied != first || own == first {
 		t.Errorf("the system identifiers are %d, %d and %d, want only the first two to be equal", first, copied, own)
 	}

@@ -119,7 +119,8 @@ func Report(tb testing.TB, differences []string, answers int) {
 func ReportLines(tb testing.TB, postgres, seqd string) {
 	tb.Helper()
 
-	p, s := strings.Split(postgres, "\n"), strings.Split(seqd, "\n")
+	p := strings.Split(postgres, "\n")
+	s := strings.Split(seqd, "\n")
 	line := func(lines []string, i int) string {
 		if i < len(lines) {
 			return lines[i]

@@ -38,7 +38,8 @@ func ReserveRange(n int) (int, error) {
 	reserved.Lock()
 	defer reserved.Unlock()
 
-	first, found := 0, 0
+	first := 0
+	found := 0
 	for range 2 * blockSize {
 		if reserved.next == len(reserved.ports) && !claimBlock() {
 			reserved.next = 0
@@ -53,7 +54,8 @@ func ReserveRange(n int) (int, error) {
 			continue
 		}
 		if port != first+found {
-			first, found = port, 0
+			first = port
+			found = 0
 		}
 
 		found++

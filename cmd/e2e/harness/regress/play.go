@@ -45,7 +45,8 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 	r := Report{By: map[Verdict][]string{}}
 	c := toCase(s.Statements)
 	var answers [][]string
-	took, expected := map[*scenario.Step]time.Duration{}, map[*scenario.Step]time.Duration{}
+	took := map[*scenario.Step]time.Duration{}
+	expected := map[*scenario.Step]time.Duration{}
 	for pass := 1; ; pass++ {
 		var err error
 		if answers, err = s.play(c, seqd, true, took); err != nil {
@@ -72,7 +73,8 @@ func Compare(s *Script, postgres, seqd target.Target) (Report, error) {
 			continue
 		}
 
-		verdict, text := NotServed, fmt.Sprintf("line %d: %s", step.Line, step.SQL)
+		verdict := NotServed
+		text := fmt.Sprintf("line %d: %s", step.Line, step.SQL)
 		if step.Runs(true) {
 			verdict = s.judge(step.SQL, wanted[i], answers[i])
 		}

@@ -63,7 +63,8 @@ var (
 // setupFor selects the setup statements for the tables that a script mentions, and for the tables that those are built
 // from. Loading all tables would take longer than running most scripts.
 func setupFor(script string, common, indexes []Statement) (setup []Statement) {
-	named, made := strings.ToLower(script), map[string]bool{}
+	named := strings.ToLower(script)
+	made := map[string]bool{}
 	for _, s := range slices.Backward(common) {
 		m := aboutTable.FindStringSubmatch(strings.ToLower(s.SQL))
 		switch {

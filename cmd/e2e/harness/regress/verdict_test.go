@@ -33,7 +33,8 @@ func TestJudge(t *testing.T) {
 func TestSetupFor(t *testing.T) {
 	common := Split("CREATE TABLE a (n int);\nCREATE TABLE b (n int);\nCREATE TABLE C AS TABLE a;\nINSERT INTO b VALUES (1);")
 	indexes := Split("CREATE INDEX b_n ON b (n);\nCREATE INDEX c_n ON c (n);\nCREATE INDEX passing ON c (n);")
-	got, want := setupFor("TABLE c;", common, indexes), []Statement{common[0], common[2], indexes[1]}
+	got := setupFor("TABLE c;", common, indexes)
+	want := []Statement{common[0], common[2], indexes[1]}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

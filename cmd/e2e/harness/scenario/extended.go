@@ -65,7 +65,8 @@ func (p *player) collectExtended(name string, sess *session, o options) ([]strin
 		case *pgproto3.RowDescription:
 			// Both the statement and the portal are described. Only the portal's description has the formats.
 			if statementDescribed {
-				statementDescribed, lines = false, nil
+				statementDescribed = false
+				lines = nil
 			}
 		case *pgproto3.NoData:
 			statementDescribed = false

@@ -230,7 +230,9 @@ func (p *parser) startCase(title string) error {
 	p.ids[id] = true
 	p.cur = &Case{ID: id, Title: title, Line: p.lineNum, lead: p.lead}
 	p.file.Cases = append(p.file.Cases, p.cur)
-	p.lead, p.step, p.block = nil, nil, ""
+	p.lead = nil
+	p.step = nil
+	p.block = ""
 
 	return nil
 }
@@ -245,7 +247,8 @@ func (p *parser) startStep(session string, kind Kind, text string) error {
 
 	p.step = &Step{Session: session, Kind: kind, SQL: text, Line: p.lineNum, lead: p.lead}
 	p.cur.Steps = append(p.cur.Steps, p.step)
-	p.lead, p.block = nil, ""
+	p.lead = nil
+	p.block = ""
 	return nil
 }
 

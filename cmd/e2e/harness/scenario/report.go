@@ -20,7 +20,8 @@ func Compare(c *Case, outs [][]string, seqd bool, playErr error) string {
 			break
 		}
 
-		want, got := s.Want(seqd), outs[i]
+		want := s.Want(seqd)
+		got := outs[i]
 		if seqd && s.NotYet != "" {
 			want = []string{"(refused with 0A000: " + s.NotYet + ")"}
 			if refused(got) {
@@ -58,7 +59,8 @@ func refused(out []string) bool {
 // Diff marks lines that are only in want with "-" and those only in got with "+".
 func Diff(want, got []string) []string {
 	// Longest common subsequence; outputs are short.
-	n, m := len(want), len(got)
+	n := len(want)
+	m := len(got)
 	lcs := make([][]int, n+1)
 	for i := range lcs {
 		lcs[i] = make([]int, m+1)

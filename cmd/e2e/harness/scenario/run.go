@@ -117,7 +117,8 @@ func (p *player) closeAll() {
 			s.end()
 		}
 	}
-	p.sessions, p.order = map[string]*session{}, nil
+	p.sessions = map[string]*session{}
+	p.order = nil
 }
 
 func (p *player) step(s *Step) ([]string, error) {
@@ -298,7 +299,8 @@ func (p *player) serverAction(verb string) error {
 		for _, s := range p.sessions {
 			_ = s.conn.Close()
 		}
-		p.sessions, p.order = map[string]*session{}, nil
+		p.sessions = map[string]*session{}
+		p.order = nil
 		return err
 	case "restart":
 		p.closeAll()

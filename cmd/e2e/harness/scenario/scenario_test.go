@@ -155,7 +155,9 @@ func TestCompare(t *testing.T) {
 		t.Errorf("a wrong line: %q", r)
 	}
 
-	c.Steps[1].Differs, c.Steps[1].Seqd, c.Steps[1].NotYet = "", nil, "three"
+	c.Steps[1].Differs = ""
+	c.Steps[1].Seqd = nil
+	c.Steps[1].NotYet = "three"
 	if r := Compare(c, [][]string{{"1", "2"}, {"ERROR: 0A000: no"}}, true, nil); r != "" {
 		t.Errorf("a refusal of what is not supported yet: %q", r)
 	}

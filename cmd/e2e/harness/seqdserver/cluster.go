@@ -92,7 +92,8 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 	o.Nodes = o.size()
 	c := &Cluster{options: o, silent: map[int]bool{}}
 	for _, h := range o.Hosts {
-		c.sql, c.peer = append(c.sql, h.Addr+":5433"), append(c.peer, h.Addr+":5533")
+		c.sql = append(c.sql, h.Addr+":5433")
+		c.peer = append(c.peer, h.Addr+":5533")
 	}
 
 	for len(c.sql) < o.Nodes {
@@ -101,7 +102,8 @@ func StartCluster(o ClusterOptions) (*Cluster, error) {
 		if err := errors.Join(errSQL, errPeer); err != nil {
 			return nil, err
 		}
-		c.sql, c.peer = append(c.sql, sql), append(c.peer, peer)
+		c.sql = append(c.sql, sql)
+		c.peer = append(c.peer, peer)
 	}
 
 	for i := 0; o.Advertise != nil && i < o.Nodes; i++ {

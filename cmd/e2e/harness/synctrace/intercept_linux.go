@@ -34,7 +34,8 @@ func intercept(t *testing.T, operation func() error, onSync func(path string) sy
 	t.Helper()
 
 	var listener int
-	ready, done := make(chan error), make(chan error, 1)
+	ready := make(chan error)
+	done := make(chan error, 1)
 	go func() {
 		// The thread is never unlocked, so no other goroutine runs on it, and no thread inherits its filter.
 		runtime.LockOSThread()

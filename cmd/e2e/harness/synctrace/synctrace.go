@@ -96,7 +96,8 @@ func Run(t *testing.T, dir string, fail int, operation func() error) (trace stri
 
 // scan returns a checksum for each file below dir, and 0 for each directory.
 func scan(t *testing.T, dir string) map[string]uint32 {
-	sums, tree := map[string]uint32{}, os.DirFS(dir)
+	sums := map[string]uint32{}
+	tree := os.DirFS(dir)
 	must.OK(t, fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		var content []byte
 		if err == nil && entry.Type().IsRegular() {

@@ -44,7 +44,8 @@ func (p *pool) take() (x *instance) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if n := len(p.idle); n > 0 {
-		x, p.idle = p.idle[n-1], p.idle[:n-1]
+		x = p.idle[n-1]
+		p.idle = p.idle[:n-1]
 	}
 	return x
 }

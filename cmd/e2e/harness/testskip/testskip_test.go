@@ -87,7 +87,9 @@ func TestAmounts(t *testing.T) {
 		{false, "0", 20, 1, 1},
 	} {
 		run(t, c.short, c.scale)
-		size, count, rounds := Size(t, 2, 20), Count(t, 2, 20), Rounds(t, 2, 20)
+		size := Size(t, 2, 20)
+		count := Count(t, 2, 20)
+		rounds := Rounds(t, 2, 20)
 		if size != c.size || count != c.count || rounds != c.rounds {
 			t.Errorf("got size %d, count %d and rounds %d, want %+v", size, count, rounds, c)
 		}
@@ -122,17 +124,20 @@ func TestSampleRepeatsOnlyRounds(t *testing.T) {
 }
 
 func TestSampleRunsAllCases(t *testing.T) {
-	list, named := []int{1, 2, 3}, map[string]int{"a": 1, "b": 2, "c": 3}
+	list := []int{1, 2, 3}
+	named := map[string]int{"a": 1, "b": 2, "c": 3}
 
 	for _, scale := range []string{"", "sample"} {
 		for _, short := range []bool{true, false} {
-			few, want := short && !Race, 3
+			few := short && !Race
+			want := 3
 			if few {
 				want = 1
 			}
 
 			deferred := run(t, short, scale)
-			cases, namedCases := Cases(t, list[:1], list), NamedCases(t, []string{"b"}, named)
+			cases := Cases(t, list[:1], list)
+			namedCases := NamedCases(t, []string{"b"}, named)
 			if len(cases) != want || len(namedCases) != want || namedCases["b"] != 2 {
 				t.Errorf("short %t, scale %q: got %v and %v, want %d cases each", short, scale, cases, namedCases, want)
 			}
@@ -158,7 +163,8 @@ func TestExclusions(t *testing.T) {
 		skips bool
 	}{{false, "sample", true}, {true, "sample", false}, {false, "", false}, {false, "0.1", false}} {
 		run(t, c.short, c.scale)
-		long, sequential := &recorder{TB: t}, &recorder{TB: t}
+		long := &recorder{TB: t}
+		sequential := &recorder{TB: t}
 		FullRun(long)
 		Sequential(sequential)
 		if long.skipped != c.skips || sequential.skipped != Race {
@@ -180,7 +186,8 @@ func TestBadValuesAreRejected(t *testing.T) {
 	for _, value := range []string{"-1", "30m", "1-5000", "NaN", "1e30", "Sample"} {
 		t.Setenv(SeedEnv, value)
 		t.Setenv(ScaleEnv, value)
-		seed, scale := &recorder{TB: t}, &recorder{TB: t}
+		seed := &recorder{TB: t}
+		scale := &recorder{TB: t}
 		Seed(seed)
 		Scale(scale)
 		if !strings.HasPrefix(seed.failure, SeedEnv) || !strings.HasPrefix(scale.failure, ScaleEnv) {

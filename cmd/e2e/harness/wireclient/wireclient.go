@@ -68,7 +68,8 @@ func Connect(addr string, params map[string]string) (*Conn, []pgproto3.BackendMe
 
 		all = append(all, m)
 		if k, ok := m.(*pgproto3.BackendKeyData); ok {
-			c.PID, c.SecretKey = k.ProcessID, k.SecretKey
+			c.PID = k.ProcessID
+			c.SecretKey = k.SecretKey
 		}
 		if _, ok := m.(*pgproto3.ReadyForQuery); ok {
 			return c, all, nil

@@ -173,9 +173,13 @@ func TestProfilesAreOwnerOnly(t *testing.T) {
 // TestSignalsFollowHealth checks that /readyz and the gauge report the node's answer, whatever the other fields say.
 func TestSignalsFollowHealth(t *testing.T) {
 	for _, reason := range append([]peer.Reason{""}, peer.Reasons...) {
-		state, wantCode, wantBody := State{Leader: "a", Stalled: true, Silence: time.Hour}, 200, "ok: follows a\n"
+		state := State{Leader: "a", Stalled: true, Silence: time.Hour}
+		wantCode := 200
+		wantBody := "ok: follows a\n"
 		if reason != "" {
-			state, wantCode, wantBody = State{Leader: "a", Health: peer.Health{Reason: reason, Detail: "why"}}, 503, "why\n"
+			state = State{Leader: "a", Health: peer.Health{Reason: reason, Detail: "why"}}
+			wantCode = 503
+			wantBody = "why\n"
 		}
 		if code, body := request(state, "/readyz"); code != wantCode || body != wantBody {
 			t.Errorf("%q: /readyz is %d %q, want %d %q", reason, code, body, wantCode, wantBody)

@@ -35,7 +35,8 @@ func withOffline(s State, unconfirmed int, sequences ...OfflineSequence) State {
 }
 
 func TestOfflineReadiness(t *testing.T) {
-	down, good := State{Health: peer.Health{Reason: peer.ReasonNoLeader, Detail: "no quorum"}}, offlineSequence("good", 20, 35)
+	down := State{Health: peer.Health{Reason: peer.ReasonNoLeader, Detail: "no quorum"}}
+	good := offlineSequence("good", 20, 35)
 	for _, c := range []struct {
 		state          State
 		plain, offline string
@@ -84,8 +85,10 @@ func TestOfflineMetrics(t *testing.T) {
 		t.Errorf("after the last offline sequence was dropped: %q", got)
 	}
 
-	small, enough := offlineSequence("small", 29, 4), offlineSequence("enough", 29, 31)
-	small.Limited, enough.Limited = true, true
+	small := offlineSequence("small", 29, 4)
+	enough := offlineSequence("enough", 29, 31)
+	small.Limited = true
+	enough.Limited = true
 	state := withOffline(State{}, 2, small, enough, offlineSequence("refilling", 29, 9))
 	got := offlineSamples(state)
 	for _, want := range []string{
@@ -118,7 +121,8 @@ func TestOfflineCardinality(t *testing.T) {
 		}
 
 		all[9998].Cached = 0
-		all[9999].Limited, all[9999].Lasts = true, time.Second
+		all[9999].Limited = true
+		all[9999].Lasts = time.Second
 		for _, sample := range offlineSamples(withOffline(State{}, 0, all...)) {
 			scrapes[round] = append(scrapes[round], strings.Fields(sample)[0])
 		}

@@ -46,7 +46,8 @@ func (e *optionalTLSConn) Read(b []byte) (n int, err error) {
 		return s.Read(b)
 	}
 	if len(e.first) > 0 && len(b) > 0 {
-		n, e.first = copy(b, e.first), nil
+		n = copy(b, e.first)
+		e.first = nil
 		return n, nil
 	}
 
@@ -105,7 +106,9 @@ func (l listener) Accept() (net.Conn, error) {
 func httpsConfig(config func() *tls.Config) func() *tls.Config {
 	return func() *tls.Config {
 		c := config().Clone()
-		c.NextProtos, c.ClientAuth, c.ClientCAs = []string{"http/1.1"}, tls.NoClientCert, nil
+		c.NextProtos = []string{"http/1.1"}
+		c.ClientAuth = tls.NoClientCert
+		c.ClientCAs = nil
 		return c
 	}
 }

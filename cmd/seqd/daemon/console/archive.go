@@ -33,7 +33,8 @@ func (a *Archive) figures() []figure {
 
 	margin := figure{"Archive margin", "unused", ""}
 	if a.Sequence != "" {
-		margin.Value, margin.Unit = long(a.Lasts), "of an outage for "+visible(a.Sequence)
+		margin.Value = long(a.Lasts)
+		margin.Unit = "of an outage for " + visible(a.Sequence)
 	}
 
 	return []figure{{"Archive age", span(a.Age), ""}, margin}

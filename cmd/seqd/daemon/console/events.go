@@ -72,7 +72,8 @@ var placeholder = regexp.MustCompile(`\{\w+\}`)
 // describe turns a log message into a sentence, and its remaining fields into further sentences. A message without a
 // headline, or without a value that its headline needs, is its own sentence.
 func describe(message string, fields []field) (text, details string) {
-	rest, complete := slices.Clone(fields), true
+	rest := slices.Clone(fields)
+	complete := true
 	text = placeholder.ReplaceAllStringFunc(headlines[message], func(key string) string {
 		i := slices.IndexFunc(rest, func(f field) bool { return "{"+f.key+"}" == key && f.value != "" })
 		if i < 0 {
@@ -85,7 +86,8 @@ func describe(message string, fields []field) (text, details string) {
 	})
 
 	if !complete {
-		text, rest = "", fields
+		text = ""
+		rest = fields
 	}
 
 	var more []string

@@ -26,7 +26,8 @@ func count(n float64) string {
 
 // grouped inserts thousands separators into an integer.
 func grouped(n string) string {
-	sign, n := n[:len(n)-len(strings.TrimPrefix(n, "-"))], strings.TrimPrefix(n, "-")
+	sign := n[:len(n)-len(strings.TrimPrefix(n, "-"))]
+	n = strings.TrimPrefix(n, "-")
 	for i := len(n) - 3; i > 0; i -= 3 {
 		n = n[:i] + "," + n[i:]
 	}

@@ -76,16 +76,20 @@ func (v *sequenceRow) describeKind(s *Sequence) {
 
 	switch {
 	case s.Suspended != "":
-		v.Notice, v.NoticeState = "Suspended: nextval calls "+s.failingCalls()+"fail. "+s.Suspended, warn
+		v.Notice = "Suspended: nextval calls " + s.failingCalls() + "fail. " + s.Suspended
+		v.NoticeState = warn
 		if s.stopsClients() {
 			v.NoticeState = bad
 		}
 	case s.keyExhausted():
-		v.Notice, v.NoticeState = "A key is exhausted", bad
+		v.Notice = "A key is exhausted"
+		v.NoticeState = bad
 	case s.KeyLow:
-		v.Notice, v.NoticeState = "Values left for one key: "+count(float64(s.KeyLeft)), warn
+		v.Notice = "Values left for one key: " + count(float64(s.KeyLeft))
+		v.NoticeState = warn
 	case s.Ahead > 0:
-		v.Notice, v.NoticeState = long(s.Ahead)+" ahead of the clock", warn
+		v.Notice = long(s.Ahead) + " ahead of the clock"
+		v.NoticeState = warn
 	}
 }
 

@@ -13,7 +13,11 @@ import (
 // kinds returns data with a sequence of each kind.
 func kinds() *Data {
 	d := busy()
-	d.Nodes, d.Waits, d.Events, d.KeyBytes, d.KeyLimit = d.Nodes[:2], nil, nil, 310<<20, 1<<30
+	d.Nodes = d.Nodes[:2]
+	d.Waits = nil
+	d.Events = nil
+	d.KeyBytes = 310 << 20
+	d.KeyLimit = 1 << 30
 
 	d.Sequences = []Sequence{
 		{Database: "shop", Name: "users", Last: "1234", Left: 9e18, PerSecond: 3},
@@ -71,7 +75,10 @@ func TestKindsAmongManySequences(t *testing.T) {
 		{Sequence{Keys: 9, KeyBytes: 900}, Sequence{Keys: 1, KeyLow: true, KeyLeft: 5}, warn, "Sequence z has a key that is running low"},
 		{Sequence{}, Sequence{Kind: TimeOrdered, Ahead: 60}, warn, "Sequence z is ahead of the clock"},
 	} {
-		c.other.Name, c.other.Left, c.other.PerSecond, c.s.Name = "a", 1e9, 1, "z"
+		c.other.Name = "a"
+		c.other.Left = 1e9
+		c.other.PerSecond = 1
+		c.s.Name = "z"
 		if !c.s.Ending {
 			c.s.Left = 1e18
 		}

@@ -35,7 +35,8 @@ func (v *sequenceRow) describeOffline(o Offline) {
 
 	v.Offline = "offline time " + timeLeft(o.Remaining) + " of " + span(o.Period)
 	if o.TooSmall && v.Notice == "" {
-		v.Notice, v.NoticeState = "This node's cached values last only "+timeLeft(o.Lasts), warn
+		v.Notice = "This node's cached values last only " + timeLeft(o.Lasts)
+		v.NoticeState = warn
 	}
 }
 

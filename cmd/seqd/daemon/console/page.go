@@ -141,7 +141,8 @@ func newNodeRow(d *Data, n Node) nodeRow {
 	v := nodeRow{ID: n.ID, Address: n.Address, Role: "follower", State: good, Says: "up to date"}
 	switch {
 	case n.ID == d.Leader:
-		v.Role, v.Says = "leader", ""
+		v.Role = "leader"
+		v.Says = ""
 	case !n.Voter:
 		v.Role = "non-voter"
 	case d.Leader == "":
@@ -150,16 +151,20 @@ func newNodeRow(d *Data, n Node) nodeRow {
 
 	switch {
 	case n.Away:
-		v.State, v.Says = bad, "is unreachable"
+		v.State = bad
+		v.Says = "is unreachable"
 		if !n.Heard.IsZero() {
 			v.Says = "has been unreachable for " + span(d.Now.Sub(n.Heard))
 		}
 	case n.Problem != "" && n.Serves:
-		v.State, v.Says = warn, n.Problem
+		v.State = warn
+		v.Says = n.Problem
 	case n.Problem != "":
-		v.State, v.Says = bad, n.Problem
+		v.State = bad
+		v.Says = n.Problem
 	case d.Leader == "":
-		v.State, v.Says = warn, "is waiting for a leader"
+		v.State = warn
+		v.Says = "is waiting for a leader"
 	}
 
 	var about []string
@@ -283,7 +288,9 @@ func newSequenceRow(s Sequence, now time.Time) sequenceRow {
 	case s.Cycle:
 		v.End = "then wraps around"
 	case s.exhausted():
-		v.Ended, v.Left, v.End = true, "none", "exhausted"
+		v.Ended = true
+		v.Left = "none"
+		v.End = "exhausted"
 	}
 
 	if v.State != good && strings.Contains(s.LimitedBy, ".") {

@@ -102,7 +102,8 @@ func (r *Ring) add(e Event) {
 	if n := len(r.events); n > 0 {
 		last := &r.events[n-1]
 		if last.Text == e.Text && last.Details == e.Details && last.Level == e.Level {
-			last.Time, last.Times = e.Time, last.Times+1
+			last.Time = e.Time
+			last.Times++
 			return
 		}
 		if n == ringMax {
@@ -129,7 +130,8 @@ func (t *tap) Enabled(ctx context.Context, l slog.Level) bool {
 // Handle implements slog.Handler.
 func (t *tap) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= t.from && r.Message != "audit" {
-		e, fields := Event{Time: r.Time, Level: r.Level, Times: 1, message: r.Message}, t.fields(r)
+		e := Event{Time: r.Time, Level: r.Level, Times: 1, message: r.Message}
+		fields := t.fields(r)
 		e.Text, e.Details = describe(r.Message, fields)
 		if i := slices.IndexFunc(fields, func(f field) bool { return f.key == "node" }); i >= 0 {
 			e.node = fields[i].value

@@ -38,9 +38,11 @@ func severity(state string) int { return slices.Index([]string{good, warn, bad},
 func (v *page) summarize(d *Data) {
 	all := problems(d, v)
 	slices.SortStableFunc(all, func(a, b problem) int { return severity(b.state) - severity(a.state) })
-	v.State, v.Headline = good, "Healthy"
+	v.State = good
+	v.Headline = "Healthy"
 	if len(all) > 0 {
-		v.State, v.Headline = all[0].state, all[0].says
+		v.State = all[0].state
+		v.Headline = all[0].says
 		if all[0].more != "" {
 			v.Details = append(v.Details, all[0].more)
 		}

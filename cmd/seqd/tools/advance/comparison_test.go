@@ -85,13 +85,15 @@ func TestGaplessAfterInterruptedRuns(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		live := newKeyModel(r)
-		restored, documents := live.clone(), make([]record, 1+r.IntN(12))
+		restored := live.clone()
+		documents := make([]record, 1+r.IntN(12))
 		backupAfter := r.IntN(len(documents) + 1)
 		for i, name := range r.Perm(len(documents)) {
 			d := record{Key: "k", Request: fmt.Sprint("d", name)}
 			if state := r.IntN(4); state > 0 { // The number is allocated, and usually stored.
 				if number := live.nextval(d.Request); state > 1 {
-					d.Number, d.Numbered = number, true
+					d.Number = number
+					d.Numbered = true
 				}
 			}
 
@@ -143,7 +145,8 @@ func TestCountersPassEveryNumber(t *testing.T) {
 		}
 
 		var want int64
-		repeats, future := false, m.clone()
+		repeats := false
+		future := m.clone()
 		for passed := false; !passed; {
 			want = future.nextval("")
 			repeats = repeats || slices.ContainsFunc(stored, func(s record) bool { return s.Number == want })

@@ -36,7 +36,9 @@ func TestParse(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	orders, odd, row := f.sequences[0], f.sequences[1], f.rows[0]
+	orders := f.sequences[0]
+	odd := f.sequences[1]
+	row := f.rows[0]
 	if orders.objectName != (objectName{"ids", "public", "orders"}) || len(orders.ordinary) != 2 || orders.ordinary[1] != (query{database: "b", sql: "SELECT id FROM orders\n", line: 9}) {
 		t.Errorf("got %+v", orders)
 	}

@@ -181,7 +181,8 @@ func TestGapsAreFilledOnlyIfForgotten(t *testing.T) {
 				l.seqd.Hold()
 			}
 
-			entry, o := documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL)"), Options{Resume: true, Gaps: c.gaps}
+			entry := documents("s", "VALUES ('a', 1), ('c', 3), ('w', NULL)")
+			o := Options{Resume: true, Gaps: c.gaps}
 			if c.want == "" {
 				l.run(o, entry, "--gaps keep", "--gaps fill", "Nothing was changed.")
 				return
@@ -286,7 +287,10 @@ func relay(t *testing.T, ctx context.Context, address string) string {
 	must.OK(t, err)
 	server, err := net.Dial("tcp", address)
 	must.OK(t, err)
-	t.Cleanup(func() { _, _ = listener.Close(), server.Close() })
+	t.Cleanup(func() {
+		_ = listener.Close()
+		_ = server.Close()
+	})
 
 	forward := func(to, from net.Conn) {
 		defer to.Close()

@@ -77,7 +77,8 @@ func Run(ctx context.Context, c Config, run *result.Run) error {
 func (r *runner) measure(ctx context.Context) {
 	s := newSchedule(r.Points, len(r.Targets), r.Plan.Rounds)
 	failed := func(target int) bool { return r.Targets[target].Info.Problem != "" }
-	began, done := time.Now(), 0
+	began := time.Now()
+	done := 0
 	for ctx.Err() == nil && slices.Contains(r.dead, false) {
 		family, round, ok := s.next()
 		if !ok || (r.Plan.TimeLimit > 0 && time.Since(began) >= r.Plan.TimeLimit) {

@@ -41,7 +41,8 @@ func TestSchedule(t *testing.T) {
 		{"no time limit", 0, 1000, [3][]int{all(first), {first, first, first, first, last, first, last, last}, all(first)}},
 		{"the main family has priority", 0, 24, [3][]int{{2, 2, 2, 2, first, first, first, first}, {2, 2, 2, 2, 22, first, 22, 22}, {2, 2, 2, 2, first, first, first, first}}},
 	} {
-		s, run := newSchedule(points, len(targets), tt.fixed), &result.Run{}
+		s := newSchedule(points, len(targets), tt.fixed)
+		run := &result.Run{}
 		got := [3][]int{all(0), all(0), all(0)}
 		for range tt.steps {
 			family, round, ok := s.next()

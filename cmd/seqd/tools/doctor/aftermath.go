@@ -17,7 +17,8 @@ import (
 func movedPast(s *pginspect.Sequence, value int64) *pginspect.Sequence {
 	after := *s
 	if !s.Later(s.Last, value) {
-		after.Last, after.Called = value, true
+		after.Last = value
+		after.Called = true
 	}
 	return &after
 }
@@ -54,7 +55,8 @@ func (e *examiner) foresee(ctx context.Context, found []Finding, mayAdvance bool
 	owners := map[*pginspect.Sequence]*Finding{}
 	for i := range found {
 		if f := &found[i]; f.after != nil && f.SQL != nil && (f.Kind == Ends || f.Kind == Cycles) {
-			redefined.db.Sequences, owners[f.after] = append(redefined.db.Sequences, f.after), f
+			redefined.db.Sequences = append(redefined.db.Sequences, f.after)
+			owners[f.after] = f
 		}
 	}
 

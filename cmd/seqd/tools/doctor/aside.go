@@ -60,7 +60,8 @@ func (f *Finding) distrust() {
 		f.Risk = fmt.Sprintf("the fix would let the role advance the sequence. Any role can name a sequence in a default, and the table's owner %s has no privilege on this one.", owner)
 	case f.Kind == Denied, f.Kind == Ends, f.Kind == Shared: // These fixes are risky, and do not move or give away the sequence.
 	case len(f.SQL) > 0:
-		f.SQL, f.Risk = nil, ""
+		f.SQL = nil
+		f.Risk = ""
 		f.Text += fmt.Sprintf(". No fix is offered, because the table's owner %s has no privilege on the sequence; if the table is in use, grant that role USAGE on it", owner)
 	}
 }

@@ -103,7 +103,8 @@ func valuesPerInsert(s *pginspect.Sequence, newest []int64, inserts int64) float
 	}
 
 	between := func(a, b int64) float64 { return float64(sequence.Distance(a, b) / step(s)) }
-	oldest, tenth := len(newest)-1, max(len(newest)/10, 1)
+	oldest := len(newest) - 1
+	tenth := max(len(newest)/10, 1)
 	earlier := float64(inserts-int64(len(newest))) * between(newest[oldest], newest[oldest-tenth]) / float64(tenth)
 	used := min(between(newest[oldest], s.Last)+earlier, between(origin(s.Unfed(), s.Last), s.Last))
 
@@ -114,7 +115,8 @@ func valuesPerInsert(s *pginspect.Sequence, newest []int64, inserts int64) float
 // of the gaps, and most of the cached values are lost. The argument sessions is the number of open sessions.
 func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 	var w waste
-	runs, caches := 0, 0
+	runs := 0
+	caches := 0
 	var start, length int // index of the first value of the previous run, and number of values in the current one
 	for i := len(values) - 1; i >= 0; i-- {
 		if i < len(values)-1 && sequence.Distance(values[i], values[i+1]) <= step(s) {
@@ -130,7 +132,9 @@ func wasteOf(s *pginspect.Sequence, values []int64, sessions int) waste {
 			w.stored += float64(sequence.Distance(values[start], values[start-length+1])/step(s) + 1)
 		}
 
-		runs, start, length = runs+1, i, 1
+		runs++
+		start = i
+		length = 1
 	}
 
 	if caches < runs/2 || caches < sessions+minClosedSessions || w.stored >= w.taken/2 {

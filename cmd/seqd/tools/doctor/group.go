@@ -30,7 +30,8 @@ func groups(found []Finding) (all []*group) {
 		guarded      bool
 	}
 
-	keys, shared := make([][]key, len(found)), map[key]int{}
+	keys := make([][]key, len(found))
+	shared := map[key]int{}
 	for i, f := range found {
 		for _, at := range append(separator.FindAllStringIndex(f.Text, -1), []int{len(f.Text)}) {
 			k := key{f.Text[at[0]:], f.Risk, f.unguarded != nil}

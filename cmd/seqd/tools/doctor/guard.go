@@ -33,7 +33,9 @@ func (e *examiner) userCode(ctx context.Context, found []Finding) (code string, 
 	var sql []pgsql.Text
 	for _, f := range found {
 		if len(f.SQL) > 0 {
-			opened, written, sql = append(opened, f.opened()...), append(written, f.exclusive...), append(sql, f.SQL...)
+			opened = append(opened, f.opened()...)
+			written = append(written, f.exclusive...)
+			sql = append(sql, f.SQL...)
 		}
 	}
 

@@ -42,7 +42,8 @@ func (b *collision) coverPools(value int64) {
 	s := b.Sequence
 	end, fits := alignedAt(s, value)
 	if mayBePooled(b.Conflict) && fits && s.Later(end, b.Last) && sequence.Distance(end, b.Last)/step(s) <= nearCalls && !skipsMost(s, end) {
-		b.end, b.Last = end, end
+		b.end = end
+		b.Last = end
 	}
 }
 
@@ -57,14 +58,17 @@ func checkPool(p pool) Finding {
 		f.advise()
 	}
 
-	past, risk := &pginspect.Row{Value: next}, "the fix would skip as many IDs as the sequence's INCREMENT. "+
+	past := &pginspect.Row{Value: next}
+	risk := "the fix would skip as many IDs as the sequence's INCREMENT. " +
 		"No fix is needed if the application treats each result of nextval as the first ID of a range, as Hibernate's pooled-lo optimizer and EF Core's HiLo do. In that case, pass --skip pooled."
 	if s.Later(next, p.Furthest) {
 		f.Text = fmt.Sprintf("%s returns %d next, and %s already contains %d. These values are less than one INCREMENT apart. "+
 			"Hibernate's pooled optimizer treats each result of nextval as the last ID of a range. If your application allocates IDs that way, it can generate an ID that already exists, and the insert then fails",
 			s.SQL(), next, p.Column.SQL(), p.Furthest)
 	} else {
-		f.Kind, past, risk = Interleaved, p.last, "the fix would skip the sequence's values up to the existing IDs. No fix is needed if the application uses only the results of nextval. In that case, pass --skip pooled,interleaved."
+		f.Kind = Interleaved
+		past = p.last
+		risk = "the fix would skip the sequence's values up to the existing IDs. No fix is needed if the application uses only the results of nextval. In that case, pass --skip pooled,interleaved."
 		f.Text = fmt.Sprintf("%s returns %d next with INCREMENT %d, and %s already contains IDs between its coming values, from %d to %d. "+
 			"That is harmless if other databases generate those IDs. If your application derives several IDs from each result of nextval, as Hibernate's pooled optimizers and EF Core's HiLo do, "+
 			"it will generate IDs that already exist, and the inserts then fail",

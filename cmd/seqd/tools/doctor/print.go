@@ -142,7 +142,8 @@ func (r *Report) Summary() string {
 		return "no findings"
 	}
 
-	byLevel, advisory := map[Level]int{}, 0
+	byLevel := map[Level]int{}
+	advisory := 0
 	for _, f := range r.Findings {
 		if f.Advisory {
 			advisory++
@@ -170,7 +171,8 @@ func (r *Report) Summary() string {
 // String returns the text, the risk and all the SQL of f as Print shows them.
 func (f Finding) String() string {
 	p := &printer{}
-	f.Steps, f.Obstacles = nil, nil
+	f.Steps = nil
+	f.Obstacles = nil
 	p.finding(f, true)
 	return p.String()
 }

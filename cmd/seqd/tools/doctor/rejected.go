@@ -22,7 +22,8 @@ func (e *examiner) readAcceptance(ctx context.Context) (err error) {
 		return err
 	}
 
-	e.rerouted, e.unfinished = map[uint32]bool{}, map[uint32]bool{}
+	e.rerouted = map[uint32]bool{}
+	e.unfinished = map[uint32]bool{}
 	var table uint32
 	if err := e.conn.Each(ctx, `
 SELECT tgrelid FROM pg_trigger WHERE tgtype::int & 7 = 7 /* BEFORE INSERT, FOR EACH ROW */
@@ -123,7 +124,8 @@ func firstRejected(s pginspect.Sequence, c *pginspect.Column, constraints []pgin
 		}
 
 		skipped := min(uint64(stride), s.Left(s.Limit(nil))) - 1
-		s.Last, s.Called = value+int64(skipped)*s.Increment, true
+		s.Last = value + int64(skipped)*s.Increment
+		s.Called = true
 	}
 
 	return rejection{}

@@ -30,7 +30,8 @@ func (e *examiner) sampleEnds(ctx context.Context, sequences []*pginspect.Sequen
 
 		for _, c := range s.Columns {
 			q := &pginspect.NewestSearch{Sequence: &toward, Column: c, From: from, To: to, Limit: size}
-			all, searches[s] = append(all, q), append(searches[s], q)
+			all = append(all, q)
+			searches[s] = append(searches[s], q)
 		}
 	}
 

@@ -77,12 +77,15 @@ func vacancyOf(s *pginspect.Sequence, oldest, newest sample, constraints []pgins
 		for _, k := range constraints {
 			rejected, ok := k.FirstRejected(pginspect.Block{First: restart, Last: restart + int64(calls-1)*s.Increment})
 			if ok && calls > 0 {
-				calls, before = sequence.Distance(restart, rejected)/step(s), nil
+				calls = sequence.Distance(restart, rejected) / step(s)
+				before = nil
 			}
 		}
 
 		if calls > v.calls {
-			v.restart, v.calls, v.next = restart, calls, before
+			v.restart = restart
+			v.calls = calls
+			v.next = before
 		}
 	}
 
@@ -138,7 +141,8 @@ func unusedBetween(s *pginspect.Sequence, after, before *int64) (first int64, ca
 		first = *after
 	}
 	if before != nil {
-		last, reserved = *before, 1
+		last = *before
+		reserved = 1
 	}
 
 	offset := sequence.Distance(first, s.Last) % step(s)

@@ -174,7 +174,8 @@ func (a assignment) sql() pgsql.Text {
 
 // note returns the Note to store in the sequence's comment together with the new bounds.
 func (a assignment) note() *pginspect.Note {
-	m, d := a.member, a.member.direction()
+	m := a.member
+	d := a.member.direction()
 	original := m.s.Unfed()
 	n := &pginspect.Note{
 		Block: d.block(a.block), Start: original.Start, Min: original.Min, Max: original.Max,

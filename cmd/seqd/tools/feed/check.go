@@ -228,7 +228,9 @@ func (f *Feeder) checkRoom(j job) {
 			continue
 		}
 
-		room, width, d := distance(at, m.limit), widthOf(m.s, m.size), m.direction()
+		room := distance(at, m.limit)
+		width := widthOf(m.s, m.size)
+		d := m.direction()
 		usable := uint64(0) // Size of the unused rest of the current block, which a move discards.
 		if m.need == needMore && !m.extendable() {
 			usable = distance(position(m.s), bounds(m.s).last)

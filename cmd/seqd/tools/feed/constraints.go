@@ -18,7 +18,8 @@ func (in *inspection) readConstraints(ctx context.Context, members []*member) {
 	byOID := map[uint32]*member{}
 	for _, m := range members {
 		if s := in.sequences[m.s.OID]; s != nil {
-			sequences, byOID[s.OID] = append(sequences, s), m
+			sequences = append(sequences, s)
+			byOID[s.OID] = m
 		}
 	}
 
@@ -57,7 +58,8 @@ func (j job) checkConstraints() {
 
 // rejection describes the first unused value of the block that k does not allow. It returns "" if there is none.
 func (a assignment) rejection(k pginspect.Constraint) string {
-	d, unused := a.member.direction(), span{a.next, a.block.last}
+	d := a.member.direction()
+	unused := span{a.next, a.block.last}
 	if a.extended {
 		unused.first = position(a.member.s) + 1
 	}

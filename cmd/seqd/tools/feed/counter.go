@@ -88,7 +88,8 @@ func (c *counter) advance(ctx context.Context, to int64) error {
 func (c *counter) create(ctx context.Context, at int64) error {
 	err := c.tx.Exec(ctx, pgsql.Format("CREATE SCHEMA IF NOT EXISTS %s; CREATE SEQUENCE %s INCREMENT %d MINVALUE %d MAXVALUE %d; SELECT setval(%s, %d)",
 		c.schema, c.sql, c.direction.unit(), int64(math.MinInt64), int64(math.MaxInt64), pgsql.Literal(c.name), c.direction.convert(at)))
-	c.exists, c.at = true, at
+	c.exists = true
+	c.at = at
 	return err
 }
 

@@ -119,12 +119,15 @@ func formGroups(members []*member, src *sourceState) []*group {
 				g.direction, g.exists, g.reached = directionOf(c), true, position(c)
 			}
 			if both, ok := src.merged[name]; ok {
-				g.merged, g.floor = true, both
+				g.merged = true
+				g.floor = both
 			}
-			byCounter[name], groups = g, append(groups, g)
+			byCounter[name] = g
+			groups = append(groups, g)
 		}
 
-		m.group, g.members = g, append(g.members, m)
+		m.group = g
+		g.members = append(g.members, m)
 		if n := m.s.Note; n != nil && m.direction() == g.direction {
 			g.reached = max(g.reached, g.direction.span(n.Block).last)
 			if n.Floor != nil {

@@ -55,7 +55,8 @@ func (h *history) observe(now time.Time, s *pginspect.Sequence) {
 	case s.Note == nil:
 		h.reached = nil
 	case h.reached == nil || h.block != s.Note.First || *h.reached < at:
-		h.block, h.reached = s.Note.First, &at
+		h.block = s.Note.First
+		h.reached = &at
 	}
 }
 
@@ -171,7 +172,8 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 	byBlock := map[pginspect.Block][]*member{}
 	for i, s := range db.sequences {
 		m := &member{db: db, s: s, history: histories[s.OID], key: counterName(s), rows: nowhere, reserved: noBlock, unchecked: db.unchecked}
-		m.rate, m.names = m.history.rate, append([]string{m.key}, db.columns[s.OID]...)
+		m.rate = m.history.rate
+		m.names = append([]string{m.key}, db.columns[s.OID]...)
 		members[i] = m
 
 		if n := s.Note; n != nil {
@@ -188,7 +190,8 @@ func recognize(db *database, src *sourceState, histories map[uint32]*history) []
 			m.inheritNote(byBlock[m.direction().block(bounds(m.s))], src)
 		}
 		if m.s.Note != nil {
-			m.history.note, m.history.detached = m.s.Note, false
+			m.history.note = m.s.Note
+			m.history.detached = false
 		}
 	}
 
@@ -278,7 +281,8 @@ func (m *member) inheritNote(originals []*member, src *sourceState) {
 	}
 
 	slices.Sort(keys)
-	note.Since, note.Floor = &m.s.Start, nil
+	note.Since = &m.s.Start
+	note.Floor = nil
 	keys = slices.Compact(keys)
 	switch len(keys) {
 	case 0:
@@ -297,7 +301,10 @@ func (m *member) adopt(n pginspect.Note, key string) {
 		m.key = key
 	}
 
-	n.Block, n.Server, n.Key, n.Previous = m.direction().block(bounds(m.s)), "", m.key, nil
+	n.Block = m.direction().block(bounds(m.s))
+	n.Server = ""
+	n.Key = m.key
+	n.Previous = nil
 	s := *m.s
 	s.Note = &n
 	m.s = &s

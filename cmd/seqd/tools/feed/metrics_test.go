@@ -25,7 +25,10 @@ func TestLabelSurvivesFailover(t *testing.T) {
 
 	to := f.targets[0]
 	to.name = "shop on 127.0.0.2:5432"
-	members := planned(newSourceState(), func(db *database) { db.target, db.name = to, to.name }, one(serial(1, "s", 5)))
+	members := planned(newSourceState(), func(db *database) {
+		db.target = to
+		db.name = to.name
+	}, one(serial(1, "s", 5)))
 	f.metrics.set(&poll{targets: f.targets, members: members}, []Line{members[0].line()}, false)
 	expect("block_left_values")
 }

@@ -53,7 +53,8 @@ func (m *member) notedLimit() int64 {
 // decide determines whether the sequence needs a new block of values, and of what size. If the sequence must not or
 // cannot get one, decide sets m.leftAlone or m.problem.
 func (m *member) decide(o *Options) {
-	s, g := m.s, m.group
+	s := m.s
+	g := m.group
 	m.limit = m.notedLimit()
 	m.size = o.blockSize(m)
 
@@ -71,13 +72,16 @@ func (m *member) decide(o *Options) {
 	case m.direction() != g.direction:
 		m.problem = fmt.Errorf("this sequence and the corresponding sequence %s (in seqd or in another database) count in opposite directions", g.counter)
 	case s.Note == nil:
-		m.need, m.foreign = needFirst, true
+		m.need = needFirst
+		m.foreign = true
 	case !s.Note.Limits(s):
-		m.need, m.foreign = needBounds, true
+		m.need = needBounds
+		m.foreign = true
 	case !m.ownsBlock():
 		m.need, m.foreign = needOwn, len(m.copyOf) > 0 || m.isUsedCopy()
 	case m.overlap != nil && m.overlap.ofBlocks:
-		m.need, m.foreign = needExclusive, true
+		m.need = needExclusive
+		m.foreign = true
 	case position(s) < g.floor:
 		m.need = needAboveFloor
 	case m.history.reached != nil && position(s) < *m.history.reached:

@@ -20,7 +20,9 @@ func serial(oid uint32, name string, last int64) *pginspect.Sequence {
 func fed(s *pginspect.Sequence, server string, first, last int64) *pginspect.Sequence {
 	s.Note = &pginspect.Note{Block: pginspect.Block{First: first, Last: last}, Start: 1, Min: 1, Max: math.MaxInt32,
 		Ends: math.MaxInt32, Server: server, Key: s.String(), Type: "integer"}
-	s.Start, s.Min, s.Max = first, first, last
+	s.Start = first
+	s.Min = first
+	s.Max = last
 	return s
 }
 
@@ -32,7 +34,8 @@ func planned(src *sourceState, change func(*database), databases ...[]*pginspect
 			layout: layout{identity: map[uint32]bool{}, columns: map[uint32][]string{}}}
 		histories := map[uint32]*history{}
 		for _, s := range sequences {
-			histories[s.OID], db.fed = &history{}, db.fed || s.Note != nil
+			histories[s.OID] = &history{}
+			db.fed = db.fed || s.Note != nil
 		}
 
 		if change != nil {
@@ -173,7 +176,8 @@ func TestBlockSize(t *testing.T) {
 func TestFirstValue(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	for range 10_000 {
-		step, values := 1+random.Int64N(60), 10+random.Uint64N(100)
+		step := 1 + random.Int64N(60)
+		values := 10 + random.Uint64N(100)
 		s := &pginspect.Sequence{Increment: step * (1 - 2*random.Int64N(2)), Last: random.Int64N(2000) - 1000, Called: random.IntN(2) == 0}
 		first := position(s) + 1 + random.Int64N(200)
 		block := span{first, first + int64(widthOf(s, values)) - 1}
@@ -192,10 +196,12 @@ func TestFirstValue(t *testing.T) {
 }
 
 func TestMoveToABlockIsNotUsage(t *testing.T) {
-	s, now := serial(1, "s", 1), time.Now()
+	s := serial(1, "s", 1)
+	now := time.Now()
 	var rate usageRate
 	rate.measure(now, s)
-	s.Start, s.Last = 51, 51
+	s.Start = 51
+	s.Last = 51
 	rate.measure(now.Add(time.Second), s)
 
 	if rate.perSecond != 0 {
@@ -227,7 +233,10 @@ func TestOppositeDirections(t *testing.T) {
 	sameColumn := func(db *database) { db.columns[1] = []string{"public.t.id"} }
 	for start, refused := range map[int64]bool{-1: false, 1_000_000: true} {
 		down := serial(1, "down", start)
-		down.Increment, down.Start, down.Min, down.Max = -1, start, math.MinInt32, start
+		down.Increment = -1
+		down.Start = start
+		down.Min = math.MinInt32
+		down.Max = start
 		m := planned(newSourceState(), sameColumn, one(fed(serial(1, "up", 5), "a", 1, 20_000)), one(down))
 		if m[0].problem != nil || (m[1].problem != nil) != refused {
 			t.Errorf("descending from %d: the problems are %v and %v", start, m[0].problem, m[1].problem)

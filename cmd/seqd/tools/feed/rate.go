@@ -27,7 +27,9 @@ func (p *usageRate) measure(now time.Time, s *pginspect.Sequence) {
 		}
 	}
 
-	p.at, p.last, p.start = now, s.Last, s.Start
+	p.at = now
+	p.last = s.Last
+	p.start = s.Start
 }
 
 // lasts returns how long the given number of values lasts at the estimated rate, up to ten years.

@@ -28,10 +28,12 @@ type Line struct {
 func (m *member) line() Line {
 	l := Line{Database: m.db.name, Sequence: m.s.String(), Left: m.left(), LeftAlone: m.leftAlone}
 	if m.s.Note != nil {
-		l.Fed, l.Block = true, m.s.Note.Block
+		l.Fed = true
+		l.Block = m.s.Note.Block
 	}
 	if a := m.assigned; a != nil {
-		l.Fed, l.Block = true, m.direction().block(a.block)
+		l.Fed = true
+		l.Block = m.direction().block(a.block)
 		l.Left = distance(max(a.block.first-1, position(m.s)), a.block.last) / stride(m.s)
 	}
 	if err := m.failure(); err != nil {
@@ -57,7 +59,9 @@ func (m *member) failure() error {
 // failure returns an error that summarizes everything that went wrong in the poll, or nil.
 func (p *poll) failure() error {
 	errs := []error{p.sourceErr, p.unmatched}
-	unavailable, failed, fed := 0, 0, 0
+	unavailable := 0
+	failed := 0
+	fed := 0
 	for _, t := range p.targets {
 		if t.latest == nil {
 			unavailable++
@@ -92,7 +96,8 @@ func (p *poll) failure() error {
 // earlier. It is safe for concurrent use.
 func (f *Feeder) announce(done []assignment) {
 	for _, a := range done {
-		m, b := a.member, a.member.direction().block(a.block)
+		m := a.member
+		b := a.member.direction().block(a.block)
 		f.Log.Info("assigned block of values to sequence", "database", m.db.name, "sequence", m.s.SQL(), "first", b.First, "last", b.Last, "reason", m.need)
 		if distance(a.block.first, a.block.last) < widthOf(m.s, m.size)-1 {
 			f.Log.Warn("assigned fewer values than wanted, because the sequence is near its limit", "database", m.db.name, "sequence", m.s.SQL(), "wanted_values", m.size)
@@ -127,7 +132,8 @@ func (f *Feeder) announce(done []assignment) {
 // report logs what has changed since the previous poll, and updates the metrics and the terminal.
 func (f *Feeder) report(p *poll) {
 	f.reportServers(p)
-	lines, short := make([]Line, len(p.members)), false
+	lines := make([]Line, len(p.members))
+	short := false
 	for i, m := range p.members {
 		lines[i] = m.line()
 		f.logVerdict(m, lines[i])
@@ -161,7 +167,8 @@ func (f *Feeder) endsTooSoon(m *member, l Line) bool {
 // reportOverlaps logs each overlap when it is first found, and updates the metric for the alert.
 func (f *Feeder) reportOverlaps(p *poll) {
 	for _, m := range p.members {
-		o, text := m.overlap, ""
+		o := m.overlap
+		text := ""
 		if o != nil {
 			text = withoutDigits(o.detail)
 			f.metrics.overlapped.SetToCurrentTime()
@@ -229,7 +236,8 @@ func (f *Feeder) logVerdict(m *member, l Line) {
 		return
 	}
 
-	h.logged, h.loggedAt = text, time.Now()
+	h.logged = text
+	h.loggedAt = time.Now()
 
 	switch {
 	case errors.Is(m.problem, errHeldBack):

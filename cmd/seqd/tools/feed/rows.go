@@ -21,8 +21,10 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 		s := in.sequences[m.s.OID]
 		if at, leap := after(m); s != nil && at < bounds(s).last {
 			q := s.Ahead()
-			q.From, q.Leap = m.direction().convert(at+1), leap
-			searches, searched = append(searches, q), append(searched, m)
+			q.From = m.direction().convert(at + 1)
+			q.Leap = leap
+			searches = append(searches, q)
+			searched = append(searched, m)
 		}
 	}
 
@@ -30,7 +32,8 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 	var steps []pginspect.RowSearch
 	var leaping []*member
 	for i, rows := range in.search(ctx, searches) {
-		m, q := searched[i], searches[i]
+		m := searched[i]
+		q := searches[i]
 		found[m] = rows
 		if rows.Near == nil {
 			continue
@@ -38,8 +41,10 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 
 		m.rows = max(m.rows, m.direction().convert(rows.Near.Value))
 		if q.Leap && distance(m.direction().convert(q.From), m.rows) > q.MaxGap {
-			q.To, q.Leap = rows.Near.Value, false
-			steps, leaping = append(steps, q), append(leaping, m)
+			q.To = rows.Near.Value
+			q.Leap = false
+			steps = append(steps, q)
+			leaping = append(leaping, m)
 		}
 	}
 

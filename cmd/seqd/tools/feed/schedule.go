@@ -94,7 +94,8 @@ func (b *background) remove(j job, again bool) {
 func (b *background) collect() (again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	again, b.again = b.again, false
+	again = b.again
+	b.again = false
 	return again
 }
 
@@ -120,7 +121,8 @@ func (b blockers) oldest(ctx context.Context, j job) (age time.Duration, err err
 
 		for _, blocker := range b[t][m.s.OID] {
 			if blocker.Age >= age {
-				age, err = blocker.Age, fmt.Errorf("the sequence is locked in %s by %s", m.db.name, blocker)
+				age = blocker.Age
+				err = fmt.Errorf("the sequence is locked in %s by %s", m.db.name, blocker)
 			}
 		}
 	}

@@ -116,7 +116,8 @@ func widthOf(s *pginspect.Sequence, values uint64) uint64 {
 // past the start of b. This matters for Hibernate, which turns each value v into the IDs v-increment+1 to v. All
 // those IDs must be within b.
 func firstValue(s *pginspect.Sequence, b span) (int64, bool) {
-	step, current := stride(s), directionOf(s).convert(s.Last)
+	step := stride(s)
+	current := directionOf(s).convert(s.Last)
 	offset := step - 1
 	if offset > distance(b.first, b.last) {
 		return 0, false

@@ -92,7 +92,8 @@ func (t *target) use(ctx context.Context, f func(*pgclient.Conn) error) (err err
 
 	t.mu.Lock()
 	if t.idle == nil && !conn.IsClosed() {
-		t.idle, conn = conn, nil
+		t.idle = conn
+		conn = nil
 	}
 	t.mu.Unlock()
 
@@ -152,7 +153,8 @@ func (db *database) readSequences(ctx context.Context, conn *pgclient.Conn) erro
 		return err
 	}
 
-	db.sequences, db.readAt = read.Sequences, time.Now()
+	db.sequences = read.Sequences
+	db.readAt = time.Now()
 	db.fed = slices.ContainsFunc(db.sequences, func(s *pginspect.Sequence) bool { return s.Note != nil })
 	return nil
 }
@@ -269,7 +271,8 @@ func (m *member) lock(ctx context.Context, tx pgclient.Tx) error {
 		return err
 	}
 
-	now, server := *m.s, ""
+	now := *m.s
+	server := ""
 	err := tx.QueryRow(ctx, `
 SELECT seqrelid, seqmin, seqmax, seqincrement, coalesce(obj_description(seqrelid, 'pg_class'), ''), last_value, is_called, `+identityQuery+`
 FROM pg_sequence, `+m.s.SQL()+` WHERE seqrelid = `+m.s.Literal()+`::regclass`).

@@ -76,7 +76,9 @@ func (f *Feeder) startReadings(ctx context.Context) (started []<-chan struct{}) 
 			t.alive, t.giveUp = context.WithCancel(ctx)
 		}
 
-		r, first, before := &reading{began: time.Now()}, t.histories == nil, t.latest
+		r := &reading{began: time.Now()}
+		first := t.histories == nil
+		before := t.latest
 		r.done = f.start(func() {
 			if r.db, r.err = t.read(ctx, before); r.err == nil && first {
 				select {
@@ -90,7 +92,8 @@ func (f *Feeder) startReadings(ctx context.Context) (started []<-chan struct{}) 
 			r.took = time.Since(r.began)
 		})
 
-		t.reading, started = r, append(started, r.done)
+		t.reading = r
+		started = append(started, r.done)
 	}
 
 	return started
@@ -123,7 +126,9 @@ func (f *Feeder) collectReadings() (databases []*database) {
 
 // accept stores the result of a reading that has finished.
 func (t *target) accept(r *reading) {
-	t.reading, t.latest, t.err = nil, nil, r.err
+	t.reading = nil
+	t.latest = nil
+	t.err = r.err
 	t.name = cmp.Or(r.db.name, t.name)
 	if r.err != nil {
 		return
@@ -136,7 +141,10 @@ func (t *target) accept(r *reading) {
 	}
 
 	t.remember(r.db)
-	t.latest, t.fresh, t.readTime, r.db.alive = r.db, true, r.took, t.alive
+	t.latest = r.db
+	t.fresh = true
+	t.readTime = r.took
+	r.db.alive = t.alive
 }
 
 // whileAlive returns a context that also ends after the timeout, or when the database stops responding.
@@ -160,7 +168,8 @@ type task struct {
 // startTasks starts the tasks that the new readings call for.
 func (f *Feeder) startTasks(ctx context.Context, p *poll) (started []<-chan struct{}) {
 	start := func(members []*member) *task {
-		t, failed := &task{members: members, copies: job(members).snapshot()}, p.unmatched != nil
+		t := &task{members: members, copies: job(members).snapshot()}
+		failed := p.unmatched != nil
 		t.done = f.start(func() { t.again = f.runJobs(ctx, f.check(ctx, t.copies, failed)) })
 		started = append(started, t.done)
 		return t
@@ -217,13 +226,18 @@ func (f *Feeder) collectTasks() (again bool) {
 		}
 
 		for i, c := range t.copies {
-			m, h := t.members[i], c.history
+			m := t.members[i]
+			h := c.history
 			if !m.pending() {
 				continue
 			}
 
-			m.verdict, m.assigned = c.verdict, c.assigned
-			h.verdict, h.checked, h.unverified, h.retry = c.verdict, time.Now(), c.incomplete, c.attempted
+			m.verdict = c.verdict
+			m.assigned = c.assigned
+			h.verdict = c.verdict
+			h.checked = time.Now()
+			h.unverified = c.incomplete
+			h.retry = c.attempted
 			if text := withoutDigits(fmt.Sprint(c.asides)); text != h.asides {
 				h.asides = text
 				logAsides(f.Log, c)

@@ -32,7 +32,9 @@ func scan(sql pgsql.Text) (m mentions) {
 	tokens := append(append([]string{""}, sqlToken.FindAllString(string(sql), -1)...), "", "", "", "")
 	clauses := []string{""} // the keyword of the current clause, for each level of parentheses
 	for i := 1; tokens[i] != ""; i++ {
-		token, clause, precedesRelation := tokens[i], &clauses[len(clauses)-1], false
+		token := tokens[i]
+		clause := &clauses[len(clauses)-1]
+		precedesRelation := false
 		switch token {
 		case "(":
 			clauses = append(clauses, "")
@@ -44,7 +46,8 @@ func scan(sql pgsql.Text) (m mentions) {
 				*clause = token
 			}
 		case "LOCK", "USING":
-			*clause, precedesRelation = "FROM", true
+			*clause = "FROM"
+			precedesRelation = true
 		case "SELECT", "DELETE", "SET", "WHERE", "GROUP", "ORDER", "RETURNING", ";":
 			*clause = token
 		case "JOIN", "ONLY", "INTO", "UPDATE", "TABLE":
@@ -61,7 +64,8 @@ func scan(sql pgsql.Text) (m mentions) {
 			continue
 		}
 
-		name, isCall := tokens[i+1]+"."+tokens[i+3], tokens[i+4] == "(" && token != "INTO"
+		name := tokens[i+1] + "." + tokens[i+3]
+		isCall := tokens[i+4] == "(" && token != "INTO"
 		if precedesRelation && !isCall {
 			m.relations = append(m.relations, name)
 		} else if tokens[i-1] == "ALTER" && token == "SEQUENCE" {

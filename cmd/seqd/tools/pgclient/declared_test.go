@@ -26,7 +26,8 @@ func TestScanFindsRelations(t *testing.T) {
 
 // The connection is nil, so a statement that is not rejected causes a panic.
 func TestUnguardedStatementsAreRejected(t *testing.T) {
-	conn, ctx := &Conn{}, t.Context()
+	conn := &Conn{}
+	ctx := t.Context()
 	tx := Tx{conn: conn, guarded: &[]string{"s.other"}}
 	for _, sql := range []pgsql.Text{"SELECT 1 FROM s.t", "SELECT pg_get_viewdef(1)"} {
 		for i, err := range []error{

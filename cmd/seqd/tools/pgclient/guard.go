@@ -97,7 +97,8 @@ func (c *Conn) Batch(ctx context.Context, lockTimeout time.Duration, queries []Q
 
 // guard returns, for each query of a superuser, either the reason not to run it or a statement to run just before it.
 func (c *Conn) guard(ctx context.Context, queries []Query) (guards []pgsql.Text, refusals []error, err error) {
-	guards, refusals = make([]pgsql.Text, len(queries)), make([]error, len(queries))
+	guards = make([]pgsql.Text, len(queries))
+	refusals = make([]error, len(queries))
 	if !slices.ContainsFunc(queries, func(q Query) bool { return q.Reads != nil || q.Opens != nil }) {
 		return guards, refusals, nil
 	}
@@ -145,9 +146,11 @@ func (q Query) subjects() (all []*subject) {
 // query waits for a lock. The server locks the relation of an unused WITH query, but does not plan that query. LOCK
 // TABLE would reject a sequence.
 func (r *Relation) guardSQL(subjects []*subject) pgsql.Text {
-	kinds, unchanged := pgsql.Text("'S'"), pgsql.Text("")
+	kinds := pgsql.Text("'S'")
+	unchanged := pgsql.Text("")
 	if r.Columns != nil {
-		kinds, unchanged = "'r', 'p'", subjects[0].unchanged
+		kinds = "'r', 'p'"
+		unchanged = subjects[0].unchanged
 	}
 
 	return pgsql.Format(`WITH locked AS (SELECT FROM ONLY %s)

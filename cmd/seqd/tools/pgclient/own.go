@@ -46,9 +46,11 @@ func (tx Tx) UseOwnTables(ctx context.Context, mode pgsql.Text, schema string, t
 		return err
 	}
 
-	untrusted, why := "NOT "+isPrivileged("c.relowner"), "is not a table that belongs to a superuser"
+	untrusted := "NOT " + isPrivileged("c.relowner")
+	why := "is not a table that belongs to a superuser"
 	if isSeqd {
-		untrusted, why = addedCodeSQL, "is not a plain table, or has a trigger, constraint, default, domain or index that could run a user's code. Remove that object"
+		untrusted = addedCodeSQL
+		why = "is not a plain table, or has a trigger, constraint, default, domain or index that could run a user's code. Remove that object"
 	}
 
 	var oids []uint32

@@ -129,7 +129,9 @@ func examine(ctx context.Context, q querier, subjects []*subject, ignoreChecks b
 	var levels []int32
 	var columns []string
 	for _, s := range subjects {
-		tables, levels, columns = append(tables, s.table), append(levels, int32(s.access)), append(columns, arrayText(s.columns))
+		tables = append(tables, s.table)
+		levels = append(levels, int32(s.access))
+		columns = append(columns, arrayText(s.columns))
 	}
 
 	roots := make([][]reference, len(subjects))
@@ -254,7 +256,9 @@ func readGraph(ctx context.Context, q querier, next []reference) (graph, error) 
 		var oids []uint32
 		for _, r := range next {
 			if g[r] == nil {
-				g[r], kinds, oids = &object{}, append(kinds, r.kind), append(oids, r.oid)
+				g[r] = &object{}
+				kinds = append(kinds, r.kind)
+				oids = append(oids, r.oid)
 			}
 		}
 

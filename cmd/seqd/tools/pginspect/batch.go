@@ -89,7 +89,8 @@ func runTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 
 // attemptTasks tries each task once.
 func attemptTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
-	locked, limit := lockedRelations(ctx, c), batchLocks
+	locked := lockedRelations(ctx, c)
+	limit := batchLocks
 	for queue := slices.Clone(tasks); len(queue) > 0; {
 		batch, taken := nextBatch(queue, locked, limit)
 		done := runBatch(ctx, c, batch)
@@ -97,7 +98,8 @@ func attemptTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 			return ctx.Err()
 		}
 		if done == len(batch) {
-			queue, limit = queue[taken:], min(2*limit, batchLocks)
+			queue = queue[taken:]
+			limit = min(2*limit, batchLocks)
 			continue
 		}
 		if c.IsClosed() {
@@ -110,7 +112,8 @@ func attemptTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 		// The server has skipped the rest of the batch, so put those tasks back in the queue. Halve the batch size,
 		// so that less work is repeated if more tasks fail.
 		skipped := batch[done+1:]
-		queue, limit = queue[taken-len(skipped):], max(limit/2, 1)
+		queue = queue[taken-len(skipped):]
+		limit = max(limit/2, 1)
 		copy(queue, skipped)
 	}
 
@@ -121,14 +124,16 @@ func attemptTasks(ctx context.Context, c *pgclient.Conn, tasks []*task) error {
 // "limit" locks and scans at most batchBytes. A task that needs a locked relation is left out and gets errLocked.
 // The result "taken" is the number of tasks consumed from the list, including those left out.
 func nextBatch(tasks []*task, locked map[uint32]bool, limit int) (batch []*task, taken int) {
-	locks, bytes := 0, int64(0)
+	locks := 0
+	bytes := int64(0)
 	for i, t := range tasks {
 		if slices.ContainsFunc(t.relations, func(oid uint32) bool { return locked[oid] }) {
 			t.err = errLocked
 			continue
 		}
 
-		locks, bytes = locks+max(len(t.relations)+t.indexes, 1), bytes+t.bytes
+		locks += max(len(t.relations)+t.indexes, 1)
+		bytes += t.bytes
 		if len(batch) > 0 && (locks > limit || bytes > batchBytes) {
 			return batch, i
 		}
@@ -153,7 +158,8 @@ func runBatch(ctx context.Context, c *pgclient.Conn, tasks []*task) (done int) {
 
 	err := c.Batch(ctx, batchLockTimeout, queries, func(i int, row pgclient.Row) error {
 		var oid uint32
-		t, into := tasks[i], tasks[i].into
+		t := tasks[i]
+		into := tasks[i].into
 		if t.named != nil {
 			into = append(slices.Clip(into), &oid)
 		}
@@ -207,10 +213,13 @@ func tasksToRetry(ctx context.Context, c *pgclient.Conn, tasks []*task) (retry [
 			continue
 		}
 		if name != [2]string{*n.schema, *n.name} {
-			*n.schema, *n.name, renamed[n.oid] = name[0], name[1], true
+			*n.schema = name[0]
+			*n.name = name[1]
+			renamed[n.oid] = true
 		}
 		if renamed[n.oid] || t.err == errRenamed || t.err == pgclient.ErrChanged || pgclient.HasCode(t.err, "42P01", "3F000") { // undefined_table, invalid_schema_name
-			t.err, retry = errRenamed, append(retry, t)
+			t.err = errRenamed
+			retry = append(retry, t)
 		}
 	}
 

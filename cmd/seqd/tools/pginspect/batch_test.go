@@ -17,7 +17,8 @@ func TestNextBatch(t *testing.T) {
 	var sizes []int
 	for rest := tasks; len(rest) > 0; {
 		batch, taken := nextBatch(rest, map[uint32]bool{9: true}, 10)
-		sizes, rest = append(sizes, len(batch)), rest[taken:]
+		sizes = append(sizes, len(batch))
+		rest = rest[taken:]
 	}
 
 	if !slices.Equal(sizes, []int{2, 1, 1, 1, 1}) || tasks[1].err != errLocked {

@@ -106,7 +106,9 @@ func (u *use) addTo(c *Column) {
 	w := u.wrapper
 	switch u.how {
 	case "i":
-		c.Identity, c.Owner, c.Formula = true, true, &Formula{Factor: 1}
+		c.Identity = true
+		c.Owner = true
+		c.Formula = &Formula{Factor: 1}
 
 	case "a":
 		c.Owner = true
@@ -121,7 +123,9 @@ func (u *use) addTo(c *Column) {
 		u.addWrapper(c)
 
 	default:
-		c.Default, c.Domain, c.ByName = u.column.Default, u.column.Domain, u.how == "n"
+		c.Default = u.column.Default
+		c.Domain = u.column.Domain
+		c.ByName = u.how == "n"
 		if w != nil && w.allocates {
 			u.addWrapper(c)
 		} else {
@@ -131,7 +135,8 @@ func (u *use) addTo(c *Column) {
 }
 
 func (u *use) addWrapper(c *Column) {
-	c.Function, c.definer = u.wrapper.function, u.wrapper.definer
+	c.Function = u.wrapper.function
+	c.definer = u.wrapper.definer
 	if len(u.wrapper.sequences) <= 1 {
 		u.derive(c, u.wrapper.inlined)
 	}
@@ -177,14 +182,16 @@ SELECT * FROM (
   SELECT a.attrelid, a.attnum, pg_get_expr(t.typdefaultbin, 0) FROM pg_type t JOIN pg_attribute a ON a.atttypid = t.oid
   WHERE t.typdefaultbin IS NOT NULL AND a.attnum > 0 AND NOT a.attisdropped AND NOT a.atthasdef AND a.attidentity = '') AS defaults
 WHERE expression LIKE '%nextval((%' OR expression LIKE '%.%(%'`, []any{&c.table, &c.number, &expression}, func() {
-		columns, expressions = append(columns, c), append(expressions, expression)
+		columns = append(columns, c)
+		expressions = append(expressions, expression)
 	})
 	if err != nil || len(columns) == 0 {
 		return nil, nil, err
 	}
 
 	all, err := r.readFunctions(ctx, expressions)
-	names, wrappers := sequenceNames{}, map[columnNumber]*wrapper{}
+	names := sequenceNames{}
+	wrappers = map[columnNumber]*wrapper{}
 	for _, s := range r.db.Sequences {
 		names[[2]string{s.Schema, s.Name}] = s
 	}
@@ -286,7 +293,8 @@ var builtinTypes = map[uint32]Type{21: SmallInt, 23: Integer, 20: BigInt, 1700: 
 // columnType returns the Type and the Capacity of a column, resolving domains.
 func (r *reader) columnType(oid uint32, modifier int32, text bool) (t Type, capacity int) {
 	for d, ok := r.domains[oid]; ok; d, ok = r.domains[oid] { // Domains can be nested.
-		oid, modifier = d.base, max(modifier, d.modifier)
+		oid = d.base
+		modifier = max(modifier, d.modifier)
 	}
 
 	t = builtinTypes[oid]

@@ -142,7 +142,8 @@ func findFurthest(ctx context.Context, conn *pgclient.Conn, checks []*check) ([]
 	err := runSearches(ctx, conn, searches, func(s *search, value int64) {
 		c := s.check
 		if len(c.parts) == 0 || c.Sequence.Later(value, c.Furthest) {
-			c.Furthest, c.furthest = value, s.part
+			c.Furthest = value
+			c.furthest = s.part
 		}
 		c.parts = append(c.parts, s.part)
 	})
@@ -241,7 +242,8 @@ func (c *check) decide() bool {
 	case c.Pooled && !s.Later(next, c.Furthest):
 		c.Collides, c.Last = true, c.PastFurthest()
 	case c.exact != nil && !s.Later(next, *c.exact):
-		c.Collides, c.Last = true, *c.exact
+		c.Collides = true
+		c.Last = *c.exact
 	}
 
 	c.First, c.Nearest = c.Last, c.Furthest // until findFirst finds earlier ones

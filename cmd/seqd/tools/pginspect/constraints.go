@@ -200,10 +200,12 @@ WHERE k.contype = 'c' ORDER BY k.oid, a.attnum`,
 			if !slices.ContainsFunc(columns[key], func(c *Column) bool { return local || c.Table.OID == key.table }) {
 				return
 			}
-			k, table := &checkConstraint{column: key, name: name}, []uint32{key.table}
+			k := &checkConstraint{column: key, name: name}
+			table := []uint32{key.table}
 			sql := pgsql.Format("SELECT coalesce((SELECT pg_get_expr(conbin, conrelid) FROM pg_constraint WHERE oid = %d::oid), '')", oid)
 			k.task = task{into: []any{&k.expression}, opens: table, relations: table, sql: func() pgsql.Text { return sql }}
-			all, tasks = append(all, k), append(tasks, &k.task)
+			all = append(all, k)
+			tasks = append(tasks, &k.task)
 		}); err != nil {
 		return nil, err
 	}

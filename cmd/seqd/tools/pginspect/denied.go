@@ -28,11 +28,14 @@ type tableUse struct{ sequence, table uint32 }
 // granted INSERT directly. A role that cannot log in is reported if the inserts of one of its members fail, or if
 // it has no members.
 func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Denied, error) {
-	feeds, sequences, tables := map[tableUse]*Column{}, map[uint32]*Sequence{}, map[string]uint32{}
+	feeds := map[tableUse]*Column{}
+	sequences := map[uint32]*Sequence{}
+	tables := map[string]uint32{}
 	for _, s := range db.Sequences {
 		for _, c := range s.Columns {
 			if c.Default != "" {
-				feeds[tableUse{s.OID, c.Table.OID}], sequences[s.OID] = c, s
+				feeds[tableUse{s.OID, c.Table.OID}] = c
+				sequences[s.OID] = s
 				tables[c.Table.String()] = c.Table.OID
 			}
 		}
@@ -55,8 +58,10 @@ func (db *Database) ReadDenied(ctx context.Context, conn *pgclient.Conn) ([]Deni
 	var seqs, tabs, rels []uint32 // Passed as arrays, so that the query is planned quickly even with tens of thousands of rows.
 	for u, c := range feeds {
 		for _, relation := range append(into[u.table], u.table) {
-			seqs, tabs = append(seqs, u.sequence), append(tabs, u.table)
-			rels, byName = append(rels, relation), append(byName, fmt.Sprint(c.ByName))
+			seqs = append(seqs, u.sequence)
+			tabs = append(tabs, u.table)
+			rels = append(rels, relation)
+			byName = append(byName, fmt.Sprint(c.ByName))
 		}
 	}
 

@@ -109,7 +109,8 @@ func (p *part) setType(t Type) {
 
 	lowest, highest := p.valueRange(t.Bounds())
 	if p.fits != nil {
-		lowest, highest = max(lowest, p.fits.lowest), min(highest, p.fits.highest)
+		lowest = max(lowest, p.fits.lowest)
+		highest = min(highest, p.fits.highest)
 	}
 
 	p.fits = &interval{lowest, highest}
@@ -167,7 +168,8 @@ func constant(c *parser.Const) *part {
 		if err != nil {
 			return nil
 		}
-		p.number, p.numberType = &n, Integer
+		p.number = &n
+		p.numberType = Integer
 	case parser.ConstString:
 	default:
 		return nil
@@ -200,7 +202,9 @@ func cast(p *part, to parser.TypeName) *part {
 		if p.hasNextval {
 			return nil
 		}
-		p.sql, p.text, p.Length = "("+p.sql+")::"+pgsql.Name("pg_catalog", name), "", -1
+		p.sql = "(" + p.sql + ")::" + pgsql.Name("pg_catalog", name)
+		p.text = ""
+		p.Length = -1
 	default:
 		return nil
 	}
@@ -258,9 +262,11 @@ func bothLengths(a, b int) int {
 }
 
 func calculated(op string, left, right *part) *part {
-	operand, n := left, right.number
+	operand := left
+	n := right.number
 	if right.hasNextval {
-		operand, n = right, left.number
+		operand = right
+		n = left.number
 	}
 	if left.hasNextval == right.hasNextval || operand.Text || n == nil || *n > math.MaxInt32 || *n < math.MinInt32 ||
 		operand.Factor > math.MaxInt32 || max(operand.Add, -operand.Add) > math.MaxInt32 {
@@ -431,7 +437,8 @@ func (f *Formula) numberSQL(column pgsql.Text) pgsql.Text {
 	}
 
 	column = "(" + column + ")::text"
-	digits, conditions := column, []pgsql.Text{}
+	digits := column
+	conditions := []pgsql.Text{}
 	if f.Prefix != "" {
 		conditions = append(conditions, pgsql.Format("left(%s, length(%[2]s)) = %[2]s", column, f.Prefix))
 		digits = "substr(" + column + ", length(" + f.Prefix + ") + 1)"

@@ -183,13 +183,16 @@ func (r *reader) readBodies(ctx context.Context, called []*function) (bodies []s
 			continue
 		}
 
-		source, opens := pgsql.Text("prosrc"), []uint32(nil)
+		source := pgsql.Text("prosrc")
+		opens := []uint32(nil)
 		f.requested = true
 		if f.parsed {
-			source, opens = "pg_get_function_sqlbody(oid)", append([]uint32{}, f.uses...)
+			source = "pg_get_function_sqlbody(oid)"
+			opens = append([]uint32{}, f.uses...)
 		}
 
-		read, tasks = append(read, f), append(tasks, &task{into: []any{&f.body}, opens: opens, relations: opens, sql: func() pgsql.Text {
+		read = append(read, f)
+		tasks = append(tasks, &task{into: []any{&f.body}, opens: opens, relations: opens, sql: func() pgsql.Text {
 			return pgsql.Format("SELECT coalesce((SELECT %s FROM pg_proc WHERE oid = %d::oid), '')", source, f.oid)
 		}})
 	}
@@ -229,7 +232,8 @@ func (all functions) analyze(expression, schema string, names sequenceNames) *wr
 	for seen := map[*function]bool{}; len(reached) > 0; reached = reached[1:] {
 		if f := reached[0]; !seen[f] {
 			seen[f], reached = true, append(reached, all.calledBy(f.body)...)
-			w.allocates, w.definer = w.allocates || strings.Contains(strings.ToLower(f.body), "nextval"), w.definer || f.definer
+			w.allocates = w.allocates || strings.Contains(strings.ToLower(f.body), "nextval")
+			w.definer = w.definer || f.definer
 			named = append(named, names.in(f.body, f.schema, schema)...)
 		}
 	}

@@ -74,7 +74,8 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 			}
 		}
 
-		active, gap.Column = nil, nil
+		active = nil
+		gap.Column = nil
 		for _, w := range walks {
 			if w.after == nil {
 				continue
@@ -84,7 +85,8 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 			if !s.Later(value, gap.Before) || sequence.Distance(value, gap.Before) <= q.MaxGap {
 				active = append(active, w)
 			} else if gap.Column == nil || s.Later(gap.After, value) {
-				gap.After, gap.Column = value, w.check.Column
+				gap.After = value
+				gap.Column = w.check.Column
 			}
 		}
 	}
@@ -95,12 +97,19 @@ func (db *Database) readGap(ctx context.Context, conn *pgclient.Conn, q gapSearc
 
 // startAt prepares the task to continue after the given sequence value, and returns the task.
 func (w *walk) startAt(first int64, q gapSearch) *task {
-	s, c := w.check.Sequence, w.check.Column
-	begin, end := c.Formula.apply(first), c.Formula.apply(s.Limit(nil))
+	s := w.check.Sequence
+	c := w.check.Column
+	begin := c.Formula.apply(first)
+	end := c.Formula.apply(s.Limit(nil))
 	gap := pgsql.Format("%d::numeric * %d", q.MaxGap, c.Formula.Factor)
 	var further, within, sign, nearer, forward, backward pgsql.Text = ">", "<=", "+", "least", "ASC", "DESC"
 	if !s.Ascending() {
-		further, within, sign, nearer, forward, backward = "<", ">=", "-", "greatest", "DESC", "ASC"
+		further = "<"
+		within = ">="
+		sign = "-"
+		nearer = "greatest"
+		forward = "DESC"
+		backward = "ASC"
 	}
 
 	w.task = w.part.task(c, c.Formula.Factor > 1, func(from, column pgsql.Text) pgsql.Text {

@@ -68,21 +68,24 @@ func (l *Layout) Generators(schema, table, column string) []Generator {
 	var all []Generator
 	for _, s := range l.reader.db.Sequences {
 		isNamesake := func(r *relation) bool { return s.Schema == r.schema && s.Name == r.name+"_"+column+"_seq" }
-		own, isReferenced := slices.IndexFunc(s.Columns, isColumn), slices.ContainsFunc(s.References, isColumn)
+		own := slices.IndexFunc(s.Columns, isColumn)
+		isReferenced := slices.ContainsFunc(s.References, isColumn)
 		if own < 0 && !isReferenced && !slices.ContainsFunc(lineage, isNamesake) {
 			continue
 		}
 
 		g := Generator{Sequence: s, formula: &plain}
 		if i := slices.IndexFunc(s.Columns, (*Column).UsesSequence); i >= 0 {
-			g.Filled, g.Direct = s.Columns[i], isReferenced
+			g.Filled = s.Columns[i]
+			g.Direct = isReferenced
 		}
 
 		if own >= 0 {
 			c := s.Columns[own]
 			g.formula = cmp.Or(c.Formula, &plain)
 			if c.UsesSequence() {
-				g.Filled, g.Direct = c, true
+				g.Filled = c
+				g.Direct = true
 			}
 		}
 

@@ -83,7 +83,8 @@ type Changes struct{ Updated, Deleted int }
 
 // ReadChanges returns the changes of every table, including those of its partitions.
 func ReadChanges(ctx context.Context, conn *pgclient.Conn, tables []*Table) (map[*Table]Changes, error) {
-	byOID, sums := map[uint32]Changes{}, map[*Table]Changes{}
+	byOID := map[uint32]Changes{}
+	sums := map[*Table]Changes{}
 	var oid uint32
 	var c Changes
 	err := conn.Each(ctx, "SELECT relid, coalesce(n_tup_upd, 0), coalesce(n_tup_del, 0) FROM pg_stat_all_tables",
@@ -134,7 +135,8 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 	for _, q := range searches {
 		c := &check{Conflict: Conflict{Sequence: q.Sequence, Column: q.Column}}
 		c.parts, c.unread = q.Column.parts(unindexed)
-		q.Found, checks = nil, append(checks, c)
+		q.Found = nil
+		checks = append(checks, c)
 
 		if q.Column.Formula.Text {
 			q.Fields = nil
@@ -146,7 +148,8 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 			for _, f := range q.Fields { // The owner may have changed a field's type since ReadFields.
 				r.columns = append(r.columns, f.Name)
 			}
-			reads, tasks = append(reads, r), append(tasks, &r.task)
+			reads = append(reads, r)
+			tasks = append(tasks, &r.task)
 		}
 	}
 
@@ -181,7 +184,8 @@ func (db *Database) ReadNewest(ctx context.Context, conn *pgclient.Conn, searche
 
 // sql returns the query for one part of the table.
 func (q *NewestSearch) sql(from, column pgsql.Text) pgsql.Text {
-	begin, end := q.Column.Formula.apply(q.From), q.Column.Formula.apply(q.To)
+	begin := q.Column.Formula.apply(q.From)
+	end := q.Column.Formula.apply(q.To)
 	var order, fields, texts pgsql.Text = "ASC", "", "'{}'::text[]"
 	if q.Sequence.Ascending() {
 		order = "DESC"

@@ -100,7 +100,8 @@ func (s *Sequence) Unfed() *Sequence {
 
 	u := *s
 	lowest, highest := s.Type.Bounds()
-	u.Min, u.Max = max(min(n.Min, s.Min), lowest), min(max(n.Max, s.Max), highest)
+	u.Min = max(min(n.Min, s.Min), lowest)
+	u.Max = min(max(n.Max, s.Max), highest)
 	for _, t := range []Type{SmallInt, Integer} {
 		if n.Type != "" && n.Type != t.String() {
 			continue
@@ -115,6 +116,7 @@ func (s *Sequence) Unfed() *Sequence {
 		}
 	}
 
-	u.Start, u.Note = min(max(n.Start, u.Min), u.Max), nil
+	u.Start = min(max(n.Start, u.Min), u.Max)
+	u.Note = nil
 	return &u
 }

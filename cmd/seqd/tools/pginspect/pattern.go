@@ -47,7 +47,8 @@ type glob []string
 
 // splitPattern returns a glob for each dot-separated part of pattern.
 func splitPattern(pattern string) []glob {
-	parts, quoted := []glob{{""}}, false
+	parts := []glob{{""}}
+	quoted := false
 	for i := 0; i < len(pattern); i++ {
 		part := &parts[len(parts)-1]
 		switch c := pattern[i]; {

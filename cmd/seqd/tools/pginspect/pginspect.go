@@ -212,7 +212,8 @@ func (c *Column) bounds() (lowest, highest int64) {
 		return math.MinInt64, math.MaxInt64
 	}
 
-	lowest, highest = math.MinInt64, math.MaxInt64
+	lowest = math.MinInt64
+	highest = math.MaxInt64
 	digits := c.Capacity
 	if f.Text {
 		digits = f.MaxDigits
@@ -245,7 +246,8 @@ func (c *Column) Fits(value int64) bool {
 // Widened returns a copy of c as it would be with the type bigint, and without a cast in its default.
 func (c *Column) Widened() *Column {
 	wide := *c
-	wide.Type, wide.cast = max(c.Type, BigInt), nil
+	wide.Type = max(c.Type, BigInt)
+	wide.cast = nil
 	return &wide
 }
 
@@ -304,7 +306,8 @@ func (s *Sequence) Next() (int64, bool) {
 // Limit returns the last value that the sequence can supply to c: the tighter of the sequence's bound and the
 // column's. If c is nil, it returns the sequence's bound.
 func (s *Sequence) Limit(c *Column) int64 {
-	lowest, highest := int64(math.MinInt64), int64(math.MaxInt64)
+	lowest := int64(math.MinInt64)
+	highest := int64(math.MaxInt64)
 	if c != nil {
 		lowest, highest = c.bounds()
 	}

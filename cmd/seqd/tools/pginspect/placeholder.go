@@ -48,7 +48,8 @@ func (db *Database) cutPlaceholders(ctx context.Context, conn *pgclient.Conn, al
 			break
 		}
 
-		before, among := *all, *all
+		before := *all
+		among := *all
 		before.to, among.from = s.forward(edge, math.MaxUint64), edge // One value backward.
 		if err := db.searchSpans(ctx, conn, []*span{&before}, unindexed, true); err != nil {
 			return r, err

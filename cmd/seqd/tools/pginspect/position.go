@@ -30,7 +30,8 @@ func (db *Database) ReadPositions(ctx context.Context, conn *pgclient.Conn, sequ
 // A position is not part of any snapshot, and seqd feed can move a sequence to another block at any time. The
 // definitions are therefore read again afterward, so that no position is paired with the bounds of another block.
 func (r *reader) readAllPositions(ctx context.Context) error {
-	db, altered := r.db, map[*Sequence]bool{}
+	db := r.db
+	altered := map[*Sequence]bool{}
 	pending := slices.Clone(db.Sequences)
 	for attempt := 0; attempt < attempts && len(pending) > 0; attempt++ {
 		dropped, err := db.readPositions(ctx, r.conn, pending)
@@ -51,8 +52,16 @@ func (r *reader) readAllPositions(ctx context.Context) error {
 			}
 
 			if now.Start != s.Start || now.Min != s.Min || now.Max != s.Max {
-				s.Type, s.Start, s.Increment, s.Min, s.Max, s.Cycle = now.Type, now.Start, now.Increment, now.Min, now.Max, now.Cycle
-				s.Comment, s.Note, s.commentErr, altered[s] = now.Comment, now.Note, now.commentErr, true
+				s.Type = now.Type
+				s.Start = now.Start
+				s.Increment = now.Increment
+				s.Min = now.Min
+				s.Max = now.Max
+				s.Cycle = now.Cycle
+				s.Comment = now.Comment
+				s.Note = now.Note
+				s.commentErr = now.commentErr
+				altered[s] = true
 				return false
 			}
 
@@ -76,7 +85,8 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 		called       bool
 	}
 
-	positions, tasks := make([]position, len(sequences)), make([]*task, len(sequences))
+	positions := make([]position, len(sequences))
+	tasks := make([]*task, len(sequences))
 	for i, s := range sequences {
 		s.Read = false
 		tasks[i] = &task{
@@ -96,7 +106,9 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 		case s.commentErr != nil: // without the comment, it is unknown whether seqd feed has set the bounds
 			db.Unread = append(db.Unread, Unread{s.String(), "cannot read the sequence's comment: " + pgclient.Reason(s.commentErr)})
 		case err == nil:
-			s.Last, s.Called, s.Read = positions[i].last, positions[i].called, true
+			s.Last = positions[i].last
+			s.Called = positions[i].called
+			s.Read = true
 			s.Generated = s.Called && positions[i].logged > 0
 		case err == errDropped:
 			dropped[s] = true

@@ -187,7 +187,8 @@ FROM pg_class c WHERE c.relkind IN ('S', 'r', 'p', 'f')`, []any{&relation, &owne
 		}
 
 		if s := r.sequences[relation]; s != nil {
-			s.Owner, s.InExtension = pgsql.Identifier(owner), foreign
+			s.Owner = pgsql.Identifier(owner)
+			s.InExtension = foreign
 			for _, u := range users {
 				role := pgsql.Identifier(u)
 				if u == "" {

@@ -60,8 +60,10 @@ func (r *reader) readReferences(ctx context.Context) error {
 					continue
 				}
 				seen[keyOf(&c)], r.tables[c.Table.OID] = true, c.Table
-				c.Formula, c.Referenced = queue[0].Formula, queue[0]
-				s.References, queue = append(s.References, &c), append(queue, &c)
+				c.Formula = queue[0].Formula
+				c.Referenced = queue[0]
+				s.References = append(s.References, &c)
+				queue = append(queue, &c)
 			}
 		}
 	}

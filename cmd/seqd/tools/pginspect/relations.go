@@ -45,11 +45,13 @@ func (r *relation) partitionRoot() *relation {
 
 // family returns r and all its descendants.
 func (r *relation) family() []*relation {
-	all, seen := []*relation{r}, map[*relation]bool{}
+	all := []*relation{r}
+	seen := map[*relation]bool{}
 	for i := 0; i < len(all); i++ {
 		for _, child := range all[i].children {
 			if !seen[child] { // With multiple inheritance, there can be several paths to a table.
-				all, seen[child] = append(all, child), true
+				all = append(all, child)
+				seen[child] = true
 			}
 		}
 	}
@@ -76,7 +78,8 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN
 	return r.conn.Each(ctx, "SELECT inhrelid, inhparent FROM pg_inherits ORDER BY inhrelid, inhseqno DESC",
 		[]any{&childOID, &parentOID}, func() {
 			if child, parent := r.relations[childOID], r.relations[parentOID]; child != nil && parent != nil {
-				child.parent, parent.children = parent, append(parent.children, child)
+				child.parent = parent
+				parent.children = append(parent.children, child)
 			}
 		})
 }
@@ -142,7 +145,8 @@ func (r *reader) readSizes(ctx context.Context) error {
 	for _, t := range tasks {
 		switch rel := r.relations[t.relations[0]]; t.err {
 		case nil:
-			rel.bytes, rel.measured = *sizes[rel], true
+			rel.bytes = *sizes[rel]
+			rel.measured = true
 		case errLocked:
 		default:
 			return t.err

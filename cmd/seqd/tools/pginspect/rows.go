@@ -118,7 +118,8 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 	var firsts []*span // searches for the first value that is set aside
 	var into []**Row
 	for i, q := range searches {
-		s, r := q.Sequence, &results[i]
+		s := q.Sequence
+		r := &results[i]
 		var err error
 		if *r, err = db.splitAtGap(ctx, conn, q, spans[i], unindexed); err != nil {
 			return nil, err
@@ -127,11 +128,14 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 		if q.belowZero() && r.Far == nil {
 			q.From = 0
 			if r.Near == nil || sequence.Distance(r.Near.Value, 0) > s.step() {
-				firsts, into = append(firsts, q.span(false)), append(into, &r.Far)
+				firsts = append(firsts, q.span(false))
+				into = append(into, &r.Far)
 			} else if rest, err := db.ReadRows(ctx, conn, []RowSearch{q}, unindexed); err != nil { // No negative value is left.
 				return nil, err
 			} else {
-				r.Far, r.Gap, r.Placeholder = rest[0].Far, rest[0].Gap, rest[0].Placeholder
+				r.Far = rest[0].Far
+				r.Gap = rest[0].Gap
+				r.Placeholder = rest[0].Placeholder
 				if rest[0].Near != nil {
 					r.Near = rest[0].Near
 				}
@@ -145,7 +149,8 @@ func (db *Database) ReadRows(ctx context.Context, conn *pgclient.Conn, searches 
 			untrusted.from = s.forward(r.Near.Value, 1)
 		}
 
-		firsts, into = append(firsts, untrusted), append(into, &r.Untrusted)
+		firsts = append(firsts, untrusted)
+		into = append(into, &r.Untrusted)
 	}
 
 	err := db.searchSpans(ctx, conn, firsts, unindexed, false)
@@ -171,7 +176,8 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 		return Rows{}, nil
 	}
 
-	s, maxGap := q.Sequence, q.MaxGap
+	s := q.Sequence
+	maxGap := q.MaxGap
 	capacity, _ := s.Unfed().OwnCapacity()
 	if s.Later(q.From, capacity) {
 		capacity = s.Unfed().Ceiling()
@@ -197,7 +203,8 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 		return r, err
 	}
 
-	near, start := *all, q.From
+	near := *all
+	start := q.From
 	if reach > maxGap {
 		near.to = s.forward(q.From, reach)
 		if err := db.searchSpans(ctx, conn, []*span{&near}, unindexed, true); err != nil {
@@ -222,7 +229,9 @@ func (db *Database) splitAtGap(ctx context.Context, conn *pgclient.Conn, q RowSe
 	r.Near = near.found
 
 	if gap.Column != nil {
-		r.Far, r.Gap, r.Placeholder = &Row{gap.After, gap.Column}, max(sequence.Distance(gap.Before, gap.After), q.MaxGap+1), false
+		r.Far = &Row{gap.After, gap.Column}
+		r.Gap = max(sequence.Distance(gap.Before, gap.After), q.MaxGap+1)
+		r.Placeholder = false
 	}
 
 	return r, err
@@ -240,12 +249,20 @@ type span struct {
 // dense returns a sequence that has yet to return every value of the span.
 func (p *span) dense() *Sequence {
 	s := *p.sequence
-	s.Columns, s.Note, s.Last, s.Called, s.Read = p.columns, nil, p.from, false, true
+	s.Columns = p.columns
+	s.Note = nil
+	s.Last = p.from
+	s.Called = false
+	s.Read = true
 
 	if s.Ascending() {
-		s.Increment, s.Min, s.Max = 1, p.from, p.to
+		s.Increment = 1
+		s.Min = p.from
+		s.Max = p.to
 	} else {
-		s.Increment, s.Min, s.Max = -1, p.to, p.from
+		s.Increment = -1
+		s.Min = p.to
+		s.Max = p.from
 	}
 
 	return &s
@@ -253,12 +270,15 @@ func (p *span) dense() *Sequence {
 
 // searchSpans finds the first value of each span, or the last one if "last" is set.
 func (db *Database) searchSpans(ctx context.Context, conn *pgclient.Conn, spans []*span, unindexed int64, last bool) error {
-	view, spanOf := Database{SearchNonUnique: db.SearchNonUnique}, map[*Sequence]*span{}
+	view := Database{SearchNonUnique: db.SearchNonUnique}
+	spanOf := map[*Sequence]*span{}
 	for _, p := range spans {
-		p.found, p.complete = nil, !p.sequence.Cycle
+		p.found = nil
+		p.complete = !p.sequence.Cycle
 		if !p.sequence.Later(p.from, p.to) {
 			s := p.dense()
-			view.Sequences, spanOf[s] = append(view.Sequences, s), p
+			view.Sequences = append(view.Sequences, s)
+			spanOf[s] = p
 		}
 	}
 
@@ -294,7 +314,8 @@ func (db *Database) recordUnread(checks []*check) {
 
 	for _, c := range checks {
 		if u := (Unread{What: c.Column.String(), Why: c.unread}); c.unread != "" && !known[u] {
-			db.Unread, known[u] = append(db.Unread, u), true
+			db.Unread = append(db.Unread, u)
+			known[u] = true
 		}
 	}
 }

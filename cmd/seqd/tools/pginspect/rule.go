@@ -60,7 +60,8 @@ func (s *Sequence) narrowest(columns []*Column) (limit int64, by *Column) {
 	limit = s.Limit(nil)
 	for _, c := range columns {
 		if l := s.Limit(c); s.Later(limit, l) && c.InUse() {
-			limit, by = l, c
+			limit = l
+			by = c
 		}
 	}
 
@@ -129,7 +130,8 @@ SELECT coalesce(has_sequence_privilege(%[3]d::oid, %[1]d::oid, 'USAGE, UPDATE') 
 					s.OID, c.Table.OID, owners[c.Table.OID], owners[s.OID])
 			}}
 
-			all, tasks = append(all, a), append(tasks, &a.task)
+			all = append(all, a)
+			tasks = append(tasks, &a.task)
 		}
 	}
 
@@ -151,7 +153,8 @@ SELECT coalesce(has_sequence_privilege(%[3]d::oid, %[1]d::oid, 'USAGE, UPDATE') 
 // has a trusted column, each of them is either a copy or a scratch column, whose type does not limit the sequence.
 func (r *reader) findCopies(ctx context.Context, unusable []*access) error {
 	for _, a := range unusable {
-		s, c := a.sequence, a.column
+		s := a.sequence
+		c := a.column
 		c.Unusable = true
 		var originals []uint32
 		for _, other := range s.Columns {
@@ -173,7 +176,8 @@ SELECT EXISTS (SELECT FROM unnest(%s) AS original (oid) WHERE NOT EXISTS (
 		}
 
 		if copied {
-			s.Columns, s.Copies = slices.DeleteFunc(s.Columns, func(other *Column) bool { return other == c }), append(s.Copies, c)
+			s.Columns = slices.DeleteFunc(s.Columns, func(other *Column) bool { return other == c })
+			s.Copies = append(s.Copies, c)
 		} else {
 			c.Scratch, c.Retired = true, c.HoldsValues() && s.Later(s.Unfed().Ceiling(), s.Unfed().Limit(c))
 		}
@@ -201,7 +205,8 @@ func (db *Database) ReadRetired(ctx context.Context, conn *pgclient.Conn, sequen
 		for _, c := range s.Columns {
 			if c.HoldsValues() {
 				p := &span{sequence: s, columns: []*Column{c}, from: s.firstBound(), to: s.Last}
-				latest[s], spans = append(latest[s], p), append(spans, p)
+				latest[s] = append(latest[s], p)
+				spans = append(spans, p)
 			}
 		}
 	}
@@ -230,7 +235,8 @@ func (s *Sequence) outgrows(c *Column, ceiling int64) bool {
 
 // replacedBy reports whether the column of other is wider than that of p, and owns the sequence or holds a later value.
 func (p *span) replacedBy(other *span) bool {
-	s, wide := p.sequence, other.columns[0]
+	s := p.sequence
+	wide := other.columns[0]
 	later := other.found != nil && (p.found == nil || s.Later(other.found.Value, p.found.Value))
 	return !wide.Untrusted && s.Later(s.Limit(wide), s.Limit(p.columns[0])) && (wide.Owner || later)
 }

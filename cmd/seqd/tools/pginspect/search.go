@@ -22,9 +22,12 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 	root := c.Table.relation
 	family := root.family()
 	var scanned int64
-	locks, readable, foreign := 0, true, false
+	locks := 0
+	readable := true
+	foreign := false
 	for _, r := range family {
-		locks, foreign = locks+1+r.indexes, foreign || r.foreign
+		locks = locks + 1 + r.indexes
+		foreign = foreign || r.foreign
 		if !r.stored || (r.measured && r.bytes == 0) {
 			continue
 		}
@@ -37,7 +40,8 @@ func (c *Column) parts(unindexed int64) (parts []tablePart, unread string) {
 			scanned += r.bytes
 		}
 
-		parts, readable = append(parts, tablePart{r, []*relation{r}}), readable && r.readable
+		parts = append(parts, tablePart{r, []*relation{r}})
+		readable = readable && r.readable
 	}
 
 	switch {
@@ -68,7 +72,8 @@ func (c *Column) needsScan(r *relation) bool {
 func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.Text) pgsql.Text, into ...any) task {
 	t := task{into: into, named: &namedRelation{p.oid, &p.schema, &p.name}, columns: []string{c.Name}, withChildren: len(p.members) > 1}
 	for _, r := range p.members {
-		t.relations, t.indexes = append(t.relations, r.oid), t.indexes+r.indexes
+		t.relations = append(t.relations, r.oid)
+		t.indexes += r.indexes
 		if filtered || c.needsScan(r) {
 			t.bytes += r.bytes
 		}
@@ -79,12 +84,14 @@ func (p tablePart) task(c *Column, filtered bool, query func(from, column pgsql.
 	}
 
 	t.sql = func() pgsql.Text {
-		from, column := pgsql.Name(p.schema, p.name), pgsql.Identifier(c.Name)
+		from := pgsql.Name(p.schema, p.name)
+		column := pgsql.Identifier(c.Name)
 		if len(p.members) == 1 {
 			from = "ONLY " + from
 		}
 		if c.Formula.Text {
-			from, column = pgsql.Format("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from), "number"
+			from = pgsql.Format("(SELECT %s AS number FROM %s) AS numbers", c.Formula.numberSQL(column), from)
+			column = "number"
 		}
 
 		// The server resolves the regclass after it has locked the table, so the OID is that of the table that was
@@ -107,7 +114,8 @@ type search struct {
 // and the sequence's limit, or for the last such value if "last" is set. If "exact" is set, it ignores the values
 // that the sequence's INCREMENT skips.
 func (c *check) searches(first int64, exact, last bool) (searches []*search) {
-	s, f := c.Sequence, c.Column.Formula
+	s := c.Sequence
+	f := c.Column.Formula
 	begin, end := f.apply(first), f.apply(s.Limit(nil))
 	function := pgsql.Text("min")
 	if s.Ascending() == last {
@@ -168,9 +176,11 @@ type sample struct {
 }
 
 func (c *check) sample() *sample {
-	comparison, order := pgsql.Text("<="), pgsql.Text("DESC")
+	comparison := pgsql.Text("<=")
+	order := pgsql.Text("DESC")
 	if !c.Sequence.Ascending() {
-		comparison, order = ">=", "ASC"
+		comparison = ">="
+		order = "ASC"
 	}
 
 	s := &sample{check: c}

@@ -75,7 +75,8 @@ func (r *reader) readViewColumns(ctx context.Context) error {
 		return nil
 	}
 
-	names, uses := map[uint32]string{}, map[uint32][]uint32{}
+	names := map[uint32]string{}
+	uses := map[uint32][]uint32{}
 	var view, used uint32
 	var schema, name string
 
@@ -84,7 +85,8 @@ SELECT DISTINCT c.oid, n.nspname, c.relname, d.refobjid
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_rewrite w ON w.ev_class = c.oid
 JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = w.oid AND d.refclassid = 'pg_class'::regclass
 WHERE c.relkind = 'v' AND c.relpersistence <> 't'`, []any{&view, &schema, &name, &used}, func() {
-		names[view], uses[view] = pgsql.Name(schema, name).String(), append(uses[view], used)
+		names[view] = pgsql.Name(schema, name).String()
+		uses[view] = append(uses[view], used)
 	})
 
 	for _, v := range r.viewColumns {
@@ -92,7 +94,8 @@ WHERE c.relkind = 'v' AND c.relpersistence <> 't'`, []any{&view, &schema, &name,
 			continue
 		}
 
-		v.column, v.reads = names[v.view]+"."+v.column, map[uint32]bool{}
+		v.column = names[v.view] + "." + v.column
+		v.reads = map[uint32]bool{}
 		for queue := []uint32{v.view}; len(queue) > 0; queue = queue[1:] {
 			if !v.reads[queue[0]] {
 				v.reads[queue[0]], queue = true, append(queue, uses[queue[0]]...)

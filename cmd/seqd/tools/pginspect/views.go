@@ -19,13 +19,15 @@ func readViews(ctx context.Context, conn *pgclient.Conn, tables map[string]uint3
 	}
 
 	// Each round reads the views that depend on the relations that the previous round found.
-	found, level := map[uint32]uint32{}, map[string]viewBase{}
+	found := map[uint32]uint32{}
+	level := map[string]viewBase{}
 	for name, oid := range tables {
 		level[name] = viewBase{oid: oid, table: oid, locks: []uint32{oid}}
 	}
 
 	for len(level) > 0 {
-		views, tasks := map[*view]*task{}, []*task{}
+		views := map[*view]*task{}
+		tasks := []*task{}
 		for _, base := range level {
 			for _, v := range dependents[base.oid] {
 				if _, known := found[v.oid]; !known && views[v] == nil {
@@ -45,7 +47,8 @@ func readViews(ctx context.Context, conn *pgclient.Conn, tables map[string]uint3
 				return nil, t.err
 			}
 			if base, ok := level[selectsFrom(v.definition)]; ok && t.err == nil {
-				found[v.oid], next[v.name] = base.table, viewBase{v.oid, base.table, t.relations}
+				found[v.oid] = base.table
+				next[v.name] = viewBase{v.oid, base.table, t.relations}
 			}
 		}
 

@@ -40,7 +40,8 @@ func Start(cmd *exec.Cmd, orphan syscall.Signal, onLine func(string)) (*Process,
 		output = io.MultiWriter(pw, cmd.Stderr)
 	}
 
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd.Stdout = output
+	cmd.Stderr = output
 	DiesWithParent(cmd, orphan)
 
 	lines := make(chan struct{})

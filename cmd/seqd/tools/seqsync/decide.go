@@ -62,7 +62,8 @@ func (p *pair) hasOwnStart() bool {
 // its position if that precedes START, as after a restart at negative IDs. seqd doctor --fix advances a copy within the
 // series of START, so such a copy takes the offset too.
 func (p *pair) base() point {
-	s, t := p.source, p.target
+	s := p.source
+	t := p.target
 	if !p.replaces() || t.Note != nil || s.Ascending() != t.Ascending() {
 		return next(t)
 	}
@@ -105,7 +106,8 @@ func (p *pair) leavesSeries() bool {
 
 // checkDefinitions sets failure if the target cannot continue the source's series.
 func (p *pair) checkDefinitions() {
-	s, t := p.source, p.target
+	s := p.source
+	t := p.target
 	const own = "If the target is meant to have a series of its own, give it a START in that series, other than 1 and the source's"
 	switch {
 	case s == nil || p.failure != "":
@@ -188,7 +190,8 @@ func (p *pair) inheritsShortage() bool {
 		return false
 	}
 
-	s, t := p.source.Unfed(), p.target.Unfed()
+	s := p.source.Unfed()
+	t := p.target.Unfed()
 	before, _ := s.Capacity()
 	after, _ := t.Capacity()
 	left, _ := p.left()
@@ -202,7 +205,8 @@ func (p *pair) shortage() string {
 		return ""
 	}
 
-	s, t := p.source.Unfed(), p.target.Unfed()
+	s := p.source.Unfed()
+	t := p.target.Unfed()
 	goal, _ := p.goal()
 	left, by := p.left()
 
@@ -245,7 +249,8 @@ func describeGap(r pginspect.Rows, t *pginspect.Sequence, side string) string {
 // the source has therefore generated values itself. A move resets log_cnt, so after an overlap it leaves the target in
 // that state, and the next run still finds the overlap.
 func (p *pair) position(goal point) (last int64, called bool) {
-	s, t := p.source, p.target
+	s := p.source
+	t := p.target
 	if p.overlap != "" && goal < pointOf(t, t.Limit(nil)) {
 		return goal.value(t), true
 	}

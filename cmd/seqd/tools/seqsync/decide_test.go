@@ -20,11 +20,17 @@ func with(s *pginspect.Sequence, changes ...func(*pginspect.Sequence)) *pginspec
 func start(n int64) func(*pginspect.Sequence) { return func(s *pginspect.Sequence) { s.Start = n } }
 
 func restart(n int64) func(*pginspect.Sequence) {
-	return func(s *pginspect.Sequence) { s.Last, s.Called = n, false }
+	return func(s *pginspect.Sequence) {
+		s.Last = n
+		s.Called = false
+	}
 }
 
 func bounds(lowest, highest int64) func(*pginspect.Sequence) {
-	return func(s *pginspect.Sequence) { s.Min, s.Max = lowest, highest }
+	return func(s *pginspect.Sequence) {
+		s.Min = lowest
+		s.Max = highest
+	}
 }
 
 func cycle(s *pginspect.Sequence)     { s.Cycle = true }
@@ -39,7 +45,9 @@ func key(kind pginspect.Type) func(*pginspect.Sequence) {
 }
 
 func TestDecision(t *testing.T) {
-	one, small, big := start(1), key(pginspect.SmallInt), key(pginspect.BigInt)
+	one := start(1)
+	small := key(pginspect.SmallInt)
+	big := key(pginspect.BigInt)
 	for _, c := range []struct {
 		name    string
 		pair    pair
@@ -136,7 +144,8 @@ func TestSwapEvidence(t *testing.T) {
 }
 
 func TestUnknownKeyOffset(t *testing.T) {
-	known, unknown := &counters{}, &counters{offset: unknownOffset}
+	known := &counters{}
+	unknown := &counters{offset: unknownOffset}
 	if compareKeys(unused(1, 1), unknown, known).unchecked == "" {
 		t.Error("a source that hides its key offset was accepted")
 	}

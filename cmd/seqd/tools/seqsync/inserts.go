@@ -25,7 +25,8 @@ func checkInserts(ctx context.Context, source, target *database, pairs []*pair) 
 
 	var sources, targets []*pginspect.Sequence
 	for _, p := range pairs {
-		sources, targets = append(sources, p.source), append(targets, p.target)
+		sources = append(sources, p.source)
+		targets = append(targets, p.target)
 	}
 
 	constraints, err := target.ReadConstraints(ctx, target.conn, targets)

@@ -123,7 +123,8 @@ func isRetryable(err error) bool {
 
 // lockFailure explains that the target could not be locked, and names the oldest of the blockers.
 func (p *pair) lockFailure(blockers []pgclient.Blocker) string {
-	action, holder := "move the sequence", "another transaction"
+	action := "move the sequence"
+	holder := "another transaction"
 	if !p.behind() {
 		action = "discard the sequence's cached values"
 	}
@@ -182,7 +183,8 @@ func (db *database) moveBatch(ctx context.Context, batch []*pair, lockTimeout ti
 		p.flushed = true
 		if p.behind() {
 			if !p.moved {
-				p.was, p.moved = next(p.target), true
+				p.was = next(p.target)
+				p.moved = true
 			}
 			p.movedTo, p.cause = p.goal()
 		}
@@ -214,7 +216,8 @@ FROM %s, pg_catalog.pg_sequence WHERE seqrelid = %s::regclass AND seqrelid = %d`
 	var now pginspect.Sequence
 	err := tx.Each(ctx, pgsql.Join(queries, "\nUNION ALL "), []any{&i, &now.Last, &now.Called, &now.Increment, &now.Min, &now.Max}, func() {
 		if t := batch[i].target; now.Increment == t.Increment && now.Min == t.Min && now.Max == t.Max {
-			t.Last, t.Called = now.Last, now.Called
+			t.Last = now.Last
+			t.Called = now.Called
 			unchanged++
 		}
 	})

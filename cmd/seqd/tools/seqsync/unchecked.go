@@ -76,7 +76,8 @@ func hasIDColumn(s *pginspect.Sequence) bool {
 // whyUnchecked returns why the pair's target is not known to be safe even if it has reached its goal, and what to do.
 // It returns "" if the target is safe.
 func (p *pair) whyUnchecked(source, target *database) string {
-	s, t := p.source, p.target
+	s := p.source
+	t := p.target
 	switch keys := target.keysOf(t.OID); {
 	case s != nil && source.held[s.OID]:
 		return "the sequence is held on the source, so later values may be in use. Finish the restore there, and run the command again"

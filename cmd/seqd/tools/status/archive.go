@@ -60,7 +60,8 @@ func (v *View) ArchiveProblems() (problems []ArchiveProblem) {
 	}
 
 	for _, r := range reports {
-		p, names := ArchiveProblem{Text: r.Problem, Remedy: r.Remedy}, nodes[r.Problem]
+		p := ArchiveProblem{Text: r.Problem, Remedy: r.Remedy}
+		names := nodes[r.Problem]
 		delete(nodes, r.Problem)
 
 		switch {
@@ -137,7 +138,8 @@ func (v *View) describeArchive() *archive {
 	r := reports[0]
 	a := &archive{State: r.State, Target: cmp.Or(r.Target, r.Option), pending: r.Pending}
 	if r.State == peer.ArchiveAttached {
-		a.Margin, a.Age = &r.Margin, new(r.Age.Round(time.Millisecond).Seconds())
+		a.Margin = &r.Margin
+		a.Age = new(r.Age.Round(time.Millisecond).Seconds())
 	}
 
 	return a

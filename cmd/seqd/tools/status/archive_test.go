@@ -15,7 +15,8 @@ func archived(problems ...string) *View {
 	for i := range v.Nodes {
 		a := &peer.ArchiveStatus{State: peer.ArchiveAttached, Target: "pg", Option: "pg", Margin: 500, Age: 300 * time.Millisecond}
 		if i < len(problems) && problems[i] != "" {
-			a.Problem, a.Remedy = problems[i], "Fix it."
+			a.Problem = problems[i]
+			a.Remedy = "Fix it."
 		}
 		v.Nodes[i].Archive = a
 	}
@@ -26,9 +27,11 @@ func archived(problems ...string) *View {
 
 func TestArchiveHealth(t *testing.T) {
 	outage := archived("down for 7s", "down for 8s", "no flag")
-	outage.Archive.Unavailable, outage.Nodes[2].Archive.Option = true, ""
+	outage.Archive.Unavailable = true
+	outage.Nodes[2].Archive.Option = ""
 	fenced := archived("fenced", "fenced", "fenced")
-	fenced.Archive.State, *fenced.Own = peer.ArchiveFenced, peer.Health{Reason: peer.ReasonFenced, Detail: "fenced"}
+	fenced.Archive.State = peer.ArchiveFenced
+	*fenced.Own = peer.Health{Reason: peer.ReasonFenced, Detail: "fenced"}
 
 	for i := range fenced.Nodes {
 		fenced.Nodes[i].Health = fenced.Own
@@ -36,9 +39,11 @@ func TestArchiveHealth(t *testing.T) {
 
 	waiting := archived("unconfirmed", "cannot read")
 	waiting.Nodes[0].Health = &peer.Health{Reason: peer.ReasonArchive, Detail: "unconfirmed. Fix it"}
-	waiting.Own, waiting.Nodes[2].Lag = &peer.Health{Reason: peer.ReasonStarting, Detail: "catching up"}, nil
+	waiting.Own = &peer.Health{Reason: peer.ReasonStarting, Detail: "catching up"}
+	waiting.Nodes[2].Lag = nil
 	oldLeader := threeNodes()
-	oldLeader.Own, oldLeader.ownArchive = &peer.Health{}, &peer.ArchiveStatus{Problem: "denied"}
+	oldLeader.Own = &peer.Health{}
+	oldLeader.ownArchive = &peer.ArchiveStatus{Problem: "denied"}
 
 	for want, v := range map[string]*View{
 		`healthy: all 3 nodes are up; the leader is "a" at h1:1`:           archived(),

@@ -192,7 +192,8 @@ func (v *View) evaluate(reason string, confirmation error) (h Health) {
 	// A missing leader is described from the view, which also shows whether there is a quorum.
 	specific := v.Own != nil && !v.Own.OK() && v.Own.Reason != peer.ReasonNoLeader
 	up, all := v.voters()
-	blocked, lostQuorum := v.archiveBlock(), false
+	blocked := v.archiveBlock()
+	lostQuorum := false
 	switch {
 	case blocked != "":
 		h.add(Unavailable, "%s", blocked)

@@ -21,10 +21,14 @@ func (v *View) Print(out io.Writer) error {
 	}
 
 	var caveat string
-	committed, applied, format := fmt.Sprint(v.Commit), fmt.Sprint(v.Applied), fmt.Sprint(max(1, v.Format))
+	committed := fmt.Sprint(v.Commit)
+	applied := fmt.Sprint(v.Applied)
+	format := fmt.Sprint(max(1, v.Format))
 	if v.ClusterID != "" && v.Commit == 0 {
 		// After a restart, a node replays its Raft log only when a leader has told it which entries are committed.
-		committed, applied, format = "unknown until this node hears from a leader", "unknown", "unknown"
+		committed = "unknown until this node hears from a leader"
+		applied = "unknown"
+		format = "unknown"
 		caveat = " (may be outdated)"
 	}
 
@@ -68,7 +72,8 @@ func (v *View) Print(out io.Writer) error {
 	fmt.Fprint(w, "\nNODE\tADDRESS\tROLE\tLAG\tFORMAT\tRELEASE\tSTATE\n")
 
 	for _, member := range v.Nodes {
-		n, lag := v.describe(member), "unknown"
+		n := v.describe(member)
+		lag := "unknown"
 		if n.DiskFull {
 			n.Role += ", DISK FULL"
 		}
@@ -141,7 +146,9 @@ func (v *View) describe(member peer.NodeStatus) node {
 		n.State = "down"
 	}
 	if health := v.healthOf(member); health != nil {
-		n.Serving, n.Reason, n.Message = new(health.OK()), nullIfZero(health.Reason), nullIfZero(peer.WithNames(health.Detail))
+		n.Serving = new(health.OK())
+		n.Reason = nullIfZero(health.Reason)
+		n.Message = nullIfZero(peer.WithNames(health.Detail))
 	}
 	if v.fromLeader() {
 		n.Lag = member.Lag

@@ -9,7 +9,8 @@ import (
 )
 
 func TestPrint(t *testing.T) {
-	none, some := int64(0), int64(12345)
+	none := int64(0)
+	some := int64(12345)
 	for _, c := range []struct {
 		status peer.Status
 		want   string

@@ -26,7 +26,8 @@ func TestWarningsDoNotChangeHealth(t *testing.T) {
 // A leader of an older release does not pass on the warnings of the contacted node.
 func TestOwnWarningsAreKept(t *testing.T) {
 	own := threeNodes().Status
-	own.Health, own.Warnings = &peer.Health{}, []string{"keys"}
+	own.Health = &peer.Health{}
+	own.Warnings = []string{"keys"}
 
 	if got := Complete(t.Context(), nil, own, "h1:1").warnings(); len(got) != 1 {
 		t.Errorf("got %q, want one warning", got)

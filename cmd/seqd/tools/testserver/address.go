@@ -159,7 +159,8 @@ func urlDatabase(place string, query parameters) string {
 func (a address) url(scheme string, query []string) string {
 	user := conninfo.Escape(a.user) + "@"
 	if strings.HasPrefix(scheme, "jdbc:") { // JDBC does not accept a user before the host.
-		user, query = "", append(query, "user="+conninfo.Escape(a.user))
+		user = ""
+		query = append(query, "user="+conninfo.Escape(a.user))
 	}
 	return strings.TrimSuffix(scheme+"://"+user+host+":"+a.port+"/"+conninfo.Escape(a.database)+"?"+strings.Join(query, "&"), "?")
 }

@@ -77,7 +77,8 @@ func (s sources) merged() (names []string) {
 
 		for _, database := range found {
 			if database != "" && !slices.Contains(databases, database) {
-				databases, names = append(databases, database), append(names, v.name)
+				databases = append(databases, database)
+				names = append(names, v.name)
 			}
 		}
 	}

@@ -66,7 +66,8 @@ func Run(c *config.Run, errOut io.Writer) int {
 	var skipped string
 	select {
 	case start := <-server.ready:
-		to.port, skipped = strings.TrimPrefix(start.address, host+":"), start.skipped
+		to.port = strings.TrimPrefix(start.address, host+":")
+		skipped = start.skipped
 	case <-server.Done():
 		fmt.Fprintf(errOut, "%s\nseqd: the temporary server did not start, so %q was not run\n", server.log(), words[0])
 		return exitServerFailed
@@ -133,7 +134,9 @@ func runCommand(command *exec.Cmd, signals *relay) (int, error) {
 	defer runtime.UnlockOSThread()
 
 	proc.DiesWithParent(command, syscall.SIGKILL)
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
+	command.Stdin = os.Stdin
+	command.Stdout = os.Stdout
+	command.Stderr = os.Stderr
 	if err := command.Start(); err != nil {
 		return 0, err
 	}

@@ -93,7 +93,8 @@ func (m *merger) add(mapping *yaml.Node) error {
 	var inherited []*yaml.Node
 	own := map[string]*yaml.Node{}
 	for nodes := range slices.Chunk(mapping.Content, 2) {
-		key, value := resolve(nodes[0]), resolve(nodes[1])
+		key := resolve(nodes[0])
+		value := resolve(nodes[1])
 		if key.Kind != yaml.ScalarNode {
 			return ErrorAt(key, "expected a name before the colon")
 		}

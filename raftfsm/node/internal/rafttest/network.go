@@ -113,7 +113,8 @@ func (h *Host) DialContext(ctx context.Context, to string) (net.Conn, error) {
 	r := route{h.name, to}
 
 	h.x.mu.Lock()
-	rule, other := h.x.rules[r], h.x.hosts[cmp.Or(h.x.leads[r], to)]
+	rule := h.x.rules[r]
+	other := h.x.hosts[cmp.Or(h.x.leads[r], to)]
 	h.x.conns[r] = append(h.x.conns[r], near)
 	h.x.mu.Unlock()
 

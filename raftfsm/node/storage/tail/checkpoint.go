@@ -179,10 +179,13 @@ func (l *Log) endStep(err error) error {
 	case c.step != storeGeneration:
 		c.step++
 	case c.header.continues():
-		l.header, l.checkpoint = c.header, nil
+		l.header = c.header
+		l.checkpoint = nil
 		l.rebase(c.header.last, l.pending[len(c.entries):])
 	default:
-		l.header, l.checkpoint, l.sealed = c.header, nil, false
+		l.header = c.header
+		l.checkpoint = nil
+		l.sealed = false
 		l.active = l.header.regions(l.limits.blocks)[0]
 		l.end = l.active.start
 		l.rebase(c.header.last, nil)

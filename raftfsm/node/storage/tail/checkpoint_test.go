@@ -74,7 +74,8 @@ func TestDamageAndMismatchOfHalves(t *testing.T) {
 		wantRejected(t, "a lost end of the first half", d, file, ErrDamaged)
 	}
 
-	oldBody, oldFile := d.body(), bytes.Clone(d.cache)
+	oldBody := d.body()
+	oldFile := bytes.Clone(d.cache)
 	runBackground()
 	storedBody := d.body()
 	must.OK(t, l.StoreLog(entry(6, 1, 1))) // It also writes the header.
@@ -110,7 +111,8 @@ func TestStoredDividedExample(t *testing.T) {
 	}
 
 	d := newDisk()
-	d.entries[7], d.keys["TailGeneration"] = *entry(7, 1, 1), []byte{9, 7, 6, 5, 4, 3, 2, 1}
+	d.entries[7] = *entry(7, 1, 1)
+	d.keys["TailGeneration"] = []byte{9, 7, 6, 5, 4, 3, 2, 1}
 	l, err := open(d, stored, limits{blocks: 4})
 	must.OK(t, err)
 

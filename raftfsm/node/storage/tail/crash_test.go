@@ -108,7 +108,8 @@ func (p *process) restart(alternative []*raft.Log) {
 }
 
 func (p *process) operate(term uint64) {
-	n, next := len(p.want), uint64(1)
+	n := len(p.want)
+	next := uint64(1)
 	if n > 0 {
 		next = p.want[n-1].Index + 1
 	}
@@ -148,7 +149,8 @@ func simulate(t *testing.T, seed uint64, faults map[int]fault) int {
 		seed += uint64(step) << 32
 	}
 
-	p.disk.rng, p.disk.faults = rand.New(rand.NewPCG(seed, 3)), faults
+	p.disk.rng = rand.New(rand.NewPCG(seed, 3))
+	p.disk.faults = faults
 	p.restart(nil)
 
 	for i := range uint64(30) {
@@ -189,7 +191,8 @@ func TestFaultAtEveryStep(t *testing.T) {
 // TestTornRecordsDoNotMix tears two different records for the same index so that their halves would make a whole.
 func TestTornRecordsDoNotMix(t *testing.T) {
 	for i := range 4 {
-		restart, half := i%2 == 0, BlockSize/2
+		restart := i%2 == 0
+		half := BlockSize / 2
 		d, l, want := started(t, 1)
 		if i >= 2 {
 			d, l, want = startedDivided(t, 3) // The records begin the second half.
@@ -210,7 +213,8 @@ func TestTornRecordsDoNotMix(t *testing.T) {
 			l.file = torn
 		}
 
-		torn.from, torn.to = half, BlockSize
+		torn.from = half
+		torn.to = BlockSize
 		if l.StoreLog(entry(next, 2, 3000)) == nil {
 			t.Fatal("a torn append succeeded")
 		}

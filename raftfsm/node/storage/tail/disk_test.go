@@ -86,7 +86,9 @@ func (d *disk) losePower() {
 }
 
 func (d *disk) create(contents []byte) (File, error) {
-	d.cache, d.durable, d.unsynced = make([]byte, len(contents)), make([]byte, len(contents)), make([][][]byte, len(contents)/sectorSize)
+	d.cache = make([]byte, len(contents))
+	d.durable = make([]byte, len(contents))
+	d.unsynced = make([][][]byte, len(contents)/sectorSize)
 	return d, write(d, extent{0, contents})
 }
 
@@ -207,6 +209,7 @@ func (d *disk) open() (*Log, error) {
 // body returns a copy of the disk that has only the body.
 func (d *disk) body() *disk {
 	c := newDisk()
-	c.entries, c.keys = maps.Clone(d.entries), maps.Clone(d.keys)
+	c.entries = maps.Clone(d.entries)
+	c.keys = maps.Clone(d.keys)
 	return c
 }

@@ -65,7 +65,8 @@ func salvage(body seams.Log, damaged []byte, limits limits) (l *Log, complete bo
 // blankDamage returns a copy of a file with the given number of blocks, in which invalid and missing sectors are blank.
 // It also reports for each sector whether it was intact.
 func blankDamage(damaged []byte, blocks int) (file []byte, intact []bool) {
-	file, intact = make([]byte, blocks*BlockSize), make([]bool, blocks*sectorsPerBlock)
+	file = make([]byte, blocks*BlockSize)
+	intact = make([]bool, blocks*sectorsPerBlock)
 	fill(file, 0, stamp{}, nil)
 
 	for n := range min(len(intact), len(damaged)/sectorSize) {

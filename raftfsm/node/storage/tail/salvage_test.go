@@ -22,7 +22,8 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 		}
 
 		d, l, _ := start(t, 0, seed >= 80)
-		d.rng, d.faults[d.steps+1+int(seed%40)] = rand.New(rand.NewPCG(seed, 5)), powerLoss
+		d.rng = rand.New(rand.NewPCG(seed, 5))
+		d.faults[d.steps+1+int(seed%40)] = powerLoss
 		rng := rand.New(rand.NewPCG(seed/40, 6))
 		for i := uint64(2); !d.crashed; i++ {
 			err := l.StoreLog(entry(i, 1, rng.IntN([]int{100, 14000, 100, 100}[i%(2+seed/40%2*2)])))
@@ -36,14 +37,16 @@ func TestSalvageYieldsPrefix(t *testing.T) {
 		must.OK(t, err)
 		want := readAll(t, l)
 		for at := 0; at < len(d.cache); at += sectorSize {
-			flipped, zeroed := bytes.Clone(d.cache), bytes.Clone(d.cache)
+			flipped := bytes.Clone(d.cache)
+			zeroed := bytes.Clone(d.cache)
 			flipped[at+rng.IntN(sectorSize)] ^= 1
 			clear(zeroed[at:min(at+BlockSize, len(zeroed))])
 
 			for kind, file := range [][]byte{flipped, zeroed, d.cache[:at+7]} {
 				s, complete, err := salvage(d, file, small)
 				must.OK(t, err)
-				got, least := readAll(t, s), len(d.entries)
+				got := readAll(t, s)
+				least := len(d.entries)
 				if complete || (!l.divided && at >= l.end*BlockSize) {
 					least = len(want)
 				}
@@ -63,7 +66,8 @@ func TestSalvageIsExact(t *testing.T) {
 		records := i % small.blocks
 		d, _, entries := start(t, uint64(records), i >= small.blocks)
 		for at := 0; at < len(d.cache); at += sectorSize {
-			file, want := bytes.Clone(d.cache), entries
+			file := bytes.Clone(d.cache)
+			want := entries
 			file[at] ^= 1
 			if block := at / BlockSize; 1 <= block && block <= records {
 				want = entries[:block]

@@ -167,7 +167,8 @@ func open(body seams.Log, file []byte, limits limits) (*Log, error) {
 
 	// The body must end directly before the file's entries, or at one of them.
 	if n := len(p.entries); n > 0 {
-		firstInFile, lastInFile := p.entries[0].Index, p.entries[n-1].Index
+		firstInFile := p.entries[0].Index
+		lastInFile := p.entries[n-1].Index
 		l.base = firstInFile - 1
 		if last < l.base || last > lastInFile {
 			return nil, fmt.Errorf("%w: it has entries %d to %d, but the rest ends at entry %d",
@@ -394,7 +395,8 @@ func (l *Log) GetLog(index uint64, e *raft.Log) error {
 	*e = *p[index-p[0].Index]
 
 	// The caller may pass e to the body next, which decodes into the slices that it finds there.
-	e.Data, e.Extensions = bytes.Clone(e.Data), bytes.Clone(e.Extensions)
+	e.Data = bytes.Clone(e.Data)
+	e.Extensions = bytes.Clone(e.Extensions)
 	return nil
 }
 

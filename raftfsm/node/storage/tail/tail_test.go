@@ -84,7 +84,8 @@ func TestDamageIsRejected(t *testing.T) {
 func TestLostSector(t *testing.T) {
 	d, _, entries := started(t, 3)
 	for at := BlockSize; at < 4*BlockSize; at += sectorSize {
-		blank, file := make([]byte, len(d.cache)), bytes.Clone(d.cache)
+		blank := make([]byte, len(d.cache))
+		file := bytes.Clone(d.cache)
 		fill(blank, 0, stamp{}, nil)
 		copy(file[at:at+sectorSize], blank[at:])
 
@@ -105,12 +106,14 @@ func TestMismatchIsRejected(t *testing.T) {
 	d, l, _ := started(t, 2)
 	other, _, _ := started(t, 2)
 	wantRejected(t, "another log's file", d, other.cache, ErrMismatch)
-	oldBody, oldFile := d.body(), bytes.Clone(d.cache)
+	oldBody := d.body()
+	oldFile := bytes.Clone(d.cache)
 	must.OK(t, l.Checkpoint())
 	wantRejected(t, "an older file", d, oldFile, ErrMismatch)
 	wantRejected(t, "an older body and an empty file", oldBody, d.cache, ErrMismatch)
 
-	oldBody, oldFile = d.body(), bytes.Clone(d.cache)
+	oldBody = d.body()
+	oldFile = bytes.Clone(d.cache)
 	must.OK(t, errors.Join(l.Checkpoint(), l.StoreLog(entry(4, 1, 1))))
 	wantRejected(t, "an older, empty file", d, oldFile, ErrMismatch)
 	wantRejected(t, "an older body with the same entries", oldBody, d.cache, ErrMismatch)
@@ -129,7 +132,8 @@ func TestCheckpointIsBounded(t *testing.T) {
 		for next := uint64(2); next < 40; {
 			var entries []*raft.Log
 			for range batch {
-				entries, next = append(entries, entry(next, 1, 1)), next+1
+				entries = append(entries, entry(next, 1, 1))
+				next++
 			}
 			must.OK(t, l.StoreLogs(entries))
 			got = max(got, len(l.Pending()))
@@ -156,7 +160,8 @@ func TestCompactionDoesNotBlockAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, l, entries := started(t, 2)
 		must.OK(t, l.Checkpoint())
-		body, done := slowDeletion{d, make(chan struct{})}, make(chan error)
+		body := slowDeletion{d, make(chan struct{})}
+		done := make(chan error)
 		l.Log = body
 		go func() { done <- l.DeleteRange(1, 2) }()
 		synctest.Wait()
@@ -206,7 +211,8 @@ func TestStoredExample(t *testing.T) {
 	stored = append(stored, make([]byte, 1<<20-len(stored))...)
 	fill(stored[len(file):], len(file)/BlockSize, stamp{}, nil)
 	d := newDisk()
-	d.entries[7], d.keys["TailGeneration"] = *entry(7, 1, 1), []byte{9, 7, 6, 5, 4, 3, 2, 1}
+	d.entries[7] = *entry(7, 1, 1)
+	d.keys["TailGeneration"] = []byte{9, 7, 6, 5, 4, 3, 2, 1}
 	l, err := Open(d, stored)
 	must.OK(t, err)
 

@@ -65,7 +65,8 @@ func TestJoinMethodsAgree(t *testing.T) {
 		`WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT a.id FROM a JOIN r ON {r.n = a.id - 1}) SELECT n FROM r`,
 	} {
 		sorted := "SELECT r::text FROM (" + sql + ") r ORDER BY 1"
-		got, want := run(equality.ReplaceAllString(sorted, "$1")), run(equality.ReplaceAllString(sorted, "(SELECT $1)"))
+		got := run(equality.ReplaceAllString(sorted, "$1"))
+		want := run(equality.ReplaceAllString(sorted, "(SELECT $1)"))
 		if len(want) == 0 || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\ngot  %s\nwant %s", sql, got, want)
 		}

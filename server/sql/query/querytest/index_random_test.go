@@ -67,7 +67,8 @@ func (g *indexGenerator) direction() string {
 }
 
 func (g *indexGenerator) condition() string {
-	k, op := g.key(), g.pick("=", "<", "<=", ">", ">=")
+	k := g.key()
+	op := g.pick("=", "<", "<=", ">", ">=")
 	switch g.IntN(12) {
 	case 0:
 		return k.text + g.pick(" IS NULL", " IS NOT NULL")

@@ -177,7 +177,8 @@ func TestDDLDoesNotScanTheCatalog(t *testing.T) {
 		return counts
 	}
 
-	small, large := work(100), work(800)
+	small := work(100)
+	large := work(800)
 	for i, sql := range catalogStatements {
 		if large[i] > 1.5*small[i] {
 			t.Errorf("%s: %.0f allocations with 100 tables, but %.0f with 800", sql, small[i], large[i])

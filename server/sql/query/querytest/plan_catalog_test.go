@@ -17,7 +17,8 @@ func TestCatalogSearchesMatchScans(t *testing.T) {
 	}
 
 	check := func(query, condition string) {
-		got, want := runSQL(t, conn, fmt.Sprintf(query, condition)), runSQL(t, conn, fmt.Sprintf(query, "("+condition+") IS TRUE"))
+		got := runSQL(t, conn, fmt.Sprintf(query, condition))
+		want := runSQL(t, conn, fmt.Sprintf(query, "("+condition+") IS TRUE"))
 		if len(want) == 0 || !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", condition, got, want)
 		}

@@ -141,7 +141,8 @@ func apply(n int, ratio func(larger, smaller int) Interval) Result {
 		}
 	}
 
-	r.AtLeast, r.AtMost = first, min(first+1, n-1)
+	r.AtLeast = first
+	r.AtMost = min(first+1, n-1)
 	for r.TooSmall[r.AtMost] || headroom(r.AtMost) > 1+MaxGain { // The largest size always ends the loop.
 		r.AtMost++
 	}
@@ -157,7 +158,8 @@ func factorNeeded(n int, ratio func(larger, smaller int) Interval) int {
 		narrower := func(larger, smaller int) Interval {
 			v := ratio(larger, smaller)
 			if v.Bounded() {
-				v.Low, v.High = v.Ratio*math.Pow(v.Low/v.Ratio, shrink), v.Ratio*math.Pow(v.High/v.Ratio, shrink)
+				v.Low = v.Ratio * math.Pow(v.Low/v.Ratio, shrink)
+				v.High = v.Ratio * math.Pow(v.High/v.Ratio, shrink)
 			}
 			return v
 		}

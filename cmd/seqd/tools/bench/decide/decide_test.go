@@ -89,7 +89,8 @@ type scenario struct {
 func (s scenario) simulate(random *rand.Rand, limit int) (r Result, rounds int) {
 	rates := make([][]float64, len(s.truth))
 	r.TooSmall = make([]bool, len(s.truth))
-	speed, busy := 0.0, false
+	speed := 0.0
+	busy := false
 	for rounds = 1; ; rounds++ {
 		for _, i := range random.Perm(len(s.truth)) {
 			if i > 0 && r.TooSmall[i] {
@@ -146,7 +147,8 @@ func (s scenario) missed(r Result) bool {
 // limits do not hold for every small sample, so the seeds are fixed and the scale can only add runs.
 func TestSimulations(t *testing.T) {
 	runs := max(200, testskip.Scaled(t, 200))
-	flat, knee := []float64{100, 100, 100}, []float64{100, 180, 183}
+	flat := []float64{100, 100, 100}
+	knee := []float64{100, 180, 183}
 	for seed, s := range []scenario{
 		{name: "flat", truth: flat, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
 		{name: "knee", truth: knee, noise: 0.05, decidedMin: 0.98, decidedMax: 1},
@@ -201,7 +203,8 @@ func TestKnownGains(t *testing.T) {
 				noise, answers float64 // answers is the least fraction of runs that must recommend a size
 			}{{"quiet", 0.1, 0.9}, {"busy", 0.15, 0.8}} {
 				s := scenario{truth: []float64{1, 1 + share*gain, 1 + gain}, noise: machine.noise, outliers: 0.01}
-				choices, tooSlow := map[int]int{}, 0
+				choices := map[int]int{}
+				tooSlow := 0
 				for range runs {
 					r, _ := s.simulate(random, 75)
 					choices[r.Choice]++

@@ -49,7 +49,8 @@ func Paired(above, below []float64, alpha float64) Interval {
 	v.Ratio = math.Exp((means[(n-1)/2] + means[n/2]) / 2)
 
 	if k := signedRank(len(logs), alpha); k > 0 {
-		v.Low, v.High = math.Exp(means[k-1]), math.Exp(means[n-k])
+		v.Low = math.Exp(means[k-1])
+		v.High = math.Exp(means[n-k])
 	}
 
 	return v
@@ -76,7 +77,8 @@ func signedRank(n int, alpha float64) int {
 		}
 	}
 
-	k, below := 0, 0.0
+	k := 0
+	below := 0.0
 	for t := range ways {
 		below += ways[t]
 		if below > math.Ldexp(alpha/2, n) {

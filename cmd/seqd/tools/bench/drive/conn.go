@@ -114,7 +114,8 @@ type received struct {
 // server sends an error or a message larger than the buffer.
 func (c *conn) receive(r *received, binaryValues bool) error {
 	if c.r == c.w {
-		c.r, c.w = 0, 0
+		c.r = 0
+		c.w = 0
 	}
 	if c.w == len(c.buf) {
 		c.w = copy(c.buf, c.buf[c.r:c.w])
@@ -132,7 +133,8 @@ func (c *conn) receive(r *received, binaryValues bool) error {
 
 // messages processes all complete messages in the buffer.
 func (c *conn) messages(r *received, binaryValues bool) error {
-	in, at := c.buf[c.r:c.w], 0
+	in := c.buf[c.r:c.w]
+	at := 0
 	for len(in)-at >= 5 {
 		typ, size := in[at], 1+int(binary.BigEndian.Uint32(in[at+1:]))
 		if size < 5 || size > messageMax {
@@ -174,7 +176,8 @@ func (c *conn) fit(size int) {
 	if size > len(c.buf) {
 		bigger := make([]byte, size)
 		c.w = copy(bigger, c.buf[c.r:c.w])
-		c.r, c.buf = 0, bigger
+		c.r = 0
+		c.buf = bigger
 	}
 }
 

@@ -166,7 +166,8 @@ func (f *Fleet) Elapsed() time.Duration { return f.elapsed }
 // Take returns the counters that all clients have accumulated since the previous call, and resets them.
 func (f *Fleet) Take() *Tally {
 	all := join(f.clients)
-	all.Elapsed, f.elapsed = f.elapsed, 0
+	all.Elapsed = f.elapsed
+	f.elapsed = 0
 	for _, c := range f.clients {
 		c.tally.Latency.Reset()
 		c.tally = Tally{Latency: c.tally.Latency}
@@ -182,7 +183,8 @@ func (f *Fleet) Close() (ends, discards int64) {
 	var e, d atomic.Int64
 	for _, c := range f.clients {
 		wg.Go(func() {
-			c.tally.SessionEnds, c.tally.Discards = 0, 0
+			c.tally.SessionEnds = 0
+			c.tally.Discards = 0
 			c.end(time.Now())
 			e.Add(c.tally.SessionEnds)
 			d.Add(c.tally.Discards)
@@ -256,7 +258,8 @@ func (c *client) connect(ctx context.Context) (err error) {
 // prepare initializes a session after connecting or after DISCARD ALL. It creates the prepared statement, if the
 // protocol uses one.
 func (c *client) prepare(deadline time.Time) error {
-	c.since, c.gotValue = 0, false
+	c.since = 0
+	c.gotValue = false
 	if every := c.fleet.load.Every; every > 0 {
 		c.renewAt = 1 + rand.IntN(2*every-1)
 	}
@@ -418,5 +421,6 @@ func (c *client) end(now time.Time) {
 	}
 
 	c.conn.close(deadline)
-	c.conn, c.gotValue = nil, false
+	c.conn = nil
+	c.gotValue = false
 }

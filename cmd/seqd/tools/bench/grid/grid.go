@@ -62,7 +62,9 @@ func Preset(name string, given Axes) (Axes, error) {
 		return a, fmt.Errorf("unknown preset %q: must be one of %s", name, strings.Join(Presets(), ", "))
 	}
 
-	a.Depth, a.Batch, a.Insert = []int{50}, []int{1}, given.Insert
+	a.Depth = []int{50}
+	a.Batch = []int{1}
+	a.Insert = given.Insert
 	if len(a.Nodes) == 0 {
 		a.Nodes = []int{1}
 	}

@@ -118,7 +118,8 @@ func (v *page) advice() []advice {
 		switch {
 		case len(main) > 0 && main[i].Choice != decide.Inconclusive:
 			d := main[i]
-			a.Verdict, a.Inconclusive = "Use "+v.cache(d, d.Choice), false
+			a.Verdict = "Use " + v.cache(d, d.Choice)
+			a.Inconclusive = false
 			a.Facts = slices.Concat([]fact{{"Gain", v.describeGain(d)}}, v.saving(d, d.Choice), v.costs(d, d.Choice), v.exceptions(d))
 		case t.Problem != "":
 			a.Facts = []fact{{"Reason", "The target could not be measured completely."}, {"Next step", "Fix the reported error, and run the benchmark again."}}
@@ -126,7 +127,8 @@ func (v *page) advice() []advice {
 			a.Facts = []fact{{"Reason", "The run does not compare CACHE sizes."}, {"Next step", "To get a recommendation, pass --cache 1,10,100."}}
 		case v.bounds(main[i]) != "":
 			d := main[i]
-			a.Verdict, a.Inconclusive = "Use "+v.bounds(d), false
+			a.Verdict = "Use " + v.bounds(d)
+			a.Inconclusive = false
 			a.Facts = slices.Concat(v.describeBounds(d), v.saving(d, d.AtLeast), []fact{{"To narrow it", v.nextStep(d)}}, v.exceptions(d))
 		default:
 			d := main[i]
@@ -243,7 +245,8 @@ func (v *page) describeBounds(d decision) []fact {
 
 // costs describes the values that a decision's i-th size loses and returns out of order.
 func (v *page) costs(d decision, i int) []fact {
-	c, p := v.at(d.target, d.points[i]), v.Points[d.points[i]]
+	c := v.at(d.target, d.points[i])
+	p := v.Points[d.points[i]]
 	lost := "No values are lost when a session closes."
 	if p.Cache > 1 {
 		lost = "Up to " + whole(float64(p.Cache-1)) + " each time a session closes or runs DISCARD ALL."
@@ -301,7 +304,8 @@ func (v *page) exceptions(main decision) []fact {
 
 // describeDoubt explains an inconclusive result, and states what the measurements do show.
 func (v *page) describeDoubt(d decision) string {
-	best, rounds := d.fastest(), 0
+	best := d.fastest()
+	rounds := 0
 	for _, g := range d.Gains[1:] {
 		rounds = max(rounds, g.Rounds)
 	}
@@ -353,9 +357,11 @@ func (v *page) evidence() (header []string, rows [][]string) {
 				continue
 			}
 
-			gain, interval := "", ""
+			gain := ""
+			interval := ""
 			if i > 0 {
-				gain, interval = change(d.Gains[i].Ratio, math.Round), span(d.Gains[i])
+				gain = change(d.Gains[i].Ratio, math.Round)
+				interval = span(d.Gains[i])
 			}
 
 			rows = append(rows, []string{name, cacheAxis.label(v.Points[point]), whole(c.rate.median), gain, interval, percent(c.outOfOrder), whole(float64(c.rounds))})

@@ -196,7 +196,11 @@ func TestControlCharacters(t *testing.T) {
 func TestCSVFormulas(t *testing.T) {
 	for text, want := range map[string]string{"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@a": "'@a", " =1": "' =1", "\t=1": `\t=1`, "a=1": "a=1"} {
 		r := syntheticRounds(1)
-		r.Targets[0].Name, r.Targets[0].Kind, r.Targets[0].Version, r.Points[0].Protocol, r.Points[0].Session = text, text, text, text, text
+		r.Targets[0].Name = text
+		r.Targets[0].Kind = text
+		r.Targets[0].Version = text
+		r.Points[0].Protocol = text
+		r.Points[0].Session = text
 
 		rows, err := csv.NewReader(strings.NewReader(shownBy(t, func(w io.Writer) error { return CSV(w, r) }))).ReadAll()
 		if err != nil {

@@ -14,7 +14,8 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 
 	switch s.form {
 	case linear:
-		a.Min, a.Max = 0, high*1.06
+		a.Min = 0
+		a.Max = high * 1.06
 		if high <= 0 {
 			a.Max = 1
 		}
@@ -25,20 +26,24 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 
 	case logarithmic:
 		a.Scale = plot.LogScale{}
-		a.Min, a.Max = low, high
+		a.Min = low
+		a.Max = high
 		if s.ticks == nil {
-			a.Min, a.Max = low/1.15, high*1.15
+			a.Min = low / 1.15
+			a.Max = high * 1.15
 			a.Tick.Marker = plot.ConstantTicks(decades(a.Min, a.Max, s.show))
 		}
 
 	case logarithmic1p:
 		a.Scale = log1pScale{}
-		a.Min, a.Max = 0, max(high*1.15, 1)
+		a.Min = 0
+		a.Max = max(high*1.15, 1)
 		ticks := append([]plot.Tick{{Value: 0, Label: s.show(0)}}, decades(1, a.Max, s.show)...)
 		a.Tick.Marker = plot.ConstantTicks(ticks)
 
 	case categorical:
-		a.Min, a.Max = -0.5, float64(len(s.ticks))-0.5
+		a.Min = -0.5
+		a.Max = float64(len(s.ticks)) - 0.5
 
 	case percentiles:
 		a.Min, a.Max = nine(0.5), max(high, nine(0.99))
@@ -70,7 +75,9 @@ func (s scale) apply(a *plot.Axis, low, high float64) {
 // one server does not hide the small gains of another.
 func (s scale) applyGain(a *plot.Axis, low, high float64) {
 	margin := math.Pow((1+high)/(1+low), 0.06)
-	a.Scale, a.Min, a.Max = log1pScale{}, (1+low)/margin-1, (1+high)*margin-1
+	a.Scale = log1pScale{}
+	a.Min = (1+low)/margin - 1
+	a.Max = (1+high)*margin - 1
 	a.Tick.Marker = relabeled{s.show}
 
 	if (1+high)/(1+low) > 4 {

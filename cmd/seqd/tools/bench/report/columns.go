@@ -49,7 +49,8 @@ func quantile(header string, q float64) column {
 
 // groups returns all groups of table columns. Ratios are relative to the first server.
 func (v *page) groups() []group {
-	first, targets := v.firstName(), len(v.Targets)
+	first := v.firstName()
+	targets := len(v.Targets)
 	rate := []column{
 		numeric(v.unit()+"/s", "median throughput over all rounds", whole, func(c *cell) float64 { return c.rate.median }),
 		numeric("±", "largest deviation of any round's throughput from the median", percent, func(c *cell) float64 { return c.rate.spread() }),

@@ -132,16 +132,23 @@ func newPlot(f figure) *plot.Plot {
 	p.Title.Text = ""
 
 	for _, a := range []*plot.Axis{&p.X, &p.Y} {
-		a.Color, a.Width, a.Padding = gridLines.light, 1, 0
+		a.Color = gridLines.light
+		a.Width = 1
+		a.Padding = 0
 		a.Tick.Length = 4
-		a.Tick.Color, a.Tick.Width = gridLines.light, 1
+		a.Tick.Color = gridLines.light
+		a.Tick.Width = 1
 		a.Tick.Label.Color, a.Tick.Label.Font = muted.light, font.From(typeface, 11.5)
 	}
 
-	p.Y.Tick.Length, p.Y.Width, p.Y.Tick.Width, p.Y.Padding = 3, 0, 0, 7
+	p.Y.Tick.Length = 3
+	p.Y.Width = 0
+	p.Y.Tick.Width = 0
+	p.Y.Padding = 7
 	grid := plotter.NewGrid()
 	grid.Vertical.Width = 0
-	grid.Horizontal.Color, grid.Horizontal.Width = gridLines.light, 0.8
+	grid.Horizontal.Color = gridLines.light
+	grid.Horizontal.Width = 0.8
 	p.Add(grid)
 
 	xlow, xhigh, ylow, yhigh := f.extent()
@@ -166,16 +173,22 @@ func newPlot(f figure) *plot.Plot {
 
 // extent returns the data range that the axes must cover.
 func (f figure) extent() (xlow, xhigh, ylow, yhigh float64) {
-	xlow, ylow, xhigh, yhigh = math.Inf(1), math.Inf(1), math.Inf(-1), math.Inf(-1)
+	xlow = math.Inf(1)
+	ylow = math.Inf(1)
+	xhigh = math.Inf(-1)
+	yhigh = math.Inf(-1)
 	for _, s := range f.series {
 		for _, m := range s.marks {
-			xlow, xhigh = min(xlow, m.x), max(xhigh, m.x)
-			ylow, yhigh = min(ylow, m.y, m.low), max(yhigh, m.y, m.high)
+			xlow = min(xlow, m.x)
+			xhigh = max(xhigh, m.x)
+			ylow = min(ylow, m.y, m.low)
+			yhigh = max(yhigh, m.y, m.high)
 		}
 	}
 
 	for _, t := range f.x.ticks {
-		xlow, xhigh = min(xlow, t.at), max(xhigh, t.at)
+		xlow = min(xlow, t.at)
+		xhigh = max(xhigh, t.at)
 	}
 
 	return xlow, xhigh, ylow, yhigh

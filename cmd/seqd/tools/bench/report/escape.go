@@ -18,7 +18,10 @@ func printable(r *result.Run) *result.Run {
 	}
 
 	c := *r
-	c.Command, c.Targets, c.Points, c.Samples = slices.Clone(c.Command), slices.Clone(c.Targets), slices.Clone(c.Points), slices.Clone(c.Samples)
+	c.Command = slices.Clone(c.Command)
+	c.Targets = slices.Clone(c.Targets)
+	c.Points = slices.Clone(c.Points)
+	c.Samples = slices.Clone(c.Samples)
 	escape(&c.Seqd, &c.Settings.Preset, &c.Machine.Model, &c.Machine.Kernel, &c.Machine.OS, &c.Machine.Go)
 
 	for i := range c.Command {

@@ -177,10 +177,12 @@ func (v *page) rateMark(c *cell, x float64) mark {
 
 func (v *page) rates(list []series) scale {
 	// Switch to a log scale if the smallest value would be too small to see on a linear one.
-	lowest, highest := math.Inf(1), 0.0
+	lowest := math.Inf(1)
+	highest := 0.0
 	for _, s := range list {
 		for _, m := range s.marks {
-			lowest, highest = min(lowest, m.y), max(highest, m.y)
+			lowest = min(lowest, m.y)
+			highest = max(highest, m.y)
 		}
 	}
 

@@ -111,7 +111,8 @@ func TestAnyShape(t *testing.T) {
 		{"protocols", func(r *result.Run) {
 			for i := range r.Points {
 				p := &r.Points[i]
-				p.Cache, p.Clients = 1, 4
+				p.Cache = 1
+				p.Clients = 4
 				p.Protocol = []string{result.Simple, result.Extended, result.Prepared, result.Pipelined}[i%4]
 				p.Depth = 1 + i/4
 			}
@@ -119,8 +120,11 @@ func TestAnyShape(t *testing.T) {
 		{"sessions and batches", func(r *result.Run) {
 			for i := range r.Points {
 				p := &r.Points[i]
-				p.Session, p.Every = []string{result.Long, result.Reconnect, result.Discard}[i%3], i%3
-				p.Cache, p.Clients, p.Batch = 1, 1, 1+i/3*10
+				p.Session = []string{result.Long, result.Reconnect, result.Discard}[i%3]
+				p.Every = i % 3
+				p.Cache = 1
+				p.Clients = 1
+				p.Batch = 1 + i/3*10
 			}
 		}, `id="figure-session-batch-11"`},
 		{"a thousand to one", func(r *result.Run) {
@@ -176,7 +180,9 @@ func TestPageEscapes(t *testing.T) {
 	for i := range r.Targets {
 		target := &r.Targets[i]
 		target.Name += evil
-		target.Version, target.Problem, target.CPUUnknown = evil, evil, evil
+		target.Version = evil
+		target.Problem = evil
+		target.CPUUnknown = evil
 	}
 
 	r.Machine.Model = evil

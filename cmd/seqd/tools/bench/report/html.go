@@ -116,7 +116,8 @@ func HTML(w io.Writer, r *result.Run) error {
 }
 
 func (v *page) how() []fact {
-	s, m := v.Settings, v.Machine
+	s := v.Settings
+	m := v.Machine
 	list := []fact{{"Machine", v.machine()}}
 	measured := fmt.Sprintf("%s of %s s per target and workload, alternating between targets", v.rounds(), brief(s.SecondsPerCell))
 	if s.WarmupSeconds > 0 {

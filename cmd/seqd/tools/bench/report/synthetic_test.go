@@ -66,9 +66,11 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	own, fetch := 22.0, 3.0 // µs
 	switch target {
 	case 1:
-		own, fetch = 28, 45
+		own = 28
+		fetch = 45
 	case 2:
-		own, fetch = 60, 45
+		own = 60
+		fetch = 45
 	}
 
 	noise := 1 + 0.03*math.Sin(float64(7*round+3*point+target))
@@ -86,7 +88,8 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 		s.ServerCPUSeconds = pointer(rate * each * 0.6e-6)
 	}
 	if target == 0 {
-		s.LogRecords, s.LogSyncs = pointer(int64(12)), pointer(int64(9))
+		s.LogRecords = pointer(int64(12))
+		s.LogSyncs = pointer(int64(9))
 		s.Lost.Kill = pointer(int64(rate / 4))
 	}
 

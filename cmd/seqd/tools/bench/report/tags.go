@@ -14,7 +14,8 @@ type tags []series
 
 func tagStyle() text.Style {
 	sty := plainInk
-	sty.XAlign, sty.YAlign = draw.XCenter, draw.YCenter
+	sty.XAlign = draw.XCenter
+	sty.YAlign = draw.YCenter
 	return sty
 }
 

@@ -165,7 +165,8 @@ func (s *Sample) ValuesPerSecond() float64 {
 func (l Lost) Total() (sum int64, measured bool) {
 	for _, n := range []*int64{l.SessionEnd, l.Discard, l.Kill} {
 		if n != nil {
-			sum, measured = sum+*n, true
+			sum += *n
+			measured = true
 		}
 	}
 	return sum, measured

@@ -86,7 +86,8 @@ func TestOldestFormatIsWritten(t *testing.T) {
 		insert bool
 	}{1: {}, 2: {role: "follower"}, 3: {insert: true}} {
 		r := full()
-		r.Targets[0].Role, r.Points[0].Insert = tt.role, tt.insert
+		r.Targets[0].Role = tt.role
+		r.Points[0].Insert = tt.insert
 		var written strings.Builder
 		if err := Write(&written, r); err != nil {
 			t.Fatal(err)

@@ -29,7 +29,8 @@ func ParseDSN(text string) (DSN, error) {
 	var d DSN
 	dsn := text
 	if name, rest, ok := strings.Cut(text, "="); ok && isName(name, rest) {
-		d.Name, dsn = name, strings.TrimSpace(rest)
+		d.Name = name
+		dsn = strings.TrimSpace(rest)
 	}
 
 	var err error

@@ -91,7 +91,8 @@ func (t *Target) managesStatements(ctx context.Context) (bool, error) {
 		answer, err = pipeline.GetResults()
 		if rows, ok := answer.(*pgconn.ResultReader); ok {
 			found := rows.Read()
-			renamed, err = len(found.Rows) == 0, found.Err
+			renamed = len(found.Rows) == 0
+			err = found.Err
 		}
 	}
 
