@@ -112,8 +112,13 @@ func ReadRecords(l *SecurityLabel) (runs []AllocationRecord) {
 		if r[0] < 0 || r[0] >= int64(len(p.Takers)) {
 			continue
 		}
-		runs = append(runs, AllocationRecord{Taker: p.Takers[r[0]], Fate: Fate(r[1]), Block: sequence.Block{First: r[2], Last: r[3], Increment: r[4]},
-			From: r[5], Until: r[5] + r[6]})
+		runs = append(runs, AllocationRecord{
+			Taker: p.Takers[r[0]],
+			Fate:  Fate(r[1]),
+			Block: sequence.Block{First: r[2], Last: r[3], Increment: r[4]},
+			From:  r[5],
+			Until: r[5] + r[6],
+		})
 	}
 
 	return runs

@@ -40,8 +40,13 @@ func extensionKey(oid OID) Key {
 
 // Object returns the security label that stores the extension.
 func (x *Extension) Object() *SecurityLabel {
-	return &SecurityLabel{Class: ClassExtension, OID: x.OID, Provider: extensionLabel, Version: x.stored,
-		Label: fmt.Sprintf("%s %s %d %d", x.Name, x.Version, x.Schema, x.Owner)}
+	return &SecurityLabel{
+		Class:    ClassExtension,
+		OID:      x.OID,
+		Provider: extensionLabel,
+		Version:  x.stored,
+		Label:    fmt.Sprintf("%s %s %d %d", x.Name, x.Version, x.Schema, x.Owner),
+	}
 }
 
 // Extension returns the extension stored in the label, or nil if the label does not store one.

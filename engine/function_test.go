@@ -25,12 +25,15 @@ func plainFunction(oid, schema OID, inputs ...OID) *Function {
 // functionStore returns a store with a function, an empty schema, a table and a domain. All have version 2.
 func functionStore(t *testing.T) *Store {
 	s := NewStore()
-	if r := s.Apply(2, &Commit{Database: PostgresDatabase, Writes: []Write{
-		&Put{Object: plainFunction(testFunction, PublicNamespace)},
-		&Put{Object: &Schema{OID: testSchema, Name: "app", Owner: BootstrapSuperuser}},
-		&Put{Object: &Table{OID: testTable, Schema: PublicNamespace, Name: "t", Columns: []Column{{Name: "a", Type: 23}}}},
-		&Put{Object: &Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Domain: &Domain{Type: 23}}},
-	}}); r.Err != nil {
+	if r := s.Apply(2, &Commit{
+		Database: PostgresDatabase,
+		Writes: []Write{
+			&Put{Object: plainFunction(testFunction, PublicNamespace)},
+			&Put{Object: &Schema{OID: testSchema, Name: "app", Owner: BootstrapSuperuser}},
+			&Put{Object: &Table{OID: testTable, Schema: PublicNamespace, Name: "t", Columns: []Column{{Name: "a", Type: 23}}}},
+			&Put{Object: &Type{OID: testDomain, Schema: PublicNamespace, Name: "d", Domain: &Domain{Type: 23}}},
+		},
+	}); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 

@@ -43,8 +43,19 @@ func (c *Catalog) InitialLocale() (collate, ctype string) {
 // addShared adds the initial roles and their memberships.
 func addShared(c *Catalog) {
 	v := &draft{c: c, d: &Database{}}
-	v.put(&Role{OID: BootstrapSuperuser, Name: "postgres", Superuser: true, Inherit: true, CreateRole: true, CreateDB: true,
-		CanLogin: true, Replication: true, BypassRLS: true, ConnectionLimit: -1, Version: firstVersion})
+	v.put(&Role{
+		OID:             BootstrapSuperuser,
+		Name:            "postgres",
+		Superuser:       true,
+		Inherit:         true,
+		CreateRole:      true,
+		CreateDB:        true,
+		CanLogin:        true,
+		Replication:     true,
+		BypassRLS:       true,
+		ConnectionLimit: -1,
+		Version:         firstVersion,
+	})
 
 	for _, r := range predefined {
 		v.put(&Role{OID: r.oid, Name: r.name, Inherit: true, ConnectionLimit: -1, Version: firstVersion})

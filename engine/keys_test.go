@@ -50,8 +50,14 @@ func (s *keyStore) apply(c Command) Result {
 
 func (s *keyStore) create(tx *Tx, oid OID) *Sequence {
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 100, Cache: 1}
-	s.ok(tx.CreateSequence(NewSequence{OID: oid, Schema: PublicNamespace, Name: fmt.Sprint("s", oid), Owner: BootstrapSuperuser,
-		Persistence: Permanent, Definition: Definition{Params: p, State: sequence.State{LastValue: 1}}}))
+	s.ok(tx.CreateSequence(NewSequence{
+		OID:         oid,
+		Schema:      PublicNamespace,
+		Name:        fmt.Sprint("s", oid),
+		Owner:       BootstrapSuperuser,
+		Persistence: Permanent,
+		Definition:  Definition{Params: p, State: sequence.State{LastValue: 1}},
+	}))
 	return tx.Get(RelationKey(oid)).(*Sequence)
 }
 

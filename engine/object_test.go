@@ -118,8 +118,15 @@ func TestNoDanglingReferences(t *testing.T) {
 	owned := func(s *script, tx *Tx) {
 		table, _ := tx.Database().Relation(PublicNamespace, "t")
 		d, _ := CreateOptions(nil)
-		s.must(tx.CreateSequence(NewSequence{OID: s.next(), Schema: PublicNamespace, Name: "own", Owner: 10, Persistence: Permanent, Definition: d,
-			OwnedBy: OwnedBy{Table: table.Key().OID, Column: 1}}))
+		s.must(tx.CreateSequence(NewSequence{
+			OID:         s.next(),
+			Schema:      PublicNamespace,
+			Name:        "own",
+			Owner:       10,
+			Persistence: Permanent,
+			Definition:  d,
+			OwnedBy:     OwnedBy{Table: table.Key().OID, Column: 1},
+		}))
 	}
 
 	drop := func(name string) step {

@@ -25,8 +25,14 @@ func TestSubjectsOfSequencesAndDatabases(t *testing.T) {
 		}
 	}
 
-	seq := Sequence{OID: 20000, Schema: PublicNamespace, Name: "a", Owner: BootstrapSuperuser, Persistence: Permanent,
-		Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1}}
+	seq := Sequence{
+		OID:         20000,
+		Schema:      PublicNamespace,
+		Name:        "a",
+		Owner:       BootstrapSuperuser,
+		Persistence: Permanent,
+		Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1},
+	}
 	commit := func(w Write) *Commit { return &Commit{Database: PostgresDatabase, Writes: []Write{w}} }
 
 	vacated := func(name string) Subject {

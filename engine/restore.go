@@ -80,8 +80,13 @@ func (r *Restore) SetLastTransaction(id uint64) { r.store.lastTransaction = id }
 
 // NewRestore returns a Restore that starts from an empty Store with the given next OID.
 func NewRestore(nextOID OID) *Restore {
-	return &Restore{store: &Store{catalog: &Catalog{nextOID: nextOID}}, open: map[OID]*draft{},
-		filled: map[OID]bool{}, matched: map[[2]Part]bool{}, lineage: lineage{map[Part]*Database{}}}
+	return &Restore{
+		store:   &Store{catalog: &Catalog{nextOID: nextOID}},
+		open:    map[OID]*draft{},
+		filled:  map[OID]bool{},
+		matched: map[[2]Part]bool{},
+		lineage: lineage{map[Part]*Database{}},
+	}
 }
 
 // NewRestoreBare is like NewRestore, but for snapshots of old seqd releases. Those snapshots lack the template

@@ -134,8 +134,9 @@ func pack(p Position) packed {
 
 func (k packed) unpack() Position {
 	return Position{
-		State: sequence.State{LastValue: k.lastValue, LogCount: k.logCount, IsCalled: k.epoch&1 == 1},
-		Epoch: k.epoch >> 1, Serial: k.serial,
+		State:  sequence.State{LastValue: k.lastValue, LogCount: k.logCount, IsCalled: k.epoch&1 == 1},
+		Epoch:  k.epoch >> 1,
+		Serial: k.serial,
 	}
 }
 

@@ -33,8 +33,14 @@ type Temp struct {
 // NewTemp returns a Temp without any objects. The second argument is the N in pg_temp_N and must be unique among
 // concurrent sessions.
 func NewTemp(database OID, number int) *Temp {
-	return &Temp{database: database, name: "pg_temp_" + strconv.Itoa(number), objects: map[Key]Object{},
-		attached: map[parent][]Key{}, positions: map[OID]*PrivatePosition{}, next: FirstTemporaryOID}
+	return &Temp{
+		database:  database,
+		name:      "pg_temp_" + strconv.Itoa(number),
+		objects:   map[Key]Object{},
+		attached:  map[parent][]Key{},
+		positions: map[OID]*PrivatePosition{},
+		next:      FirstTemporaryOID,
+	}
 }
 
 // Empty reports whether there are no temporary objects other than the schema.

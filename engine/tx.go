@@ -215,8 +215,14 @@ type NewSequence struct {
 // CreateSequence adds a sequence. It fails if the name is already in use.
 func (t *Tx) CreateSequence(n NewSequence) error {
 	err := t.put(t.writeOf(&Sequence{
-		OID: n.OID, Schema: n.Schema, Name: n.Name, Owner: n.Owner, Persistence: n.Persistence, Params: n.Definition.Params,
-		ACL: n.ACL, OwnedBy: n.OwnedBy,
+		OID:         n.OID,
+		Schema:      n.Schema,
+		Name:        n.Name,
+		Owner:       n.Owner,
+		Persistence: n.Persistence,
+		Params:      n.Definition.Params,
+		ACL:         n.ACL,
+		OwnedBy:     n.OwnedBy,
 	}))
 	if err != nil {
 		return err

@@ -12,8 +12,14 @@ import (
 func TestConcurrentRowChanges(t *testing.T) {
 	s, table := rowsStore(t)
 	newest := func() *Rows { return s.Contents().Rows(PostgresDatabase, table) }
-	s.Apply(3, &Commit{Database: PostgresDatabase, Rows: []ChangeRows{{Table: table, Touch: true,
-		Put: []Row{{Number: 1, Values: "a"}, {Number: math.MaxUint32 - 2, Values: "b"}}}}})
+	s.Apply(3, &Commit{
+		Database: PostgresDatabase,
+		Rows: []ChangeRows{{
+			Table: table,
+			Touch: true,
+			Put:   []Row{{Number: 1, Values: "a"}, {Number: math.MaxUint32 - 2, Values: "b"}},
+		}},
+	})
 	snapshot := newest()
 
 	replace := func(old, number uint32, values string) *Tx {

@@ -108,8 +108,12 @@ func (w *WorkerID) Object() *SecurityLabel {
 		text += " " + endedWord
 	}
 
-	return &SecurityLabel{Class: ClassWorkerID, OID: workerOID(w.Pool, w.Number),
-		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool, Label: text}
+	return &SecurityLabel{
+		Class:    ClassWorkerID,
+		OID:      workerOID(w.Pool, w.Number),
+		Provider: strconv.FormatInt(w.Number, 10) + " " + w.Pool,
+		Label:    text,
+	}
 }
 
 // WorkerID returns the worker ID stored in the label, or nil if the label does not store one.

@@ -163,8 +163,17 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
 	create := &engine.Commit{Database: engine.PostgresDatabase}
 	for i := range n {
-		create.Writes = append(create.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: first + engine.OID(i),
-			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", i), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}})
+		create.Writes = append(create.Writes, &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         first + engine.OID(i),
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("s", i),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Params:      p,
+			},
+		})
 	}
 
 	apply(codec.Entry{Command: create})
@@ -191,8 +200,11 @@ func TestReservationsPassLargeTransactions(t *testing.T) {
 
 	<-s.large
 	reserve := func(oid engine.OID) Response {
-		return apply(codec.Entry{Command: &engine.Reserve{Items: []engine.ReserveItem{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid},
-			Epoch: made, Count: 33}}}})
+		return apply(codec.Entry{Command: &engine.Reserve{Items: []engine.ReserveItem{{
+			ID:    engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid},
+			Epoch: made,
+			Count: 33,
+		}}}})
 	}
 	if r := reserve(first + 5); r.Result.Effects[0].Kind != engine.EffectReserved {
 		t.Errorf("%+v", r)
@@ -320,8 +332,11 @@ func TestRetryDoesNotBlockTheLog(t *testing.T) {
 // TestLargeCopyIsAppliedInTheBackground checks that the positions of a template do not delay other sequences.
 func TestLargeCopyIsAppliedInTheBackground(t *testing.T) {
 	for positions, want := range map[int]bool{100: false, 10_000: true} {
-		c := &engine.CreateDatabase{Database: engine.DatabaseInfo{OID: 20000, Name: "copy", Owner: engine.BootstrapSuperuser},
-			Template: engine.PostgresDatabase, Exact: make([]engine.ReleaseItem, positions)}
+		c := &engine.CreateDatabase{
+			Database: engine.DatabaseInfo{OID: 20000, Name: "copy", Owner: engine.BootstrapSuperuser},
+			Template: engine.PostgresDatabase,
+			Exact:    make([]engine.ReleaseItem, positions),
+		}
 		data, err := codec.EncodeEntry(codec.Entry{Term: 1, Command: c})
 		if err != nil {
 			t.Fatal(err)

@@ -210,9 +210,22 @@ func putNew(t *testing.T, term uint64) []byte {
 		t.Fatal(err)
 	}
 
-	b, err := codec.EncodeEntry(codec.Entry{Term: term, Command: &engine.Commit{Database: engine.PostgresDatabase,
-		Writes: []engine.Write{&engine.PutSequence{Sequence: engine.Sequence{OID: 16384, Schema: engine.PublicNamespace, Name: "new",
-			Persistence: engine.Permanent, Params: d.Params}, Position: &sequence.State{LastValue: 1}}}}})
+	b, err := codec.EncodeEntry(codec.Entry{
+		Term: term,
+		Command: &engine.Commit{
+			Database: engine.PostgresDatabase,
+			Writes: []engine.Write{&engine.PutSequence{
+				Sequence: engine.Sequence{
+					OID:         16384,
+					Schema:      engine.PublicNamespace,
+					Name:        "new",
+					Persistence: engine.Permanent,
+					Params:      d.Params,
+				},
+				Position: &sequence.State{LastValue: 1},
+			}},
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

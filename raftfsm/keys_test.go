@@ -252,8 +252,15 @@ func TestLoadingKeysCountsAsApplied(t *testing.T) {
 // The error of a setval is stored for retries, so it must have the name that the sequence has in log order.
 func TestRejectedSetvalFollowsRename(t *testing.T) {
 	for name, options := range map[string]*engine.LabelOptions{"out of bounds": nil, "shuffled": {ValueOptions: engine.ValueOptions{Values: engine.ShuffledValues}}} {
-		seq := engine.Sequence{OID: 20000, Schema: engine.PublicNamespace, Name: "before", Owner: engine.BootstrapSuperuser, Options: options,
-			Persistence: engine.Permanent, Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1}}
+		seq := engine.Sequence{
+			OID:         20000,
+			Schema:      engine.PublicNamespace,
+			Name:        "before",
+			Owner:       engine.BootstrapSuperuser,
+			Options:     options,
+			Persistence: engine.Permanent,
+			Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: 1},
+		}
 
 		commit := func(w engine.Write) codec.Entry {
 			return codec.Entry{Command: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{w}}}
@@ -286,9 +293,17 @@ func newKeyed(t *testing.T) keyed {
 	k := keyed{New("c"), t}
 	create := &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}}
 	for oid := engine.OID(20000); oid <= 20001; oid++ {
-		create.Writes = append(create.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
-			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
-			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
+		create.Writes = append(create.Writes, &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("s", oid),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1},
+			},
+		})
 	}
 
 	k.apply(codec.Entry{Command: create})
@@ -301,8 +316,13 @@ func (k keyed) apply(e codec.Entry) Response {
 }
 
 func (k keyed) allocate(oid engine.OID, counter uint64) Response {
-	return k.apply(codec.Entry{Request: codec.Request{Gateway: 1, Counter: counter}, Command: &engine.Allocate{Room: 1 << 20,
-		Calls: []engine.KeyCall{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}, Keys: []string{"k"}}}}})
+	return k.apply(codec.Entry{
+		Request: codec.Request{Gateway: 1, Counter: counter},
+		Command: &engine.Allocate{
+			Room:  1 << 20,
+			Calls: []engine.KeyCall{{ID: engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}, Keys: []string{"k"}}},
+		},
+	})
 }
 
 func (k keyed) expect(r Response, value int64) {

@@ -111,10 +111,13 @@ func TestCancelRequest(t *testing.T) {
 
 func TestMaxConnections(t *testing.T) {
 	canceled := make(chan struct{}, 1)
-	s := start(t, Config{MaxConnections: 2, Handler: handlerFunc(func(ctx context.Context, c *Client) error {
-		c.OnCancel(func() { canceled <- struct{}{} })
-		return nullSession(ctx, c)
-	})})
+	s := start(t, Config{
+		MaxConnections: 2,
+		Handler: handlerFunc(func(ctx context.Context, c *Client) error {
+			c.OnCancel(func() { canceled <- struct{}{} })
+			return nullSession(ctx, c)
+		}),
+	})
 
 	first, key := s.login(v30)
 	s.login(v30)

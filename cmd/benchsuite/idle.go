@@ -45,8 +45,10 @@ func closeAll(conns []net.Conn) {
 }
 
 func openOne(addr string) (net.Conn, error) {
-	hello, err := (&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber,
-		Parameters: map[string]string{"user": "postgres", "database": "postgres"}}).Encode(nil)
+	hello, err := (&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersionNumber,
+		Parameters:      map[string]string{"user": "postgres", "database": "postgres"},
+	}).Encode(nil)
 	if err != nil {
 		return nil, err
 	}

@@ -234,7 +234,9 @@ type keyCluster struct{ *seqdserver.Cluster }
 
 func (s *suite) startKeyCluster(name string) (keyCluster, error) {
 	c, err := seqdserver.StartVoters(seqdserver.ClusterOptions{
-		Nodes: 3, DataDir: filepath.Join(s.folder, name), Args: []string{"--key-memory", "1GiB"},
+		Nodes:   3,
+		DataDir: filepath.Join(s.folder, name),
+		Args:    []string{"--key-memory", "1GiB"},
 	})
 	if err != nil {
 		return keyCluster{}, err
@@ -268,9 +270,14 @@ func (s *suite) keyArrays() error {
 	}
 
 	leader := c.node(at)
-	calls := load.SQL{DSN: leader.dsn(), Batch: perArray, Script: []load.Statement{{
-		SQL: nextKeyedArray, Argument: func(b []byte, c load.Call) []byte { return appendKeyArray(b, c.Number%arrays*perArray) },
-	}}}
+	calls := load.SQL{
+		DSN:   leader.dsn(),
+		Batch: perArray,
+		Script: []load.Statement{{
+			SQL:      nextKeyedArray,
+			Argument: func(b []byte, c load.Call) []byte { return appendKeyArray(b, c.Number%arrays*perArray) },
+		}},
+	}
 
 	m, err := s.alternateEvery(s.span, "KeyArrays32", []*server{leader}, func(*server) (client, error) { return load.Open(calls, kindClients) })
 	if err != nil {

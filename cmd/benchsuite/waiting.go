@@ -46,7 +46,10 @@ func startNodeIn(parent, name string, args ...string) (*server, error) {
 	}
 
 	return &server{
-		name: name, addr: c.Nodes[0].Addr(), pids: []int{c.Nodes[0].PID()}, stop: func() { _ = c.Close() },
+		name:    name,
+		addr:    c.Nodes[0].Addr(),
+		pids:    []int{c.Nodes[0].PID()},
+		stop:    func() { _ = c.Close() },
 		entries: func() (int64, error) { return c.Committed(0) },
 	}, nil
 }

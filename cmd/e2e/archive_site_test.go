@@ -57,14 +57,20 @@ func newArchiveSite(t *testing.T, nodes int) *archiveSite {
 }
 
 func newArchiveNode(t *testing.T) *archiveNode {
-	return &archiveNode{dir: filepath.Join(t.TempDir(), "data"),
-		sql: ports.AddrForTest(t), peer: ports.AddrForTest(t), admin: ports.AddrForTest(t)}
+	return &archiveNode{
+		dir:   filepath.Join(t.TempDir(), "data"),
+		sql:   ports.AddrForTest(t),
+		peer:  ports.AddrForTest(t),
+		admin: ports.AddrForTest(t),
+	}
 }
 
 // newPostgres starts a PostgreSQL, and prepares it as the manual of 0.6.0 did: with a schema instead of a database.
 func (s *archiveSite) newPostgres() {
-	s.pg = pgserver.ForTest(s.t, pgserver.Options{Fsync: true,
-		Files: map[string]string{"data/pg_hba.conf": "host all,replication postgres all trust\nhost all all all scram-sha-256\n"}})
+	s.pg = pgserver.ForTest(s.t, pgserver.Options{
+		Fsync: true,
+		Files: map[string]string{"data/pg_hba.conf": "host all,replication postgres all trust\nhost all all all scram-sha-256\n"},
+	})
 	s.postgres("CREATE ROLE seqd LOGIN PASSWORD '" + archivePassword + "'; CREATE SCHEMA seqd AUTHORIZATION seqd")
 	s.url = "postgres://seqd:" + archivePassword + "@" + s.pg.Addr() + "/postgres?search_path=seqd"
 }

@@ -63,8 +63,11 @@ func TestClusterCertificateRotation(t *testing.T) {
 	misnamed, misnamedCA := nodeCertificate(t, "127.0.0.2", 60)
 	install(old, old, oldCA)
 	flags := []string{"--cluster-cert", certFile, "--cluster-key", keyFile, "--cluster-ca", caFile}
-	c := startVotersWith(t, seqdserver.ClusterOptions{DataDir: t.TempDir(), CommandArgs: flags,
-		Args: append([]string{"--admin-listen", "127.0.0.1:0"}, flags...)})
+	c := startVotersWith(t, seqdserver.ClusterOptions{
+		DataDir:     t.TempDir(),
+		CommandArgs: flags,
+		Args:        append([]string{"--admin-listen", "127.0.0.1:0"}, flags...),
+	})
 	first := c.Nodes[0]
 
 	reloadAll := func(step int) {

@@ -66,7 +66,10 @@ func (x *faultTest) startLoadWithSetval(c *seqdserver.Cluster, roundNumber int, 
 	l := &nextvalLoad{cluster: c, epoch: x.epoch, roundNumber: roundNumber, sessions: &x.sessions, cancel: cancel, jumps: j, served: make([]atomic.Int64, len(c.Nodes))}
 	for i := range clusterClients {
 		client := &loadClient{
-			load: l, node: i % len(c.Nodes), rng: seeded.Fork(x.random), calls: map[string][]history.Call{},
+			load:  l,
+			node:  i % len(c.Nodes),
+			rng:   seeded.Fork(x.random),
+			calls: map[string][]history.Call{},
 		}
 		l.clients = append(l.clients, client)
 		l.wg.Go(func() { client.run(ctx) })
@@ -215,7 +218,13 @@ func (client *loadClient) nextval(conn *pgx.Conn) error {
 
 	end := client.load.now()
 	client.calls[s.Name] = append(client.calls[s.Name], history.Call{
-		First: v, Last: v, Session: client.session, Node: client.node, Run: client.load.roundNumber, Begin: began, End: end,
+		First:   v,
+		Last:    v,
+		Session: client.session,
+		Node:    client.node,
+		Run:     client.load.roundNumber,
+		Begin:   began,
+		End:     end,
 	})
 
 	if s.Cache == 1 && !s.PerNode {

@@ -152,13 +152,19 @@ func randomStream(t *testing.T, r *rand.Rand, own []ownSetting) [][]byte {
 	}
 
 	rows := func(n int, result ...int16) []byte {
-		return encode(&pgproto3.Bind{PreparedStatement: "rows", Parameters: [][]byte{fmt.Append(nil, n)},
-			ResultFormatCodes: result})
+		return encode(&pgproto3.Bind{
+			PreparedStatement: "rows",
+			Parameters:        [][]byte{fmt.Append(nil, n)},
+			ResultFormatCodes: result,
+		})
 	}
 
 	named := func(statement, name string, result ...int16) []byte {
-		return encode(&pgproto3.Bind{PreparedStatement: statement, Parameters: [][]byte{[]byte(name)},
-			ResultFormatCodes: result})
+		return encode(&pgproto3.Bind{
+			PreparedStatement: statement,
+			Parameters:        [][]byte{[]byte(name)},
+			ResultFormatCodes: result,
+		})
 	}
 
 	execute := encode(&pgproto3.Execute{})

@@ -21,7 +21,9 @@ func TestVanishedClient(t *testing.T) {
 	psql := pgserver.Program(t, "psql")
 	lab := netlab.ForTest(t, 2)
 	server, err := seqdserver.Start(seqdserver.Options{
-		Prefix: lab.Prefix(0), Listen: lab.Addr(0) + ":5433", Args: []string{"--allow-unauthenticated"},
+		Prefix: lab.Prefix(0),
+		Listen: lab.Addr(0) + ":5433",
+		Args:   []string{"--allow-unauthenticated"},
 	})
 	if err != nil {
 		t.Fatal(err)

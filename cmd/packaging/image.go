@@ -37,7 +37,11 @@ func (r *release) image(architecture string, program []byte) (*artifact.Image, e
 	}
 
 	return &artifact.Image{
-		Name: "localhost/seqd", Tag: "latest", Architecture: architecture, When: r.when, Files: files,
+		Name:         "localhost/seqd",
+		Tag:          "latest",
+		Architecture: architecture,
+		When:         r.when,
+		Files:        files,
 		Run: artifact.Run{
 			User:         fmt.Sprintf("%[1]d:%[1]d", imageUser),
 			ExposedPorts: map[string]struct{}{"5432/tcp": {}, "5433/tcp": {}, "5533/tcp": {}, "9433/tcp": {}},
@@ -50,8 +54,13 @@ func (r *release) image(architecture string, program []byte) (*artifact.Image, e
 				"org.opencontainers.image.title": "seqd", "org.opencontainers.image.version": r.version,
 				"org.opencontainers.image.description": summary, "org.opencontainers.image.licenses": license,
 			},
-			Healthcheck: artifact.Healthcheck{Test: []string{"CMD", "/bin/sh", "-c", healthCheck},
-				Interval: 5 * time.Second, Timeout: 10 * time.Second, StartPeriod: time.Minute, StartInterval: 500 * time.Millisecond},
+			Healthcheck: artifact.Healthcheck{
+				Test:          []string{"CMD", "/bin/sh", "-c", healthCheck},
+				Interval:      5 * time.Second,
+				Timeout:       10 * time.Second,
+				StartPeriod:   time.Minute,
+				StartInterval: 500 * time.Millisecond,
+			},
 		},
 	}, nil
 }

@@ -74,8 +74,14 @@ func (a ACL) execute(roles Roles, kind Kind, effective ACL, owner, actor OID, g 
 		}
 
 		var err error
-		list, err = list.Apply(roles, owner, Change{Grantee: grantee, Grantor: grantor, Privileges: can,
-			Revoke: g.Revoke, Option: g.Option, Cascade: g.Cascade})
+		list, err = list.Apply(roles, owner, Change{
+			Grantee:    grantee,
+			Grantor:    grantor,
+			Privileges: can,
+			Revoke:     g.Revoke,
+			Option:     g.Option,
+			Cascade:    g.Cascade,
+		})
 		if err != nil {
 			return nil, outcome, err
 		}

@@ -37,8 +37,16 @@ func Encode(sets []*Set, write func(Node)) []Header {
 
 	headers := make([]Header, len(sets))
 	for i, s := range sets {
-		headers[i] = Header{Seed: s.seed, Age: s.age, Suspended: s.suspended, Stale: s.stale, Offset: s.offset,
-			Keys: e.node(s.keys.root, s.skipped), Newer: e.node(s.newer.root, nil), Older: e.node(s.older.root, nil)}
+		headers[i] = Header{
+			Seed:      s.seed,
+			Age:       s.age,
+			Suspended: s.suspended,
+			Stale:     s.stale,
+			Offset:    s.offset,
+			Keys:      e.node(s.keys.root, s.skipped),
+			Newer:     e.node(s.newer.root, nil),
+			Older:     e.node(s.older.root, nil),
+		}
 	}
 
 	return headers

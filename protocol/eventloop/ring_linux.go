@@ -148,8 +148,12 @@ func (r *ring) submit(opcode uint8, messages []message) {
 	first := r.submitted.tail.Load()
 	for i, m := range messages {
 		r.submissions[(first+uint32(i))%eventsMax] = submission{
-			opcode: opcode, fd: int32(m.conn.fd), msgFlags: unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL, userData: uint64(i),
-			address: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(m.bytes)))), length: uint32(len(m.bytes)),
+			opcode:   opcode,
+			fd:       int32(m.conn.fd),
+			msgFlags: unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL,
+			userData: uint64(i),
+			address:  uint64(uintptr(unsafe.Pointer(unsafe.SliceData(m.bytes)))),
+			length:   uint32(len(m.bytes)),
 		}
 	}
 

@@ -45,7 +45,8 @@ func NewExchange(v Verifier, mechanism string, binding []byte) (*Exchange, error
 	server, err := scram.SHA256.NewServer(func(string) (scram.StoredCredentials, error) {
 		return scram.StoredCredentials{
 			KeyFactors: scram.KeyFactors{Salt: string(v.Salt), Iters: v.Iterations},
-			StoredKey:  v.StoredKey, ServerKey: v.ServerKey,
+			StoredKey:  v.StoredKey,
+			ServerKey:  v.ServerKey,
 		}, nil
 	})
 	if err != nil {

@@ -114,8 +114,10 @@ func Mock(secret []byte, user string) Verifier {
 	rand.Read(keys) // never fails
 
 	return Verifier{
-		Iterations: Iterations, Salt: salt.Sum(nil)[:saltLen],
-		StoredKey: keys[:sha256.Size], ServerKey: keys[sha256.Size:],
+		Iterations: Iterations,
+		Salt:       salt.Sum(nil)[:saltLen],
+		StoredKey:  keys[:sha256.Size],
+		ServerKey:  keys[sha256.Size:],
 	}
 }
 

@@ -53,8 +53,13 @@ func (l *fakeLog) lead(prelog uint64) {
 	l.term++
 	l.proposals = make(chan *proposal, 1000)
 	l.done = make(chan struct{})
-	l.a = New(Config{Source: l, Propose: l.propose, PrelogMax: prelog, Wall: l.wall,
-		Now: func() time.Duration { return time.Since(start) }})
+	l.a = New(Config{
+		Source:    l,
+		Propose:   l.propose,
+		PrelogMax: prelog,
+		Wall:      l.wall,
+		Now:       func() time.Duration { return time.Since(start) },
+	})
 	l.a.Start(l.term)
 	go l.run(l.proposals, l.done)
 }
@@ -174,8 +179,14 @@ func (l *fakeLog) create(name string, change func(*sequence.Params)) *Sequence {
 	oid := l.store.Catalog().NextOID()
 	l.mu.RUnlock()
 
-	seq := engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
-		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: d.Params}
+	seq := engine.Sequence{
+		OID:         oid,
+		Schema:      engine.PublicNamespace,
+		Name:        name,
+		Owner:       engine.BootstrapSuperuser,
+		Persistence: engine.Permanent,
+		Params:      d.Params,
+	}
 	if r := l.commit(&engine.PutSequence{Sequence: seq, Position: &d.State}); r.Err != nil {
 		l.t.Fatal(r.Err)
 	}

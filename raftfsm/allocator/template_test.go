@@ -14,7 +14,8 @@ import (
 // branch creates a database with the given name, using postgres as the template.
 func (l *fakeLog) branch(oid engine.OID, name string) error {
 	r, err := l.a.Execute(context.Background(), 1, &engine.CreateDatabase{
-		Database: engine.DatabaseInfo{OID: oid, Name: name, Owner: engine.BootstrapSuperuser}, Template: engine.PostgresDatabase,
+		Database: engine.DatabaseInfo{OID: oid, Name: name, Owner: engine.BootstrapSuperuser},
+		Template: engine.PostgresDatabase,
 	}, func(c engine.Command) (engine.Result, error) { return l.propose(context.Background(), c) })
 	if err == nil && r.Err != nil {
 		err = r.Err

@@ -310,8 +310,11 @@ func TestRenewalAfterUnknownCommitKeepsIsCalled(t *testing.T) {
 		s := l.createTimed("s")
 		last := value(t, s, 1)
 
-		alter := &engine.Commit{Database: s.id.Database, Writes: []engine.Write{
-			&engine.PutSequence{Sequence: engine.Sequence{OID: s.id.Sequence}, Expect: 1, Move: engine.MoveNone}}}
+		alter := &engine.Commit{
+			Database: s.id.Database,
+			Writes: []engine.Write{
+				&engine.PutSequence{Sequence: engine.Sequence{OID: s.id.Sequence}, Expect: 1, Move: engine.MoveNone}},
+		}
 		lost := func(engine.Command) (engine.Result, error) { return engine.Result{}, sqlstate.UnknownOutcome(nil) }
 		if _, err := l.a.Execute(t.Context(), 1, alter, lost); !isUnknown(err) {
 			t.Fatalf("commit: %v", err)

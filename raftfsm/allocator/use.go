@@ -78,8 +78,12 @@ func (s *Sequence) countSet(term uint64, to sequence.State) {
 	n := sequence.Skipped(s.def.Params, s.state, to)
 	if n > 0 && s.state.IsCalled && s.def.Values() != engine.TimeValues {
 		now := time.Now().UnixMilli()
-		s.use.set = append(s.use.set, engine.AllocationRecord{Block: sequence.SkippedBlock(s.def.Params, s.state, n),
-			Fate: engine.Skipped(engine.SkippedBySetval), From: now, Until: now})
+		s.use.set = append(s.use.set, engine.AllocationRecord{
+			Block: sequence.SkippedBlock(s.def.Params, s.state, n),
+			Fate:  engine.Skipped(engine.SkippedBySetval),
+			From:  now,
+			Until: now,
+		})
 	}
 
 	if !s.use.listed {
@@ -134,8 +138,16 @@ func (a *Allocator) Uses() []Use {
 		u := s.use
 		s.use = use{lastOwner: u.lastOwner}
 		if s.dropped == nil {
-			uses = append(uses, Use{ID: s.id, Position: s.position(), Allocated: u.allocated, Returned: u.returned, LastOwner: u.lastOwner,
-				Cached: u.cached, Expected: u.expected, Set: u.set})
+			uses = append(uses, Use{
+				ID:        s.id,
+				Position:  s.position(),
+				Allocated: u.allocated,
+				Returned:  u.returned,
+				LastOwner: u.lastOwner,
+				Cached:    u.cached,
+				Expected:  u.expected,
+				Set:       u.set,
+			})
 		}
 		s.mu.Unlock()
 	}

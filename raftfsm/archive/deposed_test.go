@@ -55,9 +55,18 @@ func TestDeposedLeaderCausesNoFence(t *testing.T) {
 		began := time.Now()
 		now := func() time.Duration { return time.Since(began) }
 		a := archive.New(archive.Config{
-			Options: archive.Options{Store: memstore.New("here")}, Cluster: "c", FSM: l.fsm, Logger: slog.New(slog.DiscardHandler), Now: now, Wall: time.Now,
-			Clock: wallclock.New(wallclock.Config{Wall: time.Now, Monotonic: now, Voters: func() []wallclock.Voter { return nil }}),
-			Entry: l.entry, Followed: func() bool { return true }, NonVoter: func() bool { return false }, Advanced: func() {}, Decided: func() {},
+			Options:       archive.Options{Store: memstore.New("here")},
+			Cluster:       "c",
+			FSM:           l.fsm,
+			Logger:        slog.New(slog.DiscardHandler),
+			Now:           now,
+			Wall:          time.Now,
+			Clock:         wallclock.New(wallclock.Config{Wall: time.Now, Monotonic: now, Voters: func() []wallclock.Voter { return nil }}),
+			Entry:         l.entry,
+			Followed:      func() bool { return true },
+			NonVoter:      func() bool { return false },
+			Advanced:      func() {},
+			Decided:       func() {},
 			RevertedVoter: func(context.Context) (string, bool) { return "", true },
 			CheckVoters:   func(context.Context, string) error { return nil },
 			Commit: func(_ context.Context, term uint64, n attachment.Note) error {

@@ -124,8 +124,14 @@ func (p *modelProcess) log() {
 }
 
 func (m model) allocate(w *world, p *modelProcess, violation *string) bool {
-	g := grounds{evidence: evidence{decided: true, polled: true, verified: p.verified || m.trustsDisk, unreadable: !w.hasPrimary()},
-		phase: p.phase, leads: true, hasStore: true, named: true, followed: p.followed}
+	g := grounds{
+		evidence: evidence{decided: true, polled: true, verified: p.verified || m.trustsDisk, unreadable: !w.hasPrimary()},
+		phase:    p.phase,
+		leads:    true,
+		hasStore: true,
+		named:    true,
+		followed: p.followed,
+	}
 	limit := p.covered
 	if p.phase == attachment.Detached {
 		limit += 2 // Nothing limits a detached cluster, but the model must be finite.

@@ -116,8 +116,15 @@ func (w *world) view() (v view, ok bool) {
 		r := h.tip
 		c := candidate{
 			Copy: Copy{Place: Place{name(uint8(i)), originOf(h.timeline)}, Age: quietPeriod, Restarted: h.restarted},
-			header: header{Link: Link{Number: uint64(r.written)}, archive: "a", cluster: name(r.cluster), mark: name(r.mark), index: uint64(r.index),
-				stage: restorable, stamp: stamp{originOf(r.timeline), uint64(r.arrived), uint64(r.owed)}},
+			header: header{
+				Link:    Link{Number: uint64(r.written)},
+				archive: "a",
+				cluster: name(r.cluster),
+				mark:    name(r.mark),
+				index:   uint64(r.index),
+				stage:   restorable,
+				stamp:   stamp{originOf(r.timeline), uint64(r.arrived), uint64(r.owed)},
+			},
 			written: int64(r.written),
 		}
 
@@ -176,8 +183,16 @@ func (m model) explore(t *testing.T) (trace []string) {
 	first := modelLog{ends: [8]uint8{1}, index: 1}
 	tip := modelRecord{modelLog: first, written: 1, timeline: 1, arrived: 1}
 	begin := world{now: 1, hosts: [2]modelHost{{up: true, timeline: 1, tip: tip}, {up: true, tip: tip}}}
-	begin.processes[0] = modelProcess{modelDisk: modelDisk{first, attachment.Attached, 1, 1, 1, 1},
-		up: true, verified: true, followed: true, marked: true, at: 1, tip: 1, arrived: 1}
+	begin.processes[0] = modelProcess{
+		modelDisk: modelDisk{first, attachment.Attached, 1, 1, 1, 1},
+		up:        true,
+		verified:  true,
+		followed:  true,
+		marked:    true,
+		at:        1,
+		tip:       1,
+		arrived:   1,
+	}
 
 	for _, what := range m.after {
 		steps := m.next(begin)

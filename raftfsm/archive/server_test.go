@@ -50,8 +50,11 @@ func withServer(t *testing.T, test func(*testing.T, *server)) {
 func newServer(t *testing.T, store *memstore.Store) *server {
 	s := &server{t: t, store: store, link: &memstore.Faulty{Store: store}}
 	began := time.Now()
-	s.config = node.Config{DataDir: t.TempDir(), PrelogMax: node.DefaultPrelogMax,
-		Archive: archive.Options{Store: s.link, Margin: new(uint64(margin)), PartBytes: 100}}
+	s.config = node.Config{
+		DataDir:   t.TempDir(),
+		PrelogMax: node.DefaultPrelogMax,
+		Archive:   archive.Options{Store: s.link, Margin: new(uint64(margin)), PartBytes: 100},
+	}
 	s.config.Seams.Clock = func() time.Duration { return time.Hour + time.Since(began) }
 	t.Cleanup(s.stop)
 	return s
@@ -134,14 +137,26 @@ func (s *server) wantCode(err error, want sqlstate.Code) {
 func (s *server) populate() *server {
 	s.t.Helper()
 	put := func(id engine.SequenceID, name string, o *engine.LabelOptions) engine.Write {
-		return &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{
-			OID: id.Sequence, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Options: o,
-			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}}}
+		return &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         id.Sequence,
+				Schema:      engine.PublicNamespace,
+				Name:        name,
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Options:     o,
+				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1},
+			},
+		}
 	}
 
-	_, err := s.Commit(s.t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{
-		&engine.Put{Object: logtest.KeysExtension()}, put(plain, "plain", nil), put(keyed, "keyed", nil),
-		put(timed, "timed", &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: shift}})}})
+	_, err := s.Commit(s.t.Context(), 1, &engine.Commit{
+		Database: engine.PostgresDatabase,
+		Writes: []engine.Write{
+			&engine.Put{Object: logtest.KeysExtension()}, put(plain, "plain", nil), put(keyed, "keyed", nil),
+			put(timed, "timed", &engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, Shift: shift}})},
+	})
 
 	s.must(err)
 	time.Sleep(1500 * time.Millisecond) // Continue between two heartbeats.

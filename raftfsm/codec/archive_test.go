@@ -20,10 +20,19 @@ func archiveCluster() *Cluster {
 	c.Format = engine.ArchiveFormat
 
 	c.Archive = attachment.State{
-		Phase: attachment.Attached, ID: "first", Target: "localhost:5432/ids", Margin: 1000,
-		Current: attachment.Mark{ID: "second", Term: 2, End: 9}, Earlier: []attachment.Mark{{ID: "first", Term: 1, End: 4}},
-		Since: 3, Restored: 2, Archived: 5, Changed: 7, CatalogChanged: 6,
-		Heartbeat: someHeartbeat, Clock: attachment.Clock{Earliest: 11, Next: 12, NextIndex: 8},
+		Phase:          attachment.Attached,
+		ID:             "first",
+		Target:         "localhost:5432/ids",
+		Margin:         1000,
+		Current:        attachment.Mark{ID: "second", Term: 2, End: 9},
+		Earlier:        []attachment.Mark{{ID: "first", Term: 1, End: 4}},
+		Since:          3,
+		Restored:       2,
+		Archived:       5,
+		Changed:        7,
+		CatalogChanged: 6,
+		Heartbeat:      someHeartbeat,
+		Clock:          attachment.Clock{Earliest: 11, Next: 12, NextIndex: 8},
 		Debts: map[engine.SequenceID]attachment.Debts{
 			{Database: 5, Sequence: 20020}:     {Older: attachment.Debt{Index: 6, First: -1, Count: 33}, Newer: attachment.Debt{Index: 9, First: -34, Count: 66}},
 			{Database: 20021, Sequence: 20020}: {Older: attachment.Debt{Index: 9, First: 1, Count: 1}},
@@ -42,8 +51,14 @@ func originCluster() *Cluster {
 	c.Archive.Origin = someOrigin
 	c.Archive.Replaced = "lost"
 	c.Archive.Doubted = true
-	c.Archive.Redefinitions = engine.Redefinitions{Unlisted: 4, List: []engine.Redefinition{{Index: 6, Subjects: []engine.Subject{
-		{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"}, {Database: 5, Class: engine.ClassRelation, OID: 20020}}}}}
+	c.Archive.Redefinitions = engine.Redefinitions{
+		Unlisted: 4,
+		List: []engine.Redefinition{{
+			Index: 6,
+			Subjects: []engine.Subject{
+				{Aspect: engine.Vacated, Database: 5, Class: engine.ClassRelation, Schema: "public", Name: "old"}, {Database: 5, Class: engine.ClassRelation, OID: 20020}},
+		}},
+	}
 	return c
 }
 

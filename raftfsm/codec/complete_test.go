@@ -208,10 +208,18 @@ func everyType() []engine.Write {
 // TestSnapshotKeepsEveryField checks a snapshot round trip of a store in which every field of every object is set.
 // TestEveryFieldIsEncoded ensures that everyObject sets all fields.
 func TestSnapshotKeepsEveryField(t *testing.T) {
-	seq := engine.Sequence{OID: 16384, Schema: 16390, Name: "s", Owner: 16385, Persistence: engine.Temporary, Order: engine.OrderNode, Version: 5,
-		Params:  sequence.Params{Type: sequence.SmallInt, Start: 2, Increment: 3, Min: 1, Max: 99, Cache: 4, Cycle: true},
-		ACL:     acl.ACL{},
-		OwnedBy: engine.OwnedBy{Table: 16386, Column: 1, Identity: true}}
+	seq := engine.Sequence{
+		OID:         16384,
+		Schema:      16390,
+		Name:        "s",
+		Owner:       16385,
+		Persistence: engine.Temporary,
+		Order:       engine.OrderNode,
+		Version:     5,
+		Params:      sequence.Params{Type: sequence.SmallInt, Start: 2, Increment: 3, Min: 1, Max: 99, Cache: 4, Cycle: true},
+		ACL:         acl.ACL{},
+		OwnedBy:     engine.OwnedBy{Table: 16386, Column: 1, Identity: true},
+	}
 
 	pos := engine.Position{State: sequence.State{LastValue: 5, LogCount: 6, IsCalled: true}, Epoch: 7, Serial: 8}
 	set := fields{}
@@ -309,9 +317,24 @@ func TestSnapshotKeepsEveryField(t *testing.T) {
 
 // someView returns a view with every field set. It refers to a table from everyObject.
 func someView() engine.Write {
-	return &engine.Put{Expect: 2, Object: &engine.Table{OID: 16409, Schema: 16390, Name: "v", Owner: 16385, Persistence: engine.Permanent, Version: 9,
-		Columns: []engine.Column{{Name: "id", Type: 20, Typmod: -1}},
-		View: &engine.View{Rule: 16410, Query: "SELECT id FROM t", Escapes: true, Options: []engine.Parameter{{Name: "check_option", Value: "local"}},
-			Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: 16386, Value: "n", Columns: []string{"id", "a", ""}}},
-			Uses:     []engine.Use{{Ref: engine.TableRef(16386, 1), Type: 20}, {Ref: engine.ConstraintRef(16386, 16392)}}}}}
+	return &engine.Put{
+		Expect: 2,
+		Object: &engine.Table{
+			OID:         16409,
+			Schema:      16390,
+			Name:        "v",
+			Owner:       16385,
+			Persistence: engine.Permanent,
+			Version:     9,
+			Columns:     []engine.Column{{Name: "id", Type: 20, Typmod: -1}},
+			View: &engine.View{
+				Rule:     16410,
+				Query:    "SELECT id FROM t",
+				Escapes:  true,
+				Options:  []engine.Parameter{{Name: "check_option", Value: "local"}},
+				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: 16386, Value: "n", Columns: []string{"id", "a", ""}}},
+				Uses:     []engine.Use{{Ref: engine.TableRef(16386, 1), Type: 20}, {Ref: engine.ConstraintRef(16386, 16392)}},
+			},
+		},
+	}
 }

@@ -16,8 +16,14 @@ import (
 func manySequences(n int) Entry {
 	c := &engine.Commit{Database: 5}
 	for i := range n {
-		c.Writes = append(c.Writes, &engine.PutSequence{Sequence: engine.Sequence{OID: engine.OID(16384 + i), Schema: 2200, Owner: 10,
-			Name: fmt.Sprintf("orders_%d_id_seq", i), Persistence: engine.Permanent, Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1<<63 - 1, Cache: 1}}})
+		c.Writes = append(c.Writes, &engine.PutSequence{Sequence: engine.Sequence{
+			OID:         engine.OID(16384 + i),
+			Schema:      2200,
+			Owner:       10,
+			Name:        fmt.Sprintf("orders_%d_id_seq", i),
+			Persistence: engine.Permanent,
+			Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1<<63 - 1, Cache: 1},
+		}})
 	}
 	return Entry{Term: 3, Command: c}
 }

@@ -62,8 +62,17 @@ func (w *world) sequences(database engine.OID, n int) {
 	c := &engine.Commit{Database: database}
 	for range n {
 		oid := w.next()
-		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
-			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: plain}})
+		c.Writes = append(c.Writes, &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("s", oid),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Params:      plain,
+			},
+		})
 	}
 
 	w.apply(c)
@@ -110,11 +119,23 @@ func (w *world) change(rng *rand.Rand, database engine.OID) {
 		err = tx.Put(a)
 	case 7:
 		t := w.next()
-		err = tx.Put(&engine.Table{OID: t, Schema: engine.PublicNamespace, Name: fmt.Sprint("t", t), Owner: engine.BootstrapSuperuser,
-			Persistence: engine.Permanent, Columns: []engine.Column{{Name: "id", Type: 20, Typmod: -1}}})
+		err = tx.Put(&engine.Table{
+			OID:         t,
+			Schema:      engine.PublicNamespace,
+			Name:        fmt.Sprint("t", t),
+			Owner:       engine.BootstrapSuperuser,
+			Persistence: engine.Permanent,
+			Columns:     []engine.Column{{Name: "id", Type: 20, Typmod: -1}},
+		})
 		if err == nil {
-			err = tx.Put(&engine.Index{OID: w.next(), Schema: engine.PublicNamespace, Name: fmt.Sprint("i", t), Table: t, Method: "btree",
-				Columns: []engine.IndexColumn{{Number: 1}}})
+			err = tx.Put(&engine.Index{
+				OID:     w.next(),
+				Schema:  engine.PublicNamespace,
+				Name:    fmt.Sprint("i", t),
+				Table:   t,
+				Method:  "btree",
+				Columns: []engine.IndexColumn{{Number: 1}},
+			})
 		}
 	case 8:
 		for _, s := range list { // change every sequence at once

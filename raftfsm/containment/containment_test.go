@@ -127,13 +127,21 @@ func newFake(t *testing.T, id string, log []*raft.Log, applied ...uint64) *fake 
 }
 
 func (f *fake) restart(id string) {
-	f.Guard = New(Config{Node: id, Election: election, Replica: f, FSM: f.fsm, Ask: f.ask, Changed: func() {}, Recorded: f.recorded,
+	f.Guard = New(Config{
+		Node:       id,
+		Election:   election,
+		Replica:    f,
+		FSM:        f.fsm,
+		Ask:        f.ask,
+		Changed:    func() {},
+		Recorded:   f.recorded,
 		Disconnect: func(addr string) { f.locked(func() { delete(f.stale, addr) }) },
 		Report:     func(difference string) { f.locked(func() { f.reports = append(f.reports, difference) }) },
 		Record: func(verdict string) error {
 			f.recorded = verdict
 			return nil
-		}})
+		},
+	})
 }
 
 // store appends entries, and lets Raft handle them.

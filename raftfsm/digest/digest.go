@@ -79,8 +79,14 @@ type Checker struct {
 
 // New returns a Checker that does nothing until it is started.
 func New(c Config) *Checker {
-	return &Checker{config: c, marked: make(chan struct{}, 1), found: make(chan struct{}, 1), cancel: func() {},
-		result: Result{Difference: c.Difference}, recorded: c.Difference != ""}
+	return &Checker{
+		config:   c,
+		marked:   make(chan struct{}, 1),
+		found:    make(chan struct{}, 1),
+		cancel:   func() {},
+		result:   Result{Difference: c.Difference},
+		recorded: c.Difference != "",
+	}
 }
 
 // Start begins the comparisons.
@@ -135,8 +141,16 @@ func (c *Checker) Answer(r peer.DigestRequest) peer.DigestReply {
 		c.after = r.After
 	}
 
-	return peer.DigestReply{ClusterID: c.config.Cluster, Node: c.config.Node, Build: c.config.Build, Applied: applied,
-		Index: c.index, Sum: c.sum, Busy: now.Before(c.rested), Due: now.After(c.next)}
+	return peer.DigestReply{
+		ClusterID: c.config.Cluster,
+		Node:      c.config.Node,
+		Build:     c.config.Build,
+		Applied:   applied,
+		Index:     c.index,
+		Sum:       c.sum,
+		Busy:      now.Before(c.rested),
+		Due:       now.After(c.next),
+	}
 }
 
 func (c *Checker) run(ctx context.Context) {

@@ -51,7 +51,11 @@ func withCluster(t *testing.T, builds string, test func(*testing.T, *fakeCluster
 
 func (x *fakeCluster) add(t *testing.T, id, build string) {
 	n := &fakeNode{applied: 1}
-	n.Checker = New(Config{Node: id, Build: build, Logger: slog.New(slog.DiscardHandler), Mark: x.mark,
+	n.Checker = New(Config{
+		Node:    id,
+		Build:   build,
+		Logger:  slog.New(slog.DiscardHandler),
+		Mark:    x.mark,
 		Applied: func() uint64 { return locked(x, func() uint64 { return n.applied }) },
 		Serving: func() bool { return locked(x, func() bool { return x.leader == id }) },
 		EachMember: func(f func(id, addr string)) {

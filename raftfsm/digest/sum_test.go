@@ -24,8 +24,14 @@ func TestSum(t *testing.T) {
 
 	sum := func(change func(*engine.Store, *codec.Cluster)) string {
 		store := g.Store().Snapshot()
-		cluster := &codec.Cluster{Format: engine.NewestFormat, Gateways: []codec.Gateway{{ID: 1, Results: []codec.Outcome{
-			{Counter: 1, Result: engine.Result{Err: sqlstate.New(sqlstate.InternalError, "old text")}}}}}}
+		cluster := &codec.Cluster{
+			Format: engine.NewestFormat,
+			Gateways: []codec.Gateway{{
+				ID: 1,
+				Results: []codec.Outcome{
+					{Counter: 1, Result: engine.Result{Err: sqlstate.New(sqlstate.InternalError, "old text")}}},
+			}},
+		}
 		change(store, cluster)
 
 		s, err := Sum(t.Context(), func() (codec.Header, *engine.Store, *codec.Cluster) { return codec.Header{}, store, cluster })

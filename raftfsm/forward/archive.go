@@ -46,9 +46,11 @@ func (b *Backend) AwaitArchived(ctx context.Context, index uint64) error {
 
 	var archived uint64
 	err := b.run(ctx, &operation{
-		kind: kindArchived, request: func() *request { return &request{size: index} }, waits: true,
-		local:  func(ctx context.Context) error { return b.node.AwaitArchived(ctx, index) },
-		answer: func(p *reply) { archived = p.body.uint() },
+		kind:    kindArchived,
+		request: func() *request { return &request{size: index} },
+		waits:   true,
+		local:   func(ctx context.Context) error { return b.node.AwaitArchived(ctx, index) },
+		answer:  func(p *reply) { archived = p.body.uint() },
 	})
 	if err == nil {
 		b.noteArchived(archived)

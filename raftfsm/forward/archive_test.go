@@ -191,8 +191,11 @@ func everyChange(t *testing.T, members []*realNode, id engine.SequenceID) map[st
 			"setval": func() (any, error) { return b.Sequence(id).SetVal(ctx, 2, sequence.State{LastValue: 5}, 0) },
 			"commit": func() (any, error) { return b.Commit(ctx, 3, &engine.Commit{Database: id.Database}) },
 			"lease": func() (any, error) {
-				return b.Workers(ctx, id.Database, engine.WorkerRequest{Do: engine.WorkerLease, Role: engine.BootstrapSuperuser,
-					ID: engine.WorkerID{Pool: "p", Number: 1023, Millis: 60_000}})
+				return b.Workers(ctx, id.Database, engine.WorkerRequest{
+					Do:   engine.WorkerLease,
+					Role: engine.BootstrapSuperuser,
+					ID:   engine.WorkerID{Pool: "p", Number: 1023, Millis: 60_000},
+				})
 			},
 			"key": func() (any, error) {
 				p, err := b.StartAllocate(ctx, 4, []engine.KeyCall{{ID: id, Keys: []string{"a"}}}, nil)

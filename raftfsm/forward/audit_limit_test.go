@@ -25,9 +25,17 @@ func auditedStore(t *testing.T, n engine.OID) *engine.Store {
 	c := &engine.Commit{Database: engine.PostgresDatabase}
 	for oid, owner := quietSequence, engine.PgReadAllStats; oid <= quietSequence+n; oid, owner = oid+1, engine.BootstrapSuperuser {
 		page := engine.AppendRecords(oid, nil, []engine.AllocationRecord{{From: int64(oid), Until: int64(oid)}})[0]
-		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
-			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: owner, Persistence: engine.Permanent,
-			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}}, &engine.Put{Object: page})
+		c.Writes = append(c.Writes, &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("s", oid),
+				Owner:       owner,
+				Persistence: engine.Permanent,
+				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1},
+			},
+		}, &engine.Put{Object: page})
 	}
 
 	if err := s.Apply(1, c).Err; err != nil {

@@ -54,8 +54,10 @@ func (c *fakeCluster) wire(t testing.TB) {
 	addrs := make([]string, len(c.nodes))
 	transports := make([]*peer.Transport, len(c.nodes))
 	for i, n := range c.nodes {
-		tr, err := peer.Listen(peer.Config{Listen: "127.0.0.1:0",
-			Identity: func() peer.Identity { return peer.Identity{ClusterID: "c", NodeID: fmt.Sprint(i)} }})
+		tr, err := peer.Listen(peer.Config{
+			Listen:   "127.0.0.1:0",
+			Identity: func() peer.Identity { return peer.Identity{ClusterID: "c", NodeID: fmt.Sprint(i)} },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -91,11 +91,14 @@ func newCluster(t testing.TB, nodes int, f *faults) *fakeCluster {
 	c := &fakeCluster{t: t, faults: f, start: time.Now(), ctx: ctx, grown: make(chan struct{}), leader: -1}
 	for i := range nodes {
 		n := &fakeNode{c: c, i: i, fsm: raftfsm.New("c"), knows: -1, changed: make(chan struct{}), responses: map[uint64]chan raftfsm.Response{}}
-		n.allocator = allocator.New(allocator.Config{Source: n.fsm, PrelogMax: 1 << 16,
+		n.allocator = allocator.New(allocator.Config{
+			Source:    n.fsm,
+			PrelogMax: 1 << 16,
 			Propose: func(ctx context.Context, cmd engine.Command) (engine.Result, error) {
 				return n.Execute(ctx, codec.Request{}, allocator.Locks{}, cmd)
 			},
-			Now: func() time.Duration { return time.Since(c.start) }})
+			Now: func() time.Duration { return time.Since(c.start) },
+		})
 
 		n.fsm.Observe(fakeObserver{n.allocator, n})
 		n.initOffline()
@@ -484,8 +487,17 @@ func (n *fakeNode) create(t testing.TB, name string, change func(*sequence.Param
 		t.Fatal(err)
 	}
 
-	put := &engine.PutSequence{Sequence: engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
-		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: d.Params}, Position: &sequence.State{LastValue: d.Params.Start}}
+	put := &engine.PutSequence{
+		Sequence: engine.Sequence{
+			OID:         oid,
+			Schema:      engine.PublicNamespace,
+			Name:        name,
+			Owner:       engine.BootstrapSuperuser,
+			Persistence: engine.Permanent,
+			Params:      d.Params,
+		},
+		Position: &sequence.State{LastValue: d.Params.Start},
+	}
 	_, err = n.backend.Commit(t.Context(), 1, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}})
 	if err != nil {
 		t.Fatal(err)

@@ -81,8 +81,10 @@ func TestLeaderGetsChecksIfItCan(t *testing.T) {
 	id := c.nodes[0].create(t, "s", nil).at(t, c.nodes[1]).id
 	for old, want := range map[bool][]uint64{false: {1, 1}, true: {1, 0, 0}} {
 		var seen []uint64
-		b := New(Config{Node: oldFormatNode{c.nodes[1], engine.ChecksFormat - 1},
-			Dial: func(addr string) Client { return checksRecorder{c.dial(c.nodes[1], addr), old, &seen} }})
+		b := New(Config{
+			Node: oldFormatNode{c.nodes[1], engine.ChecksFormat - 1},
+			Dial: func(addr string) Client { return checksRecorder{c.dial(c.nodes[1], addr), old, &seen} },
+		})
 		for range 2 {
 			_, err := b.Sequence(id).SetVal(t.Context(), 1, sequence.State{LastValue: 100, IsCalled: true}, 1)
 			if err != nil {

@@ -68,8 +68,10 @@ func TestFollower(t *testing.T) {
 
 		def, _, _ := n.fsm.Sequence(s.id)
 		other := s.at(t, c.nodes[2])
-		if _, err := c.nodes[2].backend.Commit(ctx, 1, &engine.Commit{Database: s.id.Database,
-			Writes: []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: def.Version}}}); err != nil {
+		if _, err := c.nodes[2].backend.Commit(ctx, 1, &engine.Commit{
+			Database: s.id.Database,
+			Writes:   []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: def.Version}},
+		}); err != nil {
 			t.Error(err)
 		}
 
@@ -102,8 +104,10 @@ func TestCommitRejected(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.lead(0)
 		s := c.nodes[1].create(t, "s", nil)
-		_, err := c.nodes[1].backend.Commit(t.Context(), 1, &engine.Commit{Database: s.id.Database,
-			Writes: []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: 1 << 40}}})
+		_, err := c.nodes[1].backend.Commit(t.Context(), 1, &engine.Commit{
+			Database: s.id.Database,
+			Writes:   []engine.Write{&engine.DropSequence{OID: s.id.Sequence, Expect: 1 << 40}},
+		})
 		e := sqlstate.From(err)
 		if e == nil || e.Code != sqlstate.SerializationFailure || e.Message != "could not serialize access due to concurrent update" {
 			t.Error(err)

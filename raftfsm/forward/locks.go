@@ -44,7 +44,9 @@ func (b *Backend) lock(ctx context.Context, owner uint64, id engine.SequenceID, 
 	var index uint64
 	var from *route
 	err = b.run(ctx, &operation{
-		kind: kindLock, owner: owner, waits: true,
+		kind:    kindLock,
+		owner:   owner,
+		waits:   true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
 		local: func(ctx context.Context) (err error) {
 			p, err = b.node.Lock(ctx, owner, id)
@@ -96,7 +98,9 @@ func (b *Backend) AwaitUnlock(ctx context.Context, owner uint64, id engine.Seque
 // index that this node must apply afterward.
 func (b *Backend) unlockOperation(owner uint64, id engine.SequenceID, index *uint64) *operation {
 	return &operation{
-		kind: kindAwaitUnlock, owner: owner, waits: true,
+		kind:    kindAwaitUnlock,
+		owner:   owner,
+		waits:   true,
 		request: func() *request { return &request{id: id, owner: uint32(owner)} },
 		local:   func(ctx context.Context) error { return b.node.AwaitUnlock(ctx, owner, id) },
 		answer:  func(p *reply) { *index = p.applied },

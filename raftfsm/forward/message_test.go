@@ -32,17 +32,34 @@ func someRequests() map[byte]request {
 	tagged.try = true
 	tagged.tags = []ownedTag{{owner: 7, exclusive: true, tag: engine.LockTag{Class: engine.LockName, Database: 5, Number: math.MaxUint64, Schema: 2200, Name: "s"}}}
 	workers := q
-	workers.workers = engine.WorkerRequest{Do: engine.WorkerLease, ID: engine.WorkerID{Pool: "p", Number: -1, Token: math.MaxInt64, Millis: 7,
-		Holder: engine.Holder{Role: "r", Application: "a", Address: "b"}}}
+	workers.workers = engine.WorkerRequest{
+		Do: engine.WorkerLease,
+		ID: engine.WorkerID{
+			Pool:   "p",
+			Number: -1,
+			Token:  math.MaxInt64,
+			Millis: 7,
+			Holder: engine.Holder{Role: "r", Application: "a", Address: "b"},
+		},
+	}
 	rows := q
-	rows.rows = allocator.RowRequest{Do: allocator.RowsReclaim, Ticket: 9, Top: 8, Count: 7, ValidThrough: 6,
-		Locks: []allocator.RowLock{{Tag: tagged.tags[0].tag, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}}}
+	rows.rows = allocator.RowRequest{
+		Do:           allocator.RowsReclaim,
+		Ticket:       9,
+		Top:          8,
+		Count:        7,
+		ValidThrough: 6,
+		Locks:        []allocator.RowLock{{Tag: tagged.tags[0].tag, Modes: engine.ForUpdate | engine.Writing, Ticket: 8, Next: math.MaxUint32}},
+	}
 	m := map[byte]request{kindWorkers: workers, kindNext: next, kindSetVal: entry, kindCommit: entry, kindBranch: entry, kindDropDB: entry, kindReport: entry, kindOIDs: oids,
 		kindLockTag: tagged, kindRenewTags: tagged, kindUnlockTag: tagged, kindLockRows: rows}
 	execute := entry
 	reclaimed := q
-	execute.locks = allocator.Locks{Top: 9, Tags: []allocator.LockedTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
-		Sequences: []allocator.LockedSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}}}
+	execute.locks = allocator.Locks{
+		Top:       9,
+		Tags:      []allocator.LockedTag{{Tag: tagged.tags[0].tag, Exclusive: true}},
+		Sequences: []allocator.LockedSequence{{ID: someID, At: engine.Position{Epoch: 3, Serial: 4}, Reclaimed: true}},
+	}
 	reclaimed.node = "n1"
 	m[kindExecute] = execute
 	m[kindReclaimed] = reclaimed

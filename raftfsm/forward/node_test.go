@@ -45,16 +45,34 @@ func realCluster(t *testing.T, size int, store archive.Store) []*realNode {
 		defer cancel()
 
 		counted := usage.New()
-		n, err := node.Open(ctx, node.Config{Ephemeral: true, NodeID: fmt.Sprint("n", i), PrelogMax: 1 << 16, Peer: port, Join: join, Timing: timing,
-			Archive: archive.Options{Store: store}, Usage: counted, KeyMemory: 1 << 20,
-			Fatal: func(err error) { t.Error(err) }, Identified: func(x peer.Identity) { id.Store(&x) }})
+		n, err := node.Open(ctx, node.Config{
+			Ephemeral:  true,
+			NodeID:     fmt.Sprint("n", i),
+			PrelogMax:  1 << 16,
+			Peer:       port,
+			Join:       join,
+			Timing:     timing,
+			Archive:    archive.Options{Store: store},
+			Usage:      counted,
+			KeyMemory:  1 << 20,
+			Fatal:      func(err error) { t.Error(err) },
+			Identified: func(x peer.Identity) { id.Store(&x) },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		join = append(join, port.Addr())
-		m := &realNode{node: n, backend: New(Config{Node: n, Usage: counted, Name: fmt.Sprint("n", i), Retention: Retention{Size: 1 << 20},
-			Dial: func(addr string) Client { return port.Client(addr, peer.StreamRPC) }})}
+		m := &realNode{
+			node: n,
+			backend: New(Config{
+				Node:      n,
+				Usage:     counted,
+				Name:      fmt.Sprint("n", i),
+				Retention: Retention{Size: 1 << 20},
+				Dial:      func(addr string) Client { return port.Client(addr, peer.StreamRPC) },
+			}),
+		}
 		server := NewServer(n)
 		server.SetBackend(m.backend)
 		server.Register(port)

@@ -184,7 +184,8 @@ func (b *Backend) askOfflineLease(ctx context.Context, r *route, q offline.Reque
 	q.Ticket = m.ticket
 
 	err = b.attempt(ctx, r, &operation{
-		kind: kindOfflineLease, request: func() *request { return &request{entry: appendLeaseRequest(nil, &q)} },
+		kind:    kindOfflineLease,
+		request: func() *request { return &request{entry: appendLeaseRequest(nil, &q)} },
 		local: func(ctx context.Context) (err error) {
 			q.Applied = b.node.Applied()
 			a, err = issueOfflineLease(ctx, b.node, q, 0)

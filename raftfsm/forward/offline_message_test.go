@@ -12,8 +12,13 @@ import (
 
 // TestOfflineMessages checks that each message survives a round trip, and that a truncated message is rejected.
 func TestOfflineMessages(t *testing.T) {
-	q := offline.Request{Node: "n1", Ticket: math.MaxUint64, Release: true, Window: 400 * time.Millisecond,
-		Uses: []offline.Use{{ID: someID, Count: 9, Direct: 2, Owner: math.MaxUint32}}}
+	q := offline.Request{
+		Node:    "n1",
+		Ticket:  math.MaxUint64,
+		Release: true,
+		Window:  400 * time.Millisecond,
+		Uses:    []offline.Use{{ID: someID, Count: 9, Direct: 2, Owner: math.MaxUint32}},
+	}
 	a := offline.Reply{Ticket: 5, Granted: true, Index: 7, Rates: []offline.Rate{{ID: someID, PerSecond: 1 << 40}}}
 	lag := offline.Lag{Nodes: []string{"n1", "n2"}, Left: 75 * time.Minute}
 

@@ -105,7 +105,8 @@ func (b *Backend) topUp(ctx context.Context, r *route, batch []*refillTicket) (f
 	rechecked := b.node.Rechecked()
 
 	err := b.attempt(ctx, r, &operation{
-		kind: kindTopUp, request: func() *request { return &request{entry: appendTopUps(nil, list)} },
+		kind:    kindTopUp,
+		request: func() *request { return &request{entry: appendTopUps(nil, list)} },
 		local: func(ctx context.Context) error {
 			topUpOnLeader(ctx, b.node, list)
 			return nil

@@ -108,7 +108,8 @@ func (b *Backend) AwaitOffline(ctx context.Context, owner uint64, notify func(*s
 	for limit := firstOfflinePoll; !b.settled(w); limit = offlinePoll {
 		var next offline.Lag
 		err := b.run(ctx, &operation{
-			kind: kindOfflineWait, request: func() *request { return &request{entry: appendWaitRequest(nil, w, limit)} },
+			kind:    kindOfflineWait,
+			request: func() *request { return &request{entry: appendWaitRequest(nil, w, limit)} },
 			local: func(ctx context.Context) (err error) {
 				next, err = b.node.OfflineLag(ctx, w, limit)
 				return err

@@ -27,7 +27,8 @@ func (s *Sequence) SetVal(ctx context.Context, owner uint64, state sequence.Stat
 // Position returns the sequence's exact current position, which only the leader knows. It does not wait for locks.
 func (s *Sequence) Position(ctx context.Context) (p engine.Position, err error) {
 	err = s.b.run(ctx, &operation{
-		kind: kindPosition, request: func() *request { return &request{id: s.id} },
+		kind:    kindPosition,
+		request: func() *request { return &request{id: s.id} },
 		local: func(ctx context.Context) (err error) {
 			p, err = s.local.Position(ctx)
 			return err
@@ -55,7 +56,8 @@ func (s *Sequence) Replaced(epoch uint64) (sequence.State, bool) {
 
 	var list []allocator.Replaced
 	err := s.b.run(ctx, &operation{
-		kind: kindReplaced, request: func() *request { return &request{id: s.id} },
+		kind:    kindReplaced,
+		request: func() *request { return &request{id: s.id} },
 		local: func(context.Context) error {
 			list = s.local.Replaced()
 			return nil

@@ -117,8 +117,14 @@ func (s *Server) lockTable(_ context.Context, q *request) ([]byte, error) {
 
 func (r *reader) lockStates() (list []engine.LockState) {
 	for range r.count(math.MaxInt32) {
-		l := engine.LockState{Owner: r.uint(), Sequence: engine.SequenceID{Database: engine.OID(r.uint32()), Sequence: engine.OID(r.uint32())},
-			Tag: r.tag(), Mode: r.string(), Granted: r.bool(), Waited: r.int()}
+		l := engine.LockState{
+			Owner:    r.uint(),
+			Sequence: engine.SequenceID{Database: engine.OID(r.uint32()), Sequence: engine.OID(r.uint32())},
+			Tag:      r.tag(),
+			Mode:     r.string(),
+			Granted:  r.bool(),
+			Waited:   r.int(),
+		}
 		for range r.count(math.MaxInt32) {
 			l.Blockers = append(l.Blockers, r.uint())
 		}

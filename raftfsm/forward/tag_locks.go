@@ -74,7 +74,9 @@ func (b *Backend) LockTag(ctx context.Context, owner uint64, tag engine.LockTag,
 		g := &tagGrant{onLost: lost}
 		var index uint64
 		err = b.run(ctx, &operation{
-			kind: kindLockTag, owner: owner, waits: true,
+			kind:    kindLockTag,
+			owner:   owner,
+			waits:   true,
 			request: func() *request { return &request{owner: k.owner, tags: []ownedTag{k}, try: try} },
 			local: func(ctx context.Context) (err error) {
 				got, err = b.node.LockTag(ctx, owner, tag, allocator.TagRequest{Exclusive: exclusive, Try: try})

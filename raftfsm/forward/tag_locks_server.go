@@ -149,8 +149,11 @@ func appendTag(b []byte, k engine.LockTag) []byte {
 
 func (r *reader) tag() engine.LockTag {
 	return engine.LockTag{
-		Class: engine.LockClass(r.byte()), Database: engine.OID(r.uint32()), Number: r.uint(),
-		Schema: engine.OID(r.uint32()), Name: r.string(),
+		Class:    engine.LockClass(r.byte()),
+		Database: engine.OID(r.uint32()),
+		Number:   r.uint(),
+		Schema:   engine.OID(r.uint32()),
+		Name:     r.string(),
 	}
 }
 

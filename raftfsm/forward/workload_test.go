@@ -240,8 +240,17 @@ func step(t *testing.T, random *rand.Rand, c *fakeCluster, a *auditor, s *Sequen
 		}
 
 		p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 100, Cache: 1}
-		put := &engine.PutSequence{Sequence: engine.Sequence{OID: oid, Schema: engine.PublicNamespace, Name: fmt.Sprint("t", oid),
-			Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}, Position: &sequence.State{LastValue: 1}}
+		put := &engine.PutSequence{
+			Sequence: engine.Sequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("t", oid),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Params:      p,
+			},
+			Position: &sequence.State{LastValue: 1},
+		}
 
 		_, err = s.b.Commit(ctx, owner, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{put}})
 		if err == nil && s.b.Sequence(engine.SequenceID{Database: engine.PostgresDatabase, Sequence: oid}) == nil {

@@ -23,9 +23,17 @@ func newKeyStore(t *testing.T) *engine.Store {
 	s := engine.NewStore()
 	c := &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: logtest.KeysExtension()}}}
 	for oid, owner := smallSequence, engine.PgReadAllStats; oid <= lastSequence; oid, owner = oid+1, engine.BootstrapSuperuser {
-		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: oid,
-			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", oid), Owner: owner, Persistence: engine.Permanent,
-			Params: sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}}})
+		c.Writes = append(c.Writes, &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("s", oid),
+				Owner:       owner,
+				Persistence: engine.Permanent,
+				Params:      sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1},
+			},
+		})
 	}
 
 	if err := s.Apply(1, c).Err; err != nil {

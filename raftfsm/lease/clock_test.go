@@ -9,10 +9,13 @@ func TestClockFollowsTheBootClock(t *testing.T) {
 	boot := time.Hour
 	now := instant{wall: 1000 * time.Hour}
 	calls := 0
-	c := &Clock{boot: func() time.Duration {
-		calls++
-		return boot
-	}, read: func() instant { return now }}
+	c := &Clock{
+		boot: func() time.Duration {
+			calls++
+			return boot
+		},
+		read: func() instant { return now },
+	}
 	for _, step := range []struct {
 		name                  string
 		monotonic, wall, boot time.Duration

@@ -68,7 +68,11 @@ func addFullModels(models map[string]offlineModel) {
 			for _, second := range entries {
 				if first != noChange && (first != second || first == doSetval) {
 					models[fmt.Sprintf("period %d, %s, %s", period, first, second)] = offlineModel{
-						period: modelPeriod(period), log: []offlineEntry{first, second, doSetval}, failovers: 1, restarts: true}
+						period:    modelPeriod(period),
+						log:       []offlineEntry{first, second, doSetval},
+						failovers: 1,
+						restarts:  true,
+					}
 				}
 			}
 		}

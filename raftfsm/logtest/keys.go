@@ -9,8 +9,13 @@ import (
 
 // KeysExtension returns the object that installs the extension for counters per key.
 func KeysExtension() *engine.SecurityLabel {
-	return (&engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0",
-		Schema: engine.PublicNamespace, Owner: engine.BootstrapSuperuser}).Object()
+	return (&engine.Extension{
+		OID:     engine.ExtensionOID(engine.KeysExtension),
+		Name:    engine.KeysExtension,
+		Version: "1.0",
+		Schema:  engine.PublicNamespace,
+		Owner:   engine.BootstrapSuperuser,
+	}).Object()
 }
 
 // keyCommand returns a command that concerns keys, requests or label options, or nil if there are no sequences.

@@ -187,9 +187,17 @@ func (g *Generator) write(known []*engine.Sequence) (engine.Write, engine.OID) {
 	if len(known) < 3 || g.rng.IntN(4) == 0 {
 		p := g.params()
 		oid := g.store.Catalog().NextOID() + engine.OID(g.rng.IntN(3))
-		return &engine.PutSequence{Sequence: engine.Sequence{OID: oid, Schema: engine.PublicNamespace,
-			Name: fmt.Sprintf("sequence %d", g.rng.IntN(200)), Owner: engine.BootstrapSuperuser,
-			Persistence: engine.Permanent, Params: p}, Position: &sequence.State{LastValue: p.Start}}, oid
+		return &engine.PutSequence{
+			Sequence: engine.Sequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprintf("sequence %d", g.rng.IntN(200)),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Params:      p,
+			},
+			Position: &sequence.State{LastValue: p.Start},
+		}, oid
 	}
 
 	old := known[g.rng.IntN(len(known))]

@@ -13,8 +13,17 @@ import (
 func (g *Generator) objectCommand() engine.Command {
 	switch g.rng.IntN(20) {
 	case 0:
-		return &engine.CreateDatabase{Template: g.database(), Database: engine.DatabaseInfo{OID: g.oid(), Name: fmt.Sprintf("d%d", g.rng.IntN(4)),
-			Owner: g.role(), ConnectionLimit: -1, AllowConnections: true}, Exact: g.exact()}
+		return &engine.CreateDatabase{
+			Template: g.database(),
+			Database: engine.DatabaseInfo{
+				OID:              g.oid(),
+				Name:             fmt.Sprintf("d%d", g.rng.IntN(4)),
+				Owner:            g.role(),
+				ConnectionLimit:  -1,
+				AllowConnections: true,
+			},
+			Exact: g.exact(),
+		}
 	case 1:
 		if d, ok := g.store.Catalog().DatabaseByOID(g.database()); ok && d.OID != engine.PostgresDatabase {
 			return &engine.DropDatabase{OID: d.OID, Expect: d.Version}
@@ -160,8 +169,15 @@ func (g *Generator) object(tx *engine.Tx) engine.Object {
 }
 
 func (g *Generator) table(db *engine.Database, name string, known []engine.Relation) engine.Object {
-	t := &engine.Table{OID: g.oid(), Schema: engine.PublicNamespace, Name: name, Owner: g.role(), Persistence: engine.Permanent, ACL: g.acl(),
-		Columns: []engine.Column{{Name: "id", Type: 20, Typmod: -1, NotNull: true}}}
+	t := &engine.Table{
+		OID:         g.oid(),
+		Schema:      engine.PublicNamespace,
+		Name:        name,
+		Owner:       g.role(),
+		Persistence: engine.Permanent,
+		ACL:         g.acl(),
+		Columns:     []engine.Column{{Name: "id", Type: 20, Typmod: -1, NotNull: true}},
+	}
 	if s, ok := db.Schema(name); ok {
 		t.Schema = s.OID
 	}
@@ -170,8 +186,12 @@ func (g *Generator) table(db *engine.Database, name string, known []engine.Relat
 		t.Columns[0].Default = &engine.Default{OID: g.oid(), Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{known[i].Key().OID}}
 		if t.OID%3 == 0 {
 			on := known[len(known)-1].Key().OID
-			t.View = &engine.View{Rule: t.OID, Query: "TABLE t", Uses: []engine.Use{{Ref: engine.TableRef(on, 0)}},
-				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: on, Value: "public", Columns: []string{"id"}}}}
+			t.View = &engine.View{
+				Rule:     t.OID,
+				Query:    "TABLE t",
+				Uses:     []engine.Use{{Ref: engine.TableRef(on, 0)}},
+				Bindings: []engine.Binding{{Kind: engine.BindRelation, Written: "t", OID: on, Value: "public", Columns: []string{"id"}}},
+			}
 		}
 	}
 

@@ -21,12 +21,17 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 	var hold atomic.Bool
 	held := make(chan struct{})
 	proceed := make(chan struct{})
-	n := open(t, Config{Ephemeral: true, PrelogMax: DefaultPrelogMax, version: engine.ChecksFormat - 1, Seams: seams.Node{Proposing: func() {
-		if hold.CompareAndSwap(true, false) {
-			close(held)
-			<-proceed
-		}
-	}}})
+	n := open(t, Config{
+		Ephemeral: true,
+		PrelogMax: DefaultPrelogMax,
+		version:   engine.ChecksFormat - 1,
+		Seams: seams.Node{Proposing: func() {
+			if hold.CompareAndSwap(true, false) {
+				close(held)
+				<-proceed
+			}
+		}},
+	})
 
 	id := create(t, n, "s", nil)
 	next(t, n.Sequence(id))
@@ -38,8 +43,10 @@ func TestAbandonedProposalIsNotOvertaken(t *testing.T) {
 		n.stall.setHung(true)
 	}()
 
-	_, err := n.Commit(t.Context(), me, &engine.Commit{Database: id.Database,
-		Writes: []engine.Write{&engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}}})
+	_, err := n.Commit(t.Context(), me, &engine.Commit{
+		Database: id.Database,
+		Writes:   []engine.Write{&engine.PutSequence{Sequence: *def, Expect: def.Version, Move: engine.MoveNone}},
+	})
 	wantCode(t, err, sqlstate.StatementCompletionUnknown)
 	n.stall.setHung(false)
 

@@ -25,10 +25,21 @@ import (
 
 func (n *Node) newArchiver() *archive.Archiver {
 	return archive.New(archive.Config{
-		Options: n.config.Archive, Cluster: n.identity.Cluster, FSM: n.fsm, Logger: n.config.Logger, Now: n.lease.clock, Wall: n.wall, Clock: n.wallClock,
-		Entry:  func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
-		Commit: n.logArchiveNote, Hold: n.logHold, Followed: n.CaughtUp, NonVoter: n.staysNonVoter, CheckVoters: n.checkArchiveVoters, RevertedVoter: n.revertedVoter,
-		Advanced: func() { n.allocator.Archived() },
+		Options:       n.config.Archive,
+		Cluster:       n.identity.Cluster,
+		FSM:           n.fsm,
+		Logger:        n.config.Logger,
+		Now:           n.lease.clock,
+		Wall:          n.wall,
+		Clock:         n.wallClock,
+		Entry:         func(index uint64, l *raft.Log) error { return n.raftLog.Stored(index, l) },
+		Commit:        n.logArchiveNote,
+		Hold:          n.logHold,
+		Followed:      n.CaughtUp,
+		NonVoter:      n.staysNonVoter,
+		CheckVoters:   n.checkArchiveVoters,
+		RevertedVoter: n.revertedVoter,
+		Advanced:      func() { n.allocator.Archived() },
 		Decided: func() {
 			signal(n.leader.archiveDecided)
 			n.health.recheck()

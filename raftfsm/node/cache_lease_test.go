@@ -54,8 +54,11 @@ func startCachers(x *testCluster) *cachers {
 func (m *testNode) serve() {
 	n := m.node.Load()
 	port := m.port
-	m.backend = forward.New(forward.Config{Node: n, MaxWait: time.Minute,
-		Dial: func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) }})
+	m.backend = forward.New(forward.Config{
+		Node:    n,
+		MaxWait: time.Minute,
+		Dial:    func(addr string) forward.Client { return port.Client(addr, peer.StreamRPC) },
+	})
 	server := forward.NewServer(n)
 	late := m.cluster.late
 

@@ -18,8 +18,17 @@ func TestLargeTransactionsGoInChunks(t *testing.T) {
 	c := &engine.Commit{Database: engine.PostgresDatabase}
 	p := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 62, Cache: 1}
 	for i := range 95 {
-		c.Writes = append(c.Writes, &engine.PutSequence{Position: &sequence.State{LastValue: 1}, Sequence: engine.Sequence{OID: 20000 + engine.OID(i),
-			Schema: engine.PublicNamespace, Name: fmt.Sprint("s", i), Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Params: p}})
+		c.Writes = append(c.Writes, &engine.PutSequence{
+			Position: &sequence.State{LastValue: 1},
+			Sequence: engine.Sequence{
+				OID:         20000 + engine.OID(i),
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprint("s", i),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Params:      p,
+			},
+		})
 	}
 
 	if r, err := n.Propose(t.Context(), c); err != nil || r.Err != nil {

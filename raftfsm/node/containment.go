@@ -15,8 +15,14 @@ import (
 
 func (n *Node) newGuard() *containment.Guard {
 	return containment.New(containment.Config{
-		Node: n.identity.Node, Election: n.timing.Election, Replica: replica{n}, FSM: n.fsm, Report: n.checker.Report, Changed: n.health.recheck,
-		Record: n.store.WriteVerdict, Recorded: n.store.ReadVerdict(),
+		Node:     n.identity.Node,
+		Election: n.timing.Election,
+		Replica:  replica{n},
+		FSM:      n.fsm,
+		Report:   n.checker.Report,
+		Changed:  n.health.recheck,
+		Record:   n.store.WriteVerdict,
+		Recorded: n.store.ReadVerdict(),
 		Ask: func(ctx context.Context, addr string, r peer.CompareRequest) (peer.CompareReply, error) {
 			return n.config.Peer.Admin(addr).Compare(ctx, r)
 		},

@@ -13,9 +13,16 @@ import (
 // newChecker returns the Checker that compares this node's state with those of the other members.
 func (n *Node) newChecker() *digest.Checker {
 	c := digest.New(digest.Config{
-		Cluster: n.identity.Cluster, Node: n.identity.Node, Build: n.config.Build, Logger: n.config.Logger,
-		Difference: n.store.Dir.ReadDifference(), Record: n.store.WriteDifference,
-		Applied: n.fsm.Applied, Serving: n.Serving, EachMember: n.EachMember, Mark: n.logMarker,
+		Cluster:    n.identity.Cluster,
+		Node:       n.identity.Node,
+		Build:      n.config.Build,
+		Logger:     n.config.Logger,
+		Difference: n.store.Dir.ReadDifference(),
+		Record:     n.store.WriteDifference,
+		Applied:    n.fsm.Applied,
+		Serving:    n.Serving,
+		EachMember: n.EachMember,
+		Mark:       n.logMarker,
 		Ask: func(ctx context.Context, addr string, r peer.DigestRequest) (peer.DigestReply, error) {
 			return n.config.Peer.Admin(addr).Digest(ctx, r)
 		},

@@ -195,8 +195,13 @@ func (n *Node) answerProbe(ctx context.Context, from string, body []byte) ([]byt
 	}
 
 	required, _ := n.caches.invalidations.last()
-	return peer.ProbeReply{Complaint: complaint, AwaitsArchive: n.Health().Reason == peer.ReasonArchive,
-		Required: required, Disk: n.disks.Own(), DiskDelay: n.DiskDelay()}.Encode()
+	return peer.ProbeReply{
+		Complaint:     complaint,
+		AwaitsArchive: n.Health().Reason == peer.ReasonArchive,
+		Required:      required,
+		Disk:          n.disks.Own(),
+		DiskDelay:     n.DiskDelay(),
+	}.Encode()
 }
 
 // reachableVoters returns the IDs of the voters that answer this node, without asking the given leader.

@@ -39,8 +39,13 @@ func newLeaderLease(c *Config, node string, timing Timing, format func() uint64)
 	}
 
 	return &leaderLease{
-		node: node, boot: boot, timing: timing, clock: clock, format: format,
-		holder: lease.NewHolder(clock), waiter: lease.NewWaiter(node, boot, clock),
+		node:   node,
+		boot:   boot,
+		timing: timing,
+		clock:  clock,
+		format: format,
+		holder: lease.NewHolder(clock),
+		waiter: lease.NewWaiter(node, boot, clock),
 	}
 }
 

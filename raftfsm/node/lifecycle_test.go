@@ -256,10 +256,13 @@ func (s *stuck) StoreLogs(l []*raft.Log) error {
 // TestCommitIsNotCancelled checks that a commit in progress ignores cancellation, as in PostgreSQL.
 func TestCommitIsNotCancelled(t *testing.T) {
 	s := &stuck{entered: make(chan struct{}, 1)}
-	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log {
-		s.Log = b
-		return s
-	}})
+	n := open(t, Config{
+		DataDir: t.TempDir(),
+		wrapLog: func(b seams.Log) seams.Log {
+			s.Log = b
+			return s
+		},
+	})
 
 	id := create(t, n, "s", nil)
 
@@ -297,10 +300,13 @@ func TestCommitIsNotCancelled(t *testing.T) {
 // TestNothingHangsAtShutdown checks that all pending requests fail when Raft shuts down.
 func TestNothingHangsAtShutdown(t *testing.T) {
 	s := &stuck{}
-	n := open(t, Config{DataDir: t.TempDir(), wrapLog: func(b seams.Log) seams.Log {
-		s.Log = b
-		return s
-	}})
+	n := open(t, Config{
+		DataDir: t.TempDir(),
+		wrapLog: func(b seams.Log) seams.Log {
+			s.Log = b
+			return s
+		},
+	})
 
 	id := create(t, n, "s", nil)
 

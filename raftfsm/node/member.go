@@ -146,8 +146,15 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	if !n.life.reached(stageStarted) {
 		// Report the cluster ID even now. Other nodes take a node without one for a new node, and may bootstrap.
 		id := n.callers.published.Load()
-		return peer.Status{ClusterID: id.ClusterID, Node: id.NodeID, Instance: n.process.id, Version: n.config.maxFormat(),
-			Release: n.config.Release, Health: &health, Archive: n.startup.archive.Load()}, nil
+		return peer.Status{
+			ClusterID: id.ClusterID,
+			Node:      id.NodeID,
+			Instance:  n.process.id,
+			Version:   n.config.maxFormat(),
+			Release:   n.config.Release,
+			Health:    &health,
+			Archive:   n.startup.archive.Load(),
+		}, nil
 	}
 
 	id, addr, self := n.Leader()
@@ -160,11 +167,26 @@ func (a admin) Status(ctx context.Context) (peer.Status, error) {
 	}
 
 	r := n.lease.waiter.Record()
-	s := peer.Status{ClusterID: n.identity.Cluster, Node: n.identity.Node, Instance: n.process.id, Leader: id, LeaderAddr: addr,
-		Term: n.raft.CurrentTerm(), Applied: n.reportedApplied(), Commit: n.commitIndex(), Nodes: n.nodes(),
-		Version: n.config.maxFormat(), Format: int(n.fsm.Format()), DiskFull: n.diskFull(), Disk: n.disks.Own(),
-		Release: n.config.Release, Started: n.process.began, Clock: n.wall().UnixMilli(), Health: &health,
-		HearsLeader: id != "" && n.Silence() < n.timing.Election/2}
+	s := peer.Status{
+		ClusterID:   n.identity.Cluster,
+		Node:        n.identity.Node,
+		Instance:    n.process.id,
+		Leader:      id,
+		LeaderAddr:  addr,
+		Term:        n.raft.CurrentTerm(),
+		Applied:     n.reportedApplied(),
+		Commit:      n.commitIndex(),
+		Nodes:       n.nodes(),
+		Version:     n.config.maxFormat(),
+		Format:      int(n.fsm.Format()),
+		DiskFull:    n.diskFull(),
+		Disk:        n.disks.Own(),
+		Release:     n.config.Release,
+		Started:     n.process.began,
+		Clock:       n.wall().UnixMilli(),
+		Health:      &health,
+		HearsLeader: id != "" && n.Silence() < n.timing.Election/2,
+	}
 
 	s.Difference, s.Archive = n.Comparison().Difference, n.ArchiveStatus()
 	s.AwaitsSpace = n.stall.isFull()

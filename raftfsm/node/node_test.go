@@ -84,8 +84,14 @@ func create(t testing.TB, n *Node, name string, change func(*sequence.Params)) e
 	}
 
 	tx := engine.Begin(n.Catalog(), engine.PostgresDatabase, nil)
-	err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
-		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Definition: d})
+	err = tx.CreateSequence(engine.NewSequence{
+		OID:         oid,
+		Schema:      engine.PublicNamespace,
+		Name:        name,
+		Owner:       engine.BootstrapSuperuser,
+		Persistence: engine.Permanent,
+		Definition:  d,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

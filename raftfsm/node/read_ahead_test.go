@@ -36,10 +36,14 @@ func TestRestartReadsLittleAhead(t *testing.T) {
 	kill(t, n)
 	m := new(readMeter)
 
-	c := Config{DataDir: dir, logBudget: 8 * size, wrapLog: func(b seams.Log) seams.Log {
-		m.Log = b
-		return m
-	}}
+	c := Config{
+		DataDir:   dir,
+		logBudget: 8 * size,
+		wrapLog: func(b seams.Log) seams.Log {
+			m.Log = b
+			return m
+		},
+	}
 
 	c.Seams.Applying = func(l *raft.Log) {
 		m.applying.Store(int64(l.Index))

@@ -125,8 +125,14 @@ func TestBackupOfALargeCatalog(t *testing.T) {
 			}
 
 			d, _ := engine.CreateOptions(nil)
-			err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: fmt.Sprintf("sequence %d %d", i, j),
-				Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Definition: d})
+			err = tx.CreateSequence(engine.NewSequence{
+				OID:         oid,
+				Schema:      engine.PublicNamespace,
+				Name:        fmt.Sprintf("sequence %d %d", i, j),
+				Owner:       engine.BootstrapSuperuser,
+				Persistence: engine.Permanent,
+				Definition:  d,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

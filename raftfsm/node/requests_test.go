@@ -314,8 +314,14 @@ func TestRaftRequestsAreSafe(t *testing.T) {
 		must(x.t, a.raftLog.Stored(index, &last))
 
 		// The follower's log has moved on since this request, and must not be truncated.
-		entries := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, PrevLogEntry: index - 1, PrevLogTerm: term,
-			LeaderCommitIndex: index, Entries: []*raft.Log{&last}}
+		entries := &raft.AppendEntriesRequest{
+			RPCHeader:         header,
+			Term:              term,
+			PrevLogEntry:      index - 1,
+			PrevLogTerm:       term,
+			LeaderCommitIndex: index,
+			Entries:           []*raft.Log{&last},
+		}
 		vote := &raft.RequestVoteRequest{RPCHeader: header, Term: term, LastLogIndex: index, LastLogTerm: term}
 		for round := range 3 {
 			if round == 2 {

@@ -17,8 +17,10 @@ func TestTemplateWaitsForLockedSequences(t *testing.T) {
 
 	copyOf := func(template engine.OID, name string) error {
 		oid, _ := n.AllocateOID(t.Context())
-		_, err := n.Propose(t.Context(), &engine.CreateDatabase{Template: template,
-			Database: engine.DatabaseInfo{OID: oid, Name: name, Owner: engine.BootstrapSuperuser}})
+		_, err := n.Propose(t.Context(), &engine.CreateDatabase{
+			Template: template,
+			Database: engine.DatabaseInfo{OID: oid, Name: name, Owner: engine.BootstrapSuperuser},
+		})
 		return err
 	}
 

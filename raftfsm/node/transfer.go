@@ -14,8 +14,13 @@ import (
 
 func (n *Node) newTransfers() *transfer.Manager {
 	return transfer.New(transfer.Config{
-		Node: n.identity.Node, Election: n.timing.Election, Down: n.life.down(),
-		Servers: n.servers, Leads: n.leads, Differs: n.guard.Differs, IsSlow: n.disks.IsSlow,
+		Node:      n.identity.Node,
+		Election:  n.timing.Election,
+		Down:      n.life.down(),
+		Servers:   n.servers,
+		Leads:     n.leads,
+		Differs:   n.guard.Differs,
+		IsSlow:    n.disks.IsSlow,
 		LastIndex: func() uint64 { return n.raft.LastIndex() },
 		Progress:  func(term uint64, id raft.ServerID) transport.Progress { return n.trans.Progress(term, id) },
 		TimeoutNow: func(to raft.Server) error {

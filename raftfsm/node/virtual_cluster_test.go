@@ -74,7 +74,12 @@ func newVirtualCluster(t *testing.T, size, version int) *virtualCluster {
 		must(t, err)
 
 		c := Config{
-			Ephemeral: true, NodeID: name, Peer: port, PrelogMax: DefaultPrelogMax, version: version, nameAsID: true,
+			Ephemeral:  true,
+			NodeID:     name,
+			Peer:       port,
+			PrelogMax:  DefaultPrelogMax,
+			version:    version,
+			nameAsID:   true,
 			Identified: func(id peer.Identity) { identity.Store(&id) },
 			Fatal:      func(err error) { t.Errorf("%s: fatal: %v", name, err) },
 			Seams: seams.Node{

@@ -163,8 +163,9 @@ var errStale = errors.New("stale connection")
 
 func newClientConn(conn net.Conn) *clientConn {
 	return &clientConn{
-		link: newLink(conn), calls: map[uint64]*call{},
-		free: sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1)} }},
+		link:  newLink(conn),
+		calls: map[uint64]*call{},
+		free:  sync.Pool{New: func() any { return &call{done: make(chan struct{}, 1)} }},
 	}
 }
 

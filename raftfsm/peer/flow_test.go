@@ -89,7 +89,12 @@ func slowPair(t *testing.T, n *slowNet) (a, b *Transport) {
 
 func raftOver(t *testing.T, p *Transport, timeout time.Duration) *raft.NetworkTransport {
 	r := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: p.RaftLayer(), MaxPool: 3, Timeout: timeout, MaxRPCsInFlight: 1, Logger: hclog.NewNullLogger()})
+		Stream:          p.RaftLayer(),
+		MaxPool:         3,
+		Timeout:         timeout,
+		MaxRPCsInFlight: 1,
+		Logger:          hclog.NewNullLogger(),
+	})
 	t.Cleanup(func() { _ = r.Close() })
 	return r
 }

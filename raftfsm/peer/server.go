@@ -41,8 +41,13 @@ func serveConn(ctx context.Context, conn net.Conn, h handlers, from Identity) er
 	defer cancel()
 
 	s := &serverConn{
-		link: newLink(conn), handlers: h, from: from, ctx: ctx,
-		tasks: make(chan frame), idle: make(chan struct{}, idleWorkers), running: map[uint64]*worker{},
+		link:     newLink(conn),
+		handlers: h,
+		from:     from,
+		ctx:      ctx,
+		tasks:    make(chan frame),
+		idle:     make(chan struct{}, idleWorkers),
+		running:  map[uint64]*worker{},
 	}
 
 	var wg sync.WaitGroup

@@ -94,8 +94,13 @@ func (r *archiveRun) chooseParameters(c *cluster) {
 	c.trailingLogs = []uint64{2, c.trailingLogs, 1000}[rng.IntN(3)]
 	margin := []uint64{0, 100, 3000, 1, 40, archive.DefaultMargin}[c.seed%6]
 	r.cluster, r.options = c, archive.Options{Margin: &margin, PartBytes: 400 << rng.IntN(5), SnapshotAfter: 2000 << rng.IntN(4)}
-	r.store = &storeServer{run: r, rows: memstore.New("archive"), rng: rng, troubles: map[*trouble]bool{},
-		latency: time.Millisecond << rng.IntN(6)}
+	r.store = &storeServer{
+		run:      r,
+		rows:     memstore.New("archive"),
+		rng:      rng,
+		troubles: map[*trouble]bool{},
+		latency:  time.Millisecond << rng.IntN(6),
+	}
 
 	if r.trial.adjust != nil {
 		r.trial.adjust(r)

@@ -138,15 +138,25 @@ func (c *cluster) proposalDelay() time.Duration {
 // newCluster derives the parameters of a run from its seed.
 func newCluster(seed uint64, o options) *cluster {
 	rng := rand.New(rand.NewPCG(seed, 0x5eed))
-	c := &cluster{seed: seed, rng: rng, begun: time.Now(), dropped: map[*seq]bool{}, used: map[int64]bool{},
-		verbose: os.Getenv("SIM_VERBOSE") != "", careless: o.careless}
+	c := &cluster{
+		seed:     seed,
+		rng:      rng,
+		begun:    time.Now(),
+		dropped:  map[*seq]bool{},
+		used:     map[int64]bool{},
+		verbose:  os.Getenv("SIM_VERBOSE") != "",
+		careless: o.careless,
+	}
 	c.history.clock = new(atomic.Int64)
 	c.log.init(c)
 	c.rules = newRules(c.fail)
 	c.net = newNetwork(c.random())
 	election := time.Duration(150+rng.IntN(600)) * time.Millisecond
-	c.timing = node.Timing{Election: election, Commit: time.Duration(5+rng.IntN(20)) * time.Millisecond,
-		Lease: time.Duration(400+rng.IntN(2000)) * time.Millisecond}
+	c.timing = node.Timing{
+		Election: election,
+		Commit:   time.Duration(5+rng.IntN(20)) * time.Millisecond,
+		Lease:    time.Duration(400+rng.IntN(2000)) * time.Millisecond,
+	}
 	c.timing.Renew = c.timing.Lease / time.Duration(3+rng.IntN(3))
 	c.prelogMax = []uint64{0, 50, 1000, node.DefaultPrelogMax}[rng.IntN(4)]
 	c.snapshotThreshold = uint64(20 + rng.IntN(200))
@@ -167,8 +177,15 @@ func newCluster(seed uint64, o options) *cluster {
 	}
 
 	for i := range c.size {
-		c.members = append(c.members, &member{c: c, index: i, name: string(rune('A' + i)), addr: string(rune('A' + i)),
-			image: newImage(), rate: 0.9 + 0.2*rng.Float64(), offset: time.Duration(rng.Int64N(int64(1000 * time.Hour)))})
+		c.members = append(c.members, &member{
+			c:      c,
+			index:  i,
+			name:   string(rune('A' + i)),
+			addr:   string(rune('A' + i)),
+			image:  newImage(),
+			rate:   0.9 + 0.2*rng.Float64(),
+			offset: time.Duration(rng.Int64N(int64(1000 * time.Hour))),
+		})
 	}
 
 	return c

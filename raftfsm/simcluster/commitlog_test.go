@@ -108,8 +108,14 @@ func (g *commitLog) replay() *executed {
 		asked[t.number] = t
 	}
 
-	x := &executed{sets: map[string]int{}, setAt: map[string]uint64{}, reserved: map[rangeKey][]sequence.Block{}, sessions: map[engine.SequenceID]map[uint64]bool{}, names: map[engine.OID]string{},
-		rows: executedRows{now: map[engine.OID]*engine.Rows{}, done: map[int]map[engine.OID]uint64{}}}
+	x := &executed{
+		sets:     map[string]int{},
+		setAt:    map[string]uint64{},
+		reserved: map[rangeKey][]sequence.Block{},
+		sessions: map[engine.SequenceID]map[uint64]bool{},
+		names:    map[engine.OID]string{},
+		rows:     executedRows{now: map[engine.OID]*engine.Rows{}, done: map[int]map[engine.OID]uint64{}},
+	}
 	var last uint64
 	for i := range g.entries {
 		last = max(last, i)

@@ -93,8 +93,14 @@ type failure struct {
 }
 
 func newDisk(rng *rand.Rand, i *image, g *rules) *disk {
-	d := &disk{rng: rng, image: i, latency: time.Duration(1+rng.IntN(2000)) * time.Microsecond, pending: map[*func(*image)]struct{}{},
-		snapshot: make(chan struct{}), watcher: &watcher{rules: g}}
+	d := &disk{
+		rng:      rng,
+		image:    i,
+		latency:  time.Duration(1+rng.IntN(2000)) * time.Microsecond,
+		pending:  map[*func(*image)]struct{}{},
+		snapshot: make(chan struct{}),
+		watcher:  &watcher{rules: g},
+	}
 	d.check((*watcher).starts)
 	return d
 }
@@ -367,8 +373,17 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 		close(d.snapshot)
 		d.snapshot = make(chan struct{})
 	})
-	return &sink{disk: (*disk)(s), snapshot: snapshot{meta: raft.SnapshotMeta{
-		Version: version, ID: fmt.Sprint(term, "-", index), Index: index, Term: term, Configuration: c, ConfigurationIndex: at}}}, nil
+	return &sink{
+		disk: (*disk)(s),
+		snapshot: snapshot{meta: raft.SnapshotMeta{
+			Version:            version,
+			ID:                 fmt.Sprint(term, "-", index),
+			Index:              index,
+			Term:               term,
+			Configuration:      c,
+			ConfigurationIndex: at,
+		}},
+	}, nil
 }
 
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {

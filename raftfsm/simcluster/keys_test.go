@@ -54,9 +54,14 @@ type keyRun struct {
 
 // newKeyRun returns a run that has no cluster yet.
 func newKeyRun(bug keyBug) *keyRun {
-	return &keyRun{bug: bug, backends: map[*process]*forward.Backend{}, final: map[*seq]map[string]int64{},
-		counters: &seq{name: "counters", params: plain(1)}, invoices: &seq{name: "invoices", params: plain(1)},
-		short: &seq{name: "short", params: plain(1)}}
+	return &keyRun{
+		bug:      bug,
+		backends: map[*process]*forward.Backend{},
+		final:    map[*seq]map[string]int64{},
+		counters: &seq{name: "counters", params: plain(1)},
+		invoices: &seq{name: "invoices", params: plain(1)},
+		short:    &seq{name: "short", params: plain(1)},
+	}
 }
 
 func (r *keyRun) keyed() []*seq { return []*seq{r.counters, r.invoices, r.short} }
@@ -128,8 +133,13 @@ func (r *keyRun) run(faults []fault, limit time.Duration) {
 func (r *keyRun) install() error {
 	_, s := r.members[0].open()
 	tx := engine.Begin(s.backend.Catalog(), engine.PostgresDatabase, nil)
-	x := engine.Extension{OID: engine.ExtensionOID(engine.KeysExtension), Name: engine.KeysExtension, Version: "1.0",
-		Schema: engine.PublicNamespace, Owner: engine.BootstrapSuperuser}
+	x := engine.Extension{
+		OID:     engine.ExtensionOID(engine.KeysExtension),
+		Name:    engine.KeysExtension,
+		Version: "1.0",
+		Schema:  engine.PublicNamespace,
+		Owner:   engine.BootstrapSuperuser,
+	}
 	if err := tx.Put(x.Object()); err != nil {
 		return err
 	}

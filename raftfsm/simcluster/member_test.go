@@ -118,8 +118,12 @@ func (m *member) start(join ...string) *process {
 	l.identity.Store(&peer.Identity{NodeID: m.name})
 	logger := slog.New(&logHandler{l: l})
 
-	port, err := peer.Listen(peer.Config{Listen: m.addr, Network: l.host, Logger: logger,
-		Identity: func() peer.Identity { return *l.identity.Load() }})
+	port, err := peer.Listen(peer.Config{
+		Listen:   m.addr,
+		Network:  l.host,
+		Logger:   logger,
+		Identity: func() peer.Identity { return *l.identity.Load() },
+	})
 	if err != nil {
 		panic(err)
 	}
@@ -133,12 +137,28 @@ func (m *member) start(join ...string) *process {
 	m.c.mu.Unlock()
 
 	config := node.Config{
-		NodeID: m.name, PrelogMax: m.c.prelogMax, Peer: port, Join: m.join, Timing: m.c.timing, Logger: logger,
-		SnapshotThreshold: m.c.snapshotThreshold, SnapshotInterval: time.Second, TrailingLogs: m.c.trailingLogs,
-		Identified: func(id peer.Identity) { l.identity.Store(&id) },
-		Fatal:      l.fatal,
-		Seams: seams.Node{Clock: m.clock(), Wall: m.wall, Boot: fmt.Sprint(m.name, "-", m.boot), Disk: l.disk,
-			Proposing: l.proposing, Applying: l.applying, WrapNetwork: l.newWire, WrapFSM: m.saboteur.Wrap, Started: l.started},
+		NodeID:            m.name,
+		PrelogMax:         m.c.prelogMax,
+		Peer:              port,
+		Join:              m.join,
+		Timing:            m.c.timing,
+		Logger:            logger,
+		SnapshotThreshold: m.c.snapshotThreshold,
+		SnapshotInterval:  time.Second,
+		TrailingLogs:      m.c.trailingLogs,
+		Identified:        func(id peer.Identity) { l.identity.Store(&id) },
+		Fatal:             l.fatal,
+		Seams: seams.Node{
+			Clock:       m.clock(),
+			Wall:        m.wall,
+			Boot:        fmt.Sprint(m.name, "-", m.boot),
+			Disk:        l.disk,
+			Proposing:   l.proposing,
+			Applying:    l.applying,
+			WrapNetwork: l.newWire,
+			WrapFSM:     m.saboteur.Wrap,
+			Started:     l.started,
+		},
 	}
 
 	if m.c.archive != nil {

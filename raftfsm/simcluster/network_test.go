@@ -35,8 +35,15 @@ type link struct{ from, to string }
 const retransmit = 200 * time.Millisecond
 
 func newNetwork(rng *rand.Rand) *network {
-	return &network{rng: rng, hosts: map[string]*host{}, cut: map[link]bool{}, slow: map[link]time.Duration{},
-		leads: map[link]string{}, pipes: map[*pipe]struct{}{}, delay: time.Duration(100+rng.IntN(3000)) * time.Microsecond}
+	return &network{
+		rng:   rng,
+		hosts: map[string]*host{},
+		cut:   map[link]bool{},
+		slow:  map[link]time.Duration{},
+		leads: map[link]string{},
+		pipes: map[*pipe]struct{}{},
+		delay: time.Duration(100+rng.IntN(3000)) * time.Microsecond,
+	}
 }
 
 // host is the network endpoint of one process.

@@ -114,8 +114,15 @@ func (g *rules) leads(i *image, term uint64) *leadership {
 	}
 
 	last := g.record(i.lastEntry())
-	l := &leadership{id: id, term: term, log: chainTo(last), start: last.index + 1, members: []*membership{last.members},
-		match: map[string]uint64{}, outdated: map[string]bool{}}
+	l := &leadership{
+		id:       id,
+		term:     term,
+		log:      chainTo(last),
+		start:    last.index + 1,
+		members:  []*membership{last.members},
+		match:    map[string]uint64{},
+		outdated: map[string]bool{},
+	}
 
 	if i.number(keyVoteTerm) == term {
 		g.vote(ballot{id, term}, id)

@@ -322,9 +322,14 @@ func (s *session) make(ctx context.Context, q *seq) error {
 
 	o := s.c.begin(s, create, q)
 	tx := engine.Begin(s.on.Catalog(), engine.PostgresDatabase, nil)
-	err = tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: q.name,
-		Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
-		Definition: engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}}})
+	err = tx.CreateSequence(engine.NewSequence{
+		OID:         oid,
+		Schema:      engine.PublicNamespace,
+		Name:        q.name,
+		Owner:       engine.BootstrapSuperuser,
+		Persistence: engine.Permanent,
+		Definition:  engine.Definition{Params: q.params, State: sequence.State{LastValue: q.params.Start}},
+	})
 	if err == nil && q.timed {
 		err = label(tx, oid, engine.LabelOptions{ValueOptions: engine.ValueOptions{Values: engine.TimeValues, TimeEpoch: simLayout.Epoch, Shift: simLayout.Shift}})
 	}

@@ -73,10 +73,15 @@ type timeTrial struct {
 }
 
 var (
-	wrongClocks = timeTrial{maxAhead: 5 * time.Second,
-		options: options{adjust: timed, faults: append(allFaults(), fault{"clock", 30, (*nemesis).setClock})}}
-	crashLoops = timeTrial{maxAhead: 1100 * time.Millisecond, exact: true,
-		options: options{adjust: hasty, faults: []fault{{"crash loop", 1, (*nemesis).crashLoop}}}}
+	wrongClocks = timeTrial{
+		maxAhead: 5 * time.Second,
+		options:  options{adjust: timed, faults: append(allFaults(), fault{"clock", 30, (*nemesis).setClock})},
+	}
+	crashLoops = timeTrial{
+		maxAhead: 1100 * time.Millisecond,
+		exact:    true,
+		options:  options{adjust: hasty, faults: []fault{{"crash loop", 1, (*nemesis).crashLoop}}},
+	}
 )
 
 // run runs the trial with the usual checks, and also checks the time that each value encodes.

@@ -135,8 +135,13 @@ func TestDatabasesHaveTheirOwnRates(t *testing.T) {
 
 func TestSkipFitsTheColumn(t *testing.T) {
 	const smallint = 21
-	table := &engine.Table{OID: 5000, Schema: 1002, Name: "t", Columns: []engine.Column{
-		{Name: "id", Type: smallint, Typmod: -1, Default: &engine.Default{OID: 5001, Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{first.Sequence}}}}}
+	table := &engine.Table{
+		OID:    5000,
+		Schema: 1002,
+		Name:   "t",
+		Columns: []engine.Column{
+			{Name: "id", Type: smallint, Typmod: -1, Default: &engine.Default{OID: 5001, Pieces: []string{"nextval(", ")"}, Sequences: []engine.OID{first.Sequence}}}},
+	}
 	if r := (Plan{}).Apply(newStore(t, ascending, 1, []string{"s"}, table), 9); r.Most != 32766/2 {
 		t.Error(r)
 	}

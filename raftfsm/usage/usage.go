@@ -82,9 +82,16 @@ var spans = [...]float64{60, 3600, 24 * 3600}
 
 // New returns an empty table.
 func New() *Table {
-	return &Table{date: time.Now, life: rand.Uint64(), rows: map[engine.SequenceID]*list.Element{},
-		unnamed: map[uint64][]*row{}, reports: map[uint64]uint64{}, cached: map[uint64][]engine.SequenceID{},
-		lastLists: map[uint64][]Skip{}, ownerOf: func(engine.SequenceID) engine.OID { return engine.BootstrapSuperuser }}
+	return &Table{
+		date:      time.Now,
+		life:      rand.Uint64(),
+		rows:      map[engine.SequenceID]*list.Element{},
+		unnamed:   map[uint64][]*row{},
+		reports:   map[uint64]uint64{},
+		cached:    map[uint64][]engine.SequenceID{},
+		lastLists: map[uint64][]Skip{},
+		ownerOf:   func(engine.SequenceID) engine.OID { return engine.BootstrapSuperuser },
+	}
 }
 
 // SetOwners sets the function that returns the owner of a sequence, or InvalidOID if it has been dropped. The owners
@@ -198,8 +205,12 @@ func (t *Table) reconcile(r *row, seq *engine.Sequence, pos engine.Position, rel
 		r.addSkipped(reason, n)
 		gap.add(r.ID, int64(min(n, math.MaxInt64)))
 		now := t.date().UnixMilli()
-		t.queueSkipped(r.ID, engine.AllocationRecord{Block: sequence.SkippedBlock(seq.Params, known.State, n), Fate: engine.Skipped(reason),
-			From: now, Until: now})
+		t.queueSkipped(r.ID, engine.AllocationRecord{
+			Block: sequence.SkippedBlock(seq.Params, known.State, n),
+			Fate:  engine.Skipped(reason),
+			From:  now,
+			Until: now,
+		})
 	}
 
 	return true

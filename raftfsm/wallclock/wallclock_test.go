@@ -39,8 +39,12 @@ func newCluster(skews ...time.Duration) *cluster {
 	}
 
 	begun := time.Now()
-	c.Clock = New(Config{Wall: func() time.Time { return wall(0) }, Monotonic: func() time.Duration { return time.Since(begun) },
-		Voters: func() []Voter { return voters }, Logger: slog.New(slog.NewTextHandler(&c.log, nil))})
+	c.Clock = New(Config{
+		Wall:      func() time.Time { return wall(0) },
+		Monotonic: func() time.Duration { return time.Since(begun) },
+		Voters:    func() []Voter { return voters },
+		Logger:    slog.New(slog.NewTextHandler(&c.log, nil)),
+	})
 	return c
 }
 

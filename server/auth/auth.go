@@ -75,8 +75,12 @@ type Authenticator struct {
 
 // New loads the configuration files and returns an Authenticator. It fails if either file contains an error.
 func New(cfg Config) (*Authenticator, error) {
-	a := &Authenticator{cfg: cfg, log: cfg.Logger, throttle: newThrottle(),
-		computing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	a := &Authenticator{
+		cfg:       cfg,
+		log:       cfg.Logger,
+		throttle:  newThrottle(),
+		computing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+	}
 	r := a.load()
 	if err := r.err(); err != nil {
 		return nil, err
@@ -152,8 +156,11 @@ func (a *Authenticator) Refused(client *server.Client, err error) {
 func (c *conversation) run(ctx context.Context, r *rules) error {
 	startup, encrypted := c.client.Startup, c.client.Conn.TLS()
 	c.rule = r.hba.Match(hba.Conn{
-		Local: !c.addr.IsValid(), Addr: c.addr, TLS: encrypted != nil,
-		User: startup.User, Database: startup.Database,
+		Local:      !c.addr.IsValid(),
+		Addr:       c.addr,
+		TLS:        encrypted != nil,
+		User:       startup.User,
+		Database:   startup.Database,
 		Member:     c.member,
 		Interfaces: interfaces,
 	})
@@ -260,8 +267,9 @@ func (c *conversation) record(err error) {
 	}
 
 	c.cfg.Audit.Record(audit.Event{
-		Kind: audit.LoginRefused, Details: details,
-		Actor: audit.Actor{Role: c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host()},
+		Kind:    audit.LoginRefused,
+		Details: details,
+		Actor:   audit.Actor{Role: c.client.Startup.User, Database: c.client.Startup.Database, Address: c.host()},
 	})
 }
 

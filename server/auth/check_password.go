@@ -15,8 +15,14 @@ import (
 // applies the rules and rate limits for a TLS client at the given address. The password must be correct even if the
 // matching rule is "trust".
 func (a *Authenticator) CheckPassword(ctx context.Context, from netip.Addr, user, password, database string) error {
-	c := &conversation{Authenticator: a, addr: from, client: &server.Client{Startup: &wire.Startup{User: user,
-		Database: database}}}
+	c := &conversation{
+		Authenticator: a,
+		addr:          from,
+		client: &server.Client{Startup: &wire.Startup{
+			User:     user,
+			Database: database,
+		}},
+	}
 	err := c.checkPassword(ctx, password)
 	if err != nil {
 		c.record(err)
@@ -34,7 +40,10 @@ func (c *conversation) checkPassword(ctx context.Context, password string) error
 	rule := &hba.Rule{Method: hba.Trust}
 	if r := c.rules.Load(); r.hba != nil {
 		rule = r.hba.Match(hba.Conn{
-			Addr: c.addr, TLS: true, User: user, Database: database,
+			Addr:       c.addr,
+			TLS:        true,
+			User:       user,
+			Database:   database,
 			Member:     c.member,
 			Interfaces: interfaces,
 		})

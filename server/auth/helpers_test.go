@@ -156,7 +156,10 @@ func startInMemory(t *testing.T, rules, maps string, change func(*server.Config)
 
 	logger := slog.New(slog.NewTextHandler(r, nil))
 	store, err := certs.NewStore(certs.Files{
-		Cert: r.set.Path(certs.ServerCert), Key: r.set.Path(certs.ServerKey), ClientCA: r.set.Path(certs.CACert)}, wire.ALPN, logger)
+		Cert:     r.set.Path(certs.ServerCert),
+		Key:      r.set.Path(certs.ServerKey),
+		ClientCA: r.set.Path(certs.CACert),
+	}, wire.ALPN, logger)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -107,9 +107,11 @@ func (s *Set) create() error {
 	rand.Read(name) // never fails
 
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: fmt.Sprintf("seqd authority %x", name)},
-		IsCA:    true, BasicConstraintsValid: true, MaxPathLenZero: true,
-		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		Subject:               pkix.Name{CommonName: fmt.Sprintf("seqd authority %x", name)},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 
 	key, err := newKey()

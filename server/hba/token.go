@@ -49,8 +49,12 @@ func (l line) warnings() []LineError {
 	for _, f := range l.fields {
 		for _, t := range f {
 			if found := phrase.DescribeInvisible(strings.Trim(t.Text, " ")); found != "" {
-				return []LineError{{File: l.file, Line: l.number, Message: "authentication file contains an invisible character",
-					Hint: fmt.Sprintf("%q %s, so it does not match a name without that character.", t.Text, found)}}
+				return []LineError{{
+					File:    l.file,
+					Line:    l.number,
+					Message: "authentication file contains an invisible character",
+					Hint:    fmt.Sprintf("%q %s, so it does not match a name without that character.", t.Text, found),
+				}}
 			}
 		}
 	}

@@ -15,8 +15,17 @@ import (
 // executes SQL, and fails the test unless the response contains want. An empty want stands for any success.
 func newNode(t *testing.T, b Backend, client ...settings.Parameter) (run func(sql, want string)) {
 	c := &script{waits: true}
-	s, err := New(Config{Backend: b, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler), PID: 1,
-		User: "postgres", Database: "postgres", Parameters: client, Defaults: []settings.Parameter{{Name: "timezone", Value: "Europe/Rome"}}})
+	s, err := New(Config{
+		Backend:    b,
+		Conn:       c,
+		Statements: NewStatementCache(),
+		Logger:     slog.New(slog.DiscardHandler),
+		PID:        1,
+		User:       "postgres",
+		Database:   "postgres",
+		Parameters: client,
+		Defaults:   []settings.Parameter{{Name: "timezone", Value: "Europe/Rome"}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,13 @@ import (
 // newShared returns a Config with the objects that outlive the sessions of a server, except the backend.
 func newShared() Config {
 	return Config{
-		Statements: NewStatementCache(), Directory: NewDirectory(), Budget: budget.NewNode(1<<30, 1<<30, 2),
-		Logger: slog.New(slog.DiscardHandler), PID: 7, User: "postgres", Database: "postgres",
+		Statements: NewStatementCache(),
+		Directory:  NewDirectory(),
+		Budget:     budget.NewNode(1<<30, 1<<30, 2),
+		Logger:     slog.New(slog.DiscardHandler),
+		PID:        7,
+		User:       "postgres",
+		Database:   "postgres",
 	}
 }
 

@@ -69,8 +69,16 @@ func TestCreatedRunDatabaseIsOrdinary(t *testing.T) {
 // answersIn runs statements in a new session of the given database.
 func answersIn(t *testing.T, backend Backend, directory *Directory, database string, statements ...string) []string {
 	c := &script{waits: true}
-	s, err := New(Config{Backend: backend, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
-		PID: 1, User: "postgres", Database: database, Directory: directory})
+	s, err := New(Config{
+		Backend:    backend,
+		Conn:       c,
+		Statements: NewStatementCache(),
+		Logger:     slog.New(slog.DiscardHandler),
+		PID:        1,
+		User:       "postgres",
+		Database:   database,
+		Directory:  directory,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,8 +87,13 @@ func open(t *testing.T, m Backend, c *script) *Session {
 	t.Helper()
 
 	s, err := New(Config{
-		Backend: m, Conn: c, Statements: NewStatementCache(), Logger: slog.New(slog.DiscardHandler),
-		PID: 7, User: "postgres", Database: "postgres",
+		Backend:    m,
+		Conn:       c,
+		Statements: NewStatementCache(),
+		Logger:     slog.New(slog.DiscardHandler),
+		PID:        7,
+		User:       "postgres",
+		Database:   "postgres",
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,15 @@ import (
 // sharingSession opens a session that uses the given cache, and returns a function that runs a query in it.
 func sharingSession(t *testing.T, m *memory, cache *StatementCache, pid uint32) (*Session, func(string) []string) {
 	c := &script{waits: true}
-	s, err := New(Config{Backend: m, Conn: c, Statements: cache, Logger: slog.New(slog.DiscardHandler),
-		PID: pid, User: "postgres", Database: "postgres"})
+	s, err := New(Config{
+		Backend:    m,
+		Conn:       c,
+		Statements: cache,
+		Logger:     slog.New(slog.DiscardHandler),
+		PID:        pid,
+		User:       "postgres",
+		Database:   "postgres",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,13 +28,19 @@ func TestPermutationChangesDuringCall(t *testing.T) {
 	const start = 100_000_007 // Differs from the first position after the change.
 	create := fmt.Sprint("CREATE SEQUENCE s; ALTER SEQUENCE s ", nineDigits.options(), " ", start)
 	addLabel := permutationChange{
-		create: create, change: "ALTER SEQUENCE s RESTART; " + labelShuffled,
-		oldPosition: func(v int64) int64 { return v }, start: start, newRange: nineDigits,
+		create:      create,
+		change:      "ALTER SEQUENCE s RESTART; " + labelShuffled,
+		oldPosition: func(v int64) int64 { return v },
+		start:       start,
+		newRange:    nineDigits,
 	}
 
 	extendRange := permutationChange{
-		create: create + "; " + labelShuffled, change: "ALTER SEQUENCE s " + tenDigits.options(),
-		oldPosition: nineDigits.position, start: start, newRange: tenDigits,
+		create:      create + "; " + labelShuffled,
+		change:      "ALTER SEQUENCE s " + tenDigits.options(),
+		oldPosition: nineDigits.position,
+		start:       start,
+		newRange:    tenDigits,
 	}
 	for i, change := range []permutationChange{addLabel, extendRange} {
 		for _, timing := range []callTiming{

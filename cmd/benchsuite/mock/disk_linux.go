@@ -101,7 +101,10 @@ func serveDisk(root string, delay time.Duration) (err error) {
 	cached := time.Hour
 	slow := slowSyncs{fs.NewNodeFS(files, &fs.Options{EntryTimeout: &cached, AttrTimeout: &cached}), delay}
 	server, err := fuse.NewServer(slow, front, &fuse.MountOptions{
-		AllowOther: true, Options: []string{"default_permissions"}, DirectMountStrict: true, DisableXAttrs: true,
+		AllowOther:        true,
+		Options:           []string{"default_permissions"},
+		DirectMountStrict: true,
+		DisableXAttrs:     true,
 	})
 	if err != nil {
 		return fmt.Errorf("cannot mount a FUSE file system on %s: %w", front, err)

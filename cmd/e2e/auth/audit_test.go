@@ -53,8 +53,10 @@ func auditLines(t *testing.T, log string) (list []auditLine) {
 
 func startLogged(t *testing.T) *seqdserver.Server {
 	t.Helper()
-	return seqdserver.ForTest(t, seqdserver.Options{DataDir: filepath.Join(t.TempDir(), "data"),
-		Args: []string{"--cluster-listen", "off", "--log-format", "json"}})
+	return seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: filepath.Join(t.TempDir(), "data"),
+		Args:    []string{"--cluster-listen", "off", "--log-format", "json"},
+	})
 }
 
 var marks atomic.Int64
@@ -225,8 +227,10 @@ func TestPasswordsStaySecret(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "hba.conf")
 	must.OK(t, os.WriteFile(rules, []byte("host all joe all scram-sha-256\nhost all all all trust\n"), 0o600))
 	dir := filepath.Join(t.TempDir(), "data")
-	s := seqdserver.ForTest(t, seqdserver.Options{DataDir: dir,
-		Args: []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules}})
+	s := seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: dir,
+		Args:    []string{"--cluster-listen", "127.0.0.1:0", "--log-level", "debug", "--hba-file", rules},
+	})
 	conn := sqltest.Connect(t, s.DSN())
 
 	const secret = "hunter2-very-secret"

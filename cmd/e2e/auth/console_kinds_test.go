@@ -28,8 +28,10 @@ const shuffleSecret = "5ec2e75ec2e75ec2e75ec2e75ec2e700"
 func startConsole(t *testing.T, dataDir string) *consoleServer {
 	t.Helper()
 	s := &consoleServer{t: t, admin: ports.AddrForTest(t), peer: ports.AddrForTest(t)}
-	s.Server = seqdserver.ForTest(t, seqdserver.Options{DataDir: dataDir,
-		Args: []string{"--cluster-listen", s.peer, "--admin-listen", s.admin}})
+	s.Server = seqdserver.ForTest(t, seqdserver.Options{
+		DataDir: dataDir,
+		Args:    []string{"--cluster-listen", s.peer, "--admin-listen", s.admin},
+	})
 	return s
 }
 

@@ -23,8 +23,10 @@ func pipeline(t *testing.T, addr string, queries []string) []string {
 
 	must.OK(t, conn.SetDeadline(time.Now().Add(5*time.Minute)))
 	f := pgproto3.NewFrontend(conn, conn)
-	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
-		Parameters: map[string]string{"user": "postgres", "database": "postgres"}})
+	f.Send(&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": "postgres", "database": "postgres"},
+	})
 	must.OK(t, f.Flush())
 
 	if _, err := answer(f); err != nil {

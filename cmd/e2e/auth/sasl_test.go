@@ -91,8 +91,10 @@ func (j *comparedServer) dialogue(t *testing.T, mechanism, first, final string) 
 
 	must.OK(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
 	f := pgproto3.NewFrontend(conn, conn)
-	f.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
-		Parameters: map[string]string{"user": fmt.Sprintf("nobody %d", len(first+final)), "database": "postgres"}})
+	f.Send(&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": fmt.Sprintf("nobody %d", len(first+final)), "database": "postgres"},
+	})
 	_ = f.Flush() // If the write fails, so does the following read.
 
 	var seen []string

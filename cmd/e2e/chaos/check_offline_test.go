@@ -61,12 +61,15 @@ func TestOfflineCoverage(t *testing.T) {
 	}
 
 	var got offlineCoverage
-	got.add(history{isolation: isolation{[]int{1}, 10 * s, 20 * s}, ops: []*op{
-		next(1, 12*s, 13*s), change(0, 11*s, 19*s, committed), change(2, 11*s, 12*s, unknown),
-		// None of the following operations counts.
-		next(1, 9*s, 13*s), next(1, 11*s, 13*s), next(1, 19*s, 21*s), next(0, 12*s, 13*s),
-		change(0, 11*s, 21*s, committed), change(0, 11*s, 12*s, failed), change(1, 11*s, 12*s, unknown),
-	}})
+	got.add(history{
+		isolation: isolation{[]int{1}, 10 * s, 20 * s},
+		ops: []*op{
+			next(1, 12*s, 13*s), change(0, 11*s, 19*s, committed), change(2, 11*s, 12*s, unknown),
+			// None of the following operations counts.
+			next(1, 9*s, 13*s), next(1, 11*s, 13*s), next(1, 19*s, 21*s), next(0, 12*s, 13*s),
+			change(0, 11*s, 21*s, committed), change(0, 11*s, 12*s, failed), change(1, 11*s, 12*s, unknown),
+		},
+	})
 
 	if want := (offlineCoverage{values: 2, acknowledged: 1, unknown: 1}); got != want {
 		t.Errorf("got %v, want %v", got, want)

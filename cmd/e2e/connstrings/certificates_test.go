@@ -25,8 +25,16 @@ type certificate struct {
 func issue(t *testing.T, ca *certificate, name string, serial int64) *certificate {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.OK(t, err)
-	c := &certificate{key: key, Certificate: &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true}}
+	c := &certificate{
+		key: key,
+		Certificate: &x509.Certificate{
+			SerialNumber:          big.NewInt(serial),
+			Subject:               pkix.Name{CommonName: name},
+			NotBefore:             time.Now().Add(-time.Hour),
+			NotAfter:              time.Now().Add(time.Hour),
+			BasicConstraintsValid: true,
+		},
+	}
 	if ca == nil {
 		ca = c
 		c.IsCA = true
@@ -65,8 +73,12 @@ func (c *certificate) keyText(t *testing.T) string {
 // revoke returns the CA's revocation list with one serial number.
 func (c *certificate) revoke(t *testing.T, serial int64) string {
 	before := time.Now().Add(-time.Hour)
-	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: before, NextUpdate: c.NotAfter,
-		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: big.NewInt(serial), RevocationTime: before}}}, c.Certificate, c.key)
+	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+		Number:                    big.NewInt(1),
+		ThisUpdate:                before,
+		NextUpdate:                c.NotAfter,
+		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: big.NewInt(serial), RevocationTime: before}},
+	}, c.Certificate, c.key)
 	must.OK(t, err)
 	return encode("X509 CRL", der)
 }

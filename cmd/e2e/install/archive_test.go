@@ -38,8 +38,11 @@ func serveArchive(t *testing.T, l net.Listener) (ca string) {
 		files[name] = string(content)
 	}
 
-	pg := pgserver.ForTest(t, pgserver.Options{Fsync: true, Files: files,
-		Settings: map[string]string{"ssl": "on", "ssl_cert_file": "../server.pem", "ssl_key_file": "../server.key"}})
+	pg := pgserver.ForTest(t, pgserver.Options{
+		Fsync:    true,
+		Files:    files,
+		Settings: map[string]string{"ssl": "on", "ssl_cert_file": "../server.pem", "ssl_key_file": "../server.key"},
+	})
 	admin := sqltest.Connect(t, pg.DSN("postgres"))
 	for statement := range strings.Lines(manual.Code(t, archivePage, "Attaching")[0]) {
 		admin.Exec(statement)

@@ -88,10 +88,15 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 	identity.Store(&peer.Identity{NodeID: name})
 
 	cfg := node.Config{
-		Ephemeral: true, NodeID: name, PrelogMax: node.DefaultPrelogMax, Logger: logger, Usage: usage.New(),
-		HasExtendedValues: query.HasExtendedValues, HasStoredKeys: query.HasStoredKeys,
-		Identified: func(id peer.Identity) { identity.Store(&id) },
-		Fatal:      func(err error) { c.t.Errorf("node %s failed: %v", name, err) },
+		Ephemeral:         true,
+		NodeID:            name,
+		PrelogMax:         node.DefaultPrelogMax,
+		Logger:            logger,
+		Usage:             usage.New(),
+		HasExtendedValues: query.HasExtendedValues,
+		HasStoredKeys:     query.HasStoredKeys,
+		Identified:        func(id peer.Identity) { identity.Store(&id) },
+		Fatal:             func(err error) { c.t.Errorf("node %s failed: %v", name, err) },
 		InitialState: func(context.Context) (*node.State, error) {
 			store := engine.NewStore()
 			if hold {
@@ -117,8 +122,12 @@ func (c *cluster) open(name string, clustered, hold bool) *member {
 
 	m.node, err = node.Open(context.Background(), cfg)
 	c.must(err)
-	m.forward = forward.New(forward.Config{Node: m.node, Usage: cfg.Usage, Name: name,
-		Dial: func(addr string) forward.Client { return recordingClient{m.port.Client(addr, peer.StreamRPC), &c.sent} }})
+	m.forward = forward.New(forward.Config{
+		Node:  m.node,
+		Usage: cfg.Usage,
+		Name:  name,
+		Dial:  func(addr string) forward.Client { return recordingClient{m.port.Client(addr, peer.StreamRPC), &c.sent} },
+	})
 	if clustered {
 		requests := forward.NewServer(m.node)
 		requests.SetBackend(m.forward)

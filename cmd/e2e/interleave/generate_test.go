@@ -56,11 +56,20 @@ type profile struct {
 
 func (r *run) newProfile() profile {
 	p := profile{
-		sequences: pick(r, 1, 2, 2, 3), hold: r.chance(0.1),
-		switches: pick(r, 0.1, 0.3, 0.7), pauses: pick(r, 0.05, 0.3, 0.6), transfers: pick(r, 0, 0, 0.01),
-		begins: pick(r, 0.1, 0.4, 0.8), savepoints: pick(r, 0.03, 0.2, 0.4), ends: pick(r, 0.08, 0.2), reconnects: pick(r, 0, 0.02),
-		creations: pick(r, 0, 0.03, 0.1), repeats: pick(r, 0, 0.2, 0.5), temporaries: pick(r, 0, 0.6), trials: pick(r, 0, 0.1, 0.3),
-		creators: []creator{pick(r, creators...), pick(r, creators...)},
+		sequences:   pick(r, 1, 2, 2, 3),
+		hold:        r.chance(0.1),
+		switches:    pick(r, 0.1, 0.3, 0.7),
+		pauses:      pick(r, 0.05, 0.3, 0.6),
+		transfers:   pick(r, 0, 0, 0.01),
+		begins:      pick(r, 0.1, 0.4, 0.8),
+		savepoints:  pick(r, 0.03, 0.2, 0.4),
+		ends:        pick(r, 0.08, 0.2),
+		reconnects:  pick(r, 0, 0.02),
+		creations:   pick(r, 0, 0.03, 0.1),
+		repeats:     pick(r, 0, 0.2, 0.5),
+		temporaries: pick(r, 0, 0.6),
+		trials:      pick(r, 0, 0.1, 0.3),
+		creators:    []creator{pick(r, creators...), pick(r, creators...)},
 	}
 
 	var factors [classes]float64

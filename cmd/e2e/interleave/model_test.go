@@ -56,9 +56,18 @@ type object struct {
 }
 
 func newObject(id string, f family) *object {
-	return &object{id: id, family: f, committed: map[string]string{}, changed: map[string]int{}, replaced: map[[2]string]int{},
-		secrets: slices.Clone(secrets),
-		keys:    []string{"a"}, reached: map[int64]int64{}, failures: map[string]int{}, ledger: ledger{touched: map[string]int{}, loaded: map[string]bool{}, imported: map[string]int64{}}}
+	return &object{
+		id:        id,
+		family:    f,
+		committed: map[string]string{},
+		changed:   map[string]int{},
+		replaced:  map[[2]string]int{},
+		secrets:   slices.Clone(secrets),
+		keys:      []string{"a"},
+		reached:   map[int64]int64{},
+		failures:  map[string]int{},
+		ledger:    ledger{touched: map[string]int{}, loaded: map[string]bool{}, imported: map[string]int64{}},
+	}
 }
 
 // signed converts between the positions and the values of a sequence that is not shuffled.

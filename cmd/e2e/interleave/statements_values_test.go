@@ -130,9 +130,12 @@ func resume(g *builder, function string, skip int64) {
 			f.hi = math.MinInt64
 		}
 
-		e.c.log = append(e.c.log, entry{object: o, commit: func() { // The skip may count in the parameters at the commit.
-			f.hi = min(f.hi, o.beforeOffset(o.committed["start"], o.committed["increment"], skip))
-		}})
+		e.c.log = append(e.c.log, entry{
+			object: o,
+			commit: func() { // The skip may count in the parameters at the commit.
+				f.hi = min(f.hi, o.beforeOffset(o.committed["start"], o.committed["increment"], skip))
+			},
+		})
 	})
 }
 

@@ -28,7 +28,10 @@ func TestLoginsCannotExhaustMemory(t *testing.T) {
 
 	const shortest = 5 * time.Second
 	opts := memoryload.Options{
-		Connections: 50, MinShortages: 20, Duration: max(shortest, testskip.Scaled(t, shortest)), Seed: testskip.Seed(t),
+		Connections:  50,
+		MinShortages: 20,
+		Duration:     max(shortest, testskip.Scaled(t, shortest)),
+		Seed:         testskip.Seed(t),
 	}
 
 	t.Logf("seed %d", opts.Seed)

@@ -16,9 +16,12 @@ import (
 
 // archiveServer is durable, but its default would lose the latest commits in a crash. Its WAL is small, because a step
 // copies the data directory.
-var archiveServer = pgserver.Options{Fsync: true, Settings: map[string]string{
-	"synchronous_commit": "off", "min_wal_size": "32MB", "max_wal_size": "32MB", "wal_keep_size": "64MB",
-}}
+var archiveServer = pgserver.Options{
+	Fsync: true,
+	Settings: map[string]string{
+		"synchronous_commit": "off", "min_wal_size": "32MB", "max_wal_size": "32MB", "wal_keep_size": "64MB",
+	},
+}
 
 // margins lists the values of --archive-margin, where "" is the default. The clients exhaust the small ones in an outage.
 var margins = []string{"", "3000", "0", "100"}

@@ -30,7 +30,9 @@ const clusterSize = 3
 func newNodes(ports []int) (nodes []*node) {
 	for i := range len(ports) / 2 {
 		nodes = append(nodes, &node{
-			name: seqdserver.NodeID(i), port: strconv.Itoa(ports[2*i]), peer: fmt.Sprint("127.0.0.1:", ports[2*i+1]),
+			name: seqdserver.NodeID(i),
+			port: strconv.Itoa(ports[2*i]),
+			peer: fmt.Sprint("127.0.0.1:", ports[2*i+1]),
 		})
 	}
 	return nodes

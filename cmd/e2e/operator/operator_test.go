@@ -139,7 +139,8 @@ func choosePorts(t *testing.T, n int) (chosen []int) {
 
 func detectFeatures(t *testing.T, port int) features {
 	s, err := seqdserver.Start(seqdserver.Options{
-		Listen: fmt.Sprint("127.0.0.1:", port), Args: []string{"--cluster-listen", "off"},
+		Listen: fmt.Sprint("127.0.0.1:", port),
+		Args:   []string{"--cluster-listen", "off"},
 	})
 
 	must.OK(t, err)

@@ -32,8 +32,11 @@ type finding struct {
 
 func newTally() *tally {
 	return &tally{
-		steps: map[string]int{}, kinds: map[*kind]*kindTally{}, findings: map[string]*finding{}, explained: map[string]bool{},
-		counted: map[string]int{},
+		steps:     map[string]int{},
+		kinds:     map[*kind]*kindTally{},
+		findings:  map[string]*finding{},
+		explained: map[string]bool{},
+		counted:   map[string]int{},
 	}
 }
 

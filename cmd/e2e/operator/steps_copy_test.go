@@ -45,9 +45,17 @@ const (
 
 func (w *world) randomCopyOptions() copyOptions {
 	c := copyOptions{
-		dataOnly: w.oneIn(3), schemaOnly: w.oneIn(8), selectAtLoad: w.oneIn(8), format: format(w.rand.IntN(int(formats))),
-		noLabels: w.oneIn(16), noComments: w.oneIn(8), inserts: w.oneIn(8), restricted: w.oneIn(8), follower: w.oneIn(8),
-		stopOnError: w.oneIn(4), target: target(w.rand.IntN(int(targets))),
+		dataOnly:     w.oneIn(3),
+		schemaOnly:   w.oneIn(8),
+		selectAtLoad: w.oneIn(8),
+		format:       format(w.rand.IntN(int(formats))),
+		noLabels:     w.oneIn(16),
+		noComments:   w.oneIn(8),
+		inserts:      w.oneIn(8),
+		restricted:   w.oneIn(8),
+		follower:     w.oneIn(8),
+		stopOnError:  w.oneIn(4),
+		target:       target(w.rand.IntN(int(targets))),
 	}
 	switch w.rand.IntN(6) {
 	case 0:

@@ -54,7 +54,9 @@ func TestCrashesAndRestore(t *testing.T) {
 		must.OK(t, err)
 
 		server := seqdserver.ForTest(t, seqdserver.Options{
-			DataDir: filepath.Join(t.TempDir(), "data"), Listen: listen, Args: []string{"--cluster-listen", "off"},
+			DataDir: filepath.Join(t.TempDir(), "data"),
+			Listen:  listen,
+			Args:    []string{"--cluster-listen", "off"},
 		})
 
 		address := dsn(server, "postgres")

@@ -148,7 +148,8 @@ func goProgram(t *testing.T) program {
 	})
 
 	return program{
-		callers: []string{"pgxpool/0", "pgxpool/1", "pgxpool/2", "pgxpool/3", "pgx"}, pooled: true,
+		callers: []string{"pgxpool/0", "pgxpool/1", "pgxpool/2", "pgxpool/3", "pgx"},
+		pooled:  true,
 		command: func(r route) *exec.Cmd { return exec.Command(filepath.Join(dir, "program"), r.adapt(address)) },
 	}
 }
@@ -168,9 +169,12 @@ func javaProgram(t *testing.T) program {
 		return exec.Command(javac, append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-XDstringConcat=inline", "-d", dir}, paths...)...)
 	})
 
-	return program{callers: []string{"JDBC"}, command: func(r route) *exec.Cmd {
-		return exec.Command("java", "-Xint", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dhosts="+r.adapt(address), "-cp", jdbc+":"+dir, "Pace")
-	}}
+	return program{
+		callers: []string{"JDBC"},
+		command: func(r route) *exec.Cmd {
+			return exec.Command("java", "-Xint", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Dhosts="+r.adapt(address), "-cp", jdbc+":"+dir, "Pace")
+		},
+	}
 }
 
 // startProcess starts a process that is killed when the test ends. If the test fails, it shows the last lines of the

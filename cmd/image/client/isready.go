@@ -77,8 +77,10 @@ func ping(ctx context.Context, cfg *pgconn.Config) int {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 
 	frontend := pgproto3.NewFrontend(conn, conn)
-	frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30,
-		Parameters: map[string]string{"user": cfg.User, "database": cfg.Database}})
+	frontend.Send(&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": cfg.User, "database": cfg.Database},
+	})
 
 	if frontend.Flush() != nil {
 		return noResponse

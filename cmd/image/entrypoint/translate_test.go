@@ -34,8 +34,14 @@ func (c testCase) translate() (Plan, error) {
 	mounts := strings.Fields("/ " + DataDir + " " + c.mount)
 	readOnly := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "certs") })
 	unwritable := slices.DeleteFunc(slices.Clone(mounts), func(m string) bool { return !strings.HasSuffix(m, "root") })
-	return Translate(Container{Args: strings.Fields(c.args), Env: env, Files: files, Mounts: mounts, ReadOnly: readOnly,
-		Unwritable: append(unwritable, readOnly...)})
+	return Translate(Container{
+		Args:       strings.Fields(c.args),
+		Env:        env,
+		Files:      files,
+		Mounts:     mounts,
+		ReadOnly:   readOnly,
+		Unwritable: append(unwritable, readOnly...),
+	})
 }
 
 // summary returns a plan's variables without their prefix, followed by its command. It omits the default locale,

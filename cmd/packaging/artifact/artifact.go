@@ -47,8 +47,16 @@ func withDirs(files []File) []File {
 func writeTar(w io.Writer, prefix string, files []File, when time.Time) error {
 	t := tar.NewWriter(w)
 	for _, f := range withDirs(files) {
-		h := &tar.Header{Typeflag: tar.TypeReg, Name: prefix + f.Path, Mode: int64(f.Mode.Perm()), Size: int64(len(f.Body)),
-			Uid: f.Owner, Gid: f.Owner, ModTime: when, Format: tar.FormatGNU}
+		h := &tar.Header{
+			Typeflag: tar.TypeReg,
+			Name:     prefix + f.Path,
+			Mode:     int64(f.Mode.Perm()),
+			Size:     int64(len(f.Body)),
+			Uid:      f.Owner,
+			Gid:      f.Owner,
+			ModTime:  when,
+			Format:   tar.FormatGNU,
+		}
 		if f.Owner == 0 {
 			h.Uname = "root"
 			h.Gname = "root"

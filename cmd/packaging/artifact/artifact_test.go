@@ -19,8 +19,17 @@ func TestEqualContentGivesEqualBytes(t *testing.T) {
 
 	when := time.Unix(1_800_000_000, 0)
 	write := func(files []File) map[string][]byte {
-		p := &Package{Name: "seqd", Version: "1.0.0-dev", Architecture: "amd64", Summary: "s", Description: "d", Depends: []string{"passwd"},
-			When: when, Scripts: map[string]string{"postinst": "a", "prerm": "b", "post": "c"}, Files: files}
+		p := &Package{
+			Name:         "seqd",
+			Version:      "1.0.0-dev",
+			Architecture: "amd64",
+			Summary:      "s",
+			Description:  "d",
+			Depends:      []string{"passwd"},
+			When:         when,
+			Scripts:      map[string]string{"postinst": "a", "prerm": "b", "post": "c"},
+			Files:        files,
+		}
 		all := map[string][]byte{}
 		for kind, write := range map[string]func(io.Writer) error{
 			"tar.gz": func(w io.Writer) error { return TarGz(w, "seqd-1.0.0", files, when) },

@@ -112,12 +112,20 @@ func WriteImage(w io.Writer, image *Image) error {
 
 	files = append(files,
 		File{Path: "oci-layout", Mode: 0o644, Body: []byte(`{"imageLayoutVersion":"1.0.0"}`)},
-		File{Path: "index.json", Mode: 0o644, Body: asJSON(map[string]any{
-			"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []any{manifest},
-		})},
-		File{Path: "manifest.json", Mode: 0o644, Body: asJSON([]any{
-			map[string]any{"Config": path(config), "RepoTags": []string{name}, "Layers": []string{path(first)}},
-		})})
+		File{
+			Path: "index.json",
+			Mode: 0o644,
+			Body: asJSON(map[string]any{
+				"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []any{manifest},
+			}),
+		},
+		File{
+			Path: "manifest.json",
+			Mode: 0o644,
+			Body: asJSON([]any{
+				map[string]any{"Config": path(config), "RepoTags": []string{name}, "Layers": []string{path(first)}},
+			}),
+		})
 
 	return writeTar(w, "", files, image.When)
 }

@@ -21,9 +21,19 @@ func RPM(w io.Writer, p *Package) error {
 	}
 
 	r, err := rpmpack.NewRPM(rpmpack.RPMMetaData{
-		Name: p.Name, Version: p.packageVersion(), Release: "1", Arch: RPMArchitecture(p.Architecture), OS: "linux",
-		Summary: p.Summary, Description: p.Description, Licence: p.License, Packager: p.Maintainer,
-		Compressor: "gzip", BuildTime: p.When, BuildHost: "localhost", Recommends: recommends,
+		Name:        p.Name,
+		Version:     p.packageVersion(),
+		Release:     "1",
+		Arch:        RPMArchitecture(p.Architecture),
+		OS:          "linux",
+		Summary:     p.Summary,
+		Description: p.Description,
+		Licence:     p.License,
+		Packager:    p.Maintainer,
+		Compressor:  "gzip",
+		BuildTime:   p.When,
+		BuildHost:   "localhost",
+		Recommends:  recommends,
 	})
 	if err != nil {
 		return err
@@ -34,8 +44,15 @@ func RPM(w io.Writer, p *Package) error {
 		if f.Config {
 			kind = rpmpack.ConfigFile | rpmpack.NoReplaceFile
 		}
-		r.AddFile(rpmpack.RPMFile{Name: "/" + f.Path, Mode: uint(f.Mode.Perm()), Body: f.Body, Owner: "root", Group: "root",
-			MTime: uint32(p.When.Unix()), Type: kind})
+		r.AddFile(rpmpack.RPMFile{
+			Name:  "/" + f.Path,
+			Mode:  uint(f.Mode.Perm()),
+			Body:  f.Body,
+			Owner: "root",
+			Group: "root",
+			MTime: uint32(p.When.Unix()),
+			Type:  kind,
+		})
 	}
 
 	r.AddPrein(p.Scripts["pre"])

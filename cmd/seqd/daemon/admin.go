@@ -64,8 +64,13 @@ func openAdmin(cfg *config.Serve, gate *access, refused *refusals, claim *node.C
 
 	w := &adminServer{version: cfg.Version, ring: ring, claim: claim}
 	w.server = admin.New(admin.Config{
-		Version: cfg.Version, State: w.state, NextvalLatency: latency.Nextval.Read, TurnedAway: refused.at("admin"), Logger: logger,
-		Console: &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil}, TLS: gate.tls(),
+		Version:        cfg.Version,
+		State:          w.state,
+		NextvalLatency: latency.Nextval.Read,
+		TurnedAway:     refused.at("admin"),
+		Logger:         logger,
+		Console:        &console.Console{Fetch: w.consoleData, TLS: gate.tls() != nil},
+		TLS:            gate.tls(),
 	})
 
 	go func() {
@@ -131,11 +136,27 @@ func (w *adminServer) state() (s admin.State) {
 	leader, _, _ := x.node.Leader()
 
 	s = admin.State{
-		Health: health, Leader: peer.NameOf(leader), Leads: x.node.Serving() && health.OK(), Lease: x.node.Holds(), Silence: x.node.Silence(),
-		Term: status.Term, LastIndex: status.LastIndex, Commit: status.Commit, Applied: status.Applied, Snapshot: status.Snapshot,
-		Hold: x.node.OnHold(), Stalled: status.DiskFull, DiskFree: status.free, DiskSize: status.size,
-		Sessions: connections.Sessions, Pending: connections.Pending, Accepted: connections.Accepted, Errors: x.directory.Sessions.Errors(),
-		LogEntries: written.Records, LogBytes: written.Bytes, LogSyncs: written.Syncs,
+		Health:     health,
+		Leader:     peer.NameOf(leader),
+		Leads:      x.node.Serving() && health.OK(),
+		Lease:      x.node.Holds(),
+		Silence:    x.node.Silence(),
+		Term:       status.Term,
+		LastIndex:  status.LastIndex,
+		Commit:     status.Commit,
+		Applied:    status.Applied,
+		Snapshot:   status.Snapshot,
+		Hold:       x.node.OnHold(),
+		Stalled:    status.DiskFull,
+		DiskFree:   status.free,
+		DiskSize:   status.size,
+		Sessions:   connections.Sessions,
+		Pending:    connections.Pending,
+		Accepted:   connections.Accepted,
+		Errors:     x.directory.Sessions.Errors(),
+		LogEntries: written.Records,
+		LogBytes:   written.Bytes,
+		LogSyncs:   written.Syncs,
 	}
 
 	comparison := x.node.Comparison()

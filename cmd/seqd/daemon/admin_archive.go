@@ -76,8 +76,14 @@ func describeArchive(n archiveSource, rates func(within time.Duration) []usage.R
 // consoleArchive combines this node's view of the archive, which may be nil, with the problems of all nodes.
 func consoleArchive(a *admin.Archive, view *status.View) (c console.Archive) {
 	if a != nil {
-		c = console.Archive{State: string(a.State), Attached: a.State == peer.ArchiveAttached, Age: a.Age,
-			Database: a.Database, Sequence: a.Sequence, Lasts: a.Lasts}
+		c = console.Archive{
+			State:    string(a.State),
+			Attached: a.State == peer.ArchiveAttached,
+			Age:      a.Age,
+			Database: a.Database,
+			Sequence: a.Sequence,
+			Lasts:    a.Lasts,
+		}
 	}
 
 	for _, p := range view.ArchiveProblems() {

@@ -23,8 +23,16 @@ func (x *running) eachOffline(visit func(*engine.Database, *engine.Sequence, adm
 		}
 
 		schema, _ := db.SchemaByOID(seq.Schema)
-		visit(db, seq, admin.OfflineSequence{Database: db.Name, Schema: schema.Name, Name: seq.Name,
-			Period: s.Period, Lease: s.Lease, Cached: s.Cached, Lasts: s.Lasts, Limited: s.Limited})
+		visit(db, seq, admin.OfflineSequence{
+			Database: db.Name,
+			Schema:   schema.Name,
+			Name:     seq.Name,
+			Period:   s.Period,
+			Lease:    s.Lease,
+			Cached:   s.Cached,
+			Lasts:    s.Lasts,
+			Limited:  s.Limited,
+		})
 	}
 }
 

@@ -33,10 +33,14 @@ func TestWarningsForTimeOrderedSequence(t *testing.T) {
 
 	var log bytes.Buffer
 	f := &exhaustionMonitor{
-		uses: func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} }, catalog: s.member.node.Catalog,
-		leads: func() bool { return true }, warned: func(engine.SequenceID, uint64) {},
-		within: 401 * day, log: slog.New(slog.NewTextHandler(&log, nil)),
-		restored: s.member.node.RestoredFromArchive, started: time.Now(),
+		uses:     func(engine.OID) []engine.SequenceUse { return []engine.SequenceUse{use} },
+		catalog:  s.member.node.Catalog,
+		leads:    func() bool { return true },
+		warned:   func(engine.SequenceID, uint64) {},
+		within:   401 * day,
+		log:      slog.New(slog.NewTextHandler(&log, nil)),
+		restored: s.member.node.RestoredFromArchive,
+		started:  time.Now(),
 	}
 
 	for i, c := range []struct {

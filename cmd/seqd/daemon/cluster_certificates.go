@@ -32,8 +32,9 @@ func loadClusterCertificates(files config.Certificates, logger *slog.Logger) (*c
 	}
 
 	return &clusterCertificates{
-		tls: loaded, expiring: certs.FirstToExpire(loaded.Certificates[0], files.ClusterCA),
-		problem: cmp.Or(certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()), certs.CheckComplete(files.ClusterCA)),
+		tls:      loaded,
+		expiring: certs.FirstToExpire(loaded.Certificates[0], files.ClusterCA),
+		problem:  cmp.Or(certs.CheckNode(files.ClusterCert, files.ClusterCA, time.Now()), certs.CheckComplete(files.ClusterCA)),
 	}, nil
 }
 

@@ -28,7 +28,9 @@ func TestExhaustionWarnings(t *testing.T) {
 
 	var log bytes.Buffer
 	f := &exhaustionMonitor{
-		uses: func(engine.OID) []engine.SequenceUse { return uses }, catalog: func() *engine.Catalog { return catalog }, leads: func() bool { return true },
+		uses:    func(engine.OID) []engine.SequenceUse { return uses },
+		catalog: func() *engine.Catalog { return catalog },
+		leads:   func() bool { return true },
 		warned: func(id engine.SequenceID, left uint64) {
 			for i := range uses {
 				if uses[i].ID == id {
@@ -36,7 +38,9 @@ func TestExhaustionWarnings(t *testing.T) {
 				}
 			}
 		},
-		used: 0.8, within: 30 * 24 * time.Hour, log: slog.New(slog.NewTextHandler(&log, nil)),
+		used:   0.8,
+		within: 30 * 24 * time.Hour,
+		log:    slog.New(slog.NewTextHandler(&log, nil)),
 	}
 
 	look := func(first, second int64) int {
@@ -98,8 +102,14 @@ func TestManyNearlyExhausted(t *testing.T) {
 // manualMonitor returns an exhaustionMonitor that has no background goroutine, and the buffer that it logs to.
 func manualMonitor(m *member) (*exhaustionMonitor, *bytes.Buffer) {
 	log := &bytes.Buffer{}
-	return &exhaustionMonitor{uses: m.usage.List, catalog: m.node.Catalog, leads: m.node.Serving, warned: m.usage.Warned,
-		used: 0.8, log: slog.New(slog.NewTextHandler(log, nil))}, log
+	return &exhaustionMonitor{
+		uses:    m.usage.List,
+		catalog: m.node.Catalog,
+		leads:   m.node.Serving,
+		warned:  m.usage.Warned,
+		used:    0.8,
+		log:     slog.New(slog.NewTextHandler(log, nil)),
+	}, log
 }
 
 // TestUnusedSequencesNearExhaustion checks that successive sweeps find sequences on which nextval was never called,

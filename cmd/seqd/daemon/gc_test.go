@@ -19,10 +19,13 @@ func TestGCPercent(t *testing.T) {
 
 func TestCollectorAppliesOnlyChanges(t *testing.T) {
 	var told []int
-	c := &collector{percent: 100, set: func(p int) int {
-		told = append(told, p)
-		return 0
-	}}
+	c := &collector{
+		percent: 100,
+		set: func(p int) int {
+			told = append(told, p)
+			return 0
+		},
+	}
 	for _, mib := range []uint64{30, 48, 49, 200, 201, 190, 30} {
 		c.adjust(mib << 20)
 	}

@@ -75,8 +75,17 @@ func (k *keyMonitor) scan(work *oneproc.Background) {
 		last, found := furthestKey(k.source.Counters(id), seq.Params.Increment > 0, work)
 		if room := db.RoomOf(seq, sequence.State{LastValue: last, IsCalled: true}); found && room.Ends {
 			schema, _ := db.SchemaByOID(seq.Schema)
-			levels = append(levels, keyLevel{id: id, Sequence: admin.Sequence{Database: db.Name, Schema: schema.Name, Name: seq.Name,
-				Used: room.Used, Left: room.Left, Ending: k.full(room)}})
+			levels = append(levels, keyLevel{
+				id: id,
+				Sequence: admin.Sequence{
+					Database: db.Name,
+					Schema:   schema.Name,
+					Name:     seq.Name,
+					Used:     room.Used,
+					Left:     room.Left,
+					Ending:   k.full(room),
+				},
+			})
 		}
 	})
 

@@ -15,8 +15,13 @@ var defaultMemoryOptions = &config.Serve{MemoryFlags: config.MemoryFlags{TableMe
 // roomForSessions returns the limit that the backstop sets for all sessions if other data uses the given bytes.
 func roomForSessions(memory, other int64) int64 {
 	n := budget.NewNode(memory, memory, 1)
-	n.WatchHeap(budget.Heap{Limit: heapLimit(memory), Live: func() int64 { return other }, Pinned: func() {}, DropCaches: func() {},
-		ShedSuspect: func(budget.Shortage, bool) budget.Outcome { return budget.Spared }})
+	n.WatchHeap(budget.Heap{
+		Limit:       heapLimit(memory),
+		Live:        func() int64 { return other },
+		Pinned:      func() {},
+		DropCaches:  func() {},
+		ShedSuspect: func(budget.Shortage, bool) budget.Outcome { return budget.Spared },
+	})
 	n.Collected()
 	return n.Stats().Limit
 }

@@ -34,9 +34,13 @@ func (r *refusals) at(port string) func(string, error) {
 		}
 
 		if times := r.throttle.Due(refusal{port, who}, r.now()); times > 0 {
-			r.audit.Record(audit.Event{Kind: audit.AccessRefused, Actor: audit.Actor{Address: address}, Details: []slog.Attr{
-				slog.String("port", port), slog.String("system_user", who), slog.Int("times", times), slog.String("error", why.Error()),
-			}})
+			r.audit.Record(audit.Event{
+				Kind:  audit.AccessRefused,
+				Actor: audit.Actor{Address: address},
+				Details: []slog.Attr{
+					slog.String("port", port), slog.String("system_user", who), slog.Int("times", times), slog.String("error", why.Error()),
+				},
+			})
 		}
 	}
 }

@@ -209,8 +209,14 @@ func TestAgainstReference(t *testing.T) {
 
 // randomHistory returns calls whose values and epochs mostly follow their times.
 func randomHistory(rng *rand.Rand) (s Sequence, calls []Call) {
-	s = Sequence{Increment: []int64{1, 3, -2}[rng.IntN(3)], Min: -100, Max: 100, Cache: 1 + rng.Int64N(2),
-		PerNode: rng.IntN(2) == 0, Resets: rng.IntN(2) == 0}
+	s = Sequence{
+		Increment: []int64{1, 3, -2}[rng.IntN(3)],
+		Min:       -100,
+		Max:       100,
+		Cache:     1 + rng.Int64N(2),
+		PerNode:   rng.IntN(2) == 0,
+		Resets:    rng.IntN(2) == 0,
+	}
 	for _, t := range rng.Perm(40)[:rng.IntN(12)] {
 		op := []Op{Next, Next, Next, Next, Next, Next, Next, Unanswered, Read, Set, Advance, Drop}[rng.IntN(12)]
 		c := at(time.Duration(t), op, (int64(t)+rng.Int64N(10)-2)*s.Increment)

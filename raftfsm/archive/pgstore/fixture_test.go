@@ -35,7 +35,8 @@ type server struct {
 func startServer(t testing.TB, bin string) server {
 	bin = cmp.Or(bin, *otherBin)
 	s := pgserver.ForTest(t, pgserver.Options{
-		Bin: bin, Fsync: true,
+		Bin:      bin,
+		Fsync:    true,
 		Settings: map[string]string{"hba_file": "hba"},
 		Files:    map[string]string{"hba": "local all all trust\nhost all,replication postgres,app 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 md5\n"},
 	})

@@ -40,7 +40,9 @@ func newNode(own storage.SyncTimes, others ...time.Duration) *node {
 	responds := map[raft.ServerID]bool{}
 
 	n.Tracker = New(Config{
-		Election: time.Second, Disk: n, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
+		Election:    time.Second,
+		Disk:        n,
+		Logger:      slog.New(slog.NewTextHandler(&n.log, nil)),
 		OtherVoters: func() []raft.Server { return voters },
 		Responds:    func(id raft.ServerID) bool { return responds[id] },
 	})

@@ -144,8 +144,14 @@ func TestBudget(t *testing.T) {
 	fsm := &appliedUpTo{}
 	c := &limits{TrailingLogs: 200}
 	full := false
-	l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: &sizedSnapshots{}, FSM: fsm, Budget: 30,
-		Now: func() time.Duration { return 0 }, OverBudget: func() { full = true }})
+	l, err := New(Config{
+		Store:      raft.NewInmemStore(),
+		Snapshots:  &sizedSnapshots{},
+		FSM:        fsm,
+		Budget:     30,
+		Now:        func() time.Duration { return 0 },
+		OverBudget: func() { full = true },
+	})
 	must.OK(t, err)
 	l.Attach(c)
 

@@ -43,8 +43,14 @@ func withFollower(t *testing.T, entries []*raft.Log, test func(*follower)) {
 		}
 
 		var err error
-		f.log, err = New(Config{Store: store, Last: uint64(len(entries)), Snapshots: snapshots, FSM: appliedUpTo{}, Now: func() time.Duration { return 0 },
-			Lost: func(proof *LostCommit) { f.lost = proof }})
+		f.log, err = New(Config{
+			Store:     store,
+			Last:      uint64(len(entries)),
+			Snapshots: snapshots,
+			FSM:       appliedUpTo{},
+			Now:       func() time.Duration { return 0 },
+			Lost:      func(proof *LostCommit) { f.lost = proof },
+		})
 		must.OK(t, err)
 		_, near := raft.NewInmemTransport("near")
 		_, f.remote = raft.NewInmemTransportWithTimeout("leader", time.Minute)
@@ -69,8 +75,14 @@ func withFollower(t *testing.T, entries []*raft.Log, test func(*follower)) {
 // send reports whether the follower accepts the entries, which follow prev and are committed up to the given index.
 func (f *follower) send(term uint64, prev entryID, entries []*raft.Log, commit uint64) bool {
 	var answer raft.AppendEntriesResponse
-	err := f.remote.AppendEntries("near", "near", &raft.AppendEntriesRequest{RPCHeader: rafttest.Header(f.leader), Term: term,
-		PrevLogEntry: prev.index, PrevLogTerm: prev.term, Entries: entries, LeaderCommitIndex: commit}, &answer)
+	err := f.remote.AppendEntries("near", "near", &raft.AppendEntriesRequest{
+		RPCHeader:         rafttest.Header(f.leader),
+		Term:              term,
+		PrevLogEntry:      prev.index,
+		PrevLogTerm:       prev.term,
+		Entries:           entries,
+		LeaderCommitIndex: commit,
+	}, &answer)
 	synctest.Wait()
 	return err == nil && answer.Success
 }
@@ -78,8 +90,14 @@ func (f *follower) send(term uint64, prev entryID, entries []*raft.Log, commit u
 // install reports whether the follower accepts a snapshot with three members.
 func (f *follower) install(term uint64, end entryID) bool {
 	var answer raft.InstallSnapshotResponse
-	err := f.remote.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{RPCHeader: rafttest.Header(f.leader), SnapshotVersion: 1,
-		Term: term, LastLogIndex: end.index, LastLogTerm: end.term, Configuration: rafttest.Members("near", "leader", "other"), ConfigurationIndex: end.index,
+	err := f.remote.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{
+		RPCHeader:          rafttest.Header(f.leader),
+		SnapshotVersion:    1,
+		Term:               term,
+		LastLogIndex:       end.index,
+		LastLogTerm:        end.term,
+		Configuration:      rafttest.Members("near", "leader", "other"),
+		ConfigurationIndex: end.index,
 	}, &answer, strings.NewReader(""))
 	return err == nil && answer.Success
 }
@@ -87,8 +105,13 @@ func (f *follower) install(term uint64, end entryID) bool {
 // votes reports whether the follower votes for a candidate with the given last entry.
 func (f *follower) votes(term uint64, last entryID) bool {
 	var answer raft.RequestVoteResponse
-	must.OK(f.t, f.remote.RequestVote("near", "near", &raft.RequestVoteRequest{RPCHeader: rafttest.Header("other"), Term: term,
-		LastLogIndex: last.index, LastLogTerm: last.term, LeadershipTransfer: true}, &answer))
+	must.OK(f.t, f.remote.RequestVote("near", "near", &raft.RequestVoteRequest{
+		RPCHeader:          rafttest.Header("other"),
+		Term:               term,
+		LastLogIndex:       last.index,
+		LastLogTerm:        last.term,
+		LeadershipTransfer: true,
+	}, &answer))
 	return answer.Granted
 }
 

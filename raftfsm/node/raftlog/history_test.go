@@ -30,8 +30,13 @@ func TestLeaderHidesStartOfLongHistory(t *testing.T) {
 		"follower":         {raft: &limits{}, snapshot: 3},
 	} {
 		snapshots := raft.NewInmemSnapshotStore()
-		l, err := New(Config{Store: raft.NewInmemStore(), Snapshots: snapshots, FSM: &appliedUpTo{},
-			Now: func() time.Duration { return 0 }, LacksSnapshot: func() bool { return c.damaged }})
+		l, err := New(Config{
+			Store:         raft.NewInmemStore(),
+			Snapshots:     snapshots,
+			FSM:           &appliedUpTo{},
+			Now:           func() time.Duration { return 0 },
+			LacksSnapshot: func() bool { return c.damaged },
+		})
 		must.OK(t, err)
 		l.Attach(c.raft)
 

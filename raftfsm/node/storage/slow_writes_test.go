@@ -119,10 +119,13 @@ func TestSlowSpaceQueriesDelayOneCheck(t *testing.T) {
 		delay.Store(int64(time.Second))
 		free.Store(1 << 40)
 
-		d := &Disk{dir: &Dir{}, free: func() (uint64, uint64, error) {
-			time.Sleep(time.Duration(delay.Load()))
-			return uint64(free.Load()), 1 << 40, nil
-		}}
+		d := &Disk{
+			dir: &Dir{},
+			free: func() (uint64, uint64, error) {
+				time.Sleep(time.Duration(delay.Load()))
+				return uint64(free.Load()), 1 << 40, nil
+			},
+		}
 
 		must.OK(t, d.Check())
 		free.Store(0)

@@ -52,8 +52,15 @@ func OpenStopped(path string) (*Stopped, error) {
 		return nil, err
 	}
 
-	return &Stopped{Identity: d.identity, Joining: d.joining, Warning: warning, LostCommit: d.ReadLostCommit(), Difference: d.ReadDifference(),
-		dir: d, found: found}, nil
+	return &Stopped{
+		Identity:   d.identity,
+		Joining:    d.joining,
+		Warning:    warning,
+		LostCommit: d.ReadLostCommit(),
+		Difference: d.ReadDifference(),
+		dir:        d,
+		found:      found,
+	}, nil
 }
 
 // Close unlocks the data directory.

@@ -54,8 +54,12 @@ func askVote(t *testing.T, logs *raft.InmemStore, stable raft.StableStore, candi
 	defer func() { _ = r.Shutdown().Error() }()
 
 	var reply raft.RequestVoteResponse
-	err = c.RequestVote("A", "A", &raft.RequestVoteRequest{Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
-		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(address)}}, &reply)
+	err = c.RequestVote("A", "A", &raft.RequestVoteRequest{
+		Term:         term,
+		LastLogIndex: lastIndex,
+		LastLogTerm:  lastTerm,
+		RPCHeader:    raft.RPCHeader{ProtocolVersion: 3, ID: []byte(candidate), Addr: []byte(address)},
+	}, &reply)
 	if err != nil {
 		t.Fatal(err)
 	}

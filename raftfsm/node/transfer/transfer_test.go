@@ -72,7 +72,10 @@ func withLeader(t *testing.T, test func(*testing.T, *leader)) {
 		}
 
 		l.Manager = New(Config{
-			Node: "A", Election: time.Second, Servers: l.servers, Progress: l.progress,
+			Node:       "A",
+			Election:   time.Second,
+			Servers:    l.servers,
+			Progress:   l.progress,
 			Leads:      func(uint64) bool { return !l.deposed.Load() },
 			LastIndex:  func() uint64 { return lastIndex },
 			TimeoutNow: func(x raft.Server) error { return l.timeoutNow(x) },

@@ -47,8 +47,12 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 
 	var servers []raft.Server
 	for _, id := range []string{"A", "B", "C"} {
-		transports[id] = &rafttest.Firewall{From: id, Cuts: &c.cuts, NetworkTransport: raft.NewNetworkTransportWithConfig(
-			&raft.NetworkTransportConfig{Stream: stream{network.Boot(id)}, MaxPool: 3, Timeout: time.Second, Logger: hclog.NewNullLogger()})}
+		transports[id] = &rafttest.Firewall{
+			From: id,
+			Cuts: &c.cuts,
+			NetworkTransport: raft.NewNetworkTransportWithConfig(
+				&raft.NetworkTransportConfig{Stream: stream{network.Boot(id)}, MaxPool: 3, Timeout: time.Second, Logger: hclog.NewNullLogger()}),
+		}
 		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: transports[id].LocalAddr()})
 	}
 
@@ -84,8 +88,11 @@ func newTrio(t *testing.T, wrap func(Network) raft.Transport) *trio {
 		t.Cleanup(func() { _ = r.Shutdown().Error() })
 	}
 
-	timeoutNow := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax,
-		ID: []byte("A"), Addr: transports["B"].EncodePeer("A", servers[0].Address)}}
+	timeoutNow := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax,
+		ID:              []byte("A"),
+		Addr:            transports["B"].EncodePeer("A", servers[0].Address),
+	}}
 	if err := transports["B"].TimeoutNow("A", servers[0].Address, timeoutNow, &raft.TimeoutNowResponse{}); err != nil {
 		t.Fatal(err)
 	}

@@ -41,16 +41,27 @@ func TestCandidateForgetsALostLeader(t *testing.T) {
 		}
 
 		// The snapshot bypasses hasLastEntry, which would make the node a follower.
-		must.OK(t, w.call(raft.RPC{Reader: strings.NewReader(""), Command: &raft.InstallSnapshotRequest{
-			RPCHeader: header("lost"), SnapshotVersion: 1, Term: r.CurrentTerm(), LastLogIndex: 100, LastLogTerm: 1,
-			Configuration: raft.EncodeConfiguration(members), ConfigurationIndex: 1,
-		}}).Error)
+		must.OK(t, w.call(raft.RPC{
+			Reader: strings.NewReader(""),
+			Command: &raft.InstallSnapshotRequest{
+				RPCHeader:          header("lost"),
+				SnapshotVersion:    1,
+				Term:               r.CurrentTerm(),
+				LastLogIndex:       100,
+				LastLogTerm:        1,
+				Configuration:      raft.EncodeConfiguration(members),
+				ConfigurationIndex: 1,
+			},
+		}).Error)
 
 		w.Attach(r)
 		var answer raft.RequestPreVoteResponse
 		for begun := time.Now(); !answer.Granted && time.Since(begun) < 10*c.HeartbeatTimeout; time.Sleep(c.ElectionTimeout) {
 			must.OK(t, others.RequestPreVote("near", "near", &raft.RequestPreVoteRequest{
-				RPCHeader: header("next"), Term: r.CurrentTerm() + 1, LastLogIndex: 101, LastLogTerm: 1,
+				RPCHeader:    header("next"),
+				Term:         r.CurrentTerm() + 1,
+				LastLogIndex: 101,
+				LastLogTerm:  1,
 			}, &answer))
 		}
 
@@ -179,9 +190,13 @@ func TestLateSnapshotKeepsNewerMembers(t *testing.T) {
 			servers := []raft.Server{{ID: "near", Address: "near"}, {ID: "far", Address: "far"}, {ID: "new", Address: "new"}}
 			members := func(n int) []byte { return raft.EncodeConfiguration(raft.Configuration{Servers: servers[:n]}) }
 
-			entries := &raft.AppendEntriesRequest{RPCHeader: w.Header("far", "far"), Term: 2, Entries: []*raft.Log{
-				{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: members(2)}, {Index: 2, Term: 2},
-				{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: members(3)}}}
+			entries := &raft.AppendEntriesRequest{
+				RPCHeader: w.Header("far", "far"),
+				Term:      2,
+				Entries: []*raft.Log{
+					{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: members(2)}, {Index: 2, Term: 2},
+					{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: members(3)}},
+			}
 			if s.compacted {
 				entries.LeaderCommitIndex = 3
 			}
@@ -192,8 +207,14 @@ func TestLateSnapshotKeepsNewerMembers(t *testing.T) {
 			}
 
 			var answer raft.InstallSnapshotResponse
-			must.OK(t, far.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{RPCHeader: entries.RPCHeader, SnapshotVersion: 1,
-				Term: s.term, LastLogIndex: s.lastIndex, LastLogTerm: s.lastTerm, Configuration: members(2), ConfigurationIndex: 1,
+			must.OK(t, far.InstallSnapshot("near", "near", &raft.InstallSnapshotRequest{
+				RPCHeader:          entries.RPCHeader,
+				SnapshotVersion:    1,
+				Term:               s.term,
+				LastLogIndex:       s.lastIndex,
+				LastLogTerm:        s.lastTerm,
+				Configuration:      members(2),
+				ConfigurationIndex: 1,
 			}, &answer, strings.NewReader("")))
 
 			got := r.GetConfiguration().Configuration().Servers

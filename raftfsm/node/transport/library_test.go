@@ -84,14 +84,17 @@ func TestVoteRequestsOutlastClosedConnections(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			attempts := 0
-			w := New(scripted{Network: Loopback("near"), vote: func() error {
-				attempts++
-				if attempts > c.failures {
-					return nil
-				}
-				time.Sleep(c.each)
-				return io.EOF
-			}}, Config{})
+			w := New(scripted{
+				Network: Loopback("near"),
+				vote: func() error {
+					attempts++
+					if attempts > c.failures {
+						return nil
+					}
+					time.Sleep(c.each)
+					return io.EOF
+				},
+			}, Config{})
 			defer w.Close()
 
 			for kind, send := range map[string]func() error{

@@ -130,8 +130,14 @@ func TestFollowerRejectsDeposedLeader(t *testing.T) {
 			}
 		}
 
-		s := &raft.InstallSnapshotRequest{RPCHeader: rafttest.Header("far"), SnapshotVersion: 1, Term: 2, LastLogIndex: 9, LastLogTerm: 3,
-			Configuration: rafttest.Members("near", "far")}
+		s := &raft.InstallSnapshotRequest{
+			RPCHeader:       rafttest.Header("far"),
+			SnapshotVersion: 1,
+			Term:            2,
+			LastLogIndex:    9,
+			LastLogTerm:     3,
+			Configuration:   rafttest.Members("near", "far"),
+		}
 		err := p.far.InstallSnapshot("near", "near", s, &raft.InstallSnapshotResponse{}, strings.NewReader(""))
 		if err == nil || p.LastIndex() != 3 {
 			t.Errorf("a later snapshot: got %v, and the log ends at %d", err, p.LastIndex())

@@ -38,8 +38,13 @@ type session struct {
 
 func newSession(t *testing.T) *session {
 	text := engine.OID(pgtypes.Text)
-	s := &session{t: &engine.Table{OID: engine.FirstNormalObjectID, Schema: engine.PublicNamespace, Name: "t", Owner: engine.BootstrapSuperuser,
-		Columns: []engine.Column{{Name: "a", Type: text}, {Name: "b", Type: text}}}}
+	s := &session{t: &engine.Table{
+		OID:     engine.FirstNormalObjectID,
+		Schema:  engine.PublicNamespace,
+		Name:    "t",
+		Owner:   engine.BootstrapSuperuser,
+		Columns: []engine.Column{{Name: "a", Type: text}, {Name: "b", Type: text}},
+	}}
 	tx := engine.Begin(engine.NewCatalog(), engine.PostgresDatabase, nil)
 	if err := tx.Put(s.t); err != nil {
 		t.Fatal(err)

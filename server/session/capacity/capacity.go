@@ -38,10 +38,16 @@ type Limits struct {
 // New returns the limits for rows and for the catalog, in bytes. A limit of 0 means no limit.
 func New(rows, catalog int64, log *slog.Logger) *Limits {
 	return &Limits{
-		rows: limit[*engine.Contents]{max: rows, alarm: alarm{store: rowStore, log: log},
-			newSizer: func() sizer[*engine.Contents] { return new(engine.RowSizer) }},
-		catalog: limit[*engine.Catalog]{max: catalog, alarm: alarm{store: catalogStore, log: log},
-			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) }},
+		rows: limit[*engine.Contents]{
+			max:      rows,
+			alarm:    alarm{store: rowStore, log: log},
+			newSizer: func() sizer[*engine.Contents] { return new(engine.RowSizer) },
+		},
+		catalog: limit[*engine.Catalog]{
+			max:      catalog,
+			alarm:    alarm{store: catalogStore, log: log},
+			newSizer: func() sizer[*engine.Catalog] { return new(engine.CatalogSizer) },
+		},
 		keyAlarm: alarm{store: keyStore, log: log},
 	}
 }

@@ -27,12 +27,24 @@ func newStore(t *testing.T) *engine.Store {
 	tx := engine.Begin(store.Catalog(), engine.PostgresDatabase, nil)
 	put(t, tx, &engine.Role{OID: joe, Name: "joe", Inherit: true, ConnectionLimit: -1, Password: "SCRAM-SHA-256$4096:first"})
 	put(t, tx, &engine.Role{OID: ann, Name: "an\nn", ConnectionLimit: -1})
-	put(t, tx, &engine.Table{OID: items, Schema: engine.PublicNamespace, Name: "items", Owner: joe, Persistence: engine.Permanent,
-		Columns: []engine.Column{{Name: "id", Typmod: -1}}})
+	put(t, tx, &engine.Table{
+		OID:         items,
+		Schema:      engine.PublicNamespace,
+		Name:        "items",
+		Owner:       joe,
+		Persistence: engine.Permanent,
+		Columns:     []engine.Column{{Name: "id", Typmod: -1}},
+	})
 	params := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: math.MaxInt64, Cache: 1}
 
-	err := tx.CreateSequence(engine.NewSequence{OID: orders, Schema: engine.PublicNamespace, Name: "orders", Owner: joe,
-		Persistence: engine.Permanent, Definition: engine.Definition{Params: params, State: sequence.State{LastValue: 41, IsCalled: true}}})
+	err := tx.CreateSequence(engine.NewSequence{
+		OID:         orders,
+		Schema:      engine.PublicNamespace,
+		Name:        "orders",
+		Owner:       joe,
+		Persistence: engine.Permanent,
+		Definition:  engine.Definition{Params: params, State: sequence.State{LastValue: 41, IsCalled: true}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,8 +160,13 @@ func TestOf(t *testing.T) {
 			}
 
 			var got []string
-			for c := range Of(&Transaction{Before: tx.Base(), After: tx.Catalog(), Database: engine.PostgresDatabase, Commit: commit,
-				Positions: map[engine.OID]sequence.State{orders: {LastValue: 41, IsCalled: true}}}) {
+			for c := range Of(&Transaction{
+				Before:    tx.Base(),
+				After:     tx.Catalog(),
+				Database:  engine.PostgresDatabase,
+				Commit:    commit,
+				Positions: map[engine.OID]sequence.State{orders: {LastValue: 41, IsCalled: true}},
+			}) {
 				got = append(got, fmt.Sprintf("%s|%s|%s|%s|%s", c.Kind, c.Action, c.Object, c.Old, c.New))
 			}
 

@@ -10,15 +10,24 @@ import (
 )
 
 func TestReplacedFunctionIsLoggedWithoutItsBody(t *testing.T) {
-	f := engine.Function{OID: 20000, Schema: engine.PublicNamespace, Name: "f", Owner: engine.BootstrapSuperuser, Body: "SELECT 1",
-		Params: []engine.FunctionParam{{Type: 23, Mode: 'i'}}}
+	f := engine.Function{
+		OID:    20000,
+		Schema: engine.PublicNamespace,
+		Name:   "f",
+		Owner:  engine.BootstrapSuperuser,
+		Body:   "SELECT 1",
+		Params: []engine.FunctionParam{{Type: 23, Mode: 'i'}},
+	}
 	next := f
 	next.Body = "SELECT 'token'"
 	next.SecurityDefiner = true
 	s := engine.NewStore()
 	s.Apply(2, &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: &f}}})
-	tx := &Transaction{Before: s.Catalog(), Database: engine.PostgresDatabase,
-		Commit: &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: &next, Expect: 2}}}}
+	tx := &Transaction{
+		Before:   s.Catalog(),
+		Database: engine.PostgresDatabase,
+		Commit:   &engine.Commit{Database: engine.PostgresDatabase, Writes: []engine.Write{&engine.Put{Object: &next, Expect: 2}}},
+	}
 	s.Apply(3, tx.Commit)
 	tx.After = s.Catalog()
 

@@ -60,8 +60,13 @@ func (l *Layout) Description() (*pgproto3.RowDescription, error) {
 			return nil, err
 		}
 		fields[i] = pgproto3.FieldDescription{
-			Name: name, TableOID: uint32(c.TableOID), TableAttributeNumber: uint16(c.Attnum),
-			DataTypeOID: c.Type, DataTypeSize: pgtypes.Size(c.Type), TypeModifier: c.Typmod, Format: l.Formats.Of(i),
+			Name:                 name,
+			TableOID:             uint32(c.TableOID),
+			TableAttributeNumber: uint16(c.Attnum),
+			DataTypeOID:          c.Type,
+			DataTypeSize:         pgtypes.Size(c.Type),
+			TypeModifier:         c.Typmod,
+			Format:               l.Formats.Of(i),
 		}
 	}
 

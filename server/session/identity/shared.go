@@ -123,8 +123,14 @@ func (c *SharedNames) Add(scope uint64, oid engine.OID, head, name, tail []byte)
 		}
 	}
 
-	set[victim].Store(&SharedName{scope: scope, hash: hash, OID: oid, Text: string(head) + string(name) + string(tail),
-		from: uint8(len(head)), to: uint8(len(head) + len(name))})
+	set[victim].Store(&SharedName{
+		scope: scope,
+		hash:  hash,
+		OID:   oid,
+		Text:  string(head) + string(name) + string(tail),
+		from:  uint8(len(head)),
+		to:    uint8(len(head) + len(name)),
+	})
 }
 
 // Purge discards all entries.

@@ -80,8 +80,14 @@ const (
 func New() *Queue {
 	start := &entry{}
 	return &Queue{
-		node: uint64(rand.Uint32()) << 32, newest: start, released: start, reached: start, wake: make(chan struct{}, 1), unarchived: make(chan struct{}, 1),
-		all: map[*Listener]struct{}{}, channels: map[channel]map[*Listener]struct{}{},
+		node:       uint64(rand.Uint32()) << 32,
+		newest:     start,
+		released:   start,
+		reached:    start,
+		wake:       make(chan struct{}, 1),
+		unarchived: make(chan struct{}, 1),
+		all:        map[*Listener]struct{}{},
+		channels:   map[channel]map[*Listener]struct{}{},
 	}
 }
 

@@ -44,8 +44,13 @@ func newSession(t *testing.T) (*session, Tracker) {
 		check(t, s.tx.Put(&engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Columns: []engine.Column{id}}))
 	}
 
-	check(t, s.tx.CreateSequence(engine.NewSequence{OID: sequenceS, Schema: engine.PublicNamespace, Name: "s", Owner: engine.BootstrapSuperuser,
-		Definition: engine.Definition{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1}, State: sequence.State{LastValue: 1}}}))
+	check(t, s.tx.CreateSequence(engine.NewSequence{
+		OID:        sequenceS,
+		Schema:     engine.PublicNamespace,
+		Name:       "s",
+		Owner:      engine.BootstrapSuperuser,
+		Definition: engine.Definition{Params: sequence.Params{Start: 1, Increment: 1, Min: 1, Max: 9, Cache: 1}, State: sequence.State{LastValue: 1}},
+	}))
 	_, err := s.Commit(t.Context(), 1, s.tx.Commit())
 	check(t, err)
 	s.tx = engine.Begin(s.Catalog(), engine.PostgresDatabase, nil)

@@ -63,9 +63,21 @@ var stateNames = [...]string{"idle", "active", "idle in transaction", "idle in t
 func (e *Entry) Row() query.Activity {
 	e.mu.Lock()
 	row := query.Activity{
-		PID: e.pid, Database: e.database, Role: e.login.OID, Application: e.application, Address: e.address, Port: e.port, TLS: e.tls,
-		Start: e.start, Transaction: e.transaction, Query: e.statement, Change: e.changed, State: stateNames[e.state],
-		VirtualID: e.virtualID, TransactionID: e.xid, Text: e.text,
+		PID:           e.pid,
+		Database:      e.database,
+		Role:          e.login.OID,
+		Application:   e.application,
+		Address:       e.address,
+		Port:          e.port,
+		TLS:           e.tls,
+		Start:         e.start,
+		Transaction:   e.transaction,
+		Query:         e.statement,
+		Change:        e.changed,
+		State:         stateNames[e.state],
+		VirtualID:     e.virtualID,
+		TransactionID: e.xid,
+		Text:          e.text,
 	}
 	if e.state != stateActive { // PostgreSQL shows this wait event for idle sessions.
 		row.WaitType = "Client"

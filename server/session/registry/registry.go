@@ -110,8 +110,13 @@ type Registry struct {
 // New returns an empty Registry.
 func New() *Registry {
 	r := &Registry{
-		started: time.Now(), Notifications: notify.New(), sessions: map[int32]*Entry{}, occupants: map[engine.OID]int{},
-		snapshots: map[string]exportedSnapshot{}, errors: map[string]uint64{}, databases: map[engine.OID]query.DatabaseStatistics{},
+		started:       time.Now(),
+		Notifications: notify.New(),
+		sessions:      map[int32]*Entry{},
+		occupants:     map[engine.OID]int{},
+		snapshots:     map[string]exportedSnapshot{},
+		errors:        map[string]uint64{},
+		databases:     map[engine.OID]query.DatabaseStatistics{},
 	}
 	r.xids.begin(r.started)
 	return r

@@ -31,8 +31,10 @@ func (r *Registry) Find(pid int32) *query.Target {
 	start := e.start
 	role := e.login.OID
 	return &query.Target{
-		Start: start, Role: role, Superuser: engine.Access{Catalog: backend.Catalog()}.Superuser(role),
-		Signal: func(terminate bool) (bool, error) { return r.Signal(pid, start, terminate), nil },
+		Start:     start,
+		Role:      role,
+		Superuser: engine.Access{Catalog: backend.Catalog()}.Superuser(role),
+		Signal:    func(terminate bool) (bool, error) { return r.Signal(pid, start, terminate), nil },
 	}
 }
 

@@ -62,16 +62,22 @@ func start(logger *slog.Logger, wrap func(session.Backend) session.Backend, w *w
 	store.Notify = directory.Sessions.Notifications.Add
 
 	shared := session.Config{
-		Directory: directory, Statements: session.NewStatementCache(), Logger: logger,
-		Budget: budget.NewNode(memoryLimit, memoryLimit, 1),
+		Directory:  directory,
+		Statements: session.NewStatementCache(),
+		Logger:     logger,
+		Budget:     budget.NewNode(memoryLimit, memoryLimit, 1),
 	}
 
 	sessions := &handler{Config: shared, watcher: w}
 	sessions.Backend = wrap(backend{store, w, shared})
 
 	s := &Server{
-		Directory: directory, Hold: store.Hold, listener: listener, served: make(chan error, 1), shared: sessions,
-		server: server.New(server.Config{Handler: sessions, Logger: logger}),
+		Directory: directory,
+		Hold:      store.Hold,
+		listener:  listener,
+		served:    make(chan error, 1),
+		shared:    sessions,
+		server:    server.New(server.Config{Handler: sessions, Logger: logger}),
 	}
 
 	sessions.server = s.server

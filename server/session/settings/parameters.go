@@ -82,9 +82,20 @@ func init() {
 	for line := range strings.Lines(parametersTSV) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		p := &parameter{
-			key: strings.ToLower(f[0]), Name: f[0], kind: kinds[f[1]], context: gucContext(f[2]), category: f[3], unit: f[4],
-			Description: f[5], extra: f[6], minText: f[7], maxText: f[8], bootValue: f[10], Default: f[11],
-			restricted: f[12] == "t", noResetAll: strings.Contains(f[13], "NO_RESET_ALL"),
+			key:         strings.ToLower(f[0]),
+			Name:        f[0],
+			kind:        kinds[f[1]],
+			context:     gucContext(f[2]),
+			category:    f[3],
+			unit:        f[4],
+			Description: f[5],
+			extra:       f[6],
+			minText:     f[7],
+			maxText:     f[8],
+			bootValue:   f[10],
+			Default:     f[11],
+			restricted:  f[12] == "t",
+			noResetAll:  strings.Contains(f[13], "NO_RESET_ALL"),
 		}
 		if p.kind == enum {
 			p.values = strings.Split(f[9], "|")

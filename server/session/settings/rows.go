@@ -39,9 +39,20 @@ func (s *Set) row(p *parameter) Row {
 	}
 
 	r := Row{
-		Name: p.Name, Value: p.raw(e.value), Unit: p.unit, Category: p.category, Description: p.Description, Extra: p.extra,
-		Context: string(p.context), Source: e.source, MinVal: p.minText, MaxVal: p.maxText, EnumVals: p.values,
-		BootVal: p.bootValue, ResetVal: p.raw(reset), Shown: e.value,
+		Name:        p.Name,
+		Value:       p.raw(e.value),
+		Unit:        p.unit,
+		Category:    p.category,
+		Description: p.Description,
+		Extra:       p.extra,
+		Context:     string(p.context),
+		Source:      e.source,
+		MinVal:      p.minText,
+		MaxVal:      p.maxText,
+		EnumVals:    p.values,
+		BootVal:     p.bootValue,
+		ResetVal:    p.raw(reset),
+		Shown:       e.value,
 	}
 	for name, k := range kinds {
 		if k == p.kind {

@@ -33,8 +33,12 @@ func (r *recorder) OpenAccount() *budget.Account {
 
 func TestRules(t *testing.T) {
 	const text = "statement=DELETE FROM t WHERE id IN ($1, $2) parameters=[$1=7 $2=NULL]"
-	s := Statement{Text: "DELETE FROM t WHERE id IN ($1, $2)", Kind: Mod,
-		Args: []pgtypes.Value{pgtypes.NewInt(7), pgtypes.Null()}, Types: []pgtypes.OID{pgtypes.Int8, pgtypes.Int8}}
+	s := Statement{
+		Text:  "DELETE FROM t WHERE id IN ($1, $2)",
+		Kind:  Mod,
+		Args:  []pgtypes.Value{pgtypes.NewInt(7), pgtypes.Null()},
+		Types: []pgtypes.OID{pgtypes.Int8, pgtypes.Int8},
+	}
 	for _, x := range []struct {
 		rules Rules
 		want  []string

@@ -225,8 +225,13 @@ func (s *session) create(tx *engine.Tx) (engine.OID, error) {
 	oid, _ := s.node.AllocateOID(s.t.Context())
 	params := sequence.Params{Type: sequence.BigInt, Start: 1, Increment: 1, Min: 1, Max: 1 << 40, Cache: s.cache}
 	return oid, tx.CreateSequence(engine.NewSequence{
-		OID: oid, Schema: engine.PublicNamespace, Name: "s", Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
-		Definition: engine.Definition{Params: params, State: sequence.State{LastValue: 1}}, ACL: s.forJoe(acl.Usage),
+		OID:         oid,
+		Schema:      engine.PublicNamespace,
+		Name:        "s",
+		Owner:       engine.BootstrapSuperuser,
+		Persistence: engine.Permanent,
+		Definition:  engine.Definition{Params: params, State: sequence.State{LastValue: 1}},
+		ACL:         s.forJoe(acl.Usage),
 	})
 }
 

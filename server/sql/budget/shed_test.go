@@ -208,8 +208,10 @@ func TestBackstop(t *testing.T) {
 	var unaccounted, suspects atomic.Int64
 
 	n.WatchHeap(Heap{
-		Limit: 1000 * mib, Pinned: func() {}, DropCaches: func() {},
-		Live: func() int64 { return unaccounted.Load() + n.used.Load() },
+		Limit:      1000 * mib,
+		Pinned:     func() {},
+		DropCaches: func() {},
+		Live:       func() int64 { return unaccounted.Load() + n.used.Load() },
 		ShedSuspect: func(_ Shortage, critical bool) Outcome {
 			if !critical {
 				return Spared

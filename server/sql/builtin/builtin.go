@@ -116,9 +116,11 @@ type tables struct {
 // pg_proc.h, pg_operator.h and pg_cast.h.
 var load = sync.OnceValue(func() *tables {
 	t := &tables{
-		functions: map[string][]*Function{}, functionByOID: map[uint32]*Function{},
-		operators: map[string][]*Operator{}, operatorByOID: map[uint32]*Operator{},
-		casts: map[castKey]*Cast{},
+		functions:     map[string][]*Function{},
+		functionByOID: map[uint32]*Function{},
+		operators:     map[string][]*Operator{},
+		operatorByOID: map[uint32]*Operator{},
+		casts:         map[castKey]*Cast{},
 	}
 
 	add := func(fn *Function) {
@@ -138,8 +140,16 @@ var load = sync.OnceValue(func() *tables {
 	t.addLater(add)
 	lines("pg_operator", func(f []string) {
 		op := &Operator{
-			OID: num(f[0]), Name: f[1], Left: num(f[7]), Right: num(f[8]), Result: num(f[9]), Func: t.functionByOID[num(f[12])],
-			Commutator: num(f[10]), Negator: num(f[11]), Hashes: f[6] == "t", Merges: f[5] == "t",
+			OID:        num(f[0]),
+			Name:       f[1],
+			Left:       num(f[7]),
+			Right:      num(f[8]),
+			Result:     num(f[9]),
+			Func:       t.functionByOID[num(f[12])],
+			Commutator: num(f[10]),
+			Negator:    num(f[11]),
+			Hashes:     f[6] == "t",
+			Merges:     f[5] == "t",
 		}
 		t.operators[op.Name] = append(t.operators[op.Name], op)
 		t.operatorByOID[op.OID] = op
@@ -160,9 +170,19 @@ const internalLanguage, sqlLanguage = "12", "14"
 // newFunction reads a line of pg_proc.
 func newFunction(f []string) *Function {
 	fn := &Function{
-		OID: num(f[0]), Name: f[1], Schema: schemaNames[num(f[2])], Variadic: num(f[7]), Kind: f[9][0],
-		Strict: f[12] == "t", Set: f[13] == "t", Volatility: f[14][0], Defaults: int(num(f[17])), Result: num(f[18]),
-		Args: nums(f[19]), Source: f[25], Restricted: f[29] != null,
+		OID:        num(f[0]),
+		Name:       f[1],
+		Schema:     schemaNames[num(f[2])],
+		Variadic:   num(f[7]),
+		Kind:       f[9][0],
+		Strict:     f[12] == "t",
+		Set:        f[13] == "t",
+		Volatility: f[14][0],
+		Defaults:   int(num(f[17])),
+		Result:     num(f[18]),
+		Args:       nums(f[19]),
+		Source:     f[25],
+		Restricted: f[29] != null,
 	}
 	if f[23] != null {
 		fn.DefaultText = f[23]

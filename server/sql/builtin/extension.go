@@ -54,13 +54,26 @@ type ExtensionMember struct {
 func (m ExtensionMember) OID() uint32 { return uint32(engine.ExtensionOID(m.Extension + "." + m.Name)) }
 
 var extensions = sync.OnceValue(func() *extensionTables {
-	t := &extensionTables{byName: map[string]*Extension{}, functions: map[string][]*Function{}, members: map[uint32]ExtensionMember{},
-		operators: map[string][]*Operator{}, casts: map[castKey]*Cast{}}
+	t := &extensionTables{
+		byName:    map[string]*Extension{},
+		functions: map[string][]*Function{},
+		members:   map[uint32]ExtensionMember{},
+		operators: map[string][]*Operator{},
+		casts:     map[castKey]*Cast{},
+	}
 	lines("extensions", func(f []string) {
 		x := t.byName[f[0]]
 		if x == nil {
-			x = &Extension{Name: f[0], Version: f[2], Superuser: f[3] == "t", Trusted: f[4] == "t", Relocatable: f[5] == "t",
-				Schema: strings.Trim(f[6], null), Requires: arrayText(f[7]), Comment: f[8]}
+			x = &Extension{
+				Name:        f[0],
+				Version:     f[2],
+				Superuser:   f[3] == "t",
+				Trusted:     f[4] == "t",
+				Relocatable: f[5] == "t",
+				Schema:      strings.Trim(f[6], null),
+				Requires:    arrayText(f[7]),
+				Comment:     f[8],
+			}
 			t.byName[x.Name] = x
 			t.list = append(t.list, x)
 		}
@@ -69,7 +82,14 @@ var extensions = sync.OnceValue(func() *extensionTables {
 
 	lines("extension_functions", func(f []string) {
 		fn := &Function{
-			Extension: f[0], Name: f[1], Source: f[2], Kind: 'f', Args: nums(f[3]), Result: num(f[4]), Volatility: f[5][0], Strict: f[6] == "t",
+			Extension:  f[0],
+			Name:       f[1],
+			Source:     f[2],
+			Kind:       'f',
+			Args:       nums(f[3]),
+			Result:     num(f[4]),
+			Volatility: f[5][0],
+			Strict:     f[6] == "t",
 		}
 		fn.OID = uint32(engine.ExtensionOID(f[0] + "." + f[1] + "(" + f[3] + ")"))
 		fn.names(nil, "", quotedNames(f[7]))

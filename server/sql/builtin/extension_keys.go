@@ -12,15 +12,30 @@ import (
 // addKeys declares seqd's own extension seqd_keys (see package keyext). Every function is available, whichever
 // version of the extension is installed.
 func (t *extensionTables) addKeys() {
-	x := &Extension{Name: engine.KeysExtension, Version: "1.1", Versions: []string{"1.0", "1.1"}, Superuser: true, Trusted: true,
-		Comment: "counters per key and idempotent requests for sequences"}
+	x := &Extension{
+		Name:      engine.KeysExtension,
+		Version:   "1.1",
+		Versions:  []string{"1.0", "1.1"},
+		Superuser: true,
+		Trusted:   true,
+		Comment:   "counters per key and idempotent requests for sequences",
+	}
 	t.byName[x.Name] = x
 	t.list = append(t.list, x)
 	slices.SortFunc(t.list, func(a, b *Extension) int { return strings.Compare(a.Name, b.Name) })
 
 	declare := func(name, source string, result pgtypes.OID, names string, args ...pgtypes.OID) *Function {
-		fn := &Function{Extension: x.Name, Name: name, Source: x.Name + "." + source, Kind: 'f', Volatility: 'v', Strict: true,
-			Result: result, Args: args, OID: uint32(engine.ExtensionOID(fmt.Sprint(x.Name, ".", name, args)))}
+		fn := &Function{
+			Extension:  x.Name,
+			Name:       name,
+			Source:     x.Name + "." + source,
+			Kind:       'f',
+			Volatility: 'v',
+			Strict:     true,
+			Result:     result,
+			Args:       args,
+			OID:        uint32(engine.ExtensionOID(fmt.Sprint(x.Name, ".", name, args))),
+		}
 		fn.names(nil, "", strings.Fields(names))
 		t.addFunction(fn)
 		t.keys = append(t.keys, fn)

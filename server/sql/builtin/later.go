@@ -62,8 +62,17 @@ func laterFunction(line string) *Function {
 
 	head, params, _ := strings.Cut(line, ":")
 	f := strings.Fields(head)
-	fn := &Function{OID: num(f[0]), Schema: "pg_catalog", Name: f[1], Kind: 'f', Volatility: f[2][0], Strict: true,
-		Result: typeOID(f[3]), Source: f[4], Origin: LaterPostgres}
+	fn := &Function{
+		OID:        num(f[0]),
+		Schema:     "pg_catalog",
+		Name:       f[1],
+		Kind:       'f',
+		Volatility: f[2][0],
+		Strict:     true,
+		Result:     typeOID(f[3]),
+		Source:     f[4],
+		Origin:     LaterPostgres,
+	}
 	if fn.Source == "aggregate_dummy" {
 		fn.Kind = 'a'
 		fn.Strict = false

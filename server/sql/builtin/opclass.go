@@ -56,8 +56,16 @@ type OpClass struct {
 func (t *extensionTables) addOpClass(f []string) {
 	m := ExtensionMember{Extension: f[0], Name: f[1]}
 	id := f[0] + "." + f[1] + " using " + f[2]
-	c := OpClass{OID: m.OID(), Method: num(f[2]), Family: uint32(engine.ExtensionOID(id + " family")), Name: m.Name, Extension: m.Extension,
-		Takes: num(f[3]), Stores: num(f[4]), Default: f[5] == "t"}
+	c := OpClass{
+		OID:       m.OID(),
+		Method:    num(f[2]),
+		Family:    uint32(engine.ExtensionOID(id + " family")),
+		Name:      m.Name,
+		Extension: m.Extension,
+		Takes:     num(f[3]),
+		Stores:    num(f[4]),
+		Default:   f[5] == "t",
+	}
 	if _, taken := t.members[c.OID]; taken { // Another method has a class of the same name.
 		c.OID = uint32(engine.ExtensionOID(id))
 	}
@@ -71,8 +79,15 @@ var opClasses = sync.OnceValue(func() (list []OpClass) {
 	r, _ := FindRelation("", "pg_opclass")
 	for _, row := range r.Rows() {
 		get := func(column string) pgtypes.Value { return row[r.ColumnAt(column)] }
-		list = append(list, OpClass{OID: get("oid").OID(), Method: get("opcmethod").OID(), Family: get("opcfamily").OID(),
-			Name: get("opcname").Text(), Takes: get("opcintype").OID(), Stores: get("opckeytype").OID(), Default: get("opcdefault").Bool()})
+		list = append(list, OpClass{
+			OID:     get("oid").OID(),
+			Method:  get("opcmethod").OID(),
+			Family:  get("opcfamily").OID(),
+			Name:    get("opcname").Text(),
+			Takes:   get("opcintype").OID(),
+			Stores:  get("opckeytype").OID(),
+			Default: get("opcdefault").Bool(),
+		})
 	}
 	return append(list, extensions().opClasses...)
 })

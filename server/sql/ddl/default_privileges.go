@@ -128,8 +128,14 @@ func (s *executor) defaultsIn(role, schema engine.OID, g *parser.GrantStmt, want
 		}
 
 		var err error
-		entry.ACL, err = entry.ACL.Apply(s.Authority(), role, acl.Change{Grantee: grantee, Grantor: role, Privileges: want,
-			Revoke: g.Revoke, Option: g.GrantOption, Cascade: bool(g.Behavior)})
+		entry.ACL, err = entry.ACL.Apply(s.Authority(), role, acl.Change{
+			Grantee:    grantee,
+			Grantor:    role,
+			Privileges: want,
+			Revoke:     g.Revoke,
+			Option:     g.GrantOption,
+			Cascade:    bool(g.Behavior),
+		})
 		if err != nil {
 			return err
 		}

@@ -62,8 +62,12 @@ func (s *executor) createSequence(c *parser.CreateSequenceStmt) (string, error) 
 	}
 
 	n := engine.NewSequence{
-		OID: oid, Schema: schema, Name: c.Name.Name, Owner: s.CurrentRole().OID,
-		Persistence: persistence, Definition: definition,
+		OID:         oid,
+		Schema:      schema,
+		Name:        c.Name.Name,
+		Owner:       s.CurrentRole().OID,
+		Persistence: persistence,
+		Definition:  definition,
 	}
 	if n.ACL, err = s.newACL(n.Owner, schema, acl.Sequence); err != nil {
 		return "", err

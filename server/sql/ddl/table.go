@@ -77,8 +77,16 @@ func (s *executor) createTable(c *parser.CreateTableStmt) (string, error) {
 		return "", err
 	}
 
-	m := &tableMaker{s: s, taken: map[string]bool{c.Name.Name: true}, table: &engine.Table{
-		Schema: schema, Name: c.Name.Name, Owner: s.CurrentRole().OID, Persistence: persistence}}
+	m := &tableMaker{
+		s:     s,
+		taken: map[string]bool{c.Name.Name: true},
+		table: &engine.Table{
+			Schema:      schema,
+			Name:        c.Name.Name,
+			Owner:       s.CurrentRole().OID,
+			Persistence: persistence,
+		},
+	}
 	if m.table.ACL, err = s.newACL(m.table.Owner, schema, acl.Relation); err != nil {
 		return "", err
 	}

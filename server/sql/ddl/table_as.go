@@ -33,8 +33,16 @@ func (s *executor) declareAs(c *parser.CreateTableAsStmt, columns []query.Column
 		return nil, err
 	}
 
-	m := &tableMaker{s: s, taken: map[string]bool{c.Name.Name: true}, table: &engine.Table{
-		Schema: schema, Name: c.Name.Name, Owner: s.CurrentRole().OID, Persistence: persistence}}
+	m := &tableMaker{
+		s:     s,
+		taken: map[string]bool{c.Name.Name: true},
+		table: &engine.Table{
+			Schema:      schema,
+			Name:        c.Name.Name,
+			Owner:       s.CurrentRole().OID,
+			Persistence: persistence,
+		},
+	}
 	if m.table.ACL, err = s.newACL(m.table.Owner, schema, acl.Relation); err != nil {
 		return nil, err
 	}

@@ -293,8 +293,15 @@ func (k *columnMaker) makeSequence(typ pgtypes.OID, options []parser.SeqOption, 
 		return 0, err
 	}
 
-	err = k.s.addSequence(engine.NewSequence{ACL: acls, OID: oid, Schema: k.table.Schema, Name: name.Name, Owner: k.table.Owner,
-		Persistence: persistence, Definition: definition})
+	err = k.s.addSequence(engine.NewSequence{
+		ACL:         acls,
+		OID:         oid,
+		Schema:      k.table.Schema,
+		Name:        name.Name,
+		Owner:       k.table.Owner,
+		Persistence: persistence,
+		Definition:  definition,
+	})
 	k.sequences = append(k.sequences, madeSequence{oid, engine.OwnedBy{Table: k.table.OID, Column: int16(len(k.table.Columns) + 1), Identity: identity}})
 	return oid, err
 }

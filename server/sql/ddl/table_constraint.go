@@ -90,8 +90,14 @@ func (m *tableMaker) addConstraint(c *parser.Constraint) error {
 		return m.addNotNull(c)
 	}
 
-	made := engine.Constraint{Name: c.Name, Deferrable: c.Deferrable, Deferred: c.Deferred, NoInherit: c.NoInherit,
-		NotValid: c.NotValid || c.NotEnforced, NotEnforced: c.NotEnforced}
+	made := engine.Constraint{
+		Name:        c.Name,
+		Deferrable:  c.Deferrable,
+		Deferred:    c.Deferred,
+		NoInherit:   c.NoInherit,
+		NotValid:    c.NotValid || c.NotEnforced,
+		NotEnforced: c.NotEnforced,
+	}
 	var err error
 	switch c.Kind {
 	case parser.ConstraintCheck:
@@ -229,8 +235,15 @@ func (m *tableMaker) key(c *parser.Constraint, made *engine.Constraint) error {
 		m.taken[made.Name] = true
 	}
 
-	index := &engine.Index{Schema: m.table.Schema, Name: made.Name, Table: m.table.OID, Unique: true, Primary: primary,
-		NullsNotDistinct: c.NullsNotDistinct, Method: "btree"}
+	index := &engine.Index{
+		Schema:           m.table.Schema,
+		Name:             made.Name,
+		Table:            m.table.OID,
+		Unique:           true,
+		Primary:          primary,
+		NullsNotDistinct: c.NullsNotDistinct,
+		Method:           "btree",
+	}
 	for _, n := range made.Columns {
 		index.Columns = append(index.Columns, engine.IndexColumn{Number: n})
 	}

@@ -36,8 +36,14 @@ func (s *executor) createIndex(c *parser.CreateIndexStmt) (string, error) {
 	}
 
 	m := &tableMaker{s: s, table: t, taken: map[string]bool{}}
-	index := &engine.Index{Schema: t.Schema, Name: c.Name, Table: t.OID, Unique: c.Unique, NullsNotDistinct: c.NullsNotDistinct,
-		Method: cmp.Or(c.Method, "btree")}
+	index := &engine.Index{
+		Schema:           t.Schema,
+		Name:             c.Name,
+		Table:            t.OID,
+		Unique:           c.Unique,
+		NullsNotDistinct: c.NullsNotDistinct,
+		Method:           cmp.Or(c.Method, "btree"),
+	}
 	if c.Where != nil {
 		if err := rejectSystemColumns(c.Where); err != nil {
 			return "", err

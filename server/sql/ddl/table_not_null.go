@@ -52,8 +52,12 @@ func (m *tableMaker) addNotNull(c *parser.Constraint) error {
 // cannot represent it, because existing rows may contain nulls. The column's NotNullName distinguishes the
 // constraint from a check constraint that the user wrote.
 func (m *tableMaker) addUnvalidatedNotNull(c *parser.Constraint, column *engine.Column) (err error) {
-	check := parser.Constraint{Kind: parser.ConstraintCheck, Name: c.Name, NotValid: true,
-		Text: parser.QuoteIdent(c.Columns[0]) + " IS NOT NULL"}
+	check := parser.Constraint{
+		Kind:     parser.ConstraintCheck,
+		Name:     c.Name,
+		NotValid: true,
+		Text:     parser.QuoteIdent(c.Columns[0]) + " IS NOT NULL",
+	}
 	if check.Name == "" {
 		check.Name = m.constraintName(c.Columns[0], "not_null")
 	}

@@ -37,7 +37,9 @@ func init() {
 		for _, shared := range []string{"", "shared_"} {
 			for _, name := range []string{"pg_advisory_lock_", "pg_advisory_xact_lock_", "pg_try_advisory_lock_", "pg_try_advisory_xact_lock_"} {
 				list[name+shared+arguments] = advisoryLock(AdvisoryRequest{
-					Shared: shared != "", Try: strings.Contains(name, "try"), Transaction: strings.Contains(name, "xact"),
+					Shared:      shared != "",
+					Try:         strings.Contains(name, "try"),
+					Transaction: strings.Contains(name, "xact"),
 				})
 			}
 			list["pg_advisory_unlock_"+shared+arguments] = advisoryUnlock(shared != "")

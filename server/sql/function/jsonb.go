@@ -57,8 +57,11 @@ func isScalar(n *jsontree.Node) bool { return n.Kind != jsontree.Array && n.Kind
 func concatJSONB(m *meter.Meter, a []Value) (Value, error) {
 	x, y := treeB(m, a[0]), treeB(m, a[1])
 	if x.Kind == jsontree.Object && y.Kind == jsontree.Object {
-		return pgtypes.NewJSONB(m, &jsontree.Node{Kind: jsontree.Object,
-			Keys: meter.Concat(m, x.Keys, y.Keys), Items: meter.Concat(m, x.Items, y.Items)})
+		return pgtypes.NewJSONB(m, &jsontree.Node{
+			Kind:  jsontree.Object,
+			Keys:  meter.Concat(m, x.Keys, y.Keys),
+			Items: meter.Concat(m, x.Items, y.Items),
+		})
 	}
 
 	list := func(n *jsontree.Node) []*jsontree.Node {

@@ -46,7 +46,8 @@ func nextvalRange(s Session, _ *Call, a []Value) (Value, error) {
 	}
 
 	return pgtypes.NewRecord(&pgtypes.RecordValue{
-		Fields: []Value{pgtypes.NewInt(first), pgtypes.NewInt(last)}, Types: []pgtypes.OID{pgtypes.Int8, pgtypes.Int8},
+		Fields: []Value{pgtypes.NewInt(first), pgtypes.NewInt(last)},
+		Types:  []pgtypes.OID{pgtypes.Int8, pgtypes.Int8},
 	}), nil
 }
 

@@ -164,8 +164,13 @@ func (p *parser) between(left Expr, not bool, pos Pos) Expr {
 	high := p.operand(precLike, modeExpr)
 	p.grow() // for the list
 
-	return &AExpr{Kind: kind, Op: []string{op}, Left: left,
-		Right: &ExprList{Items: []Expr{low, high}, Pos: listPos}, Pos: pos}
+	return &AExpr{
+		Kind:  kind,
+		Op:    []string{op},
+		Left:  left,
+		Right: &ExprList{Items: []Expr{low, high}, Pos: listPos},
+		Pos:   pos,
+	}
 }
 
 // in reads the list or query of IN.
@@ -186,6 +191,11 @@ func (p *parser) in(left Expr, not bool, pos Pos) Expr {
 	}
 
 	p.grow() // for the list
-	return &AExpr{Kind: AExprIn, Op: []string{op}, Left: left,
-		Right: &ExprList{Items: list, Pos: listPos}, Pos: pos}
+	return &AExpr{
+		Kind:  AExprIn,
+		Op:    []string{op},
+		Left:  left,
+		Right: &ExprList{Items: list, Pos: listPos},
+		Pos:   pos,
+	}
 }

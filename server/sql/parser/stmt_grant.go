@@ -56,8 +56,14 @@ func (p *parser) revokeStmt() Statement {
 
 	list, all := p.privileges()
 	if !all && !grant && p.got(kwFrom) {
-		return &GrantRoleStmt{Revoke: true, Options: options, Granted: list, Grantees: p.roleList(),
-			GrantedBy: p.grantedBy(), Behavior: p.dropBehavior()}
+		return &GrantRoleStmt{
+			Revoke:    true,
+			Options:   options,
+			Granted:   list,
+			Grantees:  p.roleList(),
+			GrantedBy: p.grantedBy(),
+			Behavior:  p.dropBehavior(),
+		}
 	}
 	if options != nil {
 		p.unexpected()

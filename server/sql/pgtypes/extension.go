@@ -35,8 +35,20 @@ func FoldCitext(typ OID, s string) string {
 // addExtensionType adds a type and its array type to the table. Their schema depends on the database, so they can
 // be found only by OID, and their Format is a placeholder (see Mark).
 func (t *typeTable) addExtensionType(oid OID, name string, category byte) {
-	base := Type{OID: oid, Name: name, Extension: name, Len: -1, Kind: 'b', Category: category, Array: oid | arrayTypes,
-		Delim: ',', Align: 'i', Storage: 'x', Format: Mark(oid), BaseTypmod: -1}
+	base := Type{
+		OID:        oid,
+		Name:       name,
+		Extension:  name,
+		Len:        -1,
+		Kind:       'b',
+		Category:   category,
+		Array:      oid | arrayTypes,
+		Delim:      ',',
+		Align:      'i',
+		Storage:    'x',
+		Format:     Mark(oid),
+		BaseTypmod: -1,
+	}
 	array := base
 	array.OID = base.Array
 	array.Name = "_" + name

@@ -50,10 +50,24 @@ var typesOnce = sync.OnceValue(func() *typeTable {
 	for line := range strings.Lines(typesTSV) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		typ := &Type{
-			OID: atoi(f[0]), Name: f[1], Len: int16(int32(atoi(f[2]))), Kind: f[3][0], Category: f[4][0],
-			Preferred: f[5] == "t", Elem: atoi(f[6]), Array: atoi(f[7]), Delim: f[8][0], ByVal: f[9] == "t",
-			Align: f[10][0], Storage: f[11][0], IsArray: f[12] == "t", Format: f[13],
-			Schema: f[14], Base: atoi(f[15]), BaseTypmod: int32(atoi(f[16])), Relation: atoi(f[17]),
+			OID:        atoi(f[0]),
+			Name:       f[1],
+			Len:        int16(int32(atoi(f[2]))),
+			Kind:       f[3][0],
+			Category:   f[4][0],
+			Preferred:  f[5] == "t",
+			Elem:       atoi(f[6]),
+			Array:      atoi(f[7]),
+			Delim:      f[8][0],
+			ByVal:      f[9] == "t",
+			Align:      f[10][0],
+			Storage:    f[11][0],
+			IsArray:    f[12] == "t",
+			Format:     f[13],
+			Schema:     f[14],
+			Base:       atoi(f[15]),
+			BaseTypmod: int32(atoi(f[16])),
+			Relation:   atoi(f[17]),
 		}
 
 		t.byOID[typ.OID] = typ

@@ -31,8 +31,15 @@ func (s *raise) exec(f *frame) (flow, error) {
 	}
 
 	e := &sqlstate.Error{
-		Severity: s.severity, Code: s.code, Detail: values["detail"], Hint: values["hint"], Schema: values["schema"],
-		Table: values["table"], Column: values["column"], DataType: values["datatype"], Constraint: values["constraint"],
+		Severity:   s.severity,
+		Code:       s.code,
+		Detail:     values["detail"],
+		Hint:       values["hint"],
+		Schema:     values["schema"],
+		Table:      values["table"],
+		Column:     values["column"],
+		DataType:   values["datatype"],
+		Constraint: values["constraint"],
 	}
 
 	condition, hasCondition := values["errcode"]

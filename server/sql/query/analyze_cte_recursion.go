@@ -29,13 +29,16 @@ func (a *analyzer) orderItems(items []withItem, names map[string]bool) error {
 	for i := range items {
 		c := &items[i]
 		c.needs = map[string]bool{}
-		search := mentionSearch{root: c.Query, found: func(m mention) {
-			if m.Name == c.Name {
-				c.self = append(c.self, m)
-			} else if names[m.Name] {
-				c.needs[m.Name] = true
-			}
-		}}
+		search := mentionSearch{
+			root: c.Query,
+			found: func(m mention) {
+				if m.Name == c.Name {
+					c.self = append(c.self, m)
+				} else if names[m.Name] {
+					c.needs[m.Name] = true
+				}
+			},
+		}
 
 		search.node(c.Query)
 	}

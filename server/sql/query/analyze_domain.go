@@ -211,8 +211,11 @@ func CheckDomain(s Session, table *engine.Table, column int16, t *engine.Type) e
 	at := rel.place(column)
 	c := rel.columns[at]
 
-	d := &domainExpr{arg: &columnExpr{info: info{t: c.Type, mod: c.Typmod}, slot: at}, domain: pgtypes.OID(t.OID),
-		cell: &cellExpr{info: info{t: c.Type, mod: c.Typmod}, slot: a.newCell()}}
+	d := &domainExpr{
+		arg:    &columnExpr{info: info{t: c.Type, mod: c.Typmod}, slot: at},
+		domain: pgtypes.OID(t.OID),
+		cell:   &cellExpr{info: info{t: c.Type, mod: c.Typmod}, slot: a.newCell()},
+	}
 	if err := a.domainChecks(d, t); err != nil {
 		return err
 	}
@@ -274,7 +277,12 @@ func (r *execution) CheckInput(text string, typ namespace.Declared) error {
 		return err
 	}
 
-	_, err = e.eval(&frame{execution: &execution{Session: r.Session, cells: make([]value, a.cells), memory: r.memory, timeSlice: r.timeSlice,
-		castDepth: r.castDepth + 1}})
+	_, err = e.eval(&frame{execution: &execution{
+		Session:   r.Session,
+		cells:     make([]value, a.cells),
+		memory:    r.memory,
+		timeSlice: r.timeSlice,
+		castDepth: r.castDepth + 1,
+	}})
 	return err
 }

@@ -282,8 +282,17 @@ func (l *level) referCTE(n int) {
 
 func columnNode(c *relColumn, r *namespaceItem, lvl int, at parser.Pos) *columnExpr {
 	c.use.note(c.attnum)
-	return &columnExpr{info: info{t: c.typ, mod: c.typmod, at: at, dom: c.domain}, level: lvl, slot: c.slot, rel: r, name: c.name, tableOID: c.tableOID, attnum: c.attnum, shape: c.shape,
-		nullExtended: c.nullExtended}
+	return &columnExpr{
+		info:         info{t: c.typ, mod: c.typmod, at: at, dom: c.domain},
+		level:        lvl,
+		slot:         c.slot,
+		rel:          r,
+		name:         c.name,
+		tableOID:     c.tableOID,
+		attnum:       c.attnum,
+		shape:        c.shape,
+		nullExtended: c.nullExtended,
+	}
 }
 
 func (r *namespaceItem) column(name string) *relColumn {

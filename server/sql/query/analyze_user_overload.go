@@ -100,8 +100,15 @@ func checkArgumentNames(c *parser.FuncCall) error {
 // overloadOf describes a user-defined function in the form that the analyzer uses for built-in functions.
 func (a *analyzer) overloadOf(f *engine.Function, path int, withOutputs bool) overload {
 	base := func(typ engine.OID) pgtypes.OID { return namespace.ResolveOID(a.s, pgtypes.OID(typ)).Type }
-	fn := &builtin.Function{OID: uint32(f.OID), Name: f.Name, Kind: 'f', Volatility: f.Volatility, Strict: f.Strict, Set: f.ReturnsSet,
-		Result: base(f.Result)}
+	fn := &builtin.Function{
+		OID:        uint32(f.OID),
+		Name:       f.Name,
+		Kind:       'f',
+		Volatility: f.Volatility,
+		Strict:     f.Strict,
+		Set:        f.ReturnsSet,
+		Result:     base(f.Result),
+	}
 	o := overload{fn: fn, user: f, path: path}
 
 	if f.Procedure {
@@ -293,8 +300,11 @@ func (s *scope) resolveUserCall(c *parser.FuncCall, args []expr) (*match, error)
 	view := s.a.viewing()
 	var x engine.Binding
 	if view != nil {
-		x = engine.Binding{Kind: engine.BindFunction, Written: namespace.Written("", fmt.Sprintf("%q %q %d %t", c.Name, c.ArgNames,
-			s.a.declaredTypes(args), c.Variadic))}
+		x = engine.Binding{
+			Kind: engine.BindFunction,
+			Written: namespace.Written("", fmt.Sprintf("%q %q %d %t", c.Name, c.ArgNames,
+				s.a.declaredTypes(args), c.Variadic)),
+		}
 		if view.bound.Find(&x) {
 			return s.boundMatch(c, x.OID, len(args))
 		}

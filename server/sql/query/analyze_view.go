@@ -288,8 +288,14 @@ func (s *scope) userView(n *parser.RangeVar, t *engine.Table) (source, []*namesp
 	}
 
 	src.q, src.slot = q, s.newSlots(len(q.cols))
-	r := &namespaceItem{name: n.Name, relName: n.Name, schema: t.Schema, columns: columnsOf(q, src.slot), there: &src.there,
-		rowType: pgtypes.OID(engine.RowType(t.OID))}
+	r := &namespaceItem{
+		name:    n.Name,
+		relName: n.Name,
+		schema:  t.Schema,
+		columns: columnsOf(q, src.slot),
+		there:   &src.there,
+		rowType: pgtypes.OID(engine.RowType(t.OID)),
+	}
 	for i := range r.columns {
 		c := &r.columns[i]
 		c.name = t.Columns[i].Name

@@ -106,8 +106,14 @@ func (s *scope) windowFunction(c *parser.FuncCall, fn *builtin.Function, args []
 		if impl == nil {
 			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "aggregate function %s is not supported", fn.Name).At(at)
 		}
-		call.agg = &aggExpr{info: typed(result, c.Pos), fn: fn, args: args, star: c.Star, impl: impl,
-			call: function.Call{Fn: fn, Result: result, Args: typesOf(args)}}
+		call.agg = &aggExpr{
+			info: typed(result, c.Pos),
+			fn:   fn,
+			args: args,
+			star: c.Star,
+			impl: impl,
+			call: function.Call{Fn: fn, Result: result, Args: typesOf(args)},
+		}
 	case windowFunctions[fn.Source] == nil:
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "window function %s is not supported", fn.Name).At(at)
 	}

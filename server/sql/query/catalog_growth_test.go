@@ -32,7 +32,12 @@ func sessionWithTables(t *testing.T, count int) *fakeSession {
 		parent := tableOID(max(i-1, 0))
 		name := fmt.Sprint("t", i)
 		integer := engine.OID(pgtypes.Int4)
-		table := &engine.Table{OID: oid, Schema: engine.PublicNamespace, Name: name, Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent,
+		table := &engine.Table{
+			OID:         oid,
+			Schema:      engine.PublicNamespace,
+			Name:        name,
+			Owner:       engine.BootstrapSuperuser,
+			Persistence: engine.Permanent,
 			Columns: []engine.Column{
 				{Name: "id", Type: integer, Typmod: -1, NotNull: true, Identity: 'd'},
 				{Name: "parent", Type: integer, Typmod: -1, Default: &engine.Default{OID: oid + 2, Pieces: []string{"1"}}},
@@ -42,12 +47,27 @@ func sessionWithTables(t *testing.T, count int) *fakeSession {
 				{OID: oid + 4, Name: name + "_check", Kind: engine.ConstraintCheck, Columns: []int16{2}, Check: "(parent > 0)"},
 				{OID: oid + 5, Name: name + "_fkey", Kind: engine.ConstraintForeign, Columns: []int16{2}, Index: parent + 6,
 					References: parent, ReferencedColumns: []int16{1}, OnUpdate: 'a', OnDelete: 'a', Match: 's'},
-			}}
+			},
+		}
 
-		index := &engine.Index{OID: oid + 6, Schema: engine.PublicNamespace, Name: name + "_pkey", Table: oid, Unique: true, Primary: true,
-			Method: "btree", Columns: []engine.IndexColumn{{Number: 1}}}
-		seq := engine.NewSequence{OID: oid + 1, Schema: engine.PublicNamespace, Name: name + "_id_seq", Owner: engine.BootstrapSuperuser,
-			Persistence: engine.Permanent, Definition: definition}
+		index := &engine.Index{
+			OID:     oid + 6,
+			Schema:  engine.PublicNamespace,
+			Name:    name + "_pkey",
+			Table:   oid,
+			Unique:  true,
+			Primary: true,
+			Method:  "btree",
+			Columns: []engine.IndexColumn{{Number: 1}},
+		}
+		seq := engine.NewSequence{
+			OID:         oid + 1,
+			Schema:      engine.PublicNamespace,
+			Name:        name + "_id_seq",
+			Owner:       engine.BootstrapSuperuser,
+			Persistence: engine.Permanent,
+			Definition:  definition,
+		}
 		seq.OwnedBy.Table = oid
 		seq.OwnedBy.Column = 1
 

@@ -128,8 +128,14 @@ func AlterRows(s Session, change TableChange) error {
 	}
 
 	tx.Recast(was.OID)
-	a := &alteration{TableChange: &change, s: s, tx: tx, old: newHeapRelation(s.Database(), was), execution: newExecution(s),
-		moved: change.Moved}
+	a := &alteration{
+		TableChange: &change,
+		s:           s,
+		tx:          tx,
+		old:         newHeapRelation(s.Database(), was),
+		execution:   newExecution(s),
+		moved:       change.Moved,
+	}
 	defer a.execution.memory.Close()
 
 	a.guard = &guard{rel: newHeapRelation(s.Database(), change.New)}

@@ -60,8 +60,11 @@ func (k *indexKey) build(s Session, tx *engine.Tx) error {
 }
 
 func (k *indexKey) buildRows(s Session, tx *engine.Tx, store bool) error {
-	seen := keySet{hashes: map[[2]uint64]struct{}{}, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
-		memory: reservation{cache: s.Indexes()}}
+	seen := keySet{
+		hashes: map[[2]uint64]struct{}{},
+		seeds:  [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		memory: reservation{cache: s.Indexes()},
+	}
 	defer seen.memory.release()
 
 	rows, _ := tx.Rows(k.rel.t.OID)

@@ -79,12 +79,25 @@ func analyzeOver(x parser.Expr, s Session, t *engine.Table) (expr, *analyzer, er
 	a := &analyzer{s: s}
 	sc := &scope{level: &level{}, a: a, kind: kindExecute}
 	if t != nil {
-		r := &namespaceItem{name: t.Name, relName: t.Name, schema: t.Schema, relVisible: true, colVisible: true,
-			rowType: pgtypes.OID(engine.RowType(t.OID))}
+		r := &namespaceItem{
+			name:       t.Name,
+			relName:    t.Name,
+			schema:     t.Schema,
+			relVisible: true,
+			colVisible: true,
+			rowType:    pgtypes.OID(engine.RowType(t.OID)),
+		}
 		for i := range t.Columns {
 			if c := &t.Columns[i]; !c.Dropped {
-				r.columns = append(r.columns, relColumn{name: c.Name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, domain: pgtypes.OID(c.Domain), slot: i,
-					tableOID: uint32(t.OID), attnum: int16(i + 1)})
+				r.columns = append(r.columns, relColumn{
+					name:     c.Name,
+					typ:      pgtypes.OID(c.Type),
+					typmod:   c.Typmod,
+					domain:   pgtypes.OID(c.Domain),
+					slot:     i,
+					tableOID: uint32(t.OID),
+					attnum:   int16(i + 1),
+				})
 			}
 		}
 

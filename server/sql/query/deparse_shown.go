@@ -71,8 +71,11 @@ func (r *execution) ShownCondition(text string, t *engine.Table, pretty bool) st
 // newExpressionWriter returns a viewWriter without a query. It supports more kinds of expressions than a plain deparser,
 // whose text must be fit for storing.
 func newExpressionWriter(s Session, pretty bool) *viewWriter {
-	w := &viewWriter{v: &viewSession{Session: s, bound: namespace.NewBindings(&engine.View{})},
-		calls: map[writtenCall]*parser.FuncCall{}, fields: map[*string]string{}}
+	w := &viewWriter{
+		v:      &viewSession{Session: s, bound: namespace.NewBindings(&engine.View{})},
+		calls:  map[writtenCall]*parser.FuncCall{},
+		fields: map[*string]string{},
+	}
 	w.deparser = deparser{s: s, pretty: pretty, stored: !pretty, cells: map[int]expr{}, view: w}
 	return w
 }

@@ -169,8 +169,15 @@ func rowLevel(rel *heapRelation) *level {
 	r := &namespaceItem{name: rel.t.Name, relName: rel.t.Name, schema: rel.t.Schema, rowType: rel.RowType(), relVisible: true, colVisible: true}
 	base := l.newSlots(len(rel.columns))
 	for i, c := range rel.columns {
-		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(rel, c.Attnum), slot: base + i,
-			tableOID: uint32(rel.t.OID), attnum: c.Attnum})
+		r.columns = append(r.columns, relColumn{
+			name:     c.Name,
+			typ:      c.Type,
+			typmod:   c.Typmod,
+			domain:   domainAt(rel, c.Attnum),
+			slot:     base + i,
+			tableOID: uint32(rel.t.OID),
+			attnum:   c.Attnum,
+		})
 	}
 
 	l.names = []*namespaceItem{r}

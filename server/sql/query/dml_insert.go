@@ -95,8 +95,15 @@ func (s *scope) row(m *modification, rel *heapRelation, n *parser.RangeVar) *nam
 	base := s.newSlots(len(rel.columns))
 	item.columns = make([]relColumn, 0, len(rel.columns))
 	for i, c := range rel.columns {
-		item.columns = append(item.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(rel, c.Attnum), slot: base + i,
-			tableOID: uint32(rel.t.OID), attnum: c.Attnum})
+		item.columns = append(item.columns, relColumn{
+			name:     c.Name,
+			typ:      c.Type,
+			typmod:   c.Typmod,
+			domain:   domainAt(rel, c.Attnum),
+			slot:     base + i,
+			tableOID: uint32(rel.t.OID),
+			attnum:   c.Attnum,
+		})
 	}
 
 	src := &relationSource{rel: rel, slot: base, width: len(rel.columns), name: n.Name, alias: item.name}

@@ -18,8 +18,15 @@ func conditionLevel(rel *heapRelation) *level {
 		item := &namespaceItem{name: name, relName: name, rowType: rel.RowType(), relVisible: true, colVisible: true}
 		base := s.newSlots(len(rel.columns))
 		for i, c := range rel.columns {
-			item.columns = append(item.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(rel, c.Attnum), slot: base + i,
-				tableOID: uint32(rel.t.OID), attnum: c.Attnum})
+			item.columns = append(item.columns, relColumn{
+				name:     c.Name,
+				typ:      c.Type,
+				typmod:   c.Typmod,
+				domain:   domainAt(rel, c.Attnum),
+				slot:     base + i,
+				tableOID: uint32(rel.t.OID),
+				attnum:   c.Attnum,
+			})
 		}
 		item.system, _ = s.systemColumns(rel)
 		s.names = append(s.names, item)

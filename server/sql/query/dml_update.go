@@ -253,9 +253,11 @@ func (s *scope) fieldsOfRow(x *parser.RowExpr) (list []updateSource, err error) 
 func (s *scope) columnsOfQuery(x *parser.SubLink) (list []updateSource, row *sourceRow, err error) {
 	const name = "*SELECT*"
 	whole := *x
-	whole.Query = &parser.SelectStmt{Pos: x.Query.Pos,
+	whole.Query = &parser.SelectStmt{
+		Pos:     x.Query.Pos,
 		Targets: []parser.ResTarget{{Expr: &parser.ColumnRef{Fields: []string{name}, Pos: x.Pos}}},
-		From:    []parser.TableRef{&parser.RangeSubselect{Query: x.Query, Alias: &parser.Alias{Name: name}, Pos: x.Pos}}}
+		From:    []parser.TableRef{&parser.RangeSubselect{Query: x.Query, Alias: &parser.Alias{Name: name}, Pos: x.Pos}},
+	}
 
 	e, err := s.expr(&whole)
 	if err != nil {

@@ -116,8 +116,14 @@ func (s *scope) layerColumns(l *viewLayer, in *scope) (columns []relColumn, err 
 
 		for field, item := range list.items {
 			own := &l.t.Columns[len(columns)]
-			c := relColumn{name: own.Name, typ: pgtypes.OID(own.Type), typmod: own.Typmod, domain: s.a.domainOf(item.e),
-				tableOID: uint32(l.t.OID), attnum: int16(len(columns) + 1)}
+			c := relColumn{
+				name:     own.Name,
+				typ:      pgtypes.OID(own.Type),
+				typmod:   own.Typmod,
+				domain:   s.a.domainOf(item.e),
+				tableOID: uint32(l.t.OID),
+				attnum:   int16(len(columns) + 1),
+			}
 			if below, ok := item.e.(*columnExpr); ok {
 				c.slot = below.slot
 			} else {

@@ -307,8 +307,13 @@ func (e *rowExpr) eval(f *frame) (value, error) {
 		}
 	}
 
-	r := &pgtypes.RecordValue{Types: make([]pgtypes.OID, len(e.args)), Fields: make([]value, len(e.args)), Names: e.names, Untyped: e.untyped,
-		Domains: e.domains}
+	r := &pgtypes.RecordValue{
+		Types:   make([]pgtypes.OID, len(e.args)),
+		Fields:  make([]value, len(e.args)),
+		Names:   e.names,
+		Untyped: e.untyped,
+		Domains: e.domains,
+	}
 	if e.cast {
 		r.Names = e.labels
 	}

@@ -106,8 +106,13 @@ func parseBody(fn *builtin.Function) (*parser.SelectStmt, error) {
 // start runs the body for a call's arguments, as part of the execution that calls it.
 func (fn *sqlFunction) start(s function.Session, args []value) (*frame, rowIterator, error) {
 	caller := s.(*execution)
-	r := &execution{Session: caller.Session, args: append([]value(nil), args...), cells: make([]value, fn.cells),
-		memory: caller.memory, timeSlice: caller.timeSlice}
+	r := &execution{
+		Session:   caller.Session,
+		args:      append([]value(nil), args...),
+		cells:     make([]value, fn.cells),
+		memory:    caller.memory,
+		timeSlice: caller.timeSlice,
+	}
 	it, err := fn.q.open(r, nil, nil)
 	return &frame{execution: r}, it, err
 }

@@ -50,9 +50,14 @@ const (
 )
 
 func newFakeSession() *fakeSession {
-	f := &fakeSession{timeSlice: (*budget.Node)(nil).NewTimeSlice(func() <-chan struct{} { return nil }), states: map[engine.OID]*sequence.State{}, cur: map[engine.OID]int64{}, settings: map[string]string{
-		"server_version": "15.0", "search_path": `"$user", public`, "timezone": "UTC", "seqd.x": "y",
-	}}
+	f := &fakeSession{
+		timeSlice: (*budget.Node)(nil).NewTimeSlice(func() <-chan struct{} { return nil }),
+		states:    map[engine.OID]*sequence.State{},
+		cur:       map[engine.OID]int64{},
+		settings: map[string]string{
+			"server_version": "15.0", "search_path": `"$user", public`, "timezone": "UTC", "seqd.x": "y",
+		},
+	}
 
 	tx := engine.Begin(engine.NewCatalog(), engine.PostgresDatabase, nil)
 	for oid, name := range map[engine.OID]string{seqS: "s", seqWeird: "Weird Name", seqSmall: "small"} {
@@ -65,8 +70,14 @@ func newFakeSession() *fakeSession {
 		if err != nil {
 			panic(err)
 		}
-		if err := tx.CreateSequence(engine.NewSequence{OID: oid, Schema: engine.PublicNamespace, Name: name,
-			Owner: engine.BootstrapSuperuser, Persistence: engine.Permanent, Definition: d}); err != nil {
+		if err := tx.CreateSequence(engine.NewSequence{
+			OID:         oid,
+			Schema:      engine.PublicNamespace,
+			Name:        name,
+			Owner:       engine.BootstrapSuperuser,
+			Persistence: engine.Permanent,
+			Definition:  d,
+		}); err != nil {
 			panic(err)
 		}
 

@@ -15,8 +15,14 @@ func TestHasExtendedValues(t *testing.T) {
 		values string
 		want   bool
 	}{{money, "", false}, {money, "\x021", true}, {char, "\x02a", false}, {char, "\x02\xe9", true}, {xml, "\x02a", false}, {money, withKey, false}} {
-		table := &engine.Table{OID: 16386, Schema: engine.PublicNamespace, Name: "t", Owner: engine.BootstrapSuperuser,
-			Persistence: engine.Permanent, Columns: []engine.Column{{Name: "a", Type: c.typ}}}
+		table := &engine.Table{
+			OID:         16386,
+			Schema:      engine.PublicNamespace,
+			Name:        "t",
+			Owner:       engine.BootstrapSuperuser,
+			Persistence: engine.Permanent,
+			Columns:     []engine.Column{{Name: "a", Type: c.typ}},
+		}
 		store := engine.NewStore()
 		for i, commit := range []*engine.Commit{
 			{Writes: []engine.Write{&engine.Put{Object: table}}},

@@ -168,8 +168,16 @@ func (m *modification) width() int {
 // over returns a parent node for child, initialized with the child's costs.
 func over(child *PlanNode, typ, text string, strategy ...[2]string) *PlanNode {
 	child.Relationship = "Outer"
-	return &PlanNode{Type: typ, Text: text, Strategy: strategy, Start: child.Start, Total: child.Total, Rows: child.Rows,
-		Width: child.Width, Children: []*PlanNode{child}}
+	return &PlanNode{
+		Type:     typ,
+		Text:     text,
+		Strategy: strategy,
+		Start:    child.Start,
+		Total:    child.Total,
+		Rows:     child.Rows,
+		Width:    child.Width,
+		Children: []*PlanNode{child},
+	}
 }
 
 // explainQuery builds the nodes of a query from the bottom up.

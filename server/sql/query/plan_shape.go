@@ -221,8 +221,13 @@ const maxBoundBytes = 64 << 10
 // Bind turns a plan from AnalyzeShape into the plan of a statement with the same key. It returns nil if a literal is
 // invalid, or is a number of another type.
 func (p *Plan) Bind(h *Shape, s Session) *Plan {
-	r := &execution{Session: s, args: make([]value, 0, len(h.literals)+len(p.derived)), cells: make([]value, p.cells), memory: foldMemory.Open(),
-		timeSlice: s.TimeSlice()}
+	r := &execution{
+		Session:   s,
+		args:      make([]value, 0, len(h.literals)+len(p.derived)),
+		cells:     make([]value, p.cells),
+		memory:    foldMemory.Open(),
+		timeSlice: s.TimeSlice(),
+	}
 	defer r.memory.Close()
 
 	for i, c := range h.literals {

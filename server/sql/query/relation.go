@@ -192,8 +192,15 @@ func (s *scope) rangeVar(n *parser.RangeVar) (source, []*namespaceItem, error) {
 	base := s.newSlots(len(cols))
 	r.columns = make([]relColumn, 0, len(cols))
 	for i, c := range cols {
-		r.columns = append(r.columns, relColumn{name: c.Name, typ: c.Type, typmod: c.Typmod, domain: domainAt(v, c.Attnum), slot: base + i,
-			tableOID: uint32(v.OID()), attnum: c.Attnum})
+		r.columns = append(r.columns, relColumn{
+			name:     c.Name,
+			typ:      c.Type,
+			typmod:   c.Typmod,
+			domain:   domainAt(v, c.Attnum),
+			slot:     base + i,
+			tableOID: uint32(v.OID()),
+			attnum:   c.Attnum,
+		})
 	}
 
 	src := &relationSource{rel: v, slot: base, width: len(cols), name: n.Name}

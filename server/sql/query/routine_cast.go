@@ -104,8 +104,15 @@ func (t *Types) evaluate(e expr, cells int, arg value) (v value, err error) {
 	defer room.memory.Close()
 
 	room.values[0] = arg
-	room.execution = execution{Session: t.s, args: room.values[:1:1], stack: room.values[1:1], cells: make([]value, cells),
-		memory: &room.memory, timeSlice: t.s.TimeSlice(), castDepth: t.depth + 1}
+	room.execution = execution{
+		Session:   t.s,
+		args:      room.values[:1:1],
+		stack:     room.values[1:1],
+		cells:     make([]value, cells),
+		memory:    &room.memory,
+		timeSlice: t.s.TimeSlice(),
+		castDepth: t.depth + 1,
+	}
 	room.frame.execution = &room.execution
 
 	err = catchOpaque(func() (err error) {

@@ -151,8 +151,12 @@ func (b *sqlBody) reader(res *result, call *spi.Call, wholeRow bool) func() (v p
 		}
 
 		if wholeRow {
-			v = pgtypes.NewRecord(&pgtypes.RecordValue{Names: shape.Names, Types: shape.Types, Domains: shape.Domains,
-				Fields: append([]pgtypes.Value{}, row...)})
+			v = pgtypes.NewRecord(&pgtypes.RecordValue{
+				Names:   shape.Names,
+				Types:   shape.Types,
+				Domains: shape.Domains,
+				Fields:  append([]pgtypes.Value{}, row...),
+			})
 		} else {
 			v = row[0]
 			if err := b.checkRow(v.Record(), call.Result); err != nil {

@@ -121,16 +121,41 @@ func (c *class) fill(row []value) {
 }
 
 func sequenceClass(env Env, row []value, s *engine.Sequence) {
-	c := class{oid: s.OID, schema: s.Schema, owner: s.Owner, name: s.Name, pages: 1, tuples: 1, persistence: s.Persistence,
-		kind: 'S', columns: 3, identity: 'n', acl: ACL(env.Catalog(), s.ACL)}
+	c := class{
+		oid:         s.OID,
+		schema:      s.Schema,
+		owner:       s.Owner,
+		name:        s.Name,
+		pages:       1,
+		tuples:      1,
+		persistence: s.Persistence,
+		kind:        'S',
+		columns:     3,
+		identity:    'n',
+		acl:         ACL(env.Catalog(), s.ACL),
+	}
 	c.fill(row)
 }
 
 const heapAM = 2 // the access method of tables
 
 func tableClass(env Env, row []value, t *engine.Table) {
-	c := class{oid: t.OID, schema: t.Schema, owner: t.Owner, rowType: RowType(t.OID), name: t.Name, am: heapAM, tuples: -1, persistence: t.Persistence,
-		kind: 'r', columns: len(t.Columns), identity: 'd', frozen: 717, multi: 1, acl: ACL(env.Catalog(), t.ACL)}
+	c := class{
+		oid:         t.OID,
+		schema:      t.Schema,
+		owner:       t.Owner,
+		rowType:     RowType(t.OID),
+		name:        t.Name,
+		am:          heapAM,
+		tuples:      -1,
+		persistence: t.Persistence,
+		kind:        'r',
+		columns:     len(t.Columns),
+		identity:    'd',
+		frozen:      717,
+		multi:       1,
+		acl:         ACL(env.Catalog(), t.ACL),
+	}
 	env.Database().IndexesOf(t.OID, func(*engine.Index) bool {
 		c.hasIndex = true
 		return false
@@ -153,8 +178,17 @@ func indexMethod(i *engine.Index) uint32 {
 }
 
 func indexClass(env Env, row []value, i *engine.Index) {
-	c := class{oid: i.OID, schema: i.Schema, name: i.Name, am: int64(indexMethod(i)), pages: 1, persistence: engine.Permanent,
-		kind: 'i', columns: len(i.Columns) + len(i.Include), identity: 'n'}
+	c := class{
+		oid:         i.OID,
+		schema:      i.Schema,
+		name:        i.Name,
+		am:          int64(indexMethod(i)),
+		pages:       1,
+		persistence: engine.Permanent,
+		kind:        'i',
+		columns:     len(i.Columns) + len(i.Include),
+		identity:    'n',
+	}
 	if t, ok := env.Database().TableByOID(i.Table); ok {
 		c.owner = t.Owner
 		c.persistence = t.Persistence
@@ -270,9 +304,21 @@ func tableColumns(list []attribute, env Env, t *engine.Table) []attribute {
 
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		a := attribute{name: c.Name, typ: pgtypes.OID(c.Type), typmod: c.Typmod, num: int16(i + 1), target: -1, dims: c.Dims,
-			notNull: c.NotNull, hasDef: c.Default != nil, identity: c.Identity, dropped: c.Dropped, computed: c.Generated, coll: ColumnCollation(env, c),
-			acl: ACL(env.Catalog(), c.ACL)}
+		a := attribute{
+			name:     c.Name,
+			typ:      pgtypes.OID(c.Type),
+			typmod:   c.Typmod,
+			num:      int16(i + 1),
+			target:   -1,
+			dims:     c.Dims,
+			notNull:  c.NotNull,
+			hasDef:   c.Default != nil,
+			identity: c.Identity,
+			dropped:  c.Dropped,
+			computed: c.Generated,
+			coll:     ColumnCollation(env, c),
+			acl:      ACL(env.Catalog(), c.ACL),
+		}
 
 		a.domain = pgtypes.OID(c.Domain)
 		if a.domain != 0 {

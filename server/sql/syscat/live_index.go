@@ -95,8 +95,17 @@ func indexColumns(list []attribute, env Env, ix *engine.Index) []attribute {
 	for i := range columns {
 		c := &columns[i]
 		k := KeyOf(env, t, c)
-		a := attribute{relation: ix.OID, num: int16(i + 1), target: -1, name: k.Name, typ: k.Type, domain: k.Domain, typmod: k.Typmod,
-			options: opClassOptions(c), ofIndex: true}
+		a := attribute{
+			relation: ix.OID,
+			num:      int16(i + 1),
+			target:   -1,
+			name:     k.Name,
+			typ:      k.Type,
+			domain:   k.Domain,
+			typmod:   k.Typmod,
+			options:  opClassOptions(c),
+			ofIndex:  true,
+		}
 		for n := 1; slices.ContainsFunc(list, func(other attribute) bool { return other.name == a.name }); n++ {
 			a.name = k.Name + strconv.Itoa(n)
 		}

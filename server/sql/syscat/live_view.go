@@ -11,8 +11,19 @@ import (
 const rewriteCatalog = 2618
 
 func viewClass(env Env, row []value, t *engine.Table) {
-	c := class{oid: t.OID, schema: t.Schema, owner: t.Owner, rowType: RowType(t.OID), name: t.Name, tuples: -1, persistence: t.Persistence,
-		kind: 'v', columns: len(t.Columns), identity: 'n', acl: ACL(env.Catalog(), t.ACL)}
+	c := class{
+		oid:         t.OID,
+		schema:      t.Schema,
+		owner:       t.Owner,
+		rowType:     RowType(t.OID),
+		name:        t.Name,
+		tuples:      -1,
+		persistence: t.Persistence,
+		kind:        'v',
+		columns:     len(t.Columns),
+		identity:    'n',
+		acl:         ACL(env.Catalog(), t.ACL),
+	}
 	var options []value
 	for _, o := range t.View.Options {
 		options = append(options, text(o.Name+"="+o.Value))

@@ -32,7 +32,8 @@ func connect(ctx context.Context, addr, user string) (*client, error) {
 	c.stop = context.AfterFunc(ctx, func() { _ = conn.Close() })
 
 	err = c.exchange(&pgproto3.StartupMessage{
-		ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": user, "database": "postgres"},
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": user, "database": "postgres"},
 	})
 	if err != nil {
 		c.close()

@@ -31,8 +31,10 @@ func NewAuthority(dir string) (*Authority, error) {
 
 // Flags issues a certificate for a name and some IP addresses, and returns the flags that make seqd use it.
 func (a *Authority) Flags(name string, addrs ...string) ([]string, error) {
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
+	template := &x509.Certificate{
+		Subject:     pkix.Name{CommonName: name},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
 	for _, addr := range addrs {
 		template.IPAddresses = append(template.IPAddresses, net.ParseIP(addr))
 	}

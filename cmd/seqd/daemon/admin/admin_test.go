@@ -20,10 +20,21 @@ import (
 )
 
 func TestServer(t *testing.T) {
-	state := State{Term: 3, Commit: 9, Applied: 7, Leads: true, Sessions: 2, Values: 41,
-		Errors: map[string]uint64{"42": 5}, Leader: "a", TableBytes: 12,
-		DiskFree: 5, DiskSize: 9, Followers: []Follower{{Node: "b", Answers: true, Behind: 4}},
-		Certificates: []Certificate{{For: "clients", Ends: time.Unix(77, 0)}}}
+	state := State{
+		Term:         3,
+		Commit:       9,
+		Applied:      7,
+		Leads:        true,
+		Sessions:     2,
+		Values:       41,
+		Errors:       map[string]uint64{"42": 5},
+		Leader:       "a",
+		TableBytes:   12,
+		DiskFree:     5,
+		DiskSize:     9,
+		Followers:    []Follower{{Node: "b", Answers: true, Behind: 4}},
+		Certificates: []Certificate{{For: "clients", Ends: time.Unix(77, 0)}},
+	}
 
 	s := New(Config{Version: "1", State: func() State { return state }, Logger: slog.New(slog.DiscardHandler)})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -113,8 +124,11 @@ func TestServer(t *testing.T) {
 // remote clients cannot read profiles either.
 func TestProfilesAreOwnerOnly(t *testing.T) {
 	var away []string
-	s := New(Config{State: func() State { return State{Leads: true} }, Logger: slog.New(slog.DiscardHandler),
-		TurnedAway: func(from string, _ error) { away = append(away, from) }})
+	s := New(Config{
+		State:      func() State { return State{Leads: true} },
+		Logger:     slog.New(slog.DiscardHandler),
+		TurnedAway: func(from string, _ error) { away = append(away, from) },
+	})
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -196,8 +210,12 @@ func TestSignalsFollowHealth(t *testing.T) {
 }
 
 func TestMetricsAreWellNamed(t *testing.T) {
-	state := State{Errors: map[string]uint64{"42": 1}, DiskSize: 1, Followers: []Follower{{Node: "b"}},
-		Certificates: []Certificate{{For: "clients"}}}
+	state := State{
+		Errors:       map[string]uint64{"42": 1},
+		DiskSize:     1,
+		Followers:    []Follower{{Node: "b"}},
+		Certificates: []Certificate{{For: "clients"}},
+	}
 	problems, err := testutil.CollectAndLint(collector{Config{State: func() State { return state }}})
 	if err != nil || len(problems) > 0 {
 		t.Error(problems, err)
@@ -208,10 +226,13 @@ func TestMetricsAreWellNamed(t *testing.T) {
 // if there are many.
 func TestReadinessLeavesSequencesAlone(t *testing.T) {
 	asked := 0
-	state := State{Leads: true, Sequences: func() ([]Sequence, int) {
-		asked++
-		return nil, 0
-	}}
+	state := State{
+		Leads: true,
+		Sequences: func() ([]Sequence, int) {
+			asked++
+			return nil, 0
+		},
+	}
 
 	s := New(Config{State: func() State { return state }, Logger: slog.New(slog.DiscardHandler)})
 	for want, path := range []string{"/readyz", "/metrics"} {

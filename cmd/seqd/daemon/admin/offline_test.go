@@ -25,8 +25,15 @@ func request(state State, path string) (int, string) {
 }
 
 func offlineSequence(name string, lease, lasts time.Duration) OfflineSequence {
-	return OfflineSequence{Database: "d", Schema: "s", Name: name, Period: 30 * time.Second,
-		Lease: lease * time.Second, Lasts: lasts * time.Second, Cached: uint64(lasts) * 100}
+	return OfflineSequence{
+		Database: "d",
+		Schema:   "s",
+		Name:     name,
+		Period:   30 * time.Second,
+		Lease:    lease * time.Second,
+		Lasts:    lasts * time.Second,
+		Cached:   uint64(lasts) * 100,
+	}
 }
 
 func withOffline(s State, unconfirmed int, sequences ...OfflineSequence) State {
@@ -64,10 +71,13 @@ func TestOfflineReadiness(t *testing.T) {
 
 // TestReadyNodeSkipsOfflineSequences checks that probing a ready node does not list the offline sequences.
 func TestReadyNodeSkipsOfflineSequences(t *testing.T) {
-	request(State{Leads: true, Offline: func() Offline {
-		t.Error("listed the sequences")
-		return Offline{}
-	}}, "/readyz?offline")
+	request(State{
+		Leads: true,
+		Offline: func() Offline {
+			t.Error("listed the sequences")
+			return Offline{}
+		},
+	}, "/readyz?offline")
 }
 
 var offlineSample = regexp.MustCompile(`(?m)^seqd_(sequence_)?offline_.*$`)

@@ -26,8 +26,13 @@ func TestOfflineSummary(t *testing.T) {
 		{"expired", "", "no quorum", Offline{Period: period}, "This node cannot serve clients", "can no longer serve 1 of 100 offline sequences", "0 s"},
 	} {
 		others := slices.Repeat([]Sequence{{Name: "a", Left: 1e9, PerSecond: 1, Offline: healthy}}, 99)
-		v := newPage(&Data{Now: now, Node: "a", Leader: c.leader, UnavailableReason: c.reason,
-			Sequences: append(others, Sequence{Name: "z", Left: 1e18, Offline: c.offline})}, rates{})
+		v := newPage(&Data{
+			Now:               now,
+			Node:              "a",
+			Leader:            c.leader,
+			UnavailableReason: c.reason,
+			Sequences:         append(others, Sequence{Name: "z", Left: 1e18, Offline: c.offline}),
+		}, rates{})
 		if v.Headline != c.headline || !strings.Contains(strings.Join(v.Details, " "), c.detail) ||
 			!slices.Contains(v.Figures, figure{"Offline time", c.figure, "on this node"}) {
 			t.Errorf("%s: %q, %q, %v", c.name, v.Headline, v.Details, v.Figures)
@@ -50,8 +55,12 @@ func TestNoOfflineSequences(t *testing.T) {
 
 func TestOfflineNamesAreEscaped(t *testing.T) {
 	for leader, want := range map[string]string{"a": "cached values of ", "": "For sequence "} {
-		d := &Data{Now: now, Node: "a", Leader: leader,
-			Sequences: []Sequence{{Name: evil + "\u202e", Left: 1e9, Offline: Offline{Period: time.Minute, TooSmall: true}}}}
+		d := &Data{
+			Now:       now,
+			Node:      "a",
+			Leader:    leader,
+			Sequences: []Sequence{{Name: evil + "\u202e", Left: 1e9, Offline: Offline{Period: time.Minute, TooSmall: true}}},
+		}
 		text, names := elements(t, fetch(t, served(t, func() *Data { return d }).URL))
 		if !strings.Contains(text, want+evil+`\u202E`) || names["script"] != 1 || names["img"] != 0 {
 			t.Errorf("elements %v in:\n%s", names, text)

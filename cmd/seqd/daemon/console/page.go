@@ -85,8 +85,15 @@ func valuesFigure(d *Data, r rates) figure {
 }
 
 func newPage(d *Data, r rates) *page {
-	v := &page{Node: d.Node, Version: d.Version, Now: d.Now.UTC().Format("15:04:05"), Unanswered: d.Unanswered,
-		Psql: d.Psql, Starting: d.Starting, Cluster: len(d.Nodes) > 1}
+	v := &page{
+		Node:       d.Node,
+		Version:    d.Version,
+		Now:        d.Now.UTC().Format("15:04:05"),
+		Unanswered: d.Unanswered,
+		Psql:       d.Psql,
+		Starting:   d.Starting,
+		Cluster:    len(d.Nodes) > 1,
+	}
 	for _, n := range d.Nodes {
 		v.Nodes = append(v.Nodes, newNodeRow(d, n))
 	}
@@ -274,8 +281,14 @@ func (s *Sequence) lasts(now time.Time) (seconds float64, at string) {
 }
 
 func newSequenceRow(s Sequence, now time.Time) sequenceRow {
-	v := sequenceRow{Name: visible(s.Name), Database: visible(s.Database), Left: count(s.Left), State: s.state(now),
-		Rate: rate(s.PerSecond), PercentLeft: fmt.Sprintf("%.1f", 100*(1-s.Used))}
+	v := sequenceRow{
+		Name:        visible(s.Name),
+		Database:    visible(s.Database),
+		Left:        count(s.Left),
+		State:       s.state(now),
+		Rate:        rate(s.PerSecond),
+		PercentLeft: fmt.Sprintf("%.1f", 100*(1-s.Used)),
+	}
 	v.describeKind(&s)
 	v.describeOffline(s.Offline)
 
@@ -310,10 +323,15 @@ func who(application string, elsewhere bool) string {
 
 func newWaitRow(w Wait) waitRow {
 	v := waitRow{
-		PID: w.PID, Application: who(w.Application, w.Elsewhere), Query: shorten(w.Query, queryMax),
-		For: visible(w.For), Since: span(w.Since),
-		HolderPID: w.HolderPID, Holder: who(w.HolderApplication, w.HolderElsewhere),
-		HolderElsewhere: w.HolderElsewhere, HolderQuery: shorten(w.HolderQuery, queryMax),
+		PID:             w.PID,
+		Application:     who(w.Application, w.Elsewhere),
+		Query:           shorten(w.Query, queryMax),
+		For:             visible(w.For),
+		Since:           span(w.Since),
+		HolderPID:       w.HolderPID,
+		Holder:          who(w.HolderApplication, w.HolderElsewhere),
+		HolderElsewhere: w.HolderElsewhere,
+		HolderQuery:     shorten(w.HolderQuery, queryMax),
 	}
 
 	if w.HolderState != "" {
@@ -324,8 +342,13 @@ func newWaitRow(w Wait) waitRow {
 }
 
 func newEventRow(e Event, now time.Time) eventRow {
-	v := eventRow{Time: e.Time.UTC().Format("15:04:05"), Stamp: e.Time.UTC().Format(time.RFC3339), State: good,
-		Text: e.Text, Details: e.Details}
+	v := eventRow{
+		Time:    e.Time.UTC().Format("15:04:05"),
+		Stamp:   e.Time.UTC().Format(time.RFC3339),
+		State:   good,
+		Text:    e.Text,
+		Details: e.Details,
+	}
 	if now.Sub(e.Time) > day/2 {
 		v.Time = e.Time.UTC().Format("Jan 2 15:04")
 	}

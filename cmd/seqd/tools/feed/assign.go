@@ -178,8 +178,14 @@ func (a assignment) note() *pginspect.Note {
 	d := a.member.direction()
 	original := m.s.Unfed()
 	n := &pginspect.Note{
-		Block: d.block(a.block), Start: original.Start, Min: original.Min, Max: original.Max,
-		Ends: d.convert(*cmp.Or(m.outerLimit, &m.limit)), Server: m.db.server, Key: m.key, Type: m.s.Type.String(),
+		Block:  d.block(a.block),
+		Start:  original.Start,
+		Min:    original.Min,
+		Max:    original.Max,
+		Ends:   d.convert(*cmp.Or(m.outerLimit, &m.limit)),
+		Server: m.db.server,
+		Key:    m.key,
+		Type:   m.s.Type.String(),
 	}
 
 	since := a.next

@@ -41,8 +41,10 @@ func newMetrics() *metrics {
 		healthy:    gauges("healthy", "1 if nothing failed in the last poll, and the remaining values of every managed sequence last for at least a tenth of --ahead.").WithLabelValues(),
 		polled:     gauges("last_poll_timestamp_seconds", "Time at which the last poll finished.").WithLabelValues(),
 		overlapped: gauges("last_overlap_timestamp_seconds", "Time at which seqd feed last found that two databases could return the same values; 0 if it never did.").WithLabelValues(),
-		duplicates: prometheus.NewCounter(prometheus.CounterOpts{Name: "seqd_feed_possible_duplicates_total",
-			Help: "Number of times that seqd feed found that two databases may have generated the same values."}),
+		duplicates: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "seqd_feed_possible_duplicates_total",
+			Help: "Number of times that seqd feed found that two databases may have generated the same values.",
+		}),
 		registry: registry,
 	}
 

@@ -12,14 +12,33 @@ import (
 
 // serial returns an integer sequence that has returned the values up to last.
 func serial(oid uint32, name string, last int64) *pginspect.Sequence {
-	return &pginspect.Sequence{OID: oid, Schema: "public", Name: name, Type: pginspect.Integer, Start: 1, Increment: 1,
-		Min: 1, Max: math.MaxInt32, Last: last, Called: true, Read: true}
+	return &pginspect.Sequence{
+		OID:       oid,
+		Schema:    "public",
+		Name:      name,
+		Type:      pginspect.Integer,
+		Start:     1,
+		Increment: 1,
+		Min:       1,
+		Max:       math.MaxInt32,
+		Last:      last,
+		Called:    true,
+		Read:      true,
+	}
 }
 
 // fed limits s to a block that was assigned to the given server.
 func fed(s *pginspect.Sequence, server string, first, last int64) *pginspect.Sequence {
-	s.Note = &pginspect.Note{Block: pginspect.Block{First: first, Last: last}, Start: 1, Min: 1, Max: math.MaxInt32,
-		Ends: math.MaxInt32, Server: server, Key: s.String(), Type: "integer"}
+	s.Note = &pginspect.Note{
+		Block:  pginspect.Block{First: first, Last: last},
+		Start:  1,
+		Min:    1,
+		Max:    math.MaxInt32,
+		Ends:   math.MaxInt32,
+		Server: server,
+		Key:    s.String(),
+		Type:   "integer",
+	}
 	s.Start = first
 	s.Min = first
 	s.Max = last
@@ -30,8 +49,13 @@ func fed(s *pginspect.Sequence, server string, first, last int64) *pginspect.Seq
 func planned(src *sourceState, change func(*database), databases ...[]*pginspect.Sequence) (members []*member) {
 	for i, sequences := range databases {
 		name := string(rune('a' + i))
-		db := &database{name: name, server: name, sequences: sequences, connections: 100,
-			layout: layout{identity: map[uint32]bool{}, columns: map[uint32][]string{}}}
+		db := &database{
+			name:        name,
+			server:      name,
+			sequences:   sequences,
+			connections: 100,
+			layout:      layout{identity: map[uint32]bool{}, columns: map[uint32][]string{}},
+		}
 		histories := map[uint32]*history{}
 		for _, s := range sequences {
 			histories[s.OID] = &history{}

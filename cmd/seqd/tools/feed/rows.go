@@ -50,8 +50,11 @@ func (in *inspection) readRows(ctx context.Context, members []*member, after fun
 
 	for i, rows := range in.search(ctx, steps) {
 		if m := leaping[i]; rows.Gap > 0 {
-			m.setAside([]pginspect.Aside{{Column: rows.Far.Column, Why: fmt.Sprintf("contains %d after a gap of %d values. "+
-				"The sequence skips the gap and continues after %d", rows.Far.Value, rows.Gap, steps[i].To)}})
+			m.setAside([]pginspect.Aside{{
+				Column: rows.Far.Column,
+				Why: fmt.Sprintf("contains %d after a gap of %d values. "+
+					"The sequence skips the gap and continues after %d", rows.Far.Value, rows.Gap, steps[i].To),
+			}})
 		}
 	}
 

@@ -192,9 +192,14 @@ func (r *reader) readBodies(ctx context.Context, called []*function) (bodies []s
 		}
 
 		read = append(read, f)
-		tasks = append(tasks, &task{into: []any{&f.body}, opens: opens, relations: opens, sql: func() pgsql.Text {
-			return pgsql.Format("SELECT coalesce((SELECT %s FROM pg_proc WHERE oid = %d::oid), '')", source, f.oid)
-		}})
+		tasks = append(tasks, &task{
+			into:      []any{&f.body},
+			opens:     opens,
+			relations: opens,
+			sql: func() pgsql.Text {
+				return pgsql.Format("SELECT coalesce((SELECT %s FROM pg_proc WHERE oid = %d::oid), '')", source, f.oid)
+			},
+		})
 	}
 
 	if err := runTasks(ctx, r.conn, tasks); err != nil {

@@ -90,8 +90,9 @@ func (db *Database) readPositions(ctx context.Context, conn *pgclient.Conn, sequ
 	for i, s := range sequences {
 		s.Read = false
 		tasks[i] = &task{
-			sql:  func() pgsql.Text { return "SELECT last_value, log_cnt, is_called, tableoid FROM " + s.SQL() },
-			into: []any{&positions[i].last, &positions[i].logged, &positions[i].called}, named: &namedRelation{s.OID, &s.Schema, &s.Name},
+			sql:       func() pgsql.Text { return "SELECT last_value, log_cnt, is_called, tableoid FROM " + s.SQL() },
+			into:      []any{&positions[i].last, &positions[i].logged, &positions[i].called},
+			named:     &namedRelation{s.OID, &s.Schema, &s.Name},
 			relations: []uint32{s.OID},
 		}
 	}

@@ -37,9 +37,12 @@ var concurrentDrop = []string{"XX000", "42P01"}
 
 func newReader(conn *pgclient.Conn) *reader {
 	return &reader{
-		conn: conn, db: &Database{Name: conn.Database(), Server: pgclient.Where(conn)},
-		sequences: map[uint32]*Sequence{}, tables: map[uint32]*Table{},
-		relations: map[uint32]*relation{}, domains: map[uint32]domain{},
+		conn:      conn,
+		db:        &Database{Name: conn.Database(), Server: pgclient.Where(conn)},
+		sequences: map[uint32]*Sequence{},
+		tables:    map[uint32]*Table{},
+		relations: map[uint32]*relation{},
+		domains:   map[uint32]domain{},
 	}
 }
 
@@ -116,9 +119,12 @@ func (r *reader) readSequences(ctx context.Context) error {
 
 	tasks := make([]*task, len(r.db.Sequences))
 	for i, s := range r.db.Sequences {
-		tasks[i] = &task{into: []any{&s.Comment}, sql: func() pgsql.Text {
-			return pgsql.Format("SELECT coalesce(obj_description(%d::oid, 'pg_class'), '')", s.OID)
-		}}
+		tasks[i] = &task{
+			into: []any{&s.Comment},
+			sql: func() pgsql.Text {
+				return pgsql.Format("SELECT coalesce(obj_description(%d::oid, 'pg_class'), '')", s.OID)
+			},
+		}
 	}
 
 	err = runTasks(ctx, r.conn, tasks)

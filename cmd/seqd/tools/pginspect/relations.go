@@ -131,8 +131,9 @@ func (r *reader) readSizes(ctx context.Context) error {
 			if rel.stored && sizes[rel] == nil {
 				sizes[rel] = new(int64)
 				tasks = append(tasks, &task{
-					sql:  func() pgsql.Text { return pgsql.Format("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid) },
-					into: []any{sizes[rel]}, relations: []uint32{rel.oid},
+					sql:       func() pgsql.Text { return pgsql.Format("SELECT coalesce(pg_relation_size(%d::oid), 0)", rel.oid) },
+					into:      []any{sizes[rel]},
+					relations: []uint32{rel.oid},
 				})
 			}
 		}

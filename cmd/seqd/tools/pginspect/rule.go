@@ -122,13 +122,16 @@ func (r *reader) readTrust(ctx context.Context) error {
 			}
 
 			a := &access{sequence: s, column: c}
-			a.task = task{into: []any{&a.trusted, &a.usable}, sql: func() pgsql.Text {
-				return pgsql.Format(`
+			a.task = task{
+				into: []any{&a.trusted, &a.usable},
+				sql: func() pgsql.Text {
+					return pgsql.Format(`
 SELECT coalesce(has_sequence_privilege(%[3]d::oid, %[1]d::oid, 'USAGE, UPDATE') OR pg_has_role(%[3]d::oid, %[4]d::oid, 'MEMBER'), false),
   EXISTS (SELECT FROM pg_roles r WHERE NOT r.rolsuper AND left(r.rolname::text, 3) <> 'pg_'
     AND has_sequence_privilege(r.oid, %[1]d::oid, 'USAGE, UPDATE') AND has_any_column_privilege(r.oid, %[2]d::oid, 'INSERT'))`,
-					s.OID, c.Table.OID, owners[c.Table.OID], owners[s.OID])
-			}}
+						s.OID, c.Table.OID, owners[c.Table.OID], owners[s.OID])
+				},
+			}
 
 			all = append(all, a)
 			tasks = append(tasks, &a.task)

@@ -74,9 +74,14 @@ type view struct {
 
 // task returns a task that reads the definition of v. That locks v.uses and also the given relations.
 func (v *view) task(locks []uint32) *task {
-	return &task{into: []any{&v.definition}, relations: slices.Concat(v.uses, locks), opens: []uint32{v.oid}, sql: func() pgsql.Text {
-		return pgsql.Format("SELECT coalesce(CASE WHEN pg_relation_is_updatable(%[1]d::oid, false) & 8 = 8 THEN pg_get_viewdef(%[1]d::oid) END, '')", v.oid)
-	}}
+	return &task{
+		into:      []any{&v.definition},
+		relations: slices.Concat(v.uses, locks),
+		opens:     []uint32{v.oid},
+		sql: func() pgsql.Text {
+			return pgsql.Format("SELECT coalesce(CASE WHEN pg_relation_is_updatable(%[1]d::oid, false) & 8 = 8 THEN pg_get_viewdef(%[1]d::oid) END, '')", v.oid)
+		},
+	}
 }
 
 // readSimpleViews returns, for each relation, the simple views that mention it. A view is simple if it has no

@@ -132,9 +132,19 @@ type node struct {
 }
 
 func (v *View) describe(member peer.NodeStatus) node {
-	n := node{ID: peer.NameOf(member.ID), RaftID: member.ID, Address: member.Addr, Role: "voter", State: "up", DiskFull: member.DiskFull,
-		Release: nullIfZero(member.Release), MaxFormat: member.Version, DataAtRisk: member.DataAtRisk,
-		Started: nullIfZero(member.Started.UTC()), LastContact: nullIfZero(member.Heard.UTC())}
+	n := node{
+		ID:          peer.NameOf(member.ID),
+		RaftID:      member.ID,
+		Address:     member.Addr,
+		Role:        "voter",
+		State:       "up",
+		DiskFull:    member.DiskFull,
+		Release:     nullIfZero(member.Release),
+		MaxFormat:   member.Version,
+		DataAtRisk:  member.DataAtRisk,
+		Started:     nullIfZero(member.Started.UTC()),
+		LastContact: nullIfZero(member.Heard.UTC()),
+	}
 	switch {
 	case member.ID == v.Leader:
 		n.Role = "leader"
@@ -167,10 +177,21 @@ func nullIfZero[T comparable](value T) *T {
 
 // PrintJSON writes the output of "seqd cluster status --json".
 func (v *View) PrintJSON(out io.Writer, h Health) error {
-	r := report{Health: h.Level.String(), Reasons: append([]string{}, h.Reasons...), Cluster: nullIfZero(v.ClusterID),
-		Leader: nullIfZero(peer.NameOf(v.Leader)), LeaderAddress: nullIfZero(v.LeaderAddr), Term: v.Term, Committed: v.Commit, Applied: v.Applied,
-		Format: max(1, v.Format), SeenBy: peer.NameOf(v.Node), Nodes: []node{}, Archive: v.describeArchive(),
-		Warnings: h.Warnings}
+	r := report{
+		Health:        h.Level.String(),
+		Reasons:       append([]string{}, h.Reasons...),
+		Cluster:       nullIfZero(v.ClusterID),
+		Leader:        nullIfZero(peer.NameOf(v.Leader)),
+		LeaderAddress: nullIfZero(v.LeaderAddr),
+		Term:          v.Term,
+		Committed:     v.Commit,
+		Applied:       v.Applied,
+		Format:        max(1, v.Format),
+		SeenBy:        peer.NameOf(v.Node),
+		Nodes:         []node{},
+		Archive:       v.describeArchive(),
+		Warnings:      h.Warnings,
+	}
 	for _, member := range v.Nodes {
 		r.Nodes = append(r.Nodes, v.describe(member))
 	}

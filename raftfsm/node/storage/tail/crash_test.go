@@ -17,8 +17,14 @@ import (
 )
 
 func entry(index, term uint64, size int) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogType(index % 3), AppendedAt: time.Unix(int64(index), 5),
-		Data: bytes.Repeat([]byte{byte(index + term)}, size), Extensions: []byte{byte(term)}}
+	return &raft.Log{
+		Index:      index,
+		Term:       term,
+		Type:       raft.LogType(index % 3),
+		AppendedAt: time.Unix(int64(index), 5),
+		Data:       bytes.Repeat([]byte{byte(index + term)}, size),
+		Extensions: []byte{byte(term)},
+	}
 }
 
 func sameEntries(a, b []*raft.Log) bool {

@@ -383,9 +383,14 @@ func (v *page) gainFigure() []figure {
 		return nil
 	}
 
-	fig := figure{id: gainSection, title: "Gain from a larger CACHE", subtitle: v.mainWorkload(), threshold: decide.MaxGain,
-		x: v.cacheScale(family{points: main[0].points}),
-		y: scale{label: "throughput gain over " + v.cache(main[0], 0), form: gains, show: gainLabel}}
+	fig := figure{
+		id:        gainSection,
+		title:     "Gain from a larger CACHE",
+		subtitle:  v.mainWorkload(),
+		threshold: decide.MaxGain,
+		x:         v.cacheScale(family{points: main[0].points}),
+		y:         scale{label: "throughput gain over " + v.cache(main[0], 0), form: gains, show: gainLabel},
+	}
 
 	main = slices.DeleteFunc(main, func(d decision) bool { return !slices.ContainsFunc(d.Gains[1:], plottable) })
 	width := fig.x.ticks[len(fig.x.ticks)-1].at / fig.x.ticks[0].at

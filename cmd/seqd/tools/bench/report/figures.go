@@ -171,8 +171,13 @@ func (v *page) tip(c *cell, what string) string {
 }
 
 func (v *page) rateMark(c *cell, x float64) mark {
-	return mark{x: x, y: c.rate.median, low: c.rate.low, high: c.rate.high,
-		tip: v.tip(c, whole(c.rate.median)+" "+v.unit()+"/s"+c.rate.formatSpread())}
+	return mark{
+		x:    x,
+		y:    c.rate.median,
+		low:  c.rate.low,
+		high: c.rate.high,
+		tip:  v.tip(c, whole(c.rate.median)+" "+v.unit()+"/s"+c.rate.formatSpread()),
+	}
 }
 
 func (v *page) rates(list []series) scale {
@@ -216,8 +221,11 @@ func (v *page) throughputAlongCache(f family) figure {
 }
 
 func (v *page) tradeOff(f family) figure {
-	fig := figure{id: "trade-off", title: "Throughput vs. values lost",
-		x: scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short}}
+	fig := figure{
+		id:    "trade-off",
+		title: "Throughput vs. values lost",
+		x:     scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short},
+	}
 	fig.series = v.eachTarget(f, func(i int, c *cell) (mark, bool) {
 		m := v.rateMark(c, c.perLoss)
 		m.tip += ", loses " + pluralOf(c.perLoss, "value")
@@ -240,25 +248,37 @@ func (v *page) flat(c *cell, y float64, what string) (mark, bool) {
 }
 
 func (v *page) lossAlongCache(f family) figure {
-	return figure{id: "loss", title: "Values lost vs. CACHE", x: v.cacheScale(f),
+	return figure{
+		id:     "loss",
+		title:  "Values lost vs. CACHE",
+		x:      v.cacheScale(f),
 		y:      scale{label: "values lost per disconnect or DISCARD ALL", form: logarithmic1p, show: short},
-		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value")) })}
+		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) { return v.flat(c, c.perLoss, "loses "+pluralOf(c.perLoss, "value")) }),
+	}
 }
 
 func (v *page) killsAlongCache(f family) figure {
-	return figure{id: "kill", title: "Values lost when the server is killed", x: v.cacheScale(f),
-		y: scale{label: "values lost per kill (kill -9) under this load", form: logarithmic1p, show: short},
+	return figure{
+		id:    "kill",
+		title: "Values lost when the server is killed",
+		x:     v.cacheScale(f),
+		y:     scale{label: "values lost per kill (kill -9) under this load", form: logarithmic1p, show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
 			return v.flat(c, c.perKill, "a kill loses "+pluralOf(c.perKill, "value"))
-		})}
+		}),
+	}
 }
 
 func (v *page) cpuAlongCache(f family) figure {
-	return figure{id: "cpu", title: "Server CPU time", x: v.cacheScale(f),
-		y: scale{label: "CPU seconds per million " + v.unit(), show: short},
+	return figure{
+		id:    "cpu",
+		title: "Server CPU time",
+		x:     v.cacheScale(f),
+		y:     scale{label: "CPU seconds per million " + v.unit(), show: short},
 		series: v.eachTarget(f, func(_ int, c *cell) (mark, bool) {
 			return v.flat(c, c.cpu, digits(c.cpu)+" CPU seconds per million "+v.unit())
-		})}
+		}),
+	}
 }
 
 func (v *page) throughputAlong(x axis) func(family) figure {
@@ -311,9 +331,13 @@ func (v *page) latencies() []figure {
 
 	var list []figure
 	for _, p := range points {
-		fig := figure{id: "latency", title: "Statement latency", subtitle: describe(v.Points[p], v.axes.varying),
-			x: scale{label: "percentile", form: percentiles},
-			y: scale{label: "latency", form: logarithmic, show: roundTime}}
+		fig := figure{
+			id:       "latency",
+			title:    "Statement latency",
+			subtitle: describe(v.Points[p], v.axes.varying),
+			x:        scale{label: "percentile", form: percentiles},
+			y:        scale{label: "latency", form: logarithmic, show: roundTime},
+		}
 		for _, x := range v.axes.varying {
 			fig.id += "-" + x.id + "-" + x.label(v.Points[p])
 		}
@@ -340,8 +364,13 @@ func latencyMarks(name string, l *result.Latency) []mark {
 			break
 		}
 		y := l.Quantile(q).Seconds()
-		list = append(list, mark{x: nine(q), y: y, low: y, high: y,
-			tip: fmt.Sprintf("%s: %s of statements took at most %s", name, formatQuantile(q), formatSeconds(y))})
+		list = append(list, mark{
+			x:    nine(q),
+			y:    y,
+			low:  y,
+			high: y,
+			tip:  fmt.Sprintf("%s: %s of statements took at most %s", name, formatQuantile(q), formatSeconds(y)),
+		})
 	}
 
 	return list

@@ -83,8 +83,11 @@ type pageRow struct {
 func HTML(w io.Writer, r *result.Run) error {
 	v := newPage(r)
 	p := pageData{
-		Light: template.CSS(variables(false)), Dark: template.CSS(variables(true)),
-		Seqd: v.Seqd, When: r.Started.UTC().Format("2 January 2006, 15:04 MST"), Started: r.Started.UTC().Format(time.RFC3339),
+		Light:    template.CSS(variables(false)),
+		Dark:     template.CSS(variables(true)),
+		Seqd:     v.Seqd,
+		When:     r.Started.UTC().Format("2 January 2006, 15:04 MST"),
+		Started:  r.Started.UTC().Format(time.RFC3339),
 		Took:     r.Finished.Sub(r.Started).Round(time.Second).String(),
 		How:      v.how(),
 		Targets:  v.pageTargets(),

@@ -16,11 +16,20 @@ func syntheticRun() *result.Run { return syntheticRounds(5) }
 func syntheticRounds(rounds int) *result.Run {
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	r := &result.Run{
-		Format: result.Format, Seqd: "0.1.0", Started: at, Finished: at.Add(100 * time.Second),
+		Format:   result.Format,
+		Seqd:     "0.1.0",
+		Started:  at,
+		Finished: at.Add(100 * time.Second),
 		Command:  []string{"--html", "report.html", "postgres=host=127.0.0.1 port=5432"},
 		Settings: result.Settings{Preset: "cache", Rounds: rounds, SecondsPerCell: 1, WarmupSeconds: 0.2, Kill: true},
-		Machine: result.Machine{CPUs: 2, Model: "Example 3000 at 2.5 GHz", MemoryBytes: 24 << 30, Kernel: "6.1.0",
-			OS: "linux/amd64, Debian 12", Go: "go1.26"},
+		Machine: result.Machine{
+			CPUs:        2,
+			Model:       "Example 3000 at 2.5 GHz",
+			MemoryBytes: 24 << 30,
+			Kernel:      "6.1.0",
+			OS:          "linux/amd64, Debian 12",
+			Go:          "go1.26",
+		},
 		Targets: []result.Target{
 			{Name: "seqd", DSN: "host=127.0.0.1 port=40001", Kind: "seqd", Version: "PostgreSQL 15.18 (seqd)", Local: true, Own: true, Nodes: 1},
 			{Name: "postgres", DSN: "host=127.0.0.1 port=5432", Kind: "PostgreSQL", Version: "15.18", Local: true,
@@ -33,8 +42,15 @@ func syntheticRounds(rounds int) *result.Run {
 
 	for _, clients := range []int{1, 8} {
 		for _, cache := range []int64{1, 4, 16, 64, 256, 1024} {
-			r.Points = append(r.Points, result.Point{Cache: cache, Clients: clients, Protocol: result.Prepared, Depth: 1, Batch: 1,
-				Session: result.Discard, Every: 100})
+			r.Points = append(r.Points, result.Point{
+				Cache:    cache,
+				Clients:  clients,
+				Protocol: result.Prepared,
+				Depth:    1,
+				Batch:    1,
+				Session:  result.Discard,
+				Every:    100,
+			})
 		}
 	}
 
@@ -77,8 +93,19 @@ func syntheticSample(at result.Point, target, point, round int) result.Sample {
 	each := (own + fetch/float64(at.Cache)) * noise
 	rate := 1e6 / each * math.Pow(float64(at.Clients), 0.5)
 
-	s := result.Sample{Target: target, Point: point, Round: round, Seconds: 1, Values: int64(rate), Drawn: int64(rate * 1.2), Statements: int64(rate),
-		Latency: result.NewLatency(), DriverCPUSeconds: 0.9, SessionEnds: int64(at.Clients), Discards: int64(rate) / int64(at.Every)}
+	s := result.Sample{
+		Target:           target,
+		Point:            point,
+		Round:            round,
+		Seconds:          1,
+		Values:           int64(rate),
+		Drawn:            int64(rate * 1.2),
+		Statements:       int64(rate),
+		Latency:          result.NewLatency(),
+		DriverCPUSeconds: 0.9,
+		SessionEnds:      int64(at.Clients),
+		Discards:         int64(rate) / int64(at.Every),
+	}
 	middle := each * math.Sqrt(float64(at.Clients))
 	for _, factor := range latencyFactors {
 		s.Latency.Record(time.Duration(middle*factor*1e3), 1)
